@@ -1,13 +1,15 @@
 #include "base/wire.h"
 
-static uint64_t take(struct wire_reader *r, size_t n)
+#include <endian.h>
+
+static inline uint64_t take(struct wire_reader *r, size_t n)
 {
 	struct span s = wire_bytes(r, n);
 	uint64_t v = 0;
 
-	for (size_t i = 0; i < s.n; i++)
-		v = v << 8 | s.p[i];
-	return v;
+	if (s.n == n)
+		memcpy(&v, s.p, n);
+	return be64toh(v) >> (64 - 8 * n);
 }
 
 uint32_t wire_u32(struct wire_reader *r)
@@ -25,13 +27,11 @@ uint64_t wire_u64(struct wire_reader *r)
 	return take(r, 8);
 }
 
-static void put(struct wire_writer *w, uint64_t v, size_t n)
+static inline void put(struct wire_writer *w, uint64_t v, size_t n)
 {
-	uint8_t b[8];
+	uint64_t bytes = htobe64(v << (64 - 8 * n));
 
-	for (size_t i = 0; i < n; i++)
-		b[i] = (uint8_t)(v >> (8 * (n - 1 - i)));
-	wire_put_bytes(w, span_of(b, n));
+	wire_put_bytes(w, span_of(&bytes, n));
 }
 
 void wire_put_u8(struct wire_writer *w, uint8_t v)

@@ -78,6 +78,13 @@ def pace_by_acknowledgements():
         setting.write("reno")
 
 
+def switch_only():
+    """A switch does not take IP packets through a firewall, as a bridge does where br_netfilter is loaded: at their senders' cost."""
+    for table in ("arptables", "iptables", "ip6tables"):
+        with contextlib.suppress(OSError), open(f"/proc/sys/net/bridge/bridge-nf-call-{table}", "w") as setting:
+            setting.write("0")
+
+
 class Network:
     """The machines, on one switch, each with 10.10.10.N and 2001:db8:10::N."""
 
@@ -90,6 +97,7 @@ class Network:
         self.machines = {name: Machine() for name in ["switch", *self.addresses]}
         with inside(self.machines["switch"]):
             ip("link add wire up type bridge")
+            switch_only()
         for name, number in self.addresses.items():
             self.connect(name, number)
         enter(self.machines["client"].fd)

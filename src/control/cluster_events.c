@@ -62,7 +62,7 @@ static void notify_member(struct cluster *cl, const char *name, const char *addr
 	notifier_add(cl->setup.notifier, "member", vars);
 }
 
-static void say_member(struct cluster *cl, const struct gossip_event *e)
+static void say_change(struct cluster *cl, const struct gossip_event *e)
 {
 	char why[96] = "", where[ADDR_TEXT_MAX];
 	struct gossip_member g;
@@ -88,6 +88,15 @@ static void say_member(struct cluster *cl, const struct gossip_event *e)
 	notify_member(cl, g.name, where, state_words[e->state]);
 }
 
+/* Who is back while votes against it still stand is alive again first: the end of a doubt is told to nobody. */
+static void say_member(struct cluster *cl, const struct gossip_event *e)
+{
+	if (e->state == GOSSIP_SUSPECT && (e->was == GOSSIP_DEAD || e->was == GOSSIP_LEFT))
+		say_change(cl,
+			&(struct gossip_event){.id = e->id, .state = GOSSIP_ALIVE, .was = e->was});
+	say_change(cl, e);
+}
+
 static void tell_member(struct cluster *cl, uint64_t id)
 {
 	cl->unsure = true;
@@ -102,15 +111,14 @@ static void tell_member(struct cluster *cl, uint64_t id)
 
 static void on_member(struct cluster *cl, const struct gossip_event *e)
 {
-	cl->news++;
-	cl->reorder = cl->reorder || e->was == e->state;
+	cluster_entry_changed(cl, e->id);
 	say_member(cl, e);
 	tell_member(cl, e->id);
 }
 
 static void on_details(struct cluster *cl, uint64_t id)
 {
-	cl->reorder = true;
+	cluster_entry_changed(cl, id);
 	tell_member(cl, id);
 }
 

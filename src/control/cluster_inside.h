@@ -94,7 +94,8 @@ struct gossip *cluster_gossip_new(struct cluster *cl, uint64_t epoch);
 
 /* --- cluster_members.c --- */
 
-void cluster_entries_refresh(struct cluster *cl); /* all of them */
+void cluster_entries_refresh(struct cluster *cl);	     /* all of them */
+void cluster_entry_changed(struct cluster *cl, uint64_t id); /* or is new */
 const char *cluster_gone_name(
 	const struct cluster *cl, uint64_t id); /* of one that was struck off */
 struct addr cluster_addr_from(const struct gossip_addr *a);

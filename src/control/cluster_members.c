@@ -3,7 +3,6 @@
 
 #include "log.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -58,8 +57,9 @@ static void fill(struct cluster *cl, struct cluster_entry *e, const struct gossi
 {
 	uint64_t for_us = mono_diff_us(g->since, mono_now());
 
-	snprintf(e->name, sizeof(e->name), "%s", g->name);
-	snprintf(e->version, sizeof(e->version), "%s", g->version);
+	cl->reorder = cl->reorder || strcmp(e->name, g->name) != 0;
+	memcpy(e->name, g->name, strlen(g->name) + 1);
+	memcpy(e->version, g->version, strlen(g->version) + 1);
 	e->m = (struct cluster_member){
 		.id = g->id,
 		.name = e->name,
@@ -168,6 +168,14 @@ static struct cluster_entry *find_entry(struct cluster *cl, uint64_t id)
 		if (cl->entries[i].m.id == id)
 			return refresh(cl, &cl->entries[i]);
 	return NULL;
+}
+
+/* One datagram may bring twenty new members: they are sorted in once, with the first. */
+void cluster_entry_changed(struct cluster *cl, uint64_t id)
+{
+	cl->news++;
+	if (!find_entry(cl, id))
+		cl->reorder = true;
 }
 
 /* --- for consumers --- */

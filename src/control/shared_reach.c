@@ -119,7 +119,7 @@ void shared_reach_settle(struct shared_health *h, struct server *s)
 
 void shared_reach_settle_all(struct shared_health *h)
 {
-	for (uint32_t id = 0; id < h->max_servers; id++) {
+	for (uint32_t id = 0; id < servers_ids(h->control->servers); id++) {
 		struct server *s =
 			h->servers[id].key ? servers_by_id(h->control->servers, id) : NULL;
 

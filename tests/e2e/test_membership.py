@@ -435,6 +435,19 @@ def test_a_program_is_told_of_members_and_servers(town):
                             "AEGISLB_STATE=MAINT"), what="the program to be told of the server")
 
 
+def test_who_is_back_while_one_still_doubts_it_is_told_as_alive(towns):
+    town = towns.make(4)
+    first = town.start(cluster_more=slow_program(town))[0]
+    town.weather.split(["lb-04"], ["lb-01", "lb-02", "lb-03"])
+    town.wait_state("lb-04", "dead")
+    town.weather.cuts.clear()
+    town.weather.split(["lb-04"], ["lb-03"])
+    town.wait_state("lb-04", "suspect", "lb-01")
+    first.wait_line(r"lb-04 .* is alive again")
+    wait_until(lambda: (town.folder / "told-lb-01").exists() and re.search(r"member dead\n.*member alive\n", told(first), re.S),
+               what="the program to be told that it is back")
+
+
 def slow_program(town):
     """A program for `notify` that takes a while; it writes what it was told to the file told(node)."""
     program = town.folder / "notify"

@@ -53,7 +53,7 @@ lib_libtraefik_a_CFLAGS = $(STRICT_CFLAGS)
 noinst_LIBRARIES += lib/libelect.a
 lib_libelect_a_SOURCES = \
 	lib/elect/carry.c lib/elect/claims.c lib/elect/elect.c lib/elect/elect.h lib/elect/grant.c lib/elect/handover.c lib/elect/items.c \
-	lib/elect/newcomers.c lib/elect/output.c lib/elect/private.h lib/elect/quorum.c lib/elect/sync.c lib/elect/text.c lib/elect/voters.c
+	lib/elect/newcomers.c lib/elect/output.c lib/elect/peers.c lib/elect/private.h lib/elect/quorum.c lib/elect/sync.c lib/elect/text.c lib/elect/voters.c
 lib_libelect_a_CFLAGS = $(STRICT_CFLAGS)
 
 noinst_LIBRARIES += lib/libring.a lib/libmailbox.a lib/libpoller.a lib/libqsbr.a lib/libexpo.a

@@ -251,7 +251,7 @@ static void fill_peers(struct elect *e, const struct elect_peer *peers, size_t n
 		next[n++].text = "";
 	}
 	memcpy(e->peers, next, n * sizeof(next[0]));
-	e->n_peers = n;
+	elect_index_peers(e, n);
 }
 
 void elect_set_peers(struct elect *e, const struct elect_peer *peers, size_t n_peers)

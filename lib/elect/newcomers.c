@@ -4,23 +4,6 @@
 
 enum { JOINT_LIMITS = 4 };
 
-struct peer *elect_peer_at(struct elect *e, const struct elect_addr *addr)
-{
-	for (size_t i = 0; i < e->n_peers; i++)
-		if (elect_addr_eq(&e->peers[i].addr, addr))
-			return &e->peers[i];
-	return NULL;
-}
-
-/* Nobody came there yet, as far as is known. */
-static struct peer *add_peer(struct elect *e, const struct elect_addr *addr)
-{
-	if (e->n_peers == PEERS_MAX)
-		return NULL;
-	e->peers[e->n_peers] = (struct peer){.addr = *addr, .text = ""};
-	return &e->peers[e->n_peers++];
-}
-
 bool elect_is_new(struct elect *e, const struct node *n)
 {
 	const struct peer *p = elect_peer_at(e, &n->addr);
@@ -59,7 +42,7 @@ void elect_strike_place(struct elect *e, const struct node *n)
 			elect_addr_eq(&e->nodes[i].addr, &n->addr))
 			return;
 	if (!p)
-		p = add_peer(e, &n->addr);
+		p = elect_add_peer(e, &n->addr);
 	if (p)
 		elect_strike_off(p);
 }
@@ -83,10 +66,13 @@ void elect_take_peer_item(
 	struct peer *p = elect_peer_at(e, addr);
 
 	if (!p && (item == ELECT_FORGOTTEN || item == ELECT_GONE))
-		p = add_peer(e, addr);
+		p = elect_add_peer(e, addr);
 	if (!p)
 		return;
 	p->is_told = true;
+	/* Somebody does it. Else, while new ones keep coming, it would become the turn of one more with each silence limit. */
+	if (item == ELECT_GONE && p->item == ELECT_FORGOTTEN)
+		e->waits_since.us = 0;
 	if (item == ELECT_GONE && is_taken_in_now(e, now, p))
 		p->awaited = true;
 	if (item == ELECT_FORGOTTEN)
@@ -170,7 +156,7 @@ static void strike_strangers(struct elect *e)
 		n->known = true;
 		if (!e->settled || elect_peer_at(e, &n->addr))
 			continue;
-		p = add_peer(e, &n->addr);
+		p = elect_add_peer(e, &n->addr);
 		if (p)
 			elect_strike_peer(p);
 	}
@@ -209,7 +195,7 @@ static bool is_my_turn(struct elect *e, struct mono now)
 		const struct node *n = &e->nodes[i];
 
 		before += n->id != 0 && n->id < elect_self(e)->id && n->fit &&
-			  elect_is_heard(e, n) && elect_is_voter(n);
+			  elect_is_heard(e, n) && (elect_is_voter(n) || elect_is_joining(n));
 	}
 	return !elect_is_ahead(e, now, mono_add_ms(e->waits_since, before * e->silent_ms));
 }
@@ -296,7 +282,8 @@ static void drop_old_guesses(struct elect *e)
 			!is_known_at(e, &p->addr))
 			e->peers[kept++] = *p;
 	}
-	e->n_peers = kept;
+	if (kept < e->n_peers)
+		elect_index_peers(e, kept);
 }
 
 void elect_take_in(struct elect *e, struct mono now)

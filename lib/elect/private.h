@@ -6,7 +6,8 @@
 #include "base/wire.h"
 #include "elect/elect.h"
 
-enum { PEERS_MAX = ELECT_NODES_MAX, MOVE_MS = 3000, CANNOT_MS = 5000, BACKOFF_MAX_MS = 30000 };
+enum { PEERS_MAX = ELECT_NODES_MAX, PEER_SLOTS = 2 * PEERS_MAX };
+enum { MOVE_MS = 3000, CANNOT_MS = 5000, BACKOFF_MAX_MS = 30000 };
 
 /* Octets of a record of claims: what comes first, and each address. */
 enum { RECORD_HEAD = 14, RECORD_ENTRY = 13 };
@@ -43,7 +44,7 @@ struct node {
 	struct mono fit_since, reaches_since;
 
 	/* Whether it answered our question, and its question that we have to answer. */
-	bool answered, ask_due, answer_due;
+	bool was_asked, answered, ask_due, answer_due;
 	uint32_t answer_nonce;
 };
 
@@ -152,6 +153,7 @@ struct elect {
 	bool left_out_told;
 	struct peer peers[PEERS_MAX];
 	size_t n_peers;
+	uint8_t peer_slots[PEER_SLOTS]; /* 1 + a place in `peers`; 0: free */
 	struct vip vips[ELECT_VIPS_MAX];
 	size_t n_vips;
 
@@ -186,6 +188,7 @@ struct elect {
 	struct mono synced_at;
 	uint32_t nonce;
 	struct mono sync_from, sync_next;
+	size_t sync_turn; /* the place of the node that is asked again next */
 
 	uint32_t seq;
 	uint8_t record[ELECT_VALUE_MAX]; /* as it was published last */
@@ -235,8 +238,13 @@ bool elect_holds_any(const struct elect *e);
 void elect_join(struct elect *e, struct mono now);
 void elect_give_up(struct elect *e, struct mono now);
 
-/* newcomers.c */
+/* peers.c */
 struct peer *elect_peer_at(struct elect *e, const struct elect_addr *addr); /* NULL: none */
+/* One that no file names, at an address that has none yet. NULL: full. */
+struct peer *elect_add_peer(struct elect *e, const struct elect_addr *addr);
+void elect_index_peers(struct elect *e, size_t n); /* the table was written anew, and has so many */
+
+/* newcomers.c */
 bool elect_is_new(struct elect *e, const struct node *n); /* and not taken in yet */
 void elect_strike_peer(struct peer *p);
 void elect_strike_off(struct peer *p); /* for all nodes */

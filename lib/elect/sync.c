@@ -4,7 +4,7 @@
  * asks too: voters.c. */
 #include "elect/private.h"
 
-enum { ANSWER_BEATS = 4 };
+enum { ANSWER_BEATS = 4, REPEATS_A_BEAT = 16 };
 
 static bool is_asked(const struct elect *e, const struct node *n)
 {
@@ -42,12 +42,22 @@ unsigned elect_fit_answers(const struct elect *e)
 	return n;
 }
 
+/* A hundred answers take their time to be read: who asked for all of them again meanwhile would never get through. So
+ * repetitions take turns; not for who returns, whose answers count for a few beats only. */
 static void ask_the_rest(struct elect *e, struct mono now)
 {
-	for (size_t i = 1; i < e->n_nodes; i++) {
-		struct node *n = &e->nodes[i];
+	size_t from = e->sync_turn, repeats = e->quorum.returning ? e->n_nodes : REPEATS_A_BEAT;
 
-		n->ask_due = is_asked(e, n) && !n->answered;
+	for (size_t i = 0; i < e->n_nodes; i++) {
+		size_t at = (from + i) % e->n_nodes;
+		struct node *n = &e->nodes[at];
+
+		n->ask_due = is_asked(e, n) && !n->answered && (!n->was_asked || repeats > 0);
+		if (n->ask_due && n->was_asked) {
+			repeats--;
+			e->sync_turn = at + 1;
+		}
+		n->was_asked = n->was_asked || n->ask_due;
 	}
 	e->sync_next = mono_add_ms(now, e->beat_ms);
 }
@@ -58,7 +68,7 @@ void elect_ask_anew(struct elect *e, struct mono now)
 	e->sync_from = now;
 	e->sync_next = now;
 	for (size_t i = 0; i < e->n_nodes; i++)
-		e->nodes[i].answered = false;
+		e->nodes[i].answered = e->nodes[i].was_asked = false;
 }
 
 static bool is_complete(struct elect *e, struct mono now)

@@ -9,14 +9,6 @@ struct node *elect_find(struct elect *e, uint64_t id)
 	return NULL;
 }
 
-static bool is_a_peers(const struct elect *e, const struct elect_addr *addr)
-{
-	for (size_t i = 0; i < e->n_peers; i++)
-		if (elect_addr_eq(&e->peers[i].addr, addr))
-			return true;
-	return false;
-}
-
 /* A balancer that is there counts although its item has not come yet. */
 static bool has_place(const struct node *n)
 {
@@ -189,7 +181,7 @@ static void note_no_balancer(struct elect *e, struct node *n)
 {
 	if (n->voter == ELECT_JOINED)
 		elect_strike_place(e, n);
-	else if (n->voter != ELECT_NOT_A_VOTER || !is_a_peers(e, &n->addr))
+	else if (n->voter != ELECT_NOT_A_VOTER || !elect_peer_at(e, &n->addr))
 		return;
 	n->voter = ELECT_NO_BALANCER;
 	n->item_due = true;
@@ -242,7 +234,7 @@ void elect_member(struct elect *e, struct mono now, const struct elect_member *m
 	struct node *n = elect_find(e, m->id);
 
 	/* One of many backend nodes: no voter, nothing to remember. */
-	if (!n && m->role_known && !m->balancer && !is_a_peers(e, &m->addr))
+	if (!n && m->role_known && !m->balancer && !elect_peer_at(e, &m->addr))
 		return;
 	if (made_room(e, n, m->state))
 		return;

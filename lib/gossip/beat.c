@@ -7,8 +7,10 @@ enum {
 		16, /* of a beat: so much earlier at most, so that twelve fit in a silence of twelve */
 	VOTES_BYTES = 640, /* of a beat at most */
 	HOLD_MAX_US = 60 * 1000 * 1000,
-	REPAIR_TRIES = 12, /* every other beat, before they become rarer */
+	REPAIR_TRIES = 12, /* before they become rarer */
 	REPAIR_BEATS_MAX = 16,
+	REPAIR_NODES_A_BEAT = 10,
+	MISSED_BEATS = 4,
 	WAKING_ROUNDS = 32, /* of one that wakes its receivers: see beat_came() */
 };
 
@@ -23,6 +25,15 @@ static uint16_t heard_ms(const struct member *m, struct mono now)
 	return (uint16_t)ms;
 }
 
+/* While two do not agree on who lives, only one of them may take the other for a neighbour. It asks for the beats that it
+ * misses: a vote would lead to verdicts, and those to more disagreement. */
+static bool is_missed(const struct gossip *g, struct mono now, const struct member *m)
+{
+	return m->is_neighbour && m->has_session && !g->has_left &&
+	       passed(later(m->heard_at, m->neighbour_since), now,
+		       MISSED_BEATS * (uint64_t)g->beat_us);
+}
+
 static void put_beat(struct gossip *g, struct mono now, struct wire_writer *w, struct member *m)
 {
 	struct message_beat b = {.incarnation = g->self->incarnation,
@@ -35,7 +46,7 @@ static void put_beat(struct gossip *g, struct mono now, struct wire_writer *w, s
 
 	b.flags |= suspicion_is_lagging(g, now) ? BEAT_LAGGING : 0;
 	b.flags |= g->has_left ? BEAT_LEFT : 0;
-	b.flags |= m->probe_due ? BEAT_PROBE : 0;
+	b.flags |= m->probe_due || is_missed(g, now, m) ? BEAT_PROBE : 0;
 	b.flags |= m->beat_may_wait ? BEAT_WAITS : 0;
 	if (is_set(m->its_stamp_at) && hold < HOLD_MAX_US) {
 		b.echo = m->its_stamp;
@@ -57,8 +68,7 @@ static bool put_own_vote(const struct gossip *g, struct wire_writer *w, const st
 {
 	struct message_votes v = {.accused = m->id, .epoch = m->epoch};
 
-	if (m->voted)
-		v.votes[v.n++] = (struct message_vote){.voter = g->self->id};
+	v.votes[v.n++] = (struct message_vote){.voter = g->self->id};
 	return put_accused(w, &v);
 }
 
@@ -82,18 +92,21 @@ static bool put_votes_of_others(
 static void put_votes(struct gossip *g, struct mono now, struct wire_writer *w)
 {
 	struct wire_writer part = *w;
-	size_t from = g->votes_turn++;
+	size_t from = g->votes_turn++ % g->n_members;
 	uint8_t *begun;
 
 	if (message_room(&part) > VOTES_BYTES)
 		part.end = part.p + VOTES_BYTES;
 	begun = message_begin(&part, MESSAGE_VOTES);
 	for (size_t i = 0; i < g->n_members; i++)
-		if (!put_own_vote(g, &part, g->members[i]))
+		if (g->members[i]->voted && !put_own_vote(g, &part, g->members[i]))
 			break;
-	for (size_t i = 0; i < g->n_members; i++)
-		if (!put_votes_of_others(g, now, &part, g->members[(from + i) % g->n_members]))
+	for (size_t i = 0; i < g->n_members; i++) {
+		const struct member *m = member_in_turn(g, from, i);
+
+		if (m->n_votes > 0 && !put_votes_of_others(g, now, &part, m))
 			break;
+	}
 	if (!message_end(&part, begun) || part.p == begun + MESSAGE_TLV_HEAD)
 		return;
 	w->p = part.p;
@@ -117,17 +130,17 @@ static bool put_death(struct wire_writer *w, const struct member *m)
 /* The accused itself comes first. */
 static void put_deaths(struct gossip *g, struct wire_writer *w, const struct member *to)
 {
+	size_t from = g->deaths_turn % g->n_members, put;
 	uint8_t *begun;
-	size_t put;
 
 	if (message_room(w) < MESSAGE_TLV_HEAD + MESSAGE_CLAIM_BYTES)
 		return;
 	begun = message_begin(w, MESSAGE_DEATHS);
 	put = put_death(w, to);
 	for (size_t i = 0; i < g->n_members && put < DEATHS_AT_ONCE; i++) {
-		const struct member *m = g->members[(g->deaths_turn + i) % g->n_members];
+		const struct member *m = member_in_turn(g, from, i);
 
-		if (m != to)
+		if (m != to && (m->status == MEMBER_DEAD || m->doubted))
 			put += put_death(w, m);
 	}
 	if (put == DEATHS_AT_ONCE)
@@ -289,13 +302,24 @@ static void measure(struct member *m, const struct message_beat *b)
 	m->rtt_us = m->rtt_us < 0 ? round : m->rtt_us + ((int64_t)round - m->rtt_us) / 8;
 }
 
+/* While many nodes change, the hashes of all neighbours differ all the time, and each would send the same. So the larger
+ * the cluster, the more they take turns, until it is about one a beat. */
+static uint32_t repair_wait_ms(const struct gossip *g)
+{
+	uint32_t beats = (uint32_t)g->n_alive / REPAIR_NODES_A_BEAT;
+
+	return (beats < 2 ? 2 : beats > 2 * RINGS ? 2 * RINGS : beats) * g->beat_us / 1000;
+}
+
 static void repair_begin(struct gossip *g, struct mono now, struct member *m, struct repair *r)
 {
 	r->differs_since = now;
-	r->wait_ms = 2 * g->beat_us / 1000;
-	r->next = passed(m->session_at, now, 4 * (uint64_t)g->beat_us)
-			  ? mono_add_ms(now, r->wait_ms * 3 / 4)
-			  : now;
+	r->wait_ms = repair_wait_ms(g);
+	r->next = mono_add_ms(now, g->beat_us * 3 / 2000);
+	if (is_large(g))
+		r->next = mono_add_ms(r->next, prng_below(&g->prng, r->wait_ms));
+	else if (!passed(m->session_at, now, 4 * (uint64_t)g->beat_us))
+		r->next = now;
 }
 
 /* Equal hashes end a repair; others begin one, unless what is missing is still on its way. Half of the tries fail where
@@ -317,25 +341,32 @@ static bool repair_is_due(struct gossip *g, struct mono now, struct member *m,
 	if (r->tried[0] != hashes[0] || r->tried[1] != hashes[1]) {
 		memcpy(r->tried, hashes, sizeof(r->tried));
 		r->tries = 0;
-		r->wait_ms = 2 * g->beat_us / 1000;
+		r->wait_ms = repair_wait_ms(g);
 	}
 	r->next = mono_add_ms(now, r->wait_ms);
 	if (r->tries < REPAIR_TRIES)
 		r->tries++;
-	else if (r->wait_ms < REPAIR_BEATS_MAX * g->beat_us / 1000)
+	else if (2 * r->wait_ms <= REPAIR_BEATS_MAX * g->beat_us / 1000)
 		r->wait_ms *= 2;
 	return true;
 }
 
+/* Every member exchanges beats with a new node, and with one that is called dead. If each of a hundred brought it up to date,
+ * it would fall silent under that: its neighbours do. Who beats here by mistake is told who the members are. */
 static void compare_hashes(
 	struct gossip *g, struct gossip_time t, struct member *m, const struct message_beat *b)
 {
 	const uint64_t members[2] = {member_table_hash(g), b->members};
 	const uint64_t records[2] = {records_hash(g->records), b->records};
 	const uint64_t items[2] = {items_hash(g->items), b->items};
+	bool left_to_others = is_large(g) && !m->is_neighbour;
 
+	if (left_to_others && m->status == MEMBER_DEAD)
+		return;
 	if (repair_is_due(g, t.now, m, REPAIR_MEMBERS, members))
 		summary_send(g, m);
+	if (left_to_others)
+		return;
 	if (repair_is_due(g, t.now, m, REPAIR_RECORDS, records))
 		share_send_digest(g, m);
 	if (repair_is_due(g, t.now, m, REPAIR_ITEMS, items))

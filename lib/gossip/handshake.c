@@ -285,16 +285,24 @@ static size_t count_dead(const struct gossip *g)
 	return n;
 }
 
+/* Who is called dead and lives has to answer all who ask: a hundred together do so as often as nine would. */
+static uint64_t probe_ms(const struct gossip *g, size_t dead)
+{
+	uint64_t each = dead * PROBE_EACH_MS, least = PROBE_BEATS * g->beat_us / 1000;
+
+	if (is_large(g))
+		least = least * g->n_alive / FULL_MESH;
+	return each > least ? each : least;
+}
+
 /* The dead are asked whether they live, for ever; the living with whom there is no session yet, for one. Neighbours
  * need no asking: their beats do that. */
 static void ask_member(struct gossip *g, struct gossip_time t, struct member *m, size_t dead)
 {
-	uint64_t each = dead * PROBE_EACH_MS, least = PROBE_BEATS * g->beat_us / 1000;
-
 	if (!mono_reached(t.now, m->probe_at))
 		return;
 	if (m->status == MEMBER_DEAD) {
-		m->probe_at = mono_add_us(t.now, jittered_us(g, each > least ? each : least));
+		m->probe_at = mono_add_us(t.now, jittered_us(g, probe_ms(g, dead)));
 		m->beat_due = m->probe_due = true;
 		return;
 	}

@@ -287,7 +287,7 @@ static bool all_know(struct gossip *g)
 void spread_choose_news(struct gossip *g)
 {
 	bool is_told = all_know(g);
-	size_t chosen = 0;
+	size_t from = g->news_turn % g->n_members, chosen = 0;
 
 	for (size_t i = 0; i < g->n_members; i++) {
 		g->members[i]->is_news = false;
@@ -295,7 +295,7 @@ void spread_choose_news(struct gossip *g)
 			g->members[i]->news_left = 0;
 	}
 	for (size_t i = 0; i < g->n_members && chosen < NEWS_AT_ONCE; i++) {
-		struct member *m = g->members[(g->news_turn + i) % g->n_members];
+		struct member *m = member_in_turn(g, from, i);
 
 		if (m->news_left == 0)
 			continue;

@@ -41,10 +41,24 @@ struct repair {
 enum repair_kind { REPAIR_MEMBERS, REPAIR_RECORDS, REPAIR_ITEMS, REPAIRS };
 
 struct member {
-	/* what is known of it, by anyone */
-	uint64_t id, epoch;
-	uint32_t incarnation;
+	/* what each round of beats looks at of every member, and finds in no cache: together, so that it is fetched once */
+	uint64_t id;
 	enum member_status status;
+	bool dead_here; /* a verdict while we heard nobody: not told, undone by hearing it */
+	bool doubted; /* others say that it is dead in this incarnation; told, believed if it stays silent */
+	bool voted;	  /* our vote stands against it */
+	bool has_session; /* in its epoch */
+	bool is_neighbour;
+	bool beat_due, tell_due;
+	bool is_news;		/* in this round of beats */
+	unsigned int news_left; /* beats */
+	size_t n_votes;
+	struct mono sign_at; /* when anybody last heard it */
+	struct mono probe_at;
+
+	/* what is known of it, by anyone */
+	uint64_t epoch;
+	uint32_t incarnation;
 	struct mono since;
 	struct gossip_addr addr;
 	bool balancer;
@@ -53,11 +67,9 @@ struct member {
 	uint64_t place[RINGS]; /* in each ring */
 
 	/* packets from it */
-	bool has_session; /* in its epoch */
 	struct replay window;
 	struct mono session_at, epoch_at;
 	struct mono heard_at;	 /* 0: never */
-	struct mono sign_at;	 /* when anybody last heard it */
 	struct mono hears_us_at; /* when it last heard us, by its own word, or may have done so */
 	struct mono reached_at;	 /* when it surely heard us; 0: never */
 	uint32_t its_stamp;
@@ -70,30 +82,22 @@ struct member {
 	uint32_t answered; /* packets, since answered_since */
 
 	/* the link between it and us */
-	bool is_neighbour;
 	struct mono neighbour_since;
 	bool lifeline_wanted, lifeline_open;
 	struct mono lifeline_ended_at; /* 0: it stands, or its end was not the node's */
-	bool voted;		       /* our vote stands against it */
 
 	/* what others say against it */
 	struct vote votes[MESSAGE_VOTERS_MAX];
-	size_t n_votes;
-	struct mono spoke_at; /* its own last beat, which had all its votes */
-	bool dead_here;	      /* a verdict while we heard nobody: not told, undone by hearing it */
+	struct mono spoke_at;	     /* its own last beat, which had all its votes */
 	struct mono contested_until; /* somebody says that the dead lives: our vote stands on */
-	bool doubted; /* others say that it is dead in this incarnation; told, believed if it stays silent */
 	struct mono doubted_at;
 	uint32_t doubted_incarnation;
 	enum gossip_state shown; /* in the last event */
 
 	/* what it is sent */
 	uint64_t sequence; /* of the last packet to it */
-	bool beat_due, probe_due, tell_due;
-	bool beat_may_wait;
-	struct mono told_at, probe_at;
-	unsigned int news_left; /* beats */
-	bool is_news;		/* in this round of beats */
+	bool probe_due, beat_may_wait;
+	struct mono told_at;
 	struct repair repairs[REPAIRS];
 };
 
@@ -232,6 +236,18 @@ static inline bool is_set(struct mono t)
 static inline bool passed(struct mono a, struct mono now, uint64_t us)
 {
 	return now.us >= a.us && now.us - a.us >= us;
+}
+
+/* Not everybody observes everybody. */
+static inline bool is_large(const struct gossip *g)
+{
+	return g->n_alive > FULL_MESH;
+}
+
+/* The i-th member of a walk that begins at `from` and goes round; both are below n_members. */
+static inline struct member *member_in_turn(const struct gossip *g, size_t from, size_t i)
+{
+	return g->members[from + i < g->n_members ? from + i : from + i - g->n_members];
 }
 
 /* So many beats as soon as they may be sent. */

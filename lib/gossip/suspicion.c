@@ -72,7 +72,7 @@ static bool may_judge(const struct gossip *g, struct mono now, const struct memb
 		return true;
 	if (o->voted)
 		return false;
-	if (g->n_alive <= FULL_MESH)
+	if (!is_large(g))
 		return true;
 	for (size_t i = 0; i < o->n_votes; i++)
 		fresh += suspicion_vote_is_fresh(g, now, &o->votes[i]);
@@ -173,6 +173,13 @@ static void take_vote(
 	member_show(g, now, m);
 }
 
+/* Nobody knows how long a packet was on its way, so each hop makes a vote older (as InfTransDelay does in RFC 2328). Without
+ * that, one that has ended here comes back a moment younger, is news again, and goes round for seconds. */
+static uint64_t relayed_age_us(const struct gossip *g, const struct message_vote *v)
+{
+	return (uint64_t)v->age_ms * 1000 + g->beat_us / 2;
+}
+
 /* Ages count from when the packet came, not from when it was read: else a vote that is passed on would get younger each
  * time it waits for its reader, and live for ever. */
 void suspicion_vote(
@@ -185,7 +192,7 @@ void suspicion_vote(
 		return;
 	for (size_t i = 0; i < v->n; i++) {
 		const struct member *voter = member_find(g, v->votes[i].voter);
-		uint64_t age_us = voter == from ? 0 : (uint64_t)v->votes[i].age_ms * 1000;
+		uint64_t age_us = voter == from ? 0 : relayed_age_us(g, &v->votes[i]);
 		struct mono said_at = {came_us > age_us ? came_us - age_us : 1};
 
 		if (!voter || voter == g->self || voter == m || voter->status != MEMBER_ALIVE)

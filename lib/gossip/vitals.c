@@ -32,14 +32,14 @@ void vitals_next_turn(struct gossip *g, struct mono now)
 
 void vitals_put(struct gossip *g, struct mono now, struct wire_writer *w)
 {
-	size_t n = turn(g);
+	size_t from = g->vitals_turn % g->n_members, n = turn(g);
 	uint8_t *begun;
 
 	if (!are_used(g) || message_room(w) < MESSAGE_TLV_HEAD + n * MESSAGE_SIGN_BYTES)
 		return;
 	begun = message_begin(w, MESSAGE_VITALS);
 	for (size_t i = 0; i < n && i < g->n_members; i++) {
-		const struct member *m = g->members[(g->vitals_turn + i) % g->n_members];
+		const struct member *m = member_in_turn(g, from, i);
 		uint64_t age_us = mono_diff_us(m->sign_at, now);
 
 		if (m == g->self || m->status != MEMBER_ALIVE)

@@ -1,0 +1,168 @@
+/* One balancer among a hundred, of which the test plays the others: doc/decisions/021. */
+#include "elect/private.h"
+
+#include <criterion/criterion.h>
+
+enum { OTHERS = 99, SELF = 1000, BEAT_MS = 50, SILENT_MS = 600 };
+
+static struct elect *e;
+static struct mono now = {1000000};
+static unsigned questions[OTHERS + 1]; /* by id */
+
+static struct elect_addr addr_of(unsigned id)
+{
+	return (struct elect_addr){.ip = {[14] = (uint8_t)(id >> 8), (uint8_t)id}, .port = 7946};
+}
+
+static void make(void)
+{
+	static const struct elect_vip vip = {.ip = {1}};
+	const struct elect_config config = {.id = SELF,
+		.name = "self",
+		.addr = addr_of(SELF),
+		.rule = ELECT_MAJORITY,
+		.beat_ms = BEAT_MS,
+		.silent_ms = SILENT_MS,
+		.vips = &vip,
+		.n_vips = 1};
+
+	e = elect_new(&config, now);
+	cr_assert_not_null(e);
+}
+
+static void end(void)
+{
+	elect_free(e);
+}
+
+TestSuite(many, .init = make, .fini = end);
+
+static void hear(unsigned first, unsigned last)
+{
+	for (unsigned id = first; id <= last; id++)
+		elect_member(e, now,
+			&(struct elect_member){.id = id,
+				.name = "other",
+				.addr = addr_of(id),
+				.state = ELECT_ALIVE,
+				.balancer = true,
+				.role_known = true});
+}
+
+/* How many questions went out; then a beat passes. */
+static unsigned beat(void)
+{
+	struct elect_event event;
+	unsigned n = 0;
+
+	elect_tick(e, now);
+	while (elect_next(e, now, &event)) {
+		if (event.kind != ELECT_SEND || event.message != ELECT_SYNC)
+			continue;
+		questions[event.node]++;
+		n++;
+	}
+	now = mono_add_ms(now, BEAT_MS);
+	return n;
+}
+
+static unsigned beats(unsigned n)
+{
+	unsigned sum = 0;
+
+	while (n-- > 0)
+		sum += beat();
+	return sum;
+}
+
+/* They answer, and are fit. */
+static void answer(unsigned first, unsigned last)
+{
+	for (unsigned id = first; id <= last; id++)
+		elect_find(e, id)->answered = elect_find(e, id)->fit = true;
+}
+
+static void taken_in_elsewhere(unsigned id)
+{
+	struct elect_addr addr = addr_of(id);
+
+	elect_take_peer_item(e, now, &addr, ELECT_GONE);
+}
+
+Test(many, all_are_asked_at_once_and_again_in_turns)
+{
+	hear(1, OTHERS);
+	elect_start(e, now);
+	cr_expect_eq(beat(), OTHERS);
+	for (int i = 0; i < 7; i++)
+		cr_expect_eq(beat(), 16);
+	for (unsigned id = 1; id <= OTHERS; id++)
+		cr_expect_geq(questions[id], 2, "node %u", id);
+}
+
+/* An owner renews no lease meanwhile. */
+Test(many, one_lost_question_costs_one_beat)
+{
+	hear(1, OTHERS);
+	elect_start(e, now);
+	beat();
+	answer(1, OTHERS - 1);
+	cr_expect_eq(beat(), 1);
+}
+
+Test(many, who_is_heard_later_does_not_wait_for_a_turn)
+{
+	hear(1, 50);
+	elect_start(e, now);
+	beat();
+	hear(51, OTHERS);
+	beats(2);
+	for (unsigned id = 51; id <= OTHERS; id++)
+		cr_expect_geq(questions[id], 1, "node %u", id);
+}
+
+/* In sync with two whose turn comes first. */
+static void be_the_third(void)
+{
+	hear(1, 2);
+	elect_start(e, now);
+	beat();
+	answer(1, 2);
+	beat();
+	cr_assert(elect_may_renew(e));
+}
+
+Test(many, new_ones_that_keep_coming_are_left_to_who_takes_them_in)
+{
+	be_the_third();
+	hear(3, 3);
+	for (unsigned id = 3; id < 13; id++) {
+		hear(id + 1, id + 1);
+		taken_in_elsewhere(id);
+		cr_assert_eq(beats(SILENT_MS / BEAT_MS), 0, "node %u", id);
+	}
+	cr_expect_gt(beats(2 * SILENT_MS / BEAT_MS), 0, "nobody took the last one in");
+}
+
+/* So it is for who has just come himself: all that his file does not name are being taken in. */
+Test(many, those_that_are_being_taken_in_have_their_turns_too)
+{
+	be_the_third();
+	hear(3, 11);
+	answer(3, 10);
+	for (unsigned id = 3; id <= 10; id++)
+		taken_in_elsewhere(id);
+	cr_expect_eq(beats(9 * SILENT_MS / BEAT_MS), 0);
+	cr_expect_gt(beats(2 * SILENT_MS / BEAT_MS), 0);
+}
+
+Test(many, a_full_table_of_peers_finds_each_and_no_other)
+{
+	for (unsigned id = 1; id <= PEERS_MAX + 1; id++)
+		taken_in_elsewhere(id);
+	for (unsigned id = 1; id <= 4 * PEERS_MAX; id++) {
+		struct elect_addr addr = addr_of(id);
+
+		cr_expect_eq(elect_peer_at(e, &addr), id <= PEERS_MAX ? &e->peers[id - 1] : NULL);
+	}
+}

@@ -181,7 +181,7 @@ static void receive_waiting(struct cluster *cl)
 
 	if (!cl->socket || cl->settling)
 		return;
-	if (cluster_socket_receive(cl->socket, CLUSTER_SOCKET_WAITING, on_datagram, cl))
+	if (cluster_socket_receive(cl->socket, CLUSTER_SOCKET_WAITING, mono_now(), on_datagram, cl))
 		evtimer_add(cl->flooded, &next_turn);
 }
 
@@ -192,7 +192,7 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	receive_waiting(cl);
-	cluster_socket_receive(cl->socket, CLUSTER_SOCKET_PROMPT, on_datagram, cl);
+	cluster_socket_receive(cl->socket, CLUSTER_SOCKET_PROMPT, mono_now(), on_datagram, cl);
 	arm(cl);
 }
 

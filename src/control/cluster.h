@@ -251,7 +251,7 @@ enum cluster_refusal {
 	CLUSTER_REFUSED_SESSION, /* of an epoch that was challenged first */
 	CLUSTER_REFUSED_MALFORMED,
 	CLUSTER_REFUSED_FULL,	  /* a member, record or item that found no room */
-	CLUSTER_REFUSED_OVERLOAD, /* dropped by the kernel: its buffer was full */
+	CLUSTER_REFUSED_OVERLOAD, /* dropped unread: more came than could be read */
 	CLUSTER_REFUSALS
 };
 

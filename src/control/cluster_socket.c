@@ -20,10 +20,13 @@ enum {
 	ROOM = 1536, /* a byte more than the longest datagram would do: longer ones are refused as such */
 	BUFFER = 4 << 20,
 	BACKLOG = 128,
+	SHED_BATCHES = 512, /* more than the buffer holds, and an end for who floods it */
 };
 
 struct cluster_socket {
 	int fds[CLUSTER_SOCKET_FDS];
+	struct mono shed_at[CLUSTER_SOCKET_FDS]; /* 0: it was read to its end the last time */
+	uint64_t shed;
 	struct mmsghdr messages[BATCH];
 	struct iovec pieces[BATCH];
 	struct sockaddr_storage from[BATCH];
@@ -182,8 +185,26 @@ static unsigned receive_batch(struct cluster_socket *s, int fd)
 	return n > 0 ? (unsigned)n : 0;
 }
 
-bool cluster_socket_receive(
-	struct cluster_socket *s, enum cluster_socket_which which, cluster_socket_cb *cb, void *arg)
+/* A queue that stands is only delay (as in CoDel, RFC 8289): challenges are answered when their nonces have ended, and are
+ * asked again, for ever. What is lost is repaired. */
+static void shed_if_standing(
+	struct cluster_socket *s, enum cluster_socket_which which, struct mono now)
+{
+	unsigned n = BATCH;
+
+	if (s->shed_at[which].us == 0)
+		s->shed_at[which] = mono_add_ms(now, CLUSTER_SOCKET_BEHIND_MS);
+	if (!mono_reached(now, s->shed_at[which]))
+		return;
+	s->shed_at[which].us = 0;
+	for (unsigned batch = 0; batch < SHED_BATCHES && n == BATCH; batch++) {
+		n = receive_batch(s, s->fds[which]);
+		s->shed += n;
+	}
+}
+
+bool cluster_socket_receive(struct cluster_socket *s, enum cluster_socket_which which,
+	struct mono now, cluster_socket_cb *cb, void *arg)
 {
 	unsigned n = BATCH;
 
@@ -196,6 +217,10 @@ bool cluster_socket_receive(
 			cb(arg, &from, span_of(s->room[i], s->messages[i].msg_len));
 		}
 	}
+	if (n == BATCH)
+		shed_if_standing(s, which, now);
+	else
+		s->shed_at[which].us = 0;
 	return n == BATCH;
 }
 
@@ -212,7 +237,7 @@ bool cluster_socket_send(
 
 uint64_t cluster_socket_dropped(const struct cluster_socket *s)
 {
-	uint64_t dropped = 0;
+	uint64_t dropped = s->shed;
 
 	for (unsigned i = 0; i < CLUSTER_SOCKET_FDS; i++) {
 		uint32_t memory[SK_MEMINFO_VARS] = {0};

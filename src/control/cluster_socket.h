@@ -7,12 +7,16 @@
 #ifndef CONTROL_CLUSTER_SOCKET_H
 #define CONTROL_CLUSTER_SOCKET_H
 
+#include "base/mono.h"
 #include "base/span.h"
 #include "net/addr.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+/* Half of what the nonce of a challenge lives at least. */
+enum { CLUSTER_SOCKET_BEHIND_MS = 500 };
 
 struct cluster_socket;
 
@@ -30,10 +34,11 @@ int cluster_socket_tcp(const struct addr *at, const char **ret_what);
 struct cluster_socket *cluster_socket_new(const int fds[CLUSTER_SOCKET_FDS]);
 void cluster_socket_free(struct cluster_socket *s); /* NULL is allowed */
 
-/* Gives each datagram that is there to `cb`, a few hundred at most. True: there may be more. */
+/* Gives each datagram that is there to `cb`, a few hundred at most. True: there may be more. Where the end was not reached
+ * for CLUSTER_SOCKET_BEHIND_MS, the rest is dropped. */
 typedef void cluster_socket_cb(void *arg, const struct addr *from, struct span datagram);
 bool cluster_socket_receive(struct cluster_socket *s, enum cluster_socket_which which,
-	cluster_socket_cb *cb, void *arg);
+	struct mono now, cluster_socket_cb *cb, void *arg);
 
 /* False: not sent. To the cluster that is a datagram lost on its way, whatever the reason. `reached`: what was sent there
  * lately has arrived, which spares the kernel to ask for the hardware address again, and to lose what it sends meanwhile
@@ -41,7 +46,7 @@ bool cluster_socket_receive(struct cluster_socket *s, enum cluster_socket_which 
 bool cluster_socket_send(
 	struct cluster_socket *s, const struct addr *to, struct span datagram, bool reached);
 
-/* Datagrams that the kernel dropped since the socket was opened, its buffer being full. */
+/* Datagrams dropped since the socket was opened: by the kernel, its buffer being full, or for a queue that stood. */
 uint64_t cluster_socket_dropped(const struct cluster_socket *s);
 
 #endif

@@ -11,6 +11,7 @@
 static struct cluster_socket *sockets;
 static int fds[CLUSTER_SOCKET_FDS];
 static struct addr at;
+static struct mono now = {1};
 static unsigned got;
 
 /* On a port that was free a moment ago. */
@@ -65,7 +66,8 @@ Test(cluster_socket, what_may_wait_wakes_nobody_and_is_read_all_the_same)
 	for (int i = 0; i < 40; i++)
 		send_with(SEAL_FLAG_MAY_WAIT);
 	cr_assert_not(wakes(CLUSTER_SOCKET_PROMPT));
-	cr_assert_not(cluster_socket_receive(sockets, CLUSTER_SOCKET_WAITING, on_datagram, NULL));
+	cr_assert_not(
+		cluster_socket_receive(sockets, CLUSTER_SOCKET_WAITING, now, on_datagram, NULL));
 	cr_assert_eq(got, 40 * (SEAL_HEADER + SEAL_TAG));
 }
 
@@ -77,7 +79,7 @@ Test(cluster_socket, everything_else_wakes)
 	cr_assert_not(wakes(CLUSTER_SOCKET_WAITING));
 	cr_assert(cluster_socket_send(sockets, &at, span_str("?"), false));
 	cr_assert_not(wakes(CLUSTER_SOCKET_WAITING));
-	cluster_socket_receive(sockets, CLUSTER_SOCKET_PROMPT, on_datagram, NULL);
+	cluster_socket_receive(sockets, CLUSTER_SOCKET_PROMPT, now, on_datagram, NULL);
 	cr_assert_eq(got, 40 * (SEAL_HEADER + SEAL_TAG) + 1);
 }
 
@@ -85,9 +87,38 @@ Test(cluster_socket, a_flood_of_what_may_wait_is_taken_in_turns)
 {
 	for (int i = 0; i < 130; i++)
 		send_with(SEAL_FLAG_MAY_WAIT);
-	cr_assert(cluster_socket_receive(sockets, CLUSTER_SOCKET_WAITING, on_datagram, NULL));
-	cr_assert_not(cluster_socket_receive(sockets, CLUSTER_SOCKET_WAITING, on_datagram, NULL));
+	cr_assert(cluster_socket_receive(sockets, CLUSTER_SOCKET_WAITING, now, on_datagram, NULL));
+	cr_assert_not(
+		cluster_socket_receive(sockets, CLUSTER_SOCKET_WAITING, now, on_datagram, NULL));
 	cr_assert_eq(got, 130 * (SEAL_HEADER + SEAL_TAG));
+}
+
+/* Two more come than a turn takes. */
+static void fall_behind(uint64_t after_ms)
+{
+	now = mono_add_ms(now, after_ms);
+	for (int i = 0; i < 130; i++)
+		send_with(0);
+	cluster_socket_receive(sockets, CLUSTER_SOCKET_PROMPT, now, on_datagram, NULL);
+}
+
+Test(cluster_socket, a_queue_that_stands_is_dropped_and_counted)
+{
+	fall_behind(0);
+	fall_behind(CLUSTER_SOCKET_BEHIND_MS - 1);
+	cr_assert_eq(cluster_socket_dropped(sockets), 0);
+	fall_behind(1);
+	cr_assert_eq(cluster_socket_dropped(sockets), 6);
+	cr_assert_not(wakes(CLUSTER_SOCKET_PROMPT));
+}
+
+Test(cluster_socket, bursts_that_are_read_to_their_end_lose_nothing)
+{
+	for (int i = 0; i < 3; i++) {
+		fall_behind(CLUSTER_SOCKET_BEHIND_MS);
+		cluster_socket_receive(sockets, CLUSTER_SOCKET_PROMPT, now, on_datagram, NULL);
+	}
+	cr_assert_eq(got, 3 * 130 * (SEAL_HEADER + SEAL_TAG));
 }
 
 Test(cluster_socket, a_port_that_is_taken_is_refused)

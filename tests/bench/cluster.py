@@ -35,7 +35,7 @@ def arguments():
 
 
 ROW_NAMES = ["calm", "kill", "cut", "silence", "stop", "move", "answerers", "detect-3", "detect-20", "detect-100", "loss-2",
-             "loss-3", "loss-5", "quiet-3", "quiet-20", "quiet-100", "forged", "flooded", "admin"]
+             "loss-3", "loss-5", "quiet-3", "quiet-20", "quiet-100", "forged", "flooded", "admin", "start-100"]
 
 
 class Bench:
@@ -160,30 +160,22 @@ class Bench:
                 peer.kill(dead)
                 killed.append(max(peer.told_dead(n, dead, at) for n in others) - at)
                 peer.restart(dead)
-        self.add_detected(peer, balancers, goal, silent, killed)
-
-    def detect_once(self, peer, balancers, goal):
-        """Of a hundred on one machine, each time anew: who comes back to them takes more processors than it has, and so do
-        a hundred who say at once that they leave."""
-        silent, killed = [], []
-        for _ in range(self.options.trials):
-            with self.town(peer, balancers) as town:
-                left = list(town.names)
-                for samples, fault in ((silent, lambda dead: town.weather.cut((dead, "*"), ("*", dead))), (killed, peer.kill)):
-                    dead = left.pop(random.randrange(len(left)))
-                    time.sleep(random.uniform(0.9, 1))
-                    at = time.time()
-                    fault(dead)
-                    samples.append(max(peer.told_dead(n, dead, at) for n in left) - at)
-                for name in town.names:
-                    peer.kill(name)
-        self.add_detected(peer, balancers, goal, silent, killed)
-
-    def add_detected(self, peer, balancers, goal, silent, killed):
         self.table.add(f"a host is dead, all of {balancers} know after", "ms", goal, peer.name,
                        [s * 1000 for s in silent or killed])
         self.table.add(f"a process is killed, all of {balancers} know after", "ms", None, peer.name,
                        [s * 1000 for s in killed])
+
+    def crowd(self, peer, balancers):
+        """All begin at once, on processors that are too few for that: whether they calm down again."""
+        from town import Town
+        samples = []
+        for _ in range(self.options.trials):
+            with Town(Path(tempfile.mkdtemp(dir=self.folder)), balancers) as town:
+                at = time.monotonic()
+                town.start(profile=peer.profile)
+                town.wait_owner()
+                samples.append(time.monotonic() - at)
+        self.table.add(f"{balancers} begin at once, all know each other after", "s", None, peer.name, samples)
 
     # --- how steady ---
 
@@ -360,12 +352,13 @@ def rows(bench):
         ("stop", movers, bench.stop), ("move", ours, bench.move), ("answerers", movers, bench.answerers),
         ("detect-3", knowers, lambda p: bench.detect(p, 3, Goal(None, 340))),
         ("detect-20", knowers, lambda p: bench.detect(p, 20, Goal(None, 340))),
-        ("detect-100", ours, lambda p: bench.detect_once(p.slower(), 100, Goal(None, 700))),
+        ("detect-100", ours, lambda p: bench.detect(p.slower(), 100, Goal(None, 700))),
         *((f"loss-{n}", lambda p: True, lambda p, n=n: bench.loss(p, n)) for n in (2, 3, 5)),
         ("quiet-3", lambda p: True, lambda p: bench.quiet(p, 3, 16, 0.3)),
         ("quiet-20", knowers, lambda p: bench.quiet(p, 20, 70, 0.7)),
         ("quiet-100", ours, lambda p: bench.quiet(p.slower(), 100, 40, 0.5)),
         ("forged", ours, bench.forged), ("flooded", ours, bench.flooded), ("admin", ours, bench.admin),
+        ("start-100", ours, lambda p: bench.crowd(p.slower(), 100)),
     ]
 
 

@@ -77,7 +77,7 @@ class Aegislb:
         return None
 
     def start(self, town):
-        """A hundred that begin at once would keep each other from the machine's processors, and call each other dead."""
+        """Ten by ten: a hundred that begin at once keep each other from the machine's processors for a while."""
         self.town = town
         for i in range(0, len(town.names), 10):
             for name in town.names[i:i + 10]:

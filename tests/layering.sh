@@ -46,7 +46,7 @@ layers='
 	config
 	tls log
 '
-max_files=44
+max_files=42
 
 # These folders of lib make no system calls: time, packets and randomness are passed in as arguments.
 pure='sni proxyproto hostmatch http balance health prefixset ratelimit wheel ring expo gossip elect traefik'

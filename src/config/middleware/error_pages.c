@@ -1,7 +1,7 @@
 /* Reads an entry of `error_pages`. */
 #include "config/middleware/internal.h"
+#include "config/middleware/response.h"
 #include "config/schema/listener.h"
-#include "config/schema/response.h"
 #include "config/value.h"
 
 #include <errno.h>

@@ -1,11 +1,11 @@
 #include "config/middleware/group.h"
 
+#include "config/middleware/auth.h"
+#include "config/middleware/compress.h"
 #include "config/middleware/internal.h"
+#include "config/middleware/rate_limit.h"
 #include "config/reader/nearest.h"
 #include "config/schema/address.h"
-#include "config/schema/auth.h"
-#include "config/schema/compress.h"
-#include "config/schema/rate_limit.h"
 #include "config/users.h"
 
 enum { NAMED_MAX = 1024, ERROR_PAGES_MAX = 32 };

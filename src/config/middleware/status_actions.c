@@ -1,8 +1,8 @@
 #include "config/middleware/status_actions.h"
 
 #include "base/hostname.h"
+#include "config/middleware/auth.h"
 #include "config/middleware/internal.h"
-#include "config/schema/auth.h"
 
 #include <string.h>
 

@@ -2,11 +2,11 @@
 #include "config/schema/acme.h"
 
 #include "config/middleware/group.h"
+#include "config/middleware/response.h"
 #include "config/routing/keys.h"
 #include "config/schema/address.h"
 #include "config/schema/hosts.h"
 #include "config/schema/listener.h"
-#include "config/schema/response.h"
 #include "config/schema/tls.h"
 #include "config/value.h"
 #include "http/authority.h"

@@ -1,4 +1,4 @@
-#include "config/schema/auth.h"
+#include "config/middleware/auth.h"
 
 #include "config/middleware/group.h"
 #include "config/users.h"

@@ -1,4 +1,4 @@
-#include "config/schema/rate_limit.h"
+#include "config/middleware/rate_limit.h"
 
 #include "config/schema/redis.h"
 #include "config/value.h"

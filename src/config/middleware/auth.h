@@ -1,6 +1,6 @@
 /* Reads a route's `auth` group (HTTP basic authentication). */
-#ifndef CONFIG_SCHEMA_AUTH_H
-#define CONFIG_SCHEMA_AUTH_H
+#ifndef CONFIG_MIDDLEWARE_AUTH_H
+#define CONFIG_MIDDLEWARE_AUTH_H
 
 #include "config/config.h"
 #include "config/reader/keys.h"

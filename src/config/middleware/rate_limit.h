@@ -1,6 +1,6 @@
 /* Reads a route's rate limit on requests. */
-#ifndef CONFIG_SCHEMA_RATE_LIMIT_H
-#define CONFIG_SCHEMA_RATE_LIMIT_H
+#ifndef CONFIG_MIDDLEWARE_RATE_LIMIT_H
+#define CONFIG_MIDDLEWARE_RATE_LIMIT_H
 
 #include "config/config.h"
 #include "config/reader/keys.h"

@@ -1,6 +1,6 @@
 /* Reads a route's `compress`, which is a boolean or a group. */
-#ifndef CONFIG_SCHEMA_COMPRESS_H
-#define CONFIG_SCHEMA_COMPRESS_H
+#ifndef CONFIG_MIDDLEWARE_COMPRESS_H
+#define CONFIG_MIDDLEWARE_COMPRESS_H
 
 #include "config/config.h"
 #include "config/reader/keys.h"

@@ -1,6 +1,6 @@
 /* Reads the status and media type of a configured response. */
-#ifndef CONFIG_SCHEMA_RESPONSE_H
-#define CONFIG_SCHEMA_RESPONSE_H
+#ifndef CONFIG_MIDDLEWARE_RESPONSE_H
+#define CONFIG_MIDDLEWARE_RESPONSE_H
 
 #include "config/reader/keys.h"
 

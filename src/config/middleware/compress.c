@@ -1,4 +1,4 @@
-#include "config/schema/compress.h"
+#include "config/middleware/compress.h"
 
 #include "http/bytes.h"
 

@@ -1,4 +1,4 @@
-#include "config/schema/response.h"
+#include "config/middleware/response.h"
 
 #include "http/bytes.h"
 

@@ -94,12 +94,12 @@ void format_printable(char *to, size_t size, const char *text)
 
 json_t *schedule_json(const struct schedule *s)
 {
-	return json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:b,s:b,s:s}", "updated_ms",
+	return json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:b,s:b,s:s}", "updated_ms",
 		(json_int_t)s->updated_ms, "renew_at", (json_int_t)s->renew_at, "ask_at",
 		(json_int_t)s->ask_at, "retry_at", (json_int_t)s->retry_at, "hold_until",
 		(json_int_t)s->hold_until, "failing_since", (json_int_t)s->failing_since,
-		"attempts", (json_int_t)s->attempts, "running", s->is_running, "forced",
-		s->is_forced, "error", s->error);
+		"attempts", (json_int_t)s->attempts, "faults", (json_int_t)s->faults, "running",
+		s->is_running, "forced", s->is_forced, "error", s->error);
 }
 
 void schedule_read(const json_t *json, struct schedule *ret)
@@ -112,6 +112,7 @@ void schedule_read(const json_t *json, struct schedule *ret)
 		.hold_until = format_number(json, "hold_until"),
 		.failing_since = format_number(json, "failing_since"),
 		.attempts = (uint32_t)(format_number(json, "attempts") & INT32_MAX),
+		.faults = (uint32_t)(format_number(json, "faults") & INT32_MAX),
 		.is_running = json_is_true(json_object_get(json, "running")),
 		.is_forced = json_is_true(json_object_get(json, "forced")),
 	};

@@ -140,7 +140,8 @@ static void fail(struct job *job, const char *kind, const char *message, int64_t
 			retry_after > ASK_AGAIN_S ? retry_after : ASK_AGAIN_S);
 		log_info("acme", "%s: no renewal information: %s", job->name, text);
 	} else {
-		if (!e->schedule.failing_since)
+		if (!e->schedule.failing_since ||
+			strcmp(e->schedule.error, SCHEDULE_INTERRUPTED) == 0)
 			event_log_add(
 				job->acme->deps.events, "ordering %s failed: %s", job->name, text);
 		schedule_fail(&e->schedule, acme_now_ms(), may_have_issued(job) ? "ca" : kind, text,

@@ -59,11 +59,28 @@ int64_t schedule_next_order(const struct schedule *s, struct schedule_validity v
 	return max(wanted, max(s->retry_at, s->hold_until));
 }
 
+/* Returns the attempts that may have counted against the CA's limits. */
+static uint32_t costly_attempts(const struct schedule *s)
+{
+	return s->attempts > s->faults ? s->attempts - s->faults : 0;
+}
+
+static void set_error(struct schedule *s, int64_t now, const char *message)
+{
+	if (!s->failing_since)
+		s->failing_since = now;
+	snprintf(s->error, sizeof(s->error), "%s", message);
+}
+
 void schedule_start(struct schedule *s, int64_t now_ms)
 {
+	int64_t now = touch(s, now_ms);
+
+	if (s->is_running)
+		set_error(s, now, SCHEDULE_INTERRUPTED);
 	s->attempts++;
 	s->is_running = true;
-	s->retry_at = touch(s, now_ms) + delay(&after_crash, s->attempts);
+	s->retry_at = now + delay(&after_crash, costly_attempts(s));
 }
 
 void schedule_fail(struct schedule *s, int64_t now_ms, const char *kind, const char *message,
@@ -74,10 +91,11 @@ void schedule_fail(struct schedule *s, int64_t now_ms, const char *kind, const c
 	int64_t now = touch(s, now_ms);
 
 	s->is_running = false;
-	s->retry_at = now + delay(is_refusal ? &after_refusal : &after_fault, s->attempts);
-	if (!s->failing_since)
-		s->failing_since = now;
-	snprintf(s->error, sizeof(s->error), "%s", message);
+	if (is_refusal)
+		s->retry_at = now + delay(&after_refusal, costly_attempts(s));
+	else
+		s->retry_at = now + delay(&after_fault, ++s->faults);
+	set_error(s, now, message);
 	if (retry_after > 0)
 		schedule_hold(s, now_ms, retry_after);
 }

@@ -11,6 +11,8 @@
 
 enum { SCHEDULE_ERROR_SIZE = 512 };
 
+#define SCHEDULE_INTERRUPTED "the order was interrupted: its node stopped or became unreachable"
+
 struct schedule {
 	int64_t updated_ms;
 	int64_t renew_at;   /* chosen in the CA's renewal window (ARI) */
@@ -19,6 +21,7 @@ struct schedule {
 	int64_t hold_until; /* the CA's Retry-After */
 	int64_t failing_since;
 	uint32_t attempts; /* orders started since the last success */
+	uint32_t faults;   /* those that failed without counting against the CA's limits */
 	bool is_running;   /* the last attempt has no result, perhaps because its node died */
 	bool is_forced;	   /* the operator asked for a renewal */
 	char error[SCHEDULE_ERROR_SIZE];
@@ -32,7 +35,8 @@ struct schedule_validity {
 /* Returns the time of the next order. It may be in the past. */
 int64_t schedule_next_order(const struct schedule *s, struct schedule_validity v);
 
-/* Records an attempt before it starts, so that a crash cannot skip the backoff. */
+/* Records an attempt before it starts, so that a crash cannot skip the backoff. An earlier attempt
+ * that has no result counts as failed. */
 void schedule_start(struct schedule *s, int64_t now_ms);
 
 /* Records the failure of an attempt. `kind` and `retry_after` come from aegislb-acme. */

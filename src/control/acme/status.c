@@ -61,7 +61,7 @@ void acme_status(const struct acme *a, size_t i, struct acme_status *ret)
 		.failing_since = s->failing_since};
 	ret->failures = s->attempts - (s->attempts > 0 && s->is_running && ret->node);
 	if (s->is_running && !ret->node) {
-		ret->error = "the order was interrupted: its node stopped or became unreachable";
+		ret->error = SCHEDULE_INTERRUPTED;
 		ret->failing_since = s->failing_since ? s->failing_since : s->updated_ms / 1000;
 	}
 	if (ret->error || ret->node)

@@ -65,6 +65,38 @@ Test(schedule, backoff_stays_within_rate_limits)
 	cr_expect_eq(attempts_per_hour("network"), 11);
 }
 
+/* Fails an order that starts at t0, and returns the delay before the next one. */
+static int64_t delay_after(struct schedule *s, const char *kind)
+{
+	schedule_start(s, t0 * 1000);
+	schedule_fail(s, t0 * 1000, kind, "why", 0);
+	return schedule_next_order(s, (struct schedule_validity){0}) - t0;
+}
+
+Test(schedule, outage_neither_lengthens_nor_resets_the_delay_after_a_refusal)
+{
+	struct schedule s = {0};
+
+	for (int i = 0; i < 20; i++)
+		delay_after(&s, "network");
+	cr_expect_eq(delay_after(&s, "validation"), 60);
+	cr_expect_eq(delay_after(&s, "network"), HOUR / 2);
+	cr_expect_eq(delay_after(&s, "validation"), 240);
+}
+
+Test(schedule, orders_that_are_always_interrupted_need_attention)
+{
+	struct schedule s = {0};
+
+	schedule_start(&s, t0 * 1000);
+	cr_expect_not(schedule_needs_attention(&s, valid_for(90), t0 + DAY));
+	schedule_start(&s, (t0 + 5) * 1000);
+	schedule_start(&s, (t0 + 25) * 1000);
+	cr_expect_not(schedule_needs_attention(&s, valid_for(90), t0 + 25));
+	cr_expect(schedule_needs_attention(&s, valid_for(90), t0 + 5 + HOUR));
+	cr_expect_str_eq(s.error, SCHEDULE_INTERRUPTED);
+}
+
 Test(schedule, forced_renewal_skips_the_backoff_but_not_retry_after)
 {
 	struct schedule s = {0};

@@ -58,6 +58,11 @@ static bool parse(struct traffic_update *u, int dir, struct span text)
 	if (renameat(dir, TRAFFIC_FILE, dir, TRAFFIC_FILE ".bad") < 0)
 		return fail(u, errno);
 	memcpy(u->damage, why, sizeof(why));
+	/* As unsaved bytes, the backup survives a failure to write the new file. */
+	traffic_ledger_merge(&u->backup, &u->unsaved);
+	traffic_ledger_release(&u->unsaved);
+	u->unsaved = u->backup;
+	u->backup = (struct traffic_ledger){0};
 	return true;
 }
 
@@ -116,8 +121,11 @@ void traffic_file_update(struct traffic_update *u)
 	u->changed_by_other = !is_same(&now, &u->seen);
 	if ((u->unsaved.n > 0 || u->changed_by_other) && lock(u, dir)) {
 		u->loaded = load(u, dir) && (u->unsaved.n == 0 || save(u, dir));
-		if (u->loaded)
+		if (u->loaded) {
 			u->seen = look(dir);
+			traffic_ledger_release(&u->backup);
+			traffic_ledger_merge(&u->backup, &u->totals);
+		}
 		flock(dir, LOCK_UN); /* a forked child may share the descriptor */
 	}
 	close(dir);

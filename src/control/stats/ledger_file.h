@@ -13,6 +13,7 @@ struct traffic_update {
 	const char *dir;
 	struct traffic_ledger unsaved; /* emptied once it is in the file */
 	struct traffic_ledger totals;  /* the file's content, if `loaded`; the caller releases it */
+	struct traffic_ledger backup;  /* the last good content; the caller releases it */
 	bool loaded;		       /* false after an error, or if the file has not changed */
 	bool changed_by_other;	       /* another process has written the file */
 	struct stat seen;	       /* the file at the last update */
@@ -20,7 +21,8 @@ struct traffic_update {
 	char damage[TRAFFIC_WHY_SIZE]; /* why the file was renamed to *.bad, or "" */
 };
 
-/* Adds `unsaved` to the file and loads the result. Never replaces a file of a later version. */
+/* Adds `unsaved` to the file and loads the result. Restores a damaged file from `backup`.
+ * Never replaces a file of a later version. */
 void traffic_file_update(struct traffic_update *u);
 
 #endif

@@ -109,8 +109,10 @@ static void finish_update(struct traffic *t)
 	struct traffic_update *u = &t->update;
 
 	if (u->damage[0])
-		log_warning("traffic", "%s/%s: %s; renamed to %s.bad, totals restart at zero",
-			t->dir, TRAFFIC_FILE, u->damage, TRAFFIC_FILE);
+		log_warning("traffic", "%s/%s: %s; renamed to %s.bad, %s", t->dir, TRAFFIC_FILE,
+			u->damage, TRAFFIC_FILE,
+			t->totals.n > 0 ? "the totals in memory are kept"
+					: "totals restart at zero");
 	if (u->error[0] && strcmp(u->error, t->error) != 0)
 		log_warning("traffic", "%s/%s: %s: new traffic totals will not survive a restart",
 			t->dir, TRAFFIC_FILE, u->error);
@@ -321,6 +323,7 @@ void traffic_free(struct traffic *t)
 		finish_update(t);
 	}
 	traffic_ledger_release(&t->update.unsaved);
+	traffic_ledger_release(&t->update.backup);
 	traffic_ledger_release(&t->totals);
 	free(t->collected);
 	free(t->dir);

@@ -50,6 +50,7 @@ struct session_info {
 	uint32_t server_id; /* UINT32_MAX: none yet */
 	uint64_t age_ms, idle_ms;
 	uint64_t bytes_in, bytes_out;
+	bool is_quic;
 	const char *state; /* a static word: "hello", "connect", "queue", "pump" … */
 	char name[64];	   /* SNI name or Host; truncated and not escaped */
 };

@@ -96,7 +96,7 @@ def test_request_is_forwarded_logged_and_counted(start, path):
     assert server.headers["x-forwarded-proto"] == "https"
     assert server.headers["cookie"] == "a=1; b=2"
     assert "transfer-encoding" not in server.headers
-    assert "http3" in bed.balancer.ask("show sess")
+    assert re.search(r"proto=quic4 .* state=http3 ", bed.balancer.ask("show sess"))
     bed.complete(client, server, [("x-from", "server")])
     assert client.headers["x-from"] == "server"
     assert "alpn=h3" in logged(bed, r"status=200 version=3\.0")[0]

@@ -121,7 +121,7 @@ def test_client_may_change_the_connection_id_during_the_handshake(site: Any) -> 
     server.expect([second_flight])
     connection.reply(b"\x40client" + os.urandom(50))
     connection.round_trip()
-    assert re.findall(r"state=(\S+)", balancer.ask("show sess")) == ["quic"]
+    assert re.findall(r"proto=(\S+).* state=(\S+)", balancer.ask("show sess")) == [("quic4", "quic")]
 
 
 def test_response_to_either_retry_keeps_the_flow(site: Any) -> None:

@@ -103,9 +103,9 @@ static void write_session(struct command *cmd, const struct session_info *s)
 	const struct sessions_command_deps *deps = deps_of(cmd);
 	char client[ADDR_TEXT_MAX], server[ADDR_TEXT_MAX];
 
-	expo_fmt(cmd->out, "0x%llx: proto=tcpv%c src=%s fe=%s be=%s srv=%s",
-		(unsigned long long)s->number, s->client.family == AF_INET6 ? '6' : '4',
-		addr_format(&s->client, client),
+	expo_fmt(cmd->out, "0x%llx: proto=%s%c src=%s fe=%s be=%s srv=%s",
+		(unsigned long long)s->number, s->is_quic ? "quic" : "tcpv",
+		s->client.family == AF_INET6 ? '6' : '4', addr_format(&s->client, client),
 		generations_listener_name(deps->process->generations, s->listener),
 		backend_name(deps, s->backend), server_name(deps, s->server_id));
 	if (s->server.family != AF_UNSPEC)

@@ -364,6 +364,7 @@ void http_conn_describe(struct http_conn *c, struct session_info *ret)
 		.idle_ms = mono_diff_us(c->active, now) / 1000,
 		.bytes_in = c->bytes_in,
 		.bytes_out = c->bytes_out,
+		.is_quic = http_conn_is_http3(c),
 		.state = state_of(c),
 	};
 	if (http_conn_is_http3(c))

@@ -227,6 +227,7 @@ static struct session_info describe(const struct flow *f)
 		.idle_ms = mono_diff_us(f->active, now) / 1000,
 		.bytes_in = f->bytes_in,
 		.bytes_out = f->bytes_out,
+		.is_quic = true,
 		.state = states[f->state],
 	};
 

@@ -1,5 +1,6 @@
 """Ordinary traffic is delivered unchanged: compared with HAProxy, nginx and Caddy, and case by case."""
 
+import functools
 import http.client
 import os
 import posixpath
@@ -174,7 +175,6 @@ def test_no_spelling_bypasses_a_protected_route(server):
     assert forwarded > 300
 
 
-@pytest.mark.timing
 def test_default_head_limits(site, server):
     target = "/?" + "q" * (65536 - len(head(target="/?")))
     assert fetch(target=target).status == 200 and server.last.target == target.encode()
@@ -182,6 +182,8 @@ def test_default_head_limits(site, server):
     assert fetch(target=target + "q" * 100).status == 414
     assert [fetch(*["X:y"] * n).status for n in (255, 256)] == [200, 431]
     with h2peer.Client(site) as client:
+        # Python's Huffman encoder takes quadratic time.
+        client.h2.encoder.encode = functools.partial(client.h2.encoder.encode, huffman=False)
         assert client.ask(path=target[:65000]).status == "200"
 
 

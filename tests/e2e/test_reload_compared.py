@@ -301,16 +301,12 @@ class Nginx(Proxy):
         with open(f"/proc/{master}/task/{master}/children") as f:
             return sorted(map(int, f.read().split()))
 
-    def generation(self):
-        """The two youngest are the workers of the newest configuration."""
-        workers = self.workers(self.master())
-        return workers[-1] if len(workers) > 1 else None
-
     def reload(self, i):
+        """Waits for two new workers. Pids wrap around, so the highest is not always the newest."""
         self.conf.write_text(self.text(i))
-        before = self.generation()
+        before = set(self.workers(self.master()))
         os.kill(self.master(), signal.SIGHUP)
-        wait_until(lambda: self.generation() not in (None, before), 60, "nginx to reload")
+        wait_until(lambda: len(set(self.workers(self.master())) - before) > 1, 60, "nginx to reload")
 
     def upgrade(self, i):
         """USR2, and QUIT to the master of before when the next one has workers. No: it ignores the signal, as it does while

@@ -99,18 +99,20 @@ def test_an_unreadable_file_is_reported_and_kept(site, text, kept_as, message):
     assert message in node.log() and (state / kept_as).read_text() == text
 
 
-def test_a_file_damaged_at_run_time_is_restored_from_memory(site):
+@pytest.mark.parametrize("later", [5, 0], ids=["busy", "idle"])
+def test_a_file_damaged_at_run_time_is_restored_from_memory(site, later):
     node = start(site)
     transfer(100)
     stop(node)
     node = start(site)
     saved = node.folder / "state" / "traffic.json"
     saved.write_text("{")
-    transfer(5)
+    if later:
+        transfer(later)
     stop(node)
     assert "the totals in memory are kept" in node.log()
     assert saved.with_suffix(".json.bad").read_text() == "{"
-    assert totals(start(site)) == (105, 210)
+    assert totals(start(site)) == (100 + later, 200 + 2 * later)
 
 
 def test_the_cluster_counts_each_byte_once_and_remembers_dead_nodes(towns):

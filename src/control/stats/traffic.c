@@ -318,10 +318,8 @@ void traffic_free(struct traffic *t)
 		join_update(t);
 	collect(t);
 	take_unsaved(t);
-	if (t->update.unsaved.n > 0) {
-		traffic_file_update(&t->update);
-		finish_update(t);
-	}
+	traffic_file_update(&t->update);
+	finish_update(t);
 	traffic_ledger_release(&t->update.unsaved);
 	traffic_ledger_release(&t->update.backup);
 	traffic_ledger_release(&t->totals);

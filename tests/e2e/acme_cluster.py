@@ -82,6 +82,7 @@ class Member(Node):
     def wrap_helper(self, script):
         """Makes the node run a shell script in place of aegislb-acme, which is $HELPER there."""
         self.program = shutil.copy(AEGISLB, self.folder)
+        shutil.copy(f"{AEGISLB}-alert", self.folder)
         wrapper = self.folder / "aegislb-acme"
         wrapper.write_text(f"#!/bin/sh\nHELPER='{HELPER}'\n{script}\n")
         wrapper.chmod(0o755)

@@ -336,7 +336,8 @@ def test_bad_token_is_shown_on_all_nodes_and_a_new_one_needs_no_reload(labs):
     lab.wait_shared(other_than=issued)
 
 
-def test_failing_renewal_sends_an_alert_and_a_recovery(labs):
+def lab_with_webhook(labs):
+    """Returns a running one-node lab that has a short-lived certificate, and the list that receives its alerts."""
     lab = labs(backends=1, pebble={"certificateValidityPeriod": int(30 * SLOW)},
                top='alerts = { up_for = "1s"; targets = ( { type = "webhook"; url = "http://127.0.0.1:9000/"; } ); };')
     node, = lab.nodes
@@ -344,12 +345,43 @@ def test_failing_renewal_sends_an_alert_and_a_recovery(labs):
     lab.cloudflare.servers.append(Server(lab.town.machine(node.name), "127.0.0.1", 9000,
                                          lambda *request: bodies.append(request[3].decode()) or (200, {}, b"")))
     lab.start().wait_shared()
+    return lab, bodies
+
+
+def test_failing_renewal_sends_an_alert_and_a_recovery(labs):
+    lab, bodies = lab_with_webhook(labs)
+    node, = lab.nodes
     lab.cloudflare.token = "revoked"
     node.ask("renew aegisagent.ai")
     wait_until(lambda: any("renewal_failing" in body and "Invalid access token" in body for body in bodies),
                60, "the alert")
     lab.cloudflare.token = Cloudflare.TOKEN
     wait_until(lambda: any("aegisagent.ai was issued" in body for body in bodies), 60, "the recovery")
+
+
+def test_orders_that_are_always_interrupted_send_an_alert(labs):
+    lab, bodies = lab_with_webhook(labs)
+    node, = lab.nodes
+    node.end()
+    node.wrap_helper("""read -r job; case $job in *'"job":"order"'*) kill -KILL $PPID;; esac""")
+    node.start().ask("renew aegisagent.ai")
+    for _ in range(2):
+        wait_until(lambda: not node.running(), 60, "an order to kill the node")
+        node.start()
+    wait_until(lambda: any("renewal_failing" in body and "interrupted" in body for body in bodies), 60, "the alert")
+
+
+def test_stored_outage_does_not_lengthen_the_delay_after_a_refusal(labs):
+    lab = labs("http-01", backends=1)
+    lab.ca.stop()
+    node, = lab.start().nodes
+    wait_until(lambda: node.store.exists() and re.search(r'"faults":[2-9],"running":false', node.store.read_text()),
+               60, "two failed orders")
+    node.end()
+    node.wrap_helper("""read -r job; echo '{"event":"error","kind":"validation","message":"wrong token"}'""")
+    node.start()
+    wait_until(lambda: node.orders()[0]["last_error"] == "wrong token", 60, "the refusal")
+    assert seconds(node.orders()[0]["next_renewal"]) <= time.time() + 60
 
 
 @pytest.mark.parametrize("ending", ["""echo '{"event":"error","kind":"network","message":"reset"}'""", "exit 1"],

@@ -140,6 +140,7 @@ static void fail(struct job *job, const char *kind, const char *message, int64_t
 			retry_after > ASK_AGAIN_S ? retry_after : ASK_AGAIN_S);
 		log_info("acme", "%s: no renewal information: %s", job->name, text);
 	} else {
+		/* The event log gets the first failure that has a cause. */
 		if (!e->schedule.failing_since ||
 			strcmp(e->schedule.error, SCHEDULE_INTERRUPTED) == 0)
 			event_log_add(

@@ -211,7 +211,8 @@ def test_diagnose_finds_the_cause(site):
     balancer = site.start()
     site.backends["aegis-02"].kill()
     balancer.wait_status("aegis-02", "DOWN")
-    wait_until(lambda: balancer.stat("aegis-02", "check_status") == "L4CON", what="a check to be refused")
+    # The kill may reset a running check, which has the same status, L4CON.
+    wait_until(lambda: "connect refused" in balancer.ask("diagnose code.aegisagent.ai"), what="a check to be refused")
     balancer.ask("disable server aegis/aegis-01")
     text = aegisctl(balancer, "diagnose", "Code.AegisAgent.ai").stdout
     assert "route at line" in text

@@ -12,6 +12,7 @@ layers='
 	control/commands
 	control/admin
 	control/lifecycle
+	control/problems/sources
 	control/stats
 	control/access_log
 	control/discovery
@@ -29,7 +30,7 @@ layers='
 	control/cluster
 	control/workers
 	control/store
-	control/core
+	control/core control/problems
 
 	data/worker
 	data/stream data/quic_proxy data/frontend

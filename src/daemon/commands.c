@@ -37,8 +37,11 @@ static void add_traffic_commands(struct control *c, struct command_table *table)
 					     .vip = c->vip,
 					     .certificates = c->certificates,
 					     .sampler = c->sampler,
+					     .acme = c->acme,
 					     .problems = &c->problems});
-	commands_add_monitoring(table, &c->problems);
+	commands_add_monitoring(
+		table, &(struct monitoring_command_deps){
+			       .stat = &c->stat, .traffic = c->traffic, .problems = &c->problems});
 }
 
 static void add_node_commands(struct control *c, struct command_table *table)
@@ -84,13 +87,7 @@ bool control_add_commands(struct control *c)
 		.sampler = c->sampler};
 	c->cluster_status = (struct cluster_status_deps){
 		.process = &c->process, .cluster = c->cluster, .vip = c->vip};
-	c->problems = (struct problems_deps){.stat = &c->stat,
-		.cluster_status = &c->cluster_status,
-		.certificates = c->certificates,
-		.acme = c->acme,
-		.alerts = c->alerts,
-		.anycast = c->anycast,
-		.traffic = c->traffic};
+	c->problems = (struct problem_source){control_collect_problems, c};
 	add_traffic_commands(c, &c->commands);
 	add_node_commands(c, &c->commands);
 	return !c->commands.failed;

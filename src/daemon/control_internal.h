@@ -6,8 +6,8 @@
 #include "control/dns/apply.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/reload.h"
+#include "control/problems/problems.h"
 #include "control/stats/metrics.h"
-#include "control/stats/problems.h"
 #include "control/stats/status.h"
 #include "control/web/pages.h"
 #include "control/workers/workers.h"
@@ -70,7 +70,7 @@ struct control {
 	struct stat_deps stat;
 	struct cluster_status_deps cluster_status;
 	struct metrics_deps metrics;
-	struct problems_deps problems;
+	struct problem_source problems;
 	struct handoff_deps handoff;
 	struct pages_deps pages;
 };
@@ -81,6 +81,9 @@ bool control_open_subsystems(struct control *c, char *why, size_t why_size);
 
 /* commands.c: fills the command table. Returns false if out of memory. */
 bool control_add_commands(struct control *c);
+
+/* problems.c: implements problem_source.collect. */
+void control_collect_problems(void *control, struct problems *list);
 
 /* server_events.c: forwards server changes to the subsystems above the server table. */
 void control_watch_servers(struct control *c);

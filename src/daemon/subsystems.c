@@ -76,6 +76,7 @@ bool control_open_state(struct control *c)
 		.events = c->events,
 		.cluster = c->cluster,
 		.servers = c->servers,
+		.problems = &c->problems,
 		.daemon_path = c->setup.program});
 	c->shared_health = shared_health_new(&(struct shared_health_deps){.base = c->base,
 		.process = &c->process,
@@ -346,7 +347,8 @@ static void connect_pages(struct control *c)
 		.anycast = c->anycast,
 		.resolver = c->resolver,
 		.acme = c->acme,
-		.certificates = c->certificates};
+		.certificates = c->certificates,
+		.problems = &c->problems};
 	c->pages = (struct pages_deps){.process = &c->process,
 		.events = c->events,
 		.servers = c->servers,
@@ -355,6 +357,7 @@ static void connect_pages(struct control *c)
 		.stat = &c->stat,
 		.cluster_status = &c->cluster_status,
 		.problems = &c->problems,
+		.traffic = c->traffic,
 		.metrics = &c->metrics,
 		.actions = {.process = &c->process,
 			.commands = &c->commands,

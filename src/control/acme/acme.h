@@ -71,6 +71,10 @@ const char *acme_state_name(enum acme_state state);
 /* Returns the errno of the last attempt to save the certificates, or 0. */
 int acme_storage_error(const struct acme *a);
 
+/* Adds the current faults to `list`. Accepts NULL for `a`. */
+struct problems;
+void acme_report_problems(const struct acme *a, struct problems *list);
+
 /* Returns a static sentence on whether certificates are shared, or NULL without a cluster. */
 const char *acme_sharing(const struct acme *a);
 

@@ -9,6 +9,7 @@
 #include "base/mono.h"
 #include "config/alerts.h"
 #include "control/alerts/notice.h"
+#include "control/problems/problems.h"
 
 struct alerts;
 
@@ -18,6 +19,7 @@ struct alerts_deps {
 	struct event_log *events;
 	struct cluster *cluster;
 	struct servers *servers;
+	const struct problem_source *problems;
 	const char *daemon_path; /* for helper_path() */
 };
 
@@ -56,6 +58,9 @@ struct alerts_target_status {
 /* Count and describe the targets of this node. */
 size_t alerts_targets(const struct alerts *a);
 void alerts_target_status(struct alerts *a, size_t i, struct alerts_target_status *ret);
+
+/* Adds the faults of the targets to `list`. */
+void alerts_report_problems(struct alerts *a, struct problems *list);
 
 struct alerts_test;
 

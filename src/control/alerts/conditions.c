@@ -153,6 +153,34 @@ void alerts_clear(struct alerts *a, const char *kind, const char *subject, const
 	snprintf(w->finding.text, sizeof(w->finding.text), "%s", text);
 }
 
+/* A problem that is reported several times keeps its most severe text. */
+void conditions_list(struct alerts *a, const struct problem *p, const char *text)
+{
+	enum alert_severity severity =
+		p->severity == PROBLEM_CRITICAL ? ALERT_CRITICAL : ALERT_WARNING;
+	struct watch *w = get_watch(a, p->kind, p->subject);
+
+	if (!w || (w->finding.verdict == VERDICT_BAD && w->finding.severity >= severity))
+		return;
+	w->is_listed = true;
+	w->finding = (struct finding){
+		.verdict = VERDICT_BAD, .severity = severity, .delay_ms = a->policy.down_for_ms};
+	snprintf(w->finding.text, sizeof(w->finding.text), "%.100s: %s", p->subject, text);
+}
+
+void conditions_unlist_all(struct alerts *a)
+{
+	list_for_each (it, &a->watches) {
+		struct watch *w = container_of(it, struct watch, node);
+
+		if (!w->is_listed)
+			continue;
+		w->finding.verdict = VERDICT_GOOD;
+		snprintf(w->finding.text, sizeof(w->finding.text), "%s: the problem has ended (%s)",
+			w->subject, w->kind);
+	}
+}
+
 void conditions_update(struct alerts *a)
 {
 	struct notice n;

@@ -32,6 +32,7 @@ struct watch {
 	uint64_t key;
 	char kind[NOTICE_KIND_SIZE], subject[NOTICE_SUBJECT_SIZE];
 	struct finding finding;
+	bool is_listed;		/* the finding comes from the list of problems */
 	bool was_present;	/* this node has had the subject */
 	struct mono bad_since;	/* zero unless the verdict is BAD */
 	struct mono good_since; /* zero while a live node objects to the recovery */
@@ -86,6 +87,8 @@ bool alerts_may_act(const struct alerts *a);
 
 /* conditions.c: turns findings into alerts and recoveries. */
 void conditions_watch(struct alerts *a, const char *kind, const char *subject);
+void conditions_list(struct alerts *a, const struct problem *p, const char *text);
+void conditions_unlist_all(struct alerts *a);
 void conditions_update(struct alerts *a);
 void conditions_decide(struct alerts *a);
 void conditions_vip_owner(struct alerts *a, const char *vip, const char *owner);

@@ -209,8 +209,17 @@ static void scan_vips(struct alerts *a)
 	}
 }
 
+static void on_problem(void *arg, const struct problem *p, const char *text)
+{
+	if (p->severity != PROBLEM_NOTICE && !p->no_alert)
+		conditions_list(arg, p, text);
+}
+
 void sources_scan(struct alerts *a)
 {
+	conditions_unlist_all(a);
+	problems_each(a->deps.problems,
+		&(struct problems){.visit = on_problem, .arg = a, .for_alerts = true});
 	scan_vips(a);
 	scan_members(a);
 	scan_backends(a);

@@ -75,12 +75,19 @@ struct diagnose_command_deps {
 	struct vip *vip;
 	struct certificates *certificates;
 	struct sampler *sampler;
-	const struct problems_deps *problems;
+	const struct acme *acme;
+	const struct problem_source *problems;
 };
 void commands_add_diagnose(struct command_table *table, const struct diagnose_command_deps *deps);
 
 /* `show problems`, `show responses`, `show traffic`, `show history` */
-void commands_add_monitoring(struct command_table *table, const struct problems_deps *deps);
+struct monitoring_command_deps {
+	const struct stat_deps *stat;
+	struct traffic *traffic;
+	const struct problem_source *problems;
+};
+void commands_add_monitoring(
+	struct command_table *table, const struct monitoring_command_deps *deps);
 
 /* `show alerts`, `alert test` */
 struct alerts_command_deps {

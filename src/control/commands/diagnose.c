@@ -8,7 +8,8 @@
 #include "control/commands/certs_acme.h"
 #include "control/core/process.h"
 #include "control/health/shared_health.h"
-#include "control/stats/problems.h"
+#include "control/problems/output.h"
+#include "control/problems/sources/sources.h"
 #include "control/stats/responses.h"
 #include "control/stats/sampler.h"
 #include "control/stats/status.h"
@@ -307,7 +308,7 @@ static void check_client_auth(struct command *cmd, struct diagnosis *d, const st
 
 static void check_acme(struct command *cmd, struct diagnosis *d, size_t listener)
 {
-	const struct acme *acme = deps_of(cmd)->problems->acme;
+	const struct acme *acme = deps_of(cmd)->acme;
 	struct acme_status s;
 
 	for (size_t i = 0; i < acme_count(acme); i++) {

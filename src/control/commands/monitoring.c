@@ -1,8 +1,8 @@
 /* `show problems`, `show responses`, `show traffic`, `show history`. */
 #include "control/commands/commands.h"
 
+#include "control/problems/output.h"
 #include "control/stats/history.h"
-#include "control/stats/problems.h"
 #include "control/stats/responses.h"
 #include "control/stats/sampler.h"
 #include "control/stats/traffic.h"
@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const struct problems_deps *deps_of(const struct command *cmd)
+static const struct monitoring_command_deps *deps_of(const struct command *cmd)
 {
 	return cmd->deps;
 }
@@ -43,8 +43,8 @@ static void run_problems(struct command *cmd)
 	if (!check_arguments(cmd))
 		return;
 	if (wants_json(cmd))
-		command_json(cmd, problems_json(deps_of(cmd)));
-	else if (problems_text(deps_of(cmd), cmd->out) < 0)
+		command_json(cmd, problems_json(deps_of(cmd)->problems));
+	else if (problems_text(deps_of(cmd)->problems, cmd->out) < 0)
 		command_error(cmd, "Out of memory.");
 }
 
@@ -116,7 +116,8 @@ static const struct command_def commands[] = {
 	{0},
 };
 
-void commands_add_monitoring(struct command_table *table, const struct problems_deps *deps)
+void commands_add_monitoring(
+	struct command_table *table, const struct monitoring_command_deps *deps)
 {
 	command_table_add(table, commands, deps, sizeof(*deps));
 }

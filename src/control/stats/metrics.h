@@ -18,8 +18,9 @@ struct metrics_deps {
 	struct vip *vip;	 /* NULL without VIPs */
 	struct anycast *anycast; /* may be NULL */
 	struct certificates *certificates;
-	const struct acme *acme;   /* may be NULL */
-	struct resolver *resolver; /* may be NULL */
+	const struct acme *acme;	       /* may be NULL */
+	struct resolver *resolver;	       /* may be NULL */
+	const struct problem_source *problems; /* may be NULL */
 };
 
 /* Set `format` and zero the rest. */

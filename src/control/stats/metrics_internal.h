@@ -45,6 +45,7 @@ static inline void plain(struct metrics_writer *w, const struct expo_family *f, 
 void metrics_write_process(struct metrics_writer *w);
 void metrics_write_dns(struct metrics_writer *w);
 void metrics_write_alerts(struct metrics_writer *w);
+void metrics_write_problems(struct metrics_writer *w);
 void metrics_write_anycast(struct metrics_writer *w);
 void metrics_write_redis(struct metrics_writer *w);
 void metrics_write_certificates(struct metrics_writer *w);

@@ -2,10 +2,10 @@
 
 #include "control/bans/bans.h"
 #include "control/core/process.h"
+#include "control/problems/output.h"
 #include "control/servers/servers.h"
 #include "control/stats/history.h"
 #include "control/stats/metrics.h"
-#include "control/stats/problems.h"
 #include "control/stats/responses.h"
 #include "control/stats/sampler.h"
 #include "control/stats/status.h"
@@ -248,7 +248,7 @@ static void page_traffic(
 	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
 {
 	(void)q;
-	a->state = traffic_report_new(deps->problems->traffic);
+	a->state = traffic_report_new(deps->traffic);
 	if (!a->state)
 		return out_of_memory(a);
 	a->type = "application/json";

@@ -13,7 +13,8 @@ struct pages_deps {
 	const struct stat_deps *stat;
 	const struct cluster_status_deps *cluster_status;
 	const struct metrics_deps *metrics;
-	const struct problems_deps *problems;
+	const struct problem_source *problems;
+	struct traffic *traffic;
 	struct actions_deps actions;
 };
 

@@ -1,7 +1,7 @@
 #include "../lab.h"
 
+#include "control/problems/sources/sources.h"
 #include "control/stats/history.h"
-#include "control/stats/problems.h"
 #include "control/stats/sampler.h"
 
 #include <criterion/criterion.h>

@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -120,7 +119,7 @@ static bool spawn(struct acme_helper *h, const char *program)
 
 static bool watch(struct acme_helper *h, struct event_base *base)
 {
-	h->pidfd = pidfd_open(h->pid, 0);
+	h->pidfd = spawn_pidfd(h->pid);
 	if (h->pidfd < 0)
 		return false;
 	h->input = evbuffer_new();

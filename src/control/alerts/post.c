@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -76,7 +75,7 @@ struct post *post_start(struct event_base *base, const char *program, const json
 	*p = (struct post){.pidfd = -1, .output = -1, .done = done, .arg = arg};
 	error = spawn(p, program, request);
 	if (!error) {
-		p->pidfd = pidfd_open(p->pid, 0);
+		p->pidfd = spawn_pidfd(p->pid);
 		if (p->pidfd >= 0)
 			p->ended = event_new(base, p->pidfd, EV_READ | EV_PERSIST, on_ended, p);
 		if (p->ended && event_add(p->ended, &limit) == 0)

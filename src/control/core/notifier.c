@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -214,7 +213,7 @@ static bool watch(struct notifier *n)
 {
 	static const struct timeval limit = {NOTIFIER_RUN_MS / 1000, 0};
 
-	n->pidfd = pidfd_open(n->pid, 0);
+	n->pidfd = spawn_pidfd(n->pid);
 	if (n->pidfd >= 0)
 		n->ended = event_new(n->base, n->pidfd, EV_READ | EV_PERSIST, on_ended, n);
 	return n->ended && event_add(n->ended, NULL) == 0 && evtimer_add(n->limit, &limit) == 0;

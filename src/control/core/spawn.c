@@ -1,8 +1,11 @@
+#include "config-build.h"
+
 #include "control/core/spawn.h"
 
 #include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 static void add_stream(posix_spawn_file_actions_t *files, int from, int to, int mode)
@@ -41,4 +44,9 @@ int spawn_with_streams(char *const argv[], char *const env[], int in, int out, p
 	posix_spawnattr_destroy(&attr);
 	posix_spawn_file_actions_destroy(&files);
 	return error;
+}
+
+int spawn_pidfd(pid_t pid)
+{
+	return (int)syscall(SYS_pidfd_open, pid, 0);
 }

@@ -13,7 +13,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -125,7 +124,7 @@ static void run(struct track *k)
 		return;
 	k->pid = pid;
 	k->killed = false;
-	k->pidfd = pidfd_open(pid, 0);
+	k->pidfd = spawn_pidfd(pid);
 	if (k->pidfd < 0)
 		return; /* the timer collects the result */
 	event_assign(&k->exited, k->owner->base, k->pidfd, EV_READ, on_exited, k);

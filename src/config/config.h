@@ -83,6 +83,7 @@ struct config_listener {
 	const struct addr_prefix *trusted_proxies; /* their forwarding headers are kept */
 	size_t n_trusted_proxies;
 	const char *client_address_header; /* names the client behind a proxy; NULL: the peer */
+	uint32_t omitted_headers;	   /* not in forwarded_headers; bit N is http_field_id N */
 	uint32_t max_head;		   /* bytes in a request line and its headers */
 	uint32_t max_headers;		   /* headers in a request */
 	bool abort_on_close; /* a client that closes its sending side cancels its request */

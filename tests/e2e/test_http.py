@@ -325,7 +325,8 @@ def test_server_is_told_the_host_of_each_request(site):
     hosts = ["a.example", "a.example", "b.example:8080", "a.example"]
     asked = [f"GET /said HTTP/1.1\r\nHost: {host}\r\nX-Forwarded-Host: forged\r\n" for host in hosts]
     said = re.findall("said (.*)", say(("\r\n".join(asked) + "Connection: close\r\n\r\n").encode()).decode())
-    assert said == [f'{host} for=10.10.10.50;host="{host}";proto=http' for host in hosts]
+    values = ["a.example", "a.example", '"b.example:8080"', "a.example"]
+    assert said == [f"{host} for=10.10.10.50;host={value};proto=http" for host, value in zip(hosts, values)]
 
 
 def test_what_is_no_smuggling_passes(site):

@@ -252,7 +252,7 @@ def test_added_headers_agree_with_a_trusted_proxy(server, headers, host, port):
     fetch(*headers, port=CDN)
     found = [server.last.values(b"X-Forwarded-" + name) for name in (b"Proto", b"Host", b"Port")]
     assert found == [[b"https"], [host], [port]]
-    assert server.last.values(b"Forwarded")[0].endswith(b';host="%s";proto=https' % host)
+    assert server.last.values(b"Forwarded")[0].endswith(b";host=%s;proto=https" % (b'"%s"' % host if b":" in host else host))
 
 
 @pytest.mark.parametrize("port, header, address", [

@@ -39,7 +39,7 @@ static const struct {
 		"use health = { type = \"http\"; interval = \"5s\"; } on the backend"},
 	{NULL, " sendproxy sendproxyv2 ", "use proxy_protocol on the backend"},
 	{NULL, " httpreuse ", "use \"reuse\" on the backend"},
-	{NULL, " forwardfor ", "HTTP listeners always send X-Forwarded-For"},
+	{NULL, " forwardfor ", "HTTP listeners send X-Forwarded-For by default"},
 	{NULL, " ssl crt certfile sslcertificate ", "use tls.certificates on the listener"},
 	{NULL, " middlewares ", "use \"middleware\""},
 	{NULL, " basicauth authbasic ", "use \"auth\" on the route"},

@@ -11,6 +11,7 @@
 #include "config/value.h"
 #include "http/authority.h"
 #include "http/bytes.h"
+#include "http/field.h"
 #include "http/path.h"
 
 #include <string.h>
@@ -298,6 +299,48 @@ static void read_client_address(struct config_reader *r, const config_setting_t 
 		l->client_address_header = name;
 }
 
+static const struct config_word forwarded_words[] = {
+	{"X-Forwarded-For", HTTP_X_FORWARDED_FOR},
+	{"X-Forwarded-Proto", HTTP_X_FORWARDED_PROTO},
+	{"X-Forwarded-Host", HTTP_X_FORWARDED_HOST},
+	{"X-Forwarded-Port", HTTP_X_FORWARDED_PORT},
+	{"X-Real-IP", HTTP_X_REAL_IP},
+	{"X-Request-Id", HTTP_X_REQUEST_ID},
+	{"Forwarded", HTTP_FORWARDED},
+	{0},
+};
+
+_Static_assert(HTTP_FIELD_IDS <= 32, "omitted_headers has a bit for each");
+
+static void read_forwarded_name(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	static const struct config_key name = {
+		.type = CONFIG_CHOICE, .size = sizeof(int), .words = forwarded_words};
+
+	config_read_key(r, s, &name, to);
+}
+
+static void read_forwarded_headers(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	struct chosen {
+		const int *ids;
+		size_t n;
+	} chosen = {0};
+	static const struct config_key list = {.name = "forwarded_headers",
+		.type = CONFIG_LIST,
+		.read = read_forwarded_name,
+		.max = HTTP_FIELD_IDS,
+		.expected = "a list of headers such as [\"X-Forwarded-For\"]",
+		CONFIG_ELEMENTS(chosen, ids, n)};
+	uint32_t *omitted = to;
+
+	config_read_key(r, s, &list, &chosen);
+	for (const struct config_word *w = forwarded_words; w->name; w++)
+		*omitted |= 1u << w->value;
+	for (size_t i = 0; i < chosen.n; i++)
+		*omitted &= ~(1u << chosen.ids[i]);
+}
+
 static const struct config_key listener_keys[] = {
 	CONFIG_LISTENER_KEYS("80"),
 	CONFIG_KEY_OWN("rate_limit", config_listener, rate_limit, config_read_http_rate_limit),
@@ -315,6 +358,8 @@ static const struct config_key listener_keys[] = {
 	CONFIG_KEY_OWN("tls", config_listener, tls, config_read_tls),
 	CONFIG_KEY_NETWORKS("trusted_proxies", config_listener, trusted_proxies, "10.10.10.0/24"),
 	{.name = "client_address", .type = CONFIG_OWN, .read = read_client_address},
+	CONFIG_KEY_OWN(
+		"forwarded_headers", config_listener, omitted_headers, read_forwarded_headers),
 	CONFIG_KEY("abort_on_close", CONFIG_FLAG, config_listener, abort_on_close),
 	CONFIG_KEY_SIZE("max_head", config_listener, max_head, 1024, CONFIG_MAX_HEAD_LIMIT),
 	CONFIG_KEY_NUMBER(

@@ -38,6 +38,7 @@ enum http_step {
 
 /* The forwarding headers of the previous request, reused while the host stays the same. */
 struct http_forwarded_cache {
+	uint32_t omitted;	  /* the omitted_headers that applied */
 	uint16_t n_host, n_lines; /* lengths in bytes; n_lines 0: empty */
 	uint8_t text[352];	  /* the host, then the header lines */
 };

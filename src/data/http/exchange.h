@@ -78,6 +78,7 @@ struct http_exchange {
 	struct span server_host;	      /* replaces Host if it is not empty */
 	struct http_body_filter *body_filter; /* NULL: none, or it has finished */
 	uint32_t counted_by_rule;	      /* the last auto_ban rule that counted the response */
+	bool is_auth_request;		      /* to a forward_auth service */
 	bool is_blameless;		      /* auto_ban must not count the response */
 
 	/* Proxy */

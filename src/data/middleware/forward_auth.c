@@ -136,6 +136,7 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	if (!subrequest_prepare(s, call->x, call->head))
 		return decide(call);
 	s->discards_success_body = true;
+	s->x->is_auth_request = true;
 	s->x->server_host = span_str(conf->authority);
 	filter_headers(call, &s->x->request_edits);
 	describe_request(call->x, &s->x->request_edits);

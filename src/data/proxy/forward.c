@@ -124,7 +124,8 @@ static bool is_hop_by_hop(const struct hop_by_hop *hop, struct span name)
 struct forward {
 	struct http_exchange *x;
 	struct span bytes;
-	bool trusted; /* what the client says of others is kept */
+	bool trusted;	  /* what the client says of others is kept */
+	uint32_t omitted; /* see config_listener.omitted_headers */
 	struct wire_writer w;
 };
 
@@ -162,6 +163,21 @@ static bool is_changed(const struct forward *f, struct span name)
 	       http_edits_has(&f->x->request_edits, HTTP_EDIT_REMOVE, name);
 }
 
+/* An authentication service decides by the client, scheme and host, so it always gets them. */
+static uint32_t omitted_headers(const struct http_exchange *x)
+{
+	const uint32_t for_auth = 1u << HTTP_X_FORWARDED_FOR | 1u << HTTP_X_FORWARDED_PROTO |
+				  1u << HTTP_X_FORWARDED_HOST;
+
+	return http_exchange_listener(x)->omitted_headers & ~(x->is_auth_request ? for_auth : 0);
+}
+
+/* Tests whether a forwarding header is chosen by the listener and not removed by middleware. */
+static bool sends(const struct forward *f, const char *name, enum http_field_id id)
+{
+	return !(f->omitted & 1u << id) && !is_changed(f, span_str(name));
+}
+
 /* X-Forwarded-Prefix, -Ssl, -Tls-Client-Cert and whatever else servers take a proxy's word for. */
 static bool is_x_forwarded(struct span name)
 {
@@ -182,7 +198,7 @@ static void put_trusted_or(
 {
 	struct span value = trusted_value(f, id);
 
-	if (value.n + ours.n == 0 || is_changed(f, span_str(name)))
+	if (value.n + ours.n == 0 || !sends(f, name, id))
 		return;
 	put_field(&f->w, name, value.n > 0 ? value : ours);
 }
@@ -194,7 +210,8 @@ static struct span client_text(struct http_conn *c)
 	return span_str(c->client_text);
 }
 
-/* RFC 7239: an address of IPv6 stands in brackets and quotes, a host in quotes. */
+/* RFC 7239 4: a value needs quotes only if it is not a token, as with a port or an IPv6 address.
+ * Some servers do not remove the quotes. */
 static void put_forwarded(struct forward *f, struct span client, const struct http_origin *origin)
 {
 	bool quoted = f->x->conn->client.family != AF_INET;
@@ -204,9 +221,12 @@ static void put_forwarded(struct forward *f, struct span client, const struct ht
 	wire_put_bytes(&f->w, client);
 	put(&f->w, quoted ? "]\"" : "");
 	if (origin->authority.n > 0) {
-		put(&f->w, ";host=\"");
+		const char *quote = http_is_all(origin->authority, HTTP_BYTE_TOKEN) ? "" : "\"";
+
+		put(&f->w, ";host=");
+		put(&f->w, quote);
 		wire_put_bytes(&f->w, origin->authority);
-		put(&f->w, "\"");
+		put(&f->w, quote);
 	}
 	put(&f->w, ";proto=");
 	put(&f->w, origin->is_https ? "https" : "http");
@@ -234,7 +254,7 @@ static void put_real_ip(struct forward *f, struct span peer)
 
 	if (!http_exchange_listener(f->x)->client_address_header)
 		put_trusted_or(f, "X-Real-IP", HTTP_X_REAL_IP, peer);
-	else if (!is_changed(f, span_str("X-Real-IP")))
+	else if (sends(f, "X-Real-IP", HTTP_X_REAL_IP))
 		put_field(&f->w, "X-Real-IP", span_str(addr_format_ip(&f->x->client, text)));
 }
 
@@ -244,7 +264,7 @@ static void put_client_anew(struct forward *f)
 	struct http_origin origin = http_origin_of(f->x, f->bytes);
 	char port[NUMBER_MAX];
 
-	if (!is_changed(f, span_str("X-Forwarded-For"))) {
+	if (sends(f, "X-Forwarded-For", HTTP_X_FORWARDED_FOR)) {
 		begin_list(f, "X-Forwarded-For", HTTP_X_FORWARDED_FOR);
 		wire_put_bytes(&f->w, client);
 		put(&f->w, "\r\n");
@@ -255,7 +275,7 @@ static void put_client_anew(struct forward *f)
 	put_trusted_or(
 		f, "X-Forwarded-Port", HTTP_X_FORWARDED_PORT, number_text(origin.port, port));
 	put_real_ip(f, client);
-	if (!is_changed(f, span_str("Forwarded")))
+	if (sends(f, "Forwarded", HTTP_FORWARDED))
 		put_forwarded(f, client, &origin);
 }
 
@@ -272,7 +292,8 @@ static void put_client(struct forward *f)
 		put_client_anew(f);
 		return;
 	}
-	if (kept->n_lines > 0 && span_eq(host, span_of(kept->text, kept->n_host))) {
+	if (kept->n_lines > 0 && kept->omitted == f->omitted &&
+		span_eq(host, span_of(kept->text, kept->n_host))) {
 		wire_put_bytes(&f->w, span_of(kept->text + kept->n_host, kept->n_lines));
 		return;
 	}
@@ -281,6 +302,7 @@ static void put_client(struct forward *f)
 	w = wire_write(kept->text, sizeof(kept->text));
 	wire_put_bytes(&w, host);
 	wire_put_bytes(&w, lines);
+	kept->omitted = f->omitted;
 	kept->n_host = (uint16_t)host.n;
 	kept->n_lines = f->w.failed || w.failed ? 0 : (uint16_t)lines.n;
 }
@@ -400,6 +422,7 @@ bool http_forward_request(struct http_exchange *x, struct span bytes)
 		.x = x,
 		.bytes = bytes,
 		.trusted = http_origin_is_trusted(x->conn),
+		.omitted = omitted_headers(x),
 	};
 	/* The authority is repeated in two more fields. */
 	size_t room = rewritten_size(&x->head) + 2 * x->request.authority.n +

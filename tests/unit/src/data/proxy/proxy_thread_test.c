@@ -140,7 +140,7 @@ static void trusted_proxy_is_believed_and_its_lists_go_on(void)
 	CHECK(strstr(h, "\r\nX-Forwarded-Proto: https\r\n"));
 	CHECK(strstr(h, "\r\nX-Request-Id: mine\r\n"));
 	CHECK(strstr(h, "\r\nX-Forwarded-Prefix: /x\r\n"));
-	CHECK(strstr(h, "\r\nForwarded: for=6.6.6.6, for=127.0.0.1;host=\"a\";proto=https\r\n"));
+	CHECK(strstr(h, "\r\nForwarded: for=6.6.6.6, for=127.0.0.1;host=a;proto=https\r\n"));
 	end(&client);
 	end(&server);
 	rig_free(r);

@@ -10,6 +10,7 @@
 #define BALANCE_BALANCE_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -35,6 +36,11 @@ struct balance_plan *balance_plan_new(
 	enum balance_algo algo, const struct balance_target *t, size_t n);
 void balance_plan_free(struct balance_plan *p); /* NULL is allowed */
 
+/* Prepares a new plan for another algorithm too. `t` are the same targets. Returns false when out
+ * of memory. */
+bool balance_plan_add(
+	struct balance_plan *p, enum balance_algo algo, const struct balance_target *t);
+
 /* One choice. All pointers are borrowed for the call. */
 struct balance_draw {
 	/* from one counter for all threads: roundrobin's place, leastconn's way to break ties */
@@ -50,5 +56,9 @@ struct balance_draw {
  * nothing: the caller counts the connection, and threads that choose at the same instant may pass
  * max_active by as many. */
 int balance_pick(const struct balance_plan *p, const struct balance_draw *d);
+
+/* Like balance_pick(), with an algorithm that the plan was prepared for. */
+int balance_pick_by(
+	const struct balance_plan *p, enum balance_algo algo, const struct balance_draw *d);
 
 #endif

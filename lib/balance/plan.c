@@ -18,14 +18,17 @@ static void copy_entries(struct balance_plan *p, const struct balance_target *t,
 	}
 }
 
-static bool build(struct balance_plan *p, const struct balance_target *t)
+bool balance_plan_add(
+	struct balance_plan *p, enum balance_algo algo, const struct balance_target *t)
 {
-	switch (p->algo) {
+	if (p->n == 0)
+		return true;
+	switch (algo) {
 	case BALANCE_ROUNDROBIN:
 	case BALANCE_RANDOM2:
-		return balance_sequence_build(p);
+		return p->sequence_len > 0 || balance_sequence_build(p);
 	case BALANCE_SOURCE:
-		return balance_ring_build(p, t);
+		return p->ring_len > 0 || balance_ring_build(p, t);
 	case BALANCE_LEASTCONN:
 		return true;
 	}
@@ -46,7 +49,7 @@ struct balance_plan *balance_plan_new(
 		goto fail;
 	copy_entries(p, t, n);
 	balance_steps_build(p);
-	if (p->n > 0 && !build(p, t))
+	if (!balance_plan_add(p, algo, t))
 		goto fail;
 	return p;
 fail:
@@ -64,9 +67,10 @@ void balance_plan_free(struct balance_plan *p)
 	free(p);
 }
 
-static int pick_entry(const struct balance_plan *p, const struct balance_draw *d)
+static int pick_entry(
+	const struct balance_plan *p, enum balance_algo algo, const struct balance_draw *d)
 {
-	switch (p->algo) {
+	switch (algo) {
 	case BALANCE_ROUNDROBIN:
 		return balance_pick_sequence(p, d);
 	case BALANCE_LEASTCONN:
@@ -79,12 +83,18 @@ static int pick_entry(const struct balance_plan *p, const struct balance_draw *d
 	BUG_ON(true);
 }
 
-int balance_pick(const struct balance_plan *p, const struct balance_draw *d)
+int balance_pick_by(
+	const struct balance_plan *p, enum balance_algo algo, const struct balance_draw *d)
 {
 	int e;
 
 	if (p->n == 0)
 		return BALANCE_NONE;
-	e = pick_entry(p, d);
+	e = pick_entry(p, algo, d);
 	return e < 0 ? e : p->entries[e].index;
+}
+
+int balance_pick(const struct balance_plan *p, const struct balance_draw *d)
+{
+	return balance_pick_by(p, p->algo, d);
 }

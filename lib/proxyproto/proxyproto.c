@@ -20,10 +20,12 @@ enum {
 	TLV_ALPN = 0x01,
 	TLV_AUTHORITY = 0x02,
 	TLV_CRC32C = 0x03,
+	TLV_SNI_ONLY = 0xe7, /* anyone may use 0xe0 to 0xef, so the value must match too */
 };
 
 static const uint8_t v2_signature[V2_SIGNATURE] = {
 	0x0d, 0x0a, 0x0d, 0x0a, 0x00, 0x0d, 0x0a, 0x51, 0x55, 0x49, 0x54, 0x0a};
+static const char sni_only[] = "sni-only";
 static const char v1_signature[] = "PROXY ";
 static const char v1_unknown[] = "PROXY UNKNOWN\r\n";
 
@@ -165,6 +167,8 @@ static enum proxyproto_status parse_tlvs(
 			out->alpn = value;
 		else if (type == TLV_AUTHORITY)
 			out->authority = value;
+		else if (type == TLV_SNI_ONLY)
+			out->sni_only |= span_eq(value, span_str(sni_only));
 		else if (type == TLV_CRC32C && !crc_is_right(header, value))
 			return malformed(out, "PROXY header with a wrong CRC32c");
 	}
@@ -332,6 +336,8 @@ size_t proxyproto_write_v2(void *buf, size_t size, const struct proxyproto_addr 
 	}
 	put_tlv(&w, TLV_ALPN, tlvs->alpn);
 	put_tlv(&w, TLV_AUTHORITY, tlvs->authority);
+	if (tlvs->sni_only)
+		put_tlv(&w, TLV_SNI_ONLY, span_str(sni_only));
 	return finish_v2(&w);
 }
 

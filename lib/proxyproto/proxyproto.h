@@ -7,8 +7,8 @@
  *
  * Version 1: exactly the specified spelling, at most 107 bytes with its CRLF.
  *
- * Version 2: at most PROXYPROTO_MAX bytes. A CRC32c TLV must be right; ALPN and AUTHORITY are
- * given out, other TLVs are skipped, but their lengths must add up. The contents of LOCAL are
+ * Version 2: at most PROXYPROTO_MAX bytes. A CRC32c TLV must be right; ALPN, AUTHORITY and
+ * sni-only are given out, other TLVs are skipped, but their lengths must add up. The contents of LOCAL are
  * ignored, as specified.
  *
  * UNIX sockets, datagrams, UNKNOWN and UNSPEC are valid and carry no addresses: those of the
@@ -21,7 +21,7 @@
 enum {
 	PROXYPROTO_MAX = 4096,	    /* bytes of a header read: several times what is sent */
 	PROXYPROTO_TEXT_MAX = 255,  /* bytes of an ALPN protocol or authority that is written */
-	PROXYPROTO_WRITE_MAX = 568, /* no written header is longer */
+	PROXYPROTO_WRITE_MAX = 579, /* no written header is longer */
 };
 
 enum proxyproto_status {
@@ -54,6 +54,7 @@ struct proxyproto {
 	bool local; /* sent by the proxy on its own behalf, for instance a health check */
 	struct proxyproto_addr source, destination;
 	struct span alpn, authority; /* empty if not sent; borrowed from the bytes parsed */
+	bool sni_only;		     /* see struct proxyproto_tlvs */
 	/* PROXYPROTO_MALFORMED: a static text that says why. */
 	const char *error;
 };
@@ -70,6 +71,9 @@ size_t proxyproto_write_v1(void *buf, size_t size, const struct proxyproto_addr 
 struct proxyproto_tlvs {
 	struct span alpn;      /* one protocol, without a length byte */
 	struct span authority; /* the host name that the client asked for */
+	/* The server was chosen for the SNI name alone, and should refuse requests for other hosts.
+	 * Sent as the custom type 0xE7 with the value "sni-only". */
+	bool sni_only;
 };
 
 size_t proxyproto_write_v2(void *buf, size_t size, const struct proxyproto_addr *source,

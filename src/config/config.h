@@ -70,6 +70,10 @@ enum {
 	CONFIG_MAX_HEADERS_LIMIT = 1024,
 };
 
+/* config_listener.source_backend is the backend of all routes that balance by source, or one of
+ * these. It is NONE unless some route sets `balance`. */
+enum { CONFIG_SOURCE_NONE = -1, CONFIG_SOURCE_SEVERAL = -2 };
+
 struct config_listener {
 	const char *name;
 	enum config_mode mode;
@@ -88,6 +92,7 @@ struct config_listener {
 	uint32_t max_headers;		   /* headers in a request */
 	bool abort_on_close; /* a client that closes its sending side cancels its request */
 	bool via;	     /* add a Via header */
+	bool coalescing; /* HTTP/2 and HTTP/3 connections may serve hosts other than their SNI name */
 	struct config_listener_timeouts timeouts;
 	struct config_rate_limit rate_limit;
 	const struct config_middleware *middleware; /* NULL: none */
@@ -98,6 +103,7 @@ struct config_listener {
 	size_t n_hosts;
 	int default_backend; /* index into config.backends, or -1 */
 	int non_tls_backend; /* likewise, for passthrough clients that do not start TLS */
+	int source_backend;  /* passthrough: see CONFIG_SOURCE_NONE */
 	bool quic;	     /* also listen on UDP */
 	bool preserve_port;  /* connect to servers on the port that the client used */
 	int line;
@@ -247,6 +253,9 @@ struct config {
 	size_t n_identity_headers;
 	uint64_t digest; /* compared between nodes: config/digest.h */
 };
+
+/* Returns an algorithm's name as the configuration spells it. */
+const char *config_balance_name(enum balance_algo algo);
 
 /* Frees a configuration and releases its references. Accepts NULL. */
 void config_free(struct config *c);

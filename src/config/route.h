@@ -2,6 +2,7 @@
 #ifndef CONFIG_ROUTE_H
 #define CONFIG_ROUTE_H
 
+#include "balance/balance.h"
 #include "config/middleware.h"
 #include "tls/settings.h"
 
@@ -53,12 +54,19 @@ struct config_split {
 	struct config_share shares[];
 };
 
+/* A route's own balancing algorithm, which overrides that of its backends. */
+struct config_balance {
+	bool is_set;
+	uint8_t algo; /* enum balance_algo */
+};
+
 struct config_condition;
 
 struct config_route {
 	const char **names; /* normalised; "*.x" are wildcards; none: any name */
 	size_t n_names;
 	int backend; /* index into config.backends, or CONFIG_NO_BACKEND */
+	struct config_balance balance;
 	int line;
 	/* mode = "http" */
 	enum config_action action;
@@ -99,6 +107,13 @@ static inline size_t config_route_n_backends(const struct config_route *r)
 static inline int config_route_backend(const struct config_route *r, size_t i)
 {
 	return r->split ? r->split->shares[i].backend : r->backend;
+}
+
+/* Returns the algorithm that a route uses for a backend whose own is `fallback`. `r` may be NULL. */
+static inline enum balance_algo config_route_balance(
+	const struct config_route *r, enum balance_algo fallback)
+{
+	return r && r->balance.is_set ? (enum balance_algo)r->balance.algo : fallback;
 }
 
 #endif

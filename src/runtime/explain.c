@@ -64,21 +64,6 @@ static const char *pattern_of(const struct config_route *route, const char *name
 	return best;
 }
 
-static const char *balance_name(enum balance_algo algo)
-{
-	switch (algo) {
-	case BALANCE_ROUNDROBIN:
-		return "roundrobin";
-	case BALANCE_LEASTCONN:
-		return "leastconn";
-	case BALANCE_SOURCE:
-		return "source";
-	case BALANCE_RANDOM2:
-		return "random2";
-	}
-	return "?";
-}
-
 static const char *proxy_name(enum config_proxy proxy)
 {
 	switch (proxy) {
@@ -119,10 +104,13 @@ static void explain_server_tls(const struct tls_client *tls, FILE *out)
 	fprintf(out, "%s\n", tls->certificate ? ", with a client certificate" : "");
 }
 
-static void explain_backend(const struct config_backend *b, FILE *out)
+/* `route` is NULL for default_backend. */
+static void explain_backend(
+	const struct config_backend *b, const struct config_route *route, FILE *out)
 {
 	fprintf(out, "  backend  %s (balance %s, proxy_protocol %s)\n", b->name,
-		balance_name(b->balance), proxy_name(b->proxy_protocol));
+		config_balance_name(config_route_balance(route, b->balance)),
+		proxy_name(b->proxy_protocol));
 	if (b->tls)
 		explain_server_tls(b->tls, out);
 	if (b->sticky.cookie)
@@ -209,7 +197,7 @@ static void explain_stream(const struct config *c, const struct config_listener 
 		explain_networks("allow    ", r->allow, r->n_allow, out);
 		explain_networks("deny     ", r->deny, r->n_deny, out);
 	}
-	explain_backend(&c->backends[backend], out);
+	explain_backend(&c->backends[backend], route == ROUTE_NONE ? NULL : &l->routes[route], out);
 }
 
 /* --- mode = "http" --- */
@@ -238,7 +226,7 @@ static void explain_backends(const struct config *c, const struct config_route *
 		if (r->split)
 			fprintf(out, "  split    weight %u of %u\n", r->split->shares[i].weight,
 				total);
-		explain_backend(&c->backends[config_route_backend(r, i)], out);
+		explain_backend(&c->backends[config_route_backend(r, i)], r, out);
 	}
 }
 

@@ -38,6 +38,7 @@ void snapshot_free(void *snapshot)
 		return;
 	for (size_t i = 0; i < v->n_backends; i++) {
 		balance_plan_free(v->backends[i].plan);
+		balance_plan_free(v->backends[i].backup_plan);
 		free(v->backends[i].servers);
 	}
 	free(v->backends);

@@ -30,6 +30,11 @@ struct snapshot_backend {
 	struct snapshot_server *servers;
 	size_t n_servers;
 	struct balance_plan *plan;
+	/* The backup servers that are up but not in `plan`, for clients that all of its servers
+	 * failed. Without a backup_plan they are tried in order. */
+	size_t backups_begin, backups_end; /* in servers[] */
+	struct balance_plan *backup_plan;
+	unsigned route_algos; /* bit N: the plans are also prepared for balance_algo N */
 	bool failing_open;
 };
 

@@ -11,6 +11,7 @@
 
 enum { SERVERS_MAX = 4096, COOKIE_NAME_MAX = 64 };
 
+/* In the order of the enum. */
 static const struct config_word balance_words[] = {
 	{"roundrobin", BALANCE_ROUNDROBIN},
 	{"leastconn", BALANCE_LEASTCONN},
@@ -18,6 +19,21 @@ static const struct config_word balance_words[] = {
 	{"random2", BALANCE_RANDOM2},
 	{0},
 };
+
+const char *config_balance_name(enum balance_algo algo)
+{
+	return balance_words[algo].name;
+}
+
+void config_read_route_balance(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	static const struct config_key key = {
+		.type = CONFIG_CHOICE, .size = sizeof(int), .words = balance_words};
+	int algo = BALANCE_ROUNDROBIN;
+
+	config_read_key(r, s, &key, &algo);
+	*(struct config_balance *)to = (struct config_balance){true, (uint8_t)algo};
+}
 
 static const struct config_word backups_words[] = {
 	{"all", BACKUPS_ALL},

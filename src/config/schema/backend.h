@@ -11,4 +11,7 @@ enum { CONFIG_BACKENDS_MAX = 4096 };
 /* Fills a struct config_backend. */
 void config_read_backend(struct config_reader *r, const config_setting_t *s, void *to);
 
+/* Fills a struct config_balance. */
+void config_read_route_balance(struct config_reader *r, const config_setting_t *s, void *to);
+
 #endif

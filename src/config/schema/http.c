@@ -5,6 +5,7 @@
 #include "config/middleware/response.h"
 #include "config/routing/keys.h"
 #include "config/schema/address.h"
+#include "config/schema/backend.h"
 #include "config/schema/hosts.h"
 #include "config/schema/listener.h"
 #include "config/schema/tls.h"
@@ -238,6 +239,7 @@ static const struct config_key route_keys[] = {
 		CONFIG_ELEMENTS(config_route, names, n_names)},
 	CONFIG_ROUTING_KEYS,
 	{.name = "backend", .type = CONFIG_OWN, .read = read_backend},
+	CONFIG_KEY_OWN("balance", config_route, balance, config_read_route_balance),
 	{.name = "redirect", .type = CONFIG_OWN, .read = read_redirect},
 	{.name = "respond", .type = CONFIG_OWN, .read = read_respond},
 	CONFIG_KEY_OWN("acme", config_route, acme, config_read_acme_use),
@@ -274,6 +276,9 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 	if (route->middleware && route->middleware->compress.on &&
 		route->action != ACTION_BACKEND && n == 1)
 		config_warning(r, config_setting_get_member(s, "compress"),
+			"has no effect on a route without a backend");
+	if (route->balance.is_set && route->action != ACTION_BACKEND && n == 1)
+		config_warning(r, config_setting_get_member(s, "balance"),
 			"has no effect on a route without a backend");
 }
 
@@ -366,6 +371,7 @@ static const struct config_key listener_keys[] = {
 		"max_headers", config_listener, max_headers, 16, CONFIG_MAX_HEADERS_LIMIT),
 	CONFIG_KEY("quic", CONFIG_FLAG, config_listener, quic),
 	CONFIG_KEY("via", CONFIG_FLAG, config_listener, via),
+	CONFIG_KEY("coalescing", CONFIG_FLAG, config_listener, coalescing),
 	CONFIG_MIDDLEWARE_KEYS(config_listener),
 	{0},
 };
@@ -396,6 +402,7 @@ void config_read_http_listener(
 	const config_setting_t *routes = config_setting_get_member(s, "routes");
 
 	l->abort_on_close = true;
+	l->coalescing = true;
 	l->max_head = CONFIG_MAX_HEAD_DEFAULT;
 	l->max_headers = CONFIG_MAX_HEADERS_DEFAULT;
 	l->timeouts.idle_ms = 60000;

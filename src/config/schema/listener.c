@@ -4,6 +4,7 @@
 #include "config/quic.h"
 #include "config/reader/nearest.h"
 #include "config/schema/address.h"
+#include "config/schema/backend.h"
 #include "config/schema/http.h"
 #include "config/schema/tls.h"
 #include "config/value.h"
@@ -202,6 +203,7 @@ static const struct config_key route_keys[] = {
 		.required = true,
 		.expected = "the name of a backend",
 		CONFIG_MEMBER(config_route, backend)},
+	CONFIG_KEY_OWN("balance", config_route, balance, config_read_route_balance),
 	CONFIG_KEY_HTTP("host", "use \"sni\""),
 	CONFIG_KEY_HTTP("path", NULL),
 	CONFIG_KEY_HTTP("exact", NULL),
@@ -272,6 +274,7 @@ static const struct config_key listener_keys[] = {
 	CONFIG_KEY_HTTP("max_head", NULL),
 	CONFIG_KEY_HTTP("max_headers", NULL),
 	CONFIG_KEY_HTTP("via", NULL),
+	CONFIG_KEY_HTTP("coalescing", NULL),
 	HTTP_MIDDLEWARE_KEYS,
 	{0},
 };
@@ -369,6 +372,34 @@ static const struct config_word *mode_of(const config_setting_t *s)
 	return config_find_word(config_modes, text);
 }
 
+/* `route` is NULL for default_backend. */
+static void note_source_backend(
+	const struct config *c, struct config_listener *l, const struct config_route *route)
+{
+	int backend = route ? route->backend : l->default_backend;
+
+	if (backend < 0 ||
+		config_route_balance(route, c->backends[backend].balance) != BALANCE_SOURCE)
+		return;
+	if (l->source_backend == CONFIG_SOURCE_NONE)
+		l->source_backend = backend;
+	else if (l->source_backend != backend)
+		l->source_backend = CONFIG_SOURCE_SEVERAL;
+}
+
+static void find_source_backend(const struct config *c, struct config_listener *l)
+{
+	bool has_balance = false;
+
+	for (size_t i = 0; i < l->n_routes; i++) {
+		has_balance |= l->routes[i].balance.is_set;
+		note_source_backend(c, l, &l->routes[i]);
+	}
+	note_source_backend(c, l, NULL);
+	if (!has_balance)
+		l->source_backend = CONFIG_SOURCE_NONE;
+}
+
 static void read_passthrough(
 	struct config_reader *r, const config_setting_t *s, struct config_listener *l)
 {
@@ -379,6 +410,7 @@ static void read_passthrough(
 	config_read_group(r, s, listener_keys, l);
 	if (config_setting_is_group(s))
 		build_match(r, s, l);
+	find_source_backend(r->config, l);
 	if (r->errors->n_errors == errors && l->n_routes == 0 && l->default_backend < 0 &&
 		l->non_tls_backend < 0 && !config_lookup(s->config, "discovery"))
 		config_warning(r, s,
@@ -420,6 +452,7 @@ void config_read_listener(struct config_reader *r, const config_setting_t *s, vo
 			.request_ms = 10000},
 		.default_backend = -1,
 		.non_tls_backend = -1,
+		.source_backend = CONFIG_SOURCE_NONE,
 		.line = (int)config_place_of(r, s).line,
 	};
 	if (!mode)

@@ -16,19 +16,28 @@ static const struct routes_command_deps *deps_of(const struct command *cmd)
 	return cmd->deps;
 }
 
-static void write_route(
-	struct command *cmd, const struct config_listener *l, const char *pattern, int backend)
+/* Ends a line. `route` may be NULL. */
+static void write_balance(struct expo *out, const struct config_route *route)
+{
+	if (route && route->balance.is_set)
+		expo_fmt(out, " balance %s", config_balance_name(route->balance.algo));
+	expo_char(out, '\n');
+}
+
+static void write_route(struct command *cmd, const struct config_listener *l, const char *pattern,
+	int backend, const struct config_route *route)
 {
 	const struct backend *b =
 		backend >= 0 ? servers_backend(deps_of(cmd)->servers, (size_t)backend) : NULL;
 
 	expo_fmt(cmd->out, "%s %s -> ", l->name, pattern);
 	if (b)
-		expo_fmt(cmd->out, "%s%s (%zu of %zu servers usable)\n", b->conf->name,
+		expo_fmt(cmd->out, "%s%s (%zu of %zu servers usable)", b->conf->name,
 			b->conf->tls ? " over TLS" : "",
 			backend_usable(b, false) + backend_usable(b, true), b->n_servers);
 	else
-		expo_str(cmd->out, "TLS alert unrecognized_name (112)\n");
+		expo_str(cmd->out, "TLS alert unrecognized_name (112)");
+	write_balance(cmd->out, route);
 }
 
 static void show_stream(struct command *cmd, const struct config_listener *l)
@@ -39,9 +48,9 @@ static void show_stream(struct command *cmd, const struct config_listener *l)
 		const struct config_route *route = &l->routes[r];
 
 		for (size_t n = 0; n < route->n_names; n++)
-			write_route(cmd, l, route->names[n], route->backend);
+			write_route(cmd, l, route->names[n], route->backend, route);
 		if (route->n_names == 0) {
-			write_route(cmd, l, "(any name)", route->backend);
+			write_route(cmd, l, "(any name)", route->backend, route);
 			any = true;
 		}
 	}
@@ -49,9 +58,9 @@ static void show_stream(struct command *cmd, const struct config_listener *l)
 		write_route(cmd, l,
 			l->mode == MODE_TCP && l->n_routes == 0 ? "(all connections)"
 								: "(other names)",
-			l->default_backend);
+			l->default_backend, NULL);
 	if (l->non_tls_backend >= 0)
-		write_route(cmd, l, "(not TLS)", l->non_tls_backend);
+		write_route(cmd, l, "(not TLS)", l->non_tls_backend, NULL);
 }
 
 static void write_action(struct command *cmd, const struct config_route *r)
@@ -68,7 +77,7 @@ static void write_action(struct command *cmd, const struct config_route *r)
 			if (r->split)
 				expo_fmt(cmd->out, " weight %u", r->split->shares[i].weight);
 		}
-		expo_char(cmd->out, '\n');
+		write_balance(cmd->out, r);
 		break;
 	case ACTION_REDIRECT:
 		expo_fmt(cmd->out, "redirect %u %s%s%s%s\n", r->redirect.status,

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* Slow start scales all weights of the backend, so that a weight of 1 can ramp up too. */
 enum { SLOW_START_SCALE = 16 };
@@ -123,32 +124,31 @@ static bool is_kept(const struct server *s)
 	return s->admin != SERVER_MAINT && server_is_up(s);
 }
 
-static size_t add_kept(
-	struct snapshot_backend *vb, size_t n, const struct backend *b, enum backend_choice choice)
+/* The parts of a snapshot's server list, in order. */
+enum tier { TIER_CHOSEN, TIER_BACKUP, TIER_KEPT, TIER_NONE };
+
+static enum tier tier_of(
+	const struct backend *b, const struct server *s, enum backend_choice choice)
 {
-	for (size_t i = 0; i < b->n_servers; i++)
-		if (!is_chosen(b, b->servers[i], choice) && is_kept(b->servers[i]))
-			vb->servers[n++] = server_entry(b, b->servers[i]);
-	return n;
+	if (is_chosen(b, s, choice))
+		return TIER_CHOSEN;
+	if (server_is_usable(s))
+		return TIER_BACKUP;
+	return is_kept(s) ? TIER_KEPT : TIER_NONE;
 }
 
-static bool build_backend(
-	struct snapshot_backend *vb, const struct backend *b, bool has_quic, struct mono now)
+/* Appends the servers of one tier to vb->servers, and describes them at the same index of `targets`. */
+static void add_tier(struct snapshot_backend *vb, const struct backend *b, enum tier tier,
+	struct balance_target *targets, struct mono now)
 {
 	enum backend_choice choice = snapshot_choice(b);
 	unsigned scale = scale_of(b, now);
-	struct balance_target *targets;
-	size_t n = 0;
 
-	targets = calloc(b->n_servers + 1, sizeof(*targets));
-	if (!targets || !snapshot_backend_reserve(vb, b->n_servers)) {
-		free(targets);
-		return false;
-	}
 	for (size_t i = 0; i < b->n_servers; i++) {
 		const struct server *s = b->servers[i];
+		size_t n = vb->n_servers;
 
-		if (!is_chosen(b, s, choice))
+		if (tier_of(b, s, choice) != tier)
 			continue;
 		vb->servers[n] = server_entry(b, s);
 		targets[n] = (struct balance_target){
@@ -157,13 +157,66 @@ static bool build_backend(
 			.max_active = s->max_connections,
 			.name_hash = vb->servers[n].name_hash,
 		};
-		n++;
+		vb->n_servers++;
 	}
-	vb->n_servers = b->conf->sticky.cookie || has_quic ? add_kept(vb, n, b, choice) : n;
+}
+
+static struct balance_plan *new_plan(const struct snapshot_backend *vb, enum balance_algo own,
+	const struct balance_target *targets)
+{
+	struct balance_plan *plan = balance_plan_new(own, targets, vb->n_servers);
+
+	for (unsigned algo = 0; plan && vb->route_algos >> algo; algo++)
+		if (vb->route_algos & 1u << algo &&
+			!balance_plan_add(plan, (enum balance_algo)algo, targets)) {
+			balance_plan_free(plan);
+			return NULL;
+		}
+	return plan;
+}
+
+static bool build_backend(
+	struct snapshot_backend *vb, const struct backend *b, bool has_quic, struct mono now)
+{
+	enum backend_choice choice = snapshot_choice(b);
+	struct balance_target *targets = calloc(b->n_servers + 1, sizeof(*targets));
+	bool balances_backups;
+
+	if (!targets || !snapshot_backend_reserve(vb, b->n_servers)) {
+		free(targets);
+		return false;
+	}
 	vb->failing_open = choice == CHOICE_DOWN || choice == CHOICE_ELSEWHERE;
-	vb->plan = balance_plan_new(b->conf->balance, targets, n);
+	vb->n_servers = 0;
+	add_tier(vb, b, TIER_CHOSEN, targets, now);
+	vb->plan = new_plan(vb, b->conf->balance, targets);
+
+	vb->backups_begin = vb->n_servers;
+	memset(targets, 0, vb->n_servers * sizeof(*targets)); /* weight 0: not in the next plan */
+	add_tier(vb, b, TIER_BACKUP, targets, now);
+	vb->backups_end = vb->n_servers;
+	balances_backups = b->conf->backups == BACKUPS_ALL && vb->backups_end > vb->backups_begin;
+	if (balances_backups)
+		vb->backup_plan = new_plan(vb, b->conf->balance, targets);
+
+	if (b->conf->sticky.cookie || has_quic)
+		add_tier(vb, b, TIER_KEPT, targets, now);
 	free(targets);
-	return vb->plan != NULL;
+	return vb->plan && (vb->backup_plan || !balances_backups);
+}
+
+static void note_route_algos(struct snapshot *v, const struct config_listener *l)
+{
+	for (size_t i = 0; i < l->n_routes; i++) {
+		const struct config_route *r = &l->routes[i];
+
+		for (size_t k = 0; r->balance.is_set && k < config_route_n_backends(r); k++) {
+			uint16_t slot =
+				generation_backend_slot(v->generation, config_route_backend(r, k));
+
+			v->backends[slot].route_algos |= 1u << r->balance.algo;
+		}
+	}
 }
 
 struct snapshot *snapshot_build(struct generation *generation, struct backend *const *backends,
@@ -175,8 +228,10 @@ struct snapshot *snapshot_build(struct generation *generation, struct backend *c
 	if (!v)
 		return NULL;
 	v->number = number;
-	for (size_t i = 0; i < generation->config->n_listeners; i++)
+	for (size_t i = 0; i < generation->config->n_listeners; i++) {
 		has_quic |= generation->config->listeners[i].quic;
+		note_route_algos(v, &generation->config->listeners[i]);
+	}
 	for (size_t i = 0; i < generation->config->n_backends; i++)
 		if (!build_backend(&v->backends[backends[i]->slot], backends[i], has_quic, now)) {
 			snapshot_free(v);

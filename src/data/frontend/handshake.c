@@ -25,6 +25,7 @@ static enum http_step apply_proxy_header(struct http_conn *c, const struct proxy
 			       : http_conn_finish(c, END_SOURCE_REFUSED);
 	c->client = proxy_header_addr(&header->source);
 	c->local = proxy_header_addr(&header->destination);
+	c->sni_only = header->sni_only;
 	refused = admission_enter(c->loop, c->listener, &c->client, &counted);
 	c->counts_source = counted;
 	return refused == END_REASONS ? handshake_first_step(c) : http_conn_finish(c, refused);

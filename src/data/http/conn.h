@@ -73,6 +73,7 @@ struct http_conn {
 	uint8_t step;
 	uint8_t reason; /* why it lingers */
 	bool counts_source : 1;
+	bool sni_only : 1; /* the PROXY header forbids coalescing */
 };
 
 static inline bool http_conn_is_http3(const struct http_conn *c)
@@ -90,6 +91,14 @@ static inline void http_conn_drive(struct http_conn *c)
 void http_conn_schedule(struct http_conn *c);
 
 const struct config_listener *http_conn_listener(const struct http_conn *c);
+
+/* Tests whether HTTP/2 or HTTP/3 requests may name a host other than the SNI name. If not, the
+ * connection must not offer WebSockets, because Chromium does not retry a handshake after 421. It
+ * then opens an HTTP/1.1 connection with the right name instead. */
+static inline bool http_conn_coalesces(const struct http_conn *c)
+{
+	return !c->sni_only && http_conn_listener(c)->coalescing;
+}
 
 static inline const char *http_conn_scheme(const struct http_conn *c)
 {

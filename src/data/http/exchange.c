@@ -148,6 +148,7 @@ static void run_handler(struct http_exchange *x, const struct config_route *r, s
 	switch (r->action) {
 	case ACTION_BACKEND:
 	case ACTION_STATUS:
+		x->choice.balance = r->balance;
 		to_backend(x, backend, bytes);
 		return;
 	case ACTION_REDIRECT:
@@ -179,20 +180,6 @@ static void dispatch(struct http_exchange *x, enum middleware_result result, str
 		x->conn->http->callbacks.suspend(x);
 }
 
-/* A client that chose a certificate by SNI may only ask for the names in it (RFC 9110 7.4). Without
- * SNI a new connection would get the same certificate, so 421 would not help. */
-static bool is_authoritative(const struct http_exchange *x, struct span host)
-{
-	const struct tls *tls = x->conn->link.tls;
-	struct span sni;
-
-	if (!tls || host.n == 0)
-		return true;
-	sni = tls_name(tls);
-	return sni.n == 0 || span_eq(host, sni) || hostname_is_address(host) ||
-	       hostname_is_address(sni) || tls_covers_name(tls, host);
-}
-
 /* Returns the normalised host to route by, or an empty span if it is not a name. A request without
  * Host is routed by the Host that its server will get. */
 static struct span normal_host(struct http_exchange *x, char normal[HOSTNAME_SIZE])
@@ -209,6 +196,42 @@ static struct span normal_host(struct http_exchange *x, char normal[HOSTNAME_SIZ
 	return span_of(normal, n > 0 ? (size_t)n : 0);
 }
 
+/* Tests whether the host differs from the SNI name, by which a balancer may have chosen this node. */
+static bool differs_from_sni(const struct http_exchange *x, struct span host)
+{
+	struct span sni = x->conn->link.tls ? tls_name(x->conn->link.tls) : span_of(NULL, 0);
+	char normal[HOSTNAME_SIZE];
+	int n;
+
+	if (sni.n == 0 || host.n == 0 || span_eq(host, sni) || hostname_is_address(host))
+		return false;
+	n = hostname_normalize(sni, normal);
+	sni = span_of(normal, n > 0 ? (size_t)n : 0);
+	return !span_eq(host, sni) && !hostname_is_address(sni);
+}
+
+/* Tests whether a route names the host. A route for any host does not count. */
+static bool is_known_host(const struct config_listener *l, struct span host)
+{
+	int at = hostmatch_find(l->match, host);
+
+	return at != HOSTMATCH_NONE && l->hosts[at].n_routes > 0 &&
+	       l->routes[l->hosts[at].routes[0]].n_names > 0;
+}
+
+/* Returns why the client must open a new connection for this host (RFC 9110 7.4), or NULL. Without
+ * SNI a new connection would be no different. Only HTTP/2 and HTTP/3 clients coalesce connections. */
+static const char *why_misdirected(const struct http_exchange *x, struct span host)
+{
+	if (!differs_from_sni(x, host))
+		return NULL;
+	if (!tls_covers_name(x->conn->link.tls, host))
+		return "this connection's certificate does not cover the host";
+	if (!x->protocol->is_http1 && !http_conn_coalesces(x->conn))
+		return "this connection serves only its SNI name";
+	return NULL;
+}
+
 static void route(struct http_exchange *x, struct span bytes)
 {
 	char normal[HOSTNAME_SIZE];
@@ -221,10 +244,10 @@ static void route(struct http_exchange *x, struct span bytes)
 	size_t skip;
 	int found;
 	const struct http_chain *chain;
+	const char *misdirected = why_misdirected(x, host);
 
-	if (!is_authoritative(x, host)) {
-		http_exchange_refuse(x, 421, END_MISDIRECTED,
-			"this connection's certificate does not cover the host");
+	if (misdirected) {
+		http_exchange_refuse(x, 421, END_MISDIRECTED, misdirected);
 		return;
 	}
 	if (!http_client_cert_admit(x, host, bytes))
@@ -232,12 +255,19 @@ static void route(struct http_exchange *x, struct span bytes)
 	found = route_find(http_exchange_listener(x), &in, &skip);
 	if (found == ROUTE_BAD_PATH) {
 		http_exchange_refuse(x, 400, END_REQUEST_MALFORMED,
-			"the path is badly encoded, ambiguous or outside the root");
+			"the path is badly encoded, ambiguous or outside the root, or a repeated "
+			"value is ambiguous");
 		return;
 	}
 	if (found == ROUTE_MATCH_LIMIT) {
 		http_exchange_refuse(x, 400, END_REQUEST_TOO_LARGE,
 			"the request exceeds the match limit of a route's regular expression");
+		return;
+	}
+	if (found == ROUTE_NONE && differs_from_sni(x, host) &&
+		!is_known_host(http_exchange_listener(x), host)) {
+		http_exchange_refuse(x, 421, END_MISDIRECTED,
+			"the host is not this connection's SNI name and has no route here");
 		return;
 	}
 	x->route = (int16_t)found;

@@ -128,13 +128,14 @@ static size_t draw(const struct http_exchange *x, struct config_split *split,
 	const struct candidate *all, size_t n, enum state best)
 {
 	uint32_t ends[CONFIG_SHARES_MAX], total = 0, point;
+	const struct config_route *route = &http_exchange_listener(x)->routes[x->route];
 	bool by_source = true;
 	size_t chosen = 0;
 
 	for (size_t i = 0; i < n; i++) {
 		total += all[i].state == best ? all[i].weight : 0;
 		ends[i] = total;
-		by_source &= all[i].conf->balance == BALANCE_SOURCE;
+		by_source &= config_route_balance(route, all[i].conf->balance) == BALANCE_SOURCE;
 	}
 	BUG_ON(total == 0);
 	if (by_source)

@@ -80,6 +80,8 @@ static enum end_reason choose_server(struct flow *f)
 	struct selected_server chosen;
 	enum upstream_choice choice;
 
+	if (f->route != ROUTE_NONE)
+		state.balance = flow_config(f)->routes[f->route].balance;
 	prefer_sibling(f, b, &state);
 	choice = balancer_select(loop, f->backend, &f->path.client, &state, &chosen);
 	if (choice != UPSTREAM_CHOSEN)

@@ -12,14 +12,23 @@ static const struct snapshot_backend *backend_of(struct conn *c)
 	return &loop_snapshot(c->streams->loop)->backends[c->backend];
 }
 
+static const struct config_route *route_of(const struct conn *c)
+{
+	return c->route >= 0 ? &conn_config(c)->routes[c->route] : NULL;
+}
+
 /* --- choosing --- */
 
 enum upstream_choice upstream_choose(struct conn *c)
 {
+	const struct config_route *route = route_of(c);
 	struct selected_server chosen;
-	enum upstream_choice choice = balancer_select(
-		c->streams->loop, c->backend, &c->client, &c->hello->choice, &chosen);
+	enum upstream_choice choice;
 
+	if (route)
+		c->hello->choice.balance = route->balance;
+	choice = balancer_select(
+		c->streams->loop, c->backend, &c->client, &c->hello->choice, &chosen);
 	if (choice != UPSTREAM_CHOSEN)
 		return choice;
 	if (c->retries > 0 && c->server_id != UINT32_MAX)
@@ -43,12 +52,25 @@ static struct endpoint endpoint_of(struct conn *c)
 	return to;
 }
 
+/* A browser reuses an HTTP/2 connection for all hosts in its certificate. That defeats a route which
+ * balances by source, unless this connection's server was chosen in the same way. */
+static bool forbids_coalescing(const struct conn *c)
+{
+	int backend = conn_config(c)->source_backend;
+
+	if (backend == CONFIG_SOURCE_NONE || c->opaque)
+		return false;
+	return generation_backend_slot(conn_generation(c), backend) != c->backend ||
+	       config_route_balance(route_of(c), conn_backend(c)->balance) != BALANCE_SOURCE;
+}
+
 /* The header ends where the client's bytes begin, so that both go out as one. */
 static void put_proxy_header(struct conn *c, enum config_proxy version)
 {
 	struct hello *h = c->hello;
-	const struct proxyproto_tlvs tlvs = {
-		.alpn = label_alpn(c->label), .authority = label_name(c->label)};
+	const struct proxyproto_tlvs tlvs = {.alpn = label_alpn(c->label),
+		.authority = label_name(c->label),
+		.sni_only = forbids_coalescing(c)};
 	uint8_t header[PROXYPROTO_WRITE_MAX];
 
 	if (!h->has_local)

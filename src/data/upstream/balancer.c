@@ -59,20 +59,33 @@ static uint64_t ticket_of(struct loop *loop, uint16_t backend, struct balancer_s
 	return ch->ticket;
 }
 
+/* After a reload, the plans may no longer be prepared for the algorithm of an older route. */
+static enum balance_algo algo_of(const struct snapshot_backend *b, const struct balancer_state *ch)
+{
+	if (ch->balance.is_set && b->route_algos & 1u << ch->balance.algo)
+		return (enum balance_algo)ch->balance.algo;
+	return b->conf->balance;
+}
+
 static struct balance_draw draw_for(
 	struct loop *loop, uint16_t backend, const struct addr *client, struct balancer_state *ch)
 {
-	const struct config_backend *conf = loop_snapshot(loop)->backends[backend].conf;
+	const struct snapshot_backend *b = &loop_snapshot(loop)->backends[backend];
+	enum balance_algo algo = algo_of(b, ch);
 	struct balance_draw d = {
-		.ticket = ticket_of(loop, backend, ch),
 		.active = loop->load->active,
 		.tried = ch->tried,
 		.n_tried = ch->n_tried,
 	};
 
-	if (conf->balance == BALANCE_SOURCE)
+	/* Other algorithms only break ties, and must not disturb another route's round robin. */
+	if (algo == BALANCE_ROUNDROBIN || b->route_algos == 0)
+		d.ticket = ticket_of(loop, backend, ch);
+	else
+		d.ticket = prng_next(&loop->prng);
+	if (algo == BALANCE_SOURCE)
 		d.source_hash = hash_for_balance(client);
-	else if (conf->balance == BALANCE_RANDOM2)
+	else if (algo == BALANCE_RANDOM2)
 		d.random = prng_next(&loop->prng);
 	return d;
 }
@@ -91,6 +104,22 @@ static int find_preferred(const struct snapshot_backend *b, const struct balance
 	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
 		if (b->servers[i].name_hash == ch->preferred)
 			return is_tried(ch, i) ? BALANCE_NONE : (int)i;
+	return BALANCE_NONE;
+}
+
+/* Turns to the backup servers once every other server has failed this client. */
+static int pick(const struct snapshot_backend *b, const struct balancer_state *ch,
+	const struct balance_draw *draw)
+{
+	int i = b->plan ? balance_pick_by(b->plan, algo_of(b, ch), draw) : BALANCE_NONE;
+
+	if (i != BALANCE_NONE)
+		return i;
+	if (b->backup_plan)
+		return balance_pick_by(b->backup_plan, algo_of(b, ch), draw);
+	for (size_t k = b->backups_begin; k < b->backups_end; k++)
+		if (!is_tried(ch, k))
+			return (int)k;
 	return BALANCE_NONE;
 }
 
@@ -121,7 +150,7 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 		return take(loop, backend, preferred, ret) ? UPSTREAM_CHOSEN : UPSTREAM_FULL;
 	draw = draw_for(loop, backend, client, ch);
 	for (unsigned n = 0; n < CHOICES_MAX; n++) {
-		int i = b->plan ? balance_pick(b->plan, &draw) : BALANCE_NONE;
+		int i = pick(b, ch, &draw);
 
 		if (i == BALANCE_NONE)
 			return ch->n_tried > 0 ? UPSTREAM_TRIED_ALL : UPSTREAM_NONE;

@@ -2,6 +2,7 @@
 #ifndef DATA_UPSTREAM_BALANCER_H
 #define DATA_UPSTREAM_BALANCER_H
 
+#include "config/route.h"
 #include "data/upstream/connector.h"
 #include "net/addr.h"
 
@@ -27,7 +28,8 @@ struct balancer_state {
 	uint8_t n_tried;
 	bool has_ticket;
 	bool has_preferred;
-	uint64_t preferred; /* name_hash of the sticky server */
+	struct config_balance balance; /* of the route */
+	uint64_t preferred;	       /* name_hash of the sticky server */
 };
 
 struct selected_server {

@@ -397,7 +397,8 @@ Test(proxyproto, longest_header_fits_the_stated_size)
 	static const uint8_t text[PROXYPROTO_TEXT_MAX + 1];
 	struct proxyproto_addr end = addr("2001:db8::1", 1);
 	struct proxyproto_tlvs tlvs = {.alpn = span_of(text, PROXYPROTO_TEXT_MAX),
-		.authority = span_of(text, PROXYPROTO_TEXT_MAX)};
+		.authority = span_of(text, PROXYPROTO_TEXT_MAX),
+		.sni_only = true};
 	uint8_t buf[PROXYPROTO_WRITE_MAX];
 
 	cr_assert_eq(
@@ -405,6 +406,21 @@ Test(proxyproto, longest_header_fits_the_stated_size)
 	tlvs.authority.n++;
 	cr_assert_eq(proxyproto_write_v2(buf, sizeof(buf), &end, &end, &tlvs),
 		PROXYPROTO_WRITE_MAX - 258);
+}
+
+Test(proxyproto, sni_only_needs_both_its_type_and_its_value)
+{
+	struct proxyproto_addr end = addr("192.0.2.1", 1);
+	uint8_t buf[PROXYPROTO_WRITE_MAX];
+	size_t n = proxyproto_write_v2(
+		buf, sizeof(buf), &end, &end, &(struct proxyproto_tlvs){.sni_only = true});
+	struct proxyproto header;
+
+	cr_assert_eq(proxyproto_parse(span_of(buf, n), &header), PROXYPROTO_DONE);
+	cr_expect(header.sni_only);
+	buf[n - 1] = 'x';
+	cr_assert_eq(proxyproto_parse(span_of(buf, n), &header), PROXYPROTO_DONE);
+	cr_expect(!header.sni_only);
 }
 
 Test(proxyproto, header_that_does_not_fit_is_not_written)

@@ -115,9 +115,10 @@ static const struct snapshot_backend *seen(void)
 static const char *chosen(void)
 {
 	static char text[256];
+	size_t n = seen()->conf->sticky.cookie ? seen()->n_servers : seen()->backups_begin;
 
 	text[0] = '\0';
-	for (size_t i = 0; i < seen()->n_servers; i++)
+	for (size_t i = 0; i < n; i++)
 		snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s%s", i ? " " : "",
 			seen()->servers[i].name);
 	return text;
@@ -554,7 +555,7 @@ Test(servers, sticky_clients_still_reach_servers_in_drain_and_backups_but_none_i
 	cr_expect_str_eq(chosen(), "b");
 	backends[0].sticky.cookie = "sid";
 	servers_set_weight(all, spare, 2, "by the test"); /* a snapshot is made */
-	cr_expect_str_eq(chosen(), "b a spare", "found %s", chosen());
+	cr_expect_str_eq(chosen(), "b spare a", "found %s", chosen());
 	cr_expect_eq(balance_pick(seen()->plan, &(struct balance_draw){.ticket = 0}), 0);
 	cr_expect_eq(balance_pick(seen()->plan, &(struct balance_draw){.ticket = 1}), 0);
 	servers_set_admin(all, a, SERVER_MAINT, "by the test");

@@ -1,5 +1,7 @@
 #include "traefik/pairs.h"
 
+#include "base/redact.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
@@ -140,12 +142,13 @@ void traefik_reject(struct traefik_object *o, const char *key, const char *expec
 {
 	const struct traefik_pair *p = find(o, key);
 	struct arena *a = o->arena;
+	char shown[101];
 
 	if (!p)
 		p = find(o, arena_printf(a, "%s[0]", key));
 	fail(o, p ? p->key : arena_printf(a, "%s.%s", o->prefix, key),
 		arena_printf(a, "found %s; expected %s",
-			p ? traefik_quote(a, arena_printf(a, "%.100s", p->value)) : "nothing",
+			p ? traefik_quote(a, redact(p->value, shown, sizeof(shown))) : "nothing",
 			expected));
 }
 

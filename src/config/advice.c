@@ -1,5 +1,6 @@
 #include "config/advice.h"
 
+#include "base/redact.h"
 #include "config/middleware/group.h"
 #include "config/reader/keys.h"
 #include "http/authority.h"
@@ -221,7 +222,10 @@ static void warn_variables(struct config_reader *r, const config_setting_t *head
 			config_warning(r, value,
 				"found %s, which is sent literally; use template instead of "
 				"value%s",
-				config_quoted(set[i].value, quoted), instead);
+				redact_is_secret_name(span_str(set[i].name))
+					? REDACTED
+					: config_quoted(set[i].value, quoted),
+				instead);
 	}
 }
 

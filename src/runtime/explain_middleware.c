@@ -1,5 +1,6 @@
 #include "runtime/explain_middleware.h"
 
+#include "base/redact.h"
 #include "config/middleware/settings.h"
 
 #include <inttypes.h>
@@ -101,6 +102,7 @@ static void explain_challenge(const struct config_challenge *c, FILE *out)
 static void explain_group(const struct config *c, const struct config_middleware *m, FILE *out)
 {
 	const struct config_headers *h = &m->headers;
+	char url[1024];
 
 	explain_text("uses     middleware", m->name, out);
 	explain_headers("response_remove", h->response_remove, h->n_response_remove, out);
@@ -125,7 +127,8 @@ static void explain_group(const struct config *c, const struct config_middleware
 		explain_text("auth     basic, users from",
 			m->auth.file ? m->auth.file : "auth.entries", out);
 	if (m->forward_auth.url)
-		fprintf(out, "  auth     forwarded to %s (backend %s)\n", m->forward_auth.url,
+		fprintf(out, "  auth     forwarded to %s (backend %s)\n",
+			redact(m->forward_auth.url, url, sizeof(url)),
 			c->backends[m->forward_auth.backend].name);
 	explain_rewrite(&m->rewrite, out);
 	explain_text("compress", m->compress.on ? "gzip" : NULL, out);

@@ -117,10 +117,16 @@ static void refuse_duplicate(struct config_errors *errors, struct config_place a
 			"a key on this line is set twice in the same group");
 }
 
-/* Errors quote the line, and must not put a password into the log. */
-static bool may_be_secret(struct span line)
+/* Errors quote the line. If it has a key that can hold a secret, they quote only that key. */
+static struct span without_secrets(struct span line)
 {
-	return memmem(line.p, line.n, "password", strlen("password")) != NULL;
+	static const char *const keys[] = {
+		"password", "token", "value", "template", "entries", "command", "send"};
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		if (memmem(line.p, line.n, keys[i], strlen(keys[i])))
+			return span_str(keys[i]);
+	return line;
 }
 
 static void refuse(
@@ -130,14 +136,13 @@ static void refuse(
 	struct config_place at = config_text_place(text, order);
 	struct span line = without_blanks(config_text_line(text, order));
 	const char *reason = config_error_text(parsed);
-	char near[CONFIG_QUOTED_MAX], quoted[CONFIG_QUOTED_MAX];
+	char near[4096], quoted[CONFIG_QUOTED_MAX];
 
 	if (strcmp(reason, "duplicate setting name") == 0) {
 		refuse_duplicate(errors, at, line);
 		return;
 	}
-	if (may_be_secret(line))
-		line = span_of("password", strlen("password"));
+	line = without_secrets(line);
 	snprintf(near, sizeof(near), "%.*s",
 		line.n < sizeof(near) ? (int)line.n : (int)sizeof(near), (const char *)line.p);
 	config_quoted(near, quoted);

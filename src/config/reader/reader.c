@@ -2,6 +2,8 @@
 
 #include "config/reader/reader.h"
 
+#include "base/redact.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -119,8 +121,10 @@ void config_warning(struct config_reader *r, const config_setting_t *at, const c
 
 const char *config_quoted(const char *text, char buf[CONFIG_QUOTED_MAX])
 {
+	char redacted[CONFIG_QUOTED_MAX];
 	size_t n = 0;
 
+	text = redact(text, redacted, sizeof(redacted));
 	buf[n++] = '"';
 	for (; *text && n < CONFIG_QUOTED_MAX - 8; text++) {
 		unsigned char c = (unsigned char)*text;
@@ -148,6 +152,16 @@ const char *config_variable_in(const struct config_reader *r, const config_setti
 	return config_text_variable(r->text, line_order(s), value);
 }
 
+/* Detects the value in a group such as { name = "Authorization"; value = "..."; }. */
+static bool is_credential(const config_setting_t *s)
+{
+	const char *key = config_setting_name(s), *name;
+
+	return (text_eq(key, "value") || text_eq(key, "template") || text_eq(key, "regex")) &&
+	       config_setting_lookup_string(config_setting_parent(s), "name", &name) &&
+	       redact_is_secret_name(span_str(name));
+}
+
 /* Describes a value for a message: integer 5, "abc", a group. */
 static const char *found(
 	const struct config_reader *r, const config_setting_t *s, char buf[FOUND_MAX])
@@ -160,6 +174,8 @@ static const char *found(
 			*config_setting_get_string(s) ? "a" : "an empty", variable);
 		return buf;
 	}
+	if (is_credential(s))
+		return REDACTED;
 	switch (config_setting_type(s)) {
 	case CONFIG_TYPE_INT:
 	case CONFIG_TYPE_INT64:

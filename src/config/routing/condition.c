@@ -1,5 +1,7 @@
 #include "config/routing/condition.h"
 
+#include "base/redact.h"
+
 #include <stdio.h>
 
 /* Only counts if `buf` is NULL. */
@@ -69,6 +71,9 @@ static void put_leaf(struct line *line, const struct config_condition *c)
 		put(line, " ${");
 		put(line, c->variable);
 		put(line, "}");
+	} else if (c->value && line->redact && c->name &&
+		   redact_is_secret_name(span_str(c->name))) {
+		put(line, " " REDACTED);
 	} else if (c->value) {
 		put_quoted(line, c->value);
 	}

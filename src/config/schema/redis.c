@@ -1,5 +1,6 @@
 #include "config/schema/redis.h"
 
+#include "base/redact.h"
 #include "config/reader/secret.h"
 #include "config/schema/address.h"
 #include "config/schema/transport.h"
@@ -60,6 +61,9 @@ static void read_address(struct config_reader *r, const config_setting_t *s, voi
 
 	if (!text)
 		return;
+	/* The socket of unix://USER:PASSWORD@/PATH is never found, and messages show its name. */
+	if (strncmp(text, "unix://", 7) == 0 && text[7] != '/' && strstr(text, "@/"))
+		text = redact(text, arena_alloc(r->scratch, WORD_MAX), WORD_MAX);
 	if (strncmp(text, "unix:", 5) == 0) {
 		text += strncmp(text, "unix://", 7) == 0 ? 7 : 5;
 	} else if (!is_socket_path(text)) {

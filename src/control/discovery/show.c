@@ -80,10 +80,15 @@ void show_skipped(
 		expo_fmt(out, "%s\n", known->notes[i]);
 	if (is_pending)
 		expo_str(out, "the latest change: not applied yet; see the log if this persists\n");
-	for (size_t i = 0; !is_pending && i < known->n_routes; i++)
+	for (size_t i = 0; !is_pending && i < known->n_routes; i++) {
+		const char *when = known->routes[i].when;
+		const char *match = strstr(when, "match = "); /* it may contain a token */
+
 		if (!is_served(c, &known->routes[i]))
 			expo_fmt(out,
-				"%s: %sis invalid (see the log), or another route takes "
+				"%s: %.*sis invalid (see the log), or another route takes "
 				"precedence\n",
-				known->routes[i].title, known->routes[i].when);
+				known->routes[i].title,
+				(int)(match ? (size_t)(match - when) : strlen(when)), when);
+	}
 }

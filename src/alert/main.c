@@ -1,8 +1,8 @@
 /* aegislb-alert: sends one JSON document by HTTP POST for the daemon, which does not link libcurl.
  *
  * Standard input is a JSON object with `url`, `body`, and optionally `bearer` and `ca`. Standard
- * output is a JSON object with either `error`, which contains no part of the request, or `status`.
- * With `status` come `body`, if the response is JSON, and the rate limit headers `retry_after`,
+ * output is a JSON object with either `error`, which contains at most the host name, or `status`.
+ * With `status` come `body` for JSON or `text` for plain text, and the rate limit headers `retry_after`,
  * `remaining` and `reset_after`. A hot upgrade may pair a newer program with an older daemon, so
  * members are only ever added. */
 #include "config-build.h"
@@ -23,6 +23,7 @@ struct reply {
 	char bytes[BODY_MAX]; /* the start of the body */
 	size_t n;
 	char remaining[HEADER_MAX], reset_after[HEADER_MAX];
+	char error[CURL_ERROR_SIZE];
 };
 
 static size_t on_body(char *data, size_t size, size_t count, void *arg)
@@ -52,22 +53,41 @@ static size_t on_header(char *data, size_t size, size_t count, void *arg)
 	return size * count;
 }
 
+/* Returns the body as printable ASCII, or NULL for an HTML page. */
+static json_t *plain_text(const struct reply *r)
+{
+	char text[BODY_MAX];
+	size_t n = 0;
+
+	for (size_t i = 0; i < r->n; i++) {
+		unsigned char c = (unsigned char)r->bytes[i];
+
+		if (c > ' ' || (n > 0 && text[n - 1] != ' '))
+			text[n++] = (char)(c < ' ' ? ' ' : c > '~' ? '?' : c);
+	}
+	return n == 0 || text[0] == '<' ? NULL : json_stringn(text, n - (text[n - 1] == ' '));
+}
+
 /* A status counts even if the rest of the response is lost, because the service has acted. */
 static json_t *describe(CURL *curl, CURLcode code, const struct reply *r)
 {
 	long status = 0, error = 0;
 	curl_off_t retry_after = 0;
+	json_t *body;
 
 	curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
 	curl_easy_getinfo(curl, CURLINFO_OS_ERRNO, &error);
+	if (code == CURLE_PEER_FAILED_VERIFICATION && r->error[0])
+		return json_pack("{s:s}", "error", r->error);
 	if (status < 200)
 		return json_pack("{s:s}", "error",
 			code == CURLE_COULDNT_CONNECT && error ? strerror((int)error)
 							       : curl_easy_strerror(code));
 	curl_easy_getinfo(curl, CURLINFO_RETRY_AFTER, &retry_after);
+	body = json_loadb(r->bytes, r->n, 0, NULL);
 	return json_pack("{s:i,s:I,s:s,s:s,s:o*}", "status", (int)status, "retry_after",
 		(json_int_t)retry_after, "remaining", r->remaining, "reset_after", r->reset_after,
-		"body", json_loadb(r->bytes, r->n, 0, NULL));
+		body ? "body" : "text", body ? body : plain_text(r));
 }
 
 /* Redirects are not followed, because they could take the secrets elsewhere. */
@@ -86,6 +106,7 @@ static json_t *post(
 #if LIBCURL_VERSION_NUM >= 0x075700
 	curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); /* do not wait for a stuck DNS lookup */
 #endif
+	curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, reply.error);
 	curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
 	curl_easy_setopt(curl, CURLOPT_WRITEDATA, &reply);
 	curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_header);
@@ -99,6 +120,7 @@ static json_t *post(
 		curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
 	}
 	response = describe(curl, curl_easy_perform(curl), &reply);
+	curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
 	curl_slist_free_all(headers);
 	return response;
 }

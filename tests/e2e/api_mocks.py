@@ -49,7 +49,7 @@ class Api:
                 status, body, *headers = step(request) if callable(step) else step
                 if status < 300:
                     api.accepted.append(request)
-                payload = b"" if body is None else json.dumps(body).encode()
+                payload = b"" if body is None else body if isinstance(body, bytes) else json.dumps(body).encode()
                 self.send_response(status)
                 for name, value in {"Content-Length": len(payload), **dict(*headers)}.items():
                     self.send_header(name, str(value))
@@ -80,6 +80,8 @@ def webhook(request):
 
 
 def discord(request):
+    if not request.path.startswith("/api/webhooks/1/"):
+        return 404, {"message": "Unknown Webhook", "code": 10015}
     if request.path != f"/api/webhooks/1/{TOKEN}":
         return 401, {"message": "Invalid Webhook Token", "code": 50027}
     if not 0 < len(request.body.get("content", "")) <= 2000:
@@ -106,8 +108,9 @@ def whatsapp_text(request):
 
 def whatsapp(request):
     """The recipient has not written for 24 hours, so only the approved template "alert" gets through."""
-    def error(status, code, text):
-        return status, {"error": {"message": text, "type": "OAuthException", "code": code}}
+    def error(status, code, text, details=None):
+        data = {"error_data": {"messaging_product": "whatsapp", "details": details}} if details else {}
+        return status, {"error": {"message": text, "type": "OAuthException", "code": code, **data}}
     body, token = request.body, request.headers.get("Authorization", "").removeprefix("Bearer ")
     if token != TOKEN:
         return error(401, 190, f"Malformed access token {token}")
@@ -116,7 +119,8 @@ def whatsapp(request):
     if body.get("type") != "template":
         return error(400, 131047, "(#131047) Re-engagement message")
     if (body["template"]["name"], body["template"]["language"]["code"]) != ("alert", "en"):
-        return error(404, 132001, "(#132001) Template name does not exist in the translation")
+        return error(404, 132001, "(#132001) Template name does not exist in the translation",
+                     "template name ({name}) does not exist in {language[code]}".format(**body["template"]))
     if re.search(r"[\n\t]| {5}", whatsapp_text(request)) or len(whatsapp_text(request)) > 900:
         return error(400, 132018, "(#132018) There's an issue with the parameters in your template")
     return 200, {"messaging_product": "whatsapp", "messages": [{"id": "wamid.1"}]}

@@ -137,7 +137,7 @@ def test_https_targets_are_verified(site, apis, tmp_path):
     trusting = hook(api, f'ca = "{tmp_path}/hook.crt"; token_file = "{tmp_path}/token";')
     lb = start_unchecked(site, alerts(trusting, hook(api)))
     report = lb.ask("alert test")
-    assert "webhook: sent" in report and "certificate" in report.partition("webhook-2:")[2]
+    assert "webhook: sent" in report and "self-signed certificate" in report.partition("webhook-2:")[2]
     assert [r.headers["Authorization"] for r in api.requests] == [f"Bearer {TOKEN}"]
 
 
@@ -160,6 +160,39 @@ def test_failed_deliveries_are_retried_in_order_across_a_restart(site, apis):
     with urllib.request.urlopen(f"http://{BALANCER}:8404/metrics") as response:
         assert 'aegislb_alerts_sent_total{target="webhook"} 2' in response.read().decode()
     assert "s3cret" not in lb.log()
+
+
+def test_permanent_errors_stop_the_retries_and_are_listed(site, apis, tmp_path):
+    """The last target fails for a reason that may pass, and its retries measure the time."""
+    discord, telegram, whatsapp = map(apis, (api_mocks.discord, api_mocks.telegram, api_mocks.whatsapp))
+    plain, clock = apis(), apis(lambda request: (429, None, {"Retry-After": 1}))
+    plain.script = [(404, b"no_service\n")] * 100
+    chats = [target.replace("-100", "-999").replace('"alert"', '"alarm"')
+             for target in chat_targets(tmp_path, discord, telegram, whatsapp)]
+    (tmp_path / "url").write_text(f"{discord.url}/api/webhooks/2/{TOKEN}")
+    lb = start_unchecked(site, alerts(*chats, hook(plain), hook(clock)))
+
+    def attempts_after(n):
+        wanted = len(clock.requests) + n
+        wait_until(lambda: len(clock.requests) >= wanted, 60, "the retries of the last target")
+        return [len(api.requests) for api in (discord, telegram, whatsapp, plain)]
+    set_health(lb, "down")
+    wait_until(lambda: [t["stopped"] for t in status(lb)["targets"]] == [True] * 4 + [False], 30)
+    assert attempts_after(4) == [1, 1, 1, 3]
+    problems = lb.ask("show problems")
+    for cause in ("Unknown Webhook; code 10015", "chat not found", "(alarm) does not exist in en", "404: no_service"):
+        assert cause in problems
+    assert problems.count("retries have stopped") == 4
+
+    plain.script = []
+    set_health(lb, "up")  # a new notification gets an attempt, except at a deleted webhook
+    assert wait_received(plain, 2) == [DOWN, UP]
+    wait_until(lambda: len(telegram.requests) == 2)
+    assert attempts_after(2)[:2] == [1, 2]
+    chat_targets(tmp_path, discord, telegram, whatsapp)
+    assert ctl(lb, "reload").returncode == 0
+    wait_until(lambda: "backend aegis is down" in str(discord.accepted), 20)
+    assert [t["stopped"] for t in status(lb)["targets"]] == [False, True, True, False, False]
 
 
 def test_reload_restart_and_upgrade_repeat_nothing(site, apis):

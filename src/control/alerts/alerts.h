@@ -52,7 +52,8 @@ struct alerts_target_status {
 	const char *sender; /* the node that delivers, or NULL; valid until the next cluster call */
 	size_t queued;
 	uint64_t sent, failed, dropped; /* by this process */
-	const char *error;		/* of this node's last attempt, or NULL */
+	bool is_stopped;   /* this node no longer retries, because the error is permanent */
+	const char *error; /* of this node's last attempt, or NULL */
 };
 
 /* Count and describe the targets of this node. */

@@ -1,5 +1,6 @@
 /* Decides when a condition fires and when it recovers. Any node may announce either. Nodes that do
  * so at the same time derive the same notice id, so the queues get one entry. */
+#include "base/shorten.h"
 #include "base/wire.h"
 #include "control/alerts/internal.h"
 #include "control/core/event_log.h"
@@ -136,7 +137,7 @@ void alerts_raise(struct alerts *a, const char *kind, const char *subject,
 	if (!w)
 		return;
 	w->finding = (struct finding){.verdict = VERDICT_BAD, .severity = severity};
-	snprintf(w->finding.text, sizeof(w->finding.text), "%s", text);
+	shorten_copy(w->finding.text, sizeof(w->finding.text), span_str(text));
 }
 
 void alerts_clear(struct alerts *a, const char *kind, const char *subject, const char *text)

@@ -38,6 +38,12 @@ struct watch {
 	struct mono good_since; /* zero while a live node objects to the recovery */
 };
 
+enum target_state {
+	TARGET_ACTIVE,
+	TARGET_STOPPED, /* after a permanent error; each new notification gets one attempt */
+	TARGET_GONE,	/* the service has deleted the destination; nothing is attempted */
+};
+
 /* This node's delivery state for one configured target. */
 struct target {
 	struct alerts *alerts;
@@ -46,8 +52,11 @@ struct target {
 	bool was_sender;       /* at the previous tick */
 	uint32_t failures;     /* in a row, while notifications are queued */
 	struct mono retry_at;  /* after a failure */
-	struct mono paced_to;  /* the service's rate limit */
-	struct post *post;     /* the delivery in progress, with the ids of its notices */
+	enum target_state state;
+	uint32_t refusals;    /* in a row */
+	size_t attempted;     /* the length of the queue at the last attempt */
+	struct mono paced_to; /* the service's rate limit */
+	struct post *post;    /* the delivery in progress, with the ids of its notices */
 	uint64_t batch[SERVICE_BATCH_MAX];
 	size_t n_batch;
 	uint64_t sent, failed, dropped;

@@ -6,11 +6,18 @@ void alerts_report_problems(struct alerts *a, struct problems *list)
 	struct alerts_target_status t;
 
 	for (size_t i = 0; i < alerts_targets(a); i++) {
+		struct problem p = {PROBLEM_WARNING, "alert_delivery", .no_alert = true};
+
 		alerts_target_status(a, i, &t);
-		if (t.error && t.queued > 0)
-			problems_report(list,
-				&(struct problem){PROBLEM_WARNING, "alert_delivery", t.conf->name,
-					.no_alert = true},
-				"cannot deliver alerts (%s); %zu queued", t.error, t.queued);
+		p.subject = t.conf->name;
+		if (t.is_stopped)
+			problems_report(list, &p,
+				"cannot deliver alerts (%s); %zu queued; retries have stopped: fix "
+				"the "
+				"target, then reload or run `aegisctl alert test`",
+				t.error, t.queued);
+		else if (t.error && t.queued > 0)
+			problems_report(list, &p, "cannot deliver alerts (%s); %zu queued", t.error,
+				t.queued);
 	}
 }

@@ -2,6 +2,8 @@
 
 #include "control/alerts/services.h"
 
+#include "base/shorten.h"
+#include "expo/expo.h"
 #include "log/log.h"
 
 #include <ctype.h>
@@ -15,7 +17,10 @@ enum {
 	PAUSE_MAX_S = 3600,
 	THROTTLE_MS = 10000, /* if a rate limit names no time */
 	SECRET_RUN = 8,	     /* so many characters of a secret are hidden in an error */
+	REASON_MAX = 8192,
 	DISCORD_SUPPRESS_EMBEDS = 4,
+	DISCORD_UNKNOWN_WEBHOOK = 10015,
+	DISCORD_INVALID_WEBHOOK_TOKEN = 50027,
 };
 
 static const struct service {
@@ -165,12 +170,32 @@ static bool is_throttled(const struct config_alert_target *t, json_int_t status,
 		       (code == 4 || code == 80007 || code == 130429 || code == 131056));
 }
 
+/* WhatsApp also reports its own outages with status 400. */
+static bool is_temporary(const struct config_alert_target *t, json_int_t status, const json_t *body)
+{
+	json_int_t code = json_integer_value(member(body, "error", "code"));
+
+	return status >= 500 || status == 408 || status == 423 || status == 425 ||
+	       (t->type == ALERT_WHATSAPP &&
+		       (json_is_true(member(body, "error", "is_transient")) || code == 1 ||
+			       code == 2 || code == 131000 || code == 131016 || code == 131057 ||
+			       code == 133004));
+}
+
+static bool is_gone(const struct config_alert_target *t, const json_t *body)
+{
+	json_int_t code = json_integer_value(json_object_get(body, "code"));
+
+	return t->type == ALERT_DISCORD &&
+	       (code == DISCORD_UNKNOWN_WEBHOOK || code == DISCORD_INVALID_WEBHOOK_TOKEN);
+}
+
 /* A service may quote the request in its error, in full or in part. */
 static void hide_secret(char *text, const char *secret)
 {
 	size_t length = strlen(text), secret_length = secret ? strlen(secret) : 0;
 	size_t run = secret_length < SECRET_RUN ? secret_length : SECRET_RUN;
-	char original[SERVICE_ERROR_SIZE];
+	char original[REASON_MAX];
 
 	memcpy(original, text, length);
 	for (size_t i = 0; run > 0 && i + run <= length; i++)
@@ -178,23 +203,56 @@ static void hide_secret(char *text, const char *secret)
 			memset(text + i, '#', run);
 }
 
-/* The response of a plain webhook has no known format, so it is not shown. */
-static void describe_refusal(const struct config_alert_target *t, json_int_t status,
-	const json_t *body, char ret[SERVICE_ERROR_SIZE])
+/* Appends a part of an error, if there is one. Anything but a string is written as JSON. */
+static void add_part(struct expo *out, const char *label, const json_t *part)
 {
-	const json_t *reason = t->type == ALERT_DISCORD	   ? json_object_get(body, "message")
-			       : t->type == ALERT_TELEGRAM ? json_object_get(body, "description")
-			       : t->type == ALERT_WHATSAPP ? member(body, "error", "message")
-							   : NULL;
-	char text[200] = "";
+	char *json = json_is_string(part) ? NULL : json_dumps(part, JSON_COMPACT | JSON_ENCODE_ANY);
+	const char *text = json ? json : json_string_value(part);
 
-	if (json_is_string(reason))
-		notice_copy_text(text, sizeof(text), span_str(json_string_value(reason)));
-	hide_secret(text, t->token);
-	if (t->type == ALERT_DISCORD)
-		hide_secret(text, t->url);
-	snprintf(ret, SERVICE_ERROR_SIZE, "HTTP status %d%s%s", (int)status, text[0] ? ": " : "",
-		text);
+	if (text && text[0] && !json_is_null(part))
+		expo_fmt(out, "%s%s%s", out->len > 0 ? "; " : ": ", label, text);
+	free(json);
+}
+
+/* Returns false if `body` is not in the error format of a chat service. */
+static bool add_service_error(struct expo *out, enum alert_service type, const json_t *body)
+{
+	const json_t *error = type == ALERT_WHATSAPP ? json_object_get(body, "error") : body;
+	const json_t *text =
+		json_object_get(error, type == ALERT_TELEGRAM ? "description" : "message");
+	const json_t *details = member(error, "error_data", "details");
+
+	if (type == ALERT_WEBHOOK || !json_is_string(text))
+		return false;
+	add_part(out, "", text);
+	add_part(out, "", json_object_get(error, "errors"));
+	add_part(out, "", details ? details : json_object_get(error, "error_data"));
+	add_part(out, "", json_object_get(error, "error_user_title"));
+	add_part(out, "", json_object_get(error, "error_user_msg"));
+	add_part(out, "the new chat_id is ", member(error, "parameters", "migrate_to_chat_id"));
+	add_part(out, "code ", json_object_get(error, "code"));
+	add_part(out, "subcode ", json_object_get(error, "error_subcode"));
+	return true;
+}
+
+static void describe_refusal(const struct config_alert_target *t, const json_t *response,
+	json_int_t status, struct service_result *ret)
+{
+	const json_t *body = json_object_get(response, "body");
+	int n = snprintf(ret->error, sizeof(ret->error), "HTTP status %d", (int)status);
+	char reason[REASON_MAX];
+	struct expo out;
+
+	expo_init(&out);
+	ret->is_from_service = add_service_error(&out, t->type, body);
+	if (!ret->is_from_service)
+		add_part(&out, "", body ? body : json_object_get(response, "text"));
+	notice_copy_text(reason, sizeof(reason), span_of(out.buf, out.len));
+	expo_release(&out);
+	hide_secret(reason, t->token);
+	if (t->type == ALERT_DISCORD || t->type == ALERT_WEBHOOK)
+		hide_secret(reason, t->url);
+	shorten_copy(ret->error + n, sizeof(ret->error) - (size_t)n, span_str(reason));
 }
 
 static void interpret_status(const struct config_alert_target *t, const json_t *response,
@@ -209,14 +267,14 @@ static void interpret_status(const struct config_alert_target *t, const json_t *
 		!(t->type == ALERT_TELEGRAM && json_is_false(json_object_get(body, "ok")))) {
 		ret->outcome = SERVICE_DELIVERED;
 	} else {
-		describe_refusal(t, status, body, ret->error);
+		describe_refusal(t, response, status, ret);
 		pause_at_least(&asked_ms, json_object_get(response, "retry_after"));
 		pause_at_least(&asked_ms, json_object_get(body, "retry_after"));
 		pause_at_least(&asked_ms, member(body, "parameters", "retry_after"));
 		if (is_throttled(t, status, body))
 			ret->outcome = SERVICE_THROTTLED;
-		else if (status < 500 && status != 408)
-			ret->outcome = SERVICE_REFUSED;
+		else if (!is_temporary(t, status, body))
+			ret->outcome = is_gone(t, body) ? SERVICE_GONE : SERVICE_REFUSED;
 	}
 	if (ret->outcome == SERVICE_THROTTLED && asked_ms == 0)
 		asked_ms = THROTTLE_MS;
@@ -230,7 +288,8 @@ void service_result(
 	json_int_t status = json_integer_value(json_object_get(response, "status"));
 	const char *error = json_string_value(json_object_get(response, "error"));
 
-	*ret = (struct service_result){SERVICE_FAILED, services[t->type].gap_ms, ""};
+	*ret = (struct service_result){
+		.outcome = SERVICE_FAILED, .pause_ms = services[t->type].gap_ms};
 	if (status >= 200 && status < 1000)
 		interpret_status(t, response, status, ret);
 	else

@@ -8,7 +8,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { RETRY_MS = 1000, RETRY_DOUBLINGS_MAX = 6, REFUSED_RETRY_MS = 60000 };
+enum {
+	RETRY_MS = 1000,
+	RETRY_DOUBLINGS_MAX = 6,
+	REFUSALS_MAX = 3,	    /* a proxy may refuse while the server behind it restarts */
+	STOPPED_FAILURES = 1 << 30, /* passes the queue to any node that still retries */
+};
 
 struct target *targets_find(const struct alerts *a, uint64_t id)
 {
@@ -39,21 +44,44 @@ static struct post *start_post(const struct target *t, const struct notice *noti
 
 static void deliver(struct target *t);
 
+static void resume(struct target *t)
+{
+	t->state = TARGET_ACTIVE;
+	t->failures = t->refusals = 0;
+	t->retry_at = (struct mono){0};
+	t->error[0] = '\0';
+}
+
+/* Stores the error, and stops the retries if it is permanent. */
+static void judge_error(struct target *t, const struct service_result *r)
+{
+	t->refusals = r->outcome == SERVICE_REFUSED ? t->refusals + 1 : 0;
+	if (r->outcome == SERVICE_GONE)
+		t->state = TARGET_GONE;
+	else if (t->refusals >= (r->is_from_service ? 1 : REFUSALS_MAX))
+		t->state = TARGET_STOPPED;
+	else
+		t->state = TARGET_ACTIVE;
+	memcpy(t->error, r->error, sizeof(t->error));
+}
+
 static void record_failure(struct target *t, const struct service_result *r)
 {
-	unsigned doublings = t->failures < RETRY_DOUBLINGS_MAX ? t->failures : RETRY_DOUBLINGS_MAX;
+	const bool was_active = t->state == TARGET_ACTIVE, is_new = strcmp(t->error, r->error) != 0;
+	unsigned doublings;
 
-	if (strcmp(t->error, r->error) != 0)
-		log_warning("alerts", "cannot notify %s: %s; will retry", t->conf->name, r->error);
-	memcpy(t->error, r->error, sizeof(t->error));
+	judge_error(t, r);
+	if (is_new || was_active != (t->state == TARGET_ACTIVE))
+		log_warning("alerts", "cannot notify %s: %s; %s", t->conf->name, r->error,
+			t->state == TARGET_ACTIVE ? "will retry" : "retries have stopped");
 	t->failed++;
+	t->failures %= STOPPED_FAILURES;
 	if (r->outcome == SERVICE_THROTTLED) /* another node would meet the same limit */
 		return;
-	t->failures++;
+	doublings = t->failures < RETRY_DOUBLINGS_MAX ? t->failures : RETRY_DOUBLINGS_MAX;
+	t->failures = t->state == TARGET_ACTIVE ? t->failures + 1 : STOPPED_FAILURES;
 	t->was_sender = false;
-	t->retry_at = mono_add_ms(mono_now(), r->outcome == SERVICE_REFUSED && t->failures > 2
-						      ? REFUSED_RETRY_MS
-						      : (uint64_t)RETRY_MS << doublings);
+	t->retry_at = mono_add_ms(mono_now(), (uint64_t)RETRY_MS << doublings);
 }
 
 static void on_delivered(void *arg, const json_t *response)
@@ -74,8 +102,7 @@ static void on_delivered(void *arg, const json_t *response)
 		log_info("alerts", "sent %zu notification%s to %s", t->n_batch,
 			t->n_batch == 1 ? "" : "s", t->conf->name);
 		t->sent += t->n_batch;
-		t->error[0] = '\0';
-		t->failures = 0;
+		resume(t);
 		deliver(t);
 	} else {
 		record_failure(t, &r);
@@ -87,14 +114,18 @@ static void deliver(struct target *t)
 {
 	struct service_result failure = {.outcome = SERVICE_FAILED};
 	struct notice notices[SERVICE_BATCH_MAX];
+	size_t queued = outbox_length(t->alerts, t->id);
 	struct mono now = mono_now();
 
 	if (t->post || !alerts_may_act(t->alerts) || !mono_reached(now, t->retry_at) ||
 		!mono_reached(now, t->paced_to))
 		return;
+	if (t->state == TARGET_GONE || (t->state == TARGET_STOPPED && queued <= t->attempted))
+		return;
 	t->n_batch = outbox_oldest(t->alerts, t->id, notices);
 	if (t->n_batch == 0)
 		return;
+	t->attempted = queued;
 	t->post = start_post(t, notices, &t->n_batch, on_delivered, t, failure.error);
 	if (!t->post)
 		record_failure(t, &failure);
@@ -111,8 +142,10 @@ void targets_tick(struct alerts *a)
 		bool was_sender = t->was_sender || !cluster_enabled(a->deps.cluster);
 
 		t->was_sender = sender && sender->self;
+		if (outbox_length(a, t->id) < t->attempted)
+			t->attempted = outbox_length(a, t->id);
 		if (outbox_length(a, t->id) == 0) {
-			t->failures = 0;
+			t->failures = t->state == TARGET_ACTIVE ? 0 : STOPPED_FAILURES;
 			t->retry_at = (struct mono){0};
 		} else if (was_sender && t->was_sender) {
 			deliver(t);
@@ -177,7 +210,7 @@ void alerts_configure(struct alerts *a)
 			continue;
 		}
 		if (t->settings != settings)
-			t->retry_at = (struct mono){0};
+			resume(t);
 		t->alerts = a;
 		t->conf = c;
 		t->id = id;
@@ -205,6 +238,7 @@ void alerts_target_status(struct alerts *a, size_t i, struct alerts_target_statu
 		.sent = t->sent,
 		.failed = t->failed,
 		.dropped = t->dropped,
+		.is_stopped = t->state != TARGET_ACTIVE,
 		.error = t->error[0] ? t->error : NULL};
 }
 
@@ -232,8 +266,9 @@ static void on_tested(void *arg, const json_t *response)
 	if (mono_reached(paced_to, t->paced_to))
 		t->paced_to = paced_to;
 	if (r.outcome == SERVICE_DELIVERED)
-		t->retry_at = (struct mono){0};
-	memcpy(t->error, r.error, sizeof(t->error));
+		resume(t);
+	else
+		judge_error(t, &r);
 	test->done(test->arg, r.outcome == SERVICE_DELIVERED ? NULL : r.error);
 }
 

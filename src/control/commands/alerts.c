@@ -2,6 +2,7 @@
 #include "control/commands/commands.h"
 
 #include "control/alerts/alerts.h"
+#include "control/alerts/services.h"
 #include "log/log.h"
 
 #include <inttypes.h>
@@ -31,13 +32,13 @@ static json_t *status_json(struct alerts *a)
 				"flaps", n.flaps));
 	for (size_t i = 0; i < alerts_targets(a); i++) {
 		alerts_target_status(a, i, &t);
-		json_array_append_new(
-			targets, json_pack("{s:s,s:s,s:s,s:s?,s:I,s:I,s:I,s:I,s:s?}", "name",
-					 t.conf->name, "type", alert_service_name(t.conf->type),
-					 "min_severity", alert_severity_name(t.conf->min_severity),
-					 "sender", t.sender, "queued", (json_int_t)t.queued, "sent",
-					 (json_int_t)t.sent, "failed", (json_int_t)t.failed,
-					 "dropped", (json_int_t)t.dropped, "error", t.error));
+		json_array_append_new(targets,
+			json_pack("{s:s,s:s,s:s,s:s?,s:I,s:I,s:I,s:I,s:s?,s:b}", "name",
+				t.conf->name, "type", alert_service_name(t.conf->type),
+				"min_severity", alert_severity_name(t.conf->min_severity), "sender",
+				t.sender, "queued", (json_int_t)t.queued, "sent",
+				(json_int_t)t.sent, "failed", (json_int_t)t.failed, "dropped",
+				(json_int_t)t.dropped, "error", t.error, "stopped", t.is_stopped));
 	}
 	return json_pack("{s:o,s:o}", "firing", firing, "targets", targets);
 }
@@ -65,7 +66,8 @@ static void write_status(struct alerts *a, struct expo *out)
 			alert_severity_name(t.conf->min_severity), t.sender ? t.sender : "none",
 			t.queued, t.sent, t.failed, t.dropped);
 		if (t.error)
-			expo_fmt(out, "  last attempt: %s\n", t.error);
+			expo_fmt(out, "  last attempt: %s%s\n", t.error,
+				t.is_stopped ? "; retries have stopped" : "");
 	}
 }
 
@@ -87,7 +89,7 @@ struct test_run {
 	struct test {
 		struct test_run *run;
 		struct alerts_test *handle;
-		char name[NOTICE_NODE_SIZE + 1], error[256];
+		char name[NOTICE_NODE_SIZE + 1], error[SERVICE_ERROR_SIZE];
 	} tests[CONFIG_ALERT_TARGETS_MAX];
 };
 

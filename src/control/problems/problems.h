@@ -17,7 +17,7 @@
  * alerts.down_for. A notice is a state that an operator chose. */
 enum problem_severity { PROBLEM_CRITICAL, PROBLEM_WARNING, PROBLEM_NOTICE, PROBLEM_SEVERITIES };
 
-enum { PROBLEM_TEXT_SIZE = 512 };
+enum { PROBLEM_TEXT_SIZE = 1280 }; /* holds the longest error of an outside service */
 
 struct problem {
 	enum problem_severity severity;

@@ -102,6 +102,10 @@ Test(services, rate_limits_set_the_pause)
 			"{\"status\":400,\"body\":{\"error\":{\"code\":131056}}}"},
 		{ALERT_WHATSAPP, SERVICE_REFUSED, 6,
 			"{\"status\":400,\"body\":{\"error\":{\"code\":132001}}}"},
+		{ALERT_WHATSAPP, SERVICE_FAILED, 6,
+			"{\"status\":400,\"body\":{\"error\":{\"code\":131016}}}"},
+		{ALERT_DISCORD, SERVICE_GONE, 2, "{\"status\":404,\"body\":{\"code\":10015}}"},
+		{ALERT_DISCORD, SERVICE_REFUSED, 2, "{\"status\":404}"},
 		{ALERT_WEBHOOK, SERVICE_FAILED, 3600, "{\"status\":503,\"retry_after\":999999}"},
 		{ALERT_WEBHOOK, SERVICE_REFUSED, 0, "{\"status\":301}"},
 		{ALERT_WEBHOOK, SERVICE_FAILED, 0, "not JSON"},
@@ -113,6 +117,58 @@ Test(services, rate_limits_set_the_pause)
 		cr_expect_eq(r.outcome, cases[i].outcome, "%s", cases[i].response);
 		cr_expect_eq(r.pause_ms / 1000, cases[i].seconds, "%s", cases[i].response);
 	}
+}
+
+Test(services, errors_give_the_whole_cause)
+{
+	static const struct {
+		enum alert_service type;
+		const char *response, *cause;
+	} cases[] = {
+		{ALERT_WHATSAPP,
+			"'body':{'error':{'message':'(#132001) No template','code':132001,"
+			"'error_data':{'details':'template name (alert) does not exist in de'}}}",
+			"(#132001) No template; template name (alert) does not exist in de; code "
+			"132001"},
+		{ALERT_WHATSAPP,
+			"'body':{'error':{'message':'Invalid','error_user_msg':'Verify "
+			"it','error_subcode':7}}",
+			"Invalid; Verify it; subcode 7"},
+		{ALERT_TELEGRAM,
+			"'body':{'description':'upgraded','parameters':{'migrate_to_chat_id':-"
+			"1001234567890}}",
+			"upgraded; the new chat_id is -1001234567890"},
+		{ALERT_DISCORD,
+			"'body':{'message':'Invalid Form "
+			"Body','errors':{'thread_id':{'_errors':['bad']}}}",
+			"Invalid Form Body; {\"thread_id\":{\"_errors\":[\"bad\"]}}"},
+		{ALERT_DISCORD, "'body':{'thread_id':['not snowflake']}",
+			"{\"thread_id\":[\"not snowflake\"]}"},
+		{ALERT_WEBHOOK, "'text':'no_service UrlSecret'", "no_service #########"},
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		char response[512];
+		struct service_result r;
+
+		snprintf(response, sizeof(response), "{'status':400,%s}", cases[i].response);
+		for (char *c = response; (c = strchr(c, '\''));)
+			*c = '"';
+		r = result_of(cases[i].type, response);
+		cr_expect_str_eq(r.error + strlen("HTTP status 400: "), cases[i].cause);
+	}
+}
+
+Test(services, long_error_keeps_its_link)
+{
+	char response[4096];
+	struct service_result r;
+
+	snprintf(response, sizeof(response),
+		"{\"status\":400,\"body\":{\"description\":\"%03000d see https://a.test/why\"}}",
+		0);
+	r = result_of(ALERT_TELEGRAM, response);
+	cr_expect(strstr(r.error, "0 see https://a.test/why"), "%s", r.error);
 }
 
 Test(services, errors_hide_secrets)

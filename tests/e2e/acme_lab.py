@@ -10,6 +10,7 @@ call end(). AEGISLB_PEBBLE names a folder with other builds of pebble and pebble
 import http.server
 import json
 import os
+import re
 import shutil
 import socket
 import ssl
@@ -84,9 +85,15 @@ class ChallengeDns:
     def clear_txt(self, name):
         request(self.machine, f"{self.api}/clear-txt", {"host": f"{name}."})
 
-    def write_hook(self, path):
-        """Writes a program for the `exec` provider, which appends its arguments to PATH.log. Returns its path."""
+    def write_hook(self, path, one_value=False):
+        """Writes a program for the `exec` provider, which appends its arguments to PATH.log. Returns its path.
+
+        With `one_value`, each call removes the previous record, whatever its name, as dynamic DNS services do.
+        """
         path.write_text(f"""#!/bin/sh
+if {str(one_value).lower()} && [ -e "$0.log" ]; then
+    curl -fsS --noproxy '*' -d "{{\\"host\\": \\"$(tail -n 1 "$0.log" | cut -d ' ' -f 2)\\"}}" {self.api}/clear-txt
+fi
 echo "$@" >>"$0.log"
 if [ "$1" = present ]; then action=set-txt; else action=clear-txt; fi
 exec curl -fsS --noproxy '*' -d "{{\\"host\\": \\"$2\\", \\"value\\": \\"$3\\"}}" {self.api}/$action
@@ -102,7 +109,8 @@ class Pebble:
     """The CA at `directory`, which `ca_file` verifies. It validates challenges and rejects some good nonces.
 
     `config` goes into Pebble's configuration, for example certificateValidityPeriod=SECONDS. Pebble keeps its state in
-    memory: after stop() and start(), it has a new root and knows no account.
+    memory: after stop() and start(), it has a new root and knows no account. Even with reuse=0, it reuses 1 valid
+    authorization in 100, and that order needs no challenge.
     """
 
     def __init__(self, machine, address, folder, default_ip="127.0.0.1", bad_nonces=15, reuse=0, dns_port=8053,
@@ -171,7 +179,7 @@ class Server(http.server.ThreadingHTTPServer):
                 self.end_headers()
                 self.wfile.write(b"" if self.command == "HEAD" else content)
 
-            do_GET = do_HEAD = do_POST = do_DELETE = handle_any
+            do_GET = do_HEAD = do_POST = do_PATCH = do_DELETE = handle_any
 
             def log_message(self, *_):
                 pass
@@ -198,48 +206,56 @@ class Server(http.server.ThreadingHTTPServer):
 
 
 class Cloudflare:
-    """A mock of the zone and DNS record calls of Cloudflare's API v4, written from its documentation.
+    """A mock of the zone and DNS record calls of Cloudflare's API v4, from its documentation and reported responses.
 
-    It listens at `url` on the loopback interface of `machine`, and of each machine passed to listen(). TXT records are
-    copied to `dns` while `publishing` is true. Each entry of `faults` is (method, status, headers), and replaces one
-    response.
+    It listens at `url` on the loopback interface of `machine`, and of each machine passed to listen(). It can also be
+    the `respond` function of an api_mocks.Api; then `machine` and `dns` may be None. TXT records are copied to `dns`
+    while `publishing` is true. Each entry of `faults` is (method, status, headers), and replaces one response.
     """
 
     TOKEN = "test-token_0123456789abcdefghijklmnopqrs"
+    WRONG_TOKEN = "wrong-token_0123456789abcdefghijklmnopqr"
+    PREFIX = "/client/v4"
 
     def __init__(self, machine, dns, zones, page_size=50, port=8787):
         self.dns, self.page_size, self.port = dns, page_size, port
-        self.url = f"http://127.0.0.1:{port}/client/v4"
-        self.token, self.publishing = self.TOKEN, True
+        self.url = f"http://127.0.0.1:{port}{self.PREFIX}"
+        self.token, self.publishing = self.TOKEN, dns is not None
         self.zones = [{"id": uuid.uuid4().hex, "name": name, "status": "active"} for name in zones]
         self.records, self.requests, self.faults, self.servers = [], [], [], []
+        self.zone_of = {}
         self.lock = threading.RLock()
-        self.listen(machine)
+        if machine:
+            self.listen(machine)
 
     def listen(self, machine):
         self.servers.append(Server(machine, "127.0.0.1", self.port, self.respond))
 
-    def add(self, zone, name, content, comment=None, age=0):
-        """Adds a TXT record to the zone of that name."""
-        record = {"id": uuid.uuid4().hex, "zone_name": zone, "type": "TXT", "name": name, "content": content,
-                  "comment": comment, "created_on": time.strftime("%FT%T.123456Z", time.gmtime(time.time() - age))}
+    def add(self, zone, name, content, comment=None, age=0, **more):
+        """Adds a record, by default of type TXT, to the zone of that name."""
+        created = time.strftime("%FT%T.123456Z", time.gmtime(time.time() - age))
+        record = {"id": uuid.uuid4().hex, "type": "TXT", "name": name, "content": content, "ttl": 1, "proxied": False,
+                  "comment": comment, "created_on": created, **more}
         with self.lock:
             self.records.append(record)
-            if self.publishing:
+            self.zone_of[record["id"]] = zone
+            if self.publishing and record["type"] == "TXT":
                 self.dns.add_txt(name, content.strip('"'))
         return record
 
     def publish(self, name):
-        """Makes DNS return the current records of `name`."""
+        """Makes DNS return the current TXT records of `name`."""
         with self.lock:
             self.dns.clear_txt(name)
             for record in self.records:
-                if record["name"] == name:
+                if (record["type"], record["name"]) == ("TXT", name):
                     self.dns.add_txt(name, record["content"].strip('"'))
 
     @staticmethod
-    def error(status, code, message, headers=None):
-        errors = [{"code": code, "message": message}]
+    def error(status, code, message, cause=None, headers=None):
+        """`cause` is the code and the message of an `error_chain`."""
+        chain = {"error_chain": [{"code": cause[0], "message": cause[1]}]} if cause else {}
+        errors = [{"code": code, "message": message, **chain}]
         return status, headers or {}, {"success": False, "errors": errors, "messages": [], "result": None}
 
     @staticmethod
@@ -248,42 +264,60 @@ class Cloudflare:
 
     def page(self, items, query):
         for key in ("name", "type"):
-            items = [item for item in items if key not in query or item[key] == query[key]]
+            items = [item for item in items if key not in query or item[key].lower() == query[key].lower()]
         items = [item for item in items if (item.get("comment") or "").startswith(query.get("comment.startswith", ""))]
         size, page = min(int(query.get("per_page", 20)), self.page_size), int(query.get("page", 1))
         result = items[(page - 1) * size:page * size]
         return self.success(result, result_info={"page": page, "per_page": size, "count": len(result),
                                                  "total_count": len(items), "total_pages": -(-len(items) // size)})
 
+    def __call__(self, request):
+        status, headers, body = self.respond(request.method, f"{request.path}?{urllib.parse.urlencode(request.query)}",
+                                             request.headers, json.dumps(request.body))
+        return status, body, headers
+
     def respond(self, method, target, headers, body):
         url = urllib.parse.urlsplit(target)
-        path, query = url.path.removeprefix("/client/v4/").split("/"), dict(urllib.parse.parse_qsl(url.query))
+        path, query = url.path.removeprefix(f"{self.PREFIX}/").split("/"), dict(urllib.parse.parse_qsl(url.query))
+        authorization = headers.get("Authorization", "")
         with self.lock:
             self.requests.append((method, target))
             if self.faults and self.faults[0][0] == method:
                 _, status, extra = self.faults.pop(0)
-                return self.error(status, 971, "Please wait and consider throttling your request speed", extra)
-            if headers.get("Authorization") != f"Bearer {self.token}":
-                return self.error(403, 9109, "Invalid access token")
+                if status >= 500:
+                    return status, extra, f"error code: {status}".encode()
+                return self.error(status, 971, "Please wait and consider throttling your request speed", None, extra)
+            if not re.fullmatch(r"Bearer [\w-]{40,}", authorization):
+                return self.error(400, 6003, "Invalid request headers",
+                                  (6111, "Invalid format for Authorization header"))
+            if authorization != f"Bearer {self.token}":
+                return self.error(403, *((9109, "Invalid access token") if path == ["zones"]
+                                         else (10000, "Authentication error")))
             if (method, path) == ("GET", ["zones"]):
                 return self.page(self.zones, query)
             for zone in self.zones:
                 if path[:3] == ["zones", zone["id"], "dns_records"]:
                     return self.respond_in_zone(zone["name"], method, path[3:], query, body)
-            return self.error(404, 7003, "Could not route, perhaps your object identifier is invalid?")
+            return self.error(404, 7003, f"Could not route to {url.path}, perhaps your object identifier is invalid?")
 
     def respond_in_zone(self, zone, method, path, query, body):
-        records = [record for record in self.records if record["zone_name"] == zone]
+        records = [record for record in self.records if self.zone_of[record["id"]] == zone]
         if method == "GET":
             return self.page(records, query)
+        new = {} if method == "DELETE" else json.loads(body)
+        if new and not ({"name", "type", "ttl"} <= new.keys() and (new["ttl"] == 1 or 60 <= new["ttl"] <= 86400)
+                        and len(new.get("comment", "")) <= 100):
+            return self.error(400, 1004, "DNS Validation Error")
         if method == "POST":
-            new = json.loads(body)
-            if new["type"] != "TXT" or not f".{new['name']}".endswith(f".{zone}") or len(new.get("comment", "")) > 100:
-                return self.error(400, 1004, "DNS Validation Error")
+            if not f".{new['name']}".endswith(f".{zone}"):  # a name outside the zone is taken as relative
+                new["name"] += f".{zone}"
             if any((record["name"], record["content"]) == (new["name"], new["content"]) for record in records):
                 return self.error(400, 81058, "An identical record already exists.")
-            return self.success(self.add(zone, new["name"], new["content"], new.get("comment")))
+            return self.success(self.add(zone, **new))
         for record in records:
+            if [record["id"]] == path and method == "PATCH":
+                record.update(new)
+                return self.success(record)
             if [record["id"]] == path:
                 self.records.remove(record)
                 self.publish(record["name"])

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from acme_lab import Cloudflare
 from api_mocks import TOKEN, Api
 from lab import wait_until
 from town import VIP
@@ -14,28 +15,11 @@ from town import VIP
 PROGRAMS = Path(__file__).parents[2] / "contrib/notify"
 
 
-class Cloudflare:
-    def __init__(self):
-        self.records = [{"id": "r1", "type": "A", "name": "www.example.com", "content": "192.0.2.1", "proxied": True},
-                        {"id": "r2", "type": "AAAA", "name": "www.example.com", "content": "2001:db8::1"}]
-        for record in self.records:
-            record["ttl"] = 60
-
-    def __call__(self, request):
-        def ok(result):
-            return 200, {"success": True, "errors": [], "result": result}
-        if request.headers["Authorization"] != f"Bearer {TOKEN}":
-            return 403, {"success": False, "errors": [{"code": 10000, "message": "Authentication error"}]}
-        if (request.method, request.path) == ("GET", "/zones"):
-            return ok([{"id": "z1"}] if request.query["name"] == "example.com" else [])
-        if (request.method, request.path) == ("GET", "/zones/z1/dns_records"):
-            return ok([r for r in self.records if request.query.items() <= r.items()])
-        for record in self.records:
-            if (request.method, request.path) == ("PATCH", f"/zones/z1/dns_records/{record['id']}"):
-                assert all(request.body[key] == record[key] for key in ("name", "type", "ttl"))
-                record.update(request.body)
-                return ok(record)
-        return 404, {"success": False, "errors": [{"code": 7003, "message": "Could not route"}]}
+def new_cloudflare():
+    cloudflare = Cloudflare(None, None, ["example.com"])
+    cloudflare.add("example.com", "www.example.com", "192.0.2.1", type="A", proxied=True)
+    cloudflare.add("example.com", "www.example.com", "2001:db8::1", type="AAAA", ttl=60)
+    return cloudflare
 
 
 def hetzner_error(status, code):
@@ -91,9 +75,11 @@ class HetznerRobot:
 def apis(tmp_path):
     started = []
     (tmp_path / "token").write_text(TOKEN + "\n")
+    (tmp_path / "cloudflare").write_text(Cloudflare.TOKEN + "\n")
 
     def start(respond, address="127.0.0.1"):
         started.append(Api(respond, address))
+        started[-1].url += getattr(respond, "PREFIX", "")
         return started[-1]
     yield start
     for api in started:
@@ -110,15 +96,15 @@ def run(folder, provider, api, settings, *arguments, **event):
     return result
 
 
-RECORD = "token_file = token\nzone = example.com\nrecord = WWW.example.com.\naddress = 192.0.2.2"
+RECORD = "token_file = cloudflare\nzone = example.com\nrecord = WWW.example.com.\naddress = 192.0.2.2"
 
 
 @pytest.mark.timing
 def test_cloudflare_records_change_once_despite_temporary_errors(apis, tmp_path):
-    cloudflare = Cloudflare()
+    cloudflare = new_cloudflare()
     api = apis(cloudflare)
     api.script = [(502, None), (429, None, {"Retry-After": 1}), (200, None)]
-    second = RECORD.replace("192.0.2.2", "2001:db8::2").replace("= example.com", "= z1")
+    second = RECORD.replace("192.0.2.2", "2001:db8::2").replace("= example.com", f"= {cloudflare.zones[0]['id']}")
     settings = f"{RECORD}\n[cloudflare v6]\n{second}"
     for _ in range(2):
         assert run(tmp_path, "cloudflare", api, settings).returncode == 0
@@ -128,7 +114,7 @@ def test_cloudflare_records_change_once_despite_temporary_errors(apis, tmp_path)
 
 
 def test_other_events_other_vips_and_checks_change_nothing(apis, tmp_path):
-    api = apis(Cloudflare())
+    api = apis(new_cloudflare())
     for event in ({"STATE": "dropped"}, {"STATE": "moved"}, {"EVENT": "member"}, {"VIP": "10.10.10.101/24"}):
         assert run(tmp_path, "cloudflare", api, f"{RECORD}\nvip = {VIP}", **event).returncode == 0
     assert not api.requests
@@ -137,17 +123,18 @@ def test_other_events_other_vips_and_checks_change_nothing(apis, tmp_path):
 
 
 @pytest.mark.parametrize("old, new, status, error", [
-    ("= token", "= wrong", 69, "HTTP status 403: Authentication error"),
-    ("= token", "= missing", 78, "No such file"),
+    ("= cloudflare", "= wrong", 69, "HTTP status 403: Invalid access token"),
+    ("= cloudflare", "= token", 69, "(code 6003); Invalid format for Authorization header (code 6111)"),
+    ("= cloudflare", "= missing", 78, "No such file"),
     ("WWW", "other", 69, "found 0 A records named other.example.com"),
     ("= example.com", "= example.org", 69, "no access to a zone example.org"),
     ("192.0.2.2", "lb-02", 78, "expected an IP address"),
     ("zone", "zones", 78, "unknown key zones"),
     ("zone = example.com", "s3cret", 78, "notify.conf:5: expected KEY = VALUE"),
-], ids=["token", "file", "record", "zone", "address", "key", "syntax"])
+], ids=["token", "malformed", "file", "record", "zone", "address", "key", "syntax"])
 def test_errors_are_explained(apis, tmp_path, old, new, status, error):
-    (tmp_path / "wrong").write_text("s3cret")
-    result = run(tmp_path, "cloudflare", apis(Cloudflare()), RECORD.replace(old, new))
+    (tmp_path / "wrong").write_text("s3cret" + Cloudflare.WRONG_TOKEN)
+    result = run(tmp_path, "cloudflare", apis(new_cloudflare()), RECORD.replace(old, new))
     assert result.returncode == status and error in result.stderr
 
 
@@ -181,7 +168,7 @@ def test_hetzner_robot_routes_the_failover_ip(apis, tmp_path):
 
 
 def test_both_providers_follow_a_real_failover(towns, apis, tmp_path):
-    cloudflare, cloud = Cloudflare(), HetznerCloud()
+    cloudflare, cloud = new_cloudflare(), HetznerCloud()
     town = towns.make(balancers=3, cluster_more=f'notify = "{tmp_path}/notify";')
     dns, hetzner = apis(cloudflare, "10.10.10.50"), apis(cloud, "10.10.10.50")
     (tmp_path / "notify").write_text(f'#!/bin/sh\nexport AEGISLB_NOTIFY_CONF="{tmp_path}/$AEGISLB_NODE.conf"\n'

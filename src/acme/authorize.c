@@ -6,7 +6,13 @@
 
 #include <string.h>
 
-enum { TOKEN_MAX = 255 };
+enum {
+	TOKEN_MAX = 255,
+	RETRY_MS = 5000,       /* after a validation attempt has failed (RFC 8555 8.2) */
+	OWN_RETRIES = 3,       /* that this program requests */
+	CA_RETRY_POLLS = 24,   /* while the CA retries by itself */
+	RESERVE_SECONDS = 180, /* of the job's time, for the steps after validation */
+};
 
 /* An authorization that is not valid yet. */
 struct pending {
@@ -40,10 +46,17 @@ static json_t *find_challenge(const json_t *authorization, const char *type)
 	return NULL;
 }
 
+/* Some CAs send an empty `error` object with every challenge. */
+static const json_t *error_of(const json_t *challenge)
+{
+	const json_t *error = json_object_get(challenge, "error");
+
+	return failure_is_problem(error) ? error : NULL;
+}
+
 static bool fail_validation(struct ca *ca, const char *name, const json_t *authorization)
 {
-	const json_t *error =
-		json_object_get(find_challenge(authorization, ca->job->challenge), "error");
+	const json_t *error = error_of(find_challenge(authorization, ca->job->challenge));
 	AUTO_STRING context = text_format("%s validation of %s failed", ca->job->challenge, name);
 
 	if (error)
@@ -128,15 +141,33 @@ static bool start_validation(struct ca *ca, const struct pending *p)
 	return !member_is(find_challenge(r.json, ca->job->challenge), "status", "pending");
 }
 
+/* A failed attempt need not end the authorization. step-ca leaves the challenge pending with an
+ * error, and tries again only on request. Other CAs keep processing it. */
 static bool await_validation(struct ca *ca, const struct pending *p)
 {
 	AUTO_RESPONSE r = {0};
+	bool ok = ca_read(ca, p->url, &r);
 
-	return ca_poll(ca, p->url, "pending", &r) &&
-	       (member_is(r.json, "status", "valid") || fail_validation(ca, p->name, r.json));
+	for (unsigned polls = 0, errors = 0; ok && member_is(r.json, "status", "pending");
+		polls++) {
+		json_t *challenge = find_challenge(r.json, ca->job->challenge);
+		bool is_idle = member_is(challenge, "status", "pending");
+
+		if (!error_of(challenge)) {
+			ok = ca_poll(ca, p->url, polls, &r);
+			continue;
+		}
+		if (errors++ >= (is_idle ? OWN_RETRIES : CA_RETRY_POLLS) ||
+			!channel_has_time(ca->ch, 2 * RETRY_MS / 1000))
+			break;
+		ok = channel_sleep(ca->ch, RETRY_MS) &&
+		     start_validation(ca, &(struct pending){p->url, p->name, challenge}) &&
+		     ca_read(ca, p->url, &r);
+	}
+	return ok && (member_is(r.json, "status", "valid") || fail_validation(ca, p->name, r.json));
 }
 
-/* Sets up every challenge first: a name and its wildcard need two TXT records at one DNS name. */
+/* Sets up all `n` challenges, then has them validated. */
 static bool solve(struct ca *ca, const struct pending *all, size_t n, struct records *records)
 {
 	for (size_t i = 0; i < n; i++) {
@@ -158,6 +189,26 @@ static bool solve(struct ca *ca, const struct pending *all, size_t n, struct rec
 	return true;
 }
 
+/* A DNS hook may hold only one TXT value, so it gets one challenge at a time. If the job's time
+ * would not suffice for that, the remaining ones are set up together. */
+static bool solve_in_turn(
+	struct ca *ca, const struct pending *all, size_t n, struct records *records)
+{
+	unsigned seconds_each = ca->job->dns.propagation_delay;
+
+	for (size_t i = 0; i < n; i++) {
+		const struct mono start = mono_now();
+		const unsigned left = (unsigned)(n - i);
+
+		if (left > 1 && !channel_has_time(ca->ch, left * seconds_each + RESERVE_SECONDS))
+			return solve(ca, &all[i], left, records);
+		if (!solve(ca, &all[i], 1, records) || !records_withdraw(records, left > 1))
+			return false;
+		seconds_each = (unsigned)(mono_diff_us(start, mono_now()) / 1000000);
+	}
+	return true;
+}
+
 bool authorize(struct ca *ca, const json_t *urls, struct records *records)
 {
 	struct pending all[JOB_NAMES_MAX];
@@ -173,7 +224,9 @@ bool authorize(struct ca *ca, const json_t *urls, struct records *records)
 		if (all[n].challenge)
 			n++;
 	}
-	ok = ok && (n == 0 || solve(ca, all, n, records));
+	if (ok && n > 0)
+		ok = records && ca->job->dns.program ? solve_in_turn(ca, all, n, records)
+						     : solve(ca, all, n, records);
 	for (size_t i = 0; i < n; i++)
 		json_decref(all[i].challenge);
 	return ok;

@@ -9,8 +9,11 @@ enum {
 	NONCE_ATTEMPTS = 40,
 	READ_RETRIES = 4,
 	READ_RETRY_AFTER_MAX = 60, /* the daemon does a longer wait */
+	LAG_RETRIES = 5,
+	LAG_FIRST_MS = 250,
 	POLL_FIRST_MS = 100,
 	POLL_MAX_MS = 5000,
+	POLL_RETRY_AFTER_MAX = 10, /* ZeroSSL asks for a day, but is done within seconds */
 };
 
 static bool check_status(struct ca *ca, const char *url, const struct http_response *r)
@@ -24,11 +27,12 @@ static bool check_status(struct ca *ca, const char *url, const struct http_respo
 	if (r->status == 429)
 		kind = FAILURE_RATE_LIMITED;
 	context = text_format("the CA responded with status %ld", r->status);
-	if (member(r->json, "type") || member(r->json, "detail"))
+	if (failure_is_problem(r->json))
 		fail_with_problem(f, kind, context, r->json);
 	else
-		fail(f, kind, "%s to %s", context, url);
-	f->retry_after = r->retry_after;
+		fail(f, kind, "%s to %s: %s", context, url, http_response_cause(r));
+	if (f->kind != FAILURE_CA) /* waiting does not end a refusal */
+		f->retry_after = r->retry_after;
 	return false;
 }
 
@@ -103,11 +107,27 @@ static bool post_once(
 	return send_request(ca, "POST", url, body, response);
 }
 
+/* Let's Encrypt reads from database replicas, which may lack what it has just created. */
+static bool may_be_lagging(const struct ca *ca, const struct http_response *response)
+{
+	const char *problem = ca->ch->failure.problem;
+
+	return ca->account && (response->status == 404 || strcmp(problem, "orderNotReady") == 0 ||
+				      strcmp(problem, "accountDoesNotExist") == 0);
+}
+
 bool ca_post(struct ca *ca, const char *url, const json_t *payload, struct http_response *response)
 {
-	for (int attempt = 1; !post_once(ca, url, payload, response); attempt++) {
-		if (strcmp(ca->ch->failure.problem, "badNonce") != 0 || attempt == NONCE_ATTEMPTS)
+	unsigned nonces = 0, lags = 0;
+
+	while (!post_once(ca, url, payload, response)) {
+		if (strcmp(ca->ch->failure.problem, "badNonce") == 0) {
+			if (++nonces == NONCE_ATTEMPTS)
+				return false;
+		} else if (!may_be_lagging(ca, response) || lags == LAG_RETRIES ||
+			   !channel_sleep(ca->ch, (uint64_t)LAG_FIRST_MS << lags++)) {
 			return false;
+		}
 	}
 	return true;
 }
@@ -129,27 +149,13 @@ bool ca_read(struct ca *ca, const char *url, struct http_response *response)
 	return true;
 }
 
-bool ca_poll(struct ca *ca, const char *url, const char *status, struct http_response *response)
+bool ca_poll(struct ca *ca, const char *url, unsigned polls, struct http_response *response)
 {
-	uint64_t pause = POLL_FIRST_MS;
+	uint64_t asked = response->retry_after, pause = POLL_FIRST_MS;
 
-	if (!response->json && !ca_read(ca, url, response))
-		return false;
-	while (member_is(response->json, "status", status)) {
-		unsigned asked = response->retry_after;
-
-		if (asked && !channel_has_time(ca->ch, asked)) {
-			fail(&ca->ch->failure, FAILURE_TIMEOUT,
-				"the CA asks for another %u s in the %s step, more than the job "
-				"has left",
-				asked, ca->ch->step);
-			ca->ch->failure.retry_after = asked;
-			return false;
-		}
-		if (!channel_sleep(ca->ch, asked ? asked * 1000ULL : pause) ||
-			!ca_read(ca, url, response))
-			return false;
+	for (; polls > 0 && pause < POLL_MAX_MS; polls--)
 		pause = 2 * pause < POLL_MAX_MS ? 2 * pause : POLL_MAX_MS;
-	}
-	return true;
+	if (asked)
+		pause = 1000 * (asked < POLL_RETRY_AFTER_MAX ? asked : POLL_RETRY_AFTER_MAX);
+	return channel_sleep(ca->ch, pause) && ca_read(ca, url, response);
 }

@@ -30,14 +30,15 @@ const json_t *ca_meta(const struct ca *ca, const char *key);
 /* Sends an unsigned GET. */
 bool ca_get(struct ca *ca, const char *url, struct http_response *response);
 
-/* Sends a signed POST, and repeats it while the CA rejects the nonce. */
+/* Sends a signed POST, and repeats it while the CA rejects the nonce. Also repeats it for a few
+ * seconds if the CA does not find the resource or the account. */
 bool ca_post(struct ca *ca, const char *url, const json_t *payload, struct http_response *response);
 
 /* Sends a POST-as-GET, and repeats it a few times after a temporary failure. */
 bool ca_read(struct ca *ca, const char *url, struct http_response *response);
 
-/* Reads `url` until its status is not `status`. `response` holds the latest known state, or is
- * empty. Waits between requests as Retry-After says. */
-bool ca_poll(struct ca *ca, const char *url, const char *status, struct http_response *response);
+/* Pauses, then reads `url` again. The pause follows the Retry-After of `response`, up to a limit,
+ * or else grows with the number of earlier `polls`. */
+bool ca_poll(struct ca *ca, const char *url, unsigned polls, struct http_response *response);
 
 #endif

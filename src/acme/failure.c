@@ -1,6 +1,9 @@
+#include "config-build.h"
+
 #include "acme/failure.h"
 
 #include "acme/text.h"
+#include "base/shorten.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,11 +12,14 @@
 bool fail(struct failure *f, enum failure_kind kind, const char *format, ...)
 {
 	struct failure next = {.kind = kind};
+	AUTO_STRING text = NULL;
 	va_list args;
 
 	va_start(args, format);
-	vsnprintf(next.message, sizeof(next.message), format, args);
+	if (vasprintf(&text, format, args) < 0)
+		text = NULL;
 	va_end(args);
+	shorten_copy(next.message, sizeof(next.message), span_str(must(text)));
 	text_make_printable(next.message);
 	*f = next;
 	return false;
@@ -29,6 +35,11 @@ static const char *problem_type(const json_t *problem)
 static const char *problem_detail(const json_t *problem)
 {
 	return member_or(problem, "detail", member_or(problem, "type", "no reason given"));
+}
+
+bool failure_is_problem(const json_t *value)
+{
+	return member(value, "type") || member(value, "detail");
 }
 
 bool fail_with_problem(
@@ -47,7 +58,7 @@ bool fail_with_problem(
 			member_or(json_object_get(sub, "identifier"), "value", "also"),
 			problem_detail(sub));
 	}
-	if (strcmp(type, "userActionRequired") == 0 && member(problem, "instance"))
+	if (strncmp(member_or(problem, "instance", ""), "http", 4) == 0)
 		fail(f, kind, "%s; see %s", f->message, member_or(problem, "instance", ""));
 	if (text_is_base64url(type))
 		snprintf(f->problem, sizeof(f->problem), "%s", type);

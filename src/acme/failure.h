@@ -25,9 +25,13 @@ struct failure {
 	char message[1001];   /* printable ASCII */
 };
 
-/* Sets the failure and returns false. The arguments may refer to the previous message. */
+/* Sets the failure and returns false. The arguments may refer to the previous message. A long
+ * message keeps both ends. */
 bool fail(struct failure *f, enum failure_kind kind, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
+
+/* Returns whether `value` is a problem document with any content. */
+bool failure_is_problem(const json_t *value);
 
 /* Sets the failure from an ACME problem document (RFC 8555 6.7), which may be any JSON value or
  * NULL, and returns false. The message starts with `context` and lists the subproblems. */

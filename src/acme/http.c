@@ -45,6 +45,13 @@ void http_response_clear(struct http_response *response)
 	*response = (struct http_response){0};
 }
 
+const char *http_response_cause(const struct http_response *response)
+{
+	const char *text = response->body + strspn(response->body, " \t\r\n");
+
+	return *text && *text != '<' ? text : "no reason given";
+}
+
 static size_t on_body(char *data, size_t one, size_t size, void *arg)
 {
 	struct http_response *r = arg;

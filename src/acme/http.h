@@ -26,6 +26,10 @@ struct http_response {
 
 void http_response_clear(struct http_response *response);
 
+/* Returns the body of an error response as its cause, borrowed, or a stand-in for an empty body or
+ * an HTML page. */
+const char *http_response_cause(const struct http_response *response);
+
 /* Keeps connections open between requests. */
 struct http;
 

@@ -102,6 +102,7 @@ static bool read_dns(const json_t *json, struct job_dns *dns, struct failure *f)
 {
 	dns->api_url = "https://api.cloudflare.com/client/v4";
 	dns->propagation_timeout = 120;
+	dns->propagation_delay = 5;
 	if (!read_resolvers(json_object_get(json, "resolvers"), dns, f) ||
 		!read_seconds(json, "propagation_timeout", &dns->propagation_timeout, f) ||
 		!read_seconds(json, "propagation_delay", &dns->propagation_delay, f))
@@ -143,6 +144,24 @@ static bool add_name(struct job *job, const char *name, struct failure *f)
 	return true;
 }
 
+/* Let's Encrypt refuses an order with both a wildcard and a name that it covers. */
+static void drop_covered_names(struct job *job)
+{
+	const struct job all = *job;
+
+	job->n_names = 0;
+	for (size_t i = 0; i < all.n_names; i++) {
+		const char *name = all.names[i];
+		bool is_covered = false;
+
+		for (size_t k = 0; k < all.n_names; k++)
+			is_covered |= k != i && all.names[k][0] == '*' &&
+				      text_eq(all.names[k] + 1, strchr(name, '.'));
+		if (!is_covered)
+			job->names[job->n_names++] = name;
+	}
+}
+
 static bool read_names(const json_t *list, struct job *job, struct failure *f)
 {
 	if (json_array_size(list) == 0 || json_array_size(list) > JOB_NAMES_MAX)
@@ -154,6 +173,7 @@ static bool read_names(const json_t *list, struct job *job, struct failure *f)
 		if (!add_name(job, name ? name : "", f))
 			return false;
 	}
+	drop_covered_names(job);
 	return true;
 }
 

@@ -60,10 +60,29 @@ static bool expect_status(struct ca *ca, const json_t *order, const char *status
 
 	if (member_is(order, "status", status))
 		return true;
-	if (error)
+	if (failure_is_problem(error))
 		return fail_with_problem(&ca->ch->failure, FAILURE_CA, "the order failed", error);
 	return fail(&ca->ch->failure, FAILURE_CA, "the order is %s, expected %s",
 		member_or(order, "status", "malformed"), status);
+}
+
+/* Polls until the order has `status` or has failed. A lagging replica may report an earlier status. */
+static bool await_status(
+	struct ca *ca, const char *url, const char *status, struct http_response *order)
+{
+	static const char *const sequence[] = {"pending", "ready", "processing", "valid"};
+
+	for (unsigned polls = 0;; polls++) {
+		size_t i = 0;
+
+		while (strcmp(sequence[i], status) != 0 &&
+			!member_is(order->json, "status", sequence[i]))
+			i++;
+		if (strcmp(sequence[i], status) == 0)
+			return expect_status(ca, order->json, status);
+		if (!ca_poll(ca, url, polls, order))
+			return false;
+	}
 }
 
 /* Sends the signing request, and leaves the valid order in `order`. */
@@ -86,8 +105,7 @@ static bool finalize(struct ca *ca, const char *url, EVP_PKEY *key, struct http_
 		if (member_is(order->json, "status", "ready"))
 			return false;
 	}
-	return ca_poll(ca, url, "ready", order) && ca_poll(ca, url, "processing", order) &&
-	       expect_status(ca, order->json, "valid");
+	return await_status(ca, url, "valid", order);
 }
 
 static json_t *download(struct ca *ca, const json_t *order, const EVP_PKEY *key)
@@ -119,8 +137,7 @@ json_t *order_certificate(struct ca *ca, struct records *records)
 	if (!authorize(ca, json_object_get(order.json, "authorizations"), records))
 		return NULL;
 	channel_step(ca->ch, "finalize", "requesting the certificate");
-	if (!ca_read(ca, url, &order) || !ca_poll(ca, url, "pending", &order) ||
-		!expect_status(ca, order.json, "ready"))
+	if (!ca_read(ca, url, &order) || !await_status(ca, url, "ready", &order))
 		return NULL;
 	key = pki_new_key(ca->job->key_type);
 	return finalize(ca, url, key, &order) ? download(ca, order.json, key) : NULL;

@@ -123,12 +123,14 @@ class AcmeCluster:
         self.ca = Pebble(town.machine("client"), CA_ADDRESS, town.folder / "pebble",
                          default_ip=VIP if balancers else "10.10.10.103", **pebble or {})
         self.cloudflare = Cloudflare(town.machine("client"), self.ca.dns, ["aegisagent.ai", "rbnk.uk"])
+        self.earlier_roots = ""
         self.token = self.write_secret("cloudflare.token", Cloudflare.TOKEN + "\n")
         self.tls_key = self.write_secret("tls.key", genkey())
         self.challenge = f'challenge = "{challenge}";'
         if challenge == "dns-01":
             self.challenge += (f'dns = {{ provider = "cloudflare"; token_file = "{self.token}"; '
-                               f'api_url = "{self.cloudflare.url}"; resolvers = "{self.ca.dns.resolver}"; }};')
+                               f'api_url = "{self.cloudflare.url}"; resolvers = "{self.ca.dns.resolver}"; '
+                               'propagation_delay = 0; };')
         values = dict(directory=self.ca.directory, ca=self.ca.ca_file, acme=self.challenge, tls="acme = true;",
                       hosts=", ".join(f'"{host}"' for host in hosts), routes="", top="",
                       more=f'tls_keys = "{self.tls_key}";' if shared else "")
@@ -162,7 +164,13 @@ class AcmeCluster:
         return self
 
     def trust(self):
-        return ssl.create_default_context(cafile=self.ca.root())
+        return ssl.create_default_context(cadata=self.earlier_roots + Path(self.ca.root()).read_text())
+
+    def forget_authorizations(self):
+        """Makes sure that the next order needs a challenge, by restarting the CA."""
+        self.earlier_roots += Path(self.ca.root()).read_text()
+        self.ca.stop()
+        self.ca.start()
 
     def wait_shared(self, other_than=None, seconds=60):
         """Waits until the running nodes have valid certificates and serve the same one. Returns it."""

@@ -12,6 +12,7 @@ import subprocess
 import threading
 import time
 import uuid
+from collections import Counter
 
 import pytest
 
@@ -148,7 +149,7 @@ class Bench:
 
     def dns_order(self, dns=None, **changes):
         dns = {"provider": "cloudflare", "token_file": str(self.folder / "token"), "api_url": self.cloudflare.url,
-               "resolvers": [self.ca.dns.resolver], **(dns or {})}
+               "resolvers": [self.ca.dns.resolver], "propagation_delay": 0, **(dns or {})}
         return self.order(**{"challenge": "dns-01", "names": [self.domain, f"*.{self.domain}"], "dns": dns, **changes})
 
     def verify(self, job, *names):
@@ -311,6 +312,81 @@ def test_lost_responses_do_not_lose_the_certificate(bench):
     assert len(lost) == 2 and bench.ca.issued() == issued + 1
 
 
+def test_long_polling_pause_is_capped(bench):
+    delayed = []
+
+    def change(path, forward):
+        status, headers, body = forward()
+        if path.startswith("/finalize-order/") and status == 200:
+            delayed.append(path)
+            return 200, {**headers, "Retry-After": 86400}, {**json.loads(body), "status": "processing"}
+        return status, headers, body
+    bench.verify(bench.order(directory=bench.intercept(change)))
+    assert delayed
+
+
+def test_retry_after_of_a_refusal_blocks_nothing(bench):
+    directory = bench.intercept(lambda path, forward: problem(403, "unauthorized", {"Retry-After": 86400})
+                                if path == "/order-plz" else forward())
+    assert "retry_after" not in bench.order(directory=directory).error("ca")
+
+
+@pytest.mark.parametrize("prefix, response", [
+    *((prefix, problem(404, "malformed")) for prefix in ("/authZ/", "/chalZ/", "/my-order/", "/certZ/")),
+    ("/order-plz", problem(400, "accountDoesNotExist")), ("/finalize-order/", problem(403, "orderNotReady")),
+], ids=["authorization", "challenge", "order", "certificate", "account", "readiness"])
+def test_lagging_replica_of_the_ca(bench, prefix, response):
+    stale = [response] * 2
+    bench.verify(bench.order(directory=bench.intercept(
+        lambda path, forward: stale.pop() if stale and path.startswith(prefix) else forward())))
+    assert not stale
+
+
+def test_stale_order_status_after_finalization(bench):
+    stale = ["ready", "pending", "processing"]
+
+    def change(path, forward):
+        status, headers, body = forward()
+        order = json.loads(body) if status == 200 and "-order/" in path else {}
+        if stale and order.get("status") in ("processing", "valid"):
+            return status, headers, {**order, "status": stale.pop()}
+        return status, headers, body
+    bench.verify(bench.order(directory=bench.intercept(change)))
+    assert not stale
+
+
+def like_step_ca(bench, failures):
+    """Returns the directory of a CA whose challenge stays pending, with an error, for this many requests."""
+    posts = Counter()
+    error = {"type": "urn:ietf:params:acme:error:connection",
+             "detail": "The server could not connect to validation target"}
+
+    def change(path, forward):
+        if path.startswith("/chalZ/") and posts[path] < failures:
+            posts[path] += 1
+            return 200, {}, {"status": "pending", "error": error}
+        status, headers, body = forward()
+        if path.startswith("/authZ/") and status == 200 and posts and json.loads(body)["status"] == "pending":
+            body = json.loads(body)
+            body["challenges"] = [{**challenge, "error": error} for challenge in body["challenges"]]
+        return status, headers, body
+    return bench.intercept(change)
+
+
+def test_pending_challenge_with_an_error_is_tried_again(bench):
+    bench.verify(bench.order(directory=like_step_ca(bench, 1)))
+
+
+def test_pending_challenge_with_an_error_reports_it(bench):
+    error = bench.order(directory=like_step_ca(bench, 100)).error("validation", "could not connect to validation")
+    assert error["problem"] == "connection"
+
+
+def test_error_in_plain_text(bench):
+    directory = bench.intercept(lambda path, forward: (403, {}, b"blocked by the proxy's policy\n"))
+    bench.order(directory=directory).error("ca", "/dir: blocked by the proxy's policy")
+
+
 @pytest.mark.parametrize("prefix, old, new, expected", [
     ("/dir", b"{", b" " * 2 ** 20 + b"{", "larger than 1 MiB"),
     ("/dir", b"https:", b"http:", "expected https"),
@@ -433,6 +509,19 @@ def test_propagation_is_checked_on_the_authoritative_servers(bench):
             resolver.kill()
 
 
+@pytest.mark.timing  # the test stalls for longer than the helper waits
+def test_validation_waits_for_other_sites_by_default(bench):
+    """The record is visible to the helper at once, and to the CA 1.5 s later."""
+    with started(acme_lab.ChallengeDns(bench.machine, "127.0.0.2", bench.folder / "near", LOCAL)) as near:
+        bench.cloudflare.dns = near
+        job = bench.dns_order({"resolvers": [near.resolver], "propagation_delay": None}, names=[bench.domain])
+        job.until(step="propagation")
+        value = bench.cloudflare.records[0]["content"].strip('"')
+        time.sleep(1.5)
+        bench.ca.dns.add_txt(bench.record, value)
+        bench.verify(job)
+
+
 def test_unreachable_resolver_does_not_stop_the_order(bench):
     job = bench.dns_order({"resolvers": [f"{LOCAL}:1"], "propagation_timeout": 1}, names=[bench.domain])
     bench.verify(job)
@@ -443,6 +532,10 @@ def test_cloudflare_errors(bench):
     bench.dns_order(names=["no-zone.test"]).error("dns", "no zone that contains _acme-challenge.no-zone.test")
     bench.cloudflare.faults += [("POST", 429, {"Retry-After": "280"})]
     assert bench.dns_order().error("dns", "status 429")["retry_after"] == 280
+    bench.cloudflare.faults += [("POST", 522, {"Retry-After": "120"})]
+    bench.dns_order().error("dns", "error code: 522")
+    bench.dns_order({"token_file": None, "token": "0123456789abcdef0123456789abcdef01234"}).error(
+        "dns", "(code 6003); Invalid format for Authorization header (code 6111) (status 400); the API token must")
     bench.cloudflare.token = "another"
     job = bench.dns_order()
     job.error("dns", "Invalid access token")
@@ -480,12 +573,40 @@ def test_next_job_removes_the_records_of_a_killed_one(bench, held):
     assert not bench.cloudflare.records
 
 
-def test_hook(bench):
+def hook_calls(bench):
+    return [line.split() for line in (bench.folder / "hook.log").read_text().splitlines()]
+
+
+def test_hook_that_holds_one_value(bench):
+    program, deep = bench.ca.dns.write_hook(bench.folder / "hook", one_value=True), f"a.b.{bench.domain}"
+    job = bench.dns_order({"provider": "exec", "program": program}, names=[bench.domain, f"*.{bench.domain}", deep])
+    bench.verify(job, bench.domain, f"www.{bench.domain}", deep)
+    calls = hook_calls(bench)
+    assert [call[0] for call in calls] == 3 * ["present", "cleanup"]
+    assert [call[1:] for call in calls[::2]] == [call[1:] for call in calls[1::2]]
+    assert Counter(call[1] for call in calls) == {f"{bench.record}.": 4, f"_acme-challenge.{deep}.": 2}
+
+
+def test_hook_gets_all_records_at_once_if_time_is_short(bench):
     program = bench.ca.dns.write_hook(bench.folder / "hook")
-    bench.verify(bench.dns_order({"provider": "exec", "program": program}), bench.domain, f"www.{bench.domain}")
-    calls = [line.split() for line in (bench.folder / "hook.log").read_text().splitlines()]
-    assert [call[:2] for call in calls] == 2 * [["present", f"{bench.record}."]] + 2 * [["cleanup", f"{bench.record}."]]
-    assert [call[2] for call in calls[:2]] == [call[2] for call in calls[2:]]
+    bench.verify(bench.dns_order({"provider": "exec", "program": program}, timeout=170))
+    assert [call[0] for call in hook_calls(bench)] == ["present", "present", "cleanup", "cleanup"]
+
+
+@pytest.mark.timing  # a DNS query times out
+def test_second_value_of_a_hook_waits_until_the_first_has_left_the_caches(bench):
+    """The resolver reports a TTL of 3 s."""
+    resolver = lab.Process(bench.machine, bench.folder / "resolver", "dnsmasq", "--no-daemon", "--conf-file=/dev/null",
+                           "--no-resolv", "--no-hosts", "--bind-interfaces", f"--listen-address={LOCAL}", "--port=5353",
+                           "--local=/test/", "--local-ttl=3", f"--txt-record={bench.record},any")
+    try:
+        acme_lab.await_port(resolver, bench.machine, LOCAL, 5353)
+        start = time.monotonic()
+        bench.verify(bench.dns_order({"provider": "exec", "program": bench.ca.dns.write_hook(bench.folder / "hook"),
+                                      "resolvers": [f"{LOCAL}:5353"], "propagation_timeout": 0}))
+        assert time.monotonic() - start >= 3
+    finally:
+        resolver.kill()
 
 
 def test_hook_that_fails_or_hangs(bench):

@@ -20,5 +20,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 				value[strspn(value, "abcdefghijklmnopqrstuvwxyz0123456789-_.:")]);
 		}
 	}
+	message_ttl(span_of(data, size));
 	return 0;
 }

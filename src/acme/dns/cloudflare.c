@@ -12,9 +12,11 @@ enum {
 	PAGE_SIZE = 50, /* the largest that the zone list accepts */
 	PAGES_MAX = 100,
 	RETRIES = 3,
+	ERRORS_MAX = 20,
 	RETRY_AFTER_MAX = 60,	   /* the daemon does a longer wait */
 	BLOCKED_SECONDS = 300,	   /* how long Cloudflare blocks a client that exceeds its limit */
 	ABANDONED_SECONDS = 86400, /* the longest timeout of a job */
+	ERROR_INVALID_HEADERS = 6003, /* the token is malformed, or is a Global API Key */
 	ERROR_RECORD_EXISTS = 81057,
 	ERROR_IDENTICAL_RECORD = 81058,
 };
@@ -67,21 +69,48 @@ static json_int_t error_code(const struct http_response *r)
 	return json_integer_value(json_object_get(first_error(r), "code"));
 }
 
+/* Appends one error, or one link of its `error_chain`. */
+static void append_error(char **text, const json_t *error)
+{
+	AUTO_STRING before = *text;
+	const char *link = member(error, "documentation_url");
+
+	*text = text_format("%s%s%s (code %lld)%s%s", before ? before : "", before ? "; " : "",
+		member_or(error, "message", "no reason given"),
+		(long long)json_integer_value(json_object_get(error, "code")), link ? ", see " : "",
+		link ? link : "");
+}
+
+static char *describe_errors(const struct http_response *r)
+{
+	const json_t *errors = json_object_get(r->json, "errors");
+	char *text = NULL;
+
+	for (size_t i = 0; i < json_array_size(errors) && i < ERRORS_MAX; i++) {
+		const json_t *chain = json_object_get(json_array_get(errors, i), "error_chain");
+
+		append_error(&text, json_array_get(errors, i));
+		for (size_t k = 0; k < json_array_size(chain) && k < ERRORS_MAX; k++)
+			append_error(&text, json_array_get(chain, k));
+	}
+	return text ? text : text_format("%s", http_response_cause(r));
+}
+
 static bool check_response(struct cloudflare *cf, const char *action, const struct http_response *r)
 {
-	AUTO_STRING reason =
-		text_format("%s", member_or(first_error(r), "message", "no reason given"));
-	bool denied = r->status == 401 || r->status == 403;
+	bool denied =
+		r->status == 401 || r->status == 403 || error_code(r) == ERROR_INVALID_HEADERS;
+	AUTO_STRING reason = NULL;
 
 	/* The documented response to a deletion has no `success` member. */
 	if (r->status / 100 == 2 && json_is_object(r->json) &&
 		!json_is_false(json_object_get(r->json, "success")))
 		return true;
+	reason = describe_errors(r);
 	for (char *echo = reason; (echo = strstr(echo, cf->token)); echo += strlen(cf->token))
 		memset(echo, '*', strlen(cf->token));
-	fail(&cf->ch->failure, FAILURE_DNS,
-		"Cloudflare refused to %s: %s (status %ld, code %lld)%s", action, reason, r->status,
-		(long long)error_code(r),
+	fail(&cf->ch->failure, FAILURE_DNS, "Cloudflare refused to %s: %s (status %ld)%s", action,
+		reason, r->status,
 		denied ? "; the API token must be valid and have Zone:Read and DNS:Edit" : "");
 	cf->ch->failure.retry_after = r->retry_after;
 	return false;

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { HOOK_SECONDS = 120, EXIT_CHECK_MS = 20, TAIL_MAX = 300, READS_MAX = 64 };
+enum { HOOK_SECONDS = 120, EXIT_CHECK_MS = 20, TAIL_MAX = 800, READS_MAX = 64 };
 
 struct child {
 	pid_t pid;

@@ -61,22 +61,43 @@ static bool add_value(json_t *values, struct span message, struct span data, enu
 	return !r.failed;
 }
 
+/* Reads the header and the questions. Returns the number of answers. */
+static unsigned skip_to_answers(struct wire_reader *r, struct span message)
+{
+	char name[HOSTNAME_SIZE];
+	unsigned questions, answers;
+
+	wire_bytes(r, 4); /* identifier and flags */
+	questions = wire_u16(r);
+	answers = wire_u16(r);
+	wire_bytes(r, 4); /* the sizes of the other sections */
+	for (unsigned i = 0; i < questions && !r->failed; i++) {
+		read_name(r, message, name);
+		wire_bytes(r, 4); /* type and class */
+	}
+	return answers;
+}
+
+uint32_t message_ttl(struct span message)
+{
+	struct wire_reader r = wire_read(message);
+	char owner[HOSTNAME_SIZE];
+
+	if (skip_to_answers(&r, message) == 0)
+		return 0;
+	read_name(&r, message, owner);
+	wire_bytes(&r, 4); /* type and class */
+	return wire_u32(&r);
+}
+
 json_t *message_answers(struct span message, const char *name, enum record_type type)
 {
 	const bool any_owner = type != RECORD_NS && type != RECORD_CNAME;
 	struct wire_reader r = wire_read(message);
 	json_auto_t *values = must(json_array());
+	const unsigned answers = skip_to_answers(&r, message);
 	char owner[HOSTNAME_SIZE];
-	unsigned questions, answers;
 
-	wire_bytes(&r, 4); /* identifier and flags */
-	questions = wire_u16(&r);
-	answers = wire_u16(&r);
-	wire_bytes(&r, 4); /* the sizes of the other sections */
-	for (unsigned i = 0; i < questions && !r.failed; i++) {
-		read_name(&r, message, owner);
-		wire_bytes(&r, 4); /* type and class */
-	}
 	for (unsigned i = 0; i < answers && !r.failed; i++) {
 		struct span data;
 		bool wanted;

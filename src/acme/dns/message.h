@@ -19,4 +19,7 @@ enum record_type {
  * at the end of a CNAME chain. Returns NULL for a malformed message, and sets no failure. */
 json_t *message_answers(struct span message, const char *name, enum record_type type);
 
+/* Returns the TTL of the first answer in seconds, or 0 if there is none. */
+uint32_t message_ttl(struct span message);
+
 #endif

@@ -15,6 +15,7 @@ struct lookup {
 	bool done;
 	int status;
 	json_t *values;
+	uint32_t ttl;
 };
 
 static void on_response(void *arg, int status, int timeouts, unsigned char *message, int size)
@@ -24,10 +25,12 @@ static void on_response(void *arg, int status, int timeouts, unsigned char *mess
 	(void)timeouts;
 	l->done = true;
 	l->status = status == ARES_SUCCESS ? ARES_EBADRESP : status;
-	if (status == ARES_SUCCESS)
+	if (status == ARES_SUCCESS) {
 		l->values = message_answers(span_of(message, (size_t)size), l->name, l->type);
-	else if (status == ARES_ENODATA || status == ARES_ENOTFOUND)
+		l->ttl = message_ttl(span_of(message, (size_t)size));
+	} else if (status == ARES_ENODATA || status == ARES_ENOTFOUND) {
 		l->values = must(json_array());
+	}
 }
 
 static int set_servers(ares_channel resolver, const struct addr *servers, size_t n)
@@ -71,8 +74,8 @@ static bool process(struct channel *ch, ares_channel resolver)
 	return true;
 }
 
-json_t *query(struct channel *ch, const struct addr *servers, size_t n, const char *name,
-	enum record_type type)
+static struct lookup look_up(struct channel *ch, const struct addr *servers, size_t n,
+	const char *name, enum record_type type)
 {
 	struct ares_options options = {.timeout = TIMEOUT_MS, .tries = TRIES};
 	struct lookup l = {.name = name, .type = type};
@@ -92,5 +95,19 @@ json_t *query(struct channel *ch, const struct addr *servers, size_t n, const ch
 	if (running && !l.values)
 		fail(&ch->failure, FAILURE_DNS, "DNS query for %s failed: %s", name,
 			ares_strerror(l.status));
-	return l.values;
+	return l;
+}
+
+json_t *query(struct channel *ch, const struct addr *servers, size_t n, const char *name,
+	enum record_type type)
+{
+	return look_up(ch, servers, n, name, type).values;
+}
+
+uint32_t query_txt_ttl(struct channel *ch, const struct addr *servers, size_t n, const char *name)
+{
+	struct lookup l = look_up(ch, servers, n, name, RECORD_TXT);
+
+	json_decref(l.values);
+	return l.ttl;
 }

@@ -13,4 +13,7 @@ enum { QUERY_SERVERS_MAX = 8 };
 json_t *query(struct channel *ch, const struct addr *servers, size_t n, const char *name,
 	enum record_type type);
 
+/* Like query(), but returns the TTL of the TXT records, or 0 if there are none or the query fails. */
+uint32_t query_txt_ttl(struct channel *ch, const struct addr *servers, size_t n, const char *name);
+
 #endif

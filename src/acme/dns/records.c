@@ -3,6 +3,7 @@
 #include "acme/dns/cloudflare.h"
 #include "acme/dns/hook.h"
 #include "acme/dns/propagation.h"
+#include "acme/dns/query.h"
 #include "acme/text.h"
 #include "base/bug.h"
 
@@ -12,13 +13,16 @@
 
 #define LEFT_BEHIND "a challenge record may remain in DNS"
 
+enum { CACHED_SECONDS_MAX = 60 };
+
 struct records {
 	struct channel *ch;
 	const struct job *job;
 	struct cloudflare *cloudflare; /* NULL: the job's program */
 	char *owner;		       /* a digest of the account and the names */
 	struct record list[JOB_NAMES_MAX];
-	size_t n;
+	struct mono cached_until[JOB_NAMES_MAX]; /* of the removed records */
+	size_t n, n_removed;
 };
 
 struct records *records_new(struct channel *ch, struct http *http, const struct job *job)
@@ -77,14 +81,54 @@ bool records_add(struct records *r, const char *domain, const char *key_authoriz
 	return hook_run(r->ch, r->job->dns.program, "present", name, record->value);
 }
 
+/* The CA's resolver may still have the value that it validated earlier at the same name. */
+static bool await_expiry(struct records *r, const char *name)
+{
+	for (size_t i = 0; i < r->n_removed; i++) {
+		if (strcmp(r->list[i].name, name) == 0 &&
+			!channel_sleep(r->ch, mono_diff_us(mono_now(), r->cached_until[i]) / 1000))
+			return false;
+	}
+	return true;
+}
+
 bool records_await(struct records *r)
 {
 	const struct job_dns *dns = &r->job->dns;
+	const struct record *first = &r->list[r->n_removed];
+	const size_t n = r->n - r->n_removed;
 
-	channel_step(r->ch, "propagation", "waiting for %zu TXT record%s to propagate", r->n,
-		r->n == 1 ? "" : "s");
-	return (dns->propagation_timeout == 0 || propagation_await(r->ch, dns, r->list, r->n)) &&
-	       channel_sleep(r->ch, dns->propagation_delay * 1000ULL);
+	channel_step(r->ch, "propagation", "waiting for %zu TXT record%s to propagate", n,
+		n == 1 ? "" : "s");
+	return (dns->propagation_timeout == 0 || propagation_await(r->ch, dns, first, n)) &&
+	       channel_sleep(r->ch, dns->propagation_delay * 1000ULL) &&
+	       await_expiry(r, first->name);
+}
+
+/* Runs the hook for each record that remains. Returns false if the job must end. */
+static bool clean_up_hook(struct records *r)
+{
+	for (; r->n_removed < r->n; r->n_removed++) {
+		const struct record *record = &r->list[r->n_removed];
+
+		if (hook_run(r->ch, r->job->dns.program, "cleanup", record->name, record->value))
+			continue;
+		if (failure_is_final(&r->ch->failure))
+			return false;
+		channel_warn(r->ch, LEFT_BEHIND);
+	}
+	return true;
+}
+
+bool records_withdraw(struct records *r, bool has_more)
+{
+	const struct job_dns *dns = &r->job->dns;
+	const char *name = r->list[r->n_removed].name;
+	uint64_t ttl = has_more ? query_txt_ttl(r->ch, dns->resolvers, dns->n_resolvers, name) : 0;
+
+	r->cached_until[r->n_removed] = mono_add_ms(
+		mono_now(), 1000 * (ttl < CACHED_SECONDS_MAX ? ttl : CACHED_SECONDS_MAX));
+	return clean_up_hook(r);
 }
 
 /* A name that needed no challenge may have the record of a job that was killed after validation. */
@@ -109,13 +153,7 @@ void records_remove(struct records *r, bool issued)
 			channel_warn(r->ch, "cannot look for the records of earlier orders");
 		if (!cloudflare_remove(r->cloudflare, r->owner))
 			channel_warn(r->ch, LEFT_BEHIND);
-		return;
-	}
-	for (const struct record *record = r->list; record < r->list + r->n; record++) {
-		if (hook_run(r->ch, r->job->dns.program, "cleanup", record->name, record->value))
-			continue;
+	} else if (!clean_up_hook(r)) {
 		channel_warn(r->ch, LEFT_BEHIND);
-		if (failure_is_final(&r->ch->failure))
-			return;
 	}
 }

@@ -20,6 +20,10 @@ bool records_add(struct records *r, const char *domain, const char *key_authoriz
 /* Waits until the records have propagated. */
 bool records_await(struct records *r);
 
+/* Removes the hook's one record, to make room for the next if `has_more`. Returns false only if the
+ * job must end. */
+bool records_withdraw(struct records *r, bool has_more);
+
 /* Removes the records. With Cloudflare, also removes those that a killed job left for the same
  * account and names. Errors are warnings. `issued` tells whether the order succeeded. */
 void records_remove(struct records *r, bool issued);

@@ -345,7 +345,7 @@ void config_read_acme(struct config_reader *r, const config_setting_t *s, void *
 
 	*acme = (struct config_acme){.directory = PRODUCTION,
 		.challenge = dns ? ACME_DNS_01 : ACME_HTTP_01,
-		.dns.propagation_timeout_ms = 120000};
+		.dns = {.propagation_timeout_ms = 120000, .propagation_delay_ms = 5000}};
 	config_read_group(r, s, acme_keys, acme);
 	if (r->errors->n_errors > errors)
 		return;

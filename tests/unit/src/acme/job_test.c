@@ -38,8 +38,24 @@ Test(acme_job, applies_defaults_and_drops_duplicate_names)
 	cr_assert_str_eq(job.key_type, "ec256");
 	cr_assert_eq(job.timeout, 900);
 	cr_assert_eq(job.dns.propagation_timeout, 120);
+	cr_assert_eq(job.dns.propagation_delay, 5);
 	cr_assert_eq(job.dns.resolvers[0].port, 53);
 	cr_assert_eq(job.dns.resolvers[1].port, 54);
+}
+
+Test(acme_job, leaves_out_the_names_that_a_wildcard_covers)
+{
+	json_auto_t *json = order_with(
+		"{'names':['www.a.test','a.test','*.a.test','x.y.a.test','*.z.a.test','z.a.test'],"
+		"'challenge':'dns-01','dns':{'provider':'exec','program':'/hook'}}");
+	static const char *const expected[] = {"a.test", "*.a.test", "x.y.a.test", "*.z.a.test"};
+	struct failure f;
+	struct job job;
+
+	cr_assert(job_parse(json, &job, &f), "%s", f.message);
+	cr_assert_eq(job.n_names, 4);
+	for (size_t i = 0; i < job.n_names; i++)
+		cr_expect_str_eq(job.names[i], expected[i]);
 }
 
 Test(acme_job, names_the_invalid_member)

@@ -32,6 +32,12 @@ Test(acme_message, an_alias_is_not_a_zone)
 	expect("y.test", RECORD_NS, "[\"ns.test\"]");
 }
 
+Test(acme_message, reads_the_ttl_of_the_first_answer)
+{
+	cr_expect_eq(message_ttl(span_of(response, sizeof(response) - 1)), 1);
+	cr_expect_eq(message_ttl(span_of(response, 30)), 0);
+}
+
 Test(acme_message, rejects_every_truncation)
 {
 	for (size_t size = 0; size < sizeof(response) - 1; size++)

@@ -57,7 +57,8 @@ static void report_certificates(const struct control *c, struct problems *list)
 				cert->not_after < now_s ? PROBLEM_CRITICAL : PROBLEM_WARNING,
 				"certificate", cert->path, .no_alert = cert->origin != CERT_FILE};
 
-			if (trouble)
+			/* acme_report_problems() lists the hosts that get a placeholder. */
+			if (trouble && cert->origin != CERT_PLACEHOLDER)
 				problems_report(list, &p, "%s", trouble);
 		}
 	}

@@ -12,11 +12,15 @@ import subprocess
 import threading
 import time
 import urllib.request
-from datetime import datetime
+from datetime import datetime, timedelta, timezone
 from hashlib import blake2b
 from pathlib import Path
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from nacl.bindings import crypto_aead_xchacha20poly1305_ietf_decrypt as unseal
 from nacl.bindings import crypto_aead_xchacha20poly1305_ietf_encrypt as seal
 from nacl.exceptions import CryptoError
@@ -148,6 +152,76 @@ def test_changed_settings_keep_the_old_certificate_until_the_new_one_is_issued(l
     assert [cert["key_type"] for cert in node.certs()] == ["RSA 2048"]
 
 
+def test_hosts_keep_their_certificates_until_the_wildcard_is_issued(labs):
+    hosts = ["aegisagent.ai", "code.aegisagent.ai", "api.notebooks.aegisagent.ai"]
+    lab = labs(backends=1, hosts=hosts).start()
+    node, = lab.nodes
+    node.wait_state("valid")
+    issued = [node.served(host, lab.trust()) for host in hosts]
+    lab.cloudflare.token = "revoked"
+    node.reload(tls='acme = ["aegisagent.ai", "*.aegisagent.ai", "code.aegisagent.ai"];',
+                hosts='"aegisagent.ai", "*.aegisagent.ai"')
+    node.wait_state("failing")
+    assert [node.served(host) for host in hosts[:2]] == issued[:2]
+    node.end()
+    node.start(tls='acme = ["aegisagent.ai", "*.aegisagent.ai"];', hosts=f'"*.aegisagent.ai", "{hosts[2]}"')
+    assert [node.served(host) for host in hosts] == issued
+    lab.cloudflare.token = Cloudflare.TOKEN
+    node.reload(tls='acme = ["aegisagent.ai", "*.aegisagent.ai", "code.aegisagent.ai"];')
+    node.ask("renew aegisagent.ai")
+    wildcard = lab.wait_shared(other_than=issued[0])
+    assert [node.served(host, lab.trust()) for host in hosts] == [wildcard, wildcard, issued[2]]
+    assert ssl_names(wildcard) == {"aegisagent.ai", "*.aegisagent.ai"}
+
+
+def ssl_names(der):
+    text = subprocess.run(["openssl", "x509", "-inform", "der", "-noout", "-ext", "subjectAltName"], input=der,
+                          check=True, capture_output=True).stdout.decode()
+    return set(re.findall(r"DNS:([^,\s]+)", text))
+
+
+def self_signed(names, lifetime):
+    """Returns a certificate that expires in `lifetime` seconds, as DER and as PEM with its key."""
+    key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(timezone.utc)
+    subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, names[0])])
+    cert = x509.CertificateBuilder(subject, subject, key.public_key(), x509.random_serial_number(),
+                                   now - timedelta(days=1), now + timedelta(seconds=lifetime)).add_extension(
+        x509.SubjectAlternativeName([x509.DNSName(name) for name in names]), False).sign(key, hashes.SHA256())
+    pem = cert.public_bytes(Encoding.PEM) + key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+    return cert.public_bytes(Encoding.DER), pem.decode()
+
+
+@pytest.mark.parametrize("lifetime", [-60, 3], ids=["expired", "expires while served"])
+@pytest.mark.parametrize("shared", ["code.aegisagent.ai", "*.aegisagent.ai"])
+def test_expired_certificate_does_not_hide_a_valid_one_of_another_list(labs, shared, lifetime):
+    lists = [["code.aegisagent.ai", "aegisagent.ai"], [shared, "aegis.rbnk.uk"]]
+    lab = labs(backends=1, tls=f"acme = ( {json.dumps(lists[0])}, {json.dumps(lists[1])} );")
+    lab.ca.stop()
+    node, = lab.nodes
+    certs, lines = [self_signed(lists[0], lifetime), self_signed(lists[1], 86400)], [{"version": 1}]
+    for names, (_, pem) in zip(lists, certs):
+        text = "".join(f"{line}\n" for line in (lab.ca.directory, "", "ec256", *sorted(names)))
+        lines.append({"certificate": digest(text.encode()).hex(), "name": names[0], "issued_ms": 1, "pem": pem})
+    node.store.parent.mkdir()
+    node.store.write_text("".join(json.dumps(line) + "\n" for line in lines))
+    node.start()
+    wait_until(lambda: node.served("code.aegisagent.ai") == certs[1][0], 30, "the valid certificate")
+
+
+def test_orders_take_turns_at_a_dns_hook_that_holds_one_value(labs):
+    """Each node wants a certificate of its own, and one that both share."""
+    lab = labs()
+    hook = lab.ca.dns.write_hook(lab.town.folder / "hook", one_value=True)
+    for node in lab.nodes:
+        node.changes.update(tls=f'acme = ( ["aegisagent.ai"], ["*.aegisagent.ai"], ["{node.name}.rbnk.uk"] );',
+                            acme=f'dns = {{ provider = "exec"; program = "{hook}"; propagation_delay = "1s"; '
+                                 f'resolvers = "{lab.ca.dns.resolver}"; }};')
+    for node in lab.start().nodes:
+        node.wait_state("valid")
+        assert "the order failed" not in node.log()
+    assert [line.split()[0] for line in Path(f"{hook}.log").read_text().splitlines()] == 4 * ["present", "cleanup"]
+
+
 def test_discovered_host_is_ordered_once_although_its_container_restarts(labs, tmp_path):
     docker = Docker(tmp_path / "docker.sock")
     lab = labs("http-01", backends=1,
@@ -241,6 +315,29 @@ def test_renewal_window_from_the_ca_sets_the_time_on_all_nodes(labs):
     assert start <= chosen <= start + 600
 
 
+def test_renew_is_not_lost_when_another_node_changes_the_schedule_at_the_same_time(labs):
+    lab = labs()
+    hold = lab.town.folder / "hold"
+    hold.touch()
+    for node in lab.nodes:
+        node.wrap_helper(f"""$HELPER | while read -r line; do
+            case $line in *'"event":"renewal_info"'*) touch {node.folder}/asks
+                while [ -e {hold} ]; do sleep 0.05; done; echo "$line"; exec touch {hold}.done;; esac
+            printf '%s\\n' "$line"; done""")
+    issued = lab.start().wait_shared()
+    asking = wait_until(lambda: next((node for node in lab.nodes if (node.folder / "asks").exists()), None), 30,
+                        "the request for the renewal window")
+    other, = lab.town.others_than(asking)
+    os.kill(asking.pid, signal.SIGSTOP)
+    try:
+        assert "requested" in other.ask("renew aegisagent.ai")
+        hold.unlink()
+        wait_until(Path(f"{hold}.done").exists)
+    finally:
+        os.kill(asking.pid, signal.SIGCONT)
+    lab.wait_shared(other_than=issued)
+
+
 @pytest.mark.long
 @pytest.mark.skipif("AEGISLB_PEBBLE" not in os.environ, reason="Debian's Pebble has no profiles or ARI")
 def test_profile_and_renewal_window_of_a_current_pebble(labs):
@@ -275,6 +372,7 @@ def test_other_node_takes_over_when_the_ordering_node_is_killed(labs, step):
             case $line in *'"step":"{step}"'* | *'"event":"{step}"'*) rm {armed} 2>/dev/null && kill -KILL $PPID;; esac
             printf '%s\\n' "$line"; done""")
     issued = lab.start().wait_shared()
+    lab.forget_authorizations()
     armed.touch()
     lab.nodes[0].ask("renew aegisagent.ai")
     killed = wait_until(lambda: next((node for node in lab.nodes if not node.running()), None), 60, "the kill")
@@ -324,7 +422,8 @@ def test_first_start_serves_a_marked_certificate_while_the_ca_is_down(labs):
 def test_bad_token_is_shown_on_all_nodes_and_a_new_one_needs_no_reload(labs):
     lab = labs().start()
     issued = lab.wait_shared()
-    lab.token.write_text("wrong-token\n")
+    lab.forget_authorizations()
+    lab.token.write_text(Cloudflare.WRONG_TOKEN + "\n")
     lab.nodes[0].ask("renew aegisagent.ai")
     for node in lab.nodes:
         assert "Invalid access token" in node.wait_state("failing")["last_error"]
@@ -334,6 +433,30 @@ def test_bad_token_is_shown_on_all_nodes_and_a_new_one_needs_no_reload(labs):
         assert node.served() == issued and "wrong-token" not in node.log()
     lab.token.write_text(Cloudflare.TOKEN)
     lab.wait_shared(other_than=issued)
+
+
+def test_each_host_without_a_certificate_is_one_problem(labs):
+    lab = labs("http-01", backends=1, hosts=DEPLOYMENT)
+    lab.ca.stop()
+    node, = lab.start().nodes
+    listed = json.loads(node.ask("show problems json"))["problems"]
+    assert sorted(problem["subject"] for problem in listed if problem["kind"] == "certificate") == sorted(DEPLOYMENT)
+    status = subprocess.run([AEGISCTL, "-s", node.socket], capture_output=True, text=True).stdout
+    lines = [line for line in status.splitlines() if "temporary certificate" in line]
+    assert lines and len(set(lines)) == len(lines) and "acme:self-signed" not in status
+
+
+def test_long_error_keeps_its_link(labs):
+    lab = labs("http-01", backends=1)
+    lab.ca.stop()
+    node, = lab.nodes
+    link = "https://letsencrypt.org/docs/rate-limits/#new-orders-per-account"
+    problem = {"type": "urn:ietf:params:acme:error:rateLimited", "detail": f"too many{' names,' * 300} see {link}"}
+    lab.cloudflare.servers.append(Server(lab.town.machine("client"), CA_ADDRESS, 14000, lambda *_: (429, {}, problem),
+                                         (lab.ca.ca_file, lab.ca.key_file)))
+    node.start().wait_state("failing")
+    for text in (node.log(), *map(node.ask, ("show certs", "show problems", "diagnose aegisagent.ai"))):
+        assert "429: too many names" in text and f"see {link}" in text
 
 
 def lab_with_webhook(labs):
@@ -351,6 +474,7 @@ def lab_with_webhook(labs):
 def test_failing_renewal_sends_an_alert_and_a_recovery(labs):
     lab, bodies = lab_with_webhook(labs)
     node, = lab.nodes
+    lab.forget_authorizations()
     lab.cloudflare.token = "revoked"
     node.ask("renew aegisagent.ai")
     wait_until(lambda: any("renewal_failing" in body and "Invalid access token" in body for body in bodies),

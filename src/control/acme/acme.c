@@ -91,6 +91,8 @@ static bool advance(struct acme *a, struct entry *e, int64_t now)
 		return false;
 	if (a->shares_keys && !acme_is_older(e->claimed, CLAIM_MS))
 		return true;
+	if (acme_uses_hook(a) && peers_go_first(a) && !acme_is_older(e->waiting_since, PATIENCE_MS))
+		return false;
 	if (jobs_have_room(a))
 		job_order(a, e);
 	return false;
@@ -133,6 +135,8 @@ static void on_pass(evutil_socket_t fd, short what, void *arg)
 		is_busy = peers_update(a);
 		if (has_settled(a))
 			is_busy |= start_jobs(a);
+		if (acme_now_ms() / 1000 >= a->next_expiry)
+			a->changes |= CHANGED_SERVED;
 		apply(a, CHANGED_SERVED, serve_certificates);
 		apply(a, CHANGED_CHALLENGES, serve_challenges);
 		if (peers_announce(a, a->changes & CHANGED_MANIFEST))

@@ -31,6 +31,7 @@ struct entry {
 	struct mono claimed;	   /* when PHASE_CLAIMED began */
 	struct mono waiting_since; /* for another node to order; 0: not waiting */
 	struct job *job;
+	const char *unserved; /* the first wanted name that gets the placeholder, or NULL */
 	bool has_alert;
 };
 
@@ -72,6 +73,7 @@ struct acme {
 	struct account *accounts;
 	struct challenge *challenges;
 	struct job *jobs[ACME_JOBS_MAX];
+	int64_t next_expiry; /* of a certificate that is being served; Unix seconds */
 
 	struct store_waiter saved;
 	struct mono save_again;
@@ -86,6 +88,13 @@ struct acme {
 static inline const struct config_acme *acme_settings(const struct acme *a)
 {
 	return &a->deps.process->config->acme;
+}
+
+/* A DNS hook may hold only one TXT value, so its orders must not overlap. */
+static inline bool acme_uses_hook(const struct acme *a)
+{
+	return acme_settings(a)->challenge == ACME_DNS_01 &&
+	       acme_settings(a)->dns.provider == ACME_EXEC;
 }
 
 static inline int64_t acme_now_ms(void)
@@ -192,6 +201,9 @@ bool peers_are_synced(const struct acme *a);
 
 /* Returns the name of a live peer that does not serve the challenge yet, or NULL. */
 const char *peers_lacking(const struct acme *a, struct acme_hash challenge);
+
+/* Returns whether a peer is ordering any certificate, or is about to and has the lower id. */
+bool peers_go_first(const struct acme *a);
 
 /* What the live peers are doing about one entry. */
 struct election {

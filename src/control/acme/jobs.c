@@ -79,7 +79,7 @@ static json_t *order_json(const struct acme *a, const struct entry *e)
 static json_t *request_json(const struct acme *a, const struct entry *e, bool is_order)
 {
 	const struct config_acme *conf = acme_settings(a);
-	bool has_cert = e->cert && (!is_order || e->cert->n_names == e->wanted.n);
+	bool has_cert = e->cert && (!is_order || e->cert->n_names <= e->wanted.n);
 	char *chain = has_cert ? cert_pem(e->cert, false) : NULL;
 	json_t *request = json_pack("{s:i,s:s,s:s,s:s?,s:s?}", "version", 1, "job",
 		is_order ? "order" : "renewal_info", "directory", conf->directory, "ca_file",
@@ -350,7 +350,9 @@ bool jobs_have_room(const struct acme *a)
 
 	for (size_t i = 0; i < ACME_JOBS_MAX; i++)
 		n += a->jobs[i] != NULL;
-	return n < (account && format_text(account->json, "url")[0] ? ACME_JOBS_MAX : 1);
+	if (!account || !format_text(account->json, "url")[0] || acme_uses_hook(a))
+		return n == 0;
+	return n < ACME_JOBS_MAX;
 }
 
 static struct job *new_job(struct acme *a, struct entry *e, bool is_order)

@@ -188,11 +188,9 @@ static void merge_schedules(struct acme *a, const struct manifest *m)
 		const struct offer *o = &m->offers[i];
 		struct entry *e = entry_find(a, o->id);
 
-		if (!e || !acme_hash_eq(o->cert, e->blob.hash) ||
-			o->schedule.updated_ms <= e->schedule.updated_ms)
-			continue;
-		e->schedule = o->schedule;
-		acme_changed(a, CHANGED_ENTRY);
+		if (e && acme_hash_eq(o->cert, e->blob.hash) &&
+			schedule_merge(&e->schedule, &o->schedule, acme_now_ms()))
+			acme_changed(a, CHANGED_ENTRY);
 	}
 }
 
@@ -503,6 +501,18 @@ static const struct offer *find_offer(const struct peer *p, struct acme_hash id)
 		if (acme_hash_eq(p->manifest.offers[i].id, id))
 			return &p->manifest.offers[i];
 	return NULL;
+}
+
+bool peers_go_first(const struct acme *a)
+{
+	uint64_t self = cluster_self(a->deps.cluster);
+
+	for (const struct peer *p = a->peers; p; p = p->next)
+		for (size_t i = 0; responds(p) && i < p->manifest.n_offers; i++)
+			if (p->manifest.offers[i].phase == PHASE_ORDERING ||
+				(p->manifest.offers[i].phase == PHASE_CLAIMED && p->id < self))
+				return true;
+	return false;
 }
 
 /* The nodes that want a certificate take turns by id, one attempt each, because the cause of a

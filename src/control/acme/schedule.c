@@ -112,6 +112,24 @@ void schedule_force(struct schedule *s, int64_t now_ms)
 	s->retry_at = 0;
 }
 
+/* Two nodes may change a schedule at once, as when one gets `renew` while the other asks for the
+ * renewal window. The later change wins, but must not undo a request or a Retry-After. */
+bool schedule_merge(struct schedule *s, const struct schedule *other, int64_t now_ms)
+{
+	const bool is_forced = s->is_forced || other->is_forced;
+	const int64_t hold_until = max(s->hold_until, other->hold_until);
+	const bool is_newer = other->updated_ms > s->updated_ms;
+
+	if (is_newer)
+		*s = *other;
+	if (s->is_forced == is_forced && s->hold_until == hold_until)
+		return is_newer;
+	touch(s, now_ms);
+	s->is_forced = is_forced;
+	s->hold_until = hold_until;
+	return true;
+}
+
 void schedule_set_window(
 	struct schedule *s, int64_t now_ms, int64_t start, int64_t end, uint32_t random)
 {

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { SCHEDULE_ERROR_SIZE = 512 };
+enum { SCHEDULE_ERROR_SIZE = 1024 };
 
 #define SCHEDULE_INTERRUPTED "the order was interrupted: its node stopped or became unreachable"
 
@@ -47,6 +47,9 @@ void schedule_fail(struct schedule *s, int64_t now_ms, const char *kind, const c
 void schedule_hold(struct schedule *s, int64_t now_ms, int64_t seconds);
 
 void schedule_force(struct schedule *s, int64_t now_ms);
+
+/* Merges another node's schedule for the same certificate. Returns whether `s` changed. */
+bool schedule_merge(struct schedule *s, const struct schedule *other, int64_t now_ms);
 
 /* Applies a renewal window (RFC 9773). A time chosen earlier stays if it is still inside. */
 void schedule_set_window(

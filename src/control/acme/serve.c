@@ -8,85 +8,148 @@
 
 /* --- certificates --- */
 
-enum { SELECTED_MAX = 2 * CONFIG_ACME_CERTIFICATES_MAX };
+enum { SELECTED_MAX = 3 * CONFIG_ACME_CERTIFICATES_MAX };
 
 /* The managed certificates of one listener, the preferred first. */
 struct selection {
+	const struct acme *acme;
+	size_t listener;
+	int64_t now;
 	const struct certs *files;
 	struct cert *certs[SELECTED_MAX + 1]; /* one more for the placeholder */
 	size_t n;
+	struct cert *spare[SELECTED_MAX]; /* valid, and from before a change of names or settings */
+	size_t n_spare;
 	const char *missing[CERT_NAMES_MAX];
 	size_t n_missing;
 };
 
-static struct cert *later_of(struct cert *best, struct cert *other, const char *name)
+static void add_spare(struct selection *s, struct cert *cert)
 {
-	int64_t until = best ? best->not_after : acme_now_ms() / 1000;
-
-	return other && other->not_after > until && cert_covers(other, name) ? other : best;
+	if (cert && s->now < cert->not_after && s->n_spare < SELECTED_MAX)
+		s->spare[s->n_spare++] = cert;
 }
 
-/* Finds a valid certificate from before a change of names or settings. */
-static struct cert *find_earlier(const struct acme *a, const char *name)
+static void list_spares(struct selection *s)
 {
-	const struct traefik_store *imported = acme_settings(a)->imported;
-	struct cert *best = NULL;
+	const struct traefik_store *imported = acme_settings(s->acme)->imported;
 
-	for (const struct entry *e = a->entries; e; e = e->next)
-		best = later_of(best, e->cert, name);
+	for (const struct entry *e = s->acme->entries; e; e = e->next)
+		if (!(e->listeners[s->listener / 64] >> s->listener % 64 & 1))
+			add_spare(s, e->cert);
 	for (size_t i = 0; imported && i < imported->n_resolvers; i++)
 		for (size_t k = 0; k < imported->resolvers[i].n_certs; k++)
-			best = later_of(best, imported->resolvers[i].certs[k], name);
-	return best;
+			add_spare(s, imported->resolvers[i].certs[k]);
 }
 
-static void cover_meanwhile(const struct acme *a, struct selection *s, const char *name)
+static bool is_covered(const struct selection *s, const char *name)
 {
-	struct cert *earlier;
-
-	if (certs_cover(s->files, span_str(name)))
-		return;
 	for (size_t i = 0; i < s->n; i++)
 		if (cert_covers(s->certs[i], name))
-			return;
-	earlier = find_earlier(a, name);
-	if (earlier && s->n < SELECTED_MAX)
-		s->certs[s->n++] = earlier;
-	else if (s->n_missing < CERT_NAMES_MAX)
-		s->missing[s->n_missing++] = name;
+			return true;
+	return certs_cover(s->files, span_str(name));
+}
+
+/* Selects the spare certificate for `name` that expires last, if the name has none yet. */
+static void cover_name(struct selection *s, const char *name)
+{
+	struct cert *best = NULL;
+
+	for (size_t i = 0; i < s->n_spare; i++)
+		if ((!best || s->spare[i]->not_after > best->not_after) &&
+			cert_covers(s->spare[i], name))
+			best = s->spare[i];
+	if (best && s->n < SELECTED_MAX && !is_covered(s, name))
+		s->certs[s->n++] = best;
+}
+
+/* Until a wildcard has a certificate, the hosts below it keep their own. */
+static void cover_meanwhile(struct selection *s, const char *name)
+{
+	cover_name(s, name);
+	if (name[0] != '*' || is_covered(s, name))
+		return;
+	for (size_t i = 0; i < s->n_spare; i++)
+		for (size_t k = 0; k < s->spare[i]->n_names; k++)
+			if (cert_name_covers(name, s->spare[i]->names[k]))
+				cover_name(s, s->spare[i]->names[k]);
+}
+
+/* Returns wanted entry `i` if it is this listener's and has no valid certificate, or NULL. */
+static const struct entry *waiting_entry(const struct selection *s, size_t i)
+{
+	const struct entry *e = s->acme->wanted[i];
+	bool is_valid = e->cert && s->now < e->cert->not_after;
+
+	return !is_valid && acme_is_for_listener(s->acme, i, s->listener) ? e : NULL;
 }
 
 /* An imported certificate may have other entries' names too, and must not hide their renewals. */
-static void select_issued(
-	const struct acme *a, size_t listener, bool with_other_names, struct selection *s)
+static void select_issued(struct selection *s, bool with_other_names)
 {
-	for (size_t i = 0; i < a->n_wanted; i++) {
-		const struct entry *e = a->wanted[i];
+	for (size_t i = 0; i < s->acme->n_wanted; i++) {
+		const struct entry *e = s->acme->wanted[i];
 
-		if (e->cert && acme_is_for_listener(a, i, listener) &&
+		if (acme_is_for_listener(s->acme, i, s->listener) && !waiting_entry(s, i) &&
 			(e->cert->n_names > e->wanted.n) == with_other_names)
 			s->certs[s->n++] = e->cert;
 	}
 }
 
+/* A routed host keeps its certificate even if the new lists leave it out. */
+static void select_spares(struct selection *s, const struct config_listener *l)
+{
+	list_spares(s);
+	for (size_t i = 0; i < s->acme->n_wanted; i++) {
+		const struct entry *e = waiting_entry(s, i);
+
+		for (size_t k = 0; e && k < e->wanted.n; k++)
+			cover_meanwhile(s, e->wanted.names[k]);
+	}
+	for (size_t i = 0; i < l->n_routes; i++)
+		for (size_t k = 0; l->routes[i].acme.mode != ACME_OFF && k < l->routes[i].n_names;
+			k++)
+			cover_meanwhile(s, l->routes[i].names[k]);
+}
+
+/* An expired certificate stays only if it hides no valid one. Other names get the placeholder. */
+static void select_last_resort(struct selection *s, struct entry *e)
+{
+	bool keeps_expired = e->cert && s->n < SELECTED_MAX;
+
+	for (size_t i = 0; keeps_expired && i < e->cert->n_names; i++)
+		keeps_expired = !is_covered(s, e->cert->names[i]);
+	if (keeps_expired)
+		s->certs[s->n++] = e->cert;
+	for (size_t i = 0; i < e->wanted.n; i++) {
+		if (is_covered(s, e->wanted.names[i]))
+			continue;
+		if (!e->unserved)
+			e->unserved = e->wanted.names[i];
+		if (s->n_missing < CERT_NAMES_MAX)
+			s->missing[s->n_missing++] = e->wanted.names[i];
+	}
+}
+
 static bool serve_listener(struct acme *a, size_t index, const struct config_listener *l)
 {
-	struct selection s = {.files = l->tls->certs};
+	struct selection s = {
+		.acme = a, .listener = index, .now = acme_now_ms() / 1000, .files = l->tls->certs};
 	struct cert *placeholder = NULL;
 	char why[CERT_WHY_MAX] = "out of memory";
 	bool ok = true;
 
-	select_issued(a, index, false, &s);
-	select_issued(a, index, true, &s);
-	for (size_t i = 0; i < a->n_wanted; i++) {
-		const struct entry *e = a->wanted[i];
-
-		for (size_t k = 0; !e->cert && acme_is_for_listener(a, i, index) && k < e->wanted.n;
-			k++)
-			cover_meanwhile(a, &s, e->wanted.names[k]);
-	}
+	select_issued(&s, false);
+	select_issued(&s, true);
+	select_spares(&s, l);
+	for (size_t i = 0; i < s.n; i++)
+		if (s.certs[i]->not_after < a->next_expiry)
+			a->next_expiry = s.certs[i]->not_after;
+	for (size_t i = 0; i < a->n_wanted; i++)
+		if (waiting_entry(&s, i))
+			select_last_resort(&s, a->wanted[i]);
 	if (s.n_missing > 0 || s.n + certs_count(s.files) == 0) {
-		placeholder = placeholder_new(s.missing, s.n_missing, acme_now_ms() / 1000);
+		placeholder = placeholder_new(s.missing, s.n_missing, s.now);
 		s.certs[s.n++] = placeholder;
 		ok = placeholder != NULL;
 	}
@@ -102,6 +165,9 @@ bool serve_certificates(struct acme *a)
 	const struct config *c = a->deps.process->config;
 	bool ok = true;
 
+	a->next_expiry = INT64_MAX;
+	for (size_t i = 0; i < a->n_wanted; i++)
+		a->wanted[i]->unserved = NULL;
 	for (size_t i = 0; i < c->n_listeners; i++)
 		if (c->listeners[i].tls && config_acme_is_on(&c->listeners[i].tls->acme))
 			ok &= serve_listener(a, i, &c->listeners[i]);

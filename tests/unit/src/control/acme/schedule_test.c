@@ -57,6 +57,21 @@ Test(schedule, wrong_window_causes_neither_expiry_nor_a_loop)
 	cr_expect_eq(schedule_next_order(&s, valid_for(90)), t0 + HOUR);
 }
 
+Test(schedule, later_change_on_another_node_undoes_no_request_or_hold)
+{
+	struct schedule a = {0}, b = {0};
+
+	schedule_force(&a, t0 * 1000);
+	schedule_hold(&a, t0 * 1000, 59);
+	schedule_ask_after(&b, t0 * 1000 + 5, HOUR);
+	cr_expect(schedule_merge(&a, &b, t0 * 1000));
+	cr_expect(schedule_merge(&b, &a, t0 * 1000));
+	cr_expect_not(schedule_merge(&a, &b, t0 * 1000));
+	cr_expect_eq(schedule_next_order(&a, valid_for(90)), t0 + 60);
+	cr_expect_eq(schedule_next_order(&b, valid_for(90)), t0 + 60);
+	cr_expect_eq(a.ask_at, t0 + HOUR);
+}
+
 Test(schedule, backoff_stays_within_rate_limits)
 {
 	cr_expect_eq(attempts_per_hour("validation"), 4);

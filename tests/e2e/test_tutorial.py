@@ -2,6 +2,7 @@
 
 The paragraph before each `sh` or `conf` block names its machines in bold: **On lb-01 and lb-02**. For a `conf` block it
 also names the file. A `text` block directly after a command is its output. The command is repeated until it matches.
+Each `##` heading starts a stage, and a machine boots when a step first needs it.
 The machines run neither sshd nor systemd, so small scripts replace ssh and systemctl.
 """
 
@@ -17,7 +18,8 @@ import pytest
 from lab import SLOW, Network, Process, inside, wait_until
 
 TOP = Path(__file__).resolve().parents[2]
-NODES = {"lb-01": 10, "lb-02": 11, "aegis-01": 103, "aegis-02": 104}
+TUTORIAL = TOP / "doc/tutorial.md"
+NODES = {"lb-01": 10, "lb-02": 11, "app-01": 103, "app-02": 104}
 STEP = re.compile(r"((?:^.+\n)+)\n```(sh|conf)\n([^`]*)```\n(?:\n```text\n([^`]*)```)?", re.M)
 
 # Arguments: the host name, and the folder of the systemd files. Creates what the package's installation would.
@@ -42,13 +44,17 @@ shift
 exec nsenter --target "$init" --mount --uts --net --pid sh -ec "$*"
 """
 
-# A killed node is not restarted, so only its peer can serve the last step.
+# A killed node is not restarted until its stage ends, so only its peer can serve.
 SYSTEMCTL = """#!/bin/sh -e
 case $* in
 'restart aegislb')
+    if [ -f /run/main.pid ] && kill "$(cat /run/main.pid)" 2>/dev/null; then
+        while grep -qs 'State:.[^Z]' "/proc/$(cat /run/main.pid)/status"; do sleep 0.1; done
+    fi
     aegislb -f /etc/aegislb.conf >>"$SITE/$(uname -n)/output.log" 2>&1 &
     echo $! >/run/main.pid
     until aegisctl show version >/dev/null 2>&1; do kill -0 $!; sleep 0.1; done ;;
+'reload aegislb') aegisctl reload ;;
 'kill --signal=KILL aegislb') kill -KILL "$(cat /run/main.pid)" ;;
 *) echo "unsupported: systemctl $*" >&2; exit 64 ;;
 esac
@@ -87,6 +93,8 @@ class Machines:
     def follow(self, paragraph, kind, body, output):
         names = re.search(r"\*\*[Oo]n\s+(?:the\s+)?([^*]+)\*\*", paragraph)[1]
         for name in re.split(r",\s+|\s+and\s+", names):
+            if name in NODES and name not in self.nodes:
+                self.boot(name)
             if kind == "conf":
                 path = re.search(r"write\s+`(.+?)`", paragraph)[1]
                 self.run(name, f"cat >{path}", body).check_returncode()
@@ -94,6 +102,14 @@ class Machines:
                 wait_until(lambda: self.run(name, body).stdout.split() == output.split(), 40, f"{output!r} on {name}")
             else:
                 self.run(name, body).check_returncode()
+
+    def follow_stage(self, title):
+        text = re.search(rf"(?ms)^## {title}\n.*?(?=^## )", TUTORIAL.read_text())[0]
+        steps = STEP.findall(text)
+        assert len(steps) == text.count("```sh") + text.count("```conf")
+        for step in steps:
+            self.follow(*step)
+        return len(steps)
 
     def close(self):
         for name, node in self.nodes.items():
@@ -107,24 +123,29 @@ def machines(tmp_path):
         pytest.skip("systemd-sysusers or systemd-tmpfiles is not installed")
     with Network({"gateway": 1, "client": 50, **NODES}) as network:
         with contextlib.closing(Machines(network, tmp_path)) as machines:
-            for name in NODES:
-                machines.boot(name)
             yield machines
 
 
 @pytest.mark.real_root
 @pytest.mark.timing
-def test_the_tutorial_ends_with_a_working_failover(machines):
-    text = (TOP / "doc/tutorial.md").read_text()
-    steps = STEP.findall(text)
-    assert len(steps) == text.count("```sh") + text.count("```conf")
-    for step in steps:
-        machines.follow(*step)
+def test_each_stage_of_the_tutorial_ends_with_a_working_site(machines):
+    steps = machines.follow_stage("One machine")
+    assert list(machines.nodes) == ["lb-01"]
+    wait_until(lambda: "app/two is DOWN" in machines.run("lb-01", "aegisctl events").stdout, 30, "app/two to go down")
+    machines.run("lb-01", "curl -fsS -o /dev/null http://127.0.0.1:8081/").check_returncode()
 
+    steps += machines.follow_stage("Two machines")
+    assert list(machines.nodes) == ["lb-01", "lb-02"]
     assert machines.run("lb-01", "aegisctl").returncode == 1
     wait_until(lambda: "10.10.10.100" not in machines.run("lb-01", "ip address").stdout, what="the old lease to expire")
-    for service in ("code", "intel", "notebooks"):
-        assert machines.run("client", f"curl -K vip.curl https://{service}.aegisagent.ai/").stdout.startswith("aegis-0")
-    assert "client=10.10.10.50:" in machines.run("aegis-01", "cat /var/log/aegislb/access.log").stdout
+    machines.run("lb-01", "systemctl restart aegislb").check_returncode()
+
+    steps += machines.follow_stage("The whole deployment")
+    assert steps == len(STEP.findall(TUTORIAL.read_text()))
+    assert "client=10.10.10.50:" in machines.run("app-01", "cat /var/log/aegislb/access.log").stdout
+    for name in ("lb-02", "app-02"):
+        machines.run(name, "systemctl kill --signal=KILL aegislb").check_returncode()
+    request = "curl -K vip.curl https://code.example.org/"
+    wait_until(lambda: machines.run("client", request).stdout == "app-01\n", 40, "the other two nodes to serve")
     for node in machines.nodes.values():
         assert not re.search("Sanitizer|runtime error:", node.log())

@@ -68,6 +68,7 @@ def check(sample_files):
         with tempfile.TemporaryDirectory() as root:  # tmp_path can be too long for a socket
             create_files(Path(root), text, sample_files)
             text = SYSTEM_PATH.sub(rf'"{root}/\1"', text)
+            text = text.replace('"/usr/share/aegislb/notify/', f'"{TOP}/contrib/notify/')
             text = re.sub(r'\buser *= "aegislb"', f'user = "{pwd.getpwuid(os.getuid()).pw_name}"', text)
             text = re.sub(r'\bgroup *= "aegislb"', f'group = "{grp.getgrgid(os.getgid()).gr_name}"', text)
             Path(root, "example.conf").write_text(text)

@@ -1,4 +1,4 @@
-/* The settings for notifications (doc/alerts.md). */
+/* The settings for notifications (doc/monitoring.md). */
 #ifndef CONFIG_ALERTS_H
 #define CONFIG_ALERTS_H
 

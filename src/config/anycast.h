@@ -1,4 +1,4 @@
-/* The settings of the `anycast` group (doc/anycast.md). */
+/* The settings of the `anycast` group (doc/scaling.md). */
 #ifndef CONFIG_ANYCAST_H
 #define CONFIG_ANYCAST_H
 

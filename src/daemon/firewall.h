@@ -1,4 +1,4 @@
-/* Generates a complete nftables input firewall. See doc/firewall.md. */
+/* Generates a complete nftables input firewall. See doc/security.md. */
 #ifndef DAEMON_FIREWALL_H
 #define DAEMON_FIREWALL_H
 

@@ -6,7 +6,7 @@
 static const char head[] =
 	"# SYN proxy: the kernel completes the TCP handshake before aegislb sees the\n"
 	"# connection, so a SYN flood fills no queue.\n"
-	"# See \"SYN floods\" in doc/operation.md.\n"
+	"# See \"SYN floods\" in doc/security.md.\n"
 	"#\n"
 	"# Load it:   aegislb -f FILE --print-nft | nft -f -\n"
 	"#            Load it again after changing `bind` or net.ipv4.tcp_rmem.\n"

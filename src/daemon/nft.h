@@ -1,4 +1,4 @@
-/* Generates nftables rules that protect the listeners from SYN floods. See doc/firewall.md. */
+/* Generates nftables rules that protect the listeners from SYN floods. See doc/security.md. */
 #ifndef DAEMON_NFT_H
 #define DAEMON_NFT_H
 

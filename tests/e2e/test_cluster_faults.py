@@ -1,6 +1,6 @@
 """What goes wrong with nodes and cables, and what clients see of it: the address moves in time, has one owner, and comes
 back from nobody who should not have it. Times hold for the `fast` profile (25 ms beats, dead after 300 ms). Which test
-is of which of the cluster's twenty faults stands in doc/cluster-performance.md."""
+is of which of the cluster's twenty faults stands in tests/bench/RESULTS.md."""
 
 import random
 import signal
@@ -155,7 +155,7 @@ def test_a_stop_under_load_refuses_nobody(towns):
         time.sleep(0.3)
         gap, seen = knocking.longest_ms(after=at), knocking.end()
         assert (seen["refused"], seen["failed"]) == (0, 0), seen
-        # The one whose handshake is under way as the client's machine learns of the new owner: see doc/failover.md.
+        # The one whose handshake is under way as the client's machine learns of the new owner: see doc/cluster.md.
         assert seen["timed_out"] == 0 and seen["closed"] <= UNDER_WAY, seen
         assert gap <= LATE_MS, f"nobody answered for {gap:.0f} ms"
         owner.start()

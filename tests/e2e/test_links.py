@@ -4,8 +4,8 @@ import re
 from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
-PAGES = [*TOP.glob("*.md"), *TOP.glob("doc/**/*.md")]
-SOURCE_SUFFIXES = {"", ".c", ".h", ".py", ".sh", ".mk", ".md", ".conf", ".in", ".html", ".1", ".5", ".8"}
+PAGES = [*TOP.glob("*.md"), *TOP.glob("doc/**/*.md"), TOP / "tests/bench/RESULTS.md"]
+SOURCE_SUFFIXES = {"", ".c", ".h", ".py", ".sh", ".mk", ".md", ".conf", ".in", ".html", ".js", ".yml", ".1", ".5", ".8"}
 NOT_IN_THE_TREE = {"doc/proxy-protocol.txt", "doc/man/aegislb.conf.5"}  # a page of HAProxy, and a generated one
 
 
@@ -50,6 +50,19 @@ def test_paths_of_the_manual_resolve():
     assert not broken, "\n".join(broken)
 
 
-def test_the_readme_links_to_every_page():
-    readme = (TOP / "README").read_text()
-    assert [page.name for page in TOP.glob("doc/*.md") if f"(doc/{page.name})" not in readme] == []
+def test_every_page_is_a_chapter_or_is_listed_in_the_reference():
+    chapters = re.findall(r"(?m)^\| \[[^]]+\]\(doc/([\w-]+\.md)\) \|", (TOP / "README").read_text())
+    references = re.findall(r"(?m)^\| \[[^]]+\]\(([\w-]+\.md)\) \|", (TOP / "doc/reference.md").read_text())
+    assert sorted(chapters + references) == sorted(page.name for page in TOP.glob("doc/*.md"))
+
+
+def test_each_list_of_sections_is_complete():
+    for page in TOP.glob("doc/*.md"):
+        if listed := re.search(r"(?m)^Sections: (?:.+\n)+", prose(page)):
+            titles = re.findall(r"\[([^]]+)\]", listed[0])
+            assert page.name == "configuration.md" or titles == re.findall(r"(?m)^## (.*)", prose(page)), page.name
+
+
+def test_pages_named_in_man_pages_exist():
+    names = [name for page in TOP.glob("doc/man/*.[18]") for name in re.findall(r"[\w-]+\.md", page.read_text())]
+    assert names and [name for name in names if not (TOP / "doc" / name).exists()] == []

@@ -225,7 +225,7 @@ def fetch(ports, url, method="GET", headers=(), context=CLIENT):
     body = gzip.decompress(body) if response.getheader("Content-Encoding") else body
     seen = {"status": response.status, **(json.loads(body) if body.startswith(b'{"server') else {})}
     seen |= {"<" + name: response.getheader(name, "") for name in IN_RESPONSE}
-    # Differences in spelling, which doc/discovery.md lists.
+    # Differences in spelling, which doc/docker.md lists.
     if "server" not in seen:
         seen.pop("<X-Content-Type-Options", "")  # Go adds it to its own error pages
     elif response.status >= 400:

@@ -17,7 +17,7 @@ check_PROGRAMS += $(fuzz_targets)
 EXTRA_DIST += tests/fuzz/replay.c tests/fuzz/run.sh tests/fuzz/corpus
 
 # Real traffic, changed: no fuzzer, and so in every build. `tests/fuzz/changed 10000000` is fault 14 of
-# doc/cluster-performance.md.
+# tests/bench/RESULTS.md.
 TESTS += tests/fuzz/changed
 check_PROGRAMS += tests/fuzz/changed
 tests_fuzz_changed_SOURCES = tests/fuzz/changed.c

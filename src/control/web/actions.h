@@ -1,4 +1,4 @@
-/* The endpoints behind the dashboard's buttons (doc/dashboard.md). Each action runs a status socket
+/* The endpoints behind the dashboard's buttons (doc/monitoring.md). Each action runs a status socket
  * command on behalf of a signed-in user. */
 #ifndef CONTROL_WEB_ACTIONS_H
 #define CONTROL_WEB_ACTIONS_H

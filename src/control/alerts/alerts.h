@@ -1,4 +1,4 @@
-/* Notifications about faults and their recoveries (doc/alerts.md).
+/* Notifications about faults and their recoveries (doc/monitoring.md).
  *
  * Each node watches what it can see. The state of each condition and each target's queue are
  * cluster items, so they survive a restart, an upgrade and the loss of a node. One live node

@@ -2,6 +2,7 @@
 
 #include "acme/jose.h"
 #include "acme/text.h"
+#include "base/redact.h"
 
 #include <string.h>
 
@@ -21,6 +22,7 @@ static bool check_status(struct ca *ca, const char *url, const struct http_respo
 	struct failure *f = &ca->ch->failure;
 	enum failure_kind kind = r->status >= 500 ? FAILURE_NETWORK : FAILURE_CA;
 	AUTO_STRING context = NULL;
+	char shown[HTTP_SHOWN_URL_SIZE];
 
 	if (r->status / 100 == 2)
 		return true;
@@ -30,7 +32,8 @@ static bool check_status(struct ca *ca, const char *url, const struct http_respo
 	if (failure_is_problem(r->json))
 		fail_with_problem(f, kind, context, r->json);
 	else
-		fail(f, kind, "%s to %s: %s", context, url, http_response_cause(r));
+		fail(f, kind, "%s to %s: %s", context, redact(url, shown, sizeof(shown)),
+			http_response_cause(r));
 	if (f->kind != FAILURE_CA) /* waiting does not end a refusal */
 		f->retry_after = r->retry_after;
 	return false;
@@ -64,14 +67,15 @@ bool ca_get(struct ca *ca, const char *url, struct http_response *response)
 bool ca_open(struct ca *ca)
 {
 	AUTO_RESPONSE r = {0};
+	char shown[HTTP_SHOWN_URL_SIZE];
 
-	channel_step(ca->ch, "directory", "reading %s", ca->job->directory);
+	redact(ca->job->directory, shown, sizeof(shown));
+	channel_step(ca->ch, "directory", "reading %s", shown);
 	if (!ca_get(ca, ca->job->directory, &r))
 		return false;
 	if (!member(r.json, "newNonce") || !member(r.json, "newAccount") ||
 		!member(r.json, "newOrder"))
-		return fail(&ca->ch->failure, FAILURE_CA, "%s is not an ACME directory",
-			ca->job->directory);
+		return fail(&ca->ch->failure, FAILURE_CA, "%s is not an ACME directory", shown);
 	ca->directory = json_incref(r.json);
 	return true;
 }

@@ -1,6 +1,7 @@
 #include "acme/http.h"
 
 #include "acme/text.h"
+#include "base/redact.h"
 #include "config-build.h"
 
 #include <curl/curl.h>
@@ -138,13 +139,15 @@ static void configure(CURL *easy, const struct http_request *request, struct tra
 static bool check_result(
 	struct failure *f, const struct http_request *request, CURLcode code, const char *error)
 {
+	char shown[HTTP_SHOWN_URL_SIZE];
+
 	if (code == CURLE_OK)
 		return true;
+	redact(request->url, shown, sizeof(shown));
 	if (code == CURLE_WRITE_ERROR)
-		return fail(f, FAILURE_CA, "the response of %s is larger than 1 MiB", request->url);
+		return fail(f, FAILURE_CA, "the response of %s is larger than 1 MiB", shown);
 	return fail(f, code == CURLE_SSL_CACERT_BADFILE ? FAILURE_CONFIG : FAILURE_NETWORK,
-		"request to %s failed: %s", request->url,
-		*error ? error : curl_easy_strerror(code));
+		"request to %s failed: %s", shown, *error ? error : curl_easy_strerror(code));
 }
 
 static bool run(struct http *http, const struct http_request *request, const struct transfer *t)

@@ -4,6 +4,8 @@
 
 #include "acme/channel.h"
 
+enum { HTTP_SHOWN_URL_SIZE = 256 }; /* for a redacted URL in a message */
+
 struct http_request {
 	const char *method, *url;
 	const char *content_type, *body; /* both or neither */

@@ -270,6 +270,12 @@ def test_errors_before_the_order(bench):
     assert bench.ca.orders() == orders
 
 
+def test_password_in_a_url_is_not_shown(bench):
+    for job in (bench.order(directory=f"https://user:s3cret@{LOCAL}:1/dir"),
+                bench.order(directory=f"https://user:s3cret@{LOCAL}:14000/nonesuch")):
+        assert LOCAL in job.result("error")["message"] and "s3cret" not in json.dumps(job.events)
+
+
 def test_refused_event_ends_the_job(bench):
     job = bench.order()
     job.until(event="account")

@@ -1,6 +1,7 @@
 /* Runs orders and requests for renewal information, and applies their results. */
 #include "config-build.h"
 
+#include "base/redact.h"
 #include "control/acme/internal.h"
 #include "control/acme/runner.h"
 #include "control/core/event_log.h"
@@ -378,13 +379,14 @@ static struct job *new_job(struct acme *a, struct entry *e, bool is_order)
 void job_order(struct acme *a, struct entry *e)
 {
 	struct job *job = new_job(a, e, true);
+	char shown[256];
 
 	if (!job)
 		return;
 	if (e->schedule.is_running)
 		log_warning("acme", "%s: the previous order was interrupted", e->name);
-	log_info(
-		"acme", "%s: ordering a certificate from %s", e->name, acme_settings(a)->directory);
+	log_info("acme", "%s: ordering a certificate from %s", e->name,
+		redact(acme_settings(a)->directory, shown, sizeof(shown)));
 	e->phase = PHASE_ORDERING;
 	schedule_start(&e->schedule, acme_now_ms());
 	wait_for(job, WAIT_ATTEMPT_SAVED);

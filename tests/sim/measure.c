@@ -358,6 +358,10 @@ static void measure_gap(void)
 			gap(3, true, losses[i], 1000, kind);
 		}
 	}
+	for (uint32_t nodes = 2; nodes <= 3; nodes++) {
+		gap(nodes, false, 0, 1000, GAP_KILL);
+		gap(nodes, false, 0, 1000, GAP_CUT);
+	}
 }
 
 bool measure(const char *what)

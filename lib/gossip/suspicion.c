@@ -318,9 +318,10 @@ static void check_rumoured_death(struct gossip *g, struct mono now, struct membe
 
 static bool is_isolated(const struct gossip *g, struct mono now)
 {
-	/* A node that has left expects no heartbeats. */
+	/* A node that has left expects no heartbeats, so silence is no news. An earlier isolation
+	 * lasts, or the members that it marked dead would be revived without a packet. */
 	if (g->has_left || !is_set(g->heard_any_at))
-		return false;
+		return g->has_left && g->isolated;
 	/* Only a received packet ends an isolation. Event loop lag does not. */
 	if (!g->isolated &&
 		!passed(later(g->heard_any_at, g->listening_since), now, g->failure_timeout_us))

@@ -604,6 +604,8 @@ void cluster_hand_over(struct cluster *cl)
 {
 	liveness_free(cl->liveness);
 	cl->liveness = NULL;
+	cluster_socket_free(cl->socket);
+	cl->socket = NULL;
 }
 
 int cluster_each_socket(struct cluster *cl,

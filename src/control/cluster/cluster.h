@@ -62,7 +62,8 @@ void cluster_free(struct cluster *cl);
 void cluster_pause(struct cluster *cl);
 void cluster_unpause(struct cluster *cl);
 
-/* Closes the liveness connections, so that peers reconnect to the new process. */
+/* Closes the liveness connections, so that peers reconnect to the new process, and the ports, so
+ * that this process cannot block a later start. */
 void cluster_hand_over(struct cluster *cl);
 
 /* Writes the paused cluster's state for the new process. Returns false on a write error. */

@@ -73,6 +73,16 @@ void elect_set_peers(struct elect *e, const struct elect_peer *peers, size_t n_p
 	e->begun = false;
 }
 
+void elect_set_alone_delay(struct elect *e, uint32_t ms)
+{
+	e->alone_ms = ms;
+}
+
+void elect_set_drain(struct elect *e, uint32_t ms)
+{
+	e->drain_ms = ms;
+}
+
 struct elect *elect_new(const struct elect_config *config, struct mono now)
 {
 	struct elect *e;
@@ -88,6 +98,7 @@ struct elect *elect_new(const struct elect_config *config, struct mono now)
 	e->spread = config->spread;
 	e->heartbeat_ms = config->heartbeat_ms;
 	e->failure_timeout_ms = config->failure_timeout_ms;
+	e->alone_ms = config->alone_ms;
 	e->run = config->run;
 	e->started = now;
 	e->deadline = now;

@@ -1,5 +1,5 @@
-/* Elects one owner for each virtual IP (VIP): quorum, voting and planned handovers. doc/failover.md
- * describes the rules for operators. elect/private.h lists the states, transitions and invariants.
+/* Elects one owner for each virtual IP (VIP): quorum, voting and planned handovers.
+ * doc/internals/elections.md has the rules, and elect/private.h the states and invariants.
  *
  * The library has no clock, I/O or randomness, and is not thread-safe. Each input function updates
  * the state immediately. The caller then drains the events, handles each one before it fetches the
@@ -76,6 +76,7 @@ struct elect_config {
 	uint32_t run;	  /* unique for each start of this node */
 	uint32_t heartbeat_ms;
 	uint32_t failure_timeout_ms;
+	uint32_t alone_ms; /* see elect_set_alone_delay() */
 	const struct elect_peer *peers;
 	size_t n_peers;
 	const struct elect_vip *vips; /* other functions take an index into this array */
@@ -173,6 +174,19 @@ void elect_message(
 /* Reports a response to a gateway probe. */
 void elect_gateway(struct elect *e, struct mono now);
 
+/* Reports that another host announced a VIP or responded to ELECT_PROBE_VIPS. */
+void elect_vip_heard(struct elect *e, struct mono now);
+
+/* Relaxes the rule for two voters. A node that has not seen the other one gains quorum once the
+ * gateway responds and no other host has answered for a VIP for `ms`. A lone owner also keeps its
+ * VIPs while the gateway is silent. 0 selects the strict rule. Applies from the next input. */
+void elect_set_alone_delay(struct elect *e, uint32_t ms);
+
+/* Sets how long a planned move or a stop waits for requests in flight. They cannot finish later,
+ * because the new owner gets the clients' packets. 0, the default, also ends a wait in progress.
+ * Applies from the next input. */
+void elect_set_drain(struct elect *e, uint32_t ms);
+
 /* Sets whether there is a gateway to probe. */
 void elect_set_gateway(struct elect *e, struct mono now, bool has_gateway);
 
@@ -240,8 +254,8 @@ void elect_set_peers(struct elect *e, const struct elect_peer *peers, size_t n_p
 enum elect_result elect_forget(struct elect *e, struct mono now, uint64_t id);
 enum elect_result elect_forget_peer(struct elect *e, struct mono now, const char *text);
 
-/* Hands over all VIPs. ELECT_STOPPED follows within two failure timeouts. With `permanent`, the
- * node also resigns as a voter, provided that another voter confirms that it stays. */
+/* Hands over all VIPs. ELECT_STOPPED follows within the drain time plus two failure timeouts. With
+ * `permanent`, the node also resigns as a voter, if another voter confirms that it stays. */
 void elect_stop(struct elect *e, struct mono now, bool permanent);
 
 /* Tests whether this node is still a voter, for example after a permanent stop. */
@@ -279,6 +293,7 @@ enum elect_event_kind {
 	ELECT_VOTER,	     /* key, value, provisional: write this VOTER item */
 	ELECT_SEND,	     /* node, message, value: send this message */
 	ELECT_PROBE_GATEWAY, /* probe the gateway; see elect_gateway() */
+	ELECT_PROBE_VIPS,    /* ask whether another host has a VIP; see elect_vip_heard() */
 	ELECT_OWNER,	     /* vip, node (or 0), was, term: the owner changed */
 	ELECT_QUORUM,	     /* ok, text: the node has quorum and is in sync, or lacks quorum */
 	ELECT_MOVED,	     /* vip, node, ok, text: the outcome of elect_move() */

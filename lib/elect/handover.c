@@ -1,6 +1,6 @@
-/* Moves a VIP without downtime. The owner sends OFFER(term), the target adds and announces the VIP
- * and sends ACCEPT, and the old owner removes the VIP. The offer is repeated until it is answered
- * or times out. If messages are lost, the higher term decides. */
+/* Moves a VIP without downtime. The owner waits for requests in flight and sends OFFER(term), the
+ * target adds and announces the VIP and sends ACCEPT, and the old owner removes the VIP. The offer
+ * is repeated until it is answered or times out. If messages are lost, the higher term decides. */
 #include "elect/private.h"
 
 enum {
@@ -20,10 +20,16 @@ static void begin_offer(struct elect *e, struct mono now, struct vip *v, uint64_
 		.to = to,
 		.term = term,
 		.wait_ms = FIRST_WAIT_MS,
+		.drain_until = e->stopping ? e->stop_drain_until : mono_add_ms(now, e->drain_ms),
 		.next = now,
-		.end = mono_add_ms(now, e->failure_timeout_ms),
+		.end = MONO_NEVER,
 		.pin = pin,
 	};
+}
+
+static bool is_draining(struct elect *e, struct mono now, struct mono until)
+{
+	return e->drain_ms > 0 && elect_is_future(e, now, until);
 }
 
 /* --- Outcome --- */
@@ -147,7 +153,7 @@ static void choose(struct elect *e, struct mono now, struct vip *v)
 		n = find_best(e, now, v, true);
 		if (n)
 			begin_offer(e, now, v, n->id, false);
-		else
+		else if (!is_draining(e, now, e->stop_drain_until))
 			elect_release(e, v, ELECT_STOPPING, 0);
 		return;
 	}
@@ -178,8 +184,12 @@ void elect_decide_handover(struct elect *e, struct mono now, struct vip *v)
 		fail_offer(e, now, v, ELECT_TIMED_OUT);
 	if (o->to == 0)
 		choose(e, now, v);
-	if (o->to == 0 || elect_is_future(e, now, o->next))
+	if (o->to == 0 || is_draining(e, now, o->drain_until) || elect_is_future(e, now, o->next))
 		return;
+	if (o->end.us == MONO_NEVER.us) {
+		o->drain_until = now;
+		o->end = mono_add_ms(now, e->failure_timeout_ms);
+	}
 	o->due = true;
 	o->next = mono_add_ms(now, o->wait_ms);
 	o->wait_ms = o->wait_ms * 2 > WAIT_MAX_MS ? WAIT_MAX_MS : o->wait_ms * 2;

@@ -102,6 +102,12 @@ void elect_gateway(struct elect *e, struct mono now)
 	elect_decide(e, now);
 }
 
+void elect_vip_heard(struct elect *e, struct mono now)
+{
+	e->vip_heard_at = now;
+	elect_decide(e, now);
+}
+
 void elect_set_gateway(struct elect *e, struct mono now, bool has_gateway)
 {
 	if (!has_gateway)
@@ -216,7 +222,8 @@ void elect_stop(struct elect *e, struct mono now, bool permanent)
 {
 	if (!e->stopping) {
 		e->stopping = true;
-		e->stop_until = mono_add_ms(now, 2 * e->failure_timeout_ms);
+		e->stop_drain_until = mono_add_ms(now, e->drain_ms);
+		e->stop_until = mono_add_ms(e->stop_drain_until, 2 * e->failure_timeout_ms);
 		for (size_t i = 0; i < e->n_vips; i++)
 			memset(e->vips[i].tried, 0, sizeof(e->vips[i].tried));
 	}

@@ -253,6 +253,11 @@ bool elect_next(struct elect *e, struct mono now, struct elect_event *ret)
 		*ret = (struct elect_event){.kind = ELECT_PROBE_GATEWAY};
 		return true;
 	}
+	if (e->vip_probe_due) {
+		e->vip_probe_due = false;
+		*ret = (struct elect_event){.kind = ELECT_PROBE_VIPS};
+		return true;
+	}
 	if (!e->stop_reported && is_stopped(e)) {
 		e->stop_reported = true;
 		*ret = (struct elect_event){.kind = ELECT_STOPPED};

@@ -137,7 +137,8 @@ struct offer {
 	uint64_t to; /* 0: none */
 	uint64_t term;
 	uint32_t wait_ms;
-	struct mono next, end;
+	struct mono drain_until; /* the first OFFER waits until then */
+	struct mono next, end;	 /* `end` is MONO_NEVER before the first OFFER */
 	bool due, pin;
 };
 
@@ -198,7 +199,7 @@ struct vip {
 struct elect {
 	enum elect_rule rule;
 	bool spread;
-	uint32_t heartbeat_ms, failure_timeout_ms, run;
+	uint32_t heartbeat_ms, failure_timeout_ms, alone_ms, drain_ms, run;
 	struct mono started; /* reset by a long pause */
 	struct mono deadline;
 	struct node nodes[ELECT_NODES_MAX]; /* [0] is this node */
@@ -218,7 +219,7 @@ struct elect {
 	bool paused;   /* not in sync since a long pause */
 	bool in_grace; /* after a short pause: VIPs are kept until grace_until */
 	struct mono grace_until;
-	struct mono stop_until;
+	struct mono stop_drain_until, stop_until;
 	struct mono reconnected_at; /* when the last isolation ended */
 	struct mono waits_since;    /* since when a node awaits admission; 0: none does */
 	bool admitting;		    /* an admission is waiting for SYNC responses */
@@ -237,6 +238,9 @@ struct elect {
 	struct mono gateway_at, gateway_next;
 	struct mono gateway_probed; /* first probe since there are two voters; 0: none */
 	struct mono gateway_since;  /* start of its current run of responses */
+	struct mono vip_heard_at;   /* when another host last answered for a VIP; 0: never */
+	struct mono vip_probe_next;
+	bool vip_probe_due;
 
 	/* Syncing. */
 	bool synced, syncing;

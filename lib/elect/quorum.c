@@ -8,6 +8,8 @@
 enum {
 	GATEWAY_IDLE_MS = 1000,
 	GATEWAY_SILENT_MS = 3 * GATEWAY_IDLE_MS,
+	VIP_PROBE_MS = 250,
+	VIP_PROBES_MIN = 8, /* unanswered while the link works, before a VIP counts as free */
 	GRACE_HEARTBEATS = 4,
 	EARLY_MS = 5000
 };
@@ -111,6 +113,45 @@ bool elect_gateway_confirms(const struct elect *e)
 	return !needs_gateway || mono_reached(e->gateway_at, e->sync_from);
 }
 
+/* --- Serving alone --- */
+
+static void probe_vips(struct elect *e, struct mono now)
+{
+	if (elect_is_future(e, now, e->vip_probe_next))
+		return;
+	e->vip_probe_due = true;
+	e->vip_probe_next = mono_add_ms(now, VIP_PROBE_MS);
+	elect_wake_at(e, e->vip_probe_next);
+}
+
+/* Tests whether the VIPs have been unanswered for long enough. Silence proves nothing unless the
+ * gateway responds meanwhile, because the link may have come up late. */
+static bool vips_are_free(struct elect *e, struct mono now)
+{
+	uint32_t probing_ms = VIP_PROBES_MIN * VIP_PROBE_MS;
+
+	probe_vips(e, now);
+	return responded_within(e, now, e->failure_timeout_ms) &&
+	       !elect_is_future(e, now, mono_add_ms(e->started, e->alone_ms)) &&
+	       !elect_is_future(e, now, mono_add_ms(e->vip_heard_at, e->alone_ms)) &&
+	       !elect_is_future(e, now, mono_add_ms(e->vip_heard_at, probing_ms)) &&
+	       !elect_is_future(e, now, mono_add_ms(e->gateway_since, probing_ms));
+}
+
+/* Tests whether an owner may outlast a silent gateway. An owner that is cut off loses the other
+ * voter and the gateway together, so the gateway must have responded after the other voter's loss. */
+static bool may_keep_without_gateway(struct elect *e, struct mono now)
+{
+	bool holds = false;
+
+	for (size_t i = 0; i < e->n_vips; i++)
+		holds = holds || e->vips[i].phase == PHASE_HOLDING;
+	if (e->alone_ms == 0 || !holds || !mono_reached(e->gateway_at, e->other_lost))
+		return false;
+	probe_vips(e, now);
+	return mono_reached(e->gateway_at, e->vip_heard_at);
+}
+
 /* --- Quorum rules --- */
 
 static bool verdict(struct elect *e, bool met, const char *fmt, ...)
@@ -159,10 +200,33 @@ static bool gateway_quorum(struct elect *e, struct mono now, const char *other)
 	e->quorum_fresh = false;
 	if (e->other_lost.us != 0 && elect_is_future(e, now, grace))
 		return verdict(e, true, "%s %s, probing the gateway", name, is);
+	if (may_keep_without_gateway(e, now))
+		return verdict(e, true,
+			"%s was gone before the gateway stopped answering: keeping the VIPs",
+			other);
 	return verdict(e, false,
 		"%s %s, and the gateway does not answer: check this node's network or, if you are "
 		"sure %s is down, run `forget %s`",
 		name, is, other, other);
+}
+
+/* Explains why a node that has not seen the other voter does not serve yet. */
+static bool first_contact_quorum(struct elect *e, struct mono now, const char *other)
+{
+	const char *more = "";
+
+	if (e->alone_ms > 0 && e->vip_heard_at.us != 0 &&
+		!mono_reached(now, mono_add_ms(e->vip_heard_at, GATEWAY_SILENT_MS)))
+		return verdict(e, false,
+			"waiting for %s, which has not been seen since this node started, and "
+			"another host answers for a VIP: check the cluster port and the key",
+			other);
+	if (e->alone_ms > 0 && responded_within(e, now, e->failure_timeout_ms))
+		more = "; this node serves alone after cluster.alone_delay";
+	return verdict(e, false,
+		"waiting for %s, which has not been seen since this node started: start it or, if "
+		"it will not return, run `forget %s`%s",
+		other, other, more);
 }
 
 static bool two_voter_quorum(struct elect *e, struct mono now, const struct other *o)
@@ -178,13 +242,12 @@ static bool two_voter_quorum(struct elect *e, struct mono now, const struct othe
 		elect_is_future(e, now, mono_add_ms(e->reconnected_at, e->failure_timeout_ms)))
 		return verdict(
 			e, false, "%s left, and this node has only just reconnected", o->name);
+	if (!e->may_serve_alone && e->alone_ms > 0)
+		e->may_serve_alone = o->left || vips_are_free(e, now);
 	if (o->left)
 		return verdict(e, true, "%s left", o->name);
 	if (!e->may_serve_alone)
-		return verdict(e, false,
-			"waiting for %s, which has not been seen since this node started: start it "
-			"or, if it will not return, run `forget %s`",
-			o->name, o->name);
+		return first_contact_quorum(e, now, o->name);
 	return gateway_quorum(e, now, o->name);
 }
 

@@ -212,6 +212,11 @@ bool addr_eq(const struct addr *a, const struct addr *b)
 	       memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
 }
 
+bool addr_ip_eq(const struct addr *a, const struct addr *b)
+{
+	return a->family == b->family && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
+}
+
 bool addr_is_any(const struct addr *a)
 {
 	static const uint8_t zero[16];

@@ -41,6 +41,7 @@ const char *addr_format_ip(const struct addr *a, char buf[ADDR_TEXT_MAX]);
 bool addr_in_prefix(const struct addr *a, const struct addr_prefix *p);
 bool addr_in_any(const struct addr *a, const struct addr_prefix *p, size_t n);
 bool addr_eq(const struct addr *a, const struct addr *b); /* port included */
+bool addr_ip_eq(const struct addr *a, const struct addr *b);
 bool addr_is_any(const struct addr *a);
 
 /* As the bytes of an IPv6 address, IPv4 mapped (RFC 4291 2.5.5.2), and back. */

@@ -200,6 +200,13 @@ void stream_set_nodelay(int fd)
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 }
 
+void stream_set_transparent(int fd)
+{
+	const int on = 1;
+
+	setsockopt(fd, IPPROTO_IP, IP_TRANSPARENT, &on, sizeof(on));
+}
+
 void stream_end(int fd)
 {
 	shutdown(fd, SHUT_WR); /* fails where the peer has reset: the next read will say so */

@@ -66,6 +66,9 @@ int stream_peer(int fd, struct addr *ret);
 /* Sends small messages at once (TCP_NODELAY). */
 void stream_set_nodelay(int fd);
 
+/* Lets any socket send from an address that this host no longer has. Needs CAP_NET_RAW. */
+void stream_set_transparent(int fd);
+
 /* Ends our side, the peer may go on. */
 void stream_end(int fd);
 

@@ -251,17 +251,20 @@ int vipaddr_announce(
 	return send_nd(v, link->ifindex, packet, &all_nodes);
 }
 
-static int ask_arp(struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link)
+static int ask_arp(
+	struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link, bool probe)
 {
 	struct vipaddr_ip source = {{[10] = 0xff, [11] = 0xff}};
 	uint8_t packet[PACKET_ARP_BYTES];
 
-	vipaddr_source(v, ip, link->ifindex, &source);
+	if (!probe)
+		vipaddr_source(v, ip, link->ifindex, &source);
 	packet_arp_question(packet, ip, &source, link->mac);
 	return send_arp(v, link->ifindex, packet);
 }
 
-int vipaddr_ask(struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link)
+static int ask(
+	struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link, bool probe)
 {
 	struct in6_addr group = {{{0xff, 0x02, [11] = 1, [12] = 0xff}}};
 	uint8_t packet[PACKET_ND_BYTES];
@@ -270,10 +273,20 @@ int vipaddr_ask(struct vipaddr *v, const struct vipaddr_ip *ip, const struct vip
 		return -EOPNOTSUPP;
 	remember_mac(v, link->mac);
 	if (vipaddr_ip_is_v4(ip))
-		return ask_arp(v, ip, link);
+		return ask_arp(v, ip, link, probe);
 	memcpy(group.s6_addr + 13, ip->bytes + 13, 3);
 	packet_nd_question(packet, ip, link->mac);
 	return send_nd(v, link->ifindex, packet, &group);
+}
+
+int vipaddr_ask(struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link)
+{
+	return ask(v, ip, link, false);
+}
+
+int vipaddr_probe(struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link)
+{
+	return ask(v, ip, link, true);
 }
 
 /* --- hearing --- */

@@ -93,6 +93,10 @@ int vipaddr_list(struct vipaddr *v, struct vipaddr_entry *entries, size_t max);
 int vipaddr_sweep(struct vipaddr *v, const struct vipaddr_ip *ips, size_t n_ips,
 	const struct vipaddr_ip *keep, size_t n_keep);
 
+/* Resets up to `max` TCP connections of any process that have this local address. Returns how many,
+ * or a negative errno value: -EOPNOTSUPP if the kernel lacks CONFIG_INET_DIAG_DESTROY. */
+int vipaddr_reset_connections(const struct vipaddr_ip *ip, int max);
+
 /* --- neighbours --- */
 
 /* Tells everybody on the link that the address is here: gratuitous ARP as request and as reply, or an unsolicited
@@ -102,6 +106,10 @@ int vipaddr_announce(
 
 /* Asks who has that address (ARP request, neighbour solicitation). The answer is an event VIPADDR_HEARD. */
 int vipaddr_ask(struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link);
+
+/* Like vipaddr_ask(), but without a sender address (an RFC 5227 probe). It works from any subnet,
+ * and for an address that this machine has too. */
+int vipaddr_probe(struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link);
 
 /* The interface on whose link that address is, by this machine's routes. -ENOENT: none is, or any (link-local). */
 int vipaddr_neighbour(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t *ret_ifindex);

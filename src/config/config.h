@@ -189,6 +189,7 @@ struct config_cluster {
 	uint32_t beat_ms, silent_ms; /* heartbeat interval and failure timeout */
 	enum config_quorum quorum;
 	struct addr gateway;	       /* without a port; AF_UNSPEC: the default route's next hop */
+	uint64_t alone_delay_ms;       /* of two voters, the wait for an unseen one; 0: no limit */
 	const struct config_vip *vips; /* only nodes with VIPs vote */
 	size_t n_vips;
 	bool spread_vips;

@@ -242,6 +242,7 @@ static bool open_vip(struct control *c, char *why, size_t why_size)
 		.events = c->events,
 		.store = c->store,
 		.workers = &c->workers,
+		.load = c->load,
 		.cluster = c->cluster,
 		.notifier = c->notifier,
 		.shared_health = c->shared_health,

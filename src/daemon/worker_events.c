@@ -7,6 +7,7 @@
 #include "control/lifecycle/reload.h"
 #include "control/lifecycle/stop.h"
 #include "control/limits/shared_limits.h"
+#include "control/vip/vip.h"
 #include "control/workers/query.h"
 
 static void dispatch(struct control *c, struct worker_event *r, struct mono now)
@@ -37,6 +38,9 @@ static void dispatch(struct control *c, struct worker_event *r, struct mono now)
 		break;
 	case WORKER_EVENT_SOCKET_RELEASED:
 		reload_on_socket_released(c->reload, r->socket);
+		break;
+	case WORKER_EVENT_ADDRESS_RESET:
+		vip_on_address_reset(c->vip, r->tag, r->n);
 		break;
 	case WORKER_EVENT_DRAINED:
 		stop_on_drained(c->stop);

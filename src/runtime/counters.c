@@ -35,6 +35,7 @@ const struct end_reason_text end_reasons[END_REASONS] = {
 	[END_SERVER_SHUTDOWN] = {"KS", "server_shutdown",
 		"closed by an operator, on_down or on_removed"},
 	[END_STOPPING] = {"KT", "stopping", "closed at shutdown"},
+	[END_VIP_MOVED] = {"KV", "vip_moved", "reset because the VIP left this node"},
 	[END_NO_MEMORY] = {"RM", "no_memory", "out of memory"},
 	[END_NO_DESCRIPTORS] = {"RD", "no_descriptors", "out of descriptors"},
 	[END_ANSWERED] = {"--", "answered", "answered"},

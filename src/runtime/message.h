@@ -17,6 +17,7 @@ enum worker_command_kind {
 	WORKER_REDISPATCH,    /* move passthrough connections that `server` has not responded to */
 	WORKER_CLOSE_BANNED,  /* end every connection whose client the newest snapshot bans */
 	WORKER_CLOSE_SESSION, /* end the connection numbered `session` */
+	WORKER_RESET_ADDRESS, /* reset every connection to the local IP `address`, and reply */
 	WORKER_LIST_SESSIONS, /* reply with at most `max` sessions */
 	WORKER_LIST_ERRORS,   /* reply with the recent refusals */
 	/* Accept the backlog, release the listeners and drain. With `good`, idle clients may
@@ -36,6 +37,7 @@ struct worker_command {
 	uint32_t server;
 	uint32_t max;
 	uint32_t socket;
+	struct addr address;
 	uint64_t session;
 	uint64_t tag;
 	bool good;
@@ -89,6 +91,7 @@ enum worker_event_kind {
 	WORKER_EVENT_REDIS,		/* an outage if items.away is set, otherwise a recovery */
 	WORKER_EVENT_STOPPED_ACCEPTING, /* the listeners are not used any more: control may close them */
 	WORKER_EVENT_SOCKET_RELEASED, /* `socket` is not used by this worker any more */
+	WORKER_EVENT_ADDRESS_RESET,   /* `n` connections were reset */
 	WORKER_EVENT_DRAINED,	      /* after WORKER_STOP_ACCEPTING: nothing is open any more */
 	WORKER_EVENT_PAUSED, /* accepting paused: `error` is the errno or 0 for limits.connections */
 	WORKER_EVENT_RESUMED,

@@ -14,6 +14,7 @@ enum event_kind {
 	EVENT_RELOAD,	/* a: node; its file names all balancers now */
 	EVENT_RENEW,	/* a: node, b: run; leases of the addresses it holds */
 	EVENT_GATEWAY,	/* a: node, b: run; the gateway answers it */
+	EVENT_VIP,	/* a: node, b: run; another host answers for a VIP */
 	EVENT_LIFELINE, /* a: observer, b: target, c: generation; see lifeline.c */
 	EVENT_EXIT,	/* a: node, b: run; it has said good-bye */
 	EVENT_BEGIN,	/* a: fault */

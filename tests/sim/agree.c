@@ -79,6 +79,17 @@ static bool any_gives_its_place_up(const struct scenario *c)
 	return false;
 }
 
+static bool has_lone_survivor(const struct sim *s)
+{
+	const struct scenario *c = &s->scenario;
+
+	for (uint32_t i = 0; c->balancers == 2 && c->late == 0 && i < 2; i++)
+		if (is_running(&s->nodes[i]) && !vip_is_strict(s, &s->nodes[i]) && c->gateway &&
+			vip_reaches_gateway(s, &s->nodes[i]) && !any_gives_its_place_up(c))
+			return true;
+	return false;
+}
+
 /* Then somebody serves, whatever has happened before. New ones do not replace who died before they came, and may have counted
  * when they died; and where voters have become fewer, one that is dead may be half of them. */
 static bool must_serve(const struct sim *s)
@@ -93,7 +104,8 @@ static bool must_serve(const struct sim *s)
 		n += runs && !is_late;
 		voters += !runs && is_late && node->run > 0;
 	}
-	return n == voters || (2 * n > voters && !any_gives_its_place_up(&s->scenario));
+	return n == voters || has_lone_survivor(s) ||
+	       (2 * n > voters && !any_gives_its_place_up(&s->scenario));
 }
 
 /* A new one may count itself before the others do. */

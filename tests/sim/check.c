@@ -36,6 +36,7 @@ struct check {
 	struct written written[PENDING_MAX];
 	uint32_t n_overlaps, n_written;	   /* rings */
 	uint64_t both_since[SIM_VIPS_MAX]; /* two processes hold it */
+	uint64_t cut_off_at;		   /* a lone owner last lacked the gateway */
 	bool innocent;			   /* nothing happens that may kill */
 	bool shrinks;			   /* voters may become two */
 	bool blind;			   /* some do not know who the voters are, and cannot */
@@ -166,6 +167,13 @@ static void check_number(struct sim *s, struct node *observer, const struct node
 	*seen = (struct seen){epoch, incarnation};
 }
 
+/* Its packets and its leases are gone by that time. */
+static bool is_long_down(const struct node *node, uint64_t at)
+{
+	return (node->state == NODE_DOWN || node->state == NODE_OFF) &&
+	       node->ended_at + SIM_OVERLAP_US < at;
+}
+
 void check_member(struct sim *s, struct node *observer, const struct gossip_event *event)
 {
 	static const char *const names[] = {"alive", "suspect", "dead", "left"};
@@ -187,6 +195,9 @@ void check_member(struct sim *s, struct node *observer, const struct gossip_even
 				target->name);
 		}
 	}
+	if (observer->leaving && s->n == 2 && event->was == GOSSIP_DEAD &&
+		event->state == GOSSIP_ALIVE && is_long_down(target, s->now))
+		sim_fail(s, observer, "revives %s, which is down", target->name);
 	if (s->on_state)
 		s->on_state(s, observer, event->id, event->state);
 }
@@ -246,8 +257,36 @@ static void await_end_of_overlap(struct sim *s, uint32_t vip, uint32_t a, uint32
 	agenda_put(&s->agenda, s->now + SIM_OVERLAP_US, EVENT_OVERLAP, i, 0, 0);
 }
 
+/* Returns the other node if the cluster has always had these two voters, or else NULL. */
+static const struct node *other_of_two(const struct sim *s, const struct node *node)
+{
+	bool is_pair = s->n == 2 && s->scenario.balancers == 2 && s->scenario.late == 0;
+
+	return is_pair && s->scenario.quorum && !s->check->shrinks ? &s->nodes[!node->index] : NULL;
+}
+
+static void check_first_contact(struct sim *s, struct node *node, uint32_t vip)
+{
+	const struct node *other = other_of_two(s, node);
+
+	if (other && !node->resumed && seen_of(s, node, other)->epoch == 0 && !node->has_held &&
+		vip_is_on(s, other, vip) && vip_shares_link(s, node, other) &&
+		other->since[vip] + CALM_US < s->now && s->calm_since + CALM_US < s->now)
+		sim_fail(s, node, "takes vip %u, which %s answers for", vip, other->name);
+}
+
+void check_lost_quorum(struct sim *s, const struct node *node)
+{
+	const struct node *other = other_of_two(s, node);
+
+	if (other && !vip_is_strict(s, node) && is_long_down(other, node->gateway_at))
+		sim_fail(s, node, "loses quorum, although %s was gone before the gateway",
+			other->name);
+}
+
 void check_hold(struct sim *s, struct node *node, uint32_t vip)
 {
+	check_first_contact(s, node, vip);
 	if (is_exclusive(s) && !is_of_two(s) && !s->check->shrinks)
 		check_term(s, node, vip);
 	check_holders(s);
@@ -293,7 +332,7 @@ void check_overlap(struct sim *s, uint32_t i)
 		return;
 	/* Its lease will end; or no word of the other may get through yet. */
 	if (a->state != NODE_RUNNING || b->state != NODE_RUNNING ||
-		!network_passable_since(s, o->from)) {
+		!network_passable_since(s, o->from) || s->check->cut_off_at >= o->from) {
 		await_end_of_overlap(s, o->vip, o->a, o->b);
 		return;
 	}
@@ -354,6 +393,15 @@ void check_item(struct sim *s, uint32_t i)
 
 /* --- at all times --- */
 
+static bool is_cut_off_owner(const struct sim *s, const struct node *node)
+{
+	struct elect_quorum q;
+
+	elect_quorum(node->elect, &q);
+	return !vip_is_strict(s, node) && q.met && q.voters == 2 && q.alive == 1 &&
+	       s->scenario.gateway && !vip_reaches_gateway(s, node);
+}
+
 static void sweep_node(struct sim *s, struct node *node)
 {
 	size_t n = gossip_count(node->gossip);
@@ -365,6 +413,8 @@ static void sweep_node(struct sim *s, struct node *node)
 		if (target)
 			check_number(s, node, target, m.epoch, m.incarnation);
 	}
+	if (node->elect && is_cut_off_owner(s, node))
+		s->check->cut_off_at = s->now;
 	if (node->elect && !elect_is_valid(node->elect))
 		sim_fail(s, node, "its election contradicts itself");
 }

@@ -5,6 +5,10 @@
  *  - Packet loss of up to 20% never gets a node declared dead.
  *  - Under the majority rule, a split brain lasts at most 2.5 s, counting only time in which at
  *    least half of the packets arrive. Otherwise it may last as long as the partition.
+ *    With alone_delay, it also excludes time in which an owner cannot reach the gateway.
+ *  - A node that has not seen the other of two voters takes no VIP that the other answers for.
+ *  - With alone_delay, the lone survivor of two serves, and a silent gateway costs it no VIP.
+ *  - A node that has left revives no member that is down.
  *  - Under the majority rule, a VIP has one owner per term.
  *  - No datagram exceeds 1400 bytes (checked in network.c).
  *  - Without faults, a write reaches all nodes within 50 ms.
@@ -23,7 +27,8 @@ void check_member(struct sim *s, struct node *observer, const struct gossip_even
 void check_strikes_off(struct sim *s, const struct node *node, const struct node *gone);
 void check_forgotten(struct sim *s, struct node *observer, uint64_t id);
 void check_hold(struct sim *s, struct node *node, uint32_t vip);
-void check_holders(struct sim *s); /* they may have changed */
+void check_lost_quorum(struct sim *s, const struct node *node); /* and drops a VIP */
+void check_holders(struct sim *s);				/* they may have changed */
 void check_item_set(struct sim *s, struct node *node, const struct item *item);
 
 /* EVENT_ITEM, EVENT_OVERLAP, EVENT_SWEEP */

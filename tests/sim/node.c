@@ -113,6 +113,8 @@ void node_start(struct sim *s, struct node *node)
 
 	BUG_ON(node->state == NODE_RUNNING || node->state == NODE_PAUSED);
 	node->run++;
+	node->resumed = resumed;
+	node->has_held = false;
 	node->state = NODE_RUNNING;
 	node->stopping = node->leaving = node->again = false;
 	node->armed = UINT64_MAX;
@@ -148,6 +150,7 @@ static void note_who_is_there(struct node *node)
 
 static void end_process(struct sim *s, struct node *node)
 {
+	node->ended_at = s->now;
 	store(s, node);
 	note_who_is_there(node);
 	gossip_free(node->gossip);

@@ -55,6 +55,11 @@ void vip_resume(struct sim *s, struct node *node, uint64_t paused_us);
 void vip_tell(struct sim *s, struct node *node, uint64_t id); /* of a member */
 void vip_renew(struct sim *s, struct node *node, uint32_t run);
 void vip_gateway(struct sim *s, struct node *node, uint32_t run);
+void vip_heard(struct sim *s, struct node *node, uint32_t run);
+bool vip_reaches_gateway(const struct sim *s, const struct node *node);
+/* ARP also works across a cut between two nodes that both reach the gateway, as with a firewall. */
+bool vip_shares_link(const struct sim *s, const struct node *a, const struct node *b);
+bool vip_is_strict(const struct sim *s, const struct node *node);
 bool vip_is_on(const struct sim *s, const struct node *node, uint32_t vip); /* it answers for it */
 
 /* --- lifeline.c: TCP connections whose end is told --- */

@@ -11,6 +11,8 @@ enum {
 	TROUBLED_WITHIN_MS = 8000, /* one run in four has many faults, and longer ones */
 	TROUBLED_LASTS_MS = 5000,
 	QUIET_MS = 5000,
+	ALONE_MS = 2000, /* short enough to expire during a fault */
+	DRAIN_MS = 750,
 };
 
 /* A cluster's size: small ones are the most common, and the fastest to go through. */
@@ -269,6 +271,30 @@ static void draw_return(struct scenario *s, struct prng *g)
 	}
 }
 
+/* One of two nodes loses power or contact for a long time. The other restarts, reboots or loses the
+ * gateway meanwhile. */
+static void draw_survivor(struct scenario *s, struct prng *g)
+{
+	static const enum fault_kind kinds[] = {FAULT_STOP, FAULT_KILL, FAULT_HALT, FAULT_GATEWAY};
+	uint32_t gone = (uint32_t)prng_below(g, 2), at = 5000 + (uint32_t)prng_below(g, 2000);
+
+	if (s->n_faults + 2 > SIM_FAULTS_MAX)
+		return;
+	s->faults[s->n_faults++] = (struct fault){
+		.kind = prng_below(g, 2) ? FAULT_HALT : FAULT_LINK,
+		.at_ms = FIRST_FAULT_MS,
+		.until_ms = 12000,
+		.a = gone,
+		.b = !gone,
+	};
+	s->faults[s->n_faults++] = (struct fault){
+		.kind = kinds[prng_below(g, 4)],
+		.at_ms = at,
+		.until_ms = at + 50 + (uint32_t)prng_below(g, 4000),
+		.a = !gone,
+	};
+}
+
 void scenario_draw(struct scenario *s, uint64_t seed)
 {
 	struct prng g;
@@ -310,6 +336,11 @@ void scenario_draw(struct scenario *s, uint64_t seed)
 		draw_replacement(s, &g);
 	if (s->late > 0 && prng_below(&g, 4) == 0)
 		draw_return(s, &g);
+	s->alone_ms = prng_below(&g, 3) ? ALONE_MS : 0;
+	s->drain_ms = prng_below(&g, 2) ? DRAIN_MS : 0;
+	s->older = prng_below(&g, 4) ? 0 : (uint32_t)prng_below(&g, s->balancers);
+	if (s->nodes == 2 && s->late == 0 && prng_below(&g, 4) == 0)
+		draw_survivor(s, &g);
 }
 
 uint32_t scenario_last_ms(const struct scenario *s)

@@ -67,6 +67,9 @@ struct scenario {
 	uint32_t late;	   /* so many balancers, the last ones, start after a reload named them */
 	uint32_t peers;	   /* how many of the first nodes every node has in its file */
 	uint32_t tight;	   /* room for so many living items and as many tombstones, 0: the usual */
+	uint32_t alone_ms; /* cluster.alone_delay; 0: the strict rule for two voters */
+	uint32_t drain_ms; /* the wait before a planned move */
+	uint32_t older;	   /* this many nodes, the first ones, have neither of these two features */
 	uint32_t quiet_ms; /* after the last fault: when all has to agree */
 	uint32_t n_faults;
 	struct fault faults[SIM_FAULTS_MAX];

@@ -53,6 +53,9 @@ static const struct {
 	{"late", offsetof(struct scenario, late), SIM_NODES_MAX},
 	{"peers", offsetof(struct scenario, peers), SIM_NODES_MAX},
 	{"tight", offsetof(struct scenario, tight), 1000},
+	{"alone-ms", offsetof(struct scenario, alone_ms), 60000},
+	{"drain-ms", offsetof(struct scenario, drain_ms), 60000},
+	{"older", offsetof(struct scenario, older), SIM_NODES_MAX},
 	{"quiet-ms", offsetof(struct scenario, quiet_ms), 60000},
 };
 

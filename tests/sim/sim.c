@@ -93,6 +93,9 @@ static void step(struct sim *s, const struct event *e)
 	case EVENT_GATEWAY:
 		vip_gateway(s, &s->nodes[e->a], e->b);
 		break;
+	case EVENT_VIP:
+		vip_heard(s, &s->nodes[e->a], e->b);
+		break;
 	case EVENT_LIFELINE:
 		lifeline_event(s, e->a, e->b, e->c);
 		break;

@@ -74,6 +74,33 @@ void vip_reload(struct sim *s, struct node *node)
 	node_drain(s, node);
 }
 
+bool vip_is_strict(const struct sim *s, const struct node *node)
+{
+	return s->scenario.alone_ms == 0 || node->index < s->scenario.older;
+}
+
+bool vip_reaches_gateway(const struct sim *s, const struct node *node)
+{
+	return network_hears(s, SIM_GATEWAY, node->index) &&
+	       network_hears(s, node->index, SIM_GATEWAY);
+}
+
+bool vip_shares_link(const struct sim *s, const struct node *a, const struct node *b)
+{
+	return (network_hears(s, a->index, b->index) && network_hears(s, b->index, a->index)) ||
+	       (vip_reaches_gateway(s, a) && vip_reaches_gateway(s, b));
+}
+
+static void probe_vips(struct sim *s, const struct node *node)
+{
+	for (uint32_t i = 0; i < s->scenario.balancers; i++)
+		for (uint32_t v = 0; v < s->scenario.vips; v++)
+			if (i != node->index && vip_is_on(s, &s->nodes[i], v) &&
+				vip_shares_link(s, node, &s->nodes[i]))
+				agenda_put(&s->agenda, s->now + GATEWAY_US, EVENT_VIP, node->index,
+					node->run, 0);
+}
+
 bool vip_start(struct sim *s, struct node *node, bool resumed)
 {
 	const struct scenario *c = &s->scenario;
@@ -91,6 +118,7 @@ bool vip_start(struct sim *s, struct node *node, bool resumed)
 		.run = node->run,
 		.heartbeat_ms = c->heartbeat_ms,
 		.failure_timeout_ms = c->failure_timeout_ms,
+		.alone_ms = vip_is_strict(s, node) ? 0 : c->alone_ms,
 		.peers = peers,
 		.vips = vips,
 		.n_vips = c->vips,
@@ -106,6 +134,7 @@ bool vip_start(struct sim *s, struct node *node, bool resumed)
 	node->elect = elect_new(&config, node_mono(s, node));
 	if (!node->elect)
 		return false;
+	elect_set_drain(node->elect, node->index < c->older ? 0 : c->drain_ms);
 	tell_voters(s, node);
 	elect_start(node->elect, node_mono(s, node));
 	return true;
@@ -232,6 +261,7 @@ static void hold(struct sim *s, struct node *node, const struct elect_event *eve
 		node->since[vip] = s->now;
 	lease(s, node, vip);
 	check_hold(s, node, vip);
+	node->has_held = true;
 	if (s->on_hold)
 		s->on_hold(s, node, vip);
 	elect_held(node->elect, node_mono(s, node), vip, true);
@@ -242,6 +272,8 @@ static void drop(struct sim *s, struct node *node, const struct elect_event *eve
 	uint32_t vip = (uint32_t)event->vip;
 
 	sim_say(s, node, "drops vip %u: %s", vip, elect_cause_string(event->cause));
+	if (event->cause == ELECT_NO_QUORUM)
+		check_lost_quorum(s, node);
 	node->holds[vip] = false;
 	/* What is on its way to the old owner still arrives. */
 	node->lease[vip] = event->cause == ELECT_HANDED_OVER ? s->now + HAND_OVER_US : 0;
@@ -288,10 +320,12 @@ static void act(struct sim *s, struct node *node, const struct elect_event *even
 		gossip_send(node->gossip, t, event->node, event->message, event->value);
 		break;
 	case ELECT_PROBE_GATEWAY:
-		if (network_hears(s, SIM_GATEWAY, node->index) &&
-			network_hears(s, node->index, SIM_GATEWAY))
+		if (vip_reaches_gateway(s, node))
 			agenda_put(&s->agenda, s->now + GATEWAY_US, EVENT_GATEWAY, node->index,
 				node->run, 0);
+		break;
+	case ELECT_PROBE_VIPS:
+		probe_vips(s, node);
 		break;
 	case ELECT_STOPPED:
 		if (!node->leaving)
@@ -338,7 +372,16 @@ void vip_gateway(struct sim *s, struct node *node, uint32_t run)
 {
 	if (node->run != run || node->state != NODE_RUNNING || !node->elect)
 		return;
+	node->gateway_at = s->now;
 	elect_gateway(node->elect, node_mono(s, node));
+	node_drain(s, node);
+}
+
+void vip_heard(struct sim *s, struct node *node, uint32_t run)
+{
+	if (node->run != run || node->state != NODE_RUNNING || !node->elect)
+		return;
+	elect_vip_heard(node->elect, node_mono(s, node));
 	node_drain(s, node);
 }
 

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 enum { PEERS_MAX = 256, VIPS_MAX = 24, PREEMPT_DELAY_MS = 5000, FILE_NAME_MAX = 4095 };
+enum { ALONE_DELAY_MS = 10000 };
 
 const struct config_word config_profiles[] = {
 	{"fast", PROFILE_FAST},
@@ -117,6 +118,18 @@ static void read_vip(struct config_reader *r, const config_setting_t *s, void *t
 
 /* --- the group --- */
 
+static void read_alone_delay(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	const char *text = config_setting_get_string(s);
+	uint64_t ms = 0;
+
+	if (!text || (strcasecmp(text, "off") != 0 &&
+			     (!config_duration(text, &ms) || ms < 1000 || ms > CONFIG_DAY_MS)))
+		config_error_found(r, s, "a duration from \"1s\" to \"1d\", or \"off\"");
+	else
+		memcpy(to, &ms, sizeof(ms));
+}
+
 static void read_notify(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	static const char expected[] = "an executable such as \"/etc/aegislb/notify\"";
@@ -185,6 +198,7 @@ static const struct config_key cluster_keys[] = {
 	CONFIG_KEY_CHOICE("profile", config_cluster, profile, config_profiles),
 	CONFIG_KEY_CHOICE("quorum", config_cluster, quorum, config_quorums),
 	CONFIG_KEY_OWN("gateway", config_cluster, gateway, config_read_ip),
+	CONFIG_KEY_OWN("alone_delay", config_cluster, alone_delay_ms, read_alone_delay),
 	{.name = "vips",
 		.type = CONFIG_LIST,
 		.needs_brackets = true,
@@ -306,7 +320,9 @@ void config_read_cluster(struct config_reader *r, const config_setting_t *s, voi
 {
 	struct config_cluster *c = to;
 
-	*c = (struct config_cluster){.profile = PROFILE_DEFAULT, .quorum = QUORUM_MAJORITY};
+	*c = (struct config_cluster){.profile = PROFILE_DEFAULT,
+		.quorum = QUORUM_MAJORITY,
+		.alone_delay_ms = ALONE_DELAY_MS};
 	config_read_group(r, s, cluster_keys, c);
 	if (config_setting_type(s) != CONFIG_TYPE_GROUP)
 		return;

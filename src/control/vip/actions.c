@@ -99,24 +99,36 @@ void vip_log_released(struct vip *v, struct vip_slot *s, uint64_t node, enum ele
 		v->deps.events, "vip: %s is released%s: %s", s->text, to, cause_text(v, cause));
 }
 
+/* A VIP that is lost to a fault may return at once, so its connections stay until another node owns
+ * it. An address that another program configured also serves until then. */
+static bool ends_connections(
+	const struct vip *v, const struct vip_slot *s, const struct elect_event *e)
+{
+	bool track_failed = e->cause == ELECT_WORKERS_STUCK && tracks_failure(&v->tracks);
+
+	return e->node != 0 || (!s->foreign && (e->cause == ELECT_STOPPING || track_failed));
+}
+
 static void on_drop(struct vip *v, const struct elect_event *e, struct mono now)
 {
 	struct vip_slot *s = &v->slots[e->vip];
 
-	if (e->cause == ELECT_HANDED_OVER)
-		vip_address_hand_over(v, s, now);
+	if (ends_connections(v, s, e))
+		vip_release(s, now);
 	else
 		vip_address_drop(v, s);
 	vip_log_released(v, s, e->node, e->cause);
 }
 
-static void on_owner(struct vip *v, const struct elect_event *e)
+static void on_owner(struct vip *v, const struct elect_event *e, struct mono now)
 {
 	struct vip_slot *s = &v->slots[e->vip];
 	uint64_t self = cluster_self(v->deps.cluster);
 
 	s->since_wall_us = log_wall_us();
 	vip_publish(v);
+	if (s->has_stale && e->node != 0 && e->node != self)
+		vip_release(s, now);
 	s->moves += e->was != 0 || e->node != 0;
 	if (e->node == self || (e->was == self && e->node == 0))
 		return; /* already logged */
@@ -194,8 +206,11 @@ void vip_execute(struct vip *v, const struct elect_event *e, struct mono now)
 	case ELECT_PROBE_GATEWAY:
 		vip_gateway_ask(v, now);
 		break;
+	case ELECT_PROBE_VIPS:
+		vip_probe_addresses(v);
+		break;
 	case ELECT_OWNER:
-		on_owner(v, e);
+		on_owner(v, e, now);
 		break;
 	case ELECT_QUORUM:
 		on_quorum(v, e);

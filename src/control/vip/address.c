@@ -10,12 +10,10 @@
 
 enum {
 	ANNOUNCE_FOR_EVER_MS = 30000, /* refreshes neighbour caches */
-	HAND_OVER_MS = 3,
-	CONTRADICT_MS = 100, /* time for the new owner's claim to arrive */
+	CONTRADICT_MS = 100,	      /* time for the new owner's claim to arrive */
 	/* A failed renewal is retried while the lease lasts. */
 	OVERDUE_MS = VIP_LEASE_S * 1000 - 2 * VIP_RENEW_MS,
-	PUT_BACK_MS = 100,	 /* minimum gap between restoring a removed VIP */
-	EVENTS_PER_WAKEUP = 512, /* bounds one loop iteration */
+	PUT_BACK_MS = 100, /* minimum gap between restoring a removed VIP */
 };
 
 /* After the first one. */
@@ -172,7 +170,8 @@ bool vip_address_add(struct vip *v, struct vip_slot *s, struct mono now)
 	if (!put(v, s, now))
 		return false;
 	s->held = true;
-	s->delete_at.us = 0;
+	s->has_stale = false;
+	s->reset_at.us = s->delete_at.us = 0;
 	vip_address_announce(v, s, now);
 	return true;
 }
@@ -186,35 +185,25 @@ void vip_address_resume(struct vip *v, struct vip_slot *s, struct mono now)
 	s->announce_at = mono_add_ms(now, ANNOUNCE_FOR_EVER_MS);
 }
 
+void vip_address_disown(struct vip_slot *s)
+{
+	s->held = false;
+	s->announce_at = MONO_NEVER;
+	s->contradict_at.us = 0;
+}
+
 void vip_address_drop(struct vip *v, struct vip_slot *s)
 {
 	int err = 0;
 
-	s->held = false;
-	s->announce_at = MONO_NEVER;
-	s->contradict_at.us = s->delete_at.us = 0;
+	s->has_stale = s->held;
+	vip_address_disown(s);
+	s->reset_at.us = s->delete_at.us = 0;
 	if (!s->foreign && s->has_link)
 		err = vipaddr_delete(v->addrs, &s->ip, s->link.ifindex);
 	if (err < 0)
 		log_error("vip", "%s cannot be removed from %s: %s; it expires within %d s",
 			s->text, s->conf->interface, strerror(-err), VIP_LEASE_S);
-}
-
-void vip_address_hand_over(struct vip *v, struct vip_slot *s, struct mono now)
-{
-	s->held = false;
-	s->announce_at = MONO_NEVER;
-	s->contradict_at.us = 0;
-	s->delete_at = mono_add_ms(now, HAND_OVER_MS);
-	(void)v;
-}
-
-bool vip_address_is_handing_over(const struct vip *v)
-{
-	for (size_t i = 0; i < v->n_slots; i++)
-		if (v->slots[i].delete_at.us != 0)
-			return true;
-	return false;
 }
 
 /* Removes the VIP completely, because another node may now acquire it. */
@@ -272,11 +261,6 @@ void vip_address_announce(struct vip *v, struct vip_slot *s, struct mono now)
 	announce_and_plan(v, s, now);
 }
 
-static struct mono earlier(struct mono a, struct mono b)
-{
-	return a.us < b.us ? a : b;
-}
-
 struct mono vip_address_due(struct vip *v, struct mono now)
 {
 	struct mono next = MONO_NEVER;
@@ -284,10 +268,6 @@ struct mono vip_address_due(struct vip *v, struct mono now)
 	for (size_t i = 0; i < v->n_slots; i++) {
 		struct vip_slot *s = &v->slots[i];
 
-		if (s->delete_at.us != 0 && mono_reached(now, s->delete_at))
-			vip_address_drop(v, s);
-		else if (s->delete_at.us != 0)
-			next = earlier(next, s->delete_at);
 		if (!s->held)
 			continue;
 		if (s->contradict_at.us != 0 && mono_reached(now, s->contradict_at)) {
@@ -305,7 +285,7 @@ struct mono vip_address_due(struct vip *v, struct mono now)
 
 /* --- external changes --- */
 
-static struct vip_slot *find_slot(struct vip *v, const struct vipaddr_ip *ip)
+struct vip_slot *vip_slot_of(struct vip *v, const struct vipaddr_ip *ip)
 {
 	for (size_t i = 0; i < v->n_slots; i++)
 		if (vipaddr_ip_eq(&v->slots[i].ip, ip))
@@ -327,7 +307,7 @@ static bool is_there(struct vip *v, const struct vip_slot *s)
 
 static void on_removed(struct vip *v, const struct vipaddr_entry *e, struct mono now)
 {
-	struct vip_slot *s = find_slot(v, &e->ip);
+	struct vip_slot *s = vip_slot_of(v, &e->ip);
 
 	if (!s)
 		return;
@@ -351,7 +331,7 @@ static void on_removed(struct vip *v, const struct vipaddr_entry *e, struct mono
 
 static void on_added(struct vip *v, const struct vipaddr_entry *e)
 {
-	if (find_slot(v, &e->ip) && !e->ours && e->valid_sec > VIP_LEASE_S)
+	if (vip_slot_of(v, &e->ip) && !e->ours && e->valid_sec > VIP_LEASE_S)
 		inspect_addresses(v);
 }
 
@@ -415,11 +395,13 @@ static void on_link(struct vip *v, const struct vipaddr_link *link, bool gone, s
 /* Another host announces the VIP. Waits for its claim, and announces again if none arrives. */
 static void on_heard(struct vip *v, const struct vipaddr_event *e, struct mono now)
 {
-	struct vip_slot *s = find_slot(v, &e->ip);
+	struct vip_slot *s = vip_slot_of(v, &e->ip);
 	struct elect_vip_status status;
 
 	if (e->to_us && v->gateway.known && vipaddr_ip_eq(&e->ip, &v->gateway.ip))
 		elect_gateway(v->elect, now);
+	if (s)
+		elect_vip_heard(v->elect, now);
 	if (!s || !s->held)
 		return;
 	elect_vip(v->elect, (size_t)(s - v->slots), &status);
@@ -455,7 +437,7 @@ void vip_address_read_events(struct vip *v, struct mono now)
 {
 	struct vipaddr_event e;
 
-	for (int n = 0; n < EVENTS_PER_WAKEUP && vipaddr_event(v->addrs, &e); n++) {
+	for (int n = 0; n < VIP_EVENTS_PER_WAKEUP && vipaddr_event(v->addrs, &e); n++) {
 		switch (e.kind) {
 		case VIPADDR_ADDED:
 			on_added(v, &e.entry);

@@ -12,6 +12,7 @@
 #include <string.h>
 
 enum { VIP_TEXT_MAX = 64, VIP_WAITERS_MAX = 16, VIP_LOG_INTERVAL_MS = 10000 };
+enum { VIP_EVENTS_PER_WAKEUP = 512 }; /* bounds one loop iteration */
 
 /* One VIP. */
 struct vip_slot {
@@ -32,9 +33,15 @@ struct vip_slot {
 	struct mono announce_at;
 	struct mono put_at;	   /* the last lease renewal */
 	struct mono put_back_at;   /* the earliest time to restore a removed address */
-	struct mono delete_at;	   /* removal after a transfer, or zero */
 	struct mono contradict_at; /* our reply to another host's announcement, or zero */
 	struct mono log_at;	   /* the earliest time to repeat a warning */
+
+	/* The release in progress (release.c). */
+	struct mono reset_at;  /* when to ask the workers for a reset, or zero */
+	struct mono delete_at; /* the latest time to remove the address; zero: no release */
+	size_t resetting;      /* outstanding replies from workers */
+	size_t n_reset;	       /* connections so far */
+	bool has_stale;	       /* the VIP was dropped without a reset */
 
 	uint64_t taken, dropped, moves;
 	uint64_t since_wall_us;
@@ -90,6 +97,10 @@ struct vip {
 	uint32_t poll_ms;
 	enum vip_alone alone_kept; /* as passed to the store */
 
+	struct mono track_failed_at; /* zero while all tracked commands pass */
+	bool upgraded;		     /* an old process may still hold connections */
+	bool handed_over;	     /* this is such an old process */
+
 	bool leaving, stopped;
 	struct {
 		void (*done)(void *arg); /* NULL marks a free entry */
@@ -97,6 +108,11 @@ struct vip {
 	} stops[VIP_STOPS_MAX];
 	struct vip_waiter waiters[VIP_WAITERS_MAX];
 };
+
+static inline struct mono earlier(struct mono a, struct mono b)
+{
+	return a.us < b.us ? a : b;
+}
 
 static inline struct vipaddr_ip vip_ip_of(const struct addr *a)
 {
@@ -116,6 +132,14 @@ static inline struct elect_addr vip_elect_addr(const struct addr *a)
 
 	memcpy(ret.ip, ip.bytes, sizeof(ret.ip));
 	return ret;
+}
+
+static inline bool vip_holds_any(const struct vip *v)
+{
+	for (size_t i = 0; i < v->n_slots; i++)
+		if (v->slots[i].held)
+			return true;
+	return false;
 }
 
 /* Reads the clock, and releases all VIPs if the process was suspended. Call before each call
@@ -157,6 +181,9 @@ void vip_peers_save(struct vip *v);
 /* Restores the output of vip_save(). Returns false, changing nothing, if it is malformed. */
 bool vip_restore(struct vip *v, struct mono now, struct span saved);
 
+/* Returns NULL if the address is no VIP. */
+struct vip_slot *vip_slot_of(struct vip *v, const struct vipaddr_ip *ip);
+
 bool vip_address_open(struct vip *v, char *why, size_t why_size);
 
 /* Removes addresses left by an earlier run, except those held. */
@@ -167,9 +194,21 @@ void vip_address_resume(struct vip *v, struct vip_slot *s, struct mono now);
 bool vip_address_add(struct vip *v, struct vip_slot *s, struct mono now);
 void vip_address_drop(struct vip *v, struct vip_slot *s);
 
-/* Removes a transferred address after a short delay, so that packets in flight still arrive. */
-void vip_address_hand_over(struct vip *v, struct vip_slot *s, struct mono now);
-bool vip_address_is_handing_over(const struct vip *v);
+/* Stops renewing and announcing the address, but leaves it on the interface. */
+void vip_address_disown(struct vip_slot *s);
+
+/* Ends the VIP's connections, and then removes the address. */
+void vip_release(struct vip_slot *s, struct mono now);
+
+/* Advances the releases. Returns the time of the next step. */
+struct mono vip_release_due(struct vip *v, struct mono now);
+bool vip_is_releasing(const struct vip *v);
+
+/* Returns how long a planned move should wait for requests in flight. */
+uint32_t vip_drain_ms(const struct vip *v);
+
+/* Ends an old process's connections to each VIP that the new process removes. */
+void vip_follow_removals(struct vip *v);
 
 /* Restarts the announcement schedule. */
 void vip_address_announce(struct vip *v, struct vip_slot *s, struct mono now);
@@ -194,6 +233,7 @@ void vip_monitor_alone(struct vip *v);
 enum vip_alone vip_monitor_was_alone(struct vip *v);
 bool vip_gateway_find(struct vip *v, struct mono now);
 void vip_gateway_ask(struct vip *v, struct mono now);
+void vip_probe_addresses(struct vip *v);
 uint64_t vip_boot_us(void);
 
 #endif

@@ -65,9 +65,27 @@ void vip_monitor_workers(struct vip *v, struct mono now)
 
 /* --- this node's fitness --- */
 
+/* An owner whose tracked command fails first waits for requests in flight, as in any planned move. */
+static bool tracks_permit(struct vip *v, struct mono now)
+{
+	struct mono end;
+
+	if (!tracks_failure(&v->tracks)) {
+		v->track_failed_at.us = 0;
+		return true;
+	}
+	if (v->track_failed_at.us == 0)
+		v->track_failed_at = now;
+	end = mono_add_ms(v->track_failed_at, vip_drain_ms(v));
+	if (!vip_holds_any(v) || mono_reached(now, end))
+		return false;
+	v->poll_at = earlier(v->poll_at, end);
+	return true;
+}
+
 void vip_monitor_health(struct vip *v, struct mono now)
 {
-	bool healthy = !tracks_failure(&v->tracks);
+	bool healthy = tracks_permit(v, now);
 
 	for (size_t i = 0; i < v->deps.workers->count; i++)
 		healthy = healthy && !v->workers[i].stuck;
@@ -165,6 +183,13 @@ void vip_gateway_ask(struct vip *v, struct mono now)
 	elect_set_gateway(v->elect, now, known);
 	if (known)
 		vipaddr_ask(v->addrs, &v->gateway.ip, &v->gateway.link);
+}
+
+void vip_probe_addresses(struct vip *v)
+{
+	for (size_t i = 0; i < v->n_slots; i++)
+		if (v->slots[i].has_link)
+			vipaddr_probe(v->addrs, &v->slots[i].ip, &v->slots[i].link);
 }
 
 /* A marker file records that this node serves alone. A restarted daemon may continue, but after

@@ -40,6 +40,7 @@ struct mono vip_enter(struct vip *v)
 	struct mono now = mono_now();
 
 	v->boot_us = boot_us;
+	elect_set_drain(v->elect, vip_drain_ms(v));
 	if (paused_us > v->pause_us)
 		after_pause(v, now, paused_us);
 	return now;
@@ -47,7 +48,7 @@ struct mono vip_enter(struct vip *v)
 
 static bool is_stop_over(const struct vip *v)
 {
-	return v->stopped && v->stops[0].done && !vip_address_is_handing_over(v);
+	return v->stopped && v->stops[0].done && !vip_is_releasing(v);
 }
 
 static void complete_stop(struct vip *v)
@@ -72,11 +73,6 @@ static void arm(struct vip *v, struct mono now, struct mono at)
 	evtimer_add(v->timer, &wait);
 }
 
-static struct mono earlier(struct mono a, struct mono b)
-{
-	return a.us < b.us ? a : b;
-}
-
 void vip_done(struct vip *v, struct mono now)
 {
 	struct elect_event e;
@@ -85,6 +81,7 @@ void vip_done(struct vip *v, struct mono now)
 	while (elect_next(v->elect, now, &e))
 		vip_execute(v, &e, now);
 	at = earlier(elect_deadline(v->elect), vip_address_due(v, now));
+	at = earlier(at, vip_release_due(v, now));
 	at = earlier(at, earlier(v->renew_at, v->poll_at));
 	arm(v, now, at);
 }
@@ -93,6 +90,8 @@ void vip_poll(struct vip *v, struct mono now)
 {
 	v->poll_at = mono_add_ms(now, v->poll_ms);
 	vip_monitor_connectivity(v, now);
+	if (v->track_failed_at.us != 0)
+		vip_monitor_health(v, now);
 }
 
 /* Renews leases first, so that other work cannot make them expire. */
@@ -130,10 +129,15 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 static void on_kernel_event(evutil_socket_t fd, short what, void *arg)
 {
 	struct vip *v = arg;
-	struct mono now = vip_enter(v);
+	struct mono now;
 
 	(void)fd;
 	(void)what;
+	if (v->handed_over) {
+		vip_follow_removals(v);
+		return;
+	}
+	now = vip_enter(v);
 	vip_address_read_events(v, now);
 	vip_done(v, now);
 }
@@ -152,11 +156,8 @@ static void on_track_changed(void *arg)
 static void configure_tracks(struct vip *v, struct mono now)
 {
 	const struct config_cluster *conf = &v->deps.process->config->cluster;
-	bool is_owner = false;
 
-	for (size_t i = 0; i < v->n_slots; i++)
-		is_owner |= v->slots[i].held;
-	tracks_configure(&v->tracks, conf->tracks, conf->n_tracks, is_owner);
+	tracks_configure(&v->tracks, conf->tracks, conf->n_tracks, vip_holds_any(v));
 	vip_monitor_health(v, now);
 }
 
@@ -199,6 +200,7 @@ static bool make_elect(struct vip *v, struct mono now)
 		.run = (uint32_t)self->epoch,
 		.heartbeat_ms = conf->beat_ms,
 		.failure_timeout_ms = conf->silent_ms,
+		.alone_ms = (uint32_t)conf->alone_delay_ms,
 		.peers = v->peers,
 		.vips = vips,
 		.n_vips = v->n_slots,
@@ -302,6 +304,7 @@ void vip_join(struct vip *v, struct span saved)
 	struct mono now = mono_now();
 	char why[256];
 
+	v->upgraded = true;
 	v->boot_us = vip_boot_us();
 	v->renew_at = v->poll_at = now;
 	vip_listen(v, now);
@@ -324,7 +327,7 @@ void vip_hand_over(struct vip *v)
 		v->slots[i].held = false;
 	}
 	tracks_release(&v->tracks);
-	event_del(v->kernel_events);
+	v->handed_over = true;
 	evtimer_del(v->timer);
 	vip_fail_moves(v, "an upgrade interrupted the command, try again");
 	complete_stop(v);
@@ -364,6 +367,9 @@ void vip_stop(struct vip *v, bool permanent, void (*done)(void *arg), void *arg)
 	v->stops[i].done = done;
 	v->stops[i].arg = arg;
 	v->leaving = v->leaving || permanent;
+	for (size_t k = 0; k < v->n_slots; k++)
+		if (v->slots[k].has_stale && !v->slots[k].foreign)
+			vip_release(&v->slots[k], now);
 	elect_stop(v->elect, now, permanent);
 	vip_done(v, now);
 }
@@ -383,6 +389,7 @@ void vip_set_peers(struct vip *v, const struct config_cluster *conf)
 	struct mono now = vip_enter(v);
 
 	vip_peers_fill(v, conf);
+	elect_set_alone_delay(v->elect, (uint32_t)conf->alone_delay_ms);
 	elect_set_peers(v->elect, v->peers, v->n_peers);
 	vip_sync_voters(v, now);
 	configure_tracks(v, now);

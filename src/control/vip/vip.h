@@ -1,4 +1,4 @@
-/* This node's virtual IPs (doc/failover.md). lib/elect chooses each owner, and lib/vipaddr
+/* This node's virtual IPs (doc/cluster.md). lib/elect chooses each owner, and lib/vipaddr
  * configures and announces the address.
  *
  * The kernel holds a VIP on a short lease, which is renewed only while this node owns it and its
@@ -28,6 +28,7 @@ struct vip_deps {
 	struct event_log *events;
 	struct store *store;
 	struct workers *workers;
+	const struct load *load;
 	struct cluster *cluster;
 	struct notifier *notifier;
 	struct shared_health *shared_health;
@@ -58,7 +59,7 @@ void vip_join(struct vip *v, struct span saved);
 /* Releases any VIP still held. Accepts NULL. */
 void vip_free(struct vip *v);
 
-/* Transfers all VIPs to peers and calls `done` once, within two failure timeouts. With
+/* Transfers all VIPs to peers and ends their connections, and calls `done` once. With
  * `permanent` the node also resigns as a voter. A second call waits for the same stop, or
  * completes at once if it is over. */
 void vip_stop(struct vip *v, bool permanent, void (*done)(void *arg), void *arg);
@@ -69,7 +70,10 @@ bool vip_remains_voter(const struct vip *v);
 /* Returns whether a permanent stop has begun. */
 bool vip_is_leaving(const struct vip *v);
 
-/* Applies a reloaded peer list and cluster.track. A new peer becomes a voter once it joins. */
+/* Handles WORKER_EVENT_ADDRESS_RESET. */
+void vip_on_address_reset(struct vip *v, size_t slot, size_t n);
+
+/* Applies the reloadable cluster settings. A new peer becomes a voter once it joins. */
 void vip_set_peers(struct vip *v, const struct config_cluster *conf);
 
 /* Removes a voter by name, or by its address in `peers` if it never joined. cluster_forget()

@@ -173,7 +173,7 @@ void frontend_finish(struct http_conn *c, enum end_reason reason)
 	http2_end(c, reason);
 	http_pool_drop_client(c);
 	http_account_close(c, reason);
-	if (cut_short)
+	if (cut_short || reason == END_VIP_MOVED)
 		link_reset(&c->link, loop->poller);
 	else
 		link_close(&c->link, loop->poller);

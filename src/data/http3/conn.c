@@ -387,6 +387,11 @@ void http3_filter_streams(struct http_conn *c,
 	}
 }
 
+const struct quic_path *http3_path(struct http_conn *c)
+{
+	return &http3_of(c)->paths[0];
+}
+
 struct http_exchange *http3_exchange(const struct http_conn *c)
 {
 	list_for_each (it, &((const struct http3 *)(const void *)c)->all)

@@ -59,6 +59,11 @@ struct http_exchange *http3_exchange(const struct http_conn *c)
 	abort();
 }
 
+const struct quic_path *http3_path(struct http_conn *c)
+{
+	abort();
+}
+
 void http3_finish(struct http_conn *c, enum end_reason reason)
 {
 	abort();

@@ -54,6 +54,9 @@ void http3_filter_streams(struct http_conn *c,
 /* Returns one of the exchanges for `show sess`, or NULL. */
 struct http_exchange *http3_exchange(const struct http_conn *c);
 
+/* Returns one of the connection's paths. All lead to the same local address. */
+const struct quic_path *http3_path(struct http_conn *c);
+
 /* Implements http_conn_finish(). */
 void http3_finish(struct http_conn *c, enum end_reason reason);
 

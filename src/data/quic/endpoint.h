@@ -32,6 +32,12 @@ struct quic_path {
 	struct mono heard;	    /* the last arrival, or the last search for a balancer */
 };
 
+/* Returns the address at which the path's datagrams reach this node. */
+static inline const struct addr *quic_path_local(const struct quic_path *path)
+{
+	return path->via.family != AF_UNSPEC ? &path->via_local : &path->local;
+}
+
 /* One datagram. It is valid during the call. */
 struct quic_datagram {
 	struct quic_path path;

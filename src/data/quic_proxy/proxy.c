@@ -211,6 +211,17 @@ void quic_proxy_close(struct quic_proxy *p, const struct worker_command *command
 	each_flow(p, FLOW_OPEN, close_if_named, command);
 }
 
+static void free_on_address(struct flow *f, const void *address)
+{
+	if (addr_ip_eq(quic_path_local(&f->path), address))
+		flow_free(f, END_VIP_MOVED);
+}
+
+void quic_proxy_forget_address(struct quic_proxy *p, const struct addr *address)
+{
+	each_flow(p, FLOW_OPEN, free_on_address, address);
+}
+
 static struct session_info describe(const struct flow *f)
 {
 	static const char *const states[FLOW_STATES] = {"quic-hello", "quic-handshake", "quic"};

@@ -23,6 +23,9 @@ void quic_proxy_release(struct quic_proxy *p);
 /* Moves the flows to the newest generation, and applies on_removed to those without a route. */
 void quic_proxy_reload(struct quic_proxy *p);
 
+/* Frees the flows to a local IP. Their connections continue through the address's next owner. */
+void quic_proxy_forget_address(struct quic_proxy *p, const struct addr *address);
+
 /* Shortens the idle timeouts. Call it after setting loop->draining. */
 void quic_proxy_drain(struct quic_proxy *p);
 

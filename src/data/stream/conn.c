@@ -569,14 +569,15 @@ static bool keep_spare(struct conn *c)
 	return connector_recycle(c->streams->connector, &server->watch, c->socket_class);
 }
 
-/* A reset would overtake what is still on its way. */
-static void close_side(struct conn *c, unsigned side, bool reset)
+/* A reset would overtake what is still on its way. Without its VIP, the connection delivers no more. */
+static void close_side(struct conn *c, unsigned side, enum end_reason reason)
 {
+	bool reset = reason == (side == SERVER ? END_CLIENT_RESET : END_SERVER_RESET);
 	int fd = conn_take_fd(c, side);
 
 	if (fd < 0)
 		return;
-	if (reset && stream_untaken(fd) == 0)
+	if (reason == END_VIP_MOVED || (reset && stream_untaken(fd) == 0))
 		stream_reset(fd);
 	else
 		stream_close(fd);
@@ -613,8 +614,8 @@ enum conn_step conn_finish(struct conn *c, enum end_reason reason)
 		account_hello(c);
 	account_end(c, reason);
 	if (!keep_spare(c))
-		close_side(c, SERVER, reason == END_CLIENT_RESET);
-	close_side(c, CLIENT, reason == END_SERVER_RESET);
+		close_side(c, SERVER, reason);
+	close_side(c, CLIENT, reason);
 	give_back(c);
 	conn_table_free(&c->streams->conns, c);
 	return STEP_GONE;

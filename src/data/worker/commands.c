@@ -3,6 +3,7 @@
 #include "data/http/conn.h"
 #include "data/stream/account.h"
 #include "data/worker/internal.h"
+#include "data/worker/reset_address.h"
 #include "net/stream.h"
 #include "runtime/message.h"
 
@@ -176,6 +177,9 @@ static void execute(struct worker *w, struct worker_command *o)
 		return;
 	case WORKER_RELEASE_SOCKET:
 		release_socket(w, o->socket);
+		return;
+	case WORKER_RESET_ADDRESS:
+		worker_reset_address(w, o);
 		return;
 	case WORKER_STOP:
 		stop_accepting(w, false);

@@ -155,6 +155,8 @@ static void act(struct world *w, size_t node, const struct elect_event *ev)
 		if (n->gateway)
 			elect_gateway(n->e, w->now);
 		break;
+	case ELECT_PROBE_VIPS:
+		break;
 	case ELECT_OWNER:
 		n->last_owner = *ev;
 		break;

@@ -17,6 +17,6 @@ check-long: all tests/e2e/knock
 	@$(AM_TESTS_ENVIRONMENT) AEGISLB_JOBS=0 $(SHELL) $(srcdir)/tests/e2e/run.sh --long
 .PHONY: check-system check-long
 
-# release.py builds the previous release for the compatibility tests.
+# release.py builds the previous releases for the compatibility tests.
 clean-local:
-	rm -rf release-66b89ab
+	rm -rf release-66b89ab release-da963d65

@@ -1,4 +1,4 @@
-"""Compatibility with the last release: configurations, state directory, hot upgrade, cluster protocol and outputs.
+"""Compatibility with each release: configurations, state directory, hot upgrade, cluster protocol and outputs.
 
 The release's own program supplies the expected values. See release.py for how it is built.
 """
@@ -14,12 +14,14 @@ import shutil
 import socket
 import subprocess
 import urllib.request
+from pathlib import Path
 from string import Template
 from unittest import mock
 
 import pytest
 
 import release
+from acme_cluster import AcmeCluster
 from actors import AEGISCTL, AEGISLB, Recorder
 from lab import SLOW, wait_until
 from test_discovery import Docker
@@ -69,11 +71,24 @@ ban 198.51.100.1
 unban 198.51.100.1"""
 JSON_COMMANDS = [f"show {name} json" for name in ("info", "stat", "cluster", "health", "events", "bans", "certs")]
 JSON_ROUTES = [f"/api/v1/{name}" for name in ("info", "stat", "cluster", "health", "events", "bans")]
+# The first release has no automatic certificates, no traffic totals and none of these outputs.
+LATER_OUTPUTS = ("problems", "responses", "traffic")
+LATER_RELEASES = release.COMMITS[1:]
 
 
-@pytest.fixture(scope="module")
-def released():
-    return release.built_tree()
+@pytest.fixture(scope="session", params=release.COMMITS)
+def commit(request):
+    return request.param
+
+
+@pytest.fixture(scope="session")
+def released(commit):
+    return release.built_tree(commit)
+
+
+@pytest.fixture(scope="session", params=LATER_RELEASES)
+def later_release(request):
+    return release.built_tree(request.param)
 
 
 def start(node, program, **changes):
@@ -106,11 +121,11 @@ class FullNode(Node):
         with opener.open(f"http://{self.address}:8081{path}", timeout=10 * SLOW) as response:
             return response.read().decode()
 
-    def request(self, session=None, cookie="a=b"):
+    def request(self, session=None, cookie="a=b", host="aegisagent.ai"):
         """Send one HTTPS request. The response gets the attributes `body`, `session` and `resumed`."""
         plain = socket.create_connection((self.address, 8443), 10 * SLOW)
-        with self.trust.wrap_socket(plain, server_hostname="aegisagent.ai", session=session) as tls:
-            tls.sendall(f"GET /page?q=1 HTTP/1.1\r\nHost: aegisagent.ai\r\nCookie: {cookie}\r\n\r\n".encode())
+        with self.trust.wrap_socket(plain, server_hostname=host, session=session) as tls:
+            tls.sendall(f"GET /page?q=1 HTTP/1.1\r\nHost: {host}\r\nCookie: {cookie}\r\n\r\n".encode())
             response = http.client.HTTPResponse(tls)
             response.begin()
             response.body, response.session, response.resumed = response.read(), tls.session, tls.session_reused
@@ -129,6 +144,32 @@ def node(tmp_path, authority, released):
         start(town.nodes["lb-02"], released / "aegislb", health='type = "tcp";')
         yield node
         print(node.log())
+
+
+def install(tree, folder):
+    """Replace the daemon and its helper programs in `folder`, as a package upgrade does. Return the daemon."""
+    for name in ("aegislb-acme", "aegislb-alert", "aegislb"):
+        if (tree / name).exists():
+            os.rename(shutil.copy(tree / name, folder / "new"), folder / name)
+    return folder / "aegislb"
+
+
+@contextlib.contextmanager
+def replaced(node, how):
+    """Replace the node's installed release with this version, by "restart" or by hot "upgrade"."""
+    program = install(Path(AEGISLB).parent, node.folder)
+    if how == "restart":
+        node.end()
+        start(node, program)
+        yield
+        return
+    daemon = Upgraded(program, node)
+    try:
+        daemon.upgrade()
+        assert node.exit_status() == 0
+        yield
+    finally:
+        daemon.end()
 
 
 def stat_rows(node):
@@ -186,6 +227,18 @@ def test_example_configuration_loads(released, network, authority, tmp_path, exa
     assert result.returncode == 0, result.stderr
 
 
+def test_configurations_of_the_manual_load(later_release, network, tmp_path):
+    pages = (page.read_text() for page in sorted(later_release.glob("doc/**/*.md")))
+    loaded, file = 0, tmp_path / "example.conf"
+    for text in re.findall(r"(?ms)^```conf\n(.*?)^```", "".join(pages)):
+        file.write_text(text)
+        if subprocess.run([later_release / "aegislb", "-c", "-f", file], capture_output=True).returncode == 0:
+            result = subprocess.run([AEGISLB, "-c", "-f", file], capture_output=True, text=True)
+            assert result.returncode == 0, text + result.stderr
+            loaded += 1
+    assert loaded >= 10  # the others name files that do not exist here
+
+
 def test_state_directory_opens_whole(node, released):
     state = node.folder / "state"
     state.mkdir()
@@ -210,6 +263,52 @@ def test_state_directory_opens_whole(node, released):
     assert node.cluster()["quorum"]["voters"] == 2 and "lb-02" in node.ask("show cluster")
     assert int((state / "epoch").read_text()) > epoch
     assert not list(state.glob("*.bad"))
+
+
+@pytest.mark.parametrize("how", ["restart", "upgrade"])
+def test_discovered_routes_serve_while_docker_is_down(node, released, how):
+    server = Recorder(node.town, "lb-01", 83, respond_with_port)
+    docker = Docker(node.folder / "docker.sock")
+    try:
+        docker.come("app", 83, http__routers__app__rule="Host(`code.aegisagent.ai`) && PathPrefix(`/page`)")
+        start(node, install(released, node.folder))
+        wait_until(lambda: "code.aegisagent.ai" in node.ask("show routes"), what="the container's route")
+        wait_until((node.folder / "state/discovered.conf").exists, what="the route to be saved")
+        docker.end()
+        assert node.request(host="code.aegisagent.ai").body == b"83"
+        with replaced(node, how):
+            assert node.request(host="code.aegisagent.ai").body == b"83"
+    finally:
+        server.end()
+
+
+def traffic(node, scope="node"):
+    """Return the bytes of the backend `aegis` in both directions, summed by day and by month."""
+    service = json.loads(node.ask("show traffic json"))[scope]["services"].get("aegis", {})
+    return [sum(counts[direction] for counts in service.get(unit, {}).values())
+            for unit in ("days", "months") for direction in ("ingress", "egress")]
+
+
+def send_hello(node):
+    """Have a ClientHello echoed through the node, and return its size."""
+    with socket.create_connection((node.address, 443), 10 * SLOW) as connection:
+        connection.sendall(hello := client_hello())
+        return len(read_exactly(connection, len(hello)))
+
+
+@pytest.mark.parametrize("how", ["restart", "upgrade"])
+@pytest.mark.parametrize("commit", LATER_RELEASES, indirect=True)
+def test_traffic_totals_continue(node, released, how):
+    start(node, install(released, node.folder))
+    size = send_hello(node)
+    node.end()
+    start(node, node.folder / "aegislb")
+    size += send_hello(node)  # the first half is in the file, and this half is only in memory
+    with replaced(node, how):
+        wait_until(lambda: traffic(node) == [size] * 4, what="the release's totals")
+        size += send_hello(node)
+        wait_until(lambda: traffic(node) == [size] * 4, what="the sum of both versions")
+    assert not list((node.folder / "state").glob("*.bad"))
 
 
 @pytest.mark.timing  # a stalled owner loses the VIP
@@ -284,6 +383,18 @@ def test_mixed_cluster_fails_over_in_both_directions(mixed, released):
         start(owner, program)
 
 
+def test_mixed_cluster_sums_traffic(towns, later_release):
+    town = towns.make(2, proxy="off", profile="slow", servers='{ name = "echo"; address = "10.10.10.50:443"; }')
+    server = Recorder(town, "client", serve=echo)
+    try:
+        old, new = start(town.nodes["lb-01"], later_release / "aegislb"), start(town.nodes["lb-02"], AEGISLB)
+        size = sum(send_hello(node) for node in (old, new, new))
+        for node in (old, new):
+            wait_until(lambda: traffic(node, "cluster") == [size] * 4, 40, f"the cluster's totals on {node.name}")
+    finally:
+        server.end()
+
+
 def test_aegisctl_works_across_versions(mixed, released):
     for node, client in zip(mixed, (AEGISCTL, released / "aegisctl")):
         output = subprocess.check_output([client, "-s", node.socket, "show", "cluster", "json"])
@@ -318,7 +429,7 @@ def access_lines(node):
             for listener in ("passthrough", "https")}
 
 
-def collect_outputs(node, program):
+def collect_outputs(node, program, later_outputs):
     """Return the names in each output: a list where scripts rely on positions, otherwise a set."""
     names = {}
     start(node, program, log_format="json")
@@ -342,16 +453,82 @@ def collect_outputs(node, program):
     names["show info"] = set(re.findall(r"(?m)^([^:\n]+):", node.ask("show info")))
     names.update({command: json_keys(json.loads(node.ask(command))) for command in JSON_COMMANDS})
     names.update({route: json_keys(json.loads(node.status_page(route))) for route in JSON_ROUTES})
+    for name in later_outputs:
+        names[f"show {name} json"] = json_keys(json.loads(node.ask(f"show {name} json")))
+        names[f"/api/v1/{name}"] = json_keys(json.loads(node.status_page(f"/api/v1/{name}")))
     node.end()
     (node.folder / "access.log").unlink()
     return names
 
 
-def test_outputs_keep_every_metric_column_key_and_field(node, released):
-    old, new = (collect_outputs(node, program) for program in (released / "aegislb", AEGISLB))
+def test_outputs_keep_every_metric_column_key_and_field(node, commit, released):
+    later_outputs = LATER_OUTPUTS if commit in LATER_RELEASES else ()
+    old, new = (collect_outputs(node, program, later_outputs) for program in (released / "aegislb", AEGISLB))
     for output, names in old.items():
         assert len(names) > 1, f"{output} is empty in the release"
         if isinstance(names, list):
             assert new[output][:len(names)] == names, f"{output} may only grow at its end"
         else:
             assert not names - new[output], f"missing from {output}: {sorted(names - new[output])}"
+
+
+# One list of names, of which the wildcard covers another, and one host with a certificate of its own.
+ACME_NAMES = '["aegisagent.ai", "*.aegisagent.ai", "www.aegisagent.ai"]'
+ACME_ROUTE = ', { host = ["aegis.rbnk.uk"]; acme = true; respond = { body = "other"; }; }'
+ACME_HOSTS = ("aegisagent.ai", "www.aegisagent.ai", "code.aegisagent.ai", "aegis.rbnk.uk")
+
+
+@pytest.fixture
+def acme_labs(towns):
+    with contextlib.ExitStack() as stack:
+        def make(backends):
+            lab = AcmeCluster(towns, backends=backends, tls=f"acme = {ACME_NAMES};", routes=ACME_ROUTE)
+            stack.callback(lab.end)
+            return lab
+        yield make
+
+
+def certificates(lab, node):
+    """Return the verified certificate of each host."""
+    trust = lab.trust()
+    return [node.served(host, trust) for host in ACME_HOSTS]
+
+
+def accounts(lab):
+    return lab.ca.process.log().count(" accounts in memory")
+
+
+@pytest.mark.parametrize("how", ["restart", "upgrade"])
+def test_stored_certificates_and_the_acme_account_stay_in_use(acme_labs, later_release, how):
+    lab = acme_labs(backends=1)
+    node, = lab.nodes
+    node.program = str(install(later_release, node.folder))
+    lab.start().wait_shared()
+    issued = certificates(lab, node)
+    assert (lab.ca.orders(), accounts(lab)) == (2, 1)
+    with replaced(node, how):
+        assert certificates(lab, node) == issued
+        assert [order["state"] for order in node.orders()] == ["valid"] * 2
+        node.ask("renew aegis.rbnk.uk")
+        wait_until(lambda: node.served("aegis.rbnk.uk") != issued[-1], 60, "a renewal by this version")
+        assert certificates(lab, node)[:-1] == issued[:-1]
+        assert (lab.ca.orders(), accounts(lab)) == (3, 1)
+    assert not list(node.store.parent.glob("acme.jsonl.*"))
+
+
+@pytest.mark.parametrize("first", ["release", "this_version"])
+def test_mixed_cluster_shares_certificates_and_the_acme_account(acme_labs, later_release, first):
+    lab = acme_labs(backends=2)
+    issuer, joiner = lab.nodes
+    (issuer if first == "release" else joiner).program = str(later_release / "aegislb")
+    lab.start(issuer).wait_shared()
+    issued = certificates(lab, issuer)
+    joiner.start()
+    lab.wait_shared()
+    assert certificates(lab, joiner) == issued and lab.ca.orders() == 2
+    issuer.end()
+    joiner.ask("renew aegis.rbnk.uk")
+    wait_until(lambda: joiner.served("aegis.rbnk.uk") != issued[-1], 60, "a renewal by the node that joined")
+    issuer.start()
+    wait_until(lambda: certificates(lab, issuer) == certificates(lab, joiner), 60, "the renewal to be shared")
+    assert (lab.ca.orders(), accounts(lab)) == (3, 1)

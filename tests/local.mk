@@ -34,7 +34,7 @@ check-programs: $(check_PROGRAMS)
 if !SANITIZE
 TESTS += tests/layering.sh tests/install.sh
 endif
-dist_check_SCRIPTS += tests/layering.sh tests/install.sh
+dist_check_SCRIPTS += tests/layering.sh tests/install.sh tests/oldest.sh
 
 # LINTERS selects some of the linters.
 lint:

@@ -13,6 +13,7 @@
 enum {
 	ADDRESS_PROTOCOL = 11, /* IFA_PROTO, which older headers of the kernel lack */
 	REQUEST_BYTES = 512,
+	ROUTE_METRIC = 0xae00,
 	TRIES = 3,	    /* of a list that changed while it was read */
 	PIECES_MAX = 65536, /* of a list: far more than any has */
 	LEASE_MAX_SEC = 10, /* what lives longer is not one of ours */
@@ -85,20 +86,34 @@ static struct nlmsghdr *start_address(
 	return request;
 }
 
-int vipaddr_add(
-	struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t ifindex, uint32_t valid_sec)
+static int add(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t ifindex, uint32_t valid_sec,
+	uint8_t scope)
 {
 	uint8_t buf[REQUEST_BYTES];
 	struct nlmsghdr *request = start_address(buf, RTM_NEWADDR, ip, ifindex);
 	struct ifa_cacheinfo lifetime = {.ifa_valid = valid_sec};
 	int err;
 
+	((struct ifaddrmsg *)mnl_nlmsg_get_payload(request))->ifa_scope = scope;
 	/* No waiting whether somebody else has it: that it moves here is decided, and now. */
 	mnl_attr_put_u32(request, IFA_FLAGS, IFA_F_NODAD | IFA_F_NOPREFIXROUTE);
 	mnl_attr_put(request, IFA_CACHEINFO, sizeof(lifetime), &lifetime);
 	mnl_attr_put_u8(request, ADDRESS_PROTOCOL, VIPADDR_PROTOCOL);
 	err = vipaddr_exchange(v->request, ++v->sequence, request, NULL, NULL);
 	return err == -EEXIST ? 0 : err;
+}
+
+/* IPv6 ignores the scope. */
+int vipaddr_add(
+	struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t ifindex, uint32_t valid_sec)
+{
+	return add(v, ip, ifindex, valid_sec, RT_SCOPE_HOST);
+}
+
+int vipaddr_add_as_source(
+	struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t ifindex, uint32_t valid_sec)
+{
+	return add(v, ip, ifindex, valid_sec, RT_SCOPE_UNIVERSE);
 }
 
 static int delete (struct vipaddr *v, struct nlmsghdr *request)
@@ -245,6 +260,37 @@ int vipaddr_link_by_index(struct vipaddr *v, uint32_t ifindex, struct vipaddr_li
 }
 
 /* --- routes --- */
+
+struct vipaddr_ip vipaddr_network(const struct vipaddr_ip *ip, uint8_t prefix)
+{
+	struct vipaddr_ip network = *ip;
+
+	for (unsigned bit = prefix + (vipaddr_ip_is_v4(ip) ? 96U : 0U); bit < 128; bit++)
+		network.bytes[bit / 8] &= (uint8_t)(0xff ^ (0x80 >> bit % 8));
+	return network;
+}
+
+int vipaddr_set_route(struct vipaddr *v, const struct vipaddr_route *route, bool present)
+{
+	uint8_t buf[REQUEST_BYTES];
+	struct nlmsghdr *request = start_request(buf, present ? RTM_NEWROUTE : RTM_DELROUTE,
+		NLM_F_ACK | (present ? NLM_F_CREATE | NLM_F_EXCL : 0));
+	struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+	struct vipaddr_ip network = vipaddr_network(&route->ip, route->prefix);
+	int err;
+
+	*head = (struct rtmsg){.rtm_family = family_of(&route->ip),
+		.rtm_dst_len = route->prefix,
+		.rtm_table = RT_TABLE_MAIN,
+		.rtm_protocol = VIPADDR_PROTOCOL,
+		.rtm_scope = RT_SCOPE_LINK,
+		.rtm_type = RTN_UNICAST};
+	put_ip(request, RTA_DST, &network);
+	mnl_attr_put_u32(request, RTA_OIF, route->ifindex);
+	mnl_attr_put_u32(request, RTA_PRIORITY, ROUTE_METRIC + (uint32_t)route->number);
+	err = vipaddr_exchange(v->request, ++v->sequence, request, NULL, NULL);
+	return err == (present ? -EEXIST : -ESRCH) ? 0 : err;
+}
 
 static int take_answer(const struct nlmsghdr *message, void *arg)
 {

@@ -3,8 +3,8 @@
  * unsolicited neighbour advertisements, RFC 4861) and ask a gateway whether it is there.
  *
  * An address is added as /32 or /128 with a lifetime: unless it is added again before that ends, the kernel itself
- * removes it, so a killed or stopped process lets go of it. It is never chosen as the source of a connection as long as
- * the interface has an address of its own (preferred lifetime 0; no route of its own).
+ * removes it, so a killed or stopped process lets go of it. The kernel does not choose it as the source of a connection:
+ * an IPv4 address has host scope, and an IPv6 address is deprecated.
  *
  * vipaddr_open wants CAP_NET_ADMIN and CAP_NET_RAW, adding and deleting CAP_NET_ADMIN. Nothing here waits: netlink
  * answers within the call. The caller owns loop and timers, and drains events whenever vipaddr_fd is readable:
@@ -78,6 +78,25 @@ int vipaddr_link_by_index(struct vipaddr *v, uint32_t ifindex, struct vipaddr_li
 /* Adds the address, or renews it: from now on it is there for `valid_sec` seconds (1 or more). */
 int vipaddr_add(
 	struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t ifindex, uint32_t valid_sec);
+
+/* Like vipaddr_add(), for an interface without an address of its own, which needs this one as its
+ * source. A renewal does not switch between the two kinds: delete the address first. */
+int vipaddr_add_as_source(
+	struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t ifindex, uint32_t valid_sec);
+
+/* An on-link route to the network of an address. Any other route to that network has priority. */
+struct vipaddr_route {
+	struct vipaddr_ip ip;
+	uint32_t ifindex;
+	uint8_t prefix;
+	uint8_t number; /* distinguishes the routes of addresses in one network */
+};
+
+/* Adds or deletes the route. Succeeds if there is nothing to do. */
+int vipaddr_set_route(struct vipaddr *v, const struct vipaddr_route *route, bool present);
+
+/* Clears all bits after the prefix. */
+struct vipaddr_ip vipaddr_network(const struct vipaddr_ip *ip, uint8_t prefix);
 
 /* Success too where it was not there. */
 int vipaddr_delete(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t ifindex);

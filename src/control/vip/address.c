@@ -73,6 +73,34 @@ static void inspect_one(struct vip_slot *s, const struct vipaddr_entry *entries,
 	set_others(s, others);
 }
 
+/* Compares the VIP with the node's own addresses. */
+static void inspect_network(
+	struct vip *v, struct vip_slot *s, const struct vipaddr_entry *entries, int n)
+{
+	bool v4 = vipaddr_ip_is_v4(&s->ip);
+
+	s->needs_route = s->conf->bits > 0 && s->conf->bits < (v4 ? 32 : 128);
+	for (const struct vipaddr_entry *e = entries; e < entries + n; e++) {
+		uint8_t bits = e->prefix < s->conf->bits ? e->prefix : s->conf->bits;
+		struct vipaddr_ip theirs, ours;
+
+		if (vipaddr_ip_is_v4(&e->ip) != v4 || vip_slot_of(v, &e->ip))
+			continue;
+		theirs = vipaddr_network(&e->ip, bits);
+		ours = vipaddr_network(&s->ip, bits);
+		s->needs_route = s->needs_route && !vipaddr_ip_eq(&theirs, &ours);
+		s->has_own = s->has_own || e->ifindex == s->link.ifindex;
+	}
+}
+
+static int set_route(struct vip *v, const struct vip_slot *s, bool present)
+{
+	const struct vipaddr_route route = {
+		s->ip, s->link.ifindex, s->conf->bits, (uint8_t)(s - v->slots)};
+
+	return vipaddr_set_route(v->addrs, &route, present);
+}
+
 static void inspect_addresses(struct vip *v)
 {
 	struct vipaddr_entry entries[VIPADDR_LIST_MAX];
@@ -81,8 +109,10 @@ static void inspect_addresses(struct vip *v)
 	if (n < 0 && !v->looks_again)
 		log_warning("vip", "cannot list local addresses: %s; retrying", strerror(-n));
 	v->looks_again = n < 0;
-	for (size_t i = 0; i < v->n_slots && n >= 0; i++)
+	for (size_t i = 0; i < v->n_slots && n >= 0; i++) {
 		inspect_one(&v->slots[i], entries, n);
+		inspect_network(v, &v->slots[i], entries, n);
+	}
 }
 
 bool vip_address_open(struct vip *v, char *why, size_t why_size)
@@ -108,6 +138,8 @@ bool vip_address_sweep(struct vip *v, char *why, size_t why_size)
 		ips[i] = v->slots[i].ip;
 		if (v->slots[i].held)
 			keep[n_keep++] = ips[i];
+		else
+			set_route(v, &v->slots[i], false);
 	}
 	swept = vipaddr_sweep(v->addrs, ips, v->n_slots, keep, n_keep);
 	if (swept < 0) {
@@ -138,6 +170,17 @@ static void clear_failed(struct vip *v, struct vip_slot *s)
 	s->failed.prefix = 0;
 }
 
+/* An interface without an address needs the VIP as its source, if only for ARP requests. That ends
+ * once it has one, even if that address is later removed for a while. */
+static int add_address(struct vip *v, struct vip_slot *s)
+{
+	if (s->is_source && s->has_own && vipaddr_ip_is_v4(&s->ip))
+		vipaddr_delete(v->addrs, &s->ip, s->link.ifindex);
+	s->is_source = !s->has_own;
+	return (s->is_source ? vipaddr_add_as_source : vipaddr_add)(
+		v->addrs, &s->ip, s->link.ifindex, VIP_LEASE_S);
+}
+
 static bool put(struct vip *v, struct vip_slot *s, struct mono now)
 {
 	int err;
@@ -145,9 +188,13 @@ static bool put(struct vip *v, struct vip_slot *s, struct mono now)
 	if (s->foreign)
 		return true;
 	clear_failed(v, s);
-	err = vipaddr_add(v->addrs, &s->ip, s->link.ifindex, VIP_LEASE_S);
+	err = add_address(v, s);
 	if (err == 0) {
 		s->put_at = now;
+		err = set_route(v, s, s->needs_route);
+		if (err < 0 && s->needs_route && may_log(s, now))
+			log_warning("vip", "cannot add a route to the network of %s: %s",
+				s->conf->text, strerror(-err));
 		return true;
 	}
 	if (may_log(s, now))
@@ -199,6 +246,8 @@ void vip_address_drop(struct vip *v, struct vip_slot *s)
 	s->has_stale = s->held;
 	vip_address_disown(s);
 	s->reset_at.us = s->delete_at.us = 0;
+	if (s->has_link)
+		set_route(v, s, false);
 	if (!s->foreign && s->has_link)
 		err = vipaddr_delete(v->addrs, &s->ip, s->link.ifindex);
 	if (err < 0)
@@ -305,12 +354,22 @@ static bool is_there(struct vip *v, const struct vip_slot *s)
 	return false;
 }
 
+static void on_own_address(struct vip *v, const struct vipaddr_entry *e, struct mono now)
+{
+	for (size_t i = 0; i < v->n_slots; i++)
+		if (v->slots[i].link.ifindex == e->ifindex) {
+			inspect_addresses(v);
+			vip_address_renew(v, now);
+			return;
+		}
+}
+
 static void on_removed(struct vip *v, const struct vipaddr_entry *e, struct mono now)
 {
 	struct vip_slot *s = vip_slot_of(v, &e->ip);
 
 	if (!s)
-		return;
+		return on_own_address(v, e, now);
 	if (s->others || s->failed.prefix != 0)
 		inspect_addresses(v);
 	/* Ignore a removal on another interface, by clear_failed(), or before the last renewal. */
@@ -329,9 +388,11 @@ static void on_removed(struct vip *v, const struct vipaddr_entry *e, struct mono
 	vip_address_announce(v, s, now);
 }
 
-static void on_added(struct vip *v, const struct vipaddr_entry *e)
+static void on_added(struct vip *v, const struct vipaddr_entry *e, struct mono now)
 {
-	if (vip_slot_of(v, &e->ip) && !e->ours && e->valid_sec > VIP_LEASE_S)
+	if (!vip_slot_of(v, &e->ip))
+		on_own_address(v, e, now);
+	else if (!e->ours && e->valid_sec > VIP_LEASE_S)
 		inspect_addresses(v);
 }
 
@@ -440,7 +501,7 @@ void vip_address_read_events(struct vip *v, struct mono now)
 	for (int n = 0; n < VIP_EVENTS_PER_WAKEUP && vipaddr_event(v->addrs, &e); n++) {
 		switch (e.kind) {
 		case VIPADDR_ADDED:
-			on_added(v, &e.entry);
+			on_added(v, &e.entry, now);
 			break;
 		case VIPADDR_REMOVED:
 			on_removed(v, &e.entry, now);

@@ -28,6 +28,9 @@ struct vip_slot {
 		/* Another program's unusable copy, which blocks ours. Its prefix is 0 if there is none. */
 		failed;
 	char warning[192];
+	bool has_own;	  /* the interface has had an address of its own, in this family */
+	bool is_source;	  /* the VIP was added as the interface's source address */
+	bool needs_route; /* no local address brings a route to the VIP's network */
 
 	unsigned announce_step; /* announcements sent */
 	struct mono announce_at;

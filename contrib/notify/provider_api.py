@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NoReturn
 
 SETTINGS = os.environ.get("AEGISLB_NOTIFY_CONF", "/etc/aegislb/notify.conf")
-RUN_S = 9.0  # aegislb kills the program after 10 s
+RUN_S = 9.0  # aegislb kills the program after 10 s, and runs it again after a failure
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 

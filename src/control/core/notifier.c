@@ -3,6 +3,7 @@
 #include "control/core/notifier.h"
 
 #include "base/list.h"
+#include "base/mono.h"
 #include "control/core/spawn.h"
 #include "control/core/timeval.h"
 #include "log/log.h"
@@ -13,29 +14,38 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 extern char **environ;
+
+/* The longest pause stays within Hetzner Robot's hourly request limit. */
+enum { RETRY_FIRST_MS = 2000, RETRY_MAX_MS = 120000 };
 
 /* One event, as environment variables. */
 struct change {
 	struct list node;
 	char *vars[NOTIFIER_VARS_MAX + 5]; /* NULL-terminated; the event type comes first */
 	size_t n;
+	bool repeats; /* a `taken` event that is still current */
+	uint32_t pause_ms;
+	struct mono due;
+	char failure[64]; /* of its last run */
 };
 
 struct notifier {
 	struct event_base *base;
 	const char *program, *node_name, *cluster;
-	struct list vips; /* queued VIP events, which take priority */
+	struct list vips;   /* queued VIP events, which take priority */
+	struct list failed; /* `taken` events that wait for a retry */
 	struct list waiting;
 	uint64_t dropped;
 	/* the current run; none if pid is 0 */
 	struct change *running;
 	pid_t pid;
 	int pidfd;
-	struct event *ended, *limit;
+	struct event *ended, *limit, *retry;
 };
 
 static void start_next(struct notifier *n);
@@ -106,18 +116,30 @@ static bool is_outdated(const struct change *c, const struct change *by)
 	       !(is_state(c, "dropped") && is_state(by, "moved"));
 }
 
+/* Removes the events that `by` supersedes, or all `taken` events if it is NULL. */
+static void drop_outdated(struct notifier *n, const struct change *by)
+{
+	struct list *lists[] = {&n->vips, &n->failed};
+
+	for (size_t i = 0; i < 2; i++)
+		list_for_each_safe (it, lists[i]) {
+			struct change *old = container_of(it, struct change, node);
+
+			if (by ? !is_outdated(old, by) : !old->repeats)
+				continue;
+			list_del(&old->node);
+			change_free(old);
+		}
+	if (n->running && (!by || is_outdated(n->running, by)))
+		n->running->repeats = false;
+}
+
 /* VIP events are never dropped for lack of space, or a provider's address could stay on a dead
  * node. Superseded events are removed, because they would take the VIP from its current owner. */
 static void add_vip(struct notifier *n, struct change *c)
 {
-	list_for_each_safe (it, &n->vips) {
-		struct change *old = container_of(it, struct change, node);
-
-		if (!is_outdated(old, c))
-			continue;
-		list_del(&old->node);
-		change_free(old);
-	}
+	drop_outdated(n, c);
+	c->repeats = is_state(c, "taken");
 	list_add_tail(&n->vips, &c->node);
 }
 
@@ -172,6 +194,48 @@ static void end_run(struct notifier *n)
 	n->running = NULL;
 }
 
+/* Queues the failed events that are due, and sets the timer for the others. */
+static void queue_retries(struct notifier *n)
+{
+	struct mono now = mono_now(), next = MONO_NEVER;
+	struct timeval wait;
+
+	list_for_each_safe (it, &n->failed) {
+		struct change *c = container_of(it, struct change, node);
+
+		if (mono_reached(now, c->due)) {
+			list_del(&c->node);
+			list_add_tail(&n->vips, &c->node);
+		} else if (c->due.us < next.us) {
+			next = c->due;
+		}
+	}
+	wait = timeval_of_us(mono_diff_us(now, next));
+	if (!list_is_empty(&n->failed))
+		evtimer_add(n->retry, &wait);
+}
+
+static void on_retry(evutil_socket_t fd, short what, void *arg)
+{
+	(void)fd;
+	(void)what;
+	start_next(arg);
+}
+
+/* Call before end_run(). `number` completes the description. */
+static void repeat_later(struct notifier *n, const char *failure, int number)
+{
+	struct change *c = n->running;
+
+	if (!c->repeats || !n->program)
+		return;
+	snprintf(c->failure, sizeof(c->failure), "%s %d", failure, number);
+	c->pause_ms = c->pause_ms ? MIN(c->pause_ms * 3 / 2, RETRY_MAX_MS) : RETRY_FIRST_MS;
+	c->due = mono_add_ms(mono_now(), c->pause_ms);
+	list_add_tail(&n->failed, &c->node);
+	n->running = NULL;
+}
+
 /* A reload may have removed the program while it was running. */
 static const char *name_of(const struct notifier *n)
 {
@@ -193,6 +257,10 @@ static void on_ended(evutil_socket_t fd, short what, void *arg)
 	else if (WEXITSTATUS(status) != 0)
 		log_warning("notify", "%s exited with status %d (%s)", name_of(n),
 			WEXITSTATUS(status), n->running->vars[0]);
+	if (WIFSIGNALED(status))
+		repeat_later(n, "timed out or was killed, by signal", WTERMSIG(status));
+	else if (status != 0)
+		repeat_later(n, "exited with status", WEXITSTATUS(status));
 	end_run(n);
 	start_next(n);
 }
@@ -230,6 +298,7 @@ static void run(struct notifier *n, struct change *c)
 	if (error) {
 		log_error("notify", "%s cannot be run: %s (%s)", n->program, strerror(error),
 			c->vars[0]);
+		repeat_later(n, "cannot be run: error", error);
 		end_run(n);
 		return;
 	}
@@ -240,17 +309,20 @@ static void run(struct notifier *n, struct change *c)
 		"notify", "%s cannot be watched: %s (%s)", n->program, strerror(errno), c->vars[0]);
 	kill(-n->pid, SIGKILL);
 	waitpid(n->pid, NULL, 0);
+	repeat_later(n, "was killed by signal", SIGKILL);
 	end_run(n);
 }
 
 static void start_next(struct notifier *n)
 {
+	queue_retries(n);
 	while (!n->running && count_waiting(n) > 0) {
 		struct list *from = list_is_empty(&n->vips) ? &n->waiting : &n->vips;
 		struct change *c = container_of(from->next, struct change, node);
 
 		list_del(&c->node);
 		run(n, c);
+		queue_retries(n);
 	}
 }
 
@@ -288,6 +360,7 @@ static void drop(struct list *changes)
 static void drop_waiting(struct notifier *n)
 {
 	drop(&n->vips);
+	drop(&n->failed);
 	drop(&n->waiting);
 }
 
@@ -298,6 +371,26 @@ void notifier_set_program(struct notifier *n, const char *program)
 	n->program = program;
 	if (!program)
 		drop_waiting(n);
+}
+
+static bool is_pending(const struct change *c, const char *vip)
+{
+	return c && c->repeats && strcmp(value_of(c, "AEGISLB_VIP"), vip) == 0;
+}
+
+const char *notifier_pending(const struct notifier *n, const char *vip)
+{
+	for (size_t i = 0; n && i < 2; i++)
+		list_for_each (it, (i == 0 ? &n->failed : &n->vips))
+			if (is_pending(container_of(it, struct change, node), vip))
+				return container_of(it, struct change, node)->failure;
+	return n && is_pending(n->running, vip) ? n->running->failure : NULL;
+}
+
+void notifier_hand_over(struct notifier *n)
+{
+	if (n)
+		drop_outdated(n, NULL);
 }
 
 uint64_t notifier_dropped(const struct notifier *n)
@@ -322,10 +415,14 @@ struct notifier *notifier_new(
 		.pidfd = -1,
 	};
 	list_init(&n->vips);
+	list_init(&n->failed);
 	list_init(&n->waiting);
 	n->limit = evtimer_new(base, on_limit, n);
-	if (n->limit)
+	n->retry = evtimer_new(base, on_retry, n);
+	if (n->limit && n->retry)
 		return n;
+	drop_event(&n->limit);
+	drop_event(&n->retry);
 	free(n);
 	return NULL;
 }
@@ -354,5 +451,6 @@ void notifier_free(struct notifier *n)
 	drop_waiting(n);
 	end_run(n);
 	event_free(n->limit);
+	event_free(n->retry);
 	free(n);
 }

@@ -5,7 +5,8 @@
  *
  * Events beyond NOTIFIER_QUEUE_MAX are dropped and counted. VIP events go first and are never
  * dropped, but a newer one replaces a queued one for the same VIP. A run is killed after
- * NOTIFIER_RUN_MS. Failures are logged. */
+ * NOTIFIER_RUN_MS. Failures are logged. A failed `taken` event is repeated, with growing pauses,
+ * until it succeeds or a newer event for that VIP arrives. */
 #ifndef CONTROL_CORE_NOTIFIER_H
 #define CONTROL_CORE_NOTIFIER_H
 
@@ -38,6 +39,13 @@ void notifier_free(struct notifier *n);
 
 /* Queues a copy of the event. `vars` ends with a NULL name. `n` may be NULL. */
 void notifier_add(struct notifier *n, const char *event, const struct notifier_var *vars);
+
+/* Returns NULL unless a `taken` event for this VIP has yet to succeed. Otherwise describes its last
+ * failure, or returns "" before the first. `n` may be NULL. */
+const char *notifier_pending(const struct notifier *n, const char *vip);
+
+/* Gives up all `taken` events, because a new process now holds the VIPs. `n` may be NULL. */
+void notifier_hand_over(struct notifier *n);
 
 uint64_t notifier_dropped(const struct notifier *n);
 

@@ -42,6 +42,11 @@ static void notify(struct vip *v, const struct vip_slot *s, const char *state, c
 	notifier_add(v->deps.notifier, "vip", vars);
 }
 
+void vip_notify_taken(struct vip *v, const struct vip_slot *s, enum elect_cause cause)
+{
+	notify(v, s, "taken", v->deps.process->config->node, cause);
+}
+
 /* Publishes VIP ownership for nodes without VIPs, as many as fit in one record. */
 void vip_publish(struct vip *v)
 {
@@ -67,7 +72,7 @@ static void on_hold(struct vip *v, const struct elect_event *e, struct mono now)
 	if (!ok)
 		return;
 	s->taken++;
-	notify(v, s, "taken", v->deps.process->config->node, e->cause);
+	vip_notify_taken(v, s, e->cause);
 	if (e->node != 0 && e->node != cluster_self(v->deps.cluster)) {
 		const char *from = name_of(v, e->node);
 

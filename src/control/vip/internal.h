@@ -164,6 +164,9 @@ void vip_execute(struct vip *v, const struct elect_event *e, struct mono now);
 /* Reports a failure to all waiters of vip_move(). */
 void vip_fail_moves(struct vip *v, const char *why);
 
+/* Tells the notify program that this node holds the VIP. */
+void vip_notify_taken(struct vip *v, const struct vip_slot *s, enum elect_cause cause);
+
 /* Logs the release of a VIP to `node`, which is 0 without a successor. */
 void vip_log_released(struct vip *v, struct vip_slot *s, uint64_t node, enum elect_cause cause);
 

@@ -8,13 +8,17 @@
 #include "control/core/timeval.h"
 #include "log/log.h"
 
+#include <errno.h>
 #include <event2/event.h>
 #include <event2/event_struct.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+enum { OUTPUT_MAX = 160, PIPE_BYTES = 65536 };
 
 struct track {
 	struct list node;
@@ -25,7 +29,7 @@ struct track {
 	bool passing;
 	bool decided;	 /* false: the next result sets the state, whatever rise and fall are */
 	unsigned streak; /* consecutive results that contradict the state */
-	char failure[160];
+	char failure[160 + OUTPUT_MAX];
 	int spawn_error;
 
 	pid_t pid; /* 0: not running */
@@ -33,6 +37,12 @@ struct track {
 	bool killed;
 	struct event timer; /* the timeout while running, or else the next run */
 	struct event exited;
+
+	/* All runs share one pipe, so a process that a command leaves behind gets no SIGPIPE. */
+	int pipe[2];
+	struct event readable;
+	char output[OUTPUT_MAX]; /* the end of this run's output, as one line of printable ASCII */
+	size_t n_output;
 
 	char name[CONFIG_NAME_MAX + 1];
 	char command[];
@@ -45,9 +55,37 @@ static void arm(struct track *k, uint64_t ms)
 	evtimer_add(&k->timer, &wait);
 }
 
+static void read_output(struct track *k)
+{
+	unsigned char bytes[PIPE_BYTES];
+	ssize_t n = read(k->pipe[0], bytes, sizeof(bytes));
+
+	for (ssize_t i = n > 4 * OUTPUT_MAX ? n - 4 * OUTPUT_MAX : 0; i < n; i++) {
+		char c = bytes[i] <= ' ' ? ' ' : bytes[i] > '~' ? '?' : (char)bytes[i];
+
+		if (c == ' ' && (k->n_output == 0 || k->output[k->n_output - 1] == ' '))
+			continue;
+		if (k->n_output == OUTPUT_MAX)
+			memmove(k->output, k->output + 1, --k->n_output);
+		k->output[k->n_output++] = c;
+	}
+}
+
+static void on_readable(evutil_socket_t fd, short what, void *arg)
+{
+	(void)fd;
+	(void)what;
+	read_output(arg);
+}
+
 static void set_failure(struct track *k, const char *cause)
 {
-	snprintf(k->failure, sizeof(k->failure), "tracked command %s %s", k->name, cause);
+	int n;
+
+	read_output(k);
+	n = (int)k->n_output - (k->n_output > 0 && k->output[k->n_output - 1] == ' ');
+	snprintf(k->failure, sizeof(k->failure), "tracked command %s %s%s%.*s%s", k->name, cause,
+		n > 0 ? " (output: " : "", n, k->output, n > 0 ? ")" : "");
 }
 
 /* Counts one result. `cause` is NULL for a success. */
@@ -114,8 +152,11 @@ static void run(struct track *k)
 {
 	char *const argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, k->command, NULL};
 	pid_t pid;
-	int error = spawn_detached(argv, environ, &pid);
+	int error;
 
+	read_output(k);
+	k->n_output = 0;
+	error = spawn_with_output(argv, environ, k->pipe[1], &pid);
 	if (error && error != k->spawn_error)
 		log_error("vip", "cannot run tracked command %s: %s", k->name, strerror(error));
 	k->spawn_error = error;
@@ -136,6 +177,9 @@ static void track_free(struct track *k)
 	if (k->pid)
 		kill(-k->pid, SIGKILL);
 	unwatch(k);
+	event_del(&k->readable);
+	close(k->pipe[0]);
+	close(k->pipe[1]);
 	evtimer_del(&k->timer);
 	list_del(&k->node);
 	free(k);
@@ -165,8 +209,13 @@ static struct track *track_new(struct tracks *t, const char *command, bool passi
 	size_t size = strlen(command) + 1;
 	struct track *k = calloc(1, sizeof(*k) + size);
 
-	if (!k)
+	if (!k || pipe2(k->pipe, O_CLOEXEC) < 0) {
+		free(k);
 		return NULL;
+	}
+	fcntl(k->pipe[0], F_SETFL, O_NONBLOCK);
+	event_assign(&k->readable, t->base, k->pipe[0], EV_READ | EV_PERSIST, on_readable, k);
+	event_add(&k->readable, NULL);
 	k->owner = t;
 	k->passing = k->decided = passing;
 	k->pidfd = -1;
@@ -213,7 +262,8 @@ void tracks_configure(
 		if (k)
 			apply(k, &conf[i]);
 		else
-			log_error("vip", "out of memory: command %s is not tracked", conf[i].name);
+			log_error("vip", "command %s is not tracked: %s", conf[i].name,
+				strerror(errno));
 	}
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/bug.h"
 #include "control/cluster/cluster.h"
+#include "control/core/notifier.h"
 #include "control/core/process.h"
 #include "control/vip/internal.h"
 #include "control/workers/workers.h"
@@ -327,6 +328,7 @@ void vip_hand_over(struct vip *v)
 		v->slots[i].held = false;
 	}
 	tracks_release(&v->tracks);
+	notifier_hand_over(v->deps.notifier);
 	v->handed_over = true;
 	evtimer_del(v->timer);
 	vip_fail_moves(v, "an upgrade interrupted the command, try again");

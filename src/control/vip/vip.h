@@ -40,7 +40,7 @@ struct vip_deps {
  * and only on a node with VIPs. Returns NULL on failure. */
 struct vip *vip_new(const struct vip_deps *deps, char *why, size_t why_size);
 
-enum { VIP_SAVE_MAX = ELECT_HANDOFF_MAX + 2 + 32 * ELECT_VIPS_MAX };
+enum { VIP_SAVE_MAX = ELECT_HANDOFF_MAX + 2 + 32 * ELECT_VIPS_MAX + 4 };
 
 /* Writes the election state for a hot upgrade. Returns its size. */
 size_t vip_save(const struct vip *v, uint8_t ret[VIP_SAVE_MAX]);

@@ -399,3 +399,16 @@ def test_shared_peer_name_that_lists_one_node_gives_no_quorum(towns):
     town.wait_together()
     town.wait_owner()
     first.wait_line("list one name for each node")
+
+
+def test_the_largest_backend_follows_a_change_of_every_name(web):
+    names = [f"n{i}" for i in range(4096)]
+    dns = Dnsmasq(web, "balancer")
+    lb = web.start_balancer(**settings(dns="", health='type = "none";') | dict(
+        servers=",\n".join(f'{{ name = "{name}"; address = "{name}.test:8080"; }}' for name in names)))
+    assert lb.ask("set weight aegis/n7 9").strip() == ""
+    dns.set(**{name: [ONE] for name in names} | {"n7": [ONE, TWO]})
+    wait_until(lambda: lb.log().count(" is UP: new address") == len(names), 100, "every server to get its address")
+    weights = servers(lb, "weight")
+    assert len(weights) == len(names) + 1
+    assert {name for name, weight in weights.items() if weight == "9"} == {f"n7@{ONE}", f"n7@{TWO}"}

@@ -15,7 +15,8 @@ enum {
 	RETRY_MAX_MS = 5000,
 	NEGATIVES_TO_DROP = 3, /* a nameserver that is restarting may briefly deny a name */
 	PREFETCH_VALID_MS = 2 * DNS_WAIT_MS,
-	COMBINE_MS = 10,
+	COMBINE_US = 10000,
+	PAUSE_US_PER_NAME = 100, /* between two tasks that visit every name */
 };
 
 const double dns_time_bounds[DNS_TIME_BOUNDS] = {0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5};
@@ -100,7 +101,7 @@ static void set_timer(struct event *timer, uint64_t us)
 static void report_change(struct resolver *r)
 {
 	if (!evtimer_pending(r->changed, NULL))
-		set_timer(r->changed, COMBINE_MS * 1000);
+		set_timer(r->changed, COMBINE_US + PAUSE_US_PER_NAME * (uint64_t)r->n);
 }
 
 static void on_changed(evutil_socket_t fd, short what, void *arg)
@@ -207,27 +208,42 @@ static void start_lookup(struct dns_entry *e, const struct config_dns *conf)
 	r->running += e->lookup != NULL;
 }
 
-/* Starts at most one lookup per loop iteration, because each reads files. */
+static bool is_idle(const struct dns_entry *e)
+{
+	return e->active && !e->lookup;
+}
+
+/* Continues the pass over the table. Starts at most one lookup per loop iteration, because each
+ * reads files. */
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct resolver *r = arg;
-	struct dns_entry *next = NULL;
-	uint64_t wait_us;
+	struct mono now = mono_now(), next = {UINT64_MAX};
 
 	(void)fd;
 	(void)what;
-	for (size_t i = 0; i < r->n; i++) {
-		struct dns_entry *e = r->entries[i];
-
-		if (e->active && !e->lookup && (!next || e->state.due.us < next->state.due.us))
-			next = e;
-	}
-	if (!next || r->running >= RUNNING_MAX)
+	if (r->running >= RUNNING_MAX)
 		return;
-	wait_us = mono_diff_us(mono_now(), next->state.due);
-	if (wait_us == 0)
-		start_lookup(next, &r->deps.process->config->dns);
-	set_timer(r->timer, wait_us);
+	if (!mono_reached(now, r->next_pass)) {
+		set_timer(r->timer, mono_diff_us(now, r->next_pass));
+		return;
+	}
+	while (r->cursor < r->n) {
+		struct dns_entry *e = r->entries[r->cursor++];
+
+		if (is_idle(e) && mono_reached(now, e->state.due)) {
+			start_lookup(e, &r->deps.process->config->dns);
+			set_timer(r->timer, 0);
+			return;
+		}
+	}
+	r->cursor = 0;
+	r->next_pass.us = now.us + PAUSE_US_PER_NAME * (uint64_t)r->n;
+	for (size_t i = 0; i < r->n; i++)
+		if (is_idle(r->entries[i]) && r->entries[i]->state.due.us < next.us)
+			next = r->entries[i]->state.due;
+	if (next.us != UINT64_MAX)
+		set_timer(r->timer, mono_diff_us(now, next));
 }
 
 void resolver_refresh(struct resolver *r, const char *name)

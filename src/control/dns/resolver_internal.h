@@ -18,6 +18,8 @@ struct resolver {
 	struct resolver_deps deps;
 	struct dns_entry **entries; /* sorted by name */
 	size_t n, running;
+	size_t cursor;	       /* of the pass that looks for due entries */
+	struct mono next_pass; /* the earliest start of the next one */
 	struct event *timer;   /* starts the lookups that are due */
 	struct event *changed; /* combines changes that arrive together */
 	struct dns_stats stats;

@@ -299,6 +299,18 @@ static void set_attribute(struct overrides *t, struct server *s, enum server_att
 	}
 }
 
+/* Most servers have no override. This is much cheaper than lookup(). */
+static bool is_recorded(
+	const struct overrides *t, enum server_attr attr, const char *backend, const char *name)
+{
+	char key[SERVER_KEY_MAX + 1];
+	struct cluster_item item;
+
+	return server_key_format(attr, backend, name, key) &&
+	       (override_entry_find(t, key) || cluster_item_find(t->deps.cluster,
+						       CLUSTER_ITEM_SERVER, span_str(key), &item));
+}
+
 /* Copies the override that is in effect under one name. Returns false if there is none. */
 static bool find_override(struct overrides *t, enum server_attr attr, const struct backend *b,
 	const char *name, char value[SERVER_VALUE_MAX], char why[96])
@@ -306,7 +318,8 @@ static bool find_override(struct overrides *t, enum server_attr attr, const stru
 	struct lookup l;
 
 	value[0] = '\0';
-	if (lookup(t, attr, b->conf->name, name, &l) && (l.entry || l.item.stamp != 0))
+	if (is_recorded(t, attr, b->conf->name, name) && lookup(t, attr, b->conf->name, name, &l) &&
+		(l.entry || l.item.stamp != 0))
 		snprintf(value, SERVER_VALUE_MAX, "%s", resolve_value(t, &l, why));
 	return value[0] != '\0';
 }
@@ -315,9 +328,9 @@ static bool find_override(struct overrides *t, enum server_attr attr, const stru
 static void apply_resolved(struct overrides *t, enum server_attr attr, struct backend *b,
 	const char *name, const char *who)
 {
-	for (size_t i = 0; i < b->n_servers; i++) {
+	for (struct server_range r = servers_named(b, name); r.begin < r.end; r.begin++) {
 		char own[SERVER_ADDRESS_NAME_MAX], value[SERVER_VALUE_MAX], why[96] = "by DNS";
-		struct server *s = b->servers[i];
+		struct server *s = b->by_name[r.begin];
 
 		if (!server_has_name(s, name))
 			continue;

@@ -111,10 +111,7 @@ struct servers_next *servers_prepare(
 
 static bool is_present(const struct servers *s, const struct backend *b)
 {
-	for (size_t i = 0; i < s->n_backends; i++)
-		if (s->backends[i] == b)
-			return true;
-	return false;
+	return b->index < s->n_backends && s->backends[b->index] == b;
 }
 
 void servers_roll_back(struct servers *s, struct servers_next *next)
@@ -183,6 +180,13 @@ static bool is_surplus(const struct server *srv, const struct config_server *con
 	       servers_find(srv->backend, conf->name) != srv;
 }
 
+static void mark_configured(struct backend *b, const struct config_server *conf)
+{
+	for (struct server_range r = servers_named(b, conf->name); r.begin < r.end; r.begin++)
+		if (strcmp(b->by_name[r.begin]->initial.name, conf->name) == 0)
+			b->by_name[r.begin]->next_conf = conf;
+}
+
 static void commit_backend(
 	struct servers *s, struct backend *b, const struct generation *g, unsigned i)
 {
@@ -191,10 +195,14 @@ static void commit_backend(
 	b->index = i;
 	b->slot = g->backend_slots[i];
 	b->conf = conf;
+	for (size_t k = 0; k < conf->n_servers; k++)
+		mark_configured(b, &conf->servers[k]);
 	for (size_t k = b->n_servers; k-- > 0;) {
 		struct server *srv = b->servers[k];
-		const struct config_server *of_file = in_file(conf, srv->initial.name);
+		const struct config_server *of_file = srv->next_conf;
+		bool was_runtime = srv->runtime;
 
+		srv->next_conf = NULL;
 		if (of_file ? is_surplus(srv, of_file) : !srv->runtime) {
 			servers_remove(s, srv, before->on_removed, by);
 			continue;
@@ -203,17 +211,15 @@ static void commit_backend(
 		take_health(s, srv, &conf->health);
 		if (of_file)
 			take_values(s, srv, of_file);
-		if (of_file && !in_file(before, of_file->name)) /* as after a restart */
+		if (of_file && was_runtime && !in_file(before, of_file->name)) /* as at a restart */
 			servers_set_admin(s, srv, SERVER_READY, by);
 	}
 }
 
+/* Needs the indexes that commit_backend() sets. */
 static bool stays(const struct servers_next *next, const struct backend *b)
 {
-	for (size_t i = 0; i < next->n_backends; i++)
-		if (next->backends[i] == b)
-			return true;
-	return false;
+	return b->index < next->n_backends && next->backends[b->index] == b;
 }
 
 static void drop_backend(struct servers *s, struct backend *b)

@@ -161,9 +161,12 @@ static struct server *add_server(struct servers *s, struct backend *b,
 
 static struct server *find_at(const struct backend *b, const char *name, const struct addr *a)
 {
-	for (size_t i = 0; i < b->n_servers; i++)
-		if (addr_eq(&b->servers[i]->addr, a) && server_has_name(b->servers[i], name))
-			return b->servers[i];
+	for (struct server_range r = servers_named(b, name); r.begin < r.end; r.begin++) {
+		struct server *srv = b->by_name[r.begin];
+
+		if (addr_eq(&srv->addr, a) && server_has_name(srv, name))
+			return srv;
+	}
 	return NULL;
 }
 
@@ -182,8 +185,8 @@ static struct server *remove_obsolete(struct servers *s, struct backend *b, cons
 	struct server *first = servers_find(b, name);
 	bool some_stay = false;
 
-	for (size_t i = b->n_servers; i-- > 0;) {
-		struct server *srv = b->servers[i];
+	for (struct server_range r = servers_named(b, name); r.end-- > r.begin;) {
+		struct server *srv = b->by_name[r.end];
 
 		if (!server_has_name(srv, name))
 			continue;

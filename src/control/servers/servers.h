@@ -105,7 +105,8 @@ struct server {
 	 * in times_down. */
 	uint64_t checks_failed, checks_passed, times_down;
 	uint64_t checks_by_status[CHECK_STATUSES]; /* counts every check */
-	void *check; /* private to health/checks.c; NULL if unchecked */
+	void *check;			       /* private to health/checks.c; NULL if unchecked */
+	const struct config_server *next_conf; /* private to reload.c; NULL outside a commit */
 };
 
 struct backend {
@@ -113,6 +114,7 @@ struct backend {
 	uint16_t slot;
 	const struct config_backend *conf;
 	struct server **servers; /* sorted by number */
+	struct server **by_name; /* the same servers; see servers_named() */
 	size_t n_servers;
 	unsigned next_number;
 	bool failing_open;		     /* no server is usable, so down servers are tried */
@@ -164,6 +166,13 @@ size_t servers_backends(const struct servers *s);
 struct backend *servers_backend(const struct servers *s, size_t index);
 struct backend *servers_find_backend(const struct servers *s, const char *name);
 struct server *servers_find(const struct backend *b, const char *name);
+
+/* Returns the part of b->by_name with the servers whose names equal `name` up to any "@", sorted by
+ * number. No other server has that name. */
+struct server_range {
+	size_t begin, end;
+};
+struct server_range servers_named(const struct backend *b, const char *name);
 
 /* Returns an exclusive upper bound of all ids assigned so far. */
 uint32_t servers_ids(const struct servers *s);

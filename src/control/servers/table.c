@@ -65,6 +65,43 @@ void server_table_tick(struct servers *s)
 		s->resting[i].passed = true;
 }
 
+/* --- the index by name --- */
+
+/* DNS renames a server only after the "@", so its position in the index never changes. */
+static int compare_names(const char *a, const char *b)
+{
+	for (; *a == *b && *a && *a != '@'; a++)
+		b++;
+	return (*a == '@' ? 0 : *a) - (*b == '@' ? 0 : *b);
+}
+
+struct server_range servers_named(const struct backend *b, const char *name)
+{
+	struct server_range r = {0, b->n_servers};
+
+	while (r.begin < r.end) {
+		size_t middle = (r.begin + r.end) / 2;
+
+		if (compare_names(b->by_name[middle]->name, name) < 0)
+			r.begin = middle + 1;
+		else
+			r.end = middle;
+	}
+	while (r.end < b->n_servers && compare_names(b->by_name[r.end]->name, name) == 0)
+		r.end++;
+	return r;
+}
+
+/* Removes a server that is before the position `end`. */
+static void remove_from(struct server **array, size_t n, const struct server *srv, size_t end)
+{
+	size_t i = end - 1;
+
+	while (array[i] != srv)
+		i--;
+	memmove(&array[i], &array[i + 1], (n - 1 - i) * sizeof(struct server *));
+}
+
 /* --- servers --- */
 
 static int at_least_one(unsigned n)
@@ -90,13 +127,14 @@ static void fill(struct server *srv, const struct backend *b, const struct confi
 
 bool server_table_reserve(struct backend *b, size_t more)
 {
-	struct server **servers =
-		realloc(b->servers, (b->n_servers + more + 1) * sizeof(struct server *));
+	size_t size = (b->n_servers + more + 1) * sizeof(struct server *);
+	struct server **servers = realloc(b->servers, size), **by_name = realloc(b->by_name, size);
 
-	if (!servers)
-		return false;
-	b->servers = servers;
-	return true;
+	if (servers)
+		b->servers = servers;
+	if (by_name)
+		b->by_name = by_name;
+	return servers && by_name;
 }
 
 enum servers_error server_table_make(
@@ -125,7 +163,11 @@ enum servers_error server_table_make(
 void server_table_attach(struct servers *s, struct server *srv)
 {
 	struct backend *b = srv->backend;
+	size_t at = servers_named(b, srv->name).end;
 
+	memmove(&b->by_name[at + 1], &b->by_name[at],
+		(b->n_servers - at) * sizeof(struct server *));
+	b->by_name[at] = srv;
 	srv->number = b->next_number++;
 	b->servers[b->n_servers++] = srv;
 	s->by_id[srv->id] = srv;
@@ -158,13 +200,13 @@ enum servers_error server_table_add(
 void server_table_remove(struct servers *s, struct server *srv)
 {
 	struct backend *b = srv->backend;
-	size_t i = 0;
+	size_t end = servers_named(b, srv->name).end;
 
 	if (s->hooks.deleted)
 		s->hooks.deleted(s->hooks.arg, srv);
-	while (b->servers[i] != srv)
-		i++;
-	memmove(&b->servers[i], &b->servers[i + 1], (--b->n_servers - i) * sizeof(struct server *));
+	remove_from(b->servers, b->n_servers, srv, b->n_servers);
+	remove_from(b->by_name, b->n_servers, srv, end);
+	b->n_servers--;
 	s->by_id[srv->id] = NULL;
 	retire_id(s, srv, false);
 	free(srv);
@@ -179,6 +221,7 @@ void server_table_backend_free(struct backend *b)
 	for (size_t i = 0; i < b->n_servers; i++)
 		free(b->servers[i]);
 	free(b->servers);
+	free(b->by_name);
 	free(b);
 }
 
@@ -293,9 +336,9 @@ struct backend *servers_find_backend(const struct servers *s, const char *name)
 
 struct server *servers_find(const struct backend *b, const char *name)
 {
-	for (size_t i = 0; i < b->n_servers; i++)
-		if (server_has_name(b->servers[i], name))
-			return b->servers[i];
+	for (struct server_range r = servers_named(b, name); r.begin < r.end; r.begin++)
+		if (server_has_name(b->by_name[r.begin], name))
+			return b->by_name[r.begin];
 	return NULL;
 }
 

@@ -409,3 +409,22 @@ Test(server_reload, without_memory_it_is_refused_at_every_step)
 	generation_free(g);
 	expect_unchanged();
 }
+
+Test(server_reload, a_lookup_visits_only_the_servers_of_its_name)
+{
+	static const char *const names[] = {"a", "a-1", "ab", "c"};
+	static struct file next;
+	const struct backend *b;
+
+	say(&next, "aegis", "ab c a");
+	take_up(&next);
+	b = servers_find_backend(all, "aegis");
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+		struct server_range r = servers_named(b, names[i]);
+
+		cr_assert(eq(sz, r.end - r.begin, i != 1));
+		cr_assert(i == 1 || strcmp(b->by_name[r.begin]->name, names[i]) == 0);
+	}
+	cr_assert_null(servers_find(b, "b"));
+	cr_assert(eq(sz, servers_named(b, "a@192.0.2.1").end, 1));
+}

@@ -11,6 +11,10 @@
 
 enum { EXPANSIONS_MAX = 10000, EXPANDED_BYTES_MAX = 1 << 20 };
 
+/* libconfig compares each key with all earlier keys of its group. No valid group comes near the
+ * first limit. The second lets each of 10,000 included files continue three top-level lists. */
+enum { GROUP_KEYS_MAX = 256, REPEATED_KEYS_MAX = 30000 };
+
 static void emit(struct config_scanner *s, const char *p, size_t n)
 {
 	config_buffer_append(&s->code->text, p, n);
@@ -271,6 +275,18 @@ static void mark_repeated_key(struct config_scanner *s)
 	emit(s, mark, strlen(mark));
 }
 
+static void count_key(struct config_scanner *s)
+{
+	size_t n = s->nesting > 0 ? ++s->brackets[s->nesting - 1].n_keys : s->top_keys.used;
+
+	s->n_top_keys += s->nesting == 0;
+	if (n <= GROUP_KEYS_MAX && s->n_top_keys <= GROUP_KEYS_MAX + REPEATED_KEYS_MAX)
+		return;
+	config_errors_add(s->errors, CONFIG_ERROR, s->at,
+		"%s: too many keys in one group; the limit is %d", s->key, GROUP_KEYS_MAX);
+	s->stopped = true;
+}
+
 static const char *scan_word(struct config_scanner *s, const char *p)
 {
 	size_t n = 0;
@@ -292,6 +308,8 @@ static const char *scan_word(struct config_scanner *s, const char *p)
 		s->key_order = s->at.order;
 		if (s->nesting == 0)
 			mark_repeated_key(s);
+		if (!in_list(s))
+			count_key(s);
 	}
 	return p + n;
 }
@@ -311,7 +329,7 @@ static void open_bracket(struct config_scanner *s, char c)
 		return;
 	}
 	begin_value(s);
-	s->brackets[s->nesting++] = (struct config_bracket){c, s->at};
+	s->brackets[s->nesting++] = (struct config_bracket){c, s->at, 0};
 	emit(s, c == '{' ? "{" : "(", 1);
 	end_token(s, CONFIG_TOKEN_OTHER);
 }

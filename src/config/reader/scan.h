@@ -44,6 +44,7 @@ enum config_token {
 struct config_bracket {
 	char opening;
 	struct config_place at;
+	unsigned n_keys;
 };
 
 /* Set code, errors, top_keys.arena and expands, and leave the rest zero. */
@@ -63,6 +64,7 @@ struct config_scanner {
 	unsigned key_order;
 	struct config_bracket brackets[CONFIG_NESTING_MAX];
 	unsigned nesting;
+	unsigned n_top_keys; /* including the repeated ones */
 	size_t previous_end; /* of the latest string or variable in the output */
 	size_t n_expansions, expanded_bytes;
 };

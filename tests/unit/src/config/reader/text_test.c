@@ -165,6 +165,39 @@ Test(config_text, nesting_is_bounded)
 	case_errors(text, "t.conf:1: brackets are nested more than 32 deep");
 }
 
+/* Returns `n` lines with a key each, between two strings. */
+static const char *with_keys(const char *before, int n, const char *after)
+{
+	static char text[1 << 18];
+	char *end = stpcpy(text, before);
+
+	for (int i = 1; i <= n; i++)
+		end += snprintf(end, 16, "k%d = 1;\n", i);
+	stpcpy(end, after);
+	return text;
+}
+
+Test(config_text, too_many_keys_are_refused_before_parsing)
+{
+	static const char error[] =
+		"t.conf:257: k257: too many keys in one group; the limit is 256";
+
+	case_errors(with_keys("", 20000, ""), error);
+	case_errors(with_keys("log = { ", 20000, "};"), error);
+	case_errors(with_keys("listeners = ( { routes = ( { ", 20000, "} ); } );"), error);
+}
+
+Test(config_text, lists_continued_in_many_files_are_not_too_many_keys)
+{
+	char name[32];
+
+	for (int i = 0; i < 300; i++) {
+		snprintf(name, sizeof(name), "%d.part", i);
+		case_file(name, FINE);
+	}
+	case_errors(FINE "@include \"*.part\"\n", "");
+}
+
 Test(config_text, numbers_keep_their_value_beyond_32_bits)
 {
 	case_errors("workers = 4294967297;\n" FINE,

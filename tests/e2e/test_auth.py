@@ -94,7 +94,7 @@ def test_file_is_taken_up_when_it_changes(guarded):
 def test_reload_takes_up_the_file_at_once(guarded):
     assert guarded.ask("/private", "-u", "bob:secret") == "200"
     guarded.write(f"alice:{hash_of('secret', 'bcrypt')}\n")
-    assert "rror" not in guarded.balancer.ask("reload")
+    assert guarded.balancer.ask("reload").strip() == ""
     assert guarded.ask("/private", "-u", "bob:secret") == "401"
     assert guarded.ask("/private", "-u", "alice:secret") == "200"
 

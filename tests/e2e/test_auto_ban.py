@@ -35,7 +35,7 @@ def test_fifth_wrong_password_bans_and_missing_credentials_do_not_count(site):
     assert [login("192.0.2.1", b"wrong%d" % i)["status"] for i in range(4)] == [401] * 4
     assert settle(node) == set()
     assert login("192.0.2.1", b"secret")["status"] == 200
-    node.ask("reload")
+    assert node.ask("reload").strip() == ""
     assert login("192.0.2.1", b"wrong")["status"] == 401
     wait_until(lambda: request("192.0.2.1")["status"] == 403, what="the ban")
     ban = bans(node)["192.0.2.1/32"]
@@ -117,7 +117,7 @@ def test_backend_node_that_sees_only_a_balancer_does_not_ban_it(towns):
     with inside(cluster.town.machine(balancer.name)):
         subprocess.run(["ip", "-batch", "-"], check=True, text=True, input="address add 10.10.10.77/24 dev eth0\n"
                        "route add 10.10.10.12/31 dev eth0 src 10.10.10.77\n")
-    balancer.ask("reload")
+    assert balancer.ask("reload").strip() == ""
 
     def is_ignored():
         cluster.curl("--user", "alice:wrong")
@@ -142,7 +142,7 @@ def test_node_lifts_the_automatic_ban_of_its_own_trusted_proxy(towns):
 def test_memory_is_bounded_with_a_million_sources(site, failures):
     node = start(site, f"{{ auto_ban = {{ failures = {failures}; }}; respond = {{ status = 401; }}; }}")
     node.conf.write_text(node.conf.read_text().replace(f"{node.folder}/access.log", "off"))
-    node.ask("reload")
+    assert node.ask("reload").strip() == ""
     before, sources, size = node.resident_bytes(), 1000000, 1000
     head = "GET / HTTP/1.1\r\nHost: site.test\r\nX-Forwarded-For: 2001:db8:{:x}:{:x}::1\r\n\r\n"
     with socket.create_connection((BALANCER, 80), 60 * SLOW) as s:

@@ -37,7 +37,7 @@ def test_clients_above_the_rate_are_challenged(site):
                                  route("/all", 'requests = 1; per = "1h"; by = "route";')]),
                  'auto_ban = { statuses = [429]; failures = 1; };')
     assert [request("192.0.2.1")["status"] for _ in range(3)] == [200, 200, 429]
-    node.ask("reload")
+    assert node.ask("reload").strip() == ""
     refusal = request("192.0.2.1")
     assert refusal["status"] == 429 and int(refusal["retry-after"]) > 0 and "<" not in refusal["body"]
     page = request("192.0.2.1", headers=HTML)

@@ -103,16 +103,16 @@ def test_a_changed_password_ends_the_session(site):
 
 def test_a_session_survives_a_reload_and_a_hot_upgrade(site):
     node, session = start(site), token()
-    node.ask("reload")
+    assert node.ask("reload").strip() == ""
     assert act(session).status == 200
-    node.ask("upgrade")
+    assert "has taken over" in node.ask("upgrade")
     pid = int(re.search(r"^Pid: (\d+)", node.ask("show info"), re.M)[1])
     assert pid != node.popen.pid
     try:
         assert node.exit_status() == 0
         assert act(session, "ready").status == 200
         node.conf.write_text(re.sub(r"actions = {.*?};", "", node.conf.read_text()))
-        node.ask("reload")
+        assert node.ask("reload").strip() == ""
         assert "Actions are off" in act(session).text
     finally:
         os.kill(pid, signal.SIGTERM)

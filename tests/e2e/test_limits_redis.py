@@ -124,7 +124,7 @@ def test_one_that_wants_a_password_gets_it(site):
     def reload(text):
         secret.write_text(text)
         balancer.conf.write_text(plain.replace("redis = {", f'redis = {{\n@include "{secret}"\n'))
-        assert "rror" not in balancer.ask("reload")
+        assert balancer.ask("reload").strip() == ""
 
     reload('password = "wrong";')
     balancer.wait_log("is away: WRONGPASS ")
@@ -161,9 +161,9 @@ def test_a_reload_follows(site, change):
     assert ask(site, times=11) == ["200"] * 10 + ["429"]
     plain = balancer.conf.read_text()
     balancer.conf.write_text(plain.replace(*change).replace(' on_failure = "deny";', ""))
-    assert "rror" not in balancer.ask("reload")
+    assert balancer.ask("reload").strip() == ""
     assert ask(site, times=11) == ["200"] * 10 + ["429"], "it is counted elsewhere now"
     balancer.conf.write_text(plain)
-    balancer.ask("reload")
+    assert balancer.ask("reload").strip() == ""
     assert ask(site) == ["429"]
     assert " is away" not in balancer.log()

@@ -249,7 +249,7 @@ def test_reload_keeps_connections_only_with_the_same_settings(start, tmp_path, r
     text = configuration({name: WORKING[name]}).replace(CLIENT, f'certificate = "{tmp_path}/own.pem";')
     bed = start(text)
     before = seen_by_nginx(name)
-    assert "rror" not in bed.reload(text)
+    assert bed.reload(text).strip() == ""
     assert seen_by_nginx(name) == before
     install("app")
     bed.reload(text)

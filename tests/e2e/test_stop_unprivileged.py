@@ -57,6 +57,6 @@ def test_reload_restores_a_listener_that_is_still_closing(balancer):
     waiting = connect()
     for text in (original.replace("*:8080", "*:8081"), original):
         balancer.conf.write_text(text)
-        assert "rror" not in balancer.ask("reload")
+        assert balancer.ask("reload").strip() == ""
     wait_until(lambda: is_served(connect()), what="the restored listener")
     assert is_served(waiting)

@@ -27,7 +27,7 @@ def stop(node):
 def test_totals_survive_a_reload_clear_counters_and_a_restart(site):
     node = start(site)
     transfer(30000)
-    node.ask("reload")
+    assert node.ask("reload").strip() == ""
     node.ask("clear counters all")
     transfer(1)
     stop(node)

@@ -27,6 +27,20 @@ groups:
         annotations:
           summary: "{{ $labels.backend }}/{{ $labels.server }} is down on {{ $labels.instance }}"
 
+      # Every fault in `show problems`, with its own severity, except those that another rule covers.
+      - alert: AegislbProblem
+        expr: aegislb_problem{severity!="notice", kind!~"(backend|server)_(down|errors|slow)|certificate"}
+        for: 2m
+        annotations:
+          summary: "{{ $labels.kind }}: {{ $labels.subject }} on {{ $labels.instance }}; see `aegisctl diagnose --check`"
+
+      # A warning before the expiry, and critical after it. A first ACME order may take some minutes.
+      - alert: AegislbCertificate
+        expr: aegislb_problem{kind="certificate"}
+        for: 10m
+        annotations:
+          summary: "The certificate {{ $labels.subject }} on {{ $labels.instance }} expires soon or is not valid"
+
       - alert: AegislbHigh5xxRate
         expr: >
           sum without (code) (rate(aegislb_backend_responses_total{code="5xx"}[2m]))

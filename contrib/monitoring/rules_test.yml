@@ -50,6 +50,33 @@ tests:
             exp_annotations: {summary: "app/s1 is down on a"}
       - {alertname: AegislbServerDown, eval_time: 30m}
 
+  - name: a listed problem, but no notice and no kind that has its own rule
+    interval: 1m
+    input_series:
+      - series: 'aegislb_problem{instance="a", severity="critical", kind="bird_down", subject="lb-01"}'
+        values: 1x9 stale
+      - series: 'aegislb_problem{instance="a", severity="notice", kind="running_as_root", subject="lb-01"}'
+        values: 1x30
+      - series: 'aegislb_problem{instance="a", severity="critical", kind="backend_down", subject="app"}'
+        values: 1x30
+      - series: 'aegislb_problem{instance="a", severity="warning", kind="certificate", subject="/a.pem"}'
+        values: 1x19 stale
+    alert_rule_test:
+      - {alertname: AegislbProblem, eval_time: 1m}
+      - alertname: AegislbProblem
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {instance: a, severity: critical, kind: bird_down, subject: lb-01}
+            exp_annotations: {summary: "bird_down: lb-01 on a; see `aegisctl diagnose --check`"}
+      - {alertname: AegislbProblem, eval_time: 11m}
+      - {alertname: AegislbCertificate, eval_time: 9m}
+      - alertname: AegislbCertificate
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning, kind: certificate, subject: /a.pem}
+            exp_annotations: {summary: "The certificate /a.pem on a expires soon or is not valid"}
+      - {alertname: AegislbCertificate, eval_time: 30m}
+
   - name: 5xx at 11 %, at 9 % and without traffic
     interval: 1m
     input_series:

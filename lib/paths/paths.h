@@ -26,4 +26,10 @@ bool paths_create_user_dir(const char *dir);
 /* Returns the socket of a daemon that runs with this user's defaults, or else the system socket. */
 const char *paths_find_socket(void);
 
+/* Returns advice if `text` has a path that systemd's sandbox hides from this process, or else "". */
+const char *paths_sandbox_hint(const char *text);
+
+/* Returns advice that follows the text of a write's errno, or "". */
+const char *paths_write_hint(int error);
+
 #endif

@@ -39,6 +39,8 @@ static int help(void)
 	      "  drain B/S            send no new connections to server S of backend B\n"
 	      "  maint B/S            drain the server and stop its health checks\n"
 	      "  ready B/S            return the server to service\n"
+	      "  reload               load the configuration file again\n"
+	      "  upgrade              replace the running program by the one on disk\n"
 	      "  bans export          print all bans as a plain list\n"
 	      "  bans import FILE     ban the networks in a list; - is standard input\n"
 	      "  explain NAME[/PATH]  show how a host and path are routed\n"
@@ -46,7 +48,8 @@ static int help(void)
 	      "  diagnose --check     list all problems, or those of a NAME; exit 2 on a fault\n"
 	      "  import FORMAT FILE…  convert haproxy, traefik or keepalived files\n"
 	      "\n"
-	      "Other commands are sent to the daemon unchanged; `aegisctl help` lists them.\n"
+	      "Other commands are sent to the daemon unchanged; `aegisctl help [WORD]` lists "
+	      "them.\n"
 	      "SOCKET defaults to $AEGISLB_SOCKET, then to the socket of a daemon that you\n"
 	      "started without root, then to /run/aegislb/aegislb.sock.\n"
 	      "Exit status: 0 success, 64 usage error, 1 command refused or daemon unreachable.\n",
@@ -246,12 +249,32 @@ static const struct {
 	{"diagnose", 1, 2, run_diagnose, "diagnose NAME[/PATH] | --check [NAME[/PATH]]"},
 };
 
+/* A single argument may hold a whole command line. */
+static bool asks_for_help(const struct call *c)
+{
+	for (int i = 0; i < c->n; i++)
+		for (const char *p = c->words[i]; *p; p += *p != '\0') {
+			size_t n = strcspn(p, c->n == 1 ? " \t;" : "");
+
+			if ((n == 2 && strncmp(p, "-h", n) == 0) ||
+				(n == 6 && strncmp(p, "--help", n) == 0))
+				return true;
+			p += n;
+		}
+	return false;
+}
+
 static int run(struct call *c)
 {
 	if (c->n == 0)
 		return run_status(c);
-	if (strcmp(c->words[0], "import") == 0)
+	/* `import` prints its own help if the option comes last. */
+	if (strcmp(c->words[0], "import") == 0 &&
+		!asks_for_help(&(struct call){.words = c->words, .n = c->n - 1}))
 		return import_command(c->words + 1, c->n - 1);
+	/* An older daemon would ignore the option and run the command. */
+	if (asks_for_help(c))
+		return help();
 	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
 		if (strcmp(c->words[0], forms[i].word) != 0)
 			continue;

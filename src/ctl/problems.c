@@ -1,12 +1,11 @@
 #include "ctl/problems.h"
 
-#include "ctl/amount.h"
 #include "ctl/table.h"
 
 #include <stdio.h>
 #include <string.h>
 
-enum { SHOWN = 12 }; /* problems listed; backends come first */
+enum { SHOWN = 12, SUBJECT_WIDTH = 32 };
 
 bool problems_none_of(const json_t *server)
 {
@@ -17,158 +16,74 @@ bool problems_none_of(const json_t *server)
 	return strcmp(status, "UP") == 0 || strcmp(status, "no check") == 0;
 }
 
-/* Returns each node's health result, the local one first, or NULL. */
-static const json_t *views_of(const struct facts *f, const json_t *row)
+static void add(json_t *list, const char *severity, json_t *subject, const char *text)
 {
-	for (size_t i = 0; i < json_array_size(f->health); i++) {
-		const json_t *h = json_array_get(f->health, i);
-
-		if (strcmp(fact_text(h, "backend"), fact_text(row, "pxname")) == 0 &&
-			strcmp(fact_text(h, "server"), fact_text(row, "svname")) == 0)
-			return json_object_get(h, "views");
-	}
-	return NULL;
+	json_array_append_new(list,
+		json_pack("{s:s,s:o,s:s}", "severity", severity, "subject", subject, "text", text));
 }
 
-/* Another node that reaches it; "": none does. */
-static const char *who_reaches(const json_t *views)
+/* Stands in for the list of a daemon that is too old to have one. */
+static json_t *derive(const struct facts *f)
 {
-	for (size_t i = 1; i < json_array_size(views); i++)
-		if (strcmp(fact_text(json_array_get(views, i), "state"), "UP") == 0)
-			return fact_text(json_array_get(views, i), "node");
-	return "";
-}
+	json_t *list = json_array();
 
-static void why_not_up(struct table_row *r, const struct facts *f, const json_t *row)
-{
-	const json_t *views = views_of(f, row);
-	const char *other = who_reaches(views);
-
-	table_text(r, COLOUR_PLAIN, "%s %s%s%s%s", fact_text(row, "check_status"),
-		fact_text(json_array_get(views, 0), "last"), other[0] ? ", but " : "", other,
-		other[0] ? " reaches it" : "");
-}
-
-static void server_problem(struct table *t, const struct facts *f, const json_t *row)
-{
-	const char *status = fact_text(row, "status");
-	char since[AMOUNT_MAX];
-	struct table_row *r;
-
-	if (problems_none_of(row))
-		return;
-	r = table_row(t);
-	table_text(r, COLOUR_PLAIN, "  %s/%s", fact_text(row, "pxname"), fact_text(row, "svname"));
-	table_text(r, strncmp(status, "DOWN", 4) == 0 ? COLOUR_BAD : COLOUR_WARN, "%s", status);
-	table_text(r, COLOUR_PLAIN, "for %s", amount_duration(fact_number(row, "lastchg"), since));
-	if (strcmp(status, "MAINT") == 0 || strncmp(status, "DRAIN", 5) == 0)
-		table_text(r, COLOUR_PLAIN, "set by an operator; undo with `aegisctl ready %s/%s`",
-			fact_text(row, "pxname"), fact_text(row, "svname"));
-	else
-		why_not_up(r, f, row);
-}
-
-/* A listener that does not accept, a backend without a usable server. */
-static void whole_problem(struct table *t, const json_t *row)
-{
-	const char *status = fact_text(row, "status"), *why;
-	char since[AMOUNT_MAX];
-	struct table_row *r;
-
-	if (fact_is(row, BACKEND) && strcmp(status, "DOWN") == 0)
-		why = "no usable server";
-	else if (fact_is(row, FRONTEND) && strcmp(status, "FULL") == 0)
-		why = "accepting paused: limits.connections or the file descriptor limit is "
-		      "reached";
-	else if (fact_is(row, FRONTEND) && strcmp(status, "OPEN") != 0)
-		why = "stopping: no new connections";
-	else
-		return;
-	r = table_row(t);
-	table_text(r, COLOUR_PLAIN, "  %s", fact_text(row, "pxname"));
-	table_text(r, COLOUR_BAD, "%s", status);
-	if (fact_is(row, BACKEND))
-		table_text(r, COLOUR_PLAIN, "for %s",
-			amount_duration(fact_number(row, "lastchg"), since));
-	else
-		table_text(r, COLOUR_PLAIN, "%s", "");
-	table_text(r, COLOUR_PLAIN, "%s", why);
-}
-
-static size_t collect(const struct facts *f, struct table *t)
-{
-	size_t rows = json_array_size(f->rows), servers = 0;
-
-	for (size_t i = 0; i < rows; i++)
-		whole_problem(t, json_array_get(f->rows, i));
-	for (size_t i = 0; i < rows; i++) {
+	for (size_t i = 0; i < json_array_size(f->rows); i++) {
 		const json_t *row = json_array_get(f->rows, i);
+		const char *status = fact_text(row, "status"), *name = fact_text(row, "pxname");
 
-		if (fact_is(row, SERVER)) {
-			server_problem(t, f, row);
-			servers++;
-		}
+		if (fact_is(row, SERVER) && !problems_none_of(row))
+			add(list, "warning", json_sprintf("%s/%s", name, fact_text(row, "svname")),
+				status);
+		else if (!fact_is(row, SERVER) && strcmp(status, "UP") != 0 &&
+			 strcmp(status, "OPEN") != 0)
+			add(list, "critical", json_string(name), status);
 	}
-	return servers;
-}
-
-static size_t count_certificates(const struct facts *f)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < json_array_size(f->certs); i++)
-		n += fact_text(json_array_get(f->certs, i), "trouble")[0] != '\0';
-	return n;
-}
-
-/* Prints certificate problems outside the table, because they are long. */
-static void show_certificates(const struct facts *f, bool coloured)
-{
 	for (size_t i = 0; i < json_array_size(f->certs); i++) {
 		const json_t *cert = json_array_get(f->certs, i);
 
-		if (!fact_text(cert, "trouble")[0])
-			continue;
-		colour_print(COLOUR_WARN, coloured, "  %s %s", fact_text(cert, "file"),
-			fact_text(cert, "trouble"));
-		putchar('\n');
+		if (fact_text(cert, "trouble")[0])
+			add(list, "warning", json_string(fact_text(cert, "file")),
+				fact_text(cert, "trouble"));
 	}
+	return list;
 }
 
-/* Returns whether another part of the status already shows the daemon's problem. */
+/* The cluster section above has these. */
 static bool is_shown_elsewhere(const json_t *problem)
 {
-	static const char *const kinds[] = {"backend_down", "server_down", "server_disabled",
-		"accept_paused", "stopping", "certificate", "cluster", "member_left"};
-
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
-		if (strcmp(fact_text(problem, "kind"), kinds[i]) == 0)
-			return true;
-	return false;
+	return strcmp(fact_text(problem, "kind"), "cluster") == 0 ||
+	       strcmp(fact_text(problem, "kind"), "member_left") == 0;
 }
 
-static void collect_reported(const struct facts *f, struct table *t)
+static void print_text(const char *text)
 {
-	const json_t *list = json_object_get(f->problems, "problems");
-
-	for (size_t i = 0; i < json_array_size(list); i++) {
-		const json_t *p = json_array_get(list, i);
-		const char *severity = fact_text(p, "severity");
-		struct table_row *r;
-
-		if (is_shown_elsewhere(p))
-			continue;
-		r = table_row(t);
-		table_text(r, COLOUR_PLAIN, "  %s", fact_text(p, "subject"));
-		table_text(r, strcmp(severity, "critical") == 0 ? COLOUR_BAD : COLOUR_WARN, "%s",
-			severity);
-		table_text(r, COLOUR_PLAIN, "%s", "");
-		table_text(r, COLOUR_PLAIN, "%s", fact_text(p, "text"));
-	}
+	for (; *text; text++)
+		putchar((unsigned char)*text < ' ' || *text == '\x7f' ? ' ' : *text);
 }
 
-static void show_none(size_t servers, bool coloured)
+/* Uses no table, because a cell would cut a long text. */
+static void print_problem(const json_t *problem, size_t width, bool coloured)
 {
+	const char *severity = fact_text(problem, "severity"),
+		   *subject = fact_text(problem, "subject");
+
+	fputs("  ", stdout);
+	print_text(subject);
+	printf("%*s  ", strlen(subject) < width ? (int)(width - strlen(subject)) : 0, "");
+	colour_print(severity[0] == 'c'	  ? COLOUR_BAD
+		     : severity[0] == 'w' ? COLOUR_WARN
+					  : COLOUR_DIM,
+		coloured, "%-8s  ", severity);
+	print_text(fact_text(problem, "text"));
+	putchar('\n');
+}
+
+static void show_none(const struct facts *f, bool coloured)
+{
+	size_t servers = 0;
+
+	for (size_t i = 0; i < json_array_size(f->rows); i++)
+		servers += fact_is(json_array_get(f->rows, i), SERVER);
 	if (servers > 0)
 		colour_print(COLOUR_GOOD, coloured, "%zu of %zu servers up", servers, servers);
 	else
@@ -177,21 +92,34 @@ static void show_none(size_t servers, bool coloured)
 
 void problems_show(const struct facts *f, bool all, bool coloured)
 {
-	struct table t = {0};
-	size_t servers = collect(f, &t), more;
+	json_t *list =
+		f->problems ? json_copy(json_object_get(f->problems, "problems")) : derive(f);
+	size_t more = fact_number(f->problems, "critical") + fact_number(f->problems, "warning") +
+		      fact_number(f->problems, "notice");
+	size_t width = 0, n;
 
-	collect_reported(f, &t);
-	more = !all && t.n > SHOWN ? t.n - SHOWN : 0;
-	if (t.n + count_certificates(f) > 0)
+	more = f->problems ? more - json_array_size(list) : 0;
+	for (size_t i = json_array_size(list); i-- > 0;)
+		if (is_shown_elsewhere(json_array_get(list, i)))
+			json_array_remove(list, i);
+	n = all || json_array_size(list) < SHOWN ? json_array_size(list) : SHOWN;
+	more += json_array_size(list) - n;
+	for (size_t i = 0; i < n; i++) {
+		size_t length = strlen(fact_text(json_array_get(list, i), "subject"));
+
+		width = length > width && length <= SUBJECT_WIDTH ? length : width;
+	}
+	if (n > 0)
 		colour_print(COLOUR_HEAD, coloured, "PROBLEMS");
+	else if (fact_number(f->problems, "warning") > 0)
+		colour_print(COLOUR_WARN, coloured, "see the cluster's warnings above");
 	else
-		show_none(servers, coloured);
+		show_none(f, coloured);
 	putchar('\n');
-	t.n -= more;
-	table_print(&t, coloured);
+	for (size_t i = 0; i < n; i++)
+		print_problem(json_array_get(list, i), width, coloured);
 	if (more > 0)
-		printf("  and %zu more: `aegisctl status all` lists them\n", more);
-	show_certificates(f, coloured);
+		printf("  and %zu more%s\n", more, all ? "" : ": `aegisctl status all` lists them");
 	putchar('\n');
-	table_release(&t);
+	json_decref(list);
 }

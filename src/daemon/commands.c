@@ -33,7 +33,6 @@ static void add_traffic_commands(struct control *c, struct command_table *table)
 					     .worker_queries = c->worker_queries,
 					     .load = c->load,
 					     .servers = c->servers,
-					     .shared_health = c->shared_health,
 					     .vip = c->vip,
 					     .certificates = c->certificates,
 					     .sampler = c->sampler,

@@ -274,6 +274,7 @@ void control_free(struct control *c)
 	login_free(c->login);
 	admin_free(c->admin);
 	command_table_release(&c->commands);
+	host_release(&c->host);
 	worker_queries_free(c->worker_queries);
 	discovery_free(c->discovery);
 	reload_free(c->reload);

@@ -12,6 +12,7 @@
 #include "control/web/pages.h"
 #include "control/workers/workers.h"
 #include "daemon/control.h"
+#include "daemon/host.h"
 
 enum { CONTROL_SIGNALS = 5 };
 
@@ -65,6 +66,7 @@ struct control {
 	struct login *login;
 	struct web_server *web_server;
 	struct command_table commands;
+	struct host host;
 
 	/* Inputs of the modules that have no state of their own. */
 	struct stat_deps stat;

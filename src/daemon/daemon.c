@@ -11,6 +11,7 @@
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/systemd.h"
 #include "daemon/control_internal.h"
+#include "daemon/host.h"
 #include "daemon/privilege.h"
 #include "daemon/readable.h"
 #include "data/middleware/registry.h"
@@ -113,10 +114,9 @@ static bool prepare_directories(struct daemon *d, const struct config *c)
 	       prepare_directory(d, c, "status.socket", dirname(socket_path), "");
 }
 
-/* A connection needs two descriptors. Splicing uses four more when they are available. */
 static void check_descriptors(const struct config *c, size_t have)
 {
-	size_t want = (size_t)c->limits.connections * 2 + CONFIG_SPARE_DESCRIPTORS;
+	size_t want = host_descriptors_needed(c);
 
 	if (have < want)
 		log_warning("limits",
@@ -348,8 +348,10 @@ static bool make_control(struct daemon *d)
 	return control_open(d->control, d->why, sizeof(d->why));
 }
 
-static void warn_unreadable(const char *path)
+static void warn_unreadable(void *arg, const char *path, int error)
 {
+	(void)arg;
+	(void)error;
 	log_warning("config",
 		"%s cannot be read after dropping privileges, so it cannot be reloaded; give "
 		"`user` read access",
@@ -364,7 +366,8 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 	int err = log_open(&c->log, &what);
 
 	if (err) {
-		snprintf(d->why, sizeof(d->why), "log %s: %s", what, strerror(err));
+		snprintf(d->why, sizeof(d->why), "log %s: %s%s", what, strerror(err),
+			paths_write_hint(err));
 		return false;
 	}
 	for (size_t i = 0; i < n_warnings; i++)
@@ -390,7 +393,7 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 			sizeof(d->why)) ||
 		!privilege_drop(c, d->why, sizeof(d->why)))
 		return false;
-	readable_check(c, warn_unreadable);
+	readable_check(c, &(struct readable_visitor){warn_unreadable, NULL});
 	sockets_commit(&d->sockets, d->first, 0);
 	if (!make_control(d))
 		return false;

@@ -162,8 +162,10 @@ static void check_privileges(const struct config *c)
 
 /* --- after the daemon has dropped its privileges --- */
 
-static void warn_unreadable(const char *path)
+static void warn_unreadable(void *arg, const char *path, int error)
 {
+	(void)arg;
+	(void)error;
 	fprintf(stderr,
 		"aegislb: warning: %s: `user` cannot read it, so the running daemon cannot reload "
 		"it\n",
@@ -215,7 +217,7 @@ static bool check_as_user(const struct config *c)
 			report(c, NULL, "user: %s", why);
 			_exit(EXIT_SUCCESS);
 		}
-		readable_check(c, warn_unreadable);
+		readable_check(c, &(struct readable_visitor){warn_unreadable, NULL});
 		_exit(check_runtime_files(c, true) ? EXIT_SUCCESS : EX_CONFIG);
 	}
 	if (pid > 0 && waitpid(pid, &status, 0) == pid)

@@ -111,10 +111,33 @@ static bool refused(const char *what, char *why, size_t why_size)
 	return false;
 }
 
+/* Names the first capability that the change of user needs and this process lacks, or returns NULL. */
+static const char *missing_capability(const struct config *c)
+{
+	const struct {
+		unsigned number;
+		const char *name;
+		bool is_needed;
+	} all[] = {
+		{CAP_SETUID, "CAP_SETUID", true},
+		{CAP_SETGID, "CAP_SETGID", true},
+		{CAP_NET_BIND_SERVICE, "CAP_NET_BIND_SERVICE", true},
+		{CAP_NET_ADMIN, "CAP_NET_ADMIN", c->cluster.n_vips + c->anycast.n_addresses > 0},
+		{CAP_NET_RAW, "CAP_NET_RAW", c->cluster.n_vips > 0},
+		{CAP_SETPCAP, "CAP_SETPCAP", true},
+	};
+
+	capng_get_caps_process();
+	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+		if (all[i].is_needed && capng_have_capability(CAPNG_PERMITTED, all[i].number) != 1)
+			return all[i].name;
+	return NULL;
+}
+
 bool privilege_drop(const struct config *c, char *why, size_t why_size)
 {
 	struct identity id = configured(c);
-	int result;
+	const char *user = c->user ? c->user : "root", *missing;
 
 	if (!c->user && !c->group)
 		return true;
@@ -129,6 +152,7 @@ bool privilege_drop(const struct config *c, char *why, size_t why_size)
 			c->user ? c->user : "(unchanged)");
 		return false;
 	}
+	missing = missing_capability(c);
 	capng_clear(CAPNG_SELECT_BOTH);
 	/* Inheritable: so that an upgrade can give them to the next program. */
 	capng_update(CAPNG_ADD, CAPNG_EFFECTIVE | CAPNG_PERMITTED | CAPNG_INHERITABLE,
@@ -140,11 +164,18 @@ bool privilege_drop(const struct config *c, char *why, size_t why_size)
 	if (c->anycast.n_addresses > 0)
 		capng_update(CAPNG_ADD, CAPNG_EFFECTIVE | CAPNG_PERMITTED | CAPNG_INHERITABLE,
 			CAP_NET_ADMIN);
-	result = capng_change_id(
-		(int)id.uid, (int)id.gid, CAPNG_INIT_SUPP_GRP | CAPNG_CLEAR_BOUNDING);
-	if (result < 0) {
-		snprintf(why, why_size, "cannot become user %s (capng_change_id %d)",
-			c->user ? c->user : "root", result);
+	if (capng_change_id((int)id.uid, (int)id.gid, CAPNG_INIT_SUPP_GRP | CAPNG_CLEAR_BOUNDING) <
+		0) {
+		if (missing)
+			snprintf(why, why_size,
+				"cannot become user %s without %s: grant it with "
+				"CapabilityBoundingSet= or --cap-add",
+				user, missing);
+		else
+			snprintf(why, why_size,
+				"cannot become user %s: %s; in a container, check that its IDs are "
+				"mapped",
+				user, strerror(errno));
 		return false;
 	}
 	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)

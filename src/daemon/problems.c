@@ -4,11 +4,16 @@
 #include "control/acme/acme.h"
 #include "control/alerts/alerts.h"
 #include "control/anycast/anycast.h"
-#include "control/certs/certificates.h"
+#include "control/lifecycle/upgrade.h"
 #include "control/problems/sources/sources.h"
+#include "control/state/state.h"
 #include "control/stats/traffic.h"
 #include "control/vip/vip.h"
-#include "log/log.h"
+#include "paths/paths.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
 
 static void report_node(const struct control *c, struct problems *list)
 {
@@ -16,6 +21,14 @@ static void report_node(const struct control *c, struct problems *list)
 		problems_report(list,
 			&(struct problem){PROBLEM_CRITICAL, "accept_paused", .affects = "*"},
 			"accepting paused: the connection or file descriptor limit is reached");
+	for (size_t i = 0; i < c->workers.count; i++)
+		if (c->workers.handles[i].watchdog.stuck)
+			problems_report(list,
+				&(struct problem){
+					PROBLEM_CRITICAL, "worker_stalled", .affects = "*"},
+				"worker %zu has stalled, and its connections are blocked: restart "
+				"aegislb",
+				i);
 	if (c->process.phase != PROCESS_SERVING)
 		problems_add(
 			list, PROBLEM_WARNING, "stopping", NULL, "stopping: no new connections");
@@ -42,26 +55,42 @@ static void report_anycast(struct anycast *anycast, struct problems *list)
 			list, PROBLEM_CRITICAL, "anycast_withdrawn", NULL, "anycast: %s", s.reason);
 }
 
-static void report_certificates(const struct control *c, struct problems *list)
+static void report_changes(const struct control *c, struct problems *list)
 {
-	int64_t now_s = (int64_t)(log_wall_us() / 1000000);
+	if (reload_refusal(c->reload))
+		problems_add(list, PROBLEM_WARNING, "reload_refused", NULL,
+			"the last reload was refused, so the previous configuration is in use: %s",
+			reload_refusal(c->reload));
+	if (upgrade_failure(c->upgrade))
+		problems_add(list, PROBLEM_WARNING, "upgrade_failed", NULL,
+			"the last upgrade failed, so the previous program still runs: %s",
+			upgrade_failure(c->upgrade));
+}
 
-	for (size_t i = 0; c->certificates && i < c->process.config->n_listeners; i++) {
-		const struct certs *certs = certificates_of(c->certificates, i);
+static void report_state(const struct control *c, struct problems *list)
+{
+	const char *dir = c->process.config->state_dir;
+	int error = access(dir, W_OK | X_OK) < 0 ? errno : state_error(c->state);
 
-		for (size_t k = 0; certs && k < certs_count(certs); k++) {
-			const struct cert *cert = certs_at(certs, k);
-			const char *trouble = cert_trouble(cert, now_s);
-			/* renewal_failing is the alert for automatic certificates. */
-			struct problem p = {
-				cert->not_after < now_s ? PROBLEM_CRITICAL : PROBLEM_WARNING,
-				"certificate", cert->path, .no_alert = cert->origin != CERT_FILE};
+	if (error)
+		problems_add(list, PROBLEM_WARNING, "state_unwritable", NULL,
+			"cannot write to state_dir %s, so runtime state will not survive a "
+			"restart: %s%s",
+			dir, strerror(error), paths_write_hint(error));
+}
 
-			/* acme_report_problems() lists the hosts that get a placeholder. */
-			if (trouble && cert->origin != CERT_PLACEHOLDER)
-				problems_report(list, &p, "%s", trouble);
-		}
-	}
+/* A server without an address has its own alert. */
+static void report_dns(const struct resolver *resolver, struct problems *list)
+{
+	const struct dns_name *n;
+
+	for (size_t at = 0; resolver && (n = resolver_next(resolver, &at));)
+		if (n->error)
+			problems_report(list,
+				&(struct problem){PROBLEM_WARNING, "dns_failing", n->name,
+					.no_alert = dns_name_usable(n) == 0},
+				"cannot be resolved: %s%s", n->error,
+				dns_name_usable(n) > 0 ? "; using its last addresses" : "");
 }
 
 /* Backends come last: listings are truncated, and servers can fail in thousands. */
@@ -74,8 +103,12 @@ void control_collect_problems(void *control, struct problems *list)
 	report_anycast(c->anycast, list);
 	vip_report_problems(c->vip, list);
 	problems_of_cluster(&c->cluster_status, list);
-	report_certificates(c, list);
+	host_report_problems(&c->host, c->process.config, list);
+	report_changes(c, list);
+	report_state(c, list);
+	problems_of_listeners(c->process.config, c->certificates, list);
 	acme_report_problems(c->acme, list);
 	alerts_report_problems(c->alerts, list);
-	problems_of_backends(&c->stat, list);
+	report_dns(c->resolver, list);
+	problems_of_backends(&c->stat, c->shared_health, list);
 }

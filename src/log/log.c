@@ -2,6 +2,7 @@
 
 #include "base/mono.h"
 #include "log/sink.h"
+#include "paths/paths.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -66,6 +67,8 @@ static int open_sinks(struct log_next *n, const struct config_log *conf, const c
 
 static void go_over(const struct log_next *n)
 {
+	sinks.access_lost = 0;
+	sinks.access_again = (struct mono){0};
 	sinks.event = n->event;
 	sinks.access = n->access;
 	sinks.level = n->level;
@@ -91,7 +94,7 @@ struct log_next *log_prepare(const struct config_log *conf, char *why, size_t wh
 
 	if (err == 0)
 		return n;
-	snprintf(why, why_size, "log %s: %s", what, strerror(err));
+	snprintf(why, why_size, "log %s: %s%s", what, strerror(err), paths_write_hint(err));
 	free(n);
 	return NULL;
 }
@@ -126,6 +129,7 @@ static bool reopen(struct log_sink *s)
 {
 	int err = log_sink_reopen(s);
 
+	s->reopen_error = err;
 	if (err)
 		log_error("log", "%s cannot be reopened, the old file stays in use: %s", s->path,
 			strerror(err));
@@ -354,6 +358,15 @@ static void say_access_lost(size_t lost)
 		(unsigned long long)sinks.access_lost,
 		sinks.access.error ? strerror(sinks.access.error) : "the reader is too slow");
 	sinks.access_again = mono_add_ms(now, ACCESS_SAY_MS);
+}
+
+const char *log_write_error(bool access)
+{
+	const struct log_sink *s = access ? &sinks.access : &sinks.event;
+
+	if ((access ? sinks.access_lost : sinks.event_lost) > 0)
+		return s->error ? strerror(s->error) : "the reader is too slow";
+	return s->reopen_error ? strerror(s->reopen_error) : NULL;
 }
 
 uint64_t log_access_lost(void)

@@ -48,6 +48,9 @@ void log_debug(const char *area, const char *fmt, ...) __attribute__((format(pri
 /* Returns the prefix that marks a startup message on stderr as an error for journald, or "". */
 const char *log_error_mark(void);
 
+/* Returns why the last write or reopening of the access log, or else the event log, failed; or NULL. */
+const char *log_write_error(bool access);
+
 /* log_access() buffers one line, given without its newline. Flush after each batch. */
 bool log_access_enabled(void);
 void log_access(const char *line, size_t n);

@@ -12,11 +12,12 @@ enum log_sink_kind { LOG_SINK_OFF, LOG_SINK_FD, LOG_SINK_SYSLOG };
 struct log_sink {
 	enum log_sink_kind kind;
 	int fd;
-	char *path;   /* NULL: not a file; owned */
-	int priority; /* syslog priority of the next lines */
-	int error;    /* errno of the last drop; 0 if the reader was too slow */
-	bool torn;    /* the last line was written only in part */
-	bool journal; /* journald reads it and understands a <priority> prefix */
+	char *path;	  /* NULL: not a file; owned */
+	int priority;	  /* syslog priority of the next lines */
+	int error;	  /* errno of the last drop; 0 if the reader was too slow */
+	int reopen_error; /* errno of the last reopening, or 0 */
+	bool torn;	  /* the last line was written only in part */
+	bool journal;	  /* journald reads it and understands a <priority> prefix */
 };
 
 /* Opens "off", "syslog", "stderr" or a path. Returns 0 or an errno. */

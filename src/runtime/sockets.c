@@ -111,8 +111,8 @@ static void say_in_use(const struct sockets *s, const struct place *at)
 	else
 		addr_format(&own, text);
 	snprintf(at->why, at->why_size,
-		"listener %s cannot listen on %s: aegislb itself has %s; where that one goes, "
-		"restart",
+		"listener %s cannot listen on %s: aegislb itself has %s, which overlaps it; to "
+		"replace that address, restart aegislb",
 		at->listener, at->bind->text, text);
 }
 

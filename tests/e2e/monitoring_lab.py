@@ -77,5 +77,11 @@ def show(node: Any, name: str) -> Any:
     return json.loads(node.ask(f"show {name} json"))
 
 
+def faults(node: Any) -> "dict[str, str]":
+    """Return "subject: text" of the critical problems and warnings, by kind."""
+    listed = show(node, "problems")["problems"]
+    return {p["kind"]: f"{p['subject']}: {p['text']}" for p in listed if p["severity"] != "notice"}
+
+
 def ctl(node: Balancer, *arguments: str) -> "subprocess.CompletedProcess[str]":
     return subprocess.run([AEGISCTL, "-s", node.socket, *arguments], capture_output=True, text=True, timeout=60 * SLOW)

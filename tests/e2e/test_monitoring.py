@@ -8,7 +8,7 @@ import struct
 import pytest
 
 from lab import BALANCER, SLOW, wait_until
-from monitoring_lab import ctl, request, show, start, upgraded
+from monitoring_lab import ctl, faults, request, show, start, upgraded
 from test_status_http import ask
 from wire import client_hello
 
@@ -41,10 +41,10 @@ def test_5xx_responses_are_errors_everywhere(site):
     assert ctl(node, "diagnose", "a.test").returncode == 0
     problems = json.loads(ask("/api/v1/problems")[2])
     assert problems["state"] == "critical"
-    assert [p["kind"] for p in problems["problems"]] == ["backend_errors", "server_errors"]
+    assert list(faults(node)) == ["backend_errors", "server_errors"]
 
     node.ask("clear counters all")
-    assert ctl(node, "diagnose", "--check").stdout == "no problems\nfaults: 0\n"
+    assert ctl(node, "diagnose", "--check").stdout.endswith("\nfaults: 0\n")
 
 
 def test_a_drained_server_is_a_notice_and_a_down_server_is_a_fault(site):
@@ -53,7 +53,7 @@ def test_a_drained_server_is_a_notice_and_a_down_server_is_a_fault(site):
     result = ctl(node, "diagnose", "--check")
     assert result.returncode == 0 and "notice   aegis/aegis-01" in result.stdout
     node.ask("set server aegis/aegis-02 health down")
-    assert [p["kind"] for p in show(node, "problems")["problems"]] == ["backend_down", "server_down", "server_disabled"]
+    assert list(faults(node)) == ["backend_down", "server_down"]
     assert ctl(node, "diagnose", "--check").returncode == 2
 
 

@@ -490,7 +490,8 @@ def test_who_moves_from_all_addresses_to_one_is_told_to_restart(node):
     node.conf.write_text(text.replace(f"127.0.0.1:{node.port}", f"127.0.0.1:{node.extra_port}"))
     for command in "reload", "upgrade":
         result = node.ctl(command)
-        assert f"aegislb itself has *:{node.extra_port}; where that one goes, restart" in result.stdout + result.stderr
+        assert re.search(rf"itself has \*:{node.extra_port}, which overlaps it; to replace that address, restart aegislb",
+                         result.stdout + result.stderr)
 
 
 def test_what_was_set_at_run_time_holds_unless_the_file_says_anew(node):

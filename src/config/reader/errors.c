@@ -2,7 +2,10 @@
 
 #include "config/reader/errors.h"
 
+#include "paths/paths.h"
+
 #include <ctype.h>
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -53,6 +56,18 @@ static void append(
 	e->n_messages++;
 }
 
+/* A file that the sandbox hides seems to be missing or forbidden, although the user can see it. */
+static void add_sandbox_hint(char text[MESSAGE_BYTES])
+{
+	bool is_access = strstr(text, strerror(ENOENT)) || strstr(text, strerror(EACCES)) ||
+			 strstr(text, "does not exist");
+	const char *hint = is_access ? paths_sandbox_hint(text) : "";
+	size_t n = strlen(text);
+
+	if (hint[0])
+		snprintf(text + n, MESSAGE_BYTES - n, "; %s", hint);
+}
+
 void config_errors_add(struct config_errors *e, enum config_severity severity,
 	struct config_place at, const char *fmt, ...)
 {
@@ -68,6 +83,7 @@ void config_errors_add(struct config_errors *e, enum config_severity severity,
 	va_start(ap, fmt);
 	vsnprintf(text + n, sizeof(text) - (size_t)n, fmt, ap);
 	va_end(ap);
+	add_sandbox_hint(text);
 	append(e, severity, at.order, text);
 }
 

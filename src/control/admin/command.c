@@ -142,12 +142,34 @@ static void log_change(const struct command *cmd, struct span text)
 	expo_release(&e);
 }
 
+static bool asks_for_help(const struct command *cmd)
+{
+	for (unsigned i = 1; i < cmd->n_args; i++)
+		if (strcmp(cmd->args[i], "--help") == 0 || strcmp(cmd->args[i], "-h") == 0)
+			return true;
+	return false;
+}
+
+/* A script that asks for JSON must not get text. An optional name may be "json"; its command checks that. */
+static bool lacks_json(const struct command *cmd, const struct command_def *d)
+{
+	bool is_name = strncmp(d->usage, " [<", 3) == 0 && cmd->n_args == count_words(d->name) + 1;
+
+	return strcmp(cmd->args[0], "show") == 0 &&
+	       strcmp(cmd->args[cmd->n_args - 1], "json") == 0 && !strstr(d->usage, "json") &&
+	       !is_name;
+}
+
 void command_run(struct command *cmd, struct span text, const char *read_only_reason)
 {
 	const struct command_def *d = find(cmd, &cmd->deps);
 
 	if (!d)
 		return unknown(cmd);
+	if (asks_for_help(cmd))
+		return list_command(cmd, d);
+	if (lacks_json(cmd, d))
+		return command_error(cmd, "'%s' has no JSON form.", d->name);
 	if (cmd->session->level < d->level)
 		return command_error(cmd, "Permission denied");
 	cmd->local = d->flags & COMMAND_LOCAL && cmd->n_args > 1 &&

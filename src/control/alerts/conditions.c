@@ -160,13 +160,17 @@ void conditions_list(struct alerts *a, const struct problem *p, const char *text
 	enum alert_severity severity =
 		p->severity == PROBLEM_CRITICAL ? ALERT_CRITICAL : ALERT_WARNING;
 	struct watch *w = get_watch(a, p->kind, p->subject);
+	uint64_t min_ms = p->alert_after_s * UINT64_C(1000);
+	char whole[NOTICE_SUBJECT_SIZE + PROBLEM_TEXT_SIZE];
 
 	if (!w || (w->finding.verdict == VERDICT_BAD && w->finding.severity >= severity))
 		return;
 	w->is_listed = true;
-	w->finding = (struct finding){
-		.verdict = VERDICT_BAD, .severity = severity, .delay_ms = a->policy.down_for_ms};
-	snprintf(w->finding.text, sizeof(w->finding.text), "%.100s: %s", p->subject, text);
+	w->finding = (struct finding){.verdict = VERDICT_BAD,
+		.severity = severity,
+		.delay_ms = a->policy.down_for_ms > min_ms ? a->policy.down_for_ms : min_ms};
+	snprintf(whole, sizeof(whole), "%s: %s", w->subject, text);
+	shorten_copy(w->finding.text, sizeof(w->finding.text), span_str(whole));
 }
 
 void conditions_unlist_all(struct alerts *a)
@@ -182,6 +186,14 @@ void conditions_unlist_all(struct alerts *a)
 	}
 }
 
+static bool was_announced_here(const struct alerts *a, uint64_t key)
+{
+	const struct cluster_member *origin =
+		cluster_find(a->deps.cluster, read_announced(a, key).origin);
+
+	return origin && origin->self;
+}
+
 void conditions_update(struct alerts *a)
 {
 	struct notice n;
@@ -192,7 +204,10 @@ void conditions_update(struct alerts *a)
 		struct watch *w = container_of(it, struct watch, node);
 		enum verdict verdict;
 
-		sources_assess(a, w->kind, w->subject, &w->finding);
+		/* A restart often fixes a problem, so an alert of the previous process can recover too. */
+		if (!sources_assess(a, w->kind, w->subject, &w->finding) &&
+			w->finding.verdict == VERDICT_ABSENT)
+			w->is_listed = was_announced_here(a, w->key);
 		verdict = w->finding.verdict;
 		if (verdict != VERDICT_BAD && !read_announced(a, w->key).firing) {
 			free_watch(a, w);

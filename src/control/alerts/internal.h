@@ -105,8 +105,8 @@ bool conditions_find(
 	const struct alerts *a, const char *kind, const char *subject, struct notice *ret);
 void conditions_free(struct alerts *a);
 
-/* sources.c: sources_scan() watches each faulty backend, server, member and VIP. sources_assess()
- * returns false, and changes nothing, for a kind that another subsystem reports. */
+/* sources.c: sources_scan() watches each problem that needs an alert. sources_assess()
+ * returns false, and changes nothing, for a kind that only the list of problems decides. */
 void sources_scan(struct alerts *a);
 bool sources_assess(struct alerts *a, const char *kind, const char *subject, struct finding *ret);
 

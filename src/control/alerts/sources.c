@@ -1,4 +1,5 @@
-/* The built-in conditions: backends, servers, members and VIPs. */
+/* Turns the list of problems into conditions. Backends, servers, members and VIPs have alerts with
+ * their own names and delays, and recover only on positive evidence. */
 #include "control/alerts/internal.h"
 #include "control/servers/servers.h"
 #include "control/vip/remote.h"
@@ -106,40 +107,18 @@ static void assess_server(struct alerts *a, const char *subject, struct finding 
 	}
 }
 
-static void summarize(struct alerts *a, const char *kind, size_t n, const char *plural)
+static void summarize(struct alerts *a, const char *kind, size_t n, const char *what)
 {
 	char text[NOTICE_TEXT_SIZE];
 
 	if (n > KIND_MAX) {
-		snprintf(text, sizeof(text), "%zu %s are down; only %d get their own alert", n,
-			plural, KIND_MAX);
+		snprintf(text, sizeof(text), "%zu %s; only %d get their own alert", n, what,
+			KIND_MAX);
 		alerts_raise(a, "many_faults", kind, ALERT_CRITICAL, text);
 	} else {
-		snprintf(text, sizeof(text), "at most %d %s are down", KIND_MAX, plural);
+		snprintf(text, sizeof(text), "at most %d %s", KIND_MAX, what);
 		alerts_clear(a, "many_faults", kind, text);
 	}
-}
-
-static void scan_backends(struct alerts *a)
-{
-	size_t n_backends = 0, n_servers = 0;
-	char subject[NOTICE_SUBJECT_SIZE];
-
-	for (size_t i = 0; i < servers_backends(a->deps.servers); i++) {
-		const struct backend *b = servers_backend(a->deps.servers, i);
-
-		if (b->down_since.us != 0 && ++n_backends <= KIND_MAX)
-			conditions_watch(a, backend_down, b->conf->name);
-		for (size_t j = 0; b->down_since.us == 0 && j < b->n_servers; j++) {
-			if (!has_failed(b->servers[j]) || ++n_servers > KIND_MAX)
-				continue;
-			snprintf(subject, sizeof(subject), "%s/%s", b->conf->name,
-				b->servers[j]->name);
-			conditions_watch(a, server_down, subject);
-		}
-	}
-	summarize(a, backend_down, n_backends, "backends");
-	summarize(a, server_down, n_servers, "servers");
 }
 
 /* --- members --- */
@@ -159,16 +138,6 @@ static void assess_member(struct alerts *a, const char *name, struct finding *f)
 		conclude(f, VERDICT_BAD, "member %s was stopped and has not returned", name);
 	} else {
 		conclude(f, VERDICT_GOOD, "member %s is back", name);
-	}
-}
-
-static void scan_members(struct alerts *a)
-{
-	for (size_t i = 0; i < cluster_members(a->deps.cluster); i++) {
-		const struct cluster_member *m = cluster_member_at(a->deps.cluster, i);
-
-		if (!m->self && !alerts_is_live(m))
-			conditions_watch(a, ALERTS_MEMBER_LOST, m->name);
 	}
 }
 
@@ -193,7 +162,7 @@ static void assess_vip(struct alerts *a, const char *address, struct finding *f)
 	}
 }
 
-static void scan_vips(struct alerts *a)
+static void scan_vip_owners(struct alerts *a)
 {
 	struct vip_remote vips[VIP_REMOTE_MAX];
 	size_t n = vip_remote_list(a->deps.cluster, vips);
@@ -202,47 +171,72 @@ static void scan_vips(struct alerts *a)
 		const struct cluster_member *owner =
 			vips[i].owner ? cluster_find(a->deps.cluster, vips[i].owner) : NULL;
 
-		if (!owner)
-			conditions_watch(a, vip_ownerless, vips[i].text);
-		else if (!vips[i].status.contested && alerts_may_act(a))
+		if (owner && !vips[i].status.contested && alerts_may_act(a))
 			conditions_vip_owner(a, vips[i].text, owner->name);
 	}
 }
 
+/* --- the list of problems --- */
+
+static const struct source {
+	const char *kind;
+	const char *problems[2]; /* the kinds of problem that start the condition */
+	void (*assess)(struct alerts *a, const char *subject, struct finding *f);
+} sources[] = {
+	{backend_down, {backend_down, "backend_empty"}, assess_backend},
+	{server_down, {server_down, ""}, assess_server},
+	{ALERTS_MEMBER_LOST, {"member_down", "member_left"}, assess_member},
+	{vip_ownerless, {"vip_unowned", ""}, assess_vip},
+	{"renewal_failing", {"", ""}, NULL}, /* comes from alerts_raise() */
+};
+enum { SOURCES = sizeof(sources) / sizeof(sources[0]) };
+
+struct scan {
+	struct alerts *alerts;
+	size_t n[SOURCES], n_others;
+};
+
 static void on_problem(void *arg, const struct problem *p, const char *text)
 {
-	if (p->severity != PROBLEM_NOTICE && !p->no_alert)
-		conditions_list(arg, p, text);
+	struct scan *scan = arg;
+
+	if (p->no_alert)
+		return;
+	for (size_t i = 0; i < SOURCES; i++) {
+		if (strcmp(p->kind, sources[i].problems[0]) != 0 &&
+			strcmp(p->kind, sources[i].problems[1]) != 0)
+			continue;
+		if (++scan->n[i] <= KIND_MAX)
+			conditions_watch(scan->alerts, sources[i].kind, p->subject);
+		return;
+	}
+	if (p->severity != PROBLEM_NOTICE && ++scan->n_others <= KIND_MAX)
+		conditions_list(scan->alerts, p, text);
 }
 
 void sources_scan(struct alerts *a)
 {
+	struct scan scan = {.alerts = a};
+
 	conditions_unlist_all(a);
 	problems_each(a->deps.problems,
-		&(struct problems){.visit = on_problem, .arg = a, .for_alerts = true});
-	scan_vips(a);
-	scan_members(a);
-	scan_backends(a);
+		&(struct problems){.visit = on_problem, .arg = &scan, .for_alerts = true});
+	summarize(a, backend_down, scan.n[0], "backends are down");
+	summarize(a, server_down, scan.n[1], "servers are down");
+	summarize(a, "problems", scan.n_others, "other problems exist");
+	scan_vip_owners(a);
 }
 
 bool sources_assess(struct alerts *a, const char *kind, const char *subject, struct finding *ret)
 {
-	static const struct {
-		const char *kind;
-		void (*assess)(struct alerts *a, const char *subject, struct finding *f);
-	} sources[] = {
-		{backend_down, assess_backend},
-		{server_down, assess_server},
-		{ALERTS_MEMBER_LOST, assess_member},
-		{vip_ownerless, assess_vip},
-	};
-
-	for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++) {
+	for (size_t i = 0; i < SOURCES; i++) {
 		if (strcmp(kind, sources[i].kind) != 0)
 			continue;
-		*ret = (struct finding){
-			.severity = ALERT_WARNING, .delay_ms = a->policy.down_for_ms};
-		sources[i].assess(a, subject, ret);
+		if (sources[i].assess) {
+			*ret = (struct finding){
+				.severity = ALERT_WARNING, .delay_ms = a->policy.down_for_ms};
+			sources[i].assess(a, subject, ret);
+		}
 		return true;
 	}
 	return false;

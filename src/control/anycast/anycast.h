@@ -1,4 +1,4 @@
-/* Decides whether this node announces its anycast addresses (doc/anycast.md).
+/* Decides whether this node announces its anycast addresses (doc/scaling.md).
  *
  * Each address is on two interfaces. It stays on `lo`, so that the node serves whatever the
  * routers still send. It is on the interface of device.h, where BIRD finds it, only while the node

@@ -7,6 +7,7 @@
 #include "control/servers/servers.h"
 #include "log/log.h"
 
+#include <jansson.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +20,8 @@ struct certificates {
 	struct snapshot_tls *served; /* one reference is ours, one is the server table's */
 	struct event *timer;
 	struct certs_reader *reader;
-	struct mono complained;		      /* last "no certificates" warning; 0: never */
+	json_t *failures;	/* by listener name: why the last reading of its files failed */
+	struct mono complained; /* last "no certificates" warning; 0: never */
 	uint8_t secret[TICKETS_SECRET_BYTES]; /* for local tickets; not saved */
 	/* last cluster secrets */
 	uint8_t shared[TICKETS_SECRETS_MAX][TICKETS_SECRET_BYTES];
@@ -158,6 +160,13 @@ static bool renew(struct certificates *all, const struct config_listener *l,
 	struct certs *now = r->now ? keep_managed(r->now, *certs) : NULL;
 
 	log_messages(l, &r->messages);
+	if (r->messages.len > 0 && !r->messages.failed)
+		json_object_set_new(all->failures, l->name, json_string_nocheck(r->messages.buf));
+	else if (!r->now)
+		json_object_set_new(all->failures, l->name,
+			json_string_nocheck(r->why[0] ? r->why : "no usable certificate found"));
+	else
+		json_object_del(all->failures, l->name);
 	if (!now) {
 		log_failure(all, l, r->now ? "out of memory" : r->why);
 		return false;
@@ -292,6 +301,14 @@ struct snapshot_tls *certificates_prepare(struct certificates *all, const struct
 
 void certificates_commit(struct certificates *all, struct snapshot_tls *next)
 {
+	for (size_t i = 0; all->served && i < next->n_certs; i++) {
+		struct certs *before = i < all->served->n_certs ? all->served->certs[i] : NULL;
+
+		if (next->certs[i] &&
+			(!before || certs_files(before) != certs_files(next->certs[i])))
+			json_object_del(
+				all->failures, all->deps.process->generation->listeners[i]->name);
+	}
 	serve(all, next);
 }
 
@@ -325,7 +342,8 @@ struct certificates *certificates_new(
 	else
 		randombytes_buf(all->secret, sizeof(all->secret));
 	shared_have_changed(all);
-	if (all->reader && begin(all))
+	all->failures = json_object();
+	if (all->failures && all->reader && begin(all))
 		return all;
 	certificates_free(all);
 	return NULL;
@@ -338,6 +356,7 @@ void certificates_free(struct certificates *all)
 	if (all->timer)
 		event_free(all->timer);
 	certs_reader_free(all->reader);
+	json_decref(all->failures);
 	snapshot_tls_drop(all->served);
 	sodium_memzero(all->secret, sizeof(all->secret));
 	sodium_memzero(all->shared, sizeof(all->shared));
@@ -357,4 +376,9 @@ struct snapshot_tls *certificates_served(const struct certificates *all)
 const struct certs *certificates_of(const struct certificates *all, size_t listener)
 {
 	return all && all->served ? served_of(all, listener) : NULL;
+}
+
+const char *certificates_failure(const struct certificates *all, const char *listener)
+{
+	return json_string_value(json_object_get(all->failures, listener));
 }

@@ -46,6 +46,9 @@ bool certificates_set_challenges(struct certificates *all, struct challenges *ch
 /* Returns the certificates of the listener at this index, or NULL if it does not terminate TLS. */
 const struct certs *certificates_of(const struct certificates *all, size_t listener);
 
+/* Returns why a changed file of the listener with this name could not be loaded, or NULL. */
+const char *certificates_failure(const struct certificates *all, const char *listener);
+
 /* Returns the published set, if any. Call snapshot_tls_use() to keep it beyond this loop
  * iteration. */
 struct snapshot_tls *certificates_served(const struct certificates *all);

@@ -302,5 +302,5 @@ const struct seal_ring *cluster_keys_ring(const struct cluster_keys *k)
 
 const char *cluster_keys_pending(const struct cluster_keys *k)
 {
-	return k->clash[0] ? k->clash : k->waits;
+	return k->refused[0] ? k->refused : k->clash[0] ? k->clash : k->waits;
 }

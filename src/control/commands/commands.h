@@ -71,7 +71,6 @@ struct diagnose_command_deps {
 	struct worker_queries *worker_queries;
 	struct load *load;
 	struct servers *servers;
-	struct shared_health *shared_health;
 	struct vip *vip;
 	struct certificates *certificates;
 	struct sampler *sampler;

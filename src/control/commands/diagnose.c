@@ -1,15 +1,12 @@
 /* `diagnose NAME[/PATH]`: checks each step from the VIP to the servers and suggests fixes. */
 #include "control/commands/commands.h"
 
-#include "config/advice.h"
 #include "config/middleware/settings.h"
 #include "control/admin/admin.h"
 #include "control/certs/certificates.h"
 #include "control/commands/certs_acme.h"
 #include "control/core/process.h"
-#include "control/health/shared_health.h"
 #include "control/problems/output.h"
-#include "control/problems/sources/sources.h"
 #include "control/stats/responses.h"
 #include "control/stats/sampler.h"
 #include "control/stats/status.h"
@@ -21,9 +18,7 @@
 #include "runtime/explain.h"
 #include "runtime/explain_middleware.h"
 #include "runtime/route.h"
-#include "tls/client_error.h"
 #include "tls/mtls_policy.h"
-#include "tls/mtls_trust.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -33,7 +28,7 @@ static const struct diagnose_command_deps *deps_of(const struct command *cmd)
 	return cmd->deps;
 }
 
-enum { ERRORS_ASKED = 64, ERRORS_SHOWN = 5, PATH_BYTES = 8192, MINUTE_MS = 60000 };
+enum { ERRORS_ASKED = 64, ERRORS_SHOWN = 5, PATH_BYTES = 8192, OTHERS_SHOWN = 5 };
 
 /* owner: the command; findings are collected while the facts are written, and come last. */
 struct diagnosis {
@@ -42,8 +37,10 @@ struct diagnosis {
 	char normal[HOSTNAME_SIZE];
 	uint8_t path[PATH_BYTES]; /* as a client would send it */
 	size_t path_size;
-	struct expo findings;
-	unsigned n_findings, n_faults;
+	json_t *subjects; /* the subjects and kinds of problem that concern the name, as keys */
+	bool is_named;	  /* a problem names the host */
+	struct expo findings, others;
+	unsigned n_findings, n_faults, n_others;
 	bool check; /* --check: end with the number of faults */
 };
 
@@ -52,7 +49,9 @@ static void diagnosis_free(void *state)
 	struct diagnosis *d = state;
 
 	worker_query_free(d->worker_query);
+	json_decref(d->subjects);
 	expo_release(&d->findings);
+	expo_release(&d->others);
 	free(d);
 }
 
@@ -77,13 +76,16 @@ static void write_verdict(struct command *cmd, long faults)
 	expo_fmt(cmd->out, "faults: %ld\n", faults);
 }
 
-/* Shows the recent responses of a backend, or of its server `s`, and checks them. */
-static void diagnose_responses(
-	struct command *cmd, struct diagnosis *d, const struct backend *b, const struct server *s)
+/* Records that the name depends on `subject`, so that its problems become findings. */
+static void depends_on(struct diagnosis *d, const char *subject)
+{
+	json_object_set_new_nocheck(d->subjects, subject, json_true());
+}
+
+/* Shows the recent responses of a backend, or of its server `s`. */
+static void write_responses(struct command *cmd, const struct backend *b, const struct server *s)
 {
 	const struct recent *recent = sampler_recent(deps_of(cmd)->sampler);
-	const char *slash = s ? "/" : "", *server = s ? s->name : "";
-	char text[PROBLEM_TEXT_SIZE];
 	struct recent_counts c;
 
 	if (s)
@@ -95,114 +97,9 @@ static void diagnose_responses(
 	expo_fmt(cmd->out, "%s    last 5 minutes: ", s ? "  " : "");
 	responses_summary(&c, cmd->out);
 	expo_char(cmd->out, '\n');
-	if (s && !server_is_usable(s))
-		return;
-	if (problems_is_failing(&c, text))
-		expo_fmt(finding(d), "%s%s%s: %s: check the service's log\n", b->conf->name, slash,
-			server, text);
-	if (problems_is_slow(&c, text))
-		expo_fmt(finding(d), "%s%s%s: %s: check the service's load\n", b->conf->name, slash,
-			server, text);
 }
 
 /* --- servers --- */
-
-/* Returns advice for a check result. */
-static const char *advice(enum check_status status, bool sends_header)
-{
-	switch (status) {
-	case CHECK_L4REFUSED:
-		return "nothing listens there: start the service, or correct the address";
-	case CHECK_L4TIMEOUT:
-		return "no response: check that the host is up and that no firewall drops the "
-		       "packets";
-	case CHECK_L4UNREACHABLE:
-		return "the host is unreachable: check the address and the routing table";
-	case CHECK_L4RESET:
-	case CHECK_L6RESET:
-	case CHECK_L7RESET:
-		return sends_header ? "the service closes the connection: check its log, and that "
-				      "it accepts the PROXY header"
-				    : "the service closes the connection: check its log, and "
-				      "whether it requires a PROXY header (proxy_protocol)";
-	case CHECK_L6TIMEOUT:
-	case CHECK_L6RESPONSE:
-		return sends_header ? "the TLS handshake fails: check the port, and that the "
-				      "service accepts the PROXY header"
-				    : "the TLS handshake fails: check the port, and whether the "
-				      "service requires a PROXY header (proxy_protocol)";
-	case CHECK_L6CERTIFICATE:
-		return "its certificate is not accepted: renew it, or correct health.ca and "
-		       "health.host";
-	case CHECK_L7TIMEOUT:
-	case CHECK_L7ENDLESS:
-		return "the response timed out: check whether the service is overloaded";
-	case CHECK_L7STATUS:
-		return "the response status does not match health.expect: check the service's log";
-	case CHECK_L7MALFORMED:
-		return "the response is invalid or lacks the expected content: check the port and "
-		       "the service's log";
-	case CHECK_L4ERROR:
-	case CHECK_SOCKET:
-		return "this node could not start the check: see its log and resource limits";
-	case CHECK_INI:
-	case CHECK_L4OK:
-	case CHECK_L6OK:
-	case CHECK_L7OK:
-		return "its last check passed: wait for health.rise checks, or see `show events` "
-		       "for a manual override";
-	case CHECK_STATUSES:
-		break;
-	}
-	return "";
-}
-
-static bool fails_its_checks(const struct server *s)
-{
-	enum check_status last = s->last_check.status;
-
-	return s->checks_enabled && last != CHECK_INI && !check_statuses[last].ok;
-}
-
-static const char *advice_on(struct command *cmd, const struct server *s)
-{
-	struct health_views seen = shared_health_count(deps_of(cmd)->shared_health, s);
-
-	if (s->backend->conf->tls && s->last_check.status == CHECK_L6CERTIFICATE)
-		return "its certificate is not accepted: renew it, or correct tls.ca and "
-		       "tls.server_name";
-	return seen.others_up > 0 ? "other nodes reach it: check this node's routes and firewalls"
-				  : advice(s->last_check.status,
-					    s->backend->conf->proxy_protocol != PROXY_OFF);
-}
-
-static void check_server(struct command *cmd, struct diagnosis *d, const struct server *s)
-{
-	const char *backend = s->backend->conf->name;
-	char addr[ADDR_TEXT_MAX], status[32], text[CHECK_CAUSE_MAX];
-
-	if (s->admin != SERVER_READY)
-		expo_fmt(remark(d),
-			"%s/%s was set to %s by an operator: undo with `set server %s/%s state "
-			"ready`\n",
-			backend, s->name, s->admin == SERVER_DRAIN ? "drain" : "maintenance",
-			backend, s->name);
-	else if (s->unresolved)
-		expo_fmt(finding(d),
-			"%s/%s is DOWN (%s): check the name and the nameservers; see `show dns`\n",
-			backend, s->name, s->last_check.detail);
-	else if (!server_is_up(s) || fails_its_checks(s))
-		expo_fmt(finding(d), "%s/%s is %s (%s at %s): %s\n", backend, s->name,
-			server_status(s, status), last_check_text(s, text),
-			addr_format(&s->addr, addr), advice_on(cmd, s));
-	else if (s->tls_error && !mono_reached(mono_now(), mono_add_ms(s->tls_error_at, MINUTE_MS)))
-		expo_fmt(finding(d), "%s/%s: a TLS handshake failed in the last minute: %s\n",
-			backend, s->name, tls_strerror(s->tls_error));
-	else if (s->weight == 0)
-		expo_fmt(remark(d),
-			"%s/%s has weight 0 and gets no connections: `set weight %s/%s 1`\n",
-			backend, s->name, backend, s->name);
-}
 
 static void write_server(struct command *cmd, const struct server *s)
 {
@@ -222,15 +119,6 @@ static void write_server(struct command *cmd, const struct server *s)
 }
 
 /* --- a backend --- */
-
-static void check_backend(struct command *cmd, struct diagnosis *d, const struct backend *b)
-{
-	if (backend_usable(b, false) == 0 && backend_usable(b, true) == 0)
-		expo_fmt(finding(d), "no server of %s is usable%s\n", b->conf->name,
-			b->failing_open ? ": trying all ready servers anyway" : "");
-	for (size_t i = 0; i < b->n_servers; i++)
-		check_server(cmd, d, b->servers[i]);
-}
 
 static void check_counters(struct command *cmd, struct diagnosis *d, const struct backend *b)
 {
@@ -259,12 +147,12 @@ static void diagnose_backend(struct command *cmd, struct diagnosis *d, unsigned 
 
 	expo_fmt(cmd->out, "  backend %s: %zu of %zu servers usable\n", b->conf->name,
 		backend_usable(b, false) + backend_usable(b, true), b->n_servers);
-	diagnose_responses(cmd, d, b, NULL);
+	depends_on(d, b->conf->name);
+	write_responses(cmd, b, NULL);
 	for (size_t i = 0; i < b->n_servers; i++) {
 		write_server(cmd, b->servers[i]);
-		diagnose_responses(cmd, d, b, b->servers[i]);
+		write_responses(cmd, b, b->servers[i]);
 	}
-	check_backend(cmd, d, b);
 	check_counters(cmd, d, b);
 }
 
@@ -278,29 +166,16 @@ static void write_listener(struct command *cmd, const struct config_listener *l)
 	expo_str(cmd->out, deps_of(cmd)->workers->paused ? " (accepting paused)\n" : "\n");
 }
 
-static void check_addresses(
-	struct command *cmd, struct diagnosis *d, const struct config_listener *l)
-{
-	for (size_t i = 0; i < l->n_binds; i++)
-		if (config_bind_is_astray(deps_of(cmd)->process->config, &l->binds[i]))
-			expo_fmt(finding(d),
-				"no local interface has the address of %s, so clients cannot reach "
-				"it: correct `bind` of %s, or add the address\n",
-				l->binds[i].text, l->name);
-}
-
 static void check_client_auth(struct command *cmd, struct diagnosis *d, const struct certs *certs)
 {
 	const struct mtls_policy *p = mtls_policy_for(certs_policies(certs), span_str(d->normal));
-	const char *warning;
 
 	if (!p)
 		return;
 	expo_fmt(cmd->out, "  client certificate %s, CA %s\n",
 		p->mode == CLIENT_AUTH_REQUIRED ? "required" : "optional", p->ca);
-	warning = mtls_trust_crl_warning(p->trust);
-	if (warning)
-		expo_fmt(finding(d), "%s %s\n", p->crl, warning);
+	if (p->crl)
+		depends_on(d, p->crl);
 	if (p->load_failed)
 		expo_str(finding(d), "client_ca or client_crl cannot be loaded, so the previous "
 				     "version is in use: see the log\n");
@@ -315,12 +190,11 @@ static void check_acme(struct command *cmd, struct diagnosis *d, size_t listener
 		if (!acme_is_for_listener(acme, i, listener) || !acme_covers(acme, i, d->normal))
 			continue;
 		acme_status(acme, i, &s);
-		if (!s.error)
-			expo_str(cmd->out, "  ");
-		certs_acme_write(s.error ? finding(d) : cmd->out, &s);
-		if (acme_storage_error(acme))
-			expo_fmt(finding(d), "certificates cannot be saved: %s\n",
-				strerror(acme_storage_error(acme)));
+		expo_str(cmd->out, "  ");
+		certs_acme_write(cmd->out, &s);
+		for (size_t k = 0; k < s.n_names; k++)
+			depends_on(d, s.names[k]);
+		depends_on(d, "certificates_unsaved");
 	}
 }
 
@@ -329,7 +203,6 @@ static void check_certificates(
 	struct command *cmd, struct diagnosis *d, const struct config_listener *l, size_t index)
 {
 	const struct certs *certs = certificates_of(deps_of(cmd)->certificates, index);
-	int64_t now_s = (int64_t)(log_wall_us() / 1000000);
 
 	if (!certs)
 		return;
@@ -345,12 +218,11 @@ static void check_certificates(
 	}
 	for (enum cert_kind kind = 0; kind < CERT_KINDS; kind++) {
 		const struct cert *cert = certs_for(certs, span_str(d->normal), kind);
-		const char *trouble = cert ? cert_trouble(cert, now_s) : NULL;
 
-		if (cert)
-			expo_fmt(cmd->out, "  certificate %s\n", cert->path);
-		if (trouble)
-			expo_fmt(finding(d), "%s %s\n", cert->path, trouble);
+		if (!cert)
+			continue;
+		expo_fmt(cmd->out, "  certificate %s\n", cert->path);
+		depends_on(d, cert->path);
 	}
 }
 
@@ -493,7 +365,6 @@ static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t i
 	int route, backend;
 
 	write_listener(cmd, l);
-	check_addresses(cmd, d, l);
 	if (l->n_allow + l->n_deny > 0)
 		expo_fmt(cmd->out, "  clients restricted: %zu networks in allow, %zu in deny\n",
 			l->n_allow, l->n_deny);
@@ -527,21 +398,16 @@ static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t i
 static void diagnose_vips(struct command *cmd, struct diagnosis *d)
 {
 	struct vip *vip = deps_of(cmd)->vip;
-	struct elect_quorum quorum;
 
-	if (vip && vip_track_failure(vip))
-		expo_fmt(finding(d), "%s, so this node cannot hold VIPs\n", vip_track_failure(vip));
 	for (size_t i = 0; vip && i < vip_count(vip); i++) {
 		struct vip_status v;
 
 		vip_status(vip, i, &v);
 		expo_fmt(cmd->out, "address %s: %s%s\n", v.address, v.owner ? "on " : "on no node",
 			v.owner ? v.owner : "");
-		if (v.owner)
-			continue;
-		vip_quorum(vip, &quorum);
-		expo_fmt(finding(d), "no reachable node holds %s: quorum %s, %s\n", v.address,
-			quorum.met ? "met" : "not met", quorum.text);
+		depends_on(d, v.address);
+		if (!v.owner)
+			depends_on(d, "no_quorum");
 	}
 }
 
@@ -593,6 +459,77 @@ static void write_refusals(struct command *cmd, struct diagnosis *d)
 		expo_fmt(cmd->out, "refused: %u more (see `show errors`)\n", found - ERRORS_SHOWN);
 }
 
+/* --- the list of problems --- */
+
+/* Matches one word of problem.affects. As in a route, "*." stands for one or more labels. */
+static bool is_affected(struct diagnosis *d, const char *word)
+{
+	size_t n = strlen(word), have = strlen(d->normal);
+	bool is_wildcard = n > 2 && word[0] == '*' && have >= n;
+
+	if (strcasecmp(word, d->normal) == 0 ||
+		(is_wildcard && strcasecmp(word + 1, d->normal + have - n + 1) == 0))
+		return d->is_named = true;
+	return strcmp(word, "*") == 0 || json_object_get(d->subjects, word);
+}
+
+static bool concerns(struct diagnosis *d, const struct problem *p)
+{
+	bool is_server = strncmp(p->kind, "server_", strlen("server_")) == 0;
+	bool found = json_object_get(d->subjects, p->kind) != NULL;
+	char word[PROBLEM_TEXT_SIZE];
+
+	for (const char *at = p->affects; at && *at; at += *at == ' ') {
+		size_t n = strcspn(at, " ");
+
+		snprintf(word, sizeof(word), "%.*s", (int)n, at);
+		found |= is_affected(d, word);
+		at += n;
+	}
+	snprintf(word, sizeof(word), "%.*s", (int)strcspn(p->subject, is_server ? "/" : ""),
+		p->subject);
+	return found || json_object_get(d->subjects, word) || strcmp(word, d->normal) == 0;
+}
+
+/* Returns what stands between the subject and the text. */
+static const char *joint(const char *kind)
+{
+	if (strcmp(kind, "server_down") == 0 || strcmp(kind, "server_failing") == 0)
+		return " is ";
+	if (strcmp(kind, "certificate") == 0 || strcmp(kind, "certificate_crl") == 0)
+		return " ";
+	return strcmp(kind, "server_disabled") == 0 ? " was " : ": ";
+}
+
+static void on_problem(void *arg, const struct problem *p, const char *text)
+{
+	struct diagnosis *d = arg;
+	bool is_fault = p->severity != PROBLEM_NOTICE;
+
+	if (concerns(d, p))
+		expo_fmt(is_fault || p->is_cause ? finding(d) : remark(d), "%s%s%s\n", p->subject,
+			joint(p->kind), text);
+	else if (is_fault && d->n_others++ < OTHERS_SHOWN)
+		expo_fmt(&d->others, "  %s: %s\n", p->subject, text);
+}
+
+static void write_findings(struct command *cmd, const struct diagnosis *d)
+{
+	if (d->n_findings == 0)
+		expo_fmt(cmd->out,
+			"no problem found %s: if clients fail, check DNS, the network path and the "
+			"service's log\n",
+			d->n_others > 0 ? "for this name" : "on this node");
+	else
+		expo_fmt(cmd->out, "found:\n%.*s", (int)d->findings.len, d->findings.buf);
+	if (d->n_others > 0)
+		expo_fmt(cmd->out, "other problems of this node:\n%.*s", (int)d->others.len,
+			d->others.buf);
+	if (d->n_others > OTHERS_SHOWN)
+		expo_fmt(cmd->out, "  and %u more (see `show problems`)\n",
+			d->n_others - OTHERS_SHOWN);
+}
+
 static bool diagnose_more(struct command *cmd)
 {
 	struct diagnosis *d = cmd->state;
@@ -602,23 +539,17 @@ static bool diagnose_more(struct command *cmd)
 	expo_str(cmd->out, "name ");
 	expo_log_word(cmd->out, span_str(d->sent));
 	expo_char(cmd->out, '\n');
-	if (deps_of(cmd)->workers->paused)
-		expo_str(finding(d),
-			"accepting paused: the connection or file descriptor limit is reached\n");
 	diagnose_vips(cmd, d);
 	for (size_t i = 0; i < conf->n_listeners; i++)
 		takers += diagnose_listener(cmd, d, i);
-	if (takers == 0 && !has_only_plain_tcp(conf))
+	problems_each(deps_of(cmd)->problems, &(struct problems){.visit = on_problem, .arg = d});
+	if (takers == 0 && !d->is_named && !has_only_plain_tcp(conf))
 		expo_fmt(finding(d),
 			"no listener has a route for it: add it to a route in %s, then `reload`\n",
 			conf->file);
 	check_headers(cmd, d);
 	write_refusals(cmd, d);
-	if (d->n_findings == 0)
-		expo_str(cmd->out, "no problem found on this node: if clients fail, check DNS, the "
-				   "network path and the service's log\n");
-	else
-		expo_fmt(cmd->out, "found:\n%.*s", (int)d->findings.len, d->findings.buf);
+	write_findings(cmd, d);
 	if (d->check)
 		write_verdict(cmd, d->n_faults);
 	return false;
@@ -667,6 +598,10 @@ static void run_diagnose(struct command *cmd)
 	cmd->state_free = diagnosis_free;
 	d->check = check_first || strcmp(cmd->args[2], "--check") == 0;
 	expo_init(&d->findings);
+	expo_init(&d->others);
+	d->subjects = json_object();
+	if (!d->subjects)
+		return command_error(cmd, "Out of memory.");
 	if (idna_to_ascii(span_of(word, strcspn(word, "/")), d->sent, &wrong) != IDNA_OK ||
 		hostname_normalize(span_str(d->sent), d->normal) < 0)
 		return command_error(cmd, "'%.64s' is not a host name.", word);

@@ -3,6 +3,8 @@
 
 #include "control/dns/resolver.h"
 
+#include <string.h>
+
 static void write_name(struct expo *out, const struct dns_name *n)
 {
 	char text[ADDR_TEXT_MAX];
@@ -22,12 +24,38 @@ static void write_name(struct expo *out, const struct dns_name *n)
 	}
 }
 
+static json_t *name_json(const struct dns_name *n)
+{
+	json_t *records = json_array();
+	char text[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; i < dns_name_usable(n); i++) {
+		const struct dns_record *r = &n->answer.records[i];
+
+		json_array_append_new(records,
+			config_is_srv(n->name)
+				? json_pack("{s:s,s:i,s:i}", "address", addr_format(&r->addr, text),
+					  "priority", (int)r->priority, "weight", (int)r->weight)
+				: json_pack("{s:s}", "address", addr_format_ip(&r->addr, text)));
+	}
+	return json_pack("{s:s,s:s?,s:f,s:I,s:o}", "name", n->name, "error", n->error, "lookup_ms",
+		(double)n->duration_us / 1e3, "next_s",
+		(json_int_t)(mono_diff_us(mono_now(), n->due) / 1000000), "records", records);
+}
+
 static void run_show(struct command *cmd)
 {
 	const struct dns_command_deps *deps = cmd->deps;
 	size_t at = 0;
 	const struct dns_name *n = resolver_next(deps->resolver, &at);
 
+	if (strcmp(cmd->args[2], "json") == 0) {
+		json_t *all = json_array();
+
+		for (; n; n = resolver_next(deps->resolver, &at))
+			json_array_append_new(all, name_json(n));
+		return command_json(cmd, all);
+	}
 	if (!n)
 		expo_str(cmd->out, "The configuration has no host names to resolve.\n");
 	for (; n; n = resolver_next(deps->resolver, &at))
@@ -36,7 +64,7 @@ static void run_show(struct command *cmd)
 
 static const struct command_def commands[] = {
 	{.name = "show dns",
-		.usage = "",
+		.usage = " [json]",
 		.run = run_show,
 		.help = "list host names with their addresses and lookup errors"},
 	{0},

@@ -6,6 +6,7 @@
 #include "control/workers/workers.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/sysinfo.h>
@@ -16,8 +17,15 @@ static const struct usage_command_deps *deps_of(const struct command *cmd)
 	return cmd->deps;
 }
 
+/* cmd->state is the JSON object, or NULL for text. */
 static void line(struct command *cmd, const char *what, uint64_t used, uint64_t limit)
 {
+	if (cmd->state) {
+		json_object_set_new(cmd->state, what,
+			json_pack(
+				"{s:I,s:I}", "used", (json_int_t)used, "limit", (json_int_t)limit));
+		return;
+	}
 	expo_fmt(cmd->out, "%-13s %12llu %12llu %4llu%%\n", what, (unsigned long long)used,
 		(unsigned long long)limit,
 		(unsigned long long)(limit > 0 ? 100 * used / limit : 0));
@@ -55,7 +63,10 @@ static void run_usage(struct command *cmd)
 
 	for (size_t i = 0; i < servers_backends(deps->servers); i++)
 		servers += servers_backend(deps->servers, i)->n_servers;
-	expo_fmt(cmd->out, "%-13s %12s %12s %5s\n", "# what", "used", "limit", "share");
+	if (strcmp(cmd->args[2], "json") != 0)
+		expo_fmt(cmd->out, "%-13s %12s %12s %5s\n", "# what", "used", "limit", "share");
+	else if (!(cmd->state = json_object()))
+		return command_error(cmd, "Out of memory.");
 	line(cmd, "connections",
 		atomic_load_explicit(&deps->load->connections, memory_order_relaxed),
 		deps->process->config->limits.connections);
@@ -65,11 +76,14 @@ static void run_usage(struct command *cmd)
 		deps->workers->count * (100 - sampler_process(deps->sampler)->idle_pct),
 		deps->workers->count * 100);
 	line(cmd, "servers", servers, deps->load->max_servers);
+	if (cmd->state)
+		command_json(cmd, cmd->state);
+	cmd->state = NULL;
 }
 
 static const struct command_def commands[] = {
 	{.name = "show usage",
-		.usage = "",
+		.usage = " [json]",
 		.run = run_usage,
 		.help = "show connection, descriptor, memory and CPU usage against the limits"},
 	{0},

@@ -3,6 +3,7 @@
 #include "control/core/timeval.h"
 #include "control/health/shared_health_internal.h"
 #include "log/log.h"
+#include "net/here.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -37,7 +38,10 @@ static void log_reachability(const struct shared_health *h, const struct server 
 {
 	char who[96];
 
-	if (lost)
+	if (lost && (s->addr.family == AF_UNIX || addr_is_here(&s->addr)))
+		log_warning("health", "%s/%s is down on this node only: check the local service",
+			s->backend->conf->name, s->name);
+	else if (lost)
 		log_warning("health",
 			"%s/%s is unreachable from here only: %s can reach it; check this node's "
 			"routes and firewalls",

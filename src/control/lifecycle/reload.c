@@ -1,6 +1,7 @@
 #include "control/lifecycle/reload.h"
 
 #include "base/mono.h"
+#include "base/shorten.h"
 #include "config/load.h"
 #include "control/access_log/access_log.h"
 #include "control/certs/certificates.h"
@@ -56,6 +57,7 @@ struct reload {
 	unsigned looks;		  /* polls spent waiting for old generations */
 	struct mono dns_deadline; /* for the new host names of `read` */
 	struct event *look;	  /* at addresses that go */
+	char refusal[512];	  /* the first error of the last reading of the file, or "" */
 };
 
 /* --- reporting --- */
@@ -78,6 +80,9 @@ static void refuse(struct reload *r, char *const *errors, size_t n)
 		"reload requested %s: refused, nothing changed; fix the errors above and reload "
 		"again",
 		r->reload_cause.who);
+	if (!r->reload_cause.same_file && r->deps.process->phase == PROCESS_SERVING &&
+		!r->deps.process->read_only_reason)
+		shorten_copy(r->refusal, sizeof(r->refusal), span_str(n > 0 ? errors[0] : "?"));
 	event_log_add(r->deps.events, "reload refused: %s", n > 0 ? errors[0] : "?");
 	complete_waiters(&r->waiting, errors, n);
 }
@@ -98,8 +103,15 @@ static void report_success(struct reload *r)
 	log_notice("config", "%s reloaded, requested %s: listeners %zu, backends %zu",
 		r->reload_cause.same_file ? "discovered services" : c->file, r->reload_cause.who,
 		c->n_listeners, c->n_backends);
+	if (!r->reload_cause.same_file)
+		r->refusal[0] = '\0';
 	event_log_add(r->deps.events, "reloaded, requested %s", r->reload_cause.who);
 	complete_waiters(&r->waiting, NULL, 0);
+}
+
+const char *reload_refusal(const struct reload *r)
+{
+	return r && r->refusal[0] ? r->refusal : NULL;
 }
 
 /* --- one reload --- */

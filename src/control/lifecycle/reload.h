@@ -54,6 +54,9 @@ static inline void reload_cancel_wait(struct reload_waiter *waiter)
 /* Handles WORKER_EVENT_SOCKET_RELEASED. */
 void reload_on_socket_released(struct reload *r, uint32_t socket);
 
+/* Returns why the file was last refused, or NULL once a reload has succeeded. Accepts NULL. */
+const char *reload_refusal(const struct reload *r);
+
 /* Frees unused generations. Call once a second. */
 void reload_tick(struct reload *r);
 

@@ -57,6 +57,7 @@ struct upgrade {
 	struct store_waiter kept;
 	struct list waiting;
 	char who[WHO_MAX], why[WHY_MAX];
+	bool has_failed;
 };
 
 /* --- the end of it --- */
@@ -87,6 +88,7 @@ static void hang_up(struct upgrade *u)
 static void failed(struct upgrade *u)
 {
 	u->phase = IDLE;
+	u->has_failed = true;
 	u->deps.process->read_only_reason = NULL;
 	state_rewrite(u->deps.state); /* the new program may have written it already */
 	store_thaw(u->deps.store);
@@ -95,6 +97,11 @@ static void failed(struct upgrade *u)
 		u->deps.process->phase == PROCESS_SERVING ? "keeps serving" : "stops");
 	event_log_add(u->deps.events, "upgrade failed: %s", u->why);
 	complete_waiters(u, u->why);
+}
+
+const char *upgrade_failure(const struct upgrade *u)
+{
+	return u && u->has_failed && u->phase == IDLE ? u->why : NULL;
 }
 
 static void describe_exit(struct upgrade *u, int status)

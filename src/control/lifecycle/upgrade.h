@@ -48,6 +48,9 @@ struct upgrade_waiter {
  * returns. */
 void upgrade_request(struct upgrade *u, const char *who, struct upgrade_waiter *waiter);
 
+/* Returns why the last upgrade failed, or NULL. Accepts NULL. */
+const char *upgrade_failure(const struct upgrade *u);
+
 /* Kills a new process that is not ready yet. */
 void upgrade_cancel(struct upgrade *u);
 

@@ -28,6 +28,9 @@ struct problem {
 	 * the problem as a cause if this or the subject matches, and only mentions it otherwise. May be NULL. */
 	const char *affects;
 	bool no_alert; /* for a threshold, or if another alert covers the problem */
+	bool is_cause; /* a notice that `diagnose NAME` counts as a fault if it matches */
+	unsigned
+		alert_after_s; /* the shortest alert delay, for a state that is normal for a while */
 };
 
 /* One pass over the list. Strings are valid only during `visit`, which never gets a NULL subject. */

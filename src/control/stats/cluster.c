@@ -124,14 +124,14 @@ static void warn_prefer(const struct cluster_status_deps *deps, struct warnings 
 }
 
 /* Warns about replaced nodes that are still voters. Without a majority this node may be the
- * isolated one, so it must not suggest `forget`. */
+ * isolated one, so it must not suggest `forget`. Nor while datagrams are refused: their sender runs. */
 static void warn_absent(const struct cluster_status_deps *deps, struct warnings *w)
 {
 	struct elect_quorum q = {0};
 	const char *name;
 	size_t cursor = 0;
 
-	if (deps->vip)
+	if (deps->vip && !cluster_rejection_reason(deps->cluster)[0])
 		vip_quorum(deps->vip, &q);
 	while (q.met && q.alive >= q.needed && (name = vip_next_absent(deps->vip, &cursor)))
 		warn(w,

@@ -4,11 +4,17 @@
 #include "control/cluster/cluster.h"
 #include "log/log.h"
 
+#include <stdio.h>
 #include <string.h>
 
 void vip_quorum(const struct vip *v, struct elect_quorum *ret)
 {
+	const char *rejection = cluster_rejection_reason(v->deps.cluster);
+
 	elect_quorum(v->elect, ret);
+	/* The missing voter may be alive and hold the VIPs, so the usual advice to forget it is harmful. */
+	if (!ret->met && rejection[0])
+		snprintf(ret->text, sizeof(ret->text), "%s", rejection);
 }
 
 const char *vip_next_absent(const struct vip *v, size_t *cursor)

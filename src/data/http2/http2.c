@@ -141,7 +141,9 @@ static void note_reset(struct http2_stream *s, uint32_t code)
 {
 	if (!s->x || code == NGHTTP2_INTERNAL_ERROR)
 		return;
-	if (s->x->reason == END_ANSWERED && code == NGHTTP2_PROTOCOL_ERROR)
+	if (s->x->reason == END_ANSWERED &&
+		(code == NGHTTP2_PROTOCOL_ERROR || code == NGHTTP2_FLOW_CONTROL_ERROR ||
+			code == NGHTTP2_STREAM_CLOSED))
 		s->x->reason = END_REQUEST_MALFORMED;
 	http2_guard_stream_error(&s->h2->guard);
 }
@@ -157,6 +159,12 @@ static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *u
 	if (frame->hd.type == NGHTTP2_GOAWAY && h2->drains && !h2->refuses)
 		nghttp2_submit_ping(
 			session, NGHTTP2_FLAG_NONE, NULL); /* earlier, it would overtake */
+	/* nghttp2 ends the session by itself after a connection error. */
+	if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.error_code != NGHTTP2_NO_ERROR &&
+		h2->conn->reason == END_CLIENT_CLOSED)
+		h2->conn->reason = frame->goaway.error_code == NGHTTP2_ENHANCE_YOUR_CALM
+					   ? END_CLIENT_FLOOD
+					   : END_REQUEST_MALFORMED;
 	if (s && frame->hd.type == NGHTTP2_RST_STREAM)
 		note_reset(s, frame->rst_stream.error_code);
 	if (!s || !last || (frame->hd.type != NGHTTP2_DATA && frame->hd.type != NGHTTP2_HEADERS))

@@ -1,4 +1,4 @@
-/* The problems that are derived from statistics and from the cluster's status. */
+/* The problems that are derived from the state of several subsystems. */
 #ifndef CONTROL_PROBLEMS_SOURCES_SOURCES_H
 #define CONTROL_PROBLEMS_SOURCES_SOURCES_H
 
@@ -6,7 +6,12 @@
 #include "control/stats/recent.h"
 #include "control/stats/status.h"
 
-void problems_of_backends(const struct stat_deps *stat, struct problems *list);
+struct certificates;
+
+void problems_of_backends(
+	const struct stat_deps *stat, const struct shared_health *health, struct problems *list);
+void problems_of_listeners(
+	const struct config *c, const struct certificates *certificates, struct problems *list);
 void problems_of_cluster(const struct cluster_status_deps *deps, struct problems *list);
 
 /* Return whether the counts show too many failures or slow responses, and describe them. */

@@ -60,7 +60,7 @@ const lastCheck = row => !row.check_status ? "not checked" : row.check_status + 
 // The status DOWN hides a drain. The notices reveal it, unless there are too many to list.
 function serverActions(row, {problems, notice}) {
     const notices = problems.filter(problem => problem.severity === "notice");
-    if (/^(DRAIN|MAINT)$/.test(row.status) || notices.some(({subject}) => subject === serverName(row)))
+    if (/^(DRAIN|MAINT)$/.test(row.status) || notices.some(({kind, subject}) => kind === "server_disabled" && subject === serverName(row)))
         return ["ready"];
     return toneOf(row) === "bad" && notices.length < notice ? ["drain", "ready"] : ["drain"];
 }

@@ -224,6 +224,7 @@ static void end(struct lab *l)
 	servers_set_hooks(c->servers, &none);
 	admin_free(c->admin);
 	command_table_release(&c->commands);
+	host_release(&c->host);
 	worker_queries_free(c->worker_queries);
 	sampler_free(c->sampler);
 	workers_release(&c->workers);

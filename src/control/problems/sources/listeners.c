@@ -1,0 +1,73 @@
+#include "control/problems/sources/sources.h"
+
+#include "config/advice.h"
+#include "control/certs/certificates.h"
+#include "log/log.h"
+#include "tls/mtls_policy.h"
+#include "tls/mtls_trust.h"
+
+/* Listeners may share a file. */
+static bool is_new(json_t *seen, const char *path)
+{
+	bool is_first = !json_object_get(seen, path);
+
+	json_object_set_new_nocheck(seen, path, json_true());
+	return is_first;
+}
+
+/* acme_report_problems() covers placeholders, and renewal_failing is the alert for automatic certificates. */
+static void check_certificates(const struct certs *certs, json_t *seen, struct problems *list)
+{
+	int64_t now_s = (int64_t)(log_wall_us() / 1000000);
+
+	for (size_t i = 0; i < certs_count(certs); i++) {
+		const struct cert *cert = certs_at(certs, i);
+		const char *trouble = cert_trouble(cert, now_s);
+		struct problem p = {cert->not_after < now_s ? PROBLEM_CRITICAL : PROBLEM_WARNING,
+			"certificate", cert->path, .no_alert = cert->origin != CERT_FILE};
+
+		if (trouble && cert->origin != CERT_PLACEHOLDER && is_new(seen, cert->path))
+			problems_report(list, &p, "%s", trouble);
+	}
+}
+
+static void check_client_auth(const struct mtls_policies *all, json_t *seen, struct problems *list)
+{
+	for (size_t i = 0; i < all->n; i++) {
+		const struct mtls_policy *p = &all->all[i];
+		const char *warning = p->trust ? mtls_trust_crl_warning(p->trust) : NULL;
+
+		if (warning && is_new(seen, p->crl))
+			problems_add(
+				list, PROBLEM_WARNING, "certificate_crl", p->crl, "%s", warning);
+	}
+}
+
+void problems_of_listeners(
+	const struct config *c, const struct certificates *certificates, struct problems *list)
+{
+	json_t *seen = json_object();
+
+	for (size_t i = 0; i < c->n_listeners; i++) {
+		const struct config_listener *l = &c->listeners[i];
+		const struct certs *certs = certificates_of(certificates, i);
+		/* A notice, because another program such as keepalived may add the address. */
+		struct problem astray = {
+			PROBLEM_NOTICE, "address_missing", l->name, "*", .is_cause = true};
+
+		for (size_t k = 0; !list->for_alerts && k < l->n_binds; k++)
+			if (config_bind_is_astray(c, &l->binds[k]))
+				problems_report(list, &astray,
+					"no local interface has the address of %s, so clients "
+					"cannot reach it: correct `bind`, or add the address",
+					l->binds[k].text);
+		if (!certs)
+			continue;
+		check_certificates(certs, seen, list);
+		check_client_auth(certs_policies(certs), seen, list);
+		if (certificates_failure(certificates, l->name))
+			problems_add(list, PROBLEM_WARNING, "certificate_unloadable", l->name, "%s",
+				certificates_failure(certificates, l->name));
+	}
+	json_decref(seen);
+}

@@ -1,5 +1,6 @@
 """Local stand-ins for the HTTP APIs of other services. Each follows its service's documentation."""
 
+import base64
 import json
 import re
 import threading
@@ -124,3 +125,53 @@ def whatsapp(request):
     if re.search(r"[\n\t]| {5}", whatsapp_text(request)) or len(whatsapp_text(request)) > 900:
         return error(400, 132018, "(#132018) There's an issue with the parameters in your template")
     return 200, {"messaging_product": "whatsapp", "messages": [{"id": "wamid.1"}]}
+
+
+def hetzner_error(status, code):
+    return status, {"error": {"code": code, "message": code.lower().replace("_", " ")}}
+
+
+class HetznerCloud:
+    """Lists one floating IP per page. An assignment takes effect when its action is polled."""
+
+    def __init__(self, address):
+        self.ips = [{"id": 1, "ip": "2001:db8:1::/64", "server": None}, {"id": 2, "ip": address, "server": None}]
+        self.pending, self.locked = None, 0
+
+    def __call__(self, request):
+        if request.headers["Authorization"] != f"Bearer {TOKEN}":
+            return hetzner_error(401, "unauthorized")
+        if request.path == "/servers":
+            name = request.query["name"]
+            return 200, {"servers": [{"id": 100 + int(name[3:]), "name": name}] if name.startswith("lb-") else []}
+        if request.path == "/floating_ips":
+            page = int(request.query.get("page", 1))
+            return 200, {"floating_ips": [self.ips[page - 1]], "meta": {"pagination": {"next_page": {1: 2}.get(page)}}}
+        if request.path == "/actions/13":
+            self.pending[0]["server"] = self.pending[1]
+            return 200, {"action": {"id": 13, "status": "success", "error": None}}
+        for ip in self.ips:
+            if (request.method, request.path) == ("POST", f"/floating_ips/{ip['id']}/actions/assign"):
+                if self.locked:
+                    self.locked -= 1
+                    return hetzner_error(423, "locked")
+                self.pending = ip, request.body["server"]
+                return 201, {"action": {"id": 13, "status": "running", "error": None}}
+        return hetzner_error(404, "not_found")
+
+
+class HetznerRobot:
+    def __init__(self, address):
+        self.address, self.active = address, "192.0.2.1"
+
+    def __call__(self, request):
+        if request.headers["Authorization"] != "Basic " + base64.b64encode(f"#ws+user:{TOKEN}".encode()).decode():
+            return hetzner_error(401, "UNAUTHORIZED")
+        if (request.method, request.path) == ("GET", "/failover"):
+            return 200, [{"failover": {"ip": self.address, "active_server_ip": self.active}}]
+        if (request.method, request.path) != ("POST", f"/failover/{self.address}"):
+            return hetzner_error(404, "NOT_FOUND")
+        if request.body["active_server_ip"] == self.active:
+            return hetzner_error(409, "FAILOVER_ALREADY_ROUTED")
+        self.active = request.body["active_server_ip"]
+        return 200, {"failover": {"ip": self.address, "active_server_ip": self.active}}

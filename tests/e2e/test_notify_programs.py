@@ -1,6 +1,5 @@
 """The programs in contrib/notify, against mocks of the Cloudflare and Hetzner APIs."""
 
-import base64
 import os
 import subprocess
 from pathlib import Path
@@ -8,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from acme_lab import Cloudflare
-from api_mocks import TOKEN, Api
+from api_mocks import TOKEN, Api, HetznerCloud, HetznerRobot, hetzner_error
 from lab import wait_until
 from town import VIP
 
@@ -20,55 +19,6 @@ def new_cloudflare():
     cloudflare.add("example.com", "www.example.com", "192.0.2.1", type="A", proxied=True)
     cloudflare.add("example.com", "www.example.com", "2001:db8::1", type="AAAA", ttl=60)
     return cloudflare
-
-
-def hetzner_error(status, code):
-    return status, {"error": {"code": code, "message": code.lower().replace("_", " ")}}
-
-
-class HetznerCloud:
-    """Lists one floating IP per page. An assignment takes effect when its action is polled."""
-
-    def __init__(self):
-        self.ips = [{"id": 1, "ip": "2001:db8:1::/64", "server": None}, {"id": 2, "ip": VIP, "server": None}]
-        self.pending, self.locked = None, 0
-
-    def __call__(self, request):
-        if request.headers["Authorization"] != f"Bearer {TOKEN}":
-            return hetzner_error(401, "unauthorized")
-        if request.path == "/servers":
-            name = request.query["name"]
-            return 200, {"servers": [{"id": 100 + int(name[3:]), "name": name}] if name.startswith("lb-") else []}
-        if request.path == "/floating_ips":
-            page = int(request.query.get("page", 1))
-            return 200, {"floating_ips": [self.ips[page - 1]], "meta": {"pagination": {"next_page": {1: 2}.get(page)}}}
-        if request.path == "/actions/13":
-            self.pending[0]["server"] = self.pending[1]
-            return 200, {"action": {"id": 13, "status": "success", "error": None}}
-        for ip in self.ips:
-            if (request.method, request.path) == ("POST", f"/floating_ips/{ip['id']}/actions/assign"):
-                if self.locked:
-                    self.locked -= 1
-                    return hetzner_error(423, "locked")
-                self.pending = ip, request.body["server"]
-                return 201, {"action": {"id": 13, "status": "running", "error": None}}
-        return hetzner_error(404, "not_found")
-
-
-class HetznerRobot:
-    active = "192.0.2.1"
-
-    def __call__(self, request):
-        if request.headers["Authorization"] != "Basic " + base64.b64encode(f"#ws+user:{TOKEN}".encode()).decode():
-            return hetzner_error(401, "UNAUTHORIZED")
-        if (request.method, request.path) == ("GET", "/failover"):
-            return 200, [{"failover": {"ip": VIP, "active_server_ip": self.active}}]
-        if (request.method, request.path) != ("POST", f"/failover/{VIP}"):
-            return hetzner_error(404, "NOT_FOUND")
-        if request.body["active_server_ip"] == self.active:
-            return hetzner_error(409, "FAILOVER_ALREADY_ROUTED")
-        self.active = request.body["active_server_ip"]
-        return 200, {"failover": {"ip": VIP, "active_server_ip": self.active}}
 
 
 @pytest.fixture
@@ -146,7 +96,7 @@ def test_a_long_rate_limit_ends_the_run(apis, tmp_path):
 
 @pytest.mark.timing
 def test_hetzner_cloud_assigns_the_floating_ip(apis, tmp_path):
-    cloud = HetznerCloud()
+    cloud = HetznerCloud(VIP)
     cloud.locked, api = 2, apis(cloud)
     assert run(tmp_path, "hetzner", api, "token_file = token").returncode == 0
     assert run(tmp_path, "hetzner", api, "token_file = token\nserver = 7", VIP="2001:db8:1::5/64").returncode == 0
@@ -158,7 +108,7 @@ def test_hetzner_cloud_assigns_the_floating_ip(apis, tmp_path):
 
 @pytest.mark.timing
 def test_hetzner_robot_routes_the_failover_ip(apis, tmp_path):
-    robot = HetznerRobot()
+    robot = HetznerRobot(VIP)
     api, settings = apis(robot), "robot_user = #ws+user\npassword_file = token\nserver = 192.0.2.2"
     assert "is routed to 192.0.2.1" in run(tmp_path, "hetzner", api, settings, "--check").stderr
     api.script = [hetzner_error(409, "FAILOVER_LOCKED")]
@@ -168,7 +118,7 @@ def test_hetzner_robot_routes_the_failover_ip(apis, tmp_path):
 
 
 def test_both_providers_follow_a_real_failover(towns, apis, tmp_path):
-    cloudflare, cloud = new_cloudflare(), HetznerCloud()
+    cloudflare, cloud = new_cloudflare(), HetznerCloud(VIP)
     town = towns.make(balancers=3, cluster_more=f'notify = "{tmp_path}/notify";')
     dns, hetzner = apis(cloudflare, "10.10.10.50"), apis(cloud, "10.10.10.50")
     (tmp_path / "notify").write_text(f'#!/bin/sh\nexport AEGISLB_NOTIFY_CONF="{tmp_path}/$AEGISLB_NODE.conf"\n'

@@ -22,6 +22,12 @@ sys.dont_write_bytecode = False
 def pytest_addoption(parser):
     parser.addoption("--tap-fd", type=int, help="also write TAP to this file descriptor")
     parser.addoption("--long", action="store_true", help="run the tests marked long too")
+    parser.addoption("--deployment", action="store_true", help="run the tests in deployment/ instead of the others")
+
+
+def pytest_ignore_collect(collection_path, config):
+    if collection_path.name.startswith("test_"):
+        return (collection_path.parent.name == "deployment") != config.getoption("--deployment") or None
 
 
 @pytest.hookimpl(trylast=True)

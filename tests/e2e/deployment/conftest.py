@@ -1,0 +1,48 @@
+"""One deployment and one browser session serve all tests of this folder."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from deployment.cluster import Deployment
+from deployment.visitor import Visitor, chromium
+
+
+@pytest.fixture(scope="session")
+def started(tmp_path_factory):
+    if os.getuid() != 0 or Path("/proc/self/uid_map").read_text().split()[2] == "1":
+        pytest.skip("the deployment test needs root")
+    results = Path(os.environ.get("AEGISLB_RESULTS") or tmp_path_factory.mktemp("results"))
+    results.mkdir(parents=True, exist_ok=True)
+    (results / "figures.txt").write_text("")
+    with Deployment(tmp_path_factory.mktemp("deployment"), results) as deployment:
+        deployment.start()
+        yield deployment
+
+
+@pytest.fixture
+def deployment(started):
+    """Every test starts with a healthy cluster, and must repair what it breaks."""
+    started.settle()
+    return started
+
+
+@pytest.fixture(scope="session")
+def session(started):
+    with chromium(started.folder / "browser", started.root) as driver:
+        yield Visitor(started, driver)
+
+
+@pytest.fixture
+def visitor(request, deployment, session):
+    """The windows stay open from test to test. Each test ends with a screenshot of every window."""
+    yield session
+    session.screenshots(request.node.name.removeprefix("test_"))
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    report = (yield).get_result()
+    if report.failed and "started" in item.funcargs:
+        report.sections += item.funcargs["started"].logs()

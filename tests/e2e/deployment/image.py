@@ -1,0 +1,103 @@
+"""The Debian system that the machines boot, and the aegislb package that is built on it."""
+
+import hashlib
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+SOURCE = Path(os.environ.get("AEGISLB_SOURCE") or Path(__file__).parents[3])
+SUITE = "trixie"
+PACKAGES = """systemd systemd-sysv dbus iproute2 nftables procps curl ca-certificates python3 busybox-static
+    nginx knot bind9-dnsutils bird2
+    docker.io docker-cli podman crun netavark novnc websockify tigervnc-standalone-server x11-xserver-utils
+    xterm xfonts-base""".split()
+
+
+def require(*programs):
+    """Skips the test unless all programs are installed. Returns the path of the last one."""
+    for program in programs:
+        if not shutil.which(program):
+            pytest.skip(f"{program} is not installed")
+    return Path(shutil.which(programs[-1]))
+
+
+def run(*command, **options):
+    result = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                            text=True, errors="replace", **options)
+    assert result.returncode == 0, f"{' '.join(map(str, command))} failed:\n{result.stdout[-4000:]}"
+    return result.stdout
+
+
+def debian_mirror():
+    """Returns the mirror that this system's apt uses, or None for debootstrap's default."""
+    if not shutil.which("apt-get"):
+        return None
+    targets = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").split()
+    return targets[0] if targets else None
+
+
+def chroot(root, script, mounts="", env=None):
+    """Runs a script in `root` with this system's network. /proc/sys is read-only, because packages run sysctl."""
+    setup = f"""set -e
+        {mounts}
+        mount -t proc proc "$0/proc"
+        mount --bind -o ro "$0/proc/sys" "$0/proc/sys"
+        cp /etc/resolv.conf /etc/hosts "$0/etc/"
+        exec chroot "$0" sh -ec "$1" """
+    variables = {"PATH": "/usr/sbin:/usr/bin", "DEBIAN_FRONTEND": "noninteractive", **(env or {})}
+    variables |= {name: value for name, value in os.environ.items() if name.lower().endswith("_proxy")}
+    run("unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", setup, root, script, env=variables)
+
+
+def base_system():
+    """Returns the root folder of the system. The first call downloads it; later runs find it in the cache."""
+    require("debootstrap")
+    groups = run("sh", SOURCE / "contrib/packages", "--list", "build", "deb", "http3").split()
+    packages = " ".join(sorted({*PACKAGES, *groups}))
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "aegislb"
+    root = cache / f"{SUITE}-{hashlib.sha256(packages.encode()).hexdigest()[:12]}"
+    if root.exists():
+        return root
+    for outdated in cache.glob(f"{SUITE}-*"):
+        shutil.rmtree(outdated)
+    cache.mkdir(parents=True, exist_ok=True)
+    partial = root.with_suffix(".partial")
+    run("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "debootstrap", "--variant=minbase",
+        SUITE, partial, *filter(None, [debian_mirror()]))
+    chroot(partial, f"""
+        printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d
+        echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/unsafe-io
+        apt-get -q update && apt-get -q -y install --no-install-recommends {packages} && apt-get clean
+        systemctl disable docker.service docker.socket containerd.service nginx.service knot.service bird.service
+        systemctl mask apt-daily.timer apt-daily-upgrade.timer console-getty.service
+        rm /usr/sbin/policy-rc.d && : >/etc/machine-id""")
+    return partial.rename(root)
+
+
+def overlay_mount(base, folder):
+    """Returns a command that mounts a writable copy of `base` on FOLDER/root. The changes stay in FOLDER/changes."""
+    for name in ("root", "changes", "work"):
+        (folder / name).mkdir(parents=True, exist_ok=True)
+    return f"mount -t overlay overlay -o lowerdir={base},upperdir={folder}/changes,workdir={folder}/work {folder}/root"
+
+
+def build_package(base, folder):
+    """Runs `sh contrib/build-deb` on the base system, unless AEGISLB_DEB names a package. Returns the package."""
+    if os.environ.get("AEGISLB_DEB"):
+        return Path(os.environ["AEGISLB_DEB"])
+    options = {"DEB_BUILD_OPTIONS": os.environ.get("DEB_BUILD_OPTIONS", "nocheck noautodbgsym")}
+    chroot(folder / "root", "sh /mnt/contrib/build-deb /srv", env=options,
+           mounts=f"{overlay_mount(base, folder)} && mount --bind -o ro {SOURCE} {folder}/root/mnt")
+    return next((folder / "changes/srv").glob("aegislb_*.deb"))
+
+
+def next_version(package, folder):
+    """Returns the same package with a higher version, which dpkg installs as an upgrade."""
+    run("dpkg-deb", "--raw-extract", package, folder)
+    control, version = folder / "DEBIAN/control", run("dpkg-deb", "--field", package, "Version").strip()
+    control.write_text(control.read_text().replace(f"Version: {version}\n", f"Version: {version}+next\n"))
+    run("dpkg-deb", "-Znone", "--build", folder, folder.with_suffix(".deb"))
+    return folder.with_suffix(".deb")

@@ -1,0 +1,166 @@
+"""The manual's examples that start a program work under the packaged unit, changed only in addresses and URLs."""
+
+import contextlib
+import re
+from pathlib import Path
+
+import pytest
+
+import api_mocks
+import lab
+from acme_lab import Cloudflare, Pebble
+from deployment import image
+from lab import wait_until
+
+VIP = "10.10.10.200"
+BLOCKS = [(language, text) for page in sorted(image.SOURCE.glob("doc/*.md"))
+          for language, text in re.findall(r"^```(\w+)\n(.*?)^```", page.read_text(), re.M | re.S)]
+# What identifies the examples that the tests below run.
+TESTED = ("track ", '"/etc/aegislb/notify"', "notify-hetzner", "/etc/aegislb/dns-hook")
+
+
+def block(language, word):
+    return next(text for kind, text in BLOCKS if kind == language and word in text)
+
+
+@pytest.fixture(scope="module")
+def spares(started):
+    with started.fresh_machines("lb-20", "lb-21") as machines:
+        for machine in machines:
+            machine.write("/etc/aegislb/cluster.key", started.cluster_key, 0o600, "aegislb")
+        yield machines
+
+
+@pytest.fixture
+def pair(started, spares):
+    """Two machines on which aegislb is stopped and has no stored state."""
+    for machine in spares:
+        machine.run("systemctl stop aegislb && rm -rf /var/lib/aegislb/*")
+    return spares
+
+
+def start(machine, configuration):
+    machine.write("/etc/aegislb.conf", configuration)
+    machine.run("systemctl start aegislb")
+
+
+def start_pair(pair, configuration):
+    """Returns the owner of the VIP and the other machine."""
+    configuration = re.sub(r'(vips *= \( \{ address = ")[\d.]+', rf"\g<1>{VIP}", configuration)
+    for machine, peer in (pair, reversed(pair)):
+        start(machine, configuration.replace("10.10.10.10:", f"{machine.address}:")
+              .replace("10.10.10.11:", f"{peer.address}:"))
+    owner = wait_until(lambda: next((machine for machine in pair if machine.has_address(VIP)), None), 30, "an owner")
+    return owner, pair[pair[0] is owner]
+
+
+@contextlib.contextmanager
+def api(deployment, machine, respond):
+    """Serves a mock on the machine's loopback interface."""
+    with lab.inside(deployment.network.machines[machine.name]):
+        server = api_mocks.Api(respond)
+    try:
+        yield server
+    finally:
+        server.end()
+
+
+def test_every_example_that_starts_a_program_is_tested():
+    examples = [text for language, text in BLOCKS
+                if language == "conf" and re.search(r"\b(track|notify|program|command) *=", text)]
+    assert sorted(examples) == sorted(block("conf", word) for word in TESTED)
+
+
+def test_track_command(pair):
+    for machine in pair:
+        machine.run("systemctl start nginx")
+    owner, standby = start_pair(pair, block("conf", "track "))
+    owner.run("systemctl stop nginx")
+    wait_until(lambda: standby.has_address(VIP), 30, "the VIP to follow nginx")
+    standby.run("systemctl stop nginx")
+
+
+def test_notify_script(pair):
+    for machine in pair:
+        machine.write("/etc/aegislb/notify", block("sh", "logger -t vip-notify"), 0o755)
+    owner, _ = start_pair(pair, block("conf", '"/etc/aegislb/notify"'))
+    wait_until(lambda: f"{VIP} taken on {owner.name}" in owner.journal("--identifier vip-notify"), what="the message")
+
+
+@pytest.mark.parametrize("provider", ["hetzner", "cloudflare"])
+def test_floating_ip_program(started, pair, provider):
+    cloud, cloudflare = api_mocks.HetznerCloud(VIP), Cloudflare(None, None, ["example.com"])
+    cloudflare.add("example.com", "www.example.com", "192.0.2.1", type="A")
+    mock, token = (cloud, api_mocks.TOKEN) if provider == "hetzner" else (cloudflare, Cloudflare.TOKEN)
+    with contextlib.ExitStack() as stack:
+        for machine in pair:
+            url = stack.enter_context(api(started, machine, mock)).url + getattr(mock, "PREFIX", "")
+            machine.write(f"/etc/aegislb/{provider}.token", token, 0o600, "aegislb")
+            machine.write("/etc/aegislb/notify.conf", block("ini", f"{provider}.token") + f"api_url = {url}\n")
+        owner, _ = start_pair(pair, block("conf", "notify-hetzner").replace("notify-hetzner", f"notify-{provider}"))
+        if provider == "hetzner":
+            wait_until(lambda: cloud.ips[1]["server"] == 100 + int(owner.name[3:]), 30, "the assignment")
+        else:
+            wait_until(lambda: cloudflare.records[0]["content"] == "203.0.113.11", 30, "the record")
+
+
+KNOT = """server:
+    listen: 0.0.0.0@53
+include: /etc/knot/key.conf
+acl:
+  - id: hook
+    key: hook
+    action: update
+zone:
+  - domain: example.org
+    file: /var/lib/knot/example.org.zone
+    acl: hook
+"""
+
+
+def test_dns_hook(started, pair, tmp_path):
+    node, nameserver = pair
+    key = nameserver.run("keymgr --tsig hook")
+    nameserver.write("/etc/knot/key.conf", key)
+    nameserver.write("/etc/knot/knot.conf", KNOT)
+    nameserver.write("/var/lib/knot/example.org.zone", "$TTL 60\n@ SOA ns ops 1 60 60 60 1\n@ NS ns\n"
+                     f"ns A {nameserver.address}\n", owner="knot")
+    nameserver.run("systemctl start knot")
+    node.write("/etc/resolv.conf", f"nameserver {nameserver.address}\n")
+    node.write("/etc/aegislb/tsig.key", f'key hook {{ algorithm hmac-sha256; secret "{key.split()[-1]}"; }};\n',
+               0o600, "aegislb")
+    node.write("/etc/aegislb/dns-hook", block("sh", "nsupdate").replace("192.0.2.53", nameserver.address), 0o755)
+    ca = Pebble(started.network.machines[node.name], "127.0.0.1", tmp_path / "pebble")
+    try:
+        ca.stop()
+        ca.dns.resolver = f"{nameserver.address}:53"
+        ca.start()
+        node.write("/etc/aegislb/ca.pem", Path(ca.ca_file).read_text())
+        start(node, block("conf", "/etc/aegislb/dns-hook").replace(
+            "agree_tos", f'directory = "{ca.directory}"; ca = "/etc/aegislb/ca.pem"; agree_tos'))
+        wait_until(ca.issued, 90, "the certificate")
+    finally:
+        ca.end()
+    wait_until(lambda: not nameserver.run("dig +short @127.0.0.1 TXT _acme-challenge.example.org"), what="the cleanup")
+
+
+def test_alert_sender(started, pair):
+    node = pair[0]
+    with api(started, node, api_mocks.discord) as discord:
+        node.write("/etc/aegislb/discord.url", f"{discord.url}/api/webhooks/1/{api_mocks.TOKEN}\n", 0o600, "aegislb")
+        target = re.search(r'\{ type = "discord".*?\}', block("conf", "discord.url")).group()
+        start(node, node.run(f"dpkg-deb --fsys-tarfile {started.package} | tar -xO ./etc/aegislb.conf")
+              + f"alerts = {{ targets = ( {target} ); }};\n")
+        node.run("aegisctl alert test")
+        assert len(discord.accepted) == 1
+
+
+def test_anycast_with_bird(started, pair):
+    node = pair[0]
+    start(node, 'user = "aegislb";\nbackends = ();\nlisteners = ( { name = "web"; mode = "http"; bind = ["*:80"];'
+          ' routes = ( { respond = { body = "ok"; }; } ); } );\n' + block("conf", "anycast = {"))
+    wait_until(lambda: "BIRD" in node.run("aegisctl show problems"), 60, "the problem that BIRD is not running")
+    node.run("systemctl start bird")
+    node.run("aegislb -f /etc/aegislb.conf --print-bird >/etc/bird/bird.conf && birdc configure")
+    wait_until(lambda: "192.0.2.1/32" in node.run("birdc show route", check=False), 30, "the route in BIRD")
+    wait_until(lambda: "BIRD" not in node.run("aegisctl show problems"), 60, "the end of the problem")

@@ -1,11 +1,12 @@
 """Where a client goes after its server refused: to a backup, or straight to an error."""
 
+import json
 import socket
 
 import pytest
 
 import middleware_lab
-from lab import BALANCER, SLOW
+from lab import BALANCER, SLOW, wait_until
 from wire import read_all
 
 MODES = pytest.mark.parametrize("mode", ["tcp", "http"])
@@ -87,3 +88,17 @@ def test_backup_that_takes_no_new_clients_is_not_retried(site, state):
     start(site, "http", [9001], [9011, 9012], keys='sticky = { cookie = "s"; };')
     site.balancer.ask(f"set server aegis/s9011 state {state}")
     assert {served_by() for _ in range(4)} == {"9012"}
+
+
+@MODES
+@pytest.mark.parametrize("ports", [[9001], [9001, 9002]], ids=["one", "two"])
+def test_servers_that_are_down_get_one_attempt_each(site, mode, ports):
+    start(site, mode, ports, health=CHECKED, keys="retries = 5;")
+    for port in ports:
+        site.balancer.wait_status(f"s{port}", "DOWN", 90)
+    assert request()[9:12] == ("503" if mode == "http" else "")
+    record = json.loads(wait_until(site.balancer.access_log, what="the record")[0])
+    assert record["retries"] == len(ports) - 1
+    assert [site.balancer.stat(f"s{port}", "econ") for port in ports] == ["1"] * len(ports)
+    serve(site, ports[-1])
+    assert served_by() == str(ports[-1])

@@ -225,7 +225,8 @@ static unsigned failure_status(const struct http_exchange *x, enum end_reason re
 static enum http_proxy_state try_again(struct http_exchange *x, enum end_reason reason)
 {
 	leave(x, false);
-	if (asks_for_status(x) || x->retries >= backend_of(x)->retries)
+	if (asks_for_status(x) || x->retries >= backend_of(x)->retries ||
+		balancer_is_exhausted(x->conn->loop, x->backend, &x->choice))
 		return give_up(x, failure_status(x, reason), reason, NULL);
 	x->retries++;
 	enter(x, HTTP_PHASE_CHOOSE);

@@ -381,7 +381,8 @@ static enum conn_step conn_backoff(struct conn *c)
 static enum conn_step try_again(struct conn *c, enum end_reason reason)
 {
 	loop_stop_timer(c->streams->loop, &c->timer);
-	if (c->retries >= conn_backend(c)->retries)
+	if (c->retries >= conn_backend(c)->retries ||
+		balancer_is_exhausted(c->streams->loop, c->backend, &c->hello->choice))
 		return refuse(c, reason, SNI_ALERT_INTERNAL_ERROR);
 	if (client_has_left(c))
 		return conn_finish(c, END_CLIENT_CLOSED);

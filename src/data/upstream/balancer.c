@@ -162,6 +162,18 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 	return UPSTREAM_FULL;
 }
 
+bool balancer_is_exhausted(struct loop *loop, uint16_t backend, struct balancer_state *ch)
+{
+	const struct snapshot *v = loop_snapshot(loop);
+	const struct snapshot_backend *b = &v->backends[backend];
+
+	if (!b->failing_open)
+		return false;
+	translate_tried(ch, v, b);
+	return balance_pick(b->plan, &(struct balance_draw){.tried = ch->tried,
+					     .n_tried = ch->n_tried}) == BALANCE_NONE;
+}
+
 void balancer_release(struct loop *loop, uint16_t backend, uint32_t server)
 {
 	load_leave_server(loop->load, server);

@@ -48,6 +48,10 @@ void balancer_release(struct loop *loop, uint16_t backend, uint32_t server);
 void balancer_failed(struct connector *connector, struct balancer_state *ch,
 	const struct selected_server *server, int error);
 
+/* Tests whether all servers are down by their checks and each has failed this client too. Another
+ * round would only delay the error. */
+bool balancer_is_exhausted(struct loop *loop, uint16_t backend, struct balancer_state *ch);
+
 /* Makes all servers eligible again. */
 static inline void balancer_forget_tries(struct balancer_state *ch)
 {

@@ -677,10 +677,21 @@ const struct mtls_policies *certs_connection_policies(SSL *ssl)
 	return certs_policies(now_of(ssl)->certs);
 }
 
+/* OpenSSL's wildcards do not match a label with '_', although those of browsers and curl do. The
+ * second check therefore asks for the wildcard itself. */
+bool certs_leaf_covers(X509 *leaf, struct span name)
+{
+	const unsigned flags = X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
+	char buf[HOSTNAME_SIZE + 2];
+	struct span wildcard;
+
+	if (leaf && X509_check_host(leaf, (const char *)name.p, name.n, flags, NULL) == 1)
+		return true;
+	return leaf && wildcard_of(name, buf, &wildcard) &&
+	       X509_check_host(leaf, (const char *)wildcard.p, wildcard.n, flags, NULL) == 1;
+}
+
 bool certs_connection_covers(SSL *ssl, struct span name)
 {
-	X509 *leaf = SSL_get_certificate(ssl);
-
-	return leaf && X509_check_host(leaf, (const char *)name.p, name.n,
-			       X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1;
+	return certs_leaf_covers(SSL_get_certificate(ssl), name);
 }

@@ -89,6 +89,9 @@ bool certs_ssl_wipe(SSL *ssl);
 /* Returns whether this connection's certificate covers the normalized name. */
 bool certs_connection_covers(SSL *ssl, struct span name);
 
+/* Does the same for a certificate, which may be NULL. */
+bool certs_leaf_covers(X509 *leaf, struct span name);
+
 /* Returns the current client certificate policies of this connection's listener. */
 const struct mtls_policies *certs_connection_policies(SSL *ssl);
 

@@ -95,10 +95,7 @@ struct span tls_quic_name(const struct tls *t)
 
 bool tls_quic_covers_name(const struct tls *t, struct span name)
 {
-	X509 *leaf = const_quic_of(t)->leaf;
-
-	return leaf && X509_check_host(leaf, (const char *)name.p, name.n,
-			       X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1;
+	return certs_leaf_covers(const_quic_of(t)->leaf, name);
 }
 
 enum mtls_result tls_quic_check_host(

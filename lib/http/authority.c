@@ -68,3 +68,14 @@ bool http_authority_parse(struct span text, struct http_authority *ret)
 	*ret = a;
 	return true;
 }
+
+bool http_authority_same(struct span a, struct span b, uint16_t default_port)
+{
+	struct http_authority x, y;
+
+	if (http_same(a, b))
+		return true;
+	return http_authority_parse(a, &x) && http_authority_parse(b, &y) &&
+	       http_same(x.host, y.host) &&
+	       (x.port ? x.port : default_port) == (y.port ? y.port : default_port);
+}

@@ -15,4 +15,7 @@ struct http_authority {
 /* False: it is none. */
 bool http_authority_parse(struct span text, struct http_authority *ret);
 
+/* Compares two authorities without regard to case. `default_port` equals no port (RFC 9110 4.2.3). */
+bool http_authority_same(struct span a, struct span b, uint16_t default_port);
+
 #endif

@@ -11,6 +11,7 @@ struct judge {
 	struct http_request *r;
 	const char *error;
 	struct span host_field;
+	uint16_t default_port; /* of an absolute target's scheme */
 	size_t n_options, connection_bytes;
 	bool has_host, has_coding, says_close, says_keep_alive, says_upgrade;
 };
@@ -87,6 +88,7 @@ static unsigned judge_absolute(struct judge *j, struct span target)
 	if (n == 0)
 		return refuse(j, 400, "a target without a host");
 	j->r->authority = span_of(rest.p, n);
+	j->default_port = target.p[4] == ':' ? 80 : 443;
 	rest = after(rest, n);
 	if (rest.n > 0 && rest.p[0] == '/') {
 		split_query(j->r, rest);
@@ -242,7 +244,8 @@ static unsigned judge_authority(struct judge *j)
 
 	if (!j->has_host && j->head->minor == 1)
 		return refuse(j, 400, "no Host header");
-	if (r->authority.n > 0 && j->has_host && !http_same(r->authority, j->host_field))
+	if (r->authority.n > 0 && j->has_host &&
+		!http_authority_same(r->authority, j->host_field, j->default_port))
 		return refuse(j, 400, "Host differs from the request target");
 	if (r->authority.n == 0)
 		r->authority = j->host_field;

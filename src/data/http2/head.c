@@ -1,5 +1,6 @@
 #include "data/http2/head.h"
 
+#include "http/authority.h"
 #include "http/scan.h"
 
 enum {
@@ -67,7 +68,8 @@ static struct span part(const struct http2_head *h, struct http_part p)
 static bool add_host(
 	struct buffers *pool, struct http2_head *h, struct span name, struct span value)
 {
-	if (h->authority.n == 0 || h->has_host || !http_same(value, part(h, h->authority)))
+	if (h->authority.n == 0 || h->has_host ||
+		!http_authority_same(value, part(h, h->authority), 443))
 		return http_buffer_add_line(pool, &h->raw, name, value);
 	h->has_host = true;
 	return true;
@@ -146,13 +148,15 @@ bool http2_head_write(
 	bool tunnel = http2_head_asks_tunnel(h);
 	struct span raw = http_buffer_held(h->raw);
 	struct span lines = raw.p ? span_of(raw.p + h->lines, raw.n - h->lines) : raw;
+	struct span target =
+		part(h, h->path.n > 0 ? h->path : h->authority); /* CONNECT has no path */
 	struct http_buffer *b = NULL;
 	bool ok;
 
 	if (!http_buffer_reserve(pool, &b, raw.n + http_buffer_held(h->cookie).n + START_ROOM))
 		return false;
 	ok = append(pool, &b, tunnel ? span_str("GET") : part(h, h->method)) &&
-	     append(pool, &b, span_str(" ")) && append(pool, &b, part(h, h->path)) &&
+	     append(pool, &b, span_str(" ")) && append(pool, &b, target) &&
 	     append(pool, &b, span_str(" HTTP/1.1\r\n"));
 	if (h->authority.n > 0)
 		ok = ok && http_buffer_add_line(pool, &b, span_str("host"), part(h, h->authority));

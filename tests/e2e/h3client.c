@@ -3,6 +3,7 @@
  * Commands on standard input, one per line with tabs between the words:
  *	request FIN NAME VALUE...   body ID BYTES FIN   reset ID   stop ID   pause   resume   close
  *	bind ADDRESS (as a NAT would)   migrate ADDRESS (deliberately)
+ *	hex-request FIN NAME VALUE...   hex-trailers ID NAME VALUE... (both with fields in hex)
  * Events on standard output:
  *	ready SUBJECT   retry   header ID NAME VALUE   data ID HEX   end ID   reset ID CODE
  *	goaway   closed CODE
@@ -25,7 +26,7 @@ enum { STREAMS = 4096, WORDS = 1024, PERIOD = 251, WINDOW = 256 << 10 };
 
 static struct {
 	uint64_t given, allowed, withheld;
-	bool fin;
+	bool fin, has_trailers;
 } streams[STREAMS];
 static uint8_t pattern[PERIOD * 64];
 static struct sockaddr_in local, remote;
@@ -107,6 +108,8 @@ static nghttp3_ssize on_body(nghttp3_conn *c, int64_t id, nghttp3_vec *vec, size
 	streams[id / 4].given += vec->len;
 	if (vec->len == left && streams[id / 4].fin)
 		*flags |= NGHTTP3_DATA_FLAG_EOF;
+	if (streams[id / 4].has_trailers)
+		*flags |= NGHTTP3_DATA_FLAG_NO_END_STREAM;
 	return left > 0 || streams[id / 4].fin ? left > 0 : NGHTTP3_ERR_WOULDBLOCK;
 }
 
@@ -258,15 +261,43 @@ static void start_tls(const char *name, const char *pem)
 
 /* --- commands --- */
 
+/* Decodes a word in place if the command asks for it, and returns its length. */
+static size_t decode(const char *command, char *word)
+{
+	size_t n = strlen(word);
+
+	if (strncmp(command, "hex-", 4) != 0)
+		return n;
+	for (size_t i = 0; i < n / 2; i++)
+		word[i] = (char)strtol((char[]){word[2 * i], word[2 * i + 1], 0}, NULL, 16);
+	return n / 2;
+}
+
+static void list_fields(char **words, size_t n, nghttp3_nv *ret)
+{
+	for (size_t i = 2; i + 1 < n; i += 2)
+		ret[i / 2 - 1] = (nghttp3_nv){(uint8_t *)words[i], (uint8_t *)words[i + 1],
+			decode(words[0], words[i]), decode(words[0], words[i + 1]), 0};
+}
+
+/* Ends the body. */
+static void trailers(int64_t id, char **words, size_t n)
+{
+	nghttp3_nv fields[WORDS / 2];
+
+	list_fields(words, n, fields);
+	streams[id / 4].fin = streams[id / 4].has_trailers = true;
+	must(nghttp3_conn_submit_trailers(http, id, fields, n / 2 - 1) == 0, "the trailers");
+	nghttp3_conn_resume_stream(http, id);
+}
+
 static void request(char **words, size_t n)
 {
 	static const nghttp3_data_reader body = {on_body};
 	nghttp3_nv fields[WORDS / 2];
 	int64_t id;
 
-	for (size_t i = 2; i + 1 < n; i += 2)
-		fields[i / 2 - 1] = (nghttp3_nv){(uint8_t *)words[i], (uint8_t *)words[i + 1],
-			strlen(words[i]), strlen(words[i + 1]), 0};
+	list_fields(words, n, fields);
 	must(ngtcp2_conn_open_bidi_stream(quic, &id, NULL) == 0 && id / 4 < STREAMS &&
 			nghttp3_conn_submit_request(http, id, fields, n / 2 - 1,
 				words[1][0] == '1' ? NULL : &body, NULL) == 0,
@@ -297,8 +328,10 @@ static void execute(char *line)
 	while (line && n < WORDS)
 		words[n++] = strsep(&line, "\t");
 	id = n > 1 ? strtol(words[1], NULL, 10) : 0;
-	if (strcmp(words[0], "request") == 0) {
+	if (strcmp(words[0], "request") == 0 || strcmp(words[0], "hex-request") == 0) {
 		request(words, n);
+	} else if (strcmp(words[0], "hex-trailers") == 0) {
+		trailers(id, words, n);
 	} else if (strcmp(words[0], "body") == 0) {
 		streams[id / 4].allowed += strtoul(words[2], NULL, 10);
 		streams[id / 4].fin = words[3][0] == '1';

@@ -4,6 +4,7 @@
  *	conn.c       a connection's life as a struct http_conn: timeouts, shutdown and accounting
  *	transport.c  ngtcp2: its callbacks, paths and errors
  *	send.c       packets from nghttp3 and ngtcp2, batched for GSO
+ *	fields.c     stream data on its way to nghttp3, and the fields in it
  *	session.c    nghttp3's callbacks
  *	stream.c     requests and responses
  *
@@ -47,9 +48,12 @@ enum http3_shutdown { HTTP3_SERVING, HTTP3_WANTS_GOAWAY, HTTP3_NOTIFIED, HTTP3_R
 struct http3 {
 	struct http_conn conn;
 	struct http3_server *server;
-	struct ngtcp2_conn *quic;	   /* NULL once the transport is closed */
-	struct nghttp3_conn *session;	   /* NULL before the handshake is complete, too */
-	struct http3_handshake *handshake; /* NULL afterwards */
+	struct ngtcp2_conn *quic;	       /* NULL once the transport is closed */
+	struct nghttp3_conn *session;	       /* NULL before the handshake is complete, too */
+	struct http3_handshake *handshake;     /* NULL afterwards */
+	struct nghttp3_qpack_decoder *decoder; /* of fields.c; lives as long as `session` */
+	int64_t encoder_id;	      /* the client's QPACK encoder stream; 0: not seen yet */
+	struct http3_stream *reading; /* valid while nghttp3 reads a request stream */
 	struct list ids;
 	struct quic_path paths[HTTP3_PATHS]; /* socket NULL: unused */
 	struct quic_socket *socket;
@@ -83,13 +87,18 @@ struct http3_stream {
 	struct http_trailers trailers; /* of the response, kept after the exchange */
 	size_t held;		       /* bytes not yet returned to the window */
 	int64_t id;
-	uint32_t fields;   /* header and trailer bytes received */
-	bool awaits_begin; /* the head is complete */
-	bool ended;	   /* the request is complete */
-	bool closed;	   /* the libraries have forgotten the stream */
-	bool answered;	   /* the final head was submitted */
-	bool whole;	   /* the whole body is queued */
-	bool deferred;	   /* nghttp3 waits for response data */
+	struct nghttp3_qpack_stream_context *section; /* NULL before the first HEADERS frame */
+	uint64_t frame_left;			      /* payload bytes of the current frame */
+	uint8_t frame_header[16], n_frame_header;     /* an incomplete type and length */
+	bool in_headers;			      /* the current frame is HEADERS */
+	bool has_head;				      /* further fields are trailers */
+	uint32_t fields;			      /* header and trailer bytes received */
+	bool awaits_begin;			      /* the head is complete */
+	bool ended;				      /* the request is complete */
+	bool closed;				      /* the libraries have forgotten the stream */
+	bool answered;				      /* the final head was submitted */
+	bool whole;				      /* the whole body is queued */
+	bool deferred;				      /* nghttp3 waits for response data */
 };
 
 static inline struct buffers *http3_pool(const struct http3 *h3)
@@ -160,6 +169,14 @@ void http3_reset_stream(struct http3 *h3, int64_t id, uint64_t code);
 
 /* Sends one burst of packets. Returns true if more may be ready. */
 bool http3_send(struct http3 *h3);
+
+/* --- fields.c --- */
+
+/* Read data of a request stream, and of a unidirectional stream. `s` is NULL for a new stream.
+ * Both return 0 or an error of nghttp3. */
+int http3_read_request(
+	struct http3 *h3, int64_t id, struct http3_stream *s, struct span data, bool fin);
+int http3_read_control(struct http3 *h3, int64_t id, uint64_t offset, struct span data, bool fin);
 
 /* --- session.c --- */
 

@@ -2,9 +2,7 @@
 #include "config-build.h"
 
 #ifdef HAVE_HTTP3
-#include "data/http/http2_limits.h"
 #include "data/http3/internal.h"
-#include "data/proxy/forward.h"
 
 #include <nghttp3/nghttp3.h>
 #include <ngtcp2/ngtcp2.h>
@@ -15,39 +13,11 @@
 
 enum { QPACK_TABLE_BYTES = 4096 };
 
-static struct span text_of(const nghttp3_rcbuf *buffer)
-{
-	nghttp3_vec v = nghttp3_rcbuf_get_buf(buffer);
-
-	return span_of(v.base, v.len);
-}
-
-static int fail(struct http3 *h3, enum end_reason reason, uint64_t code)
-{
-	http3_fail(h3, reason, code);
-	return NGHTTP3_ERR_CALLBACK_FAILURE;
-}
-
 static int on_begin_headers(nghttp3_conn *session, int64_t id, void *user, void *stream)
 {
-	struct http3 *h3 = user;
-	struct http3_stream *s = stream ? stream : http3_stream_new(h3, id);
+	const struct http3 *h3 = user;
 
-	if (!s)
-		return fail(h3, END_NO_MEMORY, NGHTTP3_H3_INTERNAL_ERROR);
-	nghttp3_conn_set_stream_user_data(session, id, s);
-	ngtcp2_conn_set_stream_user_data(h3->quic, id, s);
-	return 0;
-}
-
-static int on_header(nghttp3_conn *session, int64_t id, int32_t token, nghttp3_rcbuf *name,
-	nghttp3_rcbuf *value, uint8_t flags, void *user, void *stream)
-{
-	struct http3_stream *s = stream;
-
-	if (http2_head_is_endless(&s->fields, text_of(name).n + text_of(value).n))
-		return fail(user, END_CLIENT_FLOOD, NGHTTP3_H3_EXCESSIVE_LOAD);
-	http2_head_add(http3_pool(user), &s->head, text_of(name), text_of(value));
+	nghttp3_conn_set_stream_user_data(session, id, h3->reading);
 	return 0;
 }
 
@@ -58,22 +28,6 @@ static int on_end_headers(nghttp3_conn *session, int64_t id, int fin, void *user
 
 	s->awaits_begin = true;
 	http3_stream_ready(s);
-	return 0;
-}
-
-static int on_trailer(nghttp3_conn *session, int64_t id, int32_t token, nghttp3_rcbuf *name,
-	nghttp3_rcbuf *value, uint8_t flags, void *user, void *stream)
-{
-	struct http3_stream *s = stream;
-
-	if (http2_head_is_endless(&s->fields, text_of(name).n + text_of(value).n))
-		return fail(user, END_CLIENT_FLOOD, NGHTTP3_H3_EXCESSIVE_LOAD);
-	if (s->awaits_begin)
-		http3_stream_begin(s);
-	if (s->x && http_forward_keeps_trailer(s->x, text_of(name)) &&
-		!http_trailers_add(
-			http3_pool(user), &s->x->request_trailers, text_of(name), text_of(value)))
-		http3_stream_abort(s, END_REQUEST_TOO_LARGE, NGHTTP3_H3_EXCESSIVE_LOAD);
 	return 0;
 }
 
@@ -142,9 +96,7 @@ static int on_reset(nghttp3_conn *session, int64_t id, uint64_t code, void *user
 
 static const nghttp3_callbacks callbacks = {
 	.begin_headers = on_begin_headers,
-	.recv_header = on_header,
 	.end_headers = on_end_headers,
-	.recv_trailer = on_trailer,
 	.recv_data = on_data,
 	.end_stream = on_end_stream,
 	.acked_stream_data = on_acked,
@@ -169,6 +121,8 @@ bool http3_session_open(struct http3 *h3)
 	settings.qpack_blocked_streams = 0;
 	settings.enable_connect_protocol = http_conn_coalesces(&h3->conn);
 	if (nghttp3_conn_server_new(&h3->session, &callbacks, &settings, NULL, h3) != 0 ||
+		nghttp3_qpack_decoder_new(
+			&h3->decoder, QPACK_TABLE_BYTES, 0, nghttp3_mem_default()) != 0 ||
 		ngtcp2_conn_open_uni_stream(h3->quic, &control, NULL) != 0 ||
 		ngtcp2_conn_open_uni_stream(h3->quic, &encoder, NULL) != 0 ||
 		ngtcp2_conn_open_uni_stream(h3->quic, &decoder, NULL) != 0 ||

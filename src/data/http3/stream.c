@@ -170,6 +170,7 @@ void http3_stream_free(struct http3_stream *s, enum end_reason reason)
 		release_first(s);
 	http2_head_release(http3_pool(h3), &s->head);
 	http_trailers_drop(http3_pool(h3), &s->trailers);
+	nghttp3_qpack_stream_context_del(s->section);
 	list_del(&s->ready);
 	list_del(&s->all);
 	free(s);

@@ -204,16 +204,13 @@ static int on_stream_data(ngtcp2_conn *quic, uint32_t flags, int64_t id, uint64_
 	const uint8_t *data, size_t n, void *user, void *stream)
 {
 	struct http3 *h3 = user;
-	nghttp3_ssize consumed;
+	bool fin = (flags & NGTCP2_STREAM_DATA_FLAG_FIN) != 0;
 
 	if (!h3->session)
 		return NGTCP2_ERR_CALLBACK_FAILURE;
-	consumed = nghttp3_conn_read_stream(
-		h3->session, id, data, n, (flags & NGTCP2_STREAM_DATA_FLAG_FIN) != 0);
-	if (consumed < 0)
-		return check(h3, (int)consumed);
-	http3_consume(h3, id, (size_t)consumed);
-	return 0;
+	if (ngtcp2_is_bidi_stream(id))
+		return check(h3, http3_read_request(h3, id, stream, span_of(data, n), fin));
+	return check(h3, http3_read_control(h3, id, offset, span_of(data, n), fin));
 }
 
 static int on_acked(
@@ -480,9 +477,11 @@ void http3_transport_close(struct http3 *h3)
 		send_close(h3);
 	http3_handshake_free(h3->handshake);
 	nghttp3_conn_del(h3->session);
+	nghttp3_qpack_decoder_del(h3->decoder);
 	ngtcp2_conn_del(h3->quic);
 	h3->handshake = NULL;
 	h3->session = NULL;
+	h3->decoder = NULL;
 	h3->quic = NULL;
 	http3_ids_remove_all(&h3->server->ids, &h3->ids);
 }

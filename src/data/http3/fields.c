@@ -1,0 +1,162 @@
+/* Reads the header and trailer fields of requests.
+ *
+ * nghttp3 silently drops a field that it considers invalid, even for a trailing space, and has no
+ * callback for it. A second QPACK decoder therefore reads the same bytes, so that every field gets
+ * the treatment that it gets in HTTP/1 and HTTP/2. nghttp3 still validates the frames and messages. */
+#include "config-build.h"
+
+#ifdef HAVE_HTTP3
+#include "data/http/http2_limits.h"
+#include "data/http3/internal.h"
+#include "data/proxy/forward.h"
+
+#include <nghttp3/nghttp3.h>
+#include <ngtcp2/ngtcp2.h>
+#include <sys/param.h>
+
+enum { FRAME_HEADERS = 0x01, STREAM_QPACK_ENCODER = 0x02 }; /* RFC 9114 7.2.2, RFC 9204 4.2 */
+
+static struct span text_of(const nghttp3_rcbuf *buffer)
+{
+	nghttp3_vec v = nghttp3_rcbuf_get_buf(buffer);
+
+	return span_of(v.base, v.len);
+}
+
+static int add_field(struct http3_stream *s, struct span name, struct span value)
+{
+	if (http2_head_is_endless(&s->fields, name.n + value.n)) {
+		http3_fail(s->h3, END_CLIENT_FLOOD, NGHTTP3_H3_EXCESSIVE_LOAD);
+		return NGHTTP3_ERR_CALLBACK_FAILURE;
+	}
+	if (!s->has_head) {
+		http2_head_add(http3_pool(s->h3), &s->head, name, value);
+		return 0;
+	}
+	if (s->awaits_begin)
+		http3_stream_begin(s);
+	if (s->x && http_forward_keeps_trailer(s->x, name) &&
+		!http_trailers_add(http3_pool(s->h3), &s->x->request_trailers, name, value))
+		http3_stream_abort(s, END_REQUEST_TOO_LARGE, NGHTTP3_H3_EXCESSIVE_LOAD);
+	return 0;
+}
+
+/* nghttp3's own decoder acknowledges the section, so this one's instructions are discarded. */
+static void end_section(struct http3_stream *s)
+{
+	uint8_t room[32]; /* an acknowledgement and an increment take at most 10 bytes each */
+
+	nghttp3_qpack_decoder_write_decoder(
+		s->h3->decoder, &(nghttp3_buf){room, room + sizeof(room), room, room});
+	nghttp3_qpack_stream_context_reset(s->section);
+	s->has_head = true;
+}
+
+/* Decodes a part of a HEADERS frame. */
+static int decode(struct http3_stream *s, struct span part)
+{
+	if (!s->section &&
+		nghttp3_qpack_stream_context_new(&s->section, s->id, nghttp3_mem_default()))
+		return NGHTTP3_ERR_NOMEM;
+	for (;;) {
+		nghttp3_qpack_nv field;
+		uint8_t flags;
+		nghttp3_ssize n = nghttp3_qpack_decoder_read_request(s->h3->decoder, s->section,
+			&field, &flags, part.p, part.n, s->frame_left == 0);
+		int error;
+
+		if (n < 0)
+			return (int)n;
+		if (flags & NGHTTP3_QPACK_DECODE_FLAG_BLOCKED) /* the settings allow none */
+			return NGHTTP3_ERR_QPACK_DECOMPRESSION_FAILED;
+		if (flags & NGHTTP3_QPACK_DECODE_FLAG_FINAL)
+			end_section(s);
+		if (!(flags & NGHTTP3_QPACK_DECODE_FLAG_EMIT))
+			return 0;
+		part = span_of(part.p + n, part.n - (size_t)n);
+		error = add_field(s, text_of(field.name), text_of(field.value));
+		nghttp3_rcbuf_decref(field.name);
+		nghttp3_rcbuf_decref(field.value);
+		if (error != 0)
+			return error;
+	}
+}
+
+/* Adds one byte to a frame's type and length. */
+static void read_frame_header(struct http3_stream *s, uint8_t byte)
+{
+	struct wire_reader r;
+	uint64_t length;
+
+	s->frame_header[s->n_frame_header++] = byte;
+	r = wire_read(span_of(s->frame_header, s->n_frame_header));
+	s->in_headers = quic_read_varint(&r) == FRAME_HEADERS;
+	length = quic_read_varint(&r);
+	if (r.failed)
+		return;
+	s->frame_left = length;
+	s->n_frame_header = 0;
+}
+
+static int pass_on(struct http3 *h3, int64_t id, struct span data, bool fin)
+{
+	nghttp3_ssize consumed = nghttp3_conn_read_stream(h3->session, id, data.p, data.n, fin);
+
+	if (consumed < 0)
+		return (int)consumed;
+	http3_consume(h3, id, (size_t)consumed);
+	return 0;
+}
+
+/* Goes frame by frame, because nghttp3 must accept the head before a trailer starts the exchange. */
+static int read_frames(struct http3_stream *s, struct span data, bool fin)
+{
+	int error = 0;
+
+	do {
+		size_t start = 0, n;
+
+		while (start < data.n && s->frame_left == 0 &&
+			(start == 0 || s->n_frame_header > 0))
+			read_frame_header(s, data.p[start++]);
+		n = (size_t)MIN(s->frame_left, data.n - start);
+		s->frame_left -= n;
+		if (n > 0 && s->in_headers)
+			error = decode(s, span_of(data.p + start, n));
+		n += start;
+		if (error == 0)
+			error = pass_on(s->h3, s->id, span_of(data.p, n), fin && n == data.n);
+		if (n == data.n)
+			break;
+		data = span_of(data.p + n, data.n - n);
+	} while (error == 0);
+	return error;
+}
+
+int http3_read_request(
+	struct http3 *h3, int64_t id, struct http3_stream *s, struct span data, bool fin)
+{
+	if (!s) {
+		s = http3_stream_new(h3, id);
+		if (!s)
+			return NGHTTP3_ERR_NOMEM;
+		ngtcp2_conn_set_stream_user_data(h3->quic, id, s);
+	}
+	h3->reading = s;
+	return read_frames(s, data, fin);
+}
+
+int http3_read_control(struct http3 *h3, int64_t id, uint64_t offset, struct span data, bool fin)
+{
+	struct wire_reader r = wire_read(data);
+	int error = pass_on(h3, id, data, fin);
+	nghttp3_ssize n;
+
+	if (offset == 0 && quic_read_varint(&r) == STREAM_QPACK_ENCODER && !r.failed)
+		h3->encoder_id = id;
+	if (error != 0 || id != h3->encoder_id)
+		return error;
+	n = nghttp3_qpack_decoder_read_encoder(h3->decoder, r.p, wire_left(&r));
+	return n < 0 ? (int)n : 0;
+}
+#endif

@@ -24,7 +24,8 @@ struct users {
 	struct user *all;
 	size_t n;
 	struct stat as_read;
-	char warning[USERS_WHY_MAX];
+	bool is_missing;
+	char warning[USERS_WHY_MAX], problem[USERS_WHY_MAX];
 };
 
 /* --- the file --- */
@@ -72,6 +73,7 @@ static bool open_and_read(struct users *u, char *why)
 	int fd = open(u->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	bool ok;
 
+	u->is_missing = fd < 0 && (errno == ENOENT || errno == ENOTDIR);
 	if (fd < 0)
 		return refuse(why, strerror(errno));
 	ok = read_whole(u, fd, why);
@@ -110,6 +112,45 @@ static bool is_apr1(const char *hash)
 	return strncmp(hash, "$apr1$", strlen("$apr1$")) == 0;
 }
 
+/* Returns a base-64 number of crypt(5), whose least significant digit comes first. */
+static uint64_t number_at(const char *text, size_t n)
+{
+	static const char digits[] =
+		"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+	uint64_t value = 0;
+
+	while (n-- > 0)
+		value = value << 6 | strcspn(digits, (char[]){text[n], '\0'});
+	return value;
+}
+
+/* One thread verifies all passwords and cannot be interrupted. The bounds are the highest costs
+ * that htpasswd and mkpasswd offer, and take seconds. `hash` is complete. */
+static bool is_too_costly(const char *hash)
+{
+	const char *p = strchr(hash + 1, '$') + 1;
+	const uint64_t blocks_max = 1 << 23; /* of 128 bytes */
+	uint64_t log_n;
+
+	switch (hash[1]) {
+	case '2':
+		return strtoul(p, NULL, 10) > 17;
+	case '5':
+	case '6':
+		return strncmp(p, "rounds=", 7) == 0 && strtoul(p + 7, NULL, 10) > 10000000;
+	case '7':
+		log_n = number_at(p, 1);
+		return log_n > 23 ||
+		       number_at(p + 1, 5) * number_at(p + 6, 5) > blocks_max >> log_n;
+	case 'g':
+	case 'y':
+		log_n = number_at(p + 1, 1) + 1;
+		return p[3] != '$' || log_n > 23 || number_at(p + 2, 1) + 1 > blocks_max >> log_n;
+	default:
+		return false;
+	}
+}
+
 static const char *why_no_hash(const char *hash)
 {
 	if (strlen(hash) >= USERS_HASH_MAX)
@@ -123,6 +164,10 @@ static const char *why_no_hash(const char *hash)
 		return "expected a complete hash of bcrypt, yescrypt, scrypt, SHA-512 or SHA-256, "
 		       "as "
 		       "htpasswd -B or mkpasswd writes it";
+	if (is_too_costly(hash))
+		return "the hash's cost is so high that one login would block all others; the "
+		       "limits "
+		       "are bcrypt cost 17, 10000000 SHA rounds, and 1 GiB for yescrypt and scrypt";
 	return NULL;
 }
 
@@ -130,6 +175,7 @@ static const char *why_no_hash(const char *hash)
 static const char *add_user(struct users *u, char *line)
 {
 	char *colon = strchr(line, ':');
+	const char *wrong;
 
 	if (!colon || colon == line)
 		return "expected USER:HASH";
@@ -140,11 +186,14 @@ static const char *add_user(struct users *u, char *line)
 		return "the name is longer than 255 bytes";
 	if (u->n == USERS_MAX)
 		return "there are more than 10000 users";
-	u->all[u->n++] = (struct user){line, colon + 1};
-	return why_no_hash(colon + 1);
+	wrong = why_no_hash(colon + 1);
+	if (!wrong)
+		u->all[u->n++] = (struct user){line, colon + 1};
+	return wrong;
 }
 
-static bool read_lines(struct users *u, char *why)
+/* Skips invalid lines, and records the first as the problem. */
+static void read_lines(struct users *u)
 {
 	unsigned number = 1;
 
@@ -157,17 +206,16 @@ static bool read_lines(struct users *u, char *why)
 		if (!line[0] || line[0] == '#')
 			continue;
 		wrong = add_user(u, line);
-		if (wrong) {
-			snprintf(why, USERS_WHY_MAX, "line %u: %s", number, wrong);
-			return false;
-		}
-		if (!u->warning[0] && is_apr1(u->all[u->n - 1].hash))
+		if (wrong && !u->problem[0])
+			snprintf(u->problem, USERS_WHY_MAX, "line %u: %s", number, wrong);
+		if (!wrong && !u->warning[0] && is_apr1(u->all[u->n - 1].hash))
 			snprintf(u->warning, sizeof(u->warning),
 				"line %u: $apr1$ (MD5) hashes are weak; set these passwords again "
 				"with htpasswd -B",
 				number);
 	}
-	return u->n > 0 || refuse(why, "the file has no users");
+	if (u->n == 0)
+		refuse(u->warning, "the file has no users, so nobody can log in");
 }
 
 static int by_name(const void *a, const void *b)
@@ -175,21 +223,27 @@ static int by_name(const void *a, const void *b)
 	return strcmp(((const struct user *)a)->name, ((const struct user *)b)->name);
 }
 
-static bool sort(struct users *u, char *why)
+/* A user who is listed twice is left out, because either line may be the outdated one. */
+static void sort(struct users *u)
 {
+	size_t kept = 0;
+
 	qsort(u->all, u->n, sizeof(*u->all), by_name);
-	for (size_t i = 1; i < u->n; i++)
-		if (strcmp(u->all[i - 1].name, u->all[i].name) == 0) {
-			snprintf(why, USERS_WHY_MAX, "the user \"%.64s\" is listed twice",
+	for (size_t i = 0, end; i < u->n; i = end) {
+		for (end = i + 1; end < u->n && by_name(&u->all[i], &u->all[end]) == 0;)
+			end++;
+		if (end == i + 1)
+			u->all[kept++] = u->all[i];
+		else if (!u->problem[0])
+			snprintf(u->problem, USERS_WHY_MAX, "the user \"%.64s\" is listed twice",
 				u->all[i].name);
-			return false;
-		}
-	return true;
+	}
+	u->n = kept;
 }
 
 /* --- loading --- */
 
-struct users *users_load(const char *path, char why[USERS_WHY_MAX])
+struct users *users_reload(const char *path, char why[USERS_WHY_MAX])
 {
 	struct users *u = calloc(1, sizeof(*u));
 
@@ -199,10 +253,32 @@ struct users *users_load(const char *path, char why[USERS_WHY_MAX])
 	u->count = 1;
 	u->path = strdup(path);
 	u->all = calloc(USERS_MAX, sizeof(*u->all));
-	if (u->path && u->all && open_and_read(u, why) && read_lines(u, why) && sort(u, why))
+	if (u->path && u->all && open_and_read(u, u->problem)) {
+		read_lines(u);
+		sort(u);
+		if (u->n > 0 || !u->problem[0])
+			return u;
+	}
+	if (u->is_missing)
 		return u;
+	if (u->problem[0])
+		refuse(why, u->problem);
 	users_drop(u);
 	return NULL;
+}
+
+static struct users *only_if_valid(struct users *u, char *why)
+{
+	if (!u || !u->problem[0])
+		return u;
+	refuse(why, u->problem);
+	users_drop(u);
+	return NULL;
+}
+
+struct users *users_load(const char *path, char why[USERS_WHY_MAX])
+{
+	return only_if_valid(users_reload(path, why), why);
 }
 
 struct users *users_parse(const char *text, char why[USERS_WHY_MAX])
@@ -218,10 +294,13 @@ struct users *users_parse(const char *text, char why[USERS_WHY_MAX])
 	u->count = 1;
 	u->text = strdup(text);
 	u->all = calloc(lines, sizeof(*u->all));
-	if (u->text && u->all && read_lines(u, why) && sort(u, why))
-		return u;
-	users_drop(u);
-	return NULL;
+	if (u->text && u->all) {
+		read_lines(u);
+		sort(u);
+	}
+	if (u->n == 0 && !u->problem[0])
+		refuse(u->problem, u->text && u->all ? "expected USER:HASH" : why);
+	return only_if_valid(u, why);
 }
 
 struct users *users_use(struct users *u)
@@ -256,12 +335,17 @@ const char *users_warning(const struct users *u)
 	return u->warning[0] ? u->warning : NULL;
 }
 
+const char *users_problem(const struct users *u)
+{
+	return u->problem[0] ? u->problem : NULL;
+}
+
 bool users_are_stale(const struct users *u)
 {
 	struct stat now;
 
 	if (stat(u->path, &now) < 0)
-		return true;
+		return !u->is_missing;
 	return now.st_ino != u->as_read.st_ino || now.st_size != u->as_read.st_size ||
 	       now.st_mtim.tv_sec != u->as_read.st_mtim.tv_sec ||
 	       now.st_mtim.tv_nsec != u->as_read.st_mtim.tv_nsec;
@@ -285,5 +369,5 @@ const char *users_hash(const struct users *u, struct span name)
 
 const char *users_any_hash(const struct users *u)
 {
-	return u->all[0].hash;
+	return u->n > 0 ? u->all[0].hash : "*";
 }

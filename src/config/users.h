@@ -19,13 +19,19 @@ struct users;
 struct users *users_load(const char *path, char why[USERS_WHY_MAX]);
 /* The same for the lines in `text`. The result has no path. */
 struct users *users_parse(const char *text, char why[USERS_WHY_MAX]);
+/* Loads a file that changed while in use, so that no mistake in it keeps a removed user valid.
+ * Invalid lines are skipped, and a missing file has no users; users_problem() reports both. Returns
+ * NULL if the file cannot be read or has only invalid lines. */
+struct users *users_reload(const char *path, char why[USERS_WHY_MAX]);
+const char *users_problem(const struct users *u); /* NULL: none */
+
 struct users *users_use(struct users *u); /* NULL is allowed, here and below */
 void users_drop(struct users *u);
 
 const char *users_path(const struct users *u);
 size_t users_count(const struct users *u);
 
-/* Returns a warning about weak hashes in the file, or NULL. */
+/* Returns a warning about weak hashes or a file without users, or NULL. */
 const char *users_warning(const struct users *u);
 
 /* Returns whether the file has changed since it was loaded. */

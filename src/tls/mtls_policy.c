@@ -70,9 +70,16 @@ static bool load(struct mtls_policy *policy, const struct mtls_policy *before,
 		if (policy->trust)
 			return true;
 		policy->load_failed = true;
-		report(arg, path, why, before != NULL);
+		policy->trust = before ? mtls_trust_if_withdrawn(policy->ca) : NULL;
+		if (policy->trust)
+			report(arg, policy->ca,
+				"it is missing or has no CA, so all client certificates are "
+				"refused",
+				false);
+		else
+			report(arg, path, why, before != NULL);
 	}
-	if (before)
+	if (before && !policy->trust)
 		policy->trust = mtls_trust_use(before->trust);
 	return before != NULL;
 }

@@ -14,7 +14,7 @@ enum {
 	SECURITY_LEVEL = 2, /* RSA 2048 or better, and no SHA-1 signatures */
 };
 
-static const char no_memory[] = "out of memory";
+static const char no_memory[] = "out of memory", no_ca[] = "it contains no PEM certificate";
 
 /* --- loading: each function returns the cause of a failure, or NULL --- */
 
@@ -61,7 +61,7 @@ static const char *index_cas(struct mtls_trust *t)
 		if (n <= NAMES_MAX && !sk_X509_NAME_push(t->names, X509_get_subject_name(cert)))
 			return no_memory;
 	}
-	return n > 0 ? NULL : "it contains no PEM certificate";
+	return n > 0 ? NULL : no_ca;
 }
 
 /* The empty password keeps OpenSSL from prompting on the terminal. */
@@ -148,6 +148,17 @@ struct mtls_trust *mtls_trust_load(
 	if (!cause)
 		return t;
 	snprintf(why, CERT_WHY_MAX, "%s", cause);
+	mtls_trust_drop(t);
+	return NULL;
+}
+
+struct mtls_trust *mtls_trust_if_withdrawn(const char *ca)
+{
+	struct mtls_trust *t = trust_new();
+	struct stat st;
+
+	if (t && (stat(ca, &st) < 0 ? errno == ENOENT : read_file(t, ca, read_cas) == no_ca))
+		return t;
 	mtls_trust_drop(t);
 	return NULL;
 }

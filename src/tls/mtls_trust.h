@@ -18,6 +18,8 @@ struct mtls_trust {
  * reference, or NULL with the cause in `why` and the file at fault in *ret_path. */
 struct mtls_trust *mtls_trust_load(
 	const char *ca, const char *crl, const char **ret_path, char why[CERT_WHY_MAX]);
+/* Returns a store that trusts nobody if the CA file is missing or has no certificate, else NULL. */
+struct mtls_trust *mtls_trust_if_withdrawn(const char *ca);
 struct mtls_trust *mtls_trust_use(struct mtls_trust *t);
 void mtls_trust_drop(struct mtls_trust *t); /* NULL is allowed */
 

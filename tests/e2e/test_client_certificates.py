@@ -302,6 +302,20 @@ def test_changed_crl_applies_to_sessions_and_open_connections(lb):
     assert (visit(lb.client("alice")), visit(lb.client("bob"))) == ("refused", "CN=bob")
 
 
+@pytest.mark.parametrize("withdraw", [lambda path: path.write_text(""), lambda path: path.unlink()],
+                         ids=["emptied", "deleted"])
+def test_withdrawn_ca_file_admits_nobody(lb, withdraw):
+    path = lb.folder / "withdrawn.crt"
+    path.write_text(lb.root.read("root.crt"))
+    lb.use('client_ca = "withdrawn.crt";')
+    assert visit(lb.client("alice")) == "CN=alice"
+    withdraw(path)
+    wait_until(lambda: visit(lb.client("alice")) == "refused", 30, "the refusal")
+    assert "all client certificates are refused" in lb.log.read_text()
+    path.write_text(lb.root.read("root.crt"))
+    wait_until(lambda: visit(lb.client("alice")) == "CN=alice", 30, "the restored CA")
+
+
 def test_crls_cover_the_whole_chain(lb):
     (lb.folder / "bundle.crt").write_text(lb.root.read("team.crt") + lb.root.read("root.crt"))
     team_revoked = lb.root.crl("team") + lb.team_crl

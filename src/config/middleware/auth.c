@@ -23,11 +23,11 @@ static void read_realm(struct config_reader *r, const config_setting_t *s, void 
 		config_error_found(r, s, REALM_EXPECTED);
 }
 
-/* Returns the running configuration's copy of this file, or NULL. */
-static struct users *running_users(const struct config *running, const char *path)
+/* Returns a reference to the configuration's copy of this file, or NULL. */
+static struct users *loaded_users(const struct config *c, const char *path)
 {
-	for (const struct config_middleware *m = running->middleware; m; m = m->next)
-		if (text_eq(m->auth.file, path))
+	for (const struct config_middleware *m = c->middleware; m; m = m->next)
+		if (m->auth.users && text_eq(m->auth.file, path))
 			return users_use(m->auth.users);
 	return NULL;
 }
@@ -40,8 +40,11 @@ void config_read_auth_users(struct config_reader *r, const config_setting_t *s, 
 	auth->file = config_read_path_or_cwd(r, s, USERS_EXPECTED);
 	if (!auth->file)
 		return;
+	auth->users = loaded_users(r->config, auth->file);
+	if (auth->users)
+		return;
 	if (r->certs) /* a discovery reload does not read files again */
-		auth->users = running_users(r->running, auth->file);
+		auth->users = loaded_users(r->running, auth->file);
 	if (!auth->users)
 		auth->users = users_load(auth->file, why);
 	if (!auth->users)

@@ -4,6 +4,7 @@
 #include "config/middleware/settings.h"
 #include "config/users.h"
 #include "control/core/process.h"
+#include "control/problems/problems.h"
 #include "control/servers/servers.h"
 #include "log/log.h"
 
@@ -18,6 +19,9 @@ struct user_files {
 	struct event *timer;
 	struct snapshot_auth *served; /* holds one reference; may be NULL */
 	struct mono complained;	      /* us 0: never */
+	/* The last file of `served` that could not be reloaded, or NULL. */
+	const struct users *outdated;
+	char why_outdated[USERS_WHY_MAX];
 };
 
 /* --- configured files --- */
@@ -41,7 +45,12 @@ static struct users *find(const struct snapshot_auth *a, const char *path)
 
 /* --- one file --- */
 
-static void log_failure(struct user_files *f, const char *path, const char *why)
+static const char *effect_of(const struct users *u)
+{
+	return users_count(u) > 0 ? "only its valid lines apply" : "nobody can log in";
+}
+
+static void log_failure(struct user_files *f, const char *path, const char *why, const char *effect)
 {
 	struct mono now = mono_now();
 
@@ -49,9 +58,9 @@ static void log_failure(struct user_files *f, const char *path, const char *why)
 		return;
 	f->complained = now;
 	log_warning("auth",
-		"the users of %s cannot be loaded: %s; keeping the previous users; fix the file, "
-		"which is checked every %d s",
-		path, why, LOOK_S);
+		"the users of %s cannot be loaded: %s; %s; fix the file, which is checked every %d "
+		"s",
+		path, why, effect, LOOK_S);
 }
 
 /* Returns the current users, reloading the file if it changed. */
@@ -66,13 +75,17 @@ static struct users *renew(struct user_files *f, const struct config_auth *auth,
 	}
 	if (!users_are_stale(before))
 		return users_use(before);
-	now = users_load(auth->file, why);
+	now = users_reload(auth->file, why);
 	if (!now) {
-		log_failure(f, auth->file, why);
+		f->outdated = before;
+		memcpy(f->why_outdated, why, sizeof(why));
+		log_failure(f, auth->file, why, "keeping the previous users");
 		return users_use(before);
 	}
 	*ret_changed = true;
 	f->complained = (struct mono){0};
+	if (users_problem(now))
+		log_failure(f, auth->file, users_problem(now), effect_of(now));
 	if (users_warning(now))
 		log_warning("auth", "%s: %s", auth->file, users_warning(now));
 	log_notice("auth", "%s reloaded: %zu user%s", auth->file, users_count(now),
@@ -87,6 +100,7 @@ static bool add_files(struct user_files *f, struct snapshot_auth *next)
 	const struct config *c = f->deps.process->config;
 	bool changed = false;
 
+	f->outdated = NULL;
 	for (const struct config_middleware *m = c->middleware; m; m = m->next)
 		if (m->auth.file && !find(next, m->auth.file))
 			next->all[next->n++] = renew(f, &m->auth, &changed);
@@ -126,6 +140,19 @@ const struct users *user_files_current(const struct user_files *f, const struct 
 	const struct users *now = auth->file ? find(f->served, auth->file) : NULL;
 
 	return now ? now : auth->users;
+}
+
+void user_files_report_problems(const struct user_files *f, struct problems *list)
+{
+	for (size_t i = 0; f && f->served && i < f->served->n; i++) {
+		const struct users *u = f->served->all[i];
+		const char *why = u == f->outdated ? f->why_outdated : users_problem(u);
+
+		if (why)
+			problems_add(list, PROBLEM_WARNING, "users_unloadable", users_path(u),
+				"cannot be loaded: %s; %s", why,
+				u == f->outdated ? "the previous users still apply" : effect_of(u));
+	}
 }
 
 struct user_files *user_files_new(const struct user_files_deps *deps)

@@ -1,9 +1,10 @@
-/* Publishes the basic auth user files to the workers. The files are polled every two seconds. An
- * invalid file is logged, and its previous content stays in use. */
+/* Publishes the basic auth user files to the workers. The files are polled every two seconds. The
+ * previous users stay only if users_reload() fails. */
 #ifndef CONTROL_SECRETS_USER_FILES_H
 #define CONTROL_SECRETS_USER_FILES_H
 
 struct config_auth;
+struct problems;
 struct user_files;
 
 struct user_files_deps {
@@ -19,6 +20,9 @@ void user_files_free(struct user_files *f);
 
 /* Checks the files now. */
 void user_files_refresh(struct user_files *f);
+
+/* Reports the files that are missing, unreadable or invalid. `f` may be NULL. */
+void user_files_report_problems(const struct user_files *f, struct problems *list);
 
 /* Returns the latest users of `auth`, valid until the next loop iteration. */
 const struct users *user_files_current(const struct user_files *f, const struct config_auth *auth);

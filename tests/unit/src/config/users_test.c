@@ -84,8 +84,65 @@ Test(users, what_is_wrong_is_said_with_its_line)
 		strstr(refusal("a:$1$salt$ez2vlPGdaLYkJam5pWs/Y1\n"), "expected a complete hash"));
 	cr_expect(strstr(refusal("a:$2b$04$abcdefghijklmnopqrstuu\n"), "expected a complete hash"));
 	cr_expect(strstr(refusal("a:*\n"), "expected a complete hash"));
-	cr_expect_str_eq(refusal("# nobody\n"), "the file has no users");
 	cr_expect_str_eq(refusal("a:" BCRYPT "\na:" SHA256 "\n"), "the user \"a\" is listed twice");
+}
+
+static bool loads(const char *settings, size_t digest_len)
+{
+	char text[256], why[USERS_WHY_MAX];
+	struct users *u;
+	bool loaded;
+
+	snprintf(text, sizeof(text), "# line 1\na:%s%0*d\n", settings, (int)digest_len, 0);
+	u = users_parse(text, why);
+	loaded = u != NULL;
+	cr_expect(loaded || strstr(why, "line 2: the hash's cost"), "%s: %s", settings, why);
+	users_drop(u);
+	return loaded;
+}
+
+Test(users, hash_that_would_block_the_verifier_is_refused)
+{
+	cr_expect(loads("$2y$17$", 53));
+	cr_expect_not(loads("$2y$18$", 53));
+	cr_expect_not(loads("$2y$31$", 53));
+	cr_expect(loads("$6$rounds=656000$salt$", 86));
+	cr_expect_not(loads("$6$rounds=999999999$salt$", 86));
+	cr_expect_not(loads("$5$rounds=10000001$salt$", 43));
+	cr_expect(loads("$y$jFT$salt$", 43));
+	cr_expect_not(loads("$y$jGT$salt$", 43));
+	cr_expect_not(loads("$gy$jzT$salt$", 43));
+	cr_expect_not(loads("$y$j9T/zzz$salt$", 43));
+	cr_expect(loads("$7$GU..../....salt$", 43));
+	cr_expect_not(loads("$7$HU..../....salt$", 43));
+	cr_expect_not(loads("$7$CU....zzzz.salt$", 43));
+}
+
+Test(users, empty_file_has_no_users_and_a_warning)
+{
+	char why[USERS_WHY_MAX];
+	struct users *u;
+
+	write_text("# nobody\n");
+	u = users_load(path, why);
+	cr_assert(u, "%s", why);
+	cr_expect_null(users_hash(u, span_str("bob")));
+	cr_expect(strstr(users_warning(u), "nobody can log in"));
+	users_drop(u);
+}
+
+Test(users, reload_skips_invalid_lines_and_repeated_users)
+{
+	char why[USERS_WHY_MAX];
+	struct users *u;
+
+	write_text("eve:" BCRYPT "\ntypo\nbob:" BCRYPT "\neve:" SHA256 "\n");
+	u = users_reload(path, why);
+	cr_assert(u, "%s", why);
+	cr_expect_eq(users_count(u), 1);
+	cr_expect_str_eq(users_hash(u, span_str("bob")), BCRYPT);
+	cr_expect_str_eq(users_problem(u), "line 2: expected USER:HASH");
+	users_drop(u);
 }
 
 Test(users, file_that_is_away_is_no_empty_one)

@@ -2,6 +2,7 @@
 
 #include "base/bug.h"
 #include "base/sparse.h"
+#include "base/wire.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -51,6 +52,7 @@ enum {
 	DOOR_SLOT_MASK = (1 << DOOR_SLOT_BITS) - 1,
 	DOOR_MOVE_BITS = DOOR_SLOT_BITS + TENANCY_BITS,
 	TRIES = 64,
+	CLOCK_SLACK_US = 60 * 1000 * 1000, /* far more than the clocks of two threads differ */
 };
 
 struct slot {
@@ -298,6 +300,9 @@ static enum sources_verdict take_token(struct slot *slot, struct mono now,
 	do {
 		uint64_t at = full_at(word, full), from = at > now.us ? at : now.us;
 
+		if (from - now.us >
+			2 * size + CLOCK_SLACK_US) /* left by a limit with a longer period */
+			from = now.us;
 		next = from + interval;
 		if (next - now.us > size) {
 			*ret_wait_us = next - now.us - size;
@@ -375,6 +380,61 @@ void sources_charge(struct sources *s, uint64_t hash, struct mono now,
 		return;
 	charge(slot, now, limit, n);
 	uncount(slot);
+}
+
+/* --- upgrade handoff ---
+ * A u32 mask of the set index, then per bucket a u64 of tag and set, and a u64 of when it is full. */
+
+uint8_t *sources_save(const struct sources *s, struct mono now, size_t *ret_n)
+{
+	size_t size = 4 + (s->mask + 1) * WAYS * 16;
+	uint8_t *bytes = malloc(size);
+	struct wire_writer w;
+
+	if (!bytes)
+		return NULL;
+	w = wire_write(bytes, size);
+	wire_put_u32(&w, (uint32_t)s->mask);
+	for (size_t i = 0; i < (s->mask + 1) * WAYS; i++) {
+		const struct slot *slot = &s->sets[i / WAYS].slots[i % WAYS];
+		uint64_t word = load(&slot->word), at = full_at(word, load(&slot->full));
+
+		if (tag_of(word) == 0 || at <= now.us)
+			continue;
+		wire_put_u64(&w, (uint64_t)tag_of(word) << 32 | i / WAYS);
+		wire_put_u64(&w, at);
+	}
+	*ret_n = wire_written(&w);
+	return bytes;
+}
+
+static void restore_bucket(struct set *set, uint32_t tag, uint64_t at)
+{
+	struct slot *slot;
+	uint64_t word, full;
+
+	if (count_in(set, tag, 0, &slot) != SOURCES_OK)
+		return;
+	word = load(&slot->word);
+	do
+		full = load(&slot->full);
+	while (full_at(word, full) < at &&
+		!swap(&slot->full, full, at << TENANCY_BITS | tenancy_of(word)));
+	uncount(slot);
+}
+
+/* A larger table uses bits of the hash that were not saved, so each possible set gets the bucket. */
+void sources_restore(struct sources *s, struct span saved)
+{
+	struct wire_reader r = wire_read(saved);
+	size_t saved_sets = (size_t)wire_u32(&r) + 1;
+
+	while (wire_left(&r) >= 16) {
+		uint64_t hash = wire_u64(&r), at = wire_u64(&r);
+
+		for (size_t i = hash & s->mask; i <= s->mask; i += saved_sets)
+			restore_bucket(&s->sets[i], hash_tag(hash), at);
+	}
 }
 
 size_t sources_count(const struct sources *s)

@@ -10,6 +10,7 @@
 #define RATELIMIT_SOURCES_H
 
 #include "base/mono.h"
+#include "base/span.h"
 
 #include <stddef.h>
 #include <stdint.h>
@@ -56,6 +57,13 @@ enum sources_verdict sources_take(struct sources *s, uint64_t hash, struct mono 
  * out for longer than it takes to fill it twice. */
 void sources_charge(struct sources *s, uint64_t hash, struct mono now,
 	const struct sources_limit *limit, uint32_t n);
+
+/* Returns the buckets that are not full as malloc'd bytes, or NULL if out of memory. */
+uint8_t *sources_save(const struct sources *s, struct mono now, size_t *ret_n);
+
+/* Merges saved buckets into a table of any size; the emptier bucket wins. Both tables must use the
+ * same hash key and clock. Other threads may use the table meanwhile. */
+void sources_restore(struct sources *s, struct span saved);
 
 /* For metrics and tests, a look while others go on: sources with open connections; open ones of one
  * source. */

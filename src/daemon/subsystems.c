@@ -91,7 +91,9 @@ bool control_open_state(struct control *c)
 		.workers = &c->workers,
 		.servers = c->servers,
 		.resolver = c->resolver,
-		.sampler = c->sampler};
+		.sampler = c->sampler,
+		.load = c->load,
+		.auto_bans = c->auto_bans};
 	if (c->setup.saved)
 		handoff_restore(&c->handoff, c->setup.saved);
 	return true;
@@ -145,12 +147,15 @@ static bool open_login(struct control *c)
 		.user_files = c->user_files,
 		.verifier = c->setup.verifier};
 	uint8_t key[HANDOFF_SECRET_BYTES];
+	bool inherits = handoff_secret(c->setup.saved, "login", key) ||
+			handoff_secret(c->setup.saved, "login2", key);
 
 	_Static_assert(
 		sizeof(key) == SESSION_KEY_BYTES, "the handoff has one size for all secrets");
-	c->login = login_new(&deps, handoff_secret(c->setup.saved, "login", key) ? key : NULL);
+	c->login = login_new(&deps, inherits ? key : NULL);
 	sodium_memzero(key, sizeof(key));
 	c->handoff.login_key = c->login ? login_key(c->login) : NULL;
+	c->handoff.login = c->login ? login_state(c->login) : NULL;
 	return c->login != NULL;
 }
 

@@ -7,7 +7,7 @@ import pytest
 
 import dashboard_lab
 import town
-from dashboard_lab import PASSWORD, URL, request, start
+from dashboard_lab import PASSWORD, URL, act, request, start
 from lab import BALANCER, wait_until
 
 pytestmark = pytest.mark.timing  # a browser that has just started may drop its connections
@@ -56,7 +56,10 @@ def test_drain_and_ready_by_button(site, browser):
     browser.wait("#result", "is ready")
     node.ask("set server aegis/aegis-02 health up")
     assert node.stat("aegis-02", "status") == "no check"
+    session = browser.evaluate("JSON.parse(sessionStorage.getItem('aegislb-session')).token")
     browser.click("#account")
+    browser.wait("#account", "Sign in")
+    assert act(session).status == 403
     browser.click('[aria-label="Drain aegis/aegis-01"]')
     browser.wait("#password")
 

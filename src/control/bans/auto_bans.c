@@ -272,6 +272,13 @@ void auto_bans_on_failures(struct auto_bans *a, const struct client_failures *al
 	count_all(a, all, n, true);
 }
 
+struct windows *auto_bans_windows(struct auto_bans *a, bool create)
+{
+	if (create && !a->windows)
+		a->windows = windows_new();
+	return a->windows;
+}
+
 /* --- cluster events --- */
 
 static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value)

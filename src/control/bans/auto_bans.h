@@ -23,6 +23,9 @@ void auto_bans_free(struct auto_bans *a);
 /* Handles WORKER_EVENT_FAILURES. */
 void auto_bans_on_failures(struct auto_bans *a, const struct client_failures *all, size_t n);
 
+/* Returns the failure counts for an upgrade handoff. Without `create`, NULL means that there are none. */
+struct windows *auto_bans_windows(struct auto_bans *a, bool create);
+
 /* Tests whether a network contains a member or a trusted proxy (control/bans/trusted.h). */
 bool auto_bans_spares(struct auto_bans *a, const struct addr_prefix *p);
 

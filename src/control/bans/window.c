@@ -1,5 +1,7 @@
 #include "control/bans/window.h"
 
+#include "base/wire.h"
+
 #include <stdlib.h>
 
 enum { STEPS = 16, WAYS = 8, SETS = WINDOWS_KEYS / WAYS };
@@ -91,4 +93,47 @@ void windows_reset(struct windows *w, uint64_t key)
 
 	if (e)
 		*e = (struct window){0};
+}
+
+/* --- upgrade handoff: the members of each struct window in use, in network order --- */
+
+enum { SAVED_BYTES = 8 + 8 + 4 + 1 + 2 * STEPS };
+
+uint8_t *windows_save(const struct windows *w, size_t *ret_n)
+{
+	uint8_t *bytes = calloc(WINDOWS_KEYS, SAVED_BYTES);
+	struct wire_writer out;
+
+	if (!bytes)
+		return NULL;
+	out = wire_write(bytes, (size_t)WINDOWS_KEYS * SAVED_BYTES);
+	for (size_t i = 0; i < WINDOWS_KEYS; i++) {
+		const struct window *e = &w->sets[i / WAYS][i % WAYS];
+
+		if (e->key == 0)
+			continue;
+		wire_put_u64(&out, e->key);
+		wire_put_u64(&out, e->step);
+		wire_put_u32(&out, e->step_ms);
+		wire_put_u8(&out, e->has_local);
+		for (unsigned k = 0; k < STEPS; k++)
+			wire_put_u16(&out, e->counts[k]);
+	}
+	*ret_n = wire_written(&out);
+	return bytes;
+}
+
+void windows_restore(struct windows *w, struct span saved, struct mono now)
+{
+	for (struct wire_reader in = wire_read(saved); wire_left(&in) >= SAVED_BYTES;) {
+		struct window e = {.key = wire_u64(&in)}, *place = find(w, e.key);
+
+		e.step = wire_u64(&in);
+		e.step_ms = wire_u32(&in);
+		e.has_local = wire_u8(&in) != 0;
+		for (unsigned k = 0; k < STEPS; k++)
+			e.counts[k] = wire_u16(&in);
+		if (e.key != 0 && e.step_ms > 0)
+			*(place ? place : weakest(w, e.key, now)) = e;
+	}
 }

@@ -7,6 +7,7 @@
 #define CONTROL_BANS_WINDOW_H
 
 #include "base/mono.h"
+#include "base/span.h"
 
 enum { WINDOWS_KEYS = 65536 };
 
@@ -27,5 +28,11 @@ struct window_total windows_add(struct windows *w, uint64_t key, uint64_t window
 
 /* Forgets a key's failures. */
 void windows_reset(struct windows *w, uint64_t key);
+
+/* Returns all counts as malloc'd bytes, or NULL if out of memory. */
+uint8_t *windows_save(const struct windows *w, size_t *ret_n);
+
+/* Sets the counts of the saved keys. */
+void windows_restore(struct windows *w, struct span saved, struct mono now);
 
 #endif

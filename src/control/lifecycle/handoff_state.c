@@ -5,6 +5,7 @@
 #include "control/certs/certificates.h"
 #include "control/core/process.h"
 #include "control/dns/resolver.h"
+#include "control/lifecycle/handoff_limits.h"
 #include "control/secrets/sticky_secrets.h"
 #include "control/stats/history.h"
 #include "control/stats/sampler.h"
@@ -119,21 +120,24 @@ static void add_secret(json_t *o, const char *name, const uint8_t *secret)
 	sodium_memzero(hex, sizeof(hex));
 }
 
-/* Only the two processes can read the handoff memory. */
-static json_t *secrets(const struct handoff_deps *deps)
+/* Only the two processes can read the handoff memory. After a sign-out, the login key gets a name
+ * unknown to versions that would accept the revoked token again. */
+static json_t *secrets(const struct handoff_deps *deps, const json_t *limits)
 {
+	bool has_signed_out = json_array_size(json_object_get(limits, "signed_out")) > 0;
 	json_t *o = json_object();
 
 	add_secret(o, "tickets", certificates_secret(deps->certificates));
 	add_secret(o, "sticky", sticky_secrets_own(deps->sticky_secrets));
-	add_secret(o, "login", deps->login_key);
+	add_secret(o, has_signed_out ? "login2" : "login", deps->login_key);
 	return o;
 }
 
 char *handoff_save(const struct handoff_deps *deps)
 {
 	json_t *servers = json_array(), *backends = json_object(), *left = json_object(),
-	       *downtimes = json_object(), *listeners = json_object(), *all;
+	       *downtimes = json_object(), *listeners = json_object(),
+	       *limits = handoff_save_limits(deps), *all;
 	const struct counters *cleared = sampler_cleared(deps->sampler);
 	char *text;
 
@@ -156,7 +160,9 @@ char *handoff_save(const struct handoff_deps *deps)
 	all = json_pack("{s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:o}", "servers", servers, "backends",
 		backends, "downtimes", downtimes, "left", left, "listeners", listeners, "ended",
 		ended(deps, offsetof(struct counters, ended)), "requests_ended",
-		ended(deps, offsetof(struct counters, requests_ended)), "secrets", secrets(deps));
+		ended(deps, offsetof(struct counters, requests_ended)), "secrets",
+		secrets(deps, limits));
+	json_object_set_new(all, "limits", limits);
 	json_object_set_new(all, "history", history_json(sampler_history(deps->sampler)));
 	if (deps->resolver)
 		json_object_set_new(all, "dns", resolver_save(deps->resolver));
@@ -363,6 +369,8 @@ void handoff_restore(const struct handoff_deps *deps, const char *text)
 	servers_end_batch(deps->servers);
 	history_restore(sampler_history(deps->sampler), json_object_get(all, "history"));
 	count_all(deps, all);
+	handoff_restore_hash_key(deps->load, json_object_get(all, "limits"));
+	handoff_restore_limits(deps, json_object_get(all, "limits"));
 	json_decref(all);
 }
 
@@ -372,5 +380,6 @@ void handoff_update_counters(const struct handoff_deps *deps, const char *text)
 
 	if (all)
 		count_all(deps, all);
+	handoff_restore_limits(deps, json_object_get(all, "limits"));
 	json_decref(all);
 }

@@ -1,5 +1,5 @@
 /* The in-memory state that a hot upgrade passes to the new process: server health, counters,
- * secrets and cluster membership. Entries are matched by name, and unknown ones are ignored. */
+ * limits, secrets and cluster membership. Entries are matched by name, and unknown ones are ignored. */
 #ifndef CONTROL_LIFECYCLE_HANDOFF_STATE_H
 #define CONTROL_LIFECYCLE_HANDOFF_STATE_H
 
@@ -10,6 +10,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+enum { HANDOFF_SESSIONS = 4096 };
+
+/* The state of the dashboard's login, which owns it. */
+struct handoff_login {
+	struct sources *per_source, *total; /* attempts */
+	/* A session's expiry time is unique. Entry TIME % HANDOFF_SESSIONS holds it after a sign-out. */
+	uint64_t signed_out[HANDOFF_SESSIONS];
+};
+
 struct handoff_deps {
 	const struct process *process;
 	struct workers *workers;
@@ -19,6 +28,9 @@ struct handoff_deps {
 	const uint8_t *login_key;  /* signs dashboard sessions */
 	struct resolver *resolver; /* may be NULL; restores itself */
 	struct sampler *sampler;
+	struct load *load;
+	struct auto_bans *auto_bans;
+	struct handoff_login *login; /* NULL until the login exists */
 };
 
 /* Returns health, counters and secrets as malloc'd JSON, or NULL if out of memory. */
@@ -33,15 +45,15 @@ uint8_t *handoff_save_cluster(const struct cluster *cl, const struct vip *v, siz
  * restart. */
 void handoff_restore_cluster(struct cluster *cl, struct vip *v, struct span saved);
 
-/* Extracts the secret "tickets", "sticky" or "login" from the JSON, which may be NULL. Returns false if
- * it is absent. */
+/* Extracts the secret "tickets", "sticky", "login" or "login2" from the JSON, which may be NULL.
+ * Returns false if it is absent. */
 enum { HANDOFF_SECRET_BYTES = 32 };
 bool handoff_secret(const char *text, const char *name, uint8_t ret[HANDOFF_SECRET_BYTES]);
 
-/* Restores health and counters. Call after state_load(), before checks and workers start. */
+/* Restores health, counters and limits. Call after state_load(), before checks and workers start. */
 void handoff_restore(const struct handoff_deps *deps, const char *text);
 
-/* Replaces the inherited counters with newer ones. `text` may be NULL. */
+/* Replaces the inherited counters and limits with newer ones. `text` may be NULL. */
 void handoff_update_counters(const struct handoff_deps *deps, const char *text);
 
 #endif

@@ -233,7 +233,7 @@ bool actions_respond(
 	if (!web_strip_prefix(q->path, "/api/v1/actions/", &name))
 		return false;
 	action = find_action(name);
-	if (!action && !span_eq(name, span_str("login")))
+	if (!action && !span_eq(name, span_str("login")) && !span_eq(name, span_str("logout")))
 		return false;
 	why = is_cross_site(q) ? "Requests from other sites are refused." : refusal(deps, q);
 	if (q->method != HTTP_POST) {
@@ -244,6 +244,8 @@ bool actions_respond(
 		expo_fmt(&a->body, "%s\n", why);
 	} else if (action) {
 		act(deps, action, q, a);
+	} else if (span_eq(name, span_str("logout"))) {
+		login_sign_out(deps->login, q, a);
 	} else {
 		login_respond(deps->login, q, a);
 	}

@@ -1,6 +1,7 @@
 #include "control/web/login.h"
 
 #include "control/core/process.h"
+#include "control/lifecycle/handoff_state.h"
 #include "control/secrets/user_files.h"
 #include "http/basic.h"
 #include "log/log.h"
@@ -22,9 +23,9 @@ static const struct sources_limit in_total = {.count = 60, .per_us = MINUTE_US};
 struct login {
 	struct login_deps deps;
 	struct mailbox *mailbox; /* receives the verifier's results */
-	struct sources *sources, *total;
+	struct handoff_login state;
 	struct list attempts;
-	uint64_t last_tag;
+	uint64_t last_tag, last_expiry_s;
 	uint8_t key[SESSION_KEY_BYTES];
 };
 
@@ -46,6 +47,22 @@ static const struct users *users_of(const struct login *l)
 static uint64_t now_s(void)
 {
 	return mono_now().us / 1000000;
+}
+
+static bool is_signed_out(const struct login *l, uint64_t expires_s)
+{
+	return l->state.signed_out[expires_s % HANDOFF_SESSIONS] == expires_s;
+}
+
+/* The limit on attempts keeps the result within a minute of the nominal time. */
+static uint64_t unique_expiry(struct login *l)
+{
+	uint64_t expires_s = now_s() + SESSION_S;
+
+	_Static_assert(SESSION_S + 120 < HANDOFF_SESSIONS, "valid sessions do not share an entry");
+	while (expires_s <= l->last_expiry_s || is_signed_out(l, expires_s))
+		expires_s++;
+	return l->last_expiry_s = expires_s;
 }
 
 /* --- results of the verifier --- */
@@ -73,7 +90,7 @@ static void finish(struct login *l, struct attempt *t, bool good)
 
 	log_attempt(t, good);
 	if (a && good) {
-		t->session.expires_s = now_s() + SESSION_S;
+		t->session.expires_s = unique_expiry(l);
 		session_write(&t->session, t->hash, l->key, token);
 		a->type = "application/json";
 		expo_fmt(&a->body, "{\"token\":\"%s\",\"expires_in_s\":%d}", token, SESSION_S);
@@ -124,8 +141,9 @@ static bool is_too_fast(struct login *l, const struct addr *client, struct web_r
 	uint64_t source = load_hash_source(l->deps.load, client), wait_us = 0, wait_s;
 	struct mono now = mono_now();
 
-	if (sources_take(l->sources, source, now, &per_source, &wait_us) != SOURCES_TOO_FAST &&
-		sources_take(l->total, 1, now, &in_total, &wait_us) != SOURCES_TOO_FAST)
+	if (sources_take(l->state.per_source, source, now, &per_source, &wait_us) !=
+			SOURCES_TOO_FAST &&
+		sources_take(l->state.total, 1, now, &in_total, &wait_us) != SOURCES_TOO_FAST)
 		return false;
 	wait_s = wait_us / 1000000 + 1;
 	a->code = 429;
@@ -181,11 +199,22 @@ bool login_check(const struct login *l, const struct web_request *q, struct web_
 	struct span token;
 
 	if (web_strip_prefix(web_header(q, LOGIN_HEADER), "Bearer ", &token) &&
-		session_read(token, users_of(l), l->key, now_s(), ret))
+		session_read(token, users_of(l), l->key, now_s(), ret) &&
+		!is_signed_out(l, ret->expires_s))
 		return true;
 	a->fields = "Aegislb-Sign-In: required\r\n";
 	web_respond_text(a, 403, "Not signed in, or the session has ended.\n");
 	return false;
+}
+
+void login_sign_out(struct login *l, const struct web_request *q, struct web_response *a)
+{
+	struct session session;
+
+	if (!login_check(l, q, a, &session))
+		return;
+	l->state.signed_out[session.expires_s % HANDOFF_SESSIONS] = session.expires_s;
+	web_respond_text(a, 200, "Signed out.\n");
 }
 
 /* --- creation --- */
@@ -203,9 +232,9 @@ struct login *login_new(const struct login_deps *deps, const uint8_t *inherited)
 	else
 		randombytes_buf(l->key, sizeof(l->key));
 	l->mailbox = mailbox_new(deps->base, on_results, l);
-	l->sources = sources_new(SOURCES);
-	l->total = sources_new(1);
-	if (l->mailbox && l->sources && l->total)
+	l->state.per_source = sources_new(SOURCES);
+	l->state.total = sources_new(1);
+	if (l->mailbox && l->state.per_source && l->state.total)
 		return l;
 	login_free(l);
 	return NULL;
@@ -220,10 +249,15 @@ void login_free(struct login *l)
 		next = it->next;
 		free(container_of(it, struct attempt, node));
 	}
-	sources_free(l->sources);
-	sources_free(l->total);
+	sources_free(l->state.per_source);
+	sources_free(l->state.total);
 	sodium_memzero(l->key, sizeof(l->key));
 	free(l);
+}
+
+struct handoff_login *login_state(struct login *l)
+{
+	return &l->state;
 }
 
 const uint8_t *login_key(const struct login *l)

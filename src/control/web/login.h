@@ -29,11 +29,17 @@ void login_free(struct login *l);
 /* Returns the key that signs sessions, SESSION_KEY_BYTES long. */
 const uint8_t *login_key(const struct login *l);
 
+/* Returns the rest of the state that a hot upgrade passes on. */
+struct handoff_login *login_state(struct login *l);
+
 /* Checks the request's password and responds with a session token. status.http.actions must be set. */
 void login_respond(struct login *l, const struct web_request *q, struct web_response *a);
 
 /* Checks the request's token, and responds with 403 if it is not valid. status.http.actions must be set. */
 bool login_check(const struct login *l, const struct web_request *q, struct web_response *a,
 	struct session *ret);
+
+/* Revokes the request's token, and responds. status.http.actions must be set. */
+void login_sign_out(struct login *l, const struct web_request *q, struct web_response *a);
 
 #endif

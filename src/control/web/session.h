@@ -1,6 +1,6 @@
 /* Session tokens of signed-in dashboard users. A token is "EXPIRY.SIGNATURE.USER" with the last two
  * in hex. The signature also covers the user's password hash, so changing or removing the user ends
- * the session. The node stores nothing per session. No I/O; any thread. */
+ * the session. The node stores only sign-outs. No I/O; any thread. */
 #ifndef CONTROL_WEB_SESSION_H
 #define CONTROL_WEB_SESSION_H
 

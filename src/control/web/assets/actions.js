@@ -49,6 +49,18 @@ async function signIn() {
     sessionStorage.setItem(STORAGE_KEY, JSON.stringify({user, token, until: Date.now() + 1000 * seconds}));
 }
 
+// The token is kept if the node could not revoke it, so that the user can try again.
+async function signOut() {
+    try {
+        await post("logout", `Bearer ${session().token}`);
+        sessionStorage.removeItem(STORAGE_KEY);
+    } catch (error) {
+        if (session())
+            setText(byId("result"), `Still signed in. ${error.message}`);
+    }
+    showAccount();
+}
+
 function showCredentials() {
     byId("credentials").hidden = byId("credentials").disabled = session() !== null;
 }
@@ -100,7 +112,7 @@ export function startActions(onChange) {
     });
     byId("account").addEventListener("click", () => {
         if (session())
-            sessionStorage.removeItem(STORAGE_KEY);
+            signOut();
         else
             openDialog(null);
         showAccount();

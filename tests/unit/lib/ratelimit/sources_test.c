@@ -4,6 +4,7 @@
 #include "base/prng.h"
 
 #include <criterion/criterion.h>
+#include <stdlib.h>
 
 enum { SECOND = 1000000 };
 
@@ -225,4 +226,37 @@ Test(sources, two_nodes_that_tell_each_other_let_no_more_through_than_one)
 	cr_expect_leq(all, 5 * 60 + 2 * 5);
 	sources_free(nodes[0]);
 	sources_free(nodes[1]);
+}
+
+static const struct sources_limit daily = {.count = 1, .per_us = 86400ull * SECOND};
+
+Test(sources, saved_buckets_fit_a_table_of_any_size)
+{
+	for (size_t size = 1000; size <= 100000; size *= 10) {
+		struct sources *from = sources_new(10000), *to = sources_new(size);
+		uint64_t wait_us;
+		uint8_t *saved;
+		size_t n;
+
+		for (uint64_t i = 0; i < 200; i++)
+			sources_take(from, key(i) | i * 7919, at(0), &daily, &wait_us);
+		saved = sources_save(from, at(0), &n);
+		sources_restore(to, span_of(saved, n));
+		for (uint64_t i = 0; i < 400; i++)
+			cr_expect_eq(sources_take(to, key(i) | i * 7919, at(1), &daily, &wait_us),
+				i < 200 ? SOURCES_TOO_FAST : SOURCES_OK);
+		free(saved);
+		sources_free(from);
+		sources_free(to);
+	}
+}
+
+Test(sources, shorter_period_does_not_inherit_the_wait_of_a_longer_one)
+{
+	struct sources *s = sources_new(1000);
+	uint64_t wait_us;
+
+	cr_expect_eq(sources_take(s, 1, at(0), &daily, &wait_us), SOURCES_OK);
+	cr_expect_eq(sources_take(s, 1, at(1), &five_a_second, &wait_us), SOURCES_OK);
+	sources_free(s);
 }

@@ -71,20 +71,32 @@ bool http_field_is_of_connection(enum http_field_id id)
 	       id == HTTP_TRANSFER_ENCODING || id == HTTP_UPGRADE;
 }
 
-bool http_field_is_disguised(struct span name)
-{
-	uint8_t plain[NAME_MAX_LEN];
-
-	if (name.n > NAME_MAX_LEN || !memchr(name.p, '_', name.n))
-		return false;
-	for (size_t i = 0; i < name.n; i++)
-		plain[i] = name.p[i] == '_' ? '-' : name.p[i];
-	return http_field_id(span_of(plain, name.n)) != HTTP_OTHER;
-}
-
+/* PHP turns '-' and '.' into '_', and lighttpd every byte that is no letter or digit. */
 static uint8_t plain(uint8_t c)
 {
-	return c == '_' ? '-' : http_lower(c);
+	uint8_t lower = http_lower(c);
+
+	return (lower >= 'a' && lower <= 'z') || (c >= '0' && c <= '9') ? lower : '-';
+}
+
+bool http_field_is_disguised(struct span name)
+{
+	const struct known *k = known[name.n <= NAME_MAX_LEN ? name.n : 0];
+
+	for (unsigned i = 0; i < 4 && k[i].name; i++)
+		if ((name.p[0] | 0x20) == k[i].name[0] &&
+			http_field_same(name, span_of(k[i].name, name.n)))
+			return !is_known(name, k[i].name);
+	return false;
+}
+
+bool http_field_is_forwarding(struct span name)
+{
+	const struct span prefix = span_str("x-forwarded-");
+
+	return (name.n > prefix.n && http_field_same(span_of(name.p, prefix.n), prefix)) ||
+	       http_field_same(name, span_str("forwarded")) ||
+	       http_field_same(name, span_str("x-real-ip"));
 }
 
 bool http_field_same(struct span a, struct span b)

@@ -41,12 +41,15 @@ enum http_field_id http_field_id(struct span name);
 /* One that belongs to a single connection of HTTP/1, and has no place in HTTP/2 (RFC 9113 8.2.2). */
 bool http_field_is_of_connection(enum http_field_id id);
 
-/* One that is known, but with a '_' where it has a '-': servers that speak CGI take both for the same,
- * so that it would get past whatever is done with the real one. */
+/* Tests for a known name with other punctuation in place of a '-', such as X_Real.IP. CGI servers
+ * take it for the known header, so it would evade the rules for that header. */
 bool http_field_is_disguised(struct span name);
 
-/* The same name, for such servers too. */
+/* Compares names as CGI servers do: without regard to case, and with all punctuation alike. */
 bool http_field_same(struct span a, struct span b);
+
+/* Tests for Forwarded, X-Forwarded-* and X-Real-IP, in any spelling. */
+bool http_field_is_forwarding(struct span name);
 
 /* Rewrites a lower-case HTTP/2 header name in its usual HTTP/1 spelling, which some servers require. */
 void http_field_capitalize(uint8_t *name, size_t n);

@@ -2,6 +2,7 @@
 
 #include "http/bytes.h"
 #include "http/path.h"
+#include "http/rewrite.h"
 
 /* Each step rewrites the n bytes at p in place and returns the new length, which is at most n. */
 enum step {
@@ -135,14 +136,16 @@ static bool add_result(struct http_readings *r, struct span from, enum step step
 	return true;
 }
 
-/* Decodes every escape that is not a separator, for comparison with the paths of routes. */
-static size_t decode_segments(uint8_t *p, size_t n)
+/* Decodes every escape that is not a separator, or only those of unreserved characters. */
+static size_t decode_segments(uint8_t *p, size_t n, bool only_unreserved)
 {
 	size_t to = 0;
 
 	for (size_t at = 0; at < n; at++) {
 		int c = http_path_escape(span_of(p, n), at);
-		bool decodes = c > 0 && c != '/' && c != '\\';
+		bool decodes =
+			c > 0 && c != '/' && c != '\\' &&
+			(!only_unreserved || http_encode_byte((uint8_t)c, (uint8_t[3]){0}) == 1);
 
 		p[to++] = decodes ? (uint8_t)c : p[at];
 		at += decodes ? 2 : 0;
@@ -165,7 +168,7 @@ static bool has_unsafe_escape(struct span path)
 	return false;
 }
 
-bool http_readings_list(struct span path, struct http_readings *ret)
+static bool list(struct span path, bool stays_encoded, struct http_readings *ret)
 {
 	if (path.n > HTTP_HEAD_MAX || has_unsafe_escape(path))
 		return false;
@@ -180,7 +183,18 @@ bool http_readings_list(struct span path, struct http_readings *ret)
 	for (size_t i = 0; i < ret->n; i++) {
 		struct span *reading = &ret->paths[i];
 
-		reading->n = decode_segments(ret->_bytes + (reading->p - ret->_bytes), reading->n);
+		reading->n = decode_segments(
+			ret->_bytes + (reading->p - ret->_bytes), reading->n, stays_encoded);
 	}
 	return true;
+}
+
+bool http_readings_list(struct span path, struct http_readings *ret)
+{
+	return list(path, false, ret);
+}
+
+bool http_readings_list_encoded(struct span path, struct http_readings *ret)
+{
+	return list(path, true, ret);
 }

@@ -26,4 +26,7 @@ struct http_readings {
  * if the path contains %00 or a %uXXXX escape. */
 bool http_readings_list(struct span path, struct http_readings *ret);
 
+/* Does the same, but decodes only unreserved characters, so that the readings are valid in a URL. */
+bool http_readings_list_encoded(struct span path, struct http_readings *ret);
+
 #endif

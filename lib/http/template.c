@@ -80,3 +80,83 @@ void http_urlencode(struct wire_writer *w, struct span text)
 	for (size_t i = 0; i < text.n; i++)
 		wire_put_bytes(w, span_of(encoded, http_encode_byte(text.p[i], encoded)));
 }
+
+/* --- redirects --- */
+
+/* Returns the offset of the first byte from `at` on that is, or is not, in the set. */
+static size_t skip(struct span url, size_t at, const char *set, bool while_in)
+{
+	while (at < url.n && (strchr(set, url.p[at]) != NULL) == while_in)
+		at++;
+	return at;
+}
+
+/* The offsets at which the parts of a URL end. All are 0 for a URL with only a path. */
+struct url_parts {
+	size_t scheme, slashes, authority;
+};
+
+/* Browsers ignore tabs, read '\' as '/', and accept any number of slashes before the host. */
+static struct url_parts split_url(struct span url)
+{
+	size_t colon = skip(url, 0, ":/\\?#", false), at = skip(url, 0, " \t", true);
+	struct url_parts parts = {.scheme = colon < url.n && url.p[colon] == ':' ? colon + 1 : 0};
+
+	for (int i = 0; i < 2 && parts.scheme == 0; i++) {
+		if (at == url.n || !strchr("/\\", url.p[at]))
+			return parts;
+		at = skip(url, at + 1, "\t", true);
+	}
+	parts.slashes = skip(url, parts.scheme > 0 ? parts.scheme : at, "/\\\t", true);
+	parts.authority = skip(url, parts.slashes, "/\\?#", false);
+	return parts;
+}
+
+size_t http_origin_length(struct span url)
+{
+	return split_url(url).authority;
+}
+
+/* Replaces n bytes at `at` with a slash. */
+static void put_slash(struct wire_writer *w, size_t at, size_t n)
+{
+	size_t rest = wire_written(w) - at - n;
+
+	if (n == 0)
+		wire_put_u8(w, 0);
+	if (w->failed)
+		return;
+	memmove(w->start + at + 1, w->start + at + n, rest);
+	w->start[at] = '/';
+	w->p = w->start + at + 1 + rest;
+}
+
+/* Tests whether the first n_fixed bytes of an authority ask for more: a label after "app-" or
+ * "app.", a number after "app", or a port after "app:". */
+static bool is_left_open(struct span authority, size_t n_fixed)
+{
+	uint8_t last = authority.p[n_fixed - 1];
+
+	if (last == ':')
+		return skip(authority, n_fixed, "0123456789", true) == authority.n;
+	return last == '.' || last == '-' ||
+	       (skip(authority, 0, ".:", false) > n_fixed &&
+		       http_is_byte(authority.p[n_fixed], HTTP_BYTE_DIGIT));
+}
+
+void http_location_confine(struct wire_writer *w, size_t n_fixed, struct span own_host)
+{
+	struct span url = span_of(w->start, wire_written(w));
+	struct url_parts parts = split_url(url);
+	struct span host = span_of(url.p + parts.slashes, parts.authority - parts.slashes);
+	struct span scheme = span_of(url.p, parts.slashes);
+
+	if (parts.authority <= n_fixed ||
+		((http_is(scheme, "http://") || http_is(scheme, "https://")) &&
+			http_same(host, own_host)))
+		return;
+	if (n_fixed < parts.scheme || split_url(span_of(url.p, n_fixed)).slashes == 0)
+		put_slash(w, 0, parts.scheme > 0 ? 0 : parts.slashes);
+	else if (n_fixed > parts.slashes && !is_left_open(host, n_fixed - parts.slashes))
+		put_slash(w, n_fixed, 0);
+}

@@ -40,4 +40,12 @@ bool http_template_next(struct span *rest, struct http_template_part *ret);
 /* Writes `text` with all but the unreserved characters percent-encoded. */
 void http_urlencode(struct wire_writer *w, struct span text);
 
+/* Returns the length of a URL's scheme and authority as browsers parse them, or 0 if it has none. */
+size_t http_origin_length(struct span url);
+
+/* Repairs the URL in `w` if the client's text, which starts at `n_fixed`, has added a scheme or host
+ * other than `own_host`, or extended the host. A URL whose fixed text leaves the host to the client,
+ * such as "https://" or "https://app-", is not changed. */
+void http_location_confine(struct wire_writer *w, size_t n_fixed, struct span own_host);
+
 #endif

@@ -204,13 +204,21 @@ bool regex_check_replacement(
 	return true;
 }
 
-static void put_range(struct wire_writer *w, struct span subject, size_t from, size_t to)
+struct output {
+	struct wire_writer *w;
+	size_t mark, marked; /* offsets in the subject and in the output */
+};
+
+static void put_range(struct output *out, struct span subject, size_t from, size_t to)
 {
-	if (subject.p && from < to)
-		wire_put_bytes(w, span_of(subject.p + from, to - from));
+	if (!subject.p || from >= to)
+		return;
+	if (to > out->mark && out->marked == SIZE_MAX)
+		out->marked = wire_written(out->w) + (from < out->mark ? out->mark - from : 0);
+	wire_put_bytes(out->w, span_of(subject.p + from, to - from));
 }
 
-static void expand(struct wire_writer *w, const struct regex *re, const char *text,
+static void expand(struct output *out, const struct regex *re, const char *text,
 	struct span subject, const size_t *offsets)
 {
 	while (*text) {
@@ -218,21 +226,21 @@ static void expand(struct wire_writer *w, const struct regex *re, const char *te
 		ptrdiff_t group;
 
 		if (c != '$' || *text == '$') {
-			wire_put_u8(w, (uint8_t)c);
+			wire_put_u8(out->w, (uint8_t)c);
 			text += c == '$';
 			continue;
 		}
 		group = take_group(re, &text);
 		if (group >= 0)
-			put_range(w, subject, offsets[2 * group], offsets[2 * group + 1]);
+			put_range(out, subject, offsets[2 * group], offsets[2 * group + 1]);
 	}
 }
 
 /* pcre2_substitute() would replace "(.*)" twice, which rules written for Traefik do not expect. */
-enum regex_result regex_replace(const struct regex *re, struct span subject,
-	const char *replacement, uint8_t *out, size_t size, size_t *ret_len)
+enum regex_result regex_replace_marked(const struct regex *re, struct span subject,
+	const char *replacement, struct wire_writer *w, size_t *mark)
 {
-	struct wire_writer w = wire_write(out, size);
+	struct output out = {w, *mark, SIZE_MAX};
 	struct matcher *m = thread_matcher();
 	bool matched = false;
 	size_t copied = 0;
@@ -240,7 +248,7 @@ enum regex_result regex_replace(const struct regex *re, struct span subject,
 	if (!m)
 		return REGEX_LIMIT;
 	m->spent = 0;
-	for (size_t from = 0; from <= subject.n && !w.failed;) {
+	for (size_t from = 0; from <= subject.n && !w->failed;) {
 		enum regex_result result = search(m, re, subject, from);
 		const size_t *offsets = pcre2_get_ovector_pointer(m->data);
 
@@ -248,14 +256,24 @@ enum regex_result regex_replace(const struct regex *re, struct span subject,
 			break;
 		if (result != REGEX_MATCH)
 			return result;
-		put_range(&w, subject, copied, offsets[0]);
+		put_range(&out, subject, copied, offsets[0]);
 		if (!matched || offsets[1] > copied)
-			expand(&w, re, replacement, subject, offsets);
+			expand(&out, re, replacement, subject, offsets);
 		matched = true;
 		copied = offsets[1];
 		from = copied > from ? copied : from + 1;
 	}
-	put_range(&w, subject, copied, subject.n);
+	put_range(&out, subject, copied, subject.n);
+	*mark = out.marked;
+	return w->failed ? REGEX_TOO_LONG : REGEX_MATCH;
+}
+
+enum regex_result regex_replace(const struct regex *re, struct span subject,
+	const char *replacement, uint8_t *out, size_t size, size_t *ret_len)
+{
+	struct wire_writer w = wire_write(out, size);
+	enum regex_result result = regex_replace_marked(re, subject, replacement, &w, &(size_t){0});
+
 	*ret_len = wire_written(&w);
-	return w.failed ? REGEX_TOO_LONG : REGEX_MATCH;
+	return result;
 }

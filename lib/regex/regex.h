@@ -5,6 +5,7 @@
 
 #include "base/arena.h"
 #include "base/span.h"
+#include "base/wire.h"
 
 enum { REGEX_ERROR_SIZE = 160, REGEX_GROUPS_MAX = 31 };
 enum { REGEX_CASELESS = 1 };
@@ -41,5 +42,10 @@ bool regex_check_replacement(
  * after another match is skipped. `out` and *ret_len are valid only for REGEX_MATCH. */
 enum regex_result regex_replace(const struct regex *re, struct span subject,
 	const char *replacement, uint8_t *out, size_t size, size_t *ret_len);
+
+/* Does the same, and replaces *mark, an offset in `subject`, with the offset in the output of the
+ * first byte that was copied from there or later. SIZE_MAX means that there is none. */
+enum regex_result regex_replace_marked(const struct regex *re, struct span subject,
+	const char *replacement, struct wire_writer *w, size_t *mark);
 
 #endif

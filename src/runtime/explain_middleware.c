@@ -92,7 +92,7 @@ static void explain_auto_ban(const struct config_auto_ban *rule, FILE *out)
 
 static void explain_challenge(const struct config_challenge *c, FILE *out)
 {
-	if (!c->position)
+	if (!c->on)
 		return;
 	fprintf(out, "  challenge above %u requests per %" PRIu64 " ms\n", c->rate.count,
 		c->rate.per_ms);
@@ -144,4 +144,11 @@ void explain_middleware(const struct config *c, const struct config_listener *l,
 
 	for (size_t i = 0; i < n; i++)
 		explain_group(c, groups[i], out);
+	for (size_t i = 0; i < 2 * n; i++) {
+		const struct config_middleware *m = groups[i / 2];
+		const struct config_request_limit *limit = i % 2 ? &m->in_flight : &m->limit;
+
+		if (config_limit_waits_for(limit, groups, i / 2, n) < n)
+			explain_text("limit    runs after auth, which sets", limit->header, out);
+	}
 }

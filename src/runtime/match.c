@@ -1,5 +1,6 @@
 #include "runtime/match.h"
 
+#include "config/config.h"
 #include "config/routing/condition.h"
 #include "http/bytes.h"
 #include "http/cookie.h"
@@ -55,32 +56,79 @@ static enum match_result match_path(
 	}
 }
 
-static enum match_result match_cookies(
-	const struct config_condition *c, struct match_input *in, struct span list)
+/* --- headers, cookies and parameters, which may be repeated or respelled --- */
+
+/* The results of one test over all occurrences of a name. */
+struct occurrences {
+	bool matches; /* an occurrence with the exact name */
+	bool respelled_matches, one_fails, exceeds_limit;
+	bool is_hop_by_hop; /* Connection names the header, so the server will not get it */
+};
+
+static void test_occurrence(struct occurrences *all, enum match_result result, bool is_exact)
+{
+	all->matches |= result == MATCH_YES && is_exact;
+	all->respelled_matches |= result == MATCH_YES && !is_exact;
+	all->one_fails |= result == MATCH_NO;
+	all->exceeds_limit |= result == MATCH_LIMIT;
+}
+
+static enum match_result conclude(const struct occurrences *all, struct match_input *in)
+{
+	bool is_ambiguous =
+		all->matches ? all->one_fails || all->is_hop_by_hop : all->respelled_matches;
+
+	if (all->exceeds_limit)
+		return MATCH_LIMIT;
+	in->is_ambiguous |= is_ambiguous;
+	return is_ambiguous && in->chosen ? MATCH_MAYBE : result_of(all->matches);
+}
+
+static enum match_result match_cookies(const struct config_condition *c, struct match_input *in)
 {
 	struct span wanted = span_str(c->name), name, value;
-	enum match_result result = MATCH_NO;
+	struct occurrences all = {0};
 
-	while (result == MATCH_NO && http_next_cookie(&list, &name, &value))
-		if (span_eq(name, wanted))
-			result = match_text(c, in, value);
-	return result;
+	for (size_t i = 0; in->head && i < in->head->n_fields; i++) {
+		const struct http_field *f = &in->head->fields[i];
+		struct span list = http_part(in->bytes, f->value);
+
+		if (!http_is(http_part(in->bytes, f->name), "cookie"))
+			continue;
+		while (http_next_cookie(&list, &name, &value))
+			if (http_field_same(name, wanted))
+				test_occurrence(
+					&all, match_text(c, in, value), span_eq(name, wanted));
+	}
+	return conclude(&all, in);
+}
+
+/* A listener with trusted_proxies takes forwarding headers only from them. */
+static bool is_forged(const struct match_input *in, struct span name)
+{
+	const struct config_listener *l = in->listener;
+
+	return in->peer && l->n_trusted_proxies > 0 && http_field_is_forwarding(name) &&
+	       !addr_in_any(in->peer, l->trusted_proxies, l->n_trusted_proxies);
 }
 
 static enum match_result match_headers(const struct config_condition *c, struct match_input *in)
 {
-	bool is_cookie = c->kind == CONDITION_COOKIE;
-	struct span wanted = span_str(is_cookie ? "cookie" : c->name);
-	enum match_result result = MATCH_NO;
+	struct span wanted = span_str(c->name), option;
+	struct occurrences all = {0};
 
-	for (size_t i = 0; in->head && i < in->head->n_fields && result == MATCH_NO; i++) {
+	for (size_t i = 0; in->head && i < in->head->n_fields; i++) {
 		const struct http_field *f = &in->head->fields[i];
+		struct span name = http_part(in->bytes, f->name);
 		struct span value = http_part(in->bytes, f->value);
 
-		if (http_same(http_part(in->bytes, f->name), wanted))
-			result = is_cookie ? match_cookies(c, in, value) : match_text(c, in, value);
+		if (name.n == wanted.n && http_field_same(name, wanted) && !is_forged(in, name))
+			test_occurrence(&all, match_text(c, in, value), http_same(name, wanted));
+		while (f->id == HTTP_CONNECTION && http_next_word(&value, &option))
+			all.is_hop_by_hop |=
+				http_same(option, wanted) && http_field_id(wanted) == HTTP_OTHER;
 	}
-	return result;
+	return conclude(&all, in);
 }
 
 /* Not inlined, to keep its buffer out of the recursion. */
@@ -88,7 +136,7 @@ static __attribute__((noinline)) enum match_result match_query(
 	const struct config_condition *c, struct match_input *in)
 {
 	struct span query = in->request->query, wanted = span_str(c->name), name, value;
-	enum match_result result = MATCH_NO;
+	struct occurrences all = {0};
 	uint8_t decoded[HTTP_HEAD_MAX];
 
 	if (query.n == 0)
@@ -96,20 +144,35 @@ static __attribute__((noinline)) enum match_result match_query(
 	if (query.n > sizeof(decoded))
 		return MATCH_LIMIT;
 	query = span_of(query.p + 1, query.n - 1);
-	while (result == MATCH_NO && http_next_parameter(&query, &name, &value))
-		if (name.n >= wanted.n && span_eq(http_query_decode(name, decoded), wanted))
-			result = match_text(c, in, http_query_decode(value, decoded));
-	return result;
+	while (http_next_parameter(&query, &name, &value)) {
+		bool is_exact;
+
+		if (name.n < wanted.n)
+			continue;
+		name = http_query_decode(name, decoded);
+		is_exact = span_eq(name, wanted);
+		if (http_field_same(name, wanted))
+			test_occurrence(&all, match_text(c, in, http_query_decode(value, decoded)),
+				is_exact);
+	}
+	return conclude(&all, in);
 }
+
+/* --- trees --- */
 
 static enum match_result match_group(
 	const struct config_condition *c, struct match_input *in, struct span path)
 {
 	enum match_result undecided = result_of(c->kind == CONDITION_ALL), result = undecided;
 
-	for (size_t i = 0; i < c->n_children && result == undecided; i++)
-		result = match_condition(&c->children[i], in, path);
-	if (c->kind == CONDITION_NONE && result != MATCH_LIMIT)
+	for (size_t i = 0; i < c->n_children && (result == undecided || result == MATCH_MAYBE);
+		i++) {
+		enum match_result child = match_condition(&c->children[i], in, path);
+
+		if (child != undecided)
+			result = child;
+	}
+	if (c->kind == CONDITION_NONE && (result == MATCH_YES || result == MATCH_NO))
 		return result_of(result == MATCH_NO);
 	return result;
 }
@@ -127,8 +190,9 @@ enum match_result match_condition(
 	case CONDITION_PATH:
 		return match_path(c, in, path);
 	case CONDITION_HEADER:
-	case CONDITION_COOKIE:
 		return match_headers(c, in);
+	case CONDITION_COOKIE:
+		return match_cookies(c, in);
 	case CONDITION_QUERY:
 		return match_query(c, in);
 	case CONDITION_ALL:

@@ -6,6 +6,8 @@
 #include "net/addr.h"
 
 struct config_condition;
+struct config_listener;
+struct config_route;
 
 struct match_input {
 	struct span host; /* normalised; empty: none, or not a name */
@@ -14,10 +16,16 @@ struct match_input {
 	struct span bytes;	      /* of the head */
 	const struct addr *client;    /* NULL: unknown, and in no network */
 	size_t regex_spent;	      /* all searches for one request share one match limit */
-	bool *skipped; /* optional, by route: set if only the route's condition failed */
+	bool *skipped;		 /* optional, by route: set if only the route's condition failed */
+	const struct addr *peer; /* of the connection; NULL: unknown */
+	const struct config_listener *listener; /* set by route_find() */
+	/* Set by a test whose result depends on which occurrence or spelling a server reads. */
+	bool is_ambiguous;
+	/* The route that such a request got. While it is set, those tests return MATCH_MAYBE. */
+	const struct config_route *chosen;
 };
 
-enum match_result { MATCH_NO, MATCH_YES, MATCH_LIMIT };
+enum match_result { MATCH_NO, MATCH_YES, MATCH_LIMIT, MATCH_MAYBE };
 
 /* `path` is one reading of the request's path. MATCH_LIMIT passes through negation. */
 enum match_result match_condition(

@@ -51,8 +51,10 @@ static inline int route_among(const struct config_listener *listener, const uint
 		if (r->priority <= floor)
 			break;
 		result = r->match ? match_condition(r->match, in, path) : MATCH_YES;
+		if (result == MATCH_MAYBE && !config_route_has_extra_guard(r, in->chosen))
+			continue;
 		if (result != MATCH_NO)
-			return result == MATCH_YES ? route : ROUTE_MATCH_LIMIT;
+			return result == MATCH_LIMIT ? ROUTE_MATCH_LIMIT : route;
 		if (in->skipped)
 			in->skipped[route] = true;
 	}
@@ -91,7 +93,7 @@ static inline __attribute__((always_inline)) struct candidate best_route(
 
 /* Routes one reading of the request's path. The priorities of discovered routes only order them among
  * themselves. Against a configured route, the best of them counts as priority 0 and loses a tie. */
-static int route_reading(
+static int route_once(
 	const struct config_listener *listener, struct match_input *in, struct span path)
 {
 	int at = hostmatch_find(listener->match, in->host);
@@ -109,6 +111,26 @@ static int route_reading(
 	return strlen(listener->routes[found.route].path) > strlen(listener->routes[own.route].path)
 		       ? found.route
 		       : own.route;
+}
+
+/* Refuses the request if a server that reads another occurrence or spelling of a tested value would
+ * serve it without a guard that applies to that value. */
+static int route_reading(
+	const struct config_listener *listener, struct match_input *in, struct span path)
+{
+	int route = route_once(listener, in, path), other;
+	const struct config_route *chosen;
+
+	if (!in->is_ambiguous || route < 0 || listener->routes[route].action != ACTION_BACKEND)
+		return route;
+	in->chosen = chosen = &listener->routes[route];
+	other = route_once(listener, in, path);
+	in->chosen = NULL;
+	if (other == ROUTE_MATCH_LIMIT)
+		return other;
+	return other >= 0 && config_route_has_extra_guard(&listener->routes[other], chosen)
+		       ? ROUTE_BAD_PATH
+		       : route;
 }
 
 /* --- paths with several readings ---
@@ -140,9 +162,9 @@ static __attribute__((noinline)) int route_ambiguous(
 }
 
 /* A condition can enforce an access rule too, by diverting the clients that lack something. */
-static bool is_guard(const struct config_route *r)
+static bool is_guard(const struct config_route *r, const struct config_route *chosen)
 {
-	return config_route_is_protected(r) ||
+	return config_route_is_protected(r) || config_route_has_extra_guard(r, chosen) ||
 	       (r->match && (r->action != ACTION_BACKEND || condition_tests_client(r->match)));
 }
 
@@ -162,7 +184,7 @@ static enum host_rules rules_of(const struct config_listener *listener, struct s
 
 			if (r->match)
 				return RULES_CONDITIONS;
-			if (h->routes[i] != route && config_route_is_protected(r))
+			if (h->routes[i] != route && is_guard(r, &listener->routes[route]))
 				found = RULES_PROTECTION;
 		}
 	}
@@ -182,7 +204,8 @@ static __attribute__((noinline)) bool may_bypass_protection(const struct config_
 		int other = route_reading(listener, in, readings.paths[i]);
 
 		if (other < 0 ? has_conditions
-			      : other != route && is_guard(&listener->routes[other]))
+			      : other != route && is_guard(&listener->routes[other],
+							  &listener->routes[route]))
 			return true;
 	}
 	return false;
@@ -229,6 +252,7 @@ int route_find(const struct config_listener *listener, struct match_input *in, s
 	struct span path = in->request->path;
 
 	*ret_skip = 0;
+	in->listener = listener;
 	if (path.n == 0 || path.p[0] != '/') /* OPTIONS * */
 		path = span_str("/");
 	if (http_path_is_plain(path))

@@ -4,6 +4,19 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+/* A URL that is all the client's has no host afterwards, or only the site's own. */
+static void confine(struct span url)
+{
+	uint8_t text[256];
+	struct wire_writer w = wire_write(text, sizeof(text));
+	size_t n;
+
+	wire_put_bytes(&w, url);
+	http_location_confine(&w, 0, span_str("1"));
+	n = w.failed ? 0 : http_origin_length(span_of(text, wire_written(&w)));
+	BUG_ON(n > 0 && (n < 4 || memcmp(text + n - 4, "://1", 4) != 0));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct span rest = span_of(data, size);
@@ -16,5 +29,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		at = rest.p;
 	}
 	BUG_ON(rest.p != at || (rest.n > 0 && rest.p[0] != '{'));
+	confine(span_of(data, size));
 	return 0;
 }

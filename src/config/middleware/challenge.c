@@ -29,10 +29,6 @@ void config_read_challenge(struct config_reader *r, const config_setting_t *s, v
 	struct config_challenge *c = to;
 
 	*c = (struct config_challenge){
-		.rate.per_ms = 1000, .difficulty = 18, .duration_ms = 3600 * 1000, .position = ""};
+		.rate.per_ms = 1000, .difficulty = 18, .duration_ms = 3600 * 1000, .on = true};
 	config_read_group(r, s, challenge_keys, c);
-	for (; !config_setting_is_root(s); s = config_setting_parent(s))
-		if (!config_setting_name(s))
-			c->position = arena_printf(
-				r->arena, "%s/%d", c->position, config_setting_index(s));
 }

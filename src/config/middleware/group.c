@@ -7,6 +7,7 @@
 #include "config/reader/nearest.h"
 #include "config/schema/address.h"
 #include "config/users.h"
+#include "http/field.h"
 
 enum { NAMED_MAX = 1024, ERROR_PAGES_MAX = 32 };
 
@@ -37,6 +38,34 @@ size_t config_middleware_chain(const struct config_listener *l, const struct con
 {
 	return add_with_uses(
 		ret, add_with_uses(ret, 0, l->middleware), route ? route->middleware : NULL);
+}
+
+/* --- identity headers --- */
+
+bool config_is_credential_header(const char *name)
+{
+	enum http_field_id id = http_field_id(span_str(name));
+
+	return id == HTTP_AUTHORIZATION || id == HTTP_COOKIE;
+}
+
+bool config_is_identity_header(const struct config_middleware *m, const char *name)
+{
+	const struct config_strings *copied = &m->forward_auth.copy_headers;
+	bool found = m->auth.user_header &&
+		     http_field_same(span_str(m->auth.user_header), span_str(name));
+
+	for (size_t i = 0; i < copied->n; i++)
+		found |= http_field_same(span_str(copied->items[i]), span_str(name));
+	return found && !config_is_credential_header(name);
+}
+
+size_t config_limit_waits_for(const struct config_request_limit *limit,
+	const struct config_middleware *const *chain, size_t at, size_t n)
+{
+	while (at < n && !(limit->header && config_is_identity_header(chain[at], limit->header)))
+		at++;
+	return at;
 }
 
 /* --- references --- */

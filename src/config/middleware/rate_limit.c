@@ -89,12 +89,6 @@ void config_read_in_flight(struct config_reader *r, const config_setting_t *s, v
 		{.name = "by", .type = CONFIG_OWN, .read = read_by},
 		{0},
 	};
-	struct config_request_limit *limit = to;
 
-	config_read_group(r, s, keys, limit);
-	/* A route has no name, so its position identifies the limit. */
-	for (limit->name = ""; !config_setting_is_root(s); s = config_setting_parent(s))
-		if (!config_setting_name(s))
-			limit->name = arena_printf(
-				r->arena, "%s/%d", limit->name, config_setting_index(s));
+	config_read_group(r, s, keys, to);
 }

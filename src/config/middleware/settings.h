@@ -82,7 +82,7 @@ bool config_auto_ban_counts(const struct config_auto_ban *rule, unsigned status)
 enum config_challenge_by { CHALLENGE_BY_SOURCE, CHALLENGE_BY_ROUTE };
 
 struct config_challenge {
-	const char *position;	       /* in the file; identifies the counters. NULL: off */
+	bool on;
 	struct config_rate_limit rate; /* a count of 0 challenges every client */
 	enum config_challenge_by by;
 	unsigned difficulty; /* in bits */
@@ -105,7 +105,7 @@ struct config_middleware {
 	struct config_compress compress;
 	uint64_t max_body; /* 0: no limit */
 	struct config_request_limit limit;
-	struct config_request_limit in_flight; /* uses rate.count, by, header and name */
+	struct config_request_limit in_flight; /* uses rate.count, by and header */
 	struct config_auto_ban auto_ban;
 	struct config_challenge challenge;
 	struct config_rewrite rewrite;
@@ -126,6 +126,17 @@ enum {
  * twice runs only at its first position. `route` is NULL for requests that match no route. */
 size_t config_middleware_chain(const struct config_listener *l, const struct config_route *route,
 	const struct config_middleware *ret[CONFIG_CHAIN_MAX]);
+
+/* Tests for Authorization and Cookie, which authentication may replace but must first read. */
+bool config_is_credential_header(const char *name);
+
+/* Tests whether the group's authentication sets this header, so that the client's is removed. */
+bool config_is_identity_header(const struct config_middleware *m, const char *name);
+
+/* A limit by an identity header runs after the authentication that sets it. Returns the index of
+ * that group in a chain of n, where `limit` belongs to group `at`, or n if the limit does not wait. */
+size_t config_limit_waits_for(const struct config_request_limit *limit,
+	const struct config_middleware *const *chain, size_t at, size_t n);
 
 static inline bool config_rewrites_path(const struct config_rewrite *r)
 {

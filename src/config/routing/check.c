@@ -3,8 +3,8 @@
 #include "config/middleware/settings.h"
 #include "config/reader/keys.h"
 #include "config/routing/condition.h"
+#include "config/routing/rewrites.h"
 #include "http/field.h"
-#include "http/path.h"
 
 static bool tests_header(const struct config_condition *c, const char *name)
 {
@@ -26,10 +26,68 @@ static void check_identity(
 				r->config->identity_headers[i]);
 }
 
+static const char *tested_identity(
+	const struct config_condition *c, const struct config_middleware *m)
+{
+	const char *name = NULL;
+
+	for (size_t i = 0; i < c->n_children && !name; i++)
+		name = tested_identity(&c->children[i], m);
+	return c->kind == CONDITION_HEADER && config_is_identity_header(m, c->name) ? c->name
+										    : name;
+}
+
+static void warn_identity(struct config_reader *r, const config_setting_t *s,
+	const struct config_listener *l, const struct config_route *route)
+{
+	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
+	const char *name = NULL;
+
+	for (size_t i = config_middleware_chain(l, route, groups); i-- > 0 && !name;)
+		name = tested_identity(route->match, groups[i]);
+	if (name)
+		config_warning(r, config_setting_get_member(s, "match"),
+			"tests the %s header that the client sent and can forge, because "
+			"authentication sets it only after routing",
+			name);
+}
+
+static bool refuses_all(const struct config_route *r)
+{
+	return r->action == ACTION_RESPOND && r->respond.status >= 400;
+}
+
 bool config_route_is_protected(const struct config_route *r)
 {
-	return (r->middleware && r->middleware->protects) ||
-	       (r->action == ACTION_RESPOND && r->respond.status >= 400);
+	return (r->middleware && r->middleware->protects) || refuses_all(r);
+}
+
+static bool is_guard(const struct config_middleware *m)
+{
+	return m->auth.realm || m->forward_auth.url || m->access.n_allow + m->access.n_deny > 0 ||
+	       m->limit.rate.count > 0 || m->in_flight.rate.count > 0 || m->challenge.on ||
+	       m->auto_ban.id != 0 || m->max_body > 0;
+}
+
+static bool includes(const struct config_middleware *own, const struct config_middleware *m)
+{
+	for (size_t i = 0; own && i < own->n_uses; i++)
+		if (own->uses[i] == m)
+			return true;
+	return own == m;
+}
+
+bool config_route_has_extra_guard(const struct config_route *r, const struct config_route *other)
+{
+	const struct config_middleware *own = r->middleware;
+
+	for (size_t i = 0; own && i <= own->n_uses; i++) {
+		const struct config_middleware *m = i < own->n_uses ? own->uses[i] : own;
+
+		if (is_guard(m) && !includes(other->middleware, m))
+			return true;
+	}
+	return refuses_all(r);
 }
 
 /* A rule such as "refuse *.env" looks as if it covered every path. */
@@ -63,85 +121,19 @@ static bool warn_outranked(struct config_reader *r, const config_setting_t *rout
 	return false;
 }
 
-/* Returns whether a client can make the route send any path to its servers. */
-static bool only_strips_prefix(const struct config_middleware *own)
-{
-	bool strips = false;
-
-	for (size_t i = 0; own && i <= own->n_uses; i++) {
-		const struct config_rewrite *w = &(i < own->n_uses ? own->uses[i] : own)->rewrite;
-
-		if (w->add_prefix || w->path || w->substitution.pattern || w->host)
-			return false;
-		strips |= w->strip_prefixes.n > 0 || w->strip_regex;
-	}
-	return strips;
-}
-
-static bool share_backend(const struct config_route *a, const struct config_route *b)
-{
-	for (size_t i = 0; i < config_route_n_backends(a); i++)
-		for (size_t k = 0; k < config_route_n_backends(b); k++)
-			if (config_route_backend(a, i) == config_route_backend(b, k))
-				return true;
-	return false;
-}
-
-/* Returns a protected route whose paths `open` also reaches, or NULL. A protected route below `open`
- * shows that the operator has dealt with this. */
-static const struct config_route *find_bypassed(const struct config_listener *l,
-	const struct config_host *host, const struct config_route *open)
-{
-	const struct config_route *found = NULL;
-
-	if (open->exact || config_route_is_protected(open) || !only_strips_prefix(open->middleware))
-		return NULL;
-	for (size_t i = 0; i < host->n_routes; i++) {
-		const struct config_route *other = &l->routes[host->routes[i]];
-
-		if (!config_route_is_protected(other))
-			continue;
-		if (open->path[0] &&
-			http_path_is_under(span_str(other->path), span_str(open->path)))
-			return NULL;
-		if (share_backend(open, other))
-			found = other;
-	}
-	return found;
-}
-
-/* A rewritten request is not routed again. Returns true after a warning. */
-static bool warn_bypass(struct config_reader *r, const config_setting_t *routes,
-	const struct config_listener *l, const struct config_host *host)
-{
-	for (size_t i = 0; i < host->n_routes; i++) {
-		const struct config_route *other =
-			find_bypassed(l, host, &l->routes[host->routes[i]]);
-
-		if (!other)
-			continue;
-		config_warning(r, config_element(routes, host->routes[i]),
-			"strips a prefix, so clients can bypass the protection of the route at "
-			"line %d, which has the same backend; protect the prefixed paths too",
-			other->line);
-		return true;
-	}
-	return false;
-}
-
 static void check_listener(
 	struct config_reader *r, const config_setting_t *routes, const struct config_listener *l)
 {
 	bool has_blanket_rule = false;
 
 	for (size_t i = 0; i < l->n_routes; i++) {
-		if (l->routes[i].match)
+		if (l->routes[i].match) {
 			check_identity(r, config_element(routes, i), l->routes[i].match);
+			warn_identity(r, config_element(routes, i), l, &l->routes[i]);
+		}
 		has_blanket_rule |= is_blanket_rule(&l->routes[i]);
 	}
-	for (size_t i = 0; i < l->n_hosts; i++)
-		if (warn_bypass(r, routes, l, &l->hosts[i]))
-			break;
+	config_check_rewrites(r, routes, l);
 	for (size_t i = 0; has_blanket_rule && i < l->n_hosts; i++)
 		if (warn_outranked(r, routes, l, (int)i))
 			return;

@@ -39,7 +39,7 @@ static void add_group(json_t *all, const struct config_middleware *m)
 		{"rate_limit", m->limit.rate.count > 0},
 		{"in_flight", m->in_flight.rate.count > 0},
 		{"redirect_regex", m->redirect.substitution.pattern != NULL},
-		{"challenge", m->challenge.position != NULL},
+		{"challenge", m->challenge.on},
 		{"max_body", m->max_body > 0},
 		{"auth", m->auth.users != NULL},
 		{"forward_auth", m->forward_auth.url != NULL},

@@ -11,10 +11,11 @@ struct http_chain_run {
 	size_t size;	/* of the buffer */
 	size_t entered; /* steps that have seen the request */
 	size_t passed;	/* steps that let it continue, and therefore see the response */
-	bool suspended, has_error_page;
+	bool suspended, has_error_page, lacks_login;
 	struct span received_path;
 	struct http_buffer *head;	 /* saved while suspended */
 	struct http_buffer *path, *host; /* rewritten */
+	struct http_buffer *first_path;	 /* rewritten by on_start */
 	alignas(max_align_t) uint8_t state[];
 };
 
@@ -28,6 +29,8 @@ void http_chain_append(struct arena *arena, struct http_chain *chain, struct htt
 	step.state_offset = chain->state_size;
 	steps[chain->n_steps++] = step;
 	chain->steps = steps;
+	if (step.type->on_start)
+		chain->n_to_login = chain->n_steps;
 	chain->state_size += (step.type->state_size + align - 1) / align * align;
 }
 
@@ -121,6 +124,7 @@ static enum middleware_result run_steps(struct http_exchange *x, struct span hea
 
 		if (result != MIDDLEWARE_CONTINUE)
 			return result == MIDDLEWARE_SUSPEND ? suspend(x, head) : result;
+		run->lacks_login = run->passed + 1 < run->chain->n_to_login;
 	}
 	return x->request_edits.failed ? out_of_memory(x) : MIDDLEWARE_CONTINUE;
 }
@@ -137,9 +141,23 @@ enum middleware_result http_chain_start(
 	memset(run, 0, need);
 	run->chain = chain;
 	run->size = size;
-	run->received_path = x->request.path;
+	run->lacks_login = chain->n_to_login > 0;
 	x->chain = run;
 	x->request_edits.pool = pool_of(x);
+	for (size_t i = 0; i < chain->n_to_login; i++) {
+		const struct middleware_call call = call_at(x, i);
+
+		if (type_at(x, i)->on_start &&
+			type_at(x, i)->on_start(&call) != MIDDLEWARE_CONTINUE)
+			return MIDDLEWARE_RESPONDED;
+	}
+	if (x->request_edits.failed)
+		return out_of_memory(x);
+	run->received_path = x->request.path;
+	if (run->path) { /* a later rewrite must not free it */
+		run->first_path = run->path;
+		run->path = NULL;
+	}
 	return run_steps(x, span_of(head.p, x->head.len));
 }
 
@@ -213,6 +231,11 @@ bool http_chain_accepts_body(struct http_exchange *x, size_t n)
 
 /* --- the response --- */
 
+bool middleware_lacks_login(const struct http_exchange *x)
+{
+	return x->chain->lacks_login;
+}
+
 bool middleware_claim_error_page(struct http_exchange *x)
 {
 	bool is_first = !x->chain->has_error_page;
@@ -268,6 +291,7 @@ void http_chain_end(struct http_exchange *x)
 	http_edits_release(&x->request_edits);
 	http_buffer_drop(pool_of(x), &run->head);
 	http_buffer_drop(pool_of(x), &run->path);
+	http_buffer_drop(pool_of(x), &run->first_path);
 	http_buffer_drop(pool_of(x), &run->host);
 	buffers_put(pool_of(x), run, run->size);
 	x->chain = NULL;

@@ -16,6 +16,7 @@ struct http_chain_step {
 struct http_chain {
 	const struct http_chain_step *steps;
 	size_t n_steps, state_size;
+	size_t n_to_login; /* the steps up to and including the last one with on_start */
 };
 
 /* Appends an instance. A type may occur more than once. */

@@ -87,21 +87,12 @@ void http_edits_release(struct http_edits *e)
 		http_buffer_drop(e->pool, &e->records);
 }
 
-static bool is_forwarding_header(struct span name)
-{
-	const struct span prefix = span_str("x-forwarded-");
-
-	return (name.n > prefix.n && http_field_same(span_of(name.p, prefix.n), prefix)) ||
-	       http_field_same(name, span_str("forwarded")) ||
-	       http_field_same(name, span_str("x-real-ip"));
-}
-
 void http_edits_remove(struct http_edits *e, struct span name)
 {
 	for (struct record *r = first(e); r; r = next(e, r))
 		if (r->kind == HTTP_EDIT_ADD && is_named(r, name))
 			r->kind = HTTP_EDIT_CANCELLED;
-	e->removes_forwarding |= is_forwarding_header(name);
+	e->removes_forwarding |= http_field_is_forwarding(name);
 	append(e, HTTP_EDIT_REMOVE, NULL, name, span_of(NULL, 0));
 }
 

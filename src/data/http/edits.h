@@ -1,8 +1,8 @@
 /* Header edits that middleware records for one message. The received head is never modified: the
  * edits are applied, in order, when the message is written.
  *
- * Names and values are copied and must already be valid header text. Names match without regard to
- * case, and '_' matches '-'. Framing and hop-by-hop headers must not be edited. If memory runs out,
+ * Names and values are copied and must already be valid header text. Names match as in
+ * http_field_same(). Framing and hop-by-hop headers must not be edited. If memory runs out,
  * `failed` is set and the message is not sent. */
 #ifndef DATA_HTTP_EDITS_H
 #define DATA_HTTP_EDITS_H

@@ -240,7 +240,8 @@ static void route(struct http_exchange *x, struct span bytes)
 		.request = &x->request,
 		.head = &x->head,
 		.bytes = bytes,
-		.client = &x->client};
+		.client = &x->client,
+		.peer = &x->conn->client};
 	size_t skip;
 	int found;
 	const struct http_chain *chain;

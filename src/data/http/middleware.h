@@ -78,6 +78,8 @@ struct middleware_type {
 	 * the control thread, once per generation. */
 	const void *(*settings_of)(const struct config_middleware *group);
 
+	/* Authentication only. Runs before the first request hook of the chain, and cannot suspend. */
+	enum middleware_result (*on_start)(const struct middleware_call *call);
 	/* May edit x->request_edits and rewrite the path or host. */
 	enum middleware_result (*on_request)(const struct middleware_call *call);
 	/* Takes the place of on_request after middleware_resume(). Required in order to suspend. */
@@ -113,6 +115,9 @@ bool middleware_set_host(struct http_exchange *x, struct span authority);
 
 /* Returns the path before any rewriting. */
 struct span middleware_received_path(const struct http_exchange *x);
+
+/* Tests whether the request was refused before it had passed all authentication of its chain. */
+bool middleware_lacks_login(const struct http_exchange *x);
 
 /* Returns true only once per request, so that one error page does not replace another. */
 bool middleware_claim_error_page(struct http_exchange *x);

@@ -210,6 +210,15 @@ static void name_user(const struct middleware_call *call, struct span user)
 		http_edits_add(&call->x->request_edits, span_str(auth->user_header), user);
 }
 
+static enum middleware_result on_start(const struct middleware_call *call)
+{
+	const struct config_auth *auth = call->settings;
+
+	if (auth->user_header && !config_is_credential_header(auth->user_header))
+		http_edits_drop_received(&call->x->request_edits, span_str(auth->user_header));
+	return MIDDLEWARE_CONTINUE;
+}
+
 static enum middleware_result on_request(const struct middleware_call *call)
 {
 	const struct config_auth *auth = call->settings;
@@ -333,6 +342,7 @@ const struct middleware_type basic_auth_middleware = {
 	.state_size = sizeof(struct login),
 	.timeout_reason = END_LIMIT_PASSWORDS,
 	.settings_of = settings_of,
+	.on_start = on_start,
 	.on_request = on_request,
 	.on_resume = on_resume,
 	.on_cancel = on_cancel,

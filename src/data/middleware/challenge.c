@@ -52,7 +52,7 @@ static bool is_within_rate(const struct middleware_call *call, uint64_t *ret_wai
 	*ret_wait_us = 0;
 	if (rate.count == 0)
 		return false;
-	key = 3 * load_hash_text(loop->load, span_str(m->name ? m->name : m->challenge.position));
+	key = request_limit_scope(call->x, m);
 	if (m->challenge.by == CHALLENGE_BY_SOURCE)
 		key += load_hash_source(loop->load, &call->x->client);
 	return sources_take(load_sources_of(&loop->load->per_challenge), key ? key : 1,
@@ -148,7 +148,7 @@ static enum middleware_result on_request(const struct middleware_call *call)
 
 static const void *settings_of(const struct config_middleware *m)
 {
-	return m->challenge.position ? m : NULL;
+	return m->challenge.on ? m : NULL;
 }
 
 const struct middleware_type challenge_middleware = {

@@ -125,8 +125,12 @@ static bool respond_from_template(
 
 	if (head.n == 0 || !subrequest_prepare(&r->fetch, x, head))
 		return false;
-	url = request_expand(
-		r->fetch.x, head, page->path ? page->path : page->redirect, r->original_status);
+	/* The page's server may trust the user name in credentials that nobody has verified. */
+	if (page->path && middleware_lacks_login(x))
+		http_edits_remove(&r->fetch.x->request_edits, span_str("Authorization"));
+	url = page->path ? request_expand(r->fetch.x, head, page->path, r->original_status)
+			 : request_expand_location(
+				   r->fetch.x, head, page->redirect, r->original_status);
 	if (url.n == 0)
 		return false;
 	if (page->path)

@@ -1,12 +1,20 @@
 /* Asks an external service whether a request may pass. Only a complete 2xx response lets it pass.
- * Any other response goes to the client. */
+ * Any other response goes to the client. If servers can read the path in several ways, the service
+ * must accept each of them. */
 #include "data/middleware/subrequest.h"
 #include "data/middleware/variables.h"
 #include "http/bytes.h"
+#include "http/path.h"
+#include "http/readings.h"
+#include "http/rewrite.h"
+
+enum { QUESTIONS_MAX = 16 };
 
 struct forward_auth {
 	struct subrequest request;
 	struct http_edits response_headers; /* from the service, for the client */
+	struct http_edits identity;	    /* from the service, for the server */
+	unsigned n_asked, n_questions;
 };
 
 static bool is_listed(
@@ -28,29 +36,30 @@ static struct span cookie_name(struct span set_cookie)
 }
 
 /* The client's copies of the headers are removed even if the service sends none. */
-static void copy_identity(const struct middleware_call *call)
+static void save_identity(const struct middleware_call *call)
 {
 	const struct config_forward_auth *conf = call->settings;
 	struct forward_auth *auth = call->state;
 	struct span name, value;
 
 	for (size_t i = 0; i < conf->copy_headers.n; i++)
-		http_edits_remove(&call->x->request_edits, span_str(conf->copy_headers.items[i]));
+		http_edits_remove(&auth->identity, span_str(conf->copy_headers.items[i]));
 	for (size_t at = 0; subrequest_next_header(&auth->request, &at, &name, &value);) {
 		if (is_listed(&conf->copy_headers, name, http_same))
-			http_edits_add(&call->x->request_edits, name, value);
+			http_edits_add(&auth->identity, name, value);
 		if (http_is(name, "set-cookie") &&
 			is_listed(&conf->copy_cookies, cookie_name(value), span_eq))
 			http_edits_add(&auth->response_headers, name, value);
 	}
 }
 
+/* Returns MIDDLEWARE_CONTINUE if the service has accepted the last question. */
 static enum middleware_result decide(const struct middleware_call *call)
 {
 	struct forward_auth *auth = call->state;
 	unsigned status = auth->request.status;
 
-	auth->response_headers.pool = http_conn_pool(call->x->conn);
+	auth->identity.pool = auth->response_headers.pool = http_conn_pool(call->x->conn);
 	if (status < 200) {
 		http_exchange_refuse(call->x, 500, END_AUTH_UNAVAILABLE,
 			"the authentication service is unavailable");
@@ -61,7 +70,8 @@ static enum middleware_result decide(const struct middleware_call *call)
 		subrequest_relay(&auth->request, status, &auth->response_headers);
 		return MIDDLEWARE_RESPONDED;
 	}
-	copy_identity(call);
+	if (auth->n_asked == 1)
+		save_identity(call);
 	subrequest_release(&auth->request);
 	return MIDDLEWARE_CONTINUE;
 }
@@ -77,29 +87,59 @@ static enum middleware_result on_response(
 
 /* --- the request to the service --- */
 
-static void filter_headers(const struct middleware_call *call, struct http_edits *edits)
+static void filter_headers(const struct middleware_call *call, struct http_exchange *sub)
 {
 	/* Some services prefer these to X-Forwarded-*, so a client could name another resource. */
 	static const char *const overrides[] = {
 		"X-Original-URL", "X-Original-URI", "X-Original-Method"};
 	const struct config_forward_auth *conf = call->settings;
+	struct http_edits *edits = &sub->request_edits;
 
 	for (size_t i = 0; i < sizeof(overrides) / sizeof(overrides[0]); i++)
 		http_edits_drop_received(edits, span_str(overrides[i]));
-	for (unsigned i = 0; conf->request_headers.n > 0 && i < call->x->head.n_fields; i++) {
-		struct span name = http_part(call->head, call->x->head.fields[i].name);
+	for (unsigned i = 0; conf->request_headers.n > 0 && i < sub->head.n_fields; i++) {
+		const struct http_field *field = &sub->head.fields[i];
+		struct span name = http_part(call->head, field->name);
 
-		if (!is_listed(&conf->request_headers, name, http_same))
+		if (!is_listed(&conf->request_headers, name, http_field_same))
 			http_edits_drop_received(edits, name);
+		else if (is_listed(&conf->copy_headers, name, http_same) && field->id == HTTP_OTHER)
+			http_edits_rewrite(
+				edits, field, name, span_str("")); /* despite on_start() */
 	}
 }
 
-static void describe_request(const struct http_exchange *x, struct http_edits *edits)
+/* Writes the path for question `wanted`, and returns the number of questions, or 0 if there are too
+ * many. The first is the path as sent, because a login returns to it. The others are its readings. */
+static __attribute__((noinline)) unsigned put_reading(
+	struct wire_writer *w, struct span path, unsigned wanted)
 {
+	struct http_readings readings;
+	unsigned n = 1;
+
+	if (!http_readings_list_encoded(path, &readings))
+		return 0;
+	for (size_t i = 0; i < readings.n; i++) {
+		bool is_new = !span_eq(readings.paths[i], path);
+
+		for (size_t k = 0; k < i && is_new; k++)
+			is_new = !span_eq(readings.paths[i], readings.paths[k]);
+		if (is_new && n++ == wanted)
+			wire_put_bytes(w, readings.paths[i]);
+	}
+	return n <= QUESTIONS_MAX ? n : 0;
+}
+
+static void describe_request(const struct http_exchange *x, struct forward_auth *auth)
+{
+	struct http_edits *edits = &auth->request.x->request_edits;
+	struct span path = request_path(x);
 	uint8_t uri[HTTP_HEAD_MAX];
 	struct wire_writer w = wire_write(uri, sizeof(uri));
 
-	wire_put_bytes(&w, request_path(x));
+	if (auth->n_asked == 0)
+		wire_put_bytes(&w, path);
+	auth->n_questions = http_path_is_plain(path) ? 1 : put_reading(&w, path, auth->n_asked);
 	wire_put_bytes(&w, x->request.query);
 	edits->failed |= w.failed;
 	http_edits_set(edits, span_str("X-Forwarded-Method"), x->request.method_text);
@@ -121,26 +161,83 @@ static void on_done(struct subrequest *s)
 	middleware_resume(s->parent);
 }
 
-static enum middleware_result on_request(const struct middleware_call *call)
+static enum middleware_result refuse_path(struct http_exchange *x)
+{
+	http_exchange_refuse(x, 400, END_REQUEST_MALFORMED, "the path is ambiguous");
+	return MIDDLEWARE_RESPONDED;
+}
+
+static enum middleware_result ask(const struct middleware_call *call)
 {
 	const struct config_forward_auth *conf = call->settings;
 	const struct subrequest_target to = {
 		conf->backend, span_str(conf->target), conf->timeout_ms, on_done};
-	struct subrequest *s = &((struct forward_auth *)call->state)->request;
+	struct forward_auth *auth = call->state;
+	struct subrequest *s = &auth->request;
 
-	if (is_own_request(call)) {
-		http_exchange_refuse(call->x, 500, END_AUTH_UNAVAILABLE,
-			"forward_auth.url itself requires forward authentication");
-		return MIDDLEWARE_RESPONDED;
-	}
 	if (!subrequest_prepare(s, call->x, call->head))
 		return decide(call);
 	s->discards_success_body = true;
 	s->x->is_auth_request = true;
 	s->x->server_host = span_str(conf->authority);
-	filter_headers(call, &s->x->request_edits);
-	describe_request(call->x, &s->x->request_edits);
+	filter_headers(call, s->x);
+	describe_request(call->x, auth);
+	if (auth->n_asked++ >= auth->n_questions)
+		return refuse_path(call->x);
 	return subrequest_send(s, call->head, &to) ? decide(call) : MIDDLEWARE_SUSPEND;
+}
+
+/* --- hooks --- */
+
+/* Resolves "..", so that all middleware, the service and the server get the same path. */
+static __attribute__((noinline)) enum middleware_result resolve_path(struct http_exchange *x)
+{
+	uint8_t clean[HTTP_HEAD_MAX];
+	struct span path = span_of(clean, http_path_clean(x->request.path, clean));
+
+	return !http_path_climbs(path) && middleware_set_path(x, path) ? MIDDLEWARE_CONTINUE
+								       : refuse_path(x);
+}
+
+static enum middleware_result on_start(const struct middleware_call *call)
+{
+	const struct config_forward_auth *conf = call->settings;
+	struct http_exchange *x = call->x;
+
+	for (size_t i = 0; i < conf->copy_headers.n; i++)
+		if (!config_is_credential_header(conf->copy_headers.items[i]))
+			http_edits_drop_received(
+				&x->request_edits, span_str(conf->copy_headers.items[i]));
+	return http_path_climbs(x->request.path) ? resolve_path(x) : MIDDLEWARE_CONTINUE;
+}
+
+/* Asks the remaining questions for as long as the service accepts them. */
+static enum middleware_result proceed(
+	const struct middleware_call *call, enum middleware_result last)
+{
+	struct forward_auth *auth = call->state;
+
+	while (last == MIDDLEWARE_CONTINUE && auth->n_asked < auth->n_questions)
+		last = ask(call);
+	if (last == MIDDLEWARE_CONTINUE) {
+		http_edits_merge(&call->x->request_edits, &auth->identity);
+		http_edits_release(&auth->identity);
+	}
+	return last;
+}
+
+static enum middleware_result on_request(const struct middleware_call *call)
+{
+	if (!is_own_request(call))
+		return proceed(call, ask(call));
+	http_exchange_refuse(call->x, 500, END_AUTH_UNAVAILABLE,
+		"forward_auth.url itself requires forward authentication");
+	return MIDDLEWARE_RESPONDED;
+}
+
+static enum middleware_result on_resume(const struct middleware_call *call)
+{
+	return proceed(call, decide(call));
 }
 
 static void release(const struct middleware_call *call)
@@ -149,6 +246,7 @@ static void release(const struct middleware_call *call)
 
 	subrequest_release(&auth->request);
 	http_edits_release(&auth->response_headers);
+	http_edits_release(&auth->identity);
 }
 
 static const void *settings_of(const struct config_middleware *m)
@@ -161,8 +259,9 @@ const struct middleware_type forward_auth_middleware = {
 	.state_size = sizeof(struct forward_auth),
 	.timeout_reason = END_AUTH_UNAVAILABLE,
 	.settings_of = settings_of,
+	.on_start = on_start,
 	.on_request = on_request,
-	.on_resume = decide,
+	.on_resume = on_resume,
 	.on_cancel = release,
 	.on_response = on_response,
 	.on_end = release,

@@ -1,6 +1,7 @@
 /* Sets and removes headers. Requests and responses have a type each, because they belong at opposite
  * ends of a group. */
 #include "data/middleware/variables.h"
+#include "http/bytes.h"
 
 static void remove_all(struct http_edits *edits, const struct config_header *headers, size_t n)
 {
@@ -21,7 +22,11 @@ static enum middleware_result expand_all(
 		if (!headers[i].template)
 			continue;
 		expanded->pool = http_conn_pool(call->x->conn);
-		value = request_expand(call->x, call->head, headers[i].template, 0);
+		if (http_is(span_str(headers[i].name), "location"))
+			value = request_expand_location(
+				call->x, call->head, headers[i].template, 0);
+		else
+			value = request_expand(call->x, call->head, headers[i].template, 0);
 		if (!value.p || expanded->added_bytes + value.n > LOOP_SCRATCH_BYTES) {
 			http_exchange_refuse(call->x, 431, END_REQUEST_TOO_LARGE,
 				"computed headers exceed 16 KiB");

@@ -47,17 +47,10 @@ static uint64_t key_of(const struct middleware_call *call)
 {
 	const struct config_middleware *m = call->settings;
 	const struct load *load = call->x->conn->loop->load;
-	struct span text = {0};
 	char host[HOSTNAME_SIZE];
+	struct span text = request_limit_key(call->x, call->head, &m->in_flight, host);
 
-	if (m->in_flight.by == LIMIT_BY_HEADER)
-		text = request_header(call->x, call->head, span_str(m->in_flight.header));
-	if (m->in_flight.by == LIMIT_BY_HOST) {
-		int n = hostname_normalize(call->x->request.host.host, host);
-
-		text = span_of(host, n > 0 ? (size_t)n : 0);
-	}
-	return 3 * load_hash_text(load, span_str(m->name ? m->name : m->in_flight.name)) +
+	return request_limit_scope(call->x, m) +
 	       (text.p ? load_hash_text(load, text) : load_hash_source(load, &call->x->client));
 }
 

@@ -4,8 +4,7 @@
 #include "data/http/respond.h"
 #include "data/io/loop.h"
 #include "data/middleware/redis.h"
-#include "http/bytes.h"
-#include "http/field.h"
+#include "data/middleware/variables.h"
 #include "ratelimit/sources.h"
 
 #include <sodium.h>
@@ -17,60 +16,13 @@ struct lookup {
 	int64_t wait_us; /* the result */
 };
 
-/* Returns the header to count by: the first of that name, or else the first with '_' for '-'. */
-static const struct http_field *counted_header(
-	const struct http_exchange *x, const struct config_request_limit *limit, struct span bytes)
-{
-	const struct http_field *found = NULL;
-
-	for (unsigned i = 0; limit->by == LIMIT_BY_HEADER && i < x->head.n_fields; i++) {
-		const struct http_field *field = &x->head.fields[i];
-		struct span name = http_part(bytes, field->name);
-
-		if (!http_edits_apply(
-			    &x->request_edits, field, &(struct http_edited_line){.name = name}))
-			continue;
-		if (http_is(name, limit->header))
-			return field;
-		if (!found && http_field_same(name, span_str(limit->header)) &&
-			!http_field_is_disguised(name))
-			found = field;
-	}
-	return found;
-}
-
-/* What the request is counted by; NULL: its source. */
-static struct span counted_by(struct http_exchange *x, const struct config_request_limit *limit,
-	struct span bytes, char host[HOSTNAME_SIZE])
-{
-	const struct http_field *field;
-	int n;
-
-	switch (limit->by) {
-	case LIMIT_BY_HOST:
-		n = hostname_normalize(x->request.host.host, host);
-		return n > 0 ? span_of(host, (size_t)n) : x->request.host.host;
-	case LIMIT_BY_HEADER:
-		if (http_edits_has(&x->request_edits, HTTP_EDIT_REMOVE | HTTP_EDIT_ADD,
-			    span_str(limit->header)))
-			return http_edits_added(&x->request_edits, span_str(limit->header));
-		field = counted_header(x, limit, bytes);
-		if (field)
-			return http_part(bytes, field->value);
-		break;
-	case LIMIT_BY_SOURCE:
-		break;
-	}
-	return span_of(NULL, 0);
-}
-
 static uint64_t hash_of(
 	struct http_exchange *x, const struct config_request_limit *limit, struct span bytes)
 {
 	const struct load *load = x->conn->loop->load;
 	const struct addr *client = &x->client;
 	char host[HOSTNAME_SIZE];
-	struct span text = counted_by(x, limit, bytes, host);
+	struct span text = request_limit_key(x, bytes, limit, host);
 
 	if (limit->rate.store == LIMIT_CLUSTER)
 		return text.p ? load_hash_text_for_cluster(load, text)
@@ -120,7 +72,7 @@ static void key_of(struct http_exchange *x, const struct config_request_limit *l
 {
 	uint8_t source[ADDR_SOURCE_BYTES];
 	char host[HOSTNAME_SIZE];
-	struct span by = counted_by(x, limit, bytes, host);
+	struct span by = request_limit_key(x, bytes, limit, host);
 	crypto_generichash_state state;
 
 	crypto_generichash_init(&state, NULL, 0, REDIS_KEY_BYTES);
@@ -232,24 +184,10 @@ static enum middleware_result count_locally(const struct middleware_call *call)
 	return MIDDLEWARE_CONTINUE;
 }
 
-/* Otherwise a client could be counted under one value and served under another. */
-static void forward_only_counted_header(const struct middleware_call *call)
-{
-	const struct config_request_limit *limit = call->settings;
-	const struct http_field *counted = counted_header(call->x, limit, call->head);
-	struct span name = span_str(limit->header);
-
-	http_edits_drop_received(&call->x->request_edits, name);
-	if (counted)
-		http_edits_rewrite(&call->x->request_edits, counted, name, span_str(""));
-}
-
 static enum middleware_result on_request(const struct middleware_call *call)
 {
 	const struct config_request_limit *limit = call->settings;
 
-	if (limit->by == LIMIT_BY_HEADER)
-		forward_only_counted_header(call);
 	return limit->rate.store == LIMIT_REDIS ? count_in_redis(call) : count_locally(call);
 }
 

@@ -34,24 +34,50 @@ enum { N_TYPES = sizeof(types) / sizeof(const struct middleware_type *) };
 
 /* --- chains --- */
 
+/* The groups of one route, and the chain made of them so far. */
+struct compilation {
+	struct arena *arena;
+	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
+	size_t n;
+	struct http_chain chain;
+};
+
+/* Appends the instances of a group, with types from `first` to before `end`, that wait for the
+ * authentication of group `awaited`. c->n selects those that do not wait. */
+static void append(struct compilation *c, size_t group, size_t first, size_t end, size_t awaited)
+{
+	const struct config_middleware *m = c->groups[group];
+
+	for (size_t i = first; i < end; i++) {
+		const struct http_chain_step step = {
+			.type = types[i], .settings = types[i]->settings_of(m), .shared_index = i};
+		size_t waits_for = c->n;
+
+		if (types[i] == &rate_limit_middleware)
+			waits_for = config_limit_waits_for(&m->limit, c->groups, group, c->n);
+		if (types[i] == &in_flight_middleware)
+			waits_for = config_limit_waits_for(&m->in_flight, c->groups, group, c->n);
+		if (step.settings && waits_for == awaited)
+			http_chain_append(c->arena, &c->chain, step);
+	}
+}
+
 static struct http_chain compile_route(
 	struct arena *arena, const struct config_listener *l, const struct config_route *route)
 {
-	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
-	size_t n = config_middleware_chain(l, route, groups);
-	struct http_chain chain = {0};
+	struct compilation c = {.arena = arena};
+	size_t after_auth = 1;
 
-	for (size_t k = 0; k < n; k++) {
-		for (size_t i = 0; i < N_TYPES; i++) {
-			const struct http_chain_step step = {.type = types[i],
-				.settings = types[i]->settings_of(groups[k]),
-				.shared_index = i};
-
-			if (step.settings)
-				http_chain_append(arena, &chain, step);
-		}
+	while (types[after_auth - 1] != &forward_auth_middleware)
+		after_auth++;
+	c.n = config_middleware_chain(l, route, c.groups);
+	for (size_t k = 0; k < c.n; k++) {
+		append(&c, k, 0, after_auth, c.n);
+		for (size_t earlier = 0; earlier <= k; earlier++)
+			append(&c, earlier, 0, after_auth, k);
+		append(&c, k, after_auth, N_TYPES, c.n);
 	}
-	return chain;
+	return c.chain;
 }
 
 /* Element -1 of the result is the listener's own chain, which routes without middleware share. */

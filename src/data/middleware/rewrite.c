@@ -160,28 +160,47 @@ static enum middleware_result respond_redirect(
 	return MIDDLEWARE_RESPONDED;
 }
 
-static enum middleware_result redirect(const struct middleware_call *call)
+static enum middleware_result redirect_path(const struct middleware_call *call, struct span path)
 {
 	const struct config_redirect_regex *conf = call->settings;
 	uint8_t text[HTTP_HEAD_MAX], location[LOOP_SCRATCH_BYTES];
 	struct wire_writer w = wire_write(text, sizeof(text));
+	struct http_exchange *x = call->x;
 	enum regex_result result;
 	struct span url;
-	size_t n;
+	size_t mark;
+
+	request_write_url(&w, x, call->head, path);
+	if (w.failed)
+		return refuse(x, REGEX_TOO_LONG);
+	url = span_of(text, wire_written(&w));
+	mark = url.n - path.n - x->request.query.n;
+	w = wire_write(location, sizeof(location));
+	result = regex_replace_marked(
+		conf->substitution.pattern, url, conf->substitution.replacement, &w, &mark);
+	if (result == REGEX_MATCH)
+		http_location_confine(&w, mark, x->request.authority);
+	if (result < REGEX_NO_MATCH || w.failed)
+		return refuse(x, result);
+	if (result == REGEX_NO_MATCH || wire_written(&w) == 0 ||
+		span_eq(url, span_of(location, wire_written(&w))))
+		return MIDDLEWARE_CONTINUE;
+	return respond_redirect(x, conf->status, span_of(location, wire_written(&w)));
+}
+
+/* A redirect can keep clients away from a path, so it also applies to other spellings. */
+static enum middleware_result redirect(const struct middleware_call *call)
+{
+	struct span path = request_path(call->x);
+	enum middleware_result result;
+	uint8_t clean[HTTP_HEAD_MAX];
 
 	if (!has_path(call->x))
 		return MIDDLEWARE_CONTINUE;
-	request_write_url(&w, call->x, call->head, request_path(call->x));
-	if (w.failed)
-		return refuse(call->x, REGEX_TOO_LONG);
-	url = span_of(text, wire_written(&w));
-	result = regex_replace(conf->substitution.pattern, url, conf->substitution.replacement,
-		location, sizeof(location), &n);
-	if (result < REGEX_NO_MATCH)
-		return refuse(call->x, result);
-	if (result == REGEX_NO_MATCH || n == 0 || span_eq(url, span_of(location, n)))
-		return MIDDLEWARE_CONTINUE;
-	return respond_redirect(call->x, conf->status, span_of(location, n));
+	result = redirect_path(call, path);
+	if (result != MIDDLEWARE_CONTINUE || http_path_is_plain(path))
+		return result;
+	return redirect_path(call, span_of(clean, http_path_clean(path, clean)));
 }
 
 static const void *redirect_settings(const struct config_middleware *m)

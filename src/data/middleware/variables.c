@@ -1,6 +1,7 @@
 #include "data/middleware/variables.h"
 
 #include "data/http/origin.h"
+#include "data/io/loop.h"
 #include "http/bytes.h"
 #include "http/cookie.h"
 #include "http/query.h"
@@ -19,6 +20,87 @@ struct span request_header(const struct http_exchange *x, struct span head, stru
 	}
 	return span_of(NULL, 0);
 }
+
+/* --- limits --- */
+
+/* Returns the first received header of that name, or else the first in another spelling. */
+static const struct http_field *find_received(
+	const struct http_exchange *x, struct span head, struct span wanted)
+{
+	const struct http_field *found = NULL;
+
+	for (unsigned i = 0; i < x->head.n_fields; i++) {
+		const struct http_field *field = &x->head.fields[i];
+		struct span name = http_part(head, field->name);
+
+		if (!http_field_same(name, wanted) ||
+			!http_edits_apply(
+				&x->request_edits, field, &(struct http_edited_line){.name = name}))
+			continue;
+		if (http_same(name, wanted))
+			return field;
+		if (!found && !http_field_is_disguised(name))
+			found = field;
+	}
+	return found;
+}
+
+/* Tests whether the proxy replaces the client's value of this header. */
+static bool is_replaced(const struct http_exchange *x, struct span name)
+{
+	enum http_field_id id = http_field_id(name);
+
+	if (id == HTTP_X_REAL_IP && http_exchange_listener(x)->client_address_header)
+		return true;
+	return (id == HTTP_X_REQUEST_ID || http_field_is_forwarding(name)) &&
+	       !http_origin_is_trusted(x->conn);
+}
+
+/* Forwards only the counted line, or a client could be counted as one user and served as another. */
+static struct span counted_header(struct http_exchange *x, struct span head, struct span name)
+{
+	const struct http_field *field;
+
+	if (http_edits_has(&x->request_edits, HTTP_EDIT_REMOVE | HTTP_EDIT_ADD, name))
+		return http_edits_added(&x->request_edits, name);
+	field = is_replaced(x, name) ? NULL : find_received(x, head, name);
+	http_edits_drop_received(&x->request_edits, name);
+	if (!field)
+		return span_of(NULL, 0);
+	http_edits_rewrite(&x->request_edits, field, name, span_str(""));
+	return http_part(head, field->value);
+}
+
+struct span request_limit_key(struct http_exchange *x, struct span head,
+	const struct config_request_limit *limit, char host[HOSTNAME_SIZE])
+{
+	int n;
+
+	if (limit->by == LIMIT_BY_SOURCE)
+		return span_of(NULL, 0);
+	if (limit->by == LIMIT_BY_HEADER)
+		return counted_header(x, head, span_str(limit->header));
+	n = hostname_normalize(x->request.host.host, host);
+	return n > 0 ? span_of(host, (size_t)n) : x->request.host.host;
+}
+
+uint64_t request_limit_scope(const struct http_exchange *x, const struct config_middleware *m)
+{
+	const struct config_listener *l = http_exchange_listener(x);
+	const struct config_route *r = m->name || m == l->middleware ? NULL : &l->routes[x->route];
+	const char *parts[] = {m->name, m->name ? NULL : l->name,
+		r && r->n_names > 0 ? r->names[0] : NULL, r ? r->path : NULL,
+		r ? r->selector : NULL};
+	uint64_t scope = r && r->exact;
+
+	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+		scope = 3 *
+			(scope + (parts[i] ? load_hash_text(x->conn->loop->load, span_str(parts[i]))
+					   : 0));
+	return scope;
+}
+
+/* --- templates --- */
 
 static struct span cookie(const struct http_exchange *x, struct span head, struct span wanted)
 {
@@ -148,21 +230,64 @@ void request_write_url(
 	wire_put_bytes(w, x->request.query);
 }
 
+/* Tests whether the client can put any text into the variable. */
+static bool is_free_text(const struct http_exchange *x, const struct http_template_part *part)
+{
+	if (part->variable == HTTP_VAR_HEADER)
+		return !http_edits_has(&x->request_edits, HTTP_EDIT_ADD, part->text);
+	return part->variable > HTTP_VAR_HEADER || part->variable == HTTP_VAR_PATH ||
+	       part->variable == HTTP_VAR_URI || part->variable == HTTP_VAR_QUERY;
+}
+
+static void put_part(struct wire_writer *w, struct http_exchange *x, struct span head,
+	const struct http_template_part *part, unsigned status)
+{
+	char buf[ADDR_TEXT_MAX];
+
+	if (part->variable == HTTP_VAR_URL)
+		put_origin(w, x, head, part->urlencode);
+	put(w, value_of(x, head, part, status, buf), part->urlencode);
+	if (part->variable == HTTP_VAR_URL || part->variable == HTTP_VAR_URI)
+		put(w, x->request.query, part->urlencode);
+}
+
+static struct span result_of(const struct wire_writer *w)
+{
+	return w->failed ? span_of(NULL, 0) : http_trim(span_of(w->start, wire_written(w)));
+}
+
 struct span request_expand(struct http_exchange *x, struct span head,
 	const struct config_template *template, unsigned status)
 {
-	uint8_t *out = x->conn->loop->scratch;
-	struct wire_writer w = wire_write(out, LOOP_SCRATCH_BYTES);
+	struct wire_writer w = wire_write(x->conn->loop->scratch, LOOP_SCRATCH_BYTES);
+
+	for (size_t i = 0; i < template->n_parts; i++)
+		put_part(&w, x, head, &template->parts[i], status);
+	return result_of(&w);
+}
+
+struct span request_expand_location(struct http_exchange *x, struct span head,
+	const struct config_template *template, unsigned status)
+{
+	struct wire_writer w = wire_write(x->conn->loop->scratch, LOOP_SCRATCH_BYTES);
+	size_t n_fixed = SIZE_MAX;
 	char buf[ADDR_TEXT_MAX];
 
 	for (size_t i = 0; i < template->n_parts; i++) {
-		const struct http_template_part *part = &template->parts[i];
+		struct http_template_part part = template->parts[i];
+		struct span next =
+			i + 1 < template->n_parts ? template->parts[i + 1].text : span_of(NULL, 0);
+		bool is_free = is_free_text(x, &part);
 
-		if (part->variable == HTTP_VAR_URL)
-			put_origin(&w, x, head, part->urlencode);
-		put(&w, value_of(x, head, part, status, buf), part->urlencode);
-		if (part->variable == HTTP_VAR_URL || part->variable == HTTP_VAR_URI)
-			put(&w, x->request.query, part->urlencode);
+		if (is_free && n_fixed == SIZE_MAX)
+			n_fixed = wire_written(&w);
+		/* In "https://{query:team}.example.com", the value must not end the host. */
+		if (is_free && part.variable >= HTTP_VAR_HEADER && next.n > 0 && next.p[0] == '.' &&
+			w.p > w.start &&
+			http_origin_length(span_of(w.start, wire_written(&w))) == wire_written(&w))
+			part.urlencode = true;
+		put_part(&w, x, head, &part, status);
 	}
-	return w.failed ? span_of(NULL, 0) : http_trim(span_of(out, wire_written(&w)));
+	http_location_confine(&w, n_fixed, host(x, head, buf));
+	return result_of(&w);
 }

@@ -23,4 +23,16 @@ void request_write_url(
 struct span request_expand(struct http_exchange *x, struct span head,
 	const struct config_template *template, unsigned status);
 
+/* Expands a template for a Location header. The client's text cannot lead to another site. */
+struct span request_expand_location(struct http_exchange *x, struct span head,
+	const struct config_template *template, unsigned status);
+
+/* Returns the host or header value that a limit counts by, or a NULL span for the client's address.
+ * The server then gets no other value of that header. The result is valid until the next edit. */
+struct span request_limit_key(struct http_exchange *x, struct span head,
+	const struct config_request_limit *limit, char host[HOSTNAME_SIZE]);
+
+/* Returns a hash that identifies a group of the request's chain across reloads and upgrades. */
+uint64_t request_limit_scope(const struct http_exchange *x, const struct config_middleware *m);
+
 #endif

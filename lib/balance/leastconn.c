@@ -2,10 +2,12 @@
 
 #include "base/bug.h"
 
-/* Load is (active + 1) / weight, what it would be with this connection. It is kept multiplied by
- * the least common multiple of the weights, as (active + 1) · step: one multiplication, and equal
- * is equal, so no weight wins ties by rounding. Where the multiple does not fit 32 bits a step is
- * rounded down, by less than a millionth for weights up to 4096. */
+/*
+ * Computes each server's load step. Load is (active + 1) / weight. It is scaled by the least common
+ * multiple of the weights to (active + 1) * step, so that rounding cannot decide a tie. If the
+ * multiple exceeds 32 bits, steps are rounded down, by less than a millionth for weights up to
+ * 4096.
+ */
 void balance_steps_build(struct balance_plan *p)
 {
 	uint64_t multiple = 1;
@@ -29,8 +31,10 @@ struct least {
 	int entry;
 };
 
-/* The hot loop: rarer questions are asked only of a server that would win. A tie stays with the
- * first one seen. By value, so that the winner so far stays in registers. */
+/*
+ * Finds the least loaded server in a range; the first wins a tie. This loop is hot: only a would-be
+ * winner is checked for eligibility, and `least` is passed by value to stay in registers.
+ */
 static struct least scan(const struct balance_plan *p, const struct balance_draw *d, uint32_t from,
 	uint32_t to, struct least least)
 {

@@ -1,4 +1,4 @@
-/* The inside of a plan, for the files of this folder only. */
+/* The layout of a balancing plan. Private to lib/balance. */
 #ifndef BALANCE_PLAN_H
 #define BALANCE_PLAN_H
 
@@ -9,22 +9,22 @@
 /* A target that may be chosen (weight > 0), packed for the linear scan: 20 bytes. */
 struct balance_entry {
 	uint32_t id;
-	uint32_t step; /* what one connection adds to its load; see leastconn.c */
+	uint32_t step; /* load added by one connection; see leastconn.c */
 	uint32_t weight;
 	uint32_t max_active;
-	uint16_t index; /* in the caller's array */
+	uint16_t index; /* position in the caller's array of targets */
 };
 
 struct balance_plan {
 	enum balance_algo algo;
-	uint32_t n; /* entries */
+	uint32_t n; /* number of entries */
 	struct balance_entry *entries;
 
-	/* roundrobin and random2: positions in `entries`, each as often as its weight says */
+	/* For roundrobin and random2: indexes into `entries`, each repeated by its weight. */
 	uint16_t *sequence;
 	uint32_t sequence_len;
 
-	/* source: 48 bits of place on the ring, 16 bits of position in `entries`; sorted */
+	/* For source hashing, sorted: 48 bits of ring position, 16 bits of index into `entries`. */
 	uint64_t *ring;
 	uint32_t ring_len;
 };
@@ -33,14 +33,13 @@ void balance_steps_build(struct balance_plan *p);
 bool balance_sequence_build(struct balance_plan *p);
 bool balance_ring_build(struct balance_plan *p, const struct balance_target *t);
 
-/* Each gives a position in `entries` or a negative verdict. */
+/* Each returns an index into `entries`, BALANCE_NONE or BALANCE_FULL. */
 int balance_pick_sequence(const struct balance_plan *p, const struct balance_draw *d);
 int balance_pick_least(const struct balance_plan *p, const struct balance_draw *d);
 int balance_pick_ring(const struct balance_plan *p, const struct balance_draw *d);
 int balance_pick_random2(const struct balance_plan *p, const struct balance_draw *d);
 
-/* A walk from a preferred place gives up after so many steps and takes the least loaded instead:
- * with a long row of full servers the exact order matters less than a bounded time. */
+/* After skipping this many servers, a search falls back to leastconn to bound its time. */
 enum { BALANCE_WALK_MAX = 256 };
 
 static inline uint32_t balance_active(const struct balance_entry *e, const struct balance_draw *d)
@@ -48,7 +47,7 @@ static inline uint32_t balance_active(const struct balance_entry *e, const struc
 	return d->active ? atomic_load_explicit(&d->active[e->id], memory_order_relaxed) : 0;
 }
 
-/* Its load if it were chosen; compares with that of others of the plan. */
+/* Returns the server's scaled load including the new connection. */
 static inline uint64_t balance_load(const struct balance_entry *e, const struct balance_draw *d)
 {
 	return ((uint64_t)balance_active(e, d) + 1) * e->step;
@@ -72,7 +71,7 @@ static inline bool balance_is_open(const struct balance_entry *e, const struct b
 	return !balance_is_full(e, d) && !balance_is_tried(e, d);
 }
 
-/* Greatest common divisor; of 0 and x it is x. */
+/* Returns the greatest common divisor; gcd(0, x) is x. */
 static inline uint64_t balance_gcd(uint64_t a, uint64_t b)
 {
 	while (b > 0) {

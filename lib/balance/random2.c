@@ -1,14 +1,16 @@
 #include "balance/plan.h"
 
-/* Two random servers, weighted, the less loaded of them: nearly as even as asking all of them,
- * without the herd that runs to the one idle server (Mitzenmacher 2001). */
+/*
+ * The power of two choices (Mitzenmacher 2001): pick two weighted random servers and use the less
+ * loaded. This is nearly as even as leastconn, and does not flood a single idle server.
+ */
 
 static uint32_t place(uint32_t random, uint32_t len)
 {
 	return (uint32_t)((uint64_t)random * len >> 32);
 }
 
-/* The first server from `at` on that may be chosen and is not `except`; -1: none near. */
+/* Returns the first eligible server from `at` on, other than `except`, or -1 if none is near. */
 static int open_from(
 	const struct balance_plan *p, const struct balance_draw *d, uint32_t at, int except)
 {

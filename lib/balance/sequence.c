@@ -4,15 +4,17 @@
 
 #include <stdlib.h>
 
-/* The smooth weighted sequence, by Tijdeman's solution of the chairman assignment problem (R.
- * Tijdeman, "The chairman assignment problem", Discrete Mathematics 32, 1980). With W slots, a
- * share s = w / W and d = 1 / (2n - 2), a server's turn k may come from time (k + d) / s on and is
- * due at (k + 1 - d) / s; each slot takes the earliest due of those that may come. Then after ANY
- * number t of slots each server was chosen t·s times, up or down less than one. (Sorting the ideal
- * middles of turns does not give that: one heavy server among many light ones gets long runs.)
+/*
+ * Builds the smooth weighted round-robin sequence (R. Tijdeman, "The chairman assignment problem",
+ * Discrete Mathematics 32, 1980). With W slots, a share s = w / W and d = 1 / (2n - 2), a server's
+ * k-th turn is eligible from time (k + d) / s and due at (k + 1 - d) / s. Each slot takes the
+ * eligible turn that is due first. After any t slots, each server was then chosen t * s times, give
+ * or take less than one. Sorting turns by their midpoints instead would give a heavy server long
+ * runs.
  *
- * A server waits in the list of the slot from which its next turn may come, then in a heap ordered
- * by due time: O(W log n) in all. */
+ * A server waits in the list of the slot where it becomes eligible, then in a heap ordered by due
+ * time. The total cost is O(W log n).
+ */
 
 enum {
 	SEQUENCE_MAX = 65536,
@@ -23,16 +25,15 @@ enum {
 
 struct builder {
 	uint32_t n, slots;
-	uint32_t *weight; /* by entry, divided or scaled; their sum is `slots` */
-	uint32_t *turns;  /* by entry, taken so far */
-	uint16_t *first;  /* first[slot]: the entries that may come from there on … */
-	uint16_t *next;	  /* … linked by next[entry] */
+	uint32_t *weight; /* reduced weight per entry; the sum is `slots` */
+	uint32_t *turns;  /* turns taken so far, per entry */
+	uint16_t *first;  /* per slot: list of the entries that become eligible there */
+	uint16_t *next;	  /* per entry: the link of that list */
 	uint64_t *heap;	  /* due time and entry in one word */
 	uint32_t heap_len;
 };
 
-/* Divides by the common divisor; where the sum is still too long, scales down, nobody below one
- * turn. */
+/* Divides the weights by their GCD, and scales them to fit SEQUENCE_MAX. Each stays at least 1. */
 static void reduce_weights(struct builder *b, const struct balance_plan *p)
 {
 	uint64_t divisor = 0, sum = 0;
@@ -80,7 +81,7 @@ static uint64_t heap_pop(struct builder *b)
 	return top;
 }
 
-/* Turn times are fractions over (2n - 2) · w, never zero: fill() is for two entries or more. */
+/* Returns the denominator of turn times, (2n - 2) * w. fill() needs n >= 2, so it is never 0. */
 static uint64_t turn_unit(const struct builder *b, uint32_t entry)
 {
 	uint64_t unit = (2 * (uint64_t)b->n - 2) * b->weight[entry];
@@ -89,7 +90,7 @@ static uint64_t turn_unit(const struct builder *b, uint32_t entry)
 	return unit;
 }
 
-/* The largest product is 2^16 · 2^17 · 2^16 · 2^12 < 2^64. */
+/* Returns the heap key. The largest product is 2^16 * 2^17 * 2^16 * 2^12 < 2^64. */
 static uint64_t due_key(const struct builder *b, uint32_t entry)
 {
 	uint64_t d = 2 * (uint64_t)b->n - 2;
@@ -103,12 +104,11 @@ static uint32_t first_slot(const struct builder *b, uint32_t entry)
 	uint64_t d = 2 * (uint64_t)b->n - 2;
 	uint64_t time = (b->turns[entry] * d + 1) * b->slots;
 
-	/* rounded up, less one: slots count from 0 */
+	/* Round up and subtract one, because slots count from 0. */
 	return (uint32_t)((time - 1) / turn_unit(b, entry));
 }
 
-/* The next turn of an entry, no earlier than `slot`: into the heap where it may come at once, else
- * on a list. */
+/* Queues an entry's next turn: in the heap if it is eligible at `slot`, else in a slot's list. */
 static void schedule(struct builder *b, uint32_t entry, uint32_t slot)
 {
 	uint32_t from = first_slot(b, entry);
@@ -156,7 +156,7 @@ bool balance_sequence_build(struct balance_plan *p)
 	if (!b.first || !p->sequence)
 		goto out;
 	p->sequence_len = b.slots;
-	/* the sequence of a single entry is all zeros, as it stands */
+	/* A single entry's sequence is all zeros already. */
 	if (p->n > 1)
 		fill(&b, p->sequence);
 out:

@@ -5,13 +5,14 @@
 
 #include <stdlib.h>
 
-/* Consistent hashing (Karger 1997): each server owns points on a ring, a source belongs to the next
- * point. A server's points depend on its own name and weight and on the power of two above the
- * heaviest weight, not on the other servers: one that leaves gives its share away and moves nothing
- * else. */
+/*
+ * Consistent hashing (Karger 1997): each server owns points on a ring, and a client address maps to
+ * the next point. A server's points depend only on its name, its weight and the power of two above
+ * the largest weight. Removing a server therefore moves only its own clients.
+ */
 
 enum {
-	POINTS_OF_HEAVIEST = 512, /* or down to half of that: shares are even to 5 or 6 % */
+	POINTS_OF_HEAVIEST = 512, /* 256 to 512 in effect; shares are even within 6 % */
 	ENTRY_BITS = 16,
 	ENTRY_MASK = (1 << ENTRY_BITS) - 1,
 };
@@ -35,8 +36,9 @@ static uint32_t points_of(const struct balance_entry *e, uint32_t scale)
 	return points > 0 ? (uint32_t)points : 1;
 }
 
-/* By place, in six passes of one byte each from the lowest up, each keeping the order of the one
- * before (a radix sort): a ring of hundreds of servers is built with every change of their state.
+/*
+ * Sorts the points by ring position. A radix sort is used for speed, because the ring is rebuilt on
+ * every server state change.
  */
 static void sort_points(uint64_t *points, uint64_t *scratch, size_t n)
 {
@@ -90,7 +92,7 @@ bool balance_ring_build(struct balance_plan *p, const struct balance_target *t)
 	return p->ring_len > 0;
 }
 
-/* The first point at or after the place; past the last one the ring begins again. */
+/* Returns the first point at or after `place`, wrapping around the ring. */
 static uint32_t point_after(const struct balance_plan *p, uint64_t place)
 {
 	uint32_t lo = 0, hi = p->ring_len;

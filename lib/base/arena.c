@@ -17,7 +17,7 @@ struct block {
 
 struct arena {
 	struct block *blocks;
-	jmp_buf *on_failure; /* of the innermost arena_try(), or NULL */
+	jmp_buf *on_failure; /* set by the innermost arena_try(), or NULL */
 };
 
 struct arena *arena_try_new(void)

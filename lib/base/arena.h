@@ -17,7 +17,7 @@ void arena_free(struct arena *a);  /* NULL is allowed */
  * arena whose own arena_try() was abandoned may only be freed. */
 bool arena_try(struct arena *a, void (*fn)(void *), void *arg);
 
-/* Zeroed and aligned for any type; n = 0 gives a valid pointer. */
+/* Returns zeroed memory aligned for any type. n = 0 gives a valid pointer. */
 void *arena_alloc(struct arena *a, size_t n);
 void *arena_array(struct arena *a, size_t count, size_t size);
 char *arena_strdup(struct arena *a, const char *s);

@@ -1,11 +1,11 @@
-/* Checks of our own invariants, always compiled in: never for input, never with side effects. */
+/* Assertions that are always compiled in. Never use them on input or with side effects. */
 #ifndef BASE_BUG_H
 #define BASE_BUG_H
 
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Stops the process at once: what happened cannot happen, so nothing can be trusted. */
+/* Aborts the process if `cond` is true: after a broken invariant, no state can be trusted. */
 #define BUG_ON(cond)                                                                               \
 	do {                                                                                       \
 		if (__builtin_expect(!!(cond), 0))                                                 \

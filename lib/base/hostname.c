@@ -7,7 +7,7 @@ static bool is_digit(uint8_t c)
 	return c >= '0' && c <= '9';
 }
 
-/* The lower-case form of a byte that a name may hold; 0 for any other. */
+/* Returns the lower-case form of a host name byte, or 0 if the byte is not allowed. */
 static uint8_t name_byte(uint8_t c)
 {
 	uint8_t lower = c | 0x20;

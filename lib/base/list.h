@@ -24,7 +24,7 @@ static inline void list_init(struct list *l)
 	l->next = l->prev = l;
 }
 
-/* A head in zeroed memory is made at its first use. */
+/* Initializes a zeroed list head on first use, and returns it. */
 static inline struct list *list_made(struct list *head)
 {
 	if (!head->next)
@@ -45,7 +45,7 @@ static inline void list_add_tail(struct list *head, struct list *node)
 	head->prev = node;
 }
 
-/* Leaves the node as a list of its own, so that removing twice is harmless. */
+/* Unlinks the node and reinitializes it, so that removing it twice is harmless. */
 static inline void list_del(struct list *node)
 {
 	node->prev->next = node->next;

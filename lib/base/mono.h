@@ -1,5 +1,7 @@
-/* Monotonic time as a type of its own: microseconds since an arbitrary start. Wall time never mixes
- * with it. Pure code gets `now` as an argument; only loops call mono_now(), once a wake. */
+/*
+ * Monotonic time in microseconds. A distinct type keeps it apart from wall-clock time. Only event
+ * loops call mono_now(), once per wakeup; other code gets `now` as an argument.
+ */
 #ifndef BASE_MONO_H
 #define BASE_MONO_H
 
@@ -31,7 +33,7 @@ static inline bool mono_reached(struct mono now, struct mono t)
 	return now.us >= t.us;
 }
 
-/* Microseconds from `a` to `b`; 0 where b is not after a. */
+/* Returns the microseconds from `a` to `b`, or 0 if `b` is earlier. */
 static inline uint64_t mono_diff_us(struct mono a, struct mono b)
 {
 	return b.us > a.us ? b.us - a.us : 0;

@@ -5,7 +5,7 @@ static uint64_t rotl(uint64_t x, int k)
 	return (x << k) | (x >> (64 - k));
 }
 
-/* splitmix64: turns any seed, zero included, into four words that are not all zero. */
+/* Expands a seed with splitmix64, so that even seed 0 gives a non-zero state. */
 static uint64_t splitmix(uint64_t *x)
 {
 	return prng_mix(*x += 0x9e3779b97f4a7c15u);

@@ -40,7 +40,7 @@ static size_t secret_after(const char *word, size_t n)
 	return *next == '=';
 }
 
-/* Without a scheme, only USER:PASSWORD@HOST counts. The password may contain any byte. */
+/* Finds the user name in a URL, or in a bare USER:PASSWORD@HOST. Passwords may hold any byte. */
 static const char *find_user(const char *text, const char *at_sign)
 {
 	const char *scheme = strstr(text, "://"), *colon = strchr(text, ':');

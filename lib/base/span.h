@@ -23,7 +23,7 @@ static inline struct span span_str(const char *s)
 	return (struct span){(const uint8_t *)s, strlen(s)};
 }
 
-/* One behind the last byte; NULL for the empty span of NULL, to which C lets nobody add 0. */
+/* Returns the end pointer. Avoids NULL + 0, which is undefined in C. */
 static inline const uint8_t *span_end(struct span s)
 {
 	return s.n > 0 ? s.p + s.n : s.p;
@@ -34,7 +34,7 @@ static inline bool span_eq(struct span a, struct span b)
 	return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
 }
 
-/* Texts that may be missing. */
+/* Compares two strings, either of which may be NULL. */
 static inline bool text_eq(const char *a, const char *b)
 {
 	return a && b ? strcmp(a, b) == 0 : a == b;

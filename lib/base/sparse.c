@@ -15,7 +15,7 @@ void *sparse_new(size_t n, size_t size)
 		return NULL;
 	bytes = (bytes + page - 1) / page * page;
 	p = aligned_alloc(page, bytes);
-	/* Whole pages that are given back read as zeros from then on. */
+	/* Pages released with MADV_DONTNEED read as zeros. */
 	if (p && madvise(p, bytes, MADV_DONTNEED) < 0)
 		memset(p, 0, bytes);
 	return p;

@@ -1,5 +1,7 @@
-/* Bounds-checked reader and writer of network-order bytes with a sticky error: check once at the
- * end. After the first read or write past the end every further one does nothing and gives zero. */
+/*
+ * A bounds-checked reader and writer of big-endian data. Errors are sticky, so check `failed` once
+ * at the end: after an overrun, writes do nothing and reads return zero.
+ */
 #ifndef BASE_WIRE_H
 #define BASE_WIRE_H
 
@@ -25,8 +27,10 @@ static inline size_t wire_left(const struct wire_reader *r)
 	return (size_t)(r->end - r->p);
 }
 
-/* The next n bytes, borrowed from the source; empty after an error. This and the two below it are inline because
- * parsers of small fields spend most of their time here. */
+/*
+ * Returns the next n bytes without copying, or an empty span after an error. This function and the
+ * next two are inline because parsers spend most of their time here.
+ */
 static inline struct span wire_bytes(struct wire_reader *r, size_t n)
 {
 	struct span s = span_of(r->p, n);
@@ -75,7 +79,7 @@ void wire_put_u32(struct wire_writer *w, uint32_t v);
 void wire_put_u48(struct wire_writer *w, uint64_t v); /* the lower 48 bits */
 void wire_put_u64(struct wire_writer *w, uint64_t v);
 
-/* Inline because most of what is written are short literals, which then take a few stores. */
+/* Appends bytes. Inline, so that a short literal compiles to a few stores. */
 static inline void wire_put_bytes(struct wire_writer *w, struct span bytes)
 {
 	if (w->failed || (size_t)(w->end - w->p) < bytes.n) {

@@ -1,12 +1,12 @@
-/* Writes text for machines and people into a growing buffer: CSV cells in HAProxy's way, Prometheus
- * and OpenMetrics exposition, and client-given text in log lines. Out of memory is sticky:
- * write everything, then check `failed` once. One owner.
+/*
+ * A growing string buffer, with writers for HAProxy's CSV, Prometheus and OpenMetrics text, and
+ * escaped log fields. Allocation failure is sticky: write everything, then check `failed` once.
  *
- *	struct expo e;
- *	expo_init(&e);
- *	expo_str(&e, "hello "); expo_log_word(&e, span_str(name));
- *	if (!e.failed) send(e.buf, e.len);
- *	expo_release(&e);
+ *         struct expo e;
+ *         expo_init(&e);
+ *         expo_str(&e, "hello "); expo_log_word(&e, span_str(name));
+ *         if (!e.failed) send(e.buf, e.len);
+ *         expo_release(&e);
  */
 #ifndef EXPO_EXPO_H
 #define EXPO_EXPO_H
@@ -19,7 +19,7 @@
 #include <stdint.h>
 
 struct expo {
-	char *buf; /* not ended by NUL; NULL while nothing was written */
+	char *buf; /* not NUL-terminated; NULL until the first write */
 	size_t len;
 	bool failed;
 	size_t _room;
@@ -27,12 +27,12 @@ struct expo {
 
 void expo_init(struct expo *e);
 void expo_release(struct expo *e);
-void expo_clear(struct expo *e); /* empty again, memory kept */
+void expo_clear(struct expo *e); /* empties the buffer and keeps its memory */
 
-/* Makes room for n more bytes. False: out of memory, now or before. */
+/* Makes room for n more bytes. Returns false if this or an earlier allocation failed. */
 bool expo_reserve(struct expo *e, size_t n);
 
-/* Inline, because a scrape of metrics is a hundred thousand of these. */
+/* Appends bytes. Inline, because a metrics scrape makes about 100,000 calls. */
 static inline void expo_span(struct expo *e, struct span s)
 {
 	if ((e->_room - e->len < s.n || e->failed) && !expo_reserve(e, s.n))
@@ -56,14 +56,18 @@ void expo_u64(struct expo *e, uint64_t v);
 void expo_fmt(struct expo *e, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void expo_vfmt(struct expo *e, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
 
-/* Client-given text in a log line, which it can neither split nor forge: control bytes, non-ASCII,
- * quotes and backslashes become \xNN. A word has its spaces escaped too and is "-" when empty;
- * quoted text brings its quotes. */
+/*
+ * Append client input to a log line, so that it cannot split or forge one: control bytes, non-ASCII
+ * bytes, quotes and backslashes become \xNN. expo_log_word() also escapes spaces and writes "-" for
+ * an empty string. expo_log_quoted() adds the enclosing quotes.
+ */
 void expo_log_word(struct expo *e, struct span s);
 void expo_log_quoted(struct expo *e, struct span s);
 
-/* One cell and the comma after it. Text is quoted only where it must be (comma, quote, line end),
- * quotes are doubled. A row ends after its last comma, as in HAProxy's `show stat`. */
+/*
+ * Append one CSV cell and a comma. A cell is quoted only if it has a comma, quote or line break.
+ * Rows end with a trailing comma, as in HAProxy's `show stat`.
+ */
 void expo_csv_text(struct expo *e, struct span s);
 void expo_csv_blank(struct expo *e);
 void expo_csv_end(struct expo *e);
@@ -73,7 +77,7 @@ void expo_csv_end(struct expo *e);
 enum expo_format { EXPO_PROMETHEUS, EXPO_OPENMETRICS };
 enum expo_type { EXPO_COUNTER, EXPO_GAUGE, EXPO_HISTOGRAM };
 
-/* Names are ours and valid; those of counters end with "_total". */
+/* A metric family. The name must be valid, and a counter's must end with "_total". */
 struct expo_family {
 	const char *name;
 	const char *help;
@@ -82,20 +86,19 @@ struct expo_family {
 
 struct expo_label {
 	const char *name;
-	struct span value; /* escaped here */
+	struct span value; /* escaped on output */
 };
 
-/* HELP and TYPE: once for a family, then all its samples. */
+/* Writes the HELP and TYPE lines. Call it once per family, before the samples. */
 void expo_family(struct expo *e, const struct expo_family *f, enum expo_format format);
 void expo_sample_u64(struct expo *e, const struct expo_family *f, const struct expo_label *labels,
 	size_t n_labels, uint64_t v);
 
-/* A time or duration of so many microseconds, in seconds: "1.5" for 1500000. */
+/* Writes a sample in seconds, given microseconds: 1500000 becomes "1.5". */
 void expo_sample_seconds(struct expo *e, const struct expo_family *f,
 	const struct expo_label *labels, size_t n_labels, uint64_t us);
 
-/* Not cumulative: counts[i] is what fell into (bounds[i-1], bounds[i]], counts[n] what lies above
- * all. */
+/* counts[i] covers (bounds[i-1], bounds[i]] and is not cumulative; counts[n] is the overflow. */
 struct expo_histogram {
 	const double *bounds; /* ascending */
 	const uint64_t *counts;
@@ -106,7 +109,7 @@ struct expo_histogram {
 void expo_sample_histogram(struct expo *e, const struct expo_family *f,
 	const struct expo_label *labels, size_t n_labels, const struct expo_histogram *h);
 
-/* After the last family: the end mark, where the format has one. */
+/* Writes the "# EOF" line if the format has one. */
 void expo_metrics_end(struct expo *e, enum expo_format format);
 
 #endif

@@ -13,7 +13,7 @@ static bool ends_with_total(struct span name)
 	return name.n > n && memcmp(name.p + name.n - n, total, n) == 0;
 }
 
-/* In OpenMetrics the family of a counter has no suffix, only its samples do. */
+/* Returns the family name. OpenMetrics omits a counter's "_total" suffix here. */
 static struct span family_name(const struct expo_family *f, enum expo_format format)
 {
 	struct span name = span_str(f->name);
@@ -23,7 +23,7 @@ static struct span family_name(const struct expo_family *f, enum expo_format for
 	return name;
 }
 
-/* How many bytes its first character takes; 0: that is not UTF-8 (RFC 3629). */
+/* Returns the length of the first UTF-8 character, or 0 if it is invalid (RFC 3629). */
 static size_t first_character(struct span s)
 {
 	uint8_t c = s.p[0], next = s.n > 1 ? s.p[1] : 0;
@@ -34,17 +34,18 @@ static size_t first_character(struct span s)
 	for (size_t i = 1; i < n; i++)
 		if ((s.p[i] & 0xc0) != 0x80)
 			return 0;
-	/* too long a form, surrogates, beyond the last one */
+	/* Reject overlong forms, surrogates and code points above U+10FFFF. */
 	if ((c == 0xe0 && next < 0xa0) || (c == 0xed && next > 0x9f) ||
 		(c == 0xf0 && next < 0x90) || (c == 0xf4 && next > 0x8f))
 		return 0;
 	return n;
 }
 
-/* Backslash and line end; quotes too in label values and in OpenMetrics help texts, while the older
- * format takes a backslash before a quote in a help text for a backslash. Runs of other bytes are
- * copied at once: names seldom hold any of these. What is not UTF-8, in the name of a file say, would have the whole page
- * refused. */
+/*
+ * Escapes backslashes and newlines, and quotes if asked. Prometheus help strings must not have
+ * escaped quotes. Invalid UTF-8, as in a file name, is escaped too, because a scraper would reject
+ * the whole page.
+ */
 static void escape(struct expo *e, struct span s, bool quotes)
 {
 	size_t run = 0, i = 0;
@@ -82,7 +83,7 @@ void expo_family(struct expo *e, const struct expo_family *f, enum expo_format f
 	expo_fmt(e, " %s\n", types[f->type]);
 }
 
-/* The shortest of the forms that read back as the same number. */
+/* Writes the shortest decimal form that parses back to the same double. */
 static void number(struct expo *e, double v)
 {
 	char text[32];
@@ -105,7 +106,7 @@ struct series {
 	size_t n_labels;
 };
 
-/* What stands before the value. `le` is a bucket's bound, NULL for other samples. */
+/* Writes a sample's name and labels. `le` is a histogram bucket's bound, or NULL. */
 static void series(struct expo *e, const struct series *s, const char *suffix, const double *le)
 {
 	char before = '{';
@@ -143,7 +144,7 @@ void expo_sample_u64(struct expo *e, const struct expo_family *f, const struct e
 	value_u64(e, v);
 }
 
-/* Exact, where a double would have to be searched for its shortest form. */
+/* Writes microseconds as seconds, in exact integer arithmetic. */
 static void value_seconds(struct expo *e, uint64_t us)
 {
 	char digits[6];

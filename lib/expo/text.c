@@ -78,7 +78,7 @@ void expo_fmt(struct expo *e, const char *fmt, ...)
 	va_end(ap);
 }
 
-/* Copies runs of plain bytes at once; `replace` gives what a byte becomes, NULL where it stays. */
+/* Appends `s`, escaped. `replace` returns a byte's replacement, or NULL to keep the byte. */
 static void escape(
 	struct expo *e, struct span s, const char *(*replace)(uint8_t byte, char scratch[5]))
 {

@@ -1,7 +1,9 @@
-/* What several nodes that check the same server make of it together. Each node's own word comes first for itself: where
- * it sees the server up, it uses it; where it does not, others' sight is no help to its clients. What the others
- * see is a reason to look again at once, the second best choice when nothing is up here, all there is before the first
- * look of one's own, and what to tell an operator. Pure and by value. */
+/*
+ * Combines the health check results of several nodes for one server. A node routes by its own
+ * result, because a peer's connectivity does not help its clients. Peers' results serve to trigger
+ * an immediate check, as a fallback when no server is up locally, as the state before the first
+ * local check, and for status output.
+ */
 #ifndef HEALTH_MERGE_H
 #define HEALTH_MERGE_H
 
@@ -9,25 +11,25 @@
 
 enum health_view { HEALTH_UNKNOWN, HEALTH_UP, HEALTH_DOWN };
 
-/* Own: by checks of this node, HEALTH_UNKNOWN before the first. Others: only those whose word is fresh: they are
- * alive, and have looked themselves. */
+/*
+ * `own` is HEALTH_UNKNOWN before the first local check. The counts include only live peers that
+ * have checked the server themselves.
+ */
 struct health_views {
 	enum health_view own;
 	unsigned others_up, others_down;
 };
 
-/* The majority of all who know, this node among them; where they are even, it is up: somebody reaches it. */
+/* Returns the majority result of all nodes, including this one. A tie counts as up. */
 enum health_view health_cluster(const struct health_views *v);
 
-/* Down here and up elsewhere: what is between us and it is broken, not it. */
+/* Returns whether the server is down here but up for a peer, which suggests a network fault. */
 bool health_is_unreachable(const struct health_views *v);
 
-/* What to go by before the first check of one's own: the majority of the others; HEALTH_UNKNOWN: nobody knows, or they
- * are even. */
+/* Returns the peers' majority, for use before the first local check. A tie is HEALTH_UNKNOWN. */
 enum health_view health_adopted(const struct health_views *v);
 
-/* One other's word has changed from `before` to `after`: whether to look again at once. A death that is news is; so
- * is a life, where the server is down here. */
+/* Returns whether a peer's changed result contradicts ours, which calls for an immediate check. */
 bool health_look_again(enum health_view own, enum health_view before, enum health_view after);
 
 #endif

@@ -1,7 +1,8 @@
-/* When a server that is down here and up for others counts as out of reach from here alone. Every ordinary death looks
- * like that for a moment, until the others have checked it too. So it has to have been down for longer than another
- * node's next verdict takes, and the other's view has to come from a good check after it went down here. Pure: the
- * caller gives the time. */
+/*
+ * Detects a server that is unreachable from this node only. Any server failure looks like that
+ * until the peers have checked too. So the server must be down here for longer than a peer's check
+ * takes, and a peer must have had a successful check since it went down.
+ */
 #ifndef HEALTH_REACH_H
 #define HEALTH_REACH_H
 
@@ -13,25 +14,28 @@
 enum { REACH_PATIENCE_MIN_MS = 3000 };
 
 struct reach {
-	struct mono down_since; /* us 0: not down by its checks here */
-	bool lost;		/* out of reach from here alone */
+	struct mono down_since; /* 0 if local checks do not have the server down */
+	bool lost;		/* unreachable from this node only */
 };
 
 struct reach_look {
-	bool down;	/* here, by checks */
-	bool others_up; /* somebody whose view is fresh calls it up */
+	bool down;	/* according to local checks */
+	bool others_up; /* a live peer reports the server up */
 	struct mono
-		others_up_at; /* the last good check of those who do, by our clock; us 0: not known */
+		others_up_at; /* those peers' last successful check, in local time; 0 if unknown */
 };
 
-/* The longest that another node's next check can take. */
+/* Returns the longest time that a peer's next check can take. */
 uint64_t reach_patience_ms(uint64_t interval_ms, uint64_t timeout_ms);
 
-/* True where `lost` changed. Once lost it stays so until it is up here or no longer up elsewhere. */
+/*
+ * Updates `lost` and returns whether it changed. It stays set until the server is up here or down
+ * for the peers.
+ */
 bool reach_update(
 	struct reach *r, struct mono now, const struct reach_look *look, uint64_t patience_ms);
 
-/* When to look again though nothing happened; MONO_NEVER: there is no need. */
+/* Returns when reach_update() must be called again, or MONO_NEVER. */
 struct mono reach_due(const struct reach *r, struct mono now, uint64_t patience_ms);
 
 #endif

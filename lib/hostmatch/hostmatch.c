@@ -8,9 +8,9 @@ enum {
 	HASH_PRIME = 0x01000193,
 };
 
-/* One name; what a wildcard covers is the name behind its "*.". */
+/* One name in the table. A wildcard is stored under the name that follows its "*.". */
 struct slot {
-	const char *name; /* NULL: free */
+	const char *name; /* NULL in a free slot */
 	uint32_t hash;
 	uint32_t len;
 	int exact, wildcard; /* values, HOSTMATCH_NONE if there is no such pattern */
@@ -18,7 +18,7 @@ struct slot {
 
 struct hostmatch {
 	struct arena *arena;
-	struct slot *slots; /* open addressing, a power of two of them, at most half in use */
+	struct slot *slots; /* open addressing; a power of two in size, at most half full */
 	size_t size, used;
 	int any;
 };
@@ -39,8 +39,7 @@ struct hostmatch *hostmatch_new(struct arena *a)
 	return m;
 }
 
-/* FNV-1a from the last byte to the first, so that one pass over a name gives the hash of each of
- * its ends. */
+/* Hashes with FNV-1a from the last byte backwards, so one pass gives the hash of every suffix. */
 static uint32_t hash_step(uint32_t hash, uint8_t c)
 {
 	return (hash ^ c) * HASH_PRIME;
@@ -55,7 +54,7 @@ static uint32_t hash_name(struct span name)
 	return hash;
 }
 
-/* The slot of the name, or the free one where it belongs. */
+/* Returns the name's slot, or the free slot where it would be inserted. */
 static struct slot *probe(const struct hostmatch *m, uint32_t hash, struct span name)
 {
 	size_t mask = m->size - 1;
@@ -192,8 +191,7 @@ int hostmatch_find(const struct hostmatch *m, struct span name)
 			continue;
 		s = probe(m, hash, span_of(name.p + i, name.n - i));
 		if (s->name && s->wildcard != HOSTMATCH_NONE)
-			best = s->wildcard; /* the suffixes get longer, so the last one found is the
-					       longest */
+			best = s->wildcard; /* the last match is the longest suffix */
 	}
 	if (name.n == 0)
 		return best;

@@ -12,14 +12,14 @@
 #include <unistd.h>
 
 struct mailbox {
-	/* owner: receiver */
+	/* Owned by the receiving thread. */
 	struct event *event;
 	mailbox_cb *cb;
 	void *arg;
 
 	int fd; /* never changes */
 
-	/* under the lock */
+	/* Protected by the lock. */
 	pthread_mutex_t lock;
 	struct mail *first, **last;
 };
@@ -36,8 +36,10 @@ static struct mail *take_all(struct mailbox *mb)
 	return batch;
 }
 
-/* The eventfd is reset before the box is emptied: a mail that comes between the two is taken now
- * and wakes once for nothing, one that comes after wakes again. */
+/*
+ * Resets the eventfd before it empties the queue, so that no wakeup is lost. A message that arrives
+ * in between is read now and causes one spurious wakeup.
+ */
 void mailbox_read(struct mailbox *mb)
 {
 	struct mail *batch;
@@ -117,7 +119,7 @@ void mailbox_send(struct mailbox *mb, struct mail *m)
 		mailbox_wake(mb);
 }
 
-/* EAGAIN would mean 2^64 wakes that nobody has seen, which is wake enough. */
+/* EAGAIN means that the eventfd's counter is full, so a wakeup is already pending. */
 void mailbox_wake(struct mailbox *mb)
 {
 	int failed = eventfd_write(mb->fd, 1);

@@ -1,15 +1,16 @@
-/* Letters from any thread to the one that runs a libevent base. The receiver takes the whole batch
- * under the lock and works on it without; a sender wakes it only when the box was empty. The base
- * may be one without libevent's locking: across threads goes nothing but an eventfd.
+/*
+ * A message queue from any thread to one event loop. The receiver takes the whole batch under the
+ * lock and processes it unlocked. A sender wakes it only if the queue was empty. Only an eventfd
+ * crosses threads, so libevent needs no locking.
  *
- *	struct order { struct mail mail; … };
- *	static void on_orders(struct mail *batch, void *arg)
- *	{
- *		for (struct mail *m = batch, *next; m; m = next) {
- *			next = m->next;
- *			… container_of(m, struct order, mail) is ours now …
- *		}
- *	}
+ *         struct command { struct mail mail; … };
+ *         static void on_commands(struct mail *batch, void *arg)
+ *         {
+ *                 for (struct mail *m = batch, *next; m; m = next) {
+ *                         next = m->next;
+ *                         … container_of(m, struct command, mail) is ours now …
+ *                 }
+ *         }
  */
 #ifndef MAILBOX_MAILBOX_H
 #define MAILBOX_MAILBOX_H
@@ -21,24 +22,28 @@ struct mail {
 	struct mail *next;
 };
 
-/* Called on the base's thread with mails in the order they were sent, ended by NULL; never with
- * none. */
+/* Receives a non-empty list of messages in sending order, on the receiver's thread. */
 typedef void mailbox_cb(struct mail *batch, void *arg);
 
-/* To be called by the base's thread or before that runs. Without a base the receiver's own loop watches mailbox_fd, and calls
- * mailbox_read when there is something to read. Returns owned; NULL: out of memory or descriptors. */
+/*
+ * Creates a mailbox, on the base's thread or before that thread starts. If `base` is NULL, the
+ * receiver polls mailbox_fd() and calls mailbox_read() itself. Returns NULL if out of memory or
+ * descriptors.
+ */
 struct mailbox *mailbox_new(struct event_base *base, mailbox_cb *cb, void *arg);
 int mailbox_fd(const struct mailbox *mb);
 void mailbox_read(struct mailbox *mb);
 
-/* Hands the mails nobody read to `unread`, if there are any. No thread sends any more; the base is
- * not running or runs this very thread; free the mailbox before the base. NULL is allowed. */
+/*
+ * Frees the mailbox and passes any unread messages to `unread`. All senders must have stopped. Call
+ * it before freeing the base, on the base's thread or while it is not running. NULL is allowed.
+ */
 void mailbox_free(struct mailbox *mb, mailbox_cb *unread, void *arg);
 
-/* Any thread. Takes the mail. */
+/* Queues a message and takes ownership of it. Any thread. */
 void mailbox_send(struct mailbox *mb, struct mail *m);
 
-/* Any thread. Makes the base pass through its loop once, without a mail. */
+/* Wakes the receiver's loop without a message. Any thread. */
 void mailbox_wake(struct mailbox *mb);
 
 #endif

@@ -78,7 +78,7 @@ static bool parse_number(const char *text, unsigned max, unsigned *ret)
 	return true;
 }
 
-/* Splits "host:port" and "[host]:port" at the last colon; host without its brackets. */
+/* Splits "host:port" or "[host]:port" at the last colon, and removes the brackets. */
 static bool split_port(const char *text, char *host, size_t size, unsigned *ret_port)
 {
 	const char *colon = strrchr(text, ':');
@@ -93,7 +93,7 @@ static bool split_port(const char *text, char *host, size_t size, unsigned *ret_
 		text++;
 		n -= 2;
 	} else if (memchr(text, ':', n)) {
-		return false; /* IPv6 needs its brackets here */
+		return false; /* an IPv6 address with a port needs brackets */
 	}
 	if (n >= size)
 		return false;

@@ -15,7 +15,7 @@
 enum {
 	ANSWER_BYTES = 16384,
 	ANSWER_MS = 1000,
-	NEW_SYN_RECV = 12, /* as kernels of today call most of them */
+	NEW_SYN_RECV = 12, /* TCP_NEW_SYN_RECV, the state of most handshakes on current kernels */
 };
 
 struct question {
@@ -45,7 +45,7 @@ static bool is_among(uint16_t port, const uint16_t *ports, size_t n)
 	return false;
 }
 
-/* Adds what one datagram of the answer tells. 1: there is more to come; 0: that was all. */
+/* Counts the sockets in one netlink datagram. Returns 1 if more follow, 0 at the end, or -errno. */
 static int count_in(
 	const struct nlmsghdr *m, size_t len, const uint16_t *ports, size_t n, int *count)
 {

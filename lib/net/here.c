@@ -3,7 +3,7 @@
 #include <ifaddrs.h>
 #include <string.h>
 
-/* All of 127.0.0.0/8 is, though the interface names one address only. */
+/* All of 127.0.0.0/8 is local, although the interface lists only one address. */
 static bool is_loopback(const struct addr *a)
 {
 	return a->family == AF_INET && a->ip[0] == 127;

@@ -1,10 +1,13 @@
-/* Whether an address is this machine's own. */
+/* Tests whether an IP address belongs to this machine. */
 #ifndef NET_HERE_H
 #define NET_HERE_H
 
 #include "net/addr.h"
 
-/* On one of its interfaces now, whatever port and scope say; any address counts as there, and so does what cannot be known. */
+/*
+ * Returns whether an interface has this address now, ignoring port and scope. Also returns true for
+ * the wildcard address, and if the interfaces cannot be listed.
+ */
 bool addr_is_here(const struct addr *a);
 
 #endif

@@ -53,9 +53,10 @@ static bool bind_and_listen(
 	struct sockaddr_storage sa;
 	socklen_t len = addr_to_sockaddr(addr, &sa);
 
-	/* The first socket of a group binds without SO_REUSEPORT, so that it fails where another
-	 * program (or we ourselves, started twice) has the port; it joins the group before it
-	 * listens. */
+	/*
+	 * The first socket binds without SO_REUSEPORT, so that the bind fails if another program or
+	 * a second aegislb has the port. It joins the group before it listens.
+	 */
 	if (!first && !set_options(fd, &reuseport, 1, ret_error))
 		return false;
 	if (bind(fd, (struct sockaddr *)&sa, len) < 0)
@@ -65,7 +66,7 @@ static bool bind_and_listen(
 	return listen(fd, LISTENER_FD_BACKLOG) == 0 || failed("listen", ret_error);
 }
 
-/* -1: failed. */
+/* Returns the listening socket, or -1. */
 static int open_one(const struct addr *addr, bool first, struct listener_fd_error *ret_error)
 {
 	int fd = socket(addr->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -109,7 +110,7 @@ bool listener_fd_open(
 	return true;
 }
 
-/* The filter sees a segment from its TCP header on; a SYN without ACK begins a connection. */
+/* Attaches a filter that drops new connections (SYN without ACK). Offset 13 is the TCP flags. */
 static bool drop_syns(int fd)
 {
 	static struct sock_filter program[] = {

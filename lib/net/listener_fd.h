@@ -1,10 +1,10 @@
-/* Opens listening TCP sockets: one for each worker on the same address, between which the kernel
- * spreads new connections (SO_REUSEPORT). What accepted connections inherit is set here once
- * instead of on each of them: TCP_NODELAY and keepalive.
+/*
+ * Opens listening TCP sockets, one per worker on the same address (SO_REUSEPORT). TCP_NODELAY and
+ * keepalive are set once here, and accepted connections inherit them.
  *
- * System calls that may block shortly, any thread; meant for start and reload. The sockets are the
- * caller's to close: closing one of a group resets the connections that wait in its queue, so they
- * live as long as the address is served. */
+ * These calls may block briefly and are meant for startup and reload. Closing a socket resets the
+ * connections in its accept queue, so keep all of them open while the address is served.
+ */
 #ifndef NET_LISTENER_FD_H
 #define NET_LISTENER_FD_H
 
@@ -13,24 +13,26 @@
 #include <stddef.h>
 
 enum {
-	LISTENER_FD_BACKLOG = 65535, /* cut by the kernel to net.core.somaxconn */
-	/* A connection without a byte is handed to accept only after so long (TCP_DEFER_ACCEPT):
-	 * nearly every accept then finds the client's first bytes waiting. */
+	LISTENER_FD_BACKLOG = 65535, /* the kernel caps it at net.core.somaxconn */
+	/*
+	 * TCP_DEFER_ACCEPT: a silent connection is accepted only after this time, so nearly every
+	 * accepted connection has data to read.
+	 */
 	LISTENER_FD_DEFER_S = 1,
 };
 
-/* What the system refused: the call or option, and its errno. */
+/* The system call or socket option that failed, and its errno. */
 struct listener_fd_error {
 	const char *what;
 	int number;
 };
 
-/* Opens n sockets on `addr` into fds: non-blocking, close-on-exec, listening. The any-address of
- * IPv6 takes IPv4 too, and is IPv4 alone where the machine has no IPv6. An address that this
- * machine does not have (yet) is taken all the same: a virtual address may come later. A port on
- * which anybody listens is refused, our own user's sockets with SO_REUSEPORT included.
- *
- * False: *ret_error says why, and no socket stays open. */
+/*
+ * Opens n non-blocking, close-on-exec listening sockets on `addr`. The IPv6 wildcard address is
+ * dual-stack, and falls back to IPv4 on a machine without IPv6. The address need not be local yet,
+ * because a VIP may be added later. A port that is in use is refused, even if its socket has
+ * SO_REUSEPORT. On failure, sets *ret_error and leaves no socket open.
+ */
 bool listener_fd_open(
 	const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error);
 

@@ -36,8 +36,10 @@ static int begin(int fd, const struct addr *to)
 	return err;
 }
 
-/* The same option that has a listener wait for the client's first bytes has a client keep the
- * acknowledgement of the server's SYN for its own; and a socket that is connected again still has it. */
+/*
+ * Delays the handshake's final ACK until the first data is sent, which is the effect of
+ * TCP_DEFER_ACCEPT on a client socket. The option survives a reconnect.
+ */
 static void acknowledge_with_first_bytes(int fd)
 {
 	int seconds = 1;
@@ -83,8 +85,7 @@ int stream_connect_from(
 	return err;
 }
 
-/* A server that writes its answer in two small pieces with Nagle's algorithm on would otherwise wait
- * 40 ms between them for our acknowledgement. */
+/* Without quick ACKs, a server that uses Nagle's algorithm would stall 40 ms between two writes. */
 void stream_settle(int fd)
 {
 	int on = 1;
@@ -209,7 +210,7 @@ void stream_set_transparent(int fd)
 
 void stream_end(int fd)
 {
-	shutdown(fd, SHUT_WR); /* fails where the peer has reset: the next read will say so */
+	shutdown(fd, SHUT_WR); /* fails after a reset, which the next read reports */
 }
 
 void stream_close(int fd)

@@ -1,6 +1,7 @@
-/* TCP connections that never block: the system calls of the data path, one function each, with the
- * flags that are always wanted. Where nothing else is said they return 0 or more, or a negative
- * errno; -EAGAIN: would block. Thread: any; a descriptor belongs to its caller. */
+/*
+ * Non-blocking TCP system calls for the data path. Unless noted, functions return 0 or more on
+ * success and a negative errno on failure, -EAGAIN if they would block. Any thread.
+ */
 #ifndef NET_STREAM_H
 #define NET_STREAM_H
 
@@ -9,57 +10,61 @@
 
 #include <sys/types.h>
 
-/* The next connection of a listening socket, close-on-exec. Options set on the listener hold. */
+/* Accepts a connection. It is close-on-exec and inherits the listener's options. */
 int stream_accept(int listener, struct addr *ret_peer);
 
-/* A new socket on its way to `to`; it may send as soon as the connection stands (-EAGAIN until
- * then), and a failure that comes later is the result of that send. -EMFILE, too, where its number
- * would be `fd_end` or more. TCP keepalive is on, and stays on after stream_reconnect().
+/*
+ * Starts a connection and returns the socket. Sends return -EAGAIN until it is established, or the
+ * connect error. Returns -EMFILE if the descriptor would be `fd_end` or higher. TCP keepalive is
+ * on, and stays on after stream_reconnect().
  *
- * The connection's start is not acknowledged until something is sent, which carries it. What comes is
- * acknowledged late, too, until stream_settle. */
+ * The handshake's final ACK goes out with the first data. Later ACKs are delayed too, until
+ * stream_settle().
+ */
 int stream_connect(const struct addr *to, unsigned fd_end);
 
 /* As stream_connect, with a source address chosen by source_connect(). */
 int stream_connect_from(
 	const struct source_list *from, uint32_t *turn, const struct addr *to, unsigned fd_end);
 
-/* From now on what comes is acknowledged as on any socket. */
+/* Restores normal acknowledgement timing after stream_connect(). */
 void stream_settle(int fd);
 
-/* True: both sides have ended, ours first, and all we sent has arrived (the connection rests in
- * TIME-WAIT), so that its socket may be connected again. The peer's end has been read. */
+/*
+ * Returns whether the socket can be reconnected: all sent data is acknowledged, so it is in
+ * TIME-WAIT. Call it after shutting down our side first and then reading the peer's EOF.
+ */
 bool stream_is_spare(int fd);
 
-/* As stream_connect, with a spare socket of the same family: a third cheaper than a close and a new
- * one. Takes the descriptor: a failure has closed it. */
+/*
+ * Like stream_connect(), but reuses a spare socket of the same family, which is a third cheaper
+ * than a new one. Closes the descriptor on failure.
+ */
 int stream_reconnect(int fd, const struct addr *to);
 
-/* The number that the next new descriptor will have, found by the copy of another; UINT_MAX: there
- * is none. */
+/* Returns the lowest free descriptor number, found by duplicating `fd`, or UINT_MAX if none. */
 unsigned stream_next_number(int fd);
 
-/* 0: the peer has ended its side. */
+/* Receives bytes. Returns 0 at EOF. */
 ssize_t stream_recv(int fd, void *buf, size_t n);
 ssize_t stream_send(int fd, const void *buf, size_t n);
 
-/* As stream_send, of what is only the beginning: the kernel sends what fills packets, and keeps the rest for what the next
- * send brings, 0.2 s at most. */
+/* Sends with MSG_MORE: the kernel holds back a partial packet for the next send, up to 0.2 s. */
 ssize_t stream_send_first(int fd, const void *buf, size_t n);
 
-/* The peer has ended or reset, and there is nothing left to read. */
+/* Returns whether the peer has closed or reset the connection, with nothing left to read. */
 bool stream_is_over(int fd);
 
-/* The peer is there and has sent nothing that was not read. */
+/* Returns whether the connection is open and has no unread data. */
 bool stream_is_silent(int fd);
 
-/* There is something to read now. */
+/* Returns whether unread data is waiting. */
 bool stream_has_unread(int fd);
 
-/* So many bytes were sent that the peer's system has not acknowledged. */
+/* Returns the number of bytes sent but not yet acknowledged. */
 unsigned stream_untaken(int fd);
 
-/* The connection's own addresses; the peer's is forgotten once it has reset. */
+/* Get the local and the peer address. The peer's is unavailable after a reset. */
 int stream_local(int fd, struct addr *ret);
 int stream_peer(int fd, struct addr *ret);
 
@@ -69,11 +74,13 @@ void stream_set_nodelay(int fd);
 /* Lets any socket send from an address that this host no longer has. Needs CAP_NET_RAW. */
 void stream_set_transparent(int fd);
 
-/* Ends our side, the peer may go on. */
+/* Shuts down the sending side. The peer can still send. */
 void stream_end(int fd);
 
-/* Both give the descriptor back. Bytes sent are still delivered after a close, unless bytes that we
- * never read are waiting: then the kernel resets the connection, as stream_reset always does. */
+/*
+ * Both close the descriptor. stream_reset() always sends RST. stream_close() still delivers the
+ * data already sent, unless unread data makes the kernel reset the connection.
+ */
 void stream_close(int fd);
 void stream_reset(int fd);
 

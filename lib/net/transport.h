@@ -1,4 +1,4 @@
-/* What the kernel knows of how well a TCP connection's path works (RFC 6298, RFC 9293). Thread: any. */
+/* Reads a TCP connection's round-trip time and retransmissions from TCP_INFO. Any thread. */
 #ifndef NET_TRANSPORT_H
 #define NET_TRANSPORT_H
 
@@ -6,12 +6,12 @@
 #include <stdint.h>
 
 struct transport {
-	uint32_t round_trip_us; /* smoothed */
-	uint32_t segments;	/* sent, those that were sent again included */
-	uint32_t retransmitted; /* of them */
+	uint32_t round_trip_us; /* smoothed (RFC 6298) */
+	uint32_t segments;	/* segments sent, including retransmissions */
+	uint32_t retransmitted;
 };
 
-/* False: nothing was measured, as where no byte was acknowledged. */
+/* Reads the statistics. Returns false if there is no measurement yet. */
 bool transport_look(int fd, struct transport *ret);
 
 #endif

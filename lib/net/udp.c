@@ -16,8 +16,6 @@ enum {
 	CONTROL_BYTES = 128,
 };
 
-/* --- sockets --- */
-
 static bool set_int(int fd, int level, int name, int value)
 {
 	return setsockopt(fd, level, name, &value, sizeof(value)) == 0;
@@ -112,8 +110,6 @@ bool udp_listen(const struct addr *addr, int *fds, size_t n, struct listener_fd_
 	return true;
 }
 
-/* --- receiving --- */
-
 struct udp_reader {
 	struct mmsghdr headers[UDP_READ_MAX];
 	struct {
@@ -193,8 +189,6 @@ int udp_read(struct udp_reader *r, int fd, struct udp_message ret[UDP_READ_MAX])
 	}
 	return n;
 }
-
-/* --- sending --- */
 
 void udp_writer_init(struct udp_writer *w, int fd, const struct addr *from, const struct addr *to)
 {

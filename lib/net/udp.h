@@ -19,7 +19,7 @@ bool udp_listen(const struct addr *addr, int *fds, size_t n, struct listener_fd_
 /* Opens an unbound socket, which fragments if it must. Returns -errno on failure. */
 int udp_open(int family);
 
-/* Does the same and connects the socket. */
+/* Like udp_open(), and connects the socket. */
 int udp_connect(const struct addr *to);
 
 /* Consecutive datagrams from one sender. All but the last have `segment` bytes. */

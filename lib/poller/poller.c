@@ -9,40 +9,40 @@
 
 enum { BATCH = 256, SIZE_MIN = 256, DOORS_MIN = 8 };
 
-/* A descriptor, at its number. */
+/* The state of one descriptor, indexed by its number. */
 struct place {
-	struct watch *watch; /* NULL: none, but the kernel may still watch it for the next one */
-	uint32_t number;     /* of its registration; 0: the kernel does not watch it */
-	uint32_t events;     /* that it is watched for: EPOLLIN, EPOLLOUT */
+	struct watch *watch; /* may be NULL while epoll keeps the descriptor for reuse */
+	uint32_t number;     /* serial number of the epoll registration; 0 if none */
+	uint32_t events;     /* registered events: EPOLLIN, EPOLLOUT */
 };
 
 struct poller {
 	int fd;
 	struct place *places;
 	size_t size;
-	uint64_t *doors; /* their keys */
+	uint64_t *doors; /* epoll keys of the priority watches */
 	size_t n_doors, doors_size;
-	uint32_t last;	  /* number given to a registration */
-	bool is_in_batch; /* events that were taken from the kernel are being told */
+	uint32_t last;	  /* the latest registration number */
+	bool is_in_batch; /* poller_run() is dispatching a batch of events */
 };
 
-/* --- what the kernel hands back with an event: which descriptor, and which registration of it --- */
+/* Returns the epoll key, which identifies a descriptor and one registration of it. */
 
 static uint64_t key_of(int fd, uint32_t number)
 {
 	return (uint64_t)number << 32 | (uint32_t)fd;
 }
 
-/* NULL: that one is no more. Its event was taken together with the one that ended it, or its socket
- * is open elsewhere (in a child process, before its exec). */
+/*
+ * Returns the watch for an event, or NULL if the event is stale. That happens if an earlier event
+ * of the batch removed the watch, or if a child process still has the socket open before exec.
+ */
 static struct watch *find(const struct poller *p, uint64_t key)
 {
 	const struct place *place = &p->places[(uint32_t)key];
 
 	return place->number == key >> 32 ? place->watch : NULL;
 }
-
-/* --- edges --- */
 
 static unsigned edges_of(uint32_t events)
 {
@@ -74,7 +74,7 @@ static bool is_door(const struct poller *p, const struct epoll_event *e)
 	return w && w->_is_door;
 }
 
-/* From the last to the first, as a callback may take some away: then the last one takes the place. */
+/* Calls every priority watch. It iterates backwards, because a callback may remove entries. */
 static void tell_all_doors(const struct poller *p)
 {
 	for (size_t i = p->n_doors; i-- > 0;)
@@ -82,8 +82,11 @@ static void tell_all_doors(const struct poller *p)
 			tell(p, p->doors[i], POLLER_READ);
 }
 
-/* Who comes in now may have a descriptor of one who left in this batch: so the doors are last. The kernel hands out in turn what
- * is ready: with thousands of busy sockets, a door's own event would come once in many batches. */
+/*
+ * Priority watches run last, because a new connection may reuse a descriptor closed in this batch.
+ * After a full batch all of them run: epoll rotates through the ready sockets, so under load a
+ * listener's own event would come only once in many batches.
+ */
 void poller_run(struct poller *p, int timeout_ms)
 {
 	struct epoll_event events[BATCH];
@@ -102,8 +105,6 @@ void poller_run(struct poller *p, int timeout_ms)
 		for (int i = 0; i < doors; i++)
 			tell(p, events[i].data.u64, POLLER_READ);
 }
-
-/* --- life --- */
 
 struct poller *poller_new(void)
 {
@@ -173,8 +174,10 @@ static bool tell_kernel(struct poller *p, int fd, uint32_t number, uint32_t even
 	return true;
 }
 
-/* Whose descriptor was kept takes over its registration; but within a batch, events of the one
- * before may still follow. */
+/*
+ * Returns whether the existing epoll registration will do. A new watch reuses that of a kept
+ * descriptor, except during a batch, which may still hold events for the previous watch.
+ */
 static bool is_told(const struct poller *p, const struct watch *w, uint32_t events)
 {
 	const struct place *place = &p->places[w->fd];

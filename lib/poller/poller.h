@@ -1,65 +1,79 @@
-/* Watches many sockets by epoll, edge-triggered, for one loop:
+/*
+ * An edge-triggered epoll loop for one thread:
  *
- *	while (!stopping)
- *		poller_run(p, ms);
+ *         while (!stopping)
+ *                 poller_run(p, ms);
  *
- * Against libevent it costs one call less a socket (the kernel forgets a descriptor that is closed), a twentieth of the memory,
- * and it tells a reset from bytes (doc/internals/decisions/007). One thread. */
+ * Compared with libevent, it saves one system call per socket (close() removes the registration),
+ * uses a twentieth of the memory, and tells a reset from data (doc/internals/decisions/007).
+ */
 #ifndef POLLER_POLLER_H
 #define POLLER_POLLER_H
 
 #include <stdbool.h>
 
-/* What an edge says, or-ed together. */
+/* Event flags, combined with |. */
 enum poller_edge {
-	POLLER_READ = 1,  /* there is something to read: bytes, the end, or an error */
+	POLLER_READ = 1,  /* data, EOF or an error can be read */
 	POLLER_WRITE = 2, /* there is room to send */
-	POLLER_END = 4,	  /* the peer has ended: behind the bytes that are here comes the end */
-	POLLER_ERROR = 8, /* reset, or failed: behind the bytes that are here comes an error */
+	POLLER_END = 4,	  /* EOF follows the buffered data */
+	POLLER_ERROR = 8, /* a reset or other error follows the buffered data */
 };
 
 struct watch;
 
-/* May change, forget and close any watch, and free its own. */
+/* Handles events. It may change, forget or close any watch, and free its own. */
 typedef void poller_cb(struct watch *w, unsigned edges);
 
-/* One socket; lives in the caller's object, which must stay in place while it is watched. */
+/* One watched socket. It is embedded in the caller's object, which must not move while watched. */
 struct watch {
 	poller_cb *cb;
-	int fd; /* the caller's; not changed while watched */
+	int fd; /* owned by the caller; constant while watched */
 	bool _watched, _is_door;
 };
 
 struct poller;
 
-/* Returns owned; NULL: out of memory or descriptors. */
+/* Creates a poller. Returns NULL if out of memory or descriptors. */
 struct poller *poller_new(void);
-void poller_free(struct poller *p); /* forgets what is watched. NULL is allowed */
+void poller_free(struct poller *p); /* also forgets all watches; NULL is allowed */
 
-/* Waits for edges, at most so long (-1: for ever, 0: not at all), and calls back for each. */
+/* Waits for events (timeout -1: forever, 0: not at all) and runs their callbacks. */
 void poller_run(struct poller *p, int timeout_ms);
 
-/* Watches w->fd, or changes what it is watched for: reading, with `writes` for room to send, too. What
- * is there already comes as an edge. False: out of memory, and not watched. */
+/*
+ * Watches w->fd for reading, and with `writes` for writing too. Data that is already waiting
+ * triggers an event. Returns false if out of memory; the socket is then not watched.
+ */
 bool poller_watch(struct poller *p, struct watch *w, bool writes);
 
-/* Bytes that come are not told any more, until the next poller_watch; the end, errors and room to send are. For who cannot
- * use them now: a fast sender's segments would each cost a wake. */
+/*
+ * Stops reporting incoming data until the next poller_watch(), so that a fast sender causes no
+ * wakeups while the caller cannot read. EOF, errors and writability are still reported.
+ */
 void poller_hush(struct poller *p, const struct watch *w);
 
-/* No callback follows. The caller closes the descriptor next: there is no other way to make the
- * kernel forget it. Not watched, or -1, is allowed. */
+/*
+ * Stops callbacks. The caller must then close the descriptor, which removes it from epoll. An
+ * unwatched socket, or fd -1, is allowed.
+ */
 void poller_forget(struct poller *p, struct watch *w);
 
-/* No callback follows, and the descriptor stays open for another watch, which then costs nothing. The
- * poller wants to know, by poller_drop, when it is closed instead. Edges meanwhile are lost. */
+/*
+ * Stops callbacks but keeps the epoll registration, so that the next watch needs no system call.
+ * Events are lost meanwhile. Call poller_drop() if the descriptor is closed instead.
+ */
 void poller_keep(struct poller *p, struct watch *w);
 void poller_drop(struct poller *p, int fd);
 
-/* For what must not wait behind thousands of busy sockets, such as a listener: POLLER_READ comes with each poller_run, after all
- * edges, as long as there is something to read; under load perhaps also when there is not. False: out of memory. */
+/*
+ * Adds a priority watch, for a socket such as a listener that must not starve under load. While it
+ * is readable, it gets POLLER_READ at the end of every poller_run(); under load the event may be
+ * spurious. Returns false if out of memory.
+ */
 bool poller_attend(struct poller *p, struct watch *w);
-void poller_leave(struct poller *p, struct watch *w); /* it stays open; not watched is allowed */
+/* removes a priority watch, if set; the socket stays open */
+void poller_leave(struct poller *p, struct watch *w);
 
 static inline bool poller_is_watched(const struct watch *w)
 {

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-/* An address as a number: the host's order compares as the network's does. */
+/* An address as a 128-bit integer in host byte order. */
 struct number {
 	uint64_t high, low;
 };
@@ -13,7 +13,7 @@ struct range {
 
 struct prefixset {
 	size_t n;
-	struct range ranges[]; /* disjoint, in order, no two of them neighbours */
+	struct range ranges[]; /* sorted, disjoint and not adjacent */
 };
 
 static struct number number_of(const uint8_t ip[16])
@@ -32,7 +32,7 @@ static bool is_less(struct number a, struct number b)
 	return a.high != b.high ? a.high < b.high : a.low < b.low;
 }
 
-/* The low 64 - bits bits. */
+/* Returns a mask of the lowest (64 - bits) bits. */
 static uint64_t host_mask(unsigned bits)
 {
 	return bits >= 64 ? 0 : UINT64_MAX >> bits;
@@ -63,7 +63,7 @@ static struct number after(struct number n)
 	return n;
 }
 
-/* In order of their first addresses: b begins in a or right behind it. */
+/* Returns whether range b, which does not start before a, overlaps or adjoins it. */
 static bool touches(const struct range *a, const struct range *b)
 {
 	bool at_the_end = a->last.high == UINT64_MAX && a->last.low == UINT64_MAX;
@@ -115,7 +115,7 @@ bool prefixset_has(const struct prefixset *s, const uint8_t ip[16])
 	if (high == 0)
 		return false;
 	wanted = number_of(ip);
-	while (low < high) { /* the last range that begins at or before it is at low - 1 */
+	while (low < high) { /* finds the last range that starts at or before the address */
 		size_t middle = low + (high - low) / 2;
 
 		if (is_less(wanted, s->ranges[middle].first))

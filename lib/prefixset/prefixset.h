@@ -1,7 +1,8 @@
-/* A set of address prefixes that never changes once made: is this address in any of them? Overlapping and neighbouring
- * prefixes become disjoint ranges, so that a question costs one binary search (14 steps for 10,000 prefixes) and,
- * where the set is empty, one comparison. Addresses are 16 bytes in network order, IPv4 as IPv4-mapped
- * (::ffff:a.b.c.d; its /24 is /120 here). Any number of threads may ask. */
+/*
+ * An immutable set of IP prefixes. Prefixes are merged into disjoint ranges, so a lookup is one
+ * binary search. Addresses are 16 bytes in network order, with IPv4 mapped (::ffff:a.b.c.d, so a
+ * /24 is a /120). Any thread may search.
+ */
 #ifndef PREFIXSET_PREFIXSET_H
 #define PREFIXSET_PREFIXSET_H
 
@@ -10,20 +11,20 @@
 #include <stdint.h>
 
 struct prefixset_prefix {
-	uint8_t ip[16]; /* what lies beyond `bits` is not looked at */
-	uint8_t bits;	/* 0 … 128 */
+	uint8_t ip[16]; /* host bits are ignored */
+	uint8_t bits;	/* prefix length, 0 to 128 */
 };
 
 struct prefixset;
 
-/* Copies what it needs. Returns owned; NULL: out of memory. */
+/* Builds a set from a copy of the prefixes. Returns NULL if out of memory. */
 struct prefixset *prefixset_new(const struct prefixset_prefix *prefixes, size_t n);
 void prefixset_free(struct prefixset *s); /* NULL is allowed */
 
-/* NULL is the empty set. */
+/* Returns whether any prefix contains the address. NULL is the empty set. */
 bool prefixset_has(const struct prefixset *s, const uint8_t ip[16]);
 
-/* How many ranges are searched. */
+/* Returns the number of merged ranges. */
 size_t prefixset_ranges(const struct prefixset *s);
 
 #endif

@@ -8,13 +8,13 @@
 
 enum {
 	V1_MAX = 107,
-	V1_LINE_SIZE = 128, /* more than any line needs, as the compiler can see */
+	V1_LINE_SIZE = 128, /* large enough for the compiler's truncation check */
 	V2_HEADER = 16,
 	V2_SIGNATURE = 12,
 	V2_VERSION = 2,
 	COMMAND_LOCAL = 0,
 	COMMAND_PROXY = 1,
-	FAMILY_UNIX = 3, /* the highest that is assigned, as is datagram among the transports */
+	FAMILY_UNIX = 3, /* the highest assigned address family */
 	TRANSPORT_STREAM = 1,
 	TRANSPORT_DGRAM = 2,
 	TLV_ALPN = 0x01,
@@ -40,8 +40,7 @@ static size_t address_bytes(enum proxyproto_family family)
 	return family == PROXYPROTO_INET6 ? 16 : 4;
 }
 
-/* One field of a version 1 line, and moves behind the one space that ends it; the last field ends
- * the line. */
+/* Consumes one field of a version 1 line and the space after it, and returns the field. */
 static struct span next_field(struct span *line)
 {
 	const uint8_t *space = line->n > 0 ? memchr(line->p, ' ', line->n) : NULL;
@@ -70,7 +69,7 @@ static bool parse_address(
 	       1;
 }
 
-/* Decimal without leading zeros, 0 to 65535. */
+/* Parses a port: decimal, 0 to 65535, without leading zeros. */
 static bool parse_port(struct span text, uint16_t *ret_port)
 {
 	uint32_t port = 0;
@@ -86,7 +85,7 @@ static bool parse_port(struct span text, uint16_t *ret_port)
 	return port <= UINT16_MAX;
 }
 
-/* `line` is what stands between "PROXY " and CRLF. */
+/* Parses the text between "PROXY " and CRLF. */
 static enum proxyproto_status parse_v1_line(struct span line, struct proxyproto *out)
 {
 	struct span protocol = next_field(&line);
@@ -138,7 +137,7 @@ static uint32_t crc32c(uint32_t crc, struct span bytes)
 	return crc;
 }
 
-/* The sum is taken over the whole header with the four bytes of the sum itself as zeros. */
+/* Verifies the checksum, which covers the whole header with its own four bytes zeroed. */
 static bool crc_is_right(struct span header, struct span sum)
 {
 	static const uint8_t zeros[4];
@@ -175,7 +174,7 @@ static enum proxyproto_status parse_tlvs(
 	return PROXYPROTO_DONE;
 }
 
-/* The addresses' bytes in a version 2 header. */
+/* Returns the size of the address block in a version 2 header. */
 static size_t block_bytes(uint8_t family)
 {
 	static const size_t bytes[] = {
@@ -200,7 +199,7 @@ static void read_addresses(struct span block, enum proxyproto_family family, str
 	out->destination.port = wire_u16(&ports);
 }
 
-/* `header` is complete, its family and transport are among those assigned. */
+/* Parses a complete version 2 header whose family and transport are valid. */
 static enum proxyproto_status parse_v2_body(struct span header, struct proxyproto *out)
 {
 	struct wire_reader r = wire_read(span_of(header.p + V2_HEADER, header.n - V2_HEADER));
@@ -308,7 +307,7 @@ static void put_v2_start(struct wire_writer *w, uint8_t command, enum proxyproto
 	wire_put_u16(w, 0);
 }
 
-/* The length is known at the end only. */
+/* Fills in the header's length field. Returns the total size, or 0 if it did not fit. */
 static size_t finish_v2(struct wire_writer *w)
 {
 	size_t length = wire_written(w) - V2_HEADER;

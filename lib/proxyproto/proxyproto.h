@@ -1,26 +1,22 @@
-/* Reads and writes the PROXY protocol header, versions 1 and 2, by which one proxy tells the next
- * whose connection it hands on (HAProxy's doc/proxy-protocol.txt, the revision of HAProxy 2.6).
- * Pure, stateless, no allocation; any thread.
+/*
+ * Parses and writes PROXY protocol headers, versions 1 and 2 (doc/proxy-protocol.txt of HAProxy
+ * 2.6). Stateless and without allocation. The input starts at the connection's first byte, and the
+ * payload starts at `consumed`.
  *
- * The bytes read are the connection from its first one on; what follows the header begins
- * `consumed` bytes in.
- *
- * Version 1: exactly the specified spelling, at most 107 bytes with its CRLF.
- *
- * Version 2: at most PROXYPROTO_MAX bytes. A CRC32c TLV must be right; ALPN, AUTHORITY and
- * sni-only are given out, other TLVs are skipped, but their lengths must add up. The contents of LOCAL are
- * ignored, as specified.
- *
- * UNIX sockets, datagrams, UNKNOWN and UNSPEC are valid and carry no addresses: those of the
- * connection itself count. */
+ * Version 1 must be spelled exactly as specified, in at most 107 bytes with its CRLF. Version 2 has
+ * at most PROXYPROTO_MAX bytes. A CRC32c TLV is verified; ALPN, AUTHORITY and sni-only are
+ * returned; other TLVs are skipped, but their lengths must add up. The contents of LOCAL are
+ * ignored. UNIX sockets, datagrams, UNKNOWN and UNSPEC are valid but give no addresses, so those of
+ * the connection apply.
+ */
 #ifndef PROXYPROTO_PROXYPROTO_H
 #define PROXYPROTO_PROXYPROTO_H
 
 #include "base/span.h"
 
 enum {
-	PROXYPROTO_MAX = 4096,	    /* bytes of a header read: several times what is sent */
-	PROXYPROTO_TEXT_MAX = 255,  /* bytes of an ALPN protocol or authority that is written */
+	PROXYPROTO_MAX = 4096,	    /* longest header accepted */
+	PROXYPROTO_TEXT_MAX = 255,  /* longest ALPN protocol or authority written */
 	PROXYPROTO_WRITE_MAX = 579, /* no written header is longer */
 };
 
@@ -37,29 +33,28 @@ enum proxyproto_family {
 	PROXYPROTO_INET6,
 };
 
-/* An IPv4-mapped IPv6 address is an IPv6 address here: whoever gives or takes it decides. */
+/* An IPv4-mapped address stays IPv6 here. The caller converts it if needed. */
 struct proxyproto_addr {
 	enum proxyproto_family family;
 	uint16_t port;	   /* host byte order */
-	uint8_t bytes[16]; /* network byte order; of PROXYPROTO_INET the first four, the others zero
-			    */
+	uint8_t bytes[16]; /* network byte order; IPv4 uses the first four and zeroes the rest */
 };
 
 struct proxyproto {
-	/* PROXYPROTO_MORE: with fewer bytes in all there cannot be PROXYPROTO_DONE. */
+	/* For PROXYPROTO_MORE: the minimum total length that could complete the header. */
 	size_t need;
-	/* PROXYPROTO_DONE */
+	/* For PROXYPROTO_DONE: */
 	size_t consumed;
 	uint8_t version;
 	bool local; /* sent by the proxy on its own behalf, for instance a health check */
 	struct proxyproto_addr source, destination;
 	struct span alpn, authority; /* empty if not sent; borrowed from the bytes parsed */
 	bool sni_only;		     /* see struct proxyproto_tlvs */
-	/* PROXYPROTO_MALFORMED: a static text that says why. */
+	/* For PROXYPROTO_MALFORMED: the reason, as a static string. */
 	const char *error;
 };
 
-/* Only the members that go with the returned status are set. */
+/* Parses a header. Sets only the members that belong to the returned status. */
 enum proxyproto_status proxyproto_parse(struct span bytes, struct proxyproto *out);
 
 /* Each writer returns the bytes written to `buf`, 0 if they do not fit; PROXYPROTO_WRITE_MAX always
@@ -79,7 +74,7 @@ struct proxyproto_tlvs {
 size_t proxyproto_write_v2(void *buf, size_t size, const struct proxyproto_addr *source,
 	const struct proxyproto_addr *destination, const struct proxyproto_tlvs *tlvs);
 
-/* For connections of the proxy's own: version 1 has only UNKNOWN for them, version 2 LOCAL. */
+/* Write the header for the proxy's own connections, such as health checks. */
 size_t proxyproto_write_v1_unknown(void *buf, size_t size);
 size_t proxyproto_write_v2_local(void *buf, size_t size);
 

@@ -5,36 +5,37 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-/* The writer stores the object, then the generation (release). A reader that announces generation g
- * has loaded g (acquire) and so sees g's object, or a later one, from then on; its announcement
- * (release) comes after its last use of older ones. So when the writer sees all announcements
- * (acquire) at g or later, objects retired by g are nobody's.
+/*
+ * The writer stores the object, then the generation (release). A reader that announces generation g
+ * has loaded g (acquire), so from then on it sees g's object or a later one. Its announcement
+ * (release) follows its last use of older objects. Once the writer sees all announcements (acquire)
+ * at g or later, no reader holds an object retired by g.
  *
- * Coming online is the one place with a race of "store mine, then load yours" on both sides: the
- * reader stores its announcement and then loads the generation, the writer stores the generation
- * and then loads the announcements. All four are sequentially consistent, so either the writer sees
- * the reader online, or the reader sees the new generation, and with it the new object. */
+ * Coming online has a store-then-load race: the reader stores its announcement and loads the
+ * generation, while the writer does the reverse. All four accesses are sequentially consistent, so
+ * either the writer sees the reader online, or the reader sees the new object.
+ */
 
 #define OFFLINE UINT64_MAX
 
 struct reader {
-	_Alignas(64) _Atomic uint64_t announced; /* writer: its reader; read by: the writer */
+	_Alignas(64) _Atomic uint64_t announced; /* written by this reader, read by the writer */
 };
 
 struct retired {
 	void *object;
-	uint64_t generation; /* the one that replaced it */
+	uint64_t generation; /* the generation that replaced the object */
 };
 
 struct qsbr {
-	/* writer: the writer; read by: readers */
+	/* Written by the writer, read by all readers. */
 	_Atomic(void *) object;
 	_Atomic uint64_t generation;
 
 	struct reader *readers;
 	size_t n_readers;
 
-	/* owner: the writer; oldest first */
+	/* Private to the writer. Retired objects are listed oldest first. */
 	void (*release)(void *object);
 	struct retired *retired;
 	size_t n_retired, room;
@@ -101,7 +102,7 @@ bool qsbr_publish(struct qsbr *q, void *object)
 	return true;
 }
 
-/* What every reader has passed; all of them offline: everything. */
+/* Returns the oldest generation that an online reader announced, or UINT64_MAX if none is. */
 static uint64_t slowest(const struct qsbr *q)
 {
 	uint64_t least = UINT64_MAX;
@@ -152,7 +153,7 @@ void qsbr_online(struct qsbr *q, size_t reader)
 {
 	BUG_ON(reader >= q->n_readers);
 	atomic_store(&q->readers[reader].announced, qsbr_generation(q));
-	/* its load of the generation, after the store above, is the one that counts */
+	/* Load the generation again, because only a load after the store above is safe. */
 	qsbr_quiescent(q, reader);
 }
 

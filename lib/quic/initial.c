@@ -13,8 +13,6 @@ enum frame_type {
 	FRAME_CRYPTO = 0x06,
 };
 
-/* --- keys --- */
-
 static void hmac(struct span key, struct span text, uint8_t ret[SECRET])
 {
 	crypto_auth_hmacsha256_state state;
@@ -55,8 +53,6 @@ void quic_initial_keys(uint32_t version, struct span dcid, struct quic_initial_k
 	expand(client, v2 ? "quicv2 iv" : "quic iv", ret->iv, sizeof(ret->iv));
 	expand(client, v2 ? "quicv2 hp" : "quic hp", ret->hp, sizeof(ret->hp));
 }
-
-/* --- packet protection --- */
 
 /* Unmasks the header in `buf`, folds the packet number into keys->iv, and returns the header's
  * length or 0. The first packets carry their whole number. */
@@ -114,8 +110,6 @@ bool quic_initial_open(
 	EVP_CIPHER_CTX_free(ctx);
 	return ok;
 }
-
-/* --- reassembly --- */
 
 void quic_hello_init(struct quic_hello *h)
 {

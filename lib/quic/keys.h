@@ -14,7 +14,7 @@ struct quic_key {
 	struct evp_cipher_ctx_st *encrypt, *decrypt;
 };
 
-/* Starts zeroed. */
+/* A key set. Zero it before first use. */
 struct quic_keys {
 	size_t n;
 	struct quic_key all[QUIC_SECRETS_MAX];

@@ -6,11 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Positions grow without end and are taken modulo the size. A record is a header of 8 bytes (its
- * length) and its bytes, rounded up to 8; where it would not fit before the end of the buffer, a
- * header with SKIP sends the reader to the start. The writer publishes by a release store of
- * `head`, the reader gives space back by one of `tail`; each keeps a copy of the other's, and looks
- * again only when that is used up, so the cache lines seldom change sides. */
+/*
+ * Positions only grow, and are used modulo the size. A record is an 8-byte length and the data,
+ * padded to 8 bytes. If it does not fit before the buffer's end, a SKIP header sends the reader to
+ * the start. The writer publishes with a release store to `head`, and the reader frees space with
+ * one to `tail`. Each caches the other's position and reloads it only when needed, to limit cache
+ * line bouncing.
+ */
 
 enum { HEADER_BYTES = 8 };
 
@@ -20,13 +22,13 @@ struct ring {
 	unsigned char *buf;
 	uint64_t size;
 
-	/* owner: writer */
-	_Alignas(64) _Atomic uint64_t head; /* reader: acquire */
+	/* Owned by the writer. */
+	_Alignas(64) _Atomic uint64_t head; /* the reader loads it with acquire */
 	uint64_t tail_seen;
-	_Atomic uint64_t dropped; /* anyone: relaxed */
+	_Atomic uint64_t dropped; /* any thread may load it, relaxed */
 
-	/* owner: reader */
-	_Alignas(64) _Atomic uint64_t tail; /* writer: acquire */
+	/* Owned by the reader. */
+	_Alignas(64) _Atomic uint64_t tail; /* the writer loads it with acquire */
 	uint64_t head_seen;
 };
 

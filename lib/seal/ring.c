@@ -47,14 +47,12 @@ __attribute__((format(printf, 2, 3))) static bool refuse(struct reading *r, cons
 	return false;
 }
 
-/* --- one line --- */
-
 static bool is_blank(uint8_t c)
 {
 	return c == ' ' || c == '\t';
 }
 
-/* Takes the next word of the line; empty at its end. */
+/* Consumes and returns the line's next word, which is empty at the end. */
 static struct span next_word(struct span *line)
 {
 	const uint8_t *p = line->p, *end = span_end(*line), *start;
@@ -158,8 +156,6 @@ static bool parse_line(struct reading *r, struct span line)
 	return true;
 }
 
-/* --- the whole text --- */
-
 static bool parse_text(struct reading *r, struct span text)
 {
 	const uint8_t *p = text.p, *end = span_end(text);
@@ -211,10 +207,8 @@ struct seal_ring *seal_ring_parse(struct span text, const char *name, char *why,
 
 void seal_ring_free(struct seal_ring *ring)
 {
-	sodium_free(ring); /* clears it */
+	sodium_free(ring); /* also wipes the keys */
 }
-
-/* --- the file --- */
 
 static bool check_file(struct reading *r, int fd)
 {
@@ -233,7 +227,7 @@ static bool check_file(struct reading *r, int fd)
 	return true;
 }
 
-/* One byte more than allowed is asked for, so that a file that grew meanwhile is noticed. */
+/* Reads the file. Asks for one byte over the limit, to notice a file that has grown. */
 static bool read_all(struct reading *r, int fd, uint8_t buf[SEAL_FILE_MAX + 1], size_t *ret_n)
 {
 	size_t n = 0;
@@ -254,7 +248,7 @@ static bool read_all(struct reading *r, int fd, uint8_t buf[SEAL_FILE_MAX + 1], 
 struct seal_ring *seal_ring_load(const char *path, char *why, size_t why_size)
 {
 	struct reading r = {NULL, path, 0, why, why_size};
-	/* Without O_NONBLOCK a FIFO of that name would stop us here. */
+	/* O_NONBLOCK keeps open() from hanging on a FIFO. */
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 	struct seal_ring *ring = NULL;
 	uint8_t *buf;
@@ -273,8 +267,6 @@ struct seal_ring *seal_ring_load(const char *path, char *why, size_t why_size)
 	close(fd);
 	return ring;
 }
-
-/* --- accessors --- */
 
 size_t seal_ring_count(const struct seal_ring *ring)
 {

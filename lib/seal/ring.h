@@ -13,7 +13,7 @@
 enum {
 	SEAL_KEYS_MAX = 16,
 	SEAL_KEY_BYTES = 32,
-	SEAL_FILE_MAX = 4096, /* bytes of a key file */
+	SEAL_FILE_MAX = 4096, /* maximum size of a key file */
 };
 
 struct seal_ring;
@@ -29,13 +29,13 @@ void seal_ring_free(struct seal_ring *ring); /* NULL is allowed; the keys are cl
 
 size_t seal_ring_count(const struct seal_ring *ring);		   /* 1 … SEAL_KEYS_MAX */
 uint32_t seal_ring_id(const struct seal_ring *ring, size_t index); /* in the order of the file */
-uint32_t seal_ring_active(const struct seal_ring *ring);	   /* the id this node sends with */
+uint32_t seal_ring_active(const struct seal_ring *ring);	   /* ID of the key that encrypts */
 bool seal_ring_holds(const struct seal_ring *ring, uint32_t id);
 
-/* The key of that id, SEAL_KEY_BYTES long, borrowed until the ring is freed; NULL if the ring does not hold it. */
+/* Returns the SEAL_KEY_BYTES of the key with this ID, borrowed from the ring, or NULL. */
 const uint8_t *seal_ring_key(const struct seal_ring *ring, uint32_t id);
 
-/* Whether both hold the same keys in the same states. */
+/* Returns whether both rings have the same keys in the same states. */
 bool seal_ring_equal(const struct seal_ring *a, const struct seal_ring *b);
 
 #endif

@@ -8,14 +8,14 @@ enum {
 	MAGIC = 0xae91,
 	FLAGS = SEAL_FLAG_UNADDRESSED | SEAL_FLAG_MAY_WAIT,
 	NONCE = crypto_aead_xchacha20poly1305_ietf_NPUBBYTES,
-	RECEIVER = 8, /* bytes of the receiver's id: authenticated behind the header, not sent */
+	RECEIVER = 8, /* size of the receiver's ID, which is authenticated but not sent */
 };
 
 _Static_assert(SEAL_KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "a key");
 _Static_assert(SEAL_TAG == crypto_aead_xchacha20poly1305_ietf_ABYTES, "a tag");
 _Static_assert(SEAL_HEADER == 2 + 1 + 1 + 4 + 8 + 8 + NONCE, "a header");
 
-/* What is authenticated beside the payload: the header as it is sent, and the receiver's id. */
+/* The AEAD's associated data: the header and the receiver's ID. */
 struct bound {
 	uint8_t bytes[SEAL_HEADER + RECEIVER];
 };
@@ -61,7 +61,7 @@ struct header {
 	uint64_t sender;
 };
 
-/* All that can be refused before any cryptography. */
+/* Parses the header and makes the checks that need no cryptography. */
 static enum seal_refusal read_header(uint64_t cluster, struct span datagram, struct header *ret)
 {
 	struct wire_reader r = wire_read(datagram);

@@ -18,10 +18,10 @@
 enum {
 	SEAL_HEADER = 48,
 	SEAL_TAG = 16,
-	SEAL_DATAGRAM_MAX = 1400, /* never fragmented on the way, tunnels included */
+	SEAL_DATAGRAM_MAX = 1400, /* small enough to avoid fragmentation, even in tunnels */
 	SEAL_PAYLOAD_MAX = SEAL_DATAGRAM_MAX - SEAL_HEADER - SEAL_TAG,
 	SEAL_VERSION = 1,
-	SEAL_FLAGS_AT = 3, /* in the header */
+	SEAL_FLAGS_AT = 3, /* offset of the flags in the header */
 	SEAL_FLAG_UNADDRESSED = 0x01,
 	SEAL_FLAG_MAY_WAIT = 0x02,
 };
@@ -30,11 +30,11 @@ enum {
 enum seal_refusal {
 	SEAL_OPENED = 0,
 	SEAL_LENGTH,	    /* shorter than header and tag, or longer than SEAL_DATAGRAM_MAX */
-	SEAL_MAGIC,	    /* not this protocol */
-	SEAL_OTHER_VERSION, /* another version of the header, or a flag we do not know */
-	SEAL_CLUSTER,	    /* of another cluster */
-	SEAL_UNKNOWN_KEY,   /* we hold no key of that id */
-	SEAL_FORGED,	    /* wrong key, changed on the way, or sealed to another node */
+	SEAL_MAGIC,	    /* wrong magic number */
+	SEAL_OTHER_VERSION, /* unknown header version or flag */
+	SEAL_CLUSTER,	    /* the sender belongs to another cluster */
+	SEAL_UNKNOWN_KEY,   /* the key ID is not in the ring */
+	SEAL_FORGED,	    /* wrong key, modified in transit, or addressed to another node */
 	SEAL_OWN_ID, /* authentic, but with our own ID: reflected, or a duplicate node name */
 	SEAL_REFUSALS
 };
@@ -46,13 +46,13 @@ struct seal_addresses {
 	bool may_wait;	   /* the receiver need not wake up for it */
 };
 
-/* Seals with the ring's active key. Returns the datagram's length; 0 where the payload is above SEAL_PAYLOAD_MAX. */
+/* Encrypts with the active key. Returns the datagram's length, or 0 if the payload is too long. */
 size_t seal_box(const struct seal_ring *ring, const struct seal_addresses *who, struct span payload,
 	uint8_t ret_datagram[SEAL_DATAGRAM_MAX]);
 
 struct seal_opened {
 	uint64_t sender;
-	uint32_t key;	/* the id of the key it was sealed with */
+	uint32_t key;	/* ID of the key that encrypted it */
 	bool addressed; /* sealed to this node's ID */
 	struct span payload;
 };

@@ -11,26 +11,26 @@ enum {
 	RECORD_HANDSHAKE = 22,
 	MESSAGE_HEADER = 4,
 	CLIENT_HELLO = 1,
-	VERSION_MAJOR = 3, /* of every SSL and TLS since SSL 3.0 */
-	VERSION_MINOR = 3, /* of the records that we send */
+	VERSION_MAJOR = 3, /* the same for SSL 3.0 and all TLS versions */
+	VERSION_MINOR = 3, /* for the alert records that we send */
 	RANDOM_BYTES = 32,
 	SESSION_ID_MAX = 32,
 	EXT_SERVER_NAME = 0,
 	EXT_ALPN = 16,
 	NAME_TYPE_HOST = 0,
 	ALERT_FATAL = 2,
-	/* So many records are walked again for each header that arrives; more are not. */
+	/* Beyond this many records, the input is no longer reparsed for each new record header. */
 	EAGER_RECORDS = 64,
 };
 
-/* How far the ClientHello message is put together from the records that are here. */
+/* Progress in reassembling the ClientHello from TLS records. */
 struct framing {
 	size_t at;	/* offset of the current record */
-	size_t length;	/* the current record's, without its header */
-	size_t here;	/* bytes of it that are here */
-	size_t records; /* before the current one */
-	size_t got;	/* bytes that are here of the message, header included, and behind it */
-	size_t message; /* the message's length; that of its header until this is here */
+	size_t length;	/* payload length of the current record */
+	size_t here;	/* payload bytes of the current record received so far */
+	size_t records; /* number of records before the current one */
+	size_t got;	/* handshake bytes received so far; may run past the message's end */
+	size_t message; /* message length; MESSAGE_HEADER until the header is complete */
 	uint8_t header[MESSAGE_HEADER];
 };
 
@@ -57,7 +57,7 @@ static size_t record_length(const uint8_t *header)
 	return (size_t)header[3] << 8 | header[4];
 }
 
-/* Judges what is here of a record's header, as early as its bytes allow. */
+/* Validates a record header, which may be incomplete. */
 static enum sni_status check_record(struct span header, bool first, struct sni *out)
 {
 	enum sni_status wrong = first ? SNI_NOT_TLS : SNI_MALFORMED;
@@ -79,7 +79,7 @@ static enum sni_status check_record(struct span header, bool first, struct sni *
 	return SNI_DONE;
 }
 
-/* Adds the current record's bytes to the message and judges its header when that is here. */
+/* Adds the current record to the message, and validates the handshake header once it is there. */
 static enum sni_status take_record(struct framing *f, const uint8_t *p, struct sni *out)
 {
 	if (f->got < MESSAGE_HEADER) {
@@ -99,7 +99,7 @@ static enum sni_status take_record(struct framing *f, const uint8_t *p, struct s
 	return SNI_DONE;
 }
 
-/* The least offset at which the message can end: the rest of it in as few records as can be. */
+/* Returns the earliest offset at which the message can end. */
 static size_t earliest_end(const struct framing *f)
 {
 	size_t missing = f->message - f->got, rest = f->length - f->here;
@@ -107,8 +107,10 @@ static size_t earliest_end(const struct framing *f)
 	return f->at + RECORD_HEADER + f->here + missing + (missing > rest ? RECORD_HEADER : 0);
 }
 
-/* What to wait for when the current record does not end the message: the next header, so that a bad
- * one is refused at once, unless there were so many that walking them for each would add up. */
+/*
+ * Returns how many bytes to wait for. That is up to the next record header, so that a bad one is
+ * refused early, unless there are so many records that reparsing them would get expensive.
+ */
 static size_t next_need(const struct framing *f, size_t end)
 {
 	size_t next_header = f->at + RECORD_HEADER + f->length + RECORD_HEADER;
@@ -116,7 +118,7 @@ static size_t next_need(const struct framing *f, size_t end)
 	return f->records < EAGER_RECORDS ? min_size(end, next_header) : end;
 }
 
-/* SNI_DONE: the message is here as a whole, its last byte in the current record. */
+/* Walks the records. Returns SNI_DONE if the message is complete and ends in the current one. */
 static enum sni_status walk_records(struct span bytes, struct framing *f, struct sni *out)
 {
 	size_t end = RECORD_HEADER;
@@ -162,7 +164,7 @@ static bool is_ipv6_literal(struct span name)
 	return colons >= 2;
 }
 
-/* RFC 6066 3: ServerNameList, here of exactly one HostName. */
+/* Parses a ServerNameList (RFC 6066 3), which must hold exactly one host name. */
 static enum sni_status parse_server_name(struct span ext, struct sni *out)
 {
 	struct wire_reader r = wire_read(ext);
@@ -187,7 +189,7 @@ static enum sni_status parse_server_name(struct span ext, struct sni *out)
 		out, SNI_MALFORMED, SNI_ALERT_UNRECOGNIZED_NAME, "server name is not a host name");
 }
 
-/* RFC 7301 3.1: ProtocolNameList. */
+/* Parses a ProtocolNameList (RFC 7301 3.1). */
 static enum sni_status parse_alpn(struct span ext, struct sni *out)
 {
 	struct wire_reader r = wire_read(ext);
@@ -232,7 +234,7 @@ static enum sni_status parse_extensions(struct span extensions, struct sni *out)
 	return status;
 }
 
-/* RFC 8446 4.1.2, RFC 5246 7.4.1.2. `hello` is the message without its header. */
+/* Parses a ClientHello without its handshake header (RFC 8446 4.1.2, RFC 5246 7.4.1.2). */
 static enum sni_status parse_hello(struct span hello, struct sni *out)
 {
 	struct wire_reader r = wire_read(hello);
@@ -265,8 +267,7 @@ static enum sni_status parse_hello(struct span hello, struct sni *out)
 	return parse_extensions(extensions, out);
 }
 
-/* A hello in several records is put together first. Apart, so that only such a one pays for the
- * buffer. */
+/* Joins and parses a fragmented hello. Not inlined, so that other hellos avoid the large buffer. */
 static __attribute__((noinline)) enum sni_status parse_fragments(
 	struct span bytes, size_t message, struct sni *out)
 {
@@ -304,7 +305,7 @@ enum sni_status sni_parse(struct span bytes, struct sni *out)
 		span_of(bytes.p + RECORD_HEADER + MESSAGE_HEADER, f.message - MESSAGE_HEADER), out);
 }
 
-/* RFC 8701: two equal bytes of the form 0x?A. */
+/* Tests for a GREASE value (RFC 8701): two equal bytes of the form 0x?A. */
 static bool is_grease(struct span protocol)
 {
 	return protocol.n == 2 && protocol.p[0] == protocol.p[1] && (protocol.p[0] & 0x0f) == 0x0a;

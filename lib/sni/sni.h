@@ -1,28 +1,22 @@
-/* Reads the server name and the ALPN offer out of the TLS ClientHello that opens a connection
- * (RFC 8446 4.1.2 and 5.1, RFC 6066 3, RFC 7301 3.1), for whoever must route it without
- * terminating TLS. Pure, stateless, no allocation; any thread.
+/*
+ * Reads the server name and ALPN list from a TLS ClientHello, for routing without terminating TLS
+ * (RFC 8446 4.1.2 and 5.1, RFC 6066 3, RFC 7301 3.1). Stateless and without allocation. The input
+ * always starts at the connection's first byte:
  *
- * The bytes are always the whole connection from its first byte on, with whatever follows
- * the hello:
+ *         switch (sni_parse(bytes, &hello)) {
+ *         case SNI_DONE:  route by hello.name; forward every byte; break;
+ *         case SNI_MORE:  read until there are hello.need bytes, call again; break;
+ *         default:        sni_alert(hello.alert, record), send it, close; break;
+ *         }
  *
- *	switch (sni_parse(bytes, &hello)) {
- *	case SNI_DONE:	route by hello.name; forward every byte; break;
- *	case SNI_MORE:	read until there are hello.need bytes, call again; break;
- *	default:	sni_alert(hello.alert, record), send it, close; break;
- *	}
+ * The hello may be split into non-empty handshake records, with no other record between them.
+ * Unknown versions, suites and extensions (GREASE, ECH) are left to the server. Lengths must add
+ * up, server_name and ALPN may each appear once, and server_name must hold exactly one non-empty
+ * host name. Otherwise the hello is refused, because the server might read a different name.
  *
- * Records: the hello may be cut into handshake records of any size but 0 (RFC 8446 5.1); any
- * other record inside it is refused.
- *
- * Content: only what is needed to read it without doubt is judged. Unknown versions, suites and
- * extensions (GREASE, ECH, key shares of any size) are the server's business. A server_name
- * extension holds exactly one entry, a host name of at least a byte; it and ALPN come once;
- * lengths add up. Anything else is refused: another reader might see another name.
- *
- * Names: one with NUL, raw UTF-8 or any other byte besides letters, digits, '-', '_' and '.',
- * with an empty label or one above 63 bytes, or longer than 253 bytes is refused with
- * unrecognized_name. A trailing dot and a ":port" do not count. An IPv4 or IPv6 literal, which
- * RFC 6066 forbids, is no name: its sender is treated as one that has none. */
+ * A name that hostname_normalize() rejects is refused with unrecognized_name. A trailing dot and a
+ * ":port" are ignored. An IP literal, which RFC 6066 forbids, counts as no name.
+ */
 #ifndef SNI_SNI_H
 #define SNI_SNI_H
 
@@ -40,7 +34,7 @@ enum sni_status {
 	SNI_DONE,
 	SNI_MORE,
 	SNI_NOT_TLS,   /* decided on the first two bytes; an SSL 2 hello is not TLS either */
-	SNI_MALFORMED, /* TLS, but not a hello that can be trusted to mean the same to everybody */
+	SNI_MALFORMED, /* TLS, but invalid or ambiguous */
 	SNI_TOO_LARGE,
 };
 
@@ -57,34 +51,36 @@ enum sni_alert_code {
 };
 
 struct sni {
-	/* SNI_MORE: with fewer bytes in all there cannot be SNI_DONE; greater than bytes.n, at most
-	 * SNI_RAW_MAX. Waiting for it makes the cost of a hello that comes byte by byte, in records
-	 * of any size, all but linear, and still finds a bad record when its header arrives. */
+	/*
+	 * For SNI_MORE: the total length to wait for, above bytes.n and at most SNI_RAW_MAX.
+	 * Waiting for it keeps the parsing cost nearly linear even if the hello arrives byte by
+	 * byte.
+	 */
 	size_t need;
-	/* SNI_DONE: the hello's bytes as sent, record headers included; more may follow. */
+	/* For SNI_DONE: the hello's length on the wire, including record headers. */
 	size_t raw_len;
 	uint16_t legacy_version;
 	/* Lower case, without trailing dot and port, NUL-terminated; name_len 0: no name. */
 	uint16_t name_len;
 	char name[SNI_NAME_SIZE];
-	/* The offered protocols as sent, each behind its length byte, as many whole ones as fit;
-	 * alpn_len 0: none. */
+	/* The length-prefixed ALPN protocols, as many as fit. alpn_len is 0 if there are none. */
 	uint16_t alpn_len;
 	uint8_t alpn[SNI_ALPN_SIZE];
-	/* SNI_NOT_TLS, SNI_MALFORMED, SNI_TOO_LARGE: what to answer, and why (a static text). */
+	/* For the error statuses: the alert to send, and the reason as a static string. */
 	enum sni_alert_code alert;
 	const char *error;
 };
 
-/* Only the members that go with the returned status are set. */
+/* Parses a ClientHello. Sets only the members that belong to the returned status. */
 enum sni_status sni_parse(struct span bytes, struct sni *out);
 
-/* The first protocol of the offer that is not GREASE (RFC 8701); empty if there is none. Borrows
- * from `hello`. */
+/* Returns the first offered protocol that is not GREASE, or an empty span. Borrows from `hello`. */
 struct span sni_alpn_first(const struct sni *hello);
 
-/* Writes the record of one fatal alert. Its version is that of TLS 1.2, as RFC 8446 5.1 demands of all records but
- * a first ClientHello; clients that offer TLS 1.0 only read it as well, since nothing is agreed on yet. */
+/*
+ * Writes a fatal alert record. The record version is TLS 1.2, as RFC 8446 5.1 requires. TLS 1.0
+ * clients accept it too, because no version has been negotiated yet.
+ */
 void sni_alert(enum sni_alert_code code, uint8_t out[SNI_ALERT_BYTES]);
 
 #endif

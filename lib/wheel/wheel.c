@@ -33,7 +33,7 @@ static uint64_t tick_of(const struct wheel *w, struct mono deadline)
 	return us / w->granularity_us + (us % w->granularity_us != 0);
 }
 
-/* What is due already goes into the next slot: this one may be done. */
+/* Inserts a timer. An overdue one goes into the next slot, because the current one may have run. */
 static void put(struct wheel *w, struct wheel_timer *t)
 {
 	uint64_t tick = tick_of(w, t->deadline);
@@ -85,7 +85,7 @@ static void take_all(struct list *from, struct list *to)
 	list_init(from);
 }
 
-/* The slot's timers wait in `batch` for their turn, so callbacks may delete any of them. */
+/* Fires a slot's due timers. They are moved to `batch` first, so callbacks may delete any. */
 static void run_slot(struct wheel *w, wheel_cb *cb, void *arg)
 {
 	struct list batch;

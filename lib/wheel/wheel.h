@@ -1,11 +1,11 @@
-/* Deadlines of many connections: a hashed timing wheel (Varghese and Lauck 1987, scheme 6). Adding,
- * moving and deleting cost O(1); a deadline farther away than one round waits in its slot for its
- * round.
+/*
+ * Connection timeouts in a hashed timing wheel (Varghese and Lauck 1987, scheme 6). Adding, moving
+ * and deleting cost O(1). A deadline more than one revolution away stays in its slot until due.
  *
- * Meant for lazy re-arming: activity on a connection only writes a timestamp; when the callback
- * finds that the connection was active since, it adds the timer again for the new deadline.
- * Deadlines are rounded up to the granularity: a timer never fires early, and less than one
- * granularity late if wheel_advance is called that often. One owner, one thread. */
+ * Re-arm lazily: record activity in a timestamp, and let the callback add the timer again if the
+ * connection was active. A timer never fires early, and fires less than one granularity late if
+ * wheel_advance() is called that often. Not thread-safe.
+ */
 #ifndef WHEEL_WHEEL_H
 #define WHEEL_WHEEL_H
 
@@ -16,7 +16,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Lives in the caller's object, which must stay in place while the timer is armed. */
+/* A timer. It is embedded in the caller's object, which must not move while it is armed. */
 struct wheel_timer {
 	struct list node;
 	struct mono deadline;
@@ -24,25 +24,23 @@ struct wheel_timer {
 
 struct wheel_slot {
 	struct list timers;
-	uint64_t
-		earliest; /* none of them is due before this tick, so earlier rounds skip the slot */
+	uint64_t earliest; /* no timer here is due before this tick */
 };
 
 struct wheel {
 	struct wheel_slot *slots;
 	size_t mask; /* slots - 1 */
 	uint64_t granularity_us;
-	uint64_t tick; /* all slots up to here are done */
+	uint64_t tick; /* the last tick that was processed */
 	size_t armed;
 };
 
-/* Reached deadlines; the timer is not armed any more. May add, move or delete any timer, and free
- * its own. */
+/* Handles an expired, now disarmed timer. It may change any timer, and free its own. */
 typedef void wheel_cb(struct wheel_timer *t, void *arg);
 
-/* slots: a power of two. False when out of memory. */
+/* Initializes a wheel. `slots` is a power of two. Returns false if out of memory. */
 bool wheel_init(struct wheel *w, size_t slots, uint64_t granularity_us, struct mono now);
-void wheel_release(struct wheel *w); /* forgets the timers that are left */
+void wheel_release(struct wheel *w); /* remaining timers do not fire */
 
 static inline void wheel_timer_init(struct wheel_timer *t)
 {
@@ -57,7 +55,7 @@ static inline bool wheel_is_armed(const struct wheel_timer *t)
 
 /* Arms the timer or moves it. MONO_NEVER disarms it. */
 void wheel_add(struct wheel *w, struct wheel_timer *t, struct mono deadline);
-void wheel_del(struct wheel *w, struct wheel_timer *t); /* not armed is allowed */
+void wheel_del(struct wheel *w, struct wheel_timer *t); /* a disarmed timer is allowed */
 
 static inline bool wheel_is_empty(const struct wheel *w)
 {
@@ -67,8 +65,10 @@ static inline bool wheel_is_empty(const struct wheel *w)
 /* Returns a time before which no timer fires, at most one round ahead, or MONO_NEVER if none is armed. */
 struct mono wheel_next(const struct wheel *w);
 
-/* Calls cb for each timer whose deadline, rounded up, is reached. After a pause it visits each slot
- * once; an empty wheel just moves on to `now`, and cb may be NULL then. */
+/*
+ * Calls cb for each expired timer. After a long pause it visits each slot only once. cb may be NULL
+ * if the wheel is empty.
+ */
 void wheel_advance(struct wheel *w, struct mono now, wheel_cb *cb, void *arg);
 
 #endif

@@ -45,7 +45,7 @@ struct log_next {
 	enum config_log_format format;
 };
 
-/* 0 or an errno with *ret_what naming the file. */
+/* Opens both log targets. Returns 0, or an errno with the file's name in *ret_what. */
 static int open_sinks(struct log_next *n, const struct config_log *conf, const char **ret_what)
 {
 	int err = log_sink_open(&n->event, conf->target);
@@ -183,7 +183,7 @@ const char *log_time(uint64_t wall_us, char buf[LOG_TIME_MAX])
 	return buf;
 }
 
-/* The journal takes the level from before a line, as sd-daemon(3) has it. */
+/* Writes an event line. For journald it prefixes the priority, as in sd-daemon(3). */
 static void write_event(const char *line, size_t n)
 {
 	char marked[LINE_MAX_BYTES + sizeof("<7>")];
@@ -196,7 +196,7 @@ static void write_event(const char *line, size_t n)
 	sinks.event_lost += log_sink_write(&sinks.event, line, n);
 }
 
-/* Control bytes, which could end or forge a line, and bytes above `last` become \xNN. */
+/* Escapes as \xNN all bytes above `last`, and control bytes, which could forge a line. */
 static void escape(const char *from, unsigned char last, char *to, size_t size)
 {
 	static const char hex[] = "0123456789abcdef";
@@ -217,7 +217,7 @@ static void escape(const char *from, unsigned char last, char *to, size_t size)
 	to[n] = '\0';
 }
 
-/* Time and level are syslog's own. */
+/* Formats a text line. For syslog it omits the time and level, which syslog adds. */
 static int format_text(char line[LINE_MAX_BYTES], enum config_log_level level, const char *area,
 	const char *message)
 {
@@ -255,7 +255,7 @@ static void write_json(enum config_log_level level, const char *area, const char
 	char ascii[LINE_MAX_BYTES];
 	char *text;
 
-	if (!o) { /* not UTF-8 */
+	if (!o) { /* the message is not valid UTF-8 */
 		escape(message, 0x7e, ascii, sizeof(ascii));
 		o = json_line(level, area, ascii);
 	}
@@ -263,7 +263,7 @@ static void write_json(enum config_log_level level, const char *area, const char
 	if (text) {
 		size_t n = strlen(text);
 
-		text[n] = '\n'; /* in place of its NUL: one write a line */
+		text[n] = '\n'; /* replaces the NUL, so that the line takes one write */
 		write_event(text, n + 1);
 	}
 	free(text);

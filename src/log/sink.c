@@ -15,9 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-/* --- opening --- */
-
-/* The first directory on the way to `path` that is not root's, and the rest of the path from there. False: there is none. */
+/* Finds the first directory in `path` that root does not own, and the remaining path. */
 static bool find_others_dir(const char *path, struct stat *ret_dir, const char **ret_rest)
 {
 	char dir[PATH_MAX];
@@ -43,7 +41,7 @@ static int open_as(const struct stat *owner, const char *path, int flags)
 	return fd;
 }
 
-/* A plain file that has no other name: neither a link nor linked. */
+/* Opens an existing regular file, unless it is a symbolic link or has other hard links. */
 static int open_own(const char *path, int flags)
 {
 	int fd = open(path, (flags & ~O_CREAT) | O_NOFOLLOW | O_NONBLOCK);
@@ -56,8 +54,11 @@ static int open_own(const char *path, int flags)
 	return -1;
 }
 
-/* Whoever owns a directory chooses what a name in it means, and may put a link there to what only root can write: so root
- * opens what is in it with his rights. But for a file that an earlier run as root has left there. */
+/*
+ * Opens a log file. In another user's directory, root opens it with that user's permissions,
+ * because the user could plant a link to a file that only root may write. The exception is a
+ * regular file left there by an earlier run as root.
+ */
 static int open_safely(const char *path, int flags)
 {
 	struct stat owner;
@@ -72,7 +73,7 @@ static int open_safely(const char *path, int flags)
 	return fd;
 }
 
-/* To open a named pipe that nobody reads would wait for a reader, unless we may read it ourselves. */
+/* Opens the file for appending. A FIFO is opened read-write, or open() would wait for a reader. */
 static int open_file(const char *path)
 {
 	struct stat there;
@@ -81,7 +82,7 @@ static int open_file(const char *path)
 	return open_safely(path, mode | O_CREAT | O_APPEND | O_CLOEXEC | O_NOCTTY);
 }
 
-/* A disk that was full, or a power cut, may have left half a line at its end, whoever wrote that. */
+/* Returns whether the file ends in a partial line, as after a full disk or a power failure. */
 static bool ends_torn(const char *path, int fd)
 {
 	struct stat file;
@@ -99,7 +100,7 @@ static bool ends_torn(const char *path, int fd)
 	return last != '\n';
 }
 
-/* Lines come in bursts: the kernel is to hold as many as it lets us. */
+/* Opens the syslog socket with the largest allowed send buffer, because lines come in bursts. */
 static int open_syslog(void)
 {
 	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0), bytes = 8 << 20;
@@ -182,10 +183,10 @@ bool log_sink_is_replaced(const struct log_sink *s)
 	       access(s->path, W_OK) == 0;
 }
 
-/* --- writing --- */
-
-/* A descriptor that others hold too (stderr) cannot be made non-blocking: that would hold for them as well. But a pipe
- * that can be written takes PIPE_BUF bytes at once, and a socket is asked not to wait. */
+/*
+ * Writes without blocking. O_NONBLOCK cannot be used, because other processes share stderr. A
+ * writable pipe accepts PIPE_BUF bytes at once, and a socket gets MSG_DONTWAIT.
+ */
 static ssize_t write_once(int fd, const char *p, size_t n)
 {
 	struct pollfd ready = {.fd = fd, .events = POLLOUT};
@@ -201,14 +202,17 @@ static ssize_t write_once(int fd, const char *p, size_t n)
 	return done;
 }
 
-/* What syslog(3) sends, which waits for whoever reads there. Without a connection the socket is looked up each time: a
- * log daemon that was started anew is found. */
+/*
+ * Sends a line in the format of syslog(3), which itself would block. The socket is unconnected, so
+ * a restarted syslog daemon is found again.
+ */
 static ssize_t send_once(const struct log_sink *s, const char *line, size_t n)
 {
 	static const struct sockaddr_un to = {.sun_family = AF_UNIX, .sun_path = "/dev/log"};
 	time_t now = time(NULL);
 	char head[64], when[32];
-	struct iovec parts[] = {{head, 0}, {(char *)(uintptr_t)line, n - 1}}; /* without its end */
+	/* without the newline */
+	struct iovec parts[] = {{head, 0}, {(char *)(uintptr_t)line, n - 1}};
 	struct msghdr message = {
 		.msg_name = (void *)(uintptr_t)&to,
 		.msg_namelen = sizeof(to),
@@ -226,7 +230,7 @@ static ssize_t send_once(const struct log_sink *s, const char *line, size_t n)
 	return errno == EAGAIN || errno == EINTR ? 0 : -1;
 }
 
-/* How much it took; nothing: s->error says why. */
+/* Writes once and returns the bytes written. If that is 0, s->error has the reason. */
 static size_t take(struct log_sink *s, const char *p, size_t n)
 {
 	ssize_t done = s->kind == LOG_SINK_SYSLOG ? send_once(s, p, n) : write_once(s->fd, p, n);
@@ -237,14 +241,16 @@ static size_t take(struct log_sink *s, const char *p, size_t n)
 	return 0;
 }
 
-/* A pipe takes what is no longer than PIPE_BUF as a whole or not at all, and may block for more. */
+/*
+ * Returns the length of the whole lines that fit into PIPE_BUF, a pipe's limit for atomic writes.
+ */
 static size_t whole_lines(const char *p, size_t n)
 {
 	size_t most = n < PIPE_BUF ? n : PIPE_BUF, end = most;
 
 	while (end > 0 && p[end - 1] != '\n')
 		end--;
-	return end > 0 ? end : most; /* a line longer than that goes in pieces */
+	return end > 0 ? end : most; /* a longer line is written in pieces */
 }
 
 static size_t first_line(const char *p, size_t n)
@@ -263,7 +269,7 @@ static size_t count_lines(const char *p, size_t n)
 	return lines;
 }
 
-/* Else the next line would be glued to one that a socket or a full disk took in part. */
+/* Terminates a partly written line, so that the next line is not appended to it. */
 static bool end_torn_line(struct log_sink *s)
 {
 	if (s->torn && take(s, "\n", 1) == 1)

@@ -19,8 +19,6 @@
 
 enum { TROUBLE_S = 14 * 24 * 60 * 60 };
 
-/* --- files --- */
-
 /* Reads a file of at most `max` bytes. Returns NULL and sets errno on failure. */
 static char *read_whole(const char *path, size_t max, size_t *ret_size)
 {
@@ -101,8 +99,6 @@ static bool refuse_openssl(char why[CERT_WHY_MAX], const char *what)
 	snprintf(why, CERT_WHY_MAX, "%s: %s", what, reason ? reason : "unknown OpenSSL error");
 	return false;
 }
-
-/* --- PEM --- */
 
 static bool read_chain(struct cert *c, BIO *in, char why[CERT_WHY_MAX])
 {
@@ -210,8 +206,6 @@ static bool find_key(
 	return false;
 }
 
-/* --- names --- */
-
 /* Normalizes a DNS name. A "*" is accepted only as the whole first label. */
 static char *normal_name(const unsigned char *text, int n)
 {
@@ -243,7 +237,7 @@ static const ASN1_STRING *common_name(const X509_NAME *name)
 	return at >= 0 ? X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)) : NULL;
 }
 
-/* The alternative names; a certificate without any has its common name (RFC 6125 6.4.4). */
+/* Reads the subject alternative names, or the common name if there are none (RFC 6125 6.4.4). */
 static bool read_names(struct cert *c, char why[CERT_WHY_MAX])
 {
 	GENERAL_NAMES *all = X509_get_ext_d2i(c->leaf, NID_subject_alt_name, NULL, NULL);
@@ -264,8 +258,6 @@ static bool read_names(struct cert *c, char why[CERT_WHY_MAX])
 	GENERAL_NAMES_free(all);
 	return c->names || refuse(why, "out of memory");
 }
-
-/* --- details for status output --- */
 
 static char *name_text(const X509_NAME *name)
 {
@@ -337,7 +329,8 @@ static int64_t end_of(OCSP_SINGLERESP *answer)
 	ASN1_GENERALIZEDTIME *next = NULL;
 
 	OCSP_single_get0_status(answer, NULL, NULL, NULL, &next);
-	return next ? seconds_of(next) : INT64_MAX; /* there may be a newer one at any time */
+	/* without nextUpdate, the response does not expire */
+	return next ? seconds_of(next) : INT64_MAX;
 }
 
 /* Returns when the OCSP response expires, or 0 if it is for another certificate. */
@@ -363,7 +356,7 @@ static int64_t find_ocsp_end(const struct cert *c)
 	return end;
 }
 
-/* Without the file, or with one that cannot be read, nothing is stapled. */
+/* Loads the OCSP response. If its file is missing or unreadable, nothing is stapled. */
 static void read_ocsp(struct cert *c, enum cert_failure *failure)
 {
 	struct layout_companions files;
@@ -379,8 +372,6 @@ static void read_ocsp(struct cert *c, enum cert_failure *failure)
 	if (c->ocsp)
 		c->ocsp_until = find_ocsp_end(c);
 }
-
-/* --- loading --- */
 
 static bool parse_chain(struct cert *c, const char *text, size_t size, char why[CERT_WHY_MAX],
 	enum cert_failure *failure)
@@ -432,8 +423,6 @@ struct cert *cert_read(const char *path, const char *key_path, char why[CERT_WHY
 	cert_drop(c);
 	return NULL;
 }
-
-/* --- certificates that have no file --- */
 
 static struct cert *new_labelled(const char *label)
 {
@@ -507,8 +496,6 @@ char *cert_pem(const struct cert *c, bool with_key)
 	ERR_clear_error();
 	return pem;
 }
-
-/* --- using a certificate --- */
 
 bool cert_name_covers(const char *pattern, const char *name)
 {

@@ -73,7 +73,7 @@ static const struct name *find(const struct certs *c, struct span text)
 	return NULL;
 }
 
-/* "a.example.com" -> "*.example.com". False: it has one label only. */
+/* Turns "a.example.com" into "*.example.com". Returns false for a single label. */
 static bool wildcard_of(struct span name, char buf[HOSTNAME_SIZE + 2], struct span *ret)
 {
 	const uint8_t *dot = name.n > 0 ? memchr(name.p, '.', name.n) : NULL;
@@ -110,11 +110,11 @@ const struct cert *certs_for(const struct certs *c, struct span name, enum cert_
 	return c->contexts[found ? found->context : 0].cert[kind];
 }
 
-/* --- what OpenSSL calls during a handshake --- */
+/* --- OpenSSL handshake callbacks --- */
 
 static int now_index(void)
 {
-	static int index = -1; /* set by the first certs_load, before there are threads */
+	static int index = -1; /* set by the first certs_load(), before any thread starts */
 
 	if (index < 0)
 		index = SSL_get_ex_new_index(0, NULL, NULL, NULL, NULL);
@@ -126,7 +126,7 @@ static struct certs_now *now_of(SSL *ssl)
 	return SSL_get_ex_data(ssl, now_index());
 }
 
-/* The context of the name asked for; unknown names get the default one (RFC 6066 3 allows it). */
+/* Returns the context for an SNI name. Unknown names get the default one (RFC 6066 3). */
 static const struct context *context_for(const struct certs *c, const char *asked)
 {
 	char normal[HOSTNAME_SIZE];
@@ -178,7 +178,7 @@ static int on_alpn(SSL *ssl, const unsigned char **ret, unsigned char *ret_n,
 	return SSL_TLSEXT_ERR_OK;
 }
 
-/* Nothing is stapled where the connection got its certificate from an earlier set. */
+/* Staples the OCSP response, unless the connection's certificate is from an earlier set. */
 static int on_status(SSL *ssl, void *arg)
 {
 	const char *asked = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
@@ -325,7 +325,7 @@ failed:
 	return false;
 }
 
-/* --- from the certificates to names and contexts --- */
+/* --- indexing certificates by name --- */
 
 /* Of two certificates with the same kind and name, the one that expires later wins, or else the
  * first. Fallback certificates must be offered last. */
@@ -365,7 +365,7 @@ static size_t context_with(
 {
 	struct context *x;
 
-	/* names of one certificate come one after the other: the last contexts are the likely ones */
+	/* Search backwards, because a certificate's names are usually consecutive. */
 	for (size_t i = c->n_contexts; i > 0; i--)
 		if (memcmp(c->contexts[i - 1].cert, wanted->cert, sizeof(wanted->cert)) == 0)
 			return i - 1;
@@ -436,7 +436,10 @@ static bool build_names(
 	return true;
 }
 
-/* The default comes first: the first certificate, with its counterpart of the other kind if that has its first name. */
+/*
+ * Builds the default context from the first certificate, plus one of the other key type (RSA or
+ * ECDSA) that covers its first name.
+ */
 static bool build_default(struct certs *c, char why[CERT_WHY_MAX])
 {
 	struct cert *first = c->list[0]; /* NULL in an empty set */
@@ -471,7 +474,7 @@ static bool build(struct certs *c, char why[CERT_WHY_MAX])
 
 /* --- loading --- */
 
-/* The set can outlive the configuration that it was loaded for. */
+/* Copies the settings, because the set can outlive its configuration. */
 static void copy_conf(void *arg)
 {
 	struct certs *c = arg;

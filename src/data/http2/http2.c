@@ -236,6 +236,8 @@ static int open_session(struct http2 *h2)
 		nghttp2_session_callbacks_set_on_begin_frame_callback(on, on_begin_frame);
 	nghttp2_session_callbacks_set_on_begin_headers_callback(on, on_begin_headers);
 	nghttp2_session_callbacks_set_on_header_callback(on, on_header);
+	/* Our own checks then refuse an invalid header with 400, as in the other versions. */
+	nghttp2_session_callbacks_set_on_invalid_header_callback(on, on_header);
 	nghttp2_session_callbacks_set_on_frame_recv_callback(on, on_frame);
 	nghttp2_session_callbacks_set_on_data_chunk_recv_callback(on, on_data);
 	nghttp2_session_callbacks_set_on_frame_send_callback(on, on_sent);

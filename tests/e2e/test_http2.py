@@ -219,7 +219,7 @@ def test_what_downgrades_could_smuggle_is_refused(site, start):
         request(*get, (b"keep-alive", b"5")), request(*get, (b"proxy-connection", b"x")), request(*get, (b"te", b"chunked")),
         request(*get, (b"host", b"other.example")), request(*get, (b"host", b"a"), (b"host", b"b")),
         request(*get, (b"host", b"one.example"), (b"host", b"one.example")), request(*get, (b"host", b"one.example"), (b"host", b"b")),
-        request(*get, (b"host", b"")), request(*get, (b"host", b"one.example:443")), request(*get, (b"content-length", b"-1")),
+        request(*get, (b"host", b"")), request(*get, (b"host", b"one.example:80")), request(*get, (b"content-length", b"-1")),
         request(*get, (b"content-length", b"5"), (b"content-length", b"6")), request(*get, (b"content-length", b"5")),
         request(*get, (b":path", b"/b")), request(*get, (b"x", b"y"), (b":path", b"/b")), request(*get, (b":other", b"x")),
         request(b"CONNECT", b"/"), request(b"GET", b"/", b"u@one.example"), request(b"GET", b"/", b"one.example:x"),

@@ -231,7 +231,10 @@ Test(http_request, absolute_target_decides_and_must_not_differ_from_host)
 	cr_expect(is(request.path, "/") && is(request.query, "?y"));
 	expect(0, "GET http://a HTTP/1.0\r\n\r\n");
 	expect(400, "GET http://a/ HTTP/1.1\r\nHost: b\r\n\r\n");
-	expect(400, "GET http://a/ HTTP/1.1\r\nHost: a:80\r\n\r\n");
+	expect(400, "GET http://a/ HTTP/1.1\r\nHost: a:443\r\n\r\n");
+	expect(400, "GET https://a:80/ HTTP/1.1\r\nHost: a\r\n\r\n");
+	expect(0, "GET http://a/ HTTP/1.1\r\nHost: a:80\r\n\r\n");
+	expect(0, "GET HTTPS://a:443/ HTTP/1.1\r\nHost: A\r\n\r\n");
 	expect(400, "GET http://a/ HTTP/1.1\r\n\r\n");
 	expect(400, "GET http://u@a/ HTTP/1.1\r\nHost: u@a\r\n\r\n");
 	expect(400, "GET http:///x HTTP/1.1\r\nHost: a\r\n\r\n");

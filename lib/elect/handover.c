@@ -53,7 +53,7 @@ static void refuse(
 	v->refusal = (struct refusal){to, term, of_move, (uint8_t)reason};
 }
 
-/* Abandons the offer. This node keeps the VIP. */
+/* Abandons the handover offer. This node keeps the VIP. */
 static void fail_offer(struct elect *e, struct mono now, struct vip *v, enum elect_result reason)
 {
 	const struct node *to = elect_find(e, v->offer.to);
@@ -196,7 +196,7 @@ void elect_decide_handover(struct elect *e, struct mono now, struct vip *v)
 	elect_wake_at(e, o->next);
 }
 
-/* Runs after the owners of all VIPs are known. */
+/* Starts a handover that evens out the VIPs. Call it after the owners of all VIPs are known. */
 void elect_decide_spread(struct elect *e, struct mono now)
 {
 	struct node *to;

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-/* This function is part of the protocol. */
+/* Hashes a value for the rings and the membership hash. All nodes must compute the same. */
 static uint64_t mix(uint64_t x)
 {
 	return prng_mix(x + 0x9e3779b97f4a7c15u);

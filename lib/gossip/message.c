@@ -123,7 +123,7 @@ bool message_put_heartbeat(struct wire_writer *w, const struct message_heartbeat
 	return message_end(w, begun);
 }
 
-/* Later versions may append fields. */
+/* Trailing bytes are allowed, because later versions may append fields. */
 bool message_get_heartbeat(struct span body, struct message_heartbeat *ret)
 {
 	struct wire_reader r = wire_read(body);

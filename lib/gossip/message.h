@@ -178,13 +178,13 @@ bool message_get_member(struct span body, struct message_claim *ret, struct mess
 
 /* --- message_state.c: votes, claims and replication --- */
 
-/* Inside VOTES, once per accused member. */
+/* Encode and decode the votes against one member, inside a VOTES TLV. */
 void message_put_votes(struct wire_writer *w, const struct message_votes *v);
 bool message_get_votes(struct wire_reader *r, struct message_votes *ret);
-/* Inside DEATHS, and after the header of SUMMARY. */
+/* Encode and decode one claim, inside a DEATHS or SUMMARY TLV. */
 void message_put_claim(struct wire_writer *w, const struct message_claim *c);
 bool message_get_claim(struct wire_reader *r, struct message_claim *ret);
-/* Inside VITALS. */
+/* Encode and decode one sighting, inside a VITALS TLV. */
 void message_put_sighting(struct wire_writer *w, const struct message_sighting *s);
 bool message_get_sighting(struct wire_reader *r, struct message_sighting *ret);
 void message_put_summary_head(struct wire_writer *w, bool response, uint64_t from, uint64_t to);

@@ -122,12 +122,12 @@ struct member {
 	struct mono challenged_at, responses_since;
 	uint32_t responses; /* packets, since responses_since */
 
-	/* The link to it. */
+	/* Neighbour status and the liveness connection. */
 	struct mono neighbour_since;
 	bool liveness_wanted, liveness_open;
 	struct mono liveness_ended_at; /* 0: open, or the member outlived it */
 
-	/* Votes against it. */
+	/* Observers' votes that this member is dead. */
 	struct vote votes[MESSAGE_VOTERS_MAX];
 	struct mono votes_listed_at; /* its last heartbeat, which listed all its own votes */
 	struct mono contested_until; /* keep voting against the dead member until then */

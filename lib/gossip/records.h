@@ -41,8 +41,8 @@ enum records_status {
 	RECORDS_STORED,		/* the replica changed */
 	RECORDS_KNOWN,		/* not newer than the stored record */
 	RECORDS_OWN_AHEAD,	/* this node lost state and must call records_restart() */
-	RECORDS_TOO_LONG = -1,	/* value or number */
-	RECORDS_FULL = -2,	/* one of the limits above */
+	RECORDS_TOO_LONG = -1,	/* the value, epoch or version is too large */
+	RECORDS_FULL = -2,	/* RECORDS_KEYS_MAX or RECORDS_ORIGINS_MAX was reached */
 	RECORDS_NO_MEMORY = -3, /* nothing changed; a repair will retry */
 };
 

@@ -12,10 +12,10 @@
 #include <string.h>
 #include <sys/socket.h>
 
-/* IFA_PROTO, which older headers of the kernel lack. */
+/* IFA_PROTO, which older kernel headers lack. */
 enum { ADDRESS_PROTOCOL = 11 };
 
-enum { MOST_ATTRIBUTES = 64 }; /* numbers above are none of ours */
+enum { MOST_ATTRIBUTES = 64 }; /* higher attribute types are ignored */
 
 static bool read_ip(const struct nlattr *attr, unsigned family, struct vipaddr_ip *ret)
 {
@@ -44,7 +44,7 @@ static size_t padded(size_t n)
 	return (n + 3) & ~(size_t)3;
 }
 
-/* Takes the next attribute off; NULL where there is no whole one left. */
+/* Consumes and returns the next netlink attribute, or NULL if no complete one is left. */
 static const struct nlattr *next_attr(struct span *rest)
 {
 	const struct nlattr *attr = (const void *)rest->p;
@@ -57,7 +57,7 @@ static const struct nlattr *next_attr(struct span *rest)
 	return attr;
 }
 
-/* The attributes by number; those behind a header of `header` bytes. False: the message is too short for that. */
+/* Indexes by type the attributes that follow `header` bytes. Fails if the message is too short. */
 static bool collect(
 	const struct nlmsghdr *message, size_t header, const struct nlattr *attrs[MOST_ATTRIBUTES])
 {
@@ -72,8 +72,6 @@ static bool collect(
 			attrs[mnl_attr_get_type(attr)] = attr;
 	return n >= header;
 }
-
-/* --- addresses --- */
 
 static uint32_t valid_sec(const struct nlattr *attr)
 {
@@ -97,7 +95,7 @@ bool news_address(const struct nlmsghdr *message, struct vipaddr_entry *ret)
 	memcpy(&head, mnl_nlmsg_get_payload(message), sizeof(head));
 	if (head.ifa_family != AF_INET && head.ifa_family != AF_INET6)
 		return false;
-	/* Of a point-to-point link IFA_ADDRESS is the other end. */
+	/* On a point-to-point link, IFA_ADDRESS is the remote end, so prefer IFA_LOCAL. */
 	if (!read_ip(attrs[IFA_LOCAL], head.ifa_family, &ret->ip) &&
 		!read_ip(attrs[IFA_ADDRESS], head.ifa_family, &ret->ip))
 		return false;
@@ -113,8 +111,6 @@ bool news_address(const struct nlmsghdr *message, struct vipaddr_entry *ret)
 	return true;
 }
 
-/* --- interfaces --- */
-
 bool news_link(const struct nlmsghdr *message, struct vipaddr_link *ret)
 {
 	const struct nlattr *attrs[MOST_ATTRIBUTES];
@@ -125,7 +121,7 @@ bool news_link(const struct nlmsghdr *message, struct vipaddr_link *ret)
 	if (!collect(message, sizeof(head), attrs))
 		return false;
 	memcpy(&head, mnl_nlmsg_get_payload(message), sizeof(head));
-	/* A bridge speaks of its ports in messages of the same type, and of another family. */
+	/* Skip bridge port messages, which have the same type but another family. */
 	if (head.ifi_family != AF_UNSPEC || head.ifi_index <= 0 || !attrs[IFLA_IFNAME])
 		return false;
 	n = mnl_attr_get_payload_len(attrs[IFLA_IFNAME]);
@@ -143,9 +139,7 @@ bool news_link(const struct nlmsghdr *message, struct vipaddr_link *ret)
 	return true;
 }
 
-/* --- routes --- */
-
-/* An IPv4 route may go through an IPv6 neighbour. */
+/* Reads RTA_VIA, the IPv6 next hop of an IPv4 route. */
 static bool read_via(const struct nlattr *attr, struct vipaddr_ip *ret)
 {
 	uint16_t family;
@@ -159,7 +153,7 @@ static bool read_via(const struct nlattr *attr, struct vipaddr_ip *ret)
 	return true;
 }
 
-/* One of several next hops: a header, then attributes of its own. */
+/* Reads one next hop of a multipath route: a header followed by attributes. */
 static void read_hop(struct span hop, unsigned family, struct news_route *ret)
 {
 	struct span rest =
@@ -224,8 +218,6 @@ bool news_route(const struct nlmsghdr *message, uint32_t ifindex, struct news_ro
 	*ret = route;
 	return true;
 }
-
-/* --- events --- */
 
 bool news_event(const struct nlmsghdr *message, size_t left, struct vipaddr_event *ret)
 {

@@ -1,5 +1,4 @@
-/* What the kernel says by netlink (rtnetlink(7)), one message at a time, as the structs of vipaddr.h. Pure; libmnl walks
- * the attributes. */
+/* Parses rtnetlink(7) messages into the structs of vipaddr.h. No I/O. */
 #ifndef VIPADDR_NEWS_H
 #define VIPADDR_NEWS_H
 
@@ -7,15 +6,19 @@
 
 #include <linux/netlink.h>
 
-/* Whether the message stands whole in the `left` bytes from its beginning. (mnl_nlmsg_ok takes a length above 2^31
- * for a negative one, and so for a short one.) */
+/*
+ * Returns whether the message fits into `left` bytes. mnl_nlmsg_ok() is not used, because it reads
+ * a length above 2^31 as negative and accepts it.
+ */
 static inline bool news_is_whole(const struct nlmsghdr *message, size_t left)
 {
 	return left >= sizeof(*message) && message->nlmsg_len >= sizeof(*message) &&
 	       message->nlmsg_len <= left;
 }
 
-/* A message of which `left` bytes are there, as an event. False: one that says nothing we ask for, or does not fit. */
+/*
+ * Converts a notification to an event. Returns false if it is irrelevant or exceeds `left` bytes.
+ */
 bool news_event(const struct nlmsghdr *message, size_t left, struct vipaddr_event *ret);
 
 bool news_address(const struct nlmsghdr *message, struct vipaddr_entry *ret);
@@ -24,12 +27,13 @@ bool news_link(const struct nlmsghdr *message, struct vipaddr_link *ret);
 struct news_route {
 	struct vipaddr_ip gateway, source;
 	bool has_gateway, has_source;
-	bool is_default; /* of the main table, to all addresses */
-	bool is_beyond_default; /* of the main table, IPv4, to a network above 0.0.0.0: behind all default routes */
+	bool is_default; /* a default route of the main table */
+	/* an IPv4 main-table route that a dump lists after all default routes */
+	bool is_beyond_default;
 	uint32_t ifindex, metric;
 };
 
-/* Of several next hops the first on interface `ifindex` (0: any). */
+/* Parses a route. Of several next hops, it takes the first on interface `ifindex` (0: any). */
 bool news_route(const struct nlmsghdr *message, uint32_t ifindex, struct news_route *ret);
 
 #endif

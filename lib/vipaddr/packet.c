@@ -30,8 +30,6 @@ static struct vipaddr_ip mapped(struct span v4)
 	return ip;
 }
 
-/* --- writing --- */
-
 static size_t put_arp(uint8_t ret[PACKET_ARP_BYTES], uint16_t operation,
 	const struct packet_claim *sender, const uint8_t *target_mac,
 	const struct vipaddr_ip *target)
@@ -82,7 +80,7 @@ static size_t put_nd(
 
 	wire_put_u8(&w, type);
 	wire_put_u8(&w, 0);
-	wire_put_u16(&w, 0); /* the kernel's checksum */
+	wire_put_u16(&w, 0); /* checksum, filled in by the kernel */
 	wire_put_u8(&w, type == ADVERTISEMENT ? FLAG_OVERRIDE : 0);
 	wire_put_u8(&w, 0);
 	wire_put_u16(&w, 0);
@@ -109,9 +107,7 @@ size_t packet_nd_question(uint8_t ret[PACKET_ND_BYTES], const struct vipaddr_ip 
 	return put_nd(ret, SOLICITATION, &c, SOURCE_LINK_ADDRESS);
 }
 
-/* --- reading --- */
-
-/* A station's own address: not a group's, not none. */
+/* Reads a MAC address. Rejects multicast and all-zero addresses. */
 static bool read_mac(struct span mac, uint8_t ret[VIPADDR_MAC_BYTES])
 {
 	if (mac.n != VIPADDR_MAC_BYTES || mac.p[0] & 1 ||
@@ -126,7 +122,7 @@ static bool is_host_v4(struct span ip)
 	return ip.n == 4 && ip.p[0] != 0 && ip.p[0] != 127 && ip.p[0] < 224;
 }
 
-/* Longer is fine: Ethernet pads. */
+/* Trailing bytes are allowed, because Ethernet pads short frames. */
 bool packet_read_arp(struct span bytes, struct packet_claim *ret)
 {
 	struct wire_reader r = wire_read(bytes);
@@ -144,7 +140,8 @@ bool packet_read_arp(struct span bytes, struct packet_claim *ret)
 		return false;
 	if (operation != PACKET_ARP_REPLY &&
 		(operation != PACKET_ARP_REQUEST || !span_eq(sender, target)))
-		return false; /* a question says nothing sure about who asks */
+		/* an ordinary request does not prove that its sender owns the address */
+		return false;
 	if (!read_mac(sender_mac, c.mac))
 		return false;
 	c.ip = mapped(sender);
@@ -153,7 +150,7 @@ bool packet_read_arp(struct span bytes, struct packet_claim *ret)
 	return true;
 }
 
-/* The target's link address among the options; every option must fit. */
+/* Finds the target link-layer address option. Fails if any option is malformed. */
 static bool read_options(struct wire_reader *r, uint8_t ret_mac[VIPADDR_MAC_BYTES])
 {
 	bool found = false;

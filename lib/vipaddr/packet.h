@@ -1,6 +1,8 @@
-/* The four packets by which neighbours speak of addresses: ARP requests and replies (RFC 826, RFC 5227), neighbour
- * solicitations and advertisements (RFC 4861 4.3, 4.4). ARP begins behind the Ethernet header, the others behind the
- * IPv6 header; their checksums are the kernel's. Pure. */
+/*
+ * Encodes and decodes ARP packets (RFC 826, RFC 5227) and IPv6 neighbour solicitations and
+ * advertisements (RFC 4861 4.3, 4.4), without their Ethernet or IPv6 header. The kernel handles the
+ * checksums. Every writer returns the packet's length.
+ */
 #ifndef VIPADDR_PACKET_H
 #define VIPADDR_PACKET_H
 
@@ -9,18 +11,16 @@
 
 enum {
 	PACKET_ARP_BYTES = 28,
-	PACKET_ND_BYTES = 32, /* one with its one option */
+	PACKET_ND_BYTES = 32, /* including one link-layer address option */
 	PACKET_ARP_REQUEST = 1,
 	PACKET_ARP_REPLY = 2,
 };
 
-/* Every writer returns the packet's length. */
-
-/* "ip is at mac", said to all, in the form of that operation. */
+/* Writes a gratuitous ARP packet, as a request or as a reply. */
 size_t packet_arp_announcement(uint8_t ret[PACKET_ARP_BYTES], uint16_t operation,
 	const struct vipaddr_ip *ip, const uint8_t mac[VIPADDR_MAC_BYTES]);
 
-/* "Who has ip? Tell source at mac"; a source of 0.0.0.0 claims nothing. */
+/* Writes an ARP request for `ip`. A source of 0.0.0.0 makes it a probe. */
 size_t packet_arp_question(uint8_t ret[PACKET_ARP_BYTES], const struct vipaddr_ip *ip,
 	const struct vipaddr_ip *source, const uint8_t mac[VIPADDR_MAC_BYTES]);
 
@@ -29,14 +29,14 @@ size_t packet_nd_announcement(uint8_t ret[PACKET_ND_BYTES], const struct vipaddr
 size_t packet_nd_question(uint8_t ret[PACKET_ND_BYTES], const struct vipaddr_ip *ip,
 	const uint8_t mac[VIPADDR_MAC_BYTES]);
 
-/* What somebody says about himself. */
+/* A host's statement that it has an IP address. */
 struct packet_claim {
 	struct vipaddr_ip ip;
 	uint8_t mac[VIPADDR_MAC_BYTES];
-	bool answer; /* to a question; not an announcement of his own accord */
+	bool answer; /* a solicited reply, not a gratuitous announcement */
 };
 
-/* False: not such a packet, or one that nobody could honestly send (a group's address as its own, a bad length). */
+/* Parse a packet. Return false for another type, a bad length or a multicast sender address. */
 bool packet_read_arp(struct span bytes, struct packet_claim *ret);
 bool packet_read_nd(struct span bytes, struct packet_claim *ret);
 

@@ -1,4 +1,4 @@
-/* Questions and orders to the kernel by netlink. It answers within the call that sends, so nothing is waited for. */
+/* Netlink requests for addresses, links and routes. The kernel responds at once, so none blocks. */
 #include "vipaddr/inside.h"
 #include "vipaddr/news.h"
 
@@ -11,15 +11,15 @@
 #include <sys/socket.h>
 
 enum {
-	ADDRESS_PROTOCOL = 11, /* IFA_PROTO, which older headers of the kernel lack */
+	ADDRESS_PROTOCOL = 11, /* IFA_PROTO, which older kernel headers lack */
 	REQUEST_BYTES = 512,
 	ROUTE_METRIC = 0xae00,
-	TRIES = 3,	    /* of a list that changed while it was read */
-	PIECES_MAX = 65536, /* of a list: far more than any has */
-	LEASE_MAX_SEC = 10, /* what lives longer is not one of ours */
+	TRIES = 3,	    /* attempts at a dump that a change interrupts */
+	PIECES_MAX = 65536, /* bound on the messages drained from one dump */
+	LEASE_MAX_SEC = 10, /* an address with a longer lifetime is not ours */
 };
 
-/* Of an answer that was given up half-way. */
+/* Returns whether the message belongs to an earlier, abandoned request. */
 static bool is_stale(const void *buf, ssize_t n, unsigned sequence)
 {
 	return n >= (ssize_t)sizeof(struct nlmsghdr) &&
@@ -95,7 +95,7 @@ static int add(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t ifindex,
 	int err;
 
 	((struct ifaddrmsg *)mnl_nlmsg_get_payload(request))->ifa_scope = scope;
-	/* No waiting whether somebody else has it: that it moves here is decided, and now. */
+	/* Skip duplicate address detection: the election has already decided the owner. */
 	mnl_attr_put_u32(request, IFA_FLAGS, IFA_F_NODAD | IFA_F_NOPREFIXROUTE);
 	mnl_attr_put(request, IFA_CACHEINFO, sizeof(lifetime), &lifetime);
 	mnl_attr_put_u8(request, ADDRESS_PROTOCOL, VIPADDR_PROTOCOL);
@@ -154,7 +154,7 @@ static int list_one(const struct nlmsghdr *message, void *arg)
 	return MNL_CB_OK;
 }
 
-/* While the kernel has more of a list to tell it begins no other. */
+/* Drains an unfinished dump, because the kernel starts no new one until then. */
 static void hear_out(struct mnl_socket *nl)
 {
 	_Alignas(struct nlmsghdr) uint8_t buf[VIPADDR_BUFFER];
@@ -191,7 +191,7 @@ static bool is_among(const struct vipaddr_ip *ip, const struct vipaddr_ip *ips, 
 	return false;
 }
 
-/* As vipaddr_add leaves one on a kernel that keeps no mark. */
+/* Recognizes an address from vipaddr_add() on a kernel without IFA_PROTO. */
 static bool looks_like_ours(const struct vipaddr_entry *e)
 {
 	return e->prefix == (vipaddr_ip_is_v4(&e->ip) ? 32 : 128) && e->valid_sec <= LEASE_MAX_SEC;
@@ -301,7 +301,7 @@ static int take_answer(const struct nlmsghdr *message, void *arg)
 	return MNL_CB_OK;
 }
 
-/* How this machine would send to that address; from interface `ifindex` if that is not 0. */
+/* Looks up the route to an address, through interface `ifindex` unless that is 0. */
 static int ask_route(
 	struct vipaddr *v, const struct vipaddr_ip *to, uint32_t ifindex, struct news_route *ret)
 {
@@ -352,8 +352,11 @@ struct best_route {
 	struct news_route route;
 };
 
-/* IPv4 routes come in the order of their prefixes, so that the first one of another network ends the search: a machine may
- * have a million of them. IPv6 routes come in no order that helps before a default one was found. */
+/*
+ * Selects the best default route from a dump. It stops early, because a machine may have a million
+ * routes. IPv4 routes are sorted by prefix, so any other network ends the search. For IPv6, the
+ * first other route after a default one does.
+ */
 static int take_default(const struct nlmsghdr *message, void *arg)
 {
 	struct best_route *best = arg;
@@ -383,7 +386,9 @@ static int find_default(bool v6, struct best_route *best)
 		return -errno;
 	head->rtm_family = v6 ? AF_INET6 : AF_INET;
 	head->rtm_table = RT_TABLE_MAIN;
-	/* Lists the one table alone; kernels that do not know it list all, which take_default sorts out. */
+	/*
+	 * Ask for the main table only. Older kernels dump all tables, and take_default() filters.
+	 */
 	mnl_socket_setsockopt(nl, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
 	err = mnl_socket_bind(nl, 0, MNL_SOCKET_AUTOPID) < 0
 		      ? -errno

@@ -20,9 +20,9 @@
 #include <unistd.h>
 
 enum {
-	MONITOR_BYTES = 1 << 20, /* news the kernel keeps for us while we are busy */
-	PACKETS_AT_ONCE = 64,	 /* that say nothing: then the caller's loop has its turn */
-	ND_HOPS = 255,		 /* who is not on the link cannot send it (RFC 4861 7.1) */
+	MONITOR_BYTES = 1 << 20, /* receive buffer for netlink notifications */
+	PACKETS_AT_ONCE = 64,	 /* irrelevant packets skipped before returning to the caller */
+	ND_HOPS = 255,		 /* this hop limit proves an on-link sender (RFC 4861 7.1) */
 };
 
 /* --- opening --- */
@@ -41,7 +41,7 @@ static struct mnl_socket *open_netlink(unsigned groups)
 	return nl;
 }
 
-/* Lets through replies, and requests whose sender asks for himself; a busy network has many others. */
+/* Attaches a filter that passes only ARP replies and gratuitous requests. */
 static bool filter_arp(int fd)
 {
 	struct sock_filter code[] = {
@@ -49,7 +49,7 @@ static bool filter_arp(int fd)
 		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, PACKET_ARP_REPLY, 5, 0),
 		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 14), /* the sender's address */
 		BPF_STMT(BPF_MISC | BPF_TAX, 0),
-		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 24), /* the target's */
+		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 24), /* the target's address */
 		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_X, 0, 1, 0),
 		BPF_STMT(BPF_RET | BPF_K, 0),
 		BPF_STMT(BPF_RET | BPF_K, PACKET_ARP_BYTES),
@@ -59,7 +59,7 @@ static bool filter_arp(int fd)
 	return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)) == 0;
 }
 
-/* Nothing arrives before the filter is there: the socket is of no protocol until it is bound. */
+/* Opens the ARP socket. It receives nothing until it is bound, so the filter is attached first. */
 static int open_arp(void)
 {
 	int fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -111,7 +111,7 @@ static bool enlarge_buffer(int fd)
 	       setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof(bytes)) == 0;
 }
 
-/* Returns what was refused; NULL if nothing. */
+/* Opens all sockets. Returns the name of the one that failed, or NULL. */
 static const char *open_all(struct vipaddr *v)
 {
 	v->request = open_netlink(0);
@@ -171,7 +171,7 @@ void vipaddr_close(struct vipaddr *v)
 	free(v);
 }
 
-/* --- speaking to neighbours --- */
+/* --- sending ARP and neighbour discovery packets --- */
 
 static bool is_own_mac(const struct vipaddr *v, const uint8_t mac[VIPADDR_MAC_BYTES])
 {
@@ -181,7 +181,7 @@ static bool is_own_mac(const struct vipaddr *v, const uint8_t mac[VIPADDR_MAC_BY
 	return false;
 }
 
-/* The oldest makes room. */
+/* Records one of our MAC addresses, replacing the oldest if the table is full. */
 static void remember_mac(struct vipaddr *v, const uint8_t mac[VIPADDR_MAC_BYTES])
 {
 	if (is_own_mac(v, mac))
@@ -243,7 +243,7 @@ int vipaddr_announce(
 	uint8_t packet[PACKET_ND_BYTES];
 
 	if (!link->ethernet)
-		return 0; /* a link without neighbours that could ask */
+		return 0; /* only Ethernet has neighbour caches to update */
 	remember_mac(v, link->mac);
 	if (vipaddr_ip_is_v4(ip))
 		return announce_arp(v, ip, link);
@@ -289,7 +289,7 @@ int vipaddr_probe(struct vipaddr *v, const struct vipaddr_ip *ip, const struct v
 	return ask(v, ip, link, true);
 }
 
-/* --- hearing --- */
+/* --- receiving events --- */
 
 int vipaddr_fd(const struct vipaddr *v)
 {
@@ -330,7 +330,7 @@ static bool hear_arp(struct vipaddr *v, struct vipaddr_event *ret)
 	return false;
 }
 
-/* False: it came from beyond the link, or the kernel does not say where. */
+/* Returns whether the packet came from an on-link sender, and sets its interface. */
 static bool came_over_link(struct msghdr *message, uint32_t *ret_ifindex)
 {
 	bool hops_right = false, known = false;
@@ -379,7 +379,7 @@ static bool hear_nd(struct vipaddr *v, struct vipaddr_event *ret)
 	return false;
 }
 
-/* The next message of what was received that says something. */
+/* Returns the next relevant event among the buffered netlink messages. */
 static bool next_news(struct vipaddr *v, struct vipaddr_event *ret)
 {
 	while (v->news_at < v->news_bytes) {
@@ -421,7 +421,7 @@ bool vipaddr_event(struct vipaddr *v, struct vipaddr_event *ret)
 {
 	if (hear_kernel(v, ret))
 		return true;
-	/* In turn: a flood of the one must not drown the other. */
+	/* Alternate between ARP and IPv6, so that a flood of one cannot starve the other. */
 	v->arp_was_first = !v->arp_was_first;
 	return v->arp_was_first ? hear_arp(v, ret) || hear_nd(v, ret)
 				: hear_nd(v, ret) || hear_arp(v, ret);

@@ -1,17 +1,19 @@
-/* Addresses that come and go with their owner, on the interfaces of this machine (Linux): netlink puts them there and
- * tells when somebody takes one away; raw sockets tell the neighbours whose they are (gratuitous ARP, RFC 5227;
- * unsolicited neighbour advertisements, RFC 4861) and ask a gateway whether it is there.
+/*
+ * Manages VIPs on Linux interfaces. Netlink adds, removes and monitors addresses. Raw sockets
+ * announce them (gratuitous ARP, RFC 5227; unsolicited neighbour advertisements, RFC 4861) and
+ * probe the gateway.
  *
- * An address is added as /32 or /128 with a lifetime: unless it is added again before that ends, the kernel itself
- * removes it, so a killed or stopped process lets go of it. The kernel does not choose it as the source of a connection:
- * an IPv4 address has host scope, and an IPv6 address is deprecated.
+ * An address is added as /32 or /128 with a lifetime. The kernel removes it unless it is renewed,
+ * so a killed or stopped process loses its VIPs. It is never chosen as a source address: an IPv4
+ * address has host scope, and an IPv6 address is deprecated.
  *
- * vipaddr_open wants CAP_NET_ADMIN and CAP_NET_RAW, adding and deleting CAP_NET_ADMIN. Nothing here waits: netlink
- * answers within the call. The caller owns loop and timers, and drains events whenever vipaddr_fd is readable:
+ * vipaddr_open() needs CAP_NET_ADMIN and CAP_NET_RAW; adding and deleting need CAP_NET_ADMIN.
+ * Nothing blocks. The caller drains the events whenever vipaddr_fd() is readable:
  *
- *	while (vipaddr_event(v, &e)) …
+ *         while (vipaddr_event(v, &e)) …
  *
- * One thread. Calls that return int give 0 or a negative errno value. */
+ * Not thread-safe. Functions that return int give 0 or a negative errno.
+ */
 #ifndef VIPADDR_VIPADDR_H
 #define VIPADDR_VIPADDR_H
 
@@ -21,10 +23,9 @@
 
 enum {
 	VIPADDR_MAC_BYTES = 6,
-	VIPADDR_NAME_SIZE = 16, /* of an interface's name and its NUL (IFNAMSIZ) */
-	VIPADDR_PROTOCOL =
-		0xae, /* how the kernel marks addresses of ours (IFA_PROTO, Linux 5.18) */
-	VIPADDR_LIST_MAX = 1024, /* addresses of one machine that are looked at */
+	VIPADDR_NAME_SIZE = 16,	 /* interface name and its NUL (IFNAMSIZ) */
+	VIPADDR_PROTOCOL = 0xae, /* marks our addresses (IFA_PROTO, Linux 5.18) */
+	VIPADDR_LIST_MAX = 1024, /* limit on the local addresses examined */
 };
 
 /* Network order; IPv4 as ::ffff:a.b.c.d. */
@@ -45,8 +46,8 @@ static inline bool vipaddr_ip_eq(const struct vipaddr_ip *a, const struct vipadd
 struct vipaddr_link {
 	uint32_t ifindex;
 	char name[VIPADDR_NAME_SIZE];
-	bool up;       /* set up, and its cable carries */
-	bool ethernet; /* has a hardware address of 6 bytes: announcements and questions work */
+	bool up;       /* administratively up, with carrier */
+	bool ethernet; /* has a MAC address, so announcements and probes work */
 	uint8_t mac[VIPADDR_MAC_BYTES];
 };
 
@@ -54,28 +55,28 @@ struct vipaddr_link {
 struct vipaddr_entry {
 	struct vipaddr_ip ip;
 	uint32_t ifindex;
-	uint8_t prefix;	    /* bits: up to 32 of IPv4, 128 of IPv6 */
-	bool ours;	    /* added by this library, of this run or an earlier one */
-	uint32_t valid_sec; /* UINT32_MAX: for ever */
-	bool failed; /* IPv6: another host had it when it came (RFC 4862 5.4), so this one serves nobody */
+	uint8_t prefix;	    /* prefix length in bits */
+	bool ours;	    /* added by this library, possibly in an earlier run */
+	uint32_t valid_sec; /* remaining lifetime; UINT32_MAX: forever */
+	bool failed;	    /* IPv6 duplicate address detection failed (RFC 4862 5.4) */
 };
 
 struct vipaddr;
 
-/* Opens all sockets. NULL: *ret_what names what the system refused, and errno why. */
+/* Opens all sockets. On failure, returns NULL, sets errno, and names the socket in *ret_what. */
 struct vipaddr *vipaddr_open(const char **ret_what);
-void vipaddr_close(
-	struct vipaddr *v); /* NULL is allowed; addresses stay until their lifetimes end */
+void vipaddr_close(struct vipaddr *v); /* NULL is allowed; addresses stay until they expire */
 
 /* --- interfaces --- */
 
 int vipaddr_link_by_name(
-	struct vipaddr *v, const char *name, struct vipaddr_link *ret); /* -ENODEV: no such */
+	/* -ENODEV: no such interface */
+	struct vipaddr *v, const char *name, struct vipaddr_link *ret);
 int vipaddr_link_by_index(struct vipaddr *v, uint32_t ifindex, struct vipaddr_link *ret);
 
 /* --- addresses --- */
 
-/* Adds the address, or renews it: from now on it is there for `valid_sec` seconds (1 or more). */
+/* Adds or renews the address, with a lifetime of `valid_sec` seconds (at least 1). */
 int vipaddr_add(
 	struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t ifindex, uint32_t valid_sec);
 
@@ -98,17 +99,20 @@ int vipaddr_set_route(struct vipaddr *v, const struct vipaddr_route *route, bool
 /* Clears all bits after the prefix. */
 struct vipaddr_ip vipaddr_network(const struct vipaddr_ip *ip, uint8_t prefix);
 
-/* Success too where it was not there. */
+/* Deletes the address. Succeeds if it is not there. */
 int vipaddr_delete(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t ifindex);
 
-/* The same of one that others have put there, with whatever prefix. */
+/* Deletes an address with any prefix length, such as one that another program added. */
 int vipaddr_delete_entry(struct vipaddr *v, const struct vipaddr_entry *e);
 
-/* The addresses of the machine, at most `max`. Returns how many, or a negative errno value. */
+/* Lists up to `max` local addresses. Returns their number, or a negative errno. */
 int vipaddr_list(struct vipaddr *v, struct vipaddr_entry *entries, size_t max);
 
-/* Deletes what a former run left: every address with our mark, and, for kernels that keep no mark, those of `ips` that
- * stand somewhere as /32 or /128 and have at most ten seconds to live. Those of `keep` stay. Returns how many were deleted. */
+/*
+ * Deletes the addresses left by an earlier run, except those in `keep`, and returns their number.
+ * These are all addresses with our mark and, for kernels without IFA_PROTO, any of `ips` that is a
+ * /32 or /128 with at most ten seconds to live.
+ */
 int vipaddr_sweep(struct vipaddr *v, const struct vipaddr_ip *ips, size_t n_ips,
 	const struct vipaddr_ip *keep, size_t n_keep);
 
@@ -118,34 +122,38 @@ int vipaddr_reset_connections(const struct vipaddr_ip *ip, int max);
 
 /* --- neighbours --- */
 
-/* Tells everybody on the link that the address is here: gratuitous ARP as request and as reply, or an unsolicited
- * neighbour advertisement with the override flag. -ENETDOWN while the link is down, which later times mend. */
+/*
+ * Announces the address on the link: gratuitous ARP as request and as reply, or an unsolicited
+ * neighbour advertisement with the override flag. Returns -ENETDOWN while the link is down.
+ */
 int vipaddr_announce(
 	struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link);
 
-/* Asks who has that address (ARP request, neighbour solicitation). The answer is an event VIPADDR_HEARD. */
+/* Sends an ARP request or neighbour solicitation. A reply arrives as VIPADDR_HEARD. */
 int vipaddr_ask(struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link);
 
 /* Like vipaddr_ask(), but without a sender address (an RFC 5227 probe). It works from any subnet,
  * and for an address that this machine has too. */
 int vipaddr_probe(struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link);
 
-/* The interface on whose link that address is, by this machine's routes. -ENOENT: none is, or any (link-local). */
+/* Finds the interface on which `ip` is on-link. Returns -ENOENT for none, or a link-local `ip`. */
 int vipaddr_neighbour(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t *ret_ifindex);
 
-/* The next hop of the default route of that family (best metric first), on interface `ifindex` if that is not 0, and
- * its interface. -ENOENT: there is none, or it has no next hop. */
+/*
+ * Finds the gateway and interface of the default route with the best metric, on interface `ifindex`
+ * unless that is 0. Returns -ENOENT if no default route has a gateway.
+ */
 int vipaddr_gateway(bool v6, uint32_t ifindex, struct vipaddr_ip *ret_ip, uint32_t *ret_ifindex);
 
 /* --- events --- */
 
 enum vipaddr_event_kind {
-	VIPADDR_ADDED,	   /* entry: an address came or was renewed, by us or somebody else */
-	VIPADDR_REMOVED,   /* entry: an address went: taken away, or its lifetime ended */
-	VIPADDR_LINK,	   /* link: an interface came or changed */
-	VIPADDR_LINK_GONE, /* link: an interface is no more */
-	VIPADDR_HEARD, /* ip, ifindex, mac, to_us: a neighbour says that it has this address; never this machine */
-	VIPADDR_MISSED, /* the kernel dropped news: look at links and addresses again */
+	VIPADDR_ADDED,	   /* entry: any process added or renewed an address */
+	VIPADDR_REMOVED,   /* entry: an address was deleted or expired */
+	VIPADDR_LINK,	   /* link: an interface appeared or changed */
+	VIPADDR_LINK_GONE, /* link: an interface was removed */
+	VIPADDR_HEARD,	   /* ip, ifindex, mac, to_us: another host claims this address */
+	VIPADDR_MISSED,	   /* notifications were lost: reread links and addresses */
 };
 
 struct vipaddr_event {
@@ -155,11 +163,10 @@ struct vipaddr_event {
 	struct vipaddr_ip ip;
 	uint32_t ifindex;
 	uint8_t mac[VIPADDR_MAC_BYTES];
-	bool to_us; /* an answer sent to this machine, not an announcement to all */
+	bool to_us; /* a reply to this machine, not a broadcast announcement */
 };
 
-int vipaddr_fd(
-	const struct vipaddr *v); /* readable while events wait; for a level-triggered loop */
+int vipaddr_fd(const struct vipaddr *v); /* readable while events are pending (level-triggered) */
 bool vipaddr_event(struct vipaddr *v, struct vipaddr_event *ret);
 
 #endif

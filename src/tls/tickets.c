@@ -11,7 +11,7 @@ static void derive(struct ticket_key *key, const uint8_t *secret, uint64_t perio
 {
 	uint8_t seed[crypto_kdf_BYTES_MAX];
 
-	/* one subkey of 64 bytes would do for cipher and MAC; the name must tell nothing of them */
+	/* The public key name is derived separately, so that it reveals nothing about the keys. */
 	crypto_kdf_derive_from_key(key->name, sizeof(key->name), period, "tkt-name", secret);
 	crypto_kdf_derive_from_key(seed, sizeof(seed), period, "tkt-keys", secret);
 	memcpy(key->cipher, seed, sizeof(key->cipher));

@@ -5,7 +5,7 @@
 
 enum { PORT_DIGITS = 5, PORT_MAX = 65535 };
 
-/* Where the host ends: behind the bracket, or at the first colon. */
+/* Returns the length of the host: through the closing bracket, or up to the first colon. */
 static size_t host_length(struct span text)
 {
 	char end = text.n > 0 && text.p[0] == '[' ? ']' : ':';
@@ -16,7 +16,7 @@ static size_t host_length(struct span text)
 	return (size_t)(at - text.p) + (end == ']' ? 1 : 0);
 }
 
-/* As far as a proxy must know: nothing in it can end the host early. */
+/* Tests loosely for a bracketed IPv6 address. It is enough that no byte can end the host early. */
 static bool is_literal(struct span host)
 {
 	bool has_colon = false;

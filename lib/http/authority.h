@@ -1,6 +1,8 @@
-/* The authority of a request: HOST, HOST:PORT or [IPV6]:PORT, as a Host field or an absolute target
- * carries it (RFC 3986 3.2, RFC 9110 7.2). Stricter than the grammar: a host is letters, digits, '-',
- * '_' and '.', or an IPv6 address in brackets; there is no user information. Pure; any thread. */
+/*
+ * Parses a request's authority: HOST, HOST:PORT or [IPV6]:PORT (RFC 3986 3.2, RFC 9110 7.2). This
+ * is stricter than the grammar: a host name has only letters, digits, '-', '_' and '.', and user
+ * information is refused. Pure; any thread.
+ */
 #ifndef HTTP_AUTHORITY_H
 #define HTTP_AUTHORITY_H
 
@@ -9,10 +11,10 @@
 struct http_authority {
 	struct span host; /* as sent; brackets included */
 	uint16_t port;	  /* 0: none given */
-	bool is_normal;	  /* the host is a name as hostname_normalize() would write it */
+	bool is_normal;	  /* hostname_normalize() would leave the host unchanged */
 };
 
-/* False: it is none. */
+/* Parses an authority. Returns false if it is invalid. */
 bool http_authority_parse(struct span text, struct http_authority *ret);
 
 /* Compares two authorities without regard to case. `default_port` equals no port (RFC 9110 4.2.3). */

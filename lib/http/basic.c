@@ -17,7 +17,7 @@ static uint8_t value_of(uint8_t c)
 	return c == '/' ? 63 : NOT_BASE64;
 }
 
-/* RFC 4648 4, with its padding or without. The number of bytes, or -1. */
+/* Decodes base64 with optional padding (RFC 4648 4). Returns the number of bytes, or -1. */
 static int decode(struct span text, uint8_t *out, size_t max)
 {
 	uint32_t bits = 0;
@@ -46,7 +46,7 @@ static int decode(struct span text, uint8_t *out, size_t max)
 	return bits == 0 ? (int)n : -1;
 }
 
-/* What follows the scheme and the blanks behind it; false: another scheme. */
+/* Consumes "Basic" and the whitespace after it. Returns false for another scheme. */
 static bool take_scheme(struct span *value)
 {
 	static const struct span basic = {(const uint8_t *)"basic", 5};

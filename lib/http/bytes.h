@@ -1,14 +1,13 @@
-/* What HTTP calls a token, text, a digit (RFC 9110 5.5 and 5.6): the byte classes that every parser
- * of this folder shares, and the comparison of its case-insensitive words. Pure; any thread. */
+/* Byte classes and case-insensitive comparison for the HTTP parsers (RFC 9110 5.5 and 5.6). */
 #ifndef HTTP_BYTES_H
 #define HTTP_BYTES_H
 
 #include "base/span.h"
 
 enum {
-	HTTP_BYTE_TOKEN = 1,  /* of a field's name, a method, a list's word */
-	HTTP_BYTE_TEXT = 2,   /* of a field's value: visible, above ASCII too, space and tab */
-	HTTP_BYTE_TARGET = 4, /* of a request's target: visible ASCII but '#' */
+	HTTP_BYTE_TOKEN = 1,  /* allowed in header names, methods and list elements */
+	HTTP_BYTE_TEXT = 2,   /* allowed in header values: visible, non-ASCII, space, tab */
+	HTTP_BYTE_TARGET = 4, /* allowed in a request target: visible ASCII except '#' */
 	HTTP_BYTE_DIGIT = 8,
 	HTTP_BYTE_HEX = 16,
 	HTTP_BYTE_HIGH = 32, /* above ASCII */
@@ -21,7 +20,7 @@ static inline bool http_is_byte(uint8_t c, uint8_t classes)
 	return (http_byte_classes[c] & classes) != 0;
 }
 
-/* Whether all bytes are of one of the classes; so is nothing at all. */
+/* Returns whether every byte is in one of the classes. True for an empty span. */
 static inline bool http_is_all(struct span s, uint8_t classes)
 {
 	for (size_t i = 0; i < s.n; i++)
@@ -46,7 +45,7 @@ static inline uint8_t http_lower(uint8_t c)
 	return c >= 'A' && c <= 'Z' ? (uint8_t)(c | 0x20) : c;
 }
 
-/* ASCII's case does not count. */
+/* Compares without regard to ASCII case. */
 static inline bool http_same(struct span a, struct span b)
 {
 	if (a.n != b.n)
@@ -62,7 +61,7 @@ static inline bool http_is(struct span a, const char *word)
 	return http_same(a, span_str(word));
 }
 
-/* Without the spaces and tabs at both ends. */
+/* Strips spaces and tabs from both ends. */
 static inline struct span http_trim(struct span s)
 {
 	while (s.n > 0 && http_is_blank(s.p[0])) {
@@ -74,11 +73,13 @@ static inline struct span http_trim(struct span s)
 	return s;
 }
 
-/* Takes the next element of a comma-separated list off its front; false: there is none. Empty elements
- * are skipped (RFC 9110 5.6.1); a comma in a quoted string separates too, which words do not have. */
+/*
+ * Consumes the next element of a comma-separated list, or returns false. Empty elements are skipped
+ * (RFC 9110 5.6.1). Quoting is not supported, so use it only for lists of tokens.
+ */
 bool http_next_word(struct span *list, struct span *ret_word);
 
-/* The value of 1 … 19 digits and nothing else, at most INT64_MAX. */
+/* Parses 1 to 19 decimal digits, with a value of at most INT64_MAX. */
 bool http_number(struct span s, uint64_t *ret);
 
 #endif

@@ -5,7 +5,7 @@
 
 enum state { AT_SIZE, IN_DATA, AT_DATA_END, AT_TRAILER, AT_END, BAD };
 
-enum { SIZE_DIGITS = 15 }; /* of hex: no chunk comes near, and no sum overflows */
+enum { SIZE_DIGITS = 15 }; /* hex digits; few enough that no sum of sizes overflows */
 
 static enum http_chunked_status bad(struct http_chunked *c, const char *why)
 {
@@ -19,7 +19,7 @@ static void take(struct span *in, size_t n)
 	*in = span_of(in->p + n, in->n - n);
 }
 
-/* The next whole line without its CRLF. MORE: there is none yet; DATA: *ret_line is it. */
+/* Consumes a line and strips its CRLF. Returns DATA with the line, or MORE if it is incomplete. */
 static enum http_chunked_status next_line(
 	struct http_chunked *c, struct span *in, size_t max, struct span *ret_line)
 {

@@ -4,7 +4,7 @@
 
 enum { WHOLE = 1000, NO_WEIGHT = -1 };
 
-/* "1", "0.5", "0.125": thousandths; NO_WEIGHT: it is none (RFC 9110 12.4.2). */
+/* Parses a q-value such as "0.5" into thousandths, or returns NO_WEIGHT (RFC 9110 12.4.2). */
 static int weight_of(struct span s)
 {
 	int weight, place = 100;
@@ -22,7 +22,7 @@ static int weight_of(struct span s)
 	return weight <= WHOLE ? weight : NO_WEIGHT;
 }
 
-/* What stands behind the coding: nothing, or ";q=WEIGHT". */
+/* Returns the weight from the text after a coding's name, which is empty or ";q=WEIGHT". */
 static int weight_behind(struct span rest)
 {
 	rest = http_trim(rest);

@@ -1,15 +1,16 @@
-/* Which content codings a client takes (RFC 9110 12.5.3), of those that matter here: gzip, and none. Pure; any thread.
+/*
+ * Parses Accept-Encoding (RFC 9110 12.5.3) for gzip and identity. Pure; any thread.
  *
- *	struct http_coding c = http_coding_begin();
- *	for each Accept-Encoding field: http_coding_read(&c, value);
- *	if (http_coding_wants_gzip(&c)) …
+ *         struct http_coding c = http_coding_begin();
+ *         for each Accept-Encoding header: http_coding_read(&c, value);
+ *         if (http_coding_wants_gzip(&c)) …
  */
 #ifndef HTTP_CODING_H
 #define HTTP_CODING_H
 
 #include "base/span.h"
 
-/* Weights in thousandths; -1: not named. */
+/* The client's q-values in thousandths, or -1 for a coding that it did not list. */
 struct http_coding {
 	int gzip, identity, any;
 };
@@ -21,7 +22,7 @@ static inline struct http_coding http_coding_begin(void)
 
 void http_coding_read(struct http_coding *c, struct span value);
 
-/* It takes gzip, and likes it as much as no coding at all. */
+/* Returns whether the client accepts gzip with at least the weight of identity. */
 bool http_coding_wants_gzip(const struct http_coding *c);
 
 #endif

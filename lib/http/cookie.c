@@ -24,7 +24,7 @@ bool http_next_cookie(struct span *list, struct span *ret_name, struct span *ret
 		size_t n = pair.n;
 		struct span name = take_until(&pair, '=');
 
-		if (name.n == n) /* no '=' */
+		if (name.n == n) /* skip a pair without '=' */
 			continue;
 		name = http_trim(name);
 		if (name.n == 0 || !http_is_all(name, HTTP_BYTE_TOKEN))

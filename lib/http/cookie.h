@@ -1,12 +1,13 @@
-/* The cookies of a request (RFC 6265 4.2.1). Lenient as servers are: what is no pair of name and value is passed over.
- * Pure; any thread. */
+/* Parses Cookie headers (RFC 6265 4.2.1). Malformed pairs are skipped, as servers do. */
 #ifndef HTTP_COOKIE_H
 #define HTTP_COOKIE_H
 
 #include "base/span.h"
 
-/* Takes the next pair off the front of a Cookie field's value; false: there is none. Blanks around both are not theirs;
- * quotes around a value are. */
+/*
+ * Consumes the next cookie of a header value, or returns false. The name and value are trimmed, but
+ * quotes around the value are kept.
+ */
 bool http_next_cookie(struct span *list, struct span *ret_name, struct span *ret_value);
 
 #endif

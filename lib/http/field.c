@@ -4,9 +4,9 @@
 
 enum { NAME_MAX_LEN = 25 };
 
-/* By length: with that most names are told apart. */
+/* The known header names, indexed by length, so that a lookup compares at most four. */
 static const struct known {
-	const char *name; /* NULL: none */
+	const char *name; /* NULL in unused entries */
 	enum http_field_id id;
 } known[NAME_MAX_LEN + 1][4] = {
 	[2] = {{"te", HTTP_TE}},
@@ -71,7 +71,10 @@ bool http_field_is_of_connection(enum http_field_id id)
 	       id == HTTP_TRANSFER_ENCODING || id == HTTP_UPGRADE;
 }
 
-/* PHP turns '-' and '.' into '_', and lighttpd every byte that is no letter or digit. */
+/*
+ * Folds a header name's byte as CGI servers do. PHP turns '-' and '.' into '_', and lighttpd does
+ * so with every byte that is not a letter or digit.
+ */
 static uint8_t plain(uint8_t c)
 {
 	uint8_t lower = http_lower(c);

@@ -1,12 +1,11 @@
-/* Header fields that a proxy acts on, known by a number once and compared as such afterwards.
- * Pure; any thread. */
+/* Numeric IDs for the headers that the proxy acts on, so that each name is compared only once. */
 #ifndef HTTP_FIELD_H
 #define HTTP_FIELD_H
 
 #include "base/span.h"
 
 enum http_field_id {
-	HTTP_OTHER, /* passed on as it is */
+	HTTP_OTHER, /* forwarded unchanged */
 	HTTP_ACCEPT_ENCODING,
 	HTTP_AUTHORIZATION,
 	HTTP_CONNECTION,
@@ -38,7 +37,7 @@ enum http_field_id {
 
 enum http_field_id http_field_id(struct span name);
 
-/* One that belongs to a single connection of HTTP/1, and has no place in HTTP/2 (RFC 9113 8.2.2). */
+/* Tests for a connection-specific header, which HTTP/2 forbids (RFC 9113 8.2.2). */
 bool http_field_is_of_connection(enum http_field_id id);
 
 /* Tests for a known name with other punctuation in place of a '-', such as X_Real.IP. CGI servers

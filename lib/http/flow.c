@@ -75,7 +75,7 @@ static void put_trailer(struct http_flow *f, struct wire_writer *w, struct span 
 		f->trailers += line.n + 2;
 }
 
-/* As much data of `in` as there is room for. */
+/* Returns how many of n data bytes fit into the output, allowing for chunk framing. */
 static size_t fitting(const struct http_flow *f, size_t n, const struct wire_writer *w)
 {
 	size_t overhead = f->chunks ? HTTP_FLOW_OVERHEAD : 0;
@@ -96,11 +96,11 @@ static void move_plain(struct http_flow *f, struct span *in, struct wire_writer 
 		put_data(f, w, span_of(in->p, n));
 	*in = span_of(in->p + n, in->n - n);
 	http_flow_passed(f, n);
-	if (f->done && f->chunks) /* its room is a part of the overhead */
+	if (f->done && f->chunks) /* HTTP_FLOW_OVERHEAD left room for the last chunk */
 		put_end(f, w);
 }
 
-/* One step; false: no more is possible now. */
+/* Forwards one piece of a chunked body. Returns false if no further progress is possible. */
 static bool move_chunk(struct http_flow *f, struct span *in, struct wire_writer *w)
 {
 	struct span part, run;
@@ -113,7 +113,7 @@ static bool move_chunk(struct http_flow *f, struct span *in, struct wire_writer 
 	f->_in.padded = f->padded;
 	switch (http_chunked_next(&f->_in, &part, &run)) {
 	case HTTP_CHUNKED_DATA:
-		/* A chunk's size and data came as one: more data than fits stays for the next step. */
+		/* Put back any data that does not fit into the output. */
 		if (run.n > fitting(f, run.n, w)) {
 			size_t fits = fitting(f, run.n, w);
 

@@ -1,11 +1,11 @@
-/* A body on its way from one message to another: taken out of the framing it came in, put into the one
- * it goes on in (RFC 9112 6 and 7). Chunks are made anew and extensions dropped, so that what goes on is
- * framed by us alone. Trailers go along where both sides are chunked; where only the first is, they can be set apart
-for whoever carries the message on (HTTP/2). Pure, no allocation; any thread.
+/*
+ * Forwards a message body and converts its framing (RFC 9112 6 and 7). Chunks are re-encoded
+ * without extensions, so that the receiver sees only our framing. Trailers are forwarded if both
+ * sides are chunked, or can be collected separately for HTTP/2. Pure, no allocation.
  *
- *	http_flow_begin(&f, body, chunked);
- *	n = http_flow_move(&f, &in, out, room);	// takes from the front of `in`, writes n bytes to `out`
- *	if (f.error) …; if (f.done) the message ends before what is left of `in`;
+ *         http_flow_begin(&f, body, chunked);
+ *         n = http_flow_move(&f, &in, out, room); // consumes from `in`, writes n bytes to `out`
+ *         if (f.error) …; if (f.done) the rest of `in` belongs to the next message;
  */
 #ifndef HTTP_FLOW_H
 #define HTTP_FLOW_H
@@ -14,42 +14,50 @@ for whoever carries the message on (HTTP/2). Pure, no allocation; any thread.
 #include "http/chunked.h"
 
 enum {
-	HTTP_FLOW_OVERHEAD = 32, /* room beyond the data that one run of it may take */
+	HTTP_FLOW_OVERHEAD = 32, /* most framing bytes added to one run of data */
 	HTTP_FLOW_ROOM =
-		HTTP_TRAILER_LINE_MAX + HTTP_FLOW_OVERHEAD, /* and that anything fits into */
+		/* output space that guarantees progress */
+	HTTP_TRAILER_LINE_MAX + HTTP_FLOW_OVERHEAD,
 };
 
 struct http_flow {
-	enum http_body_kind kind; /* as it comes */
-	bool chunks;		  /* as it goes */
-	bool apart;		  /* not chunks: trailers are wanted, behind the data */
-	bool padded;		  /* as it comes: http_chunked.padded */
-	bool done;		  /* all of it was moved, its end included */
-	/* Whether the trailer of this name goes on; NULL: each does that may. */
+	enum http_body_kind kind; /* framing of the input */
+	bool chunks;		  /* the output is chunked */
+	bool apart;		  /* unchunked output: append the trailers to the data */
+	bool padded;		  /* parse input chunks leniently; see http_chunked.padded */
+	bool done;		  /* the whole body and its terminator were written */
+	/* Returns whether to forward this trailer. NULL forwards all permitted trailers. */
 	bool (*keeps)(struct http_flow *f, struct span name);
-	uint64_t left; /* HTTP_BODY_LENGTH: still to come */
-	size_t trailers; /* apart: so many bytes at the end of what was moved last are lines of them */
-	const char *error; /* HTTP_BODY_CHUNKED: what is wrong, a static text */
+	uint64_t left;	   /* bytes still expected, for HTTP_BODY_LENGTH */
+	size_t trailers;   /* with `apart`: trailer bytes at the end of the last output */
+	const char *error; /* why a chunked input is invalid, as a static string */
 	struct http_chunked _in;
 	bool _ended; /* the last chunk was written */
 };
 
 void http_flow_begin(struct http_flow *f, struct http_body body, bool chunks);
 
-/* Stops where `in` or the room runs out, or at the end. */
+/* Converts until the input, the output space or the body ends. Returns the bytes written. */
 size_t http_flow_move(struct http_flow *f, struct span *in, uint8_t *out, size_t room);
 
-/* Data that could be moved by reading it straight to where it goes, at most `max`; 0: it must pass
- * through http_flow_move. http_flow_passed says how much was. */
+/*
+ * Returns how many bytes, up to `max`, can bypass http_flow_move() because they need no conversion.
+ * Report the bytes forwarded that way to http_flow_passed().
+ */
 uint64_t http_flow_direct(const struct http_flow *f, uint64_t max);
 void http_flow_passed(struct http_flow *f, uint64_t n);
 
-/* The sender has closed, or said by other means that this is the end. Writes it to `out`, `trailers` with it where it goes
- * on in chunks, and returns its length, at most HTTP_FLOW_OVERHEAD bytes beyond them; f->done stays false where the body was
- * not whole. Trailers are whole lines that http_flow_is_trailer takes. */
+/*
+ * Ends a close-delimited body. Writes the last chunk and `trailers` if the output is chunked, and
+ * returns the length: at most HTTP_FLOW_OVERHEAD + trailers.n. f->done stays false if the body was
+ * truncated. `trailers` are whole lines that pass http_flow_is_trailer().
+ */
 size_t http_flow_close(struct http_flow *f, struct span trailers, uint8_t *out);
 
-/* What routes, frames or authenticates a message has no business behind it (RFC 9110 6.5.1). */
+/*
+ * Returns whether a header may be a trailer: not one for routing, framing or authentication (RFC
+ * 9110 6.5.1).
+ */
 bool http_flow_is_trailer(struct span name);
 
 #endif

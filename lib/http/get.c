@@ -11,7 +11,7 @@ static size_t length_of(const struct http_get *get)
 	       get->host.n + get->agent.n;
 }
 
-/* Visible ASCII without what would end the target. Percent-encoding is the writer's business. */
+/* Accepts visible ASCII except '#'. The caller must percent-encode other bytes. */
 static bool is_path(struct span s)
 {
 	if (s.n == 0 || s.p[0] != '/')

@@ -66,7 +66,7 @@ static bool is_target(struct span target)
 	       http_is_utf8(query ? span_of(target.p, (size_t)(query - target.p)) : target);
 }
 
-/* RFC 9112 3: method, one space, target, one space, version. */
+/* Parses method, target and version, which single spaces separate (RFC 9112 3). */
 static enum http_head_status take_request_line(
 	struct http_head *h, struct span bytes, struct span line)
 {
@@ -91,7 +91,7 @@ static enum http_head_status take_request_line(
 	return take_version(h, span_of(last + 1, (size_t)(span_end(line) - last - 1)));
 }
 
-/* RFC 9112 4. The reason may be missing, and any run of blanks separates the parts. */
+/* Parses a status line (RFC 9112 4). Allows a missing reason phrase and extra whitespace. */
 static enum http_head_status take_status_line(
 	struct http_head *h, struct span bytes, struct span line)
 {
@@ -118,7 +118,7 @@ static enum http_head_status take_status_line(
 	return HTTP_HEAD_MORE;
 }
 
-/* --- fields --- */
+/* --- headers --- */
 
 const char *http_field_line(struct span line, struct span *ret_name, struct span *ret_value)
 {
@@ -210,8 +210,10 @@ static enum http_head_status take_field(struct http_head *h, struct span bytes, 
 				       : take_irregular_field(h, bytes, line, error);
 }
 
-/* Splits the well-formed header line that starts `rest` in one pass, and returns its length with
- * CRLF. Returns 0 for anything else, which take_line() then judges. */
+/*
+ * Splits the well-formed header line that starts `rest` in one pass, and returns its length with
+ * CRLF. Returns 0 for anything else, which is left to take_line().
+ */
 static size_t scan_field(struct span rest, struct span *ret_name, struct span *ret_value)
 {
 	size_t colon = http_scan(rest, HTTP_BYTE_TOKEN), start = colon + 1, end;
@@ -263,7 +265,7 @@ static enum http_head_status take_line(struct http_head *h, struct span bytes, s
 	return HTTP_HEAD_DONE;
 }
 
-/* What does not end within the limits: the target is to blame where it alone is too long. */
+/* Handles an incomplete head. At the size limit, it is 414 in the request line and 431 after it. */
 static enum http_head_status unfinished(struct http_head *h, size_t n)
 {
 	if (n < h->max_len)
@@ -273,14 +275,16 @@ static enum http_head_status unfinished(struct http_head *h, size_t n)
 	return bad(h, code_of(h, 431), "headers too large");
 }
 
-/* A line that was not ended yet shows early that it will be of no use. */
+/*
+ * Returns whether an incomplete request line is already invalid, so that it can be refused early.
+ */
 static bool is_hopeless(const struct http_head *h, struct span rest)
 {
 	return !h->_in_fields && h->kind == HTTP_REQUEST && rest.n > 0 && rest.p[0] != '\r' &&
 	       !http_is_byte(rest.p[0], HTTP_BYTE_TOKEN);
 }
 
-/* Servers may end a line with LF alone (RFC 9112 2.2): it is written anew before anybody else reads it. */
+/* Strips the CR. A response may use a bare LF (RFC 9112 2.2), because its head is rewritten. */
 static bool take_cr(const struct http_head *h, struct span *line)
 {
 	if (line->n == 0 || line->p[line->n - 1] != '\r')

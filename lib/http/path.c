@@ -60,17 +60,20 @@ static int next_byte(struct span path, size_t *at)
 	return c > 0 ? c : HTTP_PATH_BAD;
 }
 
-/* The normal form in the making. */
+/* The state of path normalization. */
 struct walk {
 	uint8_t *out;
-	size_t n;	  /* bytes of it */
-	size_t start;	  /* of the last segment */
-	size_t parameter; /* of that, where they begin; 0: it has none */
-	bool climbs;	  /* over a ".." */
-	bool is_doubtful; /* not all servers count the same segments */
+	size_t n;	  /* bytes written to `out` */
+	size_t start;	  /* offset of the current segment */
+	size_t parameter; /* offset of that segment's ";parameters"; 0 if none */
+	bool climbs;	  /* a ".." has removed a segment */
+	bool is_doubtful; /* servers disagree on where the segments end */
 };
 
-/* False: it leaves the root, or would be "." or ".." or nothing for who drops parameters. */
+/*
+ * Ends a segment and resolves "." and "..". Fails if the path leaves the root, or if dropping the
+ * segment's parameters would leave ".", ".." or an empty segment.
+ */
 static bool end_segment(struct walk *w, bool is_last)
 {
 	size_t len = (w->parameter ? w->parameter : w->n) - w->start;
@@ -124,7 +127,7 @@ int http_path_normalize(struct span path, uint8_t *out)
 	return (int)w.n;
 }
 
-/* Takes `prefix` off the path, and the parameters of segments that it does not have. */
+/* Consumes `prefix` from the path, skipping ";parameters" that the prefix does not have. */
 static bool take_prefix(struct span *path, struct span prefix)
 {
 	const uint8_t *p = path->p, *end = p + path->n;

@@ -1,10 +1,12 @@
-/* Paths in the one form in which they are compared: percent-encodings decoded, "." and ".." resolved,
- * runs of '/' taken for one (RFC 3986 6.2.2), and '\', which comes encoded, for a '/'. A route's path stands
- * in that form too, so that no other spelling of a path gets around the rules of its route. What is passed
- * on is the path as sent: so one that servers are known to read in several ways has no form (see readings.h).
+/*
+ * Normalizes paths for routing: decodes percent-escapes, resolves "." and "..", merges slashes (RFC
+ * 3986 6.2.2), and reads an encoded '\' as '/'. Route paths are normalized too, so that no other
+ * spelling bypasses a route's rules. The path is forwarded as sent, so one that servers interpret
+ * differently has no normal form (see readings.h).
  *
- * Servlet containers drop what stands behind a ';' in a segment; others do not. It stays in the form, and is
- * passed over where a route's path has none. Pure; any thread. */
+ * Servlet containers drop a segment's ";parameters", and other servers do not. The normal form
+ * keeps them, and matching skips them unless the route's path has them. Pure; any thread.
+ */
 #ifndef HTTP_PATH_H
 #define HTTP_PATH_H
 
@@ -22,15 +24,19 @@ int http_path_escape(struct span path, size_t at);
  * any other path unchanged. */
 struct span http_path_without_authority(struct span path);
 
-/* Writes at most path.n bytes to `out` and returns how many. HTTP_PATH_BAD where the path leaves the root; holds a
- * NUL, a '\', or a '%' without two hex digits; has a ".." beside an empty segment or an encoded '/'; or a ';'
- * behind ".", ".." or nothing, or before an encoded '/'. */
+/*
+ * Writes the normal form, at most path.n bytes, and returns its length. Returns HTTP_PATH_BAD if
+ * the path:
+ *  - leaves the root, or contains a NUL, a '\' or an invalid escape;
+ *  - combines ".." with an empty segment or an encoded '/';
+ *  - has a ';' after ".", ".." or an empty segment, or before an encoded '/'.
+ */
 int http_path_normalize(struct span path, uint8_t *out);
 
-/* Whether `whole` (normalized) is the path. */
+/* Returns whether the path equals the normalized path `whole`. */
 bool http_path_is(struct span path, struct span whole);
 
-/* Whether `prefix` (normalized) is the path, or a part of it that ends at a '/'; and: wherever that ends. */
+/* Match a normalized prefix. Only http_path_is_under() requires it to end at a segment boundary. */
 bool http_path_is_under(struct span path, struct span prefix);
 bool http_path_begins(struct span path, struct span prefix);
 

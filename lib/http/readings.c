@@ -62,7 +62,7 @@ static size_t merge_slashes(uint8_t *p, size_t n)
 	return to;
 }
 
-/* RFC 3986 5.2.4. The output ends with '/' whenever a segment starts. */
+/* Removes dot segments (RFC 3986 5.2.4). The output ends with '/' whenever a segment starts. */
 static size_t resolve_dots(uint8_t *p, size_t n, bool *leaves_root)
 {
 	size_t to = 1;

@@ -26,7 +26,9 @@ struct http_readings {
  * if the path contains %00 or a %uXXXX escape. */
 bool http_readings_list(struct span path, struct http_readings *ret);
 
-/* Does the same, but decodes only unreserved characters, so that the readings are valid in a URL. */
+/*
+ * Like http_readings_list(), but decodes only unreserved characters, so results are valid in URLs.
+ */
 bool http_readings_list_encoded(struct span path, struct http_readings *ret);
 
 #endif

@@ -20,7 +20,7 @@ static bool refuse(struct judge *j, const char *why)
 	return false;
 }
 
-/* The same length twice is an old habit of some servers, and one length. */
+/* Records a Content-Length. Some servers repeat the same value, which is accepted. */
 static void add_length(struct judge *j, struct span value)
 {
 	uint64_t length = 0;

@@ -1,7 +1,8 @@
-/* Judges the head of a response to a request that we sent: how its body ends, and whether the connection
- * may be used again (RFC 9112 6.3 and 9.3). Sloppy framing is accepted where it has one sensible
- * meaning, but the connection is then not reused: leftover bytes would reach the next client.
- * Pure, no allocation; any thread. */
+/*
+ * Validates a response's head, and finds its body framing and whether the connection can be reused
+ * (RFC 9112 6.3 and 9.3). Sloppy framing is accepted if it has one sensible meaning, but the
+ * connection is then not reused: leftover bytes would reach the next client. Pure; any thread.
+ */
 #ifndef HTTP_REPLY_H
 #define HTTP_REPLY_H
 
@@ -11,21 +12,23 @@
 struct http_reply {
 	uint16_t status;
 	struct http_body body;
-	bool has_length; /* said how long it is, or would be (HEAD, 304): `length` */
+	bool has_length; /* `length` is set, even if no body follows (HEAD, 304) */
 	bool keeps_alive;
 	bool has_date;
 	uint64_t length;
-	struct span upgrade; /* of 101 */
+	struct span upgrade; /* the Upgrade header of a 101 response */
 };
 
-/* What the request was, as far as the answer depends on it. */
+/* The properties of the request that affect how its response is read. */
 struct http_asked {
-	bool head;    /* HEAD: no body follows, whatever the fields say */
-	bool upgrade; /* 101 is an answer to it */
+	bool head;    /* a HEAD request: the response never has a body */
+	bool upgrade; /* an upgrade request: 101 is allowed */
 };
 
-/* False: it is none that can be passed on; *ret_error says why. An interim response (1xx but 101) has
- * no body, and another head follows. */
+/*
+ * Validates a response. Returns false with *ret_error set if it cannot be forwarded. An interim
+ * response (1xx except 101) has no body and is followed by another head.
+ */
 bool http_reply_judge(const struct http_head *h, struct span bytes, struct http_asked asked,
 	struct http_reply *ret, const char **ret_error);
 

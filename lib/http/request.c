@@ -4,14 +4,14 @@
 
 enum { CONNECTION_BYTES_MAX = 1024 };
 
-/* What is being judged. */
+/* The state of validating one request. */
 struct judge {
 	const struct http_head *head;
 	struct span bytes;
 	struct http_request *r;
 	const char *error;
 	struct span host_field;
-	uint16_t default_port; /* of an absolute target's scheme */
+	uint16_t default_port; /* default for the scheme of an absolute target */
 	size_t n_options, connection_bytes;
 	bool has_host, has_coding, says_close, says_keep_alive, says_upgrade;
 };
@@ -75,7 +75,7 @@ static size_t scheme_length(struct span target)
 	return 0;
 }
 
-/* RFC 9112 3.2.2: what a client sends to a proxy, and a server has to take as well. */
+/* Parses an absolute-form target, which every server must accept (RFC 9112 3.2.2). */
 static unsigned judge_absolute(struct judge *j, struct span target)
 {
 	struct span rest = after(target, scheme_length(target));
@@ -123,7 +123,7 @@ static unsigned judge_line(struct judge *j)
 	return judge_absolute(j, target);
 }
 
-/* --- fields --- */
+/* --- headers --- */
 
 static unsigned judge_length(struct judge *j, struct span value)
 {
@@ -167,8 +167,10 @@ static unsigned judge_expect(struct judge *j, struct span value)
 	return 0;
 }
 
-/* Each word may name a field, so that the list is gone through for every field: it has a limit, for what is empty in it
- * too. */
+/*
+ * Parses the Connection header. Every header is compared with its options, so their number is
+ * limited, including empty ones.
+ */
 static unsigned judge_connection(struct judge *j, struct span list)
 {
 	struct span word;
@@ -236,7 +238,7 @@ static unsigned judge_fields(struct judge *j)
 	return 0;
 }
 
-/* --- what belongs together --- */
+/* --- checks across headers --- */
 
 static unsigned judge_authority(struct judge *j)
 {
@@ -263,8 +265,10 @@ static unsigned judge_body(struct judge *j)
 	return 0;
 }
 
-/* Another protocol is for the server to grant; but what would make a second HTTP parser of it, or asks
- * for what only we could do, is not asked at all (HTTP/2 in plain: a known way around a proxy). */
+/*
+ * Drops an Upgrade to HTTP or TLS, such as h2c. If the server accepted one, the client could tunnel
+ * requests past the proxy's rules. Other protocols are left to the server.
+ */
 static void judge_upgrade(struct judge *j)
 {
 	struct span list = j->r->upgrade, word;
@@ -279,7 +283,7 @@ static void judge_upgrade(struct judge *j)
 		j->r->upgrade = span_of(NULL, 0);
 }
 
-/* RFC 9110 7.6.2 */
+/* Finds the first valid Max-Forwards header (RFC 9110 7.6.2). */
 static void find_max_forwards(struct judge *j)
 {
 	for (unsigned i = 0; i < j->head->n_fields && !j->r->max_forwards; i++) {

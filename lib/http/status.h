@@ -1,8 +1,8 @@
-/* Status codes in words (RFC 9110 15). */
+/* Reason phrases of HTTP status codes (RFC 9110 15). */
 #ifndef HTTP_STATUS_H
 #define HTTP_STATUS_H
 
-/* The reason phrase; of a code that is not ours, that of its class. */
+/* Returns the reason phrase, or the name of the status class for an unlisted code. */
 const char *http_reason(unsigned status);
 
 #endif

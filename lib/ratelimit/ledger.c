@@ -58,7 +58,7 @@ bool ledger_next_page(const struct ledger *l, unsigned *ret_page)
 	return false;
 }
 
-/* Places that nobody has yet are at the end. */
+/* Returns the number of used entries in a page. Unused entries are at its end. */
 static unsigned used(const struct ledger_entry *entries)
 {
 	unsigned n = LEDGER_PAGE_ENTRIES;
@@ -84,7 +84,10 @@ size_t ledger_write(struct ledger *l, unsigned page, uint8_t ret[LEDGER_PAGE_BYT
 	return wire_written(&w);
 }
 
-/* A total that is lower than before is a new one: the key had lost its place there, or that node has begun anew. */
+/*
+ * Returns the increase of a total. A lower total means that the entry was replaced or the node
+ * restarted, so all of it is new.
+ */
 static uint32_t growth(const struct ledger_entry *was, const struct ledger_entry *is)
 {
 	bool goes_on = was->key == is->key && was->limit == is->limit && was->total <= is->total;

@@ -8,38 +8,37 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
-/* The table is an array of sets of two cache lines; a source lives in the set its hash names, in
- * any of seven slots. A slot is two words:
+/*
+ * A set-associative table. The hash selects a set of two cache lines, and the source (client)
+ * occupies any of its seven slots. A slot has two words:
  *
- *	word   tag (32 bits: who) | tenancy (12) | open connections (20)
- *	full   when the source's bucket is full again, µs (52 bits) | tenancy (12)
+ *         word   tag (32 bits of the hash) | generation (12) | open connections (20)
+ *         full   time when the token bucket is full again, µs (52 bits) | generation (12)
  *
- * Tag and count change in one compare-and-swap, so a slot can only be emptied while its count is 0,
- * and a connection can only be counted while the slot is still its source's. All use of `full`
- * happens with the count above 0, so the tenant cannot change meanwhile; a `full` with another
- * tenancy number is a former tenant's and means a full bucket, so moving in needs no second write.
- * Tenancy grows whenever a slot is emptied; 4096 tenants that all leave `full` alone could make a
- * stale one look valid, and by then it lies in the past.
+ * Tag and count change in one compare-and-swap (CAS). A slot can therefore be emptied only at count
+ * 0, and a connection is counted only while the slot has its tag. `full` is used only with a count
+ * above 0, so the slot cannot be reassigned meanwhile. Emptying a slot increments its generation,
+ * and a `full` of another generation means a full bucket, so an insertion needs no second write. If
+ * the generation wraps, a stale `full` is already in the past.
  *
- * A source must never sit in two slots. Moving in therefore goes through the set's door, a word
- * that holds the one move in progress (tag, slot, tenancy) and a sequence number:
+ * A source must never have two slots. Each set therefore has a `pending` word with the one
+ * insertion in progress (tag, slot, generation) and a sequence number:
  *
- *	1. read the door; if a move is in progress, help to finish it and start again
- *	2. look for the tag; found: count there
- *	3. find an empty slot, or empty one with count 0
- *	4. swap the door from what was read in 1 to the move: fails if any move came between 1 and 4, so
- *	   now the tag is in no slot, and the slot is still empty, as only moves fill slots
- *	5. swap the slot from (nobody, tenancy) to (tag, tenancy), and the door back to nobody with the
- *	   next sequence number
+ *         1. Read `pending`. If an insertion is in progress, finish it and start again.
+ *         2. Look for the tag. If it is found, count the connection there.
+ *         3. Find an empty slot, or empty one whose count is 0.
+ *         4. CAS `pending` from the value of step 1 to this insertion. Success proves that no other
+ *            insertion intervened, so the tag is still absent and the slot still empty.
+ *         5. CAS the slot from (0, generation) to (tag, generation). Clear `pending` and increment
+ *            its sequence number.
  *
- * Step 5 is done by whoever comes by, the mover or helpers, and a helper that sleeps in it does no
- * harm later: the empty word it swaps from never comes back, as the slot is next emptied with a new
- * tenancy. So nobody ever waits for a thread that sleeps. (Never: unless 4096 tenants or 131072
- * moves of that one set pass during one such sleep, and then a source is counted apart until one of
- * its two slots is idle.)
+ * Any thread may perform step 5, so none waits for a preempted one. A late CAS is harmless, because
+ * the slot's next empty value has a new generation. Only if 4096 generations or 131072 insertions
+ * of one set pass during one preemption can a source be counted in two slots, until one is idle.
  *
- * Two sources of one set with the same tag are one to us: with 65536 sources live, the chance that
- * any two of them are is about 1 to 65000. */
+ * Two sources with the same set and tag share a slot. With 65536 live sources, the chance of any
+ * such pair is about 1 in 65000.
+ */
 
 enum {
 	WAYS = 7,
@@ -52,7 +51,7 @@ enum {
 	DOOR_SLOT_MASK = (1 << DOOR_SLOT_BITS) - 1,
 	DOOR_MOVE_BITS = DOOR_SLOT_BITS + TENANCY_BITS,
 	TRIES = 64,
-	CLOCK_SLACK_US = 60 * 1000 * 1000, /* far more than the clocks of two threads differ */
+	CLOCK_SLACK_US = 60 * 1000 * 1000, /* far above any clock difference between threads */
 };
 
 struct slot {
@@ -60,9 +59,9 @@ struct slot {
 	_Atomic uint64_t full;
 };
 
-/* owner: none; written by all threads, by compare-and-swap only */
+/* Written by all threads, by compare-and-swap only. */
 struct set {
-	/* tag (32; 0: nobody moves) | sequence (17) | tenancy (12) | slot (3) */
+	/* tag (32; 0: no insertion) | sequence (17) | generation (12) | slot (3) */
 	_Alignas(64) _Atomic uint64_t door;
 	struct slot slots[WAYS];
 };
@@ -150,7 +149,7 @@ static struct slot *find(struct set *set, uint32_t tag)
 	return NULL;
 }
 
-/* Step 5; see above. `door` is a move in progress, as read. */
+/* Completes the insertion that was read from `pending` (step 5 above). */
 static void finish_move(struct set *set, uint64_t door)
 {
 	struct slot *slot = &set->slots[door & DOOR_SLOT_MASK];
@@ -161,7 +160,7 @@ static void finish_move(struct set *set, uint64_t door)
 	swap(&set->door, door, (sequence + 1) << DOOR_MOVE_BITS);
 }
 
-/* 0 for a full bucket. */
+/* Returns when the bucket is full again, or 0 if `full` is from an earlier generation. */
 static uint64_t full_at(uint64_t word, uint64_t full)
 {
 	return (full & TENANCY_MASK) == tenancy_of(word) ? full >> TENANCY_BITS : 0;
@@ -174,8 +173,10 @@ static uint32_t door_move(uint64_t empty_word, uint32_t slot)
 
 enum room { ROOM_FOUND, ROOM_CROWDED, ROOM_RACED };
 
-/* Step 3. The lower half of a door for an empty slot: one that is, or else the idle one whose
- * bucket is nearest to full, which loses least. */
+/*
+ * Finds a slot (step 3) and returns its generation and index in *ret_move. It takes an empty slot,
+ * or else evicts the idle source with the fullest bucket, which loses the least state.
+ */
 static enum room make_room(struct set *set, uint32_t *ret_move)
 {
 	uint64_t oldest = UINT64_MAX, victim_word = 0, emptied;
@@ -218,8 +219,10 @@ static bool move_in(struct set *set, uint64_t door, uint32_t tag)
 	return room != ROOM_CROWDED;
 }
 
-/* Steps 1 to 5. The source's slot, which may have a new tenant by the time it is used; NULL: no
- * room. */
+/*
+ * Finds or inserts the source (steps 1 to 5). Returns NULL if the set is full. The slot may be
+ * reassigned before the caller uses it.
+ */
 static struct slot *find_or_move_in(struct set *set, uint32_t tag)
 {
 	for (int tries = 0; tries < TRIES; tries++) {
@@ -239,7 +242,7 @@ static struct slot *find_or_move_in(struct set *set, uint32_t tag)
 	return NULL;
 }
 
-/* Counts one more connection, so that the slot stays its source's until uncount. */
+/* Increments the source's connection count, which pins its slot until uncount(). */
 static enum sources_verdict count_in(
 	struct set *set, uint32_t tag, uint32_t max, struct slot **ret_slot)
 {
@@ -263,7 +266,7 @@ static enum sources_verdict count_in(
 	return SOURCES_OK_UNTRACKED;
 }
 
-/* The tenant cannot change while its connection is counted, and the count is in the lowest bits. */
+/* Decrements the count. A plain subtraction is safe, because a counted slot is never reassigned. */
 static void uncount(struct slot *slot)
 {
 	uint64_t before = atomic_fetch_sub(&slot->word, 1);
@@ -271,7 +274,7 @@ static void uncount(struct slot *slot)
 	BUG_ON(count_of(before) == 0);
 }
 
-/* Time for one token, rounded to whole microseconds. */
+/* Returns the time to refill one token, rounded to whole microseconds. */
 static uint64_t interval_of(const struct sources_limit *limit)
 {
 	uint64_t rounded = (limit->per_us + limit->count / 2) / limit->count;
@@ -279,7 +282,9 @@ static uint64_t interval_of(const struct sources_limit *limit)
 	return rounded > 0 ? rounded : 1;
 }
 
-/* Time for a bucket full of them, cut at what `full` can hold beside any uptime: 71 years. */
+/*
+ * Returns the time to refill the whole bucket, capped at 71 years so that `full` cannot overflow.
+ */
 static uint64_t size_of(const struct sources_limit *limit, uint64_t interval)
 {
 	uint64_t most = (uint64_t)1 << (64 - TENANCY_BITS - 1);
@@ -289,8 +294,10 @@ static uint64_t size_of(const struct sources_limit *limit, uint64_t interval)
 	return size < most ? (uint64_t)size : most;
 }
 
-/* One token, with the slot's count held: the generic cell rate algorithm (ITU-T I.371, virtual
- * scheduling). Nothing has to be refilled, and a bucket at rest is just a time in the past. */
+/*
+ * Takes one token from a pinned slot, by the generic cell rate algorithm (ITU-T I.371). It needs no
+ * refill step: a full bucket is just a time in the past.
+ */
 static enum sources_verdict take_token(struct slot *slot, struct mono now,
 	const struct sources_limit *limit, uint64_t *ret_wait_us)
 {
@@ -301,7 +308,7 @@ static enum sources_verdict take_token(struct slot *slot, struct mono now,
 		uint64_t at = full_at(word, full), from = at > now.us ? at : now.us;
 
 		if (from - now.us >
-			2 * size + CLOCK_SLACK_US) /* left by a limit with a longer period */
+			2 * size + CLOCK_SLACK_US) /* set under an earlier, longer limit */
 			from = now.us;
 		next = from + interval;
 		if (next - now.us > size) {
@@ -353,7 +360,7 @@ enum sources_verdict sources_take(struct sources *s, uint64_t hash, struct mono 
 	return v;
 }
 
-/* As take_token(), but into debt. */
+/* Takes n tokens like take_token(), but lets the bucket go into debt. */
 static void charge(
 	struct slot *slot, struct mono now, const struct sources_limit *limit, uint32_t n)
 {
@@ -382,8 +389,10 @@ void sources_charge(struct sources *s, uint64_t hash, struct mono now,
 	uncount(slot);
 }
 
-/* --- upgrade handoff ---
- * A u32 mask of the set index, then per bucket a u64 of tag and set, and a u64 of when it is full. */
+/*
+ * Upgrade handoff format: a u32 mask of the set index, then for each bucket a u64 of tag and set,
+ * and a u64 of the time when it is full.
+ */
 
 uint8_t *sources_save(const struct sources *s, struct mono now, size_t *ret_n)
 {

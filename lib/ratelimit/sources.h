@@ -1,10 +1,10 @@
-/* Limits per source, shared and exact across threads: how many connections each client has open and
- * how fast it opens them. One table of fixed size holds the clients that matter now; it takes no
- * lock, never allocates after sources_new, and never blocks. The caller names a source by a keyed
- * 64-bit hash of its address (secret, so that nobody can aim at a set; never 0).
+/*
+ * Per-client connection and rate limits, exact across threads. The table has a fixed size, is
+ * lock-free, and allocates only in sources_new(). A source is identified by a non-zero, keyed
+ * 64-bit hash of its address. The key is secret, so that an attacker cannot force collisions.
  *
- *	if (sources_enter(s, hash, now, &limit) == SOURCES_OK)
- *		… and when that connection ends: sources_leave(s, hash);
+ *         if (sources_enter(s, hash, now, &limit) == SOURCES_OK)
+ *                 … and when that connection ends: sources_leave(s, hash);
  */
 #ifndef RATELIMIT_SOURCES_H
 #define RATELIMIT_SOURCES_H
@@ -18,43 +18,50 @@
 struct sources;
 
 struct sources_limit {
-	uint32_t max_connections; /* open at once; 0: no limit */
-	uint32_t count;		  /* new ones per per_us; 0: no limit */
+	uint32_t max_connections; /* concurrent connections; 0: no limit */
+	uint32_t count;		  /* new connections or requests per per_us; 0: no limit */
 	uint64_t per_us;
-	uint32_t burst; /* how many may come at once, full at start; 0: as large as count */
+	uint32_t burst; /* token bucket size; 0: the same as count */
 };
 
 enum sources_verdict {
 	SOURCES_OK,	  /* counted: sources_leave must follow */
 	SOURCES_TOO_MANY, /* max_connections reached; nothing changed */
 	SOURCES_TOO_FAST, /* bucket empty; nothing changed */
-	SOURCES_OK_UNTRACKED, /* no room beside sources with open connections: let in, not counted, no leave */
+	/* table full: admitted but not counted, so do not call sources_leave */
+	SOURCES_OK_UNTRACKED,
 };
 
-/* A table for max_sources that are live at once, of 37 to 73 bytes for each. Sets fill unevenly:
- * with max_sources live about one in a hundred or fewer finds no room. Returns owned, NULL when out
- * of memory. */
+/*
+ * Creates a table for max_sources live sources, at 37 to 73 bytes each. Sets fill unevenly, so at
+ * capacity up to 1 % of sources are untracked. Returns NULL if out of memory.
+ */
 struct sources *sources_new(size_t max_sources);
 void sources_free(struct sources *s); /* NULL is allowed */
 
-/* A connection of this source wants in. Any thread. While one that comes too fast is being refused
- * it may be counted for some nanoseconds; its source's bucket is empty then, so others are refused
- * anyway. */
+/*
+ * Checks and counts a new connection. Any thread. A rate-limited connection is counted briefly
+ * before it is refused. That is harmless, because its empty bucket refuses the others anyway.
+ */
 enum sources_verdict sources_enter(
 	struct sources *s, uint64_t hash, struct mono now, const struct sources_limit *limit);
 
-/* A connection that got SOURCES_OK has ended. Any thread. */
+/* Uncounts a connection for which sources_enter() returned SOURCES_OK. Any thread. */
 void sources_leave(struct sources *s, uint64_t hash);
 
-/* Takes one token without a connection, for limits on requests (max_connections is ignored). Needs
- * no leave; for the count of open connections use another table. On SOURCES_TOO_FAST *ret_wait_us
- * says when the next token is due. */
+/*
+ * Takes one token for a request, ignoring max_connections. Do not call sources_leave(), and do not
+ * use the same table for connections. On SOURCES_TOO_FAST, *ret_wait_us is the time to the next
+ * token.
+ */
 enum sources_verdict sources_take(struct sources *s, uint64_t hash, struct mono now,
 	const struct sources_limit *limit, uint64_t *ret_wait_us);
 
-/* Takes n tokens that were given elsewhere, by another node with the same limit, whether they are there or not: a bucket
- * may owe as many as it holds, so that two nodes that are both asked for all of it give half each, and nobody is shut
- * out for longer than it takes to fill it twice. */
+/*
+ * Deducts n tokens that another node granted under the same limit. The bucket may go into debt by
+ * its own size. Two saturated nodes then grant half the rate each, and no client is blocked for
+ * longer than two refills.
+ */
 void sources_charge(struct sources *s, uint64_t hash, struct mono now,
 	const struct sources_limit *limit, uint32_t n);
 
@@ -65,8 +72,10 @@ uint8_t *sources_save(const struct sources *s, struct mono now, size_t *ret_n);
  * same hash key and clock. Other threads may use the table meanwhile. */
 void sources_restore(struct sources *s, struct span saved);
 
-/* For metrics and tests, a look while others go on: sources with open connections; open ones of one
- * source. */
+/*
+ * Return the number of sources with open connections, and one source's connections. For metrics and
+ * tests: other threads may be changing the counts.
+ */
 size_t sources_count(const struct sources *s);
 uint32_t sources_open(const struct sources *s, uint64_t hash);
 

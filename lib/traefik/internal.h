@@ -1,4 +1,4 @@
-/* What the translations share. */
+/* Declarations shared by the files of lib/traefik. */
 #ifndef TRAEFIK_INTERNAL_H
 #define TRAEFIK_INTERNAL_H
 
@@ -12,10 +12,10 @@
 
 /* A part of a rule. */
 struct traefik_term {
-	struct traefik_place *places; /* they cover every request that it matches */
+	struct traefik_place *places; /* host/path pairs that cover all of the term's matches */
 	size_t n;
 	const char *condition; /* the whole term as a `match` group */
-	bool is_simple;	       /* it matches all of its places */
+	bool is_simple;	       /* the places alone express the term exactly */
 };
 
 /* Translates one matcher. Returns false if it is unsupported. */

@@ -49,11 +49,11 @@ const char *traefik_entry(
 
 /* Marks `key` and everything below it as used, with a note that may be NULL. */
 void traefik_note(struct traefik_object *o, const char *key, const char *note);
-/* Does the same for a setting whose absence clients can notice. */
+/* Like traefik_note(), for an ignored setting whose absence clients can notice. */
 void traefik_differs(struct traefik_object *o, const char *key, const char *note);
 /* Records an error for `key`. */
 void traefik_reject(struct traefik_object *o, const char *key, const char *expected);
-/* Does the same without quoting the value. `message` must be safe to print. */
+/* Like traefik_reject(), without quoting the value. `message` must be safe to print. */
 void traefik_fail(struct traefik_object *o, const char *key, const char *message);
 /* Rejects the unused pairs, since any of them may restrict access. Returns whether o->why is NULL. */
 bool traefik_finish(struct traefik_object *o);

@@ -4,7 +4,7 @@
 
 enum { CERTIFICATES_MAX = 64, NAMES_MAX = 100 };
 
-/* A bad name costs its certificate, but must not close the router. */
+/* Adds the valid certificate names. An invalid name is skipped, and must not disable the router. */
 static void add_names(struct traefik_object *o, const char *key, struct traefik_list *names)
 {
 	struct traefik_list list = traefik_list(o, key);

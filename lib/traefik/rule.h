@@ -10,7 +10,7 @@ enum { TRAEFIK_RULE_MAX = 8192, TRAEFIK_PLACES_MAX = 64, TRAEFIK_DEPTH_MAX = 16 
 /* TRAEFIK_HTTP accepts v2 and v3, and reads a rule that is valid in both as v3. */
 enum traefik_syntax { TRAEFIK_HTTP, TRAEFIK_TCP, TRAEFIK_HTTP_V2, TRAEFIK_HTTP_V3 };
 
-/* An unvalidated host and path. "" matches everything. */
+/* A "place" is a host and a path, not yet validated. "" matches everything. */
 struct traefik_place {
 	const char *host, *path;
 	bool exact; /* Path rather than PathPrefix */
@@ -20,7 +20,7 @@ struct traefik_place {
 struct traefik_rule {
 	struct traefik_place *places;
 	size_t n;
-	const char *match; /* a `match` group; NULL if the places say everything */
+	const char *match; /* a `match` group; NULL if the places are the whole condition */
 	/* Set if the rule is invalid or unsupported. The places then cover all that it might match,
 	 * and there are none after a syntax error. */
 	const char *expected;

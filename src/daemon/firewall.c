@@ -120,7 +120,8 @@ static void print_rule(const struct firewall_rule *r, FILE *out)
 /* The interface is checked too, because any neighbour can use a private source address. */
 static void print_docker(const struct config_firewall *f, FILE *out)
 {
-	static const char *const bridges[] = {"docker0", "docker_gwbridge", "br-*"};
+	static const char *const bridges[] = {
+		"docker0", "docker_gwbridge", "br-*", "podman*", "cni-podman*"};
 
 	for (size_t i = 0; i < 2; i++)
 		for (size_t j = 0; j < sizeof(bridges) / sizeof(bridges[0]); j++)

@@ -58,7 +58,7 @@ class Lab:
                          *(f"address add {a} dev eth0" + " nodad" * (":" in a) for a in addresses))
         (folder / "key").write_bytes(subprocess.run([AEGISLB, "--genkey"], capture_output=True, check=True).stdout)
         (folder / "key").chmod(0o600)
-        self.servers = {}
+        self.servers, self.containers = {}, {CONTAINER: self.container}
 
     def print(self, text, session=""):
         (self.folder / "conf").write_text(text)
@@ -99,7 +99,7 @@ class Lab:
 
     def reaches(self, source, kind, port, target=None, source_port=0):
         server, dropped = self.server(kind, port), self.count()
-        machine = {CONTAINER: self.container, "127.0.0.1": self.node}.get(source, self.world)
+        machine = {**self.containers, "127.0.0.1": self.node}.get(source, self.world)
         target = target or (NODE6 if ":" in source else NODE)
         with self.socket(machine, family_of(source), kind) as s, inside(machine):
             s.bind(socket.getaddrinfo(source, source_port)[0][4])
@@ -159,6 +159,22 @@ def test_backend_node(lab):
     with inside(lab.node):
         header, *rows = map(str.split, Path("/proc/thread-self/net/stat/synproxy").read_text().splitlines())
     assert sum(int(row[header.index("cookie_valid")], 16) for row in rows) >= 3
+
+
+@pytest.mark.timing
+@pytest.mark.parametrize("bridge, network, is_allowed", [
+    ("br-0123456789ab", "192.168.16", True), ("podman0", "10.88.0", True), ("podman1", "10.89.0", True),
+    ("cni-podman0", "10.200.0", True), ("br0", "192.168.1", False), ("br-lan", "10.0.0", False)])
+def test_default_address_pools_of_docker_and_podman(lab, bridge, network, is_allowed):
+    lab.containers[source := f"{network}.2"] = machine = Machine()
+    lab.stack.callback(machine.end)
+    with inside(lab.node):
+        ip_batch(f"link add {bridge} up type veth peer name eth0 netns {machine.holder.pid}",
+                 f"address add {network}.1/24 dev {bridge}")
+    with inside(machine):
+        ip_batch("link set eth0 up", "route add default dev eth0", f"address add {source} dev eth0")
+    lab.load(BACKEND_NODE)
+    assert lab.reaches(source, TCP, 5432) == is_allowed
 
 
 @pytest.mark.timing

@@ -9,12 +9,19 @@
 
 enum { SSH_PORTS_MAX = 16, PORTS_MAX = 256 };
 
-static const struct addr_prefix docker_pool = {{.family = AF_INET, .ip = {172, 16}}, 12};
+/* The default address pools of Podman (the first three) and Docker. */
+static const struct addr_prefix docker_pools[] = {
+	{{.family = AF_INET, .ip = {10, 88}}, 13},
+	{{.family = AF_INET, .ip = {10, 96}}, 11},
+	{{.family = AF_INET, .ip = {10, 128}}, 9},
+	{{.family = AF_INET, .ip = {172, 16}}, 12},
+	{{.family = AF_INET, .ip = {192, 168}}, 16},
+};
 static const struct config_port_range ssh_port = {22, 22};
 
 const struct config_firewall config_firewall_defaults = {
-	.docker = &docker_pool,
-	.n_docker = 1,
+	.docker = docker_pools,
+	.n_docker = sizeof(docker_pools) / sizeof(docker_pools[0]),
 	.ssh_ports = &ssh_port,
 	.n_ssh_ports = 1,
 	.tailscale = true,

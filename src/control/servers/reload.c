@@ -1,5 +1,6 @@
 #include "control/servers/reload.h"
 
+#include "config/discovery.h"
 #include "control/servers/resolved.h"
 #include "control/servers/table_internal.h"
 
@@ -14,7 +15,12 @@ struct servers_next {
 	size_t n_added;
 };
 
-static const char by[] = "by the configuration file";
+static const char *origin_of(const struct backend *b)
+{
+	return strstr(b->conf->name, CONFIG_DISCOVERED_PREFIX) == b->conf->name
+		       ? "by container discovery"
+		       : "by the configuration file";
+}
 
 static const struct config_server *in_file(const struct config_backend *b, const char *name)
 {
@@ -139,7 +145,7 @@ static void take_health(struct servers *s, struct server *srv, const struct conf
 		if (s->hooks.removed)
 			s->hooks.removed(s->hooks.arg, srv);
 		if (!was_up) /* no check would ever bring it up */
-			servers_force_health(s, srv, true, by);
+			servers_force_health(s, srv, true, origin_of(srv->backend));
 	}
 	if (rise != srv->health.rise || fall != srv->health.fall) {
 		was_up = server_is_up(srv);
@@ -154,6 +160,7 @@ static void take_health(struct servers *s, struct server *srv, const struct conf
 static void take_values(struct servers *s, struct server *srv, const struct config_server *conf)
 {
 	const struct config_server before = srv->initial;
+	const char *by = origin_of(srv->backend);
 	bool leaves_dns = before.host.lookup && !conf->host.lookup;
 
 	if (leaves_dns) { /* overrides of single addresses end here */
@@ -204,7 +211,7 @@ static void commit_backend(
 
 		srv->next_conf = NULL;
 		if (of_file ? is_surplus(srv, of_file) : !srv->runtime) {
-			servers_remove(s, srv, before->on_removed, by);
+			servers_remove(s, srv, before->on_removed, origin_of(b));
 			continue;
 		}
 		srv->tls_error = 0;
@@ -212,7 +219,7 @@ static void commit_backend(
 		if (of_file)
 			take_values(s, srv, of_file);
 		if (of_file && was_runtime && !in_file(before, of_file->name)) /* as at a restart */
-			servers_set_admin(s, srv, SERVER_READY, by);
+			servers_set_admin(s, srv, SERVER_READY, origin_of(b));
 	}
 }
 
@@ -225,7 +232,7 @@ static bool stays(const struct servers_next *next, const struct backend *b)
 static void drop_backend(struct servers *s, struct backend *b)
 {
 	while (b->n_servers > 0)
-		servers_remove(s, b->servers[b->n_servers - 1], b->conf->on_removed, by);
+		servers_remove(s, b->servers[b->n_servers - 1], b->conf->on_removed, origin_of(b));
 	server_table_backend_free(b);
 }
 
@@ -244,6 +251,6 @@ void servers_commit(struct servers *s, struct generation *g, struct servers_next
 	s->n_backends = next->n_backends;
 	next->backends = before;
 	for (size_t i = 0; i < next->n_added; i++)
-		servers_attach(s, next->added[i], by);
+		servers_attach(s, next->added[i], origin_of(next->added[i]->backend));
 	next_free(next);
 }

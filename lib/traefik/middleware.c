@@ -127,10 +127,18 @@ static const char *basic_auth(struct traefik_object *o, const struct traefik_con
 		traefik_flag(o, "removeheader", false) ? "" : "forward = true; ");
 }
 
-static const char *forward_auth(struct traefik_object *o)
+static const char *forward_auth(struct traefik_object *o, const struct traefik_context *context)
 {
 	bool is_https = strncasecmp(traefik_string(o, "address"), "https:", strlen("https:")) == 0;
+	bool is_insecure = traefik_flag(o, "tls.insecureskipverify", false) && is_https;
+	const char *tls = is_insecure ? "verify = false; " : "", *backend = NULL;
+	const char *transport = is_insecure ? "tls = { verify = false; }; " : "";
 
+	if (context->backend_for_url)
+		backend =
+			context->backend_for_url(context->arg, o, "address", is_https ? tls : NULL);
+	if (backend)
+		transport = arena_printf(o->arena, "backend = \"%s\"; ", backend);
 	/* As with Traefik's entry points, only trusted proxies can supply forwarding headers. */
 	traefik_note(o, "trustforwardheader", NULL);
 	traefik_note(o, "maxresponsebodysize", "the limit is 1 MiB");
@@ -140,10 +148,7 @@ static const char *forward_auth(struct traefik_object *o)
 		required(o, "address", copy_string(o, "address", "url")),
 		copy_list(o, "authresponseheaders", "copy_headers"),
 		copy_list(o, "authrequestheaders", "request_headers"),
-		copy_list(o, "addauthcookiestoresponse", "copy_cookies"),
-		traefik_flag(o, "tls.insecureskipverify", false) && is_https
-			? "tls = { verify = false; }; "
-			: "");
+		copy_list(o, "addauthcookiestoresponse", "copy_cookies"), transport);
 }
 
 static void check_depth(struct traefik_object *o, const char *key)
@@ -289,7 +294,7 @@ static const struct {
 	{"compress", compress, NULL},
 	{"contenttype", content_type, NULL},
 	{"errors", NULL, errors},
-	{"forwardauth", forward_auth, NULL},
+	{"forwardauth", NULL, forward_auth},
 	{"headers", NULL, traefik_headers},
 	{"inflightreq", in_flight, NULL},
 	{"ratelimit", rate_limit, NULL},

@@ -57,6 +57,10 @@ struct traefik_middleware {
 struct traefik_context {
 	/* Returns the name of the backend for a service, or NULL. */
 	const char *(*backend_of)(void *arg, const char *service);
+	/* Returns the backend that replaces the host of the URL in `key`, or NULL. `tls` holds the keys
+	 * for an https URL, and is NULL otherwise. The function may be NULL. */
+	const char *(*backend_for_url)(
+		void *arg, struct traefik_object *o, const char *key, const char *tls);
 	void *arg;
 	bool allows_files; /* settings may name files on this machine */
 	bool is_plain;	   /* no request arrives over TLS */

@@ -4,8 +4,10 @@
 #include "control/acme/acme.h"
 #include "control/alerts/alerts.h"
 #include "control/anycast/anycast.h"
+#include "control/discovery/discovery.h"
 #include "control/lifecycle/upgrade.h"
 #include "control/problems/sources/sources.h"
+#include "control/secrets/user_files.h"
 #include "control/state/state.h"
 #include "control/stats/traffic.h"
 #include "control/vip/vip.h"
@@ -110,5 +112,7 @@ void control_collect_problems(void *control, struct problems *list)
 	acme_report_problems(c->acme, list);
 	alerts_report_problems(c->alerts, list);
 	report_dns(c->resolver, list);
+	user_files_report_problems(c->user_files, list);
+	discovery_report_problems(c->discovery, c->servers, list);
 	problems_of_backends(&c->stat, c->shared_health, list);
 }

@@ -25,8 +25,8 @@ from lab import SLOW, Process, wait_until
 IMAGE = "localhost/busybox:test"
 NOBODY = 65534
 
-# The container's name is its page. Removing /healthy fails HEALTH_CHECK.
-SERVE = 'echo -n "$0" >/www/index.html && touch /healthy && exec httpd -f -h /www -p "$1"'
+# The container's name is its page. Removing /healthy fails HEALTH_CHECK, and killing httpd ends the container.
+SERVE = 'echo -n "$0" >/www/index.html; touch /healthy; httpd -f -h /www -p "$1" & echo $! >/pid; wait $!'
 HEALTH_CHECK = ("--health-cmd", "test -e /healthy", "--health-interval", "500ms", "--health-retries", "1")
 
 PRIVATE_FOLDERS = """
@@ -163,6 +163,10 @@ class Engine:
 
         self.cli("exec", name, "touch" if is_healthy else "rm", "/healthy")
         wait_until(is_reported, 60, f"the health status of {name}")
+
+    def crash(self, name):
+        """Makes the container exit with an error, without a signal from the engine."""
+        self.cli("exec", name, "sh", "-c", "read pid </pid; kill -9 $pid", check=False)
 
     def check_health(self, name):
         """Runs one health check, unless the engine does that itself."""

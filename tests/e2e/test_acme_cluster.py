@@ -30,9 +30,9 @@ import release
 from acme_cluster import CA_ADDRESS, DEPLOYMENT, REDIRECT, AcmeCluster
 from acme_lab import Cloudflare, Server
 from actors import AEGISCTL, AEGISLB
+from docker_mock import Docker
 from lab import SLOW, Process, wait_until
 from stranger import Stranger, hash_of, pack
-from test_discovery import Docker
 from town import VIP, genkey
 
 WILDCARDS = 'acme = ( ["aegisagent.ai", "*.aegisagent.ai", "api.notebooks.aegisagent.ai"], ["*.rbnk.uk"] );'

@@ -23,8 +23,8 @@ import pytest
 import release
 from acme_cluster import AcmeCluster
 from actors import AEGISCTL, AEGISLB, Recorder
+from docker_mock import Docker
 from lab import SLOW, wait_until
-from test_discovery import Docker
 from test_process import echo
 from test_upgrade import Load, Upgraded
 from town import VIP, Node, Town, genkey

@@ -1,164 +1,16 @@
 """Services that announce themselves: containers that come and go, told of by a Docker Engine of the test's own."""
 
-import contextlib
-import http.client
-import http.server
 import json
-import os
 import re
-import signal
-import socket
-import subprocess
 import threading
 import time
 
 import pytest
 
-from actors import AEGISLB
-from lab import SLOW, wait_until
-from test_reload import Node, free_port
-
-CONF = """
-node = "n"; workers = 2; state_dir = "{folder}/state";
-status = {{ socket = "{folder}/socket"; }};
-listeners = ( {{ name = "websecure"; mode = "http"; bind = ["127.0.0.1:{port}"]; routes = (
-    {{ host = ["file.example"]; respond = {{ body = "{body}"; }}; }} ); }} );
-discovery = {{ docker = {{ socket = "{folder}/docker.sock"; entrypoint = "websecure"; }}; }};
-"""
-
-
-class Docker:
-    """Speaks what the Engine does of it: chunked answers, and events for whoever listens."""
-
-    def __init__(self, path):
-        self.path, self.containers, self.listeners, self.asked = path, {}, [], []
-        self.lock = threading.Lock()
-        self.begin()
-
-    def begin(self):
-        self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.bind(str(self.path))
-        self.socket.listen()
-        threading.Thread(target=self.accept, args=(self.socket,), daemon=True).start()
-
-    def end(self):
-        self.path.unlink()
-        self.socket.shutdown(socket.SHUT_RDWR)
-        self.socket.close()
-        with self.lock:
-            for s in self.listeners:
-                s.shutdown(socket.SHUT_RDWR)
-            self.listeners = []
-
-    def accept(self, listening):
-        with contextlib.suppress(OSError):
-            while True:
-                threading.Thread(target=self.answer, args=(listening.accept()[0],), daemon=True).start()
-
-    @staticmethod
-    def send(s, *pieces):
-        s.sendall(b"".join(b"%x\r\n%s\r\n" % (len(piece), piece) for piece in pieces))
-
-    def answer(self, s):
-        request = b""
-        while b"\r\n\r\n" not in request:
-            request += s.recv(4096)
-        path = request.split()[1].decode()
-        self.asked.append(path)
-        with self.lock:
-            s.sendall(b"HTTP/1.1 200 OK\r\nApi-Version: 1.43\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n")
-            if path.startswith("/events?"):
-                self.listeners.append(s)
-                return
-            text = json.dumps(list(self.containers.values())).encode()
-        self.send(s, *(text[i:i + 1000] for i in range(0, len(text), 1000)), b"")
-        s.close()
-
-    def tell(self, action):
-        for s in self.listeners:
-            with contextlib.suppress(OSError):
-                self.send(s, json.dumps({"Type": "container", "Action": action}).encode() + b"\n")
-
-    def come(self, name, port, **labels):
-        """With labels for Traefik, `__` for a dot."""
-        labels = {"traefik." + key.replace("__", "."): value for key, value in labels.items()}
-        with self.lock:
-            self.containers[name] = {
-                "Id": name * 8, "Names": ["/" + name], "State": "running", "Status": "Up 1 second",
-                "Labels": {"traefik.enable": "true", **labels}, "Ports": [{"PrivatePort": port, "Type": "tcp"}],
-                "HostConfig": {"NetworkMode": "net"}, "NetworkSettings": {"Networks": {"net": {"IPAddress": "127.0.0.1"}}}}
-            self.tell("start")
-
-    def go(self, name):
-        with self.lock:
-            del self.containers[name]
-            self.tell("die")
-
-
-class Page(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.end_headers()
-        self.wfile.write(self.server.word)
-
-    def log_message(self, *_):
-        pass
-
-
-class Discovering(Node):
-    def __init__(self, folder):
-        self.folder, self.port, self.conf, self.servers = folder, free_port(), folder / "test.conf", []
-        self.pages = []
-        self.write()
-
-    def write(self, body="file"):
-        self.conf.write_text(CONF.format(folder=self.folder, port=self.port, body=body))
-
-    def begin(self):
-        with open(self.folder / "log", "a") as log:
-            before = self.said().count("serves as")
-            self.process = subprocess.Popen([AEGISLB, "-f", str(self.conf)], stderr=log)
-        wait_until(lambda: self.said().count("serves as") > before, what="the start")
-
-    def page(self, word):
-        """The port of a service that answers with a word."""
-        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page)
-        server.word, server.daemon_threads = word.encode(), True
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        self.pages.append(server)
-        return server.server_address[1]
-
-    def get(self, host, path="/"):
-        client = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30 * SLOW)
-        client.request("GET", path, headers={"Host": host})
-        answer = client.getresponse()
-        body = answer.read().decode()
-        client.close()
-        return body if answer.status == 200 else answer.status
-
-    def wait(self, host, what, path="/"):
-        wait_until(lambda: self.get(host, path) == what, what=f"{host}{path} to be {what}")
-
-    def show(self):
-        return self.ctl("show", "discovery").stdout
-
-    def reloads(self):
-        return self.said().count("reloaded, requested")
-
-    def end(self):
-        for pid in {self.process.pid, *map(int, re.findall(r"^Pid: (\d+)", self.ctl("show", "info").stdout, re.M))}:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
-        self.process.wait()
-        for page in self.pages:
-            page.shutdown()
-
-
-@pytest.fixture
-def node(tmp_path):
-    n = Discovering(tmp_path)
-    yield n
-    n.end()
+from discovery_lab import NO_DNS, Discovering, node  # noqa: F401
+from docker_mock import Docker, container
+from lab import SANITIZED, wait_until
+from test_reload import free_port
 
 
 @pytest.fixture
@@ -178,6 +30,7 @@ def test_container_is_served_as_long_as_it_is_there(node, docker):
     assert "route at line" in node.ctl("diagnose", "file.example").stdout
     docker.go("web")
     node.wait("a.example", 404)
+    assert re.search(r"docker:web/web is added .*by container discovery", node.said())
     wait_until(lambda: "none has the label traefik.enable=true" in node.show(), what="a word on what is needed")
 
 
@@ -194,7 +47,7 @@ def test_what_comes_together_is_taken_up_together_and_no_change_is_none(node, do
     wait_until(lambda: node.reloads() > before, what="the log to tell of it")
     assert node.reloads() == before + 1
     asked = len(docker.asked)
-    docker.tell("start")
+    docker.event("container", "start", "unrelated")
     wait_until(lambda: len(docker.asked) > asked, what="another look")
     docker.come("last", port, http__routers__r__rule="Host(`last.example`)")
     node.wait("last.example", "many")
@@ -416,3 +269,126 @@ def test_reloads_and_an_upgrade_fail_no_request_to_a_container(node, docker):
         for t in threads:
             t.join()
     assert seen == {"web"}
+
+
+def test_unreachable_engine_is_a_problem(node, tmp_path):
+    node.begin()
+    problem = wait_until(lambda: node.problems("discovery_failed").get("n"), what="the problem")
+    assert "docker.sock: No such file or directory" in str(problem) and problem["severity"] == "critical"
+    assert json.loads(node.ctl("show", "discovery", "json").stdout)["state"] == "failed"
+    Docker(tmp_path / "docker.sock")
+    wait_until(lambda: not node.problems("discovery_failed"), what="the end of the problem")
+
+
+def test_show_discovery_json_and_closed_routes(node, docker):
+    port = node.page("web")
+    docker.come("web", port, http__routers__r__rule="Host(`a.example`) && PathPrefix(`/a`)")
+    docker.come("bad", port, http__routers__s__rule="Host(`b.example`)", http__routers__s__middlewares="gone")
+    node.begin()
+    node.wait("a.example", "web", "/a")
+    shown = json.loads(node.ctl("show", "discovery", "json").stdout)
+    served, closed = shown.pop("routes")
+    assert served == {"listener": "websecure", "host": "a.example", "path": "/a", "match": None, "closed": None,
+                      "backend": "docker:web", "servers": [{"name": "web", "address": f"127.0.0.1:{port}"}],
+                      "overridden": False}
+    assert shown == {"socket": str(docker.path), "state": "connected", "error": None, "pending": False,
+                     "skipped": [closed["closed"]]}
+    assert list(node.problems("route_closed")) == ["b.example"]
+
+
+@pytest.mark.parametrize("item", [b"{}", b"[]", b"0", b'{"Id":"a","Ports":[' + b"{}," * 50_000 + b"{}]}", None],
+                         ids=["objects", "arrays", "numbers", "long-entries", "one-entry"])
+def test_huge_list_takes_bounded_memory(node, docker, item):
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    node.begin()
+    node.wait("a.example", "web")
+    items = b",".join([item or b"{}"] * (42_000_000 // (len(item or b"{}") + 1)))
+    docker.list_body = b"[%s]" % items if item else b'[{"Ports":[%s]}]' % items
+    docker.event("container", "start", "unrelated")
+    wait_until(lambda: ("too long" if item else "too large") in node.show(), 120, "the refusal")
+    with open(f"/proc/{node.process.pid}/status") as status:
+        assert SANITIZED or int(re.search(r"VmHWM:\s+(\d+)", status.read())[1]) < 300_000
+    assert not item or node.get("a.example") == "web"
+
+
+def hosts(router, count):
+    return " || ".join(f"Host(`{router}-{i}.example`)" for i in range(count))
+
+
+OVERSIZED = {
+    "labels": {f"http.middlewares.m.headers.customrequestheaders.X-{i}": "v" for i in range(600)},
+    "bytes": {f"http.middlewares.m{i}.headers.customrequestheaders.X": "v" * 16000 for i in range(200)},
+    "routes": {f"http.routers.r{i}.rule": hosts(i, 64) for i in range(70)},
+    "conditions": {f"http.routers.r{i}.rule": f"({hosts(i, 50)}) && Method(`{'G' * 1000}`)" for i in range(40)},
+    "services": {f"http.services.s{i}.loadbalancer.server.port": "1" for i in range(500)},
+    "middleware": {"http.middlewares.m.headers.customrequestheaders.X": "v" * 4000,
+                   **{f"http.routers.r{i}.rule": hosts(i, 1) for i in range(30)},
+                   **{f"http.routers.r{i}.middlewares": ",".join("m" * 30) for i in range(30)}},
+}
+
+
+@pytest.mark.parametrize("kind", OVERSIZED)
+def test_oversized_labels_close_only_their_container(node, docker, kind):
+    docker.come("big", node.page("big"), http__routers__big__rule="Host(`big.example`)", **OVERSIZED[kind])
+    docker.come("web", node.page("web"), http__routers__web__rule="PathPrefix(`/`)", http__routers__web__middlewares="h",
+                http__middlewares__h__headers__framedeny="true")
+    node.begin()
+    wait_until(lambda: node.get("any.example") == "web", 60, "the other container")
+    assert node.get("big.example") == 503
+    assert re.search(r"^big: (needs )?more than", node.show(), re.M)
+
+
+def test_urls_in_labels_name_containers(node, docker):
+    def compose(name, project, service, address):
+        entry = container(name, {"com.docker.compose.project": project, "com.docker.compose.service": service})
+        entry["NetworkSettings"]["Networks"]["net"]["IPAddress"] = address
+        docker.containers[name] = entry
+
+    port = node.page("page")
+    compose("one-auth-1", "one", "auth", "127.0.0.1")
+    compose("two-auth-1", "two", "auth", "127.0.0.2")  # nothing listens there
+    for name, host in (("one", "auth"), ("two", "auth"), ("neither", "auth"), ("named", "ONE-auth-1")):
+        docker.come(name, port, **{f"http.routers.{name}.rule": f"Host(`{name}.test`)",
+                                   f"http.routers.{name}.middlewares": name,
+                                   f"http.middlewares.{name}.forwardauth.address": f"http://{host}:{port}/"})
+        docker.containers[name]["Labels"]["com.docker.compose.project"] = name
+    docker.come("url", 1, http__routers__url__rule="Host(`url.test`)",
+                http__services__url__loadbalancer__server__url=f"http://one-auth-1:{port}")
+    node.conf.write_text(node.conf.read_text() + NO_DNS)
+    node.begin()
+    node.wait("one.test", "page")
+    assert [node.get(f"{name}.test") for name in ("named", "url", "two", "neither")] == ["page", "page", 500, 503]
+    assert "both one-auth-1 and two-auth-1 have the name auth" in node.show()
+    docker.crash("one-auth-1")
+    wait_until(lambda: "container one-auth-1 is not running" in str(node.problems("route_closed")), what="the problem")
+    assert [node.get(f"{name}.test") for name in ("one", "named", "url")] == [503] * 3
+
+
+def test_url_that_names_nothing_is_a_problem(node, docker):
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)", http__routers__r__middlewares="m",
+                http__middlewares__m__forwardauth__address="http://auth:80/")
+    node.conf.write_text(node.conf.read_text() + NO_DNS)
+    node.begin()
+    wait_until(lambda: "auth:auth:80" in node.problems("backend_down"), 60, "the problem")
+
+
+def test_crash_outlasts_a_restart_and_ends_with_the_removal(node, docker):
+    def has_backend():
+        return "docker:web" in node.ctl("show", "backend").stdout
+
+    for name in ("web", "old"):
+        docker.come(name, node.page(name), **{f"http.routers.{name}.rule": f"Host(`{name}.example`)"})
+    docker.crash("old")  # was never served
+    node.begin()
+    node.wait("web.example", "web")
+    docker.crash("web")
+    node.wait("web.example", 404)
+    saved = node.folder / "state" / "discovered.conf"
+    wait_until(lambda: saved.exists() and "web.example" not in saved.read_text(), what="the saved routes")
+    node.process.kill()
+    node.process.wait()
+    node.begin()
+    assert list(wait_until(lambda: node.problems("container_down"), what="the problem")) == ["web"] and has_backend()
+    docker.go("web")
+    wait_until(lambda: not has_backend(), what="the end of the backend")
+    assert not node.problems("container_down")

@@ -1,54 +1,17 @@
 """Discovery when containers die, Docker restarts, or labels are unusual. Docker is a mock."""
 
-import contextlib
-import json
-import threading
 import time
 
 import pytest
 
+from discovery_lab import node  # noqa: F401
+from docker_mock import Docker
 from lab import wait_until
-from test_discovery import Docker, node  # noqa: F401
-
-
-class Engine(Docker):
-    """Adds /info and container IDs in events. A test can hold back container lists."""
-
-    def __init__(self, path):
-        self.live_restore, self.permits, self.held = False, None, 0
-        super().__init__(path)
-
-    def answer(self, s):
-        with s.makefile("rb") as request:
-            path = request.readline().split()[1].decode()
-            while request.readline().strip():
-                pass
-        with contextlib.suppress(OSError):
-            with self.lock:
-                s.sendall(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
-                if path.startswith("/events"):
-                    self.listeners.append(s)
-                    return
-                body = {"LiveRestoreEnabled": self.live_restore} if path == "/info" else list(self.containers.values())
-            if path != "/info" and self.permits:
-                self.held += 1
-                self.permits.acquire()
-            with s:
-                self.send(s, json.dumps(body).encode(), b"")
-            self.asked.append(path)
-
-    def hold_lists(self):
-        self.permits = threading.Semaphore(0)
-
-    def event(self, kind, action, actor, **attributes):
-        line = json.dumps({"Type": kind, "Action": action, "Actor": {"ID": actor, "Attributes": attributes}}).encode()
-        with self.lock:
-            self.send(self.listeners[-1], line[:30], line[30:] + b"\n")
 
 
 @pytest.fixture
 def engine(tmp_path):
-    return Engine(tmp_path / "docker.sock")
+    return Docker(tmp_path / "docker.sock")
 
 
 @pytest.fixture
@@ -89,7 +52,7 @@ def test_older_list_does_not_revive_a_dead_container(lb, engine):
 def test_docker_restart_disables_containers_unless_they_keep_running(lb, engine, live_restore):
     engine.live_restore = live_restore
     lb.begin()
-    wait_until(lambda: "/info" in engine.asked, what="the request for /info")
+    wait_until(lambda: "/v1.41/info" in engine.asked, what="the request for /info")
     lb.wait("a.test", "a")
     engine.end()
     engine.hold_lists()

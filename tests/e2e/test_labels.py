@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import pytest
 
 import traefik_cases
+from discovery_lab import Discovering, node  # noqa: F401
 from lab import wait_until
-from test_discovery import Discovering, node  # noqa: F401
 from traefik_lab import Cases, Servers, container, differences, fetch, free_ports, needs_traefik, traefik, unexpected
 
 DEFAULT_RULE = "Host(`{{ normalize .Name }}.default.test`)"
@@ -212,15 +212,15 @@ def web_container(name, port, *more, status="Up 1 second"):
     return container(name, labels("enable=true", *(f"http.{line}" for line in lines)), status)
 
 
-@pytest.mark.parametrize("version, path", [("1.24", "/v1.24"), ("1.52", "/v1.52"), ("1.99", "")])
-def test_api_version_is_negotiated(node, servers, version, path):  # noqa: F811
-    engine = servers.engine([web_container("app", servers.add("app"))], version)
+@pytest.mark.parametrize("oldest, newest, path", [(12, 24, "/v1.24"), (44, 60, "/v1.52"), (60, 99, "/v1.99")])
+def test_api_version_is_negotiated(node, servers, oldest, newest, path):  # noqa: F811
+    engine = servers.engine([web_container("app", servers.add("app"))], range(oldest, newest + 1))
     start(node, engine, listener("web", node.port), 'entrypoint = "web";')
     assert fetch({"http": node.port}, "app.test/")["server"] == "app"
     assert [asked for asked in engine.asked if asked.endswith("/json")][-1] == f"{path}/containers/json"
 
 
-def test_podman(node, servers):  # noqa: F811
+def test_podman_with_pasta_and_pods(node, servers):  # noqa: F811
     rootless = web_container("rootless", 80) | {
         "HostConfig": {"NetworkMode": "pasta"},
         "NetworkSettings": {"Networks": None},
@@ -229,7 +229,7 @@ def test_podman(node, servers):  # noqa: F811
     infra = container("infra", None)
     in_pod = web_container("pod", servers.add("pod")) | {"HostConfig": {"NetworkMode": "container:infra"}}
     starting = web_container("starting", servers.add("starting"), status="Up 2 seconds (starting)")
-    engine = servers.engine([rootless, infra, in_pod | {"NetworkSettings": None}, starting], "1.41")
+    engine = servers.engine([rootless, infra, in_pod | {"NetworkSettings": None}, starting])
     start(node, engine, listener("web", node.port), 'entrypoint = "web"; exposed_by_default = true;')
     served = [fetch({"http": node.port}, f"{name}.test/").get("server") for name in ("rootless", "pod", "starting")]
     assert served == ["rootless", "pod", None]

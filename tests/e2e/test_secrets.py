@@ -7,9 +7,9 @@ import urllib.request
 import pytest
 
 from actors import AEGISLB
+from discovery_lab import free_port, node  # noqa: F401
+from docker_mock import Docker
 from lab import wait_until
-from test_discovery import Docker, node  # noqa: F401
-from test_reload import free_port
 
 SECRET = "hunter2"
 TOKEN = SECRET * 5

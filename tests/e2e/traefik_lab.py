@@ -29,6 +29,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from docker_mock import Docker, container
 from lab import SLOW, wait_until
 from test_reload import free_port
 
@@ -90,38 +91,6 @@ class Echo(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class Engine(Echo):
-    """The Docker API. It refuses versions other than its own, which is `version`."""
-
-    def do_GET(self):
-        engine, path = self.server, self.path.split("?")[0]
-        engine.asked.append(path)
-        headers = [("Api-Version", engine.version)]
-        if path.startswith("/v1.") and not path.startswith(f"/v{engine.version}/"):
-            return self.respond(400, b'{"message": "unsupported API version"}', headers)
-        if path.endswith("/events"):
-            self.wfile.write(f"HTTP/1.0 200 OK\r\nApi-Version: {engine.version}\r\n\r\n".encode())
-            return self.rfile.read()
-        if path.endswith("/containers/json"):
-            body = list(engine.containers.values())
-        elif c := engine.containers.get(path.split("/")[-2]):
-            health = {"Health": {"Status": "unhealthy"}} if "unhealthy" in c["Status"] else {}
-            body = c | {"Name": c["Names"][0], "State": {"Running": True, "Status": "running", **health}, "Config": c}
-        else:
-            body = {"ApiVersion": engine.version}
-        return self.respond(200, json.dumps(body).encode(), headers)
-
-    do_HEAD = do_GET
-
-
-@dataclass
-class EngineState:
-    containers: dict
-    version: str
-    asked: list = field(default_factory=list)
-    port: int = 0
-
-
 class Servers:
     """Any number of servers on loopback ports, and a self-signed certificate."""
 
@@ -137,6 +106,7 @@ class Servers:
         self.unused = socket.socket()  # bound, so that no other test listens here
         self.unused.bind(("127.0.0.1", 0))
         self.dead = self.unused.getsockname()[1]
+        self.engines = []
         self.auth = self.add("auth")
         self.thread = threading.Thread(target=self.accept, daemon=True)
         self.thread.start()
@@ -146,10 +116,9 @@ class Servers:
         self.selector.register(listening, selectors.EVENT_READ, (name, tls, handler))
         return listening.getsockname()[1]
 
-    def engine(self, containers, version="1.44"):
-        state = EngineState({c["Id"]: c for c in containers}, version)
-        state.port = self.add(state, handler=Engine)
-        return state
+    def engine(self, containers, versions=range(24, 45)):
+        self.engines.append(Docker(containers=containers, versions=versions))
+        return self.engines[-1]
 
     def accept(self):
         while self.running:
@@ -168,12 +137,8 @@ class Servers:
             key.fileobj.close()
         self.selector.close()
         self.unused.close()
-
-
-def container(name, labels, status="Up 1 second"):
-    networks = {"net": {"IPAddress": "127.0.0.1"}, "other": {"IPAddress": "127.0.0.2"}}
-    return {"Id": name, "Names": ["/" + name], "State": "running", "Status": status, "Labels": labels,
-            "HostConfig": {"NetworkMode": "net"}, "NetworkSettings": {"Networks": networks}}
+        for engine in self.engines:
+            engine.end()
 
 
 @contextlib.contextmanager

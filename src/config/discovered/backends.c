@@ -122,12 +122,25 @@ static void add_backend(struct adding *a, const config_setting_t *s)
 		a->backends[at != CONFIG_NO_BACKEND ? (size_t)at : a->own.config->n_backends++] = b;
 }
 
+/* a->backends must have room for it. */
+static void add_empty(struct adding *a, const char *name)
+{
+	struct config *c = a->own.config;
+
+	if (config_find_backend(&a->own, name) == CONFIG_NO_BACKEND &&
+		c->n_backends < CONFIG_BACKENDS_MAX)
+		a->backends[c->n_backends++] =
+			(struct config_backend){.name = arena_strdup(c->arena, name),
+				.health = {.type = HEALTH_NONE, .path = "/"}};
+}
+
 void discovered_add_backends(struct adding *a)
 {
 	const config_setting_t *list = member(a->known, "backends");
+	const config_setting_t *empty = member(a->known, "empty_backends");
 	struct config *c = a->own.config;
 
-	a->backends = copy_backends(c, length_of(list));
+	a->backends = copy_backends(c, length_of(list) + length_of(empty));
 	for (unsigned i = 0; i < length_of(list) && c->n_backends + 1 < CONFIG_BACKENDS_MAX; i++) {
 		const config_setting_t *s = config_setting_get_elem(list, i);
 
@@ -135,18 +148,21 @@ void discovered_add_backends(struct adding *a)
 			add_backend(a, s);
 		discovered_end(a, s);
 	}
+	for (unsigned i = 0; i < length_of(empty); i++) {
+		const char *name = string_of(config_setting_get_elem(empty, i));
+
+		if (config_name(name) && strstr(name, CONFIG_DISCOVERED_PREFIX) == name)
+			add_empty(a, name);
+	}
 }
 
 int discovered_empty_backend(struct adding *a)
 {
 	static const char name[] = CONFIG_DISCOVERED_PREFIX ".closed";
-	struct config *c = a->own.config;
 
-	if (config_find_backend(&a->own, name) == CONFIG_NO_BACKEND &&
-		c->n_backends < CONFIG_BACKENDS_MAX) {
-		a->backends = copy_backends(c, 1);
-		a->backends[c->n_backends++] = (struct config_backend){
-			.name = name, .health = {.type = HEALTH_NONE, .path = "/"}};
+	if (config_find_backend(&a->own, name) == CONFIG_NO_BACKEND) {
+		a->backends = copy_backends(a->own.config, 1);
+		add_empty(a, name);
 	}
 	return config_find_backend(&a->own, name);
 }

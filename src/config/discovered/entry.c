@@ -16,7 +16,7 @@ static const char format_2[] =
 	"origin_regex origins path path_exact path_prefix path_regex per port priority protocol "
 	"proxy_protocol query rate_limit realm redirect_regex regex replacement request_headers "
 	"request_remove request_set requests respond response_remove response_set retries "
-	"rewrite rise same_site send servers status statuses sticky strip_prefix "
+	"rewrite rise same_site send server_name servers status statuses sticky strip_prefix "
 	"strip_prefix_regex "
 	"timeout tls type types url user_header value verify weight ";
 

@@ -3,6 +3,8 @@
 
 #include "control/discovery/discovery.h"
 
+#include <string.h>
+
 static const struct discovery_command_deps *deps_of(const struct command *cmd)
 {
 	return cmd->deps;
@@ -10,12 +12,15 @@ static const struct discovery_command_deps *deps_of(const struct command *cmd)
 
 static void run_show(struct command *cmd)
 {
-	discovery_show(deps_of(cmd)->discovery, cmd->out);
+	if (strcmp(cmd->args[cmd->n_args - 1], "json") == 0)
+		command_json(cmd, discovery_json(deps_of(cmd)->discovery));
+	else
+		discovery_show(deps_of(cmd)->discovery, cmd->out);
 }
 
 static const struct command_def commands[] = {
 	{.name = "show discovery",
-		.usage = "",
+		.usage = " [json]",
 		.run = run_show,
 		.help = "list discovered container routes and skipped containers"},
 	{0},

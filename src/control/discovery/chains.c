@@ -15,13 +15,27 @@ struct definition {
 	const char *why; /* NULL if it is usable */
 };
 
+struct source {
+	struct scan *scan;
+	const struct container *container;
+};
+
+static const char *backend_for_url(
+	void *arg, struct traefik_object *o, const char *key, const char *tls)
+{
+	const struct source *source = arg;
+
+	return services_for_url(source->scan, source->container, o, key, tls);
+}
+
 static const char *backend_of(void *arg, const char *reference)
 {
-	const struct service *s = services_find(arg, NULL, false, reference);
+	struct scan *r = ((const struct source *)arg)->scan;
+	const struct service *s = services_find(r, NULL, false, reference);
 
 	if (s && s->backend && !s->backend->pass_host)
 		return NULL; /* an error page is fetched with the client's Host */
-	return s && s->backend ? s->backend->name : scan_name_in(arg, reference, "file");
+	return s && s->backend ? s->backend->name : scan_name_in(r, reference, "file");
 }
 
 static struct definition *find(struct scan *r, const char *name, bool is_tcp)
@@ -46,7 +60,9 @@ static void read_protocol(struct scan *r, const struct container *c, bool is_tcp
 
 	for (size_t i = 0; i < names.n && r->n_definitions < SCAN_OBJECTS_MAX; i++) {
 		struct definition d = {.name = names.items[i], .is_tcp = is_tcp};
-		struct traefik_context context = {.backend_of = backend_of, .arg = r};
+		struct traefik_context context = {.backend_of = backend_of,
+			.backend_for_url = backend_for_url,
+			.arg = &(struct source){r, c}};
 		struct traefik_object o = scan_object(r, c, prefix, d.name);
 		struct definition *first = find(r, d.name, is_tcp);
 

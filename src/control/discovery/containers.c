@@ -1,8 +1,11 @@
+#include "config-build.h"
+
 #include "control/discovery/containers.h"
 
 #include "config/value.h"
 #include "control/discovery/chains.h"
 #include "control/discovery/containers_text.h"
+#include "control/discovery/outages.h"
 #include "control/discovery/routers.h"
 #include "control/discovery/services.h"
 #include "traefik/default_rule.h"
@@ -13,6 +16,7 @@
 enum {
 	CONTAINERS_MAX = 1024,
 	LABELS_MAX = 512, /* per container */
+	LABEL_BYTES_MAX = 128 << 10,
 };
 
 /* Returns the container's name, or its short ID if the name is not a valid server name. */
@@ -28,13 +32,19 @@ static const char *name_of(struct scan *r, const json_t *json)
 	return config_name(id) ? id : NULL;
 }
 
-/* Like Traefik, waits for Docker's health check. Podman words the status differently. */
-static const char *why_not_yet(const struct container *c)
+/* Like Traefik, waits for Docker's health check. Older lists have its result only in the status. */
+static const char *why_not_yet(struct scan *r, const struct container *c)
 {
-	const char *status = scan_string(c->json, "Status");
+	const char *health = scan_string(json_object_get(c->json, "Health"), "Status");
+	const char *status = health[0] ? health : scan_string(c->json, "Status");
+	const char *code = strchr(scan_string(c->json, "Status"), '(');
 
-	if (strcmp(scan_string(c->json, "State"), "running") != 0)
-		return "it is not running";
+	if (scan_is_stopped(c->json) && code)
+		return arena_printf(
+			r->arena, "it exited with status %ld", strtol(code + 1, NULL, 10));
+	if (!scan_is_running(c->json))
+		return arena_printf(r->arena, "it is not running (%s)",
+			scan_printable(r, scan_string(c->json, "State")));
 	if (strstr(status, "starting"))
 		return "its health check has not passed yet";
 	return strstr(status, "unhealthy") ? "its health check is failing" : NULL;
@@ -68,13 +78,42 @@ static bool is_misspelt(const char *key)
 	return rest != NULL;
 }
 
-static void read_labels(struct scan *r, struct container *c)
+static size_t size_of(const char *label, const json_t *value)
 {
-	bool has_stream = false;
+	return strlen(label) + json_string_length(value);
+}
+
+static bool is_oversized(const struct container *c)
+{
+	size_t bytes = 0;
 	const char *label;
 	json_t *value;
 
-	c->pairs = arena_array(r->arena, json_object_size(c->labels), sizeof(*c->pairs));
+	json_object_foreach(c->labels, label, value)
+	{
+		bytes += size_of(label, value);
+	}
+	return json_object_size(c->labels) > LABELS_MAX || bytes > LABEL_BYTES_MAX;
+}
+
+static bool selects_requests(const char *key)
+{
+	const char *last = strrchr(key, '.');
+
+	return last && strcasestr(key, ".routers.") &&
+	       (strcasecmp(last, ".rule") == 0 || strcasecmp(last, ".entrypoints") == 0 ||
+		       strcasecmp(last, ".priority") == 0 || strcasestr(key, ".tls"));
+}
+
+static void read_labels(struct scan *r, struct container *c)
+{
+	bool has_stream = false, oversized = is_oversized(c);
+	size_t bytes = 0;
+	const char *label;
+	json_t *value;
+
+	c->pairs = arena_array(
+		r->arena, oversized ? LABELS_MAX : json_object_size(c->labels), sizeof(*c->pairs));
 	json_object_foreach(c->labels, label, value)
 	{
 		const char *key = traefik_below(label, "traefik");
@@ -82,6 +121,11 @@ static void read_labels(struct scan *r, struct container *c)
 		if (!key || !json_is_string(value) || strcasecmp(key, "enable") == 0 ||
 			strcasecmp(key, "docker.network") == 0)
 			continue;
+		/* Of too many labels, read only those that select the routes to close. */
+		if (oversized && (!selects_requests(key) || c->n_pairs == LABELS_MAX ||
+					 bytes + size_of(label, value) > LABEL_BYTES_MAX))
+			continue;
+		bytes += size_of(label, value);
 		c->pairs[c->n_pairs++] =
 			(struct traefik_pair){.key = key, .value = json_string_value(value)};
 		c->has_http |= traefik_below(key, "http") != NULL;
@@ -95,6 +139,12 @@ static void read_labels(struct scan *r, struct container *c)
 	c->has_http |= !has_stream;
 	c->service = default_service(r, c);
 	c->normal = traefik_normalize(r->arena, c->service);
+	if (oversized || services_names(r, c, false).n + services_names(r, c, true).n >
+				 SERVICES_SERVERS_MAX / SCAN_SHARE) {
+		scan_note(r, c, "more than %d labels, %d KiB of labels or %d services", LABELS_MAX,
+			LABEL_BYTES_MAX >> 10, SERVICES_SERVERS_MAX / SCAN_SHARE);
+		c->why = r->last_note;
+	}
 }
 
 static void note_unapplied(struct scan *r, const struct container *c)
@@ -105,23 +155,25 @@ static void note_unapplied(struct scan *r, const struct container *c)
 				p->note ? ": " : "", p->note ? p->note : "");
 }
 
-static bool is_enabled(struct scan *r, const json_t *json, struct container *ret)
+static void add_if_enabled(struct scan *r, struct container c)
 {
-	const char *enable;
+	const char *enable = scan_label(&c, "traefik.enable"), *why;
+	size_t n_notes = r->out->n_notes;
 
-	*ret = (struct container){
-		.name = name_of(r, json), .json = json, .labels = json_object_get(json, "Labels")};
-	enable = scan_label(ret, "traefik.enable");
-	if (!ret->name || !(enable[0] ? scan_is_true(enable) : r->out->settings.exposed_by_default))
-		return false;
+	if (!(enable[0] ? scan_is_true(enable) : r->out->settings.exposed_by_default))
+		return;
+	why = why_not_yet(r, &c);
+	read_labels(r, &c);
+	outages_describe(r, &c, why);
+	if (scan_is_stopped(c.json)) {
+		r->out->n_notes = n_notes;
+		return;
+	}
 	r->out->n++;
-	if (json_object_size(ret->labels) > LABELS_MAX)
-		scan_note(r, ret, "more than %d labels", LABELS_MAX);
-	else if (why_not_yet(ret))
-		scan_note(r, ret, "not served yet: %s", why_not_yet(ret));
+	if (why)
+		scan_note(r, &c, "not served yet: %s", why);
 	else
-		return true;
-	return false;
+		r->all[r->n++] = c;
 }
 
 static int by_name(const void *a, const void *b)
@@ -134,15 +186,24 @@ static void collect(struct scan *r, const json_t *list)
 {
 	size_t n = json_array_size(list);
 
+	r->listed = arena_array(r->arena, n, sizeof(*r->listed));
+	for (size_t i = 0; i < n; i++) {
+		const json_t *json = json_array_get(list, i);
+		struct container c = {.name = name_of(r, json),
+			.json = json,
+			.labels = json_object_get(json, "Labels")};
+
+		if (c.name && strcmp(scan_string(json, "State"), "removing") != 0)
+			r->listed[r->n_listed++] = c;
+	}
+	qsort(r->listed, r->n_listed, sizeof(*r->listed), by_name);
 	r->all = arena_array(r->out->arena, CONTAINERS_MAX, sizeof(*r->all));
-	for (size_t i = 0; i < n && r->n < CONTAINERS_MAX; i++)
-		r->n += is_enabled(r, json_array_get(list, i), &r->all[r->n]);
+	for (size_t i = 0; i < r->n_listed && r->n < CONTAINERS_MAX; i++)
+		add_if_enabled(r, r->listed[i]);
 	if (r->n == CONTAINERS_MAX)
 		scan_note(r, &r->all[0],
 			"and %d other containers are enabled; any more are skipped",
 			CONTAINERS_MAX - 1);
-	if (r->n > 0)
-		qsort(r->all, r->n, sizeof(*r->all), by_name);
 }
 
 static int by_backend(const void *a, const void *b)
@@ -163,13 +224,12 @@ static void scan_all(void *arg)
 	out->servers = arena_array(a, SERVICES_SERVERS_MAX, sizeof(*out->servers));
 	out->notes = arena_array(a, SCAN_NOTES_MAX + 1, sizeof(*out->notes));
 	collect(r, r->list);
-	for (size_t i = 0; i < r->n; i++)
-		read_labels(r, &r->all[i]);
 	services_read(r);
 	chains_read(r);
 	routers_read(r);
 	for (size_t i = 0; i < r->n; i++)
-		note_unapplied(r, &r->all[i]);
+		if (!is_oversized(&r->all[i]))
+			note_unapplied(r, &r->all[i]);
 	if (r->n_dropped_notes > 0)
 		out->notes[out->n_notes++] =
 			arena_printf(a, "%u more are not shown", r->n_dropped_notes);
@@ -185,8 +245,11 @@ struct containers *containers_read(const json_t *list, const struct config_docke
 	if (!out)
 		return NULL;
 	out->settings = *settings;
+	out->members = json_object();
+	out->empty_backends = json_object();
 	out->arena = arena_try_new();
-	if (out->arena && arena_try(out->arena, scan_all, &r) && containers_write(out))
+	if (out->members && out->empty_backends && out->arena &&
+		arena_try(out->arena, scan_all, &r) && containers_write(out))
 		return out;
 	containers_free(out);
 	return NULL;
@@ -219,6 +282,8 @@ void containers_free(struct containers *c)
 	if (!c)
 		return;
 	free(c->text);
+	json_decref(c->members);
+	json_decref(c->empty_backends);
 	arena_free(c->arena);
 	free(c);
 }

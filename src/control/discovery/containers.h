@@ -45,7 +45,7 @@ struct containers_server {
 };
 
 struct containers {
-	struct arena *arena; /* owns everything but `text` */
+	struct arena *arena; /* owns everything but `text` and the JSON */
 	struct config_docker settings;
 	struct traefik_list middleware;	 /* named groups */
 	size_t n;			 /* enabled containers */
@@ -55,7 +55,10 @@ struct containers {
 	size_t n_servers;
 	const char **notes; /* one line for each skipped item */
 	size_t n_notes;
-	char *text; /* for config/discovery.h; the same services give the same text */
+	json_t *members;	/* the enabled containers by ID; see outages.h */
+	json_t *empty_backends; /* its keys are the backends that stay without a server */
+	bool is_uninspected;	/* a socket proxy withheld what Podman's list lacks */
+	char *text;		/* for config/discovery.h; the same services give the same text */
 };
 
 /* Reads the response to GET /containers/json. Returns NULL if `list` is not an array or memory is short. */

@@ -4,6 +4,7 @@
 #include "base/list.h"
 #include "control/core/thread.h"
 #include "control/discovery/docker_json.h"
+#include "control/discovery/inspect.h"
 #include "mailbox/mailbox.h"
 
 #include <errno.h>
@@ -16,7 +17,10 @@ struct job {
 	struct mailbox *back;
 	struct expo text;
 	struct config_docker settings;
+	struct docker_engine engine;
+	atomic_bool cancel;
 	bool is_running;
+	const char *why;
 	struct containers *result;
 };
 
@@ -33,7 +37,15 @@ static void *read_list(void *arg)
 	struct job *job = arg;
 	json_t *list = docker_json_list(job->text.buf, job->text.len);
 
-	job->result = containers_read(list, &job->settings);
+	expo_release(&job->text);
+	expo_init(&job->text);
+	job->why = "GET /containers/json: the response is not a list of containers, or is too long";
+	if (list && !inspect_containers(list, &job->engine, &job->cancel))
+		job->why = "GET /containers/ID/json: no response";
+	else if (list)
+		job->result = containers_read(list, &job->settings);
+	if (job->result)
+		job->result->is_uninspected = job->engine.is_podman && job->engine.is_denied;
 	json_decref(list);
 	mailbox_send(job->back, &job->mail);
 	return NULL;
@@ -55,17 +67,18 @@ static void on_read(struct mail *batch, void *arg)
 
 	(void)batch; /* the one job */
 	pthread_join(r->thread, NULL);
-	r->done(r->arg, end_job(r));
+	r->done(r->arg, end_job(r), r->job.why);
 }
 
-int containers_reader_begin(
-	struct containers_reader *r, struct expo *text, const struct config_docker *settings)
+int containers_reader_begin(struct containers_reader *r, struct expo *text,
+	const struct config_docker *settings, const struct docker_engine *engine)
 {
 	int error = ENOMEM;
 
 	BUG_ON(containers_reader_is_busy(r));
 	r->job.text = *text;
 	r->job.settings = *settings;
+	r->job.engine = *engine;
 	expo_init(text);
 	r->job.is_running = true;
 	if (!r->job.text.failed)
@@ -103,6 +116,7 @@ void containers_reader_free(struct containers_reader *r)
 	if (!r)
 		return;
 	if (containers_reader_is_busy(r)) {
+		r->job.cancel = true;
 		pthread_join(r->thread, NULL);
 		containers_free(end_job(r));
 	}

@@ -36,6 +36,23 @@ static void write_backends(struct expo *e, const struct containers *c)
 	expo_str(e, last ? " ); }\n);\n" : ");\n");
 }
 
+/* The list may repeat a backend, or name one that still has servers. */
+static void write_empty_backends(struct expo *e, const struct containers *c)
+{
+	const char *before = "empty_backends = [", *name;
+	size_t start = e->len;
+	json_t *value;
+
+	json_object_foreach(c->empty_backends, name, value)
+	{
+		expo_fmt(e, "%s\"%s\"", e->len == start ? before : ", ", name);
+	}
+	for (const struct containers_server *s = c->servers; s < c->servers + c->n_servers; s++)
+		if (s->disabled)
+			expo_fmt(e, "%s\"%s\"", e->len == start ? before : ", ", s->backend->name);
+	expo_str(e, e->len == start ? "" : "];\n");
+}
+
 static void write_middleware(struct expo *e, const struct containers *c)
 {
 	expo_str(e, "middleware = (");
@@ -79,6 +96,7 @@ bool containers_write(struct containers *c)
 		     "discovery\".\n");
 	expo_str(&e, "format = 2;\n");
 	write_backends(&e, c);
+	write_empty_backends(&e, c);
 	write_middleware(&e, c);
 	write_routes(&e, c);
 	text = e.failed ? NULL : strndup(e.buf, e.len);

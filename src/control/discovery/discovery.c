@@ -8,6 +8,7 @@
 #include "control/discovery/docker.h"
 #include "control/discovery/docker_events.h"
 #include "control/discovery/docker_json.h"
+#include "control/discovery/outages.h"
 #include "control/discovery/show.h"
 #include "control/store/store.h"
 #include "log/log.h"
@@ -29,14 +30,12 @@ enum {
 	INFO_MAX = 1 << 20,
 };
 
-/* Encoded JSON: {"event":["start","die","died","pause","unpause","rename","health_status","connect","disconnect"]} */
+/* The filter is encoded JSON: {"event":["start",...]} */
 static const char events_path[] =
-	"/events?filters=%7B%22event%22%3A%5B%22start%22%2C%22die%22%2C%22died%22%2C%22pause%22%2C%"
-	"22unpause%22"
-	"%2C%22rename%22%2C%22health_status%22%2C%22connect%22%2C%22disconnect%22%5D%7D";
-/* {"label":["traefik.enable"]} */
-static const char list_path[] =
-	"/containers/json?filters=%7B%22label%22%3A%5B%22traefik.enable%22%5D%7D";
+	"/events?filters=%7B%22event%22%3A%5B"
+	"%22start%22%2C%22die%22%2C%22died%22%2C%22kill%22%2C%22stop%22%2C"
+	"%22destroy%22%2C%22remove%22%2C%22pause%22%2C%22unpause%22%2C%22rename%22%2C"
+	"%22health_status%22%2C%22connect%22%2C%22disconnect%22%5D%7D";
 
 struct discovery {
 	struct discovery_deps deps;
@@ -49,12 +48,12 @@ struct discovery {
 	char why[160];	     /* the last error; "" while connected */
 	struct event *timer; /* for the next request */
 	struct docker_request *events, *list, *info;
-	unsigned api_minor;  /* lists use API version 1.N; 0: the engine's own */
-	bool version_failed; /* the last list failed with a version */
+	struct docker_engine engine;
 	struct docker_events parser;
 	struct expo list_body, info_body;
 	struct containers_reader *reader;
 	json_t *released; /* [id, network] pairs that the pending list may predate */
+	json_t *ends;	  /* see outages_record() */
 
 	/* Docker restarts. */
 	bool stream_lost;  /* no list has arrived since the event stream ended */
@@ -168,6 +167,13 @@ static void on_released(void *arg, const char *id, const char *network)
 	disable(d, id, network);
 }
 
+static void on_changed(void *arg, const char *id, enum docker_change change)
+{
+	struct discovery *d = arg;
+
+	outages_record(d->ends, d->known, id, change);
+}
+
 static void replay_released(struct discovery *d)
 {
 	for (size_t i = 0; i < json_array_size(d->released); i++) {
@@ -233,6 +239,10 @@ static void accept_list(struct discovery *d, struct containers *now)
 	if (!d->known || d->why[0])
 		log_notice("discovery", "connected to Docker at %s: %zu enabled container%s",
 			d->socket, now->n, now->n == 1 ? "" : "s");
+	outages_update(d->ends, d->known, now, d->config);
+	if (json_object_size(now->empty_backends) > 0 && !containers_write(now))
+		log_error("discovery",
+			"out of memory while keeping the backends of stopped containers");
 	containers_free(d->known);
 	d->known = now;
 	d->why[0] = '\0';
@@ -248,7 +258,7 @@ static void on_list_data(void *arg, struct span run)
 	expo_span(&d->list_body, run);
 }
 
-static void on_list_read(void *arg, struct containers *now)
+static void on_list_read(void *arg, struct containers *now, const char *why)
 {
 	struct discovery *d = arg;
 
@@ -257,7 +267,7 @@ static void on_list_read(void *arg, struct containers *now)
 	else if (now)
 		accept_list(d, now);
 	else
-		disconnect(d, "the response is not a list of containers");
+		disconnect(d, why);
 }
 
 static void on_list_ended(void *arg, const char *why)
@@ -267,20 +277,15 @@ static void on_list_ended(void *arg, const char *why)
 
 	d->list = NULL;
 	if (why) {
-		d->version_failed = d->api_minor > 0;
 		disconnect(d, why);
 		return;
 	}
 	d->stream_lost = false;
 	evtimer_del(d->restart_timer);
-	error = containers_reader_begin(d->reader, &d->list_body, d->config->discovery.docker);
+	error = containers_reader_begin(
+		d->reader, &d->list_body, d->config->discovery.docker, &d->engine);
 	if (error)
 		disconnect(d, strerror(error));
-}
-
-static void on_nothing(void *arg)
-{
-	(void)arg;
 }
 
 static void on_info_data(void *arg, struct span run)
@@ -303,23 +308,20 @@ static void on_info_ended(void *arg, const char *why)
 
 static void ask_for_info(struct discovery *d)
 {
-	static const struct docker_hooks hooks = {on_nothing, on_info_data, on_info_ended};
+	static const struct docker_hooks hooks = {NULL, on_info_data, on_info_ended};
 
 	expo_clear(&d->info_body);
-	d->info = docker_get(d->deps.base, d->socket, "/info", INFO_MAX, &hooks, d);
+	d->info = docker_get(d->deps.base, &d->engine, "/info", INFO_MAX, &hooks, d);
 }
 
 static void ask_for_list(struct discovery *d)
 {
-	static const struct docker_hooks hooks = {on_nothing, on_list_data, on_list_ended};
-	char path[sizeof(list_path) + 16] = "";
-	int n = d->api_minor ? snprintf(path, sizeof(path), "/v1.%u", d->api_minor) : 0;
+	static const struct docker_hooks hooks = {NULL, on_list_data, on_list_ended};
 
-	snprintf(path + n, sizeof(path) - (size_t)n, "%s",
-		d->config->discovery.docker->exposed_by_default ? "/containers/json" : list_path);
 	expo_clear(&d->list_body);
 	json_array_clear(d->released);
-	d->list = docker_get(d->deps.base, d->socket, path, LIST_MAX, &hooks, d);
+	d->list =
+		docker_get(d->deps.base, &d->engine, "/containers/json?all=1", LIST_MAX, &hooks, d);
 	if (!d->list)
 		disconnect(d, strerror(errno));
 	else if (!d->info && (!d->known || d->stream_lost))
@@ -331,7 +333,6 @@ static void on_events_begun(void *arg)
 {
 	struct discovery *d = arg;
 
-	d->api_minor = d->version_failed ? 0 : docker_api_minor(d->events);
 	poll_in(d, 0);
 }
 
@@ -362,7 +363,9 @@ static void ask_for_events(struct discovery *d)
 	const char *why;
 
 	expo_clear(&d->parser.line);
-	d->events = docker_get(d->deps.base, d->socket, events_path, DOCKER_ENDLESS, &hooks, d);
+	d->engine = (struct docker_engine){0}; /* it may have been upgraded or replaced */
+	snprintf(d->engine.socket, sizeof(d->engine.socket), "%s", d->socket);
+	d->events = docker_get(d->deps.base, &d->engine, events_path, DOCKER_ENDLESS, &hooks, d);
 	if (d->events && d->stream_lost && !d->live_restore)
 		evtimer_add(d->restart_timer, &restart);
 	if (d->events)
@@ -421,6 +424,39 @@ void discovery_show(const struct discovery *d, struct expo *out)
 		show_skipped(out, d->known, c, needs_reload(d));
 }
 
+json_t *discovery_json(const struct discovery *d)
+{
+	const char *state = d->why[0] ? "failed" : d->known ? "connected" : "waiting";
+
+	return json_pack("{s:s?,s:s,s:s?,s:b,s:o,s:o}", "socket", d->socket, "state",
+		d->socket ? state : "off", "error", d->why[0] ? d->why : NULL, "pending",
+		d->known && needs_reload(d), "routes", show_served_json(d->config), "skipped",
+		show_skipped_json(d->known));
+}
+
+void discovery_report_problems(
+	const struct discovery *d, const struct servers *servers, struct problems *list)
+{
+	if (!d || !d->socket)
+		return;
+	if (d->why[0])
+		problems_add(list, d->known ? PROBLEM_WARNING : PROBLEM_CRITICAL,
+			"discovery_failed", NULL,
+			"Docker at %s: %s; container changes are not applied; %s", d->socket,
+			d->why,
+			text_eq(d->why, strerror(EACCES))
+				? "add the daemon's user to the socket's group and restart"
+				: "check the engine, any socket proxy, and "
+				  "discovery.docker.socket");
+	else if (d->known && d->known->is_uninspected)
+		problems_add(list, PROBLEM_WARNING, "discovery_failed", NULL,
+			"the health and network mode of Podman's containers are unknown; allow GET "
+			"/containers/ID/json in the socket proxy");
+	if (d->known)
+		outages_report(d->known, servers, list);
+	show_closed(d->config, list);
+}
+
 /* --- lifecycle --- */
 
 void discovery_stop(struct discovery *d)
@@ -442,6 +478,8 @@ void discovery_configure(struct discovery *d, const struct config *config)
 		d->socket = socket ? strdup(socket) : NULL;
 		d->why[0] = '\0';
 	}
+	if (!d->reloading) /* an operator's reload forgets removed containers */
+		json_object_clear(d->ends);
 	if (d->reloading && !d->has_disabled)
 		d->reloaded_at = mono_now();
 	if (d->socket && !(d->has_disabled && evtimer_pending(d->timer, NULL)))
@@ -456,7 +494,8 @@ struct discovery *discovery_new(const struct discovery_deps *deps, const struct 
 		return NULL;
 	d->deps = *deps;
 	d->config = config;
-	d->parser = (struct docker_events){.released = on_released, .arg = d};
+	d->parser =
+		(struct docker_events){.released = on_released, .changed = on_changed, .arg = d};
 	expo_init(&d->parser.line);
 	expo_init(&d->info_body);
 	expo_init(&d->list_body);
@@ -465,7 +504,8 @@ struct discovery *discovery_new(const struct discovery_deps *deps, const struct 
 	d->apply = event_new(deps->base, -1, 0, on_apply, d);
 	d->restart_timer = evtimer_new(deps->base, on_restart_timeout, d);
 	d->released = json_array();
-	if (d->timer && d->reader && d->apply && d->restart_timer && d->released)
+	d->ends = json_object();
+	if (d->timer && d->reader && d->apply && d->restart_timer && d->released && d->ends)
 		return d;
 	discovery_free(d);
 	return NULL;
@@ -479,6 +519,7 @@ void discovery_free(struct discovery *d)
 	containers_reader_free(d->reader);
 	containers_free(d->known);
 	json_decref(d->released);
+	json_decref(d->ends);
 	expo_release(&d->parser.line);
 	expo_release(&d->info_body);
 	expo_release(&d->list_body);

@@ -8,9 +8,13 @@
 #define CONTROL_DISCOVERY_DISCOVERY_H
 
 #include "config/config.h"
+#include "control/problems/problems.h"
 #include "expo/expo.h"
 
+#include <jansson.h>
+
 struct discovery;
+struct servers;
 
 struct discovery_deps {
 	struct event_base *base;
@@ -37,5 +41,11 @@ const char *discovery_known(const struct discovery *d);
 
 /* Writes `show discovery`: the connection state, the routes served, and the labels skipped with the reason. */
 void discovery_show(const struct discovery *d, struct expo *out);
+/* Returns the same as JSON, or NULL if out of memory. */
+json_t *discovery_json(const struct discovery *d);
+
+/* Reports an unreachable engine, containers that are down, and closed routes. Accepts NULL. */
+void discovery_report_problems(
+	const struct discovery *d, const struct servers *servers, struct problems *list);
 
 #endif

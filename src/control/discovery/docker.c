@@ -24,18 +24,23 @@ enum {
 };
 
 struct docker_request {
+	struct event_base *base;
+	struct docker_engine *engine;
+	char path[DOCKER_PATH_MAX];
 	struct bufferevent *bev;
 	const struct docker_hooks *hooks;
 	void *arg;
 	size_t max, taken;
 	bool has_begun;
-	unsigned api_minor;
+	unsigned api_minor, attempts;
 	struct http_head head;
 	struct http_flow body;
-	char why[40]; /* formatted reason for end() */
+	char why[144]; /* formatted reason for end() */
 };
 
 static const struct timeval timeout = {DOCKER_WAIT_S, 0};
+
+static bool send_request(struct docker_request *q);
 
 void docker_cancel(struct docker_request *q)
 {
@@ -51,7 +56,8 @@ static void end(struct docker_request *q, const char *why)
 	const struct docker_hooks *hooks = q->hooks;
 	void *arg = q->arg;
 
-	bufferevent_free(q->bev);
+	if (q->bev)
+		bufferevent_free(q->bev);
 	hooks->ended(arg, why);
 	free(q);
 }
@@ -71,24 +77,46 @@ static void begin_body(struct docker_request *q, struct http_body body)
 	q->has_begun = true;
 	if (q->max == DOCKER_ENDLESS)
 		bufferevent_set_timeouts(q->bev, NULL, NULL);
-	q->hooks->began(q->arg);
+	if (q->hooks->began)
+		q->hooks->began(q->arg);
 }
 
-static void read_version(struct docker_request *q, struct span head)
+/* Returns N of the engine's API version 1.N, or 0 if the response is from a proxy. */
+static unsigned read_version(struct docker_request *q, struct span head)
 {
+	unsigned minor = 0;
+
 	for (unsigned i = 0; i < q->head.n_fields; i++) {
+		struct span name = http_part(head, q->head.fields[i].name);
 		struct span value = http_part(head, q->head.fields[i].value);
 
 		/* A line break follows the value and ends the number. */
-		if (http_is(http_part(head, q->head.fields[i].name), "Api-Version") &&
-			value.n > 2 && memcmp(value.p, "1.", 2) == 0)
-			q->api_minor = (unsigned)strtoul((const char *)value.p + 2, NULL, 10);
+		if (http_is(name, "Api-Version") && value.n > 2 && memcmp(value.p, "1.", 2) == 0)
+			minor = (unsigned)strtoul((const char *)value.p + 2, NULL, 10);
+		q->engine->is_podman |= http_is(name, "Libpod-Api-Version");
 	}
+	return minor;
 }
 
-unsigned docker_api_minor(const struct docker_request *q)
+/* Repeats a refused request with the version that the engine offers, or with those that proxies
+ * admit. Returns an error string if none is left. */
+static const char *retry(struct docker_request *q, unsigned status, unsigned offered)
 {
-	return q->api_minor < API_MINOR_MAX ? q->api_minor : API_MINOR_MAX;
+	static const unsigned versions[] = {44, 41, 24, 0};
+	bool is_denied = !offered && status >= 400 && status < 500;
+
+	if (!q->why[0])
+		snprintf(q->why, sizeof(q->why), "GET %.*s: responded with status %u",
+			(int)strcspn(q->path, "?"), q->path, status);
+	if (q->attempts == sizeof(versions) / sizeof(versions[0]) ||
+		!(is_denied || (status == 400 && offered != q->api_minor))) {
+		q->engine->is_denied = is_denied;
+		return q->why;
+	}
+	q->api_minor = offered ? offered : versions[q->attempts];
+	q->attempts++;
+	bufferevent_free(q->bev);
+	return send_request(q) ? NULL : strerror(errno);
 }
 
 /* Returns an error string, or NULL if the headers are valid or incomplete. */
@@ -98,6 +126,7 @@ static const char *read_head(struct docker_request *q)
 	enum http_head_status status = http_head_parse(&q->head, in);
 	struct http_reply reply = {0};
 	const char *error;
+	unsigned offered;
 
 	if (status == HTTP_HEAD_MORE)
 		return NULL;
@@ -105,11 +134,13 @@ static const char *read_head(struct docker_request *q)
 		return q->head.error;
 	if (!http_reply_judge(&q->head, in, (struct http_asked){0}, &reply, &error))
 		return error;
-	if (reply.status != 200) {
-		snprintf(q->why, sizeof(q->why), "responded with status %u", reply.status);
-		return q->why;
-	}
-	read_version(q, in);
+	q->engine->has_responded = true;
+	offered = read_version(q, in);
+	if (reply.status != 200)
+		return retry(q, reply.status, offered);
+	q->engine->api_minor = q->api_minor;
+	if (q->api_minor == 0 && q->attempts == 0)
+		q->engine->api_minor = offered < API_MINOR_MAX ? offered : API_MINOR_MAX;
 	begin_body(q, reply.body);
 	return NULL;
 }
@@ -203,43 +234,53 @@ static int open_tcp(const struct addr *addr)
 	return -1;
 }
 
-static bool ask(struct docker_request *q, const char *path)
+/* Replaces q->bev with a new connection. Returns false and sets errno on failure. */
+static bool send_request(struct docker_request *q)
 {
-	struct http_get get = {span_str(path), span_str("docker"), span_str("aegislb")};
-	char request[HTTP_GET_MAX];
-	size_t n = http_get_write(&get, request, sizeof(request));
+	const char *socket = q->engine->socket;
+	char target[DOCKER_PATH_MAX + 16], request[HTTP_GET_MAX];
+	struct addr addr;
+	int fd = config_docker_address(socket, &addr) ? open_tcp(&addr) : open_socket(socket);
+	size_t n;
 
+	q->engine->has_responded = false;
+	q->bev = fd < 0 ? NULL : bufferevent_socket_new(q->base, fd, BEV_OPT_CLOSE_ON_FREE);
+	if (!q->bev) {
+		if (fd >= 0)
+			close(fd);
+		return false;
+	}
+	snprintf(target, sizeof(target), "/v1.%u%s", q->api_minor, q->path);
+	n = http_get_write(&(struct http_get){span_str(q->api_minor ? target : q->path),
+				   span_str("docker"), span_str("aegislb")},
+		request, sizeof(request));
+	http_head_begin(&q->head, HTTP_RESPONSE);
+	bufferevent_setcb(q->bev, on_read, NULL, on_event, q);
+	bufferevent_setwatermark(q->bev, EV_READ, 0, READ_MAX);
+	bufferevent_set_timeouts(q->bev, &timeout, &timeout);
 	return bufferevent_write(q->bev, request, n) == 0 &&
 	       bufferevent_enable(q->bev, EV_READ | EV_WRITE) == 0;
 }
 
-struct docker_request *docker_get(struct event_base *base, const char *socket, const char *path,
-	size_t max, const struct docker_hooks *hooks, void *arg)
+struct docker_request *docker_get(struct event_base *base, struct docker_engine *engine,
+	const char *path, size_t max, const struct docker_hooks *hooks, void *arg)
 {
-	struct addr addr;
-	int fd = config_docker_address(socket, &addr) ? open_tcp(&addr) : open_socket(socket);
-	struct docker_request *q = fd < 0 ? NULL : calloc(1, sizeof(*q));
+	struct docker_request *q = malloc(sizeof(*q));
+	int error;
 
-	if (!q) {
-		if (fd >= 0)
-			close(fd);
+	if (!q)
 		return NULL;
-	}
-	q->hooks = hooks;
-	q->arg = arg;
-	q->max = max;
-	http_head_begin(&q->head, HTTP_RESPONSE);
-	q->bev = bufferevent_socket_new(base, fd, BEV_OPT_CLOSE_ON_FREE);
-	if (q->bev) {
-		bufferevent_setcb(q->bev, on_read, NULL, on_event, q);
-		bufferevent_setwatermark(q->bev, EV_READ, 0, READ_MAX);
-		bufferevent_set_timeouts(q->bev, &timeout, &timeout);
-		if (ask(q, path))
-			return q;
-	} else {
-		close(fd);
-	}
+	*q = (struct docker_request){.base = base,
+		.engine = engine,
+		.hooks = hooks,
+		.arg = arg,
+		.max = max,
+		.api_minor = engine->api_minor};
+	snprintf(q->path, sizeof(q->path), "%s", path);
+	if (send_request(q))
+		return q;
+	error = errno;
 	docker_cancel(q);
-	errno = ENOMEM;
+	errno = error;
 	return NULL;
 }

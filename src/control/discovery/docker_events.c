@@ -15,8 +15,19 @@ static void dispatch(const struct docker_events *e, const json_t *event)
 	const json_t *attributes = json_object_get(actor, "Attributes");
 	const char *action = member(event, "Action");
 	const char *id = actor ? member(actor, "ID") : member(event, "id");
+	const char *status = member(attributes, "exitCode");
+	bool has_died = text_eq(action, "die") || text_eq(action, "died"); /* Podman */
 
-	if ((text_eq(action, "die") || text_eq(action, "died") /* Podman */) && id)
+	if (id && e->changed) {
+		if (text_eq(action, "start"))
+			e->changed(e->arg, id, DOCKER_STARTED);
+		else if (text_eq(action, "kill") || text_eq(action, "stop"))
+			e->changed(e->arg, id, DOCKER_STOPPED);
+		else if (has_died && status && !text_eq(status, "0") &&
+			 !text_eq(status, "143" /* SIGTERM */))
+			e->changed(e->arg, id, DOCKER_FAILED);
+	}
+	if (has_died && id)
 		e->released(e->arg, id, NULL);
 	else if (text_eq(action, "disconnect") && member(attributes, "container"))
 		e->released(e->arg, member(attributes, "container"), member(attributes, "name"));

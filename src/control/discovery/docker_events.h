@@ -1,14 +1,17 @@
-/* Finds the events in Docker's event stream after which a container's address may be reused. */
+/* Finds the events in Docker's event stream that release an address, or that tell a crash from a stop. */
 #ifndef CONTROL_DISCOVERY_DOCKER_EVENTS_H
 #define CONTROL_DISCOVERY_DOCKER_EVENTS_H
 
 #include "expo/expo.h"
+
+enum docker_change { DOCKER_STARTED, DOCKER_STOPPED, DOCKER_FAILED };
 
 /* Initialize `line` with expo_init(), and clear it when a new stream starts. */
 struct docker_events {
 	struct expo line; /* the incomplete last line */
 	/* Container `id` left `network`, or died if `network` is NULL. */
 	void (*released)(void *arg, const char *id, const char *network);
+	void (*changed)(void *arg, const char *id, enum docker_change change); /* may be NULL */
 	void *arg;
 };
 

@@ -1,10 +1,15 @@
 #include "control/discovery/docker_json.h"
 
+#include "base/span.h"
+
 #include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 
 enum { ESCAPE_SIZE = 6 }; /* \uXXXX */
+
+/* A parsed value takes up to 250 bytes, however short its text. */
+enum { DOCUMENT_VALUES_MAX = 1 << 18, LIST_VALUES_MAX = 1 << 20, LISTED_MAX = 16384 };
 
 static bool is_surrogate(const char *at, const char *end, const char *second_digits)
 {
@@ -31,15 +36,43 @@ static void replace_escapes(char *text, size_t n)
 	}
 }
 
+/* Advances *at to the comma or bracket that follows a value. Returns about how many values it has. */
+static size_t skip_value(const char *text, size_t n, size_t *at)
+{
+	size_t values = 1, depth = 0, i;
+	bool quoted = false;
+
+	for (i = *at; i < n; i++) {
+		char c = text[i];
+		bool opens = c == '{' || c == '[', closes = c == '}' || c == ']';
+
+		if (quoted || c == '"') {
+			quoted ^= c == '"';
+			i += c == '\\' && i + 1 < n;
+		} else if (depth == 0 && (closes || c == ',')) {
+			break;
+		} else {
+			depth = depth + opens - closes;
+			values += opens || c == ',';
+		}
+	}
+	*at = i;
+	return values;
+}
+
 json_t *docker_json_parse(char *text, size_t n)
 {
 	replace_escapes(text, n);
-	return json_loadb(text, n, 0, NULL);
+	return skip_value(text, n, &(size_t){0}) <= DOCUMENT_VALUES_MAX
+		       ? json_loadb(text, n, 0, NULL)
+		       : NULL;
 }
 
-static void drop_unused(json_t *container)
+/* Returns the number of labels that it dropped. */
+static size_t drop_unused(json_t *container)
 {
 	json_t *labels = json_object_get(container, "Labels"), *value;
+	size_t before = json_object_size(labels);
 	const char *name;
 	void *next;
 
@@ -52,6 +85,7 @@ static void drop_unused(json_t *container)
 				0)
 			json_object_del(labels, name);
 	}
+	return before - json_object_size(labels);
 }
 
 /* Skips white space, and then `c` if it comes next. */
@@ -67,21 +101,34 @@ static bool skip(const char *text, size_t n, size_t *at, char c)
 
 static bool parse_elements(json_t *list, const char *text, size_t n)
 {
-	size_t at = 0;
+	size_t at = 0, total = 0;
 
 	if (!skip(text, n, &at, '['))
 		return false;
 	if (skip(text, n, &at, ']'))
 		return true;
 	do {
-		json_error_t end;
-		json_t *container = json_loadb(
-			text + at, n - at, JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY, &end);
+		size_t start = at, values = skip_value(text, n, &at);
+		json_t *container;
 
-		drop_unused(container);
-		if (json_array_append_new(list, container) < 0)
+		if (values > DOCUMENT_VALUES_MAX) {
+			container = json_pack("{s:s,s:s,s:{s:s}}", "Id", "unknown", "State",
+				"too large to read", "Labels", "traefik.enable", "true");
+			values = 1;
+		} else {
+			container = json_loadb(text + start, at - start, JSON_DECODE_ANY, NULL);
+			values -= drop_unused(container);
+		}
+		/* Stopped containers must leave room for the running ones. */
+		if (text_eq(json_string_value(json_object_get(container, "State")), "exited") &&
+			(total > LIST_VALUES_MAX / 4 || json_array_size(list) > LISTED_MAX / 4)) {
+			json_decref(container);
+			continue;
+		}
+		total += values;
+		if (json_array_append_new(list, container) < 0 || total > LIST_VALUES_MAX ||
+			json_array_size(list) > LISTED_MAX)
 			return false;
-		at += (size_t)end.position;
 	} while (skip(text, n, &at, ','));
 	return skip(text, n, &at, ']');
 }

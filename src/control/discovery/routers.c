@@ -2,7 +2,6 @@
 
 #include "control/discovery/chains.h"
 #include "control/discovery/services.h"
-#include "traefik/default_rule.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -27,9 +26,16 @@ struct router {
 	struct containers_backend *backend;
 };
 
+/* How much of the limits one container uses. */
+struct share {
+	size_t routes, bytes, text_before;
+	bool is_second_try;
+};
+
 struct routers {
 	struct router *all;
 	size_t n;
+	struct share used; /* by the container that is being read */
 };
 
 /* --- entry points --- */
@@ -180,20 +186,13 @@ static void resolve(struct scan *r, struct traefik_object *o, struct router *rou
 	router->then = arena_printf(r->arena, "%s%s", action, chain.keys);
 }
 
-static const char *label_of(const void *container, const char *key)
-{
-	return scan_label(container, key);
-}
-
 static void read_router(struct scan *r, struct traefik_object o, struct router *router)
 {
 	const struct container *c = router->container;
-	const char *fallback = traefik_default_rule(r->arena, r->out->settings.default_rule,
-		&(struct traefik_container){c->normal, c->name, label_of, c});
 	struct traefik_rule *rule = &router->is.rule;
 	const char *options;
 
-	traefik_router(&o, fallback ? fallback : "", &router->is);
+	traefik_router(&o, scan_default_rule(r, c), &router->is);
 	options = router->is.tls.options;
 	router->rule = traefik_string(&o, "rule");
 	if (router->is.tls.resolver[0] && !has_acme(&r->out->settings, &router->is))
@@ -231,6 +230,34 @@ static void note_namesake(
 		}
 }
 
+static bool is_exceeded(const struct scan *r, const struct share *used)
+{
+	return used->routes > ROUTES_MAX / SCAN_SHARE ||
+	       used->bytes + r->text_size - used->text_before > CONFIG_TEXT_MAX / SCAN_SHARE;
+}
+
+/* Counts the router's routes. On the second try, it closes whole paths and keeps those that fit. */
+static void charge(struct scan *r, struct share *used, struct router *router)
+{
+	const struct config_docker *d = &r->out->settings;
+	struct traefik_rule *rule = &router->is.rule;
+	size_t listeners = 0, n = 0;
+	size_t size = strlen(router->why ? router->why : router->then) +
+		      strlen(traefik_acme_keys(r->arena, &router->is.tls));
+
+	if (used->is_second_try) {
+		rule->expected = rule->match ? router->why : rule->expected;
+		rule->match = NULL;
+	}
+	for (size_t i = 0; i < d->n_entrypoints; i++)
+		listeners += fit_of(d, &router->is, &d->entrypoints[i]) != FIT_NONE;
+	for (; n < rule->n && !is_exceeded(r, used); n++) {
+		used->routes += listeners;
+		used->bytes += listeners * (size + strlen(traefik_rule_keys(r->arena, rule, n)));
+	}
+	rule->n = n;
+}
+
 static void read_protocol(
 	struct scan *r, const struct container *c, bool is_tcp, struct routers *routers)
 {
@@ -250,7 +277,7 @@ static void read_protocol(
 			r, c, "more than %d routers; this container is skipped", SCAN_OBJECTS_MAX);
 		return;
 	}
-	for (size_t i = 0; i < names.n; i++) {
+	for (size_t i = 0; i < names.n && !is_exceeded(r, &routers->used); i++) {
 		struct router *router = &routers->all[routers->n++];
 
 		*router = (struct router){.container = c,
@@ -258,7 +285,32 @@ static void read_protocol(
 			.order = routers->n};
 		read_router(r, scan_object(r, c, prefix, names.items[i]), router);
 		note_namesake(r, routers, router);
+		charge(r, &routers->used, router);
 	}
+}
+
+/* Reads the routers again, closed, if the container exceeds its share. */
+static void read_container(struct scan *r, struct container *c, struct routers *routers)
+{
+	size_t first = routers->n, n_middleware = r->out->middleware.n, n_notes = r->out->n_notes;
+
+	routers->used = (struct share){.text_before = r->text_size};
+	read_protocol(r, c, false, routers);
+	read_protocol(r, c, true, routers);
+	if (!is_exceeded(r, &routers->used))
+		return;
+	routers->n = first;
+	r->out->middleware.n = n_middleware;
+	r->out->n_notes = n_notes;
+	r->text_size = routers->used.text_before;
+	scan_note(r, c,
+		"needs more than %d routes or 1 MiB of settings; routes beyond that are skipped, "
+		"the others closed",
+		ROUTES_MAX / SCAN_SHARE);
+	c->why = r->last_note;
+	routers->used = (struct share){.text_before = r->text_size, .is_second_try = true};
+	read_protocol(r, c, false, routers);
+	read_protocol(r, c, true, routers);
 }
 
 /* --- routes --- */
@@ -376,10 +428,8 @@ void routers_read(struct scan *r)
 		.all = arena_array(r->arena, SCAN_OBJECTS_MAX, sizeof(struct router))};
 
 	r->out->routes = arena_array(r->arena, ROUTES_MAX, sizeof(*r->out->routes));
-	for (size_t i = 0; i < r->n; i++) {
-		read_protocol(r, &r->all[i], false, &routers);
-		read_protocol(r, &r->all[i], true, &routers);
-	}
+	for (size_t i = 0; i < r->n; i++)
+		read_container(r, &r->all[i], &routers);
 	qsort(routers.all, routers.n, sizeof(*routers.all), by_priority);
 	for (size_t i = 0; i < r->out->settings.n_entrypoints; i++)
 		add_entrypoint(r, &routers, &r->out->settings.entrypoints[i]);

@@ -2,6 +2,7 @@
 
 #include "config/value.h"
 #include "expo/expo.h"
+#include "traefik/default_rule.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -45,6 +46,24 @@ const char *scan_string(const json_t *o, const char *key)
 	return text ? text : "";
 }
 
+bool scan_is_running(const json_t *json)
+{
+	return strcmp(scan_string(json, "State"), "running") == 0;
+}
+
+bool scan_is_stopped(const json_t *json)
+{
+	const char *state = scan_string(json, "State");
+
+	return text_eq(state, "exited") || text_eq(state, "created") || text_eq(state, "dead") ||
+	       text_eq(state, "stopped") || text_eq(state, "initialized"); /* Podman */
+}
+
+json_t *scan_networks(const json_t *json)
+{
+	return json_object_get(json_object_get(json, "NetworkSettings"), "Networks");
+}
+
 const char *scan_label(const struct container *c, const char *name)
 {
 	void *it = json_object_iter(c->labels);
@@ -54,6 +73,19 @@ const char *scan_label(const struct container *c, const char *name)
 	return it && json_string_value(json_object_iter_value(it))
 		       ? json_string_value(json_object_iter_value(it))
 		       : "";
+}
+
+static const char *label_of(const void *container, const char *key)
+{
+	return scan_label(container, key);
+}
+
+const char *scan_default_rule(struct scan *r, const struct container *c)
+{
+	const char *rule = traefik_default_rule(r->arena, r->out->settings.default_rule,
+		&(struct traefik_container){c->normal, c->name, label_of, c});
+
+	return rule ? rule : "";
 }
 
 struct traefik_list scan_names(struct scan *r, const struct container *c, const char *prefix)

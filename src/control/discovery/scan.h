@@ -10,6 +10,7 @@ enum {
 	SCAN_OBJECTS_MAX = 4096, /* each of services, middleware and routers */
 	SCAN_NOTES_MAX = 1024,
 	SCAN_SHORT_ID = 12,
+	SCAN_SHARE = 4, /* one container may use a quarter of each limit */
 };
 
 struct container {
@@ -38,6 +39,8 @@ struct scan {
 	struct containers *out;
 	struct arena *arena;
 	const json_t *list;
+	struct container *listed; /* all, by name; only `name`, `json` and `labels` are set */
+	size_t n_listed;
 	struct container *all; /* those that are enabled and ready */
 	size_t n;
 	struct service *services;
@@ -58,6 +61,14 @@ void scan_note_label(struct scan *r, const struct container *c, const char *name
 
 /* Returns a string member of a JSON object, or "". */
 const char *scan_string(const json_t *o, const char *key);
+
+/* These read an entry of the container list. A paused or restarting container is neither. */
+bool scan_is_running(const json_t *json);
+bool scan_is_stopped(const json_t *json);
+json_t *scan_networks(const json_t *json);
+
+/* Returns the rule for routers without one, or "". */
+const char *scan_default_rule(struct scan *r, const struct container *c);
 
 /* Returns the value of a label, or "". Label names are case-insensitive. */
 const char *scan_label(const struct container *c, const char *name);

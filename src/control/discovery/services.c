@@ -2,6 +2,7 @@
 
 #include "config/value.h"
 #include "control/discovery/containers_clash.h"
+#include "control/discovery/names.h"
 #include "net/addr.h"
 
 #include <stdlib.h>
@@ -44,7 +45,7 @@ static const json_t *network_owner(const struct scan *r, const struct container 
  * prefixes their names), it uses the first one that has an address. */
 static const char *ip_of(struct scan *r, struct container *c, const json_t *owner)
 {
-	json_t *networks = json_object_get(json_object_get(owner, "NetworkSettings"), "Networks");
+	json_t *networks = scan_networks(owner);
 	const char *wanted = scan_label(c, "traefik.docker.network");
 	void *it = json_object_iter(networks);
 
@@ -78,13 +79,14 @@ static bool find_address(struct scan *r, struct container *c, struct addr *ret)
 		return true;
 	if (!owner)
 		scan_note_label(r, c, "network_mode", span_str(network_mode(c->json)),
-			"a container that also has a traefik.enable label (false is enough)");
+			"an existing container");
 	else if (network[0])
 		scan_note_label(r, c, "traefik.docker.network", span_str(network),
 			"a network in which the container has an address");
 	else
-		scan_note(
-			r, c, "has no IP address; expected a container network or host networking");
+		scan_note(r, c,
+			"has no IP address; expected a container network, host networking or, "
+			"without root, a published port");
 	return false;
 }
 
@@ -108,12 +110,13 @@ static uint16_t exposed_port(const struct container *c)
 /* --- services --- */
 
 /* A rootless Podman container has no address that the host can reach, only published ports. */
-static bool find_published(const struct container *c, int64_t port, struct addr *ret)
+static bool find_published(const json_t *owner, int64_t port, struct addr *ret)
 {
-	const json_t *ports = json_object_get(c->json, "Ports");
-	const char *mode = network_mode(c->json);
+	const json_t *ports = json_object_get(owner, "Ports");
+	const char *mode = network_mode(owner);
 
-	if (strstr(mode, "pasta") != mode && strstr(mode, "slirp4netns") != mode)
+	if (strstr(mode, "pasta") != mode && strstr(mode, "slirp4netns") != mode &&
+		!json_is_true(json_object_get(json_object_get(owner, "HostConfig"), "Rootless")))
 		return false;
 	for (size_t i = 0; i < json_array_size(ports); i++) {
 		const json_t *entry = json_array_get(ports, i);
@@ -152,7 +155,9 @@ static struct containers_backend *join_backend(
 	return memcpy(arena_alloc(r->arena, sizeof(wanted)), &wanted, sizeof(wanted));
 }
 
-static const char *server_tls(struct scan *r, struct traefik_object *o, const char *scheme)
+/* `host` is the name to verify if it is not the server's address, or NULL. */
+static const char *server_tls(
+	struct scan *r, struct traefik_object *o, const char *scheme, const char *host)
 {
 	static const char key[] = "loadbalancer.serverstransport";
 	const char *name = traefik_string(o, key);
@@ -168,11 +173,18 @@ static const char *server_tls(struct scan *r, struct traefik_object *o, const ch
 	if (!is_default)
 		traefik_reject(
 			o, key, "NAME@file, with NAME in discovery.docker.insecure_transports");
-	return "tls = true; ";
+	return host ? arena_printf(r->arena, "tls = { server_name = \"%s\"; }; ", host)
+		    : "tls = true; ";
 }
 
-static struct containers_backend read_backend(
-	struct scan *r, struct traefik_object *o, const struct service *s, const char *scheme)
+const char *services_backend_name(struct scan *r, const char *service, bool is_tcp)
+{
+	return arena_printf(
+		r->arena, CONFIG_DISCOVERED_PREFIX "%s%.64s", is_tcp ? "tcp." : "", service);
+}
+
+static struct containers_backend read_backend(struct scan *r, struct traefik_object *o,
+	const struct service *s, const char *scheme, const char *host)
 {
 	struct traefik_service service;
 	const char *tls;
@@ -180,13 +192,12 @@ static struct containers_backend read_backend(
 	if (s->is_tcp && traefik_flag(o, "loadbalancer.server.tls", false))
 		scheme = "https";
 	/* A TCP transport can turn on TLS or the PROXY protocol, so it stays unread. */
-	tls = s->is_tcp && !scheme[0] ? "" : server_tls(r, o, scheme);
+	tls = s->is_tcp && !scheme[0] ? "" : server_tls(r, o, scheme, host);
 	traefik_service(o, scheme, &service);
 	return (struct containers_backend){
 		.keys = arena_printf(r->arena, "%s%s", tls, service.keys),
 		.pass_host = service.pass_host,
-		.name = arena_printf(r->arena, CONFIG_DISCOVERED_PREFIX "%s%.64s",
-			s->is_tcp ? "tcp." : "", s->name)};
+		.name = services_backend_name(r, s->name, s->is_tcp)};
 }
 
 /* Reads server.url. If that is unset, only the scheme is set. */
@@ -210,13 +221,23 @@ static bool locate(struct scan *r, struct container *c, int64_t port, struct tra
 	char text[ADDR_TEXT_MAX];
 	struct addr addr;
 
-	if (!find_published(c, port, &addr)) {
+	if (!find_published(network_owner(r, c), port, &addr)) {
 		if (!find_address(r, c, &addr))
 			return false;
 		addr.port = (uint16_t)port;
 	}
-	url->address = url->authority = arena_strdup(r->arena, addr_format(&addr, text));
+	url->address = arena_strdup(r->arena, addr_format(&addr, text));
+	url->authority = url->authority ? url->authority : url->address;
 	return true;
+}
+
+static bool reserve_server(struct scan *r, const struct container *c, size_t size)
+{
+	if (r->out->n_servers < SERVICES_SERVERS_MAX && scan_reserve(r, size))
+		return true;
+	scan_note(r, c, "more than %d servers or 4 MiB of settings; this one is skipped",
+		SERVICES_SERVERS_MAX);
+	return false;
 }
 
 /* Sets s->backend, or leaves a note. */
@@ -227,7 +248,11 @@ static void add_server(
 	int64_t port =
 		url.address ? 1 : traefik_number(&o, "loadbalancer.server.port", exposed_port(c));
 	int64_t weight = traefik_number(&o, "loadbalancer.server.weight", 1);
-	struct containers_backend backend = read_backend(r, &o, s, url.scheme);
+	struct names_targets named;
+	bool is_named = url.address && names_resolve(r, c, &o, "loadbalancer.server.url", &named);
+	struct container *target = is_named ? named.all : c;
+	struct containers_backend backend =
+		read_backend(r, &o, s, url.scheme, is_named ? named.host : NULL);
 
 	if (port < 1 || port > UINT16_MAX)
 		traefik_reject(&o, "loadbalancer.server.port",
@@ -237,14 +262,11 @@ static void add_server(
 	if (!config_name(backend.name))
 		traefik_reject(&o, "loadbalancer",
 			"a service name of at most 56 letters, digits, '-', '_' and ':'");
-	if (scan_why(r, c, &o) || (!url.address && !locate(r, c, port, &url)))
+	if (scan_why(r, c, &o) || ((is_named || !url.address) &&
+					  !locate(r, target, is_named ? named.port : port, &url)))
 		return;
-	if (r->out->n_servers == SERVICES_SERVERS_MAX ||
-		!scan_reserve(r, strlen(backend.keys) + strlen(url.address))) {
-		scan_note(r, c, "more than %d servers or 4 MiB of settings; this one is skipped",
-			SERVICES_SERVERS_MAX);
+	if (!reserve_server(r, c, strlen(backend.keys) + strlen(url.address)))
 		return;
-	}
 	s->backend = join_backend(r, s, backend);
 	if (s->backend)
 		r->out->servers[r->out->n_servers++] = (struct containers_server){
@@ -252,20 +274,70 @@ static void add_server(
 			.name = c->name,
 			.weight = weight,
 			.id = arena_strdup(r->arena, scan_string(c->json, "Id")),
-			.network_owner = c->network_owner,
-			.network = c->network,
+			.network_owner = target->network_owner,
+			.network = target->network,
 			.address = url.address,
 			.host = url.authority,
 		};
 }
 
-static void read_protocol(struct scan *r, struct container *c, bool is_tcp)
+const char *services_for_url(struct scan *r, const struct container *from, struct traefik_object *o,
+	const char *key, const char *tls)
 {
-	const char *prefix = is_tcp ? "tcp.services" : "http.services";
-	struct traefik_list names = scan_names(r, c, prefix);
+	struct containers_backend *b;
+	struct names_targets named;
+
+	if (!names_resolve(r, from, o, key, &named))
+		return NULL;
+	b = arena_alloc(r->arena, sizeof(*b));
+	b->keys =
+		tls ? arena_printf(r->arena, "tls = { server_name = \"%s\"; %s}; ", named.host, tls)
+		    : "";
+	b->name = arena_printf(r->arena, CONFIG_DISCOVERED_PREFIX "auth.%s.%u%s",
+		strlen(named.all[0].name) <= 36
+			? named.all[0].name
+			: arena_printf(r->arena, "%.12s", scan_string(named.all[0].json, "Id")),
+		named.port,
+		!tls	 ? ""
+		: tls[0] ? ".insecure"
+			 : ".tls");
+	for (size_t i = 0; i < r->out->n_servers; i++)
+		if (strcmp(r->out->servers[i].backend->name, b->name) == 0)
+			return b->name;
+	for (struct container *c = named.all; c < named.all + named.n; c++) {
+		struct traefik_url url = {0};
+
+		if (!locate(r, c, named.port, &url) || !reserve_server(r, c, strlen(b->keys))) {
+			traefik_fail(o, key, r->last_note);
+			return NULL;
+		}
+		r->out->servers[r->out->n_servers++] = (struct containers_server){
+			.backend = b,
+			.name = c->name,
+			.weight = 1,
+			.id = arena_strdup(r->arena, scan_string(c->json, "Id")),
+			.network_owner = c->network_owner,
+			.network = c->network,
+			.address = url.address,
+		};
+	}
+	return b->name;
+}
+
+struct traefik_list services_names(struct scan *r, const struct container *c, bool is_tcp)
+{
+	struct traefik_list names = scan_names(r, c, is_tcp ? "tcp.services" : "http.services");
 
 	if (names.n == 0 && (is_tcp ? scan_names(r, c, "tcp.routers").n > 0 : c->has_http))
 		traefik_append(r->arena, &names, c->service);
+	return names;
+}
+
+static void read_protocol(struct scan *r, struct container *c, bool is_tcp)
+{
+	const char *prefix = is_tcp ? "tcp.services" : "http.services";
+	struct traefik_list names = services_names(r, c, is_tcp);
+
 	for (size_t i = 0; i < names.n && r->n_services < SCAN_OBJECTS_MAX; i++) {
 		struct service *s = &r->services[r->n_services++];
 

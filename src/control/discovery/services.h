@@ -10,6 +10,15 @@ enum { SERVICES_SERVERS_MAX = 1024 };
 /* Adds the servers of all containers to the result. */
 void services_read(struct scan *r);
 
+/* Returns the services that the container defines or implies. */
+struct traefik_list services_names(struct scan *r, const struct container *c, bool is_tcp);
+const char *services_backend_name(struct scan *r, const char *service, bool is_tcp);
+
+/* Returns the name of a backend for the containers that the URL in `key` names, or NULL. `tls` holds
+ * the keys for an https URL, and is NULL otherwise. */
+const char *services_for_url(struct scan *r, const struct container *from, struct traefik_object *o,
+	const char *key, const char *tls);
+
 /* Finds a service, preferably of `c`, which may be NULL. "" is the only service of `c`. */
 const struct service *services_find(
 	struct scan *r, const struct container *c, bool is_tcp, const char *reference);

@@ -92,3 +92,74 @@ void show_skipped(
 				(int)(match ? (size_t)(match - when) : strlen(when)), when);
 	}
 }
+
+/* JSON requires UTF-8, so other text is escaped as in the log. */
+static json_t *text_json(const char *text)
+{
+	json_t *json = text ? json_string(text) : json_null();
+	struct expo escaped;
+
+	if (json)
+		return json;
+	expo_init(&escaped);
+	expo_log_word(&escaped, span_str(text));
+	json = json_stringn(escaped.buf, escaped.len);
+	expo_release(&escaped);
+	return json;
+}
+
+static json_t *route_json(
+	const struct config *c, const struct config_listener *l, const struct config_route *r)
+{
+	const struct config_backend *b =
+		r->action == ACTION_BACKEND && !r->closed ? &c->backends[r->backend] : NULL;
+	json_t *servers = json_array();
+	char text[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; b && i < b->n_servers; i++)
+		json_array_append_new(
+			servers, json_pack("{s:s,s:s}", "name", b->servers[i].name, "address",
+					 addr_format(&b->servers[i].addr, text)));
+	return json_pack("{s:s,s:o,s:o,s:o,s:s?,s:o,s:o,s:b}", "listener", l->name, "host",
+		text_json(r->n_names > 0 ? r->names[0] : NULL), "path",
+		text_json(r->path ? r->path : ""), "match", text_json(r->match_text), "backend",
+		b ? b->name : NULL, "servers", servers, "closed", text_json(r->closed),
+		"overridden", is_overridden(l, r));
+}
+
+json_t *show_served_json(const struct config *c)
+{
+	json_t *all = json_array();
+
+	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
+		for (size_t i = 0; i < l->n_discovered; i++)
+			json_array_append_new(all, route_json(c, l, first_discovered(l) + i));
+	return all;
+}
+
+json_t *show_skipped_json(const struct containers *known)
+{
+	json_t *all = json_array();
+
+	for (size_t i = 0; known && i < known->n_notes; i++)
+		json_array_append_new(all, text_json(known->notes[i]));
+	return all;
+}
+
+void show_closed(const struct config *c, struct problems *list)
+{
+	json_t *seen = json_object();
+
+	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
+		for (size_t i = 0; i < l->n_discovered; i++) {
+			const struct config_route *r = first_discovered(l) + i;
+			const char *host = r->n_names > 0 ? r->names[0] : l->name;
+
+			if (!r->closed || json_object_get(seen, host) || is_overridden(l, r))
+				continue;
+			json_object_set_new(seen, host, json_null());
+			problems_add(list, PROBLEM_WARNING, "route_closed", host,
+				"a container route is closed: %s", r->closed);
+		}
+	json_decref(seen);
+}

@@ -4,6 +4,7 @@
 
 #include "config/config.h"
 #include "control/discovery/containers.h"
+#include "control/problems/problems.h"
 #include "expo/expo.h"
 
 /* Lists the discovered routes of each entry point, by falling priority. */
@@ -12,5 +13,12 @@ void show_served(struct expo *out, const struct config *c);
 /* Lists the skipped labels and routes. `is_pending` means that `known` is not applied yet. */
 void show_skipped(
 	struct expo *out, const struct containers *known, const struct config *c, bool is_pending);
+
+/* Return the lists as JSON arrays. `known` may be NULL. */
+json_t *show_served_json(const struct config *c);
+json_t *show_skipped_json(const struct containers *known);
+
+/* Reports each host that has a closed route. */
+void show_closed(const struct config *c, struct problems *list);
 
 #endif

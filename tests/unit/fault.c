@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-static unsigned countdown; /* 0: not armed, or struck */
+static unsigned countdown; /* 0: not armed, or already triggered */
 static bool struck = true;
 
 bool fault_next(unsigned n)

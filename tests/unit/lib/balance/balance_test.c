@@ -8,7 +8,7 @@
 
 enum { MANY = 500 };
 
-/* Targets 0 … n-1 with these weights. */
+/* Builds a plan of n targets with these weights. */
 static struct balance_plan *plan_of(enum balance_algo algo, const uint32_t *weights, size_t n)
 {
 	struct balance_target t[MANY];
@@ -30,8 +30,10 @@ static int pick_ticket(const struct balance_plan *p, uint64_t ticket)
 	return balance_pick(p, &(struct balance_draw){.ticket = ticket});
 }
 
-/* Checks that after every number of picks each target was chosen its share, up or down less than
- * one: |chosen * W - t * w| < W. */
+/*
+ * Checks that after every pick, each target's count is within one of its share: |chosen * W - t *
+ * w| < W.
+ */
 static void check_exact(const uint32_t *weights, size_t n)
 {
 	struct balance_plan *p = plan_of(BALANCE_ROUNDROBIN, weights, n);
@@ -51,7 +53,7 @@ static void check_exact(const uint32_t *weights, size_t n)
 	balance_plan_free(p);
 }
 
-Test(balance, round_robin_of_equals_goes_round_in_order)
+Test(balance, equal_weights_rotate_in_order)
 {
 	struct balance_plan *p = plan_of(BALANCE_ROUNDROBIN, (uint32_t[]){7, 7, 7}, 3);
 
@@ -133,7 +135,7 @@ Test(balance, weight_zero_is_never_chosen)
 	}
 }
 
-Test(balance, nothing_to_choose_from_and_all_full_are_told_apart)
+Test(balance, no_candidate_and_all_full_give_different_results)
 {
 	for (int algo = BALANCE_ROUNDROBIN; algo <= BALANCE_RANDOM2; algo++) {
 		struct balance_target t[2] = {
@@ -198,7 +200,7 @@ Test(balance, least_connections_weighs_load_by_weight)
 	balance_plan_free(p);
 }
 
-Test(balance, least_connections_ties_go_round)
+Test(balance, least_connections_rotates_ties)
 {
 	struct balance_plan *p = plan_of(BALANCE_LEASTCONN, (uint32_t[]){7, 3, 7, 3}, 4);
 	_Atomic uint32_t active[4] = {6, 2, 6, 2}; /* 7/7 and 3/3: all equal */
@@ -254,7 +256,7 @@ Test(balance, a_source_stays_with_its_server_when_another_leaves)
 	balance_plan_free(after);
 }
 
-Test(balance, a_tried_server_on_the_ring_gives_its_sources_to_the_same_others_as_if_it_left)
+Test(balance, skipping_a_tried_server_remaps_like_removing_it)
 {
 	struct balance_plan *all = plan_of(BALANCE_SOURCE, (uint32_t[]){4, 4, 4, 4}, 4);
 	struct balance_plan *less = plan_of(BALANCE_SOURCE, (uint32_t[]){4, 4, 0, 4}, 4);

@@ -25,7 +25,7 @@ static bool is_zero(const unsigned char *p, size_t n)
 	return n == 0;
 }
 
-Test(arena, memory_is_zeroed_aligned_and_its_own)
+Test(arena, memory_is_zeroed_aligned_and_disjoint)
 {
 	unsigned char *last = NULL;
 
@@ -40,12 +40,12 @@ Test(arena, memory_is_zeroed_aligned_and_its_own)
 	}
 }
 
-Test(arena, nothing_is_somewhere_too)
+Test(arena, zero_bytes_give_a_valid_pointer)
 {
 	cr_assert_not_null(arena_alloc(a, 0));
 }
 
-Test(arena, more_than_a_block_is_given_at_once)
+Test(arena, allocation_may_exceed_a_block)
 {
 	size_t n = 1000000;
 	unsigned char *p = arena_alloc(a, n);
@@ -73,7 +73,7 @@ Test(arena, text_is_formatted_whatever_its_length)
 	cr_assert_eq(strncmp(text, "file:31 000", 11), 0);
 }
 
-Test(arena, freeing_nothing_is_allowed)
+Test(arena, freeing_null_is_allowed)
 {
 	arena_free(NULL);
 }

@@ -18,7 +18,7 @@ static void expect_error(const char *in, enum hostname_status expected)
 	cr_assert_eq(hostname_normalize(span_str(in), out), (int)expected, "\"%s\"", in);
 }
 
-/* A name of n bytes in labels of 63. */
+/* Builds a name of n bytes from 63-byte labels. */
 static void fill_name(char *name, size_t n)
 {
 	for (size_t i = 0; i < n; i++)
@@ -26,19 +26,19 @@ static void fill_name(char *name, size_t n)
 	name[n] = '\0';
 }
 
-Test(hostname, case_does_not_count)
+Test(hostname, case_is_ignored)
 {
 	expect("API.Notebooks.AegisAgent.ai", "api.notebooks.aegisagent.ai");
 	expect("AZ-az_09", "az-az_09");
 }
 
-Test(hostname, one_trailing_dot_does_not_count)
+Test(hostname, one_trailing_dot_is_ignored)
 {
 	expect("aegisagent.ai.", "aegisagent.ai");
 	expect_error("aegisagent.ai..", HOSTNAME_BAD_LABEL);
 }
 
-Test(hostname, port_does_not_count)
+Test(hostname, port_is_ignored)
 {
 	expect("aegisagent.ai:443", "aegisagent.ai");
 	expect("aegisagent.ai.:65535", "aegisagent.ai");
@@ -52,7 +52,7 @@ Test(hostname, colon_without_a_port_is_refused)
 	expect_error("a:1:2", HOSTNAME_BAD_BYTE);
 }
 
-Test(hostname, empty_name_is_told_apart)
+Test(hostname, empty_name_has_its_own_error)
 {
 	expect_error("", HOSTNAME_EMPTY);
 	expect_error(":443", HOSTNAME_EMPTY);
@@ -86,7 +86,7 @@ Test(hostname, nul_inside_is_refused)
 	cr_assert_eq(hostname_normalize(span_of("good.ai\0.evil.ai", 16), out), HOSTNAME_BAD_BYTE);
 }
 
-Test(hostname, label_of_63_bytes_is_taken_and_of_64_refused)
+Test(hostname, label_limit_is_63_bytes)
 {
 	char name[80];
 
@@ -105,7 +105,7 @@ Test(hostname, label_of_63_bytes_is_taken_and_of_64_refused)
 	expect_error(name, HOSTNAME_BAD_LABEL);
 }
 
-Test(hostname, name_of_253_bytes_is_taken_and_of_254_refused)
+Test(hostname, name_limit_is_253_bytes)
 {
 	char name[300];
 

@@ -21,7 +21,7 @@ static void set_up(void)
 
 TestSuite(list, .init = set_up);
 
-/* The ids in order, as one number. */
+/* Returns the list's IDs as the digits of one number. */
 static int order(void)
 {
 	int n = 0;
@@ -37,7 +37,7 @@ Test(list, nodes_stay_in_the_order_they_were_added)
 	cr_assert_not(list_is_empty(&head));
 }
 
-Test(list, node_leaves_from_any_place)
+Test(list, node_can_be_removed_from_any_position)
 {
 	list_del(&items[1].node);
 	cr_assert_eq(order(), 13);
@@ -55,7 +55,7 @@ Test(list, removing_twice_is_harmless)
 	cr_assert(list_is_empty(&items[1].node));
 }
 
-Test(list, current_node_may_leave_in_a_safe_loop)
+Test(list, safe_loop_may_remove_the_current_node)
 {
 	list_for_each_safe (it, &head)
 		list_del(it);

@@ -13,7 +13,7 @@ Test(prng, sequence_is_that_of_the_reference)
 	cr_assert_eq(prng_next(&g), 0x1a5f849d4933e6e0u);
 }
 
-Test(prng, seed_gives_the_same_run_again_and_another_seed_another)
+Test(prng, same_seed_repeats_and_different_seeds_differ)
 {
 	struct prng a, b, c;
 	int same = 0;
@@ -30,7 +30,7 @@ Test(prng, seed_gives_the_same_run_again_and_another_seed_another)
 	cr_assert_eq(same, 0);
 }
 
-Test(prng, bounded_numbers_stay_below_and_reach_everything)
+Test(prng, bounded_numbers_cover_exactly_their_range)
 {
 	struct prng g;
 	unsigned seen[10] = {0};

@@ -29,7 +29,7 @@ Test(sparse, memory_that_was_used_before_comes_zeroed)
 	}
 }
 
-Test(sparse, what_is_not_written_takes_no_memory)
+Test(sparse, unwritten_pages_take_no_memory)
 {
 	size_t page = (size_t)sysconf(_SC_PAGESIZE);
 	unsigned char resident[16], *p = sparse_new(sizeof(resident), page);
@@ -42,7 +42,7 @@ Test(sparse, what_is_not_written_takes_no_memory)
 	free(p);
 }
 
-Test(sparse, more_than_there_can_be_is_refused)
+Test(sparse, overflowing_size_is_refused)
 {
 	cr_assert_null(sparse_new(SIZE_MAX / 2, 3));
 	cr_assert_null(sparse_new(SIZE_MAX, 1));

@@ -42,7 +42,7 @@ Test(wire, reading_past_the_end_fails_and_stays_failed)
 	cr_assert_eq(wire_left(&r), 3);
 }
 
-Test(wire, nothing_can_be_read_from_nowhere)
+Test(wire, reading_an_empty_span_fails)
 {
 	struct wire_reader r = wire_read(span_of(NULL, 0));
 
@@ -59,7 +59,7 @@ Test(wire, length_that_would_wrap_around_fails)
 	cr_assert(r.failed);
 }
 
-Test(wire, what_is_written_is_read_back)
+Test(wire, values_round_trip)
 {
 	uint8_t buf[18];
 	struct wire_writer w = wire_write(buf, sizeof(buf));

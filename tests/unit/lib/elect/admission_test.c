@@ -11,7 +11,7 @@ static void stop_world(void)
 
 TestSuite(admission, .fini = stop_world);
 
-/* lb-01 and lb-02, until they serve. */
+/* Starts lb-01 and lb-02 and waits until they serve. */
 static void start_two(void)
 {
 	world_start(&w, 0);
@@ -20,7 +20,7 @@ static void start_two(void)
 	world_run(&w, 2 * SILENT_MS);
 }
 
-/* lb-01 and lb-02 serve, and are told of lb-03 and lb-04. */
+/* Starts lb-01 and lb-02, then adds the absent lb-03 and lb-04 to their configuration. */
 static size_t name_two_that_do_not_run(void)
 {
 	size_t owner;
@@ -37,7 +37,7 @@ static size_t name_two_that_do_not_run(void)
 	return owner;
 }
 
-Test(admission, peers_that_a_reload_names_before_they_run_cost_no_quorum)
+Test(admission, absent_peers_added_by_a_reload_do_not_break_quorum)
 {
 	size_t owner = name_two_that_do_not_run(), other = 1 - owner;
 
@@ -64,7 +64,7 @@ Test(admission, peers_that_a_reload_names_before_they_run_cost_no_quorum)
 	cr_expect_not(world_quorate(&w, owner), "dead, but they did not leave");
 }
 
-Test(admission, who_joins_those_that_do_not_name_it_is_told_only_that_it_has_a_quorum)
+Test(admission, unconfigured_joining_node_reports_no_loss_of_quorum)
 {
 	world_make(&w, 4);
 	w.n_peers = 3;
@@ -77,7 +77,7 @@ Test(admission, who_joins_those_that_do_not_name_it_is_told_only_that_it_has_a_q
 	world_start(&w, 3);
 	for (size_t i = 0; i < 3; i++)
 		world_tell(&w, 3, i, ELECT_ALIVE);
-	w.lose_kind = ELECT_SYNCED; /* so it is new for a moment */
+	w.lose_kind = ELECT_SYNCED; /* keeps the node waiting for admission briefly */
 	world_meet(&w, 3);
 	w.lose_kind = 0;
 	world_run(&w, JOINS_MS);
@@ -88,7 +88,7 @@ Test(admission, who_joins_those_that_do_not_name_it_is_told_only_that_it_has_a_q
 	}
 }
 
-Test(admission, who_waits_for_the_others_when_it_starts_says_so_after_a_while)
+Test(admission, missing_quorum_at_startup_is_reported_after_a_delay)
 {
 	world_make(&w, 3);
 	world_start(&w, 0);
@@ -98,7 +98,7 @@ Test(admission, who_waits_for_the_others_when_it_starts_says_so_after_a_while)
 	cr_expect_eq(w.nodes[0].quorum_news[false], 1);
 }
 
-Test(admission, peers_that_a_start_names_before_they_run_cost_no_quorum_either)
+Test(admission, absent_peers_added_by_a_restart_do_not_break_quorum)
 {
 	world_make(&w, 4);
 	w.n_peers = 2;
@@ -119,7 +119,7 @@ Test(admission, peers_that_a_start_names_before_they_run_cost_no_quorum_either)
 		cr_expect_eq(world_voters(&w, i), 3, "it came");
 }
 
-Test(admission, who_comes_back_at_another_address_is_not_new)
+Test(admission, voter_returning_at_another_address_needs_no_admission)
 {
 	world_make(&w, 3);
 	world_boot(&w);
@@ -133,8 +133,8 @@ Test(admission, who_comes_back_at_another_address_is_not_new)
 	}
 }
 
-/* What a version before kept of an address that was forgotten had no name in it, and was never taken back. */
-Test(admission, who_was_forgotten_by_address_before_an_upgrade_and_came_is_not_new)
+/* Older versions stored no name in the item of a removed address, and never revoked the item. */
+Test(admission, address_removed_by_an_older_version_needs_no_admission)
 {
 	struct elect_quorum q;
 
@@ -154,7 +154,7 @@ Test(admission, who_was_forgotten_by_address_before_an_upgrade_and_came_is_not_n
 	cr_expect(!strstr(q.text, "new"), "%s", q.text);
 }
 
-Test(admission, those_who_come_during_a_split_give_no_side_its_quorum_back)
+Test(admission, nodes_joining_during_a_partition_restore_no_quorum)
 {
 	size_t cut_off = name_two_that_do_not_run(), other = 1 - cut_off;
 
@@ -185,8 +185,8 @@ Test(admission, those_who_come_during_a_split_give_no_side_its_quorum_back)
 		cr_expect_eq(world_voters(&w, i), 4);
 }
 
-/* Their files name everybody; those of the first three name only these yet. */
-Test(admission, new_ones_that_no_file_names_give_a_side_its_quorum_back_neither)
+/* The new nodes list all peers, but the first three still list only each other. */
+Test(admission, unconfigured_joining_nodes_restore_no_quorum)
 {
 	struct elect_quorum q;
 
@@ -226,8 +226,10 @@ Test(admission, new_ones_that_no_file_names_give_a_side_its_quorum_back_neither)
 	}
 }
 
-/* lb-03 has gone, for good as far as the others know; then lb-01 and lb-02 do not hear each other, and one without a disk comes in its
- * place beside lb-01. */
+/*
+ * lb-03 is gone permanently. Partitions lb-01 from lb-02, and starts a replacement with an empty
+ * disk on lb-01's side.
+ */
 static void replace_the_third_in_a_split(void)
 {
 	world_part(&w, 0, 1);
@@ -251,7 +253,7 @@ static void replace_the_third_in_a_split(void)
 		cr_expect_eq(world_voters(&w, i), 3);
 }
 
-Test(admission, who_replaces_one_that_was_forgotten_is_new)
+Test(admission, replacement_of_a_removed_voter_needs_admission)
 {
 	world_make(&w, 3);
 	world_boot(&w);
@@ -262,7 +264,7 @@ Test(admission, who_replaces_one_that_was_forgotten_is_new)
 	replace_the_third_in_a_split();
 }
 
-Test(admission, who_replaces_one_that_left_is_new)
+Test(admission, replacement_of_a_departed_voter_needs_admission)
 {
 	world_make(&w, 3);
 	world_boot(&w);
@@ -274,7 +276,7 @@ Test(admission, who_replaces_one_that_left_is_new)
 	replace_the_third_in_a_split();
 }
 
-Test(admission, who_got_another_name_is_not_struck_off_with_the_old_one)
+Test(admission, renamed_node_is_not_removed_with_its_old_name)
 {
 	struct elect_member renamed = {.id = world_id(3),
 		.name = "lb-3b",
@@ -300,7 +302,7 @@ Test(admission, who_got_another_name_is_not_struck_off_with_the_old_one)
 	cr_expect_eq(world_voters(&w, 0), 3, "with the new name");
 }
 
-Test(admission, who_starts_with_another_name_replaces_its_former_self)
+Test(admission, renamed_node_replaces_its_old_voter_entry)
 {
 	struct elect_config config = {.id = world_id(3),
 		.name = "lb-1b",
@@ -336,7 +338,10 @@ Test(admission, who_starts_with_another_name_replaces_its_former_self)
 	cr_expect_eq(world_voters(&w, 1), 3, "%u", world_voters(&w, 1));
 }
 
-/* lb-04 served alone before its file named the others: to it they are new. They do not hear it yet. */
+/*
+ * lb-04 served alone before its peers were configured, so it treats them as joining nodes. They
+ * cannot hear it yet.
+ */
 static void begin_alone_beside_three(void)
 {
 	world_make(&w, 4);
@@ -355,8 +360,8 @@ static void begin_alone_beside_three(void)
 	world_reload(&w, 3);
 }
 
-/* lb-01 served alone and was stopped; the others began with files that name all three. */
-Test(admission, who_never_met_those_that_serve_waits_until_it_could_hear_them)
+/* lb-01 served alone and was stopped. The others then started with all three configured. */
+Test(admission, node_waits_for_unseen_peers_before_claiming)
 {
 	int owner;
 
@@ -384,7 +389,7 @@ Test(admission, who_never_met_those_that_serve_waits_until_it_could_hear_them)
 		cr_expect_eq(world_voters(&w, i), 3);
 }
 
-Test(admission, an_owner_does_not_believe_that_it_is_new)
+Test(admission, vip_owner_needs_no_admission)
 {
 	size_t owner;
 
@@ -399,7 +404,7 @@ Test(admission, an_owner_does_not_believe_that_it_is_new)
 		cr_expect(world_quorate(&w, i));
 }
 
-Test(admission, who_is_cut_off_does_not_believe_that_the_others_are_new)
+Test(admission, isolated_node_does_not_exclude_established_voters)
 {
 	begin_alone_beside_three();
 	world_part(&w, 0, 2);
@@ -411,8 +416,8 @@ Test(admission, who_is_cut_off_does_not_believe_that_the_others_are_new)
 	cr_expect_not(world_quorate(&w, 2));
 }
 
-/* Only lb-01 has its new address in its file, and dies. */
-Test(admission, one_that_moves_is_not_new_to_those_who_never_started_anew_and_counts_once)
+/* Only lb-01 has the moved node's new address in its configuration, and lb-01 dies. */
+Test(admission, moved_voter_needs_no_admission_and_counts_once)
 {
 	struct elect_peer peers[] = {
 		{{{[10] = 0xff, 0xff, 192, 0, 2, 2}, 7946}, "192.0.2.2:7946", false},
@@ -437,7 +442,7 @@ Test(admission, one_that_moves_is_not_new_to_those_who_never_started_anew_and_co
 	cr_expect(world_quorate(&w, 1), "two of three");
 }
 
-Test(admission, a_reload_during_a_split_gives_no_quorum_back)
+Test(admission, reload_during_a_partition_restores_no_quorum)
 {
 	world_make(&w, 3);
 	w.n_peers = 2;
@@ -456,8 +461,11 @@ Test(admission, a_reload_during_a_split_gives_no_quorum_back)
 	cr_expect_eq(world_owner(&w, 0), -1);
 }
 
-/* It hears the new one and no longer lb-01, whose death is not known yet; its file names all three. */
-Test(admission, who_is_restarted_before_it_took_a_new_one_in_does_not_count_it)
+/*
+ * The node hears the joining node but not lb-01, whose death is still undetected. All three are
+ * configured.
+ */
+Test(admission, pending_admission_survives_a_restart)
 {
 	world_make(&w, 3);
 	w.n_peers = 2;
@@ -479,8 +487,8 @@ Test(admission, who_is_restarted_before_it_took_a_new_one_in_does_not_count_it)
 	cr_expect_not(w.nodes[1].has[0] || w.nodes[2].has[0]);
 }
 
-/* Of a hundred nodes each would tell all the others of each that comes. */
-Test(admission, that_a_new_one_waits_is_told_by_nobody_who_has_his_quorum)
+/* Otherwise each of a hundred nodes would broadcast every arrival. */
+Test(admission, nodes_with_quorum_do_not_publish_pending_admissions)
 {
 	world_make(&w, 3);
 	w.n_peers = 2;
@@ -494,7 +502,7 @@ Test(admission, that_a_new_one_waits_is_told_by_nobody_who_has_his_quorum)
 		cr_expect_eq(w.nodes[0].kept[i].key_n, 8, "items are of nodes, and of no address");
 }
 
-/* `named`: lb-03 stands in the files of the others. */
+/* With `named`, lb-03 is in the other nodes' configuration. */
 static void reload_while_one_is_taken_in(bool named)
 {
 	world_make(&w, 3);
@@ -513,14 +521,14 @@ static void reload_while_one_is_taken_in(bool named)
 	cr_expect_eq(world_voters(&w, 0), 3);
 }
 
-Test(admission, a_reload_does_not_make_one_count_sooner_that_is_being_taken_in)
+Test(admission, reload_does_not_shorten_an_admission)
 {
 	reload_while_one_is_taken_in(true);
 	world_end(&w);
 	reload_while_one_is_taken_in(false);
 }
 
-Test(admission, a_new_one_serves_when_those_who_named_it_are_forgotten)
+Test(admission, joining_node_serves_after_the_old_voters_are_removed)
 {
 	world_make(&w, 2);
 	w.n_peers = 1;

@@ -19,7 +19,7 @@ static size_t boot(size_t n)
 
 TestSuite(claims, .fini = stop_world);
 
-Test(claims, after_a_boot_of_all_each_address_has_one_owner_and_all_agree)
+Test(claims, after_a_cold_start_all_agree_on_one_owner_per_vip)
 {
 	struct elect_vip_status v;
 
@@ -36,7 +36,7 @@ Test(claims, after_a_boot_of_all_each_address_has_one_owner_and_all_agree)
 	}
 }
 
-Test(claims, the_preferred_node_owns_it_after_a_boot)
+Test(claims, preferred_node_owns_the_vip_after_a_cold_start)
 {
 	for (size_t preferred = 0; preferred < 3; preferred++) {
 		world_make(&w, 3);
@@ -48,7 +48,7 @@ Test(claims, the_preferred_node_owns_it_after_a_boot)
 	}
 }
 
-Test(claims, several_addresses_spread_over_the_nodes)
+Test(claims, several_vips_spread_over_the_nodes)
 {
 	unsigned owned[WORLD_NODES] = {0}, owners = 0;
 
@@ -79,7 +79,7 @@ Test(claims, the_survivors_take_over_with_a_higher_term)
 	cr_expect_eq(w.nodes[heir].last_hold.cause, ELECT_OWNER_DEAD);
 }
 
-Test(claims, without_prefer_an_address_stays_where_it_is)
+Test(claims, without_prefer_a_vip_does_not_move)
 {
 	size_t owner = boot(3);
 	int heir;
@@ -93,7 +93,7 @@ Test(claims, without_prefer_an_address_stays_where_it_is)
 	cr_expect_eq(world_owner(&w, 0), heir);
 }
 
-Test(claims, a_node_that_starts_anew_claims_nothing_that_is_owned)
+Test(claims, restarted_node_claims_no_owned_vip)
 {
 	size_t owner = boot(3), other = (owner + 1) % 3;
 
@@ -105,7 +105,7 @@ Test(claims, a_node_that_starts_anew_claims_nothing_that_is_owned)
 	cr_expect_eq(w.nodes[owner].drops[0], 0);
 }
 
-Test(claims, an_owner_that_starts_anew_before_its_death_is_known_does_not_lose_it_twice)
+Test(claims, quickly_restarted_owner_does_not_lose_the_vip_twice)
 {
 	size_t owner = boot(3);
 
@@ -116,7 +116,7 @@ Test(claims, an_owner_that_starts_anew_before_its_death_is_known_does_not_lose_i
 	cr_expect_geq(world_owner(&w, 0), 0);
 }
 
-Test(claims, of_two_owners_that_meet_the_lower_one_lets_go_and_the_other_announces_again)
+Test(claims, after_split_brain_the_lower_claim_releases_and_the_winner_announces)
 {
 	size_t winner, loser;
 	unsigned announced;
@@ -138,7 +138,7 @@ Test(claims, of_two_owners_that_meet_the_lower_one_lets_go_and_the_other_announc
 	cr_expect_gt(w.nodes[0].announced[0] + w.nodes[1].announced[0], announced);
 }
 
-/* Of five nodes the owner dies; what `mute` says reaches nobody (5: nobody is mute). */
+/* Kills the owner among five nodes and returns its successor. Node `mute` cannot send (5: none). */
 static int heir_of_five(size_t mute)
 {
 	size_t owner = boot(5);
@@ -162,7 +162,7 @@ Test(claims, when_the_best_candidate_gets_no_vote_the_next_one_takes_it)
 	cr_expect_neq(next, best);
 }
 
-/* Key and term are those of the question; then the highest term seen, and nobody who owns it. */
+/* Sends a DENY with the request's key and term, the highest term seen, and no owner. */
 static void refuse(size_t voter)
 {
 	uint8_t answer[24] = {0};
@@ -174,8 +174,8 @@ static void refuse(size_t voter)
 	world_drain(&w);
 }
 
-/* Where two ask at once each is refused by some. */
-Test(claims, a_refusal_ends_an_election_only_if_it_cannot_be_won_any_more)
+/* When two nodes campaign at once, each gets some denials. */
+Test(claims, denial_ends_a_campaign_only_if_it_cannot_be_won)
 {
 	size_t owner = boot(5), voter;
 
@@ -199,8 +199,8 @@ Test(claims, a_refusal_ends_an_election_only_if_it_cannot_be_won_any_more)
 	}
 }
 
-/* Two that do not hear each other, and a third one that hears both. */
-Test(claims, a_higher_claim_of_one_that_is_thought_dead_counts_where_a_majority_granted_it)
+/* Two nodes cannot hear each other, and the third hears both. */
+Test(claims, higher_claim_granted_by_a_majority_wins_even_from_a_dead_node)
 {
 	size_t owner = boot(3), heir;
 	struct world_node *n;
@@ -224,7 +224,7 @@ Test(claims, a_higher_claim_of_one_that_is_thought_dead_counts_where_a_majority_
 	cr_expect_eq(world_owner(&w, 0), (int)heir, "it gets no votes for taking it back");
 }
 
-Test(claims, stuck_loops_let_go_and_another_node_takes_over)
+Test(claims, stuck_workers_release_the_vip_to_another_node)
 {
 	size_t owner = boot(3);
 
@@ -238,7 +238,7 @@ Test(claims, stuck_loops_let_go_and_another_node_takes_over)
 	cr_expect_neq(world_owner(&w, 0), (int)owner);
 }
 
-Test(claims, a_node_that_cannot_put_it_on_its_interface_leaves_it_to_another)
+Test(claims, node_that_cannot_add_the_vip_leaves_it_to_another)
 {
 	size_t owner = boot(3), next = (owner + 1) % 3, last = (owner + 2) % 3;
 
@@ -256,7 +256,7 @@ Test(claims, a_node_that_cannot_put_it_on_its_interface_leaves_it_to_another)
 	cr_expect_eq(world_owner(&w, 0), (int)owner);
 }
 
-Test(claims, who_reaches_more_servers_takes_what_is_free)
+Test(claims, node_that_reaches_more_servers_takes_a_free_vip)
 {
 	size_t owner = boot(3), next = (owner + 1) % 3, last = (owner + 2) % 3;
 
@@ -268,11 +268,11 @@ Test(claims, who_reaches_more_servers_takes_what_is_free)
 	cr_expect_eq(world_owner(&w, 0), (int)last);
 }
 
-Test(claims, a_paused_node_drops_everything_and_claims_nothing_before_it_knows)
+Test(claims, paused_node_releases_all_vips_and_syncs_before_claiming)
 {
 	size_t owner = boot(3);
 
-	/* The others think it dead, and took it. */
+	/* The others declared the paused node dead and took over. */
 	for (size_t i = 0; i < 3; i++)
 		w.cut[i][owner] = true;
 	world_tell_all(&w, owner, ELECT_DEAD);
@@ -290,7 +290,7 @@ Test(claims, a_paused_node_drops_everything_and_claims_nothing_before_it_knows)
 	cr_expect_eq(w.nodes[(size_t)world_owner(&w, 0)].drops[0], 0);
 }
 
-Test(claims, a_pause_that_nobody_noticed_gives_the_address_back)
+Test(claims, unnoticed_pause_returns_the_vip_to_its_owner)
 {
 	size_t owner = boot(3);
 
@@ -301,7 +301,7 @@ Test(claims, a_pause_that_nobody_noticed_gives_the_address_back)
 	cr_expect_geq(world_owner(&w, 0), 0);
 }
 
-Test(claims, a_short_pause_keeps_the_address_while_others_are_asked)
+Test(claims, short_pause_keeps_the_vip_while_syncing)
 {
 	size_t owner = boot(3);
 
@@ -317,7 +317,7 @@ Test(claims, a_short_pause_keeps_the_address_while_others_are_asked)
 	cr_expect_eq(w.nodes[owner].drops[0], 0);
 }
 
-Test(claims, a_short_pause_without_answers_ends_with_letting_go)
+Test(claims, short_pause_without_responses_releases_the_vip)
 {
 	size_t owner = boot(3);
 
@@ -328,7 +328,7 @@ Test(claims, a_short_pause_without_answers_ends_with_letting_go)
 	cr_expect_not(w.nodes[owner].has[0]);
 }
 
-Test(claims, nothing_is_claimed_before_all_that_are_heard_have_answered)
+Test(claims, no_claim_before_all_live_nodes_have_responded)
 {
 	world_make(&w, 3);
 	w.lose_kind = ELECT_SYNCED;
@@ -360,7 +360,7 @@ Test(claims, hostile_records_and_messages_change_nothing)
 	cr_expect_eq(world_owner(&w, 0), (int)owner);
 }
 
-Test(claims, addresses_that_look_the_same_on_the_wire_are_refused)
+Test(claims, vips_with_colliding_keys_are_refused)
 {
 	struct elect_vip two[2] = {{.ip = {1}}, {.ip = {1}}};
 	struct elect_vip other[2] = {{.ip = {1}}, {.ip = {2}}};

@@ -45,7 +45,7 @@ static struct elect *next_process(size_t node)
 
 TestSuite(handoff, .fini = stop_world);
 
-Test(handoff, the_next_process_holds_what_the_one_before_held)
+Test(handoff, new_process_keeps_the_vips)
 {
 	struct elect_vip_status before, after;
 	struct elect_event ev;
@@ -72,7 +72,7 @@ Test(handoff, the_next_process_holds_what_the_one_before_held)
 	elect_free(e);
 }
 
-Test(handoff, who_does_not_own_it_does_not_claim_it)
+Test(handoff, non_owner_claims_nothing_after_a_handoff)
 {
 	struct elect_vip_status view;
 	struct elect_event ev;
@@ -94,7 +94,7 @@ Test(handoff, who_does_not_own_it_does_not_claim_it)
 	elect_free(e);
 }
 
-Test(handoff, what_is_cut_or_of_another_address_changes_nothing)
+Test(handoff, truncated_or_mismatched_handoff_changes_nothing)
 {
 	struct elect_vip_status view;
 	struct elect *e;

@@ -35,7 +35,7 @@ static void kill_node(size_t node)
 
 TestSuite(handover, .fini = stop_world);
 
-Test(handover, the_preferred_node_gets_it_back_after_preempt_delay)
+Test(handover, preferred_node_regains_the_vip_after_preempt_delay)
 {
 	int heir;
 
@@ -54,7 +54,7 @@ Test(handover, the_preferred_node_gets_it_back_after_preempt_delay)
 	cr_expect_eq(w.nodes[1].last_hold.node, world_id((size_t)heir));
 }
 
-Test(handover, preempt_delay_off_leaves_it_where_it_is)
+Test(handover, preempt_delay_off_disables_preemption)
 {
 	int heir;
 
@@ -70,7 +70,7 @@ Test(handover, preempt_delay_off_leaves_it_where_it_is)
 	cr_expect_eq(world_owner(&w, 0), heir);
 }
 
-Test(handover, a_minoritys_digest_does_not_preempt)
+Test(handover, node_with_a_minority_configuration_does_not_preempt)
 {
 	int heir;
 
@@ -140,7 +140,7 @@ static void reach(size_t node, uint16_t priority)
 	world_run(&w, 100);
 }
 
-Test(handover, who_reaches_no_server_either_is_passed_over_though_it_is_preferred)
+Test(handover, preferred_node_without_servers_is_skipped)
 {
 	size_t second, third;
 
@@ -156,7 +156,7 @@ Test(handover, who_reaches_no_server_either_is_passed_over_though_it_is_preferre
 	cr_expect_eq(world_owner(&w, 0), (int)third, "nobody reaches any");
 }
 
-Test(handover, a_preferred_node_waits_each_time_that_its_way_to_the_servers_is_back)
+Test(handover, preempt_delay_restarts_when_servers_become_reachable)
 {
 	int heir;
 
@@ -188,7 +188,7 @@ Test(handover, a_stop_hands_over_within_the_call)
 	cr_expect_eq(w.nodes[owner].last_drop.cause, ELECT_HANDED_OVER);
 }
 
-Test(handover, a_stop_of_who_owns_nothing_is_done_at_once)
+Test(handover, stop_without_vips_finishes_at_once)
 {
 	size_t owner = boot(3, NOBODY), other = (owner + 1) % 3;
 
@@ -214,7 +214,7 @@ Test(handover, lost_messages_are_sent_again)
 	}
 }
 
-Test(handover, without_any_answer_the_record_of_the_new_owner_is_enough)
+Test(handover, claims_record_completes_a_handover_without_accept)
 {
 	size_t owner = boot(3, NOBODY);
 
@@ -225,7 +225,7 @@ Test(handover, without_any_answer_the_record_of_the_new_owner_is_enough)
 	cr_expect_neq(world_owner(&w, 0), (int)owner);
 }
 
-Test(handover, a_stop_asks_the_next_one_when_the_first_does_not_answer)
+Test(handover, stop_offers_to_the_next_node_after_a_timeout)
 {
 	size_t owner = boot(3, NOBODY);
 
@@ -240,7 +240,7 @@ Test(handover, a_stop_asks_the_next_one_when_the_first_does_not_answer)
 	cr_expect_neq(world_owner(&w, 0), (int)owner);
 }
 
-Test(handover, a_stop_ends_although_nobody_answers)
+Test(handover, stop_finishes_without_any_response)
 {
 	size_t owner = boot(3, NOBODY);
 
@@ -253,7 +253,7 @@ Test(handover, a_stop_ends_although_nobody_answers)
 	cr_expect_eq(w.nodes[owner].last_drop.cause, ELECT_STOPPING);
 }
 
-Test(handover, a_broken_interface_refuses_and_the_next_one_is_asked)
+Test(handover, offer_goes_to_the_next_node_after_an_interface_failure)
 {
 	size_t owner = boot(3, NOBODY), next = (owner + 1) % 3, last = (owner + 2) % 3;
 
@@ -264,7 +264,7 @@ Test(handover, a_broken_interface_refuses_and_the_next_one_is_asked)
 	cr_expect_eq(world_owner(&w, 0), (int)last);
 }
 
-Test(handover, an_order_given_anywhere_moves_the_address)
+Test(handover, move_command_works_from_any_node)
 {
 	for (size_t at = 0; at < 3; at++) {
 		size_t owner = boot(3, NOBODY), to = (owner + 1) % 3;
@@ -278,7 +278,7 @@ Test(handover, an_order_given_anywhere_moves_the_address)
 	}
 }
 
-Test(handover, what_an_operator_moved_stays_although_another_node_is_preferred)
+Test(handover, moved_vip_stays_despite_prefer)
 {
 	struct elect_vip_status v;
 
@@ -299,7 +299,7 @@ Test(handover, what_an_operator_moved_stays_although_another_node_is_preferred)
 	cr_expect_eq(world_owner(&w, 0), 1, "moved to the preferred one, it prefers again");
 }
 
-Test(handover, orders_that_cannot_be_are_refused_with_the_reason)
+Test(handover, impossible_moves_are_refused_with_a_reason)
 {
 	size_t owner = boot(3, NOBODY), other = (owner + 1) % 3;
 
@@ -313,7 +313,7 @@ Test(handover, orders_that_cannot_be_are_refused_with_the_reason)
 	cr_expect_eq(elect_move(w.nodes[owner].e, w.now, 0, world_id(other)), ELECT_NO_NODE);
 }
 
-Test(handover, an_order_without_an_answer_ends_with_a_failure)
+Test(handover, unanswered_move_times_out)
 {
 	size_t owner = boot(3, NOBODY), at = (owner + 1) % 3;
 
@@ -326,7 +326,7 @@ Test(handover, an_order_without_an_answer_ends_with_a_failure)
 	cr_expect_eq(world_owner(&w, 0), (int)owner);
 }
 
-Test(handover, an_order_reaches_the_owner_although_messages_are_lost)
+Test(handover, move_reaches_the_owner_despite_message_loss)
 {
 	size_t owner = boot(3, NOBODY), at = (owner + 1) % 3;
 
@@ -337,12 +337,12 @@ Test(handover, an_order_reaches_the_owner_although_messages_are_lost)
 	cr_expect_eq(world_owner(&w, 0), (int)at);
 }
 
-Test(handover, an_older_offer_takes_nothing)
+Test(handover, stale_offer_is_refused)
 {
 	size_t owner = boot(3, NOBODY), to = (owner + 1) % 3;
 	uint8_t offer[11] = {0};
 
-	/* Term 0, then 1: both are below what is known. */
+	/* Terms 0 and 1 are both below the highest known term. */
 	for (uint8_t term = 0; term < 2; term++) {
 		offer[9] = term;
 		elect_message(w.nodes[to].e, w.now, world_id(owner), ELECT_OFFER,

@@ -1,4 +1,4 @@
-/* One balancer among a hundred, of which the test plays the others: doc/internals/decisions/021. */
+/* One balancer in a cluster of 100; the test plays the other 99 (doc/internals/decisions/021). */
 #include "elect/private.h"
 
 #include <criterion/criterion.h>
@@ -7,7 +7,7 @@ enum { OTHERS = 99, SELF = 1000, BEAT_MS = 50, SILENT_MS = 600 };
 
 static struct elect *e;
 static struct mono now = {1000000};
-static unsigned questions[OTHERS + 1]; /* by id */
+static unsigned questions[OTHERS + 1]; /* SYNC requests sent, by node ID */
 
 static struct elect_addr addr_of(unsigned id)
 {
@@ -49,7 +49,7 @@ static void hear(unsigned first, unsigned last)
 				.role_known = true});
 }
 
-/* How many questions went out; then a beat passes. */
+/* Returns the number of SYNC requests sent, and advances time by one heartbeat. */
 static unsigned beat(void)
 {
 	struct elect_event event;
@@ -75,7 +75,7 @@ static unsigned beats(unsigned n)
 	return sum;
 }
 
-/* They answer, and are fit. */
+/* Delivers SYNCED responses from these nodes, which report that they are ready. */
 static void answer(unsigned first, unsigned last)
 {
 	for (unsigned id = first; id <= last; id++)
@@ -89,7 +89,7 @@ static void admitted_elsewhere(unsigned id)
 	elect_apply_peer_item(e, now, &addr, ELECT_GONE);
 }
 
-Test(many, all_are_asked_at_once_and_again_in_turns)
+Test(many, sync_asks_all_at_once_and_rotates_the_retries)
 {
 	hear(1, OTHERS);
 	elect_start(e, now);
@@ -100,8 +100,8 @@ Test(many, all_are_asked_at_once_and_again_in_turns)
 		cr_expect_geq(questions[id], 2, "node %u", id);
 }
 
-/* An owner renews no lease meanwhile. */
-Test(many, one_lost_question_costs_one_beat)
+/* The delay matters because an owner cannot renew its leases while it syncs. */
+Test(many, one_lost_sync_request_costs_one_heartbeat)
 {
 	hear(1, OTHERS);
 	elect_start(e, now);
@@ -110,7 +110,7 @@ Test(many, one_lost_question_costs_one_beat)
 	cr_expect_eq(beat(), 1);
 }
 
-Test(many, who_is_heard_later_does_not_wait_for_a_turn)
+Test(many, newly_heard_node_is_asked_without_delay)
 {
 	hear(1, 50);
 	elect_start(e, now);
@@ -121,7 +121,7 @@ Test(many, who_is_heard_later_does_not_wait_for_a_turn)
 		cr_expect_geq(questions[id], 1, "node %u", id);
 }
 
-/* In sync with two whose turn comes first. */
+/* Syncs with two nodes that precede this one in the admission order. */
 static void be_the_third(void)
 {
 	hear(1, 2);
@@ -132,7 +132,7 @@ static void be_the_third(void)
 	cr_assert(elect_may_renew(e));
 }
 
-Test(many, new_ones_that_keep_coming_are_left_to_who_takes_them_in)
+Test(many, stream_of_joining_nodes_is_left_to_the_admitting_node)
 {
 	be_the_third();
 	hear(3, 3);
@@ -144,8 +144,8 @@ Test(many, new_ones_that_keep_coming_are_left_to_who_takes_them_in)
 	cr_expect_gt(beats(2 * SILENT_MS / BEAT_MS), 0, "nobody took the last one in");
 }
 
-/* So it is for who has just come himself: all that his file does not name are being taken in. */
-Test(many, those_that_are_being_taken_in_have_their_turns_too)
+/* A node that has just joined sees all unconfigured peers as still being admitted. */
+Test(many, nodes_being_admitted_count_in_the_admission_order)
 {
 	be_the_third();
 	hear(3, 11);
@@ -156,7 +156,7 @@ Test(many, those_that_are_being_taken_in_have_their_turns_too)
 	cr_expect_gt(beats(2 * SILENT_MS / BEAT_MS), 0);
 }
 
-Test(many, a_full_table_of_peers_finds_each_and_no_other)
+Test(many, full_peer_table_finds_exactly_its_entries)
 {
 	for (unsigned id = 1; id <= PEERS_MAX + 1; id++)
 		admitted_elsewhere(id);

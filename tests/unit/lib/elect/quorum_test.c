@@ -17,7 +17,7 @@ static void check_text(size_t node, const char *want)
 	cr_expect_str_eq(q.text, want);
 }
 
-/* Two nodes that own one address; the owner is returned. */
+/* Starts two nodes with one VIP and returns its owner. */
 static size_t two_nodes(bool has_gateway)
 {
 	world_make(&w, 2);
@@ -29,7 +29,7 @@ static size_t two_nodes(bool has_gateway)
 
 TestSuite(quorum, .fini = stop_world);
 
-Test(quorum, a_single_node_owns_its_address_at_once)
+Test(quorum, single_node_owns_its_vip_at_once)
 {
 	world_make(&w, 1);
 	world_start(&w, 0);
@@ -55,8 +55,8 @@ Test(quorum, two_voters_are_awaited_at_boot)
 	check_text(0, "both voters are reachable");
 }
 
-/* It may be cut off from here, and own the address. */
-Test(quorum, a_voter_that_only_others_said_to_be_alive_is_awaited_when_it_is_dead)
+/* The other voter may be partitioned from this node and hold the VIP. */
+Test(quorum, voter_known_only_by_gossip_is_still_awaited_when_dead)
 {
 	world_make(&w, 2);
 	w.has_gateway = true;
@@ -69,7 +69,7 @@ Test(quorum, a_voter_that_only_others_said_to_be_alive_is_awaited_when_it_is_dea
 	cr_expect_not(world_quorate(&w, 0));
 }
 
-Test(quorum, a_program_started_anew_on_a_machine_that_served_alone_does_not_wait)
+Test(quorum, restart_after_serving_alone_does_not_wait)
 {
 	world_make(&w, 2);
 	w.has_gateway = w.resumed = true;
@@ -78,7 +78,7 @@ Test(quorum, a_program_started_anew_on_a_machine_that_served_alone_does_not_wait
 	cr_expect_eq(world_owner(&w, 0), 0);
 }
 
-Test(quorum, of_two_with_a_gateway_the_survivor_takes_over_in_the_call_that_tells_of_the_death)
+Test(quorum, survivor_of_two_with_a_gateway_takes_over_immediately)
 {
 	size_t dead = two_nodes(true), alive = 1 - dead;
 
@@ -92,7 +92,7 @@ Test(quorum, of_two_with_a_gateway_the_survivor_takes_over_in_the_call_that_tell
 	cr_expect_eq(w.nodes[alive].last_hold.node, world_id(dead));
 }
 
-Test(quorum, of_two_without_a_gateway_nobody_takes_over_from_the_dead)
+Test(quorum, survivor_of_two_without_a_gateway_does_not_take_over)
 {
 	size_t dead = two_nodes(false), alive = 1 - dead;
 
@@ -104,7 +104,7 @@ Test(quorum, of_two_without_a_gateway_nobody_takes_over_from_the_dead)
 	cr_expect_not(world_quorate(&w, alive));
 }
 
-Test(quorum, without_a_gateway_a_voter_whose_only_peer_was_forgotten_is_alone)
+Test(quorum, without_a_gateway_voter_serves_alone_after_its_peer_is_removed)
 {
 	size_t dead = two_nodes(false), alive = 1 - dead;
 	struct elect_quorum q;
@@ -122,7 +122,7 @@ Test(quorum, without_a_gateway_a_voter_whose_only_peer_was_forgotten_is_alone)
 	check_text(alive, "the only voter");
 }
 
-Test(quorum, without_a_gateway_a_voter_whose_only_peer_left_is_alone)
+Test(quorum, without_a_gateway_voter_serves_alone_after_its_peer_left)
 {
 	size_t leaver = two_nodes(false), other = 1 - leaver;
 
@@ -135,7 +135,7 @@ Test(quorum, without_a_gateway_a_voter_whose_only_peer_left_is_alone)
 	cr_expect_eq(world_owner(&w, 0), (int)other);
 }
 
-Test(quorum, who_is_started_anew_after_its_only_peer_left_serves_on)
+Test(quorum, restart_after_the_only_peer_left_keeps_serving)
 {
 	size_t leaver = two_nodes(false), other = 1 - leaver;
 	struct elect_quorum q;
@@ -151,7 +151,7 @@ Test(quorum, who_is_started_anew_after_its_only_peer_left_serves_on)
 	world_start(&w, other);
 	world_run(&w, 2 * SILENT_MS);
 	cr_expect_eq(world_owner(&w, 0), (int)other);
-	/* Heard since, it may hold the address when it is silent. */
+	/* The peer has been seen since, so it may hold the VIP when it goes silent. */
 	w.resumed = w.other_left = false;
 	world_start(&w, leaver);
 	world_meet(&w, leaver);
@@ -160,7 +160,7 @@ Test(quorum, who_is_started_anew_after_its_only_peer_left_serves_on)
 	cr_expect_not(world_quorate(&w, other));
 }
 
-Test(quorum, who_was_cut_off_does_not_know_at_once_that_the_other_is_still_away)
+Test(quorum, reconnected_node_waits_to_learn_whether_the_peer_returned)
 {
 	size_t leaver = two_nodes(false), other = 1 - leaver;
 
@@ -179,7 +179,7 @@ Test(quorum, who_was_cut_off_does_not_know_at_once_that_the_other_is_still_away)
 	cr_expect(world_quorate(&w, other));
 }
 
-Test(quorum, the_word_that_a_peer_leaves_may_be_lost)
+Test(quorum, departure_is_detected_even_if_its_announcement_is_lost)
 {
 	size_t leaver = two_nodes(false), other = 1 - leaver;
 
@@ -192,7 +192,7 @@ Test(quorum, the_word_that_a_peer_leaves_may_be_lost)
 	cr_expect_eq(world_owner(&w, 0), (int)other);
 }
 
-Test(quorum, of_two_that_are_cut_only_the_one_with_the_gateway_owns)
+Test(quorum, in_a_partition_of_two_only_the_node_with_the_gateway_owns)
 {
 	size_t owner = two_nodes(true), other = 1 - owner;
 
@@ -212,11 +212,11 @@ Test(quorum, of_two_that_are_cut_only_the_one_with_the_gateway_owns)
 	cr_expect_eq(world_owner(&w, 0), (int)other);
 }
 
-Test(quorum, an_owner_keeps_its_address_while_the_gateway_is_being_asked)
+Test(quorum, owner_keeps_its_vip_while_probing_the_gateway)
 {
 	size_t owner = two_nodes(true), other = 1 - owner;
 
-	/* No doubt came before: the gateway was last asked up to a second ago. */
+	/* There was no earlier suspicion, so the last gateway probe is up to a second old. */
 	world_run(&w, 900);
 	world_crash(&w, other);
 	world_tell(&w, owner, other, ELECT_DEAD);
@@ -225,7 +225,7 @@ Test(quorum, an_owner_keeps_its_address_while_the_gateway_is_being_asked)
 	cr_expect_eq(w.nodes[owner].drops[0], 0);
 }
 
-Test(quorum, who_loses_the_gateway_while_it_is_alone_lets_go)
+Test(quorum, lone_owner_releases_the_vip_when_it_loses_the_gateway)
 {
 	size_t owner = two_nodes(true), other = 1 - owner;
 
@@ -245,7 +245,7 @@ Test(quorum, who_loses_the_gateway_while_it_is_alone_lets_go)
 	cr_expect_eq(world_owner(&w, 0), (int)owner);
 }
 
-Test(quorum, who_was_cut_off_from_all_waits_for_the_other_one_when_the_gateway_is_back)
+Test(quorum, isolated_node_waits_for_its_peer_when_the_gateway_returns)
 {
 	size_t owner = two_nodes(true), other = 1 - owner;
 
@@ -256,7 +256,7 @@ Test(quorum, who_was_cut_off_from_all_waits_for_the_other_one_when_the_gateway_i
 	world_part(&w, owner, other);
 	world_run(&w, 5000);
 	cr_assert_eq(world_owner(&w, 0), (int)other);
-	/* The cable is well: the gateway is heard first. */
+	/* The link is back, and the gateway responds before the peer. */
 	w.nodes[owner].gateway = true;
 	world_run(&w, SILENT_MS / 2);
 	cr_expect_eq(world_owner(&w, 0), (int)other);
@@ -266,12 +266,12 @@ Test(quorum, who_was_cut_off_from_all_waits_for_the_other_one_when_the_gateway_i
 	cr_expect_eq(w.nodes[other].drops[0], 0);
 }
 
-Test(quorum, an_answer_from_before_the_doubt_is_not_enough_to_take_over)
+Test(quorum, gateway_response_from_before_the_suspicion_allows_no_takeover)
 {
 	size_t owner = two_nodes(true), other = 1 - owner;
 
 	world_run(&w, 1000);
-	w.nodes[other].gateway = false; /* its cable is cut */
+	w.nodes[other].gateway = false; /* its link is down */
 	world_run(&w, SILENT_MS);
 	world_tell(&w, other, owner, ELECT_SUSPECT);
 	world_part(&w, other, owner);
@@ -280,7 +280,7 @@ Test(quorum, an_answer_from_before_the_doubt_is_not_enough_to_take_over)
 	cr_expect_eq(world_owner(&w, 0), (int)owner);
 }
 
-Test(quorum, an_owner_that_hears_nobody_lets_go)
+Test(quorum, isolated_owner_releases_the_vip)
 {
 	size_t owner;
 
@@ -293,7 +293,7 @@ Test(quorum, an_owner_that_hears_nobody_lets_go)
 	cr_expect_eq(w.nodes[owner].last_drop.cause, ELECT_NO_QUORUM);
 }
 
-Test(quorum, three_against_two_the_majority_owns_all)
+Test(quorum, majority_side_of_a_partition_owns_all_vips)
 {
 	world_make(&w, 5);
 	w.n_vips = 2;
@@ -338,7 +338,7 @@ Test(quorum, two_of_three_that_stopped_still_count)
 		      "you are sure are down");
 }
 
-Test(quorum, who_left_for_good_counts_no_more)
+Test(quorum, permanently_departed_node_stops_counting)
 {
 	world_make(&w, 3);
 	world_boot(&w);
@@ -361,7 +361,7 @@ static bool is_gateway_silent(size_t node)
 	return q.gateway_silent;
 }
 
-Test(quorum, a_gateway_that_does_not_answer_is_told_of_before_it_matters)
+Test(quorum, silent_gateway_is_reported_before_it_is_needed)
 {
 	two_nodes(true);
 	world_run(&w, 5000);
@@ -377,7 +377,7 @@ Test(quorum, a_gateway_that_does_not_answer_is_told_of_before_it_matters)
 	cr_expect_not(is_gateway_silent(0));
 }
 
-Test(quorum, rule_none_permits_two_owners_and_says_so)
+Test(quorum, rule_none_permits_split_brain_and_reports_it)
 {
 	world_make(&w, 2);
 	w.rule = ELECT_NONE;
@@ -390,7 +390,7 @@ Test(quorum, rule_none_permits_two_owners_and_says_so)
 	cr_expect_geq(world_owner(&w, 0), 0, "one of them lets go at once");
 }
 
-Test(quorum, the_gateway_is_asked_with_every_beat_as_soon_as_there_is_a_doubt)
+Test(quorum, gateway_is_probed_every_heartbeat_during_a_suspicion)
 {
 	size_t owner = two_nodes(true), other = 1 - owner;
 	unsigned before;

@@ -88,7 +88,7 @@ Test(spread, every_size_becomes_even_with_the_fewest_moves)
 		}
 }
 
-Test(spread, lost_messages_only_delay_it)
+Test(spread, lost_messages_only_delay_spreading)
 {
 	make(4, 8);
 	world_boot(&w);

@@ -26,9 +26,8 @@ Test(voters, the_set_begins_as_this_node_and_its_peers)
 	cr_expect_not(elect_voter_at(w.nodes[0].e, 3, &v));
 }
 
-/* What a reload brings. */
-Test(voters,
-	a_peer_that_is_named_later_counts_until_more_is_known_and_one_that_was_struck_off_does_not)
+/* Changes the peers as a reload does. */
+Test(voters, added_peer_counts_unless_it_was_removed)
 {
 	struct elect_peer peers[] = {
 		{{{[10] = 0xff, 0xff, 192, 0, 2, 2}, 7946}, "192.0.2.2:7946", false},
@@ -61,7 +60,7 @@ Test(voters, a_peer_is_not_counted_twice_once_it_is_known)
 		cr_expect_eq(world_voters(&w, i), 3);
 }
 
-Test(voters, a_peer_without_addresses_is_no_voter_and_that_is_remembered)
+Test(voters, peer_without_vips_is_recorded_as_no_voter)
 {
 	struct elect_member m = {.id = world_id(1),
 		.name = "be-01",
@@ -83,7 +82,7 @@ Test(voters, a_peer_without_addresses_is_no_voter_and_that_is_remembered)
 	cr_expect_eq(world_voters(&w, 0), 1);
 }
 
-/* Its file has no `vips` any more, and it was started anew. */
+/* Restarts a node without `vips` in its configuration. */
 static void become_a_backend(size_t node)
 {
 	elect_stop(w.nodes[node].e, w.now, false);
@@ -133,7 +132,7 @@ Test(voters, a_backend_node_that_is_made_a_balancer_again_is_a_voter_again)
 	cr_expect_geq(world_owner(&w, 0), 1);
 }
 
-Test(voters, one_that_joins_later_counts)
+Test(voters, node_that_joins_later_counts)
 {
 	world_make(&w, 3);
 	w.n_peers = 2;
@@ -150,7 +149,7 @@ Test(voters, one_that_joins_later_counts)
 	cr_expect_eq(world_voters(&w, 0), 3, "dead, but it did not leave");
 }
 
-Test(voters, one_that_was_struck_off_by_mistake_joins_again)
+Test(voters, voter_removed_by_mistake_rejoins)
 {
 	world_make(&w, 3);
 	world_boot(&w);
@@ -162,7 +161,7 @@ Test(voters, one_that_was_struck_off_by_mistake_joins_again)
 	cr_expect_eq(world_voters(&w, 1), 2);
 	world_heal(&w, 0, 2);
 	world_heal(&w, 1, 2);
-	/* The item that the others set reaches it: it objects. */
+	/* The node receives the item that removed it, and overrides it. */
 	elect_item(w.nodes[2].e, w.now, span_of("\0\0\0\0\0\0\0\x67", 8),
 		span_of("\x01\x03\0\0\0\0\0\0\0\0\0\0\xff\xff\xc0\0\x02\x03\x1f\x0alb-03", 25));
 	world_drain(&w);
@@ -171,7 +170,7 @@ Test(voters, one_that_was_struck_off_by_mistake_joins_again)
 	cr_expect_eq(world_voters(&w, 2), 3);
 }
 
-Test(voters, who_is_alive_is_not_struck_off)
+Test(voters, live_node_cannot_be_removed)
 {
 	world_make(&w, 2);
 	world_boot(&w);
@@ -180,7 +179,7 @@ Test(voters, who_is_alive_is_not_struck_off)
 	cr_expect_eq(elect_forget(w.nodes[0].e, w.now, 4711), ELECT_NO_NODE);
 }
 
-Test(voters, a_peer_that_was_never_heard_is_struck_off_by_its_address)
+Test(voters, unseen_peer_is_removed_by_its_address)
 {
 	world_make(&w, 2);
 	world_start(&w, 0);
@@ -212,7 +211,7 @@ Test(voters, malformed_items_are_ignored)
 
 /* --- coming back after `leave` --- */
 
-/* lb-01, then lb-02 leave for good; lb-03 is the only voter. */
+/* Makes lb-01 and then lb-02 leave permanently, so that lb-03 is the only voter. */
 static void leave_the_third_alone(void)
 {
 	world_make(&w, 3);
@@ -229,7 +228,7 @@ static void leave_the_third_alone(void)
 	cr_assert_eq(world_owner(&w, 0), 2);
 }
 
-Test(voters, who_leaves_is_told_nothing_of_a_lost_quorum)
+Test(voters, leaving_node_reports_no_loss_of_quorum)
 {
 	struct elect_quorum q;
 
@@ -251,7 +250,7 @@ Test(voters, who_leaves_is_told_nothing_of_a_lost_quorum)
 	cr_expect(world_quorate(&w, 0));
 }
 
-/* All but what they hear of lb-03. */
+/* Restarts lb-01 and lb-02, which hear each other but not lb-03. */
 static void bring_back_the_others(void)
 {
 	for (size_t i = 0; i < 2; i++) {
@@ -270,7 +269,7 @@ static bool is_returning(size_t node)
 	return q.returning;
 }
 
-Test(voters, who_left_and_comes_back_in_a_split_counts_for_nothing)
+Test(voters, voter_returning_in_a_partition_does_not_count)
 {
 	struct elect_voter_status v;
 
@@ -287,7 +286,7 @@ Test(voters, who_left_and_comes_back_in_a_split_counts_for_nothing)
 	cr_expect_eq(world_voters(&w, 2), 1);
 }
 
-Test(voters, who_left_counts_again_once_it_hears_those_who_stayed)
+Test(voters, returning_voter_counts_once_it_hears_the_remaining_voters)
 {
 	leave_the_third_alone();
 	bring_back_the_others();
@@ -304,7 +303,7 @@ Test(voters, who_left_counts_again_once_it_hears_those_who_stayed)
 	cr_expect_eq(world_owner(&w, 0), 2);
 }
 
-Test(voters, who_comes_back_does_not_count_those_whom_others_only_call_alive)
+Test(voters, returning_voter_ignores_nodes_known_only_by_gossip)
 {
 	leave_the_third_alone();
 	w.cut[1][2] = w.cut[2][1] = true;
@@ -326,7 +325,7 @@ static void leave(size_t node)
 	world_drain(&w);
 }
 
-Test(voters, the_last_one_keeps_its_place_and_counts_at_once_when_it_is_back)
+Test(voters, last_voter_stays_a_voter_and_counts_at_once_on_return)
 {
 	leave_the_third_alone();
 	leave(2);
@@ -347,7 +346,7 @@ Test(voters, the_last_one_keeps_its_place_and_counts_at_once_when_it_is_back)
 	cr_expect_eq(world_voters(&w, 2), 2);
 }
 
-Test(voters, one_that_is_alone_leaves_and_serves_again_when_it_is_started)
+Test(voters, sole_node_serves_again_after_leave_and_restart)
 {
 	world_make(&w, 1);
 	world_boot(&w);
@@ -359,7 +358,7 @@ Test(voters, one_that_is_alone_leaves_and_serves_again_when_it_is_started)
 	cr_expect_eq(world_owner(&w, 0), 0);
 }
 
-Test(voters, of_those_that_leave_at_the_same_time_one_keeps_its_place)
+Test(voters, one_voter_remains_when_all_leave_together)
 {
 	world_make(&w, 2);
 	world_boot(&w);
@@ -381,7 +380,7 @@ Test(voters, of_those_that_leave_at_the_same_time_one_keeps_its_place)
 	cr_expect_geq(world_owner(&w, 0), 0);
 }
 
-Test(voters, a_place_is_kept_where_no_other_voter_answers)
+Test(voters, voter_does_not_resign_without_a_response)
 {
 	world_make(&w, 3);
 	world_boot(&w);
@@ -394,7 +393,7 @@ Test(voters, a_place_is_kept_where_no_other_voter_answers)
 	cr_expect(elect_remains_voter(w.nodes[0].e));
 }
 
-Test(voters, a_place_is_given_up_after_the_addresses)
+Test(voters, voter_resigns_only_after_releasing_its_vips)
 {
 	size_t owner;
 
@@ -412,7 +411,7 @@ Test(voters, a_place_is_given_up_after_the_addresses)
 	cr_expect_not(elect_remains_voter(w.nodes[owner].e));
 }
 
-Test(voters, those_who_will_not_return_are_forgotten_by_who_comes_back)
+Test(voters, returning_voter_can_remove_those_that_stay_away)
 {
 	leave_the_third_alone();
 	world_crash(&w, 2);
@@ -426,7 +425,7 @@ Test(voters, those_who_will_not_return_are_forgotten_by_who_comes_back)
 	cr_expect_geq(world_owner(&w, 0), 0);
 }
 
-Test(voters, where_no_quorum_is_asked_for_who_left_serves_at_once)
+Test(voters, without_a_quorum_rule_a_returning_voter_serves_at_once)
 {
 	leave_the_third_alone();
 	w.rule = ELECT_NONE;
@@ -436,9 +435,9 @@ Test(voters, where_no_quorum_is_asked_for_who_left_serves_at_once)
 	cr_expect(world_quorate(&w, 0));
 }
 
-/* --- many names, one after the other or at once --- */
+/* --- a full node table --- */
 
-/* Balancers that only lb-01 hears of, all in the same place: events it has for them come to nothing. */
+/* Drains lb-01's events. Those for balancers that only lb-01 knows are discarded. */
 static unsigned drain_first(void)
 {
 	unsigned full = 0;
@@ -490,7 +489,7 @@ static void pass(uint64_t ms)
 	}
 }
 
-Test(voters, those_that_left_make_room_for_new_names)
+Test(voters, departed_nodes_make_room_for_new_ones)
 {
 	world_make(&w, 1);
 	world_boot(&w);
@@ -510,7 +509,7 @@ Test(voters, those_that_left_make_room_for_new_names)
 	cr_expect_eq(world_voters(&w, 0), 1, "whose place went to another one is no voter again");
 }
 
-Test(voters, one_that_finds_no_place_is_told_of_once)
+Test(voters, node_table_overflow_is_reported_once)
 {
 	unsigned full = 0;
 

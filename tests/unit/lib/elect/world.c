@@ -310,7 +310,7 @@ void world_meet(struct world *w, size_t node)
 	for (size_t i = 0; i < w->n; i++) {
 		if (i == node || !w->nodes[i].e)
 			continue;
-		/* A new run: what the old one said is gone. */
+		/* A restart withdraws the record of the previous run. */
 		elect_record(w->nodes[i].e, w->now, world_id(node), span_of(NULL, 0));
 		world_tell(w, i, node, ELECT_ALIVE);
 		world_tell(w, node, i, ELECT_ALIVE);

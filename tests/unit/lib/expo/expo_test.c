@@ -4,7 +4,7 @@
 
 #include <criterion/criterion.h>
 
-/* Ends the case: compares all that was written, and frees it. */
+/* Compares the buffer's contents with `expected`, and releases the buffer. */
 static void check(struct expo *e, const char *expected)
 {
 	expo_char(e, '\0');
@@ -38,7 +38,7 @@ Test(expo, grows_as_needed_and_can_be_used_again)
 	check(&e, "new");
 }
 
-Test(expo, running_out_of_memory_is_remembered_and_keeps_what_is_there)
+Test(expo, out_of_memory_is_sticky_and_keeps_the_contents)
 {
 	struct expo e;
 
@@ -55,9 +55,9 @@ Test(expo, running_out_of_memory_is_remembered_and_keeps_what_is_there)
 	expo_release(&e);
 }
 
-Test(expo, more_than_memory_can_hold_fails_and_keeps_what_is_there)
+Test(expo, oversized_write_fails_and_keeps_the_contents)
 {
-	volatile size_t too_many = SIZE_MAX - 16; /* the compiler refuses to copy so many */
+	volatile size_t too_many = SIZE_MAX - 16; /* volatile, or the compiler rejects the copy */
 	struct expo e;
 
 	expo_init(&e);
@@ -117,7 +117,7 @@ Test(expo, prometheus_counters_keep_their_suffix)
 		  "aegislb_requests_total 3\n");
 }
 
-Test(expo, openmetrics_counters_have_it_on_samples_only)
+Test(expo, openmetrics_counters_have_the_suffix_on_samples_only)
 {
 	struct expo e;
 
@@ -142,7 +142,7 @@ Test(expo, label_values_are_escaped)
 	check(&e, "aegislb_up{backend=\"a\\\"b\\\\c\\nd\",node=\"n1\"} 1\n");
 }
 
-/* One label that is not UTF-8, and Prometheus refuses the whole page. */
+/* Prometheus rejects the whole page if one label is not UTF-8. */
 Test(expo, label_values_are_utf8)
 {
 	const char *value = "caf\xc3\xa9 caf\xe9 \xed\xa0\x80 \xf0\x9f\x98\x80 \xc0\xaf \xe2\x82";

@@ -1,5 +1,7 @@
-/* Two nodes that talk while one allocation after the other fails: nothing leaks or falls over, and what was lost is
- * repaired when there is memory again. */
+/*
+ * Fails each allocation in turn while two nodes exchange packets. Nothing may leak or crash, and
+ * lost updates must be repaired afterwards.
+ */
 #include "../../fault.h"
 #include "gossip/gossip.h"
 
@@ -31,7 +33,7 @@ static struct gossip *node(int i, struct gossip_time t)
 	return gossip_new(&config, t);
 }
 
-/* What one has to say is heard by the other at once. */
+/* Delivers each node's packets to the other immediately. */
 static void talk(struct gossip *const nodes[NODES], struct gossip_time t)
 {
 	struct gossip_packet p;
@@ -77,7 +79,7 @@ static bool has_all(struct gossip *g)
 	       gossip_item(g, 1, span_str("key"), &item);
 }
 
-Test(fault, a_node_starts_whole_or_not_at_all)
+Test(fault, node_starts_completely_or_not_at_all)
 {
 	struct gossip_time t = {{1000000}, 1700000000000};
 
@@ -89,7 +91,7 @@ Test(fault, a_node_starts_whole_or_not_at_all)
 	}
 }
 
-Test(fault, what_is_lost_to_memory_is_repaired)
+Test(fault, updates_lost_to_allocation_failures_are_repaired)
 {
 	for (unsigned n = 1; n < 400; n++) {
 		struct gossip_time t = {{1000000}, 1700000000000};

@@ -1,4 +1,4 @@
-/* Members, beats, votes and deaths, on the network of net.h. */
+/* Tests membership and failure detection on the simulated network of net.h. */
 #include "net.h"
 
 #include "gossip/private.h"
@@ -32,7 +32,7 @@ static void clear_changes(struct net *net)
 	}
 }
 
-/* How long after `since` the last of them found it dead; fails where one did not. */
+/* Returns the time from `since` until the last node declared `dead` dead. Fails if one did not. */
 static double latest_ms(struct net *net, int dead, uint64_t since)
 {
 	uint64_t latest = since;
@@ -88,7 +88,7 @@ Test(gossip, twenty_nodes_that_know_one_address_all_meet)
 	net_free(net);
 }
 
-Test(gossip, a_peer_that_is_not_there_yet_is_asked_until_it_is)
+Test(gossip, absent_peer_is_probed_until_it_starts)
 {
 	struct net *net = net_new(2, 2, 25, 300, 3);
 
@@ -99,8 +99,8 @@ Test(gossip, a_peer_that_is_not_there_yet_is_asked_until_it_is)
 	net_free(net);
 }
 
-/* What a reload brings. */
-Test(gossip, a_peer_that_is_named_later_is_asked_at_once_and_members_stay_without_it)
+/* Changes the peers as a reload does. */
+Test(gossip, added_peer_is_probed_at_once_and_removed_peer_stays_a_member)
 {
 	struct net *net = net_new(2, 0, 25, 300, 7);
 	struct gossip_addr peer = net_addr(1);
@@ -134,7 +134,7 @@ Test(gossip, members_know_name_address_and_version_of_each_other)
 	net_free(net);
 }
 
-/* Of the packets of node 0: how many go to one that is known to hear it. */
+/* Counts the packets of node 0 whose receiver is known to hear it. */
 struct sureness {
 	unsigned packets, sure;
 };
@@ -174,7 +174,7 @@ Test(gossip, a_packet_tells_whether_its_receiver_hears_us)
 	s = sureness_for(net, 1000);
 	cr_assert_gt(s.sure, s.packets / 2);
 	net->loss = 0;
-	net->cut[0][1] = true; /* it is still heard, and says what it hears */
+	net->cut[0][1] = true; /* node 1 is still heard, and reports that it hears nothing */
 	net_run(net, 4 * 25 + 10);
 	s = sureness_for(net, 150);
 	cr_assert(s.packets > 0 && s.sure == 0);
@@ -204,7 +204,7 @@ static struct patience patience_for(struct net *net, uint64_t ms)
 	return c;
 }
 
-Test(gossip, beats_at_rest_may_wait_and_news_may_not)
+Test(gossip, routine_heartbeats_may_wait_and_urgent_ones_may_not)
 {
 	struct net *net = started(3);
 	struct patience c = patience_for(net, 10000);
@@ -235,7 +235,7 @@ static void note_beat(void *arg, const struct net_packet *p)
 	l->at[p->from] = l->net->now;
 }
 
-Test(gossip, nodes_at_rest_beat_together)
+Test(gossip, idle_nodes_synchronize_their_heartbeats)
 {
 	struct net *net = started(5);
 	struct last_beats l = {.net = net};
@@ -245,7 +245,7 @@ Test(gossip, nodes_at_rest_beat_together)
 	net->tap = note_beat;
 	net->tap_arg = &l;
 	net_run(net, 50);
-	while (l.at[0] + 12000 > net->now) /* until all others have beaten, too */
+	while (l.at[0] + 12000 > net->now) /* until all others have sent a heartbeat too */
 		net_run(net, 1);
 	for (int i = 0; i < 5; i++)
 		latest = l.at[i] > latest ? l.at[i] : latest;
@@ -254,7 +254,7 @@ Test(gossip, nodes_at_rest_beat_together)
 	net_free(net);
 }
 
-Test(gossip, a_beat_that_waited_counts_from_when_it_came)
+Test(gossip, delayed_heartbeat_counts_from_its_arrival)
 {
 	struct net *net = started(2);
 	struct gossip_member m;
@@ -288,7 +288,7 @@ Test(gossip, the_round_trip_is_measured)
 	net_free(net);
 }
 
-Test(gossip, a_kill_is_known_to_all_after_two_missed_beats)
+Test(gossip, kill_is_detected_after_two_missed_heartbeats)
 {
 	struct net *net = started(3);
 	uint64_t at = net->now;
@@ -302,7 +302,7 @@ Test(gossip, a_kill_is_known_to_all_after_two_missed_beats)
 	net_free(net);
 }
 
-Test(gossip, a_silent_host_is_dead_after_the_silence)
+Test(gossip, silent_host_is_dead_after_the_failure_timeout)
 {
 	struct net *net = started(3);
 	uint64_t at = net->now;
@@ -317,7 +317,7 @@ Test(gossip, a_silent_host_is_dead_after_the_silence)
 	net_free(net);
 }
 
-Test(gossip, of_twenty_all_know_of_a_silent_one_in_time)
+Test(gossip, all_of_twenty_detect_a_silent_node_in_time)
 {
 	struct net *net = started(20);
 	uint64_t at = net->now;
@@ -339,7 +339,7 @@ Test(gossip, a_sole_observer_decides)
 	net_free(net);
 }
 
-Test(gossip, the_end_of_a_lifeline_alone_is_no_death)
+Test(gossip, closed_liveness_connection_alone_is_no_death)
 {
 	struct net *net = started(3);
 
@@ -352,7 +352,7 @@ Test(gossip, the_end_of_a_lifeline_alone_is_no_death)
 	net_free(net);
 }
 
-Test(gossip, a_lifeline_that_stands_is_no_proof_of_life)
+Test(gossip, open_liveness_connection_is_no_proof_of_life)
 {
 	struct net *net = started(3);
 	uint64_t at = net->now;
@@ -380,8 +380,8 @@ Test(gossip, one_link_of_three_cut_kills_nobody_and_does_not_flap)
 	net_free(net);
 }
 
-/* Sends, does not receive. */
-Test(gossip, a_deaf_node_is_dead_within_two_silences_and_knows_that_it_hears_nobody)
+/* A deaf node can send but not receive. */
+Test(gossip, deaf_node_is_dead_within_two_timeouts_and_knows_it_is_isolated)
 {
 	struct net *net = started(3);
 	struct gossip_self self;
@@ -397,7 +397,7 @@ Test(gossip, a_deaf_node_is_dead_within_two_silences_and_knows_that_it_hears_nob
 	net_free(net);
 }
 
-/* Receives, is not heard. */
+/* A mute node can receive but not send. */
 Test(gossip, a_mute_node_knows_it_and_blames_nobody)
 {
 	struct net *net = started(3);
@@ -426,7 +426,7 @@ Test(gossip, of_two_a_deaf_one_is_dead_to_the_other)
 	net_free(net);
 }
 
-Test(gossip, after_a_split_each_side_finds_the_other_dead_and_healing_disturbs_no_majority)
+Test(gossip, partition_is_detected_and_heals_without_disturbing_the_majority)
 {
 	struct net *net = started(5);
 
@@ -448,7 +448,7 @@ Test(gossip, after_a_split_each_side_finds_the_other_dead_and_healing_disturbs_n
 	net_free(net);
 }
 
-Test(gossip, a_few_that_are_cut_off_from_many_find_them_dead_within_three_silences)
+Test(gossip, small_partition_detects_the_rest_within_three_timeouts)
 {
 	struct net *net = net_new(24, 3, 25, 300, 12);
 
@@ -469,7 +469,7 @@ Test(gossip, a_few_that_are_cut_off_from_many_find_them_dead_within_three_silenc
 	net_free(net);
 }
 
-Test(gossip, with_slow_beats_too_a_few_that_are_cut_off_from_many_find_them_dead)
+Test(gossip, small_partition_detects_the_rest_with_slow_heartbeats)
 {
 	struct net *net = net_new(24, 3, 200, 3000, 13);
 
@@ -486,7 +486,7 @@ Test(gossip, with_slow_beats_too_a_few_that_are_cut_off_from_many_find_them_dead
 	net_free(net);
 }
 
-Test(gossip, when_a_switch_is_back_nobody_calls_the_living_dead)
+Test(gossip, recovery_from_a_switch_outage_causes_no_false_deaths)
 {
 	static const int sizes[] = {5, 10, 30, 60};
 
@@ -513,8 +513,8 @@ Test(gossip, when_a_switch_is_back_nobody_calls_the_living_dead)
 	}
 }
 
-/* A beat has no room for all that can be said of them, and what its sender accuses them of must be in. */
-Test(gossip, nearly_half_of_a_hundred_that_fall_silent_at_once_are_dead_soon_after_two_silences)
+/* The votes and deaths do not all fit in one heartbeat, and the sender's own votes must. */
+Test(gossip, mass_failure_of_nearly_half_is_detected_in_about_two_timeouts)
 {
 	struct net *net = started(100);
 	uint64_t since = net->now;
@@ -531,7 +531,7 @@ Test(gossip, nearly_half_of_a_hundred_that_fall_silent_at_once_are_dead_soon_aft
 	net_free(net);
 }
 
-Test(gossip, the_dead_that_speaks_is_told_and_comes_back_by_a_higher_incarnation)
+Test(gossip, node_declared_dead_refutes_with_a_higher_incarnation)
 {
 	struct net *net = started(3);
 	struct gossip_member before, behind;
@@ -551,7 +551,7 @@ Test(gossip, the_dead_that_speaks_is_told_and_comes_back_by_a_higher_incarnation
 	net_free(net);
 }
 
-Test(gossip, who_heard_nobody_spreads_no_deaths)
+Test(gossip, isolated_node_spreads_no_deaths)
 {
 	struct net *net = started(3);
 	struct gossip_stats stats;
@@ -569,7 +569,7 @@ Test(gossip, who_heard_nobody_spreads_no_deaths)
 	net_free(net);
 }
 
-Test(gossip, a_node_whose_own_loop_stood_still_votes_for_nobody)
+Test(gossip, lagging_node_casts_no_votes)
 {
 	struct net *net = started(2);
 	struct gossip_stats before, behind;
@@ -580,7 +580,7 @@ Test(gossip, a_node_whose_own_loop_stood_still_votes_for_nobody)
 	net_run(net, 10000);
 	for (size_t i = 0; i < net->n_wire; i++)
 		net->wire[i]->to = -1;
-	net->n_wire = 0; /* what waited for it is lost */
+	net->n_wire = 0; /* drop the packets queued for it */
 	net_continue(net, 0);
 	net_run(net, 10);
 	gossip_self(net->nodes[0].g, &self);
@@ -592,7 +592,7 @@ Test(gossip, a_node_whose_own_loop_stood_still_votes_for_nobody)
 	net_free(net);
 }
 
-/* How long after a beat that came so late it sends its next news. */
+/* Returns the delay of the next urgent heartbeat after a timer that ran late_ms late. */
 static uint64_t hurry_us(unsigned late_ms)
 {
 	struct net *net = started(3);
@@ -610,7 +610,7 @@ static uint64_t hurry_us(unsigned late_ms)
 	return us;
 }
 
-Test(gossip, who_comes_late_to_its_beats_hurries_less)
+Test(gossip, late_timers_slow_down_urgent_heartbeats)
 {
 	cr_expect_eq(hurry_us(0), 5000, "a fifth of a beat");
 	cr_expect_eq(hurry_us(4), 16000);
@@ -630,8 +630,8 @@ Test(gossip, no_false_verdict_in_ten_minutes_of_20_percent_loss)
 	net_free(net);
 }
 
-/* It may have connections to wait for, long after. */
-Test(gossip, who_has_left_does_not_call_the_others_dead_because_they_speak_to_it_no_more)
+/* A departed node may keep running for a long time while its connections drain. */
+Test(gossip, departed_node_does_not_declare_the_silent_others_dead)
 {
 	for (int n = 2; n <= 12; n += 10) {
 		struct net *net = started(n);
@@ -660,8 +660,8 @@ static void tell_that_it_left(struct net *net, int node, uint64_t which)
 	membership_apply_claim(net->nodes[node].g, net_time(net, node), &claim, &details, false);
 }
 
-/* Hosts come, leave and never return: else they would tell each other of them for ever. */
-Test(gossip, of_more_that_left_than_there_is_room_for_all_keep_the_same)
+/* If nodes evicted different departed members, they would repair each other forever. */
+Test(gossip, all_nodes_evict_the_same_departed_members)
 {
 	enum { ALL = 600 };
 	struct net *net = net_new(2, 0, 25, 300, 15);
@@ -680,7 +680,7 @@ Test(gossip, of_more_that_left_than_there_is_room_for_all_keep_the_same)
 	net_free(net);
 }
 
-Test(gossip, who_leaves_is_left_at_once_and_is_not_missed)
+Test(gossip, departure_is_immediate_and_raises_no_suspicion)
 {
 	struct net *net = started(3);
 	struct gossip_stats stats;
@@ -719,7 +719,7 @@ Test(gossip, a_restart_comes_back_with_a_higher_epoch_before_it_is_missed)
 	net_free(net);
 }
 
-Test(gossip, state_lost_and_a_clock_set_back_still_lead_above_the_old_epoch)
+Test(gossip, epoch_rises_despite_lost_state_and_a_clock_set_back)
 {
 	struct net *net = started(3);
 	struct gossip_member before, behind;
@@ -738,7 +738,7 @@ Test(gossip, state_lost_and_a_clock_set_back_still_lead_above_the_old_epoch)
 	net_free(net);
 }
 
-Test(gossip, all_at_once_come_back_within_three_seconds_of_loss)
+Test(gossip, cluster_restarts_within_three_seconds_under_packet_loss)
 {
 	struct net *net = started(5);
 
@@ -751,7 +751,7 @@ Test(gossip, all_at_once_come_back_within_three_seconds_of_loss)
 	net_free(net);
 }
 
-Test(gossip, only_the_dead_are_struck_off_and_everywhere)
+Test(gossip, only_dead_members_are_removed_and_on_all_nodes)
 {
 	struct net *net = started(3);
 
@@ -771,7 +771,7 @@ Test(gossip, only_the_dead_are_struck_off_and_everywhere)
 	net_free(net);
 }
 
-Test(gossip, who_was_away_when_one_was_struck_off_learns_it)
+Test(gossip, absent_node_learns_of_a_removal)
 {
 	struct net *net = started(4);
 
@@ -808,7 +808,7 @@ Test(gossip, versions_are_exchanged_and_the_highest_common_one_is_known)
 	net_free(net);
 }
 
-Test(gossip, lifelines_are_wanted_to_those_it_observes)
+Test(gossip, liveness_connections_go_to_observed_members)
 {
 	struct net *net = started(3);
 
@@ -821,8 +821,8 @@ Test(gossip, lifelines_are_wanted_to_those_it_observes)
 	net_free(net);
 }
 
-/* The dead do not go one by one, so that nobody becomes a neighbour for want of others. */
-Test(gossip, a_node_that_is_cut_off_from_many_asks_for_no_lifeline)
+/* All members die in one step, so none briefly becomes a neighbour. */
+Test(gossip, isolated_node_requests_no_liveness_connections)
 {
 	struct net *net = started(20);
 

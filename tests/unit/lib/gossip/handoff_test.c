@@ -4,7 +4,7 @@
 
 #include <criterion/criterion.h>
 
-/* What one process of a node writes for the next. */
+/* The handoff entries that the old process exports. */
 struct carried {
 	uint8_t bytes[64][GOSSIP_HANDOFF_MAX];
 	size_t n[64], count;
@@ -70,7 +70,7 @@ static void replace(void)
 
 TestSuite(handoff, .init = start, .fini = end);
 
-Test(handoff, others_see_the_same_start_of_the_node_and_no_change_of_it)
+Test(handoff, other_nodes_see_no_restart)
 {
 	struct gossip_member before, after;
 	uint64_t changes = net->nodes[1].changes[0];
@@ -87,7 +87,7 @@ Test(handoff, others_see_the_same_start_of_the_node_and_no_change_of_it)
 	cr_expect_eq(net->nodes[0].epochs_told, 0);
 }
 
-Test(handoff, records_hold_and_the_next_ones_are_taken)
+Test(handoff, records_survive_and_new_ones_are_accepted)
 {
 	replace();
 	cr_expect(span_eq(
@@ -116,7 +116,7 @@ Test(handoff, messages_pass_both_ways_at_once)
 	cr_expect_eq(net->nodes[0].messages, messages[0] + 1);
 }
 
-Test(handoff, another_version_is_told_to_the_others)
+Test(handoff, new_version_is_announced)
 {
 	struct gossip_member m;
 
@@ -128,8 +128,8 @@ Test(handoff, another_version_is_told_to_the_others)
 	cr_expect_eq(m.state, GOSSIP_ALIVE);
 }
 
-/* More than observe each other: the others have it from the first packets, or not at all. */
-Test(handoff, another_version_is_told_to_all_of_twelve)
+/* In a cluster above the full mesh size, only the first heartbeats carry the new version. */
+Test(handoff, new_version_reaches_all_of_twelve)
 {
 	struct gossip_member m;
 
@@ -149,8 +149,8 @@ Test(handoff, another_version_is_told_to_all_of_twelve)
 	}
 }
 
-/* Its records may come by way of others before the news of its start. */
-Test(handoff, records_of_a_start_that_is_not_known_yet_are_carried_once)
+/* A member's records can be relayed before its new epoch is known. */
+Test(handoff, records_of_an_unknown_epoch_are_handed_off_once)
 {
 	struct gossip *g = net->nodes[0].g;
 	struct member *m = member_find(g, net_id(2));
@@ -165,7 +165,7 @@ Test(handoff, records_of_a_start_that_is_not_known_yet_are_carried_once)
 	cr_assert(gossip_export(g, keep, &carried));
 }
 
-Test(handoff, who_is_dead_stays_dead)
+Test(handoff, dead_member_stays_dead)
 {
 	struct gossip_member m;
 
@@ -181,7 +181,7 @@ Test(handoff, who_is_dead_stays_dead)
 	cr_expect_eq(m.state, GOSSIP_DEAD);
 }
 
-Test(handoff, an_entry_that_is_cut_or_too_long_is_refused)
+Test(handoff, truncated_or_overlong_entry_is_refused)
 {
 	uint8_t longer[GOSSIP_HANDOFF_MAX + 1] = {0};
 
@@ -192,7 +192,7 @@ Test(handoff, an_entry_that_is_cut_or_too_long_is_refused)
 			cr_assert(gossip_import(g, net_time(net, 0), entry_of(k)));
 		for (size_t n = 0; n < carried.n[i]; n++)
 			if (carried.bytes[i][0] != 4 ||
-				n < 25) /* of a record, its value ends where it ends */
+				n < 25) /* a truncated record is valid with a shorter value */
 				cr_expect_not(gossip_import(g, net_time(net, 0),
 						      span_of(carried.bytes[i], n)),
 					"entry %zu cut at %zu", i, n);

@@ -1,4 +1,4 @@
-/* What an attacker can do with captured packets, and what a machine that was set back does. */
+/* Tests replayed packets, and machines restored from a snapshot. */
 #include "net.h"
 
 #include "gossip/message.h"
@@ -34,7 +34,7 @@ static struct net *started(int n)
 	return net;
 }
 
-/* What was captured on its way to `to` (addressed packets open nowhere else), all at once. */
+/* Replays all packets captured on their way to `to`, the only node that can decrypt them. */
 static void replay(struct net *net, struct capture *c, int to)
 {
 	for (size_t i = 0; i < c->n; i++) {
@@ -44,7 +44,7 @@ static void replay(struct net *net, struct capture *c, int to)
 			continue;
 		p.to = to;
 		p.at = net->now + i % 1000;
-		p.source = net_addr(50); /* the attacker's own */
+		p.source = net_addr(50); /* the attacker's address */
 		net_inject(net, &p);
 	}
 }
@@ -66,7 +66,7 @@ static uint64_t epoch_of(struct net *net, int at, int of)
 	return m.epoch;
 }
 
-Test(hostile, a_capture_played_again_to_everyone_changes_nothing)
+Test(hostile, replayed_capture_changes_nothing)
 {
 	static struct capture c;
 	struct net *net = started(3);
@@ -125,7 +125,7 @@ Test(hostile, a_capture_from_before_a_restart_opens_no_session)
 	net_free(net);
 }
 
-/* The victim has just started, knows nobody, and gets nothing but old packets of a node that is gone. */
+/* The victim has just started, and receives only old packets of a node that is gone. */
 Test(hostile, old_packets_alone_make_nobody_a_member)
 {
 	static struct capture c;
@@ -147,7 +147,7 @@ Test(hostile, old_packets_alone_make_nobody_a_member)
 	net_free(net);
 }
 
-Test(hostile, while_old_packets_rain_down_a_restarted_node_joins_again)
+Test(hostile, restarted_node_joins_during_a_replay_flood)
 {
 	static struct capture c;
 	struct net *net = started(3);
@@ -168,7 +168,7 @@ Test(hostile, while_old_packets_rain_down_a_restarted_node_joins_again)
 	net_free(net);
 }
 
-Test(hostile, answers_to_old_packets_are_rationed)
+Test(hostile, responses_to_old_packets_are_rate_limited)
 {
 	static struct capture c;
 	struct net *net = started(2);
@@ -193,8 +193,8 @@ Test(hostile, answers_to_old_packets_are_rationed)
 	net_free(net);
 }
 
-/* Set back to a snapshot: it counts again from where it was, in the epoch it had. */
-Test(hostile, a_machine_set_back_to_a_snapshot_notices_and_goes_on)
+/* A restored snapshot repeats sequence numbers within the same epoch. */
+Test(hostile, restored_snapshot_is_detected_and_recovers)
 {
 	struct net *net = started(3);
 	struct net_node *node = &net->nodes[2];
@@ -213,7 +213,7 @@ Test(hostile, a_machine_set_back_to_a_snapshot_notices_and_goes_on)
 	net_free(net);
 }
 
-Test(hostile, what_two_nodes_say_to_a_third_of_the_future_is_jumped_over)
+Test(hostile, node_raises_its_epoch_above_a_claim_from_the_future)
 {
 	struct net *net = started(2);
 	uint8_t bytes[GOSSIP_PAYLOAD_MAX];
@@ -234,11 +234,11 @@ Test(hostile, what_two_nodes_say_to_a_third_of_the_future_is_jumped_over)
 	net_free(net);
 }
 
-Test(hostile, two_nodes_of_one_name_do_not_chase_each_other_upwards_without_end)
+Test(hostile, duplicate_names_do_not_raise_epochs_without_bound)
 {
 	struct net *net = net_new(3, 3, 25, 300, 99);
 
-	net->nodes[2].config.id = net_id(1); /* seals as n1, from another address */
+	net->nodes[2].config.id = net_id(1); /* uses the ID of n1 from another address */
 	net_start(net, 0);
 	net_start(net, 1);
 	net_run(net, 1000);
@@ -275,7 +275,7 @@ Test(hostile, garbage_is_counted_and_nothing_else)
 	net_free(net);
 }
 
-Test(hostile, the_table_of_members_is_full_at_some_time)
+Test(hostile, member_table_is_bounded)
 {
 	struct net *net = started(2);
 	struct message_self s = {.protocol_min = 1,

@@ -45,7 +45,7 @@ static void has(const struct items *s, const char *key, const char *value)
 			(int)item.value.n, (const char *)item.value.p);
 }
 
-/* Everything of `from` that `to` lacks, as two nodes would do it; returns the items sent. */
+/* Repairs `to` from `from` by the protocol's steps. Returns the number of items sent. */
 static size_t repair(const struct items *from, struct items *to)
 {
 	size_t sent = 0;
@@ -86,7 +86,7 @@ Test(items, last_writer_wins_on_both_sides)
 	items_free(b);
 }
 
-Test(items, command_given_where_the_clock_is_behind_still_wins_over_what_is_seen_there)
+Test(items, local_write_wins_even_with_a_slow_clock)
 {
 	struct items *a = table(A, 100, 100);
 	struct item item;
@@ -154,7 +154,7 @@ Test(items, deleted_item_does_not_come_back_from_a_node_that_missed_it)
 	items_free(b);
 }
 
-Test(items, deletion_of_what_is_unknown_here_reaches_those_who_know_it)
+Test(items, deletion_of_an_unknown_key_reaches_other_nodes)
 {
 	struct items *a = table(A, 100, 100), *b = table(B, 100, 100);
 	struct item item;
@@ -167,7 +167,7 @@ Test(items, deletion_of_what_is_unknown_here_reaches_those_who_know_it)
 	items_free(b);
 }
 
-Test(items, full_table_refuses_a_new_key_and_takes_what_it_has)
+Test(items, full_table_refuses_new_keys_but_accepts_updates)
 {
 	struct items *a = table(A, 2, 100);
 	struct item item;
@@ -182,7 +182,7 @@ Test(items, full_table_refuses_a_new_key_and_takes_what_it_has)
 	items_free(a);
 }
 
-Test(items, two_sides_of_a_split_that_filled_their_tables_still_agree)
+Test(items, full_tables_converge_after_a_partition)
 {
 	struct items *a = table(A, 2, 100), *b = table(B, 2, 100);
 	struct item item = {.kind = KIND,
@@ -226,13 +226,13 @@ Test(items, oldest_tombstones_go_first_whatever_order_they_came_in)
 	items_free(a);
 }
 
-Test(items, item_with_a_lifetime_ends_by_itself_everywhere)
+Test(items, item_expires_on_every_node)
 {
 	struct items *a = table(A, 10, 10), *b = table(B, 10, 10);
 	struct item write = {.kind = KIND, .key = span_str("k"), .value = span_str("v")}, item;
 	uint8_t wire[ITEM_BYTES_MAX];
 	struct wire_writer w = wire_write(wire, sizeof wire);
-	struct mono there = {77000000}; /* clocks of another machine */
+	struct mono there = {77000000}; /* another machine's monotonic clock */
 
 	write.until = mono_add_ms(now, 1000);
 	items_set(a, NOW, &write, &item);
@@ -255,7 +255,7 @@ Test(items, item_with_a_lifetime_ends_by_itself_everywhere)
 	items_free(b);
 }
 
-Test(items, items_end_in_their_order_and_a_new_write_changes_the_end)
+Test(items, items_expire_in_order_and_a_write_changes_the_expiry)
 {
 	struct items *a = table(A, 100, 3);
 	struct item item;
@@ -361,7 +361,7 @@ Test(items, repair_sends_what_differs_and_nothing_else)
 	items_free(b);
 }
 
-Test(items, side_that_lacks_something_sees_it_in_the_list)
+Test(items, hash_list_reveals_missing_items)
 {
 	struct items *a = table(A, 10, 10), *b = table(B, 10, 10);
 	struct items_range range;
@@ -399,7 +399,7 @@ Test(items, out_of_memory_changes_nothing)
 
 enum { NODES = 3, KEYS = 40, WRITES = 60 };
 
-/* What a table should hold, without its cleverness: the winner of every key. */
+/* The reference model: the winning write for every key. */
 struct winner {
 	uint64_t stamp, node;
 	int value; /* -1: nothing, 0: deleted */
@@ -415,7 +415,7 @@ static struct item item_of(struct prng *g, char key[8], char value[8])
 		NOW + prng_below(g, 50), A + prng_below(g, 3), {0}};
 }
 
-/* Of equal stamps: the deletion, then the higher one. */
+/* Breaks a tie between equal stamps: a deletion wins, then the higher value. */
 static bool wins(int value, int held)
 {
 	return held != 0 && (value == 0 || value > held);
@@ -445,7 +445,7 @@ static void check_winners(const struct items *s, const struct winner winners[KEY
 	}
 }
 
-/* The same writes in another order on each node, some of them lost and then repaired. */
+/* Applies the same writes in a different order on each node, losing some and repairing them. */
 static size_t merge_in_any_order(uint64_t seed)
 {
 	struct items *s[NODES];
@@ -494,8 +494,8 @@ Test(items, a_million_merges_in_any_order_converge_and_nothing_deleted_comes_bac
 		merges += merge_in_any_order(seed);
 }
 
-/* Small bounds, so that tombstones go: hashes stay what a table built afresh would have. */
-Test(items, hashes_are_those_of_what_is_held)
+/* Small limits force tombstones out. The hashes must equal those of a table built from scratch. */
+Test(items, hashes_match_the_contents)
 {
 	struct items *a = table(A, 10, 5);
 	struct prng g;

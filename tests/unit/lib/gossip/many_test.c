@@ -1,4 +1,6 @@
-/* What keeps a large cluster from making its own trouble worse: doc/internals/decisions/021. */
+/*
+ * Tests the limits that keep a large cluster from amplifying a fault (doc/internals/decisions/021).
+ */
 #include "net.h"
 
 #include "gossip/private.h"
@@ -16,7 +18,7 @@ static void end(void)
 
 TestSuite(many, .fini = end);
 
-/* The first `running` of n, each with a record. */
+/* Starts the first `running` of n nodes, each with one record. */
 static void start(int n, int running)
 {
 	net = net_new(n, 3, BEAT_MS, SILENT_MS, 1);
@@ -29,7 +31,7 @@ static void start(int n, int running)
 	cr_assert_eq(gossip_count(net->nodes[0].g), (size_t)running);
 }
 
-/* Packets to one node, by their first TLV. */
+/* Counts the packets to one node by the type of their first TLV. */
 struct inbox {
 	int node;
 	unsigned packets[UINT8_MAX + 1];
@@ -86,7 +88,7 @@ Test(many, a_new_node_is_brought_up_to_date_by_a_few)
 	}
 }
 
-Test(many, a_hundred_ask_a_dead_one_as_often_as_nine_do)
+Test(many, dead_node_is_probed_as_often_by_a_hundred_as_by_nine)
 {
 	unsigned a_second;
 
@@ -97,7 +99,7 @@ Test(many, a_hundred_ask_a_dead_one_as_often_as_nine_do)
 	cr_expect(a_second > 30 && a_second < 60, "%u", a_second);
 }
 
-Test(many, a_vote_that_was_withdrawn_does_not_go_round)
+Test(many, withdrawn_vote_does_not_circulate)
 {
 	int voter;
 
@@ -119,7 +121,7 @@ Test(many, a_vote_that_was_withdrawn_does_not_go_round)
 	}
 }
 
-Test(many, a_neighbour_that_does_not_know_of_it_is_asked_for_beats_and_not_accused)
+Test(many, unaware_neighbour_is_probed_and_not_accused)
 {
 	struct gossip_stats stats;
 

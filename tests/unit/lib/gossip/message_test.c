@@ -84,7 +84,7 @@ Test(message, a_packet_cut_anywhere_inside_a_tlv_is_refused)
 			message_open(span_of(b.bytes, n), &head, &r), n == MESSAGE_HEAD, "%zu", n);
 }
 
-Test(message, heads_that_nobody_counts_to_are_refused)
+Test(message, out_of_range_epochs_and_sequences_are_refused)
 {
 	static const struct message_head bad[] = {
 		{0, 1}, {1, 0}, {MESSAGE_EPOCH_MAX + 1, 1}, {1, MESSAGE_SEQUENCE_MAX + 1}};
@@ -112,7 +112,7 @@ Test(message, a_tlv_without_room_leaves_nothing_behind)
 	cr_assert(message_put_direct(&b.w, 1, span_str("short")));
 }
 
-Test(message, a_beat_comes_back_as_it_was)
+Test(message, heartbeat_round_trips)
 {
 	struct message_heartbeat beat = {.flags = HEARTBEAT_PROBE | HEARTBEAT_LEFT,
 		.incarnation = 77,
@@ -140,7 +140,7 @@ Test(message, a_beat_comes_back_as_it_was)
 		cr_assert_not(message_get_heartbeat(span_of(body_of(&b).p, n), &got));
 }
 
-Test(message, a_challenge_comes_back_as_it_was)
+Test(message, challenge_round_trips)
 {
 	struct message_challenge c = {.nonce = {1, 2, 3},
 					 .to_epoch = MESSAGE_EPOCH_MAX,
@@ -158,7 +158,7 @@ Test(message, a_challenge_comes_back_as_it_was)
 	cr_assert_eq(got.known_sequence, 6);
 }
 
-Test(message, a_member_comes_back_as_it_was)
+Test(message, member_round_trips)
 {
 	struct message_claim c = {.id = 3, .epoch = 4, .incarnation = 5, .state = CLAIM_LEFT}, got;
 	struct message_self s;
@@ -202,7 +202,7 @@ static bool takes(struct message_self s)
 	return message_get_self(body_of(&b), &got);
 }
 
-Test(message, a_node_that_cannot_be_is_refused)
+Test(message, invalid_node_description_is_refused)
 {
 	struct message_self s = self;
 
@@ -223,7 +223,7 @@ Test(message, a_node_that_cannot_be_is_refused)
 	cr_assert_not(takes(s), "version 0");
 }
 
-Test(message, votes_come_one_accused_after_the_other)
+Test(message, votes_are_grouped_by_accused_member)
 {
 	struct message_votes v = {.accused = 1, .epoch = 2, .n = 2, .votes = {{3, 4}, {5, 6}}}, got;
 	struct wire_reader r;
@@ -244,7 +244,7 @@ Test(message, votes_come_one_accused_after_the_other)
 	cr_assert_eq(wire_left(&r), 0);
 }
 
-Test(message, more_voters_than_there_may_be_are_refused)
+Test(message, too_many_voters_are_refused)
 {
 	uint8_t bytes[15 + 10 * 17] = {[7] = 1, [13] = 1, [14] = MESSAGE_VOTERS_MAX + 1};
 	struct wire_reader r = wire_read(span_of(bytes, sizeof(bytes)));
@@ -285,7 +285,7 @@ Test(message, a_summary_holds_whole_claims_only)
 	cr_assert_not(message_get_summary(payload_of(&b), &s));
 }
 
-Test(message, a_sign_of_life_never_gets_younger_on_its_way)
+Test(message, encoding_never_reduces_the_age_of_a_sighting)
 {
 	for (uint64_t age = 0; age < 4000; age += 7) {
 		struct message_sighting sign = {.id = 0x1234567890abcdef, .age_ms = age}, got;
@@ -320,7 +320,7 @@ Test(message, a_list_stays_within_one_bucket)
 	cr_assert_not(message_get_list(body_of(&b), &got));
 }
 
-Test(message, buckets_come_all_at_once)
+Test(message, bucket_hashes_must_be_complete)
 {
 	uint64_t hashes[ITEMS_BUCKETS], got[ITEMS_BUCKETS];
 	struct buffer b;

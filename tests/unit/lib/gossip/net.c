@@ -227,7 +227,7 @@ void net_drain(struct net *net, int i)
 		p.may_wait = out.may_wait;
 		p.source = net_addr(i);
 		if (p.to >= net->n || (out.to != 0 && net->nodes[p.to].config.id != out.to))
-			continue; /* nobody there, or sealed to another: does not open */
+			continue; /* no such node, or addressed to another one */
 		memcpy(p.bytes, out.payload.p, p.n);
 		node->packets_out++;
 		node->bytes_out += p.n + HEADERS;

@@ -1,5 +1,8 @@
-/* A few instances of lib/gossip on a network in virtual time, for unit tests: loss, delay, cut links, killed and
- * stopped nodes, all from one seed. Node i has the id net_id(i) and the name "nI"; lifelines end 1 ms after a kill. */
+/*
+ * A simulated network of lib/gossip instances in virtual time, with seeded loss, delay, cut links,
+ * and killed or stopped nodes. Node i has the ID net_id(i) and the name "nI". Liveness connections
+ * close 1 ms after a kill.
+ */
 #ifndef TESTS_GOSSIP_NET_H
 #define TESTS_GOSSIP_NET_H
 
@@ -11,12 +14,12 @@ enum { NET_MAX = 100 };
 struct net_node {
 	struct gossip *g;
 	struct gossip_config config;
-	bool running, stopped; /* stopped: as by SIGSTOP, what arrives waits */
+	bool running, stopped; /* stopped: as by SIGSTOP, so incoming packets queue up */
 	int64_t wall_offset_ms;
 	uint64_t epochs;
 	bool liveness_wanted[NET_MAX], liveness_open[NET_MAX];
 	uint64_t bytes_out, packets_out; /* with seal, UDP and IPv4 headers */
-	/* what events said last */
+	/* The state of each member according to the last event. */
 	enum gossip_state said[NET_MAX];
 	uint64_t cast_at[NET_MAX], changes[NET_MAX], deaths[NET_MAX];
 	bool forgot[NET_MAX];
@@ -48,7 +51,7 @@ struct net {
 	struct prng prng;
 	double loss, duplicates;
 	uint64_t delay_min_us, delay_max_us;
-	uint64_t wait_max_us;	    /* what may wait is read so much later at most */
+	uint64_t wait_max_us;	    /* longest delay of a packet marked may_wait */
 	bool cut[NET_MAX][NET_MAX]; /* from, to */
 	struct net_packet **wire;   /* a heap by time */
 	size_t n_wire, wire_room;
@@ -60,13 +63,13 @@ struct net {
 	void *tap_arg;
 };
 
-/* n nodes that know the addresses of the first `seeds`; none runs yet. */
+/* Creates n stopped nodes, with the first `seeds` as their configured peers. */
 struct net *net_new(
 	int n, int seeds, uint32_t heartbeat_ms, uint32_t failure_timeout_ms, uint64_t seed);
 void net_free(struct net *net);
 
 uint64_t net_id(int node);
-int net_of(uint64_t id); /* -1: nobody's */
+int net_of(uint64_t id); /* -1: unknown ID */
 struct gossip_addr net_addr(int node);
 struct gossip_time net_time(const struct net *net, int node);
 
@@ -75,20 +78,20 @@ void net_start_all(struct net *net);
 void net_kill(struct net *net, int node);
 void net_stop(struct net *net, int node);
 void net_continue(struct net *net, int node);
-/* Both ways; heals with false. */
+/* Cuts the link in both directions, or restores it. */
 void net_cut(struct net *net, int a, int b, bool cut);
-/* Between those below `below` and the others. */
+/* Partitions the nodes below index `below` from the rest, or heals the partition. */
 void net_split(struct net *net, int below, bool cut);
 
-/* Sends and tells what a call has left behind: after every call into nodes[i].g. */
+/* Delivers a node's pending packets and events. Call it after every call into nodes[i].g. */
 void net_drain(struct net *net, int node);
 void net_inject(struct net *net, const struct net_packet *p);
 void net_run(struct net *net, uint64_t ms);
-/* Runs until `cond`, at most so long; whether it came true. */
+/* Runs until `cond` holds, for at most `ms`. Returns whether it did. */
 bool net_until(struct net *net, uint64_t ms, bool (*cond)(struct net *net));
 
 enum gossip_state net_state(struct net *net, int at, int of);
-/* Every running node calls every running one alive, and no other. */
+/* Returns whether every running node sees exactly the running nodes as alive. */
 bool net_agrees(struct net *net);
 
 #endif

@@ -35,7 +35,7 @@ static struct records *node(uint64_t id, uint64_t epoch)
 	return r;
 }
 
-/* Publishes and gives a copy whose value outlives the record. */
+/* Publishes a record and returns a copy that stays valid after later changes. */
 static struct record says(struct records *r, uint16_t key, const char *value)
 {
 	struct record record;
@@ -60,7 +60,7 @@ static void takes(struct records *r, struct record record, enum records_status e
 	cr_assert_eq(status, expected, "version %lu: %d", (unsigned long)record.version, status);
 }
 
-/* One round of repair: everything of which `to` is behind, up to n records of each origin. */
+/* Runs one repair round, sending up to n missing records per origin. */
 static void repair(struct records *from, struct records *to, size_t n)
 {
 	struct records_entry theirs[RECORDS_ORIGINS_MAX], ask;
@@ -83,7 +83,7 @@ static void repair(struct records *from, struct records *to, size_t n)
 	}
 }
 
-Test(records, pushed_record_is_read_and_told)
+Test(records, pushed_record_is_stored_and_reported)
 {
 	struct records *a = node(A, 1), *b = node(B, 1);
 
@@ -111,7 +111,7 @@ Test(records, same_value_again_is_no_new_version)
 	records_free(a);
 }
 
-Test(records, record_that_overtook_others_is_used_and_its_gap_asked_for)
+Test(records, out_of_order_record_is_used_and_its_gap_requested)
 {
 	struct records *a = node(A, 1), *b = node(B, 1);
 	struct record first = says(a, 1, "one"), second = says(a, 2, "two");
@@ -223,7 +223,7 @@ Test(records, node_that_lost_its_state_learns_that_others_have_more)
 	records_free(b);
 }
 
-Test(records, forgotten_origin_is_dropped_and_told_own_is_not)
+Test(records, removed_origin_is_dropped_and_reported_but_self_is_kept)
 {
 	struct records *a = node(A, 1), *b = node(B, 1);
 	uint64_t hash = records_hash(b);
@@ -268,7 +268,7 @@ Test(records, limits_refuse_and_change_nothing)
 	records_free(a);
 }
 
-Test(records, digest_gives_every_origin_its_turn)
+Test(records, digest_rotates_through_all_origins)
 {
 	struct records *a = node(A, 1);
 	struct record record = {.epoch = 1, .version = 1, .value = span_str("x")};
@@ -288,7 +288,7 @@ Test(records, digest_gives_every_origin_its_turn)
 	records_free(a);
 }
 
-Test(records, expected_origin_is_asked_for_by_the_digest_and_counts_for_nothing)
+Test(records, expected_origin_is_in_the_digest_but_not_the_hash)
 {
 	struct records *a = node(A, 1), *b = node(B, 1);
 	struct records_entry entries[2], ask;
@@ -308,7 +308,7 @@ Test(records, expected_origin_is_asked_for_by_the_digest_and_counts_for_nothing)
 	records_free(b);
 }
 
-Test(records, walk_in_keys_leaves_out_what_is_withdrawn)
+Test(records, iteration_skips_withdrawn_records)
 {
 	struct records *a = node(A, 1);
 	struct record record;
@@ -360,7 +360,7 @@ Test(records, malformed_bodies_are_refused)
 	cr_assert_not(record_decode(span_of(wire, wire_written(&w)), &decoded), "no origin");
 }
 
-Test(records, out_of_memory_changes_nothing_and_is_mended_by_asking_again)
+Test(records, out_of_memory_changes_nothing_and_a_repair_recovers)
 {
 	for (unsigned int n = 1; fault_next(n); n++) {
 		struct records *a = records_new(A, 1, on_changed, &told);
@@ -385,8 +385,10 @@ Test(records, out_of_memory_changes_nothing_and_is_mended_by_asking_again)
 
 enum { NODES = 4, KEYS = 6 };
 
-/* Writes, pushes that get lost and overtake each other, pieces of repair, new epochs: whatever the order, after
- * enough repair all hold what the origins say. */
+/*
+ * Mixes writes, lost and reordered pushes, partial repairs and new epochs. After enough repair,
+ * every replica must match the origins.
+ */
 static void converge(uint64_t seed)
 {
 	struct records *r[NODES];

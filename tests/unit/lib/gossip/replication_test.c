@@ -1,4 +1,4 @@
-/* Records, items and messages between members, on the network of net.h. */
+/* Tests records, items and messages on the simulated network of net.h. */
 #include "net.h"
 
 #include <criterion/criterion.h>
@@ -42,7 +42,7 @@ static bool has_item(struct net *net, int at, const char *key, const char *value
 	       span_eq(item.value, span_str(value));
 }
 
-Test(replication, a_record_is_everywhere_one_way_later)
+Test(replication, record_reaches_all_nodes_in_one_hop)
 {
 	struct net *net = started(20);
 
@@ -68,7 +68,7 @@ Test(replication, a_record_that_was_lost_on_the_way_is_repaired)
 	net_free(net);
 }
 
-Test(replication, records_of_the_dead_are_passed_on_until_it_is_struck_off)
+Test(replication, records_of_a_dead_member_are_relayed_until_it_is_removed)
 {
 	struct net *net = net_new(4, 3, 25, 300, 60);
 
@@ -89,7 +89,7 @@ Test(replication, records_of_the_dead_are_passed_on_until_it_is_struck_off)
 	net_free(net);
 }
 
-Test(replication, a_restart_takes_back_what_it_does_not_say_again)
+Test(replication, restart_withdraws_records_that_are_not_republished)
 {
 	struct net *net = started(3);
 
@@ -105,7 +105,7 @@ Test(replication, a_restart_takes_back_what_it_does_not_say_again)
 	net_free(net);
 }
 
-Test(replication, an_item_is_in_force_everywhere_one_way_later)
+Test(replication, item_reaches_all_nodes_in_one_hop)
 {
 	struct net *net = started(20);
 
@@ -135,7 +135,7 @@ Test(replication, under_20_percent_loss_an_item_is_everywhere_soon)
 	net_free(net);
 }
 
-Test(replication, after_a_split_the_last_writer_wins_on_both_sides)
+Test(replication, last_writer_wins_after_a_partition)
 {
 	struct net *net = started(4);
 
@@ -176,7 +176,7 @@ Test(replication, a_new_node_gets_ten_thousand_items)
 	net_free(net);
 }
 
-/* Their hashes are more than are listed at once. */
+/* A bucket then has more hashes than one response lists. */
 Test(replication, a_new_node_gets_fifty_thousand_items)
 {
 	struct net *net = net_new(2, 2, 25, 300, 64);
@@ -195,7 +195,7 @@ Test(replication, a_new_node_gets_fifty_thousand_items)
 	net_free(net);
 }
 
-Test(replication, an_item_with_an_end_ceases_on_every_node)
+Test(replication, item_expires_on_every_node)
 {
 	struct net *net = started(3);
 	struct item item = {.kind = 2, .key = span_str("k"), .value = span_str("v")};
@@ -214,7 +214,7 @@ Test(replication, an_item_with_an_end_ceases_on_every_node)
 	net_free(net);
 }
 
-Test(replication, items_from_disk_are_shared_and_told_to_others_only)
+Test(replication, stored_items_replicate_and_raise_events_only_on_other_nodes)
 {
 	struct net *net = net_new(2, 2, 25, 300, 62);
 	struct item item = {.kind = 2, .key = span_str("k"), .value = span_str("v")};
@@ -230,7 +230,7 @@ Test(replication, items_from_disk_are_shared_and_told_to_others_only)
 	net_free(net);
 }
 
-Test(replication, a_message_arrives_once_also_where_the_network_doubles)
+Test(replication, duplicated_message_is_delivered_once)
 {
 	struct net *net = started(3);
 

@@ -2,7 +2,7 @@
 
 #include <criterion/criterion.h>
 
-Test(session, each_number_is_taken_once)
+Test(session, each_number_is_accepted_once)
 {
 	struct replay r;
 
@@ -33,7 +33,7 @@ Test(session, the_window_is_1024_numbers_wide)
 	cr_assert_not(replay_accept(&r, 3000 - 1024));
 }
 
-/* Against a plain list of what was taken, over steps of all sizes. */
+/* Compares with a plain list of accepted numbers, for jumps of all sizes. */
 Test(session, the_window_agrees_with_a_list)
 {
 	enum { SPAN = 20000 };
@@ -68,7 +68,7 @@ static struct gossip_time at(uint64_t ms)
 	return (struct gossip_time){{ms * 1000}, 1700000000000 + ms};
 }
 
-Test(session, an_echo_counts_for_a_second_and_for_two_at_most)
+Test(session, echo_is_valid_for_one_to_two_seconds)
 {
 	struct nonces n = {0};
 	struct prng prng;
@@ -86,7 +86,7 @@ Test(session, an_echo_counts_for_a_second_and_for_two_at_most)
 	cr_assert_not(nonces_are_fresh(&n, at(8100).now, second));
 }
 
-Test(session, before_anything_was_asked_no_echo_counts)
+Test(session, no_echo_is_valid_before_a_challenge)
 {
 	struct nonces n = {0};
 	uint8_t zero[MESSAGE_NONCE] = {0};
@@ -94,7 +94,7 @@ Test(session, before_anything_was_asked_no_echo_counts)
 	cr_assert_not(nonces_are_fresh(&n, at(1).now, zero));
 }
 
-Test(session, a_machine_that_was_set_back_asks_something_else)
+Test(session, restored_snapshot_uses_a_new_nonce)
 {
 	struct nonces then = {0}, again = {0};
 	struct prng a, b;

@@ -2,7 +2,7 @@
 
 #include <criterion/criterion.h>
 
-/* Feeds results ('+' good, '-' bad) and expects no change but with the last one. */
+/* Feeds results ('+' success, '-' failure) and expects only the last to change the state. */
 static void feed_all(struct health *h, const char *results, enum health_change last)
 {
 	for (const char *r = results; *r; r++) {
@@ -53,7 +53,7 @@ Test(health, an_opposite_result_restarts_the_count)
 	feed_all(&h, "++-++-+++", HEALTH_WENT_UP);
 }
 
-Test(health, the_counts_are_those_of_the_status_words)
+Test(health, counts_match_the_haproxy_status_string)
 {
 	struct health h;
 

@@ -16,7 +16,7 @@ static enum health_view cluster(enum health_view own, unsigned up, unsigned down
 	return health_cluster(&v);
 }
 
-Test(merge, the_verdict_is_the_majority_of_all_who_know)
+Test(merge, cluster_result_is_the_majority)
 {
 	cr_expect_eq(cluster(HEALTH_UP, 0, 0), HEALTH_UP);
 	cr_expect_eq(cluster(HEALTH_DOWN, 0, 0), HEALTH_DOWN);
@@ -26,7 +26,7 @@ Test(merge, the_verdict_is_the_majority_of_all_who_know)
 	cr_expect_eq(cluster(HEALTH_UNKNOWN, 0, 0), HEALTH_UNKNOWN);
 }
 
-Test(merge, where_they_are_even_somebody_reaches_it)
+Test(merge, tie_counts_as_up)
 {
 	cr_expect_eq(cluster(HEALTH_DOWN, 1, 0), HEALTH_UP);
 	cr_expect_eq(cluster(HEALTH_UNKNOWN, 2, 2), HEALTH_UP);
@@ -58,14 +58,14 @@ Test(merge, before_the_first_check_the_others_majority_is_taken)
 	cr_expect_eq(health_adopted(&v), HEALTH_UNKNOWN);
 }
 
-Test(merge, news_that_contradict_us_are_a_reason_to_look)
+Test(merge, contradicting_peer_result_triggers_a_check)
 {
 	cr_expect(health_look_again(HEALTH_UP, HEALTH_UP, HEALTH_DOWN));
 	cr_expect(health_look_again(HEALTH_UP, HEALTH_UNKNOWN, HEALTH_DOWN));
 	cr_expect(health_look_again(HEALTH_DOWN, HEALTH_DOWN, HEALTH_UP));
 }
 
-Test(merge, what_is_no_news_or_no_contradiction_is_none)
+Test(merge, unchanged_or_agreeing_peer_result_triggers_no_check)
 {
 	cr_expect(!health_look_again(HEALTH_UP, HEALTH_DOWN, HEALTH_DOWN));
 	cr_expect(!health_look_again(HEALTH_DOWN, HEALTH_UP, HEALTH_DOWN));

@@ -11,7 +11,7 @@ static struct mono at(uint64_t ms)
 	return mono_add_ms(died, ms);
 }
 
-/* A look `ms` after the server went down here; its good check elsewhere `up_ms` after that. */
+/* Updates the state `ms` after the server went down here. A peer's last success was at `up_ms`. */
 static bool look_at(struct reach *r, int ms, bool down, bool others_up, int up_ms)
 {
 	struct reach_look look = {down, others_up, {died.us + (uint64_t)((int64_t)up_ms * 1000)}};
@@ -20,14 +20,14 @@ static bool look_at(struct reach *r, int ms, bool down, bool others_up, int up_m
 	return r->lost;
 }
 
-Test(reach, patience_is_a_check_of_another_node_and_three_seconds_at_least)
+Test(reach, delay_covers_a_peer_check_and_at_least_three_seconds)
 {
 	cr_expect_eq(reach_patience_ms(INTERVAL_MS, TIMEOUT_MS), PATIENCE_MS);
 	cr_expect_eq(reach_patience_ms(60000, 2000), 62000);
 	cr_expect_eq(reach_patience_ms(300, 500), 3000);
 }
 
-Test(reach, an_ordinary_death_is_never_out_of_reach_from_here_alone)
+Test(reach, ordinary_failure_is_never_local_unreachability)
 {
 	struct reach r = {0};
 
@@ -37,7 +37,7 @@ Test(reach, an_ordinary_death_is_never_out_of_reach_from_here_alone)
 	cr_expect(!look_at(&r, 60000, true, false, 0));
 }
 
-Test(reach, it_is_after_the_others_time_for_a_check_and_a_good_one_since)
+Test(reach, unreachable_after_the_delay_and_a_newer_peer_success)
 {
 	struct reach r = {0};
 
@@ -47,7 +47,7 @@ Test(reach, it_is_after_the_others_time_for_a_check_and_a_good_one_since)
 	cr_expect(look_at(&r, PATIENCE_MS, true, true, 150));
 }
 
-Test(reach, an_old_view_of_others_does_not_count_however_long_it_stands)
+Test(reach, old_peer_success_does_not_count)
 {
 	struct reach r = {0};
 
@@ -58,7 +58,7 @@ Test(reach, an_old_view_of_others_does_not_count_however_long_it_stands)
 	cr_expect(look_at(&r, 60002, true, true, 59000), "at once when it comes");
 }
 
-Test(reach, an_unknown_time_is_an_old_one)
+Test(reach, unknown_check_time_counts_as_old)
 {
 	struct reach r = {0};
 	struct reach_look look = {true, true, {0}};
@@ -67,7 +67,7 @@ Test(reach, an_unknown_time_is_an_old_one)
 	cr_expect(!reach_update(&r, at(60000), &look, PATIENCE_MS));
 }
 
-Test(reach, it_stays_until_it_is_up_here_or_down_elsewhere)
+Test(reach, stays_unreachable_until_up_here_or_down_elsewhere)
 {
 	struct reach r = {0};
 
@@ -81,7 +81,7 @@ Test(reach, it_stays_until_it_is_up_here_or_down_elsewhere)
 	cr_expect(!look_at(&r, 9004, true, true, 9001), "down anew: patience begins anew");
 }
 
-Test(reach, a_change_is_told_once)
+Test(reach, change_is_reported_once)
 {
 	struct reach r = {0};
 	struct reach_look look = {true, true, at(1)};
@@ -93,7 +93,7 @@ Test(reach, a_change_is_told_once)
 	cr_expect(reach_update(&r, at(PATIENCE_MS + 2), &look, PATIENCE_MS));
 }
 
-Test(reach, it_is_looked_at_again_when_the_patience_ends)
+Test(reach, recheck_is_due_when_the_delay_ends)
 {
 	struct reach r = {0};
 

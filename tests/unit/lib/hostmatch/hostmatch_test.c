@@ -97,7 +97,7 @@ Test(hostmatch, entry_for_any_name_comes_last)
 	expect("", 7);
 }
 
-Test(hostmatch, spelling_of_a_pattern_does_not_count)
+Test(hostmatch, patterns_are_normalized)
 {
 	add("*.AegisAgent.AI.", 1);
 	add("Aegis.Rbnk.UK", 2);
@@ -129,7 +129,7 @@ Test(hostmatch, second_entry_for_any_name_reports_the_first)
 	expect("x", 8);
 }
 
-Test(hostmatch, what_is_wrong_with_a_pattern_is_told_apart)
+Test(hostmatch, each_pattern_error_has_its_own_status)
 {
 	char label[80];
 
@@ -151,7 +151,7 @@ Test(hostmatch, what_is_wrong_with_a_pattern_is_told_apart)
 	expect_refused(label, HOSTMATCH_BAD_LABEL);
 }
 
-Test(hostmatch, pattern_no_name_can_match_for_its_length_is_refused)
+Test(hostmatch, overlong_wildcard_is_refused)
 {
 	char pattern[300] = "*.";
 

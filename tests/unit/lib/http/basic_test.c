@@ -25,7 +25,7 @@ Test(http_basic, user_goes_up_to_the_first_colon)
 	cr_expect(parses("Basic dXNlcjphOmI6Yw", "user", "a:b:c"));
 }
 
-Test(http_basic, what_is_no_pair_is_refused)
+Test(http_basic, malformed_credentials_are_refused)
 {
 	static const char *const bad[] = {"", "Basic", "Basic ", "Basicdjpw",
 		"Bearer dXNlcjo=", "Basic dXNlcg==" /* no colon */, "Basic OnB3" /* no user */,

@@ -1,4 +1,4 @@
-/* Chunked bodies: what comes out, and what is refused, in whatever pieces it comes. */
+/* Tests the chunked decoder with input split at every size. */
 #include "http/chunked.h"
 
 #include <criterion/criterion.h>
@@ -8,7 +8,7 @@ static char data[4096], trailers[4096];
 static size_t n_data, n_trailers;
 static struct http_chunked chunked;
 
-/* Decodes `step` bytes at a time; the rest is what the decoder left of the whole. */
+/* Decodes `step` bytes at a time, and returns the unconsumed input in *ret_rest. */
 static enum http_chunked_status decode(struct span text, size_t step, struct span *ret_rest)
 {
 	struct span in = span_of(text.p, 0), run;
@@ -60,7 +60,7 @@ static void expect_bad(const char *text)
 	cr_expect_not_null(chunked.error);
 }
 
-Test(http_chunked, data_comes_out_and_the_next_message_stays)
+Test(http_chunked, data_is_decoded_and_the_next_message_is_left)
 {
 	expect_data("0\r\n\r\nNEXT", "");
 	expect_data("5\r\nhello\r\n0\r\n\r\nNEXT", "hello");
@@ -75,7 +75,7 @@ Test(http_chunked, trailers_are_given_out_as_lines)
 	cr_expect(span_eq(span_of(trailers, n_trailers), span_str("X: yZ: 1")));
 }
 
-Test(http_chunked, what_could_be_read_in_two_ways_is_refused)
+Test(http_chunked, ambiguous_framing_is_refused)
 {
 	expect_bad("\r\n");
 	expect_bad("g\r\n");

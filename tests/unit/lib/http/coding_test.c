@@ -10,7 +10,7 @@ static bool wants(const char *value)
 	return http_coding_wants_gzip(&c);
 }
 
-Test(http_coding, gzip_is_wanted_where_it_is_named_or_anything_goes)
+Test(http_coding, gzip_is_chosen_when_listed_or_matched_by_a_wildcard)
 {
 	static const char *const good[] = {"gzip", "GZIP", "deflate, gzip, br", "gzip;q=0.5",
 		"gzip ; q=1.000", "*", "br;q=1.0, gzip;q=0.8, *;q=0.1", "x-gzip", "gzip;q=0.001",
@@ -20,7 +20,7 @@ Test(http_coding, gzip_is_wanted_where_it_is_named_or_anything_goes)
 		cr_expect(wants(good[i]), "%s", good[i]);
 }
 
-Test(http_coding, and_not_where_it_is_refused_or_liked_less)
+Test(http_coding, gzip_is_not_chosen_when_refused_or_weighted_lower)
 {
 	static const char *const bad[] = {"", "identity", "br", "gzip;q=0", "gzip;q=0.000",
 		"*, gzip;q=0", "*;q=0", "gzip;q=2", "gzip;q=1.001", "gzip;q=0.1234", "gzip;q=x",
@@ -30,7 +30,7 @@ Test(http_coding, and_not_where_it_is_refused_or_liked_less)
 		cr_expect_not(wants(bad[i]), "%s", bad[i]);
 }
 
-Test(http_coding, several_fields_are_one_list)
+Test(http_coding, repeated_headers_form_one_list)
 {
 	struct http_coding c = http_coding_begin();
 

@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-/* "name|value|name|value|" of all cookies. */
+/* Checks the parsed cookies against `pairs`, written as "name|value|name|value|". */
 static void expect(const char *field, const char *pairs)
 {
 	struct span list = span_str(field), name, value;
@@ -32,12 +32,12 @@ Test(http_cookie, value_goes_up_to_the_semicolon)
 	expect("a=x,y", "a|x,y|");
 }
 
-Test(http_cookie, blanks_around_are_not_theirs)
+Test(http_cookie, surrounding_whitespace_is_trimmed)
 {
 	expect(" \ta = 1 ;\t b=2 ", "a|1|b|2|");
 }
 
-Test(http_cookie, what_is_no_pair_is_passed_over)
+Test(http_cookie, malformed_pairs_are_skipped)
 {
 	expect("nothing", "");
 	expect("; ;a=1; nothing; =x; a b=1; c=2;", "a|1|c|2|");

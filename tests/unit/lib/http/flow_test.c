@@ -1,4 +1,4 @@
-/* Bodies between messages: whatever framing they come in, in whatever pieces and room. */
+/* Tests body forwarding for every framing, input split and output size. */
 #include "http/flow.h"
 
 #include <criterion/criterion.h>
@@ -7,7 +7,9 @@ static uint8_t out[1 << 16];
 static size_t n_out;
 static struct http_flow flow;
 
-/* Moves `text`, `step` bytes more at a time, into pieces of `room`; what is left of it is returned. */
+/*
+ * Feeds `text` in `step`-byte pieces with `room` bytes of output, and returns the unconsumed rest.
+ */
 static struct span move(const char *text, size_t step, size_t room)
 {
 	struct span all = span_str(text), in = span_of(all.p, 0);
@@ -49,7 +51,7 @@ static void expect_moved(
 static const struct http_body chunked = {HTTP_BODY_CHUNKED, 0};
 static const struct span none = {NULL, 0};
 
-Test(http_flow, blanks_behind_a_chunks_size_are_for_who_is_allowed_them)
+Test(http_flow, padded_chunk_size_needs_lenient_mode)
 {
 	static const char text[] = "5  \r\nhello\r\n1 \t;x\r\n!\r\n0 \r\n\r\n";
 
@@ -62,7 +64,7 @@ Test(http_flow, blanks_behind_a_chunks_size_are_for_who_is_allowed_them)
 	cr_expect(flow.error && n_out == 0);
 }
 
-Test(http_flow, length_ends_where_it_says)
+Test(http_flow, body_ends_at_its_content_length)
 {
 	expect_moved((struct http_body){HTTP_BODY_LENGTH, 5}, false, "helloNEXT", "hello", true);
 }
@@ -73,13 +75,13 @@ Test(http_flow, chunks_come_out_as_data)
 		chunked, false, "2\r\nhe\r\n3;x=y\r\nllo\r\n0\r\nX: y\r\n\r\nNEXT", "hello", true);
 }
 
-Test(http_flow, chunks_are_made_anew)
+Test(http_flow, chunks_are_reencoded)
 {
 	expect_moved(chunked, true, "002;x\r\nhe\r\n3\r\nllo\r\n0;y\r\n\r\nNEXT",
 		"2\r\nhe\r\n3\r\nllo\r\n0\r\n\r\n", false);
 }
 
-Test(http_flow, trailers_go_along_but_for_those_that_would_do_something)
+Test(http_flow, trailers_are_forwarded_except_forbidden_ones)
 {
 	expect_moved(chunked, true,
 		"0\r\nX: y\r\nContent-Length: 4\r\nHost: b\r\nX_Forwarded_For: "
@@ -87,7 +89,7 @@ Test(http_flow, trailers_go_along_but_for_those_that_would_do_something)
 		"0\r\nX: y\r\nZ:1\r\n\r\n", true);
 }
 
-Test(http_flow, trailers_are_set_apart_where_the_other_side_has_no_chunks)
+Test(http_flow, trailers_are_separated_for_unchunked_output)
 {
 	struct span in = span_str("2\r\nhe\r\n0\r\nX: y\r\nContent-Length: 4\r\nZ:1\r\n\r\nNEXT");
 
@@ -107,7 +109,7 @@ static bool keeps_none_but_x(struct http_flow *f, struct span name)
 	return span_eq(name, span_str("X"));
 }
 
-Test(http_flow, trailers_that_are_not_to_be_kept_are_left_out)
+Test(http_flow, filtered_trailers_are_dropped)
 {
 	http_flow_begin(&flow, chunked, true);
 	flow.keeps = keeps_none_but_x;
@@ -116,7 +118,7 @@ Test(http_flow, trailers_that_are_not_to_be_kept_are_left_out)
 	cr_expect(span_eq(span_of(out, n_out), span_str("0\r\nX: 2\r\n\r\n")));
 }
 
-Test(http_flow, trailers_that_came_apart_go_behind_the_last_chunk)
+Test(http_flow, separate_trailers_follow_the_last_chunk)
 {
 	http_flow_begin(&flow, (struct http_body){HTTP_BODY_CLOSE, 0}, true);
 	n_out = http_flow_close(&flow, span_str("x: y\r\n"), out);
@@ -126,7 +128,7 @@ Test(http_flow, trailers_that_came_apart_go_behind_the_last_chunk)
 	cr_expect(flow.done);
 }
 
-Test(http_flow, what_is_wrong_stops_it)
+Test(http_flow, malformed_input_stops_the_flow)
 {
 	http_flow_begin(&flow, chunked, true);
 	move("3\r\nabcX", SIZE_MAX, HTTP_FLOW_ROOM);
@@ -155,7 +157,7 @@ Test(http_flow, large_chunk_comes_out_in_pieces_that_fit)
 	cr_expect_eq(in.n, 0);
 }
 
-Test(http_flow, close_ends_what_close_delimits_and_nothing_else)
+Test(http_flow, close_ends_only_a_close_delimited_body)
 {
 	struct span in = span_str("abc");
 
@@ -173,7 +175,7 @@ Test(http_flow, close_ends_what_close_delimits_and_nothing_else)
 	cr_expect(!flow.done);
 }
 
-Test(http_flow, only_plain_data_is_read_straight)
+Test(http_flow, only_unchunked_data_bypasses_the_flow)
 {
 	http_flow_begin(&flow, (struct http_body){HTTP_BODY_LENGTH, 5}, false);
 	cr_expect_eq(http_flow_direct(&flow, 100), 5);

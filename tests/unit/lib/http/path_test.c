@@ -36,7 +36,7 @@ Test(http_path, every_spelling_has_one_form)
 	expect("/a%25b", "/a%b");
 }
 
-Test(http_path, what_has_no_form_is_refused)
+Test(http_path, invalid_paths_are_refused)
 {
 	expect("", NULL);
 	expect("a", NULL);
@@ -50,7 +50,7 @@ Test(http_path, what_has_no_form_is_refused)
 	expect("/%00", NULL);
 }
 
-Test(http_path, what_servers_read_in_several_ways_is_refused)
+Test(http_path, ambiguous_paths_are_refused)
 {
 	expect("/admin//../secret", NULL);
 	expect("/a/../b//c", NULL);
@@ -87,7 +87,7 @@ static bool is(const char *path, const char *whole)
 	return http_path_is(span_str(path), span_str(whole));
 }
 
-Test(http_path, parameters_of_segments_get_around_no_prefix)
+Test(http_path, segment_parameters_do_not_bypass_a_prefix)
 {
 	cr_expect(is_under("/admin;a=1/x", "/admin"));
 	cr_expect(is_under("/admin;a=1", "/admin"));

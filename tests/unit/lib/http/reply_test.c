@@ -1,4 +1,4 @@
-/* Heads of responses: where the message ends, and what is refused. */
+/* Tests response heads: body framing and errors. */
 #include "http/reply.h"
 
 #include <criterion/criterion.h>
@@ -56,7 +56,7 @@ Test(http_reply, a_line_may_end_with_lf_alone)
 	cr_expect_eq(head.fields[1].value.n, 1);
 }
 
-Test(http_reply, some_answers_have_no_body_whatever_they_say)
+Test(http_reply, some_responses_never_have_a_body)
 {
 	cr_assert(judge(
 		(struct http_asked){.head = true}, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n"));
@@ -69,7 +69,7 @@ Test(http_reply, some_answers_have_no_body_whatever_they_say)
 	cr_expect(http_reply_is_interim(&reply));
 }
 
-Test(http_reply, old_servers_close_unless_they_say)
+Test(http_reply, http_1_0_closes_without_keep_alive)
 {
 	cr_assert(judge(plain, "HTTP/1.0 200 OK\r\nContent-Length: 1\r\n\r\n"));
 	cr_expect(!reply.keeps_alive);
@@ -78,7 +78,7 @@ Test(http_reply, old_servers_close_unless_they_say)
 	cr_expect(reply.keeps_alive);
 }
 
-Test(http_reply, upgrade_is_taken_if_asked_for)
+Test(http_reply, upgrade_is_accepted_only_if_requested)
 {
 	static const char text[] =
 		"HTTP/1.1 101 x\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n";
@@ -89,7 +89,7 @@ Test(http_reply, upgrade_is_taken_if_asked_for)
 	cr_expect(!judge((struct http_asked){.upgrade = true}, "HTTP/1.1 101 x\r\n\r\n"));
 }
 
-Test(http_reply, what_could_end_in_two_places_is_refused)
+Test(http_reply, ambiguous_framing_is_refused)
 {
 	expect_bad("HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\n");
 	expect_bad("HTTP/1.1 200 OK\r\nContent-Length: 5, 6\r\n\r\n");

@@ -1,4 +1,4 @@
-/* Heads of requests, read and judged: lib/http/head.h and request.h. */
+/* Tests the parsing and validation of request heads: lib/http/head.h and request.h. */
 #include "http/request.h"
 
 #include "http/bytes.h"
@@ -10,7 +10,7 @@ static struct http_head head;
 static struct http_request request;
 static const char *why;
 
-/* Reads as the bytes come in, `step` at a time: the status that refuses them, 0: fine, 1: not whole. */
+/* Parses `step` bytes at a time. Returns the error status, 0 if valid, or 1 if incomplete. */
 static unsigned read_in_steps(struct span bytes, size_t step)
 {
 	enum http_head_status status = HTTP_HEAD_MORE;
@@ -68,7 +68,7 @@ Test(http_request, parts_of_a_request_are_found)
 	cr_expect_eq(head.n_fields, 3);
 }
 
-Test(http_request, request_line_is_taken_exactly)
+Test(http_request, request_line_is_parsed_strictly)
 {
 	expect(0, "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n");
 	expect(0, "PROPFIND /x HTTP/1.1\r\nHost: a\r\n\r\n");
@@ -97,7 +97,7 @@ Test(http_request, request_line_is_taken_exactly)
 	expect(501, "ABCDEFGHIJKLMNOPQRSTUVWXYZABCDEFGHIJKLM / HTTP/1.1\r\nHost: a\r\n\r\n");
 }
 
-Test(http_request, what_is_no_request_is_told_without_waiting_for_its_end)
+Test(http_request, non_http_input_is_refused_early)
 {
 	expect(400, "\x16\x03\x01");
 	expect(400, "GET / HTTP/1.1\nHost: a\n");
@@ -126,7 +126,7 @@ Test(http_request, lines_end_with_crlf_only)
 	expect(400, GET "X: y\r\r\n\r\n");
 }
 
-Test(http_request, fields_have_a_name_a_colon_and_text)
+Test(http_request, headers_need_a_name_a_colon_and_a_valid_value)
 {
 	expect(0, GET "X:\r\n\r\n");
 	expect(0, GET "X:\ty\t\r\n\r\n");
@@ -146,7 +146,7 @@ Test(http_request, fields_have_a_name_a_colon_and_text)
 	expect(400, "GET / HTTP/1.1\r\n Host: a\r\n\r\n");
 }
 
-Test(http_request, nul_is_no_text)
+Test(http_request, nul_is_refused)
 {
 	static const char text[] = GET "X: a\0b\r\n\r\n";
 
@@ -195,7 +195,7 @@ Test(http_request, coding_is_chunked_once_or_refused)
 	expect(400, "POST / HTTP/1.0\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n");
 }
 
-Test(http_request, host_is_one_and_well_formed)
+Test(http_request, host_must_be_single_and_well_formed)
 {
 	expect(400, "GET / HTTP/1.1\r\n\r\n");
 	expect(0, "GET / HTTP/1.0\r\n\r\n");
@@ -254,7 +254,7 @@ Test(http_request, connection_says_whether_it_is_kept)
 	cr_expect(request.keeps_alive);
 }
 
-Test(http_request, upgrade_is_granted_to_no_second_http)
+Test(http_request, upgrade_to_http_or_tls_is_dropped)
 {
 	expect(0, GET "Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n");
 	cr_expect(is(request.upgrade, "websocket"));
@@ -303,7 +303,7 @@ Test(http_request, everything_has_a_limit)
 	cr_expect_eq(read_in_steps(span_of(text, n), SIZE_MAX), 431);
 }
 
-/* Each field would be looked for in all of it. */
+/* Every header is compared with every Connection option, so the list must be short. */
 Test(http_request, options_of_the_connection_are_few_and_short)
 {
 	char text[2048];
@@ -317,7 +317,7 @@ Test(http_request, options_of_the_connection_are_few_and_short)
 	expect(400, text);
 }
 
-Test(http_request, known_fields_are_known_in_any_case_and_disguise)
+Test(http_request, known_headers_match_in_any_case_or_punctuation)
 {
 	cr_expect_eq(http_field_id(span_str("X-FORWARDED-For")), HTTP_X_FORWARDED_FOR);
 	cr_expect_eq(http_field_id(span_str("X-Forwarded-Fox")), HTTP_OTHER);
@@ -363,8 +363,8 @@ Test(http_request, every_known_field_is_found)
 		cr_expect_eq(http_field_id(span_str(names[id])), id, "%s", names[id]);
 }
 
-/* Whatever stands beside it, and wherever it is within the words that are looked at together. */
-Test(http_request, text_is_the_same_in_words_as_in_bytes)
+/* Tries each byte beside any other, at every position within a block. */
+Test(http_request, block_scan_agrees_with_the_byte_table)
 {
 	static const uint8_t beside[] = {' ', '\t', 'a', 0x80, 0xff};
 

@@ -70,7 +70,7 @@ Test(idna, ascii_is_copied_as_it_is)
 	expect("xn--bcher-kva.example", "xn--bcher-kva.example");
 }
 
-Test(idna, what_is_not_utf_8_is_refused)
+Test(idna, invalid_utf8_is_refused)
 {
 	expect_error(span_str("b\xfc"
 			      "cher.example"),
@@ -90,7 +90,7 @@ Test(idna, nul_inside_is_refused)
 	expect_error(span_of("b\xc3\xbc\0x", 5), IDNA_REFUSED);
 }
 
-Test(idna, too_long_a_name_is_told_apart)
+Test(idna, overlong_name_has_its_own_error)
 {
 	char name[2000];
 

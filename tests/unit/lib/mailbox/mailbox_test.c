@@ -56,7 +56,7 @@ Test(mailbox, a_wake_ends_the_wait_without_a_mail)
 	event_base_free(base);
 }
 
-Test(mailbox, a_loop_of_another_kind_reads_it_itself)
+Test(mailbox, custom_loop_can_read_the_mailbox)
 {
 	struct received r = {0};
 	struct mailbox *mb = mailbox_new(NULL, on_mail, &r);

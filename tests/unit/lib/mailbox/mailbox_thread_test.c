@@ -1,6 +1,8 @@
-/* Senders on three threads, one receiver whose event base has no locks: every mail arrives once,
- * those of one sender in their order, and no wake-up is lost (the receiver would sleep until it
- * gives up). A plain program that speaks TAP, as ThreadSanitizer needs it. */
+/*
+ * Three threads send to one receiver whose event base has no locks. Every message must arrive once
+ * and in its sender's order, and no wakeup may be lost. Prints TAP itself, because ThreadSanitizer
+ * needs a plain program.
+ */
 #include "mailbox/mailbox.h"
 
 #include "base/list.h"

@@ -20,7 +20,7 @@ static void expect_text(const char *text, const char *expected)
 	cr_expect_str_eq(addr_format(&a, buf), expected);
 }
 
-Test(addr, what_is_parsed_is_printed)
+Test(addr, addresses_round_trip_through_strings)
 {
 	expect_text("10.0.0.1:443", "10.0.0.1:443");
 	expect_text("255.255.255.255:65535", "255.255.255.255:65535");
@@ -46,7 +46,7 @@ Test(addr, a_star_is_both_families_where_it_is_allowed)
 	cr_expect_not(addr_parse("*:443", false, &a));
 }
 
-Test(addr, nothing_else_is_an_address_and_a_port)
+Test(addr, invalid_address_and_port_are_refused)
 {
 	static const char *const texts[] = {"", ":", ":443", "10.0.0.1", "10.0.0.1:", "10.0.0.1:0",
 		"10.0.0.1:65536", "10.0.0.1:-1", "10.0.0.1: 1", "10.0.0.1:1x", "10.0.0:1",
@@ -86,7 +86,7 @@ static bool within(const char *ip, const char *network)
 	return addr_in_prefix(&a, &p);
 }
 
-Test(addr, a_prefix_holds_what_begins_like_it)
+Test(addr, prefix_contains_matching_addresses)
 {
 	cr_expect(within("100.127.255.255", "100.64.0.0/10"));
 	cr_expect_not(within("100.128.0.0", "100.64.0.0/10"));
@@ -119,7 +119,7 @@ Test(addr, a_prefix_with_bits_beyond_its_length_is_refused)
 	cr_expect_not(addr_parse_prefix("/8", &p));
 }
 
-Test(addr, any_of_several_prefixes_will_do)
+Test(addr, any_of_several_prefixes_matches)
 {
 	struct addr_prefix ps[] = {prefix("127.0.0.0/8"), prefix("100.64.0.0/10")};
 	struct addr a = parsed("100.64.0.1:1"), b = parsed("10.0.0.1:1");
@@ -141,7 +141,7 @@ static void expect_round_trip(const char *text)
 	cr_expect(addr_eq(&a, &back), "%s", text);
 }
 
-Test(addr, it_goes_into_a_sockaddr_and_back)
+Test(addr, address_round_trips_through_sockaddr)
 {
 	expect_round_trip("10.0.0.1:443");
 	expect_round_trip("[2001:db8::1]:65535");

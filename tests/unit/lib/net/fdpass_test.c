@@ -42,7 +42,7 @@ Test(fdpass, messages_stay_apart)
 	cr_assert_str_eq(message.bytes, "two");
 }
 
-Test(fdpass, nothing_there_is_no_end)
+Test(fdpass, timeout_is_not_eof)
 {
 	cr_assert_eq(fdpass_receive(ends[1], &message, 0), -EAGAIN);
 	close(ends[0]);
@@ -50,7 +50,7 @@ Test(fdpass, nothing_there_is_no_end)
 	cr_assert_eq(fdpass_send(ends[1], "x", 1, NULL, 0), -EPIPE);
 }
 
-Test(fdpass, too_much_is_refused)
+Test(fdpass, oversized_message_is_refused)
 {
 	static char much[FDPASS_BYTES_MAX + 1];
 	int many[FDPASS_FDS_MAX + 1];

@@ -54,7 +54,7 @@ static bool is_connected(int fd)
 
 TestSuite(handshakes, .init = set_up, .fini = tear_down);
 
-Test(handshakes, who_has_not_sent_a_byte_is_counted_until_he_does)
+Test(handshakes, silent_client_is_counted_until_it_sends)
 {
 	const uint16_t ports[] = {1, at.port};
 	int fd = knock();
@@ -68,7 +68,7 @@ Test(handshakes, who_has_not_sent_a_byte_is_counted_until_he_does)
 	close(fd);
 }
 
-Test(handshakes, retired_listener_takes_in_who_has_begun_and_nobody_else)
+Test(handshakes, retired_listener_accepts_only_started_handshakes)
 {
 	int before = knock(), after;
 

@@ -31,7 +31,7 @@ Test(transport, a_connection_that_sent_something_is_measured)
 	close(listener);
 }
 
-Test(transport, what_is_no_connection_is_not)
+Test(transport, unconnected_socket_is_not_measured)
 {
 	struct transport seen;
 

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* A socket that is watched, and the far end of it. */
+/* A watched socket and its peer. */
 struct end {
 	struct watch watch;
 	unsigned edges, calls;
@@ -54,7 +54,7 @@ static struct end pair(struct poller *p)
 	return end_of(p, fds[0], fds[1]);
 }
 
-/* Of TCP, which alone has resets. */
+/* Creates a TCP pair, because only TCP has resets. */
 static struct end tcp_pair(struct poller *p)
 {
 	struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -119,7 +119,7 @@ Test(poller, bytes_come_as_one_edge_whether_read_or_not)
 	drop(&e);
 }
 
-Test(poller, what_is_there_before_the_watch_is_told)
+Test(poller, data_that_precedes_the_watch_is_reported)
 {
 	struct end e = pair(poller);
 
@@ -129,7 +129,7 @@ Test(poller, what_is_there_before_the_watch_is_told)
 	drop(&e);
 }
 
-Test(poller, room_is_told_to_who_asks_for_it_now_or_later)
+Test(poller, writability_is_reported_when_requested)
 {
 	struct end now = pair(poller), later = pair(poller);
 
@@ -144,7 +144,7 @@ Test(poller, room_is_told_to_who_asks_for_it_now_or_later)
 	drop(&later);
 }
 
-Test(poller, an_end_behind_bytes_is_told_with_them)
+Test(poller, eof_is_reported_with_the_preceding_data)
 {
 	struct end e = tcp_pair(poller);
 
@@ -155,7 +155,7 @@ Test(poller, an_end_behind_bytes_is_told_with_them)
 	drop(&e);
 }
 
-Test(poller, a_reset_behind_bytes_is_told_from_an_end)
+Test(poller, reset_after_data_differs_from_eof)
 {
 	const struct linger now = {.l_onoff = 1};
 	struct end e = tcp_pair(poller);
@@ -168,14 +168,14 @@ Test(poller, a_reset_behind_bytes_is_told_from_an_end)
 	forget(&e);
 }
 
-Test(poller, a_hushed_watch_is_told_of_bytes_when_it_is_watched_again)
+Test(poller, muted_watch_reports_data_when_watched_again)
 {
 	struct end e = tcp_pair(poller);
 
 	cr_assert(poller_watch(poller, &e.watch, true));
 	turn();
 	poller_hush(poller, &e.watch);
-	turn(); /* once more of the room that there still is */
+	turn(); /* reports once more that the socket is writable */
 	cr_assert_eq(write(e.far, "a", 1), 1);
 	cr_expect_eq(edges_of(&e), 0);
 	cr_assert(poller_watch(poller, &e.watch, false));
@@ -183,7 +183,7 @@ Test(poller, a_hushed_watch_is_told_of_bytes_when_it_is_watched_again)
 	drop(&e);
 }
 
-Test(poller, a_hushed_watch_is_told_of_the_end)
+Test(poller, muted_watch_reports_eof)
 {
 	struct end e = tcp_pair(poller);
 
@@ -195,7 +195,7 @@ Test(poller, a_hushed_watch_is_told_of_the_end)
 	drop(&e);
 }
 
-Test(poller, nothing_is_told_of_a_watch_that_was_forgotten_in_the_same_batch)
+Test(poller, watch_forgotten_during_a_batch_gets_no_event)
 {
 	struct end a = pair(poller), b = pair(poller);
 
@@ -212,7 +212,7 @@ Test(poller, nothing_is_told_of_a_watch_that_was_forgotten_in_the_same_batch)
 	drop(&b);
 }
 
-Test(poller, a_number_used_again_is_another_watch)
+Test(poller, reused_descriptor_is_a_new_watch)
 {
 	struct end old = pair(poller), new;
 	int copy = dup(old.watch.fd), number = old.watch.fd;
@@ -283,7 +283,7 @@ Test(poller, a_kept_descriptor_is_closed_before_it_was_watched_again)
 	drop(&next);
 }
 
-/* Passes its victim's descriptor, read empty, to another watch. */
+/* Drains the victim's descriptor and passes it to another watch. */
 static void on_edge_hand_over(struct watch *w, unsigned edges)
 {
 	struct end *e = container_of(w, struct end, watch), *from = e->victim;
@@ -298,7 +298,7 @@ static void on_edge_hand_over(struct watch *w, unsigned edges)
 	cr_assert(poller_watch(e->poller, &from->heir->watch, false));
 }
 
-Test(poller, an_heir_gets_nothing_of_the_batch_that_it_was_made_in)
+Test(poller, new_watch_gets_no_events_from_the_current_batch)
 {
 	struct end a = pair(poller), b = pair(poller), c = end_of(poller, -1, -1);
 
@@ -318,7 +318,7 @@ Test(poller, an_heir_gets_nothing_of_the_batch_that_it_was_made_in)
 	drop(&b);
 }
 
-Test(poller, more_than_one_batch_is_told_turn_by_turn)
+Test(poller, events_beyond_one_batch_come_in_later_runs)
 {
 	enum { MANY = 400 };
 	static struct end ends[MANY];
@@ -338,7 +338,7 @@ Test(poller, more_than_one_batch_is_told_turn_by_turn)
 	cr_expect_eq(told, MANY);
 }
 
-Test(poller, who_waits_at_a_door_is_told_of_until_he_is_let_in)
+Test(poller, priority_watch_is_reported_until_drained)
 {
 	struct end e = pair(poller);
 
@@ -355,8 +355,8 @@ Test(poller, who_waits_at_a_door_is_told_of_until_he_is_let_in)
 	drop(&e);
 }
 
-/* The kernel hands out what is ready in turn, the oldest first. */
-Test(poller, a_door_does_not_wait_behind_a_crowd)
+/* epoll returns ready sockets in rotation, oldest first. */
+Test(poller, priority_watch_is_not_starved_by_busy_sockets)
 {
 	enum { MANY = 400 };
 	static struct end ends[MANY];
@@ -382,7 +382,7 @@ Test(poller, a_door_does_not_wait_behind_a_crowd)
 	drop(&door);
 }
 
-Test(poller, what_cannot_be_watched_is_refused)
+Test(poller, invalid_descriptor_is_refused)
 {
 	struct end e = {.watch = {.cb = on_edge, .fd = 1000}};
 

@@ -64,7 +64,7 @@ Test(prefixset, prefixes_within_others_and_beside_others_become_one_range)
 	prefixset_free(s);
 }
 
-Test(prefixset, the_ends_of_the_number_line_are_addresses_like_others)
+Test(prefixset, lowest_and_highest_addresses_match)
 {
 	struct prefixset_prefix p[] = {prefix("ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff", 128),
 		prefix("::", 128), prefix("ffff:ffff:ffff:ffff:ffff:ffff:ffff:0", 112)};
@@ -101,7 +101,7 @@ static void random_ip(struct prng *r, uint8_t ip[16])
 		ip[i] = prng_below(r, 2) ? 0 : (uint8_t)(0x80 | prng_below(r, 2));
 }
 
-Test(prefixset, it_answers_as_asking_each_prefix_would)
+Test(prefixset, lookup_agrees_with_a_linear_search)
 {
 	struct prng r;
 

@@ -38,7 +38,7 @@ static void expect_malformed_line(const char *line)
 	expect_malformed(span_str(line));
 }
 
-/* A version 2 header; returns its length. */
+/* Writes a version 2 header and returns its length. */
 static size_t v2(uint8_t *out, uint8_t command, uint8_t family, struct span body)
 {
 	memcpy(out, SIGNATURE, 12);
@@ -170,7 +170,7 @@ Test(proxyproto, v1_line_asks_for_more_until_it_ends)
 	}
 }
 
-Test(proxyproto, nothing_yet_may_become_a_header)
+Test(proxyproto, empty_input_needs_more)
 {
 	struct proxyproto p;
 

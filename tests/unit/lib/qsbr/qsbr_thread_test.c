@@ -1,6 +1,8 @@
-/* One writer that replaces an object as fast as it can, readers that look at it all the time and go
- * offline now and then: nobody ever sees a torn or a released object. A plain program that speaks
- * TAP, as ThreadSanitizer needs it. */
+/*
+ * One writer replaces an object at full speed while readers read it and sometimes go offline. No
+ * reader may see a torn or released object. Prints TAP itself, because ThreadSanitizer needs a
+ * plain program.
+ */
 #include "qsbr/qsbr.h"
 
 #include "base/mono.h"
@@ -13,7 +15,8 @@
 
 enum { READERS = 3, RUN_MS = 1000, WORDS = 16 };
 
-/* All words are equal while it lives, and zero after: no atomics, so a race is one for the tools.
+/*
+ * The words are equal while it is live, and zero afterwards. Not atomic, so sanitizers see races.
  */
 struct object {
 	uint64_t words[WORDS];

@@ -4,7 +4,7 @@
 
 enum { LIMIT = 7 };
 
-/* What a node learnt of another one. */
+/* The usage that one node has received from another. */
 struct learnt {
 	unsigned calls;
 	uint64_t n;
@@ -21,7 +21,7 @@ static void on_more(void *arg, uint32_t limit, uint64_t key, uint32_t n)
 	l->last_key = key;
 }
 
-/* All pages that changed; how many. */
+/* Delivers all changed pages and returns their number. */
 static unsigned send_all(struct ledger *own, struct ledger *copy, struct learnt *learnt)
 {
 	uint8_t value[LEDGER_PAGE_BYTES];
@@ -35,7 +35,7 @@ static unsigned send_all(struct ledger *own, struct ledger *copy, struct learnt 
 	return n;
 }
 
-Test(ledger, the_difference_to_what_was_heard_before_is_told)
+Test(ledger, increase_since_the_last_page_is_reported)
 {
 	struct ledger own, copy = {0};
 	struct learnt learnt = {0};
@@ -53,8 +53,7 @@ Test(ledger, the_difference_to_what_was_heard_before_is_told)
 	cr_expect_eq(send_all(&own, &copy, &learnt), 0, "nothing has changed");
 }
 
-Test(ledger,
-	a_page_that_was_lost_is_made_up_for_by_the_next_and_one_that_comes_twice_is_not_counted)
+Test(ledger, lost_and_duplicate_pages_are_harmless)
 {
 	struct ledger own, copy = {0};
 	struct learnt learnt = {0};
@@ -72,7 +71,7 @@ Test(ledger,
 	cr_expect_eq(learnt.n, 4);
 }
 
-Test(ledger, who_comes_later_is_not_told_what_was_long_ago)
+Test(ledger, first_page_is_only_a_baseline)
 {
 	struct ledger own, copy = {0};
 	struct learnt learnt = {0};
@@ -86,7 +85,7 @@ Test(ledger, who_comes_later_is_not_told_what_was_long_ago)
 	cr_expect_eq(learnt.n, 2);
 }
 
-Test(ledger, a_node_that_began_anew_counts_from_nothing)
+Test(ledger, restarted_node_counts_from_zero)
 {
 	struct ledger own, copy = {0};
 	struct learnt learnt = {0};
@@ -103,7 +102,7 @@ Test(ledger, a_node_that_began_anew_counts_from_nothing)
 	cr_expect_eq(learnt.n, 11);
 }
 
-Test(ledger, the_busiest_keys_keep_their_places)
+Test(ledger, busiest_keys_keep_their_entries)
 {
 	struct ledger own, copy = {0};
 	struct learnt learnt = {0};

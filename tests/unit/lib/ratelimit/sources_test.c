@@ -16,7 +16,7 @@ static struct mono at(uint64_t us)
 static const struct sources_limit three = {.max_connections = 3};
 static const struct sources_limit five_a_second = {.count = 5, .per_us = SECOND, .burst = 5};
 
-/* The n-th key of the table's one set, for tables of seven slots. */
+/* Returns the n-th hash for a table that has a single set of seven slots. */
 static uint64_t key(uint64_t n)
 {
 	return (n + 1) << 32;
@@ -52,7 +52,7 @@ Test(sources, limits_the_rate_of_new_connections)
 	sources_free(s);
 }
 
-Test(sources, a_connection_refused_for_the_number_costs_no_token)
+Test(sources, connection_over_the_concurrency_limit_costs_no_token)
 {
 	const struct sources_limit both = {
 		.max_connections = 1, .count = 2, .per_us = SECOND, .burst = 2};
@@ -66,7 +66,7 @@ Test(sources, a_connection_refused_for_the_number_costs_no_token)
 	sources_free(s);
 }
 
-Test(sources, a_token_without_a_connection_says_how_long_to_wait)
+Test(sources, refused_request_reports_the_wait_time)
 {
 	struct sources *s = sources_new(10);
 	uint64_t wait_us = 0;
@@ -113,7 +113,7 @@ Test(sources, the_idle_source_nearest_to_a_full_bucket_makes_room)
 	sources_free(s);
 }
 
-Test(sources, a_newcomer_does_not_inherit_the_bucket_of_its_slot)
+Test(sources, new_source_does_not_inherit_the_bucket_of_its_slot)
 {
 	struct sources *s = sources_new(1);
 	uint64_t wait_us;
@@ -177,7 +177,7 @@ Test(sources, running_out_of_memory_gives_no_table_and_leaks_nothing)
 	}
 }
 
-Test(sources, what_others_let_through_is_missing_here)
+Test(sources, remote_usage_is_deducted)
 {
 	struct sources *s = sources_new(10);
 	uint64_t wait_us;
@@ -190,7 +190,7 @@ Test(sources, what_others_let_through_is_missing_here)
 	sources_free(s);
 }
 
-Test(sources, a_bucket_owes_no_more_than_it_holds)
+Test(sources, debt_is_capped_at_the_bucket_size)
 {
 	struct sources *s = sources_new(10);
 	uint64_t wait_us = 0;
@@ -203,8 +203,8 @@ Test(sources, a_bucket_owes_no_more_than_it_holds)
 	sources_free(s);
 }
 
-/* Two nodes, a tenth of a second apart in what they know of each other, and somebody who asks both all the time. */
-Test(sources, two_nodes_that_tell_each_other_let_no_more_through_than_one)
+/* A client saturates two nodes, which exchange their usage every 0.1 s. */
+Test(sources, two_nodes_sharing_usage_admit_no_more_than_one)
 {
 	struct sources *nodes[2] = {sources_new(10), sources_new(10)};
 	unsigned passed[2] = {0}, all = 0;

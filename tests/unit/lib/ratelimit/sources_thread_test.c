@@ -1,6 +1,8 @@
-/* Limits per source under four threads and a table so small that sources push each other out all
- * the time: no source may ever be found twice, which would let in twice as many. A plain program
- * that speaks TAP, as ThreadSanitizer needs it. */
+/*
+ * Four threads use a table so small that sources keep evicting each other. No source may get two
+ * slots, which would double its limit. Prints TAP itself, because ThreadSanitizer needs a plain
+ * program.
+ */
 #include "ratelimit/sources.h"
 
 #include "base/prng.h"
@@ -17,7 +19,7 @@ struct crowd {
 	struct sources *sources;
 	struct mono start;
 	_Atomic uint64_t seed;
-	_Atomic uint32_t open[KEYS]; /* what the table should know */
+	_Atomic uint32_t open[KEYS]; /* the expected connection counts */
 	_Atomic uint64_t entered, too_many_open, granted;
 };
 
@@ -57,13 +59,13 @@ static void *come_and_go(void *arg)
 	return NULL;
 }
 
-/* A token is worth a microsecond, so that a bucket tells how many were taken from it. */
+/* Returns a limit of one token per microsecond, so that a bucket shows how many were taken. */
 static struct sources_limit bucket_of(uint32_t burst)
 {
 	return (struct sources_limit){.count = 1000000, .per_us = 1000000, .burst = burst};
 }
 
-/* Key 0 has a connection open, so it stays; the others come and go around it. */
+/* Key 0 is pinned by an open connection, while the other keys are inserted and evicted. */
 static void *take_tokens(void *arg)
 {
 	const struct sources_limit limit = bucket_of(UINT32_MAX);
@@ -94,7 +96,7 @@ static void run(struct crowd *c, void *(*body)(void *))
 		pthread_join(threads[i], NULL);
 }
 
-/* Nobody runs any more: one token more than were granted, no less, empties the bucket. */
+/* Checks, after all threads have stopped, that the bucket lacks exactly the granted tokens. */
 static bool has_lost_no_token(const struct crowd *c)
 {
 	const struct sources_limit full = bucket_of((uint32_t)c->granted);

@@ -70,7 +70,7 @@ Test(ring, a_record_above_half_the_ring_is_dropped)
 	ring_free(r);
 }
 
-Test(ring, records_of_all_lengths_survive_the_turn_of_the_buffer)
+Test(ring, records_of_all_lengths_survive_wraparound)
 {
 	struct ring *r = ring_new(256);
 	char sent[120];

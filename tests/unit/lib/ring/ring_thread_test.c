@@ -1,5 +1,7 @@
-/* A writer and a reader at full speed: every record arrives whole, once and in order. A plain
- * program that speaks TAP, as ThreadSanitizer needs it. */
+/*
+ * A writer and a reader run at full speed. Every record must arrive intact, once and in order.
+ * Prints TAP itself, because ThreadSanitizer needs a plain program.
+ */
 #include "ring/ring.h"
 
 #include <pthread.h>
@@ -15,7 +17,7 @@ struct pipe {
 	uint64_t dropped; /* writer's own count */
 };
 
-/* Record number i: the number, then bytes that follow from it. */
+/* Builds record i: its number, followed by bytes derived from it. */
 static size_t make(uint32_t i, unsigned char *to)
 {
 	size_t n = sizeof(i) + i * 31 % (MAX_LEN - sizeof(i));

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* 32 times 'A', 'B' and 'C'. */
+/* Keys of 32 bytes 'A', 'B' and 'C', in base64. */
 #define KEY_A "QUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUE="
 #define KEY_B "QkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkI="
 #define KEY_C "Q0NDQ0NDQ0NDQ0NDQ0NDQ0NDQ0NDQ0NDQ0NDQ0NDQ0M="
@@ -35,7 +35,7 @@ static void expect_refused(const char *text, const char *expected)
 	cr_assert_str_eq(why, expected);
 }
 
-Test(ring, what_genkey_prints_is_a_ring)
+Test(ring, genkey_output_parses)
 {
 	struct seal_ring *ring = parse("0000002a " KEY_A " active\n");
 
@@ -97,13 +97,13 @@ Test(ring, exactly_one_key_is_active)
 		"can be active");
 }
 
-Test(ring, an_id_stands_once)
+Test(ring, duplicate_id_is_refused)
 {
 	expect_refused("00000001 " KEY_A " active\n\n00000001 " KEY_B " standby\n",
 		"cluster.key:3: key 00000001 is also on line 1; key IDs must be unique");
 }
 
-Test(ring, a_key_in_the_wrong_place_is_not_repeated)
+Test(ring, errors_never_quote_a_misplaced_key)
 {
 	cr_assert_null(parse(KEY_A " 00000001 active\n"));
 	cr_assert_null(strstr(why, "QUFB"));
@@ -173,7 +173,7 @@ static void expect_file_refused(const char *expected)
 	cr_assert_not_null(strstr(why, expected), "%s", why);
 }
 
-Test(ring, a_file_of_its_owner_is_read)
+Test(ring, private_file_is_read)
 {
 	struct seal_ring *ring;
 
@@ -200,7 +200,7 @@ Test(ring, an_error_in_a_file_names_its_line)
 	expect_file_refused(":2: the first field must be the key ID");
 }
 
-Test(ring, a_file_that_is_missing_or_none_is_refused)
+Test(ring, missing_or_irregular_file_is_refused)
 {
 	strcpy(path, "/tmp/ring_test.none");
 	expect_file_refused(": No such file or directory");
@@ -212,7 +212,7 @@ Test(ring, a_file_that_is_missing_or_none_is_refused)
 	expect_file_refused(": not a regular file");
 }
 
-Test(ring, a_file_has_a_bound)
+Test(ring, file_size_is_limited)
 {
 	char text[SEAL_FILE_MAX + 2];
 

@@ -63,7 +63,7 @@ Test(seal, another_node_cannot_be_made_to_read_it)
 	size_t n = box(BOB, span_str("beat"));
 
 	cr_assert_eq(open_as(CAROL, n), SEAL_FORGED);
-	datagram[3] ^= 1; /* nor by calling it unaddressed */
+	datagram[3] ^= 1; /* clearing the address with the UNADDRESSED flag fails too */
 	cr_assert_eq(open_as(CAROL, n), SEAL_FORGED);
 }
 
@@ -76,7 +76,7 @@ Test(seal, an_unaddressed_one_is_read_by_anybody_and_says_so)
 	cr_assert_eq(open_as(BOB, n), SEAL_OPENED);
 }
 
-Test(seal, whether_it_may_wait_can_be_seen_and_not_be_changed)
+Test(seal, may_wait_flag_is_visible_and_authenticated)
 {
 	struct seal_addresses who = {
 		.cluster = CLUSTER, .sender = ALICE, .receiver = BOB, .may_wait = true};
@@ -121,7 +121,7 @@ Test(seal, equal_payloads_look_different)
 	cr_assert_neq(memcmp(first + SEAL_HEADER, datagram + SEAL_HEADER, n - SEAL_HEADER), 0);
 }
 
-/* What each byte of the header is, once changed. */
+/* Returns the error expected when this byte of the datagram is modified. */
 static enum seal_refusal expected_for(size_t byte)
 {
 	if (byte < 2)
@@ -146,7 +146,7 @@ Test(seal, any_changed_bit_of_any_byte_is_refused)
 			if (byte == SEAL_FLAGS_AT && bit < 2)
 				expected = SEAL_FORGED; /* another flag that we know */
 			if (byte == 7 && (bit == 0 || bit == 1))
-				continue; /* another key of the ring: the next test */
+				continue; /* another key of the ring, which the next test covers */
 			datagram[byte] ^= (uint8_t)(1u << bit);
 			cause = open_as(BOB, n);
 			datagram[byte] ^= (uint8_t)(1u << bit);
@@ -167,7 +167,7 @@ Test(seal, the_key_id_is_authenticated_even_under_the_same_key)
 	seal_ring_free(twins);
 }
 
-Test(seal, any_length_that_is_not_the_whole_is_refused)
+Test(seal, truncated_datagram_is_refused)
 {
 	size_t n = box(BOB, span_str("beat"));
 
@@ -178,7 +178,7 @@ Test(seal, any_length_that_is_not_the_whole_is_refused)
 	cr_assert_eq(open_as(BOB, n + 1), SEAL_FORGED);
 }
 
-Test(seal, one_that_is_too_long_is_not_looked_at)
+Test(seal, overlong_datagram_is_refused)
 {
 	uint8_t longer[SEAL_DATAGRAM_MAX + 1] = {0};
 
@@ -186,11 +186,11 @@ Test(seal, one_that_is_too_long_is_not_looked_at)
 		SEAL_LENGTH);
 }
 
-Test(seal, another_clusters_datagrams_are_told_apart_before_any_key)
+Test(seal, foreign_cluster_is_detected_before_the_key)
 {
 	size_t n = box(BOB, span_str("beat"));
 
-	datagram[7] = 99; /* a key nobody has */
+	datagram[7] = 99; /* an unknown key ID */
 	cr_assert_eq(seal_open(ring, CLUSTER + 1, BOB, span_of(datagram, n), buf, &opened),
 		SEAL_CLUSTER);
 }
@@ -216,7 +216,7 @@ Test(seal, a_key_that_was_removed_opens_nothing)
 	seal_ring_free(without);
 }
 
-Test(seal, our_own_packet_come_back_is_known)
+Test(seal, reflected_packet_is_detected)
 {
 	cr_assert_eq(open_as(ALICE, box(0, span_str("hello"))), SEAL_OWN_ID);
 	cr_assert_eq(open_as(ALICE, box(ALICE, span_str("hello"))), SEAL_OWN_ID);

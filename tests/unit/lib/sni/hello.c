@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 enum {
-	BODY = 4,	 /* the message's body begins behind its header */
-	EXTENSIONS = 45, /* where the extensions' length stands in a hello by hello_begin() */
+	BODY = 4,	 /* offset of the body, after the handshake header */
+	EXTENSIONS = 45, /* offset of the extensions' length after hello_begin() */
 };
 
 static void put_length(uint8_t *p, size_t length)

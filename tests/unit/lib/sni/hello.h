@@ -1,4 +1,4 @@
-/* ClientHellos made to measure, for the suites of lib/sni. */
+/* Builds ClientHellos for the tests of lib/sni. */
 #ifndef UNIT_SNI_HELLO_H
 #define UNIT_SNI_HELLO_H
 
@@ -16,12 +16,12 @@ struct records {
 	size_t n;
 };
 
-/* A TLS 1.2 hello of one suite up to its extensions, of which there are none yet. */
+/* Starts a TLS 1.2 hello with one cipher suite and no extensions. */
 void hello_begin(struct hello *h);
 void hello_extension(struct hello *h, uint16_t type, struct span body);
-/* server_name with one host_name entry of these bytes. */
+/* Adds a server_name extension with one host name. */
 void hello_name(struct hello *h, struct span name);
-/* Any extension of a kind that the parser skips, as long as makes the message `n` bytes. */
+/* Pads the message to `n` bytes with an extension that the parser skips. */
 void hello_pad_to(struct hello *h, size_t n);
 
 struct span hello_message(const struct hello *h);
@@ -36,7 +36,9 @@ static inline struct span records_span(const struct records *r)
 	return span_of(r->bytes, r->n);
 }
 
-/* A hello that a real client sent: tests/unit/lib/sni/hellos/NAME.bin. Stays until the next call. */
+/*
+ * Loads a real client's hello from tests/unit/lib/sni/hellos/NAME.bin. Valid until the next call.
+ */
 struct span hello_of_client(const char *name);
 
 #endif

@@ -1,4 +1,4 @@
-/* The same hello in whatever records and pieces, and what is refused for its records. */
+/* Tests how a hello is split into records and reads, and which records are refused. */
 #include "sni/sni.h"
 
 #include "hello.h"
@@ -24,7 +24,7 @@ static void expect_refusal(struct span bytes, enum sni_status status, enum sni_a
 	cr_assert_not_null(s.error);
 }
 
-/* Parses as the bytes come in one by one, when as many are here as were asked for; returns the calls. */
+/* Feeds one byte at a time and parses whenever `need` is reached. Returns the number of calls. */
 static size_t parse_bytewise(struct span bytes, enum sni_status expected, struct sni *s)
 {
 	enum sni_status status = SNI_MORE;
@@ -77,7 +77,7 @@ Test(sni_records, hello_that_comes_byte_by_byte_is_parsed_three_times)
 	cr_assert_str_eq(s.name, "notebooks.aegisagent.ai");
 }
 
-/* Anything that grows with the square of the hello would be thousands of calls here. */
+/* Quadratic behaviour would take thousands of calls here. */
 Test(sni_records, bytewise_hello_in_records_of_one_byte_is_parsed_some_hundred_times_at_most)
 {
 	struct sni s;
@@ -89,7 +89,7 @@ Test(sni_records, bytewise_hello_in_records_of_one_byte_is_parsed_some_hundred_t
 	cr_assert_str_eq(s.name, "slow.aegisagent.ai");
 }
 
-Test(sni_records, nothing_shorter_than_what_is_needed_is_a_hello)
+Test(sni_records, need_is_a_lower_bound_on_the_hello_length)
 {
 	struct span raw = hello_of_client("node");
 	struct sni s;
@@ -139,7 +139,7 @@ Test(sni_records, ssl_2_hello_is_not_tls)
 	expect_refusal(span_of(hello, sizeof(hello)), SNI_NOT_TLS, SNI_ALERT_UNEXPECTED_MESSAGE);
 }
 
-Test(sni_records, nothing_yet_needs_a_record_header)
+Test(sni_records, empty_input_needs_a_record_header)
 {
 	struct sni s;
 

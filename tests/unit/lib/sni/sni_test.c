@@ -1,4 +1,4 @@
-/* What is read out of a hello, and which hellos are refused for their content. */
+/* Tests the fields read from a hello, and which contents are refused. */
 #define _GNU_SOURCE /* memmem() */
 #include "sni/sni.h"
 
@@ -56,7 +56,7 @@ static void expect_malformed_extension(uint16_t type, struct span body)
 	cr_assert_eq(s.alert, SNI_ALERT_DECODE_ERROR);
 }
 
-/* The hello with one byte of its fixed part changed. */
+/* Expects an alert after one byte of the hello's fixed part is changed. */
 static void expect_malformed_byte(size_t at, uint8_t value, enum sni_alert_code alert)
 {
 	struct sni s;
@@ -98,7 +98,7 @@ Test(sni, name_and_protocol_of_real_clients_are_found)
 	}
 }
 
-/* The fixture must stay the hard case it was taken for: post-quantum key share, GREASE and encrypted hello. */
+/* The fixture must remain a hard case: a post-quantum key share, GREASE and ECH. */
 Test(sni, browser_fixture_has_grease_ech_and_a_key_share_above_a_kilobyte)
 {
 	static const uint8_t ech[] = {0xfe, 0x0d}, x25519mlkem768[] = {0x11, 0xec, 0x04, 0xc0};
@@ -134,7 +134,7 @@ Test(sni, hello_without_extensions_block_is_taken)
 	cr_assert_eq(s.name_len, 0);
 }
 
-Test(sni, spelling_of_the_name_does_not_count)
+Test(sni, name_is_normalized)
 {
 	expect_name("API.Notebooks.AEGISAGENT.ai", "api.notebooks.aegisagent.ai");
 	expect_name("aegisagent.ai.", "aegisagent.ai");
@@ -289,8 +289,7 @@ Test(sni, protocol_list_whose_lengths_are_wrong_is_refused)
 	expect_malformed_extension(16, span_of("\0\4\2h2\0", 6));
 }
 
-/* A hello in which the list whose length stands at `length_at` has `n` bytes instead of `old`, and nothing else is
- * wrong. */
+/* Parses an otherwise valid hello whose list at `length_at` is resized from `old` to `n` bytes. */
 static enum sni_status parse_with_list(size_t length_at, size_t old, size_t n, struct sni *out)
 {
 	uint8_t *list = h.bytes + length_at + 1;

@@ -23,7 +23,7 @@ Test(packet, a_gratuitous_request_is_the_one_of_rfc_5227)
 	cr_assert_arr_eq(packet, expected, PACKET_ARP_BYTES);
 }
 
-Test(packet, a_gratuitous_reply_is_said_to_everybody)
+Test(packet, gratuitous_reply_is_broadcast)
 {
 	static const uint8_t expected[PACKET_ARP_BYTES] = {0, 1, 8, 0, 6, 4, 0, 2, 0x02, 0, 0, 0, 0,
 		0x2a, 10, 10, 10, 100, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 10, 10, 10, 100};
@@ -43,7 +43,7 @@ Test(packet, an_announcement_overrides_what_neighbours_know)
 	cr_assert_arr_eq(packet, expected, PACKET_ND_BYTES);
 }
 
-Test(packet, announcements_are_read_as_what_they_say)
+Test(packet, announcements_round_trip)
 {
 	uint8_t arp[PACKET_ARP_BYTES], nd[PACKET_ND_BYTES];
 
@@ -61,12 +61,12 @@ Test(packet, announcements_are_read_as_what_they_say)
 	cr_assert_not(claim.answer);
 }
 
-Test(packet, an_answer_is_told_from_an_announcement)
+Test(packet, reply_differs_from_announcement)
 {
 	uint8_t arp[PACKET_ARP_BYTES], nd[PACKET_ND_BYTES];
 
 	packet_arp_question(arp, &own, &vip, mac);
-	arp[7] = PACKET_ARP_REPLY; /* vip at mac, to own */
+	arp[7] = PACKET_ARP_REPLY; /* a reply about the VIP, sent to our address */
 	cr_assert(packet_read_arp(span_of(arp, sizeof(arp)), &claim));
 	cr_assert(claim.answer);
 	packet_nd_announcement(nd, &vip6, mac);
@@ -75,7 +75,7 @@ Test(packet, an_answer_is_told_from_an_announcement)
 	cr_assert(claim.answer);
 }
 
-Test(packet, a_question_is_no_claim)
+Test(packet, ordinary_request_is_no_claim)
 {
 	uint8_t arp[PACKET_ARP_BYTES], nd[PACKET_ND_BYTES];
 
@@ -85,7 +85,7 @@ Test(packet, a_question_is_no_claim)
 	cr_assert_not(packet_read_nd(span_of(nd, sizeof(nd)), &claim));
 }
 
-Test(packet, what_is_cut_short_is_refused)
+Test(packet, truncated_packet_is_refused)
 {
 	uint8_t arp[PACKET_ARP_BYTES], nd[PACKET_ND_BYTES];
 
@@ -97,12 +97,12 @@ Test(packet, what_is_cut_short_is_refused)
 		cr_assert_not(packet_read_nd(span_of(nd, n), &claim));
 }
 
-Test(packet, nobody_can_be_a_group_or_nobody)
+Test(packet, multicast_or_zero_sender_is_refused)
 {
 	uint8_t arp[PACKET_ARP_BYTES], nd[PACKET_ND_BYTES];
 
 	packet_arp_announcement(arp, PACKET_ARP_REPLY, &vip, mac);
-	arp[8] |= 1; /* a group's hardware address */
+	arp[8] |= 1; /* a multicast MAC address */
 	cr_assert_not(packet_read_arp(span_of(arp, sizeof(arp)), &claim));
 	packet_arp_announcement(arp, PACKET_ARP_REPLY, &vip, mac);
 	arp[14] = arp[24] = 224;
@@ -114,7 +114,7 @@ Test(packet, nobody_can_be_a_group_or_nobody)
 	cr_assert_not(packet_read_nd(span_of(nd, sizeof(nd)), &claim));
 }
 
-Test(packet, an_option_of_length_zero_is_not_read_for_ever)
+Test(packet, zero_length_option_does_not_loop)
 {
 	uint8_t nd[PACKET_ND_BYTES];
 

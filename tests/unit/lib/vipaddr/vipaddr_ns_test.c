@@ -1,6 +1,8 @@
-/* Addresses on real interfaces: two machines (network namespaces) on one cable, `here` where the addresses come and go,
- * and `there`, which is the gateway and sees what a neighbour sees. A plain program that speaks TAP; skipped where
- * namespaces cannot be made. */
+/*
+ * Tests VIPs on real interfaces, with two network namespaces joined by a veth pair. `here` holds
+ * the VIPs, and `there` is the gateway and neighbour. Prints TAP, and skips if namespaces are
+ * unavailable.
+ */
 #define _GNU_SOURCE
 #include "vipaddr/vipaddr.h"
 
@@ -22,7 +24,7 @@
 
 static int number, failed;
 static int here, there;
-static struct vipaddr *v, *neighbour; /* the second one's sockets are of `there` */
+static struct vipaddr *v, *neighbour; /* the sockets of `neighbour` are in `there` */
 static struct vipaddr_link eth0;
 
 static void result(bool ok, const char *name)
@@ -84,7 +86,7 @@ static bool make_cable(void)
 			strerror(errno));
 		exit(0);
 	}
-	/* By a descriptor, since `there` has no name. */
+	/* Refer to `there` by descriptor, because the namespace has no name. */
 	if (!run("ip link set lo up && ip link add eth0 type veth peer name eth0 netns "
 		 "/proc/%d/fd/%d",
 		    getpid(), there) ||
@@ -112,7 +114,7 @@ static struct vipaddr_ip ip(const char *text)
 	return a;
 }
 
-/* --- what is looked at --- */
+/* --- helpers --- */
 
 static bool find(const char *text, struct vipaddr_entry *ret)
 {
@@ -135,7 +137,7 @@ static bool is_there(const char *text)
 	return find(text, &e);
 }
 
-/* Waits for an event of that kind; of others it forgets. */
+/* Waits for an event of this kind and discards the others. */
 static bool wait_event(enum vipaddr_event_kind kind, int limit_ms, struct vipaddr_event *ret)
 {
 	struct mono end = mono_add_ms(mono_now(), (uint64_t)limit_ms);
@@ -160,7 +162,7 @@ static void forget_events(void)
 		;
 }
 
-/* The address that a connection to `to` would leave from. */
+/* Returns whether a connection to `to` would have the source address `from`. */
 static bool leaves_from(const char *to, const char *from)
 {
 	struct vipaddr_ip a = ip(to), b = ip(from);
@@ -242,7 +244,7 @@ static void test_only_address(void)
 	    "2001:db8:10::1");
 }
 
-/* Two seconds are what owners use. */
+/* Tests the lifetime of two seconds that VIP owners use. */
 static void test_lifetime(void)
 {
 	struct mono start = mono_now();
@@ -304,7 +306,7 @@ static void test_sweep(void)
 	run("ip address del 10.10.10.103/32 dev eth0");
 }
 
-/* Whether `there` would send packets for that address to us, within a second. */
+/* Returns whether, within a second, `there` maps the address to our MAC address. */
 static bool believes(const char *text)
 {
 	char mac[24];
@@ -439,13 +441,13 @@ static bool gateway_is(bool v6, uint32_t on, const char *expected)
 	       ifindex == eth0.ifindex;
 }
 
-/* --- what goes wrong --- */
+/* --- failures --- */
 
 static int give_up(const struct nlmsghdr *message, void *arg)
 {
 	(void)message;
 	(void)arg;
-	errno = EINTR; /* as libmnl says it of a list that changed meanwhile */
+	errno = EINTR; /* libmnl's error for a dump that a change interrupted */
 	return MNL_CB_ERROR;
 }
 
@@ -475,7 +477,7 @@ static void test_half_a_list(void)
 	run("ip address flush dev lo scope global");
 }
 
-/* As many claims as the socket holds, and one advertisement behind them. */
+/* Fills the socket with ARP announcements, then expects one IPv6 advertisement to get through. */
 static void test_flood(void)
 {
 	struct vipaddr_ip vip = ip("10.10.10.100"), vip6 = ip("2001:db8:10::64");

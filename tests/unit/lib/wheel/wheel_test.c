@@ -14,13 +14,13 @@ struct item {
 	struct mono fired_at;
 };
 
-/* What the callback does with whom; `now` is the time of the advance that runs. */
+/* Controls what the callback does. `now` is the time passed to the current wheel_advance(). */
 struct scene {
 	struct wheel wheel;
 	struct mono now;
 	int fired;
 	struct item *victim; /* deleted by whichever fires first */
-	uint64_t again_us;   /* the fired one is added again, so much later; 0: not */
+	uint64_t again_us;   /* re-arm the fired timer after this delay; 0: never */
 };
 
 static struct item *item_of(struct wheel_timer *t)
@@ -183,7 +183,7 @@ Test(wheel, the_callback_may_free_its_timer)
 	wheel_release(&w);
 }
 
-Test(wheel, a_timer_added_again_by_its_callback_keeps_its_beat)
+Test(wheel, rearmed_timer_keeps_its_period)
 {
 	struct scene s;
 	struct item i;
@@ -197,7 +197,7 @@ Test(wheel, a_timer_added_again_by_its_callback_keeps_its_beat)
 	wheel_release(&s.wheel);
 }
 
-Test(wheel, who_sleeps_until_the_next_slot_with_a_timer_is_never_late)
+Test(wheel, sleeping_until_wheel_next_is_never_late)
 {
 	struct scene s;
 	struct item near, far;
@@ -233,7 +233,7 @@ Test(wheel, far_timers_cause_one_wakeup_per_round)
 	wheel_release(&s.wheel);
 }
 
-Test(wheel, what_is_due_already_fires_with_the_next_tick)
+Test(wheel, overdue_timer_fires_on_the_next_tick)
 {
 	struct scene s;
 	struct item i;
@@ -282,7 +282,7 @@ Test(wheel, a_timer_is_small)
 	cr_expect_leq(sizeof(struct wheel_timer), 32);
 }
 
-Test(wheel, running_out_of_memory_is_told)
+Test(wheel, out_of_memory_is_reported)
 {
 	for (unsigned n = 1; fault_next(n); n++) {
 		struct wheel w;

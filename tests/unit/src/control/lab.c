@@ -144,7 +144,7 @@ static void drop_events(struct mail *batch, void *arg)
 	}
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 static void on_came(void *arg, const struct server *s)
 {

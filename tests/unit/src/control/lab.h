@@ -1,5 +1,7 @@
-/* A control thread without its workers: configuration, servers, counters that a test writes, and
- * workers that answer orders as the test wants. Everything runs in the caller's thread. */
+/*
+ * Fixture for the control plane: a configuration, servers, counters that the test sets, and mock
+ * workers. Everything runs in the caller's thread.
+ */
 #ifndef TESTS_LAB_H
 #define TESTS_LAB_H
 
@@ -10,31 +12,33 @@ enum { LAB_WORKERS = 2, LAB_SLOTS = 8 };
 struct lab {
 	struct control control;
 	struct counters *counters[LAB_WORKERS];
-	char dir[64]; /* of its own: configuration, socket, state */
+	char dir[64]; /* private directory for configuration, socket and state */
 	struct config *config;
 	struct generations generations;
 	struct generation *generation;
-	size_t sessions;		    /* that each worker says it has */
-	bool mute;			    /* workers do not answer */
-	struct worker_command last_command; /* the last that a worker got */
+	size_t sessions;		    /* number of sessions that each worker reports */
+	bool mute;			    /* workers do not respond */
+	struct worker_command last_command; /* the last command sent to a worker */
 	unsigned n_commands;
 };
 
-/* One listener "https", one backend "aegis" with a, b (weights 1 and 5) and the backup spare,
- * checked by HTTP; and one backend "plain" with one server that is not checked. */
+/*
+ * Sets up a listener "https", a backend "aegis" with HTTP checks (servers a and b with weights 1
+ * and 5, and the backup "spare"), and a backend "plain" with one unchecked server.
+ */
 void lab_open(struct lab *l);
 void lab_close(struct lab *l);
 
-/* Ends admin and servers and begins them anew from the same directory, as a restart does. */
+/* Simulates a restart: recreates the admin socket and the servers from the same directory. */
 void lab_restart(struct lab *l);
 
-/* The same after `text` in the configuration was replaced. */
+/* Like lab_restart(), after replacing `text` with `by` in the configuration. */
 void lab_reconfigure(struct lab *l, const char *text, const char *by);
 
-/* All that one connection answers to `lines`, until it closes; the caller frees it. */
+/* Sends `lines` on one connection and returns the whole response. The caller frees it. */
 char *lab_ask(struct lab *l, const char *lines);
 
-/* A connection; and turns of the loop until `done` says so, or the test fails. */
+/* Connect to the admin socket, and run the loop until `done` returns true or the test times out. */
 int lab_connect(struct lab *l);
 void lab_run_until(struct lab *l, bool (*done)(void *arg), void *arg);
 

@@ -32,7 +32,7 @@ _Noreturn static void broken(const char *what)
 	exit(99);
 }
 
-/* --- making --- */
+/* --- setup --- */
 
 static const char *or_empty(const char *text)
 {
@@ -322,7 +322,7 @@ int rig_accept(struct rig *r, unsigned server)
 	return fd;
 }
 
-/* By a full queue of the kernel. */
+/* Fills the accept queue, so that the kernel drops further SYNs. */
 void rig_fall_silent(struct rig *r, unsigned server)
 {
 	struct sockaddr_storage sa;

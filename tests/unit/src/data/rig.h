@@ -1,7 +1,8 @@
-/* A worker on a rig: its configuration as text, its servers are sockets of the test, all on
- * loopback. For plain programs that speak TAP and run under every sanitizer.
- *
- * Sockets block, for at most WAIT_MS: what does not come by then is a failure. owner: the test. */
+/*
+ * Fixture that runs one worker from a configuration string, with the test's own loopback sockets as
+ * servers. For plain TAP programs that run under every sanitizer. Socket calls block for at most
+ * WAIT_MS and then fail.
+ */
 #ifndef UNIT_DATA_RIG_H
 #define UNIT_DATA_RIG_H
 
@@ -27,20 +28,20 @@ struct rig {
 	struct mailbox *control;
 	struct verifier *verifier;
 	pthread_t verifier_thread;
-	struct event_base *base; /* of control */
+	struct event_base *base; /* the control thread's event loop */
 	pthread_t thread;
-	int listener; /* of the worker */
+	int listener; /* the worker's listening socket */
 	uint16_t port;
 	int servers[RIG_SERVERS_MAX]; /* listening; -1: closed by the test */
 	size_t n_servers;
 	int fillers[RIG_FILLERS];
 	size_t n_fillers;
-	unsigned reports[WORKER_EVENT_RESUMED + 1]; /* by kind */
-	struct worker_event *last; /* of WORKER_EVENT_SESSIONS or WORKER_EVENT_ERRORS; owned */
-	int last_error;		   /* of WORKER_EVENT_CONNECT_FAILED or WORKER_EVENT_PAUSED */
+	unsigned reports[WORKER_EVENT_RESUMED + 1]; /* worker events received, by kind */
+	struct worker_event *last;		    /* the last SESSIONS or ERRORS event; owned */
+	int last_error; /* errno of the last CONNECT_FAILED or PAUSED event */
 };
 
-/* What a configuration has beside what every test needs; each may be empty or NULL. */
+/* Additions to the default configuration. Each may be empty or NULL. */
 struct rig_options {
 	const char *limits;   /* within limits = { … } */
 	const char *listener; /* further keys of the listener, "timeouts = { … };" */
@@ -53,45 +54,45 @@ struct rig_options {
 	void (*compile)(struct generation *g); /* replaces middleware_compile() */
 };
 
-/* Ends the program where it cannot: a broken rig is no finding. */
+/* Creates the fixture. Exits on failure, because that is not a test result. */
 struct rig *rig_new(const struct rig_options *o);
 void rig_free(struct rig *r);
 
-/* A client's socket, connected; and with a whole hello for a name that is routed sent. */
+/* Connect a client. The second function also sends a ClientHello for a routed name. */
 int rig_connect(struct rig *r);
 int rig_client(struct rig *r);
 
-/* The server's end of a connection, -1 after WAIT_MS; and its hello read and checked. */
+/* Accept on a server, or return -1 after WAIT_MS. The second function also checks the hello. */
 int rig_accept(struct rig *r, unsigned server);
 int rig_serve(struct rig *r, unsigned server);
 
-/* From now on this server leaves who connects without an answer. Once only. */
+/* Makes the server ignore further connection attempts. Call it only once. */
 void rig_fall_silent(struct rig *r, unsigned server);
 
-/* A hello for this name; stays until the next call. */
+/* Returns a ClientHello for this name, valid until the next call. */
 struct span rig_hello(const char *name);
 
-/* Both ends of one connection through server 0, the hello taken, one byte answered. */
+/* Both ends of a connection through server 0, after the hello and a one-byte response. */
 struct rig_pair {
 	int client, server;
 };
 struct rig_pair rig_pair(struct rig *r);
 void rig_close(struct rig_pair *p);
 
-/* Sends an order made of this one. */
+/* Sends a copy of the command to the worker. */
 void rig_order(struct rig *r, const struct worker_command *o);
-extern const struct worker_command rig_server_0_goes; /* as on_down = "close" has it */
+extern const struct worker_command rig_server_0_goes; /* the command that on_down = "close" sends */
 
-/* A new snapshot that bans this one address. */
+/* Publishes a snapshot that bans this address. */
 void rig_ban(struct rig *r, const char *address);
 
-/* Takes reports in. */
+/* Processes pending worker events. */
 void rig_poll(struct rig *r);
 
 uint64_t rig_ended(struct rig *r, enum end_reason reason);
-uint32_t rig_open(struct rig *r); /* connections */
+uint32_t rig_open(struct rig *r); /* the number of open connections */
 
-/* Waits for it to become true. */
+/* Waits until `cond` is true. */
 #define UNTIL(r, cond)                                                                             \
 	({                                                                                         \
 		bool until_ = false;                                                               \
@@ -99,26 +100,25 @@ uint32_t rig_open(struct rig *r); /* connections */
 			rig_sleep(r);                                                              \
 		until_;                                                                            \
 	})
-void rig_sleep(struct rig *r); /* a millisecond, and rig_poll */
+void rig_sleep(struct rig *r); /* sleeps 1 ms and calls rig_poll() */
 
 /* --- sockets --- */
 
-bool put(int fd, const void *bytes, size_t n); /* all of it */
-bool get(int fd, void *bytes, size_t n);       /* exactly so much */
+bool put(int fd, const void *bytes, size_t n); /* sends all n bytes */
+bool get(int fd, void *bytes, size_t n);       /* receives exactly n bytes */
 bool send_text(int fd, const char *text);
-const char *
-head(int fd); /* of an HTTP message; "" if it does not come whole. Stands until the next but one */
-bool begins(const char *text, const char *start); /* says what it found if not */
-bool got_end(int fd);				  /* the peer has ended, nothing was left */
+const char *head(int fd); /* reads an HTTP head, or ""; valid for two calls */
+bool begins(const char *text, const char *start); /* prints the text on a mismatch */
+bool got_end(int fd);				  /* the next read is EOF */
 bool got_reset(int fd);
-bool got_alert(int fd, unsigned code); /* a fatal TLS alert, then the end */
+bool got_alert(int fd, unsigned code); /* a fatal TLS alert, then EOF */
 void set_buffers(int fd, int bytes);   /* SO_SNDBUF and SO_RCVBUF */
 void reset(int *fd);		       /* closes by RST */
-void end(int *fd);		       /* closes; -1 afterwards */
+void end(int *fd);		       /* closes and sets *fd to -1 */
 
 /* --- TAP --- */
 
-/* One case. Says what it found where it fails. */
+/* Checks a condition, and prints it on failure. */
 #define CHECK(cond)                                                                                \
 	do {                                                                                       \
 		if (!(cond)) {                                                                     \

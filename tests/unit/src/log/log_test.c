@@ -114,7 +114,7 @@ Test(log, json_lines_hold_the_same_fields_even_for_bytes_that_are_not_utf8)
 	json_decref(o);
 }
 
-/* As systemd starts a service, here with a file in place of its socket. */
+/* Sets up stderr as systemd does, with a file in place of the journal socket. */
 static void open_journal(enum config_log_format format)
 {
 	struct config_log conf = {"stderr", LOG_LEVEL_INFO, format, "stderr"};
@@ -130,7 +130,7 @@ static void open_journal(enum config_log_format format)
 	cr_assert_eq(log_open(&conf, &what), 0);
 }
 
-Test(log, the_journal_is_told_the_level_of_an_event)
+Test(log, journal_gets_the_level_prefix)
 {
 	open_journal(LOG_FORMAT_TEXT);
 	log_error("a", "b");
@@ -138,7 +138,7 @@ Test(log, the_journal_is_told_the_level_of_an_event)
 	cr_assert_not_null(strstr(content, "Z error a: b\n"));
 }
 
-Test(log, the_journal_is_told_the_level_of_an_event_in_json)
+Test(log, journal_gets_the_level_prefix_in_json)
 {
 	open_journal(LOG_FORMAT_JSON);
 	log_warning("a", "b");
@@ -170,7 +170,7 @@ Test(log, reopening_writes_to_the_file_that_now_has_the_name)
 	unlink(moved);
 }
 
-Test(log, what_cannot_be_opened_anew_is_told_and_nothing_else)
+Test(log, failed_reopen_is_reported)
 {
 	char dir[] = "/tmp/aegislb-log-test-XXXXXX", file[64];
 	struct config_log conf = {path, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, file};
@@ -209,7 +209,7 @@ Test(log, a_file_that_cannot_be_opened_is_named)
 	cr_assert_str_eq(what, "/nonexistent/dir/log");
 }
 
-/* --- started as root, with a directory that is the user's --- */
+/* --- started as root, with a directory that a user owns --- */
 
 enum { USER = 65534, GROUP = 65533 };
 static char users_dir[] = "/tmp/aegislb-log-test-XXXXXX";
@@ -240,7 +240,7 @@ static void remove_users_dir(void)
 
 TestSuite(log_of_user, .init = make_users_dir, .fini = remove_users_dir);
 
-Test(log_of_user, a_link_leads_to_nothing_that_only_root_can_write)
+Test(log_of_user, link_to_a_root_only_file_is_not_followed)
 {
 	char dir[] = "/tmp/aegislb-log-test-XXXXXX", file[64];
 
@@ -254,7 +254,7 @@ Test(log_of_user, a_link_leads_to_nothing_that_only_root_can_write)
 	cr_expect_eq(rmdir(dir), 0);
 }
 
-Test(log_of_user, a_new_file_is_his)
+Test(log_of_user, new_file_belongs_to_the_directory_owner)
 {
 	struct stat st;
 
@@ -266,7 +266,7 @@ Test(log_of_user, a_new_file_is_his)
 	cr_expect_eq(chown(users_log, 0, 0), 0, "root has its rights back");
 }
 
-Test(log_of_user, what_an_earlier_run_as_root_has_left_is_written_on)
+Test(log_of_user, file_from_an_earlier_run_as_root_is_appended_to)
 {
 	close(open(users_log, O_CREAT | O_WRONLY, 0600));
 	cr_assert_eq(open_users_log(), 0);
@@ -282,9 +282,9 @@ Test(log, time_is_rfc_3339_in_utc_with_milliseconds)
 	cr_assert_str_eq(log_time(1795452065123456, buf), "2026-11-23T16:41:05.123Z");
 }
 
-/* --- targets that do not take it --- */
+/* --- full or failing targets --- */
 
-/* Stderr becomes a pipe that nobody reads; returns the end to read from. */
+/* Redirects stderr to a pipe that is not read, and returns the read end. */
 static int stderr_to_full_pipe(int *ret_saved)
 {
 	int ends[2];
@@ -305,7 +305,7 @@ static void open_stderr(const char *access)
 	cr_assert_eq(log_open(&conf, &what), 0);
 }
 
-Test(log, a_reader_that_does_not_read_stops_nobody_and_is_told_what_is_missing, .timeout = 10)
+Test(log, stalled_reader_does_not_block_and_drops_are_reported, .timeout = 10)
 {
 	int saved, end = stderr_to_full_pipe(&saved);
 	ssize_t n;
@@ -325,7 +325,7 @@ Test(log, a_reader_that_does_not_read_stops_nobody_and_is_told_what_is_missing, 
 	close(end);
 }
 
-Test(log, an_access_log_that_fails_is_told_again_and_when_it_is_well, .timeout = 10)
+Test(log, access_log_failure_and_recovery_are_reported, .timeout = 10)
 {
 	struct config_log conf = {path, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, "/dev/full"};
 	const char *what = NULL;
@@ -358,7 +358,7 @@ Test(log, a_named_pipe_waits_for_no_reader, .timeout = 10)
 	close(end);
 }
 
-/* As a disk that fills up does: it takes a part of what is written, then nothing. */
+/* Limits the file size, so that writes are first short and then fail, as on a full disk. */
 static void bound_files(rlim_t bytes)
 {
 	struct rlimit limit = {bytes, RLIM_INFINITY};
@@ -367,7 +367,7 @@ static void bound_files(rlim_t bytes)
 	cr_assert_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
 }
 
-Test(log, what_is_lost_after_a_torn_line_is_told_with_its_cause, .timeout = 10)
+Test(log, drops_after_a_partial_line_are_reported_with_their_cause, .timeout = 10)
 {
 	int saved, end = stderr_to_full_pipe(&saved);
 	ssize_t n;
@@ -396,7 +396,7 @@ Test(log, the_event_log_names_the_cause_after_a_torn_line_too)
 		content);
 }
 
-Test(log, what_is_torn_ends_in_its_own_file_and_whoever_wrote_it)
+Test(log, partial_line_is_terminated_in_its_own_file)
 {
 	FILE *f = fopen(access_path, "w");
 	char moved[64];
@@ -422,7 +422,7 @@ Test(log, what_is_torn_ends_in_its_own_file_and_whoever_wrote_it)
 }
 
 /* poll() promises room for PIPE_BUF bytes, no more. */
-Test(log_sink, a_long_line_waits_for_nobody_who_reads_slowly, .timeout = 10)
+Test(log_sink, long_line_does_not_block_on_a_slow_reader, .timeout = 10)
 {
 	static char line[5 * PIPE_BUF + 1], page[PIPE_BUF];
 	int ends[2];
@@ -440,7 +440,7 @@ Test(log_sink, a_long_line_waits_for_nobody_who_reads_slowly, .timeout = 10)
 	cr_expect_eq(log_sink_write(&sink, line, sizeof(line)), 1);
 	cr_expect(sink.torn);
 
-	/* what comes next stands on a line of its own */
+	/* The next message starts on a new line. */
 	for (int i = 0; i < 16; i++)
 		cr_assert_eq(read(ends[0], page, sizeof(page)), PIPE_BUF);
 	cr_expect_eq(log_sink_write(&sink, line, sizeof(line)), 0);
@@ -458,7 +458,7 @@ static struct sockaddr_un daemon_at = {.sun_family = AF_UNIX};
 ssize_t __real_sendmsg(int fd, const struct msghdr *message, int flags);
 ssize_t __wrap_sendmsg(int fd, const struct msghdr *message, int flags);
 
-/* /dev/log is the machine's: the tests have a log daemon of their own. */
+/* Redirects /dev/log to the test's own socket. */
 ssize_t __wrap_sendmsg(int fd, const struct msghdr *message, int flags)
 {
 	const struct sockaddr_un *to = message->msg_name;
@@ -493,7 +493,7 @@ static void open_syslog(enum config_log_format format)
 	cr_assert_eq(log_open(&conf, &what), 0);
 }
 
-/* The next one, without its priority, which has to be this, its time and who says it. */
+/* Returns the next syslog message without its header, after checking the priority. */
 static const char *received(int fd, int priority)
 {
 	ssize_t n = recv(fd, content, sizeof(content) - 1, 0);
@@ -511,7 +511,7 @@ static const char *received(int fd, int priority)
 	return rest + strlen(who);
 }
 
-Test(log, syslog_is_told_who_speaks_and_how_grave_it_is)
+Test(log, syslog_gets_the_tag_and_priority)
 {
 	int fd = start_daemon();
 
@@ -526,7 +526,7 @@ Test(log, syslog_is_told_who_speaks_and_how_grave_it_is)
 	stop_daemon(fd);
 }
 
-Test(log, syslog_gets_objects_too_where_they_are_wanted)
+Test(log, syslog_supports_the_json_format)
 {
 	int fd = start_daemon();
 
@@ -537,7 +537,7 @@ Test(log, syslog_gets_objects_too_where_they_are_wanted)
 	stop_daemon(fd);
 }
 
-Test(log, a_log_daemon_that_does_not_read_stops_nobody, .timeout = 10)
+Test(log, stalled_syslog_daemon_does_not_block, .timeout = 10)
 {
 	int fd = start_daemon();
 
@@ -553,7 +553,7 @@ Test(log, a_log_daemon_that_does_not_read_stops_nobody, .timeout = 10)
 	stop_daemon(fd);
 }
 
-Test(log, a_log_daemon_that_is_started_anew_is_found)
+Test(log, restarted_syslog_daemon_is_found)
 {
 	int fd = start_daemon();
 

@@ -11,12 +11,12 @@
 #include <time.h>
 #include <unistd.h>
 
-/* --- a folder with certificates of our own making --- */
+/* --- a directory of generated certificates --- */
 
 static char folder[64];
-static char said[512]; /* the last that was told */
+static char said[512]; /* the last reported problem */
 static bool kept;
-static long stapled; /* bytes of the OCSP answer that the last client got; -1: none */
+static long stapled; /* size of the last stapled OCSP response; -1: none */
 
 static void set_up(void)
 {
@@ -43,7 +43,7 @@ static const char *in_folder(const char *name)
 	return path;
 }
 
-/* `names` as in "DNS:a.example,DNS:*.b.example"; NULL: none, and the common name alone. */
+/* Creates a certificate. `names` is like "DNS:a.example,DNS:*.b.example", or NULL for CN only. */
 static X509 *make_cert(EVP_PKEY *key, const char *common, const char *names, long days)
 {
 	X509 *x = X509_new();
@@ -88,7 +88,7 @@ static void put(const char *file, EVP_PKEY *key, const char *names)
 	X509_free(x);
 }
 
-/* An OCSP answer for that certificate, beside its file. */
+/* Writes an OCSP response for the certificate next to its file. */
 static void put_ocsp(const char *file, X509 *x, EVP_PKEY *key, long seconds)
 {
 	ASN1_TIME *now = X509_gmtime_adj(NULL, -100), *next = X509_gmtime_adj(NULL, seconds);
@@ -141,9 +141,9 @@ static struct certs *load(const struct certs *previous)
 
 /* --- handshakes in memory --- */
 
-static const SSL_CTX *context; /* that the last client was served with */
+static const SSL_CTX *context; /* the context of the last handshake */
 
-/* The file whose certificate a client gets who asks for `name`. */
+/* Returns the file name of the certificate that is served for `name`. */
 static const char *served(struct certs *c, const char *name, const char *sigalgs)
 {
 	static char common[64];
@@ -200,7 +200,7 @@ Test(certs, exact_name_beats_wildcard_and_others_get_the_first)
 	EVP_PKEY_free(key);
 }
 
-Test(certs, rsa_and_ecdsa_of_one_name_stand_side_by_side)
+Test(certs, one_name_can_have_rsa_and_ecdsa_certificates)
 {
 	EVP_PKEY *ec = ecdsa(), *rsa = EVP_RSA_gen(2048);
 	struct certs *c;
@@ -216,7 +216,7 @@ Test(certs, rsa_and_ecdsa_of_one_name_stand_side_by_side)
 	EVP_PKEY_free(rsa);
 }
 
-Test(certs, of_two_alike_the_one_that_lasts_longer_is_served)
+Test(certs, later_expiry_wins_between_duplicates)
 {
 	EVP_PKEY *key = ecdsa();
 	X509 *x = make_cert(key, "long.pem", "DNS:one.example", 90);
@@ -232,7 +232,7 @@ Test(certs, of_two_alike_the_one_that_lasts_longer_is_served)
 	EVP_PKEY_free(key);
 }
 
-Test(certs, key_may_stand_beside_its_certificate)
+Test(certs, key_may_be_in_a_separate_file)
 {
 	EVP_PKEY *key = ecdsa();
 	X509 *x = make_cert(key, "a.pem", NULL, 30);
@@ -243,12 +243,12 @@ Test(certs, key_may_stand_beside_its_certificate)
 	X509_free(x);
 	c = load(NULL);
 	cr_assert(c, "%s", said);
-	cr_expect(certs_cover(c, span_str("a.pem"))); /* the common name, for want of others */
+	cr_expect(certs_cover(c, span_str("a.pem"))); /* falls back to the common name */
 	certs_drop(c);
 	EVP_PKEY_free(key);
 }
 
-Test(certs, foreign_key_is_refused_with_the_reason)
+Test(certs, mismatched_key_is_refused_with_the_reason)
 {
 	EVP_PKEY *key = ecdsa(), *other = ecdsa();
 	X509 *x = make_cert(key, "a", "DNS:a.example", 30);
@@ -277,7 +277,7 @@ Test(certs, files_without_certificate_or_key_are_refused_with_the_reason)
 	EVP_PKEY_free(key);
 }
 
-Test(certs, broken_pair_is_served_as_it_was_and_told)
+Test(certs, broken_pair_keeps_the_old_version_and_is_reported)
 {
 	EVP_PKEY *key = ecdsa(), *other = ecdsa();
 	X509 *x = make_cert(key, "new", "DNS:a.example", 30);
@@ -293,7 +293,7 @@ Test(certs, broken_pair_is_served_as_it_was_and_told)
 	after = load(before);
 	cr_assert(after);
 	cr_expect(strstr(said, "a.pem") && kept, "%s", said);
-	cr_expect_not(certs_are_stale(after)); /* told once, not every time */
+	cr_expect_not(certs_are_stale(after)); /* reported only once */
 	certs_drop(before);
 	cr_expect_str_eq(served(after, "a.example", NULL), "a.pem");
 	cr_expect_str_eq(served(after, "b.example", NULL), "b.pem");
@@ -303,8 +303,8 @@ Test(certs, broken_pair_is_served_as_it_was_and_told)
 	EVP_PKEY_free(other);
 }
 
-/* Taken for broken it would be left alone until it changes once more, in two months. */
-Test(certs, a_file_that_no_descriptor_is_left_for_is_read_another_time)
+/* If the file counted as broken, it would be skipped until its next renewal, two months later. */
+Test(certs, file_is_retried_after_running_out_of_descriptors)
 {
 	struct rlimit limit, none;
 	EVP_PKEY *key = ecdsa();
@@ -335,8 +335,8 @@ Test(certs, a_file_that_no_descriptor_is_left_for_is_read_another_time)
 	EVP_PKEY_free(key);
 }
 
-/* With 500 certificates that would hold up the control thread for half a second. */
-Test(certs, what_did_not_change_is_not_read_again)
+/* Rereading 500 certificates would block the control thread for half a second. */
+Test(certs, unchanged_files_are_not_reread)
 {
 	struct certs_now now = {0};
 	EVP_PKEY *key = ecdsa();
@@ -363,8 +363,8 @@ Test(certs, what_did_not_change_is_not_read_again)
 	EVP_PKEY_free(key);
 }
 
-/* Opened anew they would take 0.2 ms each. */
-Test(certs, one_that_sorts_first_leaves_the_others_their_contexts)
+/* Recreating the contexts would take 0.2 ms each. */
+Test(certs, new_default_certificate_keeps_the_other_contexts)
 {
 	EVP_PKEY *key = ecdsa();
 	struct certs *before, *after;
@@ -413,8 +413,8 @@ Test(certs, files_that_come_and_go_are_noticed)
 	EVP_PKEY_free(key);
 }
 
-/* It may be closed to the user of the process, or be exchanged by a deployment at this moment. */
-Test(certs, a_folder_that_cannot_be_listed_serves_on)
+/* The process may lack permission, or a deployment may be replacing the directory. */
+Test(certs, unlistable_directory_keeps_its_certificates)
 {
 	char sites[80], aside[80], first[80], why[CERT_WHY_MAX];
 	const char *both[] = {first, sites};
@@ -436,7 +436,7 @@ Test(certs, a_folder_that_cannot_be_listed_serves_on)
 	cr_assert(without);
 	cr_expect(strstr(said, "/sites: No such file") && kept, "%s", said);
 	cr_expect_eq(certs_at(without, 1), certs_at(before, 1));
-	cr_expect_not(certs_are_stale(without)); /* told once, not every time */
+	cr_expect_not(certs_are_stale(without)); /* reported only once */
 	certs_drop(before);
 	cr_expect_str_eq(served(without, "a.example", NULL), "sites/a.pem");
 	cr_assert_eq(rename(aside, sites), 0);
@@ -450,7 +450,7 @@ Test(certs, a_folder_that_cannot_be_listed_serves_on)
 	EVP_PKEY_free(key);
 }
 
-Test(certs, a_file_that_stands_before_its_folder_is_there_once)
+Test(certs, file_listed_before_its_directory_loads_once)
 {
 	const char *both[] = {strdup(in_folder("b.pem")), folder};
 	const struct config_tls two = {.certificates = both, .n_certificates = 2};
@@ -469,7 +469,7 @@ Test(certs, a_file_that_stands_before_its_folder_is_there_once)
 	free((char *)(uintptr_t)both[0]);
 }
 
-Test(certs, a_file_whose_path_is_too_long_is_told)
+Test(certs, overlong_path_is_reported)
 {
 	char long_way[PATH_MAX], why[CERT_WHY_MAX];
 	int n = snprintf(long_way, sizeof(long_way), "%s", folder);
@@ -484,13 +484,13 @@ Test(certs, a_file_whose_path_is_too_long_is_told)
 	EVP_PKEY_free(key);
 }
 
-Test(certs, what_clients_will_have_against_one_is_known)
+Test(certs, validity_problems_are_reported)
 {
 	EVP_PKEY *key = ecdsa();
 	struct certs *c;
 	const struct cert *cert;
 
-	put("a.pem", key, "DNS:a.example"); /* for 31 days, of which one is gone */
+	put("a.pem", key, "DNS:a.example"); /* valid for 31 days, starting a day ago */
 	c = load(NULL);
 	cr_assert(c);
 	cert = certs_for(c, span_str("a.example"), CERT_ECDSA);
@@ -506,8 +506,8 @@ Test(certs, what_clients_will_have_against_one_is_known)
 	EVP_PKEY_free(key);
 }
 
-/* Firefox refuses a certificate that comes with the answer of the one before it. */
-Test(certs, an_ocsp_answer_is_stapled_while_it_is_that_of_the_certificate)
+/* Firefox rejects a certificate that is stapled with its predecessor's OCSP response. */
+Test(certs, ocsp_response_is_stapled_only_if_it_matches)
 {
 	static const struct {
 		long serial, seconds;

@@ -32,7 +32,7 @@ Test(tickets, ticket_is_good_for_two_more_periods_and_not_for_three)
 	tickets_free(too_late);
 }
 
-Test(tickets, node_whose_clock_is_behind_opens_those_of_the_next_period)
+Test(tickets, node_with_a_slow_clock_accepts_tickets_of_the_next_period)
 {
 	struct tickets *ahead = tickets_new(secrets, 1, 101 * PERIOD);
 	struct tickets *behind = tickets_new(secrets, 1, 101 * PERIOD - 1);
@@ -42,7 +42,7 @@ Test(tickets, node_whose_clock_is_behind_opens_those_of_the_next_period)
 	tickets_free(behind);
 }
 
-Test(tickets, new_secret_seals_while_the_old_one_still_opens)
+Test(tickets, new_secret_encrypts_while_the_old_one_still_decrypts)
 {
 	struct tickets *old = tickets_new(secrets, 1, 100 * PERIOD);
 	struct tickets *both = tickets_new(secrets + TICKETS_SECRET_BYTES, 1, 100 * PERIOD);

@@ -94,7 +94,7 @@ void probe_server_join(struct probe_server *s)
 
 void probe_server_stop(struct probe_server *s)
 {
-	shutdown(s->fd, SHUT_RDWR); /* one that still waits to accept waits no more */
+	shutdown(s->fd, SHUT_RDWR); /* wakes a thread that is blocked in accept() */
 	probe_server_join(s);
 	close(s->fd);
 	free(s);
@@ -123,10 +123,10 @@ void probe_server_full_backlog(struct addr *ret_addr, int ret_fds[3])
 static void say(int fd, const char *text)
 {
 	if (write(fd, text, strlen(text)) < 0)
-		return; /* the probe may have left: that is for the test to say */
+		return; /* the probe may have closed; the test checks that */
 }
 
-/* Reads what one write of the probe brought, behind what was seen before. */
+/* Reads once from the probe and appends the data to `seen`. */
 static void read_some(struct probe_server *s, int fd)
 {
 	size_t have = strlen(s->seen);
@@ -246,7 +246,7 @@ void serve_endless_line(struct probe_server *s, int fd)
 			return;
 }
 
-/* --- how the probe leaves --- */
+/* --- how the probe closes the connection --- */
 
 static void look(struct probe_server *s, int fd)
 {
@@ -259,7 +259,7 @@ static void look(struct probe_server *s, int fd)
 	snprintf(s->seen, sizeof(s->seen), "%s", n == 0 ? "end" : strerror(errno));
 }
 
-/* Half of the body comes after the head was judged. */
+/* Sends half of the body after the probe has evaluated the head. */
 void serve_body_then_look(struct probe_server *s, int fd)
 {
 	char body[8192];
@@ -360,7 +360,9 @@ const char *probe_server_other_ca(void)
 	return other.file;
 }
 
-/* A handshake; then the request is read, if there is a text to answer. Leaves the server name in `seen`. */
+/*
+ * Runs a handshake and stores the SNI name in `seen`. With `text`, it reads a request and responds.
+ */
 static void serve_over_tls(struct probe_server *s, int fd, const char *text, bool wait)
 {
 	SSL_CTX *ctx = SSL_CTX_new(TLS_server_method());

@@ -22,9 +22,9 @@ struct conn {
 	int fd;
 	SSL *ssl; /* NULL: plain */
 	uint8_t state;
-	unsigned owed; /* answers that are not begun */
-	size_t head_from; /* of the one under way: sent so far of head and what of the body goes with it */
-	uint64_t left; /* of its body behind that */
+	unsigned owed;	  /* responses not started yet */
+	size_t head_from; /* bytes of `first` sent for the current response */
+	uint64_t left;	  /* body bytes that remain after `first` */
 	bool is_sending;
 };
 
@@ -33,7 +33,7 @@ struct server {
 	SSL_CTX *ctx;
 	uint64_t size, requests, connections;
 	uint8_t first[FIRST_MAX]; /* head and the beginning of the body, for one send */
-	size_t n_first, n_body;	  /* all of it; what of it is body */
+	size_t n_first, n_body;	  /* size of `first`, and how much of it is body */
 	struct conn conns[WEB_FD_MAX];
 };
 
@@ -77,7 +77,7 @@ static void conn_close(struct conn *c)
 	c->fd = -1;
 }
 
-/* False: the socket cannot take more now, or never. */
+/* Sends the current response. Returns false if the socket is full or has failed. */
 static bool send_answer(struct server *s, struct conn *c)
 {
 	while (c->head_from < s->n_first || c->left > 0) {

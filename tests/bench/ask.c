@@ -27,13 +27,13 @@ struct conn {
 	SSL_SESSION *ticket; /* the latest one received on this connection */
 	bool asked;
 	uint8_t head_state;
-	uint64_t left; /* bytes of the body; 0: in the head */
+	uint64_t left; /* body bytes still expected; 0 while reading the head */
 };
 
 struct ask {
 	uint16_t port;
 	uint64_t connections, parallel;
-	uint64_t size; /* of the body */
+	uint64_t size; /* length of the body */
 	bool resume;
 	char request[4096];
 	size_t request_size;
@@ -47,7 +47,7 @@ struct ask {
 
 static struct ask ask;
 
-/* The only way out. */
+/* Closes a connection and records its result. Every connection ends here. */
 static void conn_finish(struct ask *a, struct conn *c, enum ask_state how)
 {
 	a->open--;
@@ -69,7 +69,7 @@ static void conn_finish(struct ask *a, struct conn *c, enum ask_state how)
 
 /* --- HTTP/1.1 --- */
 
-/* Bytes of an answer: its head, whose Content-Length must be the size agreed, then its body. */
+/* Consumes response bytes: the head, whose Content-Length must be as expected, then the body. */
 static enum ask_state take(struct ask *a, struct conn *c, const uint8_t *p, size_t n)
 {
 	while (n > 0 && c->left == 0) { /* in the head */

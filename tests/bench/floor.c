@@ -1,12 +1,11 @@
-/* The floor: a bare forwarder of TCP connections, about the least that the kernel lets anyone do,
- * to measure the balancers against. One thread, edge-triggered. It does not look at what it
- * forwards, has no timers, no limits, no log, one server and no half-close: when one end closes,
- * both are closed.
+/*
+ * A minimal TCP forwarder, as the baseline for benchmarks. It has one edge-triggered thread and one
+ * server, and no parsing, timers, limits, logging or half-close.
  *
- * A connection: accept, connect to the server, pass on the client's first bytes, only then register
- * the client, pump until an end closes. Small messages take one read and one write; a direction
- * that fills the buffer goes on by splice, through pooled pipes. Nothing is held while no bytes
- * wait. */
+ * It accepts, connects, forwards the client's first bytes, and only then registers the client with
+ * epoll. Small messages take one read and one write. A direction that fills the buffer switches to
+ * splice() with pooled pipes. An idle connection holds no buffers.
+ */
 #include "config-build.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -55,7 +54,7 @@ struct forwarder {
 	int epoll, listener;
 	struct sockaddr_in server;
 	struct pipe *idle_pipes;
-	struct pair *closed; /* freed after the turn: its batch of events may still name them */
+	struct pair *closed; /* freed after the event batch, which may still refer to them */
 	uint8_t buffer[BUFFER_SIZE];
 };
 
@@ -99,7 +98,7 @@ static struct pipe *pipe_take(struct forwarder *f)
 	return p;
 }
 
-/* Takes the pipe back if it is empty; one with bytes of a closed connection is closed. */
+/* Returns an empty pipe to the pool, and closes one that still has data. */
 static void pipe_give(struct forwarder *f, struct pipe *p)
 {
 	if (p->held == 0) {
@@ -155,8 +154,10 @@ static enum flow flush_pipe(struct forwarder *f, struct end *from, int to)
 	return FLOW_GOES_ON;
 }
 
-/* One read, one write. A short read says that no more is there, unless the end has hung up: then
- * only the next read can tell the end of the stream. */
+/*
+ * Does one read and one write. A short read means that the socket is drained, except after a
+ * hangup, when another read is needed to see EOF.
+ */
 static enum flow copy(struct forwarder *f, struct end *from, int to, bool is_hung_up)
 {
 	ssize_t n = recv(from->fd, f->buffer, sizeof f->buffer, 0), sent;

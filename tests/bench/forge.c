@@ -1,6 +1,9 @@
-/* forge ADDRESS PORT CLUSTER KEY RATE SECONDS: sends datagrams that look like the cluster's until they are opened: its
- * id and a key's id (both in hexadecimal), a sender and a nonce of their own each, and noise. RATE a second, as far as
- * the machine can; prints how many it were. */
+/*
+ * Usage: forge ADDRESS PORT CLUSTER KEY RATE SECONDS
+ *
+ * Sends up to RATE forged cluster datagrams a second, and prints how many it sent. They have a
+ * valid cluster ID and key ID (given in hex), so they fail only at decryption.
+ */
 #define _GNU_SOURCE
 #include "base/prng.h"
 #include "base/wire.h"
@@ -86,7 +89,7 @@ int main(int argc, char **argv)
 			make(bytes[i], cluster, key, &noise);
 		n = sendmmsg(fd, messages, BATCH, 0);
 		sent += n > 0 ? (uint64_t)n
-			      : 0; /* a full queue, or a port that was closed: the next batch */
+			      : 0; /* skip the batch after a full queue or a closed port */
 	}
 	printf("{\"sent\": %llu, \"a_second\": %llu}\n", (unsigned long long)sent,
 		(unsigned long long)(sent * 1000000 / (now_us() - start)));

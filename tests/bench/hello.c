@@ -27,7 +27,7 @@ static const uint8_t psk_modes[] = {1, 1};
 static const uint8_t ciphers[] = {
 	0x13, 0x01, 0x13, 0x02, 0x13, 0x03, 0xc0, 0x2b, 0xc0, 0x2f, 0xc0, 0x2c, 0xc0, 0x30};
 
-/* Any 32 bytes do for the random, the session id and the key share. */
+/* Arbitrary bytes for the random, the session ID and the key share. */
 static const uint8_t any[32] = {0xae, 0x61, 0x15, 0xa9};
 
 static void put_sized(struct wire_writer *w, const void *bytes, size_t n)
@@ -60,7 +60,7 @@ static void put_key_share(struct wire_writer *w)
 	put_sized(w, any, sizeof any);
 }
 
-/* The rest of the hello, whatever its size. */
+/* Fills the rest of the hello with a padding extension. */
 static void put_padding(struct wire_writer *w)
 {
 	wire_put_u16(w, EXT_PADDING);

@@ -8,8 +8,10 @@
 #define HELLO_SIZE_MIN 256
 #define HELLO_SIZE_MAX 16384
 
-/* Writes a hello of exactly `size` bytes into buf, filled up by the padding extension (RFC 7685).
- * False if the size is none of HELLO_SIZE_MIN … HELLO_SIZE_MAX. */
+/*
+ * Writes a hello of exactly `size` bytes, using the padding extension (RFC 7685). Fails unless the
+ * size is between HELLO_SIZE_MIN and HELLO_SIZE_MAX.
+ */
 bool hello_write(uint8_t *buf, size_t size);
 
 #endif

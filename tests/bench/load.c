@@ -1,9 +1,8 @@
-/* The load generator: makes a number of connections to a port on loopback, a few at a time, and
- * goes through the exchange on each. One thread, edge-triggered. Its report is one line of JSON on
- * stdout.
- *
- * A connection that ends early, or brings other bytes than agreed, counts as failed; the run goes
- * on. */
+/*
+ * The TCP load generator. It runs the exchange on many loopback connections, a few at a time, in
+ * one edge-triggered thread, and prints one line of JSON. A connection that ends early or returns
+ * unexpected data counts as failed.
+ */
 #include "config-build.h"
 #include "exchange.h"
 #include "hello.h"
@@ -28,9 +27,9 @@ struct plan {
 	uint64_t connections;
 	uint64_t parallel; /* in flight at once */
 	uint64_t rate;	   /* new connections a second; 0: as fast as they end */
-	bool split;	   /* the hello goes out in two segments, one turn of the loop apart */
+	bool split;	   /* send the hello in two segments, one loop iteration apart */
 	bool hold;	   /* connections stay open after their exchange, until stdin ends */
-	unsigned seconds;  /* after which the process is killed */
+	unsigned seconds;  /* time limit of the run */
 };
 
 struct conn {
@@ -38,7 +37,7 @@ struct conn {
 	bool is_answered;
 	uint32_t latency_ns;
 	uint64_t start_ns;
-	struct span source; /* of what is sent now */
+	struct span source; /* the data being sent */
 	uint64_t unsent, unheard, rounds_left;
 	uint64_t second_segment; /* bytes of the hello held back */
 };
@@ -46,12 +45,12 @@ struct conn {
 struct load {
 	struct plan plan;
 	int epoll, timer;
-	uint64_t due; /* how many the rate allows to have been started */
+	uint64_t due; /* connections that the rate allows so far */
 	uint64_t started, finished, failed;
 	uint64_t sent, received;
-	uint64_t first_ns;	/* when the first was started */
-	uint32_t *latencies_ns; /* of the finished ones, from (due) start to the end of the first
-				   answer */
+	uint64_t first_ns; /* start time of the first connection */
+	/* per connection: from its scheduled start to the end of the first response */
+	uint32_t *latencies_ns;
 	uint8_t hello[HELLO_SIZE_MAX];
 	struct conn conns[FD_MAX]; /* by descriptor */
 };
@@ -64,8 +63,7 @@ static uint64_t now_ns(void)
 	return (uint64_t)ts.tv_sec * NS_PER_SECOND + (uint64_t)ts.tv_nsec;
 }
 
-/* When the connection with this number had to start: counted from here, a late start is latency
- * too. */
+/* Returns a connection's scheduled start. Latency counts from it, so a late start is included. */
 static uint64_t due_ns(const struct load *l, uint64_t number)
 {
 	if (l->plan.rate == 0)
@@ -73,7 +71,7 @@ static uint64_t due_ns(const struct load *l, uint64_t number)
 	return l->first_ns + number * NS_PER_SECOND / l->plan.rate;
 }
 
-/* The only way out. */
+/* Ends a connection and records its result. Every connection ends here. */
 static void conn_finish(struct load *l, struct conn *c, bool is_fine)
 {
 	if (is_fine)
@@ -114,8 +112,7 @@ static enum talk hear(struct load *l, struct conn *c)
 	return said;
 }
 
-/* One message and its answer, from wherever they stand; a held back segment waits for the next
- * turn. */
+/* Continues one message and its response. A held-back segment waits for the next loop iteration. */
 static enum talk talk_once(struct load *l, struct conn *c)
 {
 	enum talk said = speak(l, c);

@@ -1,6 +1,8 @@
-/* The sink: the server behind the balancer in a benchmark. Listens on a port of loopback that the
- * kernel chooses and it prints, hears the hello on each connection, answers as agreed, and counts.
- * When stdin ends it prints its report, one line of JSON, and ends. One thread, edge-triggered. */
+/*
+ * The server behind the balancer in the TCP benchmarks. It listens on a loopback port and prints
+ * it, verifies each hello, and responds as the exchange says. When stdin ends, it prints its counts
+ * as one line of JSON. One edge-triggered thread.
+ */
 #include "config-build.h"
 #include "exchange.h"
 #include "hello.h"
@@ -26,14 +28,14 @@ struct sink {
 	struct exchange exchange;
 	int epoll, listener;
 	bool is_told_to_end;
-	uint64_t connections; /* that brought a whole, unchanged hello */
-	uint64_t spoiled;     /* that brought another one */
+	uint64_t connections; /* connections with a complete, unchanged hello */
+	uint64_t spoiled;     /* connections with a different hello */
 	uint64_t received, sent;
 	uint8_t hello[HELLO_SIZE_MAX];
 	struct conn conns[FD_MAX]; /* by descriptor */
 };
 
-/* Hears the rest of the hello, comparing as it comes. */
+/* Receives more of the hello and compares it with the expected bytes. */
 static enum talk hear_hello(struct sink *s, struct conn *c)
 {
 	uint8_t bytes[HELLO_SIZE_MAX];
@@ -75,12 +77,12 @@ static enum talk speak(struct sink *s, struct conn *c)
 	return said;
 }
 
-/* What comes after the hello was heard, or after a message. */
+/* Sets up the response to the hello or a message, and the next read. */
 static void take_turn(const struct exchange *x, struct conn *c, bool was_greeted)
 {
 	c->unsent = was_greeted ? x->answer : x->first;
-	c->unheard = x->message > 0 ? x->message
-				    : 1; /* one byte would be one too many, and be counted */
+	c->unheard =
+		x->message > 0 ? x->message : 1; /* read one byte anyway, to detect excess data */
 }
 
 static void conn_go(struct sink *s, struct conn *c)

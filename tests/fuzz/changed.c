@@ -1,8 +1,10 @@
-/* What a cluster says to one of its nodes, changed on the way: by a stranger, to whom nothing may open, and by somebody
- * who holds a key, who may say whatever he likes as long as the node goes on. Unlike the fuzz targets it starts from
- * real traffic and looks for nothing, and so gets through millions in a minute.
+/*
+ * Mutates real cluster traffic to one node. No datagram from an unauthenticated sender may be
+ * accepted, and none from a key holder may crash the node. Unlike the fuzz targets it is not
+ * coverage-guided, so it runs millions of cases a minute.
  *
- *	changed [N [SEED]]	N datagrams of either sort; `make check` does 100,000 */
+ *         changed [N [SEED]]      N datagrams of each kind; `make check` runs 100,000
+ */
 #include "../unit/lib/gossip/net.h"
 #include "base/bug.h"
 #include "gossip/message.h"
@@ -13,19 +15,19 @@
 #include <stdlib.h>
 
 enum {
-	NODES = 12, /* more than nine, so that signs of life are passed on */
+	NODES = 12, /* more than nine, so that VITALS are relayed */
 	VICTIM = 0,
 	CLUSTER = 0xc1,
 	COUNT = 100000,
-	ROUND = 200,	    /* datagrams of one who holds a key, then the node is as it was */
-	APART_US = 10000,   /* at most, between two of them */
-	ENTRIES_MAX = 1024, /* of the node's state */
+	ROUND = 200,	    /* authenticated datagrams before the node's state is restored */
+	APART_US = 10000,   /* longest gap between two datagrams */
+	ENTRIES_MAX = 1024, /* handoff entries in the node's saved state */
 	TLVS_MAX = 6,
 };
 
 static const char keys[] = "00000001 QUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUE= active\n";
 
-/* What was said to the victim, and how it stood in the end. */
+/* The packets that the victim received, and its final state. */
 struct story {
 	struct net_packet said[GOSSIP_PAYLOAD_MAX + 1];
 	size_t n;
@@ -39,9 +41,9 @@ struct story {
 	struct prng prng;
 };
 
-/* --- the story --- */
+/* --- capturing traffic --- */
 
-/* One of every length: beats without news would be nearly all. */
+/* Keeps one packet of each length. Otherwise nearly all would be routine heartbeats. */
 static void listen(void *arg, const struct net_packet *p)
 {
 	struct story *s = arg;
@@ -81,7 +83,10 @@ static void write_something(struct net *net, int i)
 	net_drain(net, i);
 }
 
-/* They meet, write, lose a third of their packets, one dies and is struck off, one leaves, one starts again. */
+/*
+ * Runs a cluster that joins, writes and loses a third of its packets. One node dies and is removed,
+ * one leaves, and one restarts.
+ */
 static void live(struct story *s, uint64_t seed)
 {
 	struct net *net = net_new(NODES, NODES, 25, 300, seed);
@@ -112,14 +117,14 @@ static void live(struct story *s, uint64_t seed)
 	net_free(net);
 }
 
-/* --- changes --- */
+/* --- mutations --- */
 
 static const struct net_packet *something_said(struct story *s)
 {
 	return &s->said[prng_below(&s->prng, s->n)];
 }
 
-/* One to four of them. Returns the new length, at most `max`. */
+/* Applies one to four mutations. Returns the new length, at most `max`. */
 static size_t change(struct prng *prng, uint8_t *bytes, size_t n, size_t max)
 {
 	static const uint8_t edges[] = {0, 1, 0x7f, 0x80, 0xff};
@@ -131,7 +136,7 @@ static size_t change(struct prng *prng, uint8_t *bytes, size_t n, size_t max)
 		case 0:
 			n = at;
 			break;
-		case 1: /* a piece of it twice */
+		case 1: /* repeat a piece */
 			more = prng_below(prng, n - at) + 1;
 			more = more < max - n ? more : max - n;
 			memmove(bytes + at + more, bytes + at, n - at);
@@ -149,7 +154,7 @@ static size_t change(struct prng *prng, uint8_t *bytes, size_t n, size_t max)
 	return n;
 }
 
-/* --- the stranger --- */
+/* --- an unauthenticated sender --- */
 
 static void strange(struct story *s, const struct seal_ring *ring, uint64_t *refused)
 {
@@ -168,7 +173,7 @@ static void strange(struct story *s, const struct seal_ring *ring, uint64_t *ref
 	memcpy(changed, sealed, n);
 	m = change(&s->prng, changed, n, sizeof(changed));
 	if (span_eq(span_of(changed, m), span_of(sealed, n)))
-		changed[n - 1] ^= 1; /* one change took the other back */
+		changed[n - 1] ^= 1; /* the mutations cancelled each other */
 	cause = seal_open(ring, CLUSTER, s->victim.id, span_of(changed, m), buf, &opened);
 	BUG_ON(cause == SEAL_OPENED || cause == SEAL_OWN_ID);
 	refused[cause]++;
@@ -190,7 +195,7 @@ static void strangers(struct story *s, uint64_t count)
 	printf("\n");
 }
 
-/* --- the holder of a key --- */
+/* --- a sender with a valid key --- */
 
 static struct gossip *victim_again(const struct story *s)
 {
@@ -238,7 +243,7 @@ static void put_changed_tlv(struct story *s, struct wire_writer *w)
 	message_end(w, begun);
 }
 
-/* In the session of one of the others, and framed as it should be: that alone is refused early. */
+/* Builds a mutated payload with a valid session and framing, or it would be refused too early. */
 static size_t say(struct story *s, uint64_t number, const struct net_packet *as, uint8_t *ret)
 {
 	struct wire_writer w = wire_write(ret, GOSSIP_PAYLOAD_MAX);
@@ -254,7 +259,8 @@ static size_t say(struct story *s, uint64_t number, const struct net_packet *as,
 
 static void holders(struct story *s, uint64_t count)
 {
-	static const uint64_t unused = UINT64_C(1) << 32; /* numbers of packets */
+	/* sequence numbers from here on are unused */
+	static const uint64_t unused = UINT64_C(1) << 32;
 	struct gossip_time t = s->t;
 	struct gossip *g = NULL;
 

@@ -1,5 +1,7 @@
-/* What one process of a node writes for the next: the first octet says for which library. It comes from a process that is
- * trusted, of another version maybe; whatever it holds, what was taken can be worked with and be written again. */
+/*
+ * Upgrade handoff data for the library that the first byte selects. Whatever is imported must leave
+ * a usable instance that can be exported again.
+ */
 #include "base/bug.h"
 #include "base/wire.h"
 #include "elect/elect.h"

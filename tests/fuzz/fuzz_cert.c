@@ -1,8 +1,10 @@
 #define _GNU_SOURCE /* memfd_create */
 
-/* src/cert: what may stand in a certificate's file. An input that begins with 'D' is a certificate in DER, to which the
- * fixed key below belongs, so that names, times and subjects are reached; any other is the whole file. It is taken
- * or refused with words; what is taken has a key and names that a hello could ask for. */
+/*
+ * tls/cert: a certificate file is either refused with a reason, or has a key and valid names. An
+ * input that starts with 'D' is a DER certificate and is paired with the fixed key below, to reach
+ * the code for names, times and subjects. Any other input is the whole file.
+ */
 #include "base/bug.h"
 #include "base/hostname.h"
 #include "tls/cert.h"

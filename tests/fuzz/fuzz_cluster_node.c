@@ -1,5 +1,4 @@
-/* A member's NODE record: whatever a holder of a key may say, it is malformed or within bounds, and what was understood
- * is said again in the same words. */
+/* A member's NODE record is either refused or within its limits, and re-encodes unchanged. */
 #include "base/bug.h"
 #include "control/cluster/node_record_internal.h"
 

@@ -1,5 +1,4 @@
-/* Any bytes are a line of commands: each cut lies inside, words end with NUL inside the text, and cutting never
- * makes it longer. */
+/* Splitting a command line yields NUL-terminated words inside the input, and never lengthens it. */
 #include "base/bug.h"
 #include "control/core/command_line.h"
 
@@ -24,7 +23,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	for (size_t at = 0; at < size;) {
 		size_t n = command_line_first(span_of(data + at, size - at));
-		char *text = malloc(n + 1); /* exactly as much as the contract asks for */
+		/* exactly the documented size, so that ASan sees an overrun */
+		char *text = malloc(n + 1);
 
 		BUG_ON(n > size - at || !text);
 		memcpy(text, data + at, n);

@@ -1,5 +1,7 @@
-/* Reading a configuration, with any text as the file: it gives a config or errors, never neither, each error names its
- * file, and whatever was accepted can be asked for routes. */
+/*
+ * Any configuration file gives either a configuration whose routes can be looked up, or errors that
+ * each name their file.
+ */
 #include "config-build.h"
 
 #include "base/bug.h"
@@ -14,13 +16,13 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 const char *__lsan_default_suppressions(void);
 
-/* libconfig 1.5 forgets the text at which it found a syntax error. All it holds otherwise goes with config_destroy(). */
+/* libconfig 1.5 leaks the token at a syntax error. config_destroy() frees everything else. */
 const char *__lsan_default_suppressions(void)
 {
 	return "leak:strbuf_append\nleak:libconfig_yylex\n";
 }
 
-/* Without what it includes a file of this size reaches everything there is. */
+/* This size is enough to reach all code, apart from included files. */
 enum { SIZE_MAX_BYTES = 65536 };
 
 static void check_texts(char **texts, size_t n)

@@ -1,5 +1,4 @@
-/* src/control/containers: whatever Docker's answer holds, what is made of it reads as a configuration, and says what was
- * found and nothing else. */
+/* Any Docker response gives a loadable configuration that contains only what was discovered. */
 #include "base/bug.h"
 #include "control/discovery/containers.h"
 #include "control/discovery/docker_events.h"

@@ -1,6 +1,8 @@
-/* lib/elect against whatever a holder of a key, the network and time may do: the input is a list of steps, an octet
- * that says which and an octet with its size or value. Whatever comes, its state stays valid, what comes out ends, and
- * a deadline that was met is not asked for again. */
+/*
+ * Drives lib/elect with arbitrary messages, events and time. The input is a list of steps, each a
+ * type byte and a size or value byte. The state must stay valid, the output must be finite, and a
+ * deadline that has run must not be requested again.
+ */
 #include "base/bug.h"
 #include "elect/elect.h"
 
@@ -51,7 +53,7 @@ static void member(struct run *r, uint8_t value)
 	elect_member(r->e, r->now, &m);
 }
 
-/* A step with bytes of its own. */
+/* Runs a step that takes bytes from the input. */
 static void with_bytes(struct run *r, uint8_t step, uint64_t from, struct span bytes)
 {
 	size_t key = bytes.n > 8 ? 8 : bytes.n;

@@ -1,7 +1,8 @@
-/* The payloads of gossip, and the machine behind them, in the hands of somebody who holds a key. The first byte chooses:
- * 0 decodes the rest as one payload, whose TLVs must come out of the encoders as they went in; anything else plays a
- * story with one instance and three peers that say what the input wants, in sessions that are really open; 2: in a
- * crowd. */
+/*
+ * Gossip payloads and the state machine, driven by a peer with a valid key. If the first byte is 0,
+ * the rest is one payload whose TLVs must re-encode unchanged. Otherwise the input scripts three
+ * peers in established sessions with one instance; 2 also fills the member table.
+ */
 #include "base/bug.h"
 #include "gossip/gossip.h"
 #include "gossip/message.h"
@@ -137,7 +138,7 @@ static void small_ones(struct span body)
 		BUG_ON(wire_left(&s.claims) % MESSAGE_CLAIM_BYTES != 0);
 }
 
-/* Every decoder on every body, whatever its type says. */
+/* Runs every decoder on every TLV body, regardless of its type. */
 static void decode_all(struct span payload)
 {
 	struct message_head head;
@@ -159,13 +160,15 @@ static void decode_all(struct span payload)
 	BUG_ON(r.failed);
 }
 
-/* --- the machine --- */
+/* --- the state machine --- */
 
 enum {
 	PEERS = 3,
 	CROWD = GOSSIP_MEMBERS_MAX - 4, /* leaves room for one more */
-	/* Members in all calls together, which is what they cost: an input that goes on for longer finds less than
-	 * several short ones do in that time. */
+	/*
+	 * Limit on the member count summed over all calls, which is an input's cost. Several short
+	 * inputs find more than one long one.
+	 */
 	EFFORT_MAX = 1000,
 };
 
@@ -178,7 +181,7 @@ struct story {
 	struct gossip *g;
 	struct gossip_time t;
 	struct peer peers[PEERS];
-	uint8_t nonce[MESSAGE_NONCE]; /* that it last challenged somebody with */
+	uint8_t nonce[MESSAGE_NONCE]; /* the instance's last challenge to this peer */
 	bool challenged;
 	uint64_t epoch; /* of the instance, and */
 	uint32_t incarnation;
@@ -306,7 +309,7 @@ static bool begin(struct story *s)
 	return true;
 }
 
-/* The first peer knows of so many that the table is nearly full. */
+/* Makes the first peer report so many members that the table is nearly full. */
 static void crowd(struct story *s)
 {
 	const struct message_self self = {.protocol_min = 1,
@@ -339,7 +342,7 @@ static void pass(struct story *s, uint64_t ms)
 		}
 		gossip_tick(s->g, s->t);
 		drain(s);
-		/* Whatever was due is done, or the caller would spin. */
+		/* A deadline that is still due would make the caller spin. */
 		BUG_ON(gossip_deadline(s->g).us <= s->t.now.us);
 	}
 	s->t.now.us = until;
@@ -372,13 +375,15 @@ static void own_word(struct story *s, uint8_t what, struct span value)
 	drain(s);
 }
 
-/* Up to n bytes of the input. */
+/* Consumes up to n bytes of the input. */
 static struct span words(struct wire_reader *r, size_t n)
 {
 	return wire_bytes(r, n < wire_left(r) ? n : wire_left(r));
 }
 
-/* One step: what to do, about whom, and how much of it: bytes of the input to say, milliseconds, epochs. */
+/*
+ * Runs one step from the input: an action, a peer, and an amount of bytes, milliseconds or epochs.
+ */
 static void step(struct story *s, struct wire_reader *r)
 {
 	uint8_t what = wire_u8(r);

@@ -1,4 +1,4 @@
-/* control/health_record: what is read is within its bounds, and comes back as it was. */
+/* A decoded health record is within its limits and survives a round trip. */
 #include "base/bug.h"
 #include "control/health/record_internal.h"
 

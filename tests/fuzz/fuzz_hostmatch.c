@@ -1,5 +1,7 @@
-/* lib/hostmatch against the rules written down plainly: the first line of the input is the name
- * that is looked up, every other one a pattern, whose value is its number. */
+/*
+ * Compares lib/hostmatch with a naive implementation. The first line is the name to look up, and
+ * each further line is a pattern whose value is its index.
+ */
 #include "base/bug.h"
 #include "hostmatch/hostmatch.h"
 
@@ -60,7 +62,7 @@ static int same_pattern(const struct pattern *patterns, int count, const struct 
 	return HOSTMATCH_NONE;
 }
 
-/* Adds a pattern to the table and, if it was taken, to the list. */
+/* Adds a pattern to the table and, if it is accepted, to the reference list. */
 static void add(struct hostmatch *m, struct pattern *patterns, int count, struct span line)
 {
 	int twin = HOSTMATCH_NONE, value = HOSTMATCH_NONE, n;

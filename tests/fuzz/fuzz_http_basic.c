@@ -1,5 +1,7 @@
-/* lib/http/basic: a user without colon and control bytes, and a password, both in the buffer; the scheme's case and the
- * padding say nothing. */
+/*
+ * lib/http/basic: user and password lie in the buffer and have no control bytes, and the user has
+ * no colon. The scheme's case and the padding do not affect the result.
+ */
 #include "base/bug.h"
 #include "http/basic.h"
 

@@ -1,4 +1,4 @@
-/* lib/http/chunked: the same data, the same end and the same judgement in whatever pieces it comes. */
+/* lib/http/chunked: the data, the end and the status do not depend on how the input is split. */
 #include "base/bug.h"
 #include "http/chunked.h"
 
@@ -7,7 +7,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 struct result {
 	enum http_chunked_status status;
 	size_t data, trailers, used;
-	uint64_t sum; /* of the data, with its order */
+	uint64_t sum; /* order-sensitive checksum of the data */
 };
 
 static struct result decode(struct span bytes, size_t step)

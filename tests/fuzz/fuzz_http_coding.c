@@ -1,4 +1,4 @@
-/* lib/http/coding: weights stay within their bounds, and two fields are read as one list would be. */
+/* lib/http/coding: weights stay in range, and two headers parse like one list. */
 #include "base/bug.h"
 #include "http/coding.h"
 

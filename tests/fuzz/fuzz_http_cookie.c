@@ -1,4 +1,4 @@
-/* lib/http/cookie: every pair lies in the field, in order, and holds no ';'; the walk ends. */
+/* lib/http/cookie: parsing ends, and the pairs lie in the header, in order and without ';'. */
 #include "base/bug.h"
 #include "http/bytes.h"
 #include "http/cookie.h"

@@ -1,5 +1,7 @@
-/* lib/http/flow: whatever is made of a body is a body, and the same one in whatever pieces and room. The
- * first byte chooses the framing. */
+/*
+ * lib/http/flow: the output is a valid body, independent of the input split and the output size.
+ * The first byte selects the framing.
+ */
 #include "base/bug.h"
 #include "http/flow.h"
 
@@ -7,11 +9,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 struct result {
 	struct http_flow flow;
-	uint64_t sum; /* of the data that came out, with its order */
+	uint64_t sum; /* order-sensitive checksum of the output data */
 	size_t used;
 };
 
-/* What goes out in chunks is read again. */
+/* Checksums the output, and decodes it first if it is chunked. */
 static void take(struct result *r, struct http_chunked *again, struct span out)
 {
 	struct span run;

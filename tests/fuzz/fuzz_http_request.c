@@ -1,5 +1,4 @@
-/* lib/http/head and request: the answer is the same in whatever pieces the head comes, and whatever is
- * taken is framed in one way only. */
+/* A request head parses the same however it is split, and an accepted one has only one framing. */
 #include "base/bug.h"
 #include "http/bytes.h"
 #include "http/path.h"

@@ -4,7 +4,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* A URL that is all the client's has no host afterwards, or only the site's own. */
+/* Checks that a URL made entirely of client input ends up with no host, or the site's own. */
 static void confine(struct span url)
 {
 	uint8_t text[256];

@@ -1,5 +1,4 @@
-/* ratelimit/ledger: whatever pages another node sends, one after the other, they are read within their bounds, and what a
- * ledger holds comes back as it was. */
+/* Any sequence of rate limit usage pages is read within bounds, and survives a round trip. */
 #include "base/bug.h"
 #include "ratelimit/ledger.h"
 
@@ -30,7 +29,7 @@ static void write_and_read(struct ledger *l, unsigned page)
 				copy.entries[i].total != l->entries[i].total));
 }
 
-/* A byte says which page, another one how long it is. */
+/* Each page is preceded by one byte for its number and one for its length. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct ledger l = {0};

@@ -1,5 +1,4 @@
-/* lib/proxyproto: whatever the bytes and in whatever pieces they come; and what is written is read
- * back. */
+/* lib/proxyproto: parsing does not depend on how the input is split, and headers round-trip. */
 #include "base/bug.h"
 #include "base/wire.h"
 #include "proxyproto/proxyproto.h"
@@ -20,7 +19,7 @@ static void check_done(const struct proxyproto *p, size_t size)
 	BUG_ON(p->local && (p->version == 1 || p->source.family != PROXYPROTO_UNSPEC));
 }
 
-/* An answer given early stays, and nothing ends before it was said to be possible. */
+/* Checks that a result for a prefix never changes, and that `need` never overestimates. */
 static void check_prefixes(
 	struct span whole, enum proxyproto_status status, const struct proxyproto *all)
 {
@@ -71,8 +70,7 @@ static void check_round_trip(const struct proxyproto *p)
 		p);
 }
 
-/* Addresses and TLVs out of the input itself, so that every bit pattern of them is written some
- * day. */
+/* Round-trips addresses and TLVs taken from the input, to cover every bit pattern. */
 static void check_any_addresses(struct span input)
 {
 	struct wire_reader r = wire_read(input);

@@ -1,9 +1,10 @@
-/* lib/seal: no datagram that we did not seal is opened, whatever its bytes; what we sealed is opened
- * by its receiver alone, and by nobody once one bit is changed; and no text makes the key file's
- * reader fall over.
+/*
+ * lib/seal: a forged datagram never opens, a sealed one opens only for its receiver and only if
+ * unmodified, and no key file crashes the parser.
  *
- * Input: the first byte says what the rest is: a key file (0), a datagram (1), or a payload (2) with
- * the place of the bit to change in its first two bytes. */
+ * The first byte selects the rest: a key file (0), a datagram (1), or a payload (2) whose first two
+ * bytes give the bit to flip.
+ */
 #include "base/bug.h"
 #include "base/wire.h"
 #include "seal/seal.h"
@@ -39,7 +40,7 @@ static enum seal_refusal open_as(
 	return seal_open(ring, CLUSTER, self, datagram, buf, ret);
 }
 
-/* Nobody has these keys but us: 2^128 to 1 that it is none of ours. */
+/* Checks that a datagram from the input does not open. The chance of a valid tag is 2^-128. */
 static void check_stranger(const struct seal_ring *ring, struct span datagram)
 {
 	struct seal_opened opened;

@@ -1,5 +1,4 @@
-/* lib/sni: whatever the bytes, in whatever pieces they come and however the hello is cut into
- * records. */
+/* lib/sni: the result does not depend on how the hello is split into reads or records. */
 #include "base/bug.h"
 #include "base/hostname.h"
 #include "base/prng.h"
@@ -9,7 +8,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum {
 	RECORD_HEADER = 5,
-	EVERY_PREFIX_UP_TO = 512, /* beyond, a sample of them, or long inputs would cost seconds */
+	EVERY_PREFIX_UP_TO = 512, /* longer inputs get a sample of prefixes, for speed */
 	RAW_WORST = SNI_MESSAGE_MAX * (1 + RECORD_HEADER),
 };
 
@@ -56,8 +55,7 @@ static void check_same(enum sni_status status, const struct sni *a, const struct
 	BUG_ON(!span_eq(span_of(a->alpn, a->alpn_len), span_of(b->alpn, b->alpn_len)));
 }
 
-/* A refusal or a hello found early stays what it is, and nothing ends before it was said to be
- * possible. */
+/* Checks that a result for a prefix never changes, and that `need` never overestimates. */
 static void check_prefixes(struct span whole, enum sni_status status, const struct sni *hello)
 {
 	size_t stride = whole.n <= EVERY_PREFIX_UP_TO ? 1 : 1 + whole.n / 97, need = 0;
@@ -77,8 +75,10 @@ static void check_prefixes(struct span whole, enum sni_status status, const stru
 	}
 }
 
-/* Reading as a caller does, exactly what is asked for, comes to the same end in few steps; only a refusal that all
- * the bytes allow may still wait for more of them. */
+/*
+ * Checks that reading exactly `need` bytes each time gives the same result in few steps. The
+ * exception is an error in the whole input, where the reader may still be waiting for more.
+ */
 static void check_needs(struct span whole, enum sni_status status, const struct sni *hello)
 {
 	enum sni_status now = SNI_MORE;
@@ -95,7 +95,7 @@ static void check_needs(struct span whole, enum sni_status status, const struct 
 		check_same(status, &part, hello);
 }
 
-/* The ClientHello without its record headers; returns its length. */
+/* Copies the ClientHello without its record headers, and returns its length. */
 static size_t join(struct span raw, uint8_t *message)
 {
 	size_t n = 0;

@@ -1,7 +1,7 @@
-/* lib/vipaddr: what neighbours send and what the kernel says is read within its bounds, whatever it
- * is; and what is accepted is honest: an address and a station of its own.
- *
- * Input: the first byte says what the rest is: ARP (0), neighbour discovery (1), or netlink. */
+/*
+ * lib/vipaddr: packets and netlink messages are read within bounds, and an accepted claim has
+ * unicast IP and MAC addresses. The first byte selects ARP (0), neighbour discovery (1) or netlink.
+ */
 #include "base/bug.h"
 #include "vipaddr/news.h"
 #include "vipaddr/packet.h"
@@ -50,7 +50,7 @@ static void check_nd(struct span bytes)
 static void check_netlink(struct span bytes)
 {
 	struct nlmsghdr *message =
-		malloc(bytes.n > 0 ? bytes.n : 1); /* aligned, and of that size */
+		malloc(bytes.n > 0 ? bytes.n : 1); /* an aligned copy of the exact size */
 	struct vipaddr_event e;
 	struct news_route route;
 

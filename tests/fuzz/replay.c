@@ -1,7 +1,8 @@
-/* An ordinary main for a fuzz target: feeds it every file of its corpus, in order, and says so in
- * TAP. The target is known by the program's name (fuzz_NAME), the corpus is
- * $srcdir/tests/fuzz/corpus/NAME, or the files given as arguments. A property that does not hold
- * aborts; the last line then names the file. */
+/*
+ * Runs a fuzz target over its corpus without libFuzzer, and prints TAP. For a program fuzz_NAME,
+ * the corpus is $srcdir/tests/fuzz/corpus/NAME or the files given as arguments. A violated property
+ * aborts, and the last line then names the file.
+ */
 #include <dirent.h>
 #include <errno.h>
 #include <stdint.h>
@@ -20,7 +21,7 @@ static void stop(const char *what, const char *name)
 	exit(HARNESS_BROKEN);
 }
 
-/* The copy is exactly as large as the input, so that AddressSanitizer sees a read behind it. */
+/* Runs one file from an allocation of its exact size, so that ASan sees an over-read. */
 static void replay_file(const char *path)
 {
 	static uint8_t buf[INPUT_MAX];

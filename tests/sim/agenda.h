@@ -1,5 +1,7 @@
-/* What happens next: a binary heap of events on virtual time. Events of one instant come in the order in
- * which they were put, so that a seed tells one story. */
+/*
+ * The event queue: a binary heap ordered by virtual time. Simultaneous events keep their insertion
+ * order, so that a seed always gives the same run.
+ */
 #ifndef SIM_AGENDA_H
 #define SIM_AGENDA_H
 
@@ -10,19 +12,19 @@
 enum event_kind {
 	EVENT_PACKET,	/* a: slot */
 	EVENT_TICK,	/* a: node */
-	EVENT_START,	/* a: node, for the first time */
-	EVENT_RELOAD,	/* a: node; its file names all balancers now */
-	EVENT_RENEW,	/* a: node, b: run; leases of the addresses it holds */
-	EVENT_GATEWAY,	/* a: node, b: run; the gateway answers it */
+	EVENT_START,	/* a: node; its first start */
+	EVENT_RELOAD,	/* a: node; its configuration now lists all balancers */
+	EVENT_RENEW,	/* a: node, b: run; renew its VIP leases */
+	EVENT_GATEWAY,	/* a: node, b: run; a gateway response arrives */
 	EVENT_VIP,	/* a: node, b: run; another host answers for a VIP */
-	EVENT_LIFELINE, /* a: observer, b: target, c: generation; see lifeline.c */
-	EVENT_EXIT,	/* a: node, b: run; it has said good-bye */
+	EVENT_LIFELINE, /* a: observer, b: target, c: generation; see liveness.c */
+	EVENT_EXIT,	/* a: node, b: run; the process exits after leaving */
 	EVENT_BEGIN,	/* a: fault */
 	EVENT_END,	/* a: fault */
-	EVENT_REPLAY,	/* a: fault; somebody sends an old packet again */
-	EVENT_ITEM,	/* a: check; a write should be everywhere */
-	EVENT_OVERLAP,	/* a: check; two hosts had an address */
-	EVENT_SWEEP,	/* of what has to hold at any time */
+	EVENT_REPLAY,	/* a: fault; an attacker replays a packet */
+	EVENT_ITEM,	/* a: check; a write must have reached all nodes */
+	EVENT_OVERLAP,	/* a: check; a split brain must have ended */
+	EVENT_SWEEP,	/* periodic check of the invariants */
 };
 
 struct event {
@@ -39,7 +41,7 @@ struct agenda {
 void agenda_release(struct agenda *q);
 void agenda_put(
 	struct agenda *q, uint64_t at, enum event_kind kind, uint32_t a, uint32_t b, uint32_t c);
-uint64_t agenda_next(const struct agenda *q); /* when; UINT64_MAX: nothing */
+uint64_t agenda_next(const struct agenda *q); /* time of the next event, or UINT64_MAX */
 bool agenda_take(struct agenda *q, struct event *ret);
 
 #endif

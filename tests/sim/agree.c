@@ -50,7 +50,7 @@ static bool items_agree(const struct node *a, const struct node *b, char *why, s
 	return true;
 }
 
-/* What the running say of themselves; of the dead, what they were writing as they died may differ. */
+/* Compares the records of running nodes only. Replicas may differ in a dead node's last writes. */
 static bool records_agree(struct sim *s, const struct node *node, char *why, size_t n)
 {
 	for (uint32_t i = 0; i < s->n; i++) {
@@ -90,8 +90,11 @@ static bool has_lone_survivor(const struct sim *s)
 	return false;
 }
 
-/* Then somebody serves, whatever has happened before. New ones do not replace who died before they came, and may have counted
- * when they died; and where voters have become fewer, one that is dead may be half of them. */
+/*
+ * Returns whether enough voters run that some node must serve. Late nodes do not replace voters
+ * that died earlier, but may count once they are dead themselves. After a leave or a removal, one
+ * dead node may be half of the voters.
+ */
 static bool must_serve(const struct sim *s)
 {
 	uint32_t n = 0, voters = s->scenario.balancers - s->scenario.late;
@@ -108,7 +111,7 @@ static bool must_serve(const struct sim *s)
 	       (2 * n > voters && !any_gives_its_place_up(&s->scenario));
 }
 
-/* A new one may count itself before the others do. */
+/* Returns whether enough nodes report quorum. A joining node may count itself before others do. */
 static bool is_quorate(const struct sim *s)
 {
 	struct elect_quorum q;
@@ -129,7 +132,7 @@ static bool is_quorate(const struct sim *s)
 	return met >= needed;
 }
 
-/* It may own before all others count it. */
+/* Returns whether the node may own a VIP, which can be before all other nodes count it. */
 static bool may_own(const struct node *node)
 {
 	struct elect_quorum q;

@@ -23,20 +23,21 @@ void check_release(struct sim *s);
 
 void check_started(struct sim *s, struct node *node);
 void check_member(struct sim *s, struct node *observer, const struct gossip_event *event);
-/* An operator, by that node. */
+/* Notes that an operator removes `gone` through `node`. */
 void check_strikes_off(struct sim *s, const struct node *node, const struct node *gone);
 void check_forgotten(struct sim *s, struct node *observer, uint64_t id);
 void check_hold(struct sim *s, struct node *node, uint32_t vip);
-void check_lost_quorum(struct sim *s, const struct node *node); /* and drops a VIP */
-void check_holders(struct sim *s);				/* they may have changed */
+void check_lost_quorum(struct sim *s, const struct node *node); /* called when this costs a VIP */
+/* call it whenever VIP owners may have changed */
+void check_holders(struct sim *s);
 void check_item_set(struct sim *s, struct node *node, const struct item *item);
 
-/* EVENT_ITEM, EVENT_OVERLAP, EVENT_SWEEP */
+/* Handle EVENT_ITEM, EVENT_OVERLAP and EVENT_SWEEP. */
 void check_item(struct sim *s, uint32_t i);
 void check_overlap(struct sim *s, uint32_t i);
 void check_sweep(struct sim *s);
 
-/* agree.c: whether all running nodes agree; if not, says what they do not agree on. */
+/* Returns whether all running nodes agree, or else describes the difference. Defined in agree.c. */
 bool agree(struct sim *s, char *ret_why, size_t n);
 
 #endif

@@ -21,7 +21,7 @@ static void cut_both(struct sim *s, uint32_t a, uint32_t b, bool on)
 	network_cut(s, b, a, on);
 }
 
-/* Everything that goes to a node, or comes from it. */
+/* Cuts or restores all links to a node, from it, or both. */
 static void cut_all(struct sim *s, uint32_t node, bool to, bool from, bool on)
 {
 	for (uint32_t i = 0; i <= s->n; i++) {
@@ -54,7 +54,7 @@ static uint32_t changed(uint32_t value, int32_t by, bool on)
 	return on ? value + amount : value - amount;
 }
 
-/* What the network does while the fault lasts; false: it is none of those. */
+/* Starts or ends a network fault. Returns false for any other kind of fault. */
 static bool on_network(struct sim *s, const struct fault *f, bool on)
 {
 	switch (f->kind) {
@@ -93,7 +93,10 @@ static bool on_network(struct sim *s, const struct fault *f, bool on)
 	}
 }
 
-/* Nobody strikes off what will be back: two halves could then be quorate. Who will be back without its disk is another one. */
+/*
+ * Returns whether the node may be removed. Removing one that returns could give both sides of a
+ * partition quorum. A node that returns with an empty disk counts as a new one.
+ */
 static bool is_gone_for_good(const struct sim *s, const struct node *node)
 {
 	for (uint32_t i = 0; i < s->scenario.n_faults; i++) {
@@ -184,7 +187,7 @@ static void begin_on_node(struct sim *s, const struct fault *f, uint32_t i)
 
 static void end_on_node(struct sim *s, const struct fault *f);
 
-/* What ended while the node was paused could not reach it. */
+/* Ends the faults that expired while the node was paused. */
 static void end_late(struct sim *s, const struct node *node)
 {
 	for (uint32_t i = 0; i < s->scenario.n_faults; i++) {
@@ -240,7 +243,7 @@ static void end_on_node(struct sim *s, const struct fault *f)
 	}
 }
 
-/* Orders and what nodes say are no faults: the network is as calm as before. */
+/* Returns false for operator commands and writes, which do not disturb the cluster. */
 static bool is_disturbing(const struct fault *f)
 {
 	switch (f->kind) {
@@ -256,7 +259,7 @@ static bool is_disturbing(const struct fault *f)
 	}
 }
 
-/* Nodes that start late stir until their time is over, which may be after this. */
+/* Restarts the fault-free period, unless late nodes already put its start in the future. */
 static void stir(struct sim *s)
 {
 	if (s->now > s->calm_since)

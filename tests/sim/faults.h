@@ -1,4 +1,4 @@
-/* Faults begin and end. */
+/* Starts and ends the faults of a scenario. */
 #ifndef SIM_FAULTS_H
 #define SIM_FAULTS_H
 

@@ -1,11 +1,14 @@
-/* Lifelines: an observer keeps a connection to each that it observes. The kernel of a process that ended
- * says so, if the network lets it; a host that is off says nothing, and keep-alive finds it out much later. */
+/*
+ * Simulates the liveness connections from each observer to the nodes that it observes. The kernel
+ * closes them when a process ends, if the network is up. After a power loss, only TCP keepalive
+ * detects the failure, much later.
+ */
 #include "network.h"
 #include "node.h"
 
 enum {
 	RETRY_US = 200000,
-	END_US = 1200, /* until the end of a stream is seen */
+	END_US = 1200, /* delay until the observer sees EOF */
 	KEEPALIVE_US = 20000000,
 };
 
@@ -47,7 +50,7 @@ void lifeline_event(struct sim *s, uint32_t o, uint32_t t, uint32_t generation)
 	if (line->generation != generation || !line->wanted || !is_up(observer))
 		return;
 	if (observer->state == NODE_PAUSED || !reaches) {
-		later(s, o, t, RETRY_US / 4); /* nothing is seen, nothing comes through */
+		later(s, o, t, RETRY_US / 4); /* the observer cannot notice anything yet */
 		return;
 	}
 	if (line->open && (line->run != target->run || !is_up(target))) {
@@ -80,7 +83,7 @@ void lifeline_lost(struct sim *s, struct node *observer)
 		line->wanted = line->open = false;
 		line->generation++;
 	}
-	/* Those to a host that was switched off end some time after it is back. */
+	/* Connections to a host that lost power end only by keepalive. */
 	for (uint32_t o = 0; o < s->n; o++) {
 		if (s->nodes[o].lifelines[observer->index].open)
 			later(s, o, observer->index, KEEPALIVE_US);

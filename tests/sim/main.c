@@ -1,13 +1,15 @@
-/* The simulation's program. Speaks TAP:
+/*
+ * The simulator's command line. Prints TAP.
  *
- *	sim --check DIR [N]	replays the scenarios in DIR, then N seeds: what `make check` does
- *	sim --seeds FIRST N	N seeds from FIRST on, one line a thousand
- *	sim --seed N [-v]	one seed; -v tells its story
- *	sim --file FILE [-v]	one scenario from a file
- *	sim --write N		the scenario of a seed, to be kept in a file
- *	sim --measure WHAT	figures: see measure.h
+ *         sim --check DIR [N]     runs the scenarios in DIR, then N seeds, as `make check` does
+ *         sim --seeds FIRST N     runs N seeds from FIRST on, with one line per thousand
+ *         sim --seed N [-v]       runs one seed; -v prints a trace
+ *         sim --file FILE [-v]    runs one scenario from a file
+ *         sim --write N           prints the scenario of a seed, to save as a file
+ *         sim --measure WHAT      prints measurements; see measure.h
  *
- * Exit status: 0 all held, 1 something did not, 64 wrong usage, 99 the scenarios cannot be read. */
+ * Exit status: 0 success, 1 an invariant failed, 64 usage error, 99 unreadable scenario.
+ */
 #include "measure.h"
 #include "sim.h"
 
@@ -19,7 +21,7 @@ enum { CHECK_SEEDS = 10000, BATCH = 1000 };
 
 struct total {
 	uint64_t seeds, failed, steps, packets, deaths, false_deaths;
-	uint64_t converged_us, overlap_us; /* the longest */
+	uint64_t converged_us, overlap_us; /* maxima over all runs */
 };
 
 static void add(struct total *t, const struct sim *s)
@@ -38,7 +40,7 @@ static void add(struct total *t, const struct sim *s)
 		t->overlap_us = f->overlap_us;
 }
 
-/* A run's own memory is too large for a stack. */
+/* Returns the simulator's state, which is too large for the stack. */
 static struct sim *world(void)
 {
 	static struct sim s;

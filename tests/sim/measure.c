@@ -12,7 +12,7 @@ enum {
 };
 
 struct samples {
-	size_t n, missed; /* missed: it did not happen in time */
+	size_t n, missed; /* missed: samples that timed out */
 	double ms[SAMPLES_MAX];
 };
 
@@ -37,7 +37,7 @@ static struct scenario quiet(uint32_t nodes, bool fast, uint32_t loss)
 		.delay_us = 100,
 		.jitter_us = 100,
 		.peers = nodes,
-		.n_faults = 1, /* keeps the world going; it is of no consequence */
+		.n_faults = 1, /* a dummy fault in the far future keeps the run from ending */
 		.faults = {{.kind = FAULT_ITEM, .at_ms = NEVER_MS}},
 	};
 }
@@ -94,11 +94,11 @@ static void bandwidth(uint32_t nodes, bool fast)
 	sim_release(s);
 }
 
-/* --- until all know of a death --- */
+/* --- failure detection time --- */
 
 struct knowing {
 	uint64_t id;
-	uint32_t left; /* who does not know yet */
+	uint32_t left; /* nodes that have not detected the death yet */
 	uint64_t at;
 };
 
@@ -132,7 +132,7 @@ static void death(uint32_t nodes, bool fast, uint32_t loss, uint32_t runs, bool 
 		k.id = s->nodes[victim].id;
 		s->arg = &k;
 		s->on_state = on_state;
-		/* Not innocent any more: somebody does die. */
+		/* From here on a death is expected. */
 		s->failure[0] = 0;
 		sim_forgive(s);
 		node_kill(s, &s->nodes[victim], host);
@@ -150,7 +150,7 @@ static void death(uint32_t nodes, bool fast, uint32_t loss, uint32_t runs, bool 
 	fflush(stdout);
 }
 
-/* --- until what is set is everywhere --- */
+/* --- replication time --- */
 
 static bool is_everywhere(const struct sim *s, const struct item *set)
 {
@@ -198,7 +198,7 @@ static void spreading(uint32_t nodes, bool fast, uint32_t loss, uint32_t runs)
 	fflush(stdout);
 }
 
-/* --- until somebody else holds the address --- */
+/* --- failover time --- */
 
 static void on_hold(struct sim *s, struct node *node, uint32_t vip)
 {
@@ -280,7 +280,7 @@ static void gap(uint32_t nodes, bool fast, uint32_t loss, uint32_t runs, enum ga
 	fflush(stdout);
 }
 
-/* --- deaths of those that live --- */
+/* --- false deaths --- */
 
 static void false_deaths(uint32_t nodes, bool fast, uint32_t hours)
 {

@@ -9,7 +9,7 @@ enum {
 	NO_SLOT = UINT32_MAX,
 	BACKLOG_MAX = 256, /* datagrams in a socket's buffer */
 	REPLAY_EVERY_US = 4000,
-	HEARD_LOSS = 65536 / 2, /* with more, nodes may well miss each other for long */
+	HEARD_LOSS = 65536 / 2, /* above this loss, nodes may miss each other for a long time */
 };
 
 void network_init(struct sim *s)
@@ -36,7 +36,7 @@ static struct slot *slot_of(struct sim *s, uint32_t i)
 	return s->net.slots[i];
 }
 
-/* Slots are used again; there are as many as were ever under way at once. */
+/* Allocates a packet slot from the free list, or else a new one. */
 static uint32_t slot_take(struct sim *s)
 {
 	struct network *net = &s->net;
@@ -86,7 +86,7 @@ static uint64_t delay(struct sim *s)
 	return us;
 }
 
-/* The n-th node has the address 10.0.N.N. */
+/* Returns the index of the node with this address, which is its last two bytes, or UINT32_MAX. */
 static uint32_t node_at(const struct sim *s, const struct gossip_addr *addr)
 {
 	uint32_t i = (uint32_t)addr->ip[14] << 8 | addr->ip[15];
@@ -136,7 +136,7 @@ void network_send(struct sim *s, struct node *from, const struct gossip_packet *
 		tape(s, slot_of(s, i));
 }
 
-/* As the seal would: a packet for another node cannot be opened. */
+/* Delivers a packet, unless it is addressed to another node and so could not be decrypted. */
 static void read_slot(struct sim *s, const struct slot *slot)
 {
 	struct node *node = &s->nodes[slot->dest], *from = &s->nodes[slot->from];
@@ -189,7 +189,7 @@ void network_drop_backlog(struct sim *s, struct node *node)
 	}
 }
 
-/* Somebody on the wire sends what was heard before, to whom it was for or to anyone. */
+/* Replays a captured packet to its original receiver or to a random node. */
 void network_replay(struct sim *s, uint32_t fault)
 {
 	uint64_t until = (uint64_t)s->scenario.faults[fault].until_ms * 1000;

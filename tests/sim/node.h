@@ -1,5 +1,7 @@
-/* One node: the process (gossip, election, and what the daemon does between them), its disk, its clocks
- * and its kernel's addresses. */
+/*
+ * A simulated node: the process (gossip, election and the daemon's glue between them), its disk,
+ * its clocks and the VIPs in its kernel.
+ */
 #ifndef SIM_NODE_H
 #define SIM_NODE_H
 
@@ -17,25 +19,26 @@ enum {
 void node_init(struct sim *s, struct node *node, uint32_t index);
 void node_release(struct node *node);
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 void node_start(struct sim *s, struct node *node);
 void node_kill(
-	struct sim *s, struct node *node, bool host); /* host: all of it, and nobody is told */
+	/* host: power loss, which peers are not notified of */
+	struct sim *s, struct node *node, bool host);
 void node_stop(struct sim *s, struct node *node, bool permanent); /* TERM, or `leave` */
 void node_exit(struct sim *s, struct node *node, uint32_t run);
 void node_pause(struct sim *s, struct node *node);
 void node_resume(struct sim *s, struct node *node);
 void node_forget_disk(struct node *node);
 
-/* --- what comes in --- */
+/* --- input --- */
 
 void node_input(struct sim *s, struct node *node, const struct gossip_addr *from, uint64_t sender,
 	bool addressed, struct span payload);
 void node_tick(struct sim *s, struct node *node);
 void node_lifeline(struct sim *s, struct node *node, uint64_t id, bool open);
 
-/* --- what operators and servers do --- */
+/* --- operator commands and writes --- */
 
 void node_set_item(struct sim *s, struct node *node, uint32_t key, uint32_t life_ms);
 void node_set_items(struct sim *s, struct node *node, uint32_t first, uint32_t n);
@@ -47,12 +50,12 @@ void node_move(struct sim *s, struct node *node, uint32_t vip, uint32_t to);
 /* --- vip.c: the election and the kernel's addresses --- */
 
 bool vip_start(struct sim *s, struct node *node, bool resumed);
-void vip_reload(struct sim *s, struct node *node); /* all balancers are named now */
+void vip_reload(struct sim *s, struct node *node); /* adds the late balancers as peers */
 void vip_event(struct sim *s, struct node *node, const struct gossip_event *event);
 void vip_drain(struct sim *s, struct node *node);
-void vip_look(struct sim *s, struct node *node); /* alone or unheard */
+void vip_look(struct sim *s, struct node *node); /* passes on whether the node is isolated */
 void vip_resume(struct sim *s, struct node *node, uint64_t paused_us);
-void vip_tell(struct sim *s, struct node *node, uint64_t id); /* of a member */
+void vip_tell(struct sim *s, struct node *node, uint64_t id); /* reports a member to the election */
 void vip_renew(struct sim *s, struct node *node, uint32_t run);
 void vip_gateway(struct sim *s, struct node *node, uint32_t run);
 void vip_heard(struct sim *s, struct node *node, uint32_t run);
@@ -60,17 +63,19 @@ bool vip_reaches_gateway(const struct sim *s, const struct node *node);
 /* ARP also works across a cut between two nodes that both reach the gateway, as with a firewall. */
 bool vip_shares_link(const struct sim *s, const struct node *a, const struct node *b);
 bool vip_is_strict(const struct sim *s, const struct node *node);
-bool vip_is_on(const struct sim *s, const struct node *node, uint32_t vip); /* it answers for it */
+/* the VIP is on its interface */
+bool vip_is_on(const struct sim *s, const struct node *node, uint32_t vip);
 
-/* --- lifeline.c: TCP connections whose end is told --- */
+/* --- liveness.c: liveness connections --- */
 
 void lifeline_want(struct sim *s, struct node *observer, uint64_t id, bool wanted);
 void lifeline_event(struct sim *s, uint32_t observer, uint32_t target, uint32_t generation);
 void lifeline_ended(
-	struct sim *s, struct node *target); /* its process is gone, its kernel says so */
-void lifeline_lost(struct sim *s, struct node *observer); /* its own process is gone */
+	/* the target's process ended, so its kernel closes them */
+	struct sim *s, struct node *target);
+void lifeline_lost(struct sim *s, struct node *observer); /* the observer's own process ended */
 
-/* After a call into gossip or elect: acts on all that came of it. */
+/* Handles all pending output. Call it after every call into gossip or elect. */
 void node_drain(struct sim *s, struct node *node);
 
 static inline struct mono node_mono(const struct sim *s, const struct node *node)

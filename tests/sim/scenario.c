@@ -15,7 +15,7 @@ enum {
 	DRAIN_MS = 750,
 };
 
-/* A cluster's size: small ones are the most common, and the fastest to go through. */
+/* Draws a cluster size. Small clusters are the most common, and the fastest to simulate. */
 static uint32_t draw_nodes(struct prng *g)
 {
 	uint64_t x = prng_below(g, 1000);
@@ -130,7 +130,7 @@ static bool is_an_end(enum fault_kind kind)
 	       kind == FAULT_LEAVE;
 }
 
-/* What a run's faults have in common. */
+/* The limits that all faults of a run share. */
 struct weather {
 	uint32_t within_ms, lasts_ms;
 	uint32_t gone; /* nodes that do not come back */
@@ -145,7 +145,7 @@ static void draw_fault(
 	if (is_instant(f->kind))
 		return;
 	f->forgets = prng_below(g, 4) == 0;
-	/* Fewer than half of the nodes may be gone in the end. */
+	/* Fewer than half of the nodes may fail permanently. */
 	if (is_an_end(f->kind) && prng_below(g, 3) == 0 && 2 * (weather->gone + 1) < s->nodes) {
 		weather->gone++;
 		return;
@@ -154,7 +154,7 @@ static void draw_fault(
 		f->at_ms + 20 + (uint32_t)prng_below(g, prng_below(g, 2) ? weather->lasts_ms : 500);
 }
 
-/* An operator strikes off who is gone, some time later. */
+/* May add an operator's later removal of a node that failed permanently. */
 static void draw_forget(struct scenario *s, struct prng *g)
 {
 	for (uint32_t i = 0; i < s->n_faults; i++) {
@@ -172,7 +172,7 @@ static void draw_forget(struct scenario *s, struct prng *g)
 	}
 }
 
-/* All at once, as when the power fails; or one after the other, as in an upgrade. */
+/* Adds a restart of all nodes: at once, as in a power failure, or rolling, as in an upgrade. */
 static void draw_restarts(struct scenario *s, struct prng *g)
 {
 	static const enum fault_kind kinds[] = {FAULT_KILL, FAULT_HALT, FAULT_STOP};
@@ -191,7 +191,9 @@ static void draw_restarts(struct scenario *s, struct prng *g)
 	}
 }
 
-/* One dies, is struck off, and a new one of the same name takes its place, perhaps where only some hear it. */
+/*
+ * Adds a node that dies, is removed and is replaced under the same name, possibly in a partition.
+ */
 static void draw_replacement(struct scenario *s, struct prng *g)
 {
 	uint32_t gone = (uint32_t)prng_below(g, s->balancers);
@@ -221,8 +223,10 @@ static void draw_replacement(struct scenario *s, struct prng *g)
 	};
 }
 
-/* More of them than there are others could be quorate among themselves; so could new ones and those that lost their disks.
- * Most start during a split, if there is one. */
+/*
+ * Makes up to half of the balancers join late, possibly in a partition. More could form a quorum
+ * among themselves, as could late nodes together with nodes that lost their disks.
+ */
 static void draw_late(struct scenario *s, struct prng *g)
 {
 	uint32_t old;
@@ -242,8 +246,10 @@ static void draw_late(struct scenario *s, struct prng *g)
 	};
 }
 
-/* One is away while late ones come. It is back as addresses become free, and as many datagrams are lost: it may hear the
- * others before it hears who counts by now. */
+/*
+ * Isolates a node while late nodes join. It returns during packet loss, just as VIPs become free,
+ * so it may hear the other nodes before it learns the new voter set.
+ */
 static void draw_return(struct scenario *s, struct prng *g)
 {
 	uint32_t old = s->balancers - s->late, a = (uint32_t)prng_below(g, old);

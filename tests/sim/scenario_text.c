@@ -35,7 +35,7 @@ static const char *const names[FAULT_KINDS] = {
 	[FAULT_RECORDS] = "records",
 };
 
-/* Numbers of a scenario, by name. */
+/* The numeric settings of a scenario file. */
 static const struct {
 	const char *name;
 	size_t offset;

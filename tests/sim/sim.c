@@ -9,10 +9,10 @@
 #include <stdlib.h>
 
 enum {
-	START_US = 400000,   /* within which the nodes start */
-	RELOAD_US = 1000000, /* when the others are named, if some come late */
+	START_US = 400000,   /* the nodes start within this time */
+	RELOAD_US = 1000000, /* when reloads begin to add the late nodes */
 	RELOADS_US = 1000000,
-	LATE_US = 3000000, /* within which they start, from then on */
+	LATE_US = 3000000, /* late nodes start within this time after RELOAD_US */
 };
 
 static bool is_late(const struct sim *s, uint32_t i)
@@ -66,7 +66,7 @@ static void on_tick(struct sim *s, uint32_t i)
 	struct node *node = &s->nodes[i];
 
 	if (node->armed != s->now)
-		return; /* another one came before it */
+		return; /* superseded by an earlier tick */
 	node->armed = UINT64_MAX;
 	node_tick(s, node);
 }

@@ -50,7 +50,7 @@ static size_t fill_peers(
 	return n;
 }
 
-/* As src/control/vip_peers.c has it on disk. */
+/* Records the peers configured at the last quorum, as the daemon does in its state directory. */
 static void note_peers(struct sim *s, struct node *node)
 {
 	struct elect_quorum q;
@@ -208,7 +208,7 @@ void vip_event(struct sim *s, struct node *node, const struct gossip_event *even
 	vip_drain(s, node);
 }
 
-/* Before anything else: others may have taken over what it holds, or its leases have ended. */
+/* Reports a pause to the election first, because its VIPs may have moved or expired meanwhile. */
 void vip_resume(struct sim *s, struct node *node, uint64_t paused_us)
 {
 	if (paused_us > SIM_LEASE_US)
@@ -231,7 +231,7 @@ void vip_look(struct sim *s, struct node *node)
 	note_peers(s, node);
 }
 
-/* The kernel takes its time to let go of an address. */
+/* Renews a VIP's lease, with a random delay because the kernel expires addresses late. */
 static void lease(struct sim *s, struct node *node, uint32_t vip)
 {
 	node->lease[vip] = s->now + SIM_LEASE_US + sim_below(s, SIM_LEASE_LATE_US);
@@ -275,7 +275,7 @@ static void drop(struct sim *s, struct node *node, const struct elect_event *eve
 	if (event->cause == ELECT_NO_QUORUM)
 		check_lost_quorum(s, node);
 	node->holds[vip] = false;
-	/* What is on its way to the old owner still arrives. */
+	/* After a handover, packets already on their way still reach the old owner. */
 	node->lease[vip] = event->cause == ELECT_HANDED_OVER ? s->now + HAND_OVER_US : 0;
 	check_holders(s);
 }
@@ -339,7 +339,7 @@ static void act(struct sim *s, struct node *node, const struct elect_event *even
 			event->text ? event->text : "done");
 		break;
 	default:
-		break; /* announcements, and what is only for the log */
+		break; /* announcements and log messages */
 	}
 }
 

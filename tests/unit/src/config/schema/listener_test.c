@@ -142,7 +142,8 @@ Test(config_listener, a_mode_that_there_is_not_has_no_keys_that_could_be_wrong)
 		"t.conf:2: listeners[0].colour: unknown key; expected one of name, mode, bind, "
 		"allow, deny, accept_proxy, rate_limit, auto_ban, timeouts, routes, "
 		"default_backend, non_tls_backend, preserve_port, quic, tls, "
-		"trusted_proxies, client_address, abort_on_close, max_head, max_headers, via, "
+		"trusted_proxies, client_address, forwarded_headers, abort_on_close, max_head, "
+		"max_headers, via, coalescing, "
 		"headers, auth, compress, max_body, rewrite, redirect_regex, cors, forward_auth, "
 		"error_pages, in_flight, challenge, middleware");
 }

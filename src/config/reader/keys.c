@@ -482,8 +482,12 @@ void config_read_group(struct config_reader *r, const config_setting_t *group,
 	for (int i = 0; i < config_setting_length(group); i++) {
 		const config_setting_t *s = config_setting_get_elem(group, (unsigned)i);
 
-		if (!is_known(keys, config_setting_name(s)))
+		if (is_known(keys, config_setting_name(s)))
+			continue;
+		if (r->errors->n_errors < CONFIG_MESSAGES_MAX)
 			refuse_unknown(r, s, keys);
+		else /* the error is only counted, so a suggestion would be wasted */
+			config_error(r, s, "unknown key");
 	}
 	for (const struct config_key *k = keys; k->name; k++) {
 		const config_setting_t *s = config_setting_get_member(group, k->name);

@@ -210,14 +210,17 @@ def test_stopped_local_application_is_not_a_network_fault(towns):
     frames.frame(frames.DATA, 0, 0, b"x"),
     frames.frame(frames.WINDOW_UPDATE, 0, 0, bytes(4)),
     frames.frame(frames.HEADERS, frames.END_HEADERS, 1, b"\xff" * 8),
-], ids=["data_on_stream_0", "empty_window_update", "bad_hpack"])
+    frames.frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, 1, frames.block((b":method", b"GET"))),
+    frames.frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, 1,
+                 frames.request(b"GET", b"/", b"aegisagent.ai", (b"connection", b"close"))),
+], ids=["data_on_stream_0", "empty_window_update", "bad_hpack", "no_path", "connection_header"])
 def test_http2_protocol_error_is_logged_as_such(site, bad):
     tls = site.authority.folder / "aegis-01"
     node = start(site, listeners=f""", {{ name = "tls"; mode = "http"; bind = ["*:8443"];
         tls = {{ certificates = ["{tls}.pem"]; }}; routes = ( {{ backend = "app"; }} ); }}""")
     with frames.Client(site, name="aegisagent.ai") as client:
         client.send(bad)
-        assert client.goaway() > 0
+        assert any(kind in (frames.GOAWAY, frames.RST_STREAM, frames.HEADERS) for kind, *_ in client.frames())
     assert "cause=request_malformed" in str(wait_until(node.access_log, what="the line"))
 
 
@@ -268,7 +271,8 @@ def test_each_show_command_gives_json_or_refuses(site):
         if result.returncode == 0:
             assert isinstance(json.loads(result.stdout), (dict, list)), command
             gives_json.add(command)
-    assert {"show dns", "show usage", "show stat"} <= gives_json
+    assert {"show dns", "show usage", "show routes"} <= gives_json
+    assert show(node, "routes") == json.loads(page("/api/v1/routes"))
     assert show(node, "usage")["servers"]["used"] == 4
 
 

@@ -4,6 +4,7 @@
 #include "config/middleware/settings.h"
 #include "control/core/process.h"
 #include "control/servers/servers.h"
+#include "control/stats/routes.h"
 #include "runtime/explain.h"
 #include "runtime/route.h"
 
@@ -146,10 +147,29 @@ static void show_http(struct command *cmd, const struct config_listener *l)
 	}
 }
 
+static bool more_json(struct command *cmd)
+{
+	if (routes_next(deps_of(cmd)->process->config, cmd->state, cmd->out))
+		return true;
+	expo_char(cmd->out, '\n');
+	return false;
+}
+
+static void show_json(struct command *cmd)
+{
+	cmd->state = calloc(1, sizeof(struct routes_cursor));
+	if (!cmd->state)
+		return command_error(cmd, "Out of memory.");
+	cmd->state_free = free;
+	cmd->more = more_json;
+}
+
 static void run_show(struct command *cmd)
 {
 	const struct config *conf = deps_of(cmd)->process->config;
 
+	if (strcmp(cmd->args[2], "json") == 0)
+		return show_json(cmd);
 	expo_str(cmd->out, "# listener name -> backend\n");
 	for (size_t i = 0; i < conf->n_listeners; i++) {
 		const struct config_listener *l = &conf->listeners[i];
@@ -197,7 +217,7 @@ static void run_explain(struct command *cmd)
 
 static const struct command_def commands[] = {
 	{.name = "show routes",
-		.usage = "",
+		.usage = " [json]",
 		.run = run_show,
 		.help = "list each listener's routes and their backends"},
 	{.name = "explain",

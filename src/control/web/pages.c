@@ -7,11 +7,11 @@
 #include "control/stats/history.h"
 #include "control/stats/metrics.h"
 #include "control/stats/responses.h"
+#include "control/stats/routes.h"
 #include "control/stats/sampler.h"
 #include "control/stats/status.h"
 #include "control/stats/traffic.h"
 #include "control/web/dashboard.h"
-#include "control/web/routes.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "control/web/routes.h"
+#include "control/stats/routes.h"
 
 #include "config/middleware/settings.h"
 

@@ -1,7 +1,7 @@
-/* The routing table as JSON, for /api/v1/routes. It omits header values, response bodies and other
+/* The routing table as JSON, for `show routes json` and the API. It omits header values, bodies and other
  * settings that may be secret. */
-#ifndef CONTROL_WEB_ROUTES_H
-#define CONTROL_WEB_ROUTES_H
+#ifndef CONTROL_STATS_ROUTES_H
+#define CONTROL_STATS_ROUTES_H
 
 #include "config/config.h"
 #include "expo/expo.h"

@@ -165,6 +165,8 @@ static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *u
 		h2->conn->reason = frame->goaway.error_code == NGHTTP2_ENHANCE_YOUR_CALM
 					   ? END_CLIENT_FLOOD
 					   : END_REQUEST_MALFORMED;
+	if (frame->hd.type == NGHTTP2_RST_STREAM)
+		h2->was_malformed |= frame->rst_stream.error_code == NGHTTP2_PROTOCOL_ERROR;
 	if (s && frame->hd.type == NGHTTP2_RST_STREAM)
 		note_reset(s, frame->rst_stream.error_code);
 	if (!s || !last || (frame->hd.type != NGHTTP2_DATA && frame->hd.type != NGHTTP2_HEADERS))
@@ -407,6 +409,17 @@ static bool run_ready(struct http2 *h2)
 	return true;
 }
 
+/* A request with malformed headers gets no log line, so the connection's line must give the cause. */
+static enum http2_state conclude(struct http2 *h2)
+{
+	struct http_conn *c = h2->conn;
+
+	if (h2->was_malformed && c->requests == 0 &&
+		(c->reason == END_CLIENT_CLOSED || c->reason == END_CLIENT_RESET))
+		c->reason = END_REQUEST_MALFORMED;
+	return HTTP2_OVER;
+}
+
 enum http2_state http2_run(struct http_conn *c)
 {
 	struct http2 *h2 = c->h2;
@@ -417,7 +430,7 @@ enum http2_state http2_run(struct http_conn *c)
 		moved |= run_ready(h2);
 		moved |= send_frames(h2);
 		if (is_over(h2) && !http2_streams_keep_uploads(h2))
-			return HTTP2_OVER;
+			return conclude(h2);
 		if (!moved)
 			return HTTP2_WAIT;
 	}

@@ -46,6 +46,7 @@ struct http2 {
 	unsigned n_exchanges; /* the idle timeout runs while this is 0 */
 	bool drains;	      /* the first GOAWAY was submitted */
 	bool refuses;	      /* the final GOAWAY was submitted */
+	bool was_malformed;   /* a stream was reset for a protocol error */
 	bool over;
 };
 

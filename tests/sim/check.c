@@ -189,6 +189,8 @@ void check_member(struct sim *s, struct node *observer, const struct gossip_even
 	check_number(s, observer, target, m.epoch, m.incarnation);
 	if (event->state == GOSSIP_DEAD && event->was != event->state) {
 		s->figures.deaths++;
+		if (s->n == 2)
+			observer->lost_peer_at = s->now;
 		if (s->check->innocent) {
 			s->figures.false_deaths++;
 			sim_fail(s, observer, "%s is declared dead, and nothing is wrong with it",
@@ -393,13 +395,17 @@ void check_item(struct sim *s, uint32_t i)
 
 /* --- at all times --- */
 
+/* Tests for a node that may serve alone without the gateway, while a peer that starts on the other
+ * side may serve too. It must not have lost the gateway together with its peer. */
 static bool is_cut_off_owner(const struct sim *s, const struct node *node)
 {
 	struct elect_quorum q;
 
 	elect_quorum(node->elect, &q);
-	return !vip_is_strict(s, node) && q.met && q.voters == 2 && q.alive == 1 &&
-	       s->scenario.gateway && !vip_reaches_gateway(s, node);
+	if (s->scenario.alone_ms == 0 || !s->scenario.gateway || vip_reaches_gateway(s, node))
+		return false;
+	return q.met && q.alive == 1 &&
+	       (q.voters == 1 || q.other_left || node->gateway_at >= node->lost_peer_at);
 }
 
 static void sweep_node(struct sim *s, struct node *node)

@@ -80,12 +80,13 @@ struct node {
 	uint64_t stored_epoch; /* on its disk */
 	uint8_t *stored_items;
 	size_t stored_bytes;
-	bool served_alone;   /* since its host was booted */
-	bool other_left;     /* and said so: that is why */
-	bool resumed;	     /* this run began with served_alone */
-	bool has_held;	     /* a VIP, in this run */
-	uint64_t ended_at;   /* when its last process ended */
-	uint64_t gateway_at; /* when the gateway last answered it */
+	bool served_alone;     /* since its host was booted */
+	bool other_left;       /* and said so: that is why */
+	bool resumed;	       /* this run began with served_alone */
+	bool has_held;	       /* a VIP, in this run */
+	uint64_t ended_at;     /* when its last process ended */
+	uint64_t gateway_at;   /* when the gateway last answered it */
+	uint64_t lost_peer_at; /* of two nodes: when it last declared the other dead */
 	uint32_t named; /* how many its file named when it had its quorum last; 0: it never had */
 	bool names_all; /* its file has those, too, that come late */
 

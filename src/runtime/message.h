@@ -24,6 +24,7 @@ enum worker_command_kind {
 	 * send one more request until the command is repeated without it. */
 	WORKER_STOP_ACCEPTING,
 	WORKER_RELEASE_SOCKET, /* accept the backlog of `socket` and stop using it */
+	WORKER_CLOSE_QUIC,     /* close handed-over UDP sockets; with `good`, only if unused */
 	WORKER_TRACE,	       /* turn tracing on (`good`) or off */
 	WORKER_VERIFIED,       /* the password of request `tag` is `good` or not */
 	WORKER_CLOSE_ALL,      /* end every connection with `reason` */

@@ -4,6 +4,7 @@ import contextlib
 import os
 import re
 import select
+import shutil
 import signal
 import socket
 import ssl
@@ -18,6 +19,7 @@ import h2.connection
 import pytest
 
 import h3_lab
+import release
 import town as cluster
 from lab import SLOW, inside, wait_until
 from town import VIP, VIP6, Node
@@ -39,6 +41,7 @@ VIPS = (f'vips = ( {{ address = "{VIP}/24"; interface = "eth0"; prefer = "lb-01"
         f'{{ address = "{VIP6}/64"; interface = "eth0"; prefer = "lb-01"; preempt_delay = "DELAY"; }} );')
 GET = b"GET / HTTP/1.1\r\nHost: aegisagent.ai\r\n"
 UPGRADE = b"Connection: Upgrade\r\nUpgrade: websocket\r\n"
+SWITCH = b"HTTP/1.1 101 Switching Protocols\r\n" + UPGRADE + b"\r\n"
 STREAM = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nevent\r\n"
 
 
@@ -88,11 +91,20 @@ class Pair:
             pass
         return [client, server]
 
+    def open_http3(self, program: Path, address: str) -> tuple[h3_lab.Http3, socket.socket]:
+        client = h3_lab.Http3(program, address, 8443)
+        self.stack.callback(client.vanish)
+        wait_until(lambda: client.poll() or client.ready, what="the handshake")
+        client.request("/")
+        server = self.accept(STREAM)
+        wait_until(lambda: client.poll() or client.body, what="the first event")
+        return client, server
+
     def open_all(self) -> list[socket.socket]:
         sockets = [*self.open(443, client_hello(), b"hello"), *self.open(5432, b"lock", b"held"),
                    *self.open(5433, b"lock", b"held"), *self.open(5432, b"lock", b"held", VIP6),
                    *self.open(80, GET + b"\r\n", STREAM), *self.open_http2(),
-                   *self.open(80, GET + UPGRADE + b"\r\n", b"HTTP/1.1 101 Switching\r\n" + UPGRADE + b"\r\n")]
+                   *self.open(80, GET + UPGRADE + b"\r\n", SWITCH)]
         time.sleep(0.3)  # a delayed acknowledgement would reach the new owner, which resets the client
         return sockets
 
@@ -118,15 +130,14 @@ def wait_reset(sockets: list[socket.socket]) -> None:
 
 
 @pytest.fixture
-def pair(towns: Any, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Any]:
-    listeners = LISTENERS.replace("CA", str(towns.authority.folder))
-    listeners = listeners.replace("QUIC", "quic = true;" if h3_lab.is_built_in() else "")
+def pair(towns: Any, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+    listeners = LISTENERS.replace("CA", str(towns.authority.folder)).replace("QUIC", "$quic")
     text = re.sub(r"listeners = .*(?=^cluster = )", listeners, cluster.CONF.template, flags=re.S | re.M)
     monkeypatch.setattr(cluster, "CONF", Template(text.replace('format = "text";', 'access = "$dir/access.log";')))
     with contextlib.ExitStack() as stack:
-        def make(delay: str = "off", **changes: str) -> Pair:
-            return Pair(towns.make(2, **{"graceful_stop": "10m", "profile": "default",
-                                         "vips": VIPS.replace("DELAY", delay), **changes}), stack)
+        def make(delay: str = "off", quic: bool = True, **changes: str) -> Pair:
+            return Pair(towns.make(2, graceful_stop="10m", profile="default", vips=VIPS.replace("DELAY", delay),
+                                   quic="quic = true;" if quic and h3_lab.is_built_in() else "", **changes), stack)
         yield make
 
 
@@ -214,6 +225,21 @@ def test_connections_of_an_old_process_are_reset(pair: Any) -> None:
     assert p.first.exit_status() == 0
 
 
+def test_connections_of_the_previous_release_are_reset(pair: Any, tmp_path: Path, monkeypatch: Any) -> None:
+    program, current = tmp_path / "aegislb", cluster.AEGISLB
+    shutil.copy(release.built_tree(release.LATEST) / "aegislb", program)
+    monkeypatch.setattr(cluster, "AEGISLB", str(program))
+    p = pair(quic=False)
+    sockets = p.open_all()
+    program.unlink()
+    shutil.copy(current, program)
+    stop(p.upgrade())
+    wait_reset(sockets[::2])
+    for server in sockets[1::2]:
+        assert select.select([server], [], [], 5 * SLOW)[0], "the server still waits"
+    assert p.first.exit_status() == 0 and p.second.holds()
+
+
 def test_connections_of_another_program_are_reset(pair: Any) -> None:
     p = pair()
     with inside(p.town.machine(p.first.name)):
@@ -230,12 +256,7 @@ def test_connections_of_another_program_are_reset(pair: Any) -> None:
 def test_http3_clients_are_told(pair: Any, tmp_path: Path, upgrade: bool) -> None:
     program = h3_lab.compile_client(tmp_path)
     p = pair()
-    client = h3_lab.Http3(program, VIP, 8443)
-    p.stack.callback(client.vanish)
-    wait_until(lambda: client.poll() or client.ready, what="the handshake")
-    client.request("/")
-    server = p.accept(STREAM)
-    wait_until(lambda: client.poll() or client.body, what="the first event")
+    client, server = p.open_http3(program, VIP)
     if upgrade:
         p.upgrade()
     p.give_to(p.second)
@@ -265,18 +286,21 @@ def test_connections_outlast_a_loss_of_quorum_without_a_new_owner(pair: Any) -> 
     assert client.recv(10) == b"more"
 
 
-def test_an_old_process_blocks_no_start(pair: Any) -> None:
+@pytest.mark.parametrize("upgrades, http3", [(1, False), (1, True), (2, False), (2, True)])
+def test_an_old_process_blocks_no_start(pair: Any, tmp_path: Path, upgrades: int, http3: bool) -> None:
+    program = h3_lab.compile_client(tmp_path) if http3 else None
     p = pair(http='http = { bind = ["127.0.0.1:8081"]; };')
-    client, server = p.open(5432, b"lock", b"held", p.first.address)
-    old = p.first.popen
-    p.stack.callback(old.wait)
-    p.stack.callback(old.kill)
-    stop(p.upgrade())
+    client, server = p.open(80, GET + UPGRADE + b"\r\n", SWITCH, p.first.address)
+    if program:
+        p.open_http3(program, p.first.address)
+    p.stack.callback(p.first.popen.wait)
+    p.stack.callback(p.first.popen.kill)
+    stop([p.upgrade() for _ in range(upgrades)][-1])
 
     def ports() -> str:
         with inside(p.town.machine(p.first.name)):
             return subprocess.run(["ss", "-Hltun"], capture_output=True, text=True, check=True).stdout
-    wait_until(lambda: ":7946" not in ports(), what="the old process to close the cluster port")
+    wait_until(lambda: not ports(), 5, "the old process to close its ports")
     p.first.start()
     p.town.wait_together()
     server.sendall(b"more")

@@ -7,6 +7,8 @@
 #include "control/cluster/cluster.h"
 #include "control/core/event_log.h"
 #include "control/core/process.h"
+#include "control/core/spawn.h"
+#include "control/core/timeval.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/systemd.h"
@@ -38,7 +40,7 @@ enum {
 	LIMIT_MS = 15000,    /* startup timeout of the new process */
 	SEND_LIMIT_MS = 500, /* bounds blocking if the new process does not read */
 	REAP_LOOK_MS = 5,
-	SUCCESSOR_LOOK_MS = 100,
+	SUCCESSOR_LOOK_MS = 250,
 	WHO_MAX = 128,
 	WHY_MAX = 512,
 };
@@ -139,21 +141,38 @@ static void successor_ended(struct upgrade *u, int status)
 	notify_failure();
 }
 
+/* This process sends through the QUIC sockets that a newer one reads. They would block a fresh start,
+ * so they close with their last connection, or once no newer process is left. */
+static void watch_successor(struct upgrade *u)
+{
+	const struct timeval again = timeval_of_ms(SUCCESSOR_LOOK_MS);
+	struct worker_command command = {.kind = WORKER_CLOSE_QUIC};
+	int status = 0;
+
+	if (u->pid != 0 && waitpid(u->pid, &status, WNOHANG) != 0) {
+		successor_ended(u, status);
+		u->pid = 0;
+	}
+	command.good = u->pid != 0 || u->deps.has_live_successor(u->deps.arg);
+	workers_broadcast(u->deps.workers, &command);
+	if (command.good)
+		evtimer_add(u->reap, &again);
+}
+
 static void on_reap(evutil_socket_t fd, short what, void *arg)
 {
 	struct upgrade *u = arg;
-	const struct timeval again = {
-		0, (u->phase == HANDED_OVER ? SUCCESSOR_LOOK_MS : REAP_LOOK_MS) * 1000};
+	const struct timeval again = timeval_of_ms(REAP_LOOK_MS);
 	int status = 0;
 
 	(void)fd;
 	(void)what;
+	if (u->phase == HANDED_OVER)
+		return watch_successor(u);
 	if (waitpid(u->pid, &status, WNOHANG) == 0) {
 		evtimer_add(u->reap, &again);
 		return;
 	}
-	if (u->phase == HANDED_OVER)
-		return successor_ended(u, status);
 	describe_exit(u, status);
 	failed(u);
 }
@@ -379,6 +398,10 @@ static void on_ready(struct upgrade *u, const json_t *o)
 	hang_up(u);
 	complete_waiters(u, NULL);
 	u->why[0] = '\0';
+	u->fd = spawn_pidfd(u->pid); /* reports its exit sooner than the timer */
+	u->readable = u->fd >= 0 ? event_new(deps->base, u->fd, EV_READ, on_reap, u) : NULL;
+	if (u->readable)
+		event_add(u->readable, NULL);
 	on_reap(-1, 0, u);
 	u->deps.handed_over(u->deps.arg, is_taken, json_object_get(o, "taken"));
 }

@@ -141,6 +141,19 @@ void quic_endpoint_remove(struct quic_endpoint *e, uint32_t number, bool handed_
 	}
 }
 
+void quic_endpoint_close(struct quic_endpoint *e)
+{
+	list_for_each (it, &e->sockets) {
+		struct quic_socket *s = container_of(it, struct quic_socket, in_all);
+
+		end_connections(s);
+		poller_leave(e->loop->poller, &s->watch);
+		close(s->watch.fd);
+		s->watch.fd = -1;
+	}
+	e->closed = true;
+}
+
 void quic_endpoint_release(struct quic_endpoint *e)
 {
 	if (!e->loop)

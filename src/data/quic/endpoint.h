@@ -70,6 +70,7 @@ struct quic_endpoint {
 	struct watch inbox;
 	int search_fds[2]; /* IPv4 and IPv6; opened on demand */
 	bool handed_over;  /* a new process reads the sockets */
+	bool closed;	   /* by quic_endpoint_close() */
 };
 
 void quic_endpoint_init(struct quic_endpoint *e, struct loop *loop);
@@ -82,6 +83,9 @@ bool quic_endpoint_follow(struct quic_endpoint *e, const struct generation_socke
 
 /* Closes the socket with this number, if any. With `handed_over`, only stops reading it. */
 void quic_endpoint_remove(struct quic_endpoint *e, uint32_t number, bool handed_over);
+
+/* Ends all connections and frees the ports. Datagrams for older processes are still passed on. */
+void quic_endpoint_close(struct quic_endpoint *e);
 
 /* Returns the current keys. The set is empty if memory is short. */
 const struct quic_keys *quic_endpoint_keys(struct quic_endpoint *e);

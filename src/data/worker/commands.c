@@ -158,6 +158,18 @@ static void release_socket(struct worker *w, uint32_t socket)
 	loop_send_event(&w->loop, r);
 }
 
+static void close_quic(struct worker *w, bool only_if_unused)
+{
+	bool in_use = w->quic_proxy.open > 0;
+
+	if (!w->quic.handed_over || w->quic.closed)
+		return;
+	list_for_each (it, &w->http->conns)
+		in_use = in_use || http_conn_is_http3(container_of(it, struct http_conn, open));
+	if (!in_use || !only_if_unused)
+		quic_endpoint_close(&w->quic);
+}
+
 static void execute(struct worker *w, struct worker_command *o)
 {
 	switch (o->kind) {
@@ -177,6 +189,9 @@ static void execute(struct worker *w, struct worker_command *o)
 		return;
 	case WORKER_RELEASE_SOCKET:
 		release_socket(w, o->socket);
+		return;
+	case WORKER_CLOSE_QUIC:
+		close_quic(w, o->good);
 		return;
 	case WORKER_RESET_ADDRESS:
 		worker_reset_address(w, o);

@@ -114,11 +114,12 @@ def test_no_group_accepts_an_undocumented_key(check):
         others = names - documented.keys()
         if group == "listeners.rate_limit":
             others -= {"requests", "on_failure"}  # these replace all errors with advice to move the limit to a route
-        for text in in_each_mode("\n".join(f"{key} = 0;" for key in sorted(others)), group):
-            errors = check(text).stderr
-            rejected = set(re.findall(r"(\S+): (?:unknown key|requires mode)", errors.replace("[0]", "")))
-            if not any(f"{group}.".startswith(f"{path}.") for path in rejected):  # the group exists in this mode
-                undocumented |= {f"{group}.{key}".lstrip(".") for key in others} - rejected
+        for batch in (sorted(others)[0::2], sorted(others)[1::2]):  # a group may have at most 256 keys
+            for text in in_each_mode("\n".join(f"{key} = 0;" for key in batch), group):
+                errors = check(text).stderr
+                rejected = set(re.findall(r"(\S+): (?:unknown key|requires mode)", errors.replace("[0]", "")))
+                if not any(f"{group}.".startswith(f"{path}.") for path in rejected):  # the group exists in this mode
+                    undocumented |= {f"{group}.{key}".lstrip(".") for key in batch} - rejected
     assert not undocumented, f"missing from {REFERENCE.name}"
 
 

@@ -187,10 +187,10 @@ enum servers_error server_table_add(
 {
 	enum servers_error error;
 
-	if (servers_find(b, conf->name))
-		return SERVERS_EXISTS;
 	if (!server_table_reserve(b, 1))
 		return SERVERS_NO_MEMORY;
+	if (servers_find(b, conf->name))
+		return SERVERS_EXISTS;
 	error = server_table_make(s, b, conf, ret);
 	if (error == SERVERS_OK)
 		server_table_attach(s, *ret);

@@ -3,12 +3,15 @@
 import contextlib
 import os
 import re
+import shutil
 import signal
 import socket
 
 import pytest
 
+import actors
 import dashboard_lab
+import release
 from dashboard_lab import PASSWORD, act, basic, login, token, write_users
 from lab import BALANCER, wait_until
 from protection_lab import bans, request, start
@@ -58,6 +61,7 @@ def test_removed_user_cannot_log_in(site, content, effect):
     assert status("bob") == (200 if content else 401)
     if effect:
         node.wait_log(effect)
+        assert effect in node.ask("show problems")
     else:
         assert not node.ask("reload").strip()
     assert status() == 401
@@ -120,3 +124,15 @@ def test_sign_out_revokes_one_session_for_good(site):
     with upgraded(node):
         assert [act(session).status for session in (ended, other)] == [403, 200]
         assert 429 in {login(password="guess").status for _ in range(9)}
+
+
+def test_downgrade_to_a_release_serves_and_accepts_no_revoked_token(site, monkeypatch):
+    older, program = release.built_tree(release.LATEST) / "aegislb", site.folder / "aegislb"
+    shutil.copy(actors.AEGISLB, program)
+    monkeypatch.setattr(actors, "AEGISLB", str(program))
+    node, ended = dashboard_lab.start(site), token()
+    assert act(ended, "logout").status == 200
+    program.unlink()
+    shutil.copy(older, program)
+    with upgraded(node):
+        assert [act(session).status for session in (ended, token())] == [403, 200]

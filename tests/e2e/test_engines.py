@@ -161,7 +161,7 @@ def test_crash_raises_an_alert_and_keeps_the_series(node, engine, alerts, option
     assert f"{series} 0\n" in metrics()
     wait_until(lambda: any(f"docker:{name} is down" in alert for alert in alerts), 60, "the alert")
     wait_until(lambda: any("sick" in alert for alert in alerts), 60, "the alert for a container without a backend")
-    assert sum(name in alert for alert in alerts) == 1
+    assert sum(name in alert for alert in alerts) == 1, alerts
     node.ctl("reload") if options else engine.cli("rm", name)
     wait_until(lambda: series not in metrics(), 30, "the end of the series")
     assert name not in node.problems("container_down")

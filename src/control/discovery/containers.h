@@ -15,6 +15,7 @@
 #include <stdbool.h>
 
 #define CONTAINERS_PREFIX CONFIG_DISCOVERED_PREFIX
+#define CONTAINERS_STOPPED "the container has stopped" /* closes a route until the next list */
 
 struct containers_backend {
 	const char *name, *keys;

@@ -79,7 +79,7 @@ static void write_routes(struct expo *e, struct containers *c)
 		if (r->why)
 			expo_fmt(e, "closed = %s; }", r->why);
 		else if (r->backend && !has_server(c, r->backend))
-			expo_str(e, "closed = \"the container has stopped\"; }");
+			expo_str(e, "closed = \"" CONTAINERS_STOPPED "\"; }");
 		else
 			expo_fmt(e, "then = { %s}; }", r->then);
 	}

@@ -15,8 +15,8 @@
 #include <stdlib.h>
 
 enum {
-	LINGER_READS = 16,	     /* and so much of what it still sends is thrown away at once */
-	REQUESTS_PER_ITERATION = 32, /* of one client, before others have theirs */
+	LINGER_READS = 16,	     /* reads of discarded input per loop iteration */
+	REQUESTS_PER_ITERATION = 32, /* per client, so that other clients get to run */
 };
 
 static void on_client(struct watch *w, unsigned edges)
@@ -27,7 +27,7 @@ static void on_client(struct watch *w, unsigned edges)
 	frontend_drive(c);
 }
 
-/* --- 1. accept --- */
+/* --- accepting --- */
 
 static struct http_conn *take_conn(struct http *h)
 {
@@ -70,7 +70,7 @@ void frontend_accept(struct http *h, struct listener *l, int fd, const struct ad
 		return;
 	}
 	link_init(&c->link, fd, on_client);
-	c->link.readable = true; /* most likely: see LISTENER_FD_DEFER_S */
+	c->link.readable = true; /* deferred accept: see LISTENER_FD_DEFER_S */
 	timer_init(&c->timer, on_timer);
 	c->listener = l->slot;
 	c->pin = pins_add(&loop->pins, l->pin);
@@ -86,9 +86,9 @@ void frontend_accept(struct http *h, struct listener *l, int fd, const struct ad
 	frontend_drive(c);
 }
 
-/* --- 2. HTTP/2 --- */
+/* --- HTTP/2 --- */
 
-/* Who has only said GOAWAY still reads. */
+/* Tests whether the client has closed its socket. After only a GOAWAY it still reads. */
 static bool http2_client_is_gone(const struct http_conn *c)
 {
 	return c->reason == END_CLIENT_RESET ||
@@ -112,16 +112,21 @@ static enum http_step step_http2(struct http_conn *c)
 	return http_conn_linger(c);
 }
 
-/* --- 3. linger: a close over bytes that we never read would be a reset, and overtake the response --- */
+/* --- lingering: closing with unread input sends a reset, which can destroy the response --- */
 
-/* After 30 s only who still takes bytes of ours. */
+/*
+ * Tests whether lingering may continue. After HTTP_LINGER_MAX_MS the client must still be reading.
+ */
 static bool may_linger(struct http_conn *c)
 {
 	return !mono_reached(loop_now(c->loop), c->linger_ends) ||
 	       (c->linger_ends.us > 0 && http_conn_is_reading(c, HTTP_LINGER_MS));
 }
 
-/* Many a client reads no response before it has sent its whole body. */
+/*
+ * Discards input until the client closes. Many clients send their whole body before they read the
+ * response.
+ */
 static enum http_step step_linger(struct http_conn *c)
 {
 	bool may = may_linger(c);
@@ -146,9 +151,12 @@ static enum http_step step_linger(struct http_conn *c)
 	return HTTP_STEP_WAIT;
 }
 
-/* --- 4. finish --- */
+/* --- closing --- */
 
-/* Only a reset tells a client that counts on the close that there should have been more. */
+/*
+ * Tests for a truncated HTTP/1.0 response. It needs a TCP reset, because the client would take a
+ * normal close for the end of the body.
+ */
 static bool is_cut_short(const struct http_exchange *x)
 {
 	return x->request.minor == 0 && x->status != 0 &&
@@ -167,7 +175,7 @@ void frontend_finish(struct http_conn *c, enum end_reason reason)
 	if (c->exchange) {
 		if (c->exchange->reason == END_ANSWERED)
 			c->exchange->reason = (uint8_t)reason;
-		c->requests++; /* one that the log tells of, whole or not */
+		c->requests++; /* an incomplete request is logged too */
 		http1_end(c);
 	}
 	http2_end(c, reason);
@@ -196,7 +204,7 @@ typedef enum http_step http_step_fn(struct http_conn *c);
 
 static const struct {
 	http_step_fn *run;
-	const char *name; /* as `show sess` has it */
+	const char *name; /* shown by `show sess` */
 } steps[] = {
 	[HTTP_STEP_PROXY] = {handshake_proxy, "proxy"},
 	[HTTP_STEP_TLS] = {handshake_tls, "tls"},
@@ -228,7 +236,10 @@ void frontend_drive(struct http_conn *c)
 
 /* --- timeouts --- */
 
-/* What the client says, and what it takes of answers that are out, moves no timer: we look when it fires. */
+/*
+ * Extends the idle timeout if the client has recently sent a frame or read response data. This is
+ * checked when the timer fires, so that traffic does not have to move the timer.
+ */
 static bool http2_is_in_use(struct http_conn *c)
 {
 	uint64_t idle_ms = http_conn_listener(c)->timeouts.idle_ms;
@@ -243,14 +254,16 @@ static bool http2_is_in_use(struct http_conn *c)
 	return true;
 }
 
-/* No exchange is under way: at most a head that does not end, or an end that the client does not take. GOAWAY is said
- * first, and not waited for long. */
+/*
+ * Handles the timeout of a connection without running requests. Sends GOAWAY first, and waits only
+ * briefly for its acknowledgement.
+ */
 static void http2_timed_out(struct http_conn *c)
 {
 	enum end_reason reason = c->requests > 0 ? END_IDLE_TIMEOUT : END_REQUEST_TIMEOUT;
 
 	if (http2_awaits_goaway_ack(c) &&
-		c->reason != reason) { /* a stop goes on without a response */
+		c->reason != reason) { /* a shutdown continues without the acknowledgement */
 		http2_drain(c, (enum end_reason)c->reason);
 		return;
 	}
@@ -262,8 +275,10 @@ static void http2_timed_out(struct http_conn *c)
 		http2_drain(c, reason);
 }
 
-/* A client of HTTP/2 sends frames while it reads. After a close they would be answered by a reset, and what it has not
- * read yet be lost. */
+/*
+ * Keeps lingering while an HTTP/2 client reads. It sends frames meanwhile, which after a close
+ * would cause a reset and lose the unread part of the response.
+ */
 static void linger_timed_out(struct http_conn *c)
 {
 	bool reads = span_eq(link_alpn(&c->link), span_str("h2")) && c->reason != END_IDLE_TIMEOUT;
@@ -306,7 +321,7 @@ static void on_timer(struct timer *t)
 	}
 }
 
-/* --- what control asks --- */
+/* --- worker commands --- */
 
 static uint64_t number_of(const struct http_conn *c)
 {
@@ -325,7 +340,7 @@ bool http_conn_matches(const struct http_conn *c, const struct worker_command *o
 	case WORKER_CLOSE_ALL:
 	case WORKER_STOP:
 		return true;
-	case WORKER_CLOSE_BANNED: /* before its PROXY header is read, the client is not known */
+	case WORKER_CLOSE_BANNED: /* the client is unknown until the PROXY header is read */
 		if (c->exchange && snapshot_is_banned(loop_snapshot(c->loop), &c->exchange->client))
 			return true;
 		return c->step != HTTP_STEP_PROXY &&

@@ -3,13 +3,10 @@
 #include "data/io/proxy_header.h"
 #include "data/io/tls.h"
 
-/* The first of what the client itself says. */
 enum http_step handshake_first_step(const struct http_conn *c)
 {
 	return http_conn_listener(c)->tls ? HTTP_STEP_TLS : HTTP_STEP_HEAD;
 }
-
-/* --- the PROXY header --- */
 
 /* Bans and limits apply to the client that the header names. A header without one is probably the
  * proxy's health check, to which only allow and deny apply. */
@@ -60,16 +57,17 @@ enum http_step handshake_proxy(struct http_conn *c)
 	}
 }
 
-/* --- TLS, where the listener terminates it --- */
-
-/* For a person with a browser or curl; what else is no TLS cannot read an alert either. */
+/* The reply to plain HTTP on a TLS port. A client that does not speak TLS cannot read an alert. */
 static const char plain_response[] = "HTTP/1.1 400 Bad Request\r\n"
 				     "Content-Type: text/plain; charset=utf-8\r\n"
 				     "Content-Length: 45\r\n"
 				     "Connection: close\r\n\r\n"
 				     "This port speaks TLS: ask again with https://";
 
-/* Lingers, so that the client reads the alert before it is reset. */
+/*
+ * Ends a failed handshake. Lingers, so that no TCP reset destroys the alert before the client reads
+ * it.
+ */
 static enum http_step refuse_tls(struct http_conn *c, enum end_reason reason)
 {
 	if (reason == END_TLS_CLOSED || reason == END_TLS_RESET || reason == END_NO_MEMORY)

@@ -4,7 +4,10 @@
 
 enum { MAX_AGE_S = 86400, HTTPS_PORT = 443 };
 
-/* The port is the one in the request. The socket's may differ behind NAT or a balancer. */
+/*
+ * Advertise the port from the request's Host. The socket's port may differ behind NAT or a
+ * balancer.
+ */
 void http_put_alt_svc(
 	struct wire_writer *w, const struct http_exchange *x, const struct http_edits *edits)
 {

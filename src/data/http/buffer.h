@@ -8,7 +8,7 @@
 
 struct http_buffer {
 	struct http_buffer *next;
-	uint32_t size; /* of the pooled buffer */
+	uint32_t size; /* total bytes, including this struct */
 	uint32_t start, end;
 	uint8_t bytes[];
 };

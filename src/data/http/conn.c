@@ -11,7 +11,7 @@ const struct config_listener *http_conn_listener(const struct http_conn *c)
 	return pins_generation(&c->loop->pins, c->pin)->listeners[c->listener];
 }
 
-/* A later deadline moves no timer. 0: none. */
+/* A later deadline does not move the timer, which is set again when it fires. */
 void http_conn_set_deadline(struct http_conn *c, uint64_t ms)
 {
 	c->deadline = ms > 0 ? mono_add_ms(loop_now(c->loop), ms) : MONO_NEVER;
@@ -66,7 +66,7 @@ enum http_read_result http_conn_read(struct http_conn *c)
 
 enum http_step http_conn_linger(struct http_conn *c)
 {
-	/* Who sends garbage or a flood is read no further than what is there. */
+	/* After garbage or a flood, discard only the input that has already arrived. */
 	bool is_client = c->requests > 0 && c->reason != END_CLIENT_FLOOD &&
 			 c->reason != END_REQUEST_MALFORMED;
 

@@ -55,8 +55,9 @@ struct http_conn {
 	struct mono closed_at;	/* when the client's FIN or close_notify was seen; 0: not yet */
 	struct http_buffer *in; /* unconsumed input */
 	struct http_exchange *exchange;
-	struct http2 *h2;	   /* NULL: HTTP/1 */
-	struct http_upstream *own; /* idle and authenticated as this client, or NULL */
+	struct http2 *h2; /* NULL unless HTTP/2 is running */
+	/* An idle server connection that is authenticated as this client, or NULL. */
+	struct http_upstream *own;
 	/* Server connections reserved for this client by reuse = "client". */
 	struct list idle_upstreams, h2c_upstreams;
 	struct addr client, local; /* `local` is unset until needed */
@@ -68,10 +69,10 @@ struct http_conn {
 	struct http_forwarded_cache forwarded;
 	uint32_t sequence;
 	uint32_t requests;
-	uint16_t listener; /* its slot */
+	uint16_t listener; /* listener slot */
 	pin_t pin;
 	uint8_t step;
-	uint8_t reason; /* why it lingers */
+	uint8_t reason; /* enum end_reason to log after lingering */
 	bool counts_source : 1;
 	bool sni_only : 1; /* the PROXY header forbids coalescing */
 };
@@ -119,7 +120,7 @@ static inline enum http_step http_conn_finish(struct http_conn *c, enum end_reas
 	return HTTP_STEP_GONE;
 }
 
-enum { HTTP_LINGER_MS = 2000, HTTP_LINGER_MAX_MS = 30000 }; /* idle, and in total */
+enum { HTTP_LINGER_MS = 2000, HTTP_LINGER_MAX_MS = 30000 }; /* linger timeouts: idle and total */
 
 static inline struct buffers *http_conn_pool(struct http_conn *c)
 {

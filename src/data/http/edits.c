@@ -3,7 +3,7 @@
 #include <stdalign.h>
 
 struct record {
-	const struct http_field *field; /* HTTP_EDIT_REWRITE */
+	const struct http_field *field; /* the received header, for HTTP_EDIT_REWRITE */
 	uint32_t name_len, value_len;
 	enum http_edit_kind kind;
 	uint8_t text[]; /* the name, then the value */

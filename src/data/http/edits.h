@@ -11,11 +11,11 @@
 #include "data/http/buffer.h"
 #include "http/head.h"
 
-/* Starts zeroed, except for `pool`. */
+/* The edits of one message. Starts zeroed, except for `pool`. */
 struct http_edits {
 	struct buffers *pool;
 	struct http_buffer *records;	     /* NULL: no edits */
-	uint32_t added_headers, added_bytes; /* upper bounds */
+	uint32_t added_headers, added_bytes; /* upper bounds on the head's growth */
 	bool removes_forwarding; /* Forwarded, X-Forwarded-* or X-Real-IP may be affected */
 	bool failed;
 };

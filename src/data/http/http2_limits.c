@@ -1,8 +1,11 @@
 #include "data/http/http2_limits.h"
 
 enum {
-	MAX_ACKS = 256,		/* a client may send a PING with the reset of each of its streams */
-	MAX_CONTINUATIONS = 64, /* per header block */
+	/*
+	 * Queued acknowledgements. A client may send a PING with the reset of each of its streams.
+	 */
+	MAX_ACKS = 256,
+	MAX_CONTINUATIONS = 64, /* CONTINUATION frames per header block */
 };
 
 /* Distributions backport these functions, and the installed library may be newer than the headers. Weak references

@@ -66,7 +66,7 @@ static void apply_report(struct http_origin *o, const struct http_exchange *x, s
 	if (authority.n > 0 && http_authority_parse(authority, &host))
 		o->authority = authority;
 	else if (host.port == o->port && o->is_https != (x->conn->link.tls != NULL))
-		host.port = 0; /* Host names this listener, which speaks the other scheme */
+		host.port = 0; /* Host has this listener's port, not the proxy's */
 	o->port = o->is_https ? 443 : 80;
 	if (host.port != 0)
 		o->port = host.port;
@@ -94,7 +94,7 @@ static bool parse_hop(const struct http_field *field, struct span entry, struct 
 	if (field->id == HTTP_FORWARDED)
 		entry = http_forwarded_parameter(entry, "for");
 	entry = http_forwarded_address(entry);
-	/* A zone names an interface of another machine. */
+	/* Reject an IPv6 zone, which names an interface of another machine. */
 	if (entry.n >= sizeof(text) || memchr(entry.p, '%', entry.n))
 		return false;
 	memcpy(text, entry.p, entry.n);

@@ -11,8 +11,8 @@
 #include <string.h>
 
 enum {
-	HEAD_ROOM = 1024,  /* for everything in a head but a Location */
-	RETRY_AFTER_S = 1, /* of a 503: servers come back in seconds */
+	HEAD_ROOM = 1024,  /* bytes for a head, not counting Location */
+	RETRY_AFTER_S = 1, /* for a 503: servers usually recover in seconds */
 	TEXT_MAX = 256,
 };
 
@@ -43,7 +43,7 @@ static void put_location(
 	put(w, "\r\n");
 }
 
-/* On every answer over TLS (RFC 6797 7.2). */
+/* HSTS goes on every response over TLS (RFC 6797 7.2). */
 void http_put_hsts(
 	struct wire_writer *w, const struct http_exchange *x, const struct http_edits *edits)
 {
@@ -103,7 +103,7 @@ static void put_head(struct wire_writer *w, struct http_exchange *x, const struc
 	put(w, "\r\n");
 }
 
-/* A body that does not live as long as the response goes into the buffer behind the head. */
+/* Writes a local response to x->out. The body is copied unless it outlives the exchange. */
 static bool write_response(struct http_exchange *x, const struct http_local_response *a,
 	const struct http_edits *edits)
 {
@@ -160,7 +160,6 @@ void http_respond_text(
 
 /* --- redirects --- */
 
-/* Other methods than GET and HEAD must be kept as they are, and their bodies sent again. */
 unsigned http_redirect_status(const struct http_request *r, unsigned status)
 {
 	if (r->method == HTTP_GET || r->method == HTTP_HEAD)
@@ -170,13 +169,15 @@ unsigned http_redirect_status(const struct http_request *r, unsigned status)
 	return status == 302 ? 307 : status;
 }
 
-/* As the client has it: TLS may end at a trusted proxy. */
+/* Returns the scheme that the client used. TLS may have ended at a trusted proxy. */
 static const char *scheme_of(const struct http_exchange *x)
 {
 	return x->client_is_secure ? "https" : "http";
 }
 
-/* The port belongs to the scheme and host that it was asked with. */
+/*
+ * Returns the host of a redirect. The request's port is kept only if scheme and host stay the same.
+ */
 static struct span host_of(const struct http_exchange *x, const struct config_redirect *to)
 {
 	if (to->host)
@@ -200,7 +201,7 @@ void http_respond_redirect(struct http_exchange *x, const struct config_redirect
 	http_respond_text(x, &a, NULL);
 }
 
-/* --- the others --- */
+/* --- other local responses --- */
 
 void http_respond_fixed(struct http_exchange *x, const struct config_respond *with)
 {

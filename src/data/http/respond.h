@@ -29,7 +29,7 @@ void http_respond_error(struct http_exchange *x, unsigned status, const char *wh
 /* Responds with 429 and a Retry-After that covers `wait_us`. */
 void http_respond_too_many(struct http_exchange *x, enum end_reason reason, uint64_t wait_us);
 
-/* The handlers of routes that have no backend. */
+/* Respond for the routes that have no backend: a redirect, a fixed body, or a health status. */
 void http_respond_redirect(struct http_exchange *x, const struct config_redirect *to);
 void http_respond_fixed(struct http_exchange *x, const struct config_respond *with);
 void http_respond_health(struct http_exchange *x, const struct config_respond *of);
@@ -41,7 +41,10 @@ void http_respond_options(struct http_exchange *x);
 void http_put_hsts(
 	struct wire_writer *w, const struct http_exchange *x, const struct http_edits *edits);
 
-/* Turns 301 and 302 into 308 and 307 for methods that the client must repeat. */
+/*
+ * Turns 301 and 302 into 308 and 307 unless the method is GET or HEAD, so that the client repeats
+ * the method and the body.
+ */
 unsigned http_redirect_status(const struct http_request *r, unsigned status);
 
 #endif

@@ -7,7 +7,7 @@
 #include <sodium.h>
 #include <time.h>
 
-/* Cookies of one name that are decrypted for each backend. */
+/* At most this many sticky cookies of one name are decrypted for each backend. */
 enum { COOKIES_MAX = 4 };
 
 enum state { NO_SERVER, FAILING_OPEN, HEALTHY };
@@ -31,7 +31,10 @@ static enum state state_of(const struct snapshot_backend *b)
 
 /* --- sticky cookies --- */
 
-/* A backend whose servers are all draining still serves their sessions. */
+/*
+ * Tests whether a sticky session may continue on its backend. A backend whose servers are all
+ * draining still serves their sessions.
+ */
 static bool can_resume(const struct candidate *c, const struct sticky_place *place)
 {
 	uint64_t max_age_s = c->conf->sticky.max_age_ms / 1000;
@@ -111,7 +114,10 @@ static uint32_t interleave(uint64_t ticket, uint32_t total)
 	return (uint32_t)(ticket % total * stride % total);
 }
 
-/* The key is fixed so that all nodes agree, and differs from the one that picks the server. */
+/*
+ * Maps a client address to a number below `total`. The hash key is fixed so that all nodes agree,
+ * and differs from the one that picks the server.
+ */
 static uint32_t hash_source(const struct addr *client, uint32_t total)
 {
 	static const uint8_t key[crypto_shorthash_KEYBYTES] = "aegislb split";
@@ -123,7 +129,7 @@ static uint32_t hash_source(const struct addr *client, uint32_t total)
 	return (uint32_t)((hash >> 32) * total >> 32);
 }
 
-/* Draws one of the candidates whose state is `best`. */
+/* Picks by weight among the backends whose state is `best`. */
 static size_t draw(const struct http_exchange *x, struct config_split *split,
 	const struct candidate *all, size_t n, enum state best)
 {

@@ -9,7 +9,7 @@
 
 enum { HTTP_TRAILERS_ROOM = 8192 }; /* bytes of all lines */
 
-/* Starts zeroed. */
+/* The trailers of one message, as HTTP/1 lines. Starts zeroed. */
 struct http_trailers {
 	struct http_buffer *lines; /* each with its CRLF */
 	unsigned n;

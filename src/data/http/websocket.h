@@ -10,7 +10,7 @@
 
 enum {
 	WEBSOCKET_KEY = 24,    /* characters of Sec-WebSocket-Key */
-	WEBSOCKET_ACCEPT = 28, /* and of Sec-WebSocket-Accept */
+	WEBSOCKET_ACCEPT = 28, /* characters of Sec-WebSocket-Accept */
 };
 
 /* Generates a key and its accept value as strings. Returns false if out of memory. */

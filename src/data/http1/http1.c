@@ -68,13 +68,15 @@ static const struct http_protocol protocol = {
 	.is_http1 = true,
 };
 
-/* As old clients send one behind a body (RFC 9112 2.2): no request has begun by that. */
+/*
+ * Tests for the empty line that old clients send after a body. It starts no request (RFC 9112 2.2).
+ */
 static bool is_empty_line(const struct http_conn *c)
 {
 	return c->requests > 0 && span_eq(http_buffer_held(c->in), span_str("\r\n"));
 }
 
-/* What is there of a head. HTTP_STEP_HEAD: more of it is needed. */
+/* Parses the buffered part of a request head. Returns HTTP_STEP_HEAD if more is needed. */
 static enum http_step parse_head(struct http_conn *c)
 {
 	if (!c->exchange && is_empty_line(c)) {
@@ -101,7 +103,7 @@ static enum http_step parse_head(struct http_conn *c)
 	return HTTP_STEP_RESPOND;
 }
 
-/* The client is gone. Between requests that is what clients do. */
+/* Handles a close by the client, which is an error only in the middle of a request. */
 static enum http_step gone(struct http_conn *c, bool reset)
 {
 	if (c->exchange)
@@ -167,14 +169,14 @@ void http1_end(struct http_conn *c)
 	c->exchange = NULL;
 }
 
-/* A stop began after the head of the response was out, which could not say so. */
+/* Tests whether a drain began too late for "Connection: close" and the client is now idle. */
 static bool is_unwanted(const struct http_conn *c)
 {
 	return c->loop->draining && !c->http->idle_may_stay && http_buffer_held(c->in).n == 0 &&
 	       !link_has_unread(&c->link);
 }
 
-/* The response is out: the next request, or the end. */
+/* Ends an exchange whose response was sent, then waits for the next request or closes. */
 static enum http_step go_on(struct http_conn *c)
 {
 	bool closes = c->exchange->closes;
@@ -205,7 +207,7 @@ static enum http_step send_local(struct http_conn *c)
 	return http_conn_wait(c, true);
 }
 
-/* The exchange has timeouts of its own. */
+/* While the exchange runs, its timeouts replace the connection's. */
 enum http_step http1_respond(struct http_conn *c)
 {
 	struct http_exchange *x = c->exchange;
@@ -226,7 +228,9 @@ enum http_step http1_respond(struct http_conn *c)
 	case HTTP_PROXY_DONE:
 		return go_on(c);
 	case HTTP_PROXY_ENDED:
-		/* The client may go on talking, and still have to read the server's last words. */
+		/*
+		 * Linger: the client may keep sending, and must still get the server's last bytes.
+		 */
 		if (x->phase == HTTP_PHASE_TUNNEL && x->reason == END_SERVER_RESET)
 			return go_on(c);
 		return http_conn_finish(c, (enum end_reason)x->reason);
@@ -239,7 +243,7 @@ enum http_step http1_respond(struct http_conn *c)
 
 enum http_step http1_timed_out(struct http_conn *c)
 {
-	if (!c->exchange) /* no byte of it: nothing that a response would be for */
+	if (!c->exchange) /* no request has begun, so send no 408 */
 		return http_conn_finish(
 			c, c->requests > 0 ? END_IDLE_TIMEOUT : END_REQUEST_TIMEOUT);
 	http_account_bad_head(c->exchange, http_buffer_held(c->in));

@@ -1,7 +1,13 @@
-/* Flood guard of one HTTP/2 client connection. Two token buckets limit wasted work, and useful work adds tokens to both.
+/*
+ * Flood guard of one HTTP/2 or HTTP/3 client connection. Two token buckets limit wasted work, and
+ * useful work adds tokens to both.
  *
- * Frames: a frame of any type costs one token. Requests, body data and responses earn enough for the control frames that
- * accompany them. Streams: a request that is cancelled early or breaks the protocol costs tokens, and a response earns one. */
+ * Frame bucket (HTTP/2 only): a frame of any type costs one token. Requests, body data and
+ * responses earn enough for the control frames that accompany them.
+ *
+ * Stream bucket: a request that is cancelled early or breaks the protocol costs tokens, and a
+ * response earns one.
+ */
 #ifndef DATA_HTTP2_GUARD_H
 #define DATA_HTTP2_GUARD_H
 
@@ -12,7 +18,11 @@ enum {
 	HTTP2_GUARD_BURST = 1000,	/* tokens at the start; time refills up to here */
 	HTTP2_GUARD_RATE = 250,		/* tokens per second */
 	HTTP2_GUARD_SAVED_MAX = 100000, /* frame tokens that useful work can save up */
-	HTTP2_GUARD_EARLY_MS = 100,	/* the stream limit already bounds later cancellations */
+	/*
+	 * Only a request cancelled within this time costs a token. The limit on concurrent streams
+	 * already bounds later cancellations.
+	 */
+	HTTP2_GUARD_EARLY_MS = 100,
 	HTTP2_FRAME_HEADER = 9,
 };
 

@@ -4,12 +4,11 @@
 #include "http/scan.h"
 
 enum {
-	FIELD_OVERHEAD = 32, /* that HTTP/2 counts for each (RFC 9113 6.5.2) */
-	START_ROOM = 160, /* for what a request line, Host and Upgrade have around their values */
+	FIELD_OVERHEAD = 32, /* added to each header's size (RFC 9113 6.5.2) */
+	/* Bytes for the fixed text of the request line and of the Host and Upgrade headers. */
+	START_ROOM = 160,
 	SWITCHING = 101,
 };
-
-/* --- a request --- */
 
 static bool append(struct buffers *pool, struct http_buffer **b, struct span text)
 {
@@ -19,7 +18,10 @@ static bool append(struct buffers *pool, struct http_buffer **b, struct span tex
 	return true;
 }
 
-/* Bytes that could end a line, or a part of one, make a request bad and are not written down. */
+/*
+ * Stores a pseudo-header's value. Marks the request as bad if the value is empty, is a duplicate,
+ * or has bytes that could split the HTTP/1 request line.
+ */
 static bool keep(struct buffers *pool, struct http2_head *h, struct span value, uint8_t classes,
 	struct http_part *ret)
 {
@@ -32,7 +34,7 @@ static bool keep(struct buffers *pool, struct http2_head *h, struct span value, 
 	return append(pool, &h->raw, value);
 }
 
-/* HTTP/2 header names are lowercase. */
+/* Compares a header name case-sensitively, because HTTP/2 and HTTP/3 names are lowercase. */
 static inline bool is(struct span name, const char *word)
 {
 	return span_eq(name, span_str(word));
@@ -63,8 +65,10 @@ static struct span part(const struct http2_head *h, struct http_part p)
 	return h->raw ? http_part(http_buffer_held(h->raw), p) : span_of(NULL, 0);
 }
 
-/* One that says the same as :authority may stand beside it (RFC 9113 8.3.1), and is left out. Any other is written down, as a
- * second Host, which no request has. */
+/*
+ * Skips a Host header that equals :authority (RFC 9113 8.3.1). Any other Host is written as a
+ * second Host line, which makes the HTTP/1 parser reject the request.
+ */
 static bool add_host(
 	struct buffers *pool, struct http2_head *h, struct span name, struct span value)
 {
@@ -75,7 +79,7 @@ static bool add_host(
 	return true;
 }
 
-/* A cookie may come in crumbs, which are one field in HTTP/1 (RFC 9113 8.2.3). */
+/* Joins split cookie headers into the single header that HTTP/1 needs (RFC 9113 8.2.3). */
 static bool add_crumb(struct buffers *pool, struct http2_head *h, struct span value)
 {
 	if (h->cookie && !append(pool, &h->cookie, span_str("; ")))
@@ -83,7 +87,10 @@ static bool add_crumb(struct buffers *pool, struct http2_head *h, struct span va
 	return append(pool, &h->cookie, value);
 }
 
-/* A tunnel has no body, and the key is ours to make (RFC 8441 5). */
+/*
+ * Adds a header of an extended CONNECT. Content-Length is invalid there. The client's WebSocket key
+ * is dropped, because the proxy generates its own (RFC 8441 5).
+ */
 static bool add_field_of_tunnel(
 	struct buffers *pool, struct http2_head *h, struct span name, struct span value)
 {
@@ -133,7 +140,7 @@ void http2_head_add(struct buffers *pool, struct http2_head *h, struct span name
 		h->is_too_large = true;
 }
 
-/* What asks a server of HTTP/1.1 for the same. */
+/* Adds the headers that request a WebSocket upgrade from an HTTP/1.1 server. */
 static bool add_upgrade(
 	struct buffers *pool, struct http_buffer **b, struct span protocol, const char *key)
 {
@@ -178,8 +185,6 @@ void http2_head_release(struct buffers *pool, struct http2_head *h)
 	http_buffer_drop(pool, &h->raw);
 	http_buffer_drop(pool, &h->cookie);
 }
-
-/* --- a response --- */
 
 static nghttp2_nv pair(uint8_t *name, size_t name_len, uint8_t *value, size_t value_len)
 {

@@ -1,5 +1,7 @@
-/* Converts heads between a client's HTTP/2 header lists and HTTP/1 text. All requests pass
- * through one strict parser, which prevents request smuggling (RFC 9113 8.2 and 10.3). */
+/*
+ * Converts heads between a client's HTTP/2 or HTTP/3 header lists and HTTP/1 text. All requests
+ * pass through one strict parser, which prevents request smuggling (RFC 9113 8.2 and 10.3).
+ */
 #ifndef DATA_HTTP2_HEAD_H
 #define DATA_HTTP2_HEAD_H
 
@@ -13,7 +15,7 @@ struct http2_head {
 	struct http_buffer *raw;    /* pseudo-header values, then header lines */
 	struct http_buffer *cookie; /* the joined cookie headers */
 	struct http_part method, path, authority, protocol;
-	uint32_t lines; /* where the lines begin in raw */
+	uint32_t lines; /* offset of the header lines in `raw` */
 	uint32_t total; /* bytes of all fields */
 	uint16_t n_fields;
 	bool has_host; /* a Host equal to :authority was seen */

@@ -11,10 +11,11 @@
 #include <stdlib.h>
 
 enum {
-	STEPS_PER_ITERATION = 16,  /* of one connection, before others have theirs */
-	GATHER = 16384,		   /* frames are put together up to here before they are sent */
-	GOAWAY_ACK_MS = 2000,	   /* for the client to say that it has heard it */
-	FORGETS_CLOSED = 0x014100, /* nghttp2 1.65.0: see on_begin_frame */
+	STEPS_PER_ITERATION = 16, /* per connection, so that other clients get to run */
+	GATHER = 16384,		  /* bytes of frames to collect for one send */
+	GOAWAY_ACK_MS = 2000,	  /* wait for the client to acknowledge the first GOAWAY */
+	/* nghttp2 1.65.0 no longer remembers closed streams: see on_begin_frame(). */
+	FORGETS_CLOSED = 0x014100,
 };
 
 /* --- GOAWAY --- */
@@ -33,11 +34,14 @@ static void send_final_goaway(struct http2 *h2)
 		nghttp2_session_get_last_proc_stream_id(h2->session), NGHTTP2_NO_ERROR, NULL, 0);
 }
 
-/* --- what nghttp2 tells: it is noted here, and done when nghttp2 has returned --- */
+/* --- nghttp2 callbacks: they only record events, and streams run after nghttp2 returns --- */
 
-/* Ids only grow (RFC 9113 5.1.1). nghttp2 passes over one that did not, as over a late frame of a stream that was closed;
- * but of those it remembers as many as may be open. From 1.65 on it forgets them at once: then nobody can tell the two
- * apart, and late trailers are no reason to end a connection. */
+/*
+ * Ends the connection if a new stream ID is lower than an earlier one (RFC 9113 5.1.1). nghttp2
+ * would ignore the frame like a late frame of a closed stream. The check relies on nghttp2
+ * remembering as many closed streams as may be open. Version 1.65 and later do not, so the check is
+ * off there: late trailers must not end a connection.
+ */
 static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *hd, void *user)
 {
 	(void)user;
@@ -55,7 +59,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
 	(void)session;
 	if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
 		return 0;
-	if (h2->refuses) /* the last GOAWAY, on its way, says that it may be asked again elsewhere */
+	if (h2->refuses) /* the final GOAWAY tells the client to retry this request */
 		return 0;
 	return http2_stream_new(h2, frame->hd.stream_id) ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
@@ -117,7 +121,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 	struct http2_stream *s = nghttp2_session_get_stream_user_data(session, id);
 
 	(void)flags;
-	if (!s || !s->x || s->x->phase == HTTP_PHASE_LOCAL) { /* nobody takes it */
+	if (!s || !s->x || s->x->phase == HTTP_PHASE_LOCAL) { /* discard an unwanted body */
 		nghttp2_session_consume(session, id, length);
 		http2_window_give(session, h2->held);
 		return 0;
@@ -135,8 +139,11 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 	return 0;
 }
 
-/* It is nghttp2 that resets a stream whose exchange goes on, for what the client did: a body of another length than it had
- * said, say. That costs us as much as if the client had reset it; but an internal error is our own. */
+/*
+ * Charges the flood guard when nghttp2 resets a running stream for a client error, such as a body
+ * that does not match Content-Length. That wastes as much work as a reset by the client. Internal
+ * errors are not charged.
+ */
 static void note_reset(struct http2_stream *s, uint32_t code)
 {
 	if (!s->x || code == NGHTTP2_INTERNAL_ERROR)
@@ -158,7 +165,8 @@ static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *u
 		http2_guard_progress(&h2->guard, frame->hd.length);
 	if (frame->hd.type == NGHTTP2_GOAWAY && h2->drains && !h2->refuses)
 		nghttp2_submit_ping(
-			session, NGHTTP2_FLAG_NONE, NULL); /* earlier, it would overtake */
+			/* a PING queued earlier would overtake the GOAWAY */
+			session, NGHTTP2_FLAG_NONE, NULL);
 	/* nghttp2 ends the session by itself after a connection error. */
 	if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.error_code != NGHTTP2_NO_ERROR &&
 		h2->conn->reason == END_CLIENT_CLOSED)
@@ -203,7 +211,9 @@ uint8_t *http2_reserve_data(struct http2 *h2, size_t length)
 	return h2->out->bytes + h2->out->end + HTTP2_FRAME_HEADER;
 }
 
-/* Follows the read callback at once, and completes the frame whose payload that has written. */
+/*
+ * Writes the header of the DATA frame whose payload the read callback has just put in the output.
+ */
 static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *header,
 	size_t length, nghttp2_data_source *source, void *user)
 {
@@ -238,7 +248,7 @@ static int open_session(struct http2 *h2)
 		nghttp2_session_callbacks_set_on_begin_frame_callback(on, on_begin_frame);
 	nghttp2_session_callbacks_set_on_begin_headers_callback(on, on_begin_headers);
 	nghttp2_session_callbacks_set_on_header_callback(on, on_header);
-	/* Our own checks then refuse an invalid header with 400, as in the other versions. */
+	/* Pass invalid headers on too, so that they get a 400 as in HTTP/1 and HTTP/3. */
 	nghttp2_session_callbacks_set_on_invalid_header_callback(on, on_header);
 	nghttp2_session_callbacks_set_on_frame_recv_callback(on, on_frame);
 	nghttp2_session_callbacks_set_on_data_chunk_recv_callback(on, on_data);
@@ -304,7 +314,7 @@ void http2_end(struct http_conn *c, enum end_reason reason)
 	c->h2 = NULL;
 }
 
-/* --- bytes --- */
+/* --- socket I/O --- */
 
 static void process_input(struct http2 *h2, struct span bytes)
 {
@@ -322,7 +332,10 @@ static void process_input(struct http2 *h2, struct span bytes)
 	h2->over = true;
 }
 
-/* True: something came, or an end. Who does not read what we send is not read either. */
+/*
+ * Reads once from the client, and returns true if data arrived or the input ended. Does not read
+ * from a client that is not reading its responses.
+ */
 static bool read_frames(struct http2 *h2)
 {
 	struct http_conn *c = h2->conn;
@@ -384,8 +397,10 @@ static bool send_frames(struct http2 *h2)
 	return any;
 }
 
-/* Nothing is left to do: the client has said GOAWAY, or we have. A stream that is ready has perhaps only to be noted as
- * answered. */
+/*
+ * Tests whether the session has ended, by an error or after either side's GOAWAY. Ready streams
+ * must run first, because they may only need to be logged as answered.
+ */
 static bool is_over(struct http2 *h2)
 {
 	if (h2->over)
@@ -397,7 +412,10 @@ static bool is_over(struct http2 *h2)
 	return !nghttp2_session_want_read(h2->session) && !nghttp2_session_want_write(h2->session);
 }
 
-/* Those that are ready now; who gets ready again is for the next time. True: there were some. */
+/*
+ * Runs the streams that are ready now, and returns true if there were any. A stream that becomes
+ * ready again waits for the next call.
+ */
 static bool run_ready(struct http2 *h2)
 {
 	if (list_is_empty(&h2->ready))
@@ -437,7 +455,7 @@ enum http2_state http2_run(struct http_conn *c)
 	return HTTP2_YIELD;
 }
 
-/* --- the end, and what control asks --- */
+/* --- shutdown and worker commands --- */
 
 bool http2_drains(const struct http_conn *c)
 {

@@ -19,7 +19,7 @@ struct http2_stream {
 	struct http_trailers trailers; /* of the response, kept after the exchange */
 	size_t held;		       /* bytes not yet returned to the window */
 	uint32_t grown;		       /* window beyond HTTP2_STREAM_WINDOW */
-	uint32_t came;		       /* body bytes since the window last grew */
+	uint32_t came;		       /* body bytes received since the window last grew */
 	uint32_t fields;	       /* header and trailer bytes received */
 	int32_t id;
 	bool ended;    /* the request is complete */
@@ -35,9 +35,9 @@ struct http2 {
 	nghttp2_session *session;
 	struct http2_memory memory;
 	struct list all, ready;
-	struct list mark;	 /* ends the batch that is running */
-	struct http_buffer *out; /* frames */
-	struct mono heard;	 /* when the last frame came */
+	struct list mark;	 /* marks the end of the running batch in `ready` */
+	struct http_buffer *out; /* frames waiting to be sent */
+	struct mono heard;	 /* when the last frame arrived */
 	struct http2_guard guard;
 	size_t held;
 	uint32_t grown;
@@ -66,7 +66,7 @@ uint8_t *http2_reserve_data(struct http2 *h2, size_t length);
 /* Returns the current idle timeout. */
 uint64_t http2_idle_ms(const struct http2 *h2);
 
-/* Returns NULL if out of memory. */
+/* Allocates a stream. Returns NULL if out of memory. */
 struct http2_stream *http2_stream_new(struct http2 *h2, int32_t id);
 void http2_stream_free(struct http2_stream *s);
 

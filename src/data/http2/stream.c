@@ -14,8 +14,6 @@ void http2_stream_ready(struct http2_stream *s)
 		list_add_tail(&s->h2->ready, &s->ready);
 }
 
-/* --- the life of a stream --- */
-
 struct http2_stream *http2_stream_new(struct http2 *h2, int32_t id)
 {
 	struct http2_stream *s = calloc(1, sizeof(*s));
@@ -32,10 +30,12 @@ struct http2_stream *http2_stream_new(struct http2 *h2, int32_t id)
 	return s;
 }
 
-/* --- the window of its body --- */
+/* --- flow control of the request body --- */
 
-/* The connection's grows with those of its streams, so that streams whose servers are slow leave as much for others as they did
- * before any had grown. */
+/*
+ * Grows the connection window along with the stream windows, so that streams stalled by slow
+ * servers cannot use up the share of the other streams.
+ */
 static bool grow_connection(struct http2 *h2, uint32_t by)
 {
 	uint32_t *all = &h2->conn->http->http2_grown;
@@ -53,7 +53,10 @@ static bool grow_connection(struct http2 *h2, uint32_t by)
 	return true;
 }
 
-/* All that came was taken, and that was a whole window: it is this window that the client waits for. So it is doubled. */
+/*
+ * Doubles a stream's window once the server has consumed a full window of data, because the window
+ * then limits the upload.
+ */
 static void grow_window(struct http2_stream *s)
 {
 	uint32_t window = HTTP2_STREAM_WINDOW + s->grown;
@@ -67,7 +70,7 @@ static void grow_window(struct http2_stream *s)
 	s->came = 0;
 }
 
-/* The client gets back the window of what was taken, or thrown away. */
+/* Returns flow control credit for the body bytes that were consumed or dropped. */
 static void give_window(struct http2_stream *s)
 {
 	size_t now = http_buffer_held(s->in).n + s->more.bytes;
@@ -121,15 +124,14 @@ void http2_stream_free(struct http2_stream *s)
 	free(s);
 }
 
-/* The response cannot go on, or shall not. */
 void http2_stream_abort(struct http2_stream *s, enum end_reason reason, uint32_t code)
 {
 	if (s->x && s->x->reason == END_ANSWERED)
 		s->x->reason = (uint8_t)reason;
 	if (s->x && s->x->phase == HTTP_PHASE_TUNNEL)
-		code = NGHTTP2_CANCEL; /* what a reset is called there (RFC 8441 5) */
+		code = NGHTTP2_CANCEL; /* equivalent of a TCP reset (RFC 8441 5) */
 	http2_stream_end(s);
-	if (s->closed) /* nothing else would have it freed */
+	if (s->closed) /* running the stream frees it */
 		http2_stream_ready(s);
 	else
 		nghttp2_submit_rst_stream(s->h2->session, NGHTTP2_FLAG_NONE, s->id, code);
@@ -162,7 +164,7 @@ static size_t take_bytes(struct http_exchange *x, uint8_t *to, size_t max)
 	return n;
 }
 
-/* Trailers are a head of their own, of which nghttp2 takes a copy. */
+/* Submits the response trailers, which nghttp2 copies, and returns the flags that end the body. */
 static uint32_t end_body(struct http2_stream *s)
 {
 	nghttp2_nv fields[HTTP_TRAILERS_MAX];
@@ -206,7 +208,7 @@ static ssize_t on_read(nghttp2_session *session, int32_t id, uint8_t *buf, size_
 	return s->deferred ? NGHTTP2_ERR_DEFERRED : (ssize_t)n;
 }
 
-/* One head from the front of x->out. False: out of memory, or it is larger than one may be. */
+/* Submits the head that starts x->out. Returns false if it is too large or memory is short. */
 static bool submit_head(struct http2_stream *s)
 {
 	struct http_exchange *x = s->x;
@@ -245,7 +247,7 @@ static struct http2_stream *stream_of(struct http_exchange *x)
 	return container_of(x->in, struct http2_stream, in);
 }
 
-/* nghttp2 asks for more, or for the end. */
+/* Makes nghttp2 call the read callback again, for more data or for the end of the body. */
 static void resume(struct http2_stream *s)
 {
 	if (s->deferred)
@@ -307,7 +309,7 @@ static void protocol_drive(struct http_exchange *x)
 	http_conn_drive(c);
 }
 
-/* Answers that come in the same turn leave in one record and one send. */
+/* Defers the stream, so that the responses of one loop iteration share a TLS record and a send. */
 static void protocol_wake(struct http_exchange *x)
 {
 	http2_stream_ready(stream_of(x));
@@ -491,6 +493,6 @@ void http2_stream_begin(struct http2_stream *s)
 		http_buffer_drop(http2_pool(h2), &s->in);
 	http2_head_release(http2_pool(h2), &s->head);
 	http2_stream_ready(s);
-	if (h2->conn->loop->draining && !h2->drains) /* the stop began before it spoke HTTP/2 */
+	if (h2->conn->loop->draining && !h2->drains) /* the drain began during the TLS handshake */
 		http2_start_shutdown(h2, END_STOPPING);
 }

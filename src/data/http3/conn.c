@@ -14,8 +14,10 @@
 enum {
 	STEPS_PER_ITERATION = 4,
 	HANDSHAKE_MAX_MS = 10000,
-	KEEP_ALIVE_MS = 10000, /* during requests; below the UDP timeouts of NATs and balancers */
-	GOAWAY_MIN_MS = 200,   /* for requests that cross the first GOAWAY */
+	/* PING interval during requests; below the UDP timeouts of NATs and balancers. */
+	KEEP_ALIVE_MS = 10000,
+	/* Minimum wait between the two GOAWAYs, for requests that are already in flight. */
+	GOAWAY_MIN_MS = 200,
 	GOAWAY_MAX_MS = 2000,
 };
 
@@ -55,7 +57,10 @@ void http3_note_idle(struct http3 *h3)
 	http_conn_set_deadline(&h3->conn, http_conn_listener(&h3->conn)->timeouts.idle_ms);
 }
 
-/* No exchange is running, but the client may still be downloading the end of a response. */
+/*
+ * Handles the handshake or idle timeout. An idle connection stays open while the client is still
+ * acknowledging the end of a response.
+ */
 static void on_deadline(struct timer *t)
 {
 	struct http_conn *c = container_of(t, struct http_conn, timer);
@@ -104,7 +109,10 @@ static void arm_timer(struct http3 *h3)
 
 /* --- accepting --- */
 
-/* The limits count only proven addresses. Otherwise forged packets could lock a client out. */
+/*
+ * Connection limits count only validated addresses. Otherwise packets with a forged source could
+ * lock a client out.
+ */
 bool http3_admit(struct http3 *h3)
 {
 	struct http_conn *c = &h3->conn;
@@ -230,7 +238,7 @@ void http3_receive(struct http3 *h3, const struct quic_datagram *d)
 	http_conn_schedule(&h3->conn);
 }
 
-/* --- the end --- */
+/* --- closing --- */
 
 static void close_transport(struct http3 *h3)
 {
@@ -316,7 +324,7 @@ static void run_ready(struct http3 *h3)
 	list_del(&h3->mark);
 }
 
-/* Returns true if work is left. */
+/* Handles QUIC timers, runs streams and sends packets. Returns true if work is left. */
 static bool run_transport(struct http3 *h3)
 {
 	uint64_t now = http3_now(h3->conn.loop);
@@ -338,7 +346,10 @@ static bool run_transport(struct http3 *h3)
 	return more;
 }
 
-/* After the transport has closed, the connection stays while servers read complete uploads. */
+/*
+ * Runs the connection. After QUIC has closed, it stays until servers have read any complete
+ * uploads.
+ */
 enum http_step http3_run(struct http_conn *c)
 {
 	struct http3 *h3 = http3_of(c);

@@ -6,7 +6,7 @@
 #include "data/io/tls_quic.h"
 
 struct ngtcp2_conn;
-struct http3_crypto;	/* shared by the handshakes of one worker */
+struct http3_crypto;	/* credentials shared by a worker's handshakes */
 struct http3_handshake; /* needed only until the handshake is complete */
 
 /* Initializes the library on first use. Returns NULL on failure. */

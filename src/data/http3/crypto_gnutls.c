@@ -13,7 +13,7 @@
 #include <openssl/rsa.h>
 #include <stdlib.h>
 
-/* A process without HTTP/3 listeners does not pay for the library's tables. */
+/* Initialize GnuTLS on demand, to save memory in a process without HTTP/3 listeners. */
 GNUTLS_SKIP_GLOBAL_INIT
 
 enum { MESSAGE_MAX = 32 << 10 }; /* bytes of a handshake message from the client */
@@ -29,7 +29,7 @@ struct http3_crypto {
 };
 
 struct http3_handshake {
-	ngtcp2_crypto_conn_ref ref; /* the session's pointer, as the helper requires */
+	ngtcp2_crypto_conn_ref ref; /* ngtcp2's crypto helper finds the connection through this */
 	gnutls_session_t session;
 	ngtcp2_conn *quic;
 	struct tls *tls;
@@ -113,7 +113,7 @@ static int on_sign_hash(gnutls_privkey_t privkey, gnutls_sign_algorithm_t algori
 	return finish_signature(ok, bytes, n, ret);
 }
 
-/* GnuTLS calls this for EdDSA, which signs the message itself. */
+/* Signs a whole message. GnuTLS calls this for EdDSA, which does not sign a hash. */
 static int on_sign_data(gnutls_privkey_t privkey, gnutls_sign_algorithm_t algorithm, void *key,
 	unsigned flags, const gnutls_datum_t *data, gnutls_datum_t *ret)
 {
@@ -182,7 +182,7 @@ static bool encode(X509 *cert, gnutls_pcert_st *ret)
 	return at && i2d_X509(cert, &at) == n;
 }
 
-/* Only the leaf needs a parsed public key. */
+/* Adds the leaf certificate's parsed public key. The rest of the chain needs none. */
 static bool add_public_key(X509 *leaf, gnutls_pcert_st *to)
 {
 	uint8_t *der = NULL;
@@ -215,7 +215,7 @@ static gnutls_pcert_st *copy_chain(const struct cert *cert, unsigned n)
 	return NULL;
 }
 
-/* Returns NULL if there is no response to staple, or no memory for it. */
+/* Copies the OCSP response to staple. Returns NULL if there is none or memory is short. */
 static gnutls_ocsp_data_st *copy_ocsp(const struct cert *cert)
 {
 	gnutls_ocsp_data_st *ocsp;

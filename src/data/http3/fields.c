@@ -67,7 +67,8 @@ static int decode(struct http3_stream *s, struct span part)
 
 		if (n < 0)
 			return (int)n;
-		if (flags & NGHTTP3_QPACK_DECODE_FLAG_BLOCKED) /* the settings allow none */
+		/* SETTINGS allows no blocked streams */
+		if (flags & NGHTTP3_QPACK_DECODE_FLAG_BLOCKED)
 			return NGHTTP3_ERR_QPACK_DECOMPRESSION_FAILED;
 		if (flags & NGHTTP3_QPACK_DECODE_FLAG_FINAL)
 			end_section(s);
@@ -108,7 +109,10 @@ static int pass_on(struct http3 *h3, int64_t id, struct span data, bool fin)
 	return 0;
 }
 
-/* Goes frame by frame, because nghttp3 must accept the head before a trailer starts the exchange. */
+/*
+ * Reads one frame at a time, because nghttp3 must accept the request head before a trailer starts
+ * the exchange.
+ */
 static int read_frames(struct http3_stream *s, struct span data, bool fin)
 {
 	int error = 0;

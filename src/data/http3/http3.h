@@ -9,13 +9,16 @@
 
 enum {
 	HTTP3_STREAMS_MAX = 100,
-	HTTP3_STREAM_WINDOW = 64 << 10, /* initial, for a request body */
+	HTTP3_STREAM_WINDOW = 64 << 10, /* initial flow control window of a request body */
 	HTTP3_STREAM_WINDOW_MAX = 1 << 20,
-	HTTP3_WINDOW = 1 << 20, /* initial, per connection */
+	HTTP3_WINDOW = 1 << 20, /* initial flow control window of a connection */
 	HTTP3_WINDOW_MAX = 2 << 20,
 	HTTP3_RETAINED_MAX = 8 << 20,	    /* unacknowledged response buffers per connection */
-	HTTP3_ALL_RETAINED_MAX = 256 << 20, /* the same per worker */
-	/* Per worker. Beyond the first two, a client must answer a Retry packet. */
+	HTTP3_ALL_RETAINED_MAX = 256 << 20, /* the same limit per worker */
+	/*
+	 * Handshake limits per worker. Above either limit on unvalidated addresses, a client must
+	 * first answer a Retry packet.
+	 */
 	HTTP3_UNVALIDATED_MAX = 64,
 	HTTP3_UNVALIDATED_PER_SECOND = 256,
 	HTTP3_HANDSHAKES_MAX = 1024,

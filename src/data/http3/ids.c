@@ -8,7 +8,7 @@
 enum { FIRST_BUCKETS = 64 };
 
 struct http3_id {
-	struct http3_id *next; /* in its bucket */
+	struct http3_id *next; /* next ID in the hash bucket */
 	struct list siblings, *owner;
 	uint8_t n, bytes[20];
 };

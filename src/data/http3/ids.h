@@ -5,7 +5,7 @@
 #include "base/list.h"
 #include "base/span.h"
 
-/* Starts zeroed. */
+/* A hash table of connection IDs. Starts zeroed. */
 struct http3_ids {
 	struct http3_id **buckets;
 	size_t n_buckets, n;
@@ -19,7 +19,7 @@ bool http3_ids_add(struct http3_ids *ids, struct span id, struct list *owner);
 /* Returns the ID's owner, or NULL. */
 struct list *http3_ids_find(const struct http3_ids *ids, struct span id);
 
-/* Remove one ID of an owner, if it has it, and all of them. */
+/* Remove one connection ID of an owner, if it has that ID, or all of its IDs. */
 void http3_ids_remove(struct http3_ids *ids, struct span id, const struct list *owner);
 void http3_ids_remove_all(struct http3_ids *ids, struct list *owner);
 

@@ -25,7 +25,7 @@ struct ngtcp2_pkt_hd;
 
 enum {
 	HTTP3_PATHS = 3,	   /* client addresses that a connection remembers */
-	HTTP3_BATCH_BYTES = 60000, /* of one send; leaves room for relay headers */
+	HTTP3_BATCH_BYTES = 60000, /* bytes per send; leaves room for relay headers */
 	HTTP3_NEAR_MS = 100,	   /* later deadlines use the loop's timers */
 };
 
@@ -39,8 +39,8 @@ struct http3_server {
 	uint8_t secret[32]; /* for Retry and stateless reset tokens */
 	size_t retained;
 	unsigned n_handshakes, n_unvalidated;
-	uint64_t second;    /* of the monotonic clock */
-	unsigned n_started; /* unvalidated handshakes in that second */
+	uint64_t second;    /* current second of the monotonic clock */
+	unsigned n_started; /* unvalidated handshakes started in `second` */
 };
 
 enum http3_shutdown { HTTP3_SERVING, HTTP3_WANTS_GOAWAY, HTTP3_NOTIFIED, HTTP3_REFUSING };
@@ -49,13 +49,13 @@ struct http3 {
 	struct http_conn conn;
 	struct http3_server *server;
 	struct ngtcp2_conn *quic;	       /* NULL once the transport is closed */
-	struct nghttp3_conn *session;	       /* NULL before the handshake is complete, too */
-	struct http3_handshake *handshake;     /* NULL afterwards */
+	struct nghttp3_conn *session;	       /* NULL during the handshake and after the close */
+	struct http3_handshake *handshake;     /* NULL once the handshake is complete */
 	struct nghttp3_qpack_decoder *decoder; /* of fields.c; lives as long as `session` */
 	int64_t encoder_id;	      /* the client's QPACK encoder stream; 0: not seen yet */
 	struct http3_stream *reading; /* valid while nghttp3 reads a request stream */
 	struct list ids;
-	struct quic_path paths[HTTP3_PATHS]; /* socket NULL: unused */
+	struct quic_path paths[HTTP3_PATHS]; /* an entry without a socket is unused */
 	struct quic_socket *socket;
 	struct wheel_timer near; /* ngtcp2's expiry is on this timer or on `far` */
 	struct timer far;
@@ -72,7 +72,7 @@ struct http3 {
 	bool fails, is_silent, is_app_error;
 	uint64_t error_code;
 	bool is_validated; /* the client has proved that it owns its address */
-	bool is_counted;   /* as opened */
+	bool is_counted;   /* the listener's counters include this connection */
 };
 
 struct http3_stream {
@@ -81,7 +81,10 @@ struct http3_stream {
 	struct http_exchange *x;  /* NULL before and after the exchange */
 	struct http_buffer *in;	  /* request body being consumed */
 	struct http_buffers more; /* request body queued after `in` */
-	/* One list of response buffers: the oldest, the first that nghttp3 has not seen, the newest. */
+	/*
+	 * The list of response buffers: its oldest entry, the first not yet passed to nghttp3, and
+	 * its newest.
+	 */
 	struct http_buffer *unacked, *unsent, *last;
 	struct http2_head head;
 	struct http_trailers trailers; /* of the response, kept after the exchange */
@@ -133,7 +136,7 @@ void http3_receive(struct http3 *h3, const struct quic_datagram *d);
  * http3_fail_transport(). */
 bool http3_admit(struct http3 *h3);
 
-/* Called when the first exchange starts, and when the last one ends. */
+/* Switch between keep-alive PINGs, while requests run, and the idle timeout, while none does. */
 void http3_note_busy(struct http3 *h3);
 void http3_note_idle(struct http3 *h3);
 
@@ -185,7 +188,7 @@ bool http3_session_open(struct http3 *h3);
 
 /* --- stream.c --- */
 
-/* Returns NULL if out of memory. */
+/* Allocates a stream. Returns NULL if out of memory. */
 struct http3_stream *http3_stream_new(struct http3 *h3, int64_t id);
 
 /* Frees a closed stream. An unfinished exchange is logged with `reason`. */

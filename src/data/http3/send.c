@@ -27,7 +27,7 @@ static void flush(struct http3 *h3, struct run *r)
 	r->bytes = 0;
 }
 
-/* Adds the packet that follows the run. An MTU probe goes alone, because the kernel may refuse it. */
+/* Adds a packet to the GSO batch. An MTU probe is sent alone, because the kernel may refuse it. */
 static void add(struct http3 *h3, struct run *r, struct quic_path *path, size_t n, size_t mtu)
 {
 	if (path != r->path || n > r->segment)
@@ -41,9 +41,9 @@ static void add(struct http3 *h3, struct run *r, struct quic_path *path, size_t 
 		flush(h3, r);
 }
 
-/* The next bytes of some stream. */
+/* Stream data that nghttp3 wants to send next. */
 struct chunk {
-	int64_t id; /* -1: none */
+	int64_t id; /* stream ID; -1: no data */
 	int fin;
 	size_t n;
 	ngtcp2_vec vectors[VECTORS_MAX];

@@ -41,7 +41,7 @@ static void negotiate_version(const struct quic_datagram *d)
 			p->scid.n, p->dcid.p, p->dcid.n, versions, 2));
 }
 
-/* Tells the client of a connection that this worker has forgotten. */
+/* Sends a stateless reset for a connection that this worker no longer has. */
 static bool reset(const struct http3_server *server, const struct quic_datagram *d)
 {
 	uint8_t token[NGTCP2_STATELESS_RESET_TOKENLEN], random[RESET_RANDOM_BYTES];
@@ -110,7 +110,10 @@ static int read_token(const struct http3_server *server, const struct quic_datag
 		size, &header->dcid, RETRY_TOKEN_S * NGTCP2_SECONDS, http3_now(server->http->loop));
 }
 
-/* Bounds the memory, CPU time and connection slots that forged source addresses can take. */
+/*
+ * Tests whether a new client must validate its address with a Retry. This bounds the memory, CPU
+ * time and connection slots that forged source addresses can take.
+ */
 static bool needs_retry(struct http3_server *server)
 {
 	struct loop *loop = server->http->loop;
@@ -140,7 +143,10 @@ static bool prepare(struct http3_server *server)
 	return server->crypto != NULL;
 }
 
-/* A banned or denied address gets a Retry, so that the log and counters only name proven ones. */
+/*
+ * Tests for a banned or denied address. It gets a Retry first, so that the log and counters name
+ * only validated addresses.
+ */
 static bool is_unwanted(struct loop *loop, const struct quic_path *path)
 {
 	return snapshot_is_banned(loop_snapshot(loop), &path->client) ||

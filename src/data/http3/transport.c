@@ -12,7 +12,8 @@
 
 enum {
 	SILENCE_MIN_MS = 30000, /* lower bound of QUIC's own idle timeout */
-	UNI_STREAMS_MAX = 16,	/* for the life of a connection; HTTP/3 needs three */
+	/* Unidirectional streams for the life of a connection; HTTP/3 needs three. */
+	UNI_STREAMS_MAX = 16,
 	CLIENT_IDS_MAX = 4,
 };
 
@@ -99,7 +100,7 @@ void http3_fail_ngtcp2(struct http3 *h3, int error)
 	}
 }
 
-/* Turns a result of nghttp3 into that of an ngtcp2 callback. */
+/* Converts an nghttp3 error code to the return value of an ngtcp2 callback. */
 static int check(struct http3 *h3, int error)
 {
 	if (error == 0)
@@ -135,7 +136,10 @@ struct quic_path *http3_find_path(struct http3 *h3, const ngtcp2_path *path)
 	return find_client(h3, &client);
 }
 
-/* A new address replaces neither the path in use nor the last validated one. */
+/*
+ * Stores the path of a datagram. A new client address evicts neither the path in use nor the last
+ * validated one.
+ */
 static void remember_path(struct http3 *h3, const struct quic_path *path)
 {
 	struct quic_path *slot = find_client(h3, &path->client);
@@ -250,7 +254,7 @@ static int on_stop_reading(ngtcp2_conn *quic, int64_t id, uint64_t code, void *u
 	return h3->session ? check(h3, nghttp3_conn_shutdown_stream_read(h3->session, id)) : 0;
 }
 
-/* The client gave up its request. A response that is already complete is still delivered. */
+/* Handles a client's stream reset. A response that is already complete is still delivered. */
 static int on_stream_reset(
 	ngtcp2_conn *quic, int64_t id, uint64_t size, uint64_t code, void *user, void *stream)
 {
@@ -308,7 +312,7 @@ static int on_retired_id(ngtcp2_conn *quic, const ngtcp2_cid *id, void *user)
 	return 0;
 }
 
-/* Later requests count as coming from the new address, which must be allowed to connect. */
+/* Switches to the client's new address after a migration. Bans and allow lists apply to it too. */
 static int on_path(ngtcp2_conn *quic, uint32_t flags, const ngtcp2_path *path,
 	const ngtcp2_path *old, ngtcp2_path_validation_result result, void *user)
 {
@@ -397,7 +401,7 @@ static void set_parameters(
 bool http3_transport_open(struct http3 *h3, const struct quic_path *path,
 	const ngtcp2_pkt_hd *header, const ngtcp2_cid *original)
 {
-	/* The whole payload, PPPoE, and two sizes that fit common tunnels. */
+	/* Path MTU probe sizes: full Ethernet, PPPoE, and two sizes that fit common tunnels. */
 	const uint16_t probes[] = {(uint16_t)quic_payload_max(path),
 		(uint16_t)(quic_payload_max(path) - 8), 1342, 1232};
 	ngtcp2_transport_params params;

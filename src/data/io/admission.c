@@ -59,7 +59,9 @@ static enum end_reason admit_by_number(
 	return END_LIMIT_PER_SOURCE;
 }
 
-/* A removed listener still admits its last clients, under the newest configuration that has it. */
+/*
+ * Returns the newest configuration that has a removed listener, which applies to its last clients.
+ */
 static const struct config_listener *last_config(const struct loop *loop, uint16_t listener)
 {
 	const struct generation *last = NULL;
@@ -140,7 +142,7 @@ static void account_refused(
 	account_record(loop, &r, NULL);
 }
 
-/* Unread bytes wait, so that the close is a reset: the cheapest no. */
+/* Closing with unread input sends a reset, which is the cheapest way to refuse a client. */
 void admission_refuse(
 	struct listener *l, int fd, const struct addr *client, enum end_reason reason, bool counted)
 {

@@ -8,8 +8,11 @@
 
 enum { PAGE = 4096, SLAB_BUFFERS = 32, SPARSE_CLASS = BUFFERS_CLASSES - 1 };
 
-/* A hello that is not whole; a usual hello; what a read left unsent; the largest hello; what a client of HTTP/2 may send of a
- * body before it knows our window; the largest head with the headers that are added to it. */
+/*
+ * The size classes fit, in order: a partial ClientHello; a usual ClientHello; the unsent rest of a
+ * read; the largest ClientHello; the body that an HTTP/2 client may send before it gets our
+ * SETTINGS; the largest head with its added headers.
+ */
 static const size_t sizes[BUFFERS_CLASSES] = {1024, PAGE, 5 * PAGE, 9 * PAGE, 17 * PAGE,
 	BUFFERS_LARGEST, [SPARSE_CLASS] = BUFFERS_SPARSE};
 
@@ -27,7 +30,7 @@ size_t buffers_size(size_t size)
 	return sizes[class_of(size)];
 }
 
-/* One more place in `slabs`, and one for each of the new buffers in `free`. */
+/* Grows the `slabs` and `free` arrays for one more slab. */
 static bool make_places(struct buffers_class *c)
 {
 	void **slabs = realloc(c->slabs, (c->n_slabs + 1) * sizeof(*slabs));
@@ -107,7 +110,7 @@ void buffers_put(struct buffers *b, void *buffer, size_t size)
 	c->free[c->n_free++] = buffer;
 }
 
-/* Those at the bottom of the stack have waited longest. */
+/* Releases the pages of idle buffers. The bottom of the stack has been unused longest. */
 static void trim_class(struct buffers_class *c, size_t size)
 {
 	for (; c->n_cold < c->n_idle; c->n_cold++)

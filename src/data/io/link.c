@@ -27,15 +27,17 @@ void link_note(struct link *l, unsigned edges)
 
 bool link_watch(struct link *l, struct poller *p, bool writes)
 {
-	writes |= l->blocked; /* a read may be what waits for room: see link_recv */
+	writes |= l->blocked; /* a TLS read may need to write: see link_recv() */
 	if (poller_is_watched(&l->watch) && (l->watches_writes || !writes))
 		return true;
 	l->watches_writes = writes;
 	return poller_watch(p, &l->watch, writes);
 }
 
-/* From here on `readable` is about what OpenSSL may have, which reads ahead: that the socket was read empty before says
- * nothing of that, and what is read within the handshake's last step has no edge of its own. */
+/*
+ * With TLS, `readable` also covers OpenSSL's read-ahead buffer. It starts as true, because data
+ * that is read with the end of the handshake produces no further poll event.
+ */
 bool link_secure(
 	struct link *l, struct loop *loop, const struct tls_listener *at, struct span first)
 {
@@ -91,9 +93,12 @@ void link_unsecure(struct link *l)
 	l->tls = NULL;
 }
 
-/* A short read tells as well as a failing one that there is no more, unless the end is near. In TLS, whose records end
- * where they like, it is the short read of OpenSSL that does. And there a read may have to send first, the response to a change of
- * keys: what came behind that is still to be read when there is room. */
+/*
+ * A short read means that the socket is empty, which saves the read that returns EAGAIN, unless a
+ * FIN or error is pending. With TLS only OpenSSL's own short read counts, because records end
+ * anywhere. A TLS read may first have to send the reply to a key update; the link then stays
+ * readable.
+ */
 ssize_t link_recv(struct link *l, void *buf, size_t n)
 {
 	ssize_t got;
@@ -184,7 +189,7 @@ void link_close(struct link *l, struct poller *p)
 {
 	int fd;
 
-	/* Who has closed already reads no close_notify: it would only be answered by a reset. */
+	/* Send no close_notify to a peer that has closed: it would only reply with a reset. */
 	if (l->tls && !l->finished && !l->failed && !l->ended)
 		tls_end(l->tls);
 	fd = take_fd(l, p);

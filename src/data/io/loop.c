@@ -8,7 +8,8 @@
 
 enum {
 	TICK_MS = 20,
-	FD_RESERVE_MAX = 256, /* half for connections to servers, half for the control thread */
+	/* Reserved descriptors: half for connections to servers, half for the control thread. */
+	FD_RESERVE_MAX = 256,
 };
 
 void loop_want_tick(struct loop *loop)
@@ -50,7 +51,10 @@ void loop_load_snapshot(struct loop *loop)
 	loop->on_generation(loop);
 }
 
-/* The kernel hands out the lowest free number: one near the limit says that nearly all are taken. */
+/*
+ * Sets the descriptor numbers at which the reserve begins. The kernel allocates the lowest free
+ * number, so a number near the limit means that nearly all are in use.
+ */
 static void reserve_descriptors(struct loop *loop)
 {
 	struct rlimit limit;

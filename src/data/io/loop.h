@@ -20,7 +20,7 @@ enum { LOOP_SCRATCH_BYTES = 16384 };
 
 struct loop {
 	/* Set by the owner before loop_init(). */
-	unsigned index; /* of the worker */
+	unsigned index; /* worker number */
 	struct qsbr *snapshots;
 	struct load *load;
 	struct counters *counters;
@@ -54,7 +54,10 @@ struct loop {
 	uint8_t scratch[LOOP_SCRATCH_BYTES]; /* for reads that are consumed at once */
 };
 
-/* Returns false if memory or descriptors are short. Call loop_release() in either case. */
+/*
+ * Initializes the loop. Returns false if memory or descriptors are short. Call loop_release() in
+ * either case.
+ */
 bool loop_init(struct loop *loop);
 void loop_release(struct loop *loop);
 

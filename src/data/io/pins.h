@@ -15,7 +15,7 @@ struct pins {
 		struct generation *generation; /* NULL: free */
 		uint32_t users;		       /* connections, exchanges, listening sockets */
 	} all[GENERATIONS_MAX];
-	pin_t newest; /* holds a reference itself */
+	pin_t newest; /* the newest generation; counts as a user */
 	bool stale;   /* some entry has no users */
 };
 

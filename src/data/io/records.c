@@ -5,7 +5,7 @@
 #include <string.h>
 #include <time.h>
 
-/* It costs a system call: so the busy ones are sampled. */
+/* Reading TCP statistics costs a system call, so the samples per second are limited. */
 void account_transport(struct loop *loop, struct counters_transport *t, int fd)
 {
 	uint64_t now_us = loop_now(loop).us;

@@ -14,7 +14,7 @@ struct refusals {
 		struct mono at;
 		struct refusal_info error;
 	} ring[REFUSALS_MAX];
-	uint64_t n; /* total added */
+	uint64_t n; /* entries ever added */
 };
 
 /* Adds an entry, overwriting the oldest. Ignores e->age_ms. */

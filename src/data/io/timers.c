@@ -29,7 +29,10 @@ void timer_set(struct timers *all, struct timer *t, struct mono deadline, struct
 		all->next = step_after(deadline);
 }
 
-/* `next` may be too early then: the loop wakes once for nothing, instead of looking for it each time. */
+/*
+ * Leaves `next` as it is. One needless wake-up is cheaper than finding the next deadline on every
+ * stop.
+ */
 void timer_stop(struct timers *all, struct timer *t)
 {
 	wheel_del(&all->wheel, &t->wheel);

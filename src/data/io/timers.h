@@ -16,7 +16,7 @@ struct timers {
 	struct mono next; /* no timer is due before this */
 };
 
-/* Returns false if out of memory. */
+/* Initializes the wheel. Returns false if out of memory. */
 bool timers_init(struct timers *all, struct mono now);
 void timers_release(struct timers *all);
 

@@ -14,12 +14,12 @@
 #include <stdlib.h>
 
 enum {
-	TLS_SPARES_MAX = 32, /* of one worker; each holds about 6 KiB */
+	TLS_SPARES_MAX = 32, /* reusable SSL objects per worker, about 6 KiB each */
 	HANDSHAKE_READ = 4096,
-	RECORDS_MAX = 32, /* without data, one behind the other */
+	RECORDS_MAX = 32, /* consecutive TLS records without data */
 };
 
-/* --- the socket, as OpenSSL wants it --- */
+/* --- the BIO, through which OpenSSL uses the socket --- */
 
 static int read_socket(struct tls *t, void *buf, int size)
 {
@@ -44,8 +44,10 @@ static int read_buffered(struct tls *t, char *buf, int size)
 	return (int)n;
 }
 
-/* OpenSSL 3.5 does not read ahead during a handshake, and would take two system calls for each
- * record. */
+/*
+ * Reads ahead during a handshake. OpenSSL 3.5 does not, and would take two system calls for each
+ * record.
+ */
 static int read_ahead(struct tls *t, char *buf, int size)
 {
 	uint8_t *ahead = malloc(HANDSHAKE_READ);
@@ -88,20 +90,29 @@ static int on_bio_read(BIO *bio, char *buf, int size)
 	return n;
 }
 
-/* A request of plain HTTP. An SSL that served before answers it with an alert, which would spoil the response that we have. */
+/*
+ * Tests whether the client sent plain HTTP. A reused SSL object would reply with an alert, which
+ * must not precede our 400 response.
+ */
 static bool is_text(const struct tls *t)
 {
 	return t->begins >= ' ' && t->begins <= '~';
 }
 
-/* The ticket of TLS 1.3 ends the handshake, and the client waits for nothing but our response. */
+/*
+ * Tests whether a TLS 1.3 session ticket is being written. The client does not wait for it, so it
+ * can share a segment with the response.
+ */
 static bool is_ticket(const struct tls *t)
 {
 	return !t->is_ready && SSL_get_state(t->ssl) == TLS_ST_SW_SESSION_TICKET &&
 	       SSL_version(t->ssl) == TLS1_3_VERSION;
 }
 
-/* After a full TLS 1.2 handshake the client must wait for the server's Finished message. */
+/*
+ * Tests whether application data may follow our Finished message at once. After a full TLS 1.2
+ * handshake the client must wait for the server's Finished message.
+ */
 static bool is_last_client_flight(const struct tls *t)
 {
 	return SSL_get_state(t->ssl) == TLS_ST_CW_FINISHED &&
@@ -131,10 +142,10 @@ static long on_bio_ctrl(BIO *bio, int command, long number, void *p)
 	(void)bio;
 	(void)number;
 	(void)p;
-	return command == BIO_CTRL_FLUSH; /* there is no more to it: all was sent */
+	return command == BIO_CTRL_FLUSH; /* nothing is buffered, so a flush succeeds */
 }
 
-/* One for each worker, made for its first connection. */
+/* Creates the BIO method, once per worker. */
 static BIO_METHOD *make_method(void)
 {
 	BIO_METHOD *m = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "aegislb socket");
@@ -146,8 +157,11 @@ static BIO_METHOD *make_method(void)
 	return NULL;
 }
 
-/* OpenSSL reads on behind records without data, for as long as they come. A change of keys is such a one and costs us 20 us: who
- * sends nothing else would have the worker for himself. It reads no further once the peer's end is noted. */
+/*
+ * Notes key update requests, and stops a flood of records without data. OpenSSL reads such records
+ * for as long as they arrive, and each key update costs 20 us, so one client could occupy the
+ * worker. Marking the connection as shut down makes OpenSSL return.
+ */
 static void on_message(
 	int sent, int version, int type, const void *bytes, size_t n, SSL *ssl, void *arg)
 {
@@ -195,7 +209,7 @@ void tls_renew(struct tls *t)
 		pins_renew(pins, &t->pin);
 }
 
-/* The snapshot may be another one by each call. */
+/* Refreshes the certificates and ticket keys, because the snapshot may change between calls. */
 static void load_certificates(struct tls *t)
 {
 	const struct snapshot_tls *now;
@@ -207,7 +221,7 @@ static void load_certificates(struct tls *t)
 	tls_renew(t);
 	conf = pins_generation(&t->loop->pins, t->pin)->listeners[t->listener]->tls;
 	t->now.certs = now && t->listener < now->n_certs ? now->certs[t->listener] : NULL;
-	if (!t->now.certs) /* a reload took the listener, or its TLS, away */
+	if (!t->now.certs) /* a reload removed the listener or its TLS */
 		t->now.certs = conf->certs;
 	t->now.challenges = now ? now->challenges : NULL;
 	t->now.tickets = NULL;
@@ -221,7 +235,7 @@ static void free_spare(struct tls *t)
 	free(t);
 }
 
-/* A spare or a new one. */
+/* Returns a cached TLS object, or allocates one. */
 static struct tls *take(struct tls_cache *cache)
 {
 	struct tls *t = cache->spares;
@@ -233,7 +247,10 @@ static struct tls *take(struct tls_cache *cache)
 	return t;
 }
 
-/* To make an SSL and its BIO is a tenth of a handshake with P-256 (doc/internals/decisions/012). */
+/*
+ * Reuses the SSL object if possible. Creating one with its BIO costs a tenth of a P-256 handshake
+ * (doc/internals/decisions/012).
+ */
 static bool make_ssl(struct tls *t)
 {
 	if (t->ssl && certs_ssl_again(t->now.certs, t->ssl, t->origin, &t->now))
@@ -268,7 +285,7 @@ struct tls *tls_new(struct loop *loop, const struct tls_listener *at, int fd, st
 	return t;
 }
 
-/* Only what has ended well serves again, with nothing half read or half written. */
+/* Tests whether an SSL object can be reused: it ended cleanly, with no partial read or write. */
 static bool is_spare(const struct tls *t)
 {
 	return t->is_ready && !t->is_broken && !SSL_has_pending(t->ssl) &&
@@ -316,7 +333,9 @@ void tls_cache_release(struct tls_cache *cache)
 
 /* --- handshake --- */
 
-/* The cause in the words of the log and the metrics: what a person would do about it differs. */
+/*
+ * Maps a handshake failure to a reason for the log and metrics. Each reason needs a different fix.
+ */
 static enum end_reason cause_of(const struct tls *t, int error)
 {
 	unsigned long e = ERR_peek_error();
@@ -347,7 +366,10 @@ static enum end_reason cause_of(const struct tls *t, int error)
 	default:
 		break;
 	}
-	/* an alert of the client's is its number above 1000: it refuses our certificate, say */
+	/*
+	 * OpenSSL reports a client's alert, such as a rejected certificate, as 1000 plus its
+	 * number.
+	 */
 	return ERR_GET_REASON(e) > SSL_AD_REASON_OFFSET ? END_TLS_CLIENT_ALERT : END_TLS_FAILED;
 }
 
@@ -391,9 +413,9 @@ enum tls_state tls_handshake(struct tls *t, enum end_reason *ret_reason)
 	return TLS_FAILED;
 }
 
-/* --- bytes --- */
+/* --- reading and writing --- */
 
-/* What a failed call means to a caller who knows sockets. */
+/* Converts a failed SSL call to a socket result: 0 for the end of input, or a negative errno. */
 static ssize_t meaning(struct tls *t, int result)
 {
 	int error = SSL_get_error(t->ssl, result);
@@ -481,7 +503,9 @@ ssize_t tls_send(struct tls *t, struct span bytes)
 	int result;
 
 	load_certificates(t);
-	/* A call writes one record (SSL_MODE_ENABLE_PARTIAL_WRITE), and the caller goes on. */
+	/*
+	 * Each call writes one record (SSL_MODE_ENABLE_PARTIAL_WRITE); the caller sends the rest.
+	 */
 	t->has_more = bytes.n > SSL3_RT_MAX_PLAIN_LENGTH;
 	result = SSL_write_ex(t->ssl, bytes.p, bytes.n, &sent);
 	t->has_more = false;

@@ -19,7 +19,7 @@ struct tls_cache {
 	struct bio_method_st *bio;
 	struct tls *spares;
 	unsigned n_spares;
-	struct tls_session *sessions; /* with servers; allocated on first use */
+	struct tls_session *sessions; /* sessions with servers; allocated on first use */
 };
 
 /* A TLS listener in one generation. */
@@ -28,11 +28,13 @@ struct tls_listener {
 	pin_t pin;
 };
 
-/* Borrows `fd` and copies `first`, the bytes already read from it. Returns NULL if out of
- * memory. */
+/*
+ * Creates server-side TLS state. Borrows `fd` and copies `first`, the bytes already read from it.
+ * Returns NULL if out of memory.
+ */
 struct tls *tls_new(struct loop *loop, const struct tls_listener *at, int fd, struct span first);
 
-/* Accepts NULL. */
+/* Frees the TLS state or keeps it for reuse. Accepts NULL. */
 void tls_free(struct tls *t);
 
 /* Moves to the newest generation if the listener has TLS there. I/O calls do this too. */

@@ -88,7 +88,7 @@ struct tls *tls_connect_new(struct loop *loop, const struct tls_target *target, 
 	return &o->tls;
 }
 
-/* The preamble is corked, so that it shares a segment with the ClientHello. */
+/* Sends the clear-text preamble corked, so that it shares a segment with the ClientHello. */
 static int send_preamble(struct outgoing *o)
 {
 	while (o->preamble_sent < o->preamble_size) {
@@ -102,7 +102,10 @@ static int send_preamble(struct outgoing *o)
 	return 0;
 }
 
-/* Forgets the session, which may be the cause. Returns the negative error. */
+/*
+ * Handles a failed handshake, and drops the cached session, which may be the cause. Returns the
+ * negative error.
+ */
 static int fail(struct outgoing *o, int error)
 {
 	struct tls_session *slot = o->resumption.slot;

@@ -6,21 +6,22 @@
 #include "tls/certs.h"
 
 struct tls {
-	SSL *ssl;	       /* with our BIO */
-	const SSL_CTX *origin; /* that it was made from, which it keeps alive */
-	struct tls *next;      /* among the spares */
+	SSL *ssl;	       /* uses the BIO of tls.c */
+	const SSL_CTX *origin; /* the context that created `ssl`, which keeps it alive */
+	struct tls *next;      /* in the list of reusable objects */
 	struct loop *loop;
 	struct certs_now now;
-	uint16_t listener; /* slot */
-	pin_t pin;	   /* the newest generation where that terminates TLS */
+	uint16_t listener; /* listener slot */
+	pin_t pin;	   /* the newest generation in which the listener has TLS */
 	int fd;
-	int error;	  /* of the last call on the socket; 0: it went well */
-	unsigned records; /* that the present read has come to */
-	uint8_t begins;	  /* the first byte that came; 0: none yet */
-	bool drained; /* the last read was a short one, and no edge came since (doc/internals/decisions/005) */
+	int error;	  /* errno of the last socket call; 0: success */
+	unsigned records; /* records seen by the current read */
+	uint8_t begins;	  /* the first byte received; 0: none yet */
+	/* The last read was short, and no poll event came since (doc/internals/decisions/005). */
+	bool drained;
 	bool is_ready;	     /* the handshake is done */
-	bool is_broken;	     /* and something went wrong since */
-	bool is_ending;	     /* the kernel has the peer's end: only a read tells it */
+	bool is_broken;	     /* an error occurred after the handshake */
+	bool is_ending;	     /* a FIN or reset is pending, which only a read reports */
 	bool has_more;	     /* another record follows at once */
 	bool write_pending;  /* OpenSSL holds a record that the next tls_send() must finish */
 	bool peer_rekeys;    /* the peer has requested a TLS 1.3 key update */

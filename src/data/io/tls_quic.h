@@ -8,7 +8,7 @@
 #include "tls/cert.h"
 #include "tls/mtls.h"
 
-/* Returns NULL if out of memory. */
+/* Creates the TLS state. Returns NULL if out of memory. */
 struct tls *tls_quic_new(struct loop *loop, const struct tls_listener *at);
 void tls_quic_free(struct tls *t); /* NULL is allowed */
 

@@ -14,7 +14,7 @@ enum { QUIC_PAYLOAD_MAX = 1452 };
 
 /* A UDP socket of a listener. It is valid until the handlers' on_socket_closed(). */
 struct quic_socket {
-	struct listener listener; /* follows reloads */
+	struct listener listener; /* updated on each reload */
 	struct quic_endpoint *endpoint;
 	struct list in_all;
 	struct watch watch;
@@ -38,19 +38,21 @@ static inline const struct addr *quic_path_local(const struct quic_path *path)
 	return path->via.family != AF_UNSPEC ? &path->via_local : &path->local;
 }
 
-/* One datagram. It is valid during the call. */
+/* A received datagram. It is valid only during the handler call. */
 struct quic_datagram {
 	struct quic_path path;
 	struct span bytes;
-	struct quic_packet packet; /* the first in `bytes` */
+	struct quic_packet packet; /* the first QUIC packet in `bytes` */
 };
 
 /* Serves the listeners of one mode. Embedded in its owner. */
 struct quic_handler {
 	/* Consumes a datagram of a known connection. Returns false if there is none. */
 	bool (*deliver)(struct quic_handler *h, const struct quic_datagram *d);
-	/* Gets what deliver() refused, unless another worker or process terminates it.
-	 * Returns false to offer it to the old process. Also called while the loop drains. */
+	/*
+	 * Handles a datagram of an unknown connection that no other worker or process owns. Returns
+	 * false to offer it to the old process. Also called while the loop drains.
+	 */
 	bool (*accept)(struct quic_handler *h, const struct quic_datagram *d);
 	/* Optional. Called after each batch, while the batch's bytes are still valid. */
 	void (*flush)(struct quic_handler *h);

@@ -24,8 +24,11 @@ bool quic_wrap(const struct quic_path *path, enum quic_relay_direction direction
 	return quic_relay_seal(quic_endpoint_keys(path->socket->endpoint), &relay, datagram, ret);
 }
 
-/* A client that only downloads sends nothing once its balancer has died, so the new balancer
- * would never see the connection. This copy makes the client send an acknowledgement. */
+/*
+ * Sends a copy of a datagram through the current owner of the VIP. After a failover, a client that
+ * only downloads is silent, so the new balancer would never see the connection. The copy makes the
+ * client send an acknowledgement.
+ */
 static void search_balancer(struct quic_path *path, struct span datagram)
 {
 	struct quic_endpoint *e = path->socket->endpoint;
@@ -57,7 +60,7 @@ void quic_send(struct quic_path *path, struct span bytes, size_t segment)
 	while (rest.n > 0)
 		udp_write(&w, span_of(NULL, 0), udp_next(&rest, segment));
 	udp_flush(&w);
-	/* Long headers are left out: a copy would count against the amplification limit. */
+	/* Do not copy handshake packets: a copy would count against the amplification limit. */
 	if (relayed && !(bytes.p[0] & 0x80) &&
 		mono_reached(loop_now(loop), mono_add_ms(path->heard, SILENCE_MS)))
 		search_balancer(path, udp_next(&bytes, segment));

@@ -4,7 +4,10 @@
 
 enum { CID_MIN = 4 };
 
-/* An entry is the upper half of the ID's hash and the token. */
+/*
+ * Returns the table entry of a connection ID. It holds the upper half of the ID's hash and the
+ * server's token.
+ */
 static _Atomic uint64_t *entry_of(struct quic_endpoint *e, struct span cid, uint64_t *ret_tag)
 {
 	uint64_t hash = load_hash_text(e->loop->load, cid);

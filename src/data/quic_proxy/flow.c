@@ -13,7 +13,7 @@ enum {
 	HELLOS_MAX = 128,
 	UNVALIDATED_MAX = 2048,
 	UNVALIDATED_PER_PATH_MAX = 32,
-	DESCRIPTOR_SHARE = 4, /* handshakes take at most one descriptor in so many */
+	DESCRIPTOR_SHARE = 4, /* handshakes use at most a quarter of the descriptors */
 	/* The end of a connection is encrypted, so every flow ends by timeout. */
 	IDLE_MAX_MS = 90000,
 	DRAIN_IDLE_MS = 3000,
@@ -58,7 +58,10 @@ static bool make_table(struct quic_proxy *p)
 
 /* --- timeouts --- */
 
-/* An old process keeps a plain flow, because the new one cannot find its server. */
+/*
+ * Returns a flow's idle timeout, which a drain shortens. After an upgrade, a flow without relay
+ * headers keeps the full timeout, because the new process cannot find its server.
+ */
 static uint64_t idle_ms(const struct flow *f)
 {
 	uint64_t configured = flow_config(f)->timeouts.idle_ms;
@@ -205,7 +208,7 @@ bool flow_validate(struct flow *f)
 	return true;
 }
 
-/* --- the end --- */
+/* --- closing --- */
 
 static void release(struct flow *f, enum end_reason reason)
 {

@@ -56,7 +56,11 @@ static void inspect_reply(struct flow *f, struct span datagram)
 		f->link = LINK_PLAIN;
 }
 
-/* For a resumed flow, only the server knows whether it has validated the address. */
+/*
+ * Tests whether a send would exceed the amplification limit of an unvalidated address. For a
+ * resumed flow the server enforces that limit, because only it knows whether the address is
+ * validated.
+ */
 static bool would_amplify(const struct flow *f, size_t n)
 {
 	return f->state != FLOW_OPEN && !f->resumed &&
@@ -127,7 +131,10 @@ void flow_on_server(struct watch *watch, unsigned edges)
 	}
 	if (n == -EAGAIN || (n > 0 && n < UDP_READ_MAX && !(edges & POLLER_ERROR)))
 		return;
-	/* More may be waiting. Watching anew brings another edge, after the other flows' edges. */
+	/*
+	 * More datagrams may be waiting. Re-adding the watch queues a new event behind those of
+	 * other flows.
+	 */
 	poller_hush(flow_loop(f)->poller, watch);
 	if (!poller_watch(flow_loop(f)->poller, watch, false))
 		flow_free(f, END_NO_MEMORY);

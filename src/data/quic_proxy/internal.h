@@ -10,7 +10,7 @@
  * connection slot and count against no client's limits. Their number is capped instead. */
 enum flow_state {
 	FLOW_HELLO,	/* collects the ClientHello */
-	FLOW_HANDSHAKE, /* forwards, and waits for proof that the client receives */
+	FLOW_HANDSHAKE, /* forwarding, but the client's address is not validated yet */
 	FLOW_OPEN,
 	FLOW_CLOSED, /* absorbs datagrams, which would otherwise start another flow */
 	FLOW_STATES
@@ -46,8 +46,8 @@ struct flow {
 	struct timer timer;
 	struct flow_hello *hello;
 	char *names; /* the server name, then the first ALPN protocol; NULL: unknown */
-	struct flow_cid first_cid;  /* of the Initial packets */
-	struct flow_cid server_cid; /* the latest that the server is known by */
+	struct flow_cid first_cid;  /* destination ID of the client's Initial packets */
+	struct flow_cid server_cid; /* the server's latest connection ID */
 	struct mono started, active, learned;
 	uint64_t bytes_in, bytes_out;
 	uint32_t hello_us, first_byte_us;
@@ -62,11 +62,15 @@ struct flow {
 	pin_t pin;
 	enum flow_state state;
 	enum flow_link link;
-	bool resumed;	  /* found by connection ID, not by server name */
-	bool replied;	  /* the server has sent a datagram */
-	bool changed_cid; /* during the handshake, so the ID proves nothing */
-	bool retried;	  /* the server waits for the response to a Retry */
-	bool counted;	  /* by admission_enter() */
+	bool resumed; /* found by connection ID, not by server name */
+	bool replied; /* the server has sent a datagram */
+	/*
+	 * The client changed its connection ID during the handshake, so the ID cannot validate its
+	 * address.
+	 */
+	bool changed_cid;
+	bool retried; /* the server waits for the response to a Retry */
+	bool counted; /* admission_enter() counted the client */
 };
 
 struct quic_flows {
@@ -119,7 +123,7 @@ struct flow *flow_next(struct flow *f);
 /* Creates a flow in FLOW_HELLO. May evict other flows. Returns NULL if there is no room. */
 struct flow *flow_new(struct quic_proxy *p, const struct quic_path *path);
 
-/* May evict the oldest flow in that state. */
+/* Changes a flow's state. May evict the oldest flow in the new state. */
 void flow_set_state(struct flow *f, enum flow_state state);
 void flow_set_timer(struct flow *f);
 
@@ -145,7 +149,7 @@ bool flow_migrate(struct flow *f);
 
 /* --- forward.c: moving datagrams --- */
 
-/* Borrows the datagram until flow_flush(). */
+/* Queues a datagram for the server, and borrows it until flow_flush(). */
 void flow_send_to_server(struct flow *f, struct span datagram);
 void flow_flush(struct quic_proxy *p);
 void flow_on_server(struct watch *watch, unsigned edges);

@@ -13,7 +13,7 @@ struct quic_proxy {
 	struct quic_handler handler;
 	struct quic_endpoint *endpoint;
 	struct quic_flows *flows; /* NULL until the first datagram */
-	uint32_t open;		  /* flows that forward, or will */
+	uint32_t open;		  /* flows that are not closed */
 };
 
 /* Registers the proxy with the endpoint. */

@@ -15,7 +15,7 @@ _Static_assert((int)QUIC_INITIAL_MAX <= (int)LOOP_SCRATCH_BYTES, "packets are de
 
 /* --- servers --- */
 
-/* Never 0. The hash covers the names of the backend and the server. */
+/* Returns a server's token: a nonzero hash of the names of the backend and the server. */
 static uint32_t token_of(const struct snapshot_server *s)
 {
 	return (uint32_t)(s->name_hash >> 32 ^ s->name_hash) | 1;
@@ -29,7 +29,7 @@ static const struct snapshot_server *find_server(const struct snapshot_backend *
 	return NULL;
 }
 
-/* Returns END_REASONS on success, like the other steps. */
+/* Opens the flow's UDP socket to a server. Returns END_REASONS on success. */
 static enum end_reason connect_to(struct flow *f, const struct snapshot_server *s)
 {
 	struct loop *loop = flow_loop(f);
@@ -86,7 +86,8 @@ static enum end_reason choose_server(struct flow *f)
 	choice = balancer_select(loop, f->backend, &f->path.client, &state, &chosen);
 	if (choice != UPSTREAM_CHOSEN)
 		return choice == UPSTREAM_FULL ? END_SERVERS_FULL : END_NO_SERVER;
-	balancer_release(loop, f->backend, chosen.server); /* until flow_validate() */
+	/* flow_validate() takes the slot again */
+	balancer_release(loop, f->backend, chosen.server);
 	if (b->conf->proxy_protocol != PROXY_OFF && loop->config->cluster.name)
 		f->link = LINK_UNKNOWN;
 	return connect_to(f, &b->servers[chosen.server_index]);
@@ -201,7 +202,10 @@ void flow_read_hello(struct flow *f, const struct quic_datagram *d)
 		flow_close(f, refused);
 }
 
-/* Applies the checks that a forged source address cannot turn against its real owner. */
+/*
+ * Applies bans and allow lists. Rate limits wait for address validation, because a forged source
+ * could otherwise lock out the real client.
+ */
 static enum end_reason screen(struct flow *f)
 {
 	struct loop *loop = flow_loop(f);
@@ -243,7 +247,10 @@ struct target {
 	const struct snapshot_server *server;
 };
 
-/* The server name is unknown, so any route that admits the client and leads to the server will do. */
+/*
+ * Finds a route for a resumed flow. The server name is unknown, so any route that admits the client
+ * and leads to the server will do.
+ */
 static bool find_target(
 	struct loop *loop, const struct quic_path *path, uint32_t token, struct target *ret)
 {

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Before its PROXY header is read, the client is not known. */
+/* Tests for a banned client. The client is unknown until its PROXY header is read. */
 static bool is_banned(struct conn *c)
 {
 	return !c->wants_proxy && snapshot_is_banned(loop_snapshot(c->streams->loop), &c->client);
@@ -132,7 +132,7 @@ void worker_report_drained(struct worker *w)
 	loop_send_event(&w->loop, worker_event_new(WORKER_EVENT_DRAINED, w->loop.index));
 }
 
-/* The second time it is only about who may stay. */
+/* Starts draining. A second call only changes whether idle clients may stay. */
 static void stop_accepting(struct worker *w, bool idle_may_stay)
 {
 	bool is_first = !w->loop.draining;
@@ -181,7 +181,7 @@ static void execute(struct worker *w, struct worker_command *o)
 		return;
 	case WORKER_STOP_ACCEPTING:
 		if (!w->loop.draining) {
-			/* Who waits at a listener that has just been added is served, too. */
+			/* Also serve the backlog of a listener that a reload has just added. */
 			loop_snapshot(&w->loop);
 			listeners_accept_waiting(w);
 		}
@@ -224,7 +224,7 @@ void worker_execute_commands(struct mail *batch, void *arg)
 {
 	struct worker *w = arg;
 
-	w->loop.snapshot = NULL; /* an order may mean what was published just before it */
+	w->loop.snapshot = NULL; /* a command may depend on a newer snapshot */
 	for (struct mail *m = batch, *next; m; m = next) {
 		struct worker_command *o = container_of(m, struct worker_command, mail);
 

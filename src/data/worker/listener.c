@@ -8,7 +8,8 @@
 
 enum {
 	BATCH_MAX = 64,
-	QUIET_MS = 1000, /* without a pause, before we say that accepting has resumed */
+	/* Time without a pause before the worker reports that accepting has resumed. */
+	QUIET_MS = 1000,
 };
 
 struct listen_socket {
@@ -22,7 +23,7 @@ struct listen_socket {
 
 /* --- accepting --- */
 
-/* False: this was the last one for now. */
+/* Accepts one connection. Returns false if the caller should stop accepting for now. */
 static bool accept_one(struct listen_socket *l)
 {
 	struct worker *w = l->worker;
@@ -38,10 +39,10 @@ static bool accept_one(struct listen_socket *l)
 		load_leave(w->loop.load);
 		if (errno_is_shortage(-fd))
 			listeners_pause(w, -fd);
-		return fd == -ECONNABORTED; /* that client is gone, the next one may not be */
+		return fd == -ECONNABORTED; /* the next client may still be there */
 	}
 	counter_add(&l->listener.counters->accepted, 1);
-	loop_snapshot(&w->loop); /* l->listener.conf is the newest that it can be */
+	loop_snapshot(&w->loop); /* brings l->listener.conf up to date */
 	if ((unsigned)fd >= w->loop.fd_ceiling)
 		listeners_pause(w, EMFILE);
 	if (l->listener.conf->mode == MODE_HTTP)
@@ -51,8 +52,10 @@ static bool accept_one(struct listen_socket *l)
 	return !w->listeners.paused;
 }
 
-/* Level-triggered, and it tries as many as the last wakes found: at a steady rate no accept fails
- * just to learn that there is nothing more. */
+/*
+ * Accepts a batch of connections. The socket is level-triggered and the batch size follows recent
+ * wake-ups, so at a steady rate no accept() is wasted on EAGAIN.
+ */
 static void on_connections(struct watch *watch, unsigned edges)
 {
 	struct listen_socket *l = container_of(watch, struct listen_socket, watch);
@@ -123,7 +126,7 @@ static bool attend(struct listen_socket *l)
 	return poller_is_watched(&l->watch) || poller_attend(l->worker->loop.poller, &l->watch);
 }
 
-/* All or none. */
+/* Watches all listening sockets, or none if one fails. */
 static bool attend_all(struct worker *w)
 {
 	list_for_each (it, &w->listeners.all)
@@ -134,7 +137,10 @@ static bool attend_all(struct worker *w)
 	return true;
 }
 
-/* A try would cost the reserve one descriptor at a time. */
+/*
+ * Tests whether accepting may resume, without trying: each trial accept() would use up a reserved
+ * descriptor.
+ */
 static bool has_room(struct worker *w)
 {
 	const struct listeners *ls = &w->listeners;
@@ -180,7 +186,7 @@ static void listener_free(struct listen_socket *l)
 	free(l);
 }
 
-/* NULL: out of memory. */
+/* Adds a listening socket. Returns NULL if out of memory. */
 static struct listen_socket *add(struct worker *w, const struct generation_socket *socket)
 {
 	struct listeners *ls = &w->listeners;
@@ -223,7 +229,7 @@ bool listeners_update(struct worker *w)
 	bool ok = true;
 
 	if (w->loop.draining)
-		return true; /* its sockets may be closed already */
+		return true; /* the sockets may be closed already */
 	for (size_t i = 0; i < g->n_sockets; i++)
 		ok &= g->sockets[i].quic ? quic_endpoint_follow(&w->quic, &g->sockets[i])
 					 : follow_one(w, &g->sockets[i]);
@@ -245,7 +251,7 @@ void listeners_remove(struct worker *w, uint32_t number)
 
 	quic_endpoint_remove(&w->quic, number, handed_over);
 	if (handed_over)
-		w->listeners_stale = false; /* another process takes over: all are given up */
+		w->listeners_stale = false; /* a new process takes over all sockets */
 	if (!l)
 		return;
 	accept_waiting(l);

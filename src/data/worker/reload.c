@@ -11,9 +11,10 @@
 
 enum { STEP_US = 500 };
 
-/* --- TCP and passthrough --- */
-
-/* Others are routed yet, or renewed before a server has them, or over in a moment. */
+/*
+ * Migrates an established TCP connection. Connections in other steps are not routed yet, migrate
+ * before they get a server, or are about to end.
+ */
 static bool renew_one(struct conn *c, void *arg)
 {
 	(void)arg;
@@ -22,9 +23,7 @@ static bool renew_one(struct conn *c, void *arg)
 	return true;
 }
 
-/* --- HTTP --- */
-
-/* False: the exchange must end. */
+/* Moves a request to the new configuration where possible. Returns false if it must end. */
 static bool renew_exchange(struct loop *loop, struct http_exchange *x)
 {
 	const struct generation *g = loop_newest(loop);
@@ -37,10 +36,10 @@ static bool renew_exchange(struct loop *loop, struct http_exchange *x)
 		return true;
 	route = route_successor(g, l, &http_exchange_listener(x)->routes[x->route], x->backend);
 	if (route == ROUTE_EDITED)
-		return true; /* it finishes on the route that it matched */
+		return true; /* finish on the old route */
 	if (route >= 0) {
 		if (!http_chain_rebind(x, http_chain_of(g, x->conn->listener, route)))
-			return true; /* it finishes with the middleware that it started with */
+			return true; /* finish with the old middleware */
 		x->route = (int16_t)route;
 		pins_renew(&loop->pins, &x->pin);
 		return true;
@@ -72,7 +71,10 @@ static void renew_http_conn(struct worker *w, struct http_conn *c)
 	}
 }
 
-/* Who was met goes behind the others. Those that were counted may have ended since. */
+/*
+ * Visits a batch of HTTP connections, and moves each to the end of the list. renew_left is an upper
+ * bound, because connections may have ended meanwhile. Returns true if some remain.
+ */
 static bool walk_http(struct worker *w)
 {
 	struct http *h = w->http;
@@ -92,8 +94,6 @@ static bool walk_http(struct worker *w)
 		h->renew_left = 0;
 	return h->renew_left > 0;
 }
-
-/* --- in steps --- */
 
 void worker_reload_begin(struct worker *w)
 {

@@ -1,4 +1,4 @@
-/* A client's HTTP/1 connection, up to answers that the worker gives by itself. */
+/* Tests HTTP/1 client connections with routes that respond without a backend. */
 #include "../rig.h"
 
 #include "ring/ring.h"
@@ -21,7 +21,7 @@
 
 static const struct rig_options plain = {.http = ROUTES};
 
-/* One answer with its body, as text; the next call overwrites it. "" where none comes. */
+/* Reads one response with its body, or returns "". The next call overwrites the result. */
 static const char *answer(int fd)
 {
 	static char text[8192];
@@ -54,7 +54,10 @@ static bool is_status(const char *answer, unsigned status)
 	return false;
 }
 
-/* One request on a connection of its own: whether it gets this status, and with `closes` the end. */
+/*
+ * Sends a request on a new connection. Tests the status and, with `closes`, that the connection
+ * ends.
+ */
 static bool gets(struct rig *r, const char *request, unsigned status, bool closes)
 {
 	int client = rig_connect(r);
@@ -265,7 +268,7 @@ static void time_limits_hold(void)
 	rig_free(r);
 }
 
-/* As old clients send one behind a body. */
+/* Old clients send an empty line after a request body. */
 static void empty_line_behind_a_request_begins_no_other(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTES,

@@ -28,7 +28,7 @@ static void tear_down(void)
 	timers_release(&all);
 }
 
-/* What the loop does: sleeps as long as it may. Returns how often it woke before the alarm rang. */
+/* Simulates the loop's sleeping. Returns the number of wake-ups until the timer fired. */
 static int sleep_until_it_rings(struct alarm *a)
 {
 	for (int wakes = 1; wakes < 100; wakes++) {

@@ -1,5 +1,7 @@
-/* Who comes in: the hello in every shape, refusals and their alerts, PROXY headers, limits, and what
- * happens when descriptors run out. */
+/*
+ * Tests accepting: ClientHello variants, refusals and their TLS alerts, PROXY headers, limits, and
+ * descriptor exhaustion.
+ */
 #include "../rig.h"
 
 #include "runtime/access_record.h"
@@ -54,7 +56,7 @@ static void unknown_name_gets_the_alert_of_tls(void)
 	rig_free(r);
 }
 
-/* What a client still sends behind its hello must not turn the alert into a reset. */
+/* Data that follows the ClientHello must not turn the alert into a TCP reset. */
 static void alert_arrives_although_the_client_goes_on_sending(void)
 {
 	struct rig *r = rig_new(&plain);
@@ -304,7 +306,7 @@ static void without_descriptors_accepting_pauses_and_what_is_open_goes_on(void)
 	int fds[64], n;
 	char byte;
 
-	late = rig_pair(r); /* everything that opens descriptors once has done so */
+	late = rig_pair(r); /* triggers all one-time descriptor allocations */
 	rig_close(&late);
 	CHECK(UNTIL(r, rig_open(r) == 1));
 	late.client = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -325,7 +327,7 @@ static void without_descriptors_accepting_pauses_and_what_is_open_goes_on(void)
 	CHECK(r->last_error == EMFILE);
 	loops = counter_get(&r->counters->loops);
 	usleep(200 * 1000);
-	CHECK(counter_get(&r->counters->loops) - loops < 60); /* it waits, it does not spin */
+	CHECK(counter_get(&r->counters->loops) - loops < 60); /* the paused worker does not spin */
 	CHECK(put(p.client, "x", 1) && get(p.server, &byte, 1));
 	setrlimit(RLIMIT_NOFILE, &before);
 	while (n > 0)
@@ -337,7 +339,7 @@ static void without_descriptors_accepting_pauses_and_what_is_open_goes_on(void)
 	rig_free(r);
 }
 
-/* --- the end --- */
+/* --- stopping --- */
 
 static void a_stop_drains(void)
 {
@@ -354,7 +356,7 @@ static void a_stop_drains(void)
 	rig_free(r);
 }
 
-/* Many wait in the kernel's queue when the order comes: closing the listener would reset them. */
+/* Closing the listener would reset the clients that are in the accept backlog. */
 static void a_stop_takes_in_who_has_connected_already(void)
 {
 	struct rig *r = rig_new(&plain);

@@ -2,7 +2,7 @@
 
 #include "base/wire.h"
 
-enum { ONE_OF_MANY = 16384 };
+enum { LIST_BUFFER_MIN = 16384 };
 
 static struct http_buffer *take_new(struct buffers *pool, size_t want)
 {
@@ -86,7 +86,7 @@ bool http_buffers_put(struct buffers *pool, struct http_buffers *all, struct spa
 	struct http_buffer *more = NULL;
 
 	if (rest.n > 0) {
-		more = take_new(pool, rest.n < ONE_OF_MANY ? ONE_OF_MANY : rest.n);
+		more = take_new(pool, rest.n < LIST_BUFFER_MIN ? LIST_BUFFER_MIN : rest.n);
 		if (!more)
 			return false;
 		http_buffer_put(more, rest);

@@ -11,8 +11,7 @@
 #include <string.h>
 
 enum {
-	HEAD_ROOM = 1024,  /* bytes for a head, not counting Location */
-	RETRY_AFTER_S = 1, /* for a 503: servers usually recover in seconds */
+	HEAD_ROOM = 1024, /* bytes for a head, not counting Location */
 	TEXT_MAX = 256,
 };
 

@@ -170,20 +170,20 @@ void http1_end(struct http_conn *c)
 }
 
 /* Tests whether a drain began too late for "Connection: close" and the client is now idle. */
-static bool is_unwanted(const struct http_conn *c)
+static bool is_idle_during_drain(const struct http_conn *c)
 {
 	return c->loop->draining && !c->http->idle_may_stay && http_buffer_held(c->in).n == 0 &&
 	       !link_has_unread(&c->link);
 }
 
 /* Ends an exchange whose response was sent, then waits for the next request or closes. */
-static enum http_step go_on(struct http_conn *c)
+static enum http_step finish_response(struct http_conn *c)
 {
 	bool closes = c->exchange->closes;
 
 	c->reason = c->exchange->reason;
 	http1_end(c);
-	if (!closes && is_unwanted(c))
+	if (!closes && is_idle_during_drain(c))
 		return http_conn_finish(c, END_STOPPING);
 	if (!closes) {
 		http_conn_set_deadline(c, http_conn_listener(c)->timeouts.idle_ms);
@@ -200,7 +200,7 @@ static enum http_step send_local(struct http_conn *c)
 		return http_conn_finish(c, (enum end_reason)c->exchange->reason);
 	error = send_out(c->exchange);
 	if (error == 0)
-		return go_on(c);
+		return finish_response(c);
 	if (error != -EAGAIN)
 		return http_conn_finish(c, END_CLIENT_RESET);
 	http_conn_set_deadline(c, http_conn_listener(c)->timeouts.idle_ms);
@@ -226,13 +226,13 @@ enum http_step http1_respond(struct http_conn *c)
 	case HTTP_PROXY_LOCAL:
 		return send_local(c);
 	case HTTP_PROXY_DONE:
-		return go_on(c);
+		return finish_response(c);
 	case HTTP_PROXY_ENDED:
 		/*
 		 * Linger: the client may keep sending, and must still get the server's last bytes.
 		 */
 		if (x->phase == HTTP_PHASE_TUNNEL && x->reason == END_SERVER_RESET)
-			return go_on(c);
+			return finish_response(c);
 		return http_conn_finish(c, (enum end_reason)x->reason);
 	case HTTP_PROXY_NEXT:
 		break;

@@ -80,7 +80,7 @@ static bool add_host(
 }
 
 /* Joins split cookie headers into the single header that HTTP/1 needs (RFC 9113 8.2.3). */
-static bool add_crumb(struct buffers *pool, struct http2_head *h, struct span value)
+static bool add_cookie(struct buffers *pool, struct http2_head *h, struct span value)
 {
 	if (h->cookie && !append(pool, &h->cookie, span_str("; ")))
 		return false;
@@ -91,7 +91,7 @@ static bool add_crumb(struct buffers *pool, struct http2_head *h, struct span va
  * Adds a header of an extended CONNECT. Content-Length is invalid there. The client's WebSocket key
  * is dropped, because the proxy generates its own (RFC 8441 5).
  */
-static bool add_field_of_tunnel(
+static bool add_tunnel_field(
 	struct buffers *pool, struct http2_head *h, struct span name, struct span value)
 {
 	if (http_field_id(name) == HTTP_CONTENT_LENGTH)
@@ -105,24 +105,24 @@ static bool add_field(struct buffers *pool, struct http2_head *h, enum http_fiel
 	struct span name, struct span value)
 {
 	if (id == HTTP_COOKIE)
-		return add_crumb(pool, h, value);
+		return add_cookie(pool, h, value);
 	if (id == HTTP_HOST)
 		return add_host(pool, h, name, value);
 	if (http_field_is_of_connection(id)) {
 		h->is_bad = true;
 		return true;
 	}
-	return http2_head_asks_tunnel(h) ? add_field_of_tunnel(pool, h, name, value)
+	return http2_head_asks_tunnel(h) ? add_tunnel_field(pool, h, name, value)
 					 : http_buffer_add_line(pool, &h->raw, name, value);
 }
 
 void http2_head_add(struct buffers *pool, struct http2_head *h, struct span name, struct span value)
 {
 	enum http_field_id id = http_field_id(name);
-	bool is_crumb = h->cookie && id == HTTP_COOKIE;
+	bool is_more_cookie = h->cookie && id == HTTP_COOKIE;
 
 	h->total += (uint32_t)(name.n + value.n + FIELD_OVERHEAD);
-	if (h->total > HTTP_HEAD_MAX || (h->n_fields >= HTTP_FIELDS_MAX && !is_crumb))
+	if (h->total > HTTP_HEAD_MAX || (h->n_fields >= HTTP_FIELDS_MAX && !is_more_cookie))
 		h->is_too_large = true;
 	if (h->is_bad || h->is_too_large)
 		return;
@@ -130,7 +130,7 @@ void http2_head_add(struct buffers *pool, struct http2_head *h, struct span name
 		add_pseudo(pool, h, name, value);
 		return;
 	}
-	h->n_fields += !is_crumb;
+	h->n_fields += !is_more_cookie;
 	if (name.n == 0 || http_scan(name, HTTP_BYTE_TOKEN) < name.n ||
 		http_scan(value, HTTP_BYTE_TEXT) < value.n) {
 		h->is_bad = true;

@@ -101,9 +101,9 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 		send_final_goaway(h2);
 		return 0;
 	}
-	h2->heard = loop_now(h2->conn->loop);
+	h2->last_frame = loop_now(h2->conn->loop);
 	if (frame->hd.type == NGHTTP2_RST_STREAM && s && s->x && !s->answered)
-		http2_guard_cancel(&h2->guard, mono_diff_us(s->x->started, h2->heard));
+		http2_guard_cancel(&h2->guard, mono_diff_us(s->x->started, h2->last_frame));
 	if (!s || (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA))
 		return 0;
 	s->ended |= (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
@@ -134,7 +134,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 	http2_guard_progress(&h2->guard, length);
 	s->held += length;
 	h2->held += length;
-	s->came += (uint32_t)length;
+	s->received += (uint32_t)length;
 	http2_stream_ready(s);
 	return 0;
 }
@@ -475,7 +475,7 @@ uint64_t http2_idle_ms(const struct http2 *h2)
 
 struct mono http2_last_frame_time(const struct http_conn *c)
 {
-	return c->h2->heard;
+	return c->h2->last_frame;
 }
 
 void http2_drain(struct http_conn *c, enum end_reason reason)

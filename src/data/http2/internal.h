@@ -19,7 +19,7 @@ struct http2_stream {
 	struct http_trailers trailers; /* of the response, kept after the exchange */
 	size_t held;		       /* bytes not yet returned to the window */
 	uint32_t grown;		       /* window beyond HTTP2_STREAM_WINDOW */
-	uint32_t came;		       /* body bytes received since the window last grew */
+	uint32_t received;	       /* body bytes received since the window last grew */
 	uint32_t fields;	       /* header and trailer bytes received */
 	int32_t id;
 	bool ended;    /* the request is complete */
@@ -37,7 +37,7 @@ struct http2 {
 	struct list all, ready;
 	struct list mark;	 /* marks the end of the running batch in `ready` */
 	struct http_buffer *out; /* frames waiting to be sent */
-	struct mono heard;	 /* when the last frame arrived */
+	struct mono last_frame;	 /* when the last frame arrived */
 	struct http2_guard guard;
 	size_t held;
 	uint32_t grown;

@@ -61,13 +61,13 @@ static void grow_window(struct http2_stream *s)
 {
 	uint32_t window = HTTP2_STREAM_WINDOW + s->grown;
 
-	if (s->came < window || s->ended || !grow_connection(s->h2, window) ||
+	if (s->received < window || s->ended || !grow_connection(s->h2, window) ||
 		nghttp2_session_set_local_window_size(
 			s->h2->session, NGHTTP2_FLAG_NONE, s->id, (int32_t)(2 * window)) != 0)
 		return;
 	s->grown += window;
 	s->h2->grown += window;
-	s->came = 0;
+	s->received = 0;
 }
 
 /* Returns flow control credit for the body bytes that were consumed or dropped. */

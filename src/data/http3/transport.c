@@ -11,7 +11,7 @@
 #include <sodium.h>
 
 enum {
-	SILENCE_MIN_MS = 30000, /* lower bound of QUIC's own idle timeout */
+	IDLE_MIN_MS = 30000, /* lower bound of QUIC's own idle timeout */
 	/* Unidirectional streams for the life of a connection; HTTP/3 needs three. */
 	UNI_STREAMS_MAX = 16,
 	CLIENT_IDS_MAX = 4,
@@ -390,8 +390,7 @@ static void set_parameters(
 	p->initial_max_stream_data_bidi_remote = HTTP3_STREAM_WINDOW;
 	p->initial_max_stream_data_uni = HTTP3_STREAM_WINDOW;
 	p->initial_max_data = HTTP3_WINDOW;
-	p->max_idle_timeout =
-		(idle_ms > SILENCE_MIN_MS ? idle_ms : SILENCE_MIN_MS) * NGTCP2_MILLISECONDS;
+	p->max_idle_timeout = (idle_ms > IDLE_MIN_MS ? idle_ms : IDLE_MIN_MS) * NGTCP2_MILLISECONDS;
 	p->max_udp_payload_size = quic_payload_max(path);
 	p->active_connection_id_limit = CLIENT_IDS_MAX;
 	p->stateless_reset_token_present = 1;

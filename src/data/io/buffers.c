@@ -31,18 +31,18 @@ size_t buffers_size(size_t size)
 }
 
 /* Grows the `slabs` and `free` arrays for one more slab. */
-static bool make_places(struct buffers_class *c)
+static bool grow_arrays(struct buffers_class *c)
 {
 	void **slabs = realloc(c->slabs, (c->n_slabs + 1) * sizeof(*slabs));
-	void **places;
+	void **stack;
 
 	if (!slabs)
 		return false;
 	c->slabs = slabs;
-	places = realloc(c->free, (c->n_slabs + 1) * SLAB_BUFFERS * sizeof(*places));
-	if (!places)
+	stack = realloc(c->free, (c->n_slabs + 1) * SLAB_BUFFERS * sizeof(*stack));
+	if (!stack)
 		return false;
-	c->free = places;
+	c->free = stack;
 	return true;
 }
 
@@ -51,7 +51,7 @@ static bool map_slab(struct buffers_class *c, size_t size)
 	char *slab;
 
 	BUG_ON(c->n_free > 0);
-	if (!make_places(c))
+	if (!grow_arrays(c))
 		return false;
 	slab = mmap(NULL, size * SLAB_BUFFERS, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS,
 		-1, 0);

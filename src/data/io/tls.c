@@ -94,7 +94,7 @@ static int on_bio_read(BIO *bio, char *buf, int size)
  * Tests whether the client sent plain HTTP. A reused SSL object would reply with an alert, which
  * must not precede our 400 response.
  */
-static bool is_text(const struct tls *t)
+static bool is_plain_http(const struct tls *t)
 {
 	return t->begins >= ' ' && t->begins <= '~';
 }
@@ -127,7 +127,7 @@ static int on_bio_write(BIO *bio, const char *buf, int size)
 	ssize_t sent;
 
 	BIO_clear_retry_flags(bio);
-	if (is_text(t))
+	if (is_plain_http(t))
 		return size;
 	sent = is_first ? stream_send_first(t->fd, buf, (size_t)size)
 			: stream_send(t->fd, buf, (size_t)size);
@@ -286,7 +286,7 @@ struct tls *tls_new(struct loop *loop, const struct tls_listener *at, int fd, st
 }
 
 /* Tests whether an SSL object can be reused: it ended cleanly, with no partial read or write. */
-static bool is_spare(const struct tls *t)
+static bool is_reusable(const struct tls *t)
 {
 	return t->is_ready && !t->is_broken && !SSL_has_pending(t->ssl) &&
 	       SSL_want(t->ssl) != SSL_WRITING && t->loop->tls.n_spares < TLS_SPARES_MAX &&
@@ -307,7 +307,7 @@ void tls_free(struct tls *t)
 	pins_drop(&t->loop->pins, t->pin);
 	free(t->first);
 	t->first = NULL;
-	if (!is_spare(t)) {
+	if (!is_reusable(t)) {
 		free_spare(t);
 		return;
 	}
@@ -416,7 +416,7 @@ enum tls_state tls_handshake(struct tls *t, enum end_reason *ret_reason)
 /* --- reading and writing --- */
 
 /* Converts a failed SSL call to a socket result: 0 for the end of input, or a negative errno. */
-static ssize_t meaning(struct tls *t, int result)
+static ssize_t socket_result(struct tls *t, int result)
 {
 	int error = SSL_get_error(t->ssl, result);
 
@@ -455,7 +455,7 @@ ssize_t tls_read_record(struct tls *t, void *buf, size_t n, bool peek)
 		t->is_broken = true;
 		return -EPROTO;
 	}
-	return result == 1 ? (ssize_t)got : meaning(t, result);
+	return result == 1 ? (ssize_t)got : socket_result(t, result);
 }
 
 ssize_t tls_recv(struct tls *t, void *buf, size_t n)
@@ -489,7 +489,7 @@ bool tls_is_empty(const struct tls *t)
  * After the peer's close_notify OpenSSL 3.0 reports every failure as SSL_ERROR_ZERO_RETURN. */
 static ssize_t send_error(struct tls *t, int result)
 {
-	ssize_t error = meaning(t, result);
+	ssize_t error = socket_result(t, result);
 
 	if (error == -EAGAIN)
 		return error;

@@ -16,7 +16,7 @@ static bool is_banned(struct conn *c)
 	return !c->wants_proxy && snapshot_is_banned(loop_snapshot(c->streams->loop), &c->client);
 }
 
-static bool is_with(const struct conn *c, uint32_t server)
+static bool uses_server(const struct conn *c, uint32_t server)
 {
 	return c->server_id == server && c->counts_server;
 }
@@ -25,7 +25,7 @@ static bool redispatch_one(struct conn *c, void *arg)
 {
 	const struct worker_command *o = arg;
 
-	if (is_with(c, o->server))
+	if (uses_server(c, o->server))
 		conn_redispatch(c);
 	return true;
 }
@@ -34,7 +34,7 @@ static bool close_one(struct conn *c, void *arg)
 {
 	const struct worker_command *o = arg;
 	bool wanted = o->kind == WORKER_CLOSE_ALL || o->kind == WORKER_STOP ||
-		      (o->kind == WORKER_CLOSE_SERVER && is_with(c, o->server)) ||
+		      (o->kind == WORKER_CLOSE_SERVER && uses_server(c, o->server)) ||
 		      (o->kind == WORKER_CLOSE_BANNED && is_banned(c)) ||
 		      (o->kind == WORKER_CLOSE_SESSION && conn_number(c) == o->session);
 

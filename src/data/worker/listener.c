@@ -89,7 +89,7 @@ void listeners_accept_waiting(struct worker *w)
 
 /* --- pauses --- */
 
-static void leave_all(struct worker *w)
+static void unwatch_all(struct worker *w)
 {
 	list_for_each (it, &w->listeners.all)
 		poller_leave(w->loop.poller, &listener_of(it)->watch);
@@ -105,7 +105,7 @@ void listeners_pause(struct worker *w, int error)
 	ls->paused = true;
 	ls->short_of = error != 0;
 	ls->last_pause = loop_now(&w->loop);
-	leave_all(w);
+	unwatch_all(w);
 	if (error != 0) {
 		pipes_trim(&w->streams.pipes);
 		connector_trim(&w->connector);
@@ -121,17 +121,17 @@ void listeners_pause(struct worker *w, int error)
 	loop_send_event(&w->loop, r);
 }
 
-static bool attend(struct listen_socket *l)
+static bool watch_socket(struct listen_socket *l)
 {
 	return poller_is_watched(&l->watch) || poller_attend(l->worker->loop.poller, &l->watch);
 }
 
 /* Watches all listening sockets, or none if one fails. */
-static bool attend_all(struct worker *w)
+static bool watch_all(struct worker *w)
 {
 	list_for_each (it, &w->listeners.all)
-		if (!attend(listener_of(it))) {
-			leave_all(w);
+		if (!watch_socket(listener_of(it))) {
+			unwatch_all(w);
 			return false;
 		}
 	return true;
@@ -159,7 +159,7 @@ void listeners_resume(struct worker *w)
 	if (w->loop.draining)
 		return;
 	if (ls->paused && has_room(w))
-		ls->paused = !attend_all(w);
+		ls->paused = !watch_all(w);
 	if (ls->paused || !ls->reported)
 		return;
 	if (mono_diff_us(ls->last_pause, loop_now(&w->loop)) < QUIET_MS * 1000)
@@ -202,13 +202,13 @@ static struct listen_socket *add(struct worker *w, const struct generation_socke
 		.listener = {.loop = &w->loop, .pin = pins_add(&w->loop.pins, w->loop.pins.newest)},
 	};
 	list_add_tail(&ls->all, &l->all);
-	if (ls->paused || attend(l))
+	if (ls->paused || watch_socket(l))
 		return l;
 	listener_free(l);
 	return NULL;
 }
 
-static bool follow_one(struct worker *w, const struct generation_socket *socket)
+static bool update_socket(struct worker *w, const struct generation_socket *socket)
 {
 	struct listen_socket *l = find(&w->listeners, socket->number);
 
@@ -232,7 +232,7 @@ bool listeners_update(struct worker *w)
 		return true; /* the sockets may be closed already */
 	for (size_t i = 0; i < g->n_sockets; i++)
 		ok &= g->sockets[i].quic ? quic_endpoint_follow(&w->quic, &g->sockets[i])
-					 : follow_one(w, &g->sockets[i]);
+					 : update_socket(w, &g->sockets[i]);
 	return ok;
 }
 
@@ -266,7 +266,7 @@ bool listeners_init(struct worker *w)
 
 void listeners_stop(struct worker *w)
 {
-	leave_all(w);
+	unwatch_all(w);
 	w->listeners.paused = w->listeners.reported = false;
 	w->listeners_stale = false;
 }

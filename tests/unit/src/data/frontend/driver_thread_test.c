@@ -22,7 +22,7 @@
 static const struct rig_options plain = {.http = ROUTES};
 
 /* Reads one response with its body, or returns "". The next call overwrites the result. */
-static const char *answer(int fd)
+static const char *read_response(int fd)
 {
 	static char text[8192];
 	const char *length;
@@ -43,14 +43,14 @@ static const char *answer(int fd)
 	return end ? text : "";
 }
 
-static bool is_status(const char *answer, unsigned status)
+static bool is_status(const char *response, unsigned status)
 {
 	char line[32];
 
 	snprintf(line, sizeof(line), "HTTP/1.1 %u ", status);
-	if (strncmp(answer, line, strlen(line)) == 0)
+	if (strncmp(response, line, strlen(line)) == 0)
 		return true;
-	printf("# found %.60s, expected %s\n", answer, line);
+	printf("# found %.60s, expected %s\n", response, line);
 	return false;
 }
 
@@ -61,7 +61,7 @@ static bool is_status(const char *answer, unsigned status)
 static bool gets(struct rig *r, const char *request, unsigned status, bool closes)
 {
 	int client = rig_connect(r);
-	bool ok = send_text(client, request) && is_status(answer(client), status) &&
+	bool ok = send_text(client, request) && is_status(read_response(client), status) &&
 		  (!closes || got_end(client));
 
 	end(&client);
@@ -75,16 +75,16 @@ static void redirect_keeps_path_and_query_and_drops_the_port(void)
 	const char *a;
 
 	CHECK(send_text(client, "GET /x/y?z=1 HTTP/1.1\r\nHost: B.example:80\r\n\r\n"));
-	a = answer(client);
+	a = read_response(client);
 	CHECK(is_status(a, 301));
 	CHECK(strstr(a, "\r\nLocation: https://B.example/x/y?z=1\r\n"));
 	CHECK(send_text(client, "POST / HTTP/1.1\r\nHost: b\r\n\r\n"));
-	CHECK(is_status(answer(client), 308));
+	CHECK(is_status(read_response(client), 308));
 	end(&client);
 	rig_free(r);
 }
 
-static void redirect_stays_with_the_scheme_that_a_trusted_proxy_tells_of(void)
+static void redirect_keeps_the_scheme_from_a_trusted_proxy(void)
 {
 	struct rig *r =
 		rig_new(&(struct rig_options){.http = "{ redirect = { path = \"/new\"; }; }",
@@ -93,14 +93,14 @@ static void redirect_stays_with_the_scheme_that_a_trusted_proxy_tells_of(void)
 
 	CHECK(send_text(
 		client, "GET / HTTP/1.1\r\nHost: b:81\r\nX-Forwarded-Proto: https\r\n\r\n"));
-	CHECK(strstr(answer(client), "\r\nLocation: https://b:81/new\r\n"));
+	CHECK(strstr(read_response(client), "\r\nLocation: https://b:81/new\r\n"));
 	CHECK(send_text(client, "GET / HTTP/1.1\r\nHost: b:81\r\n\r\n"));
-	CHECK(strstr(answer(client), "\r\nLocation: http://b:81/new\r\n"));
+	CHECK(strstr(read_response(client), "\r\nLocation: http://b:81/new\r\n"));
 	end(&client);
 	rig_free(r);
 }
 
-static void requests_in_a_row_are_answered_in_order(void)
+static void pipelined_requests_are_answered_in_order(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r);
@@ -112,7 +112,7 @@ static void requests_in_a_row_are_answered_in_order(void)
 	}
 	for (unsigned i = 0; i < 200; i++) {
 		snprintf(request, sizeof(request), "Location: https://b/%u\r\n", i);
-		CHECK(strstr(answer(client), request));
+		CHECK(strstr(read_response(client), request));
 	}
 	CHECK(counter_get(&r->counters->listeners[0].requests) == 200);
 	CHECK(UNTIL(r, counter_get(&r->counters->listeners[0].answers[2]) == 200));
@@ -131,12 +131,12 @@ static void request_that_comes_byte_by_byte_is_answered(void)
 		CHECK(put(client, request + i, 1));
 		usleep(300);
 	}
-	CHECK(strstr(answer(client), "\r\n\r\nnobody\n"));
+	CHECK(strstr(read_response(client), "\r\n\r\nnobody\n"));
 	end(&client);
 	rig_free(r);
 }
 
-static void head_has_no_body_and_the_connection_goes_on(void)
+static void head_response_has_no_body_and_keeps_the_connection(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r);
@@ -148,12 +148,12 @@ static void head_has_no_body_and_the_connection_goes_on(void)
 	CHECK(n > 4 && memcmp(text + n - 4, "\r\n\r\n", 4) == 0);
 	CHECK(strstr(text, "Content-Length: 7\r\n"));
 	CHECK(send_text(client, "GET /robots.txt HTTP/1.1\r\nHost: a\r\n\r\n"));
-	CHECK(strstr(answer(client), "nobody"));
+	CHECK(strstr(read_response(client), "nobody"));
 	end(&client);
 	rig_free(r);
 }
 
-static void what_is_wrong_is_answered_and_the_connection_closed(void)
+static void invalid_requests_get_an_error_response(void)
 {
 	struct rig *r = rig_new(&plain);
 
@@ -212,7 +212,7 @@ static void host_without_a_route_is_not_found(void)
 	rig_free(r);
 }
 
-static void body_that_nobody_takes_ends_the_connection(void)
+static void unread_body_closes_the_connection(void)
 {
 	struct rig *r = rig_new(&plain);
 	static char more[100 * 1000];
@@ -222,7 +222,7 @@ static void body_that_nobody_takes_ends_the_connection(void)
 	CHECK(put(client, more, sizeof(more)));
 	usleep(20 * 1000);
 	CHECK(put(client, more, sizeof(more)));
-	CHECK(is_status(answer(client), 308));
+	CHECK(is_status(read_response(client), 308));
 	CHECK(got_end(client));
 	end(&client);
 	CHECK(gets(r,
@@ -232,21 +232,21 @@ static void body_that_nobody_takes_ends_the_connection(void)
 	rig_free(r);
 }
 
-static void old_client_is_kept_only_if_it_asks(void)
+static void http_1_0_keep_alive_must_be_requested(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r);
 
 	CHECK(send_text(client, "GET / HTTP/1.0\r\nHost: a\r\nConnection: keep-alive\r\n\r\n"));
-	CHECK(strstr(answer(client), "Connection: keep-alive\r\n"));
+	CHECK(strstr(read_response(client), "Connection: keep-alive\r\n"));
 	CHECK(send_text(client, "GET / HTTP/1.0\r\nHost: a\r\n\r\n"));
-	CHECK(strstr(answer(client), "Connection: close\r\n"));
+	CHECK(strstr(read_response(client), "Connection: close\r\n"));
 	CHECK(got_end(client));
 	end(&client);
 	rig_free(r);
 }
 
-static void time_limits_hold(void)
+static void request_and_idle_timeouts_apply(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTES,
 		.listener = "timeouts = { request = \"1500ms\"; idle = \"200ms\"; };"});
@@ -254,9 +254,9 @@ static void time_limits_hold(void)
 
 	CHECK(send_text(slow, "GET / HTTP/1.1\r\nHost:"));
 	CHECK(send_text(kept, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
-	CHECK(is_status(answer(kept), 301));
+	CHECK(is_status(read_response(kept), 301));
 	CHECK(got_end(kept));
-	CHECK(is_status(answer(slow), 408));
+	CHECK(is_status(read_response(slow), 408));
 	CHECK(got_end(slow));
 	CHECK(got_end(silent));
 	end(&silent);
@@ -269,14 +269,14 @@ static void time_limits_hold(void)
 }
 
 /* Old clients send an empty line after a request body. */
-static void empty_line_behind_a_request_begins_no_other(void)
+static void empty_line_after_a_request_starts_no_request(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTES,
 		.listener = "timeouts = { request = \"200ms\"; idle = \"600ms\"; };"});
 	int client = rig_connect(r);
 
 	CHECK(send_text(client, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
-	CHECK(is_status(answer(client), 301));
+	CHECK(is_status(read_response(client), 301));
 	CHECK(send_text(client, "\r\n"));
 	CHECK(got_end(client));
 	end(&client);
@@ -308,7 +308,7 @@ static void each_request_is_recorded(void)
 	size_t n;
 
 	CHECK(send_text(client, "GET /robots.txt?x HTTP/1.1\r\nHost: a\r\nUser-Agent: me\r\n\r\n"));
-	CHECK(is_status(answer(client), 200));
+	CHECK(is_status(read_response(client), 200));
 	CHECK(UNTIL(r, (rec = ring_peek(r->access, &n)) != NULL));
 	CHECK(rec->status == 200 && rec->version == ACCESS_HTTP_1_1 && rec->route == 1);
 	CHECK(rec->reason == END_ANSWERED && rec->bytes_in == 55 && rec->bytes_out > 100);
@@ -327,13 +327,13 @@ static void idle_clients_may_stay_for_one_more_request(void)
 	int first = rig_connect(r), second = rig_connect(r);
 
 	CHECK(send_text(first, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
-	CHECK(is_status(answer(first), 301));
+	CHECK(is_status(read_response(first), 301));
 	CHECK(send_text(second, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
-	CHECK(is_status(answer(second), 301));
+	CHECK(is_status(read_response(second), 301));
 	rig_order(r, &(struct worker_command){.kind = WORKER_STOP_ACCEPTING, .good = true});
 	CHECK(UNTIL(r, r->reports[WORKER_EVENT_STOPPED_ACCEPTING] == 1));
 	CHECK(send_text(first, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
-	CHECK(strstr(answer(first), "Connection: close\r\n"));
+	CHECK(strstr(read_response(first), "Connection: close\r\n"));
 	CHECK(got_end(first));
 	rig_order(r, &(struct worker_command){.kind = WORKER_STOP_ACCEPTING});
 	CHECK(got_end(second));
@@ -344,20 +344,20 @@ static void idle_clients_may_stay_for_one_more_request(void)
 	rig_free(r);
 }
 
-static void stop_lets_idle_clients_go_and_answers_others(void)
+static void stop_closes_idle_clients_and_answers_busy_ones(void)
 {
 	struct rig *r = rig_new(&plain);
 	int idle = rig_connect(r), busy = rig_connect(r);
 
 	CHECK(send_text(idle, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
-	CHECK(is_status(answer(idle), 301));
+	CHECK(is_status(read_response(idle), 301));
 	CHECK(send_text(busy, "GET / HTTP/1.1\r\n"));
 	CHECK(UNTIL(r, rig_open(r) == 2));
 	usleep(10 * 1000);
 	rig_order(r, &(struct worker_command){.kind = WORKER_STOP_ACCEPTING});
 	CHECK(got_end(idle));
 	CHECK(send_text(busy, "Host: a\r\n\r\n"));
-	CHECK(strstr(answer(busy), "Connection: close\r\n"));
+	CHECK(strstr(read_response(busy), "Connection: close\r\n"));
 	CHECK(got_end(busy));
 	end(&idle);
 	end(&busy);
@@ -389,21 +389,21 @@ int main(void)
 	static const struct tap_case cases[] = {
 #define CASE(name) {#name, name}
 		CASE(redirect_keeps_path_and_query_and_drops_the_port),
-		CASE(redirect_stays_with_the_scheme_that_a_trusted_proxy_tells_of),
-		CASE(requests_in_a_row_are_answered_in_order),
+		CASE(redirect_keeps_the_scheme_from_a_trusted_proxy),
+		CASE(pipelined_requests_are_answered_in_order),
 		CASE(request_that_comes_byte_by_byte_is_answered),
-		CASE(head_has_no_body_and_the_connection_goes_on),
-		CASE(what_is_wrong_is_answered_and_the_connection_closed),
+		CASE(head_response_has_no_body_and_keeps_the_connection),
+		CASE(invalid_requests_get_an_error_response),
 		CASE(long_target_and_long_head_are_refused),
 		CASE(path_is_matched_by_segments_and_any_spelling),
 		CASE(host_without_a_route_is_not_found),
-		CASE(body_that_nobody_takes_ends_the_connection),
-		CASE(old_client_is_kept_only_if_it_asks),
-		CASE(time_limits_hold),
-		CASE(empty_line_behind_a_request_begins_no_other),
+		CASE(unread_body_closes_the_connection),
+		CASE(http_1_0_keep_alive_must_be_requested),
+		CASE(request_and_idle_timeouts_apply),
+		CASE(empty_line_after_a_request_starts_no_request),
 		CASE(proxy_header_names_the_client),
 		CASE(each_request_is_recorded),
-		CASE(stop_lets_idle_clients_go_and_answers_others),
+		CASE(stop_closes_idle_clients_and_answers_busy_ones),
 		CASE(idle_clients_may_stay_for_one_more_request),
 		CASE(sessions_are_listed_and_closed),
 	};

@@ -47,13 +47,13 @@ static int sleep_until_it_rings(struct alarm *a)
 
 TestSuite(timers, .init = set_up, .fini = tear_down);
 
-Test(timers, without_one_the_loop_sleeps_for_ever)
+Test(timers, the_loop_sleeps_for_ever_without_timers)
 {
 	cr_expect_eq(timers_wait_ms(&all, now), -1);
 	cr_expect_not(timers_are_due(&all, now));
 }
 
-Test(timers, the_loop_wakes_once_for_one_that_is_near)
+Test(timers, a_near_timer_needs_one_wake_up)
 {
 	struct mono deadline = mono_add_ms(now, 1001);
 	struct alarm a = {0};
@@ -66,7 +66,7 @@ Test(timers, the_loop_wakes_once_for_one_that_is_near)
 	cr_expect_eq(timers_wait_ms(&all, now), -1);
 }
 
-Test(timers, an_hour_of_nothing_wakes_a_few_times_a_minute)
+Test(timers, a_distant_timer_needs_few_wake_ups)
 {
 	struct mono deadline = mono_add_ms(now, 3600 * 1000);
 	struct alarm a = {0};
@@ -81,7 +81,7 @@ Test(timers, an_hour_of_nothing_wakes_a_few_times_a_minute)
 	cr_expect_leq(now.us, deadline.us + LATE_US);
 }
 
-Test(timers, a_nearer_one_set_later_comes_first)
+Test(timers, timers_fire_in_deadline_order)
 {
 	struct alarm far = {0}, near = {0};
 
@@ -95,7 +95,7 @@ Test(timers, a_nearer_one_set_later_comes_first)
 	cr_expect_eq(near.rang, 1);
 }
 
-Test(timers, a_stopped_one_does_not_ring)
+Test(timers, a_stopped_timer_does_not_fire)
 {
 	struct alarm stopped = {0}, other = {0};
 

@@ -38,7 +38,7 @@ static void hello_that_comes_byte_by_byte_is_forwarded_whole(void)
 	rig_free(r);
 }
 
-static void unknown_name_gets_the_alert_of_tls(void)
+static void unknown_name_gets_a_tls_alert(void)
 {
 	struct rig *r = rig_new(&plain);
 	struct span hello = rig_hello("nobody.example");
@@ -73,7 +73,7 @@ static void alert_arrives_although_the_client_goes_on_sending(void)
 	rig_free(r);
 }
 
-static void not_tls_is_told_so(void)
+static void plain_text_gets_a_tls_alert(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r);
@@ -85,7 +85,7 @@ static void not_tls_is_told_so(void)
 	rig_free(r);
 }
 
-static void hello_has_a_time_limit(void)
+static void hello_times_out(void)
 {
 	struct rig *r =
 		rig_new(&(struct rig_options){.listener = "timeouts = { hello = \"200ms\"; };"});
@@ -114,7 +114,7 @@ static void client_that_leaves_early_is_counted(void)
 static const struct rig_options behind_proxy = {
 	.listener = "accept_proxy = [\"127.0.0.0/8\"];", .limits = "connections_per_source = 1;"};
 
-static void client_is_who_the_proxy_header_says(void)
+static void proxy_header_sets_the_client_address(void)
 {
 	static const char header[] = "PROXY TCP4 192.0.2.7 192.0.2.1 4711 443\r\n";
 	struct rig *r = rig_new(&behind_proxy);
@@ -172,7 +172,7 @@ static void listed_source_must_send_a_proxy_header(void)
 	rig_free(r);
 }
 
-static void unlisted_source_must_not(void)
+static void unlisted_source_must_not_send_a_proxy_header(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r);
@@ -186,7 +186,7 @@ static void unlisted_source_must_not(void)
 
 /* --- bans --- */
 
-static void banned_source_is_refused_and_what_it_has_open_ends(void)
+static void ban_refuses_new_and_closes_open_connections(void)
 {
 	struct rig *r = rig_new(&plain);
 	struct rig_pair p = rig_pair(r);
@@ -205,7 +205,7 @@ static void banned_source_is_refused_and_what_it_has_open_ends(void)
 	rig_free(r);
 }
 
-static void ban_meets_the_client_behind_the_proxy_and_not_the_proxy(void)
+static void ban_applies_to_the_client_and_not_the_proxy(void)
 {
 	static const char *headers[] = {"PROXY TCP4 192.0.2.7 192.0.2.1 1 443\r\n",
 		"PROXY TCP4 192.0.2.8 192.0.2.1 2 443\r\n"};
@@ -233,7 +233,7 @@ static void ban_meets_the_client_behind_the_proxy_and_not_the_proxy(void)
 
 /* --- limits --- */
 
-static void one_source_has_so_many_connections_and_no_more(void)
+static void connections_per_source_are_limited(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.limits = "connections_per_source = 2;"});
 	struct rig_pair a = rig_pair(r), b = rig_pair(r), c;
@@ -251,7 +251,7 @@ static void one_source_has_so_many_connections_and_no_more(void)
 	rig_free(r);
 }
 
-static void one_source_comes_so_fast_and_no_faster(void)
+static void connection_rate_per_source_is_limited(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){
 		.listener = "rate_limit = { connections = 2; per = \"1h\"; };"});
@@ -266,7 +266,7 @@ static void one_source_comes_so_fast_and_no_faster(void)
 	rig_free(r);
 }
 
-static void beyond_all_connections_accepting_pauses_and_nothing_is_lost(void)
+static void connection_limit_pauses_accepting(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.limits = "connections = 2;"});
 	struct rig_pair a = rig_pair(r), b = rig_pair(r);
@@ -296,7 +296,7 @@ static int use_up_descriptors(int *fds, int max)
 	return n;
 }
 
-static void without_descriptors_accepting_pauses_and_what_is_open_goes_on(void)
+static void descriptor_shortage_pauses_only_accepting(void)
 {
 	struct rig *r = rig_new(&plain);
 	struct rig_pair p = rig_pair(r);
@@ -357,7 +357,7 @@ static void a_stop_drains(void)
 }
 
 /* Closing the listener would reset the clients that are in the accept backlog. */
-static void a_stop_takes_in_who_has_connected_already(void)
+static void a_stop_serves_the_accept_backlog(void)
 {
 	struct rig *r = rig_new(&plain);
 	int clients[50], server;
@@ -403,36 +403,34 @@ int main(void)
 	static const struct tap_case cases[] = {
 		{"listener, hello_that_comes_byte_by_byte_is_forwarded_whole",
 			hello_that_comes_byte_by_byte_is_forwarded_whole},
-		{"listener, unknown_name_gets_the_alert_of_tls",
-			unknown_name_gets_the_alert_of_tls},
+		{"listener, unknown_name_gets_a_tls_alert", unknown_name_gets_a_tls_alert},
 		{"listener, alert_arrives_although_the_client_goes_on_sending",
 			alert_arrives_although_the_client_goes_on_sending},
-		{"listener, not_tls_is_told_so", not_tls_is_told_so},
-		{"listener, hello_has_a_time_limit", hello_has_a_time_limit},
+		{"listener, plain_text_gets_a_tls_alert", plain_text_gets_a_tls_alert},
+		{"listener, hello_times_out", hello_times_out},
 		{"listener, client_that_leaves_early_is_counted",
 			client_that_leaves_early_is_counted},
-		{"listener, client_is_who_the_proxy_header_says",
-			client_is_who_the_proxy_header_says},
+		{"listener, proxy_header_sets_the_client_address",
+			proxy_header_sets_the_client_address},
 		{"listener, limits_count_the_client_behind_the_proxy",
 			limits_count_the_client_behind_the_proxy},
 		{"listener, listed_source_must_send_a_proxy_header",
 			listed_source_must_send_a_proxy_header},
-		{"listener, unlisted_source_must_not", unlisted_source_must_not},
-		{"listener, banned_source_is_refused_and_what_it_has_open_ends",
-			banned_source_is_refused_and_what_it_has_open_ends},
-		{"listener, ban_meets_the_client_behind_the_proxy_and_not_the_proxy",
-			ban_meets_the_client_behind_the_proxy_and_not_the_proxy},
-		{"listener, one_source_has_so_many_connections_and_no_more",
-			one_source_has_so_many_connections_and_no_more},
-		{"listener, one_source_comes_so_fast_and_no_faster",
-			one_source_comes_so_fast_and_no_faster},
-		{"listener, beyond_all_connections_accepting_pauses_and_nothing_is_lost",
-			beyond_all_connections_accepting_pauses_and_nothing_is_lost},
-		{"listener, without_descriptors_accepting_pauses_and_what_is_open_goes_on",
-			without_descriptors_accepting_pauses_and_what_is_open_goes_on},
+		{"listener, unlisted_source_must_not_send_a_proxy_header",
+			unlisted_source_must_not_send_a_proxy_header},
+		{"listener, ban_refuses_new_and_closes_open_connections",
+			ban_refuses_new_and_closes_open_connections},
+		{"listener, ban_applies_to_the_client_and_not_the_proxy",
+			ban_applies_to_the_client_and_not_the_proxy},
+		{"listener, connections_per_source_are_limited",
+			connections_per_source_are_limited},
+		{"listener, connection_rate_per_source_is_limited",
+			connection_rate_per_source_is_limited},
+		{"listener, connection_limit_pauses_accepting", connection_limit_pauses_accepting},
+		{"listener, descriptor_shortage_pauses_only_accepting",
+			descriptor_shortage_pauses_only_accepting},
 		{"listener, a_stop_drains", a_stop_drains},
-		{"listener, a_stop_takes_in_who_has_connected_already",
-			a_stop_takes_in_who_has_connected_already},
+		{"listener, a_stop_serves_the_accept_backlog", a_stop_serves_the_accept_backlog},
 		{"listener, every_connection_leaves_an_access_record",
 			every_connection_leaves_an_access_record},
 	};

@@ -38,6 +38,7 @@ static const char answers[] =
 	"\t}\n";
 
 #define TWICE "limit rate over 1/minute burst 1 packets"
+#define OPEN_REPLY "ct status assured ct direction reply"
 static const char hooks[] =
 	"\tset again4 {\n"
 	"\t\ttype ipv4_addr . inet_service; flags dynamic, timeout; size 65535; timeout 10s;\n"
@@ -74,6 +75,22 @@ static const char hooks[] =
 	"\tchain synacks {\n"
 	"\t\ttype filter hook output priority mangle; policy accept;\n"
 	"\t\ttcp flags & (fin | syn | rst | ack) == (syn | ack) tcp window 0 jump answered\n"
+	"\t}\n"
+	"\t# The SYN proxy, at the priority between these chains, takes every RST from\n"
+	"\t# the host for a refused SYN and gives it the first sequence number. Clients\n"
+	"\t# would ignore that RST, so it passes as FIN+SYN, which TCP never sends.\n"
+	"\t# @th,104,8 is the flags byte. Newer kernels skip `tcp flags set`.\n"
+	"\tchain hide_resets {\n"
+	"\t\ttype filter hook postrouting priority 2147483645; policy accept;\n"
+	"\t\ttcp flags & rst == 0 accept\n"
+	"\t\ttcp flags == rst " OPEN_REPLY " @th,104,8 set 0x03\n"
+	"\t\ttcp flags == (rst | ack) " OPEN_REPLY " @th,104,8 set 0x13\n"
+	"\t}\n"
+	"\tchain restore_resets {\n"
+	"\t\ttype filter hook postrouting priority 2147483647; policy accept;\n"
+	"\t\ttcp flags & syn == 0 accept\n"
+	"\t\ttcp flags == (fin | syn) " OPEN_REPLY " @th,104,8 set 0x04\n"
+	"\t\ttcp flags == (fin | syn | ack) " OPEN_REPLY " @th,104,8 set 0x14\n"
 	"\t}\n"
 	"}\n";
 

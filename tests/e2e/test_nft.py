@@ -4,6 +4,7 @@ import contextlib
 import re
 import shutil
 import socket
+import struct
 import subprocess
 
 import pytest
@@ -126,6 +127,22 @@ def test_clients_are_served_and_known_by_their_address(site, shield, loose):
     assert site.get(address=BALANCER6).split()[1:] == ["aegisagent.ai", "2001:db8:10::50"]
     assert shield.answered() == before + 2
     assert shield.refused() == refused
+
+
+@pytest.mark.parametrize("address", [BALANCER, BALANCER6])
+def test_reset_reaches_a_client_that_only_receives(site, shield, address):
+    def echo_then_reset(s):
+        with s:
+            while (data := s.recv(4096)) not in (b"reset", b""):
+                s.sendall(data)
+            s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    site.start_recorder(serve=echo_then_reset)
+    site.start_balancer(**ECHO)
+    shield.load()
+    with begin(address) as client:
+        client.sendall(b"reset")
+        with pytest.raises(ConnectionResetError):
+            client.recv(1)
 
 
 def test_open_connections_outlive_loading_and_the_way_back(site, shield, loose):

@@ -73,7 +73,7 @@ def base_system():
         apt-get -q update && apt-get -q -y install --no-install-recommends {packages} && apt-get clean
         systemctl disable docker.service docker.socket containerd.service nginx.service knot.service bird.service
         systemctl mask apt-daily.timer apt-daily-upgrade.timer console-getty.service
-        rm /usr/sbin/policy-rc.d && : >/etc/machine-id""")
+        rm -f /usr/sbin/policy-rc.d /var/lib/man-db/auto-update && : >/etc/machine-id""")
     return partial.rename(root)
 
 

@@ -43,13 +43,13 @@
 enum {
 	WAYS = 7,
 	COUNT_BITS = 20,
-	TENANCY_BITS = 12,
-	TAG_SHIFT = COUNT_BITS + TENANCY_BITS,
+	GENERATION_BITS = 12,
+	TAG_SHIFT = COUNT_BITS + GENERATION_BITS,
 	COUNT_MAX = (1 << COUNT_BITS) - 1,
-	TENANCY_MASK = (1 << TENANCY_BITS) - 1,
-	DOOR_SLOT_BITS = 3,
-	DOOR_SLOT_MASK = (1 << DOOR_SLOT_BITS) - 1,
-	DOOR_MOVE_BITS = DOOR_SLOT_BITS + TENANCY_BITS,
+	GENERATION_MASK = (1 << GENERATION_BITS) - 1,
+	PENDING_SLOT_BITS = 3,
+	PENDING_SLOT_MASK = (1 << PENDING_SLOT_BITS) - 1,
+	PENDING_TARGET_BITS = PENDING_SLOT_BITS + GENERATION_BITS,
 	TRIES = 64,
 	CLOCK_SLACK_US = 60 * 1000 * 1000, /* far above any clock difference between threads */
 };
@@ -62,7 +62,7 @@ struct slot {
 /* Written by all threads, by compare-and-swap only. */
 struct set {
 	/* tag (32; 0: no insertion) | sequence (17) | generation (12) | slot (3) */
-	_Alignas(64) _Atomic uint64_t door;
+	_Alignas(64) _Atomic uint64_t pending;
 	struct slot slots[WAYS];
 };
 
@@ -81,14 +81,14 @@ static uint32_t count_of(uint64_t word)
 	return (uint32_t)(word & COUNT_MAX);
 }
 
-static uint64_t tenancy_of(uint64_t word)
+static uint64_t generation_of(uint64_t word)
 {
-	return word >> COUNT_BITS & TENANCY_MASK;
+	return word >> COUNT_BITS & GENERATION_MASK;
 }
 
-static uint64_t word_of(uint32_t tag, uint64_t tenancy, uint32_t count)
+static uint64_t word_of(uint32_t tag, uint64_t generation, uint32_t count)
 {
-	return (uint64_t)tag << TAG_SHIFT | (tenancy & TENANCY_MASK) << COUNT_BITS | count;
+	return (uint64_t)tag << TAG_SHIFT | (generation & GENERATION_MASK) << COUNT_BITS | count;
 }
 
 static uint64_t load(const _Atomic uint64_t *a)
@@ -150,34 +150,35 @@ static struct slot *find(struct set *set, uint32_t tag)
 }
 
 /* Completes the insertion that was read from `pending` (step 5 above). */
-static void finish_move(struct set *set, uint64_t door)
+static void finish_insert(struct set *set, uint64_t pending)
 {
-	struct slot *slot = &set->slots[door & DOOR_SLOT_MASK];
-	uint64_t tenancy = door >> DOOR_SLOT_BITS & TENANCY_MASK;
-	uint32_t sequence = (uint32_t)door >> DOOR_MOVE_BITS;
+	struct slot *slot = &set->slots[pending & PENDING_SLOT_MASK];
+	uint64_t generation = pending >> PENDING_SLOT_BITS & GENERATION_MASK;
+	uint32_t sequence = (uint32_t)pending >> PENDING_TARGET_BITS;
 
-	swap(&slot->word, word_of(0, tenancy, 0), word_of((uint32_t)(door >> 32), tenancy, 0));
-	swap(&set->door, door, (sequence + 1) << DOOR_MOVE_BITS);
+	swap(&slot->word, word_of(0, generation, 0),
+		word_of((uint32_t)(pending >> 32), generation, 0));
+	swap(&set->pending, pending, (sequence + 1) << PENDING_TARGET_BITS);
 }
 
 /* Returns when the bucket is full again, or 0 if `full` is from an earlier generation. */
 static uint64_t full_at(uint64_t word, uint64_t full)
 {
-	return (full & TENANCY_MASK) == tenancy_of(word) ? full >> TENANCY_BITS : 0;
+	return (full & GENERATION_MASK) == generation_of(word) ? full >> GENERATION_BITS : 0;
 }
 
-static uint32_t door_move(uint64_t empty_word, uint32_t slot)
+static uint32_t pending_target(uint64_t empty_word, uint32_t slot)
 {
-	return (uint32_t)tenancy_of(empty_word) << DOOR_SLOT_BITS | slot;
+	return (uint32_t)generation_of(empty_word) << PENDING_SLOT_BITS | slot;
 }
 
-enum room { ROOM_FOUND, ROOM_CROWDED, ROOM_RACED };
+enum room { ROOM_FOUND, ROOM_NONE, ROOM_RACED };
 
 /*
- * Finds a slot (step 3) and returns its generation and index in *ret_move. It takes an empty slot,
+ * Finds a slot (step 3) and returns its generation and index in *ret_target. It takes an empty slot,
  * or else evicts the idle source with the fullest bucket, which loses the least state.
  */
-static enum room make_room(struct set *set, uint32_t *ret_move)
+static enum room make_room(struct set *set, uint32_t *ret_target)
 {
 	uint64_t oldest = UINT64_MAX, victim_word = 0, emptied;
 	uint32_t victim = WAYS;
@@ -187,7 +188,7 @@ static enum room make_room(struct set *set, uint32_t *ret_move)
 		uint64_t full = full_at(word, load(&set->slots[i].full));
 
 		if (tag_of(word) == 0) {
-			*ret_move = door_move(word, i);
+			*ret_target = pending_target(word, i);
 			return ROOM_FOUND;
 		}
 		if (count_of(word) == 0 && full < oldest) {
@@ -197,46 +198,46 @@ static enum room make_room(struct set *set, uint32_t *ret_move)
 		}
 	}
 	if (victim == WAYS)
-		return ROOM_CROWDED;
-	emptied = word_of(0, tenancy_of(victim_word) + 1, 0);
+		return ROOM_NONE;
+	emptied = word_of(0, generation_of(victim_word) + 1, 0);
 	if (!swap(&set->slots[victim].word, victim_word, emptied))
 		return ROOM_RACED;
-	*ret_move = door_move(emptied, victim);
+	*ret_target = pending_target(emptied, victim);
 	return ROOM_FOUND;
 }
 
-static bool move_in(struct set *set, uint64_t door, uint32_t tag)
+static bool insert(struct set *set, uint64_t pending, uint32_t tag)
 {
-	uint32_t move;
-	enum room room = make_room(set, &move);
+	uint32_t target;
+	enum room room = make_room(set, &target);
 
 	if (room == ROOM_FOUND) {
-		uint64_t moving = (uint64_t)tag << 32 | door | move;
+		uint64_t insertion = (uint64_t)tag << 32 | pending | target;
 
-		if (swap(&set->door, door, moving))
-			finish_move(set, moving);
+		if (swap(&set->pending, pending, insertion))
+			finish_insert(set, insertion);
 	}
-	return room != ROOM_CROWDED;
+	return room != ROOM_NONE;
 }
 
 /*
  * Finds or inserts the source (steps 1 to 5). Returns NULL if the set is full. The slot may be
  * reassigned before the caller uses it.
  */
-static struct slot *find_or_move_in(struct set *set, uint32_t tag)
+static struct slot *find_or_insert(struct set *set, uint32_t tag)
 {
 	for (int tries = 0; tries < TRIES; tries++) {
-		uint64_t door = load(&set->door);
+		uint64_t pending = load(&set->pending);
 		struct slot *slot;
 
-		if (door >> 32 != 0) {
-			finish_move(set, door);
+		if (pending >> 32 != 0) {
+			finish_insert(set, pending);
 			continue;
 		}
 		slot = find(set, tag);
 		if (slot)
 			return slot;
-		if (!move_in(set, door, tag))
+		if (!insert(set, pending, tag))
 			return NULL;
 	}
 	return NULL;
@@ -247,7 +248,7 @@ static enum sources_verdict count_in(
 	struct set *set, uint32_t tag, uint32_t max, struct slot **ret_slot)
 {
 	for (int tries = 0; tries < TRIES; tries++) {
-		struct slot *slot = find_or_move_in(set, tag);
+		struct slot *slot = find_or_insert(set, tag);
 		uint64_t word;
 
 		if (!slot)
@@ -287,7 +288,7 @@ static uint64_t interval_of(const struct sources_limit *limit)
  */
 static uint64_t size_of(const struct sources_limit *limit, uint64_t interval)
 {
-	uint64_t most = (uint64_t)1 << (64 - TENANCY_BITS - 1);
+	uint64_t most = (uint64_t)1 << (64 - GENERATION_BITS - 1);
 	uint32_t burst = limit->burst > 0 ? limit->burst : limit->count;
 	unsigned __int128 size = (unsigned __int128)burst * interval;
 
@@ -316,7 +317,7 @@ static enum sources_verdict take_token(struct slot *slot, struct mono now,
 			return SOURCES_TOO_FAST;
 		}
 	} while (!atomic_compare_exchange_weak(
-		&slot->full, &full, next << TENANCY_BITS | tenancy_of(word)));
+		&slot->full, &full, next << GENERATION_BITS | generation_of(word)));
 	return SOURCES_OK;
 }
 
@@ -374,7 +375,7 @@ static void charge(
 		if (next < at)
 			return;
 	} while (!atomic_compare_exchange_weak(
-		&slot->full, &full, next << TENANCY_BITS | tenancy_of(word)));
+		&slot->full, &full, next << GENERATION_BITS | generation_of(word)));
 }
 
 void sources_charge(struct sources *s, uint64_t hash, struct mono now,
@@ -428,7 +429,7 @@ static void restore_bucket(struct set *set, uint32_t tag, uint64_t at)
 	do
 		full = load(&slot->full);
 	while (full_at(word, full) < at &&
-		!swap(&slot->full, full, at << TENANCY_BITS | tenancy_of(word)));
+		!swap(&slot->full, full, at << GENERATION_BITS | generation_of(word)));
 	uncount(slot);
 }
 

@@ -14,8 +14,8 @@ enum {
 	OPTION_UNIT = 8,
 };
 
-static const uint8_t everybody[VIPADDR_MAC_BYTES] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
-static const uint8_t nobody[VIPADDR_MAC_BYTES];
+static const uint8_t broadcast_mac[VIPADDR_MAC_BYTES] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
+static const uint8_t zero_mac[VIPADDR_MAC_BYTES];
 
 static struct span v4_of(const struct vipaddr_ip *ip)
 {
@@ -61,16 +61,16 @@ size_t packet_arp_announcement(uint8_t ret[PACKET_ARP_BYTES], uint16_t operation
 {
 	struct packet_claim sender = claim(ip, mac);
 
-	return put_arp(
-		ret, operation, &sender, operation == PACKET_ARP_REPLY ? everybody : nobody, ip);
+	return put_arp(ret, operation, &sender,
+		operation == PACKET_ARP_REPLY ? broadcast_mac : zero_mac, ip);
 }
 
-size_t packet_arp_question(uint8_t ret[PACKET_ARP_BYTES], const struct vipaddr_ip *ip,
+size_t packet_arp_request(uint8_t ret[PACKET_ARP_BYTES], const struct vipaddr_ip *ip,
 	const struct vipaddr_ip *source, const uint8_t mac[VIPADDR_MAC_BYTES])
 {
 	struct packet_claim sender = claim(source, mac);
 
-	return put_arp(ret, PACKET_ARP_REQUEST, &sender, nobody, ip);
+	return put_arp(ret, PACKET_ARP_REQUEST, &sender, zero_mac, ip);
 }
 
 static size_t put_nd(
@@ -99,7 +99,7 @@ size_t packet_nd_announcement(uint8_t ret[PACKET_ND_BYTES], const struct vipaddr
 	return put_nd(ret, ADVERTISEMENT, &c, TARGET_LINK_ADDRESS);
 }
 
-size_t packet_nd_question(uint8_t ret[PACKET_ND_BYTES], const struct vipaddr_ip *ip,
+size_t packet_nd_solicitation(uint8_t ret[PACKET_ND_BYTES], const struct vipaddr_ip *ip,
 	const uint8_t mac[VIPADDR_MAC_BYTES])
 {
 	struct packet_claim c = claim(ip, mac);
@@ -111,7 +111,7 @@ size_t packet_nd_question(uint8_t ret[PACKET_ND_BYTES], const struct vipaddr_ip 
 static bool read_mac(struct span mac, uint8_t ret[VIPADDR_MAC_BYTES])
 {
 	if (mac.n != VIPADDR_MAC_BYTES || mac.p[0] & 1 ||
-		memcmp(mac.p, nobody, VIPADDR_MAC_BYTES) == 0)
+		memcmp(mac.p, zero_mac, VIPADDR_MAC_BYTES) == 0)
 		return false;
 	memcpy(ret, mac.p, VIPADDR_MAC_BYTES);
 	return true;

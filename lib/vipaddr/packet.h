@@ -21,12 +21,12 @@ size_t packet_arp_announcement(uint8_t ret[PACKET_ARP_BYTES], uint16_t operation
 	const struct vipaddr_ip *ip, const uint8_t mac[VIPADDR_MAC_BYTES]);
 
 /* Writes an ARP request for `ip`. A source of 0.0.0.0 makes it a probe. */
-size_t packet_arp_question(uint8_t ret[PACKET_ARP_BYTES], const struct vipaddr_ip *ip,
+size_t packet_arp_request(uint8_t ret[PACKET_ARP_BYTES], const struct vipaddr_ip *ip,
 	const struct vipaddr_ip *source, const uint8_t mac[VIPADDR_MAC_BYTES]);
 
 size_t packet_nd_announcement(uint8_t ret[PACKET_ND_BYTES], const struct vipaddr_ip *ip,
 	const uint8_t mac[VIPADDR_MAC_BYTES]);
-size_t packet_nd_question(uint8_t ret[PACKET_ND_BYTES], const struct vipaddr_ip *ip,
+size_t packet_nd_solicitation(uint8_t ret[PACKET_ND_BYTES], const struct vipaddr_ip *ip,
 	const uint8_t mac[VIPADDR_MAC_BYTES]);
 
 /* A host's statement that it has an IP address. */

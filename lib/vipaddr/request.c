@@ -1,6 +1,6 @@
 /* Netlink requests for addresses, links and routes. The kernel responds at once, so none blocks. */
-#include "vipaddr/inside.h"
-#include "vipaddr/news.h"
+#include "vipaddr/netlink_parse.h"
+#include "vipaddr/private.h"
 
 #include <errno.h>
 #include <linux/if_addr.h>
@@ -149,13 +149,13 @@ static int list_one(const struct nlmsghdr *message, void *arg)
 	struct listing *list = arg;
 
 	if (message->nlmsg_type == RTM_NEWADDR && list->n < list->max &&
-		news_address(message, &list->entries[list->n]))
+		netlink_parse_address(message, &list->entries[list->n]))
 		list->n++;
 	return MNL_CB_OK;
 }
 
 /* Drains an unfinished dump, because the kernel starts no new one until then. */
-static void hear_out(struct mnl_socket *nl)
+static void drain_dump(struct mnl_socket *nl)
 {
 	_Alignas(struct nlmsghdr) uint8_t buf[VIPADDR_BUFFER];
 
@@ -178,7 +178,7 @@ int vipaddr_list(struct vipaddr *v, struct vipaddr_entry *entries, size_t max)
 		list = (struct listing){entries, 0, max};
 		err = vipaddr_exchange(v->request, ++v->sequence, request, list_one, &list);
 		if (err < 0)
-			hear_out(v->request);
+			drain_dump(v->request);
 	}
 	return err == 0 ? (int)list.n : err;
 }
@@ -228,7 +228,7 @@ static int take_link(const struct nlmsghdr *message, void *arg)
 {
 	struct link_answer *answer = arg;
 
-	if (message->nlmsg_type == RTM_NEWLINK && news_link(message, answer->link))
+	if (message->nlmsg_type == RTM_NEWLINK && netlink_parse_link(message, answer->link))
 		answer->found = true;
 	return MNL_CB_OK;
 }
@@ -294,16 +294,16 @@ int vipaddr_set_route(struct vipaddr *v, const struct vipaddr_route *route, bool
 
 static int take_answer(const struct nlmsghdr *message, void *arg)
 {
-	struct news_route *route = arg;
+	struct netlink_route *route = arg;
 
 	if (message->nlmsg_type == RTM_NEWROUTE)
-		news_route(message, 0, route);
+		netlink_parse_route(message, 0, route);
 	return MNL_CB_OK;
 }
 
 /* Looks up the route to an address, through interface `ifindex` unless that is 0. */
 static int ask_route(
-	struct vipaddr *v, const struct vipaddr_ip *to, uint32_t ifindex, struct news_route *ret)
+	struct vipaddr *v, const struct vipaddr_ip *to, uint32_t ifindex, struct netlink_route *ret)
 {
 	uint8_t buf[REQUEST_BYTES];
 	struct nlmsghdr *request = start_request(buf, RTM_GETROUTE, NLM_F_ACK);
@@ -320,7 +320,7 @@ static int ask_route(
 bool vipaddr_source(
 	struct vipaddr *v, const struct vipaddr_ip *to, uint32_t ifindex, struct vipaddr_ip *ret)
 {
-	struct news_route route = {0};
+	struct netlink_route route = {0};
 
 	if (ask_route(v, to, ifindex, &route) < 0 || !route.has_source)
 		return false;
@@ -335,7 +335,7 @@ static bool is_link_local(const struct vipaddr_ip *ip)
 
 int vipaddr_neighbour(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t *ret_ifindex)
 {
-	struct news_route route = {0};
+	struct netlink_route route = {0};
 	int err = is_link_local(ip) ? -ENOENT : ask_route(v, ip, 0, &route);
 
 	if (err < 0)
@@ -349,7 +349,7 @@ int vipaddr_neighbour(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t *
 struct best_route {
 	uint32_t ifindex; /* 0: any */
 	bool found;
-	struct news_route route;
+	struct netlink_route route;
 };
 
 /*
@@ -360,9 +360,10 @@ struct best_route {
 static int take_default(const struct nlmsghdr *message, void *arg)
 {
 	struct best_route *best = arg;
-	struct news_route route;
+	struct netlink_route route;
 
-	if (message->nlmsg_type != RTM_NEWROUTE || !news_route(message, best->ifindex, &route))
+	if (message->nlmsg_type != RTM_NEWROUTE ||
+		!netlink_parse_route(message, best->ifindex, &route))
 		return MNL_CB_OK;
 	if (!route.is_default)
 		return best->found || route.is_beyond_default ? MNL_CB_STOP : MNL_CB_OK;

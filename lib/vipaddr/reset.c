@@ -1,5 +1,5 @@
 /* Resets TCP connections through sock_diag(7), like `ss --kill`. */
-#include "vipaddr/inside.h"
+#include "vipaddr/private.h"
 
 #include <errno.h>
 #include <linux/inet_diag.h>

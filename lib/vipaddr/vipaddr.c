@@ -1,9 +1,9 @@
 #define _GNU_SOURCE
 #include "vipaddr/vipaddr.h"
 
-#include "vipaddr/inside.h"
-#include "vipaddr/news.h"
+#include "vipaddr/netlink_parse.h"
 #include "vipaddr/packet.h"
+#include "vipaddr/private.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -259,7 +259,7 @@ static int ask_arp(
 
 	if (!probe)
 		vipaddr_source(v, ip, link->ifindex, &source);
-	packet_arp_question(packet, ip, &source, link->mac);
+	packet_arp_request(packet, ip, &source, link->mac);
 	return send_arp(v, link->ifindex, packet);
 }
 
@@ -275,7 +275,7 @@ static int ask(
 	if (vipaddr_ip_is_v4(ip))
 		return ask_arp(v, ip, link, probe);
 	memcpy(group.s6_addr + 13, ip->bytes + 13, 3);
-	packet_nd_question(packet, ip, link->mac);
+	packet_nd_solicitation(packet, ip, link->mac);
 	return send_nd(v, link->ifindex, packet, &group);
 }
 
@@ -307,7 +307,7 @@ static bool heard(const struct vipaddr *v, const struct packet_claim *claim, uin
 	return true;
 }
 
-static bool hear_arp(struct vipaddr *v, struct vipaddr_event *ret)
+static bool receive_arp(struct vipaddr *v, struct vipaddr_event *ret)
 {
 	uint8_t packet[PACKET_ARP_BYTES];
 	struct sockaddr_ll from = {0};
@@ -353,7 +353,7 @@ static bool came_over_link(struct msghdr *message, uint32_t *ret_ifindex)
 	return hops_right && known;
 }
 
-static bool hear_nd(struct vipaddr *v, struct vipaddr_event *ret)
+static bool receive_nd(struct vipaddr *v, struct vipaddr_event *ret)
 {
 	uint8_t packet[256];
 	_Alignas(struct cmsghdr) uint8_t control[256];
@@ -380,34 +380,34 @@ static bool hear_nd(struct vipaddr *v, struct vipaddr_event *ret)
 }
 
 /* Returns the next relevant event among the buffered netlink messages. */
-static bool next_news(struct vipaddr *v, struct vipaddr_event *ret)
+static bool next_notification(struct vipaddr *v, struct vipaddr_event *ret)
 {
-	while (v->news_at < v->news_bytes) {
-		const struct nlmsghdr *message = (const void *)(v->news + v->news_at);
-		size_t left = v->news_bytes - v->news_at;
+	while (v->received_at < v->received_bytes) {
+		const struct nlmsghdr *message = (const void *)(v->received + v->received_at);
+		size_t left = v->received_bytes - v->received_at;
 
-		if (!news_is_whole(message, left)) {
-			v->news_at = v->news_bytes;
+		if (!netlink_is_complete(message, left)) {
+			v->received_at = v->received_bytes;
 			return false;
 		}
-		v->news_at += ((size_t)message->nlmsg_len + 3) & ~(size_t)3;
-		if (news_event(message, left, ret))
+		v->received_at += ((size_t)message->nlmsg_len + 3) & ~(size_t)3;
+		if (netlink_parse_event(message, left, ret))
 			return true;
 	}
 	return false;
 }
 
-static bool hear_kernel(struct vipaddr *v, struct vipaddr_event *ret)
+static bool receive_kernel(struct vipaddr *v, struct vipaddr_event *ret)
 {
 	for (;;) {
 		ssize_t n;
 
-		if (next_news(v, ret))
+		if (next_notification(v, ret))
 			return true;
-		n = mnl_socket_recvfrom(v->monitor, v->news, sizeof(v->news));
+		n = mnl_socket_recvfrom(v->monitor, v->received, sizeof(v->received));
 		if (n >= 0) {
-			v->news_bytes = (size_t)n;
-			v->news_at = 0;
+			v->received_bytes = (size_t)n;
+			v->received_at = 0;
 		} else if (errno == ENOBUFS || errno == ENOSPC) {
 			*ret = (struct vipaddr_event){.kind = VIPADDR_MISSED};
 			return true;
@@ -419,10 +419,10 @@ static bool hear_kernel(struct vipaddr *v, struct vipaddr_event *ret)
 
 bool vipaddr_event(struct vipaddr *v, struct vipaddr_event *ret)
 {
-	if (hear_kernel(v, ret))
+	if (receive_kernel(v, ret))
 		return true;
 	/* Alternate between ARP and IPv6, so that a flood of one cannot starve the other. */
 	v->arp_was_first = !v->arp_was_first;
-	return v->arp_was_first ? hear_arp(v, ret) || hear_nd(v, ret)
-				: hear_nd(v, ret) || hear_arp(v, ret);
+	return v->arp_was_first ? receive_arp(v, ret) || receive_nd(v, ret)
+				: receive_nd(v, ret) || receive_arp(v, ret);
 }

@@ -4,7 +4,7 @@
 #include "config/middleware/group.h"
 #include "config/reader/keys.h"
 #include "http/authority.h"
-#include "net/here.h"
+#include "net/local_addr.h"
 #include "tls/certs.h"
 
 #include <string.h>
@@ -38,7 +38,7 @@ static bool is_vip(const struct config_cluster *cluster, const struct addr *a)
 bool config_bind_is_astray(const struct config *c, const struct config_bind *bind)
 {
 	return !is_vip(&c->cluster, &bind->addr) && !config_is_anycast(&c->anycast, &bind->addr) &&
-	       !addr_is_here(&bind->addr);
+	       !addr_is_local(&bind->addr);
 }
 
 static void warn_nonlocal(
@@ -90,7 +90,7 @@ static void warn_foreign_bind(struct config_reader *r, const config_setting_t *s
 {
 	char text[ADDR_TEXT_MAX];
 
-	if (!addr_is_here(&r->config->cluster.bind))
+	if (!addr_is_local(&r->config->cluster.bind))
 		config_warning(r, config_setting_get_member(s, "bind"),
 			"found \"%s\": no local interface has this address; the cluster cannot "
 			"work until it is added",

@@ -1,9 +1,9 @@
 #include "daemon/readable.h"
 
 #include "config/middleware/settings.h"
+#include "tls/cert_paths.h"
 #include "tls/certs.h"
 #include "tls/client.h"
-#include "tls/layout.h"
 #include "tls/mtls_policy.h"
 
 #include <errno.h>
@@ -27,9 +27,9 @@ static void check_file(const char *path, const struct readable_visitor *report)
 /* Reports at most one file, because the others usually have the same permissions. */
 static bool check_certificate(const struct cert *cert, const struct readable_visitor *report)
 {
-	struct layout_companions files;
+	struct cert_paths_companions files;
 
-	layout_companions(cert->path, cert->key_path, &files);
+	cert_paths_companions(cert->path, cert->key_path, &files);
 	return check(cert->path, true, report) && check(cert->key_path, true, report) &&
 	       check(files.ocsp, true, report);
 }

@@ -2,7 +2,7 @@
 
 #include "base/hostname.h"
 #include "base/textfile.h"
-#include "tls/layout.h"
+#include "tls/cert_paths.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -191,14 +191,14 @@ static bool find_key(
 	struct cert *c, struct span text, char why[CERT_WHY_MAX], enum cert_failure *failure)
 {
 	enum key_result result = parse_key(c, text);
-	struct layout_companions files;
+	struct cert_paths_companions files;
 
 	if (result != KEY_ABSENT)
 		return result == KEY_LOADED || refuse(why, key_problems[result]);
 	refuse(why, "no private key found in the file or next to it (NAME.key, privkey.pem)");
 	if (is_authority(c->leaf))
 		*failure = CERT_AUXILIARY;
-	layout_companions(c->path, NULL, &files);
+	cert_paths_companions(c->path, NULL, &files);
 	for (unsigned i = 0; i < files.n_keys && *failure != CERT_NO_RESOURCES; i++)
 		if ((access(files.keys[i], F_OK) == 0 || errno == EACCES) &&
 			read_key_file(c, files.keys[i], why, failure))
@@ -359,9 +359,9 @@ static int64_t find_ocsp_end(const struct cert *c)
 /* Loads the OCSP response. If its file is missing or unreadable, nothing is stapled. */
 static void read_ocsp(struct cert *c, enum cert_failure *failure)
 {
-	struct layout_companions files;
+	struct cert_paths_companions files;
 
-	layout_companions(c->path, NULL, &files);
+	cert_paths_companions(c->path, NULL, &files);
 	c->ocsp = (uint8_t *)read_whole(files.ocsp, CERT_FILE_MAX, &c->ocsp_size);
 	if (!c->ocsp && is_shortage(errno))
 		*failure = CERT_NO_RESOURCES;

@@ -1,6 +1,6 @@
 /* One server certificate with its chain, private key and OCSP response.
  *
- * The PEM file holds the certificate first, then its chain. tls/layout.h says where a separate
+ * The PEM file holds the certificate first, then its chain. tls/cert_paths.h says where a separate
  * key and the OCSP response (DER) are looked for. A loaded certificate is immutable and
  * reference-counted, and any thread may use it. */
 #ifndef TLS_CERT_H

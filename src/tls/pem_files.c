@@ -1,6 +1,6 @@
 #include "tls/pem_files.h"
 
-#include "tls/layout.h"
+#include "tls/cert_paths.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -91,7 +91,7 @@ static bool find_site_file(const struct listing *l, const char *site, char ret_p
 
 	if (stat(site, &st) < 0 || !S_ISDIR(st.st_mode))
 		return false;
-	found = layout_find_site_certificate(site, ret_path);
+	found = cert_paths_find_site_certificate(site, ret_path);
 	if (found && lstat(ret_path, &st) == 0)
 		return true;
 	for (size_t i = 0; l->previous && i < l->previous->n; i++) {
@@ -103,9 +103,9 @@ static bool find_site_file(const struct listing *l, const char *site, char ret_p
 	return found;
 }
 
-static bool add_found(struct listing *l, size_t entry, const char *name, enum layout_entry kind)
+static bool add_found(struct listing *l, size_t entry, const char *name, enum cert_paths_entry kind)
 {
-	enum pem_file_source source = kind == LAYOUT_PEM ? PEM_FILE_LISTED : PEM_FILE_CRT;
+	enum pem_file_source source = kind == CERT_PATHS_PEM ? PEM_FILE_LISTED : PEM_FILE_CRT;
 	char joined[PATH_MAX], in_site[PATH_MAX];
 	const char *path = joined;
 
@@ -114,7 +114,7 @@ static bool add_found(struct listing *l, size_t entry, const char *name, enum la
 		report_problem(l, name, "the path is too long", false);
 		return true;
 	}
-	if (kind == LAYOUT_OTHER) {
+	if (kind == CERT_PATHS_OTHER) {
 		if (!find_site_file(l, joined, in_site))
 			return true;
 		path = in_site;
@@ -129,7 +129,8 @@ static bool add_found(struct listing *l, size_t entry, const char *name, enum la
 
 static bool add_folder(struct listing *l, size_t entry)
 {
-	static const enum layout_entry order[] = {LAYOUT_PEM, LAYOUT_CRT, LAYOUT_OTHER};
+	static const enum cert_paths_entry order[] = {
+		CERT_PATHS_PEM, CERT_PATHS_CRT, CERT_PATHS_OTHER};
 	const char *folder = l->conf->certificates[entry];
 	struct dirent **names;
 	int n = scandir(folder, &names, NULL, alphasort);
@@ -139,7 +140,7 @@ static bool add_folder(struct listing *l, size_t entry)
 		return keep_folder(l, entry);
 	for (size_t k = 0; k < sizeof(order) / sizeof(order[0]); k++)
 		for (int i = 0; ok && i < n && l->files->n <= FILES_MAX; i++)
-			if (layout_classify(folder, names[i]->d_name) == order[k])
+			if (cert_paths_classify(folder, names[i]->d_name) == order[k])
 				ok = add_found(l, entry, names[i]->d_name, order[k]);
 	for (int i = 0; i < n; i++)
 		free(names[i]);
@@ -192,10 +193,10 @@ uint64_t pem_files_stamp(uint64_t hash, const char *path)
 
 static uint64_t stamp_of(const struct config_tls *conf, const struct pem_file *f)
 {
-	struct layout_companions files;
+	struct cert_paths_companions files;
 	uint64_t hash = pem_files_stamp(0, f->path);
 
-	layout_companions(f->path, key_path_of(conf, f->entry), &files);
+	cert_paths_companions(f->path, key_path_of(conf, f->entry), &files);
 	for (unsigned i = 0; i < files.n_keys; i++)
 		hash = pem_files_stamp(hash, files.keys[i]);
 	return pem_files_stamp(hash, files.ocsp);

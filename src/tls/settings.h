@@ -42,7 +42,7 @@ static inline bool config_acme_is_on(const struct config_acme_use *use)
 }
 
 struct config_tls {
-	const char **certificates; /* files and directories, see tls/layout.h */
+	const char **certificates; /* files and directories, see tls/cert_paths.h */
 	const char **keys;     /* explicit key file of each; the array or an element may be NULL */
 	size_t n_certificates; /* may be 0 with ACME */
 	struct config_acme_use acme;

@@ -3,7 +3,7 @@
  * unicast IP and MAC addresses. The first byte selects ARP (0), neighbour discovery (1) or netlink.
  */
 #include "base/bug.h"
-#include "vipaddr/news.h"
+#include "vipaddr/netlink_parse.h"
 #include "vipaddr/packet.h"
 
 #include <stdlib.h>
@@ -52,16 +52,16 @@ static void check_netlink(struct span bytes)
 	struct nlmsghdr *message =
 		malloc(bytes.n > 0 ? bytes.n : 1); /* an aligned copy of the exact size */
 	struct vipaddr_event e;
-	struct news_route route;
+	struct netlink_route route;
 
 	BUG_ON(!message);
 	memcpy(message, bytes.p, bytes.n);
-	if (news_event(message, bytes.n, &e)) {
+	if (netlink_parse_event(message, bytes.n, &e)) {
 		BUG_ON(e.kind > VIPADDR_LINK_GONE);
 		BUG_ON(memchr(e.link.name, '\0', sizeof(e.link.name)) == NULL);
 	}
-	if (news_is_whole(message, bytes.n))
-		news_route(message, 2, &route);
+	if (netlink_is_complete(message, bytes.n))
+		netlink_parse_route(message, 2, &route);
 	free(message);
 }
 

@@ -1,7 +1,7 @@
 #include "config/schema/source.h"
 
 #include "config/schema/address.h"
-#include "net/here.h"
+#include "net/local_addr.h"
 
 static void check_address(
 	struct config_reader *r, const config_setting_t *at, const struct source_list *l, size_t i)
@@ -13,7 +13,7 @@ static void check_address(
 	for (size_t j = 0; j < i; j++)
 		if (config_same_ip(&l->all[i], &l->all[j]))
 			return config_error_why(r, at, "it is listed twice", "unique addresses");
-	if (!addr_is_here(&l->all[i]))
+	if (!addr_is_local(&l->all[i]))
 		config_warning(r, at,
 			"found \"%s\", which is not an address of this machine; it is skipped "
 			"until "

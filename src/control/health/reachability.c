@@ -3,7 +3,7 @@
 #include "control/core/timeval.h"
 #include "control/health/shared_health_internal.h"
 #include "log/log.h"
-#include "net/here.h"
+#include "net/local_addr.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -38,7 +38,7 @@ static void log_reachability(const struct shared_health *h, const struct server 
 {
 	char who[96];
 
-	if (lost && (s->addr.family == AF_UNIX || addr_is_here(&s->addr)))
+	if (lost && (s->addr.family == AF_UNIX || addr_is_local(&s->addr)))
 		log_warning("health", "%s/%s is down on this node only: check the local service",
 			s->backend->conf->name, s->name);
 	else if (lost)

@@ -1,7 +1,7 @@
 #include "control/problems/sources/sources.h"
 
 #include "control/stats/sampler.h"
-#include "net/here.h"
+#include "net/local_addr.h"
 #include "paths/paths.h"
 #include "tls/client_error.h"
 
@@ -145,7 +145,7 @@ static const char *advice_on(const struct pass *p, const struct server *s, const
 	if (s->addr.family == AF_UNIX && paths_sandbox_hint(address)[0])
 		return paths_sandbox_hint(address);
 	if (!p->list->for_alerts && s->addr.family != AF_UNIX &&
-		shared_health_count(p->health, s).others_up > 0 && !addr_is_here(&s->addr))
+		shared_health_count(p->health, s).others_up > 0 && !addr_is_local(&s->addr))
 		return "other nodes reach it: check this node's routes and firewalls";
 	return advice(status, s->backend->conf->proxy_protocol != PROXY_OFF);
 }

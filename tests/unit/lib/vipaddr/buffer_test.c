@@ -3,7 +3,7 @@
 #define _GNU_SOURCE
 #include "vipaddr/vipaddr.h"
 
-#include "vipaddr/inside.h"
+#include "vipaddr/private.h"
 
 #include <libmnl/libmnl.h>
 #include <sched.h>

@@ -65,7 +65,7 @@ Test(packet, reply_differs_from_announcement)
 {
 	uint8_t arp[PACKET_ARP_BYTES], nd[PACKET_ND_BYTES];
 
-	packet_arp_question(arp, &own, &vip, mac);
+	packet_arp_request(arp, &own, &vip, mac);
 	arp[7] = PACKET_ARP_REPLY; /* a reply about the VIP, sent to our address */
 	cr_assert(packet_read_arp(span_of(arp, sizeof(arp)), &claim));
 	cr_assert(claim.answer);
@@ -79,9 +79,9 @@ Test(packet, ordinary_request_is_no_claim)
 {
 	uint8_t arp[PACKET_ARP_BYTES], nd[PACKET_ND_BYTES];
 
-	packet_arp_question(arp, &vip, &own, mac);
+	packet_arp_request(arp, &vip, &own, mac);
 	cr_assert_not(packet_read_arp(span_of(arp, sizeof(arp)), &claim));
-	packet_nd_question(nd, &vip6, mac);
+	packet_nd_solicitation(nd, &vip6, mac);
 	cr_assert_not(packet_read_nd(span_of(nd, sizeof(nd)), &claim));
 }
 

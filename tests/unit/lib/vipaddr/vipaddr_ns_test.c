@@ -7,7 +7,7 @@
 #include "vipaddr/vipaddr.h"
 
 #include "base/mono.h"
-#include "vipaddr/inside.h"
+#include "vipaddr/private.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

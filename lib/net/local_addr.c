@@ -1,4 +1,4 @@
-#include "net/here.h"
+#include "net/local_addr.h"
 
 #include <ifaddrs.h>
 #include <string.h>
@@ -19,7 +19,7 @@ static bool has(const struct ifaddrs *i, const struct addr *a)
 	return memcmp(own.ip, a->ip, sizeof(own.ip)) == 0;
 }
 
-bool addr_is_here(const struct addr *a)
+bool addr_is_local(const struct addr *a)
 {
 	struct ifaddrs *all;
 	bool found = false;

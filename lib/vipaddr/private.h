@@ -1,6 +1,6 @@
 /* The state shared by the files of lib/vipaddr. */
-#ifndef VIPADDR_INSIDE_H
-#define VIPADDR_INSIDE_H
+#ifndef VIPADDR_PRIVATE_H
+#define VIPADDR_PRIVATE_H
 
 #include "vipaddr/vipaddr.h"
 
@@ -18,8 +18,8 @@ struct vipaddr {
 	int epoll;		    /* watches the monitor and both raw sockets */
 	bool arp_was_first;	    /* which raw socket was read first last time */
 	unsigned sequence;
-	size_t news_bytes, news_at; /* bytes received into the buffer, and bytes consumed */
-	_Alignas(struct nlmsghdr) uint8_t news[VIPADDR_BUFFER];
+	size_t received_bytes, received_at; /* bytes received into the buffer, and bytes consumed */
+	_Alignas(struct nlmsghdr) uint8_t received[VIPADDR_BUFFER];
 	/* our MAC addresses, to ignore our own packets */
 	uint8_t own_macs[VIPADDR_OWN_MACS][VIPADDR_MAC_BYTES];
 	size_t n_own_macs;

@@ -1,4 +1,4 @@
-#include "tls/layout.h"
+#include "tls/cert_paths.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -55,14 +55,14 @@ static const char *site_file(const char *directory, const char *suffix, char buf
 
 /* Adds the path that consists of `path` up to `end`, followed by `suffix`. */
 static void add_key(
-	struct layout_companions *c, const char *path, const char *end, const char *suffix)
+	struct cert_paths_companions *c, const char *path, const char *end, const char *suffix)
 {
-	if (c->n_keys < LAYOUT_KEYS_MAX && snprintf(c->keys[c->n_keys], PATH_MAX, "%.*s%s",
-						   (int)(end - path), path, suffix) < PATH_MAX)
+	if (c->n_keys < CERT_PATHS_KEYS_MAX && snprintf(c->keys[c->n_keys], PATH_MAX, "%.*s%s",
+						       (int)(end - path), path, suffix) < PATH_MAX)
 		c->n_keys++;
 }
 
-static void add_site_keys(struct layout_companions *c, const char *path, const char *name)
+static void add_site_keys(struct cert_paths_companions *c, const char *path, const char *name)
 {
 	char directory[PATH_MAX], buf[PATH_MAX];
 
@@ -74,7 +74,8 @@ static void add_site_keys(struct layout_companions *c, const char *path, const c
 	add_key(c, path, name, site_file(directory, ".key", buf));
 }
 
-void layout_companions(const char *path, const char *key_path, struct layout_companions *ret)
+void cert_paths_companions(
+	const char *path, const char *key_path, struct cert_paths_companions *ret)
 {
 	const char *name = base_name(path), *dot = extension(name), *end = name + strlen(name);
 
@@ -127,18 +128,18 @@ static bool is_redundant_crt(const char *directory, const char *name)
 	return exists(directory, buf);
 }
 
-enum layout_entry layout_classify(const char *directory, const char *name)
+enum cert_paths_entry cert_paths_classify(const char *directory, const char *name)
 {
 	if (name[0] == '.' || strcmp(name, "lost+found") == 0)
-		return LAYOUT_SKIP;
+		return CERT_PATHS_SKIP;
 	if (ends_with(name, ".pem"))
-		return is_redundant_pem(directory, name) ? LAYOUT_SKIP : LAYOUT_PEM;
+		return is_redundant_pem(directory, name) ? CERT_PATHS_SKIP : CERT_PATHS_PEM;
 	if (ends_with(name, ".crt") || ends_with(name, ".cer") || ends_with(name, ".cert"))
-		return is_redundant_crt(directory, name) ? LAYOUT_SKIP : LAYOUT_CRT;
-	return LAYOUT_OTHER;
+		return is_redundant_crt(directory, name) ? CERT_PATHS_SKIP : CERT_PATHS_CRT;
+	return CERT_PATHS_OTHER;
 }
 
-bool layout_find_site_certificate(const char *directory, char ret_path[PATH_MAX])
+bool cert_paths_find_site_certificate(const char *directory, char ret_path[PATH_MAX])
 {
 	char buf[PATH_MAX];
 	const char *const names[] = {"fullchain.pem", "fullchain.cer", "tls.crt",

@@ -1,4 +1,4 @@
-#include "vipaddr/news.h"
+#include "vipaddr/netlink_parse.h"
 
 #include "base/span.h"
 
@@ -83,7 +83,7 @@ static uint32_t valid_sec(const struct nlattr *attr)
 	return info.ifa_valid;
 }
 
-bool news_address(const struct nlmsghdr *message, struct vipaddr_entry *ret)
+bool netlink_parse_address(const struct nlmsghdr *message, struct vipaddr_entry *ret)
 {
 	const struct nlattr *attrs[MOST_ATTRIBUTES];
 	struct ifaddrmsg head;
@@ -111,7 +111,7 @@ bool news_address(const struct nlmsghdr *message, struct vipaddr_entry *ret)
 	return true;
 }
 
-bool news_link(const struct nlmsghdr *message, struct vipaddr_link *ret)
+bool netlink_parse_link(const struct nlmsghdr *message, struct vipaddr_link *ret)
 {
 	const struct nlattr *attrs[MOST_ATTRIBUTES];
 	struct ifinfomsg head;
@@ -154,7 +154,7 @@ static bool read_via(const struct nlattr *attr, struct vipaddr_ip *ret)
 }
 
 /* Reads one next hop of a multipath route: a header followed by attributes. */
-static void read_hop(struct span hop, unsigned family, struct news_route *ret)
+static void read_hop(struct span hop, unsigned family, struct netlink_route *ret)
 {
 	struct span rest =
 		span_of(hop.p + sizeof(struct rtnexthop), hop.n - sizeof(struct rtnexthop));
@@ -169,7 +169,7 @@ static void read_hop(struct span hop, unsigned family, struct news_route *ret)
 }
 
 static void read_hops(
-	const struct nlattr *attr, unsigned family, uint32_t ifindex, struct news_route *ret)
+	const struct nlattr *attr, unsigned family, uint32_t ifindex, struct netlink_route *ret)
 {
 	const uint8_t *p = mnl_attr_get_payload(attr);
 	size_t left = mnl_attr_get_payload_len(attr);
@@ -190,10 +190,11 @@ static void read_hops(
 	}
 }
 
-bool news_route(const struct nlmsghdr *message, uint32_t ifindex, struct news_route *ret)
+bool netlink_parse_route(
+	const struct nlmsghdr *message, uint32_t ifindex, struct netlink_route *ret)
 {
 	const struct nlattr *attrs[MOST_ATTRIBUTES];
-	struct news_route route = {0};
+	struct netlink_route route = {0};
 	struct rtmsg head;
 	uint32_t table, to = 0;
 
@@ -219,23 +220,23 @@ bool news_route(const struct nlmsghdr *message, uint32_t ifindex, struct news_ro
 	return true;
 }
 
-bool news_event(const struct nlmsghdr *message, size_t left, struct vipaddr_event *ret)
+bool netlink_parse_event(const struct nlmsghdr *message, size_t left, struct vipaddr_event *ret)
 {
 	struct vipaddr_event e = {0};
 
-	if (!news_is_whole(message, left))
+	if (!netlink_is_complete(message, left))
 		return false;
 	switch (message->nlmsg_type) {
 	case RTM_NEWADDR:
 	case RTM_DELADDR:
 		e.kind = message->nlmsg_type == RTM_NEWADDR ? VIPADDR_ADDED : VIPADDR_REMOVED;
-		if (!news_address(message, &e.entry))
+		if (!netlink_parse_address(message, &e.entry))
 			return false;
 		break;
 	case RTM_NEWLINK:
 	case RTM_DELLINK:
 		e.kind = message->nlmsg_type == RTM_NEWLINK ? VIPADDR_LINK : VIPADDR_LINK_GONE;
-		if (!news_link(message, &e.link))
+		if (!netlink_parse_link(message, &e.link))
 			return false;
 		break;
 	default:

@@ -1,8 +1,8 @@
 #include "ctl/bans.h"
 
 #include "base/textfile.h"
-#include "ctl/ask.h"
 #include "ctl/ban_list.h"
+#include "ctl/client.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -26,11 +26,11 @@ enum {
 static char *request(const char *socket, const char *command)
 {
 	char *answer;
-	enum ask_status status = ask(socket, command, &answer);
+	enum client_status status = client_run(socket, command, &answer);
 
-	if (status == ASK_OK)
+	if (status == CLIENT_OK)
 		return answer;
-	if (status == ASK_REFUSED)
+	if (status == CLIENT_REFUSED)
 		fprintf(stderr, "aegisctl: %.*s\n", (int)strcspn(answer, "\n"), answer);
 	free(answer);
 	return NULL;

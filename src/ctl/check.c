@@ -1,6 +1,6 @@
 #include "ctl/check.h"
 
-#include "ctl/ask.h"
+#include "ctl/client.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,10 +25,10 @@ static int verdict_of(const char *response)
 int check_run(const char *socket, const char *command)
 {
 	char *response;
-	enum ask_status status = ask(socket, command, &response);
-	int result = status == ASK_OK ? verdict_of(response) : EXIT_FAILURE;
+	enum client_status status = client_run(socket, command, &response);
+	int result = status == CLIENT_OK ? verdict_of(response) : EXIT_FAILURE;
 
-	if (status == ASK_REFUSED)
+	if (status == CLIENT_REFUSED)
 		fprintf(stderr, "aegisctl: %s", response);
 	free(response);
 	return result;

@@ -1,9 +1,9 @@
 /* aegisctl: inspects and controls a running aegislb over its status socket. */
 #include "config-build.h"
 
-#include "ctl/ask.h"
 #include "ctl/bans.h"
 #include "ctl/check.h"
+#include "ctl/client.h"
 #include "ctl/import/command.h"
 #include "ctl/status.h"
 #include "paths/paths.h"
@@ -67,9 +67,9 @@ static int misused(const struct call *c)
 	return EX_USAGE;
 }
 
-static int exit_status(enum ask_status status)
+static int exit_status(enum client_status status)
 {
-	return status == ASK_OK ? EXIT_SUCCESS : EXIT_FAILURE;
+	return status == CLIENT_OK ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
 /* --- raw commands --- */
@@ -89,8 +89,8 @@ static int refused(const char *command, const char *answer)
 static int pass_on(const char *socket, const char *command)
 {
 	char *refusal;
-	enum ask_status status = ask_aloud(socket, command, &refusal);
-	int result = status == ASK_REFUSED ? refused(command, refusal) : exit_status(status);
+	enum client_status status = client_stream(socket, command, &refusal);
+	int result = status == CLIENT_REFUSED ? refused(command, refusal) : exit_status(status);
 
 	free(refusal);
 	return result;

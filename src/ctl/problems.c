@@ -9,9 +9,10 @@ enum { SHOWN = 12, SUBJECT_WIDTH = 32 };
 
 bool problems_none_of(const json_t *server)
 {
-	const char *status = fact_text(server, "status");
+	const char *status = field_string(server, "status");
 
-	if (strcmp(fact_text(server, "check_status"), "INI") == 0 && strncmp(status, "UP", 2) == 0)
+	if (strcmp(field_string(server, "check_status"), "INI") == 0 &&
+		strncmp(status, "UP", 2) == 0)
 		return true; /* new, and not checked yet */
 	return strcmp(status, "UP") == 0 || strcmp(status, "no check") == 0;
 }
@@ -23,27 +24,28 @@ static void add(json_t *list, const char *severity, json_t *subject, const char 
 }
 
 /* Stands in for the list of a daemon that is too old to have one. */
-static json_t *derive(const struct facts *f)
+static json_t *derive(const struct status_data *f)
 {
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < json_array_size(f->rows); i++) {
 		const json_t *row = json_array_get(f->rows, i);
-		const char *status = fact_text(row, "status"), *name = fact_text(row, "pxname");
+		const char *status = field_string(row, "status"),
+			   *name = field_string(row, "pxname");
 
-		if (fact_is(row, SERVER) && !problems_none_of(row))
-			add(list, "warning", json_sprintf("%s/%s", name, fact_text(row, "svname")),
-				status);
-		else if (!fact_is(row, SERVER) && strcmp(status, "UP") != 0 &&
+		if (row_is(row, SERVER) && !problems_none_of(row))
+			add(list, "warning",
+				json_sprintf("%s/%s", name, field_string(row, "svname")), status);
+		else if (!row_is(row, SERVER) && strcmp(status, "UP") != 0 &&
 			 strcmp(status, "OPEN") != 0)
 			add(list, "critical", json_string(name), status);
 	}
 	for (size_t i = 0; i < json_array_size(f->certs); i++) {
 		const json_t *cert = json_array_get(f->certs, i);
 
-		if (fact_text(cert, "trouble")[0])
-			add(list, "warning", json_string(fact_text(cert, "file")),
-				fact_text(cert, "trouble"));
+		if (field_string(cert, "trouble")[0])
+			add(list, "warning", json_string(field_string(cert, "file")),
+				field_string(cert, "trouble"));
 	}
 	return list;
 }
@@ -51,8 +53,8 @@ static json_t *derive(const struct facts *f)
 /* The cluster section above has these. */
 static bool is_shown_elsewhere(const json_t *problem)
 {
-	return strcmp(fact_text(problem, "kind"), "cluster") == 0 ||
-	       strcmp(fact_text(problem, "kind"), "member_left") == 0;
+	return strcmp(field_string(problem, "kind"), "cluster") == 0 ||
+	       strcmp(field_string(problem, "kind"), "member_left") == 0;
 }
 
 static void print_text(const char *text)
@@ -64,8 +66,8 @@ static void print_text(const char *text)
 /* Uses no table, because a cell would cut a long text. */
 static void print_problem(const json_t *problem, size_t width, bool coloured)
 {
-	const char *severity = fact_text(problem, "severity"),
-		   *subject = fact_text(problem, "subject");
+	const char *severity = field_string(problem, "severity"),
+		   *subject = field_string(problem, "subject");
 
 	fputs("  ", stdout);
 	print_text(subject);
@@ -74,28 +76,28 @@ static void print_problem(const json_t *problem, size_t width, bool coloured)
 		     : severity[0] == 'w' ? COLOUR_WARN
 					  : COLOUR_DIM,
 		coloured, "%-8s  ", severity);
-	print_text(fact_text(problem, "text"));
+	print_text(field_string(problem, "text"));
 	putchar('\n');
 }
 
-static void show_none(const struct facts *f, bool coloured)
+static void show_none(const struct status_data *f, bool coloured)
 {
 	size_t servers = 0;
 
 	for (size_t i = 0; i < json_array_size(f->rows); i++)
-		servers += fact_is(json_array_get(f->rows, i), SERVER);
+		servers += row_is(json_array_get(f->rows, i), SERVER);
 	if (servers > 0)
 		colour_print(COLOUR_GOOD, coloured, "%zu of %zu servers up", servers, servers);
 	else
 		colour_print(COLOUR_GOOD, coloured, "no problems");
 }
 
-void problems_show(const struct facts *f, bool all, bool coloured)
+void problems_show(const struct status_data *f, bool all, bool coloured)
 {
 	json_t *list =
 		f->problems ? json_copy(json_object_get(f->problems, "problems")) : derive(f);
-	size_t more = fact_number(f->problems, "critical") + fact_number(f->problems, "warning") +
-		      fact_number(f->problems, "notice");
+	size_t more = field_number(f->problems, "critical") + field_number(f->problems, "warning") +
+		      field_number(f->problems, "notice");
 	size_t width = 0, n;
 
 	more = f->problems ? more - json_array_size(list) : 0;
@@ -105,13 +107,13 @@ void problems_show(const struct facts *f, bool all, bool coloured)
 	n = all || json_array_size(list) < SHOWN ? json_array_size(list) : SHOWN;
 	more += json_array_size(list) - n;
 	for (size_t i = 0; i < n; i++) {
-		size_t length = strlen(fact_text(json_array_get(list, i), "subject"));
+		size_t length = strlen(field_string(json_array_get(list, i), "subject"));
 
 		width = length > width && length <= SUBJECT_WIDTH ? length : width;
 	}
 	if (n > 0)
 		colour_print(COLOUR_HEAD, coloured, "PROBLEMS");
-	else if (fact_number(f->problems, "warning") > 0)
+	else if (field_number(f->problems, "warning") > 0)
 		colour_print(COLOUR_WARN, coloured, "see the cluster's warnings above");
 	else
 		show_none(f, coloured);

@@ -2,7 +2,7 @@
 #ifndef CTL_PROBLEMS_H
 #define CTL_PROBLEMS_H
 
-#include "ctl/facts.h"
+#include "ctl/status_data.h"
 
 #include <stdbool.h>
 
@@ -10,6 +10,6 @@
 bool problems_none_of(const json_t *server);
 
 /* Prints the problems and their causes. Truncates a long list unless `all` is set. */
-void problems_show(const struct facts *f, bool all, bool coloured);
+void problems_show(const struct status_data *f, bool all, bool coloured);
 
 #endif

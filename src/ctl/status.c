@@ -1,8 +1,8 @@
 #include "ctl/status.h"
 
 #include "ctl/amount.h"
-#include "ctl/facts.h"
 #include "ctl/problems.h"
+#include "ctl/status_data.h"
 #include "ctl/table.h"
 
 #include <stdio.h>
@@ -13,21 +13,22 @@ enum { MEMBERS_SHOWN = 10, SERVERS_SHOWN = 20, BACKENDS_SHOWN = 15 };
 
 /* --- the node --- */
 
-static void show_node(const struct facts *f, bool coloured)
+static void show_node(const struct status_data *f, bool coloured)
 {
 	char up[AMOUNT_MAX], out[AMOUNT_MAX];
 
-	colour_print(COLOUR_HEAD, coloured, "%s", fact_text(f->info, "node"));
+	colour_print(COLOUR_HEAD, coloured, "%s", field_string(f->info, "node"));
 	printf("  aegislb %s  pid %llu  up %s  %llu workers, %llu %% idle\n",
-		fact_text(f->info, "Build info"), (unsigned long long)fact_number(f->info, "Pid"),
-		amount_duration(fact_number(f->info, "Uptime_sec"), up),
-		(unsigned long long)fact_number(f->info, "Nbthread"),
-		(unsigned long long)fact_number(f->info, "Idle_pct"));
+		field_string(f->info, "Build info"),
+		(unsigned long long)field_number(f->info, "Pid"),
+		amount_duration(field_number(f->info, "Uptime_sec"), up),
+		(unsigned long long)field_number(f->info, "Nbthread"),
+		(unsigned long long)field_number(f->info, "Idle_pct"));
 	printf("%llu of %llu connections, %llu new/s, %s/s to clients\n\n",
-		(unsigned long long)fact_number(f->info, "CurrConns"),
-		(unsigned long long)fact_number(f->info, "Maxconn"),
-		(unsigned long long)fact_number(f->info, "ConnRate"),
-		amount_bytes(fact_number(f->info, "BytesOutRate"), out));
+		(unsigned long long)field_number(f->info, "CurrConns"),
+		(unsigned long long)field_number(f->info, "Maxconn"),
+		(unsigned long long)field_number(f->info, "ConnRate"),
+		amount_bytes(field_number(f->info, "BytesOutRate"), out));
 }
 
 /* --- the cluster --- */
@@ -62,30 +63,30 @@ static void vips_of(const json_t *cluster, const char *member, char *ret, size_t
 	for (size_t i = 0; i < json_array_size(vips) && n < size; i++) {
 		const json_t *v = json_array_get(vips, i);
 
-		if (strcmp(fact_text(v, "owner"), member) == 0)
-			n += (size_t)snprintf(
-				ret + n, size - n, "%s%s", n ? " " : "", fact_text(v, "address"));
+		if (strcmp(field_string(v, "owner"), member) == 0)
+			n += (size_t)snprintf(ret + n, size - n, "%s%s", n ? " " : "",
+				field_string(v, "address"));
 	}
 }
 
 static void member_row(struct table *t, const json_t *cluster, const json_t *m)
 {
 	const json_t *rtt = json_object_get(m, "rtt_ms");
-	const char *state = fact_text(m, "state"), *name = fact_text(m, "name");
+	const char *state = field_string(m, "state"), *name = field_string(m, "name");
 	struct table_row *r = table_row(t);
 	char vips[TABLE_CELL], since[AMOUNT_MAX];
 
 	vips_of(cluster, name, vips, sizeof(vips));
 	table_text(r, COLOUR_PLAIN, "%s", name);
-	table_text(r, COLOUR_PLAIN, "%s", fact_text(m, "address"));
-	table_text(r, COLOUR_PLAIN, "%s", fact_text(m, "role"));
+	table_text(r, COLOUR_PLAIN, "%s", field_string(m, "address"));
+	table_text(r, COLOUR_PLAIN, "%s", field_string(m, "role"));
 	table_text(r, colour_of_state(state), "%s", state);
-	table_text(r, COLOUR_PLAIN, "%s", amount_duration(fact_age(m, "since"), since));
+	table_text(r, COLOUR_PLAIN, "%s", amount_duration(field_age(m, "since"), since));
 	if (json_number_value(rtt) > 0)
 		table_number(r, "%.1f ms", json_number_value(rtt));
 	else
 		table_number(r, "%s", "");
-	table_text(r, COLOUR_DIM, "%s", fact_text(m, "version"));
+	table_text(r, COLOUR_DIM, "%s", field_string(m, "version"));
 	table_text(r, COLOUR_GOOD, "%s", vips);
 }
 
@@ -94,18 +95,18 @@ static void show_quorum(const json_t *cluster, bool coloured)
 	const json_t *quorum = json_object_get(cluster, "quorum");
 	bool met = json_is_true(json_object_get(quorum, "met"));
 
-	colour_print(COLOUR_HEAD, coloured, "cluster %s", fact_text(cluster, "cluster"));
-	if (fact_number(quorum, "voters") == 0) {
+	colour_print(COLOUR_HEAD, coloured, "cluster %s", field_string(cluster, "cluster"));
+	if (field_number(quorum, "voters") == 0) {
 		printf("  no VIPs configured\n");
 		return;
 	}
 	printf("  ");
 	colour_print(met ? COLOUR_GOOD : COLOUR_BAD, coloured, met ? "quorum" : "NO QUORUM");
 	printf("  %llu of %llu voters alive, rule %s\n",
-		(unsigned long long)fact_number(quorum, "alive"),
-		(unsigned long long)fact_number(quorum, "voters"), fact_text(quorum, "rule"));
-	if (!met && fact_text(quorum, "reason")[0])
-		printf("  %s\n", fact_text(quorum, "reason"));
+		(unsigned long long)field_number(quorum, "alive"),
+		(unsigned long long)field_number(quorum, "voters"), field_string(quorum, "rule"));
+	if (!met && field_string(quorum, "reason")[0])
+		printf("  %s\n", field_string(quorum, "reason"));
 }
 
 /* Prints VIPs without an owner. The others appear in the member table. */
@@ -116,10 +117,10 @@ static void show_unowned(const json_t *cluster, bool coloured)
 	for (size_t i = 0; i < json_array_size(vips); i++) {
 		const json_t *v = json_array_get(vips, i);
 
-		if (fact_text(v, "owner")[0])
+		if (field_string(v, "owner")[0])
 			continue;
-		colour_print(COLOUR_BAD, coloured, "  %s on %s: no owner", fact_text(v, "address"),
-			fact_text(v, "interface"));
+		colour_print(COLOUR_BAD, coloured, "  %s on %s: no owner",
+			field_string(v, "address"), field_string(v, "interface"));
 		putchar('\n');
 	}
 }
@@ -134,10 +135,10 @@ static bool is_looked_for(const json_t *cluster, size_t i)
 
 	if (json_array_size(members) <= MEMBERS_SHOWN || i == 0)
 		return true;
-	vips_of(cluster, fact_text(m, "name"), vips, sizeof(vips));
-	return vips[0] != '\0' || strcmp(fact_text(m, "state"), "alive") != 0 ||
-	       strcmp(fact_text(m, "version"), fact_text(json_array_get(members, 0), "version")) !=
-		       0;
+	vips_of(cluster, field_string(m, "name"), vips, sizeof(vips));
+	return vips[0] != '\0' || strcmp(field_string(m, "state"), "alive") != 0 ||
+	       strcmp(field_string(m, "version"),
+		       field_string(json_array_get(members, 0), "version")) != 0;
 }
 
 static void show_members(const json_t *cluster, bool coloured)
@@ -161,11 +162,11 @@ static void show_members(const json_t *cluster, bool coloured)
 		printf("and %zu more, all alive; `show cluster` lists them\n", unshown);
 }
 
-static void show_cluster(const struct facts *f, bool coloured)
+static void show_cluster(const struct status_data *f, bool coloured)
 {
 	const json_t *warnings = json_object_get(f->cluster, "warnings");
 
-	if (!fact_text(f->cluster, "cluster")[0])
+	if (!field_string(f->cluster, "cluster")[0])
 		return;
 	show_quorum(f->cluster, coloured);
 	show_unowned(f->cluster, coloured);
@@ -182,14 +183,14 @@ static void show_cluster(const struct facts *f, bool coloured)
 
 static void number_cell(struct table_row *r, const json_t *row, const char *name)
 {
-	table_number(r, "%llu", (unsigned long long)fact_number(row, name));
+	table_number(r, "%llu", (unsigned long long)field_number(row, name));
 }
 
 static void bytes_cell(struct table_row *r, const json_t *row, const char *name)
 {
 	char buf[AMOUNT_MAX];
 
-	table_number(r, "%s", amount_bytes(fact_number(row, name), buf));
+	table_number(r, "%s", amount_bytes(field_number(row, name), buf));
 }
 
 static enum table_colour colour_of(const char *status)
@@ -201,7 +202,7 @@ static enum table_colour colour_of(const char *status)
 	return strcmp(status, "no check") == 0 ? COLOUR_PLAIN : COLOUR_WARN;
 }
 
-static void show_listeners(const struct facts *f, bool coloured)
+static void show_listeners(const struct status_data *f, bool coloured)
 {
 	static const char *const names[] = {"LISTENER", "STATE", "SESSIONS", "NEW/S", "TOTAL",
 		"REFUSED", "LIMITED", "IN", "OUT"};
@@ -210,12 +211,13 @@ static void show_listeners(const struct facts *f, bool coloured)
 	head(&t, names, sizeof(names) / sizeof(names[0]), 2);
 	for (size_t i = 0; i < json_array_size(f->rows); i++) {
 		const json_t *row = json_array_get(f->rows, i);
-		struct table_row *r = fact_is(row, FRONTEND) ? table_row(&t) : NULL;
+		struct table_row *r = row_is(row, FRONTEND) ? table_row(&t) : NULL;
 
 		if (!r)
 			continue;
-		table_text(r, COLOUR_PLAIN, "%s", fact_text(row, "pxname"));
-		table_text(r, colour_of(fact_text(row, "status")), "%s", fact_text(row, "status"));
+		table_text(r, COLOUR_PLAIN, "%s", field_string(row, "pxname"));
+		table_text(r, colour_of(field_string(row, "status")), "%s",
+			field_string(row, "status"));
 		number_cell(r, row, "scur");
 		number_cell(r, row, "rate");
 		number_cell(r, row, "stot");
@@ -230,9 +232,9 @@ static void show_listeners(const struct facts *f, bool coloured)
 
 static void last_check(struct table_row *r, const json_t *row)
 {
-	const char *status = fact_text(row, "check_status");
-	unsigned long long ms = fact_number(row, "check_duration");
-	uint64_t code = fact_number(row, "check_code");
+	const char *status = field_string(row, "check_status");
+	unsigned long long ms = field_number(row, "check_duration");
+	uint64_t code = field_number(row, "check_code");
 
 	if (strcmp(status, "INI") == 0)
 		table_text(r, COLOUR_DIM, "not checked yet");
@@ -245,27 +247,27 @@ static void last_check(struct table_row *r, const json_t *row)
 /* A backend's 5xx responses include most of its connect and response errors; a server's do not. */
 static uint64_t errors_of(const json_t *row)
 {
-	uint64_t broken = fact_number(row, "econ") + fact_number(row, "eresp");
-	uint64_t responses = fact_number(row, "hrsp_5xx");
+	uint64_t broken = field_number(row, "econ") + field_number(row, "eresp");
+	uint64_t responses = field_number(row, "hrsp_5xx");
 
-	if (fact_is(row, SERVER))
+	if (row_is(row, SERVER))
 		return broken + responses;
 	return broken > responses ? broken : responses;
 }
 
 static struct table_row *backend_row(struct table *t, const json_t *row, bool whole)
 {
-	const char *status = fact_text(row, "status");
+	const char *status = field_string(row, "status");
 	unsigned long long errors = errors_of(row);
 	struct table_row *r = table_row(t);
 	char since[AMOUNT_MAX];
 
 	table_text(r, whole ? COLOUR_HEAD : COLOUR_PLAIN, whole ? "%s" : "  %s",
-		fact_text(row, whole ? "pxname" : "svname"));
-	table_text(r, COLOUR_PLAIN, "%s%s", fact_text(row, whole ? "algo" : "addr"),
-		!whole && fact_number(row, "bck") ? " (backup)" : "");
+		field_string(row, whole ? "pxname" : "svname"));
+	table_text(r, COLOUR_PLAIN, "%s%s", field_string(row, whole ? "algo" : "addr"),
+		!whole && field_number(row, "bck") ? " (backup)" : "");
 	table_text(r, colour_of(status), "%s", status);
-	table_text(r, COLOUR_PLAIN, "%s", amount_duration(fact_number(row, "lastchg"), since));
+	table_text(r, COLOUR_PLAIN, "%s", amount_duration(field_number(row, "lastchg"), since));
 	number_cell(r, row, "weight");
 	number_cell(r, row, "scur");
 	number_cell(r, row, "rate");
@@ -276,17 +278,17 @@ static struct table_row *backend_row(struct table *t, const json_t *row, bool wh
 	return r;
 }
 
-static size_t count(const struct facts *f, enum row_type type)
+static size_t count(const struct status_data *f, enum row_type type)
 {
 	size_t n = 0;
 
 	for (size_t i = 0; i < json_array_size(f->rows); i++)
-		n += fact_is(json_array_get(f->rows, i), type);
+		n += row_is(json_array_get(f->rows, i), type);
 	return n;
 }
 
 /* Adds a backend and its servers, whose rows start at `first`. */
-static void backend_rows(struct table *t, const struct facts *f, size_t first, size_t backend)
+static void backend_rows(struct table *t, const struct status_data *f, size_t first, size_t backend)
 {
 	backend_row(t, json_array_get(f->rows, backend), true);
 	for (; first < backend; first++)
@@ -295,7 +297,7 @@ static void backend_rows(struct table *t, const struct facts *f, size_t first, s
 
 /* Summarizes a backend in one line. Omits a healthy one if there are many. */
 static bool backend_summary(
-	struct table *t, const struct facts *f, size_t first, size_t backend, bool many)
+	struct table *t, const struct status_data *f, size_t first, size_t backend, bool many)
 {
 	size_t well = 0, n = backend - first;
 
@@ -309,7 +311,7 @@ static bool backend_summary(
 }
 
 /* `show stat` lists a backend after its servers; this table lists it first. */
-static void show_backends(const struct facts *f, bool all, bool coloured)
+static void show_backends(const struct status_data *f, bool all, bool coloured)
 {
 	static const char *const names[] = {"BACKEND", "ADDRESS", "STATE", "SINCE", "WEIGHT",
 		"SESSIONS", "NEW/S", "TOTAL", "ERRORS"};
@@ -319,9 +321,9 @@ static void show_backends(const struct facts *f, bool all, bool coloured)
 
 	head(&t, names, sizeof(names) / sizeof(names[0]), 4);
 	for (size_t i = 0; i < json_array_size(f->rows); i++) {
-		if (fact_is(json_array_get(f->rows, i), SERVER))
+		if (row_is(json_array_get(f->rows, i), SERVER))
 			continue;
-		if (fact_is(json_array_get(f->rows, i), BACKEND)) {
+		if (row_is(json_array_get(f->rows, i), BACKEND)) {
 			if (each)
 				backend_rows(&t, f, first, i);
 			else if (!backend_summary(&t, f, first, i, backends > BACKENDS_SHOWN))
@@ -343,24 +345,24 @@ static void show_backends(const struct facts *f, bool all, bool coloured)
 static void response_row(struct table *t, const json_t *row)
 {
 	static const char *const classes[] = {"hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx"};
-	bool whole = fact_is(row, BACKEND);
+	bool whole = row_is(row, BACKEND);
 	struct table_row *r;
 
-	if (fact_number(row, "stot") == 0)
+	if (field_number(row, "stot") == 0)
 		return;
 	r = table_row(t);
 	table_text(r, whole ? COLOUR_HEAD : COLOUR_PLAIN, whole ? "%s" : "  %s",
-		fact_text(row, whole ? "pxname" : "svname"));
+		field_string(row, whole ? "pxname" : "svname"));
 	for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++)
 		if (json_object_get(row, classes[i]))
 			number_cell(r, row, classes[i]);
 		else
 			table_number(r, "-");
-	table_number(r, "%llu ms", (unsigned long long)fact_number(row, "rtime"));
+	table_number(r, "%llu ms", (unsigned long long)field_number(row, "rtime"));
 }
 
 /* Prints status classes and the average time to first byte of the backends that had sessions. */
-static void show_responses(const struct facts *f, bool all, bool coloured)
+static void show_responses(const struct status_data *f, bool all, bool coloured)
 {
 	static const char *const names[] = {"RESPONSES", "2XX", "3XX", "4XX", "5XX", "FIRST BYTE"};
 	bool each = all || count(f, SERVER) <= SERVERS_SHOWN;
@@ -373,9 +375,9 @@ static void show_responses(const struct facts *f, bool all, bool coloured)
 	for (size_t i = 0; i < json_array_size(f->rows); i++) {
 		const json_t *row = json_array_get(f->rows, i);
 
-		if (fact_is(row, SERVER))
+		if (row_is(row, SERVER))
 			continue;
-		if (fact_is(row, BACKEND))
+		if (row_is(row, BACKEND))
 			response_row(&t, row);
 		for (; each && first < i; first++)
 			response_row(&t, json_array_get(f->rows, first));
@@ -388,12 +390,12 @@ static void show_responses(const struct facts *f, bool all, bool coloured)
 	table_release(&t);
 }
 
-enum ask_status status_show(const char *socket, bool all, bool coloured)
+enum client_status status_show(const char *socket, bool all, bool coloured)
 {
-	struct facts f;
-	enum ask_status status = facts_fetch(socket, &f);
+	struct status_data f;
+	enum client_status status = status_data_fetch(socket, &f);
 
-	if (status != ASK_OK)
+	if (status != CLIENT_OK)
 		return status;
 	show_cluster(&f, coloured);
 	show_node(&f, coloured);
@@ -402,25 +404,25 @@ enum ask_status status_show(const char *socket, bool all, bool coloured)
 	putchar('\n');
 	show_backends(&f, all, coloured);
 	show_responses(&f, all, coloured);
-	facts_release(&f);
-	return ASK_OK;
+	status_data_release(&f);
+	return CLIENT_OK;
 }
 
-enum ask_status events_show(const char *socket, const char *n, bool coloured)
+enum client_status events_show(const char *socket, const char *n, bool coloured)
 {
-	enum ask_status status;
+	enum client_status status;
 	char command[64];
 	struct table t = {0};
 	json_t *events;
 
 	snprintf(command, sizeof(command), "show events %s json", n);
-	events = facts_ask(socket, command, &status);
+	events = status_data_query(socket, command, &status);
 	for (size_t i = json_array_size(events); i-- > 0;) {
 		const json_t *e = json_array_get(events, i);
 		struct table_row *r = table_row(&t);
 
-		table_text(r, COLOUR_DIM, "%s", fact_text(e, "time"));
-		table_text(r, COLOUR_PLAIN, "%s", fact_text(e, "text"));
+		table_text(r, COLOUR_DIM, "%s", field_string(e, "time"));
+		table_text(r, COLOUR_PLAIN, "%s", field_string(e, "text"));
 	}
 	table_print(&t, coloured);
 	table_release(&t);

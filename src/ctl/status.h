@@ -2,14 +2,14 @@
 #ifndef CTL_STATUS_H
 #define CTL_STATUS_H
 
-#include "ctl/ask.h"
+#include "ctl/client.h"
 
 #include <stdbool.h>
 
 /* Prints the node, problems, listeners and backends. Summarizes long lists unless `all` is set. */
-enum ask_status status_show(const char *socket, bool all, bool coloured);
+enum client_status status_show(const char *socket, bool all, bool coloured);
 
 /* The last `n` events, newest last. */
-enum ask_status events_show(const char *socket, const char *n, bool coloured);
+enum client_status events_show(const char *socket, const char *n, bool coloured);
 
 #endif

@@ -1,33 +1,33 @@
 /* The input is read as a notice, as a targets record and as a service's response. Whatever a notice
  * holds, each service's request is valid, and no error text has a control byte or the token. */
 #include "base/bug.h"
+#include "control/alerts/chat_api.h"
 #include "control/alerts/records.h"
-#include "control/alerts/services.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check_requests(struct config_alert_target *t, const struct notice *notice)
 {
-	struct notice notices[SERVICE_BATCH_MAX];
+	struct notice notices[CHAT_API_BATCH_MAX];
 
-	for (size_t i = 0; i < SERVICE_BATCH_MAX; i++)
+	for (size_t i = 0; i < CHAT_API_BATCH_MAX; i++)
 		notices[i] = *notice;
 	for (t->type = ALERT_WEBHOOK; t->type <= ALERT_WHATSAPP; t->type++) {
-		size_t n = SERVICE_BATCH_MAX;
-		json_t *request = service_request(t, "cluster", notices, &n);
+		size_t n = CHAT_API_BATCH_MAX;
+		json_t *request = chat_api_request(t, "cluster", notices, &n);
 
-		BUG_ON(!request || n == 0 || n > SERVICE_BATCH_MAX);
+		BUG_ON(!request || n == 0 || n > CHAT_API_BATCH_MAX);
 		json_decref(request);
 	}
 }
 
 static void check_results(struct config_alert_target *t, const json_t *response)
 {
-	struct service_result r;
+	struct chat_api_result r;
 
 	for (t->type = ALERT_WEBHOOK; t->type <= ALERT_WHATSAPP; t->type++) {
-		service_result(t, response, &r);
-		BUG_ON(r.pause_ms > 3600001 || (r.outcome == SERVICE_DELIVERED) != !r.error[0]);
+		chat_api_result(t, response, &r);
+		BUG_ON(r.pause_ms > 3600001 || (r.outcome == CHAT_API_DELIVERED) != !r.error[0]);
 		BUG_ON(json_integer_value(json_object_get(response, "status")) == 401 &&
 			strstr(r.error, t->token));
 		for (const char *c = r.error; *c; c++)

@@ -64,7 +64,7 @@ void alerts_tick(struct alerts *a, struct mono now)
 	if (a->policy.n_targets == 0)
 		return;
 	outbox_count(a);
-	sources_scan(a);
+	detect_scan(a);
 	conditions_update(a);
 	peers_publish_faults(a);
 	if (alerts_may_act(a)) {

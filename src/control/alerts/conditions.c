@@ -205,7 +205,7 @@ void conditions_update(struct alerts *a)
 		enum verdict verdict;
 
 		/* A restart often fixes a problem, so an alert of the previous process can recover too. */
-		if (!sources_assess(a, w->kind, w->subject, &w->finding) &&
+		if (!detect_assess(a, w->kind, w->subject, &w->finding) &&
 			w->finding.verdict == VERDICT_ABSENT)
 			w->is_listed = was_announced_here(a, w->key);
 		verdict = w->finding.verdict;

@@ -4,7 +4,7 @@
 
 #include "base/list.h"
 #include "control/alerts/alerts.h"
-#include "control/alerts/services.h"
+#include "control/alerts/chat_api.h"
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
 
@@ -57,10 +57,10 @@ struct target {
 	size_t attempted;     /* the length of the queue at the last attempt */
 	struct mono paced_to; /* the service's rate limit */
 	struct post *post;    /* the delivery in progress, with the ids of its notices */
-	uint64_t batch[SERVICE_BATCH_MAX];
+	uint64_t batch[CHAT_API_BATCH_MAX];
 	size_t n_batch;
 	uint64_t sent, failed, dropped;
-	char error[SERVICE_ERROR_SIZE];
+	char error[CHAT_API_ERROR_SIZE];
 };
 
 /* The settings in force: this node's own, completed by those that the members publish. */
@@ -105,10 +105,10 @@ bool conditions_find(
 	const struct alerts *a, const char *kind, const char *subject, struct notice *ret);
 void conditions_free(struct alerts *a);
 
-/* sources.c: sources_scan() watches each problem that needs an alert. sources_assess()
+/* detect.c: detect_scan() watches each problem that needs an alert. detect_assess()
  * returns false, and changes nothing, for a kind that only the list of problems decides. */
-void sources_scan(struct alerts *a);
-bool sources_assess(struct alerts *a, const char *kind, const char *subject, struct finding *ret);
+void detect_scan(struct alerts *a);
+bool detect_assess(struct alerts *a, const char *kind, const char *subject, struct finding *ret);
 
 /* peers.c: the records in which nodes publish their targets and their faults. */
 void peers_publish_targets(struct alerts *a);
@@ -122,7 +122,8 @@ const struct cluster_member *peers_sender(struct alerts *a, uint64_t target);
 void outbox_add(struct alerts *a, const struct notice *n, const struct notice *alert);
 void outbox_count(struct alerts *a);
 size_t outbox_length(const struct alerts *a, uint64_t target);
-size_t outbox_oldest(const struct alerts *a, uint64_t target, struct notice ret[SERVICE_BATCH_MAX]);
+size_t outbox_oldest(
+	const struct alerts *a, uint64_t target, struct notice ret[CHAT_API_BATCH_MAX]);
 void outbox_remove(struct alerts *a, uint64_t target, uint64_t id);
 void outbox_expire(struct alerts *a);
 

@@ -126,7 +126,7 @@ void outbox_add(struct alerts *a, const struct notice *n, const struct notice *a
 	}
 }
 
-size_t outbox_oldest(const struct alerts *a, uint64_t target, struct notice ret[SERVICE_BATCH_MAX])
+size_t outbox_oldest(const struct alerts *a, uint64_t target, struct notice ret[CHAT_API_BATCH_MAX])
 {
 	struct notice notice;
 	struct entry e;
@@ -140,9 +140,9 @@ size_t outbox_oldest(const struct alerts *a, uint64_t target, struct notice ret[
 			continue;
 		while (at > 0 && ret[at - 1].wall_ms > notice.wall_ms)
 			at--;
-		if (at == SERVICE_BATCH_MAX)
+		if (at == CHAT_API_BATCH_MAX)
 			continue;
-		n += n < SERVICE_BATCH_MAX;
+		n += n < CHAT_API_BATCH_MAX;
 		memmove(&ret[at + 1], &ret[at], (n - at - 1) * sizeof(*ret));
 		ret[at] = notice;
 	}

@@ -25,16 +25,17 @@ struct target *targets_find(const struct alerts *a, uint64_t id)
 
 /* Returns NULL and writes the reason on failure. */
 static struct post *start_post(const struct target *t, const struct notice *notices, size_t *n,
-	post_done *done, void *arg, char why[SERVICE_ERROR_SIZE])
+	post_done *done, void *arg, char why[CHAT_API_ERROR_SIZE])
 {
 	const struct alerts_deps *deps = &t->alerts->deps;
-	json_t *request = service_request(t->conf, deps->process->config->cluster.name, notices, n);
+	json_t *request =
+		chat_api_request(t->conf, deps->process->config->cluster.name, notices, n);
 	char buf[PATH_MAX];
 	const char *program = helper_path(deps->daemon_path, "aegislb-alert", buf);
 	struct post *post = request ? post_start(deps->base, program, request, done, arg) : NULL;
 
 	if (!post)
-		snprintf(why, SERVICE_ERROR_SIZE, "cannot run %.160s: %s", program,
+		snprintf(why, CHAT_API_ERROR_SIZE, "cannot run %.160s: %s", program,
 			strerror(request ? errno : ENOMEM));
 	json_decref(request);
 	return post;
@@ -53,10 +54,10 @@ static void resume(struct target *t)
 }
 
 /* Stores the error, and stops the retries if it is permanent. */
-static void judge_error(struct target *t, const struct service_result *r)
+static void judge_error(struct target *t, const struct chat_api_result *r)
 {
-	t->refusals = r->outcome == SERVICE_REFUSED ? t->refusals + 1 : 0;
-	if (r->outcome == SERVICE_GONE)
+	t->refusals = r->outcome == CHAT_API_REFUSED ? t->refusals + 1 : 0;
+	if (r->outcome == CHAT_API_GONE)
 		t->state = TARGET_GONE;
 	else if (t->refusals >= (r->is_from_service ? 1 : REFUSALS_MAX))
 		t->state = TARGET_STOPPED;
@@ -65,7 +66,7 @@ static void judge_error(struct target *t, const struct service_result *r)
 	memcpy(t->error, r->error, sizeof(t->error));
 }
 
-static void record_failure(struct target *t, const struct service_result *r)
+static void record_failure(struct target *t, const struct chat_api_result *r)
 {
 	const bool was_active = t->state == TARGET_ACTIVE, is_new = strcmp(t->error, r->error) != 0;
 	unsigned doublings;
@@ -76,7 +77,7 @@ static void record_failure(struct target *t, const struct service_result *r)
 			t->state == TARGET_ACTIVE ? "will retry" : "retries have stopped");
 	t->failed++;
 	t->failures %= STOPPED_FAILURES;
-	if (r->outcome == SERVICE_THROTTLED) /* another node would meet the same limit */
+	if (r->outcome == CHAT_API_THROTTLED) /* another node would meet the same limit */
 		return;
 	doublings = t->failures < RETRY_DOUBLINGS_MAX ? t->failures : RETRY_DOUBLINGS_MAX;
 	t->failures = t->state == TARGET_ACTIVE ? t->failures + 1 : STOPPED_FAILURES;
@@ -88,15 +89,15 @@ static void on_delivered(void *arg, const json_t *response)
 {
 	struct target *t = arg;
 	struct alerts *a = t->alerts;
-	struct service_result r;
+	struct chat_api_result r;
 
-	service_result(t->conf, response, &r);
+	chat_api_result(t->conf, response, &r);
 	post_free(t->post);
 	t->post = NULL;
 	t->paced_to = mono_add_ms(mono_now(), r.pause_ms);
 	if (process_has_successor(a->deps.process))
 		return;
-	if (r.outcome == SERVICE_DELIVERED) {
+	if (r.outcome == CHAT_API_DELIVERED) {
 		for (size_t i = 0; i < t->n_batch; i++)
 			outbox_remove(a, t->id, t->batch[i]);
 		log_info("alerts", "sent %zu notification%s to %s", t->n_batch,
@@ -112,8 +113,8 @@ static void on_delivered(void *arg, const json_t *response)
 
 static void deliver(struct target *t)
 {
-	struct service_result failure = {.outcome = SERVICE_FAILED};
-	struct notice notices[SERVICE_BATCH_MAX];
+	struct chat_api_result failure = {.outcome = CHAT_API_FAILED};
+	struct notice notices[CHAT_API_BATCH_MAX];
 	size_t queued = outbox_length(t->alerts, t->id);
 	struct mono now = mono_now();
 
@@ -256,20 +257,20 @@ static void on_tested(void *arg, const json_t *response)
 {
 	struct alerts_test *test = arg;
 	struct target *t = targets_find(test->alerts, test->target);
-	struct service_result r;
+	struct chat_api_result r;
 	struct mono paced_to;
 
 	if (!t)
 		return test->done(test->arg, "a reload removed the target");
-	service_result(t->conf, response, &r);
+	chat_api_result(t->conf, response, &r);
 	paced_to = mono_add_ms(mono_now(), r.pause_ms);
 	if (mono_reached(paced_to, t->paced_to))
 		t->paced_to = paced_to;
-	if (r.outcome == SERVICE_DELIVERED)
+	if (r.outcome == CHAT_API_DELIVERED)
 		resume(t);
 	else
 		judge_error(t, &r);
-	test->done(test->arg, r.outcome == SERVICE_DELIVERED ? NULL : r.error);
+	test->done(test->arg, r.outcome == CHAT_API_DELIVERED ? NULL : r.error);
 }
 
 struct alerts_test *alerts_test_start(struct alerts *a, size_t i,
@@ -281,7 +282,7 @@ struct alerts_test *alerts_test_start(struct alerts *a, size_t i,
 		.kind = "test",
 		.text = "this is a test message from aegislb"};
 	struct alerts_test *test = calloc(1, sizeof(*test));
-	char error[SERVICE_ERROR_SIZE] = "out of memory";
+	char error[CHAT_API_ERROR_SIZE] = "out of memory";
 	size_t n = 1;
 
 	notice_copy_text(notice.node, sizeof(notice.node), span_str(a->deps.process->config->node));

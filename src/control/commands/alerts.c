@@ -2,7 +2,7 @@
 #include "control/commands/commands.h"
 
 #include "control/alerts/alerts.h"
-#include "control/alerts/services.h"
+#include "control/alerts/chat_api.h"
 #include "log/log.h"
 
 #include <inttypes.h>
@@ -89,7 +89,7 @@ struct test_run {
 	struct test {
 		struct test_run *run;
 		struct alerts_test *handle;
-		char name[NOTICE_NODE_SIZE + 1], error[SERVICE_ERROR_SIZE];
+		char name[NOTICE_NODE_SIZE + 1], error[CHAT_API_ERROR_SIZE];
 	} tests[CONFIG_ALERT_TARGETS_MAX];
 };
 

@@ -214,7 +214,7 @@ static void on_problem(void *arg, const struct problem *p, const char *text)
 		conditions_list(scan->alerts, p, text);
 }
 
-void sources_scan(struct alerts *a)
+void detect_scan(struct alerts *a)
 {
 	struct scan scan = {.alerts = a};
 
@@ -227,7 +227,7 @@ void sources_scan(struct alerts *a)
 	scan_vip_owners(a);
 }
 
-bool sources_assess(struct alerts *a, const char *kind, const char *subject, struct finding *ret)
+bool detect_assess(struct alerts *a, const char *kind, const char *subject, struct finding *ret)
 {
 	for (size_t i = 0; i < SOURCES; i++) {
 		if (strcmp(kind, sources[i].kind) != 0)

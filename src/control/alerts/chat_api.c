@@ -1,6 +1,6 @@
 #include "config-build.h"
 
-#include "control/alerts/services.h"
+#include "control/alerts/chat_api.h"
 
 #include "base/shorten.h"
 #include "expo/expo.h"
@@ -129,7 +129,7 @@ static json_t *url_of(const struct config_alert_target *t)
 	return json_string(t->url);
 }
 
-json_t *service_request(const struct config_alert_target *t, const char *cluster,
+json_t *chat_api_request(const struct config_alert_target *t, const char *cluster,
 	const struct notice *notices, size_t *n)
 {
 	char text[MESSAGE_MAX + 1];
@@ -236,7 +236,7 @@ static bool add_service_error(struct expo *out, enum alert_service type, const j
 }
 
 static void describe_refusal(const struct config_alert_target *t, const json_t *response,
-	json_int_t status, struct service_result *ret)
+	json_int_t status, struct chat_api_result *ret)
 {
 	const json_t *body = json_object_get(response, "body");
 	int n = snprintf(ret->error, sizeof(ret->error), "HTTP status %d", (int)status);
@@ -256,7 +256,7 @@ static void describe_refusal(const struct config_alert_target *t, const json_t *
 }
 
 static void interpret_status(const struct config_alert_target *t, const json_t *response,
-	json_int_t status, struct service_result *ret)
+	json_int_t status, struct chat_api_result *ret)
 {
 	const json_t *body = json_object_get(response, "body");
 	uint64_t asked_ms = 0;
@@ -265,31 +265,31 @@ static void interpret_status(const struct config_alert_target *t, const json_t *
 		pause_at_least(&asked_ms, json_object_get(response, "reset_after"));
 	if (status / 100 == 2 &&
 		!(t->type == ALERT_TELEGRAM && json_is_false(json_object_get(body, "ok")))) {
-		ret->outcome = SERVICE_DELIVERED;
+		ret->outcome = CHAT_API_DELIVERED;
 	} else {
 		describe_refusal(t, response, status, ret);
 		pause_at_least(&asked_ms, json_object_get(response, "retry_after"));
 		pause_at_least(&asked_ms, json_object_get(body, "retry_after"));
 		pause_at_least(&asked_ms, member(body, "parameters", "retry_after"));
 		if (is_throttled(t, status, body))
-			ret->outcome = SERVICE_THROTTLED;
+			ret->outcome = CHAT_API_THROTTLED;
 		else if (!is_temporary(t, status, body))
-			ret->outcome = is_gone(t, body) ? SERVICE_GONE : SERVICE_REFUSED;
+			ret->outcome = is_gone(t, body) ? CHAT_API_GONE : CHAT_API_REFUSED;
 	}
-	if (ret->outcome == SERVICE_THROTTLED && asked_ms == 0)
+	if (ret->outcome == CHAT_API_THROTTLED && asked_ms == 0)
 		asked_ms = THROTTLE_MS;
 	if (asked_ms > ret->pause_ms)
 		ret->pause_ms = asked_ms;
 }
 
-void service_result(
-	const struct config_alert_target *t, const json_t *response, struct service_result *ret)
+void chat_api_result(
+	const struct config_alert_target *t, const json_t *response, struct chat_api_result *ret)
 {
 	json_int_t status = json_integer_value(json_object_get(response, "status"));
 	const char *error = json_string_value(json_object_get(response, "error"));
 
-	*ret = (struct service_result){
-		.outcome = SERVICE_FAILED, .pause_ms = services[t->type].gap_ms};
+	*ret = (struct chat_api_result){
+		.outcome = CHAT_API_FAILED, .pause_ms = services[t->type].gap_ms};
 	if (status >= 200 && status < 1000)
 		interpret_status(t, response, status, ret);
 	else

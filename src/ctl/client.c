@@ -1,4 +1,4 @@
-#include "ctl/ask.h"
+#include "ctl/client.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -36,12 +36,12 @@ static const char *advice(int error)
 	}
 }
 
-static enum ask_status unreachable(const char *path, int error)
+static enum client_status unreachable(const char *path, int error)
 {
 	const char *what = error == EAGAIN ? "timed out" : strerror(error);
 
 	fprintf(stderr, "aegisctl: %s: %s; %s\n", path, what, advice(error));
-	return ASK_UNREACHABLE;
+	return CLIENT_UNREACHABLE;
 }
 
 /* --- the connection --- */
@@ -67,7 +67,7 @@ static int connect_to(const char *path)
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return -errno;
-	wait_at_most(fd, ASK_WAIT_S);
+	wait_at_most(fd, CLIENT_WAIT_S);
 	if (connect(fd, (struct sockaddr *)&sun, sizeof(sun)) < 0) {
 		int error = errno;
 
@@ -148,13 +148,13 @@ static int send_command(int fd, const char *command)
  * "[3]: " if it is an error, and ends with an empty line. */
 enum { PREFIX = 6 };
 
-static enum ask_status take_prefix(struct answer *a)
+static enum client_status take_prefix(struct answer *a)
 {
-	enum ask_status status = ASK_OK;
+	enum client_status status = CLIENT_OK;
 	char *from = a->text + (*a->text == '\n');
 
 	if (from[0] == '[' && from[1] && strncmp(from + 2, "]: ", 3) == 0) {
-		status = from[1] == '3' ? ASK_REFUSED : ASK_OK;
+		status = from[1] == '3' ? CLIENT_REFUSED : CLIENT_OK;
 		from += 5;
 	}
 	a->n -= (size_t)(from - a->text);
@@ -168,10 +168,10 @@ static void drop_empty_line(struct answer *a)
 		a->text[--a->n] = '\0';
 }
 
-enum ask_status ask(const char *socket_path, const char *command, char **ret_answer)
+enum client_status client_run(const char *socket_path, const char *command, char **ret_answer)
 {
 	struct answer a = {0};
-	enum ask_status status;
+	enum client_status status;
 	int fd = connect_to(socket_path), error;
 
 	*ret_answer = NULL;
@@ -218,15 +218,15 @@ static int print_some(struct answer *a)
 	return 0;
 }
 
-static enum ask_status unwritable(int error)
+static enum client_status unwritable(int error)
 {
 	fprintf(stderr, "aegisctl: cannot write the output: %s\n", strerror(error));
-	return ASK_UNREACHABLE;
+	return CLIENT_UNREACHABLE;
 }
 
 /* Keeps reading while stdout is blocked, because the daemon drops slow readers. A closed stdout
  * ends the program as a failed write would. */
-static enum ask_status pass_on(const char *path, int fd, struct answer *a)
+static enum client_status pass_on(const char *path, int fd, struct answer *a)
 {
 	struct pollfd p[] = {{.fd = fd, .events = POLLIN}, {.fd = STDOUT_FILENO}};
 	int error = 0;
@@ -234,7 +234,7 @@ static enum ask_status pass_on(const char *path, int fd, struct answer *a)
 	while (!error) {
 		p[1].events = end_of_lines(a) > a->printed ? POLLOUT : 0;
 		if (p[0].fd < 0 && !p[1].events)
-			return a->n == 0 || end_of_lines(a) < a->n ? ASK_OK
+			return a->n == 0 || end_of_lines(a) < a->n ? CLIENT_OK
 								   : unreachable(path, ECONNRESET);
 		if (poll(p, 2, -1) < 0)
 			continue;
@@ -250,7 +250,7 @@ static enum ask_status pass_on(const char *path, int fd, struct answer *a)
 	return unwritable(error);
 }
 
-static enum ask_status receive_aloud(const char *path, int fd, struct answer *a)
+static enum client_status receive_streaming(const char *path, int fd, struct answer *a)
 {
 	ssize_t got = 1;
 	int error = 0;
@@ -262,15 +262,15 @@ static enum ask_status receive_aloud(const char *path, int fd, struct answer *a)
 	}
 	if (got < 0 || a->n == 0)
 		return unreachable(path, got < 0 ? errno : ECONNRESET);
-	if (take_prefix(a) == ASK_OK)
+	if (take_prefix(a) == CLIENT_OK)
 		return pass_on(path, fd, a);
 	error = got > 0 ? receive_all(fd, a) : 0;
-	return error ? unreachable(path, error) : ASK_REFUSED;
+	return error ? unreachable(path, error) : CLIENT_REFUSED;
 }
 
-enum ask_status ask_aloud(const char *socket_path, const char *command, char **ret_refusal)
+enum client_status client_stream(const char *socket_path, const char *command, char **ret_refusal)
 {
-	enum ask_status status;
+	enum client_status status;
 	struct answer a = {0};
 	int fd = connect_to(socket_path), error;
 
@@ -278,9 +278,9 @@ enum ask_status ask_aloud(const char *socket_path, const char *command, char **r
 	if (fd < 0)
 		return unreachable(socket_path, -fd);
 	error = send_command(fd, command);
-	status = error ? unreachable(socket_path, error) : receive_aloud(socket_path, fd, &a);
+	status = error ? unreachable(socket_path, error) : receive_streaming(socket_path, fd, &a);
 	close(fd);
-	if (status == ASK_REFUSED) {
+	if (status == CLIENT_REFUSED) {
 		drop_empty_line(&a);
 		*ret_refusal = a.text;
 	} else {

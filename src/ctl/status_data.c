@@ -1,28 +1,28 @@
 #include "config-build.h"
 
-#include "ctl/facts.h"
+#include "ctl/status_data.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
-json_t *facts_ask(const char *socket, const char *command, enum ask_status *ret_status)
+json_t *status_data_query(const char *socket, const char *command, enum client_status *ret_status)
 {
 	char *answer;
 	json_error_t error;
 	json_t *json = NULL;
 
-	*ret_status = ask(socket, command, &answer);
-	if (*ret_status == ASK_OK) {
+	*ret_status = client_run(socket, command, &answer);
+	if (*ret_status == CLIENT_OK) {
 		json = json_loads(answer, 0, &error);
 		if (!json)
 			fprintf(stderr, "aegisctl: the response to `%s` is not JSON: %s\n", command,
 				error.text);
-	} else if (*ret_status == ASK_REFUSED) {
+	} else if (*ret_status == CLIENT_REFUSED) {
 		fprintf(stderr, "aegisctl: %s", answer);
 	}
-	if (!json && *ret_status == ASK_OK)
-		*ret_status = ASK_REFUSED;
+	if (!json && *ret_status == CLIENT_OK)
+		*ret_status = CLIENT_REFUSED;
 	free(answer);
 	return json;
 }
@@ -44,27 +44,29 @@ static json_t *by_name(const json_t *items)
 }
 
 /* Returns NULL without a message if the daemon lacks the command. */
-static json_t *ask_optional(const char *socket, const char *command)
+static json_t *fetch_optional(const char *socket, const char *command)
 {
 	char *answer;
-	json_t *json = ask(socket, command, &answer) == ASK_OK ? json_loads(answer, 0, NULL) : NULL;
+	json_t *json = client_run(socket, command, &answer) == CLIENT_OK
+			       ? json_loads(answer, 0, NULL)
+			       : NULL;
 
 	free(answer);
 	return json;
 }
 
-enum ask_status facts_fetch(const char *socket, struct facts *ret)
+enum client_status status_data_fetch(const char *socket, struct status_data *ret)
 {
 	enum { INFO, STAT, HEALTH, CLUSTER, CERTS, ANSWERS };
 	static const char *const commands[ANSWERS] = {"show info json", "show stat json",
 		"show health json", "show cluster json", "show certs json"};
 	json_t *answers[ANSWERS] = {0};
-	enum ask_status status = ASK_OK;
+	enum client_status status = CLIENT_OK;
 
-	*ret = (struct facts){0};
-	for (int i = 0; i < ANSWERS && status == ASK_OK; i++)
-		answers[i] = facts_ask(socket, commands[i], &status);
-	if (status == ASK_OK) {
+	*ret = (struct status_data){0};
+	for (int i = 0; i < ANSWERS && status == CLIENT_OK; i++)
+		answers[i] = status_data_query(socket, commands[i], &status);
+	if (status == CLIENT_OK) {
 		ret->info = by_name(answers[INFO]);
 		ret->rows = json_array();
 		for (size_t i = 0; i < json_array_size(answers[STAT]); i++)
@@ -72,14 +74,14 @@ enum ask_status facts_fetch(const char *socket, struct facts *ret)
 		ret->health = json_incref(answers[HEALTH]);
 		ret->cluster = json_incref(answers[CLUSTER]);
 		ret->certs = json_incref(answers[CERTS]);
-		ret->problems = ask_optional(socket, "show problems json");
+		ret->problems = fetch_optional(socket, "show problems json");
 	}
 	for (int i = 0; i < ANSWERS; i++)
 		json_decref(answers[i]);
 	return status;
 }
 
-void facts_release(struct facts *f)
+void status_data_release(struct status_data *f)
 {
 	json_decref(f->info);
 	json_decref(f->rows);
@@ -87,34 +89,34 @@ void facts_release(struct facts *f)
 	json_decref(f->cluster);
 	json_decref(f->certs);
 	json_decref(f->problems);
-	*f = (struct facts){0};
+	*f = (struct status_data){0};
 }
 
-bool fact_is(const json_t *row, enum row_type type)
+bool row_is(const json_t *row, enum row_type type)
 {
-	return fact_number(row, "type") == type;
+	return field_number(row, "type") == type;
 }
 
-const char *fact_text(const json_t *object, const char *name)
+const char *field_string(const json_t *object, const char *name)
 {
 	const char *text = json_string_value(json_object_get(object, name));
 
 	return text ? text : "";
 }
 
-uint64_t fact_number(const json_t *object, const char *name)
+uint64_t field_number(const json_t *object, const char *name)
 {
 	json_int_t n = json_integer_value(json_object_get(object, name));
 
 	return n > 0 ? (uint64_t)n : 0;
 }
 
-uint64_t fact_age(const json_t *object, const char *name)
+uint64_t field_age(const json_t *object, const char *name)
 {
 	struct tm tm = {0};
 	time_t then;
 
-	if (!strptime(fact_text(object, name), "%Y-%m-%dT%H:%M:%S", &tm))
+	if (!strptime(field_string(object, name), "%Y-%m-%dT%H:%M:%S", &tm))
 		return 0;
 	then = timegm(&tm);
 	return time(NULL) > then ? (uint64_t)(time(NULL) - then) : 0;

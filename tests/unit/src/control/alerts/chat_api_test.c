@@ -1,4 +1,4 @@
-#include "control/alerts/services.h"
+#include "control/alerts/chat_api.h"
 
 #include <criterion/criterion.h>
 
@@ -28,18 +28,18 @@ static const char *message_of(enum alert_service type, json_t *request)
 	return text;
 }
 
-static struct service_result result_of(enum alert_service type, const char *response)
+static struct chat_api_result result_of(enum alert_service type, const char *response)
 {
 	struct config_alert_target t = target(type);
 	json_t *json = json_loads(response, 0, NULL);
-	struct service_result r;
+	struct chat_api_result r;
 
-	service_result(&t, json, &r);
+	chat_api_result(&t, json, &r);
 	json_decref(json);
 	return r;
 }
 
-Test(services, outside_text_is_neither_markup_nor_a_mention)
+Test(chat_api, outside_text_is_neither_markup_nor_a_mention)
 {
 	struct notice n = {.severity = ALERT_CRITICAL};
 
@@ -47,7 +47,7 @@ Test(services, outside_text_is_neither_markup_nor_a_mention)
 		span_str("@everyone <@&1> <!here> ``` *b* _i_ ~s~ [a](b)\n\t      my_app \xff"));
 	for (enum alert_service type = ALERT_WEBHOOK; type <= ALERT_WHATSAPP; type++) {
 		struct config_alert_target t = target(type);
-		json_t *request = service_request(&t, NULL, &n, &(size_t){1});
+		json_t *request = chat_api_request(&t, NULL, &n, &(size_t){1});
 
 		cr_expect(strstr(message_of(type, request),
 			"CRITICAL: ?everyone (?&1) (!here) ''' +b+ -i- -s- (a)(b) my_app ? ("));
@@ -55,19 +55,19 @@ Test(services, outside_text_is_neither_markup_nor_a_mention)
 	}
 }
 
-Test(services, a_batch_stops_at_the_length_limit)
+Test(chat_api, a_batch_stops_at_the_length_limit)
 {
 	static const size_t limits[] = {
 		[ALERT_DISCORD] = 2000, [ALERT_TELEGRAM] = 4096, [ALERT_WHATSAPP] = 800};
-	struct notice notices[SERVICE_BATCH_MAX] = {0};
+	struct notice notices[CHAT_API_BATCH_MAX] = {0};
 
 	for (size_t length = 100; length < NOTICE_TEXT_SIZE; length++) {
-		for (size_t i = 0; i < SERVICE_BATCH_MAX; i++)
+		for (size_t i = 0; i < CHAT_API_BATCH_MAX; i++)
 			memset(notices[i].text, 'x', length);
 		for (enum alert_service type = ALERT_DISCORD; type <= ALERT_WHATSAPP; type++) {
 			struct config_alert_target t = target(type);
-			size_t n = SERVICE_BATCH_MAX, lines = 0;
-			json_t *request = service_request(&t, "cluster", notices, &n);
+			size_t n = CHAT_API_BATCH_MAX, lines = 0;
+			json_t *request = chat_api_request(&t, "cluster", notices, &n);
 			const char *text = message_of(type, request);
 
 			cr_assert_leq(strlen(text), limits[type]);
@@ -82,44 +82,44 @@ Test(services, a_batch_stops_at_the_length_limit)
 	}
 }
 
-Test(services, rate_limits_set_the_pause)
+Test(chat_api, rate_limits_set_the_pause)
 {
 	static const struct {
 		enum alert_service type;
-		enum service_outcome outcome;
+		enum chat_api_outcome outcome;
 		uint64_t seconds;
 		const char *response;
 	} cases[] = {
-		{ALERT_DISCORD, SERVICE_THROTTLED, 64,
+		{ALERT_DISCORD, CHAT_API_THROTTLED, 64,
 			"{\"status\":429,\"body\":{\"retry_after\":64.5}}"},
-		{ALERT_DISCORD, SERVICE_DELIVERED, 7,
+		{ALERT_DISCORD, CHAT_API_DELIVERED, 7,
 			"{\"status\":200,\"remaining\":\"0\",\"reset_after\":\"7.25\"}"},
-		{ALERT_DISCORD, SERVICE_DELIVERED, 2,
+		{ALERT_DISCORD, CHAT_API_DELIVERED, 2,
 			"{\"status\":200,\"remaining\":\"4\",\"reset_after\":\"7.25\"}"},
-		{ALERT_TELEGRAM, SERVICE_THROTTLED, 34,
+		{ALERT_TELEGRAM, CHAT_API_THROTTLED, 34,
 			"{\"status\":429,\"body\":{\"parameters\":{\"retry_after\":34}}}"},
-		{ALERT_WHATSAPP, SERVICE_THROTTLED, 10,
+		{ALERT_WHATSAPP, CHAT_API_THROTTLED, 10,
 			"{\"status\":400,\"body\":{\"error\":{\"code\":131056}}}"},
-		{ALERT_WHATSAPP, SERVICE_REFUSED, 6,
+		{ALERT_WHATSAPP, CHAT_API_REFUSED, 6,
 			"{\"status\":400,\"body\":{\"error\":{\"code\":132001}}}"},
-		{ALERT_WHATSAPP, SERVICE_FAILED, 6,
+		{ALERT_WHATSAPP, CHAT_API_FAILED, 6,
 			"{\"status\":400,\"body\":{\"error\":{\"code\":131016}}}"},
-		{ALERT_DISCORD, SERVICE_GONE, 2, "{\"status\":404,\"body\":{\"code\":10015}}"},
-		{ALERT_DISCORD, SERVICE_REFUSED, 2, "{\"status\":404}"},
-		{ALERT_WEBHOOK, SERVICE_FAILED, 3600, "{\"status\":503,\"retry_after\":999999}"},
-		{ALERT_WEBHOOK, SERVICE_REFUSED, 0, "{\"status\":301}"},
-		{ALERT_WEBHOOK, SERVICE_FAILED, 0, "not JSON"},
+		{ALERT_DISCORD, CHAT_API_GONE, 2, "{\"status\":404,\"body\":{\"code\":10015}}"},
+		{ALERT_DISCORD, CHAT_API_REFUSED, 2, "{\"status\":404}"},
+		{ALERT_WEBHOOK, CHAT_API_FAILED, 3600, "{\"status\":503,\"retry_after\":999999}"},
+		{ALERT_WEBHOOK, CHAT_API_REFUSED, 0, "{\"status\":301}"},
+		{ALERT_WEBHOOK, CHAT_API_FAILED, 0, "not JSON"},
 	};
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		struct service_result r = result_of(cases[i].type, cases[i].response);
+		struct chat_api_result r = result_of(cases[i].type, cases[i].response);
 
 		cr_expect_eq(r.outcome, cases[i].outcome, "%s", cases[i].response);
 		cr_expect_eq(r.pause_ms / 1000, cases[i].seconds, "%s", cases[i].response);
 	}
 }
 
-Test(services, errors_give_the_whole_cause)
+Test(chat_api, errors_give_the_whole_cause)
 {
 	static const struct {
 		enum alert_service type;
@@ -149,7 +149,7 @@ Test(services, errors_give_the_whole_cause)
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		char response[512];
-		struct service_result r;
+		struct chat_api_result r;
 
 		snprintf(response, sizeof(response), "{'status':400,%s}", cases[i].response);
 		for (char *c = response; (c = strchr(c, '\''));)
@@ -159,10 +159,10 @@ Test(services, errors_give_the_whole_cause)
 	}
 }
 
-Test(services, long_error_keeps_its_link)
+Test(chat_api, long_error_keeps_its_link)
 {
 	char response[4096];
-	struct service_result r;
+	struct chat_api_result r;
 
 	snprintf(response, sizeof(response),
 		"{\"status\":400,\"body\":{\"description\":\"%03000d see https://a.test/why\"}}",
@@ -171,9 +171,9 @@ Test(services, long_error_keeps_its_link)
 	cr_expect(strstr(r.error, "0 see https://a.test/why"), "%s", r.error);
 }
 
-Test(services, errors_hide_secrets)
+Test(chat_api, errors_hide_secrets)
 {
-	struct service_result r =
+	struct chat_api_result r =
 		result_of(ALERT_WHATSAPP, "{\"status\":401,\"body\":{\"error\":{\"message\":"
 					  "\"Malformed 42:TokenSecret...\"}}}");
 

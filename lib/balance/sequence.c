@@ -18,7 +18,7 @@
 
 enum {
 	SEQUENCE_MAX = 65536,
-	NOBODY = UINT16_MAX,
+	NO_ENTRY = UINT16_MAX,
 	DUE_FRACTION_BITS = 12, /* orders turns that are due within one slot */
 	ENTRY_BITS = 16,
 };
@@ -124,13 +124,13 @@ static void schedule(struct builder *b, uint32_t entry, uint32_t slot)
 static void fill(struct builder *b, uint16_t *sequence)
 {
 	for (uint32_t slot = 0; slot < b->slots; slot++)
-		b->first[slot] = NOBODY;
+		b->first[slot] = NO_ENTRY;
 	for (uint32_t i = 0; i < b->n; i++)
 		schedule(b, i, 0);
 	for (uint32_t slot = 0; slot < b->slots; slot++) {
 		uint16_t chosen;
 
-		for (uint16_t e = b->first[slot]; e != NOBODY; e = b->next[e])
+		for (uint16_t e = b->first[slot]; e != NO_ENTRY; e = b->next[e])
 			heap_push(b, due_key(b, e));
 		BUG_ON(b->heap_len == 0);
 		chosen = (uint16_t)heap_pop(b);

@@ -11,14 +11,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { REACH_PATIENCE_MIN_MS = 3000 };
+enum { REACH_DELAY_MIN_MS = 3000 };
 
 struct reach {
 	struct mono down_since; /* 0 if local checks do not have the server down */
 	bool lost;		/* unreachable from this node only */
 };
 
-struct reach_look {
+struct reach_input {
 	bool down;	/* according to local checks */
 	bool others_up; /* a live peer reports the server up */
 	struct mono
@@ -26,16 +26,16 @@ struct reach_look {
 };
 
 /* Returns the longest time that a peer's next check can take. */
-uint64_t reach_patience_ms(uint64_t interval_ms, uint64_t timeout_ms);
+uint64_t reach_delay_ms(uint64_t interval_ms, uint64_t timeout_ms);
 
 /*
  * Updates `lost` and returns whether it changed. It stays set until the server is up here or down
  * for the peers.
  */
 bool reach_update(
-	struct reach *r, struct mono now, const struct reach_look *look, uint64_t patience_ms);
+	struct reach *r, struct mono now, const struct reach_input *input, uint64_t delay_ms);
 
 /* Returns when reach_update() must be called again, or MONO_NEVER. */
-struct mono reach_due(const struct reach *r, struct mono now, uint64_t patience_ms);
+struct mono reach_due(const struct reach *r, struct mono now, uint64_t delay_ms);
 
 #endif

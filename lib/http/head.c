@@ -278,7 +278,7 @@ static enum http_head_status unfinished(struct http_head *h, size_t n)
 /*
  * Returns whether an incomplete request line is already invalid, so that it can be refused early.
  */
-static bool is_hopeless(const struct http_head *h, struct span rest)
+static bool is_invalid_start(const struct http_head *h, struct span rest)
 {
 	return !h->_in_fields && h->kind == HTTP_REQUEST && rest.n > 0 && rest.p[0] != '\r' &&
 	       !http_is_byte(rest.p[0], HTTP_BYTE_TOKEN);
@@ -316,7 +316,7 @@ enum http_head_status http_head_parse(struct http_head *h, struct span bytes)
 		if (h->_in_fields && !take_regular_fields(h, span_of(bytes.p, n)))
 			return HTTP_HEAD_BAD;
 	}
-	if (is_hopeless(h, span_of(bytes.p + h->_line, n - h->_line)))
+	if (is_invalid_start(h, span_of(bytes.p + h->_line, n - h->_line)))
 		return bad(h, 400, "not an HTTP/1 request line");
 	return unfinished(h, n);
 }

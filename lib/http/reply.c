@@ -4,96 +4,96 @@
 
 enum { SWITCHING = 101, NO_CONTENT = 204, NOT_MODIFIED = 304 };
 
-struct judge {
+struct validation {
 	const struct http_head *head;
 	struct span bytes;
 	struct http_reply *r;
 	const char *error;
 	unsigned n_options;
-	bool has_coding, says_close, says_keep_alive, is_irregular;
+	bool has_coding, has_close, has_keep_alive, is_irregular;
 	bool has_bad_length; /* not a number, or several that differ */
 };
 
-static bool refuse(struct judge *j, const char *why)
+static bool refuse(struct validation *v, const char *why)
 {
-	j->error = why;
+	v->error = why;
 	return false;
 }
 
 /* Records a Content-Length. Some servers repeat the same value, which is accepted. */
-static void add_length(struct judge *j, struct span value)
+static void add_length(struct validation *v, struct span value)
 {
 	uint64_t length = 0;
 
 	while (value.n > 1 && value.p[0] == '0')
 		value = span_of(value.p + 1, value.n - 1);
-	if (!http_number(value, &length) || (j->r->has_length && j->r->length != length))
-		j->has_bad_length = true;
-	j->is_irregular |= j->r->has_length;
-	j->r->has_length = true;
-	j->r->length = length;
+	if (!http_number(value, &length) || (v->r->has_length && v->r->length != length))
+		v->has_bad_length = true;
+	v->is_irregular |= v->r->has_length;
+	v->r->has_length = true;
+	v->r->length = length;
 }
 
-static void add_lengths(struct judge *j, struct span list)
+static void add_lengths(struct validation *v, struct span list)
 {
 	struct span word;
 
 	if (list.n > 0 && http_is_all(list, HTTP_BYTE_DIGIT)) {
-		add_length(j, list);
+		add_length(v, list);
 		return;
 	}
-	j->is_irregular = true;
+	v->is_irregular = true;
 	while (http_next_word(&list, &word))
-		add_length(j, word);
+		add_length(v, word);
 }
 
 /* Gateways that copy headers repeat "chunked" without applying it twice. */
-static bool judge_coding(struct judge *j, struct span list)
+static bool check_coding(struct validation *v, struct span list)
 {
 	struct span word;
 
-	j->is_irregular |= list.n == 0 || j->head->minor == 0;
+	v->is_irregular |= list.n == 0 || v->head->minor == 0;
 	while (http_next_word(&list, &word)) {
 		bool is_chunked = http_is(word, "chunked");
 
 		if (!is_chunked && !http_is(word, "identity"))
-			return refuse(j, "a Transfer-Encoding other than \"chunked\"");
-		j->is_irregular |= j->has_coding || !is_chunked;
-		j->has_coding |= is_chunked;
+			return refuse(v, "a Transfer-Encoding other than \"chunked\"");
+		v->is_irregular |= v->has_coding || !is_chunked;
+		v->has_coding |= is_chunked;
 	}
 	return true;
 }
 
-static bool judge_connection(struct judge *j, struct span list)
+static bool check_connection(struct validation *v, struct span list)
 {
 	struct span word;
 
 	while (http_next_word(&list, &word)) {
-		if (++j->n_options > HTTP_CONNECTION_OPTIONS_MAX)
-			return refuse(j, "more than 16 Connection options");
-		j->says_close |= http_is(word, "close");
-		j->says_keep_alive |= http_is(word, "keep-alive");
+		if (++v->n_options > HTTP_CONNECTION_OPTIONS_MAX)
+			return refuse(v, "more than 16 Connection options");
+		v->has_close |= http_is(word, "close");
+		v->has_keep_alive |= http_is(word, "keep-alive");
 	}
 	return true;
 }
 
-static bool judge_field(struct judge *j, const struct http_field *f)
+static bool check_field(struct validation *v, const struct http_field *f)
 {
-	struct span value = http_part(j->bytes, f->value);
+	struct span value = http_part(v->bytes, f->value);
 
 	switch (f->id) {
 	case HTTP_CONTENT_LENGTH:
-		add_lengths(j, value);
+		add_lengths(v, value);
 		return true;
 	case HTTP_TRANSFER_ENCODING:
-		return judge_coding(j, value);
+		return check_coding(v, value);
 	case HTTP_CONNECTION:
-		return judge_connection(j, value);
+		return check_connection(v, value);
 	case HTTP_UPGRADE:
-		j->r->upgrade = value;
+		v->r->upgrade = value;
 		return true;
 	case HTTP_DATE:
-		j->r->has_date = true;
+		v->r->has_date = true;
 		return true;
 	default:
 		return true;
@@ -107,23 +107,23 @@ static bool has_no_body(const struct http_reply *r, struct http_asked asked)
 }
 
 /* Drops a Content-Length that is overridden by chunking (RFC 9112 6.3), or is bad but not needed. */
-static bool settle_length(struct judge *j, struct http_asked asked)
+static bool settle_length(struct validation *v, struct http_asked asked)
 {
-	if (!j->r->has_length || !(j->has_coding || j->has_bad_length))
+	if (!v->r->has_length || !(v->has_coding || v->has_bad_length))
 		return true;
-	j->r->has_length = false;
-	j->is_irregular = true;
-	return j->has_coding || has_no_body(j->r, asked) ||
-	       refuse(j, "invalid or conflicting Content-Length");
+	v->r->has_length = false;
+	v->is_irregular = true;
+	return v->has_coding || has_no_body(v->r, asked) ||
+	       refuse(v, "invalid or conflicting Content-Length");
 }
 
-static void find_body(struct judge *j, struct http_asked asked)
+static void find_body(struct validation *v, struct http_asked asked)
 {
-	struct http_reply *r = j->r;
+	struct http_reply *r = v->r;
 
 	if (has_no_body(r, asked))
 		return;
-	if (j->has_coding) {
+	if (v->has_coding) {
 		r->body.kind = HTTP_BODY_CHUNKED;
 	} else if (!r->has_length) {
 		r->body.kind = HTTP_BODY_CLOSE;
@@ -136,20 +136,21 @@ static void find_body(struct judge *j, struct http_asked asked)
 bool http_reply_judge(const struct http_head *h, struct span bytes, struct http_asked asked,
 	struct http_reply *ret, const char **ret_error)
 {
-	struct judge j = {.head = h, .bytes = bytes, .r = ret, .is_irregular = h->is_irregular};
+	struct validation v = {
+		.head = h, .bytes = bytes, .r = ret, .is_irregular = h->is_irregular};
 	bool ok = true;
 
 	*ret = (struct http_reply){.status = h->status};
 	for (unsigned i = 0; ok && i < h->n_fields; i++)
-		ok = judge_field(&j, &h->fields[i]);
-	ok = ok && settle_length(&j, asked);
+		ok = check_field(&v, &h->fields[i]);
+	ok = ok && settle_length(&v, asked);
 	if (ok && h->status == SWITCHING && (!asked.upgrade || ret->upgrade.n == 0))
-		ok = refuse(&j, "101 response without an Upgrade request");
+		ok = refuse(&v, "101 response without an Upgrade request");
 	if (ok)
-		find_body(&j, asked);
-	ret->keeps_alive = (h->minor == 1 ? !j.says_close : j.says_keep_alive && !j.says_close) &&
+		find_body(&v, asked);
+	ret->keeps_alive = (h->minor == 1 ? !v.has_close : v.has_keep_alive && !v.has_close) &&
 			   ret->body.kind != HTTP_BODY_CLOSE && h->status != SWITCHING &&
-			   !j.is_irregular;
-	*ret_error = j.error;
+			   !v.is_irregular;
+	*ret_error = v.error;
 	return ok;
 }

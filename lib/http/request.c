@@ -5,7 +5,7 @@
 enum { CONNECTION_BYTES_MAX = 1024 };
 
 /* The state of validating one request. */
-struct judge {
+struct validation {
 	const struct http_head *head;
 	struct span bytes;
 	struct http_request *r;
@@ -13,12 +13,12 @@ struct judge {
 	struct span host_field;
 	uint16_t default_port; /* default for the scheme of an absolute target */
 	size_t n_options, connection_bytes;
-	bool has_host, has_coding, says_close, says_keep_alive, says_upgrade;
+	bool has_host, has_coding, has_close, has_keep_alive, has_upgrade;
 };
 
-static unsigned refuse(struct judge *j, unsigned status, const char *why)
+static unsigned refuse(struct validation *v, unsigned status, const char *why)
 {
-	j->error = why;
+	v->error = why;
 	return status;
 }
 
@@ -76,41 +76,41 @@ static size_t scheme_length(struct span target)
 }
 
 /* Parses an absolute-form target, which every server must accept (RFC 9112 3.2.2). */
-static unsigned judge_absolute(struct judge *j, struct span target)
+static unsigned check_absolute(struct validation *v, struct span target)
 {
 	struct span rest = after(target, scheme_length(target));
 	size_t n = 0;
 
 	if (rest.n == target.n)
-		return refuse(j, 400, "a target that is neither a path nor an http URI");
+		return refuse(v, 400, "a target that is neither a path nor an http URI");
 	while (n < rest.n && rest.p[n] != '/' && rest.p[n] != '?')
 		n++;
 	if (n == 0)
-		return refuse(j, 400, "a target without a host");
-	j->r->authority = span_of(rest.p, n);
-	j->default_port = target.p[4] == ':' ? 80 : 443;
+		return refuse(v, 400, "a target without a host");
+	v->r->authority = span_of(rest.p, n);
+	v->default_port = target.p[4] == ':' ? 80 : 443;
 	rest = after(rest, n);
 	if (rest.n > 0 && rest.p[0] == '/') {
-		split_query(j->r, rest);
+		split_query(v->r, rest);
 	} else {
-		j->r->path = span_str("/");
-		j->r->query = rest;
+		v->r->path = span_str("/");
+		v->r->query = rest;
 	}
 	return 0;
 }
 
-static unsigned judge_line(struct judge *j)
+static unsigned check_line(struct validation *v)
 {
-	struct http_request *r = j->r;
-	struct span target = http_part(j->bytes, j->head->target);
+	struct http_request *r = v->r;
+	struct span target = http_part(v->bytes, v->head->target);
 
-	r->method_text = http_part(j->bytes, j->head->method);
+	r->method_text = http_part(v->bytes, v->head->method);
 	r->method = method_of(r->method_text);
-	r->minor = j->head->minor;
+	r->minor = v->head->minor;
 	if (r->method == HTTP_CONNECT)
-		return refuse(j, 501, "CONNECT is not supported");
+		return refuse(v, 501, "CONNECT is not supported");
 	if (r->method == HTTP_TRACE)
-		return refuse(j, 405, "TRACE is not allowed");
+		return refuse(v, 405, "TRACE is not allowed");
 	if (target.p[0] == '/') {
 		split_query(r, target);
 		return 0;
@@ -120,50 +120,50 @@ static unsigned judge_line(struct judge *j)
 		r->query = after(target, 1);
 		return 0;
 	}
-	return judge_absolute(j, target);
+	return check_absolute(v, target);
 }
 
 /* --- headers --- */
 
-static unsigned judge_length(struct judge *j, struct span value)
+static unsigned check_length(struct validation *v, struct span value)
 {
-	if (j->r->has_length)
-		return refuse(j, 400, "more than one Content-Length");
-	j->r->has_length = true;
-	if (!http_number(value, &j->r->body.length))
-		return refuse(j, 400, "Content-Length is not a number");
-	if (j->r->body.length > 0)
-		j->r->body.kind = HTTP_BODY_LENGTH;
+	if (v->r->has_length)
+		return refuse(v, 400, "more than one Content-Length");
+	v->r->has_length = true;
+	if (!http_number(value, &v->r->body.length))
+		return refuse(v, 400, "Content-Length is not a number");
+	if (v->r->body.length > 0)
+		v->r->body.kind = HTTP_BODY_LENGTH;
 	return 0;
 }
 
-static unsigned judge_coding(struct judge *j, struct span value)
+static unsigned check_coding(struct validation *v, struct span value)
 {
-	if (j->has_coding)
-		return refuse(j, 400, "more than one Transfer-Encoding");
-	j->has_coding = true;
+	if (v->has_coding)
+		return refuse(v, 400, "more than one Transfer-Encoding");
+	v->has_coding = true;
 	if (!http_is(value, "chunked"))
-		return refuse(j, 501, "a Transfer-Encoding other than \"chunked\"");
-	if (j->head->minor == 0)
-		return refuse(j, 400, "Transfer-Encoding in HTTP/1.0");
-	j->r->body.kind = HTTP_BODY_CHUNKED;
+		return refuse(v, 501, "a Transfer-Encoding other than \"chunked\"");
+	if (v->head->minor == 0)
+		return refuse(v, 400, "Transfer-Encoding in HTTP/1.0");
+	v->r->body.kind = HTTP_BODY_CHUNKED;
 	return 0;
 }
 
-static unsigned judge_host(struct judge *j, struct span value)
+static unsigned check_host(struct validation *v, struct span value)
 {
-	if (j->has_host)
-		return refuse(j, 400, "more than one Host");
-	j->has_host = true;
-	j->host_field = value;
+	if (v->has_host)
+		return refuse(v, 400, "more than one Host");
+	v->has_host = true;
+	v->host_field = value;
 	return 0;
 }
 
-static unsigned judge_expect(struct judge *j, struct span value)
+static unsigned check_expect(struct validation *v, struct span value)
 {
 	if (!http_is(value, "100-continue"))
-		return refuse(j, 417, "an Expect other than \"100-continue\"");
-	j->r->expects_continue = j->head->minor == 1;
+		return refuse(v, 417, "an Expect other than \"100-continue\"");
+	v->r->expects_continue = v->head->minor == 1;
 	return 0;
 }
 
@@ -171,66 +171,66 @@ static unsigned judge_expect(struct judge *j, struct span value)
  * Parses the Connection header. Every header is compared with its options, so their number is
  * limited, including empty ones.
  */
-static unsigned judge_connection(struct judge *j, struct span list)
+static unsigned check_connection(struct validation *v, struct span list)
 {
 	struct span word;
 
-	j->connection_bytes += list.n;
-	j->n_options++;
+	v->connection_bytes += list.n;
+	v->n_options++;
 	for (size_t i = 0; i < list.n; i++)
-		j->n_options += list.p[i] == ',';
-	if (j->n_options > HTTP_CONNECTION_OPTIONS_MAX)
-		return refuse(j, 400, "more than 16 Connection options");
-	if (j->connection_bytes > CONNECTION_BYTES_MAX)
-		return refuse(j, 400, "Connection options exceed 1024 bytes");
+		v->n_options += list.p[i] == ',';
+	if (v->n_options > HTTP_CONNECTION_OPTIONS_MAX)
+		return refuse(v, 400, "more than 16 Connection options");
+	if (v->connection_bytes > CONNECTION_BYTES_MAX)
+		return refuse(v, 400, "Connection options exceed 1024 bytes");
 	while (http_next_word(&list, &word)) {
-		j->says_close |= http_is(word, "close");
-		j->says_keep_alive |= http_is(word, "keep-alive");
-		j->says_upgrade |= http_is(word, "upgrade");
+		v->has_close |= http_is(word, "close");
+		v->has_keep_alive |= http_is(word, "keep-alive");
+		v->has_upgrade |= http_is(word, "upgrade");
 	}
 	return 0;
 }
 
-static void note_te(struct judge *j, struct span list)
+static void note_te(struct validation *v, struct span list)
 {
 	struct span word;
 
 	while (http_next_word(&list, &word))
-		j->r->wants_trailers |= http_is(word, "trailers");
+		v->r->wants_trailers |= http_is(word, "trailers");
 }
 
-static unsigned judge_field(struct judge *j, const struct http_field *f)
+static unsigned check_field(struct validation *v, const struct http_field *f)
 {
-	struct span value = http_part(j->bytes, f->value);
+	struct span value = http_part(v->bytes, f->value);
 
 	switch (f->id) {
 	case HTTP_CONTENT_LENGTH:
-		return judge_length(j, value);
+		return check_length(v, value);
 	case HTTP_TRANSFER_ENCODING:
-		return judge_coding(j, value);
+		return check_coding(v, value);
 	case HTTP_HOST:
-		return judge_host(j, value);
+		return check_host(v, value);
 	case HTTP_EXPECT:
-		return judge_expect(j, value);
+		return check_expect(v, value);
 	case HTTP_CONNECTION:
-		return judge_connection(j, value);
+		return check_connection(v, value);
 	case HTTP_TE:
-		note_te(j, value);
+		note_te(v, value);
 		return 0;
 	case HTTP_UPGRADE:
-		if (j->r->upgrade.n > 0)
-			return refuse(j, 400, "more than one Upgrade");
-		j->r->upgrade = value;
+		if (v->r->upgrade.n > 0)
+			return refuse(v, 400, "more than one Upgrade");
+		v->r->upgrade = value;
 		return 0;
 	default:
 		return 0;
 	}
 }
 
-static unsigned judge_fields(struct judge *j)
+static unsigned check_fields(struct validation *v)
 {
-	for (unsigned i = 0; i < j->head->n_fields; i++) {
-		unsigned status = judge_field(j, &j->head->fields[i]);
+	for (unsigned i = 0; i < v->head->n_fields; i++) {
+		unsigned status = check_field(v, &v->head->fields[i]);
 
 		if (status != 0)
 			return status;
@@ -240,28 +240,28 @@ static unsigned judge_fields(struct judge *j)
 
 /* --- checks across headers --- */
 
-static unsigned judge_authority(struct judge *j)
+static unsigned check_authority(struct validation *v)
 {
-	struct http_request *r = j->r;
+	struct http_request *r = v->r;
 
-	if (!j->has_host && j->head->minor == 1)
-		return refuse(j, 400, "no Host header");
-	if (r->authority.n > 0 && j->has_host &&
-		!http_authority_same(r->authority, j->host_field, j->default_port))
-		return refuse(j, 400, "Host differs from the request target");
+	if (!v->has_host && v->head->minor == 1)
+		return refuse(v, 400, "no Host header");
+	if (r->authority.n > 0 && v->has_host &&
+		!http_authority_same(r->authority, v->host_field, v->default_port))
+		return refuse(v, 400, "Host differs from the request target");
 	if (r->authority.n == 0)
-		r->authority = j->host_field;
-	if (!j->has_host && r->authority.n == 0)
+		r->authority = v->host_field;
+	if (!v->has_host && r->authority.n == 0)
 		return 0;
 	return http_authority_parse(r->authority, &r->host)
 		       ? 0
-		       : refuse(j, 400, "Host is not a host name or address");
+		       : refuse(v, 400, "Host is not a host name or address");
 }
 
-static unsigned judge_body(struct judge *j)
+static unsigned check_body(struct validation *v)
 {
-	if (j->r->has_length && j->has_coding)
-		return refuse(j, 400, "both Content-Length and Transfer-Encoding");
+	if (v->r->has_length && v->has_coding)
+		return refuse(v, 400, "both Content-Length and Transfer-Encoding");
 	return 0;
 }
 
@@ -269,51 +269,51 @@ static unsigned judge_body(struct judge *j)
  * Drops an Upgrade to HTTP or TLS, such as h2c. If the server accepted one, the client could tunnel
  * requests past the proxy's rules. Other protocols are left to the server.
  */
-static void judge_upgrade(struct judge *j)
+static void check_upgrade(struct validation *v)
 {
-	struct span list = j->r->upgrade, word;
-	bool grantable = j->says_upgrade && j->head->minor == 1;
+	struct span list = v->r->upgrade, word;
+	bool grantable = v->has_upgrade && v->head->minor == 1;
 
 	while (http_next_word(&list, &word))
 		if (http_is(word, "h2c") || http_is(word, "h2") ||
 			(word.n >= 4 && http_is(span_of(word.p, 4), "TLS/")) ||
 			(word.n >= 5 && http_is(span_of(word.p, 5), "HTTP/")))
 			grantable = false;
-	if (!grantable || !http_is_all(j->r->upgrade, HTTP_BYTE_TARGET | HTTP_BYTE_TEXT))
-		j->r->upgrade = span_of(NULL, 0);
+	if (!grantable || !http_is_all(v->r->upgrade, HTTP_BYTE_TARGET | HTTP_BYTE_TEXT))
+		v->r->upgrade = span_of(NULL, 0);
 }
 
 /* Finds the first valid Max-Forwards header (RFC 9110 7.6.2). */
-static void find_max_forwards(struct judge *j)
+static void find_max_forwards(struct validation *v)
 {
-	for (unsigned i = 0; i < j->head->n_fields && !j->r->max_forwards; i++) {
-		const struct http_field *f = &j->head->fields[i];
+	for (unsigned i = 0; i < v->head->n_fields && !v->r->max_forwards; i++) {
+		const struct http_field *f = &v->head->fields[i];
 
-		if (http_is(http_part(j->bytes, f->name), "max-forwards") &&
-			http_number(http_part(j->bytes, f->value), &j->r->forwards_left))
-			j->r->max_forwards = f;
+		if (http_is(http_part(v->bytes, f->name), "max-forwards") &&
+			http_number(http_part(v->bytes, f->value), &v->r->forwards_left))
+			v->r->max_forwards = f;
 	}
 }
 
 unsigned http_request_judge(const struct http_head *h, struct span bytes, struct http_request *ret,
 	const char **ret_error)
 {
-	struct judge j = {.head = h, .bytes = bytes, .r = ret};
+	struct validation v = {.head = h, .bytes = bytes, .r = ret};
 	unsigned status;
 
 	*ret = (struct http_request){0};
-	status = judge_line(&j);
+	status = check_line(&v);
 	if (status == 0)
-		status = judge_fields(&j);
+		status = check_fields(&v);
 	if (status == 0)
-		status = judge_body(&j);
+		status = check_body(&v);
 	if (status == 0)
-		status = judge_authority(&j);
+		status = check_authority(&v);
 	if (status == 0 && ret->upgrade.n > 0)
-		judge_upgrade(&j);
+		check_upgrade(&v);
 	if (ret->method == HTTP_OPTIONS)
-		find_max_forwards(&j);
-	ret->keeps_alive = h->minor == 1 ? !j.says_close : j.says_keep_alive && !j.says_close;
-	*ret_error = j.error;
+		find_max_forwards(&v);
+	ret->keeps_alive = h->minor == 1 ? !v.has_close : v.has_keep_alive && !v.has_close;
+	*ret_error = v.error;
 	return status;
 }

@@ -13,19 +13,19 @@
 #include <unistd.h>
 
 enum {
-	ANSWER_BYTES = 16384,
-	ANSWER_MS = 1000,
+	RESPONSE_BYTES = 16384,
+	RESPONSE_MS = 1000,
 	NEW_SYN_RECV = 12, /* TCP_NEW_SYN_RECV, the state of most handshakes on current kernels */
 };
 
-struct question {
+struct query {
 	struct nlmsghdr header;
 	struct inet_diag_req_v2 request;
 };
 
-static int ask(int fd, int family)
+static int send_query(int fd, int family)
 {
-	const struct question q = {
+	const struct query q = {
 		.header = {.nlmsg_len = sizeof(q),
 			.nlmsg_type = SOCK_DIAG_BY_FAMILY,
 			.nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
@@ -66,30 +66,30 @@ static int count_in(
 
 static int count_family(int fd, int family, const uint16_t *ports, size_t n, int *count)
 {
-	_Alignas(struct nlmsghdr) char answer[ANSWER_BYTES];
-	int more = ask(fd, family);
+	_Alignas(struct nlmsghdr) char response[RESPONSE_BYTES];
+	int more = send_query(fd, family);
 
 	if (more < 0)
 		return more;
 	do {
-		ssize_t got = recv(fd, answer, sizeof(answer), 0);
+		ssize_t got = recv(fd, response, sizeof(response), 0);
 
 		if (got < 0)
 			return -errno;
-		more = count_in((const void *)answer, (size_t)got, ports, n, count);
+		more = count_in((const void *)response, (size_t)got, ports, n, count);
 	} while (more > 0);
 	return more;
 }
 
 int handshakes_count(const uint16_t *ports, size_t n)
 {
-	const struct timeval patience = {.tv_sec = ANSWER_MS / 1000};
+	const struct timeval timeout = {.tv_sec = RESPONSE_MS / 1000};
 	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
 	int count = 0, err;
 
 	if (fd < 0)
 		return -errno;
-	err = setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience)) < 0 ? -errno : 0;
+	err = setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout)) < 0 ? -errno : 0;
 	if (err == 0)
 		err = count_family(fd, AF_INET, ports, n, &count);
 	if (err == 0)

@@ -7,10 +7,10 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-enum { BATCH = 256, SIZE_MIN = 256, DOORS_MIN = 8 };
+enum { BATCH = 256, SIZE_MIN = 256, PRIORITY_MIN = 8 };
 
 /* The state of one descriptor, indexed by its number. */
-struct place {
+struct fd_entry {
 	struct watch *watch; /* may be NULL while epoll keeps the descriptor for reuse */
 	uint32_t number;     /* serial number of the epoll registration; 0 if none */
 	uint32_t events;     /* registered events: EPOLLIN, EPOLLOUT */
@@ -18,10 +18,10 @@ struct place {
 
 struct poller {
 	int fd;
-	struct place *places;
+	struct fd_entry *entries;
 	size_t size;
-	uint64_t *doors; /* epoll keys of the priority watches */
-	size_t n_doors, doors_size;
+	uint64_t *priority; /* epoll keys of the priority watches */
+	size_t n_priority, priority_size;
 	uint32_t last;	  /* the latest registration number */
 	bool is_in_batch; /* poller_run() is dispatching a batch of events */
 };
@@ -39,9 +39,9 @@ static uint64_t key_of(int fd, uint32_t number)
  */
 static struct watch *find(const struct poller *p, uint64_t key)
 {
-	const struct place *place = &p->places[(uint32_t)key];
+	const struct fd_entry *entry = &p->entries[(uint32_t)key];
 
-	return place->number == key >> 32 ? place->watch : NULL;
+	return entry->number == key >> 32 ? entry->watch : NULL;
 }
 
 static unsigned edges_of(uint32_t events)
@@ -59,7 +59,7 @@ static unsigned edges_of(uint32_t events)
 	return edges;
 }
 
-static void tell(const struct poller *p, uint64_t key, unsigned edges)
+static void dispatch(const struct poller *p, uint64_t key, unsigned edges)
 {
 	struct watch *w = find(p, key);
 
@@ -67,19 +67,19 @@ static void tell(const struct poller *p, uint64_t key, unsigned edges)
 		w->cb(w, edges);
 }
 
-static bool is_door(const struct poller *p, const struct epoll_event *e)
+static bool is_priority(const struct poller *p, const struct epoll_event *e)
 {
 	const struct watch *w = find(p, e->data.u64);
 
-	return w && w->_is_door;
+	return w && w->_is_priority;
 }
 
 /* Calls every priority watch. It iterates backwards, because a callback may remove entries. */
-static void tell_all_doors(const struct poller *p)
+static void dispatch_all_priority(const struct poller *p)
 {
-	for (size_t i = p->n_doors; i-- > 0;)
-		if (i < p->n_doors)
-			tell(p, p->doors[i], POLLER_READ);
+	for (size_t i = p->n_priority; i-- > 0;)
+		if (i < p->n_priority)
+			dispatch(p, p->priority[i], POLLER_READ);
 }
 
 /*
@@ -90,20 +90,20 @@ static void tell_all_doors(const struct poller *p)
 void poller_run(struct poller *p, int timeout_ms)
 {
 	struct epoll_event events[BATCH];
-	int n = epoll_wait(p->fd, events, BATCH, timeout_ms), doors = 0;
+	int n = epoll_wait(p->fd, events, BATCH, timeout_ms), priority = 0;
 
 	p->is_in_batch = true;
 	for (int i = 0; i < n; i++)
-		if (is_door(p, &events[i]))
-			events[doors++] = events[i];
+		if (is_priority(p, &events[i]))
+			events[priority++] = events[i];
 		else
-			tell(p, events[i].data.u64, edges_of(events[i].events));
+			dispatch(p, events[i].data.u64, edges_of(events[i].events));
 	p->is_in_batch = false;
 	if (n == BATCH)
-		tell_all_doors(p);
+		dispatch_all_priority(p);
 	else
-		for (int i = 0; i < doors; i++)
-			tell(p, events[i].data.u64, POLLER_READ);
+		for (int i = 0; i < priority; i++)
+			dispatch(p, events[i].data.u64, POLLER_READ);
 }
 
 struct poller *poller_new(void)
@@ -124,10 +124,10 @@ void poller_free(struct poller *p)
 	if (!p)
 		return;
 	for (size_t i = 0; i < p->size; i++)
-		if (p->places[i].watch)
-			p->places[i].watch->_watched = false;
-	free(p->places);
-	free(p->doors);
+		if (p->entries[i].watch)
+			p->entries[i].watch->_watched = false;
+	free(p->entries);
+	free(p->priority);
 	close(p->fd);
 	free(p);
 }
@@ -135,7 +135,7 @@ void poller_free(struct poller *p)
 static bool make_room(struct poller *p, size_t fd)
 {
 	size_t size = p->size > 0 ? p->size : SIZE_MIN;
-	struct place *places;
+	struct fd_entry *entries;
 
 	if (fd < p->size)
 		return true;
@@ -143,11 +143,11 @@ static bool make_room(struct poller *p, size_t fd)
 		return false;
 	while (size <= fd)
 		size *= 2;
-	places = realloc(p->places, size * sizeof(*places));
-	if (!places)
+	entries = realloc(p->entries, size * sizeof(*entries));
+	if (!entries)
 		return false;
-	memset(places + p->size, 0, (size - p->size) * sizeof(*places));
-	p->places = places;
+	memset(entries + p->size, 0, (size - p->size) * sizeof(*entries));
+	p->entries = entries;
 	p->size = size;
 	return true;
 }
@@ -159,18 +159,18 @@ static uint32_t next_number(struct poller *p)
 	return p->last;
 }
 
-static bool tell_kernel(struct poller *p, int fd, uint32_t number, uint32_t events)
+static bool register_fd(struct poller *p, int fd, uint32_t number, uint32_t events)
 {
-	struct place *place = &p->places[fd];
+	struct fd_entry *entry = &p->entries[fd];
 	struct epoll_event e = {
 		.events = events | EPOLLRDHUP | EPOLLET,
 		.data.u64 = key_of(fd, number),
 	};
 
-	if (epoll_ctl(p->fd, place->number ? EPOLL_CTL_MOD : EPOLL_CTL_ADD, fd, &e) < 0)
+	if (epoll_ctl(p->fd, entry->number ? EPOLL_CTL_MOD : EPOLL_CTL_ADD, fd, &e) < 0)
 		return false;
-	place->number = number;
-	place->events = events;
+	entry->number = number;
+	entry->events = events;
 	return true;
 }
 
@@ -178,22 +178,22 @@ static bool tell_kernel(struct poller *p, int fd, uint32_t number, uint32_t even
  * Returns whether the existing epoll registration will do. A new watch reuses that of a kept
  * descriptor, except during a batch, which may still hold events for the previous watch.
  */
-static bool is_told(const struct poller *p, const struct watch *w, uint32_t events)
+static bool is_registered(const struct poller *p, const struct watch *w, uint32_t events)
 {
-	const struct place *place = &p->places[w->fd];
+	const struct fd_entry *entry = &p->entries[w->fd];
 
-	return place->number && !(events & ~place->events) && (w->_watched || !p->is_in_batch);
+	return entry->number && !(events & ~entry->events) && (w->_watched || !p->is_in_batch);
 }
 
 static bool watch_for(struct poller *p, struct watch *w, uint32_t events)
 {
-	const struct place *place = &p->places[w->fd];
+	const struct fd_entry *entry = &p->entries[w->fd];
 
-	if (is_told(p, w, events))
+	if (is_registered(p, w, events))
 		return true;
 	if (!w->_watched)
-		return tell_kernel(p, w->fd, next_number(p), events);
-	return tell_kernel(p, w->fd, place->number, place->events | events);
+		return register_fd(p, w->fd, next_number(p), events);
+	return register_fd(p, w->fd, entry->number, entry->events | events);
 }
 
 bool poller_watch(struct poller *p, struct watch *w, bool writes)
@@ -204,30 +204,30 @@ bool poller_watch(struct poller *p, struct watch *w, bool writes)
 		poller_forget(p, w);
 		return false;
 	}
-	p->places[w->fd].watch = w;
+	p->entries[w->fd].watch = w;
 	w->_watched = true;
 	return true;
 }
 
 void poller_hush(struct poller *p, const struct watch *w)
 {
-	const struct place *place = &p->places[w->fd];
+	const struct fd_entry *entry = &p->entries[w->fd];
 
-	if (w->_watched && (place->events & EPOLLIN))
-		tell_kernel(p, w->fd, place->number, place->events & ~(uint32_t)EPOLLIN);
+	if (w->_watched && (entry->events & EPOLLIN))
+		register_fd(p, w->fd, entry->number, entry->events & ~(uint32_t)EPOLLIN);
 }
 
 void poller_keep(struct poller *p, struct watch *w)
 {
 	if (w->_watched)
-		p->places[w->fd].watch = NULL;
+		p->entries[w->fd].watch = NULL;
 	w->_watched = false;
 }
 
 void poller_drop(struct poller *p, int fd)
 {
 	if ((size_t)fd < p->size)
-		p->places[fd] = (struct place){0};
+		p->entries[fd] = (struct fd_entry){0};
 }
 
 void poller_forget(struct poller *p, struct watch *w)
@@ -237,18 +237,18 @@ void poller_forget(struct poller *p, struct watch *w)
 	w->_watched = false;
 }
 
-static bool make_room_for_door(struct poller *p)
+static bool reserve_priority(struct poller *p)
 {
-	size_t size = p->doors_size > 0 ? 2 * p->doors_size : DOORS_MIN;
-	uint64_t *doors;
+	size_t size = p->priority_size > 0 ? 2 * p->priority_size : PRIORITY_MIN;
+	uint64_t *priority;
 
-	if (p->n_doors < p->doors_size)
+	if (p->n_priority < p->priority_size)
 		return true;
-	doors = realloc(p->doors, size * sizeof(*doors));
-	if (!doors)
+	priority = realloc(p->priority, size * sizeof(*priority));
+	if (!priority)
 		return false;
-	p->doors = doors;
-	p->doors_size = size;
+	p->priority = priority;
+	p->priority_size = size;
 	return true;
 }
 
@@ -257,20 +257,20 @@ bool poller_attend(struct poller *p, struct watch *w)
 	uint32_t number = next_number(p);
 	struct epoll_event e = {.events = EPOLLIN, .data.u64 = key_of(w->fd, number)};
 
-	if (!make_room(p, (size_t)w->fd) || !make_room_for_door(p) ||
+	if (!make_room(p, (size_t)w->fd) || !reserve_priority(p) ||
 		epoll_ctl(p->fd, EPOLL_CTL_ADD, w->fd, &e) < 0)
 		return false;
-	p->places[w->fd] = (struct place){.watch = w, .number = number};
-	p->doors[p->n_doors++] = e.data.u64;
-	w->_watched = w->_is_door = true;
+	p->entries[w->fd] = (struct fd_entry){.watch = w, .number = number};
+	p->priority[p->n_priority++] = e.data.u64;
+	w->_watched = w->_is_priority = true;
 	return true;
 }
 
-static void forget_door(struct poller *p, uint64_t key)
+static void forget_priority(struct poller *p, uint64_t key)
 {
-	for (size_t i = 0; i < p->n_doors; i++)
-		if (p->doors[i] == key) {
-			p->doors[i] = p->doors[--p->n_doors];
+	for (size_t i = 0; i < p->n_priority; i++)
+		if (p->priority[i] == key) {
+			p->priority[i] = p->priority[--p->n_priority];
 			return;
 		}
 }
@@ -280,7 +280,7 @@ void poller_leave(struct poller *p, struct watch *w)
 	if (!w->_watched)
 		return;
 	epoll_ctl(p->fd, EPOLL_CTL_DEL, w->fd, NULL);
-	forget_door(p, key_of(w->fd, p->places[w->fd].number));
+	forget_priority(p, key_of(w->fd, p->entries[w->fd].number));
 	poller_forget(p, w);
-	w->_is_door = false;
+	w->_is_priority = false;
 }

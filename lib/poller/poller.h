@@ -29,7 +29,7 @@ typedef void poller_cb(struct watch *w, unsigned edges);
 struct watch {
 	poller_cb *cb;
 	int fd; /* owned by the caller; constant while watched */
-	bool _watched, _is_door;
+	bool _watched, _is_priority;
 };
 
 struct poller;

@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { LINE_MAX_BYTES = 2048, ACCESS_BUFFER_BYTES = 65536, ACCESS_SAY_MS = 60000 };
+enum { LINE_MAX_BYTES = 2048, ACCESS_BUFFER_BYTES = 65536, ACCESS_REPORT_MS = 60000 };
 
 /* The program's only mutable global. Control thread only. */
 static struct {
@@ -65,7 +65,7 @@ static int open_sinks(struct log_next *n, const struct config_log *conf, const c
 	return 0;
 }
 
-static void go_over(const struct log_next *n)
+static void switch_sinks(const struct log_next *n)
 {
 	sinks.access_lost = 0;
 	sinks.access_again = (struct mono){0};
@@ -82,7 +82,7 @@ int log_open(const struct config_log *conf, const char **ret_what)
 
 	if (err)
 		return err;
-	go_over(&n);
+	switch_sinks(&n);
 	return 0;
 }
 
@@ -104,7 +104,7 @@ void log_commit(struct log_next *next)
 	log_access_flush();
 	log_sink_close(&sinks.event);
 	log_sink_close(&sinks.access);
-	go_over(next);
+	switch_sinks(next);
 	free(next);
 }
 
@@ -280,7 +280,7 @@ static void write_line(enum config_log_level level, const char *area, const char
 }
 
 /* Reports the dropped lines as soon as the target accepts output again. */
-static void say_lost(void)
+static void report_lost(void)
 {
 	char message[128];
 	uint64_t lost = sinks.event_lost;
@@ -307,7 +307,7 @@ static void log_line(enum config_log_level level, const char *area, const char *
 		return;
 	vsnprintf(raw, sizeof(raw), fmt, ap);
 	escape(raw, 0xff, message, sizeof(message));
-	say_lost();
+	report_lost();
 	write_line(level, area, message);
 }
 
@@ -337,7 +337,7 @@ bool log_access_enabled(void)
 }
 
 /* Reports dropped lines immediately, then once a minute, and on recovery. */
-static void say_access_lost(size_t lost)
+static void report_access_lost(size_t lost)
 {
 	struct mono now = mono_now();
 
@@ -357,7 +357,7 @@ static void say_access_lost(size_t lost)
 		"or the log reader",
 		(unsigned long long)sinks.access_lost,
 		sinks.access.error ? strerror(sinks.access.error) : "the reader is too slow");
-	sinks.access_again = mono_add_ms(now, ACCESS_SAY_MS);
+	sinks.access_again = mono_add_ms(now, ACCESS_REPORT_MS);
 }
 
 const char *log_write_error(bool access)
@@ -380,7 +380,7 @@ void log_access_flush(void)
 
 	sinks.access_used = 0;
 	if (n > 0)
-		say_access_lost(log_sink_write(&sinks.access, sinks.access_buffer, n));
+		report_access_lost(log_sink_write(&sinks.access, sinks.access_buffer, n));
 }
 
 void log_access(const char *line, size_t n)

@@ -94,9 +94,9 @@ static bool update_reachability(
 	struct shared_health *h, const struct server *s, const struct health_views *v)
 {
 	const struct config_health *conf = &s->backend->conf->health;
-	uint64_t patience_ms = reach_patience_ms(conf->interval_ms, conf->timeout_ms);
+	uint64_t patience_ms = reach_delay_ms(conf->interval_ms, conf->timeout_ms);
 	struct reach *reach = &h->servers[s->id].reach;
-	struct reach_look look = {.down = v->own == HEALTH_DOWN, .others_up = v->others_up > 0};
+	struct reach_input look = {.down = v->own == HEALTH_DOWN, .others_up = v->others_up > 0};
 	struct mono now = mono_now();
 	bool changed;
 
@@ -154,7 +154,7 @@ static bool is_reached(
 	if (own->reach.lost)
 		return false;
 	return own->was_up || !health_is_unreachable(v) ||
-	       !mono_reached(now, mono_add_ms(own->added_at, REACH_PATIENCE_MIN_MS));
+	       !mono_reached(now, mono_add_ms(own->added_at, REACH_DELAY_MIN_MS));
 }
 
 struct shared_reach shared_health_reach(const struct shared_health *h)

@@ -113,7 +113,7 @@ void vip_monitor_servers(struct vip *v, struct mono now)
 		v->all_down_at = now;
 	else if (r.reached > 0)
 		elect_set_priority(v->elect, now, (uint16_t)(share > 0 ? share : 1));
-	else if (mono_reached(now, mono_add_ms(v->all_down_at, REACH_PATIENCE_MIN_MS)))
+	else if (mono_reached(now, mono_add_ms(v->all_down_at, REACH_DELAY_MIN_MS)))
 		elect_set_priority(v->elect, now, 0);
 }
 

@@ -14,7 +14,7 @@ static struct mono at(uint64_t ms)
 /* Updates the state `ms` after the server went down here. A peer's last success was at `up_ms`. */
 static bool look_at(struct reach *r, int ms, bool down, bool others_up, int up_ms)
 {
-	struct reach_look look = {down, others_up, {died.us + (uint64_t)((int64_t)up_ms * 1000)}};
+	struct reach_input look = {down, others_up, {died.us + (uint64_t)((int64_t)up_ms * 1000)}};
 
 	reach_update(r, at((uint64_t)ms), &look, PATIENCE_MS);
 	return r->lost;
@@ -22,9 +22,9 @@ static bool look_at(struct reach *r, int ms, bool down, bool others_up, int up_m
 
 Test(reach, delay_covers_a_peer_check_and_at_least_three_seconds)
 {
-	cr_expect_eq(reach_patience_ms(INTERVAL_MS, TIMEOUT_MS), PATIENCE_MS);
-	cr_expect_eq(reach_patience_ms(60000, 2000), 62000);
-	cr_expect_eq(reach_patience_ms(300, 500), 3000);
+	cr_expect_eq(reach_delay_ms(INTERVAL_MS, TIMEOUT_MS), PATIENCE_MS);
+	cr_expect_eq(reach_delay_ms(60000, 2000), 62000);
+	cr_expect_eq(reach_delay_ms(300, 500), 3000);
 }
 
 Test(reach, ordinary_failure_is_never_local_unreachability)
@@ -61,7 +61,7 @@ Test(reach, old_peer_success_does_not_count)
 Test(reach, unknown_check_time_counts_as_old)
 {
 	struct reach r = {0};
-	struct reach_look look = {true, true, {0}};
+	struct reach_input look = {true, true, {0}};
 
 	reach_update(&r, died, &look, PATIENCE_MS);
 	cr_expect(!reach_update(&r, at(60000), &look, PATIENCE_MS));
@@ -84,7 +84,7 @@ Test(reach, stays_unreachable_until_up_here_or_down_elsewhere)
 Test(reach, change_is_reported_once)
 {
 	struct reach r = {0};
-	struct reach_look look = {true, true, at(1)};
+	struct reach_input look = {true, true, at(1)};
 
 	cr_expect(!reach_update(&r, died, &look, PATIENCE_MS));
 	cr_expect(reach_update(&r, at(PATIENCE_MS), &look, PATIENCE_MS));

@@ -177,13 +177,13 @@ struct peer {
 	struct gossip_addr addr;
 };
 
-struct story {
+struct script {
 	struct gossip *g;
 	struct gossip_time t;
 	struct peer peers[PEERS];
-	uint8_t nonce[MESSAGE_NONCE]; /* the instance's last challenge to this peer */
+	uint8_t nonce[MESSAGE_NONCE]; /* the instance's last challenge */
 	bool challenged;
-	uint64_t epoch; /* of the instance, and */
+	uint64_t epoch; /* of the instance, like the incarnation */
 	uint32_t incarnation;
 	size_t effort;
 };
@@ -195,7 +195,7 @@ static struct gossip_addr address(uint8_t n)
 	return (struct gossip_addr){.ip = {[10] = 0xff, [11] = 0xff, 10, 0, 0, n}, .port = 7946};
 }
 
-static void look_at_output(struct story *s, const struct gossip_packet *p)
+static void look_at_output(struct script *s, const struct gossip_packet *p)
 {
 	struct message_challenge c;
 	struct message_head head;
@@ -214,7 +214,7 @@ static void look_at_output(struct story *s, const struct gossip_packet *p)
 		}
 }
 
-static void check(struct story *s)
+static void check(struct script *s)
 {
 	struct gossip_self self;
 	struct gossip_member m;
@@ -229,7 +229,7 @@ static void check(struct story *s)
 	BUG_ON(m.state != (self.left ? GOSSIP_LEFT : GOSSIP_ALIVE));
 }
 
-static void drain(struct story *s)
+static void drain(struct script *s)
 {
 	struct gossip_packet p;
 	struct gossip_event e;
@@ -242,7 +242,7 @@ static void drain(struct story *s)
 	s->effort += gossip_count(s->g);
 }
 
-static void hand_in(struct story *s, struct peer *p, bool addressed, struct span tlvs)
+static void hand_in(struct script *s, struct peer *p, bool addressed, struct span tlvs)
 {
 	uint8_t bytes[GOSSIP_PAYLOAD_MAX];
 	struct wire_writer w = wire_write(bytes, sizeof(bytes));
@@ -254,13 +254,13 @@ static void hand_in(struct story *s, struct peer *p, bool addressed, struct span
 			s->g, s->t, &p->addr, p->id, addressed, span_of(bytes, wire_written(&w)));
 }
 
-static void say(struct story *s, struct peer *p, bool addressed, struct span tlvs)
+static void say(struct script *s, struct peer *p, bool addressed, struct span tlvs)
 {
 	hand_in(s, p, addressed, tlvs);
 	drain(s);
 }
 
-static void echo(struct story *s, struct peer *p, const char *name)
+static void echo(struct script *s, struct peer *p, const char *name)
 {
 	uint8_t bytes[GOSSIP_PAYLOAD_MAX];
 	struct wire_writer w = wire_write(bytes, sizeof(bytes));
@@ -276,7 +276,7 @@ static void echo(struct story *s, struct peer *p, const char *name)
 	say(s, p, true, span_of(bytes, wire_written(&w)));
 }
 
-static bool begin(struct story *s)
+static bool begin(struct script *s)
 {
 	struct gossip_config config = {.node = "self",
 		.id = self_id,
@@ -290,7 +290,7 @@ static bool begin(struct story *s)
 		.items = {64, 64}};
 	struct gossip_addr peers[PEERS];
 
-	*s = (struct story){.t = {{1000000}, 1700000000000}, .epoch = 1000};
+	*s = (struct script){.t = {{1000000}, 1700000000000}, .epoch = 1000};
 	for (int i = 0; i < PEERS; i++) {
 		peers[i] = address((uint8_t)(2 + i));
 		s->peers[i] = (struct peer){.id = (uint64_t)i + 1, .epoch = 2000, .addr = peers[i]};
@@ -310,7 +310,7 @@ static bool begin(struct story *s)
 }
 
 /* Makes the first peer report so many members that the table is nearly full. */
-static void crowd(struct story *s)
+static void crowd(struct script *s)
 {
 	const struct message_self self = {.protocol_min = 1,
 		.protocol_max = 1,
@@ -329,7 +329,7 @@ static void crowd(struct story *s)
 	}
 }
 
-static void pass(struct story *s, uint64_t ms)
+static void pass(struct script *s, uint64_t ms)
 {
 	uint64_t until = s->t.now.us + ms * 1000;
 
@@ -348,7 +348,7 @@ static void pass(struct story *s, uint64_t ms)
 	s->t.now.us = until;
 }
 
-static void own_word(struct story *s, uint8_t what, struct span value)
+static void own_word(struct script *s, uint8_t what, struct span value)
 {
 	struct item item = {.kind = what,
 		.key = value.n > 0 ? span_of(value.p, 1) : span_str("k"),
@@ -384,7 +384,7 @@ static struct span words(struct wire_reader *r, size_t n)
 /*
  * Runs one step from the input: an action, a peer, and an amount of bytes, milliseconds or epochs.
  */
-static void step(struct story *s, struct wire_reader *r)
+static void step(struct script *s, struct wire_reader *r)
 {
 	uint8_t what = wire_u8(r);
 	struct peer *p = &s->peers[wire_u8(r) % PEERS];
@@ -424,7 +424,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct wire_reader r = wire_read(span_of(data, size));
 	uint8_t what = wire_u8(&r);
-	struct story s;
+	struct script s;
 
 	if (what == 0) {
 		decode_all(span_of(r.p, wire_left(&r)));

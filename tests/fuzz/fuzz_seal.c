@@ -41,7 +41,7 @@ static enum seal_refusal open_as(
 }
 
 /* Checks that a datagram from the input does not open. The chance of a valid tag is 2^-128. */
-static void check_stranger(const struct seal_ring *ring, struct span datagram)
+static void check_forgery(const struct seal_ring *ring, struct span datagram)
 {
 	struct seal_opened opened;
 
@@ -85,7 +85,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_file(span_of(data + 1, size - 1));
 		break;
 	case 1:
-		check_stranger(ring, span_of(data + 1, size - 1));
+		check_forgery(ring, span_of(data + 1, size - 1));
 		break;
 	default:
 		check_ours(ring, span_of(data + 1, size - 1));

@@ -16,12 +16,11 @@ endif
 check_PROGRAMS += $(fuzz_targets)
 EXTRA_DIST += tests/fuzz/replay.c tests/fuzz/run.sh tests/fuzz/corpus
 
-# Real traffic, changed: no fuzzer, and so in every build. `tests/fuzz/changed 10000000` is fault 14 of
-# tests/bench/RESULTS.md.
-TESTS += tests/fuzz/changed
-check_PROGRAMS += tests/fuzz/changed
-tests_fuzz_changed_SOURCES = tests/fuzz/changed.c
-tests_fuzz_changed_LDADD = tests/unit/libfixtures.a lib/libgossip.a lib/libseal.a lib/libbase.a
+# Mutates real cluster traffic. It needs no fuzzer, so every build has it.
+TESTS += tests/fuzz/mutate_cluster
+check_PROGRAMS += tests/fuzz/mutate_cluster
+tests_fuzz_mutate_cluster_SOURCES = tests/fuzz/mutate_cluster.c
+tests_fuzz_mutate_cluster_LDADD = tests/unit/libfixtures.a lib/libgossip.a lib/libseal.a lib/libbase.a
 
 FUZZ_SECONDS = 60
 fuzz: $(fuzz_targets)

@@ -143,40 +143,40 @@ static bool may_own(const struct node *node)
 
 static bool vip_agrees(struct sim *s, uint32_t vip, char *why, size_t n)
 {
-	const struct node *holder = NULL;
+	const struct node *owner = NULL;
 	bool quorate = is_quorate(s);
 
 	for (uint32_t i = 0; i < s->n; i++) {
 		const struct node *node = &s->nodes[i];
 
 		if (vip_is_on(s, node, vip)) {
-			if (holder || !is_running(node)) {
+			if (owner || !is_running(node)) {
 				snprintf(why, n, "%s answers for vip %u, and %s", node->name, vip,
-					holder ? holder->name : "does not run");
+					owner ? owner->name : "does not run");
 				return false;
 			}
-			holder = node;
+			owner = node;
 		}
 	}
-	if (holder ? !may_own(holder) : quorate) {
-		snprintf(why, n, "vip %u has %s owner, and quorum is %s", vip, holder ? "an" : "no",
-			holder ? "not met" : "met");
+	if (owner ? !may_own(owner) : quorate) {
+		snprintf(why, n, "vip %u has %s owner, and quorum is %s", vip, owner ? "an" : "no",
+			owner ? "not met" : "met");
 		return false;
 	}
-	if (!holder && must_serve(s)) {
+	if (!owner && must_serve(s)) {
 		snprintf(why, n, "enough balancers run, and none is quorate");
 		return false;
 	}
-	for (uint32_t i = 0; holder && i < s->n; i++) {
+	for (uint32_t i = 0; owner && i < s->n; i++) {
 		const struct node *node = &s->nodes[i];
 		struct elect_vip_status view;
 
 		if (!is_running(node) || !node->elect || node->leaving)
 			continue;
 		elect_vip(node->elect, vip, &view);
-		if (view.owner != holder->id) {
+		if (view.owner != owner->id) {
 			snprintf(why, n, "%s does not know that %s owns vip %u", node->name,
-				holder->name, vip);
+				owner->name, vip);
 			return false;
 		}
 	}

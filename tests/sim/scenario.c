@@ -131,27 +131,27 @@ static bool is_an_end(enum fault_kind kind)
 }
 
 /* The limits that all faults of a run share. */
-struct weather {
+struct fault_limits {
 	uint32_t within_ms, lasts_ms;
 	uint32_t gone; /* nodes that do not come back */
 };
 
 static void draw_fault(
-	struct fault *f, const struct scenario *s, struct prng *g, struct weather *weather)
+	struct fault *f, const struct scenario *s, struct prng *g, struct fault_limits *limits)
 {
 	*f = (struct fault){.kind = (enum fault_kind)prng_below(g, FAULT_KINDS)};
 	draw_parameters(f, s, g);
-	f->at_ms = FIRST_FAULT_MS + (uint32_t)prng_below(g, weather->within_ms);
+	f->at_ms = FIRST_FAULT_MS + (uint32_t)prng_below(g, limits->within_ms);
 	if (is_instant(f->kind))
 		return;
 	f->forgets = prng_below(g, 4) == 0;
 	/* Fewer than half of the nodes may fail permanently. */
-	if (is_an_end(f->kind) && prng_below(g, 3) == 0 && 2 * (weather->gone + 1) < s->nodes) {
-		weather->gone++;
+	if (is_an_end(f->kind) && prng_below(g, 3) == 0 && 2 * (limits->gone + 1) < s->nodes) {
+		limits->gone++;
 		return;
 	}
 	f->until_ms =
-		f->at_ms + 20 + (uint32_t)prng_below(g, prng_below(g, 2) ? weather->lasts_ms : 500);
+		f->at_ms + 20 + (uint32_t)prng_below(g, prng_below(g, 2) ? limits->lasts_ms : 500);
 }
 
 /* May add an operator's later removal of a node that failed permanently. */
@@ -304,7 +304,7 @@ static void draw_survivor(struct scenario *s, struct prng *g)
 void scenario_draw(struct scenario *s, uint64_t seed)
 {
 	struct prng g;
-	struct weather weather = {FAULTS_WITHIN_MS, LASTS_MS, 0};
+	struct fault_limits limits = {FAULTS_WITHIN_MS, LASTS_MS, 0};
 	bool fast, troubled;
 
 	prng_init(&g, seed ^ UINT64_C(0x5ce0a210));
@@ -329,10 +329,10 @@ void scenario_draw(struct scenario *s, uint64_t seed)
 	s->quiet_ms = QUIET_MS;
 	troubled = s->nodes < 50 && prng_below(&g, 4) == 0;
 	if (troubled)
-		weather = (struct weather){TROUBLED_WITHIN_MS, TROUBLED_LASTS_MS, 0};
+		limits = (struct fault_limits){TROUBLED_WITHIN_MS, TROUBLED_LASTS_MS, 0};
 	s->n_faults = (uint32_t)prng_below(&g, troubled ? 25 : 7);
 	for (uint32_t i = 0; i < s->n_faults; i++)
-		draw_fault(&s->faults[i], s, &g, &weather);
+		draw_fault(&s->faults[i], s, &g, &limits);
 	draw_forget(s, &g);
 	if (prng_below(&g, 16) == 0)
 		draw_restarts(s, &g);

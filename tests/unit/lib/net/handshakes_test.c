@@ -30,7 +30,7 @@ static void tear_down(void)
 	close(listener);
 }
 
-static int knock(void)
+static int connect_client(void)
 {
 	int fd = stream_connect(&at, UINT_MAX);
 
@@ -57,7 +57,7 @@ TestSuite(handshakes, .init = set_up, .fini = tear_down);
 Test(handshakes, silent_client_is_counted_until_it_sends)
 {
 	const uint16_t ports[] = {1, at.port};
-	int fd = knock();
+	int fd = connect_client();
 
 	cr_expect(is_connected(fd));
 	cr_expect_eq(handshakes_count(ports, 2), 1);
@@ -70,11 +70,11 @@ Test(handshakes, silent_client_is_counted_until_it_sends)
 
 Test(handshakes, retired_listener_accepts_only_started_handshakes)
 {
-	int before = knock(), after;
+	int before = connect_client(), after;
 
 	cr_expect(is_connected(before));
 	cr_assert_neq(listener_fd_retire(listener), LISTENER_FD_FAILED);
-	after = knock();
+	after = connect_client();
 	cr_expect_not(is_connected(after), "the SYN is dropped or refused");
 	cr_expect(can_accept(), "without a byte: the kernel asks him again");
 	cr_expect_eq(handshakes_count(&at.port, 1), 0);

@@ -138,7 +138,7 @@ Test(liveness, one_may_be_given_up_by_who_is_told_of_its_end)
 	cr_expect_eq(a.opened, 1);
 }
 
-Test(liveness, a_stranger_is_not_held)
+Test(liveness, unknown_peer_is_disconnected)
 {
 	b.strict = true;
 	liveness_watch(a.lines, 7, &b.addr);
@@ -146,7 +146,7 @@ Test(liveness, a_stranger_is_not_held)
 	cr_expect_eq(liveness_incoming(b.lines), 0);
 }
 
-Test(liveness, who_says_something_is_no_lifeline)
+Test(liveness, peer_that_sends_data_is_disconnected)
 {
 	struct sockaddr_storage sa;
 	socklen_t len = addr_to_sockaddr(&b.addr, &sa);

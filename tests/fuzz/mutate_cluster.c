@@ -28,8 +28,8 @@ enum {
 static const char keys[] = "00000001 QUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUE= active\n";
 
 /* The packets that the victim received, and its final state. */
-struct story {
-	struct net_packet said[GOSSIP_PAYLOAD_MAX + 1];
+struct capture {
+	struct net_packet packets[GOSSIP_PAYLOAD_MAX + 1];
 	size_t n;
 	struct gossip_config victim;
 	struct gossip_time t;
@@ -46,20 +46,20 @@ struct story {
 /* Keeps one packet of each length. Otherwise nearly all would be routine heartbeats. */
 static void listen(void *arg, const struct net_packet *p)
 {
-	struct story *s = arg;
+	struct capture *s = arg;
 	size_t i = 0;
 
 	if (p->to != VICTIM)
 		return;
-	while (i < s->n && s->said[i].n != p->n)
+	while (i < s->n && s->packets[i].n != p->n)
 		i++;
-	s->said[i] = *p;
+	s->packets[i] = *p;
 	s->n += i == s->n;
 }
 
 static bool keep(void *arg, struct span entry)
 {
-	struct story *s = arg;
+	struct capture *s = arg;
 	struct entry *e = &s->entries[s->n_entries++];
 
 	BUG_ON(s->n_entries > ENTRIES_MAX || entry.n > sizeof(e->bytes));
@@ -87,7 +87,7 @@ static void write_something(struct net *net, int i)
  * Runs a cluster that joins, writes and loses a third of its packets. One node dies and is removed,
  * one leaves, and one restarts.
  */
-static void live(struct story *s, uint64_t seed)
+static void capture_traffic(struct capture *s, uint64_t seed)
 {
 	struct net *net = net_new(NODES, NODES, 25, 300, seed);
 	struct net_node *victim = &net->nodes[VICTIM];
@@ -119,9 +119,9 @@ static void live(struct story *s, uint64_t seed)
 
 /* --- mutations --- */
 
-static const struct net_packet *something_said(struct story *s)
+static const struct net_packet *random_packet(struct capture *s)
 {
-	return &s->said[prng_below(&s->prng, s->n)];
+	return &s->packets[prng_below(&s->prng, s->n)];
 }
 
 /* Applies one to four mutations. Returns the new length, at most `max`. */
@@ -156,10 +156,10 @@ static size_t change(struct prng *prng, uint8_t *bytes, size_t n, size_t max)
 
 /* --- an unauthenticated sender --- */
 
-static void strange(struct story *s, const struct seal_ring *ring, uint64_t *refused)
+static void send_forgery(struct capture *s, const struct seal_ring *ring, uint64_t *refused)
 {
 	static uint8_t buf[SEAL_PAYLOAD_MAX];
-	const struct net_packet *p = something_said(s);
+	const struct net_packet *p = random_packet(s);
 	struct seal_addresses who = {
 		.cluster = CLUSTER,
 		.sender = p->sender,
@@ -179,7 +179,7 @@ static void strange(struct story *s, const struct seal_ring *ring, uint64_t *ref
 	refused[cause]++;
 }
 
-static void strangers(struct story *s, uint64_t count)
+static void send_forgeries(struct capture *s, uint64_t count)
 {
 	uint64_t refused[SEAL_REFUSALS] = {0};
 	char why[200];
@@ -187,7 +187,7 @@ static void strangers(struct story *s, uint64_t count)
 
 	BUG_ON(!ring);
 	for (uint64_t i = 0; i < count; i++)
-		strange(s, ring, refused);
+		send_forgery(s, ring, refused);
 	seal_ring_free(ring);
 	printf("# refused, by enum seal_refusal:");
 	for (int i = 1; i < SEAL_REFUSALS; i++)
@@ -197,7 +197,7 @@ static void strangers(struct story *s, uint64_t count)
 
 /* --- a sender with a valid key --- */
 
-static struct gossip *victim_again(const struct story *s)
+static struct gossip *restore_victim(const struct capture *s)
 {
 	struct gossip *g = gossip_new(&s->victim, s->t);
 
@@ -224,9 +224,9 @@ static void drain(struct gossip *g, struct gossip_time t)
 		BUG_ON(m.self && m.state != GOSSIP_ALIVE);
 }
 
-static void put_changed_tlv(struct story *s, struct wire_writer *w)
+static void put_changed_tlv(struct capture *s, struct wire_writer *w)
 {
-	const struct net_packet *p = something_said(s);
+	const struct net_packet *p = random_packet(s);
 	uint8_t body[GOSSIP_PAYLOAD_MAX], *begun;
 	struct message_head head;
 	struct message_tlv tlv;
@@ -244,7 +244,8 @@ static void put_changed_tlv(struct story *s, struct wire_writer *w)
 }
 
 /* Builds a mutated payload with a valid session and framing, or it would be refused too early. */
-static size_t say(struct story *s, uint64_t number, const struct net_packet *as, uint8_t *ret)
+static size_t build_payload(
+	struct capture *s, uint64_t number, const struct net_packet *as, uint8_t *ret)
 {
 	struct wire_writer w = wire_write(ret, GOSSIP_PAYLOAD_MAX);
 	struct wire_reader r = wire_read(span_of(as->bytes, as->n));
@@ -257,7 +258,7 @@ static size_t say(struct story *s, uint64_t number, const struct net_packet *as,
 	return change(&s->prng, ret, wire_written(&w), GOSSIP_PAYLOAD_MAX);
 }
 
-static void holders(struct story *s, uint64_t count)
+static void send_authenticated(struct capture *s, uint64_t count)
 {
 	/* sequence numbers from here on are unused */
 	static const uint64_t unused = UINT64_C(1) << 32;
@@ -265,13 +266,13 @@ static void holders(struct story *s, uint64_t count)
 	struct gossip *g = NULL;
 
 	for (uint64_t i = 0; i < count; i++) {
-		const struct net_packet *as = something_said(s);
+		const struct net_packet *as = random_packet(s);
 		uint8_t bytes[GOSSIP_PAYLOAD_MAX];
-		size_t n = say(s, unused + i, as, bytes);
+		size_t n = build_payload(s, unused + i, as, bytes);
 
 		if (i % ROUND == 0) {
 			gossip_free(g);
-			g = victim_again(s);
+			g = restore_victim(s);
 			t = s->t;
 		}
 		t.now.us += prng_below(&s->prng, APART_US);
@@ -285,19 +286,19 @@ static void holders(struct story *s, uint64_t count)
 
 int main(int argc, char **argv)
 {
-	static struct story s;
+	static struct capture s;
 	uint64_t count = argc > 1 ? strtoull(argv[1], NULL, 10) : COUNT;
 	uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
 
 	BUG_ON(sodium_init() < 0);
 	prng_init(&s.prng, seed);
-	live(&s, seed);
+	capture_traffic(&s, seed);
 	printf("1..2\n# %zu packets to begin with\n", s.n);
-	strangers(&s, count);
-	printf("ok 1 - %llu changed datagrams do not open\n", (unsigned long long)count);
+	send_forgeries(&s, count);
+	printf("ok 1 - %llu mutated datagrams are rejected\n", (unsigned long long)count);
 	fflush(stdout);
-	holders(&s, count);
-	printf("ok 2 - a node goes on after %llu that were changed by one who holds a key\n",
+	send_authenticated(&s, count);
+	printf("ok 2 - the node survives %llu mutated datagrams with a valid key\n",
 		(unsigned long long)count);
 	return 0;
 }

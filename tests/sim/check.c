@@ -8,10 +8,10 @@
 
 enum {
 	SWEEP_US = 250000,
-	SETTLED_US = 2500000, /* after which a run may end, once all agree */
+	SETTLED_US = 2500000, /* minimum run time after the last fault */
 	PENDING_MAX = 256,
-	KNOWN_US = 1500000, /* after which two that know each other know what each holds */
-	CALM_US = 1000000,  /* before a write is timed */
+	KNOWN_US = 1500000, /* two members know each other's claims after this time */
+	CALM_US = 1000000,  /* fault-free time before a write's latency is checked */
 };
 
 struct seen {
@@ -31,19 +31,19 @@ struct written {
 };
 
 struct check {
-	struct seen *seen; /* [observer][target], the observer itself included */
+	struct seen *seen; /* indexed [observer][target] */
 	struct overlap overlaps[PENDING_MAX];
 	struct written written[PENDING_MAX];
-	uint32_t n_overlaps, n_written;	   /* rings */
-	uint64_t both_since[SIM_VIPS_MAX]; /* two processes hold it */
-	uint64_t cut_off_at;		   /* a lone owner last lacked the gateway */
-	bool innocent;			   /* nothing happens that may kill */
-	bool shrinks;			   /* voters may become two */
-	bool blind;			   /* some do not know who the voters are, and cannot */
-	bool both_ask; /* of two, both may reach the gateway and not each other */
+	uint32_t n_overlaps, n_written;	   /* positions in the two ring buffers */
+	uint64_t both_since[SIM_VIPS_MAX]; /* start of a split brain, per VIP; 0: none */
+	uint64_t cut_off_at;		   /* when a lone owner last lacked the gateway */
+	bool innocent;			   /* no fault justifies declaring a node dead */
+	bool shrinks;			   /* the number of voters may fall to two */
+	bool blind;			   /* some nodes cannot know the current voters */
+	bool both_ask;			   /* two partitioned voters may both reach the gateway */
 };
 
-/* Faults that do not keep packets of the living from each other for long. */
+/* Returns whether no fault of the scenario can separate live nodes for long. */
 static bool is_innocent(const struct scenario *c)
 {
 	uint32_t loss = c->loss;
@@ -76,7 +76,7 @@ static bool is_innocent(const struct scenario *c)
 	return loss <= 200;
 }
 
-/* Of two voters both may reach the gateway, and not each other. */
+/* Returns whether two voters may lose contact while both still reach the gateway. */
 static bool lets_both_ask(const struct scenario *c)
 {
 	if (c->loss > 0)
@@ -104,7 +104,9 @@ static bool lets_both_ask(const struct scenario *c)
 	return false;
 }
 
-/* Of two that are left one loses its disk: half of those who know who counts. */
+/*
+ * Detects a leave combined with a lost disk, after which half of the voters may not know the set.
+ */
 static bool half_forget(const struct scenario *c)
 {
 	bool leaves = false, forgets = false;
@@ -148,7 +150,7 @@ static struct seen *seen_of(struct sim *s, const struct node *observer, const st
 	return &s->check->seen[observer->index * s->n + target->index];
 }
 
-/* Its memory of others begins anew; of its own epoch, its disk knows. */
+/* Resets the epochs and incarnations that a restarted node has seen. */
 void check_started(struct sim *s, struct node *node)
 {
 	for (uint32_t i = 0; i < s->n; i++)
@@ -167,7 +169,7 @@ static void check_number(struct sim *s, struct node *observer, const struct node
 	*seen = (struct seen){epoch, incarnation};
 }
 
-/* Its packets and its leases are gone by that time. */
+/* Returns whether the node had been down so long at `at` that its packets and leases were gone. */
 static bool is_long_down(const struct node *node, uint64_t at)
 {
 	return (node->state == NODE_DOWN || node->state == NODE_OFF) &&
@@ -223,20 +225,26 @@ static uint32_t holders(const struct sim *s, uint32_t vip)
 	return n;
 }
 
-/* Late ones may come when it has happened. */
+/* Returns whether there are at most two voters before the late nodes join. */
 static bool is_of_two(const struct sim *s)
 {
 	return s->scenario.balancers - s->scenario.late <= 2;
 }
 
-/* Two voters may both reach the gateway and not each other: then both own, as documented. */
+/*
+ * Returns whether split brain is forbidden. It is allowed, as documented, if two partitioned voters
+ * both reach the gateway.
+ */
 static bool is_exclusive(const struct sim *s)
 {
 	return s->scenario.quorum && !s->check->blind &&
 	       !((is_of_two(s) || s->check->shrinks) && s->check->both_ask);
 }
 
-/* Terms begin anew where nobody is left who remembers them: what counts is who has the address now. */
+/*
+ * Checks that no other current owner has the same term. Past owners are ignored, because terms
+ * restart once no node remembers them.
+ */
 static void check_term(struct sim *s, struct node *node, uint32_t vip)
 {
 	for (uint32_t i = 0; i < s->n; i++) {
@@ -298,7 +306,7 @@ void check_hold(struct sim *s, struct node *node, uint32_t vip)
 	}
 }
 
-/* How long two processes had it at once, where that should not be. */
+/* Measures how long two processes held a VIP at once, where that is forbidden. */
 void check_holders(struct sim *s)
 {
 	for (uint32_t v = 0; is_exclusive(s) && v < s->scenario.vips; v++) {
@@ -315,7 +323,10 @@ void check_holders(struct sim *s)
 	}
 }
 
-/* One that starts anew may have nobody in its file who is there to introduce it. */
+/*
+ * Returns whether `node` has known `other` as alive for a while. After a restart it may not, if
+ * none of its configured peers is running.
+ */
 static bool know(const struct sim *s, const struct node *node, const struct node *other)
 {
 	struct gossip_member m;
@@ -332,7 +343,10 @@ void check_overlap(struct sim *s, uint32_t i)
 	if (!vip_is_on(s, a, o->vip) || !vip_is_on(s, b, o->vip) ||
 		a->since[o->vip] != o->since_a || b->since[o->vip] != o->since_b)
 		return;
-	/* Its lease will end; or no word of the other may get through yet. */
+	/*
+	 * Keep waiting if a lease has yet to expire, or if the two may not have heard each other
+	 * yet.
+	 */
 	if (a->state != NODE_RUNNING || b->state != NODE_RUNNING ||
 		!network_passable_since(s, o->from) || s->check->cut_off_at >= o->from) {
 		await_end_of_overlap(s, o->vip, o->a, o->b);
@@ -351,7 +365,7 @@ static bool is_calm(const struct sim *s, uint64_t since)
 	return s->faults_active == 0 && s->calm_since <= since && s->scenario.loss == 0;
 }
 
-/* Who does not hear of it, or not before he is back, still counts whoever comes in that place. */
+/* Notes a removal that some balancer misses. That balancer will count the node's replacement. */
 void check_strikes_off(struct sim *s, const struct node *node, const struct node *gone)
 {
 	for (uint32_t i = 0; i < s->scenario.balancers; i++)
@@ -379,7 +393,7 @@ void check_item(struct sim *s, uint32_t i)
 	const struct written *w = &s->check->written[i];
 
 	if (!is_calm(s, w->at - CALM_US) || w->at + SIM_ITEM_US != s->now)
-		return; /* in the latter case a later write took its place */
+		return; /* in the second case, a later write reused the entry */
 	for (uint32_t k = 0; k < s->n; k++) {
 		struct node *node = &s->nodes[k];
 		struct item item;
@@ -393,7 +407,7 @@ void check_item(struct sim *s, uint32_t i)
 	}
 }
 
-/* --- at all times --- */
+/* --- periodic checks --- */
 
 /* Tests for a node that may serve alone without the gateway, while a peer that starts on the other
  * side may serve too. It must not have lost the gateway together with its peer. */
@@ -425,7 +439,7 @@ static void sweep_node(struct sim *s, struct node *node)
 		sim_fail(s, node, "its election contradicts itself");
 }
 
-/* A run ends once all agree and nothing has stirred for a while; at the latest after `quiet`. */
+/* Ends the run once all nodes agree after the last fault, or fails it after quiet_ms. */
 static void look_for_agreement(struct sim *s)
 {
 	uint64_t last = (uint64_t)scenario_last_ms(&s->scenario) * 1000;

@@ -36,7 +36,7 @@ void node_release(struct node *node)
 
 /* --- disk --- */
 
-/* Items are on disk before a command is answered; here it is enough to write them as the process ends. */
+/* Saves the items. The daemon does so on every write; here it is enough when the process ends. */
 static void store(struct sim *s, struct node *node)
 {
 	size_t n = gossip_items(node->gossip), room = n * (2 + ITEM_BYTES_MAX) + 1;
@@ -58,7 +58,7 @@ static void store(struct sim *s, struct node *node)
 	node->stored_bytes = wire_written(&w);
 }
 
-/* The lifetimes stand still while it is off, as on a machine whose wall clock cannot be believed. */
+/* Loads the items. Lifetimes do not advance during downtime, as with an untrusted wall clock. */
 static void load(struct sim *s, struct node *node)
 {
 	struct wire_reader r = wire_read(span_of(node->stored_items, node->stored_bytes));
@@ -80,7 +80,7 @@ void node_forget_disk(struct node *node)
 	node->named = 0;
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 static struct gossip *gossip_for(struct sim *s, struct node *node)
 {
@@ -124,7 +124,7 @@ void node_start(struct sim *s, struct node *node)
 	check_started(s, node);
 	load(s, node);
 	for (uint32_t v = 0; v < SIM_VIPS_MAX; v++)
-		node->lease[v] = 0; /* what a former run left is swept */
+		node->lease[v] = 0; /* startup removes the VIPs of the previous run */
 	if (node->balancer && s->scenario.vips > 0)
 		BUG_ON(!vip_start(s, node, resumed));
 	node_set_digest(s, node, node->digest);
@@ -132,7 +132,7 @@ void node_start(struct sim *s, struct node *node)
 	node_drain(s, node);
 }
 
-/* As src/control/vip_watch.c has it on disk. */
+/* Records whether the node served alone, as the daemon does in its state directory. */
 static void note_who_is_there(struct node *node)
 {
 	struct elect_quorum q;
@@ -189,7 +189,7 @@ void node_stop(struct sim *s, struct node *node, bool permanent)
 	if (node->elect) {
 		elect_stop(node->elect, node_mono(s, node), permanent);
 		node_drain(s, node);
-		return; /* it leaves once it holds nothing */
+		return; /* the node leaves after releasing its VIPs */
 	}
 	node->leaving = true;
 	gossip_leave(node->gossip, node_time(s, node));
@@ -222,7 +222,7 @@ void node_pause(struct sim *s, struct node *node)
 	check_holders(s);
 }
 
-/* As the daemon does: the time that it missed first, then what waited in the socket. */
+/* Resumes a paused node. Like the daemon, it reports the pause before it reads queued packets. */
 void node_resume(struct sim *s, struct node *node)
 {
 	uint64_t lag = s->now - node->paused_at;
@@ -241,7 +241,7 @@ void node_resume(struct sim *s, struct node *node)
 	node_tick(s, node);
 }
 
-/* --- in --- */
+/* --- input --- */
 
 void node_input(struct sim *s, struct node *node, const struct gossip_addr *from, uint64_t sender,
 	bool addressed, struct span payload)
@@ -250,7 +250,7 @@ void node_input(struct sim *s, struct node *node, const struct gossip_addr *from
 	node_drain(s, node);
 }
 
-/* Timers are armed late: one that has moved on meanwhile is put again for its new time. */
+/* Runs the timers that are due. A timer whose deadline has moved is only re-armed. */
 void node_tick(struct sim *s, struct node *node)
 {
 	uint64_t mono = node_mono(s, node).us;
@@ -274,7 +274,7 @@ void node_lifeline(struct sim *s, struct node *node, uint64_t id, bool open)
 	node_drain(s, node);
 }
 
-/* --- out --- */
+/* --- output --- */
 
 static void on_event(struct sim *s, struct node *node, const struct gossip_event *event)
 {
@@ -328,7 +328,7 @@ void node_drain(struct sim *s, struct node *node)
 	arm(s, node);
 }
 
-/* --- what operators and servers do --- */
+/* --- operator commands and writes --- */
 
 void node_set_item(struct sim *s, struct node *node, uint32_t key, uint32_t life_ms)
 {
@@ -372,7 +372,7 @@ void node_set_digest(struct sim *s, struct node *node, uint8_t digest)
 	node_drain(s, node);
 }
 
-/* `forget NODE`: its voice first, then the member. */
+/* Runs `forget NODE`: removes the voter first, then the member. */
 void node_forget(struct sim *s, struct node *node, struct node *gone)
 {
 	struct gossip_member m;

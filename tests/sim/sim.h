@@ -1,7 +1,9 @@
-/* A whole cluster in one process, on virtual time: the gossip and election code of the daemon, a network
- * that loses, delays, doubles, reorders and cuts, kernels that keep addresses for as long as their leases
- * last, and faults. One scenario (scenario.h) gives one run, always the same. After every step it is
- * checked what must hold (check.h); the first thing that does not ends the run. */
+/*
+ * Simulates a whole cluster in one process and in virtual time. It runs the daemon's gossip and
+ * election code over a network that loses, delays, duplicates, reorders and partitions, with
+ * kernels that keep VIPs until their leases expire. A scenario (scenario.h) always gives the same
+ * run. The first violated invariant (check.h) ends it.
+ */
 #ifndef SIM_SIM_H
 #define SIM_SIM_H
 
@@ -12,20 +14,20 @@
 #include "scenario.h"
 
 enum {
-	SIM_LEASE_US = 2000000,	    /* valid_lft of an address */
-	SIM_LEASE_LATE_US = 420000, /* by which the kernel was seen to be late */
+	SIM_LEASE_US = 2000000,	    /* valid_lft of a VIP */
+	SIM_LEASE_LATE_US = 420000, /* longest observed delay of the kernel's expiry */
 	SIM_RENEW_US = 500000,
-	SIM_OVERLAP_US = 2500000, /* two hosts answer for one address no longer */
-	SIM_ITEM_US = 50000,	  /* a write is everywhere, where nothing is wrong */
-	SIM_OVERHEAD = 64 + 28,	  /* seal, UDP and IPv4 */
+	SIM_OVERLAP_US = 2500000, /* longest allowed split brain */
+	SIM_ITEM_US = 50000,	  /* longest allowed replication time without faults */
+	SIM_OVERHEAD = 64 + 28,	  /* header bytes: encryption, UDP and IPv4 */
 	SIM_DATAGRAM_MAX = 1400,
-	SIM_TAPE = 32, /* packets kept to be sent again */
+	SIM_TAPE = 32, /* packets captured for replay */
 };
 
 struct slot {
-	uint32_t from, dest; /* nodes */
-	uint64_t to;	     /* id that it was sealed for, 0: for whoever is there */
-	bool may_wait;	     /* in the socket, until the node wakes */
+	uint32_t from, dest; /* node indexes */
+	uint64_t to;	     /* the receiver's ID; 0: unaddressed */
+	bool may_wait;	     /* need not wake the receiver */
 	uint32_t next;	     /* in a list of slots; UINT32_MAX ends it */
 	uint32_t n;
 	uint8_t payload[GOSSIP_PAYLOAD_MAX];
@@ -33,24 +35,25 @@ struct slot {
 
 struct network {
 	struct slot **slots;
-	uint32_t n_slots, free; /* free: first of the list */
+	uint32_t n_slots, free; /* free: head of the free list */
 	uint32_t loss, doubled; /* in 1/65536 */
 	uint32_t shuffle_us;
-	uint8_t cut[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1]; /* [from][to], how many faults cut it */
-	uint64_t
-		passable_since; /* no more than half of the packets got lost since, where that is so */
-	uint64_t clear_since[SIM_NODES_MAX][SIM_NODES_MAX]; /* both ways, and both nodes running */
+	/* [from][to]: number of faults cutting it */
+	uint8_t cut[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1];
+	uint64_t passable_since; /* when the loss rate last crossed or changed above 50 % */
+	/* the pair's last link or state change */
+	uint64_t clear_since[SIM_NODES_MAX][SIM_NODES_MAX];
 	bool taping;
 	struct slot tape[SIM_TAPE];
 	uint32_t taped;
 };
 
-enum run_state { NODE_DOWN, NODE_RUNNING, NODE_PAUSED, NODE_OFF /* as is its host */ };
+enum run_state { NODE_DOWN, NODE_RUNNING, NODE_PAUSED, NODE_OFF /* the host has no power */ };
 
 struct lifeline {
 	bool wanted, open;
-	uint32_t generation; /* events of earlier ones are void */
-	uint32_t run;	     /* of the target that it leads to */
+	uint32_t generation; /* invalidates events of earlier connections */
+	uint32_t run;	     /* the target's run that it is connected to */
 };
 
 struct node {
@@ -63,49 +66,49 @@ struct node {
 	enum run_state state;
 	uint32_t run; /* counts starts */
 	struct gossip *gossip;
-	struct elect *elect;	   /* NULL: no balancer */
-	bool stopping;		   /* it was told to, and hands over */
-	bool leaving;		   /* it has done so, and says farewell */
-	bool again;		   /* it is started anew when it has ended */
-	bool cannot[SIM_VIPS_MAX]; /* it finds no room for the address */
-	uint8_t digest;		   /* of its configuration */
-	uint64_t armed;		   /* when it is ticked, UINT64_MAX: never */
+	struct elect *elect;	   /* NULL: not a balancer */
+	bool stopping;		   /* got a stop command, and is handing over its VIPs */
+	bool leaving;		   /* has handed over, and is announcing its departure */
+	bool again;		   /* restart it as soon as it exits */
+	bool cannot[SIM_VIPS_MAX]; /* adding this VIP fails */
+	uint8_t digest;		   /* configuration digest */
+	uint64_t armed;		   /* time of its next tick, or UINT64_MAX */
 	uint64_t paused_at;
-	uint32_t backlog, backlog_end, backlog_n; /* of its socket, while it is paused */
+	uint32_t backlog, backlog_end, backlog_n; /* list of packets waiting in its socket */
 	struct lifeline lifelines[SIM_NODES_MAX];
 
-	int64_t wall_ms;  /* its clock's lead */
-	uint64_t mono_us; /* what its monotonic clock had when the world began */
+	int64_t wall_ms;  /* offset of its wall clock */
+	uint64_t mono_us; /* its monotonic clock at the start of the simulation */
 
 	uint64_t stored_epoch; /* on its disk */
 	uint8_t *stored_items;
 	size_t stored_bytes;
 	bool served_alone;     /* since its host was booted */
-	bool other_left;       /* and said so: that is why */
+	bool other_left;       /* it served alone because the other voter left */
 	bool resumed;	       /* this run began with served_alone */
-	bool has_held;	       /* a VIP, in this run */
+	bool has_held;	       /* it has held a VIP in this run */
 	uint64_t ended_at;     /* when its last process ended */
 	uint64_t gateway_at;   /* when the gateway last answered it */
 	uint64_t lost_peer_at; /* of two nodes: when it last declared the other dead */
-	uint32_t named; /* how many its file named when it had its quorum last; 0: it never had */
-	bool names_all; /* its file has those, too, that come late */
+	uint32_t named;	       /* configured balancers when it last had quorum; 0: never had it */
+	bool names_all;	       /* its configuration includes the late balancers */
 
-	bool holds[SIM_VIPS_MAX];     /* as its process sees it */
-	uint64_t lease[SIM_VIPS_MAX]; /* its interface has the address until then, 0: not */
-	uint64_t since[SIM_VIPS_MAX]; /* on its interface */
-	uint64_t term[SIM_VIPS_MAX];  /* of what it holds */
+	bool holds[SIM_VIPS_MAX];     /* the process believes that it holds the VIP */
+	uint64_t lease[SIM_VIPS_MAX]; /* when the VIP expires from its interface; 0: absent */
+	uint64_t since[SIM_VIPS_MAX]; /* when the VIP was added to its interface */
+	uint64_t term[SIM_VIPS_MAX];  /* term of each VIP that it holds */
 
 	uint64_t bytes_out; /* all headers included */
-	uint32_t said;	    /* counts its records */
+	uint32_t said;	    /* number of records published */
 };
 
 struct check; /* check.c */
 
-/* What a run gave, for measurements. */
+/* The statistics of a run. */
 struct sim_figures {
 	uint64_t steps, packets, deaths, false_deaths;
-	uint64_t converged_us; /* after the last fault */
-	uint64_t overlap_us;   /* the longest time that two processes held one address */
+	uint64_t converged_us; /* time from the last fault until all nodes agreed */
+	uint64_t overlap_us;   /* longest time that two processes held one VIP */
 };
 
 struct sim {
@@ -118,13 +121,13 @@ struct sim {
 	struct node nodes[SIM_NODES_MAX];
 	uint32_t n;
 	uint32_t faults_active;
-	uint64_t calm_since; /* no fault is active, and none was changed since */
+	uint64_t calm_since; /* when a fault last started or ended */
 	struct check *check;
 	struct sim_figures figures;
 	bool verbose;
 	char failure[256]; /* empty: none */
 
-	/* For measurements; NULL: nobody asks. */
+	/* Optional hooks for measurements. */
 	void (*on_state)(
 		struct sim *s, struct node *observer, uint64_t id, enum gossip_state state);
 	void (*on_hold)(struct sim *s, struct node *node, uint32_t vip);
@@ -135,13 +138,13 @@ struct sim {
 void sim_init(struct sim *s, const struct scenario *scenario, bool verbose);
 void sim_release(struct sim *s);
 
-/* Goes on until `until`, the end, or a failure: false. */
+/* Runs until `until` or the scenario's end. Returns false if an invariant failed. */
 bool sim_run(struct sim *s, uint64_t until);
 
-/* Draws or reads nothing; runs a scenario to its end. False: `failure` says what was wrong. */
+/* Initializes, runs and releases a scenario. On false, `failure` has the reason. */
 bool sim_whole(struct sim *s, const struct scenario *scenario, bool verbose);
 
-/* Deaths are no surprise from now on: something is about to be done that no scenario says. */
+/* Stops treating deaths as false. Call it before injecting a fault outside the scenario. */
 void sim_forgive(struct sim *s);
 
 static inline uint64_t sim_below(struct sim *s, uint64_t bound)
@@ -154,13 +157,13 @@ static inline bool sim_chance(struct sim *s, uint32_t in_65536)
 	return in_65536 > 0 && (prng_next(&s->rng) >> 48) < in_65536;
 }
 
-struct node *sim_node(struct sim *s, uint64_t id); /* NULL: none of ours */
+struct node *sim_node(struct sim *s, uint64_t id); /* NULL for an unknown ID */
 
-/* A line of the story, if it is told. */
+/* Prints a trace line in verbose mode. */
 void sim_say(struct sim *s, const struct node *node, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 
-/* What must not be: the first one stands. */
+/* Records a violated invariant. Only the first is kept. */
 void sim_fail(struct sim *s, const struct node *node, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 

@@ -42,9 +42,7 @@ bool balance_plan_add(
 
 /* The inputs of one server selection. Pointers are borrowed for the call. */
 struct balance_draw {
-	/*
-	 * A counter shared by all threads: the round-robin position, and leastconn's tie-breaker.
-	 */
+	/* A counter shared by all threads: the round-robin position, or a tie-breaker. */
 	uint64_t ticket;
 	uint64_t source_hash;		/* keyed hash of the client's address, for source */
 	uint64_t random;		/* fresh random bits, for random2 */

@@ -36,10 +36,7 @@ static uint32_t points_of(const struct balance_entry *e, uint32_t scale)
 	return points > 0 ? (uint32_t)points : 1;
 }
 
-/*
- * Sorts the points by ring position. A radix sort is used for speed, because the ring is rebuilt on
- * every server state change.
- */
+/* Radix-sorts the points by position. Speed matters: every state change rebuilds the ring. */
 static void sort_points(uint64_t *points, uint64_t *scratch, size_t n)
 {
 	for (unsigned shift = ENTRY_BITS; shift < 64; shift += 8) {

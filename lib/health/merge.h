@@ -11,10 +11,7 @@
 
 enum health_view { HEALTH_UNKNOWN, HEALTH_UP, HEALTH_DOWN };
 
-/*
- * `own` is HEALTH_UNKNOWN before the first local check. The counts include only live peers that
- * have checked the server themselves.
- */
+/* This node's result, and the counts of live peers that have checked the server themselves. */
 struct health_views {
 	enum health_view own;
 	unsigned others_up, others_down;

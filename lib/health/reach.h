@@ -28,10 +28,7 @@ struct reach_input {
 /* Returns the longest time that a peer's next check can take. */
 uint64_t reach_delay_ms(uint64_t interval_ms, uint64_t timeout_ms);
 
-/*
- * Updates `lost` and returns whether it changed. It stays set until the server is up here or down
- * for the peers.
- */
+/* Updates `lost` and returns whether it changed. It ends with "up" here or "down" elsewhere. */
 bool reach_update(
 	struct reach *r, struct mono now, const struct reach_input *input, uint64_t delay_ms);
 

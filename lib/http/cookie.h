@@ -4,10 +4,7 @@
 
 #include "base/span.h"
 
-/*
- * Consumes the next cookie of a header value, or returns false. The name and value are trimmed, but
- * quotes around the value are kept.
- */
+/* Consumes the next cookie, or returns false. Whitespace is trimmed, but quotes are kept. */
 bool http_next_cookie(struct span *list, struct span *ret_name, struct span *ret_value);
 
 #endif

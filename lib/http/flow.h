@@ -54,10 +54,7 @@ void http_flow_passed(struct http_flow *f, uint64_t n);
  */
 size_t http_flow_close(struct http_flow *f, struct span trailers, uint8_t *out);
 
-/*
- * Returns whether a header may be a trailer: not one for routing, framing or authentication (RFC
- * 9110 6.5.1).
- */
+/* Tests for an allowed trailer: not a routing, framing or credential header (RFC 9110 6.5.1). */
 bool http_flow_is_trailer(struct span name);
 
 #endif

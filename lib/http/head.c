@@ -275,9 +275,7 @@ static enum http_head_status unfinished(struct http_head *h, size_t n)
 	return bad(h, code_of(h, 431), "headers too large");
 }
 
-/*
- * Returns whether an incomplete request line is already invalid, so that it can be refused early.
- */
+/* Tests whether an incomplete request line is already invalid and can be refused early. */
 static bool is_invalid_start(const struct http_head *h, struct span rest)
 {
 	return !h->_in_fields && h->kind == HTTP_REQUEST && rest.n > 0 && rest.p[0] != '\r' &&

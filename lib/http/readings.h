@@ -26,9 +26,7 @@ struct http_readings {
  * if the path contains %00 or a %uXXXX escape. */
 bool http_readings_list(struct span path, struct http_readings *ret);
 
-/*
- * Like http_readings_list(), but decodes only unreserved characters, so results are valid in URLs.
- */
+/* Like http_readings_list(), but decodes only unreserved characters, to keep URLs valid. */
 bool http_readings_list_encoded(struct span path, struct http_readings *ret);
 
 #endif

@@ -167,10 +167,7 @@ static unsigned check_expect(struct validation *v, struct span value)
 	return 0;
 }
 
-/*
- * Parses the Connection header. Every header is compared with its options, so their number is
- * limited, including empty ones.
- */
+/* Parses Connection. Its options are limited, because every header is compared with each. */
 static unsigned check_connection(struct validation *v, struct span list)
 {
 	struct span word;

@@ -1,7 +1,4 @@
-/*
- * IP addresses and prefixes as values. An IPv4-mapped IPv6 address is always treated as IPv4. No
- * function resolves names or blocks.
- */
+/* IP addresses and prefixes as values. IPv4-mapped addresses count as IPv4. No DNS lookups. */
 #ifndef NET_ADDR_H
 #define NET_ADDR_H
 

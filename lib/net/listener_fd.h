@@ -14,10 +14,7 @@
 
 enum {
 	LISTENER_FD_BACKLOG = 65535, /* the kernel caps it at net.core.somaxconn */
-	/*
-	 * TCP_DEFER_ACCEPT: a silent connection is accepted only after this time, so nearly every
-	 * accepted connection has data to read.
-	 */
+	/* TCP_DEFER_ACCEPT: accept() waits this long for a connection's first bytes. */
 	LISTENER_FD_DEFER_S = 1,
 };
 

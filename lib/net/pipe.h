@@ -1,7 +1,4 @@
-/*
- * A kernel pipe for zero-copy forwarding between sockets with splice(). Functions return a byte
- * count or a negative errno.
- */
+/* A pipe for zero-copy forwarding with splice(). Functions return a count or a negative errno. */
 #ifndef NET_PIPE_H
 #define NET_PIPE_H
 

@@ -53,10 +53,7 @@ bool poller_watch(struct poller *p, struct watch *w, bool writes);
  */
 void poller_hush(struct poller *p, const struct watch *w);
 
-/*
- * Stops callbacks. The caller must then close the descriptor, which removes it from epoll. An
- * unwatched socket, or fd -1, is allowed.
- */
+/* Stops callbacks, if any. The caller must then close the socket to remove it from epoll. */
 void poller_forget(struct poller *p, struct watch *w);
 
 /*

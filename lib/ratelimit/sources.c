@@ -220,10 +220,7 @@ static bool insert(struct set *set, uint64_t pending, uint32_t tag)
 	return room != ROOM_NONE;
 }
 
-/*
- * Finds or inserts the source (steps 1 to 5). Returns NULL if the set is full. The slot may be
- * reassigned before the caller uses it.
- */
+/* Finds or inserts a source (steps 1 to 5), or returns NULL. The slot is not pinned yet. */
 static struct slot *find_or_insert(struct set *set, uint32_t tag)
 {
 	for (int tries = 0; tries < TRIES; tries++) {
@@ -283,9 +280,7 @@ static uint64_t interval_of(const struct sources_limit *limit)
 	return rounded > 0 ? rounded : 1;
 }
 
-/*
- * Returns the time to refill the whole bucket, capped at 71 years so that `full` cannot overflow.
- */
+/* Returns the time to refill the whole bucket, capped at 71 years to avoid an overflow. */
 static uint64_t size_of(const struct sources_limit *limit, uint64_t interval)
 {
 	uint64_t most = (uint64_t)1 << (64 - GENERATION_BITS - 1);

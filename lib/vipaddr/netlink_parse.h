@@ -16,9 +16,7 @@ static inline bool netlink_is_complete(const struct nlmsghdr *message, size_t le
 	       message->nlmsg_len <= left;
 }
 
-/*
- * Converts a notification to an event. Returns false if it is irrelevant or exceeds `left` bytes.
- */
+/* Converts a notification to an event. Fails if it is irrelevant or exceeds `left` bytes. */
 bool netlink_parse_event(const struct nlmsghdr *message, size_t left, struct vipaddr_event *ret);
 
 bool netlink_parse_address(const struct nlmsghdr *message, struct vipaddr_entry *ret);

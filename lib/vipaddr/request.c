@@ -387,9 +387,7 @@ static int find_default(bool v6, struct best_route *best)
 		return -errno;
 	head->rtm_family = v6 ? AF_INET6 : AF_INET;
 	head->rtm_table = RT_TABLE_MAIN;
-	/*
-	 * Ask for the main table only. Older kernels dump all tables, and take_default() filters.
-	 */
+	/* Request the main table only. On older kernels, take_default() filters instead. */
 	mnl_socket_setsockopt(nl, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
 	err = mnl_socket_bind(nl, 0, MNL_SOCKET_AUTOPID) < 0
 		      ? -errno

@@ -65,10 +65,7 @@ static inline bool wheel_is_empty(const struct wheel *w)
 /* Returns a time before which no timer fires, at most one round ahead, or MONO_NEVER if none is armed. */
 struct mono wheel_next(const struct wheel *w);
 
-/*
- * Calls cb for each expired timer. After a long pause it visits each slot only once. cb may be NULL
- * if the wheel is empty.
- */
+/* Calls cb for each expired timer, visiting each slot at most once. cb may be NULL if empty. */
 void wheel_advance(struct wheel *w, struct mono now, wheel_cb *cb, void *arg);
 
 #endif

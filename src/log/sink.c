@@ -241,9 +241,7 @@ static size_t take(struct log_sink *s, const char *p, size_t n)
 	return 0;
 }
 
-/*
- * Returns the length of the whole lines that fit into PIPE_BUF, a pipe's limit for atomic writes.
- */
+/* Returns the length of the whole lines that fit into one atomic pipe write (PIPE_BUF). */
 static size_t whole_lines(const char *p, size_t n)
 {
 	size_t most = n < PIPE_BUF ? n : PIPE_BUF, end = most;

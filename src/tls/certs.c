@@ -436,10 +436,7 @@ static bool build_names(
 	return true;
 }
 
-/*
- * Builds the default context from the first certificate, plus one of the other key type (RSA or
- * ECDSA) that covers its first name.
- */
+/* Builds the default context: the first certificate, and its RSA or ECDSA counterpart. */
 static bool build_default(struct certs *c, char why[CERT_WHY_MAX])
 {
 	struct cert *first = c->list[0]; /* NULL in an empty set */

@@ -20,8 +20,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests" / "e2e"))
 os.environ.setdefault("AEGISLB", shutil.which("aegislb", path=f"{Path.cwd()}:{os.environ['PATH']}") or "aegislb")
 
-from anycast_lab import ANYCAST, TCP_PORT, Fabric, connect, exchange, is_complete, parse, request  # noqa: E402
-from town import Town  # noqa: E402
+from harness.labs.anycast_lab import (  # noqa: E402
+    ANYCAST, TCP_PORT, Fabric, connect, exchange, is_complete, parse, request)
+from harness.town import Town  # noqa: E402
 
 CONNECTIONS = 4000
 PROBE_INTERVAL_S, PROBE_TIMEOUT_S = 0.002, 0.9  # a probe ends before TCP retransmits its SYN

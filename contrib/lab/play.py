@@ -1,4 +1,4 @@
-"""The lab of contrib/lab/lab: a Town (tests/e2e/town.py) that stays up, and commands that act on it.
+"""The lab of contrib/lab/lab: a Town (tests/e2e/harness/town.py) that stays up, and commands that act on it.
 
 `up` leaves a server behind that holds the namespaces and runs what is in them; the other commands ask it over a UNIX
 socket, one line each. Everything ends with the server, even if that is killed."""
@@ -69,8 +69,8 @@ def fail(text, status=1):
 
 class Play:
     def __init__(self, balancers, backends):
-        from actors import Authority
-        from town import Town
+        from harness.actors import Authority
+        from harness.town import Town
         certificates = FOLDER / "certificates"
         certificates.mkdir()
         self.town = Town(FOLDER, balancers, backends, Authority(certificates, max(backends, 2)),
@@ -80,7 +80,7 @@ class Play:
 
     def publish_dashboard(self, name: str) -> str:
         """Return a URL at which the host reaches this balancer's dashboard."""
-        from lab import inside
+        from harness.lab import inside
 
         def connect() -> socket.socket:
             with inside(self.town.machine(name)):
@@ -367,7 +367,7 @@ def follow(name):
 
 def watch():
     """Twice a second: the status, and how clients fared: one comes every 10 ms."""
-    from lab import enter as go
+    from harness.lab import enter as go
     known = facts()
     with open(f"/proc/{known['machines']['client']}/ns/net") as client:
         go(client.fileno())

@@ -46,7 +46,7 @@ class Bench:
 
     @contextlib.contextmanager
     def town(self, peer, balancers, prepare=lambda town: None):
-        from town import Town
+        from harness.town import Town
         self.count += 1
         folder = self.folder / str(self.count)
         folder.mkdir()
@@ -167,7 +167,7 @@ class Bench:
 
     def crowd(self, peer, balancers):
         """All begin at once, on processors that are too few for that: whether they calm down again."""
-        from town import Town
+        from harness.town import Town
         samples = []
         for _ in range(self.options.trials):
             with Town(Path(tempfile.mkdtemp(dir=self.folder)), balancers) as town:
@@ -247,7 +247,7 @@ class Bench:
 
     def forged(self, peer):
         """100,000 datagrams a second that look right until they are opened."""
-        from town import cpu_seconds
+        from harness.town import cpu_seconds
         with self.town(peer, 3) as town:
             victim = peer.owner()
             forging = self.forge(town, victim, 100000, 10)
@@ -262,7 +262,7 @@ class Bench:
 
     def program(self, town, name, *argv, prefix=()):
         """One of the benchmark's programs on that machine."""
-        from lab import die_with_parent, inside
+        from harness.lab import die_with_parent, inside
         with inside(town.machine(name)):
             return subprocess.Popen([*prefix, str(Path(self.options.programs) / argv[0]), *argv[1:]], text=True,
                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, preexec_fn=die_with_parent)

@@ -10,8 +10,8 @@ import sys
 import threading
 import time
 
-from lab import Process, inside, wait_until
-from town import VIP
+from harness.lab import Process, inside, wait_until
+from harness.town import VIP
 
 KEEPALIVED_CONF = """
 global_defs {{

@@ -8,12 +8,7 @@ import sys
 
 import pytest
 
-import actors
-import attempts
-import lab
-import scheduling
-import tap
-import town
+from harness import actors, attempts, lab, scheduling, tap, town
 
 # Even under PYTHONDONTWRITEBYTECODE: without the cache, every worker spends seconds rewriting assertions.
 sys.dont_write_bytecode = False

@@ -2,11 +2,11 @@
 SYSTEM_TESTS = tests/e2e/run.sh
 TESTS += $(SYSTEM_TESTS)
 dist_check_SCRIPTS += tests/e2e/run.sh
-EXTRA_DIST += $(e2e_files) tests/e2e/h3client.c
+EXTRA_DIST += $(e2e_files) tests/e2e/harness/labs/h3client.c
 
 # A client that connects every millisecond, to measure the outage when a VIP moves.
 check_PROGRAMS += tests/e2e/knock
-tests_e2e_knock_SOURCES = tests/e2e/knock.c
+tests_e2e_knock_SOURCES = tests/e2e/harness/peers/tcp_probe.c
 
 # Only the system tests. PYTEST_ADDOPTS selects some of them.
 check-system: all tests/e2e/knock
@@ -17,6 +17,6 @@ check-long: all tests/e2e/knock
 	@$(AM_TESTS_ENVIRONMENT) AEGISLB_JOBS=0 $(SHELL) $(srcdir)/tests/e2e/run.sh --long
 .PHONY: check-system check-long
 
-# release.py builds the previous releases for the compatibility tests.
+# harness/release.py builds the previous releases for the compatibility tests.
 clean-local:
 	rm -rf release-66b89ab release-da963d65

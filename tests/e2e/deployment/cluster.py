@@ -10,11 +10,11 @@ import contextlib
 import subprocess
 from pathlib import Path
 
-import lab
-from acme_lab import Cloudflare, Pebble
 from deployment import image, services
 from deployment.machine import Machine
-from lab import SLOW, wait_until
+from harness import lab
+from harness.lab import SLOW, wait_until
+from harness.labs.acme_lab import Cloudflare, Pebble
 
 ADDRESSES = {"client": 50, "gateway": 1, "lb-01": 10, "lb-02": 11, "aegis-01": 103, "aegis-02": 104,
              "lb-20": 20, "lb-21": 21}

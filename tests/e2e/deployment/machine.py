@@ -7,9 +7,9 @@ import signal
 import subprocess
 from pathlib import Path
 
-import lab
 from deployment import image
-from lab import SLOW, wait_until
+from harness import lab
+from harness.lab import SLOW, wait_until
 
 
 def cgroup2_mount():

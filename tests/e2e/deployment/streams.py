@@ -8,7 +8,7 @@ import time
 import uuid
 
 from deployment.cluster import VIP
-from lab import wait_until
+from harness.lab import wait_until
 
 
 def connect(deployment, host="aegisagent.ai"):

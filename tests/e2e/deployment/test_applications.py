@@ -9,7 +9,7 @@ import pytest
 from deployment import services
 from deployment.cluster import ENGINES, PUBLIC_CLIENT, VIP, VPN_CLIENT
 from deployment.visitor import APPLICATIONS, Dashboard, Notebook
-from lab import wait_until
+from harness.lab import wait_until
 
 
 def skip_without(program):

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-import api_mocks
-import lab
-from acme_lab import Cloudflare, Pebble
 from deployment import image
-from lab import wait_until
+from harness import lab
+from harness.lab import wait_until
+from harness.labs.acme_lab import Cloudflare, Pebble
+from harness.peers import api_mocks
 
 VIP = "10.10.10.200"
 BLOCKS = [(language, text) for page in sorted(image.SOURCE.glob("doc/*.md"))

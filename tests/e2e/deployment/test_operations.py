@@ -8,7 +8,7 @@ import pytest
 from deployment.cluster import VIP, on_each
 from deployment.streams import Receiver, connect, requests_never_fail
 from deployment.visitor import Dashboard
-from lab import SLOW, wait_until
+from harness.lab import SLOW, wait_until
 
 pytestmark = pytest.mark.timing
 

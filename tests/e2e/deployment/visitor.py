@@ -10,7 +10,7 @@ import pytest
 
 from deployment import image, services
 from deployment.cluster import VIP
-from lab import SLOW, wait_until
+from harness.lab import SLOW, wait_until
 
 ENTER, CONTROL = "\ue007", "\ue009"
 

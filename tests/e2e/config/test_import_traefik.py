@@ -1,0 +1,361 @@
+"""`aegisctl import traefik`: the imported file must respond as Traefik does with the originals."""
+
+import contextlib
+import json
+import os
+import re
+import ssl
+import subprocess
+from types import SimpleNamespace
+
+import pytest
+
+from discovery.test_discovery import Discovering
+from discovery.test_labels import labels, servers, web_container  # noqa: F401
+from harness.actors import AEGISCTL, AEGISLB
+from harness.cases import traefik_cases
+from harness.lab import wait_until
+from harness.labs.traefik_lab import (Cases, container, differences, fetch, free_ports, needs_traefik, traefik,
+                                      unexpected)
+
+QUIET = {"global": {"checkNewVersion": False, "sendAnonymousUsage": False}}
+
+
+def run_import(folder, files, **environment):
+    for name, text in files.items():
+        (folder / name).write_bytes(text.encode())
+    return subprocess.run([AEGISCTL, "import", "traefik", *files], cwd=folder, capture_output=True, text=True,
+                          timeout=120, env=os.environ | environment)
+
+
+def write_conf(folder, text):
+    own = f'workers = 1; state_dir = "{folder}/state"; status = {{ socket = "{folder}/socket"; }};\n'
+    (folder / "test.conf").write_text(own + re.sub(r"^status\b[^@]*?};\s*};", "", text, flags=re.M))
+    check = subprocess.run([AEGISLB, "-c", "-f", "test.conf"], cwd=folder, capture_output=True, text=True, timeout=120)
+    assert check.returncode == 0, check.stderr + text
+
+
+@contextlib.contextmanager
+def serving(folder, text):
+    lb = Discovering(folder)
+    write_conf(folder, text)
+    lb.begin()
+    try:
+        yield lb
+    finally:
+        lb.end()
+
+
+# --- the cases of test_labels.py, as files ---
+
+LISTS = {"entryPoints", "middlewares", "prefixes", "users", "sourceRange", "status", "authResponseHeaders"}
+
+
+def tree_of(pairs):
+    tree = {}
+    for key, value in pairs.items():
+        *path, name = key.split(".")
+        node = tree
+        for part in path:
+            node = node.setdefault(part, {})
+        if name in ("tls", "compress", "contentType", "cookie") and value == "true":
+            value = {}
+        elif name in LISTS and path[-1] != "healthCheck":
+            value = [item.strip() for item in value.split(",")]
+        node[name] = value
+    return tree
+
+
+def dynamic_of(cases):
+    pairs = {}
+    for s in cases.services:
+        prefix, listed = f"http.services.{s.name}.loadBalancer", []
+        for _, _, port, keys in s.servers(cases.servers):
+            server = {"url": f"{keys.get('server.scheme', 'http')}://127.0.0.1:{port}"}
+            listed.append(server | ({"weight": int(keys["server.weight"])} if "server.weight" in keys else {}))
+        pairs |= {f"http.routers.{s.name}.service": s.name, **s.pairs(), f"{prefix}.servers": listed}
+        pairs |= {f"{prefix}.{key}": value for key, value in s.balancer.items() if not key.startswith("server.")}
+    certificate = {"certFile": str(cases.servers.cert), "keyFile": str(cases.servers.key)}
+    return tree_of(pairs) | {"tls": {"certificates": [certificate]}}
+
+
+def as_yaml(value, indent=""):
+    if isinstance(value, dict) and value:
+        return "".join(f"\n{indent}{key}: {as_yaml(item, indent + '  ')}" for key, item in value.items())
+    if isinstance(value, list):
+        return "".join(f"\n{indent}- {as_yaml(item, indent + '  ').lstrip()}" for item in value)
+    return json.dumps(value)
+
+
+def as_toml(table, path=()):
+    def is_nested(value):
+        return isinstance(value, dict) or isinstance(value, list) and isinstance(value[0], dict)
+
+    text = "".join(f"{key} = {json.dumps(value)}\n" for key, value in table.items() if not is_nested(value))
+    for key in filter(lambda key: is_nested(table[key]), table):
+        header = ".".join((*path, key))
+        if isinstance(table[key], dict):
+            text += f"[{header}]\n{as_toml(table[key], (*path, key))}"
+        else:
+            text += "".join(f"[[{header}]]\n{as_toml(item, (*path, key))}" for item in table[key])
+    return text
+
+
+def static_of(ports):
+    names = {"http": "web", "alt": "alt", "https": "websecure"}
+    entry_points = {names[key]: {"address": f"127.0.0.1:{port}"} for key, port in ports.items()}
+    return QUIET | {"entryPoints": entry_points, "providers": {"file": {"filename": "dynamic.yml"}}}
+
+
+@pytest.fixture(scope="module")
+def run(servers, tmp_path_factory):  # noqa: F811
+    folder, ports = tmp_path_factory.mktemp("import"), free_ports("http", "alt", "https")
+    cases = Cases(servers, traefik_cases.RULES, traefik_cases.MIDDLEWARE, traefik_cases.SERVICES, traefik_cases.CLOSED)
+    # A named middleware sends HSTS over plain HTTP too, where browsers ignore it.
+    cases.probes = [probe for probe in cases.probes if probe.case != "hsts-plain"]
+    dynamic = dynamic_of(cases)
+    result = run_import(folder, {"traefik.yml": as_yaml(static_of(ports)), "dynamic.yml": as_yaml(dynamic)})
+    with serving(folder, result.stdout):
+        return SimpleNamespace(folder=folder, ports=ports, cases=cases, dynamic=dynamic, result=result,
+                               results=cases.run(ports))
+
+
+def test_imported_files_give_the_expected_responses(run):
+    assert not (wrong := unexpected(run.cases.probes, run.results)), wrong
+
+
+def test_only_the_unsupported_cases_differ(run):
+    reported = re.findall(r"dynamic\.yml:\d+: differs: (?:http\.\w+\.|router )([\w-]+?)-[ab]\b", run.result.stderr)
+    closed = {probe.case for probe in run.cases.probes if probe.reason}
+    assert set(reported) == closed | {"syntax-error", "entry-point-unknown"}
+    assert run.result.returncode == 1
+
+
+@needs_traefik
+def test_traefik_gives_the_same_responses(run, tmp_path):
+    ports = free_ports("http", "alt", "https")
+    # Traefik rejects the whole file because of the misspelt option.
+    (tmp_path / "dynamic.yml").write_text(as_yaml(run.dynamic).replace("sourceRanges", "sourceRange"))
+    (tmp_path / "traefik.yml").write_text(as_yaml(static_of(ports)))
+    with traefik(tmp_path, ports, "--configFile=traefik.yml", ready=["alt://host.test/", "https://tls.test/"]):
+        theirs = run.cases.run(ports)
+    assert not (different := differences(run.cases.probes, run.results, theirs)), different
+
+
+def settings(text):
+    return [line for line in text.splitlines() if not line.strip().startswith("#")]
+
+
+@pytest.mark.parametrize("suffix, spell", [("toml", as_toml), ("yml", as_yaml)])
+@pytest.mark.parametrize("change", ["crlf", "bom", "tabs", "wide tabs"])
+def test_format_and_spelling_change_nothing(run, tmp_path, suffix, spell, change):
+    def respell(text):
+        if "tabs" in change:
+            width = 2 if change == "tabs" else 4
+            text = re.sub(f"(?m)^( {{{width}}})+", lambda m: "\t" * (len(m[0]) // width), text)
+            return re.sub(r"(?m)^(\S+) = ", "\t\\1\t=\t", text)
+        return text.replace("\n", "\r\n") if change == "crlf" else "\ufeff" + text
+
+    trees = {"traefik": static_of(run.ports), "dynamic": run.dynamic}
+    files = {f"{name}.{suffix}": respell(spell(tree)) for name, tree in trees.items()}
+    assert settings(run_import(tmp_path, files).stdout) == settings(run.result.stdout)
+
+
+# --- a whole site ---
+
+STATIC = """
+[global]
+checkNewVersion = false
+sendAnonymousUsage = false
+
+[entryPoints.web]
+address = "127.0.0.1:{http}"
+http.redirections.entryPoint = {{ to = "websecure", scheme = "https" }}
+
+[entryPoints.websecure]
+address = "127.0.0.1:{https}"
+asDefault = true
+forwardedHeaders.trustedIPs = ["127.0.0.1/8"]
+transport.respondingTimeouts.idleTimeout = "7m"
+http = {{ middlewares = ["secure@file"], tls = {{}} }}
+
+[entryPoints.db]
+address = "127.0.0.1:{db}"
+
+[providers]
+file.filename = "dynamic.yml"
+docker = {{ endpoint = "tcp://127.0.0.1:{engine}", network = "net", exposedByDefault = false }}
+"""
+DYNAMIC = """
+tls:
+  stores:
+    default:
+      defaultCertificate: {{certFile: "{cert}", keyFile: "{key}"}}
+  options:
+    mtls:
+      clientAuth: {{caFiles: ["{cert}"], clientAuthType: RequireAndVerifyClientCert}}
+http:
+  routers:
+    split: &router
+      rule: Host(`split.test`)
+      service: split
+    failover: {{<<: *router, rule: 'Host(`failover.test`)', service: failover}}
+    private: {{<<: *router, rule: 'Host(`lab.test`)', service: a, tls: {{options: mtls}}}}
+    inner.tls: {{rule: 'Host(`status.rbnk.uk`)', service: tls}}
+    base: {{rule: 'Host(`base.test`)', service: base}}
+    container: {{rule: 'Host(`file.test`)', service: app@docker}}
+  middlewares:
+    secure:
+      headers: {{frameDeny: true}}
+    tag:
+      headers: {{customRequestHeaders: {{X-A: '{{{{ env "SITE_TAG" }}}}'}}}}
+  serversTransports:
+    lab: {{serverName: lab.test, rootCAs: ["{cert}"]}}
+    insecure: {{insecureSkipVerify: true}}
+  services:
+    a: {{loadBalancer: {{servers: [url: "http://127.0.0.1:{a}"]}}}}
+    b: {{loadBalancer: {{servers: [url: "http://127.0.0.1:{b}/ignored"]}}}}
+    base: {{loadBalancer: {{servers: [{{url: "http://127.0.0.1:{b}/base", preservePath: true}}]}}}}
+    tls: {{loadBalancer: {{serversTransport: lab, servers: [url: "https://127.0.0.1:{tls}"]}}}}
+    sick: {{loadBalancer: {{healthCheck: {{path: /health, interval: 1s, timeout: 1m}},
+                           servers: [url: "http://127.0.0.1:{sick}"]}}}}
+    split: {{weighted: {{services: [{{name: a, weight: 1}}, {{name: b, weight: 0}}]}}}}
+    failover: {{failover: {{service: sick, fallback: b}}}}
+tcp:
+  routers:
+    aegis:
+      rule: HostSNI(`aegisagent.ai`) || HostSNI(`*.aegisagent.ai`) || HostSNI(`*.rbnk.uk`)
+      service: aegis
+      tls:
+        passthrough: true
+    ends: {{rule: 'HostSNI(`ends.test`)', service: plain, tls: {{}}}}
+    vpn: {{rule: 'HostSNI(`vpn.test`)', service: aegis, middlewares: [vpn], tls: {{passthrough: true}}}}
+    db: {{rule: 'HostSNI(`*`)', service: plain, entryPoints: [db]}}
+  middlewares:
+    vpn: {{ipAllowList: {{sourceRange: [100.64.0.0/10]}}}}
+  services:
+    aegis: {{loadBalancer: {{servers: [address: "127.0.0.1:{aegis}"]}}}}
+    plain: {{loadBalancer: {{servers: [address: "127.0.0.1:{a}"]}}}}
+"""
+
+
+@pytest.mark.parametrize("proxy", ["aegislb", pytest.param("traefik", marks=needs_traefik)])
+def test_site_with_containers_and_a_shared_port(tmp_path, servers, proxy, monkeypatch):  # noqa: F811
+    monkeypatch.setenv("SITE_TAG", "from the environment")
+    ports = free_ports("http", "https", "db")
+    engine = servers.engine([
+        web_container("app", servers.add("app"), "routers.app.middlewares=tag@file"),
+        web_container("self", servers.add("self", tls=True), "services.self.loadbalancer.server.scheme=https",
+                      "services.self.loadbalancer.serverstransport=insecure@file"),
+        container("tcp", labels("enable=true", "tcp.routers.t.rule=HostSNI(`tcp.test`)",
+                                "tcp.routers.t.tls.passthrough=true",
+                                f"tcp.services.t.loadbalancer.server.port={servers.add('tcp', tls=True)}")),
+    ])
+    own = {name: servers.add(name, name in ("tls", "aegis")) for name in ("a", "b", "sick", "tls", "aegis")}
+    result = run_import(tmp_path, {"traefik.toml": STATIC.format(engine=engine.port, **ports),
+                                   "dynamic.yml": DYNAMIC.format(cert=servers.cert, key=servers.key, **own)})
+    assert result.returncode == 0, result.stderr
+    assert 'idle = "7m"' in result.stdout
+    expected = {
+        "split": "a", "failover": "b", "base": "b", "file": "app", "app": "app", "self": "self", "tcp": "tcp",
+        "ends": "a", "vpn": None, "lab": None, "aegisagent.ai": "aegis", "code.aegisagent.ai": "aegis",
+        "x.rbnk.uk": "aegis", "status.rbnk.uk": "tls",
+    }
+
+    def served():
+        hosts = {name: name if "." in name else f"{name}.test" for name in expected}
+        return {name: fetch(ports, f"https://{host}/").get("server") for name, host in hosts.items()}
+
+    ours = proxy == "aegislb"
+    with serving(tmp_path, result.stdout) if ours else traefik(tmp_path, ports, "--configFile=traefik.toml", ready=[]):
+        with contextlib.suppress(AssertionError):
+            wait_until(lambda: served() == expected, 60, "containers and health checks")
+        assert served() == expected
+        app = fetch(ports, "https://app.test/", headers=["X-Forwarded-For: 192.0.2.1"])
+        assert (app[">X-A"], app[">X-Forwarded-For"], app["<X-Frame-Options"]) == (
+            "from the environment", "192.0.2.1, 127.0.0.1", "DENY")
+        assert fetch(ports, "https://base.test/x")["path"] == "/base/x"
+        redirect = fetch(ports, "app.test/a?b")
+        assert (redirect["status"], redirect["<Location"]) == (301, f"https://app.test:{ports['https']}/a?b")
+        assert fetch(ports, "db://any/")["server"] == "a"
+        client = ssl.create_default_context(cafile=servers.cert)
+        client.load_cert_chain(servers.cert, servers.key)
+        assert fetch(ports, "https://lab.test/", context=client)["server"] == "a"
+
+
+# --- reports ---
+
+COMPOSE = """
+services:
+  whoami: {image: traefik/whoami}
+  proxy:
+    image: "traefik:v3.1"
+    command:
+      - --entrypoints.web.address=:80
+      - --entrypoints.web.http.redirections.entrypoint.to=websecure
+      - --entrypoints.websecure.address=:${HTTPS_PORT:-443}
+      - --entrypoints.websecure.http.tls.certresolver=le
+      - --entrypoints.websecure.http.tls.domains[0].main=example.org
+      - --entrypoints.websecure.http.tls.domains[0].sans=www.example.org
+      - --providers.docker
+      - --providers.docker.endpoint=unix://FOLDER/docker.sock
+      - --certificatesresolvers.le.acme.email=${MAIL}
+      - --certificatesresolvers.le.acme.caserver=https://127.0.0.1:9/dir
+      - --certificatesresolvers.le.acme.tlschallenge=true
+"""
+
+
+def test_flags_in_a_compose_file(tmp_path):
+    result = run_import(tmp_path, {"compose.yml": COMPOSE.replace("FOLDER", str(tmp_path))}, MAIL="ops@example.org")
+    assert result.returncode == 0, result.stderr
+    write_conf(tmp_path, result.stdout)
+    text = "".join("".join(settings(result.stdout)).split())
+    for part in ('bind=["*:443"]', 'redirect={scheme="https";}', 'acme=(["example.org","www.example.org"])',
+                 'email="ops@example.org"', 'challenge="tls-alpn-01"', "entrypoint_tls=true",
+                 "exposed_by_default=true"):
+        assert part in text
+
+
+def test_unusable_middleware_on_an_entry_point_closes_it(tmp_path, servers):  # noqa: F811
+    ports = free_ports("http")
+    static = {"entryPoints": {"web": {"address": f"127.0.0.1:{ports['http']}", "http": {"middlewares": ["ban@file"]}}}}
+    dynamic = {"http": {"middlewares": {"ban": {"plugin": {"crowdsec": {"enabled": True}}}},
+                        "routers": {"a": {"rule": "Host(`a`)", "service": "noop@internal"}}}}
+    result = run_import(tmp_path, {"traefik.yml": as_yaml(static), "dynamic.yml": as_yaml(dynamic)})
+    assert result.returncode == 1
+    assert "dynamic.yml:7: differs: http.middlewares.ban.plugin: plugins are not" in result.stderr
+    with serving(tmp_path, result.stdout):
+        assert fetch(ports, "a/")["status"] == 503
+
+
+def test_text_cannot_inject_settings(tmp_path, servers):  # noqa: F811
+    ports, evil = free_ports("http"), '"; }; } ); user = "evil"; x = ( { y = { z = "${HOME}\\'
+    name = f"{evil}\n@include \"/absent\"\n"
+    dynamic = {"http": {
+        "routers": {name: {"rule": "Host(`a`)", "service": "s" + evil, "middlewares": ["m" + evil]}},
+        "middlewares": {"m" + evil: {"headers": {"customRequestHeaders": {"X-A": evil}}}},
+        "services": {"s" + evil: {"loadBalancer": {"servers": [{"url": f"http://127.0.0.1:{servers.add('a')}"}]}}}}}
+    result = run_import(tmp_path, {"all.yml": json.dumps(static_of(ports) | dynamic)})
+    with serving(tmp_path, result.stdout):
+        assert fetch(ports, "a/")[">X-A"] == evil
+
+
+@pytest.mark.parametrize("name, text, error", [
+    ("a.yml", "http:\n  routers: [\n", "a.yml:3: error: invalid YAML"),
+    ("a.yml", "http:\n  a: 1\n  a: 2\n", 'a.yml:3: error: "a" is set twice'),
+    ("a.yml", "http:\n  a: *b\n", "a.yml:2: error: found *b"),
+    ("a.yml", "http:\n  a: '{{ env \"UNSET_NAME\" }}'\n", 'a.yml:2: error: env "UNSET_NAME"'),
+    ("a.yml", "http:\n{{ range $i := until 3 }}\n  a: 1\n", "of Go templates"),
+    ("a.yml", "a0: &a0 [x, x]\n" + "".join(f"a{i + 1}: &a{i + 1} [*a{i}, *a{i}]\n" for i in range(25)),
+     "100000 values"),
+    ("a.yml", "[" * 100, "levels of nesting"),
+    ("a.yml", "http:\n  a:\n\tb: 1\n    c: 2\n", "with spaces, not tabs"),
+    ("a.yml", "", "found no entryPoints"),
+    ("a.toml", "[http]\nrule = Host(`a`)\n", 'a.toml:2: error: invalid TOML: found "Host(`a`)"'),
+    ("a.toml", "[http]\n\n[http]\n", 'a.toml:3: error: "http" is already set in line 1'),
+    ("a.toml", "[frontends]\n", "Traefik 1"),
+], ids=range(12))
+def test_unusable_input(tmp_path, name, text, error):
+    result = run_import(tmp_path, {name: text})
+    assert (result.returncode, result.stdout) == (1, "")
+    assert error in result.stderr

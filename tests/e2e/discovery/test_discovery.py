@@ -1,0 +1,394 @@
+"""Services that announce themselves: containers that come and go, told of by a Docker Engine of the test's own."""
+
+import json
+import re
+import threading
+import time
+
+import pytest
+
+from harness.lab import SANITIZED, wait_until
+from harness.labs.discovery_lab import NO_DNS, Discovering, node  # noqa: F401
+from harness.peers.docker_mock import Docker, container
+from lifecycle.test_reload import free_port
+
+
+@pytest.fixture
+def docker(tmp_path):
+    return Docker(tmp_path / "docker.sock")
+
+
+def test_container_is_served_as_long_as_it_is_there(node, docker):
+    node.begin()
+    assert node.get("a.example") == 404 and node.get("file.example") == "file"
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`) || Host(`b.example`)")
+    node.wait("a.example", "web")
+    assert node.get("b.example", "/x") == "web" and node.get("file.example") == "file"
+    assert "a.example -> docker:web: web 127.0.0.1:" in node.show()
+    assert "pattern  a.example (from containers: see" in node.ctl("explain", "a.example").stdout
+    assert "route from containers: see" in node.ctl("diagnose", "a.example").stdout
+    assert "route at line" in node.ctl("diagnose", "file.example").stdout
+    docker.go("web")
+    node.wait("a.example", 404)
+    assert re.search(r"docker:web/web is added .*by container discovery", node.said())
+    wait_until(lambda: "none has the label traefik.enable=true" in node.show(), what="a word on what is needed")
+
+
+@pytest.mark.timing  # what comes within half a second comes together
+def test_what_comes_together_is_taken_up_together_and_no_change_is_none(node, docker):
+    node.begin()
+    docker.come("first", node.page("first"), http__routers__r__rule="Host(`first.example`)")
+    node.wait("first.example", "first")
+    before, port = wait_until(node.reloads, what="the log to tell of it"), node.page("many")
+    for i in range(10):
+        docker.come(f"c{i}", port, http__routers__r__rule=f"Host(`c{i}.example`)")
+    node.wait("c9.example", "many")
+    assert {node.get(f"c{i}.example") for i in range(10)} == {"many"}
+    wait_until(lambda: node.reloads() > before, what="the log to tell of it")
+    assert node.reloads() == before + 1
+    asked = len(docker.asked)
+    docker.event("container", "start", "unrelated")
+    wait_until(lambda: len(docker.asked) > asked, what="another look")
+    docker.come("last", port, http__routers__r__rule="Host(`last.example`)")
+    node.wait("last.example", "many")
+    wait_until(lambda: node.reloads() > before + 1, what="the log to tell of it")
+    assert node.reloads() == before + 2
+
+
+@pytest.mark.timing
+def test_containers_that_change_all_the_time_bring_no_reload_all_the_time(node, docker):
+    node.begin()
+    port = node.page("web")
+    docker.come("web", port, http__routers__r__rule="Host(`a.example`)")
+    node.wait("a.example", "web")
+    before, start = node.reloads(), time.monotonic()
+    while time.monotonic() < start + 6:
+        docker.come("web", port, http__routers__r__rule=f"Host(`a{time.monotonic_ns()}.example`)")
+        time.sleep(0.1)
+    assert 1 <= node.reloads() - before <= (time.monotonic() - start) / 2 + 1
+
+
+def test_docker_may_be_away(node, tmp_path):
+    node.begin()
+    assert "docker.sock\": No such file or directory; discovery starts when Docker is available" in node.said()
+    assert node.get("file.example") == "file"
+    docker = Docker(tmp_path / "docker.sock")
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    node.wait("a.example", "web")
+
+    docker.end()
+    wait_until(lambda: "serving the last known containers" in node.show(), what="Docker to be missed")
+    assert node.get("a.example") == "web"
+    known = node.folder / "state" / "discovered.conf"
+    wait_until(lambda: known.exists() and "a.example" in known.read_text(), what="the disk")
+    node.process.kill()
+    node.process.wait()
+    node.begin()
+    assert node.get("a.example") == "web", "after a restart too"
+
+    del docker.containers["web"]
+    docker.begin()
+    node.wait("a.example", 404)
+
+
+@pytest.mark.timing  # a second, and what a reload takes
+def test_docker_that_comes_back_is_asked_at_once(node, docker):
+    """Its containers may have one another's addresses by then, and show what another one's password guards."""
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    node.begin()
+    node.wait("a.example", "web")
+    docker.end()
+    docker.containers.clear()
+    time.sleep(8)
+    docker.begin()
+    wait_until(lambda: node.get("a.example") == 404, 4, "the change")
+
+
+def test_labels_harm_nobody_but_who_wrote_them(node, docker):
+    port = node.page("good")
+    docker.come("a", port, http__routers__r__rule='Host(`a.example"; }; }; evil = { x = "`)')
+    docker.come("b", port, http__routers__r__rule="Host(`file.example`)")
+    docker.come("c", port, http__routers__r__rule="Host(`c.example`)", http__routers__r__middlewares="auth")
+    docker.come("d", port, http__routers__r__rule="(" * 5000)
+    docker.come("e", port, http__routers__r__rule="Host(`e.example`)", http__services__e__loadbalancer__server__port="0x50\n")
+    docker.come("good", port, http__routers__r__rule="Host(`good.example`) && PathPrefix(`/api`)")
+    node.begin()
+    node.wait("good.example", "good", "/api/x")
+    assert node.get("good.example") == 404 and node.get("c.example") == 503
+    assert node.get("file.example") == "file"
+    shown = node.show()
+    for line in (r"^a: router r: host = .* is invalid",
+                 r"^file\.example -> docker:b: overridden by the configuration file",
+                 r"^c: traefik\.http\.routers\.r\.middlewares: found \"auth\"; expected a usable middleware",
+                 r"^d: traefik\.http\.routers\.r\.rule: found \"\(\(",
+                 r"^e: traefik\.http\.services\.e\.loadbalancer\.server\.port: found \"0x50\\x0a\"; expected an integer"):
+        assert re.search(line, shown, re.M), (line, shown)
+    assert node.ctl("reload").returncode == 0
+
+
+def test_a_container_that_is_the_listener_itself_is_no_server(node, docker):
+    docker.come("loop", node.port, http__routers__r__rule="Host(`loop.example`)")
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    node.begin()
+    node.wait("a.example", "web")
+    assert node.get("loop.example") == 503
+    assert 'a server of "docker:loop" is listener "websecure" itself' in node.said()
+
+
+def test_what_a_passed_over_router_guards_is_open_to_nobody(node, docker):
+    docker.come("shop", node.page("shop"), http__routers__app__rule="Host(`shop.example`)",
+                http__routers__admin__rule="Host(`shop.example`) && PathPrefix(`/admin`)", http__routers__admin__middlewares="auth",
+                http__routers__block__rule="Host(`shop.example`) && PathPrefix(`/metrics`)", http__routers__block__service="noop@internal",
+                http__routers__odd__rule="Host(`shop.example`) && Path(`/odd`)", http__routers__odd__middlewares="auth",
+                http__routers__mine__rule="Host(`file.example`) || Host(`shop.example`) && PathPrefix(`/mine`)",
+                http__routers__mine__middlewares="auth")
+    node.conf.write_text(node.conf.read_text().replace("routes = (", """routes = (
+        { host = ["shop.example"]; path = "/mine"; respond = { body = "mine"; }; },"""))
+    node.begin()
+    node.wait("shop.example", "shop")
+    assert [node.get("shop.example", path) for path in ("/admin", "/admin/x", "/admin.php", "//admin", "/odd")] == [503] * 5
+    assert node.get("shop.example", "/metrics") == 418
+    assert node.get("shop.example", "/adm") == "shop" and node.get("file.example") == "file"
+    assert node.get("shop.example", "/mine/x") == "mine" and node.get("shop.example", "/mine.php") == 503
+    assert re.search(r"^shop\.example/admin\* -> closed: shop: traefik\.http\.routers\.admin\.middlewares: found \"auth\"", node.show(), re.M)
+
+
+def test_file_in_the_middle_of_being_edited_is_left_alone(node, docker):
+    node.begin()
+    node.conf.write_text("half of a")
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    node.wait("a.example", "web")
+    node.write(body="edited")
+    docker.come("more", node.page("more"), http__routers__r__rule="Host(`b.example`)")
+    node.wait("b.example", "more")
+    assert node.get("file.example") == "file"
+    assert node.ctl("reload").returncode == 0
+    assert node.get("file.example") == "edited" and node.get("a.example") == "web"
+
+
+def test_a_broken_certificate_keeps_no_container_away(node, docker, authority):
+    """Nor a folder that cannot be read any more, as that of root where there is a `user`."""
+    folder = node.folder / "certs"
+    folder.mkdir()
+    (folder / "a.pem").write_text("".join((authority.folder / f"aegis-01.{end}").read_text() for end in ("pem", "key")))
+    node.conf.write_text(node.conf.read_text().replace("listeners = (", f"""listeners = (
+        {{ name = "tls"; mode = "http"; bind = ["127.0.0.1:{free_port()}"]; tls = {{ certificates = ["{folder}"]; }}; routes = (); }},"""))
+    node.begin()
+    (folder / "b.pem").write_text("no certificate")
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    node.wait("a.example", "web")
+    folder.rename(folder.with_name("gone"))
+    docker.go("web")
+    node.wait("a.example", 404)
+    assert "certs/a.pem: " in node.ctl("show", "certs").stdout
+
+
+def test_a_name_without_a_certificate_is_warned_of(node, docker, authority):
+    """Traefik got one by itself."""
+    pem = node.folder / "a.pem"
+    pem.write_text("".join((authority.folder / f"aegis-01.{end}").read_text() for end in ("pem", "key")))
+    node.conf.write_text(node.conf.read_text().replace("routes = (", f"""tls = {{ certificates = ["{pem}"]; }}; routes = (""", 1))
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    node.begin()
+    wait_until(lambda: 'no certificate of this listener covers "a.example"' in node.said(), what="the warning")
+
+
+def test_a_password_file_that_is_gone_keeps_no_container_away(node, docker):
+    users = node.folder / "users"
+    users.write_text("ann:$2y$05$" + "a" * 53 + "\n")
+    node.conf.write_text(node.conf.read_text().replace("routes = (", f"""routes = (
+        {{ host = ["kept.example"]; auth = {{ users = "{users}"; }}; respond = {{ status = 200; }}; }},""", 1))
+    node.begin()
+    users.rename(users.with_name("gone"))
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    node.wait("a.example", "web")
+    assert node.get("kept.example") == 401
+
+
+def test_a_change_that_was_refused_is_tried_again_with_the_next(node, docker):
+    logs = node.folder / "logs"
+    logs.mkdir()
+    node.conf.write_text(f'log = {{ access = "{logs}/access.log"; }};' + node.conf.read_text())
+    node.begin()
+    logs.rename(logs.with_name("gone"))
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    wait_until(lambda: "refused, nothing changed" in node.said(), what="the refusal")
+    logs.mkdir()
+    docker.come("other", node.page("other"), http__routers__r__rule="Host(`b.example`)")
+    wait_until(lambda: node.get("a.example") == "web" and node.get("b.example") == "other", 10, "both")
+
+
+def test_what_is_meant_for_one_listener_is_not_served_by_another(node, docker):
+    public = free_port()
+    text = node.conf.read_text().replace("listeners = (", f"""listeners = (
+        {{ name = "public"; mode = "http"; bind = ["127.0.0.1:{public}"]; routes = (); }},""")
+    node.conf.write_text(text)
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)", http__routers__r__entrypoints="websecure")
+    node.begin()
+    node.wait("a.example", "web")
+    docker.end()
+    node.conf.write_text(text.replace('entrypoint = "websecure"', 'entrypoint = "public"'))
+    assert node.ctl("reload").returncode == 0
+    node.port = public
+    assert node.get("a.example") == 404
+
+
+def test_state_dir_is_not_needed(node, docker):
+    (node.folder / "state").write_text("no folder")
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    node.begin()
+    node.wait("a.example", "web")
+    assert node.ctl("reload").returncode == 0 and node.get("a.example") == "web"
+    docker.go("web")
+    node.wait("a.example", 404)
+
+
+def test_reloads_and_an_upgrade_fail_no_request_to_a_container(node, docker):
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    node.begin()
+    node.wait("a.example", "web")
+    seen, over = set(), threading.Event()
+
+    def ask():
+        while not over.is_set():
+            seen.add(node.get("a.example"))
+
+    threads = [threading.Thread(target=ask) for _ in range(3)]
+    for t in threads:
+        t.start()
+    try:
+        assert node.ctl("reload").returncode == 0
+        docker.come("other", node.page("other"), http__routers__r__rule="Host(`b.example`)")
+        node.wait("b.example", "other")
+        assert "has taken over" in node.ctl("upgrade").stdout
+        docker.go("other")
+        node.wait("b.example", 404)
+        time.sleep(0.1)
+    finally:
+        over.set()
+        for t in threads:
+            t.join()
+    assert seen == {"web"}
+
+
+def test_unreachable_engine_is_a_problem(node, tmp_path):
+    node.begin()
+    problem = wait_until(lambda: node.problems("discovery_failed").get("n"), what="the problem")
+    assert "docker.sock: No such file or directory" in str(problem) and problem["severity"] == "critical"
+    assert json.loads(node.ctl("show", "discovery", "json").stdout)["state"] == "failed"
+    Docker(tmp_path / "docker.sock")
+    wait_until(lambda: not node.problems("discovery_failed"), what="the end of the problem")
+
+
+def test_show_discovery_json_and_closed_routes(node, docker):
+    port = node.page("web")
+    docker.come("web", port, http__routers__r__rule="Host(`a.example`) && PathPrefix(`/a`)")
+    docker.come("bad", port, http__routers__s__rule="Host(`b.example`)", http__routers__s__middlewares="gone")
+    node.begin()
+    node.wait("a.example", "web", "/a")
+    shown = json.loads(node.ctl("show", "discovery", "json").stdout)
+    served, closed = shown.pop("routes")
+    assert served == {"listener": "websecure", "host": "a.example", "path": "/a", "match": None, "closed": None,
+                      "backend": "docker:web", "servers": [{"name": "web", "address": f"127.0.0.1:{port}"}],
+                      "overridden": False}
+    assert shown == {"socket": str(docker.path), "state": "connected", "error": None, "pending": False,
+                     "skipped": [closed["closed"]]}
+    assert list(node.problems("route_closed")) == ["b.example"]
+
+
+@pytest.mark.parametrize("item", [b"{}", b"[]", b"0", b'{"Id":"a","Ports":[' + b"{}," * 50_000 + b"{}]}", None],
+                         ids=["objects", "arrays", "numbers", "long-entries", "one-entry"])
+def test_huge_list_takes_bounded_memory(node, docker, item):
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+    node.begin()
+    node.wait("a.example", "web")
+    items = b",".join([item or b"{}"] * (42_000_000 // (len(item or b"{}") + 1)))
+    docker.list_body = b"[%s]" % items if item else b'[{"Ports":[%s]}]' % items
+    docker.event("container", "start", "unrelated")
+    wait_until(lambda: ("too long" if item else "too large") in node.show(), 120, "the refusal")
+    with open(f"/proc/{node.process.pid}/status") as status:
+        assert SANITIZED or int(re.search(r"VmHWM:\s+(\d+)", status.read())[1]) < 300_000
+    assert not item or node.get("a.example") == "web"
+
+
+def hosts(router, count):
+    return " || ".join(f"Host(`{router}-{i}.example`)" for i in range(count))
+
+
+OVERSIZED = {
+    "labels": {f"http.middlewares.m.headers.customrequestheaders.X-{i}": "v" for i in range(600)},
+    "bytes": {f"http.middlewares.m{i}.headers.customrequestheaders.X": "v" * 16000 for i in range(200)},
+    "routes": {f"http.routers.r{i}.rule": hosts(i, 64) for i in range(70)},
+    "conditions": {f"http.routers.r{i}.rule": f"({hosts(i, 50)}) && Method(`{'G' * 1000}`)" for i in range(40)},
+    "services": {f"http.services.s{i}.loadbalancer.server.port": "1" for i in range(500)},
+    "middleware": {"http.middlewares.m.headers.customrequestheaders.X": "v" * 4000,
+                   **{f"http.routers.r{i}.rule": hosts(i, 1) for i in range(30)},
+                   **{f"http.routers.r{i}.middlewares": ",".join("m" * 30) for i in range(30)}},
+}
+
+
+@pytest.mark.parametrize("kind", OVERSIZED)
+def test_oversized_labels_close_only_their_container(node, docker, kind):
+    docker.come("big", node.page("big"), http__routers__big__rule="Host(`big.example`)", **OVERSIZED[kind])
+    docker.come("web", node.page("web"), http__routers__web__rule="PathPrefix(`/`)", http__routers__web__middlewares="h",
+                http__middlewares__h__headers__framedeny="true")
+    node.begin()
+    wait_until(lambda: node.get("any.example") == "web", 60, "the other container")
+    assert node.get("big.example") == 503
+    assert re.search(r"^big: (needs )?more than", node.show(), re.M)
+
+
+def test_urls_in_labels_name_containers(node, docker):
+    def compose(name, project, service, address):
+        entry = container(name, {"com.docker.compose.project": project, "com.docker.compose.service": service})
+        entry["NetworkSettings"]["Networks"]["net"]["IPAddress"] = address
+        docker.containers[name] = entry
+
+    port = node.page("page")
+    compose("one-auth-1", "one", "auth", "127.0.0.1")
+    compose("two-auth-1", "two", "auth", "127.0.0.2")  # nothing listens there
+    for name, host in (("one", "auth"), ("two", "auth"), ("neither", "auth"), ("named", "ONE-auth-1")):
+        docker.come(name, port, **{f"http.routers.{name}.rule": f"Host(`{name}.test`)",
+                                   f"http.routers.{name}.middlewares": name,
+                                   f"http.middlewares.{name}.forwardauth.address": f"http://{host}:{port}/"})
+        docker.containers[name]["Labels"]["com.docker.compose.project"] = name
+    docker.come("url", 1, http__routers__url__rule="Host(`url.test`)",
+                http__services__url__loadbalancer__server__url=f"http://one-auth-1:{port}")
+    node.conf.write_text(node.conf.read_text() + NO_DNS)
+    node.begin()
+    node.wait("one.test", "page")
+    assert [node.get(f"{name}.test") for name in ("named", "url", "two", "neither")] == ["page", "page", 500, 503]
+    assert "both one-auth-1 and two-auth-1 have the name auth" in node.show()
+    docker.crash("one-auth-1")
+    wait_until(lambda: "container one-auth-1 is not running" in str(node.problems("route_closed")), what="the problem")
+    assert [node.get(f"{name}.test") for name in ("one", "named", "url")] == [503] * 3
+
+
+def test_url_that_names_nothing_is_a_problem(node, docker):
+    docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)", http__routers__r__middlewares="m",
+                http__middlewares__m__forwardauth__address="http://auth:80/")
+    node.conf.write_text(node.conf.read_text() + NO_DNS)
+    node.begin()
+    wait_until(lambda: "auth:auth:80" in node.problems("backend_down"), 60, "the problem")
+
+
+def test_crash_outlasts_a_restart_and_ends_with_the_removal(node, docker):
+    def has_backend():
+        return "docker:web" in node.ctl("show", "backend").stdout
+
+    for name in ("web", "old"):
+        docker.come(name, node.page(name), **{f"http.routers.{name}.rule": f"Host(`{name}.example`)"})
+    docker.crash("old")  # was never served
+    node.begin()
+    node.wait("web.example", "web")
+    docker.crash("web")
+    node.wait("web.example", 404)
+    saved = node.folder / "state" / "discovered.conf"
+    wait_until(lambda: saved.exists() and "web.example" not in saved.read_text(), what="the saved routes")
+    node.process.kill()
+    node.process.wait()
+    node.begin()
+    assert list(wait_until(lambda: node.problems("container_down"), what="the problem")) == ["web"] and has_backend()
+    docker.go("web")
+    wait_until(lambda: not has_backend(), what="the end of the backend")
+    assert not node.problems("container_down")

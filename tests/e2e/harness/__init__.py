@@ -1,0 +1,1 @@
+"""Code that the system tests share. See the README in the parent folder."""

@@ -1,0 +1,1 @@
+"""Test inputs with their expected results."""

@@ -1,0 +1,1 @@
+"""Ready-made setups: aegislb with the peers and configuration for one feature."""

@@ -1,0 +1,97 @@
+"""A node on loopback that discovers containers through the socket docker.sock in its folder."""
+
+import contextlib
+import http.client
+import http.server
+import json
+import os
+import re
+import signal
+import subprocess
+import threading
+
+import pytest
+
+from harness.actors import AEGISLB
+from harness.lab import SLOW, wait_until
+from lifecycle.test_reload import Node, free_port
+
+NO_DNS = 'dns = { nameservers = ["127.0.0.1:9"]; };'
+CONF = """
+node = "n"; workers = 2; state_dir = "{folder}/state";
+status = {{ socket = "{folder}/socket"; }};
+listeners = ( {{ name = "websecure"; mode = "http"; bind = ["127.0.0.1:{port}"]; routes = (
+    {{ host = ["file.example"]; respond = {{ body = "{body}"; }}; }} ); }} );
+discovery = {{ docker = {{ socket = "{folder}/docker.sock"; entrypoint = "websecure"; }}; }};
+"""
+
+
+class Page(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(self.server.word)
+
+    def log_message(self, *_):
+        pass
+
+
+class Discovering(Node):
+    def __init__(self, folder):
+        self.folder, self.port, self.conf, self.servers = folder, free_port(), folder / "test.conf", []
+        self.pages = []
+        self.write()
+
+    def write(self, body="file"):
+        self.conf.write_text(CONF.format(folder=self.folder, port=self.port, body=body))
+
+    def begin(self):
+        with open(self.folder / "log", "a") as log:
+            before = self.said().count("serves as")
+            self.process = subprocess.Popen([AEGISLB, "-f", str(self.conf)], stderr=log)
+        wait_until(lambda: self.said().count("serves as") > before, what="the start")
+
+    def page(self, word):
+        """The port of a service that answers with a word."""
+        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page)
+        server.word, server.daemon_threads = word.encode(), True
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.pages.append(server)
+        return server.server_address[1]
+
+    def get(self, host, path="/"):
+        client = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30 * SLOW)
+        client.request("GET", path, headers={"Host": host})
+        answer = client.getresponse()
+        body = answer.read().decode()
+        client.close()
+        return body if answer.status == 200 else answer.status
+
+    def wait(self, host, what, path="/"):
+        wait_until(lambda: self.get(host, path) == what, what=f"{host}{path} to be {what}")
+
+    def show(self):
+        return self.ctl("show", "discovery").stdout
+
+    def problems(self, kind):
+        """Returns the problems of one kind by subject."""
+        listed = json.loads(self.ctl("show", "problems", "json").stdout)["problems"]
+        return {problem["subject"]: problem for problem in listed if problem["kind"] == kind}
+
+    def reloads(self):
+        return self.said().count("reloaded, requested")
+
+    def end(self):
+        for pid in {self.process.pid, *map(int, re.findall(r"^Pid: (\d+)", self.ctl("show", "info").stdout, re.M))}:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        self.process.wait()
+        for page in self.pages:
+            page.shutdown()
+
+
+@pytest.fixture
+def node(tmp_path):
+    n = Discovering(tmp_path)
+    yield n
+    n.end()

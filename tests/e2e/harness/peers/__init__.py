@@ -1,0 +1,1 @@
+"""Clients, servers and mocks that talk to aegislb."""

@@ -1,0 +1,534 @@
+"""Compatibility with each release: configurations, state directory, hot upgrade, cluster protocol and outputs.
+
+The release's own program supplies the expected values. See release.py for how it is built.
+"""
+
+import contextlib
+import grp
+import http.client
+import json
+import os
+import pwd
+import re
+import shutil
+import socket
+import subprocess
+import urllib.request
+from pathlib import Path
+from string import Template
+from unittest import mock
+
+import pytest
+
+from harness import release
+from harness.actors import AEGISCTL, AEGISLB, Recorder
+from harness.lab import SLOW, wait_until
+from harness.labs.acme_cluster import AcmeCluster
+from harness.peers.docker_mock import Docker
+from harness.town import VIP, Node, Town, genkey
+from harness.wire import client_hello, connect, read_exactly
+from lifecycle.test_process import echo
+from lifecycle.test_upgrade import Load, Upgraded
+
+CONFIG = Template("""
+node = "lb-01"; workers = 2; state_dir = "$dir/state";
+log = { target = "stderr"; format = "$log_format"; access = "$dir/access.log"; };
+limits = { graceful_stop = "60s"; };
+status = { socket = "$dir/aegislb.sock"; http = { bind = ["*:8081"]; allow = ["10.10.10.0/24"]; }; };
+listeners = (
+    { name = "passthrough"; mode = "passthrough"; bind = ["*:443"]; default_backend = "aegis"; },
+    { name = "https"; mode = "http"; bind = ["*:8443"];
+      tls = { certificates = ["$dir/site.pem"]; session_tickets = "cluster"; };
+      routes = ( { host = ["aegisagent.ai"]; backend = "web";
+                   rate_limit = { requests = 1000; per = "1s"; by = "source"; store = "cluster"; }; } ); }
+);
+backends = (
+    { name = "aegis"; health = { type = "tcp"; };
+      servers = ( { name = "echo"; address = "10.10.10.103:443"; },
+                  { name = "aegis-01"; address = "10.10.10.103:443"; },
+                  { name = "aegis-02"; address = "10.10.10.103:443"; },
+                  { name = "deleted"; address = "10.10.10.103:443"; } ); },
+    { name = "web"; health = { type = "http"; path = "/"; }; sticky = { cookie = "sid"; };
+      servers = ( { name = "web-01"; address = "10.10.10.103:81"; },
+                  { name = "web-02"; address = "10.10.10.103:82"; } ); }
+);
+discovery = { docker = { socket = "$dir/docker.sock"; entrypoint = "https"; }; };
+cluster = { name = "aegis"; bind = "10.10.10.10:7946"; peers = ["10.10.10.11:7946"]; keys = "$dir/cluster.key";
+            profile = "slow"; vips = ( { address = "10.10.10.100/24"; interface = "eth0"; } ); };
+""")
+OVERRIDES = """\
+set server aegis/aegis-01 state drain
+set weight aegis/aegis-01 7
+set maxconn server aegis/aegis-01 44
+set server aegis/aegis-02 state maint local
+set server aegis/aegis-02 addr 10.10.10.103 port 444
+add server aegis/added 10.10.10.103:443 weight 3
+disable server aegis/deleted
+del server aegis/deleted
+ban 192.0.2.0/24 for 2h scanner
+ban 2001:db8:bad::/64
+ban 198.51.100.1
+unban 198.51.100.1"""
+JSON_COMMANDS = [f"show {name} json" for name in ("info", "stat", "cluster", "health", "events", "bans", "certs")]
+JSON_ROUTES = [f"/api/v1/{name}" for name in ("info", "stat", "cluster", "health", "events", "bans")]
+# The first release has no automatic certificates, no traffic totals and none of these outputs.
+LATER_OUTPUTS = ("problems", "responses", "traffic")
+LATER_RELEASES = release.COMMITS[1:]
+
+
+@pytest.fixture(scope="session", params=release.COMMITS)
+def commit(request):
+    return request.param
+
+
+@pytest.fixture(scope="session")
+def released(commit):
+    return release.built_tree(commit)
+
+
+@pytest.fixture(scope="session", params=LATER_RELEASES)
+def later_release(request):
+    return release.built_tree(request.param)
+
+
+def start(node, program, **changes):
+    with mock.patch("town.AEGISLB", str(program)):
+        return node.start(**changes)
+
+
+def write_certificate(authority, path):
+    path.write_text("".join((authority.folder / f"aegis-01.{part}").read_text() for part in ("pem", "key")))
+    path.chmod(0o600)
+
+
+def respond_with_port(connection):
+    with connection, connection.makefile("rb") as lines:
+        while lines.readline().strip():
+            pass
+        port = connection.getsockname()[1]
+        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\n%d" % port)
+
+
+class FullNode(Node):
+    """A node that runs CONFIG. Its peer lb-02 runs the release throughout."""
+
+    def write(self, log_format="text"):
+        self.write_keys(self.town.keys)
+        self.conf.write_text(CONFIG.substitute(dir=self.folder, log_format=log_format))
+
+    def status_page(self, path):
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://{self.address}:8081{path}", timeout=10 * SLOW) as response:
+            return response.read().decode()
+
+    def request(self, session=None, cookie="a=b", host="aegisagent.ai"):
+        """Send one HTTPS request. The response gets the attributes `body`, `session` and `resumed`."""
+        plain = socket.create_connection((self.address, 8443), 10 * SLOW)
+        with self.trust.wrap_socket(plain, server_hostname=host, session=session) as tls:
+            tls.sendall(f"GET /page?q=1 HTTP/1.1\r\nHost: {host}\r\nCookie: {cookie}\r\n\r\n".encode())
+            response = http.client.HTTPResponse(tls)
+            response.begin()
+            response.body, response.session, response.resumed = response.read(), tls.session, tls.session_reused
+        assert response.status == 200
+        return response
+
+
+@pytest.fixture
+def node(tmp_path, authority, released):
+    with Town(tmp_path, balancers=2, backends=1, profile="slow") as town, contextlib.ExitStack() as stack:
+        for port, serve in ((443, echo), (81, respond_with_port), (82, respond_with_port)):
+            stack.callback(Recorder(town, "aegis-01", port, serve).end)
+        node = town.nodes["lb-01"] = FullNode(town, "lb-01", 10)
+        node.trust = authority.trust
+        write_certificate(authority, node.folder / "site.pem")
+        start(town.nodes["lb-02"], released / "aegislb", health='type = "tcp";')
+        yield node
+        print(node.log())
+
+
+def install(tree, folder):
+    """Replace the daemon and its helper programs in `folder`, as a package upgrade does. Return the daemon."""
+    for name in ("aegislb-acme", "aegislb-alert", "aegislb"):
+        if (tree / name).exists():
+            os.rename(shutil.copy(tree / name, folder / "new"), folder / name)
+    return folder / "aegislb"
+
+
+@contextlib.contextmanager
+def replaced(node, how):
+    """Replace the node's installed release with this version, by "restart" or by hot "upgrade"."""
+    program = install(Path(AEGISLB).parent, node.folder)
+    if how == "restart":
+        node.end()
+        start(node, program)
+        yield
+        return
+    daemon = Upgraded(program, node)
+    try:
+        daemon.upgrade()
+        assert node.exit_status() == 0
+        yield
+    finally:
+        daemon.end()
+
+
+def stat_rows(node):
+    header, *rows = (line.split(",") for line in node.ask("show stat").lstrip("# ").splitlines() if line)
+    return {(row[0], row[1]): dict(zip(header, row)) for row in rows}
+
+
+def bans(node):
+    return {ban["address"]: (ban["node"], ban["reason"], ban["until"] is None)
+            for ban in json.loads(node.ask("show bans json"))}
+
+
+def servers(node):
+    """Return what commands can change about each server: admin state, address, weight and connection limit."""
+    health, rows = json.loads(node.ask("show health json")), stat_rows(node)
+    return {server["server"]: (server["admin"], server["address"], row["uweight"], row["slim"])
+            for server in health if (row := rows.get((server["backend"], server["server"])))}
+
+
+def apply_overrides(node):
+    for command in OVERRIDES.splitlines():
+        node.ask(command)
+    state = servers(node)
+    assert state["aegis-01"] == ("drain", "10.10.10.103:443", "7", "44")
+    assert state["aegis-02"][:2] == ("maint", "10.10.10.103:444")
+    assert "added" in state and "deleted" not in state and len(bans(node)) == 2
+
+
+def wait_settled(town):
+    """Wait until all nodes are in sync and agree on the VIP's owner, and return the owner."""
+    def settled():
+        owners = town.owners()
+        agree = all(n.cluster()["quorum"]["in_sync"] and [n.owner()] == owners for n in town.nodes.values())
+        return agree and town.nodes[owners[0]]
+    town.wait_together()
+    return wait_until(settled, 30, "all nodes to agree on an owner")
+
+
+def move_vip(node, target):
+    wait_until(lambda: node.ask(f"move vip {VIP} to {target.name}") and target.holds(), 20, "the VIP to move")
+    assert wait_settled(node.town) is target
+
+
+@pytest.mark.parametrize("example", ["passthrough.conf", "balancer.conf", "backend-node.conf"])
+def test_example_configuration_loads(released, network, authority, tmp_path, example):
+    (tmp_path / "certs").mkdir()
+    write_certificate(authority, tmp_path / "certs" / "site.pem")
+    (tmp_path / "cluster.key").write_text(genkey())
+    (tmp_path / "cluster.key").chmod(0o600)
+    text = re.sub(r"/(etc|run|var/lib|var/log)/aegislb", str(tmp_path), (released / "etc" / example).read_text())
+    for key, name in (("user", pwd.getpwuid(os.getuid()).pw_name), ("group", grp.getgrgid(os.getgid()).gr_name)):
+        text = re.sub(rf'(?m)^{key} *= "aegislb"', f'{key} = "{name}"', text)
+    (tmp_path / example).write_text(text)
+    result = subprocess.run([AEGISLB, "-c", "-f", tmp_path / example], capture_output=True, text=True)
+    assert result.returncode == 0, result.stderr
+
+
+def test_configurations_of_the_manual_load(later_release, network, tmp_path):
+    pages = (page.read_text() for page in sorted(later_release.glob("doc/**/*.md")))
+    loaded, file = 0, tmp_path / "example.conf"
+    for text in re.findall(r"(?ms)^```conf\n(.*?)^```", "".join(pages)):
+        file.write_text(text)
+        if subprocess.run([later_release / "aegislb", "-c", "-f", file], capture_output=True).returncode == 0:
+            result = subprocess.run([AEGISLB, "-c", "-f", file], capture_output=True, text=True)
+            assert result.returncode == 0, text + result.stderr
+            loaded += 1
+    assert loaded >= 10  # the others name files that do not exist here
+
+
+def test_state_directory_opens_whole(node, released):
+    state = node.folder / "state"
+    state.mkdir()
+    (state / "epoch").write_text(f"{2 ** 44}\n")  # ahead of the wall clock, so only the file can explain the next one
+    docker = Docker(node.folder / "docker.sock")
+    docker.come("app", 8000, http__routers__app__rule="Host(`app.aegisagent.ai`)")
+    start(node, released / "aegislb")
+    wait_settled(node.town)
+    wait_until(lambda: "app.aegisagent.ai" in node.ask("show routes"), what="the container's route")
+    apply_overrides(node)
+    expected = servers(node), bans(node)
+    node.end()
+    node.town.nodes["lb-02"].kill()  # the directory is now the only source
+    docker.end()
+    files, epoch = set(os.listdir(state)), int((state / "epoch").read_text())
+    assert files >= {"state.json", "epoch", "peers", "discovered.conf"} and epoch > 2 ** 44
+
+    start(node, AEGISLB)
+    assert (servers(node), bans(node)) == expected
+    assert "app.aegisagent.ai" in node.ask("show routes")
+    assert 6900 < json.loads(node.ask("show bans json"))[0]["left_s"] <= 7200
+    assert node.cluster()["quorum"]["voters"] == 2 and "lb-02" in node.ask("show cluster")
+    assert int((state / "epoch").read_text()) > epoch
+    assert not list(state.glob("*.bad"))
+
+
+@pytest.mark.parametrize("how", ["restart", "upgrade"])
+def test_discovered_routes_serve_while_docker_is_down(node, released, how):
+    server = Recorder(node.town, "lb-01", 83, respond_with_port)
+    docker = Docker(node.folder / "docker.sock")
+    try:
+        docker.come("app", 83, http__routers__app__rule="Host(`code.aegisagent.ai`) && PathPrefix(`/page`)")
+        start(node, install(released, node.folder))
+        wait_until(lambda: "code.aegisagent.ai" in node.ask("show routes"), what="the container's route")
+        wait_until((node.folder / "state/discovered.conf").exists, what="the route to be saved")
+        docker.end()
+        assert node.request(host="code.aegisagent.ai").body == b"83"
+        with replaced(node, how):
+            assert node.request(host="code.aegisagent.ai").body == b"83"
+    finally:
+        server.end()
+
+
+def traffic(node, scope="node"):
+    """Return the bytes of the backend `aegis` in both directions, summed by day and by month."""
+    service = json.loads(node.ask("show traffic json"))[scope]["services"].get("aegis", {})
+    return [sum(counts[direction] for counts in service.get(unit, {}).values())
+            for unit in ("days", "months") for direction in ("ingress", "egress")]
+
+
+def send_hello(node):
+    """Have a ClientHello echoed through the node, and return its size."""
+    with socket.create_connection((node.address, 443), 10 * SLOW) as connection:
+        connection.sendall(hello := client_hello())
+        return len(read_exactly(connection, len(hello)))
+
+
+@pytest.mark.parametrize("how", ["restart", "upgrade"])
+@pytest.mark.parametrize("commit", LATER_RELEASES, indirect=True)
+def test_traffic_totals_continue(node, released, how):
+    start(node, install(released, node.folder))
+    size = send_hello(node)
+    node.end()
+    start(node, node.folder / "aegislb")
+    size += send_hello(node)  # the first half is in the file, and this half is only in memory
+    with replaced(node, how):
+        wait_until(lambda: traffic(node) == [size] * 4, what="the release's totals")
+        size += send_hello(node)
+        wait_until(lambda: traffic(node) == [size] * 4, what="the sum of both versions")
+    assert not list((node.folder / "state").glob("*.bad"))
+
+
+@pytest.mark.timing  # a stalled owner loses the VIP
+def test_hot_upgrade_under_load_drops_nothing(node, released):
+    program = node.folder / "aegislb"
+    shutil.copy(released / "aegislb", program)
+    daemon = Upgraded(program, start(node, program))
+    wait_settled(node.town)
+    move_vip(node, node)
+    apply_overrides(node)
+    first = node.request()
+    expected = servers(node), bans(node), node.cluster()["vips"][0]["term"]
+    with contextlib.ExitStack() as stack:
+        stack.callback(daemon.end)
+        load, probes = Load(clients=2), node.town.knock(interval_us=10000, timeout_ms=20000)
+        stack.callback(load.stop)
+        stack.callback(probes.end)
+        wait_until(lambda: load.served > 50, what="traffic before the upgrade")
+        daemon.put(AEGISLB)
+        daemon.upgrade()
+        served = load.served
+        wait_until(lambda: load.served > served + 50, what="traffic after the upgrade")
+        load.stop()
+        assert not load.failed and load.streamed == [True, True]
+        assert not any(probes.end()[outcome] for outcome in ("refused", "timed_out", "closed", "failed")), probes.end()
+
+        assert wait_settled(node.town) is node
+        assert (servers(node), bans(node), node.cluster()["vips"][0]["term"]) == expected
+        assert not node.town.nodes["lb-02"].lines("is dead|has left")
+        assert stat_rows(node)["https", "FRONTEND"]["stot"] == "1"
+        assert node.request(session=first.session).resumed
+        cookie = first.headers["Set-Cookie"].split(";")[0]
+        assert {node.request(cookie=cookie).body for _ in range(4)} == {first.body}
+
+
+@pytest.fixture
+def mixed(towns, released):
+    """A cluster of one node of the release and one of this version."""
+    town = towns.make(2, backends=2, profile="default")
+    old, new = start(town.nodes["lb-01"], released / "aegislb"), start(town.nodes["lb-02"], AEGISLB)
+    wait_settled(town)
+    return old, new
+
+
+def test_mixed_cluster_shares_state(mixed):
+    for number, (sender, receiver) in enumerate((mixed, mixed[::-1]), 1):
+        server = f"aegis-0{number}"
+        sender.ask(f"set server aegis/{server} state drain; set weight aegis/{server} 7; ban 192.0.2.{number} for 1h;"
+                   f"add server aegis/added-{number} 10.10.10.103:443")
+        assert servers(sender)[server][::2] == ("drain", "7") and len(bans(sender)) == number
+        wait_until(lambda: (servers(receiver), bans(receiver)) == (servers(sender), bans(sender)),
+                   what=f"the overrides on {receiver.name}")
+
+        def health_reports():
+            return [view["state"] for view in json.loads(receiver.ask("show health json"))[0]["views"]]
+        wait_until(lambda: health_reports() == ["UP", "UP"], what=f"both health reports on {receiver.name}")
+        digests = {member["config_digest"] for member in receiver.cluster()["members"]}
+        assert len(digests) == 1, "equal configurations must have equal digests in both versions"
+
+
+@pytest.mark.timing
+def test_mixed_cluster_fails_over_in_both_directions(mixed, released):
+    old, new = mixed
+    town = old.town
+    for target in (new, old, new):
+        move_vip(target, target)
+    for owner, standby, program in ((new, old, AEGISLB), (old, new, released / "aegislb")):
+        assert wait_settled(town) is owner
+        owner.kill()
+        assert town.wait_owner(but=owner.name) is standby
+        town.wait_answer()
+        start(owner, program)
+
+
+def test_mixed_cluster_sums_traffic(towns, later_release):
+    town = towns.make(2, proxy="off", profile="slow", servers='{ name = "echo"; address = "10.10.10.50:443"; }')
+    server = Recorder(town, "client", serve=echo)
+    try:
+        old, new = start(town.nodes["lb-01"], later_release / "aegislb"), start(town.nodes["lb-02"], AEGISLB)
+        size = sum(send_hello(node) for node in (old, new, new))
+        for node in (old, new):
+            wait_until(lambda: traffic(node, "cluster") == [size] * 4, 40, f"the cluster's totals on {node.name}")
+    finally:
+        server.end()
+
+
+def test_aegisctl_works_across_versions(mixed, released):
+    for node, client in zip(mixed, (AEGISCTL, released / "aegisctl")):
+        output = subprocess.check_output([client, "-s", node.socket, "show", "cluster", "json"])
+        assert json.loads(output)["node"] == node.name
+
+
+def json_keys(value, path=""):
+    """Return the path of every key. HAProxy's typed JSON names its fields by value, so those count too."""
+    if isinstance(value, list):
+        return {key for element in value for key in json_keys(element, path + "[]")}
+    if isinstance(value, dict):
+        return {path} | {key for name, member in value.items() for key in json_keys(member, f"{path}.{name}")}
+    return {f"{path}={value}" if path.endswith(".field.name") else path}
+
+
+def metric_names(text):
+    """Return every metric with its type, and every label of every sample name."""
+    names = set(re.findall(r"(?m)^# TYPE (.*)$", text))
+    for name, labels in re.findall(r"(?m)^(\w+)(\{.*\})? ", text):
+        names |= {name, *(f"{name}{{{label}}}" for label in re.findall(r'(\w+)="', labels))}
+    return names
+
+
+def access_lines(node):
+    """Send a passthrough connection and an HTTPS request, and return the log line of each."""
+    with connect() as connection:
+        connection.sendall(hello := client_hello())
+        read_exactly(connection, len(hello))
+    node.request()
+    log = node.folder / "access.log"
+    return {listener: wait_until(lambda: re.search(rf"(.*listener\W+{listener}\b.*)\n", log.read_text()))[1]
+            for listener in ("passthrough", "https")}
+
+
+def collect_outputs(node, program, later_outputs):
+    """Return the names in each output: a list where scripts rely on positions, otherwise a set."""
+    names = {}
+    start(node, program, log_format="json")
+    for listener, line in access_lines(node).items():
+        names[f"JSON access log, {listener}"] = json_keys(json.loads(line))
+    node.end()
+    (node.folder / "access.log").unlink()
+
+    start(node, program)
+    wait_settled(node.town)
+    node.ask("ban 192.0.2.1 for 1h scanner")
+    for listener, line in access_lines(node).items():
+        names[f"text access log, {listener}"] = re.findall(r" (\w+)=", line)
+    wait_until(lambda: all(server["views"][0]["checked"] for server in json.loads(node.ask("show health json"))),
+               20, "a check of every server")
+    wait_until(lambda: node.cluster()["members"][1]["rtt_ms"] is not None, what="the peer's round-trip time")
+    names["/metrics"] = metric_names(node.status_page("/metrics"))
+    names["/;csv"] = re.findall(r"[^#, ]+", node.status_page("/;csv").splitlines()[0])
+    names["show stat"] = re.findall(r"[^#, ]+", node.ask("show stat").splitlines()[0])
+    names["show servers state"] = node.ask("show servers state").splitlines()[1].split()
+    names["show info"] = set(re.findall(r"(?m)^([^:\n]+):", node.ask("show info")))
+    names.update({command: json_keys(json.loads(node.ask(command))) for command in JSON_COMMANDS})
+    names.update({route: json_keys(json.loads(node.status_page(route))) for route in JSON_ROUTES})
+    for name in later_outputs:
+        names[f"show {name} json"] = json_keys(json.loads(node.ask(f"show {name} json")))
+        names[f"/api/v1/{name}"] = json_keys(json.loads(node.status_page(f"/api/v1/{name}")))
+    node.end()
+    (node.folder / "access.log").unlink()
+    return names
+
+
+def test_outputs_keep_every_metric_column_key_and_field(node, commit, released):
+    later_outputs = LATER_OUTPUTS if commit in LATER_RELEASES else ()
+    old, new = (collect_outputs(node, program, later_outputs) for program in (released / "aegislb", AEGISLB))
+    for output, names in old.items():
+        assert len(names) > 1, f"{output} is empty in the release"
+        if isinstance(names, list):
+            assert new[output][:len(names)] == names, f"{output} may only grow at its end"
+        else:
+            assert not names - new[output], f"missing from {output}: {sorted(names - new[output])}"
+
+
+# One list of names, of which the wildcard covers another, and one host with a certificate of its own.
+ACME_NAMES = '["aegisagent.ai", "*.aegisagent.ai", "www.aegisagent.ai"]'
+ACME_ROUTE = ', { host = ["aegis.rbnk.uk"]; acme = true; respond = { body = "other"; }; }'
+ACME_HOSTS = ("aegisagent.ai", "www.aegisagent.ai", "code.aegisagent.ai", "aegis.rbnk.uk")
+
+
+@pytest.fixture
+def acme_labs(towns):
+    with contextlib.ExitStack() as stack:
+        def make(backends):
+            lab = AcmeCluster(towns, backends=backends, tls=f"acme = {ACME_NAMES};", routes=ACME_ROUTE)
+            stack.callback(lab.end)
+            return lab
+        yield make
+
+
+def certificates(lab, node):
+    """Return the verified certificate of each host."""
+    trust = lab.trust()
+    return [node.served(host, trust) for host in ACME_HOSTS]
+
+
+def accounts(lab):
+    return lab.ca.process.log().count(" accounts in memory")
+
+
+@pytest.mark.parametrize("how", ["restart", "upgrade"])
+def test_stored_certificates_and_the_acme_account_stay_in_use(acme_labs, later_release, how):
+    lab = acme_labs(backends=1)
+    node, = lab.nodes
+    node.program = str(install(later_release, node.folder))
+    lab.start().wait_shared()
+    issued = certificates(lab, node)
+    assert (lab.ca.orders(), accounts(lab)) == (2, 1)
+    with replaced(node, how):
+        assert certificates(lab, node) == issued
+        assert [order["state"] for order in node.orders()] == ["valid"] * 2
+        node.ask("renew aegis.rbnk.uk")
+        wait_until(lambda: node.served("aegis.rbnk.uk") != issued[-1], 60, "a renewal by this version")
+        assert certificates(lab, node)[:-1] == issued[:-1]
+        assert (lab.ca.orders(), accounts(lab)) == (3, 1)
+    assert not list(node.store.parent.glob("acme.jsonl.*"))
+
+
+@pytest.mark.parametrize("first", ["release", "this_version"])
+def test_mixed_cluster_shares_certificates_and_the_acme_account(acme_labs, later_release, first):
+    lab = acme_labs(backends=2)
+    issuer, joiner = lab.nodes
+    (issuer if first == "release" else joiner).program = str(later_release / "aegislb")
+    lab.start(issuer).wait_shared()
+    issued = certificates(lab, issuer)
+    joiner.start()
+    lab.wait_shared()
+    assert certificates(lab, joiner) == issued and lab.ca.orders() == 2
+    issuer.end()
+    joiner.ask("renew aegis.rbnk.uk")
+    wait_until(lambda: joiner.served("aegis.rbnk.uk") != issued[-1], 60, "a renewal by the node that joined")
+    issuer.start()
+    wait_until(lambda: certificates(lab, issuer) == certificates(lab, joiner), 60, "the renewal to be shared")
+    assert (lab.ca.orders(), accounts(lab)) == (3, 1)

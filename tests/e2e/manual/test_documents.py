@@ -1,0 +1,23 @@
+"""The manual's lists match the code, and its examples do not run as root."""
+
+import re
+from pathlib import Path
+
+TOP = Path(__file__).parents[3]
+
+
+def test_every_end_code_is_explained_and_has_one_meaning():
+    codes = re.findall(r'\[END_\w+\] = \{"(..)", "(\w+)"', (TOP / "src/runtime/counters.c").read_text())
+    rows = re.findall(r"^\| (\S\S) \| (\w+) \| \S", (TOP / "doc/access-log.md").read_text(), re.M)
+    assert codes and sorted(codes) == sorted(rows)
+    assert len(dict(codes)) == len(codes)
+
+
+def test_complete_examples_set_user():
+    """An example that listens on loopback only is meant to be run by an ordinary user."""
+    blocks = [(page.name, block) for page in TOP.glob("doc/*.md")
+              for block in re.findall(r"(?ms)^```conf\n(.*?)^```", page.read_text())]
+    complete = [(name, block) for name, block in blocks
+                if re.search(r"(?m)^listeners\b", block) and re.search(r'bind *= \["(?!127\.)', block)]
+    assert complete
+    assert [(name, block) for name, block in complete if not re.search(r'(?m)^user *= "aegislb";', block)] == []

@@ -1,0 +1,181 @@
+"""The dashboard in Chromium. All tests share one browser."""
+
+import json
+import signal
+
+import pytest
+
+from harness import town
+from harness.lab import BALANCER, wait_until
+from harness.labs import dashboard_lab
+from harness.labs.dashboard_lab import PASSWORD, URL, act, request, start
+
+pytestmark = pytest.mark.timing  # a browser that has just started may drop its connections
+
+HOSTILE = "<img src=x onerror=document.title=1><b>bold</b>&amp"
+PHONE = dict(width=375, height=667)
+
+
+@pytest.fixture(scope="module")
+def shared_browser(network, tmp_path_factory):
+    with dashboard_lab.chromium(tmp_path_factory.mktemp("chromium")) as browser:
+        yield browser
+
+
+@pytest.fixture
+def browser(shared_browser):
+    yield shared_browser
+    errors = shared_browser.errors()
+    shared_browser.driver.execute_script("try { sessionStorage.clear() } catch {}")
+    shared_browser.driver.get("about:blank")
+    assert errors == []
+
+
+def sign_in(browser, password=PASSWORD):
+    browser.type("#user", "alice")
+    browser.type("#password", password)
+    browser.click("#confirm")
+
+
+def test_drain_and_ready_by_button(site, browser):
+    node = start(site)
+    browser.open(URL + "#servers")
+    browser.click('[aria-label="Drain aegis/aegis-02"]')
+    sign_in(browser, "wrong")
+    browser.wait("#dialog-error", "Wrong user name or password")
+    assert node.stat("aegis-02", "status") == "no check"
+    sign_in(browser)
+    browser.wait("#problems", "aegis/aegis-02: set to drain")
+    assert (node.stat("aegis-01", "status"), node.stat("aegis-02", "status")) == ("no check", "DRAIN")
+    node.wait_log('state drain" by dashboard user "alice"')
+
+    node.ask("set server aegis/aegis-02 health down")
+    browser.driver.refresh()
+    browser.click('[aria-label="Ready aegis/aegis-02"]')
+    browser.click("#confirm")
+    browser.wait("#result", "is ready")
+    node.ask("set server aegis/aegis-02 health up")
+    assert node.stat("aegis-02", "status") == "no check"
+    session = browser.evaluate("JSON.parse(sessionStorage.getItem('aegislb-session')).token")
+    browser.click("#account")
+    browser.wait("#account", "Sign in")
+    assert act(session).status == 403
+    browser.click('[aria-label="Drain aegis/aegis-01"]')
+    browser.wait("#password")
+
+
+def test_a_hostile_ban_reason_stays_text_and_the_ban_can_be_lifted(site, browser):
+    node = start(site)
+    node.ask(f"ban 192.0.2.0/24 for 2h {HOSTILE}")
+    browser.open("http://lb.test:8081/#bans")
+    browser.wait("td", HOSTILE)
+    assert browser.evaluate("document.querySelectorAll('img, td b').length") == 0
+    browser.click('[aria-label="Unban 192.0.2.0/24"]')
+    sign_in(browser)
+    browser.wait("#view", "No address is banned")
+    assert json.loads(node.ask("show bans json")) == []
+
+
+def test_an_unlisted_host_name_has_no_buttons_and_cannot_frame_the_page(site, browser):
+    start(site, listeners=f""", {{ name = "web"; mode = "http"; bind = ["*:80"]; routes = ( {{ respond = {{
+        type = "text/html"; body = "<iframe src='{URL}'></iframe>"; }}; }} ); }}""")
+    browser.open("http://other.test:8081/#servers")
+    browser.wait("#view", "status.http.actions.hosts")
+    assert browser.texts("button") == []
+    browser.open("http://other.test/")
+    wait_until(lambda: any("frame-ancestors" in error for error in browser.errors()), what="the frame to be refused")
+
+
+def test_the_page_works_below_a_prefix_with_a_query(site, browser):
+    node = start(site, listeners=""", { name = "web"; mode = "http"; bind = ["*:80"]; routes = (
+        { path = "/haproxy"; match = { query = { name = "stats"; }; }; rewrite = { strip_prefix = "/haproxy"; };
+          respond = { status_page = true; }; } ); }""")
+    browser.open("http://lb.test/haproxy?stats&target=aegis/aegis-01#servers")
+    browser.click('[aria-label="Drain aegis/aegis-02"]')
+    sign_in(browser)
+    node.wait_status("aegis-02", "DRAIN")
+    assert node.stat("aegis-01", "status") == "no check"
+
+
+def test_problems_come_first_on_a_phone(site, browser):
+    node = start(site, actions=False)
+    browser.open(**PHONE)
+    browser.wait("#summary", "Healthy")
+    node.ask("set server aegis/aegis-02 health down")
+    browser.wait("#summary", "Degraded: 1 warning")
+    assert browser.evaluate("document.querySelector('#problems li').getBoundingClientRect().bottom") < 250
+    browser.click("#problems a")
+    browser.wait("[data-key=Servers] header", "1 of 2")
+    assert browser.texts("button") == []
+    node.ask("set server aegis/aegis-01 health down")
+    browser.wait("#summary", "Failing: 1 critical problem, 2 warnings")
+    node.send(signal.SIGTERM)
+    browser.wait("#summary", "No response")
+
+
+def test_topology_links_the_vip_to_the_servers(site, browser):
+    keys = site.folder / "cluster.key"
+    keys.write_text(town.genkey())
+    keys.chmod(0o600)
+    start(site, more=f"""cluster = {{ name = "aegis"; bind = "{BALANCER}:7946"; keys = "{keys}"; quorum = "none";
+        profile = "slow"; vips = ( {{ address = "{town.VIP}/24"; interface = "eth0"; }} ); }};""")
+    browser.open()
+    browser.wait(".box", "on lb-01")
+    assert [text.split()[0] for text in browser.texts(".box")] == [town.VIP, "lb-01", "https", "aegis"]
+    assert browser.texts(".chips .pill") == ["aegis-01", "aegis-02"]
+    assert browser.evaluate("document.querySelectorAll('#topology path').length") == 3
+
+
+def test_certificates_show_why_an_order_fails(site, browser):
+    node = start(site, listeners=""", { name = "web"; mode = "http"; bind = ["*:8443"]; tls = { acme = true; };
+        routes = ( { host = "new.example.org"; backend = "aegis"; } ); }""", more="""
+        dns = { nameservers = ["127.0.0.1:5353"]; };
+        acme = { agree_tos = true; directory = "https://127.0.0.1:1/dir"; challenge = "tls-alpn-01"; };""")
+    error = wait_until(lambda: json.loads(node.ask("show certs json"))[0]["acme"]["last_error"], 30, "a failed order")
+    browser.open(URL + "#certificates")
+    for text in "new.example.org", "not issued", "ACME failing", "next attempt", error.split(":")[0]:
+        browser.wait("td", text)
+
+
+def test_hundreds_of_routes_and_servers_in_every_view(site, browser):
+    pem = site.authority.folder / "aegis-01"
+    routes = ", ".join(f'{{ host = "*.site{i}.test"; compress = {str(i == 7).lower()}; backend = "b{i}"; }}'
+                       for i in range(300))
+    node = start(site, listeners=f""", {{ name = "web"; mode = "http"; bind = ["*:8443"]; routes = ( {routes} );
+        tls = {{ certificates = ( {{ certificate = "{pem}.pem"; key = "{pem}.key"; }} ); }}; }}""",
+                 backend="".join(f"""}}, {{ name = "b{i}"; health = {{ type = "none"; }}; servers = (
+        {{ name = "x"; address = "127.0.0.1:{1000 + i}"; }}, {{ name = "y"; address = "127.0.0.2:{1000 + i}"; }} );"""
+                                 for i in range(300)))
+    node.ask("set server b299/y health down")
+    browser.open(**PHONE)
+    browser.wait(".box", "y DOWN")
+    browser.wait(".box", "295 more")
+
+    browser.click('nav [href="#routes"]')
+    browser.wait(".more", "251 hidden")
+    browser.click(".more")
+    browser.wait(".more", "151 hidden")
+    for search, host in ("www.SITE123.test", "*.site123.test"), ("compress file", "*.site7.test"):
+        browser.type("#search", search)
+        wait_until(lambda: browser.texts("td.name") == [host], what=f"only {host}")
+
+    for view, text in (("servers", "b299/y"), ("responses", "0 of 0 failed"), ("certificates", "aegisagent.ai"),
+                       ("traffic", "(all)"), ("events", "b299/y"), ("overview", "Last hour")):
+        browser.click(f'nav [href="#{view}"]')
+        browser.wait(f'nav [href="#{view}"][aria-current]')
+        browser.wait("#view", text)
+        assert browser.evaluate("document.documentElement.scrollWidth") <= PHONE["width"], view
+        assert browser.evaluate("document.querySelectorAll('*').length") < 4000, view
+
+
+def test_graphs_and_status_codes_hold_what_happened_before_opening(site, browser):
+    node = start(site, listeners=""", { name = "web"; mode = "http"; bind = ["*:80"];
+        routes = ( { backend = "dead"; } ); }""", backend="""}, { name = "dead"; health = { type = "none"; };
+        retries = 0; servers = ( { name = "x"; address = "127.0.0.1:1"; } );""")
+    status = request("anything", "GET", port=80).status
+    wait_until(lambda: any(json.loads(node.ask("show history"))["5xx"]), 30, "a point of history")
+    browser.open()
+    browser.wait(".legend", "5xx")
+    assert browser.evaluate("document.querySelector('.line.red').getBBox().y") < 100
+    browser.click('nav [href="#responses"]')
+    browser.wait("td", f"{status}:\u00a01")

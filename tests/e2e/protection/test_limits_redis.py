@@ -1,0 +1,169 @@
+"""Limits that are counted in Redis (store = "redis"): by all nodes together, and what happens while it is away."""
+
+import re
+import signal
+import subprocess
+import time
+
+import pytest
+
+from harness.actors import AEGISLB
+from harness.lab import BALANCER, SLOW, Process, inside, wait_until
+
+ROUTES = """, {{
+    name = "web"; mode = "http"; bind = ["*:8443"];
+    routes = ( {{ respond = {{ body = "here\\n"; }}; rate_limit = {{ requests = 10; {limit} }}; }},
+               {{ path = "/deny"; respond = {{ body = "here\\n"; }}; rate_limit = {{ requests = 10; {limit} on_failure = "deny"; }}; }} );
+}}"""
+LIMIT = 'per = "600s"; by = "header:X-Key"; store = "redis";'
+REDIS = 'redis = {{ address = "{address}"; timeout = "{timeout}"; }};'
+
+
+class Redis(Process):
+    """A Redis beside the balancer, at a port and at a socket."""
+
+    def __init__(self, site, port=6380, *options):
+        self.machine, self.port = site.machine("balancer"), port
+        folder = site.folder / f"redis-{port}"
+        self.socket = folder / "redis.sock"
+        super().__init__(self.machine, folder, "redis-server", "--port", str(port), "--unixsocket", str(self.socket),
+                         "--save", "", "--dir", str(site.folder), *options)
+        site.backends[f"redis-{port}"] = self
+        wait_until(lambda: self.ask("ping") == "PONG", what="Redis")
+
+    def ask(self, *words):
+        with inside(self.machine):
+            return subprocess.run(["redis-cli", "-p", str(self.port), "--raw", *words], capture_output=True, text=True).stdout.strip()
+
+
+def start(site, address="127.0.0.1:6380", timeout="10s", **changes):
+    return site.start_balancer(**{
+        "workers": 1, "proxy_protocol": "off", "health": 'type = "none";', "listeners": ROUTES.format(limit=LIMIT),
+        "more": REDIS.format(address=address, timeout=timeout), **changes})
+
+
+def ask(site, key="a", path="", port=8443, times=1):
+    """What that many requests were answered, in a row on one connection."""
+    url = f"http://{BALANCER}:{port}/{path}"
+    answers = site.curl("-w", "%{http_code} ", "-H", f"X-Key: {key}", *["-o", "/dev/null", url] * times)
+    return answers.split()
+
+
+def test_nodes_count_together_and_redis_learns_no_secret(site):
+    redis = Redis(site)
+    first = start(site)
+    other = site.folder / "other.conf"
+    other.write_text(first.conf.read_text().replace("*:8443", "*:8444").replace("*:443", "*:444")
+                     .replace(str(first.folder), str(site.folder / "other")))
+    site.backends["other"] = second = Process(site.machine("balancer"), site.folder / "other", AEGISLB, "-f", str(other))
+    wait_until(lambda: "serves as" in second.log(), what="the second node")
+    assert ask(site, times=6) == ["200"] * 6
+    assert ask(site, times=6, port=8444) == ["200"] * 4 + ["429"] * 2
+    assert ask(site, times=1) == ["429"]
+    assert ask(site, "b") == ask(site, path="deny") == ["200"], "another key, another limit"
+    keys = redis.ask("keys", "*").split()
+    assert len(keys) == 3 and all(re.fullmatch("aegislb:limit:[0-9a-f]{32}", key) for key in keys)
+    assert all(0 < int(redis.ask("pttl", key)) <= 600_000 for key in keys)
+
+
+def test_an_exact_path_has_a_limit_of_its_own(site):
+    Redis(site)
+    start(site, listeners=ROUTES.format(limit=LIMIT).replace('path = "/deny"', "exact = true"))
+    assert ask(site, times=11) == ["200"] * 10 + ["429"]
+    assert ask(site, path="below") == ["200"]
+
+
+def test_tokens_come_back_as_time_passes(site):
+    Redis(site)
+    start(site, listeners=ROUTES.format(limit=LIMIT.replace("600s", "10s")))
+    answers = ask(site, times=11)
+    assert answers[:10] == ["200"] * 10
+    wait_until(lambda: ask(site) == ["200"], what="the next token")
+
+
+def test_one_that_is_gone_is_missed_and_found_again(site):
+    redis = Redis(site)
+    balancer = start(site)
+    assert ask(site, times=11) == ["200"] * 10 + ["429"]
+    redis.kill()
+    balancer.wait_log(r"warning limits: redis 127\.0\.0\.1:6380 is away: ")
+    assert ask(site, times=11) == ["200"] * 11
+    assert ask(site, path="deny") == ["503"]
+    Redis(site)
+    balancer.wait_log(r"notice limits: redis 127\.0\.0\.1:6380 is back")
+    assert ask(site, times=11) == ["200"] * 10 + ["429"]
+    assert len(re.findall("redis .* is (?:away|back)", balancer.log())) == 2
+
+
+def test_one_that_hangs_costs_one_timeout_and_no_more(site):
+    """Fifty requests that each waited would take longer than curl is allowed to."""
+    redis = Redis(site)
+    seconds = min(int(6 * SLOW), 10)
+    balancer = start(site, timeout=f"{seconds}s")
+    assert ask(site, times=11) == ["200"] * 10 + ["429"]
+    redis.send(signal.SIGSTOP)
+    begun = time.monotonic()
+    assert ask(site) == ["200"]
+    assert time.monotonic() - begun >= seconds - 0.1
+    balancer.wait_log("is away: no answer within redis.timeout")
+    assert ask(site, times=50) == ["200"] * 50
+    redis.send(signal.SIGCONT)
+    balancer.wait_log("redis .* is back")
+    assert ask(site) == ["429"], "it remembers"
+
+
+def test_one_that_wants_a_password_gets_it(site):
+    redis = Redis(site)
+    redis.ask("acl", "setuser", "lb", "on", ">secret", "~aegislb:*", "+@all")
+    redis.ask("config", "set", "requirepass", "secret of all")
+    balancer = start(site)
+    balancer.wait_log(r"redis 127\.0\.0\.1:6380 is away: NOAUTH ")
+    plain = balancer.conf.read_text()
+    secret = site.folder / "redis.secret"
+
+    def reload(text):
+        secret.write_text(text)
+        balancer.conf.write_text(plain.replace("redis = {", f'redis = {{\n@include "{secret}"\n'))
+        assert balancer.ask("reload").strip() == ""
+
+    reload('password = "wrong";')
+    balancer.wait_log("is away: WRONGPASS ")
+    reload('password = "secret of all";')
+    balancer.wait_log("redis .* is back")
+    assert ask(site, times=11) == ["200"] * 10 + ["429"]
+    reload('user = "lb"; password = "secret";')
+    assert ask(site) == ["429"], "the same limit, asked for by another user"
+    assert "user=lb" in redis.ask("-a", "secret of all", "client", "list")
+    assert "secret" not in balancer.log().replace(str(secret), "")
+
+
+def test_one_that_does_not_know_passwords_does_not_tell_ours(site):
+    Redis(site, 6380, "--rename-command", "AUTH", "")
+    balancer = start(site, more=REDIS.format(address="127.0.0.1:6380", timeout="10s").replace("};", 'password = "hush"; };'))
+    balancer.wait_log("is away: ERR unknown command")
+    assert "hush" not in balancer.log()
+
+
+def test_a_start_without_it_warns_and_counts_when_it_comes(site):
+    folder = site.folder / "redis-6380"
+    balancer = start(site, address=folder / "redis.sock")
+    balancer.wait_log("warning .*redis.sock.*No such file")
+    assert ask(site, times=11) == ["200"] * 11
+    Redis(site)
+    balancer.wait_log("redis .* is back")
+    assert ask(site, times=11) == ["200"] * 10 + ["429"]
+
+
+@pytest.mark.parametrize("change", [("127.0.0.1:6380", "127.0.0.1:6381"), ('store = "redis";', 'store = "local";')])
+def test_a_reload_follows(site, change):
+    Redis(site), Redis(site, 6381)
+    balancer = start(site)
+    assert ask(site, times=11) == ["200"] * 10 + ["429"]
+    plain = balancer.conf.read_text()
+    balancer.conf.write_text(plain.replace(*change).replace(' on_failure = "deny";', ""))
+    assert balancer.ask("reload").strip() == ""
+    assert ask(site, times=11) == ["200"] * 10 + ["429"], "it is counted elsewhere now"
+    balancer.conf.write_text(plain)
+    assert balancer.ask("reload").strip() == ""
+    assert ask(site) == ["429"]
+    assert " is away" not in balancer.log()

@@ -114,19 +114,16 @@ static enum http_step step_http2(struct http_conn *c)
 
 /* --- lingering: closing with unread input sends a reset, which can destroy the response --- */
 
-/*
- * Tests whether lingering may continue. After HTTP_LINGER_MAX_MS the client must still be reading.
- */
+/* Tests whether lingering may continue. After HTTP_LINGER_MAX_MS the client must still be
+ * reading. */
 static bool may_linger(struct http_conn *c)
 {
 	return !mono_reached(loop_now(c->loop), c->linger_ends) ||
 	       (c->linger_ends.us > 0 && http_conn_is_reading(c, HTTP_LINGER_MS));
 }
 
-/*
- * Discards input until the client closes. Many clients send their whole body before they read the
- * response.
- */
+/* Discards input until the client closes. Many clients send their whole body before they read the
+ * response. */
 static enum http_step step_linger(struct http_conn *c)
 {
 	bool may = may_linger(c);
@@ -153,10 +150,8 @@ static enum http_step step_linger(struct http_conn *c)
 
 /* --- closing --- */
 
-/*
- * Tests for a truncated HTTP/1.0 response. It needs a TCP reset, because the client would take a
- * normal close for the end of the body.
- */
+/* Tests for a truncated HTTP/1.0 response. It needs a TCP reset, because the client would take a
+ * normal close for the end of the body. */
 static bool is_cut_short(const struct http_exchange *x)
 {
 	return x->request.minor == 0 && x->status != 0 &&
@@ -236,10 +231,8 @@ void frontend_drive(struct http_conn *c)
 
 /* --- timeouts --- */
 
-/*
- * Extends the idle timeout if the client has recently sent a frame or read response data. This is
- * checked when the timer fires, so that traffic does not have to move the timer.
- */
+/* Extends the idle timeout if the client has recently sent a frame or read response data. This is
+ * checked when the timer fires, so that traffic does not have to move the timer. */
 static bool http2_is_in_use(struct http_conn *c)
 {
 	uint64_t idle_ms = http_conn_listener(c)->timeouts.idle_ms;
@@ -254,10 +247,8 @@ static bool http2_is_in_use(struct http_conn *c)
 	return true;
 }
 
-/*
- * Handles the timeout of a connection without running requests. Sends GOAWAY first, and waits only
- * briefly for its acknowledgement.
- */
+/* Handles the timeout of a connection without running requests. Sends GOAWAY first, and waits only
+ * briefly for its acknowledgement. */
 static void http2_timed_out(struct http_conn *c)
 {
 	enum end_reason reason = c->requests > 0 ? END_IDLE_TIMEOUT : END_REQUEST_TIMEOUT;
@@ -275,10 +266,8 @@ static void http2_timed_out(struct http_conn *c)
 		http2_drain(c, reason);
 }
 
-/*
- * Keeps lingering while an HTTP/2 client reads. It sends frames meanwhile, which after a close
- * would cause a reset and lose the unread part of the response.
- */
+/* Keeps lingering while an HTTP/2 client reads. It sends frames meanwhile, which after a close
+ * would cause a reset and lose the unread part of the response. */
 static void linger_timed_out(struct http_conn *c)
 {
 	bool reads = span_eq(link_alpn(&c->link), span_str("h2")) && c->reason != END_IDLE_TIMEOUT;

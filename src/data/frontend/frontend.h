@@ -7,10 +7,8 @@
 #include "data/io/admission.h"
 #include "data/proxy/context.h"
 
-/*
- * Creates a worker's frontend, which borrows the arguments until frontend_free(). Returns NULL if
- * out of memory.
- */
+/* Creates a worker's frontend, which borrows the arguments until frontend_free(). Returns NULL if
+ * out of memory. */
 struct http *frontend_new(
 	struct loop *loop, struct http_proxy *proxy, void *const *middleware_shared);
 

@@ -64,10 +64,8 @@ static const char plain_response[] = "HTTP/1.1 400 Bad Request\r\n"
 				     "Connection: close\r\n\r\n"
 				     "This port speaks TLS: ask again with https://";
 
-/*
- * Ends a failed handshake. Lingers, so that no TCP reset destroys the alert before the client reads
- * it.
- */
+/* Ends a failed handshake. Lingers, so that no TCP reset destroys the alert before the client reads
+ * it. */
 static enum http_step refuse_tls(struct http_conn *c, enum end_reason reason)
 {
 	if (reason == END_TLS_CLOSED || reason == END_TLS_RESET || reason == END_NO_MEMORY)

@@ -4,10 +4,8 @@
 
 enum { MAX_AGE_S = 86400, HTTPS_PORT = 443 };
 
-/*
- * Advertise the port from the request's Host. The socket's port may differ behind NAT or a
- * balancer.
- */
+/* Advertise the port from the request's Host. The socket's port may differ behind NAT or a
+ * balancer. */
 void http_put_alt_svc(
 	struct wire_writer *w, const struct http_exchange *x, const struct http_edits *edits)
 {

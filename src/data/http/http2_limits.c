@@ -1,9 +1,8 @@
 #include "data/http/http2_limits.h"
 
 enum {
-	/*
-	 * Queued acknowledgements. A client may send a PING with the reset of each of its streams.
-	 */
+	/* Queued acknowledgements. A client may send a PING with the reset of each of its
+	 * streams. */
 	MAX_ACKS = 256,
 	MAX_CONTINUATIONS = 64, /* CONTINUATION frames per header block */
 };

@@ -174,9 +174,8 @@ static const char *scheme_of(const struct http_exchange *x)
 	return x->client_is_secure ? "https" : "http";
 }
 
-/*
- * Returns the host of a redirect. The request's port is kept only if scheme and host stay the same.
- */
+/* Returns the host of a redirect. The request's port is kept only if scheme and host stay the
+ * same. */
 static struct span host_of(const struct http_exchange *x, const struct config_redirect *to)
 {
 	if (to->host)

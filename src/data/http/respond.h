@@ -41,10 +41,8 @@ void http_respond_options(struct http_exchange *x);
 void http_put_hsts(
 	struct wire_writer *w, const struct http_exchange *x, const struct http_edits *edits);
 
-/*
- * Turns 301 and 302 into 308 and 307 unless the method is GET or HEAD, so that the client repeats
- * the method and the body.
- */
+/* Turns 301 and 302 into 308 and 307 unless the method is GET or HEAD, so that the client repeats
+ * the method and the body. */
 unsigned http_redirect_status(const struct http_request *r, unsigned status);
 
 #endif

@@ -31,10 +31,8 @@ static enum state state_of(const struct snapshot_backend *b)
 
 /* --- sticky cookies --- */
 
-/*
- * Tests whether a sticky session may continue on its backend. A backend whose servers are all
- * draining still serves their sessions.
- */
+/* Tests whether a sticky session may continue on its backend. A backend whose servers are all
+ * draining still serves their sessions. */
 static bool can_resume(const struct candidate *c, const struct sticky_place *place)
 {
 	uint64_t max_age_s = c->conf->sticky.max_age_ms / 1000;
@@ -114,10 +112,8 @@ static uint32_t interleave(uint64_t ticket, uint32_t total)
 	return (uint32_t)(ticket % total * stride % total);
 }
 
-/*
- * Maps a client address to a number below `total`. The hash key is fixed so that all nodes agree,
- * and differs from the one that picks the server.
- */
+/* Maps a client address to a number below `total`. The hash key is fixed so that all nodes agree,
+ * and differs from the one that picks the server. */
 static uint32_t hash_source(const struct addr *client, uint32_t total)
 {
 	static const uint8_t key[crypto_shorthash_KEYBYTES] = "aegislb split";

@@ -68,9 +68,8 @@ static const struct http_protocol protocol = {
 	.is_http1 = true,
 };
 
-/*
- * Tests for the empty line that old clients send after a body. It starts no request (RFC 9112 2.2).
- */
+/* Tests for the empty line that old clients send after a body. It starts no request (RFC 9112
+ * 2.2). */
 static bool is_empty_line(const struct http_conn *c)
 {
 	return c->requests > 0 && span_eq(http_buffer_held(c->in), span_str("\r\n"));
@@ -228,9 +227,8 @@ enum http_step http1_respond(struct http_conn *c)
 	case HTTP_PROXY_DONE:
 		return finish_response(c);
 	case HTTP_PROXY_ENDED:
-		/*
-		 * Linger: the client may keep sending, and must still get the server's last bytes.
-		 */
+		/* Linger: the client may keep sending, and must still get the server's last
+		 * bytes. */
 		if (x->phase == HTTP_PHASE_TUNNEL && x->reason == END_SERVER_RESET)
 			return finish_response(c);
 		return http_conn_finish(c, (enum end_reason)x->reason);

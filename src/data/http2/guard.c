@@ -4,14 +4,11 @@
 
 enum {
 	TOKEN_US = 1000000 / HTTP2_GUARD_RATE,
-	/*
-	 * Frames that may accompany one request: HEADERS, priorities, WINDOW_UPDATE, end of body,
-	 * RST_STREAM, PING.
-	 */
+	/* Frames that may accompany one request: HEADERS, priorities, WINDOW_UPDATE, end of body,
+	 * RST_STREAM, PING. */
 	REQUEST_TOKENS = 8,
-	/*
-	 * Frames that may follow one DATA frame: two WINDOW_UPDATEs, and gRPC's PING and SETTINGS.
-	 */
+	/* Frames that may follow one DATA frame: two WINDOW_UPDATEs, and gRPC's PING and
+	 * SETTINGS. */
 	PROGRESS_TOKENS = 4,
 	BYTES_PER_TOKEN = 128, /* some clients update their windows after every small read */
 	STREAM_ERROR_COST = 4,
@@ -43,10 +40,8 @@ void http2_guard_init(struct http2_guard *g, struct mono now)
 	};
 }
 
-/*
- * Charges one token for a frame. A DATA frame too large to be only padding is free, because a
- * refused upload still has such frames in flight.
- */
+/* Charges one token for a frame. A DATA frame too large to be only padding is free, because a
+ * refused upload still has such frames in flight. */
 static void begin_frame(struct http2_guard *g)
 {
 	g->header_len = 0;

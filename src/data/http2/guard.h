@@ -18,10 +18,8 @@ enum {
 	HTTP2_GUARD_BURST = 1000,	/* tokens at the start; time refills up to here */
 	HTTP2_GUARD_RATE = 250,		/* tokens per second */
 	HTTP2_GUARD_SAVED_MAX = 100000, /* frame tokens that useful work can save up */
-	/*
-	 * Only a request cancelled within this time costs a token. The limit on concurrent streams
-	 * already bounds later cancellations.
-	 */
+	/* Only a request cancelled within this time costs a token. The limit on concurrent streams
+	 * already bounds later cancellations. */
 	HTTP2_GUARD_EARLY_MS = 100,
 	HTTP2_FRAME_HEADER = 9,
 };

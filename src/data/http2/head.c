@@ -18,10 +18,8 @@ static bool append(struct buffers *pool, struct http_buffer **b, struct span tex
 	return true;
 }
 
-/*
- * Stores a pseudo-header's value. Marks the request as bad if the value is empty, is a duplicate,
- * or has bytes that could split the HTTP/1 request line.
- */
+/* Stores a pseudo-header's value. Marks the request as bad if the value is empty, is a duplicate,
+ * or has bytes that could split the HTTP/1 request line. */
 static bool keep(struct buffers *pool, struct http2_head *h, struct span value, uint8_t classes,
 	struct http_part *ret)
 {
@@ -65,10 +63,8 @@ static struct span part(const struct http2_head *h, struct http_part p)
 	return h->raw ? http_part(http_buffer_held(h->raw), p) : span_of(NULL, 0);
 }
 
-/*
- * Skips a Host header that equals :authority (RFC 9113 8.3.1). Any other Host is written as a
- * second Host line, which makes the HTTP/1 parser reject the request.
- */
+/* Skips a Host header that equals :authority (RFC 9113 8.3.1). Any other Host is written as a
+ * second Host line, which makes the HTTP/1 parser reject the request. */
 static bool add_host(
 	struct buffers *pool, struct http2_head *h, struct span name, struct span value)
 {
@@ -87,10 +83,8 @@ static bool add_cookie(struct buffers *pool, struct http2_head *h, struct span v
 	return append(pool, &h->cookie, value);
 }
 
-/*
- * Adds a header of an extended CONNECT. Content-Length is invalid there. The client's WebSocket key
- * is dropped, because the proxy generates its own (RFC 8441 5).
- */
+/* Adds a header of an extended CONNECT. Content-Length is invalid there. The client's WebSocket key
+ * is dropped, because the proxy generates its own (RFC 8441 5). */
 static bool add_tunnel_field(
 	struct buffers *pool, struct http2_head *h, struct span name, struct span value)
 {

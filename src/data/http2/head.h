@@ -1,7 +1,5 @@
-/*
- * Converts heads between a client's HTTP/2 or HTTP/3 header lists and HTTP/1 text. All requests
- * pass through one strict parser, which prevents request smuggling (RFC 9113 8.2 and 10.3).
- */
+/* Converts heads between a client's HTTP/2 or HTTP/3 header lists and HTTP/1 text. All requests
+ * pass through one strict parser, which prevents request smuggling (RFC 9113 8.2 and 10.3). */
 #ifndef DATA_HTTP2_HEAD_H
 #define DATA_HTTP2_HEAD_H
 

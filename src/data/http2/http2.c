@@ -36,12 +36,10 @@ static void send_final_goaway(struct http2 *h2)
 
 /* --- nghttp2 callbacks: they only record events, and streams run after nghttp2 returns --- */
 
-/*
- * Ends the connection if a new stream ID is lower than an earlier one (RFC 9113 5.1.1). nghttp2
+/* Ends the connection if a new stream ID is lower than an earlier one (RFC 9113 5.1.1). nghttp2
  * would ignore the frame like a late frame of a closed stream. The check relies on nghttp2
  * remembering as many closed streams as may be open. Version 1.65 and later do not, so the check is
- * off there: late trailers must not end a connection.
- */
+ * off there: late trailers must not end a connection. */
 static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *hd, void *user)
 {
 	(void)user;
@@ -139,11 +137,9 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 	return 0;
 }
 
-/*
- * Charges the flood guard when nghttp2 resets a running stream for a client error, such as a body
+/* Charges the flood guard when nghttp2 resets a running stream for a client error, such as a body
  * that does not match Content-Length. That wastes as much work as a reset by the client. Internal
- * errors are not charged.
- */
+ * errors are not charged. */
 static void note_reset(struct http2_stream *s, uint32_t code)
 {
 	if (!s->x || code == NGHTTP2_INTERNAL_ERROR)
@@ -211,9 +207,8 @@ uint8_t *http2_reserve_data(struct http2 *h2, size_t length)
 	return h2->out->bytes + h2->out->end + HTTP2_FRAME_HEADER;
 }
 
-/*
- * Writes the header of the DATA frame whose payload the read callback has just put in the output.
- */
+/* Writes the header of the DATA frame whose payload the read callback has just put in the
+ * output. */
 static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *header,
 	size_t length, nghttp2_data_source *source, void *user)
 {
@@ -332,10 +327,8 @@ static void process_input(struct http2 *h2, struct span bytes)
 	h2->over = true;
 }
 
-/*
- * Reads once from the client, and returns true if data arrived or the input ended. Does not read
- * from a client that is not reading its responses.
- */
+/* Reads once from the client, and returns true if data arrived or the input ended. Does not read
+ * from a client that is not reading its responses. */
 static bool read_frames(struct http2 *h2)
 {
 	struct http_conn *c = h2->conn;
@@ -397,10 +390,8 @@ static bool send_frames(struct http2 *h2)
 	return any;
 }
 
-/*
- * Tests whether the session has ended, by an error or after either side's GOAWAY. Ready streams
- * must run first, because they may only need to be logged as answered.
- */
+/* Tests whether the session has ended, by an error or after either side's GOAWAY. Ready streams
+ * must run first, because they may only need to be logged as answered. */
 static bool is_over(struct http2 *h2)
 {
 	if (h2->over)
@@ -412,10 +403,8 @@ static bool is_over(struct http2 *h2)
 	return !nghttp2_session_want_read(h2->session) && !nghttp2_session_want_write(h2->session);
 }
 
-/*
- * Runs the streams that are ready now, and returns true if there were any. A stream that becomes
- * ready again waits for the next call.
- */
+/* Runs the streams that are ready now, and returns true if there were any. A stream that becomes
+ * ready again waits for the next call. */
 static bool run_ready(struct http2 *h2)
 {
 	if (list_is_empty(&h2->ready))

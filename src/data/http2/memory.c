@@ -11,11 +11,9 @@ static bool is_in_block(const struct http2_memory *m, const void *p)
 	return (uintptr_t)p - (uintptr_t)m->block < BUFFERS_SPARSE;
 }
 
-/*
- * Allocates the session object (nghttp2's first allocation) and the frame buffer (its first large
+/* Allocates the session object (nghttp2's first allocation) and the frame buffer (its first large
  * one) in the block. Returns NULL for other allocations. If nghttp2 allocates in another order,
- * only the memory saving is lost.
- */
+ * only the memory saving is lost. */
 static void *place(struct http2_memory *m, size_t size)
 {
 	uint8_t *p = m->block + m->used;

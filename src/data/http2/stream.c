@@ -32,10 +32,8 @@ struct http2_stream *http2_stream_new(struct http2 *h2, int32_t id)
 
 /* --- flow control of the request body --- */
 
-/*
- * Grows the connection window along with the stream windows, so that streams stalled by slow
- * servers cannot use up the share of the other streams.
- */
+/* Grows the connection window along with the stream windows, so that streams stalled by slow
+ * servers cannot use up the share of the other streams. */
 static bool grow_connection(struct http2 *h2, uint32_t by)
 {
 	uint32_t *all = &h2->conn->http->http2_grown;
@@ -53,10 +51,8 @@ static bool grow_connection(struct http2 *h2, uint32_t by)
 	return true;
 }
 
-/*
- * Doubles a stream's window once the server has consumed a full window of data, because the window
- * then limits the upload.
- */
+/* Doubles a stream's window once the server has consumed a full window of data, because the window
+ * then limits the upload. */
 static void grow_window(struct http2_stream *s)
 {
 	uint32_t window = HTTP2_STREAM_WINDOW + s->grown;

@@ -57,10 +57,8 @@ void http3_note_idle(struct http3 *h3)
 	http_conn_set_deadline(&h3->conn, http_conn_listener(&h3->conn)->timeouts.idle_ms);
 }
 
-/*
- * Handles the handshake or idle timeout. An idle connection stays open while the client is still
- * acknowledging the end of a response.
- */
+/* Handles the handshake or idle timeout. An idle connection stays open while the client is still
+ * acknowledging the end of a response. */
 static void on_deadline(struct timer *t)
 {
 	struct http_conn *c = container_of(t, struct http_conn, timer);
@@ -109,10 +107,8 @@ static void arm_timer(struct http3 *h3)
 
 /* --- accepting --- */
 
-/*
- * Connection limits count only validated addresses. Otherwise packets with a forged source could
- * lock a client out.
- */
+/* Connection limits count only validated addresses. Otherwise packets with a forged source could
+ * lock a client out. */
 bool http3_admit(struct http3 *h3)
 {
 	struct http_conn *c = &h3->conn;
@@ -346,10 +342,8 @@ static bool run_transport(struct http3 *h3)
 	return more;
 }
 
-/*
- * Runs the connection. After QUIC has closed, it stays until servers have read any complete
- * uploads.
- */
+/* Runs the connection. After QUIC has closed, it stays until servers have read any complete
+ * uploads. */
 enum http_step http3_run(struct http_conn *c)
 {
 	struct http3 *h3 = http3_of(c);

@@ -109,10 +109,8 @@ static int pass_on(struct http3 *h3, int64_t id, struct span data, bool fin)
 	return 0;
 }
 
-/*
- * Reads one frame at a time, because nghttp3 must accept the request head before a trailer starts
- * the exchange.
- */
+/* Reads one frame at a time, because nghttp3 must accept the request head before a trailer starts
+ * the exchange. */
 static int read_frames(struct http3_stream *s, struct span data, bool fin)
 {
 	int error = 0;

@@ -15,10 +15,8 @@ enum {
 	HTTP3_WINDOW_MAX = 2 << 20,
 	HTTP3_RETAINED_MAX = 8 << 20,	    /* unacknowledged response buffers per connection */
 	HTTP3_ALL_RETAINED_MAX = 256 << 20, /* the same limit per worker */
-	/*
-	 * Handshake limits per worker. Above either limit on unvalidated addresses, a client must
-	 * first answer a Retry packet.
-	 */
+	/* Handshake limits per worker. Above either limit on unvalidated addresses, a client must
+	 * first answer a Retry packet. */
 	HTTP3_UNVALIDATED_MAX = 64,
 	HTTP3_UNVALIDATED_PER_SECOND = 256,
 	HTTP3_HANDSHAKES_MAX = 1024,

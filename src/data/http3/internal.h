@@ -81,10 +81,8 @@ struct http3_stream {
 	struct http_exchange *x;  /* NULL before and after the exchange */
 	struct http_buffer *in;	  /* request body being consumed */
 	struct http_buffers more; /* request body queued after `in` */
-	/*
-	 * The list of response buffers: its oldest entry, the first not yet passed to nghttp3, and
-	 * its newest.
-	 */
+	/* The list of response buffers: its oldest entry, the first not yet passed to nghttp3, and
+	 * its newest. */
 	struct http_buffer *unacked, *unsent, *last;
 	struct http2_head head;
 	struct http_trailers trailers; /* of the response, kept after the exchange */

@@ -110,10 +110,8 @@ static int read_token(const struct http3_server *server, const struct quic_datag
 		size, &header->dcid, RETRY_TOKEN_S * NGTCP2_SECONDS, http3_now(server->http->loop));
 }
 
-/*
- * Tests whether a new client must validate its address with a Retry. This bounds the memory, CPU
- * time and connection slots that forged source addresses can take.
- */
+/* Tests whether a new client must validate its address with a Retry. This bounds the memory, CPU
+ * time and connection slots that forged source addresses can take. */
 static bool needs_retry(struct http3_server *server)
 {
 	struct loop *loop = server->http->loop;
@@ -143,10 +141,8 @@ static bool prepare(struct http3_server *server)
 	return server->crypto != NULL;
 }
 
-/*
- * Tests for a banned or denied address. It gets a Retry first, so that the log and counters name
- * only validated addresses.
- */
+/* Tests for a banned or denied address. It gets a Retry first, so that the log and counters name
+ * only validated addresses. */
 static bool is_unwanted(struct loop *loop, const struct quic_path *path)
 {
 	return snapshot_is_banned(loop_snapshot(loop), &path->client) ||

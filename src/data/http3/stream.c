@@ -99,10 +99,8 @@ void http3_stream_acked(struct http3_stream *s, uint64_t n)
 		s->x->active = loop_now(s->h3->conn.loop);
 }
 
-/*
- * Tests whether another response buffer may be queued. Over the memory limits a stream still gets
- * one buffer, whose acknowledgement wakes the stream.
- */
+/* Tests whether another response buffer may be queued. Over the memory limits a stream still gets
+ * one buffer, whose acknowledgement wakes the stream. */
 static bool has_room(const struct http3_stream *s)
 {
 	return !s->unacked || (!s->unsent && s->h3->retained < HTTP3_RETAINED_MAX &&

@@ -136,10 +136,8 @@ struct quic_path *http3_find_path(struct http3 *h3, const ngtcp2_path *path)
 	return find_client(h3, &client);
 }
 
-/*
- * Stores the path of a datagram. A new client address evicts neither the path in use nor the last
- * validated one.
- */
+/* Stores the path of a datagram. A new client address evicts neither the path in use nor the last
+ * validated one. */
 static void remember_path(struct http3 *h3, const struct quic_path *path)
 {
 	struct quic_path *slot = find_client(h3, &path->client);

@@ -59,9 +59,8 @@ static enum end_reason admit_by_number(
 	return END_LIMIT_PER_SOURCE;
 }
 
-/*
- * Returns the newest configuration that has a removed listener, which applies to its last clients.
- */
+/* Returns the newest configuration that has a removed listener, which applies to its last
+ * clients. */
 static const struct config_listener *last_config(const struct loop *loop, uint16_t listener)
 {
 	const struct generation *last = NULL;

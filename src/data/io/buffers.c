@@ -8,11 +8,9 @@
 
 enum { PAGE = 4096, SLAB_BUFFERS = 32, SPARSE_CLASS = BUFFERS_CLASSES - 1 };
 
-/*
- * The size classes fit, in order: a partial ClientHello; a usual ClientHello; the unsent rest of a
+/* The size classes fit, in order: a partial ClientHello; a usual ClientHello; the unsent rest of a
  * read; the largest ClientHello; the body that an HTTP/2 client may send before it gets our
- * SETTINGS; the largest head with its added headers.
- */
+ * SETTINGS; the largest head with its added headers. */
 static const size_t sizes[BUFFERS_CLASSES] = {1024, PAGE, 5 * PAGE, 9 * PAGE, 17 * PAGE,
 	BUFFERS_LARGEST, [SPARSE_CLASS] = BUFFERS_SPARSE};
 

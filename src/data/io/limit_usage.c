@@ -7,9 +7,8 @@
 
 enum { REPORT_AFTER_MS = 50 };
 
-/*
- * Sends the batch to the control thread. If memory is short, other nodes never learn of this usage.
- */
+/* Sends the batch to the control thread. If memory is short, other nodes never learn of this
+ * usage. */
 static void report(struct loop *loop)
 {
 	struct limit_usage_batch *p = &loop->limit_usage;

@@ -34,10 +34,8 @@ bool link_watch(struct link *l, struct poller *p, bool writes)
 	return poller_watch(p, &l->watch, writes);
 }
 
-/*
- * With TLS, `readable` also covers OpenSSL's read-ahead buffer. It starts as true, because data
- * that is read with the end of the handshake produces no further poll event.
- */
+/* With TLS, `readable` also covers OpenSSL's read-ahead buffer. It starts as true, because data
+ * that is read with the end of the handshake produces no further poll event. */
 bool link_secure(
 	struct link *l, struct loop *loop, const struct tls_listener *at, struct span first)
 {
@@ -93,12 +91,10 @@ void link_unsecure(struct link *l)
 	l->tls = NULL;
 }
 
-/*
- * A short read means that the socket is empty, which saves the read that returns EAGAIN, unless a
+/* A short read means that the socket is empty, which saves the read that returns EAGAIN, unless a
  * FIN or error is pending. With TLS only OpenSSL's own short read counts, because records end
  * anywhere. A TLS read may first have to send the reply to a key update; the link then stays
- * readable.
- */
+ * readable. */
 ssize_t link_recv(struct link *l, void *buf, size_t n)
 {
 	ssize_t got;

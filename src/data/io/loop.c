@@ -51,10 +51,8 @@ void loop_load_snapshot(struct loop *loop)
 	loop->on_generation(loop);
 }
 
-/*
- * Sets the descriptor numbers at which the reserve begins. The kernel allocates the lowest free
- * number, so a number near the limit means that nearly all are in use.
- */
+/* Sets the descriptor numbers at which the reserve begins. The kernel allocates the lowest free
+ * number, so a number near the limit means that nearly all are in use. */
 static void reserve_descriptors(struct loop *loop)
 {
 	struct rlimit limit;

@@ -54,10 +54,8 @@ struct loop {
 	uint8_t scratch[LOOP_SCRATCH_BYTES]; /* for reads that are consumed at once */
 };
 
-/*
- * Initializes the loop. Returns false if memory or descriptors are short. Call loop_release() in
- * either case.
- */
+/* Initializes the loop. Returns false if memory or descriptors are short. Call loop_release() in
+ * either case. */
 bool loop_init(struct loop *loop);
 void loop_release(struct loop *loop);
 

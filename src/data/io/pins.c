@@ -9,10 +9,8 @@ static pin_t enter(struct pins *p, struct generation *g)
 	while (p->all[i].generation)
 		BUG_ON(++i == GENERATIONS_MAX);
 	p->all[i] = (struct pinned){g, 1};
-	/*
-	 * Relaxed ordering is enough: the worker holds a snapshot of this generation, so the
-	 * control thread cannot free it before it sees the new count.
-	 */
+	/* Relaxed ordering is enough: the worker holds a snapshot of this generation, so the
+	 * control thread cannot free it before it sees the new count. */
 	atomic_fetch_add_explicit(&g->users, 1, memory_order_relaxed);
 	return i;
 }

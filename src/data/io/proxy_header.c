@@ -26,10 +26,8 @@ struct addr proxy_header_addr(const struct proxyproto_addr *a)
 	return addr_from_sockaddr((struct sockaddr *)&in6);
 }
 
-/*
- * Converts an address for a PROXY header. Both addresses must have one family, so IPv4 is written
- * as ::ffff:1.2.3.4 if the other is IPv6.
- */
+/* Converts an address for a PROXY header. Both addresses must have one family, so IPv4 is written
+ * as ::ffff:1.2.3.4 if the other is IPv6. */
 static struct proxyproto_addr address_of(const struct addr *a, const struct addr *other)
 {
 	struct proxyproto_addr p = {.family = PROXYPROTO_UNSPEC, .port = a->port};

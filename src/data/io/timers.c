@@ -29,10 +29,8 @@ void timer_set(struct timers *all, struct timer *t, struct mono deadline, struct
 		all->next = step_after(deadline);
 }
 
-/*
- * Leaves `next` as it is. One needless wake-up is cheaper than finding the next deadline on every
- * stop.
- */
+/* Leaves `next` as it is. One needless wake-up is cheaper than finding the next deadline on every
+ * stop. */
 void timer_stop(struct timers *all, struct timer *t)
 {
 	wheel_del(&all->wheel, &t->wheel);

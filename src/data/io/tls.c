@@ -44,10 +44,8 @@ static int read_buffered(struct tls *t, char *buf, int size)
 	return (int)n;
 }
 
-/*
- * Reads ahead during a handshake. OpenSSL 3.5 does not, and would take two system calls for each
- * record.
- */
+/* Reads ahead during a handshake. OpenSSL 3.5 does not, and would take two system calls for each
+ * record. */
 static int read_ahead(struct tls *t, char *buf, int size)
 {
 	uint8_t *ahead = malloc(HANDSHAKE_READ);
@@ -90,29 +88,23 @@ static int on_bio_read(BIO *bio, char *buf, int size)
 	return n;
 }
 
-/*
- * Tests whether the client sent plain HTTP. A reused SSL object would reply with an alert, which
- * must not precede our 400 response.
- */
+/* Tests whether the client sent plain HTTP. A reused SSL object would reply with an alert, which
+ * must not precede our 400 response. */
 static bool is_plain_http(const struct tls *t)
 {
 	return t->begins >= ' ' && t->begins <= '~';
 }
 
-/*
- * Tests whether a TLS 1.3 session ticket is being written. The client does not wait for it, so it
- * can share a segment with the response.
- */
+/* Tests whether a TLS 1.3 session ticket is being written. The client does not wait for it, so it
+ * can share a segment with the response. */
 static bool is_ticket(const struct tls *t)
 {
 	return !t->is_ready && SSL_get_state(t->ssl) == TLS_ST_SW_SESSION_TICKET &&
 	       SSL_version(t->ssl) == TLS1_3_VERSION;
 }
 
-/*
- * Tests whether application data may follow our Finished message at once. After a full TLS 1.2
- * handshake the client must wait for the server's Finished message.
- */
+/* Tests whether application data may follow our Finished message at once. After a full TLS 1.2
+ * handshake the client must wait for the server's Finished message. */
 static bool is_last_client_flight(const struct tls *t)
 {
 	return SSL_get_state(t->ssl) == TLS_ST_CW_FINISHED &&
@@ -157,11 +149,9 @@ static BIO_METHOD *make_method(void)
 	return NULL;
 }
 
-/*
- * Notes key update requests, and stops a flood of records without data. OpenSSL reads such records
+/* Notes key update requests, and stops a flood of records without data. OpenSSL reads such records
  * for as long as they arrive, and each key update costs 20 us, so one client could occupy the
- * worker. Marking the connection as shut down makes OpenSSL return.
- */
+ * worker. Marking the connection as shut down makes OpenSSL return. */
 static void on_message(
 	int sent, int version, int type, const void *bytes, size_t n, SSL *ssl, void *arg)
 {
@@ -247,10 +237,8 @@ static struct tls *take(struct tls_cache *cache)
 	return t;
 }
 
-/*
- * Reuses the SSL object if possible. Creating one with its BIO costs a tenth of a P-256 handshake
- * (doc/internals/decisions/012).
- */
+/* Reuses the SSL object if possible. Creating one with its BIO costs a tenth of a P-256 handshake
+ * (doc/internals/decisions/012). */
 static bool make_ssl(struct tls *t)
 {
 	if (t->ssl && certs_ssl_again(t->now.certs, t->ssl, t->origin, &t->now))
@@ -333,9 +321,8 @@ void tls_cache_release(struct tls_cache *cache)
 
 /* --- handshake --- */
 
-/*
- * Maps a handshake failure to a reason for the log and metrics. Each reason needs a different fix.
- */
+/* Maps a handshake failure to a reason for the log and metrics. Each reason needs a different
+ * fix. */
 static enum end_reason cause_of(const struct tls *t, int error)
 {
 	unsigned long e = ERR_peek_error();
@@ -366,10 +353,8 @@ static enum end_reason cause_of(const struct tls *t, int error)
 	default:
 		break;
 	}
-	/*
-	 * OpenSSL reports a client's alert, such as a rejected certificate, as 1000 plus its
-	 * number.
-	 */
+	/* OpenSSL reports a client's alert, such as a rejected certificate, as 1000 plus its
+	 * number. */
 	return ERR_GET_REASON(e) > SSL_AD_REASON_OFFSET ? END_TLS_CLIENT_ALERT : END_TLS_FAILED;
 }
 
@@ -503,9 +488,8 @@ ssize_t tls_send(struct tls *t, struct span bytes)
 	int result;
 
 	load_certificates(t);
-	/*
-	 * Each call writes one record (SSL_MODE_ENABLE_PARTIAL_WRITE); the caller sends the rest.
-	 */
+	/* Each call writes one record (SSL_MODE_ENABLE_PARTIAL_WRITE); the caller sends the
+	 * rest. */
 	t->has_more = bytes.n > SSL3_RT_MAX_PLAIN_LENGTH;
 	result = SSL_write_ex(t->ssl, bytes.p, bytes.n, &sent);
 	t->has_more = false;

@@ -28,10 +28,8 @@ struct tls_listener {
 	pin_t pin;
 };
 
-/*
- * Creates server-side TLS state. Borrows `fd` and copies `first`, the bytes already read from it.
- * Returns NULL if out of memory.
- */
+/* Creates server-side TLS state. Borrows `fd` and copies `first`, the bytes already read from it.
+ * Returns NULL if out of memory. */
 struct tls *tls_new(struct loop *loop, const struct tls_listener *at, int fd, struct span first);
 
 /* Frees the TLS state or keeps it for reuse. Accepts NULL. */

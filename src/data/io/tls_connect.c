@@ -102,10 +102,8 @@ static int send_preamble(struct outgoing *o)
 	return 0;
 }
 
-/*
- * Handles a failed handshake, and drops the cached session, which may be the cause. Returns the
- * negative error.
- */
+/* Handles a failed handshake, and drops the cached session, which may be the cause. Returns the
+ * negative error. */
 static int fail(struct outgoing *o, int error)
 {
 	struct tls_session *slot = o->resumption.slot;

@@ -17,10 +17,8 @@ struct tls_target {
 	struct counters_backend *counters; /* may be NULL */
 };
 
-/*
- * Creates client-side TLS state. Borrows `fd`, which may still be connecting, and the counters.
- * Returns NULL if out of memory.
- */
+/* Creates client-side TLS state. Borrows `fd`, which may still be connecting, and the counters.
+ * Returns NULL if out of memory. */
 struct tls *tls_connect_new(struct loop *loop, const struct tls_target *target, int fd);
 
 /* Continues the handshake. Returns 0 when it is done, -EAGAIN, or a negative errno or TLS error

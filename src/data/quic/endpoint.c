@@ -18,10 +18,8 @@ void quic_endpoint_init(struct quic_endpoint *e, struct loop *loop)
 
 /* --- keys --- */
 
-/*
- * Derives the QUIC keys as independent subkeys of the sticky cookie secrets, which already follow
- * the cluster keys and survive an upgrade.
- */
+/* Derives the QUIC keys as independent subkeys of the sticky cookie secrets, which already follow
+ * the cluster keys and survive an upgrade. */
 const struct quic_keys *quic_endpoint_keys(struct quic_endpoint *e)
 {
 	const struct snapshot *v = loop_snapshot(e->loop);
@@ -80,10 +78,8 @@ static void socket_free(struct quic_socket *s)
 	free(s);
 }
 
-/*
- * Adds a UDP socket. Duplicates its descriptor, because connections drain after the control thread
- * closes the original.
- */
+/* Adds a UDP socket. Duplicates its descriptor, because connections drain after the control thread
+ * closes the original. */
 static struct quic_socket *add(struct quic_endpoint *e, const struct generation_socket *socket)
 {
 	struct loop *loop = e->loop;

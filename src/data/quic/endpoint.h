@@ -49,10 +49,8 @@ struct quic_datagram {
 struct quic_handler {
 	/* Consumes a datagram of a known connection. Returns false if there is none. */
 	bool (*deliver)(struct quic_handler *h, const struct quic_datagram *d);
-	/*
-	 * Handles a datagram of an unknown connection that no other worker or process owns. Returns
-	 * false to offer it to the old process. Also called while the loop drains.
-	 */
+	/* Handles a datagram of an unknown connection that no other worker or process owns. Returns
+	 * false to offer it to the old process. Also called while the loop drains. */
 	bool (*accept)(struct quic_handler *h, const struct quic_datagram *d);
 	/* Optional. Called after each batch, while the batch's bytes are still valid. */
 	void (*flush)(struct quic_handler *h);

@@ -17,10 +17,8 @@ _Static_assert(sizeof(struct inbox_header) == 124, "the layout is part of the up
 
 /* --- dispatch --- */
 
-/*
- * Forwards a datagram to another worker's inbox. Returns false if that process has exited. A full
- * inbox drops the datagram.
- */
+/* Forwards a datagram to another worker's inbox. Returns false if that process has exited. A full
+ * inbox drops the datagram. */
 static bool send_to_inbox(int fd, const struct quic_datagram *d)
 {
 	const struct quic_path *p = &d->path;
@@ -33,10 +31,8 @@ static bool send_to_inbox(int fd, const struct quic_datagram *d)
 	return sendmsg(fd, &message, MSG_NOSIGNAL) >= 0 || (errno != EPIPE && errno != ECONNRESET);
 }
 
-/*
- * Forwards a datagram to the most recent old process, which passes unknown ones on to older
- * processes.
- */
+/* Forwards a datagram to the most recent old process, which passes unknown ones on to older
+ * processes. */
 static void send_to_old_process(
 	struct quic_endpoint *e, size_t worker, const struct quic_datagram *d)
 {
@@ -45,10 +41,8 @@ static void send_to_old_process(
 			return;
 }
 
-/*
- * Forwards a datagram to the worker or process that its connection ID names. Returns false if it
- * names no other one.
- */
+/* Forwards a datagram to the worker or process that its connection ID names. Returns false if it
+ * names no other one. */
 static bool send_to_owner(struct quic_endpoint *e, const struct quic_datagram *d)
 {
 	struct quic_owner owner;

@@ -24,11 +24,9 @@ bool quic_wrap(const struct quic_path *path, enum quic_relay_direction direction
 	return quic_relay_seal(quic_endpoint_keys(path->socket->endpoint), &relay, datagram, ret);
 }
 
-/*
- * Sends a copy of a datagram through the current owner of the VIP. After a failover, a client that
+/* Sends a copy of a datagram through the current owner of the VIP. After a failover, a client that
  * only downloads is silent, so the new balancer would never see the connection. The copy makes the
- * client send an acknowledgement.
- */
+ * client send an acknowledgement. */
 static void search_balancer(struct quic_path *path, struct span datagram)
 {
 	struct quic_endpoint *e = path->socket->endpoint;

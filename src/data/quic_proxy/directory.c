@@ -4,10 +4,8 @@
 
 enum { CID_MIN = 4 };
 
-/*
- * Returns the table entry of a connection ID. It holds the upper half of the ID's hash and the
- * server's token.
- */
+/* Returns the table entry of a connection ID. It holds the upper half of the ID's hash and the
+ * server's token. */
 static _Atomic uint64_t *entry_of(struct quic_endpoint *e, struct span cid, uint64_t *ret_tag)
 {
 	uint64_t hash = load_hash_text(e->loop->load, cid);

@@ -5,10 +5,8 @@
 
 #include "data/quic/endpoint.h"
 
-/*
- * Records the server of a connection ID, unless the ID is short enough to guess. A token of 0
- * removes the entry.
- */
+/* Records the server of a connection ID, unless the ID is short enough to guess. A token of 0
+ * removes the entry. */
 void directory_set(struct quic_endpoint *e, struct span cid, uint32_t token);
 
 /* Returns the token for the ID at the start of `bytes`, or 0. */

@@ -58,10 +58,8 @@ static bool make_table(struct quic_proxy *p)
 
 /* --- timeouts --- */
 
-/*
- * Returns a flow's idle timeout, which a drain shortens. After an upgrade, a flow without relay
- * headers keeps the full timeout, because the new process cannot find its server.
- */
+/* Returns a flow's idle timeout, which a drain shortens. After an upgrade, a flow without relay
+ * headers keeps the full timeout, because the new process cannot find its server. */
 static uint64_t idle_ms(const struct flow *f)
 {
 	uint64_t configured = flow_config(f)->timeouts.idle_ms;

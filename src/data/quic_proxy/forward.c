@@ -56,11 +56,9 @@ static void inspect_reply(struct flow *f, struct span datagram)
 		f->link = LINK_PLAIN;
 }
 
-/*
- * Tests whether a send would exceed the amplification limit of an unvalidated address. For a
+/* Tests whether a send would exceed the amplification limit of an unvalidated address. For a
  * resumed flow the server enforces that limit, because only it knows whether the address is
- * validated.
- */
+ * validated. */
 static bool would_amplify(const struct flow *f, size_t n)
 {
 	return f->state != FLOW_OPEN && !f->resumed &&
@@ -131,10 +129,8 @@ void flow_on_server(struct watch *watch, unsigned edges)
 	}
 	if (n == -EAGAIN || (n > 0 && n < UDP_READ_MAX && !(edges & POLLER_ERROR)))
 		return;
-	/*
-	 * More datagrams may be waiting. Re-adding the watch queues a new event behind those of
-	 * other flows.
-	 */
+	/* More datagrams may be waiting. Re-adding the watch queues a new event behind those of
+	 * other flows. */
 	poller_hush(flow_loop(f)->poller, watch);
 	if (!poller_watch(flow_loop(f)->poller, watch, false))
 		flow_free(f, END_NO_MEMORY);

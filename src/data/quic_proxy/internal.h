@@ -64,10 +64,8 @@ struct flow {
 	enum flow_link link;
 	bool resumed; /* found by connection ID, not by server name */
 	bool replied; /* the server has sent a datagram */
-	/*
-	 * The client changed its connection ID during the handshake, so the ID cannot validate its
-	 * address.
-	 */
+	/* The client changed its connection ID during the handshake, so the ID cannot validate its
+	 * address. */
 	bool changed_cid;
 	bool retried; /* the server waits for the response to a Retry */
 	bool counted; /* admission_enter() counted the client */

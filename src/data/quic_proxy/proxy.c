@@ -30,10 +30,8 @@ static bool has_first_cid(const struct flow *f, const struct quic_packet *packet
 	       span_eq(packet->dcid, flow_cid_bytes(&f->first_cid));
 }
 
-/*
- * Guesses the flow of an unknown connection ID; servers issue further IDs in encrypted frames.
- * Picks a flow to the server that the ID encodes, or else the client's newest flow.
- */
+/* Guesses the flow of an unknown connection ID; servers issue further IDs in encrypted frames.
+ * Picks a flow to the server that the ID encodes, or else the client's newest flow. */
 static struct flow *guess_flow(struct flow *first, const struct quic_packet *packet)
 {
 	struct quic_owner owner;
@@ -122,10 +120,8 @@ static bool deliver(struct quic_handler *h, const struct quic_datagram *d)
 		if (!flow_validate(f))
 			return true;
 	} else if (!f->resumed && !has_first_cid(f, &d->packet)) {
-		/*
-		 * OpenSSL's client changes its connection ID during the handshake. The server's
-		 * reply then validates the address: see forward.c.
-		 */
+		/* OpenSSL's client changes its connection ID during the handshake. The server's
+		 * reply then validates the address: see forward.c. */
 		if (d->packet.type == QUIC_PACKET_SHORT || !f->replied)
 			return true;
 		f->changed_cid = true;
@@ -166,10 +162,8 @@ static void on_socket_closed(struct quic_handler *h, struct quic_socket *socket)
 	each_flow(proxy_of(h), FLOW_CLOSED, free_on_socket, socket);
 }
 
-/*
- * Moves a flow to the newest configuration. That includes closed flows, which last while their
- * client sends and must not keep an old generation alive.
- */
+/* Moves a flow to the newest configuration. That includes closed flows, which last while their
+ * client sends and must not keep an old generation alive. */
 static void migrate(struct flow *f, const void *arg)
 {
 	struct loop *loop = flow_loop(f);

@@ -202,10 +202,8 @@ void flow_read_hello(struct flow *f, const struct quic_datagram *d)
 		flow_close(f, refused);
 }
 
-/*
- * Applies bans and allow lists. Rate limits wait for address validation, because a forged source
- * could otherwise lock out the real client.
- */
+/* Applies bans and allow lists. Rate limits wait for address validation, because a forged source
+ * could otherwise lock out the real client. */
 static enum end_reason screen(struct flow *f)
 {
 	struct loop *loop = flow_loop(f);
@@ -247,10 +245,8 @@ struct target {
 	const struct snapshot_server *server;
 };
 
-/*
- * Finds a route for a resumed flow. The server name is unknown, so any route that admits the client
- * and leads to the server will do.
- */
+/* Finds a route for a resumed flow. The server name is unknown, so any route that admits the client
+ * and leads to the server will do. */
 static bool find_target(
 	struct loop *loop, const struct quic_path *path, uint32_t token, struct target *ret)
 {

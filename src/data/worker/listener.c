@@ -52,10 +52,8 @@ static bool accept_one(struct listen_socket *l)
 	return !w->listeners.paused;
 }
 
-/*
- * Accepts a batch of connections. The socket is level-triggered and the batch size follows recent
- * wake-ups, so at a steady rate no accept() is wasted on EAGAIN.
- */
+/* Accepts a batch of connections. The socket is level-triggered and the batch size follows recent
+ * wake-ups, so at a steady rate no accept() is wasted on EAGAIN. */
 static void on_connections(struct watch *watch, unsigned edges)
 {
 	struct listen_socket *l = container_of(watch, struct listen_socket, watch);
@@ -137,10 +135,8 @@ static bool watch_all(struct worker *w)
 	return true;
 }
 
-/*
- * Tests whether accepting may resume, without trying: each trial accept() would use up a reserved
- * descriptor.
- */
+/* Tests whether accepting may resume, without trying: each trial accept() would use up a reserved
+ * descriptor. */
 static bool has_room(struct worker *w)
 {
 	const struct listeners *ls = &w->listeners;

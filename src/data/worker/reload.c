@@ -11,10 +11,8 @@
 
 enum { STEP_US = 500 };
 
-/*
- * Migrates an established TCP connection. Connections in other steps are not routed yet, migrate
- * before they get a server, or are about to end.
- */
+/* Migrates an established TCP connection. Connections in other steps are not routed yet, migrate
+ * before they get a server, or are about to end. */
 static bool renew_one(struct conn *c, void *arg)
 {
 	(void)arg;
@@ -71,10 +69,8 @@ static void renew_http_conn(struct worker *w, struct http_conn *c)
 	}
 }
 
-/*
- * Visits a batch of HTTP connections, and moves each to the end of the list. renew_left is an upper
- * bound, because connections may have ended meanwhile. Returns true if some remain.
- */
+/* Visits a batch of HTTP connections, and moves each to the end of the list. renew_left is an upper
+ * bound, because connections may have ended meanwhile. Returns true if some remain. */
 static bool walk_http(struct worker *w)
 {
 	struct http *h = w->http;

@@ -54,10 +54,8 @@ static bool is_status(const char *response, unsigned status)
 	return false;
 }
 
-/*
- * Sends a request on a new connection. Tests the status and, with `closes`, that the connection
- * ends.
- */
+/* Sends a request on a new connection. Tests the status and, with `closes`, that the connection
+ * ends. */
 static bool gets(struct rig *r, const char *request, unsigned status, bool closes)
 {
 	int client = rig_connect(r);

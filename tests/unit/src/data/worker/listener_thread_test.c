@@ -1,7 +1,5 @@
-/*
- * Tests accepting: ClientHello variants, refusals and their TLS alerts, PROXY headers, limits, and
- * descriptor exhaustion.
- */
+/* Tests accepting: ClientHello variants, refusals and their TLS alerts, PROXY headers, limits, and
+ * descriptor exhaustion. */
 #include "../rig.h"
 
 #include "runtime/access_record.h"

@@ -34,8 +34,8 @@ layers='
 
 	data/worker
 	data/stream data/quic_proxy data/frontend
-	data/http3
-	data/http1 data/http2
+	data/http1 data/http2 data/http3
+	data/mux
 	data/middleware
 	data/proxy
 	data/http

@@ -1,20 +1,20 @@
-/* src/data/http2_guard: the charge for input does not depend on how reads divide it. */
+/* src/data/mux/guard: the charge for input does not depend on how reads divide it. */
 #include "base/bug.h"
-#include "data/http2/guard.h"
+#include "data/mux/guard.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const struct mono now = {1};
-	struct http2_guard whole, split;
+	struct mux_guard whole, split;
 
-	http2_guard_init(&whole, now);
-	http2_guard_init(&split, now);
-	http2_guard_input(&whole, span_of(data, size), now);
+	mux_guard_init(&whole, now);
+	mux_guard_init(&split, now);
+	mux_guard_input(&whole, span_of(data, size), now);
 	for (size_t i = 0; i < size; i++)
-		http2_guard_input(&split, span_of(data + i, 1), now);
+		mux_guard_input(&split, span_of(data + i, 1), now);
 	BUG_ON(whole.frames != split.frames || whole.payload_left != split.payload_left);
-	BUG_ON((size_t)(HTTP2_GUARD_BURST - whole.frames) > size / HTTP2_FRAME_HEADER);
+	BUG_ON((size_t)(MUX_GUARD_BURST - whole.frames) > size / HTTP2_FRAME_HEADER);
 	return 0;
 }

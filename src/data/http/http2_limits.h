@@ -6,7 +6,7 @@
 
 #include <nghttp2/nghttp2.h>
 
-/* Turns off nghttp2's reset and glitch rate limits, which count harmless frames too (http2/guard.h replaces them).
+/* Turns off nghttp2's reset and glitch rate limits, which count harmless frames too (mux/guard.h replaces them).
  * Sets the bounds on queued acknowledgements and on CONTINUATION frames. */
 void http2_limits_set(nghttp2_option *option);
 

@@ -70,11 +70,11 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 
 	(void)flags;
 	if (s && http2_head_is_endless(&s->fields, name_len + value_len)) {
-		http2_guard_stream_error(&h2->guard);
+		mux_guard_stream_error(&h2->guard);
 		return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 	}
 	if (s && frame->headers.cat == NGHTTP2_HCAT_REQUEST)
-		http2_head_add(http2_pool(h2), &s->head, span_of(name, name_len),
+		mux_head_add(http2_pool(h2), &s->head, span_of(name, name_len),
 			span_of(value, value_len));
 	else if (s && s->x && http_forward_keeps_trailer(s->x, span_of(name, name_len)) &&
 		 !http_trailers_add(http2_pool(h2), &s->x->request_trailers,
@@ -101,7 +101,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 	}
 	h2->last_frame = loop_now(h2->conn->loop);
 	if (frame->hd.type == NGHTTP2_RST_STREAM && s && s->x && !s->answered)
-		http2_guard_cancel(&h2->guard, mono_diff_us(s->x->started, h2->last_frame));
+		mux_guard_cancel(&h2->guard, mono_diff_us(s->x->started, h2->last_frame));
 	if (!s || (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA))
 		return 0;
 	s->ended |= (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
@@ -129,7 +129,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 		nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_INTERNAL_ERROR);
 		return 0;
 	}
-	http2_guard_progress(&h2->guard, length);
+	mux_guard_progress(&h2->guard, length);
 	s->held += length;
 	h2->held += length;
 	s->received += (uint32_t)length;
@@ -148,7 +148,7 @@ static void note_reset(struct http2_stream *s, uint32_t code)
 		(code == NGHTTP2_PROTOCOL_ERROR || code == NGHTTP2_FLOW_CONTROL_ERROR ||
 			code == NGHTTP2_STREAM_CLOSED))
 		s->x->reason = END_REQUEST_MALFORMED;
-	http2_guard_stream_error(&s->h2->guard);
+	mux_guard_stream_error(&s->h2->guard);
 }
 
 static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *user)
@@ -158,7 +158,7 @@ static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *u
 	struct http2 *h2 = user;
 
 	if (frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS)
-		http2_guard_progress(&h2->guard, frame->hd.length);
+		mux_guard_progress(&h2->guard, frame->hd.length);
 	if (frame->hd.type == NGHTTP2_GOAWAY && h2->drains && !h2->refuses)
 		nghttp2_submit_ping(
 			/* a PING queued earlier would overtake the GOAWAY */
@@ -273,7 +273,7 @@ bool http2_begin(struct http_conn *c)
 	if (!h2)
 		return false;
 	h2->conn = c;
-	http2_guard_init(&h2->guard, loop_now(c->loop));
+	mux_guard_init(&h2->guard, loop_now(c->loop));
 	list_init(&h2->all);
 	list_init(&h2->ready);
 	if (open_session(h2) != 0) {
@@ -316,9 +316,9 @@ static void process_input(struct http2 *h2, struct span bytes)
 	ssize_t n;
 	bool flooded;
 
-	http2_guard_input(&h2->guard, bytes, loop_now(h2->conn->loop));
+	mux_guard_input(&h2->guard, bytes, loop_now(h2->conn->loop));
 	n = nghttp2_session_mem_recv(h2->session, bytes.p, bytes.n);
-	flooded = n == NGHTTP2_ERR_FLOODED || http2_guard_tripped(&h2->guard);
+	flooded = n == NGHTTP2_ERR_FLOODED || mux_guard_tripped(&h2->guard);
 	if (n >= 0 && !flooded)
 		return;
 	h2->conn->reason = flooded ? END_CLIENT_FLOOD : END_REQUEST_MALFORMED;

@@ -1,5 +1,5 @@
 /* HTTP/2 with clients (RFC 9113), using nghttp2. Each stream carries one exchange. The windows
- * bound buffered request bodies, and guard.h limits wasted work. */
+ * bound buffered request bodies, and mux/guard.h limits wasted work. */
 #ifndef DATA_HTTP2_HTTP2_H
 #define DATA_HTTP2_HTTP2_H
 

@@ -3,11 +3,11 @@
 #define DATA_HTTP2_INTERNAL_H
 
 #include "data/http/exchange.h"
-#include "data/http2/guard.h"
-#include "data/http2/head.h"
 #include "data/http2/http2.h"
 #include "data/http2/memory.h"
 #include "data/io/loop.h"
+#include "data/mux/guard.h"
+#include "data/mux/head.h"
 
 struct http2_stream {
 	struct list all, ready;
@@ -15,7 +15,7 @@ struct http2_stream {
 	struct http_exchange *x;  /* NULL before and after the exchange */
 	struct http_buffer *in;	  /* request body being consumed */
 	struct http_buffers more; /* request body queued after `in` */
-	struct http2_head head;
+	struct mux_head head;
 	struct http_trailers trailers; /* of the response, kept after the exchange */
 	size_t held;		       /* bytes not yet returned to the window */
 	uint32_t grown;		       /* window beyond HTTP2_STREAM_WINDOW */
@@ -38,7 +38,7 @@ struct http2 {
 	struct list mark;	 /* marks the end of the running batch in `ready` */
 	struct http_buffer *out; /* frames waiting to be sent */
 	struct mono last_frame;	 /* when the last frame arrived */
-	struct http2_guard guard;
+	struct mux_guard guard;
 	size_t held;
 	uint32_t grown;
 	uint32_t window_grown; /* the peak of `grown` */

@@ -112,7 +112,7 @@ void http2_stream_free(struct http2_stream *s)
 	BUG_ON(s->x);
 	drop_body(s);
 	h2->grown -= s->grown;
-	http2_head_release(http2_pool(h2), &s->head);
+	mux_head_release(http2_pool(h2), &s->head);
 	http_trailers_drop(http2_pool(h2), &s->trailers);
 	list_del(&s->ready);
 	list_del(&s->all);
@@ -210,7 +210,7 @@ static bool submit_head(struct http2_stream *s)
 	struct http_exchange *x = s->x;
 	struct span bytes = http_buffer_held(x->out);
 	nghttp2_data_provider body = {.source.ptr = s, .read_callback = on_read};
-	nghttp2_nv fields[HTTP2_FIELDS_MAX];
+	nghttp2_nv fields[MUX_FIELDS_MAX];
 	struct http_head h;
 	char status[3];
 	bool interim, empty;
@@ -220,7 +220,7 @@ static bool submit_head(struct http2_stream *s)
 	http_head_begin(&h, HTTP_RESPONSE);
 	if (http_head_parse(&h, bytes) != HTTP_HEAD_DONE)
 		return false;
-	n = http2_head_fields(&h, x->out->bytes + x->out->start, status, fields);
+	n = mux_head_fields(&h, x->out->bytes + x->out->start, status, fields);
 	interim = h.status < 200 && x->phase != HTTP_PHASE_TUNNEL;
 	empty = h.len == bytes.n && x->rest.n == 0 && is_whole(x) && !x->response_trailers.lines;
 	if (interim)
@@ -231,7 +231,7 @@ static bool submit_head(struct http2_stream *s)
 			s->h2->session, s->id, fields, n, empty ? NULL : &body);
 	s->answered = !interim;
 	if (s->answered)
-		http2_guard_response(&s->h2->guard);
+		mux_guard_response(&s->h2->guard);
 	s->whole |= !interim && empty;
 	http_buffer_take(http2_pool(s->h2), &x->out, h.len);
 	http_account_response(x, h.len);
@@ -458,7 +458,7 @@ static bool write_head(struct http2_stream *s)
 	if (s->x->asks_tunnel &&
 		!websocket_new_key(&s->h2->conn->loop->prng, key, s->x->websocket_accept))
 		return false;
-	return http2_head_write(http2_pool(s->h2), &s->head, key, &s->in);
+	return mux_head_write(http2_pool(s->h2), &s->head, key, &s->in);
 }
 
 /* The text of the head is read as one of HTTP/1 would be. */
@@ -476,8 +476,8 @@ void http2_stream_begin(struct http2_stream *s)
 	if (h2->n_exchanges++ == 0)
 		http_conn_set_deadline(h2->conn, 0);
 	h2->conn->requests++;
-	http2_guard_request(&h2->guard);
-	x->asks_tunnel = http2_head_asks_tunnel(&s->head);
+	mux_guard_request(&h2->guard);
+	x->asks_tunnel = mux_head_asks_tunnel(&s->head);
 	x->has_open_body = !s->ended && !x->asks_tunnel;
 	if (s->head.is_bad || s->head.is_too_large || !write_head(s))
 		refuse_head(s);
@@ -487,7 +487,7 @@ void http2_stream_begin(struct http2_stream *s)
 		http_exchange_refuse_head(x);
 	if (x->phase == HTTP_PHASE_LOCAL)
 		http_buffer_drop(http2_pool(h2), &s->in);
-	http2_head_release(http2_pool(h2), &s->head);
+	mux_head_release(http2_pool(h2), &s->head);
 	http2_stream_ready(s);
 	if (h2->conn->loop->draining && !h2->drains) /* the drain began during the TLS handshake */
 		http2_start_shutdown(h2, END_STOPPING);

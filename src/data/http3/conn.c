@@ -156,7 +156,7 @@ static void init(struct http3 *h3, struct http3_server *server, const struct qui
 	list_init(&h3->ready);
 	wheel_timer_init(&h3->near);
 	timer_init(&h3->far, on_far);
-	http2_guard_init(&h3->guard, c->started);
+	mux_guard_init(&h3->guard, c->started);
 	server->n_unvalidated++;
 }
 
@@ -226,10 +226,10 @@ void http3_receive(struct http3 *h3, const struct quic_datagram *d)
 	if (h3->fails)
 		return;
 	http_account_read(&h3->conn, d->bytes.n);
-	http2_guard_input(&h3->guard, span_of(NULL, 0), loop_now(h3->conn.loop));
+	mux_guard_input(&h3->guard, span_of(NULL, 0), loop_now(h3->conn.loop));
 	if (http3_transport_read(h3, d) == 0 && h3->session && h3->handshake)
 		end_handshake(h3);
-	if (http2_guard_tripped(&h3->guard))
+	if (mux_guard_tripped(&h3->guard))
 		http3_fail(h3, END_CLIENT_FLOOD, NGHTTP3_H3_EXCESSIVE_LOAD);
 	http_conn_schedule(&h3->conn);
 }

@@ -30,7 +30,7 @@ static int add_field(struct http3_stream *s, struct span name, struct span value
 		return NGHTTP3_ERR_CALLBACK_FAILURE;
 	}
 	if (!s->has_head) {
-		http2_head_add(http3_pool(s->h3), &s->head, name, value);
+		mux_head_add(http3_pool(s->h3), &s->head, name, value);
 		return 0;
 	}
 	if (s->awaits_begin)

@@ -13,11 +13,11 @@
 #define DATA_HTTP3_INTERNAL_H
 
 #include "data/http/exchange.h"
-#include "data/http2/guard.h"
-#include "data/http2/head.h"
 #include "data/http3/crypto.h"
 #include "data/http3/http3.h"
 #include "data/http3/ids.h"
+#include "data/mux/guard.h"
+#include "data/mux/head.h"
 
 struct ngtcp2_cid;
 struct ngtcp2_path;
@@ -61,7 +61,7 @@ struct http3 {
 	struct timer far;
 	struct list all, ready; /* streams */
 	struct list mark;	/* ends the batch of streams that is running */
-	struct http2_guard guard;
+	struct mux_guard guard;
 	struct addr admitted; /* the address that counts towards connections_per_source */
 	struct mono progress; /* when response data was last acknowledged */
 	struct mono refuses_at;
@@ -84,7 +84,7 @@ struct http3_stream {
 	/* The list of response buffers: its oldest entry, the first not yet passed to nghttp3, and
 	 * its newest. */
 	struct http_buffer *unacked, *unsent, *last;
-	struct http2_head head;
+	struct mux_head head;
 	struct http_trailers trailers; /* of the response, kept after the exchange */
 	size_t held;		       /* bytes not yet returned to the window */
 	int64_t id;

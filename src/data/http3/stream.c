@@ -169,7 +169,7 @@ void http3_stream_free(struct http3_stream *s, enum end_reason reason)
 	end_exchange(s, reason);
 	while (s->unacked)
 		release_first(s);
-	http2_head_release(http3_pool(h3), &s->head);
+	mux_head_release(http3_pool(h3), &s->head);
 	http_trailers_drop(http3_pool(h3), &s->trailers);
 	nghttp3_qpack_stream_context_del(s->section);
 	list_del(&s->ready);
@@ -242,8 +242,8 @@ static bool submit_head(struct http3_stream *s)
 {
 	static const nghttp3_data_reader body = {on_read};
 	struct http_exchange *x = s->x;
-	nghttp2_nv lines[HTTP2_FIELDS_MAX];
-	nghttp3_nv fields[HTTP2_FIELDS_MAX];
+	nghttp2_nv lines[MUX_FIELDS_MAX];
+	nghttp3_nv fields[MUX_FIELDS_MAX];
 	struct http_head h;
 	char status[4];
 	size_t n;
@@ -252,12 +252,12 @@ static bool submit_head(struct http3_stream *s)
 	http_head_begin(&h, HTTP_RESPONSE);
 	if (http_head_parse(&h, http_buffer_held(x->out)) != HTTP_HEAD_DONE)
 		return false;
-	n = http2_head_fields(&h, x->out->bytes + x->out->start, status, lines);
+	n = mux_head_fields(&h, x->out->bytes + x->out->start, status, lines);
 	convert_fields(lines, n, fields);
 	s->answered = h.status >= 200 || x->phase == HTTP_PHASE_TUNNEL;
 	if (s->answered) {
 		error = nghttp3_conn_submit_response(s->h3->session, s->id, fields, n, &body);
-		http2_guard_response(&s->h3->guard);
+		mux_guard_response(&s->h3->guard);
 	} else {
 		error = nghttp3_conn_submit_info(s->h3->session, s->id, fields, n);
 	}
@@ -441,7 +441,7 @@ static bool write_head(struct http3_stream *s)
 	if (s->x->asks_tunnel &&
 		!websocket_new_key(&s->h3->conn.loop->prng, key, s->x->websocket_accept))
 		return false;
-	return http2_head_write(http3_pool(s->h3), &s->head, key, &s->in);
+	return mux_head_write(http3_pool(s->h3), &s->head, key, &s->in);
 }
 
 /* As with HTTP/2, the head passes through the HTTP/1 parser. */
@@ -459,7 +459,7 @@ void http3_stream_begin(struct http3_stream *s)
 	if (h3->n_exchanges++ == 0)
 		http3_note_busy(h3);
 	h3->conn.requests++;
-	x->asks_tunnel = http2_head_asks_tunnel(&s->head);
+	x->asks_tunnel = mux_head_asks_tunnel(&s->head);
 	x->has_open_body = (!s->ended || s->more.bytes > 0) && !x->asks_tunnel;
 	if (s->head.is_bad || s->head.is_too_large || !write_head(s))
 		refuse_head(s);
@@ -469,7 +469,7 @@ void http3_stream_begin(struct http3_stream *s)
 		http_exchange_refuse_head(x);
 	if (x->phase == HTTP_PHASE_LOCAL)
 		drop_body(s);
-	http2_head_release(http3_pool(h3), &s->head);
+	mux_head_release(http3_pool(h3), &s->head);
 	http3_stream_ready(s);
 }
 #endif

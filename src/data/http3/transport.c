@@ -240,7 +240,7 @@ static int on_stream_close(
 		ngtcp2_conn_extend_max_streams_bidi(quic, 1);
 	}
 	if (ngtcp2_is_bidi_stream(id) && (!s || !s->answered))
-		http2_guard_cancel(&h3->guard,
+		mux_guard_cancel(&h3->guard,
 			s && s->x ? mono_diff_us(s->x->started, loop_now(h3->conn.loop)) : 0);
 	return check(h3, error == NGHTTP3_ERR_STREAM_NOT_FOUND ? 0 : error);
 }

@@ -1,9 +1,9 @@
-#include "data/http2/guard.h"
+#include "data/mux/guard.h"
 
 #include <nghttp2/nghttp2.h>
 
 enum {
-	TOKEN_US = 1000000 / HTTP2_GUARD_RATE,
+	TOKEN_US = 1000000 / MUX_GUARD_RATE,
 	/* Frames that may accompany one request: HEADERS, priorities, WINDOW_UPDATE, end of body,
 	 * RST_STREAM, PING. */
 	REQUEST_TOKENS = 8,
@@ -21,28 +21,28 @@ static void add_tokens(int32_t *tokens, uint64_t n, int32_t max)
 		*tokens = n < (uint64_t)(max - *tokens) ? *tokens + (int32_t)n : max;
 }
 
-static void refill(struct http2_guard *g, struct mono now)
+static void refill(struct mux_guard *g, struct mono now)
 {
 	uint64_t n = mono_diff_us(g->refilled, now) / TOKEN_US;
 
 	g->refilled.us += n * TOKEN_US;
-	add_tokens(&g->frames, n, HTTP2_GUARD_BURST);
-	add_tokens(&g->streams, n, HTTP2_GUARD_BURST);
+	add_tokens(&g->frames, n, MUX_GUARD_BURST);
+	add_tokens(&g->streams, n, MUX_GUARD_BURST);
 }
 
-void http2_guard_init(struct http2_guard *g, struct mono now)
+void mux_guard_init(struct mux_guard *g, struct mono now)
 {
-	*g = (struct http2_guard){
+	*g = (struct mux_guard){
 		.refilled = now,
-		.frames = HTTP2_GUARD_BURST,
-		.streams = HTTP2_GUARD_BURST,
+		.frames = MUX_GUARD_BURST,
+		.streams = MUX_GUARD_BURST,
 		.payload_left = NGHTTP2_CLIENT_MAGIC_LEN,
 	};
 }
 
 /* Charges one token for a frame. A DATA frame too large to be only padding is free, because a
  * refused upload still has such frames in flight. */
-static void begin_frame(struct http2_guard *g)
+static void begin_frame(struct mux_guard *g)
 {
 	g->header_len = 0;
 	g->payload_left = (uint32_t)(g->header[0] << 16 | g->header[1] << 8 | g->header[2]);
@@ -50,7 +50,7 @@ static void begin_frame(struct http2_guard *g)
 		g->frames--;
 }
 
-void http2_guard_input(struct http2_guard *g, struct span bytes, struct mono now)
+void mux_guard_input(struct mux_guard *g, struct span bytes, struct mono now)
 {
 	size_t at = 0;
 
@@ -65,33 +65,33 @@ void http2_guard_input(struct http2_guard *g, struct span bytes, struct mono now
 	g->payload_left -= (uint32_t)(bytes.n - at);
 }
 
-void http2_guard_request(struct http2_guard *g)
+void mux_guard_request(struct mux_guard *g)
 {
-	add_tokens(&g->frames, REQUEST_TOKENS, HTTP2_GUARD_SAVED_MAX);
+	add_tokens(&g->frames, REQUEST_TOKENS, MUX_GUARD_SAVED_MAX);
 }
 
-void http2_guard_response(struct http2_guard *g)
+void mux_guard_response(struct mux_guard *g)
 {
-	add_tokens(&g->streams, 1, HTTP2_GUARD_BURST);
+	add_tokens(&g->streams, 1, MUX_GUARD_BURST);
 }
 
-void http2_guard_progress(struct http2_guard *g, size_t bytes)
+void mux_guard_progress(struct mux_guard *g, size_t bytes)
 {
-	add_tokens(&g->frames, PROGRESS_TOKENS + bytes / BYTES_PER_TOKEN, HTTP2_GUARD_SAVED_MAX);
+	add_tokens(&g->frames, PROGRESS_TOKENS + bytes / BYTES_PER_TOKEN, MUX_GUARD_SAVED_MAX);
 }
 
-void http2_guard_cancel(struct http2_guard *g, uint64_t age_us)
+void mux_guard_cancel(struct mux_guard *g, uint64_t age_us)
 {
-	if (age_us < HTTP2_GUARD_EARLY_MS * 1000ull)
+	if (age_us < MUX_GUARD_EARLY_MS * 1000ull)
 		g->streams--;
 }
 
-void http2_guard_stream_error(struct http2_guard *g)
+void mux_guard_stream_error(struct mux_guard *g)
 {
 	g->streams -= STREAM_ERROR_COST;
 }
 
-bool http2_guard_tripped(const struct http2_guard *g)
+bool mux_guard_tripped(const struct mux_guard *g)
 {
 	return g->frames < 0 || g->streams < 0;
 }

@@ -1,4 +1,4 @@
-#include "data/http2/head.h"
+#include "data/mux/head.h"
 
 #include "http/authority.h"
 #include "http/scan.h"
@@ -20,7 +20,7 @@ static bool append(struct buffers *pool, struct http_buffer **b, struct span tex
 
 /* Stores a pseudo-header's value. Marks the request as bad if the value is empty, is a duplicate,
  * or has bytes that could split the HTTP/1 request line. */
-static bool keep(struct buffers *pool, struct http2_head *h, struct span value, uint8_t classes,
+static bool keep(struct buffers *pool, struct mux_head *h, struct span value, uint8_t classes,
 	struct http_part *ret)
 {
 	if (value.n == 0 || !http_is_all(value, classes) || ret->n > 0) {
@@ -39,7 +39,7 @@ static inline bool is(struct span name, const char *word)
 }
 
 static void add_pseudo(
-	struct buffers *pool, struct http2_head *h, struct span name, struct span value)
+	struct buffers *pool, struct mux_head *h, struct span name, struct span value)
 {
 	bool kept = true;
 
@@ -58,15 +58,14 @@ static void add_pseudo(
 	h->lines = (uint32_t)http_buffer_held(h->raw).n;
 }
 
-static struct span part(const struct http2_head *h, struct http_part p)
+static struct span part(const struct mux_head *h, struct http_part p)
 {
 	return h->raw ? http_part(http_buffer_held(h->raw), p) : span_of(NULL, 0);
 }
 
 /* Skips a Host header that equals :authority (RFC 9113 8.3.1). Any other Host is written as a
  * second Host line, which makes the HTTP/1 parser reject the request. */
-static bool add_host(
-	struct buffers *pool, struct http2_head *h, struct span name, struct span value)
+static bool add_host(struct buffers *pool, struct mux_head *h, struct span name, struct span value)
 {
 	if (h->authority.n == 0 || h->has_host ||
 		!http_authority_same(value, part(h, h->authority), 443))
@@ -76,7 +75,7 @@ static bool add_host(
 }
 
 /* Joins split cookie headers into the single header that HTTP/1 needs (RFC 9113 8.2.3). */
-static bool add_cookie(struct buffers *pool, struct http2_head *h, struct span value)
+static bool add_cookie(struct buffers *pool, struct mux_head *h, struct span value)
 {
 	if (h->cookie && !append(pool, &h->cookie, span_str("; ")))
 		return false;
@@ -86,7 +85,7 @@ static bool add_cookie(struct buffers *pool, struct http2_head *h, struct span v
 /* Adds a header of an extended CONNECT. Content-Length is invalid there. The client's WebSocket key
  * is dropped, because the proxy generates its own (RFC 8441 5). */
 static bool add_tunnel_field(
-	struct buffers *pool, struct http2_head *h, struct span name, struct span value)
+	struct buffers *pool, struct mux_head *h, struct span name, struct span value)
 {
 	if (http_field_id(name) == HTTP_CONTENT_LENGTH)
 		h->is_bad = true;
@@ -95,7 +94,7 @@ static bool add_tunnel_field(
 	return true;
 }
 
-static bool add_field(struct buffers *pool, struct http2_head *h, enum http_field_id id,
+static bool add_field(struct buffers *pool, struct mux_head *h, enum http_field_id id,
 	struct span name, struct span value)
 {
 	if (id == HTTP_COOKIE)
@@ -106,11 +105,11 @@ static bool add_field(struct buffers *pool, struct http2_head *h, enum http_fiel
 		h->is_bad = true;
 		return true;
 	}
-	return http2_head_asks_tunnel(h) ? add_tunnel_field(pool, h, name, value)
-					 : http_buffer_add_line(pool, &h->raw, name, value);
+	return mux_head_asks_tunnel(h) ? add_tunnel_field(pool, h, name, value)
+				       : http_buffer_add_line(pool, &h->raw, name, value);
 }
 
-void http2_head_add(struct buffers *pool, struct http2_head *h, struct span name, struct span value)
+void mux_head_add(struct buffers *pool, struct mux_head *h, struct span name, struct span value)
 {
 	enum http_field_id id = http_field_id(name);
 	bool is_more_cookie = h->cookie && id == HTTP_COOKIE;
@@ -143,10 +142,10 @@ static bool add_upgrade(
 	       http_buffer_add_line(pool, b, span_str("sec-websocket-key"), span_str(key));
 }
 
-bool http2_head_write(
-	struct buffers *pool, struct http2_head *h, const char *key, struct http_buffer **ret)
+bool mux_head_write(
+	struct buffers *pool, struct mux_head *h, const char *key, struct http_buffer **ret)
 {
-	bool tunnel = http2_head_asks_tunnel(h);
+	bool tunnel = mux_head_asks_tunnel(h);
 	struct span raw = http_buffer_held(h->raw);
 	struct span lines = raw.p ? span_of(raw.p + h->lines, raw.n - h->lines) : raw;
 	struct span target =
@@ -174,7 +173,7 @@ bool http2_head_write(
 	return ok;
 }
 
-void http2_head_release(struct buffers *pool, struct http2_head *h)
+void mux_head_release(struct buffers *pool, struct mux_head *h)
 {
 	http_buffer_drop(pool, &h->raw);
 	http_buffer_drop(pool, &h->cookie);
@@ -185,8 +184,8 @@ static nghttp2_nv pair(uint8_t *name, size_t name_len, uint8_t *value, size_t va
 	return (nghttp2_nv){name, value, name_len, value_len, NGHTTP2_NV_FLAG_NONE};
 }
 
-size_t http2_head_fields(
-	const struct http_head *h, uint8_t *bytes, char status[3], nghttp2_nv ret[HTTP2_FIELDS_MAX])
+size_t mux_head_fields(
+	const struct http_head *h, uint8_t *bytes, char status[3], nghttp2_nv ret[MUX_FIELDS_MAX])
 {
 	static uint8_t status_name[] = ":status";
 	unsigned code = h->status == SWITCHING ? 200 : h->status;

@@ -8,23 +8,23 @@
  * Stream bucket: a request that is cancelled early or breaks the protocol costs tokens, and a
  * response earns one.
  */
-#ifndef DATA_HTTP2_GUARD_H
-#define DATA_HTTP2_GUARD_H
+#ifndef DATA_MUX_GUARD_H
+#define DATA_MUX_GUARD_H
 
 #include "base/mono.h"
 #include "base/span.h"
 
 enum {
-	HTTP2_GUARD_BURST = 1000,	/* tokens at the start; time refills up to here */
-	HTTP2_GUARD_RATE = 250,		/* tokens per second */
-	HTTP2_GUARD_SAVED_MAX = 100000, /* frame tokens that useful work can save up */
+	MUX_GUARD_BURST = 1000,	      /* tokens at the start; time refills up to here */
+	MUX_GUARD_RATE = 250,	      /* tokens per second */
+	MUX_GUARD_SAVED_MAX = 100000, /* frame tokens that useful work can save up */
 	/* Only a request cancelled within this time costs a token. The limit on concurrent streams
 	 * already bounds later cancellations. */
-	HTTP2_GUARD_EARLY_MS = 100,
+	MUX_GUARD_EARLY_MS = 100,
 	HTTP2_FRAME_HEADER = 9,
 };
 
-struct http2_guard {
+struct mux_guard {
 	struct mono refilled;
 	int32_t frames, streams; /* tokens left */
 	uint32_t payload_left;	 /* bytes of the frame being received */
@@ -32,21 +32,21 @@ struct http2_guard {
 };
 
 /* Starts with full buckets, before the client's connection preface. */
-void http2_guard_init(struct http2_guard *g, struct mono now);
+void mux_guard_init(struct mux_guard *g, struct mono now);
 
 /* Charges for the frames in the next bytes from the client. nghttp2 has no callback for frames that it ignores. */
-void http2_guard_input(struct http2_guard *g, struct span bytes, struct mono now);
+void mux_guard_input(struct mux_guard *g, struct span bytes, struct mono now);
 
 /* Credit useful work: a request, a response, and a HEADERS or DATA frame that moves part of a message. */
-void http2_guard_request(struct http2_guard *g);
-void http2_guard_response(struct http2_guard *g);
-void http2_guard_progress(struct http2_guard *g, size_t bytes);
+void mux_guard_request(struct mux_guard *g);
+void mux_guard_response(struct mux_guard *g);
+void mux_guard_progress(struct mux_guard *g, size_t bytes);
 
 /* Charge for a request that was cancelled before its response, and for a stream error that the client caused. */
-void http2_guard_cancel(struct http2_guard *g, uint64_t age_us);
-void http2_guard_stream_error(struct http2_guard *g);
+void mux_guard_cancel(struct mux_guard *g, uint64_t age_us);
+void mux_guard_stream_error(struct mux_guard *g);
 
 /* Reports whether a bucket is overdrawn. Call it after the input has been processed and has earned its tokens. */
-bool http2_guard_tripped(const struct http2_guard *g);
+bool mux_guard_tripped(const struct mux_guard *g);
 
 #endif

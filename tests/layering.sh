@@ -43,6 +43,7 @@ layers='
 	data/quic
 	data/io
 
+	explain
 	runtime
 	config
 	tls log

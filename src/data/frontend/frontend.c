@@ -1,9 +1,6 @@
 #include "data/frontend/frontend.h"
 
-#include "data/frontend/internal.h"
 #include "data/http/conn.h"
-#include "data/http2/http2.h"
-#include "data/http3/http3.h"
 #include "data/io/loop.h"
 #include "data/proxy/http2_server.h"
 #include "data/proxy/pool.h"
@@ -40,8 +37,6 @@ struct http *frontend_new(
 	h->proxy = proxy;
 	h->middleware_shared = middleware_shared;
 	h->callbacks = (struct http_callbacks){
-		.drive = frontend_drive,
-		.finish = frontend_finish,
 		.init = http_proxy_init,
 		.suspend = http_proxy_suspend,
 		.forward = http_proxy_begin,
@@ -53,21 +48,26 @@ struct http *frontend_new(
 	return h;
 }
 
+/* Tests whether an exchange survives the loss of a server. One that is still connecting to it is redispatched. */
+static bool survives_server(struct http_exchange *x, const void *command)
+{
+	const struct worker_command *o = command;
+
+	return !x->counts_server || x->server_id != o->server || http_proxy_lose_server(x);
+}
+
 void frontend_close(struct http *h, const struct worker_command *o)
 {
-	if (o->kind == WORKER_CLOSE_SERVER)
+	if (o->kind == WORKER_CLOSE_SERVER) {
 		http_pool_drop(h->proxy, o->server);
-	if (o->kind == WORKER_CLOSE_SERVER)
 		http2_server_drop(h->proxy, o->server);
+	}
 	list_for_each_safe (it, &h->conns) {
 		struct http_conn *c = container_of(it, struct http_conn, open);
 
-		if (c->h2 && o->kind == WORKER_CLOSE_SERVER)
-			http2_close_server(c, o->server, o->reason);
-		else if (http_conn_is_http3(c) && o->kind == WORKER_CLOSE_SERVER)
-			http3_close_server(c, o->server, o->reason);
-		else if (http_conn_matches(c, o) &&
-			 !(o->kind == WORKER_CLOSE_SERVER && http_proxy_lose_server(c->exchange)))
+		if (o->kind == WORKER_CLOSE_SERVER)
+			c->ops->filter(c, survives_server, o, o->reason);
+		else if (http_conn_matches(c, o))
 			http_conn_finish(c, o->reason);
 	}
 }
@@ -80,12 +80,7 @@ void frontend_drain(struct http *h, bool idle_may_stay)
 	list_for_each_safe (it, &h->conns) {
 		struct http_conn *c = container_of(it, struct http_conn, open);
 
-		if (c->h2)
-			http2_drain(c, END_STOPPING);
-		else if (http_conn_is_http3(c))
-			http3_drain(c, END_STOPPING);
-		else if (http_conn_is_idle(c) && !idle_may_stay)
-			http_conn_finish(c, END_STOPPING);
+		c->ops->drain(c, END_STOPPING);
 	}
 }
 

@@ -33,9 +33,6 @@ void frontend_drain(struct http *h, bool idle_may_stay);
 void frontend_close(struct http *h, const struct worker_command *o);
 bool http_conn_matches(const struct http_conn *c, const struct worker_command *o);
 
-/* Tests whether an HTTP/1 connection is between requests and has no unread bytes. */
-bool http_conn_is_idle(const struct http_conn *c);
-
 /* Describes a connection for `show sess`. */
 void http_conn_describe(struct http_conn *c, struct session_info *ret);
 

@@ -77,13 +77,6 @@ static enum http_step refuse_tls(struct http_conn *c, enum end_reason reason)
 	return http_conn_linger(c);
 }
 
-static enum http_step begin_protocol(struct http_conn *c)
-{
-	if (!span_eq(link_alpn(&c->link), span_str("h2")))
-		return HTTP_STEP_HEAD;
-	return http2_begin(c) ? HTTP_STEP_HTTP2 : http_conn_finish(c, END_NO_MEMORY);
-}
-
 enum http_step handshake_tls(struct http_conn *c)
 {
 	enum end_reason reason;
@@ -99,7 +92,8 @@ enum http_step handshake_tls(struct http_conn *c)
 	}
 	switch (link_handshake(&c->link, &reason)) {
 	case LINK_READY:
-		return begin_protocol(c);
+		return span_eq(link_alpn(&c->link), span_str("h2")) ? http2_begin(c)
+								    : HTTP_STEP_HEAD;
 	case LINK_WAITS:
 		return http_conn_wait(c, c->link.blocked);
 	case LINK_FAILED:

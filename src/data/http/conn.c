@@ -6,6 +6,53 @@
 
 enum { READ_ROOM = 3000 }; /* nearly every request head fits */
 
+static void on_timer(struct timer *t)
+{
+	struct http_conn *c = container_of(t, struct http_conn, timer);
+
+	if (mono_reached(loop_now(c->loop), c->deadline))
+		c->ops->timed_out(c);
+	else
+		loop_set_timer(c->loop, t, c->deadline);
+}
+
+void http_conn_open(struct http_conn *c, struct http *h, const struct listener *l,
+	const struct addr *client, const struct http_conn_ops *ops)
+{
+	*c = (struct http_conn){.ops = ops, .loop = l->loop, .http = h, .listener = l->slot};
+	c->client = *client;
+	c->started = loop_now(c->loop);
+	c->sequence = ++c->loop->sequence;
+	c->pin = pins_add(&c->loop->pins, l->pin);
+	timer_init(&c->timer, on_timer);
+	list_init(&c->scheduled);
+	list_init(&c->idle_upstreams);
+	list_init(&c->h2c_upstreams);
+	list_add_tail(&h->conns, &c->open);
+	h->open++;
+}
+
+void http_conn_release(struct http_conn *c, const struct addr *admitted)
+{
+	struct loop *loop = c->loop;
+
+	loop_stop_timer(loop, &c->timer);
+	if (c->counts_source)
+		admission_leave(loop, admitted);
+	load_leave(loop->load);
+	pins_drop(&loop->pins, c->pin);
+	loop->some_ended = true;
+	list_del(&c->scheduled);
+	list_del(&c->open);
+	c->http->open--;
+}
+
+/* Asks the socket, because a PROXY header can name another address in c->local. */
+int http_conn_socket(struct http_conn *c, struct addr *ret_local)
+{
+	return link_local(&c->link, ret_local) ? c->link.watch.fd : -1;
+}
+
 const struct config_listener *http_conn_listener(const struct http_conn *c)
 {
 	return pins_generation(&c->loop->pins, c->pin)->listeners[c->listener];

@@ -5,15 +5,17 @@
 
 #include "data/http/buffer.h"
 #include "data/http/context.h"
+#include "data/io/admission.h"
 #include "data/io/link.h"
 #include "data/io/pins.h"
 #include "http/head.h"
 #include "net/addr.h"
 #include "runtime/counters.h"
 
-struct http2;
+struct http_conn;
 struct http_exchange;
 struct http_upstream;
+struct mux;
 
 /* The result of reading from the client. */
 enum http_read_result {
@@ -43,7 +45,30 @@ struct http_forwarded_cache {
 	uint8_t text[352];	  /* the host, then the header lines */
 };
 
+/* Returns false if the exchange must be aborted. */
+typedef bool http_keeps_fn(struct http_exchange *x, const void *arg);
+
+/* The operations that depend on a connection's protocol. A TCP connection starts with those of
+ * HTTP/1. Each operation that is not a query may free the connection. */
+struct http_conn_ops {
+	/* Implement http_conn_drive() and http_conn_finish(). */
+	void (*drive)(struct http_conn *c);
+	void (*finish)(struct http_conn *c, enum end_reason reason);
+	/* Handles the deadline of http_conn_set_deadline(). */
+	void (*timed_out)(struct http_conn *c);
+	/* Starts a graceful shutdown, which lets running requests finish. */
+	void (*drain)(struct http_conn *c, enum end_reason reason);
+	/* Aborts the exchanges that `keeps` rejects. Returns false if that closed the connection. */
+	bool (*filter)(
+		struct http_conn *c, http_keeps_fn *keeps, const void *arg, enum end_reason reason);
+	/* Returns one of the running exchanges, or NULL. */
+	struct http_exchange *(*exchange)(const struct http_conn *c);
+	/* Returns the socket through which the client's packets arrive and their destination on this node, or -1. */
+	int (*socket)(struct http_conn *c, struct addr *ret_local);
+};
+
 struct http_conn {
+	const struct http_conn_ops *ops;
 	struct list open;      /* in http->conns, or http->free */
 	struct list scheduled; /* in http->run_queue */
 	struct loop *loop;
@@ -54,8 +79,8 @@ struct http_conn {
 	struct mono linger_ends;
 	struct mono closed_at;	/* when the client's FIN or close_notify was seen; 0: not yet */
 	struct http_buffer *in; /* unconsumed input */
-	struct http_exchange *exchange;
-	struct http2 *h2; /* NULL unless HTTP/2 is running */
+	struct http_exchange *exchange; /* HTTP/1 only */
+	struct mux *mux;		/* the streams of HTTP/2 or HTTP/3, or NULL */
 	/* An idle server connection that is authenticated as this client, or NULL. */
 	struct http_upstream *own;
 	/* Server connections reserved for this client by reuse = "client". */
@@ -82,10 +107,20 @@ static inline bool http_conn_is_http3(const struct http_conn *c)
 	return c->step == HTTP_STEP_HTTP3;
 }
 
-/* Runs steps until the connection must wait. May free it. */
+/* Initializes a connection of this listener, and adds it to the worker's open connections. */
+void http_conn_open(struct http_conn *c, struct http *h, const struct listener *l,
+	const struct addr *client, const struct http_conn_ops *ops);
+
+/* Undoes http_conn_open(), and frees the connection slot. `admitted` is the address that admission_enter() counted. */
+void http_conn_release(struct http_conn *c, const struct addr *admitted);
+
+/* Implements the operation `socket` for TCP. */
+int http_conn_socket(struct http_conn *c, struct addr *ret_local);
+
+/* Runs the connection until it must wait. May free it. */
 static inline void http_conn_drive(struct http_conn *c)
 {
-	c->http->callbacks.drive(c);
+	c->ops->drive(c);
 }
 
 /* Schedules http_conn_drive() for the end of this loop iteration. */
@@ -116,7 +151,7 @@ bool http_conn_is_reading(struct http_conn *c, uint64_t within_ms);
 /* Closes, logs and frees the connection. Every connection ends here. */
 static inline enum http_step http_conn_finish(struct http_conn *c, enum end_reason reason)
 {
-	c->http->callbacks.finish(c, reason);
+	c->ops->finish(c, reason);
 	return HTTP_STEP_GONE;
 }
 

@@ -3,8 +3,6 @@
 #include "data/http/http2_limits.h"
 #include "data/http/http2_window.h"
 #include "data/http2/internal.h"
-#include "data/proxy/forward.h"
-#include "data/proxy/proxy.h"
 #include "runtime/http2_option.h"
 
 #include <errno.h>
@@ -20,11 +18,24 @@ enum {
 
 /* --- GOAWAY --- */
 
-void http2_start_shutdown(struct http2 *h2, enum end_reason reason)
+/* Sends the first of two GOAWAYs (RFC 9113 6.8). New streams are accepted until the client
+ * acknowledges the PING that follows. */
+static void start_shutdown(struct http2 *h2, enum end_reason reason)
 {
-	h2->conn->reason = (uint8_t)reason;
+	h2->mux.conn->reason = (uint8_t)reason;
 	h2->drains = true;
 	nghttp2_submit_shutdown_notice(h2->session);
+}
+
+static bool awaits_goaway_ack(const struct http2 *h2)
+{
+	return h2->drains && !h2->refuses;
+}
+
+uint64_t http2_idle_ms(const struct http2 *h2)
+{
+	return awaits_goaway_ack(h2) ? GOAWAY_ACK_MS
+				     : http_conn_listener(h2->mux.conn)->timeouts.idle_ms;
 }
 
 static void send_final_goaway(struct http2 *h2)
@@ -53,62 +64,70 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *hd, 
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
 	struct http2 *h2 = user;
+	struct http2_stream *s;
 
-	(void)session;
 	if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
 		return 0;
 	if (h2->refuses) /* the final GOAWAY tells the client to retry this request */
 		return 0;
-	return http2_stream_new(h2, frame->hd.stream_id) ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
+	s = calloc(1, sizeof(*s));
+	if (!s)
+		return NGHTTP2_ERR_CALLBACK_FAILURE;
+	mux_stream_init(&s->base, &h2->mux, frame->hd.stream_id);
+	if (!nghttp2_session_get_stream_user_data(session, frame->hd.stream_id))
+		nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, &s->base);
+	return 0;
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
 	size_t name_len, const uint8_t *value, size_t value_len, uint8_t flags, void *user)
 {
 	struct http2 *h2 = user;
-	struct http2_stream *s = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+	struct mux_stream *s = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
 
 	(void)flags;
 	if (s && http2_head_is_endless(&s->fields, name_len + value_len)) {
-		mux_guard_stream_error(&h2->guard);
+		mux_guard_stream_error(&h2->mux.guard);
 		return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 	}
 	if (s && frame->headers.cat == NGHTTP2_HCAT_REQUEST)
-		mux_head_add(http2_pool(h2), &s->head, span_of(name, name_len),
+		mux_head_add(mux_pool(&h2->mux), &s->head, span_of(name, name_len),
 			span_of(value, value_len));
-	else if (s && s->x && http_forward_keeps_trailer(s->x, span_of(name, name_len)) &&
-		 !http_trailers_add(http2_pool(h2), &s->x->request_trailers,
-			 span_of(name, name_len), span_of(value, value_len)))
+	else if (s &&
+		 !mux_stream_add_trailer(s, span_of(name, name_len), span_of(value, value_len)))
 		nghttp2_submit_rst_stream(
-			session, NGHTTP2_FLAG_NONE, s->id, NGHTTP2_ENHANCE_YOUR_CALM);
+			session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_ENHANCE_YOUR_CALM);
 	return 0;
 }
 
 static bool is_goaway_ack(const struct http2 *h2, const nghttp2_frame *frame)
 {
-	return h2->drains && !h2->refuses && frame->hd.type == NGHTTP2_PING &&
+	return awaits_goaway_ack(h2) && frame->hd.type == NGHTTP2_PING &&
 	       (frame->hd.flags & NGHTTP2_FLAG_ACK);
 }
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
 	struct http2 *h2 = user;
-	struct http2_stream *s = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+	struct mux_stream *s = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
 
 	if (is_goaway_ack(h2, frame)) {
 		send_final_goaway(h2);
 		return 0;
 	}
-	h2->last_frame = loop_now(h2->conn->loop);
+	h2->last_frame = loop_now(h2->mux.conn->loop);
 	if (frame->hd.type == NGHTTP2_RST_STREAM && s && s->x && !s->answered)
-		mux_guard_cancel(&h2->guard, mono_diff_us(s->x->started, h2->last_frame));
+		mux_guard_cancel(&h2->mux.guard, mono_diff_us(s->x->started, h2->last_frame));
 	if (!s || (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA))
 		return 0;
 	s->ended |= (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
 	if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST)
-		http2_stream_begin(s);
+		mux_stream_begin(s);
 	else if (s->ended)
-		http2_stream_ready(s);
+		mux_stream_ready(s);
+	if (h2->mux.conn->loop->draining &&
+		!h2->drains) /* the drain began during the TLS handshake */
+		start_shutdown(h2, END_STOPPING);
 	return 0;
 }
 
@@ -116,7 +135,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 	size_t length, void *user)
 {
 	struct http2 *h2 = user;
-	struct http2_stream *s = nghttp2_session_get_stream_user_data(session, id);
+	struct mux_stream *s = nghttp2_session_get_stream_user_data(session, id);
 
 	(void)flags;
 	if (!s || !s->x || s->x->phase == HTTP_PHASE_LOCAL) { /* discard an unwanted body */
@@ -124,23 +143,23 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 		http2_window_give(session, h2->held);
 		return 0;
 	}
-	if (!http_buffers_put(http2_pool(h2), &s->more, span_of(data, length))) {
+	if (!http_buffers_put(mux_pool(&h2->mux), &s->more, span_of(data, length))) {
 		nghttp2_session_consume_connection(session, length);
 		nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_INTERNAL_ERROR);
 		return 0;
 	}
-	mux_guard_progress(&h2->guard, length);
+	mux_guard_progress(&h2->mux.guard, length);
 	s->held += length;
 	h2->held += length;
-	s->received += (uint32_t)length;
-	http2_stream_ready(s);
+	http2_stream_of(s)->received += (uint32_t)length;
+	mux_stream_ready(s);
 	return 0;
 }
 
 /* Charges the flood guard when nghttp2 resets a running stream for a client error, such as a body
  * that does not match Content-Length. That wastes as much work as a reset by the client. Internal
  * errors are not charged. */
-static void note_reset(struct http2_stream *s, uint32_t code)
+static void note_reset(struct mux_stream *s, uint32_t code)
 {
 	if (!s->x || code == NGHTTP2_INTERNAL_ERROR)
 		return;
@@ -148,48 +167,48 @@ static void note_reset(struct http2_stream *s, uint32_t code)
 		(code == NGHTTP2_PROTOCOL_ERROR || code == NGHTTP2_FLOW_CONTROL_ERROR ||
 			code == NGHTTP2_STREAM_CLOSED))
 		s->x->reason = END_REQUEST_MALFORMED;
-	mux_guard_stream_error(&s->h2->guard);
+	mux_guard_stream_error(&s->mux->guard);
 }
 
 static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
-	struct http2_stream *s = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+	struct mux_stream *s = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
 	bool last = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
 	struct http2 *h2 = user;
 
 	if (frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS)
-		mux_guard_progress(&h2->guard, frame->hd.length);
-	if (frame->hd.type == NGHTTP2_GOAWAY && h2->drains && !h2->refuses)
+		mux_guard_progress(&h2->mux.guard, frame->hd.length);
+	if (frame->hd.type == NGHTTP2_GOAWAY && awaits_goaway_ack(h2))
 		nghttp2_submit_ping(
 			/* a PING queued earlier would overtake the GOAWAY */
 			session, NGHTTP2_FLAG_NONE, NULL);
 	/* nghttp2 ends the session by itself after a connection error. */
 	if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.error_code != NGHTTP2_NO_ERROR &&
-		h2->conn->reason == END_CLIENT_CLOSED)
-		h2->conn->reason = frame->goaway.error_code == NGHTTP2_ENHANCE_YOUR_CALM
-					   ? END_CLIENT_FLOOD
-					   : END_REQUEST_MALFORMED;
+		h2->mux.conn->reason == END_CLIENT_CLOSED)
+		h2->mux.conn->reason = frame->goaway.error_code == NGHTTP2_ENHANCE_YOUR_CALM
+					       ? END_CLIENT_FLOOD
+					       : END_REQUEST_MALFORMED;
 	if (frame->hd.type == NGHTTP2_RST_STREAM)
 		h2->was_malformed |= frame->rst_stream.error_code == NGHTTP2_PROTOCOL_ERROR;
 	if (s && frame->hd.type == NGHTTP2_RST_STREAM)
 		note_reset(s, frame->rst_stream.error_code);
 	if (!s || !last || (frame->hd.type != NGHTTP2_DATA && frame->hd.type != NGHTTP2_HEADERS))
 		return 0;
-	s->sent = true;
-	http2_stream_refuse_rest(s);
+	http2_stream_of(s)->sent = true;
+	http2_stop_upload(s);
 	return 0;
 }
 
 static int on_close(nghttp2_session *session, int32_t id, uint32_t code, void *user)
 {
-	struct http2_stream *s = nghttp2_session_get_stream_user_data(session, id);
+	struct mux_stream *s = nghttp2_session_get_stream_user_data(session, id);
 
 	(void)code;
 	(void)user;
 	if (!s)
 		return 0;
 	s->closed = true;
-	http2_stream_ready(s);
+	mux_stream_ready(s);
 	return 0;
 }
 
@@ -197,7 +216,8 @@ static int on_close(nghttp2_session *session, int32_t id, uint32_t code, void *u
 
 static bool reserve_output(struct http2 *h2, size_t n)
 {
-	return http_buffer_reserve(http2_pool(h2), &h2->out, h2->out || n > GATHER ? n : GATHER);
+	return http_buffer_reserve(
+		mux_pool(&h2->mux), &h2->out, h2->out || n > GATHER ? n : GATHER);
 }
 
 uint8_t *http2_reserve_data(struct http2 *h2, size_t length)
@@ -228,11 +248,12 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
 static int open_session(struct http2 *h2)
 {
 	nghttp2_session_callbacks *on;
+	nghttp2_session *session;
 	nghttp2_option *option;
 	nghttp2_mem mem;
 	int error;
 
-	if (!http2_memory_init(&h2->memory, http2_pool(h2), &mem) ||
+	if (!http2_memory_init(&h2->memory, mux_pool(&h2->mux), &mem) ||
 		nghttp2_session_callbacks_new(&on) != 0)
 		return -1;
 	if (nghttp2_option_new(&option) != 0) {
@@ -253,60 +274,26 @@ static int open_session(struct http2 *h2)
 	nghttp2_option_set_no_auto_window_update(option, 1);
 	http2_limits_set(option);
 	http2_option_allow_blanks(option);
-	error = nghttp2_session_server_new3(&h2->session, on, h2, option, &mem);
+	error = nghttp2_session_server_new3(&session, on, h2, option, &mem);
+	h2->session = error == 0 ? session : NULL;
 	nghttp2_option_del(option);
 	nghttp2_session_callbacks_del(on);
 	return error;
 }
 
-bool http2_begin(struct http_conn *c)
+/* Ends all streams, frees the session, and hands the connection back to the frontend. */
+static void end_session(struct http_conn *c, enum end_reason reason)
 {
-	const nghttp2_settings_entry settings[] = {
-		{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, HTTP2_STREAMS_MAX},
-		{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTP2_STREAM_WINDOW},
-		{NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, (uint32_t)http_conn_listener(c)->max_head},
-		{NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL, http_conn_coalesces(c)},
-	};
-	enum { N_SETTINGS = sizeof(settings) / sizeof(settings[0]) };
-	struct http2 *h2 = calloc(1, sizeof(*h2));
+	struct http2 *h2 = http2_of(c->mux);
 
-	if (!h2)
-		return false;
-	h2->conn = c;
-	mux_guard_init(&h2->guard, loop_now(c->loop));
-	list_init(&h2->all);
-	list_init(&h2->ready);
-	if (open_session(h2) != 0) {
-		http2_memory_release(&h2->memory, http2_pool(h2));
-		free(h2);
-		return false;
-	}
-	c->h2 = h2;
-	return nghttp2_submit_settings(h2->session, NGHTTP2_FLAG_NONE, settings, N_SETTINGS) == 0 &&
-	       nghttp2_session_set_local_window_size(
-		       h2->session, NGHTTP2_FLAG_NONE, 0, HTTP2_WINDOW) == 0;
-}
-
-void http2_end(struct http_conn *c, enum end_reason reason)
-{
-	struct http2 *h2 = c->h2;
-
-	if (!h2)
-		return;
-	list_for_each_safe (it, &h2->all) {
-		struct http2_stream *s = container_of(it, struct http2_stream, all);
-
-		if (s->x && s->x->reason == END_ANSWERED)
-			s->x->reason = (uint8_t)reason;
-		http2_stream_end(s);
-		http2_stream_free(s);
-	}
+	mux_free_streams(&h2->mux, reason);
 	nghttp2_session_del(h2->session);
-	http2_memory_release(&h2->memory, http2_pool(h2));
+	http2_memory_release(&h2->memory, mux_pool(&h2->mux));
 	c->http->http2_grown -= h2->window_grown;
-	http_buffer_drop(http2_pool(h2), &h2->out);
+	http_buffer_drop(mux_pool(&h2->mux), &h2->out);
+	c->ops = h2->http1_ops;
+	c->mux = NULL;
 	free(h2);
-	c->h2 = NULL;
 }
 
 /* --- socket I/O --- */
@@ -316,12 +303,12 @@ static void process_input(struct http2 *h2, struct span bytes)
 	ssize_t n;
 	bool flooded;
 
-	mux_guard_input(&h2->guard, bytes, loop_now(h2->conn->loop));
+	mux_guard_input(&h2->mux.guard, bytes, loop_now(h2->mux.conn->loop));
 	n = nghttp2_session_mem_recv(h2->session, bytes.p, bytes.n);
-	flooded = n == NGHTTP2_ERR_FLOODED || mux_guard_tripped(&h2->guard);
+	flooded = n == NGHTTP2_ERR_FLOODED || mux_guard_tripped(&h2->mux.guard);
 	if (n >= 0 && !flooded)
 		return;
-	h2->conn->reason = flooded ? END_CLIENT_FLOOD : END_REQUEST_MALFORMED;
+	h2->mux.conn->reason = flooded ? END_CLIENT_FLOOD : END_REQUEST_MALFORMED;
 	nghttp2_session_terminate_session(
 		h2->session, flooded ? NGHTTP2_ENHANCE_YOUR_CALM : NGHTTP2_PROTOCOL_ERROR);
 	h2->over = true;
@@ -331,7 +318,7 @@ static void process_input(struct http2 *h2, struct span bytes)
  * from a client that is not reading its responses. */
 static bool read_frames(struct http2 *h2)
 {
-	struct http_conn *c = h2->conn;
+	struct http_conn *c = h2->mux.conn;
 	ssize_t n;
 
 	if (!c->link.readable || h2->over || (c->link.blocked && h2->out))
@@ -359,7 +346,7 @@ static bool gather(struct http2 *h2)
 		if (n <= 0)
 			break;
 		if (!reserve_output(h2, (size_t)n)) {
-			h2->conn->reason = END_NO_MEMORY;
+			h2->mux.conn->reason = END_NO_MEMORY;
 			h2->over = true;
 			break;
 		}
@@ -370,7 +357,7 @@ static bool gather(struct http2 *h2)
 
 static bool send_frames(struct http2 *h2)
 {
-	struct http_conn *c = h2->conn;
+	struct http_conn *c = h2->mux.conn;
 	bool any = false;
 
 	while (!c->link.blocked && gather(h2)) {
@@ -384,7 +371,7 @@ static bool send_frames(struct http2 *h2)
 			break;
 		}
 		http_account_sent(c, (size_t)n);
-		http_buffer_take(http2_pool(h2), &h2->out, (size_t)n);
+		http_buffer_take(mux_pool(&h2->mux), &h2->out, (size_t)n);
 		any = true;
 	}
 	return any;
@@ -396,129 +383,165 @@ static bool is_over(struct http2 *h2)
 {
 	if (h2->over)
 		return true;
-	if (h2->out || !list_is_empty(&h2->ready))
+	if (h2->out || !list_is_empty(&h2->mux.ready))
 		return false;
-	if (h2->refuses && h2->n_open == 0)
+	if (h2->refuses && h2->mux.n_open == 0)
 		return true;
 	return !nghttp2_session_want_read(h2->session) && !nghttp2_session_want_write(h2->session);
 }
 
-/* Runs the streams that are ready now, and returns true if there were any. A stream that becomes
- * ready again waits for the next call. */
-static bool run_ready(struct http2 *h2)
+/* Keeps a finished connection while servers still read uploads that arrived whole and were answered. If there are any, aborts all other streams and returns true. */
+static bool keep_uploads(struct http2 *h2)
 {
-	if (list_is_empty(&h2->ready))
+	bool any = false;
+
+	list_for_each (it, &h2->mux.all)
+		any |= mux_stream_has_more_for_server(container_of(it, struct mux_stream, all));
+	if (!any)
 		return false;
-	list_add_tail(&h2->ready, &h2->mark);
-	while (h2->ready.next != &h2->mark)
-		http2_stream_run(container_of(h2->ready.next, struct http2_stream, ready));
-	list_del(&h2->mark);
+	h2->over = true;
+	list_for_each (it, &h2->mux.all) {
+		struct mux_stream *s = container_of(it, struct mux_stream, all);
+
+		if (s->x && !mux_stream_has_more_for_server(s))
+			mux_stream_abort(s, (enum end_reason)h2->mux.conn->reason, NGHTTP2_CANCEL);
+	}
 	return true;
 }
 
-/* A request with malformed headers gets no log line, so the connection's line must give the cause. */
-static enum http2_state conclude(struct http2 *h2)
+/* Closes at once if the client has closed its socket. After only a GOAWAY it still reads, so the connection lingers. */
+static void conclude(struct http2 *h2)
 {
-	struct http_conn *c = h2->conn;
+	struct http_conn *c = h2->mux.conn;
 
+	/* A request with malformed headers gets no log line, so the connection's line must give the cause. */
 	if (h2->was_malformed && c->requests == 0 &&
 		(c->reason == END_CLIENT_CLOSED || c->reason == END_CLIENT_RESET))
 		c->reason = END_REQUEST_MALFORMED;
-	return HTTP2_OVER;
+	end_session(c, (enum end_reason)c->reason);
+	if (c->reason == END_CLIENT_RESET ||
+		(c->reason == END_CLIENT_CLOSED && (c->link.ended || c->link.failed))) {
+		http_conn_finish(c, (enum end_reason)c->reason);
+		return;
+	}
+	c->step = (uint8_t)http_conn_linger(c);
+	http_conn_drive(c);
 }
 
-enum http2_state http2_run(struct http_conn *c)
+/* --- struct http_conn_ops --- */
+
+static void drive(struct http_conn *c)
 {
-	struct http2 *h2 = c->h2;
+	struct http2 *h2 = http2_of(c->mux);
 
 	for (unsigned n = 0; n < STEPS_PER_ITERATION; n++) {
 		bool moved = read_frames(h2);
 
-		moved |= run_ready(h2);
+		moved |= mux_run_ready(&h2->mux);
 		moved |= send_frames(h2);
-		if (is_over(h2) && !http2_streams_keep_uploads(h2))
-			return conclude(h2);
-		if (!moved)
-			return HTTP2_WAIT;
+		if (is_over(h2) && !keep_uploads(h2)) {
+			conclude(h2);
+			return;
+		}
+		if (!moved) {
+			http_conn_wait(c, c->link.blocked);
+			return;
+		}
 	}
-	return HTTP2_YIELD;
+	http_conn_schedule(c);
 }
 
-/* --- shutdown and worker commands --- */
-
-bool http2_drains(const struct http_conn *c)
+static void finish(struct http_conn *c, enum end_reason reason)
 {
-	return c->h2->drains;
+	end_session(c, reason);
+	http_conn_finish(c, reason);
 }
 
-bool http2_awaits_goaway_ack(const struct http_conn *c)
+/* A second call sends the final GOAWAY without waiting for the client. */
+static void drain(struct http_conn *c, enum end_reason reason)
 {
-	return c->h2->drains && !c->h2->refuses;
-}
-
-uint64_t http2_idle_ms(const struct http2 *h2)
-{
-	return http2_awaits_goaway_ack(h2->conn) ? GOAWAY_ACK_MS
-						 : http_conn_listener(h2->conn)->timeouts.idle_ms;
-}
-
-struct mono http2_last_frame_time(const struct http_conn *c)
-{
-	return c->h2->last_frame;
-}
-
-void http2_drain(struct http_conn *c, enum end_reason reason)
-{
-	struct http2 *h2 = c->h2;
+	struct http2 *h2 = http2_of(c->mux);
 
 	if (h2->drains) {
 		c->reason = (uint8_t)reason;
 		send_final_goaway(h2);
 	} else {
-		http2_start_shutdown(h2, reason);
+		start_shutdown(h2, reason);
 	}
-	if (h2->n_exchanges == 0)
+	if (h2->mux.n_exchanges == 0)
 		http_conn_set_deadline(c, http2_idle_ms(h2));
 	http_conn_drive(c);
 }
 
-void http2_close_server(struct http_conn *c, uint32_t server, enum end_reason reason)
+/* Extends the idle timeout if the client has recently sent a frame or read response data. This is
+ * checked when the timer fires, so that traffic does not have to move the timer. */
+static bool is_in_use(struct http_conn *c)
 {
-	bool any = false;
+	uint64_t idle_ms = http_conn_listener(c)->timeouts.idle_ms;
+	uint64_t silent_ms = mono_diff_us(http2_of(c->mux)->last_frame, loop_now(c->loop)) / 1000;
 
-	list_for_each (it, &c->h2->all) {
-		struct http2_stream *s = container_of(it, struct http2_stream, all);
-
-		if (!s->x || !s->x->counts_server || s->x->server_id != server ||
-			http_proxy_lose_server(s->x))
-			continue;
-		http2_stream_abort(s, reason, NGHTTP2_INTERNAL_ERROR);
-		any = true;
-	}
-	if (any)
-		http_conn_drive(c);
+	if (silent_ms < idle_ms)
+		http_conn_set_deadline(c, idle_ms - silent_ms);
+	else if (http_conn_is_reading(c, idle_ms))
+		http_conn_set_deadline(c, idle_ms);
+	else
+		return false;
+	return true;
 }
 
-void http2_filter_streams(struct http_conn *c,
-	bool (*stays)(struct loop *loop, struct http_exchange *x), enum end_reason reason)
+/* Handles the timeout of a connection without running requests. Sends GOAWAY first, and waits only
+ * briefly for its acknowledgement. */
+static void timed_out(struct http_conn *c)
 {
-	list_for_each (it, &c->h2->all) {
-		struct http2_stream *s = container_of(it, struct http2_stream, all);
+	const struct http2 *h2 = http2_of(c->mux);
+	enum end_reason reason = c->requests > 0 ? END_IDLE_TIMEOUT : END_REQUEST_TIMEOUT;
 
-		if (!s->x || stays(c->loop, s->x))
-			continue;
-		http2_stream_abort(s, reason, NGHTTP2_INTERNAL_ERROR);
-		http_conn_schedule(c);
+	if (awaits_goaway_ack(h2) &&
+		c->reason != reason) { /* a shutdown continues without the acknowledgement */
+		drain(c, (enum end_reason)c->reason);
+		return;
 	}
+	if (!awaits_goaway_ack(h2) && c->requests > 0 && is_in_use(c))
+		return;
+	if (h2->drains)
+		http_conn_finish(c, reason);
+	else
+		drain(c, reason);
 }
 
-struct http_exchange *http2_exchange(const struct http_conn *c)
-{
-	list_for_each (it, &c->h2->all) {
-		struct http2_stream *s = container_of(it, struct http2_stream, all);
+static const struct http_conn_ops conn_ops = {
+	.drive = drive,
+	.finish = finish,
+	.timed_out = timed_out,
+	.drain = drain,
+	.filter = mux_filter,
+	.exchange = mux_exchange,
+	.socket = http_conn_socket,
+};
 
-		if (s->x)
-			return s->x;
-	}
-	return NULL;
+enum http_step http2_begin(struct http_conn *c)
+{
+	const nghttp2_settings_entry settings[] = {
+		{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, MUX_STREAMS_MAX},
+		{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTP2_STREAM_WINDOW},
+		{NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, (uint32_t)http_conn_listener(c)->max_head},
+		{NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL, http_conn_coalesces(c)},
+	};
+	enum { N_SETTINGS = sizeof(settings) / sizeof(settings[0]) };
+	struct http2 *h2 = calloc(1, sizeof(*h2));
+
+	if (!h2)
+		return http_conn_finish(c, END_NO_MEMORY);
+	mux_init(&h2->mux, c, &http2_stream_ops);
+	h2->http1_ops = c->ops;
+	c->ops = &conn_ops;
+	c->step = HTTP_STEP_HTTP2;
+	if (open_session(h2) != 0 ||
+		nghttp2_submit_settings(h2->session, NGHTTP2_FLAG_NONE, settings, N_SETTINGS) !=
+			0 ||
+		nghttp2_session_set_local_window_size(
+			h2->session, NGHTTP2_FLAG_NONE, 0, HTTP2_WINDOW) != 0)
+		return http_conn_finish(c, END_NO_MEMORY);
+	drive(c);
+	return HTTP_STEP_WAIT;
 }

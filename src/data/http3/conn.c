@@ -5,7 +5,6 @@
 #include "data/http/account.h"
 #include "data/http3/internal.h"
 #include "data/proxy/pool.h"
-#include "data/proxy/proxy.h"
 
 #include <nghttp3/nghttp3.h>
 #include <ngtcp2/ngtcp2.h>
@@ -21,15 +20,7 @@ enum {
 	GOAWAY_MAX_MS = 2000,
 };
 
-static struct http3 *http3_of(struct http_conn *c)
-{
-	return container_of(c, struct http3, conn);
-}
-
-static struct http3_stream *stream_at(struct list *node)
-{
-	return container_of(node, struct http3_stream, all);
-}
+static const struct http_conn_ops conn_ops;
 
 static struct counters_listener *counters_of(const struct http3 *h3)
 {
@@ -38,46 +29,42 @@ static struct counters_listener *counters_of(const struct http3 *h3)
 
 /* --- timeouts --- */
 
-void http3_note_busy(struct http3 *h3)
+static uint64_t keep_alive_interval(const struct http3 *h3)
 {
 	uint64_t limit = ngtcp2_conn_get_remote_transport_params(h3->quic)->max_idle_timeout;
 	uint64_t interval = KEEP_ALIVE_MS * NGTCP2_MILLISECONDS;
 
-	if (limit >= NGTCP2_SECONDS && limit / 2 < interval)
-		interval = limit / 2;
-	ngtcp2_conn_set_keep_alive_timeout(h3->quic, interval);
-	http_conn_set_deadline(&h3->conn, 0);
+	return limit >= NGTCP2_SECONDS && limit / 2 < interval ? limit / 2 : interval;
 }
 
-void http3_note_idle(struct http3 *h3)
+void http3_set_busy(struct mux *m, bool busy)
 {
+	struct http3 *h3 = http3_of(m);
+
 	if (!h3->quic)
 		return;
-	ngtcp2_conn_set_keep_alive_timeout(h3->quic, UINT64_MAX);
-	http_conn_set_deadline(&h3->conn, http_conn_listener(&h3->conn)->timeouts.idle_ms);
+	ngtcp2_conn_set_keep_alive_timeout(h3->quic, busy ? keep_alive_interval(h3) : UINT64_MAX);
+	http_conn_set_deadline(m->conn, busy ? 0 : http_conn_listener(m->conn)->timeouts.idle_ms);
 }
 
 /* Handles the handshake or idle timeout. An idle connection stays open while the client is still
  * acknowledging the end of a response. */
-static void on_deadline(struct timer *t)
+static void timed_out(struct http_conn *c)
 {
-	struct http_conn *c = container_of(t, struct http_conn, timer);
 	uint64_t idle_ms = http_conn_listener(c)->timeouts.idle_ms;
 	enum end_reason reason = c->requests > 0 ? END_IDLE_TIMEOUT : END_REQUEST_TIMEOUT;
-	struct http3 *h3 = http3_of(c);
+	struct http3 *h3 = http3_of(c->mux);
 
-	if (!mono_reached(loop_now(c->loop), c->deadline)) {
-		loop_set_timer(c->loop, t, c->deadline);
-	} else if (!h3->session) {
-		http3_finish(c, END_TLS_TIMEOUT);
+	if (!h3->session) {
+		http_conn_finish(c, END_TLS_TIMEOUT);
 	} else if (h3->retained > 0 &&
 		   !mono_reached(loop_now(c->loop), mono_add_ms(h3->progress, idle_ms))) {
 		http_conn_set_deadline(c, idle_ms);
 	} else if (h3->shutdown == HTTP3_SERVING) {
-		http3_drain(c, reason);
+		c->ops->drain(c, reason);
 		http_conn_set_deadline(c, 2 * GOAWAY_MAX_MS);
 	} else {
-		http3_finish(c, reason);
+		http_conn_finish(c, reason);
 	}
 }
 
@@ -130,33 +117,17 @@ static void init(struct http3 *h3, struct http3_server *server, const struct qui
 	const struct listener *l = &path->socket->listener;
 	struct http_conn *c = &h3->conn;
 
-	*c = (struct http_conn){
-		.loop = l->loop,
-		.http = server->http,
-		.client = path->client,
-		.local = path->local,
-		.started = loop_now(l->loop),
-		.sequence = ++l->loop->sequence,
-		.listener = l->slot,
-		.pin = pins_add(&l->loop->pins, l->pin),
-		.step = HTTP_STEP_HTTP3,
-	};
+	http_conn_open(c, server->http, l, &path->client, &conn_ops);
+	c->local = path->local;
+	c->step = HTTP_STEP_HTTP3;
 	link_init(&c->link, -1, NULL);
 	c->link.tls = tls_quic_new(l->loop, &(struct tls_listener){l->slot, l->pin});
-	timer_init(&c->timer, on_deadline);
-	list_init(&c->scheduled);
-	list_init(&c->idle_upstreams);
-	list_init(&c->h2c_upstreams);
-	list_add_tail(&c->http->conns, &c->open);
-	c->http->open++;
+	mux_init(&h3->mux, c, &http3_stream_ops);
 	h3->server = server;
 	h3->socket = path->socket;
 	list_init(&h3->ids);
-	list_init(&h3->all);
-	list_init(&h3->ready);
 	wheel_timer_init(&h3->near);
 	timer_init(&h3->far, on_far);
-	mux_guard_init(&h3->guard, c->started);
 	server->n_unvalidated++;
 }
 
@@ -173,7 +144,7 @@ static void refuse(struct http3 *h3, const struct quic_datagram *d, const ngtcp2
 {
 	count_opened(h3);
 	http3_refuse(d, header, h3->error_code);
-	http3_finish(&h3->conn, (enum end_reason)h3->conn.reason);
+	http_conn_finish(&h3->conn, (enum end_reason)h3->conn.reason);
 }
 
 void http3_accept(struct http3_server *server, const struct quic_datagram *d,
@@ -201,7 +172,7 @@ void http3_accept(struct http3_server *server, const struct quic_datagram *d,
 	if (error == NGTCP2_ERR_RETRY || error == NGTCP2_ERR_DROP_CONN ||
 		error == NGTCP2_ERR_NOMEM) {
 		h3->is_silent = true;
-		http3_finish(&h3->conn, END_TLS_FAILED);
+		http_conn_finish(&h3->conn, END_TLS_FAILED);
 		return;
 	}
 	count_opened(h3);
@@ -216,7 +187,7 @@ static void end_handshake(struct http3 *h3)
 	http3_handshake_free(h3->handshake);
 	h3->handshake = NULL;
 	h3->server->n_handshakes--;
-	if (h3->n_exchanges == 0)
+	if (h3->mux.n_exchanges == 0)
 		http_conn_set_deadline(
 			&h3->conn, http_conn_listener(&h3->conn)->timeouts.request_ms);
 }
@@ -226,10 +197,10 @@ void http3_receive(struct http3 *h3, const struct quic_datagram *d)
 	if (h3->fails)
 		return;
 	http_account_read(&h3->conn, d->bytes.n);
-	mux_guard_input(&h3->guard, span_of(NULL, 0), loop_now(h3->conn.loop));
+	mux_guard_input(&h3->mux.guard, span_of(NULL, 0), loop_now(h3->conn.loop));
 	if (http3_transport_read(h3, d) == 0 && h3->session && h3->handshake)
 		end_handshake(h3);
-	if (mux_guard_tripped(&h3->guard))
+	if (mux_guard_tripped(&h3->mux.guard))
 		http3_fail(h3, END_CLIENT_FLOOD, NGHTTP3_H3_EXCESSIVE_LOAD);
 	http_conn_schedule(&h3->conn);
 }
@@ -244,42 +215,37 @@ static void close_transport(struct http3 *h3)
 	wheel_del(&h3->server->near, &h3->near);
 	loop_stop_timer(h3->conn.loop, &h3->far);
 	loop_stop_timer(h3->conn.loop, &h3->conn.timer);
-	list_for_each (it, &h3->all) {
-		stream_at(it)->closed = true;
-		http3_stream_ready(stream_at(it));
+	h3->mux.paused = false;
+	h3->mux.close_reason = (enum end_reason)h3->conn.reason;
+	list_for_each (it, &h3->mux.all) {
+		struct mux_stream *s = container_of(it, struct mux_stream, all);
+
+		s->closed = true;
+		mux_stream_ready(s);
 	}
 }
 
-void http3_finish(struct http_conn *c, enum end_reason reason)
+static void finish(struct http_conn *c, enum end_reason reason)
 {
-	struct http3 *h3 = http3_of(c);
-	struct loop *loop = c->loop;
+	struct http3 *h3 = http3_of(c->mux);
 
 	http3_fail(h3, reason,
-		list_is_empty(&h3->all) ? NGHTTP3_H3_NO_ERROR : NGHTTP3_H3_REQUEST_CANCELLED);
+		list_is_empty(&h3->mux.all) ? NGHTTP3_H3_NO_ERROR : NGHTTP3_H3_REQUEST_CANCELLED);
 	close_transport(h3);
-	list_for_each_safe (it, &h3->all)
-		http3_stream_free(stream_at(it), reason);
+	mux_free_streams(&h3->mux, reason);
 	http_pool_drop_client(c);
 	if (h3->is_counted)
 		http_account_close(c, reason);
 	tls_quic_free(c->link.tls);
 	if (!h3->is_validated)
 		h3->server->n_unvalidated--;
-	if (c->counts_source)
-		admission_leave(loop, &h3->admitted);
-	load_leave(loop->load);
-	pins_drop(&loop->pins, c->pin);
-	loop->some_ended = true;
-	list_del(&c->scheduled);
-	list_del(&c->open);
-	c->http->open--;
+	http_conn_release(c, &h3->admitted);
 	free(h3);
 }
 
-void http3_drain(struct http_conn *c, enum end_reason reason)
+static void drain(struct http_conn *c, enum end_reason reason)
 {
-	struct http3 *h3 = http3_of(c);
+	struct http3 *h3 = http3_of(c->mux);
 
 	if (h3->shutdown != HTTP3_SERVING || h3->fails)
 		return;
@@ -311,15 +277,6 @@ static void continue_shutdown(struct http3 *h3)
 
 /* --- running --- */
 
-/* Runs the streams that are ready now. */
-static void run_ready(struct http3 *h3)
-{
-	list_add_tail(&h3->ready, &h3->mark);
-	while (h3->ready.next != &h3->mark && !(h3->fails && h3->quic))
-		http3_stream_run(container_of(h3->ready.next, struct http3_stream, ready));
-	list_del(&h3->mark);
-}
-
 /* Handles QUIC timers, runs streams and sends packets. Returns true if work is left. */
 static bool run_transport(struct http3 *h3)
 {
@@ -334,74 +291,54 @@ static bool run_transport(struct http3 *h3)
 	else
 		continue_shutdown(h3);
 	for (unsigned n = 0; more && n < STEPS_PER_ITERATION; n++) {
-		run_ready(h3);
-		more = !h3->fails && (http3_send(h3) || !list_is_empty(&h3->ready));
+		mux_run_ready(&h3->mux);
+		more = !h3->fails && (http3_send(h3) || !list_is_empty(&h3->mux.ready));
 	}
-	if (h3->shutdown == HTTP3_REFUSING && list_is_empty(&h3->all))
+	if (h3->shutdown == HTTP3_REFUSING && list_is_empty(&h3->mux.all))
 		http3_fail(h3, (enum end_reason)h3->conn.reason, NGHTTP3_H3_NO_ERROR);
 	return more;
 }
 
 /* Runs the connection. After QUIC has closed, it stays until servers have read any complete
  * uploads. */
-enum http_step http3_run(struct http_conn *c)
+static void drive(struct http_conn *c)
 {
-	struct http3 *h3 = http3_of(c);
+	struct http3 *h3 = http3_of(c->mux);
 	bool more = !h3->fails && run_transport(h3);
 
 	if (h3->fails) {
 		if (h3->quic)
 			close_transport(h3);
-		run_ready(h3);
-		if (list_is_empty(&h3->all))
-			return http_conn_finish(c, (enum end_reason)c->reason);
-		more = !list_is_empty(&h3->ready);
+		mux_run_ready(&h3->mux);
+		if (list_is_empty(&h3->mux.all)) {
+			finish(c, (enum end_reason)c->reason);
+			return;
+		}
+		more = !list_is_empty(&h3->mux.ready);
 	} else {
 		arm_timer(h3);
 	}
 	if (more)
 		http_conn_schedule(c);
-	return HTTP_STEP_WAIT;
 }
 
-/* --- commands and reloads --- */
-
-void http3_close_server(struct http_conn *c, uint32_t server, enum end_reason reason)
+/* Any path will do, because all lead to the same local address. */
+static int get_socket(struct http_conn *c, struct addr *ret_local)
 {
-	list_for_each (it, &http3_of(c)->all) {
-		struct http3_stream *s = stream_at(it);
+	const struct quic_path *path = &http3_of(c->mux)->paths[0];
 
-		if (!s->x || !s->x->counts_server || s->x->server_id != server ||
-			http_proxy_lose_server(s->x))
-			continue;
-		http3_stream_abort(s, reason, NGHTTP3_H3_INTERNAL_ERROR);
-		http_conn_schedule(c);
-	}
+	*ret_local = *quic_path_local(path);
+	return path->socket ? path->socket->watch.fd : -1;
 }
 
-void http3_filter_streams(struct http_conn *c,
-	bool (*stays)(struct loop *loop, struct http_exchange *x), enum end_reason reason)
-{
-	list_for_each (it, &http3_of(c)->all) {
-		struct http3_stream *s = stream_at(it);
+static const struct http_conn_ops conn_ops = {
+	.drive = drive,
+	.finish = finish,
+	.timed_out = timed_out,
+	.drain = drain,
+	.filter = mux_filter,
+	.exchange = mux_exchange,
+	.socket = get_socket,
+};
 
-		if (!s->x || stays(c->loop, s->x))
-			continue;
-		http3_stream_abort(s, reason, NGHTTP3_H3_INTERNAL_ERROR);
-		http_conn_schedule(c);
-	}
-}
-
-const struct quic_path *http3_path(struct http_conn *c)
-{
-	return &http3_of(c)->paths[0];
-}
-
-struct http_exchange *http3_exchange(const struct http_conn *c)
-{
-	list_for_each (it, &((const struct http3 *)(const void *)c)->all)
-		if (stream_at(it)->x)
-			return stream_at(it)->x;
-	return NULL;
-}
 #endif

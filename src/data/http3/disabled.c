@@ -33,41 +33,5 @@ void http3_server_run_timers(struct http3_server *server)
 {
 }
 
-enum http_step http3_run(struct http_conn *c)
-{
-	abort();
-}
-
-void http3_drain(struct http_conn *c, enum end_reason reason)
-{
-	abort();
-}
-
-void http3_close_server(struct http_conn *c, uint32_t server, enum end_reason reason)
-{
-	abort();
-}
-
-void http3_filter_streams(struct http_conn *c,
-	bool (*stays)(struct loop *loop, struct http_exchange *x), enum end_reason reason)
-{
-	abort();
-}
-
-struct http_exchange *http3_exchange(const struct http_conn *c)
-{
-	abort();
-}
-
-const struct quic_path *http3_path(struct http_conn *c)
-{
-	abort();
-}
-
-void http3_finish(struct http_conn *c, enum end_reason reason)
-{
-	abort();
-}
-
 /* NOLINTEND(misc-unused-parameters) */
 #endif

@@ -8,10 +8,10 @@
 #ifdef HAVE_HTTP3
 #include "data/http/http2_limits.h"
 #include "data/http3/internal.h"
-#include "data/proxy/forward.h"
 
 #include <nghttp3/nghttp3.h>
 #include <ngtcp2/ngtcp2.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 enum { FRAME_HEADERS = 0x01, STREAM_QPACK_ENCODER = 0x02 }; /* RFC 9114 7.2.2, RFC 9204 4.2 */
@@ -23,45 +23,44 @@ static struct span text_of(const nghttp3_rcbuf *buffer)
 	return span_of(v.base, v.len);
 }
 
-static int add_field(struct http3_stream *s, struct span name, struct span value)
+static int add_field(struct mux_stream *s, struct span name, struct span value)
 {
 	if (http2_head_is_endless(&s->fields, name.n + value.n)) {
-		http3_fail(s->h3, END_CLIENT_FLOOD, NGHTTP3_H3_EXCESSIVE_LOAD);
+		http3_fail(http3_of(s->mux), END_CLIENT_FLOOD, NGHTTP3_H3_EXCESSIVE_LOAD);
 		return NGHTTP3_ERR_CALLBACK_FAILURE;
 	}
-	if (!s->has_head) {
-		mux_head_add(http3_pool(s->h3), &s->head, name, value);
+	if (!http3_stream_of(s)->has_head) {
+		mux_head_add(mux_pool(s->mux), &s->head, name, value);
 		return 0;
 	}
 	if (s->awaits_begin)
-		http3_stream_begin(s);
-	if (s->x && http_forward_keeps_trailer(s->x, name) &&
-		!http_trailers_add(http3_pool(s->h3), &s->x->request_trailers, name, value))
-		http3_stream_abort(s, END_REQUEST_TOO_LARGE, NGHTTP3_H3_EXCESSIVE_LOAD);
+		mux_stream_begin(s);
+	if (!mux_stream_add_trailer(s, name, value))
+		mux_stream_abort(s, END_REQUEST_TOO_LARGE, NGHTTP3_H3_EXCESSIVE_LOAD);
 	return 0;
 }
 
 /* nghttp3's own decoder acknowledges the section, so this one's instructions are discarded. */
-static void end_section(struct http3_stream *s)
+static void end_section(struct http3 *h3, struct http3_stream *s)
 {
 	uint8_t room[32]; /* an acknowledgement and an increment take at most 10 bytes each */
 
 	nghttp3_qpack_decoder_write_decoder(
-		s->h3->decoder, &(nghttp3_buf){room, room + sizeof(room), room, room});
+		h3->decoder, &(nghttp3_buf){room, room + sizeof(room), room, room});
 	nghttp3_qpack_stream_context_reset(s->section);
 	s->has_head = true;
 }
 
 /* Decodes a part of a HEADERS frame. */
-static int decode(struct http3_stream *s, struct span part)
+static int decode(struct http3 *h3, struct http3_stream *s, struct span part)
 {
 	if (!s->section &&
-		nghttp3_qpack_stream_context_new(&s->section, s->id, nghttp3_mem_default()))
+		nghttp3_qpack_stream_context_new(&s->section, s->base.id, nghttp3_mem_default()))
 		return NGHTTP3_ERR_NOMEM;
 	for (;;) {
 		nghttp3_qpack_nv field;
 		uint8_t flags;
-		nghttp3_ssize n = nghttp3_qpack_decoder_read_request(s->h3->decoder, s->section,
+		nghttp3_ssize n = nghttp3_qpack_decoder_read_request(h3->decoder, s->section,
 			&field, &flags, part.p, part.n, s->frame_left == 0);
 		int error;
 
@@ -71,11 +70,11 @@ static int decode(struct http3_stream *s, struct span part)
 		if (flags & NGHTTP3_QPACK_DECODE_FLAG_BLOCKED)
 			return NGHTTP3_ERR_QPACK_DECOMPRESSION_FAILED;
 		if (flags & NGHTTP3_QPACK_DECODE_FLAG_FINAL)
-			end_section(s);
+			end_section(h3, s);
 		if (!(flags & NGHTTP3_QPACK_DECODE_FLAG_EMIT))
 			return 0;
 		part = span_of(part.p + n, part.n - (size_t)n);
-		error = add_field(s, text_of(field.name), text_of(field.value));
+		error = add_field(&s->base, text_of(field.name), text_of(field.value));
 		nghttp3_rcbuf_decref(field.name);
 		nghttp3_rcbuf_decref(field.value);
 		if (error != 0)
@@ -111,7 +110,7 @@ static int pass_on(struct http3 *h3, int64_t id, struct span data, bool fin)
 
 /* Reads one frame at a time, because nghttp3 must accept the request head before a trailer starts
  * the exchange. */
-static int read_frames(struct http3_stream *s, struct span data, bool fin)
+static int read_frames(struct http3 *h3, struct http3_stream *s, struct span data, bool fin)
 {
 	int error = 0;
 
@@ -124,10 +123,10 @@ static int read_frames(struct http3_stream *s, struct span data, bool fin)
 		n = (size_t)MIN(s->frame_left, data.n - start);
 		s->frame_left -= n;
 		if (n > 0 && s->in_headers)
-			error = decode(s, span_of(data.p + start, n));
+			error = decode(h3, s, span_of(data.p + start, n));
 		n += start;
 		if (error == 0)
-			error = pass_on(s->h3, s->id, span_of(data.p, n), fin && n == data.n);
+			error = pass_on(h3, s->base.id, span_of(data.p, n), fin && n == data.n);
 		if (n == data.n)
 			break;
 		data = span_of(data.p + n, data.n - n);
@@ -136,16 +135,19 @@ static int read_frames(struct http3_stream *s, struct span data, bool fin)
 }
 
 int http3_read_request(
-	struct http3 *h3, int64_t id, struct http3_stream *s, struct span data, bool fin)
+	struct http3 *h3, int64_t id, struct mux_stream *s, struct span data, bool fin)
 {
 	if (!s) {
-		s = http3_stream_new(h3, id);
-		if (!s)
+		struct http3_stream *added = calloc(1, sizeof(*added));
+
+		if (!added)
 			return NGHTTP3_ERR_NOMEM;
+		s = &added->base;
+		mux_stream_init(s, &h3->mux, id);
 		ngtcp2_conn_set_stream_user_data(h3->quic, id, s);
 	}
 	h3->reading = s;
-	return read_frames(s, data, fin);
+	return read_frames(h3, http3_stream_of(s), data, fin);
 }
 
 int http3_read_control(struct http3 *h3, int64_t id, uint64_t offset, struct span data, bool fin)

@@ -8,7 +8,6 @@
 #include "data/quic/endpoint.h"
 
 enum {
-	HTTP3_STREAMS_MAX = 100,
 	HTTP3_STREAM_WINDOW = 64 << 10, /* initial flow control window of a request body */
 	HTTP3_STREAM_WINDOW_MAX = 1 << 20,
 	HTTP3_WINDOW = 1 << 20, /* initial flow control window of a connection */
@@ -24,7 +23,7 @@ enum {
 
 struct http3_server;
 
-/* Borrows `http`, whose connections must end before http3_server_free(). Tables and TLS are set
+/* Creates a server. Borrows `http`, whose connections must end before http3_server_free(). Tables and TLS are set
  * up for the first client. Returns NULL if out of memory. */
 struct http3_server *http3_server_new(struct http *http);
 void http3_server_free(struct http3_server *server); /* NULL is allowed */
@@ -36,29 +35,5 @@ struct quic_handler *http3_server_handler(struct http3_server *server);
  * (-1: unlimited) to the next one, and the second schedules the connections that are due. */
 int http3_server_wait_ms(const struct http3_server *server, int ms);
 void http3_server_run_timers(struct http3_server *server);
-
-/* The rest applies to connections whose step is HTTP_STEP_HTTP3. */
-
-/* Runs the ready streams and sends packets. Returns HTTP_STEP_WAIT or HTTP_STEP_GONE. */
-enum http_step http3_run(struct http_conn *c);
-
-/* Starts a graceful shutdown: GOAWAY now, and the close after the last response is delivered. */
-void http3_drain(struct http_conn *c, enum end_reason reason);
-
-/* Redispatches or aborts the streams that use a server. */
-void http3_close_server(struct http_conn *c, uint32_t server, enum end_reason reason);
-
-/* Aborts the streams for which `stays` returns false. */
-void http3_filter_streams(struct http_conn *c,
-	bool (*stays)(struct loop *loop, struct http_exchange *x), enum end_reason reason);
-
-/* Returns one of the exchanges for `show sess`, or NULL. */
-struct http_exchange *http3_exchange(const struct http_conn *c);
-
-/* Returns one of the connection's paths. All lead to the same local address. */
-const struct quic_path *http3_path(struct http_conn *c);
-
-/* Implements http_conn_finish(). */
-void http3_finish(struct http_conn *c, enum end_reason reason);
 
 #endif

@@ -8,16 +8,14 @@
  *	session.c    nghttp3's callbacks
  *	stream.c     requests and responses
  *
- * Library callbacks only record what happened. Streams and connections are freed in http3_run(). */
+ * Library callbacks only record what happened. Streams and connections are freed when the connection runs. */
 #ifndef DATA_HTTP3_INTERNAL_H
 #define DATA_HTTP3_INTERNAL_H
 
-#include "data/http/exchange.h"
 #include "data/http3/crypto.h"
 #include "data/http3/http3.h"
 #include "data/http3/ids.h"
-#include "data/mux/guard.h"
-#include "data/mux/head.h"
+#include "data/mux/stream.h"
 
 struct ngtcp2_cid;
 struct ngtcp2_path;
@@ -47,26 +45,23 @@ enum http3_shutdown { HTTP3_SERVING, HTTP3_WANTS_GOAWAY, HTTP3_NOTIFIED, HTTP3_R
 
 struct http3 {
 	struct http_conn conn;
+	struct mux mux;
 	struct http3_server *server;
 	struct ngtcp2_conn *quic;	       /* NULL once the transport is closed */
 	struct nghttp3_conn *session;	       /* NULL during the handshake and after the close */
 	struct http3_handshake *handshake;     /* NULL once the handshake is complete */
 	struct nghttp3_qpack_decoder *decoder; /* of fields.c; lives as long as `session` */
-	int64_t encoder_id;	      /* the client's QPACK encoder stream; 0: not seen yet */
-	struct http3_stream *reading; /* valid while nghttp3 reads a request stream */
+	int64_t encoder_id;	    /* the client's QPACK encoder stream; 0: not seen yet */
+	struct mux_stream *reading; /* valid while nghttp3 reads a request stream */
 	struct list ids;
 	struct quic_path paths[HTTP3_PATHS]; /* an entry without a socket is unused */
 	struct quic_socket *socket;
 	struct wheel_timer near; /* ngtcp2's expiry is on this timer or on `far` */
 	struct timer far;
-	struct list all, ready; /* streams */
-	struct list mark;	/* ends the batch of streams that is running */
-	struct mux_guard guard;
 	struct addr admitted; /* the address that counts towards connections_per_source */
 	struct mono progress; /* when response data was last acknowledged */
 	struct mono refuses_at;
 	size_t retained;
-	unsigned n_exchanges; /* the idle timeout runs while this is 0 */
 	enum http3_shutdown shutdown;
 	/* How the connection ends, once `fails` is set. conn.reason has the cause. */
 	bool fails, is_silent, is_app_error;
@@ -76,35 +71,25 @@ struct http3 {
 };
 
 struct http3_stream {
-	struct list all, ready;
-	struct http3 *h3;
-	struct http_exchange *x;  /* NULL before and after the exchange */
-	struct http_buffer *in;	  /* request body being consumed */
-	struct http_buffers more; /* request body queued after `in` */
+	struct mux_stream base;
 	/* The list of response buffers: its oldest entry, the first not yet passed to nghttp3, and
 	 * its newest. */
 	struct http_buffer *unacked, *unsent, *last;
-	struct mux_head head;
-	struct http_trailers trailers; /* of the response, kept after the exchange */
-	size_t held;		       /* bytes not yet returned to the window */
-	int64_t id;
 	struct nghttp3_qpack_stream_context *section; /* NULL before the first HEADERS frame */
 	uint64_t frame_left;			      /* payload bytes of the current frame */
 	uint8_t frame_header[16], n_frame_header;     /* an incomplete type and length */
 	bool in_headers;			      /* the current frame is HEADERS */
 	bool has_head;				      /* further fields are trailers */
-	uint32_t fields;			      /* header and trailer bytes received */
-	bool awaits_begin;			      /* the head is complete */
-	bool ended;				      /* the request is complete */
-	bool closed;				      /* the libraries have forgotten the stream */
-	bool answered;				      /* the final head was submitted */
-	bool whole;				      /* the whole body is queued */
-	bool deferred;				      /* nghttp3 waits for response data */
 };
 
-static inline struct buffers *http3_pool(const struct http3 *h3)
+static inline struct http3 *http3_of(struct mux *m)
 {
-	return &h3->conn.loop->buffers;
+	return container_of(m, struct http3, mux);
+}
+
+static inline struct http3_stream *http3_stream_of(struct mux_stream *s)
+{
+	return container_of(s, struct http3_stream, base);
 }
 
 /* Returns the time in ngtcp2's unit, nanoseconds. */
@@ -135,8 +120,7 @@ void http3_receive(struct http3 *h3, const struct quic_datagram *d);
 bool http3_admit(struct http3 *h3);
 
 /* Switch between keep-alive PINGs, while requests run, and the idle timeout, while none does. */
-void http3_note_busy(struct http3 *h3);
-void http3_note_idle(struct http3 *h3);
+void http3_set_busy(struct mux *m, bool busy);
 
 /* --- transport.c --- */
 
@@ -176,7 +160,7 @@ bool http3_send(struct http3 *h3);
 /* Read data of a request stream, and of a unidirectional stream. `s` is NULL for a new stream.
  * Both return 0 or an error of nghttp3. */
 int http3_read_request(
-	struct http3 *h3, int64_t id, struct http3_stream *s, struct span data, bool fin);
+	struct http3 *h3, int64_t id, struct mux_stream *s, struct span data, bool fin);
 int http3_read_control(struct http3 *h3, int64_t id, uint64_t offset, struct span data, bool fin);
 
 /* --- session.c --- */
@@ -186,23 +170,9 @@ bool http3_session_open(struct http3 *h3);
 
 /* --- stream.c --- */
 
-/* Allocates a stream. Returns NULL if out of memory. */
-struct http3_stream *http3_stream_new(struct http3 *h3, int64_t id);
-
-/* Frees a closed stream. An unfinished exchange is logged with `reason`. */
-void http3_stream_free(struct http3_stream *s, enum end_reason reason);
-
-/* Starts the exchange once the head is complete. */
-void http3_stream_begin(struct http3_stream *s);
-
-/* Schedule a stream, and run it. Running may free it. */
-void http3_stream_ready(struct http3_stream *s);
-void http3_stream_run(struct http3_stream *s);
+extern const struct mux_ops http3_stream_ops;
 
 /* Releases n acknowledged bytes of the response body. */
-void http3_stream_acked(struct http3_stream *s, uint64_t n);
-
-/* Ends the exchange and resets the stream with this code. */
-void http3_stream_abort(struct http3_stream *s, enum end_reason reason, uint64_t code);
+void http3_stream_acked(struct mux_stream *s, uint64_t n);
 
 #endif

@@ -214,7 +214,7 @@ static void on_socket_closed(struct quic_handler *handler, struct quic_socket *s
 		struct http_conn *c = container_of(it, struct http_conn, open);
 
 		if (http_conn_is_http3(c) && container_of(c, struct http3, conn)->socket == socket)
-			http3_finish(c, c->loop->draining ? END_STOPPING : END_SERVER_SHUTDOWN);
+			http_conn_finish(c, c->loop->draining ? END_STOPPING : END_SERVER_SHUTDOWN);
 	}
 }
 

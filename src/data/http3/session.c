@@ -24,37 +24,37 @@ static int on_begin_headers(nghttp3_conn *session, int64_t id, void *user, void 
 /* The exchange starts after this batch of datagrams, which may still end or cancel the request. */
 static int on_end_headers(nghttp3_conn *session, int64_t id, int fin, void *user, void *stream)
 {
-	struct http3_stream *s = stream;
+	struct mux_stream *s = stream;
 
 	s->awaits_begin = true;
-	http3_stream_ready(s);
+	mux_stream_ready(s);
 	return 0;
 }
 
 static int on_data(
 	nghttp3_conn *session, int64_t id, const uint8_t *data, size_t n, void *user, void *stream)
 {
-	struct http3_stream *s = stream;
+	struct mux_stream *s = stream;
 
 	if (!s->awaits_begin && (!s->x || s->x->phase == HTTP_PHASE_LOCAL)) {
 		http3_consume(user, id, n);
-	} else if (http_buffers_put(http3_pool(user), &s->more, span_of(data, n))) {
+	} else if (http_buffers_put(mux_pool(s->mux), &s->more, span_of(data, n))) {
 		s->held += n;
-		http3_stream_ready(s);
+		mux_stream_ready(s);
 	} else {
 		http3_consume(user, id, n);
-		http3_stream_abort(s, END_NO_MEMORY, NGHTTP3_H3_INTERNAL_ERROR);
+		mux_stream_abort(s, END_NO_MEMORY, NGHTTP3_H3_INTERNAL_ERROR);
 	}
 	return 0;
 }
 
 static int on_end_stream(nghttp3_conn *session, int64_t id, void *user, void *stream)
 {
-	struct http3_stream *s = stream;
+	struct mux_stream *s = stream;
 
 	if (s) {
 		s->ended = true;
-		http3_stream_ready(s);
+		mux_stream_ready(s);
 	}
 	return 0;
 }
@@ -131,8 +131,8 @@ bool http3_session_open(struct http3 *h3)
 		http3_fail(h3, END_NO_MEMORY, NGHTTP3_H3_INTERNAL_ERROR);
 		return false;
 	}
-	nghttp3_conn_set_max_client_streams_bidi(h3->session, HTTP3_STREAMS_MAX);
-	nghttp3_conn_set_max_concurrent_streams(h3->session, HTTP3_STREAMS_MAX);
+	nghttp3_conn_set_max_client_streams_bidi(h3->session, MUX_STREAMS_MAX);
+	nghttp3_conn_set_max_concurrent_streams(h3->session, MUX_STREAMS_MAX);
 	return true;
 }
 #endif

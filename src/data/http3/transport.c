@@ -24,6 +24,7 @@ static void record(struct http3 *h3, enum end_reason reason, uint64_t code, bool
 	if (h3->fails)
 		return;
 	h3->fails = true;
+	h3->mux.paused = true; /* until the transport is closed */
 	h3->conn.reason = (uint8_t)reason;
 	h3->error_code = code;
 	h3->is_app_error = is_app_error;
@@ -226,7 +227,7 @@ static int on_acked(
 static int on_stream_close(
 	ngtcp2_conn *quic, uint32_t flags, int64_t id, uint64_t code, void *user, void *stream)
 {
-	struct http3_stream *s = stream;
+	struct mux_stream *s = stream;
 	struct http3 *h3 = user;
 	int error;
 
@@ -235,12 +236,12 @@ static int on_stream_close(
 	error = h3->session ? nghttp3_conn_close_stream(h3->session, id, code) : 0;
 	if (s) {
 		s->closed = true;
-		http3_stream_ready(s);
+		mux_stream_ready(s);
 	} else if (ngtcp2_is_bidi_stream(id)) {
 		ngtcp2_conn_extend_max_streams_bidi(quic, 1);
 	}
 	if (ngtcp2_is_bidi_stream(id) && (!s || !s->answered))
-		mux_guard_cancel(&h3->guard,
+		mux_guard_cancel(&h3->mux.guard,
 			s && s->x ? mono_diff_us(s->x->started, loop_now(h3->conn.loop)) : 0);
 	return check(h3, error == NGHTTP3_ERR_STREAM_NOT_FOUND ? 0 : error);
 }
@@ -256,10 +257,10 @@ static int on_stop_reading(ngtcp2_conn *quic, int64_t id, uint64_t code, void *u
 static int on_stream_reset(
 	ngtcp2_conn *quic, int64_t id, uint64_t size, uint64_t code, void *user, void *stream)
 {
-	struct http3_stream *s = stream;
+	struct mux_stream *s = stream;
 
 	if (s && !s->ended && (s->x || !s->whole))
-		http3_stream_abort(s, END_CLIENT_RESET, NGHTTP3_H3_REQUEST_CANCELLED);
+		mux_stream_abort(s, END_CLIENT_RESET, NGHTTP3_H3_REQUEST_CANCELLED);
 	else if (!s && ngtcp2_is_bidi_stream(id))
 		http3_reset_stream(user, id, NGHTTP3_H3_REQUEST_INCOMPLETE);
 	return on_stop_reading(quic, id, code, user, stream);
@@ -383,7 +384,7 @@ static void set_parameters(
 	uint64_t idle_ms = http_conn_listener(&h3->conn)->timeouts.idle_ms;
 
 	ngtcp2_transport_params_default(p);
-	p->initial_max_streams_bidi = HTTP3_STREAMS_MAX;
+	p->initial_max_streams_bidi = MUX_STREAMS_MAX;
 	p->initial_max_streams_uni = UNI_STREAMS_MAX;
 	p->initial_max_stream_data_bidi_remote = HTTP3_STREAM_WINDOW;
 	p->initial_max_stream_data_uni = HTTP3_STREAM_WINDOW;

@@ -3,7 +3,6 @@
 #include "data/http/chain.h"
 #include "data/http/conn.h"
 #include "data/http/exchange.h"
-#include "data/http2/http2.h"
 #include "data/io/tls.h"
 #include "data/stream/routing.h"
 #include "data/worker/internal.h"
@@ -22,13 +21,15 @@ static bool renew_one(struct conn *c, void *arg)
 }
 
 /* Moves a request to the new configuration where possible. Returns false if it must end. */
-static bool renew_exchange(struct loop *loop, struct http_exchange *x)
+static bool renew_exchange(struct http_exchange *x, const void *arg)
 {
+	struct loop *loop = x->conn->loop;
 	const struct generation *g = loop_newest(loop);
 	const struct config_listener *l = generation_listener(g, x->conn->listener);
 	const struct config_backend *backend;
 	int route;
 
+	(void)arg;
 	if (x->pin == loop->pins.newest || x->route < 0 || x->backend == UINT16_MAX ||
 		(x->phase != HTTP_PHASE_EXCHANGE && x->phase != HTTP_PHASE_TUNNEL))
 		return true;
@@ -46,27 +47,17 @@ static bool renew_exchange(struct loop *loop, struct http_exchange *x)
 	return backend->on_removed != ON_GONE_CLOSE;
 }
 
-static void renew_http_conn(struct worker *w, struct http_conn *c)
+static void renew_http_conn(struct http_conn *c)
 {
-	bool stays = generation_listener(loop_newest(&w->loop), c->listener) != NULL;
-
-	if (c->exchange && !renew_exchange(&w->loop, c->exchange)) {
-		http_conn_finish(c, END_SERVER_SHUTDOWN);
+	if (!c->ops->filter(c, renew_exchange, NULL, END_SERVER_SHUTDOWN))
+		return;
+	if (!generation_listener(loop_newest(c->loop), c->listener)) {
+		c->ops->drain(c, END_SERVER_SHUTDOWN);
 		return;
 	}
-	if (c->h2)
-		http2_filter_streams(c, renew_exchange, END_SERVER_SHUTDOWN);
-	if (http_conn_is_http3(c))
-		http3_filter_streams(c, renew_exchange, END_SERVER_SHUTDOWN);
-	if (stays) {
-		pins_renew(&w->loop.pins, &c->pin);
-		if (c->link.tls)
-			tls_renew(c->link.tls);
-	} else if (c->h2) {
-		http2_drain(c, END_SERVER_SHUTDOWN);
-	} else if (http_conn_is_idle(c)) {
-		http_conn_finish(c, END_SERVER_SHUTDOWN);
-	}
+	pins_renew(&c->loop->pins, &c->pin);
+	if (c->link.tls)
+		tls_renew(c->link.tls);
 }
 
 /* Visits a batch of HTTP connections, and moves each to the end of the list. renew_left is an upper
@@ -83,8 +74,7 @@ static bool walk_http(struct worker *w)
 		h->renew_left--;
 		list_del(&c->open);
 		list_add_tail(&h->conns, &c->open);
-		if (c->pin != w->loop.pins.newest || c->exchange || c->h2 || http_conn_is_http3(c))
-			renew_http_conn(w, c);
+		renew_http_conn(c);
 	}
 	if (list_is_empty(&h->conns))
 		h->renew_left = 0;

@@ -6,29 +6,21 @@
 #include "net/stream.h"
 #include "runtime/message.h"
 
-/* Asks the socket, because a PROXY header can name the VIP on a connection that stays. The reset
- * must get out even if the address is gone already. */
-static bool prepare_reset(int fd, const struct addr *address)
+/* Tests whether a socket uses the address. If so, lets it send its reset even if the address is gone already. */
+static bool prepare_reset(int fd, const struct addr *local, const struct addr *address)
 {
-	struct addr local;
-
-	if (stream_local(fd, &local) < 0 || !addr_ip_eq(&local, address))
+	if (fd < 0 || !addr_ip_eq(local, address))
 		return false;
 	stream_set_transparent(fd);
 	return true;
 }
 
-static bool prepare_quic_close(const struct quic_path *path, const struct addr *address)
-{
-	if (!path->socket || !addr_ip_eq(quic_path_local(path), address))
-		return false;
-	stream_set_transparent(path->socket->watch.fd);
-	return true;
-}
-
 static bool reset_stream(struct conn *c, void *address)
 {
-	if (prepare_reset(conn_fd(c, CLIENT), address))
+	int fd = conn_fd(c, CLIENT);
+	struct addr local;
+
+	if (stream_local(fd, &local) == 0 && prepare_reset(fd, &local, address))
 		conn_finish(c, END_VIP_MOVED);
 	return true;
 }
@@ -37,9 +29,9 @@ static void reset_http(struct http *h, const struct addr *address)
 {
 	list_for_each_safe (it, &h->conns) {
 		struct http_conn *c = container_of(it, struct http_conn, open);
+		struct addr local;
 
-		if (http_conn_is_http3(c) ? prepare_quic_close(http3_path(c), address)
-					  : prepare_reset(c->link.watch.fd, address))
+		if (prepare_reset(c->ops->socket(c, &local), &local, address))
 			http_conn_finish(c, END_VIP_MOVED);
 	}
 }

@@ -1,5 +1,7 @@
 #include "expo/expo.h"
 
+#include "base/utf8.h"
+
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,24 +25,6 @@ static struct span family_name(const struct expo_family *f, enum expo_format for
 	return name;
 }
 
-/* Returns the length of the first UTF-8 character, or 0 if it is invalid (RFC 3629). */
-static size_t first_character(struct span s)
-{
-	uint8_t c = s.p[0], next = s.n > 1 ? s.p[1] : 0;
-	size_t n = c < 0x80 ? 1 : c < 0xc2 || c > 0xf4 ? 0 : c < 0xe0 ? 2 : c < 0xf0 ? 3 : 4;
-
-	if (n > s.n)
-		return 0;
-	for (size_t i = 1; i < n; i++)
-		if ((s.p[i] & 0xc0) != 0x80)
-			return 0;
-	/* Reject overlong forms, surrogates and code points above U+10FFFF. */
-	if ((c == 0xe0 && next < 0xa0) || (c == 0xed && next > 0x9f) ||
-		(c == 0xf0 && next < 0x90) || (c == 0xf4 && next > 0x8f))
-		return 0;
-	return n;
-}
-
 /*
  * Escapes backslashes and newlines, and quotes if asked. Prometheus help strings must not have
  * escaped quotes. Invalid UTF-8, as in a file name, is escaped too, because a scraper would reject
@@ -51,7 +35,7 @@ static void escape(struct expo *e, struct span s, bool quotes)
 	size_t run = 0, i = 0;
 
 	while (i < s.n) {
-		size_t n = first_character(span_of(s.p + i, s.n - i));
+		size_t n = utf8_length(span_of(s.p + i, s.n - i));
 		char c = (char)s.p[i];
 
 		if (n > 0 && c != '\n' && c != '\\' && !(quotes && c == '"')) {

@@ -1,5 +1,6 @@
 #include "http/bytes.h"
 
+#include "base/utf8.h"
 #include "http/scan.h"
 
 #define TEXT HTTP_BYTE_TEXT
@@ -60,27 +61,10 @@ bool http_is_text(struct span s)
 	return http_scan(s, HTTP_BYTE_TEXT) == s.n;
 }
 
-/* Returns the length of the multi-byte sequence that starts s, or 0 if it is malformed. */
-static size_t utf8_sequence(struct span s)
-{
-	static const uint32_t smallest[] = {[2] = 0x80, [3] = 0x800, [4] = 0x10000};
-	size_t n = 2u + (s.p[0] >= 0xe0) + (s.p[0] >= 0xf0);
-	uint32_t code = s.p[0] & (0xffu >> n);
-
-	if (s.p[0] < 0xc0 || s.n < n)
-		return 0;
-	for (size_t i = 1; i < n; i++) {
-		if ((s.p[i] & 0xc0) != 0x80)
-			return 0;
-		code = code << 6 | (s.p[i] & 0x3fu);
-	}
-	return code < smallest[n] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff) ? 0 : n;
-}
-
 bool http_is_utf8(struct span s)
 {
 	while (s.n > 0) {
-		size_t n = s.p[0] < 0x80 ? 1 : utf8_sequence(s);
+		size_t n = utf8_length(s);
 
 		if (n == 0)
 			return false;
@@ -89,17 +73,22 @@ bool http_is_utf8(struct span s)
 	return true;
 }
 
+struct span http_take_until(struct span *text, uint8_t separator)
+{
+	const uint8_t *found = text->n > 0 ? memchr(text->p, separator, text->n) : NULL;
+	struct span part = span_of(text->p, found ? (size_t)(found - text->p) : text->n);
+
+	*text = found ? span_of(found + 1, text->n - part.n - 1) : span_of(span_end(part), 0);
+	return part;
+}
+
 bool http_next_word(struct span *list, struct span *ret_word)
 {
 	while (list->n > 0) {
-		const uint8_t *comma = memchr(list->p, ',', list->n);
-		size_t n = comma ? (size_t)(comma - list->p) : list->n;
-		struct span word = http_trim(span_of(list->p, n));
+		struct span word = http_trim(http_take_until(list, ','));
 
 		while (word.n > 0 && word.p[0] <= ' ') /* a folded response header */
 			word = span_of(word.p + 1, word.n - 1);
-		n += comma ? 1 : 0;
-		*list = span_of(list->p + n, list->n - n);
 		if (word.n > 0) {
 			*ret_word = word;
 			return true;

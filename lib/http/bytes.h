@@ -61,6 +61,15 @@ static inline bool http_is(struct span a, const char *word)
 	return http_same(a, span_str(word));
 }
 
+/* Returns the value of a byte of the class HTTP_BYTE_HEX. */
+static inline int http_hex_value(uint8_t c)
+{
+	return c <= '9' ? c - '0' : http_lower(c) - 'a' + 10;
+}
+
+/* Consumes `text` through the first separator, or all of it, and returns the part before. */
+struct span http_take_until(struct span *text, uint8_t separator);
+
 /* Strips spaces and tabs from both ends. */
 static inline struct span http_trim(struct span s)
 {

@@ -39,11 +39,6 @@ static enum http_chunked_status next_line(
 	return HTTP_CHUNKED_DATA;
 }
 
-static unsigned hex_value(uint8_t c)
-{
-	return (unsigned)(c <= '9' ? c - '0' : http_lower(c) - 'a' + 10);
-}
-
 static enum http_chunked_status take_size(struct http_chunked *c, struct span *in)
 {
 	struct span line;
@@ -58,7 +53,7 @@ static enum http_chunked_status take_size(struct http_chunked *c, struct span *i
 	c->left = 0;
 	for (; n < line.n && http_is_byte(line.p[n], HTTP_BYTE_HEX); n++)
 		if (n < SIZE_DIGITS)
-			c->left = c->left << 4 | hex_value(line.p[n]);
+			c->left = c->left << 4 | (unsigned)http_hex_value(line.p[n]);
 	if (n == 0 || n > SIZE_DIGITS)
 		return bad(c, "chunk size is not a number");
 	while (c->padded && n < line.n && (line.p[n] == ' ' || line.p[n] == '\t'))

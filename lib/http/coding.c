@@ -22,18 +22,10 @@ static int weight_of(struct span s)
 	return weight <= WHOLE ? weight : NO_WEIGHT;
 }
 
-/* Returns the weight from the text after a coding's name, which is empty or ";q=WEIGHT". */
-static int weight_behind(struct span rest)
+/* Returns the weight from the parameter after a coding's ';', which must be "q=WEIGHT". */
+static int weight_in(struct span parameter)
 {
-	rest = http_trim(rest);
-	if (rest.n == 0)
-		return WHOLE;
-	if (rest.p[0] != ';')
-		return NO_WEIGHT;
-	rest = http_trim(span_of(rest.p + 1, rest.n - 1));
-	if (rest.n < 2 || http_lower(rest.p[0]) != 'q' || rest.p[1] != '=')
-		return NO_WEIGHT;
-	return weight_of(span_of(rest.p + 2, rest.n - 2));
+	return http_is(http_take_until(&parameter, '='), "q") ? weight_of(parameter) : NO_WEIGHT;
 }
 
 static void take(struct http_coding *c, struct span coding, int weight)
@@ -53,11 +45,10 @@ void http_coding_read(struct http_coding *c, struct span value)
 	struct span word;
 
 	while (http_next_word(&value, &word)) {
-		const uint8_t *semicolon = memchr(word.p, ';', word.n);
-		size_t n = semicolon ? (size_t)(semicolon - word.p) : word.n;
+		size_t n = word.n;
+		struct span coding = http_take_until(&word, ';');
 
-		take(c, http_trim(span_of(word.p, n)),
-			weight_behind(span_of(word.p + n, word.n - n)));
+		take(c, http_trim(coding), coding.n == n ? WHOLE : weight_in(http_trim(word)));
 	}
 }
 

@@ -1,6 +1,7 @@
 #include "http/get.h"
 
 #include "base/wire.h"
+#include "http/bytes.h"
 
 static const char start[] = "GET ", host[] = " HTTP/1.1\r\nHost: ", agent[] = "\r\nUser-Agent: ",
 		  finish[] = "\r\nAccept: */*\r\nConnection: close\r\n\r\n";
@@ -9,17 +10,6 @@ static size_t length_of(const struct http_get *get)
 {
 	return sizeof(start) + sizeof(host) + sizeof(agent) + sizeof(finish) - 4 + get->path.n +
 	       get->host.n + get->agent.n;
-}
-
-/* Accepts visible ASCII except '#'. The caller must percent-encode other bytes. */
-static bool is_path(struct span s)
-{
-	if (s.n == 0 || s.p[0] != '/')
-		return false;
-	for (size_t i = 0; i < s.n; i++)
-		if (s.p[i] <= ' ' || s.p[i] >= 0x7f || s.p[i] == '#')
-			return false;
-	return true;
 }
 
 static bool is_host_byte(uint8_t c)
@@ -46,7 +36,7 @@ static bool is_agent(struct span s)
 
 enum http_get_status http_get_check(const struct http_get *get)
 {
-	if (!is_path(get->path))
+	if (get->path.n == 0 || get->path.p[0] != '/' || !http_is_all(get->path, HTTP_BYTE_TARGET))
 		return HTTP_GET_BAD_PATH;
 	if (!is_host(get->host))
 		return HTTP_GET_BAD_HOST;

@@ -2,27 +2,15 @@
 
 #include "http/bytes.h"
 
-/* Removes and returns the text before the first `separator`, or all of it. */
-static struct span take_until(struct span *text, uint8_t separator)
-{
-	struct span first = span_of(text->p, 0);
-	size_t used;
-
-	while (first.n < text->n && text->p[first.n] != separator)
-		first.n++;
-	used = first.n < text->n ? first.n + 1 : first.n;
-	*text = span_of(text->p + used, text->n - used);
-	return http_trim(first);
-}
-
 static uint32_t parameter_ms(struct span parameter)
 {
-	struct span name = take_until(&parameter, '='), value = http_trim(parameter);
+	struct span name = http_trim(http_take_until(&parameter, '=')),
+		    value = http_trim(parameter);
 	uint64_t number;
 
 	if (value.n >= 2 && value.p[0] == '"' && value.p[value.n - 1] == '"')
 		value = span_of(value.p + 1, value.n - 2);
-	if (!http_number(take_until(&value, '.'), &number)) /* a fraction is rounded down */
+	if (!http_number(http_trim(http_take_until(&value, '.')), &number)) /* rounds down */
 		return HTTP_KEEP_ALIVE_UNLIMITED;
 	if (http_is(name, "timeout") && number < HTTP_KEEP_ALIVE_UNLIMITED / 1000)
 		return (uint32_t)number * 1000;
@@ -36,7 +24,7 @@ uint32_t http_keep_alive_ms(struct span value)
 
 	while (http_next_word(&value, &element))
 		while (element.n > 0) { /* some servers separate parameters with semicolons */
-			uint32_t ms = parameter_ms(take_until(&element, ';'));
+			uint32_t ms = parameter_ms(http_take_until(&element, ';'));
 
 			least = ms < least ? ms : least;
 		}

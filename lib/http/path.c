@@ -2,13 +2,6 @@
 
 #include "http/bytes.h"
 
-static int hex(uint8_t c)
-{
-	if (!http_is_byte(c, HTTP_BYTE_HEX))
-		return -1;
-	return c <= '9' ? c - '0' : http_lower(c) - 'a' + 10;
-}
-
 bool http_path_is_plain(struct span path)
 {
 	uint8_t previous = 0;
@@ -26,13 +19,10 @@ bool http_path_is_plain(struct span path)
 
 int http_path_escape(struct span path, size_t at)
 {
-	int high, low;
-
-	if (path.n - at < 3 || path.p[at] != '%')
+	if (path.n - at < 3 || path.p[at] != '%' ||
+		!http_is_all(span_of(path.p + at + 1, 2), HTTP_BYTE_HEX))
 		return HTTP_PATH_BAD;
-	high = hex(path.p[at + 1]);
-	low = hex(path.p[at + 2]);
-	return high < 0 || low < 0 ? HTTP_PATH_BAD : high << 4 | low;
+	return http_hex_value(path.p[at + 1]) << 4 | http_hex_value(path.p[at + 2]);
 }
 
 struct span http_path_without_authority(struct span path)

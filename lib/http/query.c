@@ -1,24 +1,14 @@
 #include "http/query.h"
 
+#include "http/bytes.h"
 #include "http/path.h"
-
-/* Consumes `text` through the first separator and returns the part before it. */
-static struct span take_until(struct span *text, uint8_t separator)
-{
-	const uint8_t *found = memchr(text->p, separator, text->n);
-	struct span part = span_of(text->p, found ? (size_t)(found - text->p) : text->n);
-	size_t used = part.n + (found != NULL);
-
-	*text = span_of(text->p + used, text->n - used);
-	return part;
-}
 
 bool http_next_parameter(struct span *query, struct span *ret_name, struct span *ret_value)
 {
 	if (query->n == 0)
 		return false;
-	*ret_value = take_until(query, '&');
-	*ret_name = take_until(ret_value, '=');
+	*ret_value = http_take_until(query, '&');
+	*ret_name = http_take_until(ret_value, '=');
 	return true;
 }
 

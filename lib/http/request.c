@@ -255,13 +255,6 @@ static unsigned check_authority(struct validation *v)
 		       : refuse(v, 400, "Host is not a host name or address");
 }
 
-static unsigned check_body(struct validation *v)
-{
-	if (v->r->has_length && v->has_coding)
-		return refuse(v, 400, "both Content-Length and Transfer-Encoding");
-	return 0;
-}
-
 /*
  * Drops an Upgrade to HTTP or TLS, such as h2c. If the server accepted one, the client could tunnel
  * requests past the proxy's rules. Other protocols are left to the server.
@@ -302,8 +295,8 @@ unsigned http_request_judge(const struct http_head *h, struct span bytes, struct
 	status = check_line(&v);
 	if (status == 0)
 		status = check_fields(&v);
-	if (status == 0)
-		status = check_body(&v);
+	if (status == 0 && ret->has_length && v.has_coding)
+		status = refuse(&v, 400, "both Content-Length and Transfer-Encoding");
 	if (status == 0)
 		status = check_authority(&v);
 	if (status == 0 && ret->upgrade.n > 0)

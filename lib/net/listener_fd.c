@@ -8,78 +8,54 @@
 #include <stdbool.h>
 #include <unistd.h>
 
-struct option {
-	int level, name, value;
-	const char *text;
-};
-
-static bool failed(const char *what, struct listener_fd_error *ret_error)
+static bool set_int(int fd, int level, int name, int value)
 {
-	*ret_error = (struct listener_fd_error){what, errno};
-	return false;
+	return setsockopt(fd, level, name, &value, sizeof(value)) == 0;
 }
 
-static bool set_options(
-	int fd, const struct option *options, size_t n, struct listener_fd_error *ret_error)
+/* Configures, binds and listens. Returns the option or call that failed, or NULL. */
+static const char *set_up(int fd, const struct addr *addr, bool first)
 {
-	for (size_t i = 0; i < n; i++) {
-		const struct option *o = &options[i];
-
-		if (setsockopt(fd, o->level, o->name, &o->value, sizeof(o->value)) < 0)
-			return failed(o->text, ret_error);
-	}
-	return true;
-}
-
-static bool set_up(int fd, const struct addr *addr, struct listener_fd_error *ret_error)
-{
-	static const struct option any_family[] = {
-		{SOL_SOCKET, SO_REUSEADDR, 1, "SO_REUSEADDR"},
-		{SOL_SOCKET, SO_KEEPALIVE, 1, "SO_KEEPALIVE"},
-		{IPPROTO_TCP, TCP_NODELAY, 1, "TCP_NODELAY"},
-		{IPPROTO_TCP, TCP_DEFER_ACCEPT, LISTENER_FD_DEFER_S, "TCP_DEFER_ACCEPT"},
-		{IPPROTO_IP, IP_FREEBIND, 1, "IP_FREEBIND"},
-	};
-	const struct option v6only = {IPPROTO_IPV6, IPV6_V6ONLY, !addr_is_any(addr), "IPV6_V6ONLY"};
-
-	return set_options(fd, any_family, sizeof(any_family) / sizeof(*any_family), ret_error) &&
-	       (addr->family != AF_INET6 || set_options(fd, &v6only, 1, ret_error));
-}
-
-static bool bind_and_listen(
-	int fd, const struct addr *addr, bool first, struct listener_fd_error *ret_error)
-{
-	const struct option reuseport = {SOL_SOCKET, SO_REUSEPORT, 1, "SO_REUSEPORT"};
 	struct sockaddr_storage sa;
 	socklen_t len = addr_to_sockaddr(addr, &sa);
 
+	if (!set_int(fd, SOL_SOCKET, SO_REUSEADDR, 1))
+		return "SO_REUSEADDR";
+	if (!set_int(fd, SOL_SOCKET, SO_KEEPALIVE, 1))
+		return "SO_KEEPALIVE";
+	if (!set_int(fd, IPPROTO_TCP, TCP_NODELAY, 1))
+		return "TCP_NODELAY";
+	if (!set_int(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, LISTENER_FD_DEFER_S))
+		return "TCP_DEFER_ACCEPT";
+	if (!set_int(fd, IPPROTO_IP, IP_FREEBIND, 1))
+		return "IP_FREEBIND";
+	if (addr->family == AF_INET6 && !set_int(fd, IPPROTO_IPV6, IPV6_V6ONLY, !addr_is_any(addr)))
+		return "IPV6_V6ONLY";
 	/*
 	 * The first socket binds without SO_REUSEPORT, so that the bind fails if another program or
 	 * a second aegislb has the port. It joins the group before it listens.
 	 */
-	if (!first && !set_options(fd, &reuseport, 1, ret_error))
-		return false;
+	if (!first && !set_int(fd, SOL_SOCKET, SO_REUSEPORT, 1))
+		return "SO_REUSEPORT";
 	if (bind(fd, (struct sockaddr *)&sa, len) < 0)
-		return failed("bind", ret_error);
-	if (first && !set_options(fd, &reuseport, 1, ret_error))
-		return false;
-	return listen(fd, LISTENER_FD_BACKLOG) == 0 || failed("listen", ret_error);
+		return "bind";
+	if (first && !set_int(fd, SOL_SOCKET, SO_REUSEPORT, 1))
+		return "SO_REUSEPORT";
+	return listen(fd, LISTENER_FD_BACKLOG) == 0 ? NULL : "listen";
 }
 
 /* Returns the listening socket, or -1. */
 static int open_one(const struct addr *addr, bool first, struct listener_fd_error *ret_error)
 {
 	int fd = socket(addr->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	const char *failed = fd < 0 ? "socket" : set_up(fd, addr, first);
 
-	if (fd < 0) {
-		failed("socket", ret_error);
-		return -1;
-	}
-	if (!set_up(fd, addr, ret_error) || !bind_and_listen(fd, addr, first, ret_error)) {
+	if (!failed)
+		return fd;
+	*ret_error = (struct listener_fd_error){failed, errno};
+	if (fd >= 0)
 		close(fd);
-		return -1;
-	}
-	return fd;
+	return -1;
 }
 
 static bool has_ipv6(void)
@@ -123,11 +99,6 @@ static bool drop_syns(int fd)
 	const struct sock_fprog filter = {sizeof(program) / sizeof(*program), program};
 
 	return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)) == 0;
-}
-
-static bool set_int(int fd, int level, int name, int value)
-{
-	return setsockopt(fd, level, name, &value, sizeof(value)) == 0;
 }
 
 /* Recent kernels require CAP_NET_ADMIN for a filter on a TCP socket. Without it, the socket is bound to an

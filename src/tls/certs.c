@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/bug.h"
 #include "base/hostname.h"
+#include "base/wire.h"
 #include "tls/mtls.h"
 
 #include <openssl/core_names.h>
@@ -45,32 +46,21 @@ struct certs {
 
 /* --- names --- */
 
-static int compare(struct span a, const char *b)
+static int compare(const void *key, const void *entry)
 {
+	const struct span *a = key;
+	const char *b = ((const struct name *)entry)->text;
 	size_t n = strlen(b);
-	int order = memcmp(a.p, b, a.n < n ? a.n : n);
+	int order = memcmp(a->p, b, a->n < n ? a->n : n);
 
 	if (order != 0)
 		return order;
-	return a.n < n ? -1 : a.n > n;
+	return a->n < n ? -1 : a->n > n;
 }
 
 static const struct name *find(const struct certs *c, struct span text)
 {
-	size_t low = 0, high = c->n_names;
-
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-		int order = compare(text, c->names[middle].text);
-
-		if (order == 0)
-			return &c->names[middle];
-		if (order < 0)
-			high = middle;
-		else
-			low = middle + 1;
-	}
-	return NULL;
+	return bsearch(&text, c->names, c->n_names, sizeof(*c->names), compare);
 }
 
 /* Turns "a.example.com" into "*.example.com". Returns false for a single label. */
@@ -134,6 +124,24 @@ static const struct context *context_for(const struct certs *c, const char *aske
 	const struct name *found = n > 0 ? best(c, span_of(normal, (size_t)n)) : NULL;
 
 	return &c->contexts[found ? found->context : 0];
+}
+
+void certs_hello_name(SSL *ssl, char ret[HOSTNAME_SIZE])
+{
+	const unsigned char *extension;
+	struct wire_reader r;
+	struct span name;
+	size_t size;
+	int n;
+
+	ret[0] = '\0';
+	if (SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_server_name, &extension, &size) != 1)
+		return;
+	r = wire_read(span_of(extension, size));
+	wire_bytes(&r, 3); /* the list's length and the name's type, which OpenSSL checks */
+	name = wire_bytes(&r, wire_u16(&r));
+	n = r.failed ? 0 : hostname_normalize(name, ret);
+	ret[n > 0 ? n : 0] = '\0';
 }
 
 static int on_hello(SSL *ssl, int *alert, void *arg)

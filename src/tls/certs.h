@@ -9,6 +9,7 @@
 #ifndef TLS_CERTS_H
 #define TLS_CERTS_H
 
+#include "base/hostname.h"
 #include "base/span.h"
 #include "tls/cert.h"
 #include "tls/challenges.h"
@@ -82,6 +83,10 @@ SSL *certs_ssl(const struct certs *c, struct certs_now *now);
 /* Prepares a wiped SSL for a new connection. `first` is the context that it was created with.
  * Returns false if it belongs to another set; the caller then frees it. */
 bool certs_ssl_again(const struct certs *c, SSL *ssl, const SSL_CTX *first, struct certs_now *now);
+
+/* Reads the normalized SNI name, or "", in the ClientHello callback. OpenSSL itself parses it only
+ * after it has decided to resume a TLS 1.2 session. */
+void certs_hello_name(SSL *ssl, char ret[HOSTNAME_SIZE]);
 
 /* Clears the state of a finished connection. On false, the caller frees the SSL. */
 bool certs_ssl_wipe(SSL *ssl);

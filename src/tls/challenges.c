@@ -1,7 +1,7 @@
 #include "tls/challenges.h"
 
 #include "base/hostname.h"
-#include "base/wire.h"
+#include "tls/certs.h"
 
 #include <openssl/err.h>
 #include <stdlib.h>
@@ -134,29 +134,18 @@ bool challenges_add_tls(struct challenges *c, const char *name, const struct cer
 	return add(c, name, NULL, ctx);
 }
 
-static struct span extension(SSL *ssl, unsigned type)
-{
-	const unsigned char *bytes;
-	size_t n;
-
-	return SSL_client_hello_get0_ext(ssl, type, &bytes, &n) == 1 ? span_of(bytes, n)
-								     : span_of(NULL, 0);
-}
-
 bool challenges_take_hello(const struct challenges *c, SSL *ssl)
 {
 	static const char only_acme[] = "\x00\x0b\x0a" PROTOCOL;
-	struct wire_reader sni = wire_read(extension(ssl, TLSEXT_TYPE_server_name));
 	char name[HOSTNAME_SIZE];
-	struct span asked;
+	const unsigned char *alpn;
+	size_t n;
 
-	if (!span_eq(extension(ssl, TLSEXT_TYPE_application_layer_protocol_negotiation),
-		    span_of(only_acme, sizeof(only_acme) - 1)))
+	if (SSL_client_hello_get0_ext(
+		    ssl, TLSEXT_TYPE_application_layer_protocol_negotiation, &alpn, &n) != 1 ||
+		!span_eq(span_of(alpn, n), span_of(only_acme, sizeof(only_acme) - 1)))
 		return false;
-	wire_bytes(&sni, 3); /* the list's length and the name's type, which OpenSSL checks */
-	asked = wire_bytes(&sni, wire_u16(&sni));
-	if (sni.failed || hostname_normalize(asked, name) <= 0)
-		return false;
+	certs_hello_name(ssl, name);
 	for (const struct challenge *x = c->first; x; x = x->next)
 		if (x->ctx && strcmp(x->key, name) == 0)
 			return SSL_set_SSL_CTX(ssl, x->ctx) != NULL;

@@ -1,6 +1,7 @@
 #include "tls/client.h"
 
 #include "base/span.h"
+#include "tls/pem_files.h"
 
 #include <errno.h>
 #include <openssl/err.h>
@@ -14,33 +15,14 @@
 /* One read can fetch two full records. */
 enum { READ_BUFFER = 34 * 1024 };
 
-static uint64_t hash(uint64_t seed, const void *bytes, size_t n)
-{
-	uint64_t key[2] = {seed}, result;
-
-	crypto_shorthash((uint8_t *)&result, bytes, n, (const uint8_t *)key);
-	return result;
-}
-
 /* --- sharing contexts --- */
-
-static uint64_t stamp_file(uint64_t stamp, const char *path)
-{
-	struct stat st;
-
-	if (!path || stat(path, &st) < 0)
-		return stamp;
-	stamp = hash(stamp, &st.st_ino, sizeof(st.st_ino));
-	stamp = hash(stamp, &st.st_size, sizeof(st.st_size));
-	return hash(stamp, &st.st_ctim, sizeof(st.st_ctim));
-}
 
 static uint64_t stamp_files(const struct tls_client *c)
 {
 	const char *ca = c->ca ? c->ca : getenv(X509_get_default_cert_file_env());
-	uint64_t stamp = stamp_file(0, ca ? ca : X509_get_default_cert_file());
+	uint64_t stamp = pem_files_stamp(0, ca ? ca : X509_get_default_cert_file());
 
-	return stamp_file(stamp_file(stamp, c->certificate), c->key);
+	return pem_files_stamp(pem_files_stamp(stamp, c->certificate), c->key);
 }
 
 static bool same_context_settings(const struct tls_client *a, const struct tls_client *b)
@@ -211,8 +193,11 @@ void tls_clients_release(struct tls_client *list)
 uint64_t tls_client_identity(const struct tls_client *c, const char *host)
 {
 	const char *name = c->server_name ? c->server_name : host ? host : "";
+	uint64_t key[2] = {c->context_id}, hash;
 
-	return hash(c->context_id, name, strlen(name)) | 1;
+	crypto_shorthash(
+		(uint8_t *)&hash, (const uint8_t *)name, strlen(name), (const uint8_t *)key);
+	return hash | 1;
 }
 
 /* SNI must not carry an IP address (RFC 6066 3). */

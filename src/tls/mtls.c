@@ -1,7 +1,6 @@
 #include "tls/mtls.h"
 
 #include "base/hostname.h"
-#include "base/wire.h"
 #include "tls/certs.h"
 
 #include <openssl/err.h>
@@ -137,24 +136,6 @@ static enum mtls_result result_of(int error)
 
 /* --- the handshake --- */
 
-/* OpenSSL parses SNI only after it has decided to resume a TLS 1.2 session. */
-static void read_sni(SSL *ssl, char ret[HOSTNAME_SIZE])
-{
-	const unsigned char *extension;
-	struct wire_reader r;
-	struct span name;
-	size_t size;
-	int n;
-
-	if (SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_server_name, &extension, &size) != 1)
-		return;
-	r = wire_read(span_of(extension, size));
-	wire_bytes(&r, 3); /* the list's length and the name's type, which OpenSSL checks */
-	name = wire_bytes(&r, wire_u16(&r));
-	n = r.failed ? 0 : hostname_normalize(name, ret);
-	ret[n > 0 ? n : 0] = '\0';
-}
-
 int mtls_hello(SSL *ssl, int *alert)
 {
 	const struct mtls_policy *policy;
@@ -170,7 +151,7 @@ int mtls_hello(SSL *ssl, int *alert)
 		*alert = SSL_AD_INTERNAL_ERROR;
 		return SSL_CLIENT_HELLO_ERROR;
 	}
-	read_sni(ssl, peer->sni);
+	certs_hello_name(ssl, peer->sni);
 	policy = policy_of_sni(ssl);
 	if (!policy)
 		return SSL_CLIENT_HELLO_SUCCESS;

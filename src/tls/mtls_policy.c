@@ -38,9 +38,7 @@ void mtls_policies_init(
 
 static uint64_t stamp_of(const struct mtls_policy *policy)
 {
-	uint64_t stamp = pem_files_stamp(0, policy->ca);
-
-	return policy->crl ? pem_files_stamp(stamp, policy->crl) : stamp;
+	return pem_files_stamp(pem_files_stamp(0, policy->ca), policy->crl);
 }
 
 /* Shares the trust store of an earlier policy that names the same files. */

@@ -181,7 +181,7 @@ uint64_t pem_files_stamp(uint64_t hash, const char *path)
 {
 	struct stat st;
 
-	if (stat(path, &st) < 0)
+	if (!path || stat(path, &st) < 0)
 		return mix(hash, 1);
 	hash = mix(hash, (uint64_t)st.st_ino);
 	hash = mix(hash, (uint64_t)st.st_size);

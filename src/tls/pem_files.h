@@ -46,7 +46,7 @@ void pem_files_release(struct pem_files *files);
 /* Returns whether a file was added, removed or changed. It reads metadata only. */
 bool pem_files_are_stale(const struct pem_files *files, const struct config_tls *conf);
 
-/* Mixes a file's metadata into `hash`. */
+/* Mixes a file's metadata into `hash`. A NULL path counts as a missing file. */
 uint64_t pem_files_stamp(uint64_t hash, const char *path);
 
 #endif

@@ -1,6 +1,7 @@
 #include "seal/ring.h"
 
 #include "base/textfile.h"
+#include "base/wire.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -68,21 +69,14 @@ static struct span next_word(struct span *line)
 
 static bool read_id(struct span word, uint32_t *ret)
 {
-	uint32_t id = 0;
+	uint8_t bytes[4];
+	struct wire_reader r = wire_read(span_of(bytes, sizeof(bytes)));
 
-	if (word.n != 8)
+	if (word.n != 2 * sizeof(bytes) ||
+		sodium_hex2bin(
+			bytes, sizeof(bytes), (const char *)word.p, word.n, NULL, NULL, NULL) != 0)
 		return false;
-	for (size_t i = 0; i < word.n; i++) {
-		uint8_t c = word.p[i];
-
-		if (c >= '0' && c <= '9')
-			id = id << 4 | (uint32_t)(c - '0');
-		else if ((c | 0x20) >= 'a' && (c | 0x20) <= 'f')
-			id = id << 4 | (uint32_t)((c | 0x20) - 'a' + 10);
-		else
-			return false;
-	}
-	*ret = id;
+	*ret = wire_u32(&r);
 	return true;
 }
 

@@ -108,13 +108,13 @@ void elect_decide_owner(struct elect *e, struct mono now, struct vip *v, struct 
 
 	*ret_best = best;
 	if (above && best != above && v->offer.to != above->id) {
-		elect_release(e, v, ELECT_OUTBID, above->id);
+		elect_release(v, ELECT_OUTBID, above->id);
 		mine.hold = false;
 	}
 	if (mine.hold && best && is_above(&best->claims[at], best->id, &mine, self->id)) {
 		bool offered = v->offer.to == best->id;
 
-		elect_release(e, v, offered ? ELECT_HANDED_OVER : ELECT_OUTBID, best->id);
+		elect_release(v, offered ? ELECT_HANDED_OVER : ELECT_OUTBID, best->id);
 		mine.hold = false;
 	}
 	contested = mine.hold && best;
@@ -168,9 +168,8 @@ void elect_claim(struct elect *e, struct mono now, struct vip *v, const struct c
 	note_owner(v, now, elect_self(e)->id, v->term);
 }
 
-void elect_release(struct elect *e, struct vip *v, enum elect_cause cause, uint64_t to)
+void elect_release(struct vip *v, enum elect_cause cause, uint64_t to)
 {
-	(void)e;
 	if (v->phase == PHASE_NONE)
 		return;
 	v->phase = PHASE_NONE;
@@ -187,7 +186,7 @@ void elect_announce_all(struct elect *e)
 		e->vips[i].announce_due |= e->vips[i].phase == PHASE_HOLDING;
 }
 
-void elect_finish_adding(struct elect *e, struct mono now, struct vip *v, bool ok)
+void elect_finish_adding(struct mono now, struct vip *v, bool ok)
 {
 	if (ok && v->phase == PHASE_ADDING) {
 		v->phase = PHASE_HOLDING;
@@ -198,7 +197,7 @@ void elect_finish_adding(struct elect *e, struct mono now, struct vip *v, bool o
 				(struct refusal){v->taken_from, v->term, false, ELECT_NOT_READY};
 		v->add_retry_at = mono_add_ms(now, ADD_RETRY_MS);
 		v->on_interface = false;
-		elect_release(e, v, ELECT_ADD_FAILED, 0);
+		elect_release(v, ELECT_ADD_FAILED, 0);
 	}
 }
 

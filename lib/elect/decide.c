@@ -15,7 +15,7 @@ static void decide_vip(struct elect *e, struct mono now, struct vip *v)
 	if (v->add_retry_at.us != 0 && !elect_is_future(e, now, v->add_retry_at))
 		v->add_retry_at.us = 0;
 	if (!elect_may_keep(e))
-		elect_release(e, v, release_cause(e), 0);
+		elect_release(v, release_cause(e), 0);
 	elect_decide_owner(e, now, v, &best);
 	if (v->campaign.term != 0)
 		elect_decide_campaign(e, now, v, best);
@@ -24,7 +24,7 @@ static void decide_vip(struct elect *e, struct mono now, struct vip *v)
 	if (v->phase == PHASE_HOLDING)
 		elect_decide_handover(e, now, v);
 	else if (v->phase == PHASE_ADDING && e->stopping)
-		elect_release(e, v, ELECT_STOPPING, 0);
+		elect_release(v, ELECT_STOPPING, 0);
 	/* A VIP that was just released has no owner until another node's claim arrives. */
 	elect_decide_owner(e, now, v, &best);
 	elect_decide_vote(e, now, v);

@@ -34,7 +34,7 @@ static bool is_draining(struct elect *e, struct mono now, struct mono until)
 
 /* --- Outcome --- */
 
-static void finish_move(struct elect *e, struct vip *v, bool ok, enum elect_result reason)
+static void finish_move(struct vip *v, bool ok, enum elect_result reason)
 {
 	if (v->request_to == 0)
 		return;
@@ -44,7 +44,6 @@ static void finish_move(struct elect *e, struct vip *v, bool ok, enum elect_resu
 	v->moved_text = ok ? "moved" : elect_result_string(reason);
 	v->request_to = 0;
 	v->request_due = false;
-	(void)e;
 }
 
 static void refuse(
@@ -63,7 +62,7 @@ static void fail_offer(struct elect *e, struct mono now, struct vip *v, enum ele
 	if (v->move_to != 0 && v->move_requester != 0)
 		refuse(v, v->move_requester, 0, true, reason);
 	else if (v->move_to != 0)
-		finish_move(e, v, false, reason);
+		finish_move(v, false, reason);
 	else {
 		v->backoff_ms = v->backoff_ms ? v->backoff_ms * 2 : 1000;
 		if (v->backoff_ms > BACKOFF_MAX_MS)
@@ -154,7 +153,7 @@ static void choose(struct elect *e, struct mono now, struct vip *v)
 		if (n)
 			begin_offer(e, now, v, n->id, false);
 		else if (!is_draining(e, now, e->stop_drain_until))
-			elect_release(e, v, ELECT_STOPPING, 0);
+			elect_release(v, ELECT_STOPPING, 0);
 		return;
 	}
 	if (v->move_to != 0) {
@@ -175,7 +174,7 @@ void elect_decide_handover(struct elect *e, struct mono now, struct vip *v)
 	const struct node *to = elect_find(e, o->to);
 
 	if (e->stopping && !elect_is_future(e, now, e->stop_until)) {
-		elect_release(e, v, ELECT_STOPPING, 0);
+		elect_release(v, ELECT_STOPPING, 0);
 		return;
 	}
 	if (o->to != 0 && (!to || !elect_can_take(e, v, to)))
@@ -254,7 +253,7 @@ void elect_on_offer(struct elect *e, struct mono now, struct node *from, struct 
 }
 
 /* Body: VIP key, term, sequence number of the record with the new claim. */
-void elect_on_accept(struct elect *e, struct mono now, struct node *from, struct span value)
+void elect_on_accept(struct elect *e, struct node *from, struct span value)
 {
 	struct wire_reader r = wire_read(value);
 	struct vip *v = elect_vip_by_key(e, wire_u32(&r));
@@ -262,7 +261,6 @@ void elect_on_accept(struct elect *e, struct mono now, struct node *from, struct
 	uint32_t seq = wire_u32(&r);
 	struct claim *c;
 
-	(void)now;
 	if (r.failed || !v || v->offer.to != from->id || v->offer.term != term)
 		return;
 	/* Apply the claim before its record arrives, and keep older records from undoing it. */
@@ -271,7 +269,7 @@ void elect_on_accept(struct elect *e, struct mono now, struct node *from, struct
 	c->term = term;
 	if (from->has_record && (int32_t)(seq - from->seq) > 0)
 		from->seq = seq;
-	elect_release(e, v, ELECT_HANDED_OVER, from->id);
+	elect_release(v, ELECT_HANDED_OVER, from->id);
 }
 
 /* Retries with a higher term if the offered one was stale. Otherwise abandons the offer. */
@@ -307,20 +305,19 @@ void elect_on_refuse(struct elect *e, struct mono now, struct node *from, struct
 	if (reason > REASON_MAX)
 		reason = ELECT_NOT_READY;
 	if (of_move)
-		finish_move(e, v, false, (enum elect_result)reason);
+		finish_move(v, false, (enum elect_result)reason);
 	else if (v->offer.to == from->id && v->offer.term == term)
 		offer_refused(e, now, v, (enum elect_result)reason, highest_term);
 }
 
 /* Body: VIP key, target node. */
-void elect_on_move(struct elect *e, struct mono now, struct node *from, struct span value)
+void elect_on_move(struct elect *e, struct node *from, struct span value)
 {
 	struct wire_reader r = wire_read(value);
 	struct vip *v = elect_vip_by_key(e, wire_u32(&r));
 	uint64_t to = wire_u64(&r);
 	const struct node *n = elect_find(e, to);
 
-	(void)now;
 	if (r.failed || !v || v->phase != PHASE_HOLDING || to == elect_self(e)->id)
 		return;
 	if (v->move_to != 0 || v->offer.to != 0) {
@@ -370,11 +367,11 @@ void elect_decide_move(struct elect *e, struct mono now, struct vip *v)
 	if (v->request_to == 0)
 		return;
 	if (v->owner == v->request_to && (v->owner != self->id || v->phase == PHASE_HOLDING)) {
-		finish_move(e, v, true, ELECT_ALREADY_OWNER);
+		finish_move(v, true, ELECT_ALREADY_OWNER);
 		return;
 	}
 	if (!elect_is_future(e, now, v->request_end)) {
-		finish_move(e, v, false, ELECT_TIMED_OUT);
+		finish_move(v, false, ELECT_TIMED_OUT);
 		return;
 	}
 	if (v->owner == 0 || v->owner == self->id || elect_is_future(e, now, v->request_next))

@@ -53,16 +53,16 @@ void elect_message(struct elect *e, struct mono now, uint64_t from, uint8_t kind
 		elect_on_offer(e, now, n, value);
 		break;
 	case ELECT_ACCEPT:
-		elect_on_accept(e, now, n, value);
+		elect_on_accept(e, n, value);
 		break;
 	case ELECT_MOVE:
-		elect_on_move(e, now, n, value);
+		elect_on_move(e, n, value);
 		break;
 	case ELECT_REFUSE:
 		elect_on_refuse(e, now, n, value);
 		break;
 	case ELECT_SYNC:
-		elect_on_sync(e, n, value);
+		elect_on_sync(n, value);
 		break;
 	case ELECT_CLAIM:
 		elect_on_claim(e, n, value);
@@ -74,7 +74,7 @@ void elect_message(struct elect *e, struct mono now, uint64_t from, uint8_t kind
 		elect_on_deny(e, now, n, value);
 		break;
 	case ELECT_SYNCED:
-		elect_on_synced(e, now, n, value);
+		elect_on_synced(e, n, value);
 		break;
 	default:
 		return;
@@ -154,7 +154,7 @@ void elect_short_pause(struct elect *e, struct mono now)
 void elect_long_pause(struct elect *e, struct mono now)
 {
 	for (size_t i = 0; i < e->n_vips; i++)
-		elect_release(e, &e->vips[i], ELECT_PAUSED, 0);
+		elect_release(&e->vips[i], ELECT_PAUSED, 0);
 	e->synced = e->syncing = e->in_grace = false;
 	e->paused = true;
 	e->gateway_responded = false;
@@ -166,7 +166,7 @@ void elect_long_pause(struct elect *e, struct mono now)
 void elect_held(struct elect *e, struct mono now, size_t vip, bool ok)
 {
 	BUG_ON(vip >= e->n_vips);
-	elect_finish_adding(e, now, &e->vips[vip], ok);
+	elect_finish_adding(now, &e->vips[vip], ok);
 	elect_decide(e, now);
 }
 

@@ -330,9 +330,9 @@ void elect_vote(struct vip *v, uint64_t term, uint64_t to);
 void elect_end_campaign(struct vip *v);
 void elect_end_offer(struct vip *v);
 void elect_claim(struct elect *e, struct mono now, struct vip *v, const struct campaign *campaign);
-void elect_release(struct elect *e, struct vip *v, enum elect_cause cause, uint64_t to);
+void elect_release(struct vip *v, enum elect_cause cause, uint64_t to);
 void elect_announce_all(struct elect *e);
-void elect_finish_adding(struct elect *e, struct mono now, struct vip *v, bool ok);
+void elect_finish_adding(struct mono now, struct vip *v, bool ok);
 bool elect_holds_any(const struct elect *e);
 
 /* --- record.c: the CLAIMS record --- */
@@ -369,9 +369,9 @@ struct vip *elect_next_to_spread(struct elect *e, struct mono now, struct node *
 void elect_decide_handover(struct elect *e, struct mono now, struct vip *v);
 void elect_decide_spread(struct elect *e, struct mono now);
 void elect_on_offer(struct elect *e, struct mono now, struct node *from, struct span value);
-void elect_on_accept(struct elect *e, struct mono now, struct node *from, struct span value);
+void elect_on_accept(struct elect *e, struct node *from, struct span value);
 void elect_on_refuse(struct elect *e, struct mono now, struct node *from, struct span value);
-void elect_on_move(struct elect *e, struct mono now, struct node *from, struct span value);
+void elect_on_move(struct elect *e, struct node *from, struct span value);
 enum elect_result elect_begin_move(struct elect *e, struct mono now, size_t vip, uint64_t to);
 void elect_decide_move(struct elect *e, struct mono now, struct vip *v);
 
@@ -381,9 +381,9 @@ void elect_decide_move(struct elect *e, struct mono now, struct vip *v);
 unsigned elect_ready_responses(const struct elect *e);
 void elect_begin_sync_round(struct elect *e, struct mono now);
 void elect_decide_sync(struct elect *e, struct mono now);
-void elect_on_sync(struct elect *e, struct node *from, struct span value);
+void elect_on_sync(struct node *from, struct span value);
 size_t elect_synced_value(struct elect *e, const struct node *to, uint8_t *out);
-void elect_on_synced(struct elect *e, struct mono now, struct node *from, struct span value);
+void elect_on_synced(struct elect *e, struct node *from, struct span value);
 
 /* --- admission.c: joining nodes --- */
 

@@ -152,12 +152,11 @@ void elect_decide_sync(struct elect *e, struct mono now)
 
 /* --- Messages. SYNC: nonce. SYNCED: nonce, CLAIMS record, highest term of each VIP. --- */
 
-void elect_on_sync(struct elect *e, struct node *from, struct span value)
+void elect_on_sync(struct node *from, struct span value)
 {
 	struct wire_reader r = wire_read(value);
 	uint32_t nonce = wire_u32(&r);
 
-	(void)e;
 	if (r.failed)
 		return;
 	from->response_due = true;
@@ -192,7 +191,7 @@ static void merge_terms(struct elect *e, struct span record, struct wire_reader 
 	}
 }
 
-void elect_on_synced(struct elect *e, struct mono now, struct node *from, struct span value)
+void elect_on_synced(struct elect *e, struct node *from, struct span value)
 {
 	struct wire_reader r = wire_read(value);
 	uint32_t nonce = wire_u32(&r);
@@ -200,7 +199,6 @@ void elect_on_synced(struct elect *e, struct mono now, struct node *from, struct
 	struct span record = wire_bytes(&r, n);
 	struct wire_reader in = wire_read(record);
 
-	(void)now;
 	if (r.failed || nonce != e->nonce || !elect_decode_record(e, from, &in))
 		return;
 	merge_terms(e, record, &r);

@@ -8,31 +8,17 @@ void health_init(struct health *h, int rise, int fall)
 	*h = (struct health){.score = rise, .rise = rise, .fall = fall};
 }
 
-static enum health_change feed_ok(struct health *h)
-{
-	bool was_up = health_is_up(h);
-
-	h->score++;
-	if (!health_is_up(h))
-		return HEALTH_UNCHANGED;
-	health_force(h, true);
-	return was_up ? HEALTH_UNCHANGED : HEALTH_WENT_UP;
-}
-
-static enum health_change feed_failed(struct health *h)
-{
-	bool was_up = health_is_up(h);
-
-	h->score--;
-	if (health_is_up(h))
-		return HEALTH_UNCHANGED;
-	health_force(h, false);
-	return was_up ? HEALTH_WENT_DOWN : HEALTH_UNCHANGED;
-}
-
 enum health_change health_feed(struct health *h, bool ok)
 {
-	return ok ? feed_ok(h) : feed_failed(h);
+	bool was_up = health_is_up(h);
+
+	h->score += ok ? 1 : -1;
+	if (health_is_up(h) != ok)
+		return HEALTH_UNCHANGED;
+	health_force(h, ok);
+	if (was_up == ok)
+		return HEALTH_UNCHANGED;
+	return ok ? HEALTH_WENT_UP : HEALTH_WENT_DOWN;
 }
 
 void health_count(const struct health *h, int *ret_have, int *ret_want)

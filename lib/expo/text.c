@@ -78,61 +78,36 @@ void expo_fmt(struct expo *e, const char *fmt, ...)
 	va_end(ap);
 }
 
-/* Appends `s`, escaped. `replace` returns a byte's replacement, or NULL to keep the byte. */
-static void escape(
-	struct expo *e, struct span s, const char *(*replace)(uint8_t byte, char scratch[5]))
+/* Appends `s`, with quotes, backslashes and all bytes outside `lowest` to '~' written as \xNN. */
+static void escape(struct expo *e, struct span s, uint8_t lowest)
 {
-	char scratch[5];
+	static const char digits[] = "0123456789abcdef";
 	size_t run = 0;
 
 	for (size_t i = 0; i < s.n; i++) {
-		const char *instead = replace(s.p[i], scratch);
+		uint8_t c = s.p[i];
 
-		if (!instead)
+		if (c >= lowest && c <= '~' && c != '"' && c != '\\')
 			continue;
 		expo_span(e, span_of(s.p + run, i - run));
-		expo_str(e, instead);
+		expo_span(e, span_of((char[]){'\\', 'x', digits[c >> 4], digits[c & 15]}, 4));
 		run = i + 1;
 	}
 	if (run < s.n)
 		expo_span(e, span_of(s.p + run, s.n - run));
 }
 
-static const char *hex(uint8_t byte, char scratch[5])
-{
-	static const char digits[] = "0123456789abcdef";
-
-	scratch[0] = '\\';
-	scratch[1] = 'x';
-	scratch[2] = digits[byte >> 4];
-	scratch[3] = digits[byte & 15];
-	scratch[4] = '\0';
-	return scratch;
-}
-
-static const char *log_quoted(uint8_t byte, char scratch[5])
-{
-	bool plain = byte >= 0x20 && byte < 0x7f && byte != '"' && byte != '\\';
-
-	return plain ? NULL : hex(byte, scratch);
-}
-
-static const char *log_word(uint8_t byte, char scratch[5])
-{
-	return byte == ' ' ? hex(byte, scratch) : log_quoted(byte, scratch);
-}
-
 void expo_log_word(struct expo *e, struct span s)
 {
 	if (s.n == 0)
 		expo_char(e, '-');
-	escape(e, s, log_word);
+	escape(e, s, ' ' + 1);
 }
 
 void expo_log_quoted(struct expo *e, struct span s)
 {
 	expo_char(e, '"');
-	escape(e, s, log_quoted);
+	escape(e, s, ' ');
 	expo_char(e, '"');
 }
 
@@ -144,17 +119,12 @@ static bool csv_must_quote(struct span s)
 	return false;
 }
 
-static const char *csv_quoted(uint8_t byte, char scratch[5])
-{
-	(void)scratch;
-	return byte == '"' ? "\"\"" : NULL;
-}
-
 void expo_csv_text(struct expo *e, struct span s)
 {
 	if (csv_must_quote(s)) {
 		expo_char(e, '"');
-		escape(e, s, csv_quoted);
+		for (size_t i = 0; i < s.n; i++)
+			expo_span(e, s.p[i] == '"' ? span_str("\"\"") : span_of(s.p + i, 1));
 		expo_char(e, '"');
 	} else {
 		expo_span(e, s);

@@ -23,19 +23,6 @@ int stream_accept(int listener, struct addr *ret_peer)
 	return fd;
 }
 
-static int begin(int fd, const struct addr *to)
-{
-	struct sockaddr_storage sa;
-	socklen_t len = addr_to_sockaddr(to, &sa);
-	int err;
-
-	if (connect(fd, (struct sockaddr *)&sa, len) == 0 || errno == EINPROGRESS)
-		return fd;
-	err = -errno;
-	close(fd);
-	return err;
-}
-
 /*
  * Delays the handshake's final ACK until the first data is sent, which is the effect of
  * TCP_DEFER_ACCEPT on a client socket. The option survives a reconnect.
@@ -64,25 +51,28 @@ static int open_socket(const struct addr *to, unsigned fd_end)
 	return fd;
 }
 
-int stream_connect(const struct addr *to, unsigned fd_end)
+/* Starts the connection and returns `fd`, or closes it and returns a negative errno. */
+static int begin(int fd, const struct source_list *from, uint32_t *turn, const struct addr *to)
 {
-	int fd = open_socket(to, fd_end);
+	int err = source_connect(fd, from, turn, to);
 
-	return fd < 0 ? fd : begin(fd, to);
+	if (err == 0)
+		return fd;
+	close(fd);
+	return err;
 }
 
 int stream_connect_from(
 	const struct source_list *from, uint32_t *turn, const struct addr *to, unsigned fd_end)
 {
-	int fd = open_socket(to, fd_end), err;
+	int fd = open_socket(to, fd_end);
 
-	if (fd < 0)
-		return fd;
-	err = source_connect(fd, from, turn, to);
-	if (err == 0)
-		return fd;
-	close(fd);
-	return err;
+	return fd < 0 ? fd : begin(fd, from, turn, to);
+}
+
+int stream_connect(const struct addr *to, unsigned fd_end)
+{
+	return stream_connect_from(&(struct source_list){0}, NULL, to, fd_end);
 }
 
 /* Without quick ACKs, a server that uses Nagle's algorithm would stall 40 ms between two writes. */
@@ -113,7 +103,7 @@ int stream_reconnect(int fd, const struct addr *to)
 	int err;
 
 	if (connect(fd, &nobody, sizeof(nobody)) == 0)
-		return begin(fd, to);
+		return begin(fd, &(struct source_list){0}, NULL, to);
 	err = -errno;
 	close(fd);
 	return err;

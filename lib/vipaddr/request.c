@@ -116,27 +116,22 @@ int vipaddr_add_as_source(
 	return add(v, ip, ifindex, valid_sec, RT_SCOPE_UNIVERSE);
 }
 
-static int delete (struct vipaddr *v, struct nlmsghdr *request)
+int vipaddr_delete_entry(struct vipaddr *v, const struct vipaddr_entry *e)
 {
-	int err = vipaddr_exchange(v->request, ++v->sequence, request, NULL, NULL);
+	uint8_t buf[REQUEST_BYTES];
+	struct nlmsghdr *request = start_address(buf, RTM_DELADDR, &e->ip, e->ifindex);
+	int err;
 
+	((struct ifaddrmsg *)mnl_nlmsg_get_payload(request))->ifa_prefixlen = e->prefix;
+	err = vipaddr_exchange(v->request, ++v->sequence, request, NULL, NULL);
 	return err == -EADDRNOTAVAIL || err == -ENODEV ? 0 : err;
 }
 
 int vipaddr_delete(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t ifindex)
 {
-	uint8_t buf[REQUEST_BYTES];
+	struct vipaddr_entry e = {*ip, ifindex, .prefix = vipaddr_ip_is_v4(ip) ? 32 : 128};
 
-	return delete (v, start_address(buf, RTM_DELADDR, ip, ifindex));
-}
-
-int vipaddr_delete_entry(struct vipaddr *v, const struct vipaddr_entry *e)
-{
-	uint8_t buf[REQUEST_BYTES];
-	struct nlmsghdr *request = start_address(buf, RTM_DELADDR, &e->ip, e->ifindex);
-
-	((struct ifaddrmsg *)mnl_nlmsg_get_payload(request))->ifa_prefixlen = e->prefix;
-	return delete (v, request);
+	return vipaddr_delete_entry(v, &e);
 }
 
 struct listing {

@@ -222,18 +222,14 @@ static int send_nd(struct vipaddr *v, uint32_t ifindex, const uint8_t packet[PAC
 static int announce_arp(
 	struct vipaddr *v, const struct vipaddr_ip *ip, const struct vipaddr_link *link)
 {
-	static const uint16_t forms[] = {PACKET_ARP_REQUEST, PACKET_ARP_REPLY};
-	uint8_t packet[PACKET_ARP_BYTES];
-	int first = 0;
+	uint8_t request[PACKET_ARP_BYTES], reply[PACKET_ARP_BYTES];
+	int request_err, reply_err;
 
-	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
-		int err;
-
-		packet_arp_announcement(packet, forms[i], ip, link->mac);
-		err = send_arp(v, link->ifindex, packet);
-		first = first ? first : err;
-	}
-	return first;
+	packet_arp_announcement(request, PACKET_ARP_REQUEST, ip, link->mac);
+	packet_arp_announcement(reply, PACKET_ARP_REPLY, ip, link->mac);
+	request_err = send_arp(v, link->ifindex, request);
+	reply_err = send_arp(v, link->ifindex, reply);
+	return request_err ? request_err : reply_err;
 }
 
 int vipaddr_announce(

@@ -18,7 +18,7 @@ struct span http_query_decode(struct span text, uint8_t *out)
 
 	for (size_t at = 0; at < text.n; at++) {
 		uint8_t c = text.p[at];
-		int decoded = c == '%' ? http_path_escape(text, at) : HTTP_PATH_BAD;
+		int decoded = http_path_escape(text, at);
 
 		if (decoded >= 0) {
 			c = (uint8_t)decoded;

@@ -18,11 +18,6 @@ size_t http_encode_byte(uint8_t byte, uint8_t out[3])
 	return 3;
 }
 
-static int escape_at(struct span path, size_t at)
-{
-	return path.p[at] == '%' ? http_path_escape(path, at) : HTTP_PATH_BAD;
-}
-
 /* Resolves a final "." or ".." segment and returns the new length. */
 static size_t resolve_dots(const uint8_t *path, size_t n)
 {
@@ -48,7 +43,7 @@ size_t http_path_clean(struct span path, uint8_t *out)
 
 	out[n++] = '/';
 	for (size_t i = 1; i < path.n; i++) {
-		int byte = escape_at(path, i);
+		int byte = http_path_escape(path, i);
 
 		if (byte != HTTP_PATH_BAD && !follows_percent(out, n)) {
 			n += http_encode_byte((uint8_t)byte, out + n);
@@ -68,7 +63,7 @@ bool http_path_climbs(struct span path)
 	size_t length = 0, dots = 0; /* of the current segment */
 
 	for (size_t i = 0; i < path.n; i++) {
-		int byte = escape_at(path, i);
+		int byte = http_path_escape(path, i);
 		bool separates;
 
 		if (byte == HTTP_PATH_BAD)

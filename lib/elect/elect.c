@@ -125,8 +125,6 @@ void elect_free(struct elect *e)
 	free(e);
 }
 
-/* --- Status --- */
-
 struct mono elect_deadline(const struct elect *e)
 {
 	return e->deadline;

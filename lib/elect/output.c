@@ -85,8 +85,6 @@ static bool next_item(struct elect *e, struct elect_event *ret)
 	return true;
 }
 
-/* --- Messages --- */
-
 static bool send(struct elect *e, struct elect_event *ret, uint64_t to, enum elect_message kind,
 	const struct wire_writer *w)
 {
@@ -190,8 +188,6 @@ static bool next_message(struct elect *e, struct elect_event *ret)
 			return true;
 	return next_sync_message(e, ret);
 }
-
-/* --- Notifications --- */
 
 static bool next_notification(struct elect *e, struct elect_event *ret)
 {

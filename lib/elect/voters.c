@@ -1,8 +1,6 @@
 /* Changes the set of voters: joining, resigning, and members whose role or address changes. */
 #include "elect/private.h"
 
-/* --- This node --- */
-
 /* A former voter rejoins only after a majority of the remaining voters has responded directly.
  * Those may have quorum in another partition, so returning nodes must not form a majority among
  * themselves or rely on gossip. */
@@ -91,8 +89,6 @@ void elect_join(struct elect *e, struct mono now)
 			note_no_balancer(e, n);
 	}
 }
-
-/* --- Other members --- */
 
 /* Excludes a node's old address, which may still be configured and would count as a voter. */
 static void update_addr(struct elect *e, struct node *n, const struct elect_addr *addr)

@@ -27,8 +27,6 @@ static bool is_majority(const struct elect *e, const struct vip *v, bool with_ou
 		       e, votes + joining_votes, v->campaign.voters > of ? v->campaign.voters : of);
 }
 
-/* --- Candidate --- */
-
 static void send_requests(struct elect *e, struct mono now, struct vip *v)
 {
 	for (size_t i = 1; i < e->n_nodes; i++) {
@@ -191,8 +189,6 @@ void elect_on_deny(struct elect *e, struct mono now, struct node *from, struct s
 	else if (v->campaign.end.us > v->retry_at.us)
 		v->campaign.end = v->retry_at;
 }
-
-/* --- Voter --- */
 
 static void reply(struct vip *v, enum vote_reply kind, uint64_t to, uint64_t term)
 {

@@ -81,8 +81,6 @@ void http_urlencode(struct wire_writer *w, struct span text)
 		wire_put_bytes(w, span_of(encoded, http_encode_byte(text.p[i], encoded)));
 }
 
-/* --- redirects --- */
-
 /* Returns the offset of the first byte from `at` on that is, or is not, in the set. */
 static size_t skip(struct span url, size_t at, const char *set, bool while_in)
 {

@@ -16,8 +16,6 @@ struct regex {
 	uint32_t n_groups;
 };
 
-/* --- compiling --- */
-
 static void *allocate(size_t n, void *arena)
 {
 	return arena_alloc(arena, n);
@@ -62,8 +60,6 @@ const char *regex_pattern(const struct regex *re)
 {
 	return re->pattern;
 }
-
-/* --- searching --- */
 
 /* One thread's working memory, freed when the thread exits. */
 struct matcher {
@@ -160,8 +156,6 @@ enum regex_result regex_match(const struct regex *re, struct span subject)
 
 	return regex_match_shared(re, subject, &spent);
 }
-
-/* --- replacing --- */
 
 #define DIGITS "0123456789"
 #define NAME_BYTES DIGITS "_abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"

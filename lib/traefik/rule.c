@@ -12,8 +12,6 @@ struct parser {
 	const char *syntax_error, *unsupported;
 };
 
-/* --- places --- */
-
 static struct traefik_term everywhere(struct parser *p, const char *condition)
 {
 	struct traefik_place *place = arena_alloc(p->arena, sizeof(*place));
@@ -64,8 +62,6 @@ static struct traefik_term both(struct parser *p, struct traefik_term a, struct 
 		}
 	return t;
 }
-
-/* --- syntax --- */
 
 static bool take(struct parser *p, const char *token)
 {

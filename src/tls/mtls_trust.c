@@ -180,8 +180,6 @@ void mtls_trust_drop(struct mtls_trust *t)
 	free(t);
 }
 
-/* --- verifying --- */
-
 /* An anchor that is not a root has no issuer here, so no CRL that covers it can be verified. */
 static int on_verify(int ok, X509_STORE_CTX *ctx)
 {

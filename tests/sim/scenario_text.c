@@ -80,7 +80,7 @@ void scenario_write(const struct scenario *s, FILE *out)
 		fprintf(out, "%s %u\n", numbers[i].name, *number(&copy, i));
 	fprintf(out, "quorum %s\ngateway %s\n", s->quorum ? "majority" : "none",
 		s->gateway ? "yes" : "no");
-	fprintf(out, "# from and to in ms (0: for good), what, a, b, p\n");
+	fprintf(out, "# start and end in ms (0: permanent), kind, a, b, p\n");
 	for (uint32_t i = 0; i < s->n_faults; i++) {
 		const struct fault *f = &s->faults[i];
 

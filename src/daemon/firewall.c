@@ -117,18 +117,30 @@ static void print_rule(const struct firewall_rule *r, FILE *out)
 			print_destination(r, out);
 }
 
+static void print_bridge(struct firewall_networks from, const char *name, FILE *out)
+{
+	for (size_t i = 0; i < 2; i++)
+		if (print_sources(from, families[i], out))
+			fprintf(out, "iifname \"%s\" counter accept comment \"docker\"\n", name);
+}
+
 /* The interface is checked too, because any neighbour can use a private source address. */
 static void print_docker(const struct config_firewall *f, FILE *out)
 {
 	static const char *const bridges[] = {
-		"docker0", "docker_gwbridge", "br-*", "podman*", "cni-podman*"};
+		"docker0", "docker_gwbridge", "podman*", "cni-podman*"};
+	static const struct addr_prefix first_pool = {{.family = AF_INET, .ip = {172, 16}}, 12};
+	const struct firewall_networks from = {f->docker, f->n_docker};
 
-	for (size_t i = 0; i < 2; i++)
-		for (size_t j = 0; j < sizeof(bridges) / sizeof(bridges[0]); j++)
-			if (print_sources((struct firewall_networks){f->docker, f->n_docker},
-				    families[i], out))
-				fprintf(out, "iifname \"%s\" counter accept comment \"docker\"\n",
-					bridges[j]);
+	for (size_t i = 0; i < sizeof(bridges) / sizeof(bridges[0]); i++)
+		print_bridge(from, bridges[i], out);
+	if (f->docker != config_firewall_defaults.docker)
+		return print_bridge(from, "br-*", out);
+	/* LANs also use the other default pools, on bridges such as br-lan. Docker names a bridge
+	 * after its hexadecimal network ID. */
+	print_bridge((struct firewall_networks){&first_pool, 1}, "br-*", out);
+	for (const char *digit = "0123456789abcdef"; *digit; digit++)
+		print_bridge(from, (char[]){'b', 'r', '-', *digit, '*', '\0'}, out);
 }
 
 static void print_table(const struct config *c, const struct firewall_rule *rules, FILE *out)

@@ -164,7 +164,8 @@ def test_backend_node(lab):
 @pytest.mark.timing
 @pytest.mark.parametrize("bridge, network, is_allowed", [
     ("br-0123456789ab", "192.168.16", True), ("podman0", "10.88.0", True), ("podman1", "10.89.0", True),
-    ("cni-podman0", "10.200.0", True), ("br0", "192.168.1", False), ("br-lan", "10.0.0", False)])
+    ("cni-podman0", "10.200.0", True), ("br0", "192.168.1", False), ("br-lan", "10.0.0", False),
+    ("br-lan", "192.168.1", False), ("br-app", "172.20.0", True), ("br-web", "172.20.0", True)])
 def test_default_address_pools_of_docker_and_podman(lab, bridge, network, is_allowed):
     lab.containers[source := f"{network}.2"] = machine = Machine()
     lab.stack.callback(machine.end)

@@ -12,6 +12,7 @@ from harness import actors, attempts, lab, scheduling, tap, town
 
 # Even under PYTHONDONTWRITEBYTECODE: without the cache, every worker spends seconds rewriting assertions.
 sys.dont_write_bytecode = False
+pytest.register_assert_rewrite("harness.labs")
 
 
 def pytest_addoption(parser):

@@ -1,6 +1,5 @@
 """What a network, an enemy and a wrong clock can do to the datagrams of a cluster: nothing that changes a verdict."""
 
-import os
 import random
 import re
 import signal
@@ -14,12 +13,12 @@ import urllib.request
 import pytest
 
 from harness import lab
+from harness.clock import Clock, needs_faketime
 from harness.jumble import Jumble
 from harness.lab import inside, wait_until
 from harness.town import LATE_MS, LONG_S
 
 HTTP = 'http = { bind = ["127.0.0.1:8081"]; };'
-FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 
 
 def refused(node, cause):
@@ -204,26 +203,6 @@ def test_millions_of_changed_datagrams_are_refused(towns):
 
 
 # --- clocks ---
-
-needs_faketime = pytest.mark.skipif(not os.path.exists(FAKETIME) or lab.SANITIZED,
-                                    reason="libfaketime is not here, or does not go with sanitizers")
-
-
-class Clock:
-    """The wall clock of one process, which can be set; the monotonic one goes on as always."""
-
-    def __init__(self, folder):
-        self.file = folder / "clock"
-        self.set("+0")
-
-    def set(self, offset):
-        new = self.file.with_suffix(".new")  # libfaketime exits if it reads an empty file
-        new.write_text(offset + "\n")
-        new.rename(self.file)
-
-    def prefix(self):
-        return ("env", f"LD_PRELOAD={FAKETIME}", "FAKETIME_DONT_FAKE_MONOTONIC=1", f"FAKETIME_TIMESTAMP_FILE={self.file}",
-                "FAKETIME_NO_CACHE=1", "DONT_FAKE_MONOTONIC=1")
 
 
 @pytest.mark.timing

@@ -16,8 +16,8 @@ import pytest
 from harness import lab
 from harness.actors import AEGISCTL
 from harness.lab import inside, wait_until
+from harness.processes import successors
 from harness.town import Town, genkey
-from lifecycle.test_upgrade import successors
 
 BACKEND_NODE = dict(vips="")  # no addresses of its own, no vote
 HTTP = 'http = { bind = ["127.0.0.1:8081"]; };'

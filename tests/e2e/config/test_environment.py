@@ -11,9 +11,8 @@ import urllib.request
 import pytest
 
 from harness import lab
-
-AEGISLB, AEGISCTL = os.environ["AEGISLB"], os.environ["AEGISCTL"]
-SECRET = "hunter2-secret"
+from harness.actors import AEGISLB
+from harness.labs.environment_lab import SECRET, control, process
 
 
 def write_config(folder, routes="", extra=""):
@@ -25,20 +24,6 @@ def write_config(folder, routes="", extra=""):
 
 def check(path, **variables):
     return subprocess.run([AEGISLB, "-c", "-f", path], env=os.environ | variables, capture_output=True, text=True)
-
-
-def control(folder, command):
-    return subprocess.run([AEGISCTL, "-s", folder / "s", *command.split()], text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-
-
-@contextlib.contextmanager
-def process(command, **options):
-    with subprocess.Popen(command, **options) as child:
-        try:
-            yield
-        finally:
-            child.terminate()
 
 
 @contextlib.contextmanager

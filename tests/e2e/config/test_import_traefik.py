@@ -10,13 +10,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from discovery.test_discovery import Discovering
-from discovery.test_labels import labels, servers, web_container  # noqa: F401
 from harness.actors import AEGISCTL, AEGISLB
 from harness.cases import traefik_cases
 from harness.lab import wait_until
-from harness.labs.traefik_lab import (Cases, container, differences, fetch, free_ports, needs_traefik, traefik,
-                                      unexpected)
+from harness.labs.discovery_lab import Discovering
+from harness.labs.traefik_lab import (Cases, container, differences, fetch, free_ports, labels,  # noqa: F401
+                                      needs_traefik, servers, traefik, unexpected, web_container)
 
 QUIET = {"global": {"checkNewVersion": False, "sendAnonymousUsage": False}}
 

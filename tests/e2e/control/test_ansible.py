@@ -5,9 +5,9 @@ import subprocess
 import sys
 
 import pytest
-from control.test_status import aegisctl
 
-from lifecycle.test_process import ONE_SERVER, run
+from harness.labs.process_lab import ONE_SERVER, run
+from harness.peers.status_clients import aegisctl
 
 MODULE = "ansible_collections.community.general.plugins.modules.haproxy"
 

@@ -11,10 +11,10 @@ import stat
 import subprocess
 
 import pytest
-from control.test_status import aegisctl, hatop, shell
 
 from harness.actors import Balancer
 from harness.lab import Process, wait_until
+from harness.peers.status_clients import aegisctl, hatop, shell
 from harness.town import genkey
 from harness.wire import read_all
 

@@ -1,7 +1,6 @@
 """The status socket, and the programs that people point at it."""
 
 import json
-import os
 import pathlib
 import re
 import socket
@@ -12,25 +11,12 @@ import pytest
 
 from harness.actors import AEGISCTL
 from harness.lab import SANITIZED, die_with_parent, wait_until
+from harness.peers.status_clients import aegisctl, hatop, shell
 from harness.wire import client_hello, connect, read_all, read_exactly
 
 GOLDEN = (pathlib.Path(__file__).parent / "haproxy-2.6-show-stat-header.csv").read_text().rstrip("\n")
 INFO_KEYS = """Name Version Release_date Nbproc Nbthread Process_num Pid Uptime Uptime_sec Maxconn CurrConns CumConns
 ConnRate SessRate SslRate Maxpipes PipesUsed Tasks Run_queue Idle_pct node""".split()
-
-
-def aegisctl(balancer, *arguments):
-    return subprocess.run([AEGISCTL, "-s", balancer.socket, *arguments], capture_output=True, text=True, timeout=60)
-
-
-def shell(command, **variables):
-    return subprocess.run(command, shell=True, check=True, capture_output=True, text=True, timeout=60,
-                          env={**os.environ, **variables}).stdout
-
-
-def hatop(balancer):
-    """The shell's words for it. It gives up where an answer takes a second: then it begins anew."""
-    return f"until TERM=screen hatop -s {balancer.socket}; do sleep 0.1; done; sleep 60"
 
 
 def test_show_stat_is_haproxys_table(site):

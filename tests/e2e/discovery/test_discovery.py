@@ -7,10 +7,9 @@ import time
 
 import pytest
 
-from harness.lab import SANITIZED, wait_until
+from harness.lab import SANITIZED, free_port, wait_until
 from harness.labs.discovery_lab import NO_DNS, Discovering, node  # noqa: F401
 from harness.peers.docker_mock import Docker, container
-from lifecycle.test_reload import free_port
 
 
 @pytest.fixture

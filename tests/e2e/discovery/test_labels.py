@@ -9,19 +9,15 @@ import pytest
 
 from harness.cases import traefik_cases
 from harness.lab import wait_until
+from harness.labs import traefik_lab
 from harness.labs.discovery_lab import Discovering, node  # noqa: F401
-from harness.labs.traefik_lab import (Cases, Servers, container, differences, fetch, free_ports, needs_traefik, traefik,
-                                      unexpected)
+from harness.labs.traefik_lab import (Cases, container, differences, fetch, free_ports, labels, needs_traefik, traefik,
+                                      unexpected, web_container)
 
 DEFAULT_RULE = "Host(`{{ normalize .Name }}.default.test`)"
 ENTRY_POINTS = {"http": "web", "alt": "alt", "https": "websecure"}
 
-
-@pytest.fixture(scope="module")
-def servers(tmp_path_factory):
-    servers = Servers(tmp_path_factory.mktemp("servers"))
-    yield servers
-    servers.close()
+servers = traefik_lab.servers  # a fixture
 
 
 def start(lb, engine, listeners, docker, more="backends = ();"):
@@ -38,10 +34,6 @@ def listener(name, port, keys='mode = "http"; routes = ();'):
 
 def https(servers):
     return f'mode = "http"; routes = (); tls = {{ certificates = "{servers.cert}"; }};'
-
-
-def labels(*lines):
-    return dict(f"traefik.{line}".split("=", 1) for line in lines)
 
 
 @pytest.fixture(scope="module")
@@ -206,11 +198,6 @@ def test_tcp_router_on_an_http_listener_closes_only_its_own_names(node, servers)
     start(node, engine, listener("websecure", node.port, https(servers)), 'entrypoint = "websecure";')
     assert [fetch({"https": node.port}, f"https://{name}.test/")["status"] for name in ("tcp", "both")] == [503, 200]
     assert "router tcp needs a listener with mode" in node.show()
-
-
-def web_container(name, port, *more, status="Up 1 second"):
-    lines = (f"routers.{name}.rule=Host(`{name}.test`)", f"services.{name}.loadbalancer.server.port={port}", *more)
-    return container(name, labels("enable=true", *(f"http.{line}" for line in lines)), status)
 
 
 @pytest.mark.parametrize("oldest, newest, path", [(12, 24, "/v1.24"), (44, 60, "/v1.52"), (60, 99, "/v1.99")])

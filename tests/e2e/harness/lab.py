@@ -8,7 +8,9 @@ The test itself stands on the client. Conditions are waited for (`wait_until`), 
 import contextlib
 import ctypes
 import os
+import random
 import signal
+import socket
 import subprocess
 import time
 
@@ -165,3 +167,12 @@ def without_installed_folders():
     folders = [folder for folder in ("/run/aegislb", "/var/lib/aegislb") if os.path.exists(folder)]
     mounts = "".join(f"mount -t tmpfs tmpfs {folder} && " for folder in folders)
     return ["unshare", "--mount", "sh", "-c", mounts + 'exec "$@"', "sh"] if folders else []
+
+
+def free_port():
+    """Below those that the kernel gives to connections: no other test's may have it before the balancer does."""
+    while True:
+        port = random.randrange(10_000, 32_768)
+        with socket.socket() as s, contextlib.suppress(OSError):
+            s.bind(("127.0.0.1", port))
+            return port

@@ -7,8 +7,8 @@ import time
 import pytest
 
 from harness.lab import BALANCER, SANITIZED, SLOW, Process, wait_until
+from harness.labs.http2_lab import LISTENER, URL, start  # noqa: F401, a fixture
 from harness.peers import bulk
-from http2.test_http2 import LISTENER, URL, start  # noqa: F401, a fixture
 
 MIB = 1 << 20
 IN_CHECK, LONG = 64 * MIB, 5 << 30

@@ -16,13 +16,13 @@ import pytest
 from harness import actors
 from harness.cases import ordinary
 from harness.lab import BALANCER, SLOW, Process, wait_until
-from harness.peers import h2peer
-from http1 import test_differences, test_http
-from tls.test_tls import Certificates
+from harness.labs import http1_lab
+from harness.labs.tls_lab import Certificates
+from harness.peers import h2peer, other_proxies
 
 SEED = int(os.environ.get("SEED", "1"))
 PLAIN, TLS, CDN, RFC7239, UNTRUSTED, SMALL = 8080, 8443, 8090, 8091, 8092, 8444
-PEERS = {"nginx": test_differences.PORTS["nginx"], "haproxy": test_differences.PORTS["haproxy"], "caddy": 8084}
+PEERS = {"nginx": other_proxies.PORTS["nginx"], "haproxy": other_proxies.PORTS["haproxy"], "caddy": 8084}
 CERTIFICATES = 'tls = { certificates = ["FOLDER"]; };'
 TRUSTED = 'trusted_proxies = ["10.10.10.0/24"];'
 SETTINGS = {
@@ -59,7 +59,7 @@ def site(network, authority, tmp_path_factory):
     with actors.Site(network, authority, tmp_path_factory.mktemp("ordinary")) as site:
         site.server = ordinary.Server()
         site.start_recorder(port=80, serve=site.server.serve)
-        test_http.start(site, workers=1, listeners=listeners.replace("FOLDER", str(certificates.folder)))
+        http1_lab.start(site, workers=1, listeners=listeners.replace("FOLDER", str(certificates.folder)))
         yield site
 
 
@@ -93,8 +93,8 @@ def start_peers(site):
     (folder / "Caddyfile").write_text(CADDYFILE)
     site.backends["caddy"] = Process(site.machine("balancer"), folder, "caddy", "run", cwd=folder,
                                      env={"PATH": os.environ["PATH"], "HOME": str(folder)})
-    test_differences.start_other(site, "nginx")
-    test_differences.start_other(site, "haproxy")
+    other_proxies.start_other(site, "nginx")
+    other_proxies.start_other(site, "haproxy")
     wait_until(listens, what="caddy")
 
 

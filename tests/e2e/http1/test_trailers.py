@@ -7,11 +7,11 @@ import pytest
 pytest.importorskip("h2")
 
 from harness.lab import BALANCER, SLOW
+from harness.labs.http1_lab import ONE
+from harness.labs.http2_lab import LISTENER
+from harness.labs.tls_lab import Certificates
 from harness.peers.h2peer import Client
 from harness.wire import read_all
-from http1.test_http import ONE
-from http2.test_http2 import LISTENER
-from tls.test_tls import Certificates
 
 PLAIN = """, { name = "web"; mode = "http"; bind = ["*:8080"]; routes = ( { backend = "aegis"; } ); }"""
 RULES = 'headers = { request_set = ( { name = "X-Role"; value = "guest"; } ); request_remove = ["X-Internal-User"]; };'

@@ -7,10 +7,10 @@ import time
 import pytest
 
 from harness.lab import BALANCER, SANITIZED, SLOW, die_with_parent, wait_until
+from harness.labs.http1_lab import Web, start as start_plain, url
+from harness.labs.http2_lab import URL, answers, curl, start  # noqa: F401, a fixture
 from harness.peers import frames
 from harness.peers.frames import Client, frame, request
-from http1.test_http import Web, start as start_plain, url
-from http2.test_http2 import URL, answers, curl, start  # noqa: F401, a fixture
 
 MIB = 1 << 20
 SLOW_TESTS = {"headers": ("-H", "-i", "1"), "body": ("-B", "-i", "1", "-s", "100000"), "read": ("-X", "-w", "10", "-y", "20", "-n", "1", "-z", "32", "-k", "3")}

@@ -13,52 +13,16 @@ pytest.importorskip("h2")
 from h2.settings import SettingCodes
 
 from harness.lab import BALANCER, SANITIZED, SLOW, inside, wait_until
+from harness.labs.h2c_lab import start  # noqa: F401, a fixture
+from harness.labs.h2c_lab import CANCEL, INTERNAL_ERROR, ONE, PLAIN, REFUSED, Farm
 from harness.peers.h2peer import Client, Server
 from harness.wire import read_exactly
-from http2.test_http2 import LISTENER
-from tls.test_tls import Certificates
 
-PLAIN = """, { name = "web"; mode = "http"; bind = ["*:8080"];
-    timeouts = { request = "20s"; idle = "20s"; connect = "5s"; response = "20s"; tunnel = "1h"; };
-    routes = ( { backend = "aegis"; } ); }"""
-ONE = '{ name = "aegis-01"; address = "10.10.10.103:80"; }'
 TWO = ONE + ', { name = "aegis-02"; address = "10.10.10.104:80"; }'
-OK, INTERNAL_ERROR, CANCEL, REFUSED = 0, 2, 8, 7
-
-
-class Farm:
-    """Servers that answer as `answer(server, stream, message)` does; each connection is kept."""
-
-    def __init__(self, site, answer, name="aegis-01", **options):
-        self.servers, self.options, self.answer = [], options, answer
-        self.recorder = site.start_recorder(name, port=80, serve=self.serve)
-
-    def serve(self, s):
-        server = Server(s, self.answer, **self.options)
-        self.servers.append(server)
-        server.serve()
-
-    def messages(self):
-        return [m for server in self.servers for m in server.streams.values() if m.headers]
 
 
 def echo(server, stream, m):
     server.reply(stream, ("x-path", m.headers[":path"]), body=m.body or m.headers[":path"].encode())
-
-
-@pytest.fixture
-def start(site, authority, tmp_path):
-    (tmp_path / "certs").mkdir()
-    certificates = Certificates(authority, tmp_path / "certs" / "live")
-    certificates.put("first", ["one.example"])
-
-    def run(protocol="off", route="", **changes):
-        listeners = LISTENER.format(folder=certificates.folder) + PLAIN
-        return site.start_balancer(**{
-            "workers": 1, "proxy_protocol": f'{protocol}"; protocol = "h2c', "health": 'type = "none";', "servers": ONE,
-            "listeners": listeners.replace('backend = "aegis";', f'backend = "aegis"; {route}'), **changes})
-
-    return run
 
 
 def code(site, *arguments, path="/"):

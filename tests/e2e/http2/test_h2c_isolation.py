@@ -9,9 +9,9 @@ import pytest
 pytest.importorskip("h2")
 
 from harness.lab import BALANCER, inside  # noqa: E402
+from harness.labs.h2c_lab import CANCEL, Farm, start  # noqa: E402, F401
 from harness.peers import frames  # noqa: E402
 from harness.peers.h2peer import Client  # noqa: E402
-from http2.test_h2c import CANCEL, Farm, start  # noqa: E402, F401
 
 OK = (b":status", b"200")
 

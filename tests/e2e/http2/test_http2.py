@@ -3,7 +3,6 @@
 import contextlib
 import hashlib
 import os
-import pathlib
 import signal
 import socket
 import struct
@@ -13,37 +12,16 @@ import time
 
 import pytest
 
-from harness.lab import BALANCER, SLOW, inside, wait_until
+from harness.lab import BALANCER, SLOW, wait_until
+from harness.labs.http1_lab import ONE, Judge, Web
+from harness.labs.http2_lab import heads  # noqa: F401, a fixture
+from harness.labs.http2_lab import large_buffers  # noqa: F401, a fixture
+from harness.labs.http2_lab import small_buffers  # noqa: F401, a fixture
+from harness.labs.http2_lab import start  # noqa: F401, a fixture
+from harness.labs.http2_lab import LISTENER, URL, answers, curl
+from harness.labs.tls_lab import KeyChanger
 from harness.peers import frames
 from harness.peers.frames import Client, frame, request
-from http1.test_http import ONE, Judge, Web
-from tls.test_tls import Certificates, KeyChanger
-
-LISTENER = """, {{
-    name = "websecure"; mode = "http"; bind = ["*:8443"];
-    tls = {{ certificates = ["{folder}"]; hsts = "365d"; }};
-    timeouts = {{ request = "20s"; idle = "20s"; connect = "5s"; response = "20s"; tunnel = "1h"; }};
-    routes = ( {{ backend = "aegis"; }}, {{ path = "/robots.txt"; respond = {{ body = "nobody\\n"; }}; }} );
-}}"""
-URL = "https://one.example:8443"
-
-
-@pytest.fixture
-def start(site, authority, tmp_path):
-    (tmp_path / "certs").mkdir()
-    certificates = Certificates(authority, tmp_path / "certs" / "live")
-    certificates.put("first", ["one.example"])
-
-    def run(**changes):
-        return site.start_balancer(**{
-            "proxy_protocol": "off", "health": 'type = "none";', "servers": ONE,
-            "listeners": LISTENER.format(folder=certificates.folder), **changes})
-
-    return run
-
-
-def curl(site, *arguments):
-    return site.curl("--http2", "--resolve", f"one.example:8443:{BALANCER}", *arguments)
 
 
 def test_curl_gets_and_sends_over_http2(site, start):
@@ -230,21 +208,6 @@ def test_what_downgrades_could_smuggle_is_refused(site, start):
             kind, _, payload = c.answer(1) or (None, 0, b"")
             assert kind in (None, frames.RST_STREAM, frames.GOAWAY) or frames.status(payload).startswith("4"), (case, kind, payload)
     assert judge.lines == [] and not judge.odd
-
-
-@pytest.fixture
-def heads(site):
-    """What a server gets, which answers each request with nothing."""
-    seen = []
-
-    def serve(s):
-        with s, s.makefile("rb") as f:
-            head = b"".join(iter(f.readline, b"\r\n"))
-            seen.append(head)
-            s.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
-
-    site.start_recorder(port=80, serve=serve)
-    return seen
 
 
 def test_cookie_crumbs_are_one_field_again(site, start, heads):
@@ -447,33 +410,6 @@ def test_refusals_say_why(site, start, sent, said, cause):
         assert f"cause={cause} " in wait_until(balancer.access_log, what="the record")[0]
 
 
-@pytest.fixture
-def small_buffers(site):
-    """Between the balancer and a server: of what that one does not read the balancer keeps the most."""
-    settings = [(site.machine(name), pathlib.Path(f"/proc/sys/net/ipv4/tcp_{what}")) for name, what in (("balancer", "wmem"), ("aegis-01", "rmem"))]
-    before = []
-    for machine, setting in settings:
-        with inside(machine):
-            before.append(setting.read_text())
-            setting.write_text("4096 4096 4096")
-    yield
-    for (machine, setting), text in zip(settings, before):
-        with inside(machine):
-            setting.write_text(text)
-
-
-@pytest.fixture
-def large_buffers(site):
-    """The balancer's kernel takes a megabyte of an answer at once, and tells of room when a third of that is free."""
-    setting = pathlib.Path("/proc/sys/net/ipv4/tcp_wmem")
-    with inside(site.machine("balancer")):
-        before = setting.read_text()
-        setting.write_text("4096 1048576 1048576")
-    yield
-    with inside(site.machine("balancer")):
-        setting.write_text(before)
-
-
 @pytest.mark.timing  # who reads nothing for as long as `idle` is let go
 @pytest.mark.usefixtures("large_buffers")
 @pytest.mark.parametrize("size, gives_window", [(600_000, True), (600_000, False), (1_500_000, False)],
@@ -514,17 +450,6 @@ def test_pings_are_bytes_too(site, start):
         c.send(frame(frames.HEADERS, 5, 3, request(b"GET", b"/robots.txt")))
         assert c.answer(3)[0] == frames.HEADERS
         assert c.goaway() == 0  # and then nothing for a while
-
-
-def answers(head):
-    """A server that says this to each request."""
-    def serve(s):
-        with s, s.makefile("rb") as f:
-            while f.readline() not in (b"\r\n", b""):
-                pass
-            s.sendall(head)
-            s.recv(1)
-    return serve
 
 
 @pytest.mark.parametrize("fields", [

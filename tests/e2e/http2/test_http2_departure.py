@@ -5,11 +5,11 @@ import ssl
 import struct
 import time
 
+from harness.labs import http2_lab
+from harness.labs.http1_lab import Web
 from harness.peers import frames
-from http1.test_http import Web
-from http2 import test_http2
 
-start = test_http2.start
+start = http2_lab.start
 WINDOW = 32 << 20
 
 
@@ -25,4 +25,4 @@ def test_close_notify_during_a_blocked_download_ends_the_connection(site, start)
         client.s.setblocking(False)
         with contextlib.suppress(ssl.SSLError):
             client.s.unwrap()
-    assert test_http2.curl(site, "-m", "10", f"{test_http2.URL}/robots.txt") == "nobody\n"
+    assert http2_lab.curl(site, "-m", "10", f"{http2_lab.URL}/robots.txt") == "nobody\n"

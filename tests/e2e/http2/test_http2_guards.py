@@ -2,9 +2,9 @@
 
 import time
 
+from harness.labs.http2_lab import start  # noqa: F401, a fixture
 from harness.peers import frames
 from harness.peers.frames import Client, frame, request
-from http2.test_http2 import start  # noqa: F401, a fixture
 
 PRIORITY_UPDATE = 0x10
 PING = frame(frames.PING, 0, 0, b"12345678")

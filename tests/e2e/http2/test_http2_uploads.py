@@ -9,8 +9,8 @@ import pytest
 pytest.importorskip("h2")
 
 from harness.lab import SANITIZED, SLOW
+from harness.labs.http2_lab import LISTENER, start  # noqa: F401, a fixture
 from harness.peers.h2peer import Client
-from http2.test_http2 import LISTENER, start  # noqa: F401, a fixture
 
 MIB = 1 << 20
 PATIENT = LISTENER.replace('idle = "20s"', 'idle = "60s"')

@@ -11,11 +11,11 @@ import pytest
 pytest.importorskip("h2")
 
 from harness.lab import SANITIZED, SLOW, wait_until
+from harness.labs.http1_lab import ONE
+from harness.labs.http2_lab import LISTENER, small_buffers, start  # noqa: F401
 from harness.peers import frames
 from harness.peers.frames import frame
 from harness.peers.h2peer import Client
-from http1.test_http import ONE
-from http2.test_http2 import LISTENER, small_buffers, start  # noqa: F401
 
 CANCEL = 8
 GUID = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"

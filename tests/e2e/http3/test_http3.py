@@ -16,7 +16,7 @@ from harness.labs import h3_lab, quic_lab
 from harness.labs.endpoints import HOST, Daemon, Testbed, loopback_namespace
 from harness.labs.h3_lab import CONNECTION_REFUSED, EXCESSIVE_LOAD, NO_ERROR, TLS_ALERT, Http3Testbed, pattern
 from harness.labs.mtls_lab import Ca
-from lifecycle.test_upgrade import is_running
+from harness.processes import is_running
 
 BACKENDS = ",".join(f"""{{ name = "{name}"; proxy_protocol = "off"; health = {{ type = "none"; }};
     {'protocol = "h2c";' if name == "h2c" else ""} servers = ({{ name = "one"; address = "ADDRESS:{port}"; }}); }}"""

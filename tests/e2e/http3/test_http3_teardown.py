@@ -15,7 +15,7 @@ import h2.exceptions
 from harness.lab import SLOW
 from harness.labs import h3_lab
 from harness.labs.endpoints import Testbed, loopback_namespace
-from tcp.test_teardown import LARGE, backend, is_asleep, resources
+from harness.labs.teardown_lab import LARGE, backend, is_asleep, resources
 
 DAEMONS = 8
 PORT, SHORT_PORT = 8443, 8444

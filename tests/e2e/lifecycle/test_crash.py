@@ -1,8 +1,6 @@
 """kill -9 at any moment: what was answered is kept, and the state file always loads. And a worker that is stuck."""
 
 import contextlib
-import ctypes
-import os
 import random
 import re
 import signal
@@ -12,11 +10,9 @@ import time
 
 import pytest
 
-from harness.lab import SANITIZED, SLOW, libc, wait_until
-from lifecycle.test_process import ONE_SERVER
-
-PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
-WALL = 0x40000000
+from harness.lab import SANITIZED, SLOW, wait_until
+from harness.labs.process_lab import ONE_SERVER
+from harness.processes import held, worker_threads
 
 
 class Operator(threading.Thread):
@@ -97,37 +93,6 @@ def test_a_foreign_state_file_is_set_aside_and_never_fatal(site, text):
 
 
 # --- the watchdog ---
-
-
-@contextlib.contextmanager
-def held(thread):
-    """One thread of another process does not run in this block."""
-    def ptrace(request):
-        if libc.ptrace(request, thread, None, None) < 0:
-            raise OSError(ctypes.get_errno(), "ptrace")
-
-    libc.ptrace.argtypes = [ctypes.c_long, ctypes.c_long, ctypes.c_void_p, ctypes.c_void_p]
-    libc.ptrace.restype = ctypes.c_long
-    try:
-        ptrace(PTRACE_SEIZE)
-    except PermissionError:
-        pytest.skip("ptrace is not allowed here")
-    ptrace(PTRACE_INTERRUPT)
-    os.waitpid(thread, WALL)
-    try:
-        yield
-    finally:
-        ptrace(PTRACE_DETACH)
-
-
-def worker_threads(balancer):
-    """Those that run workers; one at least."""
-    def name(thread):
-        return open(f"/proc/{balancer.pid}/task/{thread}/comm").read()
-
-    threads = wait_until(lambda: [t for t in os.listdir(f"/proc/{balancer.pid}/task") if name(t).startswith("worker ")],
-                         what="a thread with the name of a worker")
-    return [int(t) for t in threads]
 
 
 def drain(s):

@@ -14,14 +14,10 @@ import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import wait_until, without_installed_folders
+from harness.labs.process_lab import ONE_SERVER, echo, run
 from harness.wire import client_hello, connect, read_exactly
 
 EXAMPLE = pathlib.Path(__file__).parents[3] / "etc" / "balancer.conf"
-ONE_SERVER = dict(proxy_protocol="off", health='type = "none";', servers='{ name = "aegis-01"; address = "10.10.10.103:443"; }')
-
-
-def run(*arguments):
-    return subprocess.run([AEGISLB, *map(str, arguments)], capture_output=True, text=True, timeout=60)
 
 
 def refused(tmp_path, text):
@@ -31,12 +27,6 @@ def refused(tmp_path, text):
     result = run("-c", "-f", conf)
     assert result.returncode == 78, result
     return result.stderr.replace(str(conf), "test.conf")
-
-
-def echo(s):
-    with s:
-        while data := s.recv(4096):
-            s.sendall(data)
 
 
 def test_version_and_help():

@@ -17,9 +17,8 @@ import time
 import pytest
 
 from harness.actors import AEGISCTL, AEGISLB
-from harness.lab import SLOW, die_with_parent, wait_until
+from harness.lab import SLOW, die_with_parent, free_port, wait_until
 from harness.wire import Closed, read_exactly
-from lifecycle.test_reload import free_port
 
 RELOADS, UPGRADES, LOADERS, STREAM_EACH = 200, 50, 2, 10  # a new stream with every tenth of them; all last to the end
 NAME = "aegisagent.ai"

@@ -8,16 +8,12 @@ import threading
 import pytest
 
 from harness.lab import inside, wait_until
+from harness.labs.http2_lab import heads, start  # noqa: F401, fixtures
+from harness.labs.process_lab import ONE_SERVER, PLAIN, echo
 from harness.peers import frames
 from harness.peers.frames import Client, request
 from harness.town import VIP
 from harness.wire import client_hello, connect, read_all, read_exactly
-from http2.test_http2 import heads, start  # noqa: F401, fixtures
-from lifecycle.test_process import ONE_SERVER, echo
-
-PLAIN = """, { name = "web"; mode = "http"; bind = ["*:8080"];
-    timeouts = { request = "20s"; idle = "20s"; };
-    routes = ( { respond = { body = "here\\n"; }; } ); }"""
 
 
 def opened():

@@ -7,9 +7,8 @@ import socket
 import pytest
 
 from harness.lab import BALANCER, SLOW, inside, wait_until
+from harness.labs.process_lab import ONE_SERVER, PLAIN
 from harness.wire import read_all
-from lifecycle.test_process import ONE_SERVER
-from lifecycle.test_stop import PLAIN
 
 pytestmark = [
     pytest.mark.skipif(pathlib.Path("/proc/self/uid_map").read_text().split()[2] == "1",

@@ -4,8 +4,8 @@ import contextlib
 import signal
 import socket
 
+from harness.labs.process_lab import ONE_SERVER, echo
 from harness.wire import client_hello, connect, read_exactly
-from lifecycle.test_process import ONE_SERVER, echo
 
 
 def test_a_reload_during_a_stop_does_not_report_readiness(site):

@@ -2,7 +2,6 @@
 nothing."""
 
 import contextlib
-import hashlib
 import http.client
 import json
 import os
@@ -14,7 +13,6 @@ import signal
 import socket
 import subprocess
 import sys
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -22,120 +20,14 @@ import pytest
 
 from harness import actors
 from harness.lab import BALANCER, SLOW, wait_until
+from harness.labs import http1_lab, process_lab, tls_lab
+from harness.labs.process_lab import ONE_SERVER, echo
+from harness.labs.tls_lab import certificates  # noqa: F401, a fixture
+from harness.labs.upgrade_lab import upgraded  # noqa: F401, a fixture
+from harness.labs.upgrade_lab import PIECE, Load, Upgraded
+from harness.processes import is_running, successors
 from harness.town import VIP, genkey
 from harness.wire import client_hello, connect, read_exactly
-from http1 import test_http
-from lifecycle import test_stop
-from lifecycle.test_process import ONE_SERVER, echo
-from tls import test_tls
-from tls.test_tls import certificates  # noqa: F401, a fixture
-from upstream import test_sticky
-
-PIECE = os.urandom(65536)
-
-
-class Upgraded:
-    """A balancer whose program is a file of the test, and whose process is another one after each upgrade."""
-
-    def __init__(self, program, balancer):
-        self.program, self.balancer = program, balancer
-        self.pids = [self.pid()]
-
-    def put(self, program):
-        new = self.program.with_name("aegislb.new")
-        shutil.copy(program, new)
-        new.chmod(0o755)
-        new.rename(self.program)
-
-    def put_script(self, text):
-        script = self.program.with_name("script")
-        script.write_text("#!/bin/sh\n" + text)
-        self.put(script)
-
-    def pid(self):
-        return int(self.info("Pid"))
-
-    def info(self, key):
-        return re.search(rf"^{key}: (.*)$", self.balancer.ask("show info"), re.M)[1]
-
-    def upgrade(self):
-        answer = self.balancer.ask("upgrade")
-        taken = re.search(r"Process (\d+) has taken over", answer)
-        assert taken, answer + self.balancer.log()
-        self.pids.append(int(taken[1]))
-        assert self.pid() == self.pids[-1]
-
-    def end(self):
-        for pid in self.pids:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGTERM)
-        wait_until(lambda: not any(is_running(pid) for pid in self.pids), 30, "all processes to end")
-
-
-def is_running(pid):
-    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        return open(f"/proc/{pid}/stat").read().rsplit(")", 1)[1].split()[0] != "Z"
-    return False
-
-
-@pytest.fixture
-def upgraded(site, monkeypatch):
-    started = []
-
-    def start(**changes):
-        program = site.folder / "aegislb"
-        shutil.copy(actors.AEGISLB, program)
-        monkeypatch.setattr(actors, "AEGISLB", str(program))
-        site.start_recorder(serve=echo)
-        started.append(Upgraded(program, site.start_balancer(**{"graceful_stop": "20s", **ONE_SERVER, **changes})))
-        return started[-1]
-
-    yield start
-    for u in started:
-        u.end()
-
-
-class Load:
-    """Clients that come one after the other, and streams that go on; what fails is kept."""
-
-    def __init__(self, clients=4, streams=2):
-        self.ends, self.served, self.failed, self.streamed = threading.Event(), 0, [], []
-        self.threads = [threading.Thread(target=self.come) for _ in range(clients)]
-        self.threads += [threading.Thread(target=self.stream) for _ in range(streams)]
-        for t in self.threads:
-            t.start()
-
-    def come(self):
-        while not self.ends.is_set():
-            try:
-                with connect() as s:
-                    hello = client_hello()
-                    s.sendall(hello)
-                    assert read_exactly(s, len(hello)) == hello
-                self.served += 1
-            except Exception as error:  # whatever a client meets
-                self.failed.append(repr(error))
-
-    def stream(self):
-        try:
-            sent, back = hashlib.sha256(), hashlib.sha256()
-            with connect() as s:
-                hello = client_hello()
-                s.sendall(hello)
-                assert read_exactly(s, len(hello)) == hello
-                while not self.ends.is_set():
-                    s.sendall(PIECE)
-                    sent.update(PIECE)
-                    back.update(read_exactly(s, len(PIECE)))
-                    time.sleep(0.005)  # a stream, not a flood
-            self.streamed.append(sent.digest() == back.digest())
-        except Exception as error:
-            self.failed.append("stream: " + repr(error))
-
-    def stop(self):
-        self.ends.set()
-        for t in self.threads:
-            t.join(30 * SLOW)
 
 
 def changes_under_load(u, upgrades, reloads_each):
@@ -514,24 +406,24 @@ def program(site, monkeypatch):
 def test_session_tickets_of_before_are_good(site, program, certificates):  # noqa: F811
     """They are sealed by a secret that is in no file, without a cluster; so are sticky cookies."""
     path, started = program
-    balancer = test_tls.start(site, certificates, tls='session_tickets = "local";')
+    balancer = tls_lab.start(site, certificates, tls='session_tickets = "local";')
     started.append(Upgraded(path, balancer))
-    with test_tls.connect(site) as s:
-        test_tls.get(s)
+    with tls_lab.connect(site) as s:
+        tls_lab.get(s)
         session = s.session
     for _ in range(2):
         started[0].upgrade()
-        with test_tls.connect(site, session=session) as s:
+        with tls_lab.connect(site, session=session) as s:
             assert s.session_reused
-            test_tls.get(s)
+            tls_lab.get(s)
 
 
 def test_sticky_cookies_of_before_are_good(site, program):
     path, started = program
     for name in ("aegis-01", "aegis-02"):
-        test_http.Web(site, name)
-    started.append(Upgraded(path, test_http.start(site, servers=test_http.TWO, backend=test_sticky.STICKY)))
-    client = test_sticky.Client(site, "one")
+        http1_lab.Web(site, name)
+    started.append(Upgraded(path, http1_lab.start(site, servers=http1_lab.TWO, backend=http1_lab.STICKY)))
+    client = http1_lab.Client(site, "one")
     first = client.server()
     started[0].upgrade()
     assert client.servers(6) == {first}
@@ -540,7 +432,7 @@ def test_sticky_cookies_of_before_are_good(site, program):
 @pytest.mark.timing  # the request must arrive before the idle connection is closed
 def test_a_request_that_is_on_its_way_to_the_old_process_is_answered(upgraded, site):
     """An idle connection of HTTP/1 is closed behind that one, or when the old process is asked to stop."""
-    u = upgraded(listeners=test_stop.PLAIN)
+    u = upgraded(listeners=process_lab.PLAIN)
     first, second = (http.client.HTTPConnection(BALANCER, 8080, timeout=20 * SLOW) for _ in range(2))
     for client in (first, second):
         client.request("GET", "/")
@@ -553,19 +445,6 @@ def test_a_request_that_is_on_its_way_to_the_old_process_is_answered(upgraded, s
     assert (answer.read(), answer.headers["Connection"]) == (b"here\n", "close")
     os.kill(u.pids[0], signal.SIGTERM)
     assert second.sock.recv(1) == b""
-
-
-@contextlib.contextmanager
-def successors(nodes):
-    """The processes that took over: what the town started has ended long before."""
-    pids = []
-    try:
-        yield pids
-    finally:
-        for pid in pids:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGTERM)
-        wait_until(lambda: not any(is_running(pid) for pid in pids), 30, "the processes to end")
 
 
 @pytest.mark.timing

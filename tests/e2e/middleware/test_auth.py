@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from harness.lab import BALANCER, inside, wait_until
-from http1.test_http import ONE, Web
+from harness.labs.http1_lab import ONE, Web
 
 FAIL2BAN_REGEX = shutil.which("fail2ban-regex")
 FILTER = Path(__file__).parents[3] / "contrib/fail2ban/aegislb-auth.conf"

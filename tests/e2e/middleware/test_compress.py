@@ -9,9 +9,9 @@ import zlib
 import pytest
 
 from harness.lab import BALANCER, wait_until
-from http1.test_http import ONE
-from http2 import test_http2
-from http2.test_http2 import start as start_tls  # a fixture
+from harness.labs import http2_lab
+from harness.labs.http1_lab import ONE
+from harness.labs.http2_lab import start as start_tls  # a fixture
 
 LISTENER = """, {
     name = "web"; mode = "http"; bind = ["*:8080"]; routes = ( { backend = "aegis"; compress = true; } );
@@ -97,10 +97,10 @@ def test_events_arrive_when_they_are_sent(site, app):
 
 
 def test_over_http2_it_is_the_same(site, app, start_tls, monkeypatch):
-    monkeypatch.setattr(test_http2, "LISTENER", test_http2.LISTENER.replace('{{ backend = "aegis"; }}', '{{ backend = "aegis"; compress = true; }}'))
+    monkeypatch.setattr(http2_lab, "LISTENER", http2_lab.LISTENER.replace('{{ backend = "aegis"; }}', '{{ backend = "aegis"; compress = true; }}'))
     start_tls()
     out = site.folder / "out"
-    head = test_http2.curl(site, "-D", "-", "-H", "Accept-Encoding: gzip", "-o", str(out), f"{test_http2.URL}/").lower()
+    head = http2_lab.curl(site, "-D", "-", "-H", "Accept-Encoding: gzip", "-o", str(out), f"{http2_lab.URL}/").lower()
     assert head.startswith("http/2 200") and "content-encoding: gzip" in head and "transfer-encoding" not in head
     assert gzip.decompress(out.read_bytes()) == BODY
-    assert test_http2.curl(site, "--compressed", *[f"{test_http2.URL}/"] * 3).encode() == BODY * 3
+    assert http2_lab.curl(site, "--compressed", *[f"{http2_lab.URL}/"] * 3).encode() == BODY * 3

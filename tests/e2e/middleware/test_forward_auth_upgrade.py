@@ -11,8 +11,8 @@ import pytest
 from harness.actors import read_all
 from harness.lab import BALANCER, SLOW, wait_until
 from harness.labs.middleware_lab import Site, check
-from lifecycle.test_upgrade import is_running
-from upstream.test_dns import Dnsmasq
+from harness.peers.dnsmasq import Dnsmasq
+from harness.processes import is_running
 
 CONF = """listeners = ({ name = "web"; mode = "http"; bind = "*:80"; routes = ({ respond = { body = "secret"; }; });
                          forward_auth = { url = "http://auth.test:9091/verify"; }; });"""

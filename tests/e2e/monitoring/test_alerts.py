@@ -376,7 +376,7 @@ def test_members_of_the_previous_release_are_watched_and_relay(towns, apis, monk
     town, api = towns.make(balancers=2, backends=1, health=TCP_CHECKS, vips=""), apis()
     new, old = town.nodes.values()
     new.start(more=alerts(hook(api)))
-    monkeypatch.setattr("town.AEGISLB", str(program))
+    monkeypatch.setattr("harness.town.AEGISLB", str(program))
     old.start()
     town.wait_together()
     town.backends["aegis-01"].kill()

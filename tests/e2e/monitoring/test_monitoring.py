@@ -9,8 +9,8 @@ import pytest
 
 from harness.lab import BALANCER, SLOW, wait_until
 from harness.labs.monitoring_lab import ctl, faults, request, show, start, upgraded
+from harness.peers.status_clients import ask
 from harness.wire import client_hello
-from monitoring.test_status_http import ask
 
 
 def test_5xx_responses_are_errors_everywhere(site):

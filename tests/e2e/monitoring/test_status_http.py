@@ -6,26 +6,15 @@ import signal
 import socket
 import subprocess
 import time
-import urllib.error
-import urllib.request
 
 import pytest
 
 from harness import metric_names
 from harness.lab import BALANCER, SLOW, wait_until
+from harness.peers.status_clients import ask
 from harness.wire import client_hello, connect, read_all
 
 HTTP = 'http = { bind = ["*:8081"]; allow = ["10.10.10.0/24"]; };'
-
-
-def ask(path, method="GET", body=None, **headers):
-    """Status, headers and text of an answer, whatever its status."""
-    request = urllib.request.Request(f"http://{BALANCER}:8081{path}", method=method, data=body, headers=headers)
-    try:
-        with urllib.request.urlopen(request, timeout=10 * SLOW) as answer:
-            return answer.status, answer.headers, answer.read().decode()
-    except urllib.error.HTTPError as refusal:
-        return refusal.code, refusal.headers, refusal.read().decode()
 
 
 def test_every_page_is_there(site):

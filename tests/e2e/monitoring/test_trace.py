@@ -6,12 +6,12 @@ import subprocess
 import time
 
 import pytest
-from control.test_status import aegisctl
 
 from harness.actors import AEGISCTL
 from harness.lab import BALANCER, wait_until
+from harness.labs.upgrade_lab import upgraded  # noqa: F401, a fixture
+from harness.peers.status_clients import aegisctl
 from harness.wire import client_hello, connect, read_exactly
-from lifecycle.test_upgrade import upgraded  # noqa: F401, a fixture
 
 WEB = """, {
     name = "web"; mode = "http"; bind = ["*:8080"];

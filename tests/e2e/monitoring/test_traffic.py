@@ -6,12 +6,12 @@ import socket
 
 import pytest
 
-from cluster.test_cluster_network import Clock, needs_faketime
 from harness.actors import Recorder
+from harness.clock import Clock, needs_faketime
 from harness.lab import BALANCER, SLOW, inside, wait_until
 from harness.labs.monitoring_lab import echo_twice, exchange, show, start, transfer, upgraded
+from harness.peers.status_clients import ask
 from harness.wire import client_hello, read_all
-from monitoring.test_status_http import ask
 
 
 def totals(node, scope="node", service="echo"):

@@ -7,7 +7,7 @@ import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import BALANCER, SLOW, Process, wait_until
-from tls.test_tls import second_conf
+from harness.labs.tls_lab import second_conf
 
 LISTENER = """, {{
     name = "web"; mode = "http"; bind = ["*:8443"];

@@ -2,7 +2,6 @@
 
 import contextlib
 import re
-import shutil
 import socket
 import struct
 import subprocess
@@ -11,20 +10,15 @@ import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import BALANCER, BALANCER6, SLOW, inside, ip, wait_until
+from harness.nftables import has_synproxy
 from harness.wire import client_hello, connect, read_exactly
 
-PROBE = "table inet probe { chain c { type filter hook input priority 0; synproxy mss 1460 wscale 7; }; }"
 ECHO = dict(proxy_protocol="off", health='type = "none";', servers='{ name = "aegis-01"; address = "10.10.10.103:443"; }')
 CLIENT, OTHER = "10.10.10.50", "10.10.10.51"
 
 
 def nft(text):
     subprocess.run(["nft", "-f", "-"], input=text, text=True, check=True)
-
-
-def has_synproxy():
-    command = ["unshare", "--net", "nft", "-f", "-"]
-    return shutil.which("nft") and subprocess.run(command, input=PROBE, text=True, capture_output=True).returncode == 0
 
 
 pytestmark = [pytest.mark.real_root, pytest.mark.skipif(not has_synproxy(), reason="no nft, or no synproxy in the kernel")]

@@ -2,9 +2,8 @@
 
 import time
 
-from protection.test_limits_redis import Redis, ask, start
-
 from harness.lab import wait_until
+from harness.labs.redis_lab import Redis, ask, start
 
 
 def test_closed_connection_is_no_outage(site):

@@ -11,8 +11,8 @@ import pytest
 from harness.lab import BALANCER, SLOW, Process, wait_until
 from harness.labs.middleware_lab import Application, AuthService, Server, Site, check
 from harness.labs.mtls_lab import Ca
-from lifecycle.test_upgrade import Upgraded
-from upstream.test_dns import Dnsmasq
+from harness.labs.upgrade_lab import Upgraded
+from harness.peers.dnsmasq import Dnsmasq
 
 CONF = """
 redis = { address = "rediss://redis.example.test:6379"; tls = { ca = "@/ca.crt"; }; on_failure = "deny";

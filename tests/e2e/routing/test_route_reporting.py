@@ -8,8 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from config.test_environment import AEGISLB, SECRET, control, process
 from harness import lab
+from harness.actors import AEGISLB
+from harness.labs.environment_lab import SECRET, control, process
 
 
 @pytest.fixture(scope="module")

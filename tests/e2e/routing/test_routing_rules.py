@@ -8,8 +8,8 @@ import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import BALANCER, SLOW, inside, wait_until
+from harness.labs.http1_lab import ONE, PORT, Web, url
 from harness.wire import read_all
-from http1.test_http import ONE, PORT, Web, url
 
 STABLE, CANARY = "aegis-01", "aegis-02"
 STICKY = 'sticky = { cookie = "sid"; };'

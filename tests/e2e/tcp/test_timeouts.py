@@ -11,8 +11,8 @@ import time
 import pytest
 
 from harness.lab import SLOW
+from harness.labs.http2_lab import large_buffers  # noqa: F401, a fixture
 from harness.wire import client_hello, connect, read_all, read_exactly
-from http2.test_http2 import large_buffers  # noqa: F401, a fixture
 
 HELLO = client_hello()
 ONE_SERVER = dict(proxy_protocol="off", health='type = "none";', servers='{ name = "aegis-01"; address = "10.10.10.103:443"; }')

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from harness.lab import BALANCER, SLOW
-from tls.test_tls import PORT, certificates, start  # noqa: F401, a fixture
+from harness.labs.tls_lab import PORT, certificates, start  # noqa: F401, a fixture
 
 MODERN = ("ECDHE-ECDSA-AES128-GCM-SHA256", "ECDHE-RSA-AES128-GCM-SHA256", "ECDHE-ECDSA-AES256-GCM-SHA384",
           "ECDHE-RSA-AES256-GCM-SHA384", "ECDHE-ECDSA-CHACHA20-POLY1305", "ECDHE-RSA-CHACHA20-POLY1305")

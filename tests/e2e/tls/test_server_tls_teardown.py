@@ -8,8 +8,8 @@ import random
 import re
 import ssl
 
+from harness.labs import teardown_lab
 from harness.labs.endpoints import HOST, Http1, Http2, Testbed, loopback_namespace
-from tcp import test_teardown as teardown
 
 DAEMONS = 8
 PROTOCOLS = ["http", "ws", "http-to-h2c"]
@@ -23,7 +23,7 @@ class TlsTestbed(Testbed):
         self.servers[-1].reading = self.servers_read
 
 
-class TlsCase(teardown.Case):
+class TlsCase(teardown_lab.Case):
     def applies(self):
         if self.side == "client":
             return self.ending == "reset" and super().applies()
@@ -38,14 +38,14 @@ class TlsCase(teardown.Case):
 
 def test_daemon_recovers_when_a_tls_server_leaves(authority, tmp_path):
     config = re.sub('name = "(http|h2c)";', rf'\g<0> tls = {{ ca = "{authority.pem}"; server_name = "{HOST}"; }};',
-                    teardown.CONFIG).replace('protocol = "h2c"', 'protocol = "h2"')
+                    teardown_lab.CONFIG).replace('protocol = "h2c"', 'protocol = "h2"')
     cases = itertools.starmap(
-        TlsCase, itertools.product(PROTOCOLS, teardown.PHASES, ["client", "server"], teardown.ENDINGS))
+        TlsCase, itertools.product(PROTOCOLS, teardown_lab.PHASES, ["client", "server"], teardown_lab.ENDINGS))
     cases = [case for case in cases if case.applies() and re.search(os.environ.get("AEGISLB_CASES", ""), case.name)]
-    random.Random(teardown.SEED).shuffle(cases)
+    random.Random(teardown_lab.SEED).shuffle(cases)
     with loopback_namespace() as namespace, contextlib.ExitStack() as stack:
         beds = [stack.enter_context(TlsTestbed(namespace, authority, tmp_path / str(i), config, f"127.0.1.{i + 1}"))
                 for i in range(DAEMONS)]
         with concurrent.futures.ThreadPoolExecutor(DAEMONS) as pool:
-            failures = sorted(filter(None, pool.map(teardown.run_cases, beds, itertools.repeat(iter(cases)))))
-        assert not failures, "\n".join([f"seed {teardown.SEED}, {len(cases)} cases:", *failures])
+            failures = sorted(filter(None, pool.map(teardown_lab.run_cases, beds, itertools.repeat(iter(cases)))))
+        assert not failures, "\n".join([f"seed {teardown_lab.SEED}, {len(cases)} cases:", *failures])

@@ -5,10 +5,10 @@ import subprocess
 
 import pytest
 
-from cluster.test_cluster_network import Clock, needs_faketime
 from harness.actors import AEGISCTL, AEGISLB
+from harness.clock import Clock, needs_faketime
 from harness.lab import BALANCER, SLOW, Process, inside, wait_until
-from tls.test_tls import PORT, certificates, get, second_conf, start  # noqa: F401, a fixture
+from harness.labs.tls_lab import PORT, certificates, get, second_conf, start  # noqa: F401, a fixture
 
 TLS = 'session_tickets = "cluster";'
 VERSIONS = ("-tls1_2", "-tls1_3")

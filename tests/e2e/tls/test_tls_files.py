@@ -9,8 +9,7 @@ import subprocess
 import pytest
 
 from harness.actors import AEGISLB
-from harness.lab import SLOW, wait_until
-from lifecycle.test_reload import free_port
+from harness.lab import SLOW, free_port, wait_until
 
 ENCODINGS = {
     "bom": lambda text: text.encode("utf-8-sig"),

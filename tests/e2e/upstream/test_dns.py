@@ -18,7 +18,8 @@ import pytest
 
 from harness import actors
 from harness.lab import BALANCER, SLOW, Process, inside, wait_until
-from lifecycle.test_upgrade import Upgraded
+from harness.labs.upgrade_lab import Upgraded
+from harness.peers.dnsmasq import Dnsmasq
 
 pytestmark = pytest.mark.skipif(not shutil.which("dnsmasq"), reason="needs dnsmasq (dnsmasq-base)")
 
@@ -29,33 +30,6 @@ LISTENER = """, { name = "web"; mode = "http"; bind = ["*:80"];
 NGINX = """daemon off; master_process off; user root root; pid pid; error_log stderr; events {}
 http { access_log off; client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t;
     scgi_temp_path t; server { %s return 200 $server_addr; } }"""
-
-
-class Dnsmasq(Process):
-    """Serves the domain `test` on port 5353."""
-
-    def __init__(self, owner, machine, *options, ttl=1, **names):
-        folder = owner.folder / f"dns{len(owner.others)}"
-        folder.mkdir()
-        self.hosts = folder / "hosts"
-        self.write(names)
-        super().__init__(owner.machine(machine), folder, "dnsmasq", "--no-daemon", "--conf-file=/dev/null",
-                         "--no-resolv", "--no-hosts", "--local=/#/", "--port=5353", f"--local-ttl={ttl}",
-                         f"--addn-hosts={self.hosts}", *options)
-        owner.others.append(self)
-        wait_until(lambda: f"read {self.hosts}" in self.log(), what="dnsmasq")
-
-    def write(self, names):
-        self.hosts.write_text("".join(f"{ip} {name}.test\n" for name, ips in names.items() for ip in ips))
-
-    def set(self, **names):
-        reads = self.log().count(f"read {self.hosts}")
-        self.write(names)
-        self.send(signal.SIGHUP)
-        wait_until(lambda: self.log().count(f"read {self.hosts}") > reads, what="dnsmasq to reload")
-
-    def end(self):
-        self.kill()
 
 
 @pytest.fixture

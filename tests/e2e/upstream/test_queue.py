@@ -7,10 +7,10 @@ import time
 import pytest
 
 from harness.lab import SLOW, wait_until
+from harness.labs.http1_lab import start, url
+from harness.labs.http2_lab import start as start_tls  # a fixture
 from harness.peers import frames
 from harness.peers.frames import Client, frame, request
-from http1.test_http import start, url
-from http2.test_http2 import start as start_tls  # a fixture
 
 FULL = '{ name = "aegis-01"; address = "10.10.10.103:80"; max_connections = 1; }'
 QUEUE = 'queue = { length = 2; timeout = "1h"; };'

@@ -5,10 +5,8 @@ import subprocess
 import pytest
 
 from harness.actors import AEGISLB, Process
-from harness.lab import BALANCER, wait_until
-from http1.test_http import PORT, TWO, Web, start, url
-
-STICKY = 'sticky = { cookie = "sid"; };'
+from harness.lab import wait_until
+from harness.labs.http1_lab import STICKY, TWO, Client, Web, start, url
 
 
 @pytest.fixture
@@ -16,19 +14,6 @@ def pair(site):
     Web(site, "aegis-01")
     Web(site, "aegis-02")
     return start(site, servers=TWO, backend=STICKY)
-
-
-class Client:
-    """A browser, as far as its cookies go."""
-
-    def __init__(self, site, name):
-        self.site, self.jar = site, str(site.folder / f"{name}.jar")
-
-    def server(self, port=PORT):
-        return self.site.curl("-b", self.jar, "-c", self.jar, f"http://{BALANCER}:{port}/whoami").split()[0]
-
-    def servers(self, times):
-        return {self.server() for _ in range(times)}
 
 
 def test_each_client_stays_with_its_server(site, pair):

@@ -16,7 +16,7 @@ from harness.actors import AEGISLB
 from harness.lab import wait_until
 from harness.labs.anycast_lab import (ANYCAST, ANYCAST6, HTTP_PORT, Fabric, connect, connect_to, exchange, get, request,
                                       shares)
-from lifecycle.test_crash import held, worker_threads
+from harness.processes import held, worker_threads
 
 needs_bird = pytest.mark.skipif(not shutil.which("bird"), reason="bird2 is not installed")
 ROUTER = '{ address = "10.10.10.1"; as = 65000; }'

@@ -11,9 +11,9 @@ import pytest
 from harness import lab
 from harness.actors import Recorder
 from harness.lab import inside, ip, wait_until
+from harness.processes import held, worker_threads
 from harness.town import LATE_MS, UNDER_WAY, VIP, VIP6
 from harness.wire import client_hello
-from lifecycle.test_crash import held, worker_threads
 
 FIRST, SECOND = "10.10.10.100", "10.10.10.101"
 

@@ -8,7 +8,7 @@ import pytest
 
 from harness import town as cluster
 from harness.lab import wait_until
-from lifecycle.test_upgrade import successors
+from harness.processes import successors
 
 
 @pytest.fixture(autouse=True)

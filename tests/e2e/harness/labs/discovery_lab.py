@@ -13,8 +13,8 @@ import threading
 import pytest
 
 from harness.actors import AEGISLB
-from harness.lab import SLOW, wait_until
-from lifecycle.test_reload import Node, free_port
+from harness.lab import SLOW, free_port, wait_until
+from harness.labs.reload_lab import Node
 
 NO_DNS = 'dns = { nameservers = ["127.0.0.1:9"]; };'
 CONF = """

@@ -9,8 +9,8 @@ from typing import Any, Iterator
 
 from harness.actors import AEGISCTL, AEGISLB, Balancer, Site
 from harness.lab import BALANCER, SLOW
+from harness.labs.upgrade_lab import Upgraded
 from harness.wire import read_all
-from lifecycle.test_upgrade import Upgraded
 
 LISTENERS = """,
     { name = "web"; mode = "http"; bind = ["*:8080"]; routes = ( { backend = "app"; } ); },

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from harness import actors
 from harness.lab import SLOW, wait_until
 from harness.labs.endpoints import HOST, Testbed, loopback_namespace
-from lifecycle.test_upgrade import is_running
+from harness.processes import is_running
 
 
 def listener(name: str, port: int | str, to: str = "plain", more: str = "") -> str:

@@ -29,9 +29,8 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from harness.lab import SLOW, wait_until
+from harness.lab import SLOW, free_port, wait_until
 from harness.peers.docker_mock import Docker, container
-from lifecycle.test_reload import free_port
 
 needs_traefik = pytest.mark.skipif(not shutil.which("traefik"), reason="traefik is not on PATH")
 
@@ -349,3 +348,19 @@ class Cases:
 
     def run(self, ports):
         return [probe.run(ports) for probe in self.probes]
+
+
+@pytest.fixture(scope="module")
+def servers(tmp_path_factory):
+    servers = Servers(tmp_path_factory.mktemp("servers"))
+    yield servers
+    servers.close()
+
+
+def labels(*lines):
+    return dict(f"traefik.{line}".split("=", 1) for line in lines)
+
+
+def web_container(name, port, *more, status="Up 1 second"):
+    lines = (f"routers.{name}.rule=Host(`{name}.test`)", f"services.{name}.loadbalancer.server.port={port}", *more)
+    return container(name, labels("enable=true", *(f"http.{line}" for line in lines)), status)

@@ -1,0 +1,64 @@
+"""Finds the processes and threads of a daemon, and suspends a single thread."""
+
+import contextlib
+import ctypes
+import os
+import signal
+
+import pytest
+
+from harness.lab import libc, wait_until
+
+
+def is_running(pid):
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        return open(f"/proc/{pid}/stat").read().rsplit(")", 1)[1].split()[0] != "Z"
+    return False
+
+
+@contextlib.contextmanager
+def successors(nodes):
+    """The processes that took over: what the town started has ended long before."""
+    pids = []
+    try:
+        yield pids
+    finally:
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGTERM)
+        wait_until(lambda: not any(is_running(pid) for pid in pids), 30, "the processes to end")
+
+
+PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
+WALL = 0x40000000
+
+
+@contextlib.contextmanager
+def held(thread):
+    """One thread of another process does not run in this block."""
+    def ptrace(request):
+        if libc.ptrace(request, thread, None, None) < 0:
+            raise OSError(ctypes.get_errno(), "ptrace")
+
+    libc.ptrace.argtypes = [ctypes.c_long, ctypes.c_long, ctypes.c_void_p, ctypes.c_void_p]
+    libc.ptrace.restype = ctypes.c_long
+    try:
+        ptrace(PTRACE_SEIZE)
+    except PermissionError:
+        pytest.skip("ptrace is not allowed here")
+    ptrace(PTRACE_INTERRUPT)
+    os.waitpid(thread, WALL)
+    try:
+        yield
+    finally:
+        ptrace(PTRACE_DETACH)
+
+
+def worker_threads(balancer):
+    """Those that run workers; one at least."""
+    def name(thread):
+        return open(f"/proc/{balancer.pid}/task/{thread}/comm").read()
+
+    threads = wait_until(lambda: [t for t in os.listdir(f"/proc/{balancer.pid}/task") if name(t).startswith("worker ")],
+                         what="a thread with the name of a worker")
+    return [int(t) for t in threads]

@@ -50,7 +50,7 @@ def start_oauth2_proxy(node, program):
     node.add_service("oauth2-proxy", f"""{program} --http-address 127.0.0.1:4180 --reverse-proxy --set-xauthrequest
         --upstream static://202 --htpasswd-file /srv/users --cookie-secret {"s" * 32} --email-domain * --client-id a
         --client-secret b --provider oidc --skip-oidc-discovery --oidc-issuer-url {provider} --login-url {provider}
-        --redeem-url {provider} --oidc-jwks-url {provider}""")
+        --redeem-url {provider} --oidc-jwks-url {provider} --skip-auth-route ^/public/""")
 
 
 def start_vnc(node):

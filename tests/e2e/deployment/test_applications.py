@@ -84,7 +84,7 @@ def test_notebook_session_survives_new_connections(deployment, visitor):
         visitor.applications[Notebook].use()
 
 
-@pytest.mark.parametrize("path", ["/", "/oauth2/../", "/health/../", "/oauth2/%2e%2e/cgi-bin/index.cgi"])
+@pytest.mark.parametrize("path", ["/", "/public/../", "/public/%2e%2e/", "/oauth2/../", "/health/../"])
 def test_forward_auth_refuses_a_client_without_login(deployment, path):
     skip_without("oauth2-proxy")
     status, body = deployment.curl(f"https://intel.aegisagent.ai{path}", "--path-as-is", "--header",

@@ -144,6 +144,19 @@ def test_dns_hook(started, pair, tmp_path):
     wait_until(lambda: not nameserver.run("dig +short @127.0.0.1 TXT _acme-challenge.example.org"), what="the cleanup")
 
 
+def test_deleting_the_last_user_ends_the_access(pair):
+    node = pair[0]
+
+    def status():
+        return node.run("curl -so /dev/null -w '%{http_code}' -u alice:secret http://127.0.0.1/")
+    node.run("echo alice:$(openssl passwd -5 secret) | install -m 600 -o aegislb /dev/stdin /etc/aegislb/users")
+    start(node, 'user = "aegislb";\nbackends = ();\nlisteners = ( { name = "web"; mode = "http"; bind = ["*:80"];'
+          ' routes = ( { auth = { realm = "r"; users = "/etc/aegislb/users"; }; respond = { body = "ok"; }; } ); } );')
+    assert status() == "200"
+    node.run("sed -i /^alice:/d /etc/aegislb/users")
+    wait_until(lambda: status() == "401", what="the refusal")
+
+
 def test_alert_sender(started, pair):
     node = pair[0]
     with api(started, node, api_mocks.discord) as discord:
@@ -160,7 +173,6 @@ def test_anycast_with_bird(started, pair):
     start(node, 'user = "aegislb";\nbackends = ();\nlisteners = ( { name = "web"; mode = "http"; bind = ["*:80"];'
           ' routes = ( { respond = { body = "ok"; }; } ); } );\n' + block("conf", "anycast = {"))
     wait_until(lambda: "BIRD" in node.run("aegisctl show problems"), 60, "the problem that BIRD is not running")
-    node.run("systemctl start bird")
-    node.run("aegislb -f /etc/aegislb.conf --print-bird >/etc/bird/bird.conf && birdc configure")
+    node.run(re.search(r".*--print-bird.*", block("sh", "--print-bird")).group())
     wait_until(lambda: "192.0.2.1/32" in node.run("birdc show route", check=False), 30, "the route in BIRD")
     wait_until(lambda: "BIRD" not in node.run("aegisctl show problems"), 60, "the end of the problem")

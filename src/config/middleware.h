@@ -1,4 +1,4 @@
-/* The settings of access lists, rate limits, headers, basic authentication and compression.
+/* The settings of rate limits, headers, basic authentication and compression.
  * config/middleware/settings.h has the other kinds of middleware. */
 #ifndef CONFIG_MIDDLEWARE_H
 #define CONFIG_MIDDLEWARE_H
@@ -42,12 +42,6 @@ struct config_headers {
 	size_t n_request_set, n_response_set;
 	const struct config_header *request_remove, *response_remove;
 	size_t n_request_remove, n_response_remove;
-};
-
-/* Client networks. `deny` wins, and an empty `allow` allows all. */
-struct config_access {
-	const struct addr_prefix *allow, *deny;
-	size_t n_allow, n_deny;
 };
 
 /* Basic authentication. */

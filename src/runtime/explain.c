@@ -1,7 +1,7 @@
 #include "runtime/explain.h"
 
+#include "config/middleware/type.h"
 #include "idna/idna.h"
-#include "runtime/explain_middleware.h"
 #include "runtime/route.h"
 #include "runtime/sample.h"
 #include "tls/certs.h"
@@ -119,17 +119,13 @@ static void explain_backend(
 		explain_server(&b->servers[i], out);
 }
 
-static void explain_networks(const char *what, const struct addr_prefix *all, size_t n, FILE *out)
+static void explain_access(const struct addr_prefix *allow, size_t n_allow,
+	const struct addr_prefix *deny, size_t n_deny, FILE *out)
 {
-	char text[ADDR_TEXT_MAX];
+	const struct config_explanation to = {.file = out};
 
-	if (n == 0)
-		return;
-	fprintf(out, "  %s", what);
-	for (size_t i = 0; i < n; i++)
-		fprintf(out, "%s%s/%u", i ? ", " : "", addr_format_ip(&all[i].addr, text),
-			(unsigned)all[i].bits);
-	fputc('\n', out);
+	config_explain_networks(&to, "allow", allow, n_allow);
+	config_explain_networks(&to, "deny", deny, n_deny);
 }
 
 static void explain_head(const struct config_listener *l, const char *mode, FILE *out)
@@ -138,8 +134,7 @@ static void explain_head(const struct config_listener *l, const char *mode, FILE
 	for (size_t i = 0; i < l->n_binds; i++)
 		fprintf(out, "%s %s", i ? "," : "", l->binds[i].text);
 	fputc('\n', out);
-	explain_networks("allow    ", l->allow, l->n_allow, out);
-	explain_networks("deny     ", l->deny, l->n_deny, out);
+	explain_access(l->allow, l->n_allow, l->deny, l->n_deny, out);
 }
 
 static void explain_client_cert(const struct config_listener *l, const char *name, FILE *out)
@@ -194,13 +189,33 @@ static void explain_stream(const struct config *c, const struct config_listener 
 		const struct config_route *r = &l->routes[route];
 
 		explain_pattern(l, q, route, out);
-		explain_networks("allow    ", r->allow, r->n_allow, out);
-		explain_networks("deny     ", r->deny, r->n_deny, out);
+		explain_access(r->allow, r->n_allow, r->deny, r->n_deny, out);
 	}
 	explain_backend(&c->backends[backend], route == ROUTE_NONE ? NULL : &l->routes[route], out);
 }
 
 /* --- mode = "http" --- */
+
+void explain_middleware(const struct config *c, const struct config_listener *l,
+	const struct config_route *route, FILE *out)
+{
+	const struct config_explanation to = {c, out};
+	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
+	size_t n = config_middleware_chain(l, route, groups);
+
+	for (size_t i = 0; i < n; i++) {
+		if (groups[i]->name)
+			config_explain(&to, "uses     middleware %s", groups[i]->name);
+		for (size_t k = 0; k < CONFIG_N_TYPES; k++)
+			if (config_middleware_has(groups[i], k))
+				config_middleware_types[k]->explain(groups[i], &to);
+	}
+	for (size_t i = 0; i < n; i++)
+		for (size_t k = 0; k < CONFIG_N_TYPES; k++)
+			if (config_middleware_waits_for(k, groups, i, n) < n)
+				config_explain(&to, "limit    runs after auth, which sets %s",
+					config_middleware_types[k]->counted_header(groups[i]));
+}
 
 static void explain_redirect(const struct config_redirect *r, FILE *out)
 {

@@ -11,6 +11,10 @@
  * NULL, or a static error message without printing anything. */
 const char *explain_name(const struct config *c, const char *name, FILE *out);
 
+/* Prints the middleware of an HTTP listener and its route, in request order. `route` may be NULL. */
+void explain_middleware(const struct config *c, const struct config_listener *l,
+	const struct config_route *route, FILE *out);
+
 /* Skips a leading "https://" or "http://". */
 const char *explain_name_in(const char *url);
 

@@ -149,8 +149,8 @@ static bool add_stream_route(struct adding *a, struct config_route *route)
 		(name.n == 0 && l->default_backend >= 0))
 		return false;
 	if (route->middleware) {
-		route->allow = route->middleware->access.allow;
-		route->n_allow = route->middleware->access.n_allow;
+		route->allow = route->middleware->allow;
+		route->n_allow = route->middleware->n_allow;
 		route->middleware = NULL;
 	}
 	if (is_plain && route->n_allow > 0 && l->n_allow > 0)

@@ -1,8 +1,8 @@
-#include "config/middleware/auth.h"
-
-#include "config/middleware/group.h"
+/* Describes `auth` (HTTP basic authentication). */
+#include "config/middleware/internal.h"
 #include "config/users.h"
 #include "http/bytes.h"
+#include "http/field.h"
 
 #include <string.h>
 
@@ -88,7 +88,7 @@ static const struct config_key auth_keys[] = {
 	{0},
 };
 
-void config_read_auth(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_auth(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_auth *auth = to;
 
@@ -98,3 +98,21 @@ void config_read_auth(struct config_reader *r, const config_setting_t *s, void *
 		!config_setting_get_member(s, "entries"))
 		config_error_missing(r, s, "users", USERS_EXPECTED);
 }
+
+static void explain(const struct config_middleware *m, const struct config_explanation *out)
+{
+	config_explain(
+		out, "auth     basic, users from %s", m->auth.file ? m->auth.file : "auth.entries");
+}
+
+static bool sets_header(const struct config_middleware *m, struct span name)
+{
+	return m->auth.user_header && http_field_same(span_str(m->auth.user_header), name);
+}
+
+const struct config_middleware_type config_auth_type = {
+	.key = CONFIG_KEY_OWN("auth", config_middleware, auth, read_auth),
+	.guard = GUARD_ACCESS,
+	.explain = explain,
+	.sets_header = sets_header,
+};

@@ -1,10 +1,11 @@
-/* Reads `auto_ban`. */
+/* Describes `auto_ban`. */
 #include "base/wire.h"
 #include "config/middleware/internal.h"
 #include "config/reader/units.h"
 #include "config/schema/address.h"
 #include "config/value.h"
 
+#include <inttypes.h>
 #include <sodium.h>
 
 #define STATUS_EXPECTED "a status or a range from 400 to 499, such as 401 or \"401-404\""
@@ -78,7 +79,7 @@ static void read_rule(struct config_reader *r, const config_setting_t *s,
 		rule->id = id_of(rule);
 }
 
-void config_read_auto_ban(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_auto_ban(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	static const struct config_status_range logins[] = {{401, 401}, {403, 403}};
 
@@ -103,3 +104,26 @@ void config_read_stream_auto_ban(struct config_reader *r, const config_setting_t
 			"counts nothing until this listener has a rate_limit or "
 			"limits.connections_per_source is set");
 }
+
+static bool is_on(const struct config_middleware *m)
+{
+	return m->auto_ban.id != 0;
+}
+
+static void explain(const struct config_middleware *m, const struct config_explanation *out)
+{
+	const struct config_auto_ban *rule = &m->auto_ban;
+
+	fprintf(out->file, "  auto_ban for %" PRIu64 " s after %u failures within %" PRIu64 " s:",
+		rule->duration_ms / 1000, rule->failures, rule->within_ms / 1000);
+	config_explain_statuses(out->file, rule->statuses, rule->n_statuses);
+	fputc('\n', out->file);
+	config_explain_networks(out, "exempt", rule->exempt, rule->n_exempt);
+}
+
+const struct config_middleware_type config_auto_ban_type = {
+	.key = CONFIG_KEY_OWN("auto_ban", config_middleware, auto_ban, read_auto_ban),
+	.guard = GUARD_LIMIT,
+	.is_on = is_on,
+	.explain = explain,
+};

@@ -1,7 +1,9 @@
-/* Reads `challenge`. */
+/* Describes `challenge`. */
 #include "config/middleware/internal.h"
 #include "config/reader/units.h"
 #include "config/schema/address.h"
+
+#include <inttypes.h>
 
 enum { REQUESTS_MAX = 1000000000, DIFFICULTY_MAX = 24 };
 
@@ -24,11 +26,26 @@ static const struct config_key challenge_keys[] = {
 	{0},
 };
 
-void config_read_challenge(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_challenge(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_challenge *c = to;
 
 	*c = (struct config_challenge){
-		.rate.per_ms = 1000, .difficulty = 18, .duration_ms = 3600 * 1000, .on = true};
+		.rate.per_ms = 1000, .difficulty = 18, .duration_ms = 3600 * 1000};
 	config_read_group(r, s, challenge_keys, c);
 }
+
+static void explain(const struct config_middleware *m, const struct config_explanation *out)
+{
+	const struct config_challenge *c = &m->challenge;
+
+	config_explain(out, "challenge above %u requests per %" PRIu64 " ms", c->rate.count,
+		c->rate.per_ms);
+	config_explain_networks(out, "exempt", c->exempt, c->n_exempt);
+}
+
+const struct config_middleware_type config_challenge_type = {
+	.key = CONFIG_KEY_OWN("challenge", config_middleware, challenge, read_challenge),
+	.guard = GUARD_LIMIT,
+	.explain = explain,
+};

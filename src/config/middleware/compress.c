@@ -1,5 +1,5 @@
-#include "config/middleware/compress.h"
-
+/* Describes `compress`, which is a boolean or a group. */
+#include "config/middleware/internal.h"
 #include "http/bytes.h"
 
 #include <string.h>
@@ -40,7 +40,7 @@ static const struct config_key compress_keys[] = {
 	{0},
 };
 
-void config_read_compress(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_compress(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_compress *c = to;
 
@@ -59,3 +59,20 @@ void config_read_compress(struct config_reader *r, const config_setting_t *s, vo
 	c->on = true;
 	config_read_group(r, s, compress_keys, c);
 }
+
+static bool is_on(const struct config_middleware *m)
+{
+	return m->compress.on;
+}
+
+static void explain(const struct config_middleware *m, const struct config_explanation *out)
+{
+	(void)m;
+	config_explain(out, "compress gzip");
+}
+
+const struct config_middleware_type config_compress_type = {
+	.key = CONFIG_KEY_OWN("compress", config_middleware, compress, read_compress),
+	.is_on = is_on,
+	.explain = explain,
+};

@@ -1,4 +1,4 @@
-/* Reads `cors`. */
+/* Describes `cors`. */
 #include "config/middleware/internal.h"
 #include "config/reader/units.h"
 #include "http/authority.h"
@@ -64,7 +64,7 @@ static const struct config_key cors_keys[] = {
 	{0},
 };
 
-void config_read_cors(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_cors(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_cors *cors = to;
 	size_t errors = r->errors->n_errors;
@@ -80,3 +80,17 @@ void config_read_cors(struct config_reader *r, const config_setting_t *s, void *
 		config_error(r, config_setting_get_member(s, "credentials"),
 			"browsers refuse credentials for the origin \"*\"; list the origins");
 }
+
+static void explain(const struct config_middleware *m, const struct config_explanation *out)
+{
+	for (size_t i = 0; i < m->cors.origins.n; i++)
+		config_explain(out, "cors     origin %s", m->cors.origins.items[i]);
+	if (m->cors.origin_regex)
+		config_explain(out, "cors     origin %s", regex_pattern(m->cors.origin_regex));
+}
+
+const struct config_middleware_type config_cors_type = {
+	.key = CONFIG_KEY_OWN("cors", config_middleware, cors, read_cors),
+	.reroutes = true,
+	.explain = explain,
+};

@@ -1,4 +1,4 @@
-/* Reads an entry of `error_pages`. */
+/* Describes `error_pages`. */
 #include "config/middleware/internal.h"
 #include "config/middleware/response.h"
 #include "config/schema/listener.h"
@@ -8,6 +8,8 @@
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
+
+enum { PAGES_MAX = 32 };
 
 #define STATUS_EXPECTED                                                                            \
 	"a status or a range from 400 to 599, such as \"404\", \"502-504\" or \"5xx\""
@@ -120,7 +122,7 @@ static bool starts_with_slash(const struct config_template *t)
 	return t && t->parts[0].variable == HTTP_VAR_LITERAL && t->parts[0].text.p[0] == '/';
 }
 
-void config_read_error_page(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_page(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_error_page *page = to;
 	size_t errors = r->errors->n_errors;
@@ -143,3 +145,38 @@ void config_read_error_page(struct config_reader *r, const config_setting_t *s, 
 	else if (page->redirect)
 		page->status = 302;
 }
+
+static bool is_on(const struct config_middleware *m)
+{
+	return m->n_error_pages > 0;
+}
+
+static void explain(const struct config_middleware *m, const struct config_explanation *out)
+{
+	for (size_t i = 0; i < m->n_error_pages; i++) {
+		const struct config_error_page *page = &m->error_pages[i];
+
+		fputs("  errors  ", out->file);
+		config_explain_statuses(out->file, page->statuses, page->n_statuses);
+		if (page->path)
+			fprintf(out->file, ": a page from backend %s\n",
+				out->config->backends[page->backend].name);
+		else if (page->redirect)
+			fprintf(out->file, ": redirect %u\n", page->status);
+		else
+			fprintf(out->file, ": %s\n", page->file ? page->file : "a fixed page");
+	}
+}
+
+const struct config_middleware_type config_error_pages_type = {
+	.key = {.name = "error_pages",
+		.type = CONFIG_LIST,
+		.read = read_page,
+		.max = PAGES_MAX,
+		.expected = "a list of pages such as ( { statuses = [\"5xx\"]; file = "
+			    "\"error.html\"; } )",
+		CONFIG_ELEMENTS(config_middleware, error_pages, n_error_pages)},
+	.reroutes = true,
+	.is_on = is_on,
+	.explain = explain,
+};

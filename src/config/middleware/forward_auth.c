@@ -1,6 +1,6 @@
-/* Reads `forward_auth`. The service is reached through a backend, which gives it name resolution,
+/* Describes `forward_auth`. The service is reached through a backend, which gives it name resolution,
  * TLS, health checks, pooled connections and statistics. */
-#include "config/middleware/group.h"
+#include "base/redact.h"
 #include "config/middleware/internal.h"
 #include "config/schema/backend.h"
 #include "config/schema/dns.h"
@@ -9,6 +9,7 @@
 #include "config/value.h"
 #include "http/authority.h"
 #include "http/bytes.h"
+#include "http/field.h"
 
 enum { TIMEOUT_DEFAULT_MS = 10000, TIMEOUT_MAX_MS = 14000 };
 
@@ -115,7 +116,7 @@ static struct config_backend *imply_backend(
 	return b;
 }
 
-void config_read_forward_auth(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_forward_auth(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct reading in = {
 		.auth = {.backend = CONFIG_NO_BACKEND, .timeout_ms = TIMEOUT_DEFAULT_MS}};
@@ -136,6 +137,31 @@ void config_read_forward_auth(struct config_reader *r, const config_setting_t *s
 		config_error(r, url, "uses https, but the backend has no tls setting");
 	*(struct config_forward_auth *)to = in.auth;
 }
+
+static void explain(const struct config_middleware *m, const struct config_explanation *out)
+{
+	char url[MIDDLEWARE_TEXT_MAX];
+
+	config_explain(out, "auth     forwarded to %s (backend %s)",
+		redact(m->forward_auth.url, url, sizeof(url)),
+		out->config->backends[m->forward_auth.backend].name);
+}
+
+static bool sets_header(const struct config_middleware *m, struct span name)
+{
+	for (size_t i = 0; i < m->forward_auth.copy_headers.n; i++)
+		if (http_field_same(span_str(m->forward_auth.copy_headers.items[i]), name))
+			return true;
+	return false;
+}
+
+const struct config_middleware_type config_forward_auth_type = {
+	.key = CONFIG_KEY_OWN("forward_auth", config_middleware, forward_auth, read_forward_auth),
+	.guard = GUARD_ACCESS,
+	.reroutes = true,
+	.explain = explain,
+	.sets_header = sets_header,
+};
 
 /* --- implied backends --- */
 

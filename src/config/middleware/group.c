@@ -1,15 +1,16 @@
 #include "config/middleware/group.h"
 
-#include "config/middleware/auth.h"
-#include "config/middleware/compress.h"
+#include "base/bug.h"
 #include "config/middleware/internal.h"
-#include "config/middleware/rate_limit.h"
 #include "config/reader/nearest.h"
-#include "config/schema/address.h"
 #include "config/users.h"
-#include "http/field.h"
 
-enum { NAMED_MAX = 1024, ERROR_PAGES_MAX = 32 };
+enum { NAMED_MAX = 1024 };
+
+struct named {
+	const char *name;
+	const struct config_middleware *middleware;
+};
 
 /* --- chains --- */
 
@@ -38,34 +39,6 @@ size_t config_middleware_chain(const struct config_listener *l, const struct con
 {
 	return add_with_uses(
 		ret, add_with_uses(ret, 0, l->middleware), route ? route->middleware : NULL);
-}
-
-/* --- identity headers --- */
-
-bool config_is_credential_header(const char *name)
-{
-	enum http_field_id id = http_field_id(span_str(name));
-
-	return id == HTTP_AUTHORIZATION || id == HTTP_COOKIE;
-}
-
-bool config_is_identity_header(const struct config_middleware *m, const char *name)
-{
-	const struct config_strings *copied = &m->forward_auth.copy_headers;
-	bool found = m->auth.user_header &&
-		     http_field_same(span_str(m->auth.user_header), span_str(name));
-
-	for (size_t i = 0; i < copied->n; i++)
-		found |= http_field_same(span_str(copied->items[i]), span_str(name));
-	return found && !config_is_credential_header(name);
-}
-
-size_t config_limit_waits_for(const struct config_request_limit *limit,
-	const struct config_middleware *const *chain, size_t at, size_t n)
-{
-	while (at < n && !(limit->header && config_is_identity_header(chain[at], limit->header)))
-		at++;
-	return at;
 }
 
 /* --- references --- */
@@ -100,7 +73,8 @@ static void read_reference(struct config_reader *r, const config_setting_t *s, v
 	config_error_found(r, s, expected);
 }
 
-static void read_uses(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_uses(
+	struct config_reader *r, const config_setting_t *s, struct config_middleware *m)
 {
 	static const struct config_key key = {.name = "middleware",
 		.type = CONFIG_LIST,
@@ -111,7 +85,6 @@ static void read_uses(struct config_reader *r, const config_setting_t *s, void *
 		.count_offset = offsetof(struct config_middleware, n_uses),
 		.size = sizeof(struct config_middleware *)};
 	const struct config_middleware *all[CONFIG_CHAIN_MAX] = {0};
-	struct config_middleware *m = to;
 	size_t n = 0;
 
 	config_read_key(r, s, &key, m);
@@ -131,42 +104,6 @@ static void read_uses(struct config_reader *r, const config_setting_t *s, void *
 
 /* --- groups --- */
 
-static void read_access(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	static const struct config_key allow =
-		CONFIG_KEY_NETWORKS("allow", config_access, allow, "100.64.0.0/10", .min = 1);
-	static const struct config_key deny =
-		CONFIG_KEY_NETWORKS("deny", config_access, deny, "192.0.2.0/24");
-
-	config_read_key(r, s, strcmp(config_setting_name(s), "allow") == 0 ? &allow : &deny, to);
-}
-
-static const struct config_key group_keys[] = {
-	CONFIG_KEY_OWN("allow", config_middleware, access, read_access),
-	CONFIG_KEY_OWN("deny", config_middleware, access, read_access),
-	CONFIG_KEY_OWN("rate_limit", config_middleware, limit, config_read_request_limit),
-	CONFIG_KEY_OWN("in_flight", config_middleware, in_flight, config_read_in_flight),
-	CONFIG_KEY_OWN("auto_ban", config_middleware, auto_ban, config_read_auto_ban),
-	CONFIG_KEY_OWN("challenge", config_middleware, challenge, config_read_challenge),
-	CONFIG_KEY_OWN("headers", config_middleware, headers, config_read_headers),
-	CONFIG_KEY_OWN("auth", config_middleware, auth, config_read_auth),
-	CONFIG_KEY_OWN("compress", config_middleware, compress, config_read_compress),
-	CONFIG_KEY_SIZE("max_body", config_middleware, max_body, 1, INT64_MAX),
-	CONFIG_KEY_OWN("rewrite", config_middleware, rewrite, config_read_rewrite),
-	CONFIG_KEY_OWN("redirect_regex", config_middleware, redirect, config_read_redirect_regex),
-	CONFIG_KEY_OWN("cors", config_middleware, cors, config_read_cors),
-	CONFIG_KEY_OWN("forward_auth", config_middleware, forward_auth, config_read_forward_auth),
-	{.name = "error_pages",
-		.type = CONFIG_LIST,
-		.read = config_read_error_page,
-		.max = ERROR_PAGES_MAX,
-		.expected = "a list of pages such as ( { statuses = [\"5xx\"]; file = "
-			    "\"error.html\"; } )",
-		CONFIG_ELEMENTS(config_middleware, error_pages, n_error_pages)},
-	{.name = "middleware", .type = CONFIG_OWN, .read = read_uses},
-	{0},
-};
-
 struct config_middleware *config_middleware_new(struct config_reader *r)
 {
 	struct config_middleware *m = arena_alloc(r->arena, sizeof(*m));
@@ -179,7 +116,8 @@ struct config_middleware *config_middleware_new(struct config_reader *r)
 	return m;
 }
 
-void config_read_middleware_key(struct config_reader *r, const config_setting_t *s, void *to)
+/* Reads one key into the group that *to points to, and creates the group if necessary. */
+static void read_key(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_middleware *m;
 
@@ -187,19 +125,54 @@ void config_read_middleware_key(struct config_reader *r, const config_setting_t 
 	if (!m)
 		m = config_middleware_new(r);
 	*(const struct config_middleware **)to = m;
-	for (const struct config_key *k = group_keys; k->name; k++)
-		if (strcmp(k->name, config_setting_name(s)) == 0)
-			config_read_key(r, s, k, m);
-	m->protects |=
-		m->auth.realm || m->forward_auth.url || m->access.n_allow + m->access.n_deny > 0;
+	if (strcmp(config_setting_name(s), "middleware") == 0)
+		read_uses(r, s, m);
+	for (size_t i = 0; i < CONFIG_N_TYPES; i++) {
+		const struct config_middleware_type *t = config_middleware_types[i];
+
+		if (!text_eq(t->key.name, config_setting_name(s)))
+			continue;
+		config_read_key(r, s, &t->key, m);
+		m->has_key[i] = true;
+		m->is_guard |= t->guard != GUARD_NONE && config_middleware_has(m, i);
+		m->protects |= t->guard == GUARD_ACCESS && config_middleware_has(m, i);
+	}
+}
+
+static void add_key(struct config_key *keys, const char *name, enum config_owner owner)
+{
+	static const size_t offsets[OWNER_STREAM + 1] = {
+		[OWNER_ROUTE] = offsetof(struct config_route, middleware),
+		[OWNER_LISTENER] = offsetof(struct config_listener, middleware),
+		[OWNER_NAMED] = offsetof(struct named, middleware),
+	};
+
+	for (; keys->name; keys++)
+		if (strcmp(keys->name, name) == 0)
+			return;
+	keys[0] = (struct config_key){.name = name,
+		.type = owner == OWNER_STREAM ? CONFIG_HTTP : CONFIG_OWN,
+		.read = read_key,
+		.offset = offsets[owner]};
+	keys[1] = (struct config_key){0};
+}
+
+const struct config_key *config_with_middleware_keys(const struct config_key *own,
+	enum config_owner owner, struct config_key buf[CONFIG_OWNER_KEYS_MAX])
+{
+	for (size_t i = 0; (buf[i] = own[i]).name; i++)
+		BUG_ON(i + CONFIG_N_TYPES + 2 >= CONFIG_OWNER_KEYS_MAX);
+	for (size_t i = 0; i < CONFIG_N_TYPES; i++) {
+		const struct config_middleware_type *t = config_middleware_types[i];
+
+		if (t->key.name && !(t->not_on_listeners && owner == OWNER_LISTENER))
+			add_key(buf, t->key.name, owner);
+	}
+	add_key(buf, "middleware", owner);
+	return buf;
 }
 
 /* --- named groups --- */
-
-struct named {
-	const char *name;
-	const struct config_middleware *middleware;
-};
 
 struct named_list {
 	struct named *items;
@@ -209,8 +182,6 @@ struct named_list {
 static const struct config_key named_keys[] = {
 	CONFIG_KEY("name", CONFIG_NAME, named, name, .required = true,
 		.expected = "a name such as \"sso\""),
-	CONFIG_MIDDLEWARE_ADMISSION_KEYS(named),
-	CONFIG_MIDDLEWARE_KEYS(named),
 	{0},
 };
 
@@ -218,10 +189,11 @@ static const struct config_key named_keys[] = {
 static void read_named(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_middleware *m = config_middleware_new(r);
+	struct config_key keys[CONFIG_OWNER_KEYS_MAX];
 	struct named *named = to;
 
 	named->middleware = m;
-	config_read_group(r, s, named_keys, named);
+	config_read_group(r, s, config_with_middleware_keys(named_keys, OWNER_NAMED, keys), named);
 	if (named->name && find_named(r->config, named->name))
 		config_error_why(r, config_setting_get_member(s, "name"),
 			"another middleware has this name", "a unique name");

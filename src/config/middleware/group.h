@@ -5,37 +5,19 @@
 #include "config/middleware/settings.h"
 #include "config/reader/keys.h"
 
-/* Table rows for a struct that has a `middleware` pointer. */
-#define CONFIG_MIDDLEWARE_KEY(key, owner)                                                          \
-	{                                                                                          \
-		.name = (key), .type = CONFIG_OWN, .read = config_read_middleware_key,             \
-		.offset = offsetof(struct owner, middleware)                                       \
-	}
-#define CONFIG_MIDDLEWARE_KEYS(owner)                                                              \
-	CONFIG_MIDDLEWARE_KEY("headers", owner), CONFIG_MIDDLEWARE_KEY("auth", owner),             \
-		CONFIG_MIDDLEWARE_KEY("compress", owner),                                          \
-		CONFIG_MIDDLEWARE_KEY("max_body", owner), CONFIG_MIDDLEWARE_KEY("rewrite", owner), \
-		CONFIG_MIDDLEWARE_KEY("redirect_regex", owner),                                    \
-		CONFIG_MIDDLEWARE_KEY("cors", owner),                                              \
-		CONFIG_MIDDLEWARE_KEY("forward_auth", owner),                                      \
-		CONFIG_MIDDLEWARE_KEY("error_pages", owner),                                       \
-		CONFIG_MIDDLEWARE_KEY("auto_ban", owner),                                          \
-		CONFIG_MIDDLEWARE_KEY("challenge", owner),                                         \
-		CONFIG_MIDDLEWARE_KEY("middleware", owner)
-/* A listener lacks these rows, because it applies keys of the same names to connections. */
-#define CONFIG_MIDDLEWARE_ADMISSION_KEYS(owner)                                                    \
-	CONFIG_MIDDLEWARE_KEY("allow", owner), CONFIG_MIDDLEWARE_KEY("deny", owner),               \
-		CONFIG_MIDDLEWARE_KEY("rate_limit", owner),                                        \
-		CONFIG_MIDDLEWARE_KEY("in_flight", owner)
+/* The kinds of configuration group that have middleware keys. Stream listeners and their routes
+ * have them only to report that they need HTTP mode. */
+enum config_owner { OWNER_ROUTE, OWNER_LISTENER, OWNER_NAMED, OWNER_STREAM };
 
-/* Reads one key into the group that *to points to, and creates the group if necessary. */
-config_read_fn config_read_middleware_key;
+enum { CONFIG_OWNER_KEYS_MAX = 40 + CONFIG_N_TYPES };
+
+/* Copies the table `own` to `buf`, appends the middleware keys that it lacks, and returns `buf`. A
+ * listener thus keeps its own `allow`, `deny` and `rate_limit`, which apply to connections. */
+const struct config_key *config_with_middleware_keys(const struct config_key *own,
+	enum config_owner owner, struct config_key buf[CONFIG_OWNER_KEYS_MAX]);
 
 /* Reads `auto_ban` of a passthrough or TCP listener into a new group, and stores it in *to. */
 config_read_fn config_read_stream_auto_ban;
-
-/* Reads the name of a header that middleware may set into a const char *. */
-config_read_fn config_read_editable_header;
 
 /* Reads the top-level list into r->config. The backends and Redis must have been read. */
 config_read_fn config_read_named_middleware;

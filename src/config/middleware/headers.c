@@ -1,4 +1,5 @@
-/* Reads `headers`. */
+/* Describes `headers`. Responses and requests have a type each, because their edits belong at
+ * opposite ends of a group. */
 #include "config/middleware/internal.h"
 #include "http/bytes.h"
 #include "http/field.h"
@@ -109,7 +110,7 @@ static const struct config_key headers_keys[] = {
 	{0},
 };
 
-void config_read_headers(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_headers(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const struct config_headers *h = to;
 	size_t errors = r->errors->n_errors, n = 0;
@@ -121,3 +122,50 @@ void config_read_headers(struct config_reader *r, const config_setting_t *s, voi
 		config_error(r, config_setting_get_member(s, "response_set"),
 			"adds %zu bytes of headers; the limit is %d", n, RESPONSE_SET_MAX);
 }
+
+/* Prints only the names, because values may be secrets. */
+static void explain_names(const struct config_explanation *out, const char *key,
+	const struct config_header *all, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		config_explain(out, "headers  %s %s", key, all[i].name);
+}
+
+static bool edits_response(const struct config_middleware *m)
+{
+	return m->headers.n_response_set + m->headers.n_response_remove > 0;
+}
+
+static void explain_response(
+	const struct config_middleware *m, const struct config_explanation *out)
+{
+	const struct config_headers *h = &m->headers;
+
+	explain_names(out, "response_remove", h->response_remove, h->n_response_remove);
+	explain_names(out, "response_set", h->response_set, h->n_response_set);
+}
+
+const struct config_middleware_type config_response_headers_type = {
+	.key = CONFIG_KEY_OWN("headers", config_middleware, headers, read_headers),
+	.second = &config_request_headers_type,
+	.is_on = edits_response,
+	.explain = explain_response,
+};
+
+static bool edits_request(const struct config_middleware *m)
+{
+	return m->headers.n_request_set + m->headers.n_request_remove > 0;
+}
+
+static void explain_request(const struct config_middleware *m, const struct config_explanation *out)
+{
+	const struct config_headers *h = &m->headers;
+
+	explain_names(out, "request_remove", h->request_remove, h->n_request_remove);
+	explain_names(out, "request_set", h->request_set, h->n_request_set);
+}
+
+const struct config_middleware_type config_request_headers_type = {
+	.is_on = edits_request,
+	.explain = explain_request,
+};

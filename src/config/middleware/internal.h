@@ -1,16 +1,11 @@
-/* The readers of the middleware kinds, and of the values that they share. */
+/* Functions that the middleware types share. */
 #ifndef CONFIG_MIDDLEWARE_INTERNAL_H
 #define CONFIG_MIDDLEWARE_INTERNAL_H
 
 #include "config/middleware/group.h"
-#include "config/reader/keys.h"
+#include "config/middleware/type.h"
 
 enum { MIDDLEWARE_TEXT_MAX = 1024, MIDDLEWARE_LIST_MAX = 64 };
-
-/* Each fills the struct of its name. */
-config_read_fn config_read_headers, config_read_rewrite, config_read_redirect_regex,
-	config_read_cors, config_read_forward_auth, config_read_error_page, config_read_auto_ban,
-	config_read_challenge;
 
 /* Adds an empty group to r->config. */
 struct config_middleware *config_middleware_new(struct config_reader *r);
@@ -28,6 +23,15 @@ struct config_middleware *config_middleware_new(struct config_reader *r);
 /* Reads a string that `is_valid` accepts into a const char *. */
 void config_read_valid(struct config_reader *r, const config_setting_t *s,
 	bool (*is_valid)(struct span), const char *expected, void *to);
+
+/* Reads the name of a header that middleware may set into a const char *. */
+config_read_fn config_read_editable_header;
+
+/* Loads the user file that `s` names into the struct config_auth at `to`. */
+config_read_fn config_read_auth_users;
+
+/* Prints status ranges, each after a space. */
+void config_explain_statuses(FILE *file, const struct config_status_range *all, size_t n);
 
 /* Reads an HTTP token into a const char *. */
 config_read_fn config_read_token;

@@ -1,4 +1,4 @@
-/* Reads `rewrite` and `redirect_regex`. */
+/* Describes `rewrite` and `redirect_regex`. */
 #include "http/rewrite.h"
 #include "config/middleware/internal.h"
 #include "config/middleware/response.h"
@@ -87,7 +87,7 @@ static const struct config_key rewrite_keys[] = {
 	{0},
 };
 
-void config_read_rewrite(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_rewrite(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const struct config_rewrite *rewrite = to;
 	size_t errors = r->errors->n_errors;
@@ -105,6 +105,31 @@ void config_read_rewrite(struct config_reader *r, const config_setting_t *s, voi
 			"add_prefix or host");
 }
 
+static void explain_rewrite(const struct config_middleware *m, const struct config_explanation *out)
+{
+	const struct config_rewrite *r = &m->rewrite;
+
+	for (size_t i = 0; i < r->strip_prefixes.n; i++)
+		config_explain(out, "rewrite  strip prefix %s", r->strip_prefixes.items[i]);
+	if (r->strip_regex)
+		config_explain(out, "rewrite  strip prefix %s", regex_pattern(r->strip_regex));
+	if (r->path)
+		config_explain(out, "rewrite  path to %s", r->path);
+	if (r->substitution.pattern)
+		config_explain(out, "rewrite  %s to %s", regex_pattern(r->substitution.pattern),
+			r->substitution.replacement);
+	if (r->add_prefix)
+		config_explain(out, "rewrite  add prefix %s", r->add_prefix);
+	if (r->host)
+		config_explain(out, "rewrite  Host to %s", r->host);
+}
+
+const struct config_middleware_type config_rewrite_type = {
+	.key = CONFIG_KEY_OWN("rewrite", config_middleware, rewrite, read_rewrite),
+	.reroutes = true,
+	.explain = explain_rewrite,
+};
+
 /* --- redirect_regex --- */
 
 static void read_url_replacement(struct config_reader *r, const config_setting_t *s, void *to)
@@ -121,7 +146,7 @@ static const struct config_key redirect_keys[] = {
 	{0},
 };
 
-void config_read_redirect_regex(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_redirect(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_redirect_regex *redirect = to;
 	size_t errors = r->errors->n_errors;
@@ -131,3 +156,16 @@ void config_read_redirect_regex(struct config_reader *r, const config_setting_t 
 	if (r->errors->n_errors == errors)
 		check_substitution(r, s, &redirect->substitution);
 }
+
+static void explain_redirect(
+	const struct config_middleware *m, const struct config_explanation *out)
+{
+	config_explain(out, "redirect %s to %s", regex_pattern(m->redirect.substitution.pattern),
+		m->redirect.substitution.replacement);
+}
+
+const struct config_middleware_type config_redirect_regex_type = {
+	.key = CONFIG_KEY_OWN("redirect_regex", config_middleware, redirect, read_redirect),
+	.reroutes = true,
+	.explain = explain_redirect,
+};

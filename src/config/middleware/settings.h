@@ -6,6 +6,29 @@
 #include "http/template.h"
 #include "regex/regex.h"
 
+/* One row per type (type.h), in the order in which the keys of one group apply. The first three also
+ * see the responses of the others, and a CORS preflight request carries no credentials. */
+#define CONFIG_MIDDLEWARE_TYPES(ROW)                                                               \
+	ROW(response_headers)                                                                      \
+	ROW(cors)                                                                                  \
+	ROW(error_pages)                                                                           \
+	ROW(allow)                                                                                 \
+	ROW(deny)                                                                                  \
+	ROW(auto_ban)                                                                              \
+	ROW(rate_limit)                                                                            \
+	ROW(in_flight)                                                                             \
+	ROW(redirect_regex)                                                                        \
+	ROW(challenge)                                                                             \
+	ROW(max_body)                                                                              \
+	ROW(auth)                                                                                  \
+	ROW(forward_auth)                                                                          \
+	ROW(rewrite)                                                                               \
+	ROW(compress)                                                                              \
+	ROW(request_headers)
+
+#define CONFIG_TYPE_INDEX(name) CONFIG_INDEX_OF_##name,
+enum { CONFIG_MIDDLEWARE_TYPES(CONFIG_TYPE_INDEX) CONFIG_N_TYPES };
+
 struct config_template {
 	const struct http_template_part *parts;
 	size_t n_parts;
@@ -82,7 +105,6 @@ bool config_auto_ban_counts(const struct config_auto_ban *rule, unsigned status)
 enum config_challenge_by { CHALLENGE_BY_SOURCE, CHALLENGE_BY_ROUTE };
 
 struct config_challenge {
-	bool on;
 	struct config_rate_limit rate; /* a count of 0 challenges every client */
 	enum config_challenge_by by;
 	unsigned difficulty; /* in bits */
@@ -98,8 +120,11 @@ struct config_middleware {
 	const struct config_middleware **uses;
 	size_t n_uses;
 	bool protects; /* this group or one that it uses restricts access */
+	bool is_guard; /* this group itself restricts access or limits clients */
+	bool has_key[CONFIG_N_TYPES];
 
-	struct config_access access;
+	const struct addr_prefix *allow, *deny; /* client networks; a client must pass both lists */
+	size_t n_allow, n_deny;
 	struct config_headers headers;
 	struct config_auth auth;
 	struct config_compress compress;
@@ -132,11 +157,6 @@ bool config_is_credential_header(const char *name);
 
 /* Tests whether the group's authentication sets this header, so that the client's is removed. */
 bool config_is_identity_header(const struct config_middleware *m, const char *name);
-
-/* A limit by an identity header runs after the authentication that sets it. Returns the index of
- * that group in a chain of n, where `limit` belongs to group `at`, or n if the limit does not wait. */
-size_t config_limit_waits_for(const struct config_request_limit *limit,
-	const struct config_middleware *const *chain, size_t at, size_t n);
 
 static inline bool config_rewrites_path(const struct config_rewrite *r)
 {

@@ -1,7 +1,6 @@
 #include "config/middleware/status_actions.h"
 
 #include "base/hostname.h"
-#include "config/middleware/auth.h"
 #include "config/middleware/internal.h"
 
 #include <string.h>

@@ -62,13 +62,6 @@ bool config_route_is_protected(const struct config_route *r)
 	return (r->middleware && r->middleware->protects) || refuses_all(r);
 }
 
-static bool is_guard(const struct config_middleware *m)
-{
-	return m->auth.realm || m->forward_auth.url || m->access.n_allow + m->access.n_deny > 0 ||
-	       m->limit.rate.count > 0 || m->in_flight.rate.count > 0 || m->challenge.on ||
-	       m->auto_ban.id != 0 || m->max_body > 0;
-}
-
 static bool includes(const struct config_middleware *own, const struct config_middleware *m)
 {
 	for (size_t i = 0; own && i < own->n_uses; i++)
@@ -84,7 +77,7 @@ bool config_route_has_extra_guard(const struct config_route *r, const struct con
 	for (size_t i = 0; own && i <= own->n_uses; i++) {
 		const struct config_middleware *m = i < own->n_uses ? own->uses[i] : own;
 
-		if (is_guard(m) && !includes(other->middleware, m))
+		if (m->is_guard && !includes(other->middleware, m))
 			return true;
 	}
 	return refuses_all(r);

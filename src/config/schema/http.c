@@ -245,14 +245,13 @@ static const struct config_key route_keys[] = {
 	CONFIG_KEY_OWN("acme", config_route, acme, config_read_acme_use),
 	CONFIG_KEY_PASSTHROUGH("sni", "use \"host\""),
 	CONFIG_KEY_GROUP("timeouts", config_route, timeouts, route_timeouts_keys),
-	CONFIG_MIDDLEWARE_ADMISSION_KEYS(config_route),
-	CONFIG_MIDDLEWARE_KEYS(config_route),
 	{0},
 };
 
 static void read_route(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	static const char *const actions[] = {"backend", "redirect", "respond", "split"};
+	struct config_key keys[CONFIG_OWNER_KEYS_MAX];
 	struct config_route *route = to;
 	unsigned n = 0;
 
@@ -265,7 +264,7 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 			.tunnel_ms = UNSET},
 		.line = (int)config_place_of(r, s).line,
 	};
-	config_read_group(r, s, route_keys, route);
+	config_read_group(r, s, config_with_middleware_keys(route_keys, OWNER_ROUTE, keys), route);
 	for (size_t i = 0; config_setting_is_group(s) && i < 4; i++)
 		n += config_setting_get_member(s, actions[i]) != NULL;
 	if (config_setting_is_group(s) && n != 1)
@@ -372,7 +371,6 @@ static const struct config_key listener_keys[] = {
 	CONFIG_KEY("quic", CONFIG_FLAG, config_listener, quic),
 	CONFIG_KEY("via", CONFIG_FLAG, config_listener, via),
 	CONFIG_KEY("coalescing", CONFIG_FLAG, config_listener, coalescing),
-	CONFIG_MIDDLEWARE_KEYS(config_listener),
 	{0},
 };
 
@@ -399,6 +397,7 @@ void config_read_http_route(struct config_reader *r, const config_setting_t *s,
 void config_read_http_listener(
 	struct config_reader *r, const config_setting_t *s, struct config_listener *l)
 {
+	struct config_key keys[CONFIG_OWNER_KEYS_MAX];
 	const config_setting_t *routes = config_setting_get_member(s, "routes");
 
 	l->abort_on_close = true;
@@ -408,7 +407,8 @@ void config_read_http_listener(
 	l->timeouts.idle_ms = 60000;
 	l->timeouts.response_ms = 60000;
 	l->timeouts.tunnel_ms = 3600000;
-	config_read_group(r, s, listener_keys, l);
+	config_read_group(
+		r, s, config_with_middleware_keys(listener_keys, OWNER_LISTENER, keys), l);
 	complete_routes(r, l);
 	if (routes)
 		config_build_hosts(r, routes, l);

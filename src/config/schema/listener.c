@@ -180,14 +180,6 @@ static void read_sni_name(struct config_reader *r, const config_setting_t *s, vo
 	config_read_host_name(r, s, NAME_EXPECTED, to);
 }
 
-#define HTTP_MIDDLEWARE_KEYS                                                                       \
-	CONFIG_KEY_HTTP("headers", NULL), CONFIG_KEY_HTTP("auth", NULL),                           \
-		CONFIG_KEY_HTTP("compress", NULL), CONFIG_KEY_HTTP("max_body", NULL),              \
-		CONFIG_KEY_HTTP("rewrite", NULL), CONFIG_KEY_HTTP("redirect_regex", NULL),         \
-		CONFIG_KEY_HTTP("cors", NULL), CONFIG_KEY_HTTP("forward_auth", NULL),              \
-		CONFIG_KEY_HTTP("error_pages", NULL), CONFIG_KEY_HTTP("in_flight", NULL),          \
-		CONFIG_KEY_HTTP("challenge", NULL), CONFIG_KEY_HTTP("middleware", NULL)
-
 static const struct config_key route_keys[] = {
 	{.name = "sni",
 		.type = CONFIG_LIST,
@@ -211,7 +203,6 @@ static const struct config_key route_keys[] = {
 	CONFIG_KEY_HTTP("match", NULL),
 	CONFIG_KEY_HTTP("priority", NULL),
 	CONFIG_KEY_HTTP("split", NULL),
-	HTTP_MIDDLEWARE_KEYS,
 	CONFIG_KEY_HTTP("redirect", NULL),
 	CONFIG_KEY_HTTP("respond", NULL),
 	CONFIG_KEY_NETWORKS("allow", config_route, allow, "100.64.0.0/10", .min = 1),
@@ -222,13 +213,21 @@ static const struct config_key route_keys[] = {
 	{0},
 };
 
+static void read_stream_group(
+	struct config_reader *r, const config_setting_t *s, const struct config_key *own, void *to)
+{
+	struct config_key keys[CONFIG_OWNER_KEYS_MAX];
+
+	config_read_group(r, s, config_with_middleware_keys(own, OWNER_STREAM, keys), to);
+}
+
 static void read_route(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_route *route = to;
 
 	route->backend = CONFIG_NO_BACKEND;
 	route->line = (int)config_place_of(r, s).line;
-	config_read_group(r, s, route_keys, route);
+	read_stream_group(r, s, route_keys, route);
 }
 
 static void read_tcp_tls(struct config_reader *r, const config_setting_t *s, void *to)
@@ -275,7 +274,6 @@ static const struct config_key listener_keys[] = {
 	CONFIG_KEY_HTTP("max_headers", NULL),
 	CONFIG_KEY_HTTP("via", NULL),
 	CONFIG_KEY_HTTP("coalescing", NULL),
-	HTTP_MIDDLEWARE_KEYS,
 	{0},
 };
 
@@ -355,9 +353,9 @@ static void read_common(
 	struct config_reader *r, const config_setting_t *s, struct config_listener *l)
 {
 	static const struct config_key common[] = {CONFIG_LISTENER_KEYS("443")};
-	struct config_key keys[sizeof(listener_keys) / sizeof(listener_keys[0])];
+	struct config_key keys[CONFIG_OWNER_KEYS_MAX];
 
-	memcpy(keys, listener_keys, sizeof(keys));
+	config_with_middleware_keys(listener_keys, OWNER_STREAM, keys);
 	for (struct config_key *k = &keys[sizeof(common) / sizeof(common[0])]; k->name; k++)
 		*k = (struct config_key){.name = k->name, .type = CONFIG_OWN, .read = skip_setting};
 	config_read_group(r, s, keys, l);
@@ -407,7 +405,7 @@ static void read_passthrough(
 
 	if (config_setting_get_member(s, "non_tls_backend"))
 		l->timeouts.hello_ms = 2000; /* a silent client waits this long for its server */
-	config_read_group(r, s, listener_keys, l);
+	read_stream_group(r, s, listener_keys, l);
 	if (config_setting_is_group(s))
 		build_match(r, s, l);
 	find_source_backend(r->config, l);
@@ -424,7 +422,7 @@ static void read_tcp(struct config_reader *r, const config_setting_t *s, struct 
 
 	l->timeouts.idle_ms = CONFIG_DAY_MS;
 	l->timeouts.half_close_ms = 300000;
-	config_read_group(r, s, listener_keys, l);
+	read_stream_group(r, s, listener_keys, l);
 	build_match(r, s, l);
 	if (non_tls)
 		config_error(r, non_tls,

@@ -16,7 +16,6 @@
 #include "idna/idna.h"
 #include "log/log.h"
 #include "runtime/explain.h"
-#include "runtime/explain_middleware.h"
 #include "runtime/route.h"
 #include "tls/mtls_policy.h"
 

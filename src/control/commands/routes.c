@@ -1,7 +1,7 @@
 /* Shows the routing table and the route for one name. */
 #include "control/commands/commands.h"
 
-#include "config/middleware/settings.h"
+#include "config/middleware/type.h"
 #include "control/core/process.h"
 #include "control/servers/servers.h"
 #include "control/stats/routes.h"
@@ -110,19 +110,13 @@ static void write_middleware(
 
 	for (size_t i = 0; i < n; i++) {
 		const struct config_middleware *m = groups[i];
-		const char *labels[] = {
-			m->name,
-			m->cors.origins.n > 0 || m->cors.origin_regex ? "cors" : NULL,
-			m->n_error_pages > 0 ? "error_pages" : NULL,
-			m->redirect.substitution.pattern ? "redirect_regex" : NULL,
-			m->forward_auth.url ? "forward_auth" : NULL,
-			config_rewrites_path(&m->rewrite) || m->rewrite.host ? "rewrite" : NULL,
-		};
-		size_t n_labels = m->name ? 1 : sizeof(labels) / sizeof(labels[0]);
 
-		for (size_t k = 0; k < n_labels; k++)
-			if (labels[k])
-				expo_fmt(out, "%s%s", written++ ? ", " : " via ", labels[k]);
+		if (m->name)
+			expo_fmt(out, "%s%s", written++ ? ", " : " via ", m->name);
+		for (size_t k = 0; !m->name && k < CONFIG_N_TYPES; k++)
+			if (config_middleware_types[k]->reroutes && config_middleware_has(m, k))
+				expo_fmt(out, "%s%s", written++ ? ", " : " via ",
+					config_middleware_types[k]->key.name);
 	}
 }
 

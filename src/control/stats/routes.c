@@ -1,6 +1,6 @@
 #include "control/stats/routes.h"
 
-#include "config/middleware/settings.h"
+#include "config/middleware/type.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -24,33 +24,12 @@ static json_t *text_json(const char *text)
 /* Adds {"name", "types"}, unless the group has only references to other groups. */
 static void add_group(json_t *all, const struct config_middleware *m)
 {
-	const struct config_headers *h = &m->headers;
-	const struct {
-		const char *key;
-		bool is_set;
-	} keys[] = {
-		{"headers", h->n_request_set || h->n_response_set || h->n_request_remove ||
-				    h->n_response_remove},
-		{"cors", m->cors.origins.n > 0 || m->cors.origin_regex},
-		{"error_pages", m->n_error_pages > 0},
-		{"allow", m->access.n_allow > 0},
-		{"deny", m->access.n_deny > 0},
-		{"auto_ban", m->auto_ban.id != 0},
-		{"rate_limit", m->limit.rate.count > 0},
-		{"in_flight", m->in_flight.rate.count > 0},
-		{"redirect_regex", m->redirect.substitution.pattern != NULL},
-		{"challenge", m->challenge.on},
-		{"max_body", m->max_body > 0},
-		{"auth", m->auth.users != NULL},
-		{"forward_auth", m->forward_auth.url != NULL},
-		{"rewrite", config_rewrites_path(&m->rewrite) || m->rewrite.host},
-		{"compress", m->compress.on},
-	};
 	json_t *types = json_array();
 
-	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-		if (keys[i].is_set)
-			json_array_append_new(types, json_string(keys[i].key));
+	for (size_t i = 0; i < CONFIG_N_TYPES; i++)
+		if (config_middleware_has_key(m, i))
+			json_array_append_new(
+				types, json_string(config_middleware_types[i]->key.name));
 	if (m->name || json_array_size(types) > 0)
 		json_array_append_new(
 			all, json_pack("{s:s?,s:O}", "name", m->name, "types", types));
@@ -66,8 +45,10 @@ static json_t *middleware_json(const struct config_listener *l, const struct con
 	for (size_t i = 0; i < n; i++)
 		add_group(all, groups[i]);
 	if (l->mode != MODE_HTTP)
-		add_group(all, &(struct config_middleware){
-				       .access = {r->allow, r->deny, r->n_allow, r->n_deny}});
+		add_group(all, &(struct config_middleware){.allow = r->allow,
+				       .n_allow = r->n_allow,
+				       .deny = r->deny,
+				       .n_deny = r->n_deny});
 	return all;
 }
 

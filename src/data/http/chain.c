@@ -29,9 +29,9 @@ void http_chain_append(struct arena *arena, struct http_chain *chain, struct htt
 	step.state_offset = chain->state_size;
 	steps[chain->n_steps++] = step;
 	chain->steps = steps;
-	if (step.type->on_start)
+	if (step.hooks->on_start)
 		chain->n_to_login = chain->n_steps;
-	chain->state_size += (step.type->state_size + align - 1) / align * align;
+	chain->state_size += (step.hooks->state_size + align - 1) / align * align;
 }
 
 static struct buffers *pool_of(const struct http_exchange *x)
@@ -39,9 +39,9 @@ static struct buffers *pool_of(const struct http_exchange *x)
 	return &x->conn->loop->buffers;
 }
 
-static const struct middleware_type *type_at(const struct http_exchange *x, size_t i)
+static const struct middleware_hooks *hooks_at(const struct http_exchange *x, size_t i)
 {
-	return x->chain->chain->steps[i].type;
+	return x->chain->chain->steps[i].hooks;
 }
 
 static struct middleware_call call_at(struct http_exchange *x, size_t i)
@@ -50,7 +50,7 @@ static struct middleware_call call_at(struct http_exchange *x, size_t i)
 
 	return (struct middleware_call){
 		.x = x,
-		.settings = step->settings,
+		.group = step->group,
 		.state = x->chain->state + step->state_offset,
 		.shared = x->conn->http->middleware_shared[step->shared_index],
 	};
@@ -106,14 +106,14 @@ static enum middleware_result suspend(struct http_exchange *x, struct span head)
 
 static enum middleware_result run_step(struct http_exchange *x, size_t i, struct span head)
 {
-	const struct middleware_type *type = type_at(x, i);
+	const struct middleware_hooks *hooks = hooks_at(x, i);
 	struct middleware_call call = call_at(x, i);
 
 	call.head = head;
 	if (i < x->chain->entered)
-		return type->on_resume(&call);
+		return hooks->on_resume(&call);
 	x->chain->entered++;
-	return type->on_request ? type->on_request(&call) : MIDDLEWARE_CONTINUE;
+	return hooks->on_request ? hooks->on_request(&call) : MIDDLEWARE_CONTINUE;
 }
 
 static enum middleware_result run_steps(struct http_exchange *x, struct span head)
@@ -147,8 +147,8 @@ enum middleware_result http_chain_start(
 	for (size_t i = 0; i < chain->n_to_login; i++) {
 		const struct middleware_call call = call_at(x, i);
 
-		if (type_at(x, i)->on_start &&
-			type_at(x, i)->on_start(&call) != MIDDLEWARE_CONTINUE)
+		if (hooks_at(x, i)->on_start &&
+			hooks_at(x, i)->on_start(&call) != MIDDLEWARE_CONTINUE)
 			return MIDDLEWARE_RESPONDED;
 	}
 	if (x->request_edits.failed)
@@ -174,18 +174,18 @@ void http_chain_drop_head(struct http_exchange *x)
 	http_buffer_drop(pool_of(x), &x->chain->head);
 }
 
-const struct middleware_type *http_chain_suspended_by(const struct http_exchange *x)
+const struct middleware_hooks *http_chain_suspended_by(const struct http_exchange *x)
 {
-	return type_at(x, x->chain->entered - 1);
+	return hooks_at(x, x->chain->entered - 1);
 }
 
 void http_chain_cancel(struct http_exchange *x)
 {
-	const struct middleware_type *type = http_chain_suspended_by(x);
+	const struct middleware_hooks *hooks = http_chain_suspended_by(x);
 	const struct middleware_call call = call_at(x, x->chain->entered - 1);
 
-	if (x->chain->suspended && type->on_cancel)
-		type->on_cancel(&call);
+	if (x->chain->suspended && hooks->on_cancel)
+		hooks->on_cancel(&call);
 	x->chain->suspended = false;
 }
 
@@ -223,7 +223,7 @@ bool http_chain_accepts_body(struct http_exchange *x, size_t n)
 	for (size_t i = 0; i < x->chain->passed; i++) {
 		const struct middleware_call call = call_at(x, i);
 
-		if (type_at(x, i)->accepts_body && !type_at(x, i)->accepts_body(&call, n))
+		if (hooks_at(x, i)->accepts_body && !hooks_at(x, i)->accepts_body(&call, n))
 			return false;
 	}
 	return true;
@@ -252,10 +252,11 @@ bool http_chain_filter_response(struct http_exchange *x, struct http_response *r
 
 	response->edits.pool = pool_of(x);
 	while (run->passed > 0) {
-		const struct middleware_type *type = type_at(x, --run->passed);
+		const struct middleware_hooks *hooks = hooks_at(x, --run->passed);
 		const struct middleware_call call = call_at(x, run->passed);
 
-		if (type->on_response && type->on_response(&call, response) != MIDDLEWARE_CONTINUE)
+		if (hooks->on_response &&
+			hooks->on_response(&call, response) != MIDDLEWARE_CONTINUE)
 			return false;
 	}
 	run->passed = passed;
@@ -271,7 +272,7 @@ bool http_chain_rebind(struct http_exchange *x, const struct http_chain *chain)
 	if (chain->n_steps != x->chain->chain->n_steps)
 		return false;
 	for (size_t i = 0; i < chain->n_steps; i++)
-		if (chain->steps[i].type != type_at(x, i))
+		if (chain->steps[i].hooks != hooks_at(x, i))
 			return false;
 	x->chain->chain = chain;
 	return true;
@@ -285,8 +286,8 @@ void http_chain_end(struct http_exchange *x)
 	for (size_t i = run->entered; i-- > 0;) {
 		const struct middleware_call call = call_at(x, i);
 
-		if (type_at(x, i)->on_end)
-			type_at(x, i)->on_end(&call);
+		if (hooks_at(x, i)->on_end)
+			hooks_at(x, i)->on_end(&call);
 	}
 	http_edits_release(&x->request_edits);
 	http_buffer_drop(pool_of(x), &run->head);

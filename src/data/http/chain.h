@@ -1,4 +1,4 @@
-/* A middleware chain: the ordered (type, settings) instances of one route. A chain is immutable once
+/* A middleware chain: the ordered (type, group) instances of one route. A chain is immutable once
  * built, and all workers share it. A request on a route without middleware has x->chain == NULL. */
 #ifndef DATA_HTTP_CHAIN_H
 #define DATA_HTTP_CHAIN_H
@@ -6,8 +6,8 @@
 #include "data/http/middleware.h"
 
 struct http_chain_step {
-	const struct middleware_type *type;
-	const void *settings;
+	const struct middleware_hooks *hooks;
+	const struct config_middleware *group;
 	size_t shared_index; /* into http.middleware_shared */
 	size_t state_offset; /* set by http_chain_append() */
 };
@@ -45,7 +45,7 @@ enum middleware_result http_chain_resume(struct http_exchange *x, struct span *r
 void http_chain_drop_head(struct http_exchange *x);
 
 /* Returns the middleware that suspended the request. */
-const struct middleware_type *http_chain_suspended_by(const struct http_exchange *x);
+const struct middleware_hooks *http_chain_suspended_by(const struct http_exchange *x);
 
 /* Calls on_cancel if the request is suspended. */
 void http_chain_cancel(struct http_exchange *x);

@@ -1,7 +1,7 @@
-/* The interface that a middleware implements. doc/architecture.md walks through an example.
+/* The hooks of a middleware type (config/middleware/type.h). doc/architecture.md walks through an example.
  *
  * Request hooks run in chain order. Response hooks run in reverse, and only for the middleware that
- * let the request pass. Every hook is optional. All except settings_of run in the worker. */
+ * let the request pass. Every hook is optional, and runs in the worker. */
 #ifndef DATA_HTTP_MIDDLEWARE_H
 #define DATA_HTTP_MIDDLEWARE_H
 
@@ -25,9 +25,9 @@ enum middleware_result {
 /* The argument of the per-request hooks. */
 struct middleware_call {
 	struct http_exchange *x;
-	/* Valid until the hook returns or, if it suspends, until the request resumes. After that a
-	 * reload may replace the settings, so the state must not point into them. */
-	const void *settings;
+	/* The settings, valid until the hook returns or a suspended request resumes. After that a
+	 * reload may replace them, so the state must not point into them. */
+	const struct config_middleware *group;
 	void *state;  /* state_size bytes for this instance and request, zeroed at first */
 	void *shared; /* the result of worker_new */
 	/* The received request head, which x->head indexes. It and the spans in x->request are valid
@@ -69,14 +69,10 @@ struct middleware_deps {
 	struct verifier *verifier;
 };
 
-struct middleware_type {
-	const char *name; /* `show sess` prints it as the state of a suspended request */
+struct middleware_hooks {
+	const char *name; /* required in order to suspend: the request's state in `show sess` */
 	size_t state_size;
 	enum end_reason timeout_reason; /* logged if a suspended request times out */
-
-	/* Returns the settings that a group gives this middleware, or NULL if it is unused. Runs in
-	 * the control thread, once per generation. */
-	const void *(*settings_of)(const struct config_middleware *group);
 
 	/* Authentication only. Runs before the first request hook of the chain, and cannot suspend. */
 	enum middleware_result (*on_start)(const struct middleware_call *call);

@@ -5,7 +5,7 @@
 static enum middleware_result on_response(
 	const struct middleware_call *call, struct http_response *response)
 {
-	const struct config_auto_ban *rule = call->settings;
+	const struct config_auto_ban *rule = &call->group->auto_ban;
 	struct http_exchange *x = call->x;
 
 	/* A listener and its route may have equal rules, which share a counter. */
@@ -17,13 +17,6 @@ static enum middleware_result on_response(
 	return MIDDLEWARE_CONTINUE;
 }
 
-static const void *settings_of(const struct config_middleware *m)
-{
-	return m->auto_ban.id ? &m->auto_ban : NULL;
-}
-
-const struct middleware_type auto_ban_middleware = {
-	.name = "auto_ban",
-	.settings_of = settings_of,
+const struct middleware_hooks auto_ban_hooks = {
 	.on_response = on_response,
 };

@@ -169,7 +169,7 @@ static enum middleware_result verify(
 static enum middleware_result check(
 	const struct middleware_call *call, struct span user, struct span password)
 {
-	const struct users *users = users_of(call->x, call->settings);
+	const struct users *users = users_of(call->x, &call->group->auth);
 	struct verify_question q = {.hash = users_hash(users, user), .password = password};
 	struct basic_auth *m = call->shared;
 	struct login *login = call->state;
@@ -188,7 +188,7 @@ static enum middleware_result check(
 
 static enum middleware_result challenge(const struct middleware_call *call)
 {
-	const struct config_auth *auth = call->settings;
+	const struct config_auth *auth = &call->group->auth;
 	char value[256];
 	const struct http_local_response response = {
 		.status = 401, .headers = {{"WWW-Authenticate", value}}};
@@ -201,7 +201,7 @@ static enum middleware_result challenge(const struct middleware_call *call)
 
 static void name_user(const struct middleware_call *call, struct span user)
 {
-	const struct config_auth *auth = call->settings;
+	const struct config_auth *auth = &call->group->auth;
 
 	if (!auth->user_header)
 		return;
@@ -212,7 +212,7 @@ static void name_user(const struct middleware_call *call, struct span user)
 
 static enum middleware_result on_start(const struct middleware_call *call)
 {
-	const struct config_auth *auth = call->settings;
+	const struct config_auth *auth = &call->group->auth;
 
 	if (auth->user_header && !config_is_credential_header(auth->user_header))
 		http_edits_drop_received(&call->x->request_edits, span_str(auth->user_header));
@@ -221,7 +221,7 @@ static enum middleware_result on_start(const struct middleware_call *call)
 
 static enum middleware_result on_request(const struct middleware_call *call)
 {
-	const struct config_auth *auth = call->settings;
+	const struct config_auth *auth = &call->group->auth;
 	enum middleware_result result;
 	uint8_t buf[HTTP_BASIC_MAX];
 	struct span user = {0}, password;
@@ -332,16 +332,10 @@ static void worker_free(void *shared)
 	free(shared);
 }
 
-static const void *settings_of(const struct config_middleware *m)
-{
-	return m->auth.users ? &m->auth : NULL;
-}
-
-const struct middleware_type basic_auth_middleware = {
+const struct middleware_hooks auth_hooks = {
 	.name = "auth",
 	.state_size = sizeof(struct login),
 	.timeout_reason = END_LIMIT_PASSWORDS,
-	.settings_of = settings_of,
 	.on_start = on_start,
 	.on_request = on_request,
 	.on_resume = on_resume,

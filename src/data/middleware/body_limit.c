@@ -5,17 +5,12 @@ struct body_limit {
 	uint64_t max, received;
 };
 
-static const void *settings_of(const struct config_middleware *m)
-{
-	return m->max_body > 0 ? &m->max_body : NULL;
-}
-
 static enum middleware_result on_request(const struct middleware_call *call)
 {
 	const struct http_body *body = &call->x->request.body;
 	struct body_limit *limit = call->state;
 
-	limit->max = *(const uint64_t *)call->settings;
+	limit->max = call->group->max_body;
 	if (body->kind != HTTP_BODY_LENGTH || body->length <= limit->max)
 		return MIDDLEWARE_CONTINUE;
 	http_exchange_refuse(
@@ -31,10 +26,8 @@ static bool accepts_body(const struct middleware_call *call, size_t n)
 	return limit->received <= limit->max;
 }
 
-const struct middleware_type body_limit_middleware = {
-	.name = "body_limit",
+const struct middleware_hooks max_body_hooks = {
 	.state_size = sizeof(struct body_limit),
-	.settings_of = settings_of,
 	.on_request = on_request,
 	.accepts_body = accepts_body,
 };

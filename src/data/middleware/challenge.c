@@ -44,7 +44,7 @@ static bool has_valid_cookie(const struct middleware_call *call, const struct pr
 
 static bool is_within_rate(const struct middleware_call *call, uint64_t *ret_wait_us)
 {
-	const struct config_middleware *m = call->settings;
+	const struct config_middleware *m = call->group;
 	const struct sources_limit rate = load_rate(&m->challenge.rate);
 	struct loop *loop = call->x->conn->loop;
 	uint64_t key;
@@ -119,7 +119,7 @@ static void respond_to_script(
 
 static enum middleware_result on_request(const struct middleware_call *call)
 {
-	const struct config_middleware *m = call->settings;
+	const struct config_middleware *m = call->group;
 	const struct config_challenge *conf = &m->challenge;
 	struct http_exchange *x = call->x;
 	const struct proof_terms terms = {.keys = loop_snapshot(x->conn->loop)->sticky,
@@ -146,13 +146,6 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	return MIDDLEWARE_RESPONDED;
 }
 
-static const void *settings_of(const struct config_middleware *m)
-{
-	return m->challenge.on ? m : NULL;
-}
-
-const struct middleware_type challenge_middleware = {
-	.name = "challenge",
-	.settings_of = settings_of,
+const struct middleware_hooks challenge_hooks = {
 	.on_request = on_request,
 };

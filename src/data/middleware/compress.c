@@ -400,7 +400,7 @@ static void start(struct compression *c, unsigned level, struct http_response *r
 static enum middleware_result on_response(
 	const struct middleware_call *call, struct http_response *response)
 {
-	const struct config_compress *conf = call->settings;
+	const struct config_compress *conf = &call->group->compress;
 	const struct http_reply *r = response->upstream;
 	struct compression *c = call->state;
 	struct facts f;
@@ -431,15 +431,8 @@ static void on_end(const struct middleware_call *call)
 	counter_add(&b->compressed_out, c->compressed_out);
 }
 
-static const void *settings_of(const struct config_middleware *m)
-{
-	return m->compress.on ? &m->compress : NULL;
-}
-
-const struct middleware_type compress_middleware = {
-	.name = "compress",
+const struct middleware_hooks compress_hooks = {
 	.state_size = sizeof(struct compression),
-	.settings_of = settings_of,
 	.on_request = on_request,
 	.on_response = on_response,
 	.on_end = on_end,

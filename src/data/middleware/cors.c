@@ -27,7 +27,7 @@ static void set(struct http_edits *edits, const char *name, const char *value)
 
 static void grant(const struct middleware_call *call, struct http_edits *edits)
 {
-	const struct config_cors *conf = call->settings;
+	const struct config_cors *conf = &call->group->cors;
 	const struct allowed_origin *origin = call->state;
 
 	if (origin->n > 0)
@@ -39,7 +39,7 @@ static void grant(const struct middleware_call *call, struct http_edits *edits)
 
 static enum middleware_result respond_to_preflight(const struct middleware_call *call)
 {
-	const struct config_cors *conf = call->settings;
+	const struct config_cors *conf = &call->group->cors;
 	struct http_edits edits = {.pool = http_conn_pool(call->x->conn)};
 	const struct http_local_response response = {.status = 200, .edits = &edits};
 	char seconds[24];
@@ -56,7 +56,7 @@ static enum middleware_result respond_to_preflight(const struct middleware_call 
 
 static enum middleware_result on_request(const struct middleware_call *call)
 {
-	const struct config_cors *conf = call->settings;
+	const struct config_cors *conf = &call->group->cors;
 	struct allowed_origin *allowed = call->state;
 	struct span origin = request_header(call->x, call->head, span_str("Origin"));
 
@@ -76,7 +76,7 @@ static enum middleware_result on_request(const struct middleware_call *call)
 static enum middleware_result on_response(
 	const struct middleware_call *call, struct http_response *response)
 {
-	const struct config_cors *conf = call->settings;
+	const struct config_cors *conf = &call->group->cors;
 
 	if (response->status < 200)
 		return MIDDLEWARE_CONTINUE;
@@ -87,15 +87,8 @@ static enum middleware_result on_response(
 	return MIDDLEWARE_CONTINUE;
 }
 
-static const void *settings_of(const struct config_middleware *m)
-{
-	return m->cors.origins.n > 0 || m->cors.origin_regex ? &m->cors : NULL;
-}
-
-const struct middleware_type cors_middleware = {
-	.name = "cors",
+const struct middleware_hooks cors_hooks = {
 	.state_size = sizeof(struct allowed_origin),
-	.settings_of = settings_of,
 	.on_request = on_request,
 	.on_response = on_response,
 };

@@ -17,7 +17,7 @@ struct replacement {
 
 static enum middleware_result on_request(const struct middleware_call *call)
 {
-	const struct config_middleware *m = call->settings;
+	const struct config_middleware *m = call->group;
 	struct replacement *r = call->state;
 
 	for (size_t i = 0; i < m->n_error_pages && !r->request_head; i++)
@@ -144,7 +144,7 @@ static enum middleware_result on_response(
 	const struct middleware_call *call, struct http_response *response)
 {
 	const struct config_error_page *page =
-		response->status >= 400 ? find_page(call->settings, response->status) : NULL;
+		response->status >= 400 ? find_page(call->group, response->status) : NULL;
 	struct replacement *r = call->state;
 	struct http_exchange *x = call->x;
 
@@ -175,15 +175,9 @@ static void on_end(const struct middleware_call *call)
 	http_buffer_drop(http_conn_pool(call->x->conn), &r->request_head);
 }
 
-static const void *settings_of(const struct config_middleware *m)
-{
-	return m->n_error_pages > 0 ? m : NULL;
-}
-
-const struct middleware_type error_pages_middleware = {
+const struct middleware_hooks error_pages_hooks = {
 	.name = "error_pages",
 	.state_size = sizeof(struct replacement),
-	.settings_of = settings_of,
 	.on_request = on_request,
 	.on_response = on_response,
 	.on_end = on_end,

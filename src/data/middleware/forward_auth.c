@@ -38,7 +38,7 @@ static struct span cookie_name(struct span set_cookie)
 /* The client's copies of the headers are removed even if the service sends none. */
 static void save_identity(const struct middleware_call *call)
 {
-	const struct config_forward_auth *conf = call->settings;
+	const struct config_forward_auth *conf = &call->group->forward_auth;
 	struct forward_auth *auth = call->state;
 	struct span name, value;
 
@@ -92,7 +92,7 @@ static void filter_headers(const struct middleware_call *call, struct http_excha
 	/* Some services prefer these to X-Forwarded-*, so a client could name another resource. */
 	static const char *const overrides[] = {
 		"X-Original-URL", "X-Original-URI", "X-Original-Method"};
-	const struct config_forward_auth *conf = call->settings;
+	const struct config_forward_auth *conf = &call->group->forward_auth;
 	struct http_edits *edits = &sub->request_edits;
 
 	for (size_t i = 0; i < sizeof(overrides) / sizeof(overrides[0]); i++)
@@ -149,7 +149,7 @@ static void describe_request(const struct http_exchange *x, struct forward_auth 
 /* A URL that leads back through this middleware would use up all connections. */
 static bool is_own_request(const struct middleware_call *call)
 {
-	const struct config_forward_auth *conf = call->settings;
+	const struct config_forward_auth *conf = &call->group->forward_auth;
 
 	return http_same(call->x->request.authority, span_str(conf->authority)) &&
 	       span_eq(http_part(call->head, call->x->head.target), span_str(conf->target)) &&
@@ -169,7 +169,7 @@ static enum middleware_result refuse_path(struct http_exchange *x)
 
 static enum middleware_result ask(const struct middleware_call *call)
 {
-	const struct config_forward_auth *conf = call->settings;
+	const struct config_forward_auth *conf = &call->group->forward_auth;
 	const struct subrequest_target to = {
 		conf->backend, span_str(conf->target), conf->timeout_ms, on_done};
 	struct forward_auth *auth = call->state;
@@ -201,7 +201,7 @@ static __attribute__((noinline)) enum middleware_result resolve_path(struct http
 
 static enum middleware_result on_start(const struct middleware_call *call)
 {
-	const struct config_forward_auth *conf = call->settings;
+	const struct config_forward_auth *conf = &call->group->forward_auth;
 	struct http_exchange *x = call->x;
 
 	for (size_t i = 0; i < conf->copy_headers.n; i++)
@@ -249,16 +249,10 @@ static void release(const struct middleware_call *call)
 	http_edits_release(&auth->identity);
 }
 
-static const void *settings_of(const struct config_middleware *m)
-{
-	return m->forward_auth.url ? &m->forward_auth : NULL;
-}
-
-const struct middleware_type forward_auth_middleware = {
+const struct middleware_hooks forward_auth_hooks = {
 	.name = "forward_auth",
 	.state_size = sizeof(struct forward_auth),
 	.timeout_reason = END_AUTH_UNAVAILABLE,
-	.settings_of = settings_of,
 	.on_start = on_start,
 	.on_request = on_request,
 	.on_resume = on_resume,

@@ -1,5 +1,4 @@
-/* Sets and removes headers. Requests and responses have a type each, because they belong at opposite
- * ends of a group. */
+/* Sets and removes request and response headers. */
 #include "data/middleware/variables.h"
 #include "http/bytes.h"
 
@@ -56,14 +55,9 @@ static void on_end(const struct middleware_call *call)
 	http_edits_release(call->state);
 }
 
-static const void *request_settings(const struct config_middleware *m)
-{
-	return m->headers.n_request_set + m->headers.n_request_remove > 0 ? &m->headers : NULL;
-}
-
 static enum middleware_result edit_request(const struct middleware_call *call)
 {
-	const struct config_headers *h = call->settings;
+	const struct config_headers *h = &call->group->headers;
 
 	if (expand_all(call, h->request_set, h->n_request_set) != MIDDLEWARE_CONTINUE)
 		return MIDDLEWARE_RESPONDED;
@@ -72,23 +66,16 @@ static enum middleware_result edit_request(const struct middleware_call *call)
 	return MIDDLEWARE_CONTINUE;
 }
 
-const struct middleware_type request_headers_middleware = {
-	.name = "request_headers",
+const struct middleware_hooks request_headers_hooks = {
 	.state_size = sizeof(struct http_edits),
-	.settings_of = request_settings,
 	.on_request = edit_request,
 	.on_end = on_end,
 };
 
-static const void *response_settings(const struct config_middleware *m)
-{
-	return m->headers.n_response_set + m->headers.n_response_remove > 0 ? &m->headers : NULL;
-}
-
 /* The request head is gone by the time of the response. */
 static enum middleware_result prepare_response(const struct middleware_call *call)
 {
-	const struct config_headers *h = call->settings;
+	const struct config_headers *h = &call->group->headers;
 
 	return expand_all(call, h->response_set, h->n_response_set);
 }
@@ -96,7 +83,7 @@ static enum middleware_result prepare_response(const struct middleware_call *cal
 static enum middleware_result edit_response(
 	const struct middleware_call *call, struct http_response *response)
 {
-	const struct config_headers *h = call->settings;
+	const struct config_headers *h = &call->group->headers;
 
 	remove_all(&response->edits, h->response_remove, h->n_response_remove);
 	set_all(&response->edits, h->response_set, h->n_response_set, call->state);
@@ -106,10 +93,8 @@ static enum middleware_result edit_response(
 	return MIDDLEWARE_CONTINUE;
 }
 
-const struct middleware_type response_headers_middleware = {
-	.name = "response_headers",
+const struct middleware_hooks response_headers_hooks = {
 	.state_size = sizeof(struct http_edits),
-	.settings_of = response_settings,
 	.on_request = prepare_response,
 	.on_response = edit_response,
 	.on_end = on_end,

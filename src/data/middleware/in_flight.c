@@ -45,7 +45,7 @@ static struct counter *acquire(uint64_t key, uint32_t max)
 
 static uint64_t key_of(const struct middleware_call *call)
 {
-	const struct config_middleware *m = call->settings;
+	const struct config_middleware *m = call->group;
 	const struct load *load = call->x->conn->loop->load;
 	char host[HOSTNAME_SIZE];
 	struct span text = request_limit_key(call->x, call->head, &m->in_flight, host);
@@ -56,7 +56,7 @@ static uint64_t key_of(const struct middleware_call *call)
 
 static enum middleware_result on_request(const struct middleware_call *call)
 {
-	const struct config_middleware *m = call->settings;
+	const struct config_middleware *m = call->group;
 	struct counter **held = call->state;
 
 	*held = acquire(key_of(call), m->in_flight.rate.count);
@@ -83,15 +83,8 @@ static void on_end(const struct middleware_call *call)
 	pthread_mutex_unlock(lock);
 }
 
-static const void *settings_of(const struct config_middleware *m)
-{
-	return m->in_flight.rate.count > 0 ? m : NULL;
-}
-
-const struct middleware_type in_flight_middleware = {
-	.name = "in_flight",
+const struct middleware_hooks in_flight_hooks = {
 	.state_size = sizeof(struct counter *),
-	.settings_of = settings_of,
 	.on_request = on_request,
 	.on_end = on_end,
 };

@@ -88,7 +88,7 @@ static void key_of(struct http_exchange *x, const struct config_request_limit *l
 
 static enum middleware_result too_fast(const struct middleware_call *call, uint64_t wait_us)
 {
-	const struct config_request_limit *limit = call->settings;
+	const struct config_request_limit *limit = &call->group->limit;
 
 	call->x->is_blameless = limit->by == LIMIT_BY_HOST; /* other clients may have used it up */
 	http_respond_too_many(call->x, END_LIMIT_REQUESTS, wait_us);
@@ -97,7 +97,7 @@ static enum middleware_result too_fast(const struct middleware_call *call, uint6
 
 static enum middleware_result redis_unavailable(const struct middleware_call *call)
 {
-	const struct config_request_limit *limit = call->settings;
+	const struct config_request_limit *limit = &call->group->limit;
 
 	counter_add(&call->x->conn->loop->counters->limits_unknown, 1);
 	if (limit->on_failure == ON_FAILURE_ALLOW)
@@ -121,7 +121,7 @@ static enum middleware_result count_in_redis(const struct middleware_call *call)
 
 	lookup->x = call->x;
 	list_init(&q->asked);
-	q->limit = call->settings;
+	q->limit = &call->group->limit;
 	q->cb = on_result;
 	key_of(call->x, q->limit, call->head, q->key);
 	return redis_submit(call->shared, q) ? MIDDLEWARE_SUSPEND : redis_unavailable(call);
@@ -169,7 +169,7 @@ static void worker_flush(void *shared)
 
 static enum middleware_result count_locally(const struct middleware_call *call)
 {
-	const struct config_request_limit *limit = call->settings;
+	const struct config_request_limit *limit = &call->group->limit;
 	const struct sources_limit rate = load_rate(&limit->rate);
 	struct loop *loop = call->x->conn->loop;
 	uint32_t slot = http_exchange_generation(call->x)->limit_slots[limit->table];
@@ -186,21 +186,15 @@ static enum middleware_result count_locally(const struct middleware_call *call)
 
 static enum middleware_result on_request(const struct middleware_call *call)
 {
-	const struct config_request_limit *limit = call->settings;
+	const struct config_request_limit *limit = &call->group->limit;
 
 	return limit->rate.store == LIMIT_REDIS ? count_in_redis(call) : count_locally(call);
 }
 
-static const void *settings_of(const struct config_middleware *m)
-{
-	return m->limit.rate.count > 0 ? &m->limit : NULL;
-}
-
-const struct middleware_type rate_limit_middleware = {
+const struct middleware_hooks rate_limit_hooks = {
 	.name = "limit",
 	.state_size = sizeof(struct lookup),
 	.timeout_reason = END_LIMIT_UNKNOWN,
-	.settings_of = settings_of,
 	.on_request = on_request,
 	.on_resume = on_resume,
 	.on_cancel = on_cancel,

@@ -1,36 +1,16 @@
 #include "data/middleware/registry.h"
 
+#include "config/middleware/type.h"
 #include "data/http/chain.h"
 
 #include <stdlib.h>
 
-/* One row per type, in the order in which the keys of one group apply. The first three also reach the
- * responses of the others, and a CORS preflight request carries no credentials. */
-#define MIDDLEWARE_TYPES(ROW)                                                                      \
-	ROW(response_headers_middleware)                                                           \
-	ROW(cors_middleware)                                                                       \
-	ROW(error_pages_middleware)                                                                \
-	ROW(access_middleware)                                                                     \
-	ROW(auto_ban_middleware)                                                                   \
-	ROW(rate_limit_middleware)                                                                 \
-	ROW(in_flight_middleware)                                                                  \
-	ROW(redirect_regex_middleware)                                                             \
-	ROW(challenge_middleware)                                                                  \
-	ROW(body_limit_middleware)                                                                 \
-	ROW(basic_auth_middleware)                                                                 \
-	ROW(forward_auth_middleware)                                                               \
-	ROW(rewrite_middleware)                                                                    \
-	ROW(compress_middleware)                                                                   \
-	ROW(request_headers_middleware)
+#define DECLARE(name) extern const struct middleware_hooks name##_hooks;
+#define ADDRESS(name) &name##_hooks,
 
-#define DECLARE(type) extern const struct middleware_type type;
-#define ADDRESS(type) &(type),
+CONFIG_MIDDLEWARE_TYPES(DECLARE)
 
-MIDDLEWARE_TYPES(DECLARE)
-
-static const struct middleware_type *const types[] = {MIDDLEWARE_TYPES(ADDRESS)};
-
-enum { N_TYPES = sizeof(types) / sizeof(const struct middleware_type *) };
+static const struct middleware_hooks *const hooks[] = {CONFIG_MIDDLEWARE_TYPES(ADDRESS)};
 
 /* --- chains --- */
 
@@ -42,40 +22,33 @@ struct compilation {
 	struct http_chain chain;
 };
 
-/* Appends the instances of a group, with types from `first` to before `end`, that wait for the
- * authentication of group `awaited`. c->n selects those that do not wait. */
+/* Appends those instances of a group, with types from `first` to before `end`, that wait for the
+ * authentication of group `awaited`. If `awaited` is c->n, appends the instances that do not wait. */
 static void append(struct compilation *c, size_t group, size_t first, size_t end, size_t awaited)
 {
-	const struct config_middleware *m = c->groups[group];
-
-	for (size_t i = first; i < end; i++) {
-		const struct http_chain_step step = {
-			.type = types[i], .settings = types[i]->settings_of(m), .shared_index = i};
-		size_t waits_for = c->n;
-
-		if (types[i] == &rate_limit_middleware)
-			waits_for = config_limit_waits_for(&m->limit, c->groups, group, c->n);
-		if (types[i] == &in_flight_middleware)
-			waits_for = config_limit_waits_for(&m->in_flight, c->groups, group, c->n);
-		if (step.settings && waits_for == awaited)
-			http_chain_append(c->arena, &c->chain, step);
-	}
+	for (size_t i = first; i < end; i++)
+		if (config_middleware_has(c->groups[group], i) &&
+			config_middleware_waits_for(i, c->groups, group, c->n) == awaited)
+			http_chain_append(c->arena, &c->chain,
+				(struct http_chain_step){.hooks = hooks[i],
+					.group = c->groups[group],
+					.shared_index = i});
 }
 
 static struct http_chain compile_route(
 	struct arena *arena, const struct config_listener *l, const struct config_route *route)
 {
 	struct compilation c = {.arena = arena};
-	size_t after_auth = 1;
+	size_t after_auth = CONFIG_N_TYPES;
 
-	while (types[after_auth - 1] != &forward_auth_middleware)
-		after_auth++;
+	while (!config_middleware_types[after_auth - 1]->sets_header)
+		after_auth--;
 	c.n = config_middleware_chain(l, route, c.groups);
 	for (size_t k = 0; k < c.n; k++) {
 		append(&c, k, 0, after_auth, c.n);
 		for (size_t earlier = 0; earlier <= k; earlier++)
-			append(&c, earlier, 0, after_auth, k);
-		append(&c, k, after_auth, N_TYPES, c.n);
+			append(&c, earlier, 0, CONFIG_N_TYPES, k);
+		append(&c, k, after_auth, CONFIG_N_TYPES, c.n);
 	}
 	return c.chain;
 }
@@ -106,23 +79,23 @@ void middleware_compile(struct generation *g)
 /* --- per-worker state --- */
 
 struct middleware_set {
-	void *shared[N_TYPES];
-	size_t flushed[N_TYPES], n_flushed; /* the types that have worker_flush */
+	void *shared[CONFIG_N_TYPES];
+	size_t flushed[CONFIG_N_TYPES], n_flushed; /* the types that have worker_flush */
 };
 
 struct middleware_set *middleware_set_new(const struct middleware_deps *deps)
 {
 	struct middleware_set *set = calloc(1, sizeof(*set));
 
-	for (size_t i = 0; set && i < N_TYPES; i++) {
-		if (!types[i]->worker_new)
+	for (size_t i = 0; set && i < CONFIG_N_TYPES; i++) {
+		if (!hooks[i]->worker_new)
 			continue;
-		set->shared[i] = types[i]->worker_new(deps);
+		set->shared[i] = hooks[i]->worker_new(deps);
 		if (!set->shared[i]) {
 			middleware_set_free(set);
 			return NULL;
 		}
-		if (types[i]->worker_flush)
+		if (hooks[i]->worker_flush)
 			set->flushed[set->n_flushed++] = i;
 	}
 	return set;
@@ -130,9 +103,9 @@ struct middleware_set *middleware_set_new(const struct middleware_deps *deps)
 
 void middleware_set_free(struct middleware_set *set)
 {
-	for (size_t i = 0; set && i < N_TYPES; i++)
-		if (set->shared[i] && types[i]->worker_free)
-			types[i]->worker_free(set->shared[i]);
+	for (size_t i = 0; set && i < CONFIG_N_TYPES; i++)
+		if (set->shared[i] && hooks[i]->worker_free)
+			hooks[i]->worker_free(set->shared[i]);
 	free(set);
 }
 
@@ -144,12 +117,12 @@ void *const *middleware_set_shared(const struct middleware_set *set)
 void middleware_set_flush(struct middleware_set *set)
 {
 	for (size_t i = 0; i < set->n_flushed; i++)
-		types[set->flushed[i]]->worker_flush(set->shared[set->flushed[i]]);
+		hooks[set->flushed[i]]->worker_flush(set->shared[set->flushed[i]]);
 }
 
 void middleware_set_deliver(struct middleware_set *set, const struct worker_command *command)
 {
-	for (size_t i = 0; i < N_TYPES; i++)
-		if (types[i]->worker_command)
-			types[i]->worker_command(set->shared[i], command);
+	for (size_t i = 0; i < CONFIG_N_TYPES; i++)
+		if (hooks[i]->worker_command)
+			hooks[i]->worker_command(set->shared[i], command);
 }

@@ -1,4 +1,4 @@
-/* The table of middleware types. It builds the chains of a generation and the state of a worker. */
+/* Builds the middleware chains of a generation, and the middleware state of a worker. */
 #ifndef DATA_MIDDLEWARE_REGISTRY_H
 #define DATA_MIDDLEWARE_REGISTRY_H
 

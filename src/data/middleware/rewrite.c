@@ -130,21 +130,14 @@ static bool has_path(const struct http_exchange *x)
 
 static enum middleware_result rewrite(const struct middleware_call *call)
 {
-	const struct config_rewrite *conf = call->settings;
+	const struct config_rewrite *conf = &call->group->rewrite;
 
 	if (conf->host && !middleware_set_host(call->x, span_str(conf->host)))
 		return out_of_memory(call->x);
 	return has_path(call->x) ? rewrite_path(call->x, conf) : MIDDLEWARE_CONTINUE;
 }
 
-static const void *rewrite_settings(const struct config_middleware *m)
-{
-	return config_rewrites_path(&m->rewrite) || m->rewrite.host ? &m->rewrite : NULL;
-}
-
-const struct middleware_type rewrite_middleware = {
-	.name = "rewrite",
-	.settings_of = rewrite_settings,
+const struct middleware_hooks rewrite_hooks = {
 	.on_request = rewrite,
 };
 
@@ -162,7 +155,7 @@ static enum middleware_result respond_redirect(
 
 static enum middleware_result redirect_path(const struct middleware_call *call, struct span path)
 {
-	const struct config_redirect_regex *conf = call->settings;
+	const struct config_redirect_regex *conf = &call->group->redirect;
 	uint8_t text[HTTP_HEAD_MAX], location[LOOP_SCRATCH_BYTES];
 	struct wire_writer w = wire_write(text, sizeof(text));
 	struct http_exchange *x = call->x;
@@ -203,13 +196,6 @@ static enum middleware_result redirect(const struct middleware_call *call)
 	return redirect_path(call, span_of(clean, http_path_clean(path, clean)));
 }
 
-static const void *redirect_settings(const struct config_middleware *m)
-{
-	return m->redirect.substitution.pattern ? &m->redirect : NULL;
-}
-
-const struct middleware_type redirect_regex_middleware = {
-	.name = "redirect_regex",
-	.settings_of = redirect_settings,
+const struct middleware_hooks redirect_regex_hooks = {
 	.on_request = redirect,
 };

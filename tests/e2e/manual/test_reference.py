@@ -91,9 +91,9 @@ def load_errors(check, files):
 
 
 def parser_keys():
-    """Returns the names in the parser's key tables and in the macros that supply rows to them."""
+    """Returns the names in the parser's key tables, the macros that supply rows to them, and the middleware types."""
     source = "\n".join(path.read_text() for path in TOP.glob("src/**/*.[ch]"))
-    tables = re.findall(r"struct config_key \w+\[\] = \{.*?\};\n", source, re.S)
+    tables = re.findall(r"struct config_(?:key \w+\[\]|middleware_type \w+) = \{.*?\};\n", source, re.S)
     macros = re.findall(r"#define \w+_KEYS\b(?:.*\\\n)+.*", source)
     return set(re.findall(r'(?:\.name = |[A-Z]\()[\s\\]*"([a-z]\w*)"', "".join(tables + macros)))
 

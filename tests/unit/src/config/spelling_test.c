@@ -151,7 +151,7 @@ Test(config_spelling, values_have_their_usual_forms)
 	cr_expect_str_eq(route->names[0], "a.org");
 	cr_expect_eq(route->middleware->max_body, 10 << 20);
 	cr_expect_eq(route->middleware->compress.min_length, 2048);
-	cr_expect(route->exact && route->middleware->access.n_allow == 1);
+	cr_expect(route->exact && route->middleware->n_allow == 1);
 	cr_expect_eq(b->balance, BALANCE_LEASTCONN);
 	cr_expect_eq(b->health.interval_ms, 5400000);
 	cr_expect(b->health.expect[0].to == 204 && b->health.expect[1].to == 399);

@@ -46,8 +46,8 @@ Test(config_http, what_the_file_says_is_what_the_config_holds)
 	cr_expect_eq(l->routes[0].action, ACTION_RESPOND);
 	cr_expect_eq(l->routes[0].respond.status, 418);
 	cr_expect_eq(l->routes[0].respond.body_len, 2);
-	cr_expect_eq(l->routes[0].middleware->access.n_allow, 1);
-	cr_expect_eq(l->routes[0].middleware->access.n_deny, 1);
+	cr_expect_eq(l->routes[0].middleware->n_allow, 1);
+	cr_expect_eq(l->routes[0].middleware->n_deny, 1);
 	cr_expect_eq(l->routes[1].action, ACTION_REDIRECT);
 	cr_expect_str_eq(l->routes[1].redirect.host, "b.example:8443");
 	cr_expect_eq(l->routes[1].redirect.status, 302);

@@ -17,6 +17,7 @@ struct state {
 	struct http_exchange *x;
 };
 
+static const struct config_middleware groups[3]; /* only identify the instances */
 static struct settings instances[3];
 static atomic_uint entered, cancelled, ended;
 
@@ -27,7 +28,7 @@ static void on_timer(struct timer *t)
 
 static enum middleware_result on_resume(const struct middleware_call *call)
 {
-	const struct settings *s = call->settings;
+	const struct settings *s = &instances[call->group - groups];
 	struct http_edits *edits = &call->x->request_edits;
 
 	if (s->refuses) {
@@ -42,7 +43,7 @@ static enum middleware_result on_resume(const struct middleware_call *call)
 
 static enum middleware_result on_request(const struct middleware_call *call)
 {
-	const struct settings *s = call->settings;
+	const struct settings *s = &instances[call->group - groups];
 	struct loop *loop = call->x->conn->loop;
 	struct state *state = call->state;
 
@@ -70,7 +71,7 @@ static void on_cancel(const struct middleware_call *call)
 static enum middleware_result on_response(
 	const struct middleware_call *call, struct http_response *response)
 {
-	const struct settings *s = call->settings;
+	const struct settings *s = &instances[call->group - groups];
 
 	if (response->status == s->replaces) {
 		http_respond_error(call->x, 410, NULL);
@@ -86,7 +87,7 @@ static void on_end(const struct middleware_call *call)
 	ended++;
 }
 
-static const struct middleware_type test_middleware = {
+static const struct middleware_hooks test_hooks = {
 	.name = "test",
 	.state_size = sizeof(struct state),
 	.on_request = on_request,
@@ -101,8 +102,7 @@ static void compile(struct generation *g)
 	middleware_compile(g);
 	for (size_t i = 0; i < 3; i++)
 		http_chain_append(g->arena, &g->chains[0][0],
-			(struct http_chain_step){
-				.type = &test_middleware, .settings = &instances[i]});
+			(struct http_chain_step){.hooks = &test_hooks, .group = &groups[i]});
 }
 
 static struct rig *rig;

@@ -1,8 +1,9 @@
-#include "config/middleware/rate_limit.h"
-
+/* Describes `rate_limit`, `in_flight` and `max_body`. */
+#include "config/middleware/internal.h"
 #include "config/schema/redis.h"
 #include "config/value.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 enum { FIELD_NAME_MAX = 255, COUNT_MAX = 1000000000 };
@@ -62,7 +63,7 @@ static void check_store(
 		config_error_found(r, s, "\"local\", because Redis is not configured");
 }
 
-void config_read_request_limit(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_rate_limit(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const config_setting_t *on_failure = config_setting_get_member(s, "on_failure");
 	struct config_request_limit *limit = to;
@@ -80,7 +81,26 @@ void config_read_request_limit(struct config_reader *r, const config_setting_t *
 		config_warning(r, on_failure, "has no effect unless store is \"redis\"");
 }
 
-void config_read_in_flight(struct config_reader *r, const config_setting_t *s, void *to)
+static void explain_rate_limit(
+	const struct config_middleware *m, const struct config_explanation *out)
+{
+	config_explain(out, "limit    %u requests per %" PRIu64 " ms", m->limit.rate.count,
+		m->limit.rate.per_ms);
+}
+
+static const char *rate_limit_header(const struct config_middleware *m)
+{
+	return m->limit.header;
+}
+
+const struct config_middleware_type config_rate_limit_type = {
+	.key = CONFIG_KEY_OWN("rate_limit", config_middleware, limit, read_rate_limit),
+	.guard = GUARD_LIMIT,
+	.explain = explain_rate_limit,
+	.counted_header = rate_limit_header,
+};
+
+static void read_in_flight(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	static const struct config_key keys[] = {
 		CONFIG_KEY("requests", CONFIG_NUMBER, config_request_limit, rate.count,
@@ -92,3 +112,34 @@ void config_read_in_flight(struct config_reader *r, const config_setting_t *s, v
 
 	config_read_group(r, s, keys, to);
 }
+
+static void explain_in_flight(
+	const struct config_middleware *m, const struct config_explanation *out)
+{
+	config_explain(out, "limit    %u requests at a time", m->in_flight.rate.count);
+}
+
+static const char *in_flight_header(const struct config_middleware *m)
+{
+	return m->in_flight.header;
+}
+
+const struct config_middleware_type config_in_flight_type = {
+	.key = CONFIG_KEY_OWN("in_flight", config_middleware, in_flight, read_in_flight),
+	.guard = GUARD_LIMIT,
+	.not_on_listeners = true,
+	.explain = explain_in_flight,
+	.counted_header = in_flight_header,
+};
+
+static void explain_max_body(
+	const struct config_middleware *m, const struct config_explanation *out)
+{
+	config_explain(out, "max_body %" PRIu64 " bytes", m->max_body);
+}
+
+const struct config_middleware_type config_max_body_type = {
+	.key = CONFIG_KEY_SIZE("max_body", config_middleware, max_body, 1, INT64_MAX),
+	.guard = GUARD_LIMIT,
+	.explain = explain_max_body,
+};

@@ -1,0 +1,68 @@
+/* The descriptor of a middleware type. Key tables, chains, route checks, --explain and the status
+ * interfaces are all derived from it. The workers' hooks are in a higher layer: the row NAME in
+ * CONFIG_MIDDLEWARE_TYPES joins config_NAME_type with NAME_hooks (data/http/middleware.h). */
+#ifndef CONFIG_MIDDLEWARE_TYPE_H
+#define CONFIG_MIDDLEWARE_TYPE_H
+
+#include "config/middleware/settings.h"
+#include "config/reader/keys.h"
+
+#include <stdio.h>
+
+/* Whether a client gains something by evading a middleware. An ambiguous request gets 400 if a
+ * server could read it as one for a guarded route. */
+enum config_guard {
+	GUARD_NONE,
+	GUARD_LIMIT,  /* limits clients; routes that share the named middleware are equivalent */
+	GUARD_ACCESS, /* restricts access */
+};
+
+/* The destination of --explain and `diagnose`. */
+struct config_explanation {
+	const struct config *config;
+	FILE *file;
+};
+
+struct config_middleware_type {
+	struct config_key key; /* fills struct config_middleware; nameless in a `second` type */
+	const struct config_middleware_type *second; /* another type that this key configures */
+	enum config_guard guard;
+	bool not_on_listeners;
+	bool reroutes; /* changes the target or source of a response, so `show routes` lists it */
+
+	/* Tests whether a group uses the type. If NULL, the presence of the key decides. */
+	bool (*is_on)(const struct config_middleware *m);
+	/* Prints the type's lines for a group that uses it. Required. */
+	void (*explain)(const struct config_middleware *m, const struct config_explanation *out);
+	/* Authentication only. Tests whether it sets this request header. */
+	bool (*sets_header)(const struct config_middleware *m, struct span name);
+	/* Limits only. Returns the request header by which clients are counted, or NULL. */
+	const char *(*counted_header)(const struct config_middleware *m);
+};
+
+#define CONFIG_DECLARE_TYPE(name) extern const struct config_middleware_type config_##name##_type;
+CONFIG_MIDDLEWARE_TYPES(CONFIG_DECLARE_TYPE)
+
+/* All types, in chain order. */
+extern const struct config_middleware_type *const config_middleware_types[CONFIG_N_TYPES];
+
+/* Tests whether a group uses a type. */
+bool config_middleware_has(const struct config_middleware *m, size_t type);
+
+/* Tests whether a group uses any type that the key of `type` configures. */
+bool config_middleware_has_key(const struct config_middleware *m, size_t type);
+
+/* Delays a limit by an identity header until authentication has set that header. Returns the index
+ * of the group that `type` in group `at` must wait for, or n, the chain's length, if there is none. */
+size_t config_middleware_waits_for(
+	size_t type, const struct config_middleware *const *chain, size_t at, size_t n);
+
+/* Prints one indented line. */
+void config_explain(const struct config_explanation *out, const char *format, ...)
+	__attribute__((format(printf, 2, 3)));
+
+/* Prints a label and networks on one line, or nothing if n is 0. */
+void config_explain_networks(const struct config_explanation *out, const char *label,
+	const struct addr_prefix *all, size_t n);
+
+#endif

@@ -138,7 +138,7 @@ def test_dns_hook(started, pair, tmp_path):
         node.write("/etc/aegislb/ca.pem", Path(ca.ca_file).read_text())
         start(node, block("conf", "/etc/aegislb/dns-hook").replace(
             "agree_tos", f'directory = "{ca.directory}"; ca = "/etc/aegislb/ca.pem"; agree_tos'))
-        wait_until(ca.issued, 90, "the certificate")
+        wait_until(ca.issued, 180, "the certificate")  # the second TXT value waits 60 s for caches
     finally:
         ca.end()
     wait_until(lambda: not nameserver.run("dig +short @127.0.0.1 TXT _acme-challenge.example.org"), what="the cleanup")

@@ -9,7 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { BEAT_MS = 25, SILENT_MS = 300, TURNS = 40, EVENTS_MAX = 5000 };
+enum { HEARTBEAT_MS = 25, FAILURE_TIMEOUT_MS = 300, TURNS = 40, EVENTS_MAX = 5000 };
 
 static const struct mono begun = {1000000000};
 
@@ -32,8 +32,8 @@ static void fuzz_elect(struct span bytes)
 	const struct elect_config config = {.id = 7,
 		.name = "lb-01",
 		.run = 1,
-		.heartbeat_ms = BEAT_MS,
-		.failure_timeout_ms = SILENT_MS,
+		.heartbeat_ms = HEARTBEAT_MS,
+		.failure_timeout_ms = FAILURE_TIMEOUT_MS,
 		.vips = vips,
 		.n_vips = 2};
 	struct elect *e = elect_new(&config, begun);
@@ -44,7 +44,7 @@ static void fuzz_elect(struct span bytes)
 	elect_import(e, begun, bytes);
 	elect_start(e, begun);
 	for (unsigned i = 0; i < TURNS; i++) {
-		struct mono now = mono_add_ms(begun, (uint64_t)i * BEAT_MS);
+		struct mono now = mono_add_ms(begun, (uint64_t)i * HEARTBEAT_MS);
 
 		elect_tick(e, now);
 		turn_elect(e, now);
@@ -79,8 +79,8 @@ static void fuzz_gossip(struct span bytes)
 	const struct gossip_config config = {.node = "lb-01",
 		.id = 7,
 		.self = {.port = 7946},
-		.heartbeat_ms = BEAT_MS,
-		.failure_timeout_ms = SILENT_MS,
+		.heartbeat_ms = HEARTBEAT_MS,
+		.failure_timeout_ms = FAILURE_TIMEOUT_MS,
 		.epoch = 1,
 		.seed = 1,
 		.version = "1"};
@@ -97,7 +97,7 @@ static void fuzz_gossip(struct span bytes)
 		ok = !r.failed && gossip_import(g, t, entry);
 	}
 	for (unsigned i = 0; ok && i < TURNS; i++) {
-		t.now = mono_add_ms(begun, (uint64_t)i * BEAT_MS);
+		t.now = mono_add_ms(begun, (uint64_t)i * HEARTBEAT_MS);
 		gossip_tick(g, t);
 		turn_gossip(g, t);
 	}

@@ -17,7 +17,7 @@ enum event_kind {
 	EVENT_RENEW,	/* a: node, b: run; renew its VIP leases */
 	EVENT_GATEWAY,	/* a: node, b: run; a gateway response arrives */
 	EVENT_VIP,	/* a: node, b: run; another host answers for a VIP */
-	EVENT_LIFELINE, /* a: observer, b: target, c: generation; see liveness.c */
+	EVENT_LIVENESS, /* a: observer, b: target, c: generation; see liveness.c */
 	EVENT_EXIT,	/* a: node, b: run; the process exits after leaving */
 	EVENT_BEGIN,	/* a: fault */
 	EVENT_END,	/* a: fault */

@@ -71,7 +71,7 @@ static bool records_agree(struct sim *s, const struct node *node, char *why, siz
 	return true;
 }
 
-static bool any_gives_its_place_up(const struct scenario *c)
+static bool any_voter_leaves(const struct scenario *c)
 {
 	for (uint32_t i = 0; i < c->n_faults; i++)
 		if (c->faults[i].kind == FAULT_LEAVE || c->faults[i].kind == FAULT_FORGET)
@@ -85,7 +85,7 @@ static bool has_lone_survivor(const struct sim *s)
 
 	for (uint32_t i = 0; c->balancers == 2 && c->late == 0 && i < 2; i++)
 		if (is_running(&s->nodes[i]) && !vip_is_strict(s, &s->nodes[i]) && c->gateway &&
-			vip_reaches_gateway(s, &s->nodes[i]) && !any_gives_its_place_up(c))
+			vip_reaches_gateway(s, &s->nodes[i]) && !any_voter_leaves(c))
 			return true;
 	return false;
 }
@@ -108,7 +108,7 @@ static bool must_serve(const struct sim *s)
 		voters += !runs && is_late && node->run > 0;
 	}
 	return n == voters || has_lone_survivor(s) ||
-	       (2 * n > voters && !any_gives_its_place_up(&s->scenario));
+	       (2 * n > voters && !any_voter_leaves(&s->scenario));
 }
 
 /* Returns whether enough nodes report quorum. A joining node may count itself before others do. */

@@ -37,14 +37,14 @@ struct check {
 	uint32_t n_overlaps, n_written;	   /* positions in the two ring buffers */
 	uint64_t both_since[SIM_VIPS_MAX]; /* start of a split brain, per VIP; 0: none */
 	uint64_t cut_off_at;		   /* when a lone owner last lacked the gateway */
-	bool innocent;			   /* no fault justifies declaring a node dead */
+	bool harmless;			   /* no fault justifies declaring a node dead */
 	bool shrinks;			   /* the number of voters may fall to two */
 	bool blind;			   /* some nodes cannot know the current voters */
 	bool both_ask;			   /* two partitioned voters may both reach the gateway */
 };
 
 /* Returns whether no fault of the scenario can separate live nodes for long. */
-static bool is_innocent(const struct scenario *c)
+static bool is_harmless(const struct scenario *c)
 {
 	uint32_t loss = c->loss;
 
@@ -124,7 +124,7 @@ void check_init(struct sim *s)
 	BUG_ON(!s->check);
 	s->check->seen = calloc((size_t)s->n * s->n, sizeof(struct seen));
 	BUG_ON(!s->check->seen);
-	s->check->innocent = is_innocent(&s->scenario);
+	s->check->harmless = is_harmless(&s->scenario);
 	s->check->blind = half_forget(&s->scenario);
 	s->check->both_ask = s->scenario.gateway && lets_both_ask(&s->scenario);
 	for (uint32_t i = 0; i < s->scenario.n_faults; i++)
@@ -140,9 +140,9 @@ void check_release(struct sim *s)
 	s->check = NULL;
 }
 
-void sim_forgive(struct sim *s)
+void sim_expect_deaths(struct sim *s)
 {
-	s->check->innocent = false;
+	s->check->harmless = false;
 }
 
 static struct seen *seen_of(struct sim *s, const struct node *observer, const struct node *target)
@@ -186,14 +186,14 @@ void check_member(struct sim *s, struct node *observer, const struct gossip_even
 		sim_fail(s, observer, "an event of a member that does not exist");
 		return;
 	}
-	sim_say(s, observer, "%s is %s (%llu/%u)", target->name, names[event->state],
+	sim_trace(s, observer, "%s is %s (%llu/%u)", target->name, names[event->state],
 		(unsigned long long)m.epoch, m.incarnation);
 	check_number(s, observer, target, m.epoch, m.incarnation);
 	if (event->state == GOSSIP_DEAD && event->was != event->state) {
 		s->figures.deaths++;
 		if (s->n == 2)
 			observer->lost_peer_at = s->now;
-		if (s->check->innocent) {
+		if (s->check->harmless) {
 			s->figures.false_deaths++;
 			sim_fail(s, observer, "%s is declared dead, and nothing is wrong with it",
 				target->name);
@@ -216,7 +216,7 @@ void check_forgotten(struct sim *s, struct node *observer, uint64_t id)
 
 /* --- owners --- */
 
-static uint32_t holders(const struct sim *s, uint32_t vip)
+static uint32_t count_owners(const struct sim *s, uint32_t vip)
 {
 	uint32_t n = 0;
 
@@ -299,7 +299,7 @@ void check_hold(struct sim *s, struct node *node, uint32_t vip)
 	check_first_contact(s, node, vip);
 	if (is_exclusive(s) && !is_of_two(s) && !s->check->shrinks)
 		check_term(s, node, vip);
-	check_holders(s);
+	check_owners(s);
 	for (uint32_t i = 0; i < s->n; i++) {
 		if (i != node->index && vip_is_on(s, &s->nodes[i], vip))
 			await_end_of_overlap(s, vip, i, node->index);
@@ -307,11 +307,11 @@ void check_hold(struct sim *s, struct node *node, uint32_t vip)
 }
 
 /* Measures how long two processes held a VIP at once, where that is forbidden. */
-void check_holders(struct sim *s)
+void check_owners(struct sim *s)
 {
 	for (uint32_t v = 0; is_exclusive(s) && v < s->scenario.vips; v++) {
 		uint64_t *since = &s->check->both_since[v];
-		bool both = holders(s, v) > 1;
+		bool both = count_owners(s, v) > 1;
 
 		if (both && *since == 0)
 			*since = s->now;
@@ -366,7 +366,7 @@ static bool is_calm(const struct sim *s, uint64_t since)
 }
 
 /* Notes a removal that some balancer misses. That balancer will count the node's replacement. */
-void check_strikes_off(struct sim *s, const struct node *node, const struct node *gone)
+void check_removal(struct sim *s, const struct node *node, const struct node *gone)
 {
 	for (uint32_t i = 0; i < s->scenario.balancers; i++)
 		if (i != gone->index &&

@@ -24,12 +24,12 @@ void check_release(struct sim *s);
 void check_started(struct sim *s, struct node *node);
 void check_member(struct sim *s, struct node *observer, const struct gossip_event *event);
 /* Notes that an operator removes `gone` through `node`. */
-void check_strikes_off(struct sim *s, const struct node *node, const struct node *gone);
+void check_removal(struct sim *s, const struct node *node, const struct node *gone);
 void check_forgotten(struct sim *s, struct node *observer, uint64_t id);
 void check_hold(struct sim *s, struct node *node, uint32_t vip);
 void check_lost_quorum(struct sim *s, const struct node *node); /* called when this costs a VIP */
 /* call it whenever VIP owners may have changed */
-void check_holders(struct sim *s);
+void check_owners(struct sim *s);
 void check_item_set(struct sim *s, struct node *node, const struct item *item);
 
 /* Handle EVENT_ITEM, EVENT_OVERLAP and EVENT_SWEEP. */

@@ -142,26 +142,26 @@ static void begin_on_node(struct sim *s, const struct fault *f, uint32_t i)
 		network_replay(s, i);
 		break;
 	case FAULT_CLOCK:
-		sim_say(s, node, "its clock jumps by %d s", f->p);
+		sim_trace(s, node, "its clock jumps by %d s", f->p);
 		node->wall_ms += (int64_t)f->p * 1000;
 		break;
 	case FAULT_ITEM:
 		node_set_item(s, node, f->b, (uint32_t)f->p);
 		break;
 	case FAULT_RECORD:
-		node_say(s, node, f->b, (uint32_t)f->p);
+		node_publish(s, node, f->b, (uint32_t)f->p);
 		break;
 	case FAULT_ITEMS:
 		node_set_items(s, node, f->b, (uint32_t)f->p);
 		break;
 	case FAULT_RECORDS:
 		for (uint32_t key = 0; key < (uint32_t)f->p; key++)
-			node_say(s, node, key, 20 + key);
+			node_publish(s, node, key, 20 + key);
 		break;
 	case FAULT_FORGET:
 		if (!is_gone_for_good(s, &s->nodes[f->b]))
 			break;
-		check_strikes_off(s, node, &s->nodes[f->b]);
+		check_removal(s, node, &s->nodes[f->b]);
 		node_forget(s, node, &s->nodes[f->b]);
 		break;
 	case FAULT_DIGEST:
@@ -273,7 +273,7 @@ void faults_begin(struct sim *s, uint32_t i)
 	if (is_disturbing(f)) {
 		stir(s);
 		s->faults_active += f->until_ms > 0;
-		sim_say(s, NULL, "%s %u %u %d begins", fault_name(f->kind), f->a, f->b, f->p);
+		sim_trace(s, NULL, "%s %u %u %d begins", fault_name(f->kind), f->a, f->b, f->p);
 	}
 	if (!on_network(s, f, true))
 		begin_on_node(s, f, i);
@@ -286,7 +286,7 @@ void faults_end(struct sim *s, uint32_t i)
 	if (is_disturbing(f)) {
 		stir(s);
 		s->faults_active--;
-		sim_say(s, NULL, "%s %u %u %d ends", fault_name(f->kind), f->a, f->b, f->p);
+		sim_trace(s, NULL, "%s %u %u %d ends", fault_name(f->kind), f->a, f->b, f->p);
 	}
 	if (!on_network(s, f, false))
 		end_on_node(s, f);

@@ -134,7 +134,7 @@ static void death(uint32_t nodes, bool fast, uint32_t loss, uint32_t runs, bool 
 		s->on_state = on_state;
 		/* From here on a death is expected. */
 		s->failure[0] = 0;
-		sim_forgive(s);
+		sim_expect_deaths(s);
 		node_kill(s, &s->nodes[victim], host);
 		while (k.left > 0 && s->now < at + 5000000 && sim_run(s, s->now + 10000))
 			continue;
@@ -260,7 +260,7 @@ static void gap(uint32_t nodes, bool fast, uint32_t loss, uint32_t runs, enum ga
 		at = SETTLE_US + 2000000 + sim_below(s, 100000);
 		sim_run(s, at);
 		s->failure[0] = 0;
-		sim_forgive(s);
+		sim_expect_deaths(s);
 		node = owner(s);
 		s->arg = &held;
 		s->on_hold = on_hold;
@@ -294,7 +294,7 @@ static void false_deaths(uint32_t nodes, bool fast, uint32_t hours)
 	s->end = UINT64_MAX;
 	s->on_hold = on_hold;
 	s->arg = &moves;
-	sim_forgive(s);
+	sim_expect_deaths(s);
 	sim_run(s, (uint64_t)hours * 3600 * 1000000);
 	printf("false     N=%-3u %3u ms beats, 20 %% loss: %llu deaths declared in %.1f h%s%s\n",
 		nodes, scenario.heartbeat_ms, (unsigned long long)s->figures.deaths,

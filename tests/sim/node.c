@@ -128,12 +128,12 @@ void node_start(struct sim *s, struct node *node)
 	if (node->balancer && s->scenario.vips > 0)
 		BUG_ON(!vip_start(s, node, resumed));
 	node_set_digest(s, node, node->digest);
-	sim_say(s, node, "starts, epoch %llu", (unsigned long long)node->stored_epoch);
+	sim_trace(s, node, "starts, epoch %llu", (unsigned long long)node->stored_epoch);
 	node_drain(s, node);
 }
 
 /* Records whether the node served alone, as the daemon does in its state directory. */
-static void note_who_is_there(struct node *node)
+static void note_served_alone(struct node *node)
 {
 	struct elect_quorum q;
 
@@ -152,30 +152,30 @@ static void end_process(struct sim *s, struct node *node)
 {
 	node->ended_at = s->now;
 	store(s, node);
-	note_who_is_there(node);
+	note_served_alone(node);
 	gossip_free(node->gossip);
 	elect_free(node->elect);
 	node->gossip = NULL;
 	node->elect = NULL;
 	network_drop_backlog(s, node);
-	lifeline_lost(s, node);
+	liveness_lost(s, node);
 	network_touched(s, node->index);
 	memset(node->holds, 0, sizeof node->holds);
-	check_holders(s);
+	check_owners(s);
 }
 
 void node_kill(struct sim *s, struct node *node, bool host)
 {
 	if (node->state == NODE_DOWN || node->state == NODE_OFF)
 		return;
-	sim_say(s, node, host ? "is switched off" : "is killed");
+	sim_trace(s, node, host ? "is switched off" : "is killed");
 	end_process(s, node);
 	node->state = host ? NODE_OFF : NODE_DOWN;
 	if (host) {
 		memset(node->lease, 0, sizeof node->lease);
 		node->served_alone = false;
 	} else {
-		lifeline_ended(s, node);
+		liveness_ended(s, node);
 	}
 }
 
@@ -183,8 +183,8 @@ void node_stop(struct sim *s, struct node *node, bool permanent)
 {
 	if (node->state != NODE_RUNNING || node->leaving)
 		return;
-	sim_say(s, node, permanent ? "is told to leave" : "is told to stop");
-	note_who_is_there(node);
+	sim_trace(s, node, permanent ? "is told to leave" : "is told to stop");
+	note_served_alone(node);
 	node->stopping = true;
 	if (node->elect) {
 		elect_stop(node->elect, node_mono(s, node), permanent);
@@ -202,11 +202,11 @@ void node_exit(struct sim *s, struct node *node, uint32_t run)
 {
 	if (node->run != run || node->state == NODE_DOWN || node->state == NODE_OFF)
 		return;
-	sim_say(s, node, "ends");
+	sim_trace(s, node, "ends");
 	end_process(s, node);
 	node->state = NODE_DOWN;
 	memset(node->lease, 0, sizeof node->lease);
-	lifeline_ended(s, node);
+	liveness_ended(s, node);
 	if (node->again)
 		node_start(s, node);
 }
@@ -215,11 +215,11 @@ void node_pause(struct sim *s, struct node *node)
 {
 	if (node->state != NODE_RUNNING)
 		return;
-	sim_say(s, node, "is paused");
+	sim_trace(s, node, "is paused");
 	node->state = NODE_PAUSED;
 	node->paused_at = s->now;
 	network_touched(s, node->index);
-	check_holders(s);
+	check_owners(s);
 }
 
 /* Resumes a paused node. Like the daemon, it reports the pause before it reads queued packets. */
@@ -229,10 +229,10 @@ void node_resume(struct sim *s, struct node *node)
 
 	if (node->state != NODE_PAUSED)
 		return;
-	sim_say(s, node, "goes on after %llu ms", (unsigned long long)lag / 1000);
+	sim_trace(s, node, "goes on after %llu ms", (unsigned long long)lag / 1000);
 	node->state = NODE_RUNNING;
 	network_touched(s, node->index);
-	check_holders(s);
+	check_owners(s);
 	if (node->elect)
 		vip_resume(s, node, lag);
 	gossip_lagged(node->gossip, node_time(s, node), lag);
@@ -267,7 +267,7 @@ void node_tick(struct sim *s, struct node *node)
 	node_drain(s, node);
 }
 
-void node_lifeline(struct sim *s, struct node *node, uint64_t id, bool open)
+void node_liveness(struct sim *s, struct node *node, uint64_t id, bool open)
 {
 	network_backlog(s, node);
 	gossip_liveness(node->gossip, node_time(s, node), id, open);
@@ -283,10 +283,10 @@ static void on_event(struct sim *s, struct node *node, const struct gossip_event
 		check_member(s, node, event);
 		break;
 	case GOSSIP_EVENT_LIVENESS:
-		lifeline_want(s, node, event->id, event->wanted);
+		liveness_want(s, node, event->id, event->wanted);
 		break;
 	case GOSSIP_EVENT_EPOCH:
-		sim_say(s, node, "goes on with epoch %llu", (unsigned long long)event->epoch);
+		sim_trace(s, node, "goes on with epoch %llu", (unsigned long long)event->epoch);
 		if (event->epoch <= node->stored_epoch)
 			sim_fail(s, node, "its epoch goes back");
 		node->stored_epoch = event->epoch;
@@ -344,7 +344,7 @@ void node_set_item(struct sim *s, struct node *node, uint32_t key, uint32_t life
 			(size_t)snprintf(value, sizeof value, "%u", (unsigned)sim_below(s, 1000)));
 	if (life_ms > 0)
 		write.until = mono_add_ms(node_mono(s, node), life_ms);
-	sim_say(s, node, "sets %s to \"%.*s\"", name, (int)write.value.n,
+	sim_trace(s, node, "sets %s to \"%.*s\"", name, (int)write.value.n,
 		(const char *)write.value.p);
 	if (gossip_item_set(node->gossip, node_time(s, node), &write) == ITEMS_STORED &&
 		gossip_item(node->gossip, write.kind, write.key, &set))
@@ -380,14 +380,14 @@ void node_forget(struct sim *s, struct node *node, struct node *gone)
 	if (node->state != NODE_RUNNING || !gossip_find(node->gossip, gone->id, &m) ||
 		m.state == GOSSIP_ALIVE || m.state == GOSSIP_SUSPECT)
 		return;
-	sim_say(s, node, "is told to forget %s", gone->name);
+	sim_trace(s, node, "is told to forget %s", gone->name);
 	if (node->elect)
 		elect_forget(node->elect, node_mono(s, node), gone->id);
 	gossip_forget(node->gossip, node_time(s, node), gone->id);
 	node_drain(s, node);
 }
 
-void node_say(struct sim *s, struct node *node, uint32_t key, uint32_t bytes)
+void node_publish(struct sim *s, struct node *node, uint32_t key, uint32_t bytes)
 {
 	uint8_t value[RECORDS_VALUE_MAX];
 
@@ -405,7 +405,7 @@ void node_move(struct sim *s, struct node *node, uint32_t vip, uint32_t to)
 {
 	if (node->state != NODE_RUNNING || !node->elect)
 		return;
-	sim_say(s, node, "is to move vip %u to n%u: %s", vip, to,
+	sim_trace(s, node, "is to move vip %u to n%u: %s", vip, to,
 		elect_result_string(
 			elect_move(node->elect, node_mono(s, node), vip, s->nodes[to].id)));
 	node_drain(s, node);

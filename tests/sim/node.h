@@ -36,13 +36,13 @@ void node_forget_disk(struct node *node);
 void node_input(struct sim *s, struct node *node, const struct gossip_addr *from, uint64_t sender,
 	bool addressed, struct span payload);
 void node_tick(struct sim *s, struct node *node);
-void node_lifeline(struct sim *s, struct node *node, uint64_t id, bool open);
+void node_liveness(struct sim *s, struct node *node, uint64_t id, bool open);
 
 /* --- operator commands and writes --- */
 
 void node_set_item(struct sim *s, struct node *node, uint32_t key, uint32_t life_ms);
 void node_set_items(struct sim *s, struct node *node, uint32_t first, uint32_t n);
-void node_say(struct sim *s, struct node *node, uint32_t key, uint32_t bytes);
+void node_publish(struct sim *s, struct node *node, uint32_t key, uint32_t bytes);
 void node_forget(struct sim *s, struct node *node, struct node *gone);
 void node_set_digest(struct sim *s, struct node *node, uint8_t digest);
 void node_move(struct sim *s, struct node *node, uint32_t vip, uint32_t to);
@@ -68,12 +68,12 @@ bool vip_is_on(const struct sim *s, const struct node *node, uint32_t vip);
 
 /* --- liveness.c: liveness connections --- */
 
-void lifeline_want(struct sim *s, struct node *observer, uint64_t id, bool wanted);
-void lifeline_event(struct sim *s, uint32_t observer, uint32_t target, uint32_t generation);
-void lifeline_ended(
+void liveness_want(struct sim *s, struct node *observer, uint64_t id, bool wanted);
+void liveness_event(struct sim *s, uint32_t observer, uint32_t target, uint32_t generation);
+void liveness_ended(
 	/* the target's process ended, so its kernel closes them */
 	struct sim *s, struct node *target);
-void lifeline_lost(struct sim *s, struct node *observer); /* the observer's own process ended */
+void liveness_lost(struct sim *s, struct node *observer); /* the observer's own process ended */
 
 /* Handles all pending output. Call it after every call into gossip or elect. */
 void node_drain(struct sim *s, struct node *node);

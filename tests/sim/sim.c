@@ -96,8 +96,8 @@ static void step(struct sim *s, const struct event *e)
 	case EVENT_VIP:
 		vip_heard(s, &s->nodes[e->a], e->b);
 		break;
-	case EVENT_LIFELINE:
-		lifeline_event(s, e->a, e->b, e->c);
+	case EVENT_LIVENESS:
+		liveness_event(s, e->a, e->b, e->c);
 		break;
 	case EVENT_EXIT:
 		node_exit(s, &s->nodes[e->a], e->b);
@@ -162,7 +162,7 @@ static void print(struct sim *s, const struct node *node, const char *text)
 	printf("# %10.6f %-4s %s\n", (double)s->now / 1e6, node ? node->name : "", text);
 }
 
-void sim_say(struct sim *s, const struct node *node, const char *fmt, ...)
+void sim_trace(struct sim *s, const struct node *node, const char *fmt, ...)
 {
 	char text[256];
 	va_list args;

@@ -50,7 +50,7 @@ struct network {
 
 enum run_state { NODE_DOWN, NODE_RUNNING, NODE_PAUSED, NODE_OFF /* the host has no power */ };
 
-struct lifeline {
+struct liveness {
 	bool wanted, open;
 	uint32_t generation; /* invalidates events of earlier connections */
 	uint32_t run;	     /* the target's run that it is connected to */
@@ -75,7 +75,7 @@ struct node {
 	uint64_t armed;		   /* time of its next tick, or UINT64_MAX */
 	uint64_t paused_at;
 	uint32_t backlog, backlog_end, backlog_n; /* list of packets waiting in its socket */
-	struct lifeline lifelines[SIM_NODES_MAX];
+	struct liveness liveness[SIM_NODES_MAX];
 
 	int64_t wall_ms;  /* offset of its wall clock */
 	uint64_t mono_us; /* its monotonic clock at the start of the simulation */
@@ -145,7 +145,7 @@ bool sim_run(struct sim *s, uint64_t until);
 bool sim_whole(struct sim *s, const struct scenario *scenario, bool verbose);
 
 /* Stops treating deaths as false. Call it before injecting a fault outside the scenario. */
-void sim_forgive(struct sim *s);
+void sim_expect_deaths(struct sim *s);
 
 static inline uint64_t sim_below(struct sim *s, uint64_t bound)
 {
@@ -160,7 +160,7 @@ static inline bool sim_chance(struct sim *s, uint32_t in_65536)
 struct node *sim_node(struct sim *s, uint64_t id); /* NULL for an unknown ID */
 
 /* Prints a trace line in verbose mode. */
-void sim_say(struct sim *s, const struct node *node, const char *fmt, ...)
+void sim_trace(struct sim *s, const struct node *node, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 
 /* Records a violated invariant. Only the first is kept. */

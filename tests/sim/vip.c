@@ -67,7 +67,7 @@ void vip_reload(struct sim *s, struct node *node)
 	node->names_all = true;
 	if (node->state != NODE_RUNNING || !node->elect)
 		return;
-	sim_say(s, node, "reads its file again");
+	sim_trace(s, node, "reads its file again");
 	elect_set_peers(node->elect, peers, fill_peers(s, node, peers));
 	tell_voters(s, node);
 	elect_start(node->elect, node_mono(s, node));
@@ -243,12 +243,12 @@ static void hold(struct sim *s, struct node *node, const struct elect_event *eve
 	bool is_first = true;
 
 	if (node->cannot[vip]) {
-		sim_say(s, node, "cannot hold vip %u", vip);
+		sim_trace(s, node, "cannot hold vip %u", vip);
 		elect_held(node->elect, node_mono(s, node), vip, false);
 		return;
 	}
 
-	sim_say(s, node, "holds vip %u, term %llu: %s", vip, (unsigned long long)event->term,
+	sim_trace(s, node, "holds vip %u, term %llu: %s", vip, (unsigned long long)event->term,
 		elect_cause_string(event->cause));
 	for (uint32_t v = 0; v < s->scenario.vips; v++)
 		is_first = is_first && !node->holds[v];
@@ -271,13 +271,13 @@ static void drop(struct sim *s, struct node *node, const struct elect_event *eve
 {
 	uint32_t vip = (uint32_t)event->vip;
 
-	sim_say(s, node, "drops vip %u: %s", vip, elect_cause_string(event->cause));
+	sim_trace(s, node, "drops vip %u: %s", vip, elect_cause_string(event->cause));
 	if (event->cause == ELECT_NO_QUORUM)
 		check_lost_quorum(s, node);
 	node->holds[vip] = false;
 	/* After a handover, packets already on their way still reach the old owner. */
 	node->lease[vip] = event->cause == ELECT_HANDED_OVER ? s->now + HAND_OVER_US : 0;
-	check_holders(s);
+	check_owners(s);
 }
 
 static void stopped(struct sim *s, struct node *node)
@@ -332,10 +332,10 @@ static void act(struct sim *s, struct node *node, const struct elect_event *even
 			stopped(s, node);
 		break;
 	case ELECT_QUORUM:
-		sim_say(s, node, "%s: %s", event->ok ? "quorum" : "no quorum", event->text);
+		sim_trace(s, node, "%s: %s", event->ok ? "quorum" : "no quorum", event->text);
 		break;
 	case ELECT_MOVED:
-		sim_say(s, node, "moved vip %zu: %s", event->vip,
+		sim_trace(s, node, "moved vip %zu: %s", event->vip,
 			event->text ? event->text : "done");
 		break;
 	default:

@@ -17,7 +17,7 @@ static void start_two(void)
 	world_start(&w, 0);
 	world_start(&w, 1);
 	world_meet(&w, 0);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 }
 
 /* Starts lb-01 and lb-02, then adds the absent lb-03 and lb-04 to their configuration. */
@@ -41,7 +41,7 @@ Test(admission, absent_peers_added_by_a_reload_do_not_break_quorum)
 {
 	size_t owner = name_two_that_do_not_run(), other = 1 - owner;
 
-	world_run(&w, 10 * SILENT_MS);
+	world_run(&w, 10 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(w.nodes[owner].drops[0], 0);
 	world_crash(&w, other);
 	world_tell(&w, owner, other, ELECT_DEAD);
@@ -72,7 +72,7 @@ Test(admission, unconfigured_joining_node_reports_no_loss_of_quorum)
 		world_start(&w, i);
 	for (size_t i = 0; i < 3; i++)
 		world_meet(&w, i);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	w.n_peers = 4;
 	world_start(&w, 3);
 	for (size_t i = 0; i < 3; i++)
@@ -92,9 +92,9 @@ Test(admission, missing_quorum_at_startup_is_reported_after_a_delay)
 {
 	world_make(&w, 3);
 	world_start(&w, 0);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(w.nodes[0].quorum_news[false], 0, "they may be starting, too");
-	world_run(&w, 20 * SILENT_MS);
+	world_run(&w, 20 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(w.nodes[0].quorum_news[false], 1);
 }
 
@@ -172,7 +172,7 @@ Test(admission, nodes_joining_during_a_partition_restore_no_quorum)
 	}
 	world_tell(&w, 2, 3, ELECT_ALIVE);
 	world_tell(&w, 3, 2, ELECT_ALIVE);
-	world_run(&w, 10 * SILENT_MS);
+	world_run(&w, 10 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), (int)other);
 	cr_expect_not(world_quorate(&w, cut_off));
 	for (size_t i = 0; i < 4; i++)
@@ -196,10 +196,10 @@ Test(admission, unconfigured_joining_nodes_restore_no_quorum)
 		world_start(&w, i);
 	for (size_t i = 0; i < 3; i++)
 		world_meet(&w, i);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	world_part(&w, 0, 2);
 	world_part(&w, 1, 2);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_assert_not(world_quorate(&w, 2));
 	w.n_peers = 5;
 	for (size_t i = 3; i < 5; i++) {
@@ -210,7 +210,7 @@ Test(admission, unconfigured_joining_nodes_restore_no_quorum)
 	}
 	world_tell(&w, 3, 4, ELECT_ALIVE);
 	world_tell(&w, 4, 3, ELECT_ALIVE);
-	world_run(&w, 10 * SILENT_MS);
+	world_run(&w, 10 * FAILURE_TIMEOUT_MS);
 	elect_quorum(w.nodes[2].e, &q);
 	cr_expect_not(q.met);
 	cr_expect(strstr(q.text, "1 of 3 voters alive, 2 needed; joining nodes do not count"), "%s",
@@ -234,13 +234,13 @@ static void replace_the_third_in_a_split(void)
 {
 	world_part(&w, 0, 1);
 	w.cut[1][2] = w.cut[2][1] = true;
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	w.nodes[2].n_kept = w.nodes[2].named = 0;
 	world_start(&w, 2);
 	world_tell(&w, 0, 2, ELECT_ALIVE);
 	world_tell(&w, 2, 0, ELECT_ALIVE);
 	world_repair(&w, 0, 2);
-	world_run(&w, 4 * SILENT_MS);
+	world_run(&w, 4 * FAILURE_TIMEOUT_MS);
 	cr_expect_not(world_quorate(&w, 0), "lb-02 may serve, as one of two");
 	cr_expect_eq(world_owner(&w, 0), -1);
 	w.cut[1][2] = w.cut[2][1] = false;
@@ -270,7 +270,7 @@ Test(admission, replacement_of_a_departed_voter_needs_admission)
 	world_boot(&w);
 	elect_stop(w.nodes[2].e, w.now, true);
 	world_drain(&w);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	world_tell_all(&w, 2, ELECT_LEFT);
 	world_crash(&w, 2);
 	replace_the_third_in_a_split();
@@ -291,7 +291,7 @@ Test(admission, renamed_node_is_not_removed_with_its_old_name)
 		world_start(&w, i);
 	for (size_t i = 0; i < 3; i++)
 		world_meet(&w, i);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	world_crash(&w, 2);
 	world_tell_all(&w, 2, ELECT_LEFT);
 	elect_member(w.nodes[0].e, w.now, &renamed);
@@ -309,8 +309,8 @@ Test(admission, renamed_node_replaces_its_old_voter_entry)
 		.addr = {{[10] = 0xff, 0xff, 192, 0, 2, 1}, 7946},
 		.was_quorate = true,
 		.run = 1,
-		.heartbeat_ms = BEAT_MS,
-		.failure_timeout_ms = SILENT_MS};
+		.heartbeat_ms = HEARTBEAT_MS,
+		.failure_timeout_ms = FAILURE_TIMEOUT_MS};
 	struct elect_quorum q;
 	struct elect_event ev;
 	struct elect *e;
@@ -352,10 +352,10 @@ static void begin_alone_beside_three(void)
 		world_start(&w, i);
 		world_meet(&w, i);
 	}
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	w.n_peers = 0;
 	world_start(&w, 3);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	w.n_peers = 4;
 	world_reload(&w, 3);
 }
@@ -368,19 +368,19 @@ Test(admission, node_waits_for_unseen_peers_before_claiming)
 	world_make(&w, 3);
 	w.n_peers = 1;
 	world_start(&w, 0);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), 0);
 	world_crash(&w, 0);
 	w.n_peers = 3;
 	for (size_t i = 1; i < 3; i++)
 		world_start(&w, i);
 	world_meet(&w, 1);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	owner = world_owner(&w, 0);
 	cr_expect_gt(owner, 0);
 	world_start(&w, 0);
 	world_drain(&w);
-	world_run(&w, SILENT_MS / 2);
+	world_run(&w, FAILURE_TIMEOUT_MS / 2);
 	cr_expect_eq(world_owner(&w, 0), owner);
 	world_meet(&w, 0);
 	world_run(&w, JOINS_MS);
@@ -398,7 +398,7 @@ Test(admission, vip_owner_needs_no_admission)
 		w.cut[i][3] = w.cut[3][i] = false;
 	owner = w.nodes[0].has[0] ? 0 : w.nodes[1].has[0] ? 1 : 2;
 	world_repair(&w, 3, owner);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect_eq(w.nodes[owner].drops[0], 0);
 	for (size_t i = 0; i < 3; i++)
 		cr_expect(world_quorate(&w, i));
@@ -411,7 +411,7 @@ Test(admission, isolated_node_does_not_exclude_established_voters)
 	world_part(&w, 1, 2);
 	w.cut[2][3] = w.cut[3][2] = false;
 	world_repair(&w, 3, 2);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_geq(world_voters(&w, 2), 3);
 	cr_expect_not(world_quorate(&w, 2));
 }
@@ -448,7 +448,7 @@ Test(admission, reload_during_a_partition_restores_no_quorum)
 	w.n_peers = 2;
 	start_two();
 	world_part(&w, 0, 1);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_assert_not(world_quorate(&w, 0));
 	w.n_peers = 3;
 	world_reload(&w, 0);
@@ -456,7 +456,7 @@ Test(admission, reload_during_a_partition_restores_no_quorum)
 	w.cut[1][2] = w.cut[2][1] = true;
 	world_tell(&w, 0, 2, ELECT_ALIVE);
 	world_tell(&w, 2, 0, ELECT_ALIVE);
-	world_run(&w, 4 * SILENT_MS);
+	world_run(&w, 4 * FAILURE_TIMEOUT_MS);
 	cr_expect_not(world_quorate(&w, 0), "lb-02 may have been told that lb-01 left");
 	cr_expect_eq(world_owner(&w, 0), -1);
 }
@@ -482,7 +482,7 @@ Test(admission, pending_admission_survives_a_restart)
 	world_start(&w, 1);
 	world_tell(&w, 1, 2, ELECT_ALIVE);
 	world_tell(&w, 2, 1, ELECT_ALIVE);
-	world_run(&w, 4 * SILENT_MS);
+	world_run(&w, 4 * FAILURE_TIMEOUT_MS);
 	cr_expect_not(world_quorate(&w, 1), "lb-01 may serve without them");
 	cr_expect_not(w.nodes[1].has[0] || w.nodes[2].has[0]);
 }
@@ -496,7 +496,7 @@ Test(admission, nodes_with_quorum_do_not_publish_pending_admissions)
 	w.lose_kind = ELECT_SYNCED;
 	world_start(&w, 2);
 	world_meet(&w, 2);
-	world_run(&w, 10 * BEAT_MS);
+	world_run(&w, 10 * HEARTBEAT_MS);
 	cr_expect_eq(world_voters(&w, 0), 2, "it waits");
 	for (size_t i = 0; i < w.nodes[0].n_kept; i++)
 		cr_expect_eq(w.nodes[0].kept[i].key_n, 8, "items are of nodes, and of no address");
@@ -512,10 +512,10 @@ static void reload_while_one_is_taken_in(bool named)
 	world_reload(&w, 0);
 	world_start(&w, 2);
 	world_meet(&w, 2);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_voters(&w, 0), 2);
 	world_reload(&w, 0);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_voters(&w, 0), 2, "both counts have to hold for a while yet");
 	world_run(&w, JOINS_MS);
 	cr_expect_eq(world_voters(&w, 0), 3);
@@ -533,17 +533,17 @@ Test(admission, joining_node_serves_after_the_old_voters_are_removed)
 	world_make(&w, 2);
 	w.n_peers = 1;
 	world_start(&w, 0);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	w.n_peers = 2;
 	world_reload(&w, 0);
 	world_crash(&w, 0);
 	world_start(&w, 1);
 	world_repair(&w, 0, 1);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), -1);
 	cr_expect_eq(elect_forget(w.nodes[1].e, w.now, world_id(0)), ELECT_REMOVED);
 	world_drain(&w);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), 1);
 	world_start(&w, 0);
 	world_meet(&w, 0);

@@ -112,7 +112,7 @@ Test(claims, quickly_restarted_owner_does_not_lose_the_vip_twice)
 	world_crash(&w, owner);
 	world_start(&w, owner);
 	world_meet(&w, owner);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_geq(world_owner(&w, 0), 0);
 }
 
@@ -147,7 +147,7 @@ static int heir_of_five(size_t mute)
 		w.cut[mute][i] = true;
 	world_crash(&w, owner);
 	world_tell_all(&w, owner, ELECT_DEAD);
-	world_run(&w, 4 * SILENT_MS);
+	world_run(&w, 4 * FAILURE_TIMEOUT_MS);
 	return world_owner(&w, 0);
 }
 
@@ -191,7 +191,7 @@ Test(claims, denial_ends_a_campaign_only_if_it_cannot_be_won)
 			refuse(voter);
 		}
 		w.lose_kind = 0;
-		world_run(&w, BEAT_MS - 5);
+		world_run(&w, HEARTBEAT_MS - 5);
 		cr_expect_eq(world_owner(&w, 0), refusals == 1 ? (int)w.asker : -1,
 			"three of five are enough");
 		world_end(&w);
@@ -210,7 +210,7 @@ Test(claims, higher_claim_granted_by_a_majority_wins_even_from_a_dead_node)
 			world_tell(&w, i, owner, ELECT_DEAD);
 		w.cut[owner][i] = w.cut[i][owner] = true;
 	}
-	world_run(&w, 4 * SILENT_MS);
+	world_run(&w, 4 * FAILURE_TIMEOUT_MS);
 	cr_assert_eq(world_owner(&w, 0), -2);
 	heir = w.nodes[(owner + 1) % 3].has[0] ? (owner + 1) % 3 : (owner + 2) % 3;
 	n = &w.nodes[heir];
@@ -220,7 +220,7 @@ Test(claims, higher_claim_granted_by_a_majority_wins_even_from_a_dead_node)
 	world_drain(&w);
 	cr_expect_not(w.nodes[owner].has[0]);
 	cr_expect_eq(w.nodes[owner].last_drop.cause, ELECT_OUTBID);
-	world_run(&w, 4 * SILENT_MS);
+	world_run(&w, 4 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), (int)heir, "it gets no votes for taking it back");
 }
 
@@ -245,7 +245,7 @@ Test(claims, node_that_cannot_add_the_vip_leaves_it_to_another)
 	w.nodes[next].interface_broken = true;
 	world_crash(&w, owner);
 	world_tell_all(&w, owner, ELECT_DEAD);
-	world_run(&w, 3 * BEAT_MS);
+	world_run(&w, 3 * HEARTBEAT_MS);
 	cr_expect_eq(world_owner(&w, 0), (int)last);
 	world_crash(&w, last);
 	world_start(&w, owner);
@@ -308,11 +308,11 @@ Test(claims, short_pause_keeps_the_vip_while_syncing)
 	w.lose_kind = ELECT_SYNCED;
 	elect_short_pause(w.nodes[owner].e, w.now);
 	world_drain(&w);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect(w.nodes[owner].has[0]);
 	cr_expect_not(elect_may_renew(w.nodes[owner].e));
 	w.lose_kind = 0;
-	world_run(&w, 2 * BEAT_MS);
+	world_run(&w, 2 * HEARTBEAT_MS);
 	cr_expect(elect_may_renew(w.nodes[owner].e));
 	cr_expect_eq(w.nodes[owner].drops[0], 0);
 }
@@ -324,7 +324,7 @@ Test(claims, short_pause_without_responses_releases_the_vip)
 	w.lose_kind = ELECT_SYNC;
 	elect_short_pause(w.nodes[owner].e, w.now);
 	world_drain(&w);
-	world_run(&w, 2 * SILENT_MS + 1);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS + 1);
 	cr_expect_not(w.nodes[owner].has[0]);
 }
 
@@ -339,7 +339,7 @@ Test(claims, no_claim_before_all_live_nodes_have_responded)
 	world_run(&w, 5000);
 	cr_expect_eq(world_owner(&w, 0), -1);
 	w.lose_kind = 0;
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_geq(world_owner(&w, 0), 0);
 }
 

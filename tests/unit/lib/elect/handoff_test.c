@@ -17,8 +17,8 @@ static struct elect *next_process(size_t node)
 		.name = "next",
 		.rule = w.rule,
 		.run = 77,
-		.heartbeat_ms = BEAT_MS,
-		.failure_timeout_ms = SILENT_MS,
+		.heartbeat_ms = HEARTBEAT_MS,
+		.failure_timeout_ms = FAILURE_TIMEOUT_MS,
 		.vips = w.vips,
 		.n_vips = w.n_vips,
 	};

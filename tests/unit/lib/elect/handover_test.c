@@ -232,9 +232,9 @@ Test(handover, stop_offers_to_the_next_node_after_a_timeout)
 	w.lose_kind = ELECT_OFFER;
 	elect_stop(w.nodes[owner].e, w.now, false);
 	world_drain(&w);
-	world_run(&w, SILENT_MS + 5);
+	world_run(&w, FAILURE_TIMEOUT_MS + 5);
 	w.lose_kind = 0;
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect(w.nodes[owner].stopped);
 	cr_expect_geq(world_owner(&w, 0), 0);
 	cr_expect_neq(world_owner(&w, 0), (int)owner);
@@ -247,7 +247,7 @@ Test(handover, stop_finishes_without_any_response)
 	w.lose_kind = ELECT_OFFER;
 	elect_stop(w.nodes[owner].e, w.now, false);
 	world_drain(&w);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect(w.nodes[owner].stopped);
 	cr_expect_not(w.nodes[owner].has[0]);
 	cr_expect_eq(w.nodes[owner].last_drop.cause, ELECT_STOPPING);

@@ -3,7 +3,7 @@
 
 #include <criterion/criterion.h>
 
-enum { OTHERS = 99, SELF = 1000, BEAT_MS = 50, SILENT_MS = 600 };
+enum { OTHERS = 99, SELF = 1000, HEARTBEAT_MS = 50, FAILURE_TIMEOUT_MS = 600 };
 
 static struct elect *e;
 static struct mono now = {1000000};
@@ -21,8 +21,8 @@ static void make(void)
 		.name = "self",
 		.addr = addr_of(SELF),
 		.rule = ELECT_MAJORITY,
-		.heartbeat_ms = BEAT_MS,
-		.failure_timeout_ms = SILENT_MS,
+		.heartbeat_ms = HEARTBEAT_MS,
+		.failure_timeout_ms = FAILURE_TIMEOUT_MS,
 		.vips = &vip,
 		.n_vips = 1};
 
@@ -62,7 +62,7 @@ static unsigned beat(void)
 		questions[event.node]++;
 		n++;
 	}
-	now = mono_add_ms(now, BEAT_MS);
+	now = mono_add_ms(now, HEARTBEAT_MS);
 	return n;
 }
 
@@ -139,9 +139,10 @@ Test(many, stream_of_joining_nodes_is_left_to_the_admitting_node)
 	for (unsigned id = 3; id < 13; id++) {
 		hear(id + 1, id + 1);
 		admitted_elsewhere(id);
-		cr_assert_eq(beats(SILENT_MS / BEAT_MS), 0, "node %u", id);
+		cr_assert_eq(beats(FAILURE_TIMEOUT_MS / HEARTBEAT_MS), 0, "node %u", id);
 	}
-	cr_expect_gt(beats(2 * SILENT_MS / BEAT_MS), 0, "nobody took the last one in");
+	cr_expect_gt(
+		beats(2 * FAILURE_TIMEOUT_MS / HEARTBEAT_MS), 0, "nobody took the last one in");
 }
 
 /* A node that has just joined sees all unconfigured peers as still being admitted. */
@@ -152,8 +153,8 @@ Test(many, nodes_being_admitted_count_in_the_admission_order)
 	answer(3, 10);
 	for (unsigned id = 3; id <= 10; id++)
 		admitted_elsewhere(id);
-	cr_expect_eq(beats(9 * SILENT_MS / BEAT_MS), 0);
-	cr_expect_gt(beats(2 * SILENT_MS / BEAT_MS), 0);
+	cr_expect_eq(beats(9 * FAILURE_TIMEOUT_MS / HEARTBEAT_MS), 0);
+	cr_expect_gt(beats(2 * FAILURE_TIMEOUT_MS / HEARTBEAT_MS), 0);
 }
 
 Test(many, full_peer_table_finds_exactly_its_entries)

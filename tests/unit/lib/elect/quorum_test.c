@@ -34,7 +34,7 @@ Test(quorum, single_node_owns_its_vip_at_once)
 	world_make(&w, 1);
 	world_start(&w, 0);
 	world_tell(&w, 0, 0, ELECT_ALIVE);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), 0);
 	check_text(0, "the only voter");
 }
@@ -50,7 +50,7 @@ Test(quorum, two_voters_are_awaited_at_boot)
 		      "started: start it or, if it will not return, run `forget 192.0.2.2:7946`");
 	world_start(&w, 1);
 	world_meet(&w, 1);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_geq(world_owner(&w, 0), 0);
 	check_text(0, "both voters are reachable");
 }
@@ -62,7 +62,7 @@ Test(quorum, voter_known_only_by_gossip_is_still_awaited_when_dead)
 	w.has_gateway = true;
 	world_start(&w, 0);
 	world_tell(&w, 0, 1, ELECT_ALIVE);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	world_tell(&w, 0, 1, ELECT_DEAD);
 	world_run(&w, 10000);
 	cr_expect_eq(world_owner(&w, 0), -1);
@@ -74,7 +74,7 @@ Test(quorum, restart_after_serving_alone_does_not_wait)
 	world_make(&w, 2);
 	w.has_gateway = w.resumed = true;
 	world_start(&w, 0);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), 0);
 }
 
@@ -149,7 +149,7 @@ Test(quorum, restart_after_the_only_peer_left_keeps_serving)
 	world_crash(&w, other);
 	w.resumed = w.other_left = true;
 	world_start(&w, other);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), (int)other);
 	/* The peer has been seen since, so it may hold the VIP when it goes silent. */
 	w.resumed = w.other_left = false;
@@ -175,7 +175,7 @@ Test(quorum, reconnected_node_waits_to_learn_whether_the_peer_returned)
 	elect_set_isolated(w.nodes[other].e, w.now, false);
 	world_drain(&w);
 	cr_expect_not(world_quorate(&w, other), "it may hold the address by now");
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect(world_quorate(&w, other));
 }
 
@@ -201,10 +201,10 @@ Test(quorum, in_a_partition_of_two_only_the_node_with_the_gateway_owns)
 	cr_expect_eq(world_owner(&w, 0), (int)owner, "both are heard: the gateway decides nothing");
 	world_tell(&w, other, owner, ELECT_SUSPECT);
 	world_tell(&w, owner, other, ELECT_SUSPECT);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	world_part(&w, owner, other);
 	cr_expect(w.nodes[other].has[0]);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), (int)other);
 	cr_expect_eq(w.nodes[owner].last_drop.cause, ELECT_NO_QUORUM);
 	world_heal(&w, owner, other);
@@ -236,10 +236,10 @@ Test(quorum, lone_owner_releases_the_vip_when_it_loses_the_gateway)
 	world_run(&w, 60000);
 	cr_expect_eq(world_owner(&w, 0), (int)owner);
 	w.nodes[owner].gateway = false;
-	world_run(&w, 2 * SILENT_MS + 100);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS + 100);
 	cr_expect_eq(world_owner(&w, 0), -1);
 	w.nodes[owner].gateway = true;
-	world_run(&w, SILENT_MS - 100);
+	world_run(&w, FAILURE_TIMEOUT_MS - 100);
 	cr_expect_eq(world_owner(&w, 0), -1, "the other one may be heard with its next beats");
 	world_run(&w, 300);
 	cr_expect_eq(world_owner(&w, 0), (int)owner);
@@ -252,13 +252,13 @@ Test(quorum, isolated_node_waits_for_its_peer_when_the_gateway_returns)
 	w.nodes[owner].gateway = false;
 	world_tell(&w, other, owner, ELECT_SUSPECT);
 	world_tell(&w, owner, other, ELECT_SUSPECT);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	world_part(&w, owner, other);
 	world_run(&w, 5000);
 	cr_assert_eq(world_owner(&w, 0), (int)other);
 	/* The link is back, and the gateway responds before the peer. */
 	w.nodes[owner].gateway = true;
-	world_run(&w, SILENT_MS / 2);
+	world_run(&w, FAILURE_TIMEOUT_MS / 2);
 	cr_expect_eq(world_owner(&w, 0), (int)other);
 	world_heal(&w, owner, other);
 	world_run(&w, 1000);
@@ -272,7 +272,7 @@ Test(quorum, gateway_response_from_before_the_suspicion_allows_no_takeover)
 
 	world_run(&w, 1000);
 	w.nodes[other].gateway = false; /* its link is down */
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	world_tell(&w, other, owner, ELECT_SUSPECT);
 	world_part(&w, other, owner);
 	world_run(&w, 5000);
@@ -401,6 +401,6 @@ Test(quorum, gateway_is_probed_every_heartbeat_during_a_suspicion)
 	before = w.nodes[owner].asked;
 	world_tell(&w, owner, other, ELECT_SUSPECT);
 	cr_expect_eq(w.nodes[owner].asked - before, 1, "at once");
-	world_run(&w, 10 * BEAT_MS);
+	world_run(&w, 10 * HEARTBEAT_MS);
 	cr_expect_eq(w.nodes[owner].asked - before, 11);
 }

@@ -92,7 +92,7 @@ static void become_a_backend(size_t node)
 	world_crash(&w, node);
 	w.nodes[node].is_backend = true;
 	world_tell_all(&w, node, ELECT_ALIVE);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 }
 
 Test(voters, a_balancer_that_was_made_a_backend_node_is_no_voter)
@@ -107,7 +107,7 @@ Test(voters, a_balancer_that_was_made_a_backend_node_is_no_voter)
 	cr_expect_eq(world_voters(&w, 0), 1);
 	elect_long_pause(w.nodes[0].e, w.now);
 	world_drain(&w);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), 0, "nobody else has to vote for it");
 }
 
@@ -128,7 +128,7 @@ Test(voters, a_backend_node_that_is_made_a_balancer_again_is_a_voter_again)
 	}
 	world_crash(&w, 0);
 	world_tell_all(&w, 0, ELECT_DEAD);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect_geq(world_owner(&w, 0), 1);
 }
 
@@ -222,7 +222,7 @@ static void leave_the_third_alone(void)
 		world_run(&w, 100);
 		world_tell_all(&w, i, ELECT_LEFT);
 		world_crash(&w, i);
-		world_run(&w, SILENT_MS);
+		world_run(&w, FAILURE_TIMEOUT_MS);
 	}
 	cr_assert_eq(world_voters(&w, 2), 1);
 	cr_assert_eq(world_owner(&w, 0), 2);
@@ -236,7 +236,7 @@ Test(voters, leaving_node_reports_no_loss_of_quorum)
 	world_boot(&w);
 	elect_stop(w.nodes[0].e, w.now, true);
 	world_drain(&w);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	elect_quorum(w.nodes[0].e, &q);
 	cr_expect_str_eq(q.text, "this node left: restart it to rejoin");
 	cr_expect_eq(w.nodes[0].quorum_news[false], 0);
@@ -245,7 +245,7 @@ Test(voters, leaving_node_reports_no_loss_of_quorum)
 	world_start(&w, 0);
 	cr_expect_not(world_quorate(&w, 0));
 	world_meet(&w, 0);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(w.nodes[0].quorum_news[false], 0, "it came back at once");
 	cr_expect(world_quorate(&w, 0));
 }
@@ -275,7 +275,7 @@ Test(voters, voter_returning_in_a_partition_does_not_count)
 
 	leave_the_third_alone();
 	bring_back_the_others();
-	world_run(&w, 20 * SILENT_MS);
+	world_run(&w, 20 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), 2, "the only voter serves, and nobody else");
 	for (size_t i = 0; i < 2; i++) {
 		cr_expect(is_returning(i));
@@ -290,7 +290,7 @@ Test(voters, returning_voter_counts_once_it_hears_the_remaining_voters)
 {
 	leave_the_third_alone();
 	bring_back_the_others();
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	w.cut[0][2] = w.cut[2][0] = w.cut[1][2] = w.cut[2][1] = false;
 	for (size_t i = 0; i < 2; i++)
 		world_meet(&w, i);
@@ -309,11 +309,11 @@ Test(voters, returning_voter_ignores_nodes_known_only_by_gossip)
 	w.cut[1][2] = w.cut[2][1] = true;
 	world_start(&w, 1);
 	world_tell(&w, 1, 2, ELECT_ALIVE);
-	world_run(&w, 3 * SILENT_MS);
+	world_run(&w, 3 * FAILURE_TIMEOUT_MS);
 	cr_expect(is_returning(1), "it has no answer");
 	w.cut[1][2] = w.cut[2][1] = false;
 	world_meet(&w, 1);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect_not(is_returning(1));
 }
 
@@ -334,10 +334,10 @@ Test(voters, last_voter_stays_a_voter_and_counts_at_once_on_return)
 	world_crash(&w, 2);
 	world_start(&w, 0);
 	world_repair(&w, 2, 0);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect(is_returning(0), "lb-03 may be up, and unheard");
 	world_start(&w, 2);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_not(is_returning(2));
 	cr_expect_eq(world_owner(&w, 0), 2);
 	world_meet(&w, 0);
@@ -354,7 +354,7 @@ Test(voters, sole_node_serves_again_after_leave_and_restart)
 	cr_expect(w.nodes[0].stopped);
 	world_crash(&w, 0);
 	world_start(&w, 0);
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), 0);
 }
 
@@ -365,18 +365,18 @@ Test(voters, one_voter_remains_when_all_leave_together)
 	elect_stop(w.nodes[0].e, w.now, true);
 	elect_stop(w.nodes[1].e, w.now, true);
 	world_drain(&w);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect(w.nodes[0].stopped && w.nodes[1].stopped);
 	cr_expect(elect_remains_voter(w.nodes[0].e) || elect_remains_voter(w.nodes[1].e));
 	for (size_t i = 0; i < 2; i++)
 		world_crash(&w, i);
 	for (size_t i = 0; i < 2; i++)
 		world_start(&w, i);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_neq(world_owner(&w, 0), -2, "they do not hear each other");
 	for (size_t i = 0; i < 2; i++)
 		world_meet(&w, i);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_geq(world_owner(&w, 0), 0);
 }
 
@@ -388,7 +388,7 @@ Test(voters, voter_does_not_resign_without_a_response)
 		w.cut[0][i] = w.cut[i][0] = true;
 	leave(0);
 	cr_expect_not(w.nodes[0].stopped, "they seem to be alive");
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect(w.nodes[0].stopped);
 	cr_expect(elect_remains_voter(w.nodes[0].e));
 }
@@ -405,7 +405,7 @@ Test(voters, voter_resigns_only_after_releasing_its_vips)
 	cr_expect(w.nodes[owner].has[0]);
 	cr_expect_eq(world_voters(&w, 1 - owner), 2);
 	w.lose_kind = 0;
-	world_run(&w, SILENT_MS);
+	world_run(&w, FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), (int)(1 - owner));
 	cr_expect_eq(world_voters(&w, 1 - owner), 1);
 	cr_expect_not(elect_remains_voter(w.nodes[owner].e));
@@ -416,11 +416,11 @@ Test(voters, returning_voter_can_remove_those_that_stay_away)
 	leave_the_third_alone();
 	world_crash(&w, 2);
 	bring_back_the_others();
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), -1);
 	cr_expect_eq(elect_forget(w.nodes[0].e, w.now, world_id(2)), ELECT_REMOVED);
 	world_drain(&w);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect(world_quorate(&w, 0) && world_quorate(&w, 1));
 	cr_expect_geq(world_owner(&w, 0), 0);
 }
@@ -430,7 +430,7 @@ Test(voters, without_a_quorum_rule_a_returning_voter_serves_at_once)
 	leave_the_third_alone();
 	w.rule = ELECT_NONE;
 	world_start(&w, 0);
-	world_run(&w, 2 * SILENT_MS);
+	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_not(is_returning(0));
 	cr_expect(world_quorate(&w, 0));
 }
@@ -482,8 +482,8 @@ static void say_voter(uint8_t number, enum elect_voter voter)
 
 static void pass(uint64_t ms)
 {
-	for (uint64_t i = 0; i < ms; i += BEAT_MS) {
-		w.now = mono_add_ms(w.now, BEAT_MS);
+	for (uint64_t i = 0; i < ms; i += HEARTBEAT_MS) {
+		w.now = mono_add_ms(w.now, HEARTBEAT_MS);
 		elect_tick(w.nodes[0].e, w.now);
 		drain_first();
 	}

@@ -245,8 +245,8 @@ void world_start(struct world *w, size_t node)
 		.other_left = w->other_left,
 		.was_quorate = n->named > 0,
 		.run = ++w->runs,
-		.heartbeat_ms = BEAT_MS,
-		.failure_timeout_ms = SILENT_MS,
+		.heartbeat_ms = HEARTBEAT_MS,
+		.failure_timeout_ms = FAILURE_TIMEOUT_MS,
 		.peers = peers,
 		.n_peers = w->n_peers,
 		.vips = w->vips,
@@ -323,7 +323,7 @@ void world_boot(struct world *w)
 		world_start(w, i);
 	for (size_t i = 0; i < w->n; i++)
 		world_meet(w, i);
-	world_run(w, 2 * SILENT_MS);
+	world_run(w, 2 * FAILURE_TIMEOUT_MS);
 }
 
 void world_end(struct world *w)

@@ -7,8 +7,14 @@
 
 #include "elect/elect.h"
 
-enum { WORLD_NODES = 5, WORLD_VIPS = 8, WORLD_ITEMS = 16, BEAT_MS = 25, SILENT_MS = 300 };
-enum { JOINS_MS = 5 * SILENT_MS }; /* an admission is complete after this time */
+enum {
+	WORLD_NODES = 5,
+	WORLD_VIPS = 8,
+	WORLD_ITEMS = 16,
+	HEARTBEAT_MS = 25,
+	FAILURE_TIMEOUT_MS = 300
+};
+enum { JOINS_MS = 5 * FAILURE_TIMEOUT_MS }; /* an admission is complete after this time */
 
 struct world_item {
 	uint8_t key[32], value[ELECT_VALUE_MAX];

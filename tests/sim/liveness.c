@@ -19,18 +19,18 @@ static bool is_up(const struct node *node)
 
 static void later(struct sim *s, uint32_t observer, uint32_t target, uint64_t us)
 {
-	agenda_put(&s->agenda, s->now + us, EVENT_LIFELINE, observer, target,
-		s->nodes[observer].lifelines[target].generation);
+	agenda_put(&s->agenda, s->now + us, EVENT_LIVENESS, observer, target,
+		s->nodes[observer].liveness[target].generation);
 }
 
-void lifeline_want(struct sim *s, struct node *observer, uint64_t id, bool wanted)
+void liveness_want(struct sim *s, struct node *observer, uint64_t id, bool wanted)
 {
 	struct node *target = sim_node(s, id);
-	struct lifeline *line;
+	struct liveness *line;
 
 	if (!target)
 		return;
-	line = &observer->lifelines[target->index];
+	line = &observer->liveness[target->index];
 	if (line->wanted == wanted)
 		return;
 	line->wanted = wanted;
@@ -40,10 +40,10 @@ void lifeline_want(struct sim *s, struct node *observer, uint64_t id, bool wante
 		later(s, observer->index, target->index, 2 * (uint64_t)s->scenario.delay_us + 100);
 }
 
-void lifeline_event(struct sim *s, uint32_t o, uint32_t t, uint32_t generation)
+void liveness_event(struct sim *s, uint32_t o, uint32_t t, uint32_t generation)
 {
 	struct node *observer = &s->nodes[o], *target = &s->nodes[t];
-	struct lifeline *line = &observer->lifelines[t];
+	struct liveness *line = &observer->liveness[t];
 	bool reaches =
 		network_hears(s, o, t) && network_hears(s, t, o) && target->state != NODE_OFF;
 
@@ -55,37 +55,37 @@ void lifeline_event(struct sim *s, uint32_t o, uint32_t t, uint32_t generation)
 	}
 	if (line->open && (line->run != target->run || !is_up(target))) {
 		line->open = false;
-		node_lifeline(s, observer, target->id, false);
+		node_liveness(s, observer, target->id, false);
 		if (line->generation == generation && line->wanted)
 			later(s, o, t, RETRY_US);
 	} else if (!line->open && is_up(target)) {
 		line->open = true;
 		line->run = target->run;
-		node_lifeline(s, observer, target->id, true);
+		node_liveness(s, observer, target->id, true);
 	} else if (!line->open) {
 		later(s, o, t, RETRY_US);
 	}
 }
 
-void lifeline_ended(struct sim *s, struct node *target)
+void liveness_ended(struct sim *s, struct node *target)
 {
 	for (uint32_t o = 0; o < s->n; o++) {
-		if (s->nodes[o].lifelines[target->index].open)
+		if (s->nodes[o].liveness[target->index].open)
 			later(s, o, target->index, END_US);
 	}
 }
 
-void lifeline_lost(struct sim *s, struct node *observer)
+void liveness_lost(struct sim *s, struct node *observer)
 {
 	for (uint32_t t = 0; t < s->n; t++) {
-		struct lifeline *line = &observer->lifelines[t];
+		struct liveness *line = &observer->liveness[t];
 
 		line->wanted = line->open = false;
 		line->generation++;
 	}
 	/* Connections to a host that lost power end only by keepalive. */
 	for (uint32_t o = 0; o < s->n; o++) {
-		if (s->nodes[o].lifelines[observer->index].open)
+		if (s->nodes[o].liveness[observer->index].open)
 			later(s, o, observer->index, KEEPALIVE_US);
 	}
 }

@@ -29,9 +29,10 @@ from harness import metric_names, release
 from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import SLOW, Process, wait_until
 from harness.labs.acme_cluster import CA_ADDRESS, DEPLOYMENT, REDIRECT, AcmeCluster
-from harness.labs.acme_lab import Cloudflare, Server
+from harness.labs.acme_lab import Cloudflare
 from harness.peers.docker_mock import Docker
 from harness.peers.stranger import Stranger, hash_of, pack
+from harness.peers.threaded_server import CallbackServer, tls_context
 from harness.town import VIP, genkey
 
 WILDCARDS = 'acme = ( ["aegisagent.ai", "*.aegisagent.ai", "api.notebooks.aegisagent.ai"], ["*.rbnk.uk"] );'
@@ -445,14 +446,19 @@ def test_each_host_without_a_certificate_is_one_problem(labs):
     assert lines and len(set(lines)) == len(lines) and "acme:self-signed" not in status
 
 
+def fake_ca(lab, respond):
+    """Returns a server that takes the place of the stopped CA."""
+    tls = tls_context(lab.ca.ca_file, lab.ca.key_file)
+    return CallbackServer(lab.town.machine("client"), CA_ADDRESS, 14000, respond, tls)
+
+
 def test_long_error_keeps_its_link(labs):
     lab = labs("http-01", backends=1)
     lab.ca.stop()
     node, = lab.nodes
     link = "https://letsencrypt.org/docs/rate-limits/#new-orders-per-account"
     problem = {"type": "urn:ietf:params:acme:error:rateLimited", "detail": f"too many{' names,' * 300} see {link}"}
-    lab.cloudflare.servers.append(Server(lab.town.machine("client"), CA_ADDRESS, 14000, lambda *_: (429, {}, problem),
-                                         (lab.ca.ca_file, lab.ca.key_file)))
+    lab.cloudflare.servers.append(fake_ca(lab, lambda *_: (429, {}, problem)))
     node.start().wait_state("failing")
     for text in (node.log(), *map(node.ask, ("show certs", "show problems", "diagnose aegisagent.ai"))):
         assert "429: too many names" in text and f"see {link}" in text
@@ -464,8 +470,8 @@ def lab_with_webhook(labs):
                top='alerts = { up_for = "1s"; targets = ( { type = "webhook"; url = "http://127.0.0.1:9000/"; } ); };')
     node, = lab.nodes
     bodies = []
-    lab.cloudflare.servers.append(Server(lab.town.machine(node.name), "127.0.0.1", 9000,
-                                         lambda *request: bodies.append(request[3].decode()) or (200, {}, b"")))
+    lab.cloudflare.servers.append(CallbackServer(lab.town.machine(node.name), "127.0.0.1", 9000,
+                                                 lambda *request: bodies.append(request[3].decode()) or (200, {}, b"")))
     lab.start().wait_shared()
     return lab, bodies
 
@@ -531,7 +537,7 @@ def test_retry_after_is_honoured_across_restarts(labs):
         requests.append(time.time())
         problem = {"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many requests", "status": 429}
         return 429, {"Retry-After": 3600, "Content-Type": "application/problem+json"}, problem
-    limiter = Server(lab.town.machine("client"), CA_ADDRESS, 14000, refuse, (lab.ca.ca_file, lab.ca.key_file))
+    limiter = fake_ca(lab, refuse)
     try:
         node.ask("renew aegisagent.ai")
         status = node.wait_state("failing")

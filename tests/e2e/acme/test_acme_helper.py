@@ -18,6 +18,7 @@ import pytest
 
 from harness import lab
 from harness.labs import acme_lab
+from harness.peers.threaded_server import CallbackServer, tls_context
 
 HELPER = os.path.join(os.path.dirname(os.environ.get("AEGISLB", "")), "aegislb-acme")
 LOCAL = "127.0.0.1"
@@ -44,7 +45,7 @@ class Responder:
 
     def __init__(self, machine, folder):
         self.folder, self.bodies, self.contexts = folder, {}, {}
-        self.http = acme_lab.Server(machine, LOCAL, 80, self.respond)
+        self.http = CallbackServer(machine, LOCAL, 80, self.respond)
         with lab.inside(machine):
             self.listener = socket.create_server((LOCAL, 443))
         threading.Thread(target=self.accept, daemon=True).start()
@@ -172,7 +173,8 @@ class Bench:
                     kept = {k: v for k, v in response.getheaders() if k in ("Location", "Replay-Nonce")}
                     return response.status, kept, response.read()
             return change(path, forward)
-        self.running.append(acme_lab.Server(self.machine, LOCAL, 14001, respond, (self.ca.ca_file, self.ca.key_file)))
+        tls = tls_context(self.ca.ca_file, self.ca.key_file)
+        self.running.append(CallbackServer(self.machine, LOCAL, 14001, respond, tls))
         return f"https://{LOCAL}:14001/dir"
 
     def end(self):

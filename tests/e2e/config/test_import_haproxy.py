@@ -6,10 +6,8 @@ import http.server
 import re
 import shutil
 import socket
-import socketserver
 import ssl
 import subprocess
-import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -20,6 +18,7 @@ import pytest
 from harness import actors
 from harness.cases.haproxy_cases import CASES, FILES, PRELUDE
 from harness.lab import BALANCER, SLOW, Process, inside, wait_until
+from harness.peers.threaded_server import ThreadedServer, tls_context
 
 CLIENT, HAPROXY = "10.10.10.50", "10.10.10.103"
 PORTS = {"a": 9001, "b": 9002, "c": 9003, "s": 9004, "t": 9005}
@@ -52,26 +51,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
     do_POST = do_HEAD = do_OPTIONS = do_GET
 
 
-class Server(socketserver.ThreadingTCPServer):
-    allow_reuse_address = daemon_threads = True
-
-    def __init__(self, name: str, authority: actors.Authority) -> None:
-        super().__init__((CLIENT, PORTS[name]), Handler)
-        self.name = name
-        if name in "st":
-            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            tls.load_cert_chain(authority.folder / "aegis-01.pem", authority.folder / "aegis-01.key")
-            self.socket = tls.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
-        threading.Thread(target=self.serve_forever, args=(0.1,), daemon=True).start()
-
-
 @pytest.fixture(scope="module")
 def servers(network: Any, authority: actors.Authority) -> Iterator[None]:
-    running = [Server(name, authority) for name in PORTS]
-    yield
-    for server in running:
-        server.shutdown()
-        server.server_close()
+    tls = tls_context(authority.folder / "aegis-01.pem", authority.folder / "aegis-01.key")
+    with contextlib.ExitStack() as stack:
+        for name, port in PORTS.items():
+            stack.enter_context(ThreadedServer((CLIENT, port), Handler, tls if name in "st" else None, name=name))
+        yield
 
 
 class Balancer(actors.Balancer):

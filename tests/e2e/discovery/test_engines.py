@@ -8,7 +8,6 @@ import os
 import shutil
 import socket
 import tempfile
-import threading
 import urllib.request
 from pathlib import Path
 
@@ -20,6 +19,7 @@ from harness.labs.discovery_lab import NO_DNS, Discovering
 from harness.labs.traefik_lab import needs_traefik, traefik
 from harness.peers import docker_mock
 from harness.peers.engines import HEALTH_CHECK, NOBODY, Dockerd, Podman, RootlessPodman, api_get
+from harness.peers.threaded_server import CallbackServer
 
 ALERTS, STATUS, PROXY, TRAEFIK = 9001, 9002, 9003, 9004
 SETTINGS = f"""{NO_DNS}
@@ -129,19 +129,12 @@ def test_forward_auth_names_a_container(node, engine):
 def alerts(node):
     received = []
 
-    class Webhook(http.server.BaseHTTPRequestHandler):
-        def do_POST(self):
-            received.append(self.rfile.read(int(self.headers["Content-Length"])).decode())
-            self.send_response(204)
-            self.end_headers()
+    def respond(method, target, headers, body):
+        received.append(body.decode())
+        return 204, {}, b""
 
-        def log_message(self, *_):
-            pass
-
-    with http.server.ThreadingHTTPServer(("127.0.0.1", ALERTS), Webhook) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+    with CallbackServer(None, "127.0.0.1", ALERTS, respond):
         yield received
-        server.shutdown()
 
 
 @pytest.mark.parametrize("options", [(), ("--rm",)], ids=["kept", "removed"])

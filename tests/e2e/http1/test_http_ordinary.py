@@ -57,7 +57,7 @@ def site(network, authority, tmp_path_factory):
     listeners = "".join(f', {{ name = "l{port}"; mode = "http"; bind = ["*:{port}"]; {keys} {ROUTES} }}'
                         for port, keys in SETTINGS.items())
     with actors.Site(network, authority, tmp_path_factory.mktemp("ordinary")) as site:
-        site.server = ordinary.Server()
+        site.server = ordinary.RecordingServer()
         site.start_recorder(port=80, serve=site.server.serve)
         http1_lab.start(site, workers=1, listeners=listeners.replace("FOLDER", str(certificates.folder)))
         yield site

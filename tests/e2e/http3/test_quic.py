@@ -13,15 +13,15 @@ import pytest
 from harness import lab
 from harness.actors import AEGISLB
 from harness.lab import BALANCER, BALANCER6, inside, ip, wait_until
-from harness.labs.quic_lab import (V1, V2, Connection, Download, Server, checksum, client_hello, crypto_frame, initial,
-                                   long_header, needs_caddy, needs_client, start_caddy, udp_socket, varint)
+from harness.labs.quic_lab import (V1, V2, Connection, Download, UdpServer, checksum, client_hello, crypto_frame,
+                                   initial, long_header, needs_caddy, needs_client, start_caddy, udp_socket, varint)
 
 QUIC = dict(listener="quic = true;", proxy_protocol="off", health='type = "none";', timeouts='hello = "60s";')
 ONE_SERVER = dict(QUIC, servers='{ name = "aegis-01"; address = "10.10.10.103:443"; }')
 
 
-def start(site: Any, **changes: Any) -> tuple[Any, Server]:
-    return site.start_balancer(**{**ONE_SERVER, **changes}), Server(site)
+def start(site: Any, **changes: Any) -> tuple[Any, UdpServer]:
+    return site.start_balancer(**{**ONE_SERVER, **changes}), UdpServer(site)
 
 
 def hello_packet(name: str = "aegisagent.ai", **options: Any) -> bytes:
@@ -202,7 +202,7 @@ def test_flood_of_initials_is_bounded(site: Any) -> None:
             if i % 50 == 0:
                 established.round_trip()
 
-    established_server, sink = Server(site), Server(site, "aegis-02")
+    established_server, sink = UdpServer(site), UdpServer(site, "aegis-02")
     balancer = site.start_balancer(**ONE_SERVER, workers=1)
     established = Connection(established_server)
     established.round_trip()

@@ -14,8 +14,9 @@ from typing import Any
 import pytest
 
 from harness.actors import AEGISLB
-from harness.lab import Process, inside, ip, wait_until
+from harness.lab import Process, ip, wait_until
 from harness.labs.quic_lab import Download, checksum, needs_client
+from harness.peers.threaded_server import ThreadedServer
 from harness.town import VIP, Node
 
 pytestmark = needs_client
@@ -83,9 +84,7 @@ def tiers(towns: Any, tmp_path: Path) -> Any:
     check = Process(town.machine("aegis-01"), tmp_path / "check", AEGISLB, "-c", "-f", str(town.nodes["aegis-01"].conf))
     if check.exit_status() != 0 and "ngtcp2" in check.log():
         pytest.skip("built without HTTP/3 termination")
-    with inside(town.machine("gateway")):
-        service = http.server.ThreadingHTTPServer(("", 8080), Service)
-    threading.Thread(target=service.serve_forever, daemon=True).start()
+    service = ThreadedServer(("", 8080), Service, machine=town.machine("gateway"))
     Service.gate.clear()
     try:
         town.start(*town.nodes)
@@ -93,8 +92,7 @@ def tiers(towns: Any, tmp_path: Path) -> Any:
         yield town
     finally:
         Service.gate.set()
-        service.shutdown()
-        service.server_close()
+        service.end()
 
 
 @functools.cache

@@ -181,7 +181,7 @@ CASES = [
 
 def configuration(app, policy):
     routes = ",\n".join(f'{{ host = "{name}.{DOMAIN}"; {route} }}' for name, some in ROUTES.items() for route in some)
-    backends = {"app": app.server_port, "nginx": NGINX, "php": PHP, "oauth": OAUTH}
+    backends = {"app": app.port, "nginx": NGINX, "php": PHP, "oauth": OAUTH}
     named = {
         "mark": 'headers = { response_set = { name = "X-Guarded"; value = "yes"; }; };',
         "strip": 'rewrite = { strip_prefix = "/api"; };',
@@ -200,7 +200,7 @@ def configuration(app, policy):
                routes = ({{ match = {{ header = {{ name = "X-Real-IP"; value = "10.0.0.1"; }}; }}; {APP} }}); }});
         backends = ({",".join(f'''{{ name = "{name}"; health = {{ type = "none"; }};
             servers = ({{ name = "a"; address = "127.0.0.1:{port}"; }}); }}''' for name, port in backends.items())});
-        """.replace("POLICY", f"http://127.0.0.1:{policy.server_port}/")
+        """.replace("POLICY", f"http://127.0.0.1:{policy.port}/")
 
 
 @pytest.fixture(scope="module")

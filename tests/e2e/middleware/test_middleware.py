@@ -11,7 +11,7 @@ import pytest
 
 from harness.actors import AEGISLB, read_all
 from harness.lab import BALANCER, SLOW, wait_until
-from harness.labs.middleware_lab import AUTH_TLS, BROKEN, LARGE, AuthService, Server, Site, check
+from harness.labs.middleware_lab import AUTH_TLS, BROKEN, LARGE, AuthService, LoopbackServer, Site, check
 
 CONF = Template("""
 middleware = (
@@ -83,7 +83,7 @@ def site(network, authority, tmp_path_factory):
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(folder / "site.pem")
     with Site(network, authority, folder) as site:
-        Server(site, AUTH_TLS, AuthService, tls)
+        LoopbackServer(site, AUTH_TLS, AuthService, tls)
         site.start(CONF.substitute(folder=folder, ca=authority.pem, socket=folder / "none.sock"))
         yield site
 

@@ -5,14 +5,14 @@ import json
 import re
 import subprocess
 import sys
-import threading
 import urllib.parse
 import urllib.request
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
 from harness.lab import BALANCER, SLOW, Process, wait_until
 from harness.labs.monitoring_lab import request, start
+from harness.peers.threaded_server import ThreadedServer
 
 CONTRIB = Path(__file__).parents[3] / "contrib" / "monitoring"
 
@@ -66,10 +66,8 @@ def test_promtool_tests_every_rule():
 
 
 def test_faults_reach_the_receivers_and_whatsapp_gets_only_the_critical_one(site):
-    receiver = ThreadingHTTPServer(("127.0.0.1", 0), Receiver)
-    receiver.posts = []
-    threading.Thread(target=receiver.serve_forever, daemon=True).start()
-    local = f"http://127.0.0.1:{receiver.server_port}"
+    receiver = ThreadedServer(("127.0.0.1", 0), Receiver, posts=[])
+    local = f"http://127.0.0.1:{receiver.port}"
 
     def received(service, text):
         return [body for path, body in receiver.posts if path.startswith(f"/{service}/") and text in body]
@@ -98,8 +96,7 @@ def test_faults_reach_the_receivers_and_whatsapp_gets_only_the_critical_one(site
         assert not received("whatsapp", "is down")
         assert json.loads(received("whatsapp", "firing")[0])["template"]["name"] == "alert"
     finally:
-        receiver.shutdown()
-        receiver.server_close()
+        receiver.end()
 
 
 def test_every_dashboard_query_and_rule_metric_has_data(site):

@@ -9,7 +9,7 @@ import ssl
 import pytest
 
 from harness.lab import BALANCER, SLOW, Process, wait_until
-from harness.labs.middleware_lab import Application, AuthService, Server, Site, check
+from harness.labs.middleware_lab import Application, AuthService, LoopbackServer, Site, check
 from harness.labs.mtls_lab import Ca
 from harness.labs.upgrade_lab import Upgraded
 from harness.peers.dnsmasq import Dnsmasq
@@ -66,8 +66,8 @@ def start_tls_servers(site):
         site.machine("balancer"), site.folder / "redis", "redis-server", "--bind", "127.0.0.1", "--port", "0",
         "--tls-port", "6379", "--tls-cert-file", pem, "--tls-key-file", pem, "--tls-auth-clients", "no",
         "--save", "", "--dir", str(site.folder))
-    Server(site, 9092, AuthService, context)
-    return Server(site, 9443, Application, context)
+    LoopbackServer(site, 9092, AuthService, context)
+    return LoopbackServer(site, 9443, Application, context)
 
 
 def check_protection(site, secure):

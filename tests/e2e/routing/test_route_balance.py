@@ -7,8 +7,6 @@ import http.client
 import json
 import shutil
 import socket
-import socketserver
-import threading
 import urllib.parse
 
 import pytest
@@ -19,6 +17,7 @@ from harness import actors
 from harness.lab import BALANCER, SLOW, Process, inside, wait_until
 from harness.labs import middleware_lab, quic_lab
 from harness.peers import h2peer
+from harness.peers.threaded_server import ThreadedServer
 
 NODES = {"aegis-01": "10.10.10.103", "aegis-02": "10.10.10.104"}
 APEX, NOTEBOOKS, CODE, VNC = (prefix + "aegisagent.ai" for prefix in ("", "notebooks.", "code.", "vnc."))
@@ -60,25 +59,11 @@ class Application(middleware_lab.Handler):
                      f"Access-Control-Allow-Origin: https://{APEX}", "Access-Control-Allow-Credentials: true")
 
 
-class Service(socketserver.ThreadingTCPServer):
-    allow_reuse_address = daemon_threads = True
-
-    def __init__(self, site, node, results):
-        with inside(site.machine(node)):
-            super().__init__(("", 8080), Application)
-        self.node, self.results = node, results
-        threading.Thread(target=self.serve_forever, args=(0.1,), daemon=True).start()
-        site.others.append(self)
-
-    def end(self):
-        self.shutdown()
-        self.server_close()
-
-
 def start_services(site):
     results = []
     for node in NODES:
-        Service(site, node, results)
+        server = ThreadedServer(("", 8080), Application, machine=site.machine(node), node=node, results=results)
+        site.others.append(server)
     return results
 
 

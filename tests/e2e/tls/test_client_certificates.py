@@ -7,13 +7,13 @@ import socket
 import socketserver
 import ssl
 import subprocess
-import threading
 
 import pytest
 
 from harness.lab import SLOW, wait_until
 from harness.labs.mtls_lab import LONG_AGO, Ca, Daemon, unused_port
 from harness.peers import h2peer
+from harness.peers.threaded_server import ThreadedServer
 from harness.town import genkey
 
 SUBJECT = "X-Forwarded-Client-Subject"
@@ -91,13 +91,11 @@ class Lab(Daemon):
 
 @pytest.fixture(scope="module")
 def lb(network, tmp_path_factory):
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Echo) as echo:
-        threading.Thread(target=echo.serve_forever, args=(0.05,), daemon=True).start()
-        lab = Lab(tmp_path_factory.mktemp("mtls"), echo.server_address[1])
+    with ThreadedServer(("127.0.0.1", 0), Echo) as echo:
+        lab = Lab(tmp_path_factory.mktemp("mtls"), echo.port)
         lab.requests = echo.requests = []
         with lab.running(lab.text("")):
             yield lab
-        echo.shutdown()
 
 
 def dial(port=PORT):

@@ -114,7 +114,7 @@ def read_body(f, request):
     return body
 
 
-class Server:
+class RecordingServer:
     """Keeps the last request and sends `response`. A 101 goes out before the body is read; an echo follows it."""
 
     def __init__(self):

@@ -7,7 +7,6 @@ call end(). AEGISLB_PEBBLE names a folder with other builds of pebble and pebble
     cloudflare = Cloudflare(machine, ca.dns, ["example.org"])
 """
 
-import http.server
 import json
 import os
 import re
@@ -15,7 +14,6 @@ import shutil
 import socket
 import ssl
 import subprocess
-import sys
 import threading
 import time
 import urllib.parse
@@ -25,6 +23,7 @@ import uuid
 import pytest
 
 from harness.lab import SLOW, Process, inside, wait_until
+from harness.peers.threaded_server import CallbackServer
 
 
 def program(name):
@@ -164,47 +163,6 @@ class Pebble:
         self.dns.end()
 
 
-class Server(http.server.ThreadingHTTPServer):
-    """Answers with respond(method, path, headers, body), which returns the status, the headers and bytes or JSON."""
-
-    def __init__(self, machine, address, port, respond, certificate=None):
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def handle_any(self):
-                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                status, headers, content = respond(self.command, self.path, self.headers, body)
-                content = content if isinstance(content, bytes) else json.dumps(content).encode()
-                self.send_response(status)
-                for name, value in {**headers, "Content-Length": len(content)}.items():
-                    self.send_header(name, value)
-                self.end_headers()
-                self.wfile.write(b"" if self.command == "HEAD" else content)
-
-            do_GET = do_HEAD = do_POST = do_PATCH = do_DELETE = handle_any
-
-            def log_message(self, *_):
-                pass
-
-        with inside(machine):
-            super().__init__((address, port), Handler)
-        if certificate:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(*certificate)
-            self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
-        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
-
-    def server_bind(self):
-        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        self.socket.bind(self.server_address)  # the base class would look the address up in DNS
-
-    def handle_error(self, *arguments):
-        if not isinstance(sys.exc_info()[1], OSError):  # tests kill clients
-            super().handle_error(*arguments)
-
-    def end(self):
-        self.shutdown()
-        self.server_close()
-
-
 class Cloudflare:
     """A mock of the zone and DNS record calls of Cloudflare's API v4, from its documentation and reported responses.
 
@@ -229,7 +187,7 @@ class Cloudflare:
             self.listen(machine)
 
     def listen(self, machine):
-        self.servers.append(Server(machine, "127.0.0.1", self.port, self.respond))
+        self.servers.append(CallbackServer(machine, "127.0.0.1", self.port, self.respond))
 
     def add(self, zone, name, content, comment=None, age=0, **more):
         """Adds a record, by default of type TXT, to the zone of that name."""

@@ -8,13 +8,13 @@ import os
 import re
 import signal
 import subprocess
-import threading
 
 import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import SLOW, free_port, wait_until
 from harness.labs.reload_lab import Node
+from harness.peers.threaded_server import ThreadedServer
 
 NO_DNS = 'dns = { nameservers = ["127.0.0.1:9"]; };'
 CONF = """
@@ -52,12 +52,9 @@ class Discovering(Node):
         wait_until(lambda: self.said().count("serves as") > before, what="the start")
 
     def page(self, word):
-        """The port of a service that answers with a word."""
-        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page)
-        server.word, server.daemon_threads = word.encode(), True
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        self.pages.append(server)
-        return server.server_address[1]
+        """Starts a server that responds with `word`, and returns its port."""
+        self.pages.append(ThreadedServer(("127.0.0.1", 0), Page, word=word.encode()))
+        return self.pages[-1].port
 
     def get(self, host, path="/"):
         client = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30 * SLOW)
@@ -87,7 +84,7 @@ class Discovering(Node):
                 os.kill(pid, signal.SIGKILL)
         self.process.wait()
         for page in self.pages:
-            page.shutdown()
+            page.end()
 
 
 @pytest.fixture

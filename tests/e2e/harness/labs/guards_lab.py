@@ -22,6 +22,7 @@ import pytest
 from harness.lab import SLOW, wait_until
 from harness.labs import h3_lab
 from harness.labs.middleware_lab import Handler, joined
+from harness.peers.threaded_server import ThreadedServer
 
 DOMAIN = "example.test"
 TIMEOUT = 30 * SLOW
@@ -119,14 +120,12 @@ class Policy(Handler):
 
 @contextlib.contextmanager
 def serving(handler: type) -> Iterator[Any]:
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
-        server.asked, server.holding, server.release = [], threading.Event(), threading.Event()
-        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+    with ThreadedServer(("127.0.0.1", 0), handler, asked=[], holding=threading.Event(),
+                        release=threading.Event()) as server:
         try:
             yield server
         finally:
             server.release.set()
-            server.shutdown()
 
 
 def is_listening(port: int) -> bool:

@@ -3,7 +3,6 @@
 import contextlib
 import http.client
 import http.server
-import socketserver
 import ssl
 import threading
 from email.message import Message
@@ -11,7 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from harness import actors
-from harness.lab import BALANCER, SLOW, inside
+from harness.lab import BALANCER, SLOW
+from harness.peers.threaded_server import ThreadedServer
 
 APP, AUTH, AUTH_TLS = 9000, 9091, 9092
 LARGE = b"0123456789" * 30000
@@ -85,24 +85,17 @@ class AuthService(Handler):
             self.respond(302, b"log in", "Location: https://auth.example/", "Set-Cookie: a=1", "Set-Cookie: b=2")
 
 
-class Server(socketserver.ThreadingTCPServer):
-    allow_reuse_address = daemon_threads = True
-    request_queue_size = 128
+class LoopbackServer(ThreadedServer):
+    """Listens on the balancer's loopback interface. `last` describes the latest request."""
 
     def __init__(self, site: actors.Site, port: int, handler: type, tls: ssl.SSLContext | None = None) -> None:
-        with inside(site.machine("balancer")):
-            super().__init__(("127.0.0.1", port), handler)
-        if tls:
-            self.socket = tls.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
-        self.last: dict[str, Any] = {}
-        self.release = threading.Event()
-        threading.Thread(target=self.serve_forever, args=(0.1,), daemon=True).start()
+        super().__init__(("127.0.0.1", port), handler, tls, site.machine("balancer"), last={},
+                         release=threading.Event())
         site.others.append(self)
 
     def end(self) -> None:
         self.release.set()
-        self.shutdown()
-        self.server_close()
+        super().end()
 
 
 class Balancer(actors.Balancer):
@@ -115,7 +108,7 @@ class Balancer(actors.Balancer):
 
 class Site(actors.Site):
     def start(self, text: str) -> None:
-        self.app, self.auth = Server(self, APP, Application), Server(self, AUTH, AuthService)
+        self.app, self.auth = LoopbackServer(self, APP, Application), LoopbackServer(self, AUTH, AuthService)
         self.balancer = Balancer(self, text=text)
 
     def request(self, host: str, line: str = "GET /", headers: dict[str, str] | None = None, body: str | None = None,

@@ -140,7 +140,7 @@ def udp_socket(address: str = BALANCER, source: str = "") -> socket.socket:
     return s
 
 
-class Server:
+class UdpServer:
     """A bare UDP socket in place of a QUIC server."""
 
     def __init__(self, site: Any, name: str = "aegis-01") -> None:
@@ -161,9 +161,9 @@ class Server:
 
 
 class Connection:
-    """Sends what a balancer sees of a handshake between a client and a Server."""
+    """Sends what a balancer sees of a handshake between a client and a UdpServer."""
 
-    def __init__(self, server: Server, address: str = BALANCER, name: str = "aegisagent.ai") -> None:
+    def __init__(self, server: UdpServer, address: str = BALANCER, name: str = "aegisagent.ai") -> None:
         self.server, self.client, self.cid = server, udp_socket(address), os.urandom(8)
         first = initial(os.urandom(8), crypto_frame(0, client_hello(name)))
         self.client.send(first)

@@ -90,7 +90,7 @@ class Echo(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class Servers:
+class EchoServers:
     """Any number of servers on loopback ports, and a self-signed certificate."""
 
     def __init__(self, folder):
@@ -352,7 +352,7 @@ class Cases:
 
 @pytest.fixture(scope="module")
 def servers(tmp_path_factory):
-    servers = Servers(tmp_path_factory.mktemp("servers"))
+    servers = EchoServers(tmp_path_factory.mktemp("servers"))
     yield servers
     servers.close()
 

@@ -3,11 +3,11 @@
 import base64
 import json
 import re
-import threading
 import time
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import NamedTuple
 from urllib.parse import parse_qsl, urlsplit
+
+from harness.peers.threaded_server import CallbackServer
 
 
 class Request(NamedTuple):
@@ -20,15 +20,7 @@ class Request(NamedTuple):
     time: float
 
 
-class Server(ThreadingHTTPServer):
-    def server_bind(self):
-        self.socket.bind(self.server_address)  # the base class looks up the host name
-
-    def handle_error(self, request, client_address):
-        pass  # tests kill clients
-
-
-class Api:
+class Api(CallbackServer):
     """Serves `respond(request) -> (status, body[, headers])` in the current network namespace.
 
     `script` holds responses, or functions like `respond`, that replace the next ones. `accepted` lists the requests
@@ -36,41 +28,21 @@ class Api:
 
     def __init__(self, respond, address="127.0.0.1", tls=None):
         self.requests, self.accepted, self.script = [], [], []
-        api = self
+        super().__init__(None, address, 0, respond, tls)
+        self.url = f"{'https' if tls else 'http'}://{address}:{self.port}"
 
-        class Handler(BaseHTTPRequestHandler):
-            def serve(self):
-                data, url = self.rfile.read(int(self.headers.get("Content-Length", 0))), urlsplit(self.path)
-                is_json = self.headers.get("Content-Type") == "application/json" and data
-                request = Request(self.command, url.path, dict(parse_qsl(url.query)), self.headers,
-                                  json.loads(data) if is_json else dict(parse_qsl(data.decode())),
-                                  self.client_address[0], time.monotonic())
-                step = api.script.pop(0) if api.script else respond
-                api.requests.append(request)
-                status, body, *headers = step(request) if callable(step) else step
-                if status < 300:
-                    api.accepted.append(request)
-                payload = b"" if body is None else body if isinstance(body, bytes) else json.dumps(body).encode()
-                self.send_response(status)
-                for name, value in {"Content-Length": len(payload), **dict(*headers)}.items():
-                    self.send_header(name, str(value))
-                self.end_headers()
-                self.wfile.write(payload)
-
-            do_GET = do_POST = do_PATCH = serve
-
-            def log_message(self, *_):
-                pass
-
-        self.server = Server((address, 0), Handler)
-        self.url = f"{'https' if tls else 'http'}://{address}:{self.server.socket.getsockname()[1]}"
-        if tls:
-            self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
-        threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
-
-    def end(self):
-        self.server.shutdown()
-        self.server.server_close()
+    def response_to(self, handler, data):
+        url = urlsplit(handler.path)
+        is_json = handler.headers.get("Content-Type") == "application/json" and data
+        request = Request(handler.command, url.path, dict(parse_qsl(url.query)), handler.headers,
+                          json.loads(data) if is_json else dict(parse_qsl(data.decode())),
+                          handler.client_address[0], time.monotonic())
+        step = self.script.pop(0) if self.script else self.respond
+        self.requests.append(request)
+        status, body, *headers = step(request) if callable(step) else step
+        if status < 300:
+            self.accepted.append(request)
+        return status, dict(*headers), b"" if body is None else body
 
 
 TOKEN = "123456:s3cret-Token_of-the-tests"

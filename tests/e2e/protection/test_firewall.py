@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from actors import AEGISLB
-from lab import SLOW, Machine, inside, ip_batch, wait_until
-from test_nft import has_synproxy
+from harness.actors import AEGISLB
+from harness.lab import SLOW, Machine, inside, ip_batch, wait_until
+from harness.nftables import has_synproxy
 
 pytestmark = [pytest.mark.real_root, pytest.mark.skipif(not has_synproxy(), reason="no nft, or no synproxy")]
 
@@ -251,7 +251,7 @@ def test_rules_that_would_cut_off_the_operator_or_peers_are_not_printed(lab):
 
 def test_sysctl_file_names_real_settings(lab):
     """Only reads them. A namespace does not show the machine-wide settings."""
-    text = (Path(__file__).parents[2] / "contrib/sysctl/90-aegislb.conf").read_text()
+    text = (Path(__file__).parents[3] / "contrib/sysctl/90-aegislb.conf").read_text()
     names = set(re.findall(r"^#?([a-z][\w.-]+) = ", text, re.M))
     with inside(lab.node):
         missing = {name for name in names if not Path("/proc/sys", *name.split(".")).exists()}

@@ -1,7 +1,10 @@
-/* knock ADDRESS PORT INTERVAL_US TIMEOUT_MS: opens a connection every INTERVAL_US, says something that is not TLS, and
- * waits at most TIMEOUT_MS for the first byte of an answer: how a service looks to clients while it moves. Until its
- * standard input ends; then it prints, as one line of JSON, how many were answered, refused or timed out, and every time
- * from one answer to the next that was GAP_US or longer, with its end by CLOCK_MONOTONIC. */
+/*
+ * Measures how clients see a failover. Usage: knock ADDRESS PORT INTERVAL_US TIMEOUT_MS
+ *
+ * Every INTERVAL_US it connects, sends a line that is not TLS, and waits up to TIMEOUT_MS for the
+ * first byte of a response. When stdin ends, it prints one line of JSON: the probes by outcome, and
+ * each gap of at least GAP_US between two responses, with its end in CLOCK_MONOTONIC time.
+ */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netdb.h>
@@ -18,9 +21,9 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { KNOCKS = 8192, GAPS = 4096, GAP_US = 2000, TIMER = KNOCKS, INPUT };
+enum { PROBES = 8192, GAPS = 4096, GAP_US = 2000, TIMER = PROBES, INPUT };
 
-struct knock {
+struct probe {
 	int fd; /* -1: free */
 	bool connected;
 	uint64_t deadline_us;
@@ -30,14 +33,14 @@ struct gap {
 	uint64_t us, end_us;
 };
 
-struct door {
+struct prober {
 	struct addrinfo *address;
 	uint64_t timeout_us;
 	int epoll;
-	struct knock knocks[KNOCKS]; /* a ring: they time out in the order they were made */
-	unsigned oldest, newest;     /* made and not yet forgotten: oldest … newest-1 */
+	struct probe probes[PROBES]; /* a ring, in order of their timeouts */
+	unsigned oldest, newest;     /* the ring holds oldest to newest - 1 */
 	unsigned long made, answered, refused, timed_out, closed, failed;
-	uint64_t first_us, last_us; /* of an answer */
+	uint64_t first_us, last_us; /* times of the first and the last response */
 	struct gap gaps[GAPS];
 	unsigned n_gaps;
 };
@@ -56,14 +59,14 @@ static void stop(const char *what)
 	exit(1);
 }
 
-static void end_knock(struct knock *k, unsigned long *counter)
+static void end_probe(struct probe *k, unsigned long *counter)
 {
 	close(k->fd);
 	k->fd = -1;
 	++*counter;
 }
 
-static void note_answer(struct door *d, uint64_t now)
+static void note_answer(struct prober *d, uint64_t now)
 {
 	if (d->last_us > 0 && now - d->last_us >= GAP_US && d->n_gaps < GAPS)
 		d->gaps[d->n_gaps++] = (struct gap){now - d->last_us, now};
@@ -72,16 +75,16 @@ static void note_answer(struct door *d, uint64_t now)
 	d->last_us = now;
 }
 
-/* Closing resets: the ports are free again at once. */
-static void make_knock(struct door *d, uint64_t now)
+/* Starts a connection. Closing it sends RST, so that its port is free again at once. */
+static void start_probe(struct prober *d, uint64_t now)
 {
-	struct knock *k = &d->knocks[d->newest % KNOCKS];
+	struct probe *k = &d->probes[d->newest % PROBES];
 	struct linger reset = {1, 0};
 	struct epoll_event e = {
-		.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.u32 = d->newest % KNOCKS};
+		.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.u32 = d->newest % PROBES};
 
 	d->made++;
-	if (d->newest - d->oldest == KNOCKS) {
+	if (d->newest - d->oldest == PROBES) {
 		d->failed++;
 		return;
 	}
@@ -93,25 +96,25 @@ static void make_knock(struct door *d, uint64_t now)
 	d->newest++;
 	setsockopt(k->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
 	if (connect(k->fd, d->address->ai_addr, d->address->ai_addrlen) < 0 && errno != EINPROGRESS)
-		end_knock(k, errno == ECONNREFUSED ? &d->refused : &d->failed);
+		end_probe(k, errno == ECONNREFUSED ? &d->refused : &d->failed);
 	else if (epoll_ctl(d->epoll, EPOLL_CTL_ADD, k->fd, &e) < 0)
 		stop("epoll_ctl");
 }
 
-static void forget_old(struct door *d, uint64_t now)
+static void forget_old(struct prober *d, uint64_t now)
 {
 	while (d->oldest != d->newest) {
-		struct knock *k = &d->knocks[d->oldest % KNOCKS];
+		struct probe *k = &d->probes[d->oldest % PROBES];
 
 		if (k->fd >= 0 && k->deadline_us > now)
 			return;
 		if (k->fd >= 0)
-			end_knock(k, &d->timed_out);
+			end_probe(k, &d->timed_out);
 		d->oldest++;
 	}
 }
 
-static void on_knock(struct door *d, struct knock *k, uint32_t events)
+static void on_probe(struct prober *d, struct probe *k, uint32_t events)
 {
 	char answer;
 	ssize_t n;
@@ -121,20 +124,20 @@ static void on_knock(struct door *d, struct knock *k, uint32_t events)
 	if (!k->connected && events & EPOLLOUT) {
 		k->connected = true;
 		if (send(k->fd, "knock, knock\r\n", 14, MSG_NOSIGNAL) < 0) {
-			end_knock(k, errno == ECONNREFUSED ? &d->refused : &d->closed);
+			end_probe(k, errno == ECONNREFUSED ? &d->refused : &d->closed);
 			return;
 		}
 	}
 	n = recv(k->fd, &answer, 1, 0);
 	if (n > 0) {
 		note_answer(d, now_us());
-		end_knock(k, &d->answered);
+		end_probe(k, &d->answered);
 	} else if (n == 0 || (errno != EAGAIN && errno != EINPROGRESS)) {
-		end_knock(k, n < 0 && errno == ECONNREFUSED ? &d->refused : &d->closed);
+		end_probe(k, n < 0 && errno == ECONNREFUSED ? &d->refused : &d->closed);
 	}
 }
 
-static void report(const struct door *d)
+static void report(const struct prober *d)
 {
 	uint64_t longest = 0;
 
@@ -153,7 +156,7 @@ static void report(const struct door *d)
 	printf("]}\n");
 }
 
-static void arm(struct door *d, long interval_us)
+static void arm(struct prober *d, long interval_us)
 {
 	struct timespec each = {interval_us / 1000000, interval_us % 1000000 * 1000};
 	struct itimerspec when = {each, each};
@@ -167,8 +170,8 @@ static void arm(struct door *d, long interval_us)
 	if (epoll_ctl(d->epoll, EPOLL_CTL_ADD, fd, &tick) < 0 ||
 		epoll_ctl(d->epoll, EPOLL_CTL_ADD, 0, &input) < 0)
 		stop("epoll_ctl");
-	for (unsigned i = 0; i < KNOCKS; i++)
-		d->knocks[i].fd = -1;
+	for (unsigned i = 0; i < PROBES; i++)
+		d->probes[i].fd = -1;
 	for (;;) {
 		struct epoll_event events[64];
 		int n = epoll_wait(d->epoll, events, 64, -1);
@@ -179,12 +182,12 @@ static void arm(struct door *d, long interval_us)
 			if (events[i].data.u32 == INPUT)
 				return;
 			if (events[i].data.u32 != TIMER) {
-				on_knock(d, &d->knocks[events[i].data.u32], events[i].events);
+				on_probe(d, &d->probes[events[i].data.u32], events[i].events);
 			} else if (read(fd, &ticks, sizeof(ticks)) == sizeof(ticks)) {
 				uint64_t now = now_us();
 
 				forget_old(d, now);
-				make_knock(d, now); /* those that came late are not made up for */
+				start_probe(d, now); /* missed intervals are skipped */
 			}
 		}
 	}
@@ -192,12 +195,12 @@ static void arm(struct door *d, long interval_us)
 
 int main(int argc, char **argv)
 {
-	static struct door door;
+	static struct prober prober;
 	struct addrinfo hints = {
 		.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV};
 	struct rlimit files;
 
-	if (argc != 5 || getaddrinfo(argv[1], argv[2], &hints, &door.address) != 0) {
+	if (argc != 5 || getaddrinfo(argv[1], argv[2], &hints, &prober.address) != 0) {
 		fprintf(stderr, "usage: knock ADDRESS PORT INTERVAL_US TIMEOUT_MS\n");
 		return 64;
 	}
@@ -205,9 +208,9 @@ int main(int argc, char **argv)
 		files.rlim_cur = files.rlim_max;
 		setrlimit(RLIMIT_NOFILE, &files);
 	}
-	door.timeout_us = strtoull(argv[4], NULL, 10) * 1000;
-	arm(&door, strtol(argv[3], NULL, 10));
-	report(&door);
-	freeaddrinfo(door.address);
+	prober.timeout_us = strtoull(argv[4], NULL, 10) * 1000;
+	arm(&prober, strtol(argv[3], NULL, 10));
+	report(&prober);
+	freeaddrinfo(prober.address);
 	return 0;
 }

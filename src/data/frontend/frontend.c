@@ -2,7 +2,7 @@
 
 #include "data/http/conn.h"
 #include "data/io/loop.h"
-#include "data/proxy/http2_server.h"
+#include "data/proxy/http2_upstream.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/proxy.h"
 #include "runtime/message.h"
@@ -21,7 +21,7 @@ void frontend_run_scheduled(struct http *h)
 		http_conn_drive(c);
 	}
 	list_del(&h->mark);
-	http2_server_run_scheduled(h->proxy);
+	http2_upstream_run_scheduled(h->proxy);
 }
 
 /* --- setup and teardown --- */
@@ -60,7 +60,7 @@ void frontend_close(struct http *h, const struct worker_command *o)
 {
 	if (o->kind == WORKER_CLOSE_SERVER) {
 		http_pool_drop(h->proxy, o->server);
-		http2_server_drop(h->proxy, o->server);
+		http2_upstream_drop(h->proxy, o->server);
 	}
 	list_for_each_safe (it, &h->conns) {
 		struct http_conn *c = container_of(it, struct http_conn, open);
@@ -76,7 +76,7 @@ void frontend_drain(struct http *h, bool idle_may_stay)
 {
 	h->idle_may_stay = idle_may_stay;
 	http_pool_drop(h->proxy, UINT32_MAX);
-	http2_server_drop_idle(h->proxy);
+	http2_upstream_drop_idle(h->proxy);
 	list_for_each_safe (it, &h->conns) {
 		struct http_conn *c = container_of(it, struct http_conn, open);
 

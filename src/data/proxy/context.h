@@ -13,18 +13,18 @@ struct http_queue {
 };
 
 /* The HTTP/2 connections to one server. */
-struct http_servers {
+struct http2_upstream_list {
 	struct list all;      /* list_made() */
 	uint32_t streams_max; /* last announced; 0: unknown */
 };
 
 struct http_pool {
-	struct http_servers *servers; /* by server id */
-	struct list connections;      /* all HTTP/2 connections */
-	struct list flushes;	      /* those with pending work */
-	struct list flush_mark;	      /* ends the batch that is running */
-	struct list *by_server;	      /* idle HTTP/1 connections by server id; list_made() */
-	struct list idle;	      /* the same connections, oldest first */
+	struct http2_upstream_list *servers; /* by server id */
+	struct list connections;	     /* all HTTP/2 connections */
+	struct list flushes;		     /* those with pending work */
+	struct list flush_mark;		     /* ends the batch that is running */
+	struct list *by_server;		     /* idle HTTP/1 connections by server id; list_made() */
+	struct list idle;		     /* the same connections, oldest first */
 	struct timer timer;
 	unsigned n_idle, max; /* beyond `max`, the oldest is closed */
 };

@@ -3,7 +3,7 @@
 #include "base/bug.h"
 #include "data/http/exchange.h"
 #include "data/proxy/context.h"
-#include "data/proxy/http2_server.h"
+#include "data/proxy/http2_upstream.h"
 #include "http/keep_alive.h"
 
 #include <errno.h>
@@ -37,7 +37,7 @@ static void give_back(struct http_upstream *u, void (*close)(struct link *l, str
 	struct loop *loop = u->proxy->loop;
 
 	if (u->is_stream) {
-		http2_server_leave(u);
+		http2_upstream_leave(u);
 		return;
 	}
 	if (!list_is_empty(&u->by_age))
@@ -76,7 +76,7 @@ void http_pool_drop_client(struct http_conn *c)
 		http_pool_close(c->own);
 	list_for_each_safe (it, &c->idle_upstreams)
 		http_pool_close(container_of(it, struct http_upstream, of_server));
-	http2_server_drop_client(c);
+	http2_upstream_drop_reserved(c);
 }
 
 /* --- idle --- */
@@ -166,7 +166,7 @@ void http_pool_keep(struct http_upstream *u)
 	const struct http_exchange *x = u->exchange;
 
 	if (u->is_stream) {
-		http2_server_leave(u);
+		http2_upstream_leave(u);
 		return;
 	}
 	if (x->binds_upstream)
@@ -280,13 +280,13 @@ bool http_pool_init(struct http_proxy *proxy)
 	proxy->pool.by_server = calloc(n + 1, sizeof(struct list));
 	list_init(&proxy->pool.idle);
 	timer_init(&proxy->pool.timer, on_old);
-	return proxy->pool.by_server != NULL && http2_servers_init(proxy);
+	return proxy->pool.by_server != NULL && http2_upstreams_init(proxy);
 }
 
 void http_pool_release(struct http_proxy *proxy)
 {
 	http_pool_drop(proxy, UINT32_MAX);
-	http2_servers_release(proxy);
+	http2_upstreams_release(proxy);
 	loop_stop_timer(proxy->loop, &proxy->pool.timer);
 	free(proxy->pool.by_server);
 }

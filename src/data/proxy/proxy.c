@@ -7,7 +7,7 @@
 #include "data/proxy/connection_auth.h"
 #include "data/proxy/context.h"
 #include "data/proxy/forward.h"
-#include "data/proxy/http2_server.h"
+#include "data/proxy/http2_upstream.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/queue.h"
 #include "data/proxy/relay.h"
@@ -347,7 +347,7 @@ static struct http_upstream *connect_to(
 	uint8_t header[PROXYPROTO_WRITE_MAX];
 
 	if (backend_of(x)->protocol == PROTOCOL_H2C)
-		return http2_server_join(
+		return http2_upstream_join(
 			proxy_of(x), x->server_id, to, proxy_header(x, header), x, ret_error);
 	if (to->tls && x->has_proxy_header) { /* a reload turned TLS on between two attempts */
 		*ret_error = ECONNABORTED;
@@ -382,7 +382,7 @@ static bool begin_connect(struct http_exchange *x, int *ret_error)
 	x->upstream = connect_to(x, &to, ret_error);
 	if (!x->upstream && errno_is_shortage(*ret_error)) {
 		http_pool_drop(proxy, UINT32_MAX);
-		http2_server_drop_idle(proxy);
+		http2_upstream_drop_idle(proxy);
 		x->upstream = connect_to(x, &to, ret_error);
 	}
 	if (x->upstream && x->upstream->is_stream) {
@@ -404,7 +404,7 @@ static bool begin_connect(struct http_exchange *x, int *ret_error)
  * and nothing twice where the method allows. */
 static enum http_proxy_state unanswered(struct http_exchange *x, int error)
 {
-	bool was_refused = http2_server_refused(x->upstream);
+	bool was_refused = http2_upstream_refused(x->upstream);
 	bool was_reused = x->upstream->reused || was_refused;
 	bool safe = x->replayable && (was_refused || http_method_is_idempotent(x->request.method));
 
@@ -587,7 +587,7 @@ static void handle_timeout(struct http_exchange *x)
 		break;
 	case HTTP_PHASE_EXCHANGE:
 		if (!x->upstream->connected) {
-			http2_server_timed_out(x->upstream);
+			http2_upstream_timed_out(x->upstream);
 			connect_failed(x, ETIMEDOUT);
 		} else if (is_servers_turn(x) || (x->status == 0 && has_unsent(x)))
 			give_up(x, 504, END_ANSWER_TIMEOUT, NULL);

@@ -1,7 +1,7 @@
 #include "data/proxy/relay.h"
 
 #include "base/bug.h"
-#include "data/proxy/http2_server.h"
+#include "data/proxy/http2_upstream.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/relay_internal.h"
 
@@ -38,7 +38,7 @@ static bool server_awaits_body(const struct http_exchange *x)
 	if (x->status >= 400 || x->request.expects_continue || x->send_broken)
 		return false;
 	if (x->upstream->is_stream)
-		return http2_server_awaits_request(x->upstream);
+		return http2_upstream_awaits_request(x->upstream);
 	return !x->upstream->link.failed && (!x->request_body.done || http_relay_unsent(x).n > 0);
 }
 

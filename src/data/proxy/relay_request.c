@@ -1,6 +1,6 @@
 #include "data/http/account.h"
 #include "data/http/chain.h"
-#include "data/proxy/http2_server.h"
+#include "data/proxy/http2_upstream.h"
 #include "data/proxy/relay_internal.h"
 
 #include <errno.h>
@@ -150,7 +150,7 @@ static enum http_relay_state send_failed(struct http_exchange *x, int error)
 
 static enum http_relay_state send_to_stream(struct http_exchange *x)
 {
-	int error = http2_server_send(x);
+	int error = http2_upstream_send(x);
 
 	return error == 0 || error == -EAGAIN ? HTTP_RELAY_WAIT : send_failed(x, -error);
 }

@@ -2,7 +2,7 @@
 #include "data/http/chain.h"
 #include "data/proxy/connection_auth.h"
 #include "data/proxy/forward.h"
-#include "data/proxy/http2_server.h"
+#include "data/proxy/http2_upstream.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/relay_internal.h"
 #include "http/bytes.h"
@@ -24,7 +24,7 @@ static ssize_t read_server(struct http_exchange *x)
 	ssize_t n;
 
 	if (u->is_stream)
-		return http2_server_read(u);
+		return http2_upstream_read(u);
 	if (!u->link.readable)
 		return -EAGAIN;
 	if (!http_buffer_reserve(http_relay_pool(x), &u->in, u->in ? 1 : HEAD_READ))
@@ -67,7 +67,7 @@ static enum http_relay_state move_reply(struct http_exchange *x)
 /* A stream tells its end by itself: at once where there is no body, and with trailers behind one of whatever length. */
 static void end_with_stream(struct http_exchange *x, struct http_reply *r)
 {
-	if (http2_server_body_done(x->upstream)) {
+	if (http2_upstream_body_done(x->upstream)) {
 		r->has_length |= x->protocol->is_http1 && x->request.method != HTTP_HEAD &&
 				 r->body.kind == HTTP_BODY_CLOSE;
 		r->body.kind = HTTP_BODY_NONE;

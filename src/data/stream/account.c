@@ -134,7 +134,7 @@ static void record_refusal(struct conn *c, enum end_reason reason)
 {
 	struct refusal_info e = {
 		.client = c->client, .listener = conn_listener(c), .reason = reason};
-	struct span name = label_name(c->label);
+	struct span name = name_pair_sni(c->names);
 
 	if (name.n > 0)
 		memcpy(e.name, name.p, MIN(name.n, sizeof(e.name) - 1));
@@ -252,8 +252,8 @@ static void record_with_subject(struct conn *c, struct access_record *r)
 	size_t n = (size_t)r->name_len + r->alpn_len;
 
 	r->subject_len = (uint8_t)MIN(subject.n, ACCESS_SUBJECT_MAX);
-	if (c->label)
-		memcpy(texts, c->label->text, n);
+	if (c->names)
+		memcpy(texts, c->names->text, n);
 	memcpy(texts + n, subject.p, r->subject_len);
 	account_record(c->streams->loop, r, texts);
 }
@@ -280,12 +280,12 @@ static void record_end(struct conn *c, enum end_reason reason)
 	};
 
 	stream_local(conn_fd(c, CLIENT), &r.local);
-	r.name_len = (uint8_t)label_name(c->label).n;
-	r.alpn_len = (uint8_t)label_alpn(c->label).n;
+	r.name_len = (uint8_t)name_pair_sni(c->names).n;
+	r.alpn_len = (uint8_t)name_pair_alpn(c->names).n;
 	if (c->side[CLIENT].tls && backend_of(c))
 		record_with_subject(c, &r);
 	else
-		account_record(loop, &r, label_name(c->label).p);
+		account_record(loop, &r, name_pair_sni(c->names).p);
 }
 
 void account_end(struct conn *c, enum end_reason reason)

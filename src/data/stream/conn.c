@@ -594,8 +594,8 @@ static void give_back(struct conn *c)
 		c->hello = NULL;
 	}
 	tunnel_release(c);
-	labels_put(&c->streams->labels, c->label);
-	c->label = NULL;
+	name_table_put(&c->streams->names, c->names);
+	c->names = NULL;
 	loop_stop_timer(loop, &c->timer);
 	run_queue_remove(c);
 	if (c->counts_server)

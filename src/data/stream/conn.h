@@ -7,7 +7,7 @@
 #include "data/io/pins.h"
 #include "data/io/timers.h"
 #include "data/stream/hello.h"
-#include "data/stream/labels.h"
+#include "data/stream/name_table.h"
 #include "net/addr.h"
 #include "net/pipe.h"
 #include "poller/poller.h"
@@ -72,9 +72,9 @@ struct conn {
 		struct conn *next_free;
 	};
 	struct timer timer;
-	struct list scheduled; /* in the run queue */
-	struct hello *hello;   /* until the server responds */
-	struct label *label;   /* SNI and ALPN; NULL: unknown */
+	struct list scheduled;	 /* in the run queue */
+	struct hello *hello;	 /* until the server responds */
+	struct name_pair *names; /* SNI and ALPN; NULL: unknown */
 	struct addr client;
 	struct mono started;
 	uint32_t active_ms; /* time of the last byte since `started`, modulo 2^32 */

@@ -23,18 +23,18 @@ static bool start(struct conn *c)
 }
 
 /* Replaces the first protocol that the client offered with the negotiated one. */
-static bool relabel(struct conn *c)
+static bool record_alpn(struct conn *c)
 {
 	struct span alpn = tls_alpn(c->side[CLIENT].tls);
-	struct label *offered = c->label;
+	struct name_pair *offered = c->names;
 
 	if (!offered)
 		return true;
 	if (alpn.n > ACCESS_ALPN_MAX)
 		alpn.n = 0;
-	c->label = labels_get(&c->streams->labels, label_name(offered), alpn);
-	labels_put(&c->streams->labels, offered);
-	return c->label != NULL;
+	c->names = name_table_get(&c->streams->names, name_pair_sni(offered), alpn);
+	name_table_put(&c->streams->names, offered);
+	return c->names != NULL;
 }
 
 enum tls_state handshake_client(struct conn *c, enum end_reason *ret_reason)
@@ -52,13 +52,13 @@ enum tls_state handshake_client(struct conn *c, enum end_reason *ret_reason)
 	client->ready_us = conn_age_us(c);
 	stream_set_nodelay(conn_fd(c, CLIENT)); /* flushes the corked session ticket */
 	*ret_reason = END_NO_MEMORY;
-	return relabel(c) ? TLS_DONE : TLS_FAILED;
+	return record_alpn(c) ? TLS_DONE : TLS_FAILED;
 }
 
 struct span handshake_subject(const struct conn *c)
 {
 	const struct mtls_identity *identity = NULL;
 
-	tls_check_host(c->side[CLIENT].tls, label_name(c->label), &identity);
+	tls_check_host(c->side[CLIENT].tls, name_pair_sni(c->names), &identity);
 	return span_str(identity ? identity->subject : "");
 }

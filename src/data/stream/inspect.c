@@ -159,8 +159,8 @@ static enum inspect_result keep(struct conn *c, const struct sni *sni, struct in
 		alpn.n = 0;
 	c->hello->raw_len = (uint32_t)sni->raw_len;
 	c->side[CLIENT].ready_us = conn_age_us(c);
-	c->label = labels_get(&c->streams->labels, span_of(sni->name, sni->name_len), alpn);
-	return c->label ? INSPECT_DONE : refuse(ret, END_NO_MEMORY, SNI_ALERT_INTERNAL_ERROR);
+	c->names = name_table_get(&c->streams->names, span_of(sni->name, sni->name_len), alpn);
+	return c->names ? INSPECT_DONE : refuse(ret, END_NO_MEMORY, SNI_ALERT_INTERNAL_ERROR);
 }
 
 static enum inspect_result inspect_hello(struct conn *c, struct inspect_refusal *ret)

@@ -5,7 +5,7 @@
 #include "data/stream/conn.h"
 
 enum inspect_result {
-	INSPECT_DONE, /* c->hello is set, and so is c->label unless c->opaque */
+	INSPECT_DONE, /* c->hello is set, and so is c->names unless c->opaque */
 	INSPECT_MORE,
 	INSPECT_REFUSED,
 };

@@ -9,7 +9,7 @@ static int find_backend(const struct conn *c, const struct config_listener *l, i
 		*ret_route = ROUTE_NONE;
 		return l->non_tls_backend;
 	}
-	return route_normal(l, label_name(c->label), ret_route); /* sni_parse() normalises */
+	return route_normal(l, name_pair_sni(c->names), ret_route); /* sni_parse() normalises */
 }
 
 static bool route_allows(const struct config_route *r, const struct addr *client)
@@ -31,7 +31,7 @@ enum end_reason route_conn(struct conn *c, uint16_t *ret_backend)
 	backend = find_backend(c, l, &route);
 	c->route = (int16_t)route;
 	if (backend == ROUTE_NONE)
-		return label_name(c->label).n > 0 ? END_NO_ROUTE : END_NO_NAME;
+		return name_pair_sni(c->names).n > 0 ? END_NO_ROUTE : END_NO_NAME;
 	if (route != ROUTE_NONE && !route_allows(&l->routes[route], &c->client))
 		return END_SOURCE_REFUSED;
 	*ret_backend = generation_backend_slot(conn_generation(c), backend);

@@ -68,8 +68,8 @@ static bool forbids_coalescing(const struct conn *c)
 static void put_proxy_header(struct conn *c, enum config_proxy version)
 {
 	struct hello *h = c->hello;
-	const struct proxyproto_tlvs tlvs = {.alpn = label_alpn(c->label),
-		.authority = label_name(c->label),
+	const struct proxyproto_tlvs tlvs = {.alpn = name_pair_alpn(c->names),
+		.authority = name_pair_sni(c->names),
 		.sni_only = forbids_coalescing(c)};
 	uint8_t header[PROXYPROTO_WRITE_MAX];
 

@@ -5,14 +5,14 @@
 bool streams_init(
 	struct streams *streams, struct loop *loop, struct connector *connector, unsigned max_pipes)
 {
-	uint8_t label_key[LABEL_KEY_BYTES];
+	uint8_t hash_key[NAME_TABLE_KEY_BYTES];
 
 	streams->loop = loop;
 	streams->connector = connector;
-	randombytes_buf(label_key, sizeof(label_key));
+	randombytes_buf(hash_key, sizeof(hash_key));
 	pipes_init(&streams->pipes, max_pipes, loop->fd_ceiling, loop->counters);
 	run_queue_init(&streams->run_queue);
-	return labels_init(&streams->labels, label_key) &&
+	return name_table_init(&streams->names, hash_key) &&
 	       queue_init(&streams->queue, loop->load->n_backends);
 }
 
@@ -30,6 +30,6 @@ void streams_release(struct streams *streams)
 	conn_table_each(&streams->conns, stop_one, NULL);
 	conn_table_release(&streams->conns);
 	queue_release(&streams->queue);
-	labels_release(&streams->labels);
+	name_table_release(&streams->names);
 	pipes_release(&streams->pipes);
 }

@@ -16,7 +16,7 @@ struct streams {
 	struct conn_table conns;
 	struct queue queue;
 	struct pipes pipes;
-	struct labels labels;
+	struct name_table names;
 	struct run_queue run_queue;
 };
 

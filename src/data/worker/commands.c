@@ -53,7 +53,7 @@ struct listing {
 static struct session_info describe(struct conn *c)
 {
 	struct loop *loop = c->streams->loop;
-	struct span name = label_name(c->label);
+	struct span name = name_pair_sni(c->names);
 	struct session_info s = {
 		.number = conn_number(c),
 		.client = c->client,

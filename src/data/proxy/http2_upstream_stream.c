@@ -1,7 +1,7 @@
 #include "data/http/account.h"
 #include "data/http/http2_limits.h"
 #include "data/http/http2_window.h"
-#include "data/proxy/http2_server_internal.h"
+#include "data/proxy/http2_upstream_internal.h"
 #include "data/proxy/relay.h"
 
 #include <errno.h>
@@ -14,26 +14,27 @@ enum {
 	CANCELLED_MAX = 100,
 };
 
-static struct http2_server_stream *stream_of(struct http_upstream *u)
+static struct http2_upstream_stream *stream_of(struct http_upstream *u)
 {
-	return container_of(u, struct http2_server_stream, up);
+	return container_of(u, struct http2_upstream_stream, up);
 }
 
-static void make_ready(struct http2_server_stream *st)
+static void make_ready(struct http2_upstream_stream *st)
 {
 	if (list_is_empty(&st->ready))
-		list_add_tail(&st->server->ready, &st->ready);
+		list_add_tail(&st->conn->ready, &st->ready);
 }
 
 /* --- setup and teardown --- */
 
-struct http2_server_stream *http2_server_stream_new(struct http2_server *s, struct http_exchange *x)
+struct http2_upstream_stream *http2_upstream_stream_new(
+	struct http2_upstream *s, struct http_exchange *x)
 {
-	struct http2_server_stream *st = calloc(1, sizeof(*st));
+	struct http2_upstream_stream *st = calloc(1, sizeof(*st));
 
 	if (!st)
 		return NULL;
-	st->server = s;
+	st->conn = s;
 	st->up = (struct http_upstream){
 		.proxy = s->proxy,
 		.exchange = x,
@@ -51,39 +52,39 @@ struct http2_server_stream *http2_server_stream_new(struct http2_server *s, stru
 }
 
 /* The server gets back the window of what was taken. */
-static void give_window(struct http2_server_stream *st)
+static void give_window(struct http2_upstream_stream *st)
 {
 	size_t now = http_buffer_held(st->body).n;
 
 	if (st->in_is_body)
 		now += http_buffer_held(st->up.in).n;
-	if (now >= st->held || st->server->dead)
+	if (now >= st->held || st->conn->dead)
 		return;
 	if (st->closed)
-		nghttp2_session_consume_connection(st->server->session, st->held - now);
+		nghttp2_session_consume_connection(st->conn->session, st->held - now);
 	else
-		nghttp2_session_consume(st->server->session, st->id, st->held - now);
-	st->server->held -= st->held - now;
+		nghttp2_session_consume(st->conn->session, st->id, st->held - now);
+	st->conn->held -= st->held - now;
 	st->held = now;
-	http2_window_give(st->server->session, st->server->held);
-	http2_server_schedule(st->server);
+	http2_window_give(st->conn->session, st->conn->held);
+	http2_upstream_schedule(st->conn);
 }
 
 /* A server that nothing was heard of for a while, and that left a request without a response, may be gone without a word. */
-static bool is_silent(const struct http2_server_stream *st)
+static bool is_silent(const struct http2_upstream_stream *st)
 {
-	struct mono now = loop_now(st->server->proxy->loop);
+	struct mono now = loop_now(st->conn->proxy->loop);
 
 	return st->id != 0 && !st->answered && !st->closed &&
 	       mono_diff_us(st->since, now) > SILENCE_MS * 1000 &&
-	       mono_diff_us(st->server->heard, now) > SILENCE_MS * 1000;
+	       mono_diff_us(st->conn->heard, now) > SILENCE_MS * 1000;
 }
 
-void http2_server_leave(struct http_upstream *u)
+void http2_upstream_leave(struct http_upstream *u)
 {
-	struct http2_server_stream *st = stream_of(u);
-	struct http2_server *s = st->server;
-	struct buffers *pool = http2_server_pool(s);
+	struct http2_upstream_stream *st = stream_of(u);
+	struct http2_upstream *s = st->conn;
+	struct buffers *pool = http2_upstream_pool(s);
 
 	s->closing |= is_silent(st);
 	s->served |= st->ended;
@@ -95,27 +96,27 @@ void http2_server_leave(struct http_upstream *u)
 		nghttp2_submit_rst_stream(s->session, NGHTTP2_FLAG_NONE, st->id, NGHTTP2_CANCEL);
 		s->closing |= ++s->n_cancelled >= CANCELLED_MAX;
 	}
-	http2_server_head_release(pool, &st->head);
+	http2_upstream_head_release(pool, &st->head);
 	list_del(&st->ready);
 	list_del(&st->all);
 	s->n_streams--;
 	s->n_requests -= st->id != 0;
-	http2_server_schedule(s);
+	http2_upstream_schedule(s);
 	free(st);
 }
 
-static void on_connected(struct http2_server_stream *st)
+static void on_connected(struct http2_upstream_stream *st)
 {
 	st->up.connected = true;
 	http_account_server_opened(st->up.exchange);
 	make_ready(st);
 }
 
-void http2_server_stream_lost(struct http2_server_stream *st, int error)
+void http2_upstream_stream_lost(struct http2_upstream_stream *st, int error)
 {
 	if (!st->ended && st->error == 0)
 		st->error = error;
-	st->refused |= st->id == 0 && st->server->established;
+	st->refused |= st->id == 0 && st->conn->established;
 	st->closed = true;
 	make_ready(st);
 }
@@ -147,7 +148,7 @@ static uint32_t end_request(nghttp2_session *session, int32_t id, struct http_ex
 static ssize_t on_read(nghttp2_session *session, int32_t id, uint8_t *buf, size_t length,
 	uint32_t *flags, nghttp2_data_source *source, void *user)
 {
-	struct http2_server_stream *st = nghttp2_session_get_stream_user_data(session, id);
+	struct http2_upstream_stream *st = nghttp2_session_get_stream_user_data(session, id);
 	struct http_exchange *x;
 	struct span more;
 	size_t n;
@@ -174,20 +175,20 @@ static ssize_t on_read(nghttp2_session *session, int32_t id, uint8_t *buf, size_
 }
 
 /* Another connection may have it. */
-static int refuse(struct http2_server_stream *st)
+static int refuse(struct http2_upstream_stream *st)
 {
 	st->refused = true;
 	st->error = ECONNRESET;
 	return -ECONNRESET;
 }
 
-static int submit(struct http2_server_stream *st, struct http_exchange *x)
+static int submit(struct http2_upstream_stream *st, struct http_exchange *x)
 {
 	const nghttp2_data_provider body = {.read_callback = on_read};
 	struct http_buffer *b = x->to_server;
 	size_t len, n;
-	nghttp2_nv *fields = http2_server_request(b->bytes + b->start, http_buffer_held(b).n,
-		st->server->link.tls ? "https" : http_conn_scheme(x->conn), &len, &n);
+	nghttp2_nv *fields = http2_upstream_request(b->bytes + b->start, http_buffer_held(b).n,
+		st->conn->link.tls ? "https" : http_conn_scheme(x->conn), &len, &n);
 	bool empty;
 
 	if (!fields)
@@ -195,21 +196,21 @@ static int submit(struct http2_server_stream *st, struct http_exchange *x)
 	http_relay_sent(x, len);
 	empty = is_request_whole(x) && !x->request_trailers.lines;
 	st->id = nghttp2_submit_request(
-		st->server->session, NULL, fields, n, empty ? NULL : &body, st);
+		st->conn->session, NULL, fields, n, empty ? NULL : &body, st);
 	free(fields);
 	if (st->id > 0) {
-		st->server->n_requests++;
+		st->conn->n_requests++;
 		return 0;
 	}
 	st->id = 0;
-	st->server->closing = true; /* ids have run out, or the server has said GOAWAY */
+	st->conn->closing = true; /* ids have run out, or the server has said GOAWAY */
 	return refuse(st);
 }
 
-int http2_server_send(struct http_exchange *x)
+int http2_upstream_send(struct http_exchange *x)
 {
-	struct http2_server_stream *st = stream_of(x->upstream);
-	struct http2_server *s = st->server;
+	struct http2_upstream_stream *st = stream_of(x->upstream);
+	struct http2_upstream *s = st->conn;
 
 	if (st->error)
 		return -st->error;
@@ -217,11 +218,11 @@ int http2_server_send(struct http_exchange *x)
 		return -EAGAIN; /* nghttp2 takes more by itself */
 	if (st->closed)
 		return -EPIPE;
-	http2_server_schedule(s);
+	http2_upstream_schedule(s);
 	if (st->id == 0) {
 		st->since = loop_now(s->proxy->loop);
-		return s->closing || s->n_requests >= http2_server_streams_max(s) ? refuse(st)
-										  : submit(st, x);
+		return s->closing || s->n_requests >= http2_upstream_streams_max(s) ? refuse(st)
+										    : submit(st, x);
 	}
 	st->deferred = false;
 	nghttp2_session_resume_data(s->session, st->id);
@@ -230,9 +231,9 @@ int http2_server_send(struct http_exchange *x)
 
 /* --- the response --- */
 
-ssize_t http2_server_read(struct http_upstream *u)
+ssize_t http2_upstream_read(struct http_upstream *u)
 {
-	struct http2_server_stream *st = stream_of(u);
+	struct http2_upstream_stream *st = stream_of(u);
 
 	if (!u->in && st->body) {
 		u->in = st->body;
@@ -247,48 +248,48 @@ ssize_t http2_server_read(struct http_upstream *u)
 	return st->error ? -st->error : -EAGAIN;
 }
 
-bool http2_server_body_done(struct http_upstream *u)
+bool http2_upstream_body_done(struct http_upstream *u)
 {
-	struct http2_server_stream *st = stream_of(u);
+	struct http2_upstream_stream *st = stream_of(u);
 
 	return st->ended && !st->body;
 }
 
-bool http2_server_awaits_request(struct http_upstream *u)
+bool http2_upstream_awaits_request(struct http_upstream *u)
 {
-	const struct http2_server_stream *st = stream_of(u);
+	const struct http2_upstream_stream *st = stream_of(u);
 
 	return !st->closed && !st->error &&
-	       nghttp2_session_get_stream_local_close(st->server->session, st->id) == 0;
+	       nghttp2_session_get_stream_local_close(st->conn->session, st->id) == 0;
 }
 
-void http2_server_timed_out(struct http_upstream *u)
+void http2_upstream_timed_out(struct http_upstream *u)
 {
 	if (u->is_stream)
-		stream_of(u)->server->closing = true;
+		stream_of(u)->conn->closing = true;
 }
 
-bool http2_server_refused(struct http_upstream *u)
+bool http2_upstream_refused(struct http_upstream *u)
 {
 	return u->is_stream && stream_of(u)->refused;
 }
 
 /* --- what nghttp2 tells: it is noted here, and done when nghttp2 has returned --- */
 
-static void fail(struct http2_server_stream *st, int error)
+static void fail(struct http2_upstream_stream *st, int error)
 {
 	st->error = error;
 	nghttp2_submit_rst_stream(
-		st->server->session, NGHTTP2_FLAG_NONE, st->id, NGHTTP2_PROTOCOL_ERROR);
+		st->conn->session, NGHTTP2_FLAG_NONE, st->id, NGHTTP2_PROTOCOL_ERROR);
 	make_ready(st);
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
 	size_t name_len, const uint8_t *value, size_t value_len, uint8_t flags, void *user)
 {
-	struct http2_server_stream *st =
+	struct http2_upstream_stream *st =
 		nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
-	struct http2_server *s = user;
+	struct http2_upstream *s = user;
 
 	(void)flags;
 	if (st && http2_head_is_endless(&st->fields, name_len + value_len)) {
@@ -299,16 +300,16 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 	if (!st || st->error)
 		return 0;
 	if (!st->answered)
-		http2_server_head_add(http2_server_pool(s), &st->head, span_of(name, name_len),
+		http2_upstream_head_add(http2_upstream_pool(s), &st->head, span_of(name, name_len),
 			span_of(value, value_len));
-	else if (!http_trailers_add(http2_server_pool(s), &st->up.exchange->response_trailers,
+	else if (!http_trailers_add(http2_upstream_pool(s), &st->up.exchange->response_trailers,
 			 span_of(name, name_len), span_of(value, value_len)))
 		fail(st, EPROTO);
 	return 0;
 }
 
 /* Returns false if the head is malformed, or ends the stream although more must follow. */
-static bool take_head(struct http2_server_stream *st, bool last)
+static bool take_head(struct http2_upstream_stream *st, bool last)
 {
 	unsigned status = st->head.status;
 	bool bodiless =
@@ -318,14 +319,14 @@ static bool take_head(struct http2_server_stream *st, bool last)
 	st->body_left = bodiless ? 0 : st->head.length;
 	if (last && (status < 200 || st->body_left > 0))
 		return false;
-	if (!http2_server_head_write(http2_server_pool(st->server), &st->head, &st->up.in))
+	if (!http2_upstream_head_write(http2_upstream_pool(st->conn), &st->head, &st->up.in))
 		return false;
 	st->answered = status >= 200;
 	return true;
 }
 
 /* Returns false if the response has no room for that many more body bytes. */
-static bool count_body(struct http2_server_stream *st, size_t n)
+static bool count_body(struct http2_upstream_stream *st, size_t n)
 {
 	if (!st->answered || (st->has_length && n > st->body_left))
 		return false;
@@ -335,7 +336,7 @@ static bool count_body(struct http2_server_stream *st, size_t n)
 }
 
 /* Enforces the order of RFC 9113 8.1: interim heads, the final head, the body, and trailers that end the stream. */
-static void on_message_frame(struct http2_server_stream *st, const nghttp2_frame *frame)
+static void on_message_frame(struct http2_upstream_stream *st, const nghttp2_frame *frame)
 {
 	bool last = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0, valid;
 
@@ -353,19 +354,19 @@ static void on_message_frame(struct http2_server_stream *st, const nghttp2_frame
 	make_ready(st);
 }
 
-static void on_settings(struct http2_server *s)
+static void on_settings(struct http2_upstream *s)
 {
 	if (s->established)
 		return;
 	s->established = true;
 	list_for_each (it, &s->all)
-		on_connected(container_of(it, struct http2_server_stream, all));
+		on_connected(container_of(it, struct http2_upstream_stream, all));
 }
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
-	struct http2_server *s = user;
-	struct http2_server_stream *st =
+	struct http2_upstream *s = user;
+	struct http2_upstream_stream *st =
 		nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
 
 	switch (frame->hd.type) {
@@ -390,8 +391,8 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const uint8_t *data,
 	size_t length, void *user)
 {
-	struct http2_server_stream *st = nghttp2_session_get_stream_user_data(session, id);
-	struct http2_server *s = user;
+	struct http2_upstream_stream *st = nghttp2_session_get_stream_user_data(session, id);
+	struct http2_upstream *s = user;
 
 	(void)flags;
 	if (st && !st->error && !count_body(st, length))
@@ -401,7 +402,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 		http2_window_give(session, s->held);
 		return 0;
 	}
-	if (!http_buffer_reserve(http2_server_pool(s), &st->body, length)) {
+	if (!http_buffer_reserve(http2_upstream_pool(s), &st->body, length)) {
 		nghttp2_session_consume(session, id, length);
 		fail(st, ENOMEM);
 		return 0;
@@ -415,7 +416,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 
 static int on_close(nghttp2_session *session, int32_t id, uint32_t code, void *user)
 {
-	struct http2_server_stream *st = nghttp2_session_get_stream_user_data(session, id);
+	struct http2_upstream_stream *st = nghttp2_session_get_stream_user_data(session, id);
 
 	(void)user;
 	if (!st)
@@ -423,11 +424,11 @@ static int on_close(nghttp2_session *session, int32_t id, uint32_t code, void *u
 	st->refused = code == NGHTTP2_REFUSED_STREAM && !st->answered;
 	if (!st->ended)
 		st->up.exchange->reset_code = code;
-	http2_server_stream_lost(st, code == NGHTTP2_PROTOCOL_ERROR ? EPROTO : ECONNRESET);
+	http2_upstream_stream_lost(st, code == NGHTTP2_PROTOCOL_ERROR ? EPROTO : ECONNRESET);
 	return 0;
 }
 
-void http2_server_stream_callbacks(nghttp2_session_callbacks *on)
+void http2_upstream_stream_callbacks(nghttp2_session_callbacks *on)
 {
 	nghttp2_session_callbacks_set_on_header_callback(on, on_header);
 	nghttp2_session_callbacks_set_on_frame_recv_callback(on, on_frame);

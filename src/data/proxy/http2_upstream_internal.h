@@ -1,17 +1,17 @@
 /* State shared by HTTP/2 server connections and their streams. */
-#ifndef DATA_PROXY_HTTP2_SERVER_INTERNAL_H
-#define DATA_PROXY_HTTP2_SERVER_INTERNAL_H
+#ifndef DATA_PROXY_HTTP2_UPSTREAM_INTERNAL_H
+#define DATA_PROXY_HTTP2_UPSTREAM_INTERNAL_H
 
 #include "data/http/exchange.h"
 #include "data/proxy/context.h"
-#include "data/proxy/http2_server.h"
-#include "data/proxy/http2_server_head.h"
+#include "data/proxy/http2_upstream.h"
+#include "data/proxy/http2_upstream_head.h"
 
-struct http2_server_stream {
+struct http2_upstream_stream {
 	struct http_upstream up;
 	struct list all, ready;
-	struct http2_server *server;
-	struct http2_server_head head;
+	struct http2_upstream *conn;
+	struct http2_upstream_head head;
 	struct http_buffer *body; /* received and not yet relayed */
 	size_t held;		  /* bytes not yet returned to the window */
 	struct mono since;	  /* when the request was submitted */
@@ -28,7 +28,7 @@ struct http2_server_stream {
 	bool has_length;
 };
 
-struct http2_server {
+struct http2_upstream {
 	struct list of_server; /* in pool->servers */
 	struct list of_pool;   /* in pool->connections */
 	struct list scheduled; /* in pool->flushes */
@@ -53,25 +53,25 @@ struct http2_server {
 	bool dead;			/* its socket is closed */
 };
 
-static inline struct buffers *http2_server_pool(const struct http2_server *s)
+static inline struct buffers *http2_upstream_pool(const struct http2_upstream *s)
 {
 	return &s->proxy->loop->buffers;
 }
 
 /* Schedules the connection for the end of this loop iteration. */
-void http2_server_schedule(struct http2_server *s);
+void http2_upstream_schedule(struct http2_upstream *s);
 
 /* Returns the limit on concurrent streams. */
-uint32_t http2_server_streams_max(const struct http2_server *s);
+uint32_t http2_upstream_streams_max(const struct http2_upstream *s);
 
 /* Returns NULL if out of memory. */
-struct http2_server_stream *http2_server_stream_new(
-	struct http2_server *s, struct http_exchange *x);
+struct http2_upstream_stream *http2_upstream_stream_new(
+	struct http2_upstream *s, struct http_exchange *x);
 
 /* Marks a stream as closed and wakes its exchange. */
-void http2_server_stream_lost(struct http2_server_stream *st, int error);
+void http2_upstream_stream_lost(struct http2_upstream_stream *st, int error);
 
 /* Installs the stream callbacks. */
-void http2_server_stream_callbacks(nghttp2_session_callbacks *on);
+void http2_upstream_stream_callbacks(nghttp2_session_callbacks *on);
 
 #endif

@@ -1,4 +1,4 @@
-#include "data/proxy/http2_server_head.h"
+#include "data/proxy/http2_upstream_head.h"
 
 #include "http/bytes.h"
 #include "http/head.h"
@@ -77,7 +77,7 @@ static size_t put_field(nghttp2_nv *to, uint8_t *line, size_t n)
 	return 1;
 }
 
-nghttp2_nv *http2_server_request(
+nghttp2_nv *http2_upstream_request(
 	uint8_t *bytes, size_t n, const char *scheme, size_t *ret_len, size_t *ret_fields)
 {
 	nghttp2_nv *all = calloc(count_lines(bytes, n) + PSEUDO_FIELDS, sizeof(*all));
@@ -98,7 +98,7 @@ nghttp2_nv *http2_server_request(
 
 /* --- a response --- */
 
-static bool take_status(struct http2_server_head *h, struct span value)
+static bool take_status(struct http2_upstream_head *h, struct span value)
 {
 	uint64_t status;
 
@@ -118,7 +118,7 @@ static bool is_valid_name(struct span name)
 }
 
 /* Records Content-Length. Returns whether to forward the header: not twice, and not with a status that forbids it. */
-static bool take_length(struct http2_server_head *h, struct span value)
+static bool take_length(struct http2_upstream_head *h, struct span value)
 {
 	bool repeated = h->has_length;
 	uint64_t length = 0;
@@ -132,7 +132,7 @@ static bool take_length(struct http2_server_head *h, struct span value)
 }
 
 static void add_header(
-	struct buffers *pool, struct http2_server_head *h, struct span name, struct span value)
+	struct buffers *pool, struct http2_upstream_head *h, struct span name, struct span value)
 {
 	enum http_field_id id;
 
@@ -147,8 +147,8 @@ static void add_header(
 		    !http_buffer_add_line(pool, &h->lines, name, value);
 }
 
-void http2_server_head_add(
-	struct buffers *pool, struct http2_server_head *h, struct span name, struct span value)
+void http2_upstream_head_add(
+	struct buffers *pool, struct http2_upstream_head *h, struct span name, struct span value)
 {
 	h->total += (uint32_t)(name.n + value.n + FIELD_OVERHEAD);
 	h->is_bad |= h->total > HTTP_HEAD_MAX || h->n_fields == HTTP_FIELDS_MAX;
@@ -160,8 +160,8 @@ void http2_server_head_add(
 		add_header(pool, h, name, value);
 }
 
-bool http2_server_head_write(
-	struct buffers *pool, struct http2_server_head *h, struct http_buffer **to)
+bool http2_upstream_head_write(
+	struct buffers *pool, struct http2_upstream_head *h, struct http_buffer **to)
 {
 	struct span lines = http_buffer_held(h->lines);
 	char start[STATUS_LINE];
@@ -175,12 +175,12 @@ bool http2_server_head_write(
 		http_buffer_put(*to, lines);
 		http_buffer_put(*to, span_str("\r\n"));
 	}
-	http2_server_head_release(pool, h);
+	http2_upstream_head_release(pool, h);
 	return ok;
 }
 
-void http2_server_head_release(struct buffers *pool, struct http2_server_head *h)
+void http2_upstream_head_release(struct buffers *pool, struct http2_upstream_head *h)
 {
 	http_buffer_drop(pool, &h->lines);
-	*h = (struct http2_server_head){0};
+	*h = (struct http2_upstream_head){0};
 }

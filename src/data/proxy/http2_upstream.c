@@ -1,4 +1,4 @@
-#include "data/proxy/http2_server_internal.h"
+#include "data/proxy/http2_upstream_internal.h"
 
 #include "data/http/http2_limits.h"
 
@@ -9,16 +9,16 @@ enum {
 	STEPS_PER_ITERATION = 16, /* of one connection, before others have theirs */
 	GATHER = 16384,		  /* frames are put together up to here before they are sent */
 	IDLE_MS = 30000,	  /* without streams: as connections of HTTP/1 */
-	WINDOW = HTTP2_SERVER_STREAMS *
-		 HTTP2_SERVER_WINDOW, /* no stream waits for what another holds */
+	WINDOW = HTTP2_UPSTREAM_STREAMS *
+		 HTTP2_UPSTREAM_WINDOW, /* no stream waits for what another holds */
 };
 
-static struct http_pool *pool_of(const struct http2_server *s)
+static struct http_pool *pool_of(const struct http2_upstream *s)
 {
 	return &s->proxy->pool;
 }
 
-void http2_server_schedule(struct http2_server *s)
+void http2_upstream_schedule(struct http2_upstream *s)
 {
 	if (list_is_empty(&s->scheduled))
 		list_add_tail(&pool_of(s)->flushes, &s->scheduled);
@@ -26,7 +26,7 @@ void http2_server_schedule(struct http2_server *s)
 
 /* --- setup and teardown --- */
 
-static void hang_up(struct http2_server *s)
+static void hang_up(struct http2_upstream *s)
 {
 	struct loop *loop = s->proxy->loop;
 
@@ -35,7 +35,7 @@ static void hang_up(struct http2_server *s)
 	link_close(&s->link, loop->poller);
 }
 
-static void server_free(struct http2_server *s)
+static void conn_free(struct http2_upstream *s)
 {
 	list_del(&s->of_server);
 	list_del(&s->of_pool);
@@ -43,24 +43,25 @@ static void server_free(struct http2_server *s)
 	loop_stop_timer(s->proxy->loop, &s->timer);
 	hang_up(s);
 	nghttp2_session_del(s->session);
-	http_buffer_drop(http2_server_pool(s), &s->out);
+	http_buffer_drop(http2_upstream_pool(s), &s->out);
 	free(s);
 }
 
 /* Streams learn of it one by one. */
-static void fail(struct http2_server *s, int error)
+static void fail(struct http2_upstream *s, int error)
 {
 	if (s->dead)
 		return;
 	s->dead = s->closing = true;
 	hang_up(s);
-	http_buffer_drop(http2_server_pool(s), &s->out);
+	http_buffer_drop(http2_upstream_pool(s), &s->out);
 	list_for_each (it, &s->all)
-		http2_server_stream_lost(container_of(it, struct http2_server_stream, all), error);
+		http2_upstream_stream_lost(
+			container_of(it, struct http2_upstream_stream, all), error);
 }
 
 /* GOAWAY is said as far as the socket takes it at once. */
-static void send_goaway(struct http2_server *s)
+static void send_goaway(struct http2_upstream *s)
 {
 	const uint8_t *frame;
 	ssize_t n;
@@ -74,15 +75,15 @@ static void send_goaway(struct http2_server *s)
 
 static void on_idle(struct timer *t)
 {
-	struct http2_server *s = container_of(t, struct http2_server, timer);
+	struct http2_upstream *s = container_of(t, struct http2_upstream, timer);
 
 	if (s->n_streams > 0)
 		return;
 	send_goaway(s);
-	server_free(s);
+	conn_free(s);
 }
 
-static nghttp2_session *open_session(struct http2_server *s)
+static nghttp2_session *open_session(struct http2_upstream *s)
 {
 	nghttp2_session_callbacks *on;
 	nghttp2_session *session = NULL;
@@ -91,7 +92,7 @@ static nghttp2_session *open_session(struct http2_server *s)
 	if (nghttp2_session_callbacks_new(&on) != 0)
 		return NULL;
 	if (nghttp2_option_new(&option) == 0) {
-		http2_server_stream_callbacks(on);
+		http2_upstream_stream_callbacks(on);
 		nghttp2_option_set_no_auto_window_update(option, 1);
 		http2_limits_set(option);
 		/* Streams validate their own responses. nghttp2 1.67 and 1.68 would close the shared
@@ -105,11 +106,11 @@ static nghttp2_session *open_session(struct http2_server *s)
 	return session;
 }
 
-static bool submit_settings(struct http2_server *s)
+static bool submit_settings(struct http2_upstream *s)
 {
 	static const nghttp2_settings_entry settings[] = {
 		{NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
-		{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTP2_SERVER_WINDOW},
+		{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTP2_UPSTREAM_WINDOW},
 		{NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP_HEAD_MAX},
 	};
 
@@ -119,10 +120,10 @@ static bool submit_settings(struct http2_server *s)
 
 static void on_edge(struct watch *watch, unsigned edges);
 
-static struct http2_server *server_new(struct http_proxy *proxy, uint32_t id,
+static struct http2_upstream *conn_new(struct http_proxy *proxy, uint32_t id,
 	const struct endpoint *to, struct span proxy_header, int *ret_error)
 {
-	struct http2_server *s = calloc(1, sizeof(*s));
+	struct http2_upstream *s = calloc(1, sizeof(*s));
 
 	*ret_error = ENOMEM;
 	if (!s)
@@ -145,17 +146,17 @@ static struct http2_server *server_new(struct http_proxy *proxy, uint32_t id,
 	timer_init(&s->timer, on_idle);
 	list_init(&s->of_server);
 	list_add_tail(&proxy->pool.connections, &s->of_pool);
-	http2_server_schedule(s);
+	http2_upstream_schedule(s);
 	return s;
 }
 
 /* --- choosing a connection --- */
 
 /* Before the server has said how many it allows, what it said last time is believed. */
-uint32_t http2_server_streams_max(const struct http2_server *s)
+uint32_t http2_upstream_streams_max(const struct http2_upstream *s)
 {
-	struct http_servers *known = &pool_of(s)->servers[s->id];
-	uint32_t max = HTTP2_SERVER_STREAMS, theirs;
+	struct http2_upstream_list *known = &pool_of(s)->servers[s->id];
+	uint32_t max = HTTP2_UPSTREAM_STREAMS, theirs;
 
 	if (!s->established)
 		return known->streams_max > 0 ? known->streams_max : max;
@@ -165,17 +166,17 @@ uint32_t http2_server_streams_max(const struct http2_server *s)
 	return known->streams_max;
 }
 
-static bool has_room(const struct http2_server *s, const struct endpoint *to)
+static bool has_room(const struct http2_upstream *s, const struct endpoint *to)
 {
 	return !s->closing && !s->exclusive && endpoint_eq(&s->to, to) &&
-	       s->n_streams < http2_server_streams_max(s);
+	       s->n_streams < http2_upstream_streams_max(s);
 }
 
-static struct http2_server *find_server(
+static struct http2_upstream *find_conn(
 	struct list *candidates, uint32_t id, const struct endpoint *to)
 {
 	list_for_each (it, candidates) {
-		struct http2_server *s = container_of(it, struct http2_server, of_server);
+		struct http2_upstream *s = container_of(it, struct http2_upstream, of_server);
 
 		if (s->id == id && has_room(s, to))
 			return s;
@@ -183,23 +184,23 @@ static struct http2_server *find_server(
 	return NULL;
 }
 
-static struct http2_server *new_server(struct http_proxy *proxy, uint32_t id,
+static struct http2_upstream *open_conn(struct http_proxy *proxy, uint32_t id,
 	const struct endpoint *to, struct span first, int *ret_error)
 {
-	struct http2_server *s = server_new(proxy, id, to, first, ret_error);
+	struct http2_upstream *s = conn_new(proxy, id, to, first, ret_error);
 
 	if (!s || first.n == 0 || to->tls)
 		return s;
-	if (!http_buffer_reserve(http2_server_pool(s), &s->out, first.n)) {
+	if (!http_buffer_reserve(http2_upstream_pool(s), &s->out, first.n)) {
 		*ret_error = ENOMEM;
-		server_free(s);
+		conn_free(s);
 		return NULL;
 	}
 	http_buffer_put(s->out, first);
 	return s;
 }
 
-struct http_upstream *http2_server_join(struct http_proxy *proxy, uint32_t server,
+struct http_upstream *http2_upstream_join(struct http_proxy *proxy, uint32_t server,
 	const struct endpoint *to, struct span first, struct http_exchange *x, int *ret_error)
 {
 	const struct config_backend *conf = http_exchange_generation(x)->backends[x->backend];
@@ -207,11 +208,11 @@ struct http_upstream *http2_server_join(struct http_proxy *proxy, uint32_t serve
 					  ? &x->conn->h2c_upstreams
 					  : list_made(&proxy->pool.servers[server].all);
 	bool exclusive = first.n > 0 || conf->reuse == REUSE_NEVER;
-	struct http2_server *s = exclusive ? NULL : find_server(candidates, server, to);
-	struct http2_server_stream *st;
+	struct http2_upstream *s = exclusive ? NULL : find_conn(candidates, server, to);
+	struct http2_upstream_stream *st;
 
 	if (!s) {
-		s = new_server(proxy, server, to, first, ret_error);
+		s = open_conn(proxy, server, to, first, ret_error);
 		if (!s)
 			return NULL;
 		s->exclusive = exclusive;
@@ -219,7 +220,7 @@ struct http_upstream *http2_server_join(struct http_proxy *proxy, uint32_t serve
 	}
 	s->backend = x->backend;
 	loop_stop_timer(proxy->loop, &s->timer);
-	st = http2_server_stream_new(s, x);
+	st = http2_upstream_stream_new(s, x);
 	*ret_error = ENOMEM;
 	return st ? &st->up : NULL;
 }
@@ -227,7 +228,7 @@ struct http_upstream *http2_server_join(struct http_proxy *proxy, uint32_t serve
 /* --- bytes --- */
 
 /* True: something came, or an end. What does not take what we send is not read either. */
-static bool read_frames(struct http2_server *s)
+static bool read_frames(struct http2_upstream *s)
 {
 	struct loop *loop = s->proxy->loop;
 	ssize_t n;
@@ -249,7 +250,7 @@ static bool read_frames(struct http2_server *s)
 }
 
 /* Frames into s->out, as many as make a good send. */
-static bool gather(struct http2_server *s)
+static bool gather(struct http2_upstream *s)
 {
 	bool any = false;
 
@@ -259,7 +260,7 @@ static bool gather(struct http2_server *s)
 
 		if (n <= 0)
 			break;
-		if (!http_buffer_reserve(http2_server_pool(s), &s->out, (size_t)n)) {
+		if (!http_buffer_reserve(http2_upstream_pool(s), &s->out, (size_t)n)) {
 			fail(s, ENOMEM);
 			return false;
 		}
@@ -269,7 +270,7 @@ static bool gather(struct http2_server *s)
 	return any;
 }
 
-static bool send_frames(struct http2_server *s)
+static bool send_frames(struct http2_upstream *s)
 {
 	bool any = false;
 
@@ -282,7 +283,7 @@ static bool send_frames(struct http2_server *s)
 			fail(s, (int)-n);
 			return true;
 		}
-		http_buffer_take(http2_server_pool(s), &s->out, (size_t)n);
+		http_buffer_take(http2_upstream_pool(s), &s->out, (size_t)n);
 		any = true;
 	}
 	return any;
@@ -290,7 +291,7 @@ static bool send_frames(struct http2_server *s)
 
 /* --- the driver --- */
 
-static void run_stream(struct http2_server_stream *st)
+static void run_stream(struct http2_upstream_stream *st)
 {
 	struct http_exchange *x = st->up.exchange;
 
@@ -299,32 +300,32 @@ static void run_stream(struct http2_server_stream *st)
 }
 
 /* Those that are ready now; who gets ready again is for the next time. True: there were some. */
-static bool run_ready(struct http2_server *s)
+static bool run_ready(struct http2_upstream *s)
 {
 	if (list_is_empty(&s->ready))
 		return false;
 	list_add_tail(&s->ready, &s->mark);
 	while (s->ready.next != &s->mark)
-		run_stream(container_of(s->ready.next, struct http2_server_stream, ready));
+		run_stream(container_of(s->ready.next, struct http2_upstream_stream, ready));
 	list_del(&s->mark);
 	return true;
 }
 
 /* No stream is left: it waits for the next, or is closed. */
-static void rest(struct http2_server *s)
+static void rest(struct http2_upstream *s)
 {
 	if (s->dead) {
-		server_free(s);
+		conn_free(s);
 	} else if (s->closing || s->exclusive || s->proxy->loop->draining) {
 		send_goaway(s);
-		server_free(s);
+		conn_free(s);
 	} else if (!timer_is_set(&s->timer)) {
 		loop_set_timer(
 			s->proxy->loop, &s->timer, mono_add_ms(loop_now(s->proxy->loop), IDLE_MS));
 	}
 }
 
-static void run(struct http2_server *s)
+static void run(struct http2_upstream *s)
 {
 	bool moved = true;
 
@@ -338,20 +339,20 @@ static void run(struct http2_server *s)
 	if (!s->dead && !link_watch(&s->link, s->proxy->loop->poller, s->link.blocked))
 		fail(s, ENOMEM);
 	if (moved || !list_is_empty(&s->ready))
-		http2_server_schedule(s);
+		http2_upstream_schedule(s);
 	else if (s->n_streams == 0)
 		rest(s);
 }
 
 static void on_edge(struct watch *watch, unsigned edges)
 {
-	struct http2_server *s = container_of(watch, struct http2_server, link.watch);
+	struct http2_upstream *s = container_of(watch, struct http2_upstream, link.watch);
 
 	link_note(&s->link, edges);
 	run(s);
 }
 
-void http2_server_run_scheduled(struct http_proxy *proxy)
+void http2_upstream_run_scheduled(struct http_proxy *proxy)
 {
 	struct list *all = &proxy->pool.flushes, *mark = &proxy->pool.flush_mark;
 
@@ -359,7 +360,8 @@ void http2_server_run_scheduled(struct http_proxy *proxy)
 		return;
 	list_add_tail(all, mark);
 	while (all->next != mark) {
-		struct http2_server *s = container_of(all->next, struct http2_server, scheduled);
+		struct http2_upstream *s =
+			container_of(all->next, struct http2_upstream, scheduled);
 
 		list_del(&s->scheduled);
 		run(s);
@@ -369,44 +371,44 @@ void http2_server_run_scheduled(struct http_proxy *proxy)
 
 /* --- what control asks --- */
 
-static void drop(struct http2_server *s)
+static void drop(struct http2_upstream *s)
 {
 	s->closing = true;
 	if (s->n_streams == 0)
-		http2_server_schedule(s);
+		http2_upstream_schedule(s);
 }
 
 static void drop_all(struct http_proxy *proxy, uint32_t server, bool only_idle)
 {
 	list_for_each (it, &proxy->pool.connections) {
-		struct http2_server *s = container_of(it, struct http2_server, of_pool);
+		struct http2_upstream *s = container_of(it, struct http2_upstream, of_pool);
 
 		if ((server == UINT32_MAX || s->id == server) && (s->n_streams == 0 || !only_idle))
 			drop(s);
 	}
 }
 
-void http2_server_drop(struct http_proxy *proxy, uint32_t server)
+void http2_upstream_drop(struct http_proxy *proxy, uint32_t server)
 {
 	drop_all(proxy, server, false);
 }
 
-void http2_server_drop_client(struct http_conn *c)
+void http2_upstream_drop_reserved(struct http_conn *c)
 {
 	list_for_each_safe (it, &c->h2c_upstreams) {
 		list_del(it);
-		drop(container_of(it, struct http2_server, of_server));
+		drop(container_of(it, struct http2_upstream, of_server));
 	}
 }
 
-void http2_server_drop_idle(struct http_proxy *proxy)
+void http2_upstream_drop_idle(struct http_proxy *proxy)
 {
 	drop_all(proxy, UINT32_MAX, true);
 }
 
 /* --- life, of all --- */
 
-bool http2_servers_init(struct http_proxy *proxy)
+bool http2_upstreams_init(struct http_proxy *proxy)
 {
 	list_init(&proxy->pool.connections);
 	list_init(&proxy->pool.flushes);
@@ -415,12 +417,12 @@ bool http2_servers_init(struct http_proxy *proxy)
 	return proxy->pool.servers != NULL;
 }
 
-void http2_servers_release(struct http_proxy *proxy)
+void http2_upstreams_release(struct http_proxy *proxy)
 {
 	if (!proxy->pool.servers)
 		return;
 	list_for_each_safe (it, &proxy->pool.connections)
-		server_free(container_of(it, struct http2_server, of_pool));
+		conn_free(container_of(it, struct http2_upstream, of_pool));
 	free(proxy->pool.servers);
 	proxy->pool.servers = NULL;
 }

@@ -36,12 +36,7 @@ struct http *frontend_new(
 	h->loop = loop;
 	h->proxy = proxy;
 	h->middleware_shared = middleware_shared;
-	h->callbacks = (struct http_callbacks){
-		.init = http_proxy_init,
-		.suspend = http_proxy_suspend,
-		.forward = http_proxy_begin,
-		.release = http_proxy_release,
-	};
+	h->forward = http_proxy_handle;
 	list_init(&h->conns);
 	list_init(&h->run_queue);
 	list_init(&h->free);
@@ -53,7 +48,8 @@ static bool survives_server(struct http_exchange *x, const void *command)
 {
 	const struct worker_command *o = command;
 
-	return !x->counts_server || x->server_id != o->server || http_proxy_lose_server(x);
+	return !x->assigned.holds_slot || x->assigned.server_id != o->server ||
+	       http_proxy_lose_server(x);
 }
 
 void frontend_close(struct http *h, const struct worker_command *o)

@@ -10,12 +10,12 @@ static struct counters_listener *listener_of(struct http_conn *c)
 
 static struct counters_backend *backend_of(struct http_exchange *x)
 {
-	return &x->conn->loop->counters->backends[x->backend];
+	return &x->conn->loop->counters->backends[x->assigned.backend];
 }
 
 static struct counters_server *server_of(struct http_exchange *x)
 {
-	return &x->conn->loop->counters->servers[x->server_id];
+	return &x->conn->loop->counters->servers[x->assigned.server_id];
 }
 
 /* Codes above 599 count as 5xx (RFC 9110 15). */
@@ -34,11 +34,7 @@ void http_account_read(struct http_conn *c, size_t n)
 void http_account_body(struct http_exchange *x, size_t n)
 {
 	x->bytes_in += n;
-	if (x->backend == UINT16_MAX)
-		return;
-	counter_add(&backend_of(x)->bytes_in, n);
-	if (x->server_opened)
-		counter_add(&server_of(x)->bytes_in, n);
+	assignment_count_bytes(&x->assigned, x->conn->loop, true, n);
 }
 
 void http_account_sent(struct http_conn *c, size_t n)
@@ -51,10 +47,7 @@ void http_account_sent(struct http_conn *c, size_t n)
 void http_account_response(struct http_exchange *x, size_t n)
 {
 	x->bytes_out += n;
-	if (x->backend != UINT16_MAX)
-		counter_add(&backend_of(x)->bytes_out, n);
-	if (x->server_opened)
-		counter_add(&server_of(x)->bytes_out, n);
+	assignment_count_bytes(&x->assigned, x->conn->loop, false, n);
 }
 
 /* --- with a server --- */
@@ -70,72 +63,27 @@ static uint32_t age_us(struct http_exchange *x)
 
 void http_account_backend_opened(struct http_exchange *x)
 {
-	if (x->backend == UINT16_MAX)
-		return;
 	counter_add(&backend_of(x)->opened, 1);
 	counter_add(&backend_of(x)->bytes_in, x->bytes_in);
 }
 
-void http_account_queue(struct http_exchange *x, bool waits)
-{
-	struct counters_backend *b = backend_of(x);
-
-	counter_add(waits ? &b->queued_now_up : &b->queued_now_down, 1);
-	if (!waits)
-		counters_observe(&b->queue, mono_diff_us(x->active, loop_now(x->conn->loop)));
-}
-
-/* As in HAProxy a further try counts as a retry on the same server, or as a redispatch, for the backend
- * and for the server that failed. */
-void http_account_chosen(struct http_exchange *x, uint32_t server)
-{
-	if (x->retries > 0 && x->server_id != UINT32_MAX) {
-		bool same = x->server_id == server;
-
-		counter_add(same ? &backend_of(x)->retries : &backend_of(x)->redispatches, 1);
-		counter_add(same ? &server_of(x)->retries : &server_of(x)->redispatches, 1);
-	}
-	counter_add(&x->conn->loop->counters->servers[server].chosen, 1);
-}
-
-void http_account_connect_failed(struct http_exchange *x)
-{
-	counter_add(&server_of(x)->connect_errors, 1);
-}
-
 void http_account_server_opened(struct http_exchange *x)
 {
-	struct loop *loop = x->conn->loop;
-
 	x->connect_us = age_us(x);
-	if (x->backend == UINT16_MAX)
-		return;
-	x->server_opened = true;
-	counters_observe(&backend_of(x)->connect, mono_diff_us(x->active, loop_now(loop)));
-	counter_add(&server_of(x)->opened, 1);
-	counter_add(&server_of(x)->bytes_in, x->bytes_in);
-	atomic_store_explicit(
-		&server_of(x)->last_session_s, loop_now(loop).us / 1000000, memory_order_relaxed);
+	if (x->assigned.holds_slot)
+		assignment_count_open(&x->assigned, x->conn->loop, x->active, x->bytes_in);
 }
 
 void http_account_server_reused(struct http_exchange *x)
 {
 	http_account_server_opened(x);
-	if (x->server_opened)
-		counter_add(&server_of(x)->reused, 1);
-}
-
-void http_account_server_closed(struct http_exchange *x)
-{
-	if (x->server_opened)
-		counter_add(&server_of(x)->closed, 1);
-	x->server_opened = false;
+	counter_add(&server_of(x)->reused, 1);
 }
 
 void http_account_first_byte(struct http_exchange *x)
 {
 	x->first_byte_us = age_us(x);
-	if (x->backend == UINT16_MAX)
+	if (!x->assigned.holds_slot)
 		return;
 	counters_observe(&backend_of(x)->first_byte, x->first_byte_us);
 	counters_observe(&server_of(x)->first_byte, x->first_byte_us);
@@ -173,22 +121,13 @@ static void end_at_backend(struct http_exchange *x)
 {
 	struct counters_backend *b = backend_of(x);
 
-	if (x->reason == END_CONNECT_FAILED || x->reason == END_CONNECT_TIMEOUT ||
-		x->reason == END_SERVER_TLS)
+	if (x->reason == END_SERVER_TLS)
 		counter_add(&b->connect_errors, 1);
-	if (x->reason == END_NO_SERVER)
-		counter_add(&b->no_server, 1);
-	if (x->reason == END_SERVERS_FULL)
-		counter_add(&b->full, 1);
-	if (x->reason == END_QUEUE_FULL)
-		counter_add(&b->queue_full, 1);
 	if (x->status != 0)
 		counter_add(&b->answers[status_class(x)], 1);
 	counters_count_code(b->codes, x->status);
-	if (x->status >= 500 || is_response_error(x->reason))
-		counter_add(&b->failed, 1);
-	counters_observe(&b->total, age_us(x));
-	counter_add(&b->closed, 1);
+	assignment_count_end(&x->assigned, x->conn->loop, x->reason,
+		x->status >= 500 || is_response_error(x->reason), x->started);
 }
 
 /* --- what the log tells of a request --- */
@@ -265,22 +204,10 @@ static struct access_record record_of(struct http_conn *c)
 	return r;
 }
 
-/* Unless the server was taken out of the snapshot since. */
-static struct addr server_addr(struct http_exchange *x)
-{
-	const struct snapshot_backend *b;
-
-	if (x->server_id == UINT32_MAX)
-		return (struct addr){.family = AF_UNSPEC};
-	b = &loop_snapshot(x->conn->loop)->backends[x->backend];
-	if (x->server_index < b->n_servers && b->servers[x->server_index].id == x->server_id)
-		return b->servers[x->server_index].addr;
-	return (struct addr){.family = AF_UNSPEC};
-}
-
 static void record_request(struct http_exchange *x)
 {
 	struct http_conn *c = x->conn;
+	const struct snapshot_server *server = assignment_server(&x->assigned, c->loop);
 	struct access_record r = record_of(c);
 
 	r.client = x->client;
@@ -288,12 +215,13 @@ static void record_request(struct http_exchange *x)
 	r.bytes_out = x->bytes_out;
 	r.connect_us = x->connect_us;
 	r.first_byte_us = x->first_byte_us;
-	r.retries = x->retries;
-	r.server = server_addr(x);
+	r.retries = x->assigned.retries;
+	if (server)
+		r.server = server->addr;
 	r.total_us = mono_diff_us(x->started, loop_now(c->loop));
-	r.server_id = x->server_id;
+	r.server_id = x->assigned.server_id;
 	r.generation = http_exchange_generation(x)->number;
-	r.backend = x->backend;
+	r.backend = x->assigned.backend;
 	r.route = x->route;
 	r.reason = x->reason;
 	r.status = x->status;
@@ -345,9 +273,9 @@ static bool is_denied(enum end_reason reason)
 
 void http_account_upstream_end(struct http_exchange *x)
 {
-	if (x->server_id != UINT32_MAX)
+	if (x->assigned.server_id != UINT32_MAX)
 		end_at_server(x);
-	if (x->backend != UINT16_MAX)
+	if (assignment_has_backend(&x->assigned))
 		end_at_backend(x);
 }
 

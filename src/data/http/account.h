@@ -21,16 +21,10 @@ void http_account_request(struct http_exchange *x, struct span bytes);
 /* Saves what is known of an invalid or incomplete head. */
 void http_account_bad_head(struct http_exchange *x, struct span bytes);
 
-/* Count a request joining its backend, and entering or leaving the queue. */
+/* Count a request joining its backend, and reaching a server on a new or a pooled connection. */
 void http_account_backend_opened(struct http_exchange *x);
-void http_account_queue(struct http_exchange *x, bool waits);
-
-/* Count the stages of one attempt at a server. */
-void http_account_chosen(struct http_exchange *x, uint32_t server);
-void http_account_connect_failed(struct http_exchange *x);
 void http_account_server_opened(struct http_exchange *x);
 void http_account_server_reused(struct http_exchange *x);
-void http_account_server_closed(struct http_exchange *x);
 
 /* Records the arrival of the response head. */
 void http_account_first_byte(struct http_exchange *x);

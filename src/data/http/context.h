@@ -1,30 +1,20 @@
 /* What the HTTP connections of one worker share. The layers above are reached only through the
- * callbacks and opaque pointers in it. */
+ * callback and opaque pointers in it. */
 #ifndef DATA_HTTP_CONTEXT_H
 #define DATA_HTTP_CONTEXT_H
 
 #include "data/io/loop.h"
 
-struct http_conn;
 struct http_exchange;
 struct http_proxy;
 
 enum { HTTP_DATE_MAX = 32 };
 
-struct http_callbacks {
-	/* The connection driver: see http_conn_drive() and http_conn_finish(). */
-	void (*drive)(struct http_conn *c);
-	void (*finish)(struct http_conn *c, enum end_reason reason);
-	/* The final handler, which also runs the exchange's timeouts: see proxy/proxy.h. */
-	void (*init)(struct http_exchange *x);
-	void (*suspend)(struct http_exchange *x);
-	bool (*forward)(struct http_exchange *x, struct span head);
-	void (*release)(struct http_exchange *x);
-};
-
 struct http {
 	struct loop *loop;
-	struct http_callbacks callbacks;
+	/* Starts the handler of a route to a backend or the status page: see proxy/proxy.h. */
+	bool (*forward)(
+		struct http_exchange *x, const struct config_route *route, struct span head);
 	struct http_proxy *proxy;
 	void *const *middleware_shared; /* per-worker state, by http_chain_step.shared_index */
 	struct list conns;		/* open connections */

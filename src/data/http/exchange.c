@@ -45,12 +45,11 @@ struct http_exchange *http_exchange_new(
 	x->pin = pins_add(&c->loop->pins, c->pin);
 	x->protocol = protocol;
 	x->in = in;
-	x->started = loop_now(c->loop);
-	x->server_id = UINT32_MAX;
-	x->backend = UINT16_MAX;
+	x->started = x->active = loop_now(c->loop);
+	x->assigned = ASSIGNMENT_NONE;
 	x->route = ROUTE_NONE;
 	x->reason = END_ANSWERED;
-	c->http->callbacks.init(x);
+	timer_init(&x->timer, http_exchange_on_timer);
 	return x;
 }
 
@@ -58,7 +57,9 @@ void http_exchange_free(struct http_exchange *x)
 {
 	struct buffers *pool = &x->conn->loop->buffers;
 
-	x->conn->http->callbacks.release(x);
+	if (x->handler)
+		x->handler->release(x);
+	loop_stop_timer(x->conn->loop, &x->timer);
 	if (x->chain)
 		http_chain_end(x);
 	else if (x->request_edits.records)
@@ -102,15 +103,16 @@ void http_exchange_refuse_head(struct http_exchange *x)
 	http_exchange_refuse(x, status, reason_of(status), x->head.error);
 }
 
-/* Or, without a backend, to this node's status over HTTP. */
-static void to_backend(struct http_exchange *x, int backend, struct span bytes)
+/* Passes the request to the proxy, which serves backends and this node's status page. */
+static void forward(
+	struct http_exchange *x, const struct config_route *r, int backend, struct span bytes)
 {
 	if (x->request.max_forwards && x->request.forwards_left == 0) {
 		http_respond_options(x);
 		return;
 	}
-	x->backend = generation_backend_slot(http_exchange_generation(x), backend);
-	if (x->conn->http->callbacks.forward(x, bytes)) {
+	x->assigned.backend = generation_backend_slot(http_exchange_generation(x), backend);
+	if (x->conn->http->forward(x, r, bytes)) {
 		http_head_begin(&x->head, HTTP_RESPONSE);
 		return;
 	}
@@ -148,8 +150,7 @@ static void run_handler(struct http_exchange *x, const struct config_route *r, s
 	switch (r->action) {
 	case ACTION_BACKEND:
 	case ACTION_STATUS:
-		x->choice.balance = r->balance;
-		to_backend(x, backend, bytes);
+		forward(x, r, backend, bytes);
 		return;
 	case ACTION_REDIRECT:
 		x->client_is_secure = http_origin_is_secure(x, bytes);
@@ -177,7 +178,7 @@ static void dispatch(struct http_exchange *x, enum middleware_result result, str
 	else if (result == MIDDLEWARE_CONTINUE)
 		run_handler(x, &http_exchange_listener(x)->routes[x->route], bytes);
 	else if (result == MIDDLEWARE_SUSPEND)
-		x->conn->http->callbacks.suspend(x);
+		http_exchange_suspend(x);
 }
 
 /* Returns the normalised host to route by, or an empty span if it is not a name. A request without

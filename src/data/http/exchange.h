@@ -7,7 +7,7 @@
 #include "data/http/edits.h"
 #include "data/http/trailers.h"
 #include "data/http/websocket.h"
-#include "data/upstream/balancer.h"
+#include "data/upstream/assignment.h"
 #include "http/flow.h"
 #include "http/request.h"
 #include "runtime/access_record.h"
@@ -50,6 +50,16 @@ enum http_phase {
 	HTTP_PHASE_TUNNEL,    /* the server has switched protocols */
 };
 
+/* A handler that works on a request over time. It is in charge of every phase except LOCAL and
+ * SUSPENDED. */
+struct http_handler {
+	/* Returns the timeout of the current phase, counted from x->active. 0: none. */
+	uint64_t (*timeout_ms)(const struct http_exchange *x);
+	/* Handles that timeout. Returns false to abort the exchange with END_IDLE_TIMEOUT. */
+	bool (*time_out)(struct http_exchange *x);
+	void (*release)(struct http_exchange *x);
+};
+
 struct http_exchange {
 	struct http_conn *conn;
 	const struct http_protocol *protocol;
@@ -61,9 +71,8 @@ struct http_exchange {
 	struct span rest;	     /* sent after `out`; borrowed from the configuration */
 	uint64_t bytes_in, bytes_out;
 	uint32_t connect_us, first_byte_us; /* since `started` */
-	uint32_t server_id;		    /* UINT32_MAX: none */
-	uint16_t backend;		    /* slot; UINT16_MAX: none */
-	int16_t route;			    /* in its generation */
+	struct assignment assigned;
+	int16_t route; /* in its generation */
 	pin_t pin;
 	uint16_t status;    /* 0: no response yet */
 	uint8_t reason;	    /* enum end_reason */
@@ -81,44 +90,29 @@ struct http_exchange {
 	bool is_auth_request;		      /* to a forward_auth service */
 	bool is_blameless;		      /* auto_ban must not count the response */
 
-	/* Proxy */
+	/* Timeouts */
 	enum http_phase phase;
-	struct balancer_state choice;
-	struct http_upstream *upstream;
-	struct list waiting; /* in the backend's queue */
 	struct timer timer;
-	struct mono active;	       /* the last progress or change of phase */
-	struct http_buffer *to_server; /* holds the whole request while `replayable` */
-	uint32_t sent;		       /* bytes of to_server */
-	int error;		       /* a positive errno */
+	struct mono active; /* the last progress or change of phase */
+
+	/* Shared by the client protocol, the middleware and the handler */
 	struct http_flow request_body, response_body;
 	struct http_trailers request_trailers, response_trailers;
-	uint16_t server_index; /* server index in the snapshot */
-	uint8_t retries, refusals;
-	uint16_t extra_slashes; /* leading slashes that are not forwarded */
-	uint32_t interim_bytes; /* total of the 1xx heads */
 	uint32_t reset_code;	/* from the server's RST_STREAM; 0: none */
+	uint16_t extra_slashes; /* leading slashes that are not forwarded */
 	bool path_stripped;	/* a rewrite removed the whole path, which is now "/" */
-	bool waits_for_any;	/* queued without a preferred server */
-	bool counts_server;	/* in load->active */
-	bool server_opened;	/* counted as opened at its server */
-	bool has_proxy_header;
-	bool binds_upstream; /* the server connection is authenticated as this client */
-	bool replayable;     /* the request can be sent to another server */
-	bool send_broken;    /* the server accepts no more data */
-	bool asked_upgrade;
-	bool response_keeps_alive;
-	bool keeps_up;	   /* the last send to the client did not block */
-	bool moved;	   /* this relay step made progress */
-	bool acknowledged; /* a quick TCP ACK was sent to the server */
-	bool timed_out;
-	bool client_ended, server_ended;	     /* of a tunnel */
-	bool asks_tunnel;			     /* a WebSocket over HTTP/2 */
+	bool moved;		/* the current relay step made progress */
+	bool server_ended;	/* the server has closed its side of a tunnel */
+	bool asks_tunnel;	/* a WebSocket over HTTP/2 or HTTP/3 */
 	char websocket_accept[WEBSOCKET_ACCEPT + 1]; /* expected from the server */
 	bool client_is_secure;			     /* set only for sticky cookies and redirects */
-	bool renews_cookie;			     /* the sticky cookie must be renewed */
+
+	/* Handler */
+	const struct http_handler *handler; /* NULL: the response is local */
+	struct proxy_request *proxy;	    /* private to proxy/; points into handler_storage */
 
 	struct http_log_text log;
+	max_align_t handler_storage[7]; /* saves the handler an allocation */
 	struct http_head head;
 };
 
@@ -138,6 +132,24 @@ static inline bool http_exchange_response_done(const struct http_exchange *x)
 /* Return the configuration that the exchange has pinned. */
 const struct generation *http_exchange_generation(const struct http_exchange *x);
 const struct config_listener *http_exchange_listener(const struct http_exchange *x);
+
+/* Returns the timeouts of the route, or of the listener if there is no route. */
+const struct config_listener_timeouts *http_exchange_timeouts(const struct http_exchange *x);
+
+/* Changes the phase and restarts the timeout. */
+static inline void http_exchange_enter(struct http_exchange *x, enum http_phase phase)
+{
+	x->phase = phase;
+	x->active = loop_now(x->conn->loop);
+}
+
+/* Sets the timer before the exchange waits. Progress only updates x->active: the timer fires at or
+ * before the deadline, and its callback then checks the deadline again. */
+void http_exchange_arm_timer(struct http_exchange *x);
+void http_exchange_on_timer(struct timer *t);
+
+/* Waits for a middleware, for at most MIDDLEWARE_SUSPEND_MS. */
+void http_exchange_suspend(struct http_exchange *x);
 
 /* Handles the request whose parsed head starts *x->in, and consumes the head. */
 void http_exchange_begin(struct http_exchange *x);

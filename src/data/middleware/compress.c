@@ -405,7 +405,7 @@ static enum middleware_result on_response(
 	struct compression *c = call->state;
 	struct facts f;
 
-	if (!r || r->status < 200 || r->status == 206 || c->x->backend == UINT16_MAX ||
+	if (!r || r->status < 200 || r->status == 206 || c->x->assigned.backend == UINT16_MAX ||
 		c->x->body_filter)
 		return MIDDLEWARE_CONTINUE;
 	f = facts_of(conf, c->x, response->head);
@@ -425,7 +425,7 @@ static void on_end(const struct middleware_call *call)
 	release_deflater(c);
 	if (c->compressed_out == 0)
 		return;
-	b = &c->x->conn->loop->counters->backends[c->x->backend];
+	b = &c->x->conn->loop->counters->backends[c->x->assigned.backend];
 	counter_add(&b->compressed, 1);
 	counter_add(&b->compressed_in, c->compressed_in);
 	counter_add(&b->compressed_out, c->compressed_out);

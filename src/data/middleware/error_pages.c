@@ -109,7 +109,7 @@ static bool fetch(struct replacement *r, int backend, struct span uri)
 	if (subrequest_send(&r->fetch, http_buffer_held(r->request_head), &to))
 		respond_with_fetched(r);
 	else
-		x->conn->http->callbacks.suspend(x);
+		http_exchange_suspend(x);
 	return true;
 }
 

@@ -182,7 +182,7 @@ bool subrequest_send(struct subrequest *s, struct span head, const struct subreq
 		.minor = 1,
 	};
 	x->request_edits.added_bytes += (uint32_t)(to->uri.n + x->server_host.n);
-	x->backend = generation_backend_slot(http_exchange_generation(x), to->backend);
+	x->assigned.backend = generation_backend_slot(http_exchange_generation(x), to->backend);
 	s->done = to->done;
 	s->deadline = mono_add_ms(x->started, to->timeout_ms);
 	if (!http_proxy_begin(x, head) || x->request_edits.failed) {

@@ -263,7 +263,7 @@ static void send_local(struct mux_stream *s)
 	else if (error != -EAGAIN)
 		mux_stream_abort(s, END_NO_MEMORY, s->mux->ops->internal_error);
 	else
-		http_proxy_arm_timer(s->x);
+		http_exchange_arm_timer(s->x);
 }
 
 /* Handles an exchange that the proxy has ended. That is an error, unless both sides closed a tunnel. */
@@ -302,7 +302,8 @@ static void run_exchange(struct mux_stream *s)
 
 bool mux_stream_has_more_for_server(const struct mux_stream *s)
 {
-	return s->x && s->x->upstream && s->ended && s->whole && s->mux->n_open <= MUX_STREAMS_MAX;
+	return s->x && http_proxy_has_server(s->x) && s->ended && s->whole &&
+	       s->mux->n_open <= MUX_STREAMS_MAX;
 }
 
 static void run_stream(struct mux_stream *s)

@@ -19,12 +19,13 @@ static bool is_of_connection(struct span credentials)
 
 static void prefer(struct http_exchange *x, uint32_t server)
 {
-	const struct snapshot_backend *b = &loop_snapshot(x->conn->loop)->backends[x->backend];
+	const struct snapshot_backend *b =
+		&loop_snapshot(x->conn->loop)->backends[x->assigned.backend];
 
 	for (size_t i = 0; i < b->n_servers; i++)
 		if (b->servers[i].id == server) {
-			x->choice.preferred = b->servers[i].name_hash;
-			x->choice.has_preferred = true;
+			x->proxy->dispatch.choice.preferred = b->servers[i].name_hash;
+			x->proxy->dispatch.choice.has_preferred = true;
 		}
 }
 
@@ -33,9 +34,9 @@ void connection_auth_request(struct http_exchange *x, struct span bytes)
 	const struct http_head *h = &x->head;
 
 	for (unsigned i = 0; i < h->n_fields; i++)
-		x->binds_upstream |= h->fields[i].id == HTTP_AUTHORIZATION &&
-				     is_of_connection(http_part(bytes, h->fields[i].value));
-	if (x->conn->own && x->backend != UINT16_MAX && !x->choice.has_preferred)
+		x->proxy->binds_upstream |= h->fields[i].id == HTTP_AUTHORIZATION &&
+					    is_of_connection(http_part(bytes, h->fields[i].value));
+	if (x->conn->own && !x->proxy->dispatch.choice.has_preferred)
 		prefer(x, x->conn->own->server_id);
 }
 
@@ -45,7 +46,7 @@ void connection_auth_response(
 	const struct http_head *h = &x->head;
 
 	for (unsigned i = 0; reply->status == 401 && i < h->n_fields; i++)
-		x->binds_upstream |=
+		x->proxy->binds_upstream |=
 			http_is(http_part(bytes, h->fields[i].name), "www-authenticate") &&
 			is_of_connection(http_part(bytes, h->fields[i].value));
 }

@@ -6,11 +6,11 @@
 #include "data/http/exchange.h"
 #include "http/reply.h"
 
-/* Sets x->binds_upstream if the request uses such a scheme, and prefers the client's authenticated
+/* Sets x->proxy->binds_upstream if the request uses such a scheme, and prefers the client's authenticated
  * server. */
 void connection_auth_request(struct http_exchange *x, struct span bytes);
 
-/* Sets x->binds_upstream if the response challenges with such a scheme. */
+/* Sets x->proxy->binds_upstream if the response challenges with such a scheme. */
 void connection_auth_response(
 	struct http_exchange *x, struct span bytes, const struct http_reply *reply);
 

@@ -1,16 +1,9 @@
-/* The state of the HTTP proxy in one worker: connection pools and request queues. */
+/* The state of the HTTP proxy: per worker, and per request. */
 #ifndef DATA_PROXY_CONTEXT_H
 #define DATA_PROXY_CONTEXT_H
 
-#include "data/http/context.h"
-#include "data/upstream/connector.h"
-
-/* Requests that wait for one backend. */
-struct http_queue {
-	struct list waiting; /* of http_exchange.waiting; list_made() */
-	unsigned n_any;	     /* without a preferred server */
-	unsigned n_sticky;   /* with a preferred server */
-};
+#include "data/http/exchange.h"
+#include "data/upstream/dispatch.h"
 
 /* The HTTP/2 connections to one server. */
 struct http2_upstream_list {
@@ -31,15 +24,48 @@ struct http_pool {
 
 struct http_proxy {
 	struct loop *loop;
-	struct connector *connector;
+	struct dispatcher *dispatcher;
 	struct http_pool pool;
-	struct http_queue *queues; /* by backend slot */
-	unsigned n_waiting;
-	const struct http_exchange *served; /* the request that http_queue_serve() is retrying */
 };
 
+/* A request that the proxy handles: x->proxy. */
+struct proxy_request {
+	struct dispatch dispatch;
+	struct http_upstream *upstream; /* NULL between attempts */
+	struct http_buffer *to_server;	/* holds the whole request while `replayable` */
+	uint32_t sent;			/* bytes of to_server */
+	int error;			/* a positive errno */
+	uint32_t interim_bytes;		/* total of the 1xx heads */
+	uint8_t refusals;      /* attempts lost to a stale connection or a refused HTTP/2 stream */
+	bool to_status_page;   /* one attempt at this node's status listener, without a backend */
+	bool has_proxy_header; /* to_server starts with a PROXY header */
+	bool binds_upstream;   /* the server connection is authenticated as this client */
+	bool replayable;       /* the request can be sent to another server */
+	bool send_broken;      /* the server accepts no more data */
+	bool asked_upgrade;
+	bool response_keeps_alive;
+	bool keeps_up;	    /* the last send to the client did not block */
+	bool acknowledged;  /* a quick TCP ACK was sent to the server */
+	bool client_ended;  /* the client has closed its side of a tunnel */
+	bool renews_cookie; /* the sticky cookie must be renewed */
+};
+
+/* Returns the pinned configuration of the request's backend. */
+static inline const struct config_backend *proxy_backend(const struct http_exchange *x)
+{
+	return http_exchange_generation(x)->backends[x->assigned.backend];
+}
+
+/* Returns the buffered request bytes that the server has not accepted yet. */
+static inline struct span proxy_unsent(const struct http_exchange *x)
+{
+	struct span held = http_buffer_held(x->proxy->to_server);
+
+	return span_of(held.p + x->proxy->sent, held.n - x->proxy->sent);
+}
+
 /* Returns NULL if out of memory. */
-struct http_proxy *http_proxy_new(struct loop *loop, struct connector *connector);
+struct http_proxy *http_proxy_new(struct dispatcher *dispatcher);
 
 /* Closes the pooled connections. All exchanges must have ended. Accepts NULL. */
 void http_proxy_free(struct http_proxy *proxy);

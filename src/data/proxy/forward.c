@@ -428,13 +428,14 @@ bool http_forward_request(struct http_exchange *x, struct span bytes)
 	size_t room = rewritten_size(&x->head) + 2 * x->request.authority.n +
 		      x->request_edits.added_bytes;
 
-	if (!http_buffer_reserve(&x->conn->loop->buffers, &x->to_server, room))
+	if (!http_buffer_reserve(&x->conn->loop->buffers, &x->proxy->to_server, room))
 		return false;
-	f.w = wire_write(x->to_server->bytes + x->to_server->end, http_buffer_room(x->to_server));
+	f.w = wire_write(x->proxy->to_server->bytes + x->proxy->to_server->end,
+		http_buffer_room(x->proxy->to_server));
 	put_request(&f);
 	if (f.w.failed)
 		return false;
-	x->to_server->end += (uint32_t)wire_written(&f.w);
+	x->proxy->to_server->end += (uint32_t)wire_written(&f.w);
 	return true;
 }
 
@@ -557,7 +558,7 @@ static void put_reply(
 			put_reply_field(w, x, response, &h->fields[i]);
 	if (http_exchange_listener(x)->via &&
 		!http_edits_has(edits, HTTP_EDIT_REMOVE, span_str("Via")))
-		put_via(w, x->upstream->is_stream ? 2 : 1, h->minor);
+		put_via(w, x->proxy->upstream->is_stream ? 2 : 1, h->minor);
 	http_edits_write(edits, HTTP_EDIT_REQUIRE, w);
 	if (!r->has_date && final && !http_edits_has(edits, HTTP_EDIT_ADD, span_str("Date")))
 		put_field(w, "Date", span_str(http_date(x->conn->http)));

@@ -7,7 +7,7 @@
 #include "data/http/middleware.h"
 #include "http/reply.h"
 
-/* Writes the request head to x->to_server. Returns false if out of memory. */
+/* Writes the request head to x->proxy->to_server. Returns false if out of memory. */
 bool http_forward_request(struct http_exchange *x, struct span bytes);
 
 /* Tests whether a request trailer may be forwarded. It must not bypass a header edit. */

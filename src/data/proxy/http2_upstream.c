@@ -131,8 +131,8 @@ static struct http2_upstream *conn_new(struct http_proxy *proxy, uint32_t id,
 	s->proxy = proxy;
 	s->session = open_session(s);
 	if (s->session && submit_settings(s))
-		*ret_error = connector_open_link(
-			proxy->connector, to, TLS_ALPN_H2, proxy_header, &s->link, on_edge);
+		*ret_error = connector_open_link(proxy->dispatcher->connector, to, TLS_ALPN_H2,
+			proxy_header, &s->link, on_edge);
 	if (*ret_error != 0) {
 		nghttp2_session_del(s->session);
 		free(s);
@@ -203,7 +203,7 @@ static struct http2_upstream *open_conn(struct http_proxy *proxy, uint32_t id,
 struct http_upstream *http2_upstream_join(struct http_proxy *proxy, uint32_t server,
 	const struct endpoint *to, struct span first, struct http_exchange *x, int *ret_error)
 {
-	const struct config_backend *conf = http_exchange_generation(x)->backends[x->backend];
+	const struct config_backend *conf = proxy_backend(x);
 	struct list *candidates = conf->reuse == REUSE_CLIENT
 					  ? &x->conn->h2c_upstreams
 					  : list_made(&proxy->pool.servers[server].all);
@@ -218,7 +218,7 @@ struct http_upstream *http2_upstream_join(struct http_proxy *proxy, uint32_t ser
 		s->exclusive = exclusive;
 		list_add_tail(candidates, &s->of_server);
 	}
-	s->backend = x->backend;
+	s->backend = x->assigned.backend;
 	loop_stop_timer(proxy->loop, &s->timer);
 	st = http2_upstream_stream_new(s, x);
 	*ret_error = ENOMEM;

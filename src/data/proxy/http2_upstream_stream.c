@@ -123,16 +123,9 @@ void http2_upstream_stream_lost(struct http2_upstream_stream *st, int error)
 
 /* --- the request --- */
 
-static struct span unsent(const struct http_exchange *x)
-{
-	struct span held = http_buffer_held(x->to_server);
-
-	return span_of(held.p + x->sent, held.n - x->sent);
-}
-
 static bool is_request_whole(const struct http_exchange *x)
 {
-	return x->request_body.done && unsent(x).n == 0;
+	return x->request_body.done && proxy_unsent(x).n == 0;
 }
 
 static uint32_t end_request(nghttp2_session *session, int32_t id, struct http_exchange *x)
@@ -158,13 +151,13 @@ static ssize_t on_read(nghttp2_session *session, int32_t id, uint8_t *buf, size_
 	if (!st)
 		return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 	x = st->up.exchange;
-	more = unsent(x);
+	more = proxy_unsent(x);
 	n = more.n < length ? more.n : length;
 	if (n > 0 && more.p) {
 		memcpy(buf, more.p, n);
 		http_relay_sent(x, n);
 	}
-	if (n > 0 && unsent(x).n == 0)
+	if (n > 0 && proxy_unsent(x).n == 0)
 		make_ready(
 			st); /* for more; without the first condition it would be asked for without end */
 	if (is_request_whole(x))
@@ -185,7 +178,7 @@ static int refuse(struct http2_upstream_stream *st)
 static int submit(struct http2_upstream_stream *st, struct http_exchange *x)
 {
 	const nghttp2_data_provider body = {.read_callback = on_read};
-	struct http_buffer *b = x->to_server;
+	struct http_buffer *b = x->proxy->to_server;
 	size_t len, n;
 	nghttp2_nv *fields = http2_upstream_request(b->bytes + b->start, http_buffer_held(b).n,
 		st->conn->link.tls ? "https" : http_conn_scheme(x->conn), &len, &n);
@@ -209,7 +202,7 @@ static int submit(struct http2_upstream_stream *st, struct http_exchange *x)
 
 int http2_upstream_send(struct http_exchange *x)
 {
-	struct http2_upstream_stream *st = stream_of(x->upstream);
+	struct http2_upstream_stream *st = stream_of(x->proxy->upstream);
 	struct http2_upstream *s = st->conn;
 
 	if (st->error)

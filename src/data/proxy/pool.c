@@ -111,7 +111,7 @@ static bool is_expired(const struct http_upstream *u)
 static struct list *idle_list(
 	struct http_proxy *proxy, uint32_t server, const struct http_exchange *x)
 {
-	if (http_exchange_generation(x)->backends[x->backend]->reuse == REUSE_CLIENT)
+	if (proxy_backend(x)->reuse == REUSE_CLIENT)
 		return &x->conn->idle_upstreams;
 	return list_made(&proxy->pool.by_server[server]);
 }
@@ -169,7 +169,7 @@ void http_pool_keep(struct http_upstream *u)
 		http2_upstream_leave(u);
 		return;
 	}
-	if (x->binds_upstream)
+	if (x->proxy->binds_upstream)
 		u->owner = x->conn;
 	u->exchange = NULL;
 	u->reused = true;
@@ -200,7 +200,7 @@ static struct http_upstream *last_used(
 
 	if (x->conn->own && x->conn->own->server_id == server)
 		return x->conn->own;
-	if (x->binds_upstream)
+	if (x->proxy->binds_upstream)
 		return NULL;
 	for (struct list *it = all->prev; it != all; it = it->prev) {
 		struct http_upstream *u = container_of(it, struct http_upstream, of_server);
@@ -246,13 +246,13 @@ struct http_upstream *http_pool_connect(struct http_proxy *proxy, uint32_t serve
 	*u = (struct http_upstream){.proxy = proxy,
 		.exchange = x,
 		.server_id = server,
-		.backend = x->backend,
+		.backend = x->assigned.backend,
 		.to = *to};
 	u->keep_alive_ms = HTTP_KEEP_ALIVE_UNLIMITED;
 	list_init(&u->of_server);
 	list_init(&u->by_age);
-	*ret_error = connector_open_link(
-		proxy->connector, to, TLS_ALPN_HTTP1, proxy_header, &u->link, on_server);
+	*ret_error = connector_open_link(proxy->dispatcher->connector, to, TLS_ALPN_HTTP1,
+		proxy_header, &u->link, on_server);
 	if (*ret_error == 0)
 		return u;
 	free(u);
@@ -272,21 +272,31 @@ static unsigned idle_max(const struct loop *loop)
 	return max < IDLE_MAX ? (unsigned)max : IDLE_MAX;
 }
 
-bool http_pool_init(struct http_proxy *proxy)
+struct http_proxy *http_proxy_new(struct dispatcher *dispatcher)
 {
-	uint32_t n = proxy->loop->counters->max_servers;
+	struct http_proxy *proxy = calloc(1, sizeof(*proxy));
 
+	if (!proxy)
+		return NULL;
+	proxy->loop = dispatcher->loop;
+	proxy->dispatcher = dispatcher;
 	proxy->pool.max = idle_max(proxy->loop);
-	proxy->pool.by_server = calloc(n + 1, sizeof(struct list));
+	proxy->pool.by_server = calloc(proxy->loop->counters->max_servers + 1, sizeof(struct list));
 	list_init(&proxy->pool.idle);
 	timer_init(&proxy->pool.timer, on_old);
-	return proxy->pool.by_server != NULL && http2_upstreams_init(proxy);
+	if (proxy->pool.by_server && http2_upstreams_init(proxy))
+		return proxy;
+	http_proxy_free(proxy);
+	return NULL;
 }
 
-void http_pool_release(struct http_proxy *proxy)
+void http_proxy_free(struct http_proxy *proxy)
 {
+	if (!proxy)
+		return;
 	http_pool_drop(proxy, UINT32_MAX);
 	http2_upstreams_release(proxy);
 	loop_stop_timer(proxy->loop, &proxy->pool.timer);
 	free(proxy->pool.by_server);
+	free(proxy);
 }

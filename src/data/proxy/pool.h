@@ -6,9 +6,6 @@
 #include "data/io/link.h"
 #include "data/proxy/context.h"
 
-struct http_exchange;
-struct http_head;
-
 /* The server side of an exchange: a connection or an HTTP/2 stream. */
 struct http_upstream {
 	struct list of_server; /* while idle without an owner: in idle_list(), newest last */
@@ -28,10 +25,6 @@ struct http_upstream {
 	bool connected;	  /* the server has accepted bytes */
 	bool reused;	  /* it served an earlier request */
 };
-
-/* Returns false if out of memory. Release the pool only after all exchanges have ended. */
-bool http_pool_init(struct http_proxy *proxy);
-void http_pool_release(struct http_proxy *proxy);
 
 /* Gives the exchange an idle connection, or returns NULL. With `sure`, first checks that the
  * socket is still open. */

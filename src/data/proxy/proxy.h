@@ -1,5 +1,5 @@
 /* The handler that forwards a request: it selects a server, connects, relays, and retries where
- * that is safe. It also runs the timeouts of every phase of an exchange. */
+ * that is safe. */
 #ifndef DATA_PROXY_PROXY_H
 #define DATA_PROXY_PROXY_H
 
@@ -14,17 +14,16 @@ enum http_proxy_state {
 	HTTP_PROXY_ENDED, /* abort; x->reason is set */
 };
 
-/* Prepares to forward the request whose head starts `bytes`. Returns false if out of memory. */
+/* Prepares to forward the request whose head starts `bytes` to x->assigned.backend. Returns false if
+ * out of memory. */
 bool http_proxy_begin(struct http_exchange *x, struct span bytes);
 
-/* Initialises the proxy state of a new exchange. */
-void http_proxy_init(struct http_exchange *x);
+/* Works like http_proxy_begin(), for a route to a backend or to the status page. */
+bool http_proxy_handle(
+	struct http_exchange *x, const struct config_route *route, struct span bytes);
 
-/* Sets the timer for the current phase. http_proxy_run() does this itself. */
-void http_proxy_arm_timer(struct http_exchange *x);
-
-/* Marks the exchange as suspended and starts that timeout. */
-void http_proxy_suspend(struct http_exchange *x);
+/* Tests whether the exchange has a connection or stream to a server. */
+bool http_proxy_has_server(const struct http_exchange *x);
 
 /* Advances the exchange until it must wait or has ended. */
 enum http_proxy_state http_proxy_run(struct http_exchange *x);
@@ -32,9 +31,6 @@ enum http_proxy_state http_proxy_run(struct http_exchange *x);
 /* Redispatches a request that is still connecting, and returns whether it did. May free the
  * exchange. */
 bool http_proxy_lose_server(struct http_exchange *x);
-
-/* Releases the server, queue entry and timer of an exchange. */
-void http_proxy_release(struct http_exchange *x);
 
 /* Returns the state for `show sess`. */
 const char *http_proxy_phase(const struct http_exchange *x);

@@ -11,23 +11,24 @@ enum { STEPS_PER_ITERATION = 32 }; /* of one exchange, before others have theirs
  * kernel would take 40 ms for that, in the hope that we have something to send. */
 static void acknowledge(struct http_exchange *x)
 {
-	bool has_part = x->upstream->in || (x->status != 0 && !x->response_body.done);
+	bool has_part = x->proxy->upstream->in || (x->status != 0 && !x->response_body.done);
 
-	if (!has_part || x->acknowledged)
+	if (!has_part || x->proxy->acknowledged)
 		return;
-	x->acknowledged = true;
-	link_acknowledge(&x->upstream->link);
+	x->proxy->acknowledged = true;
+	link_acknowledge(&x->proxy->upstream->link);
 }
 
 static enum http_relay_state wait_for_edges(struct http_exchange *x)
 {
-	struct link *server = &x->upstream->link;
+	struct link *server = &x->proxy->upstream->link;
 
-	if (!x->upstream->is_stream)
+	if (!x->proxy->upstream->is_stream)
 		acknowledge(x);
 	if (!x->protocol->watch(x))
 		return HTTP_RELAY_NO_MEMORY;
-	if (!x->upstream->is_stream && !link_watch(server, x->conn->loop->poller, server->blocked))
+	if (!x->proxy->upstream->is_stream &&
+		!link_watch(server, x->conn->loop->poller, server->blocked))
 		return HTTP_RELAY_NO_MEMORY;
 	return HTTP_RELAY_WAIT;
 }
@@ -35,18 +36,19 @@ static enum http_relay_state wait_for_edges(struct http_exchange *x)
 /* An error status, or a final response instead of 100 Continue, declines the rest of the body. */
 static bool server_awaits_body(const struct http_exchange *x)
 {
-	if (x->status >= 400 || x->request.expects_continue || x->send_broken)
+	if (x->status >= 400 || x->request.expects_continue || x->proxy->send_broken)
 		return false;
-	if (x->upstream->is_stream)
-		return http2_upstream_awaits_request(x->upstream);
-	return !x->upstream->link.failed && (!x->request_body.done || http_relay_unsent(x).n > 0);
+	if (x->proxy->upstream->is_stream)
+		return http2_upstream_awaits_request(x->proxy->upstream);
+	return !x->proxy->upstream->link.failed && (!x->request_body.done || proxy_unsent(x).n > 0);
 }
 
 /* The response is complete before the request. The client gets the end of the response now, because it may wait for that. */
 static enum http_relay_state continue_upload(struct http_exchange *x)
 {
-	x->response_keeps_alive = false; /* the server may mistake the body for another request */
-	if (!x->protocol->is_http1 || x->request.minor == 0 || x->upstream->link.ended) {
+	x->proxy->response_keeps_alive =
+		false; /* the server may mistake the body for another request */
+	if (!x->protocol->is_http1 || x->request.minor == 0 || x->proxy->upstream->link.ended) {
 		x->closes = true;
 		x->protocol->end(x);
 	}
@@ -67,7 +69,7 @@ static enum http_relay_state step(struct http_exchange *x)
 
 enum http_relay_state http_relay_run(struct http_exchange *x)
 {
-	BUG_ON(!x->upstream);
+	BUG_ON(!x->proxy->upstream);
 	for (unsigned n = 0; n < STEPS_PER_ITERATION; n++) {
 		enum http_relay_state state;
 

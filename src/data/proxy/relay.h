@@ -9,8 +9,8 @@ enum http_relay_state {
 	HTTP_RELAY_WAIT,
 	HTTP_RELAY_YIELD,
 	HTTP_RELAY_DONE,	/* the response is delivered and the upload has ended */
-	HTTP_RELAY_NO_RESPONSE, /* the server failed with x->error before responding */
-	HTTP_RELAY_CLIENT_GONE, /* x->error is the errno, or 0 for a close */
+	HTTP_RELAY_NO_RESPONSE, /* the server failed with x->proxy->error before responding */
+	HTTP_RELAY_CLIENT_GONE, /* x->proxy->error is the errno, or 0 for a close */
 	HTTP_RELAY_CLIENT_BAD,	/* invalid request body */
 	HTTP_RELAY_TOO_LARGE,	/* the request's body is larger than the route allows */
 	HTTP_RELAY_SERVER_BAD,	/* invalid response */
@@ -19,7 +19,7 @@ enum http_relay_state {
 	HTTP_RELAY_NO_MEMORY,
 };
 
-/* Records that n bytes of x->to_server were sent. */
+/* Records that n bytes of x->proxy->to_server were sent. */
 void http_relay_sent(struct http_exchange *x, size_t n);
 
 /* Frees the buffered request, which rules out retries. */

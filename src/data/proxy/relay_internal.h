@@ -21,21 +21,14 @@ static inline void http_relay_note_progress(struct http_exchange *x)
 static inline enum http_relay_state http_relay_failed(
 	struct http_exchange *x, int error, enum http_relay_state how)
 {
-	x->error = error;
+	x->proxy->error = error;
 	return how;
-}
-
-static inline struct span http_relay_unsent(const struct http_exchange *x)
-{
-	struct span held = http_buffer_held(x->to_server);
-
-	return span_of(held.p + x->sent, held.n - x->sent);
 }
 
 /* Reads the request body and sends it. */
 enum http_relay_state http_relay_send_request(struct http_exchange *x);
 
-/* Sends the rest of x->to_server. */
+/* Sends the rest of x->proxy->to_server. */
 enum http_relay_state http_relay_send_unsent(struct http_exchange *x);
 
 /* Relays the response. Returns HTTP_RELAY_DONE once it is delivered. */

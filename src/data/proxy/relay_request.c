@@ -7,22 +7,25 @@
 
 enum { REPLAY_MAX = 16384 }; /* a request up to here can be sent once more */
 
-/* --- the request's body: from the client into x->to_server, of which all was sent --- */
+/* --- the request's body: from the client into x->proxy->to_server, of which all was sent --- */
 
 /* Room behind what is kept for another try; where that would be too much there will be none. */
 static bool reserve_for_server(struct http_exchange *x)
 {
-	size_t kept = http_buffer_held(x->to_server).n;
+	size_t kept = http_buffer_held(x->proxy->to_server).n;
 
-	if (x->replayable && kept + HTTP_FLOW_ROOM <= REPLAY_MAX)
-		return http_buffer_reserve(http_relay_pool(x), &x->to_server, HTTP_FLOW_ROOM);
-	x->replayable = false;
-	x->sent = 0;
-	if (x->to_server && http_buffer_room(x->to_server) + x->to_server->end >= HTTP_RELAY_CHUNK)
-		x->to_server->start = x->to_server->end = 0;
+	if (x->proxy->replayable && kept + HTTP_FLOW_ROOM <= REPLAY_MAX)
+		return http_buffer_reserve(
+			http_relay_pool(x), &x->proxy->to_server, HTTP_FLOW_ROOM);
+	x->proxy->replayable = false;
+	x->proxy->sent = 0;
+	if (x->proxy->to_server &&
+		http_buffer_room(x->proxy->to_server) + x->proxy->to_server->end >=
+			HTTP_RELAY_CHUNK)
+		x->proxy->to_server->start = x->proxy->to_server->end = 0;
 	else
-		http_buffer_drop(http_relay_pool(x), &x->to_server);
-	return http_buffer_reserve(http_relay_pool(x), &x->to_server, HTTP_RELAY_CHUNK);
+		http_buffer_drop(http_relay_pool(x), &x->proxy->to_server);
+	return http_buffer_reserve(http_relay_pool(x), &x->proxy->to_server, HTTP_RELAY_CHUNK);
 }
 
 /* Who sends it waits no more to be asked for it. */
@@ -35,7 +38,7 @@ static void note_body(struct http_exchange *x, size_t n)
 
 static enum http_relay_state move_body(struct http_exchange *x)
 {
-	struct http_buffer *to = x->to_server;
+	struct http_buffer *to = x->proxy->to_server;
 	struct span in = http_buffer_held(*x->in);
 	size_t held = in.n, n;
 
@@ -57,7 +60,7 @@ static enum http_relay_state move_body(struct http_exchange *x)
 static enum http_relay_state read_straight(struct http_exchange *x, size_t max)
 {
 	struct http_conn *c = x->conn;
-	struct http_buffer *to = x->to_server;
+	struct http_buffer *to = x->proxy->to_server;
 	ssize_t n;
 
 	if (!c->link.readable)
@@ -82,9 +85,9 @@ static enum http_relay_state body_ended(struct http_exchange *x)
 	struct http_buffer *to;
 
 	if (!http_buffer_reserve(
-		    http_relay_pool(x), &x->to_server, trailers.n + HTTP_FLOW_OVERHEAD))
+		    http_relay_pool(x), &x->proxy->to_server, trailers.n + HTTP_FLOW_OVERHEAD))
 		return HTTP_RELAY_NO_MEMORY;
-	to = x->to_server;
+	to = x->proxy->to_server;
 	to->end += (uint32_t)http_flow_close(&x->request_body, trailers, to->bytes + to->end);
 	if (!x->request_body.done)
 		return http_relay_failed(x, 0, HTTP_RELAY_CLIENT_GONE);
@@ -98,7 +101,7 @@ static enum http_relay_state read_body(struct http_exchange *x)
 
 	if (!reserve_for_server(x))
 		return HTTP_RELAY_NO_MEMORY;
-	direct = http_flow_direct(&x->request_body, http_buffer_room(x->to_server));
+	direct = http_flow_direct(&x->request_body, http_buffer_room(x->proxy->to_server));
 	if (!*x->in && direct > 0 && x->protocol->is_http1)
 		return read_straight(x, (size_t)direct);
 	if (*x->in) {
@@ -128,23 +131,23 @@ static enum http_relay_state read_body(struct http_exchange *x)
 
 void http_relay_sent(struct http_exchange *x, size_t n)
 {
-	struct http_upstream *u = x->upstream;
+	struct http_upstream *u = x->proxy->upstream;
 
 	if (!u->connected) {
 		u->connected = true;
 		http_account_server_opened(x);
 	}
-	x->sent += (uint32_t)n;
+	x->proxy->sent += (uint32_t)n;
 	http_relay_note_progress(x);
 }
 
 /* A server that takes no more may have answered before: that is what is left to read. */
 static enum http_relay_state send_failed(struct http_exchange *x, int error)
 {
-	if (!x->upstream->connected)
+	if (!x->proxy->upstream->connected)
 		return http_relay_failed(x, error, HTTP_RELAY_NO_RESPONSE);
-	x->send_broken = true;
-	x->upstream->link.readable = true;
+	x->proxy->send_broken = true;
+	x->proxy->upstream->link.readable = true;
 	return HTTP_RELAY_WAIT;
 }
 
@@ -157,12 +160,12 @@ static enum http_relay_state send_to_stream(struct http_exchange *x)
 
 enum http_relay_state http_relay_send_unsent(struct http_exchange *x)
 {
-	struct link *link = &x->upstream->link;
+	struct link *link = &x->proxy->upstream->link;
 
-	if (x->upstream->is_stream)
+	if (x->proxy->upstream->is_stream)
 		return send_to_stream(x);
-	while (http_relay_unsent(x).n > 0 && !link->blocked && !x->send_broken) {
-		ssize_t n = link_send(link, http_relay_unsent(x));
+	while (proxy_unsent(x).n > 0 && !link->blocked && !x->proxy->send_broken) {
+		ssize_t n = link_send(link, proxy_unsent(x));
 
 		if (n == -EAGAIN)
 			break;
@@ -175,16 +178,16 @@ enum http_relay_state http_relay_send_unsent(struct http_exchange *x)
 
 void http_relay_forget_request(struct http_exchange *x)
 {
-	http_buffer_drop(http_relay_pool(x), &x->to_server);
-	x->sent = 0;
-	x->replayable = false;
+	http_buffer_drop(http_relay_pool(x), &x->proxy->to_server);
+	x->proxy->sent = 0;
+	x->proxy->replayable = false;
 }
 
 enum http_relay_state http_relay_send_request(struct http_exchange *x)
 {
 	enum http_relay_state state = http_relay_send_unsent(x);
 
-	if (state != HTTP_RELAY_WAIT || http_relay_unsent(x).n > 0 || x->send_broken)
+	if (state != HTTP_RELAY_WAIT || proxy_unsent(x).n > 0 || x->proxy->send_broken)
 		return state;
 	if (x->request_body.done) {
 		if (x->status != 0)

@@ -20,7 +20,7 @@ enum {
 /* > 0, 0, or a negative errno, as link_recv. */
 static ssize_t read_server(struct http_exchange *x)
 {
-	struct http_upstream *u = x->upstream;
+	struct http_upstream *u = x->proxy->upstream;
 	ssize_t n;
 
 	if (u->is_stream)
@@ -40,7 +40,7 @@ static ssize_t read_server(struct http_exchange *x)
 
 static enum http_relay_state move_reply(struct http_exchange *x)
 {
-	struct http_upstream *u = x->upstream;
+	struct http_upstream *u = x->proxy->upstream;
 	struct span in = http_buffer_held(u->in);
 	size_t held = in.n, n, want = HTTP_FLOW_ROOM;
 
@@ -67,7 +67,7 @@ static enum http_relay_state move_reply(struct http_exchange *x)
 /* A stream tells its end by itself: at once where there is no body, and with trailers behind one of whatever length. */
 static void end_with_stream(struct http_exchange *x, struct http_reply *r)
 {
-	if (http2_upstream_body_done(x->upstream)) {
+	if (http2_upstream_body_done(x->proxy->upstream)) {
 		r->has_length |= x->protocol->is_http1 && x->request.method != HTTP_HEAD &&
 				 r->body.kind == HTTP_BODY_CLOSE;
 		r->body.kind = HTTP_BODY_NONE;
@@ -81,7 +81,7 @@ static void begin_reply_body(struct http_exchange *x, struct span bytes, struct 
 {
 	bool open_ended = r->body.kind == HTTP_BODY_CHUNKED || r->body.kind == HTTP_BODY_CLOSE;
 
-	if (x->upstream->is_stream)
+	if (x->proxy->upstream->is_stream)
 		end_with_stream(x, r);
 	open_ended = open_ended && r->body.kind != HTTP_BODY_NONE;
 	http_flow_begin(&x->response_body, r->body,
@@ -94,9 +94,9 @@ static void begin_reply_body(struct http_exchange *x, struct span bytes, struct 
 	if (!x->request_body.done &&
 		(r->status >= 300 || x->request.expects_continue || !r->keeps_alive))
 		x->closes = true;
-	x->response_keeps_alive = r->keeps_alive;
-	if (!x->upstream->is_stream)
-		http_pool_read_keep_alive(x->upstream, &x->head, bytes);
+	x->proxy->response_keeps_alive = r->keeps_alive;
+	if (!x->proxy->upstream->is_stream)
+		http_pool_read_keep_alive(x->proxy->upstream, &x->head, bytes);
 }
 
 static bool is_wanted(const struct http_exchange *x, const struct http_reply *r)
@@ -160,10 +160,10 @@ static enum http_relay_state forward_head(
 /* Handles the complete response head in x->head. */
 static enum http_relay_state take_head(struct http_exchange *x)
 {
-	struct http_upstream *u = x->upstream;
+	struct http_upstream *u = x->proxy->upstream;
 	struct span bytes = http_buffer_held(u->in);
 	const struct http_asked asked = {
-		.head = x->request.method == HTTP_HEAD, .upgrade = x->asked_upgrade};
+		.head = x->request.method == HTTP_HEAD, .upgrade = x->proxy->asked_upgrade};
 	enum http_relay_state state;
 	struct http_reply reply;
 	const char *why;
@@ -173,7 +173,7 @@ static enum http_relay_state take_head(struct http_exchange *x)
 		(x->asks_tunnel && !is_valid_tunnel_response(x, bytes, &reply)))
 		return HTTP_RELAY_SERVER_BAD;
 	interim = http_reply_is_interim(&reply);
-	if (interim && (x->interim_bytes += x->head.len) > HTTP_HEAD_MAX)
+	if (interim && (x->proxy->interim_bytes += x->head.len) > HTTP_HEAD_MAX)
 		return HTTP_RELAY_SERVER_BAD; /* they would go on for ever, and a client may not take them */
 	connection_auth_response(x, bytes, &reply);
 	if (!interim)
@@ -203,14 +203,14 @@ static enum http_relay_state no_more_head(struct http_exchange *x, ssize_t n)
 		return HTTP_RELAY_WAIT;
 	if (n == -ENOMEM)
 		return HTTP_RELAY_NO_MEMORY;
-	if (x->upstream->in || n == -EPROTO)
+	if (x->proxy->upstream->in || n == -EPROTO)
 		return HTTP_RELAY_SERVER_BAD;
 	return http_relay_failed(x, n == 0 ? ECONNRESET : (int)-n, HTTP_RELAY_NO_RESPONSE);
 }
 
 static enum http_relay_state read_head(struct http_exchange *x)
 {
-	struct http_upstream *u = x->upstream;
+	struct http_upstream *u = x->proxy->upstream;
 
 	for (;;) {
 		if (u->in) {
@@ -250,8 +250,8 @@ static enum http_relay_state reply_ended(struct http_exchange *x)
 
 static enum http_relay_state read_reply_straight(struct http_exchange *x, uint64_t direct)
 {
-	struct link *link = &x->upstream->link;
-	size_t chunk = x->keeps_up ? BULK_CHUNK : REPLY_CHUNK;
+	struct link *link = &x->proxy->upstream->link;
+	size_t chunk = x->proxy->keeps_up ? BULK_CHUNK : REPLY_CHUNK;
 	ssize_t n;
 
 	if (!link->readable)
@@ -276,7 +276,7 @@ static enum http_relay_state read_reply_straight(struct http_exchange *x, uint64
 
 /* --- through a body filter --- */
 
-/* The server has closed: that is an end, or comes too early. */
+/* Ends a filtered body when the server closes. Fails if the body is incomplete. */
 static enum http_relay_state filtered_ended(struct http_exchange *x)
 {
 	uint8_t nothing[HTTP_FLOW_OVERHEAD];
@@ -306,7 +306,7 @@ static enum http_relay_state feed(struct http_exchange *x)
 
 static enum http_relay_state read_filtered(struct http_exchange *x)
 {
-	switch (x->body_filter->run(x->body_filter, &x->upstream->in)) {
+	switch (x->body_filter->run(x->body_filter, &x->proxy->upstream->in)) {
 	case HTTP_FILTER_OUT:
 	case HTTP_FILTER_DONE:
 		http_relay_note_progress(x);
@@ -329,7 +329,7 @@ static enum http_relay_state read_reply(struct http_exchange *x)
 
 	if (state != HTTP_RELAY_WAIT || x->out || x->response_body.done)
 		return state;
-	if (direct > 0 && !x->upstream->in && !x->upstream->is_stream)
+	if (direct > 0 && !x->proxy->upstream->in && !x->proxy->upstream->is_stream)
 		return read_reply_straight(x, direct);
 	n = read_server(x);
 	if (n > 0)
@@ -351,7 +351,7 @@ enum http_relay_state http_relay_send_response(struct http_exchange *x)
 	if (!x->out)
 		return HTTP_RELAY_DONE;
 	error = x->protocol->send(x);
-	x->keeps_up = error == 0;
+	x->proxy->keeps_up = error == 0;
 	if (error == -EAGAIN)
 		return HTTP_RELAY_WAIT;
 	if (error < 0)

@@ -6,7 +6,7 @@
 
 static enum http_relay_state end_of(struct http_exchange *x, bool *ended, enum end_reason reason)
 {
-	if (!x->client_ended && !x->server_ended)
+	if (!x->proxy->client_ended && !x->server_ended)
 		x->reason = (uint8_t)reason;
 	*ended = true;
 	http_relay_note_progress(x);
@@ -50,16 +50,16 @@ static ssize_t fill_from_client(struct http_exchange *x)
 	ssize_t n;
 
 	if (*x->in)
-		return take_over(x->in, &x->to_server);
+		return take_over(x->in, &x->proxy->to_server);
 	if (x->protocol->is_http1) {
-		n = fill(x, &c->link, x->in, &x->to_server);
+		n = fill(x, &c->link, x->in, &x->proxy->to_server);
 		if (n > 0)
 			http_account_read(c, (size_t)n);
 		return n;
 	}
 	switch (x->protocol->read(x)) {
 	case HTTP_READ_BYTES:
-		return take_over(x->in, &x->to_server);
+		return take_over(x->in, &x->proxy->to_server);
 	case HTTP_READ_END:
 		return 0;
 	case HTTP_READ_RESET:
@@ -73,26 +73,27 @@ static ssize_t fill_from_client(struct http_exchange *x)
 static enum http_relay_state lose_server(struct http_exchange *x)
 {
 	http_relay_forget_request(x);
-	return end_of(x, &x->client_ended, END_SERVER_RESET);
+	return end_of(x, &x->proxy->client_ended, END_SERVER_RESET);
 }
 
 static enum http_relay_state tunnel_to_server(struct http_exchange *x)
 {
 	ssize_t n;
 
-	if (!x->request_body.done && !x->send_broken) /* the new protocol starts after the body */
+	if (!x->request_body.done &&
+		!x->proxy->send_broken) /* the new protocol starts after the body */
 		return http_relay_send_request(x);
-	if (http_relay_unsent(x).n == 0) {
-		http_buffer_drop(http_relay_pool(x), &x->to_server);
-		x->sent = 0;
-		if (x->client_ended)
+	if (proxy_unsent(x).n == 0) {
+		http_buffer_drop(http_relay_pool(x), &x->proxy->to_server);
+		x->proxy->sent = 0;
+		if (x->proxy->client_ended)
 			return HTTP_RELAY_WAIT;
 		n = fill_from_client(x);
 		if (n == -EAGAIN)
 			return HTTP_RELAY_WAIT;
 		if (n == 0) {
-			link_end(&x->upstream->link);
-			return end_of(x, &x->client_ended, END_CLIENT_CLOSED);
+			link_end(&x->proxy->upstream->link);
+			return end_of(x, &x->proxy->client_ended, END_CLIENT_CLOSED);
 		}
 		if (n < 0)
 			return http_relay_failed(x, (int)-n, HTTP_RELAY_CLIENT_GONE);
@@ -100,12 +101,12 @@ static enum http_relay_state tunnel_to_server(struct http_exchange *x)
 		http_relay_note_progress(x);
 	}
 	http_relay_send_unsent(x);
-	return x->send_broken ? lose_server(x) : HTTP_RELAY_WAIT;
+	return x->proxy->send_broken ? lose_server(x) : HTTP_RELAY_WAIT;
 }
 
 static enum http_relay_state tunnel_to_client(struct http_exchange *x)
 {
-	struct http_upstream *u = x->upstream;
+	struct http_upstream *u = x->proxy->upstream;
 	ssize_t n;
 
 	if (!x->out && !x->server_ended) {
@@ -126,7 +127,7 @@ static enum http_relay_state tunnel_to_client(struct http_exchange *x)
 
 bool http_relay_tunnel_is_over(const struct http_exchange *x)
 {
-	return x->client_ended && x->server_ended && !x->out && http_relay_unsent(x).n == 0;
+	return x->proxy->client_ended && x->server_ended && !x->out && proxy_unsent(x).n == 0;
 }
 
 enum http_relay_state http_relay_tunnel(struct http_exchange *x)

@@ -12,14 +12,9 @@
 /* Each costs an attempt to open it: who sends many is not looked at further. */
 enum { COOKIES_MAX = 4 };
 
-static const struct config_backend *backend_of(const struct http_exchange *x)
-{
-	return http_exchange_generation(x)->backends[x->backend];
-}
-
 static const struct config_sticky *sticky_of(const struct http_exchange *x)
 {
-	return &backend_of(x)->sticky;
+	return &proxy_backend(x)->sticky;
 }
 
 static uint32_t wall_s(void)
@@ -43,9 +38,9 @@ static bool take(struct http_exchange *x, const struct sticky_place *place)
 
 	if (max_ms > 0 && age >= max_ms)
 		return false;
-	x->choice.preferred = place->server;
-	x->choice.has_preferred = true;
-	x->renews_cookie = max_ms > 0 && age >= max_ms / 2;
+	x->proxy->dispatch.choice.preferred = place->server;
+	x->proxy->dispatch.choice.has_preferred = true;
+	x->proxy->renews_cookie = max_ms > 0 && age >= max_ms / 2;
 	return true;
 }
 
@@ -53,7 +48,7 @@ static bool take(struct http_exchange *x, const struct sticky_place *place)
 static bool read_field(struct http_exchange *x, struct span value, unsigned *left)
 {
 	const struct sticky *s = loop_snapshot(x->conn->loop)->sticky;
-	struct span name, text, backend = span_str(backend_of(x)->name);
+	struct span name, text, backend = span_str(proxy_backend(x)->name);
 	struct sticky_place place;
 
 	while (*left > 0 && http_next_cookie(&value, &name, &text)) {
@@ -71,7 +66,7 @@ void http_sticky_read(struct http_exchange *x, struct span bytes)
 	const struct http_head *h = &x->head;
 	unsigned left = COOKIES_MAX;
 
-	if (x->backend == UINT16_MAX || !sticky_of(x)->cookie)
+	if (!sticky_of(x)->cookie)
 		return;
 	x->client_is_secure = http_origin_is_secure(x, bytes);
 	for (unsigned i = 0; i < h->n_fields; i++)
@@ -81,19 +76,6 @@ void http_sticky_read(struct http_exchange *x, struct span bytes)
 }
 
 /* --- the response's --- */
-
-/* What is at its place in the present snapshot, if that is still the same server. */
-static const struct snapshot_server *server_of(const struct http_exchange *x)
-{
-	const struct snapshot_backend *b = &loop_snapshot(x->conn->loop)->backends[x->backend];
-
-	if (x->server_index < b->n_servers && b->servers[x->server_index].id == x->server_id)
-		return &b->servers[x->server_index];
-	for (size_t i = 0; i < b->n_servers; i++)
-		if (b->servers[i].id == x->server_id)
-			return &b->servers[i];
-	return NULL;
-}
 
 /* Browsers take "None" only of what is sent over TLS (and then from everywhere). */
 static const char *same_site_of(const struct http_exchange *x)
@@ -117,7 +99,7 @@ static void put_cookie(struct wire_writer *w, const struct http_exchange *x,
 	char text[STICKY_TEXT_LEN + 1], line[HTTP_STICKY_ROOM];
 	int n;
 
-	sticky_seal(secrets, span_str(backend_of(x)->name), &place, text);
+	sticky_seal(secrets, span_str(proxy_backend(x)->name), &place, text);
 	n = snprintf(line, sizeof(line), "Set-Cookie: %s=%s; Path=/; HttpOnly; SameSite=%s%s",
 		conf->cookie, text, same_site_of(x), x->client_is_secure ? "; Secure" : "");
 	if (conf->max_age_ms > 0)
@@ -132,11 +114,12 @@ void http_sticky_put(struct wire_writer *w, struct http_exchange *x)
 	const struct sticky *secrets = loop_snapshot(x->conn->loop)->sticky;
 	const struct snapshot_server *server;
 
-	if (x->backend == UINT16_MAX || !sticky_of(x)->cookie || !secrets)
+	if (x->proxy->to_status_page || !sticky_of(x)->cookie || !secrets)
 		return;
-	server = server_of(x);
-	if (!server || (x->choice.has_preferred && x->choice.preferred == server->name_hash &&
-			       !x->renews_cookie))
+	server = assignment_server(&x->assigned, x->conn->loop);
+	if (!server || (x->proxy->dispatch.choice.has_preferred &&
+			       x->proxy->dispatch.choice.preferred == server->name_hash &&
+			       !x->proxy->renews_cookie))
 		return;
 	put_cookie(w, x, secrets, server->name_hash);
 }

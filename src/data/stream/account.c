@@ -12,51 +12,24 @@
 
 static struct counters_listener *listener_of(struct conn *c)
 {
-	return &c->streams->loop->counters->listeners[conn_listener(c)];
+	return &c->streams->loop->counters->listeners[c->listener];
 }
 
 static struct counters_backend *backend_of(struct conn *c)
 {
-	return c->backend == UINT16_MAX ? NULL : &c->streams->loop->counters->backends[c->backend];
+	return &c->streams->loop->counters->backends[c->assigned.backend];
 }
 
 static struct counters_server *server_of(struct conn *c)
 {
-	return c->server_id == UINT32_MAX ? NULL
-					  : &c->streams->loop->counters->servers[c->server_id];
-}
-
-static void add_from_client(struct conn *c, size_t n)
-{
-	struct counters_backend *b = backend_of(c);
-	struct counters_server *s = server_of(c);
-
-	counter_add(&listener_of(c)->bytes_in, n);
-	if (b)
-		counter_add(&b->bytes_in, n);
-	if (s)
-		counter_add(&s->bytes_in, n);
-}
-
-static void add_to_client(struct conn *c, size_t n)
-{
-	struct counters_backend *b = backend_of(c);
-	struct counters_server *s = server_of(c);
-
-	counter_add(&listener_of(c)->bytes_out, n);
-	if (b)
-		counter_add(&b->bytes_out, n);
-	if (s)
-		counter_add(&s->bytes_out, n);
+	return &c->streams->loop->counters->servers[c->assigned.server_id];
 }
 
 void account_bytes(struct conn *c, unsigned side, size_t n)
 {
 	c->side[side].bytes += n;
-	if (side == CLIENT)
-		add_from_client(c, n);
-	else
-		add_to_client(c, n);
+	counter_add(side == CLIENT ? &listener_of(c)->bytes_in : &listener_of(c)->bytes_out, n);
+	assignment_count_bytes(&c->assigned, c->streams->loop, side == CLIENT, n);
 }
 
 void account_hello(struct conn *c)
@@ -76,44 +49,11 @@ void account_backend_left(struct conn *c)
 	counter_add(&backend_of(c)->closed, 1);
 }
 
-void account_chosen(struct conn *c)
-{
-	counter_add(&server_of(c)->chosen, 1);
-}
-
-void account_retry(struct conn *c, bool same_server)
-{
-	struct counters_backend *b = backend_of(c);
-	struct counters_server *s = server_of(c);
-
-	if (same_server) {
-		counter_add(&b->retries, 1);
-		counter_add(&s->retries, 1);
-	} else {
-		counter_add(&b->redispatches, 1);
-		counter_add(&s->redispatches, 1);
-	}
-}
-
 void account_server_opened(struct conn *c)
 {
-	struct counters_server *s = server_of(c);
-
-	c->connected = true;
 	c->side[SERVER].ready_us = conn_age_us(c);
-	counters_observe(
-		&backend_of(c)->connect, mono_diff_us(c->hello->since, loop_now(c->streams->loop)));
-	counter_add(&s->opened, 1);
-	counter_add(&s->bytes_in, c->side[CLIENT].bytes);
-	atomic_store_explicit(
-		&s->last_session_s, loop_now(c->streams->loop).us / 1000000, memory_order_relaxed);
-}
-
-void account_server_closed(struct conn *c)
-{
-	if (c->connected)
-		counter_add(&server_of(c)->closed, 1);
-	c->connected = false;
+	assignment_count_open(
+		&c->assigned, c->streams->loop, c->hello->since, c->side[CLIENT].bytes);
 }
 
 void account_first_byte(struct conn *c)
@@ -132,8 +72,7 @@ static bool is_refused_request(enum end_reason reason)
 
 static void record_refusal(struct conn *c, enum end_reason reason)
 {
-	struct refusal_info e = {
-		.client = c->client, .listener = conn_listener(c), .reason = reason};
+	struct refusal_info e = {.client = c->client, .listener = c->listener, .reason = reason};
 	struct span name = name_pair_sni(c->names);
 
 	if (name.n > 0)
@@ -155,7 +94,8 @@ static void end_at_listener(struct conn *c, enum end_reason reason)
 			0) /* who only looks whether the port is open is no error */
 			record_refusal(c, reason);
 	}
-	if (c->side[CLIENT].tls && !backend_of(c) && reason >= END_TLS_TIMEOUT) {
+	if (c->side[CLIENT].tls && !assignment_has_backend(&c->assigned) &&
+		reason >= END_TLS_TIMEOUT) {
 		counter_add(&l->refused_request, 1);
 		record_refusal(c, reason);
 	}
@@ -185,32 +125,10 @@ static bool found_no_server(enum end_reason reason)
 	       reason == END_SERVER_TLS;
 }
 
-static void end_at_backend(struct conn *c, enum end_reason reason)
-{
-	struct counters_backend *b = backend_of(c);
-
-	if (!b)
-		return;
-	if (reason == END_CONNECT_FAILED || reason == END_CONNECT_TIMEOUT)
-		counter_add(&b->connect_errors, 1);
-	if (reason == END_NO_SERVER)
-		counter_add(&b->no_server, 1);
-	if (reason == END_SERVERS_FULL)
-		counter_add(&b->full, 1);
-	if (reason == END_QUEUE_FULL)
-		counter_add(&b->queue_full, 1);
-	if (found_no_server(reason) || is_response_error(c, reason))
-		counter_add(&b->failed, 1);
-	counters_observe(&b->total, mono_diff_us(c->started, loop_now(c->streams->loop)));
-	counter_add(&b->closed, 1);
-}
-
 static void end_at_server(struct conn *c, enum end_reason reason)
 {
 	struct counters_server *s = server_of(c);
 
-	if (!c->connected)
-		return;
 	if (is_response_error(c, reason)) {
 		counter_add(&s->response_errors, 1);
 		counter_add(&s->failed, 1);
@@ -224,22 +142,15 @@ static void end_at_server(struct conn *c, enum end_reason reason)
 	counter_add(&s->first_byte_us_sum, c->first_byte_us);
 	counter_add(&s->total_us_sum, mono_diff_us(c->started, loop_now(c->streams->loop)));
 	counter_add(&s->timed, 1);
-	account_server_closed(c);
 }
 
-/* The snapshot tells at no cost, unless the server was taken out of it since. */
 struct addr account_server_addr(struct conn *c)
 {
+	const struct snapshot_server *server = assignment_server(&c->assigned, c->streams->loop);
 	struct addr addr = {.family = AF_UNSPEC};
-	unsigned place = c->side[SERVER].index;
-	const struct snapshot_backend *b;
 
-	if (c->server_id == UINT32_MAX)
-		return addr;
-	b = &loop_snapshot(c->streams->loop)->backends[c->backend];
-	if (place < b->n_servers && b->servers[place].id == c->server_id &&
-		!conn_config(c)->preserve_port)
-		return b->servers[place].addr;
+	if (server && !conn_config(c)->preserve_port)
+		return server->addr; /* saves a system call */
 	if (conn_fd(c, SERVER) >= 0)
 		stream_peer(conn_fd(c, SERVER), &addr);
 	return addr;
@@ -270,19 +181,19 @@ static void record_end(struct conn *c, enum end_reason reason)
 		.total_us = mono_diff_us(c->started, loop_now(loop)),
 		.client = c->client,
 		.server = account_server_addr(c),
-		.server_id = c->server_id,
+		.server_id = c->assigned.server_id,
 		.generation = conn_generation(c)->number,
-		.listener = conn_listener(c),
-		.backend = c->backend,
+		.listener = c->listener,
+		.backend = c->assigned.backend,
 		.route = c->route,
 		.reason = (uint8_t)reason,
-		.retries = c->retries,
+		.retries = c->assigned.retries,
 	};
 
 	stream_local(conn_fd(c, CLIENT), &r.local);
 	r.name_len = (uint8_t)name_pair_sni(c->names).n;
 	r.alpn_len = (uint8_t)name_pair_alpn(c->names).n;
-	if (c->side[CLIENT].tls && backend_of(c))
+	if (c->side[CLIENT].tls && assignment_has_backend(&c->assigned))
 		record_with_subject(c, &r);
 	else
 		account_record(loop, &r, name_pair_sni(c->names).p);
@@ -295,10 +206,13 @@ void account_end(struct conn *c, enum end_reason reason)
 	if (loop->logs_access)
 		record_end(c, reason);
 	account_transport(loop, &listener_of(c)->transport, conn_fd(c, CLIENT));
-	if (c->connected)
+	if (c->assigned.is_open) {
 		account_transport(loop, &backend_of(c)->transport, conn_fd(c, SERVER));
+		end_at_server(c, reason);
+	}
 	counter_add(&loop->counters->ended[reason], 1);
-	end_at_server(c, reason);
-	end_at_backend(c, reason);
+	if (assignment_has_backend(&c->assigned))
+		assignment_count_end(&c->assigned, loop, reason,
+			found_no_server(reason) || is_response_error(c, reason), c->started);
 	end_at_listener(c, reason);
 }

@@ -17,16 +17,8 @@ void account_hello(struct conn *c);
 void account_backend_opened(struct conn *c);
 void account_backend_left(struct conn *c);
 
-/* Counts the selection of a server. */
-void account_chosen(struct conn *c);
-
-/* Counts a retry or a redispatch against the server that failed, as HAProxy does. */
-void account_retry(struct conn *c, bool same_server);
-
-/* Count the start and the end of a session at the server. */
+/* Count the start of a session at the server, and its first response byte. */
 void account_server_opened(struct conn *c);
-void account_server_closed(struct conn *c);
-
 void account_first_byte(struct conn *c);
 
 /* Counts and logs the end. The sockets must still be open. */

@@ -12,14 +12,12 @@
 #include "net/stream.h"
 #include "runtime/route.h"
 #include "runtime/sockets.h"
-#include "tls/client_error.h"
 
 #include <errno.h>
 
 enum {
-	BACKOFF_MAX_MS = 1000, /* before a server that failed is tried again, as HAProxy does */
-	LINGER_MS = 1000,      /* after an alert, for the client to read it and close */
-	LINGER_READS = 16,     /* and so much of what it still sends is thrown away at once */
+	LINGER_MS = 1000,  /* after an alert, for the client to read it and close */
+	LINGER_READS = 16, /* and so much of what it still sends is thrown away at once */
 };
 
 /* --- what every step uses --- */
@@ -31,12 +29,12 @@ const struct generation *conn_generation(const struct conn *c)
 
 const struct config_backend *conn_backend(const struct conn *c)
 {
-	return conn_generation(c)->backends[c->backend];
+	return conn_generation(c)->backends[c->assigned.backend];
 }
 
 const struct config_listener *conn_config(const struct conn *c)
 {
-	return conn_generation(c)->listeners[conn_listener(c)];
+	return conn_generation(c)->listeners[c->listener];
 }
 
 static void on_side(struct conn *c, unsigned side, unsigned edges)
@@ -158,10 +156,9 @@ void conn_accept(struct streams *streams, struct listener *l, int fd, const stru
 	c->pin = pins_add(&loop->pins, l->pin);
 	c->client = *client;
 	c->started = loop_now(loop);
-	c->side[CLIENT].index = l->slot;
-	c->backend = UINT16_MAX;
+	c->listener = l->slot;
+	c->assigned = ASSIGNMENT_NONE;
 	c->route = ROUTE_NONE;
-	c->server_id = UINT32_MAX;
 	c->wants_proxy = proxied;
 	c->counts_source = counted;
 	c->side[CLIENT].readable = true; /* most likely: see LISTENER_FD_DEFER_S */
@@ -204,7 +201,7 @@ static enum conn_step refuse(struct conn *c, enum end_reason reason, int alert)
 	account_hello(c);
 	if (alert < 0 || c->opaque)
 		return conn_finish(c, reason);
-	queue_remove(c);
+	dispatch_dequeue(&c->hello->dispatch);
 	sni_alert((enum sni_alert_code)alert, record);
 	n = stream_send(conn_fd(c, CLIENT), record, sizeof(record));
 	if (n != sizeof(record))
@@ -245,6 +242,11 @@ static enum conn_step conn_inspect(struct conn *c)
 
 /* --- 3. route --- */
 
+static void on_resume(struct dispatch *d)
+{
+	conn_drive(container_of(d, struct hello, dispatch)->conn);
+}
+
 /* Runs before a TLS handshake, to refuse cheaply, and again after it. */
 static enum conn_step conn_route(struct conn *c)
 {
@@ -258,7 +260,10 @@ static enum conn_step conn_route(struct conn *c)
 	if (conn_config(c)->tls && !c->side[CLIENT].tls)
 		return STEP_HANDSHAKE;
 	account_hello(c);
-	c->backend = backend;
+	c->assigned.backend = backend;
+	c->hello->dispatch = (struct dispatch){.dispatcher = c->streams->dispatcher,
+		.assigned = &c->assigned,
+		.resume = on_resume};
 	account_backend_opened(c);
 	return STEP_CHOOSE;
 }
@@ -281,29 +286,6 @@ static enum conn_step conn_handshake(struct conn *c)
 
 /* --- 4. connect --- */
 
-static uint64_t queue_limit_ms(const struct conn *c)
-{
-	uint64_t ms = conn_backend(c)->queue.timeout_ms;
-
-	return ms == CONFIG_NOT_SAID ? conn_config(c)->timeouts.connect_ms : ms;
-}
-
-/* A shortage of our own is no reason to refuse anybody. */
-static uint32_t queue_length(const struct conn *c)
-{
-	return c->hello->short_of ? CONFIG_QUEUE_ANY : conn_backend(c)->queue.length;
-}
-
-/* Servers that failed are well again perhaps, and others wait behind this one. So it tries them though it has no retries left:
- * it is refused if that fails. */
-static void retry_failed_servers(struct conn *c)
-{
-	struct mono again = mono_add_ms(c->hello->queued_at, BACKOFF_MAX_MS);
-
-	if (mono_reached(loop_now(c->streams->loop), again))
-		balancer_forget_tries(&c->hello->choice);
-}
-
 static bool closed_without_data(const struct conn *c)
 {
 	const struct side *client = &c->side[CLIENT];
@@ -316,16 +298,15 @@ static bool closed_without_data(const struct conn *c)
 /* The client is watched for going away. */
 static enum conn_step wait_in_queue(struct conn *c)
 {
-	bool waits = c->hello->queued;
+	bool was_queued = c->hello->dispatch.is_queued;
 
-	if (waits)
-		retry_failed_servers(c);
 	if (client_has_left(c) || closed_without_data(c))
 		return conn_finish(c, END_CLIENT_CLOSED);
-	if (!queue_add(c, queue_length(c)))
+	if (!dispatch_enqueue(&c->hello->dispatch, conn_backend(c)))
 		return refuse(c, END_QUEUE_FULL, SNI_ALERT_INTERNAL_ERROR);
-	if (!waits)
-		set_timer(c, queue_limit_ms(c));
+	if (!was_queued)
+		set_timer(
+			c, dispatch_queue_ms(conn_backend(c), conn_config(c)->timeouts.connect_ms));
 	return conn_watch(c, CLIENT, false) ? STEP_WAIT : conn_finish(c, END_NO_MEMORY);
 }
 
@@ -334,30 +315,26 @@ static enum conn_step route_anew(struct conn *c)
 {
 	struct loop *loop = c->streams->loop;
 
-	if (!generation_listener(loop_newest(loop), conn_listener(c)))
+	if (!generation_listener(loop_newest(loop), c->listener))
 		return refuse(c, END_NO_SERVER, SNI_ALERT_INTERNAL_ERROR);
-	queue_remove(c);
+	dispatch_dequeue(&c->hello->dispatch);
 	loop_stop_timer(loop, &c->timer);
 	account_backend_left(c);
-	c->backend = UINT16_MAX;
-	c->server_id = UINT32_MAX;
-	c->hello->choice = (struct balancer_state){0};
+	c->assigned.backend = UINT16_MAX;
+	c->assigned.server_id = UINT32_MAX;
 	c->hello->head = 0;
 	return STEP_ROUTE;
 }
 
 static enum conn_step conn_choose(struct conn *c)
 {
-	if (queue_is_behind(c))
-		return wait_in_queue(c);
 	switch (upstream_choose(c)) {
 	case UPSTREAM_CHOSEN:
 		return STEP_CONNECT;
 	case UPSTREAM_FULL:
 		return wait_in_queue(c);
-	case UPSTREAM_TRIED_ALL: /* for a time of its own, and behind nobody's back */
-		queue_remove(c);
-		loop_stop_timer(c->streams->loop, &c->timer);
+	case UPSTREAM_TRIED_ALL:
+		set_timer(c, dispatch_backoff_ms(conn_config(c)->timeouts.connect_ms));
 		return STEP_BACKOFF;
 	case UPSTREAM_GONE:
 		return route_anew(c);
@@ -367,13 +344,10 @@ static enum conn_step conn_choose(struct conn *c)
 	return refuse(c, END_NO_SERVER, SNI_ALERT_INTERNAL_ERROR);
 }
 
-/* Every server failed this connection, and retries are left: perhaps one is just restarting. */
+/* Waits for the timer after every server has failed, because a server may be restarting. */
 static enum conn_step conn_backoff(struct conn *c)
 {
-	uint64_t ms = conn_config(c)->timeouts.connect_ms;
-
-	if (!timer_is_set(&c->timer))
-		set_timer(c, ms > 0 && ms < BACKOFF_MAX_MS ? ms : BACKOFF_MAX_MS);
+	(void)c;
 	return STEP_WAIT;
 }
 
@@ -381,36 +355,28 @@ static enum conn_step conn_backoff(struct conn *c)
 static enum conn_step try_again(struct conn *c, enum end_reason reason)
 {
 	loop_stop_timer(c->streams->loop, &c->timer);
-	if (c->retries >= conn_backend(c)->retries ||
-		balancer_is_exhausted(c->streams->loop, c->backend, &c->hello->choice))
+	if (!dispatch_can_retry(&c->hello->dispatch, conn_backend(c)))
 		return refuse(c, reason, SNI_ALERT_INTERNAL_ERROR);
 	if (client_has_left(c))
 		return conn_finish(c, END_CLIENT_CLOSED);
-	c->retries++;
+	c->assigned.retries++;
 	return STEP_CHOOSE;
 }
 
 static enum conn_step connect_failed(struct conn *c, int error)
 {
 	upstream_failed(c, error);
-	if (tls_is_error(error))
-		return try_again(c, END_SERVER_TLS);
-	return try_again(c, error == ETIMEDOUT ? END_CONNECT_TIMEOUT : END_CONNECT_FAILED);
+	return try_again(c, dispatch_failure_reason(error));
 }
 
 static enum conn_step begin_connect(struct conn *c)
 {
 	int error = upstream_connect(c);
 
-	if (errno_is_shortage(error)) {
-		c->streams->loop->on_shortage(c->streams->loop, error);
-		upstream_unchoose(c);
-		c->hello->short_of = true;
+	if (!dispatch_commit(&c->hello->dispatch, error)) {
 		c->step = STEP_CHOOSE;
 		return wait_in_queue(c);
 	}
-	account_chosen(c);
-	queue_remove(c);
 	loop_stop_timer(c->streams->loop, &c->timer);
 	return error == 0 ? STEP_CONNECT : connect_failed(c, error);
 }
@@ -506,7 +472,8 @@ static enum conn_step conn_pump(struct conn *c)
 {
 	switch (tunnel_run(c)) {
 	case TUNNEL_YIELD:
-		run_queue_add(&c->streams->run_queue, c);
+		if (list_is_empty(&c->scheduled))
+			list_add_tail(&c->streams->run_queue, &c->scheduled);
 		break;
 	case TUNNEL_ENDED:
 		return conn_finish(c, (enum end_reason)c->reason);
@@ -567,7 +534,8 @@ static bool keep_spare(struct conn *c)
 	if (c->reason != END_CLIENT_CLOSED || !client->passed || client->discards || !server->eof ||
 		server->failed || server->broken || server->discards || server->tls)
 		return false;
-	return connector_recycle(c->streams->connector, &server->watch, c->socket_class);
+	return connector_recycle(
+		c->streams->dispatcher->connector, &server->watch, c->socket_class);
 }
 
 /* A reset would overtake what is still on its way. Without its VIP, the connection delivers no more. */
@@ -589,7 +557,7 @@ static void give_back(struct conn *c)
 	struct loop *loop = c->streams->loop;
 
 	if (c->hello) {
-		queue_remove(c);
+		dispatch_dequeue(&c->hello->dispatch);
 		hello_free(&loop->buffers, c->hello);
 		c->hello = NULL;
 	}
@@ -597,9 +565,8 @@ static void give_back(struct conn *c)
 	name_table_put(&c->streams->names, c->names);
 	c->names = NULL;
 	loop_stop_timer(loop, &c->timer);
-	run_queue_remove(c);
-	if (c->counts_server)
-		balancer_release(loop, c->backend, c->server_id);
+	list_del(&c->scheduled);
+	assignment_release(&c->assigned, loop);
 	if (c->counts_source)
 		admission_leave(loop, &c->client);
 	load_leave(loop->load);
@@ -666,12 +633,6 @@ bool conn_redispatch(struct conn *c)
 	return true;
 }
 
-void conn_lose_server(struct conn *c, enum end_reason reason)
-{
-	if (!conn_redispatch(c))
-		conn_finish(c, reason);
-}
-
 static void on_timer(struct timer *t)
 {
 	struct conn *c = container_of(t, struct conn, timer);
@@ -684,11 +645,11 @@ static void on_timer(struct timer *t)
 		conn_finish(c, END_TLS_TIMEOUT);
 		break;
 	case STEP_CHOOSE:
-		go(c, refuse(c, c->hello->short_of ? END_NO_DESCRIPTORS : END_SERVERS_FULL,
+		go(c, refuse(c, dispatch_timeout_reason(&c->hello->dispatch),
 			      SNI_ALERT_INTERNAL_ERROR));
 		break;
 	case STEP_BACKOFF:
-		balancer_forget_tries(&c->hello->choice);
+		balancer_forget_tries(&c->hello->dispatch.choice);
 		go(c, client_has_left(c) ? conn_finish(c, END_CLIENT_CLOSED) : STEP_CHOOSE);
 		break;
 	case STEP_CONNECT:

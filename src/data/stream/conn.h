@@ -50,7 +50,6 @@ struct side {
 	} unsent;
 	uint64_t bytes;	   /* read from this side */
 	uint32_t ready_us; /* time from accept to the complete hello, or to the connect */
-	uint16_t index;	   /* listener slot, or server index in the snapshot */
 	bool readable : 1; /* a read may return data */
 	bool blocked : 1;  /* a send would block */
 	bool ended : 1;	   /* a FIN arrived, perhaps after unread data */
@@ -72,7 +71,7 @@ struct conn {
 		struct conn *next_free;
 	};
 	struct timer timer;
-	struct list scheduled;	 /* in the run queue */
+	struct list scheduled;	 /* in streams->run_queue */
 	struct hello *hello;	 /* until the server responds */
 	struct name_pair *names; /* SNI and ALPN; NULL: unknown */
 	struct addr client;
@@ -80,16 +79,13 @@ struct conn {
 	uint32_t active_ms; /* time of the last byte since `started`, modulo 2^32 */
 	uint32_t sequence;
 	uint32_t first_byte_us;
-	uint32_t server_id; /* UINT32_MAX: none */
-	uint16_t backend;   /* slot; UINT16_MAX: none yet */
-	int16_t route;	    /* in its generation */
-	uint8_t step : 4;
-	uint8_t retries : 4; /* config_backend.retries is 10 at most */
-	uint8_t reason;	     /* enum end_reason */
+	struct assignment assigned;
+	uint16_t listener; /* its slot */
+	int16_t route;	   /* in its generation */
+	uint8_t step;
+	uint8_t reason; /* enum end_reason */
 	pin_t pin;
 	bool counts_source : 1; /* in load->per_source */
-	bool connected : 1;	/* counted as opened at its server */
-	bool counts_server : 1; /* in load->active */
 	bool wants_proxy : 1;	/* a PROXY header comes first */
 	bool opaque : 1; /* the payload is not known to be TLS: send no alert, replay nothing */
 	uint8_t socket_class : 2; /* of the server socket */
@@ -108,9 +104,6 @@ enum conn_step conn_finish(struct conn *c, enum end_reason reason);
  * has responded or the client has closed. */
 bool conn_redispatch(struct conn *c);
 
-/* Redispatches the connection if possible, and closes it otherwise. */
-void conn_lose_server(struct conn *c, enum end_reason reason);
-
 /* Watches a side for input and optionally for writability. Returns false if out of memory. */
 bool conn_watch(struct conn *c, unsigned side, bool writes);
 
@@ -123,12 +116,6 @@ int conn_take_fd(struct conn *c, unsigned side);
 static inline int conn_fd(const struct conn *c, unsigned side)
 {
 	return c->side[side].watch.fd;
-}
-
-/* Returns the listener's slot. */
-static inline uint16_t conn_listener(const struct conn *c)
-{
-	return c->side[CLIENT].index;
 }
 
 /* Return the pinned configuration. conn_backend() requires a routed connection. */

@@ -7,7 +7,7 @@
 
 static bool start(struct conn *c)
 {
-	const struct tls_listener at = {conn_listener(c), c->pin};
+	const struct tls_listener at = {c->listener, c->pin};
 	struct loop *loop = c->streams->loop;
 	struct side *client = &c->side[CLIENT];
 
@@ -18,7 +18,7 @@ static bool start(struct conn *c)
 	tls_readable(client->tls, client->ended || client->failed);
 	c->hello->len = c->hello->raw_len = 0;
 	c->opaque = true;
-	counter_add(&loop->counters->listeners[conn_listener(c)].secured, 1);
+	counter_add(&loop->counters->listeners[c->listener].secured, 1);
 	return true;
 }
 

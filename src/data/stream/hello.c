@@ -15,13 +15,11 @@ struct hello *hello_new(struct buffers *b, struct conn *conn, size_t want)
 	if (!h)
 		return NULL;
 	*h = (struct hello){.conn = conn, .size = (uint32_t)size};
-	list_init(&h->waiting);
 	return h;
 }
 
 void hello_free(struct buffers *b, struct hello *h)
 {
-	list_del(&h->waiting);
 	buffers_put(b, h, h->size);
 }
 
@@ -30,7 +28,7 @@ struct hello *hello_resize(struct buffers *b, struct hello *h, size_t want)
 	size_t size;
 	struct hello *bigger;
 
-	BUG_ON(!list_is_empty(&h->waiting) || want < h->len);
+	BUG_ON(h->dispatch.is_queued || want < h->len);
 	if (buffers_size(whole_size(want)) == h->size)
 		return h;
 	bigger = buffers_get(b, whole_size(want), &size);
@@ -38,7 +36,6 @@ struct hello *hello_resize(struct buffers *b, struct hello *h, size_t want)
 		return NULL;
 	memcpy(bigger, h, whole_size(h->len));
 	bigger->size = (uint32_t)size;
-	list_init(&bigger->waiting);
 	buffers_put(b, h, h->size);
 	return bigger;
 }

@@ -3,11 +3,10 @@
 #ifndef DATA_STREAM_HELLO_H
 #define DATA_STREAM_HELLO_H
 
-#include "base/list.h"
 #include "base/mono.h"
 #include "base/span.h"
 #include "data/io/buffers.h"
-#include "data/upstream/balancer.h"
+#include "data/upstream/dispatch.h"
 #include "net/addr.h"
 #include "proxyproto/proxyproto.h"
 #include "sni/sni.h"
@@ -21,14 +20,10 @@ struct conn;
 
 struct hello {
 	struct conn *conn;
-	struct list waiting; /* in the backend's queue */
-	struct mono since;   /* start of the current attempt */
-	struct mono queued_at;
-	struct balancer_state choice;
-	struct addr local; /* the address that the client connected to */
+	struct dispatch dispatch; /* zeroed until the connection is routed */
+	struct mono since;	  /* start of the current attempt */
+	struct addr local;	  /* the address that the client connected to */
 	bool has_local;
-	bool queued;
-	bool short_of;	  /* waits for descriptors or memory, not for a server */
 	uint16_t head;	  /* length of the outgoing PROXY header */
 	uint32_t size;	  /* of the pooled buffer */
 	uint32_t len;	  /* client's bytes at bytes[HELLO_ROOM] */

@@ -81,13 +81,13 @@ static enum inspect_result apply_proxy_header(
 	hello_cut(c->hello, header->consumed);
 	c->wants_proxy = false;
 	if (!proxy_header_has_client(header))
-		return listener_allows(c->streams->loop, conn_listener(c), &c->client)
+		return listener_allows(c->streams->loop, c->listener, &c->client)
 			       ? INSPECT_DONE
 			       : refuse(ret, END_SOURCE_REFUSED, -1);
 	c->client = proxy_header_addr(&header->source);
 	c->hello->local = proxy_header_addr(&header->destination);
 	c->hello->has_local = true;
-	refused = admission_enter(c->streams->loop, conn_listener(c), &c->client, &counted);
+	refused = admission_enter(c->streams->loop, c->listener, &c->client, &counted);
 	c->counts_source = counted;
 	return refused == END_REASONS ? INSPECT_DONE : refuse(ret, refused, -1);
 }

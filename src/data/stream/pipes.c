@@ -100,8 +100,3 @@ void pipes_trim(struct pipes *p)
 		close_entry(p, e);
 	show_free(p);
 }
-
-void pipes_release(struct pipes *p)
-{
-	pipes_trim(p);
-}

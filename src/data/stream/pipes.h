@@ -18,7 +18,6 @@ struct pipes {
 
 /* Allows `max` open pipes, with descriptors below `fd_end`. */
 void pipes_init(struct pipes *p, unsigned max, unsigned fd_end, struct counters *counters);
-void pipes_release(struct pipes *p);
 
 /* Returns a pipe, or NULL if the caller must copy instead. */
 struct pipe *pipes_take(struct pipes *p, struct mono now);
@@ -26,7 +25,7 @@ struct pipe *pipes_take(struct pipes *p, struct mono now);
 /* Returns a pipe to the pool, or closes it if it is not empty. */
 void pipes_give(struct pipes *p, struct pipe *pipe);
 
-/* Closes the unused pipes. */
+/* Closes the unused pipes. This also releases the pool. */
 void pipes_trim(struct pipes *p);
 
 #endif

@@ -25,7 +25,7 @@ enum end_reason route_conn(struct conn *c, uint16_t *ret_backend)
 	int route, backend;
 
 	loop_snapshot(loop);
-	if (generation_listener(loop_newest(loop), conn_listener(c)))
+	if (generation_listener(loop_newest(loop), c->listener))
 		pins_renew(&loop->pins, &c->pin);
 	l = conn_config(c);
 	backend = find_backend(c, l, &route);
@@ -42,7 +42,7 @@ bool conn_migrate(struct conn *c)
 {
 	struct loop *loop = c->streams->loop;
 	const struct generation *g = loop_newest(loop);
-	const struct config_listener *l = generation_listener(g, conn_listener(c));
+	const struct config_listener *l = generation_listener(g, c->listener);
 	int route, backend;
 
 	if (c->side[CLIENT].tls)
@@ -50,7 +50,7 @@ bool conn_migrate(struct conn *c)
 	if (c->pin == loop->pins.newest)
 		return true;
 	backend = l ? find_backend(c, l, &route) : ROUTE_NONE;
-	if (backend != ROUTE_NONE && generation_backend_slot(g, backend) == c->backend) {
+	if (backend != ROUTE_NONE && generation_backend_slot(g, backend) == c->assigned.backend) {
 		c->route = (int16_t)route;
 		pins_renew(&loop->pins, &c->pin);
 		return true;

@@ -1,49 +1,28 @@
 #include "data/stream/server.h"
 
 #include "data/io/proxy_header.h"
-#include "data/stream/account.h"
 #include "data/stream/streams.h"
 #include "net/stream.h"
 
 #include <errno.h>
-
-static const struct snapshot_backend *backend_of(struct conn *c)
-{
-	return &loop_snapshot(c->streams->loop)->backends[c->backend];
-}
 
 static const struct config_route *route_of(const struct conn *c)
 {
 	return c->route >= 0 ? &conn_config(c)->routes[c->route] : NULL;
 }
 
-/* --- choosing --- */
-
 enum upstream_choice upstream_choose(struct conn *c)
 {
 	const struct config_route *route = route_of(c);
-	struct selected_server chosen;
-	enum upstream_choice choice;
 
 	if (route)
-		c->hello->choice.balance = route->balance;
-	choice = balancer_select(
-		c->streams->loop, c->backend, &c->client, &c->hello->choice, &chosen);
-	if (choice != UPSTREAM_CHOSEN)
-		return choice;
-	if (c->retries > 0 && c->server_id != UINT32_MAX)
-		account_retry(c, c->server_id == chosen.server);
-	c->counts_server = true;
-	c->server_id = chosen.server;
-	c->side[SERVER].index = chosen.server_index;
-	return UPSTREAM_CHOSEN;
+		c->hello->dispatch.choice.balance = route->balance;
+	return dispatch_select(&c->hello->dispatch, &c->client);
 }
-
-/* --- connecting --- */
 
 static struct endpoint endpoint_of(struct conn *c)
 {
-	struct endpoint to = endpoint_of_server(backend_of(c), c->side[SERVER].index);
+	struct endpoint to = assignment_endpoint(&c->assigned, c->streams->loop);
 	struct addr local;
 
 	if (conn_config(c)->preserve_port && to.addr.family != AF_UNIX &&
@@ -60,7 +39,7 @@ static bool forbids_coalescing(const struct conn *c)
 
 	if (backend == CONFIG_SOURCE_NONE || c->opaque)
 		return false;
-	return generation_backend_slot(conn_generation(c), backend) != c->backend ||
+	return generation_backend_slot(conn_generation(c), backend) != c->assigned.backend ||
 	       config_route_balance(route_of(c), conn_backend(c)->balance) != BALANCE_SOURCE;
 }
 
@@ -84,7 +63,8 @@ static int start_tls(struct conn *c, const struct endpoint *to)
 	struct side *server = &c->side[SERVER];
 	struct span header = span_of(hello_unsent(c->hello).p, c->hello->head);
 
-	server->tls = connector_start_tls(c->streams->connector, to, conn_fd(c, SERVER), header);
+	server->tls = connector_start_tls(
+		c->streams->dispatcher->connector, to, conn_fd(c, SERVER), header);
 	if (!server->tls) {
 		stream_close(conn_take_fd(c, SERVER));
 		return ENOMEM;
@@ -99,7 +79,7 @@ int upstream_connect(struct conn *c)
 	const struct endpoint to = endpoint_of(c);
 	enum config_proxy proxy = conn_backend(c)->proxy_protocol;
 	enum socket_class kind;
-	int fd = connector_open(c->streams->connector, &to, &kind);
+	int fd = connector_open(c->streams->dispatcher->connector, &to, &kind);
 
 	if (fd < 0)
 		return -fd;
@@ -147,27 +127,13 @@ int upstream_send_hello(struct conn *c)
 	return 0;
 }
 
-/* --- leaving --- */
-
 void upstream_leave(struct conn *c)
 {
 	int fd = conn_take_fd(c, SERVER);
 
-	account_server_closed(c);
 	if (fd >= 0)
 		stream_close(fd);
-	if (c->counts_server)
-		balancer_release(c->streams->loop, c->backend, c->server_id);
-	c->counts_server = false;
-	c->streams->loop->some_ended = true;
-}
-
-/* No other worker is called to the place: its clients lack a descriptor, too, would call us back, and so on without a pause. */
-void upstream_unchoose(struct conn *c)
-{
-	load_leave_server(c->streams->loop->load, c->server_id);
-	c->counts_server = false;
-	c->server_id = UINT32_MAX;
+	assignment_release(&c->assigned, c->streams->loop);
 }
 
 void upstream_failed(struct conn *c, int error)
@@ -175,8 +141,7 @@ void upstream_failed(struct conn *c, int error)
 	/* One closed port of a range must not count against the server's health. */
 	if (error == ECONNREFUSED && conn_config(c)->preserve_port)
 		error = ECONNRESET;
-	counter_add(&c->streams->loop->counters->servers[c->server_id].connect_errors, 1);
-	balancer_failed(c->streams->connector, &c->hello->choice,
-		&(struct selected_server){c->server_id, c->side[SERVER].index}, error);
+	counter_add(&c->streams->loop->counters->servers[c->assigned.server_id].connect_errors, 1);
+	dispatch_fail(&c->hello->dispatch, error);
 	upstream_leave(c);
 }

@@ -3,9 +3,8 @@
 #define DATA_STREAM_SERVER_H
 
 #include "data/stream/conn.h"
-#include "data/upstream/balancer.h"
 
-/* Selects a server. UPSTREAM_CHOSEN sets c->server_id and takes a slot. */
+/* Selects a server with the route's algorithm: see dispatch_select(). */
 enum upstream_choice upstream_choose(struct conn *c);
 
 /* Starts connecting. Returns 0 or a positive errno. */
@@ -16,9 +15,6 @@ int upstream_send_hello(struct conn *c);
 
 /* Closes the server socket and releases the slot, if there are any. */
 void upstream_leave(struct conn *c);
-
-/* Undoes the selection when no descriptor was available. */
-void upstream_unchoose(struct conn *c);
 
 /* Records a failed attempt and leaves the server. */
 void upstream_failed(struct conn *c, int error);

@@ -2,18 +2,31 @@
 
 #include <sodium.h>
 
-bool streams_init(
-	struct streams *streams, struct loop *loop, struct connector *connector, unsigned max_pipes)
+bool streams_init(struct streams *streams, struct dispatcher *dispatcher, unsigned max_pipes)
 {
+	struct loop *loop = dispatcher->loop;
 	uint8_t hash_key[NAME_TABLE_KEY_BYTES];
 
 	streams->loop = loop;
-	streams->connector = connector;
+	streams->dispatcher = dispatcher;
 	randombytes_buf(hash_key, sizeof(hash_key));
 	pipes_init(&streams->pipes, max_pipes, loop->fd_ceiling, loop->counters);
-	run_queue_init(&streams->run_queue);
-	return name_table_init(&streams->names, hash_key) &&
-	       queue_init(&streams->queue, loop->load->n_backends);
+	list_init(&streams->run_queue);
+	return name_table_init(&streams->names, hash_key);
+}
+
+void streams_run_scheduled(struct streams *streams)
+{
+	struct list mark; /* ends this batch */
+
+	list_add_tail(&streams->run_queue, &mark);
+	while (streams->run_queue.next != &mark) {
+		struct conn *c = container_of(streams->run_queue.next, struct conn, scheduled);
+
+		list_del(&c->scheduled);
+		conn_drive(c);
+	}
+	list_del(&mark);
 }
 
 static bool stop_one(struct conn *c, void *arg)
@@ -29,7 +42,6 @@ void streams_release(struct streams *streams)
 		return;
 	conn_table_each(&streams->conns, stop_one, NULL);
 	conn_table_release(&streams->conns);
-	queue_release(&streams->queue);
 	name_table_release(&streams->names);
-	pipes_release(&streams->pipes);
+	pipes_trim(&streams->pipes);
 }

@@ -6,23 +6,22 @@
 #include "data/stream/conn.h"
 #include "data/stream/conn_table.h"
 #include "data/stream/pipes.h"
-#include "data/stream/queue.h"
-#include "data/stream/run_queue.h"
-#include "data/upstream/connector.h"
 
 struct streams {
 	struct loop *loop;
-	struct connector *connector;
+	struct dispatcher *dispatcher;
 	struct conn_table conns;
-	struct queue queue;
 	struct pipes pipes;
 	struct name_table names;
-	struct run_queue run_queue;
+	struct list run_queue; /* connections that used up their budget in one loop iteration */
 };
 
 /* Initialises a zeroed struct. Returns false if out of memory. */
-bool streams_init(struct streams *streams, struct loop *loop, struct connector *connector,
-	unsigned max_pipes);
+bool streams_init(struct streams *streams, struct dispatcher *dispatcher, unsigned max_pipes);
+
+/* Continues each connection in the run queue once. Edge-triggered polling would not report them
+ * again. */
+void streams_run_scheduled(struct streams *streams);
 
 /* Closes all connections. Accepts a struct that is zeroed or failed to initialise. */
 void streams_release(struct streams *streams);

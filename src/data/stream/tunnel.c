@@ -280,7 +280,8 @@ static enum flow decrypt(struct conn *c, unsigned from, size_t *moved)
 		return FLOW_ON;
 	}
 	if (n == -TLS_ERROR_CLIENT_CERTIFICATE) { /* TLS 1.3 reports this after the handshake */
-		connector_report_failure(c->streams->connector, c->server_id, (int)-n);
+		connector_report_failure(
+			c->streams->dispatcher->connector, c->assigned.server_id, (int)-n);
 		c->reason = END_SERVER_TLS;
 	}
 	if (n <= 0)

@@ -180,17 +180,10 @@ void balancer_release(struct loop *loop, uint16_t backend, uint32_t server)
 	fair_queue_freed(loop->load->places, backend, loop->index, loop_now(loop));
 }
 
-void balancer_set_waiting(struct loop *loop, uint32_t backend, bool waits)
+void balancer_add_try(struct balancer_state *ch, uint32_t server, uint16_t server_index)
 {
-	fair_queue_wait(loop->load->places, backend, loop->index, waits, loop_now(loop));
-}
-
-void balancer_failed(struct connector *connector, struct balancer_state *ch,
-	const struct selected_server *server, int error)
-{
-	connector_report_failure(connector, server->server, error);
 	if (ch->n_tried == BALANCER_TRIES_MAX)
 		return;
-	ch->tried[ch->n_tried] = server->server_index;
-	ch->tried_ids[ch->n_tried++] = server->server;
+	ch->tried[ch->n_tried] = server_index;
+	ch->tried_ids[ch->n_tried++] = server;
 }

@@ -44,9 +44,8 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 /* Releases the connection slot at a server. */
 void balancer_release(struct loop *loop, uint16_t backend, uint32_t server);
 
-/* Marks a server as tried, and reports the errno to health checking. */
-void balancer_failed(struct connector *connector, struct balancer_state *ch,
-	const struct selected_server *server, int error);
+/* Excludes a server from further selections. */
+void balancer_add_try(struct balancer_state *ch, uint32_t server, uint16_t server_index);
 
 /* Tests whether all servers are down by their checks and each has failed this client too. Another
  * round would only delay the error. */
@@ -57,8 +56,5 @@ static inline void balancer_forget_tries(struct balancer_state *ch)
 {
 	ch->n_tried = 0;
 }
-
-/* Tells the other workers whether this one has clients queued for the backend. */
-void balancer_set_waiting(struct loop *loop, uint32_t backend, bool waits);
 
 #endif

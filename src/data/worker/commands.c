@@ -18,7 +18,7 @@ static bool is_banned(struct conn *c)
 
 static bool uses_server(const struct conn *c, uint32_t server)
 {
-	return c->server_id == server && c->counts_server;
+	return c->assigned.server_id == server && c->assigned.holds_slot;
 }
 
 static bool redispatch_one(struct conn *c, void *arg)
@@ -38,9 +38,7 @@ static bool close_one(struct conn *c, void *arg)
 		      (o->kind == WORKER_CLOSE_BANNED && is_banned(c)) ||
 		      (o->kind == WORKER_CLOSE_SESSION && conn_number(c) == o->session);
 
-	if (wanted && o->kind == WORKER_CLOSE_SERVER)
-		conn_lose_server(c, o->reason);
-	else if (wanted)
+	if (wanted && !(o->kind == WORKER_CLOSE_SERVER && conn_redispatch(c)))
 		conn_finish(c, o->reason);
 	return !(wanted && o->kind == WORKER_CLOSE_SESSION);
 }
@@ -58,9 +56,9 @@ static struct session_info describe(struct conn *c)
 		.number = conn_number(c),
 		.client = c->client,
 		.server = account_server_addr(c),
-		.listener = conn_listener(c),
-		.backend = c->backend,
-		.server_id = c->server_id,
+		.listener = c->listener,
+		.backend = c->assigned.backend,
+		.server_id = c->assigned.server_id,
 		.age_ms = mono_diff_us(c->started, loop_now(loop)) / 1000,
 		.idle_ms = conn_idle_ms(c),
 		.bytes_in = c->side[CLIENT].bytes,

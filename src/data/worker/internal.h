@@ -14,6 +14,7 @@
 struct worker {
 	struct loop loop;
 	struct connector connector;
+	struct dispatcher dispatcher;
 	struct streams streams;
 	struct http_proxy *proxy;
 	struct middleware_set *middleware;

@@ -30,10 +30,11 @@ static bool renew_exchange(struct http_exchange *x, const void *arg)
 	int route;
 
 	(void)arg;
-	if (x->pin == loop->pins.newest || x->route < 0 || x->backend == UINT16_MAX ||
+	if (x->pin == loop->pins.newest || x->route < 0 || x->assigned.backend == UINT16_MAX ||
 		(x->phase != HTTP_PHASE_EXCHANGE && x->phase != HTTP_PHASE_TUNNEL))
 		return true;
-	route = route_successor(g, l, &http_exchange_listener(x)->routes[x->route], x->backend);
+	route = route_successor(
+		g, l, &http_exchange_listener(x)->routes[x->route], x->assigned.backend);
 	if (route == ROUTE_EDITED)
 		return true; /* finish on the old route */
 	if (route >= 0) {
@@ -43,7 +44,7 @@ static bool renew_exchange(struct http_exchange *x, const void *arg)
 		pins_renew(&loop->pins, &x->pin);
 		return true;
 	}
-	backend = http_exchange_generation(x)->backends[x->backend];
+	backend = http_exchange_generation(x)->backends[x->assigned.backend];
 	return backend->on_removed != ON_GONE_CLOSE;
 }
 

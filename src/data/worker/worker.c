@@ -1,7 +1,6 @@
 #include "data/worker/worker.h"
 
 #include "base/bug.h"
-#include "data/proxy/queue.h"
 #include "data/worker/commands.h"
 #include "data/worker/internal.h"
 #include "data/worker/reload.h"
@@ -30,18 +29,10 @@ static void on_trim(struct timer *t)
 
 /* --- room --- */
 
-static bool has_waiting(const struct worker *w)
-{
-	return w->streams.queue.waiting > 0 || w->proxy->n_waiting > 0;
-}
-
 static void use_room(struct worker *w)
 {
 	listeners_resume(w);
-	if (w->streams.queue.waiting > 0)
-		queue_serve(&w->streams);
-	if (w->proxy->n_waiting > 0)
-		http_queue_serve(w->proxy);
+	dispatcher_serve(&w->dispatcher);
 }
 
 static void on_tick(struct timer *t)
@@ -51,7 +42,8 @@ static void on_tick(struct timer *t)
 	use_room(w);
 	if (w->listeners_stale)
 		w->listeners_stale = !listeners_update(w);
-	if (has_waiting(w) || w->listeners.paused || w->listeners.reported || w->listeners_stale)
+	if (w->dispatcher.n_waiting > 0 || w->listeners.paused || w->listeners.reported ||
+		w->listeners_stale)
 		loop_want_tick(&w->loop);
 }
 
@@ -117,7 +109,7 @@ static bool init_http(struct worker *w, struct verifier *verifier)
 		.verifier = verifier,
 	};
 
-	w->proxy = http_proxy_new(&w->loop, &w->connector);
+	w->proxy = http_proxy_new(&w->dispatcher);
 	w->middleware = middleware_set_new(&deps);
 	if (w->proxy && w->middleware)
 		w->http = frontend_new(&w->loop, w->proxy, middleware_set_shared(w->middleware));
@@ -150,8 +142,8 @@ static bool init(struct worker *w, const struct worker_setup *setup)
 	quic_endpoint_init(&w->quic, &w->loop);
 	quic_proxy_init(&w->quic_proxy, &w->quic);
 	connector_init(&w->connector, &w->loop, pipes_max(w->loop.config));
-	return open_mailbox(w) &&
-	       streams_init(&w->streams, &w->loop, &w->connector, pipes_max(w->loop.config)) &&
+	return open_mailbox(w) && dispatcher_init(&w->dispatcher, &w->connector) &&
+	       streams_init(&w->streams, &w->dispatcher, pipes_max(w->loop.config)) &&
 	       init_http(w, setup->verifier) && listeners_init(w);
 }
 
@@ -186,6 +178,7 @@ void worker_free(struct worker *w)
 	middleware_set_free(w->middleware);
 	listeners_release(w);
 	quic_endpoint_release(&w->quic);
+	dispatcher_release(&w->dispatcher);
 	connector_trim(&w->connector);
 	mailbox_free(w->mailbox, worker_drop_commands, NULL);
 	loop_release(&w->loop);
@@ -210,7 +203,7 @@ static void count_iteration(struct worker *w)
 
 static bool has_scheduled(const struct worker *w)
 {
-	return run_queue_has_work(&w->streams.run_queue) || frontend_has_scheduled(w->http) ||
+	return !list_is_empty(&w->streams.run_queue) || frontend_has_scheduled(w->http) ||
 	       w->renews;
 }
 
@@ -236,10 +229,10 @@ static void iterate(struct worker *w)
 	poller_run(w->loop.poller, wait_ms(w));
 	run_timers(w);
 	http3_server_run_timers(w->http3);
-	run_queue_run(&w->streams.run_queue);
+	streams_run_scheduled(&w->streams);
 	frontend_run_scheduled(w->http);
 	if ((fair_queue_called(w->loop.load->places, w->loop.index) || w->loop.some_ended) &&
-		(w->listeners.paused || has_waiting(w)))
+		(w->listeners.paused || w->dispatcher.n_waiting > 0))
 		use_room(w);
 	w->loop.some_ended = false;
 	loop_snapshot(&w->loop); /* a turn that was woken for a new generation takes it up */

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #define OK "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
 #define ROUTE "{ backend = \"b\"; }"
@@ -219,6 +220,65 @@ static void passthrough_has_the_same_bounds(void)
 	rig_free(r);
 }
 
+/* Sets the soft descriptor limit and returns the previous one. */
+static rlim_t limit_descriptors(rlim_t max)
+{
+	struct rlimit limit;
+	rlim_t before;
+
+	CHECK(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+	before = limit.rlim_cur;
+	limit.rlim_cur = max;
+	CHECK(setrlimit(RLIMIT_NOFILE, &limit) == 0);
+	return before;
+}
+
+/* Sends a request that the worker cannot open a socket for. Sets the limit to restore. */
+static int ask_without_descriptors(struct rig *r, rlim_t *ret_limit)
+{
+	int client = rig_connect(r);
+
+	CHECK(send_text(client, "GET /short HTTP/1.1\r\n"));
+	CHECK(UNTIL(r, rig_open(r) == 1));
+	*ret_limit = limit_descriptors(3);
+	CHECK(send_text(client, "Host: a\r\n\r\n"));
+	return client;
+}
+
+static void request_waits_for_a_descriptor_even_without_a_queue(void)
+{
+	struct rig *r = rig_with("queue = { length = 0; }; retries = 0;");
+	rlim_t limit;
+	int client = ask_without_descriptors(r, &limit), server;
+
+	CHECK(UNTIL(r, waiting(r) == 1 && r->reports[WORKER_EVENT_PAUSED] == 1));
+	limit_descriptors(limit);
+	server = rig_accept(r, 0);
+	CHECK(begins(head(server), "GET /short "));
+	CHECK(send_text(server, OK) && begins(head(client), "HTTP/1.1 200 "));
+	CHECK(waiting(r) == 0);
+	CHECK(counter_get(&r->counters->servers[0].chosen) == 1);
+	CHECK(counter_get(&r->counters->servers[0].connect_errors) == 0);
+	end(&client);
+	end(&server);
+	rig_free(r);
+}
+
+static void wait_for_a_descriptor_ends_with_503_at_the_queue_timeout(void)
+{
+	struct rig *r = rig_with("queue = { timeout = \"200ms\"; };");
+	rlim_t limit;
+	int client = ask_without_descriptors(r, &limit);
+
+	CHECK(begins(head(client), "HTTP/1.1 503 "));
+	limit_descriptors(limit);
+	CHECK(UNTIL(r, counter_get(&r->counters->requests_ended[END_NO_DESCRIPTORS]) == 1));
+	CHECK(counter_get(&r->counters->backends[0].queue.count) == 1);
+	CHECK(atomic_load(&r->load->queued[0]) == 0 && atomic_load(&r->load->active[0]) == 0);
+	end(&client);
+	rig_free(r);
+}
+
 int main(void)
 {
 	static const struct tap_case cases[] = {
@@ -230,6 +290,8 @@ int main(void)
 		CASE(who_waits_for_one_server_holds_up_nobody),
 		CASE(who_has_no_retries_left_tries_again_what_failed_while_the_others_are_full),
 		CASE(passthrough_has_the_same_bounds),
+		CASE(request_waits_for_a_descriptor_even_without_a_queue),
+		CASE(wait_for_a_descriptor_ends_with_503_at_the_queue_timeout),
 	};
 
 	return tap_run(cases, sizeof(cases) / sizeof(cases[0]));

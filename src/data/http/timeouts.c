@@ -1,0 +1,98 @@
+/* The timer of an exchange: the timeout of each phase, and abort_on_close. */
+#include "data/http/chain.h"
+#include "data/http/exchange.h"
+
+enum { CLOSE_GRACE_MS = 750 }; /* time without progress after the client has closed */
+
+const struct config_listener_timeouts *http_exchange_timeouts(const struct http_exchange *x)
+{
+	const struct config_listener *l = http_exchange_listener(x);
+
+	return x->route >= 0 ? &l->routes[x->route].timeouts : &l->timeouts;
+}
+
+/* Returns when abort_on_close ends the exchange. A full close and a half-close look the same until
+ * the worker sends data, so the server gets a grace period, which restarts with every byte moved. */
+static struct mono abort_deadline(const struct http_exchange *x)
+{
+	struct mono closed = x->conn->closed_at;
+
+	if (closed.us == 0 || !http_exchange_listener(x)->abort_on_close ||
+		x->phase == HTTP_PHASE_TUNNEL || x->phase == HTTP_PHASE_LOCAL)
+		return MONO_NEVER;
+	/* Neither a slow reader nor an upload that the server has accepted is aborted. */
+	if (x->conn->link.blocked || http_exchange_response_done(x))
+		return MONO_NEVER;
+	return mono_add_ms(closed.us > x->active.us ? closed : x->active, CLOSE_GRACE_MS);
+}
+
+static struct mono phase_deadline(const struct http_exchange *x)
+{
+	uint64_t ms;
+
+	if (x->phase == HTTP_PHASE_SUSPENDED)
+		ms = MIDDLEWARE_SUSPEND_MS;
+	else if (x->phase == HTTP_PHASE_LOCAL) /* HTTP/1 uses the connection's timer instead */
+		ms = x->protocol->is_http1 ? 0 : http_exchange_timeouts(x)->idle_ms;
+	else
+		ms = x->handler->timeout_ms(x);
+	return ms > 0 ? mono_add_ms(x->active, ms) : MONO_NEVER;
+}
+
+void http_exchange_arm_timer(struct http_exchange *x)
+{
+	struct mono due = phase_deadline(x), aborts = abort_deadline(x);
+
+	if (aborts.us < due.us)
+		due = aborts;
+	if (!timer_is_set(&x->timer) || due.us < x->timer.wheel.deadline.us)
+		loop_set_timer(x->conn->loop, &x->timer, due);
+}
+
+void http_exchange_suspend(struct http_exchange *x)
+{
+	http_exchange_enter(x, HTTP_PHASE_SUSPENDED);
+	http_exchange_arm_timer(x);
+}
+
+/* Tests whether a client with a full socket still reads the response. The kernel reports
+ * writability only when much of the buffer is free, which can take longer than the timeout. */
+static bool client_is_reading(struct http_exchange *x)
+{
+	const struct config_listener_timeouts *t = http_exchange_timeouts(x);
+	bool waits = x->status != 0 && x->conn->link.blocked && (x->out || x->rest.n > 0);
+
+	return waits && http_conn_is_reading(
+				x->conn, x->phase == HTTP_PHASE_TUNNEL ? t->tunnel_ms : t->idle_ms);
+}
+
+static void time_out(struct http_exchange *x)
+{
+	if (x->phase == HTTP_PHASE_SUSPENDED) {
+		http_chain_cancel(x);
+		http_exchange_enter(x, HTTP_PHASE_LOCAL);
+		http_exchange_refuse(x, 503, http_chain_suspended_by(x)->timeout_reason, NULL);
+	} else if (x->phase == HTTP_PHASE_LOCAL || !x->handler->time_out(x)) {
+		x->reason = END_IDLE_TIMEOUT;
+		x->protocol->finish(x, END_IDLE_TIMEOUT);
+		return;
+	}
+	x->protocol->drive(x);
+}
+
+void http_exchange_on_timer(struct timer *t)
+{
+	struct http_exchange *x = container_of(t, struct http_exchange, timer);
+	struct mono now = loop_now(x->conn->loop);
+
+	if (mono_reached(now, abort_deadline(x))) {
+		x->protocol->finish(x, END_CLIENT_CLOSED);
+		return;
+	}
+	if (mono_reached(now, phase_deadline(x)) && client_is_reading(x))
+		x->active = now;
+	if (mono_reached(now, phase_deadline(x)))
+		time_out(x);
+	else
+		http_exchange_arm_timer(x);
+}

@@ -13,15 +13,10 @@ enum {
 		 HTTP2_UPSTREAM_WINDOW, /* no stream waits for what another holds */
 };
 
-static struct http_pool *pool_of(const struct http2_upstream *s)
-{
-	return &s->proxy->pool;
-}
-
 void http2_upstream_schedule(struct http2_upstream *s)
 {
 	if (list_is_empty(&s->scheduled))
-		list_add_tail(&pool_of(s)->flushes, &s->scheduled);
+		list_add_tail(&s->proxy->pool.flushes, &s->scheduled);
 }
 
 /* --- setup and teardown --- */
@@ -130,10 +125,14 @@ static struct http2_upstream *conn_new(struct http_proxy *proxy, uint32_t id,
 		return NULL;
 	s->proxy = proxy;
 	s->session = open_session(s);
-	if (s->session && submit_settings(s))
+	/* TLS sends the PROXY header itself, before the handshake. */
+	if (s->session && submit_settings(s) &&
+		(to->tls || proxy_header.n == 0 ||
+			http_buffer_put_first(&proxy->loop->buffers, &s->out, proxy_header)))
 		*ret_error = connector_open_link(proxy->dispatcher->connector, to, TLS_ALPN_H2,
 			proxy_header, &s->link, on_edge);
 	if (*ret_error != 0) {
+		http_buffer_drop(&proxy->loop->buffers, &s->out);
 		nghttp2_session_del(s->session);
 		free(s);
 		return NULL;
@@ -155,7 +154,7 @@ static struct http2_upstream *conn_new(struct http_proxy *proxy, uint32_t id,
 /* Before the server has said how many it allows, what it said last time is believed. */
 uint32_t http2_upstream_streams_max(const struct http2_upstream *s)
 {
-	struct http2_upstream_list *known = &pool_of(s)->servers[s->id];
+	struct http2_upstream_list *known = &s->proxy->pool.servers[s->id];
 	uint32_t max = HTTP2_UPSTREAM_STREAMS, theirs;
 
 	if (!s->established)
@@ -166,38 +165,17 @@ uint32_t http2_upstream_streams_max(const struct http2_upstream *s)
 	return known->streams_max;
 }
 
-static bool has_room(const struct http2_upstream *s, const struct endpoint *to)
-{
-	return !s->closing && !s->exclusive && endpoint_eq(&s->to, to) &&
-	       s->n_streams < http2_upstream_streams_max(s);
-}
-
 static struct http2_upstream *find_conn(
 	struct list *candidates, uint32_t id, const struct endpoint *to)
 {
 	list_for_each (it, candidates) {
 		struct http2_upstream *s = container_of(it, struct http2_upstream, of_server);
 
-		if (s->id == id && has_room(s, to))
+		if (s->id == id && !s->closing && !s->exclusive && endpoint_eq(&s->to, to) &&
+			s->n_streams < http2_upstream_streams_max(s))
 			return s;
 	}
 	return NULL;
-}
-
-static struct http2_upstream *open_conn(struct http_proxy *proxy, uint32_t id,
-	const struct endpoint *to, struct span first, int *ret_error)
-{
-	struct http2_upstream *s = conn_new(proxy, id, to, first, ret_error);
-
-	if (!s || first.n == 0 || to->tls)
-		return s;
-	if (!http_buffer_reserve(http2_upstream_pool(s), &s->out, first.n)) {
-		*ret_error = ENOMEM;
-		conn_free(s);
-		return NULL;
-	}
-	http_buffer_put(s->out, first);
-	return s;
 }
 
 struct http_upstream *http2_upstream_join(struct http_proxy *proxy, uint32_t server,
@@ -212,7 +190,7 @@ struct http_upstream *http2_upstream_join(struct http_proxy *proxy, uint32_t ser
 	struct http2_upstream_stream *st;
 
 	if (!s) {
-		s = open_conn(proxy, server, to, first, ret_error);
+		s = conn_new(proxy, server, to, first, ret_error);
 		if (!s)
 			return NULL;
 		s->exclusive = exclusive;
@@ -291,22 +269,19 @@ static bool send_frames(struct http2_upstream *s)
 
 /* --- the driver --- */
 
-static void run_stream(struct http2_upstream_stream *st)
-{
-	struct http_exchange *x = st->up.exchange;
-
-	list_del(&st->ready);
-	x->protocol->wake(x); /* may free both */
-}
-
 /* Those that are ready now; who gets ready again is for the next time. True: there were some. */
 static bool run_ready(struct http2_upstream *s)
 {
 	if (list_is_empty(&s->ready))
 		return false;
 	list_add_tail(&s->ready, &s->mark);
-	while (s->ready.next != &s->mark)
-		run_stream(container_of(s->ready.next, struct http2_upstream_stream, ready));
+	while (s->ready.next != &s->mark) {
+		struct http2_upstream_stream *st =
+			container_of(s->ready.next, struct http2_upstream_stream, ready);
+
+		list_del(&st->ready);
+		st->up.exchange->protocol->wake(st->up.exchange); /* may free the stream */
+	}
 	list_del(&s->mark);
 	return true;
 }

@@ -232,20 +232,37 @@ static enum http_relay_state read_head(struct http_exchange *x)
 	}
 }
 
+/* Ends the body when the server closes. Fails if the body is incomplete. */
 static enum http_relay_state reply_ended(struct http_exchange *x)
 {
 	struct span trailers = http_trailers_text(&x->response_trailers);
+	uint8_t unused[HTTP_FLOW_OVERHEAD];
 
-	if (!http_buffer_reserve(http_relay_pool(x), &x->out, trailers.n + HTTP_FLOW_OVERHEAD))
-		return HTTP_RELAY_NO_MEMORY;
-	x->out->end +=
-		(uint32_t)http_flow_close(&x->response_body, trailers, x->out->bytes + x->out->end);
-	if (http_buffer_held(x->out).n == 0)
-		http_buffer_drop(http_relay_pool(x), &x->out);
+	if (x->body_filter) { /* the filter writes the end of the body */
+		http_flow_close(&x->response_body, span_of(NULL, 0), unused);
+	} else {
+		if (!http_buffer_reserve(
+			    http_relay_pool(x), &x->out, trailers.n + HTTP_FLOW_OVERHEAD))
+			return HTTP_RELAY_NO_MEMORY;
+		x->out->end += (uint32_t)http_flow_close(
+			&x->response_body, trailers, x->out->bytes + x->out->end);
+		if (http_buffer_held(x->out).n == 0)
+			http_buffer_drop(http_relay_pool(x), &x->out);
+	}
 	if (!x->response_body.done)
 		return HTTP_RELAY_SERVER_GONE;
 	http_relay_note_progress(x);
 	return HTTP_RELAY_WAIT;
+}
+
+/* Handles a read of the body that returned 0 or a negative errno. */
+static enum http_relay_state no_more_body(struct http_exchange *x, ssize_t n)
+{
+	if (n == -EAGAIN)
+		return HTTP_RELAY_WAIT;
+	if (n == -ENOMEM)
+		return HTTP_RELAY_NO_MEMORY;
+	return n == 0 ? reply_ended(x) : HTTP_RELAY_SERVER_GONE;
 }
 
 static enum http_relay_state read_reply_straight(struct http_exchange *x, uint64_t direct)
@@ -269,24 +286,10 @@ static enum http_relay_state read_reply_straight(struct http_exchange *x, uint64
 		return HTTP_RELAY_WAIT;
 	}
 	http_buffer_drop(http_relay_pool(x), &x->out);
-	if (n == -EAGAIN)
-		return HTTP_RELAY_WAIT;
-	return n == 0 ? reply_ended(x) : HTTP_RELAY_SERVER_GONE;
+	return no_more_body(x, n);
 }
 
 /* --- through a body filter --- */
-
-/* Ends a filtered body when the server closes. Fails if the body is incomplete. */
-static enum http_relay_state filtered_ended(struct http_exchange *x)
-{
-	uint8_t nothing[HTTP_FLOW_OVERHEAD];
-
-	http_flow_close(&x->response_body, span_of(NULL, 0), nothing);
-	if (!x->response_body.done)
-		return HTTP_RELAY_SERVER_GONE;
-	http_relay_note_progress(x);
-	return HTTP_RELAY_WAIT;
-}
 
 /* Reads more; a pause of the server is when what it has said so far shall arrive. */
 static enum http_relay_state feed(struct http_exchange *x)
@@ -297,11 +300,7 @@ static enum http_relay_state feed(struct http_exchange *x)
 		x->moved = true;
 		return HTTP_RELAY_WAIT;
 	}
-	if (n == -EAGAIN)
-		return HTTP_RELAY_WAIT;
-	if (n == -ENOMEM)
-		return HTTP_RELAY_NO_MEMORY;
-	return n == 0 ? filtered_ended(x) : HTTP_RELAY_SERVER_GONE;
+	return no_more_body(x, n);
 }
 
 static enum http_relay_state read_filtered(struct http_exchange *x)
@@ -332,13 +331,7 @@ static enum http_relay_state read_reply(struct http_exchange *x)
 	if (direct > 0 && !x->proxy->upstream->in && !x->proxy->upstream->is_stream)
 		return read_reply_straight(x, direct);
 	n = read_server(x);
-	if (n > 0)
-		return move_reply(x);
-	if (n == -EAGAIN)
-		return HTTP_RELAY_WAIT;
-	if (n == -ENOMEM)
-		return HTTP_RELAY_NO_MEMORY;
-	return n == 0 ? reply_ended(x) : HTTP_RELAY_SERVER_GONE;
+	return n > 0 ? move_reply(x) : no_more_body(x, n);
 }
 
 /* --- towards the client --- */

@@ -113,30 +113,22 @@ uint64_t conn_number(const struct conn *c)
 	return (uint64_t)c->streams->loop->index << 56 | c->sequence;
 }
 
-static void set_deadline(struct conn *c, struct mono deadline)
-{
-	loop_set_timer(c->streams->loop, &c->timer, deadline);
-}
-
 /* Sets the one timer `ms` from now; 0: none. */
 static void set_timer(struct conn *c, uint64_t ms)
 {
-	set_deadline(c, ms > 0 ? mono_add_ms(loop_now(c->streams->loop), ms) : MONO_NEVER);
+	loop_set_timer(c->streams->loop, &c->timer,
+		ms > 0 ? mono_add_ms(loop_now(c->streams->loop), ms) : MONO_NEVER);
 }
 
 /* --- 1. accept --- */
 
 static void on_timer(struct timer *t);
 
-static bool wants_proxy(const struct listener *l, const struct addr *client)
-{
-	return addr_in_any(client, l->conf->accept_proxy, l->conf->n_accept_proxy);
-}
-
 void conn_accept(struct streams *streams, struct listener *l, int fd, const struct addr *client)
 {
 	struct loop *loop = l->loop;
-	bool proxied = wants_proxy(l, client), counted = false;
+	bool proxied = addr_in_any(client, l->conf->accept_proxy, l->conf->n_accept_proxy);
+	bool counted = false;
 	enum end_reason refused = END_REASONS;
 	struct conn *c;
 
@@ -244,7 +236,7 @@ static enum conn_step conn_inspect(struct conn *c)
 
 static void on_resume(struct dispatch *d)
 {
-	conn_drive(container_of(d, struct hello, dispatch)->conn);
+	conn_drive(container_of(d->assigned, struct conn, assigned));
 }
 
 /* Runs before a TLS handshake, to refuse cheaply, and again after it. */
@@ -391,8 +383,7 @@ static bool commit_to_server(struct conn *c)
 		return true;
 	if (rest.n > 0 && !tunnel_hold(c, rest))
 		return false;
-	hello_free(&c->streams->loop->buffers, c->hello);
-	c->hello = NULL;
+	hello_drop(&c->streams->loop->buffers, &c->hello);
 	return true;
 }
 
@@ -434,16 +425,10 @@ static bool is_half_closed(const struct conn *c)
 	return c->side[CLIENT].eof || c->side[SERVER].eof;
 }
 
-static uint64_t idle_limit_ms(const struct conn *c)
-{
-	const struct config_listener_timeouts *t = &conn_config(c)->timeouts;
-
-	return is_half_closed(c) ? t->half_close_ms : t->idle_ms;
-}
-
 static inline struct mono idle_deadline(const struct conn *c)
 {
-	uint64_t ms = idle_limit_ms(c), age = age_ms(c);
+	const struct config_listener_timeouts *t = &conn_config(c)->timeouts;
+	uint64_t ms = is_half_closed(c) ? t->half_close_ms : t->idle_ms, age = age_ms(c);
 	uint32_t idle = (uint32_t)age - c->active_ms;
 
 	return ms > 0 ? mono_add_ms(c->started, age - idle + ms) : MONO_NEVER;
@@ -455,7 +440,7 @@ static void arm_timer(struct conn *c)
 	struct mono due = idle_deadline(c);
 
 	if (!timer_is_set(&c->timer) || due.us < c->timer.wheel.deadline.us)
-		set_deadline(c, due);
+		loop_set_timer(c->streams->loop, &c->timer, due);
 }
 
 /* A server that took the hello and went away without a byte has served nobody: as good as a connect
@@ -558,12 +543,10 @@ static void give_back(struct conn *c)
 
 	if (c->hello) {
 		dispatch_dequeue(&c->hello->dispatch);
-		hello_free(&loop->buffers, c->hello);
-		c->hello = NULL;
+		hello_drop(&loop->buffers, &c->hello);
 	}
 	tunnel_release(c);
 	name_table_put(&c->streams->names, c->names);
-	c->names = NULL;
 	loop_stop_timer(loop, &c->timer);
 	list_del(&c->scheduled);
 	assignment_release(&c->assigned, loop);
@@ -591,10 +574,8 @@ enum conn_step conn_finish(struct conn *c, enum end_reason reason)
 
 /* --- the driver --- */
 
-typedef enum conn_step conn_step_fn(struct conn *c);
-
 static const struct conn_step_info {
-	conn_step_fn *run;
+	enum conn_step (*run)(struct conn *c);
 	const char *name; /* as `show sess` has it */
 } steps[] = {
 	[STEP_INSPECT] = {conn_inspect, "hello"},

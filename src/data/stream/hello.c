@@ -7,37 +7,32 @@ static size_t whole_size(size_t want)
 	return sizeof(struct hello) + HELLO_ROOM + want;
 }
 
-struct hello *hello_new(struct buffers *b, struct conn *conn, size_t want)
+void hello_drop(struct buffers *b, struct hello **h)
 {
-	size_t size;
-	struct hello *h = buffers_get(b, whole_size(want), &size);
-
-	if (!h)
-		return NULL;
-	*h = (struct hello){.conn = conn, .size = (uint32_t)size};
-	return h;
+	buffers_put(b, *h, (*h)->size);
+	*h = NULL;
 }
 
-void hello_free(struct buffers *b, struct hello *h)
+bool hello_reserve(struct buffers *b, struct hello **h, size_t want)
 {
-	buffers_put(b, h, h->size);
-}
-
-struct hello *hello_resize(struct buffers *b, struct hello *h, size_t want)
-{
+	struct hello *old = *h, *resized;
 	size_t size;
-	struct hello *bigger;
 
-	BUG_ON(h->dispatch.is_queued || want < h->len);
-	if (buffers_size(whole_size(want)) == h->size)
-		return h;
-	bigger = buffers_get(b, whole_size(want), &size);
-	if (!bigger)
-		return NULL;
-	memcpy(bigger, h, whole_size(h->len));
-	bigger->size = (uint32_t)size;
-	buffers_put(b, h, h->size);
-	return bigger;
+	BUG_ON(old && (old->dispatch.is_queued || want < old->len));
+	if (old && buffers_size(whole_size(want)) == old->size)
+		return true;
+	resized = buffers_get(b, whole_size(want), &size);
+	if (!resized)
+		return false;
+	if (old) {
+		memcpy(resized, old, whole_size(old->len));
+		hello_drop(b, h);
+	} else {
+		*resized = (struct hello){0};
+	}
+	resized->size = (uint32_t)size;
+	*h = resized;
+	return true;
 }
 
 void hello_cut(struct hello *h, size_t n)

@@ -16,10 +16,7 @@ enum {
 	HELLO_BYTES_MAX = SNI_RAW_MAX,
 };
 
-struct conn;
-
 struct hello {
-	struct conn *conn;
 	struct dispatch dispatch; /* zeroed until the connection is routed */
 	struct mono since;	  /* start of the current attempt */
 	struct addr local;	  /* the address that the client connected to */
@@ -32,13 +29,12 @@ struct hello {
 	uint8_t bytes[];
 };
 
-/* Allocates room for `want` client bytes, at most HELLO_BYTES_MAX. Returns NULL if out of
- * memory. */
-struct hello *hello_new(struct buffers *b, struct conn *conn, size_t want);
-void hello_free(struct buffers *b, struct hello *h);
+/* Allocates *h, or resizes it if it exists and is not queued, to hold `want` client bytes, at most
+ * HELLO_BYTES_MAX. Returns false and keeps *h if out of memory. */
+bool hello_reserve(struct buffers *b, struct hello **h, size_t want);
 
-/* Resizes a hello that is not queued. Returns NULL and keeps `h` if out of memory. */
-struct hello *hello_resize(struct buffers *b, struct hello *h, size_t want);
+/* Frees *h and sets it to NULL. */
+void hello_drop(struct buffers *b, struct hello **h);
 
 /* Removes the first n bytes. */
 void hello_cut(struct hello *h, size_t n);

@@ -20,23 +20,15 @@ static enum inspect_result refuse(struct inspect_refusal *ret, enum end_reason r
 
 static bool take_buffer(struct conn *c, size_t want)
 {
-	struct buffers *b = &c->streams->loop->buffers;
-	struct hello *h;
-
-	h = c->hello ? hello_resize(b, c->hello, want) : hello_new(b, c, want);
-	if (h)
-		c->hello = h;
-	return h != NULL;
+	return hello_reserve(&c->streams->loop->buffers, &c->hello, want);
 }
 
 /* A client that sent nothing holds no buffer. */
 static enum inspect_result nothing_yet(struct conn *c)
 {
 	c->side[CLIENT].readable = false;
-	if (c->hello && c->hello->len == 0 && !c->hello->has_local) {
-		hello_free(&c->streams->loop->buffers, c->hello);
-		c->hello = NULL;
-	}
+	if (c->hello && c->hello->len == 0 && !c->hello->has_local)
+		hello_drop(&c->streams->loop->buffers, &c->hello);
 	return INSPECT_MORE;
 }
 

@@ -23,23 +23,17 @@ static struct name_pair **slot_of(struct name_table *table, uint64_t hash)
 	return &table->slots[hash % NAME_TABLE_SLOTS];
 }
 
-static void drop(struct name_table *table, struct name_pair *pair)
+static void drop_oldest_unused(struct name_table *table)
 {
+	struct name_pair *pair = container_of(table->unused.next, struct name_pair, unused);
 	struct name_pair **at = slot_of(table, pair->hash);
 
 	while (*at != pair)
 		at = &(*at)->next;
 	*at = pair->next;
-	free(pair);
-}
-
-static void drop_oldest_unused(struct name_table *table)
-{
-	struct name_pair *pair = container_of(table->unused.next, struct name_pair, unused);
-
 	list_del(&pair->unused);
 	table->n_unused--;
-	drop(table, pair);
+	free(pair);
 }
 
 void name_table_release(struct name_table *table)

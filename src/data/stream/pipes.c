@@ -49,21 +49,22 @@ static void close_entry(struct pipes *p, struct pipes_entry *e)
 	p->open--;
 }
 
+/* Sets the number of unused pipes, and its gauge. */
+static void set_free(struct pipes *p, unsigned n)
+{
+	p->n_free = n;
+	atomic_store_explicit(&p->counters->pipes_free, n, memory_order_relaxed);
+}
+
 static struct pipes_entry *pop_free(struct pipes *p)
 {
 	struct pipes_entry *e = p->free;
 
 	if (e) {
 		p->free = e->next;
-		p->n_free--;
+		set_free(p, p->n_free - 1);
 	}
 	return e;
-}
-
-/* A gauge with one writer: growing and shrinking are both additions. */
-static void show_free(struct pipes *p)
-{
-	atomic_store_explicit(&p->counters->pipes_free, p->n_free, memory_order_relaxed);
 }
 
 struct pipe *pipes_take(struct pipes *p, struct mono now)
@@ -75,7 +76,6 @@ struct pipe *pipes_take(struct pipes *p, struct mono now)
 	if (!e)
 		return NULL;
 	counter_add(&p->counters->pipes_used_up, 1);
-	show_free(p);
 	return &e->pipe;
 }
 
@@ -90,13 +90,11 @@ void pipes_give(struct pipes *p, struct pipe *pipe)
 	}
 	e->next = p->free;
 	p->free = e;
-	p->n_free++;
-	show_free(p);
+	set_free(p, p->n_free + 1);
 }
 
 void pipes_trim(struct pipes *p)
 {
 	for (struct pipes_entry *e = pop_free(p); e; e = pop_free(p))
 		close_entry(p, e);
-	show_free(p);
 }

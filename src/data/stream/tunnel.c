@@ -188,10 +188,8 @@ static void came(struct conn *c, unsigned from, size_t n)
 	if (from == SERVER && c->side[SERVER].bytes == 0)
 		account_first_byte(c);
 	account_bytes(c, from, n);
-	if (!c->hello)
-		return;
-	hello_free(&c->streams->loop->buffers, c->hello);
-	c->hello = NULL;
+	if (c->hello)
+		hello_drop(&c->streams->loop->buffers, &c->hello);
 }
 
 static enum flow pass(struct conn *c, unsigned from, size_t n)
@@ -202,6 +200,7 @@ static enum flow pass(struct conn *c, unsigned from, size_t n)
 
 	if (in->discards)
 		return FLOW_ON;
+	came(c, from, n);
 	if (!c->side[!from].blocked) {
 		before_send(c, !from);
 		sent = send_to(&c->side[!from], loop->scratch, n);
@@ -219,21 +218,17 @@ static enum flow pass(struct conn *c, unsigned from, size_t n)
 	return wait_for_room(c, !from);
 }
 
-/* The server that says nothing at all has not served this client, and another one may. */
-static bool is_unanswered(const struct conn *c, unsigned from)
-{
-	return from == SERVER && c->hello && !c->side[CLIENT].eof;
-}
-
-static enum flow gone(struct conn *c, unsigned from, ssize_t n)
+/* Handles a read that returned 0 or a negative errno. */
+static enum flow no_data(struct conn *c, unsigned from, ssize_t n)
 {
 	struct side *in = &c->side[from];
 
-	if (is_unanswered(c, from))
+	/* A server that closes before its first byte has not served the client, so another one may. */
+	if (n != -EAGAIN && from == SERVER && c->hello && !c->side[CLIENT].eof)
 		return FLOW_NO_RESPONSE;
 	in->readable = false;
 	if (n < 0)
-		return FLOW_RESET;
+		return n == -EAGAIN ? FLOW_ON : FLOW_RESET;
 	in->eof = true;
 	return FLOW_ON;
 }
@@ -243,12 +238,8 @@ static enum flow copy(struct conn *c, unsigned from, size_t *moved)
 	struct side *in = &c->side[from];
 	ssize_t n = stream_recv(conn_fd(c, from), c->streams->loop->scratch, LOOP_SCRATCH_BYTES);
 
-	if (n == -EAGAIN) {
-		in->readable = false;
-		return FLOW_ON;
-	}
 	if (n <= 0)
-		return gone(c, from, n);
+		return no_data(c, from, n);
 	if (n == LOOP_SCRATCH_BYTES) {
 		in->splices = !in->discards && !c->side[!from].tls;
 	} else if (!in->failed) {
@@ -257,8 +248,6 @@ static enum flow copy(struct conn *c, unsigned from, size_t *moved)
 		in->eof = in->ended;
 	}
 	*moved += (size_t)n;
-	if (!in->discards)
-		came(c, from, (size_t)n);
 	return pass(c, from, (size_t)n);
 }
 
@@ -275,21 +264,15 @@ static enum flow decrypt(struct conn *c, unsigned from, size_t *moved)
 		in->blocked = true;
 		return conn_watch(c, from, true) ? FLOW_WAITS : FLOW_NO_MEMORY;
 	}
-	if (n == -EAGAIN) {
-		in->readable = false;
-		return FLOW_ON;
-	}
 	if (n == -TLS_ERROR_CLIENT_CERTIFICATE) { /* TLS 1.3 reports this after the handshake */
 		connector_report_failure(
 			c->streams->dispatcher->connector, c->assigned.server_id, (int)-n);
 		c->reason = END_SERVER_TLS;
 	}
 	if (n <= 0)
-		return gone(c, from, n);
+		return no_data(c, from, n);
 	in->readable = in->ended || in->failed || !tls_is_empty(in->tls);
 	*moved += LOOP_SCRATCH_BYTES; /* short records must not starve other connections */
-	if (!in->discards)
-		came(c, from, (size_t)n);
 	return pass(c, from, (size_t)n);
 }
 
@@ -314,11 +297,7 @@ static enum flow splice_in(struct conn *c, unsigned from, size_t *moved)
 		return FLOW_ON;
 	}
 	pipes_give(&c->streams->pipes, pipe);
-	if (n == -EAGAIN) {
-		in->readable = false;
-		return FLOW_ON;
-	}
-	return gone(c, from, n);
+	return no_data(c, from, n);
 }
 
 /* --- one direction --- */

@@ -15,7 +15,7 @@ struct spares_family {
 };
 
 struct spares {
-	struct spares_family ipv4, ipv6;
+	struct spares_family families[2]; /* IPv4, IPv6 */
 	struct poller *poller;
 	unsigned max;
 };

@@ -35,7 +35,8 @@ struct http_exchange *http_exchange_new(
 
 	if (!x)
 		return NULL;
-	/* All but the texts for the log, and the head, which has a beginning of its own. */
+	/* Zero everything except the log text, the handler's storage and the head, which are set
+	 * separately. */
 	memset(x, 0, offsetof(struct http_exchange, log.bytes));
 	http_head_begin(&x->head, HTTP_REQUEST);
 	x->head.max_len = l->max_head;
@@ -70,8 +71,6 @@ void http_exchange_free(struct http_exchange *x)
 	pins_drop(&x->conn->loop->pins, x->pin);
 	buffers_put_sparse(pool, x);
 }
-
-/* --- responses --- */
 
 void http_exchange_refuse(
 	struct http_exchange *x, unsigned status, enum end_reason reason, const char *why)
@@ -120,7 +119,8 @@ static void forward(
 	http_exchange_refuse(x, 503, END_NO_MEMORY, NULL);
 }
 
-/* A success would be taken for a tunnel, which only a server of HTTP/1.1 can grant. */
+/* Tests whether the route cannot serve a WebSocket. Only an HTTP/1.1 server can open the tunnel, and
+ * the client would mistake any other 2xx for one. */
 static bool has_no_tunnel(const struct http_exchange *x, const struct config_route *r, int backend)
 {
 	const struct generation *g = http_exchange_generation(x);
@@ -168,7 +168,7 @@ static void run_handler(struct http_exchange *x, const struct config_route *r, s
 	}
 }
 
-/* --- the way of a request --- */
+/* --- routing --- */
 
 /* Acts on the result of the middleware chain. */
 static void dispatch(struct http_exchange *x, enum middleware_result result, struct span bytes)
@@ -279,15 +279,14 @@ static void route(struct http_exchange *x, struct span bytes)
 		bytes);
 }
 
-/* Each request is of the newest configuration that has the listener, and so is what the client's connection does from
- * then on. */
+/* Moves the request and its connection to the newest configuration, if that still has the listener. */
 static void renew(struct http_exchange *x)
 {
 	struct loop *loop = x->conn->loop;
 
 	loop_snapshot(loop);
 	if (!generation_listener(loop_newest(loop), x->conn->listener)) {
-		x->closes = true; /* it is gone: this is the last answer */
+		x->closes = true; /* a reload removed the listener */
 		return;
 	}
 	pins_renew(&loop->pins, &x->pin);
@@ -330,7 +329,8 @@ static bool is_denied(const struct http_exchange *x)
 	return l->n_deny > 0 && addr_in_any(&x->client, l->deny, l->n_deny);
 }
 
-/* A current HTTP-01 challenge comes before routes and middleware. Other tokens are routed as usual. */
+/* Responds to a pending ACME HTTP-01 challenge, ahead of routes and middleware. Returns false for other
+ * paths and tokens. */
 static bool answer_challenge(struct http_exchange *x)
 {
 	const struct snapshot_tls *tls = loop_snapshot(x->conn->loop)->tls;
@@ -357,7 +357,7 @@ void http_exchange_begin(struct http_exchange *x)
 	x->is_request = true;
 	x->bytes_in = head_len;
 	http_account_request(x, bytes);
-	/* What is refused may be framed as we do not know. */
+	/* Close after a refused request: its body length is unknown. */
 	if (status != 0 || !x->request.keeps_alive || c->loop->draining)
 		x->closes = true;
 	if (!admit_visitor(x, bytes))

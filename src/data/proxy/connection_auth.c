@@ -4,7 +4,7 @@
 #include "data/proxy/pool.h"
 #include "http/bytes.h"
 
-static bool is_of_connection(struct span credentials)
+static bool is_connection_scheme(struct span credentials)
 {
 	static const char *const schemes[] = {"negotiate", "ntlm"};
 
@@ -34,8 +34,9 @@ void connection_auth_request(struct http_exchange *x, struct span bytes)
 	const struct http_head *h = &x->head;
 
 	for (unsigned i = 0; i < h->n_fields; i++)
-		x->proxy->binds_upstream |= h->fields[i].id == HTTP_AUTHORIZATION &&
-					    is_of_connection(http_part(bytes, h->fields[i].value));
+		x->proxy->binds_upstream |=
+			h->fields[i].id == HTTP_AUTHORIZATION &&
+			is_connection_scheme(http_part(bytes, h->fields[i].value));
 	if (x->conn->own && !x->proxy->dispatch.choice.has_preferred)
 		prefer(x, x->conn->own->server_id);
 }
@@ -48,5 +49,5 @@ void connection_auth_response(
 	for (unsigned i = 0; reply->status == 401 && i < h->n_fields; i++)
 		x->proxy->binds_upstream |=
 			http_is(http_part(bytes, h->fields[i].name), "www-authenticate") &&
-			is_of_connection(http_part(bytes, h->fields[i].value));
+			is_connection_scheme(http_part(bytes, h->fields[i].value));
 }

@@ -10,9 +10,8 @@
 #include "http/bytes.h"
 
 enum {
-	ADDED_ROOM =
-		2048, /* for all that we say ourselves, but for what is as long as the client makes it */
-	ADDED_FIELDS = 9, /* that a response gets at most, but for what the route sets */
+	ADDED_ROOM = 2048, /* bytes for our own headers, excluding values copied from the client */
+	ADDED_FIELDS = 9,  /* most headers added to a response, excluding the route's edits */
 };
 
 static inline void put(struct wire_writer *w, const char *text)
@@ -28,7 +27,7 @@ static inline void put_field(struct wire_writer *w, const char *name, struct spa
 	put(w, "\r\n");
 }
 
-/* Writes a header of a regular head. Most already have the form "name: value" and take one copy. */
+/* Copies a header that needs no repair. Most already have the form "name: value" and take one copy. */
 static inline void put_unchanged(
 	struct wire_writer *w, struct span bytes, const struct http_field *field)
 {
@@ -46,7 +45,7 @@ static inline void put_unchanged(
 
 enum { NUMBER_MAX = 20 };
 
-/* By hand: snprintf four times a request was a twentieth of what one took. */
+/* Formats a number at the end of `buf`. snprintf() would cost about 5% of a request's CPU time. */
 static struct span number_text(uint64_t n, char buf[NUMBER_MAX])
 {
 	size_t at = NUMBER_MAX;
@@ -64,7 +63,7 @@ static void put_length(struct wire_writer *w, uint64_t length)
 	put_field(w, "Content-Length", number_text(length, buf));
 }
 
-/* RFC 9110 7.6.3. The version is that of the message received. */
+/* Writes the Via header, with the version of the received message (RFC 9110 7.6.3). */
 static void put_via(struct wire_writer *w, unsigned major, unsigned minor)
 {
 	if (major > 1)
@@ -86,7 +85,7 @@ static size_t rewritten_size(const struct http_head *h)
 	return h->len + 2 * (size_t)h->n_fields + ADDED_ROOM;
 }
 
-/* --- what belongs to one connection --- */
+/* --- hop-by-hop headers --- */
 
 /* The headers that Connection names. Known headers have their own rules, so that a client cannot
  * have them dropped. */
@@ -118,18 +117,18 @@ static bool is_hop_by_hop(const struct hop_by_hop *hop, struct span name)
 	return false;
 }
 
-/* --- what is said of the client --- */
+/* --- forwarding headers --- */
 
-/* A request on its way, and the fields of it that are ours to write. */
+/* The state for writing one forwarded request head. */
 struct forward {
 	struct http_exchange *x;
 	struct span bytes;
-	bool trusted;	  /* what the client says of others is kept */
+	bool trusted;	  /* the peer is a trusted proxy: keep its forwarding headers */
 	uint32_t omitted; /* see config_listener.omitted_headers */
 	struct wire_writer w;
 };
 
-/* The first of these fields; empty: none, or not believed. */
+/* Returns the first value of a header, or an empty span if it is missing or the peer is not trusted. */
 static struct span trusted_value(const struct forward *f, enum http_field_id id)
 {
 	const struct http_head *h = &f->x->head;
@@ -140,7 +139,8 @@ static struct span trusted_value(const struct forward *f, enum http_field_id id)
 	return span_of(NULL, 0);
 }
 
-/* `name: ` and what trusted proxies said, each with a comma behind it: our own word comes next. */
+/* Starts a list header with the values from a trusted proxy, each followed by a comma. The caller
+ * appends this node's value. */
 static void begin_list(struct forward *f, const char *name, enum http_field_id id)
 {
 	const struct http_head *h = &f->x->head;
@@ -163,7 +163,8 @@ static bool is_changed(const struct forward *f, struct span name)
 	       http_edits_has(&f->x->request_edits, HTTP_EDIT_REMOVE, name);
 }
 
-/* An authentication service decides by the client, scheme and host, so it always gets them. */
+/* Returns the forwarding headers to omit. An authentication service always gets the client, scheme and
+ * host, because it decides by them. */
 static uint32_t omitted_headers(const struct http_exchange *x)
 {
 	const uint32_t for_auth = 1u << HTTP_X_FORWARDED_FOR | 1u << HTTP_X_FORWARDED_PROTO |
@@ -178,7 +179,8 @@ static bool sends(const struct forward *f, const char *name, enum http_field_id 
 	return !(f->omitted & 1u << id) && !is_changed(f, span_str(name));
 }
 
-/* X-Forwarded-Prefix, -Ssl, -Tls-Client-Cert and whatever else servers take a proxy's word for. */
+/* Tests for any X-Forwarded-* header, such as -Prefix or -Ssl. Servers trust these to come from a
+ * proxy. */
 static bool is_x_forwarded(struct span name)
 {
 	const struct span start = span_str("x-forwarded-");
@@ -210,8 +212,8 @@ static struct span client_text(struct http_conn *c)
 	return span_str(c->client_text);
 }
 
-/* RFC 7239 4: a value needs quotes only if it is not a token, as with a port or an IPv6 address.
- * Some servers do not remove the quotes. */
+/* Writes the Forwarded header. Quotes a value only if it is not a token, as with a port or an IPv6
+ * address (RFC 7239 4), because some servers do not remove the quotes. */
 static void put_forwarded(struct forward *f, struct span client, const struct http_origin *origin)
 {
 	bool quoted = f->x->conn->client.family != AF_INET;
@@ -247,7 +249,8 @@ static void put_request_id(struct forward *f)
 	put_trusted_or(f, "X-Request-Id", HTTP_X_REQUEST_ID, span_of(id, sizeof(id)));
 }
 
-/* With client_address the proxy vouches for that header only, and may pass on a forged X-Real-IP. */
+/* Writes X-Real-IP. With client_address, only that header is trusted, because the proxy may pass on a
+ * forged X-Real-IP. */
 static void put_real_ip(struct forward *f, struct span peer)
 {
 	char text[ADDR_TEXT_MAX];
@@ -258,7 +261,7 @@ static void put_real_ip(struct forward *f, struct span peer)
 		put_field(&f->w, "X-Real-IP", span_str(addr_format_ip(&f->x->client, text)));
 }
 
-static void put_client_anew(struct forward *f)
+static void put_client_uncached(struct forward *f)
 {
 	struct span client = client_text(f->x->conn);
 	struct http_origin origin = http_origin_of(f->x, f->bytes);
@@ -279,8 +282,8 @@ static void put_client_anew(struct forward *f)
 		put_forwarded(f, client, &origin);
 }
 
-/* What no trusted proxy said and no rule of the route changes is the same for each request of a connection to one host:
- * to copy it takes a tenth of the time. */
+/* Writes the forwarding headers. Without a trusted proxy or route edits they are the same for every
+ * request of a connection to one host, so they are cached. Copying them is ten times faster. */
 static void put_client(struct forward *f)
 {
 	struct http_forwarded_cache *kept = &f->x->conn->forwarded;
@@ -289,7 +292,7 @@ static void put_client(struct forward *f)
 	struct wire_writer w;
 
 	if (f->trusted || f->x->request_edits.removes_forwarding) {
-		put_client_anew(f);
+		put_client_uncached(f);
 		return;
 	}
 	if (kept->n_lines > 0 && kept->omitted == f->omitted &&
@@ -297,7 +300,7 @@ static void put_client(struct forward *f)
 		wire_put_bytes(&f->w, span_of(kept->text + kept->n_host, kept->n_lines));
 		return;
 	}
-	put_client_anew(f);
+	put_client_uncached(f);
 	lines = span_of(start, (size_t)(f->w.p - start));
 	w = wire_write(kept->text, sizeof(kept->text));
 	wire_put_bytes(&w, host);
@@ -441,7 +444,8 @@ bool http_forward_request(struct http_exchange *x, struct span bytes)
 
 /* --- responses --- */
 
-/* One of the two has the say of it, and who terminates TLS knows more. */
+/* Tests whether the listener sets HSTS. Its header then replaces the server's, since the listener
+ * terminates TLS. */
 static bool has_hsts(const struct http_exchange *x)
 {
 	const struct config_tls *tls = http_exchange_listener(x)->tls;
@@ -494,7 +498,8 @@ static void put_unfolded(struct wire_writer *w, struct span value)
 static void put_reply_framing(
 	struct wire_writer *w, struct http_exchange *x, const struct http_reply *r)
 {
-	/* Elsewhere it is an offer, of which we can keep none; with 426 it says what is missing (RFC 9110 15.5.22). */
+	/* Forward Upgrade only with 101, and with 426, where it names the required protocol (RFC 9110
+	 * 15.5.22). With any other status it offers an upgrade that this proxy cannot perform. */
 	if (r->status == 101 || (r->status == 426 && r->upgrade.n > 0)) {
 		put(w, "Connection: Upgrade\r\nUpgrade: ");
 		put_unfolded(w, r->upgrade);

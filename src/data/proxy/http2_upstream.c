@@ -6,11 +6,11 @@
 #include <stdlib.h>
 
 enum {
-	STEPS_PER_ITERATION = 16, /* of one connection, before others have theirs */
-	GATHER = 16384,		  /* frames are put together up to here before they are sent */
-	IDLE_MS = 30000,	  /* without streams: as connections of HTTP/1 */
+	STEPS_PER_ITERATION = 16, /* steps of one connection before others run */
+	GATHER = 16384,		  /* bytes of frames that are batched into one send */
+	IDLE_MS = 30000,	  /* idle timeout, the same as for HTTP/1 connections */
 	WINDOW = HTTP2_UPSTREAM_STREAMS *
-		 HTTP2_UPSTREAM_WINDOW, /* no stream waits for what another holds */
+		 HTTP2_UPSTREAM_WINDOW, /* so that one stalled stream cannot block the others */
 };
 
 void http2_upstream_schedule(struct http2_upstream *s)
@@ -21,7 +21,7 @@ void http2_upstream_schedule(struct http2_upstream *s)
 
 /* --- setup and teardown --- */
 
-static void hang_up(struct http2_upstream *s)
+static void close_socket(struct http2_upstream *s)
 {
 	struct loop *loop = s->proxy->loop;
 
@@ -36,26 +36,26 @@ static void conn_free(struct http2_upstream *s)
 	list_del(&s->of_pool);
 	list_del(&s->scheduled);
 	loop_stop_timer(s->proxy->loop, &s->timer);
-	hang_up(s);
+	close_socket(s);
 	nghttp2_session_del(s->session);
 	http_buffer_drop(http2_upstream_pool(s), &s->out);
 	free(s);
 }
 
-/* Streams learn of it one by one. */
+/* Closes the socket, and reports the error to each stream. */
 static void fail(struct http2_upstream *s, int error)
 {
 	if (s->dead)
 		return;
 	s->dead = s->closing = true;
-	hang_up(s);
+	close_socket(s);
 	http_buffer_drop(http2_upstream_pool(s), &s->out);
 	list_for_each (it, &s->all)
 		http2_upstream_stream_lost(
 			container_of(it, struct http2_upstream_stream, all), error);
 }
 
-/* GOAWAY is said as far as the socket takes it at once. */
+/* Sends GOAWAY if the socket accepts it without blocking. */
 static void send_goaway(struct http2_upstream *s)
 {
 	const uint8_t *frame;
@@ -151,7 +151,7 @@ static struct http2_upstream *conn_new(struct http_proxy *proxy, uint32_t id,
 
 /* --- choosing a connection --- */
 
-/* Before the server has said how many it allows, what it said last time is believed. */
+/* Uses the limit that the server announced last until this connection's SETTINGS arrive. */
 uint32_t http2_upstream_streams_max(const struct http2_upstream *s)
 {
 	struct http2_upstream_list *known = &s->proxy->pool.servers[s->id];
@@ -203,9 +203,10 @@ struct http_upstream *http2_upstream_join(struct http_proxy *proxy, uint32_t ser
 	return st ? &st->up : NULL;
 }
 
-/* --- bytes --- */
+/* --- reading and sending frames --- */
 
-/* True: something came, or an end. What does not take what we send is not read either. */
+/* Reads and processes frames. Returns true on data or a close. Does not read while sends are blocked,
+ * because replies to the frames would pile up. */
 static bool read_frames(struct http2_upstream *s)
 {
 	struct loop *loop = s->proxy->loop;
@@ -227,7 +228,7 @@ static bool read_frames(struct http2_upstream *s)
 	return true;
 }
 
-/* Frames into s->out, as many as make a good send. */
+/* Serialises about GATHER bytes of pending frames into s->out. Returns whether there were any. */
 static bool gather(struct http2_upstream *s)
 {
 	bool any = false;
@@ -269,7 +270,8 @@ static bool send_frames(struct http2_upstream *s)
 
 /* --- the driver --- */
 
-/* Those that are ready now; who gets ready again is for the next time. True: there were some. */
+/* Wakes the exchange of each ready stream once. A stream that becomes ready again waits for the next
+ * call. Returns whether any stream was ready. */
 static bool run_ready(struct http2_upstream *s)
 {
 	if (list_is_empty(&s->ready))
@@ -286,8 +288,8 @@ static bool run_ready(struct http2_upstream *s)
 	return true;
 }
 
-/* No stream is left: it waits for the next, or is closed. */
-static void rest(struct http2_upstream *s)
+/* Closes a connection that has no streams, or keeps it for reuse until the idle timeout. */
+static void close_or_idle(struct http2_upstream *s)
 {
 	if (s->dead) {
 		conn_free(s);
@@ -316,7 +318,7 @@ static void run(struct http2_upstream *s)
 	if (moved || !list_is_empty(&s->ready))
 		http2_upstream_schedule(s);
 	else if (s->n_streams == 0)
-		rest(s);
+		close_or_idle(s);
 }
 
 static void on_edge(struct watch *watch, unsigned edges)
@@ -344,7 +346,7 @@ void http2_upstream_run_scheduled(struct http_proxy *proxy)
 	list_del(mark);
 }
 
-/* --- what control asks --- */
+/* --- retiring connections --- */
 
 static void drop(struct http2_upstream *s)
 {
@@ -381,7 +383,7 @@ void http2_upstream_drop_idle(struct http_proxy *proxy)
 	drop_all(proxy, UINT32_MAX, true);
 }
 
-/* --- life, of all --- */
+/* --- per-worker setup and teardown --- */
 
 bool http2_upstreams_init(struct http_proxy *proxy)
 {

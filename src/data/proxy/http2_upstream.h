@@ -1,6 +1,6 @@
-/* HTTP/2 to servers, with prior knowledge (h2c). A stream acts as an http_upstream: it reads an
- * HTTP/1 head from x->proxy->to_server and writes one to u->in, so the same relay serves both versions.
- * A connection counts as established when the server's SETTINGS arrive. */
+/* The HTTP/2 client that talks to servers. A stream acts as an http_upstream: it reads an HTTP/1 head
+ * from to_server and writes one to u->in, so the same relay serves both versions. A connection counts
+ * as established when the server's SETTINGS arrive. */
 #ifndef DATA_PROXY_HTTP2_UPSTREAM_H
 #define DATA_PROXY_HTTP2_UPSTREAM_H
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 enum {
-	FIELD_OVERHEAD = 32, /* that HTTP/2 counts for each (RFC 9113 6.5.2) */
+	FIELD_OVERHEAD = 32, /* bytes that HTTP/2 adds to each header's size (RFC 9113 6.5.2) */
 	PSEUDO_FIELDS = 4,
 	STATUS_LINE = 64,
 };
@@ -24,7 +24,7 @@ static size_t count_lines(const uint8_t *bytes, size_t n)
 	return lines;
 }
 
-/* The next line without its CRLF, taken off the front. */
+/* Consumes the next line and returns it without its CRLF. */
 static uint8_t *next_line(uint8_t **at, const uint8_t *end, size_t *ret_n)
 {
 	uint8_t *line = *at, *cr = memchr(line, '\r', (size_t)(end - line));
@@ -44,7 +44,7 @@ static nghttp2_nv pseudo(const char *name, uint8_t *value, size_t n)
 	return field((uint8_t *)(uintptr_t)name, strlen(name), value, n);
 }
 
-/* METHOD SP TARGET SP HTTP/1.1 */
+/* Converts "METHOD TARGET HTTP/1.1" to :method and :path. Returns the number of fields written. */
 static size_t put_request_line(nghttp2_nv *to, uint8_t *line, size_t n)
 {
 	uint8_t *target = (uint8_t *)memchr(line, ' ', n) + 1;
@@ -55,7 +55,8 @@ static size_t put_request_line(nghttp2_nv *to, uint8_t *line, size_t n)
 	return 2;
 }
 
-/* Pseudo-fields come first: Host is the first line that follows the request's. */
+/* Converts one header line, and returns the number of fields written. Host becomes :authority, which is
+ * in order because Host is always the first header and pseudo-headers must come first. */
 static size_t put_field(nghttp2_nv *to, uint8_t *line, size_t n)
 {
 	struct span name, value;

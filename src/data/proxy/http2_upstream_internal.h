@@ -37,15 +37,15 @@ struct http2_upstream {
 	struct http_proxy *proxy;
 	struct link link;
 	nghttp2_session *session;
-	struct http_buffer *out; /* frames */
-	struct timer timer;	 /* while it has no streams */
+	struct http_buffer *out; /* serialised frames that are not sent yet */
+	struct timer timer;	 /* idle timeout while there are no streams */
 	struct endpoint to;
 	struct mono heard;
 	uint32_t id;
-	uint16_t backend; /* its slot */
+	uint16_t backend; /* backend slot */
 	size_t held;
-	unsigned n_streams, n_requests; /* attached, and submitted */
-	unsigned n_cancelled;		/* streams left before their end */
+	unsigned n_streams, n_requests; /* streams attached to an exchange, and those submitted */
+	unsigned n_cancelled;		/* streams reset before their end */
 	bool established;		/* the server's SETTINGS arrived */
 	bool served;			/* a response has completed */
 	bool exclusive;			/* serves one exchange only */

@@ -51,7 +51,7 @@ struct http2_upstream_stream *http2_upstream_stream_new(
 	return st;
 }
 
-/* The server gets back the window of what was taken. */
+/* Returns flow-control window to the server for the bytes that the relay has consumed. */
 static void give_window(struct http2_upstream_stream *st)
 {
 	size_t now = http_buffer_held(st->body).n;
@@ -70,7 +70,8 @@ static void give_window(struct http2_upstream_stream *st)
 	http2_upstream_schedule(st->conn);
 }
 
-/* A server that nothing was heard of for a while, and that left a request without a response, may be gone without a word. */
+/* Tests whether the connection may be dead: this request has no response and the server has sent
+ * nothing for SILENCE_MS. */
 static bool is_silent(const struct http2_upstream_stream *st)
 {
 	struct mono now = loop_now(st->conn->proxy->loop);
@@ -158,8 +159,7 @@ static ssize_t on_read(nghttp2_session *session, int32_t id, uint8_t *buf, size_
 		http_relay_sent(x, n);
 	}
 	if (n > 0 && proxy_unsent(x).n == 0)
-		make_ready(
-			st); /* for more; without the first condition it would be asked for without end */
+		make_ready(st); /* read more body; waking with n == 0 would loop forever */
 	if (is_request_whole(x))
 		*flags |= end_request(session, id, x);
 	else if (n == 0)
@@ -167,7 +167,7 @@ static ssize_t on_read(nghttp2_session *session, int32_t id, uint8_t *buf, size_
 	return st->deferred ? NGHTTP2_ERR_DEFERRED : (ssize_t)n;
 }
 
-/* Another connection may have it. */
+/* Marks the request as unprocessed, so that it can be retried on another connection. */
 static int refuse(struct http2_upstream_stream *st)
 {
 	st->refused = true;
@@ -196,7 +196,7 @@ static int submit(struct http2_upstream_stream *st, struct http_exchange *x)
 		return 0;
 	}
 	st->id = 0;
-	st->conn->closing = true; /* ids have run out, or the server has said GOAWAY */
+	st->conn->closing = true; /* stream IDs are exhausted, or the server sent GOAWAY */
 	return refuse(st);
 }
 
@@ -208,7 +208,7 @@ int http2_upstream_send(struct http_exchange *x)
 	if (st->error)
 		return -st->error;
 	if (!s->established || (st->id != 0 && !st->deferred))
-		return -EAGAIN; /* nghttp2 takes more by itself */
+		return -EAGAIN; /* nghttp2 pulls more of the body through on_read() */
 	if (st->closed)
 		return -EPIPE;
 	http2_upstream_schedule(s);
@@ -267,7 +267,7 @@ bool http2_upstream_refused(struct http_upstream *u)
 	return u->is_stream && stream_of(u)->refused;
 }
 
-/* --- what nghttp2 tells: it is noted here, and done when nghttp2 has returned --- */
+/* --- nghttp2 callbacks: they record events, which are handled after nghttp2 returns --- */
 
 static void fail(struct http2_upstream_stream *st, int error)
 {
@@ -301,7 +301,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 	return 0;
 }
 
-/* Returns false if the head is malformed, or ends the stream although more must follow. */
+/* Passes a complete response head to the relay. Returns false if it is malformed, or ends the stream
+ * although more must follow. */
 static bool take_head(struct http2_upstream_stream *st, bool last)
 {
 	unsigned status = st->head.status;
@@ -318,7 +319,7 @@ static bool take_head(struct http2_upstream_stream *st, bool last)
 	return true;
 }
 
-/* Returns false if the response has no room for that many more body bytes. */
+/* Counts body bytes. Returns false if they precede the final head or exceed Content-Length. */
 static bool count_body(struct http2_upstream_stream *st, size_t n)
 {
 	if (!st->answered || (st->has_length && n > st->body_left))
@@ -372,7 +373,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 		if (!(frame->hd.flags & NGHTTP2_FLAG_ACK))
 			on_settings(s);
 		break;
-	case NGHTTP2_GOAWAY: /* streams that it leaves out are closed as refused */
+	case NGHTTP2_GOAWAY: /* nghttp2 closes the unprocessed streams as refused */
 		s->closing = true;
 		break;
 	default:
@@ -390,7 +391,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 	(void)flags;
 	if (st && !st->error && !count_body(st, length))
 		fail(st, EPROTO);
-	if (!st || st->error) { /* nobody takes it */
+	if (!st || st->error) { /* discard data of an abandoned or failed stream */
 		nghttp2_session_consume(session, id, length);
 		http2_window_give(session, s->held);
 		return 0;

@@ -11,20 +11,18 @@
 #include <sys/resource.h>
 
 enum {
-	IDLE_MS = 30000, /* servers close what is idle for longer, or soon will */
-	IDLE_MAX = 4096, /* of one worker */
-	IDLE_SHARE = 16, /* of the descriptors, at most one in so many is idle */
+	IDLE_MS = 30000, /* servers commonly close connections that are idle for longer */
+	IDLE_MAX = 4096, /* idle connections per worker */
+	IDLE_SHARE = 16, /* idle connections use at most 1/16 of the descriptors */
 	KEEP_ALIVE_MARGIN_MS = 1000,
 };
-
-/* --- closing --- */
 
 static bool is_kept_by_owner(const struct http_upstream *u)
 {
 	return u->owner && u->owner->own == u;
 }
 
-static void forget(struct http_upstream *u)
+static void unlink_idle(struct http_upstream *u)
 {
 	list_del(&u->of_server);
 	list_del(&u->by_age);
@@ -32,7 +30,7 @@ static void forget(struct http_upstream *u)
 		u->owner->own = NULL;
 }
 
-static void give_back(struct http_upstream *u, void (*close)(struct link *l, struct poller *p))
+static void close_with(struct http_upstream *u, void (*close)(struct link *l, struct poller *p))
 {
 	struct loop *loop = u->proxy->loop;
 
@@ -42,7 +40,7 @@ static void give_back(struct http_upstream *u, void (*close)(struct link *l, str
 	}
 	if (!list_is_empty(&u->by_age))
 		u->proxy->pool.n_idle--;
-	forget(u);
+	unlink_idle(u);
 	if (u->connected && u->backend != UINT16_MAX)
 		link_account(&u->link, loop, &loop->counters->backends[u->backend].transport);
 	close(&u->link, loop->poller);
@@ -52,12 +50,12 @@ static void give_back(struct http_upstream *u, void (*close)(struct link *l, str
 
 void http_pool_close(struct http_upstream *u)
 {
-	give_back(u, link_close);
+	close_with(u, link_close);
 }
 
 void http_pool_reset(struct http_upstream *u)
 {
-	give_back(u, link_reset);
+	close_with(u, link_reset);
 }
 
 void http_pool_drop(struct http_proxy *proxy, uint32_t server)
@@ -79,10 +77,11 @@ void http_pool_drop_client(struct http_conn *c)
 	http2_upstream_drop_reserved(c);
 }
 
-/* --- idle --- */
+/* --- idle connections --- */
 
-/* The server's timer starts when it has written the response, which can be long before a slow client lets the worker read the end.
- * So the timeout counts from the head, less a margin for the next request to reach the server. */
+/* Counts the timeout from the response head, less a margin for the next request to reach the server.
+ * The server's timer starts when it has written the response, which can be long before a slow client
+ * lets the worker read the end. */
 void http_pool_read_keep_alive(
 	struct http_upstream *u, const struct http_head *head, struct span bytes)
 {
@@ -139,7 +138,8 @@ static void on_old(struct timer *t)
 	}
 }
 
-/* Any input closes an idle connection, except TLS messages such as session tickets. */
+/* Handles a socket event. Any input closes an idle connection, except TLS messages such as session
+ * tickets. */
 static void on_server(struct watch *watch, unsigned edges)
 {
 	struct http_upstream *u = container_of(watch, struct http_upstream, link.watch);
@@ -152,8 +152,8 @@ static void on_server(struct watch *watch, unsigned edges)
 		http_pool_close(u);
 }
 
-/* What a server says behind the end of its response would be taken for the next one, by another client. Who reads a response
- * exactly to its end does not see it. */
+/* Tests that the connection is open and has no data after the response. Such data would be taken for
+ * the next client's response, and a read that stops exactly at the end of the body does not see it. */
 static bool is_clean(const struct http_upstream *u)
 {
 	return !u->link.ended && !u->link.failed && !u->in &&
@@ -211,7 +211,7 @@ static struct http_upstream *last_used(
 	return NULL;
 }
 
-/* Since it was kept, the server may have got another address. */
+/* Closes pooled connections that have expired, or whose server has changed its address. */
 struct http_upstream *http_pool_take(struct http_proxy *proxy, uint32_t server,
 	const struct endpoint *to, bool sure, struct http_exchange *x)
 {
@@ -223,7 +223,7 @@ struct http_upstream *http_pool_take(struct http_proxy *proxy, uint32_t server,
 			http_pool_close(u);
 			continue;
 		}
-		forget(u);
+		unlink_idle(u);
 		proxy->pool.n_idle--;
 		u->exchange = x;
 		return u;
@@ -231,7 +231,7 @@ struct http_upstream *http_pool_take(struct http_proxy *proxy, uint32_t server,
 	return NULL;
 }
 
-/* --- new --- */
+/* --- new connections --- */
 
 struct http_upstream *http_pool_connect(struct http_proxy *proxy, uint32_t server,
 	const struct endpoint *to, struct span proxy_header, struct http_exchange *x,

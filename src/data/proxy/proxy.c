@@ -40,7 +40,8 @@ static void leave(struct http_exchange *x, bool keep)
 	assignment_release(&x->assigned, x->conn->loop);
 }
 
-/* What was begun cannot be taken back: then the connection ends. */
+/* Leaves the server and responds with an error. Aborts the exchange instead if the response has already
+ * started. */
 static enum http_proxy_state give_up(
 	struct http_exchange *x, unsigned status, enum end_reason reason, const char *why)
 {
@@ -50,8 +51,8 @@ static enum http_proxy_state give_up(
 		return HTTP_PROXY_ENDED;
 	}
 	http_relay_forget_request(x);
-	http_exchange_enter(x,
-		HTTP_PHASE_LOCAL); /* behind what there is: interim responses, half sent perhaps */
+	http_exchange_enter(
+		x, HTTP_PHASE_LOCAL); /* the error follows any unsent interim responses */
 	http_exchange_refuse(x, status, reason, why);
 	return HTTP_PROXY_NEXT; /* middleware may hold the response to fetch an error page */
 }
@@ -143,7 +144,8 @@ static int connect_to(struct http_exchange *x, const struct endpoint *to)
 	return error;
 }
 
-/* If not, it goes where the server has surely not gone away. A body may be longer than what is kept for another try. */
+/* Tests whether the request can be resent if a pooled connection turns out to be closed. If not, the
+ * connection is checked before use. A body may exceed the replay buffer. */
 static bool can_be_sent_twice(const struct http_exchange *x)
 {
 	return http_method_is_idempotent(x->request.method) &&
@@ -234,9 +236,9 @@ static enum http_proxy_state choose(struct http_exchange *x)
 
 /* --- relaying --- */
 
-/* The server is gone without a byte of a response. Nothing was done where it never took the connection,
- * and nothing twice where the method allows. */
-static enum http_proxy_state unanswered(struct http_exchange *x, int error)
+/* Handles a server that closed before the first response byte. Retries only if the server cannot have
+ * processed the request, or if the method is idempotent. */
+static enum http_proxy_state handle_no_response(struct http_exchange *x, int error)
 {
 	bool was_refused = http2_upstream_refused(x->proxy->upstream);
 	bool was_reused = x->proxy->upstream->reused || was_refused;
@@ -261,7 +263,7 @@ static enum http_proxy_state unanswered(struct http_exchange *x, int error)
 	return server_failed(x, ECONNRESET, END_SERVER_RESET);
 }
 
-/* The response is out. The connection to the server is free where both messages are over. */
+/* Ends a delivered response. Pools the server connection only if the whole request was sent too. */
 static enum http_proxy_state finish(struct http_exchange *x)
 {
 	bool whole = x->request_body.done && proxy_unsent(x).n == 0;
@@ -282,7 +284,7 @@ static enum http_proxy_state exchange(struct http_exchange *x)
 	case HTTP_RELAY_DONE:
 		return x->phase == HTTP_PHASE_TUNNEL ? HTTP_PROXY_ENDED : finish(x);
 	case HTTP_RELAY_NO_RESPONSE:
-		return unanswered(x, x->proxy->error);
+		return handle_no_response(x, x->proxy->error);
 	case HTTP_RELAY_CLIENT_GONE:
 		x->reason = x->proxy->error ? END_CLIENT_RESET : END_CLIENT_CLOSED;
 		return HTTP_PROXY_ENDED;

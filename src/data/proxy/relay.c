@@ -5,10 +5,10 @@
 #include "data/proxy/pool.h"
 #include "data/proxy/relay_internal.h"
 
-enum { STEPS_PER_ITERATION = 32 }; /* of one exchange, before others have theirs */
+enum { STEPS_PER_ITERATION = 32 }; /* relay steps of one exchange before others run */
 
-/* A server that does not care sends the rest of its response when the first part is acknowledged (Nagle's algorithm). The
- * kernel would take 40 ms for that, in the hope that we have something to send. */
+/* Sends a TCP ACK at once for a partial response. A server that uses Nagle's algorithm holds back the
+ * rest until then, and a delayed ACK would take 40 ms. */
 static void acknowledge(struct http_exchange *x)
 {
 	bool has_part = x->proxy->upstream->in || (x->status != 0 && !x->response_body.done);
@@ -33,7 +33,8 @@ static enum http_relay_state wait_for_edges(struct http_exchange *x)
 	return HTTP_RELAY_WAIT;
 }
 
-/* An error status, or a final response instead of 100 Continue, declines the rest of the body. */
+/* Tests whether the server still expects request body. An error status, or a final response instead of
+ * 100 Continue, declines the rest. */
 static bool server_awaits_body(const struct http_exchange *x)
 {
 	if (x->status >= 400 || x->request.expects_continue || x->proxy->send_broken)
@@ -43,7 +44,8 @@ static bool server_awaits_body(const struct http_exchange *x)
 	return !x->proxy->upstream->link.failed && (!x->request_body.done || proxy_unsent(x).n > 0);
 }
 
-/* The response is complete before the request. The client gets the end of the response now, because it may wait for that. */
+/* Continues an upload after the response is complete. Sends the end of the response now, because the
+ * client may wait for it. */
 static enum http_relay_state continue_upload(struct http_exchange *x)
 {
 	x->proxy->response_keeps_alive =

@@ -5,11 +5,12 @@
 
 #include <errno.h>
 
-enum { REPLAY_MAX = 16384 }; /* a request up to here can be sent once more */
+enum { REPLAY_MAX = 16384 }; /* largest request that is kept for a retry */
 
-/* --- the request's body: from the client into x->proxy->to_server, of which all was sent --- */
+/* --- from the client into to_server, once that is fully sent --- */
 
-/* Room behind what is kept for another try; where that would be too much there will be none. */
+/* Reserves room for more of the body. Keeps the sent bytes for a retry, until the request would exceed
+ * REPLAY_MAX. */
 static bool reserve_for_server(struct http_exchange *x)
 {
 	size_t kept = http_buffer_held(x->proxy->to_server).n;
@@ -28,7 +29,7 @@ static bool reserve_for_server(struct http_exchange *x)
 	return http_buffer_reserve(http_relay_pool(x), &x->proxy->to_server, HTTP_RELAY_CHUNK);
 }
 
-/* Who sends it waits no more to be asked for it. */
+/* Counts body bytes. A client that has started its body no longer waits for 100 Continue. */
 static void note_body(struct http_exchange *x, size_t n)
 {
 	http_account_body(x, n);
@@ -57,7 +58,7 @@ static enum http_relay_state move_body(struct http_exchange *x)
 	return x->request_body.error ? HTTP_RELAY_CLIENT_BAD : HTTP_RELAY_WAIT;
 }
 
-static enum http_relay_state read_straight(struct http_exchange *x, size_t max)
+static enum http_relay_state read_body_direct(struct http_exchange *x, size_t max)
 {
 	struct http_conn *c = x->conn;
 	struct http_buffer *to = x->proxy->to_server;
@@ -78,7 +79,8 @@ static enum http_relay_state read_straight(struct http_exchange *x, size_t max)
 	return HTTP_RELAY_WAIT;
 }
 
-/* An end is the body's where nothing else tells it; else it came too early. */
+/* Handles the end of the client's input. That completes a body without framing, and truncates any
+ * other. */
 static enum http_relay_state body_ended(struct http_exchange *x)
 {
 	struct span trailers = http_trailers_text(&x->request_trailers);
@@ -103,7 +105,7 @@ static enum http_relay_state read_body(struct http_exchange *x)
 		return HTTP_RELAY_NO_MEMORY;
 	direct = http_flow_direct(&x->request_body, http_buffer_room(x->proxy->to_server));
 	if (!*x->in && direct > 0 && x->protocol->is_http1)
-		return read_straight(x, (size_t)direct);
+		return read_body_direct(x, (size_t)direct);
 	if (*x->in) {
 		enum http_relay_state state = move_body(x);
 
@@ -113,7 +115,7 @@ static enum http_relay_state read_body(struct http_exchange *x)
 	switch (x->protocol->read(x)) {
 	case HTTP_READ_BYTES:
 		x->moved =
-			true; /* though it may be less than can go on: a part of a chunk's size */
+			true; /* even if nothing can be forwarded yet, as with part of a chunk size */
 		return move_body(x);
 	case HTTP_READ_NOTHING:
 		return HTTP_RELAY_WAIT;
@@ -141,7 +143,8 @@ void http_relay_sent(struct http_exchange *x, size_t n)
 	http_relay_note_progress(x);
 }
 
-/* A server that takes no more may have answered before: that is what is left to read. */
+/* Handles a failed send. The relay keeps reading, because the server may have responded before
+ * closing. */
 static enum http_relay_state send_failed(struct http_exchange *x, int error)
 {
 	if (!x->proxy->upstream->connected)

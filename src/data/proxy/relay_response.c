@@ -10,14 +10,14 @@
 #include <errno.h>
 
 enum {
-	REPLY_CHUNK = 32768, /* of a response's body: two whole records of TLS */
-	BULK_CHUNK = 65280,  /* to a client that keeps up: four, that fit one packet of 64 KiB */
-	HEAD_READ = 3000,    /* nearly every answer's head fits, many a whole answer */
+	REPLY_CHUNK = 32768, /* bytes per body read: two full TLS records */
+	BULK_CHUNK = 65280,  /* for a fast client: four TLS records that fit one 64 KiB packet */
+	HEAD_READ = 3000,    /* fits nearly every response head, and many whole responses */
 };
 
-/* --- from the server into x->out, which is empty --- */
+/* --- from the server into x->out, once that is empty --- */
 
-/* > 0, 0, or a negative errno, as link_recv. */
+/* Reads into the upstream's input buffer. Returns a byte count, 0 at the end, or a negative errno. */
 static ssize_t read_server(struct http_exchange *x)
 {
 	struct http_upstream *u = x->proxy->upstream;
@@ -30,7 +30,7 @@ static ssize_t read_server(struct http_exchange *x)
 	if (!http_buffer_reserve(http_relay_pool(x), &u->in, u->in ? 1 : HEAD_READ))
 		return -ENOMEM;
 	n = link_recv(&u->link, u->in->bytes + u->in->end, http_buffer_room(u->in));
-	x->moved |= n > 0; /* though it may be less than can go on */
+	x->moved |= n > 0; /* even if nothing can be forwarded yet */
 	if (n > 0)
 		u->in->end += (uint32_t)n;
 	else if (http_buffer_held(u->in).n == 0)
@@ -64,7 +64,8 @@ static enum http_relay_state move_reply(struct http_exchange *x)
 	return x->response_body.error ? HTTP_RELAY_SERVER_GONE : HTTP_RELAY_WAIT;
 }
 
-/* A stream tells its end by itself: at once where there is no body, and with trailers behind one of whatever length. */
+/* Adjusts the body framing for an HTTP/2 server. A stream that has already ended has no body. Otherwise
+ * the body ends with the stream, because trailers may follow even if the length is known. */
 static void end_with_stream(struct http_exchange *x, struct http_reply *r)
 {
 	if (http2_upstream_body_done(x->proxy->upstream)) {
@@ -76,7 +77,7 @@ static void end_with_stream(struct http_exchange *x, struct http_reply *r)
 	}
 }
 
-/* The framing of the response, towards this client. */
+/* Selects the framing of the response body for this client. */
 static void begin_reply_body(struct http_exchange *x, struct span bytes, struct http_reply *r)
 {
 	bool open_ended = r->body.kind == HTTP_BODY_CHUNKED || r->body.kind == HTTP_BODY_CLOSE;
@@ -87,7 +88,7 @@ static void begin_reply_body(struct http_exchange *x, struct span bytes, struct 
 	http_flow_begin(&x->response_body, r->body,
 		open_ended && x->request.minor == 1 && x->protocol->is_http1);
 	x->response_body.apart = !x->protocol->is_http1;
-	x->response_body.padded = true; /* web servers of small devices fill up a chunk's size so */
+	x->response_body.padded = true; /* some embedded web servers pad chunk sizes */
 	if (open_ended && x->request.minor == 0)
 		x->closes = true;
 	/* The client may skip the rest of its body, so the start of its next request is unknown. */
@@ -99,14 +100,14 @@ static void begin_reply_body(struct http_exchange *x, struct span bytes, struct 
 		http_pool_read_keep_alive(x->proxy->upstream, &x->head, bytes);
 }
 
-static bool is_wanted(const struct http_exchange *x, const struct http_reply *r)
+static bool client_wants_interim(const struct http_exchange *x, const struct http_reply *r)
 {
 	if (x->request.minor == 0)
 		return false;
 	return r->status != 100 || x->request.expects_continue;
 }
 
-static bool has_accepted(const struct http_exchange *x, struct span bytes)
+static bool has_websocket_accept(const struct http_exchange *x, struct span bytes)
 {
 	bool right = false;
 
@@ -122,13 +123,13 @@ static bool has_accepted(const struct http_exchange *x, struct span bytes)
 	return right;
 }
 
-/* It is us who asked for the switch, and so we who look whether it was understood. Any other success would be taken for
- * the tunnel by the client (RFC 8441 5). */
+/* Validates the response to a WebSocket handshake that the proxy made for an HTTP/2 or HTTP/3 client. A
+ * 2xx is invalid, because the client would take it for an open tunnel (RFC 8441 5). */
 static bool is_valid_tunnel_response(
 	const struct http_exchange *x, struct span bytes, const struct http_reply *r)
 {
 	if (r->status == 101)
-		return http_is(r->upgrade, "websocket") && has_accepted(x, bytes);
+		return http_is(r->upgrade, "websocket") && has_websocket_accept(x, bytes);
 	return r->status < 200 || r->status >= 300;
 }
 
@@ -137,7 +138,7 @@ static void begin_tunnel(struct http_exchange *x)
 	x->phase = HTTP_PHASE_TUNNEL;
 	x->closes = true;
 	if (x->asks_tunnel)
-		x->status = 200; /* as the client gets it */
+		x->status = 200; /* the status that the client sees */
 }
 
 /* Runs the response hooks and writes the head for the client. Returns HTTP_RELAY_WAIT on success. */
@@ -174,14 +175,15 @@ static enum http_relay_state take_head(struct http_exchange *x)
 		return HTTP_RELAY_SERVER_BAD;
 	interim = http_reply_is_interim(&reply);
 	if (interim && (x->proxy->interim_bytes += x->head.len) > HTTP_HEAD_MAX)
-		return HTTP_RELAY_SERVER_BAD; /* they would go on for ever, and a client may not take them */
+		return HTTP_RELAY_SERVER_BAD; /* a server must not send interim responses without end */
 	connection_auth_response(x, bytes, &reply);
 	if (!interim)
 		begin_reply_body(x, bytes, &reply);
-	state = !interim || is_wanted(x, &reply) ? forward_head(x, bytes, &reply) : HTTP_RELAY_WAIT;
+	state = !interim || client_wants_interim(x, &reply) ? forward_head(x, bytes, &reply)
+							    : HTTP_RELAY_WAIT;
 	if (state != HTTP_RELAY_WAIT)
 		return state;
-	if (reply.status == 100) /* now it is the client who is waited for */
+	if (reply.status == 100) /* from now on, the timeout applies to the client */
 		x->request.expects_continue = false;
 	http_buffer_take(http_relay_pool(x), &u->in, x->head.len);
 	http_head_begin(&x->head, HTTP_RESPONSE);
@@ -265,7 +267,7 @@ static enum http_relay_state no_more_body(struct http_exchange *x, ssize_t n)
 	return n == 0 ? reply_ended(x) : HTTP_RELAY_SERVER_GONE;
 }
 
-static enum http_relay_state read_reply_straight(struct http_exchange *x, uint64_t direct)
+static enum http_relay_state read_reply_direct(struct http_exchange *x, uint64_t direct)
 {
 	struct link *link = &x->proxy->upstream->link;
 	size_t chunk = x->proxy->keeps_up ? BULK_CHUNK : REPLY_CHUNK;
@@ -291,8 +293,9 @@ static enum http_relay_state read_reply_straight(struct http_exchange *x, uint64
 
 /* --- through a body filter --- */
 
-/* Reads more; a pause of the server is when what it has said so far shall arrive. */
-static enum http_relay_state feed(struct http_exchange *x)
+/* Reads more input for the body filter. Flushes the filter when the server pauses, so that the client
+ * gets the data so far. */
+static enum http_relay_state feed_filter(struct http_exchange *x)
 {
 	ssize_t n = read_server(x);
 
@@ -311,7 +314,7 @@ static enum http_relay_state read_filtered(struct http_exchange *x)
 		http_relay_note_progress(x);
 		return HTTP_RELAY_WAIT;
 	case HTTP_FILTER_MORE:
-		return x->moved ? HTTP_RELAY_WAIT : feed(x);
+		return x->moved ? HTTP_RELAY_WAIT : feed_filter(x);
 	case HTTP_FILTER_BAD:
 		return HTTP_RELAY_SERVER_GONE;
 	case HTTP_FILTER_NO_MEMORY:
@@ -329,14 +332,13 @@ static enum http_relay_state read_reply(struct http_exchange *x)
 	if (state != HTTP_RELAY_WAIT || x->out || x->response_body.done)
 		return state;
 	if (direct > 0 && !x->proxy->upstream->in && !x->proxy->upstream->is_stream)
-		return read_reply_straight(x, direct);
+		return read_reply_direct(x, direct);
 	n = read_server(x);
 	return n > 0 ? move_reply(x) : no_more_body(x, n);
 }
 
 /* --- towards the client --- */
 
-/* HTTP_RELAY_DONE: x->out is empty. */
 enum http_relay_state http_relay_send_response(struct http_exchange *x)
 {
 	int error;

@@ -4,7 +4,8 @@
 
 #include <errno.h>
 
-static enum http_relay_state end_of(struct http_exchange *x, bool *ended, enum end_reason reason)
+static enum http_relay_state end_direction(
+	struct http_exchange *x, bool *ended, enum end_reason reason)
 {
 	if (!x->proxy->client_ended && !x->server_ended)
 		x->reason = (uint8_t)reason;
@@ -13,15 +14,16 @@ static enum http_relay_state end_of(struct http_exchange *x, bool *ended, enum e
 	return HTTP_RELAY_WAIT;
 }
 
-/* What was read already; into *to, which is empty. */
-static ssize_t take_over(struct http_buffer **in, struct http_buffer **to)
+/* Moves buffered input into *to, which must be empty. Returns the byte count. */
+static ssize_t move_buffer(struct http_buffer **in, struct http_buffer **to)
 {
 	*to = *in;
 	*in = NULL;
 	return (ssize_t)http_buffer_held(*to).n;
 }
 
-/* What was read before the switch, or is there now. */
+/* Fills *to with input left over from before the upgrade, or else from the socket. Returns a byte
+ * count, 0 at the end, or a negative errno. */
 static ssize_t fill(struct http_exchange *x, struct link *link, struct http_buffer **in,
 	struct http_buffer **to)
 {
@@ -29,7 +31,7 @@ static ssize_t fill(struct http_exchange *x, struct link *link, struct http_buff
 	ssize_t n;
 
 	if (*in)
-		return take_over(in, to);
+		return move_buffer(in, to);
 	if (!link->readable)
 		return -EAGAIN;
 	if (!http_buffer_reserve(http_relay_pool(x), to, HTTP_RELAY_CHUNK))
@@ -43,14 +45,14 @@ static ssize_t fill(struct http_exchange *x, struct link *link, struct http_buff
 	return n;
 }
 
-/* The same from the client. */
+/* Fills to_server with the client's tunnel data, like fill(). */
 static ssize_t fill_from_client(struct http_exchange *x)
 {
 	struct http_conn *c = x->conn;
 	ssize_t n;
 
 	if (*x->in)
-		return take_over(x->in, &x->proxy->to_server);
+		return move_buffer(x->in, &x->proxy->to_server);
 	if (x->protocol->is_http1) {
 		n = fill(x, &c->link, x->in, &x->proxy->to_server);
 		if (n > 0)
@@ -59,7 +61,7 @@ static ssize_t fill_from_client(struct http_exchange *x)
 	}
 	switch (x->protocol->read(x)) {
 	case HTTP_READ_BYTES:
-		return take_over(x->in, &x->proxy->to_server);
+		return move_buffer(x->in, &x->proxy->to_server);
 	case HTTP_READ_END:
 		return 0;
 	case HTTP_READ_RESET:
@@ -69,11 +71,12 @@ static ssize_t fill_from_client(struct http_exchange *x)
 	}
 }
 
-/* It takes nothing more, but what it said before is still to be read: its end is the tunnel's. */
+/* Stops sending after the server rejected a write. The tunnel stays open until the server's remaining
+ * data is read. */
 static enum http_relay_state lose_server(struct http_exchange *x)
 {
 	http_relay_forget_request(x);
-	return end_of(x, &x->proxy->client_ended, END_SERVER_RESET);
+	return end_direction(x, &x->proxy->client_ended, END_SERVER_RESET);
 }
 
 static enum http_relay_state tunnel_to_server(struct http_exchange *x)
@@ -93,7 +96,7 @@ static enum http_relay_state tunnel_to_server(struct http_exchange *x)
 			return HTTP_RELAY_WAIT;
 		if (n == 0) {
 			link_end(&x->proxy->upstream->link);
-			return end_of(x, &x->proxy->client_ended, END_CLIENT_CLOSED);
+			return end_direction(x, &x->proxy->client_ended, END_CLIENT_CLOSED);
 		}
 		if (n < 0)
 			return http_relay_failed(x, (int)-n, HTTP_RELAY_CLIENT_GONE);
@@ -115,7 +118,7 @@ static enum http_relay_state tunnel_to_client(struct http_exchange *x)
 			return HTTP_RELAY_WAIT;
 		if (n == 0) {
 			x->protocol->end(x);
-			return end_of(x, &x->server_ended, END_SERVER_CLOSED);
+			return end_direction(x, &x->server_ended, END_SERVER_CLOSED);
 		}
 		if (n < 0)
 			return HTTP_RELAY_SERVER_GONE;

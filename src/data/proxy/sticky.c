@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <time.h>
 
-/* Each costs an attempt to open it: who sends many is not looked at further. */
+/* Cookies checked per request. Each one costs a decryption attempt. */
 enum { COOKIES_MAX = 4 };
 
 static const struct config_sticky *sticky_of(const struct http_exchange *x)
@@ -22,9 +22,9 @@ static uint32_t wall_s(void)
 	return (uint32_t)time(NULL);
 }
 
-/* --- the request's --- */
+/* --- reading the cookie --- */
 
-/* Clocks of nodes differ: a cookie of the future is a young one. */
+/* Returns the cookie's age. A timestamp in the future counts as 0, because the nodes' clocks differ. */
 static uint64_t age_ms(const struct sticky_place *place)
 {
 	uint32_t now = wall_s();
@@ -32,7 +32,7 @@ static uint64_t age_ms(const struct sticky_place *place)
 	return now > place->since_s ? (uint64_t)(now - place->since_s) * 1000 : 0;
 }
 
-static bool take(struct http_exchange *x, const struct sticky_place *place)
+static bool apply_cookie(struct http_exchange *x, const struct sticky_place *place)
 {
 	uint64_t max_ms = sticky_of(x)->max_age_ms, age = age_ms(place);
 
@@ -44,8 +44,9 @@ static bool take(struct http_exchange *x, const struct sticky_place *place)
 	return true;
 }
 
-/* Cookies of one name may come from several paths: the first that is ours counts. */
-static bool read_field(struct http_exchange *x, struct span value, unsigned *left)
+/* Applies the first valid sticky cookie in a Cookie header. A browser may send several of one name, for
+ * different paths. */
+static bool read_cookie_header(struct http_exchange *x, struct span value, unsigned *left)
 {
 	const struct sticky *s = loop_snapshot(x->conn->loop)->sticky;
 	struct span name, text, backend = span_str(proxy_backend(x)->name);
@@ -55,7 +56,7 @@ static bool read_field(struct http_exchange *x, struct span value, unsigned *lef
 		if (!span_eq(name, span_str(sticky_of(x)->cookie)))
 			continue;
 		(*left)--;
-		if (s && sticky_open(s, backend, text, &place) && take(x, &place))
+		if (s && sticky_open(s, backend, text, &place) && apply_cookie(x, &place))
 			return true;
 	}
 	return false;
@@ -71,13 +72,13 @@ void http_sticky_read(struct http_exchange *x, struct span bytes)
 	x->client_is_secure = http_origin_is_secure(x, bytes);
 	for (unsigned i = 0; i < h->n_fields; i++)
 		if (h->fields[i].id == HTTP_COOKIE &&
-			read_field(x, http_part(bytes, h->fields[i].value), &left))
+			read_cookie_header(x, http_part(bytes, h->fields[i].value), &left))
 			return;
 }
 
-/* --- the response's --- */
+/* --- setting the cookie --- */
 
-/* Browsers take "None" only of what is sent over TLS (and then from everywhere). */
+/* Returns the SameSite value. Browsers accept "None" only over TLS, so plain HTTP gets "Lax". */
 static const char *same_site_of(const struct http_exchange *x)
 {
 	switch (sticky_of(x)->same_site) {

@@ -63,7 +63,7 @@ void account_first_byte(struct conn *c)
 	counters_observe(&server_of(c)->first_byte, c->first_byte_us);
 }
 
-/* --- the end --- */
+/* --- the end of a connection --- */
 
 static bool is_refused_request(enum end_reason reason)
 {
@@ -90,8 +90,7 @@ static void end_at_listener(struct conn *c, enum end_reason reason)
 
 	if (is_refused_request(reason)) {
 		counter_add(&l->refused_request, 1);
-		if (c->side[CLIENT].bytes >
-			0) /* who only looks whether the port is open is no error */
+		if (c->side[CLIENT].bytes > 0) /* a port probe sends nothing and is not recorded */
 			record_refusal(c, reason);
 	}
 	if (c->side[CLIENT].tls && !assignment_has_backend(&c->assigned) &&
@@ -109,9 +108,9 @@ static void end_at_listener(struct conn *c, enum end_reason reason)
 	counter_add(&l->closed, 1);
 }
 
-/* A server that closes with unread input sends a reset. That is a normal end after the client has
- * closed. It is also normal in TLS passthrough, where the unread input is the client's close_notify
- * and encryption hides whether the response was complete. */
+/* Tests whether a server reset counts as a response error. A server that closes with unread input sends
+ * a reset, which is normal after the client has closed. It is also normal in TLS passthrough, where the
+ * unread input is the client's close_notify and encryption hides whether the response was complete. */
 static bool is_response_error(const struct conn *c, enum end_reason reason)
 {
 	return reason == END_SERVER_RESET &&

@@ -16,11 +16,9 @@
 #include <errno.h>
 
 enum {
-	LINGER_MS = 1000,  /* after an alert, for the client to read it and close */
-	LINGER_READS = 16, /* and so much of what it still sends is thrown away at once */
+	LINGER_MS = 1000,  /* time for the client to read a TLS alert and close */
+	LINGER_READS = 16, /* reads of discarded client input per event, while lingering */
 };
-
-/* --- what every step uses --- */
 
 const struct generation *conn_generation(const struct conn *c)
 {
@@ -83,7 +81,6 @@ int conn_take_fd(struct conn *c, unsigned side)
 	return fd;
 }
 
-/* Most sides never have to wait for room: to be told of it would cost each of them a wake. */
 bool conn_watch(struct conn *c, unsigned side, bool writes)
 {
 	return poller_watch(c->streams->loop->poller, &c->side[side].watch, writes);
@@ -113,7 +110,7 @@ uint64_t conn_number(const struct conn *c)
 	return (uint64_t)c->streams->loop->index << 56 | c->sequence;
 }
 
-/* Sets the one timer `ms` from now; 0: none. */
+/* Sets the connection's timer to fire in `ms`. 0 disables it. */
 static void set_timer(struct conn *c, uint64_t ms)
 {
 	loop_set_timer(c->streams->loop, &c->timer,
@@ -153,8 +150,9 @@ void conn_accept(struct streams *streams, struct listener *l, int fd, const stru
 	c->route = ROUTE_NONE;
 	c->wants_proxy = proxied;
 	c->counts_source = counted;
-	c->side[CLIENT].readable = true; /* most likely: see LISTENER_FD_DEFER_S */
-	c->side[CLIENT].nodelay = true;	 /* inherited */
+	c->side[CLIENT].readable =
+		true; /* deferred accept usually delivers data: see LISTENER_FD_DEFER_S */
+	c->side[CLIENT].nodelay = true; /* inherited from the listening socket */
 	timer_init(&c->timer, on_timer);
 	list_init(&c->scheduled);
 	conn_set_fd(c, CLIENT, fd);
@@ -164,9 +162,10 @@ void conn_accept(struct streams *streams, struct listener *l, int fd, const stru
 	conn_drive(c);
 }
 
-/* --- any step --- */
+/* --- refusing a client, in any step --- */
 
-/* A FIN during a TLS handshake means that the client gave up. In other protocols it can be a half-close. */
+/* Tests whether the client has given up. A FIN means that during a TLS handshake, but may be a
+ * half-close in other protocols. */
 static bool client_has_left(const struct conn *c)
 {
 	return c->opaque ? c->side[CLIENT].failed : stream_is_over(conn_fd(c, CLIENT));
@@ -183,8 +182,8 @@ static enum conn_step start_linger(struct conn *c, enum end_reason reason)
 	return STEP_REFUSED;
 }
 
-/* What the client did wrong, or we cannot do, in TLS's words; then the close waits for the client,
- * because a reset would overtake the alert. */
+/* Refuses the client with a TLS alert, unless `alert` is negative. Then waits for the client to close,
+ * because closing first could send a reset that discards the alert. */
 static enum conn_step refuse(struct conn *c, enum end_reason reason, int alert)
 {
 	uint8_t record[SNI_ALERT_BYTES];
@@ -204,7 +203,8 @@ static enum conn_step refuse(struct conn *c, enum end_reason reason, int alert)
 
 /* --- 2. inspect --- */
 
-/* The kernel gave us a client without a byte only after it had waited for one. */
+/* Starts the hello timeout. With deferred accept, a silent client has already waited in the kernel, so
+ * that time is subtracted. */
 static void start_hello_timer(struct conn *c)
 {
 	uint64_t ms = conn_config(c)->timeouts.hello_ms;
@@ -239,7 +239,7 @@ static void on_resume(struct dispatch *d)
 	conn_drive(container_of(d->assigned, struct conn, assigned));
 }
 
-/* Runs before a TLS handshake, to refuse cheaply, and again after it. */
+/* Selects the backend. Runs before a TLS handshake, to refuse cheaply, and again after it. */
 static enum conn_step conn_route(struct conn *c)
 {
 	uint16_t backend = UINT16_MAX;
@@ -287,7 +287,7 @@ static bool closed_without_data(const struct conn *c)
 	return client->tls ? tls_peek(client->tls) <= 0 : stream_is_over(conn_fd(c, CLIENT));
 }
 
-/* The client is watched for going away. */
+/* Queues the connection, and watches the client so that a close frees the queue entry. */
 static enum conn_step wait_in_queue(struct conn *c)
 {
 	bool was_queued = c->hello->dispatch.is_queued;
@@ -302,8 +302,9 @@ static enum conn_step wait_in_queue(struct conn *c)
 	return conn_watch(c, CLIENT, false) ? STEP_WAIT : conn_finish(c, END_NO_MEMORY);
 }
 
-/* A reload took the backend away, or this client from it, and no server has him yet: his name leads elsewhere now, perhaps. */
-static enum conn_step route_anew(struct conn *c)
+/* Routes the connection again. A reload removed its backend or changed its route before a server had
+ * accepted it. */
+static enum conn_step reroute(struct conn *c)
 {
 	struct loop *loop = c->streams->loop;
 
@@ -329,7 +330,7 @@ static enum conn_step conn_choose(struct conn *c)
 		set_timer(c, dispatch_backoff_ms(conn_config(c)->timeouts.connect_ms));
 		return STEP_BACKOFF;
 	case UPSTREAM_GONE:
-		return route_anew(c);
+		return reroute(c);
 	case UPSTREAM_NONE:
 		break;
 	}
@@ -343,7 +344,7 @@ static enum conn_step conn_backoff(struct conn *c)
 	return STEP_WAIT;
 }
 
-/* Who was tired of waiting meanwhile is no work for another server. */
+/* Retries on another server after a failed attempt. Skips the retry if the client has left. */
 static enum conn_step try_again(struct conn *c, enum end_reason reason)
 {
 	loop_stop_timer(c->streams->loop, &c->timer);
@@ -373,8 +374,8 @@ static enum conn_step begin_connect(struct conn *c)
 	return error == 0 ? STEP_CONNECT : connect_failed(c, error);
 }
 
-/* Only a ClientHello may be replayed to a second server. Early data and other protocols may not.
- * The tunnel takes over any unsent bytes. Returns false if out of memory. */
+/* Rules out retries unless the client has sent only a ClientHello: early data and other protocols must
+ * not be replayed. The tunnel takes over any unsent bytes. Returns false if out of memory. */
 static bool commit_to_server(struct conn *c)
 {
 	struct span rest = hello_unsent(c->hello);
@@ -387,14 +388,15 @@ static bool commit_to_server(struct conn *c)
 	return true;
 }
 
-/* The hello goes out before anything waits: on a short way the connection stands already. */
+/* Connects and sends the ClientHello. Sends without waiting for an event, because a connect to a nearby
+ * server may already be complete. */
 static enum conn_step conn_connect(struct conn *c)
 {
 	int error;
 
 	if (!conn_migrate(c)) {
 		upstream_leave(c);
-		return route_anew(c);
+		return reroute(c);
 	}
 	if (conn_fd(c, SERVER) < 0) {
 		enum conn_step next = begin_connect(c);
@@ -434,7 +436,8 @@ static inline struct mono idle_deadline(const struct conn *c)
 	return ms > 0 ? mono_add_ms(c->started, age - idle + ms) : MONO_NEVER;
 }
 
-/* Activity moves no timer: it stands at or before the deadline, and looks again when it fires. */
+/* Arms the idle timer. Traffic does not move the timer: it fires at or before the deadline, and
+ * pump_timeout() then checks the deadline again. */
 static void arm_timer(struct conn *c)
 {
 	struct mono due = idle_deadline(c);
@@ -443,9 +446,9 @@ static void arm_timer(struct conn *c)
 		loop_set_timer(c->streams->loop, &c->timer, due);
 }
 
-/* A server that took the hello and went away without a byte has served nobody: as good as a connect
- * that failed, but no proof against its health. See doc/internals/decisions. */
-static enum conn_step unanswered(struct conn *c)
+/* Retries after a server accepted the ClientHello and closed without responding. Unlike a failed
+ * connect, this does not count against the server's health (doc/internals/decisions/004). */
+static enum conn_step retry_unanswered(struct conn *c)
 {
 	if (client_has_left(c))
 		return conn_finish(c, END_CLIENT_CLOSED);
@@ -468,7 +471,7 @@ static enum conn_step conn_pump(struct conn *c)
 		return conn_finish(
 			c, c->reason == END_SERVER_TLS ? END_SERVER_TLS : END_SERVER_RESET);
 	case TUNNEL_NO_RESPONSE:
-		return unanswered(c);
+		return retry_unanswered(c);
 	case TUNNEL_NO_MEMORY:
 		return conn_finish(c, END_NO_MEMORY);
 	case TUNNEL_OPEN:
@@ -489,7 +492,7 @@ static void pump_timeout(struct conn *c)
 	}
 }
 
-/* --- 6. refused: the client has its alert and will close --- */
+/* --- 6. linger: wait for the close after a TLS alert --- */
 
 static enum conn_step conn_linger(struct conn *c)
 {
@@ -509,8 +512,9 @@ static enum conn_step conn_linger(struct conn *c)
 
 /* --- 7. finish --- */
 
-/* The client has ended first, that was passed on, and the server has ended, too. Where the server is deaf its end may have come
- * first, and ours not have been sent. */
+/* Keeps the server socket for reuse if the client closed first, its FIN was forwarded, and the server
+ * closed too. If either side was discarding input, the server may have closed first and our FIN may be
+ * unsent. */
 static bool keep_spare(struct conn *c)
 {
 	const struct side *client = &c->side[CLIENT];
@@ -523,7 +527,8 @@ static bool keep_spare(struct conn *c)
 		c->streams->dispatcher->connector, &server->watch, c->socket_class);
 }
 
-/* A reset would overtake what is still on its way. Without its VIP, the connection delivers no more. */
+/* Closes one socket. Forwards the other side's reset only if all sent data is acknowledged, because a
+ * reset discards the rest. Always resets if the VIP has moved, since nothing more can be delivered. */
 static void close_side(struct conn *c, unsigned side, enum end_reason reason)
 {
 	bool reset = reason == (side == SERVER ? END_CLIENT_RESET : END_SERVER_RESET);
@@ -537,7 +542,7 @@ static void close_side(struct conn *c, unsigned side, enum end_reason reason)
 		stream_close(fd);
 }
 
-static void give_back(struct conn *c)
+static void release_resources(struct conn *c)
 {
 	struct loop *loop = c->streams->loop;
 
@@ -557,7 +562,6 @@ static void give_back(struct conn *c)
 	loop->some_ended = true;
 }
 
-/* A reset is passed on as a reset. */
 enum conn_step conn_finish(struct conn *c, enum end_reason reason)
 {
 	BUG_ON(c->step == STEP_FREE);
@@ -567,7 +571,7 @@ enum conn_step conn_finish(struct conn *c, enum end_reason reason)
 	if (!keep_spare(c))
 		close_side(c, SERVER, reason);
 	close_side(c, CLIENT, reason);
-	give_back(c);
+	release_resources(c);
 	conn_table_free(&c->streams->conns, c);
 	return STEP_GONE;
 }
@@ -576,7 +580,7 @@ enum conn_step conn_finish(struct conn *c, enum end_reason reason)
 
 static const struct conn_step_info {
 	enum conn_step (*run)(struct conn *c);
-	const char *name; /* as `show sess` has it */
+	const char *name; /* the state in `show sess` */
 } steps[] = {
 	[STEP_INSPECT] = {conn_inspect, "hello"},
 	[STEP_ROUTE] = {conn_route, "route"},
@@ -588,7 +592,7 @@ static const struct conn_step_info {
 	[STEP_REFUSED] = {conn_linger, "refused"},
 };
 
-static void go(struct conn *c, enum conn_step next)
+static void run_steps(struct conn *c, enum conn_step next)
 {
 	while (next != STEP_WAIT && next != STEP_GONE) {
 		c->step = next;
@@ -598,10 +602,9 @@ static void go(struct conn *c, enum conn_step next)
 
 void conn_drive(struct conn *c)
 {
-	go(c, c->step);
+	run_steps(c, c->step);
 }
 
-/* What is tried next may be about to go, too: that costs none of the retries. */
 bool conn_redispatch(struct conn *c)
 {
 	bool is_waiting = c->step == STEP_CONNECT || (c->step == STEP_PUMP && c->hello);
@@ -610,7 +613,7 @@ bool conn_redispatch(struct conn *c)
 		return false;
 	upstream_failed(c, ECONNRESET);
 	loop_stop_timer(c->streams->loop, &c->timer);
-	go(c, STEP_CHOOSE);
+	run_steps(c, STEP_CHOOSE);
 	return true;
 }
 
@@ -620,21 +623,22 @@ static void on_timer(struct timer *t)
 
 	switch ((enum conn_step)c->step) {
 	case STEP_INSPECT:
-		go(c, inspect_accept_silent(c) ? STEP_ROUTE : conn_finish(c, END_HELLO_TIMEOUT));
+		run_steps(c,
+			inspect_accept_silent(c) ? STEP_ROUTE : conn_finish(c, END_HELLO_TIMEOUT));
 		break;
 	case STEP_HANDSHAKE:
 		conn_finish(c, END_TLS_TIMEOUT);
 		break;
 	case STEP_CHOOSE:
-		go(c, refuse(c, dispatch_timeout_reason(&c->hello->dispatch),
-			      SNI_ALERT_INTERNAL_ERROR));
+		run_steps(c, refuse(c, dispatch_timeout_reason(&c->hello->dispatch),
+				     SNI_ALERT_INTERNAL_ERROR));
 		break;
 	case STEP_BACKOFF:
 		balancer_forget_tries(&c->hello->dispatch.choice);
-		go(c, client_has_left(c) ? conn_finish(c, END_CLIENT_CLOSED) : STEP_CHOOSE);
+		run_steps(c, client_has_left(c) ? conn_finish(c, END_CLIENT_CLOSED) : STEP_CHOOSE);
 		break;
 	case STEP_CONNECT:
-		go(c, connect_failed(c, ETIMEDOUT));
+		run_steps(c, connect_failed(c, ETIMEDOUT));
 		break;
 	case STEP_PUMP:
 		pump_timeout(c);

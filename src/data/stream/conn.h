@@ -81,11 +81,11 @@ struct conn {
 	uint32_t first_byte_us;
 	struct assignment assigned;
 	uint16_t listener; /* its slot */
-	int16_t route;	   /* in its generation */
+	int16_t route;	   /* index in the pinned generation */
 	uint8_t step;
 	uint8_t reason; /* enum end_reason */
 	pin_t pin;
-	bool counts_source : 1; /* in load->per_source */
+	bool counts_source : 1; /* counted in load->per_source */
 	bool wants_proxy : 1;	/* a PROXY header comes first */
 	bool opaque : 1; /* the payload is not known to be TLS: send no alert, replay nothing */
 	uint8_t socket_class : 2; /* of the server socket */
@@ -100,11 +100,12 @@ void conn_drive(struct conn *c);
 /* Closes, logs and frees the connection. Every connection ends here. */
 enum conn_step conn_finish(struct conn *c, enum end_reason reason);
 
-/* Moves to another server without using a retry (doc/internals/decisions/004). Returns false if the server
- * has responded or the client has closed. */
+/* Moves to another server without using a retry, because that server may be going down too
+ * (doc/internals/decisions/004). Returns false if the server has responded or the client has closed. */
 bool conn_redispatch(struct conn *c);
 
-/* Watches a side for input and optionally for writability. Returns false if out of memory. */
+/* Watches a side for input and optionally for writability, which costs an extra wakeup. Returns false
+ * if out of memory. */
 bool conn_watch(struct conn *c, unsigned side, bool writes);
 
 /* Gives a side its socket. */

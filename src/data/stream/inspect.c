@@ -7,7 +7,7 @@
 
 #include <errno.h>
 
-/* Room for the first read: nearly every hello fits, post-quantum key shares included. */
+/* Size of the first read. Nearly every ClientHello fits, even with post-quantum key shares. */
 enum { FIRST_READ = 3000 };
 
 static enum inspect_result refuse(struct inspect_refusal *ret, enum end_reason reason, int alert)
@@ -16,14 +16,12 @@ static enum inspect_result refuse(struct inspect_refusal *ret, enum end_reason r
 	return INSPECT_REFUSED;
 }
 
-/* --- bytes --- */
-
-static bool take_buffer(struct conn *c, size_t want)
+static bool reserve_hello(struct conn *c, size_t want)
 {
 	return hello_reserve(&c->streams->loop->buffers, &c->hello, want);
 }
 
-/* A client that sent nothing holds no buffer. */
+/* Handles a read that would block. Frees the buffer if the client has sent nothing yet. */
 static enum inspect_result nothing_yet(struct conn *c)
 {
 	c->side[CLIENT].readable = false;
@@ -38,7 +36,7 @@ static enum inspect_result read_some(struct conn *c, struct inspect_refusal *ret
 	size_t room;
 	ssize_t n;
 
-	if (!c->hello && !take_buffer(c, FIRST_READ))
+	if (!c->hello && !reserve_hello(c, FIRST_READ))
 		return refuse(ret, END_NO_MEMORY, -1);
 	room = hello_room(c->hello);
 	n = stream_recv(conn_fd(c, CLIENT), hello_bytes(c->hello) + c->hello->len, room);
@@ -52,18 +50,19 @@ static enum inspect_result read_some(struct conn *c, struct inspect_refusal *ret
 	return INSPECT_DONE;
 }
 
-/* The buffer becomes as large as what is waited for, or as small. */
+/* Grows or shrinks the buffer to the `need` bytes that the parser waits for. */
 static enum inspect_result wait_for(struct conn *c, size_t need, struct inspect_refusal *ret)
 {
 	if (need <= c->hello->len)
 		need = c->hello->len + 1;
-	return take_buffer(c, need) ? INSPECT_MORE : refuse(ret, END_NO_MEMORY, -1);
+	return reserve_hello(c, need) ? INSPECT_MORE : refuse(ret, END_NO_MEMORY, -1);
 }
 
 /* --- the PROXY header --- */
 
-/* The client is who the header says, and meets bans and limits as such. One that names no client is usually the proxy's
- * health check, so only the allow and deny lists apply, to the proxy's address. */
+/* Takes the client's address from the PROXY header, and applies bans and limits to it. A header without
+ * a client is usually the proxy's health check, so only the allow and deny lists apply, to the proxy's
+ * address. */
 static enum inspect_result apply_proxy_header(
 	struct conn *c, const struct proxyproto *header, struct inspect_refusal *ret)
 {
@@ -117,13 +116,13 @@ static enum inspect_result accept_opaque(struct conn *c)
 	return INSPECT_DONE;
 }
 
-/* Never waits, because the server may speak first. Bytes that are here already share a packet with
- * the last step of the server's TCP handshake. */
+/* Reads available bytes of a plain TCP client, without waiting, because the server may speak first.
+ * Those bytes can then share a packet with the final ACK of the server's TCP handshake. */
 static enum inspect_result inspect_plain(struct conn *c, struct inspect_refusal *ret)
 {
 	ssize_t n;
 
-	if (!take_buffer(c, FIRST_READ))
+	if (!reserve_hello(c, FIRST_READ))
 		return refuse(ret, END_NO_MEMORY, -1);
 	n = stream_recv(conn_fd(c, CLIENT), hello_bytes(c->hello), FIRST_READ);
 	if (n < 0 && n != -EAGAIN)
@@ -138,12 +137,13 @@ bool inspect_accept_silent(struct conn *c)
 	if (conn_config(c)->non_tls_backend == CONFIG_NO_BACKEND || c->wants_proxy ||
 		(c->hello && c->hello->len > 0))
 		return false;
-	return take_buffer(c, 0) && accept_opaque(c) == INSPECT_DONE;
+	return reserve_hello(c, 0) && accept_opaque(c) == INSPECT_DONE;
 }
 
 /* --- the ClientHello --- */
 
-static enum inspect_result keep(struct conn *c, const struct sni *sni, struct inspect_refusal *ret)
+static enum inspect_result save_names(
+	struct conn *c, const struct sni *sni, struct inspect_refusal *ret)
 {
 	struct span alpn = sni_alpn_first(sni);
 
@@ -162,7 +162,7 @@ static enum inspect_result inspect_hello(struct conn *c, struct inspect_refusal 
 
 	switch (sni_parse(bytes, &sni)) {
 	case SNI_DONE:
-		return keep(c, &sni, ret);
+		return save_names(c, &sni, ret);
 	case SNI_MORE:
 		return wait_for(c, sni.need, ret);
 	case SNI_NOT_TLS:

@@ -5,7 +5,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-/* Names that nobody asks for at the moment but probably will again. */
+/* Unreferenced pairs that stay cached, because clients will probably send them again. */
 enum { UNUSED_MAX = 256 };
 
 _Static_assert(NAME_TABLE_KEY_BYTES == crypto_shorthash_KEYBYTES, "key of crypto_shorthash");

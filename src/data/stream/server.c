@@ -31,8 +31,9 @@ static struct endpoint endpoint_of(struct conn *c)
 	return to;
 }
 
-/* A browser reuses an HTTP/2 connection for all hosts in its certificate. That defeats a route which
- * balances by source, unless this connection's server was chosen in the same way. */
+/* Tests whether the PROXY header must forbid HTTP/2 coalescing. A browser reuses a connection for all
+ * hosts in its certificate. That defeats a route which balances by source, unless this connection's
+ * server was selected in the same way. */
 static bool forbids_coalescing(const struct conn *c)
 {
 	int backend = conn_config(c)->source_backend;
@@ -43,7 +44,7 @@ static bool forbids_coalescing(const struct conn *c)
 	       config_route_balance(route_of(c), conn_backend(c)->balance) != BALANCE_SOURCE;
 }
 
-/* The header ends where the client's bytes begin, so that both go out as one. */
+/* Writes the PROXY header directly before the client's bytes, so that one send carries both. */
 static void put_proxy_header(struct conn *c, enum config_proxy version)
 {
 	struct hello *h = c->hello;

@@ -9,30 +9,30 @@
 #include <errno.h>
 
 enum {
-	COPY_BUDGET = 1 << 20, /* of one direction, before others have their turn: copied, */
+	COPY_BUDGET = 1 << 20, /* bytes copied per direction before other connections run */
 	SPLICE_BUDGET =
-		4 << 20, /* and spliced, about a millisecond (doc/internals/decisions/015) */
+		4 << 20, /* the same for splice(): about 1 ms (doc/internals/decisions/015) */
 	BULK_BYTES =
-		LOOP_SCRATCH_BYTES, /* a read this long asks for a pipe, a shorter splice ends it */
+		LOOP_SCRATCH_BYTES, /* a read this long starts splicing; a shorter splice stops it */
 };
 
-/* How one direction stands. */
+/* The state of one direction of the tunnel. */
 enum flow {
-	FLOW_ON, /* do the next thing */
+	FLOW_CONTINUE, /* more can be done now */
 	FLOW_WAITS,
 	FLOW_YIELD,
 	FLOW_ENDED,
-	FLOW_RESET, /* by the side that is read */
+	FLOW_RESET, /* the sending peer reset its connection */
 	FLOW_NO_RESPONSE,
 	FLOW_NO_MEMORY,
 };
 
-static bool holds(const struct side *in)
+static bool has_unsent(const struct side *in)
 {
 	return in->piped || in->unsent.buffer != NULL;
 }
 
-/* --- what a side holds --- */
+/* --- unsent data --- */
 
 static void drop_unsent(struct conn *c, struct side *in)
 {
@@ -81,9 +81,9 @@ static inline void touch(struct conn *c)
 	c->active_ms = (uint32_t)(mono_diff_us(c->started, loop_now(c->streams->loop)) / 1000);
 }
 
-/* The other side takes nothing any more. What it still had to say is read to its end; then it
- * counts as reset, unless it had ended properly before: that the kernel tells by EPIPE. */
-static enum flow lose_sink(struct conn *c, struct side *in, struct side *out, int error)
+/* Handles a failed send to `out`. Further input from `in` is discarded. `out` is still read to its end
+ * and then counts as reset, unless EPIPE shows that it had closed cleanly first. */
+static enum flow send_failed(struct conn *c, struct side *in, struct side *out, int error)
 {
 	drop_unsent(c, in);
 	in->discards = true;
@@ -92,11 +92,11 @@ static enum flow lose_sink(struct conn *c, struct side *in, struct side *out, in
 		out->broken = error != EPIPE;
 		out->readable = true;
 	}
-	return FLOW_ON;
+	return FLOW_CONTINUE;
 }
 
-/* The socket's own queue is full: wait for the edge that tells of room. What comes for it meanwhile
- * wakes nobody (doc/internals/decisions/017). */
+/* Waits until a full socket becomes writable. Pauses read events of the opposite socket meanwhile, to
+ * avoid useless wakeups (doc/internals/decisions/017). */
 static enum flow wait_for_room(struct conn *c, unsigned to)
 {
 	struct side *in = &c->side[!to];
@@ -117,7 +117,8 @@ static enum flow wait_for_bytes(struct conn *c, unsigned from)
 	return conn_watch(c, from, false) ? FLOW_WAITS : FLOW_NO_MEMORY;
 }
 
-/* The hello left alone; what follows must not wait for its acknowledgement (Nagle). */
+/* Sets TCP_NODELAY before the first relayed send. Otherwise Nagle's algorithm would delay the data
+ * until the ClientHello is acknowledged. */
 static void before_send(struct conn *c, unsigned to)
 {
 	if (c->side[to].nodelay)
@@ -157,11 +158,11 @@ static enum flow drain(struct conn *c, unsigned from)
 	if (n == -EAGAIN)
 		return wait_for_room(c, !from);
 	if (n < 0)
-		return lose_sink(c, in, out, (int)-n);
+		return send_failed(c, in, out, (int)-n);
 	touch(c);
 	if (is_drained(in))
 		drop_unsent(c, in);
-	return FLOW_ON; /* a splice may stop short of a full queue: only -EAGAIN promises an edge */
+	return FLOW_CONTINUE; /* send again: only -EAGAIN guarantees a later write event */
 }
 
 bool tunnel_finds_room(struct conn *c)
@@ -171,18 +172,18 @@ bool tunnel_finds_room(struct conn *c)
 	for (unsigned from = 0; from < SIDES; from++) {
 		struct side *out = &c->side[!from];
 
-		if (!out->blocked || !holds(&c->side[from]))
+		if (!out->blocked || !has_unsent(&c->side[from]))
 			continue;
 		out->blocked = false;
-		found |= drain(c, from) == FLOW_ON;
+		found |= drain(c, from) == FLOW_CONTINUE;
 	}
 	return found;
 }
 
 /* --- reading --- */
 
-/* The first byte of either side settles that this server has this client. */
-static void came(struct conn *c, unsigned from, size_t n)
+/* Counts received bytes. The first byte from either side rules out a retry on another server. */
+static void note_received(struct conn *c, unsigned from, size_t n)
 {
 	touch(c);
 	if (from == SERVER && c->side[SERVER].bytes == 0)
@@ -192,29 +193,29 @@ static void came(struct conn *c, unsigned from, size_t n)
 		hello_drop(&c->streams->loop->buffers, &c->hello);
 }
 
-static enum flow pass(struct conn *c, unsigned from, size_t n)
+static enum flow forward_scratch(struct conn *c, unsigned from, size_t n)
 {
 	struct loop *loop = c->streams->loop;
 	struct side *in = &c->side[from];
 	ssize_t sent = 0;
 
 	if (in->discards)
-		return FLOW_ON;
-	came(c, from, n);
+		return FLOW_CONTINUE;
+	note_received(c, from, n);
 	if (!c->side[!from].blocked) {
 		before_send(c, !from);
 		sent = send_to(&c->side[!from], loop->scratch, n);
 		if (sent == -EAGAIN)
 			sent = 0;
 		if (sent < 0)
-			return lose_sink(c, in, &c->side[!from], (int)-sent);
+			return send_failed(c, in, &c->side[!from], (int)-sent);
 	}
 	if ((size_t)sent == n)
-		return FLOW_ON;
+		return FLOW_CONTINUE;
 	if (!keep_unsent(c, in, loop->scratch + sent, n - (size_t)sent))
 		return FLOW_NO_MEMORY;
 	if (sent > 0 && c->side[!from].tls)
-		return FLOW_ON; /* a TLS send stops after one record */
+		return FLOW_CONTINUE; /* a TLS send stops after one record */
 	return wait_for_room(c, !from);
 }
 
@@ -228,9 +229,9 @@ static enum flow no_data(struct conn *c, unsigned from, ssize_t n)
 		return FLOW_NO_RESPONSE;
 	in->readable = false;
 	if (n < 0)
-		return n == -EAGAIN ? FLOW_ON : FLOW_RESET;
+		return n == -EAGAIN ? FLOW_CONTINUE : FLOW_RESET;
 	in->eof = true;
-	return FLOW_ON;
+	return FLOW_CONTINUE;
 }
 
 static enum flow copy(struct conn *c, unsigned from, size_t *moved)
@@ -243,15 +244,17 @@ static enum flow copy(struct conn *c, unsigned from, size_t *moved)
 	if (n == LOOP_SCRATCH_BYTES) {
 		in->splices = !in->discards && !c->side[!from].tls;
 	} else if (!in->failed) {
-		/* Empty now. The end, if the kernel had it before we read, came right behind. */
+		/* A short read emptied the socket. A FIN that was reported before the read is therefore
+		 * next. */
 		in->readable = false;
 		in->eof = in->ended;
 	}
 	*moved += (size_t)n;
-	return pass(c, from, (size_t)n);
+	return forward_scratch(c, from, (size_t)n);
 }
 
-/* A TLS read can depend on a write. The side then stays readable, and the write edge resumes it. */
+/* Reads and forwards TLS data. If the read must write first, the side stays readable and the next write
+ * event resumes it. */
 static enum flow decrypt(struct conn *c, unsigned from, size_t *moved)
 {
 	struct side *in = &c->side[from];
@@ -273,10 +276,11 @@ static enum flow decrypt(struct conn *c, unsigned from, size_t *moved)
 		return no_data(c, from, n);
 	in->readable = in->ended || in->failed || !tls_is_empty(in->tls);
 	*moved += LOOP_SCRATCH_BYTES; /* short records must not starve other connections */
-	return pass(c, from, (size_t)n);
+	return forward_scratch(c, from, (size_t)n);
 }
 
-/* A short splice proves nothing: the pipe may have been out of slots. So this goes on to -EAGAIN. */
+/* Splices input into a pipe. The side stays readable until -EAGAIN, because a short splice may only
+ * mean that the pipe ran out of slots. */
 static enum flow splice_in(struct conn *c, unsigned from, size_t *moved)
 {
 	struct side *in = &c->side[from];
@@ -293,8 +297,8 @@ static enum flow splice_in(struct conn *c, unsigned from, size_t *moved)
 		in->piped = true;
 		*moved += (size_t)n;
 		counter_add(&c->streams->loop->counters->spliced_bytes, (uint64_t)n);
-		came(c, from, (size_t)n);
-		return FLOW_ON;
+		note_received(c, from, (size_t)n);
+		return FLOW_CONTINUE;
 	}
 	pipes_give(&c->streams->pipes, pipe);
 	return no_data(c, from, n);
@@ -302,7 +306,8 @@ static enum flow splice_in(struct conn *c, unsigned from, size_t *moved)
 
 /* --- one direction --- */
 
-/* Returns false if the socket is full. Without the alert the peer would see a truncated stream. */
+/* Sends close_notify, without which the peer would see a truncated stream. Returns false if the socket
+ * is full. */
 static bool send_close_notify(struct side *out)
 {
 	errno = 0;
@@ -325,9 +330,9 @@ static enum flow end_flow(struct conn *c, unsigned from)
 			return wait_for_room(c, !from);
 	}
 	in->passed = true;
-	touch(c); /* half_close begins */
+	touch(c); /* starts the half_close timeout */
 	if (out->passed || in->discards)
-		return FLOW_ENDED; /* both ways are done: close says the same */
+		return FLOW_ENDED; /* both directions are done, and close() will send the FIN */
 	c->reason = from == CLIENT ? END_CLIENT_CLOSED : END_SERVER_CLOSED;
 	stream_end(conn_fd(c, !from));
 	return FLOW_ENDED;
@@ -336,11 +341,11 @@ static enum flow end_flow(struct conn *c, unsigned from)
 static enum flow advance_flow(struct conn *c, unsigned from)
 {
 	struct side *in = &c->side[from];
-	enum flow flow = FLOW_ON;
+	enum flow flow = FLOW_CONTINUE;
 	size_t moved = 0;
 
-	while (flow == FLOW_ON) {
-		if (holds(in))
+	while (flow == FLOW_CONTINUE) {
+		if (has_unsent(in))
 			flow = drain(c, from);
 		else if (in->eof)
 			flow = end_flow(c, from);
@@ -358,17 +363,18 @@ static enum flow advance_flow(struct conn *c, unsigned from)
 	return flow;
 }
 
-/* Most events concern one direction, so the other one returns here without a call. */
+/* Advances one direction. Most events concern only the other one, so the idle case is checked
+ * inline. */
 static inline enum flow run_flow(struct conn *c, unsigned from)
 {
 	const struct side *in = &c->side[from];
 
-	if (!in->readable && !in->eof && !in->paused && !holds(in))
+	if (!in->readable && !in->eof && !in->paused && !has_unsent(in))
 		return FLOW_WAITS;
 	return advance_flow(c, from);
 }
 
-/* --- both --- */
+/* --- both directions --- */
 
 static enum tunnel_state state_of(enum flow to_server, enum flow to_client)
 {
@@ -385,15 +391,15 @@ static enum tunnel_state state_of(enum flow to_server, enum flow to_client)
 	return TUNNEL_OPEN;
 }
 
-/* Nobody takes what this side goes on to say, and it has all that there was for it. */
-static bool talks_to_nobody(const struct conn *c, unsigned from)
+/* Tests whether a side's input is being discarded and the side has acknowledged all data sent to it. */
+static bool is_orphaned(const struct conn *c, unsigned from)
 {
 	return c->side[from].discards && c->side[!from].passed &&
 	       stream_untaken(conn_fd(c, from)) == 0;
 }
 
-/* The server's bytes go first: what it said before it went away is with the client before a failing
- * send to the server can end the connection. */
+/* Relays the server's bytes first, so that the client gets the server's last data before a failed send
+ * to the server ends the connection. */
 enum tunnel_state tunnel_run(struct conn *c)
 {
 	bool was_broken = c->side[SERVER].broken;
@@ -406,9 +412,9 @@ enum tunnel_state tunnel_run(struct conn *c)
 	if ((c->side[SERVER].broken && !was_broken) ||
 		(c->side[SERVER].tls && to_client == FLOW_WAITS))
 		to_client = run_flow(c, SERVER);
-	if (talks_to_nobody(c, SERVER))
+	if (is_orphaned(c, SERVER))
 		return TUNNEL_CLIENT_RESET;
-	if (talks_to_nobody(c, CLIENT))
+	if (is_orphaned(c, CLIENT))
 		return TUNNEL_ENDED;
 	return state_of(to_server, to_client);
 }

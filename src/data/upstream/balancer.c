@@ -6,15 +6,13 @@
 #include <stdatomic.h>
 
 enum {
-	/* Another worker may take the last place between our choice and our count. */
+	/* Limits reselection when another worker takes the last slot between selecting and counting. */
 	CHOICES_MAX = 8,
 };
 
-/* --- choosing --- */
-
-/* Where a client's connections go must be the same after a restart and on every node, so that this
- * hash has no secret. Who can choose among many source addresses can aim at one server; the limits
- * per source are what holds him. */
+/* Hashes the client's address for balance = "source". The key is not secret, because the result must be
+ * the same on every node and after a restart. A client with many addresses can therefore target one
+ * server; only the per-source limits restrain that. */
 static uint64_t hash_for_balance(const struct addr *client)
 {
 	static const uint8_t key[crypto_shorthash_KEYBYTES] = "aegislb balance";
@@ -26,8 +24,7 @@ static uint64_t hash_for_balance(const struct addr *client)
 	return hash;
 }
 
-/* tried[] holds indexes of the snapshot they were drawn from. In another snapshot the same servers may
- * stand elsewhere, or be gone. */
+/* Updates the indexes in tried[] after a snapshot change, which may move or remove servers. */
 static void translate_tried(
 	struct balancer_state *ch, const struct snapshot *v, const struct snapshot_backend *b)
 {
@@ -48,7 +45,8 @@ static void translate_tried(
 	ch->n_tried = (uint8_t)kept;
 }
 
-/* One ticket however often has to be chosen. */
+/* Returns the client's round-robin position. Retries keep it, so each client advances the rotation
+ * once. */
 static uint64_t ticket_of(struct loop *loop, uint16_t backend, struct balancer_state *ch)
 {
 	if (!ch->has_ticket) {
@@ -59,7 +57,8 @@ static uint64_t ticket_of(struct loop *loop, uint16_t backend, struct balancer_s
 	return ch->ticket;
 }
 
-/* After a reload, the plans may no longer be prepared for the algorithm of an older route. */
+/* Returns the route's algorithm, or the backend's if a reload has dropped the tables for the
+ * route's. */
 static enum balance_algo algo_of(const struct snapshot_backend *b, const struct balancer_state *ch)
 {
 	if (ch->balance.is_set && b->route_algos & 1u << ch->balance.algo)
@@ -98,7 +97,8 @@ static bool is_tried(const struct balancer_state *ch, size_t i)
 	return false;
 }
 
-/* The server that is wished for. One that is not there any more, or has failed, is no reason to wait. */
+/* Returns the index of the sticky server, or BALANCE_NONE if it was removed or has failed this
+ * client. */
 static int find_preferred(const struct snapshot_backend *b, const struct balancer_state *ch)
 {
 	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
@@ -107,7 +107,7 @@ static int find_preferred(const struct snapshot_backend *b, const struct balance
 	return BALANCE_NONE;
 }
 
-/* Turns to the backup servers once every other server has failed this client. */
+/* Picks a server. Uses the backup servers once every other server has failed this client. */
 static int pick(const struct snapshot_backend *b, const struct balancer_state *ch,
 	const struct balance_draw *draw)
 {
@@ -123,7 +123,7 @@ static int pick(const struct snapshot_backend *b, const struct balancer_state *c
 	return BALANCE_NONE;
 }
 
-static bool take(struct loop *loop, uint16_t backend, int i, struct selected_server *ret)
+static bool take_slot(struct loop *loop, uint16_t backend, int i, struct selected_server *ret)
 {
 	const struct snapshot_backend *b = &loop_snapshot(loop)->backends[backend];
 
@@ -147,7 +147,7 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 		return UPSTREAM_GONE;
 	preferred = find_preferred(b, ch);
 	if (preferred >= 0)
-		return take(loop, backend, preferred, ret) ? UPSTREAM_CHOSEN : UPSTREAM_FULL;
+		return take_slot(loop, backend, preferred, ret) ? UPSTREAM_CHOSEN : UPSTREAM_FULL;
 	draw = draw_for(loop, backend, client, ch);
 	for (unsigned n = 0; n < CHOICES_MAX; n++) {
 		int i = pick(b, ch, &draw);
@@ -156,7 +156,7 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 			return ch->n_tried > 0 ? UPSTREAM_TRIED_ALL : UPSTREAM_NONE;
 		if (i == BALANCE_FULL)
 			return UPSTREAM_FULL;
-		if (take(loop, backend, i, ret))
+		if (take_slot(loop, backend, i, ret))
 			return UPSTREAM_CHOSEN;
 	}
 	return UPSTREAM_FULL;

@@ -28,12 +28,12 @@ struct balancer_state {
 	uint8_t n_tried;
 	bool has_ticket;
 	bool has_preferred;
-	struct config_balance balance; /* of the route */
+	struct config_balance balance; /* the route's algorithm */
 	uint64_t preferred;	       /* name_hash of the sticky server */
 };
 
 struct selected_server {
-	uint32_t server;       /* its id */
+	uint32_t server;       /* the server's id */
 	uint16_t server_index; /* index in the snapshot's servers */
 };
 

@@ -20,7 +20,7 @@ void connector_trim(struct connector *connector)
 
 static enum socket_class class_of(const struct endpoint *to)
 {
-	/* The kernel binds a link-local socket to its interface permanently. A source address stays too. */
+	/* A link-local socket stays bound to its interface, and a bound source address also stays. */
 	if (to->addr.scope != 0 || to->addr.family == AF_UNIX || to->source.n > 0)
 		return SOCKET_SINGLE_USE;
 	return to->addr.family == AF_INET6 ? SOCKET_IPV6 : SOCKET_IPV4;
@@ -89,8 +89,8 @@ bool connector_recycle(struct connector *connector, struct watch *watch, enum so
 	       spares_put(&connector->spares, watch, kind == SOCKET_IPV6);
 }
 
-/* Our own trouble, or a server that took the connection and dropped it later, says nothing of the
- * next connect. */
+/* Tests whether an errno predicts that the next connect will fail too. Local errors do not, and neither
+ * does a reset of a connection that the server had accepted. */
 static bool implicates_server(int error)
 {
 	switch (error) {

@@ -40,7 +40,7 @@ static inline bool endpoint_eq(const struct endpoint *a, const struct endpoint *
 	return a->tls_identity == b->tls_identity && addr_eq(&a->addr, &b->addr);
 }
 
-/* Which spare sockets a closed connection's socket may join. */
+/* The pool of spare sockets that a socket may join after its connection has closed. */
 enum socket_class { SOCKET_SINGLE_USE, SOCKET_IPV4, SOCKET_IPV6 };
 
 struct connector {

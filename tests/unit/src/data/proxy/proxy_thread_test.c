@@ -1,4 +1,5 @@
-/* Requests that a server answers: what goes on and comes back, and what happens where one side fails. */
+/* Tests proxied requests: what is forwarded in each direction, and what happens when either side
+ * fails. */
 #include "../rig.h"
 
 #include <errno.h>
@@ -33,7 +34,7 @@ static bool is_ok(int client)
 	return begins(head(client), "HTTP/1.1 200 OK\r\n") && gets_text(client, "ok");
 }
 
-/* A client's request, taken by server 0: its end. */
+/* Sends a request, accepts it at server 0, and returns the server's socket. */
 static int request(struct rig *r, int client, const char *text)
 {
 	int server;
@@ -44,11 +45,11 @@ static int request(struct rig *r, int client, const char *text)
 	return server;
 }
 
-/* --- a worker that stands still, and then finds all that happened meanwhile at once --- */
+/* --- pausing the worker, so that it sees several events at once --- */
 
 static int gate[2];
 
-/* Both calls succeed, so errno stays what it was. */
+/* Blocks the worker in a signal handler. Both calls succeed, so errno is preserved. */
 static void wait_at_gate(int number)
 {
 	char byte = (char)number;
@@ -72,9 +73,9 @@ static void release_worker(void)
 	CHECK(put(gate[0], "", 1));
 }
 
-/* --- what goes on, and what does not --- */
+/* --- forwarding and connection reuse --- */
 
-static void request_and_answer_pass(void)
+static void request_and_response_are_forwarded(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r), server = request(r, client, GET);
@@ -91,7 +92,7 @@ static void request_and_answer_pass(void)
 	rig_free(r);
 }
 
-static void what_the_client_claims_is_replaced(void)
+static void untrusted_forwarding_headers_are_replaced(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r), server;
@@ -122,7 +123,7 @@ static void what_the_client_claims_is_replaced(void)
 	rig_free(r);
 }
 
-static void trusted_proxy_is_believed_and_its_lists_go_on(void)
+static void forwarding_headers_of_a_trusted_proxy_are_extended(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){
 		.http = plain.http, .listener = "trusted_proxies = [\"127.0.0.0/8\"];"});
@@ -169,7 +170,7 @@ static void connection_to_the_server_serves_the_next_client(void)
 	rig_free(r);
 }
 
-static void server_that_closes_or_says_more_than_it_should_is_used_no_more(void)
+static void connection_is_not_reused_after_a_close_or_extra_data(void)
 {
 	static const char *const answers[] = {
 		"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok",
@@ -202,7 +203,7 @@ static void request_on_a_connection_just_closed_is_sent_again_where_that_is_safe
 	CHECK(is_ok(client));
 	CHECK(send_text(client, GET));
 	CHECK(*head(server));
-	end(&server); /* without an answer */
+	end(&server); /* close without responding */
 	next = rig_accept(r, 0);
 	CHECK(begins(head(next), "GET /x?y"));
 	CHECK(send_text(next, OK));
@@ -233,8 +234,9 @@ static void idle_connection_that_the_server_closed_is_not_tried(void)
 	rig_free(r);
 }
 
-/* It is too long to be sent again. The server does as Apache: ends its side, and reads on for a while. */
-static void upload_goes_over_no_connection_that_the_server_has_ended(void)
+/* The upload is too large to resend. The server half-closes and keeps reading for a while, as Apache
+ * does. */
+static void upload_avoids_a_half_closed_pooled_connection(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r), server = request(r, client, GET), next;
@@ -256,8 +258,9 @@ static void upload_goes_over_no_connection_that_the_server_has_ended(void)
 	rig_free(r);
 }
 
-/* As NTLM does: the server takes all that follows on its connection for this client's. */
-static void connection_that_a_client_is_logged_in_over_is_its_own(void)
+/* With NTLM, the server attributes every later request on the connection to the authenticated
+ * client. */
+static void authenticated_connection_serves_only_its_client(void)
 {
 	static const char *const asks[] = {
 		GET, "GET / HTTP/1.1\r\nHost: a\r\nAuthorization: NTLM abc\r\n\r\n"};
@@ -309,7 +312,7 @@ static void failed_connect_goes_to_another_server(void)
 	rig_free(r);
 }
 
-static void connect_to_a_server_that_goes_is_made_to_another(void)
+static void connect_is_redispatched_when_its_server_goes_down(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = plain.http,
 		.n_servers = 2,
@@ -328,7 +331,7 @@ static void connect_to_a_server_that_goes_is_made_to_another(void)
 	rig_free(r);
 }
 
-static void no_server_at_all_is_said(void)
+static void error_is_returned_when_no_server_is_reachable(void)
 {
 	struct rig *r =
 		rig_new(&(struct rig_options){.http = plain.http, .backend = "retries = 0;"});
@@ -343,7 +346,7 @@ static void no_server_at_all_is_said(void)
 
 /* --- bodies --- */
 
-static void chunks_are_made_anew_both_ways(void)
+static void chunks_are_reframed_in_both_directions(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r), server;
@@ -383,7 +386,7 @@ static void bad_chunk_ends_both_sides(void)
 	rig_free(r);
 }
 
-static void body_until_close_is_chunked_for_who_knows_chunks(void)
+static void close_delimited_body_is_chunked_for_http_1_1_clients(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r), server = request(r, client, GET);
@@ -407,7 +410,7 @@ static void body_until_close_is_chunked_for_who_knows_chunks(void)
 	rig_free(r);
 }
 
-static void answers_without_a_body_end_with_their_head(void)
+static void bodiless_responses_end_with_their_head(void)
 {
 	static const char *const answers[] = {
 		"HTTP/1.1 204 x\r\n\r\n",
@@ -448,7 +451,7 @@ static void slow_readers_hold_the_other_side_back(void)
 	while ((n = send(client, bytes, sizeof(bytes), MSG_DONTWAIT)) > 0 ||
 		(usleep(20 * 1000), n = send(client, bytes, sizeof(bytes), MSG_DONTWAIT)) > 0)
 		sent += n;
-	CHECK(sent < ALL); /* what the kernel's buffers and ours hold */
+	CHECK(sent < ALL); /* only as much as the kernel's and the proxy's buffers hold */
 	while (sent + got < 2 * ALL && !tap_failed) {
 		n = recv(server, bytes, sizeof(bytes), MSG_DONTWAIT);
 		got += n > 0 ? n : 0;
@@ -468,7 +471,7 @@ static void slow_readers_hold_the_other_side_back(void)
 	rig_free(r);
 }
 
-static void server_that_answers_early_is_heard(void)
+static void early_response_is_delivered(void)
 {
 	struct rig *r = rig_new(&plain);
 	static char more[1 << 20];
@@ -487,7 +490,7 @@ static void server_that_answers_early_is_heard(void)
 	rig_free(r);
 }
 
-/* One who takes next to nothing before he reads. */
+/* Connects a client with a tiny receive buffer. */
 static int connect_narrow(struct rig *r)
 {
 	struct sockaddr_in in = {.sin_family = AF_INET,
@@ -503,7 +506,7 @@ static int connect_narrow(struct rig *r)
 	return fd;
 }
 
-static void hint_half_sent_is_whole_before_our_error(void)
+static void partly_sent_103_is_completed_before_an_error(void)
 {
 	static const char hint[] = "HTTP/1.1 103 Early Hints\r\nLink: ";
 	struct rig *r = rig_new(&(struct rig_options){
@@ -525,7 +528,7 @@ static void hint_half_sent_is_whole_before_our_error(void)
 	rig_free(r);
 }
 
-static void continue_is_passed_on_where_it_is_waited_for(void)
+static void continue_is_forwarded_only_if_expected(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r), server;
@@ -550,7 +553,7 @@ static void continue_is_passed_on_where_it_is_waited_for(void)
 
 /* --- upgrades --- */
 
-static void upgrade_opens_a_tunnel_and_ends_come_one_by_one(void)
+static void upgrade_opens_a_tunnel_that_forwards_half_closes(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r), server;
@@ -576,8 +579,9 @@ static void upgrade_opens_a_tunnel_and_ends_come_one_by_one(void)
 	rig_free(r);
 }
 
-/* It closes over what it has not read, as servers do behind a Close frame: a reset, which fails what the client still sends. */
-static void last_words_of_a_server_reach_the_client_of_a_tunnel(void)
+/* The server closes with unread input, as servers do after a WebSocket Close frame. The resulting reset
+ * makes the client's further sends fail. */
+static void tunnel_delivers_data_sent_before_a_server_reset(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r), server;
@@ -601,7 +605,7 @@ static void last_words_of_a_server_reach_the_client_of_a_tunnel(void)
 	rig_free(r);
 }
 
-static void upgrade_that_is_declined_is_an_answer_like_others(void)
+static void declined_upgrade_is_an_ordinary_response(void)
 {
 	struct rig *r = rig_new(&plain);
 	int client = rig_connect(r), server;
@@ -622,7 +626,7 @@ static void upgrade_that_is_declined_is_an_answer_like_others(void)
 
 /* --- failures of the server --- */
 
-static void answer_that_is_none_gives_502(void)
+static void malformed_response_gives_502(void)
 {
 	static const char *const answers[] = {
 		"hello\r\n",
@@ -645,7 +649,7 @@ static void answer_that_is_none_gives_502(void)
 	rig_free(r);
 }
 
-static void answer_that_is_cut_short_is_not_made_whole(void)
+static void truncated_response_stays_truncated(void)
 {
 	static const char *const answers[] = {
 		"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nabc",
@@ -666,8 +670,8 @@ static void answer_that_is_cut_short_is_not_made_whole(void)
 	rig_free(r);
 }
 
-/* Who speaks HTTP/1.0 takes a close for the end of the body. */
-static void old_client_is_reset_where_its_answer_is_cut_short(void)
+/* An HTTP/1.0 client would mistake a clean close for the end of the body. */
+static void http_1_0_client_is_reset_after_a_truncated_response(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){
 		.http = plain.http, .listener = "timeouts = { idle = \"200ms\"; };"});
@@ -742,7 +746,7 @@ static void full_server_is_waited_for(void)
 	CHECK(UNTIL(r, counter_get(&r->counters->backends[0].queued_now_up) == 1));
 	CHECK(send_text(server, OK));
 	CHECK(is_ok(first));
-	CHECK(*head(server)); /* the second, on the same connection */
+	CHECK(*head(server)); /* the second request arrives on the same connection */
 	CHECK(send_text(third, GET));
 	CHECK(strstr(head(third), "\r\nRetry-After: "));
 	CHECK(UNTIL(r, counter_get(&r->counters->requests_ended[END_SERVERS_FULL]) == 1));
@@ -770,7 +774,7 @@ static void client_that_resets_frees_its_server(void)
 	rig_free(r);
 }
 
-static void server_that_is_closed_by_order_closes_its_requests(void)
+static void close_server_command_aborts_its_requests(void)
 {
 	struct rig *r = rig_new(&plain);
 	int idle = rig_connect(r), busy = rig_connect(r), pooled = request(r, idle, GET), server;
@@ -793,7 +797,7 @@ static void server_that_is_closed_by_order_closes_its_requests(void)
 	rig_free(r);
 }
 
-static void proxy_header_goes_to_who_wants_one_and_its_connection_to_no_one_else(void)
+static void connection_with_a_proxy_header_is_not_shared(void)
 {
 	struct rig *r = rig_new(
 		&(struct rig_options){.http = plain.http, .backend = "proxy_protocol = \"v1\";"});
@@ -816,39 +820,39 @@ int main(void)
 {
 	static const struct tap_case cases[] = {
 #define CASE(name) {#name, name}
-		CASE(request_and_answer_pass),
-		CASE(what_the_client_claims_is_replaced),
-		CASE(trusted_proxy_is_believed_and_its_lists_go_on),
+		CASE(request_and_response_are_forwarded),
+		CASE(untrusted_forwarding_headers_are_replaced),
+		CASE(forwarding_headers_of_a_trusted_proxy_are_extended),
 		CASE(connection_to_the_server_serves_the_next_client),
-		CASE(server_that_closes_or_says_more_than_it_should_is_used_no_more),
+		CASE(connection_is_not_reused_after_a_close_or_extra_data),
 		CASE(request_on_a_connection_just_closed_is_sent_again_where_that_is_safe),
 		CASE(idle_connection_that_the_server_closed_is_not_tried),
-		CASE(upload_goes_over_no_connection_that_the_server_has_ended),
-		CASE(connection_that_a_client_is_logged_in_over_is_its_own),
+		CASE(upload_avoids_a_half_closed_pooled_connection),
+		CASE(authenticated_connection_serves_only_its_client),
 		CASE(failed_connect_goes_to_another_server),
-		CASE(connect_to_a_server_that_goes_is_made_to_another),
-		CASE(no_server_at_all_is_said),
-		CASE(chunks_are_made_anew_both_ways),
+		CASE(connect_is_redispatched_when_its_server_goes_down),
+		CASE(error_is_returned_when_no_server_is_reachable),
+		CASE(chunks_are_reframed_in_both_directions),
 		CASE(bad_chunk_ends_both_sides),
-		CASE(body_until_close_is_chunked_for_who_knows_chunks),
-		CASE(answers_without_a_body_end_with_their_head),
+		CASE(close_delimited_body_is_chunked_for_http_1_1_clients),
+		CASE(bodiless_responses_end_with_their_head),
 		CASE(slow_readers_hold_the_other_side_back),
-		CASE(server_that_answers_early_is_heard),
-		CASE(hint_half_sent_is_whole_before_our_error),
-		CASE(continue_is_passed_on_where_it_is_waited_for),
-		CASE(upgrade_opens_a_tunnel_and_ends_come_one_by_one),
-		CASE(last_words_of_a_server_reach_the_client_of_a_tunnel),
-		CASE(upgrade_that_is_declined_is_an_answer_like_others),
-		CASE(answer_that_is_none_gives_502),
-		CASE(answer_that_is_cut_short_is_not_made_whole),
-		CASE(old_client_is_reset_where_its_answer_is_cut_short),
+		CASE(early_response_is_delivered),
+		CASE(partly_sent_103_is_completed_before_an_error),
+		CASE(continue_is_forwarded_only_if_expected),
+		CASE(upgrade_opens_a_tunnel_that_forwards_half_closes),
+		CASE(tunnel_delivers_data_sent_before_a_server_reset),
+		CASE(declined_upgrade_is_an_ordinary_response),
+		CASE(malformed_response_gives_502),
+		CASE(truncated_response_stays_truncated),
+		CASE(http_1_0_client_is_reset_after_a_truncated_response),
 		CASE(server_that_does_not_answer_in_time_gives_504),
 		CASE(server_that_does_not_ask_for_the_body_in_time_gives_504),
 		CASE(client_that_sends_no_more_of_its_body_gets_408),
 		CASE(full_server_is_waited_for),
 		CASE(client_that_resets_frees_its_server),
-		CASE(server_that_is_closed_by_order_closes_its_requests),
-		CASE(proxy_header_goes_to_who_wants_one_and_its_connection_to_no_one_else),
+		CASE(close_server_command_aborts_its_requests),
+		CASE(connection_with_a_proxy_header_is_not_shared),
 	};
 
 	return tap_run(cases, sizeof(cases) / sizeof(cases[0]));

@@ -1,4 +1,5 @@
-/* Requests that find every server full: how many wait, how long, in which order, and who leaves. */
+/* Tests the backend queue: its length, timeout and order, departing clients, and descriptor
+ * shortages. */
 #include "../rig.h"
 
 #include <stdio.h>
@@ -25,7 +26,7 @@ static uint64_t waiting(struct rig *r)
 	       counter_get(&r->counters->backends[0].queued_now_down);
 }
 
-/* One request is with the only server, which holds no second: its end. */
+/* Occupies the only slot of server 0 with a request, and returns the server's socket. */
 static int fill(struct rig *r, int *ret_client)
 {
 	int server;
@@ -44,7 +45,7 @@ static struct rig *rig_with(const char *queue)
 		.listener = "timeouts = { connect = \"1h\"; };"});
 }
 
-static void queue_holds_so_many_and_no_more(void)
+static void queue_length_is_enforced(void)
 {
 	struct rig *r = rig_with("queue = { length = 2; };");
 	int first, server = fill(r, &first), second = ask(r, "/second", NULL), third, fourth;
@@ -56,7 +57,7 @@ static void queue_holds_so_many_and_no_more(void)
 	CHECK(begins(head(fourth), "HTTP/1.1 503 "));
 	CHECK(UNTIL(r, counter_get(&r->counters->backends[0].queue_full) == 1));
 	CHECK(counter_get(&r->counters->requests_ended[END_QUEUE_FULL]) == 1);
-	/* in order, each as soon as there is room */
+	/* Queued requests are served in order as the slot becomes free. */
 	CHECK(send_text(server, OK) && begins(head(first), "HTTP/1.1 200 "));
 	CHECK(begins(head(server), "GET /second "));
 	CHECK(waiting(r) == 1);
@@ -73,7 +74,7 @@ static void queue_holds_so_many_and_no_more(void)
 	rig_free(r);
 }
 
-static void without_a_queue_nobody_waits(void)
+static void queue_length_0_refuses_at_once(void)
 {
 	struct rig *r = rig_with("queue = { length = 0; };");
 	int first, server = fill(r, &first), second = ask(r, "/second", NULL);
@@ -87,7 +88,7 @@ static void without_a_queue_nobody_waits(void)
 	rig_free(r);
 }
 
-static void wait_has_a_limit_of_its_own(void)
+static void queue_timeout_overrides_the_connect_timeout(void)
 {
 	struct rig *r = rig_with("queue = { timeout = \"200ms\"; };");
 	int first, server = fill(r, &first), second = ask(r, "/second", NULL);
@@ -102,13 +103,13 @@ static void wait_has_a_limit_of_its_own(void)
 	rig_free(r);
 }
 
-static void client_that_goes_away_leaves_its_place(void)
+static void departing_client_frees_its_queue_entry(void)
 {
 	struct rig *r = rig_with("queue = { length = 1; };");
 	int first, server = fill(r, &first), second = ask(r, "/second", NULL), third;
 
 	CHECK(UNTIL(r, waiting(r) == 1));
-	end(&second); /* an orderly end */
+	end(&second); /* a clean close */
 	CHECK(UNTIL(r, waiting(r) == 0 && atomic_load(&r->load->queued[0]) == 0));
 	CHECK(UNTIL(r, counter_get(&r->counters->requests_ended[END_CLIENT_CLOSED]) == 1));
 	third = ask(r, "/third", NULL);
@@ -135,8 +136,8 @@ static void cookie_of(const char *reply, char ret[128])
 	CHECK(*ret);
 }
 
-/* Both servers full; one who wants the first of them waits before one who wants any. */
-static void who_waits_for_one_server_holds_up_nobody(void)
+/* Both servers are full. A sticky request for server 0 is queued ahead of a request for any server. */
+static void sticky_request_does_not_block_the_queue(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTE,
 		.server = "max_connections = 1;",
@@ -172,8 +173,8 @@ static void who_waits_for_one_server_holds_up_nobody(void)
 	rig_free(r);
 }
 
-/* Or all who come after it would wait for the full one, too. */
-static void who_has_no_retries_left_tries_again_what_failed_while_the_others_are_full(void)
+/* Otherwise every request queued behind this one would also wait for the full server. */
+static void queued_request_without_retries_tries_a_failed_server_again(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTE,
 		.n_servers = 2,
@@ -196,7 +197,7 @@ static void who_has_no_retries_left_tries_again_what_failed_while_the_others_are
 	rig_free(r);
 }
 
-static void passthrough_has_the_same_bounds(void)
+static void passthrough_has_the_same_queue_limits(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.server = "max_connections = 1;",
 		.backend = "queue = { length = 1; timeout = \"200ms\"; };",
@@ -283,13 +284,13 @@ int main(void)
 {
 	static const struct tap_case cases[] = {
 #define CASE(name) {#name, name}
-		CASE(queue_holds_so_many_and_no_more),
-		CASE(without_a_queue_nobody_waits),
-		CASE(wait_has_a_limit_of_its_own),
-		CASE(client_that_goes_away_leaves_its_place),
-		CASE(who_waits_for_one_server_holds_up_nobody),
-		CASE(who_has_no_retries_left_tries_again_what_failed_while_the_others_are_full),
-		CASE(passthrough_has_the_same_bounds),
+		CASE(queue_length_is_enforced),
+		CASE(queue_length_0_refuses_at_once),
+		CASE(queue_timeout_overrides_the_connect_timeout),
+		CASE(departing_client_frees_its_queue_entry),
+		CASE(sticky_request_does_not_block_the_queue),
+		CASE(queued_request_without_retries_tries_a_failed_server_again),
+		CASE(passthrough_has_the_same_queue_limits),
 		CASE(request_waits_for_a_descriptor_even_without_a_queue),
 		CASE(wait_for_a_descriptor_ends_with_503_at_the_queue_timeout),
 	};

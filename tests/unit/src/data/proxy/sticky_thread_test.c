@@ -13,7 +13,7 @@ static const struct rig_options two = {
 	.n_servers = 2,
 };
 
-/* What stands behind the name in Set-Cookie, "" where that is not there. */
+/* Extracts the value and attributes of the Set-Cookie header. Both are empty if there is none. */
 static void keep_cookie(const char *reply, char ret[128], char attributes[256])
 {
 	const char *at = strstr(reply, "\r\nSet-Cookie: sid=");
@@ -33,8 +33,8 @@ static void ask(struct rig *r, int client, const char *path, const char *cookie)
 	CHECK(send_text(client, text));
 }
 
-/* One request, which this server has to get; gives the answer's head. */
-static const char *through(struct rig *r, unsigned server, const char *cookie)
+/* Sends a request, checks that this server gets it, and returns the response head. */
+static const char *request_via(struct rig *r, unsigned server, const char *cookie)
 {
 	int client = rig_connect(r), fd;
 	static char reply[8192];
@@ -54,28 +54,28 @@ static void client_stays_with_its_server(void)
 	struct rig *r = rig_new(&two);
 	char cookie[128], again[128], attributes[256];
 
-	keep_cookie(through(r, 0, NULL), cookie, attributes);
+	keep_cookie(request_via(r, 0, NULL), cookie, attributes);
 	CHECK(strlen(cookie) == 70);
 	CHECK(strcmp(attributes, "; Path=/; HttpOnly; SameSite=Lax") == 0);
 	for (unsigned i = 0; i < 4; i++)
-		CHECK(!strstr(through(r, 0, cookie), "Set-Cookie"));
-	/* and who has none takes turns with others */
-	keep_cookie(through(r, 1, NULL), again, attributes);
+		CHECK(!strstr(request_via(r, 0, cookie), "Set-Cookie"));
+	/* Clients without a cookie are balanced round-robin. */
+	keep_cookie(request_via(r, 1, NULL), again, attributes);
 	CHECK(*again && strcmp(again, cookie) != 0);
-	CHECK(!strstr(through(r, 1, again), "Set-Cookie"));
+	CHECK(!strstr(request_via(r, 1, again), "Set-Cookie"));
 	rig_free(r);
 }
 
-static void forged_cookie_is_none(void)
+static void forged_cookie_is_ignored(void)
 {
 	struct rig *r = rig_new(&two);
 	char cookie[128] = "", attributes[256];
 
-	keep_cookie(through(r, 0, NULL), cookie, attributes);
+	keep_cookie(request_via(r, 0, NULL), cookie, attributes);
 	cookie[5] = cookie[5] == 'A' ? 'B' : 'A';
-	CHECK(strstr(through(r, 1, cookie), "Set-Cookie: sid="));
-	CHECK(strstr(through(r, 0, "short"), "Set-Cookie: sid="));
-	CHECK(strstr(through(r, 1, ""), "Set-Cookie: sid="));
+	CHECK(strstr(request_via(r, 1, cookie), "Set-Cookie: sid="));
+	CHECK(strstr(request_via(r, 0, "short"), "Set-Cookie: sid="));
+	CHECK(strstr(request_via(r, 1, ""), "Set-Cookie: sid="));
 	rig_free(r);
 }
 
@@ -84,13 +84,13 @@ static void server_that_fails_is_left_for_another(void)
 	struct rig *r = rig_new(&two);
 	char cookie[128], attributes[256];
 
-	keep_cookie(through(r, 0, NULL), cookie, attributes);
+	keep_cookie(request_via(r, 0, NULL), cookie, attributes);
 	end(&r->servers[0]);
-	CHECK(strstr(through(r, 1, cookie), "Set-Cookie: sid="));
+	CHECK(strstr(request_via(r, 1, cookie), "Set-Cookie: sid="));
 	rig_free(r);
 }
 
-static void answers_of_our_own_set_none(void)
+static void local_responses_set_no_cookie(void)
 {
 	struct rig *r = rig_new(&two);
 	int client = rig_connect(r);
@@ -101,7 +101,7 @@ static void answers_of_our_own_set_none(void)
 	rig_free(r);
 }
 
-static void old_cookie_is_set_anew_and_says_how_long(void)
+static void old_cookie_is_renewed_with_max_age(void)
 {
 	struct rig_options o = two;
 	struct rig *r;
@@ -109,14 +109,14 @@ static void old_cookie_is_set_anew_and_says_how_long(void)
 
 	o.backend = "sticky = { cookie = \"sid\"; max_age = \"1s\"; same_site = \"strict\"; };";
 	r = rig_new(&o);
-	keep_cookie(through(r, 0, NULL), cookie, attributes);
+	keep_cookie(request_via(r, 0, NULL), cookie, attributes);
 	CHECK(strcmp(attributes, "; Path=/; HttpOnly; SameSite=Strict; Max-Age=1") == 0);
-	usleep(2100 * 1000); /* it has run out by now */
-	CHECK(strstr(through(r, 1, cookie), "Set-Cookie: sid="));
+	usleep(2100 * 1000); /* the cookie has expired after this */
+	CHECK(strstr(request_via(r, 1, cookie), "Set-Cookie: sid="));
 	rig_free(r);
 }
 
-static void behind_a_trusted_proxy_with_tls_it_is_secure(void)
+static void cookie_is_secure_behind_a_trusted_tls_proxy(void)
 {
 	struct rig_options o = two;
 	struct rig *r;
@@ -140,11 +140,11 @@ int main(void)
 	static const struct tap_case cases[] = {
 #define CASE(name) {#name, name}
 		CASE(client_stays_with_its_server),
-		CASE(forged_cookie_is_none),
+		CASE(forged_cookie_is_ignored),
 		CASE(server_that_fails_is_left_for_another),
-		CASE(answers_of_our_own_set_none),
-		CASE(old_cookie_is_set_anew_and_says_how_long),
-		CASE(behind_a_trusted_proxy_with_tls_it_is_secure),
+		CASE(local_responses_set_no_cookie),
+		CASE(old_cookie_is_renewed_with_max_age),
+		CASE(cookie_is_secure_behind_a_trusted_tls_proxy),
 	};
 
 	return tap_run(cases, sizeof(cases) / sizeof(cases[0]));

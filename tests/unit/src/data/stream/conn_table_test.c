@@ -32,7 +32,7 @@ static void end(void)
 
 TestSuite(conns, .init = begin, .fini = end);
 
-/* `route` says how often it was met. */
+/* Counts visits, per connection in its `route` member and in total in *arg. */
 static bool meet(struct conn *c, void *arg)
 {
 	unsigned *met = arg;
@@ -42,7 +42,7 @@ static bool meet(struct conn *c, void *arg)
 	return true;
 }
 
-Test(conns, a_walk_meets_each_connection_once_and_few_in_a_step)
+Test(conns, walk_visits_each_connection_once_in_small_batches)
 {
 	unsigned met = 0, before = 0, steps = 0;
 	bool more;
@@ -62,7 +62,7 @@ Test(conns, a_walk_meets_each_connection_once_and_few_in_a_step)
 	cr_assert(eq(uint, met, MANY));
 }
 
-Test(conns, a_walk_meets_those_that_stay_while_others_come_and_go)
+Test(conns, walk_visits_surviving_connections_while_others_open_and_close)
 {
 	unsigned met = 0;
 
@@ -79,8 +79,8 @@ Test(conns, a_walk_meets_those_that_stay_while_others_come_and_go)
 			cr_assert(eq(int, open_ones[i]->route, 1));
 }
 
-/* As when reloads follow each other faster than a walk takes. */
-Test(conns, walks_begun_again_and_again_come_round)
+/* Walks restart like this when reloads arrive faster than one walk completes. */
+Test(conns, restarted_walks_still_reach_every_connection)
 {
 	unsigned met = 0;
 
@@ -98,7 +98,7 @@ static bool stop(struct conn *c, void *arg)
 	return false;
 }
 
-Test(conns, a_walk_ends_where_the_callback_says_so)
+Test(conns, walk_stops_when_the_callback_returns_false)
 {
 	unsigned met = 0;
 
@@ -108,7 +108,7 @@ Test(conns, a_walk_ends_where_the_callback_says_so)
 	cr_assert(eq(uint, met, 1));
 }
 
-Test(conns, a_walk_where_nobody_is_open_is_over_at_once)
+Test(conns, walk_without_connections_ends_at_once)
 {
 	struct conn_table none = {0};
 	unsigned met = 0;

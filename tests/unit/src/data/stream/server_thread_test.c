@@ -1,5 +1,5 @@
-/* The way to a server: failures that cost the client nothing, limits of servers, and what a client is
- * told when there is no way. */
+/* Tests how passthrough connections reach a server: retries, server limits, and the alert when no
+ * server is available. */
 #include "../rig.h"
 
 #include <dirent.h>
@@ -17,12 +17,12 @@ enum { ALERT_INTERNAL_ERROR = 80 };
 static const struct rig_options plain;
 static const struct rig_options two = {.n_servers = 2};
 
-static struct counters_server *server_tally(struct rig *r, unsigned i)
+static struct counters_server *server_counters(struct rig *r, unsigned i)
 {
 	return &r->counters->servers[i];
 }
 
-/* Serves one connection at this server and brings an answer to the client. */
+/* Accepts one connection at this server and checks that its response reaches the client. */
 static void serve_and_answer(struct rig *r, unsigned server, int client)
 {
 	int fd = rig_serve(r, server);
@@ -43,8 +43,8 @@ static void connections_alternate(void)
 		end(&client);
 	}
 	CHECK(UNTIL(r, rig_open(r) == 0));
-	CHECK(counter_get(&server_tally(r, 0)->opened) == 5);
-	CHECK(counter_get(&server_tally(r, 1)->closed) == 5);
+	CHECK(counter_get(&server_counters(r, 0)->opened) == 5);
+	CHECK(counter_get(&server_counters(r, 1)->closed) == 5);
 	rig_free(r);
 }
 
@@ -61,8 +61,8 @@ static void refused_connect_goes_to_another_server(void)
 	}
 	CHECK(UNTIL(r, r->reports[WORKER_EVENT_CONNECT_FAILED] == 5));
 	CHECK(r->last_error == ECONNREFUSED);
-	CHECK(counter_get(&server_tally(r, 0)->connect_errors) == 5);
-	CHECK(counter_get(&server_tally(r, 0)->redispatches) == 5);
+	CHECK(counter_get(&server_counters(r, 0)->connect_errors) == 5);
+	CHECK(counter_get(&server_counters(r, 0)->redispatches) == 5);
 	CHECK(counter_get(&r->counters->backends[0].redispatches) == 5);
 	CHECK(counter_get(&r->counters->backends[0].connect_errors) == 0);
 	rig_free(r);
@@ -84,7 +84,7 @@ static void connect_that_takes_too_long_goes_to_another_server(void)
 	rig_free(r);
 }
 
-static void client_that_was_tired_of_waiting_is_not_handed_on(void)
+static void retry_is_skipped_if_the_client_left(void)
 {
 	const struct rig_options o = {
 		.n_servers = 2, .listener = "timeouts = { connect = \"500ms\"; };"};
@@ -97,12 +97,12 @@ static void client_that_was_tired_of_waiting_is_not_handed_on(void)
 	end(&client);
 	CHECK(UNTIL(r, rig_open(r) == 0));
 	CHECK(rig_ended(r, END_CLIENT_CLOSED) == 1);
-	CHECK(counter_get(&server_tally(r, 1)->chosen) == 0);
+	CHECK(counter_get(&server_counters(r, 1)->chosen) == 0);
 	rig_free(r);
 }
 
-/* on_down = "close": the checks know before the connect has taken too long. */
-static void connect_to_a_server_that_goes_is_made_to_another(void)
+/* With on_down = "close", a failed health check redispatches before the connect times out. */
+static void connect_is_redispatched_when_its_server_goes_down(void)
 {
 	const struct rig_options o = {.n_servers = 2,
 		.listener = "timeouts = { connect = \"60s\"; };",
@@ -120,7 +120,7 @@ static void connect_to_a_server_that_goes_is_made_to_another(void)
 	rig_free(r);
 }
 
-static void hello_that_a_server_has_not_answered_goes_to_another_with_it(void)
+static void unanswered_hello_is_replayed_when_its_server_goes_down(void)
 {
 	struct rig *r = rig_new(&two);
 	int client = rig_client(r), silent = rig_serve(r, 0);
@@ -133,8 +133,8 @@ static void hello_that_a_server_has_not_answered_goes_to_another_with_it(void)
 	rig_free(r);
 }
 
-/* on_down = "keep": a process that hangs has taken the hello, and will not answer. */
-static void who_has_no_answer_of_a_server_that_is_down_is_handed_on_and_the_others_stay(void)
+/* With on_down = "keep", a hung server has accepted the ClientHello and will never respond. */
+static void only_unanswered_connections_leave_a_server_that_is_down(void)
 {
 	struct rig *r = rig_new(&two);
 	struct rig_pair served = rig_pair(r);
@@ -155,7 +155,7 @@ static void who_has_no_answer_of_a_server_that_is_down_is_handed_on_and_the_othe
 	rig_free(r);
 }
 
-/* The process died with the connection in its accept queue: the kernel resets what had stood. */
+/* The server died with the connection in its accept queue, so the kernel resets the connection. */
 static void reset_before_the_first_byte_goes_to_another_server(void)
 {
 	struct rig *r = rig_new(&two);
@@ -163,7 +163,7 @@ static void reset_before_the_first_byte_goes_to_another_server(void)
 
 	reset(&dying);
 	serve_and_answer(r, 1, client);
-	CHECK(counter_get(&server_tally(r, 0)->redispatches) == 1);
+	CHECK(counter_get(&server_counters(r, 0)->redispatches) == 1);
 	CHECK(r->reports[WORKER_EVENT_CONNECT_FAILED] == 0);
 	end(&client);
 	CHECK(UNTIL(r, rig_open(r) == 0));
@@ -201,7 +201,7 @@ static void early_data_reaches_one_server_only(void)
 	rig_free(r);
 }
 
-static void client_that_has_ended_is_not_handed_on(void)
+static void half_closed_client_is_not_redispatched(void)
 {
 	struct rig *r = rig_new(&two);
 	int client = rig_client(r), server = rig_serve(r, 0);
@@ -215,7 +215,7 @@ static void client_that_has_ended_is_not_handed_on(void)
 	rig_free(r);
 }
 
-static void client_learns_when_every_server_refuses(void)
+static void client_gets_an_alert_when_every_server_refuses(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.n_servers = 2, .backend = "retries = 1;"});
 	int client;
@@ -230,7 +230,7 @@ static void client_learns_when_every_server_refuses(void)
 	rig_free(r);
 }
 
-static void the_only_server_gets_a_second_chance(void)
+static void only_server_is_retried_after_a_backoff(void)
 {
 	const struct rig_options o = {.listener = "timeouts = { connect = \"300ms\"; };"};
 	struct rig *r = rig_new(&o);
@@ -269,7 +269,7 @@ static void connections_wait_for_a_server_that_is_full(void)
 	rig_free(r);
 }
 
-static void waiting_for_a_full_server_has_an_end(void)
+static void wait_for_a_full_server_times_out(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.server = "max_connections = 1;",
 		.listener = "timeouts = { connect = \"200ms\"; };"});
@@ -284,8 +284,8 @@ static void waiting_for_a_full_server_has_an_end(void)
 	rig_free(r);
 }
 
-/* Or all who come after it would wait for the full one, too. */
-static void who_has_no_retries_left_tries_again_what_failed_while_the_others_are_full(void)
+/* Otherwise every client queued behind this one would also wait for the full server. */
+static void queued_client_without_retries_tries_a_failed_server_again(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){
 		.n_servers = 2, .backend = "retries = 1;", .server = "max_connections = 1;"});
@@ -327,7 +327,7 @@ static void proxy_header_comes_before_the_hello(void)
 	rig_free(r);
 }
 
-static void orders_close_what_they_name(void)
+static void close_commands_close_only_matching_connections(void)
 {
 	struct rig *r = rig_new(&two);
 	struct rig_pair p = rig_pair(r);
@@ -364,8 +364,8 @@ static unsigned open_descriptors(void)
 	return n;
 }
 
-/* The next connection gets what is left of this one, and nothing of what it was. */
-static void socket_that_both_ends_have_left_is_connected_again(void)
+/* The next connection reuses the socket, but none of the previous connection's state. */
+static void cleanly_closed_socket_is_reused(void)
 {
 	struct rig *r = rig_new(&plain);
 	unsigned before = open_descriptors();
@@ -386,8 +386,8 @@ static void socket_that_both_ends_have_left_is_connected_again(void)
 	rig_free(r);
 }
 
-/* Its last bytes may still be on their way, or their answer is owed. */
-static void socket_that_the_server_left_first_is_closed(void)
+/* The socket cannot be reused: its last bytes may be unsent or unacknowledged. */
+static void socket_is_not_reused_if_the_server_closed_first(void)
 {
 	struct rig *r = rig_new(&plain);
 	unsigned before = open_descriptors();
@@ -417,7 +417,7 @@ static void socket_that_is_bound_to_an_interface_is_closed(void)
 
 static int gate[2];
 
-/* The call succeeds, so errno stays what it was. */
+/* Blocks the worker in a signal handler. The call succeeds, so errno is preserved. */
 static void wait_at_the_gate(int signal)
 {
 	char byte;
@@ -427,8 +427,9 @@ static void wait_at_the_gate(int signal)
 		;
 }
 
-/* The worker finds both ends at once: that of a client which takes nothing any more comes after the server's, and is not passed on. */
-static void socket_that_was_not_told_the_end_is_closed(void)
+/* The worker sees both closes at once. The client no longer reads and its close is handled after the
+ * server's, so no FIN is forwarded. */
+static void socket_is_not_reused_if_no_fin_was_sent(void)
 {
 	struct rig *r = rig_new(&plain);
 	struct rig_pair p = rig_pair(r);
@@ -457,45 +458,44 @@ int main(void)
 			refused_connect_goes_to_another_server},
 		{"upstream, connect_that_takes_too_long_goes_to_another_server",
 			connect_that_takes_too_long_goes_to_another_server},
-		{"upstream, client_that_was_tired_of_waiting_is_not_handed_on",
-			client_that_was_tired_of_waiting_is_not_handed_on},
-		{"upstream, connect_to_a_server_that_goes_is_made_to_another",
-			connect_to_a_server_that_goes_is_made_to_another},
-		{"upstream, hello_that_a_server_has_not_answered_goes_to_another_with_it",
-			hello_that_a_server_has_not_answered_goes_to_another_with_it},
+		{"upstream, retry_is_skipped_if_the_client_left",
+			retry_is_skipped_if_the_client_left},
+		{"upstream, connect_is_redispatched_when_its_server_goes_down",
+			connect_is_redispatched_when_its_server_goes_down},
+		{"upstream, unanswered_hello_is_replayed_when_its_server_goes_down",
+			unanswered_hello_is_replayed_when_its_server_goes_down},
 		{"upstream, "
-		 "who_has_no_answer_of_a_server_that_is_down_is_handed_on_and_the_others_stay",
-			who_has_no_answer_of_a_server_that_is_down_is_handed_on_and_the_others_stay},
+		 "only_unanswered_connections_leave_a_server_that_is_down",
+			only_unanswered_connections_leave_a_server_that_is_down},
 		{"upstream, reset_before_the_first_byte_goes_to_another_server",
 			reset_before_the_first_byte_goes_to_another_server},
 		{"upstream, end_before_the_first_byte_goes_to_another_server",
 			end_before_the_first_byte_goes_to_another_server},
 		{"upstream, early_data_reaches_one_server_only",
 			early_data_reaches_one_server_only},
-		{"upstream, client_that_has_ended_is_not_handed_on",
-			client_that_has_ended_is_not_handed_on},
-		{"upstream, client_learns_when_every_server_refuses",
-			client_learns_when_every_server_refuses},
-		{"upstream, the_only_server_gets_a_second_chance",
-			the_only_server_gets_a_second_chance},
+		{"upstream, half_closed_client_is_not_redispatched",
+			half_closed_client_is_not_redispatched},
+		{"upstream, client_gets_an_alert_when_every_server_refuses",
+			client_gets_an_alert_when_every_server_refuses},
+		{"upstream, only_server_is_retried_after_a_backoff",
+			only_server_is_retried_after_a_backoff},
 		{"upstream, connections_wait_for_a_server_that_is_full",
 			connections_wait_for_a_server_that_is_full},
-		{"upstream, waiting_for_a_full_server_has_an_end",
-			waiting_for_a_full_server_has_an_end},
+		{"upstream, wait_for_a_full_server_times_out", wait_for_a_full_server_times_out},
 		{"upstream, "
-		 "who_has_no_retries_left_tries_again_what_failed_while_the_others_are_full",
-			who_has_no_retries_left_tries_again_what_failed_while_the_others_are_full},
+		 "queued_client_without_retries_tries_a_failed_server_again",
+			queued_client_without_retries_tries_a_failed_server_again},
 		{"upstream, proxy_header_comes_before_the_hello",
 			proxy_header_comes_before_the_hello},
-		{"upstream, socket_that_both_ends_have_left_is_connected_again",
-			socket_that_both_ends_have_left_is_connected_again},
-		{"upstream, socket_that_the_server_left_first_is_closed",
-			socket_that_the_server_left_first_is_closed},
+		{"upstream, cleanly_closed_socket_is_reused", cleanly_closed_socket_is_reused},
+		{"upstream, socket_is_not_reused_if_the_server_closed_first",
+			socket_is_not_reused_if_the_server_closed_first},
 		{"upstream, socket_that_is_bound_to_an_interface_is_closed",
 			socket_that_is_bound_to_an_interface_is_closed},
-		{"upstream, socket_that_was_not_told_the_end_is_closed",
-			socket_that_was_not_told_the_end_is_closed},
-		{"upstream, orders_close_what_they_name", orders_close_what_they_name},
+		{"upstream, socket_is_not_reused_if_no_fin_was_sent",
+			socket_is_not_reused_if_no_fin_was_sent},
+		{"upstream, close_commands_close_only_matching_connections",
+			close_commands_close_only_matching_connections},
 	};
 
 	return tap_run(cases, sizeof(cases) / sizeof(*cases));

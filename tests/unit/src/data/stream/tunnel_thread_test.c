@@ -1,4 +1,4 @@
-/* What passes through a worker once a server has answered: every byte, ends, resets, backpressure. */
+/* Tests the relay of an established connection: data, closes, resets and backpressure. */
 #include "../rig.h"
 
 #include "base/prng.h"
@@ -12,9 +12,9 @@
 
 static const struct rig_options plain;
 
-/* --- ends --- */
+/* --- closes and resets --- */
 
-static void client_end_is_passed_on_and_the_answer_still_comes(void)
+static void client_fin_is_forwarded_and_the_response_still_arrives(void)
 {
 	struct rig *r = rig_new(&plain);
 	struct rig_pair p = rig_pair(r);
@@ -34,7 +34,7 @@ static void client_end_is_passed_on_and_the_answer_still_comes(void)
 	rig_free(r);
 }
 
-static void server_end_is_passed_on_and_the_client_may_go_on(void)
+static void server_fin_is_forwarded_and_the_client_can_still_send(void)
 {
 	struct rig *r = rig_new(&plain);
 	struct rig_pair p = rig_pair(r);
@@ -75,9 +75,9 @@ static void server_reset_reaches_the_client(void)
 	rig_free(r);
 }
 
-/* The edge of both comes at once, and a short read is all that is seen of it. What came is delivered, which a reset behind it
- * would prevent. */
-static void reset_right_behind_bytes_is_found(void)
+/* Data and a reset arrive in one event, and the worker sees only a short read. The data must be
+ * delivered, although forwarding the reset would discard it. */
+static void reset_directly_after_data_is_detected(void)
 {
 	struct rig *r = rig_new(&plain);
 	char bytes[3];
@@ -95,8 +95,8 @@ static void reset_right_behind_bytes_is_found(void)
 	rig_free(r);
 }
 
-/* Bytes that the server never reads make its close a reset; the client has a right to what it said. */
-static void last_words_of_a_server_that_resets_are_delivered(void)
+/* A server that closes with unread input sends a reset. The client must still get the server's data. */
+static void data_before_a_server_reset_is_delivered(void)
 {
 	struct rig *r = rig_new(&plain);
 	char bytes[1000];
@@ -116,8 +116,8 @@ static void last_words_of_a_server_that_resets_are_delivered(void)
 
 static char piece[1 << 16];
 
-/* All that there is still to read. */
-static size_t read_on(int fd)
+/* Reads until the connection ends, and returns the byte count. */
+static size_t read_to_end(int fd)
 {
 	size_t total = 0;
 	ssize_t n;
@@ -127,7 +127,7 @@ static size_t read_on(int fd)
 	return total;
 }
 
-static void an_answer_is_whole_though_its_server_resets_behind_it(void)
+static void response_is_complete_although_the_server_resets_after_it(void)
 {
 	enum { PIECES = 6 };
 	struct rig *r = rig_new(&plain);
@@ -139,13 +139,13 @@ static void an_answer_is_whole_though_its_server_resets_behind_it(void)
 	CHECK(UNTIL(
 		r, counter_get(&r->counters->listeners[0].bytes_out) >= PIECES * sizeof(piece)));
 	reset(&p.server);
-	CHECK(read_on(p.client) == PIECES * sizeof(piece));
+	CHECK(read_to_end(p.client) == PIECES * sizeof(piece));
 	rig_close(&p);
 	rig_free(r);
 }
 
-/* A client that ended and then went away altogether. */
-static void nothing_is_fetched_for_nobody(void)
+/* The client half-closes and then closes completely. */
+static void server_is_closed_when_the_client_is_gone(void)
 {
 	struct rig *r = rig_new(&plain);
 	struct rig_pair p = rig_pair(r);
@@ -170,7 +170,7 @@ struct stream {
 	int fd;
 	size_t n, chunk;
 	uint64_t seed;
-	unsigned pause_us; /* of the reader, now and then */
+	unsigned pause_us; /* occasional pause of the reader */
 	bool ok;
 };
 
@@ -222,11 +222,11 @@ static void *read_stream(void *arg)
 
 struct exchange {
 	size_t n, chunk;
-	int buffers; /* 0: the system's */
+	int buffers; /* socket buffer size; 0: the system default */
 	unsigned pause_us;
 };
 
-/* Both directions at once, each checked byte by byte. */
+/* Transfers data in both directions at once, and checks every byte. */
 static void pass_both_ways(const struct exchange *x)
 {
 	struct rig *r = rig_new(&plain);
@@ -308,12 +308,12 @@ static void a_reader_that_stops_stops_the_writer(void)
 	rig_free(r);
 }
 
-/* --- time --- */
+/* --- timeouts --- */
 
 static const struct rig_options hasty = {
 	.listener = "timeouts = { idle = \"300ms\"; half_close = \"200ms\"; };"};
 
-static void a_silent_connection_ends(void)
+static void idle_connection_times_out(void)
 {
 	struct rig *r = rig_new(&hasty);
 	struct rig_pair p = rig_pair(r);
@@ -324,7 +324,7 @@ static void a_silent_connection_ends(void)
 	rig_free(r);
 }
 
-static void bytes_either_way_keep_a_connection(void)
+static void data_in_either_direction_restarts_the_idle_timeout(void)
 {
 	static const struct rig_options calm = {.listener = "timeouts = { idle = \"1500ms\"; };"};
 	struct rig *r = rig_new(&calm);
@@ -356,20 +356,22 @@ static void a_half_closed_connection_ends_when_nothing_follows(void)
 int main(void)
 {
 	static const struct tap_case cases[] = {
-		{"tunnel, client_end_is_passed_on_and_the_answer_still_comes",
-			client_end_is_passed_on_and_the_answer_still_comes},
-		{"tunnel, server_end_is_passed_on_and_the_client_may_go_on",
-			server_end_is_passed_on_and_the_client_may_go_on},
+		{"tunnel, client_fin_is_forwarded_and_the_response_still_arrives",
+			client_fin_is_forwarded_and_the_response_still_arrives},
+		{"tunnel, server_fin_is_forwarded_and_the_client_can_still_send",
+			server_fin_is_forwarded_and_the_client_can_still_send},
 		{"tunnel, client_reset_reaches_the_server", client_reset_reaches_the_server},
 		{"tunnel, server_reset_reaches_the_client", server_reset_reaches_the_client},
-		{"tunnel, reset_right_behind_bytes_is_found", reset_right_behind_bytes_is_found},
-		{"tunnel, last_words_of_a_server_that_resets_are_delivered",
-			last_words_of_a_server_that_resets_are_delivered},
+		{"tunnel, reset_directly_after_data_is_detected",
+			reset_directly_after_data_is_detected},
+		{"tunnel, data_before_a_server_reset_is_delivered",
+			data_before_a_server_reset_is_delivered},
 		{"tunnel, small_messages_arrive_whole_both_ways",
 			small_messages_arrive_whole_both_ways},
-		{"tunnel, an_answer_is_whole_though_its_server_resets_behind_it",
-			an_answer_is_whole_though_its_server_resets_behind_it},
-		{"tunnel, nothing_is_fetched_for_nobody", nothing_is_fetched_for_nobody},
+		{"tunnel, response_is_complete_although_the_server_resets_after_it",
+			response_is_complete_although_the_server_resets_after_it},
+		{"tunnel, server_is_closed_when_the_client_is_gone",
+			server_is_closed_when_the_client_is_gone},
 		{"tunnel, bulk_arrives_whole_both_ways", bulk_arrives_whole_both_ways},
 		{"tunnel, bulk_through_small_buffers_arrives_whole",
 			bulk_through_small_buffers_arrives_whole},
@@ -377,8 +379,9 @@ int main(void)
 			bulk_to_a_slow_reader_arrives_whole},
 		{"tunnel, a_reader_that_stops_stops_the_writer",
 			a_reader_that_stops_stops_the_writer},
-		{"tunnel, a_silent_connection_ends", a_silent_connection_ends},
-		{"tunnel, bytes_either_way_keep_a_connection", bytes_either_way_keep_a_connection},
+		{"tunnel, idle_connection_times_out", idle_connection_times_out},
+		{"tunnel, data_in_either_direction_restarts_the_idle_timeout",
+			data_in_either_direction_restarts_the_idle_timeout},
 		{"tunnel, a_half_closed_connection_ends_when_nothing_follows",
 			a_half_closed_connection_ends_when_nothing_follows},
 	};

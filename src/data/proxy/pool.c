@@ -17,16 +17,11 @@ enum {
 	KEEP_ALIVE_MARGIN_MS = 1000,
 };
 
-static bool is_kept_by_owner(const struct http_upstream *u)
-{
-	return u->owner && u->owner->own == u;
-}
-
 static void unlink_idle(struct http_upstream *u)
 {
 	list_del(&u->of_server);
 	list_del(&u->by_age);
-	if (is_kept_by_owner(u))
+	if (u->owner && u->owner->own == u)
 		u->owner->own = NULL;
 }
 

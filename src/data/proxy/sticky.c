@@ -17,17 +17,12 @@ static const struct config_sticky *sticky_of(const struct http_exchange *x)
 	return &proxy_backend(x)->sticky;
 }
 
-static uint32_t wall_s(void)
-{
-	return (uint32_t)time(NULL);
-}
-
 /* --- reading the cookie --- */
 
 /* Returns the cookie's age. A timestamp in the future counts as 0, because the nodes' clocks differ. */
 static uint64_t age_ms(const struct sticky_place *place)
 {
-	uint32_t now = wall_s();
+	uint32_t now = (uint32_t)time(NULL);
 
 	return now > place->since_s ? (uint64_t)(now - place->since_s) * 1000 : 0;
 }
@@ -95,7 +90,7 @@ static const char *same_site_of(const struct http_exchange *x)
 static void put_cookie(struct wire_writer *w, const struct http_exchange *x,
 	const struct sticky *secrets, uint64_t server)
 {
-	const struct sticky_place place = {.server = server, .since_s = wall_s()};
+	const struct sticky_place place = {.server = server, .since_s = (uint32_t)time(NULL)};
 	const struct config_sticky *conf = sticky_of(x);
 	char text[STICKY_TEXT_LEN + 1], line[HTTP_STICKY_ROOM];
 	int n;

@@ -3,8 +3,8 @@
 #include "data/io/mtls_reason.h"
 #include "data/io/tls.h"
 
-/* Middleware reads the received head, so an edit alone would not hide a forged value. The field
- * keeps its position, on which subrequests rely. */
+/* Removes a header that the client may have forged. Middleware reads the received head, so an edit
+ * alone would not hide the value. The field keeps its position, on which subrequests rely. */
 static void remove_header(struct http_exchange *x, struct span head, struct span name)
 {
 	for (size_t i = 0; i < x->head.n_fields; i++)

@@ -35,7 +35,7 @@ def spares(started):
 def pair(started, spares):
     """Two machines on which aegislb is stopped and has no stored state."""
     for machine in spares:
-        machine.run("systemctl stop aegislb && rm -rf /var/lib/aegislb/*")
+        machine.run("systemctl stop aegislb nginx && rm -rf /var/lib/aegislb/*")
     return spares
 
 
@@ -77,7 +77,6 @@ def test_track_command(pair):
     owner, standby = start_pair(pair, block("conf", "track "))
     owner.run("systemctl stop nginx")
     wait_until(lambda: standby.has_address(VIP), 30, "the VIP to follow nginx")
-    standby.run("systemctl stop nginx")
 
 
 def test_notify_script(pair):

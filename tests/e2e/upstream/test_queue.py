@@ -1,13 +1,14 @@
 """Servers that hold so much and no more: who waits, who is refused, and what is told of it."""
 
+import socket
 import subprocess
 import threading
 import time
 
 import pytest
 
-from harness.lab import SLOW, wait_until
-from harness.labs.http1_lab import start, url
+from harness.lab import BALANCER, SLOW, wait_until
+from harness.labs.http1_lab import LISTENER, start, url
 from harness.labs.http2_lab import start as start_tls  # a fixture
 from harness.peers import frames
 from harness.peers.frames import Client, frame, request
@@ -98,6 +99,22 @@ def test_who_failed_at_a_server_tries_it_again_while_the_others_are_full(site, s
     assert second.status() == "200"
     slow.gate.release()
     assert first.status() == "200"
+
+
+def test_tcp_and_http_clients_share_one_arrival_order(site, slow):
+    tcp = ', { name = "tcp"; mode = "tcp"; bind = ["*:7000"]; default_backend = "aegis"; }'
+    balancer = start(site, workers=1, servers=FULL, backend=QUEUE, listeners=LISTENER + tcp)
+    clients = [Curl("/1")]
+    slow.wait(1)
+    clients.append(Curl("/2"))
+    wait_queue(balancer, 1)
+    with socket.create_connection((BALANCER, 7000), 10 * SLOW) as s:
+        s.sendall(b"GET /3 HTTP/1.1\r\n\r\n")
+        wait_queue(balancer, 2)
+        slow.gate.release(3)
+        assert s.recv(100).startswith(b"HTTP/1.1 200 ")
+    assert slow.paths == ["/1", "/2", "/3"]
+    assert [client.status() for client in clients] == ["200"] * 2
 
 
 def test_who_waits_too_long_gets_503(site, slow):

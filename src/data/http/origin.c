@@ -28,8 +28,6 @@ struct span http_origin_default_host(struct http_conn *c, char buf[ADDR_TEXT_MAX
 	return span_str(addr_format(&local, buf));
 }
 
-/* --- scheme, host and port --- */
-
 static struct span first_element(
 	const struct http_head *h, struct span bytes, enum http_field_id id)
 {
@@ -84,8 +82,6 @@ struct http_origin http_origin_of(struct http_exchange *x, struct span bytes)
 		apply_report(&o, x, bytes);
 	return o;
 }
-
-/* --- the visitor's address --- */
 
 static bool parse_hop(const struct http_field *field, struct span entry, struct addr *ret)
 {

@@ -157,8 +157,6 @@ void http_respond_text(
 	http_respond(x, &a);
 }
 
-/* --- redirects --- */
-
 unsigned http_redirect_status(const struct http_request *r, unsigned status)
 {
 	if (r->method == HTTP_GET || r->method == HTTP_HEAD)
@@ -198,8 +196,6 @@ void http_respond_redirect(struct http_exchange *x, const struct config_redirect
 	a.location[4] = r->query;
 	http_respond_text(x, &a, NULL);
 }
-
-/* --- other local responses --- */
 
 void http_respond_fixed(struct http_exchange *x, const struct config_respond *with)
 {

@@ -29,8 +29,6 @@ static enum state state_of(const struct snapshot_backend *b)
 	return b->failing_open ? FAILING_OPEN : HEALTHY;
 }
 
-/* --- sticky cookies --- */
-
 /* Tests whether a sticky session may continue on its backend. A backend whose servers are all
  * draining still serves their sessions. */
 static bool can_resume(const struct candidate *c, const struct sticky_place *place)
@@ -87,8 +85,6 @@ static size_t find_session(const struct http_exchange *x, const struct candidate
 	}
 	return found;
 }
-
-/* --- weights --- */
 
 static bool are_coprime(uint32_t a, uint32_t b)
 {

@@ -10,8 +10,6 @@
 
 enum { READS_PER_ITERATION = 32 }; /* so that a stream of empty lines cannot hold the worker */
 
-/* --- the head of a request --- */
-
 static enum http_step refuse_bad_head(struct http_conn *c)
 {
 	if (c->requests == 0 && proxy_header_begins(http_buffer_held(c->in)))
@@ -136,8 +134,6 @@ enum http_step http1_head(struct http_conn *c)
 	}
 	return next;
 }
-
-/* --- the response --- */
 
 static int send_out(struct http_exchange *x)
 {

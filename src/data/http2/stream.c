@@ -11,8 +11,6 @@ static nghttp2_session *session_of(const struct mux_stream *s)
 	return http2_of(s->mux)->session;
 }
 
-/* --- flow control of the request body --- */
-
 /* Grows the connection window along with the stream windows, so that streams stalled by slow
  * servers cannot use up the share of the other streams. */
 static bool grow_connection(struct http2 *h2, uint32_t by)
@@ -60,8 +58,6 @@ static void consume(struct mux_stream *s, size_t n)
 	if (s->held == 0 && !s->closed && s->x)
 		grow_window(h2, http2_stream_of(s));
 }
-
-/* --- the response --- */
 
 static size_t take_bytes(struct http_exchange *x, uint8_t *to, size_t max)
 {
@@ -149,8 +145,6 @@ static int send_body(struct mux_stream *s)
 	resume(s);
 	return -EAGAIN;
 }
-
-/* --- ending a stream --- */
 
 static void reset(struct mux_stream *s, uint64_t code)
 {

@@ -20,8 +20,6 @@ static struct http3_server *server_of(struct quic_handler *handler)
 	return container_of(handler, struct http3_server, handler);
 }
 
-/* --- stateless replies --- */
-
 static void reply(const struct quic_datagram *d, const uint8_t *packet, ngtcp2_ssize n)
 {
 	struct quic_path path = d->path;
@@ -93,8 +91,6 @@ void http3_retry(const struct http3_server *server, const struct quic_datagram *
 			ngtcp2_crypto_write_retry(packet, sizeof(packet), header->version,
 				&header->scid, &id, &header->dcid, token, (size_t)n));
 }
-
-/* --- new connections --- */
 
 /* Returns 0, or ngtcp2's reason why the packet has no valid Retry token. */
 static int read_token(const struct http3_server *server, const struct quic_datagram *d,
@@ -171,8 +167,6 @@ static void handle_initial(struct http3_server *server, const struct quic_datagr
 		http3_accept(server, d, &header, token_error == 0 ? &original : NULL);
 }
 
-/* --- the handler --- */
-
 static bool on_deliver(struct quic_handler *handler, const struct quic_datagram *d)
 {
 	struct span id = d->packet.dcid;
@@ -223,8 +217,6 @@ struct quic_handler *http3_server_handler(struct http3_server *server)
 	return &server->handler;
 }
 
-/* --- timers --- */
-
 int http3_server_wait_ms(const struct http3_server *server, int ms)
 {
 	int near_ms;
@@ -246,8 +238,6 @@ void http3_server_run_timers(struct http3_server *server)
 	if (!wheel_is_empty(&server->near))
 		wheel_advance(&server->near, loop_now(server->http->loop), on_due, NULL);
 }
-
-/* --- setup and teardown --- */
 
 struct http3_server *http3_server_new(struct http *http)
 {

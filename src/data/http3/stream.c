@@ -102,8 +102,6 @@ static bool queue_bytes(struct http3_stream *s)
 	return true;
 }
 
-/* --- the response --- */
-
 static void convert_fields(const nghttp2_nv *from, size_t n, nghttp3_nv *to)
 {
 	for (size_t i = 0; i < n; i++)
@@ -174,8 +172,6 @@ static int send_body(struct mux_stream *s)
 		resume(s);
 	return mux_has_bytes(s->x) ? -EAGAIN : 0;
 }
-
-/* --- the request body, and ending a stream --- */
 
 static void consume(struct mux_stream *s, size_t n)
 {

@@ -28,8 +28,6 @@ struct outgoing {
 
 static const char *const alpn_names[] = {[TLS_ALPN_HTTP1] = "http/1.1", [TLS_ALPN_H2] = "h2"};
 
-/* --- sessions --- */
-
 static uint64_t session_key(const struct tls_target *target)
 {
 	uint64_t seed[2] = {tls_client_identity(target->settings, target->host), target->alpn}, key;
@@ -56,8 +54,6 @@ void tls_sessions_free(struct tls_session *sessions)
 		SSL_SESSION_free(sessions[i].session);
 	free(sessions);
 }
-
-/* --- handshake --- */
 
 struct tls *tls_connect_new(struct loop *loop, const struct tls_target *target, int fd)
 {
@@ -165,8 +161,6 @@ bool tls_connect_wants_write(const struct tls *t)
 
 	return o->preamble_sent < o->preamble_size || SSL_want_write(t->ssl);
 }
-
-/* --- reading --- */
 
 static ssize_t read_record(struct outgoing *o, uint8_t *buf, size_t n)
 {

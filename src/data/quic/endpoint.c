@@ -16,8 +16,6 @@ void quic_endpoint_init(struct quic_endpoint *e, struct loop *loop)
 	list_init(&e->sockets);
 }
 
-/* --- keys --- */
-
 /* Derives the QUIC keys as independent subkeys of the sticky cookie secrets, which already follow
  * the cluster keys and survive an upgrade. */
 const struct quic_keys *quic_endpoint_keys(struct quic_endpoint *e)
@@ -39,8 +37,6 @@ bool quic_issue_cid(const struct quic_path *path, uint8_t ret[QUIC_CID_BYTES])
 
 	return quic_cid_encode(quic_endpoint_keys(e), &owner, e->nonce++, ret);
 }
-
-/* --- sockets --- */
 
 static bool start(struct quic_endpoint *e, struct quic_shared *shared)
 {

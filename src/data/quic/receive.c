@@ -15,8 +15,6 @@ struct inbox_header {
 
 _Static_assert(sizeof(struct inbox_header) == 124, "the layout is part of the upgrade handoff");
 
-/* --- dispatch --- */
-
 /* Forwards a datagram to another worker's inbox. Returns false if that process has exited. A full
  * inbox drops the datagram. */
 static bool send_to_inbox(int fd, const struct quic_datagram *d)
@@ -79,8 +77,6 @@ static void flush(struct quic_handler *h)
 		h->flush(h);
 }
 
-/* --- relay headers --- */
-
 static struct addr addr_of(const struct quic_relay_address *a)
 {
 	struct addr addr = addr_from_ipv6(a->ip, 0);
@@ -134,8 +130,6 @@ static void receive(struct quic_datagram *d)
 		return_to_client(d);
 	}
 }
-
-/* --- reading --- */
 
 void quic_on_readable(struct watch *watch, unsigned edges)
 {

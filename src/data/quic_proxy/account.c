@@ -71,8 +71,6 @@ void flow_account_out(struct flow *f, size_t n)
 	counter_add(&server_of(f)->bytes_out, n);
 }
 
-/* --- closing --- */
-
 static void record_refusal(struct flow *f, enum end_reason reason)
 {
 	struct refusal_info e = {

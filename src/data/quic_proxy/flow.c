@@ -20,8 +20,6 @@ enum {
 	HELLO_DEFAULT_MS = 5000,
 };
 
-/* --- the table --- */
-
 static struct flow **bucket_of(struct quic_proxy *p, const struct quic_path *path)
 {
 	uint64_t hash = load_hash_text(
@@ -55,8 +53,6 @@ static bool make_table(struct quic_proxy *p)
 		list_init(&p->flows->by_state[i]);
 	return p->flows != NULL;
 }
-
-/* --- timeouts --- */
 
 /* Returns a flow's idle timeout, which a drain shortens. After an upgrade, a flow without relay
  * headers keeps the full timeout, because the new process cannot find its server. */
@@ -100,8 +96,6 @@ static void on_timer(struct timer *t)
 	else
 		flow_set_timer(f);
 }
-
-/* --- states --- */
 
 static uint32_t capacity_of(const struct loop *loop, enum flow_state state)
 {
@@ -205,8 +199,6 @@ bool flow_validate(struct flow *f)
 	flow_set_state(f, FLOW_OPEN);
 	return true;
 }
-
-/* --- closing --- */
 
 static void release(struct flow *f, enum end_reason reason)
 {

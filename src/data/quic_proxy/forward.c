@@ -5,8 +5,6 @@
 
 enum { AMPLIFICATION_MAX = 3 }; /* RFC 9000 8.1 */
 
-/* --- to the server --- */
-
 void flow_flush(struct quic_proxy *p)
 {
 	if (!p->flows || !p->flows->writing)
@@ -31,8 +29,6 @@ void flow_send_to_server(struct flow *f, struct span datagram)
 	if (f->link != LINK_RELAYED)
 		udp_write(&all->writer, span_of(NULL, 0), datagram);
 }
-
-/* --- to the client --- */
 
 /* Learns the server's connection ID, and from it whether the server is a node of this cluster. */
 static void inspect_reply(struct flow *f, struct span datagram)

@@ -13,8 +13,6 @@ static struct quic_proxy *proxy_of(struct quic_handler *h)
 	return container_of(h, struct quic_proxy, handler);
 }
 
-/* --- datagrams from clients --- */
-
 static bool has_server_cid(const struct flow *f, const struct quic_packet *packet)
 {
 	struct span cid = flow_cid_bytes(&f->server_cid);
@@ -140,8 +138,6 @@ static void flush(struct quic_handler *h)
 	flow_flush(proxy_of(h));
 }
 
-/* --- all flows --- */
-
 /* Visits the flows in the states up to `last`. `visit` may close or free its flow. */
 static void each_flow(struct quic_proxy *p, enum flow_state last,
 	void (*visit)(struct flow *f, const void *arg), const void *arg)
@@ -261,8 +257,6 @@ size_t quic_proxy_describe(struct quic_proxy *p, struct session_info *ret, size_
 		}
 	return n;
 }
-
-/* --- setup and teardown --- */
 
 void quic_proxy_init(struct quic_proxy *p, struct quic_endpoint *endpoint)
 {

@@ -21,8 +21,6 @@ struct listen_socket {
 	unsigned batch;	 /* accepts to try per wake-up */
 };
 
-/* --- accepting --- */
-
 /* Accepts one connection. Returns false if the caller should stop accepting for now. */
 static bool accept_one(struct listen_socket *l)
 {
@@ -84,8 +82,6 @@ void listeners_accept_waiting(struct worker *w)
 	list_for_each (it, &w->listeners.all)
 		accept_waiting(listener_of(it));
 }
-
-/* --- pauses --- */
 
 static void unwatch_all(struct worker *w)
 {
@@ -163,8 +159,6 @@ void listeners_resume(struct worker *w)
 	ls->reported = false;
 	loop_send_event(&w->loop, worker_event_new(WORKER_EVENT_RESUMED, w->loop.index));
 }
-
-/* --- setup and teardown --- */
 
 static struct listen_socket *find(const struct listeners *ls, uint32_t number)
 {

@@ -44,11 +44,6 @@ bool http_trailers_cut(
 	return true;
 }
 
-static uint8_t *end_of_line(uint8_t *at, const uint8_t *end)
-{
-	return memchr(at, '\r', (size_t)(end - at));
-}
-
 static nghttp2_nv field_of(uint8_t *line, size_t n)
 {
 	struct span name, value;
@@ -66,7 +61,7 @@ void http_trailers_keep(
 	uint8_t *at = t->lines ? t->lines->bytes + t->lines->start : NULL, *to = at;
 
 	while (at < text.p + text.n) {
-		uint8_t *end = end_of_line(at, text.p + text.n);
+		uint8_t *end = memchr(at, '\r', (size_t)(text.p + text.n - at));
 		size_t n = (size_t)(end + 2 - at);
 
 		http_field_line(span_of(at, n - 2), &name, &value);
@@ -90,7 +85,7 @@ size_t http_trailers_fields(struct http_trailers *t, nghttp2_nv ret[HTTP_TRAILER
 	size_t n = 0;
 
 	while (at < text.p + text.n && n < HTTP_TRAILERS_MAX) {
-		uint8_t *end = end_of_line(at, text.p + text.n);
+		uint8_t *end = memchr(at, '\r', (size_t)(text.p + text.n - at));
 
 		ret[n++] = field_of(at, (size_t)(end - at));
 		at = end + 2;

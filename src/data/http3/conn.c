@@ -22,11 +22,6 @@ enum {
 
 static const struct http_conn_ops conn_ops;
 
-static struct counters_listener *counters_of(const struct http3 *h3)
-{
-	return &h3->conn.loop->counters->listeners[h3->conn.listener];
-}
-
 /* --- timeouts --- */
 
 static uint64_t keep_alive_interval(const struct http3 *h3)
@@ -133,10 +128,12 @@ static void init(struct http3 *h3, struct http3_server *server, const struct qui
 
 static void count_opened(struct http3 *h3)
 {
+	struct counters_listener *counters = &h3->conn.loop->counters->listeners[h3->conn.listener];
+
 	h3->is_counted = true;
-	counter_add(&counters_of(h3)->accepted, 1);
-	counter_add(&counters_of(h3)->opened, 1);
-	counter_add(&counters_of(h3)->secured, 1);
+	counter_add(&counters->accepted, 1);
+	counter_add(&counters->opened, 1);
+	counter_add(&counters->secured, 1);
 }
 
 /* Refuses a client before any TLS work. */

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 
 enum { PAGE = 4096, SLAB_BUFFERS = 32, SPARSE_CLASS = BUFFERS_CLASSES - 1 };
 
@@ -64,11 +65,6 @@ static bool map_slab(struct buffers_class *c, size_t size)
 	return true;
 }
 
-static unsigned at_most(unsigned n, unsigned max)
-{
-	return n < max ? n : max;
-}
-
 static inline void *take(struct buffers *b, unsigned i)
 {
 	struct buffers_class *c = &b->classes[i];
@@ -76,8 +72,8 @@ static inline void *take(struct buffers *b, unsigned i)
 	if (c->n_free == 0 && !map_slab(c, sizes[i]))
 		return NULL;
 	c->n_free--;
-	c->n_cold = at_most(c->n_cold, c->n_free);
-	c->n_idle = at_most(c->n_idle, c->n_free);
+	c->n_cold = MIN(c->n_cold, c->n_free);
+	c->n_idle = MIN(c->n_idle, c->n_free);
 	return c->free[c->n_free];
 }
 

@@ -2,11 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
-
-static size_t at_most(size_t n, size_t max)
-{
-	return n < max ? n : max;
-}
+#include <sys/param.h>
 
 void refusals_add(struct refusals *r, const struct refusal_info *e, struct mono now)
 {
@@ -17,7 +13,7 @@ void refusals_add(struct refusals *r, const struct refusal_info *e, struct mono 
 
 struct refusal_info *refusals_copy(const struct refusals *r, struct mono now, size_t *ret_n)
 {
-	size_t n = at_most(r->n, REFUSALS_MAX);
+	size_t n = MIN(r->n, REFUSALS_MAX);
 	struct refusal_info *copy = n > 0 ? malloc(n * sizeof(*copy)) : NULL;
 
 	*ret_n = copy ? n : 0;

@@ -137,7 +137,7 @@ void flow_free(struct flow *f, enum end_reason reason);
 /* --- routing.c: finding the server --- */
 
 /* Handles a datagram without a flow. Returns false if it neither starts nor resumes one. */
-bool flow_start(struct quic_proxy *p, const struct quic_datagram *d);
+bool flow_start(struct quic_handler *h, const struct quic_datagram *d);
 
 /* Adds a datagram to a flow in FLOW_HELLO. */
 void flow_read_hello(struct flow *f, const struct quic_datagram *d);

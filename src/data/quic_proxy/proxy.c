@@ -128,11 +128,6 @@ static bool deliver(struct quic_handler *h, const struct quic_datagram *d)
 	return true;
 }
 
-static bool accept_datagram(struct quic_handler *h, const struct quic_datagram *d)
-{
-	return flow_start(proxy_of(h), d);
-}
-
 static void flush(struct quic_handler *h)
 {
 	flow_flush(proxy_of(h));
@@ -261,7 +256,7 @@ size_t quic_proxy_describe(struct quic_proxy *p, struct session_info *ret, size_
 void quic_proxy_init(struct quic_proxy *p, struct quic_endpoint *endpoint)
 {
 	*p = (struct quic_proxy){
-		.handler = {deliver, accept_datagram, flush, on_socket_closed},
+		.handler = {deliver, flow_start, flush, on_socket_closed},
 		.endpoint = endpoint,
 	};
 	endpoint->passthrough = &p->handler;

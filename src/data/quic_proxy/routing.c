@@ -303,8 +303,9 @@ static bool resume(struct quic_proxy *p, const struct quic_datagram *d)
 	return true;
 }
 
-bool flow_start(struct quic_proxy *p, const struct quic_datagram *d)
+bool flow_start(struct quic_handler *h, const struct quic_datagram *d)
 {
+	struct quic_proxy *p = container_of(h, struct quic_proxy, handler);
 	struct loop *loop = p->endpoint->loop;
 	struct span frames;
 

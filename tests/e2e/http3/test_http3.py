@@ -289,6 +289,15 @@ def test_reload_keeps_the_connection_and_its_request(start):
     refusal(bed, client)
 
 
+def test_reload_that_removes_the_listener_closes_its_connections(start):
+    bed = start()
+    client = bed.connect_http3()
+    bed.fetch(client, "/local")
+    reload(bed, config().replace('"web"', '"other"').replace(":8443", ":8444"))
+    assert refusal(bed, client) == NO_ERROR
+    assert bed.fetch(bed.connect_http3(8444), "/local").status == 200
+
+
 def test_upgrade_lets_a_download_finish(start):
     bed = start(settings='workers = 2; limits = { graceful_stop = "5m"; };')
     client, data = bed.connect_http3(), random.Random(2).randbytes(1_000_000)

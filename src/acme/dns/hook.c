@@ -3,11 +3,11 @@
 #include "acme/dns/hook.h"
 
 #include "acme/text.h"
+#include "base/spawn.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -22,34 +22,6 @@ struct child {
 };
 
 /* Returns 0 or an error number. */
-static int spawn(char *const argv[], int output, pid_t *pid)
-{
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attributes;
-	sigset_t none, all;
-	int error;
-
-	sigemptyset(&none);
-	sigfillset(&all);
-	posix_spawnattr_init(&attributes);
-	posix_spawnattr_setflags(&attributes,
-		POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP);
-	posix_spawnattr_setsigmask(&attributes, &none);
-	posix_spawnattr_setsigdefault(&attributes, &all);
-	posix_spawn_file_actions_init(&files);
-	if (posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0) ||
-		posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO) ||
-		posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO) ||
-		posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1))
-		error = ENOMEM;
-	else
-		error = posix_spawn(pid, argv[0], &files, &attributes, argv, environ);
-	posix_spawn_file_actions_destroy(&files);
-	posix_spawnattr_destroy(&attributes);
-	return error;
-}
-
-/* Returns 0 or an error number. */
 static int start(char *const argv[], struct child *child)
 {
 	int ends[2], error;
@@ -57,7 +29,7 @@ static int start(char *const argv[], struct child *child)
 	if (pipe2(ends, O_CLOEXEC) != 0)
 		return errno;
 	fcntl(ends[0], F_SETFL, O_NONBLOCK);
-	error = spawn(argv, ends[1], &child->pid);
+	error = spawn_program(argv, environ, (const int[]){-1, ends[1], ends[1]}, &child->pid);
 	close(ends[1]);
 	if (error)
 		close(ends[0]);

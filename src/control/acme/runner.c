@@ -2,34 +2,26 @@
 
 #include "control/acme/runner.h"
 
-#include "control/core/spawn.h"
+#include "control/core/child.h"
 
 #include <errno.h>
-#include <event2/buffer.h>
-#include <event2/event.h>
-#include <signal.h>
 #include <sodium.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 enum {
 	LINE_MAX_BYTES = 256 << 10,
-	READS_MAX = 128, /* of 4 KiB each, in one callback */
-	CLEAN_UP_S = 40,
-	RUN_S = 900 + CLEAN_UP_S, /* the program's own timeout comes first */
+	CLEAN_UP_MS = 40000,
+	RUN_MS = 900000 + CLEAN_UP_MS, /* the program's own timeout comes first */
 };
 
 struct acme_helper {
 	struct acme_helper_hooks hooks;
-	pid_t pid;
-	int fd, pidfd; /* `fd` is both its standard input and its output */
-	struct event *readable, *exited;
-	struct evbuffer *input;
+	struct child child;
+	int fd; /* a socket to its standard input */
 	bool is_cancelled;
 };
 
@@ -42,22 +34,13 @@ static bool send_line(const struct acme_helper *h, const char *text)
 	       send(h->fd, "\n", 1, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
 }
 
-static void read_events(struct acme_helper *h)
+static void on_output(void *arg)
 {
-	ssize_t got = 1;
+	struct acme_helper *h = arg;
 	char *line;
 	size_t n;
 
-	for (unsigned i = 0; i < READS_MAX && got > 0; i++) {
-		char buf[4096];
-
-		got = recv(h->fd, buf, sizeof(buf), MSG_DONTWAIT);
-		if (got > 0)
-			evbuffer_add(h->input, buf, (size_t)got);
-	}
-	if (got == 0 || (got < 0 && errno != EAGAIN))
-		event_del(h->readable);
-	while ((line = evbuffer_readln(h->input, &n, EVBUFFER_EOL_LF))) {
+	while ((line = evbuffer_readln(h->child.output, &n, EVBUFFER_EOL_LF))) {
 		json_t *event = json_loadb(line, n, 0, NULL);
 
 		if (json_is_object(event))
@@ -66,89 +49,56 @@ static void read_events(struct acme_helper *h)
 		sodium_memzero(line, n);
 		free(line);
 	}
-	if (evbuffer_get_length(h->input) > LINE_MAX_BYTES) {
-		event_del(h->readable);
-		kill(-h->pid, SIGKILL);
-	}
+	if (evbuffer_get_length(h->child.output) > LINE_MAX_BYTES)
+		child_kill(&h->child);
 }
 
-static void on_readable(evutil_socket_t fd, short what, void *arg)
-{
-	(void)fd;
-	(void)what;
-	read_events(arg);
-}
-
-static void on_exited(evutil_socket_t fd, short what, void *arg)
+static void on_ended(void *arg, int status, const char *how)
 {
 	struct acme_helper *h = arg;
-	char how[64];
-	int status = 0;
 
-	(void)fd;
-	if (!(what & EV_READ)) {
-		kill(-h->pid, SIGKILL);
-		event_add(h->exited, NULL);
-		return;
-	}
-	read_events(h);
-	waitpid(h->pid, &status, WNOHANG);
-	if (WIFSIGNALED(status))
-		snprintf(how, sizeof(how), "was killed by signal %d", WTERMSIG(status));
-	else
-		snprintf(how, sizeof(how), "exited with status %d", WEXITSTATUS(status));
+	(void)status;
 	h->hooks.ended(h->hooks.arg, how);
 }
 
-static bool spawn(struct acme_helper *h, const char *program)
+/* Returns 0 or an errno. */
+static int start(struct acme_helper *h, const char *program, const json_t *job)
 {
-	char *argv[] = {(char *)(uintptr_t)program, NULL};
+	char *argv[] = {(char *)(uintptr_t)program, NULL}, *line;
 	int ends[2], error;
 
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-		return false;
+		return errno;
 	h->fd = ends[0];
-	error = spawn_with_streams(argv, environ, ends[1], ends[1], &h->pid);
+	line = json_dumps(job, JSON_COMPACT);
+	error = line ? child_start(&h->child, argv, NULL, ends[1], RUN_MS) : ENOMEM;
 	close(ends[1]);
-	if (error) {
-		h->pid = 0;
-		errno = error;
-	}
-	return !error;
-}
-
-static bool watch(struct acme_helper *h, struct event_base *base)
-{
-	h->pidfd = spawn_pidfd(h->pid);
-	if (h->pidfd < 0)
-		return false;
-	h->input = evbuffer_new();
-	h->readable = event_new(base, h->fd, EV_READ | EV_PERSIST, on_readable, h);
-	h->exited = event_new(base, h->pidfd, EV_READ, on_exited, h);
-	return h->input && h->readable && h->exited && event_add(h->readable, NULL) == 0 &&
-	       event_add(h->exited, &(struct timeval){.tv_sec = RUN_S}) == 0;
+	if (!error && !send_line(h, line))
+		acme_helper_cancel(h);
+	if (line)
+		sodium_memzero(line, strlen(line));
+	free(line);
+	return error;
 }
 
 struct acme_helper *acme_helper_start(struct event_base *base, const char *program,
 	const json_t *job, const struct acme_helper_hooks *hooks)
 {
 	struct acme_helper *h = malloc(sizeof(*h));
-	char *line = json_dumps(job, JSON_COMPACT);
-	int error = ENOMEM;
+	const struct child_options options = {.output_max = LINE_MAX_BYTES,
+		.on_output = on_output,
+		.on_exit = on_ended,
+		.arg = h};
+	int error;
 
-	if (h)
-		*h = (struct acme_helper){.hooks = *hooks, .fd = -1, .pidfd = -1};
-	if (h && line) {
-		error = spawn(h, program) && watch(h, base) ? 0 : errno;
-		if (!error && !send_line(h, line))
-			acme_helper_cancel(h);
-		sodium_memzero(line, strlen(line));
-	}
-	free(line);
+	if (!h)
+		return NULL;
+	*h = (struct acme_helper){.hooks = *hooks, .fd = -1};
+	error = child_init(&h->child, base, &options);
+	if (!error)
+		error = start(h, program, job);
 	if (!error)
 		return h;
-	if (h && h->pid > 0 && kill(h->pid, SIGKILL) == 0)
-		waitpid(h->pid, NULL, 0);
 	acme_helper_free(h);
 	errno = error;
 	return NULL;
@@ -166,22 +116,15 @@ void acme_helper_cancel(struct acme_helper *h)
 		return;
 	h->is_cancelled = true;
 	shutdown(h->fd, SHUT_WR);
-	event_add(h->exited, &(struct timeval){.tv_sec = CLEAN_UP_S});
+	child_set_timeout(&h->child, CLEAN_UP_MS);
 }
 
 void acme_helper_free(struct acme_helper *h)
 {
 	if (!h)
 		return;
-	if (h->readable)
-		event_free(h->readable);
-	if (h->exited)
-		event_free(h->exited);
-	if (h->input)
-		evbuffer_free(h->input);
+	child_release(&h->child);
 	if (h->fd >= 0)
 		close(h->fd);
-	if (h->pidfd >= 0)
-		close(h->pidfd);
 	free(h);
 }

@@ -2,61 +2,49 @@
 
 #include "control/alerts/post.h"
 
-#include "control/core/spawn.h"
+#include "control/core/child.h"
 
 #include <errno.h>
-#include <event2/event.h>
-#include <signal.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-enum { RUN_S = 15 }; /* the program's own timeout is shorter */
+enum {
+	RUN_MS = 15000, /* the program's own timeout is shorter */
+	RESPONSE_MAX = 16384,
+};
 
 struct post {
-	pid_t pid; /* 0 once reaped */
-	int pidfd, output;
-	struct event *ended;
+	struct child child;
 	post_done *done;
 	void *arg;
 };
 
-static void on_ended(evutil_socket_t fd, short what, void *arg)
+static void on_ended(void *arg, int status, const char *how)
 {
 	struct post *p = arg;
-	json_t *response = NULL;
-	char text[16384];
-	ssize_t n;
+	const char *text = (const char *)evbuffer_pullup(p->child.output, -1);
+	json_t *response = json_loadb(text, evbuffer_get_length(p->child.output), 0, NULL);
 
-	(void)fd;
-	if (what & EV_TIMEOUT)
-		kill(p->pid, SIGKILL);
-	if (waitpid(p->pid, NULL, WNOHANG) == 0)
-		return;
-	p->pid = 0;
-	event_del(p->ended);
-	n = pread(p->output, text, sizeof(text), 0);
-	if (n > 0)
-		response = json_loadb(text, (size_t)n, 0, NULL);
+	(void)status;
+	(void)how;
 	p->done(p->arg, response);
 	json_decref(response);
 }
 
-/* Memory files never block, and keep the secrets out of the arguments and off the disk. */
-static int spawn(struct post *p, const char *program, const json_t *request)
+/* A memory file never blocks, and keeps the secrets out of the arguments and off the disk. */
+static int start(struct post *p, const char *program, const json_t *request)
 {
 	char *const argv[] = {(char *)(uintptr_t)program, NULL};
 	char *text = json_dumps(request, JSON_COMPACT);
 	int input = memfd_create("alert", MFD_CLOEXEC), error;
 
-	p->output = memfd_create("alert-response", MFD_CLOEXEC);
-	if (!text || input < 0 || p->output < 0 || pwrite(input, text, strlen(text), 0) < 0)
+	if (!text || input < 0 || pwrite(input, text, strlen(text), 0) < 0)
 		error = errno;
 	else
-		error = spawn_with_streams(argv, environ, input, p->output, &p->pid);
+		error = child_start(&p->child, argv, NULL, input, RUN_MS);
 	if (input >= 0)
 		close(input);
 	free(text);
@@ -66,22 +54,19 @@ static int spawn(struct post *p, const char *program, const json_t *request)
 struct post *post_start(struct event_base *base, const char *program, const json_t *request,
 	post_done *done, void *arg)
 {
-	static const struct timeval limit = {RUN_S, 0};
 	struct post *p = malloc(sizeof(*p));
+	const struct child_options options = {
+		.output_max = RESPONSE_MAX, .on_exit = on_ended, .arg = p};
 	int error;
 
 	if (!p)
 		return NULL;
-	*p = (struct post){.pidfd = -1, .output = -1, .done = done, .arg = arg};
-	error = spawn(p, program, request);
-	if (!error) {
-		p->pidfd = spawn_pidfd(p->pid);
-		if (p->pidfd >= 0)
-			p->ended = event_new(base, p->pidfd, EV_READ | EV_PERSIST, on_ended, p);
-		if (p->ended && event_add(p->ended, &limit) == 0)
-			return p;
-		error = errno;
-	}
+	*p = (struct post){.done = done, .arg = arg};
+	error = child_init(&p->child, base, &options);
+	if (!error)
+		error = start(p, program, request);
+	if (!error)
+		return p;
 	post_free(p);
 	errno = error;
 	return NULL;
@@ -91,15 +76,7 @@ void post_free(struct post *p)
 {
 	if (!p)
 		return;
-	if (p->ended)
-		event_free(p->ended);
-	if (p->pid > 0) {
-		kill(p->pid, SIGKILL);
-		waitpid(p->pid, NULL, 0);
-	}
-	if (p->pidfd >= 0)
-		close(p->pidfd);
-	if (p->output >= 0)
-		close(p->output);
+	child_stop(&p->child);
+	child_release(&p->child);
 	free(p);
 }

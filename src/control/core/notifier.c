@@ -4,21 +4,18 @@
 
 #include "base/list.h"
 #include "base/mono.h"
-#include "control/core/spawn.h"
+#include "control/core/child.h"
 #include "control/core/timeval.h"
 #include "log/log.h"
 
 #include <errno.h>
 #include <event2/event.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-extern char **environ;
 
 /* The longest pause stays within Hetzner Robot's hourly request limit. */
 enum { RETRY_FIRST_MS = 2000, RETRY_MAX_MS = 120000 };
@@ -41,11 +38,9 @@ struct notifier {
 	struct list failed; /* `taken` events that wait for a retry */
 	struct list waiting;
 	uint64_t dropped;
-	/* the current run; none if pid is 0 */
-	struct change *running;
-	pid_t pid;
-	int pidfd;
-	struct event *ended, *limit, *retry;
+	struct change *running; /* NULL: the program is not running */
+	struct child child;
+	struct event *retry;
 };
 
 static void start_next(struct notifier *n);
@@ -175,25 +170,6 @@ static char **environment(const struct change *c)
 	return all;
 }
 
-static void drop_event(struct event **e)
-{
-	if (*e)
-		event_free(*e);
-	*e = NULL;
-}
-
-static void end_run(struct notifier *n)
-{
-	drop_event(&n->ended);
-	evtimer_del(n->limit);
-	if (n->pidfd >= 0)
-		close(n->pidfd);
-	n->pidfd = -1;
-	n->pid = 0;
-	change_free(n->running);
-	n->running = NULL;
-}
-
 /* Queues the failed events that are due, and sets the timer for the others. */
 static void queue_retries(struct notifier *n)
 {
@@ -222,18 +198,17 @@ static void on_retry(evutil_socket_t fd, short what, void *arg)
 	start_next(arg);
 }
 
-/* Call before end_run(). `number` completes the description. */
-static void repeat_later(struct notifier *n, const char *failure, int number)
+/* Schedules a retry of a failed event, or frees the event if it needs none. */
+static void retry_or_free(struct notifier *n, struct change *c, const char *failure, int number)
 {
-	struct change *c = n->running;
-
-	if (!c->repeats || !n->program)
+	if (!c->repeats || !n->program) {
+		change_free(c);
 		return;
+	}
 	snprintf(c->failure, sizeof(c->failure), "%s %d", failure, number);
 	c->pause_ms = c->pause_ms ? MIN(c->pause_ms * 3 / 2, RETRY_MAX_MS) : RETRY_FIRST_MS;
 	c->due = mono_add_ms(mono_now(), c->pause_ms);
 	list_add_tail(&n->failed, &c->node);
-	n->running = NULL;
 }
 
 /* A reload may have removed the program while it was running. */
@@ -242,75 +217,44 @@ static const char *name_of(const struct notifier *n)
 	return n->program ? n->program : "the program";
 }
 
-static void on_ended(evutil_socket_t fd, short what, void *arg)
+static void on_ended(void *arg, int status, const char *how)
 {
 	struct notifier *n = arg;
-	int status = 0;
+	struct change *c = n->running;
 
-	(void)fd;
-	(void)what;
-	if (waitpid(n->pid, &status, WNOHANG) == 0)
-		return;
-	if (WIFSIGNALED(status))
-		log_warning("notify", "%s was killed by signal %d (%s)", name_of(n),
-			WTERMSIG(status), n->running->vars[0]);
-	else if (WEXITSTATUS(status) != 0)
-		log_warning("notify", "%s exited with status %d (%s)", name_of(n),
-			WEXITSTATUS(status), n->running->vars[0]);
-	if (WIFSIGNALED(status))
-		repeat_later(n, "timed out or was killed, by signal", WTERMSIG(status));
-	else if (status != 0)
-		repeat_later(n, "exited with status", WEXITSTATUS(status));
-	end_run(n);
+	n->running = NULL;
+	if (status != 0)
+		log_warning("notify", "%s %s (%s)", name_of(n), how, c->vars[0]);
+	if (status == 0)
+		change_free(c);
+	else if (WIFSIGNALED(status))
+		retry_or_free(n, c, "timed out or was killed, by signal", WTERMSIG(status));
+	else
+		retry_or_free(n, c, "exited with status", WEXITSTATUS(status));
 	start_next(n);
 }
 
-/* Kills the program; the normal exit handler reaps it. */
-static void on_limit(evutil_socket_t fd, short what, void *arg)
+static void on_timeout(void *arg)
 {
 	struct notifier *n = arg;
 
-	(void)fd;
-	(void)what;
 	log_warning("notify", "%s timed out after %d s and was killed (%s)", name_of(n),
 		NOTIFIER_RUN_MS / 1000, n->running->vars[0]);
-	kill(-n->pid, SIGKILL);
-}
-
-static bool watch(struct notifier *n)
-{
-	static const struct timeval limit = {NOTIFIER_RUN_MS / 1000, 0};
-
-	n->pidfd = spawn_pidfd(n->pid);
-	if (n->pidfd >= 0)
-		n->ended = event_new(n->base, n->pidfd, EV_READ | EV_PERSIST, on_ended, n);
-	return n->ended && event_add(n->ended, NULL) == 0 && evtimer_add(n->limit, &limit) == 0;
 }
 
 static void run(struct notifier *n, struct change *c)
 {
 	char **env = environment(c);
 	char *const argv[] = {(char *)(uintptr_t)n->program, NULL};
-	int error = env ? spawn_detached(argv, env, &n->pid) : ENOMEM;
+	int error = env ? child_start(&n->child, argv, env, -1, NOTIFIER_RUN_MS) : ENOMEM;
 
 	free(env);
-	n->running = c;
-	if (error) {
-		log_error("notify", "%s cannot be run: %s (%s)", n->program, strerror(error),
-			c->vars[0]);
-		repeat_later(n, "cannot be run: error", error);
-		end_run(n);
+	if (!error) {
+		n->running = c;
 		return;
 	}
-	if (watch(n))
-		return;
-	/* Out of descriptors or memory: lose the event rather than leave a child unmonitored. */
-	log_error(
-		"notify", "%s cannot be watched: %s (%s)", n->program, strerror(errno), c->vars[0]);
-	kill(-n->pid, SIGKILL);
-	waitpid(n->pid, NULL, 0);
-	repeat_later(n, "was killed by signal", SIGKILL);
-	end_run(n);
+	log_error("notify", "%s cannot be run: %s (%s)", n->program, strerror(error), c->vars[0]);
+	retry_or_free(n, c, "cannot be run: error", error);
 }
 
 static void start_next(struct notifier *n)
@@ -404,6 +348,8 @@ struct notifier *notifier_new(
 	struct event_base *base, const char *program, const char *node, const char *cluster)
 {
 	struct notifier *n = calloc(1, sizeof(*n));
+	const struct child_options options = {
+		.on_timeout = on_timeout, .on_exit = on_ended, .arg = n};
 
 	if (!n)
 		return NULL;
@@ -412,17 +358,15 @@ struct notifier *notifier_new(
 		.program = program,
 		.node_name = node,
 		.cluster = cluster,
-		.pidfd = -1,
 	};
 	list_init(&n->vips);
 	list_init(&n->failed);
 	list_init(&n->waiting);
-	n->limit = evtimer_new(base, on_limit, n);
 	n->retry = evtimer_new(base, on_retry, n);
-	if (n->limit && n->retry)
+	if (n->retry && child_init(&n->child, base, &options) == 0)
 		return n;
-	drop_event(&n->limit);
-	drop_event(&n->retry);
+	if (n->retry)
+		event_free(n->retry);
 	free(n);
 	return NULL;
 }
@@ -449,8 +393,8 @@ void notifier_free(struct notifier *n)
 	if (!n)
 		return;
 	drop_waiting(n);
-	end_run(n);
-	event_free(n->limit);
+	change_free(n->running);
+	child_release(&n->child);
 	event_free(n->retry);
 	free(n);
 }

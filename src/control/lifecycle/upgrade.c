@@ -2,12 +2,12 @@
 
 #include "control/lifecycle/upgrade.h"
 
+#include "base/spawn.h"
 #include "config/restart.h"
 #include "control/acme/acme.h"
 #include "control/cluster/cluster.h"
 #include "control/core/event_log.h"
 #include "control/core/process.h"
-#include "control/core/spawn.h"
 #include "control/core/timeval.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/handoff_state.h"

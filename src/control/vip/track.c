@@ -1,24 +1,17 @@
-#include "config-build.h"
-
 #include "control/vip/track.h"
 
 #include "config/reader/units.h"
+#include "control/core/child.h"
 #include "control/core/event_log.h"
-#include "control/core/spawn.h"
 #include "control/core/timeval.h"
 #include "log/log.h"
 
 #include <errno.h>
-#include <event2/event.h>
-#include <event2/event_struct.h>
-#include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/wait.h>
-#include <unistd.h>
+#include <string.h>
 
-enum { OUTPUT_MAX = 160, PIPE_BYTES = 65536 };
+enum { OUTPUT_MAX = 160, RAW_OUTPUT_MAX = 4096 };
 
 struct track {
 	struct list node;
@@ -32,17 +25,8 @@ struct track {
 	char failure[160 + OUTPUT_MAX];
 	int spawn_error;
 
-	pid_t pid; /* 0: not running */
-	int pidfd;
-	bool killed;
-	struct event timer; /* the timeout while running, or else the next run */
-	struct event exited;
-
-	/* All runs share one pipe, so a process that a command leaves behind gets no SIGPIPE. */
-	int pipe[2];
-	struct event readable;
-	char output[OUTPUT_MAX]; /* the end of this run's output, as one line of printable ASCII */
-	size_t n_output;
+	struct child child;
+	struct event timer; /* for the next run */
 
 	char name[CONFIG_NAME_MAX + 1];
 	char command[];
@@ -55,37 +39,32 @@ static void arm(struct track *k, uint64_t ms)
 	evtimer_add(&k->timer, &wait);
 }
 
-static void read_output(struct track *k)
+/* Writes the end of the run's output as one line of printable ASCII, and returns its length. */
+static int format_output(struct track *k, char line[OUTPUT_MAX])
 {
-	unsigned char bytes[PIPE_BYTES];
-	ssize_t n = read(k->pipe[0], bytes, sizeof(bytes));
+	unsigned char bytes[RAW_OUTPUT_MAX];
+	ssize_t size = evbuffer_copyout(k->child.output, bytes, sizeof(bytes));
+	size_t n = 0;
 
-	for (ssize_t i = n > 4 * OUTPUT_MAX ? n - 4 * OUTPUT_MAX : 0; i < n; i++) {
+	for (ssize_t i = 0; i < size; i++) {
 		char c = bytes[i] <= ' ' ? ' ' : bytes[i] > '~' ? '?' : (char)bytes[i];
 
-		if (c == ' ' && (k->n_output == 0 || k->output[k->n_output - 1] == ' '))
+		if (c == ' ' && (n == 0 || line[n - 1] == ' '))
 			continue;
-		if (k->n_output == OUTPUT_MAX)
-			memmove(k->output, k->output + 1, --k->n_output);
-		k->output[k->n_output++] = c;
+		if (n == OUTPUT_MAX)
+			memmove(line, line + 1, --n);
+		line[n++] = c;
 	}
-}
-
-static void on_readable(evutil_socket_t fd, short what, void *arg)
-{
-	(void)fd;
-	(void)what;
-	read_output(arg);
+	return (int)n - (n > 0 && line[n - 1] == ' ');
 }
 
 static void set_failure(struct track *k, const char *cause)
 {
-	int n;
+	char output[OUTPUT_MAX] = "";
+	int n = format_output(k, output);
 
-	read_output(k);
-	n = (int)k->n_output - (k->n_output > 0 && k->output[k->n_output - 1] == ' ');
 	snprintf(k->failure, sizeof(k->failure), "tracked command %s %s%s%.*s%s", k->name, cause,
-		n > 0 ? " (output: " : "", n, k->output, n > 0 ? ")" : "");
+		n > 0 ? " (output: " : "", n, output, n > 0 ? ")" : "");
 }
 
 /* Counts one result. `cause` is NULL for a success. */
@@ -111,114 +90,73 @@ static void count(struct track *k, const char *cause)
 	k->owner->changed(k->owner->arg);
 }
 
-static void unwatch(struct track *k)
+static void on_timeout(void *arg)
 {
-	if (k->pidfd < 0)
-		return;
-	event_del(&k->exited);
-	close(k->pidfd);
-	k->pidfd = -1;
+	count(arg, "timed out");
 }
 
-/* Returns false if the process is still running. */
-static bool reap(struct track *k)
+static void on_ended(void *arg, int status, const char *how)
 {
-	int status = -1;
-	char cause[48];
+	struct track *k = arg;
 
-	if (waitpid(k->pid, &status, WNOHANG) == 0)
-		return false;
-	k->pid = 0;
-	unwatch(k);
 	arm(k, k->conf.interval_ms);
-	if (WIFEXITED(status))
-		snprintf(cause, sizeof(cause), "exited with status %d", WEXITSTATUS(status));
-	else
-		snprintf(cause, sizeof(cause), "was killed by signal %d", WTERMSIG(status));
-	if (!k->killed)
-		count(k, status == 0 ? NULL : cause);
-	return true;
-}
-
-static void on_exited(evutil_socket_t fd, short what, void *arg)
-{
-	(void)fd;
-	(void)what;
-	reap(arg);
+	if (!k->child.timed_out)
+		count(k, status == 0 ? NULL : how);
 }
 
 /* A failure to start the shell says nothing about the service, so the state stays. */
 static void run(struct track *k)
 {
 	char *const argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, k->command, NULL};
-	pid_t pid;
-	int error;
+	int error = child_start(&k->child, argv, NULL, -1, k->conf.timeout_ms);
 
-	read_output(k);
-	k->n_output = 0;
-	error = spawn_with_output(argv, environ, k->pipe[1], &pid);
 	if (error && error != k->spawn_error)
 		log_error("vip", "cannot run tracked command %s: %s", k->name, strerror(error));
 	k->spawn_error = error;
-	arm(k, error ? k->conf.interval_ms : k->conf.timeout_ms);
 	if (error)
-		return;
-	k->pid = pid;
-	k->killed = false;
-	k->pidfd = spawn_pidfd(pid);
-	if (k->pidfd < 0)
-		return; /* the timer collects the result */
-	event_assign(&k->exited, k->owner->base, k->pidfd, EV_READ, on_exited, k);
-	event_add(&k->exited, NULL);
+		arm(k, k->conf.interval_ms);
 }
 
 static void track_free(struct track *k)
 {
-	if (k->pid)
-		kill(-k->pid, SIGKILL);
-	unwatch(k);
-	event_del(&k->readable);
-	close(k->pipe[0]);
-	close(k->pipe[1]);
+	child_stop(&k->child);
+	child_release(&k->child);
 	evtimer_del(&k->timer);
 	list_del(&k->node);
 	free(k);
 }
 
-/* A process that survives SIGKILL, as on a hung disk, counts as a failure at every timeout. */
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct track *k = arg;
 
 	(void)fd;
 	(void)what;
-	if (!k->pid && k->removed) {
+	if (k->removed)
 		track_free(k);
-	} else if (!k->pid) {
+	else
 		run(k);
-	} else if (!reap(k)) {
-		kill(-k->pid, SIGKILL);
-		k->killed = true;
-		arm(k, k->conf.timeout_ms);
-		count(k, "timed out");
-	}
 }
 
 static struct track *track_new(struct tracks *t, const char *command, bool passing)
 {
 	size_t size = strlen(command) + 1;
 	struct track *k = calloc(1, sizeof(*k) + size);
+	const struct child_options options = {.output_max = RAW_OUTPUT_MAX,
+		.with_stderr = true,
+		.on_timeout = on_timeout,
+		.on_exit = on_ended,
+		.arg = k};
 
-	if (!k || pipe2(k->pipe, O_CLOEXEC) < 0) {
+	if (!k)
+		return NULL;
+	if (child_init(&k->child, t->base, &options) != 0) {
+		child_release(&k->child);
 		free(k);
 		return NULL;
 	}
-	fcntl(k->pipe[0], F_SETFL, O_NONBLOCK);
-	event_assign(&k->readable, t->base, k->pipe[0], EV_READ | EV_PERSIST, on_readable, k);
-	event_add(&k->readable, NULL);
 	k->owner = t;
 	k->passing = k->decided = passing;
-	k->pidfd = -1;
 	memcpy(k->command, command, size);
 	evtimer_assign(&k->timer, t->base, on_timer, k);
 	list_add_tail(&t->all, &k->node);
@@ -238,7 +176,7 @@ static struct track *find_removed(struct tracks *t, const char *command)
 
 static void apply(struct track *k, const struct config_track *conf)
 {
-	if (!k->pid && k->conf.interval_ms != conf->interval_ms)
+	if (!k->child.pid && k->conf.interval_ms != conf->interval_ms)
 		arm(k, 0);
 	snprintf(k->name, sizeof(k->name), "%s", conf->name);
 	k->conf = *conf;

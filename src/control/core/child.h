@@ -1,0 +1,61 @@
+/* Runs a child process without blocking the event loop: collects its output, kills its process
+ * group at the timeout, and reaps it. One struct serves any number of runs, one at a time. */
+#ifndef CONTROL_CORE_CHILD_H
+#define CONTROL_CORE_CHILD_H
+
+#include "base/mono.h"
+
+#include <event2/buffer.h>
+#include <event2/event.h>
+#include <event2/event_struct.h>
+#include <stdbool.h>
+
+struct child_options {
+	size_t output_max; /* bytes of standard output to keep; 0 sends it to /dev/null */
+	bool with_stderr;  /* collect standard error too */
+	/* Optional. Reports new bytes in `output`. Must not release the child. */
+	void (*on_output)(void *arg);
+	/* Optional. Reports a kill at the timeout, and again each time the process survives
+	 * another timeout, as on a hung disk. */
+	void (*on_timeout)(void *arg);
+	/* Reports the end of a run, after its last output. `status` is from waitpid(), and `how` is
+	 * "exited with status N" or "was killed by signal N". May restart or release the child. */
+	void (*on_exit)(void *arg, int status, const char *how);
+	void *arg;
+};
+
+struct child {
+	pid_t pid; /* 0: not running */
+	bool timed_out;
+	struct evbuffer *output; /* the end of this run's output; the owner may drain it */
+
+	struct child_options _options;
+	struct event_base *_base;
+	struct event _exited, _readable;
+	int _pidfd;
+	int _pipe[2]; /* outlives each run, so a process that a run leaves behind gets no SIGPIPE */
+	uint64_t _timeout_ms;
+	struct mono _deadline;
+};
+
+/* Prepares `c`, which must not move afterwards. Returns 0 or an errno; child_release() is safe in both cases. */
+int child_init(struct child *c, struct event_base *base, const struct child_options *options);
+
+/* Starts argv[0] as spawn_program() does, with `input` or -1 as its standard input. A NULL `env`
+ * means the daemon's environment. Returns 0 or an errno. */
+int child_start(
+	struct child *c, char *const argv[], char *const env[], int input, uint64_t timeout_ms);
+
+/* Gives the running process `timeout_ms` from now. */
+void child_set_timeout(struct child *c, uint64_t timeout_ms);
+
+/* Kills the process group, if it is running. on_exit() follows. */
+void child_kill(const struct child *c);
+
+/* Kills and reaps the process, if it is running. No callback follows. */
+void child_stop(struct child *c);
+
+/* Frees the resources of `c`. A process that is still running continues unsupervised. */
+void child_release(struct child *c);
+
+#endif

@@ -1,0 +1,143 @@
+#include "config-build.h"
+
+#include "control/core/child.h"
+
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { OUTPUT_MAX = 8, LONG_MS = 60000 };
+
+static struct event_base *base;
+static struct child child;
+static char ending[64];
+static unsigned timeouts;
+static bool has_no_pidfd;
+
+int __real_spawn_pidfd(pid_t pid);
+int __wrap_spawn_pidfd(pid_t pid);
+int __wrap_spawn_pidfd(pid_t pid)
+{
+	return has_no_pidfd ? -1 : __real_spawn_pidfd(pid);
+}
+
+static void on_timeout(void *arg)
+{
+	(void)arg;
+	timeouts++;
+}
+
+static void on_ended(void *arg, int status, const char *how)
+{
+	(void)arg;
+	(void)status;
+	snprintf(ending, sizeof(ending), "%s", how);
+}
+
+static void set_up(void)
+{
+	const struct child_options options = {
+		.output_max = OUTPUT_MAX, .on_timeout = on_timeout, .on_exit = on_ended};
+
+	base = event_base_new();
+	cr_assert_eq(child_init(&child, base, &options), 0);
+}
+
+static void tear_down(void)
+{
+	child_release(&child);
+	event_base_free(base);
+}
+
+TestSuite(child, .init = set_up, .fini = tear_down);
+
+static void start(const char *script, int input)
+{
+	char *const argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, (char *)(uintptr_t)script, NULL};
+
+	cr_assert_eq(child_start(&child, argv, NULL, input, LONG_MS), 0);
+}
+
+static void expect_end(const char *how, const char *output)
+{
+	char text[2 * OUTPUT_MAX] = "";
+
+	while (child.pid)
+		event_base_loop(base, EVLOOP_ONCE);
+	evbuffer_copyout(child.output, text, sizeof(text) - 1);
+	cr_expect_str_eq(ending, how);
+	cr_expect_str_eq(text, output);
+}
+
+Test(child, each_run_reports_its_own_status_and_output)
+{
+	start("printf one; echo hidden >&2; exit 3", -1);
+	expect_end("exited with status 3", "one");
+	start("printf two; kill -TERM $$", -1);
+	expect_end("was killed by signal 15", "two");
+	cr_expect_eq(timeouts, 0);
+}
+
+Test(child, only_the_end_of_long_output_is_kept)
+{
+	start("head -c 300000 /dev/zero; printf 0123456789", -1);
+	expect_end("exited with status 0", "23456789");
+}
+
+Test(child, timeout_kills_the_whole_process_group)
+{
+	int ends[2];
+	char byte;
+
+	/* The grandchild holds the pipe's write end, so end of file proves that it died. */
+	cr_assert_eq(pipe2(ends, O_CLOEXEC), 0);
+	start("exec 3>&0; sleep 600 & printf x >&3; wait", ends[1]);
+	close(ends[1]);
+	cr_assert_eq(read(ends[0], &byte, 1), 1);
+	child_set_timeout(&child, 20);
+	expect_end("was killed by signal 9", "");
+	cr_expect(child.timed_out && timeouts > 0);
+	cr_expect_eq(read(ends[0], &byte, 1), 0);
+	close(ends[0]);
+}
+
+Test(child, exit_is_noticed_without_a_pidfd)
+{
+	has_no_pidfd = true;
+	start("sleep 0.1; printf late", -1);
+	expect_end("exited with status 0", "late");
+	cr_expect_not(child.timed_out);
+}
+
+Test(child, other_descriptors_are_not_inherited)
+{
+	cr_assert_eq(dup2(STDERR_FILENO, 99), 99);
+	start("test -e /proc/self/fd/99", -1);
+	expect_end("exited with status 1", "");
+}
+
+Test(child, stop_ends_the_process_without_a_callback)
+{
+	pid_t pid;
+
+	start("exec sleep 600", -1);
+	pid = child.pid;
+	child_stop(&child);
+	waitpid(pid, NULL, 0); /* an overloaded machine may outlast the wait in child_stop() */
+	event_base_loop(base, EVLOOP_NONBLOCK);
+	cr_expect_eq(kill(pid, 0), -1);
+	cr_expect_eq(child.pid, 0);
+	cr_expect_str_empty(ending);
+}
+
+Test(child, missing_program_is_an_error)
+{
+	char *const argv[] = {(char[]){"/nonexistent"}, NULL};
+
+	cr_expect_eq(child_start(&child, argv, NULL, -1, LONG_MS), ENOENT);
+	cr_expect_eq(child.pid, 0);
+}

@@ -388,8 +388,10 @@ bool control_open_subsystems(struct control *c, char *why, size_t why_size)
 		!open_anycast(c, why, why_size))
 		return false;
 	snprintf(why, why_size, "out of memory");
-	c->traffic = traffic_new(&(struct traffic_deps){
-		.process = &c->process, .workers = &c->workers, .cluster = c->cluster});
+	c->traffic = traffic_new(&(struct traffic_deps){.base = c->base,
+		.process = &c->process,
+		.workers = &c->workers,
+		.cluster = c->cluster});
 	if (!c->traffic)
 		return false;
 	connect_pages(c);

@@ -1,10 +1,11 @@
 #include "control/certs/certificates.h"
 
-#include "control/certs/reader_internal.h"
 #include "control/cluster/cluster.h"
 #include "control/core/event_log.h"
 #include "control/core/process.h"
+#include "control/core/thread.h"
 #include "control/servers/servers.h"
+#include "expo/expo.h"
 #include "log/log.h"
 
 #include <jansson.h>
@@ -15,11 +16,21 @@
 
 enum { LOOK_S = 2, COMPLAINT_MS = 60000 };
 
+/* The result of scanning one listener's files. */
+struct certs_reading {
+	bool is_stale;	   /* its files changed */
+	struct certs *now; /* NULL if nothing new was loaded; see `why` */
+	char why[CERT_WHY_MAX];
+	struct expo messages; /* messages about single files, each ending with NUL */
+};
+
 struct certificates {
 	struct certificates_deps deps;
 	struct snapshot_tls *served; /* one reference is ours, one is the server table's */
 	struct event *timer;
-	struct certs_reader *reader;
+	struct thread_job scan;
+	struct snapshot_tls *scanned;	/* the certificates that were served when the scan began */
+	struct certs_reading *readings; /* by listener slot */
 	json_t *failures;	/* by listener name: why the last reading of its files failed */
 	struct mono complained; /* last "no certificates" warning; 0: never */
 	uint8_t secret[TICKETS_SECRET_BYTES]; /* for local tickets; not saved */
@@ -237,22 +248,75 @@ bool certificates_set_challenges(struct certificates *all, struct challenges *ch
 	return end_next(all, next, true);
 }
 
+/* --- scanning for changed files --- */
+
+static void add_message(void *arg, const char *path, const char *why, bool kept)
+{
+	struct expo *messages = arg;
+
+	if (kept)
+		expo_fmt(messages,
+			"%s cannot be loaded: %s; serving the previous certificate until the file "
+			"is fixed",
+			path, why);
+	else
+		expo_fmt(messages, "%s is skipped: %s", path, why);
+	expo_char(messages, '\0');
+}
+
+/* Runs on a background thread, because hundreds of files would delay heartbeats. */
+static void scan_files(void *arg)
+{
+	const struct certificates *all = arg;
+
+	for (size_t i = 0; i < all->scanned->n_certs; i++) {
+		const struct certs *before = all->scanned->certs[i];
+		struct certs_reading *r = &all->readings[i];
+
+		r->is_stale = before && certs_are_stale(before);
+		if (r->is_stale)
+			r->now = certs_load_again(before, add_message, &r->messages, r->why);
+	}
+}
+
+static void free_scan(struct certificates *all)
+{
+	for (size_t i = 0; i < all->scanned->n_certs; i++) {
+		certs_drop(all->readings[i].now);
+		expo_release(&all->readings[i].messages);
+	}
+	free(all->readings);
+	snapshot_tls_drop(all->scanned);
+}
+
+static void begin_scan(struct certificates *all)
+{
+	all->readings = calloc(all->served->n_certs + 1, sizeof(*all->readings));
+	if (!all->readings)
+		return;
+	all->scanned = snapshot_tls_use(all->served);
+	for (size_t i = 0; i < all->scanned->n_certs; i++)
+		expo_init(&all->readings[i].messages);
+	if (thread_job_start(&all->scan) != 0)
+		free_scan(all);
+}
+
 /* Ignores results for certificates that a reload has replaced in the meantime. */
-static void on_read(
-	void *arg, const struct snapshot_tls *before, const struct certs_reading *readings)
+static void on_scanned(void *arg)
 {
 	struct certificates *all = arg;
+	const struct snapshot_tls *before = all->scanned;
 	struct snapshot_tls *next = begin_next(all);
 	bool changed = false;
 
-	if (!next)
-		return; /* the next look will do */
-	for (size_t i = 0; i < before->n_certs && i < next->n_certs; i++)
-		if (readings[i].is_stale &&
+	for (size_t i = 0; next && i < before->n_certs && i < next->n_certs; i++)
+		if (all->readings[i].is_stale &&
 			certs_files(next->certs[i]) == certs_files(before->certs[i]))
 			changed |= renew(all, all->deps.process->generation->listeners[i],
-				&readings[i], &next->certs[i]);
-	end_next(all, next, changed);
+				&all->readings[i], &next->certs[i]);
+	if (next) /* otherwise the next scan finds the same changes */
+		end_next(all, next, changed);
+	free_scan(all);
 }
 
 static bool has_certs(const struct snapshot_tls *tls)
@@ -272,8 +336,8 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	if (next)
 		end_next(all, next, tickets_are_old(all));
-	if (has_certs(all->served))
-		certs_reader_begin(all->reader, all->served);
+	if (has_certs(all->served) && !all->scan.is_running)
+		begin_scan(all);
 }
 
 /* --- life --- */
@@ -336,14 +400,14 @@ struct certificates *certificates_new(
 	if (!all)
 		return NULL;
 	all->deps = *deps;
-	all->reader = certs_reader_new(deps->base, on_read, all);
 	if (inherited)
 		memcpy(all->secret, inherited, sizeof(all->secret));
 	else
 		randombytes_buf(all->secret, sizeof(all->secret));
 	shared_have_changed(all);
 	all->failures = json_object();
-	if (all->failures && all->reader && begin(all))
+	if (all->failures && thread_job_init(&all->scan, deps->base, scan_files, on_scanned, all) &&
+		begin(all))
 		return all;
 	certificates_free(all);
 	return NULL;
@@ -355,7 +419,8 @@ void certificates_free(struct certificates *all)
 		return;
 	if (all->timer)
 		event_free(all->timer);
-	certs_reader_free(all->reader);
+	if (thread_job_release(&all->scan))
+		free_scan(all);
 	json_decref(all->failures);
 	snapshot_tls_drop(all->served);
 	sodium_memzero(all->secret, sizeof(all->secret));

@@ -1,11 +1,37 @@
-/* Background threads for work that would block the control loop. Each sees only its job, and
- * returns it through a mailbox (doc/internals/threads.md). */
+/* Background threads for work that would block the control loop (doc/internals/threads.md). */
 #ifndef CONTROL_CORE_THREAD_H
 #define CONTROL_CORE_THREAD_H
 
+#include "mailbox/mailbox.h"
+
 #include <pthread.h>
+#include <stdbool.h>
 
 /* Starts a thread with all signals blocked. Returns 0 or an errno. */
 int thread_start(pthread_t *ret, void *(*run)(void *), void *arg);
+
+/* A job that runs on a temporary thread, one run at a time. The data that `run` uses belongs to
+ * that thread while `is_running` is set. */
+struct thread_job {
+	bool is_running;
+
+	void (*_run)(void *arg), (*_done)(void *arg);
+	void *_arg;
+	pthread_t _thread;
+	struct mailbox *_mailbox;
+	struct mail _mail;
+};
+
+/* Prepares `job`, which must not move afterwards. `run` is called on the thread. `done` follows on
+ * the event loop, and may start the job again. Returns false if out of memory or descriptors. */
+bool thread_job_init(struct thread_job *job, struct event_base *base, void (*run)(void *arg),
+	void (*done)(void *arg), void *arg);
+
+/* Starts a job that is not running. Returns 0 or an errno. */
+int thread_job_start(struct thread_job *job);
+
+/* Waits for the thread and frees the resources of `job`, which may be all zero. Returns true if a
+ * run was pending: `done` is not called for it, so the caller disposes of its result. */
+bool thread_job_release(struct thread_job *job);
 
 #endif

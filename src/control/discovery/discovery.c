@@ -1,13 +1,15 @@
 #include "control/discovery/discovery.h"
 
+#include "base/bug.h"
 #include "base/mono.h"
 #include "config/discovery.h"
+#include "control/core/thread.h"
 #include "control/core/timeval.h"
-#include "control/discovery/containers_reader.h"
 #include "control/discovery/containers_text.h"
 #include "control/discovery/docker.h"
 #include "control/discovery/docker_events.h"
 #include "control/discovery/docker_json.h"
+#include "control/discovery/inspect.h"
 #include "control/discovery/outages.h"
 #include "control/discovery/show.h"
 #include "control/store/store.h"
@@ -37,6 +39,16 @@ static const char events_path[] =
 	"%22destroy%22%2C%22remove%22%2C%22pause%22%2C%22unpause%22%2C%22rename%22%2C"
 	"%22health_status%22%2C%22connect%22%2C%22disconnect%22%5D%7D";
 
+/* The input and the result of parsing one container list. */
+struct listing {
+	struct expo text;
+	struct config_docker settings;
+	struct docker_engine engine;
+	atomic_bool cancel;
+	struct containers *result; /* NULL: see `why` */
+	const char *why;
+};
+
 struct discovery {
 	struct discovery_deps deps;
 	const struct config *config;
@@ -51,9 +63,10 @@ struct discovery {
 	struct docker_engine engine;
 	struct docker_events parser;
 	struct expo list_body, info_body;
-	struct containers_reader *reader;
-	json_t *released; /* [id, network] pairs that the pending list may predate */
-	json_t *ends;	  /* see outages_record() */
+	struct thread_job reader;
+	struct listing listing; /* belongs to `reader` while it runs */
+	json_t *released;	/* [id, network] pairs that the pending list may predate */
+	json_t *ends;		/* see outages_record() */
 
 	/* Docker restarts. */
 	bool stream_lost;  /* no list has arrived since the event stream ended */
@@ -162,7 +175,7 @@ static void on_released(void *arg, const char *id, const char *network)
 {
 	struct discovery *d = arg;
 
-	if (d->list || containers_reader_is_busy(d->reader))
+	if (d->list || d->reader.is_running)
 		json_array_append_new(d->released, json_pack("[s, s?]", id, network));
 	disable(d, id, network);
 }
@@ -258,16 +271,34 @@ static void on_list_data(void *arg, struct span run)
 	expo_span(&d->list_body, run);
 }
 
-static void on_list_read(void *arg, struct containers *now, const char *why)
+/* Runs on a background thread, because a long list would delay cluster heartbeats. */
+static void read_list(void *arg)
+{
+	struct listing *l = &((struct discovery *)arg)->listing;
+	json_t *list = docker_json_list(l->text.buf, l->text.len);
+
+	expo_release(&l->text);
+	l->why = "GET /containers/json: the response is not a list of containers, or is too long";
+	if (list && !inspect_containers(list, &l->engine, &l->cancel))
+		l->why = "GET /containers/ID/json: no response";
+	else if (list)
+		l->result = containers_read(list, &l->settings);
+	if (l->result)
+		l->result->is_uninspected = l->engine.is_podman && l->engine.is_denied;
+	json_decref(list);
+}
+
+static void on_list_read(void *arg)
 {
 	struct discovery *d = arg;
+	struct containers *now = d->listing.result;
 
 	if (!d->events) /* disconnected or reconfigured in the meantime */
 		containers_free(now);
 	else if (now)
 		accept_list(d, now);
 	else
-		disconnect(d, why);
+		disconnect(d, d->listing.why);
 }
 
 static void on_list_ended(void *arg, const char *why)
@@ -282,10 +313,16 @@ static void on_list_ended(void *arg, const char *why)
 	}
 	d->stream_lost = false;
 	evtimer_del(d->restart_timer);
-	error = containers_reader_begin(
-		d->reader, &d->list_body, d->config->discovery.docker, &d->engine);
-	if (error)
+	BUG_ON(d->reader.is_running);
+	d->listing = (struct listing){.text = d->list_body,
+		.settings = *d->config->discovery.docker,
+		.engine = d->engine};
+	expo_init(&d->list_body);
+	error = d->listing.text.failed ? ENOMEM : thread_job_start(&d->reader);
+	if (error) {
+		expo_release(&d->listing.text);
 		disconnect(d, strerror(error));
+	}
 }
 
 static void on_info_data(void *arg, struct span run)
@@ -388,7 +425,7 @@ static void on_poll(evutil_socket_t fd, short what, void *arg)
 		cancel_requests(d);
 	else if (!d->events)
 		ask_for_events(d);
-	else if (d->list || containers_reader_is_busy(d->reader) || d->reloading)
+	else if (d->list || d->reader.is_running || d->reloading)
 		poll_soon(d);
 	else
 		ask_for_list(d);
@@ -500,12 +537,12 @@ struct discovery *discovery_new(const struct discovery_deps *deps, const struct 
 	expo_init(&d->info_body);
 	expo_init(&d->list_body);
 	d->timer = evtimer_new(deps->base, on_poll, d);
-	d->reader = containers_reader_new(deps->base, on_list_read, d);
 	d->apply = event_new(deps->base, -1, 0, on_apply, d);
 	d->restart_timer = evtimer_new(deps->base, on_restart_timeout, d);
 	d->released = json_array();
 	d->ends = json_object();
-	if (d->timer && d->reader && d->apply && d->restart_timer && d->released && d->ends)
+	if (d->timer && d->apply && d->restart_timer && d->released && d->ends &&
+		thread_job_init(&d->reader, deps->base, read_list, on_list_read, d))
 		return d;
 	discovery_free(d);
 	return NULL;
@@ -516,7 +553,9 @@ void discovery_free(struct discovery *d)
 	if (!d)
 		return;
 	cancel_requests(d);
-	containers_reader_free(d->reader);
+	d->listing.cancel = true;
+	if (thread_job_release(&d->reader))
+		containers_free(d->listing.result);
 	containers_free(d->known);
 	json_decref(d->released);
 	json_decref(d->ends);

@@ -35,8 +35,6 @@ struct reload_cause {
 
 /* Handed to the thread that reads the file, and back. */
 struct parse_job {
-	struct mail mail;
-	struct mailbox *back;
 	const struct config *running;
 	bool same_file;
 	struct snapshot_tls *tls; /* keeps `certs` */
@@ -48,12 +46,10 @@ struct parse_job {
 
 struct reload {
 	struct reload_deps deps;
-	struct mailbox *mailbox;
 	struct list waiting, next; /* waiters for the current and the next reload */
 	struct reload_cause reload_cause, next_cause;
-	pthread_t thread;
-	bool reads;		  /* the thread runs */
-	struct parse_job *read;	  /* parsed result, waiting for listeners to close */
+	struct thread_job reader;
+	struct parse_job *read;	  /* being parsed, or waiting for DNS or for listeners to close */
 	unsigned looks;		  /* polls spent waiting for old generations */
 	struct mono dns_deadline; /* for the new host names of `read` */
 	struct event *look;	  /* at addresses that go */
@@ -196,27 +192,22 @@ static void finish_reload(struct reload *r)
 	begin_next(r);
 }
 
-static void on_read(struct mail *batch, void *arg)
+static void on_read(void *arg)
 {
 	struct reload *r = arg;
 
-	pthread_join(r->thread, NULL);
-	r->reads = false;
 	r->dns_deadline = mono_add_ms(mono_now(), DNS_WAIT_MS);
-	r->read = container_of(batch, struct parse_job, mail);
 	finish_reload(r);
 }
 
-static void *read_file(void *arg)
+static void read_file(void *arg)
 {
-	struct parse_job *b = arg;
+	struct parse_job *b = ((struct reload *)arg)->read;
 
 	b->config =
 		b->same_file
 			? config_load_again(b->running, b->certs, b->discovered, &b->report)
 			: config_load_next(b->running->file, b->running, b->discovered, &b->report);
-	mailbox_send(b->back, &b->mail);
-	return NULL;
 }
 
 /* False: out of memory. */
@@ -238,17 +229,17 @@ static void begin(struct reload *r)
 	int error = ENOMEM;
 
 	notify_reloading();
+	r->read = b;
 	if (b) {
-		b->back = r->mailbox;
 		b->running = r->deps.process->config;
 		b->same_file = r->reload_cause.same_file;
 		b->discovered = discovered ? strdup(discovered) : NULL;
 		if (!b->same_file || take_certificates(b, &r->deps))
-			error = thread_start(&r->thread, read_file, b);
+			error = thread_job_start(&r->reader);
 	}
-	r->reads = error == 0;
 	if (error == 0)
 		return;
+	r->read = NULL;
 	parse_job_free(b);
 	refuse_why(r, strerror(error));
 	notify_ready();
@@ -272,7 +263,7 @@ static void begin_next(struct reload *r)
 static void request(
 	struct reload *r, const struct reload_cause *reload_cause, struct reload_waiter *waiter)
 {
-	bool busy = r->reads || r->read;
+	bool busy = r->read != NULL;
 	struct reload_cause *next = busy ? &r->next_cause : &r->reload_cause;
 
 	if (waiter)
@@ -325,7 +316,7 @@ static void on_poll(evutil_socket_t fd, short what, void *arg)
 	release_sockets(r);
 	if (sockets_has(r->deps.sockets, SOCKET_SET_RETIRED))
 		schedule_poll(r);
-	if (r->read)
+	if (r->read && !r->reader.is_running)
 		finish_reload(r);
 }
 
@@ -366,29 +357,19 @@ struct reload *reload_new(const struct reload_deps *deps)
 	r->deps = *deps;
 	list_init(&r->waiting);
 	list_init(&r->next);
-	r->mailbox = mailbox_new(deps->base, on_read, r);
 	r->look = evtimer_new(deps->base, on_poll, r);
-	if (r->mailbox && r->look)
+	if (r->look && thread_job_init(&r->reader, deps->base, read_file, on_read, r))
 		return r;
 	reload_free(r);
 	return NULL;
-}
-
-static void drop(struct mail *batch, void *arg)
-{
-	(void)arg;
-	parse_job_free(container_of(batch, struct parse_job, mail));
 }
 
 void reload_free(struct reload *r)
 {
 	if (!r)
 		return;
-	if (r->reads)
-		pthread_join(r->thread, NULL);
+	thread_job_release(&r->reader);
 	parse_job_free(r->read);
-	if (r->mailbox)
-		mailbox_free(r->mailbox, drop, NULL);
 	if (r->look)
 		event_free(r->look);
 	free(r);

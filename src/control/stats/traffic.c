@@ -36,10 +36,9 @@ struct traffic {
 	struct traffic_ledger totals, unsaved;
 	char error[TRAFFIC_WHY_SIZE];
 
-	struct traffic_update update; /* belongs to the thread while `updating` */
-	pthread_t thread;
-	atomic_bool updated;
-	bool updating, saved_at_drain;
+	struct traffic_update update; /* belongs to the thread while `job` runs */
+	struct thread_job job;
+	bool saved_at_drain;
 	struct mono save_due;
 
 	struct pass recent, all;
@@ -104,8 +103,9 @@ static void take_unsaved(struct traffic *t)
 	traffic_ledger_release(&t->unsaved);
 }
 
-static void finish_update(struct traffic *t)
+static void finish_update(void *arg)
 {
+	struct traffic *t = arg;
 	struct traffic_update *u = &t->update;
 
 	if (u->damage[0])
@@ -128,20 +128,11 @@ static void finish_update(struct traffic *t)
 	t->changed |= u->changed_by_other;
 }
 
-static void *run_update(void *arg)
+static void run_update(void *arg)
 {
 	struct traffic *t = arg;
 
 	traffic_file_update(&t->update);
-	atomic_store(&t->updated, true);
-	return NULL;
-}
-
-static void join_update(struct traffic *t)
-{
-	pthread_join(t->thread, NULL);
-	t->updating = false;
-	finish_update(t);
 }
 
 static void save(struct traffic *t, struct mono now)
@@ -149,9 +140,7 @@ static void save(struct traffic *t, struct mono now)
 	const struct process *process = t->deps.process;
 	bool draining = process->phase != PROCESS_SERVING;
 
-	if (t->updating && atomic_load(&t->updated))
-		join_update(t);
-	if (t->updating)
+	if (t->job.is_running)
 		return;
 	if (mono_reached(now, t->save_due) || (draining && !t->saved_at_drain)) {
 		t->saved_at_drain = draining;
@@ -161,8 +150,7 @@ static void save(struct traffic *t, struct mono now)
 		   mono_reached(now, mono_add_ms(process->started, FOLLOW_MS))) {
 		return;
 	}
-	atomic_store(&t->updated, false);
-	t->updating = thread_start(&t->thread, run_update, t) == 0;
+	thread_job_start(&t->job); /* after a failure, the bytes wait for the next save */
 }
 
 /* --- the cluster --- */
@@ -297,7 +285,8 @@ struct traffic *traffic_new(const struct traffic_deps *deps)
 	t->update.dir = t->dir = strdup(deps->process->config->state_dir);
 	t->collected =
 		sparse_new(deps->process->generations->backends.max + 1, sizeof(struct bytes));
-	if (!t->dir || !t->collected) {
+	if (!t->dir || !t->collected ||
+		!thread_job_init(&t->job, deps->base, run_update, finish_update, t)) {
 		free(t->dir);
 		free(t->collected);
 		free(t);
@@ -314,8 +303,8 @@ void traffic_free(struct traffic *t)
 {
 	if (!t)
 		return;
-	if (t->updating)
-		join_update(t);
+	if (thread_job_release(&t->job))
+		finish_update(t);
 	collect(t);
 	take_unsaved(t);
 	traffic_file_update(&t->update);

@@ -10,6 +10,7 @@ struct traffic;
 struct traffic_report;
 
 struct traffic_deps {
+	struct event_base *base;
 	const struct process *process;
 	struct workers *workers;
 	struct cluster *cluster;

@@ -1,6 +1,12 @@
 #include "base/textfile.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <iconv.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
 
 /* A BOM can start any line, because users concatenate files. */
 static const char *const padding[] = {" ", "\t", "\xc2\xa0", "\xef\xbb\xbf", "\x1a"};
@@ -60,4 +66,94 @@ size_t textfile_normalize(struct span in, char *out)
 	}
 	out[n] = '\0';
 	return n;
+}
+
+/* Unlike realloc(), wipes the old buffer, which may hold a secret. */
+static bool grow(struct textfile *f, size_t capacity)
+{
+	struct textfile grown = {malloc(capacity), f->size, f->stat};
+
+	if (!grown.text)
+		return false;
+	if (f->text)
+		memcpy(grown.text, f->text, f->size);
+	textfile_release(f);
+	*f = grown;
+	return true;
+}
+
+/* The file's size is only a hint: a file may grow, and pipes and /proc report none. */
+static int read_to_end(int fd, size_t max, struct textfile *f)
+{
+	size_t capacity = 0;
+	ssize_t n;
+
+	do {
+		if (f->size == capacity) {
+			capacity = MIN(MAX(2 * capacity + 256, (size_t)f->stat.st_size), max) + 1;
+			if (!grow(f, capacity))
+				return ENOMEM;
+		}
+		n = read(fd, f->text + f->size, capacity - f->size);
+		if (n < 0 && errno != EINTR)
+			return errno;
+		f->size += n > 0 ? (size_t)n : 0;
+		if (f->size > max)
+			return EFBIG;
+	} while (n != 0);
+	f->text[f->size] = '\0';
+	return 0;
+}
+
+static int normalize_file(struct textfile *f)
+{
+	size_t capacity = textfile_capacity(f->size);
+	struct textfile normal = {malloc(capacity), 0, f->stat};
+
+	if (!normal.text)
+		return ENOMEM;
+	normal.size = textfile_normalize(span_of(f->text, f->size), normal.text);
+	explicit_bzero(normal.text + normal.size, capacity - normal.size);
+	textfile_release(f);
+	*f = normal;
+	return 0;
+}
+
+int textfile_read(const char *path, size_t max, unsigned flags, struct textfile *ret)
+{
+	bool is_stream = flags & TEXTFILE_STREAM, is_stdin = is_stream && strcmp(path, "-") == 0;
+	/* O_NONBLOCK keeps open() from hanging on a FIFO. */
+	int mode = O_RDONLY | O_CLOEXEC | O_NOCTTY | (is_stream ? 0 : O_NONBLOCK);
+	int fd = is_stdin ? STDIN_FILENO : open(path, mode), error;
+
+	*ret = (struct textfile){0};
+	if (fd < 0 || fstat(fd, &ret->stat) < 0)
+		error = errno;
+	else if (!is_stream && !S_ISREG(ret->stat.st_mode))
+		error = EINVAL;
+	else
+		error = read_to_end(fd, max, ret);
+	if (fd >= 0 && !is_stdin)
+		close(fd);
+	if (!error && (flags & TEXTFILE_NORMALIZE))
+		error = normalize_file(ret);
+	if (error)
+		textfile_release(ret);
+	return error;
+}
+
+void textfile_release(struct textfile *f)
+{
+	if (f->text)
+		explicit_bzero(f->text, f->size);
+	free(f->text);
+	f->text = NULL;
+	f->size = 0;
+}
+
+const char *textfile_error(int error, const char *too_large)
+{
+	if (error == EFBIG)
+		return too_large;
+	return error == EINVAL ? "it is not a regular file" : strerror(error);
 }

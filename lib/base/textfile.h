@@ -1,9 +1,32 @@
-/* Normalizes line-oriented text files, so that their parsers need not know which editor or
- * operating system saved them. Any thread. */
+/* Reads whole files of a bounded size, and normalizes line-oriented text so that its parsers need
+ * not know which editor or operating system saved it. Any thread. */
 #ifndef BASE_TEXTFILE_H
 #define BASE_TEXTFILE_H
 
 #include "base/span.h"
+
+#include <sys/stat.h>
+
+enum textfile_flag {
+	TEXTFILE_NORMALIZE = 1, /* apply textfile_normalize() */
+	TEXTFILE_STREAM = 2,	/* accept and wait for pipes and devices; "-" is standard input */
+};
+
+struct textfile {
+	char *text; /* from malloc(), with a NUL after `size` bytes; NULL after a failure */
+	size_t size;
+	struct stat stat; /* of the opened file, even after a failure; otherwise zero */
+};
+
+/* Reads a file of at most `max` bytes. Returns 0 or an errno: EFBIG if the file is larger, and
+ * EINVAL if it is not a regular file. Leaves no other copy of the contents in memory. */
+int textfile_read(const char *path, size_t max, unsigned flags, struct textfile *ret);
+
+/* Wipes and frees the text. */
+void textfile_release(struct textfile *f);
+
+/* Describes an error of textfile_read(). Returns `too_large` for EFBIG. */
+const char *textfile_error(int error, const char *too_large);
 
 /* Returns the size of the output buffer that `n` input bytes need. */
 static inline size_t textfile_capacity(size_t n)

@@ -4,13 +4,10 @@
 #include "base/wire.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sodium.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 struct seal_key {
 	uint32_t id;
@@ -204,61 +201,26 @@ void seal_ring_free(struct seal_ring *ring)
 	sodium_free(ring); /* also wipes the keys */
 }
 
-static bool check_file(struct reading *r, int fd)
-{
-	struct stat st;
-
-	if (fstat(fd, &st) < 0)
-		return refuse(r, "%s", strerror(errno));
-	if (!S_ISREG(st.st_mode))
-		return refuse(r, "not a regular file");
-	if (st.st_mode & 077)
-		return refuse(r, "mode %04o gives other users access to the keys: chmod 0600 %s",
-			(unsigned)st.st_mode & 07777, r->name);
-	if (st.st_size > SEAL_FILE_MAX)
-		return refuse(r, "%lld bytes: a key file has at most %d", (long long)st.st_size,
-			SEAL_FILE_MAX);
-	return true;
-}
-
-/* Reads the file. Asks for one byte over the limit, to notice a file that has grown. */
-static bool read_all(struct reading *r, int fd, uint8_t buf[SEAL_FILE_MAX + 1], size_t *ret_n)
-{
-	size_t n = 0;
-	ssize_t got;
-
-	do {
-		got = read(fd, buf + n, SEAL_FILE_MAX + 1 - n);
-		if (got < 0 && errno != EINTR)
-			return refuse(r, "%s", strerror(errno));
-		n += got > 0 ? (size_t)got : 0;
-	} while (got != 0 && n <= SEAL_FILE_MAX);
-	if (n > SEAL_FILE_MAX)
-		return refuse(r, "a key file has at most %d bytes", SEAL_FILE_MAX);
-	*ret_n = n;
-	return true;
-}
-
 struct seal_ring *seal_ring_load(const char *path, char *why, size_t why_size)
 {
 	struct reading r = {NULL, path, 0, why, why_size};
-	/* O_NONBLOCK keeps open() from hanging on a FIFO. */
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 	struct seal_ring *ring = NULL;
-	uint8_t *buf;
-	size_t n = 0;
+	struct textfile file;
+	int error = textfile_read(path, SEAL_FILE_MAX, 0, &file);
 
-	if (fd < 0) {
-		refuse(&r, "%s", strerror(errno));
-		return NULL;
-	}
-	buf = sodium_malloc(SEAL_FILE_MAX + 1);
-	if (!buf)
-		refuse(&r, "out of memory");
-	else if (check_file(&r, fd) && read_all(&r, fd, buf, &n))
-		ring = seal_ring_parse(span_of(buf, n), path, why, why_size);
-	sodium_free(buf);
-	close(fd);
+	if (error == EINVAL)
+		refuse(&r, "not a regular file");
+	else if (file.stat.st_mode & 077)
+		refuse(&r, "mode %04o gives other users access to the keys: chmod 0600 %s",
+			(unsigned)file.stat.st_mode & 07777, path);
+	else if (error == EFBIG)
+		refuse(&r, "%lld bytes: a key file has at most %d", (long long)file.stat.st_size,
+			SEAL_FILE_MAX);
+	else if (error)
+		refuse(&r, "%s", strerror(error));
+	else
+		ring = seal_ring_parse(span_of(file.text, file.size), path, why, why_size);
+	textfile_release(&file);
 	return ring;
 }
 

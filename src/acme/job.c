@@ -7,9 +7,7 @@
 
 #include <curl/curl.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <unistd.h>
 
 enum { SECONDS_MAX = 86400, SECRET_MAX = 4096, DNS_PORT = 53 };
 
@@ -242,36 +240,21 @@ bool job_uses(const struct job *job, const char *challenge)
 	return strcmp(job->challenge, challenge) == 0;
 }
 
-/* Returns the number of bytes read, or -1 with errno set. Does not wait for a FIFO. */
-static ssize_t read_file(const char *path, char *out, size_t capacity)
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), error;
-	ssize_t size;
-
-	if (fd < 0)
-		return -1;
-	size = read(fd, out, capacity);
-	error = errno;
-	close(fd);
-	errno = error;
-	return size;
-}
-
 char *job_read_secret(const struct job_secret *secret, const char *what, struct failure *f)
 {
-	char raw[SECRET_MAX + 1], text[2 * SECRET_MAX];
-	ssize_t size = secret->file ? read_file(secret->file, raw, sizeof(raw))
-				    : snprintf(raw, sizeof(raw), "%s", secret->value);
-	size_t start = 0, end = 0;
-	bool valid;
+	struct textfile file = {0};
+	char text[2 * SECRET_MAX];
+	int error = secret->file ? textfile_read(secret->file, SECRET_MAX, 0, &file) : 0;
+	struct span raw = secret->file ? span_of(file.text, file.size) : span_str(secret->value);
+	bool valid, fits = error != EFBIG && raw.n <= SECRET_MAX;
+	size_t start = 0, end = fits ? textfile_normalize(raw, text) : 0;
 
-	if (size < 0) {
+	textfile_release(&file);
+	if (error && fits) {
 		fail(f, FAILURE_CONFIG, "cannot read the %s from %s: %s", what, secret->file,
-			strerror(errno));
+			textfile_error(error, NULL));
 		return NULL;
 	}
-	if (size <= SECRET_MAX)
-		end = textfile_normalize(span_of(raw, (size_t)size), text);
 	while (end > start && text[end - 1] == '\n')
 		end--;
 	while (start < end && text[start] == '\n')
@@ -283,6 +266,6 @@ char *job_read_secret(const struct job_secret *secret, const char *what, struct 
 		return text_format("%.*s", (int)(end - start), text + start);
 	fail(f, FAILURE_CONFIG, "%s %s; expected only the %s, on one line and without spaces",
 		secret->file ? secret->file : "the setting",
-		start == end && size <= SECRET_MAX ? "is empty" : "has other text", what);
+		start == end && fits ? "is empty" : "has other text", what);
 	return NULL;
 }

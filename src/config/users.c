@@ -4,12 +4,10 @@
 
 #include <crypt.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 enum { FILE_MAX = 1 << 20, USERS_MAX = 10000, NAME_MAX_LEN = 255 };
 
@@ -36,49 +34,20 @@ static bool refuse(char *why, const char *what)
 	return false;
 }
 
-static bool normalize(struct users *u, size_t n, char *why)
+static bool read_file(struct users *u, char *why)
 {
-	char *text = malloc(textfile_capacity(n));
+	struct textfile file;
+	int error = textfile_read(u->path, FILE_MAX, TEXTFILE_NORMALIZE, &file);
 
-	if (!text)
-		return refuse(why, "out of memory");
-	n = textfile_normalize(span_of(u->text, n), text);
-	free(u->text);
-	u->text = text;
-	return strlen(text) == n || refuse(why, "the file contains a NUL byte; save it as UTF-8");
-}
-
-static bool read_whole(struct users *u, int fd, char *why)
-{
-	size_t n = 0, size;
-	ssize_t got = 0;
-
-	if (fstat(fd, &u->as_read) < 0)
-		return refuse(why, strerror(errno));
-	if (!S_ISREG(u->as_read.st_mode))
+	u->text = file.text;
+	u->as_read = file.stat;
+	u->is_missing = error == ENOENT || error == ENOTDIR;
+	if (error == EINVAL)
 		return refuse(why, "not a regular file");
-	if (u->as_read.st_size > FILE_MAX)
-		return refuse(why, "the file is larger than 1 MiB");
-	size = (size_t)u->as_read.st_size;
-	u->text = malloc(size + 1);
-	while (u->text && n < size && (got = read(fd, u->text + n, size - n)) > 0)
-		n += (size_t)got;
-	if (!u->text || got < 0)
-		return refuse(why, u->text ? strerror(errno) : "out of memory");
-	return normalize(u, n, why);
-}
-
-static bool open_and_read(struct users *u, char *why)
-{
-	int fd = open(u->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	bool ok;
-
-	u->is_missing = fd < 0 && (errno == ENOENT || errno == ENOTDIR);
-	if (fd < 0)
-		return refuse(why, strerror(errno));
-	ok = read_whole(u, fd, why);
-	close(fd);
-	return ok;
+	if (error)
+		return refuse(why, textfile_error(error, "the file is larger than 1 MiB"));
+	return strlen(file.text) == file.size ||
+	       refuse(why, "the file contains a NUL byte; save it as UTF-8");
 }
 
 /* --- its lines --- */
@@ -253,7 +222,7 @@ struct users *users_reload(const char *path, char why[USERS_WHY_MAX])
 	u->count = 1;
 	u->path = strdup(path);
 	u->all = calloc(USERS_MAX, sizeof(*u->all));
-	if (u->path && u->all && open_and_read(u, u->problem)) {
+	if (u->path && u->all && read_file(u, u->problem)) {
 		read_lines(u);
 		sort(u);
 		if (u->n > 0 || !u->problem[0])

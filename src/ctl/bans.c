@@ -86,25 +86,6 @@ struct list {
 	size_t n, errors;
 };
 
-/* Returns NULL, or the cause of the failure. */
-static const char *read_text(struct list *l, FILE *f)
-{
-	char *raw = malloc(FILE_MAX + 1);
-	size_t n = raw ? fread(raw, 1, FILE_MAX + 1, f) : 0;
-	const char *why = NULL;
-
-	l->text = malloc(textfile_capacity(n));
-	l->bans = calloc(BANS_MAX, sizeof(*l->bans));
-	if (!raw || !l->text || !l->bans || ferror(f))
-		why = strerror(errno);
-	else if (n > FILE_MAX)
-		why = "the file is larger than 8 MiB";
-	else if (n = textfile_normalize(span_of(raw, n), l->text), strlen(l->text) != n)
-		why = "the file is not plain text";
-	free(raw);
-	return why;
-}
-
 static void report_line(
 	struct list *l, size_t number, enum ban_line_status status, const char *word)
 {
@@ -142,11 +123,16 @@ static bool parse_lines(struct list *l)
 
 static bool load_list(struct list *l)
 {
-	FILE *f = strcmp(l->file, "-") == 0 ? stdin : fopen(l->file, "re");
-	const char *why = f ? read_text(l, f) : strerror(errno);
+	struct textfile file;
+	int error = textfile_read(l->file, FILE_MAX, TEXTFILE_STREAM | TEXTFILE_NORMALIZE, &file);
+	const char *why = NULL;
 
-	if (f && f != stdin)
-		fclose(f);
+	l->text = file.text;
+	l->bans = calloc(BANS_MAX, sizeof(*l->bans));
+	if (error || !l->bans)
+		why = textfile_error(error ? error : ENOMEM, "the file is larger than 8 MiB");
+	else if (strlen(file.text) != file.size)
+		why = "the file is not plain text";
 	if (why)
 		fprintf(stderr, "aegisctl: cannot read %s: %s\n", l->file, why);
 	return !why && parse_lines(l);

@@ -5,7 +5,6 @@
 #include "tls/cert_paths.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <openssl/err.h>
 #include <openssl/ocsp.h>
@@ -14,71 +13,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 enum { TROUBLE_S = 14 * 24 * 60 * 60 };
-
-/* Reads a file of at most `max` bytes. Returns NULL and sets errno on failure. */
-static char *read_whole(const char *path, size_t max, size_t *ret_size)
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), error;
-	struct stat st;
-	char *text = NULL;
-	size_t n = 0;
-	ssize_t got = -1;
-
-	if (fd < 0)
-		return NULL;
-	if (fstat(fd, &st) < 0)
-		goto out;
-	errno = S_ISREG(st.st_mode) ? EFBIG : EINVAL;
-	if (!S_ISREG(st.st_mode) || (uint64_t)st.st_size > max)
-		goto out;
-	text = malloc(max + 1);
-	if (!text)
-		goto out;
-	while ((got = read(fd, text + n, max + 1 - n)) > 0)
-		n += (size_t)got;
-out:
-	error = errno;
-	close(fd);
-	if (got < 0) {
-		free(text);
-		errno = error;
-		return NULL;
-	}
-	*ret_size = n;
-	return text;
-}
 
 /* These errors are temporary and not the file's fault. */
 static bool is_shortage(int error)
 {
 	return error == EMFILE || error == ENFILE || error == ENOMEM;
-}
-
-static void wipe_and_free(char *text, size_t size)
-{
-	if (text)
-		OPENSSL_cleanse(text, size);
-	free(text);
-}
-
-char *cert_read_text(const char *path, size_t max, size_t *ret_size)
-{
-	size_t size;
-	char *raw = read_whole(path, max, &size), *text;
-
-	if (!raw)
-		return NULL;
-	text = malloc(textfile_capacity(size));
-	if (text) {
-		*ret_size = textfile_normalize(span_of(raw, size), text);
-		OPENSSL_cleanse(text + *ret_size, textfile_capacity(size) - *ret_size);
-	}
-	wipe_and_free(raw, size);
-	return text;
 }
 
 static const char *file_error(int error)
@@ -162,13 +104,12 @@ static enum key_result parse_key(struct cert *c, struct span text)
 static bool read_key_file(
 	struct cert *c, const char *path, char why[CERT_WHY_MAX], enum cert_failure *failure)
 {
-	size_t size = 0;
-	char *text = cert_read_text(path, CERT_FILE_MAX, &size);
-	int error = text ? 0 : errno;
-	const char *problem =
-		text ? key_problems[parse_key(c, span_of(text, size))] : file_error(error);
+	struct textfile file;
+	int error = textfile_read(path, CERT_FILE_MAX, TEXTFILE_NORMALIZE, &file);
+	const char *problem = error ? file_error(error)
+				    : key_problems[parse_key(c, span_of(file.text, file.size))];
 
-	wipe_and_free(text, size);
+	textfile_release(&file);
 	*failure = is_shortage(error) ? CERT_NO_RESOURCES : CERT_INVALID;
 	if (problem) {
 		snprintf(why, CERT_WHY_MAX, "%s (key file %s)", problem, path);
@@ -360,15 +301,15 @@ static int64_t find_ocsp_end(const struct cert *c)
 static void read_ocsp(struct cert *c, enum cert_failure *failure)
 {
 	struct cert_paths_companions files;
+	struct textfile file;
 
 	cert_paths_companions(c->path, NULL, &files);
-	c->ocsp = (uint8_t *)read_whole(files.ocsp, CERT_FILE_MAX, &c->ocsp_size);
-	if (!c->ocsp && is_shortage(errno))
+	if (is_shortage(textfile_read(files.ocsp, UINT16_MAX, 0, &file)))
 		*failure = CERT_NO_RESOURCES;
-	if (c->ocsp && (c->ocsp_size == 0 || c->ocsp_size > UINT16_MAX)) {
-		free(c->ocsp);
-		c->ocsp = NULL;
-	}
+	if (file.size == 0)
+		textfile_release(&file);
+	c->ocsp = (uint8_t *)file.text;
+	c->ocsp_size = file.size;
 	if (c->ocsp)
 		c->ocsp_until = find_ocsp_end(c);
 }
@@ -388,20 +329,20 @@ static bool parse_chain(struct cert *c, const char *text, size_t size, char why[
 static bool read_all(
 	struct cert *c, const char *key_path, char why[CERT_WHY_MAX], enum cert_failure *failure)
 {
-	size_t size;
-	char *text = cert_read_text(c->path, CERT_FILE_MAX, &size);
+	struct textfile file;
+	int error = textfile_read(c->path, CERT_FILE_MAX, TEXTFILE_NORMALIZE, &file);
 	bool ok;
 
-	if (!text) {
-		*failure = is_shortage(errno) ? CERT_NO_RESOURCES : CERT_INVALID;
-		return refuse(why, file_error(errno));
+	if (error) {
+		*failure = is_shortage(error) ? CERT_NO_RESOURCES : CERT_INVALID;
+		return refuse(why, file_error(error));
 	}
-	ok = parse_chain(c, text, size, why, failure) &&
+	ok = parse_chain(c, file.text, file.size, why, failure) &&
 	     (key_path ? read_key_file(c, key_path, why, failure)
-		       : find_key(c, span_of(text, size), why, failure)) &&
+		       : find_key(c, span_of(file.text, file.size), why, failure)) &&
 	     read_names(c, why) && describe(c, why);
 	ERR_clear_error();
-	wipe_and_free(text, size);
+	textfile_release(&file);
 	if (ok)
 		read_ocsp(c, failure);
 	return ok && *failure != CERT_NO_RESOURCES;

@@ -62,10 +62,6 @@ struct cert *cert_wrap(const char *label, X509 *leaf, STACK_OF(X509) * chain, EV
 /* Returns the certificate, its chain and optionally its key as a malloc'd PEM string, or NULL. */
 char *cert_pem(const struct cert *c, bool with_key);
 
-/* Reads a regular text file of at most `max` bytes, as a malloc'd UTF-8 string. Returns NULL and
- * sets errno on failure. */
-char *cert_read_text(const char *path, size_t max, size_t *ret_size);
-
 /* Returns whether `pattern` is this normalized name, or a wildcard for it. */
 bool cert_name_covers(const char *pattern, const char *name);
 

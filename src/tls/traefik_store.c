@@ -1,4 +1,5 @@
 #include "tls/traefik_store.h"
+#include "base/textfile.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -171,18 +172,16 @@ struct traefik_store *traefik_store_parse(
 
 struct traefik_store *traefik_store_read(const char *path, char why[CERT_WHY_MAX])
 {
-	size_t size;
-	char *text = cert_read_text(path, TRAEFIK_STORE_FILE_MAX, &size);
+	struct textfile file;
+	int error = textfile_read(path, TRAEFIK_STORE_FILE_MAX, TEXTFILE_NORMALIZE, &file);
 	struct traefik_store *s;
 
-	if (!text) {
-		snprintf(why, CERT_WHY_MAX, "%s",
-			errno == EINVAL ? "it is not a regular file" : strerror(errno));
+	if (error) {
+		snprintf(why, CERT_WHY_MAX, "%s", textfile_error(error, strerror(EFBIG)));
 		return NULL;
 	}
-	s = traefik_store_parse(path, span_of(text, size), why);
-	sodium_memzero(text, size);
-	free(text);
+	s = traefik_store_parse(path, span_of(file.text, file.size), why);
+	textfile_release(&file);
 	return s;
 }
 

@@ -1,13 +1,12 @@
 /* Describes `error_pages`. */
+#include "base/textfile.h"
 #include "config/middleware/internal.h"
 #include "config/middleware/response.h"
 #include "config/schema/listener.h"
 #include "config/value.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
 enum { PAGES_MAX = 32 };
 
@@ -38,22 +37,17 @@ static struct span loaded_file(const struct config *c, const char *path)
 static const char *load_file(struct arena *arena, const char *path, struct span *ret)
 {
 	struct stat st;
-	void *bytes;
-	FILE *f;
+	size_t size =
+		stat(path, &st) == 0 && st.st_size <= CONFIG_PAGE_MAX ? (size_t)st.st_size : 0;
+	void *bytes = arena_alloc(arena, size); /* first, because it does not return on failure */
+	struct textfile file;
+	int error = textfile_read(path, size, 0, &file);
 
-	if (stat(path, &st) < 0)
-		return strerror(errno);
-	if (!S_ISREG(st.st_mode))
-		return "it is not a regular file";
-	if (st.st_size > CONFIG_PAGE_MAX)
-		return "it is too large";
-	bytes = arena_alloc(arena, (size_t)st.st_size);
-	f = fopen(path, "re");
-	if (!f)
-		return strerror(errno);
-	*ret = span_of(bytes, fread(bytes, 1, (size_t)st.st_size, f));
-	fclose(f);
-	return ret->n == (size_t)st.st_size ? NULL : "it could not be read to the end";
+	if (error)
+		return textfile_error(error, "it is too large");
+	*ret = span_of(memcpy(bytes, file.text, file.size), file.size);
+	textfile_release(&file);
+	return NULL;
 }
 
 /* Fills the page. */

@@ -1,9 +1,9 @@
 #include "config/reader/text.h"
 
+#include "base/textfile.h"
 #include "config/reader/scan.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <glob.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -71,29 +71,6 @@ static void stop(struct reading *r, const char *message)
 
 /* --- files --- */
 
-static const char *read_contents(int fd, struct frame *f)
-{
-	struct config_buffer *b = &f->contents;
-	char chunk[16384];
-	struct stat st;
-	ssize_t n;
-
-	if (fstat(fd, &st) < 0)
-		return strerror(errno);
-	if (!S_ISREG(st.st_mode))
-		return "it is not a regular file";
-	f->device = st.st_dev;
-	f->inode = st.st_ino;
-	while (!b->failed && (n = read(fd, chunk, sizeof(chunk))) != 0) {
-		if (n < 0)
-			return strerror(errno);
-		config_buffer_append(b, chunk, (size_t)n);
-		if (b->n > CONFIG_TEXT_MAX)
-			return "it is larger than 4 MiB";
-	}
-	return NULL;
-}
-
 /* Skips a byte order mark, and converts a file whose lines all end in a bare CR. */
 static const char *check_encoding(struct frame *f)
 {
@@ -114,14 +91,16 @@ static const char *check_encoding(struct frame *f)
 /* Reads the file f->name. Returns NULL, or the reason for the failure. */
 static const char *read_file(struct frame *f)
 {
-	int fd = open(f->name, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* a FIFO must not block */
-	const char *why;
+	struct textfile file;
+	int error = textfile_read(f->name, CONFIG_TEXT_MAX, 0, &file);
 
-	if (fd < 0)
-		return strerror(errno);
-	why = read_contents(fd, f);
-	close(fd);
-	return why ? why : check_encoding(f);
+	f->contents =
+		(struct config_buffer){.p = file.text, .n = file.size, .failed = error == ENOMEM};
+	f->device = file.stat.st_dev;
+	f->inode = file.stat.st_ino;
+	if (error && !f->contents.failed)
+		return textfile_error(error, "it is larger than 4 MiB");
+	return check_encoding(f);
 }
 
 static void pop_frame(struct reading *r)

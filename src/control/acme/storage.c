@@ -1,4 +1,5 @@
 /* Reads and writes acme.jsonl in the state directory (doc/internals/certificates.md). */
+#include "base/textfile.h"
 #include "control/acme/internal.h"
 #include "expo/expo.h"
 
@@ -70,19 +71,18 @@ static void keep_copy(const char *path, const char *why)
 
 void storage_load(struct acme *a)
 {
-	char path[PATH_MAX], why[128] = "", *text;
-	size_t size;
+	char path[PATH_MAX], why[128] = "";
+	struct textfile file;
+	int error;
 
 	a->is_loaded = true;
 	snprintf(path, sizeof(path), "%s/" ACME_FILE, a->deps.process->config->state_dir);
-	text = cert_read_text(path, FILE_MAX, &size);
-	if (text) {
-		load_lines(a, text, why, sizeof(why));
-		sodium_memzero(text, size);
-		free(text);
-	} else if (errno != ENOENT) {
-		snprintf(why, sizeof(why), "%s", strerror(errno));
-	}
+	error = textfile_read(path, FILE_MAX, TEXTFILE_NORMALIZE, &file);
+	if (!error)
+		load_lines(a, file.text, why, sizeof(why));
+	else if (error != ENOENT)
+		snprintf(why, sizeof(why), "%s", strerror(error));
+	textfile_release(&file);
 	if (why[0])
 		keep_copy(path, why);
 }

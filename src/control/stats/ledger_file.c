@@ -1,10 +1,12 @@
 #include "control/stats/ledger_file.h"
 
+#include "base/textfile.h"
 #include "control/store/store.h"
 #include "log/log.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -68,22 +70,17 @@ static bool parse(struct traffic_update *u, int dir, struct span text)
 
 static bool load(struct traffic_update *u, int dir)
 {
-	int fd = openat(dir, TRAFFIC_FILE, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	off_t size = look(dir).st_size;
-	char *text;
+	char path[PATH_MAX];
+	struct textfile file;
+	int error;
 	bool ok;
 
-	if (fd < 0)
-		return errno == ENOENT || fail(u, errno);
-	text = size <= FILE_BYTES_MAX ? malloc((size_t)size + 1) : NULL;
-	if (!text)
-		ok = fail(u, size <= FILE_BYTES_MAX ? ENOMEM : EFBIG);
-	else if (read(fd, text, (size_t)size) != size)
-		ok = fail(u, EIO);
-	else
-		ok = parse(u, dir, span_of(text, (size_t)size));
-	free(text);
-	close(fd);
+	snprintf(path, sizeof(path), "%s/" TRAFFIC_FILE, u->dir);
+	error = textfile_read(path, FILE_BYTES_MAX, 0, &file);
+	if (error)
+		return error == ENOENT || fail(u, error);
+	ok = parse(u, dir, span_of(file.text, file.size));
+	textfile_release(&file);
 	return ok;
 }
 

@@ -1,12 +1,14 @@
 /* Reads the files to import. */
 #include "ctl/import/import.h"
 
+#include "base/textfile.h"
+
 #include <ctype.h>
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define BOM "\xef\xbb\xbf"
+#define TOO_LARGE "the file is too large; the limit is 4 MiB"
 
 enum { NAME_MAX_BYTES = 63 };
 
@@ -17,7 +19,7 @@ const char *import_decode(
 	size_t n = 0;
 
 	if (bytes.n > IMPORT_FILE_MAX)
-		return "the file is too large; the limit is 4 MiB";
+		return TOO_LARGE;
 	if (bytes.n && memchr(bytes.p, 0, bytes.n))
 		return "found a NUL byte; expected UTF-8 text, not UTF-16 or a binary file";
 	text = arena_alloc(im->arena, bytes.n + 1);
@@ -37,26 +39,15 @@ const char *import_decode(
 
 const char *import_read(struct import *im, const char *path, struct import_file *ret)
 {
-	bool standard = strcmp(path, "-") == 0;
-	const char *failure;
-	char *bytes;
-	size_t n;
-	FILE *in;
+	const char *name = strcmp(path, "-") == 0 ? "stdin" : path, *failure;
+	struct textfile file;
+	int error = im->no_files ? ENOENT
+				 : textfile_read(path, IMPORT_FILE_MAX, TEXTFILE_STREAM, &file);
 
-	if (im->no_files)
-		return strerror(ENOENT);
-	in = standard ? stdin : fopen(path, "re");
-	if (!in)
-		return strerror(errno);
-	bytes = malloc(IMPORT_FILE_MAX + 1);
-	n = bytes ? fread(bytes, 1, IMPORT_FILE_MAX + 1, in) : 0;
-	if (!bytes || ferror(in))
-		failure = strerror(errno);
-	else
-		failure = import_decode(im, standard ? "stdin" : path, span_of(bytes, n), ret);
-	free(bytes);
-	if (!standard)
-		fclose(in);
+	if (error)
+		return textfile_error(error, TOO_LARGE);
+	failure = import_decode(im, name, span_of(file.text, file.size), ret);
+	textfile_release(&file);
 	return failure;
 }
 

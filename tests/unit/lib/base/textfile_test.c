@@ -1,7 +1,9 @@
 #include "base/textfile.h"
 
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 static void expect(struct span in, const char *expected)
 {
@@ -33,4 +35,66 @@ Test(textfile, utf16_becomes_utf8)
 Test(textfile, invalid_utf16_is_left_for_the_parser_to_reject)
 {
 	expect(span_str("\xff\xfexyz"), "\xff\xfexyz");
+}
+
+/* Reads a temporary file that holds `contents`. */
+static int read_contents(const char *contents, size_t max, unsigned flags, struct textfile *ret)
+{
+	char path[] = "/tmp/textfile_test.XXXXXX";
+	int fd = mkstemp(path), error;
+
+	cr_assert_eq(write(fd, contents, strlen(contents)), (ssize_t)strlen(contents));
+	close(fd);
+	error = textfile_read(path, max, flags, ret);
+	unlink(path);
+	return error;
+}
+
+Test(textfile, file_may_reach_the_limit_but_not_exceed_it)
+{
+	struct textfile f;
+
+	cr_assert_eq(read_contents("ab\r\n", 4, 0, &f), 0);
+	cr_expect_str_eq(f.text, "ab\r\n");
+	textfile_release(&f);
+	cr_expect_eq(read_contents("ab\r\n", 3, TEXTFILE_NORMALIZE, &f), EFBIG);
+	cr_expect_null(f.text);
+	cr_expect_eq(f.stat.st_size, 4);
+}
+
+Test(textfile, file_is_normalized_on_request)
+{
+	struct textfile f;
+
+	cr_assert_eq(read_contents(" ab\r\n", 100, TEXTFILE_NORMALIZE, &f), 0);
+	cr_expect_str_eq(f.text, "ab\n");
+	cr_expect_eq(f.size, 3);
+	textfile_release(&f);
+}
+
+Test(textfile, only_streams_may_be_irregular_and_they_are_bounded_too)
+{
+	struct textfile f;
+
+	cr_expect_eq(textfile_read("/nonexistent", 100, 0, &f), ENOENT);
+	cr_expect_eq(textfile_read("/dev/zero", 100000, 0, &f), EINVAL);
+	cr_expect_eq(textfile_read("/dev/zero", 100000, TEXTFILE_STREAM, &f), EFBIG);
+}
+
+Test(textfile, standard_input_is_read_to_its_end)
+{
+	char bytes[3000];
+	struct textfile f;
+	int ends[2];
+
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		bytes[i] = (char)(i % 251);
+	cr_assert_eq(pipe(ends), 0);
+	cr_assert_eq(write(ends[1], bytes, sizeof(bytes)), (ssize_t)sizeof(bytes));
+	close(ends[1]);
+	dup2(ends[0], STDIN_FILENO);
+	cr_assert_eq(textfile_read("-", sizeof(bytes), TEXTFILE_STREAM, &f), 0);
+	cr_assert_eq(f.size, sizeof(bytes));
+	cr_expect_arr_eq(f.text, bytes, sizeof(bytes));
+	textfile_release(&f);
 }

@@ -13,7 +13,7 @@ layers='
 	control/admin
 	control/lifecycle
 	control/problems/sources
-	control/stats
+	control/stats control/traffic
 	control/access_log
 	control/discovery
 	control/secrets

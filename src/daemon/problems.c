@@ -9,7 +9,7 @@
 #include "control/problems/sources/sources.h"
 #include "control/secrets/user_files.h"
 #include "control/state/state.h"
-#include "control/stats/traffic.h"
+#include "control/traffic/traffic.h"
 #include "control/vip/vip.h"
 #include "paths/paths.h"
 

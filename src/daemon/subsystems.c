@@ -20,7 +20,7 @@
 #include "control/servers/overrides.h"
 #include "control/state/state.h"
 #include "control/stats/sampler.h"
-#include "control/stats/traffic.h"
+#include "control/traffic/traffic.h"
 #include "control/web/login.h"
 #include "control/web/server.h"
 #include "control/workers/query.h"

@@ -1,6 +1,6 @@
 /* traffic.json and the TRAFFIC message: whatever is accepted can be saved and loaded unchanged. */
 #include "base/bug.h"
-#include "control/stats/ledger_format.h"
+#include "control/traffic/format.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct traffic_ledger l = {0}, again = {0};
+	struct traffic_totals l = {0}, again = {0};
 	char why[TRAFFIC_WHY_SIZE], *text, *text_again;
 
 	if (traffic_file_parse(span_of(data, size), &l, why) != TRAFFIC_PARSED &&
@@ -21,7 +21,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	BUG_ON(!text_again || strcmp(text, text_again) != 0);
 	free(text);
 	free(text_again);
-	traffic_ledger_release(&l);
-	traffic_ledger_release(&again);
+	traffic_totals_release(&l);
+	traffic_totals_release(&again);
 	return 0;
 }

@@ -23,7 +23,7 @@ enum cluster_record {
 enum cluster_message {
 	CLUSTER_MESSAGE_CONNECT_FAILED = 16,
 	CLUSTER_MESSAGE_ACME = 24,     /* control/acme/transfer.h */
-	CLUSTER_MESSAGE_TRAFFIC = 40,  /* control/stats/ledger_format.h */
+	CLUSTER_MESSAGE_TRAFFIC = 40,  /* control/traffic/format.h */
 	CLUSTER_MESSAGE_FAILURES = 56, /* control/bans/report.h */
 };
 

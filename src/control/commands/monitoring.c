@@ -5,7 +5,7 @@
 #include "control/stats/history.h"
 #include "control/stats/responses.h"
 #include "control/stats/sampler.h"
-#include "control/stats/traffic.h"
+#include "control/traffic/traffic.h"
 
 #include <stdlib.h>
 #include <string.h>

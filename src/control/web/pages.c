@@ -10,7 +10,7 @@
 #include "control/stats/routes.h"
 #include "control/stats/sampler.h"
 #include "control/stats/status.h"
-#include "control/stats/traffic.h"
+#include "control/traffic/traffic.h"
 #include "control/web/dashboard.h"
 
 #include <stdlib.h>

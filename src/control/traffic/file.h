@@ -1,9 +1,9 @@
 /* Updates traffic.json. Each process adds only its own new bytes, under a lock, so a process that
  * drains after a hot upgrade shares the file with its successor. Blocks; any thread. */
-#ifndef CONTROL_STATS_LEDGER_FILE_H
-#define CONTROL_STATS_LEDGER_FILE_H
+#ifndef CONTROL_TRAFFIC_FILE_H
+#define CONTROL_TRAFFIC_FILE_H
 
-#include "control/stats/ledger_format.h"
+#include "control/traffic/format.h"
 
 #include <sys/stat.h>
 
@@ -11,9 +11,9 @@
 
 struct traffic_update {
 	const char *dir;
-	struct traffic_ledger unsaved; /* emptied once it is in the file */
-	struct traffic_ledger totals;  /* the file's content, if `loaded`; the caller releases it */
-	struct traffic_ledger backup;  /* the last good content; the caller releases it */
+	struct traffic_totals unsaved; /* emptied once it is in the file */
+	struct traffic_totals totals;  /* the file's content, if `loaded`; the caller releases it */
+	struct traffic_totals backup;  /* the last good content; the caller releases it */
 	bool loaded;		       /* false after an error, or if the file has not changed */
 	bool changed_by_other;	       /* another process has written the file */
 	struct stat seen;	       /* the file at the last update */

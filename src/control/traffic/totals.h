@@ -1,6 +1,6 @@
 /* Bytes per node, service, day and month. A ledger has a bounded size and does no I/O. */
-#ifndef CONTROL_STATS_LEDGER_H
-#define CONTROL_STATS_LEDGER_H
+#ifndef CONTROL_TRAFFIC_TOTALS_H
+#define CONTROL_TRAFFIC_TOTALS_H
 
 #include "base/span.h"
 
@@ -36,7 +36,7 @@ struct traffic_series {
 };
 
 /* A zeroed ledger is empty. Series are sorted by node and service, so this node's come first. */
-struct traffic_ledger {
+struct traffic_totals {
 	struct traffic_series **series;
 	size_t n, n_local;
 };
@@ -62,23 +62,23 @@ const char *traffic_period_text(uint32_t period, char buf[TRAFFIC_PERIOD_TEXT]);
 bool traffic_name_copy(struct span name, char ret[TRAFFIC_NAME_SIZE]);
 
 /* Returns a series, or NULL. */
-const struct traffic_series *traffic_ledger_find(
-	const struct traffic_ledger *l, const char *node, const char *service);
+const struct traffic_series *traffic_totals_find(
+	const struct traffic_totals *l, const char *node, const char *service);
 
 /* Finds or creates a series. Returns NULL if out of memory or beyond TRAFFIC_REMOTE_MAX. */
-struct traffic_series *traffic_ledger_series(
-	struct traffic_ledger *l, const char *node, const char *service);
+struct traffic_series *traffic_totals_series(
+	struct traffic_totals *l, const char *node, const char *service);
 
 /* Adds to a row of this node, or replaces a row of another node. Evicts the oldest day or month. */
 void traffic_series_put(struct traffic_series *s, const struct traffic_row *row);
 
 /* Puts every row of `from` into `to`. */
-void traffic_ledger_merge(struct traffic_ledger *to, const struct traffic_ledger *from);
+void traffic_totals_merge(struct traffic_totals *to, const struct traffic_totals *from);
 
 /* Frees room in a full ledger by removing the series that were idle for TRAFFIC_MONTHS. */
-void traffic_ledger_expire(struct traffic_ledger *l, uint32_t today);
+void traffic_totals_expire(struct traffic_totals *l, uint32_t today);
 
 /* Frees the series and leaves the ledger empty. */
-void traffic_ledger_release(struct traffic_ledger *l);
+void traffic_totals_release(struct traffic_totals *l);
 
 #endif

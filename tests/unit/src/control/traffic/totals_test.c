@@ -1,20 +1,20 @@
-#include "control/stats/ledger_format.h"
+#include "control/traffic/format.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-static void add_day(struct traffic_ledger *l, const char *service, unsigned day)
+static void add_day(struct traffic_totals *l, const char *service, unsigned day)
 {
-	struct traffic_series *s = traffic_ledger_series(l, "", service);
+	struct traffic_series *s = traffic_totals_series(l, "", service);
 	uint32_t period = traffic_day_of(UINT64_C(86400000000) * (20000 + day));
 
 	traffic_series_put(s, &(struct traffic_row){period, 1, 2});
 	traffic_series_put(s, &(struct traffic_row){traffic_month_of(period), 1, 2});
 }
 
-Test(traffic_ledger, keeps_the_newest_days_and_months)
+Test(traffic_totals, keeps_the_newest_days_and_months)
 {
-	struct traffic_ledger l = {0};
+	struct traffic_totals l = {0};
 	const struct traffic_series *s;
 
 	for (unsigned day = 0; day <= 1000; day++)
@@ -25,12 +25,12 @@ Test(traffic_ledger, keeps_the_newest_days_and_months)
 	cr_assert_eq(s->rows[s->n_rows - 1].period, 20270701);
 	cr_assert_eq(s->rows[0].period, 20250800);
 	cr_assert_eq(s->rows[0].in, 31);
-	traffic_ledger_release(&l);
+	traffic_totals_release(&l);
 }
 
-Test(traffic_ledger, sums_services_beyond_the_limit_and_expires_idle_ones)
+Test(traffic_totals, sums_services_beyond_the_limit_and_expires_idle_ones)
 {
-	struct traffic_ledger l = {0};
+	struct traffic_totals l = {0};
 	char name[16];
 
 	for (unsigned i = 0; i < TRAFFIC_LOCAL_MAX + 10; i++) {
@@ -38,16 +38,16 @@ Test(traffic_ledger, sums_services_beyond_the_limit_and_expires_idle_ones)
 		add_day(&l, name, 0);
 	}
 	cr_assert_eq(l.n, TRAFFIC_LOCAL_MAX + 1);
-	cr_assert_eq(traffic_ledger_find(&l, "", TRAFFIC_OTHER)->rows[0].out, 20);
+	cr_assert_eq(traffic_totals_find(&l, "", TRAFFIC_OTHER)->rows[0].out, 20);
 	add_day(&l, "s7", 1000);
-	traffic_ledger_expire(&l, 20270701);
-	cr_assert(l.n == 1 && l.n_local == 1 && traffic_ledger_find(&l, "", "s7"));
-	traffic_ledger_release(&l);
+	traffic_totals_expire(&l, 20270701);
+	cr_assert(l.n == 1 && l.n_local == 1 && traffic_totals_find(&l, "", "s7"));
+	traffic_totals_release(&l);
 }
 
-Test(traffic_ledger, repeated_messages_copy_every_row_once)
+Test(traffic_totals, repeated_messages_copy_every_row_once)
 {
-	struct traffic_ledger l = {0}, copy = {0};
+	struct traffic_totals l = {0}, copy = {0};
 	struct traffic_cursor at = {0};
 	uint8_t buf[480];
 
@@ -61,7 +61,7 @@ Test(traffic_ledger, repeated_messages_copy_every_row_once)
 		cr_assert_not(traffic_message_read(span_of(buf, n - 1), "c", &copy));
 	}
 	cr_assert_eq(copy.n, 3);
-	cr_assert_eq(traffic_ledger_find(&copy, "b", "")->tier, TRAFFIC_TIER_PROXIED);
+	cr_assert_eq(traffic_totals_find(&copy, "b", "")->tier, TRAFFIC_TIER_PROXIED);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct traffic_series *a = l.series[i], *b = copy.series[i + 1];
 
@@ -71,6 +71,6 @@ Test(traffic_ledger, repeated_messages_copy_every_row_once)
 				  a->rows[k].in == b->rows[k].in &&
 				  a->rows[k].out == b->rows[k].out);
 	}
-	traffic_ledger_release(&l);
-	traffic_ledger_release(&copy);
+	traffic_totals_release(&l);
+	traffic_totals_release(&copy);
 }

@@ -1,4 +1,4 @@
-#include "control/stats/ledger_format.h"
+#include "control/traffic/format.h"
 
 #include "base/wire.h"
 
@@ -22,7 +22,7 @@ static bool parse_period(const char *text, uint32_t *ret)
 	return traffic_period_is_valid(*ret) && strcmp(text, traffic_period_text(*ret, again)) == 0;
 }
 
-static enum traffic_parse parse_series(json_t *o, struct traffic_ledger *l)
+static enum traffic_parse parse_series(json_t *o, struct traffic_totals *l)
 {
 	char node[TRAFFIC_NAME_SIZE], service[TRAFFIC_NAME_SIZE];
 	const char *node_text = "", *service_text, *period;
@@ -36,7 +36,7 @@ static enum traffic_parse parse_series(json_t *o, struct traffic_ledger *l)
 		!traffic_name_copy(span_str(node_text), node) ||
 		!traffic_name_copy(span_str(service_text), service) || (!node[0] && !service[0]))
 		return TRAFFIC_DAMAGED;
-	s = traffic_ledger_series(l, node, service);
+	s = traffic_totals_series(l, node, service);
 	if (!s)
 		return l->n - l->n_local < TRAFFIC_REMOTE_MAX ? TRAFFIC_NO_MEMORY : TRAFFIC_PARSED;
 	s->tier = (enum traffic_tier)tier;
@@ -54,7 +54,7 @@ static enum traffic_parse parse_series(json_t *o, struct traffic_ledger *l)
 }
 
 static enum traffic_parse parse_root(
-	const json_t *root, struct traffic_ledger *l, char why[TRAFFIC_WHY_SIZE])
+	const json_t *root, struct traffic_totals *l, char why[TRAFFIC_WHY_SIZE])
 {
 	json_int_t version = json_integer_value(json_object_get(root, "version"));
 	const json_t *series = json_object_get(root, "series");
@@ -85,7 +85,7 @@ static enum traffic_parse parse_root(
 }
 
 enum traffic_parse traffic_file_parse(
-	struct span text, struct traffic_ledger *ret, char why[TRAFFIC_WHY_SIZE])
+	struct span text, struct traffic_totals *ret, char why[TRAFFIC_WHY_SIZE])
 {
 	size_t bom = text.n >= 3 && memcmp(text.p, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 	json_error_t error;
@@ -103,7 +103,7 @@ enum traffic_parse traffic_file_parse(
 	result = parse_root(root, ret, why);
 	json_decref(root);
 	if (result != TRAFFIC_PARSED)
-		traffic_ledger_release(ret);
+		traffic_totals_release(ret);
 	return result;
 }
 
@@ -125,7 +125,7 @@ static json_t *series_json(const struct traffic_series *s)
 		(int)s->tier, "bytes", rows);
 }
 
-char *traffic_file_text(const struct traffic_ledger *l)
+char *traffic_file_text(const struct traffic_totals *l)
 {
 	json_t *series = json_array(), *root;
 	char *text;
@@ -150,7 +150,7 @@ static bool is_wanted(const struct traffic_cursor *at, uint32_t period)
 	return period >= (traffic_is_month(period) ? traffic_month_of(at->since) : at->since);
 }
 
-size_t traffic_message_write(const struct traffic_ledger *l, enum traffic_tier tier,
+size_t traffic_message_write(const struct traffic_totals *l, enum traffic_tier tier,
 	struct traffic_cursor *at, uint8_t *buf, size_t size)
 {
 	struct wire_writer w = wire_write(buf, size);
@@ -180,7 +180,7 @@ size_t traffic_message_write(const struct traffic_ledger *l, enum traffic_tier t
 }
 
 /* Only validates the rows if `l` is NULL. */
-static bool read_rows(struct wire_reader r, const char *node, struct traffic_ledger *l)
+static bool read_rows(struct wire_reader r, const char *node, struct traffic_totals *l)
 {
 	char service[TRAFFIC_NAME_SIZE] = "";
 
@@ -194,14 +194,14 @@ static bool read_rows(struct wire_reader r, const char *node, struct traffic_led
 		if (r.failed || (name.n > 0 && !traffic_name_copy(name, service)) || !service[0] ||
 			!traffic_period_is_valid(row.period))
 			return false;
-		s = l ? traffic_ledger_series(l, node, service) : NULL;
+		s = l ? traffic_totals_series(l, node, service) : NULL;
 		if (s)
 			traffic_series_put(s, &row);
 	}
 	return true;
 }
 
-bool traffic_message_read(struct span message, const char *node, struct traffic_ledger *l)
+bool traffic_message_read(struct span message, const char *node, struct traffic_totals *l)
 {
 	struct wire_reader r = wire_read(message);
 	uint8_t version = wire_u8(&r), tier = wire_u8(&r);
@@ -211,7 +211,7 @@ bool traffic_message_read(struct span message, const char *node, struct traffic_
 	if (r.failed || version != TRAFFIC_MESSAGE_VERSION || tier > TRAFFIC_TIER_PROXIED ||
 		!traffic_name_copy(span_str(node), name) || !name[0] || !read_rows(r, name, NULL))
 		return false;
-	head = traffic_ledger_series(l, name, "");
+	head = traffic_totals_series(l, name, "");
 	if (!head)
 		return true;
 	head->tier = (enum traffic_tier)tier;

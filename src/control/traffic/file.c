@@ -1,4 +1,4 @@
-#include "control/stats/ledger_file.h"
+#include "control/traffic/file.h"
 
 #include "base/textfile.h"
 #include "control/store/store.h"
@@ -61,10 +61,10 @@ static bool parse(struct traffic_update *u, int dir, struct span text)
 		return fail(u, errno);
 	memcpy(u->damage, why, sizeof(why));
 	/* As unsaved bytes, the backup survives a failure to write the new file. */
-	traffic_ledger_merge(&u->backup, &u->unsaved);
-	traffic_ledger_release(&u->unsaved);
+	traffic_totals_merge(&u->backup, &u->unsaved);
+	traffic_totals_release(&u->unsaved);
 	u->unsaved = u->backup;
-	u->backup = (struct traffic_ledger){0};
+	u->backup = (struct traffic_totals){0};
 	return true;
 }
 
@@ -90,15 +90,15 @@ static bool save(struct traffic_update *u, int dir)
 	char *text;
 	int error;
 
-	traffic_ledger_expire(&u->totals, traffic_day_of(log_wall_us()));
-	traffic_ledger_merge(&u->totals, &u->unsaved);
+	traffic_totals_expire(&u->totals, traffic_day_of(log_wall_us()));
+	traffic_totals_merge(&u->totals, &u->unsaved);
 	text = traffic_file_text(&u->totals);
 	error = text ? store_write_now(u->dir, TRAFFIC_FILE, text) : ENOMEM;
 	free(text);
 	/* If only the final sync failed, the bytes are in the file and must not be added again. */
 	if (error && look(dir).st_ino == before)
 		return fail(u, error);
-	traffic_ledger_release(&u->unsaved);
+	traffic_totals_release(&u->unsaved);
 	return true;
 }
 
@@ -120,8 +120,8 @@ void traffic_file_update(struct traffic_update *u)
 		u->loaded = load(u, dir) && (u->unsaved.n == 0 || save(u, dir));
 		if (u->loaded) {
 			u->seen = look(dir);
-			traffic_ledger_release(&u->backup);
-			traffic_ledger_merge(&u->backup, &u->totals);
+			traffic_totals_release(&u->backup);
+			traffic_totals_merge(&u->backup, &u->totals);
 		}
 		flock(dir, LOCK_UN); /* a forked child may share the descriptor */
 	}

@@ -1,4 +1,4 @@
-#include "control/stats/ledger.h"
+#include "control/traffic/totals.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,7 +47,7 @@ bool traffic_name_copy(struct span name, char ret[TRAFFIC_NAME_SIZE])
 
 /* Returns the series' index, or the index at which it belongs. */
 static size_t position(
-	const struct traffic_ledger *l, const char *node, const char *service, bool *found)
+	const struct traffic_totals *l, const char *node, const char *service, bool *found)
 {
 	size_t low = 0, high = l->n;
 
@@ -70,8 +70,8 @@ static size_t position(
 	return low;
 }
 
-const struct traffic_series *traffic_ledger_find(
-	const struct traffic_ledger *l, const char *node, const char *service)
+const struct traffic_series *traffic_totals_find(
+	const struct traffic_totals *l, const char *node, const char *service)
 {
 	bool found;
 	size_t at = position(l, node, service, &found);
@@ -79,8 +79,8 @@ const struct traffic_series *traffic_ledger_find(
 	return found ? l->series[at] : NULL;
 }
 
-struct traffic_series *traffic_ledger_series(
-	struct traffic_ledger *l, const char *node, const char *service)
+struct traffic_series *traffic_totals_series(
+	struct traffic_totals *l, const char *node, const char *service)
 {
 	bool found, local = node[0] == '\0';
 	size_t at = position(l, node, service, &found);
@@ -157,11 +157,11 @@ void traffic_series_put(struct traffic_series *s, const struct traffic_row *row)
 	to->out = add(s->node[0] ? 0 : to->out, row->out);
 }
 
-void traffic_ledger_merge(struct traffic_ledger *to, const struct traffic_ledger *from)
+void traffic_totals_merge(struct traffic_totals *to, const struct traffic_totals *from)
 {
 	for (size_t i = 0; i < from->n; i++) {
 		const struct traffic_series *s = from->series[i];
-		struct traffic_series *target = traffic_ledger_series(to, s->node, s->service);
+		struct traffic_series *target = traffic_totals_series(to, s->node, s->service);
 
 		if (!target)
 			continue;
@@ -171,7 +171,7 @@ void traffic_ledger_merge(struct traffic_ledger *to, const struct traffic_ledger
 	}
 }
 
-void traffic_ledger_expire(struct traffic_ledger *l, uint32_t today)
+void traffic_totals_expire(struct traffic_totals *l, uint32_t today)
 {
 	uint32_t limit = today - TRAFFIC_MONTHS / 12 * 10000;
 	size_t kept = 0;
@@ -191,10 +191,10 @@ void traffic_ledger_expire(struct traffic_ledger *l, uint32_t today)
 	l->n = kept;
 }
 
-void traffic_ledger_release(struct traffic_ledger *l)
+void traffic_totals_release(struct traffic_totals *l)
 {
 	for (size_t i = 0; i < l->n; i++)
 		free(l->series[i]);
 	free(l->series);
-	*l = (struct traffic_ledger){0};
+	*l = (struct traffic_totals){0};
 }

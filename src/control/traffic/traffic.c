@@ -1,9 +1,9 @@
-#include "control/stats/traffic_internal.h"
+#include "control/traffic/internal.h"
 
 #include "base/sparse.h"
 #include "control/cluster/cluster.h"
 #include "control/core/thread.h"
-#include "control/stats/ledger_file.h"
+#include "control/traffic/file.h"
 #include "control/workers/workers.h"
 #include "log/log.h"
 
@@ -33,7 +33,7 @@ struct traffic {
 	struct traffic_deps deps;
 	char *dir;
 	struct bytes *collected; /* by backend slot */
-	struct traffic_ledger totals, unsaved;
+	struct traffic_totals totals, unsaved;
 	char error[TRAFFIC_WHY_SIZE];
 
 	struct traffic_update update; /* belongs to the thread while `job` runs */
@@ -49,9 +49,9 @@ struct traffic {
 
 /* --- collecting --- */
 
-static void add_bytes(struct traffic_ledger *l, const char *service, struct traffic_row row)
+static void add_bytes(struct traffic_totals *l, const char *service, struct traffic_row row)
 {
-	struct traffic_series *s = traffic_ledger_series(l, "", service);
+	struct traffic_series *s = traffic_totals_series(l, "", service);
 
 	if (!s)
 		return;
@@ -99,8 +99,8 @@ static void collect(struct traffic *t)
 
 static void take_unsaved(struct traffic *t)
 {
-	traffic_ledger_merge(&t->update.unsaved, &t->unsaved);
-	traffic_ledger_release(&t->unsaved);
+	traffic_totals_merge(&t->update.unsaved, &t->unsaved);
+	traffic_totals_release(&t->unsaved);
 }
 
 static void finish_update(void *arg)
@@ -118,13 +118,13 @@ static void finish_update(void *arg)
 			t->dir, TRAFFIC_FILE, u->error);
 	memcpy(t->error, u->error, sizeof(t->error));
 	if (!u->loaded) {
-		traffic_ledger_release(&u->totals);
+		traffic_totals_release(&u->totals);
 		return;
 	}
-	traffic_ledger_release(&t->totals);
+	traffic_totals_release(&t->totals);
 	t->totals = u->totals;
-	u->totals = (struct traffic_ledger){0};
-	traffic_ledger_merge(&t->totals, &t->unsaved);
+	u->totals = (struct traffic_totals){0};
+	traffic_totals_merge(&t->totals, &t->unsaved);
 	t->changed |= u->changed_by_other;
 }
 
@@ -309,9 +309,9 @@ void traffic_free(struct traffic *t)
 	take_unsaved(t);
 	traffic_file_update(&t->update);
 	finish_update(t);
-	traffic_ledger_release(&t->update.unsaved);
-	traffic_ledger_release(&t->update.backup);
-	traffic_ledger_release(&t->totals);
+	traffic_totals_release(&t->update.unsaved);
+	traffic_totals_release(&t->update.backup);
+	traffic_totals_release(&t->totals);
 	free(t->collected);
 	free(t->dir);
 	free(t);

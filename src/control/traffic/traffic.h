@@ -1,7 +1,7 @@
 /* Traffic accounting (doc/monitoring.md): collects the backends' byte counters, saves them in the
  * background and exchanges them with the other members. */
-#ifndef CONTROL_STATS_TRAFFIC_H
-#define CONTROL_STATS_TRAFFIC_H
+#ifndef CONTROL_TRAFFIC_TRAFFIC_H
+#define CONTROL_TRAFFIC_TRAFFIC_H
 
 #include "base/mono.h"
 #include "expo/expo.h"

@@ -1,5 +1,5 @@
 /* `show traffic` as text and JSON, written one service at a time. */
-#include "control/stats/traffic_internal.h"
+#include "control/traffic/internal.h"
 
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
@@ -22,7 +22,7 @@ struct traffic_report {
 };
 
 struct sums {
-	struct traffic_ledger services[SCOPES];
+	struct traffic_totals services[SCOPES];
 	struct expo nodes[SCOPES], missing;
 	bool failed;
 };
@@ -37,7 +37,7 @@ static void add_rows(struct traffic_series *to, const struct traffic_series *fro
 
 static void add_series(struct sums *sums, enum scope scope, const struct traffic_series *s)
 {
-	struct traffic_series *to = traffic_ledger_series(&sums->services[scope], "", s->service);
+	struct traffic_series *to = traffic_totals_series(&sums->services[scope], "", s->service);
 
 	if (to)
 		add_rows(to, s);
@@ -46,7 +46,7 @@ static void add_series(struct sums *sums, enum scope scope, const struct traffic
 }
 
 static enum traffic_tier edge_tier(
-	struct cluster *cl, const struct traffic_ledger *l, enum traffic_tier lowest)
+	struct cluster *cl, const struct traffic_totals *l, enum traffic_tier lowest)
 {
 	for (size_t i = 0; i < cluster_members(cl); i++)
 		if (cluster_member_at(cl, i)->balancer)
@@ -58,7 +58,7 @@ static enum traffic_tier edge_tier(
 }
 
 static void sum_up(struct sums *sums, const struct traffic_deps *deps,
-	const struct traffic_ledger *l, enum traffic_tier tier)
+	const struct traffic_totals *l, enum traffic_tier tier)
 {
 	const char *self = deps->process->config->node;
 	enum traffic_tier edge = edge_tier(deps->cluster, l, tier);
@@ -81,7 +81,7 @@ static void sum_up(struct sums *sums, const struct traffic_deps *deps,
 	for (size_t i = 1; i < cluster_members(deps->cluster); i++) {
 		const char *name = cluster_member_at(deps->cluster, i)->name;
 
-		if (!traffic_ledger_find(l, name, ""))
+		if (!traffic_totals_find(l, name, ""))
 			expo_fmt(&sums->missing, "%s\n", name);
 	}
 }
@@ -127,7 +127,7 @@ static struct traffic_report *flatten(const struct sums *sums)
 }
 
 struct traffic_report *traffic_report_of(
-	const struct traffic_deps *deps, const struct traffic_ledger *l, enum traffic_tier tier)
+	const struct traffic_deps *deps, const struct traffic_totals *l, enum traffic_tier tier)
 {
 	struct sums sums = {0};
 	struct traffic_report *r;
@@ -137,7 +137,7 @@ struct traffic_report *traffic_report_of(
 	if (r && cluster_enabled(deps->cluster))
 		r->last = r->nodes[BACKEND_TIER][0] ? BACKEND_TIER : CLUSTER;
 	for (unsigned i = 0; i < SCOPES; i++) {
-		traffic_ledger_release(&sums.services[i]);
+		traffic_totals_release(&sums.services[i]);
 		expo_release(&sums.nodes[i]);
 	}
 	expo_release(&sums.missing);

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { LOOK_S = 2, COMPLAINT_MS = 60000 };
+enum { SCAN_S = 2, WARNING_INTERVAL_MS = 60000 };
 
 /* The result of scanning one listener's files. */
 struct certs_reading {
@@ -31,8 +31,8 @@ struct certificates {
 	struct thread_job scan;
 	struct snapshot_tls *scanned;	/* the certificates that were served when the scan began */
 	struct certs_reading *readings; /* by listener slot */
-	json_t *failures;	/* by listener name: why the last reading of its files failed */
-	struct mono complained; /* last "no certificates" warning; 0: never */
+	json_t *failures;   /* by listener name: why the last reading of its files failed */
+	struct mono warned; /* last "no certificates" warning; 0: never */
 	uint8_t secret[TICKETS_SECRET_BYTES]; /* for local tickets; not saved */
 	/* last cluster secrets */
 	uint8_t shared[TICKETS_SECRETS_MAX][TICKETS_SECRET_BYTES];
@@ -58,7 +58,7 @@ static bool wants(const struct config *c, enum config_tickets kind)
 
 _Static_assert((int)CONFIG_TLS_KEY_BYTES == (int)TICKETS_SECRET_BYTES, "one size of secret");
 
-/* Balancers have the cluster key, so it is used only if there is no cluster.tls_keys. */
+/* Prefers cluster.tls_keys to the cluster key, which nodes that only balance also know. */
 static size_t shared_secrets(const struct certificates *all, const struct config *c,
 	uint8_t ret[TICKETS_SECRETS_MAX][TICKETS_SECRET_BYTES])
 {
@@ -149,9 +149,9 @@ static void log_failure(struct certificates *all, const struct config_listener *
 {
 	struct mono now = mono_now();
 
-	if (all->complained.us && !mono_reached(now, mono_add_ms(all->complained, COMPLAINT_MS)))
+	if (all->warned.us && !mono_reached(now, mono_add_ms(all->warned, WARNING_INTERVAL_MS)))
 		return;
-	all->complained = now;
+	all->warned = now;
 	log_warning("tls", "listener %s keeps its current certificates: %s", l->name,
 		why[0] ? why : "no usable certificate found");
 }
@@ -340,7 +340,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 		begin_scan(all);
 }
 
-/* --- life --- */
+/* --- setup and teardown --- */
 
 struct snapshot_tls *certificates_prepare(struct certificates *all, const struct generation *g)
 {
@@ -378,7 +378,7 @@ void certificates_commit(struct certificates *all, struct snapshot_tls *next)
 
 static bool begin(struct certificates *all)
 {
-	const struct timeval interval = {.tv_sec = LOOK_S};
+	const struct timeval interval = {.tv_sec = SCAN_S};
 	struct snapshot_tls *first = certificates_prepare(all, all->deps.process->generation);
 
 	if (!first)

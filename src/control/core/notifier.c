@@ -25,7 +25,7 @@ struct change {
 	struct list node;
 	char *vars[NOTIFIER_VARS_MAX + 5]; /* NULL-terminated; the event type comes first */
 	size_t n;
-	bool repeats; /* a `taken` event that is still current */
+	bool repeats; /* retry after a failure; set for a `taken` event that is still current */
 	uint32_t pause_ms;
 	struct mono due;
 	char failure[64]; /* of its last run */
@@ -56,7 +56,7 @@ static void change_free(struct change *c)
 	free(c);
 }
 
-/* False: out of memory. */
+/* Adds a variable, unless `value` is NULL. Returns false if out of memory. */
 static bool add_var(struct change *c, const char *name, const char *value)
 {
 	if (!value)
@@ -270,7 +270,7 @@ static void start_next(struct notifier *n)
 	}
 }
 
-/* --- for the others --- */
+/* --- interface --- */
 
 void notifier_add(struct notifier *n, const char *event, const struct notifier_var *vars)
 {
@@ -342,7 +342,7 @@ uint64_t notifier_dropped(const struct notifier *n)
 	return n ? n->dropped : 0;
 }
 
-/* --- life --- */
+/* --- setup and teardown --- */
 
 struct notifier *notifier_new(
 	struct event_base *base, const char *program, const char *node, const char *cluster)

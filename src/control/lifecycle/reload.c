@@ -22,22 +22,22 @@
 #include <string.h>
 
 enum {
-	LOOK_MS = 10,
-	LOOKS_MAX = 100,
-	WHO_MAX = 128,
+	POLL_MS = 10,
+	POLLS_MAX = 100,
+	ORIGIN_MAX = 128,
 };
 
 /* A reload request and its origin. */
 struct reload_cause {
-	char who[WHO_MAX]; /* "": nothing is */
-	bool same_file;	   /* it is not read again */
+	char origin[ORIGIN_MAX]; /* for the log; "" if no reload is requested */
+	bool same_file;		 /* reuse the loaded text instead of reading the file */
 };
 
-/* Handed to the thread that reads the file, and back. */
+/* The input and the result of parsing the file on a background thread. */
 struct parse_job {
 	const struct config *running;
 	bool same_file;
-	struct snapshot_tls *tls; /* keeps `certs` */
+	struct snapshot_tls *tls; /* holds the references to `certs` */
 	struct certs **certs;	  /* for config_load_again() */
 	char *discovered;	  /* for config_load_next() */
 	struct config *config;	  /* NULL: refused */
@@ -49,10 +49,10 @@ struct reload {
 	struct list waiting, next; /* waiters for the current and the next reload */
 	struct reload_cause reload_cause, next_cause;
 	struct thread_job reader;
-	struct parse_job *read;	  /* being parsed, or waiting for DNS or for listeners to close */
-	unsigned looks;		  /* polls spent waiting for old generations */
-	struct mono dns_deadline; /* for the new host names of `read` */
-	struct event *look;	  /* at addresses that go */
+	struct parse_job *parse;  /* being parsed, or waiting for DNS or for listeners to close */
+	unsigned polls;		  /* polls spent waiting for old generations */
+	struct mono dns_deadline; /* for the new host names of `parse` */
+	struct event *poll_timer; /* releases removed listeners' sockets and resumes `parse` */
 	char refusal[512];	  /* the first error of the last reading of the file, or "" */
 };
 
@@ -75,7 +75,7 @@ static void refuse(struct reload *r, char *const *errors, size_t n)
 	log_error("config",
 		"reload requested %s: refused, nothing changed; fix the errors above and reload "
 		"again",
-		r->reload_cause.who);
+		r->reload_cause.origin);
 	if (!r->reload_cause.same_file && r->deps.process->phase == PROCESS_SERVING &&
 		!r->deps.process->read_only_reason)
 		shorten_copy(r->refusal, sizeof(r->refusal), span_str(n > 0 ? errors[0] : "?"));
@@ -97,11 +97,11 @@ static void report_success(struct reload *r)
 	const struct config *c = r->deps.process->config;
 
 	log_notice("config", "%s reloaded, requested %s: listeners %zu, backends %zu",
-		r->reload_cause.same_file ? "discovered services" : c->file, r->reload_cause.who,
+		r->reload_cause.same_file ? "discovered services" : c->file, r->reload_cause.origin,
 		c->n_listeners, c->n_backends);
 	if (!r->reload_cause.same_file)
 		r->refusal[0] = '\0';
-	event_log_add(r->deps.events, "reloaded, requested %s", r->reload_cause.who);
+	event_log_add(r->deps.events, "reloaded, requested %s", r->reload_cause.origin);
 	complete_waiters(&r->waiting, NULL, 0);
 }
 
@@ -142,10 +142,10 @@ static void apply_config(struct reload *r, struct parse_job *b)
 
 static void schedule_poll(struct reload *r)
 {
-	static const struct timeval soon = {0, LOOK_MS * 1000};
+	static const struct timeval soon = {0, POLL_MS * 1000};
 
-	if (!evtimer_pending(r->look, NULL))
-		evtimer_add(r->look, &soon);
+	if (!evtimer_pending(r->poll_timer, NULL))
+		evtimer_add(r->poll_timer, &soon);
 }
 
 /* Waits for workers to release the generations that recent reloads replaced. */
@@ -155,7 +155,7 @@ static bool must_wait(struct reload *r)
 
 	return sockets_has(deps->sockets, SOCKET_SET_LEFT) ||
 	       (deps->process->generations->n_alive >= GENERATIONS_MAX - 1 &&
-		       r->looks++ < LOOKS_MAX);
+		       r->polls++ < POLLS_MAX);
 }
 
 /* Resolves new host names first, so that their servers work from the first request. */
@@ -163,21 +163,21 @@ static bool awaits_dns(struct reload *r)
 {
 	return r->deps.process->phase == PROCESS_SERVING &&
 	       !mono_reached(mono_now(), r->dns_deadline) &&
-	       !resolver_prefetch(r->deps.resolver, r->read->config);
+	       !resolver_prefetch(r->deps.resolver, r->parse->config);
 }
 
 /* Handles the parse result. A valid configuration waits until closing listeners are closed. */
 static void finish_reload(struct reload *r)
 {
-	struct parse_job *b = r->read;
+	struct parse_job *b = r->parse;
 
 	reload_tick(r);
 	if (b->config && (awaits_dns(r) || must_wait(r))) {
 		schedule_poll(r);
 		return;
 	}
-	r->read = NULL;
-	r->looks = 0;
+	r->parse = NULL;
+	r->polls = 0;
 	if (r->deps.process->phase != PROCESS_SERVING)
 		refuse_why(r, "this node is stopping");
 	else if (r->deps.process->read_only_reason)
@@ -202,7 +202,7 @@ static void on_read(void *arg)
 
 static void read_file(void *arg)
 {
-	struct parse_job *b = ((struct reload *)arg)->read;
+	struct parse_job *b = ((struct reload *)arg)->parse;
 
 	b->config =
 		b->same_file
@@ -210,7 +210,7 @@ static void read_file(void *arg)
 			: config_load_next(b->running->file, b->running, b->discovered, &b->report);
 }
 
-/* False: out of memory. */
+/* Lets the job reuse the served certificates. Returns false if out of memory. */
 static bool take_certificates(struct parse_job *b, const struct reload_deps *deps)
 {
 	b->certs = calloc(deps->process->config->n_listeners + 1, sizeof(struct certs *));
@@ -229,7 +229,7 @@ static void begin(struct reload *r)
 	int error = ENOMEM;
 
 	notify_reloading();
-	r->read = b;
+	r->parse = b;
 	if (b) {
 		b->running = r->deps.process->config;
 		b->same_file = r->reload_cause.same_file;
@@ -239,7 +239,7 @@ static void begin(struct reload *r)
 	}
 	if (error == 0)
 		return;
-	r->read = NULL;
+	r->parse = NULL;
 	parse_job_free(b);
 	refuse_why(r, strerror(error));
 	notify_ready();
@@ -247,10 +247,10 @@ static void begin(struct reload *r)
 
 static void begin_next(struct reload *r)
 {
-	if (!r->next_cause.who[0])
+	if (!r->next_cause.origin[0])
 		return;
 	r->reload_cause = r->next_cause;
-	r->next_cause.who[0] = '\0';
+	r->next_cause.origin[0] = '\0';
 	while (!list_is_empty(&r->next)) {
 		struct list *w = r->next.next;
 
@@ -263,29 +263,30 @@ static void begin_next(struct reload *r)
 static void request(
 	struct reload *r, const struct reload_cause *reload_cause, struct reload_waiter *waiter)
 {
-	bool busy = r->read != NULL;
+	bool busy = r->parse != NULL;
 	struct reload_cause *next = busy ? &r->next_cause : &r->reload_cause;
 
 	if (waiter)
 		list_add_tail(busy ? &r->next : &r->waiting, &waiter->waits);
 	/* A full reload includes the discovered services. */
-	if (!busy || !next->who[0] || !reload_cause->same_file)
+	if (!busy || !next->origin[0] || !reload_cause->same_file)
 		*next = *reload_cause;
 	if (!busy)
 		begin(r);
 }
 
-void reload_request(struct reload *r, const char *who, struct reload_waiter *waiter)
+void reload_request(struct reload *r, const char *origin, struct reload_waiter *waiter)
 {
 	struct reload_cause reload_cause = {.same_file = false};
 
-	snprintf(reload_cause.who, sizeof(reload_cause.who), "%s", who);
+	snprintf(reload_cause.origin, sizeof(reload_cause.origin), "%s", origin);
 	request(r, &reload_cause, waiter);
 }
 
 void reload_discovered(struct reload *r, struct reload_waiter *waiter)
 {
-	static const struct reload_cause reload_cause = {.who = "by discovery", .same_file = true};
+	static const struct reload_cause reload_cause = {
+		.origin = "by discovery", .same_file = true};
 
 	request(r, &reload_cause, waiter);
 }
@@ -316,13 +317,13 @@ static void on_poll(evutil_socket_t fd, short what, void *arg)
 	release_sockets(r);
 	if (sockets_has(r->deps.sockets, SOCKET_SET_RETIRED))
 		schedule_poll(r);
-	if (r->read && !r->reader.is_running)
+	if (r->parse && !r->reader.is_running)
 		finish_reload(r);
 }
 
 void reload_on_socket_released(struct reload *r, uint32_t socket)
 {
-	if (sockets_gave_up(r->deps.sockets, socket) && r->read)
+	if (sockets_gave_up(r->deps.sockets, socket) && r->parse)
 		schedule_poll(r);
 }
 
@@ -346,7 +347,7 @@ void reload_tick(struct reload *r)
 		load_sweep(deps->load, deps->process->generations);
 }
 
-/* --- life --- */
+/* --- setup and teardown --- */
 
 struct reload *reload_new(const struct reload_deps *deps)
 {
@@ -357,8 +358,8 @@ struct reload *reload_new(const struct reload_deps *deps)
 	r->deps = *deps;
 	list_init(&r->waiting);
 	list_init(&r->next);
-	r->look = evtimer_new(deps->base, on_poll, r);
-	if (r->look && thread_job_init(&r->reader, deps->base, read_file, on_read, r))
+	r->poll_timer = evtimer_new(deps->base, on_poll, r);
+	if (r->poll_timer && thread_job_init(&r->reader, deps->base, read_file, on_read, r))
 		return r;
 	reload_free(r);
 	return NULL;
@@ -369,8 +370,8 @@ void reload_free(struct reload *r)
 	if (!r)
 		return;
 	thread_job_release(&r->reader);
-	parse_job_free(r->read);
-	if (r->look)
-		event_free(r->look);
+	parse_job_free(r->parse);
+	if (r->poll_timer)
+		event_free(r->poll_timer);
 	free(r);
 }

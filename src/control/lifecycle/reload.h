@@ -38,8 +38,8 @@ struct reload_waiter {
 	void *arg;
 };
 
-/* Requests a reload. `who` is for the log: "by SIGHUP". `waiter` may be NULL. */
-void reload_request(struct reload *r, const char *who, struct reload_waiter *waiter);
+/* Requests a reload. `origin` is for the log: "by SIGHUP". `waiter` may be NULL. */
+void reload_request(struct reload *r, const char *origin, struct reload_waiter *waiter);
 
 /* Requests a reload for service discovery. It reuses the last loaded text, because the file may
  * be half edited. */

@@ -22,7 +22,7 @@ static bool fail(struct traffic_update *u, int error)
 	return false;
 }
 
-static struct stat look(int dir)
+static struct stat stat_file(int dir)
 {
 	struct stat st;
 
@@ -86,7 +86,7 @@ static bool load(struct traffic_update *u, int dir)
 
 static bool save(struct traffic_update *u, int dir)
 {
-	ino_t before = look(dir).st_ino;
+	ino_t before = stat_file(dir).st_ino;
 	char *text;
 	int error;
 
@@ -96,7 +96,7 @@ static bool save(struct traffic_update *u, int dir)
 	error = text ? store_write_now(u->dir, TRAFFIC_FILE, text) : ENOMEM;
 	free(text);
 	/* If only the final sync failed, the bytes are in the file and must not be added again. */
-	if (error && look(dir).st_ino == before)
+	if (error && stat_file(dir).st_ino == before)
 		return fail(u, error);
 	traffic_totals_release(&u->unsaved);
 	return true;
@@ -114,12 +114,12 @@ void traffic_file_update(struct traffic_update *u)
 			fail(u, errno);
 		return;
 	}
-	now = look(dir);
+	now = stat_file(dir);
 	u->changed_by_other = !is_same(&now, &u->seen);
 	if ((u->unsaved.n > 0 || u->changed_by_other) && lock(u, dir)) {
 		u->loaded = load(u, dir) && (u->unsaved.n == 0 || save(u, dir));
 		if (u->loaded) {
-			u->seen = look(dir);
+			u->seen = stat_file(dir);
 			traffic_totals_release(&u->backup);
 			traffic_totals_merge(&u->backup, &u->totals);
 		}

@@ -1,4 +1,4 @@
-/* The two encodings of a ledger: traffic.json and the cluster's TRAFFIC message. */
+/* The two encodings of the totals: traffic.json and the cluster's TRAFFIC message. */
 #ifndef CONTROL_TRAFFIC_FORMAT_H
 #define CONTROL_TRAFFIC_FORMAT_H
 
@@ -8,7 +8,7 @@ enum { TRAFFIC_FILE_VERSION = 1, TRAFFIC_MESSAGE_VERSION = 1, TRAFFIC_WHY_SIZE =
 
 enum traffic_parse { TRAFFIC_PARSED, TRAFFIC_DAMAGED, TRAFFIC_NEWER, TRAFFIC_NO_MEMORY };
 
-/* Parses the file into an empty ledger. On failure the ledger stays empty and `why` has the cause. */
+/* Parses the file into empty totals. On failure they stay empty and `why` has the cause. */
 enum traffic_parse traffic_file_parse(
 	struct span text, struct traffic_totals *ret, char why[TRAFFIC_WHY_SIZE]);
 

@@ -5,7 +5,7 @@
 #include "control/traffic/totals.h"
 #include "control/traffic/traffic.h"
 
-/* Sums the ledger for this node and for each tier of the cluster. `tier` is this node's. */
+/* Sums the totals for this node and for each tier of the cluster. `tier` is this node's. */
 struct traffic_report *traffic_report_of(
 	const struct traffic_deps *deps, const struct traffic_totals *l, enum traffic_tier tier);
 

@@ -1,4 +1,4 @@
-/* Bytes per node, service, day and month. A ledger has a bounded size and does no I/O. */
+/* Bytes per node, service, day and month. The totals have a bounded size and do no I/O. */
 #ifndef CONTROL_TRAFFIC_TOTALS_H
 #define CONTROL_TRAFFIC_TOTALS_H
 
@@ -35,7 +35,7 @@ struct traffic_series {
 	struct traffic_row rows[TRAFFIC_DAYS + TRAFFIC_MONTHS]; /* sorted by period */
 };
 
-/* A zeroed ledger is empty. Series are sorted by node and service, so this node's come first. */
+/* A zeroed struct is empty. Series are sorted by node and service, so this node's come first. */
 struct traffic_totals {
 	struct traffic_series **series;
 	size_t n, n_local;
@@ -75,10 +75,10 @@ void traffic_series_put(struct traffic_series *s, const struct traffic_row *row)
 /* Puts every row of `from` into `to`. */
 void traffic_totals_merge(struct traffic_totals *to, const struct traffic_totals *from);
 
-/* Frees room in a full ledger by removing the series that were idle for TRAFFIC_MONTHS. */
+/* Frees room in full totals by removing the series that were idle for TRAFFIC_MONTHS. */
 void traffic_totals_expire(struct traffic_totals *l, uint32_t today);
 
-/* Frees the series and leaves the ledger empty. */
+/* Frees the series and leaves the totals empty. */
 void traffic_totals_release(struct traffic_totals *l);
 
 #endif

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 enum {
-	ACCESS_RING_BYTES = 1 << 20, /* of a worker's ring */
+	ACCESS_RING_BYTES = 1 << 20, /* the size of each worker's ring buffer */
 	ACCESS_NAME_MAX = 255,
 	ACCESS_ALPN_MAX = 32,
 	ACCESS_METHOD_MAX = 32,
@@ -29,8 +29,8 @@ enum access_version {
 	ACCESS_HTTP_3,
 };
 
-/* In the ring, these strings follow, truncated to the limits above: SNI name or Host, first ALPN
- * protocol, method, target, user agent. */
+/* In the ring buffer, these strings follow the record, truncated to the limits above: SNI name or
+ * Host, first ALPN protocol, method, target, user agent. */
 struct access_record {
 	uint64_t end_wall_us; /* wall clock at the end */
 	uint64_t bytes_in, bytes_out;
@@ -38,7 +38,7 @@ struct access_record {
 	uint64_t total_us;
 	struct addr client, local, server;
 	uint32_t server_id;	    /* UINT32_MAX: none */
-	uint32_t generation;	    /* its number */
+	uint32_t generation;	    /* struct generation.number */
 	uint16_t listener, backend; /* slots; backend UINT16_MAX: none */
 	int16_t route;	/* index in the listener's routes; -1: default_backend or none */
 	uint8_t reason; /* enum end_reason */

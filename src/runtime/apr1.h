@@ -1,5 +1,5 @@
 /* Apache's "$apr1$" password hash, the default of htpasswd. It is md5crypt with a different prefix,
- * and crypt(3) does not support it. Any thread. */
+ * and crypt(3) does not support it. Thread-safe. */
 #ifndef RUNTIME_APR1_H
 #define RUNTIME_APR1_H
 

@@ -95,9 +95,9 @@ enum end_reason {
 };
 
 struct end_reason_text {
-	const char *code; /* two letters, in the spirit of HAProxy's termination state */
+	const char *code; /* two letters, like HAProxy's termination state */
 	const char *name; /* snake_case, for metrics and JSON */
-	const char *text; /* for people */
+	const char *text; /* a readable description */
 };
 extern const struct end_reason_text end_reasons[END_REASONS];
 
@@ -131,12 +131,12 @@ struct counters_listener {
 	counter_t accepted;	       /* connections taken from the kernel */
 	counter_t opened, closed;      /* sessions; the difference is the current number */
 	counter_t bytes_in, bytes_out; /* from and to clients */
-	counter_t refused_limit;       /* dcon: by a ban, a per-source or a rate limit */
-	counter_t refused_request;     /* ereq: hello timeout, not TLS, malformed, no route … */
+	counter_t refused_limit;       /* HAProxy's dcon: by a ban or a connection limit */
+	counter_t refused_request;     /* HAProxy's ereq: bad ClientHello, no route etc. */
 	counter_t limited_source, limited_rate, untracked_sources, banned;
 	counter_t requests; /* passthrough counts sessions, as HAProxy does */
 	counter_t secured;  /* sessions with TLS termination */
-	counter_t denied;   /* dreq: refused by an access list or rate limit */
+	counter_t denied;   /* HAProxy's dreq: refused by an access list or rate limit */
 	counter_t answers[COUNTERS_STATUS_CLASSES]; /* HTTP: 1xx, 2xx … 5xx */
 	struct counters_transport transport;
 };
@@ -145,7 +145,7 @@ struct counters_backend {
 	counter_t opened, closed;
 	counter_t bytes_in, bytes_out;
 	counter_t retries, redispatches;
-	counter_t connect_errors; /* econ: every attempt failed */
+	counter_t connect_errors; /* HAProxy's econ: every attempt failed */
 	counter_t no_server, full;
 	counter_t queued_now_up, queued_now_down; /* the difference is the queue length */
 	counter_t compressed, compressed_in,
@@ -164,11 +164,11 @@ struct counters_backend {
 struct counters_server {
 	counter_t opened, closed;
 	counter_t reused; /* requests sent on an existing connection */
-	counter_t chosen; /* lbtot */
+	counter_t chosen; /* times that the balancer picked it (HAProxy's lbtot) */
 	counter_t bytes_in, bytes_out;
 	counter_t connect_errors;
 	counter_t retries, redispatches;
-	counter_t response_errors; /* eresp */
+	counter_t response_errors; /* HAProxy's eresp */
 	counter_t client_aborts, server_aborts;
 	counter_t connect_us_sum, total_us_sum, first_byte_us_sum,
 		timed; /* sums for averages over `timed` connections */
@@ -183,11 +183,11 @@ struct counters_server {
 struct counters {
 	alignas(64) counter_t loops; /* event loop iterations */
 	counter_t busy_us;	     /* spent in callbacks */
-	counter_t loop_delay_max_us; /* gauge: longest iteration; control may reset it */
+	counter_t loop_delay_max_us; /* gauge: longest iteration; the control thread resets it */
 	counter_t ended[END_REASONS];
 	counter_t requests_ended[END_REASONS];
 	counter_t pipes_used_up, pipes_used_down,
-		pipes_free; /* in use: up - down; free is a gauge */
+		pipes_free; /* splice pipes: up - down are in use; pipes_free is a gauge */
 	counter_t accept_pauses;
 	counter_t spliced_bytes;
 	counter_t access_dropped; /* access records lost: the ring was full */

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-struct question {
+struct query {
 	struct sample sample;
 	char sent[IDNA_SIZE];	    /* the name as a client would send it */
 	char normal[HOSTNAME_SIZE]; /* "" if it is not a host name */
@@ -25,19 +25,19 @@ const char *explain_name_in(const char *url)
 	return url;
 }
 
-static void normalize_name(struct question *q)
+static void normalize_name(struct query *q)
 {
 	struct span name = q->sample.name;
-	const char *wrong;
+	const char *why;
 
-	if (idna_to_ascii(name, q->sent, &wrong) != IDNA_OK)
+	if (idna_to_ascii(name, q->sent, &why) != IDNA_OK)
 		snprintf(q->sent, sizeof(q->sent), "%.*s",
 			name.n < IDNA_SIZE ? (int)name.n : IDNA_SIZE - 1, (const char *)name.p);
 	if (hostname_normalize(span_str(q->sent), q->normal) < 0)
 		q->normal[0] = '\0';
 }
 
-/* Whether "*.example.com" has the name. */
+/* Tests whether a wildcard pattern such as "*.example.com" matches the name. */
 static bool is_under(const char *pattern, const char *name)
 {
 	size_t suffix = strlen(pattern) - 1, n = strlen(name);
@@ -45,7 +45,8 @@ static bool is_under(const char *pattern, const char *name)
 	return pattern[0] == '*' && n > suffix && strcmp(name + n - suffix, pattern + 1) == 0;
 }
 
-/* The name of the route that made it the best: the exact one, else the longest wildcard. */
+/* Returns the route's host pattern that matches `name` best: an exact name, or else the longest
+ * wildcard. */
 static const char *pattern_of(const struct config_route *route, const char *name)
 {
 	const char *best = "any name";
@@ -104,7 +105,7 @@ static void explain_server_tls(const struct tls_client *tls, FILE *out)
 	fprintf(out, "%s\n", tls->certificate ? ", with a client certificate" : "");
 }
 
-/* `route` is NULL for default_backend. */
+/* Prints a backend and its servers. `route` is NULL for default_backend. */
 static void explain_backend(
 	const struct config_backend *b, const struct config_route *route, FILE *out)
 {
@@ -128,7 +129,7 @@ static void explain_access(const struct addr_prefix *allow, size_t n_allow,
 	config_explain_networks(&to, "deny", deny, n_deny);
 }
 
-static void explain_head(const struct config_listener *l, const char *mode, FILE *out)
+static void explain_listener(const struct config_listener *l, const char *mode, FILE *out)
 {
 	fprintf(out, "listener %s (%s)", l->name, mode);
 	for (size_t i = 0; i < l->n_binds; i++)
@@ -148,7 +149,7 @@ static void explain_client_cert(const struct config_listener *l, const char *nam
 }
 
 static void explain_pattern(
-	const struct config_listener *l, const struct question *q, int route, FILE *out)
+	const struct config_listener *l, const struct query *q, int route, FILE *out)
 {
 	const struct config_route *r = &l->routes[route];
 
@@ -164,12 +165,12 @@ static void explain_pattern(
 		fprintf(out, "  priority %d\n", r->priority);
 }
 
-static void explain_stream(const struct config *c, const struct config_listener *l,
-	const struct question *q, FILE *out)
+static void explain_stream(
+	const struct config *c, const struct config_listener *l, const struct query *q, FILE *out)
 {
 	int route, backend = route_backend(l, span_str(q->sent), &route);
 
-	explain_head(l, l->mode == MODE_TCP ? "tcp" : "passthrough", out);
+	explain_listener(l, l->mode == MODE_TCP ? "tcp" : "passthrough", out);
 	if (l->non_tls_backend >= 0)
 		fprintf(out, "  not TLS  backend %s\n", c->backends[l->non_tls_backend].name);
 	if (l->preserve_port)
@@ -267,8 +268,8 @@ static void explain_action(const struct config *c, const struct config_route *r,
 	}
 }
 
-static void explain_http(const struct config *c, const struct config_listener *l,
-	const struct question *q, FILE *out)
+static void explain_http(
+	const struct config *c, const struct config_listener *l, const struct query *q, FILE *out)
 {
 	struct match_input in = sample_input(&q->sample, span_str(q->normal));
 	bool skipped[INT16_MAX] = {0};
@@ -277,7 +278,7 @@ static void explain_http(const struct config *c, const struct config_listener *l
 
 	in.skipped = skipped;
 	route = route_find(l, &in, &slashes);
-	explain_head(l, "http", out);
+	explain_listener(l, "http", out);
 	explain_client_cert(l, q->normal, out);
 	for (size_t i = 0; i < l->n_routes; i++)
 		if (skipped[i] && (int)i != route)
@@ -312,7 +313,7 @@ static bool has_http(const struct config *c)
 
 const char *explain_name(const struct config *c, const char *name, FILE *out)
 {
-	struct question q;
+	struct query q;
 	const char *error = sample_parse(explain_name_in(name), &q.sample);
 
 	if (error)

@@ -1,4 +1,4 @@
-/* Explains from the configuration alone how a name would be routed. Any thread. */
+/* Explains how a host name would be routed, using only the configuration. Thread-safe. */
 #ifndef RUNTIME_EXPLAIN_H
 #define RUNTIME_EXPLAIN_H
 
@@ -6,9 +6,9 @@
 
 #include <stdio.h>
 
-/* Prints each listener's matching route, backend and servers. `name` may be internationalised
- * and may go on to describe a request (runtime/sample.h). An empty name means no SNI. Returns
- * NULL, or a static error message without printing anything. */
+/* Prints each listener's matching route, backend and servers. `name` may be internationalised and
+ * may be followed by a description of the request (runtime/sample.h). An empty name means no SNI.
+ * Returns NULL, or a static error message without printing anything. */
 const char *explain_name(const struct config *c, const char *name, FILE *out);
 
 /* Prints the middleware of an HTTP listener and its route, in request order. `route` may be NULL. */

@@ -7,27 +7,28 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+/* A turn is one word. Its TURN_WORKER bits hold the worker's index plus 1, and the other bits hold
+ * its deadline in microseconds. */
 enum {
 	WORKERS = 64,
-	NOBODY = WORKERS,
+	NO_WORKER = WORKERS,
 	TURN_US = 100000,
-	TURN_WORKER =
-		0x7f, /* bits of a turn: the worker, from 1; the others are when it ends, in microseconds */
+	TURN_WORKER = 0x7f,
 };
 
-struct place_worker {
-	alignas(64) _Atomic bool called;
+struct queue_worker {
+	alignas(64) _Atomic bool woken;
 	struct mailbox *mailbox;
-	/* its own: where it took a place in its turn, and when */
+	/* Private to the worker: the backend and time of the last slot that it took in its own turn. */
 	uint32_t backend;
 	struct mono took;
-	uint64_t cut; /* another's turn, before which it took one */
+	uint64_t skipped_turn; /* the last turn of another worker that it went ahead of */
 };
 
 struct fair_queue {
-	struct place_worker workers[WORKERS];
+	struct queue_worker workers[WORKERS];
 	_Atomic uint64_t *waiting; /* by backend slot: a bit for each worker */
-	_Atomic uint64_t *turns;   /* by backend slot; 0: nobody's */
+	_Atomic uint64_t *turns;   /* by backend slot; 0: no worker has the turn */
 };
 
 struct fair_queue *fair_queue_new(uint32_t n_backends)
@@ -61,70 +62,71 @@ void fair_queue_join(struct fair_queue *p, unsigned worker, struct mailbox *mail
 		p->workers[worker].mailbox = mailbox;
 }
 
-static uint64_t look(const _Atomic uint64_t *a)
+static uint64_t read_relaxed(const _Atomic uint64_t *a)
 {
 	return atomic_load_explicit(a, memory_order_relaxed);
 }
 
-/* NOBODY: it is nobody's, or has ended. */
+/* Returns the worker that has the turn, or NO_WORKER if there is none or the turn has expired. */
 static unsigned owner_of(uint64_t turn, struct mono now)
 {
-	return turn > now.us ? (unsigned)(turn & TURN_WORKER) - 1 : NOBODY;
+	return turn > now.us ? (unsigned)(turn & TURN_WORKER) - 1 : NO_WORKER;
 }
 
-/* The first one behind `worker`, which is the last in question. */
+/* Returns the next waiting worker after `worker` in round-robin order. `worker` itself comes last. */
 static unsigned next_of(uint64_t waiting, unsigned worker)
 {
 	unsigned shift = (worker + 1) % WORKERS;
-	uint64_t turned = shift ? waiting >> shift | waiting << (WORKERS - shift) : waiting;
+	uint64_t rotated = shift ? waiting >> shift | waiting << (WORKERS - shift) : waiting;
 
-	return waiting ? (shift + (unsigned)__builtin_ctzll(turned)) % WORKERS : NOBODY;
+	return waiting ? (shift + (unsigned)__builtin_ctzll(rotated)) % WORKERS : NO_WORKER;
 }
 
-static void call(struct fair_queue *p, unsigned worker)
+static void wake(struct fair_queue *p, unsigned worker)
 {
-	struct place_worker *w = &p->workers[worker];
+	struct queue_worker *w = &p->workers[worker];
 
-	if (w->mailbox && !atomic_exchange_explicit(&w->called, true, memory_order_relaxed))
+	if (w->mailbox && !atomic_exchange_explicit(&w->woken, true, memory_order_relaxed))
 		mailbox_wake(w->mailbox);
 }
 
-static void give(struct fair_queue *p, uint32_t backend, unsigned to, struct mono now)
+static void give_turn(struct fair_queue *p, uint32_t backend, unsigned to, struct mono now)
 {
-	uint64_t turn = to == NOBODY ? 0 : ((now.us + TURN_US) & ~(uint64_t)TURN_WORKER) | (to + 1);
+	uint64_t turn =
+		to == NO_WORKER ? 0 : ((now.us + TURN_US) & ~(uint64_t)TURN_WORKER) | (to + 1);
 
 	atomic_store_explicit(&p->turns[backend], turn, memory_order_relaxed);
 }
 
-/* False: it was another's turn. */
-static bool pass(struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now)
+/* Passes the turn to the next waiting worker. Returns false if another worker has the turn. */
+static bool pass_turn(struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now)
 {
-	unsigned owner = owner_of(look(&p->turns[backend]), now);
+	unsigned owner = owner_of(read_relaxed(&p->turns[backend]), now);
 
-	if (owner != NOBODY && owner != worker)
+	if (owner != NO_WORKER && owner != worker)
 		return false;
-	give(p, backend, next_of(look(&p->waiting[backend]), worker), now);
+	give_turn(p, backend, next_of(read_relaxed(&p->waiting[backend]), worker), now);
 	return true;
 }
 
-static bool is_taking(const struct place_worker *w, uint32_t backend, struct mono now)
+static bool took_in_this_iteration(const struct queue_worker *w, uint32_t backend, struct mono now)
 {
 	return w->backend == backend && w->took.us == now.us;
 }
 
 void fair_queue_taken(struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now)
 {
-	uint64_t turn = look(&p->turns[backend]);
-	struct place_worker *w;
+	uint64_t turn = read_relaxed(&p->turns[backend]);
+	struct queue_worker *w;
 
-	if ((look(&p->waiting[backend]) == 0 && turn == 0) || worker >= WORKERS)
+	if ((read_relaxed(&p->waiting[backend]) == 0 && turn == 0) || worker >= WORKERS)
 		return;
 	w = &p->workers[worker];
-	if (pass(p, backend, worker, now)) {
+	if (pass_turn(p, backend, worker, now)) {
 		w->backend = backend;
 		w->took = now;
-	} else if (!is_taking(w, backend, now)) {
-		w->cut = turn;
+	} else if (!took_in_this_iteration(w, backend, now)) {
+		w->skipped_turn = turn;
 	}
 }
 
@@ -138,53 +140,54 @@ void fair_queue_wait(
 		return;
 	}
 	atomic_fetch_and_explicit(&p->waiting[backend], ~bit, memory_order_relaxed);
-	pass(p, backend, worker, now);
-	fair_queue_freed(p, backend, worker, now); /* what it has left */
+	pass_turn(p, backend, worker, now);
+	fair_queue_freed(
+		p, backend, worker, now); /* offer the slots that this worker did not use */
 }
 
-/* `turn` 0: it is nobody's. */
-static bool is_others(struct fair_queue *p, uint64_t turn, unsigned worker, struct mono now)
+/* Tests whether a worker other than `worker` has the turn, and wakes it if so. */
+static bool wake_other_owner(struct fair_queue *p, uint64_t turn, unsigned worker, struct mono now)
 {
-	unsigned owner = turn ? owner_of(turn, now) : NOBODY;
+	unsigned owner = turn ? owner_of(turn, now) : NO_WORKER;
 
-	if (owner == NOBODY || owner == worker)
+	if (owner == NO_WORKER || owner == worker)
 		return false;
-	call(p, owner);
+	wake(p, owner);
 	return true;
 }
 
 bool fair_queue_is_others_turn(
 	struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now)
 {
-	return worker < WORKERS && !is_taking(&p->workers[worker], backend, now) &&
-	       is_others(p, look(&p->turns[backend]), worker, now);
+	return worker < WORKERS && !took_in_this_iteration(&p->workers[worker], backend, now) &&
+	       wake_other_owner(p, read_relaxed(&p->turns[backend]), worker, now);
 }
 
 bool fair_queue_has_cut_in(struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now)
 {
-	uint64_t turn = look(&p->turns[backend]);
+	uint64_t turn = read_relaxed(&p->turns[backend]);
 
-	return worker < WORKERS && turn == p->workers[worker].cut &&
-	       is_others(p, turn, worker, now);
+	return worker < WORKERS && turn == p->workers[worker].skipped_turn &&
+	       wake_other_owner(p, turn, worker, now);
 }
 
 void fair_queue_freed(struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now)
 {
-	uint64_t waiting = look(&p->waiting[backend]);
+	uint64_t waiting = read_relaxed(&p->waiting[backend]);
 	unsigned to;
 
 	if (waiting == 0)
 		return;
-	to = owner_of(look(&p->turns[backend]), now);
-	if (to == NOBODY)
+	to = owner_of(read_relaxed(&p->turns[backend]), now);
+	if (to == NO_WORKER)
 		to = next_of(waiting, worker);
 	if (to != worker)
-		call(p, to);
+		wake(p, to);
 }
 
 bool fair_queue_called(struct fair_queue *p, unsigned worker)
 {
 	return worker < WORKERS &&
-	       atomic_load_explicit(&p->workers[worker].called, memory_order_relaxed) &&
-	       atomic_exchange_explicit(&p->workers[worker].called, false, memory_order_relaxed);
+	       atomic_load_explicit(&p->workers[worker].woken, memory_order_relaxed) &&
+	       atomic_exchange_explicit(&p->workers[worker].woken, false, memory_order_relaxed);
 }

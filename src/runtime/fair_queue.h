@@ -2,8 +2,7 @@
  * slot could always refill it and starve the others. Workers with queued clients take turns.
  * Taking a slot passes the turn on, but the worker may take more until its loop iteration ends.
  * An unused turn expires after 100 ms. The queue is lock-free, so a race may let one client go
- * early. Workers beyond the first 64
- * do not wait for turns. */
+ * early. Workers beyond the first 64 do not wait for turns. */
 #ifndef RUNTIME_FAIR_QUEUE_H
 #define RUNTIME_FAIR_QUEUE_H
 
@@ -30,8 +29,8 @@ void fair_queue_wait(
 bool fair_queue_is_others_turn(
 	struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now);
 
-/* Tests whether a client with a preferred server must wait. Such clients may go ahead once per
- * turn. */
+/* Tests whether this worker has already gone ahead of the current turn. Clients that need one
+ * particular server may do so once per turn, and must then wait. */
 bool fair_queue_has_cut_in(
 	struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now);
 

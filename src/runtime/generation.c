@@ -36,7 +36,7 @@ struct taking {
 	size_t why_size;
 };
 
-/* `what` is for the message. A number, or -1. */
+/* Returns the slot for a name, or -1 and an error message that calls the objects `what`. */
 static int take(struct taking *t, struct slots *slots, const char *name, const char *what)
 {
 	int slot = slots_take(slots, name);
@@ -51,7 +51,8 @@ static int take(struct taking *t, struct slots *slots, const char *name, const c
 	return slot < 0 ? -1 : slot;
 }
 
-/* A listener that changes its mode is another one. NULL: out of memory, here and below. */
+/* Includes the mode, so a listener that changes its mode gets a new slot. Returns NULL if out of
+ * memory. */
 static char *listener_key(const struct config_listener *l)
 {
 	char *key;
@@ -59,7 +60,7 @@ static char *listener_key(const struct config_listener *l)
 	return asprintf(&key, "%c%s", l->mode == MODE_HTTP ? 'h' : 'p', l->name) < 0 ? NULL : key;
 }
 
-/* One limit is told from another by where it stands; its numbers may change. */
+/* Identifies a limit by its listener, route and `by` key, so its counters survive a change of rate. */
 static char *limit_key(const struct config_listener *l, const struct config_route *r)
 {
 	char *key;
@@ -175,7 +176,7 @@ static void drop_slots(struct generation *g)
 			slots_drop(&g->all->limits, g->limit_slots[i]);
 }
 
-/* --- life --- */
+/* --- creation and release --- */
 
 static bool make_arrays(struct generation *g)
 {
@@ -287,14 +288,14 @@ void generation_drop_snapshot(struct generation *g)
 	g->snapshots--;
 }
 
-/* A worker counts itself in while it reads a snapshot of the generation, and such a snapshot was not freed then: when none is
- * left, the number can only fall. */
+/* A worker increments `users` only while it holds a snapshot of the generation. Once no snapshot is
+ * left, `users` can therefore only fall. */
 bool generation_is_over(const struct generation *g)
 {
 	return g->snapshots == 0 && atomic_load_explicit(&g->users, memory_order_acquire) == 0;
 }
 
-/* --- looking up --- */
+/* --- lookup --- */
 
 const struct generation *generations_find(const struct generations *all, uint32_t number)
 {

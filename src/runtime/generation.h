@@ -18,7 +18,7 @@ enum {
 
 /* A listening address with one descriptor per worker, borrowed from sockets.h. */
 struct generation_socket {
-	uint32_t number;   /* of the address, the same in every generation */
+	uint32_t number;   /* identifies the address in every generation */
 	uint16_t listener; /* slot */
 	const int *fds;
 	struct quic_shared *quic; /* set for UDP sockets only */
@@ -31,14 +31,14 @@ struct generation {
 	const struct config_listener **listeners; /* by slot; NULL: not in this generation */
 	const struct config_backend **backends;	  /* by slot; NULL: not in this generation */
 	uint16_t *listener_slots, *backend_slots; /* by index in the configuration */
-	uint32_t *limit_slots;			  /* of the routes' limits, by their `table` */
+	uint32_t *limit_slots;			  /* by config_request_limit.table */
 	struct generation_socket *sockets;
 	size_t n_sockets;
-	struct arena *arena;	    /* for what `compile` builds */
+	struct arena *arena;	    /* holds the middleware chains */
 	struct http_chain **chains; /* middleware, by listener slot and route */
-	/* writers: workers */
+	/* The workers that use this generation. They update it themselves. */
 	_Atomic uint32_t users;
-	/* owner: control */
+	/* The remaining members belong to the control thread. */
 	struct generations *all;
 	struct list in_all;
 	struct config *owned; /* freed with the generation; NULL: borrowed */
@@ -61,13 +61,14 @@ struct generations_limits {
 	uint32_t listeners, backends, limits;
 };
 
-/* Returns false if out of memory. Release only after the workers are gone. */
+/* Initialises the list, or returns false if out of memory. Release it only after the workers have
+ * exited. */
 bool generations_init(struct generations *all, const struct generations_limits *limits,
 	void (*release)(struct config *c));
 void generations_release(struct generations *all);
 
-/* Borrows the configuration, unless the caller then sets `owned`. On failure, returns NULL and
- * fills `why`. */
+/* Creates a generation. It borrows the configuration, unless the caller then sets `owned`. On
+ * failure, returns NULL and fills `why`. */
 struct generation *generation_new(
 	struct generations *all, const struct config *config, char *why, size_t why_size);
 

@@ -6,12 +6,12 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-/* A rate limit must remember sources between their connections, so that its table is sized apart from the
- * number of connections that may be open; a source that fell out begins with a full bucket. */
+/* The capacity of a rate limit's table. It must remember clients between their connections, so it
+ * does not depend on the connection limit. An evicted client starts again with a full bucket. */
 enum { RATED_SOURCES = 32768 };
 
-/* Many routes with limits share what memory there is for them. */
-enum { RATED_SOURCES_ALL = 16 * RATED_SOURCES, RATED_SOURCES_LEAST = 256 };
+/* All request limits share one memory budget, but each gets a minimum. */
+enum { RATED_SOURCES_ALL = 16 * RATED_SOURCES, RATED_SOURCES_MIN = 256 };
 
 _Static_assert(sizeof(((struct load *)0)->hash_key) == crypto_shorthash_KEYBYTES,
 	"key of crypto_shorthash");
@@ -22,13 +22,13 @@ static size_t rated_sources(uint32_t n_limits)
 
 	if (share > RATED_SOURCES)
 		return RATED_SOURCES;
-	return share > RATED_SOURCES_LEAST ? share : RATED_SOURCES_LEAST;
+	return share > RATED_SOURCES_MIN ? share : RATED_SOURCES_MIN;
 }
 
 /* --- tables of sources --- */
 
-/* False: out of memory. */
-static bool make(load_sources *table, size_t size)
+/* Creates the table unless it exists. Returns false if out of memory. */
+static bool ensure_table(load_sources *table, size_t size)
 {
 	if (!load_sources_of(table))
 		atomic_store_explicit(table, sources_new(size), memory_order_relaxed);
@@ -39,7 +39,8 @@ static bool prepare_listener(struct load *load, const struct generation *g, uint
 {
 	const struct config_listener *l = g->listeners[slot];
 
-	return !l || l->rate_limit.count == 0 || make(&load->per_listener[slot], RATED_SOURCES);
+	return !l || l->rate_limit.count == 0 ||
+	       ensure_table(&load->per_listener[slot], RATED_SOURCES);
 }
 
 static bool prepare_middleware(struct load *load, const struct generation *g)
@@ -47,12 +48,13 @@ static bool prepare_middleware(struct load *load, const struct generation *g)
 	for (const struct config_middleware *m = g->config->middleware; m; m = m->next) {
 		const struct config_request_limit *limit = &m->limit;
 
-		if (m->auth.users && !make(&load->per_password, RATED_SOURCES))
+		if (m->auth.users && !ensure_table(&load->per_password, RATED_SOURCES))
 			return false;
-		if (m->challenge.rate.count > 0 && !make(&load->per_challenge, RATED_SOURCES))
+		if (m->challenge.rate.count > 0 &&
+			!ensure_table(&load->per_challenge, RATED_SOURCES))
 			return false;
 		if (limit->rate.count > 0 && limit->rate.store != LIMIT_REDIS &&
-			!make(&load->per_limit[g->limit_slots[limit->table]],
+			!ensure_table(&load->per_limit[g->limit_slots[limit->table]],
 				rated_sources(g->config->n_request_limits)))
 			return false;
 	}
@@ -63,7 +65,8 @@ bool load_prepare(struct load *load, const struct generation *g)
 {
 	const struct config_limits *limits = &g->config->limits;
 
-	if (limits->connections_per_source > 0 && !make(&load->per_source, limits->connections))
+	if (limits->connections_per_source > 0 &&
+		!ensure_table(&load->per_source, limits->connections))
 		return false;
 	for (uint32_t i = 0; i < g->n_listeners; i++)
 		if (!prepare_listener(load, g, i))
@@ -90,7 +93,7 @@ void load_sweep(struct load *load, const struct generations *all)
 	sweep(load->per_limit, &all->limits);
 }
 
-/* --- life --- */
+/* --- creation and release --- */
 
 struct load *load_new(const struct load_size *size)
 {

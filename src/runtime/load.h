@@ -27,7 +27,7 @@ struct load {
 	 * one request. */
 	_Atomic uint64_t cluster_key[2];
 	uint32_t n_backends, n_listeners, n_limits, max_servers;
-	struct load_ticket *tickets; /* by backend slot */
+	struct load_ticket *tickets; /* round-robin positions, by backend slot */
 	_Atomic uint32_t *queued;    /* queue length by backend slot */
 	struct fair_queue *places;
 	_Atomic uint32_t *active; /* by server id: connections open or being opened to it */
@@ -70,10 +70,10 @@ static inline struct sources_limit load_rate(const struct config_rate_limit *con
 /* Hashes a source address with the process's secret. Never returns 0. */
 uint64_t load_hash_source(const struct load *load, const struct addr *source);
 
-/* Hashes a host or header value in the same way. */
+/* Hashes a host or header value with the process's secret. Never returns 0. */
 uint64_t load_hash_text(const struct load *load, struct span text);
 
-/* Hash with the cluster's secret, which only the control thread may set. */
+/* These hash with the secret that all nodes share. Only the control thread may set it. */
 uint64_t load_hash_source_for_cluster(const struct load *load, const struct addr *source);
 uint64_t load_hash_text_for_cluster(const struct load *load, struct span text);
 void load_set_cluster_key(struct load *load, const uint8_t key[16]);

@@ -103,7 +103,7 @@ static enum match_result match_cookies(const struct config_condition *c, struct 
 	return conclude(&all, in);
 }
 
-/* A listener with trusted_proxies takes forwarding headers only from them. */
+/* Tests for a forwarding header from a peer that is not in the listener's trusted_proxies. */
 static bool is_forged(const struct match_input *in, struct span name)
 {
 	const struct config_listener *l = in->listener;
@@ -131,7 +131,8 @@ static enum match_result match_headers(const struct config_condition *c, struct 
 	return conclude(&all, in);
 }
 
-/* Not inlined, to keep its buffer out of the recursion. */
+/* Tests the query parameters. Not inlined, so that its large buffer stays out of the recursive
+ * frames. */
 static __attribute__((noinline)) enum match_result match_query(
 	const struct config_condition *c, struct match_input *in)
 {

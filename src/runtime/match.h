@@ -1,4 +1,4 @@
-/* Evaluates a route's `match` condition for a request. Any thread. */
+/* Evaluates a route's `match` condition for a request. Thread-safe. */
 #ifndef RUNTIME_MATCH_H
 #define RUNTIME_MATCH_H
 
@@ -10,24 +10,26 @@ struct config_listener;
 struct config_route;
 
 struct match_input {
-	struct span host; /* normalised; empty: none, or not a name */
+	struct span host; /* normalised; empty if missing or invalid */
 	const struct http_request *request;
 	const struct http_head *head; /* NULL: no headers */
-	struct span bytes;	      /* of the head */
+	struct span bytes;	      /* the request head that `head` indexes */
 	const struct addr *client;    /* NULL: unknown, and in no network */
 	size_t regex_spent;	      /* all searches for one request share one match limit */
 	bool *skipped;		 /* optional, by route: set if only the route's condition failed */
-	const struct addr *peer; /* of the connection; NULL: unknown */
+	const struct addr *peer; /* the connection's source address; NULL: unknown */
 	const struct config_listener *listener; /* set by route_find() */
 	/* Set by a test whose result depends on which occurrence or spelling a server reads. */
 	bool is_ambiguous;
-	/* The route that such a request got. While it is set, those tests return MATCH_MAYBE. */
+	/* The route chosen for an ambiguous request. While it is set, ambiguous tests return
+	 * MATCH_MAYBE. */
 	const struct config_route *chosen;
 };
 
 enum match_result { MATCH_NO, MATCH_YES, MATCH_LIMIT, MATCH_MAYBE };
 
-/* `path` is one reading of the request's path. MATCH_LIMIT passes through negation. */
+/* Evaluates a condition for one interpretation of the request's path. Negation does not change
+ * MATCH_LIMIT. */
 enum match_result match_condition(
 	const struct config_condition *c, struct match_input *in, struct span path);
 

@@ -20,13 +20,13 @@ enum worker_command_kind {
 	WORKER_RESET_ADDRESS, /* reset every connection to the local IP `address`, and reply */
 	WORKER_LIST_SESSIONS, /* reply with at most `max` sessions */
 	WORKER_LIST_ERRORS,   /* reply with the recent refusals */
-	/* Accept the backlog, release the listeners and drain. With `good`, idle clients may
-	 * send one more request until the command is repeated without it. */
+	/* Accept the backlog, release the listeners and drain. If `good` is set, idle clients may
+	 * send one more request, until the command is sent again with `good` unset. */
 	WORKER_STOP_ACCEPTING,
 	WORKER_RELEASE_SOCKET, /* accept the backlog of `socket` and stop using it */
 	WORKER_CLOSE_QUIC,     /* close handed-over UDP sockets; with `good`, only if unused */
 	WORKER_TRACE,	       /* turn tracing on (`good`) or off */
-	WORKER_VERIFIED,       /* the password of request `tag` is `good` or not */
+	WORKER_VERIFIED,       /* verification `tag` is done; `good`: the password is right */
 	WORKER_CLOSE_ALL,      /* end every connection with `reason` */
 	WORKER_STOP,	       /* end every connection, leave the loop */
 };
@@ -54,7 +54,7 @@ struct session_info {
 	uint64_t age_ms, idle_ms;
 	uint64_t bytes_in, bytes_out;
 	bool is_quic;
-	const char *state; /* a static word: "hello", "connect", "queue", "pump" … */
+	const char *state; /* a static string: "hello", "connect", "queue", "pump" … */
 	char name[64];	   /* SNI name or Host; truncated and not escaped */
 };
 
@@ -69,7 +69,7 @@ struct refusal_info {
 	uint8_t n_bytes;
 };
 
-/* Admissions under a cluster-wide rate limit. */
+/* The number of requests or connections that one client was allowed under a cluster-wide rate limit. */
 struct limit_usage {
 	const load_sources *limit; /* its table in struct load */
 	uint64_t key;		   /* load_hash_…_for_cluster() */
@@ -90,10 +90,10 @@ enum worker_event_kind {
 	WORKER_EVENT_LIMIT_USAGE,	/* passed[n] in `items` */
 	WORKER_EVENT_FAILURES,		/* failures[n] in `items` */
 	WORKER_EVENT_REDIS,		/* an outage if items.away is set, otherwise a recovery */
-	WORKER_EVENT_STOPPED_ACCEPTING, /* the listeners are not used any more: control may close them */
-	WORKER_EVENT_SOCKET_RELEASED, /* `socket` is not used by this worker any more */
-	WORKER_EVENT_ADDRESS_RESET,   /* `n` connections were reset */
-	WORKER_EVENT_DRAINED,	      /* after WORKER_STOP_ACCEPTING: nothing is open any more */
+	WORKER_EVENT_STOPPED_ACCEPTING, /* the listeners are released, so they can be closed */
+	WORKER_EVENT_SOCKET_RELEASED,	/* `socket` is not used by this worker any more */
+	WORKER_EVENT_ADDRESS_RESET,	/* `n` connections were reset */
+	WORKER_EVENT_DRAINED, /* after WORKER_STOP_ACCEPTING: all connections have ended */
 	WORKER_EVENT_PAUSED, /* accepting paused: `error` is the errno or 0 for limits.connections */
 	WORKER_EVENT_RESUMED,
 };
@@ -116,7 +116,7 @@ struct worker_event {
 	} items;
 };
 
-/* Both return NULL if out of memory. */
+/* Allocate a zeroed message, or return NULL if out of memory. */
 struct worker_command *worker_command_new(enum worker_command_kind kind);
 struct worker_event *worker_event_new(enum worker_event_kind kind, unsigned worker);
 void worker_event_free(struct worker_event *r);

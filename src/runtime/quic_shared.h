@@ -1,4 +1,4 @@
-/* What the workers share for QUIC. The control thread creates it with the first UDP socket.
+/* The QUIC state that all workers share. The control thread creates it with the first UDP socket.
  *
  * Each worker has an inbox: a socket pair that brings it datagrams which another worker read. An
  * upgrade hands over the sending ends as "quic-inbox1 N", so that the new process can reach the
@@ -20,15 +20,15 @@ struct quic_shared {
 	uint16_t process;		   /* identifies this process in connection IDs */
 	int *inboxes;			   /* receiving ends, by worker */
 	int *outboxes[QUIC_PROCESSES_MAX]; /* sending ends, by worker; this process first */
-	/* writers: workers; see data/quic_proxy/directory.h */
+	/* Maps connection IDs to workers, which update it. See data/quic_proxy/directory.h */
 	_Atomic uint64_t *directory;
 	_Atomic uint32_t directory_lengths;
 };
 
-/* `inherit` may be NULL. Returns NULL and sets errno on failure. */
+/* Creates the state. `inherit` may be NULL. Returns NULL and sets errno on failure. */
 struct quic_shared *quic_shared_new(size_t n_workers, struct inherit *inherit);
 
-/* Accepts NULL. */
+/* Closes the inboxes and frees the state. Accepts NULL. */
 void quic_shared_free(struct quic_shared *q);
 
 /* Visits the inboxes of live processes for an upgrade, as sockets_each() does. */

@@ -23,7 +23,7 @@ int route_backend(const struct config_listener *listener, struct span name, int 
 	char normal[HOSTNAME_SIZE];
 	int n = hostname_normalize(name, normal);
 
-	/* What cannot be a host name is no route's name, but a route for any name still takes it. */
+	/* An invalid host name matches only a route without names. */
 	return route_normal(listener, span_of(normal, n > 0 ? (size_t)n : 0), ret_route);
 }
 
@@ -61,7 +61,7 @@ static inline int route_among(const struct config_listener *listener, const uint
 	return ROUTE_NONE;
 }
 
-/* A matching route. `depth` counts the more specific hosts that precede its own. */
+/* A matching route. `depth` counts the host patterns that are more specific than the route's own. */
 struct candidate {
 	int route, depth;
 	int32_t priority;
@@ -91,8 +91,9 @@ static inline __attribute__((always_inline)) struct candidate best_route(
 	return best;
 }
 
-/* Routes one reading of the request's path. The priorities of discovered routes only order them among
- * themselves. Against a configured route, the best of them counts as priority 0 and loses a tie. */
+/* Routes one interpretation of the request's path. The priorities of discovered routes only order
+ * them among themselves. Against a configured route, the best of them counts as priority 0 and
+ * loses a tie. */
 static int route_once(
 	const struct config_listener *listener, struct match_input *in, struct span path)
 {
@@ -113,8 +114,8 @@ static int route_once(
 		       : own.route;
 }
 
-/* Refuses the request if a server that reads another occurrence or spelling of a tested value would
- * serve it without a guard that applies to that value. */
+/* Routes one interpretation of the path. Returns ROUTE_BAD_PATH if a repeated or respelled header,
+ * cookie or parameter could take the request past another route's guard. */
 static int route_reading(
 	const struct config_listener *listener, struct match_input *in, struct span path)
 {
@@ -133,7 +134,7 @@ static int route_reading(
 		       : route;
 }
 
-/* --- paths with several readings ---
+/* --- paths that servers may interpret in several ways ("readings") ---
  * The noinline functions keep their large stack frames away from ordinary requests. */
 
 static __attribute__((noinline)) int route_normalized(
@@ -145,7 +146,7 @@ static __attribute__((noinline)) int route_normalized(
 	return n < 0 ? ROUTE_BAD_PATH : route_reading(listener, in, span_of(normal, (size_t)n));
 }
 
-/* Returns the route that all readings agree on. */
+/* Returns the route that all interpretations of the path lead to, or ROUTE_BAD_PATH if they differ. */
 static __attribute__((noinline)) int route_ambiguous(
 	const struct config_listener *listener, struct match_input *in, struct span path)
 {
@@ -161,7 +162,8 @@ static __attribute__((noinline)) int route_ambiguous(
 	return route;
 }
 
-/* A condition can enforce an access rule too, by diverting the clients that lack something. */
+/* Tests whether route `r` enforces a rule that `chosen` lacks. A match condition can be such a
+ * rule, because it can divert unauthorised clients. */
 static bool is_guard(const struct config_route *r, const struct config_route *chosen)
 {
 	return config_route_is_protected(r) || config_route_has_extra_guard(r, chosen) ||
@@ -191,8 +193,9 @@ static enum host_rules rules_of(const struct config_listener *listener, struct s
 	return found;
 }
 
-/* "/admin/../x" normalises to "/x", but stays under /admin for a server that resolves nothing.
- * On a host with conditions, a reading without a route may be one that a condition excludes. */
+/* Tests whether a server could take the path for that of a guarded route. "/admin/../x" normalises
+ * to "/x", but stays under /admin for a server that does not resolve "..". On a host with match
+ * conditions, an interpretation without a route may be one that a condition excludes. */
 static __attribute__((noinline)) bool may_bypass_protection(const struct config_listener *listener,
 	struct match_input *in, struct span path, int route, bool has_conditions)
 {
@@ -211,7 +214,8 @@ static __attribute__((noinline)) bool may_bypass_protection(const struct config_
 	return false;
 }
 
-/* "//a/b" is forwarded as "/a/b" if "/b" belongs to another route. */
+/* Counts the leading slashes to omit when forwarding. Some servers read "//a/b" as host "a" and
+ * path "/b", so it is sent as "/a/b" if "/b" belongs to another route. */
 static size_t slashes_to_skip(
 	const struct config_listener *listener, struct match_input *in, struct span path, int route)
 {
@@ -270,7 +274,7 @@ int route_request(const struct config_listener *listener, struct span host, stru
 
 /* --- reloads --- */
 
-static bool has_same_place(const struct config_route *a, const struct config_route *b)
+static bool has_same_host_and_path(const struct config_route *a, const struct config_route *b)
 {
 	return text_eq(a->n_names > 0 ? a->names[0] : NULL, b->n_names > 0 ? b->names[0] : NULL) &&
 	       text_eq(a->path, b->path) && a->exact == b->exact &&
@@ -293,7 +297,7 @@ int route_successor(const struct generation *g, const struct config_listener *li
 	for (size_t i = 0; listener && i < listener->n_routes; i++) {
 		const struct config_route *r = &listener->routes[i];
 
-		if (!has_same_place(r, old))
+		if (!has_same_host_and_path(r, old))
 			continue;
 		if (text_eq(r->selector, old->selector))
 			return uses_backend(g, r, backend) ? (int)i : ROUTE_NONE;

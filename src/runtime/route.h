@@ -1,5 +1,5 @@
 /* Route lookup for the workers and the diagnostic commands. The precedence is: exact name,
- * longest wildcard, route without names, default_backend. Any thread. */
+ * longest wildcard, route without names, default_backend. Thread-safe. */
 #ifndef RUNTIME_ROUTE_H
 #define RUNTIME_ROUTE_H
 
@@ -20,7 +20,7 @@ enum {
  * Always sets *ret_route, to ROUTE_NONE if no route matched. */
 int route_backend(const struct config_listener *listener, struct span name, int *ret_route);
 
-/* Does the same for a name that is already normalised. */
+/* Does what route_backend() does, for a name that is already normalised. */
 int route_normal(const struct config_listener *listener, struct span normal, int *ret_route);
 
 /* Returns the index of a request's route on an HTTP listener, ROUTE_NONE, ROUTE_BAD_PATH or
@@ -32,8 +32,9 @@ int route_find(const struct config_listener *listener, struct match_input *in, s
 /* Calls route_find() for a GET without query, headers or client address. */
 int route_request(const struct config_listener *listener, struct span host, struct span path);
 
-/* Returns the route of `listener` in `g` that continues a request which `old` sent to the backend
- * in slot `backend`, or ROUTE_EDITED or ROUTE_NONE. `listener` may be NULL. */
+/* Finds the route that replaces `old` after a reload, for a request that was already sent to
+ * backend slot `backend`. Returns its index in `listener` (which may be NULL), ROUTE_EDITED or
+ * ROUTE_NONE. */
 int route_successor(const struct generation *g, const struct config_listener *listener,
 	const struct config_route *old, uint16_t backend);
 
@@ -43,7 +44,8 @@ static inline bool route_is_discovered(const struct config_listener *listener, i
 	return (size_t)route >= listener->n_routes - listener->n_discovered;
 }
 
-/* Returns the suffix that shows people how the route's path matches. */
+/* Returns the suffix that is printed after a route's path: " alone" if exact, "*" for any ending,
+ * or "". */
 const char *route_ending(const struct config_route *route);
 
 #endif

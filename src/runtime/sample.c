@@ -70,7 +70,7 @@ static struct span take_value(const char **text)
 	return http_trim(span_of(start, (size_t)(*text - start)));
 }
 
-/* Returns the offset of the first of `bytes`, or text.n. */
+/* Returns the offset of the first byte of `text` that occurs in `bytes`, or text.n. */
 static size_t offset_of_any(struct span text, const char *bytes)
 {
 	size_t n = 0;

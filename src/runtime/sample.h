@@ -20,7 +20,7 @@ struct sample {
  * into `text`. Returns NULL, or a static error message. */
 const char *sample_parse(const char *text, struct sample *ret);
 
-/* `host` is the normalised name. */
+/* Returns the input for route_find(). `host` is the normalised name. */
 struct match_input sample_input(const struct sample *s, struct span host);
 
 #endif

@@ -28,12 +28,12 @@ static struct slot *find(struct slots *s, const char *name)
 	return NULL;
 }
 
-static struct slot *longest_gone(struct slots *s)
+static struct slot *longest_unused(struct slots *s)
 {
 	struct slot *best = NULL;
 
 	for (uint32_t i = 0; i < s->n; i++)
-		if (s->all[i].users == 0 && (!best || s->all[i].left < best->left))
+		if (s->all[i].users == 0 && (!best || s->all[i].unused_since < best->unused_since))
 			best = &s->all[i];
 	return best;
 }
@@ -44,7 +44,7 @@ int slots_take(struct slots *s, const char *name)
 	char *copy;
 
 	if (!slot) {
-		slot = s->n < s->max ? &s->all[s->n] : longest_gone(s);
+		slot = s->n < s->max ? &s->all[s->n] : longest_unused(s);
 		if (!slot)
 			return SLOTS_FULL;
 		copy = strdup(name);
@@ -65,7 +65,7 @@ void slots_drop(struct slots *s, uint32_t number)
 
 	BUG_ON(slot->users == 0);
 	if (--slot->users == 0)
-		slot->left = ++s->clock;
+		slot->unused_since = ++s->clock;
 }
 
 const char *slots_name(const struct slots *s, uint32_t number)

@@ -1,5 +1,5 @@
 /* Assigns small, stable numbers to names. An unused number is reassigned as late as possible, so
- * a name that returns finds its counters again. Not thread-safe. */
+ * a name that is removed and added again keeps its counters. Not thread-safe. */
 #ifndef RUNTIME_SLOTS_H
 #define RUNTIME_SLOTS_H
 
@@ -9,12 +9,12 @@
 struct slot {
 	char *name;
 	uint32_t users;
-	uint64_t left; /* slots.clock when the last reference was dropped */
+	uint64_t unused_since; /* slots.clock when the last reference was dropped */
 };
 
 struct slots {
 	struct slot *all;
-	uint32_t n, max; /* those below n have names */
+	uint32_t n, max; /* slots 0 to n - 1 have names */
 	uint64_t clock;
 };
 

@@ -1,6 +1,6 @@
-/* An immutable picture of servers, bans, certificates and secrets. The control thread builds and
+/* An immutable snapshot of servers, bans, certificates and secrets. The control thread builds and
  * publishes it through lib/qsbr. A worker may use it until its loop iteration ends. Successive
- * snapshots share parts, whose references only the control thread counts. */
+ * snapshots share reference-counted parts. Only the control thread changes those counts. */
 #ifndef RUNTIME_SNAPSHOT_H
 #define RUNTIME_SNAPSHOT_H
 
@@ -30,8 +30,8 @@ struct snapshot_backend {
 	struct snapshot_server *servers;
 	size_t n_servers;
 	struct balance_plan *plan;
-	/* The backup servers that are up but not in `plan`, for clients that all of its servers
-	 * failed. Without a backup_plan they are tried in order. */
+	/* The backup servers that are up but not in `plan`, for retries after all servers in
+	 * `plan` have failed. Without a backup_plan they are tried in order. */
 	size_t backups_begin, backups_end; /* in servers[] */
 	struct balance_plan *backup_plan;
 	unsigned route_algos; /* bit N: the plans are also prepared for balance_algo N */

@@ -63,8 +63,8 @@ static struct socket_set *find(struct sockets *s, const struct addr *addr, bool 
 	return NULL;
 }
 
-/* The file names the address to listen on by a name of ours, where there is room for it: who opens it knows the listener. */
-struct place {
+/* One socket set to open, and the buffer for an error message. */
+struct bind_request {
 	const char *listener;
 	const struct config_bind *bind;
 	bool udp;
@@ -72,18 +72,19 @@ struct place {
 	size_t why_size;
 };
 
-/* The kernel gives a port to all addresses or to single ones. */
-static bool is_in_the_way(const struct addr *a, const struct addr *b)
+/* Tests whether two addresses conflict: a port cannot be bound to both the wildcard and a specific
+ * address. */
+static bool overlaps(const struct addr *a, const struct addr *b)
 {
 	return a->port == b->port && addr_is_any(a) != addr_is_any(b);
 }
 
-/* What we serve already, or the process before us. */
-static bool find_in_the_way(const struct sockets *s, const struct addr *wanted, struct addr *ret)
+/* Finds an overlapping address that this process serves or has inherited in an upgrade. */
+static bool find_overlap(const struct sockets *s, const struct addr *wanted, struct addr *ret)
 {
 	list_for_each (it, &s->all) {
 		*ret = set_of(it)->addr;
-		if (set_of(it)->state != SOCKET_SET_NEW && is_in_the_way(ret, wanted))
+		if (set_of(it)->state != SOCKET_SET_NEW && overlaps(ret, wanted))
 			return true;
 	}
 	if (!s->inherit)
@@ -92,19 +93,20 @@ static bool find_in_the_way(const struct sockets *s, const struct addr *wanted, 
 		const struct inherit_entry *e = container_of(it, struct inherit_entry, in_all);
 
 		if (strncmp(e->name, "listener ", 9) == 0 && stream_local(e->fds[0], ret) == 0 &&
-			is_in_the_way(ret, wanted))
+			overlaps(ret, wanted))
 			return true;
 	}
 	return false;
 }
 
-/* Instead of "Address already in use", which would send people to look for another program. */
-static void say_in_use(const struct sockets *s, const struct place *at)
+/* Replaces "Address already in use" if aegislb itself has the port, so that operators do not look
+ * for another program. */
+static void explain_overlap(const struct sockets *s, const struct bind_request *at)
 {
 	char text[ADDR_TEXT_MAX];
 	struct addr own;
 
-	if (!find_in_the_way(s, &at->bind->addr, &own))
+	if (!find_overlap(s, &at->bind->addr, &own))
 		return;
 	if (addr_is_any(&own))
 		snprintf(text, sizeof(text), "*:%u", own.port);
@@ -116,7 +118,7 @@ static void say_in_use(const struct sockets *s, const struct place *at)
 		at->listener, at->bind->text, text);
 }
 
-static struct socket_set *open_set(struct sockets *s, const struct place *at)
+static struct socket_set *open_set(struct sockets *s, const struct bind_request *at)
 {
 	struct listener_fd_error error = {0};
 	char name[INHERIT_NAME_MAX];
@@ -134,7 +136,7 @@ static struct socket_set *open_set(struct sockets *s, const struct place *at)
 			at->listener, at->bind->text, error.what, strerror(error.number),
 			listener_fd_advice(&at->bind->addr, error.number));
 		if (error.number == EADDRINUSE)
-			say_in_use(s, at);
+			explain_overlap(s, at);
 		free(set);
 		return NULL;
 	}
@@ -143,7 +145,7 @@ static struct socket_set *open_set(struct sockets *s, const struct place *at)
 }
 
 static bool prepare_port(
-	struct sockets *s, struct generation *g, size_t listener, const struct place *at)
+	struct sockets *s, struct generation *g, size_t listener, const struct bind_request *at)
 {
 	struct socket_set *set = find(s, &at->bind->addr, at->udp);
 
@@ -164,7 +166,8 @@ static bool prepare_port(
 	return true;
 }
 
-static bool prepare_listener(struct sockets *s, struct generation *g, size_t i, struct place at)
+static bool prepare_listener(
+	struct sockets *s, struct generation *g, size_t i, struct bind_request at)
 {
 	const struct config_listener *l = &g->config->listeners[i];
 
@@ -201,7 +204,7 @@ static size_t count_ports(const struct config *c)
 
 bool sockets_prepare(struct sockets *s, struct generation *g, char *why, size_t why_size)
 {
-	struct place at = {.why = why, .why_size = why_size};
+	struct bind_request at = {.why = why, .why_size = why_size};
 
 	snprintf(why, why_size, "out of memory");
 	g->sockets = calloc(count_ports(g->config) + 1, sizeof(*g->sockets));
@@ -264,7 +267,8 @@ static void revive(struct sockets *s, struct socket_set *set)
 			warn_about(set, "cannot accept connections again until a restart", errno);
 }
 
-/* Runs on every commit, because a reload or an upgrade can give a socket to another kind of listener. */
+/* Sets TCP_DEFER_ACCEPT. This runs on every commit, because a reload or an upgrade can give a
+ * socket to another kind of listener. */
 static void set_deferral(struct sockets *s, struct socket_set *set, bool defer)
 {
 	int seconds = defer ? LISTENER_FD_DEFER_S : 0;
@@ -295,7 +299,7 @@ void sockets_commit(struct sockets *s, const struct generation *g, uint64_t ms)
 	}
 }
 
-/* --- on their way out --- */
+/* --- removed addresses --- */
 
 bool sockets_has(const struct sockets *s, enum socket_set_state state)
 {
@@ -367,7 +371,7 @@ bool sockets_gave_up(struct sockets *s, uint32_t number)
 	return false;
 }
 
-/* --- another process takes over --- */
+/* --- upgrade handoff --- */
 
 int sockets_each(struct sockets *s, sockets_give *give, void *arg)
 {
@@ -402,7 +406,7 @@ struct socket_set *sockets_next_taken(
 	return NULL;
 }
 
-/* --- a stop --- */
+/* --- shutdown --- */
 
 bool sockets_retire_all(struct sockets *s)
 {

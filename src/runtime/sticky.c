@@ -7,8 +7,8 @@
 
 enum {
 	NONCE = crypto_aead_xchacha20poly1305_ietf_NPUBBYTES,
-	PLACE = 12,
-	SEALED = PLACE + crypto_aead_xchacha20poly1305_ietf_ABYTES,
+	PLAIN_BYTES = 12,
+	SEALED = PLAIN_BYTES + crypto_aead_xchacha20poly1305_ietf_ABYTES,
 	ALPHABET = sodium_base64_VARIANT_URLSAFE_NO_PADDING,
 };
 
@@ -46,7 +46,7 @@ void sticky_drop(struct sticky *s)
 void sticky_seal(const struct sticky *s, struct span backend, const struct sticky_place *place,
 	char ret[STICKY_TEXT_LEN + 1])
 {
-	uint8_t plain[PLACE], bytes[NONCE + SEALED];
+	uint8_t plain[PLAIN_BYTES], bytes[NONCE + SEALED];
 	struct wire_writer w = wire_write(plain, sizeof(plain));
 
 	wire_put_u64(&w, place->server);
@@ -60,7 +60,7 @@ void sticky_seal(const struct sticky *s, struct span backend, const struct stick
 static bool open_sealed(const uint8_t bytes[NONCE + SEALED], const uint8_t *secret,
 	struct span backend, struct sticky_place *ret)
 {
-	uint8_t plain[PLACE];
+	uint8_t plain[PLAIN_BYTES];
 	struct wire_reader r = wire_read(span_of(plain, sizeof(plain)));
 
 	if (crypto_aead_xchacha20poly1305_ietf_decrypt(plain, NULL, NULL, bytes + NONCE, SEALED,

@@ -1,4 +1,4 @@
-/* Seals session affinity cookies with XChaCha20-Poly1305. A cookie holds a hash of the server's
+/* Encrypts session affinity cookies with XChaCha20-Poly1305. A cookie holds a hash of the server's
  * name and its creation time. Cluster nodes share their secrets, and a single node generates one
  * at each start. Only the control thread counts references. */
 #ifndef RUNTIME_STICKY_H
@@ -9,18 +9,19 @@
 enum {
 	STICKY_SECRET_BYTES = 32,
 	STICKY_SECRETS_MAX = 8,
-	STICKY_TEXT_LEN = 70, /* of a cookie's value */
+	STICKY_TEXT_LEN = 70, /* the length of a cookie's value */
 };
 
 struct sticky {
 	unsigned users;
 	size_t n;
-	uint8_t secrets[STICKY_SECRETS_MAX][STICKY_SECRET_BYTES]; /* the first seals, all open */
+	uint8_t secrets[STICKY_SECRETS_MAX]
+		       [STICKY_SECRET_BYTES]; /* the first encrypts, and all decrypt */
 };
 
 /* The contents of a cookie. */
 struct sticky_place {
-	uint64_t server;  /* its name_hash */
+	uint64_t server;  /* snapshot_server.name_hash */
 	uint32_t since_s; /* Unix time */
 };
 
@@ -29,7 +30,7 @@ struct sticky *sticky_new(const uint8_t (*secrets)[STICKY_SECRET_BYTES], size_t 
 struct sticky *sticky_use(struct sticky *s);
 void sticky_drop(struct sticky *s);
 
-/* A cookie opens only for the backend that it was sealed for. */
+/* Encrypt and decrypt a cookie. It is valid only for the backend that it was created for. */
 void sticky_seal(const struct sticky *s, struct span backend, const struct sticky_place *place,
 	char ret[STICKY_TEXT_LEN + 1]);
 bool sticky_open(

@@ -17,7 +17,7 @@ enum { NICE = 10 };
 struct verifier {
 	struct event_base *base;
 	struct mailbox *mailbox;
-	struct crypt_data *crypt; /* of the thread; NULL: nothing was asked yet */
+	struct crypt_data *crypt; /* scratch space for crypt_r(); allocated on first use */
 	_Atomic unsigned waiting;
 	atomic_bool stopping;
 };
@@ -25,7 +25,7 @@ struct verifier {
 struct job {
 	struct mail mail;
 	struct mailbox *to;
-	struct worker_command *answer;
+	struct worker_command *result;
 	bool known;
 	char hash[USERS_HASH_MAX];
 	char password[VERIFY_PASSWORD_MAX];
@@ -34,14 +34,14 @@ struct job {
 static void job_free(struct job *j)
 {
 	sodium_memzero(j->password, sizeof(j->password));
-	free(j->answer);
+	free(j->result);
 	free(j);
 }
 
-static bool is_right(struct verifier *v, const struct job *j)
+static bool password_matches(struct verifier *v, const struct job *j)
 {
 	char apr1[APR1_SIZE];
-	const char *made;
+	const char *computed;
 	size_t n = strlen(j->hash);
 	bool same;
 
@@ -50,20 +50,20 @@ static bool is_right(struct verifier *v, const struct job *j)
 	if (!v->crypt)
 		return false;
 	if (strncmp(j->hash, APR1_PREFIX, strlen(APR1_PREFIX)) == 0)
-		made = apr1_crypt(j->password, j->hash, apr1);
+		computed = apr1_crypt(j->password, j->hash, apr1);
 	else
-		made = crypt_r(j->password, j->hash, v->crypt);
-	same = made && strlen(made) == n && sodium_memcmp(made, j->hash, n) == 0;
+		computed = crypt_r(j->password, j->hash, v->crypt);
+	same = computed && strlen(computed) == n && sodium_memcmp(computed, j->hash, n) == 0;
 	sodium_memzero(v->crypt, sizeof(*v->crypt));
 	return same && j->known;
 }
 
-static void answer(struct verifier *v, struct job *j)
+static void run_job(struct verifier *v, struct job *j)
 {
 	if (!atomic_load_explicit(&v->stopping, memory_order_relaxed)) {
-		j->answer->good = is_right(v, j);
-		mailbox_send(j->to, &j->answer->mail);
-		j->answer = NULL;
+		j->result->good = password_matches(v, j);
+		mailbox_send(j->to, &j->result->mail);
+		j->result = NULL;
 	}
 	atomic_fetch_sub_explicit(&v->waiting, 1, memory_order_relaxed);
 	job_free(j);
@@ -73,7 +73,7 @@ static void on_jobs(struct mail *batch, void *arg)
 {
 	for (struct mail *m = batch, *next; m; m = next) {
 		next = m->next;
-		answer(arg, container_of(m, struct job, mail));
+		run_job(arg, container_of(m, struct job, mail));
 	}
 }
 
@@ -116,7 +116,7 @@ void verifier_free(struct verifier *v)
 	free(v);
 }
 
-/* In Linux a priority is a thread's. */
+/* On Linux, setpriority() with pid 0 affects only the calling thread. */
 void *verifier_run(void *arg)
 {
 	struct verifier *v = arg;
@@ -147,12 +147,12 @@ static struct job *job_new(const struct verify_question *q)
 
 	if (!j)
 		return NULL;
-	j->answer = worker_command_new(WORKER_VERIFIED);
-	if (!j->answer) {
+	j->result = worker_command_new(WORKER_VERIFIED);
+	if (!j->result) {
 		free(j);
 		return NULL;
 	}
-	j->answer->tag = q->tag;
+	j->result->tag = q->tag;
 	j->to = q->to;
 	j->known = q->known;
 	memcpy(j->hash, q->hash, strlen(q->hash) + 1);

@@ -15,7 +15,7 @@
 
 enum {
 	VERIFY_WAITING_MAX = 64,
-	VERIFY_PASSWORD_MAX = 512, /* with its NUL: as long as crypt(3) allows */
+	VERIFY_PASSWORD_MAX = 512, /* the limit of crypt(3), including the NUL */
 };
 
 struct verifier;
@@ -26,13 +26,13 @@ struct verify_question {
 	uint64_t tag;
 	const char *hash;     /* from the users file */
 	struct span password; /* shorter than VERIFY_PASSWORD_MAX; copied, and wiped afterwards */
-	bool known;	      /* false: reject, but take the same time */
+	bool known;	      /* false: an unknown user, rejected after the same delay */
 };
 
 struct verifier *verifier_new(void);	/* NULL: out of memory or descriptors */
-void verifier_free(struct verifier *v); /* NULL is allowed */
+void verifier_free(struct verifier *v); /* accepts NULL */
 
-void *verifier_run(void *v); /* pthread's start function: returns after verifier_stop */
+void *verifier_run(void *v); /* the thread's main function; returns after verifier_stop() */
 void verifier_stop(struct verifier *v);
 
 /* Queues a request. Returns false if the queue is full or memory is short. */

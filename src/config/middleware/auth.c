@@ -53,7 +53,7 @@ void config_read_auth_users(struct config_reader *r, const config_setting_t *s, 
 		config_warning(r, s, "%s: %s", auth->file, users_warning(auth->users));
 }
 
-/* `to` is the whole struct config_auth. Errors never quote a hash. */
+/* Reads `entries` into the struct config_auth at `to`. Errors never quote a hash. */
 static void read_entries(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	int n = config_setting_is_aggregate(s) ? config_setting_length(s) : 1;

@@ -50,7 +50,7 @@ static const char *load_file(struct arena *arena, const char *path, struct span 
 	return NULL;
 }
 
-/* Fills the page. */
+/* Reads `file` into the struct config_error_page at `to`. */
 static void read_file(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_error_page *page = to;

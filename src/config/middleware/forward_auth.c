@@ -46,7 +46,8 @@ static void read_url(struct config_reader *r, const config_setting_t *s, void *t
 	in->auth.target = arena_printf(r->arena, "%s%s", host[n] == '/' ? "" : "/", host + n);
 }
 
-/* A wildcard would be taken for a name, and leave the headers that it meant open to forgery. */
+/* Refuses wildcards. One would be taken as a literal name, so clients could forge the headers that
+ * it was meant to cover. */
 static void read_copied_header(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const char *name = config_setting_get_string(s);

@@ -43,7 +43,7 @@ size_t config_middleware_chain(const struct config_listener *l, const struct con
 
 /* --- references --- */
 
-/* Named groups are at the front of the list. */
+/* Finds a named group. Named groups are at the front of the list. */
 static const struct config_middleware *find_named(const struct config *c, const char *name)
 {
 	for (const struct config_middleware *m = c->middleware; m && m->name; m = m->next)
@@ -185,7 +185,7 @@ static const struct config_key named_keys[] = {
 	{0},
 };
 
-/* A group gets its name last, so it cannot refer to itself. */
+/* Reads a named group. Its name is set last, so it cannot refer to itself. */
 static void read_named(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_middleware *m = config_middleware_new(r);

@@ -22,7 +22,7 @@ config_read_fn config_read_stream_auto_ban;
 /* Reads the top-level list into r->config. The backends and Redis must have been read. */
 config_read_fn config_read_named_middleware;
 
-/* Reads one more named group. An invalid one is reported and leaves no trace. */
+/* Reads one more named group. An invalid one is reported and not added. */
 void config_add_named_middleware(struct config_reader *r, const config_setting_t *s);
 
 /* Sets used[i] for each backend that a middleware names. */

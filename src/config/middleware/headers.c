@@ -8,7 +8,7 @@ enum { HEADERS_MAX = 32 };
 /* Bytes that response_set may add to a response head. */
 enum { RESPONSE_SET_MAX = 16384 };
 
-/* Framing and hop-by-hop headers cannot be edited. */
+/* Tests for framing and hop-by-hop headers, which cannot be edited. */
 static bool is_managed_header(const char *name)
 {
 	switch (http_field_id(span_str(name))) {
@@ -53,7 +53,7 @@ static void read_field_value(struct config_reader *r, const config_setting_t *s,
 	config_read_valid(r, s, http_is_text, "a header value without line breaks", to);
 }
 
-/* Fills the header. */
+/* Reads `template` into the struct config_header at `to`. */
 static void read_template(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_header *header = to;
@@ -76,7 +76,7 @@ static const struct config_key header_keys[] = {
 	{0},
 };
 
-/* This and read_remove() fill a struct config_header. */
+/* Reads one header to set into a struct config_header. */
 static void read_set(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	config_read_group(r, s, header_keys, to);

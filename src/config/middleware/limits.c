@@ -10,7 +10,7 @@ enum { FIELD_NAME_MAX = 255, COUNT_MAX = 1000000000 };
 
 #define BY_EXPECTED "\"source\", \"host\" or \"header:NAME\""
 
-/* Fills the struct config_request_limit. */
+/* Reads `by` into the struct config_request_limit at `to`. */
 static void read_by(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_request_limit *limit = to;
@@ -53,7 +53,8 @@ static const struct config_key limit_keys[] = {
 	{0},
 };
 
-/* The cluster group is read later, so only its presence is known. */
+/* Checks that the store is configured. The cluster group is read later, so only its presence is
+ * known. */
 static void check_store(
 	struct config_reader *r, const config_setting_t *s, enum config_limit_store store)
 {

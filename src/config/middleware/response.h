@@ -7,7 +7,7 @@
 /* Read the status of a redirect, or of a response with a body, into a uint16_t. */
 config_read_fn config_read_redirect_status, config_read_respond_status;
 
-/* Fills a const char *. */
+/* Reads a media type into a const char *. */
 config_read_fn config_read_media_type;
 
 #endif

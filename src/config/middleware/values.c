@@ -47,7 +47,7 @@ static bool is_url_text(struct span text)
 	return text.n > 0 && http_is_all(text, HTTP_BYTE_TARGET);
 }
 
-/* Returns SIZE_MAX after an error. */
+/* Validates a template and counts its parts. Returns SIZE_MAX after an error. */
 static size_t count_parts(
 	struct config_reader *r, const config_setting_t *s, struct span rest, bool for_page)
 {

@@ -8,7 +8,7 @@
 /* One request's progress through a chain. Lives in a pooled buffer. */
 struct http_chain_run {
 	const struct http_chain *chain;
-	size_t size;	/* of the buffer */
+	size_t size;	/* of the pooled buffer that holds this struct */
 	size_t entered; /* steps that have seen the request */
 	size_t passed;	/* steps that let it continue, and therefore see the response */
 	bool suspended, has_error_page, lacks_login;
@@ -71,7 +71,7 @@ static bool save(struct http_exchange *x, struct http_buffer **b, struct span te
 
 /* --- the request --- */
 
-/* The input buffer goes on to hold the body, so a suspended request needs its own copy of the head. */
+/* Copies the request head of a suspended request, because the input buffer is reused for the body. */
 static bool save_head(struct http_exchange *x, struct span head)
 {
 	struct http_request *r = &x->request;
@@ -244,7 +244,8 @@ bool middleware_claim_error_page(struct http_exchange *x)
 	return is_first;
 }
 
-/* While a hook runs, `passed` covers only the steps before it. Only those see a replacement. */
+/* While a hook runs, `passed` covers only the steps before it, so only those steps see a response
+ * that it substitutes. */
 bool http_chain_filter_response(struct http_exchange *x, struct http_response *response)
 {
 	struct http_chain_run *run = x->chain;
@@ -263,7 +264,7 @@ bool http_chain_filter_response(struct http_exchange *x, struct http_response *r
 	return true;
 }
 
-/* --- reloads, and the end --- */
+/* --- reloads and release --- */
 
 bool http_chain_rebind(struct http_exchange *x, const struct http_chain *chain)
 {

@@ -12,17 +12,17 @@ struct http_chain_step {
 	size_t state_offset; /* set by http_chain_append() */
 };
 
-/* Starts zeroed. */
+/* A zeroed struct is an empty chain. */
 struct http_chain {
 	const struct http_chain_step *steps;
 	size_t n_steps, state_size;
-	size_t n_to_login; /* the steps up to and including the last one with on_start */
+	size_t n_to_login; /* the number of steps up to the last authentication */
 };
 
 /* Appends an instance. A type may occur more than once. */
 void http_chain_append(struct arena *arena, struct http_chain *chain, struct http_chain_step step);
 
-/* Route -1 has the chain for requests that match no route. */
+/* Returns a route's chain. Route -1 selects the chain for requests that match no route. */
 static inline const struct http_chain *http_chain_of(
 	const struct generation *g, uint16_t listener, int route)
 {

@@ -61,7 +61,7 @@ struct http_body_filter {
 	bool (*flush)(struct http_body_filter *f);
 };
 
-/* What a middleware may keep for the life of the worker. */
+/* The worker's services. A middleware may keep these pointers for the life of the worker. */
 struct middleware_deps {
 	struct loop *loop;
 	struct connector *connector;
@@ -76,13 +76,13 @@ struct middleware_hooks {
 
 	/* Authentication only. Runs before the first request hook of the chain, and cannot suspend. */
 	enum middleware_result (*on_start)(const struct middleware_call *call);
-	/* May edit x->request_edits and rewrite the path or host. */
+	/* Handles a request. May edit x->request_edits and rewrite the path or host. */
 	enum middleware_result (*on_request)(const struct middleware_call *call);
-	/* Takes the place of on_request after middleware_resume(). Required in order to suspend. */
+	/* Runs instead of on_request after middleware_resume(). Required in order to suspend. */
 	enum middleware_result (*on_resume)(const struct middleware_call *call);
-	/* The suspended request timed out or lost its client, and must not be resumed. */
+	/* Called when a suspended request times out or loses its client. It must not be resumed. */
 	void (*on_cancel)(const struct middleware_call *call);
-	/* Sees n more bytes of a request body that has no Content-Length. False responds with 413. */
+	/* Checks n more bytes of a request body that has no Content-Length. False causes a 413. */
 	bool (*accepts_body)(const struct middleware_call *call, size_t n);
 	/* May edit the response, or replace it by responding if its status is at least 200. To respond
 	 * later, it calls the suspend callback of struct http and returns MIDDLEWARE_RESPONDED. */
@@ -91,7 +91,7 @@ struct middleware_hooks {
 	/* Releases the state. Runs once for every request that reached this instance. */
 	void (*on_end)(const struct middleware_call *call);
 
-	/* State that all instances of the type share in one worker. NULL means out of memory. */
+	/* Creates the state that all instances share in one worker. NULL means out of memory. */
 	void *(*worker_new)(const struct middleware_deps *deps);
 	void (*worker_free)(void *shared);
 	/* Runs at the end of every loop iteration, to send batched work. */
@@ -115,7 +115,8 @@ struct span middleware_received_path(const struct http_exchange *x);
 /* Tests whether the request was refused before it had passed all authentication of its chain. */
 bool middleware_lacks_login(const struct http_exchange *x);
 
-/* Returns true only once per request, so that one error page does not replace another. */
+/* Reserves the right to replace the response. Returns true only once per request, so that one error
+ * page does not replace another. */
 bool middleware_claim_error_page(struct http_exchange *x);
 
 #endif

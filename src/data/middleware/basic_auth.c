@@ -17,14 +17,14 @@ enum {
 	SETS = 256,
 	WAYS = 4,
 	CACHE_MS = 5 * 60 * 1000,
-	BURST = 20, /* of one source's verifications */
+	BURST = 20, /* verifications that one source may start at once */
 };
 
 /* A successful login, as a keyed digest of its source, user, password and stored hash. An unknown
  * user is verified against another user's hash, and never succeeds. */
 struct cache_entry {
 	uint8_t digest[DIGEST_BYTES];
-	struct mono until; /* us 0: free */
+	struct mono until; /* expiry; 0 marks a free entry */
 };
 
 struct basic_auth {
@@ -38,7 +38,7 @@ struct basic_auth {
 struct login {
 	struct list pending;
 	struct http_exchange *x;
-	uint64_t tag; /* of the verification that it waits for */
+	uint64_t tag; /* identifies the verification that it waits for */
 	uint8_t digest[DIGEST_BYTES];
 	char user[64]; /* for the log; truncated */
 	bool valid;
@@ -54,7 +54,8 @@ static void add(crypto_generichash_state *state, struct span part)
 	crypto_generichash_update(state, part.p, part.n);
 }
 
-/* Includes the source, or a throttled client could test guesses against other clients' logins. */
+/* Computes the cache key. It includes the client's address, or a throttled client could test
+ * guesses against other clients' cached logins. */
 static void digest_of(const struct basic_auth *m, const struct addr *client, struct span user,
 	const struct verify_question *q, uint8_t ret[DIGEST_BYTES])
 {
@@ -124,7 +125,8 @@ static struct span authorization(const struct http_exchange *x, struct span byte
 	return n == 1 ? value : span_of(NULL, 0);
 }
 
-/* Browsers send many requests with the same credentials at once. They share one verification. */
+/* Finds a pending login with the same credentials. Browsers send many such requests at once, and
+ * they share one verification. */
 static const struct login *find_same(struct basic_auth *m, const struct login *login)
 {
 	list_for_each (it, &m->pending) {
@@ -199,7 +201,7 @@ static enum middleware_result challenge(const struct middleware_call *call)
 	return MIDDLEWARE_RESPONDED;
 }
 
-static void name_user(const struct middleware_call *call, struct span user)
+static void set_user_header(const struct middleware_call *call, struct span user)
 {
 	const struct config_auth *auth = &call->group->auth;
 
@@ -236,7 +238,7 @@ static enum middleware_result on_request(const struct middleware_call *call)
 		result = challenge(call);
 	}
 	if (result == MIDDLEWARE_CONTINUE)
-		name_user(call, user);
+		set_user_header(call, user);
 	sodium_memzero(buf, sizeof(buf));
 	return result;
 }
@@ -250,7 +252,7 @@ static enum middleware_result on_resume(const struct middleware_call *call)
 	if (!login->valid)
 		return challenge(call);
 	if (http_basic_parse(authorization(call->x, call->head), buf, &user, &password))
-		name_user(call, user);
+		set_user_header(call, user);
 	sodium_memzero(buf, sizeof(buf));
 	return MIDDLEWARE_CONTINUE;
 }
@@ -264,7 +266,7 @@ static void on_cancel(const struct middleware_call *call)
 
 /* --- results of the verifier --- */
 
-/* The control thread logs the failure, for tools such as fail2ban. */
+/* Reports a failed login. The control thread logs it for tools such as fail2ban. */
 static void report_failure(struct loop *loop, const struct login *login)
 {
 	struct worker_event *r = worker_event_new(WORKER_EVENT_AUTH_FAILED, loop->index);
@@ -292,7 +294,8 @@ static struct login *find_waiting(struct basic_auth *m, uint64_t tag)
 	return NULL;
 }
 
-/* One wrong password is one failure, however many requests carried it. */
+/* Resumes the requests that wait for a verification. One wrong password counts as one failure,
+ * however many requests carried it. */
 static void worker_command(void *shared, const struct worker_command *command)
 {
 	struct basic_auth *m = shared;

@@ -89,7 +89,8 @@ static void send_page(struct http_exchange *x, const struct proof_terms *terms)
 	http_respond(x, &page);
 }
 
-/* `proof` is valid, or empty to leave the cookie as it is. */
+/* Responds with 200 and sets the valid `proof` as the cookie. An empty `proof` leaves the cookie
+ * unchanged. */
 static void confirm(const struct middleware_call *call, struct span proof, unsigned duration_s)
 {
 	char cookie[256];
@@ -136,7 +137,8 @@ static enum middleware_result on_request(const struct middleware_call *call)
 				is_within_rate(call, &wait_us)))
 		return MIDDLEWARE_CONTINUE;
 	x->reason = END_CHALLENGED;
-	x->is_blameless = true; /* a page's images are refused until its next navigation */
+	x->is_blameless =
+		true; /* one page can have many refused images, so do not count them for auto_ban */
 	if (terms.keys && proof.p)
 		respond_to_script(call, &terms, proof);
 	else if (terms.keys && is_navigation(call))

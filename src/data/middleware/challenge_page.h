@@ -4,7 +4,7 @@
 
 extern const unsigned char challenge_page[];
 
-/* The place of the puzzle in the page. */
+/* The placeholder that is replaced with the puzzle. */
 #define CHALLENGE_PUZZLE_MARK "@PUZZLE@"
 
 #endif

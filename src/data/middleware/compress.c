@@ -13,8 +13,8 @@
 enum {
 	DEFLATERS_MAX = 64,
 	DEFLATERS_IDLE = 4, /* kept for reuse */
-	IN = 8192,	    /* any line of a chunked body fits: HTTP_FLOW_ROOM */
-	OUT = 8192,	    /* of compressed bytes at a time */
+	IN = 8192,	    /* must hold the longest line of a chunked body */
+	OUT = 8192,	    /* compressed bytes per call of deflate() */
 	CHUNK_HEAD = 6,
 	CHUNK_TAIL = 2,
 	LAST_CHUNK = 3,
@@ -27,14 +27,14 @@ _Static_assert((unsigned)IN >= (unsigned)HTTP_FLOW_ROOM, "a line of a chunked bo
 struct http_deflater {
 	struct list free; /* in deflater_pool.deflaters */
 	z_stream z;
-	int flush;	/* what the next call of deflate asks for */
-	bool has_more;	/* the last one filled its room */
-	bool unflushed; /* something was taken that may still be inside */
+	int flush;	/* the flush mode for the next deflate() */
+	bool has_more;	/* the last deflate() filled its output buffer */
+	bool unflushed; /* zlib may still buffer some input */
 	uint8_t in[IN];
 };
 
 struct deflater_pool {
-	struct list deflaters; /* the idle ones */
+	struct list deflaters; /* idle, for reuse */
 	unsigned n_deflaters, n_idle_deflaters;
 };
 
@@ -44,10 +44,10 @@ struct compression {
 	struct deflater_pool *pool;
 	struct http_deflater *deflater; /* NULL: not compressing, or finished */
 	uint64_t compressed_in, compressed_out;
-	bool takes_gzip;
+	bool accepts_gzip;
 };
 
-/* --- states of zlib --- */
+/* --- the pool of zlib states --- */
 
 static struct http_deflater *deflater_new(struct deflater_pool *pool)
 {
@@ -136,7 +136,7 @@ static void worker_free(void *shared)
 	free(pool);
 }
 
-/* --- whether --- */
+/* --- deciding whether to compress --- */
 
 static enum middleware_result on_request(const struct middleware_call *call)
 {
@@ -147,27 +147,27 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	for (unsigned i = 0; i < h->n_fields; i++)
 		if (h->fields[i].id == HTTP_ACCEPT_ENCODING)
 			http_coding_read(&coding, http_part(call->head, h->fields[i].value));
-	c->takes_gzip = call->x->request.minor == 1 && http_coding_wants_gzip(&coding);
+	c->accepts_gzip = call->x->request.minor == 1 && http_coding_wants_gzip(&coding);
 	c->x = call->x;
 	c->pool = call->shared;
 	return MIDDLEWARE_CONTINUE;
 }
 
-/* A pattern has one star at most, which stands for anything: all of text, all that ends in +json. */
+/* Matches a media type against a pattern with at most one wildcard. */
 static bool is_type(struct span type, const char *pattern)
 {
 	const char *star = strchr(pattern, '*');
 	size_t before = star ? (size_t)(star - pattern) : strlen(pattern);
-	size_t behind = star ? strlen(star + 1) : 0;
+	size_t after = star ? strlen(star + 1) : 0;
 
-	if (star ? type.n < before + behind : type.n != before)
+	if (star ? type.n < before + after : type.n != before)
 		return false;
 	return http_same(span_of(type.p, before), span_of(pattern, before)) &&
-	       (behind == 0 || http_same(span_of(type.p + type.n - behind, behind),
-				       span_of(star + 1, behind)));
+	       (after == 0 || http_same(span_of(type.p + type.n - after, after),
+				      span_of(star + 1, after)));
 }
 
-/* Without its parameters. */
+/* Tests whether a Content-Type, ignoring its parameters, is one of the types to compress. */
 static bool is_wanted_type(const struct config_compress *conf, struct span value)
 {
 	const uint8_t *semicolon = value.n > 0 ? memchr(value.p, ';', value.n) : NULL;
@@ -190,15 +190,16 @@ static bool has_word(struct span list, const char *word)
 	return false;
 }
 
-/* What the fields of a response say of it. */
-struct facts {
-	bool type;   /* one that is to be compressed */
-	bool fixed;  /* coded already, a part, or not to be changed */
-	bool varies; /* it says so itself */
+/* The properties of a response that decide whether it is compressed. */
+struct properties {
+	bool has_wanted_type; /* the Content-Type is one to compress */
+	bool must_not_change; /* already encoded, partial, or must not be transformed */
+	bool varies;	      /* Vary already covers Accept-Encoding */
 };
 
-/* Digests would be of other bytes than the client gets. */
-static bool is_fixed_by(struct span name, struct span value)
+/* Tests for a header that forbids compression. A digest, for example, would no longer match the
+ * body. */
+static bool forbids_compression(struct span name, struct span value)
 {
 	if (http_is(name, "cache-control"))
 		return has_word(value, "no-transform");
@@ -207,37 +208,39 @@ static bool is_fixed_by(struct span name, struct span value)
 	       http_is(name, "repr-digest");
 }
 
-/* They can come behind the body too, which is told about too late. */
+/* Drops digest and ETag trailers. They describe the uncompressed body, and arrive too late to
+ * prevent compression. */
 static bool keeps_trailer(struct span name)
 {
-	return !is_fixed_by(name, span_of(NULL, 0)) && !http_is(name, "etag");
+	return !forbids_compression(name, span_of(NULL, 0)) && !http_is(name, "etag");
 }
 
-static struct facts facts_of(
+static struct properties properties_of(
 	const struct config_compress *conf, const struct http_exchange *x, struct span bytes)
 {
 	const struct http_head *h = &x->head;
-	struct facts f = {0};
+	struct properties f = {0};
 
 	for (unsigned i = 0; i < h->n_fields; i++) {
 		struct span name = http_part(bytes, h->fields[i].name);
 		struct span value = http_part(bytes, h->fields[i].value);
 
 		if (h->fields[i].id == HTTP_CONTENT_TYPE)
-			f.type = is_wanted_type(conf, value);
+			f.has_wanted_type = is_wanted_type(conf, value);
 		else if (h->fields[i].id == HTTP_CONTENT_ENCODING)
-			f.fixed |= !http_is(value, "identity");
+			f.must_not_change |= !http_is(value, "identity");
 		else if (http_is(name, "vary"))
 			f.varies |= has_word(value, "accept-encoding") || has_word(value, "*");
 		else
-			f.fixed |= is_fixed_by(name, value);
+			f.must_not_change |= forbids_compression(name, value);
 	}
 	return f;
 }
 
 /* --- the body --- */
 
-/* Some of *in, out of its framing; trailers are set apart. False: these are too many. */
+/* Moves unframed body bytes from *in to zlib's input, and saves trailers. Returns false if the
+ * trailers are too large. */
 static bool fill(struct compression *c, struct http_buffer **in)
 {
 	struct http_exchange *x = c->x;
@@ -263,7 +266,8 @@ static bool fill(struct compression *c, struct http_buffer **in)
 	return true;
 }
 
-/* n bytes stand behind the room for their chunk's head. */
+/* Commits n compressed bytes to x->out. For HTTP/1.1, wraps them in a chunk, whose header fills the
+ * gap left before them. */
 static void frame(struct http_exchange *x, size_t n, bool last)
 {
 	struct http_buffer *out = x->out;
@@ -286,17 +290,17 @@ static void frame(struct http_exchange *x, size_t n, bool last)
 	}
 }
 
-/* With room for what frame() puts behind it. */
+/* Reserves output space, including the framing that frame() appends. */
 static bool reserve(struct http_exchange *x, size_t head)
 {
-	size_t behind = CHUNK_TAIL;
+	size_t after = CHUNK_TAIL;
 
 	if (x->protocol->is_http1)
-		behind += LAST_CHUNK + http_trailers_text(&x->response_trailers).n + CHUNK_TAIL;
-	return http_buffer_reserve(&x->conn->loop->buffers, &x->out, head + OUT + behind);
+		after += LAST_CHUNK + http_trailers_text(&x->response_trailers).n + CHUNK_TAIL;
+	return http_buffer_reserve(&x->conn->loop->buffers, &x->out, head + OUT + after);
 }
 
-/* One call of deflate. False: out of memory. */
+/* Calls deflate() once and frames its output. Returns false if out of memory. */
 static bool deflate_some(struct compression *c)
 {
 	struct http_exchange *x = c->x;
@@ -325,7 +329,7 @@ static bool deflate_some(struct compression *c)
 	return true;
 }
 
-/* All of it was taken, trailers included. */
+/* Tells zlib to finish, once the whole body and its trailers have been read. */
 static void finish(struct compression *c)
 {
 	struct http_exchange *x = c->x;
@@ -403,16 +407,16 @@ static enum middleware_result on_response(
 	const struct config_compress *conf = &call->group->compress;
 	const struct http_reply *r = response->upstream;
 	struct compression *c = call->state;
-	struct facts f;
+	struct properties f;
 
 	if (!r || r->status < 200 || r->status == 206 || c->x->assigned.backend == UINT16_MAX ||
 		c->x->body_filter)
 		return MIDDLEWARE_CONTINUE;
-	f = facts_of(conf, c->x, response->head);
-	if (c->takes_gzip && f.type && !f.fixed && r->body.kind != HTTP_BODY_NONE &&
-		(!r->has_length || r->length >= conf->min_length))
+	f = properties_of(conf, c->x, response->head);
+	if (c->accepts_gzip && f.has_wanted_type && !f.must_not_change &&
+		r->body.kind != HTTP_BODY_NONE && (!r->has_length || r->length >= conf->min_length))
 		start(c, conf->level, response);
-	if (!f.varies && !f.fixed && (f.type || r->status == 304))
+	if (!f.varies && !f.must_not_change && (f.has_wanted_type || r->status == 304))
 		http_edits_require(&response->edits, span_str("Vary"), span_str("Accept-Encoding"));
 	return MIDDLEWARE_CONTINUE;
 }

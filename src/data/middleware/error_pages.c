@@ -41,7 +41,7 @@ static const struct config_error_page *find_page(const struct config_middleware 
 
 /* --- headers that survive the replacement --- */
 
-/* Without these, a client could not log in or would not know when and how to retry. */
+/* Keeps WWW-Authenticate, Retry-After and Allow, which a client needs in order to log in or retry. */
 static void keep_header(struct http_edits *kept, struct span name, struct span value)
 {
 	if ((http_is(name, "www-authenticate") || http_is(name, "retry-after") ||
@@ -91,10 +91,10 @@ static void on_fetched(struct subrequest *s)
 	x->protocol->drive(x);
 }
 
-/* Returns false if text from the request has made the URI invalid. */
+/* Requests the page from a backend. Returns false if text from the request has made the URI invalid. */
 static bool fetch(struct replacement *r, int backend, struct span uri)
 {
-	/* These refer to the requested resource, and could empty or truncate the page. */
+	/* These headers refer to the original resource, and could empty or truncate the error page. */
 	static const char *const conditions[] = {"Range", "If-Range", "If-Match", "If-None-Match",
 		"If-Modified-Since", "If-Unmodified-Since"};
 	const struct subrequest_target to = {backend, uri, FETCH_TIMEOUT_MS, on_fetched};
@@ -125,7 +125,7 @@ static bool respond_from_template(
 
 	if (head.n == 0 || !subrequest_prepare(&r->fetch, x, head))
 		return false;
-	/* The page's server may trust the user name in credentials that nobody has verified. */
+	/* The page's server may trust the user name in credentials that have not been verified. */
 	if (page->path && middleware_lacks_login(x))
 		http_edits_remove(&r->fetch.x->request_edits, span_str("Authorization"));
 	url = page->path ? request_expand(r->fetch.x, head, page->path, r->original_status)

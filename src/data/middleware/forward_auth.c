@@ -8,13 +8,13 @@
 #include "http/readings.h"
 #include "http/rewrite.h"
 
-enum { QUESTIONS_MAX = 16 };
+enum { CHECKS_MAX = 16 };
 
 struct forward_auth {
 	struct subrequest request;
 	struct http_edits response_headers; /* from the service, for the client */
 	struct http_edits identity;	    /* from the service, for the server */
-	unsigned n_asked, n_questions;
+	unsigned n_sent, n_checks;
 };
 
 static bool is_listed(
@@ -35,7 +35,8 @@ static struct span cookie_name(struct span set_cookie)
 	return http_trim(span_of(set_cookie.p, end ? (size_t)(end - set_cookie.p) : 0));
 }
 
-/* The client's copies of the headers are removed even if the service sends none. */
+/* Saves the headers and cookies to copy from the service's response. The client's own copies of
+ * these headers are removed even if the service sends none. */
 static void save_identity(const struct middleware_call *call)
 {
 	const struct config_forward_auth *conf = &call->group->forward_auth;
@@ -53,7 +54,7 @@ static void save_identity(const struct middleware_call *call)
 	}
 }
 
-/* Returns MIDDLEWARE_CONTINUE if the service has accepted the last question. */
+/* Acts on the service's response. Returns MIDDLEWARE_CONTINUE if the service accepted the request. */
 static enum middleware_result decide(const struct middleware_call *call)
 {
 	struct forward_auth *auth = call->state;
@@ -70,7 +71,7 @@ static enum middleware_result decide(const struct middleware_call *call)
 		subrequest_relay(&auth->request, status, &auth->response_headers);
 		return MIDDLEWARE_RESPONDED;
 	}
-	if (auth->n_asked == 1)
+	if (auth->n_sent == 1)
 		save_identity(call);
 	subrequest_release(&auth->request);
 	return MIDDLEWARE_CONTINUE;
@@ -104,13 +105,14 @@ static void filter_headers(const struct middleware_call *call, struct http_excha
 		if (!is_listed(&conf->request_headers, name, http_field_same))
 			http_edits_drop_received(edits, name);
 		else if (is_listed(&conf->copy_headers, name, http_same) && field->id == HTTP_OTHER)
-			http_edits_rewrite(
-				edits, field, name, span_str("")); /* despite on_start() */
+			http_edits_rewrite(edits, field, name,
+				span_str("")); /* restores a header that on_start() dropped */
 	}
 }
 
-/* Writes the path for question `wanted`, and returns the number of questions, or 0 if there are too
- * many. The first is the path as sent, because a login returns to it. The others are its readings. */
+/* Writes the path for check number `wanted`. Check 0 uses the path as sent, because a login
+ * redirects back to it. Each further check uses another interpretation of it. Returns the number of
+ * checks, or 0 if there are too many. */
 static __attribute__((noinline)) unsigned put_reading(
 	struct wire_writer *w, struct span path, unsigned wanted)
 {
@@ -127,7 +129,7 @@ static __attribute__((noinline)) unsigned put_reading(
 		if (is_new && n++ == wanted)
 			wire_put_bytes(w, readings.paths[i]);
 	}
-	return n <= QUESTIONS_MAX ? n : 0;
+	return n <= CHECKS_MAX ? n : 0;
 }
 
 static void describe_request(const struct http_exchange *x, struct forward_auth *auth)
@@ -137,16 +139,17 @@ static void describe_request(const struct http_exchange *x, struct forward_auth 
 	uint8_t uri[HTTP_HEAD_MAX];
 	struct wire_writer w = wire_write(uri, sizeof(uri));
 
-	if (auth->n_asked == 0)
+	if (auth->n_sent == 0)
 		wire_put_bytes(&w, path);
-	auth->n_questions = http_path_is_plain(path) ? 1 : put_reading(&w, path, auth->n_asked);
+	auth->n_checks = http_path_is_plain(path) ? 1 : put_reading(&w, path, auth->n_sent);
 	wire_put_bytes(&w, x->request.query);
 	edits->failed |= w.failed;
 	http_edits_set(edits, span_str("X-Forwarded-Method"), x->request.method_text);
 	http_edits_set(edits, span_str("X-Forwarded-Uri"), span_of(uri, wire_written(&w)));
 }
 
-/* A URL that leads back through this middleware would use up all connections. */
+/* Detects a forward_auth.url that leads back through this middleware. Such a loop would use up all
+ * connections. */
 static bool is_own_request(const struct middleware_call *call)
 {
 	const struct config_forward_auth *conf = &call->group->forward_auth;
@@ -167,7 +170,7 @@ static enum middleware_result refuse_path(struct http_exchange *x)
 	return MIDDLEWARE_RESPONDED;
 }
 
-static enum middleware_result ask(const struct middleware_call *call)
+static enum middleware_result send_check(const struct middleware_call *call)
 {
 	const struct config_forward_auth *conf = &call->group->forward_auth;
 	const struct subrequest_target to = {
@@ -182,7 +185,7 @@ static enum middleware_result ask(const struct middleware_call *call)
 	s->x->server_host = span_str(conf->authority);
 	filter_headers(call, s->x);
 	describe_request(call->x, auth);
-	if (auth->n_asked++ >= auth->n_questions)
+	if (auth->n_sent++ >= auth->n_checks)
 		return refuse_path(call->x);
 	return subrequest_send(s, call->head, &to) ? decide(call) : MIDDLEWARE_SUSPEND;
 }
@@ -211,14 +214,14 @@ static enum middleware_result on_start(const struct middleware_call *call)
 	return http_path_climbs(x->request.path) ? resolve_path(x) : MIDDLEWARE_CONTINUE;
 }
 
-/* Asks the remaining questions for as long as the service accepts them. */
+/* Sends the remaining checks for as long as the service accepts them. */
 static enum middleware_result proceed(
 	const struct middleware_call *call, enum middleware_result last)
 {
 	struct forward_auth *auth = call->state;
 
-	while (last == MIDDLEWARE_CONTINUE && auth->n_asked < auth->n_questions)
-		last = ask(call);
+	while (last == MIDDLEWARE_CONTINUE && auth->n_sent < auth->n_checks)
+		last = send_check(call);
 	if (last == MIDDLEWARE_CONTINUE) {
 		http_edits_merge(&call->x->request_edits, &auth->identity);
 		http_edits_release(&auth->identity);
@@ -229,7 +232,7 @@ static enum middleware_result proceed(
 static enum middleware_result on_request(const struct middleware_call *call)
 {
 	if (!is_own_request(call))
-		return proceed(call, ask(call));
+		return proceed(call, send_check(call));
 	http_exchange_refuse(call->x, 500, END_AUTH_UNAVAILABLE,
 		"forward_auth.url itself requires forward authentication");
 	return MIDDLEWARE_RESPONDED;

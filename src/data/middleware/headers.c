@@ -37,7 +37,7 @@ static enum middleware_result expand_all(
 	return MIDDLEWARE_CONTINUE;
 }
 
-/* A name that is listed twice yields two lines. */
+/* Replaces the listed headers. A name that is listed twice yields two lines. */
 static void set_all(struct http_edits *edits, const struct config_header *headers, size_t n,
 	const struct http_edits *expanded)
 {
@@ -72,7 +72,7 @@ const struct middleware_hooks request_headers_hooks = {
 	.on_end = on_end,
 };
 
-/* The request head is gone by the time of the response. */
+/* Expands the response templates now, because the request head is gone when the response arrives. */
 static enum middleware_result prepare_response(const struct middleware_call *call)
 {
 	const struct config_headers *h = &call->group->headers;

@@ -8,7 +8,7 @@
 
 enum { BUCKETS = 4096, LOCKS = 64 };
 
-/* Exists while it has requests. */
+/* The requests in progress for one key. It is freed when the last one ends. */
 struct counter {
 	struct counter *next;
 	uint64_t key;
@@ -27,7 +27,7 @@ static struct counter **find(uint64_t key)
 	return at;
 }
 
-/* Returns NULL at the limit, or if memory is short. */
+/* Counts one more request. Returns NULL at the limit, or if out of memory. */
 static struct counter *acquire(uint64_t key, uint32_t max)
 {
 	struct counter **at, *c;

@@ -16,7 +16,8 @@ struct puzzle {
 	uint32_t issued_s, difficulty;
 };
 
-/* The personalisation string separates these signatures from other uses of the key. */
+/* Formats and signs a puzzle. The BLAKE2 personalisation separates these signatures from other uses
+ * of the key. */
 static struct span sign(
 	const struct proof_terms *terms, size_t key, struct puzzle p, char buf[PROOF_TEXT_MAX])
 {

@@ -11,7 +11,7 @@
 
 enum { PROOF_TEXT_MAX = 56 }; /* a proof fits one block of SHA-256 */
 
-/* What a proof must match. */
+/* The conditions that a proof must meet. */
 struct proof_terms {
 	const struct sticky *keys; /* the first signs, and all verify */
 	const struct addr *client; /* only the /64 of an IPv6 address counts */

@@ -11,9 +11,9 @@
 #include <stdlib.h>
 
 struct lookup {
-	struct redis_query question;
+	struct redis_query query;
 	struct http_exchange *x;
-	int64_t wait_us; /* the result */
+	int64_t wait_us; /* the reply from Redis */
 };
 
 static uint64_t hash_of(
@@ -60,13 +60,14 @@ static void add_identity(crypto_generichash_state *state, const struct http_exch
 	add_text(state, l->name);
 	add_text(state, r->n_names > 0 ? r->names[0] : NULL);
 	add_text(state, r->path);
-	if (r->exact) /* beside another of that path, perhaps */
+	if (r->exact) /* a prefix route may have the same path */
 		add_text(state, "(exact)");
 	if (r->selector)
 		add_text(state, r->selector);
 }
 
-/* Says on all nodes the same, and to nobody what the client sent: that may be the key to an API. */
+/* Computes the Redis key. It is the same on all nodes, and is a hash because the counted header may
+ * hold an API key. */
 static void key_of(struct http_exchange *x, const struct config_request_limit *limit,
 	struct span bytes, uint8_t ret[REDIS_KEY_BYTES])
 {
@@ -90,7 +91,8 @@ static enum middleware_result too_fast(const struct middleware_call *call, uint6
 {
 	const struct config_request_limit *limit = &call->group->limit;
 
-	call->x->is_blameless = limit->by == LIMIT_BY_HOST; /* other clients may have used it up */
+	call->x->is_blameless =
+		limit->by == LIMIT_BY_HOST; /* other clients may have exhausted the limit */
 	http_respond_too_many(call->x, END_LIMIT_REQUESTS, wait_us);
 	return MIDDLEWARE_RESPONDED;
 }
@@ -108,7 +110,7 @@ static enum middleware_result redis_unavailable(const struct middleware_call *ca
 
 static void on_result(struct redis_query *q, int64_t wait_us)
 {
-	struct lookup *lookup = container_of(q, struct lookup, question);
+	struct lookup *lookup = container_of(q, struct lookup, query);
 
 	lookup->wait_us = wait_us;
 	middleware_resume(lookup->x);
@@ -117,10 +119,10 @@ static void on_result(struct redis_query *q, int64_t wait_us)
 static enum middleware_result count_in_redis(const struct middleware_call *call)
 {
 	struct lookup *lookup = call->state;
-	struct redis_query *q = &lookup->question;
+	struct redis_query *q = &lookup->query;
 
 	lookup->x = call->x;
-	list_init(&q->asked);
+	list_init(&q->pending);
 	q->limit = &call->group->limit;
 	q->cb = on_result;
 	key_of(call->x, q->limit, call->head, q->key);
@@ -141,7 +143,7 @@ static void on_cancel(const struct middleware_call *call)
 {
 	struct lookup *lookup = call->state;
 
-	redis_cancel(&lookup->question);
+	redis_cancel(&lookup->query);
 }
 
 static void worker_free(void *shared)

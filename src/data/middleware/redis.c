@@ -21,13 +21,14 @@ enum {
 	HANDSHAKE_MS = 2000,	/* allowed for connecting with TLS while no request waits */
 	SEND_MAX_BYTES = 16384, /* one TLS record */
 	STABLE_MS = 500,	/* a connection that worked this long is reopened without a pause */
-	UNANSWERED_MAX = 4096,	/* questions, of a connection */
-	LINE_MAX_BYTES = 4096,	/* of a response; ours has a few */
+	UNANSWERED_MAX = 4096,	/* queries awaiting a reply */
+	LINE_MAX_BYTES = 4096,	/* the longest reply line that is accepted */
 };
 
-/* The bucket as the moment at which it will be full again ("generic cell rate algorithm"): one number, which expires when it
- * says nothing any more. The clock is Redis's own, so that all nodes mean the same moment. Answers with the microseconds
- * after which one may come; 0: one has, now. Less than one is what sums of such numbers are off by. */
+/* Implements the generic cell rate algorithm. A key stores the time at which its bucket will be
+ * full again, and expires then. The script uses the clock of Redis, so all nodes agree. It returns
+ * 0 if the request is allowed, or else the microseconds to wait. Rounding down hides floating-point
+ * errors. */
 static const char script[] =
 	"local t = redis.call('TIME')\n"
 	"local now = t[1] * 1000000 + t[2]\n"
@@ -38,12 +39,13 @@ static const char script[] =
 	"redis.call('SET', KEYS[1], full, 'PX', math.floor((full - now) / 1000) + 1)\n"
 	"return 0\n";
 
-/* --- questions --- */
+/* --- queries --- */
 
-static struct redis_query *first_asked(struct redis *r)
+static struct redis_query *first_pending(struct redis *r)
 {
-	return list_is_empty(&r->asked) ? NULL
-					: container_of(r->asked.next, struct redis_query, asked);
+	return list_is_empty(&r->pending)
+		       ? NULL
+		       : container_of(r->pending.next, struct redis_query, pending);
 }
 
 static void set_timer(struct redis *r, uint64_t us)
@@ -53,8 +55,8 @@ static void set_timer(struct redis *r, uint64_t us)
 	loop_set_timer(r->loop, &r->timer, (struct mono){now.us + us});
 }
 
-/* EVAL script 1 KEY PER COUNT BURST: a list of seven, and before each how long it is. Of it all or nothing is sent. */
-static bool ask(struct redis *r, struct redis_query *q)
+/* Queues "EVAL script 1 KEY PER COUNT BURST" in RESP encoding, either whole or not at all. */
+static bool queue_query(struct redis *r, struct redis_query *q)
 {
 	char key[2 * REDIS_KEY_BYTES + 1];
 
@@ -66,34 +68,34 @@ static bool ask(struct redis *r, struct redis_query *q)
 		    q->limit->rate.count, q->limit->rate.burst) < 0)
 		return false;
 	if (r->sent == r->answered)
-		r->heard = loop_now(r->loop);
+		r->last_reply = loop_now(r->loop);
 	q->number = r->sent++;
-	list_add_tail(&r->asked, &q->asked);
+	list_add_tail(&r->pending, &q->pending);
 	if (!timer_is_set(&r->timer))
 		set_timer(r, r->config->redis.timeout_ms * 1000);
 	return true;
 }
 
-/* Those who wait now; not who begins to because of what they are told. */
-static void tell_all(struct redis *r, int64_t wait_us)
+/* Completes all pending queries with one result. Queries that their callbacks submit stay pending. */
+static void complete_all(struct redis *r, int64_t wait_us)
 {
 	uint64_t end = r->sent;
 	struct redis_query *q;
 
-	while ((q = first_asked(r)) != NULL && q->number < end) {
-		list_del(&q->asked);
+	while ((q = first_pending(r)) != NULL && q->number < end) {
+		list_del(&q->pending);
 		q->cb(q, wait_us);
 	}
 }
 
-static void ask_all_again(struct redis *r)
+static void resend_all(struct redis *r)
 {
 	uint64_t end = r->sent;
 	struct redis_query *q;
 
-	while ((q = first_asked(r)) != NULL && q->number < end) {
-		list_del(&q->asked);
-		if (!ask(r, q))
+	while ((q = first_pending(r)) != NULL && q->number < end) {
+		list_del(&q->pending);
+		if (!queue_query(r, q))
 			q->cb(q, REDIS_NO_REPLY);
 	}
 }
@@ -104,9 +106,10 @@ static void ignore(struct redis_query *q, int64_t wait_us)
 	(void)wait_us;
 }
 
-/* Whether it answers, and whether it can do what we ask for: some that are out of memory, or only copies of another, cannot. */
-static void lose(struct redis *r, const char *why);
+static void mark_down(struct redis *r, const char *why);
 
+/* Sends a real query, because a read-only replica or a server that is out of memory answers PING
+ * but cannot run the script. */
 static void probe(struct redis *r)
 {
 	static const struct config_request_limit limit = {
@@ -115,24 +118,24 @@ static void probe(struct redis *r)
 	r->probe.cb = ignore;
 	r->probe.limit = &limit;
 	r->probe.since = loop_now(r->loop);
-	if (!ask(r, &r->probe))
-		lose(r, strerror(ENOMEM));
+	if (!queue_query(r, &r->probe))
+		mark_down(r, strerror(ENOMEM));
 }
 
-/* --- there or away --- */
+/* --- outages --- */
 
-/* NULL: it is missed no longer. */
+/* Reports an outage to the control thread, or a recovery if `why` is NULL. */
 static void report(struct redis *r, const char *why)
 {
 	struct loop *loop = r->loop;
-	struct worker_event *news = worker_event_new(WORKER_EVENT_REDIS, loop->index);
+	struct worker_event *event = worker_event_new(WORKER_EVENT_REDIS, loop->index);
 
 	r->outage_reported = why != NULL;
-	if (news && why &&
-		asprintf(&news->items.away, "%s is away: %.200s", r->config->redis.address, why) <
+	if (event && why &&
+		asprintf(&event->items.away, "%s is away: %.200s", r->config->redis.address, why) <
 			0)
-		news->items.away = NULL;
-	loop_send_event(loop, news);
+		event->items.away = NULL;
+	loop_send_event(loop, event);
 }
 
 static void set_state(struct redis *r, enum redis_state state)
@@ -150,11 +153,12 @@ static void disconnect(struct redis *r)
 	evbuffer_drain(r->in, SIZE_MAX);
 	evbuffer_drain(r->out, SIZE_MAX);
 	r->answered = r->sent;
-	list_del(&r->probe.asked);
+	list_del(&r->probe.pending);
 }
 
-/* The pause begins anew only when it was there for a while: who comes and goes is not asked, nor told of, all the time. */
-static void lose(struct redis *r, const char *why)
+/* Marks Redis as down, fails the pending queries and schedules a reconnect. The backoff restarts
+ * only after a stable connection, so a flapping server causes few reconnects and log lines. */
+static void mark_down(struct redis *r, const char *why)
 {
 	struct mono now = loop_now(r->loop);
 
@@ -168,17 +172,17 @@ static void lose(struct redis *r, const char *why)
 	set_state(r, REDIS_DOWN);
 	disconnect(r);
 	set_timer(r, r->pause_ms * 1000);
-	tell_all(r, REDIS_NO_REPLY);
+	complete_all(r, REDIS_NO_REPLY);
 }
 
 /* --- responses --- */
 
-static void take_reply(struct redis *r, int64_t wait_us)
+static void handle_reply(struct redis *r, int64_t wait_us)
 {
-	struct redis_query *q = first_asked(r);
+	struct redis_query *q = first_pending(r);
 	uint64_t number = r->answered++;
 
-	r->heard = loop_now(r->loop);
+	r->last_reply = loop_now(r->loop);
 	if (r->state != REDIS_UP) {
 		r->up_since = loop_now(r->loop);
 		set_state(r, REDIS_UP);
@@ -186,13 +190,13 @@ static void take_reply(struct redis *r, int64_t wait_us)
 			report(r, NULL);
 	}
 	if (!q || q->number != number)
-		return; /* who asked has gone away */
-	list_del(&q->asked);
+		return; /* the query was cancelled */
+	list_del(&q->pending);
 	q->cb(q, wait_us);
 }
 
-/* One that does not know a command repeats what stood behind it, and that of AUTH is the password. */
-static void forget_arguments(char *error)
+/* Cuts the arguments from an "unknown command" error, because those of AUTH include the password. */
+static void strip_arguments(char *error)
 {
 	char *arguments = strstr(error, ", with args");
 
@@ -200,85 +204,88 @@ static void forget_arguments(char *error)
 		*arguments = '\0';
 }
 
-/* Later probes use the redirected key, or a node that owns the probe's own key would seem to recover each time. */
-static void take_redirect(struct redis *r)
+/* Handles a Redis Cluster redirect. Later probes use the redirected key. Otherwise a node that owns
+ * the probe's own key would seem to recover each time. */
+static void handle_redirect(struct redis *r)
 {
-	const struct redis_query *q = first_asked(r);
+	const struct redis_query *q = first_pending(r);
 
 	if (q && q != &r->probe && q->number == r->answered)
 		memcpy(r->probe.key, q->key, sizeof(q->key));
-	lose(r, "Redis Cluster is not supported (a key was redirected); set redis.address to a "
+	mark_down(r,
+		"Redis Cluster is not supported (a key was redirected); set redis.address to a "
 		"standalone server");
 }
 
-static void take_error(struct redis *r, char *error)
+static void handle_error(struct redis *r, char *error)
 {
 	char why[200];
 
-	forget_arguments(error);
+	strip_arguments(error);
 	if (strncmp(error, "MOVED ", 6) == 0 || strncmp(error, "ASK ", 4) == 0) {
-		take_redirect(r);
+		handle_redirect(r);
 	} else if (strstr(error, "NOPERM") || strstr(error, "ACL failure") ||
 		   strstr(error, "user executing the script")) {
 		snprintf(why, sizeof(why),
 			"%.120s (the user needs the ACL ~aegislb:* +eval +time +get +set%s)", error,
 			r->config->redis.database ? " +select" : "");
-		lose(r, why);
+		mark_down(r, why);
 	} else {
-		lose(r, error);
+		mark_down(r, error);
 	}
 }
 
-static void take_line(struct redis *r, char *line)
+static void handle_line(struct redis *r, char *line)
 {
 	long long wait_us;
 
 	if (line[0] == '-') {
-		take_error(r, line + 1);
+		handle_error(r, line + 1);
 	} else if (r->setup_replies > 0 && strcmp(line, "+OK") == 0) {
 		r->setup_replies--;
 	} else if (line[0] != ':' || r->setup_replies > 0 || r->answered == r->sent) {
-		lose(r, "unexpected reply");
+		mark_down(r, "unexpected reply");
 	} else {
 		wait_us = strtoll(line + 1, NULL, 10);
-		take_reply(r, wait_us > 0 ? wait_us : 0);
+		handle_reply(r, wait_us > 0 ? wait_us : 0);
 	}
 }
 
-/* Any line may lead to the end of the connection. */
-static void take_lines(struct redis *r)
+/* Handles all complete reply lines. Any of them may close the connection. */
+static void handle_lines(struct redis *r)
 {
 	char *line;
 
 	while ((line = evbuffer_readln(r->in, NULL, EVBUFFER_EOL_CRLF)) != NULL) {
-		take_line(r, line);
+		handle_line(r, line);
 		free(line);
 	}
 	if (evbuffer_get_length(r->in) > LINE_MAX_BYTES)
-		lose(r, "the reply is not in the Redis protocol");
+		mark_down(r, "the reply is not in the Redis protocol");
 }
 
 /* --- the connection --- */
 
-static void begin(struct redis *r);
+static void start_connection(struct redis *r);
 
-/* Redis and proxies close idle connections, so a close is an outage only if reconnecting fails. Pending commands are sent
- * again and keep their deadline. One that Redis had already run counts twice. */
+/* Redis and proxies close idle connections, so a close is an outage only if reconnecting fails.
+ * Pending commands are sent again and keep their deadline. One that Redis had already run counts
+ * twice. */
 static void on_closed(struct redis *r, const char *why)
 {
 	const struct redis_query *oldest;
 
 	if (r->state != REDIS_UP ||
 		mono_diff_us(r->up_since, loop_now(r->loop)) < STABLE_MS * 1000) {
-		lose(r, why);
+		mark_down(r, why);
 		return;
 	}
 	disconnect(r);
 	r->pause_ms = 0;
 	set_state(r, REDIS_NEW);
-	begin(r);
-	ask_all_again(r);
-	oldest = first_asked(r);
+	start_connection(r);
+	resend_all(r);
+	oldest = first_pending(r);
 	if (oldest)
 		loop_set_timer(r->loop, &r->timer,
 			mono_add_ms(oldest->since, r->config->redis.timeout_ms));
@@ -297,13 +304,13 @@ static void on_bytes(struct redis *r)
 			on_closed(r,
 				n == 0 ? "connection closed by the server" : tls_strerror((int)-n));
 		else if (evbuffer_add(r->in, bytes, (size_t)n) < 0)
-			lose(r, strerror(ENOMEM));
+			mark_down(r, strerror(ENOMEM));
 		else
-			take_lines(r);
+			handle_lines(r);
 	}
 }
 
-static void send_questions(struct redis *r)
+static void send_queries(struct redis *r)
 {
 	while (r->is_connected && !r->link.blocked && evbuffer_get_length(r->out) > 0) {
 		size_t held = evbuffer_get_length(r->out);
@@ -333,7 +340,7 @@ static void continue_connect(struct redis *r)
 		r->is_connected = true;
 		probe(r);
 	} else if (error != EAGAIN) {
-		lose(r, tls_strerror(error));
+		mark_down(r, tls_strerror(error));
 	}
 }
 
@@ -344,10 +351,10 @@ static void on_edges(struct watch *w, unsigned edges)
 	link_note(&r->link, edges);
 	if (!r->is_connected) {
 		continue_connect(r);
-		send_questions(r);
+		send_queries(r);
 	}
 	on_bytes(r);
-	send_questions(r);
+	send_queries(r);
 }
 
 /* Sets r->addr. Returns NULL, or why there is no address. */
@@ -388,7 +395,7 @@ static const char *open_link(struct redis *r)
 	return conf->tls && !link_start_tls(&r->link, r->loop, &target) ? strerror(ENOMEM) : NULL;
 }
 
-/* AUTH [USER] PASSWORD, ahead of all questions. */
+/* Queues "AUTH [USER] PASSWORD" before the first query. */
 static bool authenticate(struct redis *r)
 {
 	const char *user = r->config->redis.user, *password = r->config->redis.password;
@@ -413,21 +420,22 @@ static bool select_database(struct redis *r)
 	return evbuffer_add_printf(r->out, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", n, number) > 0;
 }
 
-static void begin(struct redis *r)
+static void start_connection(struct redis *r)
 {
 	const char *why = open_link(r);
 
 	if (why)
-		lose(r, why);
+		mark_down(r, why);
 	else if (!authenticate(r) || !select_database(r) ||
 		 !link_watch(&r->link, r->loop->poller, true))
-		lose(r, strerror(ENOMEM));
+		mark_down(r, strerror(ENOMEM));
 	else
 		set_timer(r, r->config->redis.timeout_ms * 1000);
 }
 
-/* A worker with thousands of busy sockets is told of them in turn: what it waits for may be here, and not told yet. */
-static void look(struct redis *r)
+/* Polls the socket before a timeout is declared. On a busy worker, the reply may have arrived while
+ * its event is still queued. */
+static void poll_socket(struct redis *r)
 {
 	struct sockaddr_storage peer;
 	socklen_t len = sizeof(peer);
@@ -438,22 +446,23 @@ static void look(struct redis *r)
 
 static void check_timeout(struct redis *r)
 {
-	const struct redis_query *q = first_asked(r);
+	const struct redis_query *q = first_pending(r);
 	uint64_t limit_us = r->config->redis.timeout_ms * 1000, waited_us;
 	struct mono since;
 
-	since = q && q->since.us < r->heard.us ? q->since : r->heard;
+	since = q && q->since.us < r->last_reply.us ? q->since : r->last_reply;
 	waited_us = mono_diff_us(since, loop_now(r->loop));
 	if (waited_us < limit_us)
 		set_timer(r, limit_us - waited_us);
 	else
-		lose(r, "no answer within redis.timeout");
+		mark_down(r, "no answer within redis.timeout");
 }
 
-/* A handshake takes several round trips, and redis.timeout is sized for one. */
+/* Allows extra time for a TLS handshake while no request waits, because redis.timeout is sized for
+ * one round trip. */
 static bool may_keep_connecting(struct redis *r)
 {
-	return r->link.tls && !first_asked(r) &&
+	return r->link.tls && !first_pending(r) &&
 	       !mono_reached(loop_now(r->loop), mono_add_ms(r->connecting_since, HANDSHAKE_MS));
 }
 
@@ -465,21 +474,21 @@ static void on_timer(struct timer *t)
 	if (!r->config)
 		return; /* the first redis_run() follows */
 	if (!link_is_open(&r->link)) {
-		begin(r);
+		start_connection(r);
 		return;
 	}
-	look(r);
+	poll_socket(r);
 	if (!link_is_open(&r->link) || (was_connected && !r->is_connected))
 		return; /* closed meanwhile, and the timer is set again */
 	if (!r->is_connected && may_keep_connecting(r))
 		set_timer(r, r->config->redis.timeout_ms * 1000);
 	else if (!r->is_connected)
-		lose(r, strerror(ETIMEDOUT));
+		mark_down(r, strerror(ETIMEDOUT));
 	else if (r->sent != r->answered)
 		check_timeout(r);
 }
 
-/* --- from outside --- */
+/* --- configuration changes and public functions --- */
 
 static uint64_t tls_identity(const struct config_redis *conf)
 {
@@ -511,7 +520,7 @@ static bool is_same(const struct config *a, const struct config *b)
 		       text_eq(a->redis.password, b->redis.password));
 }
 
-static void follow(struct redis *r)
+static void apply_config(struct redis *r)
 {
 	const struct config *before = r->config;
 
@@ -528,37 +537,37 @@ static void follow(struct redis *r)
 	if (r->state == REDIS_UNUSED) {
 		if (r->outage_reported)
 			report(r, NULL);
-		tell_all(r, 0); /* there is no such limit any more */
+		complete_all(r, 0); /* there is no such limit any more */
 		return;
 	}
-	begin(r);
-	ask_all_again(r);
+	start_connection(r);
+	resend_all(r);
 }
 
 void redis_run(struct redis *r)
 {
-	follow(r);
-	send_questions(r);
+	apply_config(r);
+	send_queries(r);
 }
 
 bool redis_submit(struct redis *r, struct redis_query *q)
 {
-	/* A configuration that was just taken up may be the first with such a limit. */
-	if (list_is_empty(&r->asked))
-		follow(r);
+	/* A reload in this loop iteration may have added the first Redis limit. */
+	if (list_is_empty(&r->pending))
+		apply_config(r);
 	if ((r->state != REDIS_NEW && r->state != REDIS_UP) ||
 		r->sent - r->answered >= UNANSWERED_MAX)
 		return false;
 	q->since = loop_now(r->loop);
-	return ask(r, q);
+	return queue_query(r, q);
 }
 
 bool redis_init(struct redis *r, struct loop *loop)
 {
 	r->loop = loop;
 	link_init(&r->link, -1, on_edges);
-	list_init(&r->asked);
-	list_init(&r->probe.asked);
+	list_init(&r->pending);
+	list_init(&r->probe.pending);
 	timer_init(&r->timer, on_timer);
 	r->in = evbuffer_new();
 	r->out = evbuffer_new();
@@ -568,7 +577,7 @@ bool redis_init(struct redis *r, struct loop *loop)
 	if (loop->config->redis.host.lookup)
 		set_timer(r, 0);
 	else
-		follow(r);
+		apply_config(r);
 	return true;
 }
 

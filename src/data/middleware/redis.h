@@ -15,9 +15,9 @@ struct loop;
 
 enum { REDIS_KEY_BYTES = 16, REDIS_NO_REPLY = -1 };
 
-/* A request for one token. The caller owns it, initialises `asked`, and sets key, limit and cb. */
+/* A request for one token. The caller owns it, initialises `pending`, and sets key, limit and cb. */
 struct redis_query {
-	struct list asked;
+	struct list pending;
 	uint64_t number;
 	struct mono since;
 	uint8_t key[REDIS_KEY_BYTES]; /* the same on all nodes */
@@ -39,23 +39,24 @@ struct redis {
 	const struct config *config;
 	enum redis_state state;
 	struct link link; /* closed during backoff */
-	struct addr addr; /* of this connection */
+	struct addr addr; /* the server address in use */
 	struct mono connecting_since;
 	unsigned attempts; /* selects among the addresses of a host name */
 	bool is_connected;
 	unsigned setup_replies; /* still expected for AUTH and SELECT */
 	struct evbuffer *in, *out;
 	struct timer timer; /* backoff or timeout */
-	struct list asked;
+	struct list pending;
 	uint64_t sent, answered; /* sequence numbers, including cancelled queries */
-	struct mono heard;	 /* the last reply, or the first query after it */
+	struct mono last_reply;	 /* or when an idle connection got a query */
 	struct redis_query probe;
 	uint64_t pause_ms;
 	struct mono up_since;
-	bool outage_reported; /* the outage was reported */
+	bool outage_reported;
 };
 
-/* Returns false if out of memory. Release only when no query is pending. */
+/* Initialises the client, or returns false if out of memory. Release it only when no query is
+ * pending. */
 bool redis_init(struct redis *r, struct loop *loop);
 void redis_release(struct redis *r);
 
@@ -68,7 +69,7 @@ bool redis_submit(struct redis *r, struct redis_query *q);
 /* Cancels a query if it is pending. */
 static inline void redis_cancel(struct redis_query *q)
 {
-	list_del(&q->asked);
+	list_del(&q->pending);
 }
 
 #endif

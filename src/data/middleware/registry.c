@@ -53,7 +53,8 @@ static struct http_chain compile_route(
 	return c.chain;
 }
 
-/* Element -1 of the result is the listener's own chain, which routes without middleware share. */
+/* Builds one chain per route. Element -1 is the listener's own chain, which routes without
+ * middleware share. */
 static struct http_chain *compile_listener(struct arena *arena, const struct config_listener *l)
 {
 	struct http_chain *chains = arena_array(arena, l->n_routes + 1, sizeof(*chains));

@@ -10,10 +10,10 @@ void middleware_compile(struct generation *g);
 /* The per-worker state of all types. */
 struct middleware_set;
 
-/* Returns NULL if out of memory. */
+/* Creates the state, or returns NULL if out of memory. */
 struct middleware_set *middleware_set_new(const struct middleware_deps *deps);
 
-/* All exchanges must have ended. Accepts NULL. */
+/* Frees the state after all exchanges have ended. Accepts NULL. */
 void middleware_set_free(struct middleware_set *set);
 
 /* Returns the array that http_chain_step.shared_index refers to. */

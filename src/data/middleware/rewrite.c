@@ -16,7 +16,7 @@ static enum middleware_result refuse(struct http_exchange *x, enum regex_result 
 
 /* --- rewrite --- */
 
-/* A path on its way through the steps. Each step reports its outcome as a regex result. */
+/* The state of one path rewrite. Each step reports its outcome as a regex result. */
 struct rewriting {
 	struct http_edits *edits;
 	struct span path;	/* in the request or in `current` */
@@ -91,7 +91,8 @@ static enum middleware_result out_of_memory(struct http_exchange *x)
 	return MIDDLEWARE_RESPONDED;
 }
 
-/* Routes match the normalised path, so the steps must see through other spellings too. */
+/* Rewrites the cleaned path. Routes match the normalised path, so "/%61pi" must be rewritten like
+ * "/api". */
 static enum middleware_result rewrite_path(
 	struct http_exchange *x, const struct config_rewrite *conf)
 {
@@ -181,7 +182,8 @@ static enum middleware_result redirect_path(const struct middleware_call *call, 
 	return respond_redirect(x, conf->status, span_of(location, wire_written(&w)));
 }
 
-/* A redirect can keep clients away from a path, so it also applies to other spellings. */
+/* Tries the path as sent and then the cleaned path, because a redirect may serve to keep clients
+ * away from a path. */
 static enum middleware_result redirect(const struct middleware_call *call)
 {
 	struct span path = request_path(call->x);

@@ -24,7 +24,7 @@ static void end_exchange(struct subrequest *s)
 	s->x = NULL;
 }
 
-/* Returns true if the exchange has ended. */
+/* Advances the exchange. Returns true if it has ended. */
 static bool run(struct subrequest *s)
 {
 	struct loop *loop = s->x->conn->loop;
@@ -58,7 +58,8 @@ static bool keep_body(struct subrequest *s, struct span bytes)
 	return true;
 }
 
-/* The proxy passes each head whole, and before x->status is set only interim ones. */
+/* Stores response bytes from x->out. The proxy passes each head in one piece. Heads that arrive
+ * before x->status is set are 1xx responses, and are dropped. */
 static int collect(struct http_exchange *x)
 {
 	struct subrequest *s = subrequest_of(x);

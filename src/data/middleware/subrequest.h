@@ -6,13 +6,13 @@
 
 #include "data/http/middleware.h"
 
-/* Starts zeroed, and must not move while in use. */
+/* Zero this struct before use, and do not move it while a request is in progress. */
 struct subrequest {
 	struct http_exchange *parent, *x;
 	void (*done)(struct subrequest *s);
 	struct timer timer; /* for the deadline, or to continue after yielding */
 	struct mono deadline;
-	struct http_buffer *in; /* always empty; x->in leads back to this struct */
+	struct http_buffer *in; /* always empty; container_of(x->in) finds this struct */
 
 	/* The response */
 	unsigned status; /* 0: the request failed */
@@ -33,7 +33,7 @@ struct subrequest_target {
 	void (*done)(struct subrequest *s); /* may free the subrequest */
 };
 
-/* Returns true if the result is already known. Otherwise `done` is called later. */
+/* Sends the request. Returns true if the result is already known. Otherwise `done` is called later. */
 bool subrequest_send(struct subrequest *s, struct span head, const struct subrequest_target *to);
 
 /* Iterates over the response's end-to-end headers. *at starts as 0. */

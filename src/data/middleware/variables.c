@@ -56,7 +56,8 @@ static bool is_replaced(const struct http_exchange *x, struct span name)
 	       !http_origin_is_trusted(x->conn);
 }
 
-/* Forwards only the counted line, or a client could be counted as one user and served as another. */
+/* Returns the header value that a limit counts, and drops all other lines of that header. Otherwise
+ * a client could be counted as one user and served as another. */
 static struct span counted_header(struct http_exchange *x, struct span head, struct span name)
 {
 	const struct http_field *field;
@@ -151,7 +152,7 @@ static struct span scheme(struct http_exchange *x, struct span head)
 	return span_str(http_origin_of(x, head).is_https ? "https" : "http");
 }
 
-/* The connection caches the text of the peer's address. */
+/* Formats the client's IP address, using the connection's cached text where possible. */
 static struct span client_ip(const struct http_exchange *x, char buf[ADDR_TEXT_MAX])
 {
 	if (x->conn->client_text[0] && !http_exchange_listener(x)->client_address_header)
@@ -159,7 +160,7 @@ static struct span client_ip(const struct http_exchange *x, char buf[ADDR_TEXT_M
 	return span_str(addr_format_ip(&x->client, buf));
 }
 
-/* For {uri} and {url}, returns only the path. */
+/* Returns a variable's value. For {uri} and {url}, returns only the path. */
 static struct span value_of(struct http_exchange *x, struct span head,
 	const struct http_template_part *part, unsigned status, char buf[ADDR_TEXT_MAX])
 {

@@ -43,14 +43,14 @@ static void expect_explained(const char *name, const char *expected)
 	config_free(c);
 }
 
-Test(explain, a_name_with_a_route_is_followed_to_the_servers)
+Test(explain, prints_the_route_backend_and_servers)
 {
 	expect_explained("a.example", "name     a.example\n"
 				      "listener l (passthrough) *:443, 10.0.0.9:8443\n"
 				      "  pattern  a.example (routes[0], line 3)\n" BACKEND REST);
 }
 
-Test(explain, an_address_of_a_browser_is_a_name_too)
+Test(explain, accepts_a_url)
 {
 	expect_explained("https://a.example",
 		"name     a.example\n"
@@ -58,7 +58,7 @@ Test(explain, an_address_of_a_browser_is_a_name_too)
 		"  pattern  a.example (routes[0], line 3)\n" BACKEND REST);
 }
 
-Test(explain, the_pattern_is_the_one_that_won)
+Test(explain, prints_the_pattern_that_matched)
 {
 	expect_explained("X.y.A.example.",
 		"name     X.y.A.example.\n"
@@ -66,7 +66,7 @@ Test(explain, the_pattern_is_the_one_that_won)
 		"  pattern  *.a.example (routes[0], line 3)\n" BACKEND REST);
 }
 
-Test(explain, a_name_without_a_route_gets_its_alert)
+Test(explain, unrouted_name_gets_a_tls_alert)
 {
 	expect_explained("b.example",
 		"name     b.example\n"
@@ -74,7 +74,7 @@ Test(explain, a_name_without_a_route_gets_its_alert)
 		"  no route: the client gets the TLS alert unrecognized_name (112)\n" REST);
 }
 
-Test(explain, a_path_is_said_to_decide_nothing)
+Test(explain, path_is_reported_as_ignored_in_passthrough_mode)
 {
 	expect_explained("a.example/x", "name     a.example\n"
 					"path     /x (ignored in passthrough mode)\n"
@@ -91,7 +91,7 @@ Test(explain, a_name_may_be_written_in_unicode)
 		"  pattern  *.xn--bcher-kva.example (routes[0], line 3)\n" BACKEND REST);
 }
 
-Test(explain, no_name_at_all_can_be_asked_for)
+Test(explain, empty_name_means_no_sni)
 {
 	expect_explained("",
 		"name     none (a ClientHello without SNI)\n"

@@ -28,14 +28,14 @@ static void teardown(void)
 	fair_queue_free(all);
 }
 
-TestSuite(places, .init = setup, .fini = teardown);
+TestSuite(fair_queue, .init = setup, .fini = teardown);
 
 static bool may_take(unsigned worker)
 {
 	return !fair_queue_is_others_turn(all, 1, worker, now);
 }
 
-Test(places, where_nobody_waits_there_are_no_turns)
+Test(fair_queue, no_turns_without_waiting_workers)
 {
 	fair_queue_taken(all, 1, A, now);
 	cr_expect(may_take(A) && may_take(B));
@@ -43,7 +43,7 @@ Test(places, where_nobody_waits_there_are_no_turns)
 	cr_expect(not(fair_queue_called(all, B)));
 }
 
-Test(places, who_waits_elsewhere_is_called_and_comes_before_us)
+Test(fair_queue, waiting_worker_is_woken_and_goes_first)
 {
 	fair_queue_wait(all, 1, B, true, now);
 	fair_queue_taken(all, 1, A, now);
@@ -53,10 +53,10 @@ Test(places, who_waits_elsewhere_is_called_and_comes_before_us)
 	cr_expect(not(fair_queue_called(all, B)), "once");
 	cr_expect(not(may_take(A)));
 	cr_expect(may_take(B));
-	cr_expect(fair_queue_called(all, B), "there was room that we left");
+	cr_expect(fair_queue_called(all, B), "A left a free slot");
 }
 
-Test(places, workers_take_turns)
+Test(fair_queue, workers_take_turns)
 {
 	static const unsigned expected[] = {B, C, A, B};
 
@@ -71,7 +71,7 @@ Test(places, workers_take_turns)
 	}
 }
 
-Test(places, a_turn_ends_with_the_last_who_waits_or_in_time)
+Test(fair_queue, turn_ends_when_the_queue_empties_or_time_runs_out)
 {
 	fair_queue_wait(all, 1, B, true, now);
 	fair_queue_taken(all, 1, A, now);
@@ -85,8 +85,9 @@ Test(places, a_turn_ends_with_the_last_who_waits_or_in_time)
 	cr_expect(may_take(A), "B may be stuck");
 }
 
-/* Or places that come free together would be filled one by one, each time by another worker that has to be woken. */
-Test(places, who_has_the_turn_takes_all_there_is_until_its_loop_goes_round)
+/* Otherwise slots that become free together would be filled one at a time, each after waking
+ * another worker. */
+Test(fair_queue, turn_lasts_for_a_whole_loop_iteration)
 {
 	fair_queue_wait(all, 1, A, true, now);
 	fair_queue_wait(all, 1, B, true, now);
@@ -98,13 +99,14 @@ Test(places, who_has_the_turn_takes_all_there_is_until_its_loop_goes_round)
 	cr_expect(not(fair_queue_is_others_turn(all, 2, A, now)));
 	fair_queue_called(all, B);
 	fair_queue_wait(all, 1, A, false, now);
-	cr_expect(fair_queue_called(all, B), "what A has left is B's");
+	cr_expect(fair_queue_called(all, B), "B gets the slots that A did not use");
 	now.us++;
 	cr_expect(not(may_take(A)));
 }
 
-/* A server that others do not wait for has no turns; but who waits for it may not take each place from them. */
-Test(places, who_waits_for_one_server_comes_before_another_s_turn_once)
+/* A client that needs one particular server ignores turns, but must not take every slot from the
+ * other workers. */
+Test(fair_queue, client_for_one_server_may_go_ahead_once_per_turn)
 {
 	fair_queue_wait(all, 1, B, true, now);
 	fair_queue_taken(all, 1, C, now);

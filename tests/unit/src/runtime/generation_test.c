@@ -31,22 +31,22 @@ static void end(void)
 
 TestSuite(generation, .init = begin, .fini = end);
 
-/* Static wherever it stands: generations are freed after the test has returned.
- * A configuration of these names: listeners "web:h" (mode = "http") or "web:p", and backends. */
-struct made {
+/* A configuration with listeners such as "web:h" (HTTP) or "web:p" (passthrough), and backends.
+ * Instances must be static, because generations are freed after the test has returned. */
+struct test_config {
 	struct config config;
 	struct config_listener listeners[4];
 	struct config_backend backends[4];
 	char names[4][8];
 };
 
-static const struct config *make(struct made *m, const char *listeners, const char *backends)
+static const struct config *make(struct test_config *m, const char *listeners, const char *backends)
 {
 	static char texts[8][64];
 	static unsigned n;
 	char *text = texts[n++ % 8], *save = NULL, *other = texts[n++ % 8];
 
-	*m = (struct made){.config = {.listeners = m->listeners, .backends = m->backends}};
+	*m = (struct test_config){.config = {.listeners = m->listeners, .backends = m->backends}};
 	snprintf(text, sizeof(texts[0]), "%s", listeners);
 	for (char *p = strtok_r(text, " ", &save); p; p = strtok_r(NULL, " ", &save)) {
 		char *mode = strchr(p, ':');
@@ -61,14 +61,14 @@ static const struct config *make(struct made *m, const char *listeners, const ch
 	return &m->config;
 }
 
-static struct generation *next(struct made *m, const char *listeners, const char *backends)
+static struct generation *next(struct test_config *m, const char *listeners, const char *backends)
 {
 	return generation_new(&all, make(m, listeners, backends), why, sizeof(why));
 }
 
-Test(generation, names_keep_their_slots_wherever_they_stand)
+Test(generation, names_keep_their_slots_when_reordered)
 {
-	static struct made m1, m2;
+	static struct test_config m1, m2;
 	struct generation *first = next(&m1, "a:p b:p", "x y"), *second = next(&m2, "b:p", "y z x");
 
 	cr_assert_not_null(first, "%s", why);
@@ -83,16 +83,16 @@ Test(generation, names_keep_their_slots_wherever_they_stand)
 	cr_expect(eq(u32, second->number, first->number + 1));
 }
 
-Test(generation, a_listener_that_changes_its_mode_is_another_one)
+Test(generation, mode_change_gives_a_listener_a_new_slot)
 {
-	static struct made m1, m2;
+	static struct test_config m1, m2;
 	struct generation *first = next(&m1, "a:p", "x"), *second = next(&m2, "a:h", "x");
 
 	cr_expect(ne(u16, second->listener_slots[0], first->listener_slots[0]));
 	cr_expect_str_eq(generations_listener_name(&all, second->listener_slots[0]), "a");
 }
 
-Test(generation, a_limit_is_known_by_its_place_and_not_by_its_numbers)
+Test(generation, limit_keeps_its_slot_when_its_rate_changes)
 {
 	static const char *names[] = {"one.example"};
 	struct config_route routes[] = {
@@ -104,7 +104,7 @@ Test(generation, a_limit_is_known_by_its_place_and_not_by_its_numbers)
 			.n_names = 1,
 			.middleware = &(struct config_middleware){
 				.limit = {.rate.count = 1, .table = 1}}}};
-	struct config_route turned[] = {
+	struct config_route reordered[] = {
 		{.path = "/b",
 			.names = names,
 			.n_names = 1,
@@ -113,13 +113,13 @@ Test(generation, a_limit_is_known_by_its_place_and_not_by_its_numbers)
 		{.path = "/a",
 			.middleware = &(struct config_middleware){
 				.limit = {.rate.count = 9, .table = 1}}}};
-	static struct made m1, m2;
+	static struct test_config m1, m2;
 	struct generation *first, *second;
 
 	make(&m1, "a:h", "x");
 	m1.listeners[0].routes = routes;
 	make(&m2, "a:h", "x");
-	m2.listeners[0].routes = turned;
+	m2.listeners[0].routes = reordered;
 	m1.listeners[0].n_routes = m2.listeners[0].n_routes = 2;
 	m1.config.n_request_limits = m2.config.n_request_limits = 2;
 	first = generation_new(&all, &m1.config, why, sizeof(why));
@@ -141,7 +141,7 @@ Test(generation, an_exact_path_has_a_limit_of_its_own)
 			.middleware = &(
 				struct config_middleware){.limit = {.rate.count = 1, .table = 1}}},
 	};
-	static struct made m;
+	static struct test_config m;
 	struct generation *g;
 
 	make(&m, "a:h", "x");
@@ -152,23 +152,24 @@ Test(generation, an_exact_path_has_a_limit_of_its_own)
 	cr_expect(ne(u32, g->limit_slots[0], g->limit_slots[1]));
 }
 
-Test(generation, one_that_finds_no_room_is_refused_by_name_and_takes_none)
+Test(generation, full_slot_table_is_reported_and_no_slot_leaks)
 {
-	static struct made m1, m2;
+	static struct test_config m1, m2;
 	struct generation *first = next(&m1, "a:p", "x y");
 
 	cr_assert_null(next(&m2, "a:p", "v w"));
 	cr_expect_not_null(strstr(why, "too many backends: the limit is 3"), "%s", why);
 	cr_expect(eq(u32, all.n_alive, 1));
-	cr_expect_not_null(next(&m2, "a:p", "x z"),
-		"what was taken for the one before is free again: %s", why);
+	cr_expect_not_null(
+		next(&m2, "a:p", "x z"), "the refused generation released its slots: %s", why);
 	generation_free(first);
-	cr_expect_not_null(next(&m2, "a:p", "w z"), "and what the first had, now: %s", why);
+	cr_expect_not_null(
+		next(&m2, "a:p", "w z"), "the first generation released its slots: %s", why);
 }
 
-Test(generation, it_is_over_when_neither_views_nor_workers_have_it)
+Test(generation, is_over_when_no_snapshot_or_worker_uses_it)
 {
-	static struct made m;
+	static struct test_config m;
 	struct generation *g = next(&m, "a:p", "x");
 
 	generation_add_snapshot(g);
@@ -189,9 +190,9 @@ Test(generation, it_is_over_when_neither_views_nor_workers_have_it)
 	cr_expect_null(generations_find(&all, 1));
 }
 
-Test(generation, without_memory_it_is_refused_and_leaves_nothing)
+Test(generation, allocation_failure_leaks_nothing)
 {
-	static struct made m1, m2;
+	static struct test_config m1, m2;
 
 	next(&m1, "a:p", "x");
 	for (unsigned n = 1; fault_next(n); n++) {

@@ -25,7 +25,7 @@ static void add(const char *name, int fds[2])
 
 TestSuite(inherit, .init = start);
 
-Test(inherit, what_is_taken_is_the_takers_and_the_rest_is_closed)
+Test(inherit, release_closes_only_unclaimed_sockets)
 {
 	int a[2], b[2], got[2];
 
@@ -38,7 +38,7 @@ Test(inherit, what_is_taken_is_the_takers_and_the_rest_is_closed)
 	cr_expect(!is_open(b[0]) && !is_open(b[1]));
 }
 
-Test(inherit, is_given_once_by_its_name_and_its_number)
+Test(inherit, entry_is_taken_once_and_must_match_name_and_count)
 {
 	int a[2], got[3];
 

@@ -43,7 +43,7 @@ Test(route, exact_beats_wildcard_and_the_longest_wildcard_wins)
 	config_free(c);
 }
 
-Test(route, case_a_trailing_dot_and_a_port_do_not_count)
+Test(route, case_trailing_dot_and_port_are_ignored)
 {
 	struct config *c = routes("routes = ( { sni = [\"a.example\"]; backend = \"b\"; } );");
 
@@ -53,7 +53,7 @@ Test(route, case_a_trailing_dot_and_a_port_do_not_count)
 	config_free(c);
 }
 
-Test(route, default_backend_takes_what_no_route_has)
+Test(route, default_backend_gets_unrouted_names)
 {
 	struct config *c = routes("routes = ( { sni = [\"a.example\"]; backend = \"b\"; } ); "
 				  "default_backend = \"c\";");
@@ -64,7 +64,7 @@ Test(route, default_backend_takes_what_no_route_has)
 	config_free(c);
 }
 
-Test(route, a_route_without_names_takes_what_is_left_even_no_name)
+Test(route, route_without_names_matches_other_names_and_missing_sni)
 {
 	struct config *c = routes(
 		"routes = ( { sni = [\"a.example\"]; backend = \"b\"; }, { backend = \"a\"; } );");
@@ -76,7 +76,7 @@ Test(route, a_route_without_names_takes_what_is_left_even_no_name)
 	config_free(c);
 }
 
-Test(route, without_routes_nothing_is_taken)
+Test(route, nothing_matches_without_routes)
 {
 	struct config *c = routes("");
 

@@ -31,7 +31,7 @@ Test(slots, a_name_has_the_same_number_for_all_its_users)
 	cr_expect_null(slots_name(&slots, 2), "never given out");
 }
 
-Test(slots, a_name_that_went_finds_its_number_again)
+Test(slots, removed_name_gets_its_number_back)
 {
 	int a = slots_take(&slots, "a");
 
@@ -41,7 +41,7 @@ Test(slots, a_name_that_went_finds_its_number_again)
 	cr_expect(eq(int, slots_take(&slots, "a"), a));
 }
 
-Test(slots, the_name_that_went_longest_ago_makes_room)
+Test(slots, longest_unused_slot_is_reassigned)
 {
 	int a = slots_take(&slots, "a"), b = slots_take(&slots, "b");
 

@@ -14,7 +14,7 @@
 
 enum { WORKERS = 2 };
 
-/* One listener on up to three addresses of loopback. */
+/* One listener on up to three loopback addresses. */
 static struct config_bind binds[3];
 static char texts[3][ADDR_TEXT_MAX];
 static struct config_listener listener = {.name = "web", .binds = binds};
@@ -29,7 +29,8 @@ static void bind_at(size_t i, const struct addr *addr)
 	binds[i].text = addr_format(addr, texts[i]);
 }
 
-/* Ports that nobody has: those of sockets that were bound and closed again, on addresses of this process alone. */
+/* Finds free ports by binding and closing sockets, on loopback addresses that only this process
+ * uses. */
 static void begin(void)
 {
 	cr_assert(generations_init(&generations, &(struct generations_limits){4, 4, 4}, NULL));
@@ -56,7 +57,8 @@ static void end(void)
 
 TestSuite(sockets, .init = begin, .fini = end);
 
-/* The first `n` addresses from `from` on are listened on. NULL: refused. */
+/* Prepares a generation that listens on `n` addresses, starting at index `from`. Returns NULL if it
+ * is refused. */
 static struct generation *prepare(size_t from, size_t n)
 {
 	struct generation *g;
@@ -71,7 +73,7 @@ static struct generation *prepare(size_t from, size_t n)
 	return NULL;
 }
 
-static struct generation *take_up(size_t from, size_t n)
+static struct generation *prepare_and_commit(size_t from, size_t n)
 {
 	struct generation *g = prepare(from, n);
 
@@ -85,7 +87,7 @@ static bool is_open(int fd)
 	return fcntl(fd, F_GETFD) >= 0;
 }
 
-/* 0, or the errno of a connect, that does not wait. */
+/* Connects without blocking. Returns 0 or the errno. */
 static int connects(size_t i)
 {
 	int fd = socket(AF_INET, SOCK_STREAM, 0), error;
@@ -99,7 +101,7 @@ static int connects(size_t i)
 
 Test(sockets, an_address_has_a_socket_for_each_worker)
 {
-	struct generation *g = take_up(0, 2);
+	struct generation *g = prepare_and_commit(0, 2);
 
 	cr_assert(eq(sz, g->n_sockets, 2));
 	for (size_t i = 0; i < 2; i++)
@@ -110,9 +112,9 @@ Test(sockets, an_address_has_a_socket_for_each_worker)
 	cr_expect(eq(int, connects(1), 0));
 }
 
-Test(sockets, an_address_that_stays_keeps_its_sockets)
+Test(sockets, unchanged_address_keeps_its_sockets)
 {
-	struct generation *first = take_up(0, 2), *second = take_up(1, 2);
+	struct generation *first = prepare_and_commit(0, 2), *second = prepare_and_commit(1, 2);
 
 	cr_expect(eq(u32, second->sockets[0].number, first->sockets[1].number));
 	cr_expect_eq(second->sockets[0].fds, first->sockets[1].fds);
@@ -120,13 +122,13 @@ Test(sockets, an_address_that_stays_keeps_its_sockets)
 	cr_expect(eq(int, connects(2), 0));
 }
 
-Test(sockets, an_address_that_goes_is_closed_when_every_worker_has_given_it_up)
+Test(sockets, removed_address_is_closed_after_all_workers_release_it)
 {
-	struct generation *first = take_up(0, 1);
+	struct generation *first = prepare_and_commit(0, 1);
 	int fd = first->sockets[0].fds[0];
 	struct socket_set *gone;
 
-	take_up(1, 1);
+	prepare_and_commit(1, 1);
 	cr_expect(sockets_has(&all, SOCKET_SET_RETIRED));
 	gone = sockets_next_to_leave(&all, mono_now());
 	cr_assert_not_null(gone);
@@ -142,21 +144,21 @@ Test(sockets, an_address_that_goes_is_closed_when_every_worker_has_given_it_up)
 	cr_expect(not(sockets_gave_up(&all, first->sockets[0].number)), "nobody's");
 }
 
-Test(sockets, an_address_that_comes_back_before_it_was_given_up_is_served_on)
+Test(sockets, address_that_is_added_back_before_release_keeps_serving)
 {
-	struct generation *first = take_up(0, 1), *again;
+	struct generation *first = prepare_and_commit(0, 1), *again;
 
-	take_up(1, 1);
-	again = take_up(0, 1);
+	prepare_and_commit(1, 1);
+	again = prepare_and_commit(0, 1);
 	cr_expect(eq(u32, again->sockets[0].number, first->sockets[0].number));
 	cr_expect(eq(int, connects(0), 0));
 	for (struct socket_set *set; (set = sockets_next_to_leave(&all, mono_now())) != NULL;)
 		cr_expect(ne(u32, set->number, first->sockets[0].number));
 }
 
-Test(sockets, a_generation_that_does_not_come_closes_only_what_it_opened)
+Test(sockets, rollback_closes_only_the_new_sockets)
 {
-	struct generation *first = take_up(0, 1), *second = prepare(0, 3);
+	struct generation *first = prepare_and_commit(0, 1), *second = prepare(0, 3);
 	int opened;
 
 	cr_assert_not_null(second, "%s", why);
@@ -176,7 +178,7 @@ Test(sockets, an_address_in_use_is_named_and_nothing_stays_open)
 	socklen_t size = addr_to_sockaddr(&binds[2].addr, &to);
 	char wanted[128];
 
-	take_up(0, 1);
+	prepare_and_commit(0, 1);
 	cr_assert_eq(bind(fd, (struct sockaddr *)&to, size), 0);
 	cr_assert_eq(listen(fd, 1), 0);
 	cr_assert_null(prepare(0, 3));

@@ -39,7 +39,7 @@ static const char *seal(const uint8_t (*with)[STICKY_SECRET_BYTES], size_t n)
 	return text;
 }
 
-Test(sticky, what_one_node_seals_another_with_its_secret_opens)
+Test(sticky, node_with_the_same_secret_opens_the_cookie)
 {
 	const char *text = seal(secrets, 1);
 
@@ -48,21 +48,21 @@ Test(sticky, what_one_node_seals_another_with_its_secret_opens)
 	cr_expect_not(opens(secrets + 1, 1, "b", text));
 }
 
-Test(sticky, secrets_can_be_changed_one_by_one)
+Test(sticky, secrets_can_be_rotated)
 {
-	/* the new one is known before it seals, the old one as long as its cookies live */
+	/* A new secret is accepted before it is used, and an old one until its cookies expire. */
 	cr_expect(opens(secrets, 2, "b", seal(secrets + 1, 1)));
 	cr_expect(opens(secrets, 3, "b", seal(secrets + 2, 1)));
 	cr_expect(opens(secrets, 1, "b", seal(secrets, 3)));
 }
 
-Test(sticky, it_is_good_for_its_own_backend)
+Test(sticky, cookie_is_valid_only_for_its_backend)
 {
 	cr_expect_not(opens(secrets, 1, "c", seal(secrets, 1)));
 	cr_expect_not(opens(secrets, 1, "", seal(secrets, 1)));
 }
 
-Test(sticky, no_byte_of_it_can_be_changed)
+Test(sticky, modified_cookie_is_rejected)
 {
 	char text[STICKY_TEXT_LEN + 1];
 
@@ -81,7 +81,7 @@ Test(sticky, no_byte_of_it_can_be_changed)
 	cr_expect_not(opens(secrets, 1, "b", ""));
 }
 
-Test(sticky, two_of_one_server_do_not_look_alike)
+Test(sticky, cookies_for_the_same_server_differ)
 {
 	char first[STICKY_TEXT_LEN + 1];
 

@@ -1,4 +1,4 @@
-/* Routes that ask for a user and a password: who gets in, and what a wrong password costs. */
+/* Tests basic authentication: valid and invalid credentials, caching and throttling. */
 #include "../rig.h"
 
 #include "runtime/verify.h"
@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #define OK "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
-/* "secret": SHA-256 with the fewest rounds there are */
+/* "secret": SHA-256 with the minimum number of rounds */
 #define HASH "$5$rounds=1000$salt$CCvcOM6b7TEJDPb37Aec/9UpOg4QhPNAxPpL9ZzjTB7"
-#define BOB "Authorization: Basic Ym9iOnNlY3JldA==\r\n"	   /* bob:secret */
-#define WRONG "Authorization: Basic Ym9iOndyb25n\r\n"	   /* bob:wrong */
-#define NOBODY "Authorization: Basic ZXZlOnNlY3JldA==\r\n" /* eve:secret */
+#define BOB "Authorization: Basic Ym9iOnNlY3JldA==\r\n"		 /* bob:secret */
+#define WRONG "Authorization: Basic Ym9iOndyb25n\r\n"		 /* bob:wrong */
+#define UNKNOWN_USER "Authorization: Basic ZXZlOnNlY3JldA==\r\n" /* eve:secret */
 
 static char users[] = "/tmp/aegislb-rig-users-XXXXXX";
 static char routes[512];
@@ -28,7 +28,7 @@ static struct rig *rig_with(const char *more)
 	return rig_new(&(struct rig_options){.http = routes});
 }
 
-static void ask(int client, const char *path, const char *field)
+static void send_get(int client, const char *path, const char *field)
 {
 	char text[512];
 
@@ -36,58 +36,58 @@ static void ask(int client, const char *path, const char *field)
 	CHECK(send_text(client, text));
 }
 
-static void read_away(int fd, size_t n)
+static void discard(int fd, size_t n)
 {
 	char bytes[256];
 
 	CHECK(n <= sizeof(bytes) && get(fd, bytes, n));
 }
 
-/* The 401 that this field gets, its body read too. */
+/* Sends a request with this header, expects 401, and discards the body. */
 static void is_refused(int client, const char *field)
 {
 	const char *h;
 
-	ask(client, "/", field);
+	send_get(client, "/", field);
 	h = head(client);
 	CHECK(begins(h, "HTTP/1.1 401 "));
 	CHECK(strstr(h, "\r\nWWW-Authenticate: Basic realm=\"the lab\", charset=\"UTF-8\"\r\n"));
-	read_away(client, strlen("401 Unauthorized\n"));
+	discard(client, strlen("401 Unauthorized\n"));
 }
 
-static void right_password_gets_in_and_is_not_passed_on(void)
+static void valid_password_is_accepted_and_not_forwarded(void)
 {
 	struct rig *r = rig_with("");
 	int client = rig_connect(r), server;
 	const char *h;
 
-	ask(client, "/first", BOB);
+	send_get(client, "/first", BOB);
 	server = rig_accept(r, 0);
 	h = head(server);
 	CHECK(begins(h, "GET /first ") && !strstr(h, "Authorization"));
 	CHECK(send_text(server, OK) && begins(head(client), "HTTP/1.1 200 "));
-	/* from here on it is remembered */
+	/* The login is now cached. */
 	for (unsigned i = 0; i < 50; i++) {
-		ask(client, "/again", BOB);
+		send_get(client, "/again", BOB);
 		CHECK(begins(head(server), "GET /again "));
 		CHECK(send_text(server, OK) && begins(head(client), "HTTP/1.1 200 "));
 	}
-	ask(client, "/own", BOB);
+	send_get(client, "/own", BOB);
 	CHECK(begins(head(client), "HTTP/1.1 200 "));
-	read_away(client, 3);
-	ask(client, "/free", "Authorization: Bearer x\r\n");
+	discard(client, 3);
+	send_get(client, "/free", "Authorization: Bearer x\r\n");
 	CHECK(strstr(head(server), "\r\nAuthorization: Bearer x\r\n"));
 	end(&client);
 	end(&server);
 	rig_free(r);
 }
 
-static void server_gets_it_where_it_shall(void)
+static void forward_option_passes_the_credentials(void)
 {
 	struct rig *r = rig_with("forward = true;");
 	int client = rig_connect(r), server;
 
-	ask(client, "/", BOB);
+	send_get(client, "/", BOB);
 	server = rig_accept(r, 0);
 	CHECK(strstr(head(server), "\r\n" BOB));
 	end(&client);
@@ -95,7 +95,7 @@ static void server_gets_it_where_it_shall(void)
 	rig_free(r);
 }
 
-static void others_get_401_and_failures_are_told(void)
+static void invalid_credentials_get_401_and_are_reported(void)
 {
 	struct rig *r = rig_with("");
 	int client = rig_connect(r);
@@ -107,7 +107,7 @@ static void others_get_401_and_failures_are_told(void)
 	rig_poll(r);
 	CHECK(r->reports[WORKER_EVENT_AUTH_FAILED] == 0);
 	is_refused(client, WRONG);
-	is_refused(client, NOBODY);
+	is_refused(client, UNKNOWN_USER);
 	CHECK(UNTIL(r, r->reports[WORKER_EVENT_AUTH_FAILED] == 2));
 	CHECK(UNTIL(r, counter_get(&r->counters->requests_ended[END_UNAUTHORIZED]) == 6));
 	CHECK(counter_get(&r->counters->backends[0].opened) == 0);
@@ -115,7 +115,7 @@ static void others_get_401_and_failures_are_told(void)
 	rig_free(r);
 }
 
-static void body_that_comes_meanwhile_is_passed_on(void)
+static void body_received_during_verification_is_forwarded(void)
 {
 	struct rig *r = rig_with("");
 	int client = rig_connect(r), server;
@@ -135,7 +135,7 @@ static void body_that_comes_meanwhile_is_passed_on(void)
 	rig_free(r);
 }
 
-static void flood_of_one_source_is_slowed_down(void)
+static void guesses_from_one_source_are_throttled(void)
 {
 	struct rig *r = rig_with("");
 	int client = rig_connect(r), server;
@@ -146,19 +146,19 @@ static void flood_of_one_source_is_slowed_down(void)
 
 		snprintf(field, sizeof(field), "Authorization: Basic Ym9iOn%c%cb25n\r\n",
 			'A' + i % 26, 'w' + i / 26);
-		ask(client, "/", field);
+		send_get(client, "/", field);
 		if (strstr(head(client), " 429 ")) {
 			limited++;
-			read_away(client, strlen("429 Too Many Requests\n"));
+			discard(client, strlen("429 Too Many Requests\n"));
 		} else {
 			refused++;
-			read_away(client, strlen("401 Unauthorized\n"));
+			discard(client, strlen("401 Unauthorized\n"));
 		}
 	}
 	CHECK(refused >= 15 && limited >= 10);
 	CHECK(counter_get(&r->counters->requests_ended[END_LIMIT_PASSWORDS]) > 0);
-	/* who needs no verification is not touched */
-	ask(client, "/free", "");
+	/* Routes without authentication are not throttled. */
+	send_get(client, "/free", "");
 	server = rig_accept(r, 0);
 	CHECK(begins(head(server), "GET /free "));
 	end(&client);
@@ -166,15 +166,16 @@ static void flood_of_one_source_is_slowed_down(void)
 	rig_free(r);
 }
 
-/* Whose password is right may be with the server by then, which says nothing: there a mere end of sending is no leave. */
-static void client_that_leaves_meanwhile_is_let_go(void)
+/* Clients with a valid password reset their connection. Their request may already be at the silent
+ * server, and a half-close would not cancel it. */
+static void client_may_leave_during_verification(void)
 {
 	struct rig *r = rig_with("");
 
 	for (unsigned i = 0; i < 10; i++) {
 		int client = rig_connect(r);
 
-		ask(client, "/", i % 2 ? BOB : WRONG);
+		send_get(client, "/", i % 2 ? BOB : WRONG);
 		if (i % 2 || i == 4)
 			reset(&client);
 		else
@@ -188,12 +189,12 @@ int main(void)
 {
 	static const struct tap_case cases[] = {
 #define CASE(name) {#name, name}
-		CASE(right_password_gets_in_and_is_not_passed_on),
-		CASE(server_gets_it_where_it_shall),
-		CASE(others_get_401_and_failures_are_told),
-		CASE(body_that_comes_meanwhile_is_passed_on),
-		CASE(flood_of_one_source_is_slowed_down),
-		CASE(client_that_leaves_meanwhile_is_let_go),
+		CASE(valid_password_is_accepted_and_not_forwarded),
+		CASE(forward_option_passes_the_credentials),
+		CASE(invalid_credentials_get_401_and_are_reported),
+		CASE(body_received_during_verification_is_forwarded),
+		CASE(guesses_from_one_source_are_throttled),
+		CASE(client_may_leave_during_verification),
 	};
 	static const char text[] = "bob:" HASH "\n";
 	int fd = mkstemp(users), failed;

@@ -1,4 +1,4 @@
-/* Answers that are compressed on their way: which, and that they are the same bytes again. */
+/* Tests which responses are compressed, and that they decompress to the original bytes. */
 #include "../rig.h"
 
 #include <stdio.h>
@@ -13,7 +13,7 @@
 
 enum { BIG = 3000000 };
 
-/* What a chunk holds; 0: it was the last. */
+/* Reads one chunk and returns its size, which is 0 for the last chunk. */
 static size_t chunk(int fd, uint8_t *to, size_t max)
 {
 	char line[16] = "";
@@ -52,7 +52,7 @@ static void reader_free(struct reader *r)
 	free(r);
 }
 
-/* Exactly n bytes, of as many chunks as it takes. */
+/* Decompresses exactly n bytes, reading as many chunks as needed. */
 static bool inflated(struct reader *r, uint8_t *to, size_t n)
 {
 	r->z.next_out = to;
@@ -74,7 +74,7 @@ static bool inflated(struct reader *r, uint8_t *to, size_t n)
 	return r->z.avail_out == 0;
 }
 
-/* Nothing is left but the end. */
+/* Tests whether the gzip stream and the chunked body both end here. */
 static bool is_whole(struct reader *r)
 {
 	uint8_t byte[1];
@@ -97,7 +97,7 @@ static int request(struct rig *r, int client, const char *text)
 	return server;
 }
 
-static void answer_is_compressed_and_says_so(void)
+static void response_is_compressed_and_its_headers_match(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTE});
 	int client = rig_connect(r), server = request(r, client, GET(ACCEPT));
@@ -116,7 +116,7 @@ static void answer_is_compressed_and_says_so(void)
 	CHECK(inflated(z, bytes, 20) && memcmp(bytes, "01234567890123456789", 20) == 0);
 	CHECK(is_whole(z));
 	reader_free(z);
-	/* the connections on both sides are good for more */
+	/* Both connections can be reused. */
 	CHECK(send_text(client, GET("")) && *head(server));
 	CHECK(send_text(server, TEXT "Content-Length: 2\r\n\r\nok"));
 	CHECK(strstr(head(client), "\r\nContent-Length: 2\r\n") && get(client, bytes, 2));
@@ -125,16 +125,16 @@ static void answer_is_compressed_and_says_so(void)
 	rig_free(r);
 }
 
-/* A request, an answer, and whether that comes as it is. */
-static void comes_as_it_is(struct rig *r, const char *asked, const char *answer, bool varies)
+/* Checks that the response stays uncompressed, and whether it gets a Vary header. */
+static void expect_uncompressed(struct rig *r, const char *text, const char *response, bool varies)
 {
-	int client = rig_connect(r), server = request(r, client, asked);
+	int client = rig_connect(r), server = request(r, client, text);
 	const char *h;
 
-	CHECK(send_text(server, answer));
+	CHECK(send_text(server, response));
 	h = head(client);
 	if (strstr(h, "Content-Encoding: gzip\r\nV") || strstr(h, "W/"))
-		printf("# compressed: %s", answer);
+		printf("# compressed: %s", response);
 	CHECK(*h && !strstr(h, "Content-Encoding: gzip\r\nV") && !strstr(h, "W/"));
 	CHECK(varies == (strstr(h, "\r\nVary: Accept-Encoding\r\n") != NULL));
 	end(&client);
@@ -142,31 +142,32 @@ static void comes_as_it_is(struct rig *r, const char *asked, const char *answer,
 	CHECK(UNTIL(r, rig_open(r) == 0));
 }
 
-static void what_must_not_be_compressed_is_not(void)
+static void ineligible_responses_are_not_compressed(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTE});
 
 #define LONG "Content-Length: 20\r\nConnection: close\r\n\r\n01234567890123456789"
-	comes_as_it_is(r, GET(""), TEXT LONG, true);
-	comes_as_it_is(r, GET("Accept-Encoding: gzip;q=0, br\r\n"), TEXT LONG, true);
-	comes_as_it_is(r, GET(ACCEPT),
+	expect_uncompressed(r, GET(""), TEXT LONG, true);
+	expect_uncompressed(r, GET("Accept-Encoding: gzip;q=0, br\r\n"), TEXT LONG, true);
+	expect_uncompressed(r, GET(ACCEPT),
 		TEXT "Content-Length: 9\r\nConnection: close\r\n\r\n012345678", true);
-	comes_as_it_is(
+	expect_uncompressed(
 		r, GET(ACCEPT), "HTTP/1.1 200 OK\r\nContent-Type: image/png\r\n" LONG, false);
-	comes_as_it_is(r, GET(ACCEPT), "HTTP/1.1 200 OK\r\n" LONG, false);
-	comes_as_it_is(r, GET(ACCEPT), TEXT "Content-Encoding: br\r\n" LONG, false);
-	comes_as_it_is(r, GET(ACCEPT), TEXT "Cache-Control: public, No-Transform\r\n" LONG, false);
-	comes_as_it_is(r, GET(ACCEPT), TEXT "Content-Digest: sha-256=:x:\r\n" LONG, false);
-	comes_as_it_is(r, GET(ACCEPT "Range: bytes=0-19\r\n"),
+	expect_uncompressed(r, GET(ACCEPT), "HTTP/1.1 200 OK\r\n" LONG, false);
+	expect_uncompressed(r, GET(ACCEPT), TEXT "Content-Encoding: br\r\n" LONG, false);
+	expect_uncompressed(
+		r, GET(ACCEPT), TEXT "Cache-Control: public, No-Transform\r\n" LONG, false);
+	expect_uncompressed(r, GET(ACCEPT), TEXT "Content-Digest: sha-256=:x:\r\n" LONG, false);
+	expect_uncompressed(r, GET(ACCEPT "Range: bytes=0-19\r\n"),
 		"HTTP/1.1 206 Partial Content\r\nContent-Type: text/plain\r\nContent-Range: bytes "
 		"0-19/40\r\n" LONG,
 		false);
-	comes_as_it_is(r, "HEAD / HTTP/1.1\r\nHost: a\r\n" ACCEPT "\r\n",
+	expect_uncompressed(r, "HEAD / HTTP/1.1\r\nHost: a\r\n" ACCEPT "\r\n",
 		TEXT "ETag: \"x\"\r\nContent-Length: 20\r\nConnection: close\r\n\r\n", true);
-	comes_as_it_is(r, "GET / HTTP/1.0\r\nHost: a\r\n" ACCEPT "\r\n", TEXT LONG, true);
-	comes_as_it_is(
+	expect_uncompressed(r, "GET / HTTP/1.0\r\nHost: a\r\n" ACCEPT "\r\n", TEXT LONG, true);
+	expect_uncompressed(
 		r, GET(ACCEPT), "HTTP/1.1 304 Not Modified\r\nConnection: close\r\n\r\n", true);
-	comes_as_it_is(
+	expect_uncompressed(
 		r, GET(ACCEPT), "HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n", false);
 	rig_free(r);
 }
@@ -208,8 +209,9 @@ static void *send_big(void *arg)
 	return NULL;
 }
 
-/* Much, badly compressible, to a client that reads when all buffers are full. */
-static void long_answer_arrives_whole(void)
+/* Sends a large, poorly compressible body to a client that starts reading only when all buffers are
+ * full. */
+static void long_response_arrives_whole(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTE});
 	int client = rig_connect(r), server = request(r, client, GET(ACCEPT));
@@ -236,7 +238,7 @@ static void long_answer_arrives_whole(void)
 	rig_free(r);
 }
 
-static void answer_that_is_cut_short_is_not_made_whole(void)
+static void truncated_response_stays_truncated(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTE});
 	int client = rig_connect(r), server = request(r, client, GET(ACCEPT));
@@ -253,8 +255,8 @@ static void answer_that_is_cut_short_is_not_made_whole(void)
 	rig_free(r);
 }
 
-/* But for those that would be wrong of other bytes, or never pass; and the connection is good for more. */
-static void trailers_stand_behind_the_last_chunk(void)
+/* Digests, ETag and forbidden trailers are dropped. The connection can be reused. */
+static void trailers_follow_the_last_chunk(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTE});
 	int client = rig_connect(r), server = request(r, client, GET("TE: trailers\r\n" ACCEPT));
@@ -276,7 +278,7 @@ static void trailers_stand_behind_the_last_chunk(void)
 	rig_free(r);
 }
 
-static void more_trailers_than_there_is_room_for_cut_the_answer_short(void)
+static void oversized_trailers_abort_the_response(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTE});
 	int client = rig_connect(r), server = request(r, client, GET(ACCEPT));
@@ -300,8 +302,7 @@ static void more_trailers_than_there_is_room_for_cut_the_answer_short(void)
 	rig_free(r);
 }
 
-/* Until the server closes. */
-static void answer_without_length_ends_with_its_connection(void)
+static void response_without_length_ends_with_its_connection(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){.http = ROUTE});
 	int client = rig_connect(r), server = request(r, client, GET(ACCEPT));
@@ -320,14 +321,14 @@ int main(void)
 {
 	static const struct tap_case cases[] = {
 #define CASE(name) {#name, name}
-		CASE(answer_is_compressed_and_says_so),
-		CASE(what_must_not_be_compressed_is_not),
+		CASE(response_is_compressed_and_its_headers_match),
+		CASE(ineligible_responses_are_not_compressed),
 		CASE(each_pause_of_the_server_is_flushed),
-		CASE(long_answer_arrives_whole),
-		CASE(answer_that_is_cut_short_is_not_made_whole),
-		CASE(trailers_stand_behind_the_last_chunk),
-		CASE(more_trailers_than_there_is_room_for_cut_the_answer_short),
-		CASE(answer_without_length_ends_with_its_connection),
+		CASE(long_response_arrives_whole),
+		CASE(truncated_response_stays_truncated),
+		CASE(trailers_follow_the_last_chunk),
+		CASE(oversized_trailers_abort_the_response),
+		CASE(response_without_length_ends_with_its_connection),
 	};
 
 	return tap_run(cases, sizeof(cases) / sizeof(cases[0]));

@@ -1,5 +1,5 @@
-/* Requests that wait for an answer of Redis, which is the test here: what it says, in time, late or wrongly. A real one is
- * asked in tests/e2e. */
+/* Tests rate limits against a fake Redis that replies correctly, late or wrongly. tests/e2e uses a
+ * real Redis. */
 #include "../rig.h"
 
 #include <arpa/inet.h>
@@ -15,10 +15,11 @@
 	"{ backend = \"b\"; rate_limit = { requests = 9; by = \"header:X-Key\"; store = "          \
 	"\"redis\"; }; %s }"
 
-static int redis; /* listens */
-static const char *patience = "10s";
+static int redis; /* the fake's listening socket */
+static const char *redis_timeout = "10s";
 
-/* The rig, and *ret: its worker's connection, whose first question was answered. */
+/* Starts the rig, and stores the worker's Redis connection in *ret. The caller must reply to its
+ * probe. */
 static struct rig *rig_with(const char *route, const char *on_failure, int *ret)
 {
 	struct sockaddr_in in = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -35,15 +36,15 @@ static struct rig *rig_with(const char *route, const char *on_failure, int *ret)
 	snprintf(more, sizeof(more),
 		"redis = { address = \"127.0.0.1:%u\"; timeout = \"%s\"; on_failure = \"%s\"; "
 		"};\n",
-		ntohs(in.sin_port), patience, on_failure);
+		ntohs(in.sin_port), redis_timeout, on_failure);
 	r = rig_new(&(struct rig_options){.http = http, .more = more});
 	*ret = accept(redis, NULL, NULL);
 	setsockopt(*ret, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
 	return r;
 }
 
-/* Takes the next question: a list of words, each behind its length. Returns its key; "" where there is none. */
-static const char *question(int fd)
+/* Reads the next EVAL command. Returns its key, or "" if there is no valid command. */
+static const char *read_query(int fd)
 {
 	static char key[64];
 	char line[16], word[1024];
@@ -66,10 +67,10 @@ static const char *question(int fd)
 	return key;
 }
 
-static void answers(int fd, const char *answer)
+static void reply_with(int fd, const char *reply)
 {
-	CHECK(begins(question(fd), "aegislb:limit:"));
-	CHECK(send_text(fd, answer));
+	CHECK(begins(read_query(fd), "aegislb:limit:"));
+	CHECK(send_text(fd, reply));
 }
 
 static void finish(struct rig *r, int *connection)
@@ -79,22 +80,22 @@ static void finish(struct rig *r, int *connection)
 	rig_free(r);
 }
 
-static void request_waits_with_its_body_and_with_those_behind_it(void)
+static void body_and_pipelined_requests_wait_for_redis(void)
 {
 	int fd, client, server;
 	struct rig *r = rig_with("", "deny", &fd);
 
-	answers(fd, ":0\r\n");
+	reply_with(fd, ":0\r\n");
 	client = rig_connect(r);
 	CHECK(send_text(client,
 		"POST /a HTTP/1.1\r\nHost: a\r\nX-Key: secret\r\nContent-Length: 4\r\n\r\n"
 		"bodyGET /b HTTP/1.1\r\nHost: a\r\n\r\n"));
-	answers(fd, ":0\r\n");
+	reply_with(fd, ":0\r\n");
 	server = rig_accept(r, 0);
 	CHECK(begins(head(server), "POST /a "));
 	CHECK(get(server, (char[4]){0}, 4) && send_text(server, OK));
 	CHECK(begins(head(client), "HTTP/1.1 200 "));
-	answers(fd, ":2500000\r\n");
+	reply_with(fd, ":2500000\r\n");
 	{
 		const char *h = head(client);
 
@@ -105,7 +106,7 @@ static void request_waits_with_its_body_and_with_those_behind_it(void)
 	finish(r, &fd);
 }
 
-static void password_is_looked_at_after_the_limit(void)
+static void password_is_checked_after_the_limit(void)
 {
 	static const char hash[] =
 		"bob:$5$rounds=1000$salt$CCvcOM6b7TEJDPb37Aec/9UpOg4QhPNAxPpL9ZzjTB7\n";
@@ -117,12 +118,12 @@ static void password_is_looked_at_after_the_limit(void)
 	close(file);
 	snprintf(route, sizeof(route), "auth = { users = \"%s\"; };", users);
 	r = rig_with(route, "deny", &fd);
-	answers(fd, ":0\r\n");
+	reply_with(fd, ":0\r\n");
 	client = rig_connect(r);
 	CHECK(send_text(client,
 		"POST /a HTTP/1.1\r\nHost: a\r\nAuthorization: Basic Ym9iOnNlY3JldA==\r\n"
 		"Content-Length: 4\r\n\r\nbody"));
-	answers(fd, ":0\r\n");
+	reply_with(fd, ":0\r\n");
 	server = rig_accept(r, 0);
 	CHECK(begins(head(server), "POST /a "));
 	CHECK(get(server, (char[4]){0}, 4) && send_text(server, OK));
@@ -133,45 +134,45 @@ static void password_is_looked_at_after_the_limit(void)
 	finish(r, &fd);
 }
 
-/* Answers come in the order of the questions. */
-static void who_has_left_leaves_his_answer_to_nobody(void)
+/* Redis replies in the order of the queries. */
+static void reply_to_a_cancelled_query_is_dropped(void)
 {
 	int fd, first, second;
 	struct rig *r = rig_with("", "allow", &fd);
 
-	answers(fd, ":0\r\n");
+	reply_with(fd, ":0\r\n");
 	first = rig_connect(r);
 	CHECK(send_text(first, "GET / HTTP/1.1\r\nHost: a\r\nX-Key: a\r\n\r\n"));
-	CHECK(*question(fd));
+	CHECK(*read_query(fd));
 	reset(&first);
 	CHECK(UNTIL(r, rig_open(r) == 0));
 	second = rig_connect(r);
 	CHECK(send_text(second, "GET / HTTP/1.1\r\nHost: a\r\nX-Key: b\r\n\r\n"));
-	CHECK(*question(fd) && send_text(fd, ":0\r\n:1\r\n"));
+	CHECK(*read_query(fd) && send_text(fd, ":0\r\n:1\r\n"));
 	CHECK(begins(head(second), "HTTP/1.1 429 "));
 	end(&second);
 	finish(r, &fd);
 }
 
-static void silence_is_noticed_though_who_asked_has_left(void)
+static void timeout_is_detected_after_the_client_has_left(void)
 {
 	int fd, client;
 	struct rig *r;
 
-	patience = "2s";
+	redis_timeout = "2s";
 	r = rig_with("", "allow", &fd);
-	patience = "10s";
-	answers(fd, ":0\r\n");
+	redis_timeout = "10s";
+	reply_with(fd, ":0\r\n");
 	client = rig_connect(r);
 	CHECK(send_text(client, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
-	CHECK(*question(fd));
+	CHECK(*read_query(fd));
 	reset(&client);
 	CHECK(UNTIL(r, r->reports[WORKER_EVENT_REDIS] == 1));
 	finish(r, &fd);
 }
 
-/* It is asked by nobody then, and is back when it answers as it should. */
-static void whatever_else_it_says_it_is_away(void)
+/* Requests send no queries during the outage, which ends with a valid reply to a probe. */
+static void unexpected_reply_is_an_outage(void)
 {
 	static const char *const wrong[] = {"-OOM command not allowed\r\n", "+OK\r\n",
 		"*2147483647\r\n", "$5\r\nhello\r\n", "HTTP/1.1 400 Bad Request\r\n\r\n"};
@@ -180,10 +181,10 @@ static void whatever_else_it_says_it_is_away(void)
 		int fd, client;
 		struct rig *r = rig_with("", "deny", &fd);
 
-		answers(fd, ":0\r\n");
+		reply_with(fd, ":0\r\n");
 		client = rig_connect(r);
 		CHECK(send_text(client, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
-		answers(fd, wrong[i]);
+		reply_with(fd, wrong[i]);
 		CHECK(begins(head(client), "HTTP/1.1 503 "));
 		CHECK(get(client, (char[24]){0}, 24));
 		CHECK(UNTIL(r, r->reports[WORKER_EVENT_REDIS] == 1));
@@ -192,19 +193,19 @@ static void whatever_else_it_says_it_is_away(void)
 		CHECK(counter_get(&r->counters->limits_unknown) == 2);
 		end(&fd);
 		fd = accept(redis, NULL, NULL);
-		answers(fd, ":0\r\n");
+		reply_with(fd, ":0\r\n");
 		CHECK(UNTIL(r, r->reports[WORKER_EVENT_REDIS] == 2));
 		end(&client);
 		finish(r, &fd);
 	}
 }
 
-static void answer_that_nobody_asked_for_ends_the_connection_only(void)
+static void unsolicited_reply_only_closes_the_connection(void)
 {
 	int fd, client;
 	struct rig *r = rig_with("", "allow", &fd);
 
-	answers(fd, ":0\r\n:0\r\n");
+	reply_with(fd, ":0\r\n:0\r\n");
 	CHECK(UNTIL(r, r->reports[WORKER_EVENT_REDIS] == 1));
 	client = rig_connect(r);
 	CHECK(send_text(client, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
@@ -219,12 +220,12 @@ int main(void)
 {
 	static const struct tap_case cases[] = {
 #define CASE(name) {#name, name}
-		CASE(request_waits_with_its_body_and_with_those_behind_it),
-		CASE(password_is_looked_at_after_the_limit),
-		CASE(who_has_left_leaves_his_answer_to_nobody),
-		CASE(silence_is_noticed_though_who_asked_has_left),
-		CASE(whatever_else_it_says_it_is_away),
-		CASE(answer_that_nobody_asked_for_ends_the_connection_only),
+		CASE(body_and_pipelined_requests_wait_for_redis),
+		CASE(password_is_checked_after_the_limit),
+		CASE(reply_to_a_cancelled_query_is_dropped),
+		CASE(timeout_is_detected_after_the_client_has_left),
+		CASE(unexpected_reply_is_an_outage),
+		CASE(unsolicited_reply_only_closes_the_connection),
 	};
 
 	return tap_run(cases, sizeof(cases) / sizeof(cases[0]));

@@ -1,4 +1,4 @@
-/* What a route says of its requests: fields, time limits, bodies, how many. */
+/* Tests a route's header edits, timeouts, body limit and rate limit. */
 #include "../rig.h"
 
 #include <stdio.h>
@@ -17,7 +17,7 @@ static int request(struct rig *r, int client, const char *text)
 	return server;
 }
 
-static void fields_are_set_and_removed_both_ways(void)
+static void headers_are_set_and_removed_both_ways(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){
 		.http = "{ backend = \"b\"; headers = {\n"
@@ -87,7 +87,7 @@ static void path_is_sent_with_one_slash_where_two_would_lead_to_another_route(vo
 	rig_free(r);
 }
 
-static void time_limits_of_the_route_come_before_the_listeners(void)
+static void route_timeouts_override_the_listener(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){
 		.http = "{ backend = \"b\"; timeouts = { response = \"200ms\"; }; }",
@@ -130,7 +130,8 @@ static void body_is_no_larger_than_allowed(void)
 	rig_free(r);
 }
 
-/* The bucket is full at start; each value of the header has its own, and who has none is counted by source. */
+/* Each header value has its own bucket, which starts full. A request without the header is counted
+ * by source. */
 static void requests_beyond_the_limit_get_429(void)
 {
 	struct rig *r =
@@ -144,7 +145,7 @@ static void requests_beyond_the_limit_get_429(void)
 
 	for (unsigned k = 0; k < 3; k++)
 		for (unsigned i = 0; i < 3; i++) {
-			const char *h, *says = i < 2 ? "x" : "429 Too Many Requests\n";
+			const char *h, *expected = i < 2 ? "x" : "429 Too Many Requests\n";
 
 			snprintf(
 				text, sizeof(text), "GET / HTTP/1.1\r\nHost: a\r\n%s\r\n", keys[k]);
@@ -152,8 +153,8 @@ static void requests_beyond_the_limit_get_429(void)
 			h = head(client);
 			CHECK(begins(h, i < 2 ? "HTTP/1.1 200 " : "HTTP/1.1 429 "));
 			CHECK(i < 2 || strstr(h, "\r\nRetry-After: "));
-			CHECK(get(client, body, strlen(says)) &&
-				memcmp(body, says, strlen(says)) == 0);
+			CHECK(get(client, body, strlen(expected)) &&
+				memcmp(body, expected, strlen(expected)) == 0);
 		}
 	CHECK(send_text(client, "GET /free HTTP/1.1\r\nHost: a\r\nX-Key: a\r\n\r\n"));
 	CHECK(begins(head(client), "HTTP/1.1 200 "));
@@ -162,8 +163,8 @@ static void requests_beyond_the_limit_get_429(void)
 	rig_free(r);
 }
 
-/* The server knows its client by what was counted, whatever else the client says. */
-static void server_gets_the_one_field_that_was_counted(void)
+/* The server must see the value that was counted, and no other copy that the client sent. */
+static void server_gets_only_the_counted_header(void)
 {
 	struct rig *r = rig_new(&(struct rig_options){
 		.http = "{ backend = \"b\"; rate_limit = { requests = 1; per = \"1h\"; by = "
@@ -191,12 +192,12 @@ int main(void)
 {
 	static const struct tap_case cases[] = {
 #define CASE(name) {#name, name}
-		CASE(fields_are_set_and_removed_both_ways),
+		CASE(headers_are_set_and_removed_both_ways),
 		CASE(path_is_sent_with_one_slash_where_two_would_lead_to_another_route),
-		CASE(time_limits_of_the_route_come_before_the_listeners),
+		CASE(route_timeouts_override_the_listener),
 		CASE(body_is_no_larger_than_allowed),
 		CASE(requests_beyond_the_limit_get_429),
-		CASE(server_gets_the_one_field_that_was_counted),
+		CASE(server_gets_only_the_counted_header),
 	};
 
 	return tap_run(cases, sizeof(cases) / sizeof(cases[0]));

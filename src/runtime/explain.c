@@ -65,18 +65,8 @@ static const char *pattern_of(const struct config_route *route, const char *name
 	return best;
 }
 
-static const char *proxy_name(enum config_proxy proxy)
-{
-	switch (proxy) {
-	case PROXY_OFF:
-		return "off";
-	case PROXY_V1:
-		return "v1";
-	case PROXY_V2:
-		return "v2";
-	}
-	return "?";
-}
+static const char *const proxy_names[] = {
+	[PROXY_OFF] = "off", [PROXY_V1] = "v1", [PROXY_V2] = "v2"};
 
 static void explain_server(const struct config_server *s, FILE *out)
 {
@@ -111,7 +101,7 @@ static void explain_backend(
 {
 	fprintf(out, "  backend  %s (balance %s, proxy_protocol %s)\n", b->name,
 		config_balance_name(config_route_balance(route, b->balance)),
-		proxy_name(b->proxy_protocol));
+		proxy_names[b->proxy_protocol]);
 	if (b->tls)
 		explain_server_tls(b->tls, out);
 	if (b->sticky.cookie)

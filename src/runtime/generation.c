@@ -31,234 +31,141 @@ void generations_release(struct generations *all)
 
 /* --- slots --- */
 
-struct taking {
+/* A generation under construction. */
+struct building {
+	struct generation *g;
 	char *why;
 	size_t why_size;
+	bool failed;
 };
 
-/* Returns the slot for a name, or -1 and an error message that calls the objects `what`. */
-static int take(struct taking *t, struct slots *slots, const char *name, const char *what)
+/* Returns the slot for a name. After a failure, returns UINT32_MAX and leaves an error message that
+ * calls the objects `what`. */
+static uint32_t take(struct building *b, struct slots *slots, const char *name, const char *what)
 {
-	int slot = slots_take(slots, name);
+	int slot = b->failed ? SLOTS_NO_MEMORY : slots_take(slots, name);
 
 	if (slot == SLOTS_FULL)
-		snprintf(t->why, t->why_size,
+		snprintf(b->why, b->why_size,
 			"too many %s: the limit is %u, including removed ones still in use; "
 			"restart to raise it",
 			what, slots->max);
-	else if (slot < 0)
-		snprintf(t->why, t->why_size, "out of memory");
-	return slot < 0 ? -1 : slot;
+	b->failed = slot < 0;
+	return b->failed ? UINT32_MAX : (uint32_t)slot;
 }
 
-/* Includes the mode, so a listener that changes its mode gets a new slot. Returns NULL if out of
- * memory. */
-static char *listener_key(const struct config_listener *l)
+/* Identifies a limit by its owner and its `by` key, so its counters survive a change of rate. The
+ * key is also part of the upgrade handoff and of cluster-wide limits, so its format must not
+ * change. */
+static void take_limit(struct building *b, const struct config_middleware *m, const char *owner,
+	const char *suffix)
 {
-	char *key;
+	const char *key = arena_printf(b->g->arena, "%s\n%d\n%s%s", owner, (int)m->limit.by,
+		m->limit.header ? m->limit.header : "", suffix);
 
-	return asprintf(&key, "%c%s", l->mode == MODE_HTTP ? 'h' : 'p', l->name) < 0 ? NULL : key;
+	b->g->limit_slots[m->limit.table] = take(b, &b->g->all->limits, key, "request rate limits");
 }
 
-/* Identifies a limit by its listener, route and `by` key, so its counters survive a change of rate. */
-static char *limit_key(const struct config_listener *l, const struct config_route *r)
+static void take_route_limit(
+	struct building *b, const struct config_listener *l, const struct config_route *r)
 {
-	char *key;
+	struct arena *a = b->g->arena;
 
-	return asprintf(&key, "%s\n%s\n%s\n%d\n%s%s%s%s", l->name,
-		       r->n_names > 0 ? r->names[0] : "", r->path ? r->path : "",
-		       (int)r->middleware->limit.by,
-		       r->middleware->limit.header ? r->middleware->limit.header : "",
-		       r->exact ? "\nexact" : "", r->selector ? "\n" : "",
-		       r->selector ? r->selector : "") < 0
-		       ? NULL
-		       : key;
+	if (r->middleware && r->middleware->limit.rate.count > 0)
+		take_limit(b, r->middleware,
+			arena_printf(a, "%s\n%s\n%s", l->name, r->n_names > 0 ? r->names[0] : "",
+				r->path ? r->path : ""),
+			arena_printf(a, "%s%s%s", r->exact ? "\nexact" : "",
+				r->selector ? "\n" : "", r->selector ? r->selector : ""));
 }
 
-/* Frees the key. */
-static int take_key(struct taking *t, struct slots *slots, char *key, const char *what)
+static void take_slots(struct building *b)
 {
-	int slot = -1;
-
-	if (key)
-		slot = take(t, slots, key, what);
-	else
-		snprintf(t->why, t->why_size, "out of memory");
-	free(key);
-	return slot;
-}
-
-static bool take_listeners(struct generation *g, struct taking *t)
-{
+	struct generation *g = b->g;
 	const struct config *c = g->config;
 
+	/* The key includes the mode, so a listener that changes its mode gets a new slot. */
 	for (size_t i = 0; i < c->n_listeners; i++) {
-		int slot = take_key(
-			t, &g->all->listeners, listener_key(&c->listeners[i]), "listeners");
+		const char *key = arena_printf(g->arena, "%c%s",
+			c->listeners[i].mode == MODE_HTTP ? 'h' : 'p', c->listeners[i].name);
 
-		if (slot < 0)
-			return false;
-		g->listener_slots[i] = (uint16_t)slot;
+		g->listener_slots[i] = (uint16_t)take(b, &g->all->listeners, key, "listeners");
 	}
-	return true;
-}
-
-static bool take_backends(struct generation *g, struct taking *t)
-{
-	const struct config *c = g->config;
-
-	for (size_t i = 0; i < c->n_backends; i++) {
-		int slot = take(t, &g->all->backends, c->backends[i].name, "backends");
-
-		if (slot < 0)
-			return false;
-		g->backend_slots[i] = (uint16_t)slot;
-	}
-	return true;
-}
-
-/* All routes that use a named limit share its counters. */
-static char *named_limit_key(const struct config_middleware *m)
-{
-	char *key;
-
-	return asprintf(&key, "\n%s\n%d\n%s", m->name, (int)m->limit.by,
-		       m->limit.header ? m->limit.header : "") < 0
-		       ? NULL
-		       : key;
-}
-
-static bool take_limit(
-	struct generation *g, const struct config_middleware *m, char *key, struct taking *t)
-{
-	int slot = take_key(t, &g->all->limits, key, "request rate limits");
-
-	if (slot >= 0)
-		g->limit_slots[m->limit.table] = (uint32_t)slot;
-	return slot >= 0;
-}
-
-static bool take_limits_of(struct generation *g, const struct config_listener *l, struct taking *t)
-{
-	for (size_t i = 0; i < l->n_routes; i++) {
-		const struct config_middleware *m = l->routes[i].middleware;
-
-		if (m && m->limit.rate.count > 0 &&
-			!take_limit(g, m, limit_key(l, &l->routes[i]), t))
-			return false;
-	}
-	return true;
-}
-
-static bool take_limits(struct generation *g, struct taking *t)
-{
-	for (const struct config_middleware *m = g->config->middleware; m; m = m->next)
-		if (m->name && m->limit.rate.count > 0 && !take_limit(g, m, named_limit_key(m), t))
-			return false;
-	for (size_t i = 0; i < g->config->n_listeners; i++)
-		if (!take_limits_of(g, &g->config->listeners[i], t))
-			return false;
-	return true;
+	for (size_t i = 0; i < c->n_backends; i++)
+		g->backend_slots[i] =
+			(uint16_t)take(b, &g->all->backends, c->backends[i].name, "backends");
+	/* All routes that use a named limit share its counters. */
+	for (const struct config_middleware *m = c->middleware; m; m = m->next)
+		if (m->name && m->limit.rate.count > 0)
+			take_limit(b, m, arena_printf(g->arena, "\n%s", m->name), "");
+	for (size_t i = 0; i < c->n_listeners; i++)
+		for (size_t k = 0; k < c->listeners[i].n_routes; k++)
+			take_route_limit(b, &c->listeners[i], &c->listeners[i].routes[k]);
 }
 
 static void drop_slots(struct generation *g)
 {
 	const struct config *c = g->config;
 
-	for (size_t i = 0; i < c->n_listeners; i++)
+	for (size_t i = 0; g->listener_slots && i < c->n_listeners; i++)
 		if (g->listener_slots[i] != UINT16_MAX)
 			slots_drop(&g->all->listeners, g->listener_slots[i]);
-	for (size_t i = 0; i < c->n_backends; i++)
+	for (size_t i = 0; g->backend_slots && i < c->n_backends; i++)
 		if (g->backend_slots[i] != UINT16_MAX)
 			slots_drop(&g->all->backends, g->backend_slots[i]);
-	for (size_t i = 0; i < c->n_request_limits; i++)
+	for (size_t i = 0; g->limit_slots && i < c->n_request_limits; i++)
 		if (g->limit_slots[i] != UINT32_MAX)
 			slots_drop(&g->all->limits, g->limit_slots[i]);
 }
 
 /* --- creation and release --- */
 
-static bool make_arrays(struct generation *g)
+/* Allocates an array of slot numbers. All bits are set in the entries that have no slot yet. */
+static void *new_slot_array(struct arena *arena, size_t n, size_t size)
 {
-	const struct config *c = g->config;
-
-	g->listener_slots = malloc((c->n_listeners + 1) * sizeof(*g->listener_slots));
-	g->backend_slots = malloc((c->n_backends + 1) * sizeof(*g->backend_slots));
-	g->limit_slots = malloc((c->n_request_limits + 1) * sizeof(*g->limit_slots));
-	if (!g->listener_slots || !g->backend_slots || !g->limit_slots)
-		return false;
-	for (size_t i = 0; i < c->n_listeners; i++)
-		g->listener_slots[i] = UINT16_MAX;
-	for (size_t i = 0; i < c->n_backends; i++)
-		g->backend_slots[i] = UINT16_MAX;
-	for (size_t i = 0; i < c->n_request_limits; i++)
-		g->limit_slots[i] = UINT32_MAX;
-	return true;
+	return memset(arena_array(arena, n, size), 0xff, n * size);
 }
 
-static bool index_by_slot(struct generation *g)
+/* Runs in arena_try(), so any allocation may abandon it. */
+static void build(void *arg)
 {
+	struct building *b = arg;
+	struct generation *g = b->g;
 	const struct config *c = g->config;
 
+	g->listener_slots = new_slot_array(g->arena, c->n_listeners, sizeof(uint16_t));
+	g->backend_slots = new_slot_array(g->arena, c->n_backends, sizeof(uint16_t));
+	g->limit_slots = new_slot_array(g->arena, c->n_request_limits, sizeof(uint32_t));
+	take_slots(b);
+	if (b->failed)
+		return;
 	g->n_listeners = g->all->listeners.n;
 	g->n_backends = g->all->backends.n;
-	g->listeners = calloc(g->n_listeners + 1, sizeof(struct config_listener *));
-	g->backends = calloc(g->n_backends + 1, sizeof(struct config_backend *));
-	if (!g->listeners || !g->backends)
-		return false;
+	g->listeners = arena_array(g->arena, g->n_listeners, sizeof(struct config_listener *));
+	g->backends = arena_array(g->arena, g->n_backends, sizeof(struct config_backend *));
 	for (size_t i = 0; i < c->n_listeners; i++)
 		g->listeners[g->listener_slots[i]] = &c->listeners[i];
 	for (size_t i = 0; i < c->n_backends; i++)
 		g->backends[g->backend_slots[i]] = &c->backends[i];
-	return true;
-}
-
-static void call_compile(void *arg)
-{
-	struct generation *g = arg;
-
-	g->all->compile(g);
-}
-
-static bool compile(struct generation *g)
-{
-	if (!g->all->compile)
-		return true;
-	g->arena = arena_try_new();
-	return g->arena && arena_try(g->arena, call_compile, g);
-}
-
-static void free_arrays(struct generation *g)
-{
-	arena_free(g->arena);
-	free(g->listener_slots);
-	free(g->backend_slots);
-	free(g->limit_slots);
-	free(g->sockets);
-	free(g->listeners);
-	free(g->backends);
-	free(g);
+	if (g->all->compile)
+		g->all->compile(g);
 }
 
 struct generation *generation_new(
 	struct generations *all, const struct config *config, char *why, size_t why_size)
 {
 	struct generation *g = calloc(1, sizeof(*g));
-	struct taking t = {why, why_size};
+	struct building b = {.g = g, .why = why, .why_size = why_size};
 
 	snprintf(why, why_size, "out of memory");
 	if (!g)
 		return NULL;
 	g->all = all;
 	g->config = config;
-	if (!make_arrays(g)) {
-		free_arrays(g);
-		return NULL;
-	}
+	g->arena = arena_try_new();
 	list_add_tail(&all->alive, &g->in_all);
 	all->n_alive++;
-	if (!take_listeners(g, &t) || !take_backends(g, &t) || !take_limits(g, &t) ||
-		!index_by_slot(g) || !compile(g)) {
+	if (!g->arena || !arena_try(g->arena, build, &b) || b.failed) {
 		generation_free(g);
 		return NULL;
 	}
@@ -275,7 +182,9 @@ void generation_free(struct generation *g)
 	g->all->n_alive--;
 	if (g->owned && g->all->release)
 		g->all->release(g->owned);
-	free_arrays(g);
+	arena_free(g->arena);
+	free(g->sockets);
+	free(g);
 }
 
 void generation_add_snapshot(struct generation *g)

@@ -34,7 +34,7 @@ struct generation {
 	uint32_t *limit_slots;			  /* by config_request_limit.table */
 	struct generation_socket *sockets;
 	size_t n_sockets;
-	struct arena *arena;	    /* holds the middleware chains */
+	struct arena *arena;	    /* holds the arrays by slot, and the chains */
 	struct http_chain **chains; /* middleware, by listener slot and route */
 	/* The workers that use this generation. They update it themselves. */
 	_Atomic uint32_t users;

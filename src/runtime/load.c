@@ -35,14 +35,6 @@ static bool ensure_table(load_sources *table, size_t size)
 	return load_sources_of(table) != NULL;
 }
 
-static bool prepare_listener(struct load *load, const struct generation *g, uint32_t slot)
-{
-	const struct config_listener *l = g->listeners[slot];
-
-	return !l || l->rate_limit.count == 0 ||
-	       ensure_table(&load->per_listener[slot], RATED_SOURCES);
-}
-
 static bool prepare_middleware(struct load *load, const struct generation *g)
 {
 	for (const struct config_middleware *m = g->config->middleware; m; m = m->next) {
@@ -69,7 +61,8 @@ bool load_prepare(struct load *load, const struct generation *g)
 		!ensure_table(&load->per_source, limits->connections))
 		return false;
 	for (uint32_t i = 0; i < g->n_listeners; i++)
-		if (!prepare_listener(load, g, i))
+		if (g->listeners[i] && g->listeners[i]->rate_limit.count > 0 &&
+			!ensure_table(&load->per_listener[i], RATED_SOURCES))
 			return false;
 	return prepare_middleware(load, g);
 }

@@ -24,17 +24,7 @@ struct worker_event *worker_event_new(enum worker_event_kind kind, unsigned work
 
 void worker_event_free(struct worker_event *r)
 {
-	if (!r)
-		return;
-	if (r->kind == WORKER_EVENT_SESSIONS)
-		free(r->items.sessions);
-	else if (r->kind == WORKER_EVENT_ERRORS || r->kind == WORKER_EVENT_AUTH_FAILED)
-		free(r->items.errors);
-	else if (r->kind == WORKER_EVENT_LIMIT_USAGE)
-		free(r->items.passed);
-	else if (r->kind == WORKER_EVENT_FAILURES)
-		free(r->items.failures);
-	else if (r->kind == WORKER_EVENT_REDIS)
-		free(r->items.away);
+	if (r)
+		free(r->items.any);
 	free(r);
 }

@@ -108,7 +108,8 @@ struct worker_event {
 	uint64_t tag;
 	size_t n;
 	union {
-		struct session_info *sessions; /* the event owns its items */
+		void *any; /* the event owns its items */
+		struct session_info *sessions;
 		struct refusal_info *errors;
 		struct limit_usage *passed;
 		struct client_failures *failures;

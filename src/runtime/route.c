@@ -264,14 +264,6 @@ int route_find(const struct config_listener *listener, struct match_input *in, s
 	return route_irregular(listener, in, path, ret_skip);
 }
 
-int route_request(const struct config_listener *listener, struct span host, struct span path)
-{
-	const struct http_request get = {.method_text = span_str("GET"), .path = path};
-
-	return route_find(
-		listener, &(struct match_input){.host = host, .request = &get}, &(size_t){0});
-}
-
 /* --- reloads --- */
 
 static bool has_same_host_and_path(const struct config_route *a, const struct config_route *b)

@@ -29,9 +29,6 @@ int route_normal(const struct config_listener *listener, struct span normal, int
  * path is forwarded. */
 int route_find(const struct config_listener *listener, struct match_input *in, size_t *ret_skip);
 
-/* Calls route_find() for a GET without query, headers or client address. */
-int route_request(const struct config_listener *listener, struct span host, struct span path);
-
 /* Finds the route that replaces `old` after a reload, for a request that was already sent to
  * backend slot `backend`. Returns its index in `listener` (which may be NULL), ROUTE_EDITED or
  * ROUTE_NONE. */

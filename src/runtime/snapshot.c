@@ -93,17 +93,12 @@ bool snapshot_is_banned(const struct snapshot *v, const struct addr *source)
 
 struct snapshot_tls *snapshot_tls_new(size_t n_listeners)
 {
-	struct snapshot_tls *tls = calloc(1, sizeof(*tls));
+	struct snapshot_tls *tls = calloc(1, sizeof(*tls) + n_listeners * sizeof(struct certs *));
 
 	if (!tls)
 		return NULL;
 	tls->users = 1;
 	tls->n_certs = n_listeners;
-	tls->certs = calloc(n_listeners + 1, sizeof(struct certs *));
-	if (!tls->certs) {
-		free(tls);
-		return NULL;
-	}
 	return tls;
 }
 
@@ -123,7 +118,6 @@ void snapshot_tls_drop(struct snapshot_tls *tls)
 	challenges_drop(tls->challenges);
 	tickets_free(tls->local);
 	tickets_free(tls->cluster);
-	free(tls->certs);
 	free(tls);
 }
 
@@ -131,16 +125,11 @@ void snapshot_tls_drop(struct snapshot_tls *tls)
 
 struct snapshot_auth *snapshot_auth_new(size_t n_files)
 {
-	struct snapshot_auth *a = calloc(1, sizeof(*a));
+	struct snapshot_auth *a = calloc(1, sizeof(*a) + n_files * sizeof(struct users *));
 
-	if (!a)
-		return NULL;
-	a->users = 1;
-	a->all = calloc(n_files + 1, sizeof(struct users *));
-	if (a->all)
-		return a;
-	free(a);
-	return NULL;
+	if (a)
+		a->users = 1;
+	return a;
 }
 
 struct snapshot_auth *snapshot_auth_use(struct snapshot_auth *a)
@@ -156,7 +145,6 @@ void snapshot_auth_drop(struct snapshot_auth *a)
 		return;
 	for (size_t i = 0; i < a->n; i++)
 		users_drop(a->all[i]);
-	free(a->all);
 	free(a);
 }
 

@@ -45,17 +45,17 @@ struct snapshot_bans {
 
 struct snapshot_tls {
 	unsigned users;
-	struct certs **certs; /* by listener slot; NULL: no TLS */
 	size_t n_certs;
 	struct tickets *local, *cluster; /* NULL: unused */
 	struct challenges *challenges;	 /* NULL: no ACME order is being validated */
+	struct certs *certs[];		 /* by listener slot; NULL: no TLS */
 };
 
 /* The contents of the basic auth user files. */
 struct snapshot_auth {
 	unsigned users;
-	struct users **all;
 	size_t n;
+	struct users *all[];
 };
 
 /* The addresses of Redis's host name. */

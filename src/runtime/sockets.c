@@ -410,11 +410,8 @@ struct socket_set *sockets_next_taken(
 
 bool sockets_retire_all(struct sockets *s)
 {
-	list_for_each (it, &s->all) {
-		if (set_of(it)->state == SOCKET_SET_LEFT)
-			continue;
-		if (set_of(it)->state != SOCKET_SET_RETIRED)
+	list_for_each (it, &s->all)
+		if (set_of(it)->state != SOCKET_SET_LEFT && set_of(it)->state != SOCKET_SET_RETIRED)
 			retire(s, set_of(it));
-	}
 	return has_handshakes(s);
 }

@@ -31,13 +31,6 @@ struct job {
 	char password[VERIFY_PASSWORD_MAX];
 };
 
-static void job_free(struct job *j)
-{
-	sodium_memzero(j->password, sizeof(j->password));
-	free(j->result);
-	free(j);
-}
-
 static bool password_matches(struct verifier *v, const struct job *j)
 {
 	char apr1[APR1_SIZE];
@@ -58,31 +51,24 @@ static bool password_matches(struct verifier *v, const struct job *j)
 	return same && j->known;
 }
 
-static void run_job(struct verifier *v, struct job *j)
-{
-	if (!atomic_load_explicit(&v->stopping, memory_order_relaxed)) {
-		j->result->good = password_matches(v, j);
-		mailbox_send(j->to, &j->result->mail);
-		j->result = NULL;
-	}
-	atomic_fetch_sub_explicit(&v->waiting, 1, memory_order_relaxed);
-	job_free(j);
-}
-
+/* Verifies a batch of passwords, or only frees the jobs once the verifier is stopping. */
 static void on_jobs(struct mail *batch, void *arg)
 {
-	for (struct mail *m = batch, *next; m; m = next) {
-		next = m->next;
-		run_job(arg, container_of(m, struct job, mail));
-	}
-}
+	struct verifier *v = arg;
 
-static void drop_jobs(struct mail *batch, void *arg)
-{
-	(void)arg;
 	for (struct mail *m = batch, *next; m; m = next) {
+		struct job *j = container_of(m, struct job, mail);
+
 		next = m->next;
-		job_free(container_of(m, struct job, mail));
+		if (atomic_load_explicit(&v->stopping, memory_order_relaxed)) {
+			free(j->result);
+		} else {
+			j->result->good = password_matches(v, j);
+			mailbox_send(j->to, &j->result->mail);
+		}
+		atomic_fetch_sub_explicit(&v->waiting, 1, memory_order_relaxed);
+		sodium_memzero(j->password, sizeof(j->password));
+		free(j);
 	}
 }
 
@@ -109,7 +95,8 @@ void verifier_free(struct verifier *v)
 {
 	if (!v)
 		return;
-	mailbox_free(v->mailbox, drop_jobs, NULL);
+	atomic_store_explicit(&v->stopping, true, memory_order_relaxed);
+	mailbox_free(v->mailbox, on_jobs, v);
 	if (v->base)
 		event_base_free(v->base);
 	free(v->crypt);
@@ -133,44 +120,24 @@ void verifier_stop(struct verifier *v)
 	mailbox_wake(v->mailbox);
 }
 
-static bool enter(struct verifier *v)
+bool verifier_ask(struct verifier *v, const struct verify_question *q)
 {
-	if (atomic_fetch_add_explicit(&v->waiting, 1, memory_order_relaxed) < VERIFY_WAITING_MAX)
-		return true;
-	atomic_fetch_sub_explicit(&v->waiting, 1, memory_order_relaxed);
-	return false;
-}
+	bool has_room = atomic_fetch_add_explicit(&v->waiting, 1, memory_order_relaxed) <
+			VERIFY_WAITING_MAX;
+	struct job *j = has_room ? calloc(1, sizeof(*j)) : NULL;
 
-static struct job *job_new(const struct verify_question *q)
-{
-	struct job *j = calloc(1, sizeof(*j));
-
-	if (!j)
-		return NULL;
-	j->result = worker_command_new(WORKER_VERIFIED);
-	if (!j->result) {
+	if (j)
+		j->result = worker_command_new(WORKER_VERIFIED);
+	if (!j || !j->result) {
+		atomic_fetch_sub_explicit(&v->waiting, 1, memory_order_relaxed);
 		free(j);
-		return NULL;
+		return false;
 	}
 	j->result->tag = q->tag;
 	j->to = q->to;
 	j->known = q->known;
 	memcpy(j->hash, q->hash, strlen(q->hash) + 1);
 	memcpy(j->password, q->password.p, q->password.n);
-	return j;
-}
-
-bool verifier_ask(struct verifier *v, const struct verify_question *q)
-{
-	struct job *j;
-
-	if (!enter(v))
-		return false;
-	j = job_new(q);
-	if (!j) {
-		atomic_fetch_sub_explicit(&v->waiting, 1, memory_order_relaxed);
-		return false;
-	}
 	mailbox_send(v->mailbox, &j->mail);
 	return true;
 }

@@ -72,7 +72,10 @@ Test(config_http, what_answers_all_itself_needs_no_backends)
 
 static int find(const struct config *c, const char *host, const char *path)
 {
-	return route_request(&c->listeners[0], span_str(host), span_str(path));
+	const struct http_request get = {.method_text = span_str("GET"), .path = span_str(path)};
+	struct match_input in = {.host = span_str(host), .request = &get};
+
+	return route_find(&c->listeners[0], &in, &(size_t){0});
 }
 
 Test(config_http, host_then_longest_path_decides_and_the_order_does_not)

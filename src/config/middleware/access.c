@@ -2,11 +2,6 @@
 #include "config/middleware/type.h"
 #include "config/schema/address.h"
 
-static bool has_allow(const struct config_middleware *m)
-{
-	return m->n_allow > 0;
-}
-
 static void explain_allow(const struct config_middleware *m, const struct config_explanation *out)
 {
 	config_explain_networks(out, "allow", m->allow, m->n_allow);
@@ -15,14 +10,8 @@ static void explain_allow(const struct config_middleware *m, const struct config
 const struct config_middleware_type config_allow_type = {
 	.key = CONFIG_KEY_NETWORKS("allow", config_middleware, allow, "100.64.0.0/10", .min = 1),
 	.guard = GUARD_ACCESS,
-	.is_on = has_allow,
 	.explain = explain_allow,
 };
-
-static bool has_deny(const struct config_middleware *m)
-{
-	return m->n_deny > 0;
-}
 
 static void explain_deny(const struct config_middleware *m, const struct config_explanation *out)
 {
@@ -32,6 +21,5 @@ static void explain_deny(const struct config_middleware *m, const struct config_
 const struct config_middleware_type config_deny_type = {
 	.key = CONFIG_KEY_NETWORKS("deny", config_middleware, deny, "192.0.2.0/24"),
 	.guard = GUARD_ACCESS,
-	.is_on = has_deny,
 	.explain = explain_deny,
 };

@@ -1,7 +1,6 @@
 /* Describes `error_pages`. */
 #include "base/textfile.h"
 #include "config/middleware/internal.h"
-#include "config/middleware/response.h"
 #include "config/schema/listener.h"
 #include "config/value.h"
 
@@ -140,11 +139,6 @@ static void read_page(struct config_reader *r, const config_setting_t *s, void *
 		page->status = 302;
 }
 
-static bool is_on(const struct config_middleware *m)
-{
-	return m->n_error_pages > 0;
-}
-
 static void explain(const struct config_middleware *m, const struct config_explanation *out)
 {
 	for (size_t i = 0; i < m->n_error_pages; i++) {
@@ -171,6 +165,5 @@ const struct config_middleware_type config_error_pages_type = {
 			    "\"error.html\"; } )",
 		CONFIG_ELEMENTS(config_middleware, error_pages, n_error_pages)},
 	.reroutes = true,
-	.is_on = is_on,
 	.explain = explain,
 };

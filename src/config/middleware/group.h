@@ -19,6 +19,12 @@ const struct config_key *config_with_middleware_keys(const struct config_key *ow
 /* Reads `auto_ban` of a passthrough or TCP listener into a new group, and stores it in *to. */
 config_read_fn config_read_stream_auto_ban;
 
+/* Read the status of a redirect, or of a response with a body, into a uint16_t. */
+config_read_fn config_read_redirect_status, config_read_respond_status;
+
+/* Reads a media type into a const char *. */
+config_read_fn config_read_media_type;
+
 /* Reads the top-level list into r->config. The backends and Redis must have been read. */
 config_read_fn config_read_named_middleware;
 

@@ -1,7 +1,6 @@
 /* Describes `rewrite` and `redirect_regex`. */
 #include "http/rewrite.h"
 #include "config/middleware/internal.h"
-#include "config/middleware/response.h"
 #include "http/authority.h"
 #include "http/bytes.h"
 

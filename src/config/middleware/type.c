@@ -11,8 +11,14 @@ const struct config_middleware_type *const config_middleware_types[CONFIG_N_TYPE
 bool config_middleware_has(const struct config_middleware *m, size_t type)
 {
 	const struct config_middleware_type *t = config_middleware_types[type];
+	const char *base = (const char *)m;
 
-	return t->is_on ? t->is_on(m) : m->has_key[type];
+	if (t->is_on)
+		return t->is_on(m);
+	if (t->key.type == CONFIG_LIST)
+		return *(const size_t *)(const void *)(base + t->key.count_offset) > 0;
+	return t->key.type == CONFIG_FLAG ? *(const bool *)(base + t->key.offset)
+					  : m->has_key[type];
 }
 
 bool config_middleware_has_key(const struct config_middleware *m, size_t type)

@@ -30,7 +30,8 @@ struct config_middleware_type {
 	bool not_on_listeners;
 	bool reroutes; /* changes the target or source of a response, so `show routes` lists it */
 
-	/* Tests whether a group uses the type. If NULL, the presence of the key decides. */
+	/* Tests whether a group uses the type. By default, a flag must be true, a list must have
+	 * elements, and any other key must be present. */
 	bool (*is_on)(const struct config_middleware *m);
 	/* Prints the type's lines for a group that uses it. Required. */
 	void (*explain)(const struct config_middleware *m, const struct config_explanation *out);

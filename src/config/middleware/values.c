@@ -1,4 +1,4 @@
-/* Reads the values that several middleware kinds share. */
+/* Reads the values that several middleware types, and routes, share. */
 #include "config/middleware/internal.h"
 #include "http/bytes.h"
 
@@ -94,4 +94,36 @@ const struct config_template *config_read_template(
 	for (size_t i = 0; i < template->n_parts; i++)
 		http_template_next(&rest, &parts[i]);
 	return template;
+}
+
+void config_read_redirect_status(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	long long n = config_integer(s);
+	uint16_t status = (uint16_t)n;
+
+	if (n == 301 || n == 302 || n == 303 || n == 307 || n == 308)
+		memcpy(to, &status, sizeof(status));
+	else
+		config_error_found(r, s, "301, 302, 303, 307 or 308");
+}
+
+void config_read_respond_status(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	long long n = config_integer(s);
+	uint16_t status = (uint16_t)n;
+
+	if (n >= 200 && n <= 599 && n != 204 && n != 304)
+		memcpy(to, &status, sizeof(status));
+	else
+		config_error_found(r, s, "an integer from 200 to 599, except 204 and 304");
+}
+
+static bool is_header_value(struct span text)
+{
+	return text.n > 0 && http_is_text(text);
+}
+
+void config_read_media_type(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	config_read_valid(r, s, is_header_value, "a media type such as \"text/plain\"", to);
 }

@@ -2,7 +2,6 @@
 #include "config/schema/acme.h"
 
 #include "config/middleware/group.h"
-#include "config/middleware/response.h"
 #include "config/routing/keys.h"
 #include "config/schema/address.h"
 #include "config/schema/backend.h"

@@ -34,11 +34,6 @@ void http_chain_append(struct arena *arena, struct http_chain *chain, struct htt
 	chain->state_size += (step.hooks->state_size + align - 1) / align * align;
 }
 
-static struct buffers *pool_of(const struct http_exchange *x)
-{
-	return &x->conn->loop->buffers;
-}
-
 static const struct middleware_hooks *hooks_at(const struct http_exchange *x, size_t i)
 {
 	return x->chain->chain->steps[i].hooks;
@@ -61,10 +56,10 @@ static bool save(struct http_exchange *x, struct http_buffer **b, struct span te
 {
 	struct http_buffer *copy = NULL;
 
-	if (!http_buffer_reserve(pool_of(x), &copy, text.n))
+	if (!http_buffer_reserve(http_conn_pool(x->conn), &copy, text.n))
 		return false;
 	http_buffer_put(copy, text);
-	http_buffer_drop(pool_of(x), b);
+	http_buffer_drop(http_conn_pool(x->conn), b);
 	*b = copy;
 	return true;
 }
@@ -89,10 +84,16 @@ static bool save_head(struct http_exchange *x, struct span head)
 	return true;
 }
 
+enum middleware_result middleware_refuse(
+	struct http_exchange *x, unsigned status, enum end_reason reason, const char *why)
+{
+	http_exchange_refuse(x, status, reason, why);
+	return MIDDLEWARE_RESPONDED;
+}
+
 static enum middleware_result out_of_memory(struct http_exchange *x)
 {
-	http_exchange_refuse(x, 503, END_NO_MEMORY, NULL);
-	return MIDDLEWARE_RESPONDED;
+	return middleware_refuse(x, 503, END_NO_MEMORY, NULL);
 }
 
 static enum middleware_result suspend(struct http_exchange *x, struct span head)
@@ -134,7 +135,7 @@ enum middleware_result http_chain_start(
 {
 	size_t need = sizeof(*x->chain) + chain->state_size, size;
 	struct http_chain_run *run =
-		need <= BUFFERS_LARGEST ? buffers_get(pool_of(x), need, &size) : NULL;
+		need <= BUFFERS_LARGEST ? buffers_get(http_conn_pool(x->conn), need, &size) : NULL;
 
 	if (!run)
 		return out_of_memory(x);
@@ -143,7 +144,7 @@ enum middleware_result http_chain_start(
 	run->size = size;
 	run->lacks_login = chain->n_to_login > 0;
 	x->chain = run;
-	x->request_edits.pool = pool_of(x);
+	x->request_edits.pool = http_conn_pool(x->conn);
 	for (size_t i = 0; i < chain->n_to_login; i++) {
 		const struct middleware_call call = call_at(x, i);
 
@@ -171,7 +172,7 @@ enum middleware_result http_chain_resume(struct http_exchange *x, struct span *r
 
 void http_chain_drop_head(struct http_exchange *x)
 {
-	http_buffer_drop(pool_of(x), &x->chain->head);
+	http_buffer_drop(http_conn_pool(x->conn), &x->chain->head);
 }
 
 const struct middleware_hooks *http_chain_suspended_by(const struct http_exchange *x)
@@ -251,7 +252,7 @@ bool http_chain_filter_response(struct http_exchange *x, struct http_response *r
 	struct http_chain_run *run = x->chain;
 	size_t passed = run->passed;
 
-	response->edits.pool = pool_of(x);
+	response->edits.pool = http_conn_pool(x->conn);
 	while (run->passed > 0) {
 		const struct middleware_hooks *hooks = hooks_at(x, --run->passed);
 		const struct middleware_call call = call_at(x, run->passed);
@@ -291,10 +292,10 @@ void http_chain_end(struct http_exchange *x)
 			hooks_at(x, i)->on_end(&call);
 	}
 	http_edits_release(&x->request_edits);
-	http_buffer_drop(pool_of(x), &run->head);
-	http_buffer_drop(pool_of(x), &run->path);
-	http_buffer_drop(pool_of(x), &run->first_path);
-	http_buffer_drop(pool_of(x), &run->host);
-	buffers_put(pool_of(x), run, run->size);
+	http_buffer_drop(http_conn_pool(x->conn), &run->head);
+	http_buffer_drop(http_conn_pool(x->conn), &run->path);
+	http_buffer_drop(http_conn_pool(x->conn), &run->first_path);
+	http_buffer_drop(http_conn_pool(x->conn), &run->host);
+	buffers_put(http_conn_pool(x->conn), run, run->size);
 	x->chain = NULL;
 }

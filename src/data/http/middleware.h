@@ -100,6 +100,10 @@ struct middleware_hooks {
 	void (*worker_command)(void *shared, const struct worker_command *command);
 };
 
+/* Calls http_exchange_refuse(), and returns the result for a hook that has responded. */
+enum middleware_result middleware_refuse(
+	struct http_exchange *x, unsigned status, enum end_reason reason, const char *why);
+
 /* Continues a suspended request. Must not be called from one of its hooks. May free the exchange,
  * its middleware state, and other exchanges of the same connection. */
 void middleware_resume(struct http_exchange *x);

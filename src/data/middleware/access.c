@@ -6,8 +6,7 @@ static enum middleware_result admit_if(struct http_exchange *x, bool is_allowed)
 	if (is_allowed)
 		return MIDDLEWARE_CONTINUE;
 	x->is_blameless = true;
-	http_exchange_refuse(x, 403, END_SOURCE_REFUSED, NULL);
-	return MIDDLEWARE_RESPONDED;
+	return middleware_refuse(x, 403, END_SOURCE_REFUSED, NULL);
 }
 
 static enum middleware_result allow(const struct middleware_call *call)

@@ -160,10 +160,8 @@ static enum middleware_result verify(
 	}
 	q->to = m->deps.mailbox;
 	q->tag = login->tag = same ? same->tag : ++m->last_tag;
-	if (!same && !(m->deps.verifier && verifier_ask(m->deps.verifier, q))) {
-		http_exchange_refuse(login->x, 503, END_LIMIT_PASSWORDS, NULL);
-		return MIDDLEWARE_RESPONDED;
-	}
+	if (!same && !(m->deps.verifier && verifier_ask(m->deps.verifier, q)))
+		return middleware_refuse(login->x, 503, END_LIMIT_PASSWORDS, NULL);
 	list_add_tail(&m->pending, &login->pending);
 	return MIDDLEWARE_SUSPEND;
 }

@@ -13,9 +13,8 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	limit->max = call->group->max_body;
 	if (body->kind != HTTP_BODY_LENGTH || body->length <= limit->max)
 		return MIDDLEWARE_CONTINUE;
-	http_exchange_refuse(
+	return middleware_refuse(
 		call->x, 413, END_REQUEST_TOO_LARGE, "the request body exceeds max_body");
-	return MIDDLEWARE_RESPONDED;
 }
 
 static bool accepts_body(const struct middleware_call *call, size_t n)

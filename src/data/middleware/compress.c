@@ -25,7 +25,6 @@ enum {
 _Static_assert((unsigned)IN >= (unsigned)HTTP_FLOW_ROOM, "a line of a chunked body fits");
 
 struct http_deflater {
-	struct list free; /* in deflater_pool.deflaters */
 	z_stream z;
 	int flush;	/* the flush mode for the next deflate() */
 	bool has_more;	/* the last deflate() filled its output buffer */
@@ -34,8 +33,8 @@ struct http_deflater {
 };
 
 struct deflater_pool {
-	struct list deflaters; /* idle, for reuse */
-	unsigned n_deflaters, n_idle_deflaters;
+	struct http_deflater *idle[DEFLATERS_IDLE];
+	unsigned n_idle, n_deflaters;
 };
 
 struct compression {
@@ -78,17 +77,12 @@ static struct http_deflater *deflater_take(struct deflater_pool *pool, unsigned 
 {
 	struct http_deflater *d;
 
-	if (list_is_empty(&pool->deflaters)) {
-		d = deflater_new(pool);
-	} else {
-		d = container_of(pool->deflaters.next, struct http_deflater, free);
-		list_del(&d->free);
-		pool->n_idle_deflaters--;
+	if (pool->n_idle > 0) {
+		d = pool->idle[--pool->n_idle];
 		deflateReset(&d->z);
-	}
-	if (!d)
+	} else if (!(d = deflater_new(pool))) {
 		return NULL;
-	list_init(&d->free);
+	}
 	deflateParams(&d->z, (int)level, Z_DEFAULT_STRATEGY);
 	d->z.avail_in = 0;
 	d->flush = Z_NO_FLUSH;
@@ -102,36 +96,26 @@ static void release_deflater(struct compression *c)
 
 	if (!c->deflater)
 		return;
-	if (pool->n_idle_deflaters < DEFLATERS_IDLE) {
-		list_add_tail(&pool->deflaters, &c->deflater->free);
-		pool->n_idle_deflaters++;
-	} else {
+	if (pool->n_idle < DEFLATERS_IDLE)
+		pool->idle[pool->n_idle++] = c->deflater;
+	else
 		deflater_free(pool, c->deflater);
-	}
 	c->deflater = NULL;
 	c->x->body_filter = NULL;
 }
 
 static void *worker_new(const struct middleware_deps *deps)
 {
-	struct deflater_pool *pool = calloc(1, sizeof(*pool));
-
 	(void)deps;
-	if (pool)
-		list_init(&pool->deflaters);
-	return pool;
+	return calloc(1, sizeof(struct deflater_pool));
 }
 
 static void worker_free(void *shared)
 {
 	struct deflater_pool *pool = shared;
 
-	list_for_each_safe (it, &pool->deflaters) {
-		struct http_deflater *d = container_of(it, struct http_deflater, free);
-
-		list_del(&d->free);
-		deflater_free(pool, d);
-	}
+	while (pool->n_idle > 0)
+		deflater_free(pool, pool->idle[--pool->n_idle]);
 	BUG_ON(pool->n_deflaters != 0);
 	free(pool);
 }

@@ -61,11 +61,9 @@ static enum middleware_result decide(const struct middleware_call *call)
 	unsigned status = auth->request.status;
 
 	auth->identity.pool = auth->response_headers.pool = http_conn_pool(call->x->conn);
-	if (status < 200) {
-		http_exchange_refuse(call->x, 500, END_AUTH_UNAVAILABLE,
+	if (status < 200)
+		return middleware_refuse(call->x, 500, END_AUTH_UNAVAILABLE,
 			"the authentication service is unavailable");
-		return MIDDLEWARE_RESPONDED;
-	}
 	if (status >= 300) {
 		call->x->reason = status >= 500 ? END_AUTH_UNAVAILABLE : END_UNAUTHORIZED;
 		subrequest_relay(&auth->request, status, &auth->response_headers);
@@ -166,8 +164,7 @@ static void on_done(struct subrequest *s)
 
 static enum middleware_result refuse_path(struct http_exchange *x)
 {
-	http_exchange_refuse(x, 400, END_REQUEST_MALFORMED, "the path is ambiguous");
-	return MIDDLEWARE_RESPONDED;
+	return middleware_refuse(x, 400, END_REQUEST_MALFORMED, "the path is ambiguous");
 }
 
 static enum middleware_result send_check(const struct middleware_call *call)
@@ -233,9 +230,8 @@ static enum middleware_result on_request(const struct middleware_call *call)
 {
 	if (!is_own_request(call))
 		return proceed(call, send_check(call));
-	http_exchange_refuse(call->x, 500, END_AUTH_UNAVAILABLE,
+	return middleware_refuse(call->x, 500, END_AUTH_UNAVAILABLE,
 		"forward_auth.url itself requires forward authentication");
-	return MIDDLEWARE_RESPONDED;
 }
 
 static enum middleware_result on_resume(const struct middleware_call *call)

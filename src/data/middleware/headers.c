@@ -26,11 +26,9 @@ static enum middleware_result expand_all(
 				call->x, call->head, headers[i].template, 0);
 		else
 			value = request_expand(call->x, call->head, headers[i].template, 0);
-		if (!value.p || expanded->added_bytes + value.n > LOOP_SCRATCH_BYTES) {
-			http_exchange_refuse(call->x, 431, END_REQUEST_TOO_LARGE,
+		if (!value.p || expanded->added_bytes + value.n > LOOP_SCRATCH_BYTES)
+			return middleware_refuse(call->x, 431, END_REQUEST_TOO_LARGE,
 				"computed headers exceed 16 KiB");
-			return MIDDLEWARE_RESPONDED;
-		}
 		if (value.n > 0)
 			http_edits_add(expanded, span_str(headers[i].name), value);
 	}

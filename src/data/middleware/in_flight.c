@@ -63,8 +63,7 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	if (*held)
 		return MIDDLEWARE_CONTINUE;
 	call->x->is_blameless = m->in_flight.by == LIMIT_BY_HOST;
-	http_exchange_refuse(call->x, 429, END_LIMIT_REQUESTS, "too many requests in progress");
-	return MIDDLEWARE_RESPONDED;
+	return middleware_refuse(call->x, 429, END_LIMIT_REQUESTS, "too many requests in progress");
 }
 
 static void on_end(const struct middleware_call *call)

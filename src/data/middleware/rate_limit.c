@@ -8,7 +8,6 @@
 #include "ratelimit/sources.h"
 
 #include <sodium.h>
-#include <stdlib.h>
 
 struct lookup {
 	struct redis_query query;
@@ -104,8 +103,7 @@ static enum middleware_result redis_unavailable(const struct middleware_call *ca
 	counter_add(&call->x->conn->loop->counters->limits_unknown, 1);
 	if (limit->on_failure == ON_FAILURE_ALLOW)
 		return MIDDLEWARE_CONTINUE;
-	http_exchange_refuse(call->x, 503, END_LIMIT_UNKNOWN, NULL);
-	return MIDDLEWARE_RESPONDED;
+	return middleware_refuse(call->x, 503, END_LIMIT_UNKNOWN, NULL);
 }
 
 static void on_result(struct redis_query *q, int64_t wait_us)
@@ -146,27 +144,6 @@ static void on_cancel(const struct middleware_call *call)
 	redis_cancel(&lookup->query);
 }
 
-static void worker_free(void *shared)
-{
-	redis_release(shared);
-	free(shared);
-}
-
-static void *worker_new(const struct middleware_deps *deps)
-{
-	struct redis *redis = calloc(1, sizeof(*redis));
-
-	if (!redis || redis_init(redis, deps->loop))
-		return redis;
-	worker_free(redis);
-	return NULL;
-}
-
-static void worker_flush(void *shared)
-{
-	redis_run(shared);
-}
-
 /* --- requests --- */
 
 static enum middleware_result count_locally(const struct middleware_call *call)
@@ -200,7 +177,7 @@ const struct middleware_hooks rate_limit_hooks = {
 	.on_request = on_request,
 	.on_resume = on_resume,
 	.on_cancel = on_cancel,
-	.worker_new = worker_new,
-	.worker_free = worker_free,
-	.worker_flush = worker_flush,
+	.worker_new = redis_new,
+	.worker_free = redis_free,
+	.worker_flush = redis_run,
 };

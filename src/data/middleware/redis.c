@@ -2,6 +2,7 @@
 
 #include "data/middleware/redis.h"
 
+#include "data/io/link.h"
 #include "data/io/loop.h"
 #include "data/io/tls_connect.h"
 #include "net/stream.h"
@@ -23,6 +24,34 @@ enum {
 	STABLE_MS = 500,	/* a connection that worked this long is reopened without a pause */
 	UNANSWERED_MAX = 4096,	/* queries awaiting a reply */
 	LINE_MAX_BYTES = 4096,	/* the longest reply line that is accepted */
+};
+
+enum redis_state {
+	REDIS_UNUSED, /* no limit uses Redis */
+	REDIS_NEW,    /* connecting; queries wait */
+	REDIS_UP,
+	REDIS_DOWN,
+};
+
+struct redis {
+	struct loop *loop;
+	const struct config *config;
+	enum redis_state state;
+	struct link link; /* closed during backoff */
+	struct addr addr; /* the server address in use */
+	struct mono connecting_since;
+	unsigned attempts; /* selects among the addresses of a host name */
+	bool is_connected;
+	unsigned setup_replies; /* still expected for AUTH and SELECT */
+	struct evbuffer *in, *out;
+	struct timer timer; /* backoff or timeout */
+	struct list pending;
+	uint64_t sent, answered; /* sequence numbers, including cancelled queries */
+	struct mono last_reply;	 /* or when an idle connection got a query */
+	struct redis_query probe;
+	uint64_t pause_ms;
+	struct mono up_since;
+	bool outage_reported;
 };
 
 /* Implements the generic cell rate algorithm. A key stores the time at which its bucket will be
@@ -76,16 +105,22 @@ static bool queue_query(struct redis *r, struct redis_query *q)
 	return true;
 }
 
+/* Reports a result. The probe has no callback. */
+static void complete(struct redis_query *q, int64_t wait_us)
+{
+	list_del(&q->pending);
+	if (q->cb)
+		q->cb(q, wait_us);
+}
+
 /* Completes all pending queries with one result. Queries that their callbacks submit stay pending. */
 static void complete_all(struct redis *r, int64_t wait_us)
 {
 	uint64_t end = r->sent;
 	struct redis_query *q;
 
-	while ((q = first_pending(r)) != NULL && q->number < end) {
-		list_del(&q->pending);
-		q->cb(q, wait_us);
-	}
+	while ((q = first_pending(r)) != NULL && q->number < end)
+		complete(q, wait_us);
 }
 
 static void resend_all(struct redis *r)
@@ -96,14 +131,8 @@ static void resend_all(struct redis *r)
 	while ((q = first_pending(r)) != NULL && q->number < end) {
 		list_del(&q->pending);
 		if (!queue_query(r, q))
-			q->cb(q, REDIS_NO_REPLY);
+			complete(q, REDIS_NO_REPLY);
 	}
-}
-
-static void ignore(struct redis_query *q, int64_t wait_us)
-{
-	(void)q;
-	(void)wait_us;
 }
 
 static void mark_down(struct redis *r, const char *why);
@@ -115,7 +144,6 @@ static void probe(struct redis *r)
 	static const struct config_request_limit limit = {
 		.rate = {.count = 1, .per_ms = 1, .burst = 1}};
 
-	r->probe.cb = ignore;
 	r->probe.limit = &limit;
 	r->probe.since = loop_now(r->loop);
 	if (!queue_query(r, &r->probe))
@@ -191,8 +219,7 @@ static void handle_reply(struct redis *r, int64_t wait_us)
 	}
 	if (!q || q->number != number)
 		return; /* the query was cancelled */
-	list_del(&q->pending);
-	q->cb(q, wait_us);
+	complete(q, wait_us);
 }
 
 /* Cuts the arguments from an "unknown command" error, because those of AUTH include the password. */
@@ -544,10 +571,10 @@ static void apply_config(struct redis *r)
 	resend_all(r);
 }
 
-void redis_run(struct redis *r)
+void redis_run(void *client)
 {
-	apply_config(r);
-	send_queries(r);
+	apply_config(client);
+	send_queries(client);
 }
 
 bool redis_submit(struct redis *r, struct redis_query *q)
@@ -562,31 +589,40 @@ bool redis_submit(struct redis *r, struct redis_query *q)
 	return queue_query(r, q);
 }
 
-bool redis_init(struct redis *r, struct loop *loop)
+void *redis_new(const struct middleware_deps *deps)
 {
-	r->loop = loop;
+	struct redis *r = calloc(1, sizeof(*r));
+
+	if (!r)
+		return NULL;
+	r->loop = deps->loop;
 	link_init(&r->link, -1, on_edges);
 	list_init(&r->pending);
 	list_init(&r->probe.pending);
 	timer_init(&r->timer, on_timer);
 	r->in = evbuffer_new();
 	r->out = evbuffer_new();
-	if (!r->in || !r->out)
-		return false;
+	if (!r->in || !r->out) {
+		redis_free(r);
+		return NULL;
+	}
 	/* Resolved addresses are in the snapshot, which only the running worker may read. */
-	if (loop->config->redis.host.lookup)
+	if (r->loop->config->redis.host.lookup)
 		set_timer(r, 0);
 	else
 		apply_config(r);
-	return true;
+	return r;
 }
 
-void redis_release(struct redis *r)
+void redis_free(void *client)
 {
+	struct redis *r = client;
+
 	if (r->in && r->out)
 		disconnect(r);
 	if (r->in)
 		evbuffer_free(r->in);
 	if (r->out)
 		evbuffer_free(r->out);
+	free(r);
 }

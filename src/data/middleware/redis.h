@@ -4,14 +4,9 @@
 #ifndef DATA_MIDDLEWARE_REDIS_H
 #define DATA_MIDDLEWARE_REDIS_H
 
-#include "base/list.h"
-#include "base/mono.h"
-#include "config/config.h"
-#include "data/io/link.h"
-#include "data/io/timers.h"
+#include "data/http/middleware.h"
 
-struct evbuffer;
-struct loop;
+struct redis;
 
 enum { REDIS_KEY_BYTES = 16, REDIS_NO_REPLY = -1 };
 
@@ -27,41 +22,14 @@ struct redis_query {
 	void (*cb)(struct redis_query *q, int64_t wait_us);
 };
 
-enum redis_state {
-	REDIS_UNUSED, /* no limit uses Redis */
-	REDIS_NEW,    /* connecting; queries wait */
-	REDIS_UP,
-	REDIS_DOWN,
-};
+/* Creates the client of one worker, or returns NULL if out of memory. */
+void *redis_new(const struct middleware_deps *deps);
 
-struct redis {
-	struct loop *loop;
-	const struct config *config;
-	enum redis_state state;
-	struct link link; /* closed during backoff */
-	struct addr addr; /* the server address in use */
-	struct mono connecting_since;
-	unsigned attempts; /* selects among the addresses of a host name */
-	bool is_connected;
-	unsigned setup_replies; /* still expected for AUTH and SELECT */
-	struct evbuffer *in, *out;
-	struct timer timer; /* backoff or timeout */
-	struct list pending;
-	uint64_t sent, answered; /* sequence numbers, including cancelled queries */
-	struct mono last_reply;	 /* or when an idle connection got a query */
-	struct redis_query probe;
-	uint64_t pause_ms;
-	struct mono up_since;
-	bool outage_reported;
-};
-
-/* Initialises the client, or returns false if out of memory. Release it only when no query is
- * pending. */
-bool redis_init(struct redis *r, struct loop *loop);
-void redis_release(struct redis *r);
+/* Frees the client. No query may be pending. */
+void redis_free(void *client);
 
 /* Applies configuration changes and sends the batched queries. Call it once per loop iteration. */
-void redis_run(struct redis *r);
+void redis_run(void *client);
 
 /* Queues a query. Returns false, without a callback, if Redis is unavailable. */
 bool redis_submit(struct redis *r, struct redis_query *q);

@@ -6,12 +6,10 @@
 
 static enum middleware_result refuse(struct http_exchange *x, enum regex_result result)
 {
-	if (result == REGEX_LIMIT)
-		http_exchange_refuse(x, 400, END_REQUEST_MALFORMED,
-			"the URL exceeds the match limit of a regular expression");
-	else
-		http_exchange_refuse(x, 414, END_REQUEST_TOO_LARGE, NULL);
-	return MIDDLEWARE_RESPONDED;
+	if (result != REGEX_LIMIT)
+		return middleware_refuse(x, 414, END_REQUEST_TOO_LARGE, NULL);
+	return middleware_refuse(x, 400, END_REQUEST_MALFORMED,
+		"the URL exceeds the match limit of a regular expression");
 }
 
 /* --- rewrite --- */
@@ -87,8 +85,7 @@ static enum regex_result replace_path(struct rewriting *w, const struct config_r
 
 static enum middleware_result out_of_memory(struct http_exchange *x)
 {
-	http_exchange_refuse(x, 503, END_NO_MEMORY, NULL);
-	return MIDDLEWARE_RESPONDED;
+	return middleware_refuse(x, 503, END_NO_MEMORY, NULL);
 }
 
 /* Rewrites the cleaned path. Routes match the normalised path, so "/%61pi" must be rewritten like
@@ -116,11 +113,9 @@ static enum middleware_result rewrite_path(
 	if (!w.changed)
 		return MIDDLEWARE_CONTINUE;
 	x->path_stripped = w.is_empty;
-	if (http_path_climbs(w.path)) {
-		http_exchange_refuse(
+	if (http_path_climbs(w.path))
+		return middleware_refuse(
 			x, 400, END_REQUEST_MALFORMED, "the rewritten path contains \"..\"");
-		return MIDDLEWARE_RESPONDED;
-	}
 	return middleware_set_path(x, w.path) ? MIDDLEWARE_CONTINUE : out_of_memory(x);
 }
 
@@ -144,22 +139,14 @@ const struct middleware_hooks rewrite_hooks = {
 
 /* --- redirect_regex --- */
 
-static enum middleware_result respond_redirect(
-	struct http_exchange *x, unsigned status, struct span location)
-{
-	const struct http_local_response response = {
-		.status = http_redirect_status(&x->request, status), .location = {location}};
-
-	http_respond_text(x, &response, NULL);
-	return MIDDLEWARE_RESPONDED;
-}
-
 static enum middleware_result redirect_path(const struct middleware_call *call, struct span path)
 {
 	const struct config_redirect_regex *conf = &call->group->redirect;
 	uint8_t text[HTTP_HEAD_MAX], location[LOOP_SCRATCH_BYTES];
 	struct wire_writer w = wire_write(text, sizeof(text));
 	struct http_exchange *x = call->x;
+	struct http_local_response response = {
+		.status = http_redirect_status(&x->request, conf->status)};
 	enum regex_result result;
 	struct span url;
 	size_t mark;
@@ -179,7 +166,9 @@ static enum middleware_result redirect_path(const struct middleware_call *call, 
 	if (result == REGEX_NO_MATCH || wire_written(&w) == 0 ||
 		span_eq(url, span_of(location, wire_written(&w))))
 		return MIDDLEWARE_CONTINUE;
-	return respond_redirect(x, conf->status, span_of(location, wire_written(&w)));
+	response.location[0] = span_of(location, wire_written(&w));
+	http_respond_text(x, &response, NULL);
+	return MIDDLEWARE_RESPONDED;
 }
 
 /* Tries the path as sent and then the cleaned path, because a redirect may serve to keep clients

@@ -9,8 +9,8 @@
 #include "daemon/nft.h"
 #include "daemon/preflight.h"
 #include "daemon/version.h"
+#include "explain/explain.h"
 #include "log/log.h"
-#include "runtime/explain.h"
 
 #include <fcntl.h>
 #include <getopt.h>

@@ -20,7 +20,7 @@
 #include "paths/paths.h"
 #include "runtime/access_record.h"
 #include "runtime/counters.h"
-#include "runtime/load.h"
+#include "runtime/load_counters.h"
 #include "runtime/snapshot.h"
 #include "runtime/sockets.h"
 #include "runtime/verify.h"

@@ -7,7 +7,7 @@
 #include "mailbox/mailbox.h"
 #include "net/addr.h"
 #include "runtime/counters.h"
-#include "runtime/load.h"
+#include "runtime/load_counters.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -6,7 +6,7 @@
 
 #include "base/bug.h"
 #include "config/load.h"
-#include "runtime/explain.h"
+#include "explain/explain.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -13,9 +13,9 @@
 #include "control/vip/vip.h"
 #include "control/workers/query.h"
 #include "control/workers/workers.h"
+#include "explain/explain.h"
 #include "idna/idna.h"
 #include "log/log.h"
-#include "runtime/explain.h"
 #include "runtime/route.h"
 #include "tls/mtls_policy.h"
 

@@ -5,7 +5,7 @@
 #include "control/core/process.h"
 #include "control/servers/servers.h"
 #include "control/stats/routes.h"
-#include "runtime/explain.h"
+#include "explain/explain.h"
 #include "runtime/route.h"
 
 #include <stdio.h>

@@ -10,7 +10,7 @@
 #include "control/bans/auto_bans.h"
 #include "control/bans/window.h"
 #include "control/core/process.h"
-#include "runtime/load.h"
+#include "runtime/load_counters.h"
 
 #include <sodium.h>
 #include <stdlib.h>

@@ -10,7 +10,7 @@
 #include "health/health.h"
 #include "qsbr/qsbr.h"
 #include "runtime/counters.h"
-#include "runtime/load.h"
+#include "runtime/load_counters.h"
 #include "runtime/snapshot.h"
 
 #include <stdbool.h>

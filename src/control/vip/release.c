@@ -4,7 +4,7 @@
 
 #include "control/workers/workers.h"
 #include "log/log.h"
-#include "runtime/load.h"
+#include "runtime/load_counters.h"
 
 enum {
 	DRAIN_MS = 750,		 /* for requests in flight, before the move */

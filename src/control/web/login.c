@@ -6,7 +6,7 @@
 #include "http/basic.h"
 #include "log/log.h"
 #include "ratelimit/sources.h"
-#include "runtime/load.h"
+#include "runtime/load_counters.h"
 #include "runtime/message.h"
 #include "runtime/verify.h"
 

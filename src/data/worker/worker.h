@@ -7,7 +7,7 @@
 #include "qsbr/qsbr.h"
 #include "ring/ring.h"
 #include "runtime/counters.h"
-#include "runtime/load.h"
+#include "runtime/load_counters.h"
 #include "runtime/snapshot.h"
 
 struct worker_setup {

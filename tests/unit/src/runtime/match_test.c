@@ -1,6 +1,6 @@
 #include "../config/case.h"
+#include "explain/sample_request.h"
 #include "runtime/route.h"
-#include "runtime/sample.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -36,11 +36,11 @@ static void load(const char *routes)
 static void expect_route(const char *request, int expected)
 {
 	struct match_input in;
-	struct sample sample;
+	struct sample_request sample;
 	int route;
 
-	cr_assert_null(sample_parse(request, &sample), "%s", request);
-	in = sample_input(&sample, sample.name);
+	cr_assert_null(sample_request_parse(request, &sample), "%s", request);
+	in = sample_request_input(&sample, sample.name);
 	route = route_find(&config->listeners[0], &in, &(size_t){0});
 	cr_expect_eq(route, expected, "%.200s: route %d, expected %d", request, route, expected);
 }

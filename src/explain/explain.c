@@ -1,16 +1,16 @@
-#include "runtime/explain.h"
+#include "explain/explain.h"
 
 #include "config/middleware/type.h"
+#include "explain/sample_request.h"
 #include "idna/idna.h"
 #include "runtime/route.h"
-#include "runtime/sample.h"
 #include "tls/certs.h"
 #include "tls/client.h"
 
 #include <string.h>
 
 struct query {
-	struct sample sample;
+	struct sample_request sample;
 	char sent[IDNA_SIZE];	    /* the name as a client would send it */
 	char normal[HOSTNAME_SIZE]; /* "" if it is not a host name */
 };
@@ -261,7 +261,7 @@ static void explain_action(const struct config *c, const struct config_route *r,
 static void explain_http(
 	const struct config *c, const struct config_listener *l, const struct query *q, FILE *out)
 {
-	struct match_input in = sample_input(&q->sample, span_str(q->normal));
+	struct match_input in = sample_request_input(&q->sample, span_str(q->normal));
 	bool skipped[INT16_MAX] = {0};
 	size_t slashes;
 	int route;
@@ -304,7 +304,7 @@ static bool has_http(const struct config *c)
 const char *explain_name(const struct config *c, const char *name, FILE *out)
 {
 	struct query q;
-	const char *error = sample_parse(explain_name_in(name), &q.sample);
+	const char *error = sample_request_parse(explain_name_in(name), &q.sample);
 
 	if (error)
 		return error;

@@ -1,13 +1,13 @@
 /* Explains how a host name would be routed, using only the configuration. Thread-safe. */
-#ifndef RUNTIME_EXPLAIN_H
-#define RUNTIME_EXPLAIN_H
+#ifndef EXPLAIN_H
+#define EXPLAIN_H
 
 #include "config/config.h"
 
 #include <stdio.h>
 
 /* Prints each listener's matching route, backend and servers. `name` may be internationalised and
- * may be followed by a description of the request (runtime/sample.h). An empty name means no SNI.
+ * may be followed by a description of the request (explain/sample_request.h). An empty name means no SNI.
  * Returns NULL, or a static error message without printing anything. */
 const char *explain_name(const struct config *c, const char *name, FILE *out);
 

@@ -1,11 +1,11 @@
-#include "runtime/sample.h"
+#include "explain/sample_request.h"
 
 #include "http/bytes.h"
 
 #include <stdio.h>
 
 /* Each setter returns NULL or an error message. */
-static const char *set_method(struct sample *s, struct span value)
+static const char *set_method(struct sample_request *s, struct span value)
 {
 	s->request.method_text = value;
 	return value.n > 0 && http_is_all(value, HTTP_BYTE_TOKEN)
@@ -13,7 +13,7 @@ static const char *set_method(struct sample *s, struct span value)
 		       : "expected a method, as in method=POST";
 }
 
-static const char *set_client(struct sample *s, struct span value)
+static const char *set_client(struct sample_request *s, struct span value)
 {
 	char text[ADDR_TEXT_MAX];
 
@@ -23,7 +23,7 @@ static const char *set_client(struct sample *s, struct span value)
 	return s->has_client ? NULL : "expected an IP address, as in client=192.0.2.1";
 }
 
-static struct http_part store(struct sample *s, struct span text)
+static struct http_part store(struct sample_request *s, struct span text)
 {
 	struct http_part part = {(uint16_t)s->head.len, (uint16_t)text.n};
 
@@ -32,7 +32,7 @@ static struct http_part store(struct sample *s, struct span text)
 	return part;
 }
 
-static const char *add_header(struct sample *s, struct span line)
+static const char *add_header(struct sample_request *s, struct span line)
 {
 	struct span name, value;
 	struct http_field *f;
@@ -49,7 +49,7 @@ static const char *add_header(struct sample *s, struct span line)
 
 static const struct option {
 	const char *start;
-	const char *(*set)(struct sample *s, struct span value);
+	const char *(*set)(struct sample_request *s, struct span value);
 } options[] = {{" method=", set_method}, {" client=", set_client}, {" header=", add_header}};
 
 static const struct option *option_at(const char *text)
@@ -80,7 +80,7 @@ static size_t offset_of_any(struct span text, const char *bytes)
 	return n;
 }
 
-const char *sample_parse(const char *text, struct sample *ret)
+const char *sample_request_parse(const char *text, struct sample_request *ret)
 {
 	struct span url = take_value(&text);
 	size_t path = offset_of_any(url, "/?"), query = offset_of_any(url, "?"),
@@ -88,7 +88,7 @@ const char *sample_parse(const char *text, struct sample *ret)
 	const struct option *option;
 	const char *error = NULL;
 
-	*ret = (struct sample){
+	*ret = (struct sample_request){
 		.name = span_of(url.p, path),
 		.target = span_of(url.p + path, url.n - path),
 		.request.method_text = span_str("GET"),
@@ -104,7 +104,7 @@ const char *sample_parse(const char *text, struct sample *ret)
 	return error;
 }
 
-struct match_input sample_input(const struct sample *s, struct span host)
+struct match_input sample_request_input(const struct sample_request *s, struct span host)
 {
 	return (struct match_input){
 		.host = host,

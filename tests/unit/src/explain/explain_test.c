@@ -1,5 +1,5 @@
 #include "../config/case.h"
-#include "runtime/explain.h"
+#include "explain/explain.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "runtime/load.h"
+#include "runtime/load_counters.h"
 
 #include "base/sparse.h"
 #include "config/middleware/settings.h"

@@ -1,7 +1,7 @@
 /* The counters that must be exact across workers: round robin, connection limits and rate
  * limits. They use relaxed atomics and order no other memory (doc/internals/decisions/001). */
-#ifndef RUNTIME_LOAD_H
-#define RUNTIME_LOAD_H
+#ifndef RUNTIME_LOAD_COUNTERS_H
+#define RUNTIME_LOAD_COUNTERS_H
 
 #include "base/span.h"
 #include "ratelimit/sources.h"

@@ -144,8 +144,8 @@ Test(config_listener, a_mode_that_there_is_not_has_no_keys_that_could_be_wrong)
 		"default_backend, non_tls_backend, preserve_port, quic, tls, "
 		"trusted_proxies, client_address, forwarded_headers, abort_on_close, max_head, "
 		"max_headers, via, coalescing, "
-		"headers, auth, compress, max_body, rewrite, redirect_regex, cors, forward_auth, "
-		"error_pages, in_flight, challenge, middleware");
+		"headers, cors, error_pages, in_flight, redirect_regex, challenge, max_body, auth, "
+		"forward_auth, rewrite, compress, middleware");
 }
 
 static void bind_refused(const char *bind, const char *why)

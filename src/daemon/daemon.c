@@ -153,7 +153,7 @@ static bool make_worker(struct daemon *d, unsigned index)
 		return out_of_memory(d);
 	w->stop->reason = END_STOPPING;
 	d->handles[index].mailbox = worker_mailbox(w->worker);
-	fair_queue_join(d->load->places, index, worker_mailbox(w->worker));
+	fair_queue_join(d->load->slots, index, worker_mailbox(w->worker));
 	return true;
 }
 

@@ -104,10 +104,10 @@ struct load *load_new(const struct load_size *size)
 	load->tickets = sparse_new(size->backends + 1, sizeof(*load->tickets));
 	load->active = sparse_new(size->servers + 1, sizeof(*load->active));
 	load->queued = sparse_new(size->backends + 1, sizeof(*load->queued));
-	load->places = fair_queue_new(size->backends);
+	load->slots = fair_queue_new(size->backends);
 	load->per_listener = calloc(size->listeners + 1, sizeof(*load->per_listener));
 	load->per_limit = sparse_new(size->limits + 1, sizeof(*load->per_limit));
-	if (!load->tickets || !load->active || !load->queued || !load->places ||
+	if (!load->tickets || !load->active || !load->queued || !load->slots ||
 		!load->per_listener || !load->per_limit) {
 		load_free(load);
 		return NULL;
@@ -130,7 +130,7 @@ void load_free(struct load *load)
 	free(load->per_listener);
 	free(load->active);
 	free(load->queued);
-	fair_queue_free(load->places);
+	fair_queue_free(load->slots);
 	free(load->tickets);
 	sodium_memzero(load->hash_key, sizeof(load->hash_key));
 	free(load);

@@ -29,8 +29,8 @@ struct load {
 	uint32_t n_backends, n_listeners, n_limits, max_servers;
 	struct load_ticket *tickets; /* round-robin positions, by backend slot */
 	_Atomic uint32_t *queued;    /* queue length by backend slot */
-	struct fair_queue *places;
-	_Atomic uint32_t *active; /* by server id: connections open or being opened to it */
+	struct fair_queue *slots;    /* shares the connection slots of full backends fairly */
+	_Atomic uint32_t *active;    /* by server id: connections open or being opened to it */
 	/* The control thread creates these tables before a generation needs them. Unused ones
 	 * are NULL. */
 	load_sources per_source;

@@ -43,14 +43,14 @@ void sticky_drop(struct sticky *s)
 	free(s);
 }
 
-void sticky_seal(const struct sticky *s, struct span backend, const struct sticky_place *place,
-	char ret[STICKY_TEXT_LEN + 1])
+void sticky_seal(const struct sticky *s, struct span backend,
+	const struct sticky_contents *contents, char ret[STICKY_TEXT_LEN + 1])
 {
 	uint8_t plain[PLAIN_BYTES], bytes[NONCE + SEALED];
 	struct wire_writer w = wire_write(plain, sizeof(plain));
 
-	wire_put_u64(&w, place->server);
-	wire_put_u32(&w, place->since_s);
+	wire_put_u64(&w, contents->server);
+	wire_put_u32(&w, contents->since_s);
 	randombytes_buf(bytes, NONCE);
 	crypto_aead_xchacha20poly1305_ietf_encrypt(bytes + NONCE, NULL, plain, sizeof(plain),
 		backend.p, backend.n, NULL, bytes, s->secrets[0]);
@@ -58,7 +58,7 @@ void sticky_seal(const struct sticky *s, struct span backend, const struct stick
 }
 
 static bool open_sealed(const uint8_t bytes[NONCE + SEALED], const uint8_t *secret,
-	struct span backend, struct sticky_place *ret)
+	struct span backend, struct sticky_contents *ret)
 {
 	uint8_t plain[PLAIN_BYTES];
 	struct wire_reader r = wire_read(span_of(plain, sizeof(plain)));
@@ -72,7 +72,7 @@ static bool open_sealed(const uint8_t bytes[NONCE + SEALED], const uint8_t *secr
 }
 
 bool sticky_open(
-	const struct sticky *s, struct span backend, struct span text, struct sticky_place *ret)
+	const struct sticky *s, struct span backend, struct span text, struct sticky_contents *ret)
 {
 	uint8_t bytes[NONCE + SEALED];
 	size_t n;

@@ -20,7 +20,7 @@ struct sticky {
 };
 
 /* The contents of a cookie. */
-struct sticky_place {
+struct sticky_contents {
 	uint64_t server;  /* snapshot_server.name_hash */
 	uint32_t since_s; /* Unix time */
 };
@@ -31,9 +31,9 @@ struct sticky *sticky_use(struct sticky *s);
 void sticky_drop(struct sticky *s);
 
 /* Encrypt and decrypt a cookie. It is valid only for the backend that it was created for. */
-void sticky_seal(const struct sticky *s, struct span backend, const struct sticky_place *place,
-	char ret[STICKY_TEXT_LEN + 1]);
+void sticky_seal(const struct sticky *s, struct span backend,
+	const struct sticky_contents *contents, char ret[STICKY_TEXT_LEN + 1]);
 bool sticky_open(
-	const struct sticky *s, struct span backend, struct span text, struct sticky_place *ret);
+	const struct sticky *s, struct span backend, struct span text, struct sticky_contents *ret);
 
 #endif

@@ -31,7 +31,7 @@ static enum state state_of(const struct snapshot_backend *b)
 
 /* Tests whether a sticky session may continue on its backend. A backend whose servers are all
  * draining still serves their sessions. */
-static bool can_resume(const struct candidate *c, const struct sticky_place *place)
+static bool can_resume(const struct candidate *c, const struct sticky_contents *place)
 {
 	uint64_t max_age_s = c->conf->sticky.max_age_ms / 1000;
 
@@ -53,7 +53,7 @@ static uint32_t session_start(
 	for (size_t i = 0; left > 0 && i < x->head.n_fields; i++) {
 		const struct http_field *f = &x->head.fields[i];
 		struct span list = http_part(head, f->value), name, value;
-		struct sticky_place place;
+		struct sticky_contents place;
 
 		while (f->id == HTTP_COOKIE && left > 0 && http_next_cookie(&list, &name, &value)) {
 			if (!span_eq(name, span_str(c->conf->sticky.cookie)))

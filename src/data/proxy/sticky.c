@@ -20,14 +20,14 @@ static const struct config_sticky *sticky_of(const struct http_exchange *x)
 /* --- reading the cookie --- */
 
 /* Returns the cookie's age. A timestamp in the future counts as 0, because the nodes' clocks differ. */
-static uint64_t age_ms(const struct sticky_place *place)
+static uint64_t age_ms(const struct sticky_contents *place)
 {
 	uint32_t now = (uint32_t)time(NULL);
 
 	return now > place->since_s ? (uint64_t)(now - place->since_s) * 1000 : 0;
 }
 
-static bool apply_cookie(struct http_exchange *x, const struct sticky_place *place)
+static bool apply_cookie(struct http_exchange *x, const struct sticky_contents *place)
 {
 	uint64_t max_ms = sticky_of(x)->max_age_ms, age = age_ms(place);
 
@@ -45,7 +45,7 @@ static bool read_cookie_header(struct http_exchange *x, struct span value, unsig
 {
 	const struct sticky *s = loop_snapshot(x->conn->loop)->sticky;
 	struct span name, text, backend = span_str(proxy_backend(x)->name);
-	struct sticky_place place;
+	struct sticky_contents place;
 
 	while (*left > 0 && http_next_cookie(&value, &name, &text)) {
 		if (!span_eq(name, span_str(sticky_of(x)->cookie)))
@@ -90,7 +90,7 @@ static const char *same_site_of(const struct http_exchange *x)
 static void put_cookie(struct wire_writer *w, const struct http_exchange *x,
 	const struct sticky *secrets, uint64_t server)
 {
-	const struct sticky_place place = {.server = server, .since_s = (uint32_t)time(NULL)};
+	const struct sticky_contents place = {.server = server, .since_s = (uint32_t)time(NULL)};
 	const struct config_sticky *conf = sticky_of(x);
 	char text[STICKY_TEXT_LEN + 1], line[HTTP_STICKY_ROOM];
 	int n;

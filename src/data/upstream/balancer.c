@@ -129,7 +129,7 @@ static bool take_slot(struct loop *loop, uint16_t backend, int i, struct selecte
 
 	if (!load_enter_server(loop->load, b->servers[i].id, b->servers[i].max_connections))
 		return false;
-	fair_queue_taken(loop->load->places, backend, loop->index, loop_now(loop));
+	fair_queue_taken(loop->load->slots, backend, loop->index, loop_now(loop));
 	*ret = (struct selected_server){b->servers[i].id, (uint16_t)i};
 	return true;
 }
@@ -177,7 +177,7 @@ bool balancer_is_exhausted(struct loop *loop, uint16_t backend, struct balancer_
 void balancer_release(struct loop *loop, uint16_t backend, uint32_t server)
 {
 	load_leave_server(loop->load, server);
-	fair_queue_freed(loop->load->places, backend, loop->index, loop_now(loop));
+	fair_queue_freed(loop->load->slots, backend, loop->index, loop_now(loop));
 }
 
 void balancer_add_try(struct balancer_state *ch, uint32_t server, uint16_t server_index)

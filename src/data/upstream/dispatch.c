@@ -57,7 +57,7 @@ bool dispatch_enqueue(struct dispatch *d, const struct config_backend *backend)
 	if (!d->waits_for_any)
 		q->n_sticky++;
 	else if (q->n_any++ == 0)
-		fair_queue_wait(loop->load->places, slot, loop->index, true, loop_now(loop));
+		fair_queue_wait(loop->load->slots, slot, loop->index, true, loop_now(loop));
 	d->dispatcher->n_waiting++;
 	counter_add(&loop->counters->backends[slot].queued_now_up, 1);
 	loop_want_tick(loop);
@@ -78,7 +78,7 @@ void dispatch_dequeue(struct dispatch *d)
 	if (!d->waits_for_any)
 		queue_of(d)->n_sticky--;
 	else if (--queue_of(d)->n_any == 0)
-		fair_queue_wait(loop->load->places, slot, loop->index, false, loop_now(loop));
+		fair_queue_wait(loop->load->slots, slot, loop->index, false, loop_now(loop));
 	d->dispatcher->n_waiting--;
 	load_leave_queue(loop->load, slot);
 	counter_add(&loop->counters->backends[slot].queued_now_down, 1);
@@ -152,7 +152,7 @@ static bool must_wait(const struct dispatch *d)
 	struct loop *loop = d->dispatcher->loop;
 
 	if ((d->choice.has_preferred ? fair_queue_has_cut_in : fair_queue_is_others_turn)(
-		    loop->load->places, d->assigned->backend, loop->index, loop_now(loop)))
+		    loop->load->slots, d->assigned->backend, loop->index, loop_now(loop)))
 		return true;
 	if (!d->is_queued)
 		return q->n_any > 0;

@@ -231,7 +231,7 @@ static void iterate(struct worker *w)
 	http3_server_run_timers(w->http3);
 	streams_run_scheduled(&w->streams);
 	frontend_run_scheduled(w->http);
-	if ((fair_queue_called(w->loop.load->places, w->loop.index) || w->loop.some_ended) &&
+	if ((fair_queue_called(w->loop.load->slots, w->loop.index) || w->loop.some_ended) &&
 		(w->listeners.paused || w->dispatcher.n_waiting > 0))
 		use_room(w);
 	w->loop.some_ended = false;

@@ -5,7 +5,8 @@
 #include <string.h>
 
 static const uint8_t secrets[3][STICKY_SECRET_BYTES] = {{1}, {2}, {3}};
-static const struct sticky_place place = {.server = 0x0123456789abcdef, .since_s = 1764000000};
+static const struct sticky_contents contents = {
+	.server = 0x0123456789abcdef, .since_s = 1764000000};
 
 static void begin(void)
 {
@@ -18,12 +19,12 @@ static bool opens(
 	const uint8_t (*with)[STICKY_SECRET_BYTES], size_t n, const char *backend, const char *text)
 {
 	struct sticky *s = sticky_new(with, n);
-	struct sticky_place found = {0};
+	struct sticky_contents found = {0};
 	bool opened = sticky_open(s, span_str(backend), span_str(text), &found);
 
 	if (opened) {
-		cr_expect_eq(found.server, place.server);
-		cr_expect_eq(found.since_s, place.since_s);
+		cr_expect_eq(found.server, contents.server);
+		cr_expect_eq(found.since_s, contents.since_s);
 	}
 	sticky_drop(s);
 	return opened;
@@ -34,7 +35,7 @@ static const char *seal(const uint8_t (*with)[STICKY_SECRET_BYTES], size_t n)
 	static char text[STICKY_TEXT_LEN + 1];
 	struct sticky *s = sticky_new(with, n);
 
-	sticky_seal(s, span_str("b"), &place, text);
+	sticky_seal(s, span_str("b"), &contents, text);
 	sticky_drop(s);
 	return text;
 }

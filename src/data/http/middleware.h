@@ -85,7 +85,7 @@ struct middleware_hooks {
 	/* Checks n more bytes of a request body that has no Content-Length. False causes a 413. */
 	bool (*accepts_body)(const struct middleware_call *call, size_t n);
 	/* May edit the response, or replace it by responding if its status is at least 200. To respond
-	 * later, it calls the suspend callback of struct http and returns MIDDLEWARE_RESPONDED. */
+	 * later, it calls http_exchange_suspend() and returns MIDDLEWARE_RESPONDED. */
 	enum middleware_result (*on_response)(
 		const struct middleware_call *call, struct http_response *response);
 	/* Releases the state. Runs once for every request that reached this instance. */

@@ -9,12 +9,10 @@
 #include <sys/resource.h>
 
 enum {
-	TRIM_MS = 100, /* how often unused memory is looked for */
+	TRIM_MS = 100, /* interval between releases of unused buffers */
 	PIPES_MAX = 256,
-	PIPES_SHARE = 16, /* of the descriptors, at most one in so many goes into free pipes */
+	PIPES_SHARE = 16, /* cached pipes use at most 1/16 of the descriptors */
 };
-
-/* --- memory --- */
 
 static void trim_later(struct worker *w)
 {
@@ -26,8 +24,6 @@ static void on_trim(struct timer *t)
 {
 	buffers_trim(&container_of(t, struct worker, trim)->loop.buffers);
 }
-
-/* --- room --- */
 
 static void use_room(struct worker *w)
 {
@@ -47,9 +43,7 @@ static void on_tick(struct timer *t)
 		loop_want_tick(&w->loop);
 }
 
-/* --- snapshots --- */
-
-/* What there was no memory for is tried again with every tick. */
+/* Retries on every tick to add the listening sockets for which memory was short. */
 static void update_listeners_later(struct worker *w)
 {
 	w->listeners_stale = true;
@@ -71,8 +65,6 @@ static void on_shortage(struct loop *loop, int error)
 	listeners_pause(container_of(loop, struct worker, loop), error);
 }
 
-/* --- setup and teardown --- */
-
 static void on_mail(struct watch *watch, unsigned edges)
 {
 	(void)edges;
@@ -88,7 +80,7 @@ static bool open_mailbox(struct worker *w)
 	return poller_attend(w->loop.poller, &w->mail);
 }
 
-/* Also that of spare sockets. */
+/* Returns a worker's limit on cached pipes, which is also its limit on spare sockets. */
 static unsigned pipes_max(const struct config *config)
 {
 	struct rlimit limit;
@@ -185,8 +177,6 @@ void worker_free(struct worker *w)
 	free(w);
 }
 
-/* --- the loop --- */
-
 static void count_iteration(struct worker *w)
 {
 	uint64_t busy_us;
@@ -207,7 +197,8 @@ static bool has_scheduled(const struct worker *w)
 	       w->renews;
 }
 
-/* The clock is read anew: what came before may have taken its time. */
+/* Returns how long the loop may sleep. Reads the clock again, because the previous iteration may
+ * have been slow. */
 static int wait_ms(const struct worker *w)
 {
 	if (has_scheduled(w))
@@ -215,7 +206,8 @@ static int wait_ms(const struct worker *w)
 	return http3_server_wait_ms(w->http3, timers_wait_ms(&w->loop.timers, mono_now()));
 }
 
-/* The process, or its machine, may have stood still while it waited: what came meanwhile goes before what is late. */
+/* Runs the timers that are due, but polls first. If the process was suspended, data that arrived
+ * meanwhile must be handled before the timeouts. */
 static void run_timers(struct worker *w)
 {
 	if (!timers_are_due(&w->loop.timers, loop_now(&w->loop)))
@@ -235,7 +227,7 @@ static void iterate(struct worker *w)
 		(w->listeners.paused || w->dispatcher.n_waiting > 0))
 		use_room(w);
 	w->loop.some_ended = false;
-	loop_snapshot(&w->loop); /* a turn that was woken for a new generation takes it up */
+	loop_snapshot(&w->loop); /* loads a new generation even if no event used it */
 	middleware_set_flush(w->middleware);
 	if (w->renews)
 		w->renews = worker_reload_step(w);

@@ -11,18 +11,18 @@
 #include "runtime/snapshot.h"
 
 struct worker_setup {
-	unsigned index;		/* also the reader's number in `snapshots` */
+	unsigned index;		/* worker number, and its reader number in `snapshots` */
 	struct qsbr *snapshots; /* must already hold a snapshot */
 	struct load *load;
 	struct counters *counters; /* of this worker */
 	struct ring *access;	   /* NULL: no access log */
 	struct mailbox *control;   /* receives worker events */
-	struct verifier *verifier; /* of passwords */
+	struct verifier *verifier; /* checks passwords */
 };
 
 struct worker;
 
-/* Returns NULL if memory or descriptors are short. */
+/* Creates a worker. Returns NULL if memory or descriptors are short. */
 struct worker *worker_new(const struct worker_setup *setup);
 
 /* Returns the mailbox for worker commands. Any thread may send to it. */

@@ -4,7 +4,6 @@
 #include "control/cluster/cluster.h"
 
 #include <event2/event.h>
-#include <sodium.h>
 #include <stdlib.h>
 
 enum {
@@ -139,8 +138,7 @@ static void on_pass(evutil_socket_t fd, short what, void *arg)
 			a->changes |= CHANGED_SERVED;
 		apply(a, CHANGED_SERVED, serve_certificates);
 		apply(a, CHANGED_CHALLENGES, serve_challenges);
-		if (peers_announce(a, a->changes & CHANGED_MANIFEST))
-			a->changes &= ~(unsigned)CHANGED_MANIFEST;
+		apply(a, CHANGED_MANIFEST, peers_announce);
 		storage_save(a);
 		is_busy |= jobs_continue(a);
 	}
@@ -192,11 +190,10 @@ struct acme *acme_new(const struct acme_deps *deps)
 	a->deps = *deps;
 	a->timer = evtimer_new(deps->base, on_pass, a);
 	a->wakeup = evtimer_new(deps->base, on_pass, a);
-	if (!a->timer || !a->wakeup) {
+	if (!a->timer || !a->wakeup || !peers_init(a)) {
 		acme_free(a);
 		return NULL;
 	}
-	peers_subscribe(a);
 	acme_configure(a);
 	return a;
 }
@@ -212,11 +209,9 @@ void acme_free(struct acme *a)
 	jobs_free(a);
 	peers_free(a);
 	entries_free(a);
-	blob_clear(&a->manifest);
 	if (a->timer)
 		event_free(a->timer);
 	if (a->wakeup)
 		event_free(a->wakeup);
-	sodium_memzero(&a->keys, sizeof(a->keys));
 	free(a);
 }

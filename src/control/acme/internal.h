@@ -7,7 +7,7 @@
 
 #include "base/hostname.h"
 #include "control/acme/acme.h"
-#include "control/acme/transfer.h"
+#include "control/acme/format.h"
 #include "control/core/process.h"
 #include "control/store/store.h"
 #include "log/log.h"
@@ -80,9 +80,8 @@ struct acme {
 	bool is_loaded, is_saving, has_saved;
 
 	struct peer *peers;
-	struct transfer_keys keys; /* none without a cluster */
+	struct document *document; /* the manifest is its body */
 	bool shares_keys;	   /* false: only challenges are exchanged */
-	struct blob manifest;
 };
 
 static inline const struct config_acme *acme_settings(const struct acme *a)
@@ -185,7 +184,8 @@ void jobs_free(struct acme *a);
 
 /* --- peers.c --- */
 
-void peers_subscribe(struct acme *a);
+/* Adds the document to the cluster. Returns false if out of memory. */
+bool peers_init(struct acme *a);
 
 /* Loads the keys, and forgets all peers if cluster.tls_keys changed. */
 void peers_configure(struct acme *a);
@@ -193,8 +193,8 @@ void peers_configure(struct acme *a);
 /* Reads the peers' announcements and fetches what is new. Returns whether a transfer is running. */
 bool peers_update(struct acme *a);
 
-/* Publishes this node's manifest, which is rebuilt if `has_changed`. Returns false if out of memory. */
-bool peers_announce(struct acme *a, bool has_changed);
+/* Publishes this node's manifest. Returns false if out of memory. */
+bool peers_announce(struct acme *a);
 
 /* Returns whether this node has the current state of every peer that responds. */
 bool peers_are_synced(const struct acme *a);

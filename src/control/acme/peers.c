@@ -1,7 +1,7 @@
 /* Exchanges state with the other nodes that use ACME (doc/internals/certificates.md).
  *
- * Each node announces the hash of its manifest in a cluster record. Its peers fetch the manifest,
- * and then the certificates, account and challenges in it that they lack. */
+ * Each node publishes its manifest as the body of a secret document (gossip/document.h). The
+ * certificates, account and challenges are attachments, which its peers fetch if they lack them. */
 #include "control/acme/internal.h"
 #include "control/cluster/cluster.h"
 #include "control/core/event_log.h"
@@ -11,17 +11,17 @@
 #include <stdlib.h>
 
 enum {
-	RESEND_MS = 150,
+	MANIFEST_PAGE = 0,
 	STALLED_MS = 10000, /* a peer that sends no data for this long is not waited for */
 	GONE_MS = 60000,    /* a dead peer's challenges are served for this long */
 };
 
-_Static_assert((int)TRANSFER_MESSAGE_MAX <= (int)CLUSTER_VALUE_MAX, "a message fits");
-_Static_assert((int)TRANSFER_KEY_BYTES == (int)CONFIG_TLS_KEY_BYTES &&
-		       (int)TRANSFER_KEY_BYTES == (int)CLUSTER_SECRET_BYTES,
+_Static_assert(sizeof(struct acme_hash) == DOCUMENT_HASH_BYTES, "one size of hash");
+_Static_assert((int)DOCUMENT_KEY_BYTES == (int)CONFIG_TLS_KEY_BYTES &&
+		       (int)DOCUMENT_KEY_BYTES == (int)CLUSTER_SECRET_BYTES,
 	"one size of key");
 
-enum blob_kind { BLOB_MANIFEST, BLOB_CHALLENGE, BLOB_ACCOUNT, BLOB_CERTIFICATE };
+enum blob_kind { BLOB_CHALLENGE, BLOB_ACCOUNT, BLOB_CERTIFICATE };
 
 struct peer {
 	struct peer *next;
@@ -30,15 +30,13 @@ struct peer {
 	bool is_live;	  /* the member is alive, and its announcement decrypts */
 	bool is_foreign;  /* its announcement does not decrypt */
 	struct mono seen; /* when the member was last alive */
-	struct acme_hash announced, fetched;
 	struct manifest manifest;
+	bool is_parsed; /* `manifest` matches the peer's body */
 	bool is_merged; /* nothing in the manifest is newer than this node's state */
 
-	struct fetch fetch;
-	enum blob_kind kind;
+	enum blob_kind kind; /* of the attachment being fetched */
 	size_t index;	     /* in the manifest's list of that kind */
-	uint32_t window_end; /* of the last request */
-	struct mono requested, progressed;
+	struct mono progressed;
 };
 
 static struct peer *find_peer(const struct acme *a, uint64_t id)
@@ -48,14 +46,6 @@ static struct peer *find_peer(const struct acme *a, uint64_t id)
 	while (p && p->id != id)
 		p = p->next;
 	return p;
-}
-
-static void send_message(const struct acme *a, uint64_t to, const struct transfer_message *m)
-{
-	uint8_t buf[TRANSFER_MESSAGE_MAX];
-
-	cluster_send(a->deps.cluster, to, CLUSTER_MESSAGE_ACME,
-		transfer_seal(&a->keys, cluster_self(a->deps.cluster), to, m, buf));
 }
 
 /* --- this node's blobs --- */
@@ -77,12 +67,15 @@ static void add_offers(const struct acme *a, struct manifest *m)
 	}
 }
 
-static bool build_manifest(struct acme *a)
+bool peers_announce(struct acme *a)
 {
 	size_t n_entries = 1, n_challenges = 1;
 	struct manifest m = {0};
+	struct blob b = {0};
 	bool ok;
 
+	if (!cluster_enabled(a->deps.cluster))
+		return true;
 	for (const struct entry *e = a->entries; e; e = e->next)
 		n_entries++;
 	for (const struct challenge *x = a->challenges; x; x = x->next)
@@ -98,61 +91,32 @@ static bool build_manifest(struct acme *a)
 	}
 	if (ok && a->shares_keys)
 		add_offers(a, &m);
-	ok = ok && blob_set_json(&a->manifest, manifest_json(&m));
+	ok = ok && blob_set_json(&b, manifest_json(&m)) &&
+	     document_publish(a->document, MANIFEST_PAGE, span_of(b.text, b.size));
+	blob_clear(&b);
 	manifest_release(&m);
 	return ok;
 }
 
-/* Reading the record back also detects a key rotation, and the record of a process before an upgrade. */
-bool peers_announce(struct acme *a, bool has_changed)
+static bool has_hash(const struct blob *b, const uint8_t *hash)
 {
-	struct cluster *cl = a->deps.cluster;
-	uint64_t self = cluster_self(cl);
-	uint8_t buf[TRANSFER_MESSAGE_MAX];
-	struct transfer_message m;
-
-	if (a->keys.n == 0)
-		return true;
-	if (has_changed && !build_manifest(a))
-		return false;
-	if (transfer_open(&a->keys, self, 0, cluster_record(cl, self, CLUSTER_RECORD_ACME), &m) ==
-			0 &&
-		acme_hash_eq(m.hash, a->manifest.hash))
-		return true;
-	m = (struct transfer_message){.type = TRANSFER_ANNOUNCE, .hash = a->manifest.hash};
-	cluster_publish(cl, CLUSTER_RECORD_ACME, transfer_seal(&a->keys, self, 0, &m, buf));
-	return true;
+	return memcmp(b->hash.bytes, hash, sizeof(b->hash.bytes)) == 0;
 }
 
-/* Private keys leave this node only under cluster.tls_keys. */
-static const struct blob *find_blob(const struct acme *a, struct acme_hash hash)
+/* Finds the blob that a peer requests. Private keys leave this node only under cluster.tls_keys. */
+static struct span find_blob(void *arg, const uint8_t *hash)
 {
-	const struct challenge *challenge = challenge_find(a, hash);
-	const struct account *account = account_current(a);
+	const struct acme *a = arg;
+	const struct account *account = a->shares_keys ? account_current(a) : NULL;
+	const struct blob *b = account && has_hash(&account->blob, hash) ? &account->blob : NULL;
 
-	if (acme_hash_eq(hash, a->manifest.hash))
-		return &a->manifest;
-	if (challenge)
-		return &challenge->blob;
-	if (!a->shares_keys)
-		return NULL;
-	if (account && acme_hash_eq(hash, account->blob.hash))
-		return &account->blob;
-	for (const struct entry *e = a->entries; e; e = e->next)
-		if (acme_hash_eq(hash, e->blob.hash))
-			return &e->blob;
-	return NULL;
-}
-
-static void on_request(const struct acme *a, uint64_t from, const struct transfer_message *request)
-{
-	const struct blob *b = find_blob(a, request->hash);
-	struct transfer_message m;
-
-	for (size_t n = 0; b && n < TRANSFER_WINDOW && transfer_chunk(b, request->offset + n, &m);
-		n += TRANSFER_CHUNK)
-		send_message(a, from, &m);
-	sodium_memzero(&m, sizeof(m));
+	for (const struct challenge *x = a->challenges; x && !b; x = x->next)
+		if (has_hash(&x->blob, hash))
+			b = &x->blob;
+	for (const struct entry *e = a->entries; a->shares_keys && e && !b; e = e->next)
+		if (has_hash(&e->blob, hash))
+			b = &e->blob;
+	return b ? span_of(b->text, b->size) : span_of(NULL, 0);
 }
 
 /* --- the peers' blobs --- */
@@ -199,9 +163,6 @@ static struct acme_hash next_blob(const struct acme *a, struct peer *p)
 {
 	const struct manifest *m = &p->manifest;
 
-	p->kind = BLOB_MANIFEST;
-	if (!acme_hash_eq(p->announced, p->fetched))
-		return p->announced;
 	p->kind = BLOB_CHALLENGE;
 	for (p->index = 0; p->index < m->challenges.n; p->index++) {
 		struct acme_hash hash = m->challenges.all[p->index];
@@ -219,45 +180,35 @@ static struct acme_hash next_blob(const struct acme *a, struct peer *p)
 	return (struct acme_hash){0};
 }
 
-static void request(const struct acme *a, struct peer *p)
-{
-	p->window_end = p->fetch.size + TRANSFER_WINDOW;
-	p->requested = mono_now();
-	send_message(a, p->id,
-		&(struct transfer_message){
-			.type = TRANSFER_REQUEST, .hash = p->fetch.hash, .offset = p->fetch.size});
-}
-
-static void sync_peer(struct acme *a, struct peer *p)
-{
-	bool was_fetching = acme_hash_is_set(p->fetch.hash);
-	struct acme_hash next = next_blob(a, p);
-
-	if (!acme_hash_eq(next, p->fetch.hash)) {
-		fetch_clear(&p->fetch);
-		p->fetch.hash = next;
-		p->requested = (struct mono){0};
-	}
-	p->is_merged = !acme_hash_is_set(next);
-	if (p->is_merged)
-		merge_schedules(a, &p->manifest);
-	else if (acme_is_older(p->requested, RESEND_MS))
-		request(a, p);
-	if (!was_fetching)
-		p->progressed = mono_now();
-}
-
-static void receive_manifest(struct acme *a, struct peer *p, struct span text)
+static void parse_manifest(struct acme *a, struct peer *p)
 {
 	manifest_release(&p->manifest);
-	p->fetched = p->fetch.hash;
-	if (!manifest_parse(text, &p->manifest))
+	p->is_parsed = true;
+	if (!manifest_parse(document_page(a->document, p->id, MANIFEST_PAGE), &p->manifest))
 		log_warning("acme", "cannot read the certificate list of node %s", p->name);
 	if (!a->shares_keys) {
 		p->manifest.n_offers = 0;
 		p->manifest.account = (struct acme_hash){0};
 	}
 	challenges_remove(a, NULL, p->id, &p->manifest.challenges);
+}
+
+/* Requests the next blob that this node lacks, or merges the schedules if there is none. */
+static void sync_peer(struct acme *a, struct peer *p)
+{
+	const struct document_status *status = document_status(a->document, p->id);
+	struct acme_hash next;
+
+	if (status->is_current) {
+		if (!p->is_parsed)
+			parse_manifest(a, p);
+		next = next_blob(a, p);
+		document_fetch(a->document, p->id, next.bytes);
+		p->is_merged = !acme_hash_is_set(next);
+	}
+	if (p->is_merged)
+		merge_schedules(a, &p->manifest);
+	p->progressed = status->progressed;
 }
 
 /* A node with another directory has an account that is of no use here. */
@@ -289,77 +240,61 @@ static bool receive_certificate(struct acme *a, const struct peer *p, struct spa
 }
 
 /* An unusable blob is removed from the copy of the manifest, so that it is not fetched again. */
-static void receive(struct acme *a, struct peer *p, struct span text)
+static void on_blob(void *arg, uint64_t origin, struct span text)
 {
-	struct manifest *m = &p->manifest;
+	struct acme *a = arg;
+	struct peer *p = find_peer(a, origin);
 
+	if (!p || !p->is_parsed)
+		return;
+	acme_changed(a, 0);
 	switch (p->kind) {
-	case BLOB_MANIFEST:
-		receive_manifest(a, p, text);
-		break;
 	case BLOB_CHALLENGE:
 		if (!challenge_add(a, text, NULL, p->id))
-			m->challenges.all[p->index] = (struct acme_hash){0};
+			p->manifest.challenges.all[p->index] = (struct acme_hash){0};
 		break;
 	case BLOB_ACCOUNT:
 		if (!receive_account(a, p, text))
-			m->account = (struct acme_hash){0};
+			p->manifest.account = (struct acme_hash){0};
 		break;
 	case BLOB_CERTIFICATE:
 		if (!receive_certificate(a, p, text))
-			m->offers[p->index].cert = (struct acme_hash){0};
+			p->manifest.offers[p->index].cert = (struct acme_hash){0};
 		break;
 	}
 }
 
-static void on_data(struct acme *a, struct peer *p, const struct transfer_message *m)
+static void on_manifest(void *arg, uint64_t origin, unsigned page, struct span text)
 {
-	enum fetch_result result = fetch_add(&p->fetch, m);
+	struct peer *p = find_peer(arg, origin);
 
-	if (result == FETCH_IGNORED)
-		return;
-	p->progressed = mono_now();
-	if (result == FETCH_DONE) {
-		receive(a, p, span_of(p->fetch.bytes, p->fetch.size));
-		fetch_clear(&p->fetch);
-		acme_changed(a, 0);
-	} else if (p->fetch.size >= p->window_end) {
-		request(a, p);
-	}
+	(void)page;
+	(void)text;
+	if (p)
+		p->is_parsed = false;
+	acme_changed(arg, 0);
+}
+
+static void on_announcement(void *arg)
+{
+	acme_changed(arg, 0);
+}
+
+bool peers_init(struct acme *a)
+{
+	static const struct document_type type = {.body_key = CLUSTER_RECORD_ACME,
+		.message = CLUSTER_MESSAGE_ACME,
+		.is_secret = true,
+		.changed = on_manifest,
+		.announced = on_announcement,
+		.find = find_blob,
+		.fetched = on_blob};
+
+	a->document = cluster_document(a->deps.cluster, &type, a);
+	return a->document != NULL;
 }
 
 /* --- membership --- */
-
-static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value)
-{
-	struct acme *a = arg;
-	struct transfer_message m;
-	struct peer *p = find_peer(a, from);
-
-	if (kind != CLUSTER_MESSAGE_ACME ||
-		transfer_open(&a->keys, from, cluster_self(a->deps.cluster), value, &m) < 0)
-		return;
-	if (m.type == TRANSFER_REQUEST)
-		on_request(a, from, &m);
-	else if (m.type == TRANSFER_DATA && p)
-		on_data(a, p, &m);
-	sodium_memzero(&m, sizeof(m));
-}
-
-static void on_record(void *arg, uint64_t origin, uint16_t key, struct span value)
-{
-	(void)origin;
-	(void)value;
-	if (key == CLUSTER_RECORD_ACME)
-		acme_changed(arg, 0);
-}
-
-void peers_subscribe(struct acme *a)
-{
-	static const struct cluster_hooks hooks = {.record = on_record, .message = on_message};
-
-	cluster_subscribe(a->deps.cluster, &hooks, a);
-}
 
 static struct peer *add_peer(struct acme *a, const struct cluster_member *member)
 {
@@ -381,57 +316,50 @@ static void remove_peer(struct acme *a, struct peer **at)
 	*at = p->next;
 	challenges_remove(a, NULL, p->id, NULL);
 	manifest_release(&p->manifest);
-	fetch_clear(&p->fetch);
 	free(p);
 }
 
 static void read_announcement(struct acme *a, const struct cluster_member *member)
 {
-	struct span record = cluster_record(a->deps.cluster, member->id, CLUSTER_RECORD_ACME);
+	const struct document_status *status = document_status(a->document, member->id);
 	struct peer *p = find_peer(a, member->id);
-	struct transfer_message m;
 
-	if (record.n == 0 || (!p && !(p = add_peer(a, member))))
+	if (!status || (!p && !(p = add_peer(a, member))))
 		return;
 	p->seen = mono_now();
-	p->is_live =
-		transfer_open(&a->keys, p->id, 0, record, &m) >= 0 && m.type == TRANSFER_ANNOUNCE;
+	p->is_live = status->is_readable;
 	if (!p->is_live && !p->is_foreign)
 		log_warning("acme",
 			"node %s does not have the same cluster.tls_keys, so it shares no "
 			"certificates or challenges with this node",
 			p->name);
 	p->is_foreign = !p->is_live;
-	if (p->is_live && !acme_hash_eq(m.hash, p->announced)) {
-		p->announced = m.hash;
+	if (!status->is_current || !p->is_parsed)
 		p->is_merged = false;
-	}
 }
 
-/* Without cluster.tls_keys, the cluster key protects the challenges. */
-static void load_keys(struct acme *a)
+/* Loads the keys and returns whether they changed. Without cluster.tls_keys, the cluster key
+ * protects the challenges. */
+static bool load_keys(struct acme *a)
 {
 	const struct config_tls_keys *conf = &a->deps.process->config->cluster.tls_keys;
+	struct document_keys keys = {0};
+	bool has_changed;
 
-	sodium_memzero(&a->keys, sizeof(a->keys));
 	a->shares_keys = a->is_on && conf->path;
-	for (size_t i = 0; a->shares_keys && i < conf->n && i < TRANSFER_KEYS_MAX; i++)
-		memcpy(a->keys.all[a->keys.n++], conf->keys[i].sharing, TRANSFER_KEY_BYTES);
+	for (size_t i = 0; a->shares_keys && i < conf->n && i < DOCUMENT_KEYS_MAX; i++)
+		memcpy(keys.all[keys.n++], conf->keys[i].sharing, DOCUMENT_KEY_BYTES);
 	if (a->is_on && !a->shares_keys)
-		a->keys.n =
-			cluster_derive(a->deps.cluster, "acme....", a->keys.all, TRANSFER_KEYS_MAX);
+		keys.n = cluster_derive(a->deps.cluster, "acme....", keys.all, DOCUMENT_KEYS_MAX);
+	has_changed = document_set_keys(a->document, &keys);
+	sodium_memzero(&keys, sizeof(keys));
+	return has_changed;
 }
 
 void peers_configure(struct acme *a)
 {
-	struct transfer_keys before = a->keys;
-
-	load_keys(a);
-	if (sodium_memcmp(&before, &a->keys, sizeof(before)) != 0)
+	if (load_keys(a))
 		peers_free(a);
-	if (before.n > 0 && a->keys.n == 0)
-		cluster_publish(a->deps.cluster, CLUSTER_RECORD_ACME, span_of(NULL, 0));
-	sodium_memzero(&before, sizeof(before));
 }
 
 bool peers_update(struct acme *a)
@@ -445,7 +373,7 @@ bool peers_update(struct acme *a)
 	for (size_t i = 1; i < cluster_members(cl); i++) {
 		const struct cluster_member *member = cluster_member_at(cl, i);
 
-		if (member->state == CLUSTER_ALIVE || member->state == CLUSTER_SUSPECT)
+		if (cluster_is_live(member))
 			read_announcement(a, member);
 	}
 	for (struct peer **at = &a->peers; *at;) {

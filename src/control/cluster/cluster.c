@@ -63,7 +63,7 @@ bool cluster_enabled(const struct cluster *cl)
 
 struct gossip_time cluster_enter(struct cluster *cl)
 {
-	struct gossip_time t = {mono_now(), log_wall_us() / 1000};
+	struct gossip_time t = cluster_now();
 	uint64_t late_us = mono_diff_us(cl->armed, t.now);
 
 	cl->revision++;
@@ -211,6 +211,8 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	send_packets(cl, t);
 	arm(cl);
 	cluster_run_hooks(cl);
+	for (unsigned i = 0; i < cl->n_documents; i++)
+		document_tick(cl->documents[i], t);
 	for (unsigned i = 0; i < cl->n_subscribers; i++)
 		if (cl->subscribers[i].hooks->beat)
 			cl->subscribers[i].hooks->beat(cl->subscribers[i].arg);
@@ -264,12 +266,6 @@ static void publish_node(struct cluster *cl)
 	cluster_publish(cl, CLUSTER_RECORD_NODE, span_of(body, n));
 }
 
-/* Key rotation waits for suspect members too. */
-static bool counts_for_keys(const struct cluster_member *m)
-{
-	return !m->self && (m->state == CLUSTER_ALIVE || m->state == CLUSTER_SUSPECT);
-}
-
 void cluster_reload_keys(struct cluster *cl)
 {
 	struct cluster_keys_member members[GOSSIP_MEMBERS_MAX];
@@ -281,7 +277,7 @@ void cluster_reload_keys(struct cluster *cl)
 	for (size_t i = 0; i < cl->n_entries; i++) {
 		const struct cluster_entry *e = &cl->entries[i];
 
-		if (counts_for_keys(&e->m))
+		if (!e->m.self && cluster_is_live(&e->m))
 			members[n++] = (struct cluster_keys_member){
 				e->name, e->node.n_keys ? &e->node : NULL};
 	}
@@ -341,6 +337,22 @@ void cluster_publish(struct cluster *cl, uint16_t key, struct span value)
 struct span cluster_record(const struct cluster *cl, uint64_t origin, uint16_t key)
 {
 	return gossip_record(cl->gossip, origin, key);
+}
+
+static void flush(void *cl)
+{
+	cluster_done(cl, cluster_enter(cl));
+}
+
+struct document *cluster_document(struct cluster *cl, const struct document_type *type, void *arg)
+{
+	const struct document_node node = {cl->id, cl->gossip, flush, cl, randombytes_buf};
+	struct document *d = document_new(&node, cluster_now(), type, arg);
+
+	BUG_ON(cl->n_documents == CLUSTER_SUBSCRIBERS_MAX);
+	if (d)
+		cl->documents[cl->n_documents++] = d;
+	return d;
 }
 
 void cluster_send(struct cluster *cl, uint64_t to, uint8_t kind, struct span value)
@@ -597,7 +609,7 @@ void cluster_unpause(struct cluster *cl)
 		event_add(cl->readable, NULL);
 		event_add(cl->second, &second);
 	}
-	cluster_done(cl, cluster_enter(cl));
+	flush(cl);
 }
 
 void cluster_hand_over(struct cluster *cl)
@@ -640,6 +652,8 @@ void cluster_free(struct cluster *cl)
 	free_event(cl->flooded);
 	free_event(cl->second);
 	free_event(cl->settle);
+	for (unsigned i = 0; i < cl->n_documents; i++)
+		document_free(cl->documents[i]);
 	gossip_free(cl->gossip);
 	cluster_socket_free(cl->socket);
 	cluster_keys_free(cl->keys);

@@ -1,8 +1,8 @@
 /* Cluster membership and replicated data: the sockets, keys and timers around lib/gossip
  * (doc/internals/protocol.md).
  *
- * Nodes exchange three kinds of data. A record belongs to one member, which alone writes it. An
- * item belongs to the cluster, and the last writer wins. A message goes to one member.
+ * A record belongs to one member, which alone writes it, and so does a document, which may be much
+ * larger. An item belongs to the cluster, and the last writer wins. A message goes to one member.
  *
  * Without a `cluster` section the node is a cluster of one with the same interface. Hooks run
  * from the loop or from cluster_run_hooks(), never inside the call that caused them, so they may
@@ -15,6 +15,7 @@
 #include "config/config.h"
 #include "control/cluster/kinds.h"
 #include "control/cluster/socket.h"
+#include "gossip/document.h"
 #include "net/addr.h"
 
 #include <event2/event.h>
@@ -101,6 +102,11 @@ struct cluster_member {
 	uint64_t config_digest;
 };
 
+static inline bool cluster_is_live(const struct cluster_member *m)
+{
+	return m && (m->state == CLUSTER_ALIVE || m->state == CLUSTER_SUSPECT);
+}
+
 /* Enumerate the members: this node first, then the others by name. */
 size_t cluster_members(struct cluster *cl);
 const struct cluster_member *cluster_member_at(struct cluster *cl, size_t i);
@@ -171,6 +177,9 @@ void cluster_publish(struct cluster *cl, uint16_t key, struct span value);
 
 /* Returns a member's record, or an empty span. */
 struct span cluster_record(const struct cluster *cl, uint64_t origin, uint16_t key);
+
+/* Adds a document, which the cluster drives and frees. Returns NULL if memory runs out. */
+struct document *cluster_document(struct cluster *cl, const struct document_type *type, void *arg);
 
 /* Sends a message to one member. */
 void cluster_send(struct cluster *cl, uint64_t to, uint8_t kind, struct span value);

@@ -160,19 +160,26 @@ static struct span keep(struct value *v, struct span s)
 	return kept;
 }
 
-static void on_record(struct cluster *cl, const struct gossip_event *e)
+/* Passes a record or a message to the documents and the subscribers. */
+static void on_value(struct cluster *cl, struct gossip_event e)
 {
+	bool is_record = e.event == GOSSIP_EVENT_RECORD;
 	struct value v = {.n = 0};
-	struct span value = keep(&v, e->value);
-	uint64_t id = e->id;
-	uint16_t key = e->key;
 
-	cl->revision++;
-	if (key == CLUSTER_RECORD_NODE)
-		call_member_hooks(cl, id);
-	for (unsigned i = 0; i < cl->n_subscribers; i++)
-		if (cl->subscribers[i].hooks->record)
-			cl->subscribers[i].hooks->record(cl->subscribers[i].arg, id, key, value);
+	e.value = keep(&v, e.value);
+	cl->revision += is_record;
+	if (is_record && e.key == CLUSTER_RECORD_NODE)
+		call_member_hooks(cl, e.id);
+	for (unsigned i = 0; i < cl->n_documents; i++)
+		document_on_event(cl->documents[i], cluster_now(), &e);
+	for (unsigned i = 0; i < cl->n_subscribers; i++) {
+		const struct cluster_subscriber *s = &cl->subscribers[i];
+
+		if (is_record && s->hooks->record)
+			s->hooks->record(s->arg, e.id, e.key, e.value);
+		else if (!is_record && s->hooks->message)
+			s->hooks->message(s->arg, e.id, e.kind, e.value);
+	}
 }
 
 static void on_item(struct cluster *cl, const struct item *item)
@@ -192,19 +199,7 @@ static void on_item(struct cluster *cl, const struct item *item)
 			cl->subscribers[i].hooks->item(cl->subscribers[i].arg, &copy);
 }
 
-static void on_message(struct cluster *cl, const struct gossip_event *e)
-{
-	struct value v = {.n = 0};
-	struct span value = keep(&v, e->value);
-	uint64_t id = e->id;
-	uint8_t kind = e->kind;
-
-	for (unsigned i = 0; i < cl->n_subscribers; i++)
-		if (cl->subscribers[i].hooks->message)
-			cl->subscribers[i].hooks->message(cl->subscribers[i].arg, id, kind, value);
-}
-
-/* --- the rest --- */
+/* --- dispatch --- */
 
 static void on_liveness_wanted(struct cluster *cl, const struct gossip_event *e)
 {
@@ -237,13 +232,11 @@ void cluster_dispatch(struct cluster *cl, const struct gossip_event *e)
 		on_forgotten(cl, e->id);
 		break;
 	case GOSSIP_EVENT_RECORD:
-		on_record(cl, e);
+	case GOSSIP_EVENT_MESSAGE:
+		on_value(cl, *e);
 		break;
 	case GOSSIP_EVENT_ITEM:
 		on_item(cl, &e->item);
-		break;
-	case GOSSIP_EVENT_MESSAGE:
-		on_message(cl, e);
 		break;
 	case GOSSIP_EVENT_LIVENESS:
 		on_liveness_wanted(cl, e);

@@ -2,7 +2,6 @@
 #include "base/wire.h"
 #include "control/cluster/internal.h"
 #include "gossip/records.h"
-#include "log/log.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -60,12 +59,12 @@ static void republish(
 	uint32_t key = 0;
 
 	while (gossip_record_next(cl->gossip, cl->id, key, &r)) {
-		bool is_said = r.key == CLUSTER_RECORD_CLAIMS || r.key == CLUSTER_RECORD_VIPS;
+		bool is_kept = r.key == CLUSTER_RECORD_CLAIMS || r.key == CLUSTER_RECORD_VIPS;
 
 		for (size_t i = 0; i < n; i++)
-			is_said = is_said || own[i].key == r.key;
+			is_kept = is_kept || own[i].key == r.key;
 		key = r.key + 1u;
-		if (!is_said)
+		if (!is_kept)
 			gossip_publish(cl->gossip, t, r.key, span_of(NULL, 0));
 	}
 	for (size_t i = 0; i < n; i++)
@@ -74,7 +73,7 @@ static void republish(
 
 bool cluster_restore(struct cluster *cl, struct span entries)
 {
-	struct gossip_time t = {mono_now(), log_wall_us() / 1000};
+	struct gossip_time t = cluster_now();
 	struct own_record *own = malloc(RECORDS_KEYS_MAX * sizeof(*own));
 	size_t n = 0;
 	struct record r;

@@ -9,6 +9,7 @@
 #include "control/cluster/node_record_internal.h"
 #include "control/cluster/socket.h"
 #include "gossip/gossip.h"
+#include "log/log.h"
 #include "seal/seal.h"
 
 /* A cached copy of a member, with its own strings. */
@@ -56,7 +57,8 @@ struct cluster {
 	bool started, settling;
 
 	struct cluster_subscriber subscribers[CLUSTER_SUBSCRIBERS_MAX];
-	unsigned n_subscribers;
+	struct document *documents[CLUSTER_SUBSCRIBERS_MAX];
+	unsigned n_subscribers, n_documents;
 	struct cluster_node node; /* this node's record */
 
 	struct cluster_entry *entries; /* GOSSIP_MEMBERS_MAX */
@@ -78,6 +80,11 @@ struct cluster {
 	uint64_t lag_us[2]; /* the maxima of this minute and the previous one */
 	struct mono lag_turn;
 };
+
+static inline struct gossip_time cluster_now(void)
+{
+	return (struct gossip_time){mono_now(), log_wall_us() / 1000};
+}
 
 /* Reads the clocks and reports loop delay. Call before each call into lib/gossip. */
 struct gossip_time cluster_enter(struct cluster *cl);

@@ -1,12 +1,9 @@
 #include "control/health/record_internal.h"
 
-#include "base/bug.h"
-#include "base/wire.h"
-
 #include <sodium.h>
 #include <string.h>
 
-enum { AGE_UNIT_MS = 10 };
+enum { VERSION = 1, AGE_UNIT_MS = 10, ENTRY_BYTES_MIN = 16 /* without an age */ };
 
 /* Rounds up, so that a check never appears more recent than it is. */
 static uint16_t age_of(const struct health_entry *e)
@@ -16,23 +13,18 @@ static uint16_t age_of(const struct health_entry *e)
 	return (uint16_t)((e->age_ms + AGE_UNIT_MS - 1) / AGE_UNIT_MS);
 }
 
-size_t health_record_encode(
-	const struct health_entry *entries, size_t n, uint8_t buf[HEALTH_RECORD_MAX])
+void health_page_add(struct wire_writer *w, const struct health_entry *e)
 {
-	struct wire_writer w = wire_write(buf, HEALTH_RECORD_MAX);
-
-	BUG_ON(n > HEALTH_RECORD_ENTRIES);
-	wire_put_u8(&w, HEALTH_RECORD_VERSION);
-	wire_put_u8(&w, HEALTH_ENTRY_BYTES);
-	for (size_t i = 0; i < n; i++) {
-		wire_put_u64(&w, entries[i].server);
-		wire_put_u8(&w, (uint8_t)entries[i].state);
-		wire_put_u8(&w, entries[i].status);
-		wire_put_u16(&w, entries[i].code);
-		wire_put_u32(&w, entries[i].checked_s);
-		wire_put_u16(&w, age_of(&entries[i]));
+	if (wire_written(w) == 0) {
+		wire_put_u8(w, VERSION);
+		wire_put_u8(w, HEALTH_ENTRY_BYTES);
 	}
-	return wire_written(&w);
+	wire_put_u64(w, e->server);
+	wire_put_u8(w, (uint8_t)e->state);
+	wire_put_u8(w, e->status);
+	wire_put_u16(w, e->code);
+	wire_put_u32(w, e->checked_s);
+	wire_put_u16(w, age_of(e));
 }
 
 static struct health_entry read_entry(struct span bytes, unsigned statuses)
@@ -51,19 +43,19 @@ static struct health_entry read_entry(struct span bytes, unsigned statuses)
 	return e;
 }
 
-int health_record_decode(
-	struct span value, struct health_entry ret[HEALTH_RECORD_READ_MAX], unsigned statuses)
+bool health_page_read(struct span page, unsigned statuses, health_entry_cb *each, void *arg)
 {
-	struct wire_reader r = wire_read(value);
+	struct wire_reader r = wire_read(page);
 	uint8_t version = wire_u8(&r), size = wire_u8(&r);
-	int n = 0;
 
-	if (r.failed || version != HEALTH_RECORD_VERSION || size < HEALTH_ENTRY_BYTES_MIN ||
-		wire_left(&r) % size != 0 || wire_left(&r) / size > HEALTH_RECORD_READ_MAX)
-		return -1;
-	while (wire_left(&r) > 0)
-		ret[n++] = read_entry(wire_bytes(&r, size), statuses);
-	return n;
+	if (version != VERSION || size < ENTRY_BYTES_MIN || wire_left(&r) % size != 0)
+		return page.n == 0;
+	while (wire_left(&r) > 0) {
+		struct health_entry e = read_entry(wire_bytes(&r, size), statuses);
+
+		each(arg, &e);
+	}
+	return true;
 }
 
 uint64_t health_key(const char *backend, const char *server)

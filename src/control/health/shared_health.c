@@ -1,6 +1,5 @@
 #include "control/health/shared_health.h"
 
-#include "base/wire.h"
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
 #include "control/health/shared_health_internal.h"
@@ -9,24 +8,26 @@
 #include <stdlib.h>
 
 enum {
-	PIECES = CLUSTER_RECORD_HEALTH_LAST - CLUSTER_RECORD_HEALTH_FIRST + 1,
+	/* The first servers go in records, which every release reads, and the rest in the body. */
+	RECORD_ENTRIES = (CLUSTER_VALUE_MAX - HEALTH_HEADER_BYTES) / HEALTH_ENTRY_BYTES,
+	RECORDS_WRITTEN = 224,
+	BODY_PAGE = 240, /* older versions write this many records */
+	BODY_FIRST_ID = RECORDS_WRITTEN * RECORD_ENTRIES,
+	SHARED_MAX = 100000,
 	REFRESH_S = 10,	  /* republishes check times when no state has changed */
 	PUBLISH_MS = 200, /* minimum gap between a server's connect failure reports */
 	MESSAGE_BYTES = 9,
 };
 
-/* --- this node's view --- */
+_Static_assert(HEALTH_ENTRY_BYTES *SHARED_MAX < DOCUMENT_BLOB_MAX, "the body fits");
+
+/* --- this node's results --- */
 
 static enum health_view local_state(const struct server *s)
 {
 	if (!s->checks_enabled || !s->has_result || s->admin == SERVER_MAINT)
 		return HEALTH_UNKNOWN;
 	return server_is_up(s) ? HEALTH_UP : HEALTH_DOWN;
-}
-
-static uint16_t piece_of(uint32_t id)
-{
-	return (uint16_t)(CLUSTER_RECORD_HEALTH_FIRST + id / HEALTH_RECORD_ENTRIES);
 }
 
 static uint32_t age_ms(const struct server *s)
@@ -48,57 +49,63 @@ static struct health_entry entry_of(const struct shared_health *h, const struct 
 	};
 }
 
-/* A server's ID is its index. */
-static void publish_piece(struct shared_health *h, uint16_t piece)
+static size_t buffer_bytes(const struct shared_health *h)
 {
-	struct health_entry entries[HEALTH_RECORD_ENTRIES];
-	uint8_t value[HEALTH_RECORD_MAX];
-	uint32_t id = (uint32_t)(piece - CLUSTER_RECORD_HEALTH_FIRST) * HEALTH_RECORD_ENTRIES;
-	size_t n = 0;
+	return HEALTH_HEADER_BYTES + (size_t)h->max_servers * HEALTH_ENTRY_BYTES;
+}
 
-	for (uint32_t end = id + HEALTH_RECORD_ENTRIES;
-		id < end && id < servers_ids(h->deps.servers); id++) {
+/* Publishes the servers with ids from `id` up to but excluding `end` as one page. */
+static bool publish_page(struct shared_health *h, unsigned page, uint32_t id, uint32_t end)
+{
+	struct wire_writer w = wire_write(h->buffer, buffer_bytes(h));
+
+	for (; id < end && id < servers_ids(h->deps.servers); id++) {
 		const struct server *s = servers_by_id(h->deps.servers, id);
+		struct health_entry e;
 
 		if (!s || !s->checks_enabled || !h->servers[id].key)
 			continue;
-		entries[n++] = entry_of(h, s);
-		h->servers[id].told = local_state(s);
+		e = entry_of(h, s);
+		health_page_add(&w, &e);
+		h->servers[id].published = e.state;
 	}
-	cluster_publish(h->deps.cluster, piece,
-		n > 0 ? span_of(value, health_record_encode(entries, n, value)) : span_of(NULL, 0));
+	return document_publish(h->document, page, span_of(h->buffer, wire_written(&w)));
 }
 
+/* Publishes a server's record now, or the body with the next heartbeat. */
 static void publish_server(struct shared_health *h, uint32_t id)
 {
-	if (piece_of(id) <= CLUSTER_RECORD_HEALTH_LAST) {
-		publish_piece(h, piece_of(id));
-		return;
-	}
-	if (!h->logged_too_many)
+	uint32_t page = id / RECORD_ENTRIES;
+
+	if (id < BODY_FIRST_ID)
+		publish_page(h, page, page * RECORD_ENTRIES, (page + 1) * RECORD_ENTRIES);
+	else if (id < SHARED_MAX)
+		h->is_body_stale = true;
+	else if (!h->logged_too_many)
 		log_warning("health",
 			"more than %d servers: health results for the rest are not shared with "
 			"other nodes",
-			PIECES * HEALTH_RECORD_ENTRIES);
-	h->logged_too_many = true;
+			SHARED_MAX);
+	h->logged_too_many |= id >= SHARED_MAX;
 }
 
-static void publish_all(struct shared_health *h)
+static void on_heartbeat(void *arg)
 {
-	for (uint32_t id = 0;
-		id < servers_ids(h->deps.servers) && piece_of(id) <= CLUSTER_RECORD_HEALTH_LAST;
-		id += HEALTH_RECORD_ENTRIES)
-		publish_piece(h, piece_of(id));
+	struct shared_health *h = arg;
+
+	if (h->is_body_stale && cluster_enabled(h->deps.cluster))
+		h->is_body_stale = !publish_page(h, BODY_PAGE, BODY_FIRST_ID, SHARED_MAX);
 }
 
 static void on_refresh(evutil_socket_t fd, short what, void *arg)
 {
 	struct shared_health *h = arg;
+	uint32_t end = cluster_enabled(h->deps.cluster) ? servers_ids(h->deps.servers) : 0;
 
 	(void)fd;
 	(void)what;
-	if (cluster_enabled(h->deps.cluster))
-		publish_all(h);
+	for (uint32_t id = 0; id < end; id += RECORD_ENTRIES)
+		publish_server(h, id);
 }
 
 static void on_patience(evutil_socket_t fd, short what, void *arg)
@@ -111,13 +118,11 @@ static void on_patience(evutil_socket_t fd, short what, void *arg)
 	shared_reach_settle_all(h);
 }
 
-/* --- the others' --- */
+/* --- the peers' results --- */
 
 bool shared_health_is_fresh(const struct shared_health *h, const struct peer *p)
 {
-	const struct cluster_member *m = cluster_find(h->deps.cluster, p->id);
-
-	return m && (m->state == CLUSTER_ALIVE || m->state == CLUSTER_SUSPECT);
+	return cluster_is_live(cluster_find(h->deps.cluster, p->id));
 }
 
 static void count_observation(struct health_views *v, enum health_view state)
@@ -137,7 +142,7 @@ struct health_views shared_health_count(const struct shared_health *h, const str
 }
 
 /* Reports a newer successful check to a peer that saw a failure, ahead of the next refresh. */
-static bool is_answer_due(struct shared_health *h, const struct server *s)
+static bool is_response_due(struct shared_health *h, const struct server *s)
 {
 	struct mono *doubted_at = &h->servers[s->id].doubted_at;
 
@@ -152,7 +157,7 @@ void shared_health_observed(struct shared_health *h, struct server *s)
 {
 	const struct shared_server *own = &h->servers[s->id];
 
-	if (own->key && (is_answer_due(h, s) || local_state(s) != own->told))
+	if (own->key && (is_response_due(h, s) || local_state(s) != own->published))
 		publish_server(h, s->id);
 	shared_reach_settle(h, s);
 }
@@ -163,7 +168,7 @@ static void verify_observation(struct shared_health *h, struct server *s)
 		h->deps.recheck(h->deps.arg, s);
 }
 
-/* --- records --- */
+/* --- the peers' pages --- */
 
 static struct peer *peer_of(struct shared_health *h, uint64_t id)
 {
@@ -181,11 +186,18 @@ static struct peer *peer_of(struct shared_health *h, uint64_t id)
 	return peers[h->n_peers].seen ? &peers[h->n_peers++] : NULL;
 }
 
-static struct server *server_of_key(const struct shared_health *h, uint64_t key)
+/* Finds a server by key. The search continues after the last match, because nodes with equal
+ * configurations list their servers in the same order. */
+static struct server *server_of_key(struct shared_health *h, uint64_t key)
 {
-	for (uint32_t id = 0; key && id < servers_ids(h->deps.servers); id++)
-		if (h->servers[id].key == key)
-			return servers_by_id(h->deps.servers, id);
+	uint32_t n = servers_ids(h->deps.servers);
+
+	for (uint32_t i = 0, id = h->last_found; key && i < n; i++, id = id + 1 < n ? id + 1 : 0) {
+		if (h->servers[id].key != key)
+			continue;
+		h->last_found = id;
+		return servers_by_id(h->deps.servers, id);
+	}
 	return NULL;
 }
 
@@ -205,11 +217,11 @@ static struct mono checked_at(
 }
 
 static void apply_observation(
-	struct shared_health *h, struct server *s, struct seen *seen, const struct seen *news)
+	struct shared_health *h, struct server *s, struct seen *seen, const struct seen *update)
 {
-	enum health_view before = seen->entry.state, after = news->entry.state;
+	enum health_view before = seen->entry.state, after = update->entry.state;
 
-	*seen = *news;
+	*seen = *update;
 	if (health_look_again(local_state(s), before, after)) {
 		if (after == HEALTH_DOWN)
 			h->servers[s->id].doubted_at = mono_now();
@@ -219,25 +231,39 @@ static void apply_observation(
 		shared_reach_settle(h, s);
 }
 
-static bool is_listed(const struct health_entry *entries, int n, uint64_t key)
+struct reading {
+	struct shared_health *h;
+	struct peer *peer;
+	unsigned page;
+	struct mono heard_at; /* zero for a page that was received earlier */
+};
+
+static void apply_entry(void *arg, const struct health_entry *e)
 {
-	for (int i = 0; i < n; i++)
-		if (entries[i].server == key)
-			return true;
-	return false;
+	const struct reading *r = arg;
+	struct server *s = server_of_key(r->h, e->server);
+	struct seen *seen = s ? &r->peer->seen[s->id] : NULL;
+
+	if (seen)
+		apply_observation(r->h, s, seen,
+			&(struct seen){
+				*e, r->page, r->h->readings, checked_at(seen, e, r->heard_at)});
 }
 
-/* Removes results that this record no longer contains. */
-static void forget_rest(struct shared_health *h, struct peer *p, uint16_t piece,
-	const struct health_entry *entries, int n)
+/* Applies a page, and removes the results that it no longer contains. */
+static void apply_page(struct reading *r, struct span value)
 {
 	static const struct seen nothing;
+	struct shared_health *h = r->h;
 
+	h->readings++;
+	if (!health_page_read(value, CHECK_STATUSES, apply_entry, r))
+		return;
 	for (uint32_t id = 0; id < servers_ids(h->deps.servers); id++) {
-		struct seen *seen = &p->seen[id];
+		struct seen *seen = &r->peer->seen[id];
 		struct server *s = servers_by_id(h->deps.servers, id);
 
-		if (seen->piece != piece || is_listed(entries, n, seen->entry.server))
+		if (!seen->entry.server || seen->page != r->page || seen->reading == h->readings)
 			continue;
 		if (s)
 			apply_observation(h, s, seen, &nothing);
@@ -245,37 +271,12 @@ static void forget_rest(struct shared_health *h, struct peer *p, uint16_t piece,
 	}
 }
 
-/* heard_at is 0 for a record that was received earlier. */
-static void apply_record(struct shared_health *h, struct peer *p, uint16_t key, struct span value,
-	struct mono heard_at)
+static void on_page(void *arg, uint64_t origin, unsigned page, struct span value)
 {
-	struct health_entry entries[HEALTH_RECORD_READ_MAX];
-	int n = value.n > 0 ? health_record_decode(value, entries, CHECK_STATUSES) : 0;
+	struct peer *p = peer_of(arg, origin);
 
-	if (n < 0)
-		return;
-	for (int i = 0; i < n; i++) {
-		struct server *s = server_of_key(h, entries[i].server);
-		struct seen news = {.entry = entries[i], .piece = key};
-
-		if (!s)
-			continue;
-		news.checked_at = checked_at(&p->seen[s->id], &entries[i], heard_at);
-		apply_observation(h, s, &p->seen[s->id], &news);
-	}
-	forget_rest(h, p, key, entries, n);
-}
-
-static void on_record(void *arg, uint64_t origin, uint16_t key, struct span value)
-{
-	struct shared_health *h = arg;
-	struct peer *p;
-
-	if (key < CLUSTER_RECORD_HEALTH_FIRST || key > CLUSTER_RECORD_HEALTH_LAST)
-		return;
-	p = peer_of(h, origin);
 	if (p) /* if out of memory, the next refresh retries */
-		apply_record(h, p, key, value, mono_now());
+		apply_page(&(struct reading){arg, p, page, mono_now()}, value);
 }
 
 /* --- failed connects --- */
@@ -292,16 +293,16 @@ void shared_health_connect_failed(struct shared_health *h, uint32_t id, int erro
 
 	if (!s || !s->checks_enabled || status == CHECK_SOCKET || n < 2)
 		return;
-	if (h->servers[id].told_failed.us &&
-		!mono_reached(now, mono_add_ms(h->servers[id].told_failed, PUBLISH_MS)))
+	if (h->servers[id].failure_sent.us &&
+		!mono_reached(now, mono_add_ms(h->servers[id].failure_sent, PUBLISH_MS)))
 		return;
-	h->servers[id].told_failed = now;
+	h->servers[id].failure_sent = now;
 	wire_put_u64(&w, h->servers[id].key);
 	wire_put_u8(&w, (uint8_t)status);
 	for (size_t i = 1; i < n; i++) {
 		const struct cluster_member *m = cluster_member_at(cl, i);
 
-		if (m && m->state <= CLUSTER_SUSPECT)
+		if (cluster_is_live(m))
 			cluster_send(cl, m->id, CLUSTER_MESSAGE_CONNECT_FAILED,
 				span_of(bytes, wire_written(&w)));
 	}
@@ -323,7 +324,7 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 	verify_observation(h, s);
 }
 
-/* --- members, servers --- */
+/* --- changes of members and servers --- */
 
 static void on_member(void *arg, const struct cluster_member *m)
 {
@@ -331,35 +332,30 @@ static void on_member(void *arg, const struct cluster_member *m)
 	shared_reach_settle_all(arg);
 }
 
-static void forget_peer(struct shared_health *h, size_t i)
-{
-	free(h->peers[i].seen);
-	h->peers[i] = h->peers[--h->n_peers];
-}
-
 static void on_forgotten(void *arg, uint64_t id)
 {
 	struct shared_health *h = arg;
 
-	for (size_t i = h->n_peers; i-- > 0;)
-		if (h->peers[i].id == id)
-			forget_peer(h, i);
+	for (size_t i = h->n_peers; i-- > 0;) {
+		if (h->peers[i].id != id)
+			continue;
+		free(h->peers[i].seen);
+		h->peers[i] = h->peers[--h->n_peers];
+	}
 	shared_reach_settle_all(h);
 }
 
-static void reapply_records(struct shared_health *h, struct peer *p)
+static void reapply_pages(struct shared_health *h, struct peer *p)
 {
-	static const struct mono long_ago;
-
-	for (unsigned k = CLUSTER_RECORD_HEALTH_FIRST; k <= CLUSTER_RECORD_HEALTH_LAST; k++) {
-		struct span value = cluster_record(h->deps.cluster, p->id, (uint16_t)k);
+	for (unsigned page = 0; page <= BODY_PAGE; page++) {
+		struct span value = document_page(h->document, p->id, page);
 
 		if (value.n > 0)
-			apply_record(h, p, (uint16_t)k, value, long_ago);
+			apply_page(&(struct reading){.h = h, .peer = p, .page = page}, value);
 	}
 }
 
-static struct shared_server anew(const struct server *s)
+static struct shared_server shared_server_of(const struct server *s)
 {
 	return (struct shared_server){
 		.key = health_key(s->backend->conf->name, s->name), .added_at = mono_now()};
@@ -368,11 +364,11 @@ static struct shared_server anew(const struct server *s)
 /* Applies peer results that arrived before the server was added. */
 void shared_health_added(struct shared_health *h, struct server *s)
 {
-	h->servers[s->id] = anew(s);
+	h->servers[s->id] = shared_server_of(s);
 	for (size_t i = 0; i < h->n_peers; i++)
-		h->peers[i].seen[s->id] = (struct seen){.piece = 0};
+		h->peers[i].seen[s->id] = (struct seen){0};
 	for (size_t i = 0; i < h->n_peers; i++)
-		reapply_records(h, &h->peers[i]);
+		reapply_pages(h, &h->peers[i]);
 	publish_server(h, s->id);
 }
 
@@ -418,7 +414,7 @@ size_t shared_health_observations(const struct shared_health *h, const struct se
 				continue;
 			ret[n++] = (struct health_observation){.node = m->name,
 				.state = e->state,
-				.fresh = m->state == CLUSTER_ALIVE || m->state == CLUSTER_SUSPECT,
+				.fresh = cluster_is_live(m),
 				.status = e->status,
 				.code = e->code,
 				.checked_wall_us = (uint64_t)e->checked_s * 1000000};
@@ -427,7 +423,7 @@ size_t shared_health_observations(const struct shared_health *h, const struct se
 	return n;
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 static void add_all(struct shared_health *h)
 {
@@ -437,7 +433,7 @@ static void add_all(struct shared_health *h)
 		const struct backend *b = servers_backend(all, i);
 
 		for (size_t k = 0; k < b->n_servers; k++)
-			h->servers[b->servers[k]->id] = anew(b->servers[k]);
+			h->servers[b->servers[k]->id] = shared_server_of(b->servers[k]);
 	}
 }
 
@@ -445,8 +441,13 @@ struct shared_health *shared_health_new(const struct shared_health_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.member = on_member,
 		.forgotten = on_forgotten,
-		.record = on_record,
-		.message = on_message};
+		.message = on_message,
+		.beat = on_heartbeat};
+	static const struct document_type type = {.first_key = CLUSTER_RECORD_HEALTH,
+		.n_records = BODY_PAGE,
+		.body_key = CLUSTER_RECORD_HEALTH_BODY,
+		.message = CLUSTER_MESSAGE_HEALTH,
+		.changed = on_page};
 	static const struct timeval period = {REFRESH_S, 0};
 	struct shared_health *h = calloc(1, sizeof(*h));
 
@@ -457,7 +458,10 @@ struct shared_health *shared_health_new(const struct shared_health_deps *deps)
 	h->servers = calloc(h->max_servers + 1, sizeof(*h->servers));
 	h->refresh = event_new(deps->base, -1, EV_PERSIST, on_refresh, h);
 	h->patience = evtimer_new(deps->base, on_patience, h);
-	if (!h->servers || !h->refresh || !h->patience || event_add(h->refresh, &period) < 0) {
+	h->buffer = malloc(buffer_bytes(h));
+	h->document = cluster_document(deps->cluster, &type, h);
+	if (!h->servers || !h->buffer || !h->document || !h->refresh || !h->patience ||
+		event_add(h->refresh, &period) < 0) {
 		shared_health_free(h);
 		return NULL;
 	}
@@ -476,6 +480,7 @@ void shared_health_free(struct shared_health *h)
 		event_free(h->refresh);
 	if (h->patience)
 		event_free(h->patience);
+	free(h->buffer);
 	free(h->peers);
 	free(h->servers);
 	free(h);

@@ -12,7 +12,8 @@
 /* A peer's observation of one server. */
 struct seen {
 	struct health_entry entry; /* unused if entry.server is 0 */
-	uint16_t piece;		   /* the record that contained it */
+	unsigned page;		   /* the page that contained it */
+	uint32_t reading;	   /* the value of shared_health.readings at that time */
 	struct mono checked_at;	   /* estimated, by our clock; zero if unknown */
 };
 
@@ -22,12 +23,11 @@ struct peer {
 };
 
 struct shared_server {
-	uint64_t key;		 /* 0 if the id is unused */
-	enum health_view told;	 /* the state last published */
-	struct mono told_failed; /* when a failed connect was last reported */
-	struct mono
-		/* Since when a peer that saw it down has waited for our next good check, or zero. */
-		doubted_at;
+	uint64_t key;		    /* 0 if the id is unused */
+	enum health_view published; /* the state last published */
+	struct mono failure_sent;   /* when a failed connect was last reported */
+	/* When a peer reported it down; zero once a later successful check is published. */
+	struct mono doubted_at;
 	bool adopted; /* the peers' verdict applies */
 	struct mono added_at;
 	bool was_up; /* by this node's checks, since `added_at` */
@@ -42,7 +42,11 @@ struct shared_health {
 	uint32_t max_servers;
 	struct event *refresh, *patience;
 	struct mono patience_at; /* zero if the timer is not set */
-	bool logged_too_many;
+	struct document *document;
+	uint8_t *buffer;     /* for encoding a page */
+	uint32_t readings;   /* counts the pages read from peers */
+	uint32_t last_found; /* the id that the last search by key found */
+	bool is_body_stale, logged_too_many;
 };
 
 bool shared_health_is_fresh(const struct shared_health *h, const struct peer *p);

@@ -15,8 +15,7 @@ enum {
 	REPORT_AFTER_MS = 100,
 };
 
-_Static_assert(CLUSTER_RECORD_LIMITS_LAST - CLUSTER_RECORD_LIMITS_FIRST + 1 == LEDGER_PAGES,
-	"a record for each page");
+_Static_assert(LEDGER_PAGES == 9, "the protocol assigns nine record keys");
 _Static_assert((unsigned)LEDGER_PAGE_BYTES <= CLUSTER_VALUE_MAX, "a page fits a record");
 
 /* The usage reported by one peer. */
@@ -37,6 +36,7 @@ struct shared_limits {
 	struct shared_limits_deps deps;
 	struct event *look;    /* every LOOK_S */
 	struct event *publish; /* runs while pages wait */
+	struct document *document;
 	struct ledger own;
 	struct list others;
 	struct limit *limits; /* by id */
@@ -163,18 +163,15 @@ static struct node_ledger *find_or_add(struct shared_limits *s, uint64_t node)
 	return o;
 }
 
-static void on_record(void *arg, uint64_t origin, uint16_t key, struct span value)
+static void on_page(void *arg, uint64_t origin, unsigned page, struct span value)
 {
 	struct shared_limits *s = arg;
-	struct node_ledger *o;
+	struct node_ledger *o = find_or_add(s, origin);
 
-	if (key < CLUSTER_RECORD_LIMITS_FIRST || key > CLUSTER_RECORD_LIMITS_LAST)
-		return;
-	o = find_or_add(s, origin);
 	if (!o)
 		return;
 	follow_generation(s);
-	ledger_read(&o->ledger, key - CLUSTER_RECORD_LIMITS_FIRST, value, on_more, s);
+	ledger_read(&o->ledger, page, value, on_more, s);
 }
 
 static void drop(struct node_ledger *o)
@@ -198,12 +195,9 @@ static void publish(struct shared_limits *s)
 	uint8_t value[LEDGER_PAGE_BYTES];
 	unsigned page;
 
-	while (ledger_next_page(&s->own, &page)) {
-		size_t n = ledger_write(&s->own, page, value);
-
-		cluster_publish(s->deps.cluster, (uint16_t)(CLUSTER_RECORD_LIMITS_FIRST + page),
-			span_of(value, n));
-	}
+	while (ledger_next_page(&s->own, &page))
+		document_publish(
+			s->document, page, span_of(value, ledger_write(&s->own, page, value)));
 }
 
 static void on_publish(evutil_socket_t fd, short what, void *arg)
@@ -247,7 +241,9 @@ static void on_poll(evutil_socket_t fd, short what, void *arg)
 
 struct shared_limits *shared_limits_new(const struct shared_limits_deps *deps)
 {
-	static const struct cluster_hooks hooks = {.record = on_record, .forgotten = on_forgotten};
+	static const struct cluster_hooks hooks = {.forgotten = on_forgotten};
+	static const struct document_type type = {
+		.first_key = CLUSTER_RECORD_LIMITS, .n_records = LEDGER_PAGES, .changed = on_page};
 	static const struct timeval interval = {.tv_sec = LOOK_S};
 	struct shared_limits *s = calloc(1, sizeof(*s));
 
@@ -257,7 +253,8 @@ struct shared_limits *shared_limits_new(const struct shared_limits_deps *deps)
 	list_init(&s->others);
 	s->publish = event_new(deps->base, -1, 0, on_publish, s);
 	s->look = event_new(deps->base, -1, EV_PERSIST, on_poll, s);
-	if (!s->publish || !s->look || event_add(s->look, &interval) < 0) {
+	s->document = cluster_document(deps->cluster, &type, s);
+	if (!s->document || !s->publish || !s->look || event_add(s->look, &interval) < 0) {
 		shared_limits_free(s);
 		return NULL;
 	}

@@ -212,11 +212,10 @@ static void open_lifelines(struct net *net, int i)
 	}
 }
 
-void net_drain(struct net *net, int i)
+void net_send(struct net *net, int i)
 {
 	struct net_node *node = &net->nodes[i];
 	struct gossip_packet out;
-	struct gossip_event e;
 
 	while (gossip_output(node->g, net_time(net, i), &out)) {
 		struct net_packet p = {.from = i, .to = node_at(&out.addr), .n = out.payload.n};
@@ -235,8 +234,18 @@ void net_drain(struct net *net, int i)
 			net->tap(net->tap_arg, &p);
 		transmit(net, &p);
 	}
-	while (gossip_event(node->g, &e))
+}
+
+void net_drain(struct net *net, int i)
+{
+	struct gossip_event e;
+
+	net_send(net, i);
+	while (gossip_event(net->nodes[i].g, &e)) {
 		on_event(net, i, &e);
+		if (net->event_tap)
+			net->event_tap(net->tap_arg, i, &e);
+	}
 }
 
 void net_start(struct net *net, int i)

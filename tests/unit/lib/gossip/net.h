@@ -60,6 +60,8 @@ struct net {
 	uint64_t order;
 	/* sees every packet that is sent; may be NULL */
 	void (*tap)(void *arg, const struct net_packet *p);
+	/* sees every event, and may call into the node; may be NULL */
+	void (*event_tap)(void *arg, int node, const struct gossip_event *e);
 	void *tap_arg;
 };
 
@@ -85,6 +87,8 @@ void net_split(struct net *net, int below, bool cut);
 
 /* Delivers a node's pending packets and events. Call it after every call into nodes[i].g. */
 void net_drain(struct net *net, int node);
+/* Delivers only the packets. */
+void net_send(struct net *net, int node);
 void net_inject(struct net *net, const struct net_packet *p);
 void net_run(struct net *net, uint64_t ms);
 /* Runs until `cond` holds, for at most `ms`. Returns whether it did. */

@@ -63,7 +63,7 @@ static void on_record(void *arg, uint64_t origin, uint16_t key, struct span valu
 
 	(void)origin;
 	cr_assert_not(n->inside);
-	if (key != CLUSTER_RECORD_HEALTH_FIRST)
+	if (key != CLUSTER_RECORD_HEALTH)
 		return;
 	n->records++;
 	remember(n, value);
@@ -251,16 +251,15 @@ Test(cluster, a_record_reaches_all_others)
 
 	join_all();
 	n->inside = true;
-	cluster_publish(n->cluster, CLUSTER_RECORD_HEALTH_FIRST, span_str("all is well"));
+	cluster_publish(n->cluster, CLUSTER_RECORD_HEALTH, span_str("all is well"));
 	n->inside = false;
 	RUN_UNTIL(nodes[1].records == 1 && nodes[2].records == 1);
 	cr_expect_str_eq(nodes[2].last, "all is well");
 	cr_expect_eq(n->records, 0, "its own is not told");
-	cr_expect_eq(cluster_record(nodes[1].cluster, cluster_self(n->cluster),
-			     CLUSTER_RECORD_HEALTH_FIRST)
-			     .n,
+	cr_expect_eq(
+		cluster_record(nodes[1].cluster, cluster_self(n->cluster), CLUSTER_RECORD_HEALTH).n,
 		11);
-	cluster_publish(n->cluster, CLUSTER_RECORD_HEALTH_FIRST, span_of(NULL, 0));
+	cluster_publish(n->cluster, CLUSTER_RECORD_HEALTH, span_of(NULL, 0));
 	RUN_UNTIL(nodes[1].records == 2 && nodes[2].records == 2);
 	cr_expect_str_eq(nodes[2].last, "");
 }

@@ -147,7 +147,7 @@ bool gossip_output(struct gossip *g, struct gossip_time t, struct gossip_packet 
 enum gossip_event_kind {
 	GOSSIP_EVENT_MEMBER,	/* id, state, was: state change, or new member if was == state */
 	GOSSIP_EVENT_DETAILS,	/* id: it restarted or changed name, address, role or version */
-	GOSSIP_EVENT_FORGOTTEN, /* id: removed; RECORD events have withdrawn its records */
+	GOSSIP_EVENT_FORGOTTEN, /* id, value (its name): removed, after all its records */
 	GOSSIP_EVENT_RECORD,	/* id, key, value: another node's record; empty if withdrawn */
 	GOSSIP_EVENT_ITEM,	/* item: written on any node, or expired */
 	GOSSIP_EVENT_MESSAGE,	/* id, kind, value */

@@ -253,7 +253,7 @@ static bool member_resume(struct gossip *g, struct gossip_time t, struct wire_re
 	m->reported = reported[m->status];
 	m->heartbeat_due = true;
 	g->hash_stale = g->neighbours_stale = true;
-	gossip_event_member(g, GOSSIP_EVENT_DETAILS, id);
+	gossip_event_member(g, GOSSIP_EVENT_DETAILS, m);
 	return true;
 }
 

@@ -94,7 +94,7 @@ static bool make_room(struct gossip *g)
 	if (!oldest)
 		return false;
 	records_forget(g->records, oldest->id);
-	gossip_event_member(g, GOSSIP_EVENT_FORGOTTEN, oldest->id);
+	gossip_event_member(g, GOSSIP_EVENT_FORGOTTEN, oldest);
 	member_remove(g, oldest);
 	return true;
 }
@@ -184,7 +184,7 @@ void member_set_details(struct gossip *g, struct member *m, const struct message
 	m->balancer = s->balancer;
 	m->protocol_min = s->protocol_min;
 	m->protocol_max = s->protocol_max;
-	gossip_event_member(g, GOSSIP_EVENT_DETAILS, m->id);
+	gossip_event_member(g, GOSSIP_EVENT_DETAILS, m);
 }
 
 void member_self_of(const struct member *m, struct message_self *ret)

@@ -78,7 +78,7 @@ static void restarted(struct gossip *g, struct mono now, struct member *m,
 	set_epoch(g, now, m, c);
 	m->incarnation = c->incarnation;
 	member_set_details(g, m, details);
-	gossip_event_member(g, GOSSIP_EVENT_DETAILS, m->id);
+	gossip_event_member(g, GOSSIP_EVENT_DETAILS, m);
 	member_set_status(g, now, m, status_of(c->state), false);
 	member_report_state(g, now, m);
 	member_announce(g, m);
@@ -236,7 +236,7 @@ void membership_forget(struct gossip *g, struct gossip_time t, uint64_t id, uint
 	records_forget(g->records, id);
 	if (!m)
 		return;
-	gossip_event_member(g, GOSSIP_EVENT_FORGOTTEN, id);
+	gossip_event_member(g, GOSSIP_EVENT_FORGOTTEN, m);
 	member_remove(g, m);
 }
 

@@ -334,7 +334,7 @@ void gossip_out_to_all(struct gossip *g, struct span tlvs);
 bool gossip_out_next(
 	struct gossip *g, uint64_t *ret_to, struct gossip_addr *ret_addr, struct span *ret);
 void gossip_event_add(struct gossip *g, const struct queued_event *e, struct span bytes);
-void gossip_event_member(struct gossip *g, enum gossip_event_kind kind, uint64_t id);
+void gossip_event_member(struct gossip *g, enum gossip_event_kind kind, const struct member *m);
 
 /* --- member.c: the member table --- */
 

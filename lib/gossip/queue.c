@@ -143,9 +143,9 @@ void gossip_event_add(struct gossip *g, const struct queued_event *e, struct spa
 	slot->n = bytes.n;
 }
 
-void gossip_event_member(struct gossip *g, enum gossip_event_kind kind, uint64_t id)
+void gossip_event_member(struct gossip *g, enum gossip_event_kind kind, const struct member *m)
 {
-	gossip_event_add(g, &(struct queued_event){.event = kind, .id = id}, span_of(NULL, 0));
+	gossip_event_add(g, &(struct queued_event){.event = kind, .id = m->id}, span_str(m->name));
 }
 
 /* Builds an event with the record's or item's current value. */
@@ -164,7 +164,7 @@ static void fill(struct gossip *g, const struct queued_event *q, struct gossip_e
 		.epoch = q->epoch};
 	if (q->event == GOSSIP_EVENT_RECORD)
 		ret->value = records_value(g->records, q->id, q->key);
-	else if (q->event == GOSSIP_EVENT_MESSAGE)
+	else if (q->event == GOSSIP_EVENT_MESSAGE || q->event == GOSSIP_EVENT_FORGOTTEN)
 		ret->value = bytes;
 	else if (q->event == GOSSIP_EVENT_ITEM && !items_find(g->items, q->kind, bytes, &ret->item))
 		/* The tombstone has been evicted. */

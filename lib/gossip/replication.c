@@ -107,41 +107,24 @@ static void batch_records(struct batch *p, struct records_entry e)
 	}
 }
 
-static void own_ahead(struct gossip *g, struct mono now)
-{
-	self_raise_epoch(g, now, g->self->epoch);
-}
-
-static bool may_have_records(const struct gossip *g, uint64_t origin)
-{
-	return member_find(g, origin) != NULL;
-}
-
 void replication_on_record(struct gossip *g, struct gossip_time t, struct span body)
 {
+	enum records_status status;
 	struct record r;
 
 	if (!record_decode(body, &r)) {
 		g->stats.refused[GOSSIP_REFUSED_MALFORMED]++;
 		return;
 	}
-	if (!may_have_records(g, r.origin))
+	if (!member_find(g, r.origin))
 		return;
-	switch (records_merge(g->records, &r)) {
-	case RECORDS_OWN_AHEAD:
-		own_ahead(g, t.now);
-		break;
-	case RECORDS_FULL:
+	status = records_merge(g->records, &r);
+	if (status == RECORDS_OWN_AHEAD)
+		self_raise_epoch(g, t.now, g->self->epoch);
+	else if (status == RECORDS_FULL)
 		g->stats.refused[GOSSIP_REFUSED_FULL]++;
-		break;
-	case RECORDS_NO_MEMORY:
+	else if (status == RECORDS_NO_MEMORY)
 		g->stats.allocation_failures++;
-		break;
-	case RECORDS_STORED:
-	case RECORDS_KNOWN:
-	case RECORDS_TOO_LONG:
-		break;
-	}
 }
 
 static void put_entries(struct wire_writer *w, enum message_type type,
@@ -186,7 +169,7 @@ void replication_on_digest(
 
 	batch_start(&p, g, t, from);
 	while (wire_left(&r) > 0 && records_entry_decode(&r, &theirs)) {
-		if (!may_have_records(g, theirs.origin))
+		if (!member_find(g, theirs.origin))
 			continue;
 		switch (records_compare(g->records, &theirs, &e)) {
 		case RECORDS_BEHIND:
@@ -197,7 +180,7 @@ void replication_on_digest(
 			batch_records(&p, e);
 			break;
 		case RECORDS_SELF:
-			own_ahead(g, t.now);
+			self_raise_epoch(g, t.now, g->self->epoch);
 			break;
 		case RECORDS_EQUAL:
 			break;

@@ -46,7 +46,7 @@ static void wait_for_replication(struct alerts *a, struct mono now)
 	size_t n_live = 0;
 
 	for (size_t i = 0; i < cluster_members(cl); i++)
-		n_live += alerts_is_live(cluster_member_at(cl, i));
+		n_live += cluster_is_live(cluster_member_at(cl, i));
 	if (cluster_enabled(cl) && (stalled || n_live > a->n_live) &&
 		mono_reached(a->now, a->settled_at))
 		a->settled_at = mono_add_ms(now, SETTLE_JOIN_MS);

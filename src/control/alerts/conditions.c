@@ -44,14 +44,14 @@ struct announced {
 static struct announced read_announced(const struct alerts *a, uint64_t key)
 {
 	struct announced last = {0};
-	struct cluster_item item;
+	struct item item;
 	uint8_t buf[KEY_BYTES];
 	struct notice n;
 
 	if (!cluster_item_find(a->deps.cluster, CLUSTER_ITEM_ALERT, item_key(key, buf), &item))
 		return last;
 	last.stamp = item.stamp;
-	last.origin = item.origin;
+	last.origin = item.node;
 	last.exists = item.value.n > 0 && notice_decode(item.value, &n);
 	if (last.exists)
 		last.notice = n;
@@ -70,7 +70,7 @@ bool conditions_find(
 
 bool alerts_next_firing(const struct alerts *a, size_t *cursor, struct notice *ret)
 {
-	struct cluster_item item;
+	struct item item;
 
 	while (cluster_item_next(a->deps.cluster, CLUSTER_ITEM_ALERT, cursor, &item))
 		if (item.key.n == KEY_BYTES && item.value.n > 0 && notice_decode(item.value, ret) &&

@@ -86,11 +86,6 @@ struct alerts {
 	size_t n_targets;
 };
 
-static inline bool alerts_is_live(const struct cluster_member *m)
-{
-	return m->state == CLUSTER_ALIVE || m->state == CLUSTER_SUSPECT;
-}
-
 /* alerts.c: returns whether this process may change items and start deliveries. */
 bool alerts_may_act(const struct alerts *a);
 

@@ -29,7 +29,7 @@ struct entry {
 
 static bool next_entry(const struct alerts *a, size_t *cursor, struct entry *ret)
 {
-	struct cluster_item item;
+	struct item item;
 
 	while (cluster_item_next(a->deps.cluster, CLUSTER_ITEM_ALERT, cursor, &item)) {
 		struct wire_reader r = wire_read(item.key);
@@ -83,7 +83,7 @@ static bool is_doubtful(const struct alerts *a, const struct notice *n)
 	if (lost.state == NOTICE_FIRING) {
 		const struct cluster_member *m = cluster_find_name(a->deps.cluster, n->node);
 
-		return m && alerts_is_live(m);
+		return cluster_is_live(m);
 	}
 	return lost.wall_ms > n->wall_ms && log_wall_us() / 1000 - lost.wall_ms < DOUBT_MS;
 }

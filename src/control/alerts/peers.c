@@ -91,7 +91,7 @@ const struct cluster_member *peers_sender(struct alerts *a, uint64_t target)
 	for (size_t i = 0; i < cluster_members(a->deps.cluster); i++) {
 		const struct cluster_member *m = cluster_member_at(a->deps.cluster, i);
 
-		if (!alerts_is_live(m) || !targets_of(a, m, &record))
+		if (!cluster_is_live(m) || !targets_of(a, m, &record))
 			continue;
 		for (size_t j = 0; j < record.n_targets; j++) {
 			const struct targets_entry *e = &record.targets[j];
@@ -143,7 +143,7 @@ bool peers_report_fault(struct alerts *a, uint64_t key)
 	for (size_t i = 0; i < cluster_members(a->deps.cluster); i++) {
 		const struct cluster_member *m = cluster_member_at(a->deps.cluster, i);
 
-		if (!m->self && alerts_is_live(m) &&
+		if (!m->self && cluster_is_live(m) &&
 			reports_fault(a->deps.cluster, m->id, (uint32_t)key))
 			return true;
 	}

@@ -135,12 +135,8 @@ static void on_send(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	a->n_unsent = 0;
-	for (size_t i = 0; !a->deps.process->read_only_reason && i < cluster_members(cl); i++) {
-		const struct cluster_member *m = cluster_member_at(cl, i);
-
-		if (!m->self && m->state <= CLUSTER_SUSPECT)
-			cluster_send(cl, m->id, CLUSTER_MESSAGE_FAILURES, value);
-	}
+	if (!a->deps.process->read_only_reason)
+		cluster_broadcast(cl, CLUSTER_MESSAGE_FAILURES, value);
 }
 
 /* A full report keeps the clients with the most failures. */
@@ -292,7 +288,7 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 
 /* A ban clears the client's counts, so that it starts afresh after an unban. Another node may not
  * know this node's proxies, so its automatic ban of one is lifted before the workers get it. */
-static void on_item(void *arg, const struct cluster_item *item)
+static void on_item(void *arg, const struct item *item)
 {
 	struct auto_bans *a = arg;
 	const struct ban *found;

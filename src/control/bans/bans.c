@@ -170,24 +170,24 @@ static void put(struct bans *b, const struct ban *ban)
 }
 
 /* An expired ban keeps its timestamp; an unban has a newer one. An evicted tombstone has none. */
-static void remove_ban(struct bans *b, struct ban *ban, const struct cluster_item *item)
+static void remove_ban(struct bans *b, struct ban *ban, const struct item *item)
 {
 	size_t at = (size_t)(ban - b->all);
 	char key[BAN_KEY_MAX];
 
 	ban_key_format(&ban->prefix, key);
-	if (item->origin == 0 || (item->stamp == ban->stamp && item->origin == ban->origin))
+	if (item->node == 0 || (item->stamp == ban->stamp && item->node == ban->origin))
 		log_notice("bans", "%s is unbanned: the ban expired", key);
-	else if (item->origin != cluster_self(b->deps.cluster))
-		log_notice("bans", "%s is unbanned by node %s", key, node_name(b, item->origin));
+	else if (item->node != cluster_self(b->deps.cluster))
+		log_notice("bans", "%s is unbanned by node %s", key, node_name(b, item->node));
 	b->n_automatic -= ban->is_automatic;
 	publish_soon(b, ban);
 	memmove(ban, ban + 1, (--b->n - at) * sizeof(*ban));
 }
 
-static void apply(struct bans *b, const struct cluster_item *item)
+static void apply(struct bans *b, const struct item *item)
 {
-	struct ban ban = {.due = item->until, .stamp = item->stamp, .origin = item->origin};
+	struct ban ban = {.due = item->until, .stamp = item->stamp, .origin = item->node};
 	struct ban *old;
 
 	if (!ban_key_parse(item->key, &ban.prefix))
@@ -205,14 +205,14 @@ static void apply(struct bans *b, const struct cluster_item *item)
 /* A missing item counts as deleted, because a full table evicts an old tombstone at once. */
 static void apply_current(struct bans *b, struct span key)
 {
-	struct cluster_item item = {.key = key};
+	struct item item = {.key = key};
 
 	cluster_item_find(b->deps.cluster, CLUSTER_ITEM_BAN, key, &item);
 	apply(b, &item);
 }
 
 /* The item may have changed again since this event. */
-static void on_item(void *arg, const struct cluster_item *told)
+static void on_item(void *arg, const struct item *told)
 {
 	if (told->kind == CLUSTER_ITEM_BAN)
 		apply_current(arg, told->key);
@@ -220,7 +220,7 @@ static void on_item(void *arg, const struct cluster_item *told)
 
 void bans_apply_all(struct bans *b)
 {
-	struct cluster_item item;
+	struct item item;
 	size_t cursor = 0;
 
 	while (cluster_item_next(b->deps.cluster, CLUSTER_ITEM_BAN, &cursor, &item))

@@ -22,8 +22,8 @@ enum {
 	ITEMS_LIVE = BANS_MAX + 4096, /* plus server overrides and voters */
 	ITEMS_TOMBSTONES = 16384,
 	/* A standalone node sends no heartbeats; the timer only expires items. */
-	ALONE_BEAT_MS = 1000,
-	ALONE_SILENT_MS = 12000,
+	STANDALONE_HEARTBEAT_MS = 1000,
+	STANDALONE_TIMEOUT_MS = 12000,
 };
 
 /* --- ids --- */
@@ -78,10 +78,10 @@ struct gossip_time cluster_enter(struct cluster *cl)
 
 static void send_packet(struct cluster *cl, const struct gossip_packet *p)
 {
-	struct seal_addresses who = {cl->cluster_id, cl->id, p->to, p->may_wait};
+	struct seal_addresses addresses = {cl->cluster_id, cl->id, p->to, p->may_wait};
 	struct addr to = cluster_addr_from(&p->addr);
 	uint8_t datagram[SEAL_DATAGRAM_MAX];
-	size_t n = seal_box(cluster_keys_ring(cl->keys), &who, p->payload, datagram);
+	size_t n = seal_box(cluster_keys_ring(cl->keys), &addresses, p->payload, datagram);
 
 	BUG_ON(n == 0);
 	cl->packets_out++;
@@ -123,26 +123,26 @@ void cluster_done(struct cluster *cl, struct gossip_time t)
 {
 	send_packets(cl, t);
 	arm(cl);
-	if (!cl->settling)
-		event_active(cl->settle, 0, 0);
+	if (!cl->hooks_blocked)
+		event_active(cl->hooks, 0, 0);
 }
 
 void cluster_run_hooks(struct cluster *cl)
 {
 	struct gossip_event e;
 
-	if (cl->settling)
+	if (cl->hooks_blocked)
 		return;
-	cl->settling = true;
+	cl->hooks_blocked = true;
 	while (gossip_event(cl->gossip, &e))
 		cluster_dispatch(cl, &e);
-	if (cl->unsure)
-		cluster_agree_check(cl, &cl->agree);
-	cl->unsure = false;
-	cl->settling = false;
+	if (cl->digests_changed)
+		cluster_agreement_log(cl, cl->logged_digests);
+	cl->digests_changed = false;
+	cl->hooks_blocked = false;
 }
 
-static void on_settle(evutil_socket_t fd, short what, void *arg)
+static void on_hooks(evutil_socket_t fd, short what, void *arg)
 {
 	(void)fd;
 	(void)what;
@@ -178,12 +178,12 @@ static void on_datagram(void *arg, const struct addr *from, struct span datagram
  * continues it. Do not call from a hook: a datagram may be in use. */
 static void receive_waiting(struct cluster *cl)
 {
-	static const struct timeval next_turn = {0, 0};
+	static const struct timeval next_iteration = {0, 0};
 
-	if (!cl->socket || cl->settling)
+	if (!cl->socket || cl->hooks_blocked)
 		return;
 	if (cluster_socket_receive(cl->socket, CLUSTER_SOCKET_WAITING, mono_now(), on_datagram, cl))
-		evtimer_add(cl->flooded, &next_turn);
+		evtimer_add(cl->backlog, &next_iteration);
 }
 
 static void on_readable(evutil_socket_t fd, short what, void *arg)
@@ -226,8 +226,8 @@ static void on_liveness(void *arg, uint64_t id, bool open)
 	receive_waiting(cl);
 	t = cluster_enter(cl);
 	if (!open) {
-		cl->line_id = id;
-		cl->line_ended = t.now;
+		cl->closed_id = id;
+		cl->closed_at = t.now;
 	}
 	gossip_liveness(cl->gossip, t, id, open);
 	cluster_done(cl, t);
@@ -363,6 +363,18 @@ void cluster_send(struct cluster *cl, uint64_t to, uint8_t kind, struct span val
 	cluster_done(cl, t);
 }
 
+unsigned cluster_broadcast(struct cluster *cl, uint8_t kind, struct span value)
+{
+	struct gossip_time t = cluster_enter(cl);
+	struct gossip_member m;
+	unsigned n = 0;
+
+	for (size_t i = 0; gossip_member_at(cl->gossip, i, &m); i++)
+		n += m.state <= GOSSIP_SUSPECT && gossip_send(cl->gossip, t, m.id, kind, value);
+	cluster_done(cl, t);
+	return n;
+}
+
 void cluster_set_digest(struct cluster *cl, uint64_t digest)
 {
 	if (cl->node.has_digest && cl->node.digest == digest)
@@ -453,7 +465,7 @@ void cluster_ports_close(struct cluster_ports *ports)
 	*ports = CLUSTER_PORTS_NONE;
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 struct gossip *cluster_gossip_new(struct cluster *cl, uint64_t epoch)
 {
@@ -481,8 +493,8 @@ struct gossip *cluster_gossip_new(struct cluster *cl, uint64_t epoch)
 			.id = cl->id,
 			.self = self,
 			.balancer = conf->n_vips > 0,
-			.heartbeat_ms = conf->name ? conf->beat_ms : ALONE_BEAT_MS,
-			.failure_timeout_ms = conf->name ? conf->silent_ms : ALONE_SILENT_MS,
+			.heartbeat_ms = conf->name ? conf->beat_ms : STANDALONE_HEARTBEAT_MS,
+			.failure_timeout_ms = conf->name ? conf->silent_ms : STANDALONE_TIMEOUT_MS,
 			.peers = peers,
 			.n_peers = n_peers,
 			.epoch = epoch,
@@ -500,10 +512,10 @@ static bool open_events(struct cluster *cl)
 	struct event_base *base = cl->setup.base;
 
 	cl->timer = evtimer_new(base, on_timer, cl);
-	cl->flooded = evtimer_new(base, on_readable, cl);
+	cl->backlog = evtimer_new(base, on_readable, cl);
 	cl->second = event_new(base, -1, EV_PERSIST, on_second, cl);
-	cl->settle = event_new(base, -1, 0, on_settle, cl);
-	return cl->timer && cl->flooded && cl->second && cl->settle;
+	cl->hooks = event_new(base, -1, 0, on_hooks, cl);
+	return cl->timer && cl->backlog && cl->second && cl->hooks;
 }
 
 /* Transfers each socket to its owner. */
@@ -587,13 +599,13 @@ void cluster_pause(struct cluster *cl)
 {
 	cluster_run_hooks(cl);
 	cl->started = false;
-	cl->settling = true; /* suppress hooks */
+	cl->hooks_blocked = true;
 	if (cl->liveness)
 		liveness_accept(cl->liveness, false);
 	if (cl->readable)
 		event_del(cl->readable);
 	event_del(cl->timer);
-	event_del(cl->flooded);
+	event_del(cl->backlog);
 	event_del(cl->second);
 }
 
@@ -602,7 +614,7 @@ void cluster_unpause(struct cluster *cl)
 	static const struct timeval second = {1, 0};
 
 	cl->started = true;
-	cl->settling = false;
+	cl->hooks_blocked = false;
 	cl->armed = cl->deadline = MONO_NEVER;
 	if (cl->readable) {
 		liveness_accept(cl->liveness, true);
@@ -645,13 +657,13 @@ void cluster_free(struct cluster *cl)
 	if (!cl)
 		return;
 	cl->started = false;
-	cl->settling = true; /* suppress hooks */
+	cl->hooks_blocked = true;
 	liveness_free(cl->liveness);
 	free_event(cl->readable);
 	free_event(cl->timer);
-	free_event(cl->flooded);
+	free_event(cl->backlog);
 	free_event(cl->second);
-	free_event(cl->settle);
+	free_event(cl->hooks);
 	for (unsigned i = 0; i < cl->n_documents; i++)
 		document_free(cl->documents[i]);
 	gossip_free(cl->gossip);

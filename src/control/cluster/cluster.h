@@ -81,6 +81,7 @@ int cluster_each_socket(struct cluster *cl,
 /* Announces a graceful departure. The node keeps relaying, and remains a voter. */
 void cluster_leave(struct cluster *cl);
 
+/* The same values as enum gossip_state. */
 enum cluster_state { CLUSTER_ALIVE, CLUSTER_SUSPECT, CLUSTER_DEAD, CLUSTER_LEFT };
 
 struct cluster_member {
@@ -138,14 +139,6 @@ void cluster_connectivity(const struct cluster *cl, struct cluster_connectivity 
 /* Removes a dead or departed member. Returns false for a live member or this node. */
 bool cluster_forget(struct cluster *cl, uint64_t id);
 
-struct cluster_item {
-	uint8_t kind;
-	struct span key, value; /* an empty value marks a deletion */
-	uint64_t stamp;		/* hybrid logical clock */
-	uint64_t origin;	/* the writer's node id */
-	struct mono until;	/* expiry; zero for none */
-};
-
 struct cluster_hooks {
 	/* A member joined, or its state or node record changed. */
 	void (*member)(void *arg, const struct cluster_member *m);
@@ -154,7 +147,7 @@ struct cluster_hooks {
 	/* Another member's record changed. An empty value withdraws it. */
 	void (*record)(void *arg, uint64_t origin, uint16_t key, struct span value);
 	/* An item was set on any node, or expired. Not called for cluster_item_load(). */
-	void (*item)(void *arg, const struct cluster_item *item);
+	void (*item)(void *arg, const struct item *item);
 	void (*message)(void *arg, uint64_t from, uint8_t kind, struct span value);
 	/* The heartbeat timer fired. Periodic work can share this wakeup. */
 	void (*beat)(void *arg);
@@ -181,8 +174,9 @@ struct span cluster_record(const struct cluster *cl, uint64_t origin, uint16_t k
 /* Adds a document, which the cluster drives and frees. Returns NULL if memory runs out. */
 struct document *cluster_document(struct cluster *cl, const struct document_type *type, void *arg);
 
-/* Sends a message to one member. */
+/* Send a message to one member, or to all other live members. The latter returns their number. */
 void cluster_send(struct cluster *cl, uint64_t to, uint8_t kind, struct span value);
+unsigned cluster_broadcast(struct cluster *cl, uint8_t kind, struct span value);
 
 /* Publishes the digest of this node's configuration. */
 void cluster_set_digest(struct cluster *cl, uint64_t digest);
@@ -208,16 +202,14 @@ bool cluster_item_replace(struct cluster *cl, uint8_t kind, struct span key, str
 struct span cluster_item(const struct cluster *cl, uint8_t kind, struct span key);
 
 /* Finds an item with its metadata. Also finds deletions. */
-bool cluster_item_find(
-	const struct cluster *cl, uint8_t kind, struct span key, struct cluster_item *ret);
+bool cluster_item_find(const struct cluster *cl, uint8_t kind, struct span key, struct item *ret);
 
 /* Iterates over the items of `kind` (0 for all), deletions included. Start with *cursor = 0, and
  * set no item meanwhile. */
-bool cluster_item_next(
-	const struct cluster *cl, uint8_t kind, size_t *cursor, struct cluster_item *ret);
+bool cluster_item_next(const struct cluster *cl, uint8_t kind, size_t *cursor, struct item *ret);
 
 /* Restores a saved item with its stamp and origin. Call before cluster_start(). */
-bool cluster_item_load(struct cluster *cl, const struct cluster_item *item);
+bool cluster_item_load(struct cluster *cl, const struct item *item);
 
 /* Rereads the key file if it changed. On an error it logs and keeps the old keys. */
 void cluster_reload_keys(struct cluster *cl);
@@ -237,27 +229,15 @@ enum { CLUSTER_SECRET_BYTES = 32 };
 size_t cluster_derive(const struct cluster *cl, const char context[8],
 	uint8_t (*ret)[CLUSTER_SECRET_BYTES], size_t max);
 
-/* Why a datagram was rejected. */
-enum cluster_refusal {
-	CLUSTER_REFUSED_LENGTH,
-	CLUSTER_REFUSED_MAGIC,
-	CLUSTER_REFUSED_VERSION,
-	CLUSTER_REFUSED_CLUSTER,
-	CLUSTER_REFUSED_KEY,
-	CLUSTER_REFUSED_FORGED,
-	CLUSTER_REFUSED_OWN_ID,
-	CLUSTER_REFUSED_REPLAY,
-	CLUSTER_REFUSED_SESSION, /* its epoch has yet to pass a challenge */
-	CLUSTER_REFUSED_MALFORMED,
-	CLUSTER_REFUSED_FULL,	  /* no room for the member, record or item */
-	CLUSTER_REFUSED_OVERLOAD, /* dropped unread */
-	CLUSTER_REFUSALS
-};
+enum { CLUSTER_REFUSALS = 12 };
 
 struct cluster_stats {
-	uint64_t packets_in, packets_out, bytes_in, /* UDP payloads, rejected ones included */
-		bytes_out;
-	uint64_t refused[CLUSTER_REFUSALS];
+	uint64_t packets_in, packets_out; /* rejected ones included */
+	uint64_t bytes_in, bytes_out;	  /* of UDP payloads */
+	struct {
+		const char *cause;
+		uint64_t count;
+	} refused[CLUSTER_REFUSALS]; /* rejected datagrams */
 	uint64_t send_errors;
 	size_t liveness_open, liveness_missing;
 	uint64_t lag_max_us; /* the longest loop delay of the last minute */
@@ -267,6 +247,5 @@ void cluster_stats(const struct cluster *cl, struct cluster_stats *ret);
 
 /* Returns whether the member's datagrams arrive while TCP connections to it keep failing. */
 bool cluster_liveness_is_down(const struct cluster *cl, const struct cluster_member *m);
-const char *cluster_refusal_name(enum cluster_refusal cause);
 
 #endif

@@ -19,13 +19,13 @@ struct group {
 
 const char *cluster_role_name(enum cluster_role role)
 {
-	static const char *const args[] = {
+	static const char *const names[] = {
 		[CLUSTER_ROLE_BALANCER] = "balancers",
 		[CLUSTER_ROLE_PASSTHROUGH] = "passthrough nodes",
 		[CLUSTER_ROLE_BACKEND] = "backend nodes",
 	};
 
-	return args[role];
+	return names[role];
 }
 
 static enum cluster_role role_of(const struct cluster_member *m)
@@ -38,8 +38,7 @@ static enum cluster_role role_of(const struct cluster_member *m)
 
 static bool counts(const struct cluster_member *m, enum cluster_role role)
 {
-	return m->has_digest && role_of(m) == role &&
-	       (m->state == CLUSTER_ALIVE || m->state == CLUSTER_SUSPECT);
+	return m->has_digest && role_of(m) == role && cluster_is_live(m);
 }
 
 /* Returns NULL if the array is full. */
@@ -100,7 +99,7 @@ void cluster_agreement(struct cluster *cl, enum cluster_role role, struct cluste
 
 static void check_role(struct cluster *cl, enum cluster_role role, char logged[320])
 {
-	const char *who = cluster_role_name(role);
+	const char *nodes = cluster_role_name(role);
 	struct cluster_agreement a;
 
 	cluster_agreement(cl, role, &a);
@@ -112,14 +111,14 @@ static void check_role(struct cluster *cl, enum cluster_role role, char logged[3
 		log_warning("cluster",
 			"digest differs: the configurations of the %s are not equal: %s; make "
 			"listeners, backends and cluster.vips the same on all of them",
-			who, a.text);
+			nodes, a.text);
 	else
-		log_notice("cluster", "the configurations of the %s are equal again", who);
+		log_notice("cluster", "the configurations of the %s are equal again", nodes);
 	memcpy(logged, a.text, sizeof(a.text));
 }
 
-void cluster_agree_check(struct cluster *cl, struct cluster_agree_log *log)
+void cluster_agreement_log(struct cluster *cl, char logged[CLUSTER_ROLES][320])
 {
 	for (enum cluster_role role = 0; role < CLUSTER_ROLES; role++)
-		check_role(cl, role, log->logged[role]);
+		check_role(cl, role, logged[role]);
 }

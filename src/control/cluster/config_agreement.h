@@ -21,11 +21,7 @@ const char *cluster_role_name(enum cluster_role role);
 
 void cluster_agreement(struct cluster *cl, enum cluster_role role, struct cluster_agreement *ret);
 
-struct cluster_agree_log {
-	char logged[CLUSTER_ROLES][320];
-};
-
-/* Logs each result that differs from the one remembered in `log`. */
-void cluster_agree_check(struct cluster *cl, struct cluster_agree_log *log);
+/* Logs each role's result if it differs from the one remembered in `logged`. */
+void cluster_agreement_log(struct cluster *cl, char logged[CLUSTER_ROLES][320]);
 
 #endif

@@ -11,19 +11,12 @@
 
 /* --- members --- */
 
-static const char *const state_names[] = {
-	[GOSSIP_ALIVE] = "alive",
-	[GOSSIP_SUSPECT] = "suspect",
-	[GOSSIP_DEAD] = "dead",
-	[GOSSIP_LEFT] = "left",
-};
-
 /* Formats the evidence for a member's failure. */
 static void why_dead(const struct cluster *cl, const struct gossip_member *g, char *ret, size_t n)
 {
 	struct mono now = mono_now();
-	bool ended = cl->line_id == g->id &&
-		     mono_diff_us(cl->line_ended, now) < UINT64_C(1000) * cl->conf->silent_ms;
+	bool ended = cl->closed_id == g->id &&
+		     mono_diff_us(cl->closed_at, now) < UINT64_C(1000) * cl->conf->silent_ms;
 
 	if (g->heard_at.us == 0)
 		snprintf(ret, n, ": reported by its observers");
@@ -86,7 +79,7 @@ static void log_change(struct cluster *cl, const struct gossip_event *e)
 		return;
 	if (cl->setup.events)
 		event_log_add(cl->setup.events, "cluster: %s %s%s", g.name, describe_state(e), why);
-	notify_member(cl, g.name, where, state_names[e->state]);
+	notify_member(cl, g.name, where, cluster_state_name((enum cluster_state)e->state));
 }
 
 /* A member that returns with votes still against it is first reported alive, because the end of
@@ -101,7 +94,7 @@ static void log_member(struct cluster *cl, const struct gossip_event *e)
 
 static void call_member_hooks(struct cluster *cl, uint64_t id)
 {
-	cl->unsure = true;
+	cl->digests_changed = true;
 	for (unsigned i = 0; i < cl->n_subscribers; i++) {
 		const struct cluster_subscriber *s = &cl->subscribers[i];
 		const struct cluster_member *m = cluster_find(cl, id);
@@ -114,23 +107,17 @@ static void call_member_hooks(struct cluster *cl, uint64_t id)
 static void on_member(struct cluster *cl, const struct gossip_event *e)
 {
 	cluster_entry_changed(cl, e->id);
-	log_member(cl, e);
+	if (e->event == GOSSIP_EVENT_MEMBER)
+		log_member(cl, e);
 	call_member_hooks(cl, e->id);
 }
 
-static void on_details(struct cluster *cl, uint64_t id)
+static void on_forgotten(struct cluster *cl, uint64_t id, struct span old_name)
 {
-	cluster_entry_changed(cl, id);
-	call_member_hooks(cl, id);
-}
-
-static void on_forgotten(struct cluster *cl, uint64_t id)
-{
-	const char *name;
+	char name[GOSSIP_NAME_MAX + 1];
 
 	cl->reorder = true;
-	cluster_entries_refresh(cl);
-	name = cluster_gone_name(cl, id);
+	snprintf(name, sizeof(name), "%.*s", (int)old_name.n, (const char *)old_name.p);
 	log_notice("cluster", "%s is forgotten", name);
 	if (cl->setup.events)
 		event_log_add(cl->setup.events, "cluster: %s is forgotten", name);
@@ -185,15 +172,10 @@ static void on_value(struct cluster *cl, struct gossip_event e)
 static void on_item(struct cluster *cl, const struct item *item)
 {
 	struct value v = {.n = 0};
-	struct cluster_item copy = {
-		.kind = item->kind,
-		.key = keep(&v, item->key),
-		.value = keep(&v, item->value),
-		.stamp = item->stamp,
-		.origin = item->node,
-		.until = item->until,
-	};
+	struct item copy = *item;
 
+	copy.key = keep(&v, item->key);
+	copy.value = keep(&v, item->value);
 	for (unsigned i = 0; i < cl->n_subscribers; i++)
 		if (cl->subscribers[i].hooks->item)
 			cl->subscribers[i].hooks->item(cl->subscribers[i].arg, &copy);
@@ -213,23 +195,15 @@ static void on_liveness_wanted(struct cluster *cl, const struct gossip_event *e)
 		liveness_unwatch(cl->liveness, e->id);
 }
 
-static void on_epoch(struct cluster *cl, uint64_t epoch)
-{
-	cluster_count_epoch(cl, epoch);
-	cluster_epoch_save(cl->setup.store, epoch);
-}
-
 void cluster_dispatch(struct cluster *cl, const struct gossip_event *e)
 {
 	switch (e->event) {
 	case GOSSIP_EVENT_MEMBER:
+	case GOSSIP_EVENT_DETAILS:
 		on_member(cl, e);
 		break;
-	case GOSSIP_EVENT_DETAILS:
-		on_details(cl, e->id);
-		break;
 	case GOSSIP_EVENT_FORGOTTEN:
-		on_forgotten(cl, e->id);
+		on_forgotten(cl, e->id, e->value);
 		break;
 	case GOSSIP_EVENT_RECORD:
 	case GOSSIP_EVENT_MESSAGE:
@@ -242,7 +216,8 @@ void cluster_dispatch(struct cluster *cl, const struct gossip_event *e)
 		on_liveness_wanted(cl, e);
 		break;
 	case GOSSIP_EVENT_EPOCH:
-		on_epoch(cl, e->epoch);
+		cluster_count_epoch(cl, e->epoch);
+		cluster_epoch_save(cl->setup.store, e->epoch);
 		break;
 	}
 }

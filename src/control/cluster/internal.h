@@ -21,17 +21,10 @@ struct cluster_entry {
 	uint64_t revision;	  /* the cluster's revision when this was cached */
 };
 
-enum { CLUSTER_GONE = 8 };
-
-struct cluster_gone {
-	uint64_t id;
-	char name[GOSSIP_NAME_MAX + 1];
-};
-
 /* Limits a log message to once a minute. */
 struct cluster_log_limit {
 	struct mono again, last; /* next allowed; last occurrence */
-	uint64_t held_back;	 /* messages suppressed */
+	uint64_t suppressed;
 };
 
 struct cluster_subscriber {
@@ -48,13 +41,14 @@ struct cluster {
 	struct cluster_keys *keys;
 	struct cluster_socket *socket;
 	struct liveness *liveness;
-	uint64_t line_id; /* the member whose liveness connection closed last */
-	struct mono line_ended;
+	uint64_t closed_id; /* the member whose liveness connection closed last */
+	struct mono closed_at;
 
-	struct event *readable, *timer, *flooded, *second, *settle;
-	struct mono deadline; /* lib/gossip's next deadline */
-	struct mono armed;    /* when the timer is due, unless already reported late */
-	bool started, settling;
+	struct event *readable, *timer, *second;
+	struct event *backlog, *hooks; /* continue reading datagrams; run the hooks */
+	struct mono deadline;	       /* lib/gossip's next deadline */
+	struct mono armed;	       /* when the timer is due, unless already reported late */
+	bool started, hooks_blocked;
 
 	struct cluster_subscriber subscribers[CLUSTER_SUBSCRIBERS_MAX];
 	struct document *documents[CLUSTER_SUBSCRIBERS_MAX];
@@ -63,22 +57,18 @@ struct cluster {
 
 	struct cluster_entry *entries; /* GOSSIP_MEMBERS_MAX */
 	size_t n_entries;
-	struct cluster_agree_log agree;
-	bool unsure; /* the configuration digests must be compared again */
-	struct cluster_gone
-		/* Recently removed members, for the log. */
-		gone[CLUSTER_GONE];
-	unsigned n_gone;
-	uint64_t revision; /* grows with each possible change; invalidates `entries` */
-	bool reorder;	   /* the set of members or a name changed */
+	char logged_digests[CLUSTER_ROLES][320];
+	bool digests_changed; /* the configuration digests must be compared again */
+	uint64_t revision;    /* grows with each possible change; invalidates `entries` */
+	bool reorder;	      /* the set of members or a name changed */
 
 	uint64_t packets_in, bytes_in, packets_out, bytes_out, send_errors;
 	uint64_t refused[SEAL_REFUSALS];
 	struct cluster_log_limit logged[SEAL_REFUSALS], logged_lag, logged_size, logged_epoch;
 	char refusal[320]; /* the last rejection message, or "" */
 	enum seal_refusal refusal_cause;
-	uint64_t lag_us[2]; /* the maxima of this minute and the previous one */
-	struct mono lag_turn;
+	uint64_t lag_us[2];   /* the maxima of this minute and the previous one */
+	struct mono lag_turn; /* when this minute ends */
 };
 
 static inline struct gossip_time cluster_now(void)
@@ -99,8 +89,6 @@ struct gossip *cluster_gossip_new(struct cluster *cl, uint64_t epoch);
 void cluster_entries_refresh(struct cluster *cl);
 void cluster_entry_changed(struct cluster *cl, uint64_t id);
 
-/* Returns the name of a removed member. */
-const char *cluster_gone_name(const struct cluster *cl, uint64_t id);
 struct addr cluster_addr_from(const struct gossip_addr *a);
 struct gossip_addr cluster_addr_to(const struct addr *a);
 

@@ -1,16 +1,14 @@
 /* Wraps the replicated items of lib/gossip for cluster.h. */
 #include "control/cluster/internal.h"
 
-static struct cluster_item item_of(const struct item *i)
+/* Writes an item. Without the wall clock, it gets the lowest stamp that replaces the known one. */
+static bool write_item(struct cluster *cl, bool uses_clock, const struct item *write)
 {
-	return (struct cluster_item){
-		.kind = i->kind,
-		.key = i->key,
-		.value = i->value,
-		.stamp = i->stamp,
-		.origin = i->node,
-		.until = i->until,
-	};
+	struct gossip_time t = cluster_enter(cl), no_clock = {.now = t.now};
+	enum items_status status = gossip_item_set(cl->gossip, uses_clock ? t : no_clock, write);
+
+	cluster_done(cl, t);
+	return status >= 0;
 }
 
 bool cluster_item_set(struct cluster *cl, uint8_t kind, struct span key, struct span value)
@@ -21,48 +19,26 @@ bool cluster_item_set(struct cluster *cl, uint8_t kind, struct span key, struct 
 bool cluster_item_set_until(
 	struct cluster *cl, uint8_t kind, struct span key, struct span value, struct mono until)
 {
-	struct gossip_time t = cluster_enter(cl);
-	struct item write = {.kind = kind, .key = key, .value = value, .until = until};
-	enum items_status status = gossip_item_set(cl->gossip, t, &write);
-
-	cluster_done(cl, t);
-	return status >= 0;
+	return write_item(cl, true, &(struct item){kind, key, value, .until = until});
 }
 
 bool cluster_item_suggest(struct cluster *cl, uint8_t kind, struct span key, struct span value)
 {
-	struct gossip_time t = cluster_enter(cl), no_clock = {.now = t.now};
 	struct item write = {.kind = kind, .key = key, .value = value}, known;
-	enum items_status status = ITEMS_KNOWN;
 
-	if (!gossip_item(cl->gossip, kind, key, &known))
-		status = gossip_item_set(cl->gossip, no_clock, &write);
-	cluster_done(cl, t);
-	return status >= 0;
+	return gossip_item(cl->gossip, kind, key, &known) || write_item(cl, false, &write);
 }
 
 bool cluster_item_replace(struct cluster *cl, uint8_t kind, struct span key, struct span value)
 {
-	struct gossip_time t = cluster_enter(cl), no_clock = {.now = t.now};
-	struct item write = {.kind = kind,
-		.key = key,
-		.value = value,
-		.until = mono_add_ms(t.now, CLUSTER_REPLACED_DAYS * 86400000ULL)};
-	enum items_status status = gossip_item_set(cl->gossip, no_clock, &write);
+	struct mono until = mono_add_ms(mono_now(), CLUSTER_REPLACED_DAYS * 86400000ULL);
 
-	cluster_done(cl, t);
-	return status >= 0;
+	return write_item(cl, false, &(struct item){kind, key, value, .until = until});
 }
 
-bool cluster_item_find(
-	const struct cluster *cl, uint8_t kind, struct span key, struct cluster_item *ret)
+bool cluster_item_find(const struct cluster *cl, uint8_t kind, struct span key, struct item *ret)
 {
-	struct item i;
-
-	if (!gossip_item(cl->gossip, kind, key, &i))
-		return false;
-	*ret = item_of(&i);
-	return true;
+	return gossip_item(cl->gossip, kind, key, ret);
 }
 
 struct span cluster_item(const struct cluster *cl, uint8_t kind, struct span key)
@@ -72,8 +48,7 @@ struct span cluster_item(const struct cluster *cl, uint8_t kind, struct span key
 	return gossip_item(cl->gossip, kind, key, &i) ? i.value : span_of(NULL, 0);
 }
 
-bool cluster_item_next(
-	const struct cluster *cl, uint8_t kind, size_t *cursor, struct cluster_item *ret)
+bool cluster_item_next(const struct cluster *cl, uint8_t kind, size_t *cursor, struct item *ret)
 {
 	struct item i;
 
@@ -81,23 +56,13 @@ bool cluster_item_next(
 		gossip_item_at(cl->gossip, (*cursor)++, &i);
 		if (kind != 0 && i.kind != kind)
 			continue;
-		*ret = item_of(&i);
+		*ret = i;
 		return true;
 	}
 	return false;
 }
 
-bool cluster_item_load(struct cluster *cl, const struct cluster_item *item)
+bool cluster_item_load(struct cluster *cl, const struct item *item)
 {
-	struct gossip_time t = cluster_enter(cl);
-	struct item i = {
-		.kind = item->kind,
-		.key = item->key,
-		.value = item->value,
-		.stamp = item->stamp,
-		.node = item->origin,
-		.until = item->until,
-	};
-
-	return gossip_item_load(cl->gossip, t, &i) >= 0;
+	return gossip_item_load(cl->gossip, cluster_enter(cl), item) >= 0;
 }

@@ -90,7 +90,7 @@ static bool reread(struct cluster_keys *k)
 /* --- members that block a rotation --- */
 
 /* Returns a live member that lacks the key, or NULL. */
-static const struct cluster_keys_member *who_lacks(
+static const struct cluster_keys_member *member_lacking(
 	uint32_t key, const struct cluster_keys_member *members, size_t n)
 {
 	for (size_t i = 0; i < n; i++)
@@ -100,7 +100,7 @@ static const struct cluster_keys_member *who_lacks(
 }
 
 /* Returns a live member that sends with the key, or NULL. */
-static const struct cluster_keys_member *who_uses(
+static const struct cluster_keys_member *member_using(
 	uint32_t key, const struct cluster_keys_member *members, size_t n)
 {
 	for (size_t i = 0; i < n; i++)
@@ -151,7 +151,7 @@ static uint32_t choose_active(
 
 	if (now == wanted)
 		return now;
-	m = who_lacks(wanted, members, n);
+	m = member_lacking(wanted, members, n);
 	if (!m)
 		return wanted;
 	snprintf(k->waits, sizeof(k->waits),
@@ -166,7 +166,7 @@ static void keep_used(struct cluster_keys *k, struct draft *d,
 {
 	for (size_t i = 0; i < seal_ring_count(k->ring); i++) {
 		uint32_t id = seal_ring_id(k->ring, i);
-		const struct cluster_keys_member *m = who_uses(id, members, n);
+		const struct cluster_keys_member *m = member_using(id, members, n);
 
 		if (!m)
 			continue;
@@ -248,26 +248,7 @@ bool cluster_keys_update(
 	return !k->settled && apply_ring(k, members, n_members);
 }
 
-/* --- life --- */
-
-/* Copies a ring by formatting and parsing it. */
-static struct seal_ring *copy_ring(const struct seal_ring *ring, const char *path)
-{
-	struct draft d = {.text = sodium_malloc(SEAL_FILE_MAX)};
-	struct seal_ring *copy;
-	char why[256];
-
-	if (!d.text)
-		return NULL;
-	for (size_t i = 0; i < seal_ring_count(ring); i++) {
-		uint32_t id = seal_ring_id(ring, i);
-
-		add_key(&d, ring, id, id == seal_ring_active(ring));
-	}
-	copy = seal_ring_parse(span_of(d.text, d.n), path, why, sizeof(why));
-	sodium_free(d.text);
-	return copy;
-}
+/* --- lifecycle --- */
 
 struct cluster_keys *cluster_keys_new(const char *path, struct seal_ring *ring)
 {
@@ -276,12 +257,12 @@ struct cluster_keys *cluster_keys_new(const char *path, struct seal_ring *ring)
 	if (!k)
 		return NULL;
 	k->path = path;
-	k->file = copy_ring(ring, path);
+	k->file = k->ring = ring;
+	k->file = next_ring(k, NULL, 0); /* without members, this is a copy */
 	if (!k->file) {
 		free(k);
 		return NULL;
 	}
-	k->ring = ring;
 	k->settled = true;
 	return k;
 }

@@ -1,4 +1,4 @@
-/* The members as the rest of control sees them: this node first, the others by name. */
+/* Caches the members for other subsystems: this node first, then the others by name. */
 #include "control/cluster/internal.h"
 
 #include "log/log.h"
@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* --- addresses: lib/gossip keeps IPv4 mapped --- */
+/* --- addresses; lib/gossip stores IPv4 as mapped IPv6 --- */
 
 struct addr cluster_addr_from(const struct gossip_addr *a)
 {
@@ -24,22 +24,11 @@ struct gossip_addr cluster_addr_to(const struct addr *a)
 	return addr;
 }
 
-/* --- filling in --- */
+/* --- the cache --- */
 
-static enum cluster_state state_of(enum gossip_state s)
-{
-	switch (s) {
-	case GOSSIP_ALIVE:
-		return CLUSTER_ALIVE;
-	case GOSSIP_SUSPECT:
-		return CLUSTER_SUSPECT;
-	case GOSSIP_DEAD:
-		return CLUSTER_DEAD;
-	case GOSSIP_LEFT:
-		return CLUSTER_LEFT;
-	}
-	return CLUSTER_DEAD;
-}
+_Static_assert(CLUSTER_SUSPECT == (int)GOSSIP_SUSPECT && CLUSTER_DEAD == (int)GOSSIP_DEAD &&
+		       CLUSTER_LEFT == (int)GOSSIP_LEFT,
+	"the states have the same values");
 
 static void read_node(struct cluster *cl, struct cluster_entry *e)
 {
@@ -64,7 +53,7 @@ static void fill(struct cluster *cl, struct cluster_entry *e, const struct gossi
 		.id = g->id,
 		.name = e->name,
 		.addr = cluster_addr_from(&g->addr),
-		.state = state_of(g->state),
+		.state = (enum cluster_state)g->state,
 		.self = g->self,
 		.observed = g->observed,
 		.heard = g->heard,
@@ -91,49 +80,19 @@ static int by_name(const void *a, const void *b)
 	return strcmp(x->name, y->name);
 }
 
-/* Updates string pointers after the entries have moved. */
-static void point_to_texts(struct cluster *cl)
-{
-	for (size_t i = 0; i < cl->n_entries; i++) {
-		cl->entries[i].m.name = cl->entries[i].name;
-		cl->entries[i].m.version = cl->entries[i].version;
-	}
-}
-
-static void remember_gone(struct cluster *cl)
-{
-	struct gossip_member g;
-
-	for (size_t i = 0; i < cl->n_entries; i++) {
-		struct cluster_gone *gone = &cl->gone[cl->n_gone % CLUSTER_GONE];
-
-		if (gossip_find(cl->gossip, cl->entries[i].m.id, &g))
-			continue;
-		gone->id = cl->entries[i].m.id;
-		memcpy(gone->name, cl->entries[i].name, sizeof(gone->name));
-		cl->n_gone++;
-	}
-}
-
-const char *cluster_gone_name(const struct cluster *cl, uint64_t id)
-{
-	for (unsigned i = 0; i < CLUSTER_GONE; i++)
-		if (cl->gone[i].id == id)
-			return cl->gone[i].name;
-	return "a member";
-}
-
 static void collect(struct cluster *cl)
 {
 	struct gossip_member g;
 
-	remember_gone(cl);
 	cl->n_entries = 0;
 	for (size_t i = 0; i < gossip_count(cl->gossip); i++)
 		if (gossip_member_at(cl->gossip, i, &g))
 			fill(cl, &cl->entries[cl->n_entries++], &g);
 	qsort(cl->entries, cl->n_entries, sizeof(*cl->entries), by_name);
-	point_to_texts(cl);
+	for (size_t i = 0; i < cl->n_entries; i++) { /* the strings moved with their entries */
+		cl->entries[i].m.name = cl->entries[i].name;
+		cl->entries[i].m.version = cl->entries[i].version;
+	}
 }
 
 /* Rebuilds the sorted member list. Individual entries may be stale. */
@@ -178,7 +137,7 @@ void cluster_entry_changed(struct cluster *cl, uint64_t id)
 		cl->reorder = true;
 }
 
-/* --- for consumers --- */
+/* --- lookups --- */
 
 size_t cluster_members(struct cluster *cl)
 {
@@ -210,14 +169,14 @@ const struct cluster_member *cluster_find_name(struct cluster *cl, const char *n
 
 const char *cluster_state_name(enum cluster_state state)
 {
-	static const char *const args[] = {
+	static const char *const names[] = {
 		[CLUSTER_ALIVE] = "alive",
 		[CLUSTER_SUSPECT] = "suspect",
 		[CLUSTER_DEAD] = "dead",
 		[CLUSTER_LEFT] = "left",
 	};
 
-	return args[state];
+	return names[state];
 }
 
 void cluster_connectivity(const struct cluster *cl, struct cluster_connectivity *ret)

@@ -16,15 +16,15 @@ enum {
 static bool may_log(struct cluster_log_limit *s, struct mono now, char ret_more[48])
 {
 	if (!mono_reached(now, s->again)) {
-		s->held_back++;
+		s->suppressed++;
 		return false;
 	}
 	ret_more[0] = '\0';
-	if (s->held_back > 0)
-		snprintf(
-			ret_more, 48, " (and %llu more like it)", (unsigned long long)s->held_back);
+	if (s->suppressed > 0)
+		snprintf(ret_more, 48, " (and %llu more like it)",
+			(unsigned long long)s->suppressed);
 	s->again = mono_add_ms(now, LOG_INTERVAL_MS);
-	s->held_back = 0;
+	s->suppressed = 0;
 	return true;
 }
 
@@ -77,7 +77,7 @@ void cluster_count_refused(struct cluster *cl, enum seal_refusal cause, const st
 	cl->refused[cause]++;
 	cl->logged[cause].last = now;
 	if (!mono_reached(now, cl->logged[cause].again)) {
-		cl->logged[cause].held_back++; /* fast path during a flood */
+		cl->logged[cause].suppressed++; /* fast path during a flood */
 		return;
 	}
 	advise(cl, cause, datagram, advice, sizeof(advice));
@@ -113,7 +113,7 @@ void cluster_count_unsent(struct cluster *cl, int error, const struct addr *to, 
 			SEAL_DATAGRAM_MAX + (to->family == AF_INET ? 28 : 48), more);
 }
 
-/* --- later starts --- */
+/* --- epochs --- */
 
 /* Two nodes with the same name raise their epochs several times a second. */
 void cluster_count_epoch(struct cluster *cl, uint64_t epoch)
@@ -127,7 +127,7 @@ void cluster_count_epoch(struct cluster *cl, uint64_t epoch)
 			(unsigned long long)epoch, cl->setup.config->node, more);
 }
 
-/* --- lateness --- */
+/* --- loop delays --- */
 
 void cluster_count_lag(struct cluster *cl, uint64_t lag_us, struct mono now)
 {
@@ -153,26 +153,6 @@ void cluster_count_lag(struct cluster *cl, uint64_t lag_us, struct mono now)
 
 /* --- for metrics --- */
 
-const char *cluster_refusal_name(enum cluster_refusal cause)
-{
-	static const char *const args[] = {
-		[CLUSTER_REFUSED_LENGTH] = "length",
-		[CLUSTER_REFUSED_MAGIC] = "magic",
-		[CLUSTER_REFUSED_VERSION] = "version",
-		[CLUSTER_REFUSED_CLUSTER] = "cluster",
-		[CLUSTER_REFUSED_KEY] = "unknown_key",
-		[CLUSTER_REFUSED_FORGED] = "forged",
-		[CLUSTER_REFUSED_OWN_ID] = "own_id",
-		[CLUSTER_REFUSED_REPLAY] = "replay",
-		[CLUSTER_REFUSED_SESSION] = "session",
-		[CLUSTER_REFUSED_MALFORMED] = "malformed",
-		[CLUSTER_REFUSED_FULL] = "full",
-		[CLUSTER_REFUSED_OVERLOAD] = "overload",
-	};
-
-	return args[cause];
-}
-
 bool cluster_liveness_is_down(const struct cluster *cl, const struct cluster_member *m)
 {
 	return cl->liveness && m->state == CLUSTER_ALIVE &&
@@ -195,22 +175,17 @@ void cluster_stats(const struct cluster *cl, struct cluster_stats *ret)
 			cl->liveness ? liveness_missing(cl->liveness, mono_now(), MISSING_AFTER_MS)
 				     : 0,
 		.lag_max_us = cl->lag_us[0] > cl->lag_us[1] ? cl->lag_us[0] : cl->lag_us[1],
-		.refused =
-			{
-				[CLUSTER_REFUSED_LENGTH] = cl->refused[SEAL_LENGTH],
-				[CLUSTER_REFUSED_MAGIC] = cl->refused[SEAL_MAGIC],
-				[CLUSTER_REFUSED_VERSION] = cl->refused[SEAL_OTHER_VERSION] +
-							    g.refused[GOSSIP_REFUSED_VERSION],
-				[CLUSTER_REFUSED_CLUSTER] = cl->refused[SEAL_CLUSTER],
-				[CLUSTER_REFUSED_KEY] = cl->refused[SEAL_UNKNOWN_KEY],
-				[CLUSTER_REFUSED_FORGED] = cl->refused[SEAL_FORGED],
-				[CLUSTER_REFUSED_OWN_ID] = cl->refused[SEAL_OWN_ID],
-				[CLUSTER_REFUSED_REPLAY] = g.refused[GOSSIP_REFUSED_REPLAY],
-				[CLUSTER_REFUSED_SESSION] = g.refused[GOSSIP_REFUSED_SESSION],
-				[CLUSTER_REFUSED_MALFORMED] = g.refused[GOSSIP_REFUSED_MALFORMED],
-				[CLUSTER_REFUSED_FULL] = g.refused[GOSSIP_REFUSED_FULL],
-				[CLUSTER_REFUSED_OVERLOAD] =
-					cl->socket ? cluster_socket_dropped(cl->socket) : 0,
-			},
+		.refused = {{"length", cl->refused[SEAL_LENGTH]},
+			{"magic", cl->refused[SEAL_MAGIC]},
+			{"version", cl->refused[SEAL_OTHER_VERSION] +
+					    g.refused[GOSSIP_REFUSED_VERSION]},
+			{"cluster", cl->refused[SEAL_CLUSTER]},
+			{"unknown_key", cl->refused[SEAL_UNKNOWN_KEY]},
+			{"forged", cl->refused[SEAL_FORGED]}, {"own_id", cl->refused[SEAL_OWN_ID]},
+			{"replay", g.refused[GOSSIP_REFUSED_REPLAY]},
+			{"session", g.refused[GOSSIP_REFUSED_SESSION]},
+			{"malformed", g.refused[GOSSIP_REFUSED_MALFORMED]},
+			{"full", g.refused[GOSSIP_REFUSED_FULL]},
+			{"overload", cl->socket ? cluster_socket_dropped(cl->socket) : 0}},
 	};
 }

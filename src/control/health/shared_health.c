@@ -162,7 +162,7 @@ void shared_health_observed(struct shared_health *h, struct server *s)
 	shared_reach_settle(h, s);
 }
 
-static void verify_observation(struct shared_health *h, struct server *s)
+static void recheck(struct shared_health *h, struct server *s)
 {
 	if (h->deps.recheck)
 		h->deps.recheck(h->deps.arg, s);
@@ -225,7 +225,7 @@ static void apply_observation(
 	if (health_look_again(local_state(s), before, after)) {
 		if (after == HEALTH_DOWN)
 			h->servers[s->id].doubted_at = mono_now();
-		verify_observation(h, s);
+		recheck(h, s);
 	}
 	if (after != before || local_state(s) == HEALTH_DOWN)
 		shared_reach_settle(h, s);
@@ -289,9 +289,8 @@ void shared_health_connect_failed(struct shared_health *h, uint32_t id, int erro
 	struct mono now = mono_now();
 	uint8_t bytes[MESSAGE_BYTES];
 	struct wire_writer w = wire_write(bytes, sizeof(bytes));
-	size_t n = cluster_members(cl);
 
-	if (!s || !s->checks_enabled || status == CHECK_SOCKET || n < 2)
+	if (!s || !s->checks_enabled || status == CHECK_SOCKET || cluster_members(cl) < 2)
 		return;
 	if (h->servers[id].failure_sent.us &&
 		!mono_reached(now, mono_add_ms(h->servers[id].failure_sent, PUBLISH_MS)))
@@ -299,13 +298,7 @@ void shared_health_connect_failed(struct shared_health *h, uint32_t id, int erro
 	h->servers[id].failure_sent = now;
 	wire_put_u64(&w, h->servers[id].key);
 	wire_put_u8(&w, (uint8_t)status);
-	for (size_t i = 1; i < n; i++) {
-		const struct cluster_member *m = cluster_member_at(cl, i);
-
-		if (cluster_is_live(m))
-			cluster_send(cl, m->id, CLUSTER_MESSAGE_CONNECT_FAILED,
-				span_of(bytes, wire_written(&w)));
-	}
+	cluster_broadcast(cl, CLUSTER_MESSAGE_CONNECT_FAILED, span_of(bytes, wire_written(&w)));
 }
 
 static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value)
@@ -321,7 +314,7 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 	if (r.failed || !s || !server_is_up(s))
 		return;
 	servers_peer_failed(h->deps.servers, s);
-	verify_observation(h, s);
+	recheck(h, s);
 }
 
 /* --- changes of members and servers --- */

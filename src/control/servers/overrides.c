@@ -31,7 +31,7 @@ struct lookup {
 	const char *backend_name, *name;
 	char file[SERVER_VALUE_MAX];	  /* the configured value */
 	const struct config_server *conf; /* NULL if not configured */
-	struct cluster_item item;	  /* absent if stamp and origin are 0; see `value` */
+	struct item item;		  /* absent if stamp and node are 0; see `value` */
 	char value[SERVER_VALUE_MAX];
 	bool replaced;		      /* it was SERVER_REPLACED; `value` is empty */
 	struct override_entry *entry; /* NULL: none. Valid until the table changes */
@@ -60,7 +60,7 @@ static void read_item(const struct overrides *t, struct lookup *l)
 	l->replaced = false;
 	if (!cluster_item_find(t->deps.cluster, CLUSTER_ITEM_SERVER, key, &l->item) ||
 		l->item.value.n >= sizeof(l->value)) {
-		l->item = (struct cluster_item){.stamp = 0};
+		l->item = (struct item){.stamp = 0};
 		return;
 	}
 	memcpy(l->value, l->item.value.p, l->item.value.n);
@@ -94,7 +94,7 @@ static enum override_source decide(const struct lookup *l)
 {
 	struct override_applied here =
 		l->entry ? override_entry_applied(l->entry) : (struct override_applied){0};
-	struct override_current said = {l->item.stamp, l->item.origin, l->file, l->replaced};
+	struct override_current said = {l->item.stamp, l->item.node, l->file, l->replaced};
 
 	return override_resolve(l->entry ? &here : NULL, &said);
 }
@@ -103,7 +103,7 @@ static enum override_source decide(const struct lookup *l)
 static void record_applied(struct overrides *t, struct lookup *l, struct override_applied here)
 {
 	here.stamp = l->item.stamp;
-	here.origin = l->item.origin;
+	here.origin = l->item.node;
 	here.file = l->file;
 	if (!override_entry_put(t, l->key, &here))
 		log_warning("state", "out of memory: \"%s\" may come back after a restart", l->key);
@@ -113,7 +113,7 @@ static void record_applied(struct overrides *t, struct lookup *l, struct overrid
 /* Records that this node follows the replicated item. */
 static void record_item(struct overrides *t, struct lookup *l)
 {
-	if (!l->entry || l->entry->stamp != l->item.stamp || l->entry->origin != l->item.origin)
+	if (!l->entry || l->entry->stamp != l->item.stamp || l->entry->origin != l->item.node)
 		record_applied(t, l, (struct override_applied){0});
 }
 
@@ -124,7 +124,7 @@ static void overrule(struct overrides *t, struct lookup *l)
 		"%s/%s: the %.*s set at run time is discarded: the configuration file %s",
 		l->backend_name, l->name, (int)strcspn(l->key, " "), l->key,
 		l->conf ? "has a new value" : "no longer has this server");
-	if (l->item.stamp == 0 && l->item.origin == 0) {
+	if (l->item.stamp == 0 && l->item.node == 0) {
 		override_entry_remove(t, l->entry);
 		l->entry = NULL;
 		return;
@@ -215,9 +215,9 @@ static bool drop_superseded(struct overrides *t)
 /* Describes the item's origin for the log. */
 static const char *reason_of(const struct overrides *t, const struct lookup *l, char buf[96])
 {
-	const struct cluster_member *m = cluster_find(t->deps.cluster, l->item.origin);
+	const struct cluster_member *m = cluster_find(t->deps.cluster, l->item.node);
 
-	if (l->item.origin == cluster_self(t->deps.cluster))
+	if (l->item.node == cluster_self(t->deps.cluster))
 		snprintf(buf, 96, "from state.json");
 	else if (m)
 		snprintf(buf, 96, "by node %.63s", m->name);
@@ -304,7 +304,7 @@ static bool is_recorded(
 	const struct overrides *t, enum server_attr attr, const char *backend, const char *name)
 {
 	char key[SERVER_KEY_MAX + 1];
-	struct cluster_item item;
+	struct item item;
 
 	return server_key_format(attr, backend, name, key) &&
 	       (override_entry_find(t, key) || cluster_item_find(t->deps.cluster,
@@ -525,7 +525,7 @@ static void keys_add(struct keys *k, struct span key)
 
 static void keys_collect(const struct overrides *t, struct keys *k)
 {
-	struct cluster_item item;
+	struct item item;
 	size_t cursor = 0;
 
 	while (cluster_item_next(t->deps.cluster, CLUSTER_ITEM_SERVER, &cursor, &item))
@@ -570,7 +570,7 @@ void overrides_tick(struct overrides *t)
 	apply_each(t, true);
 }
 
-static void on_item(void *arg, const struct cluster_item *item)
+static void on_item(void *arg, const struct item *item)
 {
 	if (item->kind == CLUSTER_ITEM_SERVER)
 		apply(arg, item->key);
@@ -583,7 +583,7 @@ static const char *store_override(
 	struct overrides *t, struct lookup *l, const char *value, bool local)
 {
 	struct override_applied here = {
-		.stamp = l->item.stamp, .origin = l->item.origin, .file = l->file, .local = value};
+		.stamp = l->item.stamp, .origin = l->item.node, .file = l->file, .local = value};
 
 	if (local)
 		return override_entry_put(t, l->key, &here) ? NULL : no_memory;

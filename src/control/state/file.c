@@ -85,7 +85,7 @@ void state_file_saved(struct expo *e, uint64_t wall_ms)
 	expo_str(e, "}\n");
 }
 
-void state_file_item(struct expo *e, const struct cluster_item *item, struct mono now)
+void state_file_item(struct expo *e, const struct item *item, struct mono now)
 {
 	put_number(e, "{\"kind\": ", item->kind);
 	expo_str(e, ", ");
@@ -93,7 +93,7 @@ void state_file_item(struct expo *e, const struct cluster_item *item, struct mon
 	expo_str(e, ", ");
 	put_bytes(e, "value", item->value);
 	put_number(e, ", \"stamp\": ", item->stamp);
-	put_origin(e, item->origin);
+	put_origin(e, item->node);
 	if (item->until.us)
 		put_number(e, ", \"left_ms\": ", mono_diff_us(now, item->until) / 1000);
 	expo_str(e, "}\n");
@@ -188,8 +188,8 @@ static bool read_item(struct state_line *l)
 
 	if (json_unpack(l->json, "{s:I,s:I,s:s,s?I}", "kind", &kind, "stamp", &stamp, "origin",
 		    &origin, "left_ms", &left) < 0 ||
-		kind < 1 || kind > UINT8_MAX || stamp < 0 ||
-		!read_origin(origin, &l->item.origin) || l->item.origin == 0)
+		kind < 1 || kind > UINT8_MAX || stamp < 0 || !read_origin(origin, &l->item.node) ||
+		l->item.node == 0)
 		return false;
 	l->kind = STATE_ITEM;
 	l->item.kind = (uint8_t)kind;

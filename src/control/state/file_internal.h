@@ -25,7 +25,7 @@ enum { STATE_VERSION = 2 };
 /* Each function writes one line. `lines` is the size of the initial snapshot. */
 void state_file_head(struct expo *e, const char *node, size_t lines);
 void state_file_saved(struct expo *e, uint64_t wall_ms);
-void state_file_item(struct expo *e, const struct cluster_item *item, struct mono now);
+void state_file_item(struct expo *e, const struct item *item, struct mono now);
 void state_file_record(struct expo *e, const struct override_record *here);
 void state_file_removal(struct expo *e, const char *key); /* deletes the key's entry */
 
@@ -33,9 +33,9 @@ void state_file_removal(struct expo *e, const char *key); /* deletes the key's e
 enum state_line_kind { STATE_SAVED, STATE_ITEM, STATE_RECORD, STATE_REMOVAL };
 struct state_line {
 	enum state_line_kind kind;
-	json_t *json;		  /* owned; the strings point into it */
-	uint64_t saved_ms;	  /* wall-clock time of the last saved_ms line */
-	struct cluster_item item; /* without its `until` */
+	json_t *json;	   /* owned; the strings point into it */
+	uint64_t saved_ms; /* wall-clock time of the last saved_ms line */
+	struct item item;  /* without its `until` */
 	bool timed;
 	uint64_t left_ms;
 	struct override_record here;	  /* of STATE_REMOVAL its key alone */

@@ -35,7 +35,7 @@ struct state {
 static size_t write_lines(const struct state *s, struct expo *e)
 {
 	struct mono now = mono_now();
-	struct cluster_item item;
+	struct item item;
 	struct override_record here;
 	size_t cursor = 0, n = 1;
 
@@ -134,7 +134,7 @@ int state_error(const struct state *s)
 
 bool state_is_empty(const struct state *s)
 {
-	struct cluster_item item;
+	struct item item;
 	struct override_record here;
 	size_t items = 0, known = 0;
 
@@ -164,11 +164,11 @@ static void save_soon(struct state *s)
 }
 
 /* An evicted tombstone has no origin, and a line without one would make the file unreadable. */
-static void on_item(void *arg, const struct cluster_item *item)
+static void on_item(void *arg, const struct item *item)
 {
 	struct state *s = arg;
 
-	if (item->origin == 0)
+	if (item->node == 0)
 		s->anew = true;
 	else
 		state_file_item(&s->changes, item, mono_now());
@@ -228,7 +228,7 @@ static struct mono end_of_life(const struct state_line *l)
 
 static bool load_line(struct state *s, const struct state_line *l)
 {
-	struct cluster_item item = l->item;
+	struct item item = l->item;
 
 	switch (l->kind) {
 	case STATE_ITEM:

@@ -243,7 +243,7 @@ static bool is_voter(const struct cluster_status_deps *deps, const struct cluste
 {
 	uint8_t key[sizeof(m->id)];
 	struct wire_writer w = wire_write(key, sizeof(key));
-	struct cluster_item item;
+	struct item item;
 
 	wire_put_u64(&w, m->id);
 	return m->balancer && !(cluster_item_find(deps->cluster, CLUSTER_ITEM_VOTER,

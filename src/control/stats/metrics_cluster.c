@@ -98,9 +98,9 @@ static void write_gossip(struct metrics_writer *w)
 	plain(w, &errors, s.send_errors);
 	expo_family(w->out, &refused, w->format);
 	for (unsigned i = 0; i < CLUSTER_REFUSALS; i++) {
-		struct expo_label labels[] = {label("cause", cluster_refusal_name(i))};
+		struct expo_label labels[] = {label("cause", s.refused[i].cause)};
 
-		expo_sample_u64(w->out, &refused, labels, 1, s.refused[i]);
+		expo_sample_u64(w->out, &refused, labels, 1, s.refused[i].count);
 	}
 }
 

@@ -155,11 +155,6 @@ static void save(struct traffic *t, struct mono now)
 
 /* --- the cluster --- */
 
-static bool is_live_peer(const struct cluster_member *m)
-{
-	return !m->self && (m->state == CLUSTER_ALIVE || m->state == CLUSTER_SUSPECT);
-}
-
 static bool has_member(struct cluster *cl, const struct addr_prefix *networks, size_t n)
 {
 	for (size_t i = 1; i < cluster_members(cl); i++)
@@ -194,15 +189,7 @@ static void send_next(struct traffic *t, struct pass *p)
 		return;
 	n = traffic_message_write(&t->totals, own_tier(t), &p->at, buf, sizeof(buf));
 	p->running = p->at.series < t->totals.n_local;
-	t->credit--;
-	for (size_t i = 0; i < cluster_members(cl); i++) {
-		const struct cluster_member *m = cluster_member_at(cl, i);
-
-		if (!is_live_peer(m))
-			continue;
-		cluster_send(cl, m->id, CLUSTER_MESSAGE_TRAFFIC, span_of(buf, n));
-		t->credit--;
-	}
+	t->credit -= 1 + (int)cluster_broadcast(cl, CLUSTER_MESSAGE_TRAFFIC, span_of(buf, n));
 }
 
 static uint64_t members_checksum(struct cluster *cl)
@@ -212,7 +199,7 @@ static uint64_t members_checksum(struct cluster *cl)
 	for (size_t i = 0; i < cluster_members(cl); i++) {
 		const struct cluster_member *m = cluster_member_at(cl, i);
 
-		if (is_live_peer(m))
+		if (!m->self && cluster_is_live(m))
 			sum += m->id + m->epoch;
 	}
 	return sum;

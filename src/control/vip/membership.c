@@ -57,7 +57,7 @@ static void on_record(void *arg, uint64_t origin, uint16_t key, struct span valu
 	vip_done(v, now);
 }
 
-static void on_item(void *arg, const struct cluster_item *item)
+static void on_item(void *arg, const struct item *item)
 {
 	struct vip *v = arg;
 	struct mono now;
@@ -101,7 +101,7 @@ static const struct cluster_hooks hooks = {
 
 void vip_sync_voters(struct vip *v, struct mono now)
 {
-	struct cluster_item item;
+	struct item item;
 	size_t cursor = 0;
 
 	while (cluster_item_next(v->deps.cluster, CLUSTER_ITEM_VOTER, &cursor, &item))

@@ -212,7 +212,7 @@ Test(bans, automatic_bans_are_capped_and_give_way_to_an_operator)
 
 Test(bans, a_ban_expires_when_its_tombstone_is_too_old_to_be_kept)
 {
-	struct cluster_item newer = {.kind = CLUSTER_ITEM_BAN, .origin = 1};
+	struct item newer = {.kind = CLUSTER_ITEM_BAN, .node = 1};
 	char key[32];
 
 	run("ban 192.0.2.2\n");

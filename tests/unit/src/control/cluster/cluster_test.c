@@ -69,7 +69,7 @@ static void on_record(void *arg, uint64_t origin, uint16_t key, struct span valu
 	remember(n, value);
 }
 
-static void on_item(void *arg, const struct cluster_item *item)
+static void on_item(void *arg, const struct item *item)
 {
 	struct node *n = arg;
 
@@ -278,7 +278,7 @@ Test(cluster, the_digest_is_among_what_a_member_says)
 Test(cluster, an_item_is_one_truth_for_all)
 {
 	struct span key = span_str("192.0.2.1/32");
-	struct cluster_item item;
+	struct item item;
 	size_t cursor = 0;
 
 	join_all();
@@ -288,7 +288,7 @@ Test(cluster, an_item_is_one_truth_for_all)
 	RUN_UNTIL(nodes[0].items == 1 && nodes[1].items == 1 && nodes[2].items == 1);
 	cr_expect_str_eq(nodes[0].last, "bad");
 	cr_assert(cluster_item_next(nodes[2].cluster, CLUSTER_ITEM_BAN, &cursor, &item));
-	cr_expect_eq(item.origin, cluster_self(nodes[1].cluster));
+	cr_expect_eq(item.node, cluster_self(nodes[1].cluster));
 	cr_expect(span_eq(item.key, key));
 	cr_expect_not(cluster_item_next(nodes[2].cluster, CLUSTER_ITEM_BAN, &cursor, &item));
 	cr_assert(cluster_item_set(nodes[0].cluster, CLUSTER_ITEM_BAN, key, span_of(NULL, 0)));
@@ -358,6 +358,8 @@ Test(cluster, what_is_not_the_clusters_is_counted_by_cause)
 	sendto(fd, noise, sizeof(noise), 0, (struct sockaddr *)&to, sizeof(to));
 	sendto(fd, noise, 3, 0, (struct sockaddr *)&to, sizeof(to));
 	RUN_UNTIL((cluster_stats(nodes[0].cluster, &s),
-		s.refused[CLUSTER_REFUSED_LENGTH] == 1 && s.refused[CLUSTER_REFUSED_MAGIC] == 1));
+		s.refused[0].count == 1 && s.refused[1].count == 1));
+	cr_expect_str_eq(s.refused[0].cause, "length");
+	cr_expect_str_eq(s.refused[1].cause, "magic");
 	close(fd);
 }

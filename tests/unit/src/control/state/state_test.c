@@ -83,7 +83,7 @@ Test(state, servers_added_by_command_come_back)
 
 static bool is_living(uint8_t kind)
 {
-	struct cluster_item item;
+	struct item item;
 	size_t cursor = 0;
 
 	while (cluster_item_next(lab.control.cluster, kind, &cursor, &item))
@@ -344,14 +344,14 @@ Test(state, of_servers_that_came_and_went_by_command_nothing_stays_beside_their_
 
 Test(state, of_a_server_that_another_node_deleted_nothing_stays_beside_its_item)
 {
-	struct cluster_item item;
+	struct item item;
 
 	run("add server aegis/new 10.0.0.9:444\n");
 	cr_assert(cluster_item_find(
 		lab.control.cluster, CLUSTER_ITEM_SERVER, span_str("server aegis/new"), &item));
 	item.value = span_of(NULL, 0);
 	item.stamp++;
-	item.origin = 77;
+	item.node = 77;
 	cr_assert(cluster_item_load(lab.control.cluster, &item));
 	overrides_apply_all(lab.control.overrides);
 	cr_expect(!servers_find(servers_find_backend(lab.control.servers, "aegis"), "new"));
@@ -504,13 +504,13 @@ Test(state, what_the_file_replaced_is_nothing_to_a_node_that_hears_of_it_from_ot
 /* That node's file says something new of it, and this one hears of that and keeps it. */
 static void replace_weight_of_b(uint64_t node)
 {
-	struct cluster_item item;
+	struct item item;
 
 	cr_assert(cluster_item_find(
 		lab.control.cluster, CLUSTER_ITEM_SERVER, span_str("weight aegis/b"), &item));
 	item.value = span_str(SERVER_REPLACED);
 	item.stamp++;
-	item.origin = node;
+	item.node = node;
 	cr_assert(cluster_item_load(lab.control.cluster, &item));
 	overrides_apply_all(lab.control.overrides);
 	set_disk_full(true); /* items that are loaded are written with the whole file */

@@ -24,11 +24,11 @@ from harness import release
 from harness.actors import AEGISCTL, AEGISLB, Recorder
 from harness.lab import SLOW, wait_until
 from harness.labs.acme_cluster import AcmeCluster
+from harness.labs.process_lab import echo
+from harness.labs.upgrade_lab import Load, Upgraded
 from harness.peers.docker_mock import Docker
-from harness.town import VIP, Node, Town, genkey
+from harness.town import CONF, VIP, Node, Town, genkey
 from harness.wire import client_hello, connect, read_exactly
-from lifecycle.test_process import echo
-from lifecycle.test_upgrade import Load, Upgraded
 
 CONFIG = Template("""
 node = "lb-01"; workers = 2; state_dir = "$dir/state";
@@ -367,6 +367,51 @@ def test_mixed_cluster_shares_state(mixed):
         wait_until(lambda: health_reports() == ["UP", "UP"], what=f"both health reports on {receiver.name}")
         digests = {member["config_digest"] for member in receiver.cluster()["members"]}
         assert len(digests) == 1, "equal configurations must have equal digests in both versions"
+
+
+def test_mixed_cluster_enforces_and_lifts_bans_in_both_directions(mixed):
+    def is_served(node):
+        with contextlib.suppress(OSError), socket.create_connection((node.address, 443), 10 * SLOW) as connection:
+            connection.sendall(client_hello())
+            return connection.recv(1) != b""
+        return False
+
+    for sender, receiver in (mixed, mixed[::-1]):
+        wait_until(lambda: is_served(receiver), what=f"{receiver.name} to serve the client")
+        sender.ask("ban 10.10.10.50 for 1h scanner")
+        wait_until(lambda: bans(receiver) == {"10.10.10.50/32": (sender.name, "scanner", False)}, what="the ban")
+        wait_until(lambda: not is_served(receiver), what=f"{receiver.name} to refuse the client")
+        sender.ask("unban 10.10.10.50")
+        wait_until(lambda: not bans(receiver) and is_served(receiver), what=f"{receiver.name} to lift the ban")
+
+
+def test_mixed_cluster_shares_health_results_in_both_directions(towns, released, monkeypatch):
+    """The checked servers are in the first two records, in the last record and in the document's body."""
+    def backend(name, count, check):
+        members = ", ".join(f'{{ name = "{name}-{i}"; address = "10.10.10.50:443"; }}' for i in range(count))
+        return f'{{ name = "{name}"; health = {{ type = "{check}"; interval = "1s"; }}; servers = ( {members} ); }}, '
+
+    backends = backend("first", 30, "tcp") + backend("a", 2900, "none") + backend("b", 2884, "none")
+    backends += backend("last", 10, "tcp") + backend("body", 20, "tcp")
+    template = Template(CONF.template.replace("backends = ( ", "backends = ( " + backends))
+    monkeypatch.setattr("harness.town.CONF", template)
+    town = towns.make(3, profile="slow", vips="")
+    server = Recorder(town, "client", serve=echo)
+
+    def wait_for(state):
+        for node, peer, count in ((old, new, 40), (new, old, 60), (new, other, 60), (other, new, 60)):
+            def reports():
+                return [view["state"] for entry in json.loads(node.ask("show health json")) for view in entry["views"]
+                        if view["node"] == peer.name]
+            wait_until(lambda: reports() == [state] * count, 60, f"{node.name} to show {state} from {peer.name}")
+
+    try:
+        programs = released / "aegislb", AEGISLB, AEGISLB
+        old, new, other = (start(node, program) for node, program in zip(town.nodes.values(), programs))
+        wait_for("UP")
+    finally:
+        server.end()
+    wait_for("DOWN")
 
 
 @pytest.mark.timing

@@ -92,7 +92,7 @@ def later_release(request):
 
 
 def start(node, program, **changes):
-    with mock.patch("town.AEGISLB", str(program)):
+    with mock.patch("harness.town.AEGISLB", str(program)):
         return node.start(**changes)
 
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Enforces the structure of lib and src, and checks that each header compiles alone. Prints TAP.
+# Enforces the structure of lib, src and tests/e2e, and checks that each header compiles alone. Prints TAP.
 set -u
 cd "${srcdir:-$(dirname "$0")/..}" || exit 99
 
@@ -137,6 +137,16 @@ rule 'every include path starts at lib or src' "$(
 )"
 rule 'no file is named utils, common, helpers or misc' "$(
 	sources lib src tests | grep -E '/(utils?|common|helpers?|misc)\.[ch]$'
+)"
+rule 'no Python file imports a system test' "$(
+	find tests contrib -name '*.py' -exec grep -HnE '^[[:space:]]*(from|import)[^#]*[ .(]test_' {} +
+)"
+rule 'each system test is in a topic folder and has a unique file name' "$(
+	find tests/e2e -name 'test_*.py' \( ! -path 'tests/e2e/*/*' -o -path '*/harness/*' \)
+	find tests/e2e -name 'test_*.py' | sed 's|.*/||' | sort | uniq -d
+)"
+rule 'no folder of tests/e2e has more than 40 Python files' "$(
+	find tests/e2e -name '*.py' | sed 's|/[^/]*$||' | sort | uniq -c | awk '$1 > 40'
 )"
 rule 'each header compiles alone' "$(
 	sources lib src | grep '\.h$' | while read -r header; do

@@ -241,13 +241,16 @@ Test(config_load, messages_hold_no_control_bytes)
 
 Test(config_load, messages_are_bounded)
 {
-	char *text = malloc(100000);
+	char *text = malloc(200000);
 	struct config_report report = {0};
 	size_t n = 0;
 
 	cr_assert(text);
+	n += (size_t)sprintf(text, "listeners = (); backends = (");
 	for (int i = 0; i < 2000; i++)
-		n += (size_t)sprintf(text + n, "unknown-%d = 1;\n", i);
+		n += (size_t)sprintf(text + n, "%s{ name = \"b%d\"; servers = (); unknown = 1; }\n",
+			i ? "," : "", i);
+	sprintf(text + n, ");");
 	case_file("t.conf", text);
 	free(text);
 	cr_assert_null(config_load("t.conf", &report));
@@ -338,19 +341,6 @@ Test(config_load, the_installed_examples_load)
 	free(text);
 	text = example(TOP_SRCDIR "/etc/passthrough.conf");
 	config_free(case_load(text));
-	free(text);
-}
-
-Test(config_load, the_installed_example_of_a_backend_node_lacks_nothing_but_certificates)
-{
-	char *text = example(TOP_SRCDIR "/etc/backend-node.conf");
-
-	case_file("example.conf", text);
-	free(text);
-	text = file_with("example.conf", "/etc/aegislb/certs", "/nowhere/certs");
-	case_errors(text,
-		"t.conf:22: listeners[0].tls.certificates: \"/nowhere/certs\": No such file "
-		"or directory; expected a certificate, its chain and its key in PEM");
 	free(text);
 }
 

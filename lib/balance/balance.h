@@ -36,7 +36,8 @@ struct balance_plan *balance_plan_new(
 	enum balance_algo algo, const struct balance_target *t, size_t n);
 void balance_plan_free(struct balance_plan *p); /* NULL is allowed */
 
-/* Adds another algorithm to a new plan. `t` are the same targets. Fails if out of memory. */
+/* Builds the selection tables for a further algorithm, before `p` is first used. `t` must be the
+ * servers that `p` was created with. Fails if out of memory. */
 bool balance_plan_add(
 	struct balance_plan *p, enum balance_algo algo, const struct balance_target *t);
 

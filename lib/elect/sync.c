@@ -89,8 +89,8 @@ static bool is_complete(struct elect *e, struct mono now)
 	return e->rule == ELECT_NONE || q->voters <= 2 || t.voters >= q->needed;
 }
 
-/* Skips one term if a voter did not respond. An earlier run of this node may have granted that term
- * to the missing voter, for example in a handover that the others never saw. */
+/* Skips each VIP's next election term if a voter did not respond. Before its restart, this node may
+ * have handed the VIP to that voter in that term, unseen by the others. A term has one owner. */
 static void skip_uncertain_terms(struct elect *e)
 {
 	if (count_responses(e).voters >= e->quorum.voters)

@@ -193,7 +193,7 @@ struct gossip_member {
 	uint64_t epoch; /* identifies one start of the member */
 	uint32_t incarnation;
 	struct mono since;    /* when this node saw the state change */
-	struct mono heard_at; /* the last packet from it; 0: none */
+	struct mono heard_at; /* when its last packet arrived; 0: never */
 	int64_t rtt_us;	      /* -1: not measured */
 	uint8_t protocol_min, protocol_max;
 };

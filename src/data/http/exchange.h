@@ -33,8 +33,8 @@ struct http_protocol {
 	bool (*is_gone)(const struct http_exchange *x);
 	/* Ends the response or tunnel. The client may keep sending. */
 	void (*end)(struct http_exchange *x);
-	/* Continue now, continue by the end of this iteration, or abort. Each may free the
-	 * exchange. */
+	/* drive() moves the exchange's data now, and wake() by the end of this event loop
+	 * iteration. finish() aborts the exchange. Each may free it. */
 	void (*drive)(struct http_exchange *x);
 	void (*wake)(struct http_exchange *x);
 	void (*finish)(struct http_exchange *x, enum end_reason reason);

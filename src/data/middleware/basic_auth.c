@@ -20,8 +20,8 @@ enum {
 	BURST = 20, /* verifications that one source may start at once */
 };
 
-/* A successful login, as a keyed digest of its source, user, password and stored hash. An unknown
- * user is verified against another user's hash, and never succeeds. */
+/* A cached login: a keyed digest of the client address, user, password and stored hash. An unknown
+ * user is never cached, but is checked against another user's hash to take as long. */
 struct cache_entry {
 	uint8_t digest[DIGEST_BYTES];
 	struct mono until; /* expiry; 0 marks a free entry */

@@ -37,7 +37,7 @@ static bool accept_one(struct listen_socket *l)
 		load_leave(w->loop.load);
 		if (errno_is_shortage(-fd))
 			listeners_pause(w, -fd);
-		return fd == -ECONNABORTED; /* the next client may still be there */
+		return fd == -ECONNABORTED; /* more clients may be queued */
 	}
 	counter_add(&l->listener.counters->accepted, 1);
 	loop_snapshot(&w->loop); /* brings l->listener.conf up to date */

@@ -9,7 +9,7 @@ enum cluster_record {
 	CLUSTER_RECORD_NODE = 1,    /* key ids and configuration digest */
 	CLUSTER_RECORD_CLAIMS = 2,  /* the VIPs held, with their terms */
 	CLUSTER_RECORD_VIPS = 3,    /* the VIPs configured: control/vip/remote.h */
-	CLUSTER_RECORD_LIMITS = 4,  /* 9 pages of rate limit usage: lib/ratelimit/ledger.h */
+	CLUSTER_RECORD_LIMITS = 4,  /* 9 pages of rate limit usage: lib/ratelimit/usage.h */
 	CLUSTER_RECORD_HEALTH = 16, /* 240 pages of check results, of which a node writes 224 */
 	CLUSTER_RECORD_ACME = 256,  /* announces the manifest: control/acme/format.h */
 	CLUSTER_RECORD_HEALTH_BODY = 257,   /* announces the remaining check results */

@@ -3,7 +3,7 @@
 #include "config/middleware/settings.h"
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
-#include "ratelimit/ledger.h"
+#include "ratelimit/usage.h"
 
 #include <arpa/inet.h>
 #include <sodium.h>
@@ -15,14 +15,14 @@ enum {
 	REPORT_AFTER_MS = 100,
 };
 
-_Static_assert(LEDGER_PAGES == 9, "the protocol assigns nine record keys");
-_Static_assert((unsigned)LEDGER_PAGE_BYTES <= CLUSTER_VALUE_MAX, "a page fits a record");
+_Static_assert(USAGE_PAGES == 9, "the protocol assigns nine record keys");
+_Static_assert((unsigned)USAGE_PAGE_BYTES <= CLUSTER_VALUE_MAX, "a page fits a record");
 
 /* The usage reported by one peer. */
-struct node_ledger {
+struct node_usage {
 	struct list all;
 	uint64_t node;
-	struct ledger ledger;
+	struct usage usage;
 };
 
 /* One limit of the present configuration. */
@@ -37,7 +37,7 @@ struct shared_limits {
 	struct event *look;    /* every LOOK_S */
 	struct event *publish; /* runs while pages wait */
 	struct document *document;
-	struct ledger own;
+	struct usage own;
 	struct list others;
 	struct limit *limits; /* by id */
 	size_t n_limits;
@@ -137,10 +137,10 @@ static void on_more(void *arg, uint32_t id, uint64_t key, uint32_t n)
 		sources_charge(load_sources_of(l->table), key, mono_now(), &l->rate, n);
 }
 
-static struct node_ledger *find(struct shared_limits *s, uint64_t node)
+static struct node_usage *find(struct shared_limits *s, uint64_t node)
 {
 	list_for_each (it, &s->others) {
-		struct node_ledger *o = container_of(it, struct node_ledger, all);
+		struct node_usage *o = container_of(it, struct node_usage, all);
 
 		if (o->node == node)
 			return o;
@@ -149,9 +149,9 @@ static struct node_ledger *find(struct shared_limits *s, uint64_t node)
 }
 
 /* NULL: out of memory. */
-static struct node_ledger *find_or_add(struct shared_limits *s, uint64_t node)
+static struct node_usage *find_or_add(struct shared_limits *s, uint64_t node)
 {
-	struct node_ledger *o = find(s, node);
+	struct node_usage *o = find(s, node);
 
 	if (o)
 		return o;
@@ -166,15 +166,15 @@ static struct node_ledger *find_or_add(struct shared_limits *s, uint64_t node)
 static void on_page(void *arg, uint64_t origin, unsigned page, struct span value)
 {
 	struct shared_limits *s = arg;
-	struct node_ledger *o = find_or_add(s, origin);
+	struct node_usage *o = find_or_add(s, origin);
 
 	if (!o)
 		return;
 	follow_generation(s);
-	ledger_read(&o->ledger, page, value, on_more, s);
+	usage_read(&o->usage, page, value, on_more, s);
 }
 
-static void drop(struct node_ledger *o)
+static void drop(struct node_usage *o)
 {
 	list_del(&o->all);
 	free(o);
@@ -182,7 +182,7 @@ static void drop(struct node_ledger *o)
 
 static void on_forgotten(void *arg, uint64_t node)
 {
-	struct node_ledger *o = find(arg, node);
+	struct node_usage *o = find(arg, node);
 
 	if (o)
 		drop(o);
@@ -192,12 +192,12 @@ static void on_forgotten(void *arg, uint64_t node)
 
 static void publish(struct shared_limits *s)
 {
-	uint8_t value[LEDGER_PAGE_BYTES];
+	uint8_t value[USAGE_PAGE_BYTES];
 	unsigned page;
 
-	while (ledger_next_page(&s->own, &page))
+	while (usage_next_page(&s->own, &page))
 		document_publish(
-			s->document, page, span_of(value, ledger_write(&s->own, page, value)));
+			s->document, page, span_of(value, usage_write(&s->own, page, value)));
 }
 
 static void on_publish(evutil_socket_t fd, short what, void *arg)
@@ -212,7 +212,7 @@ void shared_limits_on_usage(struct shared_limits *s, const struct limit_usage *p
 	static const struct timeval soon = {.tv_usec = REPORT_AFTER_MS * 1000};
 
 	for (size_t i = 0; i < n; i++)
-		ledger_add(&s->own, id_of(name_of(&s->deps, passed[i].limit)), passed[i].key,
+		usage_add(&s->own, id_of(name_of(&s->deps, passed[i].limit)), passed[i].key,
 			passed[i].n);
 	if (n > 0 && !event_pending(s->publish, EV_TIMEOUT, NULL))
 		event_add(s->publish, &soon);
@@ -236,14 +236,14 @@ static void on_poll(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	take_key(s);
-	ledger_cool(&s->own);
+	usage_decay(&s->own);
 }
 
 struct shared_limits *shared_limits_new(const struct shared_limits_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.forgotten = on_forgotten};
 	static const struct document_type type = {
-		.first_key = CLUSTER_RECORD_LIMITS, .n_records = LEDGER_PAGES, .changed = on_page};
+		.first_key = CLUSTER_RECORD_LIMITS, .n_records = USAGE_PAGES, .changed = on_page};
 	static const struct timeval interval = {.tv_sec = LOOK_S};
 	struct shared_limits *s = calloc(1, sizeof(*s));
 
@@ -259,7 +259,7 @@ struct shared_limits *shared_limits_new(const struct shared_limits_deps *deps)
 		return NULL;
 	}
 	take_key(s);
-	ledger_begin(&s->own);
+	usage_begin(&s->own);
 	publish(s);
 	cluster_subscribe(deps->cluster, &hooks, s);
 	return s;
@@ -274,7 +274,7 @@ void shared_limits_free(struct shared_limits *s)
 	if (s->look)
 		event_free(s->look);
 	list_for_each_safe (it, &s->others)
-		drop(container_of(it, struct node_ledger, all));
+		drop(container_of(it, struct node_usage, all));
 	free(s->limits);
 	free(s);
 }

@@ -254,27 +254,20 @@ static void item_event(struct gossip *g, const struct item *item)
 
 void replication_on_item(struct gossip *g, struct gossip_time t, struct span body)
 {
+	enum items_status status;
 	struct item item;
 
 	if (!item_decode(body, t.now, &item)) {
 		g->stats.refused[GOSSIP_REFUSED_MALFORMED]++;
 		return;
 	}
-	switch (items_merge(g->items, t.wall_ms, &item)) {
-	case ITEMS_STORED:
+	status = items_merge(g->items, t.wall_ms, &item);
+	if (status == ITEMS_STORED)
 		item_event(g, &item);
-		break;
-	case ITEMS_FULL:
-	case ITEMS_AHEAD:
+	else if (status == ITEMS_FULL || status == ITEMS_AHEAD)
 		g->stats.refused[GOSSIP_REFUSED_FULL]++;
-		break;
-	case ITEMS_NO_MEMORY:
+	else if (status == ITEMS_NO_MEMORY)
 		g->stats.allocation_failures++;
-		break;
-	case ITEMS_KNOWN:
-	case ITEMS_TOO_LONG:
-		break;
-	}
 }
 
 void replication_send_buckets(struct gossip *g, struct member *to)

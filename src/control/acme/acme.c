@@ -29,12 +29,9 @@ void acme_changed(struct acme *a, unsigned changes)
 /* A node that has just started must learn what the others have before it orders. */
 static bool has_settled(struct acme *a)
 {
-	struct cluster_connectivity now;
-
 	if (!cluster_enabled(a->deps.cluster))
 		return true;
-	cluster_connectivity(a->deps.cluster, &now);
-	if (now.alone && !acme_is_older(a->started, ALONE_MS))
+	if (cluster_connectivity(a->deps.cluster).isolated && !acme_is_older(a->started, ALONE_MS))
 		a->joined = mono_now();
 	if (peers_are_synced(a))
 		a->synced = mono_now();
@@ -145,7 +142,7 @@ static void on_pass(evutil_socket_t fd, short what, void *arg)
 	event_add(a->timer, is_busy ? &busy : &idle);
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 static void turn_off(struct acme *a)
 {

@@ -236,10 +236,8 @@ static struct notice next_notice(struct alerts *a, const char *kind, const char 
 		.flaps = last->notice.flaps,
 		.id = notice_hash(key_of(kind, subject) ^ last->stamp, notice_state_name(state)),
 		.wall_ms = log_wall_us() / 1000};
-	struct cluster_connectivity connectivity;
 
-	cluster_connectivity(a->deps.cluster, &connectivity);
-	n.isolated = connectivity.alone;
+	n.isolated = cluster_connectivity(a->deps.cluster).isolated;
 	if (n.wall_ms <= last->notice.wall_ms)
 		n.wall_ms = last->notice.wall_ms + 1;
 	notice_copy_text(n.kind, sizeof(n.kind), span_str(kind));

@@ -124,17 +124,8 @@ uint64_t cluster_node_id(const struct cluster *cl, const char *node_name);
 bool cluster_enabled(const struct cluster *cl);
 const char *cluster_state_name(enum cluster_state state);
 
-/* This node's own connectivity. */
-struct cluster_connectivity {
-	bool left;
-	bool alone;	/* it has peers but hears none */
-	bool unheard;	/* most observers report that they do not hear it */
-	bool accused;	/* peers recently declared it dead */
-	bool lagging;	/* its loop was over two heartbeats late, so it does not vote */
-	uint8_t speaks; /* the highest protocol version common to live members, or 0 */
-};
-
-void cluster_connectivity(const struct cluster *cl, struct cluster_connectivity *ret);
+/* Returns this node's own connectivity. */
+struct gossip_self cluster_connectivity(const struct cluster *cl);
 
 /* Removes a dead or departed member. Returns false for a live member or this node. */
 bool cluster_forget(struct cluster *cl, uint64_t id);

@@ -213,13 +213,6 @@ static void log_change(const struct cluster_keys *k, const struct seal_ring *bef
 			seal_ring_active(k->ring));
 }
 
-static void log_pending(struct cluster_keys *k)
-{
-	if (k->waits[0] && strcmp(k->waits, k->logged) != 0)
-		log_warning("cluster", "%s: %s", k->path, k->waits);
-	snprintf(k->logged, sizeof(k->logged), "%s", k->waits);
-}
-
 /* Returns true if the ring changed. */
 static bool apply_ring(struct cluster_keys *k, const struct cluster_keys_member *members, size_t n)
 {
@@ -230,7 +223,9 @@ static bool apply_ring(struct cluster_keys *k, const struct cluster_keys_member 
 	if (!next)
 		return false; /* out of memory: retry in a second */
 	k->settled = !k->waits[0];
-	log_pending(k);
+	if (k->waits[0] && strcmp(k->waits, k->logged) != 0)
+		log_warning("cluster", "%s: %s", k->path, k->waits);
+	snprintf(k->logged, sizeof(k->logged), "%s", k->waits);
 	if (seal_ring_equal(next, before)) {
 		seal_ring_free(next);
 		return false;

@@ -17,7 +17,7 @@ enum {
 	CONNECT_MS = 3000,
 	RETRY_MIN_MS = 100,
 	RETRY_MAX_MS = 5000,
-	ACCEPTS_A_TURN = 16,
+	ACCEPTS_PER_ITERATION = 16,
 	/* A rebooted host resets the first keepalive probe, after 15 s. An unreachable host
 	 * times out 100 s later. A shorter timeout would fire several times an hour at 20%
 	 * packet loss, and the resulting reset looks like a crash to the peer. */
@@ -38,7 +38,7 @@ struct line {
 	int fd; /* -1: waiting for the next try */
 	struct event *event;
 	unsigned retry_ms;
-	struct mono closed; /* when it was closed */
+	struct mono closed; /* when it last stopped being open */
 };
 
 /* An incoming liveness connection. */
@@ -80,8 +80,8 @@ static void set_keepalive(int fd)
 
 enum line_end {
 	END_NONE,
-	END_OF_IT,     /* the peer closed or reset it */
-	END_OF_THE_WAY /* network failure: the peer may still be running */
+	END_BY_PEER,   /* the peer closed or reset it */
+	END_BY_NETWORK /* network failure: the peer may still be running */
 };
 
 /* A liveness connection carries no data, so readability means that it has ended. */
@@ -90,7 +90,7 @@ static enum line_end end_of(int fd)
 	char byte;
 
 	if (recv(fd, &byte, 1, MSG_DONTWAIT) >= 0)
-		return END_OF_IT;
+		return END_BY_PEER;
 	switch (errno) {
 	case EAGAIN:
 	case EINTR:
@@ -100,13 +100,13 @@ static enum line_end end_of(int fd)
 	case EHOSTDOWN:
 	case ENETUNREACH:
 	case ENETDOWN:
-		return END_OF_THE_WAY;
+		return END_BY_NETWORK;
 	default:
-		return END_OF_IT;
+		return END_BY_PEER;
 	}
 }
 
-/* --- ours --- */
+/* --- outgoing connections --- */
 
 static void connect_line(struct line *l);
 
@@ -169,11 +169,11 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
 	switch (end_of(fd)) {
 	case END_NONE:
 		break;
-	case END_OF_THE_WAY:
+	case END_BY_NETWORK:
 		close_line(l);
 		retry_later(l);
 		break;
-	case END_OF_IT:
+	case END_BY_PEER:
 		retry_later(l);
 		break;
 	}
@@ -261,7 +261,7 @@ void liveness_watch(struct liveness *all, uint64_t id, const struct addr *to)
 	} else {
 		l = calloc(1, sizeof(*l));
 		if (!l)
-			return; /* it is heard without */
+			return; /* heartbeats still detect its failure */
 		l->all = all;
 		l->id = id;
 		l->fd = -1;
@@ -288,13 +288,6 @@ void liveness_unwatch(struct liveness *all, uint64_t id)
 
 	if (l)
 		drop_line(l);
-}
-
-bool liveness_is_open(const struct liveness *all, uint64_t id)
-{
-	const struct line *l = find_line(all, id);
-
-	return l && l->state == LINE_OPEN;
 }
 
 static bool is_missing(const struct line *l, struct mono now, uint64_t ms)
@@ -327,7 +320,7 @@ size_t liveness_missing(const struct liveness *all, struct mono now, uint64_t ms
 	return n;
 }
 
-/* --- the members' --- */
+/* --- incoming connections --- */
 
 static void release(struct held *h)
 {
@@ -408,7 +401,7 @@ static void on_accept(evutil_socket_t listener, short what, void *arg)
 	struct liveness *all = arg;
 
 	(void)what;
-	for (unsigned i = 0; i < ACCEPTS_A_TURN; i++) {
+	for (unsigned i = 0; i < ACCEPTS_PER_ITERATION; i++) {
 		struct sockaddr_storage sa;
 		socklen_t len = sizeof(sa);
 		struct addr from;
@@ -433,7 +426,7 @@ size_t liveness_incoming(const struct liveness *all)
 	return all->n_held;
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 struct liveness *liveness_new(struct event_base *base, int listener, const struct addr *self,
 	const struct liveness_hooks *hooks)

@@ -40,8 +40,6 @@ void liveness_accept(struct liveness *l, bool on);
 void liveness_watch(struct liveness *l, uint64_t id, const struct addr *to);
 void liveness_unwatch(struct liveness *l, uint64_t id);
 
-bool liveness_is_open(const struct liveness *l, uint64_t id);
-
 /* Count outgoing connections that are open, or have been down for `ms`. */
 size_t liveness_open(const struct liveness *l);
 size_t liveness_missing(const struct liveness *l, struct mono now, uint64_t ms);

@@ -179,17 +179,10 @@ const char *cluster_state_name(enum cluster_state state)
 	return names[state];
 }
 
-void cluster_connectivity(const struct cluster *cl, struct cluster_connectivity *ret)
+struct gossip_self cluster_connectivity(const struct cluster *cl)
 {
 	struct gossip_self self;
 
 	gossip_self(cl->gossip, &self);
-	*ret = (struct cluster_connectivity){
-		.left = self.left,
-		.alone = self.isolated,
-		.unheard = self.unheard,
-		.accused = self.accused,
-		.lagging = self.lagging,
-		.speaks = self.protocol,
-	};
+	return self;
 }

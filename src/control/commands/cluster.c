@@ -122,13 +122,11 @@ static bool refuse_other(struct command *cmd)
 
 static void run_leave(struct command *cmd)
 {
-	struct cluster_connectivity s;
 	struct leaving *l;
 
 	if (refuse_alone(cmd) || refuse_other(cmd))
 		return;
-	cluster_connectivity(deps_of(cmd)->cluster, &s);
-	if (s.left)
+	if (cluster_connectivity(deps_of(cmd)->cluster).left)
 		return command_error(cmd, "This node has left the cluster already.");
 	if (!deps_of(cmd)->vip) {
 		cluster_leave(deps_of(cmd)->cluster);

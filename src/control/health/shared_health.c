@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 enum {
-	/* The first servers go in records, which every release reads, and the rest in the body. */
+	/* The first servers go in records, which all versions read, and the rest in the body. */
 	RECORD_ENTRIES = (CLUSTER_VALUE_MAX - HEALTH_HEADER_BYTES) / HEALTH_ENTRY_BYTES,
 	RECORDS_WRITTEN = 224,
 	BODY_PAGE = 240, /* older versions write this many records */
@@ -125,19 +125,16 @@ bool shared_health_is_fresh(const struct shared_health *h, const struct peer *p)
 	return cluster_is_live(cluster_find(h->deps.cluster, p->id));
 }
 
-static void count_observation(struct health_views *v, enum health_view state)
-{
-	v->others_up += state == HEALTH_UP;
-	v->others_down += state == HEALTH_DOWN;
-}
-
 struct health_views shared_health_count(const struct shared_health *h, const struct server *s)
 {
 	struct health_views v = {.own = local_state(s)};
 
-	for (size_t i = 0; i < h->n_peers; i++)
-		if (shared_health_is_fresh(h, &h->peers[i]))
-			count_observation(&v, h->peers[i].seen[s->id].entry.state);
+	for (size_t i = 0; i < h->n_peers; i++) {
+		if (!shared_health_is_fresh(h, &h->peers[i]))
+			continue;
+		v.others_up += h->peers[i].seen[s->id].entry.state == HEALTH_UP;
+		v.others_down += h->peers[i].seen[s->id].entry.state == HEALTH_DOWN;
+	}
 	return v;
 }
 

@@ -312,10 +312,7 @@ static void send_all(void *arg)
 /* The new process would rejoin and reacquire the VIPs. */
 static bool leaves_cluster(const struct upgrade_deps *deps)
 {
-	struct cluster_connectivity s;
-
-	cluster_connectivity(deps->cluster, &s);
-	return s.left || (deps->vip && vip_is_leaving(deps->vip));
+	return cluster_connectivity(deps->cluster).left || (deps->vip && vip_is_leaving(deps->vip));
 }
 
 static const char *cluster_incompatibility(const struct upgrade_deps *deps, const json_t *o)

@@ -60,12 +60,11 @@ static bool has_heard_nobody(const struct cluster_status_deps *deps)
 
 static void warn_standing(const struct cluster_status_deps *deps, struct warnings *w)
 {
-	struct cluster_connectivity s;
+	struct gossip_self s = cluster_connectivity(deps->cluster);
 
-	cluster_connectivity(deps->cluster, &s);
 	if (cluster_rejection_reason(deps->cluster)[0])
 		warn(w, "%s", cluster_rejection_reason(deps->cluster));
-	else if (s.alone || has_heard_nobody(deps))
+	else if (s.isolated || has_heard_nobody(deps))
 		warn(w,
 			"no peer is reachable: check that the peers are running and that firewalls "
 			"allow UDP and TCP port %u in both directions",
@@ -74,7 +73,7 @@ static void warn_standing(const struct cluster_status_deps *deps, struct warning
 		warn(w, "this node receives heartbeats, but its own do not reach its peers");
 	if (s.lagging)
 		warn(w, "this node sends heartbeats late and is not voting (is it overloaded?)");
-	if (s.speaks == 0)
+	if (s.protocol == 0)
 		warn(w, "the nodes have no protocol version in common: upgrade the oldest");
 }
 

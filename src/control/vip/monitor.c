@@ -94,10 +94,9 @@ void vip_monitor_health(struct vip *v, struct mono now)
 
 void vip_monitor_connectivity(struct vip *v, struct mono now)
 {
-	struct cluster_connectivity s;
+	struct gossip_self s = cluster_connectivity(v->deps.cluster);
 
-	cluster_connectivity(v->deps.cluster, &s);
-	elect_set_isolated(v->elect, now, s.alone || s.unheard);
+	elect_set_isolated(v->elect, now, s.isolated || s.unheard);
 }
 
 /* Keeps the previous value while all servers are down and briefly afterwards, because a peer may

@@ -95,8 +95,7 @@ Test(liveness, one_that_is_wanted_opens_and_is_held_there)
 	liveness_watch(a.lines, 7, &b.addr);
 	RUN_UNTIL(a.opened == 1 && liveness_incoming(b.lines) == 1);
 	cr_expect_eq(a.last, 7);
-	cr_expect(liveness_is_open(a.lines, 7));
-	cr_expect_not(liveness_is_open(a.lines, 8));
+	cr_expect_eq(liveness_open(a.lines), 1);
 }
 
 Test(liveness, the_end_of_the_other_process_is_news_and_it_is_tried_again)
@@ -106,7 +105,7 @@ Test(liveness, the_end_of_the_other_process_is_news_and_it_is_tried_again)
 	liveness_free(b.lines);
 	b.lines = NULL;
 	RUN_UNTIL(a.ended == 1);
-	cr_expect_not(liveness_is_open(a.lines, 7));
+	cr_expect_eq(liveness_open(a.lines), 0);
 	open_node(&b);
 	RUN_UNTIL(a.opened == 2);
 }

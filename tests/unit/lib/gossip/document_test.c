@@ -78,7 +78,7 @@ static void on_event(void *arg, int i, const struct gossip_event *e)
 	(void)arg;
 	if (nodes[i].d) {
 		document_on_event(nodes[i].d, net_time(net, i), e);
-	} else if (e->event == GOSSIP_EVENT_MESSAGE && e->kind == KIND) {
+	} else if (e->event == GOSSIP_EVENT_MESSAGE && e->kind == KIND && e->value.n > 0) {
 		memcpy(nodes[i].message, e->value.p, e->value.n);
 		nodes[i].message_size = e->value.n;
 	}

@@ -180,7 +180,8 @@ static void on_event(struct net *net, int i, const struct gossip_event *e)
 		break;
 	case GOSSIP_EVENT_MESSAGE:
 		node->messages++;
-		memcpy(node->message, e->value.p, e->value.n);
+		if (e->value.n > 0)
+			memcpy(node->message, e->value.p, e->value.n);
 		node->message[e->value.n] = '\0';
 		break;
 	case GOSSIP_EVENT_ITEM:

@@ -311,11 +311,6 @@ static void warn_certificates(
 	}
 }
 
-static bool uses_tls(enum config_health_type type)
-{
-	return type == HEALTH_TLS || type == HEALTH_HTTPS;
-}
-
 static bool is_checked_where_it_serves(const struct config_backend *b)
 {
 	for (size_t i = 0; i < b->n_servers; i++) {
@@ -331,7 +326,7 @@ static bool is_checked_where_it_serves(const struct config_backend *b)
 static void warn_checks(struct config_reader *r, const config_setting_t *s,
 	const struct config_backend *b, const struct config_use *use)
 {
-	if (b->tls || !uses_tls(b->health.type) || !is_checked_where_it_serves(b))
+	if (b->tls || !(b->health.steps & HEALTH_STEP_TLS) || !is_checked_where_it_serves(b))
 		return;
 	for (; use; use = use->next) {
 		const struct config_listener *l = use->listener;

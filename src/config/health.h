@@ -4,7 +4,14 @@
 
 #include "base/span.h"
 
-enum config_health_type { HEALTH_NONE, HEALTH_TCP, HEALTH_TLS, HEALTH_HTTP, HEALTH_HTTPS };
+/* The steps that a check can perform. The table in config/schema/health.c lists those of each type. */
+enum {
+	HEALTH_STEP_CONNECT = 1 << 0,
+	HEALTH_STEP_TLS = 1 << 1,  /* a TLS handshake */
+	HEALTH_STEP_HTTP = 1 << 2, /* an HTTP request and its response */
+	HEALTH_STEP_DATA =
+		1 << 3, /* the bytes of `send` and `expect_reply`, if those keys are set */
+};
 
 enum { CONFIG_HEALTH_HEADERS_MAX = 16 };
 
@@ -17,7 +24,8 @@ struct config_health_header {
 };
 
 struct config_health {
-	enum config_health_type type;
+	const char *type;
+	unsigned steps;	    /* HEALTH_STEP_* bits; 0: the servers are not checked */
 	const char *method; /* NULL: GET */
 	const char *path;
 	const char *host; /* Host header and SNI; NULL: those of the server */

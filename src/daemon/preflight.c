@@ -194,8 +194,7 @@ static bool check_runtime_files(const struct config *c, bool as_user)
 	for (size_t i = 0; i < c->n_backends; i++) {
 		const struct config_health *h = &c->backends[i].health;
 
-		if (!h->ca || (h->type != HEALTH_TLS && h->type != HEALTH_HTTPS) ||
-			!is_denied(h->ca, R_OK))
+		if (!h->ca || !(h->steps & HEALTH_STEP_TLS) || !is_denied(h->ca, R_OK))
 			continue;
 		report(c, place, "backends[%zu].health.ca: %s cannot read %s", i, who, h->ca);
 		ok = false;

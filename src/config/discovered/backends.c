@@ -131,7 +131,7 @@ static void add_empty(struct adding *a, const char *name)
 		c->n_backends < CONFIG_BACKENDS_MAX)
 		a->backends[c->n_backends++] =
 			(struct config_backend){.name = arena_strdup(c->arena, name),
-				.health = {.type = HEALTH_NONE, .path = "/"}};
+				.health = {.type = "none", .path = "/"}};
 }
 
 void discovered_add_backends(struct adding *a)

@@ -88,18 +88,9 @@ static struct config_backend *imply_backend(
 	const char *address =
 		arena_printf(r->arena, "%.*s:%u", (int)host.n, (const char *)host.p, in->host.port);
 
-	*b = (struct config_backend){
-		.balance = BALANCE_ROUNDROBIN,
-		.retries = 1,
-		.queue = {.length = CONFIG_QUEUE_ANY, .timeout_ms = CONFIG_NOT_SAID},
-		.health = {.type = HEALTH_TCP,
-			.path = "/",
-			.interval_ms = 5000,
-			.timeout_ms = 2000,
-			.fall = 3,
-			.rise = 2},
-		.line = (int)config_place_of(r, url).line,
-	};
+	*b = config_backend_defaults;
+	b->retries = 1;
+	b->line = (int)config_place_of(r, url).line;
 	*server = (struct config_server){.name = "service", .weight = 1, .line = b->line};
 	if (!config_parse_hostname(r, address, &server->addr, &server->host) &&
 		!addr_parse(address, false, &server->addr))

@@ -193,24 +193,27 @@ static const struct config_key backend_keys[] = {
 	{0},
 };
 
+const struct config_backend config_backend_defaults = {
+	.balance = BALANCE_ROUNDROBIN,
+	.retries = 2,
+	.queue = {.length = CONFIG_QUEUE_ANY, .timeout_ms = CONFIG_NOT_SAID},
+	.health = {.type = "tcp",
+		.steps = HEALTH_STEP_CONNECT | HEALTH_STEP_DATA,
+		.path = "/",
+		.expect = expect_default,
+		.n_expect = 1,
+		.interval_ms = 5000,
+		.timeout_ms = 2000,
+		.fall = 3,
+		.rise = 2},
+};
+
 void config_read_backend(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_backend *b = to;
 
-	*b = (struct config_backend){
-		.balance = BALANCE_ROUNDROBIN,
-		.retries = 2,
-		.queue = {.length = CONFIG_QUEUE_ANY, .timeout_ms = CONFIG_NOT_SAID},
-		.health = {.type = HEALTH_TCP,
-			.path = "/",
-			.expect = expect_default,
-			.n_expect = 1,
-			.interval_ms = 5000,
-			.timeout_ms = 2000,
-			.fall = 3,
-			.rise = 2},
-		.line = (int)config_place_of(r, s).line,
-	};
+	*b = config_backend_defaults;
+	b->line = (int)config_place_of(r, s).line;
 	config_read_group(r, s, backend_keys, b);
 	config_finish_backend_transport(r, s, b);
 	config_check_sources(r, s, b);

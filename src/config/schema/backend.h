@@ -8,6 +8,8 @@
 enum { CONFIG_BACKENDS_MAX = 4096 };
 #define CONFIG_BACKENDS_EXPECTED "a list of backends: backends = ( { ... } );"
 
+extern const struct config_backend config_backend_defaults;
+
 /* Fills a struct config_backend. */
 void config_read_backend(struct config_reader *r, const config_setting_t *s, void *to);
 

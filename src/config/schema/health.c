@@ -17,14 +17,51 @@ enum { EXPECT_MAX = 64, HEALTH_PATH_MAX = 1024, HOUR_MS = 60 * 60 * 1000 };
 /* With the path, these fit into the buffer of a check. */
 enum { METHOD_MAX = 32, HEADER_BYTES_MAX = 4096, DATA_MAX = 2048 };
 
-static const struct config_word health_words[] = {
-	{"none", HEALTH_NONE},
-	{"tcp", HEALTH_TCP},
-	{"tls", HEALTH_TLS},
-	{"http", HEALTH_HTTP},
-	{"https", HEALTH_HTTPS},
-	{0},
+static void check_request(
+	struct config_reader *r, const config_setting_t *s, struct config_health *h)
+{
+	size_t n = 0;
+
+	if (h->contains.n > 0 && text_eq(h->method, "HEAD"))
+		config_error(r, config_setting_get_member(s, "method"),
+			"a response to HEAD has no body for expect_body to match");
+	for (size_t i = 0; i < h->n_headers; i++)
+		n += strlen(h->headers[i].name) + strlen(h->headers[i].value);
+	if (n > HEADER_BYTES_MAX)
+		config_error(r, config_setting_get_member(s, "headers"),
+			"has %zu bytes; the limit is %d", n, HEADER_BYTES_MAX);
+}
+
+/* The types of check. See "Adding a health check" in doc/architecture.md. */
+static const struct health_type {
+	const char *name;
+	unsigned steps;
+	/* Validates and completes the settings after all keys have been read. May be NULL. */
+	void (*finish)(struct config_reader *r, const config_setting_t *s, struct config_health *h);
+} types[] = {
+	{"none", 0, NULL},
+	{"tcp", HEALTH_STEP_CONNECT | HEALTH_STEP_DATA, NULL},
+	{"tls", HEALTH_STEP_CONNECT | HEALTH_STEP_TLS | HEALTH_STEP_DATA, NULL},
+	{"http", HEALTH_STEP_CONNECT | HEALTH_STEP_HTTP, check_request},
+	{"https", HEALTH_STEP_CONNECT | HEALTH_STEP_TLS | HEALTH_STEP_HTTP, check_request},
 };
+
+enum { N_TYPES = sizeof(types) / sizeof(types[0]) };
+
+/* `to` is the whole struct config_health. */
+static void read_type(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	struct config_word words[N_TYPES + 1] = {0};
+	const struct config_key key = {.type = CONFIG_CHOICE, .size = sizeof(int), .words = words};
+	struct config_health *h = to;
+	int row = 0;
+
+	for (int i = 0; i < N_TYPES; i++)
+		words[i] = (struct config_word){types[i].name, i};
+	config_read_key(r, s, &key, &row);
+	h->type = types[row].name;
+	h->steps = types[row].steps;
+}
 
 #define HEALTH_PATH_EXPECTED "a path such as \"/health\""
 #define HEALTH_HOST_EXPECTED "a host name such as \"example.com\""
@@ -219,7 +256,7 @@ static void read_hex(struct config_reader *r, const config_setting_t *s, void *t
 }
 
 static const struct config_key health_keys[] = {
-	CONFIG_KEY_CHOICE("type", config_health, type, health_words),
+	{.name = "type", .type = CONFIG_OWN, .read = read_type},
 	CONFIG_KEY_OWN("path", config_health, path, read_health_path),
 	CONFIG_KEY_OWN("host", config_health, host, read_health_host),
 	CONFIG_KEY_OWN("ca", config_health, ca, read_health_ca),
@@ -251,71 +288,58 @@ static const struct config_key health_keys[] = {
 	{0},
 };
 
-enum {
-	ANY_TLS = 1 << HEALTH_TLS | 1 << HEALTH_HTTPS,
-	ANY_HTTP = 1 << HEALTH_HTTP | 1 << HEALTH_HTTPS,
-	ANY_CHECK = ANY_TLS | ANY_HTTP | 1 << HEALTH_TCP,
-};
-
-/* Warns about keys that this type of check ignores. */
-static void warn_unused(
-	struct config_reader *r, const config_setting_t *s, enum config_health_type type)
+/* Returns the names of the types that have one of `steps`, for a message. */
+static const char *types_with(struct config_reader *r, unsigned steps)
 {
-	static const struct {
-		const char *key;
-		unsigned types; /* one bit for each type that uses the key */
-	} uses[] = {{"path", ANY_HTTP}, {"host", ANY_TLS | ANY_HTTP}, {"ca", ANY_TLS},
-		{"expect", ANY_HTTP}, {"interval", ANY_CHECK}, {"timeout", ANY_CHECK},
-		{"port", ANY_CHECK}};
+	const char *names = "";
 
-	for (size_t i = 0; i < sizeof(uses) / sizeof(uses[0]); i++) {
-		const config_setting_t *key = config_setting_get_member(s, uses[i].key);
-
-		if (key && !(uses[i].types & 1u << type))
-			config_warning(r, key, "has no effect with type = \"%s\"",
-				health_words[type].name);
-	}
+	for (const struct health_type *t = types; t < types + N_TYPES; t++)
+		if (t->steps & steps)
+			names = arena_printf(
+				r->scratch, "%s%s\"%s\"", names, names[0] ? " or " : "", t->name);
+	return names;
 }
 
-static void refuse_keys(struct config_reader *r, const config_setting_t *s, const char *const *keys,
-	const char *types)
-{
-	for (; *keys; keys++)
-		if (config_setting_get_member(s, *keys))
-			config_error(
-				r, config_setting_get_member(s, *keys), "needs type = %s", types);
-}
-
-static void check_content(
+/* Reports the keys that the check would ignore. */
+static void report_unused(
 	struct config_reader *r, const config_setting_t *s, const struct config_health *h)
 {
-	static const char *const http_keys[] = {"method", "headers", "body", "expect_body", NULL};
-	static const char *const tcp_keys[] = {
-		"send", "send_hex", "expect_reply", "expect_hex", NULL};
-	size_t n = 0;
+	static const struct {
+		const char *keys[5];
+		unsigned steps; /* the check needs one of these */
+		bool is_error;	/* false for keys that earlier releases accepted with any type */
+	} uses[] = {
+		{{"path", "expect"}, HEALTH_STEP_HTTP, false},
+		{{"host"}, HEALTH_STEP_TLS | HEALTH_STEP_HTTP, false},
+		{{"ca"}, HEALTH_STEP_TLS, false},
+		{{"interval", "timeout", "port"}, HEALTH_STEP_CONNECT, false},
+		{{"method", "headers", "body", "expect_body"}, HEALTH_STEP_HTTP, true},
+		{{"send", "send_hex", "expect_reply", "expect_hex"}, HEALTH_STEP_DATA, true},
+	};
 
-	if (h->type != HEALTH_HTTP && h->type != HEALTH_HTTPS)
-		refuse_keys(r, s, http_keys, "\"http\" or \"https\"");
-	if (h->type != HEALTH_TCP && h->type != HEALTH_TLS)
-		refuse_keys(r, s, tcp_keys, "\"tcp\" or \"tls\"");
-	if (h->contains.n > 0 && text_eq(h->method, "HEAD"))
-		config_error(r, config_setting_get_member(s, "method"),
-			"a response to HEAD has no body for expect_body to match");
-	for (size_t i = 0; i < h->n_headers; i++)
-		n += strlen(h->headers[i].name) + strlen(h->headers[i].value);
-	if (n > HEADER_BYTES_MAX)
-		config_error(r, config_setting_get_member(s, "headers"),
-			"has %zu bytes; the limit is %d", n, HEADER_BYTES_MAX);
+	for (size_t i = 0; i < sizeof(uses) / sizeof(uses[0]); i++) {
+		for (const char *const *k = uses[i].keys; *k && !(h->steps & uses[i].steps); k++) {
+			const config_setting_t *key = config_setting_get_member(s, *k);
+
+			if (key && uses[i].is_error)
+				config_error(
+					r, key, "needs type = %s", types_with(r, uses[i].steps));
+			else if (key)
+				config_warning(r, key, "has no effect with type = \"%s\"", h->type);
+		}
+	}
 }
 
 void config_read_health(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	struct config_health *health = to;
+	struct config_health *h = to;
 	size_t errors = r->errors->n_errors;
 
-	config_read_group(r, s, health_keys, health);
+	config_read_group(r, s, health_keys, h);
 	if (r->errors->n_errors > errors)
 		return;
-	warn_unused(r, s, health->type);
-	check_content(r, s, health);
+	report_unused(r, s, h);
+	for (const struct health_type *t = types; t < types + N_TYPES; t++)
+		if (t->finish && strcmp(t->name, h->type) == 0)
+			t->finish(r, s, h);
 }

@@ -14,48 +14,34 @@
 
 #define USER_AGENT "aegislb/" PACKAGE_VERSION
 
-static bool has_tls(const struct config_health *h)
-{
-	return h->type == HEALTH_TLS || h->type == HEALTH_HTTPS;
-}
-
-static bool has_http(const struct config_health *h)
-{
-	return h->type == HEALTH_HTTP || h->type == HEALTH_HTTPS;
-}
-
 bool probe_plan_uses_tls(const struct probe_plan *plan, const struct probe_target *target)
 {
-	return has_tls(plan->health) || (plan->backend_tls && !target->has_health_port);
-}
-
-bool probe_plan_uses_http(const struct probe_plan *plan)
-{
-	return has_http(plan->health);
+	return plan->tls || (plan->backend_tls && !target->has_health_port);
 }
 
 /* --- TLS --- */
 
-static bool set_tls_options(SSL_CTX *tls, const struct config_health *h)
+static bool set_tls_options(SSL_CTX *tls, const struct probe_plan *plan)
 {
 	static const unsigned char http1[] = "\x08http/1.1";
+	const char *ca = plan->health->ca;
 
 	/* Every check does a full handshake. A close without close_notify is not an error. */
 	SSL_CTX_set_session_cache_mode(tls, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_options(tls, SSL_OP_IGNORE_UNEXPECTED_EOF);
 	SSL_CTX_set_mode(tls, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-	if (has_http(h) && SSL_CTX_set_alpn_protos(tls, http1, sizeof(http1) - 1) != 0)
+	if (plan->http && SSL_CTX_set_alpn_protos(tls, http1, sizeof(http1) - 1) != 0)
 		return false;
-	if (!h->ca)
+	if (!ca)
 		return true;
 	SSL_CTX_set_verify(tls, SSL_VERIFY_PEER, NULL);
-	return SSL_CTX_load_verify_file(tls, h->ca) == 1;
+	return SSL_CTX_load_verify_file(tls, ca) == 1;
 }
 
 static bool open_tls(struct probe_plan *plan)
 {
 	plan->tls = SSL_CTX_new(TLS_client_method());
-	if (plan->tls && set_tls_options(plan->tls, plan->health))
+	if (plan->tls && set_tls_options(plan->tls, plan))
 		return true;
 	probe_plan_close(plan);
 	return false;
@@ -82,15 +68,15 @@ static bool set_expected_name(
 		       SSL_get0_param(ssl), host ? host : addr_format_ip(addr, text)) == 1;
 }
 
-/* With the types tls and https, health.host and health.ca refine the backend's settings. */
+/* If the check has its own TLS step, health.host and health.ca refine the backend's settings. */
 static SSL *backend_ssl(const struct probe_plan *plan, const char *name, const struct addr *addr)
 {
 	const struct config_health *h = plan->health;
 	const char *alpn = plan->h2c ? "h2" : "http/1.1";
-	SSL *ssl = tls_client_ssl(plan->backend_tls, has_tls(h) && h->host ? h->host : name, addr,
-		has_http(h) ? alpn : NULL);
+	SSL *ssl = tls_client_ssl(plan->backend_tls, plan->tls && h->host ? h->host : name, addr,
+		plan->http ? alpn : NULL);
 
-	if (!ssl || !has_tls(h) || !h->ca)
+	if (!ssl || !plan->tls || !h->ca)
 		return ssl;
 	SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
 	if (SSL_set1_verify_cert_store(ssl, SSL_CTX_get_cert_store(plan->tls)) == 1)
@@ -199,7 +185,7 @@ size_t probe_plan_request(
 {
 	struct wire_writer w = wire_write(buf, PROBE_REQUEST_MAX);
 
-	if (has_http(plan->health))
+	if (plan->http)
 		put_head(&w, plan, host);
 	if (plan->health->send.n > 0)
 		wire_put_bytes(&w, plan->health->send);
@@ -243,20 +229,22 @@ bool probe_plan_open(
 	struct probe_plan *plan, const struct config_backend *b, char *why, size_t why_size)
 {
 	const struct config_health *h = &b->health;
+	bool has_tls = h->steps & HEALTH_STEP_TLS;
 
 	*plan = (struct probe_plan){.health = h,
 		.proxy = b->proxy_protocol,
 		.source = b->source,
 		.backend_tls = b->tls};
-	plan->h2c = (b->tls ? has_http(h) : h->type == HEALTH_HTTP) && b->protocol == PROTOCOL_H2C;
+	plan->http = h->steps & HEALTH_STEP_HTTP;
+	plan->h2c = plan->http && b->protocol == PROTOCOL_H2C && (b->tls || !has_tls);
 	if (h->host && !is_ip(h->host))
 		plan->name = h->host;
-	if (has_http(h) && !is_valid_path(h->path)) {
+	if (plan->http && !is_valid_path(h->path)) {
 		snprintf(why, why_size, "backend %s: health.path %s is not a valid request path",
 			b->name, h->path);
 		return false;
 	}
-	if (has_tls(h) && !open_tls(plan)) {
+	if (has_tls && !open_tls(plan)) {
 		const char *reason = ERR_reason_error_string(ERR_peek_last_error());
 
 		snprintf(why, why_size, "backend %s: health.ca %s: %s", b->name, h->ca ? h->ca : "",
@@ -295,7 +283,7 @@ bool probe_plan_eq(const struct probe_plan *a, const struct probe_plan *b)
 {
 	const struct config_health *x = a->health, *y = b->health;
 
-	return a->proxy == b->proxy && x->type == y->type && text_eq(x->path, y->path) &&
+	return a->proxy == b->proxy && text_eq(x->type, y->type) && text_eq(x->path, y->path) &&
 	       text_eq(x->host, y->host) && text_eq(x->ca, y->ca) && expect_eq(x, y) &&
 	       x->interval_ms == y->interval_ms && x->timeout_ms == y->timeout_ms &&
 	       x->port == y->port && content_eq(x, y) && a->h2c == b->h2c &&

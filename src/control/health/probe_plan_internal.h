@@ -12,9 +12,10 @@ struct probe_plan {
 	const struct config_health *health;
 	enum config_proxy proxy;
 	struct source_list source;
+	bool http;			      /* the check has an HTTP step */
 	bool h2c;			      /* HTTP/2: with prior knowledge, or by ALPN */
 	const struct tls_client *backend_tls; /* NULL: the backend has no `tls` */
-	SSL_CTX *tls;			      /* for the types tls and https; else NULL */
+	SSL_CTX *tls;			      /* NULL: the check has no TLS step */
 	const char *name;		      /* SNI, or NULL */
 };
 
@@ -39,7 +40,6 @@ struct addr probe_plan_addr(
 
 /* Returns whether the check uses TLS. Any check of a TLS backend's service port does. */
 bool probe_plan_uses_tls(const struct probe_plan *plan, const struct probe_target *target);
-bool probe_plan_uses_http(const struct probe_plan *plan);
 
 /* Returns the Host header, which may be stored in `buf`. */
 const char *probe_plan_host(const struct probe_plan *plan, const struct probe_target *target,

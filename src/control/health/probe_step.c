@@ -52,7 +52,7 @@ static void linger(struct probe *p)
 {
 	if (p->h2c)
 		end_h2c(p);
-	if (p->h2c || p->plan->health->type == HEALTH_TCP || p->plan->health->type == HEALTH_TLS) {
+	if (p->h2c || !p->plan->http) {
 		probe_shutdown_tls(p);
 		shutdown(p->fd, SHUT_WR);
 	}
@@ -101,7 +101,7 @@ void probe_finish_content(struct probe *p)
 {
 	const struct probe_content *c = p->content;
 
-	if (c->found && probe_plan_uses_http(p->plan)) {
+	if (c->found && p->plan->http) {
 		probe_finish(p, CHECK_L7OK);
 		return;
 	}
@@ -243,12 +243,12 @@ static enum probe_progress step_send_request(struct probe *p)
 
 	if (move != PROBE_MOVED)
 		return not_moved(p, move);
-	if (!probe_plan_uses_http(p->plan) && !p->content) {
+	if (!p->plan->http && !p->content) {
 		probe_finish(p, p->ssl ? CHECK_L6OK : CHECK_L4OK);
 		return PROBE_OVER;
 	}
 	p->len = 0;
-	p->state = probe_plan_uses_http(p->plan) ? PROBE_READING_RESPONSE : PROBE_READING_CONTENT;
+	p->state = p->plan->http ? PROBE_READING_RESPONSE : PROBE_READING_CONTENT;
 	return PROBE_MOVED;
 }
 

@@ -140,7 +140,7 @@ static void take_health(struct servers *s, struct server *srv, const struct conf
 	bool was_checked = srv->checks_enabled, was_up = server_is_up(srv);
 	int rise = h->rise > 0 ? (int)h->rise : 1, fall = h->fall > 0 ? (int)h->fall : 1;
 
-	srv->checks_enabled = h->type != HEALTH_NONE;
+	srv->checks_enabled = h->steps != 0;
 	if (was_checked && !srv->checks_enabled) {
 		if (s->hooks.removed)
 			s->hooks.removed(s->hooks.arg, srv);

@@ -116,7 +116,7 @@ static void fill(struct server *srv, const struct backend *b, const struct confi
 	srv->weight = conf->weight;
 	srv->max_connections = conf->max_connections;
 	srv->backup = conf->backup;
-	srv->checks_enabled = b->conf->health.type != HEALTH_NONE;
+	srv->checks_enabled = b->conf->health.steps != 0;
 	srv->slow_start_ms = conf->slow_start_ms;
 	srv->health_port = conf->health_port;
 	srv->last_change = mono_now();

@@ -20,7 +20,8 @@ Test(config_backend, the_defaults_are_those_of_the_documentation)
 	cr_expect_eq(b->retries, 2);
 	cr_expect_eq(b->on_down, ON_GONE_KEEP);
 	cr_expect_eq(b->on_removed, ON_GONE_KEEP);
-	cr_expect_eq(b->health.type, HEALTH_TCP);
+	cr_expect_str_eq(b->health.type, "tcp");
+	cr_expect_eq(b->health.steps, HEALTH_STEP_CONNECT | HEALTH_STEP_DATA);
 	cr_expect_eq(b->health.interval_ms, 5000);
 	cr_expect_eq(b->health.timeout_ms, 2000);
 	cr_expect_eq(b->health.fall, 3);
@@ -59,7 +60,8 @@ Test(config_backend, what_the_file_says_is_what_the_config_holds)
 	cr_expect_eq(b->retries, 0);
 	cr_expect_eq(b->on_down, ON_GONE_CLOSE);
 	cr_expect_eq(b->on_removed, ON_GONE_CLOSE);
-	cr_expect_eq(b->health.type, HEALTH_HTTPS);
+	cr_expect_str_eq(b->health.type, "https");
+	cr_expect_eq(b->health.steps, HEALTH_STEP_CONNECT | HEALTH_STEP_TLS | HEALTH_STEP_HTTP);
 	cr_expect_str_eq(b->health.path, "/health");
 	cr_expect_str_eq(b->health.host, "aegis.example");
 	cr_assert_eq(b->health.n_expect, 2);

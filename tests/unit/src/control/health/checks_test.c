@@ -49,7 +49,10 @@ Test(checks, late_loop_keeps_the_phase)
 static struct config_status_range ranges[] = {{200, 299}, {401, 401}};
 static struct config_backend asked = {
 	.name = "aegis",
-	.health = {.type = HEALTH_HTTP, .path = "/health", .expect = ranges, .n_expect = 2},
+	.health = {.steps = HEALTH_STEP_CONNECT | HEALTH_STEP_HTTP,
+		.path = "/health",
+		.expect = ranges,
+		.n_expect = 2},
 };
 
 static struct probe_plan open_plan(void)
@@ -112,7 +115,7 @@ Test(checks, ca_that_cannot_be_read_is_refused)
 	struct probe_plan plan;
 	char why[256];
 
-	asked.health.type = HEALTH_HTTPS;
+	asked.health.steps |= HEALTH_STEP_TLS;
 	asked.health.ca = "/does/not/exist.pem";
 	cr_expect(not(probe_plan_open(&plan, &asked, why, sizeof(why))));
 	cr_expect(strstr(why, "health.ca /does/not/exist.pem") != NULL);
@@ -127,7 +130,7 @@ static struct config_backend backend = {
 	.name = "aegis",
 	.servers = &member,
 	.n_servers = 1,
-	.health = {.type = HEALTH_TCP,
+	.health = {.steps = HEALTH_STEP_CONNECT,
 		.interval_ms = INTERVAL_MS,
 		.timeout_ms = 1000,
 		.fall = 3,

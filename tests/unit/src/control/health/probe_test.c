@@ -81,11 +81,18 @@ static struct outcome probe(const struct config_backend *b, const struct addr *a
 
 static struct config_status_range good = {200, 299};
 
-static struct config_backend backend(enum config_health_type type)
+enum {
+	HEALTH_TCP = HEALTH_STEP_CONNECT | HEALTH_STEP_DATA,
+	HEALTH_TLS = HEALTH_TCP | HEALTH_STEP_TLS,
+	HEALTH_HTTP = HEALTH_STEP_CONNECT | HEALTH_STEP_HTTP,
+	HEALTH_HTTPS = HEALTH_HTTP | HEALTH_STEP_TLS,
+};
+
+static struct config_backend backend(unsigned steps)
 {
 	return (struct config_backend){
 		.name = "b",
-		.health = {.type = type,
+		.health = {.steps = steps,
 			.path = "/health",
 			.host = "node.test",
 			.expect = &good,
@@ -114,7 +121,7 @@ static void expect(
 
 struct row {
 	const char *name;
-	enum config_health_type type;
+	unsigned steps;
 	probe_serve *serve;
 	enum check_status status;
 	const char *cause;
@@ -162,7 +169,7 @@ static const struct row rows[] = {
 static void test_rows(void)
 {
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		struct config_backend b = backend(rows[i].type);
+		struct config_backend b = backend(rows[i].steps);
 		struct probe_server *s = probe_server_start(rows[i].serve);
 		struct outcome o = probe(&b, probe_server_addr(s));
 

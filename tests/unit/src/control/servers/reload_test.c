@@ -81,7 +81,7 @@ static void say(struct file *f, const char *name, const char *servers)
 	f->config.limits.connections = 10;
 	*b = (struct config_backend){.name = name,
 		.servers = f->servers[n],
-		.health = {.type = HEALTH_TCP,
+		.health = {.steps = HEALTH_STEP_CONNECT,
 			.interval_ms = 5000,
 			.timeout_ms = 2000,
 			.fall = 3,
@@ -338,7 +338,7 @@ Test(server_reload, without_checks_nobody_would_say_that_a_server_is_back)
 
 	fail(find("aegis", "a"));
 	say(&unchecked, "aegis", "a:1 b:2");
-	unchecked.backends[0].health.type = HEALTH_NONE;
+	unchecked.backends[0].health.steps = 0;
 	take_up(&unchecked);
 	cr_expect(server_is_up(find("aegis", "a")));
 	cr_expect_str_eq(heard, "removed b, removed a");

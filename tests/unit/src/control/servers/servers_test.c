@@ -20,8 +20,11 @@ static struct config_backend backends[] = {{
 	.name = "aegis",
 	.servers = members,
 	.n_servers = 3,
-	.health =
-		{.type = HEALTH_TCP, .interval_ms = 5000, .timeout_ms = 2000, .fall = 3, .rise = 2},
+	.health = {.steps = HEALTH_STEP_CONNECT,
+		.interval_ms = 5000,
+		.timeout_ms = 2000,
+		.fall = 3,
+		.rise = 2},
 }};
 static struct config config = {.backends = backends, .n_backends = 1, .limits.connections = 10};
 

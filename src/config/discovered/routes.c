@@ -17,20 +17,18 @@ static struct span route_key(struct adding *a, const char *name, const struct co
  * still close "/admin.php", but not "/admin" itself. */
 static void mark_routed(struct adding *a, const struct config_route *route, bool from_file)
 {
-	static const struct config_route exact = {.exact = true};
-
 	for (size_t i = 0; i < route->n_names; i++) {
 		struct span key = route_key(a, route->names[i], route);
 
-		config_index_add(&a->routed, (size_t)config_route_reach(route), key, 0);
+		config_index_add(&a->routed, config_route_reach(route), key, 0);
 		if (from_file)
-			config_index_add(&a->routed, (size_t)config_route_reach(&exact), key, 0);
+			config_index_add(&a->routed, REACH_EXACT, key, 0);
 	}
 }
 
 static bool is_routed(struct adding *a, const char *name, const struct config_route *route)
 {
-	return config_index_find(&a->routed, (size_t)config_route_reach(route),
+	return config_index_find(&a->routed, config_route_reach(route),
 		       route_key(a, name, route)) != CONFIG_INDEX_NONE;
 }
 

@@ -53,7 +53,7 @@ static void claim(struct drafts *ds, struct draft *d, const config_setting_t *s,
 
 	if (!path)
 		return; /* an invalid path, already reported */
-	scope = (size_t)(d - ds->all) * 3 + (size_t)(config_route_reach(r) + 1);
+	scope = (size_t)(d - ds->all) * REACH_COUNT + config_route_reach(r);
 	if (!s) /* discovered routes may repeat a path */
 		key = arena_printf(ds->reader->scratch, "%zu", route);
 	else if (r->match)
@@ -139,20 +139,16 @@ static int compare(const void *a, const void *b, void *arg)
 	const struct config_listener *l = arg;
 	const struct config_route *x = &l->routes[*(const uint16_t *)a];
 	const struct config_route *y = &l->routes[*(const uint16_t *)b];
-	size_t nx = strlen(x->path), ny = strlen(y->path);
+	int order = precedence_compare(
+		(struct precedence){x->path, config_route_reach(x), x->match != NULL},
+		(struct precedence){y->path, config_route_reach(y), y->match != NULL});
 	const struct config_route *discovered = l->routes + l->n_routes - l->n_discovered;
 
 	if ((x >= discovered) != (y >= discovered))
 		return x >= discovered ? 1 : -1;
 	if (x->priority != y->priority)
 		return x->priority > y->priority ? -1 : 1;
-	if (nx != ny)
-		return nx > ny ? -1 : 1;
-	if (config_route_reach(x) != config_route_reach(y))
-		return config_route_reach(x) - config_route_reach(y);
-	if (!x->match != !y->match)
-		return x->match ? -1 : 1;
-	return (x > y) - (x < y);
+	return order ? order : (x > y) - (x < y);
 }
 
 /* Returns the highest priority on host `at` and the less specific ones. */

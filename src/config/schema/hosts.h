@@ -1,16 +1,17 @@
 /* Builds an HTTP listener's routing table. Each host pattern gets its routes and a link to the next
- * less specific pattern. The routes are sorted by highest priority, longest path, narrowest reach,
- * those with `match` first, and then as in the file. */
+ * less specific pattern. The routes are sorted by priority, then by precedence_compare(). */
 #ifndef CONFIG_SCHEMA_HOSTS_H
 #define CONFIG_SCHEMA_HOSTS_H
 
 #include "config/config.h"
 #include "config/reader/keys.h"
+#include "hostmatch/precedence.h"
 
-/* Returns how widely a route's path matches: -1 exactly, 0 by whole segments, 1 as any prefix. */
-static inline int config_route_reach(const struct config_route *r)
+static inline enum precedence_reach config_route_reach(const struct config_route *r)
 {
-	return r->exact ? -1 : r->all_endings && r->path[0];
+	return r->exact			      ? REACH_EXACT
+	       : r->all_endings && r->path[0] ? REACH_PREFIX
+					      : REACH_SEGMENTS;
 }
 
 /* Builds the table and reports duplicate routes. l->routes was read from `routes`; any routes

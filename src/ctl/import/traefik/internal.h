@@ -3,6 +3,7 @@
 #define CTL_IMPORT_TRAEFIK_INTERNAL_H
 
 #include "ctl/import/traefik/section.h"
+#include "hostmatch/precedence.h"
 
 #include <string.h>
 #include <strings.h>
@@ -138,8 +139,5 @@ void routes_write_sni(struct traefik *t, const struct entrypoint *e, const struc
 	struct conf *listener);
 /* Makes a TCP route or listener refuse every client. `key` names its backend. */
 void routes_close_stream(struct traefik *t, struct conf *to, const char *key);
-
-/* Tests whether every name that matches the host pattern `b` matches `a`. "" matches all. */
-bool host_covers(const char *a, const char *b);
 
 #endif

@@ -18,14 +18,6 @@ struct table {
 	size_t n;
 };
 
-bool host_covers(const char *a, const char *b)
-{
-	size_t n = strlen(a), m = strlen(b);
-
-	return n == 0 || strcmp(a, b) == 0 ||
-	       (a[0] == '*' && m >= n && strcmp(a + 1, b + m - n + 1) == 0);
-}
-
 static const char *path_of(const struct traefik_place *p)
 {
 	return p->path[0] ? p->path : "/";
@@ -40,20 +32,23 @@ static bool path_covers(const struct traefik_place *a, const struct traefik_plac
 
 static bool overlap(const struct traefik_place *a, const struct traefik_place *b)
 {
-	return (host_covers(a->host, b->host) || host_covers(b->host, a->host)) &&
+	return (precedence_host_covers(a->host, b->host) ||
+		       precedence_host_covers(b->host, a->host)) &&
 	       (path_covers(a, b) || path_covers(b, a));
+}
+
+static struct precedence precedence_of(const struct entry *e)
+{
+	return (struct precedence){e->place->path, e->place->exact ? REACH_EXACT : REACH_PREFIX,
+		e->router->is.rule.match != NULL};
 }
 
 /* Tests whether `a`, which overlaps `b` and is written before it, wins at equal priority. */
 static bool wins(const struct entry *a, const struct entry *b)
 {
 	if (strcmp(a->place->host, b->place->host) != 0)
-		return host_covers(b->place->host, a->place->host);
-	if (strcmp(a->place->path, b->place->path) != 0)
-		return strlen(a->place->path) > strlen(b->place->path);
-	if (a->place->exact != b->place->exact)
-		return a->place->exact;
-	return a->router->is.rule.match || !b->router->is.rule.match;
+		return precedence_host_covers(b->place->host, a->place->host);
+	return precedence_compare(precedence_of(a), precedence_of(b)) <= 0;
 }
 
 static bool is_hidden(
@@ -63,7 +58,7 @@ static bool is_hidden(
 		const char *match = e->router->is.rule.match;
 
 		if ((!match || text_eq(match, r->is.rule.match)) &&
-			host_covers(e->place->host, p->host) && path_covers(e->place, p))
+			precedence_host_covers(e->place->host, p->host) && path_covers(e->place, p))
 			return true;
 	}
 	return false;

@@ -19,7 +19,7 @@ void routes_close_stream(struct traefik *t, struct conf *to, const char *key)
 static bool is_covered(struct traefik_list names, const char *host)
 {
 	for (size_t i = 0; i < names.n; i++)
-		if (host_covers(names.items[i], host))
+		if (precedence_host_covers(names.items[i], host))
 			return true;
 	return false;
 }

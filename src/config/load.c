@@ -143,26 +143,18 @@ static const struct config_key limits_keys[] = {
 
 /* --- status --- */
 
-static void read_socket(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	config_read_path(
-		r, s, SOCKET_NAME_MAX, "a socket path such as \"/run/aegislb/aegislb.sock\"", to);
-}
-
-static void read_state_dir(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	config_read_path(r, s, FILE_NAME_MAX, "a directory such as \"/var/lib/aegislb\"", to);
-}
-
 static void read_socket_mode(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const char *text = config_setting_get_string(s);
-	unsigned mode;
 
-	if (text && config_file_mode(text, &mode))
-		memcpy(to, &mode, sizeof(mode));
-	else
+	if (!text || !config_file_mode(text, to))
 		config_error_found(r, s, "octal digits in quotes such as \"0660\"");
+}
+
+static const char *show_socket_mode(const void *member, char buf[CONFIG_SHOW_MAX])
+{
+	snprintf(buf, CONFIG_SHOW_MAX, "%04o", *(const unsigned *)member);
+	return buf;
 }
 
 static const struct config_key status_http_keys[] = {
@@ -194,8 +186,11 @@ static void read_status_http(struct config_reader *r, const config_setting_t *s,
 }
 
 static const struct config_key status_keys[] = {
-	CONFIG_KEY_OWN("socket", config_status, socket, read_socket),
-	CONFIG_KEY_OWN("socket_mode", config_status, socket_mode, read_socket_mode),
+	CONFIG_KEY("socket", CONFIG_PATH, config_status, socket, .max = SOCKET_NAME_MAX,
+		.applied_by = CONFIG_BY_UPGRADE,
+		.expected = "a socket path such as \"/run/aegislb/aegislb.sock\""),
+	CONFIG_KEY_OWN("socket_mode", config_status, socket_mode, read_socket_mode,
+		.applied_by = CONFIG_BY_UPGRADE, .show = show_socket_mode),
 	{.name = "http", .type = CONFIG_OWN, .read = read_status_http},
 	{0},
 };
@@ -223,12 +218,15 @@ static void read_group_name(struct config_reader *r, const config_setting_t *s, 
 }
 
 /* Backends come before listeners, whose routes name them, and redis before their limits. */
-static const struct config_key config_keys[] = {
-	{.name = "node", .type = CONFIG_NAME, CONFIG_MEMBER(config, node)},
-	CONFIG_KEY_NUMBER("workers", config, workers, 0, WORKERS_MAX),
-	CONFIG_KEY_OWN("user", config, user, read_user),
-	CONFIG_KEY_OWN("group", config, group, read_group_name),
-	CONFIG_KEY_OWN("state_dir", config, state_dir, read_state_dir),
+const struct config_key config_keys[] = {
+	CONFIG_KEY("node", CONFIG_NAME, config, node, .applied_by = CONFIG_BY_RESTART),
+	CONFIG_KEY_NUMBER(
+		"workers", config, workers, 0, WORKERS_MAX, .applied_by = CONFIG_BY_RESTART),
+	CONFIG_KEY_OWN("user", config, user, read_user, .applied_by = CONFIG_BY_ROOT_UPGRADE),
+	CONFIG_KEY_OWN(
+		"group", config, group, read_group_name, .applied_by = CONFIG_BY_ROOT_UPGRADE),
+	CONFIG_KEY_PATH("state_dir", config, state_dir, "a directory such as \"/var/lib/aegislb\"",
+		.applied_by = CONFIG_BY_UPGRADE),
 	CONFIG_KEY_GROUP("log", config, log, log_keys),
 	CONFIG_KEY_GROUP("limits", config, limits, limits_keys),
 	CONFIG_KEY_GROUP("status", config, status, status_keys),
@@ -251,8 +249,10 @@ static const struct config_key config_keys[] = {
 		.expected = CONFIG_LISTENERS_EXPECTED,
 		CONFIG_ELEMENTS(config, listeners, n_listeners)},
 	CONFIG_KEY_OWN("acme", config, acme, config_read_acme),
-	CONFIG_KEY_OWN("cluster", config, cluster, config_read_cluster),
-	CONFIG_KEY_OWN("anycast", config, anycast, config_read_anycast),
+	CONFIG_KEY_OWN("cluster", config, cluster, config_read_cluster, .keys = config_cluster_keys,
+		.applied_by = CONFIG_BY_RESTART),
+	CONFIG_KEY_OWN("anycast", config, anycast, config_read_anycast, .keys = config_anycast_keys,
+		.applied_by = CONFIG_BY_ROOT_UPGRADE),
 	CONFIG_KEY_OWN("firewall", config, firewall, config_read_firewall),
 	CONFIG_KEY_OWN("discovery", config, discovery, config_read_discovery),
 	{0},
@@ -349,7 +349,7 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 	if (c->workers == 0)
 		c->workers = usable_cpus();
 	if (r->running && r->errors->n_errors == 0)
-		config_restart_check(r, root);
+		config_check_reload(r, root);
 	if (r->errors->n_errors == 0)
 		config_add_discovered(r, root);
 	if (r->errors->n_errors == 0)

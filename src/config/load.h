@@ -5,9 +5,10 @@
 #define CONFIG_LOAD_H
 
 #include "config/config.h"
-#include "config/reader/errors.h"
+#include "config/reader/keys.h"
 
-#include <stdbool.h>
+/* The top level of the schema. It fills a struct config. */
+extern const struct config_key config_keys[];
 
 /* File descriptors needed in addition to two per connection: listeners, health checks and files. */
 enum { CONFIG_SPARE_DESCRIPTORS = 256 };

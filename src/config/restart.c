@@ -1,167 +1,166 @@
 #include "config/restart.h"
 
-#include "config/schema/cluster.h"
+#include "base/bug.h"
+#include "config/load.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
-static const char *or_nothing(const char *text)
+static const void *member_of(const struct config_key *k, const void *group)
 {
-	return text ? text : "nothing";
+	return (const char *)group + k->offset;
 }
 
-/* Returns the setting, or its nearest existing parent. */
-static const config_setting_t *find(
-	const config_setting_t *root, const char *group, const char *key)
+/* Returns a key's value as a string, or NULL if it is not set. A group is set if its first key with
+ * an `applied_by` flag is. */
+static const char *value_of(
+	const struct config_key *k, const void *group, char buf[CONFIG_SHOW_MAX])
 {
-	const config_setting_t *at =
-		group ? config_setting_get_member((config_setting_t *)(uintptr_t)root, group)
-		      : root;
-	const config_setting_t *member;
+	const void *member = member_of(k, group);
+	const struct config_word *word = k->words;
+	const struct config_key *first = k->keys;
 
-	if (!at)
-		return root;
-	member = key ? config_setting_get_member((config_setting_t *)(uintptr_t)at, key) : NULL;
-	return member ? member : at;
-}
-
-struct change {
-	struct config_reader *r;
-	const config_setting_t *root;
-};
-
-static void refuse(const struct change *c, const char *group, const char *key, const char *current)
-{
-	const config_setting_t *at = find(c->root, group, key);
-	const char *name = config_setting_name(at);
-	bool is_named = name && strcmp(name, key) == 0;
-
-	config_error(c->r, at,
-		"%s%scannot be changed by a reload (currently %s); restore it or restart",
-		is_named ? "" : key, is_named ? "" : " ", current);
-}
-
-static void check_text(const struct change *c, const char *group, const char *key, const char *now,
-	const char *next)
-{
-	char quoted[CONFIG_QUOTED_MAX];
-
-	if (!text_eq(now, next))
-		refuse(c, group, key, now ? config_quoted(now, quoted) : "not set");
-}
-
-static void check_number(
-	const struct change *c, const char *group, const char *key, uint64_t now, uint64_t next)
-{
-	char text[24];
-
-	snprintf(text, sizeof(text), "%llu", (unsigned long long)now);
-	if (now != next)
-		refuse(c, group, key, text);
-}
-
-/* --- the cluster --- */
-
-static bool vip_eq(const struct config_vip *a, const struct config_vip *b)
-{
-	return strcmp(a->text, b->text) == 0 && strcmp(a->interface, b->interface) == 0 &&
-	       text_eq(a->prefer, b->prefer) && a->preempt == b->preempt &&
-	       a->preempt_delay_ms == b->preempt_delay_ms;
-}
-
-static bool vips_eq(const struct config_cluster *a, const struct config_cluster *b)
-{
-	if (a->n_vips != b->n_vips)
-		return false;
-	for (size_t i = 0; i < a->n_vips; i++)
-		if (!vip_eq(&a->vips[i], &b->vips[i]))
-			return false;
-	return true;
-}
-
-/* `peers` and `notify` may change. */
-static void check_cluster(const struct change *c)
-{
-	static const char group[] = "cluster";
-	const struct config_cluster *now = &c->r->running->cluster, *next = &c->r->config->cluster;
-	char text[ADDR_TEXT_MAX];
-
-	check_text(c, group, "name", now->name, next->name);
-	if (!now->name || !next->name)
-		return;
-	if (!addr_eq(&now->bind, &next->bind))
-		refuse(c, group, "bind", addr_format(&now->bind, text));
-	check_text(c, group, "keys", now->keys, next->keys);
-	check_text(c, group, "profile", config_profiles[now->profile].name,
-		config_profiles[next->profile].name);
-	check_text(c, group, "quorum", config_quorums[now->quorum].name,
-		config_quorums[next->quorum].name);
-	if (!addr_eq(&now->gateway, &next->gateway))
-		refuse(c, group, "gateway",
-			now->gateway.family == AF_UNSPEC ? "not set"
-							 : addr_format_ip(&now->gateway, text));
-	if (!vips_eq(now, next))
-		refuse(c, group, "vips", "as set at startup");
-	if (now->spread_vips != next->spread_vips)
-		refuse(c, group, "spread_vips", now->spread_vips ? "true" : "false");
-}
-
-static void write_vips(FILE *out, const struct config_cluster *c)
-{
-	for (size_t i = 0; i < c->n_vips; i++) {
-		const struct config_vip *v = &c->vips[i];
-
-		fprintf(out, "vip %s %s %s %d %llu\n", v->text, v->interface, or_nothing(v->prefer),
-			v->preempt, (unsigned long long)v->preempt_delay_ms);
+	if (k->show)
+		return k->show(member, buf);
+	if (first) {
+		while (first->applied_by == CONFIG_BY_RELOAD)
+			first++;
+		return value_of(first, member, buf) ? "set" : NULL;
+	}
+	switch (k->type) {
+	case CONFIG_FLAG:
+		return *(const bool *)member ? "true" : "false";
+	case CONFIG_CHOICE:
+		while (word->value != *(const int *)member)
+			word++;
+		return word->name;
+	case CONFIG_NUMBER:
+		BUG_ON(k->size != sizeof(unsigned));
+		snprintf(buf, CONFIG_SHOW_MAX, "%u", *(const unsigned *)member);
+		return buf;
+	default:
+		BUG_ON(k->type != CONFIG_NAME && k->type != CONFIG_PATH && k->type != CONFIG_TEXT &&
+			k->type != CONFIG_OWN);
+		return *(const char *const *)member;
 	}
 }
 
-char *config_cluster_text(const struct config *config)
+/* --- reload --- */
+
+/* `at` is the key's setting, or the nearest enclosing one that the file has. Returns false after an
+ * error. */
+static bool check_key(struct config_reader *r, const config_setting_t *at,
+	const struct config_key *k, const void *running, const void *next)
 {
-	const struct config_cluster *c = &config->cluster;
-	char addr[ADDR_TEXT_MAX], *text = NULL;
+	char buf[CONFIG_SHOW_MAX], next_buf[CONFIG_SHOW_MAX], quoted[CONFIG_QUOTED_MAX];
+	const char *value = value_of(k, running, buf);
+	bool is_named = text_eq(config_setting_name(at), k->name);
+
+	if (text_eq(value, value_of(k, next, next_buf)))
+		return true;
+	if (k->type == CONFIG_LIST)
+		value = "as set at startup";
+	else if (value && !k->keys && k->type != CONFIG_NUMBER && k->type != CONFIG_FLAG)
+		value = config_quoted(value, quoted);
+	config_error(r, at,
+		"%s%scannot be changed by a reload (currently %s); restore it or restart%s",
+		is_named ? "" : k->name, is_named ? "" : " ", value ? value : "not set",
+		k->applied_by == CONFIG_BY_UPGRADE ? ", or do a hot upgrade" : "");
+	return false;
+}
+
+static void check_group(struct config_reader *r, const config_setting_t *group,
+	const struct config_key *keys, const void *running, const void *next)
+{
+	for (const struct config_key *k = keys; k->name; k++) {
+		const config_setting_t *s = config_setting_get_member(group, k->name);
+
+		if (k->applied_by != CONFIG_BY_RELOAD &&
+			!check_key(r, s ? s : group, k, running, next))
+			continue;
+		if (k->keys)
+			check_group(r, s ? s : group, k->keys, member_of(k, running),
+				member_of(k, next));
+	}
+}
+
+void config_check_reload(struct config_reader *r, const config_setting_t *root)
+{
+	check_group(r, root, config_keys, r->running, r->config);
+}
+
+/* --- hot upgrade --- */
+
+/* Serializes a group's keys that only a restart applies. Every release compares this string with
+ * its own, so the string must not change for a configuration that loads today. */
+static json_t *group_json(const struct config_key *keys, const void *group)
+{
+	char buf[CONFIG_SHOW_MAX], *text = NULL;
 	size_t n;
 	FILE *out = open_memstream(&text, &n);
+	json_t *json;
 
-	if (!out)
-		return NULL;
-	fprintf(out, "name %s\n", or_nothing(c->name));
-	if (c->name) {
-		fprintf(out, "bind %s\nkeys %s\nprofile %d\nquorum %d\n",
-			addr_format(&c->bind, addr), c->keys, (int)c->profile, (int)c->quorum);
-		fprintf(out, "gateway %s\n",
-			c->gateway.family == AF_UNSPEC ? or_nothing(NULL)
-						       : addr_format_ip(&c->gateway, addr));
-		write_vips(out, c);
-		if (c->spread_vips)
-			fputs("spread_vips\n", out);
+	for (const struct config_key *k = keys; out && k->name; k++) {
+		const char *value;
+
+		if (k->applied_by != CONFIG_BY_RESTART)
+			continue;
+		value = value_of(k, group, buf);
+		if (k->type == CONFIG_LIST)
+			fputs(value, out);
+		else if (k->type == CONFIG_CHOICE)
+			fprintf(out, "%s %d\n", k->name, *(const int *)member_of(k, group));
+		else if (k->type != CONFIG_FLAG)
+			fprintf(out, "%s %s\n", k->name, value ? value : "nothing");
+		else if (text_eq(value, "true"))
+			fprintf(out, "%s\n", k->name);
 	}
-	if (fclose(out) == 0)
-		return text;
+	json = out && fclose(out) == 0 ? json_string(text) : NULL;
 	free(text);
-	return NULL;
+	return json;
 }
 
-void config_restart_check(struct config_reader *r, const config_setting_t *root)
+json_t *config_restart_settings(const struct config *config)
 {
-	const struct config *now = r->running, *next = r->config;
-	const struct change c = {r, root};
-	char mode[16];
+	json_t *all = json_object();
+	char buf[CONFIG_SHOW_MAX];
 
-	check_text(&c, NULL, "node", now->node, next->node);
-	check_number(&c, NULL, "workers", now->workers, next->workers);
-	check_text(&c, NULL, "user", now->user, next->user);
-	check_text(&c, NULL, "group", now->group, next->group);
-	check_text(&c, NULL, "state_dir", now->state_dir, next->state_dir);
-	check_text(&c, "status", "socket", now->status.socket, next->status.socket);
-	snprintf(mode, sizeof(mode), "\"%04o\"", now->status.socket_mode);
-	if (now->status.socket_mode != next->status.socket_mode)
-		refuse(&c, "status", "socket_mode", mode);
-	check_cluster(&c);
-	if (!now->anycast.interface != !next->anycast.interface)
-		refuse(&c, NULL, "anycast", now->anycast.interface ? "set" : "not set");
-	else
-		check_text(&c, "anycast", "interface", now->anycast.interface,
-			next->anycast.interface);
+	for (const struct config_key *k = config_keys; k->name; k++) {
+		const char *value =
+			k->applied_by == CONFIG_BY_RESTART ? value_of(k, config, buf) : NULL;
+		json_t *json;
+
+		if (!value)
+			continue;
+		if (k->keys)
+			json = group_json(k->keys, member_of(k, config));
+		else if (k->type == CONFIG_NUMBER)
+			json = json_integer(*(const unsigned *)member_of(k, config));
+		else
+			json = json_string(value);
+		if (json_object_set_new(all, k->name, json) < 0) {
+			json_decref(all);
+			return NULL;
+		}
+	}
+	return all;
+}
+
+bool config_check_upgrade(
+	const struct config *running, const json_t *hello, char *why, size_t why_size)
+{
+	json_t *ours = config_restart_settings(running);
+	bool same = ours != NULL;
+
+	snprintf(why, why_size, "out of memory");
+	for (const struct config_key *k = config_keys; same && k->name; k++) {
+		const json_t *value = json_object_get(ours, k->name);
+
+		same = !value || json_equal(value, json_object_get(hello, k->name));
+		if (!same)
+			snprintf(why, why_size, "an upgrade cannot change `%s`%s: restart instead",
+				k->name, k->keys ? " settings that a reload cannot change" : "");
+	}
+	json_decref(ours);
+	return same;
 }

@@ -5,7 +5,6 @@
 #include "config-build.h"
 
 #include "config/load.h"
-#include "config/restart.h"
 #include "control/access_log/access_log.h"
 #include "control/anycast/device.h"
 #include "control/lifecycle/handoff_state.h"
@@ -305,19 +304,8 @@ static bool is_upgrade(const struct daemon *d)
 
 static bool receive(struct daemon *d)
 {
-	char *cluster = config_cluster_text(d->config);
-	const struct handoff_hello who = {.version = PACKAGE_VERSION,
-		.node = d->config->node,
-		.workers = d->config->workers,
-		.cluster = cluster,
-		.cluster_format = HANDOFF_CLUSTER_FORMAT};
-	bool ok = !is_upgrade(d);
-
-	if (!ok && cluster)
-		ok = handoff_channel_receive(
-			d->call->handoff_channel, &who, d->why, sizeof(d->why));
-	free(cluster);
-	return ok || (d->why[0] ? false : out_of_memory(d));
+	return !is_upgrade(d) ||
+	       handoff_channel_receive(d->call->handoff_channel, d->config, d->why, sizeof(d->why));
 }
 
 static bool make_control(struct daemon *d)

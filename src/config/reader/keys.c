@@ -140,6 +140,17 @@ static void read_name(struct config_reader *r, const config_setting_t *s, void *
 	memcpy(to, &name, sizeof(name));
 }
 
+static void read_valid_text(
+	struct config_reader *r, const config_setting_t *s, const struct config_key *k, void *to)
+{
+	const char *text = config_read_text(r, s, k->max, k->expected);
+
+	if (text && k->is_valid(text))
+		memcpy(to, &text, sizeof(text));
+	else if (text)
+		config_error_found(r, s, k->expected);
+}
+
 static void store_number(void *to, size_t size, uint64_t v)
 {
 	uint16_t v16 = (uint16_t)v;
@@ -394,6 +405,12 @@ void config_read_key(
 	switch (k->type) {
 	case CONFIG_NAME:
 		read_name(r, s, member);
+		break;
+	case CONFIG_TEXT:
+		read_valid_text(r, s, k, member);
+		break;
+	case CONFIG_PATH:
+		config_read_path(r, s, k->max, k->expected, member);
 		break;
 	case CONFIG_NUMBER:
 		read_number(r, s, k, member);

@@ -6,9 +6,12 @@
 #include "config/reader/reader.h"
 
 #include <libconfig.h>
+#include <linux/limits.h>
 
 enum config_type {
 	CONFIG_NAME,	 /* const char * that config_name() allows */
+	CONFIG_TEXT,	 /* const char * of at most max bytes that `is_valid` accepts */
+	CONFIG_PATH,	 /* const char *, made absolute, of at most max bytes */
 	CONFIG_NUMBER,	 /* unsigned integer, min … max */
 	CONFIG_SIZE,	 /* unsigned integer, bytes, min … max */
 	CONFIG_FLAG,	 /* bool */
@@ -33,9 +36,23 @@ const struct config_word *config_find_word(const struct config_word *words, cons
 /* Reads a setting into `to`, or reports an error. */
 typedef void config_read_fn(struct config_reader *r, const config_setting_t *s, void *to);
 
+/* The least disruptive action that applies a change to a key. On a group, the flag applies to adding
+ * and removing it. config/restart.c sees a flag only if `keys` members lead to it from the top level. */
+enum config_applied_by {
+	CONFIG_BY_RELOAD,
+	CONFIG_BY_UPGRADE,
+	CONFIG_BY_ROOT_UPGRADE, /* a hot upgrade while the daemon runs as root, else a restart */
+	CONFIG_BY_RESTART, /* a hot upgrade is refused; the enclosing group needs this flag too */
+};
+
+/* Formats a member for comparison and messages. Returns NULL if it is not set. */
+enum { CONFIG_SHOW_MAX = 8192 };
+typedef const char *config_show_fn(const void *member, char buf[CONFIG_SHOW_MAX]);
+
 struct config_key {
 	const char *name;
 	enum config_type type;
+	enum config_applied_by applied_by;
 	bool required;
 	bool needs_brackets; /* CONFIG_LIST: a single value does not count as a list of one */
 	size_t offset;	     /* in the struct that is filled */
@@ -45,6 +62,9 @@ struct config_key {
 	const struct config_word *words;
 	const struct config_key *keys;
 	config_read_fn *read;
+	config_show_fn
+		*show; /* with applied_by, unless the member is a string, number, flag or choice */
+	bool (*is_valid)(const char *text);
 	const char *expected; /* the words after "expected" in an error */
 };
 
@@ -58,18 +78,24 @@ struct config_key {
 	{                                                                                          \
 		.name = key, .type = kind, CONFIG_MEMBER(struct_type, member_name), __VA_ARGS__    \
 	}
-#define CONFIG_KEY_NUMBER(key, type, member, from, until)                                          \
-	CONFIG_KEY(key, CONFIG_NUMBER, type, member, .min = (from), .max = (until))
+#define CONFIG_KEY_TEXT(key, type, member, bytes, test, hint, ...)                                 \
+	CONFIG_KEY(key, CONFIG_TEXT, type, member, .max = (bytes), .is_valid = (test),             \
+		.expected = (hint), __VA_ARGS__)
+#define CONFIG_KEY_PATH(key, type, member, hint, ...)                                              \
+	CONFIG_KEY(key, CONFIG_PATH, type, member, .max = PATH_MAX - 1, .expected = (hint),        \
+		__VA_ARGS__)
+#define CONFIG_KEY_NUMBER(key, type, member, from, until, ...)                                     \
+	CONFIG_KEY(key, CONFIG_NUMBER, type, member, .min = (from), .max = (until), __VA_ARGS__)
 #define CONFIG_KEY_SIZE(key, type, member, from, until)                                            \
 	CONFIG_KEY(key, CONFIG_SIZE, type, member, .min = (from), .max = (until))
 #define CONFIG_KEY_DURATION(key, type, member, from, until)                                        \
 	CONFIG_KEY(key, CONFIG_DURATION, type, member, .min = (from), .max = (until))
-#define CONFIG_KEY_CHOICE(key, type, member, of)                                                   \
-	CONFIG_KEY(key, CONFIG_CHOICE, type, member, .words = (of))
-#define CONFIG_KEY_GROUP(key, type, member, by)                                                    \
-	CONFIG_KEY(key, CONFIG_GROUP, type, member, .keys = (by))
-#define CONFIG_KEY_OWN(key, type, member, by)                                                      \
-	CONFIG_KEY(key, CONFIG_OWN, type, member, .read = (by))
+#define CONFIG_KEY_CHOICE(key, type, member, of, ...)                                              \
+	CONFIG_KEY(key, CONFIG_CHOICE, type, member, .words = (of), __VA_ARGS__)
+#define CONFIG_KEY_GROUP(key, type, member, by, ...)                                               \
+	CONFIG_KEY(key, CONFIG_GROUP, type, member, .keys = (by), __VA_ARGS__)
+#define CONFIG_KEY_OWN(key, type, member, by, ...)                                                 \
+	CONFIG_KEY(key, CONFIG_OWN, type, member, .read = (by), __VA_ARGS__)
 #define CONFIG_KEY_HTTP(key, instead)                                                              \
 	{                                                                                          \
 		.name = (key), .type = CONFIG_HTTP, .expected = (instead)                          \

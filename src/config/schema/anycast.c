@@ -63,19 +63,13 @@ static void read_router_id(struct config_reader *r, const config_setting_t *s, v
 		config_error_found(r, s, "an IPv4 address such as \"10.10.10.10\"");
 }
 
-static void read_interface(struct config_reader *r, const config_setting_t *s, void *to)
+static bool is_interface(const char *name)
 {
 	static const char allowed[] =
 		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
-	const char *name = config_read_text(r, s, IF_NAMESIZE - 1, INTERFACE_EXPECTED);
 
-	if (!name)
-		return;
 	/* BIRD reads a leading '-' as a negation. */
-	if (!name[0] || name[0] == '-' || name[strspn(name, allowed)])
-		config_error_found(r, s, INTERFACE_EXPECTED);
-	else
-		memcpy(to, &name, sizeof(name));
+	return name[0] && name[0] != '-' && !name[strspn(name, allowed)];
 }
 
 /* BIRD 2.0 has no escapes in strings. */
@@ -127,7 +121,7 @@ static void read_neighbor(struct config_reader *r, const config_setting_t *s, vo
 
 /* --- the group --- */
 
-static const struct config_key anycast_keys[] = {
+const struct config_key config_anycast_keys[] = {
 	{.name = "addresses",
 		.type = CONFIG_LIST,
 		.read = read_address,
@@ -150,7 +144,8 @@ static const struct config_key anycast_keys[] = {
 	CONFIG_KEY_OWN("router_id", config_anycast, router_id, read_router_id),
 	CONFIG_KEY_DURATION("bfd_interval", config_anycast, bfd_interval_ms, 10, 10000),
 	CONFIG_KEY_DURATION("stop_delay", config_anycast, stop_delay_ms, 0, 600000),
-	CONFIG_KEY_OWN("interface", config_anycast, interface, read_interface),
+	CONFIG_KEY_TEXT("interface", config_anycast, interface, IF_NAMESIZE - 1, is_interface,
+		INTERFACE_EXPECTED, .applied_by = CONFIG_BY_ROOT_UPGRADE),
 	{0},
 };
 
@@ -217,7 +212,7 @@ void config_read_anycast(struct config_reader *r, const config_setting_t *s, voi
 
 	*a = (struct config_anycast){
 		.interface = "aegislb0", .stop_delay_ms = 2000, .bfd_interval_ms = 100};
-	config_read_group(r, s, anycast_keys, a);
+	config_read_group(r, s, config_anycast_keys, a);
 	if (r->errors->n_errors > errors)
 		return;
 	for (size_t i = 0; i < a->n_addresses; i++)

@@ -4,6 +4,8 @@
 
 #include "config/reader/keys.h"
 
+extern const struct config_key config_anycast_keys[];
+
 /* Fills a struct config_anycast. Call it after `cluster` has been read. */
 config_read_fn config_read_anycast;
 

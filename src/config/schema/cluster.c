@@ -17,14 +17,14 @@
 enum { PEERS_MAX = 256, VIPS_MAX = 24, PREEMPT_DELAY_MS = 5000, FILE_NAME_MAX = 4095 };
 enum { ALONE_DELAY_MS = 10000 };
 
-const struct config_word config_profiles[] = {
+static const struct config_word profile_words[] = {
 	{"fast", PROFILE_FAST},
 	{"default", PROFILE_DEFAULT},
 	{"slow", PROFILE_SLOW},
 	{0},
 };
 
-const struct config_word config_quorums[] = {
+static const struct config_word quorum_words[] = {
 	{"majority", QUORUM_MAJORITY},
 	{"none", QUORUM_NONE},
 	{0},
@@ -169,17 +169,47 @@ static void read_keys(struct config_reader *r, const config_setting_t *s, void *
 	seal_ring_free(ring);
 }
 
-static const struct config_key cluster_keys[] = {
+static const char *show_addr(const void *member, char buf[CONFIG_SHOW_MAX])
+{
+	const struct addr *a = member;
+
+	if (a->family == AF_UNSPEC)
+		return NULL;
+	return a->port ? addr_format(a, buf) : addr_format_ip(a, buf);
+}
+
+/* Writes one line per VIP. The format is part of the upgrade handoff. */
+static const char *show_vips(const void *member, char buf[CONFIG_SHOW_MAX])
+{
+	const struct config_cluster *c =
+		(const void *)((const char *)member - offsetof(struct config_cluster, vips));
+	size_t n = 0;
+
+	buf[0] = '\0';
+	for (size_t i = 0; i < c->n_vips && n < CONFIG_SHOW_MAX; i++) {
+		const struct config_vip *v = &c->vips[i];
+
+		n += (size_t)snprintf(buf + n, CONFIG_SHOW_MAX - n, "vip %s %s %s %d %llu\n",
+			v->text, v->interface, v->prefer ? v->prefer : "nothing", v->preempt,
+			(unsigned long long)v->preempt_delay_ms);
+	}
+	return buf;
+}
+
+const struct config_key config_cluster_keys[] = {
 	{.name = "name",
 		.type = CONFIG_NAME,
 		.required = true,
 		.expected = "the cluster's name such as \"aegis\", the same on all its nodes",
+		.applied_by = CONFIG_BY_RESTART,
 		CONFIG_MEMBER(config_cluster, name)},
 	{.name = "bind",
 		.type = CONFIG_OWN,
 		.read = config_read_node_addr,
 		.required = true,
 		.expected = CONFIG_NODE_EXPECTED,
+		.applied_by = CONFIG_BY_RESTART,
+		.show = show_addr,
 		CONFIG_MEMBER(config_cluster, bind)},
 	{.name = "peers",
 		.type = CONFIG_LIST,
@@ -193,11 +223,15 @@ static const struct config_key cluster_keys[] = {
 		.required = true,
 		.expected =
 			"a key file such as \"/etc/aegislb/cluster.key\", made by aegislb --genkey",
+		.applied_by = CONFIG_BY_RESTART,
 		CONFIG_MEMBER(config_cluster, keys)},
 	CONFIG_KEY_OWN("tls_keys", config_cluster, tls_keys, config_read_tls_keys),
-	CONFIG_KEY_CHOICE("profile", config_cluster, profile, config_profiles),
-	CONFIG_KEY_CHOICE("quorum", config_cluster, quorum, config_quorums),
-	CONFIG_KEY_OWN("gateway", config_cluster, gateway, config_read_ip),
+	CONFIG_KEY_CHOICE(
+		"profile", config_cluster, profile, profile_words, .applied_by = CONFIG_BY_RESTART),
+	CONFIG_KEY_CHOICE(
+		"quorum", config_cluster, quorum, quorum_words, .applied_by = CONFIG_BY_RESTART),
+	CONFIG_KEY_OWN("gateway", config_cluster, gateway, config_read_ip,
+		.applied_by = CONFIG_BY_RESTART, .show = show_addr),
 	CONFIG_KEY_OWN("alone_delay", config_cluster, alone_delay_ms, read_alone_delay),
 	{.name = "vips",
 		.type = CONFIG_LIST,
@@ -206,8 +240,11 @@ static const struct config_key cluster_keys[] = {
 		.max = VIPS_MAX,
 		.expected = "a list of VIPs such as ( { address = \"10.10.10.100/24\"; interface = "
 			    "\"eth0\"; } )",
+		.applied_by = CONFIG_BY_RESTART,
+		.show = show_vips,
 		CONFIG_ELEMENTS(config_cluster, vips, n_vips)},
-	CONFIG_KEY("spread_vips", CONFIG_FLAG, config_cluster, spread_vips),
+	CONFIG_KEY("spread_vips", CONFIG_FLAG, config_cluster, spread_vips,
+		.applied_by = CONFIG_BY_RESTART),
 	{.name = "track",
 		.type = CONFIG_LIST,
 		.read = config_read_track,
@@ -323,7 +360,7 @@ void config_read_cluster(struct config_reader *r, const config_setting_t *s, voi
 	*c = (struct config_cluster){.profile = PROFILE_DEFAULT,
 		.quorum = QUORUM_MAJORITY,
 		.alone_delay_ms = ALONE_DELAY_MS};
-	config_read_group(r, s, cluster_keys, c);
+	config_read_group(r, s, config_cluster_keys, c);
 	if (config_setting_type(s) != CONFIG_TYPE_GROUP)
 		return;
 	check_scope(r, config_setting_get_member(s, "bind"), &c->bind);

@@ -2,6 +2,8 @@
 
 #include "control/lifecycle/handoff_channel.h"
 
+#include "config/restart.h"
+#include "control/lifecycle/handoff_state.h"
 #include "net/fdpass.h"
 
 #include <errno.h>
@@ -166,17 +168,21 @@ static bool listen_to(struct handoff_channel *t, char *why, size_t why_size)
 	return step == DONE;
 }
 
-/* --- the talk --- */
+/* --- the exchange --- */
 
 bool handoff_channel_receive(
-	struct handoff_channel *t, const struct handoff_hello *who, char *why, size_t why_size)
+	struct handoff_channel *t, const struct config *config, char *why, size_t why_size)
 {
-	int err =
-		send_message(t, json_pack("{s:s,s:i,s:s,s:s,s:i,s:s,s:i}", "type", "hello",
-					"protocol", HANDOFF_PROTOCOL, "version", who->version,
-					"node", who->node, "workers", (int)who->workers, "cluster",
-					who->cluster, "cluster_format", who->cluster_format));
+	json_t *hello =
+		json_pack("{s:s,s:i,s:s,s:i}", "type", "hello", "protocol", HANDOFF_PROTOCOL,
+			"version", PACKAGE_VERSION, "cluster_format", HANDOFF_CLUSTER_FORMAT);
+	int err;
 
+	if (json_object_update_new(hello, config_restart_settings(config)) < 0) {
+		json_decref(hello);
+		return refuse(why, why_size, "cannot encode the configuration", -ENOMEM);
+	}
+	err = send_message(t, hello);
 	if (err < 0)
 		return refuse(why, why_size, "the running process has exited", err);
 	return listen_to(t, why, why_size);

@@ -2,7 +2,7 @@
  * exchanges JSON objects with a "type" over it. Unknown members are ignored, so either side may
  * be newer.
  *
- *   new: hello    protocol, version, node, workers, cluster, cluster_format
+ *   new: hello    protocol, version, cluster_format; node, workers, cluster (config/restart.h)
  *   old: socket   name, with descriptors; once per socket
  *   old: state    with a memfd (handoff_state.h)
  *   old: end
@@ -15,6 +15,7 @@
 #ifndef CONTROL_LIFECYCLE_HANDOFF_CHANNEL_H
 #define CONTROL_LIFECYCLE_HANDOFF_CHANNEL_H
 
+#include "config/config.h"
 #include "runtime/inherited_sockets.h"
 
 #include <stdbool.h>
@@ -37,15 +38,9 @@ struct handoff_channel {
 bool handoff_channel_open(struct handoff_channel *t);
 void handoff_channel_release(struct handoff_channel *t);
 
-struct handoff_hello {
-	const char *version, *node, *cluster;
-	int cluster_format;
-	size_t workers;
-};
-
 /* Sends "hello", and receives the sockets and the state. */
 bool handoff_channel_receive(
-	struct handoff_channel *t, const struct handoff_hello *who, char *why, size_t why_size);
+	struct handoff_channel *t, const struct config *config, char *why, size_t why_size);
 
 /* Sends "ready" and waits for "go". */
 bool handoff_channel_ready(struct handoff_channel *t, char *why, size_t why_size);

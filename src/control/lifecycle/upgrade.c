@@ -315,16 +315,16 @@ static bool leaves_cluster(const struct upgrade_deps *deps)
 	return cluster_connectivity(deps->cluster).left || (deps->vip && vip_is_leaving(deps->vip));
 }
 
-static const char *cluster_incompatibility(const struct upgrade_deps *deps, const json_t *o)
+/* Returns why the new process must not take over, or NULL. The reason may be stored in `why`. */
+static const char *incompatibility(
+	const struct upgrade_deps *deps, const json_t *o, char why[WHY_MAX])
 {
-	const char *theirs = json_string_value(json_object_get(o, "cluster"));
-	char *ours = config_cluster_text(deps->process->config);
-	bool same = ours && theirs && strcmp(ours, theirs) == 0;
-
-	free(ours);
-	if (!same)
-		return "an upgrade cannot change `cluster` settings other than peers and notify: "
-		       "restart instead";
+	if (json_integer_value(json_object_get(o, "protocol")) < 1)
+		return "the new binary supports no compatible handoff version";
+	if (!config_check_upgrade(deps->process->config, o, why, WHY_MAX))
+		return why;
+	if (!cluster_enabled(deps->cluster))
+		return NULL;
 	if (leaves_cluster(deps))
 		return "this node has left the cluster: restart it instead";
 	if (json_integer_value(json_object_get(o, "cluster_format")) != HANDOFF_CLUSTER_FORMAT)
@@ -333,24 +333,10 @@ static const char *cluster_incompatibility(const struct upgrade_deps *deps, cons
 	return NULL;
 }
 
-/* NULL: it may take over. */
-static const char *incompatibility(const struct upgrade *u, const json_t *o)
-{
-	const struct upgrade_deps *deps = &u->deps;
-	const char *node = json_string_value(json_object_get(o, "node"));
-
-	if (json_integer_value(json_object_get(o, "protocol")) < 1)
-		return "the new binary supports no compatible handoff version";
-	if (json_integer_value(json_object_get(o, "workers")) != (json_int_t)deps->workers->count)
-		return "an upgrade cannot change `workers`: restart instead";
-	if (!node || strcmp(node, deps->process->config->node) != 0)
-		return "an upgrade cannot change `node`: restart instead";
-	return cluster_enabled(deps->cluster) ? cluster_incompatibility(deps, o) : NULL;
-}
-
 static void on_hello(struct upgrade *u, const json_t *o)
 {
-	const char *no = incompatibility(u, o);
+	char why[WHY_MAX];
+	const char *no = incompatibility(&u->deps, o, why);
 
 	if (no)
 		return refuse(u, no);

@@ -1,46 +1,12 @@
-/* Checks one entry of the discovered text and collects its errors. */
+/* Collects the errors of one entry of the discovered text. */
 #include "config/discovered/internal.h"
 
 #include <string.h>
 
-/* The unprivileged user writes the text and root reads it at the next start. Only the keys that
- * discovery writes are accepted, and none of them names a file. */
-static const char format_1[] = " name servers address host path exact backend respond status ";
-static const char format_2[] =
-	" acme add_prefix address all allow any auth backend balance burst by client compress "
-	"cookie "
-	"copy_cookies copy_headers cors credentials entries error_pages exact expect expect_reply "
-	"expose_headers fall forward forward_auth header headers health host host_regex "
-	"in_flight interval match max_age max_body method methods middleware min_length name not "
-	"on_all_down "
-	"origin_regex origins path path_exact path_prefix path_regex per port priority protocol "
-	"proxy_protocol query rate_limit realm redirect_regex regex replacement request_headers "
-	"request_remove request_set requests respond response_remove response_set retries "
-	"rewrite rise same_site send server_name servers status statuses sticky strip_prefix "
-	"strip_prefix_regex "
-	"timeout tls type types url user_header value verify weight ";
-
-static bool has_only(const config_setting_t *s, const char *keys)
-{
-	for (unsigned i = 0; i < length_of(s); i++) {
-		const config_setting_t *child = config_setting_get_elem(s, i);
-		const char *name = config_setting_name(child);
-		char word[72];
-
-		snprintf(word, sizeof(word), " %.64s ", name ? name : "name");
-		if (!strstr(keys, word) || !has_only(child, keys))
-			return false;
-	}
-	return !strchr(string_of(member(s, "address")), '/'); /* a UNIX socket */
-}
-
 bool discovered_begin(struct adding *a, const config_setting_t *s)
 {
 	a->own.errors = &a->trial;
-	if (config_setting_is_group(s) && has_only(s, a->is_format_1 ? format_1 : format_2))
-		return true;
-	config_error(&a->own, s, "skipped: discovery does not write such entries");
-	return false;
+	return config_setting_is_group(s) || !config_refuse_discovered(&a->own, s);
 }
 
 /* Skips "FILE:LINE: ", or the path of a setting. */

@@ -28,7 +28,7 @@ struct adding {
 	struct config_index routed; /* "HOST PATH" of each route; the scope is its reach */
 };
 
-/* Starts to read an entry. Returns false, with an error, if it has a key that labels cannot set. */
+/* Starts to read an entry. Returns false, with an error, if it is not a group. */
 bool discovered_begin(struct adding *a, const config_setting_t *s);
 /* Returns the entry's first error, or NULL. Its messages become warnings of the load. */
 const char *discovered_end(struct adding *a, const config_setting_t *s);

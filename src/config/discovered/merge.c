@@ -119,6 +119,7 @@ void config_add_discovered(struct config_reader *r, const config_setting_t *root
 		struct config_report abandoned;
 
 		a.own.text = text;
+		a.own.is_discovery = true;
 		config_try(r, add, &a);
 		config_errors_report(&a.trial, &abandoned);
 		config_report_release(&abandoned);

@@ -122,7 +122,8 @@ static void explain(const struct config_middleware *m, const struct config_expla
 }
 
 const struct config_middleware_type config_auto_ban_type = {
-	.key = CONFIG_KEY_OWN("auto_ban", config_middleware, auto_ban, read_auto_ban),
+	.key = CONFIG_KEY_OWN(
+		"auto_ban", config_middleware, auto_ban, read_auto_ban, .file_only = true),
 	.guard = GUARD_LIMIT,
 	.is_on = is_on,
 	.explain = explain,

@@ -45,7 +45,8 @@ static void explain(const struct config_middleware *m, const struct config_expla
 }
 
 const struct config_middleware_type config_challenge_type = {
-	.key = CONFIG_KEY_OWN("challenge", config_middleware, challenge, read_challenge),
+	.key = CONFIG_KEY_OWN(
+		"challenge", config_middleware, challenge, read_challenge, .file_only = true),
 	.guard = GUARD_LIMIT,
 	.explain = explain,
 };

@@ -48,7 +48,7 @@ static const struct config_key limit_keys[] = {
 	CONFIG_KEY_DURATION("per", config_request_limit, rate.per_ms, 1, CONFIG_DAY_MS),
 	CONFIG_KEY_NUMBER("burst", config_request_limit, rate.burst, 1, COUNT_MAX),
 	{.name = "by", .type = CONFIG_OWN, .read = read_by},
-	CONFIG_KEY_CHOICE("store", config_request_limit, rate.store, stores),
+	CONFIG_KEY_CHOICE("store", config_request_limit, rate.store, stores, .file_only = true),
 	CONFIG_KEY_CHOICE("on_failure", config_request_limit, on_failure, config_on_failure),
 	{0},
 };

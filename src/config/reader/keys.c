@@ -73,12 +73,20 @@ static const char *absolute_path(struct arena *a, const char *path)
 	return arena_printf(a, "%s/%s", cwd[1] ? cwd : "", path);
 }
 
+bool config_refuse_discovered(struct config_reader *r, const config_setting_t *s)
+{
+	if (r->is_discovery)
+		config_error(r, s, "skipped: discovery does not write such entries");
+	return r->is_discovery;
+}
+
 const char *config_resolve_path(
 	struct config_reader *r, const config_setting_t *s, const char *path)
 {
 	struct arena *a = r->arena;
 	const char *file = config_place_of(r, s).file, *slash = strrchr(file, '/');
 
+	BUG_ON(r->is_discovery);
 	while (strncmp(path, "./", 2) == 0 && path[2] != '/')
 		path += 2;
 	if (path[0] != '/' && slash)
@@ -91,7 +99,7 @@ void config_read_path(struct config_reader *r, const config_setting_t *s, size_t
 {
 	const char *path = config_read_text(r, s, max, expected);
 
-	if (!path)
+	if (!path || config_refuse_discovered(r, s))
 		return;
 	if (strncmp(path, "unix:///", 8) == 0)
 		path += strlen("unix://");
@@ -402,6 +410,8 @@ void config_read_key(
 {
 	char *member = (char *)to + k->offset;
 
+	if (k->file_only && config_refuse_discovered(r, s))
+		return;
 	switch (k->type) {
 	case CONFIG_NAME:
 		read_name(r, s, member);

@@ -54,6 +54,7 @@ struct config_key {
 	enum config_type type;
 	enum config_applied_by applied_by;
 	bool required;
+	bool file_only;	     /* discovered services cannot set the key */
 	bool needs_brackets; /* CONFIG_LIST: a single value does not count as a list of one */
 	size_t offset;	     /* in the struct that is filled */
 	size_t size;	     /* of the member there; CONFIG_LIST: of one element */
@@ -129,7 +130,12 @@ void config_read_group(struct config_reader *r, const config_setting_t *group,
 const char *config_read_text(
 	struct config_reader *r, const config_setting_t *s, size_t max, const char *expected);
 
-/* Makes `path` absolute. A relative path starts at the directory of the file that holds `s`. */
+/* Reports an error and returns true if the setting comes from discovery. The unprivileged user writes
+ * discovered.conf and root reads it at the next start, so it must not name a file or a socket. */
+bool config_refuse_discovered(struct config_reader *r, const config_setting_t *s);
+
+/* Makes `path` absolute. Call config_refuse_discovered() first if discovery can reach the key.
+ * A relative path starts at the directory of the file that holds `s`. */
 const char *config_resolve_path(
 	struct config_reader *r, const config_setting_t *s, const char *path);
 

@@ -14,6 +14,7 @@ struct config_reader {
 	struct arena *scratch; /* freed when the load ends */
 	const struct config_text *text;
 	struct config_errors *errors;
+	bool is_discovery; /* `text` is discovered.conf, which may not name files or set file_only keys */
 
 	/* The generic reader passes the rest to the schema untouched. */
 	struct config *config;		   /* being filled */

@@ -16,7 +16,8 @@ config_read_fn config_read_route_path, config_read_route_prefix, config_read_rou
 		{.name = "match", .type = CONFIG_OWN, .read = config_read_route_match},            \
 		{.name = "priority", .type = CONFIG_OWN, .read = config_read_route_priority},      \
 	{                                                                                          \
-		.name = "split", .type = CONFIG_OWN, .read = config_read_route_split               \
+		.name = "split", .type = CONFIG_OWN, .read = config_read_route_split,              \
+		.file_only = true                                                                  \
 	}
 
 #endif

@@ -169,6 +169,7 @@ static const struct config_key backend_keys[] = {
 	{.name = "source",
 		.type = CONFIG_LIST,
 		.read = config_read_ip,
+		.file_only = true,
 		.max = CONFIG_SOURCES_MAX,
 		.expected = "a list of this machine's addresses such as [\"10.10.10.20\"]",
 		CONFIG_ELEMENTS(config_backend, source.all, source.n)},

@@ -136,11 +136,12 @@ static const struct config_key respond_keys[] = {
 	{.name = "healthy_if",
 		.type = CONFIG_LIST,
 		.read = config_read_backend_name,
+		.file_only = true,
 		.min = 1,
 		.max = HEALTHY_IF_MAX,
 		.expected = "a list of backends such as [\"dashboard\"]",
 		CONFIG_ELEMENTS(config_respond, healthy_if, n_healthy_if)},
-	CONFIG_KEY("status_page", CONFIG_FLAG, config_respond, status_page),
+	CONFIG_KEY("status_page", CONFIG_FLAG, config_respond, status_page, .file_only = true),
 	{0},
 };
 
@@ -238,12 +239,14 @@ static const struct config_key route_keys[] = {
 		CONFIG_ELEMENTS(config_route, names, n_names)},
 	CONFIG_ROUTING_KEYS,
 	{.name = "backend", .type = CONFIG_OWN, .read = read_backend},
-	CONFIG_KEY_OWN("balance", config_route, balance, config_read_route_balance),
-	{.name = "redirect", .type = CONFIG_OWN, .read = read_redirect},
+	CONFIG_KEY_OWN(
+		"balance", config_route, balance, config_read_route_balance, .file_only = true),
+	{.name = "redirect", .type = CONFIG_OWN, .read = read_redirect, .file_only = true},
 	{.name = "respond", .type = CONFIG_OWN, .read = read_respond},
 	CONFIG_KEY_OWN("acme", config_route, acme, config_read_acme_use),
 	CONFIG_KEY_PASSTHROUGH("sni", "use \"host\""),
-	CONFIG_KEY_GROUP("timeouts", config_route, timeouts, route_timeouts_keys),
+	CONFIG_KEY_GROUP(
+		"timeouts", config_route, timeouts, route_timeouts_keys, .file_only = true),
 	{0},
 };
 

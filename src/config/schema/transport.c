@@ -35,6 +35,8 @@ bool config_read_unix_addr(struct config_reader *r, const config_setting_t *s, s
 		path += strlen("unix:");
 	else if (!config_starts_with(s, "/"))
 		return false;
+	if (config_refuse_discovered(r, s))
+		return true;
 	if (path[0])
 		path = config_resolve_path(r, s, path);
 	if (has_separator(path) || !unix_addr_make(path, to))

@@ -8,6 +8,7 @@ TestSuite(config_discovery, .init = case_enter, .fini = case_leave);
 
 #define STATE "/proc/self/cwd"
 #define AT STATE "/discovered.conf"
+#define REFUSED "skipped: discovery does not write such entries"
 #define FILE_TEXT                                                                                  \
 	"state_dir = \"" STATE "\";\n"                                                             \
 	"listeners = ( { name = \"web\"; mode = \"http\"; bind = [\"*:80\"]; routes = (\n"         \
@@ -104,7 +105,9 @@ Test(config_discovery, nothing_that_was_discovered_refuses_the_file)
 			" { host = [\"b.example\"]; backend = \"docker:b\"; } );\n");
 	case_warnings(FILE_TEXT, AT
 		":1: backends[0]: skipped: \"a\" or one of its servers is listed twice\n" AT
-		":3: backends[2]: skipped: discovery does not write such entries\n" AT
+		":3: backends[2].servers[0].weight: found integer 999; expected an integer from 0 "
+		"to "
+		"256\n" AT
 		":4: routes[0]: skipped: a.example already has a route, which takes precedence\n" AT
 		":6: routes[2].backend: found \"docker:c\"; expected the name of a backend; did "
 		"you mean \"docker:b\"?\n" AT
@@ -124,8 +127,52 @@ Test(config_discovery, what_is_broken_is_not_shown)
 	case_warnings(FILE_TEXT, AT ": is damaged; ignored until Docker responds");
 	case_file("discovered.conf", FOR_WEB "routes = ( { host = [\"b.example\"]; backend = "
 					     "\"a\"; auth = { users = \"/etc/shadow\"; }; } );\n");
-	case_warnings(
-		FILE_TEXT, AT ":1: routes[0]: skipped: discovery does not write such entries");
+	case_warnings(FILE_TEXT, AT ":1: routes[0].auth.users: " REFUSED);
+}
+
+#define SERVER "servers = ( { name = \"s\"; address = \"10.0.0.2:80\"; } ); "
+
+Test(config_discovery, files_sockets_and_file_only_keys_are_refused)
+{
+	static const struct {
+		const char *list, *keys, *refused;
+	} cases[] = {
+		{"backends", SERVER "tls = { ca = \"t.conf\"; };", "tls.ca"},
+		{"backends", SERVER "tls = { certificate = \"t.conf\"; };", "tls.certificate"},
+		{"backends", SERVER "health = { type = \"tls\"; ca = \"t.conf\"; };", "health.ca"},
+		{"backends", SERVER "source = [\"127.0.0.1\"];", "source"},
+		{"backends", "servers = ( { name = \"s\"; address = \"unix:s\"; } );", "address"},
+		{"middleware", "auth = { users = \"t.conf\"; };", "auth.users"},
+		{"middleware", "error_pages = ( { statuses = [\"502\"]; file = \"t.conf\"; } );",
+			"file"},
+		{"middleware", "auto_ban = { };", "auto_ban"},
+		{"middleware", "challenge = true;", "challenge"},
+		{"middleware", "rate_limit = { requests = 1; store = \"local\"; };", "store"},
+		{"routes", "redirect = { scheme = \"https\"; };", "redirect"},
+		{"routes", "split = ( { backend = \"a\"; } );", "split"},
+		{"routes", "respond = { healthy_if = [\"a\"]; };", "healthy_if"},
+		{"routes", "backend = \"a\"; balance = \"source\";", "balance"},
+		{"routes", "backend = \"a\"; timeouts = { idle = \"1s\"; };", "timeouts"},
+	};
+	char text[512], expected[128];
+
+	case_file("t.conf", FILE_TEXT);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		bool is_route = strcmp(cases[i].list, "routes") == 0;
+		struct config_report report;
+		struct config *c;
+
+		snprintf(text, sizeof(text), FOR_WEB "%s = ( { %s %s } );", cases[i].list,
+			is_route ? "host = \"b.example\";" : "name = \"docker:b\";", cases[i].keys);
+		snprintf(expected, sizeof(expected), ".%s: " REFUSED, cases[i].refused);
+		c = config_load_next("t.conf", NULL, text, &report);
+		cr_assert(c && report.n_warnings > 0, "%s", text);
+		cr_expect(strstr(report.warnings[0], expected), "%s", report.warnings[0]);
+		cr_expect_eq(c->n_backends, 1);
+		cr_expect_eq(c->listeners[0].n_discovered, 0);
+		config_report_release(&report);
+		config_free(c);
+	}
 }
 
 Test(config_discovery, a_place_may_be_closed)
@@ -143,8 +190,7 @@ Test(config_discovery, a_place_may_be_closed)
 	config_free(c);
 	case_file("discovered.conf", FOR_WEB
 		"routes = ( { host = [\"b.example\"]; respond = { status_page = true; }; } );\n");
-	case_warnings(
-		FILE_TEXT, AT ":1: routes[0]: skipped: discovery does not write such entries");
+	case_warnings(FILE_TEXT, AT ":1: routes[0].respond.status_page: " REFUSED);
 }
 
 Test(config_discovery, an_exact_path_takes_none_from_the_file)

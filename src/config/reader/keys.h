@@ -106,6 +106,8 @@ struct config_key {
 		.name = (key), .type = CONFIG_PASSTHROUGH, .expected = (instead)                   \
 	}
 
+#define CONFIG_PEM_EXPECTED "the path of a PEM file"
+
 /* Returns element i of a CONFIG_LIST setting, which may be a single value. */
 const config_setting_t *config_element(const config_setting_t *list, size_t i);
 

@@ -163,55 +163,30 @@ static bool is_word(const char *text)
 	return text[0] != '\0';
 }
 
-static const char *read_word_of(
-	struct config_reader *r, const config_setting_t *s, size_t max, const char *expected)
+static bool is_email(const char *text)
 {
-	const char *text = config_read_text(r, s, max, expected);
-
-	if (!text || is_word(text))
-		return text;
-	config_error_found(r, s, expected);
-	return NULL;
-}
-
-static void read_word(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	*(const char **)to = read_word_of(r, s, WORD_MAX, "a string without spaces");
-}
-
-static void read_email(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	static const char expected[] = "one address such as \"ops@example.org\"";
-	const char *text = read_word_of(r, s, WORD_MAX, expected);
-
-	if (text && (!strchr(text + 1, '@') || strpbrk(text, ",:<>")))
-		config_error_found(r, s, expected);
-	*(const char **)to = text;
+	return is_word(text) && strchr(text + 1, '@') && !strpbrk(text, ",:<>");
 }
 
 static void read_directory(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	static const char expected[] = "\"production\", \"staging\" or an https:// URL";
-	const char *text = read_word_of(r, s, URL_MAX, expected);
+	const char *text = config_read_text(r, s, URL_MAX, expected);
 
 	if (!text || strcasecmp(text, "production") == 0)
 		return;
 	if (strcasecmp(text, "staging") == 0)
 		*(const char **)to = STAGING;
-	else if (strncmp(text, "https://", 8) == 0 && text[8] && text[8] != '/')
+	else if (is_word(text) && strncmp(text, "https://", 8) == 0 && text[8] && text[8] != '/')
 		*(const char **)to = text;
 	else
 		config_error_found(r, s, expected);
 }
 
-static void read_api_url(struct config_reader *r, const config_setting_t *s, void *to)
+static bool is_api_url(const char *text)
 {
-	static const char expected[] = "a URL such as \"https://api.cloudflare.com/client/v4\"";
-	const char *text = read_word_of(r, s, URL_MAX, expected);
-
-	if (text && strncmp(text, "https://", 8) != 0 && strncmp(text, "http://", 7) != 0)
-		config_error_found(r, s, expected);
-	*(const char **)to = text;
+	return is_word(text) &&
+	       (strncmp(text, "https://", 8) == 0 || strncmp(text, "http://", 7) == 0);
 }
 
 static void read_resolver(struct config_reader *r, const config_setting_t *s, void *to)
@@ -281,7 +256,8 @@ static const struct config_key dns_keys[] = {
 	CONFIG_KEY("provider", CONFIG_CHOICE, config_acme_dns, provider, .words = provider_words,
 		.required = true, .expected = "\"cloudflare\" or \"exec\""),
 	CONFIG_KEY_OWN("token_file", config_acme_dns, token_file, read_file),
-	CONFIG_KEY_OWN("api_url", config_acme_dns, api_url, read_api_url),
+	CONFIG_KEY_TEXT("api_url", config_acme_dns, api_url, URL_MAX, is_api_url,
+		"a URL such as \"https://api.cloudflare.com/client/v4\""),
 	CONFIG_KEY_OWN("program", config_acme_dns, program, read_program),
 	{.name = "resolvers",
 		.type = CONFIG_LIST,
@@ -297,15 +273,16 @@ static const struct config_key dns_keys[] = {
 };
 
 static const struct config_key eab_keys[] = {
-	CONFIG_KEY("key_id", CONFIG_OWN, config_acme_eab, key_id, .read = read_word,
-		.required = true, .expected = "the key ID from the certificate authority"),
+	CONFIG_KEY_TEXT("key_id", config_acme_eab, key_id, WORD_MAX, is_word,
+		"the key ID from the certificate authority, without spaces", .required = true),
 	CONFIG_KEY("hmac_key_file", CONFIG_OWN, config_acme_eab, hmac_key_file, .read = read_file,
 		.required = true, .expected = "a file with the HMAC key in base64url"),
 	{0},
 };
 
 static const struct config_key acme_keys[] = {
-	CONFIG_KEY_OWN("email", config_acme, email, read_email),
+	CONFIG_KEY_TEXT("email", config_acme, email, WORD_MAX, is_email,
+		"one address such as \"ops@example.org\""),
 	CONFIG_KEY("agree_tos", CONFIG_FLAG, config_acme, agree_tos, .required = true,
 		.expected = "true, to accept the certificate authority's terms of service"),
 	CONFIG_KEY_OWN("directory", config_acme, directory, read_directory),
@@ -313,7 +290,8 @@ static const struct config_key acme_keys[] = {
 	CONFIG_KEY_CHOICE("challenge", config_acme, challenge, challenge_words),
 	CONFIG_KEY_GROUP("dns", config_acme, dns, dns_keys),
 	CONFIG_KEY_GROUP("eab", config_acme, eab, eab_keys),
-	CONFIG_KEY_OWN("profile", config_acme, profile, read_word),
+	CONFIG_KEY_TEXT(
+		"profile", config_acme, profile, WORD_MAX, is_word, "a string without spaces"),
 	CONFIG_KEY_CHOICE("key_type", config_acme, key_type, key_type_words),
 	CONFIG_KEY_OWN("import", config_acme, imported, read_import),
 	{0},

@@ -82,11 +82,6 @@ static const struct config_key server_health_keys[] = {
 	{0},
 };
 
-static void read_server_health(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	config_read_group(r, s, server_health_keys, to);
-}
-
 static const struct config_key server_keys[] = {
 	{.name = "name",
 		.type = CONFIG_NAME,
@@ -102,7 +97,7 @@ static const struct config_key server_keys[] = {
 	CONFIG_KEY_NUMBER("max_connections", config_server, max_connections, 0, 1000000000),
 	{.name = "backup", .type = CONFIG_FLAG, CONFIG_MEMBER(config_server, backup)},
 	CONFIG_KEY_DURATION("slow_start", config_server, slow_start_ms, 0, CONFIG_DAY_MS),
-	{.name = "health", .type = CONFIG_OWN, .read = read_server_health},
+	{.name = "health", .type = CONFIG_GROUP, .keys = server_health_keys},
 	{0},
 };
 
@@ -124,26 +119,15 @@ static const struct config_word same_site_words[] = {
 #define COOKIE_EXPECTED                                                                            \
 	"the name of a cookie such as \"aegis\": letters, digits and !#$%&'*+-.^_`|~, at most 64"
 
-static void read_cookie_name(struct config_reader *r, const config_setting_t *s, void *to)
+static bool is_cookie_name(const char *name)
 {
-	const char *name = config_read_text(r, s, 1024, COOKIE_EXPECTED);
-
-	if (!name)
-		return;
-	if (name[0] && strlen(name) <= COOKIE_NAME_MAX &&
-		http_is_all(span_str(name), HTTP_BYTE_TOKEN))
-		memcpy(to, &name, sizeof(name));
-	else
-		config_error_found(r, s, COOKIE_EXPECTED);
+	return name[0] && strlen(name) <= COOKIE_NAME_MAX &&
+	       http_is_all(span_str(name), HTTP_BYTE_TOKEN);
 }
 
 static const struct config_key sticky_keys[] = {
-	{.name = "cookie",
-		.type = CONFIG_OWN,
-		.read = read_cookie_name,
-		.required = true,
-		.expected = COOKIE_EXPECTED,
-		CONFIG_MEMBER(config_sticky, cookie)},
+	CONFIG_KEY_TEXT("cookie", config_sticky, cookie, 1024, is_cookie_name, COOKIE_EXPECTED,
+		.required = true),
 	CONFIG_KEY_DURATION("max_age", config_sticky, max_age_ms, 0, CONFIG_DURATION_MAX_MS),
 	CONFIG_KEY_CHOICE("same_site", config_sticky, same_site, same_site_words),
 	{0},

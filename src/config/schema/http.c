@@ -56,39 +56,26 @@ static void read_redirect_scheme(struct config_reader *r, const config_setting_t
 		config_error_found(r, s, "\"https\" or \"http\"");
 }
 
-static void read_redirect_host(struct config_reader *r, const config_setting_t *s, void *to)
+static bool is_authority(const char *text)
 {
-	static const char expected[] = "a host name, optionally with a port, such as "
-				       "\"example.com\" or \"example.com:8443\"";
-	const char *text = config_read_text(r, s, TEXT_MAX, expected);
 	struct http_authority authority;
 
-	if (text && http_authority_parse(span_str(text), &authority))
-		memcpy(to, &text, sizeof(text));
-	else if (text)
-		config_error_found(r, s, expected);
+	return http_authority_parse(span_str(text), &authority);
 }
 
-static bool is_target(const char *text)
+static bool is_path(const char *text)
 {
-	return text[0] == '/' && http_is_all(span_str(text), HTTP_BYTE_TARGET);
-}
-
-static void read_redirect_path(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	static const char expected[] = "a path such as \"/new\", without query";
-	const char *text = config_read_text(r, s, TEXT_MAX, expected);
-
-	if (text && is_target(text) && !strchr(text, '?'))
-		memcpy(to, &text, sizeof(text));
-	else if (text)
-		config_error_found(r, s, expected);
+	return text[0] == '/' && http_is_all(span_str(text), HTTP_BYTE_TARGET) &&
+	       !strchr(text, '?');
 }
 
 static const struct config_key redirect_keys[] = {
 	CONFIG_KEY_OWN("scheme", config_redirect, scheme, read_redirect_scheme),
-	CONFIG_KEY_OWN("host", config_redirect, host, read_redirect_host),
-	CONFIG_KEY_OWN("path", config_redirect, path, read_redirect_path),
+	CONFIG_KEY_TEXT("host", config_redirect, host, TEXT_MAX, is_authority,
+		"a host name, optionally with a port, such as \"example.com\" or "
+		"\"example.com:8443\""),
+	CONFIG_KEY_TEXT("path", config_redirect, path, TEXT_MAX, is_path,
+		"a path such as \"/new\", without query"),
 	CONFIG_KEY_OWN("status", config_redirect, status, config_read_redirect_status),
 	{0},
 };

@@ -5,7 +5,7 @@
 #include "http/field.h"
 #include "tls/mtls_trust.h"
 
-enum { PATH_TEXT_MAX = 4095, HEADER_NAME_MAX = 64 };
+enum { HEADER_NAME_MAX = 64 };
 
 #define CA_EXPECTED "a PEM file of the CAs that issue client certificates"
 #define CRL_EXPECTED "a PEM or DER file of certificate revocation lists"
@@ -18,11 +18,6 @@ const struct config_word config_client_auths[] = {
 	{"required", CLIENT_AUTH_REQUIRED},
 	{0},
 };
-
-void config_read_mtls_path(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	config_read_path(r, s, PATH_TEXT_MAX, "the path of a PEM file", to);
-}
 
 void config_read_mtls_header(struct config_reader *r, const config_setting_t *s, void *to)
 {
@@ -55,8 +50,8 @@ static const struct config_key host_keys[] = {
 		.max = CONFIG_HOST_NAMES_MAX,
 		.expected = "a list of host names such as [\"admin.example.com\"]",
 		CONFIG_ELEMENTS(config_mtls, hosts, n_hosts)},
-	CONFIG_KEY_OWN("client_ca", config_mtls, ca, config_read_mtls_path),
-	CONFIG_KEY_OWN("client_crl", config_mtls, crl, config_read_mtls_path),
+	CONFIG_KEY_PATH("client_ca", config_mtls, ca, CONFIG_PEM_EXPECTED),
+	CONFIG_KEY_PATH("client_crl", config_mtls, crl, CONFIG_PEM_EXPECTED),
 	CONFIG_KEY_CHOICE("client_auth", config_mtls, mode, config_client_auths),
 	{0},
 };

@@ -9,8 +9,7 @@ enum { CONFIG_CLIENT_HOSTS_MAX = 1000 };
 
 extern const struct config_word config_client_auths[];
 
-/* Read client_ca or client_crl, client_header, and one entry of client_hosts. */
-void config_read_mtls_path(struct config_reader *r, const config_setting_t *s, void *to);
+/* Read client_header, and one entry of client_hosts. */
 void config_read_mtls_header(struct config_reader *r, const config_setting_t *s, void *to);
 void config_read_mtls_host(struct config_reader *r, const config_setting_t *s, void *to);
 

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { CERTIFICATES_MAX = 10000, PATH_TEXT_MAX = 4095, TLS13_SUITES = 3, ALPN_MAX = 16 };
+enum { CERTIFICATES_MAX = 10000, TLS13_SUITES = 3, ALPN_MAX = 16 };
 
 /* The default: forward secrecy and authenticated encryption (RFC 9325 4.2). */
 static const char modern_ciphers[] =
@@ -17,7 +17,7 @@ static const char modern_ciphers[] =
 	"ECDHE-RSA-AES256-GCM-SHA384:ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305";
 static const uint8_t default_alpn[] = "\x02h2\x08http/1.1";
 
-static const struct config_word version_words[] = {
+const struct config_word config_tls_versions[] = {
 	{"1.2", TLS_1_2},
 	{"1.3", TLS_1_3},
 	{0},
@@ -35,7 +35,6 @@ static const struct config_word ticket_words[] = {
 #define CERTIFICATE_EXPECTED                                                                       \
 	"the path of a PEM file or directory, or { certificate = \"FILE\"; key = \"FILE\"; }"
 #define CERTIFICATES_EXPECTED "a list of PEM files and folders such as [\"/etc/aegislb/certs\"]"
-#define FILE_EXPECTED "the path of a PEM file"
 #define CIPHERS_EXPECTED                                                                           \
 	"OpenSSL or IANA names of TLS 1.2 ciphers, as `openssl ciphers -stdname` lists them"
 
@@ -49,15 +48,9 @@ struct pair {
 	const char *certificate, *key;
 };
 
-static void read_file_path(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	config_read_path(r, s, PATH_TEXT_MAX, FILE_EXPECTED, to);
-}
-
 static const struct config_key pair_keys[] = {
-	CONFIG_KEY("certificate", CONFIG_OWN, pair, certificate, .read = read_file_path,
-		.required = true, .expected = FILE_EXPECTED),
-	CONFIG_KEY_OWN("key", pair, key, read_file_path),
+	CONFIG_KEY_PATH("certificate", pair, certificate, CONFIG_PEM_EXPECTED, .required = true),
+	CONFIG_KEY_PATH("key", pair, key, CONFIG_PEM_EXPECTED),
 	{0},
 };
 
@@ -68,7 +61,7 @@ static void read_certificate(struct config_reader *r, const config_setting_t *s,
 	if (config_setting_is_group(s))
 		config_read_group(r, s, pair_keys, pair);
 	else
-		config_read_path(r, s, PATH_TEXT_MAX, CERTIFICATE_EXPECTED, &pair->certificate);
+		config_read_path(r, s, PATH_MAX - 1, CERTIFICATE_EXPECTED, &pair->certificate);
 }
 
 static void on_cipher_warning(void *arg, const char *name, const char *why)
@@ -167,7 +160,7 @@ static const struct config_key tls_keys[] = {
 		.expected = CERTIFICATES_EXPECTED,
 		CONFIG_ELEMENTS(tls_text, pairs, tls.n_certificates)},
 	CONFIG_KEY_OWN("acme", tls_text, tls.acme, config_read_acme_use),
-	CONFIG_KEY_CHOICE("min_version", tls_text, tls.min_version, version_words),
+	CONFIG_KEY_CHOICE("min_version", tls_text, tls.min_version, config_tls_versions),
 	CONFIG_KEY_OWN("ciphers", tls_text, tls.ciphers, read_ciphers),
 	{.name = "alpn",
 		.type = CONFIG_LIST,
@@ -177,8 +170,8 @@ static const struct config_key tls_keys[] = {
 		CONFIG_ELEMENTS(tls_text, protocols, n_protocols)},
 	CONFIG_KEY_DURATION("hsts", tls_text, tls.hsts_ms, 0, CONFIG_DURATION_MAX_MS),
 	CONFIG_KEY_CHOICE("session_tickets", tls_text, tls.session_tickets, ticket_words),
-	CONFIG_KEY_OWN("client_ca", tls_text, client.ca, config_read_mtls_path),
-	CONFIG_KEY_OWN("client_crl", tls_text, client.crl, config_read_mtls_path),
+	CONFIG_KEY_PATH("client_ca", tls_text, client.ca, CONFIG_PEM_EXPECTED),
+	CONFIG_KEY_PATH("client_crl", tls_text, client.crl, CONFIG_PEM_EXPECTED),
 	CONFIG_KEY_CHOICE("client_auth", tls_text, client.mode, config_client_auths),
 	CONFIG_KEY_OWN("client_header", tls_text, tls.client_header, config_read_mtls_header),
 	{.name = "client_hosts",

@@ -5,6 +5,8 @@
 #include "config/config.h"
 #include "config/reader/keys.h"
 
+extern const struct config_word config_tls_versions[];
+
 /* Stores a const struct config_tls * in `to`. */
 void config_read_tls(struct config_reader *r, const config_setting_t *s, void *to);
 

@@ -1,12 +1,12 @@
 #include "config/schema/transport.h"
 
+#include "config/schema/tls.h"
 #include "idna/idna.h"
 #include "net/unix_addr.h"
 #include "tls/client.h"
 
 #include <string.h>
 
-#define FILE_EXPECTED "the path of a PEM file"
 #define NAME_EXPECTED "a host name without a port, such as \"app.internal\""
 
 bool config_starts_with(const config_setting_t *s, const char *prefix)
@@ -46,11 +46,6 @@ bool config_read_unix_addr(struct config_reader *r, const config_setting_t *s, s
 	return true;
 }
 
-static void read_file(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	config_read_path(r, s, PATH_MAX - 1, FILE_EXPECTED, to);
-}
-
 static void read_server_name(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const char *text = config_read_text(r, s, 1024, NAME_EXPECTED), *why;
@@ -67,14 +62,12 @@ static void read_server_name(struct config_reader *r, const config_setting_t *s,
 		*(const char **)to = arena_strdup(r->arena, normal);
 }
 
-static const struct config_word versions[] = {{"1.2", TLS_1_2}, {"1.3", TLS_1_3}, {0}};
-
 static const struct config_key client_tls_keys[] = {
-	CONFIG_KEY_OWN("ca", tls_client, ca, read_file),
+	CONFIG_KEY_PATH("ca", tls_client, ca, CONFIG_PEM_EXPECTED),
 	CONFIG_KEY_OWN("server_name", tls_client, server_name, read_server_name),
-	CONFIG_KEY_OWN("certificate", tls_client, certificate, read_file),
-	CONFIG_KEY_OWN("key", tls_client, key, read_file),
-	CONFIG_KEY_CHOICE("min_version", tls_client, min_version, versions),
+	CONFIG_KEY_PATH("certificate", tls_client, certificate, CONFIG_PEM_EXPECTED),
+	CONFIG_KEY_PATH("key", tls_client, key, CONFIG_PEM_EXPECTED),
+	CONFIG_KEY_CHOICE("min_version", tls_client, min_version, config_tls_versions),
 	{.name = "verify", .type = CONFIG_FLAG, CONFIG_MEMBER(tls_client, verify)},
 	{0},
 };
@@ -92,7 +85,7 @@ static void load(struct config_reader *r, const config_setting_t *s, struct tls_
 		c->next = r->config->tls_clients;
 		r->config->tls_clients = c;
 	} else if (config_setting_get_member(s, failed)) {
-		config_error_why(r, config_setting_get_member(s, failed), why, FILE_EXPECTED);
+		config_error_why(r, config_setting_get_member(s, failed), why, CONFIG_PEM_EXPECTED);
 	} else {
 		config_error(r, s, "cannot set up TLS: %s", why);
 	}

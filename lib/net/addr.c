@@ -217,6 +217,18 @@ bool addr_ip_eq(const struct addr *a, const struct addr *b)
 	return a->family == b->family && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
 }
 
+bool addr_is_loopback(const struct addr *a)
+{
+	static const uint8_t ipv6[16] = {[15] = 1};
+
+	return a->family == AF_INET ? a->ip[0] == 127 : memcmp(a->ip, ipv6, sizeof(ipv6)) == 0;
+}
+
+bool addr_is_link_local(const struct addr *a)
+{
+	return a->family == AF_INET6 && a->ip[0] == 0xfe && (a->ip[1] & 0xc0) == 0x80;
+}
+
 bool addr_is_any(const struct addr *a)
 {
 	static const uint8_t zero[16];

@@ -46,6 +46,8 @@ bool addr_in_any(const struct addr *a, const struct addr_prefix *p, size_t n);
 bool addr_eq(const struct addr *a, const struct addr *b); /* port included */
 bool addr_ip_eq(const struct addr *a, const struct addr *b);
 bool addr_is_any(const struct addr *a);
+bool addr_is_loopback(const struct addr *a);
+bool addr_is_link_local(const struct addr *a); /* IPv6 only: fe80::/10 */
 
 /* Convert to and from 16 IPv6 bytes, with IPv4 mapped (RFC 4291 2.5.5.2). */
 void addr_to_ipv6(const struct addr *a, uint8_t ret[16]);

@@ -4,11 +4,6 @@
 #include <string.h>
 
 /* All of 127.0.0.0/8 is local, although the interface lists only one address. */
-static bool is_loopback(const struct addr *a)
-{
-	return a->family == AF_INET && a->ip[0] == 127;
-}
-
 static bool has(const struct ifaddrs *i, const struct addr *a)
 {
 	struct addr own;
@@ -24,7 +19,7 @@ bool addr_is_local(const struct addr *a)
 	struct ifaddrs *all;
 	bool found = false;
 
-	if (addr_is_any(a) || is_loopback(a) || getifaddrs(&all) < 0)
+	if (addr_is_any(a) || (a->family == AF_INET && addr_is_loopback(a)) || getifaddrs(&all) < 0)
 		return true;
 	for (const struct ifaddrs *i = all; i && !found; i = i->ifa_next)
 		found = has(i, a);

@@ -26,19 +26,17 @@ static bool has_port(const struct config_listener *l, uint16_t port)
 
 /* --- addresses --- */
 
-static bool is_vip(const struct config_cluster *cluster, const struct addr *a)
+bool config_is_shared_ip(const struct config *c, const struct addr *a)
 {
-	for (size_t i = 0; i < cluster->n_vips; i++)
-		if (cluster->vips[i].addr.family == a->family &&
-			memcmp(cluster->vips[i].addr.ip, a->ip, sizeof(a->ip)) == 0)
+	for (size_t i = 0; i < c->cluster.n_vips; i++)
+		if (addr_ip_eq(a, &c->cluster.vips[i].addr))
 			return true;
-	return false;
+	return config_is_anycast(&c->anycast, a);
 }
 
 bool config_bind_is_astray(const struct config *c, const struct config_bind *bind)
 {
-	return !is_vip(&c->cluster, &bind->addr) && !config_is_anycast(&c->anycast, &bind->addr) &&
-	       !addr_is_local(&bind->addr);
+	return !config_is_shared_ip(c, &bind->addr) && !addr_is_local(&bind->addr);
 }
 
 static void warn_nonlocal(

@@ -23,4 +23,7 @@ void config_advise_names(struct config_reader *r, const config_setting_t *s,
  * another program such as keepalived may add it later. */
 bool config_bind_is_astray(const struct config *c, const struct config_bind *bind);
 
+/* Tests whether `a`, without its port, is a VIP or an anycast address. */
+bool config_is_shared_ip(const struct config *c, const struct addr *a);
+
 #endif

@@ -234,23 +234,11 @@ static struct config_use **find_uses(struct config_reader *r)
 	return uses;
 }
 
-static bool is_loopback(const struct addr *a)
-{
-	static const uint8_t one[16] = {[15] = 1};
-
-	return a->family == AF_INET ? a->ip[0] == 127 : memcmp(a->ip, one, sizeof(one)) == 0;
-}
-
 /* Returns whether the configuration shows that the address is local. VIPs count as local. */
 static bool is_local(const struct config *c, const struct addr *a)
 {
-	if (is_loopback(a) || config_same_ip(a, &c->cluster.bind) ||
-		config_is_anycast(&c->anycast, a))
-		return true;
-	for (size_t i = 0; i < c->cluster.n_vips; i++)
-		if (config_same_ip(a, &c->cluster.vips[i].addr))
-			return true;
-	return false;
+	return addr_is_loopback(a) || config_same_ip(a, &c->cluster.bind) ||
+	       config_is_shared_ip(c, a);
 }
 
 bool config_listens_at(

@@ -16,7 +16,7 @@ static void print_router_id(const struct config *c, FILE *out)
 	const struct addr *id = &c->anycast.router_id;
 	char text[ADDR_TEXT_MAX];
 
-	if (id->family != AF_INET && !firewall_is_loopback(&c->cluster.bind))
+	if (id->family != AF_INET && !addr_is_loopback(&c->cluster.bind))
 		id = &c->cluster.bind;
 	if (id->family == AF_INET)
 		fprintf(out, "router id %s;\n", addr_format_ip(id, text));

@@ -18,7 +18,7 @@ static bool keeps_own_session(const struct firewall_rule *rules)
 	struct addr client;
 
 	if (!session || sscanf(session, "%63s %*s %*s %5[0-9]", text, port) != 2 ||
-		!addr_parse_ip(text, &client) || firewall_is_loopback(&client) ||
+		!addr_parse_ip(text, &client) || addr_is_loopback(&client) ||
 		firewall_allows(rules, (uint16_t)strtoul(port, NULL, 10), &client))
 		return true;
 	fprintf(stderr,
@@ -92,7 +92,7 @@ static void check_socket(struct survey *s, const char *line)
 	peer = parse_socket_address(peer_hex);
 	port = (uint16_t)strtoul(port_hex, NULL, 16);
 	state = strtoul(state_hex, NULL, 16);
-	if (firewall_is_loopback(&local))
+	if (addr_is_loopback(&local))
 		return;
 	if (state == TCP_LISTEN && !firewall_allows(s->rules, port, NULL) &&
 		!(s->reported_ports[port / 8] & 1 << port % 8)) {

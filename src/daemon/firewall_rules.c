@@ -42,16 +42,9 @@ static void append(struct builder *b, struct firewall_networks *set, struct addr
 	set->all = all;
 }
 
-bool firewall_is_loopback(const struct addr *a)
-{
-	static const uint8_t ipv6[16] = {[15] = 1};
-
-	return a->family == AF_INET ? a->ip[0] == 127 : memcmp(a->ip, ipv6, sizeof(ipv6)) == 0;
-}
-
 static bool is_remote(const struct addr *a)
 {
-	return (a->family == AF_INET || a->family == AF_INET6) && !firewall_is_loopback(a);
+	return (a->family == AF_INET || a->family == AF_INET6) && !addr_is_loopback(a);
 }
 
 static void append_host(struct builder *b, struct firewall_networks *set, const struct addr *a)

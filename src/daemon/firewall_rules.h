@@ -27,7 +27,4 @@ struct firewall_networks firewall_admin(const struct config *c);
 /* Tests whether a rule opens this TCP port to `source`, or to anyone if that is NULL. */
 bool firewall_allows(const struct firewall_rule *rules, uint16_t port, const struct addr *source);
 
-/* Tests whether only this machine can reach an address. */
-bool firewall_is_loopback(const struct addr *a);
-
 #endif

@@ -33,12 +33,6 @@ static bool is_unspecified(const struct addr *a)
 	return addr_is_any(a) || (a->family == AF_INET && a->ip[0] == 0);
 }
 
-static bool lacks_interface(const struct addr *a)
-{
-	return a->family == AF_INET6 && a->ip[0] == 0xfe && (a->ip[1] & 0xc0) == 0x80 &&
-	       a->scope == 0;
-}
-
 /* Returns why the address can be neither bound nor connected to, or NULL. */
 static const char *unusable(const struct addr *a)
 {
@@ -46,7 +40,7 @@ static const char *unusable(const struct addr *a)
 		return "a multicast address";
 	if (is_reserved(a))
 		return "a reserved address";
-	if (lacks_interface(a))
+	if (addr_is_link_local(a) && a->scope == 0)
 		return "a link-local address needs its interface, as in \"[fe80::1%eth0]:443\"";
 	return NULL;
 }
@@ -217,8 +211,7 @@ void config_read_node_addr(struct config_reader *r, const config_setting_t *s, v
 
 bool config_same_ip(const struct addr *a, const struct addr *b)
 {
-	return a->family != AF_UNSPEC && a->family == b->family &&
-	       memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
+	return a->family != AF_UNSPEC && addr_ip_eq(a, b);
 }
 
 /* Explains why addr_parse_prefix() rejected the string. */

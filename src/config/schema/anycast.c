@@ -22,16 +22,6 @@ bool config_is_anycast(const struct config_anycast *anycast, const struct addr *
 
 /* --- values --- */
 
-static bool is_routable(const struct addr *a)
-{
-	static const uint8_t loopback[16] = {[15] = 1};
-
-	if (a->family == AF_INET)
-		return a->ip[0] != 127;
-	return memcmp(a->ip, loopback, sizeof(loopback)) != 0 &&
-	       !(a->ip[0] == 0xfe && (a->ip[1] & 0xc0) == 0x80);
-}
-
 /* Also accepts the /32 or /128 with which the address appears in a routing table. */
 static void read_address(struct config_reader *r, const config_setting_t *s, void *to)
 {
@@ -48,7 +38,7 @@ static void read_address(struct config_reader *r, const config_setting_t *s, voi
 		return;
 	if (has_length && p.bits != (p.addr.family == AF_INET ? 32 : 128))
 		config_error_why(r, s, "a network", expected);
-	else if (!is_routable(&p.addr))
+	else if (addr_is_loopback(&p.addr) || addr_is_link_local(&p.addr))
 		config_error_why(r, s, "a loopback or link-local address", expected);
 	else
 		memcpy(to, &p.addr, sizeof(p.addr));

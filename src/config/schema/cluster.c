@@ -267,7 +267,7 @@ static void check_scope(struct config_reader *r, const config_setting_t *at, con
 {
 	char text[ADDR_TEXT_MAX];
 
-	if (a->family == AF_INET6 && a->ip[0] == 0xfe && (a->ip[1] & 0xc0) == 0x80)
+	if (addr_is_link_local(a))
 		config_error(r, at,
 			"found \"%s\", a link-local address; expected a routable address",
 			addr_format(a, text));

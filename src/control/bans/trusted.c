@@ -33,7 +33,7 @@ static bool is_routable(const struct addr *a)
 {
 	if (a->family == AF_INET)
 		return a->ip[0] != 127;
-	return a->ip[0] != 0 && !(a->ip[0] == 0xfe && (a->ip[1] & 0xc0) == 0x80);
+	return a->ip[0] != 0 && !addr_is_link_local(a);
 }
 
 static void each_own_address(void (*visit)(void *arg, const struct addr *a), void *arg)

@@ -15,6 +15,8 @@ enum {
 	BURST_TIMEOUT_MS = 190
 };
 
+#define ALL_SLOTS SIZE_MAX
+
 /* One server's checks. In maintenance it has no timer and no probe runs. */
 struct check {
 	struct checks *checks;
@@ -75,7 +77,7 @@ static void start_probe(struct check *c, uint64_t timeout_ms)
 	struct addr addr = probe_plan_addr(plan_of(c), &s->addr, s->health_port);
 
 	probe_set_target(c->probe, s->initial.host.name, addr.port != s->addr.port);
-	probe_start_within(c->probe, plan_of(c), &addr, timeout_ms);
+	probe_start(c->probe, plan_of(c), &addr, timeout_ms);
 }
 
 /* Skips this interval if the previous check is still running. */
@@ -113,7 +115,7 @@ static void on_burst(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	if (!c->in_burst || !probe_is_running(c->probe)) {
-		probe_cancel(c->probe);
+		probe_stop(c->probe);
 		c->burst_left--;
 		c->in_burst = true;
 		start_probe(c, checks_burst_timeout_ms(c->good_us));
@@ -159,7 +161,7 @@ static void end(struct check *c)
 {
 	evtimer_del(&c->timer);
 	end_burst(c);
-	probe_cancel(c->probe);
+	probe_stop(c->probe);
 }
 
 /* --- results --- */
@@ -276,17 +278,6 @@ static void plans_free(struct probe_plan **plans, size_t n)
 	free(plans);
 }
 
-static struct probe_plan *plan_new(const struct config_backend *b, char *why, size_t why_size)
-{
-	struct probe_plan *plan = malloc(sizeof(*plan));
-
-	snprintf(why, why_size, "out of memory");
-	if (plan && probe_plan_open(plan, b, why, why_size))
-		return plan;
-	free(plan);
-	return NULL;
-}
-
 /* Returns plans indexed by slot, or NULL with the reason in `why`. */
 static struct probe_plan **open_plans(const struct generation *g, char *why, size_t why_size)
 {
@@ -295,8 +286,8 @@ static struct probe_plan **open_plans(const struct generation *g, char *why, siz
 	for (size_t i = 0; plans && i < g->n_backends; i++) {
 		if (!g->backends[i])
 			continue;
-		plans[i] = plan_new(g->backends[i], why, why_size);
-		if (!plans[i]) {
+		plans[i] = malloc(sizeof(*plans[i]));
+		if (!plans[i] || !probe_plan_open(plans[i], g->backends[i], why, why_size)) {
 			plans_free(plans, g->n_backends);
 			return NULL;
 		}
@@ -313,7 +304,9 @@ static size_t count(const struct servers *servers)
 	return n;
 }
 
-static bool add_all(struct checks *checks)
+/* Restarts the checks of the backend in `slot` with staggered delays. With ALL_SLOTS, creates and
+ * starts the checks of every backend, and returns false if out of memory. */
+static bool start_checks(struct checks *checks, size_t slot)
 {
 	size_t n = count(checks->servers), at = 0;
 
@@ -323,11 +316,13 @@ static bool add_all(struct checks *checks)
 		for (size_t k = 0; k < b->n_servers; k++, at++) {
 			struct server *s = b->servers[k];
 
-			if (!add(checks, s))
+			if (slot == ALL_SLOTS && !add(checks, s))
 				return false;
-			if (s->check && s->admin != SERVER_MAINT)
-				begin(s->check,
-					checks_first_delay_us(at, n, b->conf->health.interval_ms));
+			if ((slot != ALL_SLOTS && b->slot != slot) || !s->check ||
+				s->admin == SERVER_MAINT)
+				continue;
+			end(s->check);
+			begin(s->check, checks_first_delay_us(at, n, b->conf->health.interval_ms));
 		}
 	}
 	return true;
@@ -345,7 +340,7 @@ struct checks *checks_new(struct event_base *base, struct servers *servers,
 	checks->servers = servers;
 	checks->plans = open_plans(g, why, why_size);
 	checks->n_plans = g->n_backends;
-	if (!checks->plans || !add_all(checks)) {
+	if (!checks->plans || !start_checks(checks, ALL_SLOTS)) {
 		checks_free(checks);
 		return NULL;
 	}
@@ -395,24 +390,6 @@ void checks_roll_back(struct checks_next *next)
 	free(next);
 }
 
-static void recheck(struct checks *checks, size_t slot)
-{
-	size_t n = count(checks->servers), at = 0;
-
-	for (size_t i = 0; i < servers_backends(checks->servers); i++) {
-		const struct backend *b = servers_backend(checks->servers, i);
-
-		for (size_t k = 0; k < b->n_servers; k++, at++) {
-			struct server *s = b->servers[k];
-
-			if (b->slot != slot || !s->check || s->admin == SERVER_MAINT)
-				continue;
-			end(s->check);
-			begin(s->check, checks_first_delay_us(at, n, b->conf->health.interval_ms));
-		}
-	}
-}
-
 /* Updates the plan in place, because a running check points to it. */
 static bool take_plan(struct probe_plan **plan, struct probe_plan *next)
 {
@@ -442,7 +419,7 @@ void checks_commit(struct checks *checks, struct checks_next *next)
 			plan_free(next->plans[i]);
 			next->plans[i] = NULL;
 		} else if (!take_plan(&next->plans[i], fresh)) {
-			recheck(checks, i);
+			start_checks(checks, i);
 		}
 	}
 	checks->plans = next->plans;

@@ -115,11 +115,6 @@ bool probe_is_running(const struct probe *p)
 	return p->state != PROBE_IDLE && p->state != PROBE_LINGERING;
 }
 
-void probe_cancel(struct probe *p)
-{
-	probe_stop(p);
-}
-
 /* Starts connecting. Returns 0 or an errno. */
 static int begin(struct probe *p)
 {
@@ -137,12 +132,7 @@ static int begin(struct probe *p)
 	return -source_connect(p->fd, &p->plan->source, &p->source_turn, &p->addr);
 }
 
-void probe_start(struct probe *p, const struct probe_plan *plan, const struct addr *addr)
-{
-	probe_start_within(p, plan, addr, plan->health->timeout_ms);
-}
-
-void probe_start_within(struct probe *p, const struct probe_plan *plan, const struct addr *addr,
+void probe_start(struct probe *p, const struct probe_plan *plan, const struct addr *addr,
 	uint64_t timeout_ms)
 {
 	uint64_t longest_ms = plan->health->timeout_ms;

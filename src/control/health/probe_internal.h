@@ -21,15 +21,12 @@ void probe_free(struct probe *p);
 void probe_set_target(struct probe *p, const char *name, bool has_health_port);
 
 /* Starts a check and later calls `done` once, from the loop. Borrows the arguments until then.
- * The probe must not be running. */
-void probe_start(struct probe *p, const struct probe_plan *plan, const struct addr *addr);
-
-/* Starts a check with a timeout that may be shorter than the plan's. */
-void probe_start_within(struct probe *p, const struct probe_plan *plan, const struct addr *addr,
+ * The probe must not be running. The plan's timeout applies if it is shorter than `timeout_ms`. */
+void probe_start(struct probe *p, const struct probe_plan *plan, const struct addr *addr,
 	uint64_t timeout_ms);
 bool probe_is_running(const struct probe *p);
 
 /* Stops the check without calling `done`. */
-void probe_cancel(struct probe *p);
+void probe_stop(struct probe *p);
 
 #endif

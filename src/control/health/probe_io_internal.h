@@ -79,7 +79,6 @@ enum probe_progress probe_step(struct probe *p);
 /* Delivers the result and duration once, then lingers or closes. */
 void probe_finish(struct probe *p, enum check_status status);
 void probe_finish_content(struct probe *p); /* by what has been found so far */
-void probe_stop(struct probe *p);	    /* closes without a result */
 void probe_arm(struct probe *p, uint64_t ms);
 
 #endif

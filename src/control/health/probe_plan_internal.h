@@ -25,7 +25,7 @@ struct probe_target {
 	bool has_health_port;	  /* the check does not go to the service's port */
 };
 
-/* Initializes the plan. After a failure there is nothing to close. */
+/* Initializes the plan. After a failure, closing it is optional. */
 bool probe_plan_open(
 	struct probe_plan *plan, const struct config_backend *b, char *why, size_t why_size);
 

@@ -71,7 +71,7 @@ static struct outcome probe(const struct config_backend *b, const struct addr *a
 
 	if (!p || !probe_plan_open(&plan, b, why, sizeof(why)))
 		exit(99);
-	probe_start(p, &plan, addr);
+	probe_start(p, &plan, addr, UINT64_MAX);
 	run_loop(CASE_MS);
 	run_loop(50);
 	probe_free(p);
@@ -237,12 +237,12 @@ static void test_cancel(void)
 
 	if (!p || !probe_plan_open(&plan, &b, why, sizeof(why)))
 		exit(99);
-	probe_start(p, &plan, probe_server_addr(s));
+	probe_start(p, &plan, probe_server_addr(s), UINT64_MAX);
 	run_loop(20);
-	probe_cancel(p);
+	probe_stop(p);
 	run_loop(2 * TIMEOUT_MS);
 	verdict("a cancelled check gives no result", o.results == 0, "there was one");
-	probe_start(p, &plan, probe_server_addr(s));
+	probe_start(p, &plan, probe_server_addr(s), UINT64_MAX);
 	run_loop(CASE_MS);
 	expect("it can be started again", &o, CHECK_L7TIMEOUT, "HTTP answer timeout");
 	probe_free(p);

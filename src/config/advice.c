@@ -34,7 +34,7 @@ bool config_is_shared_ip(const struct config *c, const struct addr *a)
 	return config_is_anycast(&c->anycast, a);
 }
 
-bool config_bind_is_astray(const struct config *c, const struct config_bind *bind)
+bool config_bind_is_nonlocal(const struct config *c, const struct config_bind *bind)
 {
 	return !config_is_shared_ip(c, &bind->addr) && !addr_is_local(&bind->addr);
 }
@@ -43,7 +43,7 @@ static void warn_nonlocal(
 	struct config_reader *r, const config_setting_t *s, const struct config_listener *l)
 {
 	for (size_t i = 0; i < l->n_binds; i++)
-		if (config_bind_is_astray(r->config, &l->binds[i]))
+		if (config_bind_is_nonlocal(r->config, &l->binds[i]))
 			config_warning(r, element(s, "bind", i),
 				"found \"%s\": no local interface has this address; clients cannot "
 				"connect until it is added",
@@ -82,8 +82,8 @@ static void warn_quic_source(
 
 /* --- the cluster --- */
 
-/* Typical of a file copied from another node. With net.ipv4.ip_nonlocal_bind the daemon even
- * starts. */
+/* Warns about a cluster.bind that is not local, as in a file copied from another node. With
+ * net.ipv4.ip_nonlocal_bind, the daemon would start without an error. */
 static void warn_foreign_bind(struct config_reader *r, const config_setting_t *s)
 {
 	char text[ADDR_TEXT_MAX];

@@ -21,7 +21,7 @@ void config_advise_names(struct config_reader *r, const config_setting_t *s,
 
 /* Returns whether the address is neither local nor a VIP. The daemon still binds it, because
  * another program such as keepalived may add it later. */
-bool config_bind_is_astray(const struct config *c, const struct config_bind *bind);
+bool config_bind_is_nonlocal(const struct config *c, const struct config_bind *bind);
 
 /* Tests whether `a`, without its port, is a VIP or an anycast address. */
 bool config_is_shared_ip(const struct config *c, const struct addr *a);

@@ -60,7 +60,7 @@ static bool covers(const struct addr *all, const struct addr *one)
 	return addr_is_any(all) && (all->family == AF_INET6 || one->family == AF_INET);
 }
 
-/* One listener's "0.0.0.0:80" and "[::]:80". */
+/* Tests whether one listener binds both "0.0.0.0:PORT" and "[::]:PORT". */
 static bool are_both_families(const struct bound *a, const struct bound *b)
 {
 	return addr_is_any(a->addr) && addr_is_any(b->addr) && a->addr->family != b->addr->family &&

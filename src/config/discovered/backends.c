@@ -122,7 +122,7 @@ static void add_backend(struct adding *a, const config_setting_t *s)
 		a->backends[at != CONFIG_NO_BACKEND ? (size_t)at : a->own.config->n_backends++] = b;
 }
 
-/* a->backends must have room for it. */
+/* Adds a backend without servers. a->backends must have room for it. */
 static void add_empty(struct adding *a, const char *name)
 {
 	struct config *c = a->own.config;

@@ -10,13 +10,13 @@
 
 #include "config/discovery.h"
 
-/* `own` reads the discovered text into the configuration that is being loaded. */
+/* The state of merging the discovered text, which `own` reads, into a configuration. */
 struct adding {
 	struct config_reader own;
 	const config_setting_t *root, *known; /* of the file, and of the discovered text */
 	bool is_format_1;
 	struct config_backend *backends;
-	struct config_errors trial; /* of the entry that is being read */
+	struct config_errors trial; /* errors of the entry that is being read */
 	struct config_errors *errors;
 	/* Why a backend or middleware was rejected, by its name. */
 	struct config_index rejected;

@@ -286,7 +286,7 @@ static void append(char *buf, size_t size, const char *text)
 	snprintf(buf + n, size - n, "%s", text);
 }
 
-/* "a", "b" or "c". */
+/* Formats the choices as `"a", "b" or "c"`. */
 static void list_words(const struct config_word *words, char *buf, size_t size)
 {
 	buf[0] = '\0';

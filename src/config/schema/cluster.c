@@ -30,7 +30,7 @@ static const struct config_word quorum_words[] = {
 	{0},
 };
 
-/* --- virtual addresses --- */
+/* --- VIPs --- */
 
 #define INTERFACE_EXPECTED "the name of an interface such as \"eth0\""
 #define PREEMPT_EXPECTED "a duration such as \"5s\", or \"off\""
@@ -255,7 +255,7 @@ const struct config_key config_cluster_keys[] = {
 	{0},
 };
 
-/* --- what must fit together --- */
+/* --- consistency checks --- */
 
 static const char *family_word(const struct addr *a)
 {

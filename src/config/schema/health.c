@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 enum { EXPECT_MAX = 64, HEALTH_PATH_MAX = 1024, HOUR_MS = 60 * 60 * 1000 };
-/* With the path, these fit into the buffer of a check. */
+/* A request with these sizes and the longest path fits into a probe's buffer. */
 enum { METHOD_MAX = 32, HEADER_BYTES_MAX = 4096, DATA_MAX = 2048 };
 
 static void check_request(
@@ -220,7 +220,7 @@ static void read_header(struct config_reader *r, const config_setting_t *s, void
 	config_read_group(r, s, header_keys, to);
 }
 
-/* Several keys share one member. */
+/* Sets the data to send or to expect. Several keys set each of them, but only one may be used. */
 static void set_data(
 	struct config_reader *r, const config_setting_t *s, struct span *to, struct span data)
 {

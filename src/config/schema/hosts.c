@@ -44,7 +44,8 @@ static struct draft *draft_new(struct drafts *ds, const char *name)
 	return &ds->all[ds->n++];
 }
 
-static void claim(struct drafts *ds, struct draft *d, const config_setting_t *s, size_t route)
+static void append_route(
+	struct drafts *ds, struct draft *d, const config_setting_t *s, size_t route)
 {
 	const struct config_listener *l = ds->listener;
 	const struct config_route *r = &l->routes[route];
@@ -74,7 +75,7 @@ static void claim(struct drafts *ds, struct draft *d, const config_setting_t *s,
 	d->routes[d->n++] = (uint16_t)route;
 }
 
-/* One pattern of a route; NULL: any name. */
+/* Adds a route under one of its host patterns. NULL matches any name. */
 static void add_pattern(
 	struct drafts *ds, const config_setting_t *s, const char *pattern, size_t route)
 {
@@ -91,7 +92,7 @@ static void add_pattern(
 		return;
 	}
 	BUG_ON(!ds->all);
-	claim(ds, &ds->all[known], s, route);
+	append_route(ds, &ds->all[known], s, route);
 }
 
 static void add_route(struct drafts *ds, const config_setting_t *s, size_t route)

@@ -117,7 +117,7 @@ static bool is_tcp_mode(const config_setting_t *s)
 	return strcasecmp(mode, "tcp") == 0;
 }
 
-/* client_hosts is among them because in TCP mode another SNI would reach the same backend. */
+/* Refuses the keys that need HTTP. In TCP mode, a client could bypass client_hosts with another SNI. */
 static void refuse_http_keys(struct config_reader *r, const config_setting_t *s)
 {
 	static const char *const keys[] = {"hsts", "client_header", "client_hosts", NULL};
@@ -184,7 +184,7 @@ static const struct config_key tls_keys[] = {
 	{0},
 };
 
-/* One byte of length before each name (RFC 7301 3.1). */
+/* Encodes the ALPN list, with a length byte before each name (RFC 7301 3.1). */
 static void join_protocols(struct config_reader *r, struct tls_text *text)
 {
 	uint8_t *wire = arena_alloc(r->config->arena, ALPN_MAX * 256);

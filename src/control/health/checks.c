@@ -10,7 +10,7 @@
 enum {
 	FIRST_STEP_US = 2000,
 	FIRST_WINDOW_MS = 1000,
-	COMPLAINT_MS = 60000,
+	WARNING_INTERVAL_MS = 60000,
 	BURST_MS = 200,
 	BURST_TIMEOUT_MS = 190
 };
@@ -36,10 +36,10 @@ struct checks {
 	struct servers *servers;
 	struct probe_plan **plans; /* by backend slot; NULL: none */
 	size_t n_plans;
-	struct mono complained; /* last warning about a local failure; 0: never */
+	struct mono last_warning; /* last warning about a local failure; 0: never */
 };
 
-/* --- when --- */
+/* --- scheduling --- */
 
 uint64_t checks_first_delay_us(size_t i, size_t n, uint64_t interval_ms)
 {
@@ -168,10 +168,10 @@ static void end(struct check *c)
 
 static void log_failure(struct checks *checks, const struct check_result *r, struct mono now)
 {
-	if (checks->complained.us &&
-		!mono_reached(now, mono_add_ms(checks->complained, COMPLAINT_MS)))
+	if (checks->last_warning.us &&
+		!mono_reached(now, mono_add_ms(checks->last_warning, WARNING_INTERVAL_MS)))
 		return;
-	checks->complained = now;
+	checks->last_warning = now;
 	log_warning("health",
 		"cannot run health checks: %s; servers keep their current state; check "
 		"LimitNOFILE=, memory, local ports and outgoing firewall rules",
@@ -193,7 +193,7 @@ static void on_result(void *arg, const struct check_result *r)
 	if (check_statuses[r->status].ok)
 		c->good_us = r->duration_us;
 	if (check_statuses[r->status].ok == server_is_up(s))
-		end_burst(c); /* the failure report was wrong */
+		end_burst(c); /* the result contradicts the reported state change */
 	servers_check(c->checks->servers, s, r, now);
 }
 
@@ -261,7 +261,7 @@ void checks_server_changed(struct checks *checks, struct server *s)
 	}
 }
 
-/* --- all of them --- */
+/* --- all servers --- */
 
 static void plan_free(struct probe_plan *plan)
 {
@@ -361,7 +361,7 @@ void checks_free(struct checks *checks)
 	free(checks);
 }
 
-/* --- a reload --- */
+/* --- reload --- */
 
 struct checks_next {
 	struct probe_plan **plans;
@@ -390,8 +390,8 @@ void checks_roll_back(struct checks_next *next)
 	free(next);
 }
 
-/* Updates the plan in place, because a running check points to it. */
-static bool take_plan(struct probe_plan **plan, struct probe_plan *next)
+/* Updates the plan in place, because a running check points to it. Returns whether the settings are unchanged. */
+static bool update_plan(struct probe_plan **plan, struct probe_plan *next)
 {
 	bool same;
 
@@ -418,7 +418,7 @@ void checks_commit(struct checks *checks, struct checks_next *next)
 		if (!fresh) {
 			plan_free(next->plans[i]);
 			next->plans[i] = NULL;
-		} else if (!take_plan(&next->plans[i], fresh)) {
+		} else if (!update_plan(&next->plans[i], fresh)) {
 			start_checks(checks, i);
 		}
 	}

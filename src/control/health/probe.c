@@ -18,7 +18,7 @@ void probe_arm(struct probe *p, uint64_t ms)
 	evtimer_add(&p->timer, &t);
 }
 
-/* --- the loop's calls --- */
+/* --- event callbacks --- */
 
 static void on_ready(evutil_socket_t fd, short what, void *arg);
 
@@ -32,16 +32,16 @@ static void wait_for(struct probe *p, short what)
 static void on_ready(evutil_socket_t fd, short what, void *arg)
 {
 	struct probe *p = arg;
-	enum probe_progress move;
+	enum probe_progress progress;
 
 	(void)fd;
 	(void)what;
 	do
-		move = probe_step(p);
-	while (move == PROBE_MOVED);
-	if (move == PROBE_WANTS_READ)
+		progress = probe_step(p);
+	while (progress == PROBE_MOVED);
+	if (progress == PROBE_WANTS_READ)
 		wait_for(p, EV_READ);
-	else if (move == PROBE_WANTS_WRITE)
+	else if (progress == PROBE_WANTS_WRITE)
 		wait_for(p, EV_WRITE);
 	else if (p->state == PROBE_LINGERING)
 		wait_for(p, EV_READ);
@@ -80,7 +80,7 @@ static void on_time(evutil_socket_t fd, short what, void *arg)
 	}
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 struct probe *probe_new(struct event_base *base, probe_cb *done, void *arg)
 {
@@ -123,7 +123,7 @@ static int begin(struct probe *p)
 	p->fd = socket(p->addr.family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (p->fd < 0)
 		return errno;
-	/* else the hello would wait for the acknowledgement of a PROXY header */
+	/* Without this, the ClientHello would wait for the ACK of the PROXY header. */
 	setsockopt(p->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 	p->buf = malloc(PROBE_REQUEST_MAX);
 	if (!p->buf)

@@ -10,9 +10,9 @@ struct probe_h2c {
 	const struct probe_plan *plan;
 	struct probe_content *content;
 	size_t sent;	 /* bytes of the request body */
-	unsigned status; /* of the head that comes */
+	unsigned status; /* of the response being received */
 	bool answered;	 /* the final response headers are complete */
-	bool closed;	 /* the stream is */
+	bool closed;	 /* the stream is closed */
 };
 
 /* --- nghttp2 callbacks --- */
@@ -80,7 +80,7 @@ static ssize_t on_read_body(nghttp2_session *session, int32_t id, uint8_t *buf, 
 	return (ssize_t)n;
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 static bool open_session(struct probe_h2c *h)
 {
@@ -111,7 +111,7 @@ static nghttp2_nv field(const char *name, const char *value)
 		strlen(value), NGHTTP2_NV_FLAG_NONE};
 }
 
-static bool ask(struct probe_h2c *h, const char *scheme, const char *host)
+static bool submit_request(struct probe_h2c *h, const char *scheme, const char *host)
 {
 	enum { PSEUDO_HEADERS = 4 };
 	static const nghttp2_settings_entry no_push = {NGHTTP2_SETTINGS_ENABLE_PUSH, 0};
@@ -141,7 +141,7 @@ struct probe_h2c *probe_h2c_new(const struct probe_plan *plan, const char *schem
 		return NULL;
 	h->plan = plan;
 	h->content = content;
-	if (open_session(h) && ask(h, scheme, host))
+	if (open_session(h) && submit_request(h, scheme, host))
 		return h;
 	probe_h2c_free(h);
 	return NULL;
@@ -155,7 +155,7 @@ void probe_h2c_free(struct probe_h2c *h)
 	free(h);
 }
 
-/* --- bytes --- */
+/* --- I/O --- */
 
 size_t probe_h2c_write(struct probe_h2c *h, char *buf, size_t size)
 {

@@ -13,7 +13,7 @@ void probe_detail(struct probe *p, const char *text)
 	snprintf(p->result.detail, sizeof(p->result.detail), "%s", text);
 }
 
-static enum probe_progress move_of_errno(enum probe_progress wanted)
+static enum probe_progress progress_of_errno(enum probe_progress wanted)
 {
 	if (errno == EAGAIN || errno == EINTR)
 		return wanted;
@@ -31,7 +31,7 @@ static void take_tls_reason(struct probe *p)
 	ERR_clear_error();
 }
 
-static enum probe_progress move_of_ssl(struct probe *p, int ret)
+static enum probe_progress progress_of_ssl(struct probe *p, int ret)
 {
 	switch (SSL_get_error(p->ssl, ret)) {
 	case SSL_ERROR_WANT_READ:
@@ -57,13 +57,13 @@ enum probe_progress probe_send(struct probe *p, const void *bytes, size_t n, siz
 	if (!p->ssl) {
 		sent = send(p->fd, bytes, n, MSG_NOSIGNAL);
 		if (sent < 0)
-			return move_of_errno(PROBE_WANTS_WRITE);
+			return progress_of_errno(PROBE_WANTS_WRITE);
 		*ret_n = (size_t)sent;
 		return PROBE_MOVED;
 	}
 	errno = 0;
 	ret = SSL_write_ex(p->ssl, bytes, n, ret_n);
-	return ret > 0 ? PROBE_MOVED : move_of_ssl(p, ret);
+	return ret > 0 ? PROBE_MOVED : progress_of_ssl(p, ret);
 }
 
 enum probe_progress probe_recv(struct probe *p, void *bytes, size_t n, size_t *ret_n)
@@ -74,13 +74,13 @@ enum probe_progress probe_recv(struct probe *p, void *bytes, size_t n, size_t *r
 	if (!p->ssl) {
 		got = recv(p->fd, bytes, n, 0);
 		if (got < 0)
-			return move_of_errno(PROBE_WANTS_READ);
+			return progress_of_errno(PROBE_WANTS_READ);
 		*ret_n = (size_t)got;
 		return got > 0 ? PROBE_MOVED : PROBE_CLOSED;
 	}
 	errno = 0;
 	ret = SSL_read_ex(p->ssl, bytes, n, ret_n);
-	return ret > 0 ? PROBE_MOVED : move_of_ssl(p, ret);
+	return ret > 0 ? PROBE_MOVED : progress_of_ssl(p, ret);
 }
 
 static enum probe_progress check_alpn(struct probe *p)
@@ -98,7 +98,7 @@ static enum probe_progress check_alpn(struct probe *p)
 
 enum probe_progress probe_handshake(struct probe *p)
 {
-	enum probe_progress move;
+	enum probe_progress progress;
 	long verdict;
 	int ret;
 
@@ -106,9 +106,9 @@ enum probe_progress probe_handshake(struct probe *p)
 	ret = SSL_do_handshake(p->ssl);
 	if (ret == 1)
 		return check_alpn(p);
-	move = move_of_ssl(p, ret);
-	if (move != PROBE_BROKEN)
-		return move;
+	progress = progress_of_ssl(p, ret);
+	if (progress != PROBE_BROKEN)
+		return progress;
 	verdict = SSL_get_verify_mode(p->ssl) != SSL_VERIFY_NONE ? SSL_get_verify_result(p->ssl)
 								 : X509_V_OK;
 	p->result.status = verdict == X509_V_OK ? CHECK_L6RESPONSE : CHECK_L6CERTIFICATE;

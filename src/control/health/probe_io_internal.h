@@ -39,7 +39,7 @@ struct probe {
 	struct probe_target target;
 	uint32_t source_turn;
 
-	/* of the check under way */
+	/* The running check. */
 	const struct probe_plan *plan;
 	struct addr addr;
 	enum probe_state state;
@@ -57,7 +57,7 @@ struct probe {
 	size_t drained;
 };
 
-/* PROBE_MOVED: *ret_n bytes, at least one. */
+/* Transfer bytes. PROBE_MOVED means that *ret_n bytes, at least one, were transferred. */
 enum probe_progress probe_send(struct probe *p, const void *bytes, size_t n, size_t *ret_n);
 enum probe_progress probe_recv(struct probe *p, void *bytes, size_t n, size_t *ret_n);
 
@@ -67,7 +67,7 @@ enum probe_progress probe_handshake(struct probe *p);
 /* Sends close_notify without blocking. */
 void probe_shutdown_tls(struct probe *p);
 
-/* result.detail */
+/* Sets result.detail. */
 void probe_detail(struct probe *p, const char *text);
 
 /* Sets the result for a failed connect. */
@@ -78,7 +78,11 @@ enum probe_progress probe_step(struct probe *p);
 
 /* Delivers the result and duration once, then lingers or closes. */
 void probe_finish(struct probe *p, enum check_status status);
-void probe_finish_content(struct probe *p); /* by what has been found so far */
+
+/* Finishes according to whether the expected content has arrived. */
+void probe_finish_content(struct probe *p);
+
+/* Sets the timer of the probe. */
 void probe_arm(struct probe *p, uint64_t ms);
 
 #endif

@@ -223,7 +223,7 @@ struct addr probe_plan_addr(
 	return addr;
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 bool probe_plan_open(
 	struct probe_plan *plan, const struct config_backend *b, char *why, size_t why_size)

@@ -76,7 +76,6 @@ void probe_refused(struct probe *p, int error)
 		probe_detail(p, strerror(error));
 }
 
-/* The one way to a result. */
 void probe_finish(struct probe *p, enum check_status status)
 {
 	struct check_result result;
@@ -117,9 +116,9 @@ void probe_finish_content(struct probe *p)
 
 /* --- steps --- */
 
-static bool is_waiting(enum probe_progress move)
+static bool is_waiting(enum probe_progress progress)
 {
-	return move == PROBE_WANTS_READ || move == PROBE_WANTS_WRITE;
+	return progress == PROBE_WANTS_READ || progress == PROBE_WANTS_WRITE;
 }
 
 static enum check_status status_of_reset(const struct probe *p)
@@ -135,15 +134,15 @@ static enum check_status status_of_reset(const struct probe *p)
 }
 
 /* Handles a transfer that made no progress: waits, or fails the check. */
-static enum probe_progress not_moved(struct probe *p, enum probe_progress move)
+static enum probe_progress not_moved(struct probe *p, enum probe_progress progress)
 {
-	if (is_waiting(move))
-		return move;
-	if (move == PROBE_RESET)
+	if (is_waiting(progress))
+		return progress;
+	if (progress == PROBE_RESET)
 		probe_finish(p, status_of_reset(p));
-	else if (move == PROBE_BROKEN && p->state == PROBE_HANDSHAKING)
+	else if (progress == PROBE_BROKEN && p->state == PROBE_HANDSHAKING)
 		probe_finish(p, p->result.status);
-	else if (move == PROBE_BROKEN)
+	else if (progress == PROBE_BROKEN)
 		probe_finish(p, CHECK_L6RESPONSE);
 	else if (p->state == PROBE_HANDSHAKING)
 		finish_with_detail(p, CHECK_L6RESPONSE, "connection closed");
@@ -174,14 +173,14 @@ static enum probe_progress step_connected(struct probe *p)
 
 static enum probe_progress send_rest(struct probe *p)
 {
-	enum probe_progress move = PROBE_MOVED;
+	enum probe_progress progress = PROBE_MOVED;
 	size_t n;
 
-	while (move == PROBE_MOVED && p->sent < p->len) {
-		move = probe_send(p, p->buf + p->sent, p->len - p->sent, &n);
-		p->sent += move == PROBE_MOVED ? n : 0;
+	while (progress == PROBE_MOVED && p->sent < p->len) {
+		progress = probe_send(p, p->buf + p->sent, p->len - p->sent, &n);
+		p->sent += progress == PROBE_MOVED ? n : 0;
 	}
-	return move;
+	return progress;
 }
 
 static enum probe_progress out_of_memory(struct probe *p)
@@ -215,10 +214,10 @@ static enum probe_progress begin_request(struct probe *p)
 
 static enum probe_progress step_send_proxy(struct probe *p)
 {
-	enum probe_progress move = send_rest(p);
+	enum probe_progress progress = send_rest(p);
 
-	if (move != PROBE_MOVED)
-		return not_moved(p, move);
+	if (progress != PROBE_MOVED)
+		return not_moved(p, progress);
 	if (!probe_plan_uses_tls(p->plan, &p->target))
 		return begin_request(p);
 	p->ssl = probe_plan_ssl(p->plan, &p->target, &p->addr);
@@ -230,19 +229,19 @@ static enum probe_progress step_send_proxy(struct probe *p)
 
 static enum probe_progress step_handshake(struct probe *p)
 {
-	enum probe_progress move = probe_handshake(p);
+	enum probe_progress progress = probe_handshake(p);
 
-	if (move != PROBE_MOVED)
-		return not_moved(p, move);
+	if (progress != PROBE_MOVED)
+		return not_moved(p, progress);
 	return begin_request(p);
 }
 
 static enum probe_progress step_send_request(struct probe *p)
 {
-	enum probe_progress move = send_rest(p);
+	enum probe_progress progress = send_rest(p);
 
-	if (move != PROBE_MOVED)
-		return not_moved(p, move);
+	if (progress != PROBE_MOVED)
+		return not_moved(p, progress);
 	if (!p->plan->http && !p->content) {
 		probe_finish(p, p->ssl ? CHECK_L6OK : CHECK_L4OK);
 		return PROBE_OVER;
@@ -289,15 +288,15 @@ static enum probe_progress begin_body(
 static enum probe_progress step_read_content(struct probe *p)
 {
 	size_t n;
-	enum probe_progress move = probe_recv(p, p->buf + p->len, p->room - p->len, &n);
+	enum probe_progress progress = probe_recv(p, p->buf + p->len, p->room - p->len, &n);
 
-	if (move == PROBE_MOVED)
+	if (progress == PROBE_MOVED)
 		return parse_content(p, span_of(p->buf, p->len + n));
-	if (move == PROBE_CLOSED)
+	if (progress == PROBE_CLOSED)
 		return end_content(p);
-	if (!is_waiting(move))
-		p->result.code = 0; /* the status is not the cause */
-	return not_moved(p, move);
+	if (!is_waiting(progress))
+		p->result.code = 0; /* the HTTP status did not cause this failure */
+	return not_moved(p, progress);
 }
 
 static enum probe_progress finish_with_code(struct probe *p, unsigned code)
@@ -383,14 +382,14 @@ static bool grow(struct probe *p)
 
 static enum probe_progress step_read_response(struct probe *p)
 {
-	enum probe_progress move;
+	enum probe_progress progress;
 	size_t n;
 
 	if (!grow(p))
 		return out_of_memory(p);
-	move = probe_recv(p, p->buf + p->len, p->room - p->len, &n);
-	if (move != PROBE_MOVED)
-		return not_moved(p, move);
+	progress = probe_recv(p, p->buf + p->len, p->room - p->len, &n);
+	if (progress != PROBE_MOVED)
+		return not_moved(p, progress);
 	if (p->h2c)
 		return parse_h2c(p, n);
 	p->len += n;

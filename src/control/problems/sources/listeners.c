@@ -56,7 +56,7 @@ void problems_of_listeners(
 			PROBLEM_NOTICE, "address_missing", l->name, "*", .is_cause = true};
 
 		for (size_t k = 0; !list->for_alerts && k < l->n_binds; k++)
-			if (config_bind_is_astray(c, &l->binds[k]))
+			if (config_bind_is_nonlocal(c, &l->binds[k]))
 				problems_report(list, &astray,
 					"no local interface has the address of %s, so clients "
 					"cannot reach it: correct `bind`, or add the address",

@@ -131,12 +131,14 @@ struct config_sticky {
 };
 
 enum { CONFIG_QUEUE_ANY = UINT32_MAX };
-#define CONFIG_NOT_SAID UINT64_MAX
+
+/* A duration that the file does not set. */
+#define CONFIG_UNSET UINT64_MAX
 
 /* The queue for clients that arrive while every server is full. */
 struct config_queue {
 	uint32_t length;     /* CONFIG_QUEUE_ANY: no limit */
-	uint64_t timeout_ms; /* CONFIG_NOT_SAID: timeouts.connect */
+	uint64_t timeout_ms; /* CONFIG_UNSET: timeouts.connect */
 };
 
 enum config_backups { BACKUPS_ALL, BACKUPS_FIRST };

@@ -306,9 +306,9 @@ void config_read_alerts(struct config_reader *r, const config_setting_t *s, void
 {
 	struct config_alerts *alerts = to;
 
-	*alerts = (struct config_alerts){.down_for_ms = DOWN_FOR_MS, .up_for_ms = UINT64_MAX};
+	*alerts = (struct config_alerts){.down_for_ms = DOWN_FOR_MS, .up_for_ms = CONFIG_UNSET};
 	config_read_group(r, s, alerts_keys, alerts);
-	if (alerts->up_for_ms == UINT64_MAX)
+	if (alerts->up_for_ms == CONFIG_UNSET)
 		alerts->up_for_ms =
 			alerts->down_for_ms < UP_FOR_MS ? alerts->down_for_ms : UP_FOR_MS;
 	if (alerts->n_targets > 0)

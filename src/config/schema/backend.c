@@ -181,7 +181,7 @@ static const struct config_key backend_keys[] = {
 const struct config_backend config_backend_defaults = {
 	.balance = BALANCE_ROUNDROBIN,
 	.retries = 2,
-	.queue = {.length = CONFIG_QUEUE_ANY, .timeout_ms = CONFIG_NOT_SAID},
+	.queue = {.length = CONFIG_QUEUE_ANY, .timeout_ms = CONFIG_UNSET},
 	.health = {.type = "tcp",
 		.steps = HEALTH_STEP_CONNECT | HEALTH_STEP_DATA,
 		.path = "/",

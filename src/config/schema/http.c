@@ -18,8 +18,6 @@
 
 enum { BODY_MAX = 1 << 20, TEXT_MAX = 1024, HEALTHY_IF_MAX = 4096 };
 
-#define UNSET UINT64_MAX
-
 #define HOST_EXPECTED                                                                              \
 	"a host name such as \"example.com\" or \"*.example.com\" (without host a route matches "  \
 	"any name)"
@@ -176,7 +174,7 @@ static const struct config_key route_timeouts_keys[] = {
 
 static void inherit(uint64_t *ms, uint64_t listeners)
 {
-	if (*ms == UNSET)
+	if (*ms == CONFIG_UNSET)
 		*ms = listeners;
 }
 
@@ -247,10 +245,10 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 	*route = (struct config_route){
 		.path = "",
 		.backend = CONFIG_NO_BACKEND,
-		.timeouts = {.connect_ms = UNSET,
-			.response_ms = UNSET,
-			.idle_ms = UNSET,
-			.tunnel_ms = UNSET},
+		.timeouts = {.connect_ms = CONFIG_UNSET,
+			.response_ms = CONFIG_UNSET,
+			.idle_ms = CONFIG_UNSET,
+			.tunnel_ms = CONFIG_UNSET},
 		.line = (int)config_place_of(r, s).line,
 	};
 	config_read_group(r, s, config_with_middleware_keys(route_keys, OWNER_ROUTE, keys), route);

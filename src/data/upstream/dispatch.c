@@ -229,8 +229,7 @@ bool dispatch_can_retry(struct dispatch *d, const struct config_backend *backend
 
 uint64_t dispatch_queue_ms(const struct config_backend *backend, uint64_t connect_ms)
 {
-	return backend->queue.timeout_ms == CONFIG_NOT_SAID ? connect_ms
-							    : backend->queue.timeout_ms;
+	return backend->queue.timeout_ms == CONFIG_UNSET ? connect_ms : backend->queue.timeout_ms;
 }
 
 uint64_t dispatch_backoff_ms(uint64_t connect_ms)

@@ -129,7 +129,7 @@ Test(config_backend, queue_is_of_any_length_and_as_patient_as_a_connect_unless_s
 	struct config *c = case_backend("queue = { };");
 
 	cr_expect_eq(c->backends[0].queue.length, CONFIG_QUEUE_ANY);
-	cr_expect_eq(c->backends[0].queue.timeout_ms, CONFIG_NOT_SAID);
+	cr_expect_eq(c->backends[0].queue.timeout_ms, CONFIG_UNSET);
 	config_free(c);
 	c = case_backend("queue = { length = 0; timeout = \"5s\"; };");
 	cr_expect_eq(c->backends[0].queue.length, 0);

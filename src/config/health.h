@@ -9,8 +9,7 @@ enum {
 	HEALTH_STEP_CONNECT = 1 << 0,
 	HEALTH_STEP_TLS = 1 << 1,  /* a TLS handshake */
 	HEALTH_STEP_HTTP = 1 << 2, /* an HTTP request and its response */
-	HEALTH_STEP_DATA =
-		1 << 3, /* the bytes of `send` and `expect_reply`, if those keys are set */
+	HEALTH_STEP_DATA = 1 << 3, /* accepts the keys `send` and `expect_reply` */
 };
 
 enum { CONFIG_HEALTH_HEADERS_MAX = 16 };

@@ -150,6 +150,20 @@ def test_reload_and_upgrade_keep_the_route(fabric, tmp_path, user):
     node.kill()  # without a route, it never sees the client close
 
 
+def test_an_upgrade_as_root_changes_the_interface(fabric):
+    f = fabric(1)
+    node, = f.nodes
+    f.start()
+    node.write(anycast='interface = "other0";')
+    assert "Failed" not in node.ask("upgrade")
+    successor = int(wait_until(lambda: re.search(r"process (\d+) is now serving", node.log()))[1])
+    try:
+        wait_until(lambda: "aegislb0" not in f.run(node.name, "ip", "link"), what="the old interface to go")
+        wait_until(lambda: ANYCAST in f.run(node.name, "ip", "address", "show", "other0"), what="the address")
+    finally:
+        os.kill(successor, signal.SIGKILL)
+
+
 def test_ipv6_and_signed_sessions_work_behind_the_firewall(fabric, tmp_path):
     (tmp_path / "password").write_text("s3cret; #'{\n")
     signed = f'as = 65000; password_file = "{tmp_path}/password";'

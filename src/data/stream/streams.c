@@ -17,16 +17,14 @@ bool streams_init(struct streams *streams, struct dispatcher *dispatcher, unsign
 
 void streams_run_scheduled(struct streams *streams)
 {
-	struct list mark; /* ends this batch */
-
-	list_add_tail(&streams->run_queue, &mark);
-	while (streams->run_queue.next != &mark) {
+	list_add_tail(&streams->run_queue, &streams->batch_end);
+	while (streams->run_queue.next != &streams->batch_end) {
 		struct conn *c = container_of(streams->run_queue.next, struct conn, scheduled);
 
 		list_del(&c->scheduled);
 		conn_drive(c);
 	}
-	list_del(&mark);
+	list_del(&streams->batch_end);
 }
 
 static bool stop_one(struct conn *c, void *arg)

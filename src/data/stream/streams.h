@@ -14,6 +14,7 @@ struct streams {
 	struct pipes pipes;
 	struct name_table names;
 	struct list run_queue; /* connections that used up their budget in one loop iteration */
+	struct list batch_end; /* in run_queue: later connections wait for the next run */
 };
 
 /* Initialises a zeroed struct. Returns false if out of memory. */

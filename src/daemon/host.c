@@ -93,8 +93,7 @@ void host_report_problems(struct host *h, const struct config *c, struct problem
 			"runs as root: set `user` and restart");
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < host_descriptors_needed(c))
 		problems_add(list, PROBLEM_NOTICE, "descriptors_low", NULL,
-			"%llu file descriptors are too few for limits.connections, which needs "
-			"%zu: raise LimitNOFILE= or ulimit -n",
+			"%llu of %zu needed file descriptors: raise LimitNOFILE= or ulimit -n",
 			(unsigned long long)files.rlim_cur, host_descriptors_needed(c));
 }
 

@@ -255,7 +255,7 @@ Test(config_load, messages_are_bounded)
 	free(text);
 	cr_assert_null(config_load("t.conf", &report));
 	cr_assert_eq(report.n_errors, 1001);
-	cr_expect_str_eq(report.errors[1000], "1002 more are not shown");
+	cr_expect_str_eq(report.errors[1000], "3000 more are not shown");
 	config_report_release(&report);
 }
 

@@ -9,6 +9,13 @@ static const char *member(const json_t *object, const char *key)
 	return json_string_value(json_object_get(object, key));
 }
 
+/* `docker kill` also sends signals such as SIGHUP, after which the container keeps running. */
+static bool is_stop_signal(const char *number)
+{
+	return !number || text_eq(number, "2") || text_eq(number, "3") || text_eq(number, "9") ||
+	       text_eq(number, "15");
+}
+
 static void dispatch(const struct docker_events *e, const json_t *event)
 {
 	const json_t *actor = json_object_get(event, "Actor");
@@ -21,7 +28,8 @@ static void dispatch(const struct docker_events *e, const json_t *event)
 	if (id && e->changed) {
 		if (text_eq(action, "start"))
 			e->changed(e->arg, id, DOCKER_STARTED);
-		else if (text_eq(action, "kill") || text_eq(action, "stop"))
+		else if (text_eq(action, "stop") ||
+			 (text_eq(action, "kill") && is_stop_signal(member(attributes, "signal"))))
 			e->changed(e->arg, id, DOCKER_STOPPED);
 		else if (has_died && status && !text_eq(status, "0") &&
 			 !text_eq(status, "143" /* SIGTERM */))

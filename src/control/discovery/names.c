@@ -42,7 +42,7 @@ static bool has_alias(const json_t *json, const char *host)
 	return false;
 }
 
-/* Returns how well the container matches, or 0. Its own name wins, and then the same Compose project. */
+/* Returns how well the container matches, or 0. Its own name wins while it runs, and then the same Compose project. */
 static int rank_of(const struct container *from, const struct container *c, const char *host)
 {
 	const char *project = scan_label(from, "com.docker.compose.project");
@@ -52,7 +52,7 @@ static int rank_of(const struct container *from, const struct container *c, cons
 	int rank = 2;
 
 	if (strcasecmp(c->name, host) == 0)
-		rank = 6;
+		rank = scan_is_running(c->json) ? 6 : 4;
 	else if (!is_service && !has_alias(c->json, host))
 		return 0;
 	else if (project[0] && strcmp(project, scan_label(c, "com.docker.compose.project")) == 0)

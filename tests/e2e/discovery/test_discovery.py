@@ -363,6 +363,33 @@ def test_urls_in_labels_name_containers(node, docker):
     assert [node.get(f"{name}.test") for name in ("one", "named", "url")] == [503] * 3
 
 
+def test_stopped_container_does_not_hide_a_service_of_its_name(node, docker):
+    port, project = node.page("page"), {"com.docker.compose.project": "one"}
+    docker.containers["one-auth-1"] = container("one-auth-1", project | {"com.docker.compose.service": "auth"})
+    docker.containers["one-auth-1"]["NetworkSettings"]["Networks"]["net"]["IPAddress"] = "127.0.0.1"
+    docker.containers["auth"] = container("auth", {}) | {"State": "exited"}
+    docker.come("web", port, http__routers__r__rule="Host(`a.example`)", http__routers__r__middlewares="m",
+                http__middlewares__m__forwardauth__address=f"http://auth:{port}/")
+    docker.containers["web"]["Labels"] |= project
+    node.conf.write_text(node.conf.read_text() + NO_DNS)
+    node.begin()
+    node.wait("a.example", "page")
+
+
+def test_crash_of_a_removed_container_is_reported_after_an_earlier_sighup(node, docker):
+    docker.come("web", node.page("web"), http__routers__web__rule="Host(`web.example`)")
+    node.begin()
+    node.wait("web.example", "web")
+    identifier = docker.containers["web"]["Id"]
+    docker.event("container", "kill", identifier, name="web", signal="1")
+    docker.crash("web")
+    with docker.lock:
+        del docker.containers["web"]
+    docker.event("container", "destroy", identifier, name="web")
+    node.wait("web.example", 404)
+    wait_until(lambda: node.problems("container_down"), what="the problem")
+
+
 def test_url_that_names_nothing_is_a_problem(node, docker):
     docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)", http__routers__r__middlewares="m",
                 http__middlewares__m__forwardauth__address="http://auth:80/")

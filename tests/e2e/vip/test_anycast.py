@@ -133,7 +133,7 @@ def test_reload_and_upgrade_keep_the_route(fabric, tmp_path, user):
         f.wait_routes([node], "192.0.2.2")
         if user and subprocess.run(["setpriv", "--reuid", user, "test", "-x", AEGISLB]).returncode != 0:
             pytest.skip(f"{user} cannot run the build")
-        assert "Failed" not in node.ask("upgrade")
+        assert "has taken over" in node.ask("upgrade")
         successor = int(wait_until(lambda: re.search(r"process (\d+) is now serving", node.log()))[1])
         try:
             node.write(addresses=f'"{ANYCAST}"')
@@ -155,7 +155,7 @@ def test_an_upgrade_as_root_changes_the_interface(fabric):
     node, = f.nodes
     f.start()
     node.write(anycast='interface = "other0";')
-    assert "Failed" not in node.ask("upgrade")
+    assert "has taken over" in node.ask("upgrade")
     successor = int(wait_until(lambda: re.search(r"process (\d+) is now serving", node.log()))[1])
     try:
         wait_until(lambda: "aegislb0" not in f.run(node.name, "ip", "link"), what="the old interface to go")

@@ -5,6 +5,7 @@
 #include "http/flow.h"
 #include "http/get.h"
 #include "http/reply.h"
+#include "net/unix_addr.h"
 
 #include <errno.h>
 #include <event2/buffer.h>
@@ -204,7 +205,7 @@ static int open_socket(const char *path)
 	struct sockaddr_un to = {.sun_family = AF_UNIX};
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), error;
 
-	snprintf(to.sun_path, sizeof(to.sun_path), "%s", path);
+	snprintf(to.sun_path, sizeof(to.sun_path), "%.*s", UNIX_ADDR_PATH_MAX, path);
 	if (fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0)
 		return fd;
 	error = errno;

@@ -3,8 +3,6 @@
 #include "config/reader/units.h"
 #include "config/schema/address.h"
 
-#include <inttypes.h>
-
 enum { REQUESTS_MAX = 1000000000, DIFFICULTY_MAX = 24 };
 
 static const struct config_word by_words[] = {
@@ -38,9 +36,10 @@ static void read_challenge(struct config_reader *r, const config_setting_t *s, v
 static void explain(const struct config_middleware *m, const struct config_explanation *out)
 {
 	const struct config_challenge *c = &m->challenge;
+	char per[32];
 
-	config_explain(out, "challenge above %u requests per %" PRIu64 " ms", c->rate.count,
-		c->rate.per_ms);
+	config_explain(out, "challenge above %u requests per %s", c->rate.count,
+		config_duration_text(c->rate.per_ms, per));
 	config_explain_networks(out, "exempt", c->exempt, c->n_exempt);
 }
 

@@ -1,5 +1,6 @@
 /* Describes `rate_limit`, `in_flight` and `max_body`. */
 #include "config/middleware/internal.h"
+#include "config/reader/units.h"
 #include "config/schema/redis.h"
 #include "config/value.h"
 
@@ -85,8 +86,10 @@ static void read_rate_limit(struct config_reader *r, const config_setting_t *s, 
 static void explain_rate_limit(
 	const struct config_middleware *m, const struct config_explanation *out)
 {
-	config_explain(out, "limit    %u requests per %" PRIu64 " ms", m->limit.rate.count,
-		m->limit.rate.per_ms);
+	char per[32];
+
+	config_explain(out, "limit    %u requests per %s", m->limit.rate.count,
+		config_duration_text(m->limit.rate.per_ms, per));
 }
 
 static const char *rate_limit_header(const struct config_middleware *m)

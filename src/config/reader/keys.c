@@ -226,24 +226,6 @@ static void read_flag(
 		config_error_found(r, s, "true or false");
 }
 
-static const char *duration_text(uint64_t ms, char buf[32])
-{
-	static const struct {
-		uint64_t ms;
-		const char *unit;
-	} units[] = {{CONFIG_DAY_MS, "d"}, {3600000, "h"}, {60000, "m"}, {1000, "s"}};
-
-	for (size_t i = 0; ms > 0 && i < sizeof(units) / sizeof(units[0]); i++) {
-		if (ms % units[i].ms == 0) {
-			snprintf(buf, 32, "%llu%s", (unsigned long long)(ms / units[i].ms),
-				units[i].unit);
-			return buf;
-		}
-	}
-	snprintf(buf, 32, "%llu%s", (unsigned long long)ms, ms ? "ms" : "");
-	return buf;
-}
-
 /* Zero needs no unit; any other bare number does. */
 static bool duration_of(const config_setting_t *s, uint64_t *ret)
 {
@@ -272,7 +254,7 @@ static void read_duration(
 		config_error_found(r, s, k->expected ? k->expected : "a duration such as \"5s\"");
 	} else if (v < k->min || v > k->max) {
 		snprintf(expected, sizeof(expected), "a duration from %s to %s",
-			duration_text(k->min, from), duration_text(k->max, until));
+			config_duration_text(k->min, from), config_duration_text(k->max, until));
 		config_error_found(r, s, expected);
 	} else {
 		memcpy(to, &v, sizeof(v));

@@ -1,6 +1,7 @@
 #include "config/reader/units.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 /* Parses leading digits. Returns their count, or 0 if there are more than 15. */
@@ -135,4 +136,22 @@ bool config_name(const char *text)
 		strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.:");
 
 	return n > 0 && n <= CONFIG_NAME_MAX && text[n] == '\0';
+}
+
+const char *config_duration_text(uint64_t ms, char buf[32])
+{
+	static const struct {
+		uint64_t ms;
+		const char *unit;
+	} units[] = {{CONFIG_DAY_MS, "d"}, {3600000, "h"}, {60000, "m"}, {1000, "s"}};
+
+	for (size_t i = 0; ms > 0 && i < sizeof(units) / sizeof(units[0]); i++) {
+		if (ms % units[i].ms == 0) {
+			snprintf(buf, 32, "%llu%s", (unsigned long long)(ms / units[i].ms),
+				units[i].unit);
+			return buf;
+		}
+	}
+	snprintf(buf, 32, "%llu%s", (unsigned long long)ms, ms ? "ms" : "");
+	return buf;
 }

@@ -12,6 +12,9 @@ enum { CONFIG_DAY_MS = 24 * 60 * 60 * 1000 };
  * the smallest. The total is a whole number of milliseconds, at most CONFIG_DURATION_MAX_MS. */
 bool config_duration(const char *text, uint64_t *ret_ms);
 
+/* Formats a duration in the largest unit that divides it, such as "90s" or "1h". Returns buf. */
+const char *config_duration_text(uint64_t ms, char buf[32]);
+
 /* Parses a size such as "512", "64k", "10MB" or "1.5 GiB". Every unit is a power of 1024, as in
  * nginx and HAProxy. */
 bool config_size(const char *text, uint64_t *ret_bytes);

@@ -225,10 +225,8 @@ struct users *users_reload(const char *path, char why[USERS_WHY_MAX])
 	if (u->path && u->all && read_file(u, u->problem)) {
 		read_lines(u);
 		sort(u);
-		if (u->n > 0 || !u->problem[0])
-			return u;
 	}
-	if (u->is_missing)
+	if (u->text || u->is_missing)
 		return u;
 	if (u->problem[0])
 		refuse(why, u->problem);

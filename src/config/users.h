@@ -21,7 +21,7 @@ struct users *users_load(const char *path, char why[USERS_WHY_MAX]);
 struct users *users_parse(const char *text, char why[USERS_WHY_MAX]);
 /* Loads a file that changed while in use, so that no mistake in it keeps a removed user valid.
  * Invalid lines are skipped, and a missing file has no users; users_problem() reports both. Returns
- * NULL if the file cannot be read or has only invalid lines. */
+ * NULL if the file cannot be read. */
 struct users *users_reload(const char *path, char why[USERS_WHY_MAX]);
 const char *users_problem(const struct users *u); /* NULL: none */
 

@@ -87,8 +87,8 @@ def test_file_is_taken_up_when_it_changes(guarded):
     assert guarded.ask("/private", "-u", "bob:other") == "200"
     assert guarded.ask("/private", "-u", "alice:secret") == "200"
     guarded.write("nonsense\n")
-    guarded.balancer.wait_log(r"users of .* cannot be loaded: line 1: expected USER:HASH; keeping the previous users")
-    assert guarded.ask("/private", "-u", "alice:secret") == "200"
+    guarded.balancer.wait_log(r"users of .* cannot be loaded: line 1: expected USER:HASH; nobody can log in")
+    wait_until(lambda: guarded.ask("/private", "-u", "alice:secret") == "401", what="the workers to have it")
 
 
 def test_reload_takes_up_the_file_at_once(guarded):

@@ -1,6 +1,7 @@
 #include "data/http/chain.h"
 
 #include "base/bug.h"
+#include "config/middleware/type.h"
 #include "http/bytes.h"
 
 #include <stdalign.h>
@@ -235,6 +236,19 @@ bool http_chain_accepts_body(struct http_exchange *x, size_t n)
 bool middleware_lacks_login(const struct http_exchange *x)
 {
 	return x->chain->lacks_login;
+}
+
+bool http_chain_has_verified(const struct http_exchange *x, const char *header)
+{
+	for (size_t i = 0; header && i < x->chain->passed; i++) {
+		const struct http_chain_step *step = &x->chain->chain->steps[i];
+		const struct config_middleware_type *t =
+			config_middleware_types[step->shared_index];
+
+		if (t->sets_header && t->sets_header(step->group, span_str(header)))
+			return true;
+	}
+	return false;
 }
 
 bool middleware_claim_error_page(struct http_exchange *x)

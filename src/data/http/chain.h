@@ -22,6 +22,10 @@ struct http_chain {
 /* Appends an instance. A type may occur more than once. */
 void http_chain_append(struct arena *arena, struct http_chain *chain, struct http_chain_step step);
 
+/* Tests whether an authentication step that the request has passed sets `header`, which may be NULL.
+ * Limits keep such a value apart from the same text that a client sends on another route. */
+bool http_chain_has_verified(const struct http_exchange *x, const char *header);
+
 /* Returns a route's chain. Route -1 selects the chain for requests that match no route. */
 static inline const struct http_chain *http_chain_of(
 	const struct generation *g, uint16_t listener, int route)

@@ -1,5 +1,6 @@
 /* Responds with 429 while too many requests of one source, host or header value are in progress.
  * The counters are shared by all workers, and survive a reload because they are found by name. */
+#include "data/http/chain.h"
 #include "data/io/loop.h"
 #include "data/middleware/variables.h"
 
@@ -49,9 +50,12 @@ static uint64_t key_of(const struct middleware_call *call)
 	const struct load *load = call->x->conn->loop->load;
 	char host[HOSTNAME_SIZE];
 	struct span text = request_limit_key(call->x, call->head, &m->in_flight, host);
+	uint64_t verified_mask =
+		http_chain_has_verified(call->x, m->in_flight.header) ? UINT64_MAX : 0;
 
 	return request_limit_scope(call->x, m) +
-	       (text.p ? load_hash_text(load, text) : load_hash_source(load, &call->x->client));
+	       (text.p ? load_hash_text(load, text) ^ verified_mask
+		       : load_hash_source(load, &call->x->client));
 }
 
 static enum middleware_result on_request(const struct middleware_call *call)

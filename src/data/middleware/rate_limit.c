@@ -1,6 +1,6 @@
 /* Limits the request rate per source, host or header value. Local and cluster limits use buckets that
  * all workers share. A limit in Redis suspends the request until Redis responds. */
-#include "data/http/middleware.h"
+#include "data/http/chain.h"
 #include "data/http/respond.h"
 #include "data/io/loop.h"
 #include "data/middleware/redis.h"
@@ -22,11 +22,12 @@ static uint64_t hash_of(
 	const struct addr *client = &x->client;
 	char host[HOSTNAME_SIZE];
 	struct span text = request_limit_key(x, bytes, limit, host);
+	uint64_t verified_mask = http_chain_has_verified(x, limit->header) ? UINT64_MAX : 0;
 
 	if (limit->rate.store == LIMIT_CLUSTER)
-		return text.p ? load_hash_text_for_cluster(load, text)
+		return text.p ? load_hash_text_for_cluster(load, text) ^ verified_mask
 			      : load_hash_source_for_cluster(load, client);
-	return text.p ? load_hash_text(load, text) : load_hash_source(load, client);
+	return text.p ? load_hash_text(load, text) ^ verified_mask : load_hash_source(load, client);
 }
 
 /* --- in Redis --- */
@@ -78,6 +79,8 @@ static void key_of(struct http_exchange *x, const struct config_request_limit *l
 	crypto_generichash_init(&state, NULL, 0, REDIS_KEY_BYTES);
 	add_identity(&state, x, limit);
 	add_text(&state, by.p ? limit->header : "(source)");
+	if (by.p && http_chain_has_verified(x, limit->header))
+		add_text(&state, "(verified)");
 	if (!by.p) {
 		addr_source_key(&x->client, source);
 		by = span_of(source, sizeof(source));

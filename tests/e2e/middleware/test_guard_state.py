@@ -11,9 +11,11 @@ import pytest
 
 from harness import actors, release
 from harness.lab import BALANCER, wait_until
-from harness.labs import dashboard_lab
+from harness.labs import dashboard_lab, middleware_lab
 from harness.labs.dashboard_lab import PASSWORD, act, basic, login, token, write_users
-from harness.labs.protection_lab import bans, request, start
+from harness.labs.protection_lab import auth, bans, request, start
+from harness.labs.redis_lab import REDIS, Redis
+from harness.town import genkey
 
 CLIENT, OTHER = "192.0.2.1", "192.0.2.2"
 DAILY = 'requests = 1; per = "24h";'
@@ -39,7 +41,9 @@ def upgraded(node):
 
 @pytest.mark.parametrize("content, effect", [
     ("", None), (None, "nobody can log in"), ("typo\n{bob}\n", "only its valid lines apply"),
-    ("{bob}\nslow:$2y$31$" + "a" * 53, "line 2: the hash's cost")], ids=["empty", "deleted", "typo", "costly"])
+    ("{bob}\nslow:$2y$31$" + "a" * 53, "line 2: the hash's cost"),
+    ("bob:plain\n", "nobody can log in"), ("\0", "nobody can log in")],
+    ids=["empty", "deleted", "typo", "costly", "invalid", "binary"])
 def test_removed_user_cannot_log_in(site, content, effect):
     users = site.folder / "users"
     node = dashboard_lab.start(site, listeners=f""", {{ name = "web"; mode = "http"; bind = ["*:80"];
@@ -57,7 +61,7 @@ def test_removed_user_cannot_log_in(site, content, effect):
         users.with_name("next").rename(users)
     wait_until(lambda: status() == 401, what="the removal")
     assert (act(session).status, login().status) == (403, 403)
-    assert status("bob") == (200 if content else 401)
+    assert status("bob") == (200 if "{bob}" in (content or "") else 401)
     if effect:
         node.wait_log(effect)
         assert effect in node.ask("show problems")
@@ -67,6 +71,33 @@ def test_removed_user_cannot_log_in(site, content, effect):
     write_users(site.folder, "alice")
     node.wait_log(r"(?s)reloaded: \d users?.*reloaded: 1 user")
     assert login().status == 200
+
+
+@pytest.mark.parametrize("store", ["local", "cluster", "redis"])
+@pytest.mark.parametrize("on_listener", [False, True], ids=["route", "listener"])
+def test_claimed_name_does_not_use_a_verified_users_quota(site, store, on_listener):
+    more = ""
+    if store == "redis":
+        more = REDIS.format(address=f"127.0.0.1:{Redis(site).port}", timeout="10s")
+    elif store == "cluster":
+        key = site.folder / "cluster.key"
+        key.write_text(genkey())
+        key.chmod(0o600)
+        more = f'cluster = {{ name = "lab"; bind = "{BALANCER}:7946"; peers = ["{BALANCER}:7947"]; keys = "{key}"; }};'
+    listener, route = ('middleware = "q";', "") if on_listener else ("", '"q", ')
+    site.balancer = middleware_lab.Balancer(site, text=f"""{more}
+        middleware = (
+            {{ name = "q";
+               rate_limit = {{ requests = 2; per = "1h"; by = "header:Remote-User"; store = "{store}"; }}; }},
+            {{ name = "login"; {auth().replace("];", ']; user_header = "Remote-User";')} }} );
+        listeners = ( {{ name = "web"; mode = "http"; bind = ["*:80"]; {listener} routes = (
+            {{ path = "/private"; middleware = [{route}"login"]; {OK} }},
+            {{ path = "/reversed"; middleware = ["login", "q"]; {OK} }},
+            {{ middleware = "q"; {OK} }} ); }} );""")
+    claim, user = {"Remote-User": "alice"}, {"Authorization": basic("alice", "secret")}
+    assert [request(None, "/", claim)["status"] for _ in range(3)] == [200, 200, 429]
+    assert [request(None, path, user)["status"] for path in ("/private", "/reversed", "/private")] == [200, 200, 429]
+    assert "2 requests per 1h\n" in site.balancer.ask("explain site.test/private")
 
 
 def test_routes_share_one_copy_of_a_users_file(site):

@@ -79,6 +79,8 @@ ROUTES = {
                      + 'forward_auth = { url = "POLICY"; copy_headers = "Remote-User"; };'],
     "per-basic-user": [ONE_A_DAY.format("Remote-User") + AUTH + APP],
     "flight-key": ['in_flight = { requests = 1; by = "header:X-Key"; };' + APP],
+    "flight-user": ['path = "/admin/hold"; middleware = "flight-user";' + APP,
+                    'middleware = ["flight-user", "sso"];' + APP],
     "no-debug": denied_if('header = { name = "X-Debug"; };'),
     "public-tenant": open_if('header = { name = "X-Tenant"; value = "public"; };'),
     "public-cookie": open_if('cookie = { name = "tenant"; value = "public"; };'),
@@ -187,6 +189,7 @@ def configuration(app, policy):
         "strip": 'rewrite = { strip_prefix = "/api"; };',
         "original-url": 'headers = { request_set = { name = "X-Original-URL"; template = "{uri}"; }; };',
         "page": PAGE,
+        "flight-user": 'in_flight = { requests = 1; by = "header:Remote-User"; };',
         "sso": 'forward_auth = { url = "POLICY"; copy_headers = ["Remote-User", "Authorization"]; };',
         **{name: keys for name, (keys, _) in GUARDS.items()}}
     return f"""
@@ -212,7 +215,7 @@ def lb(network, tmp_path_factory):
     write_users(folder, "bob", password="secret")
     with serving(Echo) as app, serving(Policy) as policy:
         daemon = Daemon(folder)
-        daemon.policy, daemon.text = policy, configuration(app, policy)
+        daemon.app, daemon.policy, daemon.text = app, policy, configuration(app, policy)
         with daemon.running(daemon.text), Client("h1", PORT, folder).connect(f"in-flight.{DOMAIN}", "http/1.1",
                                                                              None) as held:
             held.sendall(f"GET /admin/hold HTTP/1.1\r\nHost: in-flight.{DOMAIN}\r\n\r\n".encode())
@@ -261,6 +264,16 @@ def test_cases(lb, client):
         if (actual := {key: result.get(key) for key in expected}) != expected:
             failed.append(f"{host} {target} {headers}: got {actual} with status {result['status']}")
     assert not failed, "\n".join(failed)
+
+
+def test_claimed_name_does_not_hold_a_verified_users_slot(lb):
+    claim = {"Remote-User": "alice"}
+    lb.app.holding.clear()
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", PLAIN, TIMEOUT)) as held:
+        held.request("GET", "/admin/hold", headers={"Host": f"flight-user.{DOMAIN}", **claim})
+        assert lb.app.holding.wait(TIMEOUT)
+        check(plain(PLAIN, "flight-user", "/admin/hold", claim), {"status": 429})
+        check(plain(PLAIN, "flight-user", "/", dict([ALICE])), {"status": 200})
 
 
 def test_condition_on_a_header_that_the_server_will_not_get(lb):

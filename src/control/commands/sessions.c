@@ -284,6 +284,8 @@ static void run_errors(struct command *cmd)
 
 	for (size_t i = 0; i < deps_of(cmd)->process->config->n_listeners; i++)
 		known |= strcmp(deps_of(cmd)->process->config->listeners[i].name, name) == 0;
+	if (!known && strcmp(name, "json") == 0)
+		return command_error(cmd, "'show errors' has no JSON form.");
 	if (!known)
 		return command_error(cmd, "No such proxy.");
 	ask_workers(cmd, WORKER_LIST_ERRORS, ERRORS_LISTED, errors_more);

@@ -121,6 +121,8 @@ static void run_servers_state(struct command *cmd)
 	const struct backend *b = servers_find_backend(deps_of(cmd)->servers, cmd->args[3]);
 	struct state_dump *d;
 
+	if (!b && strcmp(cmd->args[3], "json") == 0)
+		return command_error(cmd, "'show servers state' has no JSON form.");
 	if (cmd->args[3][0] && !b)
 		return command_error(cmd, "Can't find backend.");
 	d = calloc(1, sizeof(*d));

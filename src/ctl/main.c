@@ -29,31 +29,33 @@ struct call {
 	bool coloured;
 };
 
+static const char usage[] =
+	"usage: aegisctl [-s SOCKET] [COMMAND…] | --version\n"
+	"\n"
+	"  status [all]         show problems, listeners and servers (default)\n"
+	"  watch [SECONDS]      refresh the status continuously\n"
+	"  events [N]           list recent state changes\n"
+	"  drain B/S            send no new connections to server S of backend B\n"
+	"  maint B/S            drain the server and stop its health checks\n"
+	"  ready B/S            return the server to service\n"
+	"  reload               load the configuration file again\n"
+	"  upgrade              replace the running program by the one on disk\n"
+	"  bans export          print all bans as a plain list\n"
+	"  bans import FILE     ban the networks in a list; - is standard input\n"
+	"  explain NAME[/PATH]  show how a host and path are routed\n"
+	"  diagnose NAME        find out why a host fails and suggest fixes\n"
+	"  diagnose --check     list all problems, or those of a NAME; exit 2 on a fault\n"
+	"  import FORMAT FILE…  convert haproxy, traefik or keepalived files\n"
+	"\n"
+	"Other commands are sent to the daemon unchanged; `aegisctl help [WORD]` lists "
+	"them.\n"
+	"SOCKET defaults to $AEGISLB_SOCKET, then to the socket of a daemon that you\n"
+	"started without root, then to /run/aegislb/aegislb.sock.\n"
+	"Exit status: 0 success, 64 usage error, 1 command refused or daemon unreachable.\n";
+
 static int help(void)
 {
-	fputs("usage: aegisctl [-s SOCKET] [COMMAND…] | --version\n"
-	      "\n"
-	      "  status [all]         show problems, listeners and servers (default)\n"
-	      "  watch [SECONDS]      refresh the status continuously\n"
-	      "  events [N]           list recent state changes\n"
-	      "  drain B/S            send no new connections to server S of backend B\n"
-	      "  maint B/S            drain the server and stop its health checks\n"
-	      "  ready B/S            return the server to service\n"
-	      "  reload               load the configuration file again\n"
-	      "  upgrade              replace the running program by the one on disk\n"
-	      "  bans export          print all bans as a plain list\n"
-	      "  bans import FILE     ban the networks in a list; - is standard input\n"
-	      "  explain NAME[/PATH]  show how a host and path are routed\n"
-	      "  diagnose NAME        find out why a host fails and suggest fixes\n"
-	      "  diagnose --check     list all problems, or those of a NAME; exit 2 on a fault\n"
-	      "  import FORMAT FILE…  convert haproxy, traefik or keepalived files\n"
-	      "\n"
-	      "Other commands are sent to the daemon unchanged; `aegisctl help [WORD]` lists "
-	      "them.\n"
-	      "SOCKET defaults to $AEGISLB_SOCKET, then to the socket of a daemon that you\n"
-	      "started without root, then to /run/aegislb/aegislb.sock.\n"
-	      "Exit status: 0 success, 64 usage error, 1 command refused or daemon unreachable.\n",
-		stdout);
+	fputs(usage, stdout);
 	return EXIT_SUCCESS;
 }
 
@@ -264,17 +266,58 @@ static bool asks_for_help(const struct call *c)
 	return false;
 }
 
+/* Prints the shape of a built-in command, and its lines of the general usage. */
+static int own_help(const char *word, const char *shape)
+{
+	char start[32];
+
+	printf("usage: aegisctl %s\n", shape);
+	snprintf(start, sizeof(start), "\n  %s ", word);
+	for (const char *p = usage; (p = strstr(p, start)); p++)
+		printf("%.*s\n", (int)strcspn(p + 1, "\n"), p + 1);
+	return EXIT_SUCCESS;
+}
+
+/* Explains the command in `words`. The daemon gets only its leading plain words, after "help",
+ * because an older daemon would ignore --help and run the command. */
+static int command_help(const char *socket, char *const *words, int n)
+{
+	char *line = join(words, n), *answer = NULL, *option, word[32] = "", request[128],
+	     start[40];
+	bool is_known;
+
+	if (line) {
+		line[strspn(line, "abcdefghijklmnopqrstuvwxyz- ")] = '\0';
+		if ((option = strstr(line, " -")))
+			*option = '\0';
+		sscanf(line, " %31[a-z]", word);
+		snprintf(request, sizeof(request), "help %.100s", line);
+		free(line);
+	}
+	if (strcmp(word, "import") == 0)
+		return import_command((char *[]){(char[]){"--help"}}, 1);
+	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++)
+		if (strcmp(word, forms[i].word) == 0)
+			return own_help(word, forms[i].shape);
+	/* For an unknown word, the daemon lists all its commands. */
+	snprintf(start, sizeof(start), "\n  %s ", word);
+	is_known = word[0] && client_run(socket, request, &answer) == CLIENT_OK &&
+		   strstr(answer, start);
+	fputs(is_known ? answer : usage, stdout);
+	free(answer);
+	return EXIT_SUCCESS;
+}
+
 static int run(struct call *c)
 {
 	if (c->n == 0)
 		return run_status(c);
-	/* `import` prints its own help if the option comes last. */
-	if (strcmp(c->words[0], "import") == 0 &&
-		!asks_for_help(&(struct call){.words = c->words, .n = c->n - 1}))
-		return import_command(c->words + 1, c->n - 1);
-	/* An older daemon would ignore the option and run the command. */
+	if (c->n > 1 && strcmp(c->words[0], "help") == 0)
+		return command_help(c->socket, c->words + 1, c->n - 1);
 	if (asks_for_help(c))
-		return help();
+		return command_help(c->socket, c->words, c->n);
+	if (strcmp(c->words[0], "import") == 0)
+		return import_command(c->words + 1, c->n - 1);
 	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
 		if (strcmp(c->words[0], forms[i].word) != 0)
 			continue;

@@ -262,6 +262,30 @@ def test_help_never_runs_a_command(site, tmp_path):
     assert " admin: " not in node.log() and "requested" not in node.log()
 
 
+def test_help_explains_one_command(site):
+    node = start(site)
+    for words, expected in (("reload --help", "  reload "), ("disable server app/s -h", "  disable server "),
+                            ("help show errors", "  show errors "), ("help drain", "send no new connections"),
+                            ("drain app/s --help", "usage: aegisctl drain "), ("bans import -h", "  bans import FILE"),
+                            ("help import", "usage: aegisctl import ")):
+        result = ctl(node, *words.split())
+        assert result.returncode == 0 and expected in result.stdout and "upgrade" not in result.stdout, words
+    assert "  reload " in ctl(node, "reload --help; reload").stdout
+    assert ctl(node, "nonsense", "--help").stdout == ctl(node, "--help").stdout
+    assert " admin: " not in node.log() and "requested" not in node.log()
+
+
+def test_json_is_a_name_only_if_a_backend_has_it(site):
+    node = start(site)
+    commands = "show servers state", "show errors"
+    for command in commands:
+        assert node.ask(f"{command} json").strip() == f"'{command}' has no JSON form."
+    node.conf.write_text(re.sub(r"backends\s*=\s*\(", r'''\g<0> { name = "json"; health = { type = "none"; };
+        servers = ( { name = "a"; address = "127.0.0.1:1"; } ); },''', node.conf.read_text(), count=1))
+    assert ctl(node, "reload").returncode == 0
+    assert [ctl(node, *command.split(), "json").returncode for command in commands] == [0, 0]
+
+
 def test_each_show_command_gives_json_or_refuses(site):
     node = start(site)
     gives_json = set()

@@ -5,7 +5,7 @@
  *
  * Text:  2026-11-23T16:21:05.123Z notice health: aegis/aegis-02 is DOWN: connect refused (3/3), 1 server left
  * JSON:  {"time":…,"level":"notice","area":"health","message":…, further fields}
- * Callers must escape client input with lib/expo. The log also escapes control bytes as \xNN, so a
+ * Callers must escape client input with lib/textbuf. The log also escapes control bytes as \xNN, so a
  * message cannot split or forge a line. */
 #ifndef LOG_LOG_H
 #define LOG_LOG_H

@@ -21,16 +21,16 @@ static void on_released(void *arg, const char *id, const char *network)
 static json_t *parse(struct span input)
 {
 	struct docker_events events = {.released = on_released};
-	struct expo copy;
+	struct textbuf copy;
 	json_t *list;
 
-	expo_init(&events.line);
+	textbuf_init(&events.line);
 	docker_events_feed(&events, input);
-	expo_release(&events.line);
-	expo_init(&copy);
-	expo_span(&copy, input);
+	textbuf_release(&events.line);
+	textbuf_init(&copy);
+	textbuf_span(&copy, input);
 	list = docker_json_list(copy.buf, copy.len);
-	expo_release(&copy);
+	textbuf_release(&copy);
 	return list;
 }
 

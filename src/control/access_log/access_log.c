@@ -3,9 +3,9 @@
 #include "control/core/process.h"
 #include "control/servers/servers.h"
 #include "control/workers/workers.h"
-#include "expo/expo.h"
 #include "log/log.h"
 #include "runtime/access_record.h"
+#include "textbuf/textbuf.h"
 
 #include <event2/event.h>
 #include <jansson.h>
@@ -25,7 +25,7 @@ struct access_log {
 	struct event *drain;
 	struct list watches;
 	unsigned n_watches;
-	struct expo line;
+	struct textbuf line;
 	json_t *object;	    /* the current line, in JSON format only */
 	uint64_t second_us; /* the time cached in `second` */
 	char second[LOG_TIME_MAX];
@@ -41,7 +41,7 @@ struct access_log *access_log_new(const struct access_log_deps *deps)
 		return NULL;
 	a->deps = *deps;
 	list_init(&a->watches);
-	expo_init(&a->line);
+	textbuf_init(&a->line);
 	a->drain = evtimer_new(deps->base, on_drain, a);
 	if (!a->drain || !access_log_schedule(a)) {
 		access_log_free(a);
@@ -56,7 +56,7 @@ void access_log_free(struct access_log *a)
 		return;
 	if (a->drain)
 		event_free(a->drain);
-	expo_release(&a->line);
+	textbuf_release(&a->line);
 	free(a);
 }
 
@@ -73,9 +73,9 @@ bool access_log_schedule(struct access_log *a)
 
 static void put_key(struct access_log *a, const char *key)
 {
-	expo_char(&a->line, ' ');
-	expo_str(&a->line, key);
-	expo_char(&a->line, '=');
+	textbuf_char(&a->line, ' ');
+	textbuf_str(&a->line, key);
+	textbuf_char(&a->line, '=');
 }
 
 static void field_text(struct access_log *a, const char *key, const char *value)
@@ -85,7 +85,7 @@ static void field_text(struct access_log *a, const char *key, const char *value)
 		return;
 	}
 	put_key(a, key);
-	expo_str(&a->line, value);
+	textbuf_str(&a->line, value);
 }
 
 static void field_number(struct access_log *a, const char *key, uint64_t v)
@@ -95,7 +95,7 @@ static void field_number(struct access_log *a, const char *key, uint64_t v)
 		return;
 	}
 	put_key(a, key);
-	expo_u64(&a->line, v);
+	textbuf_u64(&a->line, v);
 }
 
 static void field_address(struct access_log *a, const char *key, const struct addr *addr)
@@ -108,10 +108,10 @@ static void field_address(struct access_log *a, const char *key, const struct ad
 	}
 	put_key(a, key);
 	for (int i = 0; i < 4; i++) {
-		expo_u64(&a->line, addr->ip[i]);
-		expo_char(&a->line, i < 3 ? '.' : ':');
+		textbuf_u64(&a->line, addr->ip[i]);
+		textbuf_char(&a->line, i < 3 ? '.' : ':');
 	}
-	expo_u64(&a->line, addr->port);
+	textbuf_u64(&a->line, addr->port);
 }
 
 /* JSON uses the same escaping, so one search pattern matches both formats. */
@@ -121,11 +121,11 @@ static void field_client_text(struct access_log *a, const char *key, const char 
 
 	if (!a->object) {
 		put_key(a, key);
-		expo_log_word(&a->line, text);
+		textbuf_log_word(&a->line, text);
 		return;
 	}
-	expo_clear(&a->line);
-	expo_log_word(&a->line, text);
+	textbuf_clear(&a->line);
+	textbuf_log_word(&a->line, text);
 	if (!a->line.failed)
 		json_object_set_new(a->object, key, json_stringn(a->line.buf, a->line.len));
 }
@@ -144,7 +144,7 @@ static void put_time(struct access_log *a, uint64_t wall_us)
 	if (a->object)
 		json_object_set_new(a->object, "time", json_string(a->second));
 	else
-		expo_str(&a->line, a->second);
+		textbuf_str(&a->line, a->second);
 }
 
 /* --- one record --- */
@@ -255,7 +255,7 @@ static void write_record(struct access_log *a, const struct access_record *r)
 
 static void log_text(struct access_log *a, const struct access_record *r)
 {
-	expo_clear(&a->line);
+	textbuf_clear(&a->line);
 	write_record(a, r);
 	if (!a->line.failed)
 		log_access(a->line.buf, a->line.len);
@@ -286,7 +286,7 @@ static void notify_watches(struct access_log *a, const struct access_record *r)
 
 		if (!w->wants(w, r))
 			continue;
-		expo_clear(&a->line);
+		textbuf_clear(&a->line);
 		write_record(a, r);
 		if (!a->line.failed)
 			w->on_line(w, span_of(a->line.buf, a->line.len));

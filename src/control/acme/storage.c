@@ -1,7 +1,7 @@
 /* Reads and writes acme.jsonl in the state directory (doc/internals/certificates.md). */
 #include "base/textfile.h"
 #include "control/acme/internal.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -89,24 +89,24 @@ void storage_load(struct acme *a)
 
 /* --- writing --- */
 
-static void write_blob(struct expo *out, const struct blob *b)
+static void write_blob(struct textbuf *out, const struct blob *b)
 {
 	if (!b->text)
 		return;
-	expo_span(out, span_of(b->text, b->size));
-	expo_char(out, '\n');
+	textbuf_span(out, span_of(b->text, b->size));
+	textbuf_char(out, '\n');
 }
 
 /* A schedule follows its certificate, because loading a certificate resets it. */
 static char *file_text(const struct acme *a)
 {
 	struct blob line = {0};
-	struct expo out;
+	struct textbuf out;
 	char *text;
 	bool ok = true;
 
-	expo_init(&out);
-	expo_fmt(&out, "{\"version\":%d}\n", VERSION);
+	textbuf_init(&out);
+	textbuf_fmt(&out, "{\"version\":%d}\n", VERSION);
 	for (const struct account *x = a->accounts; x; x = x->next)
 		write_blob(&out, &x->blob);
 	for (const struct entry *e = a->entries; e && ok; e = e->next) {
@@ -118,7 +118,7 @@ static char *file_text(const struct acme *a)
 	text = ok && !out.failed ? strndup(out.buf, out.len) : NULL;
 	if (out.buf)
 		sodium_memzero(out.buf, out.len);
-	expo_release(&out);
+	textbuf_release(&out);
 	blob_clear(&line);
 	return text;
 }

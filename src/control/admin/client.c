@@ -39,7 +39,7 @@ struct admin_client {
 	char by[64];
 	struct command_session session;
 	struct command command;
-	struct expo out;
+	struct textbuf out;
 	char raw[ADMIN_LINE_MAX];      /* the command as it came */
 	char text[ADMIN_LINE_MAX + 1]; /* the line, split into words */
 };
@@ -105,7 +105,7 @@ static bool flush_output(struct admin_client *c)
 {
 	bool ok = !c->out.failed && bufferevent_write(c->bev, c->out.buf, c->out.len) == 0;
 
-	expo_clear(&c->out);
+	textbuf_clear(&c->out);
 	if (!ok)
 		admin_client_free(c);
 	return ok;
@@ -138,7 +138,7 @@ static void end_response(struct admin_client *c)
 		close_when_written(c);
 		return;
 	}
-	expo_str(&c->out, c->session.prompt ? "\n> " : "\n");
+	textbuf_str(&c->out, c->session.prompt ? "\n> " : "\n");
 	if (!flush_output(c))
 		return;
 	c->since = mono_now();
@@ -158,7 +158,7 @@ static void warn_unsaved(struct admin_client *c, int error)
 	if (c->out.len == 0)
 		command_reply(&c->command, SEVERITY_WARNING, "%s", text);
 	else
-		expo_fmt(&c->out, "%s\n", text);
+		textbuf_fmt(&c->out, "%s\n", text);
 }
 
 static void on_saved(void *arg)
@@ -229,7 +229,7 @@ bool command_is_abandoned(struct command *cmd)
 
 static void refuse_line(struct admin_client *c)
 {
-	expo_fmt(&c->out, "Line too long (at most %d bytes).\n\n", ADMIN_LINE_MAX);
+	textbuf_fmt(&c->out, "Line too long (at most %d bytes).\n\n", ADMIN_LINE_MAX);
 	if (flush_output(c))
 		close_when_written(c);
 }
@@ -318,7 +318,7 @@ static bool open_events(struct admin_client *c, int fd)
 static void release(struct admin_client *c)
 {
 	command_end(&c->command);
-	expo_release(&c->out);
+	textbuf_release(&c->out);
 	store_cancel(&c->kept);
 	if (c->turn)
 		event_free(c->turn);
@@ -344,7 +344,7 @@ struct admin_client *admin_client_new(const struct admin_deps *deps, int fd, str
 	c->command = (struct command){
 		.table = deps->commands, .session = &c->session, .by = c->by, .out = &c->out};
 	c->kept = (struct store_waiter){.cb = on_saved, .arg = c};
-	expo_init(&c->out);
+	textbuf_init(&c->out);
 	identify_peer(c, fd);
 	if (!open_events(c, fd)) {
 		release(c);

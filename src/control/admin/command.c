@@ -77,7 +77,7 @@ static void list_command(struct command *cmd, const struct command_def *d)
 	char call[96];
 
 	snprintf(call, sizeof(call), "%s%s", d->name, d->usage);
-	expo_fmt(cmd->out, "  %-40s: %s\n", call, d->help);
+	textbuf_fmt(cmd->out, "  %-40s: %s\n", call, d->help);
 }
 
 /* Lists the commands that start with the given words, then the general ones. */
@@ -103,7 +103,7 @@ void command_help(struct command *cmd)
 	static const char *const all[] = {""};
 	const char *const *args = cmd->args + 1;
 
-	expo_str(cmd->out, "The following commands are valid at this level:\n");
+	textbuf_str(cmd->out, "The following commands are valid at this level:\n");
 	if (list_matching(cmd, args) == 0)
 		list_matching(cmd, all);
 }
@@ -133,13 +133,13 @@ static void unknown(struct command *cmd)
 /* Logs an authorized command and its sender, whether or not it succeeds. */
 static void log_change(const struct command *cmd, struct span text)
 {
-	struct expo e;
+	struct textbuf e;
 
-	expo_init(&e);
-	expo_log_quoted(&e, text);
+	textbuf_init(&e);
+	textbuf_log_quoted(&e, text);
 	if (!e.failed)
 		log_notice("admin", "%.*s %s", (int)e.len, e.buf, cmd->by);
-	expo_release(&e);
+	textbuf_release(&e);
 }
 
 static bool asks_for_help(const struct command *cmd)
@@ -204,11 +204,11 @@ __attribute__((format(printf, 3, 0))) static void write_message(
 		[SEVERITY_INFO] = "info"};
 
 	if (cmd->session->severity == SEVERITY_AS_NUMBER)
-		expo_fmt(cmd->out, "[%d]: ", severity);
+		textbuf_fmt(cmd->out, "[%d]: ", severity);
 	else if (cmd->session->severity == SEVERITY_AS_STRING)
-		expo_fmt(cmd->out, "[%s]: ", names[severity]);
-	expo_vfmt(cmd->out, fmt, ap);
-	expo_char(cmd->out, '\n');
+		textbuf_fmt(cmd->out, "[%s]: ", names[severity]);
+	textbuf_vfmt(cmd->out, fmt, ap);
+	textbuf_char(cmd->out, '\n');
 }
 
 void command_reply(struct command *cmd, enum command_severity severity, const char *fmt, ...)
@@ -234,7 +234,7 @@ void command_json(struct command *cmd, json_t *json)
 	char *line = json ? json_dumps(json, JSON_COMPACT) : NULL;
 
 	if (line)
-		expo_fmt(cmd->out, "%s\n", line);
+		textbuf_fmt(cmd->out, "%s\n", line);
 	else
 		command_error(cmd, "Out of memory.");
 	free(line);

@@ -7,7 +7,7 @@
 #define CONTROL_ADMIN_COMMAND_H
 
 #include "control/core/command_line.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -40,7 +40,7 @@ struct command {
 	unsigned n_args;
 	const char *by; /* for the log: "by uid 0 pid 77" */
 	bool local;	/* the command ended with `local` */
-	struct expo *out;
+	struct textbuf *out;
 
 	bool (*more)(struct command *cmd);
 	void *state; /* passed to state_free, however the command ends */

@@ -3,8 +3,8 @@
 #include "control/alerts/chat_api.h"
 
 #include "base/shorten.h"
-#include "expo/expo.h"
 #include "log/log.h"
+#include "textbuf/textbuf.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -204,18 +204,18 @@ static void hide_secret(char *text, const char *secret)
 }
 
 /* Appends a part of an error, if there is one. Anything but a string is written as JSON. */
-static void add_part(struct expo *out, const char *label, const json_t *part)
+static void add_part(struct textbuf *out, const char *label, const json_t *part)
 {
 	char *json = json_is_string(part) ? NULL : json_dumps(part, JSON_COMPACT | JSON_ENCODE_ANY);
 	const char *text = json ? json : json_string_value(part);
 
 	if (text && text[0] && !json_is_null(part))
-		expo_fmt(out, "%s%s%s", out->len > 0 ? "; " : ": ", label, text);
+		textbuf_fmt(out, "%s%s%s", out->len > 0 ? "; " : ": ", label, text);
 	free(json);
 }
 
 /* Returns false if `body` is not in the error format of a chat service. */
-static bool add_service_error(struct expo *out, enum alert_service type, const json_t *body)
+static bool add_service_error(struct textbuf *out, enum alert_service type, const json_t *body)
 {
 	const json_t *error = type == ALERT_WHATSAPP ? json_object_get(body, "error") : body;
 	const json_t *text =
@@ -241,14 +241,14 @@ static void describe_refusal(const struct config_alert_target *t, const json_t *
 	const json_t *body = json_object_get(response, "body");
 	int n = snprintf(ret->error, sizeof(ret->error), "HTTP status %d", (int)status);
 	char reason[REASON_MAX];
-	struct expo out;
+	struct textbuf out;
 
-	expo_init(&out);
+	textbuf_init(&out);
 	ret->is_from_service = add_service_error(&out, t->type, body);
 	if (!ret->is_from_service)
 		add_part(&out, "", body ? body : json_object_get(response, "text"));
 	notice_copy_text(reason, sizeof(reason), span_of(out.buf, out.len));
-	expo_release(&out);
+	textbuf_release(&out);
 	hide_secret(reason, t->token);
 	if (t->type == ALERT_DISCORD || t->type == ALERT_WEBHOOK)
 		hide_secret(reason, t->url);

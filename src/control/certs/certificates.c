@@ -5,8 +5,8 @@
 #include "control/core/process.h"
 #include "control/core/thread.h"
 #include "control/servers/servers.h"
-#include "expo/expo.h"
 #include "log/log.h"
+#include "textbuf/textbuf.h"
 
 #include <jansson.h>
 #include <sodium.h>
@@ -21,7 +21,7 @@ struct certs_reading {
 	bool is_stale;	   /* its files changed */
 	struct certs *now; /* NULL if nothing new was loaded; see `why` */
 	char why[CERT_WHY_MAX];
-	struct expo messages; /* messages about single files, each ending with NUL */
+	struct textbuf messages; /* messages about single files, each ending with NUL */
 };
 
 struct certificates {
@@ -120,7 +120,7 @@ static bool tickets_are_old(struct certificates *all)
 
 /* --- certificates --- */
 
-static void log_messages(const struct config_listener *l, const struct expo *messages)
+static void log_messages(const struct config_listener *l, const struct textbuf *messages)
 {
 	for (size_t i = 0; !messages->failed && i < messages->len;
 		i += strlen(messages->buf + i) + 1)
@@ -252,16 +252,16 @@ bool certificates_set_challenges(struct certificates *all, struct challenges *ch
 
 static void add_message(void *arg, const char *path, const char *why, bool kept)
 {
-	struct expo *messages = arg;
+	struct textbuf *messages = arg;
 
 	if (kept)
-		expo_fmt(messages,
+		textbuf_fmt(messages,
 			"%s cannot be loaded: %s; serving the previous certificate until the file "
 			"is fixed",
 			path, why);
 	else
-		expo_fmt(messages, "%s is skipped: %s", path, why);
-	expo_char(messages, '\0');
+		textbuf_fmt(messages, "%s is skipped: %s", path, why);
+	textbuf_char(messages, '\0');
 }
 
 /* Runs on a background thread, because hundreds of files would delay heartbeats. */
@@ -283,7 +283,7 @@ static void free_scan(struct certificates *all)
 {
 	for (size_t i = 0; i < all->scanned->n_certs; i++) {
 		certs_drop(all->readings[i].now);
-		expo_release(&all->readings[i].messages);
+		textbuf_release(&all->readings[i].messages);
 	}
 	free(all->readings);
 	snapshot_tls_drop(all->scanned);
@@ -296,7 +296,7 @@ static void begin_scan(struct certificates *all)
 		return;
 	all->scanned = snapshot_tls_use(all->served);
 	for (size_t i = 0; i < all->scanned->n_certs; i++)
-		expo_init(&all->readings[i].messages);
+		textbuf_init(&all->readings[i].messages);
 	if (thread_job_start(&all->scan) != 0)
 		free_scan(all);
 }

@@ -43,7 +43,7 @@ static json_t *status_json(struct alerts *a)
 	return json_pack("{s:o,s:o}", "firing", firing, "targets", targets);
 }
 
-static void write_status(struct alerts *a, struct expo *out)
+static void write_status(struct alerts *a, struct textbuf *out)
 {
 	struct alerts_target_status t;
 	char time[LOG_TIME_MAX];
@@ -51,22 +51,22 @@ static void write_status(struct alerts *a, struct expo *out)
 	struct notice n;
 
 	for (size_t cursor = 0; alerts_next_firing(a, &cursor, &n); n_firing++)
-		expo_fmt(out, "%s since %s: %s\n", alert_severity_name(n.severity),
+		textbuf_fmt(out, "%s since %s: %s\n", alert_severity_name(n.severity),
 			log_time(n.wall_ms * 1000, time), n.text);
 	if (n_firing == 0)
-		expo_str(out, "No alert is firing.\n");
+		textbuf_str(out, "No alert is firing.\n");
 	if (alerts_targets(a) == 0)
-		expo_str(out, "This node has no alerts.targets.\n");
+		textbuf_str(out, "This node has no alerts.targets.\n");
 	for (size_t i = 0; i < alerts_targets(a); i++) {
 		alerts_target_status(a, i, &t);
-		expo_fmt(out,
+		textbuf_fmt(out,
 			"target %s (%s, from %s up): sender %s, %zu queued; this node: %" PRIu64
 			" sent, %" PRIu64 " failed attempts, %" PRIu64 " dropped\n",
 			t.conf->name, alert_service_name(t.conf->type),
 			alert_severity_name(t.conf->min_severity), t.sender ? t.sender : "none",
 			t.queued, t.sent, t.failed, t.dropped);
 		if (t.error)
-			expo_fmt(out, "  last attempt: %s%s\n", t.error,
+			textbuf_fmt(out, "  last attempt: %s%s\n", t.error,
 				t.is_stopped ? "; retries have stopped" : "");
 	}
 }
@@ -110,7 +110,7 @@ static bool respond(struct command *cmd)
 	if (run->failed > 0)
 		command_error(cmd, "%zu of %zu targets failed.", run->failed, run->n);
 	for (size_t i = 0; i < run->n; i++)
-		expo_fmt(cmd->out, "%s: %s\n", run->tests[i].name,
+		textbuf_fmt(cmd->out, "%s: %s\n", run->tests[i].name,
 			run->tests[i].error[0] ? run->tests[i].error : "sent");
 	return false;
 }

@@ -41,14 +41,14 @@ static void run_show(struct command *cmd)
 	if (json)
 		return command_json(cmd, status_json(&s));
 	if (s.state == ANYCAST_ANNOUNCED)
-		expo_fmt(cmd->out,
+		textbuf_fmt(cmd->out,
 			"announced on %s (\"birdc show protocols\" lists the sessions)\n",
 			s.conf->interface);
 	else
-		expo_fmt(cmd->out, "%s: %s\n", s.state == ANYCAST_FAILED ? "failed" : "withdrawn",
-			s.reason);
+		textbuf_fmt(cmd->out, "%s: %s\n",
+			s.state == ANYCAST_FAILED ? "failed" : "withdrawn", s.reason);
 	for (size_t i = 0; i < s.conf->n_addresses; i++)
-		expo_fmt(cmd->out, "  %s\n", addr_format_ip(&s.conf->addresses[i], text));
+		textbuf_fmt(cmd->out, "  %s\n", addr_format_ip(&s.conf->addresses[i], text));
 }
 
 /* --- set anycast: responds once the choice is on disk --- */

@@ -152,7 +152,7 @@ static void run_add(struct command *cmd)
 		return command_error(cmd, "%s", wrong);
 	for (unsigned i = 2; i < cmd->n_args; i++)
 		if (spared[i])
-			expo_fmt(cmd->out,
+			textbuf_fmt(cmd->out,
 				"skipped %s: it contains this node, a member or a trusted proxy\n",
 				ban_key_format(&networks[i], key));
 }
@@ -180,17 +180,17 @@ static void write_ban(struct command *cmd, const struct ban *ban, struct mono no
 {
 	char key[BAN_KEY_MAX], since[LOG_TIME_MAX], left[32];
 
-	expo_str(cmd->out, ban_key_format(&ban->prefix, key));
+	textbuf_str(cmd->out, ban_key_format(&ban->prefix, key));
 	if (ban->due.us)
-		expo_fmt(cmd->out, " for another %s",
+		textbuf_fmt(cmd->out, " for another %s",
 			format_duration(ban_remaining_s(ban, now), left));
 	else
-		expo_str(cmd->out, " until unban");
-	expo_fmt(cmd->out, ", since %s by %s", log_time(ban->stamp * 1000, since),
+		textbuf_str(cmd->out, " until unban");
+	textbuf_fmt(cmd->out, ", since %s by %s", log_time(ban->stamp * 1000, since),
 		bans_origin_name(deps_of(cmd)->bans, ban));
 	if (ban->value.reason[0])
-		expo_fmt(cmd->out, ": %s", ban->value.reason);
-	expo_char(cmd->out, '\n');
+		textbuf_fmt(cmd->out, ": %s", ban->value.reason);
+	textbuf_char(cmd->out, '\n');
 }
 
 static void run_show(struct command *cmd)

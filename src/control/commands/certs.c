@@ -29,17 +29,18 @@ static void write_row(struct command *cmd, const struct row *row)
 	int64_t now_s = (int64_t)(log_wall_us() / 1000000), left_s = cert->not_after - now_s;
 	char until[LOG_TIME_MAX];
 
-	expo_fmt(cmd->out, "%s %s: %s", row->listener, cert->path, row->n_names ? "" : "no names");
+	textbuf_fmt(
+		cmd->out, "%s %s: %s", row->listener, cert->path, row->n_names ? "" : "no names");
 	for (size_t i = 0; i < row->n_names; i++)
-		expo_fmt(cmd->out, "%s%s", i > 0 ? " " : "", row->names[i]);
-	expo_fmt(cmd->out, "; %s, issued by %s; ", cert->key_type, cert->issuer);
-	expo_fmt(cmd->out, "%s %s", left_s < 0 ? "EXPIRED" : "until",
+		textbuf_fmt(cmd->out, "%s%s", i > 0 ? " " : "", row->names[i]);
+	textbuf_fmt(cmd->out, "; %s, issued by %s; ", cert->key_type, cert->issuer);
+	textbuf_fmt(cmd->out, "%s %s", left_s < 0 ? "EXPIRED" : "until",
 		log_time((uint64_t)cert->not_after * 1000000, until));
 	if (left_s >= 0)
-		expo_fmt(cmd->out, " (%lld days)", (long long)left_s / 86400);
-	expo_str(cmd->out, cert_staples(cert, now_s) ? "; OCSP stapled\n" : "\n");
+		textbuf_fmt(cmd->out, " (%lld days)", (long long)left_s / 86400);
+	textbuf_str(cmd->out, cert_staples(cert, now_s) ? "; OCSP stapled\n" : "\n");
 	if (row->acme) {
-		expo_str(cmd->out, "  ");
+		textbuf_str(cmd->out, "  ");
 		certs_acme_write(cmd->out, row->acme);
 	}
 }
@@ -48,14 +49,14 @@ static void write_row(struct command *cmd, const struct row *row)
 static json_t *path_json(const char *path)
 {
 	json_t *text = json_string(path);
-	struct expo escaped;
+	struct textbuf escaped;
 
 	if (text)
 		return text;
-	expo_init(&escaped);
-	expo_log_word(&escaped, span_str(path));
+	textbuf_init(&escaped);
+	textbuf_log_word(&escaped, span_str(path));
 	text = json_stringn(escaped.buf, escaped.len);
-	expo_release(&escaped);
+	textbuf_release(&escaped);
 	return text;
 }
 
@@ -141,9 +142,9 @@ static void run_certs(struct command *cmd)
 	if (!some)
 		command_reply(cmd, SEVERITY_INFO, "No listener terminates TLS here.");
 	if (acme_sharing(acme))
-		expo_fmt(cmd->out, "ACME: %s\n", acme_sharing(acme));
+		textbuf_fmt(cmd->out, "ACME: %s\n", acme_sharing(acme));
 	if (acme_storage_error(acme))
-		expo_fmt(cmd->out, "ACME: cannot save certificates in %s: %s\n",
+		textbuf_fmt(cmd->out, "ACME: cannot save certificates in %s: %s\n",
 			deps_of(cmd)->process->config->state_dir,
 			strerror(acme_storage_error(acme)));
 }
@@ -192,7 +193,7 @@ static void write_tickets(struct command *cmd, const char *kind, const struct ti
 	char until[LOG_TIME_MAX];
 
 	if (t)
-		expo_fmt(cmd->out, "%s: %u keys, the current key encrypts until %s\n", kind,
+		textbuf_fmt(cmd->out, "%s: %u keys, the current key encrypts until %s\n", kind,
 			t->n_keys, log_time((t->period + 1) * TICKETS_PERIOD_S * 1000000, until));
 }
 

@@ -9,25 +9,25 @@ static const char *time_text(int64_t seconds, char buf[LOG_TIME_MAX])
 	return seconds > 0 ? log_time((uint64_t)seconds * 1000000, buf) : NULL;
 }
 
-void certs_acme_write(struct expo *out, const struct acme_status *s)
+void certs_acme_write(struct textbuf *out, const struct acme_status *s)
 {
 	char when[LOG_TIME_MAX];
 
-	expo_fmt(out, "ACME: %s", acme_state_name(s->state));
+	textbuf_fmt(out, "ACME: %s", acme_state_name(s->state));
 	if (s->error)
-		expo_fmt(out, " since %s (%u attempt%s)", time_text(s->failing_since, when),
+		textbuf_fmt(out, " since %s (%u attempt%s)", time_text(s->failing_since, when),
 			s->failures, s->failures == 1 ? "" : "s");
 	if (s->node)
-		expo_fmt(out, "; running on %s", s->node);
+		textbuf_fmt(out, "; running on %s", s->node);
 	else
-		expo_fmt(out, "; next %s %s%s", s->state == ACME_VALID ? "renewal" : "attempt",
+		textbuf_fmt(out, "; next %s %s%s", s->state == ACME_VALID ? "renewal" : "attempt",
 			time_text(s->next_order, when),
 			s->state == ACME_VALID && s->by_ari ? " (suggested by the CA)" : "");
 	if (s->step)
-		expo_fmt(out, ", step %s", s->step);
+		textbuf_fmt(out, ", step %s", s->step);
 	if (s->error)
-		expo_fmt(out, "; last error: %s", s->error);
-	expo_char(out, '\n');
+		textbuf_fmt(out, "; last error: %s", s->error);
+	textbuf_char(out, '\n');
 }
 
 json_t *certs_acme_json(const struct acme *acme, const struct acme_status *s)

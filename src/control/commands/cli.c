@@ -30,7 +30,7 @@ static void run_show_level(struct command *cmd)
 	static const char *const names[] = {
 		[LEVEL_USER] = "user", [LEVEL_OPERATOR] = "operator", [LEVEL_ADMIN] = "admin"};
 
-	expo_fmt(cmd->out, "%s\n", names[cmd->session->level]);
+	textbuf_fmt(cmd->out, "%s\n", names[cmd->session->level]);
 }
 
 /* Parses seconds or HAProxy's time units. Returns 0 if invalid or below one second. */

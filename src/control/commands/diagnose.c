@@ -38,7 +38,7 @@ struct diagnosis {
 	size_t path_size;
 	json_t *subjects; /* the subjects and kinds of problem that concern the name, as keys */
 	bool is_named;	  /* a problem names the host */
-	struct expo findings, others;
+	struct textbuf findings, others;
 	unsigned n_findings, n_faults, n_others;
 	bool check; /* --check: end with the number of faults */
 };
@@ -49,21 +49,21 @@ static void diagnosis_free(void *state)
 
 	worker_query_free(d->worker_query);
 	json_decref(d->subjects);
-	expo_release(&d->findings);
-	expo_release(&d->others);
+	textbuf_release(&d->findings);
+	textbuf_release(&d->others);
 	free(d);
 }
 
 /* Starts a finding that does not fail --check: an operator's choice, or an old event. */
-static struct expo *remark(struct diagnosis *d)
+static struct textbuf *remark(struct diagnosis *d)
 {
 	d->n_findings++;
-	expo_str(&d->findings, "  - ");
+	textbuf_str(&d->findings, "  - ");
 	return &d->findings;
 }
 
 /* Starts a finding that fails --check. */
-static struct expo *finding(struct diagnosis *d)
+static struct textbuf *finding(struct diagnosis *d)
 {
 	d->n_faults++;
 	return remark(d);
@@ -72,7 +72,7 @@ static struct expo *finding(struct diagnosis *d)
 /* aegisctl takes its exit status from this line. */
 static void write_verdict(struct command *cmd, long faults)
 {
-	expo_fmt(cmd->out, "faults: %ld\n", faults);
+	textbuf_fmt(cmd->out, "faults: %ld\n", faults);
 }
 
 /* Records that the name depends on `subject`, so that its problems become findings. */
@@ -93,9 +93,9 @@ static void write_responses(struct command *cmd, const struct backend *b, const 
 		recent_backend(recent, b, &c);
 	if (c.finished == 0)
 		return;
-	expo_fmt(cmd->out, "%s    last 5 minutes: ", s ? "  " : "");
+	textbuf_fmt(cmd->out, "%s    last 5 minutes: ", s ? "  " : "");
 	responses_summary(&c, cmd->out);
-	expo_char(cmd->out, '\n');
+	textbuf_char(cmd->out, '\n');
 }
 
 /* --- servers --- */
@@ -107,14 +107,14 @@ static void write_server(struct command *cmd, const struct server *s)
 		atomic_load_explicit(&deps_of(cmd)->load->active[s->id], memory_order_relaxed);
 	char addr[ADDR_TEXT_MAX], status[32], since[LOG_TIME_MAX];
 
-	expo_fmt(cmd->out, "    %s %s %s", s->name, addr_format(&s->addr, addr),
+	textbuf_fmt(cmd->out, "    %s %s %s", s->name, addr_format(&s->addr, addr),
 		server_status(s, status));
 	if (s->last_change_wall_us)
-		expo_fmt(cmd->out, " since %s", log_time(s->last_change_wall_us, since));
+		textbuf_fmt(cmd->out, " since %s", log_time(s->last_change_wall_us, since));
 	if (s->checks_enabled)
-		expo_fmt(cmd->out, ", last check %s %s",
+		textbuf_fmt(cmd->out, ", last check %s %s",
 			check_statuses[s->last_check.status].haproxy, last_check_text(s, text));
-	expo_fmt(cmd->out, ", %u sessions\n", active);
+	textbuf_fmt(cmd->out, ", %u sessions\n", active);
 }
 
 /* --- a backend --- */
@@ -129,12 +129,12 @@ static void check_counters(struct command *cmd, struct diagnosis *d, const struc
 		sampler_count_backend(s, b->index, offsetof(struct counters_backend, queue_full));
 
 	if (failed > 0)
-		expo_fmt(remark(d),
+		textbuf_fmt(remark(d),
 			"connections that no server of %s accepted since the counters were "
 			"cleared: %llu\n",
 			b->conf->name, (unsigned long long)failed);
 	if (full > 0)
-		expo_fmt(remark(d),
+		textbuf_fmt(remark(d),
 			"connections that found every server of %s full: %llu; raise "
 			"max_connections\n",
 			b->conf->name, (unsigned long long)full);
@@ -144,7 +144,7 @@ static void diagnose_backend(struct command *cmd, struct diagnosis *d, unsigned 
 {
 	const struct backend *b = servers_backend(deps_of(cmd)->servers, index);
 
-	expo_fmt(cmd->out, "  backend %s: %zu of %zu servers usable\n", b->conf->name,
+	textbuf_fmt(cmd->out, "  backend %s: %zu of %zu servers usable\n", b->conf->name,
 		backend_usable(b, false) + backend_usable(b, true), b->n_servers);
 	depends_on(d, b->conf->name);
 	write_responses(cmd, b, NULL);
@@ -159,10 +159,10 @@ static void diagnose_backend(struct command *cmd, struct diagnosis *d, unsigned 
 
 static void write_listener(struct command *cmd, const struct config_listener *l)
 {
-	expo_fmt(cmd->out, "listener %s:", l->name);
+	textbuf_fmt(cmd->out, "listener %s:", l->name);
 	for (size_t i = 0; i < l->n_binds; i++)
-		expo_fmt(cmd->out, " %s", l->binds[i].text);
-	expo_str(cmd->out, deps_of(cmd)->workers->paused ? " (accepting paused)\n" : "\n");
+		textbuf_fmt(cmd->out, " %s", l->binds[i].text);
+	textbuf_str(cmd->out, deps_of(cmd)->workers->paused ? " (accepting paused)\n" : "\n");
 }
 
 static void check_client_auth(struct command *cmd, struct diagnosis *d, const struct certs *certs)
@@ -171,13 +171,13 @@ static void check_client_auth(struct command *cmd, struct diagnosis *d, const st
 
 	if (!p)
 		return;
-	expo_fmt(cmd->out, "  client certificate %s, CA %s\n",
+	textbuf_fmt(cmd->out, "  client certificate %s, CA %s\n",
 		p->mode == CLIENT_AUTH_REQUIRED ? "required" : "optional", p->ca);
 	if (p->crl)
 		depends_on(d, p->crl);
 	if (p->load_failed)
-		expo_str(finding(d), "client_ca or client_crl cannot be loaded, so the previous "
-				     "version is in use: see the log\n");
+		textbuf_str(finding(d), "client_ca or client_crl cannot be loaded, so the previous "
+					"version is in use: see the log\n");
 }
 
 static void check_acme(struct command *cmd, struct diagnosis *d, size_t listener)
@@ -189,7 +189,7 @@ static void check_acme(struct command *cmd, struct diagnosis *d, size_t listener
 		if (!acme_is_for_listener(acme, i, listener) || !acme_covers(acme, i, d->normal))
 			continue;
 		acme_status(acme, i, &s);
-		expo_str(cmd->out, "  ");
+		textbuf_str(cmd->out, "  ");
 		certs_acme_write(cmd->out, &s);
 		for (size_t k = 0; k < s.n_names; k++)
 			depends_on(d, s.names[k]);
@@ -208,7 +208,7 @@ static void check_certificates(
 	check_client_auth(cmd, d, certs);
 	check_acme(cmd, d, index);
 	if (!certs_cover(certs, span_str(d->normal))) {
-		expo_fmt(finding(d),
+		textbuf_fmt(finding(d),
 			"no certificate of %s covers the name, so clients refuse the connection: "
 			"add one to %s (%s)\n",
 			l->name, certs_use_acme(certs) ? "tls.acme" : l->tls->certificates[0],
@@ -220,7 +220,7 @@ static void check_certificates(
 
 		if (!cert)
 			continue;
-		expo_fmt(cmd->out, "  certificate %s\n", cert->path);
+		textbuf_fmt(cmd->out, "  certificate %s\n", cert->path);
 		depends_on(d, cert->path);
 	}
 }
@@ -239,7 +239,7 @@ static bool diagnose_action(
 			diagnose_backend(cmd, d, (unsigned)route->respond.healthy_if[i]);
 		return true;
 	case ACTION_REDIRECT:
-		expo_str(cmd->out, "  a redirect\n");
+		textbuf_str(cmd->out, "  a redirect\n");
 		return !route->redirect.scheme || route->redirect.host;
 	case ACTION_RESPOND:
 	case ACTION_STATUS:
@@ -259,7 +259,7 @@ static void write_middleware(
 		return;
 	explain_middleware(deps_of(cmd)->process->config, l, route, out);
 	if (fclose(out) == 0 && text)
-		expo_str(cmd->out, text);
+		textbuf_str(cmd->out, text);
 	free(text);
 }
 
@@ -291,7 +291,7 @@ static bool diagnose_conditional(struct command *cmd, struct diagnosis *d,
 	for (size_t i = 0; i < l->n_routes; i++) {
 		if (!skipped[i])
 			continue;
-		expo_fmt(cmd->out, "  route at line %d, if %s\n", l->routes[i].line,
+		textbuf_fmt(cmd->out, "  route at line %d, if %s\n", l->routes[i].line,
 			l->routes[i].match_text);
 		diagnose_middleware(cmd, d, l, &l->routes[i]);
 		served |= diagnose_action(cmd, d, &l->routes[i]);
@@ -309,29 +309,29 @@ static bool diagnose_http(
 	int route = route_find(l, &in, &(size_t){0});
 
 	if (route == ROUTE_MATCH_LIMIT) {
-		expo_fmt(finding(d),
+		textbuf_fmt(finding(d),
 			"%s: the path exceeds a regular expression's match limit: clients get "
 			"400\n",
 			l->name);
 		return true;
 	}
 	if (route == ROUTE_BAD_PATH) {
-		expo_fmt(
+		textbuf_fmt(
 			finding(d), "%s rejects the path as ambiguous: clients get 400\n", l->name);
 		return true;
 	}
 	served = diagnose_conditional(cmd, d, l, skipped);
 	if (route == ROUTE_NONE) {
-		expo_fmt(cmd->out, "  no route for \"%.*s\": clients get 404\n", (int)d->path_size,
-			(const char *)d->path);
+		textbuf_fmt(cmd->out, "  no route for \"%.*s\": clients get 404\n",
+			(int)d->path_size, (const char *)d->path);
 		if (served)
 			check_certificates(cmd, d, l, index);
 		return served;
 	}
 	if (route_is_discovered(l, route))
-		expo_str(cmd->out, "  route from containers: see `show discovery`\n");
+		textbuf_str(cmd->out, "  route from containers: see `show discovery`\n");
 	else
-		expo_fmt(cmd->out, "  route at line %d\n", l->routes[route].line);
+		textbuf_fmt(cmd->out, "  route at line %d\n", l->routes[route].line);
 	check_certificates(cmd, d, l, index);
 	diagnose_middleware(cmd, d, l, &l->routes[route]);
 	return diagnose_action(cmd, d, &l->routes[route]) || served;
@@ -349,9 +349,9 @@ static bool has_only_plain_tcp(const struct config *c)
 static bool diagnose_tcp(struct command *cmd, struct diagnosis *d, const struct config_listener *l)
 {
 	if (l->default_backend < 0) {
-		expo_fmt(finding(d), "%s has no backend: see `show discovery`\n", l->name);
+		textbuf_fmt(finding(d), "%s has no backend: see `show discovery`\n", l->name);
 	} else {
-		expo_str(cmd->out, "  default_backend: TCP mode forwards every connection\n");
+		textbuf_str(cmd->out, "  default_backend: TCP mode forwards every connection\n");
 		diagnose_backend(cmd, d, (unsigned)l->default_backend);
 	}
 	return strcmp(l->name, d->sent) == 0;
@@ -365,28 +365,28 @@ static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t i
 
 	write_listener(cmd, l);
 	if (l->n_allow + l->n_deny > 0)
-		expo_fmt(cmd->out, "  clients restricted: %zu networks in allow, %zu in deny\n",
+		textbuf_fmt(cmd->out, "  clients restricted: %zu networks in allow, %zu in deny\n",
 			l->n_allow, l->n_deny);
 	if (l->mode == MODE_HTTP)
 		return diagnose_http(cmd, d, l, index);
 	if (l->mode == MODE_TCP && !l->tls)
 		return diagnose_tcp(cmd, d, l);
 	if (l->non_tls_backend >= 0) {
-		expo_str(cmd->out, "  non_tls_backend: for clients that do not start TLS\n");
+		textbuf_str(cmd->out, "  non_tls_backend: for clients that do not start TLS\n");
 		diagnose_backend(cmd, d, (unsigned)l->non_tls_backend);
 	}
 	backend = route_backend(l, span_str(d->sent), &route);
 	if (backend >= 0 && l->tls)
 		check_certificates(cmd, d, l, index);
 	if (backend < 0) {
-		expo_str(cmd->out,
+		textbuf_str(cmd->out,
 			"  no route: clients get the TLS alert unrecognized_name (112)\n");
 		return false;
 	}
 	if (route >= 0)
-		expo_fmt(cmd->out, "  route at line %d\n", l->routes[route].line);
+		textbuf_fmt(cmd->out, "  route at line %d\n", l->routes[route].line);
 	else
-		expo_str(cmd->out, "  default_backend: no route matches the name\n");
+		textbuf_str(cmd->out, "  default_backend: no route matches the name\n");
 	diagnose_backend(cmd, d, (unsigned)backend);
 	return true;
 }
@@ -402,8 +402,8 @@ static void diagnose_vips(struct command *cmd, struct diagnosis *d)
 		struct vip_status v;
 
 		vip_status(vip, i, &v);
-		expo_fmt(cmd->out, "address %s: %s%s\n", v.address, v.owner ? "on " : "on no node",
-			v.owner ? v.owner : "");
+		textbuf_fmt(cmd->out, "address %s: %s%s\n", v.address,
+			v.owner ? "on " : "on no node", v.owner ? v.owner : "");
 		depends_on(d, v.address);
 		if (!v.owner)
 			depends_on(d, "no_quorum");
@@ -419,7 +419,7 @@ static void check_headers(struct command *cmd, struct diagnosis *d)
 		offsetof(struct counters, ended) + END_PROXY_MISSING * sizeof(counter_t));
 
 	if (missing > 0)
-		expo_fmt(remark(d),
+		textbuf_fmt(remark(d),
 			"the PROXY header that accept_proxy requires was missing %llu times: set "
 			"proxy_protocol in the balancers' backend\n",
 			(unsigned long long)missing);
@@ -446,7 +446,7 @@ static void write_refusals(struct command *cmd, struct diagnosis *d)
 
 			if (!is_about(d, e) || found++ >= ERRORS_SHOWN)
 				continue;
-			expo_fmt(cmd->out, "refused %s %s on %s: %s\n",
+			textbuf_fmt(cmd->out, "refused %s %s on %s: %s\n",
 				log_time(log_wall_us() - e->age_ms * 1000, when),
 				addr_format_ip(&e->client, client),
 				generations_listener_name(
@@ -455,7 +455,8 @@ static void write_refusals(struct command *cmd, struct diagnosis *d)
 		}
 	}
 	if (found > ERRORS_SHOWN)
-		expo_fmt(cmd->out, "refused: %u more (see `show errors`)\n", found - ERRORS_SHOWN);
+		textbuf_fmt(
+			cmd->out, "refused: %u more (see `show errors`)\n", found - ERRORS_SHOWN);
 }
 
 /* --- the list of problems --- */
@@ -506,26 +507,26 @@ static void on_problem(void *arg, const struct problem *p, const char *text)
 	bool is_fault = p->severity != PROBLEM_NOTICE;
 
 	if (concerns(d, p))
-		expo_fmt(is_fault || p->is_cause ? finding(d) : remark(d), "%s%s%s\n", p->subject,
-			joint(p->kind), text);
+		textbuf_fmt(is_fault || p->is_cause ? finding(d) : remark(d), "%s%s%s\n",
+			p->subject, joint(p->kind), text);
 	else if (is_fault && d->n_others++ < OTHERS_SHOWN)
-		expo_fmt(&d->others, "  %s: %s\n", p->subject, text);
+		textbuf_fmt(&d->others, "  %s: %s\n", p->subject, text);
 }
 
 static void write_findings(struct command *cmd, const struct diagnosis *d)
 {
 	if (d->n_findings == 0)
-		expo_fmt(cmd->out,
+		textbuf_fmt(cmd->out,
 			"no problem found %s: if clients fail, check DNS, the network path and the "
 			"service's log\n",
 			d->n_others > 0 ? "for this name" : "on this node");
 	else
-		expo_fmt(cmd->out, "found:\n%.*s", (int)d->findings.len, d->findings.buf);
+		textbuf_fmt(cmd->out, "found:\n%.*s", (int)d->findings.len, d->findings.buf);
 	if (d->n_others > 0)
-		expo_fmt(cmd->out, "other problems of this node:\n%.*s", (int)d->others.len,
+		textbuf_fmt(cmd->out, "other problems of this node:\n%.*s", (int)d->others.len,
 			d->others.buf);
 	if (d->n_others > OTHERS_SHOWN)
-		expo_fmt(cmd->out, "  and %u more (see `show problems`)\n",
+		textbuf_fmt(cmd->out, "  and %u more (see `show problems`)\n",
 			d->n_others - OTHERS_SHOWN);
 }
 
@@ -535,15 +536,15 @@ static bool diagnose_more(struct command *cmd)
 	const struct config *conf = deps_of(cmd)->process->config;
 	unsigned takers = 0;
 
-	expo_str(cmd->out, "name ");
-	expo_log_word(cmd->out, span_str(d->sent));
-	expo_char(cmd->out, '\n');
+	textbuf_str(cmd->out, "name ");
+	textbuf_log_word(cmd->out, span_str(d->sent));
+	textbuf_char(cmd->out, '\n');
 	diagnose_vips(cmd, d);
 	for (size_t i = 0; i < conf->n_listeners; i++)
 		takers += diagnose_listener(cmd, d, i);
 	problems_each(deps_of(cmd)->problems, &(struct problems){.visit = on_problem, .arg = d});
 	if (takers == 0 && !d->is_named && !has_only_plain_tcp(conf))
-		expo_fmt(finding(d),
+		textbuf_fmt(finding(d),
 			"no listener has a route for it: add it to a route in %s, then `reload`\n",
 			conf->file);
 	check_headers(cmd, d);
@@ -596,8 +597,8 @@ static void run_diagnose(struct command *cmd)
 	cmd->state = d;
 	cmd->state_free = diagnosis_free;
 	d->check = check_first || strcmp(cmd->args[2], "--check") == 0;
-	expo_init(&d->findings);
-	expo_init(&d->others);
+	textbuf_init(&d->findings);
+	textbuf_init(&d->others);
 	d->subjects = json_object();
 	if (!d->subjects)
 		return command_error(cmd, "Out of memory.");

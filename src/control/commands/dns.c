@@ -5,11 +5,11 @@
 
 #include <string.h>
 
-static void write_name(struct expo *out, const struct dns_name *n)
+static void write_name(struct textbuf *out, const struct dns_name *n)
 {
 	char text[ADDR_TEXT_MAX];
 
-	expo_fmt(out, "%s: %s%s; lookup took %.1f ms, next in %.0f s\n", n->name,
+	textbuf_fmt(out, "%s: %s%s; lookup took %.1f ms, next in %.0f s\n", n->name,
 		n->error ? n->error : "resolved",
 		n->error && dns_name_usable(n) > 0 ? ", using the last answer" : "",
 		(double)n->duration_us / 1e3, (double)mono_diff_us(mono_now(), n->due) / 1e6);
@@ -17,10 +17,10 @@ static void write_name(struct expo *out, const struct dns_name *n)
 		const struct dns_record *r = &n->answer.records[i];
 
 		if (config_is_srv(n->name))
-			expo_fmt(out, "  %s priority %u weight %u\n", addr_format(&r->addr, text),
-				r->priority, r->weight);
+			textbuf_fmt(out, "  %s priority %u weight %u\n",
+				addr_format(&r->addr, text), r->priority, r->weight);
 		else
-			expo_fmt(out, "  %s\n", addr_format_ip(&r->addr, text));
+			textbuf_fmt(out, "  %s\n", addr_format_ip(&r->addr, text));
 	}
 }
 
@@ -57,7 +57,7 @@ static void run_show(struct command *cmd)
 		return command_json(cmd, all);
 	}
 	if (!n)
-		expo_str(cmd->out, "The configuration has no host names to resolve.\n");
+		textbuf_str(cmd->out, "The configuration has no host names to resolve.\n");
 	for (; n; n = resolver_next(deps->resolver, &at))
 		write_name(cmd->out, n);
 }

@@ -33,7 +33,7 @@ static void run_events(struct command *cmd)
 	if (wants_json(cmd))
 		return command_json(cmd, events_json(deps_of(cmd)->events, wanted));
 	for (size_t i = wanted && wanted < n ? n - wanted : 0; i < n; i++)
-		expo_fmt(cmd->out, "%s %s\n", log_time(event_log_at(e, i)->wall_us, when),
+		textbuf_fmt(cmd->out, "%s %s\n", log_time(event_log_at(e, i)->wall_us, when),
 			event_log_at(e, i)->text);
 }
 

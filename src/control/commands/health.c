@@ -40,14 +40,15 @@ static void write_server(struct command *cmd, const struct server *s)
 	struct health_views v = shared_health_count(h, s);
 	char addr[ADDR_TEXT_MAX], status[32], since[LOG_TIME_MAX];
 
-	expo_fmt(cmd->out, "%s/%s %s: %s%s since %s, admin %s; cluster %s", s->backend->conf->name,
-		s->name, addr_format(&s->addr, addr), server_status(s, status), remark(h, s, &v),
+	textbuf_fmt(cmd->out, "%s/%s %s: %s%s since %s, admin %s; cluster %s",
+		s->backend->conf->name, s->name, addr_format(&s->addr, addr),
+		server_status(s, status), remark(h, s, &v),
 		time_or_never(s->last_change_wall_us, since), admin_names[s->admin],
 		cluster_health_name(deps_of(cmd)->shared_health, s));
 	if (v.others_up + v.others_down > 0)
-		expo_fmt(cmd->out, " (%u up, %u down)", v.others_up + (v.own == HEALTH_UP),
+		textbuf_fmt(cmd->out, " (%u up, %u down)", v.others_up + (v.own == HEALTH_UP),
 			v.others_down + (v.own == HEALTH_DOWN));
-	expo_str(cmd->out, s->checks_enabled ? "\n" : "; not checked\n");
+	textbuf_str(cmd->out, s->checks_enabled ? "\n" : "; not checked\n");
 }
 
 static void write_observation(
@@ -55,8 +56,9 @@ static void write_observation(
 {
 	char text[CHECK_CAUSE_MAX], checked[LOG_TIME_MAX];
 
-	expo_fmt(cmd->out, "  %s: %s, checked %s: %s %s%s\n", v->node, health_state_name(v->state),
-		time_or_never(v->checked_wall_us, checked), check_statuses[v->status].haproxy,
+	textbuf_fmt(cmd->out, "  %s: %s, checked %s: %s %s%s\n", v->node,
+		health_state_name(v->state), time_or_never(v->checked_wall_us, checked),
+		check_statuses[v->status].haproxy,
 		own ? last_check_text(s, text) : health_observation_text(v, text),
 		v->fresh ? "" : " (ignored: that node is unreachable)");
 }

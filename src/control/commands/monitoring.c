@@ -54,7 +54,7 @@ static bool more_responses(struct command *cmd)
 
 	if (responses_next(deps_of(cmd)->stat, at, cmd->out))
 		return true;
-	expo_str(cmd->out, at->json ? "\n" : "");
+	textbuf_str(cmd->out, at->json ? "\n" : "");
 	return false;
 }
 
@@ -79,7 +79,7 @@ static bool more_traffic_json(struct command *cmd)
 {
 	if (traffic_report_json(cmd->state, cmd->out))
 		return true;
-	expo_char(cmd->out, '\n');
+	textbuf_char(cmd->out, '\n');
 	return false;
 }
 

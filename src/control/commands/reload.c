@@ -16,7 +16,7 @@ struct reload_state {
 	struct reload_waiter waiter;
 	struct store_waiter kept;
 	struct command *cmd;
-	struct expo errors;
+	struct textbuf errors;
 	bool refused;
 };
 
@@ -33,7 +33,7 @@ static void on_done(void *arg, char *const *errors, size_t n_errors)
 	struct reload_state *s = arg;
 
 	for (size_t i = 0; i < n_errors; i++)
-		expo_fmt(&s->errors, "%s%s", i > 0 ? "\n" : "", errors[i]);
+		textbuf_fmt(&s->errors, "%s%s", i > 0 ? "\n" : "", errors[i]);
 	s->refused = n_errors > 0;
 	if (!s->refused)
 		state_save(deps_of(s->cmd)->state);
@@ -56,7 +56,7 @@ static void state_free(void *state)
 
 	reload_cancel_wait(&s->waiter);
 	store_cancel(&s->kept);
-	expo_release(&s->errors);
+	textbuf_release(&s->errors);
 	free(s);
 }
 
@@ -67,7 +67,7 @@ static void run_reload(struct command *cmd)
 	if (!s)
 		return command_error(cmd, "Out of memory.");
 	s->cmd = cmd;
-	expo_init(&s->errors);
+	textbuf_init(&s->errors);
 	s->waiter = (struct reload_waiter){.done = on_done, .arg = s};
 	list_init(&s->waiter.waits);
 	s->kept = (struct store_waiter){.cb = on_saved, .arg = s};

@@ -18,11 +18,11 @@ static const struct routes_command_deps *deps_of(const struct command *cmd)
 }
 
 /* Ends a line. `route` may be NULL. */
-static void write_balance(struct expo *out, const struct config_route *route)
+static void write_balance(struct textbuf *out, const struct config_route *route)
 {
 	if (route && route->balance.is_set)
-		expo_fmt(out, " balance %s", config_balance_name(route->balance.algo));
-	expo_char(out, '\n');
+		textbuf_fmt(out, " balance %s", config_balance_name(route->balance.algo));
+	textbuf_char(out, '\n');
 }
 
 static void write_route(struct command *cmd, const struct config_listener *l, const char *pattern,
@@ -31,13 +31,13 @@ static void write_route(struct command *cmd, const struct config_listener *l, co
 	const struct backend *b =
 		backend >= 0 ? servers_backend(deps_of(cmd)->servers, (size_t)backend) : NULL;
 
-	expo_fmt(cmd->out, "%s %s -> ", l->name, pattern);
+	textbuf_fmt(cmd->out, "%s %s -> ", l->name, pattern);
 	if (b)
-		expo_fmt(cmd->out, "%s%s (%zu of %zu servers usable)", b->conf->name,
+		textbuf_fmt(cmd->out, "%s%s (%zu of %zu servers usable)", b->conf->name,
 			b->conf->tls ? " over TLS" : "",
 			backend_usable(b, false) + backend_usable(b, true), b->n_servers);
 	else
-		expo_str(cmd->out, "TLS alert unrecognized_name (112)");
+		textbuf_str(cmd->out, "TLS alert unrecognized_name (112)");
 	write_balance(cmd->out, route);
 }
 
@@ -71,39 +71,39 @@ static void write_action(struct command *cmd, const struct config_route *r)
 	switch (r->action) {
 	case ACTION_BACKEND:
 		for (size_t i = 0; i < config_route_n_backends(r); i++) {
-			expo_fmt(cmd->out, "%s%s", i ? ", " : "",
+			textbuf_fmt(cmd->out, "%s%s", i ? ", " : "",
 				conf->backends[config_route_backend(r, i)].name);
 			if (conf->backends[config_route_backend(r, i)].tls)
-				expo_str(cmd->out, " over TLS");
+				textbuf_str(cmd->out, " over TLS");
 			if (r->split)
-				expo_fmt(cmd->out, " weight %u", r->split->shares[i].weight);
+				textbuf_fmt(cmd->out, " weight %u", r->split->shares[i].weight);
 		}
 		write_balance(cmd->out, r);
 		break;
 	case ACTION_REDIRECT:
-		expo_fmt(cmd->out, "redirect %u %s%s%s%s\n", r->redirect.status,
+		textbuf_fmt(cmd->out, "redirect %u %s%s%s%s\n", r->redirect.status,
 			r->redirect.scheme ? r->redirect.scheme : "",
 			r->redirect.scheme ? "://" : "", r->redirect.host ? r->redirect.host : "",
 			r->redirect.path ? r->redirect.path : "");
 		break;
 	case ACTION_RESPOND:
-		expo_fmt(cmd->out, "respond %u\n", r->respond.status);
+		textbuf_fmt(cmd->out, "respond %u\n", r->respond.status);
 		break;
 	case ACTION_STATUS:
-		expo_str(cmd->out, "respond status_page\n");
+		textbuf_str(cmd->out, "respond status_page\n");
 		break;
 	case ACTION_HEALTH:
-		expo_str(cmd->out, "respond healthy_if");
+		textbuf_str(cmd->out, "respond healthy_if");
 		for (size_t i = 0; i < r->respond.n_healthy_if; i++)
-			expo_fmt(cmd->out, " %s", conf->backends[r->respond.healthy_if[i]].name);
-		expo_char(cmd->out, '\n');
+			textbuf_fmt(cmd->out, " %s", conf->backends[r->respond.healthy_if[i]].name);
+		textbuf_char(cmd->out, '\n');
 		break;
 	}
 }
 
 /* Lists named middleware, and the kinds that change the target or source of a response. */
 static void write_middleware(
-	struct expo *out, const struct config_listener *l, const struct config_route *route)
+	struct textbuf *out, const struct config_listener *l, const struct config_route *route)
 {
 	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
 	size_t n = config_middleware_chain(l, route, groups), written = 0;
@@ -112,10 +112,10 @@ static void write_middleware(
 		const struct config_middleware *m = groups[i];
 
 		if (m->name)
-			expo_fmt(out, "%s%s", written++ ? ", " : " via ", m->name);
+			textbuf_fmt(out, "%s%s", written++ ? ", " : " via ", m->name);
 		for (size_t k = 0; !m->name && k < CONFIG_N_TYPES; k++)
 			if (config_middleware_types[k]->reroutes && config_middleware_has(m, k))
-				expo_fmt(out, "%s%s", written++ ? ", " : " via ",
+				textbuf_fmt(out, "%s%s", written++ ? ", " : " via ",
 					config_middleware_types[k]->key.name);
 	}
 }
@@ -127,15 +127,15 @@ static void show_http(struct command *cmd, const struct config_listener *l)
 		size_t n = 0;
 
 		do {
-			expo_fmt(cmd->out, "%s %s%s%s", l->name,
+			textbuf_fmt(cmd->out, "%s %s%s%s", l->name,
 				route->n_names > 0 ? route->names[n] : "(any name)", route->path,
 				route_ending(route));
 			if (route->priority != 0)
-				expo_fmt(cmd->out, " priority %d", route->priority);
+				textbuf_fmt(cmd->out, " priority %d", route->priority);
 			if (route->match)
-				expo_fmt(cmd->out, " if %s", route->match_text);
+				textbuf_fmt(cmd->out, " if %s", route->match_text);
 			write_middleware(cmd->out, l, route);
-			expo_str(cmd->out, " -> ");
+			textbuf_str(cmd->out, " -> ");
 			write_action(cmd, route);
 		} while (++n < route->n_names);
 	}
@@ -145,7 +145,7 @@ static bool more_json(struct command *cmd)
 {
 	if (routes_next(deps_of(cmd)->process->config, cmd->state, cmd->out))
 		return true;
-	expo_char(cmd->out, '\n');
+	textbuf_char(cmd->out, '\n');
 	return false;
 }
 
@@ -164,7 +164,7 @@ static void run_show(struct command *cmd)
 
 	if (strcmp(cmd->args[2], "json") == 0)
 		return show_json(cmd);
-	expo_str(cmd->out, "# listener name -> backend\n");
+	textbuf_str(cmd->out, "# listener name -> backend\n");
 	for (size_t i = 0; i < conf->n_listeners; i++) {
 		const struct config_listener *l = &conf->listeners[i];
 
@@ -190,23 +190,23 @@ static void write_explanation(struct command *cmd, const char *request)
 	else if (error)
 		command_error(cmd, "Invalid request: %s.", error);
 	else
-		expo_span(cmd->out, span_of(text, n));
+		textbuf_span(cmd->out, span_of(text, n));
 	free(text);
 }
 
 static void run_explain(struct command *cmd)
 {
-	struct expo request;
+	struct textbuf request;
 
-	expo_init(&request);
+	textbuf_init(&request);
 	for (unsigned i = 1; i < cmd->n_args; i++)
-		expo_fmt(&request, "%s%s", i > 1 ? " " : "", cmd->args[i]);
-	expo_char(&request, '\0');
+		textbuf_fmt(&request, "%s%s", i > 1 ? " " : "", cmd->args[i]);
+	textbuf_char(&request, '\0');
 	if (request.failed)
 		command_error(cmd, "Out of memory.");
 	else
 		write_explanation(cmd, request.buf);
-	expo_release(&request);
+	textbuf_release(&request);
 }
 
 static const struct command_def commands[] = {

@@ -187,7 +187,7 @@ static void run_get_weight(struct command *cmd)
 	const struct server *s = server_in(cmd, 2);
 
 	if (s)
-		expo_fmt(cmd->out, "%u (initial %u)\n", s->weight, s->initial.weight);
+		textbuf_fmt(cmd->out, "%u (initial %u)\n", s->weight, s->initial.weight);
 }
 
 static void run_set_maxconn(struct command *cmd)

@@ -68,20 +68,21 @@ static struct sessions_dump *ask_workers(struct command *cmd, enum worker_comman
 
 /* --- show sess --- */
 
-static void write_age(struct expo *out, uint64_t ms)
+static void write_age(struct textbuf *out, uint64_t ms)
 {
 	uint64_t s = ms / 1000;
 
 	if (s >= 86400)
-		expo_fmt(out, "%llud%lluh", (unsigned long long)s / 86400,
+		textbuf_fmt(out, "%llud%lluh", (unsigned long long)s / 86400,
 			(unsigned long long)s / 3600 % 24);
 	else if (s >= 3600)
-		expo_fmt(out, "%lluh%llum", (unsigned long long)s / 3600,
+		textbuf_fmt(out, "%lluh%llum", (unsigned long long)s / 3600,
 			(unsigned long long)s / 60 % 60);
 	else if (s >= 60)
-		expo_fmt(out, "%llum%llus", (unsigned long long)s / 60, (unsigned long long)s % 60);
+		textbuf_fmt(
+			out, "%llum%llus", (unsigned long long)s / 60, (unsigned long long)s % 60);
 	else
-		expo_fmt(out, "%llus", (unsigned long long)s);
+		textbuf_fmt(out, "%llus", (unsigned long long)s);
 }
 
 static const char *backend_name(const struct sessions_command_deps *deps, uint16_t backend)
@@ -103,21 +104,21 @@ static void write_session(struct command *cmd, const struct session_info *s)
 	const struct sessions_command_deps *deps = deps_of(cmd);
 	char client[ADDR_TEXT_MAX], server[ADDR_TEXT_MAX];
 
-	expo_fmt(cmd->out, "0x%llx: proto=%s%c src=%s fe=%s be=%s srv=%s",
+	textbuf_fmt(cmd->out, "0x%llx: proto=%s%c src=%s fe=%s be=%s srv=%s",
 		(unsigned long long)s->number, s->is_quic ? "quic" : "tcpv",
 		s->client.family == AF_INET6 ? '6' : '4', addr_format(&s->client, client),
 		generations_listener_name(deps->process->generations, s->listener),
 		backend_name(deps, s->backend), server_name(deps, s->server_id));
 	if (s->server.family != AF_UNSPEC)
-		expo_fmt(cmd->out, " dst=%s", addr_format(&s->server, server));
-	expo_fmt(cmd->out, " state=%s age=", s->state);
+		textbuf_fmt(cmd->out, " dst=%s", addr_format(&s->server, server));
+	textbuf_fmt(cmd->out, " state=%s age=", s->state);
 	write_age(cmd->out, s->age_ms);
-	expo_str(cmd->out, " idle=");
+	textbuf_str(cmd->out, " idle=");
 	write_age(cmd->out, s->idle_ms);
-	expo_fmt(cmd->out, " in=%llu out=%llu name=", (unsigned long long)s->bytes_in,
+	textbuf_fmt(cmd->out, " in=%llu out=%llu name=", (unsigned long long)s->bytes_in,
 		(unsigned long long)s->bytes_out);
-	expo_log_word(cmd->out, span_of(s->name, strnlen(s->name, sizeof(s->name))));
-	expo_char(cmd->out, '\n');
+	textbuf_log_word(cmd->out, span_of(s->name, strnlen(s->name, sizeof(s->name))));
+	textbuf_char(cmd->out, '\n');
 }
 
 /* Returns the next session, or NULL at the end. */
@@ -149,7 +150,7 @@ static bool sessions_more(struct command *cmd)
 		if (d->wanted && d->written == 0)
 			command_error(cmd, "Session not found.");
 		else if (some_are_left_out(d))
-			expo_fmt(cmd->out,
+			textbuf_fmt(cmd->out,
 				"# incomplete: at most %u sessions per worker, %zu workers did not "
 				"respond\n",
 				d->max, worker_query_missing(d->worker_query));
@@ -233,17 +234,17 @@ static void write_error(struct command *cmd, const struct refusal_info *e)
 {
 	char when[48], client[ADDR_TEXT_MAX];
 
-	expo_fmt(cmd->out, "\n[%s] frontend %s (#%u): %s\n",
+	textbuf_fmt(cmd->out, "\n[%s] frontend %s (#%u): %s\n",
 		date_of(log_wall_us() - e->age_ms * 1000, when, sizeof(when)),
 		generations_listener_name(deps_of(cmd)->process->generations, e->listener),
 		e->listener + 1u, end_reasons[e->reason].text);
-	expo_fmt(cmd->out, "  src %s, name ", addr_format(&e->client, client));
-	expo_log_word(cmd->out, span_of(e->name, strnlen(e->name, sizeof(e->name))));
-	expo_fmt(cmd->out, ", %u bytes shown:\n  00000  ", e->n_bytes);
+	textbuf_fmt(cmd->out, "  src %s, name ", addr_format(&e->client, client));
+	textbuf_log_word(cmd->out, span_of(e->name, strnlen(e->name, sizeof(e->name))));
+	textbuf_fmt(cmd->out, ", %u bytes shown:\n  00000  ", e->n_bytes);
 	for (unsigned i = 0; i < e->n_bytes; i++)
-		expo_fmt(cmd->out, "%02x ", e->bytes[i]);
-	expo_log_word(cmd->out, span_of(e->bytes, e->n_bytes));
-	expo_char(cmd->out, '\n');
+		textbuf_fmt(cmd->out, "%02x ", e->bytes[i]);
+	textbuf_log_word(cmd->out, span_of(e->bytes, e->n_bytes));
+	textbuf_char(cmd->out, '\n');
 }
 
 static bool is_wanted_error(const struct command *cmd, const struct refusal_info *e)
@@ -264,7 +265,7 @@ static bool errors_more(struct command *cmd)
 		for (size_t k = 0; k < worker_query_reply(d->worker_query, i)->n; k++)
 			n += is_wanted_error(
 				cmd, &worker_query_reply(d->worker_query, i)->items.errors[k]);
-	expo_fmt(cmd->out, "Total events captured on [%s] : %zu\n",
+	textbuf_fmt(cmd->out, "Total events captured on [%s] : %zu\n",
 		date_of(log_wall_us(), when, sizeof(when)), n);
 	for (size_t i = 0; i < worker_query_replies(d->worker_query); i++)
 		for (size_t k = 0; k < worker_query_reply(d->worker_query, i)->n; k++) {

@@ -24,9 +24,9 @@ static void run_backend(struct command *cmd)
 {
 	const struct servers *all = deps_of(cmd)->servers;
 
-	expo_str(cmd->out, "# name\n");
+	textbuf_str(cmd->out, "# name\n");
 	for (size_t i = 0; i < servers_backends(all); i++)
-		expo_fmt(cmd->out, "%s\n", servers_backend(all, i)->conf->name);
+		textbuf_fmt(cmd->out, "%s\n", servers_backend(all, i)->conf->name);
 }
 
 /* --- show servers state: HAProxy's format 1, read by its own reload and by scripts --- */
@@ -83,8 +83,9 @@ static void write_server_state(struct command *cmd, const struct server *s)
 	unsigned iid = (unsigned)deps_of(cmd)->process->config->n_listeners + s->backend->index + 1;
 	char addr[ADDR_TEXT_MAX];
 
-	expo_fmt(cmd->out, "%u %s %u %s %s %u %u %u %u %llu %u %u %d %u 0 0 0 - %u - 0 %u - - 0\n",
-		iid, s->backend->conf->name, s->number, s->name, addr_format_ip(&s->addr, addr),
+	textbuf_fmt(cmd->out,
+		"%u %s %u %s %s %u %u %u %u %llu %u %u %d %u 0 0 0 - %u - 0 %u - - 0\n", iid,
+		s->backend->conf->name, s->number, s->name, addr_format_ip(&s->addr, addr),
 		op_state(s), admin_state(s), s->weight, s->initial.weight,
 		(unsigned long long)mono_diff_us(s->last_change, mono_now()) / 1000000,
 		haproxy_check_number(s), check_result(s), s->checks_enabled ? s->health.score : 0,
@@ -130,7 +131,7 @@ static void run_servers_state(struct command *cmd)
 		return command_error(cmd, "Out of memory.");
 	d->backend = b ? b->index : 0;
 	d->one = b != NULL;
-	expo_str(cmd->out,
+	textbuf_str(cmd->out,
 		"1\n# be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state "
 		"srv_uweight "
 		"srv_iweight srv_time_since_last_change srv_check_status srv_check_result "
@@ -149,14 +150,14 @@ static void activity_line(struct command *cmd, const char *name, size_t offset)
 {
 	const struct show_command_deps *deps = deps_of(cmd);
 
-	expo_fmt(cmd->out, "%s: %llu [", name,
+	textbuf_fmt(cmd->out, "%s: %llu [", name,
 		(unsigned long long)workers_sum(deps->workers, offset));
 	for (size_t i = 0; i < deps->workers->count; i++) {
 		const void *at = (const char *)deps->workers->handles[i].counters + offset;
 
-		expo_fmt(cmd->out, " %llu", (unsigned long long)counter_get(at));
+		textbuf_fmt(cmd->out, " %llu", (unsigned long long)counter_get(at));
 	}
-	expo_str(cmd->out, " ]\n");
+	textbuf_str(cmd->out, " ]\n");
 }
 
 static void run_activity(struct command *cmd)
@@ -174,7 +175,7 @@ static void run_activity(struct command *cmd)
 	};
 	const struct sampler_process *p = sampler_process(deps_of(cmd)->sampler);
 
-	expo_fmt(cmd->out,
+	textbuf_fmt(cmd->out,
 		"workers: %zu\nconfigurations: %u\nidle_pct: %u\nlongest_loop_us: %llu\n",
 		deps_of(cmd)->workers->count,
 		generations_in_use(deps_of(cmd)->process->generations), p->idle_pct,

@@ -46,7 +46,7 @@ static bool dump_more(struct command *cmd)
 	if (stat_table_next(deps_of(cmd)->stat, &d->table, cmd->out))
 		return true;
 	if (d->table.format == STAT_JSON)
-		expo_char(cmd->out, '\n');
+		textbuf_char(cmd->out, '\n');
 	return false;
 }
 

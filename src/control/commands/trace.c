@@ -32,7 +32,7 @@ struct trace {
 	struct event *look;
 	struct mono end;
 	bool is_over;
-	struct expo lines; /* not written yet */
+	struct textbuf lines; /* not written yet */
 	uint64_t n, missed;
 
 	struct addr_prefix client; /* no family: it is not one */
@@ -146,8 +146,8 @@ static void on_line(struct access_watch *w, struct span line)
 		t->missed++;
 		return;
 	}
-	expo_span(&t->lines, line);
-	expo_char(&t->lines, '\n');
+	textbuf_span(&t->lines, line);
+	textbuf_char(&t->lines, '\n');
 	command_resume(t->cmd);
 }
 
@@ -168,16 +168,16 @@ static bool trace_more(struct command *cmd)
 {
 	struct trace *t = cmd->state;
 
-	expo_span(cmd->out, span_of(t->lines.buf, t->lines.len));
-	expo_clear(&t->lines);
+	textbuf_span(cmd->out, span_of(t->lines.buf, t->lines.len));
+	textbuf_clear(&t->lines);
 	if (t->missed > 0)
-		expo_fmt(cmd->out, "# %llu records dropped: the reader was too slow\n",
+		textbuf_fmt(cmd->out, "# %llu records dropped: the reader was too slow\n",
 			(unsigned long long)t->missed);
 	t->missed = 0;
 	if (t->is_over && process_has_successor(deps_of(cmd)->process))
-		expo_str(cmd->out, "# an upgrade ended this trace; run the command again\n");
+		textbuf_str(cmd->out, "# an upgrade ended this trace; run the command again\n");
 	if (t->is_over)
-		expo_fmt(cmd->out, "# %llu in total\n", (unsigned long long)t->n);
+		textbuf_fmt(cmd->out, "# %llu in total\n", (unsigned long long)t->n);
 	cmd->waiting = !t->is_over;
 	return !t->is_over;
 }
@@ -191,7 +191,7 @@ static void trace_free(void *state)
 	access_log_unwatch(deps_of(t->cmd)->access_log, &t->watch);
 	if (t->look)
 		event_free(t->look);
-	expo_release(&t->lines);
+	textbuf_release(&t->lines);
 	free(t);
 }
 
@@ -201,7 +201,7 @@ static bool begin(struct command *cmd, struct trace *t, uint64_t ms)
 
 	t->watch = (struct access_watch){.wants = wants, .on_line = on_line};
 	t->end = mono_add_ms(mono_now(), ms);
-	expo_init(&t->lines);
+	textbuf_init(&t->lines);
 	if (!access_log_watch(deps_of(cmd)->access_log, &t->watch)) {
 		free(t);
 		return false;
@@ -234,7 +234,7 @@ static void run_trace(struct command *cmd)
 	}
 	if (!begin(cmd, t, ms))
 		return command_error(cmd, "Too many traces in progress, or out of memory.");
-	expo_fmt(cmd->out,
+	textbuf_fmt(cmd->out,
 		"# %s %s: tracing connections and requests that end in the next %llu s; see `show "
 		"sess` for open ones and doc/access-log.md for the fields\n",
 		subject, cmd->args[2], (unsigned long long)ms / 1000);

@@ -26,7 +26,7 @@ static void line(struct command *cmd, const char *what, uint64_t used, uint64_t 
 				"{s:I,s:I}", "used", (json_int_t)used, "limit", (json_int_t)limit));
 		return;
 	}
-	expo_fmt(cmd->out, "%-13s %12llu %12llu %4llu%%\n", what, (unsigned long long)used,
+	textbuf_fmt(cmd->out, "%-13s %12llu %12llu %4llu%%\n", what, (unsigned long long)used,
 		(unsigned long long)limit,
 		(unsigned long long)(limit > 0 ? 100 * used / limit : 0));
 }
@@ -64,7 +64,7 @@ static void run_usage(struct command *cmd)
 	for (size_t i = 0; i < servers_backends(deps->servers); i++)
 		servers += servers_backend(deps->servers, i)->n_servers;
 	if (strcmp(cmd->args[2], "json") != 0)
-		expo_fmt(cmd->out, "%-13s %12s %12s %5s\n", "# what", "used", "limit", "share");
+		textbuf_fmt(cmd->out, "%-13s %12s %12s %5s\n", "# what", "used", "limit", "share");
 	else if (!(cmd->state = json_object()))
 		return command_error(cmd, "Out of memory.");
 	line(cmd, "connections",

@@ -1,7 +1,7 @@
 #include "control/discovery/containers_text.h"
 
 #include "config/schema/listener.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -14,30 +14,30 @@ static bool has_server(const struct containers *c, const struct containers_backe
 	return false;
 }
 
-static void write_backends(struct expo *e, const struct containers *c)
+static void write_backends(struct textbuf *e, const struct containers *c)
 {
 	const struct containers_backend *last = NULL;
 
-	expo_str(e, "backends = (");
+	textbuf_str(e, "backends = (");
 	for (const struct containers_server *s = c->servers; s < c->servers + c->n_servers; s++) {
 		const struct containers_backend *b = s->backend;
 
 		if (s->disabled)
 			continue;
 		if (b != last)
-			expo_fmt(e, "%s\n    { name = \"%s\"; %s", last ? " ); }," : "", b->name,
+			textbuf_fmt(e, "%s\n    { name = \"%s\"; %s", last ? " ); }," : "", b->name,
 				b->keys);
 		if (b != last && b->retries > 0)
-			expo_fmt(e, "retries = %d; ", (int)b->retries);
-		expo_fmt(e, "%s\n        { name = \"%s\"; address = \"%s\"; weight = %d; }",
+			textbuf_fmt(e, "retries = %d; ", (int)b->retries);
+		textbuf_fmt(e, "%s\n        { name = \"%s\"; address = \"%s\"; weight = %d; }",
 			b == last ? "," : "servers = (", s->name, s->address, (int)s->weight);
 		last = b;
 	}
-	expo_str(e, last ? " ); }\n);\n" : ");\n");
+	textbuf_str(e, last ? " ); }\n);\n" : ");\n");
 }
 
 /* The list may repeat a backend, or name one that still has servers. */
-static void write_empty_backends(struct expo *e, const struct containers *c)
+static void write_empty_backends(struct textbuf *e, const struct containers *c)
 {
 	const char *before = "empty_backends = [", *name;
 	size_t start = e->len;
@@ -45,62 +45,63 @@ static void write_empty_backends(struct expo *e, const struct containers *c)
 
 	json_object_foreach(c->empty_backends, name, value)
 	{
-		expo_fmt(e, "%s\"%s\"", e->len == start ? before : ", ", name);
+		textbuf_fmt(e, "%s\"%s\"", e->len == start ? before : ", ", name);
 	}
 	for (const struct containers_server *s = c->servers; s < c->servers + c->n_servers; s++)
 		if (s->disabled)
-			expo_fmt(e, "%s\"%s\"", e->len == start ? before : ", ", s->backend->name);
-	expo_str(e, e->len == start ? "" : "];\n");
+			textbuf_fmt(
+				e, "%s\"%s\"", e->len == start ? before : ", ", s->backend->name);
+	textbuf_str(e, e->len == start ? "" : "];\n");
 }
 
-static void write_middleware(struct expo *e, const struct containers *c)
+static void write_middleware(struct textbuf *e, const struct containers *c)
 {
-	expo_str(e, "middleware = (");
+	textbuf_str(e, "middleware = (");
 	for (size_t i = 0; i < c->middleware.n; i++)
-		expo_fmt(e, "%s\n    %s", i > 0 ? "," : "", c->middleware.items[i]);
-	expo_str(e, "\n);\n");
+		textbuf_fmt(e, "%s\n    %s", i > 0 ? "," : "", c->middleware.items[i]);
+	textbuf_str(e, "\n);\n");
 }
 
-static void write_routes(struct expo *e, struct containers *c)
+static void write_routes(struct textbuf *e, struct containers *c)
 {
 	unsigned line = 1;
 
 	for (size_t i = 0; i < e->len; i++)
 		line += e->buf[i] == '\n';
-	expo_str(e, "routers = (");
+	textbuf_str(e, "routers = (");
 	for (size_t i = 0; i < c->n_routes; i++) {
 		struct containers_route *r = &c->routes[i];
 
 		r->line = ++line;
-		expo_fmt(e, "%s\n    { listener = \"%s\"; mode = \"%s\"; ", i > 0 ? "," : "",
+		textbuf_fmt(e, "%s\n    { listener = \"%s\"; mode = \"%s\"; ", i > 0 ? "," : "",
 			r->entrypoint->name, config_modes[r->entrypoint->mode].name);
-		expo_fmt(e, "when = { %s%spriority = %zu; respond = { status = 503; }; }; ",
+		textbuf_fmt(e, "when = { %s%spriority = %zu; respond = { status = 503; }; }; ",
 			r->when, r->acme, c->n_routes - i);
 		if (r->why)
-			expo_fmt(e, "closed = %s; }", r->why);
+			textbuf_fmt(e, "closed = %s; }", r->why);
 		else if (r->backend && !has_server(c, r->backend))
-			expo_str(e, "closed = \"" CONTAINERS_STOPPED "\"; }");
+			textbuf_str(e, "closed = \"" CONTAINERS_STOPPED "\"; }");
 		else
-			expo_fmt(e, "then = { %s}; }", r->then);
+			textbuf_fmt(e, "then = { %s}; }", r->then);
 	}
-	expo_str(e, "\n);\n");
+	textbuf_str(e, "\n);\n");
 }
 
 bool containers_write(struct containers *c)
 {
-	struct expo e;
+	struct textbuf e;
 	char *text;
 
-	expo_init(&e);
-	expo_str(&e, "# Generated from container labels; do not edit. See \"show "
-		     "discovery\".\n");
-	expo_str(&e, "format = 2;\n");
+	textbuf_init(&e);
+	textbuf_str(&e, "# Generated from container labels; do not edit. See \"show "
+			"discovery\".\n");
+	textbuf_str(&e, "format = 2;\n");
 	write_backends(&e, c);
 	write_empty_backends(&e, c);
 	write_middleware(&e, c);
 	write_routes(&e, c);
 	text = e.failed ? NULL : strndup(e.buf, e.len);
-	expo_release(&e);
+	textbuf_release(&e);
 	if (!text)
 		return false;
 	free(c->text);

@@ -41,7 +41,7 @@ static const char events_path[] =
 
 /* The input and the result of parsing one container list. */
 struct listing {
-	struct expo text;
+	struct textbuf text;
 	struct config_docker settings;
 	struct docker_engine engine;
 	atomic_bool cancel;
@@ -62,7 +62,7 @@ struct discovery {
 	struct docker_request *events, *list, *info;
 	struct docker_engine engine;
 	struct docker_events parser;
-	struct expo list_body, info_body;
+	struct textbuf list_body, info_body;
 	struct thread_job reader;
 	struct listing listing; /* belongs to `reader` while it runs */
 	json_t *released;	/* [id, network] pairs that the pending list may predate */
@@ -268,7 +268,7 @@ static void on_list_data(void *arg, struct span run)
 {
 	struct discovery *d = arg;
 
-	expo_span(&d->list_body, run);
+	textbuf_span(&d->list_body, run);
 }
 
 /* Runs on a background thread, because a long list would delay cluster heartbeats. */
@@ -277,7 +277,7 @@ static void read_list(void *arg)
 	struct listing *l = &((struct discovery *)arg)->listing;
 	json_t *list = docker_json_list(l->text.buf, l->text.len);
 
-	expo_release(&l->text);
+	textbuf_release(&l->text);
 	l->why = "GET /containers/json: the response is not a list of containers, or is too long";
 	if (list && !inspect_containers(list, &l->engine, &l->cancel))
 		l->why = "GET /containers/ID/json: no response";
@@ -317,10 +317,10 @@ static void on_list_ended(void *arg, const char *why)
 	d->listing = (struct listing){.text = d->list_body,
 		.settings = *d->config->discovery.docker,
 		.engine = d->engine};
-	expo_init(&d->list_body);
+	textbuf_init(&d->list_body);
 	error = d->listing.text.failed ? ENOMEM : thread_job_start(&d->reader);
 	if (error) {
-		expo_release(&d->listing.text);
+		textbuf_release(&d->listing.text);
 		disconnect(d, strerror(error));
 	}
 }
@@ -329,7 +329,7 @@ static void on_info_data(void *arg, struct span run)
 {
 	struct discovery *d = arg;
 
-	expo_span(&d->info_body, run);
+	textbuf_span(&d->info_body, run);
 }
 
 /* A socket proxy may deny /info. Docker's default then applies. */
@@ -347,7 +347,7 @@ static void ask_for_info(struct discovery *d)
 {
 	static const struct docker_hooks hooks = {NULL, on_info_data, on_info_ended};
 
-	expo_clear(&d->info_body);
+	textbuf_clear(&d->info_body);
 	d->info = docker_get(d->deps.base, &d->engine, "/info", INFO_MAX, &hooks, d);
 }
 
@@ -355,7 +355,7 @@ static void ask_for_list(struct discovery *d)
 {
 	static const struct docker_hooks hooks = {NULL, on_list_data, on_list_ended};
 
-	expo_clear(&d->list_body);
+	textbuf_clear(&d->list_body);
 	json_array_clear(d->released);
 	d->list =
 		docker_get(d->deps.base, &d->engine, "/containers/json?all=1", LIST_MAX, &hooks, d);
@@ -399,7 +399,7 @@ static void ask_for_events(struct discovery *d)
 	struct timeval restart = timeval_of_ms(RESTART_MS);
 	const char *why;
 
-	expo_clear(&d->parser.line);
+	textbuf_clear(&d->parser.line);
 	d->engine = (struct docker_engine){0}; /* it may have been upgraded or replaced */
 	snprintf(d->engine.socket, sizeof(d->engine.socket), "%s", d->socket);
 	d->events = docker_get(d->deps.base, &d->engine, events_path, DOCKER_ENDLESS, &hooks, d);
@@ -438,25 +438,25 @@ const char *discovery_known(const struct discovery *d)
 
 /* --- status output --- */
 
-void discovery_show(const struct discovery *d, struct expo *out)
+void discovery_show(const struct discovery *d, struct textbuf *out)
 {
 	const struct config *c = d->config;
 
 	if (!c->discovery.socket) {
-		expo_str(out, "Discovery is not configured.\n");
+		textbuf_str(out, "Discovery is not configured.\n");
 		return;
 	}
-	expo_fmt(out, "# Docker at %s: ", c->discovery.socket);
+	textbuf_fmt(out, "# Docker at %s: ", c->discovery.socket);
 	if (d->why[0] && d->has_disabled)
-		expo_fmt(out, "%s; containers that may have stopped are disabled\n", d->why);
+		textbuf_fmt(out, "%s; containers that may have stopped are disabled\n", d->why);
 	else if (d->why[0])
-		expo_fmt(out, "%s; serving the last known containers\n", d->why);
+		textbuf_fmt(out, "%s; serving the last known containers\n", d->why);
 	else
-		expo_fmt(out, "%s\n",
+		textbuf_fmt(out, "%s\n",
 			d->known ? "connected, watching for changes"
 				 : "waiting for the first response");
 	show_served(out, c);
-	expo_str(out, "# skipped\n");
+	textbuf_str(out, "# skipped\n");
 	if (d->known)
 		show_skipped(out, d->known, c, needs_reload(d));
 }
@@ -533,9 +533,9 @@ struct discovery *discovery_new(const struct discovery_deps *deps, const struct 
 	d->config = config;
 	d->parser =
 		(struct docker_events){.released = on_released, .changed = on_changed, .arg = d};
-	expo_init(&d->parser.line);
-	expo_init(&d->info_body);
-	expo_init(&d->list_body);
+	textbuf_init(&d->parser.line);
+	textbuf_init(&d->info_body);
+	textbuf_init(&d->list_body);
 	d->timer = evtimer_new(deps->base, on_poll, d);
 	d->apply = event_new(deps->base, -1, 0, on_apply, d);
 	d->restart_timer = evtimer_new(deps->base, on_restart_timeout, d);
@@ -559,9 +559,9 @@ void discovery_free(struct discovery *d)
 	containers_free(d->known);
 	json_decref(d->released);
 	json_decref(d->ends);
-	expo_release(&d->parser.line);
-	expo_release(&d->info_body);
-	expo_release(&d->list_body);
+	textbuf_release(&d->parser.line);
+	textbuf_release(&d->info_body);
+	textbuf_release(&d->list_body);
 	if (d->apply)
 		event_free(d->apply);
 	if (d->restart_timer)

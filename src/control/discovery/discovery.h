@@ -9,7 +9,7 @@
 
 #include "config/config.h"
 #include "control/problems/problems.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 #include <jansson.h>
 
@@ -40,7 +40,7 @@ void discovery_stop(struct discovery *d);
 const char *discovery_known(const struct discovery *d);
 
 /* Writes `show discovery`: the connection state, the routes served, and the labels skipped with the reason. */
-void discovery_show(const struct discovery *d, struct expo *out);
+void discovery_show(const struct discovery *d, struct textbuf *out);
 /* Returns the same as JSON, or NULL if out of memory. */
 json_t *discovery_json(const struct discovery *d);
 

@@ -49,14 +49,14 @@ void docker_events_feed(struct docker_events *e, struct span bytes)
 		json_t *event;
 
 		if (e->line.len <= EVENT_MAX)
-			expo_span(&e->line, span_of(bytes.p, n));
+			textbuf_span(&e->line, span_of(bytes.p, n));
 		if (!newline)
 			return;
 		event = e->line.len <= EVENT_MAX ? docker_json_parse(e->line.buf, e->line.len)
 						 : NULL;
 		dispatch(e, event);
 		json_decref(event);
-		expo_clear(&e->line);
+		textbuf_clear(&e->line);
 		bytes = span_of(bytes.p + n, bytes.n - n);
 	}
 }

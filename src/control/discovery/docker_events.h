@@ -2,13 +2,13 @@
 #ifndef CONTROL_DISCOVERY_DOCKER_EVENTS_H
 #define CONTROL_DISCOVERY_DOCKER_EVENTS_H
 
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 enum docker_change { DOCKER_STARTED, DOCKER_STOPPED, DOCKER_FAILED };
 
-/* Initialize `line` with expo_init(), and clear it when a new stream starts. */
+/* Initialize `line` with textbuf_init(), and clear it when a new stream starts. */
 struct docker_events {
-	struct expo line; /* the incomplete last line */
+	struct textbuf line; /* the incomplete last line */
 	/* Container `id` left `network`, or died if `network` is NULL. */
 	void (*released)(void *arg, const char *id, const char *network);
 	void (*changed)(void *arg, const char *id, enum docker_change change); /* may be NULL */

@@ -2,7 +2,7 @@
 
 #include "control/discovery/docker_json.h"
 #include "control/discovery/names.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 #include <event2/event.h>
 #include <stdio.h>
@@ -13,12 +13,12 @@ enum { RESPONSE_MAX = 4 << 20 };
 struct fetch {
 	struct event_base *base;
 	struct docker_request *request;
-	struct expo body;
+	struct textbuf body;
 };
 
 static void on_data(void *arg, struct span run)
 {
-	expo_span(&((struct fetch *)arg)->body, run);
+	textbuf_span(&((struct fetch *)arg)->body, run);
 }
 
 static void on_ended(void *arg, const char *why)
@@ -37,7 +37,7 @@ static json_t *fetch(
 	char path[DOCKER_PATH_MAX];
 
 	snprintf(path, sizeof(path), "/containers/%.*s/json", (int)strspn(id, NAMES_BYTES), id);
-	expo_clear(&f->body);
+	textbuf_clear(&f->body);
 	f->request = docker_get(f->base, engine, path, RESPONSE_MAX, &hooks, f);
 	while (f->request && !*cancel) {
 		event_base_loopexit(f->base, &(struct timeval){0, 100000});
@@ -85,7 +85,7 @@ bool inspect_containers(json_t *list, struct docker_engine *engine, const atomic
 	f.base = event_base_new();
 	if (!f.base)
 		return false;
-	expo_init(&f.body);
+	textbuf_init(&f.body);
 	/* A socket proxy may allow only the list, which then has to do. */
 	engine->is_denied = false;
 	for (size_t i = 0; ok && !*cancel && !engine->is_denied && i < json_array_size(list); i++) {
@@ -99,7 +99,7 @@ bool inspect_containers(json_t *list, struct docker_engine *engine, const atomic
 		ok = engine->has_responded || !engine->is_podman;
 		json_decref(details);
 	}
-	expo_release(&f.body);
+	textbuf_release(&f.body);
 	event_base_free(f.base);
 	return ok;
 }

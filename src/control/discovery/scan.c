@@ -1,7 +1,7 @@
 #include "control/discovery/scan.h"
 
 #include "config/value.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 #include "traefik/default_rule.h"
 
 #include <stdio.h>
@@ -29,12 +29,12 @@ void scan_note(struct scan *r, const struct container *c, const char *fmt, ...)
 void scan_note_label(struct scan *r, const struct container *c, const char *name, struct span found,
 	const char *expected)
 {
-	struct expo quoted;
+	struct textbuf quoted;
 
-	expo_init(&quoted);
-	expo_log_quoted(&quoted, span_of(found.p, found.n < QUOTED_MAX ? found.n : QUOTED_MAX));
+	textbuf_init(&quoted);
+	textbuf_log_quoted(&quoted, span_of(found.p, found.n < QUOTED_MAX ? found.n : QUOTED_MAX));
 	scan_note(r, c, "%s: found %.*s; expected %s", name, (int)quoted.len, quoted.buf, expected);
-	expo_release(&quoted);
+	textbuf_release(&quoted);
 }
 
 /* --- labels --- */

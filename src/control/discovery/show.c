@@ -27,36 +27,37 @@ static bool is_overridden(const struct config_listener *l, const struct config_r
 	return false;
 }
 
-static void show_route(struct expo *out, const struct config *c, const struct config_listener *l,
+static void show_route(struct textbuf *out, const struct config *c, const struct config_listener *l,
 	const struct config_route *r)
 {
 	const struct config_backend *b =
 		r->action == ACTION_BACKEND ? &c->backends[r->backend] : NULL;
 	char text[ADDR_TEXT_MAX];
 
-	expo_fmt(out, "%s%s%s%s%s -> ", r->n_names > 0 ? r->names[0] : "*", r->path,
+	textbuf_fmt(out, "%s%s%s%s%s -> ", r->n_names > 0 ? r->names[0] : "*", r->path,
 		route_ending(r), r->match ? " if " : "", r->match ? r->match_text : "");
 	if (is_overridden(l, r)) {
-		expo_fmt(out, "%s: overridden by the configuration file", b ? b->name : "closed");
+		textbuf_fmt(
+			out, "%s: overridden by the configuration file", b ? b->name : "closed");
 	} else if (r->closed) {
-		expo_fmt(out, "closed: %s", r->closed);
+		textbuf_fmt(out, "closed: %s", r->closed);
 	} else if (!b) {
-		expo_fmt(out, "status %u", r->respond.status);
+		textbuf_fmt(out, "status %u", r->respond.status);
 	} else {
-		expo_str(out, b->name);
+		textbuf_str(out, b->name);
 		for (size_t i = 0; i < b->n_servers; i++)
-			expo_fmt(out, "%s%s %s", i > 0 ? ", " : ": ", b->servers[i].name,
+			textbuf_fmt(out, "%s%s %s", i > 0 ? ", " : ": ", b->servers[i].name,
 				addr_format(&b->servers[i].addr, text));
 	}
-	expo_char(out, '\n');
+	textbuf_char(out, '\n');
 }
 
-void show_served(struct expo *out, const struct config *c)
+void show_served(struct textbuf *out, const struct config *c)
 {
 	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners;
 		l++) {
 		if (config_is_entrypoint(c, l->name))
-			expo_fmt(out, "# container routes on listener %s\n", l->name);
+			textbuf_fmt(out, "# container routes on listener %s\n", l->name);
 		for (size_t i = 0; i < l->n_discovered; i++)
 			show_route(out, c, l, first_discovered(l) + i);
 	}
@@ -71,21 +72,22 @@ static bool is_served(const struct config *c, const struct containers_route *rou
 	return false;
 }
 
-void show_skipped(
-	struct expo *out, const struct containers *known, const struct config *c, bool is_pending)
+void show_skipped(struct textbuf *out, const struct containers *known, const struct config *c,
+	bool is_pending)
 {
 	if (known->n == 0)
-		expo_str(out, "every container: none has the label traefik.enable=true\n");
+		textbuf_str(out, "every container: none has the label traefik.enable=true\n");
 	for (size_t i = 0; i < known->n_notes; i++)
-		expo_fmt(out, "%s\n", known->notes[i]);
+		textbuf_fmt(out, "%s\n", known->notes[i]);
 	if (is_pending)
-		expo_str(out, "the latest change: not applied yet; see the log if this persists\n");
+		textbuf_str(
+			out, "the latest change: not applied yet; see the log if this persists\n");
 	for (size_t i = 0; !is_pending && i < known->n_routes; i++) {
 		const char *when = known->routes[i].when;
 		const char *match = strstr(when, "match = "); /* it may contain a token */
 
 		if (!is_served(c, &known->routes[i]))
-			expo_fmt(out,
+			textbuf_fmt(out,
 				"%s: %.*sis invalid (see the log), or another route takes "
 				"precedence\n",
 				known->routes[i].title,
@@ -97,14 +99,14 @@ void show_skipped(
 static json_t *text_json(const char *text)
 {
 	json_t *json = text ? json_string(text) : json_null();
-	struct expo escaped;
+	struct textbuf escaped;
 
 	if (json)
 		return json;
-	expo_init(&escaped);
-	expo_log_word(&escaped, span_str(text));
+	textbuf_init(&escaped);
+	textbuf_log_word(&escaped, span_str(text));
 	json = json_stringn(escaped.buf, escaped.len);
-	expo_release(&escaped);
+	textbuf_release(&escaped);
 	return json;
 }
 

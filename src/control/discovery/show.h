@@ -5,14 +5,14 @@
 #include "config/config.h"
 #include "control/discovery/containers.h"
 #include "control/problems/problems.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 /* Lists the discovered routes of each entry point, by falling priority. */
-void show_served(struct expo *out, const struct config *c);
+void show_served(struct textbuf *out, const struct config *c);
 
 /* Lists the skipped labels and routes. `is_pending` means that `known` is not applied yet. */
-void show_skipped(
-	struct expo *out, const struct containers *known, const struct config *c, bool is_pending);
+void show_skipped(struct textbuf *out, const struct containers *known, const struct config *c,
+	bool is_pending);
 
 /* Return the lists as JSON arrays. `known` may be NULL. */
 json_t *show_served_json(const struct config *c);

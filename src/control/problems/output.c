@@ -64,7 +64,7 @@ static const char *text_of(const json_t *o, const char *key)
 	return text ? text : "";
 }
 
-long problems_text(const struct problem_source *source, struct expo *out)
+long problems_text(const struct problem_source *source, struct textbuf *out)
 {
 	json_t *all = problems_json(source), *item;
 	long faults, unlisted;
@@ -76,15 +76,15 @@ long problems_text(const struct problem_source *source, struct expo *out)
 			json_integer_value(json_object_get(all, "warning")));
 	unlisted = faults + (long)json_integer_value(json_object_get(all, "notice"));
 	if (unlisted == 0)
-		expo_str(out, "no problems\n");
+		textbuf_str(out, "no problems\n");
 	json_array_foreach(json_object_get(all, "problems"), i, item)
 	{
-		expo_fmt(out, "%-8s %s: %s\n", text_of(item, "severity"), text_of(item, "subject"),
-			text_of(item, "text"));
+		textbuf_fmt(out, "%-8s %s: %s\n", text_of(item, "severity"),
+			text_of(item, "subject"), text_of(item, "text"));
 		unlisted--;
 	}
 	if (unlisted > 0)
-		expo_fmt(out, "and %ld more\n", unlisted);
+		textbuf_fmt(out, "and %ld more\n", unlisted);
 	json_decref(all);
 	return faults;
 }

@@ -3,7 +3,7 @@
 #define CONTROL_PROBLEMS_OUTPUT_H
 
 #include "control/problems/problems.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 #include <jansson.h>
 
@@ -13,6 +13,6 @@ enum { PROBLEMS_LISTED = 100 }; /* per severity; all are counted */
 json_t *problems_json(const struct problem_source *source);
 
 /* Writes one line per problem. Returns the number of faults, or -1 if out of memory. */
-long problems_text(const struct problem_source *source, struct expo *out);
+long problems_text(const struct problem_source *source, struct textbuf *out);
 
 #endif

@@ -13,114 +13,114 @@ static bool is_plain(struct span s)
 	return true;
 }
 
-static void put_hex(struct expo *e, struct span s)
+static void put_hex(struct textbuf *e, struct span s)
 {
 	static const char digits[] = "0123456789abcdef";
 
 	for (size_t i = 0; i < s.n; i++) {
-		expo_char(e, digits[s.p[i] >> 4]);
-		expo_char(e, digits[s.p[i] & 15]);
+		textbuf_char(e, digits[s.p[i] >> 4]);
+		textbuf_char(e, digits[s.p[i] & 15]);
 	}
 }
 
 /* Writes a plain string, in one piece if nothing needs escaping. */
-static void put_text(struct expo *e, struct span text)
+static void put_text(struct textbuf *e, struct span text)
 {
 	size_t from = 0;
 
-	expo_char(e, '"');
+	textbuf_char(e, '"');
 	for (size_t i = 0; i < text.n; i++)
 		if (text.p[i] == '"' || text.p[i] == '\\') {
-			expo_span(e, span_of(text.p + from, i - from));
-			expo_char(e, '\\');
+			textbuf_span(e, span_of(text.p + from, i - from));
+			textbuf_char(e, '\\');
 			from = i;
 		}
-	expo_span(e, span_of(text.p + from, text.n - from));
-	expo_char(e, '"');
+	textbuf_span(e, span_of(text.p + from, text.n - from));
+	textbuf_char(e, '"');
 }
 
-static void put_bytes(struct expo *e, const char *name, struct span s)
+static void put_bytes(struct textbuf *e, const char *name, struct span s)
 {
-	expo_char(e, '"');
-	expo_str(e, name);
+	textbuf_char(e, '"');
+	textbuf_str(e, name);
 	if (is_plain(s)) {
-		expo_str(e, "\": ");
+		textbuf_str(e, "\": ");
 		put_text(e, s);
 		return;
 	}
-	expo_str(e, "_hex\": \"");
+	textbuf_str(e, "_hex\": \"");
 	put_hex(e, s);
-	expo_char(e, '"');
+	textbuf_char(e, '"');
 }
 
-static void put_number(struct expo *e, const char *name, uint64_t n)
+static void put_number(struct textbuf *e, const char *name, uint64_t n)
 {
-	expo_str(e, name);
-	expo_u64(e, n);
+	textbuf_str(e, name);
+	textbuf_u64(e, n);
 }
 
-static void put_origin(struct expo *e, uint64_t origin)
+static void put_origin(struct textbuf *e, uint64_t origin)
 {
 	uint8_t bytes[8];
 
 	for (unsigned i = 0; i < 8; i++)
 		bytes[i] = (uint8_t)(origin >> (56 - 8 * i));
-	expo_str(e, ", \"origin\": \"");
+	textbuf_str(e, ", \"origin\": \"");
 	put_hex(e, span_of(bytes, 8));
-	expo_char(e, '"');
+	textbuf_char(e, '"');
 }
 
-void state_file_head(struct expo *e, const char *node, size_t lines)
+void state_file_head(struct textbuf *e, const char *node, size_t lines)
 {
 	put_number(e, "{\"version\": ", STATE_VERSION);
-	expo_str(e, ", ");
+	textbuf_str(e, ", ");
 	put_bytes(e, "node", span_str(node));
 	put_number(e, ", \"lines\": ", lines);
-	expo_str(e, "}\n");
+	textbuf_str(e, "}\n");
 }
 
-void state_file_saved(struct expo *e, uint64_t wall_ms)
+void state_file_saved(struct textbuf *e, uint64_t wall_ms)
 {
 	put_number(e, "{\"saved_ms\": ", wall_ms);
-	expo_str(e, "}\n");
+	textbuf_str(e, "}\n");
 }
 
-void state_file_item(struct expo *e, const struct item *item, struct mono now)
+void state_file_item(struct textbuf *e, const struct item *item, struct mono now)
 {
 	put_number(e, "{\"kind\": ", item->kind);
-	expo_str(e, ", ");
+	textbuf_str(e, ", ");
 	put_bytes(e, "key", item->key);
-	expo_str(e, ", ");
+	textbuf_str(e, ", ");
 	put_bytes(e, "value", item->value);
 	put_number(e, ", \"stamp\": ", item->stamp);
 	put_origin(e, item->node);
 	if (item->until.us)
 		put_number(e, ", \"left_ms\": ", mono_diff_us(now, item->until) / 1000);
-	expo_str(e, "}\n");
+	textbuf_str(e, "}\n");
 }
 
-void state_file_record(struct expo *e, const struct override_record *h)
+void state_file_record(struct textbuf *e, const struct override_record *h)
 {
-	expo_char(e, '{');
+	textbuf_char(e, '{');
 	put_bytes(e, "here", span_str(h->key));
 	put_number(e, ", \"stamp\": ", h->here.stamp);
 	put_origin(e, h->here.origin);
-	expo_str(e, ", ");
+	textbuf_str(e, ", ");
 	put_bytes(e, "file", span_str(h->here.file));
 	if (h->here.local) {
-		expo_str(e, ", ");
+		textbuf_str(e, ", ");
 		put_bytes(e, "local", span_str(h->here.local));
 	}
 	if (h->here.kept)
-		expo_str(e, ", \"kept\": true");
-	expo_str(e, h->here.overruled ? ", \"overruled\": true}\n" : "}\n");
+		textbuf_str(e, ", \"kept\": true");
+	textbuf_str(e, h->here.overruled ? ", \"overruled\": true}\n" : "}\n");
 }
 
-void state_file_removal(struct expo *e, const char *key)
+void state_file_removal(struct textbuf *e, const char *key)
 {
-	expo_char(e, '{');
+	textbuf_char(e, '{');
 	put_bytes(e, "gone", span_str(key));
-	expo_str(e, "}\n");
+	textbuf_str(e, "}\n");
 }
 
 /* --- reading --- */

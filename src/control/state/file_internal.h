@@ -14,7 +14,7 @@
 
 #include "control/cluster/cluster.h"
 #include "control/servers/overrides.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -23,11 +23,11 @@
 enum { STATE_VERSION = 2 };
 
 /* Each function writes one line. `lines` is the size of the initial snapshot. */
-void state_file_head(struct expo *e, const char *node, size_t lines);
-void state_file_saved(struct expo *e, uint64_t wall_ms);
-void state_file_item(struct expo *e, const struct item *item, struct mono now);
-void state_file_record(struct expo *e, const struct override_record *here);
-void state_file_removal(struct expo *e, const char *key); /* deletes the key's entry */
+void state_file_head(struct textbuf *e, const char *node, size_t lines);
+void state_file_saved(struct textbuf *e, uint64_t wall_ms);
+void state_file_item(struct textbuf *e, const struct item *item, struct mono now);
+void state_file_record(struct textbuf *e, const struct override_record *here);
+void state_file_removal(struct textbuf *e, const char *key); /* deletes the key's entry */
 
 /* A line that was read. */
 enum state_line_kind { STATE_SAVED, STATE_ITEM, STATE_RECORD, STATE_REMOVAL };

@@ -7,8 +7,8 @@
 #include "control/state/file_internal.h"
 #include "control/state/file_v1_internal.h"
 #include "control/store/store.h"
-#include "expo/expo.h"
 #include "log/log.h"
+#include "textbuf/textbuf.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -25,14 +25,14 @@ static const char file_name[] = "state.json";
 struct state {
 	struct state_deps deps;
 	struct event *soon;
-	struct expo changes;	/* lines that are not given to the store yet */
+	struct textbuf changes; /* lines that are not given to the store yet */
 	size_t whole, appended; /* bytes in the snapshot and appended after it */
 	bool anew;		/* the file needs a full rewrite */
 };
 
 /* --- saving --- */
 
-static size_t write_lines(const struct state *s, struct expo *e)
+static size_t write_lines(const struct state *s, struct textbuf *e)
 {
 	struct mono now = mono_now();
 	struct item item;
@@ -49,13 +49,13 @@ static size_t write_lines(const struct state *s, struct expo *e)
 }
 
 /* Returns `head` followed by `e`, or NULL if out of memory. */
-static char *text_of(struct expo *head, struct expo *e)
+static char *text_of(struct textbuf *head, struct textbuf *e)
 {
-	expo_span(head, span_of(e->buf, e->len));
-	expo_char(head, '\0'); /* the store expects a C string */
+	textbuf_span(head, span_of(e->buf, e->len));
+	textbuf_char(head, '\0'); /* the store expects a C string */
 	if (!head->failed && !e->failed)
 		return head->buf;
-	expo_release(head);
+	textbuf_release(head);
 	return NULL;
 }
 
@@ -67,17 +67,17 @@ static void log_no_memory(struct state *s)
 
 static void rewrite(struct state *s)
 {
-	struct expo head, lines;
+	struct textbuf head, lines;
 	char *text;
 
-	expo_init(&head);
-	expo_init(&lines);
+	textbuf_init(&head);
+	textbuf_init(&lines);
 	state_file_head(&head, s->deps.process->config->node, write_lines(s, &lines));
 	s->whole = head.len + lines.len;
 	s->appended = 0;
 	s->anew = false;
 	text = text_of(&head, &lines);
-	expo_release(&lines);
+	textbuf_release(&lines);
 	if (text)
 		store_write(s->deps.store, file_name, text);
 	else
@@ -86,10 +86,10 @@ static void rewrite(struct state *s)
 
 static void append(struct state *s)
 {
-	struct expo head;
+	struct textbuf head;
 	char *text;
 
-	expo_init(&head);
+	textbuf_init(&head);
 	state_file_saved(&head, log_wall_us() / 1000);
 	s->appended += head.len + s->changes.len;
 	text = text_of(&head, &s->changes);
@@ -112,7 +112,7 @@ static void flush(struct state *s)
 		rewrite(s);
 	else if (s->changes.len > 0)
 		append(s);
-	expo_clear(&s->changes);
+	textbuf_clear(&s->changes);
 }
 
 void state_save(struct state *s)
@@ -324,7 +324,7 @@ struct state *state_open(const struct state_deps *deps)
 		return NULL;
 	s->deps = *deps;
 	s->anew = true;
-	expo_init(&s->changes);
+	textbuf_init(&s->changes);
 	s->soon = evtimer_new(deps->base, on_soon, s);
 	if (!s->soon) {
 		free(s);
@@ -344,6 +344,6 @@ void state_close(struct state *s)
 		state_save(s);
 	overrides_set_observer(s->deps.overrides, (struct overrides_observer){0});
 	event_free(s->soon);
-	expo_release(&s->changes);
+	textbuf_release(&s->changes);
 	free(s);
 }

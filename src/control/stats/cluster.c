@@ -348,7 +348,7 @@ static struct widths widths_of(const struct cluster_status_deps *deps)
 }
 
 static void write_member(const struct cluster_status_deps *deps, const struct cluster_member *m,
-	const struct widths *w, struct expo *out)
+	const struct widths *w, struct textbuf *out)
 {
 	char addr[ADDR_TEXT_MAX] = "-", since[LOG_TIME_MAX], rtt[24] = "-", digest[24] = "-";
 
@@ -358,39 +358,39 @@ static void write_member(const struct cluster_status_deps *deps, const struct cl
 		snprintf(rtt, sizeof(rtt), "%.2f ms", (double)m->rtt_us / 1000);
 	if (m->has_digest)
 		snprintf(digest, sizeof(digest), "%016" PRIx64, m->config_digest);
-	expo_fmt(out, "%-*s  %-*s  %-8s  %-7s  %11" PRIu64 "  %s  %9s  %-9s  %s\n", w->name,
+	textbuf_fmt(out, "%-*s  %-*s  %-8s  %-7s  %11" PRIu64 "  %s  %9s  %-9s  %s\n", w->name,
 		m->name, w->addr, addr, role_name(deps, m), cluster_state_name(m->state),
 		m->incarnation, log_time(m->since_wall_us, since), rtt,
 		m->version[0] ? m->version : "-", digest);
 }
 
-static void write_members(const struct cluster_status_deps *deps, struct expo *out)
+static void write_members(const struct cluster_status_deps *deps, struct textbuf *out)
 {
 	struct widths w = widths_of(deps);
 
-	expo_fmt(out, "%-*s  %-*s  %-8s  %-7s  %11s  %-24s  %9s  %-9s  %s\n", w.name, "member",
+	textbuf_fmt(out, "%-*s  %-*s  %-8s  %-7s  %11s  %-24s  %9s  %-9s  %s\n", w.name, "member",
 		w.addr, "address", "role", "state", "incarnation", "since", "rtt", "version",
 		"digest");
 	for (size_t i = 0; i < cluster_members(deps->cluster); i++)
 		write_member(deps, cluster_member_at(deps->cluster, i), &w, out);
 }
 
-static void write_vip(const struct vip_status *v, struct expo *out)
+static void write_vip(const struct vip_status *v, struct textbuf *out)
 {
 	char since[LOG_TIME_MAX];
 
-	expo_fmt(out, "address %s on %s: ", v->conf->text, v->conf->interface);
+	textbuf_fmt(out, "address %s on %s: ", v->conf->text, v->conf->interface);
 	if (!v->owner) {
-		expo_str(out, "no owner\n");
+		textbuf_str(out, "no owner\n");
 		return;
 	}
-	expo_fmt(out, "owner %s%s since %s, term %" PRIu64 "%s%s\n", v->owner,
+	textbuf_fmt(out, "owner %s%s since %s, term %" PRIu64 "%s%s\n", v->owner,
 		v->mine ? " (this node)" : "", log_time(v->since_wall_us, since), v->term,
 		v->pinned ? ", moved there by an operator" : "",
 		v->moving ? ", being handed over" : "");
 }
 
-static void write_vips(const struct cluster_status_deps *deps, struct expo *out)
+static void write_vips(const struct cluster_status_deps *deps, struct textbuf *out)
 {
 	struct vip_remote seen[VIP_REMOTE_MAX];
 	size_t n = deps->vip ? vip_count(deps->vip) : vip_remote_list(deps->cluster, seen);
@@ -406,61 +406,63 @@ static void write_vips(const struct cluster_status_deps *deps, struct expo *out)
 	}
 }
 
-static void write_quorum(const struct cluster_status_deps *deps, struct expo *out)
+static void write_quorum(const struct cluster_status_deps *deps, struct textbuf *out)
 {
 	struct elect_quorum q;
 
 	vip_quorum(deps->vip, &q);
-	expo_fmt(out, "quorum %s, rule %s: ", q.met ? "met" : "NOT MET",
+	textbuf_fmt(out, "quorum %s, rule %s: ", q.met ? "met" : "NOT MET",
 		q.rule == ELECT_NONE ? "none" : "majority");
 	if (!strstr(q.text, "voters alive")) /* some reasons include the count */
-		expo_fmt(out, "%u of %u voters alive%s", q.alive, q.voters, q.text[0] ? ", " : "");
-	expo_fmt(out, "%s\n", q.text);
+		textbuf_fmt(
+			out, "%u of %u voters alive%s", q.alive, q.voters, q.text[0] ? ", " : "");
+	textbuf_fmt(out, "%s\n", q.text);
 }
 
 /* Writes a summary such as "30 members: 28 alive, 1 dead, 1 left". */
-static void write_head(const struct cluster_status_deps *deps, struct expo *out)
+static void write_head(const struct cluster_status_deps *deps, struct textbuf *out)
 {
 	const struct config_cluster *conf = &deps->process->config->cluster;
 	size_t n = cluster_members(deps->cluster), count[CLUSTER_LEFT + 1] = {0};
 
 	for (size_t i = 0; i < n; i++)
 		count[cluster_member_at(deps->cluster, i)->state]++;
-	expo_fmt(out,
+	textbuf_fmt(out,
 		"cluster %s, seen from %s, failure timeout %u ms\n"
 		"%zu members: %zu alive",
 		conf->name, deps->process->config->node, conf->silent_ms, n, count[CLUSTER_ALIVE]);
 	for (enum cluster_state s = CLUSTER_SUSPECT; s <= CLUSTER_LEFT; s++) {
 		if (count[s] > 0)
-			expo_fmt(out, ", %zu %s", count[s], cluster_state_name(s));
+			textbuf_fmt(out, ", %zu %s", count[s], cluster_state_name(s));
 	}
-	expo_str(out, "\n");
+	textbuf_str(out, "\n");
 }
 
-static void write_balancers(const struct cluster_status_deps *deps, struct expo *out)
+static void write_balancers(const struct cluster_status_deps *deps, struct textbuf *out)
 {
 	struct balancers b = count_balancers(deps);
 
-	expo_fmt(out, "a backend node: no VIPs, no vote; %u of %u balancers are alive\n", b.alive,
-		b.all);
+	textbuf_fmt(out, "a backend node: no VIPs, no vote; %u of %u balancers are alive\n",
+		b.alive, b.all);
 }
 
-static void write_keys(const struct cluster_status_deps *deps, struct expo *out)
+static void write_keys(const struct cluster_status_deps *deps, struct textbuf *out)
 {
 	uint32_t ids[16];
 	size_t n = cluster_key_ids(deps->cluster, ids, 16);
 
 	for (size_t i = 0; i < n; i++)
-		expo_fmt(out, "%s%08x %s", i ? ", " : "keys: ", ids[i], i ? "standby" : "active");
-	expo_str(out, n ? "\n" : "");
+		textbuf_fmt(
+			out, "%s%08x %s", i ? ", " : "keys: ", ids[i], i ? "standby" : "active");
+	textbuf_str(out, n ? "\n" : "");
 }
 
-void cluster_text(const struct cluster_status_deps *deps, struct expo *out)
+void cluster_text(const struct cluster_status_deps *deps, struct textbuf *out)
 {
 	struct warnings w;
 
 	if (!cluster_enabled(deps->cluster)) {
-		expo_fmt(out, "no cluster is configured: node %s is standalone\n",
+		textbuf_fmt(out, "no cluster is configured: node %s is standalone\n",
 			deps->process->config->node);
 		return;
 	}
@@ -473,6 +475,6 @@ void cluster_text(const struct cluster_status_deps *deps, struct expo *out)
 	write_keys(deps, out);
 	collect_warnings(deps, &w);
 	for (size_t i = 0; i < w.n; i++)
-		expo_fmt(out, "warning: %s\n", w.text[i]);
+		textbuf_fmt(out, "warning: %s\n", w.text[i]);
 	write_members(deps, out);
 }

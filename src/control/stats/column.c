@@ -11,27 +11,27 @@ static const char *const type_names[] = {
 	[STAT_U64] = "u64",
 };
 
-void stat_value_plain(const struct stat_value *v, struct expo *out)
+void stat_value_plain(const struct stat_value *v, struct textbuf *out)
 {
 	if (v->kind == STAT_NUMBER)
-		expo_fmt(out, "%lld", (long long)v->number);
+		textbuf_fmt(out, "%lld", (long long)v->number);
 	else if (v->kind == STAT_TEXT)
-		expo_str(out, v->text);
+		textbuf_str(out, v->text);
 }
 
-void stat_value_csv(const struct stat_value *v, struct expo *out)
+void stat_value_csv(const struct stat_value *v, struct textbuf *out)
 {
 	if (v->kind == STAT_NUMBER)
-		expo_fmt(out, "%lld,", (long long)v->number);
+		textbuf_fmt(out, "%lld,", (long long)v->number);
 	else if (v->kind == STAT_TEXT)
-		expo_csv_text(out, span_str(v->text));
+		textbuf_csv_text(out, span_str(v->text));
 	else
-		expo_csv_blank(out);
+		textbuf_csv_blank(out);
 }
 
-void stat_value_typed(const struct stat_column *c, const struct stat_value *v, struct expo *out)
+void stat_value_typed(const struct stat_column *c, const struct stat_value *v, struct textbuf *out)
 {
-	expo_fmt(out, ":%s:%s:", c->tags, type_names[c->type]);
+	textbuf_fmt(out, ":%s:%s:", c->tags, type_names[c->type]);
 	stat_value_plain(v, out);
 }
 

@@ -2,7 +2,7 @@
 #ifndef CONTROL_STATS_COLUMN_H
 #define CONTROL_STATS_COLUMN_H
 
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 #include <jansson.h>
 #include <stdint.h>
@@ -34,13 +34,13 @@ static inline struct stat_value stat_text(const char *text)
 }
 
 /* Writes the bare value, or nothing if it is blank. */
-void stat_value_plain(const struct stat_value *v, struct expo *out);
+void stat_value_plain(const struct stat_value *v, struct textbuf *out);
 
 /* Writes a CSV cell and its comma. */
-void stat_value_csv(const struct stat_value *v, struct expo *out);
+void stat_value_csv(const struct stat_value *v, struct textbuf *out);
 
 /* Writes ":TAGS:TYPE:VALUE". */
-void stat_value_typed(const struct stat_column *c, const struct stat_value *v, struct expo *out);
+void stat_value_typed(const struct stat_column *c, const struct stat_value *v, struct textbuf *out);
 
 /* Adds field, processNum, tags and value to `item`. The value must not be blank. Returns false
  * if out of memory. */

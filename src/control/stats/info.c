@@ -294,7 +294,7 @@ static void info_fill(const struct stat_deps *deps, struct info *i)
 	put_jobs(deps, i);
 }
 
-void info_text(const struct stat_deps *deps, struct expo *out)
+void info_text(const struct stat_deps *deps, struct textbuf *out)
 {
 	struct info i;
 
@@ -302,13 +302,13 @@ void info_text(const struct stat_deps *deps, struct expo *out)
 	for (unsigned key = 0; key < INFO_KEYS; key++) {
 		if (!keys[key].name)
 			continue;
-		expo_fmt(out, "%s: ", keys[key].name);
+		textbuf_fmt(out, "%s: ", keys[key].name);
 		stat_value_plain(&i.values[key], out);
-		expo_char(out, '\n');
+		textbuf_char(out, '\n');
 	}
 }
 
-void info_typed(const struct stat_deps *deps, struct expo *out)
+void info_typed(const struct stat_deps *deps, struct textbuf *out)
 {
 	struct info i;
 
@@ -316,9 +316,9 @@ void info_typed(const struct stat_deps *deps, struct expo *out)
 	for (unsigned key = 0; key < INFO_KEYS; key++) {
 		if (!keys[key].name)
 			continue;
-		expo_fmt(out, "%u.%s.1", key, keys[key].name);
+		textbuf_fmt(out, "%u.%s.1", key, keys[key].name);
 		stat_value_typed(&keys[key], &i.values[key], out);
-		expo_char(out, '\n');
+		textbuf_char(out, '\n');
 	}
 }
 

@@ -13,35 +13,37 @@
 
 static void write_ends(struct metrics_writer *w)
 {
-	static const struct expo_family ended = COUNTER("connections_ended",
+	static const struct textbuf_family ended = COUNTER("connections_ended",
 		"Finished client connections, including refused ones, by cause.");
 
 	family(w, &ended);
 	for (size_t i = 0; i < END_REASONS; i++) {
-		struct expo_label labels[] = {label("cause", end_reasons[i].name)};
+		struct textbuf_label labels[] = {label("cause", end_reasons[i].name)};
 		size_t offset = offsetof(struct counters, ended) + i * sizeof(counter_t);
 
-		expo_sample_u64(w->out, &ended, labels, 1, workers_sum(w->deps->workers, offset));
+		textbuf_sample_u64(
+			w->out, &ended, labels, 1, workers_sum(w->deps->workers, offset));
 	}
 }
 
 static void write_request_ends(struct metrics_writer *w)
 {
-	static const struct expo_family ended = COUNTER(
+	static const struct textbuf_family ended = COUNTER(
 		"requests_ended", "Finished HTTP requests, including refused ones, by cause.");
 
 	family(w, &ended);
 	for (size_t i = 0; i < END_REASONS; i++) {
-		struct expo_label labels[] = {label("cause", end_reasons[i].name)};
+		struct textbuf_label labels[] = {label("cause", end_reasons[i].name)};
 		size_t offset = offsetof(struct counters, requests_ended) + i * sizeof(counter_t);
 
-		expo_sample_u64(w->out, &ended, labels, 1, workers_sum(w->deps->workers, offset));
+		textbuf_sample_u64(
+			w->out, &ended, labels, 1, workers_sum(w->deps->workers, offset));
 	}
 }
 
 static void write_answers(struct metrics_writer *w)
 {
-	static const struct expo_family answers =
+	static const struct textbuf_family answers =
 		COUNTER("requests", "HTTP responses, by listener and status class.");
 	static const char *const classes[] = {"1xx", "2xx", "3xx", "4xx", "5xx"};
 	const struct config *config = w->deps->process->config;
@@ -51,26 +53,28 @@ static void write_answers(struct metrics_writer *w)
 		if (config->listeners[i].mode != MODE_HTTP)
 			continue;
 		for (unsigned class = 0; class < COUNTERS_STATUS_CLASSES; class ++) {
-			struct expo_label labels[] = {label("listener", config->listeners[i].name),
+			struct textbuf_label labels[] = {
+				label("listener", config->listeners[i].name),
 				label("code", classes[class])};
 			size_t offset = offsetof(struct counters_listener, answers) +
 					class * sizeof(counter_t);
 
-			expo_sample_u64(w->out, &answers, labels, 2,
+			textbuf_sample_u64(w->out, &answers, labels, 2,
 				workers_sum_listener(w->deps->workers, i, offset));
 		}
 	}
 }
 
 /* The counters_histogram at this offset, summed over the workers by `sum`. */
-static void histogram(struct metrics_writer *w, const struct expo_family *f,
-	const struct expo_label *labels, size_t n_labels,
+static void histogram(struct metrics_writer *w, const struct textbuf_family *f,
+	const struct textbuf_label *labels, size_t n_labels,
 	uint64_t (*sum)(const struct workers *workers, unsigned index, size_t offset),
 	unsigned index, size_t offset)
 {
 	double bounds[COUNTERS_BUCKETS - 1];
 	uint64_t counts[COUNTERS_BUCKETS];
-	struct expo_histogram h = {.bounds = bounds, .counts = counts, .n = COUNTERS_BUCKETS - 1};
+	struct textbuf_histogram h = {
+		.bounds = bounds, .counts = counts, .n = COUNTERS_BUCKETS - 1};
 
 	for (unsigned i = 0; i < COUNTERS_BUCKETS - 1; i++)
 		bounds[i] = (double)counters_bucket_limit_us(i) / 1e6;
@@ -81,20 +85,20 @@ static void histogram(struct metrics_writer *w, const struct expo_family *f,
 	h.sum = (double)sum(w->deps->workers, index,
 			offset + offsetof(struct counters_histogram, sum_us)) /
 		1e6;
-	expo_sample_histogram(w->out, f, labels, n_labels, &h);
+	textbuf_sample_histogram(w->out, f, labels, n_labels, &h);
 }
 
 /* --- listeners --- */
 
 static void write_round_trips(struct metrics_writer *w)
 {
-	static const struct expo_family trips = HISTOGRAM("listener_tcp_round_trip_seconds",
+	static const struct textbuf_family trips = HISTOGRAM("listener_tcp_round_trip_seconds",
 		"Client round-trip time of finished connections.");
 	const struct config *config = w->deps->process->config;
 
 	family(w, &trips);
 	for (unsigned i = 0; i < config->n_listeners; i++) {
-		struct expo_label labels[] = {label("listener", config->listeners[i].name)};
+		struct textbuf_label labels[] = {label("listener", config->listeners[i].name)};
 
 		histogram(w, &trips, labels, 1, workers_sum_listener, i,
 			offsetof(struct counters_listener, transport.round_trip));
@@ -104,7 +108,7 @@ static void write_round_trips(struct metrics_writer *w)
 static void write_listeners(struct metrics_writer *w)
 {
 	static const struct {
-		struct expo_family family;
+		struct textbuf_family family;
 		size_t offset;
 	} rows[] = {
 		{COUNTER("listener_accepted", "Connections accepted."),
@@ -140,9 +144,10 @@ static void write_listeners(struct metrics_writer *w)
 	for (size_t r = 0; r < sizeof(rows) / sizeof(rows[0]); r++) {
 		family(w, &rows[r].family);
 		for (unsigned i = 0; i < config->n_listeners; i++) {
-			struct expo_label labels[] = {label("listener", config->listeners[i].name)};
+			struct textbuf_label labels[] = {
+				label("listener", config->listeners[i].name)};
 
-			expo_sample_u64(w->out, &rows[r].family, labels, 1,
+			textbuf_sample_u64(w->out, &rows[r].family, labels, 1,
 				workers_sum_listener(w->deps->workers, i, rows[r].offset));
 		}
 	}
@@ -152,7 +157,7 @@ static void write_listeners(struct metrics_writer *w)
 
 /* A family with samples of every backend, or of every server. */
 struct sweep {
-	struct expo_family family;
+	struct textbuf_family family;
 	void (*backend)(struct metrics_writer *w, const struct sweep *m, const struct backend *b);
 	void (*server)(struct metrics_writer *w, const struct sweep *m, const struct server *s);
 	size_t offset; /* offset in the counters struct */
@@ -164,9 +169,9 @@ struct sweep {
 static void backend_sample(
 	struct metrics_writer *w, const struct sweep *m, const struct backend *b, uint64_t value)
 {
-	struct expo_label labels[] = {label("backend", b->conf->name)};
+	struct textbuf_label labels[] = {label("backend", b->conf->name)};
 
-	expo_sample_u64(w->out, &m->family, labels, 1, value);
+	textbuf_sample_u64(w->out, &m->family, labels, 1, value);
 }
 
 static void backend_counter(
@@ -200,7 +205,7 @@ static void backend_failing_open(
 static void backend_histogram(
 	struct metrics_writer *w, const struct sweep *m, const struct backend *b)
 {
-	struct expo_label labels[] = {label("backend", b->conf->name)};
+	struct textbuf_label labels[] = {label("backend", b->conf->name)};
 
 	histogram(w, &m->family, labels, 1, workers_sum_backend, b->index, m->offset);
 }
@@ -222,7 +227,7 @@ static void write_statuses(struct metrics_writer *w, const struct sweep *m, cons
 {
 	unsigned n = m->exact_codes ? COUNTERS_CODES : COUNTERS_STATUS_CLASSES;
 	uint64_t counts[COUNTERS_CODES], sum = 0;
-	struct expo_label labels[3] = {label("backend", b->conf->name)};
+	struct textbuf_label labels[3] = {label("backend", b->conf->name)};
 	size_t n_labels = s ? 3 : 2;
 	char code[16];
 
@@ -238,7 +243,7 @@ static void write_statuses(struct metrics_writer *w, const struct sweep *m, cons
 		else
 			snprintf(code, sizeof(code), "%uxx", i + 1);
 		labels[n_labels - 1] = label("code", code);
-		expo_sample_u64(w->out, &m->family, labels, n_labels, counts[i]);
+		textbuf_sample_u64(w->out, &m->family, labels, n_labels, counts[i]);
 	}
 }
 
@@ -257,15 +262,15 @@ static void server_statuses(struct metrics_writer *w, const struct sweep *m, con
 
 static void server_sample(struct metrics_writer *w, const struct sweep *m, const struct server *s)
 {
-	struct expo_label labels[] = {
+	struct textbuf_label labels[] = {
 		label("backend", s->backend->conf->name), label("server", s->name)};
 
 	if (m->us)
-		expo_sample_seconds(w->out, &m->family, labels, 2, m->us(s));
+		textbuf_sample_seconds(w->out, &m->family, labels, 2, m->us(s));
 	else if (m->value)
-		expo_sample_u64(w->out, &m->family, labels, 2, m->value(w->deps, s));
+		textbuf_sample_u64(w->out, &m->family, labels, 2, m->value(w->deps, s));
 	else
-		expo_sample_u64(w->out, &m->family, labels, 2,
+		textbuf_sample_u64(w->out, &m->family, labels, 2,
 			workers_sum_server(w->deps->workers, s->id, m->offset));
 }
 
@@ -273,7 +278,7 @@ static void server_sample(struct metrics_writer *w, const struct sweep *m, const
 static void server_histogram(
 	struct metrics_writer *w, const struct sweep *m, const struct server *s)
 {
-	struct expo_label labels[] = {
+	struct textbuf_label labels[] = {
 		label("backend", s->backend->conf->name), label("server", s->name)};
 
 	if (workers_sum_server(w->deps->workers, s->id,
@@ -331,11 +336,11 @@ static uint64_t server_check_us(const struct server *s)
 static void server_checks(struct metrics_writer *w, const struct sweep *m, const struct server *s)
 {
 	for (size_t i = 0; i < CHECK_STATUSES; i++) {
-		struct expo_label labels[] = {label("backend", s->backend->conf->name),
+		struct textbuf_label labels[] = {label("backend", s->backend->conf->name),
 			label("server", s->name), label("outcome", check_statuses[i].name)};
 
 		if (s->checks_by_status[i] > 0)
-			expo_sample_u64(w->out, &m->family, labels, 3, s->checks_by_status[i]);
+			textbuf_sample_u64(w->out, &m->family, labels, 3, s->checks_by_status[i]);
 	}
 }
 
@@ -492,7 +497,7 @@ static void sweep_on(struct metrics_writer *w, const struct sweep *m, struct met
 	at->server = 0;
 }
 
-bool metrics_next(const struct metrics_deps *deps, struct metrics_cursor *at, struct expo *out)
+bool metrics_next(const struct metrics_deps *deps, struct metrics_cursor *at, struct textbuf *out)
 {
 	struct metrics_writer w = {deps, out, at->format};
 
@@ -504,7 +509,7 @@ bool metrics_next(const struct metrics_deps *deps, struct metrics_cursor *at, st
 		sweep_on(&w, &sweeps[at->part - FIRSTS], at);
 	} else {
 		metrics_write_cluster(&w);
-		expo_metrics_end(out, at->format);
+		textbuf_metrics_end(out, at->format);
 		return false;
 	}
 	return true;

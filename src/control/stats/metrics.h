@@ -3,7 +3,7 @@
 #ifndef CONTROL_STATS_METRICS_H
 #define CONTROL_STATS_METRICS_H
 
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 struct metrics_deps {
 	const struct process *process;
@@ -25,13 +25,13 @@ struct metrics_deps {
 
 /* Set `format` and zero the rest. */
 struct metrics_cursor {
-	enum expo_format format;
+	enum textbuf_format format;
 	size_t part, backend, server;
 	uint32_t generation;
 	uint16_t slot; /* finds the current backend again after a reload */
 };
 
 /* Writes the next samples. Returns false when the output is complete. */
-bool metrics_next(const struct metrics_deps *deps, struct metrics_cursor *at, struct expo *out);
+bool metrics_next(const struct metrics_deps *deps, struct metrics_cursor *at, struct textbuf *out);
 
 #endif

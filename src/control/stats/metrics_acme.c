@@ -25,7 +25,7 @@ static uint64_t failing_since(const struct acme_status *s)
 void metrics_write_acme(struct metrics_writer *w)
 {
 	static const struct {
-		struct expo_family family;
+		struct textbuf_family family;
 		uint64_t (*value)(const struct acme_status *s);
 	} rows[] = {
 		{GAUGE("acme_issued", "1 if the node has a certificate from the CA."), is_issued},
@@ -36,7 +36,7 @@ void metrics_write_acme(struct metrics_writer *w)
 			 "Unix time of the first of these failures, or 0."),
 			failing_since},
 	};
-	static const struct expo_family unsaved =
+	static const struct textbuf_family unsaved =
 		GAUGE("acme_storage_failing", "1 while certificates cannot be saved.");
 	const struct acme *acme = w->deps->acme;
 
@@ -46,12 +46,12 @@ void metrics_write_acme(struct metrics_writer *w)
 		family(w, &rows[k].family);
 		for (size_t i = 0; i < acme_count(acme); i++) {
 			struct acme_status s;
-			struct expo_label labels[2];
+			struct textbuf_label labels[2];
 
 			acme_status(acme, i, &s);
 			labels[0] = label("name", s.names[0]);
 			labels[1] = label("id", s.id);
-			expo_sample_u64(w->out, &rows[k].family, labels, 2, rows[k].value(&s));
+			textbuf_sample_u64(w->out, &rows[k].family, labels, 2, rows[k].value(&s));
 		}
 	}
 	plain(w, &unsaved, acme_storage_error(acme) != 0);

@@ -5,7 +5,7 @@
 
 static void write_firing(struct metrics_writer *w, const struct alerts *a)
 {
-	static const struct expo_family firing =
+	static const struct textbuf_family firing =
 		GAUGE("alerts_firing", "Alerts that are firing in the cluster.");
 	uint64_t counts[ALERT_SEVERITIES] = {0};
 	struct notice n;
@@ -14,15 +14,15 @@ static void write_firing(struct metrics_writer *w, const struct alerts *a)
 		counts[n.severity]++;
 	family(w, &firing);
 	for (enum alert_severity s = 0; s < ALERT_SEVERITIES; s++) {
-		struct expo_label severity = label("severity", alert_severity_name(s));
+		struct textbuf_label severity = label("severity", alert_severity_name(s));
 
-		expo_sample_u64(w->out, &firing, &severity, 1, counts[s]);
+		textbuf_sample_u64(w->out, &firing, &severity, 1, counts[s]);
 	}
 }
 
 void metrics_write_alerts(struct metrics_writer *w)
 {
-	static const struct expo_family families[] = {
+	static const struct textbuf_family families[] = {
 		GAUGE("alerts_queued", "Notifications that wait for delivery."),
 		COUNTER("alerts_sent", "Notifications that this node delivered."),
 		COUNTER("alerts_failed_attempts", "Delivery attempts that failed."),
@@ -37,11 +37,11 @@ void metrics_write_alerts(struct metrics_writer *w)
 	for (size_t f = 0; f < sizeof(families) / sizeof(families[0]); f++) {
 		family(w, &families[f]);
 		for (size_t i = 0; i < alerts_targets(a); i++) {
-			struct expo_label target;
+			struct textbuf_label target;
 
 			alerts_target_status(a, i, &t);
 			target = label("target", t.conf->name);
-			expo_sample_u64(w->out, &families[f], &target, 1,
+			textbuf_sample_u64(w->out, &families[f], &target, 1,
 				(uint64_t[]){t.queued, t.sent, t.failed, t.dropped}[f]);
 		}
 	}

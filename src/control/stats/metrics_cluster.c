@@ -14,7 +14,7 @@
 
 static void write_states(struct metrics_writer *w)
 {
-	static const struct expo_family family =
+	static const struct textbuf_family family =
 		GAUGE("cluster_members", "Members of the cluster, this node included, by state.");
 	static const enum cluster_state states[] = {
 		CLUSTER_ALIVE, CLUSTER_SUSPECT, CLUSTER_DEAD, CLUSTER_LEFT};
@@ -22,32 +22,32 @@ static void write_states(struct metrics_writer *w)
 
 	for (size_t i = 0; i < cluster_members(w->deps->cluster); i++)
 		n[cluster_member_at(w->deps->cluster, i)->state]++;
-	expo_family(w->out, &family, w->format);
+	textbuf_family(w->out, &family, w->format);
 	for (size_t i = 0; i < 4; i++) {
-		struct expo_label labels[] = {label("state", cluster_state_name(states[i]))};
+		struct textbuf_label labels[] = {label("state", cluster_state_name(states[i]))};
 
-		expo_sample_u64(w->out, &family, labels, 1, n[states[i]]);
+		textbuf_sample_u64(w->out, &family, labels, 1, n[states[i]]);
 	}
 }
 
 static void write_round_trips(struct metrics_writer *w)
 {
-	static const struct expo_family family = GAUGE(
+	static const struct textbuf_family family = GAUGE(
 		"cluster_member_rtt_seconds", "Latest round-trip time to an observed member.");
 
-	expo_family(w->out, &family, w->format);
+	textbuf_family(w->out, &family, w->format);
 	for (size_t i = 0; i < cluster_members(w->deps->cluster); i++) {
 		const struct cluster_member *m = cluster_member_at(w->deps->cluster, i);
-		struct expo_label labels[] = {label("member", m->name)};
+		struct textbuf_label labels[] = {label("member", m->name)};
 
 		if (!m->self && m->rtt_us >= 0)
-			expo_sample_seconds(w->out, &family, labels, 1, (uint64_t)m->rtt_us);
+			textbuf_sample_seconds(w->out, &family, labels, 1, (uint64_t)m->rtt_us);
 	}
 }
 
 static void write_agreement(struct metrics_writer *w)
 {
-	static const struct expo_family
+	static const struct textbuf_family
 		differs = GAUGE("cluster_config_digest_differs",
 			"1 while live members with the same role have different configurations."),
 		lag = GAUGE("cluster_loop_lag_max_seconds",
@@ -63,26 +63,26 @@ static void write_agreement(struct metrics_writer *w)
 	}
 	plain(w, &differs, unequal > 0);
 	cluster_stats(w->deps->cluster, &stats);
-	expo_family(w->out, &lag, w->format);
-	expo_sample_seconds(w->out, &lag, NULL, 0, stats.lag_max_us);
+	textbuf_family(w->out, &lag, w->format);
+	textbuf_sample_seconds(w->out, &lag, NULL, 0, stats.lag_max_us);
 }
 
 /* --- datagrams --- */
 
 static void write_directions(
-	struct metrics_writer *w, const struct expo_family *f, uint64_t in, uint64_t out)
+	struct metrics_writer *w, const struct textbuf_family *f, uint64_t in, uint64_t out)
 {
-	struct expo_label labels[] = {label("direction", "in")};
+	struct textbuf_label labels[] = {label("direction", "in")};
 
-	expo_family(w->out, f, w->format);
-	expo_sample_u64(w->out, f, labels, 1, in);
+	textbuf_family(w->out, f, w->format);
+	textbuf_sample_u64(w->out, f, labels, 1, in);
 	labels[0] = label("direction", "out");
-	expo_sample_u64(w->out, f, labels, 1, out);
+	textbuf_sample_u64(w->out, f, labels, 1, out);
 }
 
 static void write_gossip(struct metrics_writer *w)
 {
-	static const struct expo_family
+	static const struct textbuf_family
 		packets = COUNTER("gossip_packets",
 			"Cluster datagrams sent and received, including refused ones."),
 		bytes = COUNTER(
@@ -96,34 +96,34 @@ static void write_gossip(struct metrics_writer *w)
 	write_directions(w, &packets, s.packets_in, s.packets_out);
 	write_directions(w, &bytes, s.bytes_in, s.bytes_out);
 	plain(w, &errors, s.send_errors);
-	expo_family(w->out, &refused, w->format);
+	textbuf_family(w->out, &refused, w->format);
 	for (unsigned i = 0; i < CLUSTER_REFUSALS; i++) {
-		struct expo_label labels[] = {label("cause", s.refused[i].cause)};
+		struct textbuf_label labels[] = {label("cause", s.refused[i].cause)};
 
-		expo_sample_u64(w->out, &refused, labels, 1, s.refused[i].count);
+		textbuf_sample_u64(w->out, &refused, labels, 1, s.refused[i].count);
 	}
 }
 
 static void write_liveness(struct metrics_writer *w)
 {
-	static const struct expo_family family =
+	static const struct textbuf_family family =
 		GAUGE("cluster_lifelines", "Liveness connections to observed members; missing "
 					   "means closed for several seconds.");
-	struct expo_label labels[] = {label("state", "open")};
+	struct textbuf_label labels[] = {label("state", "open")};
 	struct cluster_stats s;
 
 	cluster_stats(w->deps->cluster, &s);
-	expo_family(w->out, &family, w->format);
-	expo_sample_u64(w->out, &family, labels, 1, s.liveness_open);
+	textbuf_family(w->out, &family, w->format);
+	textbuf_sample_u64(w->out, &family, labels, 1, s.liveness_open);
 	labels[0] = label("state", "missing");
-	expo_sample_u64(w->out, &family, labels, 1, s.liveness_missing);
+	textbuf_sample_u64(w->out, &family, labels, 1, s.liveness_missing);
 }
 
 /* --- keys --- */
 
 static void write_keys(struct metrics_writer *w)
 {
-	static const struct expo_family
+	static const struct textbuf_family
 		info = GAUGE("cluster_key_info",
 			"Always 1; one series per loaded cluster key, by ID and state."),
 		waits = GAUGE(
@@ -131,39 +131,39 @@ static void write_keys(struct metrics_writer *w)
 	uint32_t ids[16];
 	size_t n = cluster_key_ids(w->deps->cluster, ids, 16);
 
-	expo_family(w->out, &info, w->format);
+	textbuf_family(w->out, &info, w->format);
 	for (size_t i = 0; i < n; i++) {
-		struct expo_label labels[2];
+		struct textbuf_label labels[2];
 		char id[16];
 
 		snprintf(id, sizeof(id), "%08" PRIx32, ids[i]);
 		labels[0] = label("id", id);
 		labels[1] = label("state", i ? "standby" : "active");
-		expo_sample_u64(w->out, &info, labels, 2, 1);
+		textbuf_sample_u64(w->out, &info, labels, 2, 1);
 	}
 	plain(w, &waits, cluster_pending_key_change(w->deps->cluster)[0] != '\0');
 }
 
 /* --- virtual addresses --- */
 
-static void each_vip(struct metrics_writer *w, const struct expo_family *f, size_t offset)
+static void each_vip(struct metrics_writer *w, const struct textbuf_family *f, size_t offset)
 {
-	expo_family(w->out, f, w->format);
+	textbuf_family(w->out, f, w->format);
 	for (size_t i = 0; i < vip_count(w->deps->vip); i++) {
-		struct expo_label labels[1];
+		struct textbuf_label labels[1];
 		struct vip_status v;
 		uint64_t n;
 
 		vip_status(w->deps->vip, i, &v);
 		labels[0] = label("address", v.address);
 		memcpy(&n, (const char *)&v + offset, sizeof(n));
-		expo_sample_u64(w->out, f, labels, 1, n);
+		textbuf_sample_u64(w->out, f, labels, 1, n);
 	}
 }
 
 static void write_vips(struct metrics_writer *w)
 {
-	static const struct expo_family
+	static const struct textbuf_family
 		met = GAUGE("cluster_quorum_met",
 			"1 while this node has quorum or has no VIPs configured."),
 		held = GAUGE("vip_held", "1 while this node holds the VIP."),
@@ -177,14 +177,14 @@ static void write_vips(struct metrics_writer *w)
 		vip_quorum(w->deps->vip, &q);
 	plain(w, &met, q.met);
 	plain(w, &tracked, !w->deps->vip || !vip_track_failure(w->deps->vip));
-	expo_family(w->out, &held, w->format);
+	textbuf_family(w->out, &held, w->format);
 	for (size_t i = 0; i < vip_count(w->deps->vip); i++) {
-		struct expo_label labels[1];
+		struct textbuf_label labels[1];
 		struct vip_status v;
 
 		vip_status(w->deps->vip, i, &v);
 		labels[0] = label("address", v.address);
-		expo_sample_u64(w->out, &held, labels, 1, v.mine);
+		textbuf_sample_u64(w->out, &held, labels, 1, v.mine);
 	}
 	each_vip(w, &taken, offsetof(struct vip_status, taken));
 	each_vip(w, &dropped, offsetof(struct vip_status, dropped));
@@ -193,7 +193,7 @@ static void write_vips(struct metrics_writer *w)
 
 void metrics_write_cluster(struct metrics_writer *w)
 {
-	static const struct expo_family dropped =
+	static const struct textbuf_family dropped =
 		COUNTER("notify_dropped", "Events dropped because cluster.notify was too slow.");
 
 	write_states(w);

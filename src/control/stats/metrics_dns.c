@@ -5,12 +5,12 @@
 
 void metrics_write_dns(struct metrics_writer *w)
 {
-	static const struct expo_family duration = HISTOGRAM("dns_query_duration_seconds",
-						"Time to resolve a host name."),
-					failures = COUNTER("dns_query_failures",
-						"Host name lookups that failed."),
-					failing = GAUGE("dns_names_failing",
-						"Host names whose last lookup failed.");
+	static const struct textbuf_family duration = HISTOGRAM("dns_query_duration_seconds",
+						   "Time to resolve a host name."),
+					   failures = COUNTER("dns_query_failures",
+						   "Host name lookups that failed."),
+					   failing = GAUGE("dns_names_failing",
+						   "Host names whose last lookup failed.");
 	const struct resolver *r = w->deps->resolver;
 	const struct dns_stats *stats;
 	const struct dns_name *name;
@@ -22,8 +22,8 @@ void metrics_write_dns(struct metrics_writer *w)
 	for (size_t at = 0; (name = resolver_next(r, &at)) != NULL;)
 		n_failing += name->error != NULL;
 	family(w, &duration);
-	expo_sample_histogram(w->out, &duration, NULL, 0,
-		&(struct expo_histogram){dns_time_bounds, stats->durations, DNS_TIME_BOUNDS,
+	textbuf_sample_histogram(w->out, &duration, NULL, 0,
+		&(struct textbuf_histogram){dns_time_bounds, stats->durations, DNS_TIME_BOUNDS,
 			(double)stats->total_us / 1e6});
 	plain(w, &failures, stats->failures);
 	plain(w, &failing, n_failing);

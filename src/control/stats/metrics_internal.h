@@ -3,42 +3,42 @@
 #define CONTROL_STATS_METRICS_INTERNAL_H
 
 #include "control/stats/metrics.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 /* The response being written. */
 struct metrics_writer {
 	const struct metrics_deps *deps;
-	struct expo *out;
-	enum expo_format format;
+	struct textbuf *out;
+	enum textbuf_format format;
 };
 
 #define COUNTER(n, h)                                                                              \
 	{                                                                                          \
-		"aegislb_" n "_total", h, EXPO_COUNTER                                             \
+		"aegislb_" n "_total", h, TEXTBUF_COUNTER                                          \
 	}
 #define GAUGE(n, h)                                                                                \
 	{                                                                                          \
-		"aegislb_" n, h, EXPO_GAUGE                                                        \
+		"aegislb_" n, h, TEXTBUF_GAUGE                                                     \
 	}
 #define HISTOGRAM(n, h)                                                                            \
 	{                                                                                          \
-		"aegislb_" n, h, EXPO_HISTOGRAM                                                    \
+		"aegislb_" n, h, TEXTBUF_HISTOGRAM                                                 \
 	}
 
-static inline struct expo_label label(const char *name, const char *value)
+static inline struct textbuf_label label(const char *name, const char *value)
 {
-	return (struct expo_label){name, span_str(value)};
+	return (struct textbuf_label){name, span_str(value)};
 }
 
-static inline void family(struct metrics_writer *w, const struct expo_family *f)
+static inline void family(struct metrics_writer *w, const struct textbuf_family *f)
 {
-	expo_family(w->out, f, w->format);
+	textbuf_family(w->out, f, w->format);
 }
 
-static inline void plain(struct metrics_writer *w, const struct expo_family *f, uint64_t v)
+static inline void plain(struct metrics_writer *w, const struct textbuf_family *f, uint64_t v)
 {
 	family(w, f);
-	expo_sample_u64(w->out, f, NULL, 0, v);
+	textbuf_sample_u64(w->out, f, NULL, 0, v);
 }
 
 /* Each function writes one or more complete metric families. */

@@ -20,7 +20,7 @@
 
 void metrics_write_process(struct metrics_writer *w)
 {
-	static const struct expo_family
+	static const struct textbuf_family
 		info = GAUGE("build_info", "Always 1; the version and node are its labels."),
 		start = GAUGE("start_time_seconds", "Unix time at which the daemon started."),
 		open = GAUGE("connections_open", "Client connections open."),
@@ -34,13 +34,13 @@ void metrics_write_process(struct metrics_writer *w)
 		lost = COUNTER("access_log_lost",
 			"Access log records lost to a full disk or a slow reader.");
 	const struct metrics_deps *deps = w->deps;
-	struct expo_label labels[] = {
+	struct textbuf_label labels[] = {
 		label("version", PACKAGE_VERSION), label("node", deps->process->config->node)};
 
 	family(w, &info);
-	expo_sample_u64(w->out, &info, labels, 2, 1);
+	textbuf_sample_u64(w->out, &info, labels, 2, 1);
 	family(w, &start);
-	expo_sample_seconds(w->out, &start, NULL, 0, deps->process->started_wall_us);
+	textbuf_sample_seconds(w->out, &start, NULL, 0, deps->process->started_wall_us);
 	plain(w, &open, atomic_load(&deps->load->connections));
 	plain(w, &limit, deps->process->config->limits.connections);
 	plain(w, &paused, deps->workers->paused > 0);
@@ -52,7 +52,7 @@ void metrics_write_process(struct metrics_writer *w)
 
 void metrics_write_redis(struct metrics_writer *w)
 {
-	static const struct expo_family
+	static const struct textbuf_family
 		away = GAUGE(
 			"redis_away", "1 while Redis is unavailable to a rate limit that uses it."),
 		unknown = COUNTER("limits_unknown",
@@ -65,7 +65,7 @@ void metrics_write_redis(struct metrics_writer *w)
 
 void metrics_write_certificates(struct metrics_writer *w)
 {
-	static const struct expo_family ends = GAUGE("certificate_not_after_time_seconds",
+	static const struct textbuf_family ends = GAUGE("certificate_not_after_time_seconds",
 		"Unix time at which the certificate expires.");
 
 	family(w, &ends);
@@ -74,16 +74,16 @@ void metrics_write_certificates(struct metrics_writer *w)
 
 		for (size_t k = 0; certs && k < certs_count(certs); k++) {
 			const struct cert *cert = certs_at(certs, k);
-			struct expo_label labels[] = {
+			struct textbuf_label labels[] = {
 				label("listener", w->deps->process->config->listeners[i].name),
 				label("file", cert->path)};
 
-			expo_sample_u64(w->out, &ends, labels, 2, (uint64_t)cert->not_after);
+			textbuf_sample_u64(w->out, &ends, labels, 2, (uint64_t)cert->not_after);
 		}
 	}
 }
 
-static struct expo_label worker_label(size_t index, char buf[24])
+static struct textbuf_label worker_label(size_t index, char buf[24])
 {
 	snprintf(buf, 24, "%zu", index);
 	return label("worker", buf);
@@ -92,7 +92,7 @@ static struct expo_label worker_label(size_t index, char buf[24])
 void metrics_write_workers(struct metrics_writer *w)
 {
 	static const struct {
-		struct expo_family family;
+		struct textbuf_family family;
 		size_t offset;
 	} rows[] = {
 		{COUNTER("worker_loops", "Iterations of the worker's event loop."),
@@ -107,7 +107,7 @@ void metrics_write_workers(struct metrics_writer *w)
 			 "Access records lost because the log could not keep up."),
 			offsetof(struct counters, access_dropped)},
 	};
-	static const struct expo_family
+	static const struct textbuf_family
 		busy = COUNTER("worker_busy_seconds",
 			"Time the worker spent working, not waiting for events."),
 		delay = GAUGE("worker_loop_delay_max_seconds",
@@ -117,24 +117,24 @@ void metrics_write_workers(struct metrics_writer *w)
 	for (size_t r = 0; r < sizeof(rows) / sizeof(rows[0]); r++) {
 		family(w, &rows[r].family);
 		for (size_t i = 0; i < w->deps->workers->count; i++) {
-			struct expo_label labels[] = {worker_label(i, buf)};
+			struct textbuf_label labels[] = {worker_label(i, buf)};
 
-			expo_sample_u64(w->out, &rows[r].family, labels, 1,
+			textbuf_sample_u64(w->out, &rows[r].family, labels, 1,
 				counter_at(w->deps->workers->handles[i].counters, rows[r].offset));
 		}
 	}
 	family(w, &busy);
 	for (size_t i = 0; i < w->deps->workers->count; i++) {
-		struct expo_label labels[] = {worker_label(i, buf)};
+		struct textbuf_label labels[] = {worker_label(i, buf)};
 
-		expo_sample_seconds(w->out, &busy, labels, 1,
+		textbuf_sample_seconds(w->out, &busy, labels, 1,
 			counter_get(&w->deps->workers->handles[i].counters->busy_us));
 	}
 	family(w, &delay);
 	for (size_t i = 0; i < w->deps->workers->count; i++) {
-		struct expo_label labels[] = {worker_label(i, buf)};
+		struct textbuf_label labels[] = {worker_label(i, buf)};
 
-		expo_sample_seconds(w->out, &delay, labels, 1,
+		textbuf_sample_seconds(w->out, &delay, labels, 1,
 			counter_get(&w->deps->workers->handles[i].counters->loop_delay_max_us));
 	}
 }
@@ -169,25 +169,25 @@ static size_t read_interfaces(struct interface all[INTERFACES_MAX])
 
 void metrics_write_interfaces(struct metrics_writer *w)
 {
-	static const struct expo_family bytes = COUNTER("interface_bytes",
+	static const struct textbuf_family bytes = COUNTER("interface_bytes",
 		"Bytes sent and received on the host's network interfaces by all processes.");
 	struct interface all[INTERFACES_MAX];
 	size_t n = read_interfaces(all);
 
 	family(w, &bytes);
 	for (size_t i = 0; i < n; i++) {
-		struct expo_label labels[] = {
+		struct textbuf_label labels[] = {
 			label("interface", all[i].name), label("direction", "in")};
 
-		expo_sample_u64(w->out, &bytes, labels, 2, all[i].in);
+		textbuf_sample_u64(w->out, &bytes, labels, 2, all[i].in);
 		labels[1] = label("direction", "out");
-		expo_sample_u64(w->out, &bytes, labels, 2, all[i].out);
+		textbuf_sample_u64(w->out, &bytes, labels, 2, all[i].out);
 	}
 }
 
 void metrics_write_anycast(struct metrics_writer *w)
 {
-	static const struct expo_family
+	static const struct textbuf_family
 		announced = GAUGE("anycast_announced",
 			"Whether this node offers its anycast addresses to BIRD."),
 		drained = GAUGE("anycast_drained",

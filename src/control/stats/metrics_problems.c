@@ -15,24 +15,25 @@ static bool has_same_labels(const json_t *a, const json_t *b)
 }
 
 static void write_problem(
-	struct metrics_writer *w, const struct expo_family *f, const json_t *list, size_t i)
+	struct metrics_writer *w, const struct textbuf_family *f, const json_t *list, size_t i)
 {
 	const json_t *p = json_array_get(list, i);
-	struct expo_label labels[KEYS];
+	struct textbuf_label labels[KEYS];
 
 	for (size_t k = 0; k < i; k++)
 		if (has_same_labels(json_array_get(list, k), p))
 			return;
 	for (size_t k = 0; k < KEYS; k++)
 		labels[k] = label(keys[k], json_string_value(json_object_get(p, keys[k])));
-	expo_sample_u64(w->out, f, labels, KEYS, 1);
+	textbuf_sample_u64(w->out, f, labels, KEYS, 1);
 }
 
 void metrics_write_problems(struct metrics_writer *w)
 {
-	static const struct expo_family counts = GAUGE("problems", "Current problems by severity."),
-					each = GAUGE("problem",
-						"1 for each problem in `show problems`.");
+	static const struct textbuf_family counts = GAUGE(
+						   "problems", "Current problems by severity."),
+					   each = GAUGE("problem",
+						   "1 for each problem in `show problems`.");
 	json_t *all = w->deps->problems ? problems_json(w->deps->problems) : NULL;
 	const json_t *list = json_object_get(all, "problems");
 
@@ -40,9 +41,9 @@ void metrics_write_problems(struct metrics_writer *w)
 		return;
 	family(w, &counts);
 	for (enum problem_severity s = 0; s < PROBLEM_SEVERITIES; s++) {
-		struct expo_label severity = label("severity", problem_severity_name(s));
+		struct textbuf_label severity = label("severity", problem_severity_name(s));
 
-		expo_sample_u64(w->out, &counts, &severity, 1,
+		textbuf_sample_u64(w->out, &counts, &severity, 1,
 			(uint64_t)json_integer_value(
 				json_object_get(all, problem_severity_name(s))));
 	}

@@ -11,33 +11,34 @@ static double percentile_ms(const struct recent_counts *c, unsigned percent)
 	return (double)recent_percentile_us(c->first_byte, percent) / 1000;
 }
 
-static void write_codes(const struct recent_counts *c, unsigned class, struct expo *out)
+static void write_codes(const struct recent_counts *c, unsigned class, struct textbuf *out)
 {
 	bool any = false;
 
 	for (unsigned i = 0; i < COUNTERS_CODES; i++) {
 		if (counters_codes[i] / 100u != class + 1 || c->codes[i] == 0)
 			continue;
-		expo_fmt(out, "%s%u: %" PRIu64, any ? ", " : " (", counters_codes[i], c->codes[i]);
+		textbuf_fmt(
+			out, "%s%u: %" PRIu64, any ? ", " : " (", counters_codes[i], c->codes[i]);
 		any = true;
 	}
-	expo_str(out, any ? ")" : "");
+	textbuf_str(out, any ? ")" : "");
 }
 
-void responses_summary(const struct recent_counts *c, struct expo *out)
+void responses_summary(const struct recent_counts *c, struct textbuf *out)
 {
 	const char *separator = "; ";
 
-	expo_fmt(out, "%" PRIu64 " finished, %" PRIu64 " failed", c->finished, c->failed);
+	textbuf_fmt(out, "%" PRIu64 " finished, %" PRIu64 " failed", c->finished, c->failed);
 	for (unsigned class = 0; class < COUNTERS_STATUS_CLASSES; class ++) {
 		if (c->classes[class] == 0)
 			continue;
-		expo_fmt(out, "%s%uxx %" PRIu64, separator, class + 1, c->classes[class]);
+		textbuf_fmt(out, "%s%uxx %" PRIu64, separator, class + 1, c->classes[class]);
 		write_codes(c, class, out);
 		separator = ", ";
 	}
 	if (recent_samples(c->first_byte) > 0)
-		expo_fmt(out, "; first byte p50 %.1f ms, p95 %.1f ms, p99 %.1f ms",
+		textbuf_fmt(out, "; first byte p50 %.1f ms, p95 %.1f ms, p99 %.1f ms",
 			percentile_ms(c, 50), percentile_ms(c, 95), percentile_ms(c, 99));
 }
 
@@ -63,19 +64,19 @@ static json_t *row_json(const char *backend, const char *server, const struct re
 		classes, "codes", codes, "first_byte_ms", latency);
 }
 
-static void write_json(json_t *row, struct expo *out)
+static void write_json(json_t *row, struct textbuf *out)
 {
 	char *text = row ? json_dumps(row, JSON_COMPACT | JSON_REAL_PRECISION(8)) : NULL;
 
 	if (text)
-		expo_str(out, text);
+		textbuf_str(out, text);
 	else
 		out->failed = true;
 	free(text);
 	json_decref(row);
 }
 
-bool responses_next(const struct stat_deps *deps, struct responses_cursor *at, struct expo *out)
+bool responses_next(const struct stat_deps *deps, struct responses_cursor *at, struct textbuf *out)
 {
 	const struct recent *recent = sampler_recent(deps->sampler);
 	const struct server *s = NULL;
@@ -83,14 +84,14 @@ bool responses_next(const struct stat_deps *deps, struct responses_cursor *at, s
 	struct recent_counts c;
 
 	if (!at->begun && !at->json)
-		expo_str(out, "# last 5 minutes\n");
+		textbuf_str(out, "# last 5 minutes\n");
 	if (at->backend < servers_backends(deps->servers) &&
 		at->row > servers_backend(deps->servers, at->backend)->n_servers) {
 		at->backend++;
 		at->row = 0;
 	}
 	if (at->backend >= servers_backends(deps->servers)) {
-		expo_str(out, !at->json ? "" : at->begun ? "]" : "[]");
+		textbuf_str(out, !at->json ? "" : at->begun ? "]" : "[]");
 		return false;
 	}
 	b = servers_backend(deps->servers, at->backend);
@@ -101,12 +102,12 @@ bool responses_next(const struct stat_deps *deps, struct responses_cursor *at, s
 		recent_backend(recent, b, &c);
 	}
 	if (at->json) {
-		expo_char(out, at->begun ? ',' : '[');
+		textbuf_char(out, at->begun ? ',' : '[');
 		write_json(row_json(b->conf->name, s ? s->name : NULL, &c), out);
 	} else {
-		expo_fmt(out, "%s%s%s: ", b->conf->name, s ? "/" : "", s ? s->name : "");
+		textbuf_fmt(out, "%s%s%s: ", b->conf->name, s ? "/" : "", s ? s->name : "");
 		responses_summary(&c, out);
-		expo_char(out, '\n');
+		textbuf_char(out, '\n');
 	}
 	at->begun = true;
 	at->row++;

@@ -12,9 +12,9 @@ struct responses_cursor {
 };
 
 /* Writes the next row. Returns false when the output is complete. */
-bool responses_next(const struct stat_deps *deps, struct responses_cursor *at, struct expo *out);
+bool responses_next(const struct stat_deps *deps, struct responses_cursor *at, struct textbuf *out);
 
 /* Writes a summary such as "40 finished, 30 failed; 2xx 10, 5xx 30 (500: 30); first byte …". */
-void responses_summary(const struct recent_counts *c, struct expo *out);
+void responses_summary(const struct recent_counts *c, struct textbuf *out);
 
 #endif

@@ -10,14 +10,14 @@
 static json_t *text_json(const char *text)
 {
 	json_t *string = text ? json_string(text) : json_null();
-	struct expo escaped;
+	struct textbuf escaped;
 
 	if (string || !text)
 		return string;
-	expo_init(&escaped);
-	expo_log_word(&escaped, span_str(text));
+	textbuf_init(&escaped);
+	textbuf_log_word(&escaped, span_str(text));
 	string = json_stringn(escaped.buf, escaped.len);
-	expo_release(&escaped);
+	textbuf_release(&escaped);
 	return string;
 }
 
@@ -66,23 +66,23 @@ static json_t *backends_json(const struct config *c, const struct config_route *
 static json_t *response_json(const struct config_route *r)
 {
 	const struct config_redirect *to = &r->redirect;
-	struct expo text;
+	struct textbuf text;
 	json_t *json;
 
-	expo_init(&text);
+	textbuf_init(&text);
 	if (r->closed)
-		expo_fmt(&text, "closed: %s", r->closed);
+		textbuf_fmt(&text, "closed: %s", r->closed);
 	else if (r->action == ACTION_REDIRECT)
-		expo_fmt(&text, "redirect %u %s%s%s%s", to->status, to->scheme ? to->scheme : "",
+		textbuf_fmt(&text, "redirect %u %s%s%s%s", to->status, to->scheme ? to->scheme : "",
 			to->scheme ? "://" : "", to->host ? to->host : "",
 			to->path ? to->path : "");
 	else if (r->action == ACTION_RESPOND)
-		expo_fmt(&text, "respond %u", r->respond.status);
+		textbuf_fmt(&text, "respond %u", r->respond.status);
 	else if (r->action != ACTION_BACKEND)
-		expo_str(&text, r->action == ACTION_HEALTH ? "health endpoint" : "status page");
-	expo_char(&text, '\0');
+		textbuf_str(&text, r->action == ACTION_HEALTH ? "health endpoint" : "status page");
+	textbuf_char(&text, '\0');
 	json = text.failed ? NULL : text_json(text.len > 1 ? text.buf : NULL);
-	expo_release(&text);
+	textbuf_release(&text);
 	return json;
 }
 
@@ -109,7 +109,7 @@ static json_t *route_json(const struct config *c, const struct config_listener *
 }
 
 /* A listener's rows are its routes, its default backend and its backend for clients without TLS. */
-static void write_row(const struct config *c, struct routes_cursor *at, struct expo *out)
+static void write_row(const struct config *c, struct routes_cursor *at, struct textbuf *out)
 {
 	const struct config_listener *l = &c->listeners[at->listener];
 	size_t row = at->row++;
@@ -126,7 +126,7 @@ static void write_row(const struct config *c, struct routes_cursor *at, struct e
 		is_route && row >= l->n_routes - l->n_discovered);
 	text = json ? json_dumps(json, JSON_COMPACT) : NULL;
 	if (text)
-		expo_fmt(out, "%c%s", at->begun ? ',' : '[', text);
+		textbuf_fmt(out, "%c%s", at->begun ? ',' : '[', text);
 	else
 		out->failed = true;
 	at->begun = true;
@@ -134,14 +134,14 @@ static void write_row(const struct config *c, struct routes_cursor *at, struct e
 	json_decref(json);
 }
 
-bool routes_next(const struct config *c, struct routes_cursor *at, struct expo *out)
+bool routes_next(const struct config *c, struct routes_cursor *at, struct textbuf *out)
 {
 	if (at->listener < c->n_listeners && at->row >= c->listeners[at->listener].n_routes + 2) {
 		at->listener++;
 		at->row = 0;
 	}
 	if (at->listener >= c->n_listeners) {
-		expo_str(out, at->begun ? "]" : "[]");
+		textbuf_str(out, at->begun ? "]" : "[]");
 		return false;
 	}
 	write_row(c, at, out);

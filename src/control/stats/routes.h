@@ -4,7 +4,7 @@
 #define CONTROL_STATS_ROUTES_H
 
 #include "config/config.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 /* A zeroed cursor is at the start. */
 struct routes_cursor {
@@ -14,6 +14,6 @@ struct routes_cursor {
 
 /* Appends at most one route, and returns false after the end of the array. A reload between calls
  * is safe, but may skip or repeat routes. */
-bool routes_next(const struct config *c, struct routes_cursor *at, struct expo *out);
+bool routes_next(const struct config *c, struct routes_cursor *at, struct textbuf *out);
 
 #endif

@@ -6,7 +6,7 @@
 #include "control/health/shared_health.h"
 #include "control/servers/servers.h"
 #include "control/stats/table.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 #include <jansson.h>
 
@@ -17,8 +17,8 @@ struct cluster_status_deps {
 };
 
 /* Format `show info` as HAProxy 2.6 does. */
-void info_text(const struct stat_deps *deps, struct expo *out);
-void info_typed(const struct stat_deps *deps, struct expo *out);
+void info_text(const struct stat_deps *deps, struct textbuf *out);
+void info_typed(const struct stat_deps *deps, struct textbuf *out);
 json_t *info_json(const struct stat_deps *deps);
 
 /* Formats an RFC 3339 time, or null for 0. */
@@ -40,7 +40,7 @@ const char *cluster_health_name(const struct shared_health *h, const struct serv
 json_t *health_json(const struct servers *servers, const struct shared_health *h);
 json_t *cluster_json(const struct cluster_status_deps *deps);
 
-void cluster_text(const struct cluster_status_deps *deps, struct expo *out);
+void cluster_text(const struct cluster_status_deps *deps, struct textbuf *out);
 
 /* Lists the latest `max` events (0 for all), newest first. */
 json_t *events_json(const struct event_log *events, size_t max);

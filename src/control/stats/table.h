@@ -183,10 +183,10 @@ bool stat_next(const struct stat_deps *deps, const struct stat_filter *f, struct
 /* Returns a listener's open sessions. */
 uint64_t stat_listener_current(const struct stat_deps *deps, unsigned listener);
 
-void stat_header_csv(struct expo *out);
-void stat_row_csv(const struct stat_row *row, struct expo *out);
-void stat_row_typed(const struct stat_row *row, struct expo *out);
-void stat_row_json(const struct stat_row *row, struct expo *out);
+void stat_header_csv(struct textbuf *out);
+void stat_row_csv(const struct stat_row *row, struct textbuf *out);
+void stat_row_typed(const struct stat_row *row, struct textbuf *out);
+void stat_row_json(const struct stat_row *row, struct textbuf *out);
 
 enum stat_format { STAT_CSV, STAT_TYPED, STAT_JSON };
 
@@ -199,6 +199,6 @@ struct stat_table {
 };
 
 /* Writes the next row with any header or trailer. Returns false when the table is complete. */
-bool stat_table_next(const struct stat_deps *deps, struct stat_table *t, struct expo *out);
+bool stat_table_next(const struct stat_deps *deps, struct stat_table *t, struct textbuf *out);
 
 #endif

@@ -6,30 +6,30 @@
 #include <stdlib.h>
 
 /* HAProxy puts a "-" cell before the module columns, also in the header. */
-static void module_mark(struct expo *out)
+static void module_mark(struct textbuf *out)
 {
-	expo_str(out, "-,");
+	textbuf_str(out, "-,");
 }
 
-void stat_header_csv(struct expo *out)
+void stat_header_csv(struct textbuf *out)
 {
-	expo_str(out, "# ");
+	textbuf_str(out, "# ");
 	for (unsigned i = 0; i < STAT_COLUMNS; i++) {
 		if (i == STAT_MODULES)
 			module_mark(out);
-		expo_fmt(out, "%s,", stat_columns[i].name);
+		textbuf_fmt(out, "%s,", stat_columns[i].name);
 	}
-	expo_csv_end(out);
+	textbuf_csv_end(out);
 }
 
-void stat_row_csv(const struct stat_row *row, struct expo *out)
+void stat_row_csv(const struct stat_row *row, struct textbuf *out)
 {
 	for (unsigned i = 0; i < STAT_COLUMNS; i++) {
 		if (i == STAT_MODULES)
 			module_mark(out);
 		stat_value_csv(&row->values[i], out);
 	}
-	expo_csv_end(out);
+	textbuf_csv_end(out);
 }
 
 /* HAProxy tags a few columns otherwise on BACKEND rows, where they are sums. */
@@ -43,7 +43,7 @@ static struct stat_column column_of(const struct stat_row *row, unsigned id)
 	return c;
 }
 
-void stat_row_typed(const struct stat_row *row, struct expo *out)
+void stat_row_typed(const struct stat_row *row, struct textbuf *out)
 {
 	static const char letters[] = {
 		[STAT_FRONTEND] = 'F', [STAT_BACKEND] = 'B', [STAT_SERVER] = 'S'};
@@ -53,12 +53,12 @@ void stat_row_typed(const struct stat_row *row, struct expo *out)
 
 		if (row->values[i].kind == STAT_BLANK)
 			continue;
-		expo_fmt(out, "%c.%u.%u.%u.%s.1", letters[row->object], row->iid, row->sid, i,
+		textbuf_fmt(out, "%c.%u.%u.%u.%s.1", letters[row->object], row->iid, row->sid, i,
 			c.name);
 		stat_value_typed(&c, &row->values[i], out);
-		expo_char(out, '\n');
+		textbuf_char(out, '\n');
 	}
-	expo_char(out, '\n');
+	textbuf_char(out, '\n');
 }
 
 static json_t *row_json(const struct stat_row *row)
@@ -85,20 +85,20 @@ static json_t *row_json(const struct stat_row *row)
 	return array;
 }
 
-void stat_row_json(const struct stat_row *row, struct expo *out)
+void stat_row_json(const struct stat_row *row, struct textbuf *out)
 {
 	json_t *json = row_json(row);
 	char *line = json ? json_dumps(json, JSON_COMPACT) : NULL;
 
 	if (line)
-		expo_str(out, line);
+		textbuf_str(out, line);
 	else
 		out->failed = true;
 	free(line);
 	json_decref(json);
 }
 
-bool stat_table_next(const struct stat_deps *deps, struct stat_table *t, struct expo *out)
+bool stat_table_next(const struct stat_deps *deps, struct stat_table *t, struct textbuf *out)
 {
 	struct stat_row row;
 
@@ -106,7 +106,7 @@ bool stat_table_next(const struct stat_deps *deps, struct stat_table *t, struct 
 		stat_header_csv(out);
 	if (!stat_next(deps, &t->filter, &t->at, &row)) {
 		if (t->format == STAT_JSON)
-			expo_str(out, t->begun ? "]" : "[]");
+			textbuf_str(out, t->begun ? "]" : "[]");
 		return false;
 	}
 	switch (t->format) {
@@ -117,7 +117,7 @@ bool stat_table_next(const struct stat_deps *deps, struct stat_table *t, struct 
 		stat_row_typed(&row, out);
 		break;
 	case STAT_JSON:
-		expo_char(out, t->begun ? ',' : '[');
+		textbuf_char(out, t->begun ? ',' : '[');
 		stat_row_json(&row, out);
 		break;
 	}

@@ -23,7 +23,7 @@ struct traffic_report {
 
 struct sums {
 	struct traffic_totals services[SCOPES];
-	struct expo nodes[SCOPES], missing;
+	struct textbuf nodes[SCOPES], missing;
 	bool failed;
 };
 
@@ -64,8 +64,8 @@ static void sum_up(struct sums *sums, const struct traffic_deps *deps,
 	enum traffic_tier edge = edge_tier(deps->cluster, l, tier);
 	enum scope scope = tier == edge ? CLUSTER : BACKEND_TIER;
 
-	expo_fmt(&sums->nodes[NODE], "%s\n", self);
-	expo_fmt(&sums->nodes[scope], "%s\n", self);
+	textbuf_fmt(&sums->nodes[NODE], "%s\n", self);
+	textbuf_fmt(&sums->nodes[scope], "%s\n", self);
 	for (size_t i = 0; i < l->n; i++) {
 		const struct traffic_series *s = l->series[i];
 
@@ -76,17 +76,17 @@ static void sum_up(struct sums *sums, const struct traffic_deps *deps,
 			continue;
 		}
 		scope = s->tier == edge ? CLUSTER : BACKEND_TIER;
-		expo_fmt(&sums->nodes[scope], "%s\n", s->node);
+		textbuf_fmt(&sums->nodes[scope], "%s\n", s->node);
 	}
 	for (size_t i = 1; i < cluster_members(deps->cluster); i++) {
 		const char *name = cluster_member_at(deps->cluster, i)->name;
 
 		if (!traffic_totals_find(l, name, ""))
-			expo_fmt(&sums->missing, "%s\n", name);
+			textbuf_fmt(&sums->missing, "%s\n", name);
 	}
 }
 
-static const char *copy_names(char **to, const struct expo *names)
+static const char *copy_names(char **to, const struct textbuf *names)
 {
 	char *start = *to;
 
@@ -138,15 +138,15 @@ struct traffic_report *traffic_report_of(
 		r->last = r->nodes[BACKEND_TIER][0] ? BACKEND_TIER : CLUSTER;
 	for (unsigned i = 0; i < SCOPES; i++) {
 		traffic_totals_release(&sums.services[i]);
-		expo_release(&sums.nodes[i]);
+		textbuf_release(&sums.nodes[i]);
 	}
-	expo_release(&sums.missing);
+	textbuf_release(&sums.missing);
 	return r;
 }
 
 /* --- text --- */
 
-static void write_size(struct expo *out, uint64_t bytes)
+static void write_size(struct textbuf *out, uint64_t bytes)
 {
 	static const char *const units[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
 	double n = (double)bytes;
@@ -154,17 +154,17 @@ static void write_size(struct expo *out, uint64_t bytes)
 
 	for (; n >= 999.95 && unit < 6; unit++)
 		n /= 1000;
-	expo_fmt(out, " %7.*f %-*s", unit > 0, n, 2, units[unit]);
+	textbuf_fmt(out, " %7.*f %-*s", unit > 0, n, 2, units[unit]);
 }
 
-static void write_names(struct expo *out, const char *names)
+static void write_names(struct textbuf *out, const char *names)
 {
 	for (const char *p = names; *p; p += strcspn(p, "\n") + 1)
-		expo_fmt(out, " %.*s", (int)strcspn(p, "\n"), p);
-	expo_char(out, '\n');
+		textbuf_fmt(out, " %.*s", (int)strcspn(p, "\n"), p);
+	textbuf_char(out, '\n');
 }
 
-static void write_rows(struct expo *out, const struct traffic_series *s, bool months)
+static void write_rows(struct textbuf *out, const struct traffic_series *s, bool months)
 {
 	char period[TRAFFIC_PERIOD_TEXT];
 
@@ -173,24 +173,24 @@ static void write_rows(struct expo *out, const struct traffic_series *s, bool mo
 
 		if (traffic_is_month(row->period) != months)
 			continue;
-		expo_fmt(out, "%-24s %-10s", s->service[0] ? s->service : "(all)",
+		textbuf_fmt(out, "%-24s %-10s", s->service[0] ? s->service : "(all)",
 			traffic_period_text(row->period, period));
 		write_size(out, row->in);
 		write_size(out, row->out);
 		write_size(out, row->in + row->out);
-		expo_char(out, '\n');
+		textbuf_char(out, '\n');
 	}
 }
 
-bool traffic_report_text(struct traffic_report *r, struct expo *out)
+bool traffic_report_text(struct traffic_report *r, struct textbuf *out)
 {
 	static const char *const titles[SCOPES] = {"# this node:", "# cluster, counted at:",
 		"# backend tier, not added to the cluster total:"};
 
 	if (r->at == r->first[r->scope]) {
-		expo_str(out, titles[r->scope]);
+		textbuf_str(out, titles[r->scope]);
 		write_names(out, r->nodes[r->scope]);
-		expo_fmt(out, "%-24s %-10s %10s %10s %10s\n", "# service", "UTC", "ingress",
+		textbuf_fmt(out, "%-24s %-10s %10s %10s %10s\n", "# service", "UTC", "ingress",
 			"egress", "total");
 	}
 	write_rows(out, &r->series[r->at], true);
@@ -198,7 +198,7 @@ bool traffic_report_text(struct traffic_report *r, struct expo *out)
 	if (++r->at < r->first[r->scope + 1] || r->scope++ < r->last)
 		return true;
 	if (r->missing[0]) {
-		expo_str(out, "# no data from:");
+		textbuf_str(out, "# no data from:");
 		write_names(out, r->missing);
 	}
 	return false;
@@ -207,72 +207,72 @@ bool traffic_report_text(struct traffic_report *r, struct expo *out)
 /* --- JSON --- */
 
 /* Writes text up to a newline as a JSON string. */
-static void write_string(struct expo *out, const char *text)
+static void write_string(struct textbuf *out, const char *text)
 {
-	expo_char(out, '"');
+	textbuf_char(out, '"');
 	for (const unsigned char *p = (const unsigned char *)text; *p && *p != '\n'; p++)
 		if (*p < ' ' || *p > '~' || *p == '"' || *p == '\\')
-			expo_fmt(out, "\\u%04x", *p);
+			textbuf_fmt(out, "\\u%04x", *p);
 		else
-			expo_char(out, (char)*p);
-	expo_char(out, '"');
+			textbuf_char(out, (char)*p);
+	textbuf_char(out, '"');
 }
 
-static void write_array(struct expo *out, const char *key, const char *names)
+static void write_array(struct textbuf *out, const char *key, const char *names)
 {
-	expo_fmt(out, "\"%s\":[", key);
+	textbuf_fmt(out, "\"%s\":[", key);
 	for (const char *p = names; *p; p += strcspn(p, "\n") + 1) {
-		expo_str(out, p == names ? "" : ",");
+		textbuf_str(out, p == names ? "" : ",");
 		write_string(out, p);
 	}
-	expo_char(out, ']');
+	textbuf_char(out, ']');
 }
 
-static void write_periods(struct expo *out, const struct traffic_series *s, bool months)
+static void write_periods(struct textbuf *out, const struct traffic_series *s, bool months)
 {
 	char period[TRAFFIC_PERIOD_TEXT];
 	const char *comma = "";
 
-	expo_str(out, months ? ",\"months\":{" : "\"days\":{");
+	textbuf_str(out, months ? ",\"months\":{" : "\"days\":{");
 	for (unsigned i = 0; i < s->n_rows; i++) {
 		const struct traffic_row *row = &s->rows[i];
 
 		if (traffic_is_month(row->period) != months)
 			continue;
-		expo_fmt(out,
+		textbuf_fmt(out,
 			"%s\"%s\":{\"ingress\":%" PRIu64 ",\"egress\":%" PRIu64
 			",\"total\":%" PRIu64 "}",
 			comma, traffic_period_text(row->period, period), row->in, row->out,
 			row->in + row->out);
 		comma = ",";
 	}
-	expo_char(out, '}');
+	textbuf_char(out, '}');
 }
 
-bool traffic_report_json(struct traffic_report *r, struct expo *out)
+bool traffic_report_json(struct traffic_report *r, struct textbuf *out)
 {
 	const struct traffic_series *s = &r->series[r->at];
 	size_t index = r->at - r->first[r->scope];
 
 	if (index == 0) {
-		expo_fmt(out, "%c\"%s\":{", r->at == 0 ? '{' : ',', scope_names[r->scope]);
+		textbuf_fmt(out, "%c\"%s\":{", r->at == 0 ? '{' : ',', scope_names[r->scope]);
 		write_array(out, "nodes", r->nodes[r->scope]);
-		expo_char(out, ',');
+		textbuf_char(out, ',');
 	} else {
-		expo_str(out, index > 1 ? "," : "");
+		textbuf_str(out, index > 1 ? "," : "");
 		write_string(out, s->service);
-		expo_str(out, ":{");
+		textbuf_str(out, ":{");
 	}
 	write_periods(out, s, false);
 	write_periods(out, s, true);
-	expo_str(out, index == 0 ? ",\"services\":{" : "}");
+	textbuf_str(out, index == 0 ? ",\"services\":{" : "}");
 	if (++r->at < r->first[r->scope + 1])
 		return true;
-	expo_str(out, "}}");
+	textbuf_str(out, "}}");
 	if (++r->scope < SCOPES)
 		return true;
-	expo_char(out, ',');
+	textbuf_char(out, ',');
 	write_array(out, "missing", r->missing);
-	expo_char(out, '}');
+	textbuf_char(out, '}');
 	return false;
 }

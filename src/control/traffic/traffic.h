@@ -4,7 +4,7 @@
 #define CONTROL_TRAFFIC_TRAFFIC_H
 
 #include "base/mono.h"
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 struct traffic;
 struct traffic_report;
@@ -32,7 +32,7 @@ const char *traffic_error(const struct traffic *t);
 struct traffic_report *traffic_report_new(struct traffic *t);
 
 /* Write the next part of `show traffic` or its JSON form. Return false at the end. */
-bool traffic_report_text(struct traffic_report *r, struct expo *out);
-bool traffic_report_json(struct traffic_report *r, struct expo *out);
+bool traffic_report_text(struct traffic_report *r, struct textbuf *out);
+bool traffic_report_json(struct traffic_report *r, struct textbuf *out);
 
 #endif

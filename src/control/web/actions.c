@@ -31,23 +31,23 @@ static const struct action {
 /* Writes the reply to `out` without its severity, and returns false if it is an error. The words are
  * never split again, so a target cannot add arguments or commands. */
 static bool run(const struct actions_deps *deps, const char *const *words, const char *target,
-	enum command_level level, const char *by, struct expo *out)
+	enum command_level level, const char *by, struct textbuf *out)
 {
 	struct command_session session = {.level = level, .severity = SEVERITY_AS_NUMBER};
-	struct expo line, reply;
+	struct textbuf line, reply;
 	struct command cmd = {
 		.table = deps->commands, .session = &session, .by = by, .out = &reply};
 	struct span text;
 	bool ok;
 
-	expo_init(&line);
-	expo_init(&reply);
+	textbuf_init(&line);
+	textbuf_init(&reply);
 	for (unsigned i = 0; i <= COMMAND_ARGS_MAX; i++)
 		cmd.args[i] = "";
 	for (; words[cmd.n_args]; cmd.n_args++) {
 		cmd.args[cmd.n_args] =
 			words[cmd.n_args] == target_word ? target : words[cmd.n_args];
-		expo_fmt(&line, "%s%s", cmd.n_args ? " " : "", cmd.args[cmd.n_args]);
+		textbuf_fmt(&line, "%s%s", cmd.n_args ? " " : "", cmd.args[cmd.n_args]);
 	}
 	if (!line.failed)
 		command_run(&cmd, span_of(line.buf, line.len), deps->process->read_only_reason);
@@ -55,10 +55,10 @@ static bool run(const struct actions_deps *deps, const char *const *words, const
 	command_end(&cmd);
 	text = span_of(reply.buf, reply.len);
 	ok = !web_strip_prefix(text, "[3]: ", &text);
-	expo_span(out, text);
+	textbuf_span(out, text);
 	out->failed |= line.failed || reply.failed;
-	expo_release(&line);
-	expo_release(&reply);
+	textbuf_release(&line);
+	textbuf_release(&reply);
 	return ok;
 }
 
@@ -83,7 +83,7 @@ static void on_saved(void *arg)
 	int error = state_error(s->deps->state);
 
 	if (error)
-		expo_fmt(&s->response->body,
+		textbuf_fmt(&s->response->body,
 			"Applied, but a restart would lose it: state.json cannot be written: %s.\n",
 			strerror(error));
 	web_response_send(s->response);
@@ -135,23 +135,23 @@ static void act(const struct actions_deps *deps, const struct action *action,
 {
 	char target[TARGET_MAX + 1], addr[ADDR_TEXT_MAX];
 	struct session session;
-	struct expo by;
+	struct textbuf by;
 
 	if (!login_check(deps->login, q, a, &session))
 		return;
 	if (!read_target(q->query, target))
 		return web_respond_text(
 			a, 400, "Expected ?target=BACKEND/SERVER or ?target=ADDRESS.\n");
-	expo_init(&by);
-	expo_str(&by, "by dashboard user ");
-	expo_log_quoted(&by, span_of(session.user, session.user_n));
-	expo_fmt(&by, " from %s", addr_format_ip(&q->client, addr));
-	expo_char(&by, '\0');
+	textbuf_init(&by);
+	textbuf_str(&by, "by dashboard user ");
+	textbuf_log_quoted(&by, span_of(session.user, session.user_n));
+	textbuf_fmt(&by, " from %s", addr_format_ip(&q->client, addr));
+	textbuf_char(&by, '\0');
 	if (by.failed)
 		web_respond_text(a, 503, "Out of memory.\n");
 	else
 		change(deps, action, target, by.buf, a);
-	expo_release(&by);
+	textbuf_release(&by);
 }
 
 /* --- refusing other sites --- */
@@ -205,9 +205,9 @@ static void describe(const char *why, struct web_response *a)
 {
 	a->type = "application/json";
 	if (why)
-		expo_fmt(&a->body, "{\"enabled\":false,\"reason\":\"%s\"}", why);
+		textbuf_fmt(&a->body, "{\"enabled\":false,\"reason\":\"%s\"}", why);
 	else
-		expo_str(&a->body, "{\"enabled\":true,\"reason\":null}");
+		textbuf_str(&a->body, "{\"enabled\":true,\"reason\":null}");
 }
 
 static const struct action *find_action(struct span name)
@@ -241,7 +241,7 @@ bool actions_respond(
 		web_respond_text(a, 405, "Use POST.\n");
 	} else if (why) {
 		a->code = 403;
-		expo_fmt(&a->body, "%s\n", why);
+		textbuf_fmt(&a->body, "%s\n", why);
 	} else if (action) {
 		act(deps, action, q, a);
 	} else if (span_eq(name, span_str("logout"))) {

@@ -40,7 +40,7 @@ static void end(struct web_connection *v)
 	list_del(&v->node);
 	list_del(&v->waits);
 	v->connections->n--;
-	expo_release(&v->respond.body);
+	textbuf_release(&v->respond.body);
 	free(v->respond.state);
 	if (v->deadline)
 		event_free(v->deadline);
@@ -58,37 +58,37 @@ static void set_deadline(struct web_connection *v, unsigned ms)
 	evtimer_add(v->deadline, &tv);
 }
 
-static void put_head(struct expo *e, const struct web_response *a, bool chunked)
+static void put_head(struct textbuf *e, const struct web_response *a, bool chunked)
 {
-	expo_fmt(e, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\n", a->code, http_reason(a->code),
+	textbuf_fmt(e, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\n", a->code, http_reason(a->code),
 		a->type);
 	if (chunked)
-		expo_str(e, "Transfer-Encoding: chunked\r\n");
+		textbuf_str(e, "Transfer-Encoding: chunked\r\n");
 	else if (!a->more) /* a streamed response has no known length */
-		expo_fmt(e, "Content-Length: %zu\r\n", a->body.len);
-	expo_str(e, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"
-		    "Connection: close\r\n");
+		textbuf_fmt(e, "Content-Length: %zu\r\n", a->body.len);
+	textbuf_str(e, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"
+		       "Connection: close\r\n");
 	if (a->retry_after_s)
-		expo_fmt(e, "Retry-After: %u\r\n", a->retry_after_s);
-	expo_str(e, a->fields ? a->fields : "");
-	expo_str(e, "\r\n");
+		textbuf_fmt(e, "Retry-After: %u\r\n", a->retry_after_s);
+	textbuf_str(e, a->fields ? a->fields : "");
+	textbuf_str(e, "\r\n");
 }
 
 /* Takes the body. */
 static void send_response(struct web_connection *v, struct web_response *a, bool with_body)
 {
-	struct expo head;
+	struct textbuf head;
 	bool ok;
 
-	expo_init(&head);
+	textbuf_init(&head);
 	put_head(&head, a, false);
 	v->state = WEB_ANSWERED;
 	ok = !head.failed && !a->body.failed &&
 	     bufferevent_write(v->bev, head.buf, head.len) == 0 &&
 	     (!with_body || a->body.len == 0 ||
 		     bufferevent_write(v->bev, a->body.buf, a->body.len) == 0);
-	expo_release(&head);
-	expo_release(&a->body);
+	textbuf_release(&head);
+	textbuf_release(&a->body);
 	if (!ok)
 		end(v);
 }
@@ -97,16 +97,16 @@ static void send_text(struct web_connection *v, unsigned code, const char *text)
 {
 	struct web_response a = {.code = code, .type = "text/plain; charset=utf-8"};
 
-	expo_init(&a.body);
-	expo_str(&a.body, text);
-	expo_char(&a.body, '\n');
+	textbuf_init(&a.body);
+	textbuf_str(&a.body, text);
+	textbuf_char(&a.body, '\n');
 	send_response(v, &a, true);
 }
 
 void web_respond_text(struct web_response *a, unsigned code, const char *text)
 {
 	a->code = code;
-	expo_str(&a->body, text);
+	textbuf_str(&a->body, text);
 }
 
 void web_response_defer(struct web_response *a, void (*cancel)(void *arg), void *arg)
@@ -144,26 +144,26 @@ static void on_written(struct bufferevent *bev, void *arg);
 static void send_chunk(struct web_connection *v)
 {
 	struct web_response *a = &v->respond;
-	struct expo out;
+	struct textbuf out;
 	bool ok, empty;
 
-	expo_init(&out);
+	textbuf_init(&out);
 	if (!v->begun)
 		put_head(&out, a, v->chunked);
 	if (v->chunked && a->body.len > 0)
-		expo_fmt(&out, "%zx\r\n", a->body.len);
-	expo_span(&out, span_of(a->body.buf, a->body.len));
+		textbuf_fmt(&out, "%zx\r\n", a->body.len);
+	textbuf_span(&out, span_of(a->body.buf, a->body.len));
 	if (v->chunked && a->body.len > 0)
-		expo_str(&out, "\r\n");
+		textbuf_str(&out, "\r\n");
 	if (v->chunked && !a->more)
-		expo_str(&out, "0\r\n\r\n");
+		textbuf_str(&out, "0\r\n\r\n");
 	v->begun = true;
 	if (!a->more)
 		v->state = WEB_ANSWERED;
-	expo_release(&a->body);
+	textbuf_release(&a->body);
 	ok = !out.failed && bufferevent_write(v->bev, out.buf, out.len) == 0;
 	empty = out.len == 0;
-	expo_release(&out);
+	textbuf_release(&out);
 	if (!ok)
 		end(v);
 	else if (empty) /* an empty write triggers no callback */
@@ -356,7 +356,7 @@ void web_connection_begin(
 	v->connections = connections;
 	v->client = *client;
 	v->respond = (struct web_response){.code = 200, .type = "text/plain; charset=utf-8"};
-	expo_init(&v->respond.body);
+	textbuf_init(&v->respond.body);
 	list_init(&v->waits);
 	list_add_tail(refused ? &connections->refused : &connections->open, &v->node);
 	connections->n++;

@@ -8,9 +8,9 @@
 
 #include "base/list.h"
 #include "base/span.h"
-#include "expo/expo.h"
 #include "http/request.h"
 #include "net/addr.h"
+#include "textbuf/textbuf.h"
 
 #include <event2/event.h>
 #include <stdbool.h>
@@ -38,9 +38,9 @@ struct web_response {
 	const char *type;	/* Content-Type */
 	const char *fields;	/* extra headers, each ending with CRLF, or NULL */
 	unsigned retry_after_s; /* 0: no Retry-After header */
-	struct expo body;
+	struct textbuf body;
 	/* Appends to `body` and returns false at the end. Optional; not called for HEAD. */
-	bool (*more)(void *state, struct expo *body);
+	bool (*more)(void *state, struct textbuf *body);
 	void *state; /* for `more`; the connection frees it */
 };
 

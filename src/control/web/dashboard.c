@@ -47,5 +47,5 @@ void dashboard_respond(struct web_response *a)
 {
 	a->type = "text/html; charset=utf-8";
 	a->fields = security_headers();
-	expo_str(&a->body, (const char *)dashboard_html);
+	textbuf_str(&a->body, (const char *)dashboard_html);
 }

@@ -72,15 +72,15 @@ static void log_attempt(const struct attempt *t, bool good)
 {
 	size_t n = t->session.user_n < LOGGED_USER_MAX ? t->session.user_n : LOGGED_USER_MAX;
 	char addr[ADDR_TEXT_MAX];
-	struct expo line;
+	struct textbuf line;
 
-	expo_init(&line);
-	expo_fmt(&line, "event=%s src=%s port=%u listener=status.http user=",
+	textbuf_init(&line);
+	textbuf_fmt(&line, "event=%s src=%s port=%u listener=status.http user=",
 		good ? "sign-in" : "auth-fail", addr_format_ip(&t->client, addr), t->client.port);
-	expo_log_quoted(&line, span_of(t->session.user, n));
+	textbuf_log_quoted(&line, span_of(t->session.user, n));
 	if (!line.failed)
 		log_notice("security", "%.*s", (int)line.len, line.buf);
-	expo_release(&line);
+	textbuf_release(&line);
 }
 
 static void finish(struct login *l, struct attempt *t, bool good)
@@ -93,7 +93,7 @@ static void finish(struct login *l, struct attempt *t, bool good)
 		t->session.expires_s = unique_expiry(l);
 		session_write(&t->session, t->hash, l->key, token);
 		a->type = "application/json";
-		expo_fmt(&a->body, "{\"token\":\"%s\",\"expires_in_s\":%d}", token, SESSION_S);
+		textbuf_fmt(&a->body, "{\"token\":\"%s\",\"expires_in_s\":%d}", token, SESSION_S);
 	} else if (a) {
 		web_respond_text(a, 403, "Wrong user name or password.\n");
 	}
@@ -148,7 +148,7 @@ static bool is_too_fast(struct login *l, const struct addr *client, struct web_r
 	wait_s = wait_us / 1000000 + 1;
 	a->code = 429;
 	a->retry_after_s = (unsigned)wait_s;
-	expo_fmt(&a->body, "Too many sign-in attempts. Try again in %" PRIu64 " s.\n", wait_s);
+	textbuf_fmt(&a->body, "Too many sign-in attempts. Try again in %" PRIu64 " s.\n", wait_s);
 	return true;
 }
 

@@ -21,12 +21,12 @@
 static void respond_bytes(struct web_response *a, const char *type, const void *body, size_t n)
 {
 	a->type = type;
-	expo_span(&a->body, span_of(body, n));
+	textbuf_span(&a->body, span_of(body, n));
 }
 
 static void out_of_memory(struct web_response *a)
 {
-	expo_clear(&a->body);
+	textbuf_clear(&a->body);
 	web_respond_text(a, 503, "out of memory\n");
 }
 
@@ -54,7 +54,7 @@ struct long_page {
 };
 
 static struct long_page *begin_long(const struct pages_deps *deps, struct web_response *a,
-	const char *type, bool (*more)(void *state, struct expo *body))
+	const char *type, bool (*more)(void *state, struct textbuf *body))
 {
 	struct long_page *page = calloc(1, sizeof(*page));
 
@@ -69,14 +69,14 @@ static struct long_page *begin_long(const struct pages_deps *deps, struct web_re
 	return page;
 }
 
-static bool more_metrics(void *state, struct expo *body)
+static bool more_metrics(void *state, struct textbuf *body)
 {
 	struct long_page *page = state;
 
 	return metrics_next(page->deps->metrics, &page->metrics, body);
 }
 
-static bool more_stat(void *state, struct expo *body)
+static bool more_stat(void *state, struct textbuf *body)
 {
 	struct long_page *page = state;
 
@@ -123,7 +123,7 @@ static void page_metrics(
 		more_metrics);
 
 	if (page)
-		page->metrics.format = open ? EXPO_OPENMETRICS : EXPO_PROMETHEUS;
+		page->metrics.format = open ? TEXTBUF_OPENMETRICS : TEXTBUF_PROMETHEUS;
 }
 
 static void page_csv(
@@ -222,7 +222,7 @@ static void page_history(
 	respond_json(a, history_json(sampler_history(deps->stat->sampler)));
 }
 
-static bool more_responses(void *state, struct expo *body)
+static bool more_responses(void *state, struct textbuf *body)
 {
 	struct long_page *page = state;
 
@@ -239,7 +239,7 @@ static void page_responses(
 		page->responses.json = true;
 }
 
-static bool more_traffic(void *state, struct expo *body)
+static bool more_traffic(void *state, struct textbuf *body)
 {
 	return traffic_report_json(state, body);
 }
@@ -255,7 +255,7 @@ static void page_traffic(
 	a->more = more_traffic;
 }
 
-static bool more_routes(void *state, struct expo *body)
+static bool more_routes(void *state, struct textbuf *body)
 {
 	struct long_page *page = state;
 

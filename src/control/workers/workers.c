@@ -1,8 +1,8 @@
 #include "control/workers/workers.h"
 
 #include "control/core/event_log.h"
-#include "expo/expo.h"
 #include "log/log.h"
+#include "textbuf/textbuf.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -155,18 +155,18 @@ void workers_on_auth_failed(struct workers *workers, const struct worker_event *
 {
 	const struct refusal_info *e = r->items.errors;
 	char addr[ADDR_TEXT_MAX];
-	struct expo line;
+	struct textbuf line;
 
 	if (r->n == 0)
 		return;
-	expo_init(&line);
-	expo_fmt(&line, "event=auth-fail src=%s port=%u listener=%s user=",
+	textbuf_init(&line);
+	textbuf_fmt(&line, "event=auth-fail src=%s port=%u listener=%s user=",
 		addr_format_ip(&e->client, addr), e->client.port,
 		generations_listener_name(workers->process->generations, e->listener));
-	expo_log_quoted(&line, span_str(e->name));
+	textbuf_log_quoted(&line, span_str(e->name));
 	if (!line.failed)
 		log_notice("security", "%.*s", (int)line.len, line.buf);
-	expo_release(&line);
+	textbuf_release(&line);
 }
 
 /* All workers lose Redis together, so log each change once. */

@@ -13,13 +13,13 @@ enum { LINE = 1000 };
 static size_t lines, written;
 static struct web_connections connections;
 
-static bool more(void *state, struct expo *body)
+static bool more(void *state, struct textbuf *body)
 {
 	size_t *left = state;
 
 	if (*left == 0)
 		return false;
-	expo_fmt(body, "%0*zu\n", LINE - 1, --*left);
+	textbuf_fmt(body, "%0*zu\n", LINE - 1, --*left);
 	written++;
 	return true;
 }

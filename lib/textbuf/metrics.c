@@ -1,4 +1,4 @@
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 #include "base/utf8.h"
 
@@ -16,11 +16,11 @@ static bool ends_with_total(struct span name)
 }
 
 /* Returns the family name. OpenMetrics omits a counter's "_total" suffix here. */
-static struct span family_name(const struct expo_family *f, enum expo_format format)
+static struct span family_name(const struct textbuf_family *f, enum textbuf_format format)
 {
 	struct span name = span_str(f->name);
 
-	if (format == EXPO_OPENMETRICS && f->type == EXPO_COUNTER && ends_with_total(name))
+	if (format == TEXTBUF_OPENMETRICS && f->type == TEXTBUF_COUNTER && ends_with_total(name))
 		name.n -= sizeof(total) - 1;
 	return name;
 }
@@ -30,7 +30,7 @@ static struct span family_name(const struct expo_family *f, enum expo_format for
  * escaped quotes. Invalid UTF-8, as in a file name, is escaped too, because a scraper would reject
  * the whole page.
  */
-static void escape(struct expo *e, struct span s, bool quotes)
+static void escape(struct textbuf *e, struct span s, bool quotes)
 {
 	size_t run = 0, i = 0;
 
@@ -42,38 +42,38 @@ static void escape(struct expo *e, struct span s, bool quotes)
 			i += n;
 			continue;
 		}
-		expo_span(e, span_of(s.p + run, i - run));
+		textbuf_span(e, span_of(s.p + run, i - run));
 		if (n == 0)
-			expo_fmt(e, "\\\\x%02x", s.p[i]);
+			textbuf_fmt(e, "\\\\x%02x", s.p[i]);
 		else
-			expo_fmt(e, "\\%c", c == '\n' ? 'n' : c);
+			textbuf_fmt(e, "\\%c", c == '\n' ? 'n' : c);
 		run = ++i;
 	}
 	if (run < s.n)
-		expo_span(e, span_of(s.p + run, s.n - run));
+		textbuf_span(e, span_of(s.p + run, s.n - run));
 }
 
-void expo_family(struct expo *e, const struct expo_family *f, enum expo_format format)
+void textbuf_family(struct textbuf *e, const struct textbuf_family *f, enum textbuf_format format)
 {
 	static const char *const types[] = {"counter", "gauge", "histogram"};
 	struct span name = family_name(f, format);
 
-	expo_str(e, "# HELP ");
-	expo_span(e, name);
-	expo_char(e, ' ');
-	escape(e, span_str(f->help), format == EXPO_OPENMETRICS);
-	expo_str(e, "\n# TYPE ");
-	expo_span(e, name);
-	expo_fmt(e, " %s\n", types[f->type]);
+	textbuf_str(e, "# HELP ");
+	textbuf_span(e, name);
+	textbuf_char(e, ' ');
+	escape(e, span_str(f->help), format == TEXTBUF_OPENMETRICS);
+	textbuf_str(e, "\n# TYPE ");
+	textbuf_span(e, name);
+	textbuf_fmt(e, " %s\n", types[f->type]);
 }
 
 /* Writes the shortest decimal form that parses back to the same double. */
-static void number(struct expo *e, double v)
+static void number(struct textbuf *e, double v)
 {
 	char text[32];
 
 	if (isinf(v)) {
-		expo_str(e, "+Inf");
+		textbuf_str(e, "+Inf");
 		return;
 	}
 	for (int digits = 6; digits <= 17; digits++) {
@@ -81,80 +81,80 @@ static void number(struct expo *e, double v)
 		if (strtod(text, NULL) == v)
 			break;
 	}
-	expo_str(e, text);
+	textbuf_str(e, text);
 }
 
 struct series {
 	const char *name;
-	const struct expo_label *labels;
+	const struct textbuf_label *labels;
 	size_t n_labels;
 };
 
 /* Writes a sample's name and labels. `le` is a histogram bucket's bound, or NULL. */
-static void series(struct expo *e, const struct series *s, const char *suffix, const double *le)
+static void series(struct textbuf *e, const struct series *s, const char *suffix, const double *le)
 {
 	char before = '{';
 
-	expo_str(e, s->name);
-	expo_str(e, suffix);
+	textbuf_str(e, s->name);
+	textbuf_str(e, suffix);
 	for (size_t i = 0; i < s->n_labels; i++) {
-		expo_char(e, before);
-		expo_str(e, s->labels[i].name);
-		expo_str(e, "=\"");
+		textbuf_char(e, before);
+		textbuf_str(e, s->labels[i].name);
+		textbuf_str(e, "=\"");
 		escape(e, s->labels[i].value, true);
-		expo_char(e, '"');
+		textbuf_char(e, '"');
 		before = ',';
 	}
 	if (le) {
-		expo_char(e, before);
-		expo_str(e, "le=\"");
+		textbuf_char(e, before);
+		textbuf_str(e, "le=\"");
 		number(e, *le);
-		expo_char(e, '"');
+		textbuf_char(e, '"');
 		before = ',';
 	}
-	expo_str(e, before == ',' ? "} " : " ");
+	textbuf_str(e, before == ',' ? "} " : " ");
 }
 
-static void value_u64(struct expo *e, uint64_t v)
+static void value_u64(struct textbuf *e, uint64_t v)
 {
-	expo_u64(e, v);
-	expo_char(e, '\n');
+	textbuf_u64(e, v);
+	textbuf_char(e, '\n');
 }
 
-void expo_sample_u64(struct expo *e, const struct expo_family *f, const struct expo_label *labels,
-	size_t n_labels, uint64_t v)
+void textbuf_sample_u64(struct textbuf *e, const struct textbuf_family *f,
+	const struct textbuf_label *labels, size_t n_labels, uint64_t v)
 {
 	series(e, &(struct series){f->name, labels, n_labels}, "", NULL);
 	value_u64(e, v);
 }
 
 /* Writes microseconds as seconds, in exact integer arithmetic. */
-static void value_seconds(struct expo *e, uint64_t us)
+static void value_seconds(struct textbuf *e, uint64_t us)
 {
 	char digits[6];
 	size_t n = sizeof(digits);
 
-	expo_u64(e, us / 1000000);
+	textbuf_u64(e, us / 1000000);
 	for (uint64_t rest = us % 1000000, i = n; i > 0; rest /= 10)
 		digits[--i] = (char)('0' + rest % 10);
 	while (n > 0 && digits[n - 1] == '0')
 		n--;
 	if (n > 0) {
-		expo_char(e, '.');
-		expo_span(e, span_of(digits, n));
+		textbuf_char(e, '.');
+		textbuf_span(e, span_of(digits, n));
 	}
-	expo_char(e, '\n');
+	textbuf_char(e, '\n');
 }
 
-void expo_sample_seconds(struct expo *e, const struct expo_family *f,
-	const struct expo_label *labels, size_t n_labels, uint64_t us)
+void textbuf_sample_seconds(struct textbuf *e, const struct textbuf_family *f,
+	const struct textbuf_label *labels, size_t n_labels, uint64_t us)
 {
 	series(e, &(struct series){f->name, labels, n_labels}, "", NULL);
 	value_seconds(e, us);
 }
 
-void expo_sample_histogram(struct expo *e, const struct expo_family *f,
-	const struct expo_label *labels, size_t n_labels, const struct expo_histogram *h)
+void textbuf_sample_histogram(struct textbuf *e, const struct textbuf_family *f,
+	const struct textbuf_label *labels, size_t n_labels, const struct textbuf_histogram *h)
 {
 	const struct series s = {f->name, labels, n_labels};
 	const double above = INFINITY;
@@ -167,13 +167,13 @@ void expo_sample_histogram(struct expo *e, const struct expo_family *f,
 	}
 	series(e, &s, "_sum", NULL);
 	number(e, h->sum);
-	expo_char(e, '\n');
+	textbuf_char(e, '\n');
 	series(e, &s, "_count", NULL);
 	value_u64(e, count);
 }
 
-void expo_metrics_end(struct expo *e, enum expo_format format)
+void textbuf_metrics_end(struct textbuf *e, enum textbuf_format format)
 {
-	if (format == EXPO_OPENMETRICS)
-		expo_str(e, "# EOF\n");
+	if (format == TEXTBUF_OPENMETRICS)
+		textbuf_str(e, "# EOF\n");
 }

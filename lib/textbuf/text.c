@@ -1,28 +1,28 @@
-#include "expo/expo.h"
+#include "textbuf/textbuf.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-void expo_init(struct expo *e)
+void textbuf_init(struct textbuf *e)
 {
-	*e = (struct expo){0};
+	*e = (struct textbuf){0};
 }
 
-void expo_release(struct expo *e)
+void textbuf_release(struct textbuf *e)
 {
 	free(e->buf);
-	expo_init(e);
+	textbuf_init(e);
 }
 
-void expo_clear(struct expo *e)
+void textbuf_clear(struct textbuf *e)
 {
 	e->len = 0;
 	e->failed = false;
 }
 
-bool expo_reserve(struct expo *e, size_t n)
+bool textbuf_reserve(struct textbuf *e, size_t n)
 {
 	size_t room = e->_room > 0 ? e->_room : 512;
 	char *buf;
@@ -43,7 +43,7 @@ bool expo_reserve(struct expo *e, size_t n)
 	return true;
 }
 
-void expo_u64(struct expo *e, uint64_t v)
+void textbuf_u64(struct textbuf *e, uint64_t v)
 {
 	char digits[20];
 	size_t at = sizeof(digits);
@@ -52,10 +52,10 @@ void expo_u64(struct expo *e, uint64_t v)
 		digits[--at] = (char)('0' + v % 10);
 		v /= 10;
 	} while (v > 0);
-	expo_span(e, span_of(digits + at, sizeof(digits) - at));
+	textbuf_span(e, span_of(digits + at, sizeof(digits) - at));
 }
 
-void expo_vfmt(struct expo *e, const char *fmt, va_list ap)
+void textbuf_vfmt(struct textbuf *e, const char *fmt, va_list ap)
 {
 	va_list again;
 	int n;
@@ -64,22 +64,22 @@ void expo_vfmt(struct expo *e, const char *fmt, va_list ap)
 	n = vsnprintf(NULL, 0, fmt, ap);
 	if (n < 0)
 		e->failed = true;
-	else if (expo_reserve(e, (size_t)n + 1)) /* vsnprintf ends with NUL */
+	else if (textbuf_reserve(e, (size_t)n + 1)) /* vsnprintf ends with NUL */
 		e->len += (size_t)vsnprintf(e->buf + e->len, (size_t)n + 1, fmt, again);
 	va_end(again);
 }
 
-void expo_fmt(struct expo *e, const char *fmt, ...)
+void textbuf_fmt(struct textbuf *e, const char *fmt, ...)
 {
 	va_list ap;
 
 	va_start(ap, fmt);
-	expo_vfmt(e, fmt, ap);
+	textbuf_vfmt(e, fmt, ap);
 	va_end(ap);
 }
 
 /* Appends `s`, with quotes, backslashes and all bytes outside `lowest` to '~' written as \xNN. */
-static void escape(struct expo *e, struct span s, uint8_t lowest)
+static void escape(struct textbuf *e, struct span s, uint8_t lowest)
 {
 	static const char digits[] = "0123456789abcdef";
 	size_t run = 0;
@@ -89,26 +89,26 @@ static void escape(struct expo *e, struct span s, uint8_t lowest)
 
 		if (c >= lowest && c <= '~' && c != '"' && c != '\\')
 			continue;
-		expo_span(e, span_of(s.p + run, i - run));
-		expo_span(e, span_of((char[]){'\\', 'x', digits[c >> 4], digits[c & 15]}, 4));
+		textbuf_span(e, span_of(s.p + run, i - run));
+		textbuf_span(e, span_of((char[]){'\\', 'x', digits[c >> 4], digits[c & 15]}, 4));
 		run = i + 1;
 	}
 	if (run < s.n)
-		expo_span(e, span_of(s.p + run, s.n - run));
+		textbuf_span(e, span_of(s.p + run, s.n - run));
 }
 
-void expo_log_word(struct expo *e, struct span s)
+void textbuf_log_word(struct textbuf *e, struct span s)
 {
 	if (s.n == 0)
-		expo_char(e, '-');
+		textbuf_char(e, '-');
 	escape(e, s, ' ' + 1);
 }
 
-void expo_log_quoted(struct expo *e, struct span s)
+void textbuf_log_quoted(struct textbuf *e, struct span s)
 {
-	expo_char(e, '"');
+	textbuf_char(e, '"');
 	escape(e, s, ' ');
-	expo_char(e, '"');
+	textbuf_char(e, '"');
 }
 
 static bool csv_must_quote(struct span s)
@@ -119,25 +119,25 @@ static bool csv_must_quote(struct span s)
 	return false;
 }
 
-void expo_csv_text(struct expo *e, struct span s)
+void textbuf_csv_text(struct textbuf *e, struct span s)
 {
 	if (csv_must_quote(s)) {
-		expo_char(e, '"');
+		textbuf_char(e, '"');
 		for (size_t i = 0; i < s.n; i++)
-			expo_span(e, s.p[i] == '"' ? span_str("\"\"") : span_of(s.p + i, 1));
-		expo_char(e, '"');
+			textbuf_span(e, s.p[i] == '"' ? span_str("\"\"") : span_of(s.p + i, 1));
+		textbuf_char(e, '"');
 	} else {
-		expo_span(e, s);
+		textbuf_span(e, s);
 	}
-	expo_char(e, ',');
+	textbuf_char(e, ',');
 }
 
-void expo_csv_blank(struct expo *e)
+void textbuf_csv_blank(struct textbuf *e)
 {
-	expo_char(e, ',');
+	textbuf_char(e, ',');
 }
 
-void expo_csv_end(struct expo *e)
+void textbuf_csv_end(struct textbuf *e)
 {
-	expo_char(e, '\n');
+	textbuf_char(e, '\n');
 }

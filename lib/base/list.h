@@ -25,7 +25,7 @@ static inline void list_init(struct list *l)
 }
 
 /* Initializes a zeroed list head on first use, and returns it. */
-static inline struct list *list_made(struct list *head)
+static inline struct list *list_lazy_init(struct list *head)
 {
 	if (!head->next)
 		list_init(head);

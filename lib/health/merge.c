@@ -23,7 +23,7 @@ enum health_view health_adopted(const struct health_views *v)
 	return majority(v->others_up, v->others_down, HEALTH_UNKNOWN);
 }
 
-bool health_look_again(enum health_view own, enum health_view before, enum health_view after)
+bool health_needs_recheck(enum health_view own, enum health_view before, enum health_view after)
 {
 	if (after == before || own == HEALTH_UNKNOWN)
 		return false;

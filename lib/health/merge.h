@@ -27,6 +27,6 @@ bool health_is_unreachable(const struct health_views *v);
 enum health_view health_adopted(const struct health_views *v);
 
 /* Returns whether a peer's changed result contradicts ours, which calls for an immediate check. */
-bool health_look_again(enum health_view own, enum health_view before, enum health_view after);
+bool health_needs_recheck(enum health_view own, enum health_view before, enum health_view after);
 
 #endif

@@ -133,7 +133,7 @@ static void find_body(struct validation *v, struct http_asked asked)
 	}
 }
 
-bool http_reply_judge(const struct http_head *h, struct span bytes, struct http_asked asked,
+bool http_reply_validate(const struct http_head *h, struct span bytes, struct http_asked asked,
 	struct http_reply *ret, const char **ret_error)
 {
 	struct validation v = {

@@ -29,7 +29,7 @@ struct http_asked {
  * Validates a response. Returns false with *ret_error set if it cannot be forwarded. An interim
  * response (1xx except 101) has no body and is followed by another head.
  */
-bool http_reply_judge(const struct http_head *h, struct span bytes, struct http_asked asked,
+bool http_reply_validate(const struct http_head *h, struct span bytes, struct http_asked asked,
 	struct http_reply *ret, const char **ret_error);
 
 static inline bool http_reply_is_interim(const struct http_reply *r)

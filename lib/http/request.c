@@ -285,8 +285,8 @@ static void find_max_forwards(struct validation *v)
 	}
 }
 
-unsigned http_request_judge(const struct http_head *h, struct span bytes, struct http_request *ret,
-	const char **ret_error)
+unsigned http_request_validate(const struct http_head *h, struct span bytes,
+	struct http_request *ret, const char **ret_error)
 {
 	struct validation v = {.head = h, .bytes = bytes, .r = ret};
 	unsigned status;

@@ -45,8 +45,8 @@ struct http_request {
 };
 
 /* Validates a request. Returns 0, or the error status with the reason in *ret_error. */
-unsigned http_request_judge(const struct http_head *h, struct span bytes, struct http_request *ret,
-	const char **ret_error);
+unsigned http_request_validate(const struct http_head *h, struct span bytes,
+	struct http_request *ret, const char **ret_error);
 
 /* Returns whether repeating the request has no further effect (RFC 9110 9.2.2). */
 bool http_method_is_idempotent(enum http_method method);

@@ -76,7 +76,7 @@ int stream_connect(const struct addr *to, unsigned fd_end)
 }
 
 /* Without quick ACKs, a server that uses Nagle's algorithm would stall 40 ms between two writes. */
-void stream_settle(int fd)
+void stream_quickack(int fd)
 {
 	int on = 1;
 
@@ -90,7 +90,7 @@ bool stream_is_spare(int fd)
 	return ioctl(fd, SIOCOUTQ, &unacknowledged) == 0 && unacknowledged == 0;
 }
 
-unsigned stream_untaken(int fd)
+unsigned stream_unacked(int fd)
 {
 	int n = 0;
 

@@ -19,7 +19,7 @@ int stream_accept(int listener, struct addr *ret_peer);
  * on, and stays on after stream_reconnect().
  *
  * The handshake's final ACK goes out with the first data. Later ACKs are delayed too, until
- * stream_settle().
+ * stream_quickack().
  */
 int stream_connect(const struct addr *to, unsigned fd_end);
 
@@ -28,7 +28,7 @@ int stream_connect_from(
 	const struct source_list *from, uint32_t *turn, const struct addr *to, unsigned fd_end);
 
 /* Restores normal acknowledgement timing after stream_connect(). */
-void stream_settle(int fd);
+void stream_quickack(int fd);
 
 /*
  * Returns whether the socket can be reconnected: all sent data is acknowledged, so it is in
@@ -62,7 +62,7 @@ bool stream_is_silent(int fd);
 bool stream_has_unread(int fd);
 
 /* Returns the number of bytes sent but not yet acknowledged. */
-unsigned stream_untaken(int fd);
+unsigned stream_unacked(int fd);
 
 /* Get the local and the peer address. The peer's is unavailable after a reset. */
 int stream_local(int fd, struct addr *ret);

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <sys/socket.h>
 
-bool transport_look(int fd, struct transport *ret)
+bool transport_read(int fd, struct transport *ret)
 {
 	struct tcp_info info;
 	socklen_t len = sizeof(info);

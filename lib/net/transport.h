@@ -12,6 +12,6 @@ struct transport {
 };
 
 /* Reads the statistics. Returns false if there is no measurement yet. */
-bool transport_look(int fd, struct transport *ret);
+bool transport_read(int fd, struct transport *ret);
 
 #endif

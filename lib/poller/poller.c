@@ -209,7 +209,7 @@ bool poller_watch(struct poller *p, struct watch *w, bool writes)
 	return true;
 }
 
-void poller_hush(struct poller *p, const struct watch *w)
+void poller_mute(struct poller *p, const struct watch *w)
 {
 	const struct fd_entry *entry = &p->entries[w->fd];
 
@@ -252,7 +252,7 @@ static bool reserve_priority(struct poller *p)
 	return true;
 }
 
-bool poller_attend(struct poller *p, struct watch *w)
+bool poller_add_priority(struct poller *p, struct watch *w)
 {
 	uint32_t number = next_number(p);
 	struct epoll_event e = {.events = EPOLLIN, .data.u64 = key_of(w->fd, number)};
@@ -275,7 +275,7 @@ static void forget_priority(struct poller *p, uint64_t key)
 		}
 }
 
-void poller_leave(struct poller *p, struct watch *w)
+void poller_remove_priority(struct poller *p, struct watch *w)
 {
 	if (!w->_watched)
 		return;

@@ -51,7 +51,7 @@ bool poller_watch(struct poller *p, struct watch *w, bool writes);
  * Stops reporting incoming data until the next poller_watch(), so that a fast sender causes no
  * wakeups while the caller cannot read. EOF, errors and writability are still reported.
  */
-void poller_hush(struct poller *p, const struct watch *w);
+void poller_mute(struct poller *p, const struct watch *w);
 
 /* Stops callbacks, if any. The caller must then close the socket to remove it from epoll. */
 void poller_forget(struct poller *p, struct watch *w);
@@ -68,9 +68,9 @@ void poller_drop(struct poller *p, int fd);
  * is readable, it gets POLLER_READ at the end of every poller_run(); under load the event may be
  * spurious. Returns false if out of memory.
  */
-bool poller_attend(struct poller *p, struct watch *w);
+bool poller_add_priority(struct poller *p, struct watch *w);
 /* removes a priority watch, if set; the socket stays open */
-void poller_leave(struct poller *p, struct watch *w);
+void poller_remove_priority(struct poller *p, struct watch *w);
 
 static inline bool poller_is_watched(const struct watch *w)
 {

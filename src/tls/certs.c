@@ -520,7 +520,7 @@ static bool list_certs(struct certs *c)
 }
 
 struct certs *certs_load(const struct config_tls *conf, const struct certs *previous,
-	pem_files_say_fn *report, void *arg, char why[CERT_WHY_MAX])
+	pem_files_report_cb *report, void *arg, char why[CERT_WHY_MAX])
 {
 	struct certs *c = calloc(1, sizeof(*c));
 
@@ -555,7 +555,7 @@ static const struct certs *base_of(const struct certs *c)
 }
 
 struct certs *certs_load_again(
-	const struct certs *c, pem_files_say_fn *report, void *arg, char why[CERT_WHY_MAX])
+	const struct certs *c, pem_files_report_cb *report, void *arg, char why[CERT_WHY_MAX])
 {
 	return certs_load(c->conf, base_of(c), report, arg, why);
 }

@@ -29,11 +29,11 @@ struct certs;
  * Returns NULL if no certificate loaded and ACME is off (`why` is then ""), or with `why`
  * set if OpenSSL rejected the settings or resources ran out. */
 struct certs *certs_load(const struct config_tls *conf, const struct certs *previous,
-	pem_files_say_fn *report, void *arg, char why[CERT_WHY_MAX]);
+	pem_files_report_cb *report, void *arg, char why[CERT_WHY_MAX]);
 
 /* Loads a new set from the files of `c` as they are now, without managed certificates. Any thread. */
 struct certs *certs_load_again(
-	const struct certs *c, pem_files_say_fn *report, void *arg, char why[CERT_WHY_MAX]);
+	const struct certs *c, pem_files_report_cb *report, void *arg, char why[CERT_WHY_MAX]);
 
 /* Returns a set with the files of `base` followed by `managed`, or NULL with `why` set. Of two
  * managed certificates for a name, the first wins. It reads no file, and reuses the contexts of

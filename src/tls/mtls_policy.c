@@ -57,7 +57,7 @@ static bool share(const struct mtls_policies *p, struct mtls_policy *policy)
 }
 
 static bool load(struct mtls_policy *policy, const struct mtls_policy *before,
-	pem_files_say_fn *report, void *arg)
+	pem_files_report_cb *report, void *arg)
 {
 	char why[CERT_WHY_MAX];
 	const char *path;
@@ -83,7 +83,7 @@ static bool load(struct mtls_policy *policy, const struct mtls_policy *before,
 }
 
 bool mtls_policies_load(struct mtls_policies *p, const struct mtls_policies *previous,
-	pem_files_say_fn *report, void *arg)
+	pem_files_report_cb *report, void *arg)
 {
 	for (size_t i = 0; i < p->n; i++)
 		if (p->all[i].mode != CLIENT_AUTH_OFF && !share(p, &p->all[i]) &&

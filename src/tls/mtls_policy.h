@@ -30,7 +30,7 @@ void mtls_policies_init(
 /* Reads the files. `previous` is NULL or has the same settings; it supplies unchanged files and
  * the last good version of broken ones. Returns false after reporting a file without one. */
 bool mtls_policies_load(struct mtls_policies *p, const struct mtls_policies *previous,
-	pem_files_say_fn *report, void *arg);
+	pem_files_report_cb *report, void *arg);
 void mtls_policies_release(struct mtls_policies *p);
 
 /* Returns whether a file has changed, or can now be read after a failure. */

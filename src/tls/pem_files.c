@@ -22,7 +22,7 @@ struct listing {
 	struct pem_files *files;
 	const struct config_tls *conf;
 	const struct pem_files *previous;
-	pem_files_say_fn *report;
+	pem_files_report_cb *report;
 	void *arg;
 	size_t next_previous; /* where find_before() continues */
 	bool has_result;      /* the current entry gave a certificate or a message */
@@ -297,7 +297,7 @@ static bool read_entry(struct listing *l, size_t entry)
 }
 
 bool pem_files_read(struct pem_files *files, const struct config_tls *conf,
-	const struct pem_files *previous, pem_files_say_fn *report, void *arg)
+	const struct pem_files *previous, pem_files_report_cb *report, void *arg)
 {
 	struct listing l = {
 		.files = files, .conf = conf, .previous = previous, .report = report, .arg = arg};

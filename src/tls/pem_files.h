@@ -34,13 +34,13 @@ struct pem_files {
 
 /* Receives each file or directory that cannot be used. On a reload, `kept` means that its
  * previous version stays in use. On a first load, it means that the problem is only a warning. */
-typedef void pem_files_say_fn(void *arg, const char *path, const char *why, bool kept);
+typedef void pem_files_report_cb(void *arg, const char *path, const char *why, bool kept);
 
 /* Reads the files that `conf` names into the zeroed `files`. Unchanged, broken and unlistable
  * files are taken from `previous`, which may be NULL. Returns false if memory or file
  * descriptors ran out. Release `files` in either case. */
 bool pem_files_read(struct pem_files *files, const struct config_tls *conf,
-	const struct pem_files *previous, pem_files_say_fn *report, void *arg);
+	const struct pem_files *previous, pem_files_report_cb *report, void *arg);
 void pem_files_release(struct pem_files *files);
 
 /* Returns whether a file was added, removed or changed. It reads metadata only. */

@@ -67,7 +67,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	BUG_ON(whole.len > size || memcmp(data + whole.len - 4, "\r\n\r\n", 4) != 0);
 	BUG_ON(memchr(data, '\0', whole.len));
-	if (http_request_judge(&whole, bytes, &r, &why) == 0)
+	if (http_request_validate(&whole, bytes, &r, &why) == 0)
 		check_taken(&whole, &r);
 	else
 		BUG_ON(!why);

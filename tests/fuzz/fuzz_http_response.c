@@ -32,7 +32,7 @@ static void check_done(const struct http_head *h, struct span bytes)
 		BUG_ON(f->name.n == 0 || !http_is_all(http_part(bytes, f->name), HTTP_BYTE_TOKEN));
 		BUG_ON(!h->is_irregular && !http_is_text(http_part(bytes, f->value)));
 	}
-	if (!http_reply_judge(h, bytes, (struct http_asked){0}, &reply, &error))
+	if (!http_reply_validate(h, bytes, (struct http_asked){0}, &reply, &error))
 		return;
 	BUG_ON(reply.has_length && reply.body.kind == HTTP_BODY_CHUNKED);
 	BUG_ON(reply.keeps_alive && h->is_irregular);

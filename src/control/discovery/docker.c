@@ -133,7 +133,7 @@ static const char *read_head(struct docker_request *q)
 		return NULL;
 	if (status == HTTP_HEAD_BAD)
 		return q->head.error;
-	if (!http_reply_judge(&q->head, in, (struct http_asked){0}, &reply, &error))
+	if (!http_reply_validate(&q->head, in, (struct http_asked){0}, &reply, &error))
 		return error;
 	q->engine->has_responded = true;
 	offered = read_version(q, in);

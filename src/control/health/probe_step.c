@@ -275,7 +275,7 @@ static enum probe_progress begin_body(
 	struct http_reply reply;
 	const char *why;
 
-	if (!http_reply_judge(head, bytes, (struct http_asked){0}, &reply, &why)) {
+	if (!http_reply_validate(head, bytes, (struct http_asked){0}, &reply, &why)) {
 		finish_with_detail(p, CHECK_L7MALFORMED, why);
 		return PROBE_OVER;
 	}

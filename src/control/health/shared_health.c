@@ -219,7 +219,7 @@ static void apply_observation(
 	enum health_view before = seen->entry.state, after = update->entry.state;
 
 	*seen = *update;
-	if (health_look_again(local_state(s), before, after)) {
+	if (health_needs_recheck(local_state(s), before, after)) {
 		if (after == HEALTH_DOWN)
 			h->servers[s->id].doubted_at = mono_now();
 		recheck(h, s);

@@ -238,7 +238,7 @@ static void respond(struct web_connection *v, struct span bytes)
 	struct http_request request;
 	struct web_request q;
 	const char *error = "";
-	unsigned code = http_request_judge(&v->head, bytes, &request, &error);
+	unsigned code = http_request_validate(&v->head, bytes, &request, &error);
 
 	if (code) {
 		send_text(v, code, error);

@@ -295,7 +295,7 @@ static void renew(struct http_exchange *x)
 
 static unsigned validate(struct http_exchange *x, struct span bytes, const char **ret_why)
 {
-	unsigned status = http_request_judge(&x->head, bytes, &x->request, ret_why);
+	unsigned status = http_request_validate(&x->head, bytes, &x->request, ret_why);
 
 	if (x->has_open_body && !x->request.has_length)
 		x->request.body.kind = HTTP_BODY_CLOSE;

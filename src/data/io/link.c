@@ -148,12 +148,12 @@ bool link_has_unread(const struct link *l)
 
 unsigned link_unacked(const struct link *l)
 {
-	return stream_untaken(l->watch.fd);
+	return stream_unacked(l->watch.fd);
 }
 
 void link_acknowledge(const struct link *l)
 {
-	stream_settle(l->watch.fd);
+	stream_quickack(l->watch.fd);
 }
 
 void link_end(struct link *l)

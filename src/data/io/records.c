@@ -14,7 +14,7 @@ void account_transport(struct loop *loop, struct counters_transport *t, int fd)
 	if (now_us - counter_get(&t->looked_us) < 1000000 / COUNTERS_TRANSPORT_A_SECOND)
 		return;
 	atomic_store_explicit(&t->looked_us, now_us, memory_order_relaxed);
-	if (!transport_look(fd, &seen))
+	if (!transport_read(fd, &seen))
 		return;
 	counters_observe(&t->round_trip, seen.round_trip_us);
 	counter_add(&t->segments, seen.segments);

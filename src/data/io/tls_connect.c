@@ -170,7 +170,7 @@ static ssize_t read_record(struct outgoing *o, uint8_t *buf, size_t n)
 		return o->has_read ? -EPROTO : fail(o, TLS_ERROR_CLIENT_CERTIFICATE);
 	/* With Nagle's algorithm, a server holds its response until its tickets are acknowledged. */
 	if (got == -EAGAIN && !o->has_read && o->tls.records > 0)
-		stream_settle(o->tls.fd);
+		stream_quickack(o->tls.fd);
 	o->has_read |= got > 0;
 	return got;
 }

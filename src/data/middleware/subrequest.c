@@ -165,7 +165,7 @@ bool subrequest_prepare(struct subrequest *s, struct http_exchange *parent, stru
 	http_edits_rebase(&x->request_edits, &parent->head, &x->head);
 	http_head_begin(&x->head, HTTP_REQUEST);
 	return http_head_parse(&x->head, head) == HTTP_HEAD_DONE &&
-	       http_request_judge(&x->head, head, &x->request, &why) == 0;
+	       http_request_validate(&x->head, head, &x->request, &why) == 0;
 }
 
 bool subrequest_send(struct subrequest *s, struct span head, const struct subrequest_target *to)

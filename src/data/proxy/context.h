@@ -7,7 +7,7 @@
 
 /* The HTTP/2 connections to one server. */
 struct http2_upstream_list {
-	struct list all;      /* list_made() */
+	struct list all;      /* list_lazy_init() */
 	uint32_t streams_max; /* last announced; 0: unknown */
 };
 
@@ -16,8 +16,8 @@ struct http_pool {
 	struct list connections;	     /* all HTTP/2 connections */
 	struct list flushes;		     /* those with pending work */
 	struct list flush_mark;		     /* ends the batch that is running */
-	struct list *by_server;		     /* idle HTTP/1 connections by server id; list_made() */
-	struct list idle;		     /* the same connections, oldest first */
+	struct list *by_server; /* idle HTTP/1 connections by server id; list_lazy_init() */
+	struct list idle;	/* the same connections, oldest first */
 	struct timer timer;
 	unsigned n_idle, max; /* beyond `max`, the oldest is closed */
 };

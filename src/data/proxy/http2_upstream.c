@@ -184,7 +184,7 @@ struct http_upstream *http2_upstream_join(struct http_proxy *proxy, uint32_t ser
 	const struct config_backend *conf = proxy_backend(x);
 	struct list *candidates = conf->reuse == REUSE_CLIENT
 					  ? &x->conn->h2c_upstreams
-					  : list_made(&proxy->pool.servers[server].all);
+					  : list_lazy_init(&proxy->pool.servers[server].all);
 	bool exclusive = first.n > 0 || conf->reuse == REUSE_NEVER;
 	struct http2_upstream *s = exclusive ? NULL : find_conn(candidates, server, to);
 	struct http2_upstream_stream *st;

@@ -107,7 +107,7 @@ static struct list *idle_list(
 {
 	if (proxy_backend(x)->reuse == REUSE_CLIENT)
 		return &x->conn->idle_upstreams;
-	return list_made(&proxy->pool.by_server[server]);
+	return list_lazy_init(&proxy->pool.by_server[server]);
 }
 
 static struct http_upstream *oldest(struct http_pool *p)

@@ -170,7 +170,7 @@ static enum http_relay_state take_head(struct http_exchange *x)
 	const char *why;
 	bool interim;
 
-	if (!http_reply_judge(&x->head, bytes, asked, &reply, &why) ||
+	if (!http_reply_validate(&x->head, bytes, asked, &reply, &why) ||
 		(x->asks_tunnel && !is_valid_tunnel_response(x, bytes, &reply)))
 		return HTTP_RELAY_SERVER_BAD;
 	interim = http_reply_is_interim(&reply);

@@ -47,7 +47,7 @@ static bool start(struct quic_endpoint *e, struct quic_shared *shared)
 	if (!e->keys)
 		e->keys = calloc(1, sizeof(*e->keys));
 	e->inbox = (struct watch){.cb = quic_on_inbox, .fd = shared->inboxes[e->loop->index]};
-	if (!e->reader || !e->keys || !poller_attend(e->loop->poller, &e->inbox))
+	if (!e->reader || !e->keys || !poller_add_priority(e->loop->poller, &e->inbox))
 		return false;
 	e->nonce = prng_next(&e->loop->prng);
 	e->shared = shared;
@@ -66,7 +66,7 @@ static void socket_free(struct quic_socket *s)
 {
 	struct loop *loop = s->endpoint->loop;
 
-	poller_leave(loop->poller, &s->watch);
+	poller_remove_priority(loop->poller, &s->watch);
 	if (s->watch.fd >= 0)
 		close(s->watch.fd);
 	pins_drop(&loop->pins, s->listener.pin);
@@ -94,7 +94,7 @@ static struct quic_socket *add(struct quic_endpoint *e, const struct generation_
 	};
 	list_add_tail(&e->sockets, &s->in_all);
 	if (s->watch.fd >= 0 && stream_local(s->watch.fd, &s->bound) == 0 &&
-		poller_attend(loop->poller, &s->watch))
+		poller_add_priority(loop->poller, &s->watch))
 		return s;
 	socket_free(s);
 	return NULL;
@@ -131,7 +131,7 @@ void quic_endpoint_remove(struct quic_endpoint *e, uint32_t number, bool handed_
 
 	e->handed_over |= handed_over;
 	if (s && handed_over) {
-		poller_leave(e->loop->poller, &s->watch);
+		poller_remove_priority(e->loop->poller, &s->watch);
 	} else if (s) {
 		end_connections(s);
 		socket_free(s);
@@ -144,7 +144,7 @@ void quic_endpoint_close(struct quic_endpoint *e)
 		struct quic_socket *s = container_of(it, struct quic_socket, in_all);
 
 		end_connections(s);
-		poller_leave(e->loop->poller, &s->watch);
+		poller_remove_priority(e->loop->poller, &s->watch);
 		close(s->watch.fd);
 		s->watch.fd = -1;
 	}
@@ -157,7 +157,7 @@ void quic_endpoint_release(struct quic_endpoint *e)
 		return;
 	list_for_each_safe (it, &e->sockets)
 		socket_free(container_of(it, struct quic_socket, in_all));
-	poller_leave(e->loop->poller, &e->inbox);
+	poller_remove_priority(e->loop->poller, &e->inbox);
 	for (size_t i = 0; i < 2; i++)
 		if (e->search_fds[i] >= 0)
 			close(e->search_fds[i]);

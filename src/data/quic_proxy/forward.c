@@ -127,7 +127,7 @@ void flow_on_server(struct watch *watch, unsigned edges)
 		return;
 	/* More datagrams may be waiting. Re-adding the watch queues a new event behind those of
 	 * other flows. */
-	poller_hush(flow_loop(f)->poller, watch);
+	poller_mute(flow_loop(f)->poller, watch);
 	if (!poller_watch(flow_loop(f)->poller, watch, false))
 		flow_free(f, END_NO_MEMORY);
 }

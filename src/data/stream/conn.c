@@ -536,7 +536,7 @@ static void close_side(struct conn *c, unsigned side, enum end_reason reason)
 
 	if (fd < 0)
 		return;
-	if (reason == END_VIP_MOVED || (reset && stream_untaken(fd) == 0))
+	if (reason == END_VIP_MOVED || (reset && stream_unacked(fd) == 0))
 		stream_reset(fd);
 	else
 		stream_close(fd);

@@ -124,7 +124,7 @@ int upstream_send_hello(struct conn *c)
 	h->sent += (uint32_t)n;
 	if ((size_t)n < rest.n && (!c->opaque || h->sent <= h->head))
 		return EAGAIN;
-	stream_settle(conn_fd(c, SERVER));
+	stream_quickack(conn_fd(c, SERVER));
 	return 0;
 }
 

@@ -102,7 +102,7 @@ static enum flow wait_for_room(struct conn *c, unsigned to)
 	struct side *in = &c->side[!to];
 
 	c->side[to].blocked = true;
-	poller_hush(c->streams->loop->poller, &in->watch);
+	poller_mute(c->streams->loop->poller, &in->watch);
 	in->paused = true;
 	return conn_watch(c, to, true) ? FLOW_WAITS : FLOW_NO_MEMORY;
 }
@@ -395,7 +395,7 @@ static enum tunnel_state state_of(enum flow to_server, enum flow to_client)
 static bool is_orphaned(const struct conn *c, unsigned from)
 {
 	return c->side[from].discards && c->side[!from].passed &&
-	       stream_untaken(conn_fd(c, from)) == 0;
+	       stream_unacked(conn_fd(c, from)) == 0;
 }
 
 /* Relays the server's bytes first, so that the client gets the server's last data before a failed send

@@ -8,7 +8,7 @@
 enum { BACKOFF_MAX_MS = 1000 }; /* before a failed server is tried again, as in HAProxy */
 
 struct dispatch_queue {
-	struct list waiting; /* of dispatch.waiting; list_made() */
+	struct list waiting; /* of dispatch.waiting; list_lazy_init() */
 	unsigned n_any;	     /* clients without a preferred server */
 	unsigned n_sticky;   /* clients with a preferred server */
 };
@@ -53,7 +53,7 @@ bool dispatch_enqueue(struct dispatch *d, const struct config_backend *backend)
 	d->is_queued = true;
 	d->waits_for_any = !d->choice.has_preferred;
 	d->queued_at = loop_now(loop);
-	list_add_tail(list_made(&q->waiting), &d->waiting);
+	list_add_tail(list_lazy_init(&q->waiting), &d->waiting);
 	if (!d->waits_for_any)
 		q->n_sticky++;
 	else if (q->n_any++ == 0)

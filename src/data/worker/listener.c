@@ -86,7 +86,7 @@ void listeners_accept_waiting(struct worker *w)
 static void unwatch_all(struct worker *w)
 {
 	list_for_each (it, &w->listeners.all)
-		poller_leave(w->loop.poller, &listener_of(it)->watch);
+		poller_remove_priority(w->loop.poller, &listener_of(it)->watch);
 }
 
 void listeners_pause(struct worker *w, int error)
@@ -117,7 +117,8 @@ void listeners_pause(struct worker *w, int error)
 
 static bool watch_socket(struct listen_socket *l)
 {
-	return poller_is_watched(&l->watch) || poller_attend(l->worker->loop.poller, &l->watch);
+	return poller_is_watched(&l->watch) ||
+	       poller_add_priority(l->worker->loop.poller, &l->watch);
 }
 
 /* Watches all listening sockets, or none if one fails. */
@@ -170,7 +171,7 @@ static struct listen_socket *find(const struct listeners *ls, uint32_t number)
 
 static void listener_free(struct listen_socket *l)
 {
-	poller_leave(l->worker->loop.poller, &l->watch);
+	poller_remove_priority(l->worker->loop.poller, &l->watch);
 	pins_drop(&l->worker->loop.pins, l->listener.pin);
 	list_del(&l->all);
 	free(l);

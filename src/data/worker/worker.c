@@ -77,7 +77,7 @@ static bool open_mailbox(struct worker *w)
 	if (!w->mailbox)
 		return false;
 	w->mail = (struct watch){.cb = on_mail, .fd = mailbox_fd(w->mailbox)};
-	return poller_attend(w->loop.poller, &w->mail);
+	return poller_add_priority(w->loop.poller, &w->mail);
 }
 
 /* Returns a worker's limit on cached pipes, which is also its limit on spare sockets. */

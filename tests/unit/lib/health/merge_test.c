@@ -60,18 +60,18 @@ Test(merge, before_the_first_check_the_others_majority_is_taken)
 
 Test(merge, contradicting_peer_result_triggers_a_check)
 {
-	cr_expect(health_look_again(HEALTH_UP, HEALTH_UP, HEALTH_DOWN));
-	cr_expect(health_look_again(HEALTH_UP, HEALTH_UNKNOWN, HEALTH_DOWN));
-	cr_expect(health_look_again(HEALTH_DOWN, HEALTH_DOWN, HEALTH_UP));
+	cr_expect(health_needs_recheck(HEALTH_UP, HEALTH_UP, HEALTH_DOWN));
+	cr_expect(health_needs_recheck(HEALTH_UP, HEALTH_UNKNOWN, HEALTH_DOWN));
+	cr_expect(health_needs_recheck(HEALTH_DOWN, HEALTH_DOWN, HEALTH_UP));
 }
 
 Test(merge, unchanged_or_agreeing_peer_result_triggers_no_check)
 {
-	cr_expect(!health_look_again(HEALTH_UP, HEALTH_DOWN, HEALTH_DOWN));
-	cr_expect(!health_look_again(HEALTH_DOWN, HEALTH_UP, HEALTH_DOWN));
-	cr_expect(!health_look_again(HEALTH_UP, HEALTH_DOWN, HEALTH_UP));
-	cr_expect(!health_look_again(HEALTH_UP, HEALTH_DOWN, HEALTH_UNKNOWN));
-	cr_expect(!health_look_again(HEALTH_UNKNOWN, HEALTH_UP, HEALTH_DOWN));
+	cr_expect(!health_needs_recheck(HEALTH_UP, HEALTH_DOWN, HEALTH_DOWN));
+	cr_expect(!health_needs_recheck(HEALTH_DOWN, HEALTH_UP, HEALTH_DOWN));
+	cr_expect(!health_needs_recheck(HEALTH_UP, HEALTH_DOWN, HEALTH_UP));
+	cr_expect(!health_needs_recheck(HEALTH_UP, HEALTH_DOWN, HEALTH_UNKNOWN));
+	cr_expect(!health_needs_recheck(HEALTH_UNKNOWN, HEALTH_UP, HEALTH_DOWN));
 }
 
 Test(merge, an_adopted_verdict_gives_way_to_the_first_check)

@@ -17,7 +17,7 @@ static bool judge(struct http_asked asked, const char *text)
 	cr_assert_neq(status, HTTP_HEAD_MORE, "%s", text);
 	why = head.error;
 	return status == HTTP_HEAD_DONE &&
-	       http_reply_judge(&head, span_str(text), asked, &reply, &why);
+	       http_reply_validate(&head, span_str(text), asked, &reply, &why);
 }
 
 static const struct http_asked plain;

@@ -25,7 +25,7 @@ static unsigned read_in_steps(struct span bytes, size_t step)
 		return head.code;
 	if (status == HTTP_HEAD_MORE)
 		return 1;
-	return http_request_judge(&head, bytes, &request, &why);
+	return http_request_validate(&head, bytes, &request, &why);
 }
 
 static unsigned judge(const char *text)

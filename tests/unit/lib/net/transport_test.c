@@ -17,12 +17,12 @@ Test(transport, a_connection_that_sent_something_is_measured)
 	cr_assert_eq(bind(listener, (struct sockaddr *)&sa, sizeof(sa)), 0);
 	cr_assert_eq(listen(listener, 1), 0);
 	cr_assert_eq(getsockname(listener, (struct sockaddr *)&sa, &len), 0);
-	cr_assert(!transport_look(client, &seen), "nothing was sent yet");
+	cr_assert(!transport_read(client, &seen), "nothing was sent yet");
 	cr_assert_eq(connect(client, (struct sockaddr *)&sa, sizeof(sa)), 0);
 	server = accept(listener, NULL, NULL);
 	cr_assert_eq(write(client, "x", 1), 1);
 	cr_assert_eq(read(server, &byte, 1), 1);
-	cr_assert(transport_look(client, &seen));
+	cr_assert(transport_read(client, &seen));
 	cr_expect_gt(seen.round_trip_us, 0);
 	cr_expect_geq(seen.segments, 2);
 	cr_expect_eq(seen.retransmitted, 0);
@@ -35,6 +35,6 @@ Test(transport, unconnected_socket_is_not_measured)
 {
 	struct transport seen;
 
-	cr_expect(!transport_look(-1, &seen));
-	cr_expect(!transport_look(0, &seen));
+	cr_expect(!transport_read(-1, &seen));
+	cr_expect(!transport_read(0, &seen));
 }

@@ -174,7 +174,7 @@ Test(poller, muted_watch_reports_data_when_watched_again)
 
 	cr_assert(poller_watch(poller, &e.watch, true));
 	turn();
-	poller_hush(poller, &e.watch);
+	poller_mute(poller, &e.watch);
 	turn(); /* reports once more that the socket is writable */
 	cr_assert_eq(write(e.far, "a", 1), 1);
 	cr_expect_eq(edges_of(&e), 0);
@@ -188,7 +188,7 @@ Test(poller, muted_watch_reports_eof)
 	struct end e = tcp_pair(poller);
 
 	cr_assert(poller_watch(poller, &e.watch, false));
-	poller_hush(poller, &e.watch);
+	poller_mute(poller, &e.watch);
 	cr_assert_eq(write(e.far, "a", 1), 1);
 	shutdown(e.far, SHUT_WR);
 	cr_expect_eq(edges_of(&e), POLLER_READ | POLLER_END);
@@ -342,15 +342,16 @@ Test(poller, priority_watch_is_reported_until_drained)
 {
 	struct end e = pair(poller);
 
-	cr_assert(poller_attend(poller, &e.watch));
+	cr_assert(poller_add_priority(poller, &e.watch));
 	cr_expect_eq(edges_of(&e), 0);
 	cr_assert_eq(write(e.far, "a", 1), 1);
 	cr_expect_eq(edges_of(&e), POLLER_READ);
 	cr_expect_eq(edges_of(&e), POLLER_READ);
-	poller_leave(poller, &e.watch);
-	poller_leave(poller, &e.watch);
+	poller_remove_priority(poller, &e.watch);
+	poller_remove_priority(poller, &e.watch);
 	cr_expect_eq(edges_of(&e), 0);
-	cr_assert(poller_attend(poller, &e.watch), "and again, as the descriptor is still open");
+	cr_assert(poller_add_priority(poller, &e.watch),
+		"and again, as the descriptor is still open");
 	cr_expect_eq(edges_of(&e), POLLER_READ);
 	drop(&e);
 }
@@ -367,17 +368,17 @@ Test(poller, priority_watch_is_not_starved_by_busy_sockets)
 		cr_assert(poller_watch(poller, &ends[i].watch, false));
 		cr_assert_eq(write(ends[i].far, "a", 1), 1);
 	}
-	cr_assert(poller_attend(poller, &quiet.watch));
-	cr_assert(poller_attend(poller, &door.watch));
+	cr_assert(poller_add_priority(poller, &quiet.watch));
+	cr_assert(poller_add_priority(poller, &door.watch));
 	cr_assert_eq(write(door.far, "a", 1), 1);
 	cr_expect_eq(edges_of(&door), POLLER_READ);
-	poller_leave(poller, &door.watch);
+	poller_remove_priority(poller, &door.watch);
 	for (unsigned i = 0; i < MANY; i++)
 		cr_assert_eq(write(ends[i].far, "b", 1), 1);
 	cr_expect_eq(edges_of(&door), 0, "it was left");
 	for (unsigned i = 0; i < MANY; i++)
 		drop(&ends[i]);
-	poller_leave(poller, &quiet.watch);
+	poller_remove_priority(poller, &quiet.watch);
 	drop(&quiet);
 	drop(&door);
 }
@@ -387,7 +388,7 @@ Test(poller, invalid_descriptor_is_refused)
 	struct end e = {.watch = {.cb = on_edge, .fd = 1000}};
 
 	cr_expect_not(poller_watch(poller, &e.watch, false), "no such descriptor");
-	cr_expect_not(poller_attend(poller, &e.watch));
+	cr_expect_not(poller_add_priority(poller, &e.watch));
 	cr_expect_not(poller_is_watched(&e.watch));
 	poller_forget(poller, &e.watch);
 }

@@ -50,7 +50,7 @@ void http_account_response(struct http_exchange *x, size_t n)
 	assignment_count_bytes(&x->assigned, x->conn->loop, false, n);
 }
 
-/* --- with a server --- */
+/* --- server counters --- */
 
 static uint32_t age_us(struct http_exchange *x)
 {
@@ -130,7 +130,7 @@ static void end_at_backend(struct http_exchange *x)
 		x->status >= 500 || is_response_error(x->reason), x->started);
 }
 
-/* --- what the log tells of a request --- */
+/* --- access log fields --- */
 
 static size_t keep(struct http_log_text *log, size_t at, struct span text, size_t max)
 {
@@ -149,7 +149,7 @@ static struct span agent_of(const struct http_head *h, struct span bytes)
 	return span_of(NULL, 0);
 }
 
-/* The order is that of the record. The host is kept whether or not there is a log: a refusal tells it. */
+/* Saves fields in the record's order. The host is saved even without a log, for refusal events. */
 static void keep_host(struct http_exchange *x)
 {
 	x->log.host_len = (uint8_t)keep(&x->log, 0, x->request.authority, ACCESS_NAME_MAX);
@@ -159,7 +159,7 @@ static void keep_log_text(struct http_exchange *x, struct span bytes)
 {
 	struct http_log_text *log = &x->log;
 	struct span target = http_part(bytes, x->head.target);
-	struct span method = x->asks_tunnel ? span_str("CONNECT") /* as it came */
+	struct span method = x->asks_tunnel ? span_str("CONNECT") /* the original method */
 					    : http_part(bytes, x->head.method);
 	size_t n = log->host_len;
 
@@ -184,7 +184,7 @@ void http_account_bad_head(struct http_exchange *x, struct span bytes)
 		keep_log_text(x, bytes);
 }
 
-/* --- the end --- */
+/* --- finished requests and connections --- */
 
 static struct access_record record_of(struct http_conn *c)
 {

@@ -1,4 +1,4 @@
-/* What the HTTP connections of one worker share. The layers above are reached only through the
+/* State shared by one worker's HTTP connections. The layers above are reached only through the
  * callback and opaque pointers in it. */
 #ifndef DATA_HTTP_CONTEXT_H
 #define DATA_HTTP_CONTEXT_H

@@ -76,7 +76,7 @@ Test(handshakes, retired_listener_accepts_only_started_handshakes)
 	cr_assert_neq(listener_fd_retire(listener), LISTENER_FD_FAILED);
 	after = connect_client();
 	cr_expect_not(is_connected(after), "the SYN is dropped or refused");
-	cr_expect(can_accept(), "without a byte: the kernel asks him again");
+	cr_expect(can_accept(), "without a byte: the kernel asks the client again");
 	cr_expect_eq(handshakes_count(&at.port, 1), 0);
 	close(before);
 	close(after);

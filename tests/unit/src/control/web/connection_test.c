@@ -183,10 +183,10 @@ Test(web_connection, who_may_not_ask_keeps_nobody_out)
 {
 	int asking = ask(""), just_refused = visit("", true), told = visit("", true);
 
-	cr_assert(web_connections_make_room(&connections), "before his answer is out");
+	cr_assert(web_connections_make_room(&connections), "before the response is sent");
 	cr_assert_eq(connections.n, 2);
 	run_until_still();
-	cr_assert(web_connections_make_room(&connections), "while he is to close");
+	cr_assert(web_connections_make_room(&connections), "while the client is to close");
 	cr_assert_eq(connections.n, 1);
 	run_until_still();
 	cr_assert_lt(read(asking, &(char){0}, 1), 0, "who may ask stays");

@@ -101,7 +101,7 @@ static json_t *text_json(const char *text)
 	json_t *json = text ? json_string(text) : json_null();
 	struct textbuf escaped;
 
-	if (json)
+	if (json || !text)
 		return json;
 	textbuf_init(&escaped);
 	textbuf_log_word(&escaped, span_str(text));

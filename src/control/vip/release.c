@@ -80,7 +80,9 @@ static struct mono end_connections(struct vip *v, struct vip_slot *s, struct mon
 		return (struct mono){0};
 	if (s->resetting > 0)
 		return s->delete_at;
-	return reset_others(s) ? (struct mono){0} : now;
+	if (!reset_others(s))
+		return now;
+	return (struct mono){0};
 }
 
 static void remove_address(struct vip *v, struct vip_slot *s)

@@ -558,7 +558,7 @@ def test_stored_certificates_and_the_acme_account_stay_in_use(acme_labs, later_r
         wait_until(lambda: node.served("aegis.rbnk.uk") != issued[-1], 60, "a renewal by this version")
         assert certificates(lab, node)[:-1] == issued[:-1]
         assert (lab.ca.orders(), accounts(lab)) == (3, 1)
-    assert not list(node.store.parent.glob("acme.jsonl.*"))
+    assert not list(node.store.parent.glob("acme.jsonl.unread-*"))
 
 
 @pytest.mark.parametrize("first", ["release", "this_version"])

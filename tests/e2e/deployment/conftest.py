@@ -15,7 +15,6 @@ def started(tmp_path_factory):
         pytest.skip("the deployment test needs root")
     results = Path(os.environ.get("AEGISLB_RESULTS") or tmp_path_factory.mktemp("results"))
     results.mkdir(parents=True, exist_ok=True)
-    (results / "figures.txt").write_text("")
     with Deployment(tmp_path_factory.mktemp("deployment"), results) as deployment:
         deployment.start()
         yield deployment

@@ -83,6 +83,7 @@ def test_move_of_the_vip(deployment, visitor):
 
 def test_link_failure_then_restart_and_reboot_of_the_survivor(deployment, visitor):
     owner, survivor = deployment.balancers
+    visitor.use_all()  # a page that is still reconnecting would wait for the lost balancer without sending
     try:
         began = time.monotonic()
         owner.set_link("down")

@@ -1,6 +1,6 @@
 #include "config/discovery.h"
 
-#include "config/reader/nearest.h"
+#include "base/nearest.h"
 #include "traefik/default_rule.h"
 
 #include <errno.h>

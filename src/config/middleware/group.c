@@ -1,8 +1,8 @@
 #include "config/middleware/group.h"
 
 #include "base/bug.h"
+#include "base/nearest.h"
 #include "config/middleware/internal.h"
-#include "config/reader/nearest.h"
 #include "config/users.h"
 
 enum { NAMED_MAX = 1024 };

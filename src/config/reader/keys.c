@@ -1,8 +1,8 @@
 #include "config/reader/keys.h"
 
 #include "base/bug.h"
+#include "base/nearest.h"
 #include "config/reader/hints.h"
-#include "config/reader/nearest.h"
 #include "config/reader/units.h"
 
 #include <limits.h>

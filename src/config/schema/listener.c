@@ -1,8 +1,8 @@
 #include "config/schema/listener.h"
 
+#include "base/nearest.h"
 #include "config/middleware/group.h"
 #include "config/quic.h"
-#include "config/reader/nearest.h"
 #include "config/schema/address.h"
 #include "config/schema/backend.h"
 #include "config/schema/http.h"

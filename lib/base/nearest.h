@@ -1,6 +1,6 @@
 /* Finds "did you mean" suggestions by edit distance. */
-#ifndef CONFIG_READER_NEAREST_H
-#define CONFIG_READER_NEAREST_H
+#ifndef BASE_NEAREST_H
+#define BASE_NEAREST_H
 
 /* Start with nearest_to(word) and pass each candidate to nearest_try(). `best` stays NULL unless a
  * candidate is close enough. Words longer than NEAREST_WORD_MAX match nothing. */

@@ -26,6 +26,7 @@ layers='
 	control/bans
 	control/health
 	control/dns
+	control/services
 	control/servers
 	control/cluster
 	control/workers

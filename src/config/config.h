@@ -155,6 +155,7 @@ struct config_backend {
 	unsigned retries;	   /* 0 … 10: further servers tried after the first */
 	enum config_on_gone on_down, on_removed;
 	enum config_on_all_down on_all_down;
+	bool route_by_host; /* skip cluster members that cannot serve the SNI name */
 	struct config_sticky sticky;
 	struct config_queue queue;
 	struct config_health health;

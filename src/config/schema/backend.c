@@ -161,6 +161,7 @@ static const struct config_key backend_keys[] = {
 	CONFIG_KEY_CHOICE("on_down", config_backend, on_down, on_gone_words),
 	CONFIG_KEY_CHOICE("on_removed", config_backend, on_removed, on_gone_words),
 	CONFIG_KEY_CHOICE("on_all_down", config_backend, on_all_down, all_down_words),
+	CONFIG_KEY("route_by_host", CONFIG_FLAG, config_backend, route_by_host),
 	CONFIG_KEY_OWN("health", config_backend, health, config_read_health),
 	{.name = "servers",
 		.type = CONFIG_LIST,
@@ -181,6 +182,7 @@ static const struct config_key backend_keys[] = {
 const struct config_backend config_backend_defaults = {
 	.balance = BALANCE_ROUNDROBIN,
 	.retries = 2,
+	.route_by_host = true,
 	.queue = {.length = CONFIG_QUEUE_ANY, .timeout_ms = CONFIG_UNSET},
 	.health = {.type = "tcp",
 		.steps = HEALTH_STEP_CONNECT | HEALTH_STEP_DATA,

@@ -13,6 +13,7 @@ enum cluster_record {
 	CLUSTER_RECORD_HEALTH = 16, /* 240 pages of check results, of which a node writes 224 */
 	CLUSTER_RECORD_ACME = 256,  /* announces the manifest: control/acme/format.h */
 	CLUSTER_RECORD_HEALTH_BODY = 257,   /* announces the remaining check results */
+	CLUSTER_RECORD_SERVICES = 258, /* announces the hosts: lib/hostmatch/announcement.h */
 	CLUSTER_RECORD_ALERT_TARGETS = 296, /* control/alerts/records.h */
 	CLUSTER_RECORD_ALERT_FAULTS = 297,
 	CLUSTER_RECORD_ADDRESSES = 304, /* the node's interfaces: control/bans/trusted.h */
@@ -22,6 +23,7 @@ enum cluster_record {
 enum cluster_message {
 	CLUSTER_MESSAGE_CONNECT_FAILED = 16,
 	CLUSTER_MESSAGE_HEALTH = 17,   /* document transfer */
+	CLUSTER_MESSAGE_SERVICES = 18, /* document transfer */
 	CLUSTER_MESSAGE_ACME = 24,     /* document transfer */
 	CLUSTER_MESSAGE_TRAFFIC = 40,  /* control/traffic/format.h */
 	CLUSTER_MESSAGE_FAILURES = 56, /* control/bans/report.h */

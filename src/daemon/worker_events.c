@@ -42,6 +42,11 @@ static void dispatch(struct control *c, struct worker_event *r, struct mono now)
 	case WORKER_EVENT_ADDRESS_RESET:
 		vip_on_address_reset(c->vip, r->tag, r->n);
 		break;
+	case WORKER_EVENT_MIRROR_JOINED:
+	case WORKER_EVENT_MIRROR_ENDED:
+	case WORKER_EVENT_MIRROR_RELEASED:
+	case WORKER_EVENT_MIRROR_IDLE:
+		break;
 	case WORKER_EVENT_DRAINED:
 		stop_on_drained(c->stop);
 		break;

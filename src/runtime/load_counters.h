@@ -7,6 +7,7 @@
 #include "ratelimit/sources.h"
 #include "runtime/fair_queue.h"
 #include "runtime/generation.h"
+#include "runtime/mirror/table.h"
 
 #include <stdalign.h>
 #include <stdatomic.h>
@@ -34,10 +35,14 @@ struct load {
 	/* The control thread creates these tables before a generation needs them. Unused ones
 	 * are NULL. */
 	load_sources per_source;
-	load_sources per_password;  /* password verifications */
-	load_sources per_challenge; /* request rates of all challenges */
-	load_sources *per_limit;    /* request rates, by limit slot */
-	load_sources *per_listener; /* connection rates, by listener slot */
+	load_sources per_password;   /* password verifications */
+	load_sources per_challenge;  /* request rates of all challenges */
+	load_sources *per_limit;     /* request rates, by limit slot */
+	load_sources *per_listener;  /* connection rates, by listener slot */
+	struct mirror_table *mirror; /* set before the workers start; NULL: nothing is mirrored */
+	/* Established connections of mirroring listeners, by obstacle. MIRROR_NO_OBSTACLE counts
+	 * the mirrored ones. */
+	alignas(64) _Atomic uint32_t mirroring[MIRROR_OBSTACLES];
 };
 
 /* The capacity in slots and server ids. */

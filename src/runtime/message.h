@@ -8,6 +8,7 @@
 #include "net/addr.h"
 #include "runtime/counters.h"
 #include "runtime/load_counters.h"
+#include "runtime/mirror/session.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -17,7 +18,12 @@ enum worker_command_kind {
 	WORKER_REDISPATCH,    /* move passthrough connections that `server` has not responded to */
 	WORKER_CLOSE_BANNED,  /* end every connection whose client the newest snapshot bans */
 	WORKER_CLOSE_SESSION, /* end the connection numbered `session` */
-	WORKER_RESET_ADDRESS, /* reset every connection to the local IP `address`, and reply */
+	/* Reset every connection to the local IP `address`, and reply. Mirrored connections whose
+	 * slot is replicated are released instead. */
+	WORKER_RESET_ADDRESS,
+	WORKER_MIRROR_NOW,     /* load->mirror->hurry was raised: start all switches */
+	WORKER_MIRROR_ADOPT,   /* take over `max` mirrored `sessions` */
+	WORKER_MIRROR_RELEASE, /* release all mirrored sessions, then send WORKER_EVENT_MIRROR_IDLE */
 	WORKER_LIST_SESSIONS, /* reply with at most `max` sessions */
 	WORKER_LIST_ERRORS,   /* reply with the recent refusals */
 	/* Accept the backlog, release the listeners and drain. If `good` is set, idle clients may
@@ -42,6 +48,7 @@ struct worker_command {
 	uint64_t session;
 	uint64_t tag;
 	bool good;
+	struct mirror_session *sessions; /* allocated in one block with the command */
 };
 
 /* One open connection, as `show sess` prints it. */
@@ -93,6 +100,12 @@ enum worker_event_kind {
 	WORKER_EVENT_STOPPED_ACCEPTING, /* the listeners are released, so they can be closed */
 	WORKER_EVENT_SOCKET_RELEASED,	/* `socket` is not used by this worker any more */
 	WORKER_EVENT_ADDRESS_RESET,	/* `n` connections were reset */
+	/* A connection was mirrored, has ended or was released: see items.mirrored. Each adopted
+	 * session also gets one of the last two. */
+	WORKER_EVENT_MIRROR_JOINED,
+	WORKER_EVENT_MIRROR_ENDED,
+	WORKER_EVENT_MIRROR_RELEASED,
+	WORKER_EVENT_MIRROR_IDLE,
 	WORKER_EVENT_DRAINED, /* after WORKER_STOP_ACCEPTING: all connections have ended */
 	WORKER_EVENT_PAUSED, /* accepting paused: `error` is the errno or 0 for limits.connections */
 	WORKER_EVENT_RESUMED,
@@ -113,6 +126,7 @@ struct worker_event {
 		struct refusal_info *errors;
 		struct limit_usage *passed;
 		struct client_failures *failures;
+		struct mirror_session *mirrored;
 		char *away; /* the log message */
 	} items;
 };

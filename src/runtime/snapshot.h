@@ -18,6 +18,7 @@ struct snapshot_server {
 	struct addr addr;
 	const char *host;   /* the configured host name, owned by the generation; NULL: none */
 	uint64_t name_hash; /* identifies the server in sticky cookies */
+	bool refuses_vip;   /* it cannot be reached from a VIP, so mirroring must not use one */
 	char name[64];	    /* truncated; for display only */
 };
 

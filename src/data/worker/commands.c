@@ -194,6 +194,10 @@ static void execute(struct worker *w, struct worker_command *o)
 	case WORKER_RESET_ADDRESS:
 		worker_reset_address(w, o);
 		return;
+	case WORKER_MIRROR_NOW:
+	case WORKER_MIRROR_ADOPT:
+	case WORKER_MIRROR_RELEASE:
+		return;
 	case WORKER_STOP:
 		stop_accepting(w, false);
 		w->stopping = true;

@@ -133,6 +133,15 @@ static const config_setting_t *status_binds(const config_setting_t *root)
 	return s ? config_setting_get_member(s, "bind") : NULL;
 }
 
+/* Returns cluster.bind, or the group if the address is the default. */
+static const config_setting_t *cluster_bind(const config_setting_t *root)
+{
+	const config_setting_t *cluster = config_setting_get_member(root, "cluster");
+	const config_setting_t *bind = config_setting_get_member(cluster, "bind");
+
+	return bind ? bind : cluster;
+}
+
 /* Writes one entry for each port of `bind` and returns their number. */
 static size_t expand_bind(struct config_reader *r, const config_setting_t *s,
 	const struct config_bind *bind, size_t *range_ports, struct bound *to)
@@ -179,9 +188,7 @@ static void check_binds(struct config_reader *r, const config_setting_t *root)
 			bound[n++] = (struct bound){
 				&c->status.http_binds[i], config_element(status_binds(root), i)};
 	if (c->cluster.bind.family != AF_UNSPEC)
-		bound[n++] = (struct bound){&c->cluster.bind,
-			config_setting_get_member(
-				config_setting_get_member(root, "cluster"), "bind")};
+		bound[n++] = (struct bound){&c->cluster.bind, cluster_bind(root)};
 	check_bound(r, bound, n);
 }
 

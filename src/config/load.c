@@ -22,6 +22,7 @@
 #include "config/schema/firewall.h"
 #include "config/schema/listener.h"
 #include "config/schema/redis.h"
+#include "config/short_forms.h"
 #include "config/value.h"
 #include "net/fdpass.h"
 #include "paths/paths.h"
@@ -124,10 +125,10 @@ static void read_log_access(struct config_reader *r, const config_setting_t *s, 
 }
 
 static const struct config_key log_keys[] = {
-	CONFIG_KEY_OWN("target", config_log, target, read_log_target),
+	CONFIG_KEY_OWN("target", config_log, target, read_log_target, .print = config_show_string),
 	CONFIG_KEY_CHOICE("level", config_log, level, level_words),
 	CONFIG_KEY_CHOICE("format", config_log, format, format_words),
-	CONFIG_KEY_OWN("access", config_log, access, read_log_access),
+	CONFIG_KEY_OWN("access", config_log, access, read_log_access, .print = config_show_string),
 	{0},
 };
 
@@ -136,7 +137,7 @@ static const struct config_key log_keys[] = {
 static const struct config_key limits_keys[] = {
 	CONFIG_KEY_NUMBER("connections", config_limits, connections, 1, CONNECTIONS_MAX),
 	CONFIG_KEY_NUMBER("connections_per_source", config_limits, connections_per_source, 0,
-		CONNECTIONS_MAX),
+		CONNECTIONS_MAX, .can_be_off = true),
 	CONFIG_KEY_DURATION("graceful_stop", config_limits, graceful_stop_ms, 0, CONFIG_DAY_MS),
 	{0},
 };
@@ -190,7 +191,8 @@ static const struct config_key status_keys[] = {
 		.applied_by = CONFIG_BY_UPGRADE,
 		.expected = "a socket path such as \"/run/aegislb/aegislb.sock\""),
 	CONFIG_KEY_OWN("socket_mode", config_status, socket_mode, read_socket_mode,
-		.applied_by = CONFIG_BY_UPGRADE, .show = show_socket_mode),
+		.applied_by = CONFIG_BY_UPGRADE, .show = show_socket_mode,
+		.print = show_socket_mode),
 	{.name = "http", .type = CONFIG_OWN, .read = read_status_http},
 	{0},
 };
@@ -227,10 +229,10 @@ const struct config_key config_keys[] = {
 		"group", config, group, read_group_name, .applied_by = CONFIG_BY_ROOT_UPGRADE),
 	CONFIG_KEY_PATH("state_dir", config, state_dir, "a directory such as \"/var/lib/aegislb\"",
 		.applied_by = CONFIG_BY_UPGRADE),
-	CONFIG_KEY_GROUP("log", config, log, log_keys),
-	CONFIG_KEY_GROUP("limits", config, limits, limits_keys),
-	CONFIG_KEY_GROUP("status", config, status, status_keys),
-	CONFIG_KEY_OWN("dns", config, dns, config_read_dns),
+	CONFIG_KEY_GROUP("log", config, log, log_keys, .is_implied = true),
+	CONFIG_KEY_GROUP("limits", config, limits, limits_keys, .is_implied = true),
+	CONFIG_KEY_GROUP("status", config, status, status_keys, .is_implied = true),
+	CONFIG_KEY_OWN("dns", config, dns, config_read_dns, .is_implied = true),
 	CONFIG_KEY_OWN("alerts", config, alerts, config_read_alerts),
 	{.name = "backends",
 		.type = CONFIG_LIST,
@@ -248,6 +250,7 @@ const struct config_key config_keys[] = {
 		.max = LISTENERS_MAX,
 		.expected = CONFIG_LISTENERS_EXPECTED,
 		CONFIG_ELEMENTS(config, listeners, n_listeners)},
+	CONFIG_KEY_SHORT("sites"),
 	CONFIG_KEY_OWN("acme", config, acme, config_read_acme),
 	CONFIG_KEY_OWN("cluster", config, cluster, config_read_cluster, .keys = config_cluster_keys,
 		.applied_by = CONFIG_BY_RESTART),
@@ -337,6 +340,7 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 	struct config *c = r->config;
 
 	set_user_defaults(c, parsed);
+	config_expand_short_forms(r, config_root_setting(parsed));
 	config_declare_discovered(r, config_root_setting(parsed));
 	config_read_group(r, root, config_keys, c);
 	config_check(r, root);

@@ -91,7 +91,7 @@ const char *config_resolve_path(
 		path += 2;
 	if (path[0] != '/' && slash)
 		path = arena_printf(a, "%.*s/%s", (int)(slash - file), file, path);
-	return absolute_path(a, path);
+	return config_note(r, s)->path = absolute_path(a, path);
 }
 
 void config_read_path(struct config_reader *r, const config_setting_t *s, size_t max,
@@ -127,7 +127,7 @@ const char *config_read_path_or_cwd(
 	if (stat(path, &resolved) == 0 && resolved.st_dev == in_cwd.st_dev &&
 		resolved.st_ino == in_cwd.st_ino)
 		return path;
-	path = absolute_path(r->arena, written);
+	path = config_note(r, s)->path = absolute_path(r->arena, written);
 	config_warning(r, s,
 		"using %s from the working directory; write an absolute path, or one relative to "
 		"the configuration file",
@@ -177,6 +177,17 @@ static void store_number(void *to, size_t size, uint64_t v)
 	}
 }
 
+const char *config_show_string(const void *member, char buf[CONFIG_SHOW_MAX])
+{
+	(void)buf;
+	return *(const char *const *)member;
+}
+
+static const char *or_off(const struct config_key *k)
+{
+	return k->can_be_off ? ", or \"off\"" : "";
+}
+
 static void read_number(
 	struct config_reader *r, const config_setting_t *s, const struct config_key *k, void *to)
 {
@@ -185,8 +196,8 @@ static void read_number(
 	if (v < 0 || (uint64_t)v < k->min || (uint64_t)v > k->max) {
 		char expected[96];
 
-		snprintf(expected, sizeof(expected), "an integer from %llu to %llu",
-			(unsigned long long)k->min, (unsigned long long)k->max);
+		snprintf(expected, sizeof(expected), "an integer from %llu to %llu%s",
+			(unsigned long long)k->min, (unsigned long long)k->max, or_off(k));
 		config_error_found(r, s, expected);
 		return;
 	}
@@ -203,24 +214,32 @@ static void read_size(
 	if (text ? !config_size(text, &v) : !is_integer(s)) {
 		config_error_found(r, s, "a size such as 4096, \"64k\" or \"10MB\"");
 	} else if (v < k->min || v > k->max) {
-		snprintf(expected, sizeof(expected), "a size from %llu to %llu bytes",
-			(unsigned long long)k->min, (unsigned long long)k->max);
+		snprintf(expected, sizeof(expected), "a size from %llu to %llu bytes%s",
+			(unsigned long long)k->min, (unsigned long long)k->max, or_off(k));
 		config_error_found(r, s, expected);
 	} else {
 		store_number(to, k->size, v);
 	}
 }
 
-static void read_flag(
-	struct config_reader *r, const config_setting_t *s, const struct config_key *k, void *to)
+int config_boolean(const config_setting_t *s)
 {
 	static const struct config_word words[] = {
 		{"true", 1}, {"yes", 1}, {"on", 1}, {"false", 0}, {"no", 0}, {"off", 0}, {0}};
 	const struct config_word *word = config_find_word(words, config_setting_get_string(s));
-	bool v = word ? word->value : config_setting_get_bool(s);
+
+	if (word)
+		return word->value;
+	return config_setting_type(s) == CONFIG_TYPE_BOOL ? config_setting_get_bool(s) : -1;
+}
+
+static void read_flag(
+	struct config_reader *r, const config_setting_t *s, const struct config_key *k, void *to)
+{
+	bool v = config_boolean(s) > 0;
 
 	BUG_ON(k->size != sizeof(v));
-	if (word || config_setting_type(s) == CONFIG_TYPE_BOOL)
+	if (config_boolean(s) >= 0)
 		memcpy(to, &v, sizeof(v));
 	else
 		config_error_found(r, s, "true or false");
@@ -239,7 +258,9 @@ static bool duration_of(const config_setting_t *s, uint64_t *ret)
 
 bool config_was_read_as_duration(const config_setting_t *s)
 {
-	return config_setting_get_hook(s) != NULL;
+	const struct config_note *note = config_setting_get_hook(s);
+
+	return note && note->is_duration;
 }
 
 static void read_duration(
@@ -249,12 +270,13 @@ static void read_duration(
 	uint64_t v;
 
 	BUG_ON(k->size != sizeof(v));
-	config_setting_set_hook((config_setting_t *)(uintptr_t)s, r);
+	config_note(r, s)->is_duration = true;
 	if (!duration_of(s, &v)) {
 		config_error_found(r, s, k->expected ? k->expected : "a duration such as \"5s\"");
 	} else if (v < k->min || v > k->max) {
-		snprintf(expected, sizeof(expected), "a duration from %s to %s",
-			config_duration_text(k->min, from), config_duration_text(k->max, until));
+		snprintf(expected, sizeof(expected), "a duration from %s to %s%s",
+			config_duration_text(k->min, from), config_duration_text(k->max, until),
+			or_off(k));
 		config_error_found(r, s, expected);
 	} else {
 		memcpy(to, &v, sizeof(v));
@@ -394,6 +416,10 @@ void config_read_key(
 
 	if (k->file_only && config_refuse_discovered(r, s))
 		return;
+	if (k->can_be_off && config_boolean(s) == 0) {
+		store_number(member, k->size, k->off);
+		return;
+	}
 	switch (k->type) {
 	case CONFIG_NAME:
 		read_name(r, s, member);
@@ -456,7 +482,7 @@ static void refuse_unknown(
 {
 	struct nearest near = nearest_to(config_setting_name(s));
 	const char *hint = config_hint(section_of(s), config_setting_name(s));
-	char known[512] = "";
+	char known[900] = "";
 
 	for (const struct config_key *k = keys; k->name; k++) {
 		nearest_try(&near, k->name);
@@ -476,9 +502,24 @@ static void refuse_unknown(
 static bool is_known(const struct config_key *keys, const char *name)
 {
 	for (const struct config_key *k = keys; k->name; k++)
-		if (strcmp(k->name, name) == 0)
+		if (strcmp(k->name, name) == 0 || text_eq(k->old_name, name))
 			return true;
 	return false;
+}
+
+/* Returns the setting of a key under either of its names, or NULL. */
+static const config_setting_t *setting_of(
+	struct config_reader *r, const config_setting_t *group, const struct config_key *k)
+{
+	const config_setting_t *s = config_setting_get_member(group, k->name);
+	const config_setting_t *old =
+		k->old_name ? config_setting_get_member(group, k->old_name) : NULL;
+
+	if (s && old)
+		config_error(r, old, "is the old name of %s; set only one of them", k->name);
+	else if (old)
+		config_note(r, old)->name = k->name;
+	return s ? s : old;
 }
 
 void config_read_group(struct config_reader *r, const config_setting_t *group,
@@ -499,11 +540,13 @@ void config_read_group(struct config_reader *r, const config_setting_t *group,
 			config_error(r, s, "unknown key");
 	}
 	for (const struct config_key *k = keys; k->name; k++) {
-		const config_setting_t *s = config_setting_get_member(group, k->name);
+		const config_setting_t *s = setting_of(r, group, k);
 
 		if (s)
 			config_read_key(r, s, k, to);
 		else if (k->required)
 			config_error_missing(r, group, k->name, k->expected);
 	}
+	if (r->after_group && !r->is_discovery)
+		r->after_group(r, group, keys, to);
 }

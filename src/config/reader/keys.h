@@ -51,20 +51,26 @@ typedef const char *config_show_fn(const void *member, char buf[CONFIG_SHOW_MAX]
 
 struct config_key {
 	const char *name;
+	const char *old_name; /* still accepted, but not documented */
 	enum config_type type;
 	enum config_applied_by applied_by;
 	bool required;
 	bool file_only;	     /* discovered services cannot set the key */
 	bool needs_brackets; /* CONFIG_LIST: a single value does not count as a list of one */
+	bool can_be_off;     /* a number, size or duration: "off" stores `off` */
+	bool hides_default;  /* for --print-config: writing the default would change the meaning */
+	bool is_implied;     /* for --print-config: leaving the group out is the same as { } */
 	size_t offset;	     /* in the struct that is filled */
 	size_t size;	     /* of the member there; CONFIG_LIST: of one element */
 	size_t count_offset;
-	uint64_t min, max;
+	uint64_t min, max, off;
 	const struct config_word *words;
 	const struct config_key *keys;
 	config_read_fn *read;
 	config_show_fn
 		*show; /* with applied_by, unless the member is a string, number, flag or choice */
+	config_show_fn
+		*print; /* for --print-config: formats a CONFIG_OWN member or a list element */
 	bool (*is_valid)(const char *text);
 	const char *expected; /* the words after "expected" in an error */
 };
@@ -87,10 +93,12 @@ struct config_key {
 		__VA_ARGS__)
 #define CONFIG_KEY_NUMBER(key, type, member, from, until, ...)                                     \
 	CONFIG_KEY(key, CONFIG_NUMBER, type, member, .min = (from), .max = (until), __VA_ARGS__)
-#define CONFIG_KEY_SIZE(key, type, member, from, until)                                            \
-	CONFIG_KEY(key, CONFIG_SIZE, type, member, .min = (from), .max = (until))
-#define CONFIG_KEY_DURATION(key, type, member, from, until)                                        \
-	CONFIG_KEY(key, CONFIG_DURATION, type, member, .min = (from), .max = (until))
+#define CONFIG_KEY_SIZE(key, type, member, from, until, ...)                                       \
+	CONFIG_KEY(key, CONFIG_SIZE, type, member, .min = (from), .max = (until), __VA_ARGS__)
+#define CONFIG_KEY_DURATION(key, type, member, from, until, ...)                                   \
+	CONFIG_KEY(key, CONFIG_DURATION, type, member, .min = (from), .max = (until), __VA_ARGS__)
+#define CONFIG_KEY_TIMEOUT(key, type, member, until)                                               \
+	CONFIG_KEY(key, CONFIG_DURATION, type, member, .max = (until), .can_be_off = true)
 #define CONFIG_KEY_CHOICE(key, type, member, of, ...)                                              \
 	CONFIG_KEY(key, CONFIG_CHOICE, type, member, .words = (of), __VA_ARGS__)
 #define CONFIG_KEY_GROUP(key, type, member, by, ...)                                               \
@@ -116,6 +124,12 @@ const char *config_scalar_text(struct config_reader *r, const config_setting_t *
 
 /* Returns the value of an integer or of a string of digits, and -1 for any other setting. */
 long long config_integer(const config_setting_t *s);
+
+/* Returns 1 or 0 for a boolean in any spelling, and -1 for any other setting. */
+int config_boolean(const config_setting_t *s);
+
+/* Formats a const char * member. */
+config_show_fn config_show_string;
 
 /* Returns whether a CONFIG_DURATION key has read this setting. */
 bool config_was_read_as_duration(const config_setting_t *s);

@@ -32,6 +32,29 @@ void config_try(struct config_reader *r, void (*fn)(void *), void *arg)
 		config_errors_out_of_memory(r->errors);
 }
 
+struct config_note *config_note(struct config_reader *r, const config_setting_t *s)
+{
+	if (!config_setting_get_hook(s))
+		config_setting_set_hook((config_setting_t *)(uintptr_t)s,
+			arena_alloc(r->scratch, sizeof(struct config_note)));
+	return config_setting_get_hook(s);
+}
+
+config_setting_t *config_add(const config_setting_t *parent, const char *key, int type)
+{
+	config_setting_t *s = config_setting_add((config_setting_t *)(uintptr_t)parent, key, type);
+
+	s->line = parent->line;
+	return s;
+}
+
+static const config_setting_t *origin_of(const config_setting_t *s)
+{
+	const struct config_note *note = config_setting_get_hook(s);
+
+	return note && note->origin ? origin_of(note->origin) : s;
+}
+
 static unsigned line_order(const config_setting_t *s)
 {
 	return (unsigned)config_setting_source_line(s);
@@ -70,7 +93,8 @@ static const char *path_of(const config_setting_t *s, char buf[PATH_MAX_BYTES])
 	char part[PATH_MAX_BYTES];
 
 	buf[at] = '\0';
-	for (; !config_setting_is_root(s); s = config_setting_parent(s)) {
+	for (s = origin_of(s); !config_setting_is_root(s);
+		s = origin_of(config_setting_parent(s))) {
 		const char *name = config_setting_name(s);
 		bool dot = name && !config_setting_is_root(config_setting_parent(s));
 		int n = name ? snprintf(part, sizeof(part), "%s%s", dot ? "." : "", name)
@@ -89,8 +113,13 @@ static void add_message(struct config_reader *r, enum config_severity severity,
 {
 	char path[PATH_MAX_BYTES], text[1024];
 	size_t *count = severity == CONFIG_ERROR ? &r->errors->n_errors : &r->errors->n_warnings;
+	struct config_note *note = config_setting_get_hook(at);
 	const char *where;
 
+	if (note && note->is_default) {
+		note->is_dropped = true;
+		return;
+	}
 	if (*count >= CONFIG_MESSAGES_MAX) { /* finding the path takes linear time */
 		++*count;
 		return;

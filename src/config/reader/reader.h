@@ -7,6 +7,9 @@
 #include "config/reader/text.h"
 
 #include <libconfig.h>
+#include <stdio.h>
+
+struct config_key;
 
 /* The state of one load. */
 struct config_reader {
@@ -15,6 +18,10 @@ struct config_reader {
 	const struct config_text *text;
 	struct config_errors *errors;
 	bool is_discovery; /* `text` is discovered.conf, which may not name files or set file_only keys */
+	/* Only for --print-config: its output, and a function that runs after each group is read. */
+	FILE *print_to;
+	void (*after_group)(struct config_reader *r, const config_setting_t *group,
+		const struct config_key *keys, void *to);
 
 	/* The generic reader passes the rest to the schema untouched. */
 	struct config *config;		   /* being filled */
@@ -25,6 +32,22 @@ struct config_reader {
 	size_t n_indexed_backends;
 	struct config_index valid_ca_files;
 };
+
+/* What a load has learnt about a setting. */
+struct config_note {
+	const config_setting_t *origin; /* the short form that it came from; messages name that */
+	const char *name;		/* the key's current name, if the file uses an older one */
+	const char *path;		/* the value as an absolute path */
+	bool is_duration;
+	bool is_default; /* added by --print-config; a message about it only drops it */
+	bool is_dropped; /* not printed */
+};
+
+/* Returns a setting's note, and creates it in r->scratch if necessary. */
+struct config_note *config_note(struct config_reader *r, const config_setting_t *s);
+
+/* Adds a setting on the line of its parent. `key` is NULL in a list, and must be new in a group. */
+config_setting_t *config_add(const config_setting_t *parent, const char *key, int type);
 
 /* Calls fn(arg). If an arena of the reader runs out of memory, abandons the call and records the error.
  * The arenas may then only be freed. */

@@ -25,12 +25,11 @@ enum { BODY_MAX = 1 << 20, TEXT_MAX = 1024, HEALTHY_IF_MAX = 4096 };
 /* --- timeouts --- */
 
 static const struct config_key timeouts_keys[] = {
-	CONFIG_KEY_DURATION("request", config_listener_timeouts, request_ms, 0, CONFIG_DAY_MS),
-	CONFIG_KEY_DURATION("idle", config_listener_timeouts, idle_ms, 0, CONFIG_DURATION_MAX_MS),
-	CONFIG_KEY_DURATION("connect", config_listener_timeouts, connect_ms, 0, CONFIG_DAY_MS),
-	CONFIG_KEY_DURATION("response", config_listener_timeouts, response_ms, 0, CONFIG_DAY_MS),
-	CONFIG_KEY_DURATION(
-		"tunnel", config_listener_timeouts, tunnel_ms, 0, CONFIG_DURATION_MAX_MS),
+	CONFIG_KEY_TIMEOUT("request", config_listener_timeouts, request_ms, CONFIG_DAY_MS),
+	CONFIG_KEY_TIMEOUT("idle", config_listener_timeouts, idle_ms, CONFIG_DURATION_MAX_MS),
+	CONFIG_KEY_TIMEOUT("connect", config_listener_timeouts, connect_ms, CONFIG_DAY_MS),
+	CONFIG_KEY_TIMEOUT("response", config_listener_timeouts, response_ms, CONFIG_DAY_MS),
+	CONFIG_KEY_TIMEOUT("tunnel", config_listener_timeouts, tunnel_ms, CONFIG_DURATION_MAX_MS),
 	CONFIG_KEY_PASSTHROUGH("hello", "use \"request\""),
 	CONFIG_KEY_PASSTHROUGH("half_close", "use \"tunnel\""),
 	{0},
@@ -126,7 +125,8 @@ static const struct config_key respond_keys[] = {
 		.max = HEALTHY_IF_MAX,
 		.expected = "a list of backends such as [\"dashboard\"]",
 		CONFIG_ELEMENTS(config_respond, healthy_if, n_healthy_if)},
-	CONFIG_KEY("status_page", CONFIG_FLAG, config_respond, status_page, .file_only = true),
+	CONFIG_KEY("status_page", CONFIG_FLAG, config_respond, status_page, .file_only = true,
+		.hides_default = true),
 	{0},
 };
 
@@ -164,11 +164,10 @@ static void read_host(struct config_reader *r, const config_setting_t *s, void *
 /* --- other route settings --- */
 
 static const struct config_key route_timeouts_keys[] = {
-	CONFIG_KEY_DURATION("connect", config_listener_timeouts, connect_ms, 0, CONFIG_DAY_MS),
-	CONFIG_KEY_DURATION("response", config_listener_timeouts, response_ms, 0, CONFIG_DAY_MS),
-	CONFIG_KEY_DURATION("idle", config_listener_timeouts, idle_ms, 0, CONFIG_DURATION_MAX_MS),
-	CONFIG_KEY_DURATION(
-		"tunnel", config_listener_timeouts, tunnel_ms, 0, CONFIG_DURATION_MAX_MS),
+	CONFIG_KEY_TIMEOUT("connect", config_listener_timeouts, connect_ms, CONFIG_DAY_MS),
+	CONFIG_KEY_TIMEOUT("response", config_listener_timeouts, response_ms, CONFIG_DAY_MS),
+	CONFIG_KEY_TIMEOUT("idle", config_listener_timeouts, idle_ms, CONFIG_DURATION_MAX_MS),
+	CONFIG_KEY_TIMEOUT("tunnel", config_listener_timeouts, tunnel_ms, CONFIG_DURATION_MAX_MS),
 	{0},
 };
 
@@ -224,6 +223,7 @@ static const struct config_key route_keys[] = {
 		CONFIG_ELEMENTS(config_route, names, n_names)},
 	CONFIG_ROUTING_KEYS,
 	{.name = "backend", .type = CONFIG_OWN, .read = read_backend},
+	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY_OWN(
 		"balance", config_route, balance, config_read_route_balance, .file_only = true),
 	{.name = "redirect", .type = CONFIG_OWN, .read = read_redirect, .file_only = true},
@@ -255,7 +255,8 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 	for (size_t i = 0; config_setting_is_group(s) && i < 4; i++)
 		n += config_setting_get_member(s, actions[i]) != NULL;
 	if (config_setting_is_group(s) && n != 1)
-		config_error(r, s, "has %s; expected exactly one of backend, redirect or respond",
+		config_error(r, s,
+			"has %s; expected exactly one of backend, servers, redirect or respond",
 			n == 0 ? "no action" : "more than one action");
 	if (route->action == ACTION_STATUS && !rewrites_path(route->middleware))
 		check_status_path(r, s, route);
@@ -335,7 +336,7 @@ static void read_forwarded_headers(struct config_reader *r, const config_setting
 static const struct config_key listener_keys[] = {
 	CONFIG_LISTENER_KEYS("80"),
 	CONFIG_KEY_OWN("rate_limit", config_listener, rate_limit, config_read_http_rate_limit),
-	CONFIG_KEY_GROUP("timeouts", config_listener, timeouts, timeouts_keys),
+	CONFIG_KEY_GROUP("timeouts", config_listener, timeouts, timeouts_keys, .is_implied = true),
 	{.name = "routes",
 		.type = CONFIG_LIST,
 		.needs_brackets = true,
@@ -345,6 +346,7 @@ static const struct config_key listener_keys[] = {
 		.expected = "a list of routes such as ( { host = [\"example.com\"]; redirect = { "
 			    "scheme = \"https\"; }; } )",
 		CONFIG_ELEMENTS(config_listener, routes, n_routes)},
+	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY_PASSTHROUGH("default_backend", "use a route without host"),
 	CONFIG_KEY_OWN("tls", config_listener, tls, config_read_tls),
 	CONFIG_KEY_NETWORKS("trusted_proxies", config_listener, trusted_proxies, "10.10.10.0/24"),

@@ -20,11 +20,11 @@ const struct config_word config_modes[] = {
 };
 
 static const struct config_key timeouts_keys[] = {
-	CONFIG_KEY_DURATION("hello", config_listener_timeouts, hello_ms, 0, CONFIG_DAY_MS),
-	CONFIG_KEY_DURATION("connect", config_listener_timeouts, connect_ms, 0, CONFIG_DAY_MS),
-	CONFIG_KEY_DURATION("idle", config_listener_timeouts, idle_ms, 0, CONFIG_DURATION_MAX_MS),
-	CONFIG_KEY_DURATION(
-		"half_close", config_listener_timeouts, half_close_ms, 0, CONFIG_DURATION_MAX_MS),
+	CONFIG_KEY_TIMEOUT("hello", config_listener_timeouts, hello_ms, CONFIG_DAY_MS),
+	CONFIG_KEY_TIMEOUT("connect", config_listener_timeouts, connect_ms, CONFIG_DAY_MS),
+	CONFIG_KEY_TIMEOUT("idle", config_listener_timeouts, idle_ms, CONFIG_DURATION_MAX_MS),
+	CONFIG_KEY_TIMEOUT(
+		"half_close", config_listener_timeouts, half_close_ms, CONFIG_DURATION_MAX_MS),
 	CONFIG_KEY_HTTP("request", "use \"hello\""),
 	CONFIG_KEY_HTTP("response", NULL),
 	CONFIG_KEY_HTTP("tunnel", "use \"idle\""),
@@ -195,6 +195,7 @@ static const struct config_key route_keys[] = {
 		.required = true,
 		.expected = "the name of a backend",
 		CONFIG_MEMBER(config_route, backend)},
+	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY_OWN("balance", config_route, balance, config_read_route_balance),
 	CONFIG_KEY_HTTP("host", "use \"sni\""),
 	CONFIG_KEY_HTTP("path", NULL),
@@ -250,7 +251,7 @@ static const struct config_key listener_keys[] = {
 		.type = CONFIG_OWN,
 		.read = config_read_stream_auto_ban,
 		.offset = offsetof(struct config_listener, middleware)},
-	CONFIG_KEY_GROUP("timeouts", config_listener, timeouts, timeouts_keys),
+	CONFIG_KEY_GROUP("timeouts", config_listener, timeouts, timeouts_keys, .is_implied = true),
 	{.name = "routes",
 		.type = CONFIG_LIST,
 		.needs_brackets = true,
@@ -263,6 +264,7 @@ static const struct config_key listener_keys[] = {
 		"default_backend", config_listener, default_backend, config_read_backend_name),
 	CONFIG_KEY_OWN(
 		"non_tls_backend", config_listener, non_tls_backend, config_read_backend_name),
+	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY("preserve_port", CONFIG_FLAG, config_listener, preserve_port),
 	CONFIG_KEY("quic", CONFIG_FLAG, config_listener, quic),
 	{.name = "tls", .type = CONFIG_OWN, .read = read_tcp_tls},

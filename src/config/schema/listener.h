@@ -3,6 +3,7 @@
 #define CONFIG_SCHEMA_LISTENER_H
 
 #include "config/schema/address.h"
+#include "config/short_forms.h"
 
 #define CONFIG_LISTENERS_EXPECTED "a list of listeners: listeners = ( { ... } );"
 

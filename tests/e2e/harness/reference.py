@@ -15,7 +15,7 @@ ONE_OF = {
     "alerts.targets": ["url", "url_file"],
     "acme.dns": ["token_file", "program"],
     "listeners.tls": ["certificates", "acme"],
-    "listeners.routes": ["backend", "split", "redirect", "respond"],
+    "listeners.routes": ["backend", "servers", "split", "redirect", "respond"],
     "listeners.routes.auth": ["users", "entries"],
     "listeners.routes.cors": ["origins", "origin_regex"],
     "listeners.routes.error_pages": ["body", "file", "redirect", "backend"],
@@ -95,12 +95,13 @@ def add_top_level(text: str) -> str:
     backends = [f"{{ name = {name}; {servers} }}" for name in sorted(set(re.findall(r'"[^"]+"', "".join(references))))]
     listeners = [f'{{ name = {name}; mode = "http"; bind = 80; routes = (); }}'
                  for name in re.findall(r'entrypoint\s*=\s*("[^"]+")', text)]
+    needs_acme = "acme" in keys_of(text, 2) or "sites" in keys_of(text)
     return add_missing(text, {
         "listeners": f"listeners = ({', '.join(listeners)});",
         "backends": f"backends = ({', '.join(backends)});",
         "middleware": f"middleware = ({', '.join(used_middleware(text))});",
         "status": f"status = {{ {ENTRIES['status.http'].example} }};",
-        "acme": f"acme = {{ agree_tos = true; {ENTRIES['acme.dns'].example} }};" if "acme" in keys_of(text, 2) else "",
+        "acme": f"acme = {{ agree_tos = true; {ENTRIES['acme.dns'].example} }};" if needs_acme else "",
         "redis": ENTRIES["redis"].example,
         "cluster": ENTRIES["cluster"].example,
     })
@@ -114,7 +115,8 @@ def expand(text: str, group: str, mode: str) -> str:
         required = {key: entry.example for key, entry in GROUPS[group].items() if entry.default == "none (required)"}
         if group == "listeners":
             required["mode"] = f'mode = "{mode}";'
-            required["routes"] = ENTRIES["listeners.routes"].example
+            if "servers" not in keys_of(text):
+                required["routes"] = ENTRIES["listeners.routes"].example
             if "acme" in keys_of(text, 1):  # a route's key needs the listener's
                 required["tls"] = "tls = { acme = true; };"
         if group in ONE_OF and keys_of(text).isdisjoint(ONE_OF[group]):

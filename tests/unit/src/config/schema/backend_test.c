@@ -310,8 +310,6 @@ Test(config_backend, servers_have_their_bounds)
 {
 	case_server_errors("weight = 257; max_connections = -1; backup = \"maybe\"; slow_start = "
 			   "5; health = { prot = 1; };",
-		"t.conf:1: backends[0].servers[0].name: missing; expected a name such as "
-		"\"aegis-01\"\n"
 		"t.conf:1: backends[0].servers[0].address: missing; expected an address and a port "
 		"such as \"10.10.10.103:443\"\n"
 		"t.conf:1: backends[0].servers[0].weight: found integer 257; expected an integer "

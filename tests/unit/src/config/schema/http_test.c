@@ -135,9 +135,9 @@ Test(config_http, route_does_one_thing)
 		      ",\n{ host = [\"b\"]; redirect = { status = 301; }; },\n"
 		      "{ host = [\"c\"]; respond = { status = 200; healthy_if = [\"b\"]; }; }",
 		"t.conf:1: listeners[0].routes[0]: has no action; expected exactly one of backend, "
-		"redirect or respond\n"
+		"servers, redirect or respond\n"
 		"t.conf:2: listeners[0].routes[1]: has more than one action; expected exactly one "
-		"of backend, redirect or respond\n"
+		"of backend, servers, redirect or respond\n"
 		"t.conf:3: listeners[0].routes[2].redirect: has no target; expected scheme, host "
 		"or path\n"
 		"t.conf:4: listeners[0].routes[3].respond: healthy_if cannot be combined with "

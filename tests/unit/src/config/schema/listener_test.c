@@ -71,10 +71,9 @@ Test(config_listener, a_burst_is_the_count_unless_given)
 	config_free(c);
 }
 
-Test(config_listener, name_and_bind_are_required)
+Test(config_listener, bind_is_required)
 {
 	case_errors("backends = (); listeners = (\n{ } );\n",
-		"t.conf:2: listeners[0].name: missing; expected a name such as \"https\"\n"
 		"t.conf:2: listeners[0].bind: missing; expected a list of addresses such as "
 		"[\"*:443\"] or [\"10.10.10.100:443\"]");
 }
@@ -141,7 +140,7 @@ Test(config_listener, a_mode_that_there_is_not_has_no_keys_that_could_be_wrong)
 		"or \"tcp\"; did you mean \"http\"?\n"
 		"t.conf:2: listeners[0].colour: unknown key; expected one of name, mode, bind, "
 		"allow, deny, accept_proxy, rate_limit, auto_ban, timeouts, routes, "
-		"default_backend, non_tls_backend, preserve_port, quic, tls, "
+		"default_backend, non_tls_backend, servers, preserve_port, quic, tls, "
 		"trusted_proxies, client_address, forwarded_headers, abort_on_close, max_head, "
 		"max_headers, via, coalescing, "
 		"headers, cors, error_pages, in_flight, redirect_regex, challenge, max_body, auth, "

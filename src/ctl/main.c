@@ -1,11 +1,15 @@
 /* aegisctl: inspects and controls a running aegislb over its status socket. */
 #include "config-build.h"
 
+#include "base/nearest.h"
 #include "ctl/bans.h"
 #include "ctl/check.h"
 #include "ctl/client.h"
+#include "ctl/help.h"
 #include "ctl/import/command.h"
 #include "ctl/status.h"
+#include "ctl/status_data.h"
+#include "ctl/text_json.h"
 #include "paths/paths.h"
 
 #include <errno.h>
@@ -19,45 +23,14 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-enum { PAGE_BYTES = 1 << 18 };
+enum { PAGE_BYTES = 1 << 18, COMMAND_WORDS_MAX = 63 };
 
 struct call {
 	const char *socket;
 	char *const *words;
 	int n;
-	const char *shape; /* usage string of a built-in command */
-	bool coloured;
+	bool coloured, json;
 };
-
-static const char usage[] =
-	"usage: aegisctl [-s SOCKET] [COMMAND…] | --version\n"
-	"\n"
-	"  status [all]         show problems, listeners and servers (default)\n"
-	"  watch [SECONDS]      refresh the status continuously\n"
-	"  events [N]           list recent state changes\n"
-	"  drain B/S            send no new connections to server S of backend B\n"
-	"  maint B/S            drain the server and stop its health checks\n"
-	"  ready B/S            return the server to service\n"
-	"  reload               load the configuration file again\n"
-	"  upgrade              replace the running program by the one on disk\n"
-	"  bans export          print all bans as a plain list\n"
-	"  bans import FILE     ban the networks in a list; - is standard input\n"
-	"  explain NAME[/PATH]  show how a host and path are routed\n"
-	"  diagnose NAME        find out why a host fails and suggest fixes\n"
-	"  diagnose --check     list all problems, or those of a NAME; exit 2 on a fault\n"
-	"  import FORMAT FILE…  convert haproxy, traefik or keepalived files\n"
-	"\n"
-	"Other commands are sent to the daemon unchanged; `aegisctl help [WORD]` lists "
-	"them.\n"
-	"SOCKET defaults to $AEGISLB_SOCKET, then to the socket of a daemon that you\n"
-	"started without root, then to /run/aegislb/aegislb.sock.\n"
-	"Exit status: 0 success, 64 usage error, 1 command refused or daemon unreachable.\n";
-
-static int help(void)
-{
-	fputs(usage, stdout);
-	return EXIT_SUCCESS;
-}
 
 /* Prints a usage error. */
 static int misused(const struct call *c)
@@ -65,7 +38,9 @@ static int misused(const struct call *c)
 	fputs("aegisctl: found \"", stderr);
 	for (int i = 0; i < c->n; i++)
 		fprintf(stderr, "%s%s", i ? " " : "", c->words[i]);
-	fprintf(stderr, "\"; expected \"%s\"\n", c->shape);
+	fputs("\"; expected ", stderr);
+	help_forms(c->words[0]);
+	fputc('\n', stderr);
 	return EX_USAGE;
 }
 
@@ -76,15 +51,52 @@ static int exit_status(enum client_status status)
 
 /* --- raw commands --- */
 
-/* Replaces the daemon's long command list with one line for an unknown command. */
-static int refused(const char *command, const char *answer)
+/* Suggests the BACKEND/SERVER, backend or listener that is most similar to a word of `command`. */
+static void suggest_name(const char *socket, const char *command)
 {
-	if (strncmp(answer, "Unknown command", strlen("Unknown command")) != 0) {
-		fprintf(stderr, "aegisctl: %s", answer);
-		return EXIT_FAILURE;
+	struct nearest best = {.distance = NEAREST_WORD_MAX};
+	char words[256], name[256], found[sizeof(name)] = "", *rest = words, *word;
+	bool is_server = !strstr(command, "show ");
+	struct status_data f;
+
+	if (status_data_fetch(socket, &f) != CLIENT_OK)
+		return;
+	snprintf(words, sizeof(words), "%s", command);
+	while ((word = strsep(&rest, " ")))
+		for (size_t i = 0; i < json_array_size(f.rows); i++) {
+			const json_t *row = json_array_get(f.rows, i);
+			struct nearest near = nearest_to(word);
+
+			snprintf(name, sizeof(name), is_server ? "%s/%s" : "%s",
+				field_string(row, "pxname"), field_string(row, "svname"));
+			nearest_try(&near, name);
+			if (is_server) /* the backend may be missing or wrong */
+				nearest_try(&near, field_string(row, "svname"));
+			if (near.best && near.distance < best.distance &&
+				row_is(row, SERVER) == is_server) {
+				best = near;
+				strcpy(found, name);
+			}
+		}
+	if (found[0])
+		fprintf(stderr, "aegisctl: did you mean \"%s\"?\n", found);
+	status_data_release(&f);
+}
+
+/* Prints the daemon's error, with a suggestion for a near miss. Returns the exit status. */
+static int refused(const char *socket, const char *command, const char *answer)
+{
+	static const char unknown_names[] = "No such server.\nNo such backend.\nNo such proxy.\n"
+					    "Can't find backend.\nRequire 'backend/server'.\n";
+
+	if (strncmp(answer, "Unknown command", strlen("Unknown command")) == 0) {
+		help_unknown(command);
+		return EX_USAGE;
 	}
-	fprintf(stderr, "aegisctl: unknown command \"%s\"; see `aegisctl help`\n", command);
-	return EX_USAGE;
+	fprintf(stderr, "aegisctl: %s", answer);
+	if (strstr(unknown_names, answer))
+		suggest_name(socket, command);
+	return EXIT_FAILURE;
 }
 
 /* Sends a command. The response goes to stdout, an error to stderr. */
@@ -92,9 +104,39 @@ static int pass_on(const char *socket, const char *command)
 {
 	char *refusal;
 	enum client_status status = client_stream(socket, command, &refusal);
-	int result = status == CLIENT_REFUSED ? refused(command, refusal) : exit_status(status);
+	int result =
+		status == CLIENT_REFUSED ? refused(socket, command, refusal) : exit_status(status);
 
 	free(refusal);
+	return result;
+}
+
+/* Prints the response to a reading command as JSON, and refuses other commands. */
+static int pass_on_json(const char *socket, const char *command)
+{
+	char *text = NULL;
+	int result = EXIT_FAILURE;
+	enum client_status status;
+
+	if (strchr(command, ';') ||
+		!(text_json_converts(command) || strncmp(command, "show ", 5) == 0)) {
+		fprintf(stderr,
+			"aegisctl: --json needs one command that only reads; found \"%s\"\n",
+			command);
+		return EX_USAGE;
+	}
+	if (!text_json_converts(command)) {
+		if (asprintf(&text, "%s json", command) < 0)
+			return EXIT_FAILURE;
+		result = pass_on(socket, text);
+	} else if ((status = client_run(socket, command, &text)) == CLIENT_REFUSED) {
+		result = refused(socket, command, text);
+	} else if (status == CLIENT_OK) {
+		result = exit_status(status_data_print(text_json(command, text)));
+		if (strstr(text, "\n# incomplete"))
+			fprintf(stderr, "aegisctl: %s", strstr(text, "\n# incomplete") + 3);
+	}
+	free(text);
 	return result;
 }
 
@@ -134,18 +176,23 @@ static int run_raw(const struct call *c)
 		fputs("aegisctl: a command must be one line\n", stderr);
 		return EX_USAGE;
 	}
-	status = pass_on(c->socket, line);
+	status = c->json ? pass_on_json(c->socket, line) : pass_on(c->socket, line);
 	free(line);
 	return status;
 }
 
 /* --- built-in commands --- */
 
+static enum client_status show_status(const struct call *c, bool all)
+{
+	return c->json ? status_show_json(c->socket) : status_show(c->socket, all, c->coloured);
+}
+
 static int run_status(const struct call *c)
 {
 	if (c->n > 1 && strcmp(c->words[1], "all") != 0)
 		return misused(c);
-	return exit_status(status_show(c->socket, c->n > 1, c->coloured));
+	return exit_status(show_status(c, c->n > 1));
 }
 
 static int run_diagnose(const struct call *c)
@@ -164,17 +211,22 @@ static int run_diagnose(const struct call *c)
 	line = checks ? join(c->words, c->n) : NULL;
 	if (!line)
 		return run_raw(c);
-	status = check_run(c->socket, line);
+	status = check_run(c->socket, line, c->json);
 	free(line);
 	return status;
 }
 
 static int run_events(const struct call *c)
 {
-	const char *n = c->n > 1 ? c->words[1] : "20";
+	char *n = c->n > 1 ? c->words[1] : (char[]){"20"};
 
 	if (n[0] == '\0' || n[strspn(n, "0123456789")] != '\0' || strlen(n) > 6)
 		return misused(c);
+	if (c->json)
+		return run_raw(&(struct call){.socket = c->socket,
+			.words = (char *[]){(char[]){"show"}, (char[]){"events"}, n},
+			.n = 3,
+			.json = true});
 	return exit_status(events_show(c->socket, n, c->coloured));
 }
 
@@ -197,6 +249,7 @@ static void end_page(void)
 /* Runs until interrupted, also while the daemon is restarting. */
 static int run_watch(const struct call *c)
 {
+	bool is_paged = isatty(STDOUT_FILENO) && !c->json;
 	char *end = NULL;
 	unsigned long seconds = c->n > 1 ? strtoul(c->words[1], &end, 10) : 2;
 
@@ -205,10 +258,10 @@ static int run_watch(const struct call *c)
 	/* Write each page at once, so that an interrupt leaves the terminal intact. */
 	setvbuf(stdout, NULL, _IOFBF, PAGE_BYTES);
 	for (;;) {
-		if (isatty(STDOUT_FILENO))
+		if (is_paged)
 			begin_page();
-		status_show(c->socket, false, c->coloured);
-		if (isatty(STDOUT_FILENO))
+		show_status(c, false);
+		if (is_paged)
 			end_page();
 		if (fflush(stdout) != 0)
 			return EXIT_FAILURE;
@@ -229,8 +282,11 @@ static int run_state(const struct call *c)
 
 static int run_bans(const struct call *c)
 {
-	int status = bans_run(c->socket, c->words + 1, c->n - 1);
+	int status;
 
+	if (c->json && c->n == 2 && strcmp(c->words[1], "export") == 0)
+		return pass_on_json(c->socket, "show bans");
+	status = c->json ? EX_USAGE : bans_run(c->socket, c->words + 1, c->n - 1);
 	return status == EX_USAGE ? misused(c) : status;
 }
 
@@ -238,17 +294,17 @@ static const struct {
 	const char *word;
 	int min, max; /* argument count */
 	int (*run)(const struct call *c);
-	const char *shape;
+	bool reads; /* accepts --json */
 } forms[] = {
-	{"status", 0, 1, run_status, "status [all]"},
-	{"watch", 0, 1, run_watch, "watch [SECONDS]"},
-	{"events", 0, 1, run_events, "events [NUMBER]"},
-	{"drain", 1, 2, run_state, "drain BACKEND/SERVER [local]"},
-	{"maint", 1, 2, run_state, "maint BACKEND/SERVER [local]"},
-	{"ready", 1, 2, run_state, "ready BACKEND/SERVER [local]"},
-	{"bans", 1, 4, run_bans, BANS_USAGE},
-	{"explain", 1, 1, run_raw, "explain NAME[/PATH]"},
-	{"diagnose", 1, 2, run_diagnose, "diagnose NAME[/PATH] | --check [NAME[/PATH]]"},
+	{"status", 0, 1, run_status, true},
+	{"watch", 0, 1, run_watch, true},
+	{"events", 0, 1, run_events, true},
+	{"drain", 1, 2, run_state, false},
+	{"maint", 1, 2, run_state, false},
+	{"ready", 1, 2, run_state, false},
+	{"bans", 1, 4, run_bans, true},
+	{"explain", 1, COMMAND_WORDS_MAX, run_raw, true},
+	{"diagnose", 1, 2, run_diagnose, true},
 };
 
 /* A single argument may hold a whole command line. */
@@ -266,67 +322,62 @@ static bool asks_for_help(const struct call *c)
 	return false;
 }
 
-/* Prints the shape of a built-in command, and its lines of the general usage. */
-static int own_help(const char *word, const char *shape)
+/* Explains the command in `words` without running it. Lists the commands if it is unknown. */
+static int command_help(char *const *words, int n)
 {
-	char start[32];
+	char *line = join(words, n);
 
-	printf("usage: aegisctl %s\n", shape);
-	snprintf(start, sizeof(start), "\n  %s ", word);
-	for (const char *p = usage; (p = strstr(p, start)); p++)
-		printf("%.*s\n", (int)strcspn(p + 1, "\n"), p + 1);
-	return EXIT_SUCCESS;
-}
-
-/* Explains the command in `words`. The daemon gets only its leading plain words, after "help",
- * because an older daemon would ignore --help and run the command. */
-static int command_help(const char *socket, char *const *words, int n)
-{
-	char *line = join(words, n), *answer = NULL, *option, word[32] = "", request[128],
-	     start[40];
-	bool is_known;
-
-	if (line) {
-		line[strspn(line, "abcdefghijklmnopqrstuvwxyz- ")] = '\0';
-		if ((option = strstr(line, " -")))
-			*option = '\0';
-		sscanf(line, " %31[a-z]", word);
-		snprintf(request, sizeof(request), "help %.100s", line);
-		free(line);
+	if (line && strncmp(line, "import", 6) == 0)
+		import_command((char *[]){(char[]){"--help"}}, 1);
+	else if (!line || !help_command(line + strspn(line, " "))) {
+		help_list(false);
+		if (line && line[0] != '-')
+			help_unknown(line);
 	}
-	if (strcmp(word, "import") == 0)
-		return import_command((char *[]){(char[]){"--help"}}, 1);
-	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++)
-		if (strcmp(word, forms[i].word) == 0)
-			return own_help(word, forms[i].shape);
-	/* For an unknown word, the daemon lists all its commands. */
-	snprintf(start, sizeof(start), "\n  %s ", word);
-	is_known = word[0] && client_run(socket, request, &answer) == CLIENT_OK &&
-		   strstr(answer, start);
-	fputs(is_known ? answer : usage, stdout);
-	free(answer);
+	free(line);
 	return EXIT_SUCCESS;
 }
 
-static int run(struct call *c)
+static int run(const struct call *c)
 {
 	if (c->n == 0)
 		return run_status(c);
-	if (c->n > 1 && strcmp(c->words[0], "help") == 0)
-		return command_help(c->socket, c->words + 1, c->n - 1);
+	if (c->n == 1 && strcmp(c->words[0], "help") == 0) {
+		help_list(true);
+		return EXIT_SUCCESS;
+	}
+	if (strcmp(c->words[0], "help") == 0)
+		return command_help(c->words + 1, c->n - 1);
 	if (asks_for_help(c))
-		return command_help(c->socket, c->words, c->n);
-	if (strcmp(c->words[0], "import") == 0)
+		return command_help(c->words, c->n);
+	if (strcmp(c->words[0], "import") == 0 && !c->json)
 		return import_command(c->words + 1, c->n - 1);
 	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
-		if (strcmp(c->words[0], forms[i].word) != 0)
+		if (strcmp(c->words[0], forms[i].word) != 0 || (c->json && !forms[i].reads))
 			continue;
-		c->shape = forms[i].shape;
 		if (c->n - 1 < forms[i].min || c->n - 1 > forms[i].max)
 			return misused(c);
 		return forms[i].run(c);
 	}
 	return run_raw(c);
+}
+
+/* Takes the command's words from `words`, without --json, which may also end a quoted command. */
+static void take_words(struct call *c, char **words)
+{
+	c->words = words;
+	for (char **word = words; *word; word++) {
+		char *last = strrchr(*word, ' ');
+
+		if (last && !words[1] && strcmp(last, " --json") == 0) {
+			*last = '\0';
+			c->json = true;
+		}
+		if (strcmp(*word, "--json") == 0)
+			c->json = true;
+		else
+			words[c->n++] = *word;
+	}
 }
 
 /* Uses colour on terminals unless NO_COLOR is set (https://no-color.org). */
@@ -346,28 +397,33 @@ static int unwritten(int error)
 int main(int argc, char **argv)
 {
 	static const struct option options[] = {{"socket", required_argument, NULL, 's'},
-		{"help", no_argument, NULL, 'h'}, {"version", no_argument, NULL, 'v'}, {0}};
+		{"help", no_argument, NULL, 'h'}, {"version", no_argument, NULL, 'v'},
+		{"json", no_argument, NULL, 'j'}, {0}};
 	const char *from_environment = getenv("AEGISLB_SOCKET");
 	struct call c = {.socket = from_environment && *from_environment ? from_environment : NULL};
 	int option, status;
 
 	while ((option = getopt_long(argc, argv, "+s:h", options, NULL)) != -1) {
-		if (option == 'h')
-			return help();
+		if (option == 'h') {
+			help_list(false);
+			return EXIT_SUCCESS;
+		}
 		if (option == 'v') {
 			printf("aegisctl %s\n", PACKAGE_VERSION);
 			return EXIT_SUCCESS;
 		}
-		if (option != 's')
+		if (option == 'j')
+			c.json = true;
+		else if (option == 's')
+			c.socket = optarg;
+		else
 			return EX_USAGE; /* getopt_long printed the error */
-		c.socket = optarg;
 	}
 	if (fcntl(STDOUT_FILENO, F_GETFD) < 0)
 		return unwritten(errno); /* the socket would become stdout */
 	if (!c.socket)
 		c.socket = paths_find_socket();
-	c.words = argv + optind;
-	c.n = argc - optind;
+	take_words(&c, argv + optind);
 	c.coloured = wants_colour();
 	status = run(&c);
 	return fflush(stdout) == 0 && !ferror(stdout) ? status : unwritten(errno);

@@ -230,18 +230,22 @@ static void show_listeners(const struct status_data *f, bool coloured)
 	table_release(&t);
 }
 
+/* Describes the last health check in words, followed by HAProxy's code. */
 static void last_check(struct table_row *r, const json_t *row)
 {
-	const char *status = field_string(row, "check_status");
+	const char *status = field_string(row, "check_status"),
+		   *text = field_string(row, "last_chk");
 	unsigned long long ms = field_number(row, "check_duration");
-	uint64_t code = field_number(row, "check_code");
+	unsigned code = (unsigned)field_number(row, "check_code");
 
+	if (!text[0])
+		text = strcmp(status, "L4OK") == 0 ? "connected" : "check passed";
 	if (strcmp(status, "INI") == 0)
 		table_text(r, COLOUR_DIM, "not checked yet");
 	else if (code)
-		table_text(r, COLOUR_DIM, "%s %u in %llu ms", status, (unsigned)code, ms);
+		table_text(r, COLOUR_DIM, "HTTP status %u in %llu ms (%s)", code, ms, status);
 	else if (status[0])
-		table_text(r, COLOUR_DIM, "%s in %llu ms", status, ms);
+		table_text(r, COLOUR_DIM, "%s in %llu ms (%s)", text, ms, status);
 }
 
 /* A backend's 5xx responses include most of its connect and response errors; a server's do not. */
@@ -266,7 +270,10 @@ static struct table_row *backend_row(struct table *t, const json_t *row, bool wh
 		field_string(row, whole ? "pxname" : "svname"));
 	table_text(r, COLOUR_PLAIN, "%s%s", field_string(row, whole ? "algo" : "addr"),
 		!whole && field_number(row, "bck") ? " (backup)" : "");
-	table_text(r, colour_of(status), "%s", status);
+	table_text(r, colour_of(status), "%s%s", status,
+		!strchr(status, '/') ? ""
+		: status[0] == 'U'   ? " (failing)"
+				     : " (recovering)");
 	table_text(r, COLOUR_PLAIN, "%s", amount_duration(field_number(row, "lastchg"), since));
 	number_cell(r, row, "weight");
 	number_cell(r, row, "scur");
@@ -406,6 +413,19 @@ enum client_status status_show(const char *socket, bool all, bool coloured)
 	show_responses(&f, all, coloured);
 	status_data_release(&f);
 	return CLIENT_OK;
+}
+
+enum client_status status_show_json(const char *socket)
+{
+	struct status_data f;
+	enum client_status status = status_data_fetch(socket, &f);
+
+	if (status == CLIENT_OK)
+		status = status_data_print(json_pack("{s:O,s:O,s:O,s:O,s:O,s:O?}", "info", f.info,
+			"stat", f.rows, "health", f.health, "cluster", f.cluster, "certs", f.certs,
+			"problems", f.problems));
+	status_data_release(&f);
+	return status;
 }
 
 enum client_status events_show(const char *socket, const char *n, bool coloured)

@@ -27,6 +27,18 @@ json_t *status_data_query(const char *socket, const char *command, enum client_s
 	return json;
 }
 
+enum client_status status_data_print(json_t *json)
+{
+	if (!json) {
+		fputs("aegisctl: cannot convert the response to JSON\n", stderr);
+		return CLIENT_REFUSED;
+	}
+	json_dumpf(json, stdout, JSON_COMPACT);
+	putchar('\n');
+	json_decref(json);
+	return CLIENT_OK;
+}
+
 /* [{"field": {"name": N}, "value": {"value": V}}, …] to {N: V, …}. */
 static json_t *by_name(const json_t *items)
 {

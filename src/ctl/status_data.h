@@ -21,6 +21,9 @@ void status_data_release(struct status_data *f);
 /* Returns a new reference to the JSON response, or prints an error and returns NULL. */
 json_t *status_data_query(const char *socket, const char *command, enum client_status *ret_status);
 
+/* Prints `json` as one line and releases it. Prints an error and fails if `json` is NULL. */
+enum client_status status_data_print(json_t *json);
+
 /* Values of the "type" column of `show stat`. */
 enum row_type { FRONTEND = 0, BACKEND = 1, SERVER = 2 };
 bool row_is(const json_t *row, enum row_type type);

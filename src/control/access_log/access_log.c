@@ -253,28 +253,23 @@ static void write_record(struct access_log *a, const struct access_record *r)
 		field_number(a, "route_line", (uint64_t)route->line);
 }
 
-static void log_text(struct access_log *a, const struct access_record *r)
-{
-	textbuf_clear(&a->line);
-	write_record(a, r);
-	if (!a->line.failed)
-		log_access(a->line.buf, a->line.len);
-}
-
-static void log_json(struct access_log *a, const struct access_record *r)
+/* Formats a record into `a->line`. Returns false if out of memory. */
+static bool format_record(struct access_log *a, const struct access_record *r, bool json)
 {
 	char *text;
 
-	a->object = json_object();
-	if (!a->object)
-		return;
+	textbuf_clear(&a->line);
+	a->object = json ? json_object() : NULL;
 	write_record(a, r);
+	if (!json)
+		return !a->line.failed;
 	text = json_dumps(a->object, JSON_COMPACT | JSON_PRESERVE_ORDER);
-	if (text)
-		log_access(text, strlen(text));
+	textbuf_clear(&a->line);
+	textbuf_str(&a->line, text ? text : "");
 	free(text);
 	json_decref(a->object);
 	a->object = NULL;
+	return a->line.len > 0 && !a->line.failed;
 }
 
 /* --- traces --- */
@@ -284,11 +279,7 @@ static void notify_watches(struct access_log *a, const struct access_record *r)
 	list_for_each_safe (it, &a->watches) {
 		struct access_watch *w = container_of(it, struct access_watch, node);
 
-		if (!w->wants(w, r))
-			continue;
-		textbuf_clear(&a->line);
-		write_record(a, r);
-		if (!a->line.failed)
+		if (w->wants(w, r) && format_record(a, r, w->json))
 			w->on_line(w, span_of(a->line.buf, a->line.len));
 	}
 }
@@ -335,10 +326,9 @@ static bool drain_ring(struct access_log *a, struct ring *ring, size_t most)
 
 	for (; most > 0 && (record = ring_peek(ring, &n)) != NULL; most--) {
 		notify_watches(a, record);
-		if (log_access_enabled() && log_format() == LOG_FORMAT_JSON)
-			log_json(a, record);
-		else if (log_access_enabled())
-			log_text(a, record);
+		if (log_access_enabled() &&
+			format_record(a, record, log_format() == LOG_FORMAT_JSON))
+			log_access(a->line.buf, a->line.len);
 		ring_release(ring);
 	}
 	return most == 0;

@@ -31,7 +31,8 @@ bool access_log_schedule(struct access_log *a);
 struct access_watch {
 	struct list node;
 	bool (*wants)(struct access_watch *w, const struct access_record *r);
-	/* Receives each wanted record in text format, without a newline. */
+	bool json; /* the format of the lines */
+	/* Receives each wanted record, without a newline. */
 	void (*on_line)(struct access_watch *w, struct span line);
 };
 

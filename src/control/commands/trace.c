@@ -171,12 +171,16 @@ static bool trace_more(struct command *cmd)
 	textbuf_span(cmd->out, span_of(t->lines.buf, t->lines.len));
 	textbuf_clear(&t->lines);
 	if (t->missed > 0)
-		textbuf_fmt(cmd->out, "# %llu records dropped: the reader was too slow\n",
+		textbuf_fmt(cmd->out,
+			t->watch.json ? "{\"dropped\":%llu}\n"
+				      : "# %llu records dropped: the reader was too slow\n",
 			(unsigned long long)t->missed);
 	t->missed = 0;
 	if (t->is_over && process_has_successor(deps_of(cmd)->process))
-		textbuf_str(cmd->out, "# an upgrade ended this trace; run the command again\n");
-	if (t->is_over)
+		textbuf_str(cmd->out,
+			t->watch.json ? "{\"ended\":\"upgrade\"}\n"
+				      : "# an upgrade ended this trace; run the command again\n");
+	if (t->is_over && !t->watch.json)
 		textbuf_fmt(cmd->out, "# %llu in total\n", (unsigned long long)t->n);
 	cmd->waiting = !t->is_over;
 	return !t->is_over;
@@ -199,7 +203,8 @@ static bool begin(struct command *cmd, struct trace *t, uint64_t ms)
 {
 	static const struct timeval interval = {0, LOOK_MS * 1000};
 
-	t->watch = (struct access_watch){.wants = wants, .on_line = on_line};
+	t->watch.wants = wants;
+	t->watch.on_line = on_line;
 	t->end = mono_add_ms(mono_now(), ms);
 	textbuf_init(&t->lines);
 	if (!access_log_watch(deps_of(cmd)->access_log, &t->watch)) {
@@ -214,18 +219,23 @@ static bool begin(struct command *cmd, struct trace *t, uint64_t ms)
 
 static void run_trace(struct command *cmd)
 {
-	const char *until = cmd->args[3], *subject;
+	bool json = strcmp(cmd->args[cmd->n_args - 1], "json") == 0;
+	const char *subject;
 	uint64_t ms = TRACE_MS;
 	struct trace *t;
 
-	if (*until && (strcmp(until, "for") != 0 || !ban_duration(cmd->args[4], &ms) ||
-			      ms > TRACE_MAX_MS || cmd->n_args > 5))
+	if (json)
+		cmd->args[--cmd->n_args] = "";
+	if (cmd->n_args > 3 &&
+		(strcmp(cmd->args[3], "for") != 0 || !ban_duration(cmd->args[4], &ms) ||
+			ms > TRACE_MAX_MS || cmd->n_args > 5))
 		return command_error(
 			cmd, "Expected 'for' and a duration such as 30s or 10m, at most 24h.");
 	t = calloc(1, sizeof(*t));
 	if (!t)
 		return command_error(cmd, "Out of memory.");
 	t->cmd = cmd;
+	t->watch.json = json;
 	subject = read_subject(t, cmd->args[2]);
 	if (!subject) {
 		free(t);
@@ -234,17 +244,22 @@ static void run_trace(struct command *cmd)
 	}
 	if (!begin(cmd, t, ms))
 		return command_error(cmd, "Too many traces in progress, or out of memory.");
-	textbuf_fmt(cmd->out,
-		"# %s %s: tracing connections and requests that end in the next %llu s; see `show "
-		"sess` for open ones and doc/access-log.md for the fields\n",
-		subject, cmd->args[2], (unsigned long long)ms / 1000);
+	if (json) /* an early first line shows aegisctl that the daemon responds */
+		command_json(cmd, json_pack("{s:s,s:I}", "tracing", subject, "seconds",
+					  (json_int_t)ms / 1000));
+	else
+		textbuf_fmt(cmd->out,
+			"# %s %s: tracing connections and requests that end in the next %llu s; "
+			"see `show "
+			"sess` for open ones and doc/access-log.md for the fields\n",
+			subject, cmd->args[2], (unsigned long long)ms / 1000);
 	cmd->more = trace_more;
 	cmd->waiting = true;
 }
 
 static const struct command_def commands[] = {
 	{.name = "show trace",
-		.usage = " <client|name|listener|bk[/srv]> [for <time>]",
+		.usage = " <client|name|listener|bk[/srv]> [for <time>] [json]",
 		.run = run_trace,
 		.level = LEVEL_OPERATOR,
 		.help = "stream access log records of matching connections and requests"},

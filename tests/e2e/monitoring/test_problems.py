@@ -264,13 +264,13 @@ def test_help_never_runs_a_command(site, tmp_path):
 
 def test_help_explains_one_command(site):
     node = start(site)
-    for words, expected in (("reload --help", "  reload "), ("disable server app/s -h", "  disable server "),
-                            ("help show errors", "  show errors "), ("help drain", "send no new connections"),
-                            ("drain app/s --help", "usage: aegisctl drain "), ("bans import -h", "  bans import FILE"),
+    for words, expected in (("reload --help", "aegisctl reload\n"), ("disable server app/s -h", "disable server B/S"),
+                            ("help show errors", "show errors ["), ("help drain", "send no new connections"),
+                            ("drain app/s --help", "usage: aegisctl drain "), ("bans import -h", "bans import FILE"),
                             ("help import", "usage: aegisctl import ")):
         result = ctl(node, *words.split())
         assert result.returncode == 0 and expected in result.stdout and "upgrade" not in result.stdout, words
-    assert "  reload " in ctl(node, "reload --help; reload").stdout
+    assert "aegisctl reload\n" in ctl(node, "reload --help; reload").stdout
     assert ctl(node, "nonsense", "--help").stdout == ctl(node, "--help").stdout
     assert " admin: " not in node.log() and "requested" not in node.log()
 

@@ -1,0 +1,20 @@
+/* Lists and explains the commands of aegisctl and of the status socket. Needs no daemon. */
+#ifndef CTL_HELP_H
+#define CTL_HELP_H
+
+#include <stdbool.h>
+
+/* Prints the common commands, or all commands, grouped by task. */
+void help_list(bool all);
+
+/* Explains the command that `line` starts with, or lists the commands that start with its words.
+ * Returns false and prints nothing if there is none. */
+bool help_command(const char *line);
+
+/* Prints to stderr the forms of the commands that start with `word`, on the current line. */
+void help_forms(const char *word);
+
+/* Prints to stderr that `line` is not a command, with the most similar command if there is one. */
+void help_unknown(const char *line);
+
+#endif

@@ -14,7 +14,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum balance_algo { BALANCE_ROUNDROBIN, BALANCE_LEASTCONN, BALANCE_SOURCE, BALANCE_RANDOM2 };
+enum balance_algo {
+	BALANCE_ROUNDROBIN,
+	BALANCE_LEASTCONN,
+	BALANCE_SOURCE,
+	BALANCE_RANDOM2,
+	BALANCE_FIRST
+};
 
 enum {
 	BALANCE_NONE = -1, /* every target has weight 0 or was already tried */

@@ -30,6 +30,7 @@ bool balance_plan_add(
 	case BALANCE_SOURCE:
 		return p->ring_len > 0 || balance_ring_build(p, t);
 	case BALANCE_LEASTCONN:
+	case BALANCE_FIRST:
 		return true;
 	}
 	BUG_ON(true);
@@ -67,6 +68,15 @@ void balance_plan_free(struct balance_plan *p)
 	free(p);
 }
 
+/* Without an open server, balance_pick_least() tells "all full" from "all tried". */
+static int pick_first(const struct balance_plan *p, const struct balance_draw *d)
+{
+	for (uint32_t i = 0; i < p->n; i++)
+		if (balance_is_open(&p->entries[i], d))
+			return (int)i;
+	return balance_pick_least(p, d);
+}
+
 static int pick_entry(
 	const struct balance_plan *p, enum balance_algo algo, const struct balance_draw *d)
 {
@@ -79,6 +89,8 @@ static int pick_entry(
 		return balance_pick_ring(p, d);
 	case BALANCE_RANDOM2:
 		return balance_pick_random2(p, d);
+	case BALANCE_FIRST:
+		return pick_first(p, d);
 	}
 	BUG_ON(true);
 }

@@ -34,6 +34,21 @@ static void acknowledge_with_first_bytes(int fd)
 	setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds, sizeof(seconds));
 }
 
+const struct stream_keepalive stream_keepalive_default = {60000, 30000, 9};
+
+void stream_set_keepalive(int fd, const struct stream_keepalive *k)
+{
+	int idle, interval;
+
+	k = k ? k : &stream_keepalive_default;
+	idle = (int)((k->idle_ms + 999) / 1000);
+	interval = (int)((k->interval_ms + 999) / 1000);
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof(idle));
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof(interval));
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &k->count, sizeof(k->count));
+	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){idle > 0}, sizeof(int));
+}
+
 static int open_socket(const struct addr *to, unsigned fd_end)
 {
 	int fd = socket(to->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -46,7 +61,7 @@ static int open_socket(const struct addr *to, unsigned fd_end)
 	}
 	if (to->family != AF_UNIX) {
 		acknowledge_with_first_bytes(fd);
-		setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
+		stream_set_keepalive(fd, NULL);
 	}
 	return fd;
 }

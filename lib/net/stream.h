@@ -10,13 +10,25 @@
 
 #include <sys/types.h>
 
+/* TCP keepalive timers. An idle time of 0 turns keepalive off. */
+struct stream_keepalive {
+	uint64_t idle_ms, interval_ms; /* rounded up to seconds */
+	unsigned count;
+};
+
+/* NAT gateways and cloud firewalls forget an idle connection after as little as 4 minutes. */
+extern const struct stream_keepalive stream_keepalive_default;
+
+/* Sets a TCP socket's keepalive timers, or the defaults for NULL. Ignores errors. */
+void stream_set_keepalive(int fd, const struct stream_keepalive *k);
+
 /* Accepts a connection. It is close-on-exec and inherits the listener's options. */
 int stream_accept(int listener, struct addr *ret_peer);
 
 /*
  * Starts a connection and returns the socket. Sends return -EAGAIN until it is established, or the
- * connect error. Returns -EMFILE if the descriptor would be `fd_end` or higher. TCP keepalive is
- * on, and stays on after stream_reconnect().
+ * connect error. Returns -EMFILE if the descriptor would be `fd_end` or higher. TCP keepalive has
+ * the default timers, also after stream_reconnect().
  *
  * The handshake's final ACK goes out with the first data. Later ACKs are delayed too, until
  * stream_quickack().

@@ -339,20 +339,27 @@ static void warn_unused(
 				r, element(backends, i, "name"), "no route uses this backend");
 }
 
-static void warn_sticky(
+static void warn_needs_http(struct config_reader *r, const config_setting_t *key,
+	const struct config_use *use, const char *input)
+{
+	for (; use; use = use->next)
+		if (use->listener->mode != MODE_HTTP)
+			config_warning(r, key,
+				"has no effect on listener \"%s\", because %s cannot read %s",
+				use->listener->name,
+				use->listener->mode == MODE_TCP ? "TCP mode" : "passthrough",
+				input);
+}
+
+static void warn_http_keys(
 	struct config_reader *r, const config_setting_t *backends, struct config_use *const *uses)
 {
-	const struct config *c = r->config;
-
-	for (size_t b = 0; b < c->n_backends; b++)
-		for (const struct config_use *use = uses[b]; use; use = use->next)
-			if (c->backends[b].sticky.cookie && use->listener->mode != MODE_HTTP)
-				config_warning(r, element(backends, b, "sticky"),
-					"has no effect on listener \"%s\", because %s cannot read "
-					"cookies",
-					use->listener->name,
-					use->listener->mode == MODE_TCP ? "TCP mode"
-									: "passthrough");
+	for (size_t b = 0; b < r->config->n_backends; b++) {
+		if (r->config->backends[b].sticky.cookie)
+			warn_needs_http(r, element(backends, b, "sticky"), uses[b], "cookies");
+		if (r->config->backends[b].n_retry_on > 0)
+			warn_needs_http(r, element(backends, b, "retry_on"), uses[b], "statuses");
+	}
 }
 
 /* Returns whether the listener forwards its clients' TLS to the backend. */
@@ -443,7 +450,7 @@ void config_check(struct config_reader *r, const config_setting_t *root)
 		return;
 	check_server_tls(r, backends, uses);
 	warn_unused(r, backends, uses);
-	warn_sticky(r, backends, uses);
+	warn_http_keys(r, backends, uses);
 	config_check_conditions(r, root);
 	config_advise(r, root, uses);
 }

@@ -20,6 +20,7 @@
 #include "tls/settings.h"
 
 struct config_middleware;
+struct stream_keepalive;
 struct tls_client;
 
 enum config_mode { MODE_PASSTHROUGH, MODE_HTTP, MODE_TCP };
@@ -74,6 +75,13 @@ enum {
  * these. It is NONE unless some route sets `balance`. */
 enum { CONFIG_SOURCE_NONE = -1, CONFIG_SOURCE_SEVERAL = -2 };
 
+/* The stream routes that list one ALPN protocol. */
+struct config_alpn_routes {
+	const char *protocol;
+	struct hostmatch *match; /* name -> index of a route */
+	struct config_alpn_routes *next;
+};
+
 struct config_listener {
 	const char *name;
 	enum config_mode mode;
@@ -94,11 +102,13 @@ struct config_listener {
 	bool via;	     /* add a Via header */
 	bool coalescing; /* HTTP/2 and HTTP/3 connections may serve hosts other than their SNI name */
 	struct config_listener_timeouts timeouts;
+	const struct stream_keepalive *tcp_keepalive; /* NULL: the defaults */
 	struct config_rate_limit rate_limit;
 	const struct config_middleware *middleware; /* NULL: none */
 	const struct config_route *routes;
-	size_t n_routes, n_discovered; /* the last n_discovered routes come from discovery */
-	struct hostmatch *match;       /* name -> index of a route; mode = "http": of a host */
+	size_t n_routes, n_discovered;	    /* the last n_discovered routes come from discovery */
+	struct hostmatch *match;	    /* name -> index of a route; mode = "http": of a host */
+	struct config_alpn_routes *by_alpn; /* these routes are not in `match` */
 	const struct config_host *hosts;
 	size_t n_hosts;
 	int default_backend; /* index into config.backends, or -1 */
@@ -153,7 +163,10 @@ struct config_backend {
 	enum config_reuse reuse;
 	struct source_list source; /* none: the kernel chooses */
 	unsigned retries;	   /* 0 … 10: further servers tried after the first */
-	enum config_on_gone on_down, on_removed;
+	const struct config_status_range *retry_on;
+	size_t n_retry_on;
+	const struct stream_keepalive *tcp_keepalive; /* NULL: the defaults */
+	enum config_on_gone on_down, on_removed, on_primary_up;
 	enum config_on_all_down on_all_down;
 	bool route_by_host; /* skip cluster members that cannot serve the SNI name */
 	struct config_sticky sticky;

@@ -14,6 +14,14 @@ enum {
 
 enum { CONFIG_HEALTH_HEADERS_MAX = 16 };
 
+/* The PROXY header of a check. Apart from the first, the order is that of enum config_proxy. */
+enum config_health_proxy {
+	HEALTH_PROXY_BACKEND,
+	HEALTH_PROXY_OFF,
+	HEALTH_PROXY_V1,
+	HEALTH_PROXY_V2
+};
+
 struct config_status_range {
 	uint16_t from, to;
 };
@@ -38,6 +46,7 @@ struct config_health {
 	uint64_t interval_ms, timeout_ms;
 	unsigned fall, rise;
 	uint16_t port; /* 0: the server's own */
+	enum config_health_proxy proxy_protocol;
 };
 
 /* A command that must succeed for this node to hold VIPs. */

@@ -42,6 +42,9 @@ struct config_listener_timeouts {
 
 enum { CONFIG_SHARES_MAX = 16 };
 
+/* Bounds of a stream route's `alpn`. */
+enum { CONFIG_ALPN_MAX = 16, CONFIG_ALPN_NAME_MAX = 32 };
+
 struct config_share {
 	int backend; /* index into config.backends */
 	uint32_t weight;
@@ -65,6 +68,8 @@ struct config_condition;
 struct config_route {
 	const char **names; /* normalised; "*.x" are wildcards; none: any name */
 	size_t n_names;
+	const char **alpn; /* stream routes only; none: any protocol */
+	size_t n_alpn;
 	int backend; /* index into config.backends, or CONFIG_NO_BACKEND */
 	struct config_balance balance;
 	int line;

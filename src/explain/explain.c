@@ -168,6 +168,14 @@ static void explain_stream(
 	if (l->tls)
 		fprintf(out, "  tls      terminated here\n");
 	explain_client_cert(l, q->normal, out);
+	for (const struct config_alpn_routes *a = l->by_alpn; a; a = a->next) {
+		int i = hostmatch_find(a->match, span_str(q->normal));
+
+		if (i >= 0)
+			fprintf(out, "  alpn     %s goes to backend %s (routes[%d], line %d)\n",
+				a->protocol, c->backends[l->routes[i].backend].name, i,
+				l->routes[i].line);
+	}
 	if (backend == ROUTE_NONE) {
 		fprintf(out, "  no route: the client gets the TLS alert unrecognized_name (112)\n");
 		return;

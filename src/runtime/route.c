@@ -1,15 +1,41 @@
 #include "runtime/route.h"
 
+#include "base/wire.h"
 #include "config/routing/check.h"
 #include "config/routing/condition.h"
 #include "http/path.h"
 #include "http/readings.h"
 #include "runtime/generation.h"
+#include "sni/sni.h"
 
-int route_normal(const struct config_listener *listener, struct span normal, int *ret_route)
+int route_by_alpn(const struct config_listener *listener, struct span normal, struct span alpn)
 {
-	int route = hostmatch_find(listener->match, normal);
+	for (const struct config_alpn_routes *a = listener->by_alpn; a; a = a->next)
+		if (span_eq(span_str(a->protocol), alpn))
+			return hostmatch_find(a->match, normal);
+	return ROUTE_NONE;
+}
 
+struct span route_protocol(const struct config_listener *listener, const struct sni *hello)
+{
+	struct wire_reader r = wire_read(span_of(hello->alpn, hello->alpn_len));
+
+	while (listener->by_alpn && wire_left(&r) > 0) {
+		struct span alpn = wire_bytes(&r, wire_u8(&r));
+
+		if (route_by_alpn(listener, span_of(hello->name, hello->name_len), alpn) >= 0)
+			return alpn;
+	}
+	return sni_alpn_first(hello);
+}
+
+int route_normal(const struct config_listener *listener, struct span normal, struct span alpn,
+	int *ret_route)
+{
+	int route = route_by_alpn(listener, normal, alpn);
+
+	if (route < 0)
+		route = hostmatch_find(listener->match, normal);
 	if (route == HOSTMATCH_NONE) {
 		*ret_route = ROUTE_NONE;
 		return listener->default_backend;
@@ -24,7 +50,8 @@ int route_backend(const struct config_listener *listener, struct span name, int 
 	int n = hostname_normalize(name, normal);
 
 	/* An invalid host name matches only a route without names. */
-	return route_normal(listener, span_of(normal, n > 0 ? (size_t)n : 0), ret_route);
+	return route_normal(
+		listener, span_of(normal, n > 0 ? (size_t)n : 0), span_str(""), ret_route);
 }
 
 static bool has_path(const struct config_route *route, struct span path)

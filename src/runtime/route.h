@@ -8,6 +8,7 @@
 #include "runtime/match.h"
 
 struct generation;
+struct sni;
 
 enum {
 	ROUTE_NONE = -1,
@@ -20,8 +21,16 @@ enum {
  * Always sets *ret_route, to ROUTE_NONE if no route matched. */
 int route_backend(const struct config_listener *listener, struct span name, int *ret_route);
 
-/* Does what route_backend() does, for a name that is already normalised. */
-int route_normal(const struct config_listener *listener, struct span normal, int *ret_route);
+/* Does what route_backend() does, for a normalised name and an ALPN protocol, which may be empty.
+ * Routes for that protocol come before all others. */
+int route_normal(const struct config_listener *listener, struct span normal, struct span alpn,
+	int *ret_route);
+
+/* Returns the index of the route that lists the protocol and matches the name, or ROUTE_NONE. */
+int route_by_alpn(const struct config_listener *listener, struct span normal, struct span alpn);
+
+/* Returns the protocol to route by: the first offered one with a route, or else the first. */
+struct span route_protocol(const struct config_listener *listener, const struct sni *hello);
 
 /* Returns the index of a request's route on an HTTP listener, ROUTE_NONE, ROUTE_BAD_PATH or
  * ROUTE_MATCH_LIMIT. The highest priority wins, then the most specific host, then the order within

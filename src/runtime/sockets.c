@@ -267,16 +267,18 @@ static void revive(struct sockets *s, struct socket_set *set)
 			warn_about(set, "cannot accept connections again until a restart", errno);
 }
 
-/* Sets TCP_DEFER_ACCEPT. This runs on every commit, because a reload or an upgrade can give a
- * socket to another kind of listener. */
-static void set_deferral(struct sockets *s, struct socket_set *set, bool defer)
+/* Sets TCP_DEFER_ACCEPT and the keepalive timers that accepted connections inherit. This runs on
+ * every commit, because a reload or an upgrade can give a socket to another listener. */
+static void set_options(struct sockets *s, struct socket_set *set, const struct config_listener *l)
 {
-	int seconds = defer ? LISTENER_FD_DEFER_S : 0;
+	int seconds = sockets_defer_accept(l) ? LISTENER_FD_DEFER_S : 0;
 
-	for (size_t i = 0; i < s->n_workers; i++)
+	for (size_t i = 0; i < s->n_workers; i++) {
+		stream_set_keepalive(set->fds[i], l->tcp_keepalive);
 		if (setsockopt(set->fds[i], IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds,
 			    sizeof(seconds)) < 0)
 			warn_about(set, "cannot set TCP_DEFER_ACCEPT", errno);
+	}
 }
 
 void sockets_commit(struct sockets *s, const struct generation *g, uint64_t ms)
@@ -290,7 +292,7 @@ void sockets_commit(struct sockets *s, const struct generation *g, uint64_t ms)
 		} else if (l) {
 			if (set->state == SOCKET_SET_RETIRED)
 				revive(s, set);
-			set_deferral(s, set, sockets_defer_accept(l));
+			set_options(s, set, l);
 			set->state = SOCKET_SET_SERVING;
 		} else if (set->state == SOCKET_SET_SERVING) {
 			retire(s, set);

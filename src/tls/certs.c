@@ -93,6 +93,17 @@ bool certs_cover(const struct certs *c, struct span name)
 	return best(c, name) != NULL;
 }
 
+bool certs_refuse_name(const struct certs *c, struct span sent)
+{
+	char normal[HOSTNAME_SIZE];
+	int n;
+
+	if (!c->conf->strict_sni)
+		return false;
+	n = hostname_normalize(sent, normal);
+	return n <= 0 || !best(c, span_of(normal, (size_t)n));
+}
+
 const struct cert *certs_for(const struct certs *c, struct span name, enum cert_kind kind)
 {
 	const struct name *found = best(c, name);
@@ -161,8 +172,11 @@ static int on_name(SSL *ssl, int *alert, void *arg)
 	const struct certs *certs = now_of(ssl)->certs;
 	const struct context *x = context_for(certs, asked);
 
-	(void)alert;
 	(void)arg;
+	if (certs_refuse_name(certs, span_str(asked ? asked : "")) && !challenges_took(ssl)) {
+		*alert = SSL_AD_UNRECOGNIZED_NAME;
+		return SSL_TLSEXT_ERR_ALERT_FATAL;
+	}
 	if (!asked)
 		return SSL_TLSEXT_ERR_NOACK;
 	if (x != &certs->contexts[0])

@@ -62,6 +62,9 @@ const struct cert *certs_at(const struct certs *c, size_t i); /* 0: the default 
 /* Returns whether any certificate covers this normalized name. */
 bool certs_cover(const struct certs *c, struct span name);
 
+/* Returns whether strict_sni refuses a client that sent this name, which may be empty. */
+bool certs_refuse_name(const struct certs *c, struct span sent);
+
 /* Returns the certificate of that kind that is served for this normalized name, or NULL. */
 const struct cert *certs_for(const struct certs *c, struct span name, enum cert_kind kind);
 

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-enum { SERVERS_MAX = 4096, COOKIE_NAME_MAX = 64 };
+enum { SERVERS_MAX = 4096, COOKIE_NAME_MAX = 64, RETRY_ON_MAX = 64 };
 
 /* In the order of the enum. */
 static const struct config_word balance_words[] = {
@@ -17,6 +17,7 @@ static const struct config_word balance_words[] = {
 	{"leastconn", BALANCE_LEASTCONN},
 	{"source", BALANCE_SOURCE},
 	{"random2", BALANCE_RANDOM2},
+	{"first", BALANCE_FIRST},
 	{0},
 };
 
@@ -73,6 +74,23 @@ static const struct config_word on_gone_words[] = {
 	{"close", ON_GONE_CLOSE},
 	{0},
 };
+
+static const struct config_word on_primary_up_words[] = {
+	{"keep", ON_GONE_KEEP},
+	{"close_backups", ON_GONE_CLOSE},
+	{0},
+};
+
+static void read_retry_status(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	const char *text = config_scalar_text(r, s);
+	struct config_status_range *range = to;
+
+	if (!text || !config_status_range(text, range) || range->from < 400)
+		config_error_found(r, s,
+			"a status or a range from 400 to 599, such as 503 or \"502-504\"; failed "
+			"connects are always retried");
+}
 
 /* The same default as in HAProxy. */
 static const struct config_status_range expect_default[] = {{200, 399}};
@@ -158,6 +176,14 @@ static const struct config_key backend_keys[] = {
 		.expected = "a list of this machine's addresses such as [\"10.10.10.20\"]",
 		CONFIG_ELEMENTS(config_backend, source.all, source.n)},
 	CONFIG_KEY_NUMBER("retries", config_backend, retries, 0, 10),
+	{.name = "retry_on",
+		.type = CONFIG_LIST,
+		.read = read_retry_status,
+		.max = RETRY_ON_MAX,
+		.expected = "a list of statuses such as [502, 503]",
+		CONFIG_ELEMENTS(config_backend, retry_on, n_retry_on)},
+	CONFIG_KEY_OWN("tcp_keepalive", config_backend, tcp_keepalive, config_read_keepalive),
+	CONFIG_KEY_CHOICE("on_primary_up", config_backend, on_primary_up, on_primary_up_words),
 	CONFIG_KEY_CHOICE("on_down", config_backend, on_down, on_gone_words),
 	CONFIG_KEY_CHOICE("on_removed", config_backend, on_removed, on_gone_words),
 	CONFIG_KEY_CHOICE("on_all_down", config_backend, on_all_down, all_down_words),

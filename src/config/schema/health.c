@@ -255,6 +255,13 @@ static void read_hex(struct config_reader *r, const config_setting_t *s, void *t
 		config_error_found(r, s, expected);
 }
 
+static const struct config_word proxy_words[] = {
+	{"off", HEALTH_PROXY_OFF},
+	{"v1", HEALTH_PROXY_V1},
+	{"v2", HEALTH_PROXY_V2},
+	{0},
+};
+
 static const struct config_key health_keys[] = {
 	{.name = "type", .type = CONFIG_OWN, .read = read_type},
 	CONFIG_KEY_OWN("path", config_health, path, read_health_path),
@@ -272,6 +279,7 @@ static const struct config_key health_keys[] = {
 	CONFIG_KEY_NUMBER("fall", config_health, fall, 1, 1000),
 	CONFIG_KEY_NUMBER("rise", config_health, rise, 1, 1000),
 	CONFIG_KEY_NUMBER("port", config_health, port, 1, 65535),
+	CONFIG_KEY_CHOICE("proxy_protocol", config_health, proxy_protocol, proxy_words),
 	CONFIG_KEY_OWN("method", config_health, method, read_method),
 	{.name = "headers",
 		.type = CONFIG_LIST,
@@ -312,7 +320,7 @@ static void report_unused(
 		{{"path", "expect"}, HEALTH_STEP_HTTP, false},
 		{{"host"}, HEALTH_STEP_TLS | HEALTH_STEP_HTTP, false},
 		{{"ca"}, HEALTH_STEP_TLS, false},
-		{{"interval", "timeout", "port"}, HEALTH_STEP_CONNECT, false},
+		{{"interval", "timeout", "port", "proxy_protocol"}, HEALTH_STEP_CONNECT, false},
 		{{"method", "headers", "body", "expect_body"}, HEALTH_STEP_HTTP, true},
 		{{"send", "send_hex", "expect_reply", "expect_hex"}, HEALTH_STEP_DATA, true},
 	};

@@ -180,6 +180,17 @@ static void read_sni_name(struct config_reader *r, const config_setting_t *s, vo
 	config_read_host_name(r, s, NAME_EXPECTED, to);
 }
 
+static void read_alpn(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	static const char expected[] = "a protocol name of 1 to 32 bytes, such as \"xmpp-client\"";
+	const char *text = config_read_text(r, s, CONFIG_ALPN_NAME_MAX, expected);
+
+	if (text && !text[0])
+		config_error_found(r, s, expected);
+	else
+		memcpy(to, &text, sizeof(text));
+}
+
 static const struct config_key route_keys[] = {
 	{.name = "sni",
 		.type = CONFIG_LIST,
@@ -189,6 +200,13 @@ static const struct config_key route_keys[] = {
 		.expected = "a list of names such as [\"example.com\", \"*.example.com\"]; without "
 			    "sni a route matches any name",
 		CONFIG_ELEMENTS(config_route, names, n_names)},
+	{.name = "alpn",
+		.type = CONFIG_LIST,
+		.read = read_alpn,
+		.min = 1,
+		.max = CONFIG_ALPN_MAX,
+		.expected = "a list of protocols such as [\"xmpp-client\"]",
+		CONFIG_ELEMENTS(config_route, alpn, n_alpn)},
 	{.name = "backend",
 		.type = CONFIG_OWN,
 		.read = config_read_backend_name,
@@ -294,7 +312,7 @@ static void refuse_name(struct config_reader *r, const config_setting_t *s,
 }
 
 static void add_name(struct config_reader *r, const config_setting_t *s, struct config_listener *l,
-	const char *name, int route)
+	struct hostmatch *match, const char *name, int route)
 {
 	char normal[HOSTNAME_SIZE];
 	enum hostmatch_status status;
@@ -305,22 +323,49 @@ static void add_name(struct config_reader *r, const config_setting_t *s, struct 
 		config_error_why(r, s, "SNI cannot be an IP address", NAME_EXPECTED);
 		return;
 	}
-	status = hostmatch_add(l->match, span_str(name), route, &other);
+	status = hostmatch_add(match, span_str(name), route, &other);
 	if (status != HOSTMATCH_ADDED)
 		refuse_name(r, s, l, status, other);
 }
 
 /* Adds a route without names, which matches any name. */
-static void add_any(
-	struct config_reader *r, const config_setting_t *s, struct config_listener *l, int route)
+static void add_any(struct config_reader *r, const config_setting_t *s, struct config_listener *l,
+	struct hostmatch *match, int route)
 {
 	int other;
 
-	if (hostmatch_add_any(l->match, route, &other) == HOSTMATCH_DUPLICATE)
+	if (hostmatch_add_any(match, route, &other) == HOSTMATCH_DUPLICATE)
 		config_error(r, s,
 			"matches any name, as routes[%d] (line %d) already does; add sni = [...] "
 			"to one of them",
 			other, l->routes[other].line);
+}
+
+static void add_route(struct config_reader *r, const config_setting_t *s, struct config_listener *l,
+	struct hostmatch *match, int index)
+{
+	const struct config_route *route = &l->routes[index];
+	const config_setting_t *names = config_setting_get_member(s, "sni");
+
+	if (!names && config_setting_is_group(s))
+		add_any(r, s, l, match, index);
+	for (size_t i = 0; i < route->n_names; i++)
+		if (route->names[i])
+			add_name(r, config_element(names, i), l, match, route->names[i], index);
+}
+
+/* Returns the names that are routed for a protocol. Creates the table on first use. */
+static struct hostmatch *match_for(struct arena *a, struct config_listener *l, const char *protocol)
+{
+	struct config_alpn_routes **at = &l->by_alpn;
+
+	while (*at && strcmp((*at)->protocol, protocol) != 0)
+		at = &(*at)->next;
+	if (!*at) {
+		*at = arena_alloc(a, sizeof(**at));
+		**at = (struct config_alpn_routes){.protocol = protocol, .match = hostmatch_new(a)};
+	}
+	return (*at)->match;
 }
 
 static void build_match(
@@ -332,13 +377,13 @@ static void build_match(
 	for (size_t i = 0; i < l->n_routes; i++) {
 		const struct config_route *route = &l->routes[i];
 		const config_setting_t *s = config_setting_get_elem(routes, (unsigned)i);
-		const config_setting_t *names = config_setting_get_member(s, "sni");
 
-		if (!names && config_setting_is_group(s))
-			add_any(r, s, l, (int)i);
-		for (size_t j = 0; j < route->n_names; j++)
-			if (route->names[j])
-				add_name(r, config_element(names, j), l, route->names[j], (int)i);
+		if (!config_setting_get_member(s, "alpn"))
+			add_route(r, s, l, l->match, (int)i);
+		for (size_t k = 0; k < route->n_alpn; k++)
+			if (route->alpn[k])
+				add_route(r, s, l, match_for(r->config->arena, l, route->alpn[k]),
+					(int)i);
 	}
 }
 

@@ -3,6 +3,7 @@
 #define CONFIG_SCHEMA_LISTENER_H
 
 #include "config/schema/address.h"
+#include "config/schema/transport.h"
 #include "config/short_forms.h"
 
 #define CONFIG_LISTENERS_EXPECTED "a list of listeners: listeners = ( { ... } );"
@@ -38,6 +39,8 @@ extern const struct config_word config_modes[];
 			.expected = "a list of addresses such as [\"*:" port                       \
 				    "\"] or [\"10.10.10.100:" port "\"]",                          \
 			CONFIG_ELEMENTS(config_listener, binds, n_binds)},                         \
+		CONFIG_KEY_OWN(                                                                    \
+			"tcp_keepalive", config_listener, tcp_keepalive, config_read_keepalive),   \
 		CONFIG_KEY_NETWORKS("allow", config_listener, allow, "100.64.0.0/10", .min = 1),   \
 		CONFIG_KEY_NETWORKS("deny", config_listener, deny, "192.0.2.0/24"),                \
 		CONFIG_KEY_NETWORKS(                                                               \

@@ -168,6 +168,7 @@ static const struct config_key tls_keys[] = {
 		.max = ALPN_MAX,
 		.expected = "a list of protocols such as [\"h2\", \"http/1.1\"]",
 		CONFIG_ELEMENTS(tls_text, protocols, n_protocols)},
+	CONFIG_KEY("strict_sni", CONFIG_FLAG, tls_text, tls.strict_sni),
 	CONFIG_KEY_DURATION("hsts", tls_text, tls.hsts_ms, 0, CONFIG_DURATION_MAX_MS),
 	CONFIG_KEY_CHOICE("session_tickets", tls_text, tls.session_tickets, ticket_words),
 	CONFIG_KEY_PATH("client_ca", tls_text, client.ca, CONFIG_PEM_EXPECTED),

@@ -2,6 +2,7 @@
 
 #include "config/schema/tls.h"
 #include "idna/idna.h"
+#include "net/stream.h"
 #include "net/unix_addr.h"
 #include "tls/client.h"
 
@@ -180,4 +181,21 @@ void config_finish_redis_transport(
 
 	if (config_starts_with(address, "rediss://"))
 		imply_tls(r, s, address, &redis->tls);
+}
+
+/* The upper bounds are the kernel's. */
+static const struct config_key keepalive_keys[] = {
+	CONFIG_KEY_DURATION("idle", stream_keepalive, idle_ms, 0, 32767000),
+	CONFIG_KEY_DURATION("interval", stream_keepalive, interval_ms, 1000, 32767000),
+	CONFIG_KEY_NUMBER("count", stream_keepalive, count, 1, 127),
+	{0},
+};
+
+void config_read_keepalive(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	struct stream_keepalive *k = arena_alloc(r->config->arena, sizeof(*k));
+
+	*k = stream_keepalive_default;
+	config_read_group(r, s, keepalive_keys, k);
+	*(const struct stream_keepalive **)to = k;
 }

@@ -357,6 +357,26 @@ static bool diagnose_tcp(struct command *cmd, struct diagnosis *d, const struct 
 	return strcmp(l->name, d->sent) == 0;
 }
 
+/* Returns whether a route with `alpn` matches the name. */
+static bool diagnose_alpn(struct command *cmd, struct diagnosis *d, const struct config_listener *l)
+{
+	char normal[HOSTNAME_SIZE];
+	int n = hostname_normalize(span_str(d->sent), normal);
+	bool found = false;
+
+	for (const struct config_alpn_routes *a = l->by_alpn; a; a = a->next) {
+		int i = hostmatch_find(a->match, span_of(normal, n > 0 ? (size_t)n : 0));
+
+		if (i < 0)
+			continue;
+		textbuf_fmt(cmd->out, "  route at line %d, for ALPN %s\n", l->routes[i].line,
+			a->protocol);
+		diagnose_backend(cmd, d, (unsigned)l->routes[i].backend);
+		found = true;
+	}
+	return found;
+}
+
 /* Returns whether the listener serves the name. */
 static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t index)
 {
@@ -376,6 +396,8 @@ static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t i
 		diagnose_backend(cmd, d, (unsigned)l->non_tls_backend);
 	}
 	backend = route_backend(l, span_str(d->sent), &route);
+	if (diagnose_alpn(cmd, d, l) && backend < 0)
+		return true;
 	if (backend >= 0 && l->tls)
 		check_certificates(cmd, d, l, index);
 	if (backend < 0) {

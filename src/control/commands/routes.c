@@ -20,6 +20,8 @@ static const struct routes_command_deps *deps_of(const struct command *cmd)
 /* Ends a line. `route` may be NULL. */
 static void write_balance(struct textbuf *out, const struct config_route *route)
 {
+	for (size_t i = 0; route && i < route->n_alpn; i++)
+		textbuf_fmt(out, "%s%s", i == 0 ? " if alpn " : ",", route->alpn[i]);
 	if (route && route->balance.is_set)
 		textbuf_fmt(out, " balance %s", config_balance_name(route->balance.algo));
 	textbuf_char(out, '\n');
@@ -52,7 +54,7 @@ static void show_stream(struct command *cmd, const struct config_listener *l)
 			write_route(cmd, l, route->names[n], route->backend, route);
 		if (route->n_names == 0) {
 			write_route(cmd, l, "(any name)", route->backend, route);
-			any = true;
+			any |= route->n_alpn == 0;
 		}
 	}
 	if (!any)

@@ -232,7 +232,9 @@ bool probe_plan_open(
 	bool has_tls = h->steps & HEALTH_STEP_TLS;
 
 	*plan = (struct probe_plan){.health = h,
-		.proxy = b->proxy_protocol,
+		.proxy = h->proxy_protocol == HEALTH_PROXY_BACKEND
+				 ? b->proxy_protocol
+				 : (enum config_proxy)(h->proxy_protocol - HEALTH_PROXY_OFF),
 		.source = b->source,
 		.backend_tls = b->tls};
 	plan->http = h->steps & HEALTH_STEP_HTTP;

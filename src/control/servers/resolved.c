@@ -154,6 +154,7 @@ static struct server *add_server(struct servers *s, struct backend *b,
 	}
 	server_set_initial(srv, conf);
 	servers_attach(s, srv, by);
+	servers_reset_health(s, srv);
 	return srv;
 }
 

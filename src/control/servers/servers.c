@@ -197,6 +197,30 @@ static void close_connections(struct servers *s, const struct server *srv)
 		servers_close(s, srv, CLOSE_UNANSWERED);
 }
 
+/* Tests whether new clients reach `other` only while `srv` is unusable. */
+static bool displaces(const struct server *srv, const struct server *other)
+{
+	const struct config_backend *conf = srv->backend->conf;
+
+	if (srv->backup != other->backup)
+		return other->backup;
+	return srv->number < other->number &&
+	       ((srv->backup && conf->backups == BACKUPS_FIRST) ||
+		       (conf->balance == BALANCE_FIRST && srv->max_connections == 0));
+}
+
+/* Applies on_primary_up after `srv` may have become usable. */
+static void close_backups(struct servers *s, const struct server *srv)
+{
+	const struct backend *b = srv->backend;
+
+	if (b->conf->on_primary_up != ON_GONE_CLOSE || !server_is_usable(srv))
+		return;
+	for (size_t i = 0; i < b->n_servers; i++)
+		if (displaces(srv, b->servers[i]))
+			servers_close(s, b->servers[i], CLOSE_ALL);
+}
+
 /* --- state changes --- */
 
 static void recheck(struct servers *s, struct server *srv)
@@ -225,7 +249,7 @@ static void init_health(struct server *srv)
 	health_init(&srv->health, srv->health.rise, srv->health.fall);
 	if (srv->unresolved)
 		health_force(&srv->health, false);
-	srv->has_result = false;
+	srv->has_result = srv->is_new = false;
 }
 
 /* `by` is the log suffix that names the source; "" for a health check. */
@@ -253,6 +277,7 @@ static void went_up(struct servers *s, struct server *srv, const char *cause, st
 	servers_announce(s, LOG_LEVEL_NOTICE, "%s/%s is UP: %s, %s", srv->backend->conf->name,
 		srv->name, cause, describe_remaining(srv->backend, left));
 	servers_update_and_publish(s, srv->backend, now);
+	close_backups(s, srv);
 	notify_state(s, srv, "UP", cause);
 }
 
@@ -261,6 +286,7 @@ static void record_result(struct servers *s, struct server *srv, const struct ch
 {
 	char cause[CHECK_CAUSE_MAX], counted[CHECK_CAUSE_MAX + 32];
 	bool ok = check_statuses[r->status].ok;
+	bool was_doubtful = srv->health.score < srv->health.rise + srv->health.fall - 1;
 	enum health_change change;
 	int crossed;
 
@@ -269,6 +295,12 @@ static void record_result(struct servers *s, struct server *srv, const struct ch
 	else if (srv->health.score > 0)
 		srv->checks_failed++;
 	change = health_feed(&srv->health, ok);
+	if (srv->is_new && !ok && !server_is_up(srv))
+		change = HEALTH_WENT_DOWN;
+	srv->is_new = false;
+	/* Retries take clients to the backups before a failing server counts as down. */
+	if (change == HEALTH_UNCHANGED && ok && was_doubtful)
+		close_backups(s, srv);
 	if (change == HEALTH_UNCHANGED)
 		return;
 	crossed = health_crossed(&srv->health);
@@ -300,7 +332,11 @@ void servers_reset_health(struct servers *s, struct server *srv)
 	bool was_up = server_is_up(srv);
 
 	init_health(srv);
-	if (srv->admin == SERVER_MAINT || was_up == server_is_up(srv))
+	/* The hooks are not set yet at the start, when every server counts as up. */
+	srv->is_new = srv->checks_enabled && !srv->unresolved && s->hooks.added;
+	if (srv->is_new)
+		health_adopt(&srv->health, false);
+	if (srv->is_new || srv->admin == SERVER_MAINT || was_up == server_is_up(srv))
 		return;
 	if (was_up)
 		went_down(s, srv, srv->last_check.detail, "", mono_now());
@@ -425,6 +461,7 @@ void servers_set_admin(
 	servers_update_and_publish(s, srv->backend, now);
 	if (admin == SERVER_MAINT)
 		close_connections(s, srv);
+	close_backups(s, srv);
 	notify_state(s, srv, states[admin], why);
 	recheck(s, srv);
 	observed(s, srv);
@@ -440,6 +477,7 @@ void servers_set_weight(struct servers *s, struct server *srv, uint32_t weight, 
 	servers_announce(s, LOG_LEVEL_NOTICE, "%s/%s has weight %u: set %s, was %u",
 		srv->backend->conf->name, srv->name, weight, why, before);
 	servers_update_and_publish(s, srv->backend, mono_now());
+	close_backups(s, srv);
 }
 
 void servers_set_addr(

@@ -90,6 +90,7 @@ struct server {
 	bool leaving; /* deleted, but still has connections */
 	struct health health;
 	bool has_result; /* this node has a result; until then the peers' verdict applies */
+	bool is_new;	 /* a new address from DNS, which is down until its first check */
 	bool peers_up;	 /* a live peer reports it as up */
 	int tls_error;	 /* of the last failed handshake that was logged; 0: none */
 	struct mono tls_error_at;

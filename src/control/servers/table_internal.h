@@ -75,7 +75,8 @@ void server_set_initial(struct server *srv, const struct config_server *conf);
 void servers_stop_using_dns(
 	struct servers *s, struct server *srv, const struct config_server *conf, const char *why);
 
-/* Marks a server with a new address as up until its first check, and an unresolved one as down. */
+/* Marks an unresolved server as down, and one with a new address as down until its first check. An
+ * address that is known at the start, or is never checked, counts as up. */
 void servers_reset_health(struct servers *s, struct server *srv);
 
 void servers_update_and_publish(struct servers *s, struct backend *b, struct mono now);

@@ -296,6 +296,8 @@ static const char *backend_algorithm(enum balance_algo algo)
 		return "source";
 	case BALANCE_RANDOM2:
 		return "random";
+	case BALANCE_FIRST:
+		return "first";
 	}
 	return "";
 }

@@ -277,6 +277,8 @@ static int on_hello(gnutls_session_t session)
 		return GNUTLS_E_NO_APPLICATION_PROTOCOL;
 	if (gnutls_server_name_get(session, name, &n, &type, 0) != 0)
 		n = 0;
+	if (tls_quic_refuses(handshake_of(session)->tls, span_of(name, n)))
+		return GNUTLS_E_UNRECOGNIZED_NAME;
 	if (!tls_quic_hello(handshake_of(session)->tls, span_of(name, n), &requests))
 		return GNUTLS_E_MEMORY_ERROR;
 	gnutls_certificate_server_set_request(

@@ -52,6 +52,11 @@ void tls_quic_free(struct tls *t)
 	free(quic_of(t));
 }
 
+bool tls_quic_refuses(struct tls *t, struct span name)
+{
+	return certs_refuse_name(tls_current_certs(t), name);
+}
+
 bool tls_quic_hello(struct tls *t, struct span name, bool *ret_requests_certificate)
 {
 	const struct mtls_policies *policies = certs_policies(tls_current_certs(t));

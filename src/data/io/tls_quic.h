@@ -12,6 +12,9 @@
 struct tls *tls_quic_new(struct loop *loop, const struct tls_listener *at);
 void tls_quic_free(struct tls *t); /* NULL is allowed */
 
+/* Returns whether strict_sni refuses the server name of a ClientHello. */
+bool tls_quic_refuses(struct tls *t, struct span name);
+
 /* Records the server name of a ClientHello, which may be empty, and sets whether to request a
  * client certificate. Returns false if out of memory. */
 bool tls_quic_hello(struct tls *t, struct span name, bool *ret_requests_certificate);

@@ -285,6 +285,8 @@ static enum http_proxy_state exchange(struct http_exchange *x)
 		return x->phase == HTTP_PHASE_TUNNEL ? HTTP_PROXY_ENDED : finish(x);
 	case HTTP_RELAY_NO_RESPONSE:
 		return handle_no_response(x, x->proxy->error);
+	case HTTP_RELAY_RETRY:
+		return server_failed(x, 0, END_SERVER_RESET);
 	case HTTP_RELAY_CLIENT_GONE:
 		x->reason = x->proxy->error ? END_CLIENT_RESET : END_CLIENT_CLOSED;
 		return HTTP_PROXY_ENDED;

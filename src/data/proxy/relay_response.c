@@ -158,6 +158,23 @@ static enum http_relay_state forward_head(
 	return state;
 }
 
+/* Tests whether retry_on discards the response. While all servers are down, the first response
+ * stands. */
+static bool is_retried(const struct http_exchange *x, unsigned status)
+{
+	const struct config_backend *b = x->proxy->to_status_page ? NULL : proxy_backend(x);
+
+	for (size_t i = 0; b && i < b->n_retry_on; i++)
+		if (status >= b->retry_on[i].from && status <= b->retry_on[i].to)
+			return x->assigned.retries < b->retries && x->proxy->replayable &&
+			       x->proxy->interim_bytes == 0 &&
+			       http_method_is_idempotent(x->request.method) &&
+			       !loop_snapshot(x->conn->loop)
+					->backends[x->assigned.backend]
+					.failing_open;
+	return false;
+}
+
 /* Handles the complete response head in x->head. */
 static enum http_relay_state take_head(struct http_exchange *x)
 {
@@ -173,6 +190,10 @@ static enum http_relay_state take_head(struct http_exchange *x)
 	if (!http_reply_validate(&x->head, bytes, asked, &reply, &why) ||
 		(x->asks_tunnel && !is_valid_tunnel_response(x, bytes, &reply)))
 		return HTTP_RELAY_SERVER_BAD;
+	if (is_retried(x, reply.status)) {
+		http_head_begin(&x->head, HTTP_RESPONSE);
+		return HTTP_RELAY_RETRY;
+	}
 	interim = http_reply_is_interim(&reply);
 	if (interim && (x->proxy->interim_bytes += x->head.len) > HTTP_HEAD_MAX)
 		return HTTP_RELAY_SERVER_BAD; /* a server must not send interim responses without end */

@@ -103,10 +103,14 @@ static bool route_allows(const struct config_listener *l, int route, const struc
 			     (r->n_allow == 0 || addr_in_any(client, r->allow, r->n_allow)));
 }
 
-static bool keep_names(struct flow *f, const struct sni *hello)
+static int route_names(const struct flow *f, const struct config_listener *l, int *ret_route)
 {
-	struct span alpn = sni_alpn_first(hello);
+	return route_normal(l, span_of(f->names, f->name_len),
+		span_of(f->names + f->name_len, f->alpn_len), ret_route);
+}
 
+static bool keep_names(struct flow *f, const struct sni *hello, struct span alpn)
+{
 	f->names = malloc((size_t)hello->name_len + ACCESS_ALPN_MAX);
 	if (!f->names)
 		return false;
@@ -129,11 +133,11 @@ static enum end_reason route_hello(struct flow *f, struct span record)
 		return END_NO_ROUTE;
 	if (sni_parse(record, &hello) != SNI_DONE)
 		return END_HELLO_MALFORMED;
-	if (!keep_names(f, &hello))
+	if (!keep_names(f, &hello, route_protocol(l, &hello)))
 		return END_NO_MEMORY;
 	pins_renew(&loop->pins, &f->pin);
 	f->hello_us = flow_age_us(f);
-	backend = route_normal(l, span_of(f->names, f->name_len), &route);
+	backend = route_names(f, l, &route);
 	f->route = (int16_t)route;
 	if (backend == ROUTE_NONE)
 		return f->name_len > 0 ? END_NO_ROUTE : END_NO_NAME;
@@ -325,8 +329,7 @@ static bool is_still_routed(struct flow *f, const struct config_listener *l, int
 	const struct generation *g = loop_newest(flow_loop(f));
 
 	if (f->names)
-		return generation_backend_slot(g, route_normal(l, span_of(f->names, f->name_len),
-							  ret_route)) == f->backend;
+		return generation_backend_slot(g, route_names(f, l, ret_route)) == f->backend;
 	for (*ret_route = 0; (size_t)*ret_route < l->n_routes; ++*ret_route)
 		if (generation_backend_slot(g, l->routes[*ret_route].backend) == f->backend)
 			return true;

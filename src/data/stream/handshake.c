@@ -3,6 +3,7 @@
 #include "data/stream/streams.h"
 #include "net/stream.h"
 #include "runtime/access_record.h"
+#include "runtime/route.h"
 #include "tls/mtls.h"
 
 static bool start(struct conn *c)
@@ -22,13 +23,15 @@ static bool start(struct conn *c)
 	return true;
 }
 
-/* Replaces the first protocol that the client offered with the negotiated one. */
+/* Replaces the offered protocol with the negotiated one. If there is none, an offer that a route
+ * lists stays. */
 static bool record_alpn(struct conn *c)
 {
 	struct span alpn = tls_alpn(c->side[CLIENT].tls);
 	struct name_pair *offered = c->names;
 
-	if (!offered)
+	if (!offered || (alpn.n == 0 && route_by_alpn(conn_config(c), name_pair_sni(offered),
+						name_pair_alpn(offered)) >= 0))
 		return true;
 	if (alpn.n > ACCESS_ALPN_MAX)
 		alpn.n = 0;

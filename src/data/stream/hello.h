@@ -11,8 +11,13 @@
 #include "proxyproto/proxyproto.h"
 #include "sni/sni.h"
 
+/* A PostgreSQL client sends one of these and waits for "S" or "N" before it starts TLS or GSSAPI. */
+#define POSTGRES_SSL_REQUEST "\0\0\0\x08\x04\xd2\x16\x2f"
+#define POSTGRES_GSS_REQUEST "\0\0\0\x08\x04\xd2\x16\x30"
+enum { POSTGRES_REQUEST_BYTES = 8 };
+
 enum {
-	HELLO_ROOM = PROXYPROTO_WRITE_MAX, /* headroom for a PROXY header */
+	HELLO_ROOM = PROXYPROTO_WRITE_MAX + POSTGRES_REQUEST_BYTES, /* headroom for `head` */
 	HELLO_BYTES_MAX = SNI_RAW_MAX,
 };
 
@@ -21,11 +26,14 @@ struct hello {
 	struct mono since;	  /* start of the current attempt */
 	struct addr local;	  /* the address that the client connected to */
 	bool has_local;
-	uint16_t head;	  /* length of the outgoing PROXY header */
-	uint32_t size;	  /* of the pooled buffer */
-	uint32_t len;	  /* client's bytes at bytes[HELLO_ROOM] */
-	uint32_t raw_len; /* length of the ClientHello; 0: unknown */
-	uint32_t sent;	  /* of head + len */
+	bool negotiates;      /* a GSSENCRequest or an SSLRequest was answered */
+	bool is_postgres;     /* an SSLRequest was accepted */
+	bool awaits_postgres; /* the server has yet to accept our SSLRequest */
+	uint16_t head;	      /* length of the outgoing PROXY header and SSLRequest */
+	uint32_t size;	      /* of the pooled buffer */
+	uint32_t len;	      /* client's bytes at bytes[HELLO_ROOM] */
+	uint32_t raw_len;     /* length of the ClientHello; 0: unknown */
+	uint32_t sent;	      /* of head + len */
 	uint8_t bytes[];
 };
 

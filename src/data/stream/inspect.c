@@ -4,8 +4,10 @@
 #include "data/stream/streams.h"
 #include "net/stream.h"
 #include "runtime/access_record.h"
+#include "runtime/route.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 /* Size of the first read. Nearly every ClientHello fits, even with post-quantum key shares. */
 enum { FIRST_READ = 3000 };
@@ -25,7 +27,7 @@ static bool reserve_hello(struct conn *c, size_t want)
 static enum inspect_result nothing_yet(struct conn *c)
 {
 	c->side[CLIENT].readable = false;
-	if (c->hello && c->hello->len == 0 && !c->hello->has_local)
+	if (c->hello && c->hello->len == 0 && !c->hello->has_local && !c->hello->negotiates)
 		hello_drop(&c->streams->loop->buffers, &c->hello);
 	return INSPECT_MORE;
 }
@@ -140,12 +142,41 @@ bool inspect_accept_silent(struct conn *c)
 	return reserve_hello(c, 0) && accept_opaque(c) == INSPECT_DONE;
 }
 
+/* --- PostgreSQL --- */
+
+static bool may_be(struct hello *h, const char *request)
+{
+	return memcmp(hello_bytes(h), request, MIN(h->len, POSTGRES_REQUEST_BYTES)) == 0;
+}
+
+/* Refuses a GSSENCRequest and accepts an SSLRequest, each once, so that the client sends a ClientHello.
+ * Returns INSPECT_DONE when no such request is left. */
+static enum inspect_result inspect_postgres(struct conn *c, struct inspect_refusal *ret)
+{
+	struct hello *h = c->hello;
+
+	while (h->len > 0 && !h->is_postgres) {
+		bool is_ssl = may_be(h, POSTGRES_SSL_REQUEST);
+
+		if (!is_ssl && (h->negotiates || !may_be(h, POSTGRES_GSS_REQUEST)))
+			break;
+		if (h->len < POSTGRES_REQUEST_BYTES)
+			return wait_for(c, POSTGRES_REQUEST_BYTES, ret);
+		if (stream_send(conn_fd(c, CLIENT), is_ssl ? "S" : "N", 1) != 1)
+			return refuse(ret, END_HELLO_CLOSED, -1);
+		hello_cut(h, POSTGRES_REQUEST_BYTES);
+		h->is_postgres = is_ssl;
+		h->negotiates = true;
+	}
+	return INSPECT_DONE;
+}
+
 /* --- the ClientHello --- */
 
 static enum inspect_result save_names(
 	struct conn *c, const struct sni *sni, struct inspect_refusal *ret)
 {
-	struct span alpn = sni_alpn_first(sni);
+	struct span alpn = route_protocol(conn_config(c), sni);
 
 	if (alpn.n > ACCESS_ALPN_MAX)
 		alpn.n = 0;
@@ -188,6 +219,12 @@ static enum inspect_result validate(struct conn *c, struct inspect_refusal *ret)
 			return r;
 		if (is_plain_tcp(c))
 			return accept_opaque(c);
+	}
+	if (conn_config(c)->non_tls_backend == CONFIG_NO_BACKEND) {
+		enum inspect_result r = inspect_postgres(c, ret);
+
+		if (r != INSPECT_DONE)
+			return r;
 	}
 	return c->hello->len > 0 ? inspect_hello(c, ret) : INSPECT_MORE;
 }

@@ -9,7 +9,8 @@ static int find_backend(const struct conn *c, const struct config_listener *l, i
 		*ret_route = ROUTE_NONE;
 		return l->non_tls_backend;
 	}
-	return route_normal(l, name_pair_sni(c->names), ret_route); /* sni_parse() normalises */
+	/* sni_parse() has normalised the name. */
+	return route_normal(l, name_pair_sni(c->names), name_pair_alpn(c->names), ret_route);
 }
 
 static bool route_allows(const struct config_route *r, const struct addr *client)

@@ -44,25 +44,39 @@ static bool forbids_coalescing(const struct conn *c)
 	       config_route_balance(route_of(c), conn_backend(c)->balance) != BALANCE_SOURCE;
 }
 
-/* Writes the PROXY header directly before the client's bytes, so that one send carries both. */
-static void put_proxy_header(struct conn *c, enum config_proxy version)
+static size_t write_proxy_header(struct conn *c, enum config_proxy version, uint8_t *header)
 {
 	struct hello *h = c->hello;
 	const struct proxyproto_tlvs tlvs = {.alpn = name_pair_alpn(c->names),
 		.authority = name_pair_sni(c->names),
 		.sni_only = forbids_coalescing(c)};
-	uint8_t header[PROXYPROTO_WRITE_MAX];
 
 	if (!h->has_local)
 		h->has_local = stream_local(conn_fd(c, CLIENT), &h->local) == 0;
-	h->head = (uint16_t)proxy_header_write(header, version, &c->client, &h->local, &tlvs);
-	memcpy(h->bytes + HELLO_ROOM - h->head, header, h->head);
+	return proxy_header_write(header, version, &c->client, &h->local, &tlvs);
+}
+
+/* Writes the PROXY header and the SSLRequest, if needed, directly before the client's bytes. */
+static void put_head(struct conn *c)
+{
+	enum config_proxy proxy = conn_backend(c)->proxy_protocol;
+	struct hello *h = c->hello;
+	uint8_t head[HELLO_ROOM];
+	size_t n = proxy == PROXY_OFF ? 0 : write_proxy_header(c, proxy, head);
+
+	if (h->awaits_postgres) {
+		memcpy(head + n, POSTGRES_SSL_REQUEST, POSTGRES_REQUEST_BYTES);
+		n += POSTGRES_REQUEST_BYTES;
+	}
+	h->head = (uint16_t)n;
+	memcpy(h->bytes + HELLO_ROOM - n, head, n);
 }
 
 static int start_tls(struct conn *c, const struct endpoint *to)
 {
 	struct side *server = &c->side[SERVER];
-	struct span header = span_of(hello_unsent(c->hello).p, c->hello->head);
+	struct span header =
+		span_of(hello_unsent(c->hello).p, c->hello->awaits_postgres ? 0 : c->hello->head);
 
 	server->tls = connector_start_tls(
 		c->streams->dispatcher->connector, to, conn_fd(c, SERVER), header);
@@ -78,7 +92,6 @@ static int start_tls(struct conn *c, const struct endpoint *to)
 int upstream_connect(struct conn *c)
 {
 	const struct endpoint to = endpoint_of(c);
-	enum config_proxy proxy = conn_backend(c)->proxy_protocol;
 	enum socket_class kind;
 	int fd = connector_open(c->streams->dispatcher->connector, &to, &kind);
 
@@ -91,8 +104,8 @@ int upstream_connect(struct conn *c)
 	c->hello->sent = 0;
 	c->hello->since = loop_now(c->streams->loop);
 	conn_set_fd(c, SERVER, fd);
-	if (proxy != PROXY_OFF && c->hello->head == 0)
-		put_proxy_header(c, proxy);
+	c->hello->awaits_postgres = c->hello->is_postgres && (to.tls || !c->side[CLIENT].tls);
+	put_head(c);
 	return to.tls ? start_tls(c, &to) : 0;
 }
 
@@ -108,12 +121,36 @@ static int continue_tls(struct conn *c)
 	return 0;
 }
 
+/* Sends the head, which ends with an SSLRequest, and reads the server's "S". PostgreSQL refuses a
+ * ClientHello that arrives before it has replied. */
+static int negotiate_postgres(struct conn *c)
+{
+	struct hello *h = c->hello;
+	char reply = 0;
+	ssize_t n;
+
+	if (h->sent < h->head) {
+		n = stream_send(conn_fd(c, SERVER), hello_unsent(h).p, h->head - h->sent);
+		if (n < 0)
+			return (int)-n;
+		h->sent += (uint32_t)n;
+	}
+	n = stream_recv(conn_fd(c, SERVER), &reply, 1);
+	if (n < 0)
+		return (int)-n;
+	h->awaits_postgres = reply != 'S';
+	return h->awaits_postgres ? ECONNRESET : 0;
+}
+
 int upstream_send_hello(struct conn *c)
 {
 	struct hello *h = c->hello;
 	struct span rest;
+	int error = h->awaits_postgres ? negotiate_postgres(c) : 0;
 	ssize_t n;
 
+	if (error != 0)
+		return error;
 	if (c->side[SERVER].tls)
 		return continue_tls(c);
 	rest = hello_unsent(h);
@@ -141,6 +178,9 @@ void upstream_failed(struct conn *c, int error)
 {
 	/* One closed port of a range must not count against the server's health. */
 	if (error == ECONNREFUSED && conn_config(c)->preserve_port)
+		error = ECONNRESET;
+	/* Neither must an ignored SSLRequest, because a client can have one sent to any server. */
+	if (c->hello->awaits_postgres && c->hello->sent > 0)
 		error = ECONNRESET;
 	counter_add(&c->streams->loop->counters->servers[c->assigned.server_id].connect_errors, 1);
 	dispatch_fail(&c->hello->dispatch, error);

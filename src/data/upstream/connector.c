@@ -20,8 +20,8 @@ void connector_trim(struct connector *connector)
 
 static enum socket_class class_of(const struct endpoint *to)
 {
-	/* A link-local socket stays bound to its interface, and a bound source address also stays. */
-	if (to->addr.scope != 0 || to->addr.family == AF_UNIX || to->source.n > 0)
+	/* A socket keeps its link-local interface, its source address and its keepalive timers. */
+	if (to->addr.scope != 0 || to->addr.family == AF_UNIX || to->source.n > 0 || to->keepalive)
 		return SOCKET_SINGLE_USE;
 	return to->addr.family == AF_INET6 ? SOCKET_IPV6 : SOCKET_IPV4;
 }
@@ -33,10 +33,12 @@ int connector_open(
 
 	if (ret_class)
 		*ret_class = class_of(to);
-	if (ret_class && to->addr.family != AF_UNIX && to->source.n == 0)
+	if (ret_class && to->addr.family != AF_UNIX && to->source.n == 0 && !to->keepalive)
 		return spares_connect(&connector->spares, &to->addr, connector->loop->fd_end);
 	fd = stream_connect_from(
 		&to->source, &connector->source_turn, &to->addr, connector->loop->fd_end);
+	if (fd >= 0 && to->keepalive)
+		stream_set_keepalive(fd, to->keepalive);
 	/* A UNIX socket with a full backlog fails at once, and no event follows. */
 	return fd == -EAGAIN ? -EBUSY : fd;
 }

@@ -15,7 +15,8 @@ struct endpoint {
 	struct addr addr;
 	uint64_t tls_identity; /* 0: plain */
 	struct source_list source;
-	const struct tls_client *tls; /* NULL: plain, and the rest is unset */
+	const struct stream_keepalive *keepalive; /* NULL: the defaults */
+	const struct tls_client *tls;		  /* NULL: plain, and the rest is unset */
 	const struct snapshot_backend *backend;
 	const char *host;
 };
@@ -23,8 +24,10 @@ struct endpoint {
 /* Returns the endpoint of b->servers[index]. */
 static inline struct endpoint endpoint_of_server(const struct snapshot_backend *b, size_t index)
 {
-	struct endpoint to = {
-		.addr = b->servers[index].addr, .source = b->conf->source, .tls = b->conf->tls};
+	struct endpoint to = {.addr = b->servers[index].addr,
+		.source = b->conf->source,
+		.keepalive = b->conf->tcp_keepalive,
+		.tls = b->conf->tls};
 
 	if (to.tls) {
 		to.backend = b;

@@ -90,6 +90,7 @@ struct config_listener {
 	size_t n_binds;
 	const struct addr_prefix *accept_proxy;
 	size_t n_accept_proxy;
+	bool accept_cluster;			/* accept_proxy also has the cluster's balancers */
 	const struct addr_prefix *allow, *deny; /* client networks; an empty `allow` allows all */
 	size_t n_allow, n_deny;
 	const struct addr_prefix *trusted_proxies; /* their forwarding headers are kept */
@@ -172,6 +173,7 @@ struct config_backend {
 	struct config_sticky sticky;
 	struct config_queue queue;
 	struct config_health health;
+	const char *members; /* cluster members with this listener are servers too; NULL: none */
 	const struct config_server *servers;
 	size_t n_servers;
 	int line;
@@ -183,19 +185,20 @@ enum config_quorum { QUORUM_MAJORITY, QUORUM_NONE };
 
 /* A virtual IP, held by one node at a time. */
 struct config_vip {
-	const char *text; /* "10.10.10.100/24", as written */
-	struct addr addr; /* without a port */
-	uint8_t bits;	  /* the network's prefix length; the interface gets a host address */
-	const char *interface;
-	const char *prefer; /* the preferred owner; NULL: none */
-	bool preempt;	    /* false: `prefer` selects only the first owner */
+	const char *text;      /* "10.10.10.100/24", as written */
+	struct addr addr;      /* without a port */
+	uint8_t bits;	       /* the network's prefix length; the interface gets a host address */
+	const char *interface; /* "": there is no route to the VIP */
+	const char *group;     /* the VIPs of a group move together; NULL: none */
+	const char *prefer;    /* the preferred owner; NULL: none */
+	bool preempt;	       /* false: `prefer` selects only the first owner */
 	uint64_t preempt_delay_ms;
 	int line;
 };
 
 struct config_cluster {
 	const char *name;	  /* NULL: no cluster, and the other members are unset */
-	struct addr bind;	  /* UDP and TCP */
+	struct addr bind;	  /* UDP and TCP; AF_UNSPEC: there is no route to the peers */
 	const struct addr *peers; /* may name this node too */
 	const struct config_hostname *peer_hosts; /* parallel to peers, which has a name's port */
 	size_t n_peers;

@@ -97,8 +97,9 @@ static json_t *route_json(const struct config *c, const struct config_listener *
 
 	for (size_t i = 0; i < r->n_names; i++)
 		json_array_append_new(hosts, json_string(r->names[i]));
-	return json_pack("{s:s,s:s,s:o,s:o,s:s,s:o,s:i,s:o,s:o,s:o,s:s,s:o}", "listener", l->name,
-		"mode", mode, "hosts", hosts, "path", text_json(path), "path_type",
+	return json_pack("{s:s,s:s,s:b,s:o,s:o,s:s,s:o,s:i,s:o,s:o,s:o,s:s,s:o}", "listener",
+		l->name, "mode", mode, "tls", l->tls != NULL, "hosts", hosts, "path",
+		text_json(path), "path_type",
 		r->exact	 ? "exact"
 		: r->all_endings ? "prefix"
 				 : "segments",

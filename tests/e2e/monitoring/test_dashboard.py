@@ -37,6 +37,10 @@ def sign_in(browser, password=PASSWORD):
     browser.click("#confirm")
 
 
+def favicon(browser):
+    return browser.evaluate("document.querySelector('link[rel=icon]').href")
+
+
 def test_drain_and_ready_by_button(site, browser):
     node = start(site)
     browser.open(URL + "#servers")
@@ -101,16 +105,27 @@ def test_problems_come_first_on_a_phone(site, browser):
     node = start(site, actions=False)
     browser.open(**PHONE)
     browser.wait("#summary", "Healthy")
+    icons = {favicon(browser)}
     node.ask("set server aegis/aegis-02 health down")
     browser.wait("#summary", "Degraded: 1 warning")
+    icons.add(favicon(browser))
     assert browser.evaluate("document.querySelector('#problems li').getBoundingClientRect().bottom") < 250
     browser.click("#problems a")
     browser.wait("[data-key=Servers] header", "1 of 2")
     assert browser.texts("button") == []
     node.ask("set server aegis/aegis-01 health down")
     browser.wait("#summary", "Failing: 1 critical problem, 2 warnings")
+    assert len(icons | {favicon(browser)}) == 3
     node.send(signal.SIGTERM)
     browser.wait("#summary", "No response")
+
+
+def test_the_banner_shows_commands_as_code(site, browser):
+    node = start(site)
+    node.ask("set server aegis/aegis-02 state drain")
+    browser.open()
+    browser.wait("#problems code", "ready")
+    assert "`" not in browser.texts("#problems")[0]
 
 
 def test_topology_links_the_vip_to_the_servers(site, browser):
@@ -124,6 +139,9 @@ def test_topology_links_the_vip_to_the_servers(site, browser):
     assert [text.split()[0] for text in browser.texts(".box")] == [town.VIP, "lb-01", "https", "aegis"]
     assert browser.texts(".chips .pill") == ["aegis-01", "aegis-02"]
     assert browser.evaluate("document.querySelectorAll('#topology path').length") == 3
+    browser.open(**PHONE)
+    browser.wait(".box", "→ aegis")
+    assert browser.texts("#topology svg") == []
 
 
 def test_certificates_show_why_an_order_fails(site, browser):
@@ -160,7 +178,7 @@ def test_hundreds_of_routes_and_servers_in_every_view(site, browser):
         wait_until(lambda: browser.texts("td.name") == [host], what=f"only {host}")
 
     for view, text in (("servers", "b299/y"), ("responses", "0 of 0 failed"), ("certificates", "aegisagent.ai"),
-                       ("traffic", "(all)"), ("events", "b299/y"), ("overview", "Last hour")):
+                       ("traffic", "(all)"), ("events", "b299/y"), ("overview", "https · 300")):
         browser.click(f'nav [href="#{view}"]')
         browser.wait(f'nav [href="#{view}"][aria-current]')
         browser.wait("#view", text)
@@ -176,6 +194,7 @@ def test_graphs_and_status_codes_hold_what_happened_before_opening(site, browser
     wait_until(lambda: any(json.loads(node.ask("show history"))["5xx"]), 30, "a point of history")
     browser.open()
     browser.wait(".legend", "5xx")
+    assert "Last 5 minutes" in browser.texts("h2") and "5 min ago" in browser.texts(".axis span")
     assert browser.evaluate("document.querySelector('.line.red').getBBox().y") < 100
     browser.click('nav [href="#responses"]')
     browser.wait("td", f"{status}:\u00a01")

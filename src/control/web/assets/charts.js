@@ -39,8 +39,11 @@ function line(xs, values, top) {
     }).join("");
 }
 
+const spanOf = times => SPANS_S.find(seconds => seconds >= times[times.length - 1] - times[0]) || HOUR_S;
+const spanName = times => spanOf(times) === HOUR_S ? "hour" : `${spanOf(times) / 60} minutes`;
+
 function graph(times, title, format, series) {
-    const end = times[times.length - 1], span = SPANS_S.find(seconds => seconds >= end - times[0]) || HOUR_S;
+    const end = times[times.length - 1], span = spanOf(times);
     const xs = times.map(time => WIDTH * (1 - (end - time) / span));
     const peak = Math.max(0, ...series.flatMap(s => s.values)), top = ceiling(peak);
     const at = pointer === null ? xs.length - 1 : xs.findIndex(x => x >= pointer * WIDTH);
@@ -49,7 +52,7 @@ function graph(times, title, format, series) {
         top: format(top),
         labels: [`${duration(span)} ago`, pointer === null ? "now" : clock(1000 * times[at])],
         legend: series.map(s => ({...s, text: s.values[at] === null ? "–" : format(s.values[at])})),
-        description: `${title} during the last hour, peak ${format(peak)}`,
+        description: `${title} during the last ${spanName(times)}, peak ${format(peak)}`,
     }, [
         ...series.map(s => path(`line ${s.color}`, line(xs, s.values, top))),
         pointer !== null && path("cursor", `M${xs[at]} 0V${HEIGHT}`),
@@ -59,14 +62,14 @@ function graph(times, title, format, series) {
 export function historyCard(history) {
     const {time} = history;
     if (time.length === 0)
-        return card("Last hour", "", html("p", {class: "muted"}, "The first point appears 10 seconds after the start."));
+        return card("Recent load", "", html("p", {class: "muted"}, "The first point appears 10 seconds after the start."));
     const rate = (key, name, color) =>
         ({name, color, values: history[key].map((n, i) => 1000 * n / history.duration_ms[i])});
     const latency = (name, color) =>
         ({name, color, values: history[`first_byte_${name}_us`].map(us => us ? us / 1000 : null)});
     const classes = [["2xx", "green"], ["3xx", "blue"], ["4xx", "amber"], ["5xx", "red"]]
         .map(([name, color]) => rate(name, name, color)).filter(s => s.values.some(Boolean));
-    return card("Last hour", "", html("div", {class: "graphs"},
+    return card(`Last ${spanName(time)}`, "", html("div", {class: "graphs"},
         graph(time, "Connections", count, [{name: "open", color: "blue", values: history.connections}]),
         classes.length > 0 ? graph(time, "Responses per second", decimal, classes)
             : graph(time, "Sessions per second", decimal, [rate("sessions", "new", "blue"), rate("failed", "failed", "red")]),

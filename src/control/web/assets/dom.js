@@ -21,6 +21,10 @@ export const viewUrl = (view, search) => `#${view}${search ? `?${new URLSearchPa
 export const card = (title, note, ...children) => html("section", {"class": "card", "data-key": title},
     html("header", {}, html("h2", {}, title), html("span", {class: "muted"}, note)), ...children);
 
+// Shows the `commands` in a message as code. A rule such as Host(`a.example`) keeps its backticks.
+export const message = text => text.split(/(\w\(`[^)]*\)|`[^`]+`)/).map((part, i) =>
+    i % 2 === 1 && part.startsWith("`") ? html("code", {}, part.slice(1, -1)) : part);
+
 const keyOf = node => node.dataset && node.dataset.key;
 
 function updateNode(old, next) {

@@ -12,6 +12,8 @@ export const joined = (...parts) => parts.filter(Boolean).join(" · ");
 // Local time, as in "2026-11-24 16:21:05".
 export const clock = time => time ? new Date(time).toLocaleString("sv") : "";
 
+export const age = time => duration(Math.max(0, (Date.now() - new Date(time)) / 1000));
+
 // Decimal units, as in `show traffic`.
 export function bytes(size) {
     const units = ["B", "kB", "MB", "GB", "TB", "PB"];

@@ -1,6 +1,6 @@
 // The banner with the overall state and the current problems.
 
-import {byId, html, pill, setText, update, viewUrl} from "./dom.js";
+import {byId, html, message, pill, setText, update, viewUrl} from "./dom.js";
 import {count, plural} from "./format.js";
 
 const SHOWN = 4;
@@ -15,11 +15,21 @@ export function toggleProblems() {
 function item({severity, kind, subject, text}) {
     const [, view] = VIEWS.find(([pattern]) => pattern.test(kind)) || [];
     return html("li", {}, pill(severity, TONES[severity]), html("span", {},
-        view ? html("a", {href: viewUrl(view, view !== "certificates" && subject)}, subject) : html("b", {}, subject), `: ${text}`));
+        view ? html("a", {href: viewUrl(view, view !== "certificates" && subject)}, subject) : html("b", {}, subject), message(`: ${text}`)));
+}
+
+// The favicon is a shield. Its mark tells the states apart without color.
+function showIcon(tone) {
+    const [color, mark] = {good: ["#1a8f4f", "M5 8l2 2 4-4.5"], warn: ["#c77c00", "M8 4v4.5M8 11v.1"], bad: ["#d12f25", "M5.5 5l5 5m0-5l-5 5"]}[tone];
+    const url = `data:image/svg+xml,${encodeURIComponent(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><path d="M8 0l7 2v6c0 4-3 7-7 8-4-1-7-4-7-8V2z"
+        fill="${color}"/><path d="${mark}" fill="none" stroke="#fff" stroke-width="2" stroke-linecap="round"/></svg>`)}`;
+    if (byId("icon").href !== url)
+        byId("icon").href = url;
 }
 
 function showBanner(tone, summary, ...details) {
     byId("state").className = `state ${tone}`;
+    showIcon(tone);
     setText(byId("summary"), summary);
     update(byId("problems"), details);
 }

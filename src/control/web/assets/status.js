@@ -6,6 +6,8 @@ export const worstFirst = (items, tone) => [...items].sort((a, b) => RANKS[tone(
 export const isUp = server => /^(UP|no check)/.test(server.status);
 export const memberTone = member => ({alive: "good", suspect: "warn", dead: "bad"})[member.state] || "plain";
 
+export const protocolOf = ({mode, tls}) => !tls ? mode : mode === "http" ? "https" : `${mode} with TLS`;
+
 // Takes a listener's or a server's row of `show stat`.
 export function toneOf({status}) {
     if (/^(UP$|OPEN|no check)/.test(status))

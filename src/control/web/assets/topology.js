@@ -1,9 +1,10 @@
 // The path from the virtual IPs (VIPs) to the services. CSS lays the boxes out in tiers, and drawLinks()
-// then connects them. A box lists the boxes that it leads to in `to`.
+// then connects them. A box lists the boxes that it leads to in `to`. A narrow screen has no room for
+// lines, so there a listener names its backends.
 
 import {card, html, svg, update, viewUrl} from "./dom.js";
 import {count, joined, plural} from "./format.js";
-import {backendState, isUp, memberTone, toneOf, worstFirst} from "./status.js";
+import {backendState, isUp, memberTone, protocolOf, toneOf, worstFirst} from "./status.js";
 
 const BOXES_MAX = 7, CHIPS_MAX = 6;
 
@@ -37,10 +38,12 @@ function nodeBoxes(cluster, listeners) {
 function listenerBoxes(stat, routes) {
     return stat.listeners.map(listener => {
         const own = routes.filter(route => route.listener === listener.pxname);
+        const backends = [...new Set(own.flatMap(route => route.backends))];
         return {id: `listener ${listener.pxname}`, name: listener.pxname, tone: toneOf(listener),
-            detail: joined(listener.status !== "OPEN" && listener.status, own.length > 0 && own[0].mode,
+            detail: joined(listener.status !== "OPEN" && listener.status, own.length > 0 && protocolOf(own[0]),
                 plural(own.length, "route").replace(" ", "\u00a0")),
-            url: viewUrl("routes", listener.pxname), to: own.flatMap(route => route.backends).map(name => `backend ${name}`)};
+            url: viewUrl("routes", listener.pxname), to: backends.map(name => `backend ${name}`),
+            targets: backends.length > CHIPS_MAX ? plural(backends.length, "backend") : backends.join(", ")};
     });
 }
 
@@ -80,7 +83,8 @@ function shorten({title, boxes, url}, self, aliases) {
 function boxElement(box, aliases) {
     const to = new Set(box.to.map(id => aliases.get(id) || id));
     return html("li", {"class": `box edge-${box.tone}`, "data-key": box.id, "data-to": JSON.stringify([...to])},
-        html(box.url ? "a" : "b", {href: box.url}, box.name), " ", html("small", {}, box.detail), box.chips && chips(box.chips));
+        html(box.url ? "a" : "b", {href: box.url}, box.name), " ", html("small", {}, box.detail), box.chips && chips(box.chips),
+        box.targets && html("small", {class: "targets"}, `→ ${box.targets}`));
 }
 
 export function topologyCard(data) {
@@ -96,28 +100,24 @@ export function topologyCard(data) {
     ].filter(tier => tier.boxes.length > 0).map(tier => ({...tier, boxes: shorten(tier, `node ${data.cluster.node}`, aliases)}));
     return card("Topology", "", html("div", {id: "topology"}, svg("svg", {"aria-hidden": "true"}),
         tiers.map(({title, boxes, wide}) => html("div", {class: wide ? "tier wide" : "tier"},
-            html("h3", {}, html("span", {}, title)), html("ul", {}, boxes.map(box => boxElement(box, aliases)))))));
+            html("h3", {}, title), html("ul", {}, boxes.map(box => boxElement(box, aliases)))))));
 }
 
-// Tiers run from left to right, or from top to bottom on a narrow screen. There a tier may wrap, so a
-// link ends at the tier's edge instead of passing behind other boxes.
-function curve(from, to, origin, isVertical) {
-    const anchor = (element, side, edge) => {
-        const box = element.getBoundingClientRect(), tier = element.parentNode.getBoundingClientRect();
-        return isVertical ? [box.left + box.width / 2 - origin.left, tier[edge] - origin.top]
-            : [box[side] - origin.left, box.top + box.height / 2 - origin.top];
+function curve(from, to, origin) {
+    const anchor = (element, side) => {
+        const box = element.getBoundingClientRect();
+        return [box[side] - origin.left, box.top + box.height / 2 - origin.top];
     };
-    const [x1, y1] = anchor(from, "right", "bottom"), [x2, y2] = anchor(to, "left", "top");
-    const x = (x1 + x2) / 2, y = (y1 + y2) / 2;
-    return `M${x1} ${y1}C${isVertical ? `${x1} ${y} ${x2} ${y}` : `${x} ${y1} ${x} ${y2}`} ${x2} ${y2}`;
+    const [x1, y1] = anchor(from, "right"), [x2, y2] = anchor(to, "left"), x = (x1 + x2) / 2;
+    return `M${x1} ${y1}C${x} ${y1} ${x} ${y2} ${x2} ${y2}`;
 }
 
 export function drawLinks(root) {
     const boxes = new Map([...root.querySelectorAll(".box")].map(box => [box.dataset.key, box]));
-    const origin = root.getBoundingClientRect(), isVertical = getComputedStyle(root).flexDirection === "column";
+    const origin = root.getBoundingClientRect();
     update(root.querySelector("svg"), [...boxes.values()].flatMap(from =>
         JSON.parse(from.dataset.to).map(id => boxes.get(id)).filter(Boolean).map(to => svg("path", {
             class: to.classList.contains("edge-bad") ? "broken" : undefined,
-            d: curve(from, to, origin, isVertical),
+            d: curve(from, to, origin),
         }))));
 }

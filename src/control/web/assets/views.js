@@ -2,16 +2,16 @@
 
 import {actionButton, areEnabled} from "./actions.js";
 import {dailyBars, historyCard} from "./charts.js";
-import {card, html, viewUrl} from "./dom.js";
-import {bytes, clock, count, duration, joined, milliseconds, plural} from "./format.js";
-import {backendState, memberTone, toneOf, worstFirst} from "./status.js";
+import {card, html, message, viewUrl} from "./dom.js";
+import {age, bytes, clock, count, duration, joined, milliseconds, plural} from "./format.js";
+import {backendState, memberTone, protocolOf, toneOf, worstFirst} from "./status.js";
 import {table} from "./table.js";
 import {topologyCard} from "./topology.js";
 
 const number = (label, text, small) => ({label, text, small, class: "number"});
 const counter = (label, key) => number(label, row => count(row[key]));
 const actionColumn = node => areEnabled() ? [{label: "Action", class: "action", node}] : [];
-const actionsNote = ({actions}) => !actions.enabled && html("p", {class: "muted"}, actions.reason);
+const actionsNote = ({actions}) => !actions.enabled && html("p", {class: "muted"}, message(actions.reason));
 
 const loadColumns = [
     number("Open", row => count(row.scur), row => row.slim && `of ${count(row.slim)}`),
@@ -31,12 +31,11 @@ function members({cluster: name, node, members: rows, vips, quorum}) {
     return table({title: "Cluster", note: joined(name, quorum.voters > 0 && votes), rows: worstFirst(rows, memberTone),
         key: m => m.name, first: 10, columns: [
             {label: "Member", class: "name", text: m => m.name, small: m => joined(m.role, m.address)},
-            {label: "State", class: "state", pill: m => [m.state, memberTone(m)]},
-            {label: "Since", text: m => clock(m.since)},
-            {label: "Version", text: m => m.version, small: m => differs(m) && "configuration differs"},
-            number("Round trip", m => m.name === node ? "this node" : m.rtt_ms ? milliseconds(m.rtt_ms) : "–"),
+            {label: "State", class: "state", pill: m => [m.state, memberTone(m)], small: m => m.since && `for ${age(m.since)}`},
             {label: "VIPs", class: "wide", text: m => joined(...owned(m).map(vip => vip.address)),
-                small: m => joined(...owned(m).map(vip => `${vip.interface}, since ${clock(vip.since)}, term ${vip.term}`))},
+                small: m => joined(...owned(m).map(vip => `on ${vip.interface} for ${age(vip.since)}`))},
+            {label: "Version", class: "version", text: m => m.version, small: m => differs(m) && "configuration differs"},
+            number("Round trip", m => m.name === node ? "this node" : m.rtt_ms && m.state === "alive" ? milliseconds(m.rtt_ms) : "–"),
         ]});
 }
 
@@ -54,8 +53,8 @@ const overview = data => [
 // --- servers ---
 
 const serverName = row => `${row.pxname}/${row.svname}`;
-const lastCheck = row => !row.check_status ? "not checked" : row.check_status + (row.check_code && `/${row.check_code}`) +
-    (row.check_duration && ` in ${milliseconds(row.check_duration)}`);
+const lastCheck = row => !row.check_status ? "not checked" : row.check_code ? `HTTP status ${row.check_code}` : row.last_chk || "passed";
+const checkCode = row => row.check_status + (row.check_duration && ` in ${milliseconds(row.check_duration)}`);
 
 // The status DOWN hides a drain. The notices reveal it, unless there are too many to list.
 function serverActions(row, {problems, notice}) {
@@ -73,7 +72,7 @@ const servers = data => [
             {label: "State", class: "state", pill: row => [row.status, toneOf(row)], small: row => `for ${duration(Number(row.lastchg))}`},
             number("Weight", row => row.weight + (row.throttle && ` of ${row.uweight}`)),
             ...loadColumns, counter("Connect errors", "econ"),
-            {label: "Last check", class: "wide", text: lastCheck, small: row => row.last_chk},
+            {label: "Last check", class: "wide", text: lastCheck, small: checkCode},
             ...actionColumn(row => serverActions(row, data.problems).map(action => actionButton(action, serverName(row)))),
         ]}),
     table({title: "Backends", rows: worstFirst(data.stat.backends, row => backendState(row)[1]), key: row => row.pxname,
@@ -103,7 +102,7 @@ function routes(data) {
         {label: "Hosts", class: "name wide", text: route => route.hosts.join(", ") || "any host"},
         {label: "Path", class: "long", text: route => pathOf(route) || "any",
             small: route => joined(route.match && `if ${route.match}`, route.priority && `priority ${route.priority}`)},
-        {label: "Listener", text: route => route.listener, small: route => route.mode},
+        {label: "Listener", text: route => route.listener, small: protocolOf},
         {label: "Source", text: route => route.source, small: route => route.line && `line ${route.line}`},
         {label: "Middleware", class: "wide", text: middlewareOf},
         {label: "Target", class: "wide", text: route => route.response || route.backends.join(" "),

@@ -6,6 +6,7 @@ import {count, plural} from "./format.js";
 const SHOWN = 4;
 const TONES = {ok: "good", critical: "bad", warning: "warn", notice: "plain"};
 const VIEWS = [[/_(errors|slow)$/, "responses"], [/^(server|backend)_/, "servers"], [/^(certificate|acme)/, "certificates"]];
+const ICONS = {good: ["#1a8f4f", "M5 8l2 2 4-4.5"], warn: ["#c77c00", "M8 4v4M8 11v.1"], bad: ["#d12f25", "M5.5 5l5 5m0-5l-5 5"]};
 let isExpanded = false;
 
 export function toggleProblems() {
@@ -20,9 +21,10 @@ function item({severity, kind, subject, text}) {
 
 // The favicon is a shield. Its mark tells the states apart without color.
 function showIcon(tone) {
-    const [color, mark] = {good: ["#1a8f4f", "M5 8l2 2 4-4.5"], warn: ["#c77c00", "M8 4v4.5M8 11v.1"], bad: ["#d12f25", "M5.5 5l5 5m0-5l-5 5"]}[tone];
-    const url = `data:image/svg+xml,${encodeURIComponent(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><path d="M8 0l7 2v6c0 4-3 7-7 8-4-1-7-4-7-8V2z"
-        fill="${color}"/><path d="${mark}" fill="none" stroke="#fff" stroke-width="2" stroke-linecap="round"/></svg>`)}`;
+    const [color, mark] = ICONS[tone];
+    const url = `data:image/svg+xml,${encodeURIComponent(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">
+        <path d="M8 0l7 2v6c0 4-3 7-7 8-4-1-7-4-7-8V2z" fill="${color}"/>
+        <path d="${mark}" fill="none" stroke="#fff" stroke-width="2" stroke-linecap="round"/></svg>`)}`;
     if (byId("icon").href !== url)
         byId("icon").href = url;
 }

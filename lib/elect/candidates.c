@@ -21,10 +21,11 @@ void elect_track_readiness(struct elect *e, struct mono now)
 
 bool elect_can_take(const struct elect *e, const struct vip *v, const struct node *n)
 {
-	const struct claim *c = &n->claims[v - e->vips];
-
+	for (size_t i = 0; i < e->n_vips; i++)
+		if (e->vips[i].leader == v->leader && n->claims[i].add_failed)
+			return false;
 	return n->id != 0 && n != &e->nodes[0] && elect_is_heard(e, n) && elect_is_voter(n) &&
-	       n->has_record && n->ready && c->configured && !c->add_failed;
+	       n->has_record && n->ready && n->claims[v - e->vips].configured;
 }
 
 static uint64_t rendezvous(const struct vip *v, const struct node *n)
@@ -40,7 +41,8 @@ static uint64_t rendezvous(const struct vip *v, const struct node *n)
 
 /* Ranks candidates: reaching any server first, then `prefer`, then priority. Rendezvous hashing
  * breaks ties and spreads several VIPs over the nodes. */
-bool elect_is_better(const struct vip *v, const struct node *a, const struct node *b)
+bool elect_is_better(
+	const struct elect *e, const struct vip *v, const struct node *a, const struct node *b)
 {
 	bool a_preferred = v->c.prefer == a->id, b_preferred = v->c.prefer == b->id;
 
@@ -50,5 +52,5 @@ bool elect_is_better(const struct vip *v, const struct node *a, const struct nod
 		return a_preferred;
 	if (a->priority != b->priority)
 		return a->priority > b->priority;
-	return rendezvous(v, a) > rendezvous(v, b);
+	return rendezvous(&e->vips[v->leader], a) > rendezvous(&e->vips[v->leader], b);
 }

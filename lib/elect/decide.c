@@ -16,6 +16,8 @@ static void decide_vip(struct elect *e, struct mono now, struct vip *v)
 		v->add_retry_at.us = 0;
 	if (!elect_may_keep(e))
 		elect_release(v, release_cause(e), 0);
+	else if (elect_group_failed(e, v))
+		elect_release(v, ELECT_ADD_FAILED, 0);
 	elect_decide_owner(e, now, v, &best);
 	if (v->campaign.term != 0)
 		elect_decide_campaign(e, now, v, best);
@@ -44,5 +46,9 @@ void elect_decide(struct elect *e, struct mono now)
 	for (size_t i = 0; i < e->n_vips; i++)
 		decide_vip(e, now, &e->vips[i]);
 	elect_decide_spread(e, now);
+	/* What was decided for one VIP of a group affects the others, which may have come earlier. */
+	for (size_t i = 0; i < e->n_vips; i++)
+		if (e->vips[i].c.group != 0)
+			decide_vip(e, now, &e->vips[i]);
 	elect_resign(e, now);
 }

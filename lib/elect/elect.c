@@ -19,13 +19,51 @@ bool elect_vips_clash(const struct elect_vip *vips, size_t n_vips)
 	return false;
 }
 
-static void fill_vips(struct elect *e, const struct elect_config *c)
+/* Moves the state of the VIP at index `from` to `to`, and the reverse. */
+static void swap_vips(struct elect *e, size_t from, size_t to)
 {
-	for (size_t i = 0; i < c->n_vips; i++) {
-		e->vips[i].c = c->vips[i];
-		e->vips[i].key = key_of(&c->vips[i]);
+	struct vip v = e->vips[to];
+
+	e->vips[to] = e->vips[from];
+	e->vips[from] = v;
+	for (struct node *n = e->nodes; n < e->nodes + e->n_nodes; n++) {
+		struct claim c = n->claims[to];
+
+		n->claims[to] = n->claims[from];
+		n->claims[from] = c;
 	}
-	e->n_vips = c->n_vips;
+}
+
+static bool is_listed(const struct elect_vip *vips, size_t n_vips, uint32_t key)
+{
+	for (size_t i = 0; i < n_vips; i++)
+		if (key_of(&vips[i]) == key)
+			return true;
+	return false;
+}
+
+bool elect_set_vips(struct elect *e, struct mono now, const struct elect_vip *vips, size_t n_vips)
+{
+	if (n_vips > ELECT_VIPS_MAX || elect_vips_clash(vips, n_vips))
+		return false;
+	for (size_t i = e->n_vips; i-- > 0;)
+		if (!is_listed(vips, n_vips, e->vips[i].key))
+			swap_vips(e, i, --e->n_vips);
+	for (size_t i = 0; i < n_vips; i++) {
+		struct vip *v = elect_vip_by_key(e, key_of(&vips[i]));
+
+		if (!v) {
+			v = &e->vips[e->n_vips++];
+			*v = (struct vip){.key = key_of(&vips[i]), .free_since = now};
+			for (size_t k = 0; k < e->n_nodes; k++)
+				e->nodes[k].claims[v - e->vips] = (struct claim){0};
+		}
+		v->c = vips[i];
+		swap_vips(e, (size_t)(v - e->vips), i);
+	}
+	elect_link_groups(e);
+	e->begun = false;
+	return true;
 }
 
 static struct peer peer_of(struct elect *e, const struct elect_peer *p)
@@ -89,8 +127,6 @@ struct elect *elect_new(const struct elect_config *config, struct mono now)
 	struct node *self;
 
 	BUG_ON(config->id == 0 || config->heartbeat_ms == 0);
-	if (config->n_vips > ELECT_VIPS_MAX || elect_vips_clash(config->vips, config->n_vips))
-		return NULL;
 	e = calloc(1, sizeof(*e));
 	if (!e)
 		return NULL;
@@ -115,9 +151,11 @@ struct elect *elect_new(const struct elect_config *config, struct mono now)
 	self->state = ELECT_ALIVE;
 	self->priority = ELECT_PRIORITY_FULL;
 	strncpy(self->name, config->name, sizeof(self->name) - 1);
-	fill_vips(e, config);
 	fill_peers(e, config->peers, config->n_peers);
-	return e;
+	if (elect_set_vips(e, now, config->vips, config->n_vips))
+		return e;
+	free(e);
+	return NULL;
 }
 
 void elect_free(struct elect *e)
@@ -186,6 +224,10 @@ void elect_vip(const struct elect *e, size_t vip, struct elect_vip_status *ret)
 		.moving = v->offer.to != 0 || v->request_to != 0,
 		.contested = v->contested,
 	};
+	for (const struct node *n = e->nodes + 1; n < e->nodes + e->n_nodes; n++)
+		if (elect_is_heard(e, n) && n->balancer && n->has_record &&
+			!n->claims[vip].configured)
+			ret->missing_on = n->id;
 }
 
 static bool is_valid_vip(const struct elect *e, const struct vip *v)

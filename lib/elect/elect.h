@@ -52,6 +52,8 @@ struct elect_vip {
 	/* How long the preferred node must be ready and reach servers before it gets the VIP back,
 	 * or ELECT_PREEMPT_OFF. */
 	uint32_t preempt_ms;
+	/* VIPs with the same nonzero value move together, and must agree on the two members above. */
+	uint32_t group;
 };
 
 /* A configured peer. It counts as a voter until more is known about its address. */
@@ -236,7 +238,7 @@ enum elect_result {
 };
 
 /* Starts a handover of a VIP to node `to`. The VIP is then pinned: `prefer` does not apply until
- * the VIP is moved again or that node loses it. */
+ * the VIP is moved again or that node loses it. The rest of its group follows. */
 enum elect_result elect_move(struct elect *e, struct mono now, size_t vip, uint64_t to);
 
 /* Describes a result for operators. */
@@ -249,6 +251,11 @@ const char *elect_result_string(enum elect_result order);
  * The election is suspended until the next elect_start(). Pass the VOTER items to elect_item()
  * first, because one of them may mark a new peer as removed. */
 void elect_set_peers(struct elect *e, const struct elect_peer *peers, size_t n_peers);
+
+/* Replaces the VIPs and keeps the state of those that remain. Returns false and changes nothing if
+ * elect_new() would refuse them. There is no ELECT_DROP for a removed VIP. The election is suspended
+ * until the next elect_start(). Pass the CLAIMS records to elect_record() again first. */
+bool elect_set_vips(struct elect *e, struct mono now, const struct elect_vip *vips, size_t n_vips);
 
 /* Removes a voter by id, or by its configured address if it was never seen. */
 enum elect_result elect_forget(struct elect *e, struct mono now, uint64_t id);
@@ -340,7 +347,8 @@ struct elect_vip_status {
 	bool mine;	   /* the VIP is on this node's interface */
 	bool pinned;	   /* moved by an operator, so `prefer` does not apply */
 	bool moving;
-	bool contested; /* more than one node claims it */
+	bool contested;	     /* more than one node claims it */
+	uint64_t missing_on; /* a live balancer that does not have the VIP configured; 0: none */
 };
 
 /* Returns the status of the quorum, or of one VIP. */

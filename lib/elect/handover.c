@@ -115,7 +115,7 @@ static struct node *find_best(struct elect *e, struct mono now, struct vip *v, b
 		if (!stopping &&
 			(n->priority == 0 || !has_lasted(e, now, n->ready_since, WARMUP_MS)))
 			continue;
-		if (!best || elect_is_better(v, n, best))
+		if (!best || elect_is_better(e, v, n, best))
 			best = n;
 	}
 	return best;
@@ -144,8 +144,28 @@ static struct node *find_successor(struct elect *e, struct mono now, struct vip 
 	return self->priority == 0 ? find_best(e, now, v, false) : NULL;
 }
 
+/* Offers a VIP to the node to which its group's leader is going. If the leader is already on
+ * another node, it may be about to arrive here, so this waits. That node must also have the same
+ * configuration, or it might hand the VIP back for ever. */
+static void follow_leader(struct elect *e, struct mono now, struct vip *v)
+{
+	const struct vip *leader = &e->vips[v->leader];
+	bool is_going = leader->offer.to != 0;
+	const struct node *n = elect_find(e, is_going ? leader->offer.to : leader->owner);
+
+	if (!n || !elect_can_take(e, v, n))
+		return;
+	if (!is_going && (n->digest != elect_self(e)->digest ||
+				 !has_lasted(e, now, v->since, 2 * e->failure_timeout_ms)))
+		return;
+	begin_offer(e, now, v, n->id, is_going ? leader->offer.pin : n->claims[v->leader].pinned);
+	if (is_going)
+		v->offer.drain_until = leader->offer.drain_until;
+}
+
 static void choose(struct elect *e, struct mono now, struct vip *v)
 {
+	bool is_follower = &e->vips[v->leader] != v;
 	struct node *n;
 
 	if (e->stopping) {
@@ -160,7 +180,10 @@ static void choose(struct elect *e, struct mono now, struct vip *v)
 		begin_offer(e, now, v, v->move_to, v->move_to != v->c.prefer);
 		return;
 	}
-	if (elect_is_future(e, now, v->backoff_until))
+	if (is_follower &&
+		(e->vips[v->leader].move_to != 0 || !elect_is_future(e, now, v->backoff_until)))
+		follow_leader(e, now, v);
+	if (is_follower || elect_is_future(e, now, v->backoff_until))
 		return;
 	n = find_successor(e, now, v);
 	if (n)
@@ -234,7 +257,7 @@ void elect_on_offer(struct elect *e, struct mono now, struct node *from, struct 
 	if (v->phase != PHASE_NONE ||
 		(v->campaign.term == term && v->campaign.offered_by == from->id))
 		return; /* terms will resolve the conflict, or the campaign is running */
-	if (!elect_may_hold(e) || e->stopping || v->add_retry_at.us != 0) {
+	if (!elect_may_hold(e) || e->stopping || elect_group_failed(e, v)) {
 		refuse(v, from->id, term, false, ELECT_NOT_READY);
 		return;
 	}
@@ -310,6 +333,15 @@ void elect_on_refuse(struct elect *e, struct mono now, struct node *from, struct
 		offer_refused(e, now, v, (enum elect_result)reason, highest_term);
 }
 
+/* An operator's move of one VIP takes the leader along, and with it the whole group. */
+static void move_leader(struct elect *e, const struct vip *v, uint64_t to)
+{
+	struct vip *leader = &e->vips[v->leader];
+
+	if (leader->phase == PHASE_HOLDING && leader->offer.to == 0)
+		leader->move_to = to;
+}
+
 /* Body: VIP key, target node. */
 void elect_on_move(struct elect *e, struct node *from, struct span value)
 {
@@ -331,6 +363,7 @@ void elect_on_move(struct elect *e, struct node *from, struct span value)
 	}
 	v->move_to = to;
 	v->move_requester = from->id;
+	move_leader(e, v, to);
 }
 
 /* --- The node that received the operator's command --- */
@@ -349,14 +382,16 @@ enum elect_result elect_begin_move(struct elect *e, struct mono now, size_t vip,
 		return ELECT_NO_OWNER;
 	if (v->request_to != 0 || v->offer.to != 0)
 		return ELECT_BUSY;
-	if (n == self ? !elect_may_hold(e) || e->stopping || v->add_retry_at.us != 0
+	if (n == self ? !elect_may_hold(e) || e->stopping || elect_group_failed(e, v)
 		      : !elect_can_take(e, v, n))
 		return ELECT_NOT_READY;
 	v->request_to = to;
 	v->request_next = now;
 	v->request_end = mono_add_ms(now, MOVE_MS);
-	if (v->owner == self->id)
+	if (v->owner == self->id) {
 		v->move_to = to;
+		move_leader(e, v, to);
+	}
 	return ELECT_STARTED;
 }
 

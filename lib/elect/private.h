@@ -35,7 +35,7 @@
  *	campaigning  idle         denied, timed out, no longer eligible, or another node wins
  *	adding       holding      elect_held() reports success
  *	adding       idle         elect_held() reports failure, or the node stops
- *	holding      offering     stop, move command, preemption, spreading, or no server is reachable
+ *	holding      offering     stop, move command, preemption, spreading, no reachable server, or its group moves
  *	offering     holding      the offer is refused or times out
  *	offering     idle         ACCEPT arrives; ELECT_DROP follows
  *	last three   idle         outbid, no quorum, unhealthy, paused, or stopping with no taker
@@ -152,6 +152,7 @@ struct refusal {
 struct vip {
 	struct elect_vip c;
 	uint32_t key;
+	size_t leader; /* index of its group's lowest address; its own index without a group */
 
 	/* This node's claim. `on_interface`: the last event was ELECT_HOLD, not ELECT_DROP. */
 	enum phase phase;
@@ -335,6 +336,16 @@ void elect_announce_all(struct elect *e);
 void elect_finish_adding(struct mono now, struct vip *v, bool ok);
 bool elect_holds_any(const struct elect *e);
 
+/* --- group.c: VIPs that move together --- */
+
+void elect_link_groups(struct elect *e);
+/* Tests whether this node failed to add a VIP of the group, and so may hold none of them. */
+bool elect_group_failed(const struct elect *e, const struct vip *v);
+/* Tests whether this node owns part of the group. */
+bool elect_group_is_here(const struct elect *e, const struct vip *v);
+/* Tests whether another node owns part of the group, this node none, and that node may add `v`. */
+bool elect_group_is_elsewhere(struct elect *e, const struct vip *v);
+
 /* --- record.c: the CLAIMS record --- */
 
 size_t elect_encode_record(struct elect *e, uint8_t *out);
@@ -345,7 +356,8 @@ bool elect_decode_record(struct elect *e, struct node *n, struct wire_reader *r)
 
 void elect_track_readiness(struct elect *e, struct mono now);
 bool elect_can_take(const struct elect *e, const struct vip *v, const struct node *n);
-bool elect_is_better(const struct vip *v, const struct node *a, const struct node *b);
+bool elect_is_better(
+	const struct elect *e, const struct vip *v, const struct node *a, const struct node *b);
 
 /* --- voting.c: campaigns and votes --- */
 

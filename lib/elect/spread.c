@@ -5,12 +5,13 @@
 
 enum { SETTLE_MS = 5000 }; /* how long a target must have reached servers */
 
+/* A group counts as one VIP. */
 static unsigned count_owned(const struct elect *e, const struct node *n)
 {
 	unsigned count = 0;
 
 	for (size_t i = 0; i < e->n_vips; i++)
-		count += e->vips[i].owner == n->id;
+		count += e->vips[i].owner == n->id && e->vips[i].leader == i;
 	return count;
 }
 
@@ -19,7 +20,7 @@ static bool is_movable(const struct elect *e, const struct vip *v, const struct 
 {
 	bool pinned = owner == &e->nodes[0] ? v->pinned : owner->claims[v - e->vips].pinned;
 
-	return v->owner == owner->id && v->c.prefer == 0 && !pinned;
+	return v->owner == owner->id && v->c.prefer == 0 && !pinned && &e->vips[v->leader] == v;
 }
 
 /* A node with another configuration may not spread, or may count other VIPs. */

@@ -59,7 +59,7 @@ void elect_begin_campaign(
 
 static bool is_obsolete(const struct elect *e, const struct vip *v, const struct node *owner)
 {
-	return !elect_may_hold(e) || e->stopping || v->add_retry_at.us != 0 ||
+	return !elect_may_hold(e) || e->stopping || elect_group_failed(e, v) ||
 	       (owner && owner->id != v->campaign.offered_by) ||
 	       v->voted_term != v->campaign.term || v->voted_for != e->nodes[0].id;
 }
@@ -95,7 +95,7 @@ static bool awaits_better_candidate(struct elect *e, struct mono now, const stru
 	for (size_t i = 1; i < e->n_nodes; i++) {
 		const struct node *n = &e->nodes[i];
 
-		if (is_starting(e, n) && elect_is_better(v, n, elect_self(e)) &&
+		if (is_starting(e, n) && elect_is_better(e, v, n, elect_self(e)) &&
 			elect_is_future(e, now, v->settle_until))
 			return true;
 	}
@@ -131,13 +131,13 @@ void elect_consider_claim(struct elect *e, struct mono now, struct vip *v)
 
 	if (!elect_may_hold(e) || e->stopping || !e->quorum_fresh || gets_no_votes(e))
 		return;
-	if (v->add_retry_at.us != 0 || elect_is_future(e, now, v->retry_at) ||
-		awaits_better_candidate(e, now, v))
+	if (elect_group_failed(e, v) || elect_is_future(e, now, v->retry_at) ||
+		elect_group_is_elsewhere(e, v) || awaits_better_candidate(e, now, v))
 		return;
-	for (size_t i = 1; i < e->n_nodes; i++) {
+	for (size_t i = 1; i < e->n_nodes && !elect_group_is_here(e, v); i++) {
 		const struct node *n = &e->nodes[i];
 
-		rank += elect_can_take(e, v, n) && elect_is_better(v, n, elect_self(e));
+		rank += elect_can_take(e, v, n) && elect_is_better(e, v, n, elect_self(e));
 	}
 	if (rank > 0 && elect_is_future(e, now,
 				mono_add_ms(v->free_since, 2 * rank * e->failure_timeout_ms)))
@@ -207,7 +207,7 @@ static bool may_vote_for(struct elect *e, const struct vip *v, const struct node
 	if (v->voted_for == n->id)
 		return true;
 	return v->voted_for == self->id && v->campaign.term == v->candidate_term &&
-	       elect_is_better(v, n, self);
+	       elect_is_better(e, v, n, self);
 }
 
 /* Responds to the pending vote request. A request blocked by a live owner stays pending, because

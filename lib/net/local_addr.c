@@ -1,7 +1,10 @@
 #include "net/local_addr.h"
 
+#include "net/udp.h"
+
 #include <ifaddrs.h>
 #include <string.h>
+#include <unistd.h>
 
 /* All of 127.0.0.0/8 is local, although the interface lists only one address. */
 static bool has(const struct ifaddrs *i, const struct addr *a)
@@ -24,5 +27,29 @@ bool addr_is_local(const struct addr *a)
 	for (const struct ifaddrs *i = all; i && !found; i = i->ifa_next)
 		found = has(i, a);
 	freeifaddrs(all);
+	return found;
+}
+
+bool addr_source_for(const struct addr_prefix *to, struct addr *ret)
+{
+	struct sockaddr_storage own;
+	socklen_t size = sizeof(own);
+	struct addr host = to->addr;
+	bool found;
+	int fd;
+
+	/* The given address may be a VIP that this machine holds, so ask for a distant neighbour. */
+	if (to->bits < (host.family == AF_INET ? 32 : 128))
+		host.ip[to->bits / 8] ^= (uint8_t)(0x80 >> to->bits % 8);
+	host.port = 1;
+	fd = udp_connect(&host);
+	if (fd < 0)
+		return false;
+	found = getsockname(fd, (struct sockaddr *)&own, &size) == 0;
+	close(fd);
+	if (found) {
+		*ret = addr_from_sockaddr((struct sockaddr *)&own);
+		ret->port = 0;
+	}
 	return found;
 }

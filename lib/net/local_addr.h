@@ -1,4 +1,4 @@
-/* Tests whether an IP address belongs to this machine. */
+/* Finds out about this machine's own IP addresses. */
 #ifndef NET_LOCAL_ADDR_H
 #define NET_LOCAL_ADDR_H
 
@@ -9,5 +9,9 @@
  * the wildcard address, and if the interfaces cannot be listed.
  */
 bool addr_is_local(const struct addr *a);
+
+/* Finds the source address that the routing table selects for a host or a network. A prefix length
+ * of 0 means the default route. Sends nothing. Returns false if there is no route. */
+bool addr_source_for(const struct addr_prefix *to, struct addr *ret);
 
 #endif

@@ -6,6 +6,7 @@
 
 #define PATHS_SYSTEM_STATE_DIR "/var/lib/aegislb"
 #define PATHS_SYSTEM_RUNTIME_DIR "/run/aegislb"
+#define PATHS_CLUSTER_DIR "/etc/aegislb" /* has the cluster's settings and keys */
 #define PATHS_SOCKET_NAME "aegislb.sock"
 #define PATHS_SYSTEM_SOCKET PATHS_SYSTEM_RUNTIME_DIR "/" PATHS_SOCKET_NAME
 

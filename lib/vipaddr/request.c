@@ -296,17 +296,42 @@ static int take_answer(const struct nlmsghdr *message, void *arg)
 	return MNL_CB_OK;
 }
 
-/* Looks up the route to an address, through interface `ifindex` unless that is 0. */
-static int ask_route(
-	struct vipaddr *v, const struct vipaddr_ip *to, uint32_t ifindex, struct netlink_route *ret)
+static struct nlmsghdr *start_lookup(
+	uint8_t buf[REQUEST_BYTES], const struct vipaddr_ip *to, unsigned flags)
 {
-	uint8_t buf[REQUEST_BYTES];
 	struct nlmsghdr *request = start_request(buf, RTM_GETROUTE, NLM_F_ACK);
 	struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
 
 	head->rtm_family = family_of(to);
 	head->rtm_dst_len = vipaddr_ip_is_v4(to) ? 32 : 128;
+	head->rtm_flags = flags;
 	put_ip(request, RTA_DST, to);
+	return request;
+}
+
+/* Without RTM_F_FIB_MATCH, the kernel names the loopback interface for every local address. */
+uint32_t vipaddr_interface_for(const struct vipaddr_ip *ip)
+{
+	struct mnl_socket *nl = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC | SOCK_NONBLOCK);
+	struct netlink_route route = {0};
+	uint8_t buf[REQUEST_BYTES];
+
+	if (!nl)
+		return 0;
+	if (mnl_socket_bind(nl, 0, MNL_SOCKET_AUTOPID) == 0)
+		vipaddr_exchange(
+			nl, 1, start_lookup(buf, ip, RTM_F_FIB_MATCH), take_answer, &route);
+	mnl_socket_close(nl);
+	return route.ifindex;
+}
+
+/* Looks up the route to an address, through interface `ifindex` unless that is 0. */
+static int ask_route(
+	struct vipaddr *v, const struct vipaddr_ip *to, uint32_t ifindex, struct netlink_route *ret)
+{
+	uint8_t buf[REQUEST_BYTES];
+	struct nlmsghdr *request = start_lookup(buf, to, 0);
+
 	if (ifindex != 0)
 		mnl_attr_put_u32(request, RTA_OIF, ifindex);
 	return vipaddr_exchange(v->request, ++v->sequence, request, take_answer, ret);

@@ -373,7 +373,8 @@ void config_advise(
 	const config_setting_t *cluster = config_setting_get_member(root, "cluster");
 	const struct config *c = r->config;
 
-	if (cluster) {
+	/* A file without cluster.bind suits every node, including the one that it names as a peer. */
+	if (cluster && config_setting_get_member(cluster, "bind")) {
 		warn_foreign_bind(r, cluster);
 		warn_own_peers(r, cluster);
 	}

@@ -130,8 +130,9 @@ static uint64_t digest_of_vip(const struct config_vip *vip)
 {
 	char text[ADDR_TEXT_MAX], value[256];
 
-	snprintf(value, sizeof(value), "%u %s %d %" PRIu64, vip->bits,
-		vip->prefer ? vip->prefer : "", vip->preempt, vip->preempt_delay_ms);
+	snprintf(value, sizeof(value), "%u %s %d %" PRIu64 "%s%s", vip->bits,
+		vip->prefer ? vip->prefer : "", vip->preempt, vip->preempt_delay_ms,
+		vip->group ? " " : "", vip->group ? vip->group : "");
 	return hash_of(addr_format_ip(&vip->addr, text), value);
 }
 

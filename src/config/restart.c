@@ -55,11 +55,13 @@ static bool check_key(struct config_reader *r, const config_setting_t *at,
 	char buf[CONFIG_SHOW_MAX], next_buf[CONFIG_SHOW_MAX], quoted[CONFIG_QUOTED_MAX];
 	const char *value = value_of(k, running, buf);
 	bool is_named = text_eq(config_setting_name(at), k->name);
+	const char *next_value = value_of(k, next, next_buf);
 
-	if (text_eq(value, value_of(k, next, next_buf)))
+	/* A reload may change the elements of a list, but not whether it has any. */
+	if (k->type == CONFIG_LIST ? !value[0] == !next_value[0] : text_eq(value, next_value))
 		return true;
 	if (k->type == CONFIG_LIST)
-		value = "as set at startup";
+		value = value[0] ? "not empty" : "empty";
 	else if (value && !k->keys && k->type != CONFIG_NUMBER && k->type != CONFIG_FLAG)
 		value = config_quoted(value, quoted);
 	config_error(r, at,
@@ -158,8 +160,10 @@ bool config_check_upgrade(
 
 		same = !value || json_equal(value, json_object_get(hello, k->name));
 		if (!same)
-			snprintf(why, why_size, "an upgrade cannot change `%s`%s: restart instead",
-				k->name, k->keys ? " settings that a reload cannot change" : "");
+			snprintf(why, why_size,
+				"an upgrade cannot change `%s`%s: restart instead%s", k->name,
+				k->keys ? " settings" : "",
+				k->keys ? ", or reload first if only the VIPs changed" : "");
 	}
 	json_decref(ours);
 	return same;

@@ -24,7 +24,7 @@ void control_update_peers(struct control *c, bool force)
 	cluster_set_peers(c->cluster, c->peers.addrs, c->peers.n_real);
 	conf = control_resolved_cluster(c);
 	if (c->vip)
-		vip_set_peers(c->vip, &conf);
+		vip_configure(c->vip, &conf);
 }
 
 void control_on_dns_changed(void *control)

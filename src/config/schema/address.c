@@ -198,15 +198,29 @@ void config_read_server_addr(struct config_reader *r, const config_setting_t *s,
 		config_read_url_addr(r, s, text, "http://", 80, &server->addr, &server->host);
 }
 
+const char *config_node_text(struct config_reader *r, const config_setting_t *s)
+{
+	const char *text = config_setting_get_string(s);
+	struct addr a;
+
+	if (!text || !text[0] || config_is_srv(text))
+		return text;
+	if (!strchr(text, ':') || text[strlen(text) - 1] == ']')
+		return arena_printf(r->scratch, "%s:%d", text, CONFIG_CLUSTER_PORT);
+	return addr_parse_ip(text, &a)
+		       ? arena_printf(r->scratch, "[%s]:%d", text, CONFIG_CLUSTER_PORT)
+		       : text;
+}
+
 void config_read_peer_addr(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	parse_address(r, s, config_setting_get_string(s), false,
+	parse_address(r, s, config_node_text(r, s), false,
 		"a node's address such as \"10.10.10.11:7946\"", to);
 }
 
 void config_read_node_addr(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	parse_address(r, s, config_setting_get_string(s), false, CONFIG_NODE_EXPECTED, to);
+	parse_address(r, s, config_node_text(r, s), false, CONFIG_NODE_EXPECTED, to);
 }
 
 bool config_same_ip(const struct addr *a, const struct addr *b)

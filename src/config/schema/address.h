@@ -18,6 +18,10 @@ void config_read_server_addr(struct config_reader *r, const config_setting_t *s,
 void config_read_url_addr(struct config_reader *r, const config_setting_t *s, const char *text,
 	const char *scheme, unsigned default_port, struct addr *to, struct config_hostname *name);
 
+/* Returns a cluster node's address or name with the default port added, or NULL for no string. */
+enum { CONFIG_CLUSTER_PORT = 7946 };
+const char *config_node_text(struct config_reader *r, const config_setting_t *s);
+
 /* Reads another cluster node's address into a struct addr. */
 void config_read_peer_addr(struct config_reader *r, const config_setting_t *s, void *to);
 

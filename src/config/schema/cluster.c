@@ -5,7 +5,11 @@
 #include "config/schema/dns.h"
 #include "config/schema/track.h"
 #include "config/value.h"
+#include "elect/elect.h"
+#include "net/local_addr.h"
+#include "paths/paths.h"
 #include "seal/ring.h"
+#include "vipaddr/vipaddr.h"
 
 #include <errno.h>
 #include <net/if.h>
@@ -14,7 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { PEERS_MAX = 256, VIPS_MAX = 24, PREEMPT_DELAY_MS = 5000, FILE_NAME_MAX = 4095 };
+enum { PEERS_MAX = 256, PREEMPT_DELAY_MS = 5000, FILE_NAME_MAX = 4095 };
 enum { ALONE_DELAY_MS = 10000 };
 
 static const struct config_word profile_words[] = {
@@ -95,13 +99,53 @@ static const struct config_key vip_keys[] = {
 	{.name = "interface",
 		.type = CONFIG_OWN,
 		.read = read_interface,
-		.required = true,
-		.expected = INTERFACE_EXPECTED,
 		CONFIG_MEMBER(config_vip, interface)},
+	{.name = "group", .type = CONFIG_NAME, CONFIG_MEMBER(config_vip, group)},
 	{.name = "prefer", .type = CONFIG_NAME, CONFIG_MEMBER(config_vip, prefer)},
 	{.name = "preempt_delay", .type = CONFIG_OWN, .read = read_preempt_delay},
 	{0},
 };
+
+/* Returns the running configuration's entry for the same address, or NULL. */
+static const struct config_vip *running_vip(
+	const struct config_reader *r, const struct config_vip *vip)
+{
+	for (size_t i = 0; r->running && i < r->running->cluster.n_vips; i++)
+		if (addr_ip_eq(&r->running->cluster.vips[i].addr, &vip->addr))
+			return &r->running->cluster.vips[i];
+	return NULL;
+}
+
+/* Takes the interface from the routing table. A reload keeps it, even if the routes have changed. */
+static void default_interface(
+	struct config_reader *r, const config_setting_t *s, struct config_vip *vip)
+{
+	const struct config_vip *running = running_vip(r, vip);
+	char name[IF_NAMESIZE] = "";
+	struct vipaddr_ip ip;
+
+	addr_to_ipv6(&vip->addr, ip.bytes);
+	if (!running && !if_indextoname(vipaddr_interface_for(&ip), name))
+		config_warning(r, s,
+			"there is no route to %s; the daemon needs one, or the VIP's interface",
+			vip->text);
+	vip->interface = arena_strdup(r->arena, running ? running->interface : name);
+}
+
+static void check_vip_reload(
+	struct config_reader *r, const config_setting_t *s, const struct config_vip *vip)
+{
+	const struct config_vip *running = running_vip(r, vip);
+
+	if (!running && if_nametoindex(vip->interface) == 0)
+		config_error(r, s, "a reload cannot add %s without its interface", vip->text);
+	else if (running &&
+		 (running->bits != vip->bits || !text_eq(running->interface, vip->interface)))
+		config_error(r, s,
+			"the prefix length and the interface cannot be changed by a reload "
+			"(currently %s on %s); restart, or remove the VIP first",
+			running->text, running->interface);
+}
 
 static void read_vip(struct config_reader *r, const config_setting_t *s, void *to)
 {
@@ -111,7 +155,14 @@ static void read_vip(struct config_reader *r, const config_setting_t *s, void *t
 	*vip = (struct config_vip){.preempt = true,
 		.preempt_delay_ms = PREEMPT_DELAY_MS,
 		.line = (int)config_place_of(r, s).line};
-	config_read_group(r, s, vip_keys, vip);
+	if (config_setting_type(s) == CONFIG_TYPE_STRING)
+		read_vip_address(r, s, vip);
+	else
+		config_read_group(r, s, vip_keys, vip);
+	if (vip->text && !vip->interface)
+		default_interface(r, s, vip);
+	if (vip->text && r->running)
+		check_vip_reload(r, s, vip);
 	if (delay && !vip->prefer)
 		config_warning(r, delay, "has no effect without prefer");
 }
@@ -147,26 +198,27 @@ static void read_notify(struct config_reader *r, const config_setting_t *s, void
 		memcpy(to, &file, sizeof(file));
 }
 
+static void check_keys(
+	struct config_reader *r, const config_setting_t *at, const char *file, const char *advice)
+{
+	char why[FILE_NAME_MAX + 256] = "cannot initialise libsodium";
+	struct seal_ring *ring = sodium_init() >= 0 ? seal_ring_load(file, why, sizeof(why)) : NULL;
+
+	if (!ring)
+		config_error(r, at, "%s; %s", why, advice);
+	seal_ring_free(ring);
+}
+
 static void read_keys(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	static const char expected[] = "a key file such as \"/etc/aegislb/cluster.key\"";
-	const char *file = NULL;
-	char why[FILE_NAME_MAX + 256] = "cannot initialise libsodium";
-	struct seal_ring *ring = NULL;
+	const char **file = to;
 
-	config_read_path(r, s, FILE_NAME_MAX, expected, &file);
-	if (!file)
-		return;
-	if (sodium_init() >= 0)
-		ring = seal_ring_load(file, why, sizeof(why));
-	if (ring)
-		memcpy(to, &file, sizeof(file));
-	else
-		config_error(r, s,
-			"%s; expected a file with mode 0600 that holds the output of aegislb "
-			"--genkey",
-			why);
-	seal_ring_free(ring);
+	*file = NULL;
+	config_read_path(
+		r, s, FILE_NAME_MAX, "a key file such as \"/etc/aegislb/cluster.key\"", file);
+	if (*file)
+		check_keys(r, s, *file,
+			"expected a file with mode 0600 that holds the output of aegislb --genkey");
 }
 
 static const char *show_addr(const void *member, char buf[CONFIG_SHOW_MAX])
@@ -199,15 +251,11 @@ static const char *show_vips(const void *member, char buf[CONFIG_SHOW_MAX])
 const struct config_key config_cluster_keys[] = {
 	{.name = "name",
 		.type = CONFIG_NAME,
-		.required = true,
-		.expected = "the cluster's name such as \"aegis\", the same on all its nodes",
 		.applied_by = CONFIG_BY_RESTART,
 		CONFIG_MEMBER(config_cluster, name)},
 	{.name = "bind",
 		.type = CONFIG_OWN,
 		.read = config_read_node_addr,
-		.required = true,
-		.expected = CONFIG_NODE_EXPECTED,
 		.applied_by = CONFIG_BY_RESTART,
 		.show = show_addr,
 		CONFIG_MEMBER(config_cluster, bind)},
@@ -220,9 +268,6 @@ const struct config_key config_cluster_keys[] = {
 	{.name = "keys",
 		.type = CONFIG_OWN,
 		.read = read_keys,
-		.required = true,
-		.expected =
-			"a key file such as \"/etc/aegislb/cluster.key\", made by aegislb --genkey",
 		.applied_by = CONFIG_BY_RESTART,
 		CONFIG_MEMBER(config_cluster, keys)},
 	CONFIG_KEY_OWN("tls_keys", config_cluster, tls_keys, config_read_tls_keys),
@@ -235,11 +280,9 @@ const struct config_key config_cluster_keys[] = {
 	CONFIG_KEY_OWN("alone_delay", config_cluster, alone_delay_ms, read_alone_delay),
 	{.name = "vips",
 		.type = CONFIG_LIST,
-		.needs_brackets = true,
 		.read = read_vip,
-		.max = VIPS_MAX,
-		.expected = "a list of VIPs such as ( { address = \"10.10.10.100/24\"; interface = "
-			    "\"eth0\"; } )",
+		.max = ELECT_VIPS_MAX,
+		.expected = "a list of VIPs such as [\"10.10.10.100/24\"]",
 		.applied_by = CONFIG_BY_RESTART,
 		.show = show_vips,
 		CONFIG_ELEMENTS(config_cluster, vips, n_vips)},
@@ -298,6 +341,11 @@ static void check_peers(
 	}
 }
 
+static uint32_t election_key(const struct config_vip *vip)
+{
+	return elect_vip_key(vip->addr.ip, vip->addr.family == AF_INET);
+}
+
 static void check_vip(struct config_reader *r, const config_setting_t *at,
 	const struct config_cluster *c, size_t i)
 {
@@ -317,11 +365,29 @@ static void check_vip(struct config_reader *r, const config_setting_t *at,
 			break;
 		}
 	for (size_t j = 0; j < i; j++)
-		if (config_same_ip(&vip->addr, &c->vips[j].addr)) {
+		if (c->vips[j].text && election_key(vip) == election_key(&c->vips[j])) {
 			config_error(r, at,
 				"found \"%s\", which vips[%zu] already uses; VIPs must be unique",
 				vip->text, j);
 			break;
+		}
+}
+
+/* A group has one preferred owner, so one member's `prefer` applies to all. */
+static void check_group(struct config_reader *r, const config_setting_t *at,
+	const struct config_cluster *c, size_t i)
+{
+	const struct config_vip *vip = &c->vips[i];
+
+	for (const struct config_vip *o = c->vips; vip->group && vip->prefer && o < vip; o++)
+		if (text_eq(o->group, vip->group) && o->prefer &&
+			(!text_eq(o->prefer, vip->prefer) || o->preempt != vip->preempt ||
+				o->preempt_delay_ms != vip->preempt_delay_ms)) {
+			config_error(r, at,
+				"prefer and preempt_delay differ from those of %s in the same "
+				"group; set them on one VIP only",
+				o->text ? o->text : "a VIP");
+			return;
 		}
 }
 
@@ -331,12 +397,51 @@ static void check_vips(
 	const config_setting_t *vips = config_setting_get_member(s, "vips");
 
 	for (size_t i = 0; i < c->n_vips; i++) {
-		const config_setting_t *e = config_setting_get_elem(vips, (unsigned)i);
+		const config_setting_t *e = config_element(vips, i);
 		const config_setting_t *at = config_setting_get_member(e, "address");
 
 		if (c->vips[i].text)
-			check_vip(r, at, c, i);
+			check_vip(r, at ? at : e, c, i);
+		check_group(r, e, c, i);
 	}
+}
+
+/* --- defaults --- */
+
+/* Finds this node's address: its own entry in `peers`, or else the source address of the route to
+ * a peer, of the route to the first VIP's network, or of the default route. */
+static bool find_bind(const struct config_cluster *c, struct addr *ret)
+{
+	struct addr_prefix to = {.addr.family = c->n_vips > 0 ? c->vips[0].addr.family : AF_INET};
+	const struct config_vip *vip = c->vips;
+	bool has_address = false;
+
+	for (const struct addr *p = c->peers; p < c->peers + c->n_peers; p++)
+		if (p->family != AF_UNSPEC && addr_is_local(p)) {
+			*ret = *p;
+			return true;
+		}
+	for (const struct addr *p = c->peers; p < c->peers + c->n_peers; p++) {
+		has_address = has_address || p->family != AF_UNSPEC;
+		if (p->family != AF_UNSPEC && addr_source_for(&(struct addr_prefix){*p, 128}, ret))
+			return true;
+	}
+	if (c->n_vips > 0 && vip->bits < (vip->addr.family == AF_INET ? 32 : 128))
+		to = (struct addr_prefix){vip->addr, vip->bits};
+	return !has_address && addr_source_for(&to, ret);
+}
+
+/* A missing route is only a warning, because it may appear before the daemon starts. */
+static void default_bind(
+	struct config_reader *r, const config_setting_t *s, struct config_cluster *c)
+{
+	if (r->running && r->running->cluster.name)
+		c->bind = r->running->cluster.bind;
+	else if (!find_bind(c, &c->bind))
+		config_warning(r, s,
+			"there is no route to the peers; the daemon needs one, or cluster.bind");
+	else if (c->bind.port == 0)
+		c->bind.port = CONFIG_CLUSTER_PORT;
 }
 
 static void set_times(struct config_cluster *c)
@@ -355,15 +460,24 @@ static void set_times(struct config_cluster *c)
 
 void config_read_cluster(struct config_reader *r, const config_setting_t *s, void *to)
 {
+	const config_setting_t *bind = config_setting_get_member(s, "bind");
 	struct config_cluster *c = to;
 
-	*c = (struct config_cluster){.profile = PROFILE_DEFAULT,
+	*c = (struct config_cluster){.name = "aegislb",
+		.keys = PATHS_CLUSTER_DIR "/cluster.key",
+		.profile = PROFILE_DEFAULT,
 		.quorum = QUORUM_MAJORITY,
 		.alone_delay_ms = ALONE_DELAY_MS};
 	config_read_group(r, s, config_cluster_keys, c);
 	if (config_setting_type(s) != CONFIG_TYPE_GROUP)
 		return;
-	check_scope(r, config_setting_get_member(s, "bind"), &c->bind);
+	if (!config_setting_get_member(s, "keys"))
+		check_keys(r, s, c->keys,
+			"run \"aegisctl cluster init\" or \"aegisctl cluster join\" to create it");
+	if (bind)
+		check_scope(r, bind, &c->bind);
+	else
+		default_bind(r, s, c);
 	c->peer_hosts = config_peer_hosts(r, config_setting_get_member(s, "peers"), c->n_peers);
 	check_peers(r, s, c);
 	check_vips(r, s, c);

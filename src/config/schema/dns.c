@@ -72,7 +72,7 @@ void config_read_peer(struct config_reader *r, const config_setting_t *s, void *
 {
 	struct config_hostname host;
 
-	if (!config_parse_hostname(r, config_setting_get_string(s), to, &host))
+	if (!config_parse_hostname(r, config_node_text(r, s), to, &host))
 		config_read_peer_addr(r, s, to);
 }
 
@@ -85,7 +85,7 @@ const struct config_hostname *config_peer_hosts(
 	for (size_t i = 0; i < n; i++) {
 		hosts[i] = (struct config_hostname){0};
 		config_parse_hostname(
-			r, config_setting_get_string(config_element(peers, i)), &unused, &hosts[i]);
+			r, config_node_text(r, config_element(peers, i)), &unused, &hosts[i]);
 	}
 	return hosts;
 }

@@ -441,6 +441,11 @@ bool cluster_ports_open(const struct config *c, struct inherit *inherit, struct 
 	*ret = CLUSTER_PORTS_NONE;
 	if (!c->cluster.name)
 		return true;
+	if (c->cluster.bind.family == AF_UNSPEC) {
+		snprintf(why, why_size,
+			"there is no route to the cluster's peers: add one, or set cluster.bind");
+		return false;
+	}
 	ret->ring = seal_ring_load(c->cluster.keys, why, why_size);
 	if (!ret->ring)
 		return false;

@@ -104,6 +104,14 @@ void vip_log_released(struct vip *v, struct vip_slot *s, uint64_t node, enum ele
 		v->deps.events, "vip: %s is released%s: %s", s->text, to, cause_text(v, cause));
 }
 
+void vip_log_removed(struct vip *v, const struct vip_slot *s)
+{
+	if (s->held)
+		notify(v, s, "dropped", NULL, ELECT_CAUSE_NONE);
+	log_notice("vip", "%s is removed by a reload", s->text);
+	event_log_add(v->deps.events, "vip: %s is removed by a reload", s->text);
+}
+
 /* A VIP that is lost to a fault may return at once, so its connections stay until another node owns
  * it. An address that another program configured also serves until then. */
 static bool ends_connections(
@@ -154,12 +162,12 @@ static void on_quorum(struct vip *v, const struct elect_event *e)
 	event_log_add(v->deps.events, "vip: %s: %s", e->ok ? "quorum" : "no quorum", e->text);
 }
 
-static void complete_waiters(struct vip *v, size_t slot, bool ok, const char *text)
+void vip_complete_moves(struct vip *v, const struct vip_slot *s, bool ok, const char *text)
 {
 	for (size_t i = 0; i < VIP_WAITERS_MAX; i++) {
 		struct vip_waiter w = v->waiters[i];
 
-		if (!w.cb || w.slot != slot)
+		if (!w.cb || !vipaddr_ip_eq(&w.ip, &s->ip))
 			continue;
 		v->waiters[i].cb = NULL;
 		w.cb(w.arg, ok, text);
@@ -169,7 +177,7 @@ static void complete_waiters(struct vip *v, size_t slot, bool ok, const char *te
 void vip_fail_moves(struct vip *v, const char *why)
 {
 	for (size_t i = 0; i < v->n_slots; i++)
-		complete_waiters(v, i, false, why);
+		vip_complete_moves(v, &v->slots[i], false, why);
 }
 
 /* Stores the change immediately, because `forget` replies once it is on disk. */
@@ -221,7 +229,7 @@ void vip_execute(struct vip *v, const struct elect_event *e, struct mono now)
 		on_quorum(v, e);
 		break;
 	case ELECT_MOVED:
-		complete_waiters(v, e->vip, e->ok, e->text);
+		vip_complete_moves(v, &v->slots[e->vip], e->ok, e->text);
 		break;
 	case ELECT_STOPPED:
 		v->stopped = true;

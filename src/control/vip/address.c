@@ -101,6 +101,12 @@ static int set_route(struct vip *v, const struct vip_slot *s, bool present)
 	return vipaddr_set_route(v->addrs, &route, present);
 }
 
+void vip_address_drop_route(struct vip *v, const struct vip_slot *s)
+{
+	if (s->has_link)
+		set_route(v, s, false);
+}
+
 static void inspect_addresses(struct vip *v)
 {
 	struct vipaddr_entry entries[VIPADDR_LIST_MAX];
@@ -119,9 +125,11 @@ bool vip_address_open(struct vip *v, char *why, size_t why_size)
 {
 	for (size_t i = 0; i < v->n_slots; i++) {
 		if (!find_link(v, &v->slots[i])) {
+			const struct config_vip *conf = v->slots[i].conf;
+
 			snprintf(why, why_size,
-				"cluster.vips: %s: there is no interface %s on this machine",
-				v->slots[i].conf->text, v->slots[i].conf->interface);
+				"cluster.vips: %s: there is no %s%s on this machine", conf->text,
+				conf->interface[0] ? "interface " : "route to it", conf->interface);
 			return false;
 		}
 	}
@@ -246,8 +254,7 @@ void vip_address_drop(struct vip *v, struct vip_slot *s)
 	s->has_stale = s->held;
 	vip_address_disown(s);
 	s->reset_at.us = s->delete_at.us = 0;
-	if (s->has_link)
-		set_route(v, s, false);
+	vip_address_drop_route(v, s);
 	if (!s->foreign && s->has_link)
 		err = vipaddr_delete(v->addrs, &s->ip, s->link.ifindex);
 	if (err < 0)
@@ -263,10 +270,22 @@ static void give_up(struct vip *v, struct vip_slot *s, struct mono now)
 	elect_held(v->elect, now, (size_t)(s - v->slots), false);
 }
 
+/* A node that cannot hold one VIP of a group must not be offered the others. */
+static void report_missing_links(struct vip *v, struct mono now)
+{
+	for (size_t i = 0; i < v->n_slots; i++) {
+		const struct vip_slot *s = &v->slots[i];
+
+		if (s->conf->group && !s->held && !(s->has_link && s->link.up))
+			elect_held(v->elect, now, i, false);
+	}
+}
+
 void vip_address_renew(struct vip *v, struct mono now)
 {
 	if (v->looks_again)
 		inspect_addresses(v);
+	report_missing_links(v, now);
 	if (!elect_may_renew(v->elect))
 		return;
 	for (size_t i = 0; i < v->n_slots; i++) {
@@ -276,6 +295,15 @@ void vip_address_renew(struct vip *v, struct mono now)
 			mono_reached(now, mono_add_ms(s->put_at, OVERDUE_MS)))
 			give_up(v, s, now);
 	}
+}
+
+void vip_address_refresh(struct vip *v, struct mono now)
+{
+	for (size_t i = 0; i < v->n_slots; i++)
+		if (!v->slots[i].has_link)
+			find_link(v, &v->slots[i]);
+	inspect_addresses(v);
+	vip_address_renew(v, now);
 }
 
 /* --- announcing --- */

@@ -14,9 +14,14 @@
 enum { VIP_TEXT_MAX = 64, VIP_WAITERS_MAX = 16, VIP_LOG_INTERVAL_MS = 10000 };
 enum { VIP_EVENTS_PER_WAKEUP = 512 }; /* bounds one loop iteration */
 
+/* The first n_slots slots have the configured VIPs, in the order of lib/elect. Those from
+ * ELECT_VIPS_MAX on have VIPs that a reload removed, until their release is complete. */
+enum { VIP_SLOTS = 2 * ELECT_VIPS_MAX };
+
 /* One VIP. */
 struct vip_slot {
 	const struct config_vip *conf;
+	struct config_vip last_conf; /* outlives the configuration, for a removed VIP */
 	struct vipaddr_ip ip;
 	char text[VIP_TEXT_MAX]; /* without the prefix length */
 	struct vipaddr_link link;
@@ -68,7 +73,7 @@ struct vip_worker {
 enum { VIP_STOPS_MAX = 2 };
 
 struct vip_waiter {
-	size_t slot;
+	struct vipaddr_ip ip;
 	/* NULL marks a free entry. */
 	void (*cb)(void *arg, bool ok, const char *text);
 	void *arg;
@@ -81,7 +86,7 @@ struct vip {
 	struct vip_deps deps;
 	struct elect *elect;
 	struct vipaddr *addrs;
-	struct vip_slot *slots;
+	struct vip_slot slots[VIP_SLOTS];
 	size_t n_slots;
 	struct vip_worker *workers;
 	struct tracks tracks;
@@ -155,6 +160,10 @@ void vip_done(struct vip *v, struct mono now);
 /* Checks the conditions that raise no event. Runs with a heartbeat where possible. */
 void vip_poll(struct vip *v, struct mono now);
 
+/* Makes the slots match the configuration, and releases the VIPs that it no longer has. Writes
+ * the list for lib/elect, which must get it before any other input. */
+void vip_slots_configure(struct vip *v, struct mono now, struct elect_vip ret[ELECT_VIPS_MAX]);
+
 /* Publishes CLUSTER_RECORD_VIPS. */
 void vip_publish(struct vip *v);
 
@@ -164,6 +173,12 @@ void vip_execute(struct vip *v, const struct elect_event *e, struct mono now);
 /* Reports a failure to all waiters of vip_move(). */
 void vip_fail_moves(struct vip *v, const char *why);
 
+/* Reports a result to the waiters for one VIP. */
+void vip_complete_moves(struct vip *v, const struct vip_slot *s, bool ok, const char *text);
+
+/* Logs that a reload removed the VIP, and tells the notify program if this node held it. */
+void vip_log_removed(struct vip *v, const struct vip_slot *s);
+
 /* Tells the notify program that this node holds the VIP. */
 void vip_notify_taken(struct vip *v, const struct vip_slot *s, enum elect_cause cause);
 
@@ -172,7 +187,9 @@ void vip_log_released(struct vip *v, struct vip_slot *s, uint64_t node, enum ele
 
 /* Passes the cluster's state to lib/elect and subscribes to changes. */
 void vip_listen(struct vip *v, struct mono now);
-void vip_sync_voters(struct vip *v, struct mono now);
+
+/* Passes the cluster's state to lib/elect again. */
+void vip_sync(struct vip *v, struct mono now);
 
 /* Allocates the peer list. Returns false if out of memory. */
 bool vip_peers_open(struct vip *v);
@@ -191,6 +208,12 @@ bool vip_restore(struct vip *v, struct mono now, struct span saved);
 struct vip_slot *vip_slot_of(struct vip *v, const struct vipaddr_ip *ip);
 
 bool vip_address_open(struct vip *v, char *why, size_t why_size);
+
+/* Finds the interfaces of VIPs that a reload added, and renews all leases and routes. */
+void vip_address_refresh(struct vip *v, struct mono now);
+
+/* Removes the route to the VIP's network, whose metric depends on the slot's position. */
+void vip_address_drop_route(struct vip *v, const struct vip_slot *s);
 
 /* Removes addresses left by an earlier run, except those held. */
 bool vip_address_sweep(struct vip *v, char *why, size_t why_size);

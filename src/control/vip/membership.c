@@ -99,21 +99,15 @@ static const struct cluster_hooks hooks = {
 	.beat = on_beat,
 };
 
-void vip_sync_voters(struct vip *v, struct mono now)
+/* Loads the existing state, for which no hooks run. */
+void vip_sync(struct vip *v, struct mono now)
 {
+	struct cluster *cl = v->deps.cluster;
 	struct item item;
 	size_t cursor = 0;
 
-	while (cluster_item_next(v->deps.cluster, CLUSTER_ITEM_VOTER, &cursor, &item))
+	while (cluster_item_next(cl, CLUSTER_ITEM_VOTER, &cursor, &item))
 		elect_item(v->elect, now, item.key, item.value);
-}
-
-/* Loads the existing state, for which no hooks run. */
-static void sync_all(struct vip *v, struct mono now)
-{
-	struct cluster *cl = v->deps.cluster;
-
-	vip_sync_voters(v, now);
 	for (size_t i = 0; i < cluster_members(cl); i++) {
 		const struct cluster_member *m = cluster_member_at(cl, i);
 		uint64_t id = m->id;
@@ -126,5 +120,5 @@ static void sync_all(struct vip *v, struct mono now)
 void vip_listen(struct vip *v, struct mono now)
 {
 	cluster_subscribe(v->deps.cluster, &hooks, v);
-	sync_all(v, now);
+	vip_sync(v, now);
 }

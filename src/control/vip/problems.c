@@ -1,8 +1,48 @@
 /* The VIP subsystem's entries in the list of problems. */
 #include "control/vip/internal.h"
 
+#include "control/cluster/cluster.h"
 #include "control/core/notifier.h"
 #include "control/problems/problems.h"
+
+/* Returns another VIP of the same group that is settled on a different node, or NULL. */
+static const char *split_from(const struct vip *v, size_t i, const struct elect_vip_status *status)
+{
+	const char *group = v->slots[i].conf->group;
+	struct elect_vip_status other;
+
+	for (size_t k = 0; group && status->owner && !status->moving && k < i; k++) {
+		elect_vip(v->elect, k, &other);
+		if (text_eq(v->slots[k].conf->group, group) && other.owner && !other.moving &&
+			other.owner != status->owner)
+			return v->slots[k].text;
+	}
+	return NULL;
+}
+
+/* Both states are normal while a change is rolled out, so the alerts wait. */
+static void report_mismatch(const struct vip *v, size_t i, struct problems *list)
+{
+	struct problem p = {
+		PROBLEM_WARNING, "vip_mismatch", v->slots[i].text, .alert_after_s = 120};
+	const struct cluster_member *m;
+	struct elect_vip_status status;
+	const char *other;
+
+	elect_vip(v->elect, i, &status);
+	m = status.missing_on ? cluster_find(v->deps.cluster, status.missing_on) : NULL;
+	other = split_from(v, i, &status);
+	if (m)
+		problems_report(list, &p,
+			"balancer %s does not have this VIP, so it cannot hold it or vote for its "
+			"owner; make cluster.vips the same on all balancers",
+			m->name);
+	else if (other)
+		problems_report(list, &p,
+			"this VIP and %s of group %s are on different nodes; give all balancers "
+			"the same configuration and a version that supports groups",
+			other, v->slots[i].conf->group);
+}
 
 void vip_report_problems(const struct vip *v, struct problems *list)
 {
@@ -16,6 +56,7 @@ void vip_report_problems(const struct vip *v, struct problems *list)
 		const struct vip_slot *s = &v->slots[i];
 		const char *failure = notifier_pending(v->deps.notifier, s->conf->text);
 
+		report_mismatch(v, i, list);
 		if (failure && failure[0])
 			problems_report(list,
 				&(struct problem){

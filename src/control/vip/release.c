@@ -29,7 +29,7 @@ void vip_release(struct vip_slot *s, struct mono now)
 
 bool vip_is_releasing(const struct vip *v)
 {
-	for (size_t i = 0; i < v->n_slots; i++)
+	for (size_t i = 0; i < VIP_SLOTS; i++)
 		if (v->slots[i].delete_at.us != 0)
 			return true;
 	return false;
@@ -39,19 +39,23 @@ static void ask_workers(struct vip *v, struct vip_slot *s)
 {
 	const struct worker_command command = {.kind = WORKER_RESET_ADDRESS,
 		.address = s->conf->addr,
-		.tag = (uint64_t)(s - v->slots)};
+		.tag = elect_vip_key(s->ip.bytes, false)};
 
 	s->resetting += v->deps.workers->count;
 	workers_broadcast(v->deps.workers, &command);
 }
 
-void vip_on_address_reset(struct vip *v, size_t slot, size_t n)
+/* A reload may have moved or removed the slot since the workers were asked. */
+void vip_on_address_reset(struct vip *v, uint64_t tag, size_t n)
 {
-	struct vip_slot *s = &v->slots[slot];
-
-	s->n_reset += n;
-	if (--s->resetting == 0 && s->delete_at.us != 0)
-		vip_done(v, vip_enter(v));
+	for (struct vip_slot *s = v->slots; s < v->slots + VIP_SLOTS; s++) {
+		if (s->resetting == 0 || elect_vip_key(s->ip.bytes, false) != tag)
+			continue;
+		s->n_reset += n;
+		if (--s->resetting == 0 && s->delete_at.us != 0)
+			vip_done(v, vip_enter(v));
+		return;
+	}
 }
 
 /* Resets the connections that no worker has: those in accept queues, in an old process and in other
@@ -98,7 +102,7 @@ struct mono vip_release_due(struct vip *v, struct mono now)
 {
 	struct mono next = MONO_NEVER;
 
-	for (size_t i = 0; i < v->n_slots; i++) {
+	for (size_t i = 0; i < VIP_SLOTS; i++) {
 		struct vip_slot *s = &v->slots[i];
 		struct mono again = s->delete_at.us != 0 ? end_connections(v, s, now) : MONO_NEVER;
 

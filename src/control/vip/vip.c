@@ -164,30 +164,11 @@ static void configure_tracks(struct vip *v, struct mono now)
 
 /* --- life --- */
 
-static bool fill_slots(struct vip *v)
-{
-	const struct config_cluster *conf = &v->deps.process->config->cluster;
-
-	v->n_slots = conf->n_vips;
-	v->slots = calloc(v->n_slots, sizeof(*v->slots));
-	for (size_t i = 0; v->slots && i < v->n_slots; i++) {
-		struct vip_slot *s = &v->slots[i];
-		char text[ADDR_TEXT_MAX];
-
-		s->conf = &conf->vips[i];
-		s->ip = vip_ip_of(&s->conf->addr);
-		s->announce_at = MONO_NEVER;
-		snprintf(s->text, sizeof(s->text), "%s", addr_format_ip(&s->conf->addr, text));
-	}
-	return v->slots != NULL;
-}
-
-static bool make_elect(struct vip *v, struct mono now)
+static bool make_elect(struct vip *v, struct mono now, const struct elect_vip *vips)
 {
 	const struct config *config = v->deps.process->config;
 	const struct config_cluster *conf = &config->cluster;
 	const struct cluster_member *self = cluster_member_at(v->deps.cluster, 0);
-	struct elect_vip vips[ELECT_VIPS_MAX] = {0};
 	enum vip_alone alone = vip_monitor_was_alone(v);
 	struct elect_config ec = {
 		.id = cluster_self(v->deps.cluster),
@@ -207,15 +188,6 @@ static bool make_elect(struct vip *v, struct mono now)
 		.n_vips = v->n_slots,
 	};
 
-	for (size_t i = 0; i < v->n_slots; i++) {
-		const struct config_vip *c = v->slots[i].conf;
-
-		memcpy(vips[i].ip, v->slots[i].ip.bytes, sizeof(vips[i].ip));
-		vips[i].prefer = c->prefer ? cluster_node_id(v->deps.cluster, c->prefer) : 0;
-		vips[i].preempt_ms = c->preempt && c->preempt_delay_ms < ELECT_PREEMPT_OFF
-					     ? (uint32_t)c->preempt_delay_ms
-					     : ELECT_PREEMPT_OFF;
-	}
 	vip_peers_fill(v, v->deps.resolved ? v->deps.resolved : conf);
 	ec.n_peers = v->n_peers;
 	ec.was_quorate = vip_peers_load(v);
@@ -261,6 +233,7 @@ static uint64_t pause_limit_us(const struct config *c)
 struct vip *vip_new_passive(const struct vip_deps *deps, char *why, size_t why_size)
 {
 	struct vip *v = calloc(1, sizeof(*v));
+	struct elect_vip vips[ELECT_VIPS_MAX];
 	struct mono now = mono_now();
 
 	snprintf(why, why_size, "out of memory");
@@ -276,8 +249,9 @@ struct vip *vip_new_passive(const struct vip_deps *deps, char *why, size_t why_s
 	v->poll_ms = POLL_BEATS * deps->process->config->cluster.beat_ms;
 	v->boot_us = vip_boot_us();
 	v->workers = calloc(deps->workers->count + 1, sizeof(*v->workers));
-	if (!v->workers || !fill_slots(v) || !vip_peers_open(v) || !open_system(v, why, why_size) ||
-		!make_elect(v, now) || !open_events(v)) {
+	vip_slots_configure(v, now, vips);
+	if (!v->workers || !vip_peers_open(v) || !open_system(v, why, why_size) ||
+		!make_elect(v, now, vips) || !open_events(v)) {
 		vip_free(v);
 		return NULL;
 	}
@@ -322,7 +296,7 @@ void vip_hand_over(struct vip *v)
 {
 	if (!v)
 		return;
-	for (size_t i = 0; i < v->n_slots; i++) {
+	for (size_t i = 0; i < VIP_SLOTS; i++) {
 		if (v->slots[i].delete_at.us != 0)
 			vip_address_drop(v, &v->slots[i]);
 		v->slots[i].held = false;
@@ -339,7 +313,7 @@ void vip_free(struct vip *v)
 {
 	if (!v)
 		return;
-	for (size_t i = 0; v->elect && i < v->n_slots; i++)
+	for (size_t i = 0; v->elect && i < VIP_SLOTS; i++)
 		if (v->slots[i].held || v->slots[i].delete_at.us != 0)
 			vip_address_drop(v, &v->slots[i]);
 	tracks_release(&v->tracks);
@@ -352,7 +326,6 @@ void vip_free(struct vip *v)
 	free(v->peers);
 	free(v->peer_texts);
 	free(v->workers);
-	free(v->slots);
 	free(v);
 }
 
@@ -386,17 +359,21 @@ bool vip_remains_voter(const struct vip *v)
 	return elect_remains_voter(v->elect);
 }
 
-void vip_set_peers(struct vip *v, const struct config_cluster *conf)
+void vip_configure(struct vip *v, const struct config_cluster *conf)
 {
 	struct mono now = vip_enter(v);
+	struct elect_vip vips[ELECT_VIPS_MAX];
+	bool accepted;
 
+	vip_slots_configure(v, now, vips);
+	accepted = elect_set_vips(v->elect, now, vips, v->n_slots);
+	BUG_ON(!accepted); /* the configuration was checked */
 	vip_peers_fill(v, conf);
 	elect_set_alone_delay(v->elect, (uint32_t)conf->alone_delay_ms);
 	elect_set_peers(v->elect, v->peers, v->n_peers);
-	vip_sync_voters(v, now);
-	configure_tracks(v, now);
-	elect_start(v->elect, now);
-	vip_done(v, now);
+	vip_sync(v, now);
+	vip_address_refresh(v, now);
+	begin(v, now);
 }
 
 enum elect_result vip_forget(struct vip *v, const char *name)
@@ -424,7 +401,7 @@ enum elect_result vip_move(struct vip *v, size_t slot, const char *node, struct 
 		return ELECT_BUSY;
 	result = elect_move(v->elect, now, slot, cluster_node_id(v->deps.cluster, node));
 	if (result == ELECT_STARTED)
-		*free_one = (struct vip_waiter){slot, wait.cb, wait.arg};
+		*free_one = (struct vip_waiter){v->slots[slot].ip, wait.cb, wait.arg};
 	vip_done(v, now);
 	return result;
 }

@@ -71,10 +71,10 @@ bool vip_remains_voter(const struct vip *v);
 bool vip_is_leaving(const struct vip *v);
 
 /* Handles WORKER_EVENT_ADDRESS_RESET. */
-void vip_on_address_reset(struct vip *v, size_t slot, size_t n);
+void vip_on_address_reset(struct vip *v, uint64_t tag, size_t n);
 
-/* Applies the reloadable cluster settings. A new peer becomes a voter once it joins. */
-void vip_set_peers(struct vip *v, const struct config_cluster *conf);
+/* Applies the reloadable cluster settings, including the VIPs. A new peer becomes a voter once it joins. */
+void vip_configure(struct vip *v, const struct config_cluster *conf);
 
 /* Removes a voter by name, or by its address in `peers` if it never joined. cluster_forget()
  * removes the member itself. */

@@ -428,6 +428,33 @@ def test_mixed_cluster_fails_over_in_both_directions(mixed, released):
         start(owner, program)
 
 
+@pytest.mark.timing
+def test_a_release_without_groups_never_causes_two_owners(towns, released):
+    addresses = VIP, "10.10.10.101"
+    town = towns.make(2, profile="default")
+
+    def vips(more):
+        entries = (f'{{ address = "{a}/24"; interface = "eth0"; {more} }}' for a in addresses)
+        return f"vips = ( {', '.join(entries)} );"
+
+    def owners():
+        found = [town.owners(a) for a in addresses]
+        return all(len(names) == 1 for names in found) and [names[0] for names in found]
+
+    old = start(town.nodes["lb-01"], released / "aegislb", vips=vips(""))
+    new = start(town.nodes["lb-02"], AEGISLB, vips=vips('group = "front";'))
+    wait_until(owners, 30, "one owner of each VIP")
+    for address in addresses:
+        wait_until(lambda: new.ask(f"move vip {address} to lb-02") and new.holds(address), 20, "the VIP to move")
+    new.move(VIP, old.name)
+    wait_until(lambda: owners() == [old.name] * 2, what="the whole group to follow")
+    old.move(VIP, new.name)
+    wait_until(lambda: "of group front are on different nodes" in new.ask("show problems"), what="the problem")
+    wait_until(lambda: owners() == [new.name, old.name], what="one owner of each VIP")
+    old.kill()
+    wait_until(lambda: owners() == [new.name] * 2, 20, "the survivor to take the group")
+
+
 def test_mixed_cluster_sums_traffic(towns, later_release):
     town = towns.make(2, proxy="off", profile="slow", servers='{ name = "echo"; address = "10.10.10.50:443"; }')
     server = Recorder(town, "client", serve=echo)

@@ -86,15 +86,37 @@ Test(config_cluster, what_the_file_says_is_what_the_config_holds)
 	config_free(c);
 }
 
-Test(config_cluster, name_bind_and_keys_are_required)
+Test(config_cluster, name_ports_bind_and_interface_have_defaults)
 {
-	case_errors("listeners = (); backends = ();\ncluster = { };\n",
-		"t.conf:2: cluster.name: missing; expected the cluster's name such as \"aegis\", "
-		"the same on all its nodes\n"
-		"t.conf:2: cluster.bind: missing; expected the address at which the other nodes "
-		"reach this one, such as \"10.10.10.10:7946\"\n"
-		"t.conf:2: cluster.keys: missing; expected a key file such as "
-		"\"/etc/aegislb/cluster.key\", made by aegislb --genkey");
+	struct config *c;
+	char text[ADDR_TEXT_MAX];
+
+	case_key("cluster.key", 0600);
+	c = case_load(
+		"cluster = { keys = \"" CASE_KEY "\"; vips = \"127.0.0.100/8\";\n"
+		"peers = [\"192.0.2.1\", \"127.0.0.2\", \"lb.example.org\", \"192.0.2.2:1\"]; };");
+	cr_expect_str_eq(c->cluster.name, "aegislb");
+	cr_expect_str_eq(addr_format(&c->cluster.bind, text), "127.0.0.2:7946");
+	cr_expect_str_eq(c->cluster.vips[0].interface, "lo");
+	cr_expect_str_eq(c->cluster.peer_hosts[2].lookup, "lb.example.org");
+	cr_expect(c->cluster.peers[0].port == 7946 && c->cluster.peers[2].port == 7946 &&
+		  c->cluster.peers[3].port == 1);
+	config_free(c);
+	c = case_load("listeners = (); backends = (); cluster = { keys = \"" CASE_KEY
+		      "\"; bind = \"::1\"; peers = [\"2001:db8::1\", \"[2001:db8::2]\"]; };");
+	cr_expect_str_eq(addr_format(&c->cluster.bind, text), "[::1]:7946");
+	cr_expect_str_eq(addr_format(&c->cluster.peers[1], text), "[2001:db8::2]:7946");
+	config_free(c);
+}
+
+Test(config_cluster, a_group_has_one_preferred_owner)
+{
+	case_cluster_errors(
+		"vips = ( { address = \"127.0.0.8/8\"; group = \"g\"; prefer = \"a\"; },\n"
+		"{ address = \"127.0.0.9/8\"; group = \"g\"; },\n"
+		"{ address = \"127.0.0.10/8\"; group = \"g\"; prefer = \"b\"; } );",
+		"t.conf:5: cluster.vips[2]: prefer and preempt_delay differ from those of "
+		"127.0.0.8/8 in the same group; set them on one VIP only");
 }
 
 Test(config_cluster, an_address_that_stands_for_any_is_none_to_be_reached_at)
@@ -174,9 +196,7 @@ Test(config_cluster, a_virtual_address_is_an_address_in_a_network)
 		"address; " VIP_EXPECTED);
 	case_cluster_errors("vips = ( { } );",
 		"t.conf:3: cluster.vips[0].address: missing; expected an address with a prefix "
-		"length such as \"10.10.10.100/24\"\n"
-		"t.conf:3: cluster.vips[0].interface: missing; expected the name of an interface "
-		"such as \"eth0\"");
+		"length such as \"10.10.10.100/24\"");
 }
 
 Test(config_cluster, a_virtual_address_is_nobodys_own)

@@ -67,6 +67,27 @@ AS_IF([test "x$enable_http3" != xno], [
 	])
 ])
 
+AC_ARG_ENABLE([mirror],
+	[AS_HELP_STRING([--enable-mirror], [mirror TCP connections with eBPF (default: if libbpf and clang are found)])],
+	[], [enable_mirror=auto])
+AC_ARG_VAR([CLANG], [the compiler for the eBPF program])
+AS_IF([test "x$enable_mirror" != xno], [
+	AC_CHECK_PROGS([CLANG], [clang], [false])
+	PKG_CHECK_MODULES([BPF], [libbpf >= 0.5], [have_mirror=yes], [have_mirror=no])
+	dnl The kernel's headers need asm/types.h, which Debian keeps in a folder per architecture.
+	AC_SUBST([BPF_INCLUDES], ["$BPF_CFLAGS -idirafter /usr/include/`$CC -print-multiarch 2>/dev/null`"])
+	printf '#include <linux/bpf.h>\n#include <bpf/bpf_helpers.h>\n' |
+		$CLANG -target bpf $BPF_INCLUDES -fsyntax-only -x c - >&AS_MESSAGE_LOG_FD 2>&1 || have_mirror=no
+	AS_IF([test "x$have_mirror" = xyes], [
+		AC_DEFINE([HAVE_MIRROR], [1], [Define to mirror TCP connections])
+		DEPENDENCY_CFLAGS="$DEPENDENCY_CFLAGS $BPF_CFLAGS"
+		LIBS="$LIBS $BPF_LIBS"
+	], [test "x$enable_mirror" = xyes],
+		[AC_MSG_ERROR([mirroring needs libbpf and clang; on Debian or Ubuntu: apt-get install libbpf-dev clang])])
+	enable_mirror=$have_mirror
+])
+AM_CONDITIONAL([HAVE_MIRROR], [test "x$enable_mirror" = xyes])
+
 AC_ARG_WITH([systemdsystemunitdir],
 	[AS_HELP_STRING([--with-systemdsystemunitdir=DIR], [where the systemd unit goes (default: PREFIX/lib/systemd/system)])],
 	[systemdsystemunitdir=$withval], [systemdsystemunitdir='${prefix}/lib/systemd/system'])
@@ -105,4 +126,4 @@ AC_SUBST([AX_LDFLAGS])
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT
 
-AC_MSG_NOTICE([aegislb $PACKAGE_VERSION: compiler $CC, HTTP/3 $enable_http3, unit tests $have_criterion, sanitizers $enable_sanitize])
+AC_MSG_NOTICE([aegislb $PACKAGE_VERSION: compiler $CC, HTTP/3 $enable_http3, mirroring $enable_mirror, unit tests $have_criterion, sanitizers $enable_sanitize])

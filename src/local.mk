@@ -32,6 +32,23 @@ src/dashboard.gen.c: $(web_assets) src/control/web/bundle.sh
 	printf '%s\n' "$$page" | od -An -v -tx1 | sed 's/ *\([0-9a-f][0-9a-f]\)/0x\1,/g'; echo '0};'; } >$@.tmp
 	@mv $@.tmp $@
 
+# So is the eBPF program of mirrored connections. It includes lib/mirror.
+bpf_sources = src/runtime/mirror/program.bpf.c lib/mirror/packet.c lib/mirror/packet.h lib/mirror/rewrite.c \
+	lib/mirror/rewrite.h lib/mirror/slot.h
+EXTRA_DIST += src/runtime/mirror/program.bpf.c
+CLEANFILES += src/mirror.gen.c src/mirror.gen.c.tmp src/mirror.bpf.o
+if HAVE_MIRROR
+nodist_src_libaegislb_a_SOURCES += src/mirror.gen.c
+endif
+src/mirror.gen.c: $(bpf_sources)
+	@$(MKDIR_P) src
+	$(AM_V_GEN)$(CLANG) -target bpf -mcpu=v2 -O2 -g -ffreestanding -Wall -Wextra -I$(srcdir)/lib $(BPF_INCLUDES) \
+	-ffile-prefix-map=$(srcdir)=. -fdebug-compilation-dir=. -c $(srcdir)/src/runtime/mirror/program.bpf.c -o src/mirror.bpf.o
+	@{ echo '#include "runtime/mirror/program.h"'; echo '_Alignas(8) const unsigned char mirror_program[] = {'; \
+	od -An -v -tx1 src/mirror.bpf.o | sed 's/ *\([0-9a-f][0-9a-f]\)/0x\1,/g'; \
+	echo '}; const size_t mirror_program_size = sizeof(mirror_program);'; } >$@.tmp
+	@mv $@.tmp $@
+
 # The challenge page is compiled in too, as a string with its script inserted.
 challenge = src/data/middleware/challenge
 nodist_src_libaegislb_a_SOURCES += src/challenge.gen.c

@@ -22,7 +22,7 @@ python_files() { scripts py python3 | grep -vxFf tests/lint-exempt.txt; }
 # The analyzer's default budget of 225000 nodes per function takes many times longer, and the functions here are short.
 clang_tidy() {
 	# shellcheck disable=SC2086 # CPPFLAGS is a list
-	files -name '*.c' | xargs -P "$(nproc)" -I {} clang-tidy --quiet {} -- -std=gnu17 -Ilib -Isrc -DTOP_SRCDIR='""' \
+	files -name '*.c' ! -name '*.bpf.c' | xargs -P "$(nproc)" -I {} clang-tidy --quiet {} -- -std=gnu17 -Ilib -Isrc -DTOP_SRCDIR='""' \
 		${CPPFLAGS:-} -fno-caret-diagnostics -Xclang -analyzer-config -Xclang max-nodes=10000
 }
 

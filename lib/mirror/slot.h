@@ -34,7 +34,7 @@ struct mirror_end {
 	uint32_t seq_end;   /* the highest sequence number that the peer has sent */
 	uint32_t fin_end;   /* the acknowledgment number that confirms the peer's FIN */
 	uint16_t window;    /* the peer's last window, unscaled */
-	uint8_t sent_fin;   /* fin_end is valid */
+	uint8_t sent_fin;   /* fin_end is valid: 1 if this peer closed first, 2 if second */
 
 	/* Meaningful on this host only. The eBPF program sets them, and a worker clears the flags. */
 	uint8_t is_heard;   /* a packet arrived from the peer */
@@ -46,6 +46,7 @@ struct mirror_end {
 	uint8_t hold;	  /* enum mirror_hold */
 	uint8_t own_seen; /* the socket has sent a packet without data, which had these values: */
 	uint32_t own_seq, own_ack, own_tsval;
+	uint32_t peer_ack; /* the peer's last acknowledgment number, if is_heard */
 };
 
 enum mirror_hold {
@@ -77,10 +78,23 @@ enum {
 	MIRROR_SYN_NO_SACK = 0x20,
 };
 
+/* Read and write the state. A write publishes the slot's other members. Not for the eBPF program. */
+static inline enum mirror_state mirror_state_of(const struct mirror_slot *s)
+{
+	return (enum mirror_state)__atomic_load_n(&s->state, __ATOMIC_ACQUIRE);
+}
+
+static inline void mirror_set_state(struct mirror_slot *s, enum mirror_state state)
+{
+	__atomic_store_n(&s->state, state, __ATOMIC_SEQ_CST);
+}
+
 /* Returns the number of payload bytes from `side` that the other peer has acknowledged. */
 static inline uint64_t mirror_bytes(const struct mirror_slot *s, unsigned side)
 {
-	return s->end[!side].acked - s->end[side].has_closed;
+	uint64_t acked = s->end[!side].acked;
+
+	return acked - (acked > 0 && s->end[side].has_closed);
 }
 
 /* Tests whether the peers have ended the connection. */

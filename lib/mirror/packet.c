@@ -7,7 +7,7 @@ enum { OPTION_END, OPTION_NOP, OPTION_SACK_PERMITTED = 4, OPTION_SACK, OPTION_TI
 /* --- parsing --- */
 
 /* Sets the tuple's addresses from an IP header of `bytes` bytes. */
-MIRROR_API void read_addresses(
+MIRROR_STATIC void read_addresses(
 	struct mirror_tuple *t, const union mirror_ip *ip, uint32_t bytes, bool is_outgoing)
 {
 	uint32_t *source = is_outgoing ? t->local : t->peer;
@@ -24,7 +24,7 @@ MIRROR_API void read_addresses(
 	destination[3] = ip->v4.destination;
 }
 
-MIRROR_API bool parse_too_big(struct mirror_packet *p)
+MIRROR_STATIC bool parse_too_big(struct mirror_packet *p)
 {
 	const union mirror_ip *quoted = &p->l4.icmp.quoted;
 	bool is_v4 = p->ip_bytes == MIRROR_IP4_BYTES;
@@ -124,13 +124,13 @@ MIRROR_API void mirror_option_set(struct mirror_packet *p, uint32_t offset, uint
 
 /* --- checksums --- */
 
-MIRROR_API uint32_t fold32(uint64_t sum)
+MIRROR_STATIC uint32_t fold32(uint64_t sum)
 {
 	sum = (sum & 0xffffffff) + (sum >> 32);
 	return (uint32_t)(sum + (sum >> 32));
 }
 
-MIRROR_API uint32_t sum_words(const uint32_t *words, unsigned n)
+MIRROR_STATIC uint32_t sum_words(const uint32_t *words, unsigned n)
 {
 	uint64_t sum = 0;
 
@@ -139,7 +139,7 @@ MIRROR_API uint32_t sum_words(const uint32_t *words, unsigned n)
 	return fold32(sum);
 }
 
-MIRROR_API uint16_t checksum_of(uint32_t sum)
+MIRROR_STATIC uint16_t checksum_of(uint32_t sum)
 {
 	sum = (sum & 0xffff) + (sum >> 16);
 	return (uint16_t) ~(sum + (sum >> 16));
@@ -162,7 +162,7 @@ MIRROR_API uint32_t mirror_sum_change(uint32_t before, uint32_t after)
 }
 
 /* Returns the checksum of l4 with its pseudo-header. The unused bytes of l4 must be zero. */
-MIRROR_API uint16_t checksum_with_pseudo(const struct mirror_packet *p, uint32_t protocol)
+MIRROR_STATIC uint16_t checksum_with_pseudo(const struct mirror_packet *p, uint32_t protocol)
 {
 	return checksum_of(fold32((uint64_t)mirror_sum_addresses(p) + mirror_sum_l4(p) +
 				  mirror_be32(protocol + p->l4_bytes)));
@@ -171,7 +171,7 @@ MIRROR_API uint16_t checksum_with_pseudo(const struct mirror_packet *p, uint32_t
 /* --- building --- */
 
 /* Writes the header of a packet from or to the tuple's peer, with `length` bytes after it. */
-MIRROR_API void write_ip(const struct mirror_packet *p, union mirror_ip *ip,
+MIRROR_STATIC void write_ip(const struct mirror_packet *p, union mirror_ip *ip,
 	const struct mirror_tuple *t, bool from_peer, uint8_t protocol, uint32_t length)
 {
 	const uint32_t *source = from_peer ? t->peer : t->local;

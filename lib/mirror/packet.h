@@ -5,10 +5,13 @@
 
 #include "mirror/slot.h"
 
+/* The eBPF program inlines every function. */
 #ifdef __bpf__
 #define MIRROR_API static inline __attribute__((always_inline, unused))
+#define MIRROR_STATIC MIRROR_API
 #else
 #define MIRROR_API
+#define MIRROR_STATIC static
 #endif
 
 enum {

@@ -4,22 +4,22 @@ enum { ECN_BITS = 3, ECN_CONGESTED = 3, NOPS = 0x01010101 };
 
 /* Tests whether a sequence number is not older than `last`. No window exceeds 1 GiB, so the other
  * 3 GiB count as ahead. A standby's copy may be that stale. */
-MIRROR_API bool is_current(uint32_t number, uint32_t last)
+MIRROR_STATIC bool is_current(uint32_t number, uint32_t last)
 {
 	return number - last < 0xc0000000;
 }
 
-MIRROR_API uint32_t last_ack(const struct mirror_end *e)
+MIRROR_STATIC uint32_t last_ack(const struct mirror_end *e)
 {
 	return e->ack_base + (uint32_t)e->acked;
 }
 
-MIRROR_API uint32_t tsval_of(const struct mirror_packet *p, uint32_t otherwise)
+MIRROR_STATIC uint32_t tsval_of(const struct mirror_packet *p, uint32_t otherwise)
 {
 	return p->timestamps ? mirror_option_get(p, p->timestamps + 2u) : otherwise;
 }
 
-MIRROR_API uint16_t scale_window(
+MIRROR_STATIC uint16_t scale_window(
 	uint32_t window, const struct mirror_end *from, const struct mirror_end *to)
 {
 	uint32_t scaled = window << (from->peer_scale & 15) >> (to->local_scale & 15);
@@ -31,7 +31,7 @@ MIRROR_API uint16_t scale_window(
 
 /* Records the state that a packet shows. The peers do their own validation, so a forged packet is
  * forwarded like any other. It must only not end the slot or inflate its counters. */
-MIRROR_API void track(struct mirror_end *from, struct mirror_end *to, bool is_client,
+MIRROR_STATIC void track(struct mirror_end *from, struct mirror_end *to, bool is_client,
 	const struct mirror_packet *p)
 {
 	uint32_t seq = mirror_be32(p->l4.tcp.seq), ack = mirror_be32(p->l4.tcp.ack);
@@ -64,13 +64,13 @@ MIRROR_API void track(struct mirror_end *from, struct mirror_end *to, bool is_cl
 		to->has_closed = 1;
 }
 
-MIRROR_API void add_to_option(struct mirror_packet *p, uint32_t offset, uint32_t delta)
+MIRROR_STATIC void add_to_option(struct mirror_packet *p, uint32_t offset, uint32_t delta)
 {
 	mirror_option_set(p, offset, mirror_option_get(p, offset) + delta);
 }
 
 /* The two connections need not agree on ECN, so its signals are removed. */
-MIRROR_API void forward(
+MIRROR_STATIC void forward(
 	const struct mirror_end *from, const struct mirror_end *to, struct mirror_packet *p)
 {
 	uint32_t addresses = mirror_sum_addresses(p), header = mirror_sum_l4(p);
@@ -94,7 +94,7 @@ MIRROR_API void forward(
 }
 
 /* Tells the sender of a forwarded packet that it was too big. The sender validates the number. */
-MIRROR_API void forward_too_big(const struct mirror_end *to, struct mirror_packet *p)
+MIRROR_STATIC void forward_too_big(const struct mirror_end *to, struct mirror_packet *p)
 {
 	uint32_t mtu = mirror_be32(p->l4.icmp.mtu) & 0xffff;
 
@@ -103,7 +103,7 @@ MIRROR_API void forward_too_big(const struct mirror_end *to, struct mirror_packe
 }
 
 /* A SYN is never forwarded, because it could open a connection that bypasses routing and bans. */
-MIRROR_API enum mirror_verdict on_syn(struct mirror_slot *s, unsigned side, uint32_t state)
+MIRROR_STATIC enum mirror_verdict on_syn(struct mirror_slot *s, unsigned side, uint32_t state)
 {
 	if (side == MIRROR_CLIENT && (state != MIRROR_JOINED || mirror_is_over(s))) {
 		s->end[MIRROR_CLIENT].is_reused = 1;
@@ -113,7 +113,7 @@ MIRROR_API enum mirror_verdict on_syn(struct mirror_slot *s, unsigned side, uint
 	return MIRROR_DROP;
 }
 
-MIRROR_API void watch_peer(struct mirror_end *e, const struct mirror_packet *p)
+MIRROR_STATIC void watch_peer(struct mirror_end *e, const struct mirror_packet *p)
 {
 	if ((p->l4.tcp.flags & (MIRROR_SYN | MIRROR_RST | MIRROR_ACK)) != MIRROR_ACK)
 		return;
@@ -157,7 +157,7 @@ MIRROR_API enum mirror_verdict mirror_ingress(
 /* --- outgoing packets --- */
 
 /* Records the lowest sequence number, because a window probe's is one less than an ACK's. */
-MIRROR_API void watch_socket(struct mirror_end *e, const struct mirror_packet *p)
+MIRROR_STATIC void watch_socket(struct mirror_end *e, const struct mirror_packet *p)
 {
 	uint32_t seq = mirror_be32(p->l4.tcp.seq);
 
@@ -168,7 +168,7 @@ MIRROR_API void watch_socket(struct mirror_end *e, const struct mirror_packet *p
 	e->own_seen = 1;
 }
 
-MIRROR_API enum mirror_verdict hold(struct mirror_end *e, struct mirror_packet *p)
+MIRROR_STATIC enum mirror_verdict hold(struct mirror_end *e, struct mirror_packet *p)
 {
 	uint32_t how = *(volatile uint8_t *)&e->hold;
 	bool is_empty = p->payload == 0 && !(p->l4.tcp.flags & (MIRROR_FIN | MIRROR_RST));
@@ -186,8 +186,8 @@ MIRROR_API enum mirror_verdict hold(struct mirror_end *e, struct mirror_packet *
 
 /* Makes a packet of this host look like the other peer's: the daemon's probe becomes a keepalive or
  * a reset, and the closing socket's RST becomes the update that opens the window again. */
-MIRROR_API void speak_for(const struct mirror_end *from, const struct mirror_end *to, bool is_reset,
-	struct mirror_packet *p)
+MIRROR_STATIC void speak_for(const struct mirror_end *from, const struct mirror_end *to,
+	bool is_reset, struct mirror_packet *p)
 {
 	bool is_probe = !is_reset && p->l4.tcp.urgent == mirror_be16(MIRROR_PROBE_MARK);
 

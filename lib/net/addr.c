@@ -193,7 +193,7 @@ bool addr_in_prefix(const struct addr *a, const struct addr_prefix *p)
 	if (a->family != p->addr.family)
 		return false;
 	for (unsigned i = 0; i * 8 < p->bits; i++)
-		if (masked(a->ip[i], i, p->bits) != p->addr.ip[i])
+		if (masked(a->ip[i] ^ p->addr.ip[i], i, p->bits) != 0)
 			return false;
 	return true;
 }

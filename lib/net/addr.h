@@ -41,7 +41,7 @@ bool addr_parse_prefix(const char *text, struct addr_prefix *ret);
 const char *addr_format(const struct addr *a, char buf[ADDR_TEXT_MAX]);
 const char *addr_format_ip(const struct addr *a, char buf[ADDR_TEXT_MAX]);
 
-bool addr_in_prefix(const struct addr *a, const struct addr_prefix *p);
+bool addr_in_prefix(const struct addr *a, const struct addr_prefix *p); /* ignores host bits */
 bool addr_in_any(const struct addr *a, const struct addr_prefix *p, size_t n);
 bool addr_eq(const struct addr *a, const struct addr *b); /* port included */
 bool addr_ip_eq(const struct addr *a, const struct addr *b);

@@ -40,6 +40,15 @@ static size_t first_choice(const struct source_list *list, uint32_t *turn, int f
 	return 0;
 }
 
+static source_reserved_fn *reserved;
+static void *reserved_arg;
+
+void source_set_reserved(source_reserved_fn *is_reserved, void *arg)
+{
+	reserved = is_reserved;
+	reserved_arg = arg;
+}
+
 static int begin(int fd, const struct addr *to)
 {
 	struct sockaddr_storage sa;
@@ -56,23 +65,42 @@ static int begin_from(int fd, const struct addr *from, const struct addr *to)
 	return bind(fd, (struct sockaddr *)&sa, len) == 0 ? begin(fd, to) : -errno;
 }
 
+/* Connects from other ports until the pair is not reserved. connect() picks even ports in sequence,
+ * and bind() picks odd ones at random. */
+static int avoid_reserved(int fd, const struct addr *from, const struct addr *to)
+{
+	enum { TRIES = 32 };
+	const struct sockaddr nobody = {.sa_family = AF_UNSPEC};
+	int err = 0;
+
+	for (int i = 0; err == 0 && reserved && reserved(reserved_arg, fd, to); i++) {
+		if (i == TRIES || connect(fd, &nobody, sizeof(nobody)) < 0)
+			return -EADDRNOTAVAIL;
+		setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &(int){i % 2}, sizeof(int));
+		err = begin_from(fd, from ? from : &(struct addr){.family = to->family}, to);
+	}
+	return err;
+}
+
 int source_connect(int fd, const struct source_list *list, uint32_t *turn, const struct addr *to)
 {
+	const struct addr *from = NULL;
 	int err = -EADDRNOTAVAIL, on = 1;
 	size_t first;
 
-	if (!source_has_family(list, to->family))
-		return begin(fd, to);
+	if (!source_has_family(list, to->family)) {
+		err = begin(fd, to);
+		return err == 0 ? avoid_reserved(fd, NULL, to) : err;
+	}
 	/* connect() then chooses the port, and can use one port for many destinations. A socket
 	 * without a port can also be bound again after a failure. */
 	if (setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof(on)) < 0)
 		return -errno;
 	first = first_choice(list, turn, to->family);
 	for (size_t i = 0; i < list->n && err == -EADDRNOTAVAIL; i++) {
-		const struct addr *from = &list->all[(first + i) % list->n];
-
+		from = &list->all[(first + i) % list->n];
 		if (from->family == to->family)
 			err = begin_from(fd, from, to);
 	}
-	return err;
+	return err == 0 ? avoid_reserved(fd, from, to) : err;
 }

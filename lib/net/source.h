@@ -19,4 +19,9 @@ bool source_list_eq(const struct source_list *a, const struct source_list *b);
  * caller's rotation state, with any initial value. */
 int source_connect(int fd, const struct source_list *list, uint32_t *turn, const struct addr *to);
 
+/* Makes source_connect() avoid address pairs that are in use without a socket, so that the kernel
+ * considers them free. `is_reserved` may be NULL. Call it only while no other thread connects. */
+typedef bool source_reserved_fn(void *arg, int fd, const struct addr *to);
+void source_set_reserved(source_reserved_fn *is_reserved, void *arg);
+
 #endif

@@ -49,7 +49,7 @@ void stream_set_keepalive(int fd, const struct stream_keepalive *k)
 	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){idle > 0}, sizeof(int));
 }
 
-static int open_socket(const struct addr *to, unsigned fd_end)
+int stream_open(const struct addr *to, unsigned fd_end)
 {
 	int fd = socket(to->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
@@ -66,8 +66,7 @@ static int open_socket(const struct addr *to, unsigned fd_end)
 	return fd;
 }
 
-/* Starts the connection and returns `fd`, or closes it and returns a negative errno. */
-static int begin(int fd, const struct source_list *from, uint32_t *turn, const struct addr *to)
+int stream_begin(int fd, const struct source_list *from, uint32_t *turn, const struct addr *to)
 {
 	int err = source_connect(fd, from, turn, to);
 
@@ -80,9 +79,9 @@ static int begin(int fd, const struct source_list *from, uint32_t *turn, const s
 int stream_connect_from(
 	const struct source_list *from, uint32_t *turn, const struct addr *to, unsigned fd_end)
 {
-	int fd = open_socket(to, fd_end);
+	int fd = stream_open(to, fd_end);
 
-	return fd < 0 ? fd : begin(fd, from, turn, to);
+	return fd < 0 ? fd : stream_begin(fd, from, turn, to);
 }
 
 int stream_connect(const struct addr *to, unsigned fd_end)
@@ -112,16 +111,11 @@ unsigned stream_unacked(int fd)
 	return ioctl(fd, SIOCOUTQ, &n) == 0 && n > 0 ? (unsigned)n : 0;
 }
 
-int stream_reconnect(int fd, const struct addr *to)
+bool stream_disconnect(int fd)
 {
 	const struct sockaddr nobody = {.sa_family = AF_UNSPEC};
-	int err;
 
-	if (connect(fd, &nobody, sizeof(nobody)) == 0)
-		return begin(fd, &(struct source_list){0}, NULL, to);
-	err = -errno;
-	close(fd);
-	return err;
+	return connect(fd, &nobody, sizeof(nobody)) == 0;
 }
 
 unsigned stream_next_number(int fd)

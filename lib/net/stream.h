@@ -28,7 +28,7 @@ int stream_accept(int listener, struct addr *ret_peer);
 /*
  * Starts a connection and returns the socket. Sends return -EAGAIN until it is established, or the
  * connect error. Returns -EMFILE if the descriptor would be `fd_end` or higher. TCP keepalive has
- * the default timers, also after stream_reconnect().
+ * the default timers, also after stream_disconnect().
  *
  * The handshake's final ACK goes out with the first data. Later ACKs are delayed too, until
  * stream_quickack().
@@ -39,6 +39,10 @@ int stream_connect(const struct addr *to, unsigned fd_end);
 int stream_connect_from(
 	const struct source_list *from, uint32_t *turn, const struct addr *to, unsigned fd_end);
 
+/* The two halves of stream_connect_from(). stream_begin() returns `fd`, or closes it on failure. */
+int stream_open(const struct addr *to, unsigned fd_end);
+int stream_begin(int fd, const struct source_list *from, uint32_t *turn, const struct addr *to);
+
 /* Restores normal acknowledgement timing after stream_connect(). */
 void stream_quickack(int fd);
 
@@ -48,11 +52,8 @@ void stream_quickack(int fd);
  */
 bool stream_is_spare(int fd);
 
-/*
- * Like stream_connect(), but reuses a spare socket of the same family, which is a third cheaper
- * than a new one. Closes the descriptor on failure.
- */
-int stream_reconnect(int fd, const struct addr *to);
+/* Prepares a spare socket for stream_begin(), which is a third cheaper than a new socket. */
+bool stream_disconnect(int fd);
 
 /* Returns the lowest free descriptor number, found by duplicating `fd`, or UINT_MAX if none. */
 unsigned stream_next_number(int fd);

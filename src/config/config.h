@@ -117,6 +117,8 @@ struct config_listener {
 	int source_backend;  /* passthrough: see CONFIG_SOURCE_NONE */
 	bool quic;	     /* also listen on UDP */
 	bool preserve_port;  /* connect to servers on the port that the client used */
+	bool mirror;	     /* move connections to the packet path after mirror_after_ms */
+	uint64_t mirror_after_ms;
 	int line;
 };
 

@@ -21,9 +21,11 @@ enum worker_command_kind {
 	/* Reset every connection to the local IP `address`, and reply. Mirrored connections whose
 	 * slot is replicated are released instead. */
 	WORKER_RESET_ADDRESS,
-	WORKER_MIRROR_NOW,     /* load->mirror->hurry was raised: start all switches */
-	WORKER_MIRROR_ADOPT,   /* take over `max` mirrored `sessions` */
-	WORKER_MIRROR_RELEASE, /* release all mirrored sessions, then send WORKER_EVENT_MIRROR_IDLE */
+	WORKER_MIRROR_NOW,   /* load->mirror->hurry was raised: start all switches */
+	WORKER_MIRROR_ADOPT, /* take over `max` mirrored `sessions` */
+	/* Release the replicated sessions of the VIP `address`. Without an address, release all mirrored
+	 * sessions and send WORKER_EVENT_MIRROR_IDLE. */
+	WORKER_MIRROR_RELEASE,
 	WORKER_LIST_SESSIONS, /* reply with at most `max` sessions */
 	WORKER_LIST_ERRORS,   /* reply with the recent refusals */
 	/* Accept the backlog, release the listeners and drain. If `good` is set, idle clients may

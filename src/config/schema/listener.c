@@ -284,6 +284,9 @@ static const struct config_key listener_keys[] = {
 		"non_tls_backend", config_listener, non_tls_backend, config_read_backend_name),
 	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY("preserve_port", CONFIG_FLAG, config_listener, preserve_port),
+	CONFIG_KEY("mirror", CONFIG_FLAG, config_listener, mirror),
+	CONFIG_KEY("mirror_after", CONFIG_DURATION, config_listener, mirror_after_ms,
+		.max = CONFIG_DAY_MS, .hides_default = true),
 	CONFIG_KEY("quic", CONFIG_FLAG, config_listener, quic),
 	{.name = "tls", .type = CONFIG_OWN, .read = read_tcp_tls},
 	CONFIG_KEY_HTTP("trusted_proxies", NULL),
@@ -445,6 +448,20 @@ static void find_source_backend(const struct config *c, struct config_listener *
 		l->source_backend = CONFIG_SOURCE_NONE;
 }
 
+static void check_mirror(
+	struct config_reader *r, const config_setting_t *s, const struct config_listener *l)
+{
+	const config_setting_t *after = config_setting_get_member(s, "mirror_after");
+
+	if (l->mirror && l->tls)
+		config_error(r, config_setting_get_member(s, "mirror"),
+			"a listener that terminates TLS cannot mirror connections; pass TLS "
+			"through to "
+			"the servers, or remove `mirror`");
+	if (after && !l->mirror)
+		config_warning(r, after, "has no effect without mirror = true");
+}
+
 static void read_passthrough(
 	struct config_reader *r, const config_setting_t *s, struct config_listener *l)
 {
@@ -495,6 +512,7 @@ void config_read_listener(struct config_reader *r, const config_setting_t *s, vo
 			.idle_ms = 3600000,
 			.half_close_ms = 30000,
 			.request_ms = 10000},
+		.mirror_after_ms = 1000,
 		.default_backend = -1,
 		.non_tls_backend = -1,
 		.source_backend = CONFIG_SOURCE_NONE,
@@ -508,6 +526,8 @@ void config_read_listener(struct config_reader *r, const config_setting_t *s, vo
 		read_tcp(r, s, l);
 	else
 		read_passthrough(r, s, l);
-	if (mode && config_setting_is_group(s))
-		config_check_quic(r, s, l);
+	if (!mode || !config_setting_is_group(s))
+		return;
+	config_check_quic(r, s, l);
+	check_mirror(r, s, l);
 }

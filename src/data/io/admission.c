@@ -113,6 +113,15 @@ enum end_reason admission_enter(
 	return refused;
 }
 
+bool admission_adopt(struct loop *loop, const struct addr *client)
+{
+	const struct sources_limit any = {.max_connections = UINT32_MAX};
+
+	return loop->config->limits.connections_per_source > 0 &&
+	       sources_enter(load_sources_of(&loop->load->per_source),
+		       load_hash_source(loop->load, client), loop_now(loop), &any) == SOURCES_OK;
+}
+
 void admission_leave(struct loop *loop, const struct addr *client)
 {
 	sources_leave(

@@ -20,6 +20,9 @@ bool listener_allows(const struct loop *loop, uint16_t listener, const struct ad
  * caller must call admission_leave() when the connection ends. */
 enum end_reason admission_enter(
 	struct loop *loop, uint16_t listener, const struct addr *client, bool *ret_counted);
+
+/* Counts a client that another balancer admitted. Returns whether to call admission_leave(). */
+bool admission_adopt(struct loop *loop, const struct addr *client);
 void admission_leave(struct loop *loop, const struct addr *client);
 
 /* Closes, counts and logs a refused connection. `counted` comes from admission_enter(). */

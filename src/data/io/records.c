@@ -11,7 +11,7 @@ void account_transport(struct loop *loop, struct counters_transport *t, int fd)
 	uint64_t now_us = loop_now(loop).us;
 	struct transport seen;
 
-	if (now_us - counter_get(&t->looked_us) < 1000000 / COUNTERS_TRANSPORT_A_SECOND)
+	if (fd < 0 || now_us - counter_get(&t->looked_us) < 1000000 / COUNTERS_TRANSPORT_A_SECOND)
 		return;
 	atomic_store_explicit(&t->looked_us, now_us, memory_order_relaxed);
 	if (!transport_read(fd, &seen))

@@ -139,7 +139,7 @@ static void end_at_server(struct conn *c, enum end_reason reason)
 		counter_add(&s->client_aborts, 1);
 	counter_add(&s->connect_us_sum, c->side[SERVER].ready_us - c->side[CLIENT].ready_us);
 	counter_add(&s->first_byte_us_sum, c->first_byte_us);
-	counter_add(&s->total_us_sum, mono_diff_us(c->started, loop_now(c->streams->loop)));
+	counter_add(&s->total_us_sum, conn_total_us(c));
 	counter_add(&s->timed, 1);
 }
 
@@ -150,6 +150,8 @@ struct addr account_server_addr(struct conn *c)
 
 	if (server && !conn_config(c)->preserve_port)
 		return server->addr; /* saves a system call */
+	if (c->step == STEP_MIRRORED)
+		return mirror_peer_addr(&c->mirror.slot->end[SERVER].tuple);
 	if (conn_fd(c, SERVER) >= 0)
 		stream_peer(conn_fd(c, SERVER), &addr);
 	return addr;
@@ -177,7 +179,8 @@ static void record_end(struct conn *c, enum end_reason reason)
 		.hello_us = c->side[CLIENT].ready_us,
 		.connect_us = c->side[SERVER].ready_us,
 		.first_byte_us = c->first_byte_us,
-		.total_us = mono_diff_us(c->started, loop_now(loop)),
+		.total_us = conn_total_us(c),
+		.local = conn_local(c),
 		.client = c->client,
 		.server = account_server_addr(c),
 		.server_id = c->assigned.server_id,
@@ -189,7 +192,6 @@ static void record_end(struct conn *c, enum end_reason reason)
 		.retries = c->assigned.retries,
 	};
 
-	stream_local(conn_fd(c, CLIENT), &r.local);
 	r.name_len = (uint8_t)name_pair_sni(c->names).n;
 	r.alpn_len = (uint8_t)name_pair_alpn(c->names).n;
 	if (c->side[CLIENT].tls && assignment_has_backend(&c->assigned))

@@ -4,6 +4,7 @@
 #include "data/stream/account.h"
 #include "data/stream/handshake.h"
 #include "data/stream/inspect.h"
+#include "data/stream/mirror.h"
 #include "data/stream/routing.h"
 #include "data/stream/server.h"
 #include "data/stream/streams.h"
@@ -95,14 +96,30 @@ uint32_t conn_age_us(const struct conn *c)
 	return us < UINT32_MAX ? (uint32_t)us : UINT32_MAX;
 }
 
-static inline uint64_t age_ms(const struct conn *c)
+uint64_t conn_age_ms(const struct conn *c)
 {
 	return mono_diff_us(c->started, loop_now(c->streams->loop)) / 1000;
 }
 
+uint64_t conn_total_us(const struct conn *c)
+{
+	return mono_diff_us(c->started, loop_now(c->streams->loop)) +
+	       (uint64_t)c->mirror.earlier_s * 1000000;
+}
+
+struct addr conn_local(const struct conn *c)
+{
+	struct addr local = {.family = AF_UNSPEC};
+
+	if (c->step == STEP_MIRRORED)
+		return mirror_local_addr(&c->mirror.slot->end[CLIENT].tuple);
+	stream_local(conn_fd(c, CLIENT), &local);
+	return local;
+}
+
 uint32_t conn_idle_ms(const struct conn *c)
 {
-	return (uint32_t)age_ms(c) - c->active_ms;
+	return (uint32_t)conn_age_ms(c) - c->active_ms;
 }
 
 uint64_t conn_number(const struct conn *c)
@@ -121,6 +138,28 @@ static void set_timer(struct conn *c, uint64_t ms)
 
 static void on_timer(struct timer *t);
 
+struct conn *conn_new(
+	struct streams *streams, uint16_t listener, pin_t pin, const struct addr *client)
+{
+	struct loop *loop = streams->loop;
+	struct conn *c = conn_table_alloc(&streams->conns);
+
+	if (!c)
+		return NULL;
+	c->streams = streams;
+	c->sequence = ++loop->sequence;
+	c->pin = pins_add(&loop->pins, pin);
+	c->client = *client;
+	c->started = loop_now(loop);
+	c->listener = listener;
+	c->assigned = ASSIGNMENT_NONE;
+	c->route = ROUTE_NONE;
+	timer_init(&c->timer, on_timer);
+	list_init(&c->scheduled);
+	c->side[CLIENT].watch.fd = c->side[SERVER].watch.fd = -1;
+	return c;
+}
+
 void conn_accept(struct streams *streams, struct listener *l, int fd, const struct addr *client)
 {
 	struct loop *loop = l->loop;
@@ -135,28 +174,17 @@ void conn_accept(struct streams *streams, struct listener *l, int fd, const stru
 		admission_refuse(l, fd, client, refused, counted);
 		return;
 	}
-	c = conn_table_alloc(&streams->conns);
+	c = conn_new(streams, l->slot, l->pin, client);
 	if (!c) {
 		admission_refuse(l, fd, client, END_NO_MEMORY, counted);
 		return;
 	}
-	c->streams = streams;
-	c->sequence = ++loop->sequence;
-	c->pin = pins_add(&loop->pins, l->pin);
-	c->client = *client;
-	c->started = loop_now(loop);
-	c->listener = l->slot;
-	c->assigned = ASSIGNMENT_NONE;
-	c->route = ROUTE_NONE;
 	c->wants_proxy = proxied;
 	c->counts_source = counted;
 	c->side[CLIENT].readable =
 		true; /* deferred accept usually delivers data: see LISTENER_FD_DEFER_S */
 	c->side[CLIENT].nodelay = true; /* inherited from the listening socket */
-	timer_init(&c->timer, on_timer);
-	list_init(&c->scheduled);
 	conn_set_fd(c, CLIENT, fd);
-	conn_set_fd(c, SERVER, -1);
 	counter_add(&l->counters->opened, 1);
 	counter_add(&l->counters->requests, 1);
 	conn_drive(c);
@@ -337,8 +365,9 @@ static enum conn_step conn_choose(struct conn *c)
 	return refuse(c, END_NO_SERVER, SNI_ALERT_INTERNAL_ERROR);
 }
 
-/* Waits for the timer after every server has failed, because a server may be restarting. */
-static enum conn_step conn_backoff(struct conn *c)
+/* Waits for the timer: on the packet path, or after every server has failed, because a server may be
+ * restarting. */
+static enum conn_step conn_wait(struct conn *c)
 {
 	(void)c;
 	return STEP_WAIT;
@@ -416,7 +445,9 @@ static enum conn_step conn_connect(struct conn *c)
 	account_server_opened(c);
 	if (!commit_to_server(c) || !conn_watch(c, SERVER, false) || !conn_watch(c, CLIENT, false))
 		return conn_finish(c, END_NO_MEMORY);
-	c->active_ms = (uint32_t)age_ms(c);
+	c->active_ms = (uint32_t)conn_age_ms(c);
+	if (c->mirror.obstacle != MIRROR_NO_OBSTACLE)
+		mirror_schedule(c);
 	return STEP_PUMP;
 }
 
@@ -430,7 +461,7 @@ static bool is_half_closed(const struct conn *c)
 static inline struct mono idle_deadline(const struct conn *c)
 {
 	const struct config_listener_timeouts *t = &conn_config(c)->timeouts;
-	uint64_t ms = is_half_closed(c) ? t->half_close_ms : t->idle_ms, age = age_ms(c);
+	uint64_t ms = is_half_closed(c) ? t->half_close_ms : t->idle_ms, age = conn_age_ms(c);
 	uint32_t idle = (uint32_t)age - c->active_ms;
 
 	return ms > 0 ? mono_add_ms(c->started, age - idle + ms) : MONO_NEVER;
@@ -438,10 +469,12 @@ static inline struct mono idle_deadline(const struct conn *c)
 
 /* Arms the idle timer. Traffic does not move the timer: it fires at or before the deadline, and
  * pump_timeout() then checks the deadline again. */
-static void arm_timer(struct conn *c)
+void conn_arm_timer(struct conn *c)
 {
 	struct mono due = idle_deadline(c);
 
+	if (c->mirror.due.us != 0 && c->mirror.due.us < due.us)
+		due = c->mirror.due;
 	if (!timer_is_set(&c->timer) || due.us < c->timer.wheel.deadline.us)
 		loop_set_timer(c->streams->loop, &c->timer, due);
 }
@@ -458,6 +491,8 @@ static enum conn_step retry_unanswered(struct conn *c)
 
 static enum conn_step conn_pump(struct conn *c)
 {
+	if (c->mirror.slot)
+		mirror_on_event(c);
 	switch (tunnel_run(c)) {
 	case TUNNEL_YIELD:
 		if (list_is_empty(&c->scheduled))
@@ -477,14 +512,20 @@ static enum conn_step conn_pump(struct conn *c)
 	case TUNNEL_OPEN:
 		break;
 	}
-	arm_timer(c);
+	conn_arm_timer(c);
 	return STEP_WAIT;
 }
 
 static void pump_timeout(struct conn *c)
 {
-	if (!mono_reached(loop_now(c->streams->loop), idle_deadline(c))) {
-		arm_timer(c);
+	struct mono now = loop_now(c->streams->loop);
+
+	if (c->step == STEP_PUMP && c->mirror.due.us != 0 && mono_reached(now, c->mirror.due))
+		mirror_step(c);
+	if (c->step == STEP_MIRRORED && !mirrored_poll(c))
+		return;
+	if (!mono_reached(now, idle_deadline(c))) {
+		conn_arm_timer(c);
 	} else if (tunnel_finds_room(c)) {
 		conn_drive(c);
 	} else {
@@ -542,10 +583,12 @@ static void close_side(struct conn *c, unsigned side, enum end_reason reason)
 		stream_close(fd);
 }
 
-static void release_resources(struct conn *c)
+void conn_free(struct conn *c)
 {
 	struct loop *loop = c->streams->loop;
 
+	if (c->mirror.is_counted)
+		mirror_uncount(c);
 	if (c->hello) {
 		dispatch_dequeue(&c->hello->dispatch);
 		hello_drop(&loop->buffers, &c->hello);
@@ -560,6 +603,7 @@ static void release_resources(struct conn *c)
 	load_leave(loop->load);
 	pins_drop(&loop->pins, c->pin);
 	loop->some_ended = true;
+	conn_table_free(&c->streams->conns, c);
 }
 
 enum conn_step conn_finish(struct conn *c, enum end_reason reason)
@@ -567,12 +611,17 @@ enum conn_step conn_finish(struct conn *c, enum end_reason reason)
 	BUG_ON(c->step == STEP_FREE);
 	if (c->step == STEP_INSPECT)
 		account_hello(c);
+	if (c->step == STEP_MIRRORED)
+		mirrored_count(c);
 	account_end(c, reason);
+	if (c->step == STEP_MIRRORED)
+		mirrored_end(c);
+	else if (c->mirror.slot)
+		mirror_cancel(c);
 	if (!keep_spare(c))
 		close_side(c, SERVER, reason);
 	close_side(c, CLIENT, reason);
-	release_resources(c);
-	conn_table_free(&c->streams->conns, c);
+	conn_free(c);
 	return STEP_GONE;
 }
 
@@ -586,9 +635,10 @@ static const struct conn_step_info {
 	[STEP_ROUTE] = {conn_route, "route"},
 	[STEP_HANDSHAKE] = {conn_handshake, "tls"},
 	[STEP_CHOOSE] = {conn_choose, "queue"},
-	[STEP_BACKOFF] = {conn_backoff, "retry"},
+	[STEP_BACKOFF] = {conn_wait, "retry"},
 	[STEP_CONNECT] = {conn_connect, "connect"},
 	[STEP_PUMP] = {conn_pump, "pump"},
+	[STEP_MIRRORED] = {conn_wait, "mirrored"},
 	[STEP_REFUSED] = {conn_linger, "refused"},
 };
 
@@ -641,6 +691,7 @@ static void on_timer(struct timer *t)
 		run_steps(c, connect_failed(c, ETIMEDOUT));
 		break;
 	case STEP_PUMP:
+	case STEP_MIRRORED:
 		pump_timeout(c);
 		break;
 	case STEP_REFUSED:

@@ -26,9 +26,10 @@ enum conn_step {
 	STEP_BACKOFF,	/* waiting before a retry */
 	STEP_CONNECT,	/* until the ClientHello is sent */
 	STEP_PUMP,
-	STEP_REFUSED, /* an alert was sent; waiting for the client to close */
-	STEP_WAIT,    /* return value only: wait for an event */
-	STEP_GONE,    /* return value only: the connection was freed */
+	STEP_MIRRORED, /* on the packet path, without sockets */
+	STEP_REFUSED,  /* an alert was sent; waiting for the client to close */
+	STEP_WAIT,     /* return value only: wait for an event */
+	STEP_GONE,     /* return value only: the connection was freed */
 };
 
 enum { CLIENT, SERVER, SIDES };
@@ -64,6 +65,17 @@ struct side {
 	bool nodelay : 1;
 };
 
+/* The state of a connection whose listener has `mirror`. */
+struct conn_mirror {
+	struct mirror_slot *slot; /* during and after the switch */
+	struct mono due;	  /* the next mirror_step(); zero: never */
+	uint32_t since_ms;  /* age when the switch's phase began, or both peers were last heard */
+	uint32_t earlier_s; /* the age before `started`, if it is older than this host's clock */
+	uint8_t obstacle;   /* enum mirror_obstacle */
+	uint8_t tries;	    /* failed switches, or unanswered keepalive probes */
+	bool is_counted;    /* in load->mirroring[obstacle] */
+};
+
 struct conn {
 	struct side side[SIDES];
 	union {
@@ -79,6 +91,7 @@ struct conn {
 	uint32_t active_ms; /* time of the last byte since `started`, modulo 2^32 */
 	uint32_t sequence;
 	uint32_t first_byte_us;
+	struct conn_mirror mirror;
 	struct assignment assigned;
 	uint16_t listener; /* its slot */
 	int16_t route;	   /* index in the pinned generation */
@@ -88,7 +101,7 @@ struct conn {
 	bool counts_source : 1; /* counted in load->per_source */
 	bool wants_proxy : 1;	/* a PROXY header comes first */
 	bool opaque : 1; /* the payload is not known to be TLS: send no alert, replay nothing */
-	uint8_t socket_class : 2; /* of the server socket */
+	uint8_t socket_class : 3; /* of the server socket */
 };
 
 /* Starts serving an accepted socket, and takes ownership of it. */
@@ -124,8 +137,27 @@ const struct generation *conn_generation(const struct conn *c);
 const struct config_listener *conn_config(const struct conn *c);
 const struct config_backend *conn_backend(const struct conn *c);
 
+/* Creates a connection in STEP_INSPECT, without sockets. Returns NULL if out of memory. */
+struct conn *conn_new(
+	struct streams *streams, uint16_t listener, pin_t pin, const struct addr *client);
+
+/* Frees a connection that has no sockets, without counting or logging its end. */
+void conn_free(struct conn *c);
+
+/* Sets the timer for the idle timeout and the next mirror_step(). */
+void conn_arm_timer(struct conn *c);
+
+/* Returns the address that the client connected to. */
+struct addr conn_local(const struct conn *c);
+
+/* Returns the time since accept, also on another balancer. */
+uint64_t conn_total_us(const struct conn *c);
+
 /* Returns the time since accept, clamped to between 1 and UINT32_MAX. */
 uint32_t conn_age_us(const struct conn *c);
+
+/* Returns the time since `started`. */
+uint64_t conn_age_ms(const struct conn *c);
 
 /* Returns the time since the last byte. Wraps after 49 days. */
 uint32_t conn_idle_ms(const struct conn *c);

@@ -44,6 +44,15 @@ static void drop_unsent(struct conn *c, struct side *in)
 	in->unsent.buffer = NULL;
 }
 
+size_t tunnel_unsent(const struct conn *c, unsigned from)
+{
+	const struct side *in = &c->side[from];
+
+	if (in->piped)
+		return in->unsent.pipe->held;
+	return in->unsent.buffer ? in->unsent.buffer->end - in->unsent.buffer->start : 0;
+}
+
 void tunnel_release(struct conn *c)
 {
 	drop_unsent(c, &c->side[CLIENT]);

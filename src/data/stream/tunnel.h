@@ -24,6 +24,9 @@ bool tunnel_finds_room(struct conn *c);
 /* Queues client bytes that were read before the tunnel started. Returns false if out of memory. */
 bool tunnel_hold(struct conn *c, struct span bytes);
 
+/* Returns the number of bytes from a side that the other socket has not accepted yet. */
+size_t tunnel_unsent(const struct conn *c, unsigned from);
+
 /* Frees the unsent data. */
 void tunnel_release(struct conn *c);
 

@@ -1,5 +1,6 @@
 #include "data/upstream/connector.h"
 
+#include "net/repair.h"
 #include "net/stream.h"
 
 #include <errno.h>
@@ -20,25 +21,37 @@ void connector_trim(struct connector *connector)
 
 static enum socket_class class_of(const struct endpoint *to)
 {
-	/* A socket keeps its link-local interface, its source address and its keepalive timers. */
-	if (to->addr.scope != 0 || to->addr.family == AF_UNIX || to->source.n > 0 || to->keepalive)
+	bool is_ipv6 = to->addr.family == AF_INET6;
+
+	/* A socket keeps its link-local interface, its source address and its options. */
+	if (to->addr.scope != 0 || to->addr.family == AF_UNIX || to->keepalive || to->syn_priority)
 		return SOCKET_SINGLE_USE;
-	return to->addr.family == AF_INET6 ? SOCKET_IPV6 : SOCKET_IPV4;
+	if (to->mss)
+		return is_ipv6 ? SOCKET_MIRROR_IPV6 : SOCKET_MIRROR_IPV4;
+	if (to->source.n > 0)
+		return SOCKET_SINGLE_USE;
+	return is_ipv6 ? SOCKET_IPV6 : SOCKET_IPV4;
 }
 
 int connector_open(
 	struct connector *connector, const struct endpoint *to, enum socket_class *ret_class)
 {
-	int fd;
+	int spare = -1, fd;
 
-	if (ret_class)
+	if (ret_class) {
 		*ret_class = class_of(to);
-	if (ret_class && to->addr.family != AF_UNIX && to->source.n == 0 && !to->keepalive)
-		return spares_connect(&connector->spares, &to->addr, connector->loop->fd_end);
-	fd = stream_connect_from(
-		&to->source, &connector->source_turn, &to->addr, connector->loop->fd_end);
-	if (fd >= 0 && to->keepalive)
+		spare = spares_take(&connector->spares, *ret_class);
+	}
+	fd = spare >= 0 ? spare : stream_open(&to->addr, connector->loop->fd_end);
+	if (fd < 0)
+		return fd;
+	if (to->keepalive && to->addr.family != AF_UNIX)
 		stream_set_keepalive(fd, to->keepalive);
+	if (to->mss)
+		repair_match_client(fd, to->mss, to->syn_priority);
+	fd = stream_begin(fd, &to->source, &connector->source_turn, &to->addr);
+	if (fd < 0 && spare >= 0)
+		poller_drop(connector->loop->poller, spare);
 	/* A UNIX socket with a full backlog fails at once, and no event follows. */
 	return fd == -EAGAIN ? -EBUSY : fd;
 }
@@ -87,8 +100,7 @@ int connector_open_link(struct connector *connector, const struct endpoint *to, 
 
 bool connector_recycle(struct connector *connector, struct watch *watch, enum socket_class kind)
 {
-	return kind != SOCKET_SINGLE_USE &&
-	       spares_put(&connector->spares, watch, kind == SOCKET_IPV6);
+	return kind != SOCKET_SINGLE_USE && spares_put(&connector->spares, watch, kind);
 }
 
 /* Tests whether an errno predicts that the next connect will fail too. Local errors do not, and neither

@@ -16,7 +16,9 @@ struct endpoint {
 	uint64_t tls_identity; /* 0: plain */
 	struct source_list source;
 	const struct stream_keepalive *keepalive; /* NULL: the defaults */
-	const struct tls_client *tls;		  /* NULL: plain, and the rest is unset */
+	/* For mirroring: the client's MSS, and the priority that removes options from the SYN. */
+	uint32_t mss, syn_priority;
+	const struct tls_client *tls; /* NULL: plain, and the rest is unset */
 	const struct snapshot_backend *backend;
 	const char *host;
 };
@@ -42,9 +44,6 @@ static inline bool endpoint_eq(const struct endpoint *a, const struct endpoint *
 {
 	return a->tls_identity == b->tls_identity && addr_eq(&a->addr, &b->addr);
 }
-
-/* The pool of spare sockets that a socket may join after its connection has closed. */
-enum socket_class { SOCKET_SINGLE_USE, SOCKET_IPV4, SOCKET_IPV6 };
 
 struct connector {
 	struct loop *loop;

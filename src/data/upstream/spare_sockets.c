@@ -7,9 +7,9 @@ void spares_init(struct spares *s, struct poller *poller, unsigned max)
 	*s = (struct spares){.poller = poller, .max = max < SPARES_MAX ? max : SPARES_MAX};
 }
 
-bool spares_put(struct spares *s, struct watch *w, bool is_ipv6)
+bool spares_put(struct spares *s, struct watch *w, enum socket_class kind)
 {
-	struct spares_family *f = &s->families[is_ipv6];
+	struct spares_pool *f = &s->pools[kind];
 
 	if (f->n >= s->max || !stream_is_spare(w->fd))
 		return false;
@@ -19,23 +19,21 @@ bool spares_put(struct spares *s, struct watch *w, bool is_ipv6)
 	return true;
 }
 
-int spares_connect(struct spares *s, const struct addr *to, unsigned fd_end)
+int spares_take(struct spares *s, enum socket_class kind)
 {
-	struct spares_family *f = &s->families[to->family == AF_INET6];
-	int spare, fd;
+	struct spares_pool *f = &s->pools[kind];
+	int fd = f->n > 0 ? f->fds[--f->n] : -1;
 
-	if (f->n == 0)
-		return stream_connect(to, fd_end);
-	spare = f->fds[--f->n];
-	fd = stream_reconnect(spare, to);
-	if (fd < 0)
-		poller_drop(s->poller, spare);
-	return fd;
+	if (fd < 0 || stream_disconnect(fd))
+		return fd;
+	poller_drop(s->poller, fd);
+	stream_close(fd);
+	return -1;
 }
 
 void spares_trim(struct spares *s)
 {
-	for (struct spares_family *f = s->families; f < s->families + 2; f++)
+	for (struct spares_pool *f = s->pools; f < s->pools + SOCKET_CLASSES; f++)
 		while (f->n > 0) {
 			int fd = f->fds[--f->n];
 

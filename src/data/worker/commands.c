@@ -2,9 +2,9 @@
 
 #include "data/http/conn.h"
 #include "data/stream/account.h"
+#include "data/stream/mirror.h"
 #include "data/worker/internal.h"
 #include "data/worker/reset_address.h"
-#include "net/stream.h"
 #include "runtime/message.h"
 
 #include <stdlib.h>
@@ -50,7 +50,6 @@ struct listing {
 
 static struct session_info describe(struct conn *c)
 {
-	struct loop *loop = c->streams->loop;
 	struct span name = name_pair_sni(c->names);
 	struct session_info s = {
 		.number = conn_number(c),
@@ -59,14 +58,14 @@ static struct session_info describe(struct conn *c)
 		.listener = c->listener,
 		.backend = c->assigned.backend,
 		.server_id = c->assigned.server_id,
-		.age_ms = mono_diff_us(c->started, loop_now(loop)) / 1000,
+		.age_ms = conn_total_us(c) / 1000,
+		.local = conn_local(c),
 		.idle_ms = conn_idle_ms(c),
 		.bytes_in = c->side[CLIENT].bytes,
 		.bytes_out = c->side[SERVER].bytes,
 		.state = conn_state(c),
 	};
 
-	stream_local(conn_fd(c, CLIENT), &s.local);
 	if (name.n > 0)
 		memcpy(s.name, name.p, name.n < sizeof(s.name) ? name.n : sizeof(s.name) - 1);
 	return s;
@@ -78,6 +77,8 @@ static bool list_one(struct conn *c, void *arg)
 
 	if (l->report->n >= l->max)
 		return false;
+	if (c->step == STEP_MIRRORED)
+		mirrored_count(c);
 	l->report->items.sessions[l->report->n++] = describe(c);
 	return true;
 }
@@ -195,8 +196,17 @@ static void execute(struct worker *w, struct worker_command *o)
 		worker_reset_address(w, o);
 		return;
 	case WORKER_MIRROR_NOW:
+		conn_table_each(&w->streams.conns, mirror_hurry, NULL);
+		return;
 	case WORKER_MIRROR_ADOPT:
+		for (uint32_t i = 0; i < o->max; i++)
+			mirrored_adopt(&w->streams, &o->sessions[i]);
+		return;
 	case WORKER_MIRROR_RELEASE:
+		conn_table_each(&w->streams.conns, mirrored_release, &o->address);
+		if (o->address.family == AF_UNSPEC)
+			loop_send_event(&w->loop,
+				worker_event_new(WORKER_EVENT_MIRROR_IDLE, w->loop.index));
 		return;
 	case WORKER_STOP:
 		stop_accepting(w, false);

@@ -1,7 +1,7 @@
 #include "data/worker/reset_address.h"
 
 #include "data/http/conn.h"
-#include "data/stream/conn.h"
+#include "data/stream/mirror.h"
 #include "data/worker/internal.h"
 #include "net/stream.h"
 #include "runtime/message.h"
@@ -17,11 +17,13 @@ static bool prepare_reset(int fd, const struct addr *local, const struct addr *a
 
 static bool reset_stream(struct conn *c, void *address)
 {
-	int fd = conn_fd(c, CLIENT);
-	struct addr local;
+	struct addr local = conn_local(c);
 
-	if (stream_local(fd, &local) == 0 && prepare_reset(fd, &local, address))
-		conn_finish(c, END_VIP_MOVED);
+	if (!addr_ip_eq(&local, address))
+		return true;
+	for (unsigned side = 0; side < SIDES; side++)
+		prepare_reset(conn_fd(c, side), &local, address);
+	conn_finish(c, END_VIP_MOVED);
 	return true;
 }
 
@@ -40,8 +42,10 @@ void worker_reset_address(struct worker *w, const struct worker_command *command
 {
 	struct worker_event *r = worker_event_new(WORKER_EVENT_ADDRESS_RESET, w->loop.index);
 	struct addr address = command->address;
-	uint32_t before = worker_open(w);
+	uint32_t before;
 
+	conn_table_each(&w->streams.conns, mirrored_release, &address);
+	before = worker_open(w);
 	conn_table_each(&w->streams.conns, reset_stream, &address);
 	reset_http(w->http, &address);
 	if (r) {

@@ -44,7 +44,7 @@ struct {
 	__uint(value_size, sizeof(struct mirror_packet));
 } mirror_scratch SEC(".maps");
 
-MIRROR_API struct mirror_packet *load(struct __sk_buff *skb, bool is_outgoing)
+MIRROR_STATIC struct mirror_packet *load(struct __sk_buff *skb, bool is_outgoing)
 {
 	struct mirror_packet *p = bpf_map_lookup_elem(&mirror_scratch, &(uint32_t){0});
 	uint64_t n = skb->len - ETH_HLEN;
@@ -63,7 +63,7 @@ MIRROR_API struct mirror_packet *load(struct __sk_buff *skb, bool is_outgoing)
 	return mirror_parse(p, is_outgoing) ? p : NULL;
 }
 
-MIRROR_API struct mirror_slot *find(const struct mirror_packet *p, unsigned *ret_side)
+MIRROR_STATIC struct mirror_slot *find(const struct mirror_packet *p, unsigned *ret_side)
 {
 	const uint32_t *entry = bpf_map_lookup_elem(&mirror_tuples, &p->tuple);
 	const uint64_t *until;
@@ -78,7 +78,7 @@ MIRROR_API struct mirror_slot *find(const struct mirror_packet *p, unsigned *ret
 }
 
 /* Writes the headers back. Returns false on failure. */
-MIRROR_API bool store(struct __sk_buff *skb, const struct mirror_packet *p)
+MIRROR_STATIC bool store(struct __sk_buff *skb, const struct mirror_packet *p)
 {
 	bool is_v4 = p->ip_bytes == MIRROR_IP4_BYTES;
 	uint16_t protocol = mirror_be16(is_v4 ? ETH_P_IP : ETH_P_IPV6);

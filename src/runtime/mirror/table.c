@@ -2,6 +2,7 @@
 
 #include "base/mono.h"
 #include "mirror/packet.h"
+#include "net/stream.h"
 #include "runtime/mirror/kernel.h"
 
 #include <errno.h>
@@ -25,6 +26,40 @@ static int open_raw(int family)
 	return socket(family, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_RAW);
 }
 
+/* The egress program has dropped the SYN of a socket for which this is true. */
+static bool is_mirrored(void *table, int fd, const struct addr *to)
+{
+	struct mirror_table *t = table;
+	struct mirror_tuple tuple;
+	struct addr local;
+
+	if (atomic_load_explicit(&t->cursor, memory_order_relaxed) == 0 || to->family == AF_UNIX ||
+		stream_local(fd, &local) < 0)
+		return false;
+	tuple = mirror_tuple_of(to, &local);
+	return mirror_table_find(t, &tuple) != NULL;
+}
+
+static struct mirror_table *map_table(const int fds[MIRROR_FDS], char *why, size_t why_size)
+{
+	struct mirror_table *t = calloc(1, sizeof(*t));
+
+	if (t) {
+		memcpy(t->fds, fds, sizeof(t->fds));
+		t->capacity = mirror_kernel_capacity(fds[MIRROR_FD_SLOTS]);
+		t->slots = mmap(NULL, t->capacity * sizeof(*t->slots), PROT_READ | PROT_WRITE,
+			MAP_SHARED, fds[MIRROR_FD_SLOTS], 0);
+	}
+	if (t && t->slots != MAP_FAILED) {
+		source_set_reserved(is_mirrored, t);
+		return t;
+	}
+	snprintf(why, why_size, "cannot map the table of connections: %s", strerror(errno));
+	close_all(fds);
+	free(t);
+	return NULL;
+}
+
 struct mirror_table *mirror_table_open(uint32_t capacity, char *why, size_t why_size)
 {
 	int fds[MIRROR_FDS];
@@ -36,7 +71,7 @@ struct mirror_table *mirror_table_open(uint32_t capacity, char *why, size_t why_
 		if (fds[MIRROR_FD_RAW6] < 0 && errno == EAFNOSUPPORT)
 			fds[MIRROR_FD_RAW6] = open_raw(AF_INET);
 		if (fds[MIRROR_FD_RAW4] >= 0 && fds[MIRROR_FD_RAW6] >= 0)
-			return mirror_table_inherit(fds, why, why_size);
+			return map_table(fds, why, why_size);
 		snprintf(why, why_size, "cannot open a raw socket: %s; it needs CAP_NET_RAW",
 			strerror(errno));
 	}
@@ -46,26 +81,18 @@ struct mirror_table *mirror_table_open(uint32_t capacity, char *why, size_t why_
 
 struct mirror_table *mirror_table_inherit(const int fds[MIRROR_FDS], char *why, size_t why_size)
 {
-	struct mirror_table *t = calloc(1, sizeof(*t));
+	struct mirror_table *t = map_table(fds, why, why_size);
 
-	if (t) {
-		memcpy(t->fds, fds, sizeof(t->fds));
-		t->capacity = mirror_kernel_capacity(fds[MIRROR_FD_SLOTS]);
-		t->slots = mmap(NULL, t->capacity * sizeof(*t->slots), PROT_READ | PROT_WRITE,
-			MAP_SHARED, fds[MIRROR_FD_SLOTS], 0);
-		if (t->slots != MAP_FAILED)
-			return t;
-	}
-	snprintf(why, why_size, "cannot map the table of connections: %s", strerror(errno));
-	close_all(fds);
-	free(t);
-	return NULL;
+	if (t)
+		t->cursor = 1;
+	return t;
 }
 
 void mirror_table_close(struct mirror_table *t)
 {
 	if (!t)
 		return;
+	source_set_reserved(NULL, NULL);
 	munmap(t->slots, t->capacity * sizeof(*t->slots));
 	close_all(t->fds);
 	free(t);

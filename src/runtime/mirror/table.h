@@ -41,7 +41,7 @@ struct mirror_table {
 	int fds[MIRROR_FDS];
 	struct mirror_slot *slots;
 	uint32_t capacity;
-	_Atomic uint32_t cursor; /* where the search for a free slot starts */
+	_Atomic uint32_t cursor; /* where the search for a free slot starts; 0: never used */
 	/* The control thread sets these. While `hurry` is positive, workers ignore mirror_after.
 	 * While `is_frozen` is set, they complete no switch. */
 	_Atomic int hurry;
@@ -56,7 +56,8 @@ struct mirror_table *mirror_table_open(uint32_t capacity, char *why, size_t why_
 /* Continues with the table of a previous process. Takes ownership of the descriptors. */
 struct mirror_table *mirror_table_inherit(const int fds[MIRROR_FDS], char *why, size_t why_size);
 
-/* Closes the table and leaves the programs attached. Accepts NULL. */
+/* Closes the table and leaves the programs attached. Accepts NULL. Open and close the table while no
+ * worker runs. */
 void mirror_table_close(struct mirror_table *t);
 
 /* Attaches both programs to an Ethernet interface, and replaces those with the same nonzero

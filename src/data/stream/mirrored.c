@@ -1,0 +1,275 @@
+/* A connection on the packet path. It has no sockets and causes no events, so its timer follows the
+ * slot. Limits, commands, counters and the access log treat it like any other connection. */
+#include "data/stream/mirror.h"
+
+#include "data/stream/account.h"
+#include "data/stream/streams.h"
+#include "net/stream.h"
+#include "runtime/access_record.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum {
+	POLL_ACTIVE_MS = 200,
+	POLL_IDLE_MS = 1000,
+	FIRST_POLL_MS = 600, /* it probes, and Linux answers one probe per 500 ms */
+};
+
+static void probe(struct conn *c)
+{
+	mirror_table_probe(c->streams->loop->load->mirror, c->mirror.slot);
+}
+
+/* --- events for the control thread --- */
+
+struct worker_event *mirrored_event(struct loop *loop, enum worker_event_kind kind)
+{
+	struct worker_event *event = worker_event_new(kind, loop->index);
+
+	if (event)
+		event->items.mirrored = malloc(sizeof(*event->items.mirrored));
+	if (!event || !event->items.mirrored) {
+		worker_event_free(event);
+		return NULL;
+	}
+	event->n = 1;
+	return event;
+}
+
+static void report(struct conn *c, struct worker_event *event)
+{
+	struct span sni = name_pair_sni(c->names), alpn = name_pair_alpn(c->names);
+
+	if (!event)
+		return;
+	*event->items.mirrored = (struct mirror_session){
+		.slot = c->mirror.slot,
+		.client = c->client,
+		.age_ms = conn_total_us(c) / 1000,
+		.idle_ms = conn_idle_ms(c),
+		.hello_us = c->side[CLIENT].ready_us,
+		.connect_us = c->side[SERVER].ready_us,
+		.first_byte_us = c->first_byte_us,
+		.counted = {c->side[CLIENT].bytes, c->side[SERVER].bytes},
+		.listener = c->listener,
+		.backend = c->assigned.backend,
+		.server_id = c->assigned.server_id,
+		.retries = c->assigned.retries,
+		.sni_len = (uint8_t)sni.n,
+		.alpn_len = (uint8_t)alpn.n,
+	};
+	if (c->names)
+		memcpy(event->items.mirrored->names, c->names->text, sni.n + alpn.n);
+	loop_send_event(c->streams->loop, event);
+}
+
+/* --- following the slot --- */
+
+/* The first poll probes, in case a window update or a RST was lost at the switch. */
+static void enter(struct conn *c)
+{
+	c->step = STEP_MIRRORED;
+	c->mirror.slot->end[CLIENT].is_suspect = 1;
+	c->mirror.since_ms = (uint32_t)conn_age_ms(c);
+	c->mirror.tries = 0;
+	c->mirror.due = mono_add_ms(loop_now(c->streams->loop), FIRST_POLL_MS);
+	mirror_set_obstacle(c, MIRROR_NO_OBSTACLE);
+}
+
+void mirrored_begin(struct conn *c, struct worker_event *event)
+{
+	enter(c);
+	report(c, event);
+}
+
+void mirrored_count(struct conn *c)
+{
+	const struct mirror_slot *s = c->mirror.slot;
+
+	for (unsigned side = 0; side < SIDES; side++) {
+		struct side *in = &c->side[side];
+		uint64_t bytes = mirror_bytes(s, side);
+		bool has_closed = s->end[side].has_closed;
+
+		if (bytes > in->bytes || has_closed != in->eof)
+			c->active_ms = (uint32_t)conn_age_ms(c);
+		in->eof = has_closed;
+		if (bytes > in->bytes)
+			account_bytes(c, side, bytes - in->bytes);
+	}
+}
+
+static enum end_reason reason_of(const struct mirror_slot *s)
+{
+	const struct mirror_end *client = &s->end[CLIENT], *server = &s->end[SERVER];
+
+	if (client->has_closed && server->has_closed)
+		return client->sent_fin == 1 ? END_CLIENT_CLOSED : END_SERVER_CLOSED;
+	return client->has_reset ? END_CLIENT_RESET : END_SERVER_RESET;
+}
+
+/* Finishes the connection if the peers have ended it. */
+static bool has_finished(struct conn *c)
+{
+	if (!mirror_is_over(c->mirror.slot))
+		return false;
+	conn_finish(c, reason_of(c->mirror.slot));
+	return true;
+}
+
+/* Does the work of the sockets' keepalive timers. Returns false if a peer is gone. */
+static bool keep_alive(struct conn *c, bool *ret_probe)
+{
+	const struct stream_keepalive *k = conn_config(c)->tcp_keepalive;
+	struct mirror_end *end = c->mirror.slot->end;
+	uint32_t age = (uint32_t)conn_age_ms(c);
+
+	if (!k)
+		k = &stream_keepalive_default;
+	if (end[CLIENT].is_heard && end[SERVER].is_heard) {
+		end[CLIENT].is_heard = end[SERVER].is_heard = 0;
+		c->mirror.since_ms = age;
+		c->mirror.tries = 0;
+	}
+	if (k->idle_ms == 0 ||
+		age - c->mirror.since_ms < k->idle_ms + c->mirror.tries * k->interval_ms)
+		return true;
+	*ret_probe = true;
+	return c->mirror.tries++ < k->count;
+}
+
+bool mirrored_poll(struct conn *c)
+{
+	struct mirror_end *end = c->mirror.slot->end;
+	struct mono now = loop_now(c->streams->loop);
+	bool probes = false;
+
+	if (has_finished(c))
+		return false;
+	mirrored_count(c);
+	if (!mono_reached(now, c->mirror.due))
+		return true;
+	if (!keep_alive(c, &probes)) {
+		conn_finish(c, end[CLIENT].is_heard ? END_SERVER_RESET : END_CLIENT_RESET);
+		return false;
+	}
+	for (unsigned side = 0; side < SIDES; side++) {
+		probes = probes || end[side].is_suspect || end[side].ifindex == 0;
+		end[side].is_suspect = 0;
+	}
+	if (probes)
+		probe(c);
+	c->mirror.due = mono_add_ms(
+		now, conn_idle_ms(c) < POLL_IDLE_MS && !probes ? POLL_ACTIVE_MS : POLL_IDLE_MS);
+	return true;
+}
+
+void mirrored_end(struct conn *c)
+{
+	const struct mirror_end *end = c->mirror.slot->end;
+	bool is_closed = end[CLIENT].has_closed && end[SERVER].has_closed;
+
+	mirror_set_state(c->mirror.slot, is_closed ? MIRROR_ENDED : MIRROR_RESET);
+	if (!is_closed)
+		probe(c);
+	report(c, mirrored_event(c->streams->loop, WORKER_EVENT_MIRROR_ENDED));
+}
+
+/* --- changing the owner --- */
+
+static bool follows(const struct conn *c, const struct addr *vip)
+{
+	struct addr local = conn_local(c);
+
+	return c->mirror.slot->is_replicated && addr_ip_eq(&local, vip);
+}
+
+bool mirrored_release(struct conn *c, void *address)
+{
+	struct loop *loop = c->streams->loop;
+	const struct addr *vip = address;
+
+	if (c->step != STEP_MIRRORED || (vip->family != AF_UNSPEC && !follows(c, vip)) ||
+		has_finished(c))
+		return true;
+	mirrored_count(c);
+	counter_add(&loop->counters->listeners[c->listener].closed, 1);
+	if (assignment_has_backend(&c->assigned))
+		account_backend_left(c);
+	report(c, mirrored_event(loop, WORKER_EVENT_MIRROR_RELEASED));
+	conn_free(c);
+	return true;
+}
+
+/* No limit applies, because the connection exists already. */
+static void count_adopted(struct conn *c, const struct mirror_session *s)
+{
+	struct loop *loop = c->streams->loop;
+	const struct snapshot *snapshot = loop_snapshot(loop);
+
+	load_enter(loop->load, 0);
+	c->counts_source = admission_adopt(loop, &c->client);
+	counter_add(&loop->counters->listeners[c->listener].opened, 1);
+	if (s->backend >= snapshot->n_backends || !snapshot->backends[s->backend].conf)
+		return;
+	c->assigned = (struct assignment){
+		.backend = s->backend, .server_id = s->server_id, .retries = s->retries};
+	counter_add(&loop->counters->backends[s->backend].opened, 1);
+	if (s->server_id == UINT32_MAX)
+		return;
+	c->assigned.holds_slot = c->assigned.is_open =
+		load_enter_server(loop->load, s->server_id, 0);
+	counter_add(&loop->counters->servers[s->server_id].opened, 1);
+}
+
+/* The monotonic clock starts at boot, which may be later than the connection's start. */
+static void restore(struct conn *c, const struct mirror_session *s)
+{
+	uint64_t uptime_ms = c->started.us / 1000;
+
+	c->mirror.earlier_s =
+		s->age_ms > uptime_ms ? (uint32_t)((s->age_ms - uptime_ms + 999) / 1000) : 0;
+	c->started.us -= (s->age_ms - MIN(s->age_ms, (uint64_t)c->mirror.earlier_s * 1000)) * 1000;
+	c->active_ms = (uint32_t)(conn_age_ms(c) - MIN(s->idle_ms, conn_age_ms(c)));
+	c->side[CLIENT].ready_us = s->hello_us;
+	c->side[SERVER].ready_us = s->connect_us;
+	c->first_byte_us = s->first_byte_us;
+	c->side[CLIENT].bytes = s->counted[CLIENT];
+	c->side[SERVER].bytes = s->counted[SERVER];
+	c->opaque = s->sni_len == 0;
+	if (s->sni_len + s->alpn_len > 0)
+		c->names = name_table_get(&c->streams->names, span_of(s->names, s->sni_len),
+			span_of(s->names + s->sni_len, MIN(s->alpn_len, ACCESS_ALPN_MAX)));
+	c->mirror.slot = s->slot;
+}
+
+static void refuse_session(struct loop *loop, const struct mirror_session *session)
+{
+	struct worker_event *event = mirrored_event(loop, WORKER_EVENT_MIRROR_RELEASED);
+
+	if (event)
+		*event->items.mirrored = *session;
+	loop_send_event(loop, event);
+}
+
+/* The probes find the interfaces, and make both peers repeat their last acknowledgment. */
+void mirrored_adopt(struct streams *streams, const struct mirror_session *session)
+{
+	struct loop *loop = streams->loop;
+	const struct snapshot *snapshot = loop_snapshot(loop);
+	struct conn *c = NULL;
+
+	if (generation_listener(loop_newest(loop), session->listener))
+		c = conn_new(streams, session->listener, loop->pins.newest, &session->client);
+	if (!c)
+		return refuse_session(loop, session);
+	restore(c, session);
+	count_adopted(c, session);
+	enter(c);
+	probe(c);
+	if (snapshot_is_banned(snapshot, &c->client))
+		conn_finish(c, END_BANNED);
+	else
+		conn_arm_timer(c);
+}

@@ -97,10 +97,11 @@ struct config_listener {
 	size_t n_trusted_proxies;
 	const char *client_address_header; /* names the client behind a proxy; NULL: the peer */
 	uint32_t omitted_headers;	   /* not in forwarded_headers; bit N is http_field_id N */
-	uint32_t max_head;		   /* bytes in a request line and its headers */
-	uint32_t max_headers;		   /* headers in a request */
-	bool abort_on_close; /* a client that closes its sending side cancels its request */
-	bool via;	     /* add a Via header */
+	bool pass_forwarded;
+	uint32_t max_head;    /* bytes in a request line and its headers */
+	uint32_t max_headers; /* headers in a request */
+	bool abort_on_close;  /* a client that closes its sending side cancels its request */
+	bool via;	      /* add a Via header */
 	bool coalescing; /* HTTP/2 and HTTP/3 connections may serve hosts other than their SNI name */
 	struct config_listener_timeouts timeouts;
 	const struct stream_keepalive *tcp_keepalive; /* NULL: the defaults */
@@ -141,6 +142,8 @@ struct config_sticky {
 	const char *cookie;  /* the cookie's name; NULL: off */
 	uint64_t max_age_ms; /* 0: a session cookie */
 	enum config_same_site same_site;
+	const char *attributes; /* replace all others; NULL: the defaults */
+	bool is_private;
 };
 
 enum { CONFIG_QUEUE_ANY = UINT32_MAX };

@@ -27,6 +27,7 @@ enum action {
 	CHECK,
 	EXPLAIN,
 	PRINT_BIRD,
+	PRINT_CONFIG,
 	PRINT_FIREWALL,
 	PRINT_NFT,
 	GENKEY,
@@ -50,6 +51,8 @@ static const char help[] =
 	"  aegislb -f FILE --explain NAME[/PATH]  show how a host and path are routed\n"
 	"    (the same argument may go on with method=M, client=IP and header=NAME:VALUE)\n"
 	"  aegislb -f FILE --print-bird           print the BIRD 2 configuration for anycast\n"
+	"  aegislb -f FILE --print-config         print FILE with its defaults and without "
+	"secrets\n"
 	"  aegislb -f FILE --print-firewall       print a complete nftables firewall\n"
 	"  aegislb -f FILE --print-nft            print nftables rules against SYN floods\n"
 	"  aegislb --genkey                       print a new cluster key\n"
@@ -103,6 +106,7 @@ static bool take_option(struct call *call, int option, char **argv)
 		call->action = EXPLAIN;
 		return true;
 	case PRINT_BIRD:
+	case PRINT_CONFIG:
 	case PRINT_FIREWALL:
 	case PRINT_NFT:
 	case GENKEY:
@@ -122,6 +126,7 @@ static bool parse_call(int argc, char **argv, struct call *ret)
 	static const struct option options[] = {
 		{"explain", required_argument, NULL, EXPLAIN},
 		{"print-bird", no_argument, NULL, PRINT_BIRD},
+		{"print-config", no_argument, NULL, PRINT_CONFIG},
 		{"print-firewall", no_argument, NULL, PRINT_FIREWALL},
 		{"print-nft", no_argument, NULL, PRINT_NFT},
 		{"genkey", no_argument, NULL, GENKEY},
@@ -272,6 +277,8 @@ static int run(const struct call *call)
 		return explain(call);
 	case PRINT_BIRD:
 		return print_with(call, bird_print);
+	case PRINT_CONFIG:
+		return print_with(call, config_print);
 	case PRINT_FIREWALL:
 		return print_with(call, firewall_print);
 	case PRINT_NFT:

@@ -161,7 +161,7 @@ static void mark_defaults(struct config_reader *r, const config_setting_t *s, st
 }
 
 static const struct config_key docker_keys[] = {
-	CONFIG_KEY_OWN("socket", reading, socket, read_socket),
+	CONFIG_KEY_OWN("socket", reading, socket, read_socket, .print = config_show_string),
 	{.name = "entrypoint",
 		.type = CONFIG_LIST,
 		.read = read_entrypoint,
@@ -189,7 +189,8 @@ static const struct config_key docker_keys[] = {
 		.max = NAMES_MAX,
 		.expected = "a list of up to 7 names of TLS options",
 		CONFIG_ELEMENTS(reading, options, n_options)},
-	CONFIG_KEY("entrypoint_tls", CONFIG_FLAG, reading, docker.entrypoint_tls),
+	CONFIG_KEY("entrypoint_tls", CONFIG_FLAG, reading, docker.entrypoint_tls,
+		.hides_default = true),
 	CONFIG_KEY("exposed_by_default", CONFIG_FLAG, reading, docker.exposed_by_default),
 	CONFIG_KEY_OWN("network", reading, docker.network, read_network),
 	CONFIG_KEY_OWN("default_rule", reading, docker.default_rule, read_default_rule),

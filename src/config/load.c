@@ -7,6 +7,7 @@
 #include "config/discovery.h"
 #include "config/middleware/group.h"
 #include "config/middleware/status_actions.h"
+#include "config/print.h"
 #include "config/reader/errors.h"
 #include "config/reader/keys.h"
 #include "config/reader/parse.h"
@@ -358,6 +359,8 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 		config_add_discovered(r, root);
 	if (r->errors->n_errors == 0)
 		config_acme_plan(r, root);
+	if (r->print_to && r->errors->n_errors == 0)
+		config_print_tree(r, root, r->print_to);
 }
 
 /* Everything that must be released if an arena runs out of memory. */
@@ -427,6 +430,22 @@ struct config *config_load_again(const struct config *running, struct certs *con
 struct config *config_load(const char *file, struct config_report *report)
 {
 	return config_load_next(file, NULL, NULL, report);
+}
+
+bool config_print(const struct config *c, FILE *out)
+{
+	struct config_errors errors = {0};
+	struct config_reader r = {
+		.errors = &errors, .print_to = out, .after_group = config_add_defaults};
+	struct config_report report;
+	struct config *again = load(c->file, config_text_use(c->text), &r, &report);
+	bool ok = again != NULL;
+
+	for (size_t i = 0; i < report.n_errors; i++)
+		fprintf(stderr, "aegislb: %s\n", report.errors[i]);
+	config_report_release(&report);
+	config_free(again);
+	return ok;
 }
 
 void config_free(struct config *c)

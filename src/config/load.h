@@ -28,4 +28,8 @@ struct config *config_load_next(const char *file, const struct config *running,
 struct config *config_load_again(const struct config *running, struct certs *const *certs,
 	const char *discovered, struct config_report *report);
 
+/* Prints the effective configuration of a loaded file, in a form that loads again. Returns false
+ * after printing the reason to standard error. */
+bool config_print(const struct config *c, FILE *out);
+
 #endif

@@ -40,6 +40,21 @@ bool config_status_range(const char *text, struct config_status_range *ret)
 	return true;
 }
 
+const char *config_show_status(const void *member, char buf[CONFIG_SHOW_MAX])
+{
+	snprintf(buf, CONFIG_SHOW_MAX, "%u", *(const uint16_t *)member);
+	return buf;
+}
+
+const char *config_show_status_range(const void *member, char buf[CONFIG_SHOW_MAX])
+{
+	const struct config_status_range *range = member;
+
+	snprintf(buf, CONFIG_SHOW_MAX, range->from == range->to ? "%u" : "%u-%u", range->from,
+		range->to);
+	return buf;
+}
+
 bool config_file_mode(const char *text, unsigned *ret_mode)
 {
 	size_t n = strspn(text, "01234567");

@@ -30,7 +30,8 @@ static const struct config_key auto_ban_keys[] = {
 		.expected = "a list of statuses such as [401, 403]",
 		CONFIG_ELEMENTS(config_auto_ban, statuses, n_statuses)},
 	CONFIG_KEY_NUMBER("failures", config_auto_ban, failures, 1, FAILURES_MAX),
-	CONFIG_KEY_DURATION("within", config_auto_ban, within_ms, 1000, CONFIG_DAY_MS),
+	CONFIG_KEY_DURATION(
+		"per", config_auto_ban, within_ms, 1000, CONFIG_DAY_MS, .old_name = "within"),
 	CONFIG_KEY_DURATION("duration", config_auto_ban, duration_ms, 1000, CONFIG_DURATION_MAX_MS),
 	CONFIG_KEY_NETWORKS("exempt", config_auto_ban, exempt, "100.64.0.0/10"),
 	{0},
@@ -63,10 +64,10 @@ static uint32_t id_of(const struct config_auto_ban *rule)
 static void read_rule(struct config_reader *r, const config_setting_t *s,
 	const struct config_status_range *statuses, size_t n, struct config_auto_ban *rule)
 {
-	bool is_flag = config_setting_type(s) == CONFIG_TYPE_BOOL;
+	bool is_flag = config_boolean(s) >= 0;
 	size_t errors = r->errors->n_errors;
 
-	if (is_flag && !config_setting_get_bool(s))
+	if (is_flag && !config_boolean(s))
 		return;
 	*rule = (struct config_auto_ban){.statuses = statuses,
 		.n_statuses = n,

@@ -31,6 +31,7 @@ static const struct config_key compress_keys[] = {
 	{.name = "types",
 		.type = CONFIG_LIST,
 		.read = read_type,
+		.print = config_show_string,
 		.min = 1,
 		.max = TYPES_MAX,
 		.expected = "a list of media types such as [\"text/*\", \"application/json\"]",
@@ -48,8 +49,8 @@ static void read_compress(struct config_reader *r, const config_setting_t *s, vo
 	c->n_types = sizeof(default_types) / sizeof(default_types[0]);
 	c->min_length = 1024;
 	c->level = 4;
-	if (config_setting_type(s) == CONFIG_TYPE_BOOL) {
-		c->on = config_setting_get_bool(s);
+	if (config_boolean(s) >= 0) {
+		c->on = config_boolean(s);
 		return;
 	}
 	if (!config_setting_is_group(s)) {

@@ -165,7 +165,7 @@ const struct config_key *config_with_middleware_keys(const struct config_key *ow
 	for (size_t i = 0; i < CONFIG_N_TYPES; i++) {
 		const struct config_middleware_type *t = config_middleware_types[i];
 
-		if (t->key.name && !(t->not_on_listeners && owner == OWNER_LISTENER))
+		if (t->key.name)
 			add_key(buf, t->key.name, owner);
 	}
 	add_key(buf, "middleware", owner);

@@ -50,7 +50,8 @@ static const struct config_key limit_keys[] = {
 	CONFIG_KEY_NUMBER("burst", config_request_limit, rate.burst, 1, COUNT_MAX),
 	{.name = "by", .type = CONFIG_OWN, .read = read_by},
 	CONFIG_KEY_CHOICE("store", config_request_limit, rate.store, stores, .file_only = true),
-	CONFIG_KEY_CHOICE("on_failure", config_request_limit, on_failure, config_on_failure),
+	CONFIG_KEY_CHOICE("on_failure", config_request_limit, on_failure, config_on_failure,
+		.hides_default = true),
 	{0},
 };
 
@@ -131,10 +132,14 @@ static const char *in_flight_header(const struct config_middleware *m)
 const struct config_middleware_type config_in_flight_type = {
 	.key = CONFIG_KEY_OWN("in_flight", config_middleware, in_flight, read_in_flight),
 	.guard = GUARD_LIMIT,
-	.not_on_listeners = true,
 	.explain = explain_in_flight,
 	.counted_header = in_flight_header,
 };
+
+static bool has_max_body(const struct config_middleware *m)
+{
+	return m->max_body > 0;
+}
 
 static void explain_max_body(
 	const struct config_middleware *m, const struct config_explanation *out)
@@ -143,7 +148,9 @@ static void explain_max_body(
 }
 
 const struct config_middleware_type config_max_body_type = {
-	.key = CONFIG_KEY_SIZE("max_body", config_middleware, max_body, 1, INT64_MAX),
+	.key = CONFIG_KEY_SIZE(
+		"max_body", config_middleware, max_body, 1, INT64_MAX, .can_be_off = true),
+	.is_on = has_max_body,
 	.guard = GUARD_LIMIT,
 	.explain = explain_max_body,
 };

@@ -27,7 +27,6 @@ struct config_middleware_type {
 	struct config_key key; /* fills struct config_middleware; nameless in a `second` type */
 	const struct config_middleware_type *second; /* another type that this key configures */
 	enum config_guard guard;
-	bool not_on_listeners;
 	bool reroutes; /* changes the target or source of a response, so `show routes` lists it */
 
 	/* Tests whether a group uses the type. By default, a flag must be true, a list must have

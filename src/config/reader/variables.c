@@ -7,11 +7,12 @@
 
 #define UPPER_CASE "ABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789"
 
-/* A literal "${NAME}" has no use in these keys, so it is expanded even between quotes. */
-static const char expanding_keys[] =
-	" accept_proxy address addresses allow backend bind default_backend deny gateway host"
-	" interface level local_address name node password_file peers prefer router_id server_name"
-	" sni source trusted_proxies url workers ";
+/* These keys accept a literal "${NAME}", so expanding it would change the meaning of a valid file. */
+static const char literal_keys[] =
+	" access add_prefix alpn api_url ciphers default_rule directory email entries expect_body"
+	" expect_reply host_regex key_id network origin_regex password path path_exact path_prefix"
+	" path_regex prefix profile realm redirect regex send socket state_dir strip_prefix"
+	" strip_prefix_regex target template type user value ";
 
 /* Scripts and regex replacements have their own "${NAME}". */
 static const char script_keys[] = " body command replacement ";
@@ -61,5 +62,5 @@ enum config_dollar config_quoted_dollar(const char *key, const char *p)
 	if (p[1] != '{' || !config_variable_parse(p, &v) || v.name[strspn(v.name, UPPER_CASE)] ||
 		is_listed(script_keys, key))
 		return CONFIG_DOLLAR_LITERAL;
-	return is_listed(expanding_keys, key) ? CONFIG_DOLLAR_VARIABLE : CONFIG_DOLLAR_DOUBTFUL;
+	return is_listed(literal_keys, key) ? CONFIG_DOLLAR_DOUBTFUL : CONFIG_DOLLAR_VARIABLE;
 }

@@ -88,7 +88,7 @@ static const struct config_key neighbor_keys[] = {
 	CONFIG_KEY("as", CONFIG_NUMBER, config_neighbor, as, .min = 1, .max = UINT32_MAX - 1,
 		.required = true, .expected = AS_EXPECTED),
 	CONFIG_KEY_OWN("local_address", config_neighbor, local_address, read_address),
-	CONFIG_KEY_NUMBER("multihop", config_neighbor, multihop, 1, 255),
+	CONFIG_KEY_NUMBER("multihop", config_neighbor, multihop, 1, 255, .can_be_off = true),
 	CONFIG_KEY("bfd", CONFIG_FLAG, config_neighbor, bfd),
 	{.name = "password_file", .type = CONFIG_OWN, .read = read_password_file},
 	{0},

@@ -112,9 +112,10 @@ static const struct config_key server_keys[] = {
 		.required = true,
 		.expected = "an address and a port such as \"10.10.10.103:443\""},
 	CONFIG_KEY_NUMBER("weight", config_server, weight, 0, 256),
-	CONFIG_KEY_NUMBER("max_connections", config_server, max_connections, 0, 1000000000),
+	CONFIG_KEY_NUMBER("max_connections", config_server, max_connections, 0, 1000000000,
+		.can_be_off = true),
 	{.name = "backup", .type = CONFIG_FLAG, CONFIG_MEMBER(config_server, backup)},
-	CONFIG_KEY_DURATION("slow_start", config_server, slow_start_ms, 0, CONFIG_DAY_MS),
+	CONFIG_KEY_TIMEOUT("slow_start", config_server, slow_start_ms, CONFIG_DAY_MS),
 	{.name = "health", .type = CONFIG_GROUP, .keys = server_health_keys},
 	{0},
 };
@@ -146,14 +147,15 @@ static bool is_cookie_name(const char *name)
 static const struct config_key sticky_keys[] = {
 	CONFIG_KEY_TEXT("cookie", config_sticky, cookie, 1024, is_cookie_name, COOKIE_EXPECTED,
 		.required = true),
-	CONFIG_KEY_DURATION("max_age", config_sticky, max_age_ms, 0, CONFIG_DURATION_MAX_MS),
+	CONFIG_KEY_TIMEOUT("max_age", config_sticky, max_age_ms, CONFIG_DURATION_MAX_MS),
 	CONFIG_KEY_CHOICE("same_site", config_sticky, same_site, same_site_words),
 	{0},
 };
 
 static const struct config_key queue_keys[] = {
-	CONFIG_KEY_NUMBER("length", config_queue, length, 0, 1000000000),
-	CONFIG_KEY_DURATION("timeout", config_queue, timeout_ms, 0, CONFIG_DAY_MS),
+	CONFIG_KEY_NUMBER("length", config_queue, length, 0, 1000000000, .can_be_off = true,
+		.off = CONFIG_QUEUE_ANY),
+	CONFIG_KEY_TIMEOUT("timeout", config_queue, timeout_ms, CONFIG_DAY_MS),
 	{0},
 };
 
@@ -188,7 +190,7 @@ static const struct config_key backend_keys[] = {
 	CONFIG_KEY_CHOICE("on_removed", config_backend, on_removed, on_gone_words),
 	CONFIG_KEY_CHOICE("on_all_down", config_backend, on_all_down, all_down_words),
 	CONFIG_KEY("route_by_host", CONFIG_FLAG, config_backend, route_by_host),
-	CONFIG_KEY_OWN("health", config_backend, health, config_read_health),
+	CONFIG_KEY_OWN("health", config_backend, health, config_read_health, .is_implied = true),
 	{.name = "servers",
 		.type = CONFIG_LIST,
 		.needs_brackets = true,
@@ -200,7 +202,7 @@ static const struct config_key backend_keys[] = {
 			    "\"10.10.10.103:443\"; } )",
 		CONFIG_ELEMENTS(config_backend, servers, n_servers)},
 	CONFIG_KEY_GROUP("sticky", config_backend, sticky, sticky_keys),
-	CONFIG_KEY_GROUP("queue", config_backend, queue, queue_keys),
+	CONFIG_KEY_GROUP("queue", config_backend, queue, queue_keys, .is_implied = true),
 	CONFIG_KEY_OWN("tls", config_backend, tls, config_read_client_tls),
 	{0},
 };

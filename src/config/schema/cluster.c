@@ -169,18 +169,6 @@ static void read_vip(struct config_reader *r, const config_setting_t *s, void *t
 
 /* --- the group --- */
 
-static void read_alone_delay(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	const char *text = config_setting_get_string(s);
-	uint64_t ms = 0;
-
-	if (!text || (strcasecmp(text, "off") != 0 &&
-			     (!config_duration(text, &ms) || ms < 1000 || ms > CONFIG_DAY_MS)))
-		config_error_found(r, s, "a duration from \"1s\" to \"1d\", or \"off\"");
-	else
-		memcpy(to, &ms, sizeof(ms));
-}
-
 static void read_notify(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	static const char expected[] = "an executable such as \"/etc/aegislb/notify\"";
@@ -277,7 +265,8 @@ const struct config_key config_cluster_keys[] = {
 		"quorum", config_cluster, quorum, quorum_words, .applied_by = CONFIG_BY_RESTART),
 	CONFIG_KEY_OWN("gateway", config_cluster, gateway, config_read_ip,
 		.applied_by = CONFIG_BY_RESTART, .show = show_addr),
-	CONFIG_KEY_OWN("alone_delay", config_cluster, alone_delay_ms, read_alone_delay),
+	CONFIG_KEY_DURATION("alone_delay", config_cluster, alone_delay_ms, 1000, CONFIG_DAY_MS,
+		.can_be_off = true, .expected = "a duration from \"1s\" to \"1d\", or \"off\""),
 	{.name = "vips",
 		.type = CONFIG_LIST,
 		.read = read_vip,

@@ -139,8 +139,10 @@ static const struct config_key dns_keys[] = {
 		CONFIG_ELEMENTS(config_dns, search, n_search)},
 	CONFIG_KEY_CHOICE("family", config_dns, family, family_words),
 	CONFIG_KEY_DURATION("timeout", config_dns, timeout_ms, 250, 5000),
-	CONFIG_KEY_DURATION("min_ttl", config_dns, min_ttl_ms, 100, CONFIG_DAY_MS),
-	CONFIG_KEY_DURATION("max_ttl", config_dns, max_ttl_ms, 100, CONFIG_DAY_MS),
+	CONFIG_KEY_DURATION(
+		"min_ttl", config_dns, min_ttl_ms, 100, CONFIG_DAY_MS, .hides_default = true),
+	CONFIG_KEY_DURATION(
+		"max_ttl", config_dns, max_ttl_ms, 100, CONFIG_DAY_MS, .hides_default = true),
 	{0},
 };
 

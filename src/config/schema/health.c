@@ -63,6 +63,11 @@ static void read_type(struct config_reader *r, const config_setting_t *s, void *
 	h->steps = types[row].steps;
 }
 
+static const char *show_type(const void *health, char buf[CONFIG_SHOW_MAX])
+{
+	return config_show_string(&((const struct config_health *)health)->type, buf);
+}
+
 #define HEALTH_PATH_EXPECTED "a path such as \"/health\""
 #define HEALTH_HOST_EXPECTED "a host name such as \"example.com\""
 #define HEALTH_CA_EXPECTED "a PEM file of CA certificates"
@@ -263,13 +268,14 @@ static const struct config_word proxy_words[] = {
 };
 
 static const struct config_key health_keys[] = {
-	{.name = "type", .type = CONFIG_OWN, .read = read_type},
-	CONFIG_KEY_OWN("path", config_health, path, read_health_path),
+	{.name = "type", .type = CONFIG_OWN, .read = read_type, .print = show_type},
+	CONFIG_KEY_OWN("path", config_health, path, read_health_path, .print = config_show_string),
 	CONFIG_KEY_OWN("host", config_health, host, read_health_host),
 	CONFIG_KEY_OWN("ca", config_health, ca, read_health_ca),
 	{.name = "expect",
 		.type = CONFIG_LIST,
 		.read = read_expect,
+		.print = config_show_status_range,
 		.min = 1,
 		.max = EXPECT_MAX,
 		.expected = "a list of statuses such as [\"200-299\"]",

@@ -73,7 +73,8 @@ static const struct config_key redirect_keys[] = {
 		"\"example.com:8443\""),
 	CONFIG_KEY_TEXT("path", config_redirect, path, TEXT_MAX, is_path,
 		"a path such as \"/new\", without query"),
-	CONFIG_KEY_OWN("status", config_redirect, status, config_read_redirect_status),
+	CONFIG_KEY_OWN("status", config_redirect, status, config_read_redirect_status,
+		.print = config_show_status),
 	{0},
 };
 

@@ -117,7 +117,7 @@ static const struct config_key redis_keys[] = {
 	CONFIG_KEY_DURATION("timeout", config_redis, timeout_ms, 1, TIMEOUT_MAX_MS),
 	CONFIG_KEY_CHOICE("on_failure", config_redis, on_failure, config_on_failure),
 	CONFIG_KEY_OWN("tls", config_redis, tls, config_read_client_tls),
-	CONFIG_KEY_NUMBER("database", config_redis, database, 0, INT32_MAX),
+	CONFIG_KEY_NUMBER("database", config_redis, database, 0, INT32_MAX, .hides_default = true),
 	{0},
 };
 

@@ -115,8 +115,8 @@ void config_read_client_tls(struct config_reader *r, const config_setting_t *s, 
 	size_t errors = r->errors->n_errors;
 	struct tls_client *c;
 
-	if (config_setting_type(s) == CONFIG_TYPE_BOOL) {
-		*result = config_setting_get_bool(s) ? config_default_client_tls(r, s) : NULL;
+	if (config_boolean(s) >= 0) {
+		*result = config_boolean(s) ? config_default_client_tls(r, s) : NULL;
 		return;
 	}
 	*result = c = new_client(r);

@@ -35,9 +35,9 @@ NEEDS = {
 }
 # Route keys that other groups accept too. The reference describes them once.
 MIDDLEWARE = "headers auth compress max_body rewrite redirect_regex cors forward_auth error_pages".split()
-MIDDLEWARE += ["auto_ban", "challenge"]
+MIDDLEWARE += ["auto_ban", "challenge", "in_flight"]
 SHARED = {"listeners": MIDDLEWARE,
-          "middleware": [*MIDDLEWARE, "allow", "deny", "rate_limit", "in_flight", "middleware"]}
+          "middleware": [*MIDDLEWARE, "allow", "deny", "rate_limit", "middleware"]}
 
 
 class Entry(NamedTuple):

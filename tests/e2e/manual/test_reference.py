@@ -4,9 +4,6 @@ A ```conf block is a complete file if it sets `listeners` and `backends`. Any ot
 of one group, or list elements in braces. reference.py supplies the rest. Use ```text for a block that must not load.
 """
 
-import grp
-import os
-import pwd
 import re
 import subprocess
 import tempfile
@@ -14,51 +11,19 @@ from pathlib import Path
 
 import pytest
 
-from harness.actors import AEGISLB, Authority
+from harness import examples
+from harness.actors import AEGISLB
+from harness.examples import BLOCK, output_of
 from harness.lab import without_installed_folders
 from harness.reference import ENTRIES, GROUPS, REFERENCE, TOP, candidates, in_each_mode, keys_of
 
-BLOCK = re.compile(r"^ *```conf\n(.*?)^ *```", re.M | re.S)
 PAGES = [str(page.relative_to(TOP)) for page in sorted([*TOP.glob("*.md"), *TOP.glob("doc/**/*.md")])
          if BLOCK.search(page.read_text())]
-SYSTEM_PATH = re.compile(r'"/((?:etc|run|var)/[^"\n]+)"')
-
-
-def output_of(*command):
-    return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
 
 @pytest.fixture(scope="module")
 def sample_files(tmp_path_factory):
-    """The contents of the files that examples name under /etc, by a pattern for the path. The first match wins."""
-    folder = tmp_path_factory.mktemp("reference")
-    Authority(folder, 0).openssl("req -x509 -nodes -days 90 -subj /CN=example.com -keyout site.key -out site.crt "
-                                 "-addext subjectAltName=DNS:example.com " + Authority.KEY)
-    (folder / "crl.cnf").write_text("[ca]\ndefault_ca = crl\n[crl]\ndatabase = /dev/null\n")
-    return {
-        r"\.crl$": output_of("openssl", "ca", "-gencrl", "-config", folder / "crl.cnf", "-cert", folder / "site.crt",
-                             "-keyfile", folder / "site.key", "-md", "sha256", "-crldays", "90"),
-        r"cluster\.key$": output_of(AEGISLB, "--genkey"),
-        r"/tls\.key$": output_of(AEGISLB, "--genkey"),
-        r"acme\.json$": '{"letsencrypt": {"Account": null, "Certificates": null}}',
-        r"\.(pem|crt|cer|key)$": (folder / "site.crt").read_text() + (folder / "site.key").read_text(),
-        r"\.url$": "http://127.0.0.1:9000/hook\n",
-        r"\.token$": "123456:token\n",
-        r"users|htpasswd": "user:" + output_of("openssl", "passwd", "-6", "secret"),
-        r"": "# placeholder\n",
-    }
-
-
-def create_files(root, text, sample_files):
-    (root / "conf.d").mkdir()
-    for name in SYSTEM_PATH.findall(text):
-        is_certificate_folder = re.search(r"/(certs|live|live/[^/]+)/?$", name)
-        path = root / name / "site.pem" if is_certificate_folder else root / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        if name.startswith("etc/"):
-            matches = [pattern for pattern in sample_files if re.search(pattern, str(path.relative_to(root)))]
-            path.write_text(sample_files[matches[0]])
-            path.chmod(0o600 if path.suffix == ".key" else 0o700)
+    return examples.sample_files(tmp_path_factory.mktemp("reference"))
 
 
 @pytest.fixture
@@ -66,13 +31,8 @@ def check(sample_files):
     """Runs `aegislb -c` on a file's text, with its paths in a temporary directory and the current user as `user`."""
     def run(text):
         with tempfile.TemporaryDirectory() as root:  # tmp_path can be too long for a socket
-            create_files(Path(root), text, sample_files)
-            text = SYSTEM_PATH.sub(rf'"{root}/\1"', text)
-            text = text.replace('"/usr/share/aegislb/notify/', f'"{TOP}/contrib/notify/')
-            text = re.sub(r'\buser *= "aegislb"', f'user = "{pwd.getpwuid(os.getuid()).pw_name}"', text)
-            text = re.sub(r'\bgroup *= "aegislb"', f'group = "{grp.getgrgid(os.getgid()).gr_name}"', text)
-            Path(root, "example.conf").write_text(text)
-            result = subprocess.run([*without_installed_folders(), AEGISLB, "-c", "-f", f"{root}/example.conf"],
+            file = examples.install(text, Path(root), sample_files)
+            result = subprocess.run([*without_installed_folders(), AEGISLB, "-c", "-f", file],
                                     capture_output=True, text=True)
         assert result.returncode in (0, 78), result.stderr
         return result

@@ -21,7 +21,7 @@ static void read_dns(struct section *s, struct conf *acme)
 			"only Cloudflare is built in; write /etc/aegislb/dns-hook (see "
 			"acme.dns.program)");
 	}
-	section_copy_list(s, "acme.dnschallenge.resolvers", dns, "resolvers");
+	section_copy_list(s, "acme.dnschallenge.resolvers", dns, "nameservers");
 	if (delay > 0)
 		conf_duration(
 			dns, "propagation_delay", (uint64_t)(delay < 600000 ? delay : 600000));

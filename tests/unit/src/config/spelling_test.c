@@ -5,6 +5,7 @@
 #include <criterion/criterion.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -303,5 +304,57 @@ Test(config_spelling, digests_stay_compatible)
 	cr_expect_eq(a->digest, b->digest);
 	config_free(a);
 	config_free(b);
+	config_free(c);
+}
+
+Test(config_spelling, off_removes_every_limit_and_timeout)
+{
+	struct config *c =
+		load("limits = { connections_per_source = 'off'; };"
+		     "listeners = ({ mode = 'http'; bind = 80; max_body = 'off'; compress = 'off'; "
+		     "auto_ban = 'on';"
+		     "timeouts = { request = 'off'; idle = false; };"
+		     "routes = ({ backend = 'b'; timeouts = { response = 'OFF'; }; }); });"
+		     "backends = ({ name = 'b'; tls = 'off'; queue = { length = 'off'; timeout = "
+		     "'off'; };"
+		     "servers = ({ address = '10.0.0.1:80'; max_connections = 'off'; slow_start = "
+		     "'off'; }); });");
+	const struct config_listener *l = c->listeners;
+
+	cr_expect(l->timeouts.request_ms == 0 && l->timeouts.idle_ms == 0);
+	cr_expect(l->routes[0].timeouts.response_ms == 0 && l->timeouts.response_ms == 60000);
+	cr_expect(l->middleware->max_body == 0 && !l->middleware->compress.on &&
+		  l->middleware->auto_ban.id != 0);
+	cr_expect(c->backends[0].queue.length == CONFIG_QUEUE_ANY &&
+		  c->backends[0].queue.timeout_ms == 0);
+	cr_expect(c->backends[0].servers[0].max_connections == 0 && !c->backends[0].tls);
+	config_free(c);
+	expect_error(SERVER("address = '10.0.0.1:80'; weight = 'off';"),
+		"expected an integer from 0 to 256");
+	expect_error(SERVER("address = '10.0.0.1:80'; max_connections = 'none';"), ", or \"off\"");
+}
+
+Test(config_spelling, old_key_names_still_work)
+{
+	struct config *old = load(ROUTE("auto_ban = { within = '1m'; };"));
+	struct config *new = load(ROUTE("auto_ban = { per = '1m'; };"));
+
+	cr_expect_eq(old->middleware->auto_ban.within_ms, 60000);
+	cr_expect_eq(old->middleware->auto_ban.id, new->middleware->auto_ban.id);
+	config_free(old);
+	config_free(new);
+	expect_error(ROUTE("auto_ban = { per = '1m'; within = '1m'; };"),
+		"within: is the old name of per");
+}
+
+Test(config_spelling, quoted_variables_expand_unless_the_text_is_valid_as_it_stands)
+{
+	struct config *c;
+
+	setenv("SECONDS", "7", 1);
+	c = load(HTTP("timeouts = { idle = '${SECONDS}s'; }; max_headers = '${UNSET_NUMBER:-99}';"
+		      "routes = ({ redirect = { path = '/${SECONDS}'; }; });"));
+	cr_expect(c->listeners[0].timeouts.idle_ms == 7000 && c->listeners[0].max_headers == 99);
+	cr_expect_str_eq(c->listeners[0].routes[0].redirect.path, "/${SECONDS}");
 	config_free(c);
 }

@@ -315,7 +315,7 @@ Test(config_backend, servers_have_their_bounds)
 		"t.conf:1: backends[0].servers[0].weight: found integer 257; expected an integer "
 		"from 0 to 256\n"
 		"t.conf:1: backends[0].servers[0].max_connections: found integer -1; expected an "
-		"integer from 0 to 1000000000\n"
+		"integer from 0 to 1000000000, or \"off\"\n"
 		"t.conf:1: backends[0].servers[0].backup: found \"maybe\"; expected true or false\n"
 		"t.conf:1: backends[0].servers[0].slow_start: found integer 5; expected a duration "
 		"such as \"5s\"\n"

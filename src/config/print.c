@@ -1,0 +1,253 @@
+#include "config/print.h"
+
+#include "base/redact.h"
+#include "base/utf8.h"
+#include "config/reader/units.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* A well-formed hash that no password matches. */
+#define MASKED_HASH "$5$masked$..........................................."
+
+/* --- defaults --- */
+
+static uint64_t number_at(const void *member, size_t size)
+{
+	if (size == sizeof(uint16_t))
+		return *(const uint16_t *)member;
+	return size == sizeof(uint32_t) ? *(const uint32_t *)member : *(const uint64_t *)member;
+}
+
+/* Returns NULL if the member is unset, which a value outside the key's range also means. */
+static const char *default_text(
+	const struct config_key *k, const void *member, char buf[CONFIG_SHOW_MAX])
+{
+	const struct config_word *word = k->words;
+	const char *text;
+	uint64_t n;
+
+	switch (k->type) {
+	case CONFIG_NAME:
+	case CONFIG_TEXT:
+	case CONFIG_PATH:
+		text = *(const char *const *)member;
+		return text && text[0] && (k->type != CONFIG_NAME || config_name(text)) ? text
+											: NULL;
+	case CONFIG_FLAG:
+		return *(const bool *)member ? "true" : "false";
+	case CONFIG_CHOICE:
+		while (word->name && word->value != *(const int *)member)
+			word++;
+		return word->name;
+	case CONFIG_NUMBER:
+	case CONFIG_SIZE:
+	case CONFIG_DURATION:
+		n = number_at(member, k->size);
+		if (k->can_be_off && n == k->off)
+			return "off";
+		if (n < k->min || n > k->max)
+			return NULL;
+		snprintf(buf, CONFIG_SHOW_MAX, "%" PRIu64, n);
+		return k->type == CONFIG_DURATION ? config_duration_text(n, buf) : buf;
+	default:
+		return k->print ? k->print(member, buf) : NULL;
+	}
+}
+
+static config_setting_t *add_default(
+	struct config_reader *r, const config_setting_t *parent, const char *key, int type)
+{
+	config_setting_t *s = config_add(parent, key, type);
+
+	config_note(r, s)->is_default = true;
+	return s;
+}
+
+static void add_value(struct config_reader *r, const config_setting_t *group,
+	const struct config_key *k, const char *text)
+{
+	config_setting_t *s = add_default(r, group, k->name, CONFIG_TYPE_NONE);
+
+	if (k->type == CONFIG_FLAG)
+		config_setting_set_bool(s, strcmp(text, "true") == 0);
+	else if ((k->type == CONFIG_NUMBER || k->type == CONFIG_SIZE) && strcmp(text, "off") != 0)
+		config_setting_set_int64(s, strtoll(text, NULL, 10));
+	else
+		config_setting_set_string(s, text);
+}
+
+static void add_list(struct config_reader *r, const config_setting_t *group,
+	const struct config_key *k, const char *to)
+{
+	const char *elements = *(const char *const *)(const void *)(to + k->offset);
+	size_t n = k->print ? number_at(to + k->count_offset, sizeof(size_t)) : 0;
+	config_setting_t *list = n > 0 ? add_default(r, group, k->name, CONFIG_TYPE_LIST) : NULL;
+	char buf[CONFIG_SHOW_MAX];
+
+	for (size_t i = 0; i < n; i++)
+		config_setting_set_string_elem(list, -1, k->print(elements + i * k->size, buf));
+}
+
+void config_add_defaults(struct config_reader *r, const config_setting_t *group,
+	const struct config_key *keys, void *to)
+{
+	char buf[CONFIG_SHOW_MAX];
+	const char *text;
+
+	for (const struct config_key *k = keys; k->name; k++) {
+		if (k->hides_default || config_setting_get_member(group, k->name) ||
+			(k->old_name && config_setting_get_member(group, k->old_name)))
+			continue;
+		if (k->is_implied)
+			config_read_key(
+				r, add_default(r, group, k->name, CONFIG_TYPE_GROUP), k, to);
+		else if (k->type == CONFIG_LIST)
+			add_list(r, group, k, to);
+		else if ((text = default_text(k, (char *)to + k->offset, buf)) != NULL)
+			add_value(r, group, k, text);
+	}
+}
+
+/* --- secrets --- */
+
+/* Tests whether a setting is the value of one of the keys, which are between spaces. */
+static bool is_under(struct config_reader *r, const config_setting_t *s, const char *keys)
+{
+	while (s && !config_setting_name(s))
+		s = config_setting_parent(s);
+	return s && strstr(keys, arena_printf(r->scratch, " %s ", config_setting_name(s))) != NULL;
+}
+
+/* Tests whether a free-form string may hold a credential. */
+static bool is_secret(struct config_reader *r, const config_setting_t *s, const char *text)
+{
+	const config_setting_t *group = s;
+	bool is_variable = config_variable_in(r, s) != NULL;
+	const char *name;
+
+	while (!config_setting_is_group(group))
+		group = config_setting_parent(group);
+	if (is_under(r, s, " value template prefix regex ") && !is_under(r, group, " targets ") &&
+		config_setting_lookup_string(group, "name", &name))
+		return is_variable || redact_is_secret_name(span_str(name)) ||
+		       strncasecmp(text, "Bearer ", 7) == 0 || strncasecmp(text, "Basic ", 6) == 0;
+	if (is_under(r, s, " send send_hex command track ") ||
+		(is_under(r, s, " body ") && is_under(r, group, " health ")))
+		return is_variable || redact_is_secret_name(span_str(text));
+	return is_under(r, s, " password ");
+}
+
+/* Returns the text to print for a string. A masked text is still valid for its key. */
+static const char *masked(struct config_reader *r, const config_setting_t *s, const char *text)
+{
+	size_t size = sizeof(REDACTED) * (strlen(text) + 2);
+	const char *host = strstr(text, "://");
+
+	if (is_secret(r, s, text))
+		return is_under(r, s, " regex ")      ? "[*]{3}"
+		       : is_under(r, s, " send_hex ") ? "2a2a2a"
+						      : REDACTED;
+	if (is_under(r, s, " entries "))
+		return arena_printf(r->scratch, "%.*s:" MASKED_HASH, (int)strcspn(text, ":"), text);
+	if (!host || !is_under(r, s, " url api_url directory "))
+		return text;
+	text = redact(text, arena_alloc(r->scratch, size), size);
+	if (!is_under(r, config_setting_parent(s), " targets "))
+		return text;
+	host = strstr(text, "://") +
+	       strlen("://"); /* any part of a webhook's path can be its secret */
+	return arena_printf(
+		r->scratch, "%.*s/" REDACTED, (int)(host + strcspn(host, "/?") - text), text);
+}
+
+/* --- output --- */
+
+static void print_string(const char *text, FILE *out)
+{
+	fputc('"', out);
+	for (size_t n; *text; text += n ? n : 1) {
+		uint8_t c = (uint8_t)*text;
+
+		n = utf8_length(span_of(text, strnlen(text, 4)));
+		if (strchr("\"\\\n\r", c))
+			fprintf(out, "\\%c", c == '\n' ? 'n' : c == '\r' ? 'r' : c);
+		else if (n == 0 || c < ' ' || c == 0x7f || (c == '$' && text[1] == '{'))
+			fprintf(out, "\\x%02x", c);
+		else
+			fwrite(text, 1, n, out);
+	}
+	fputc('"', out);
+}
+
+static void print_value(struct config_reader *r, const config_setting_t *s, int indent, FILE *out);
+
+static void print_members(
+	struct config_reader *r, const config_setting_t *group, int indent, FILE *out)
+{
+	for (int i = 0; i < config_setting_length(group); i++) {
+		const config_setting_t *s = config_setting_get_elem(group, (unsigned)i);
+		const struct config_note *note = config_note(r, s);
+
+		if (note->is_dropped)
+			continue;
+		fprintf(out, "%*s%s = ", indent, "",
+			note->name ? note->name : config_setting_name(s));
+		print_value(r, s, indent, out);
+		fputs(note->is_default && !config_setting_is_group(s) ? ";  # default\n" : ";\n",
+			out);
+	}
+}
+
+static void print_list(struct config_reader *r, const config_setting_t *list, int indent, FILE *out)
+{
+	int n = config_setting_length(list);
+	bool is_flat = true;
+
+	for (int i = 0; i < n; i++)
+		is_flat &= config_setting_is_scalar(config_element(list, (size_t)i));
+	fputs(is_flat ? "[" : "(\n", out);
+	for (int i = 0; i < n; i++) {
+		const config_setting_t *s = config_element(list, (size_t)i);
+
+		if (!is_flat && config_setting_source_line(s) == 0)
+			continue; /* the placeholder of a discovered backend */
+		fprintf(out, "%*s", is_flat ? i > 0 : indent + 4, "");
+		print_value(r, s, indent + 4, out);
+		fprintf(out, "%s%s", i + 1 < n ? "," : "", is_flat ? "" : "\n");
+	}
+	fprintf(out, "%*s%c", is_flat ? 0 : indent, "", is_flat ? ']' : ')');
+}
+
+static void print_value(struct config_reader *r, const config_setting_t *s, int indent, FILE *out)
+{
+	const char *path = config_note(r, s)->path;
+
+	switch (config_setting_type(s)) {
+	case CONFIG_TYPE_GROUP:
+		fputs("{\n", out);
+		print_members(r, s, indent + 4, out);
+		fprintf(out, "%*s}", indent, "");
+		break;
+	case CONFIG_TYPE_LIST:
+		print_list(r, s, indent, out);
+		break;
+	case CONFIG_TYPE_STRING:
+		print_string(path ? path : masked(r, s, config_setting_get_string(s)), out);
+		break;
+	case CONFIG_TYPE_BOOL:
+		fputs(config_setting_get_bool(s) ? "true" : "false", out);
+		break;
+	case CONFIG_TYPE_FLOAT:
+		fprintf(out, "%g", config_setting_get_float(s));
+		break;
+	default:
+		fputs(config_scalar_text(r, s), out);
+	}
+}
+
+void config_print_tree(struct config_reader *r, const config_setting_t *root, FILE *out)
+{
+	print_members(r, root, 0, out);
+}

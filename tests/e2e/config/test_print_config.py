@@ -1,0 +1,121 @@
+"""aegislb --print-config: the output loads, means the same, shows the documented defaults and holds no secret."""
+
+import re
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from harness import examples, reference
+from harness.actors import AEGISLB
+from harness.reference import ENTRIES, TOP
+
+SOURCES = {"files": examples.shipped_files, "corpus": examples.fuzz_corpus,
+           "manual": lambda tree: examples.manual(tree, reference)}
+SECRET = "hunter2hunter2"
+
+
+def printed(file):
+    result = examples.run(AEGISLB, file, "--print-config")
+    assert result.returncode == 0, file.read_text(errors="replace") + result.stderr
+    return result
+
+
+def warnings(result):
+    """Leaves out a missing Docker socket, which is reported only if the file names it."""
+    return sum("discovery.docker.socket" not in line for line in result.stderr.splitlines())
+
+
+def explained(file, query):
+    return re.sub(r"(line |\.conf:)\d+", r"\1N", examples.run(AEGISLB, file, "--explain", query).stdout)
+
+
+def defaults_in(text):
+    """Yields the path and the value of each setting that is marked as a default."""
+    path = []
+    for indent, key, value in re.findall(r"(?m)^( *)(\w+) = (.*)$", text):
+        path = [part for part in path if part[0] < len(indent)] + [(len(indent), key)]
+        if value.endswith("# default"):
+            yield ".".join(key for _, key in path), value.removesuffix(";  # default")
+
+
+def differs_from_reference(path, value):
+    """Only a default that the reference gives as a value can be compared. Sizes are printed in bytes."""
+    documented = re.findall(r"`([^`]+)`", ENTRIES[path].default) if path in ENTRIES else []
+    documented = [re.sub(r'^"(\d+)k"$', lambda m: str(int(m[1]) * 1024), text).strip('"') for text in documented]
+    return documented and value.strip('"') not in documented and (path, value) not in RESPELLED
+
+
+RESPELLED = {("listeners.timeouts.idle", '"1d"'), ("listeners.routes.cors.max_age", '"0"'),
+             ("acme.directory", '"https://acme-v02.api.letsencrypt.org/directory"')}
+OF_THIS_MACHINE = {"state_dir", "status.socket", "limits.connections"}
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_round_trip(source, tmp_path):
+    """A failure for a new key usually means that its table row needs `hides_default`."""
+    samples, defaults, count = examples.sample_files(tmp_path), set(), 0
+    with tempfile.TemporaryDirectory() as root:  # tmp_path can be too long for a socket
+        for file in examples.loadable(AEGISLB, SOURCES[source](TOP), Path(root), samples):
+            first, copy = printed(file), tmp_path / "example.conf"
+            copy.write_text(first.stdout)
+            second = printed(copy)
+            assert second.stdout == first.stdout.replace("  # default\n", "\n")
+            assert warnings(second) <= warnings(first), first.stdout + second.stderr
+            for query in examples.queries(file.read_text(errors="replace")):
+                assert explained(copy, query) == explained(file, query), first.stdout
+            defaults |= set(defaults_in(first.stdout))
+            count += 1
+    print(count, "configurations")
+    assert count >= len(examples.shipped_files(TOP)) and len(defaults) > 20
+    assert not [(path, value) for path, value in defaults
+                if path not in OF_THIS_MACHINE and differs_from_reference(path, value)]
+
+
+def test_short_forms_and_old_names_are_printed_in_full(tmp_path):
+    (tmp_path / "a.conf").write_text('''state_dir = "state"; listeners = ( { mode = "http"; bind = 8080;
+        auto_ban = { within = "1m"; }; servers = ["127.0.0.1:3000"]; } );''')
+    text = printed(tmp_path / "a.conf").stdout
+    for line in ('name = "port-8080";', 'backend = "port-8080";', 'name = "127.0.0.1:3000";', 'per = "1m";',
+                 f'state_dir = "{tmp_path}/state";', 'interval = "5s";  # default', "retries = 2;  # default"):
+        assert line in text
+
+
+def test_defaults_that_follow_other_keys_are_not_pinned(tmp_path):
+    text = '''dns = { min_ttl = "5m"; }; redis = { address = "redis://127.0.0.1/2"; };
+        discovery = { docker = { entrypoint = "https"; socket = "docker.sock"; }; };
+        listeners = ( { name = "https"; mode = "http"; bind = 443; routes = ( { backend = "docker:app"; } );
+            tls = { certificates = "/etc/site.pem"; client_ca = "/etc/ca.pem"; }; } );'''
+    output = printed(examples.install(text, tmp_path, examples.sample_files(tmp_path))).stdout
+    assert not re.findall("max_ttl|database|client_auth|entrypoint_tls|placeholder", output)
+
+
+def test_secrets_are_masked_and_other_text_is_kept(tmp_path, monkeypatch):
+    monkeypatch.setenv("PLAIN", SECRET)
+    password_hash = examples.output_of("openssl", "passwd", "-6", "-salt", SECRET, "x").strip()
+    (tmp_path / "a.conf").write_text(r'''
+        redis = { address = "127.0.0.1:6379"; password = "SECRET"; };
+        alerts = { targets = ( { type = "webhook"; url = "https://u:SECRET@127.0.0.1:9/SECRET?a=SECRET"; } ); };
+        listeners = ( { mode = "http"; bind = 8080; routes = (
+            { path = "/a"; backend = "b"; auth = { entries = ["anna:HASH"]; };
+              forward_auth = { url = "http://127.0.0.1:9/verify?key=SECRET"; };
+              match = { header = ( { name = "X-Token"; value = ["SECRET"]; },
+                                   { name = "Cookie"; regex = "SECRET"; } ); };
+              headers = { request_set = ( { name = "Authorization"; value = "SECRET"; },
+                  { name = "A"; value = $PLAIN; }, { name = "B"; value = "Bearer SECRET"; },
+                  { name = "C"; value = "kept"; } ); }; },
+            { respond = { body = "sign in: \"é\xff\\\x24{A}\n"; }; } ); } );
+        backends = ( { name = "b"; servers = "127.0.0.1:1"; health = { send = "AUTH SECRET\r\n"; }; } );
+        '''.replace("SECRET", SECRET).replace("HASH", password_hash))
+    text = printed(tmp_path / "a.conf").stdout
+    assert SECRET not in text and password_hash[-20:] not in text
+    for kept in ('"kept"', '"anna:', "127.0.0.1:9/verify", r'"sign in: \"é\xff\\\x24{A}\n"'):
+        assert kept in text
+    (tmp_path / "b.conf").write_text(text)
+    printed(tmp_path / "b.conf")
+
+
+def test_invalid_file_prints_nothing(tmp_path):
+    (tmp_path / "a.conf").write_text("workers = -1; listeners = (); backends = ();")
+    result = examples.run(AEGISLB, tmp_path / "a.conf", "--print-config")
+    assert (result.returncode, result.stdout) == (78, "") and "a.conf:1: workers" in result.stderr

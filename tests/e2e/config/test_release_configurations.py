@@ -1,0 +1,56 @@
+"""Every configuration that an earlier release ships or documents is routed as that release routes it."""
+
+import importlib.util
+import re
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from harness import examples, release
+from harness.actors import AEGISLB
+
+
+def reference_of(tree):
+    """Returns the release's own module for completing the fragments in its manual. The first release has none."""
+    for path in tree.glob("tests/e2e/**/reference.py"):
+        spec = importlib.util.spec_from_file_location("released_reference", path)
+        module = importlib.util.module_from_spec(spec)
+        spec.loader.exec_module(module)
+        return module
+    return None
+
+
+SOURCES = {"files": examples.shipped_files, "corpus": examples.fuzz_corpus,
+           "manual": lambda tree: examples.manual(tree, reference_of(tree))}
+
+# The sentences that a later version reworded.
+REWORDED = [("per 60000 ms", "per 1m"), ("sticky   by the cookie", "sticky   cookie"),
+            (": not seen in mode passthrough, it decides nothing", " (ignored in passthrough mode)"),
+            ("200 while a server is up of each of (.*); else 503",
+             r"200 if each of these backends has a server up: \1; otherwise 503")]
+
+
+def result_of(program, file, query, commit):
+    result = examples.run(program, file, "--explain", query)
+    text = result.stdout
+    for old, new in REWORDED:
+        text = re.sub(old, new, text)
+    if commit == release.FIRST:  # it applies rate limits, but does not show them
+        text = re.sub(r"(?m)^  limit .*\n", "", text)
+    return result.returncode, text
+
+
+@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize("commit", release.COMMITS)
+def test_explain_prints_the_same(commit, source, tmp_path):
+    tree, samples, compared = release.built_tree(commit), examples.sample_files(tmp_path), 0
+    with tempfile.TemporaryDirectory() as root:  # tmp_path can be too long for a socket
+        for file in examples.loadable(tree / "aegislb", SOURCES[source](tree), Path(root), samples):
+            text = file.read_text(errors="replace")
+            for query in examples.queries(text):
+                old, new = (result_of(program, file, query, commit) for program in (tree / "aegislb", AEGISLB))
+                assert new == old, f"{query}\n{text}"
+            compared += 1
+    print(compared, "configurations")
+    assert compared > 0

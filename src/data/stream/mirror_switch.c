@@ -110,7 +110,7 @@ void mirror_prepare(struct conn *c, struct endpoint *to, struct addr *source)
 {
 	mirror_uncount(c);
 	c->mirror.due.us = 0;
-	c->mirror.obstacle = (uint8_t)prepare(c, to, source);
+	c->mirror.obstacle = conn_config(c)->mirror ? prepare(c, to, source) : MIRROR_NO_OBSTACLE;
 }
 
 void mirror_schedule(struct conn *c)

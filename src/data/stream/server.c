@@ -1,6 +1,7 @@
 #include "data/stream/server.h"
 
 #include "data/io/proxy_header.h"
+#include "data/stream/mirror.h"
 #include "data/stream/streams.h"
 #include "net/stream.h"
 
@@ -91,10 +92,14 @@ static int start_tls(struct conn *c, const struct endpoint *to)
 
 int upstream_connect(struct conn *c)
 {
-	const struct endpoint to = endpoint_of(c);
+	struct endpoint to = endpoint_of(c);
 	enum socket_class kind;
-	int fd = connector_open(c->streams->dispatcher->connector, &to, &kind);
+	struct addr source;
+	int fd;
 
+	if (conn_config(c)->mirror || c->mirror.obstacle != MIRROR_NO_OBSTACLE)
+		mirror_prepare(c, &to, &source);
+	fd = connector_open(c->streams->dispatcher->connector, &to, &kind);
 	if (fd < 0)
 		return -fd;
 	c->socket_class = kind;

@@ -11,6 +11,7 @@
 #include "control/lifecycle/systemd.h"
 #include "daemon/control_internal.h"
 #include "daemon/host.h"
+#include "daemon/init.h"
 #include "daemon/privilege.h"
 #include "daemon/readable.h"
 #include "data/middleware/registry.h"
@@ -439,6 +440,7 @@ int daemon_run(struct config *config, const struct daemon_call *call, char *cons
 		.config = config, .call = call, .ports = CLUSTER_PORTS_NONE, .anycast_device = -1};
 	int status = EX_OSERR;
 
+	init_supervise_if_first();
 	if (start(&d, warnings, n_warnings)) {
 		log_notice("start",
 			"aegislb " PACKAGE_VERSION

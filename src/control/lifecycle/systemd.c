@@ -97,6 +97,11 @@ void notify_failure(void)
 	send_state("WATCHDOG=trigger", 0);
 }
 
+void notify_relay(const char *state)
+{
+	send_state(state, 0);
+}
+
 void notify_watchdog(void)
 {
 	send_state("WATCHDOG=1", MSG_DONTWAIT); /* the next one comes in a second */

@@ -19,6 +19,9 @@ void notify_successor(int pid);
 /* Triggers the watchdog, so that systemd restarts the service. */
 void notify_failure(void);
 
+/* Passes on a message from a supervised process. */
+void notify_relay(const char *state);
+
 /* Reports that the control loop and all workers make progress. */
 void notify_watchdog(void);
 

@@ -263,3 +263,15 @@ bool seal_ring_equal(const struct seal_ring *a, const struct seal_ring *b)
 	}
 	return true;
 }
+
+void seal_ring_generate(char ret[SEAL_LINE_SIZE])
+{
+	uint8_t key[SEAL_KEY_BYTES];
+	char text[sodium_base64_ENCODED_LEN(sizeof(key), sodium_base64_VARIANT_ORIGINAL)];
+
+	randombytes_buf(key, sizeof(key));
+	sodium_bin2base64(text, sizeof(text), key, sizeof(key), sodium_base64_VARIANT_ORIGINAL);
+	snprintf(ret, SEAL_LINE_SIZE, "%08x %s active\n", randombytes_random(), text);
+	sodium_memzero(key, sizeof(key));
+	sodium_memzero(text, sizeof(text));
+}

@@ -18,6 +18,10 @@ enum {
 
 struct seal_ring;
 
+/* Writes a key file's line for a new random active key. The caller wipes it. */
+enum { SEAL_LINE_SIZE = 64 };
+void seal_ring_generate(char ret[SEAL_LINE_SIZE]);
+
 /* Loads a regular file that only its owner can access. The caller owns the result. On failure,
  * returns NULL with a message in `why` that starts with `PATH:` or `PATH:LINE:`. */
 struct seal_ring *seal_ring_load(const char *path, char *why, size_t why_size);

@@ -5,6 +5,7 @@
 #include "ctl/bans.h"
 #include "ctl/check.h"
 #include "ctl/client.h"
+#include "ctl/cluster/command.h"
 #include "ctl/help.h"
 #include "ctl/import/command.h"
 #include "ctl/status.h"
@@ -329,6 +330,8 @@ static int command_help(char *const *words, int n)
 
 	if (line && strncmp(line, "import", 6) == 0)
 		import_command((char *[]){(char[]){"--help"}}, 1);
+	else if (line && strncmp(line, "cluster", 7) == 0)
+		cluster_command((char *[]){(char[]){"cluster"}, (char[]){"--help"}}, 2);
 	else if (!line || !help_command(line + strspn(line, " "))) {
 		help_list(false);
 		if (line && line[0] != '-')
@@ -352,6 +355,8 @@ static int run(const struct call *c)
 		return command_help(c->words, c->n);
 	if (strcmp(c->words[0], "import") == 0 && !c->json)
 		return import_command(c->words + 1, c->n - 1);
+	if (strcmp(c->words[0], "cluster") == 0 && !c->json)
+		return cluster_command(c->words, c->n);
 	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
 		if (strcmp(c->words[0], forms[i].word) != 0 || (c->json && !forms[i].reads))
 			continue;

@@ -51,6 +51,10 @@ def create_files(root, text, samples):
 
 def install(text, root, samples):
     """Writes a configuration with its system paths below `root` and the current user as `user`. Returns its path."""
+    included = "" if "cluster = {" in text else 'cluster = { bind = "127.0.0.1"; };'
+    text = text.replace('@include "/etc/aegislb/cluster.conf"', included)
+    if not re.search(r"\bkeys *=", text):
+        text = re.sub(r"\bcluster *= *\{", r'\g<0> keys = "/etc/aegislb/cluster.key";', text)
     create_files(root, text, samples)
     text = SYSTEM_PATH.sub(rf'"{root}/\1"', text)
     text = text.replace('"/usr/share/aegislb/notify/', f'"{TOP}/contrib/notify/')

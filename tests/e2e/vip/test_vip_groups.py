@@ -83,7 +83,8 @@ def test_a_reload_adds_and_removes_a_vip(towns):
 
     with socket.create_connection((B, 443), 20) as doomed:
         doomed.sendall(b"\x16\x03\x01")  # the start of a ClientHello
-        wait_until(lambda: any(f":{doomed.getsockname()[1]}" in n.ask("show sess") for n in (first, second)), what="the accept")
+        port = doomed.getsockname()[1]
+        wait_until(lambda: any(f":{port}" in node.ask("show sess") for node in (first, second)), what="the accept")
         for node in (first, second):
             reload(node, vips(C, A))
         with pytest.raises(ConnectionResetError):

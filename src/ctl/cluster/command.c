@@ -1,0 +1,236 @@
+#include "ctl/cluster/command.h"
+
+#include "base/textfile.h"
+#include "ctl/cluster/files.h"
+#include "net/local_addr.h"
+#include "paths/paths.h"
+
+#include <getopt.h>
+#include <limits.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+static const char usage[] =
+	"usage: aegisctl cluster init [--vip ADDRESS/BITS]... [--role ROLE] [--address IP] [--dir "
+	"DIR]\n"
+	"       aegisctl cluster join [--dir DIR] TOKEN\n"
+	"       aegisctl cluster token [--vip ADDRESS/BITS]... [--address IP] [--dir DIR]\n"
+	"\n"
+	"init writes cluster.conf and new keys to DIR (" PATHS_CLUSTER_DIR
+	"), and prints a join token for each role.\n"
+	"join writes the same on another machine; - reads the token from standard input.\n"
+	"token prints the tokens again. A token is a secret.\n"
+	"ROLE is this machine's: balancer, backend or both (the default).\n"
+	"IP is the address at which other nodes reach this machine (default: from the routing "
+	"table).\n";
+
+static const struct role {
+	const char *name, *label;
+	bool has_vips, has_tls_keys;
+} roles[] = {
+	{"both", "A node that holds VIPs and terminates TLS", true, true},
+	{"balancer", "A balancer, which passes TLS through and gets no certificates", true, false},
+	{"backend", "A backend node, which terminates TLS and holds no VIP", false, true},
+};
+
+enum { ROLES = sizeof(roles) / sizeof(roles[0]) };
+
+struct request {
+	const char *dir, *address;
+	const struct role *role; /* NULL: not given */
+	struct token options;	 /* has the VIPs */
+};
+
+static int refuse(int status, const char *message)
+{
+	fprintf(stderr, "aegisctl: %s\n", message);
+	return status;
+}
+
+static struct token for_role(const struct token *all, const struct role *role)
+{
+	struct token t = *all;
+
+	if (!role->has_vips)
+		t.fields[TOKEN_VIPS][0] = '\0';
+	if (!role->has_tls_keys)
+		t.fields[TOKEN_TLS_KEYS][0] = '\0';
+	return t;
+}
+
+/* Adds this machine to the peers, with its address in the first VIP's network if it has one. */
+static bool add_own_address(const struct request *q, struct token *t)
+{
+	struct addr_prefix network = {.addr.family = AF_INET};
+	char text[ADDR_TEXT_MAX], bits[4];
+	struct addr own;
+
+	if (sscanf(t->fields[TOKEN_VIPS], "%63[^/]/%3s", text, bits) == 2 &&
+		addr_parse_ip(text, &network.addr))
+		network.bits = (uint8_t)(strtoul(bits, NULL, 10) %
+					 (network.addr.family == AF_INET ? 32 : 128));
+	else if (sscanf(t->fields[TOKEN_PEERS], "%63s", text) == 1 &&
+		 addr_parse_ip(text, &network.addr))
+		network.bits = 128;
+	if (q->address ? !addr_parse_ip(q->address, &own) || !addr_is_local(&own)
+		       : !addr_source_for(&network, &own)) {
+		refuse(EXIT_FAILURE, q->address ? "--address is not an address of this machine"
+						: "the routing table does not show this machine's "
+						  "address; set it with --address");
+		return false;
+	}
+	cluster_files_add_address(t, TOKEN_PEERS, addr_format_ip(&own, text));
+	return true;
+}
+
+/* Skips the roles whose VIPs or keys this machine does not have. */
+static void print_tokens(const struct token *all)
+{
+	char text[TOKEN_TEXT_SIZE];
+
+	printf("To add a node, run the command for its role there. It will contact %s.\n"
+	       "A token is a secret: it contains keys that give full control of the cluster.\n",
+		all->fields[TOKEN_PEERS]);
+	for (const struct role *r = roles; r < roles + ROLES; r++) {
+		struct token t = for_role(all, r);
+
+		if (!r->has_tls_keys ||
+			(t.fields[TOKEN_TLS_KEYS][0] && (!r->has_vips || t.fields[TOKEN_VIPS][0])))
+			printf("\n%s%s:\naegisctl cluster join %s  # %s\n", r->label,
+				r->has_vips && !t.fields[TOKEN_VIPS][0]
+					? " (without VIPs; see --vip)"
+					: "",
+				token_encode(&t, text), r->name);
+	}
+}
+
+static bool install(const char *dir, const struct token *t)
+{
+	char path[PATH_MAX];
+
+	if (!cluster_files_write(dir, t))
+		return false;
+	printf("The cluster's settings and keys are in %s. Add this line to the configuration\n"
+	       "file, unless it has a cluster group of its own, and restart aegislb:\n"
+	       "@include \"%s/cluster.conf\"\n",
+		dir, realpath(dir, path) ? path : dir);
+	return true;
+}
+
+static int run_init(const struct request *q)
+{
+	struct token all = q->options, own;
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/cluster.key", q->dir);
+	if (access(path, F_OK) == 0) {
+		fprintf(stderr,
+			"aegisctl: %s already exists, so nothing was written. \"aegisctl cluster "
+			"token\" prints its cluster's tokens.\n",
+			path);
+		return EXIT_FAILURE;
+	}
+	if (!add_own_address(q, &all))
+		return EXIT_FAILURE;
+	seal_ring_generate(all.fields[TOKEN_KEYS]);
+	seal_ring_generate(all.fields[TOKEN_TLS_KEYS]);
+	own = for_role(&all, q->role ? q->role : roles);
+	if (!install(q->dir, &own))
+		return EXIT_FAILURE;
+	puts(own.fields[TOKEN_TLS_KEYS][0] ? ""
+					   : "\nThis machine does not keep tls.key, so save the "
+					     "backend nodes' token now.");
+	print_tokens(&all);
+	return EXIT_SUCCESS;
+}
+
+static int run_token(const struct request *q)
+{
+	struct token all = {0};
+
+	if (!cluster_files_read(q->dir, &all))
+		return EXIT_FAILURE;
+	if (q->options.fields[TOKEN_VIPS][0])
+		memcpy(all.fields[TOKEN_VIPS], q->options.fields[TOKEN_VIPS], TOKEN_FIELD_SIZE);
+	if (!add_own_address(q, &all))
+		return EXIT_FAILURE;
+	print_tokens(&all);
+	return EXIT_SUCCESS;
+}
+
+static int run_join(const struct request *q, const char *text)
+{
+	struct textfile input = {0};
+	struct token t;
+	const char *error;
+
+	if (strcmp(text, "-") == 0 && textfile_read("-", TOKEN_TEXT_SIZE,
+					      TEXTFILE_STREAM | TEXTFILE_NORMALIZE, &input) != 0)
+		return refuse(EXIT_FAILURE, "cannot read a token from standard input");
+	error = token_decode(input.text ? input.text : text, &t);
+	textfile_release(&input);
+	if (error)
+		return refuse(EXIT_FAILURE, error);
+	return install(q->dir, &t) ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+/* Returns an error message, or NULL. */
+static const char *read_option(struct request *q, int option)
+{
+	switch (option) {
+	case 'v':
+		if (!token_is_address(TOKEN_VIPS, optarg))
+			return "--vip expects an address with a prefix length, such as "
+			       "10.10.10.100/24";
+		cluster_files_add_address(&q->options, TOKEN_VIPS, optarg);
+		return NULL;
+	case 'r':
+		for (q->role = roles; q->role < roles + ROLES; q->role++)
+			if (strcmp(q->role->name, optarg) == 0)
+				return NULL;
+		return "--role expects balancer, backend or both";
+	case 'a':
+		q->address = optarg;
+		return token_is_address(TOKEN_PEERS, optarg) ? NULL
+							     : "--address expects an IP address";
+	case 'd':
+		q->dir = optarg;
+		return optarg[0] && strlen(optarg) < PATH_MAX / 2 ? NULL
+								  : "--dir expects a directory";
+	default:
+		return "unknown option or missing value; see \"aegisctl cluster --help\"";
+	}
+}
+
+int cluster_command(char *const *words, int n)
+{
+	static const struct option options[] = {{"vip", required_argument, NULL, 'v'},
+		{"role", required_argument, NULL, 'r'}, {"address", required_argument, NULL, 'a'},
+		{"dir", required_argument, NULL, 'd'}, {"help", no_argument, NULL, 'h'}, {0}};
+	struct request q = {.dir = PATHS_CLUSTER_DIR};
+	const char *verb, *error;
+	int option;
+
+	optind = opterr = 0;
+	while ((option = getopt_long(n, words, "h", options, NULL)) != -1) {
+		if (option == 'h')
+			return fputs(usage, stdout) < 0;
+		if ((error = read_option(&q, option)))
+			return refuse(EX_USAGE, error);
+	}
+	if (sodium_init() < 0)
+		return refuse(EXIT_FAILURE, "cannot initialise libsodium");
+	verb = optind < n ? words[optind] : "";
+	if (strcmp(verb, "init") == 0 && optind + 1 == n)
+		return run_init(&q);
+	if (strcmp(verb, "token") == 0 && optind + 1 == n && !q.role)
+		return run_token(&q);
+	if (strcmp(verb, "join") == 0 && optind + 2 == n && !q.role && !q.address &&
+		!q.options.fields[TOKEN_VIPS][0])
+		return run_join(&q, words[optind + 1]);
+	fputs(usage, stderr);
+	return EX_USAGE;
+}

@@ -1,0 +1,179 @@
+#include "ctl/cluster/files.h"
+
+#include "base/textfile.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { KEY_FILE, TLS_KEY_FILE, CONF_FILE, FILES, CONF_SIZE = 8 * TOKEN_FIELD_SIZE };
+
+static const char *const names[FILES] = {"cluster.key", "tls.key", "cluster.conf"};
+
+static const char *path_of(const char *dir, int file, char buf[PATH_MAX])
+{
+	snprintf(buf, PATH_MAX, "%s/%s", dir, names[file]);
+	return buf;
+}
+
+static bool fail(const char *verb, const char *path, int error)
+{
+	fprintf(stderr, "aegisctl: cannot %s %s: %s%s\n", verb, path,
+		textfile_error(error, "it is too large"),
+		error == EACCES && geteuid() != 0 ? "; run this command as root" : "");
+	return false;
+}
+
+/* --- cluster.conf --- */
+
+static char *put_list(char *out, const char *key, const char *words)
+{
+	if (!words[0])
+		return out;
+	out += sprintf(out, "    %-8s = [\"", key);
+	for (const char *p = words; *p; p++)
+		out = *p == ' ' ? stpcpy(out, "\", \"") : stpncpy(out, p, 1);
+	return stpcpy(out, "\"];\n");
+}
+
+/* The key paths are relative to the file. A node finds its own address by itself. */
+static const char *conf_text(const struct token *t, char buf[CONF_SIZE])
+{
+	char *out = stpcpy(buf, "# Written by aegisctl. You can edit this file; see "
+				"aegislb.conf(5).\ncluster = {\n");
+
+	out = put_list(out, "peers", t->fields[TOKEN_PEERS]);
+	out = put_list(out, "vips", t->fields[TOKEN_VIPS]);
+	sprintf(out, "    keys     = \"cluster.key\";\n%s};\n",
+		t->fields[TOKEN_TLS_KEYS][0] ? "    tls_keys = \"tls.key\";\n" : "");
+	return buf;
+}
+
+void cluster_files_add_address(struct token *t, enum token_field field, const char *address)
+{
+	char *list = t->fields[field];
+	size_t n = strlen(list), length = strlen(address);
+
+	for (const char *p = list; (p = strstr(p, address)); p++)
+		if ((p == list || p[-1] == ' ') && (!p[length] || p[length] == ' '))
+			return;
+	snprintf(list + n, TOKEN_FIELD_SIZE - n, "%s%s", n > 0 ? " " : "", address);
+}
+
+/* Collects the quoted addresses of the lists that put_list() writes. */
+static void scan_list(const char *conf, const char *key, struct token *t, enum token_field field)
+{
+	const char *p = strstr(conf, key);
+	char word[64];
+	int n;
+
+	for (p = p ? p + 1 + strcspn(p + 1, "\"\n") : "";
+		sscanf(p, "\"%63[^\"]%n", word, &n) == 1 && p[n]; p += strcspn(p, "\"]")) {
+		p += n + 1;
+		if (token_is_address(field, word))
+			cluster_files_add_address(t, field, word);
+	}
+}
+
+/* --- reading --- */
+
+bool cluster_files_read(const char *dir, struct token *ret)
+{
+	char path[PATH_MAX], expected[CONF_SIZE];
+	struct textfile f;
+
+	for (int i = 0; i < FILES; i++) {
+		int error = textfile_read(path_of(dir, i, path), SEAL_FILE_MAX,
+			TEXTFILE_NORMALIZE * (i != CONF_FILE), &f);
+
+		if (error && (i != TLS_KEY_FILE || error != ENOENT))
+			return fail("read", path, error);
+		if (i == CONF_FILE)
+			break;
+		snprintf(ret->fields[TOKEN_KEYS + i], TOKEN_FIELD_SIZE, "%s", error ? "" : f.text);
+		textfile_release(&f);
+	}
+	scan_list(f.text, "\n    peers ", ret, TOKEN_PEERS);
+	scan_list(f.text, "\n    vips ", ret, TOKEN_VIPS);
+	if (strcmp(f.text, conf_text(ret, expected)) != 0)
+		fprintf(stderr,
+			"aegisctl: %s was edited, and a token has only addresses and keys. Repeat "
+			"the edits on the new node.\n",
+			path);
+	textfile_release(&f);
+	return true;
+}
+
+/* --- writing --- */
+
+/* Only its owner may read a key file, and the daemon reads it again after it has dropped root. */
+static bool set_access(int fd, bool is_secret)
+{
+	const struct passwd *user = is_secret && geteuid() == 0 ? getpwnam("aegislb") : NULL;
+
+	return fchmod(fd, is_secret ? 0600 : 0644) == 0 &&
+	       (!user || fchown(fd, user->pw_uid, user->pw_gid) == 0);
+}
+
+/* link() makes the complete file appear, and fails if the name is taken. */
+static bool create(const char *path, const char *text, bool is_secret)
+{
+	char temporary[PATH_MAX + 8];
+	int fd, error = 0;
+
+	snprintf(temporary, sizeof(temporary), "%s.XXXXXX", path);
+	fd = mkstemp(temporary);
+	if (fd < 0)
+		return fail("write", path, errno);
+	if (!set_access(fd, is_secret) || dprintf(fd, "%s", text) < 0 || fsync(fd) < 0 ||
+		link(temporary, path) < 0)
+		error = errno;
+	close(fd);
+	unlink(temporary);
+	return error == 0 || fail("write", path, error);
+}
+
+/* Returns false if the file exists with other contents. */
+static bool check_existing(const char *path, const char *text, bool *ret_is_missing)
+{
+	struct textfile f;
+	int error = textfile_read(path, CONF_SIZE, 0, &f);
+	bool is_same = error == 0 && strcmp(f.text, text) == 0;
+
+	textfile_release(&f);
+	*ret_is_missing = error == ENOENT;
+	if (error)
+		return error == ENOENT || fail("read", path, error);
+	if (!is_same)
+		fprintf(stderr,
+			"aegisctl: %s already exists with other contents, so nothing was written. "
+			"Move it away to replace it.\n",
+			path);
+	return is_same;
+}
+
+bool cluster_files_write(const char *dir, const struct token *t)
+{
+	char conf[CONF_SIZE], path[PATH_MAX];
+	const char *texts[FILES] = {
+		t->fields[TOKEN_KEYS], t->fields[TOKEN_TLS_KEYS], conf_text(t, conf)};
+	bool is_missing[FILES] = {false};
+
+	for (int i = 0; i < FILES; i++)
+		if (texts[i][0] && !check_existing(path_of(dir, i, path), texts[i], &is_missing[i]))
+			return false;
+	if (mkdir(dir, 0755) == 0 ? chmod(dir, 0755) < 0 : errno != EEXIST)
+		return fail("create", dir, errno);
+	for (int i = 0; i < FILES; i++) {
+		if (!is_missing[i] || create(path_of(dir, i, path), texts[i], i != CONF_FILE))
+			continue;
+		while (i-- > 0)
+			if (is_missing[i])
+				unlink(path_of(dir, i, path));
+		return false;
+	}
+	return true;
+}

@@ -1,0 +1,111 @@
+#include "ctl/cluster/token.h"
+
+#include "base/wire.h"
+#include "net/addr.h"
+
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NAME "aegislb"
+#define PREFIX NAME "1-"
+#define BLANKS " \t\r\n"
+#define VARIANT sodium_base64_VARIANT_URLSAFE_NO_PADDING
+
+enum { CHECK_BYTES = 4, BYTES_MAX = TOKEN_FIELDS * (2 + TOKEN_FIELD_SIZE) + CHECK_BYTES };
+
+bool token_is_address(enum token_field field, const char *text)
+{
+	size_t n = strcspn(text, "/");
+	char ip[ADDR_TEXT_MAX], *end;
+	unsigned long bits;
+	struct addr a;
+
+	snprintf(ip, sizeof(ip), "%.*s", (int)n, text);
+	if (text[strspn(text, "0123456789abcdefABCDEF.:/")] || n >= sizeof(ip) ||
+		!addr_parse_ip(ip, &a) || addr_is_any(&a))
+		return false;
+	if (field == TOKEN_PEERS || !text[n])
+		return field == TOKEN_PEERS && !text[n];
+	bits = strtoul(text + n + 1, &end, 10);
+	return !*end && bits > 0 && bits <= (a.family == AF_INET ? 32 : 128);
+}
+
+static struct span check_of(
+	const uint8_t *bytes, size_t n, uint8_t hash[crypto_generichash_BYTES_MIN])
+{
+	crypto_generichash(hash, crypto_generichash_BYTES_MIN, bytes, n, NULL, 0);
+	return span_of(hash, CHECK_BYTES);
+}
+
+const char *token_encode(const struct token *t, char buf[TOKEN_TEXT_SIZE])
+{
+	uint8_t bytes[BYTES_MAX], hash[crypto_generichash_BYTES_MIN];
+	struct wire_writer w = wire_write(bytes, sizeof(bytes));
+
+	for (int i = 0; i < TOKEN_FIELDS; i++) {
+		wire_put_u16(&w, (uint16_t)strlen(t->fields[i]));
+		wire_put_bytes(&w, span_str(t->fields[i]));
+	}
+	wire_put_bytes(&w, check_of(bytes, wire_written(&w), hash));
+	sodium_bin2base64(stpcpy(buf, PREFIX), TOKEN_TEXT_SIZE - strlen(PREFIX), bytes,
+		wire_written(&w), VARIANT);
+	return buf;
+}
+
+static bool is_valid_field(enum token_field field, const char *text)
+{
+	char copy[TOKEN_FIELD_SIZE], *rest = copy;
+	struct seal_ring *ring;
+	bool is_valid;
+
+	if (!text[0])
+		return field == TOKEN_VIPS || field == TOKEN_TLS_KEYS;
+	if (field == TOKEN_KEYS || field == TOKEN_TLS_KEYS) {
+		ring = seal_ring_parse(span_str(text), "", copy, sizeof(copy));
+		is_valid = ring != NULL;
+		seal_ring_free(ring);
+		return is_valid;
+	}
+	snprintf(copy, sizeof(copy), "%s", text);
+	while (rest)
+		if (!token_is_address(field, strsep(&rest, " ")))
+			return false;
+	return true;
+}
+
+const char *token_decode(const char *text, struct token *ret)
+{
+	static const char damaged[] = "the token is incomplete or mistyped; copy all of it again";
+	uint8_t bytes[BYTES_MAX], hash[crypto_generichash_BYTES_MIN];
+	struct wire_reader r;
+	size_t n;
+
+	text += strspn(text, BLANKS);
+	if (strncmp(text, PREFIX, strlen(PREFIX)) != 0)
+		return strncmp(text, NAME, strlen(NAME)) == 0 &&
+				       strspn(text + strlen(NAME), "23456789") > 0
+			       ? "the token is mistyped, or needs a newer aegislb on this machine"
+			       : "this is not a whole token, which starts with " PREFIX;
+	text += strlen(PREFIX);
+	if (sodium_base642bin(bytes, sizeof(bytes), text, strlen(text), BLANKS, &n, NULL, VARIANT) <
+			0 ||
+		n < CHECK_BYTES)
+		return damaged;
+	n -= CHECK_BYTES;
+	if (!span_eq(check_of(bytes, n, hash), span_of(bytes + n, CHECK_BYTES)))
+		return damaged;
+	r = wire_read(span_of(bytes, n));
+	for (int i = 0; i < TOKEN_FIELDS; i++) {
+		struct span field = wire_bytes(&r, wire_u16(&r));
+
+		if (r.failed || field.n >= TOKEN_FIELD_SIZE)
+			return damaged;
+		snprintf(ret->fields[i], TOKEN_FIELD_SIZE, "%.*s", (int)field.n,
+			(const char *)field.p);
+		if (!is_valid_field(i, ret->fields[i]))
+			return "the token has an invalid address or key; make a new one with "
+			       "\"aegisctl cluster token\"";
+	}
+	return wire_left(&r) > 0 ? damaged : NULL;
+}

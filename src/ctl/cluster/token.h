@@ -1,0 +1,35 @@
+/* Join tokens: everything that a machine needs to join a cluster, as one word. A token contains
+ * keys, and is not encrypted.
+ *
+ * Format 1 is "aegislb1-" and then, in unpadded URL-safe base64, the fields below, each after its
+ * 16-bit length, and the first 4 bytes of their BLAKE2b-128 hash. Call sodium_init() first. */
+#ifndef CTL_CLUSTER_TOKEN_H
+#define CTL_CLUSTER_TOKEN_H
+
+#include "seal/ring.h"
+
+enum token_field {
+	TOKEN_PEERS,	/* IP addresses, separated by spaces */
+	TOKEN_VIPS,	/* likewise, with prefix lengths; "" for a backend node */
+	TOKEN_KEYS,	/* the text of cluster.key */
+	TOKEN_TLS_KEYS, /* the text of tls.key; "" for a balancer */
+	TOKEN_FIELDS
+};
+
+enum { TOKEN_FIELD_SIZE = SEAL_FILE_MAX + 1, TOKEN_TEXT_SIZE = 6 * TOKEN_FIELD_SIZE };
+
+struct token {
+	char fields[TOKEN_FIELDS][TOKEN_FIELD_SIZE];
+};
+
+/* Tests for an address that TOKEN_PEERS or TOKEN_VIPS may have. */
+bool token_is_address(enum token_field field, const char *text);
+
+/* Encodes a token. Returns `buf`. */
+const char *token_encode(const struct token *t, char buf[TOKEN_TEXT_SIZE]);
+
+/* Decodes and validates a token, ignoring white space. Returns NULL, or an error message that
+ * quotes no part of it. */
+const char *token_decode(const char *text, struct token *ret);
+
+#endif

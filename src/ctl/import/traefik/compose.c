@@ -111,6 +111,30 @@ static void read_environment(struct flags *f, const struct node *environment)
 	}
 }
 
+static const char *text_of(const struct node *map, const char *key)
+{
+	return node_child(map, key) ? node_child(map, key)->text : "";
+}
+
+/* Copies the published TCP ports into the tree as "[IP:]HOST:CONTAINER", for the listeners. */
+static void read_ports(struct flags *f, const struct node *ports)
+{
+	struct node *list = node_add(f->source, f->root, "published ports", NODE_LIST);
+
+	for (const struct node *n = list ? ports->first : NULL; n; n = n->next) {
+		const char *text = !n->first
+					   ? n->text
+					   : arena_printf(f->source->arena, "%s:%s:%s/%s",
+						     text_of(n, "host_ip"), text_of(n, "published"),
+						     text_of(n, "target"), text_of(n, "protocol"));
+
+		f->source->at = n->at;
+		if (!strstr(text, "/udp"))
+			node_add_scalar(f->source, list, NULL, interpolate(f, text));
+		list->is_taken = true;
+	}
+}
+
 static bool runs_traefik(const struct node *service)
 {
 	const struct node *image = node_child(service, "image");
@@ -133,12 +157,13 @@ struct node *document_from_compose(
 	if (!service || !f.root)
 		return node_fail(s, "services: expected a Compose service with the image traefik");
 	import_report(im, IMPORT_NOTE, service->at,
-		"Compose: ports and paths are those inside the container; labels are read at run "
-		"time");
+		"Compose: paths are those inside the container; labels are read at run time");
 	if (node_child(service, "command"))
 		read_command(&f, node_child(service, "command"));
 	/* Traefik uses only one source of static configuration. */
 	if (!f.root->first && node_child(service, "environment"))
 		read_environment(&f, node_child(service, "environment"));
+	if (node_child(service, "ports") && strcmp(text_of(service, "network_mode"), "host") != 0)
+		read_ports(&f, node_child(service, "ports"));
 	return s->error ? NULL : f.root;
 }

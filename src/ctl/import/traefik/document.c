@@ -120,12 +120,32 @@ static bool is_toml(const struct import_file *f)
 	return *p == '[' || p[strcspn(p, "=:\n")] == '=';
 }
 
+/* YAML takes a no-break space for part of a word, which hides a key or changes the nesting. Returns
+ * the first line that has one in place of indentation or after a key, or 0. */
+static unsigned no_break_line(const char *text)
+{
+	for (unsigned line = 1; *text; line++, text += strcspn(text, "\n"), text += *text == '\n') {
+		const char *word = text + strspn(text, " -"),
+			   *end = word + strcspn(word, ": #\"'\n");
+
+		if (strncmp(word, "\xc2\xa0", 2) == 0 || strncmp(end, ":\xc2\xa0", 3) == 0)
+			return line;
+	}
+	return 0;
+}
+
 static struct node *parse(struct import *im, const struct import_file *f)
 {
 	struct node_source s = {.arena = im->arena, .at = {f->name, 1}}, retry = s;
 	const char *text = expand_env(im, f);
 	struct node *root = is_toml(f) ? node_parse_toml(&s, text) : node_parse_yaml(&s, text);
 
+	if (!is_toml(f) && no_break_line(text) > 0) {
+		import_report(im, IMPORT_ERROR, (struct import_place){f->name, no_break_line(text)},
+			"found a no-break space (U+00A0); replace the no-break spaces with "
+			"ordinary ones");
+		return NULL;
+	}
 	if (!root && !is_toml(f) && strchr(text, '\t'))
 		root = node_parse_yaml(&retry, without_tabs(im->arena, text));
 	if (node_child(root, "services")) {

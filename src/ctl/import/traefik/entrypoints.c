@@ -115,7 +115,8 @@ static void read_http(struct section *s, struct entrypoint *e)
 	traefik_section(&s->o, "http");
 	e->middlewares = traefik_list(&s->o, "http.middlewares");
 	traefik_tls(&s->o, "http.tls", &e->tls);
-	traefik_note(&s->o, "http3", "HTTP/3 is not supported; clients use HTTP/2");
+	traefik_note(
+		&s->o, "http3", "clients use HTTP/2 until you set quic = true on the listener");
 	traefik_note(&s->o, "http2", "the limits of HTTP/2 are fixed");
 	traefik_note(&s->o, "http.encodedcharacters", "aegislb refuses only ambiguous paths");
 	traefik_note(&s->o, "http.sanitizepath",

@@ -23,6 +23,7 @@ struct entrypoint {
 };
 
 struct router {
+	const char *alpn; /* the protocol that a TCP rule requires; NULL: any */
 	struct traefik_router is;
 	const char *name;
 	struct import_place at;

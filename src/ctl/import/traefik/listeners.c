@@ -2,6 +2,9 @@
  * the routers decide the mode. If they need several, a passthrough listener takes the port and
  * forwards to listeners on loopback addresses. */
 #include "ctl/import/traefik/internal.h"
+#include "net/addr.h"
+
+#include <stdlib.h>
 
 enum { DAY_MS = 86400000, DISCOVERED_MAX = 32 };
 
@@ -102,6 +105,50 @@ static void add_to_discovery(struct plan *p, const char *name)
 		conf_append(t->docker, "default_entrypoint", name);
 }
 
+/* Returns where "[IP:]HOST:CONTAINER" publishes `port`, or NULL. Both ports may be ranges. */
+static const char *published_at(struct arena *a, const char *mapping, unsigned port)
+{
+	const char *colon = strrchr(mapping, ':'), *host = colon, *ip, *bind;
+	unsigned long first, last;
+	struct addr addr;
+	char *end;
+
+	if (!colon)
+		return NULL;
+	while (host > mapping && host[-1] != ':')
+		host--;
+	first = strtoul(colon + 1, &end, 10);
+	last = *end == '-' ? strtoul(end + 1, NULL, 10) : first;
+	ip = arena_printf(a, "%.*s", (int)(host > mapping ? host - mapping - 1 : 0), mapping);
+	bind = arena_printf(a, strchr(ip, ':') && *ip != '[' ? "[%s]:%lu" : "%s:%lu",
+		*ip ? ip : "*", strtoul(host, NULL, 10) + port - first);
+	return port >= first && port <= last && host < colon && addr_parse(bind, true, &addr)
+		       ? bind
+		       : NULL;
+}
+
+/* Binds what the Compose file publishes, so that no more clients reach the port than before. */
+static void add_binds(struct plan *p, struct conf *listener)
+{
+	const struct node *ports = node_child(p->t->root, "published ports");
+
+	for (const struct node *n = ports ? ports->first : NULL; n; n = n->next) {
+		const char *bind = published_at(p->t->arena, n->text, p->e->port);
+
+		if (bind)
+			conf_append(listener, "bind", bind);
+	}
+	if (conf_find(listener, "bind"))
+		return;
+	conf_append(listener, "bind",
+		ports ? arena_printf(p->t->arena, "127.0.0.1:%u", p->e->port) : p->e->bind);
+	if (ports)
+		import_report(p->t->im, IMPORT_NOTE, p->e->at,
+			"entry point %s: no fixed port is published, so it binds loopback, which "
+			"containers cannot reach",
+			p->e->name);
+}
+
 /* `loopback` is the last byte of an inner listener's address, or 0 for the entry point's own. */
 static struct conf *add_listener(struct plan *p, const char *suffix, const char *mode, int loopback)
 {
@@ -120,7 +167,7 @@ static struct conf *add_listener(struct plan *p, const char *suffix, const char 
 				e->port < 20000 ? e->port + 10000 : e->port - 10000));
 		conf_append(listener, "accept_proxy", "127.0.0.0/8");
 	} else {
-		conf_append(listener, "bind", e->bind);
+		add_binds(p, listener);
 	}
 	for (size_t i = 0; !loopback && i < e->accept_proxy.n; i++)
 		conf_append(listener, "accept_proxy", e->accept_proxy.items[i]);
@@ -253,6 +300,11 @@ static void write_shared(struct plan *p)
 	const struct router *plain = plain_router(p);
 
 	routes_write_sni(p->t, p->e, &inner, listener);
+	if (plain && conf_find(listener, "routes"))
+		import_report(p->t->im, IMPORT_NOTE, plain->at,
+			"router %s: also gets PostgreSQL clients, unless they use "
+			"sslnegotiation=direct",
+			plain->name);
 	if (p->has[KIND_HTTP])
 		conf_string(listener, "non_tls_backend", http);
 	else if (plain && plain->action && !conf_find(plain->action, "allow"))

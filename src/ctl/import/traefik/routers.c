@@ -118,18 +118,35 @@ static void assume_entrypoints(struct traefik *t, const struct router *r)
 	}
 }
 
+/* Takes the only ALPN matcher out of a rule without alternatives, and returns its protocol. */
+static const char *take_alpn(struct traefik *t, struct node *rule)
+{
+	const char *at = rule ? strstr(rule->text, "ALPN(`") : NULL;
+	char protocol[33];
+	int end = 0;
+
+	if (!at || strpbrk(rule->text, "|!") ||
+		sscanf(at, "ALPN(`%32[^`]`)%n", protocol, &end) != 1 || end == 0)
+		return NULL;
+	rule->text = arena_printf(
+		t->arena, "%.*sHostSNI(`*`)%s", (int)(at - rule->text), rule->text, at + end);
+	return arena_strdup(t->arena, protocol);
+}
+
 static void read_router(
 	struct traefik *t, const char *parent, struct node *node, const char *syntax)
 {
 	struct router *r = &t->routers[t->n_routers++];
 	struct node_source source = {.arena = t->arena, .at = node->at};
+	const char *alpn = parent[0] == 't' ? take_alpn(t, node_find(node, "rule")) : NULL;
 	const char *rule;
 	struct section s;
 
 	if (syntax && node->type == NODE_MAP && !node_find(node, "ruleSyntax"))
 		node_add_scalar(&source, node, "ruleSyntax", syntax);
 	section_open(t->im, parent, node, &s);
-	*r = (struct router){.name = node->key, .at = node->at, .order = t->n_routers};
+	*r = (struct router){
+		.name = node->key, .alpn = alpn, .at = node->at, .order = t->n_routers};
 	traefik_router(&s.o, "", &r->is);
 	rule = traefik_string(&s.o, "rule");
 	r->outranks_labels = r->is.priority > (int64_t)strlen(rule);
@@ -137,6 +154,8 @@ static void read_router(
 	if (r->is.is_tcp && strstr(rule, "`*."))
 		traefik_note(&s.o, "rule",
 			"the wildcard matches several labels, where Traefik's matches one");
+	if (alpn && !r->is.tls.on && !r->is.passthrough)
+		traefik_fail(&s.o, "rule", "ALPN needs a router with tls");
 	if (r->is.tls.resolver[0] && !t->acme)
 		traefik_differs(&s.o, "tls.certresolver", "no such resolver was imported");
 	if (!s.o.why)

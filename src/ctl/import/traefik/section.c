@@ -116,8 +116,7 @@ void section_report_rest(struct import *im, const char *parent, const struct nod
 		const char *key = arena_printf(
 			im->arena, "%s%s%s", parent, parent[0] ? "." : "", n->key ? n->key : "[]");
 		/* An empty section is a setting only if it turns something on. */
-		bool is_set =
-			n->first || n->type == NODE_SCALAR || strcasecmp(parent, "providers") == 0;
+		bool is_set = n->first || n->type == NODE_SCALAR;
 
 		if (n->is_taken)
 			continue;
@@ -126,6 +125,11 @@ void section_report_rest(struct import *im, const char *parent, const struct nod
 				im, IMPORT_UNNECESSARY, n->at, "%s: only holds YAML anchors", key);
 		else if (n->first && (!parent[0] || is_started(n)))
 			section_report_rest(im, key, n);
+		else if (strcasecmp(parent, "providers") == 0)
+			import_report(im, IMPORT_DIFFERS, n->at,
+				"%s: only the providers docker and file are supported; Swarm and "
+				"Kubernetes are out of scope",
+				key);
 		else if (is_set)
 			import_report(im, IMPORT_DIFFERS, n->at,
 				"%s: not supported (check the spelling)", key);

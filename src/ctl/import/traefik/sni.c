@@ -108,6 +108,15 @@ void routes_write_sni(struct traefik *t, const struct entrypoint *e, const struc
 			continue;
 		if (is_covered(taken, ""))
 			conf_remove(route, "sni");
+		if (r->alpn) {
+			conf_append(route, "alpn", r->alpn);
+			if (earlier.n > 0 && !conf_find(route, "sni"))
+				import_report(t->im, IMPORT_DIFFERS, r->at,
+					"router %s: its ALPN route also wins over routers with a "
+					"higher priority",
+					r->name);
+			taken = earlier; /* other protocols remain for later routers */
+		}
 		write_action(
 			t, e, r, inner && kind == KIND_TLS ? inner->tls : NULL, listener, route);
 		conf_copy(conf_list(listener, "routes"), NULL, route);

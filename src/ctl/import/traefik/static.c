@@ -14,7 +14,7 @@ static const struct {
 	{"configFile", IMPORT_NOTE, "import that file too"},
 	{"experimental", IMPORT_NOTE, "there are no plugins; routers that use one are closed"},
 	{"providers.providersThrottleDuration", IMPORT_UNNECESSARY, "changes are batched"},
-	{"providers.docker.watch", IMPORT_UNNECESSARY, "containers are always watched"},
+	{"providers.docker.watch", IMPORT_NOTE, "containers are always watched"},
 	{"providers.docker.httpClientTimeout", IMPORT_UNNECESSARY, "the timeout is fixed"},
 	{"providers.docker.swarmModeRefreshSeconds", IMPORT_UNNECESSARY, "only for Swarm"},
 	{"log.noColor", IMPORT_UNNECESSARY, "the log has no colours"},
@@ -179,7 +179,7 @@ static void read_docker(struct traefik *t, struct node *node)
 		traefik_fail(&s.o, "constraints",
 			"not supported, and without it more containers would be exposed");
 	if (traefik_flag(&s.o, "swarmmode", false))
-		traefik_fail(&s.o, "swarmmode", "Swarm is not supported");
+		traefik_fail(&s.o, "swarmmode", "Swarm is out of scope");
 	if (traefik_flag(&s.o, "usebindportip", false))
 		traefik_differs(&s.o, "usebindportip", "the container's own address is used");
 	if (traefik_flag(&s.o, "allowemptyservices", false))

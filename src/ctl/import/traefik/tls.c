@@ -79,8 +79,7 @@ static void read_options(struct traefik *t, struct node *node, struct tls_option
 	if (traefik_flag(&s.o, "disablesessiontickets", false))
 		conf_string(ret->keys, "session_tickets", "off");
 	if (traefik_flag(&s.o, "snistrict", false))
-		traefik_note(&s.o, "snistrict",
-			"a client with an unknown name gets the first certificate");
+		conf_bool(ret->keys, "strict_sni", true);
 	traefik_note(&s.o, "curvepreferences", "X25519, P-256 and P-384 are offered");
 	traefik_note(&s.o, "preferserverciphersuites", NULL); /* Traefik ignores it too */
 	read_client_auth(&s, ret->client);
@@ -265,7 +264,7 @@ bool tls_admit(struct traefik *t, const struct entrypoint *e, const struct route
 {
 	const struct tls_options *o = tls_options_find(t, options_name(e, r));
 	struct conf *tls = conf_find(listener, "tls");
-	static const char *const keys[] = {"min_version", "ciphers", "alpn"};
+	static const char *const keys[] = {"min_version", "ciphers", "alpn", "strict_sni"};
 
 	if (!tls)
 		return true;

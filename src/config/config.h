@@ -186,6 +186,7 @@ struct config_backend {
 
 /* Heartbeat interval and failure timeout: fast 25/300 ms, default 50/600 ms, slow 200/3000 ms. */
 enum config_profile { PROFILE_FAST, PROFILE_DEFAULT, PROFILE_SLOW };
+enum config_node_names { NODE_NAMES_HOSTNAME, NODE_NAMES_ADDRESS };
 enum config_quorum { QUORUM_MAJORITY, QUORUM_NONE };
 
 /* A virtual IP, held by one node at a time. */
@@ -219,7 +220,9 @@ struct config_cluster {
 	bool spread_vips;
 	const struct config_track *tracks;
 	size_t n_tracks;
-	const char *notify; /* program to run on changes; NULL: none */
+	enum config_node_names node_names; /* the default of `node` */
+	const char *notify_command;	   /* for /bin/sh -c, in place of `notify`; NULL: none */
+	const char *notify;		   /* program to run on changes; NULL: none */
 };
 
 /* Where limits with store = "redis" are counted. */

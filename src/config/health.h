@@ -53,6 +53,7 @@ struct config_health {
 struct config_track {
 	const char *name;
 	const char *command; /* for /bin/sh -c */
+	bool required;	     /* false: a failing node only yields to one that passes */
 	uint64_t interval_ms, timeout_ms;
 	unsigned fall, rise;
 };

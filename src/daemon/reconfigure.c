@@ -108,7 +108,7 @@ static void commit(struct control *c, struct config *config, struct prepared *p)
 	servers_end_batch(c->servers);
 	sockets_commit(c->sockets, p->generation, RETIRE_MS);
 	web_server_commit(c->web_server, p->web_server);
-	notifier_set_program(c->notifier, config->cluster.notify);
+	notifier_configure(c->notifier, config->cluster.notify, config->cluster.notify_command);
 	alerts_configure(c->alerts);
 	control_update_peers(c, true);
 	cluster_set_digest(c->cluster, config->digest);

@@ -34,6 +34,12 @@ static const struct config_word quorum_words[] = {
 	{0},
 };
 
+static const struct config_word node_names_words[] = {
+	{"hostname", NODE_NAMES_HOSTNAME},
+	{"address", NODE_NAMES_ADDRESS},
+	{0},
+};
+
 /* --- VIPs --- */
 
 #define INTERFACE_EXPECTED "the name of an interface such as \"eth0\""
@@ -283,6 +289,8 @@ const struct config_key config_cluster_keys[] = {
 		.max = CONFIG_TRACKS_MAX,
 		.expected = "a list of commands such as ( { command = \"pidof nginx\"; } )",
 		CONFIG_ELEMENTS(config_cluster, tracks, n_tracks)},
+	CONFIG_KEY_CHOICE("node_names", config_cluster, node_names, node_names_words),
+	CONFIG_KEY_OWN("notify_command", config_cluster, notify_command, config_read_command),
 	CONFIG_KEY_OWN("notify", config_cluster, notify, read_notify),
 	{0},
 };
@@ -433,6 +441,23 @@ static void default_bind(
 		c->bind.port = CONFIG_CLUSTER_PORT;
 }
 
+/* Names the node after its address, so that one file can say which machine is preferred. */
+static void name_by_address(
+	struct config_reader *r, const config_setting_t *s, struct config_cluster *c)
+{
+	struct config_vip *vips = arena_array(r->arena, c->n_vips, sizeof(*vips));
+	char ip[ADDR_TEXT_MAX];
+
+	if (c->bind.family != AF_UNSPEC && !config_lookup(s->config, "node"))
+		r->config->node = arena_strdup(r->arena, addr_format_ip(&c->bind, ip));
+	for (size_t i = 0; i < c->n_vips; i++) {
+		vips[i] = c->vips[i];
+		if (text_eq(vips[i].prefer, "self"))
+			vips[i].prefer = r->config->node;
+	}
+	c->vips = vips;
+}
+
 static void set_times(struct config_cluster *c)
 {
 	static const struct {
@@ -467,6 +492,11 @@ void config_read_cluster(struct config_reader *r, const config_setting_t *s, voi
 		check_scope(r, bind, &c->bind);
 	else
 		default_bind(r, s, c);
+	if (c->node_names == NODE_NAMES_ADDRESS)
+		name_by_address(r, s, c);
+	if (c->notify && c->notify_command)
+		config_error(r, config_setting_get_member(s, "notify_command"),
+			"conflicts with notify; call the program from the command");
 	c->peer_hosts = config_peer_hosts(r, config_setting_get_member(s, "peers"), c->n_peers);
 	check_peers(r, s, c);
 	check_vips(r, s, c);

@@ -9,7 +9,7 @@ enum { COMMAND_MAX = 4096, INTERVAL_MS = 1000 };
 
 #define COMMAND_EXPECTED "a shell command such as \"systemctl is-active nginx\""
 
-static void read_command(struct config_reader *r, const config_setting_t *s, void *to)
+void config_read_command(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const char *command = config_read_text(r, s, COMMAND_MAX, COMMAND_EXPECTED);
 
@@ -20,12 +20,13 @@ static void read_command(struct config_reader *r, const config_setting_t *s, voi
 
 static const struct config_key track_keys[] = {
 	{.name = "name", .type = CONFIG_NAME, CONFIG_MEMBER(config_track, name)},
-	CONFIG_KEY("command", CONFIG_OWN, config_track, command, .read = read_command,
+	CONFIG_KEY("command", CONFIG_OWN, config_track, command, .read = config_read_command,
 		.required = true, .expected = COMMAND_EXPECTED),
 	CONFIG_KEY_DURATION("interval", config_track, interval_ms, 50, CONFIG_DAY_MS),
 	CONFIG_KEY_DURATION("timeout", config_track, timeout_ms, 10, CONFIG_DAY_MS),
 	CONFIG_KEY_NUMBER("fall", config_track, fall, 1, 1000),
 	CONFIG_KEY_NUMBER("rise", config_track, rise, 1, 1000),
+	CONFIG_KEY("required", CONFIG_FLAG, config_track, required),
 	{0},
 };
 
@@ -39,12 +40,13 @@ void config_read_track(struct config_reader *r, const config_setting_t *s, void 
 		config_setting_name(s) ? 0 : config_setting_index(s));
 	*track = (struct config_track){.name = arena_strdup(r->arena, name),
 		.interval_ms = INTERVAL_MS,
+		.required = true,
 		.fall = 1,
 		.rise = 1};
 	if (config_setting_is_group(s))
 		config_read_group(r, s, track_keys, track);
 	else
-		read_command(r, s, &track->command);
+		config_read_command(r, s, &track->command);
 	if (track->timeout_ms == 0)
 		track->timeout_ms = track->interval_ms;
 }

@@ -34,8 +34,9 @@ struct change {
 struct notifier {
 	struct event_base *base;
 	const char *program, *node_name, *cluster;
-	struct list vips;   /* queued VIP events, which take priority */
-	struct list failed; /* `taken` events that wait for a retry */
+	const char *command; /* if set, `program` is only its name in messages */
+	struct list vips;    /* queued VIP events, which take priority */
+	struct list failed;  /* `taken` events that wait for a retry */
 	struct list waiting;
 	uint64_t dropped;
 	struct change *running; /* NULL: the program is not running */
@@ -246,7 +247,11 @@ static void run(struct notifier *n, struct change *c)
 {
 	char **env = environment(c);
 	char *const argv[] = {(char *)(uintptr_t)n->program, NULL};
-	int error = env ? child_start(&n->child, argv, env, -1, NOTIFIER_RUN_MS) : ENOMEM;
+	char *const shell[] = {
+		(char[]){"/bin/sh"}, (char[]){"-c"}, (char *)(uintptr_t)n->command, NULL};
+	int error =
+		env ? child_start(&n->child, n->command ? shell : argv, env, -1, NOTIFIER_RUN_MS)
+		    : ENOMEM;
 
 	free(env);
 	if (!error) {
@@ -271,6 +276,13 @@ static void start_next(struct notifier *n)
 }
 
 /* --- interface --- */
+
+void notifier_configure(struct notifier *n, const char *program, const char *command)
+{
+	notifier_set_program(n, command ? "cluster.notify_command" : program);
+	if (n)
+		n->command = command;
+}
 
 void notifier_add(struct notifier *n, const char *event, const struct notifier_var *vars)
 {
@@ -313,6 +325,7 @@ void notifier_set_program(struct notifier *n, const char *program)
 	if (!n)
 		return;
 	n->program = program;
+	n->command = NULL;
 	if (!program)
 		drop_waiting(n);
 }

@@ -30,6 +30,9 @@ struct notifier *notifier_new(
 /* Changes the program for future runs; a NULL program discards the queue. `n` may be NULL. */
 void notifier_set_program(struct notifier *n, const char *program);
 
+/* Does the same, but runs `command` with /bin/sh -c unless it is NULL. */
+void notifier_configure(struct notifier *n, const char *program, const char *command);
+
 /* Runs the event loop until the queue is empty or `limit_ms` has passed. Call at exit, when
  * nothing else uses the loop. Accepts NULL. */
 void notifier_finish(struct notifier *n, unsigned limit_ms);

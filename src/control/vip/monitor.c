@@ -100,13 +100,16 @@ void vip_monitor_connectivity(struct vip *v, struct mono now)
 }
 
 /* Keeps the previous value while all servers are down and briefly afterwards, because a peer may
- * see the first recovery sooner. Rounds up, because 0 means none. */
+ * see the first recovery sooner. Rounds up, because 0 means none. A failing optional command
+ * also gives 0, with which a node keeps its VIPs only until a better one can take them. */
 void vip_monitor_servers(struct vip *v, struct mono now)
 {
 	struct shared_reach r = shared_health_reach(v->deps.shared_health);
 	unsigned share = r.up > 0 ? ELECT_PRIORITY_FULL * r.reached / r.up : 0;
 
-	if (r.checked == 0)
+	if (tracks_optional_failure(&v->tracks))
+		elect_set_priority(v->elect, now, 0);
+	else if (r.checked == 0)
 		elect_set_priority(v->elect, now, ELECT_PRIORITY_FULL);
 	else if (r.up == 0)
 		v->all_down_at = now;

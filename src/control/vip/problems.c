@@ -51,7 +51,9 @@ void vip_report_problems(const struct vip *v, struct problems *list)
 	if (vip_track_failure(v))
 		problems_report(list,
 			&(struct problem){PROBLEM_WARNING, "track_failed", .affects = "*"},
-			"%s, so this node cannot hold VIPs", vip_track_failure(v));
+			"%s, so this node %s", vip_track_failure(v),
+			tracks_failure(&v->tracks) ? "cannot hold VIPs"
+						   : "leaves the VIPs to a healthier one");
 	for (size_t i = 0; i < vip_count(v); i++) {
 		const struct vip_slot *s = &v->slots[i];
 		const char *failure = notifier_pending(v->deps.notifier, s->conf->text);

@@ -50,7 +50,9 @@ bool vip_lacks_gateway(const struct vip *v)
 
 const char *vip_track_failure(const struct vip *v)
 {
-	return tracks_failure(&v->tracks);
+	const char *failure = tracks_failure(&v->tracks);
+
+	return failure ? failure : tracks_optional_failure(&v->tracks);
 }
 
 size_t vip_count(const struct vip *v)

@@ -84,7 +84,9 @@ static void count(struct track *k, const char *cause)
 		log_notice("vip", "tracked command %s passes", k->name);
 		event_log_add(k->owner->events, "vip: tracked command %s passes", k->name);
 	} else {
-		log_warning("vip", "%s: this node cannot hold VIPs", k->failure);
+		log_warning("vip", "%s: this node %s", k->failure,
+			k->conf.required ? "cannot hold VIPs"
+					 : "leaves the VIPs to a healthier one");
 		event_log_add(k->owner->events, "vip: %s", k->failure);
 	}
 	k->owner->changed(k->owner->arg);
@@ -216,13 +218,23 @@ void tracks_release(struct tracks *t)
 		track_free(container_of(it, struct track, node));
 }
 
-const char *tracks_failure(const struct tracks *t)
+static const char *first_failure(const struct tracks *t, bool required)
 {
 	list_for_each (it, &t->all) {
 		const struct track *k = container_of(it, struct track, node);
 
-		if (!k->removed && !k->passing)
+		if (!k->removed && !k->passing && k->conf.required == required)
 			return k->failure;
 	}
 	return NULL;
+}
+
+const char *tracks_failure(const struct tracks *t)
+{
+	return first_failure(t, true);
+}
+
+const char *tracks_optional_failure(const struct tracks *t)
+{
+	return first_failure(t, false);
 }

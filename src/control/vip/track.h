@@ -24,7 +24,8 @@ void tracks_configure(
 /* Kills running commands and forgets all. May be called again. */
 void tracks_release(struct tracks *t);
 
-/* Describes the first failing command, or returns NULL if all pass. */
+/* Describe the first failing command that is required, or that is not. NULL: there is none. */
 const char *tracks_failure(const struct tracks *t);
+const char *tracks_optional_failure(const struct tracks *t);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "ctl/import/formats.h"
 
+#include <pwd.h>
 #include <string.h>
 #include <sysexits.h>
 
@@ -28,7 +29,10 @@ static int usage(FILE *out)
 	fputs("usage: aegisctl import FORMAT FILE… [FORMAT FILE…]\nFORMAT is one of:", out);
 	for (const struct import_format *f = import_formats; f->name; f++)
 		fprintf(out, " %s", f->name);
-	fputs("\nThe configuration goes to standard output and the report to standard error.\n"
+	fputs("\nnginx and Docker Swarm are out of scope.\n"
+	      "keepalived takes --peer ADDRESS… for the nodes that a multicast file does not "
+	      "name.\n"
+	      "The configuration goes to standard output and the report to standard error.\n"
 	      "Exit status: 0 same behaviour, 1 differences or unusable input, 64 usage error.\n",
 		out);
 	return out == stdout ? 0 : EX_USAGE;
@@ -52,6 +56,19 @@ static void run_importers(struct import *im, const struct import_file *files,
 	}
 }
 
+/* Takes the addresses of the --peer at words[i], and returns the index of the last word used. */
+static int take_peers(struct import *im, char *const *words, int i, int n)
+{
+	if (words[i][strlen("--peer")] == '=')
+		im->peers[im->n_peers++] = strchr(words[i], '=') + 1;
+	else if (i + 1 < n)
+		im->peers[im->n_peers++] = words[++i];
+	while (i + 2 < n && strpbrk(words[i + 1], ".:") &&
+		!words[i + 1][strspn(words[i + 1], "0123456789abcdefABCDEF.:")])
+		im->peers[im->n_peers++] = words[++i];
+	return i;
+}
+
 int import_command(char *const *words, int n)
 {
 	const struct import_format *given = n ? format_named(words[0]) : NULL, **formats;
@@ -67,11 +84,16 @@ int import_command(char *const *words, int n)
 	im = import_new();
 	files = arena_array(im->arena, (size_t)n, sizeof(*files));
 	formats = arena_array(im->arena, (size_t)n, sizeof(*formats));
+	im->peers = arena_array(im->arena, (size_t)n, sizeof(*im->peers));
 	for (int i = 1; i < n; i++) {
 		const char *failure;
 
 		if (format_named(words[i])) {
 			given = format_named(words[i]);
+			continue;
+		}
+		if (strcmp(words[i], "--peer") == 0 || strncmp(words[i], "--peer=", 7) == 0) {
+			i = take_peers(im, words, i, n);
 			continue;
 		}
 		failure = import_read(im, words[i], &files[n_files]);
@@ -85,7 +107,13 @@ int import_command(char *const *words, int n)
 	}
 	if (!im->counts[IMPORT_ERROR])
 		run_importers(im, files, formats, n_files);
-	status = import_finish(im, stdout, stderr);
+	if (!conf_find(im->conf, "user") && getpwnam("aegislb"))
+		conf_string(im->conf, "user", "aegislb");
+	if (im->n_peers > 0 && !im->counts[IMPORT_ERROR] && !conf_find(im->conf, "cluster"))
+		import_report(im, IMPORT_ERROR, (struct import_place){"--peer", 0},
+			"needs a keepalived file");
+	status = n_files + im->counts[IMPORT_ERROR] ? import_finish(im, stdout, stderr)
+						    : usage(stderr);
 	import_free(im);
 	return status;
 }

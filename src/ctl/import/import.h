@@ -30,7 +30,9 @@ enum import_verdict {
 struct import {
 	struct arena *arena;
 	struct conf *conf;
-	bool no_files; /* import_read() finds nothing; for fuzzing */
+	bool no_files;	    /* import_read() finds nothing; for fuzzing */
+	const char **peers; /* from --peer */
+	size_t n_peers;
 	struct import_entry *entries;
 	size_t n_entries, counts[IMPORT_VERDICTS]; /* counts include repetitions */
 };

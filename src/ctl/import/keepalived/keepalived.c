@@ -1,427 +1,397 @@
-#include "config-build.h"
-
 #include "ctl/import/keepalived/keepalived.h"
 
-#include "ctl/import/keepalived/parse.h"
+#include "ctl/import/keepalived/internal.h"
 
 #include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { TRACK_MAX = 16, DAY_MS = 86400000, PORT = 7946 };
+enum { VIPS_MAX = 24, PORT = 7946 };
 
-typedef struct keepalived_node node;
-
-struct keepalived {
-	struct import *im;
-	node root;
-	struct conf *cluster;
-	const char *name; /* of this node */
-	bool has_proxy;	  /* aegislb replaces HAProxy too */
-	size_t n_tracks, n_instances;
-};
-
-#define EACH(child, parent)                                                                        \
-	for (node *child = (parent) ? (parent)->first : NULL; child; child = child->next)
-
-/* `list` has a space before and after each word. */
-static bool among(struct keepalived *k, const char *word, const char *list)
+/* Returns an IP address in its canonical spelling, or NULL for anything else. */
+static const char *ip_of(struct keepalived *k, const char *text)
 {
-	return *word && strstr(list, arena_printf(k->im->arena, " %.40s ", word));
+	int family = strchr(text, ':') ? AF_INET6 : AF_INET;
+	char canonical[INET6_ADDRSTRLEN];
+	uint8_t ip[16];
+
+	if (inet_pton(family, text, ip) != 1)
+		return NULL;
+	return arena_strdup(k->im->arena, inet_ntop(family, ip, canonical, sizeof(canonical)));
 }
 
-static node *find(const node *parent, const char *keyword)
-{
-	node *last = NULL;
+/* --- machines --- */
 
-	EACH(child, parent)
-	{
-		if (strcmp(child->w[0], keyword) == 0) {
-			child->used = true;
-			last = child;
-		}
-	}
-	return last;
-}
-
-static void report(struct keepalived *k, enum import_verdict verdict, node *n, const char *reason)
+static node *first_instance(const node *root)
 {
-	import_report(k->im, verdict, n->at, "%.60s: %s", n->w[0], reason);
-	n->used = true;
-}
-
-static const char *value_of(const node *n, const char *keyword)
-{
-	for (size_t i = 1; i < n->n; i++)
-		if (strcmp(n->w[i], keyword) == 0)
-			return n->w[i + 1];
+	EACH_OF (n, root, "vrrp_instance")
+		return n;
 	return NULL;
 }
 
-/* Returns the statement's number, or `fallback` if there is none or it is out of range. */
-static double number(struct keepalived *k, node *n, double min, double max, double fallback)
+static const char *first_vip(const node *instance)
 {
-	char *end = NULL;
-	double value = n ? strtod(n->w[1], &end) : fallback;
-
-	if (!n || (end != n->w[1] && !*end && value >= min && value <= max))
-		return value;
-	report(k, IMPORT_DIFFERS, n,
-		arena_printf(k->im->arena, "found \"%.40s\"; expected a number from %g to %g",
-			n->w[1], min, max));
-	return fallback;
+	EACH_OF (block, instance, "virtual_ipaddress")
+		return block->first ? block->first->w[0] : "";
+	return "";
 }
 
-/* Returns 4 or 6, or 0 for anything but an IP address. */
-static int family_of(const char *text)
+/* Returns a machine's counterpart of an instance, whose name may differ, or NULL. */
+static node *twin_of(const node *instance, const node *machine)
 {
-	uint8_t ip[16];
+	size_t n = strcspn(first_vip(instance), "/");
 
-	return inet_pton(AF_INET, text, ip) == 1 ? 4 : inet_pton(AF_INET6, text, ip) == 1 ? 6 : 0;
+	EACH_OF (other, machine, "vrrp_instance") {
+		if (n == strcspn(first_vip(other), "/") &&
+			strncmp(first_vip(instance), first_vip(other), n) == 0)
+			return other;
+	}
+	return NULL;
 }
 
-static const char *endpoint(struct keepalived *k, const char *ip)
+/* A file that repeats an instance starts another machine. Other files add to the current one. */
+static void add_file(struct keepalived *k, const struct import_file *file)
 {
-	return arena_printf(k->im->arena, family_of(ip) == 6 ? "[%s]:%d" : "%s:%d", ip, PORT);
+	node *parsed = arena_alloc(k->im->arena, sizeof(*parsed));
+	node *machine = &k->machines[k->n_machines - 1];
+
+	keepalived_parse(k->im, file, parsed);
+	if (first_instance(parsed) && twin_of(first_instance(parsed), machine)) {
+		if (k->n_machines == MACHINES_MAX)
+			import_report(k->im, IMPORT_ERROR, parsed->first->at,
+				"too many machines; the limit is 16");
+		else
+			machine = &k->machines[k->n_machines++];
+	}
+	*(machine->last ? &machine->last->next : &machine->first) = parsed->first;
+	machine->last = parsed->last ? parsed->last : machine->last;
+}
+
+/* Adds an address to cluster.peers. Returns it, or NULL after a report. */
+static const char *add_peer(struct keepalived *k, struct import_place at, const char *text)
+{
+	const char *ip = ip_of(k, text);
+
+	if (ip)
+		conf_append(conf_group(k->im->conf, "cluster"), "peers",
+			arena_printf(
+				k->im->arena, strchr(ip, ':') ? "[%s]:%d" : "%s:%d", ip, PORT));
+	else
+		import_report(
+			k->im, IMPORT_DIFFERS, at, "found \"%.60s\"; expected an IP address", text);
+	return ip;
+}
+
+/* Other instances may reach the same machines over another network, so only the first counts. */
+static void add_addresses(struct keepalived *k, size_t machine)
+{
+	const node *instance = twin_of(first_instance(k->machines), &k->machines[machine]);
+	node *source = ka_find(instance, "unicast_src_ip"),
+	     *peers = ka_find(instance, "unicast_peer");
+
+	source = source ? source : ka_find(instance, "mcast_src_ip");
+	if (source)
+		k->addresses[machine] = add_peer(k, source->at, ka_word(source, 1));
+	EACH (peer, peers) {
+		const char *ip = add_peer(k, peer->at, ka_word(peer, 0));
+
+		/* A lone peer is the other machine, whether or not its file is given. */
+		if (k->n_machines <= 2 && peers->first == peers->last && !k->addresses[!machine])
+			k->addresses[!machine] = ip;
+	}
+}
+
+/* With an address for each machine, --peer follows the order of the files. A single --peer with a
+ * single file is the other machine. */
+static void add_given_peers(struct keepalived *k, node *instance)
+{
+	const struct import *im = k->im;
+	size_t at = im->n_peers == 1 || (k->addresses[0] && im->n_peers < k->n_machines);
+
+	for (size_t i = 0; i < im->n_peers; i++) {
+		const char *ip = add_peer(k, (struct import_place){"--peer", 0}, im->peers[i]);
+		bool is_known = false;
+
+		for (size_t m = 0; ip && m < MACHINES_MAX; m++)
+			is_known |= k->addresses[m] && strcmp(k->addresses[m], ip) == 0;
+		while (at < MACHINES_MAX && k->addresses[at])
+			at++;
+		if (!is_known && at < MACHINES_MAX)
+			k->addresses[at] = ip;
+	}
+	if (!k->addresses[1] && !ka_find(instance, "unicast_peer"))
+		ka_report(k, IMPORT_DIFFERS, instance,
+			"aegislb does not use multicast; give the nodes' addresses with --peer");
+}
+
+/* --- priorities --- */
+
+static double priority_of(struct keepalived *k, const node *instance)
+{
+	return ka_number(k, ka_find(instance, "priority"), 1, 1, 255, 100);
+}
+
+static bool starts_as_master(const node *instance)
+{
+	return strcasecmp(ka_word(ka_find(instance, "state"), 1), "MASTER") == 0;
+}
+
+/* keepalived ignores nopreempt in state MASTER. With one file, follow the author's intent. */
+static bool preempts(const struct keepalived *k, const node *instance)
+{
+	return !ka_find(instance, "nopreempt") || (k->n_machines > 1 && starts_as_master(instance));
+}
+
+bool ka_can_be_overtaken(struct keepalived *k, const node *instance, double change)
+{
+	for (size_t i = 0; i < k->n_machines; i++) {
+		const node *other = twin_of(instance, &k->machines[i]);
+
+		if (other && other != instance && preempts(k, other) &&
+			priority_of(k, other) >= priority_of(k, instance) - change)
+			return true;
+	}
+	return k->n_machines == 1;
+}
+
+/* Returns the machine with the highest priority, or -1 after a tie. */
+static int top_machine(struct keepalived *k, const node *instance)
+{
+	double best = 0;
+	int top = -1;
+
+	for (size_t i = 0; i < k->n_machines; i++) {
+		const node *twin = twin_of(instance, &k->machines[i]);
+		double priority = twin ? priority_of(k, twin) : 0;
+
+		if (priority >= best)
+			top = priority > best ? (int)i : -1;
+		best = priority > best ? priority : best;
+	}
+	return top;
+}
+
+static bool is_master(struct keepalived *k, const node *instance)
+{
+	return starts_as_master(instance) || priority_of(k, instance) > 100;
+}
+
+/* One file does not show the other machines' priorities. Several --peer addresses without the
+ * machine's own begin with the first instance's master. */
+static int guess_top_machine(struct keepalived *k, node *instance)
+{
+	const node *first = first_instance(k->root);
+	bool lists_all = k->im->n_peers > 1 && !ka_find(first, "unicast_src_ip") &&
+			 !ka_find(first, "mcast_src_ip");
+
+	ka_report(k, IMPORT_NOTE, instance,
+		"`prefer` is a guess from one file, and must be the same on all nodes; import all "
+		"nodes' files together to compare their priorities");
+	return is_master(k, instance) != (!lists_all || is_master(k, first));
+}
+
+static void set_preference(struct keepalived *k, node *instance, struct conf *vip)
+{
+	int top = k->n_machines > 1	  ? top_machine(k, instance)
+		  : preempts(k, instance) ? guess_top_machine(k, instance)
+					  : -1;
+	const node *best =
+		top >= 0 && k->n_machines > 1 ? twin_of(instance, &k->machines[top]) : instance;
+
+	if (top < 0 || !preempts(k, best))
+		return;
+	if (!k->addresses[top] && (top > 0 || k->n_machines > 1)) {
+		ka_report(k, IMPORT_DIFFERS, instance,
+			"the address of the node with the highest priority is unknown; set "
+			"`prefer`");
+		return;
+	}
+	conf_string(vip, "prefer", k->addresses[top] ? k->addresses[top] : "self");
+	conf_duration(vip, "preempt_delay",
+		(uint64_t)(1000 * ka_number(k, ka_find(best, "preempt_delay"), 1, 0, 1000, 0)));
 }
 
 /* --- VIPs --- */
 
-static const char *name_of(struct keepalived *k, const char *id)
+node *ka_sync_group(const struct keepalived *k, const node *instance)
 {
-	return import_name(k->im, arena_printf(k->im->arena, "lb-%s", id));
+	EACH_OF (group, k->root, "vrrp_sync_group")
+		EACH_OF (block, group, "group")
+			EACH (member, block)
+				for (size_t i = 0; i < member->n; i++)
+					if (strcmp(member->w[i], instance->w[1]) == 0) {
+						ka_word(member, i);
+						ka_word(block, 0);
+						ka_word(group, 1);
+						return group;
+					}
+	return NULL;
 }
 
-/* A BACKUP with one unicast peer can name that peer as the peer's own import does. */
-static void set_preference(struct keepalived *k, const node *instance, struct conf *vip)
+/* Counts the VIPs whose setting `key` starts with `prefix`. */
+static size_t count_vips(struct keepalived *k, const char *key, const char *prefix)
 {
-	node *state = find(instance, "state"), *delay = find(instance, "preempt_delay");
-	const node *peers = find(instance, "unicast_peer");
-	bool master = number(k, find(instance, "priority"), 1, 255, 100) == 255 ||
-		      (state && strcasecmp(state->w[1], "MASTER") == 0);
+	size_t n = 0;
 
-	if (find(instance, "nopreempt"))
-		return;
-	if (master) {
-		conf_string(k->im->conf, "node", k->name);
-		conf_string(vip, "prefer", k->name);
-	} else if (peers && peers->first && !peers->first->next &&
-		   find(instance, "unicast_src_ip")) {
-		conf_string(vip, "prefer", name_of(k, peers->first->w[0]));
-	}
-	if (delay && conf_find(vip, "prefer"))
-		conf_duration(
-			vip, "preempt_delay", (uint64_t)(1000 * number(k, delay, 0, 1000, 0)));
-	import_report(k->im, IMPORT_NOTE, instance->at,
-		"vrrp_instance: `prefer` replaces priorities; on all nodes it must name the one "
-		"with the highest priority");
-}
-
-static bool has_vip(struct keepalived *k, const char *ip)
-{
 	for (const struct conf *vip = conf_list(k->cluster, "vips")->first; vip; vip = vip->next)
-		if (strncmp(vip->first->text, ip, strlen(ip)) == 0 &&
-			vip->first->text[strlen(ip)] == '/')
-			return true;
-	return false;
+		n += strncmp(conf_find(vip, key)->text, prefix, strlen(prefix)) == 0;
+	return n;
 }
 
-static void add_vip(struct keepalived *k, const node *instance, node *n)
+static struct conf *add_vip(struct keepalived *k, const node *instance, node *n)
 {
-	const char *ip = arena_printf(k->im->arena, "%.*s", (int)strcspn(n->w[0], "/"), n->w[0]);
-	const char *slash = strchr(n->w[0], '/'), *device = value_of(n, "dev");
-	const node *interface = find(instance, "interface");
-	long all = family_of(ip) == 4 ? 32 : 128;
+	const char *text = ka_word(n, 0), *slash = strchr(text, '/'), *device = ka_option(n, "dev");
+	const char *ip =
+		ip_of(k, arena_printf(k->im->arena, "%.*s", (int)strcspn(text, "/"), text));
+	long all = strchr(text, ':') ? 128 : 32;
 	char *end = NULL;
 	long bits = slash ? strtol(slash + 1, &end, 10) : all;
 	struct conf *vip;
 
-	n->used = true;
-	if (!family_of(ip) || bits < 1 || bits > all || (end && *end) || has_vip(k, ip)) {
-		report(k, IMPORT_DIFFERS, n,
-			"left out: expected a new IP address with an optional prefix length");
-	} else if (!device && !interface) {
-		report(k, IMPORT_DIFFERS, n, "left out: the instance has no interface");
-	} else {
-		vip = conf_group(conf_list(k->cluster, "vips"), NULL);
-		conf_string(vip, "address", arena_printf(k->im->arena, "%s/%ld", ip, bits));
-		conf_string(vip, "interface", device ? device : interface->w[1]);
-		set_preference(k, instance, vip);
-		if (value_of(n, "label"))
-			report(k, IMPORT_NOTE, n, "the address gets no label");
-	}
-}
-
-/* --- tracking --- */
-
-static node *definition_of(struct keepalived *k, const char *keyword, const char *name)
-{
-	EACH(n, &k->root)
-	{
-		if (strcmp(n->w[0], keyword) == 0 && strcmp(n->w[1], name) == 0) {
-			n->used = true;
-			return n;
-		}
-	}
-	return NULL;
-}
-
-static struct conf *add_track(struct keepalived *k, node *n, const char *name, const char *command)
-{
-	struct conf *track;
-
-	name = import_name(k->im, name);
-	for (track = conf_list(k->cluster, "track")->first; track; track = track->next)
-		if (strcmp(track->first->text, name) == 0)
-			return NULL;
-	if (k->n_tracks++ >= TRACK_MAX) {
-		report(k, IMPORT_DIFFERS, n, "left out: the limit is 16 tracked commands");
+	if (!ip || bits < 1 || bits > all || (end && *end) || strncmp(ip, "fe80:", 5) == 0 ||
+		count_vips(k, "address", arena_printf(k->im->arena, "%s/", ip)) > 0) {
+		ka_report(k, IMPORT_DIFFERS, n,
+			"left out: expected a new routable IP address with an optional prefix "
+			"length");
 		return NULL;
 	}
-	if (k->n_instances > 1)
-		report(k, IMPORT_DIFFERS, n,
-			"a tracked command applies to the VIPs of all instances");
-	track = conf_group(conf_list(k->cluster, "track"), NULL);
-	conf_string(track, "name", name);
-	conf_string(track, "command", command);
-	return track;
-}
-
-static bool is_replaced(struct keepalived *k, node *n, const char *command)
-{
-	if (!k->has_proxy || !strcasestr(command, "haproxy"))
-		return false;
-	report(k, IMPORT_UNNECESSARY, n,
-		"taken to check HAProxy; a node releases its VIPs when aegislb stops");
-	return true;
-}
-
-static void track_script(struct keepalived *k, node *use)
-{
-	const node *definition = definition_of(k, "vrrp_script", use->w[0]);
-	node *script = find(definition, "script"), *weight = find(definition, "weight");
-	node *timeout = find(definition, "timeout"), *interval = find(definition, "interval");
-	node *fall = find(definition, "fall"), *rise = find(definition, "rise");
-	const char *command = script ? script->w[1] : "";
-	struct conf *track;
-
-	use->used = true;
-	for (size_t i = 2; script && i < script->n; i++)
-		command = arena_printf(k->im->arena, "%s %s", command, script->w[i]);
-	if (!*command) {
-		report(k, IMPORT_DIFFERS, use,
-			"there is no vrrp_script with this name and a script");
-		return;
+	if (count_vips(k, "address", "") == VIPS_MAX) {
+		ka_report(k, IMPORT_DIFFERS, n, "left out: the limit is 24 VIPs");
+		return NULL;
 	}
-	track = is_replaced(k, script, command) ? NULL : add_track(k, use, use->w[0], command);
-	if (!track)
-		return;
-	conf_duration(track, "interval", (uint64_t)(1000 * number(k, interval, 0.05, 3600, 1)));
-	if (timeout)
-		conf_duration(
-			track, "timeout", (uint64_t)(1000 * number(k, timeout, 0.05, 3600, 1)));
-	if (fall)
-		conf_int(track, "fall", (long long)number(k, fall, 1, 1000, 1));
-	if (rise)
-		conf_int(track, "rise", (long long)number(k, rise, 1, 1000, 1));
-	if ((weight && number(k, weight, -254, 254, 0) != 0) || value_of(use, "weight"))
-		report(k, IMPORT_DIFFERS, weight ? weight : use,
-			"a failing node always releases its VIPs, even if the command fails on "
-			"every node");
+	vip = conf_group(conf_list(k->cluster, "vips"), NULL);
+	conf_string(vip, "address", arena_printf(k->im->arena, "%s/%ld", ip, bits));
+	device = device ? device : ka_word(ka_find(instance, "interface"), 1);
+	if (*device)
+		conf_string(vip, "interface", device);
+	if (!!ka_option(n, "label") + !!ka_option(n, "brd") + !!ka_option(n, "scope") > 0)
+		ka_report(k, IMPORT_NOTE, n,
+			"the address gets global scope, and no label or broadcast address");
+	return vip;
 }
 
-static bool is_plain(const char *word)
+/* Returns the first of the instances that move together with this one. */
+static node *leader_of(const struct keepalived *k, node *instance)
 {
-	return *word && *word != '-' &&
-	       !word[strspn(
-		       word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.")];
-}
+	const node *group = ka_sync_group(k, instance);
 
-static void track_process(struct keepalived *k, node *use)
-{
-	const node *definition = definition_of(k, "vrrp_track_process", use->w[0]);
-	node *process = find(definition, "process");
-	const char *name = process ? process->w[1] : use->w[0];
-
-	use->used = true;
-	if (is_replaced(k, process ? process : use, name))
-		find(definition, "weight");
-	else if (definition && is_plain(name))
-		add_track(k, use, use->w[0], arena_printf(k->im->arena, "pidof %s", name));
-	else
-		report(k, IMPORT_DIFFERS, use,
-			"expected a vrrp_track_process with a plain process name");
-}
-
-static void track_interface(struct keepalived *k, const node *instance, node *use)
-{
-	const node *own = find(instance, "interface");
-
-	use->used = true;
-	if (own && strcmp(own->w[1], use->w[0]) == 0)
-		report(k, IMPORT_UNNECESSARY, use, "aegislb watches the interface of each VIP");
-	else if (use->n > 1 || !is_plain(use->w[0]))
-		report(k, IMPORT_DIFFERS, use, "expected an interface name without a weight");
-	else
-		add_track(k, use, use->w[0],
-			arena_printf(
-				k->im->arena, "grep -qx 1 /sys/class/net/%s/carrier", use->w[0]));
-}
-
-/* --- instances --- */
-
-static void add_peers(struct keepalived *k, const node *instance)
-{
-	node *source = find(instance, "unicast_src_ip"), *peers = find(instance, "unicast_peer");
-
-	if (!source)
-		source = find(instance, "mcast_src_ip");
-	if (source && !family_of(source->w[1]))
-		report(k, IMPORT_DIFFERS, source, "expected an IP address");
-	else if (source && !conf_find(k->cluster, "bind")->text[0])
-		conf_string(k->cluster, "bind", endpoint(k, source->w[1]));
-	EACH(peer, peers)
-	{
-		peer->used = true;
-		if (family_of(peer->w[0]))
-			conf_append(k->cluster, "peers", endpoint(k, peer->w[0]));
-		else
-			report(k, IMPORT_DIFFERS, peer, "expected an IP address");
+	EACH_OF (other, group ? k->root : NULL, "vrrp_instance") {
+		if (ka_sync_group(k, other) == group)
+			return other;
 	}
+	return instance;
 }
 
+/* A group is named after its first VIP, because instance names may differ between machines. */
 static void add_instance(struct keepalived *k, node *instance)
 {
-	instance->used = true;
-	add_peers(k, instance);
-	EACH(block, instance)
-	{
-		bool vips = among(k, block->w[0], " virtual_ipaddress virtual_ipaddress_excluded ");
+	node *leader = leader_of(k, instance), *group = ka_sync_group(k, instance);
+	const char *name = import_name(
+		k->im, arena_printf(k->im->arena, "%.*s", (int)strcspn(first_vip(leader), "/"),
+			       first_vip(leader)));
+	struct conf *first = NULL;
+	size_t n = 0;
 
-		if (!vips && !among(k, block->w[0], " track_script track_process track_interface "))
-			continue;
-		block->used = true;
-		EACH(n, block)
-		{
-			if (vips)
-				add_vip(k, instance, n);
-			else if (strcmp(block->w[0], "track_script") == 0)
-				track_script(k, n);
-			else if (strcmp(block->w[0], "track_process") == 0)
-				track_process(k, n);
-			else
-				track_interface(k, instance, n);
+	ka_word(instance, 1);
+	EACH (block, instance)
+		EACH (line,
+			ka_among(block->w[0], " virtual_ipaddress virtual_ipaddress_excluded ") &&
+					ka_word(block, 0)
+				? block
+				: NULL) {
+			struct conf *vip = add_vip(k, instance, line);
+
+			first = first ? first : vip;
+			if (vip && (n++ > 0 || group)) {
+				conf_string(first, "group", name);
+				conf_string(vip, "group", name);
+			}
 		}
+	if (!first) {
+		ka_report(k, IMPORT_DIFFERS, instance, "found no usable virtual_ipaddress");
+		return;
 	}
+	if (leader == instance)
+		set_preference(k, instance, first);
+	ka_add_scripts(k, instance, instance, first->first->text);
+	if (group && leader == instance)
+		ka_add_scripts(k, group, instance, first->first->text);
 }
 
-/* Multicast VRRP needs no addresses, so the file may not have them. */
-static void complete_addresses(struct keepalived *k, node *instance)
+static struct conf *translate_machine(struct keepalived *k, node *machine)
 {
-	if (!conf_find(k->cluster, "bind")->text[0]) {
-		conf_comment(conf_string(k->cluster, "bind", endpoint(k, "192.0.2.1")),
-			"Replace this with the node's own address.");
-		report(k, IMPORT_DIFFERS, instance,
-			"the file does not have this node's IP address; set cluster.bind");
-	}
-	if (conf_is_empty(conf_find(k->cluster, "peers"))) {
-		conf_append(k->cluster, "peers", endpoint(k, "192.0.2.2"));
-		conf_comment(conf_find(k->cluster, "peers"),
-			"Replace this with the addresses of the other nodes.");
-		report(k, IMPORT_DIFFERS, instance,
-			"aegislb does not use multicast; list the other nodes in cluster.peers");
-	}
-	report(k, IMPORT_NOTE, instance,
-		"aegislb does not speak VRRP; switch all nodes, and give them one key file from "
-		"`aegislb --genkey`");
+	k->root = machine;
+	k->cluster = conf_new(k->im->arena);
+	k->cases = "";
+	ka_find(machine, "global_defs");
+	EACH_OF (instance, machine, "vrrp_instance")
+		add_instance(k, instance);
+	if (*k->cases)
+		conf_string(k->cluster, "notify_command",
+			arena_printf(k->im->arena,
+				"e=$AEGISLB_VIP,$AEGISLB_STATE,$AEGISLB_OWNER; %sexit 0",
+				k->cases));
+	return k->cluster;
 }
 
-static void report_rest(struct keepalived *k, const node *parent)
+/* Reports what a machine does differently from the first. Interfaces may have different names,
+ * because the daemon can find them by route. */
+static void compare(struct keepalived *k, struct conf *first, struct conf *other)
 {
-	EACH(n, parent)
-	{
-		const char *word = n->w[0];
+	static const char *const keys[] = {"vips", "track", "notify_command"};
 
-		if (n->used) {
-			import_translated(k->im, n->at);
-			report_rest(k, n);
-		} else if (among(k, word,
-				   " authentication virtual_router_id advert_int version preempt "
-				   "state priority nopreempt interface "
-				   "preempt_delay native_ipv6 accept debug dont_track_primary "
-				   "check_unicast_src promote_secondaries "
-				   "lvs_id max_auto_priority ") ||
-			   strncmp(word, "garp_", 5) == 0 ||
-			   (parent != &k->root && strncmp(word, "vrrp_", 5) == 0)) {
-			report(k, IMPORT_UNNECESSARY, n,
-				"only concerns VRRP, which the cluster protocol replaces");
-		} else if (among(k, word, " script_user enable_script_security user init_fail ")) {
-			report(k, IMPORT_UNNECESSARY, n,
-				"commands run as aegislb's user, and must pass before it takes a "
-				"VIP");
-		} else if (among(k, word, " vrrp_script vrrp_track_process ") ||
-			   strncmp(word, "smtp_", 5) == 0 ||
-			   strncmp(word, "notification_email", 18) == 0) {
-			report(k,
-				strcmp(word, "smtp_alert") == 0 ? IMPORT_DIFFERS
-								: IMPORT_UNNECESSARY,
-				n,
-				word[0] == 'v' ? "no instance uses it" : "aegislb sends no mail");
-		} else if (strncmp(word, "notify", 6) == 0) {
-			report(k, IMPORT_DIFFERS, n,
-				"call it from a cluster.notify program, which gets the state in "
-				"AEGISLB_STATE");
-		} else if (strncmp(word, "virtual_server", 14) == 0) {
-			report(k, IMPORT_DIFFERS, n,
-				"aegislb does not program IPVS; write a TCP listener");
-		} else {
-			report(k, IMPORT_DIFFERS, n, "unknown or not supported");
+	for (struct conf *a = conf_list(first, "vips")->first, *b = conf_list(other, "vips")->first;
+		a && b; a = a->next, b = b->next)
+		if (!conf_equal(conf_find(a, "interface"), conf_find(b, "interface"))) {
+			conf_remove(a, "interface");
+			conf_remove(b, "interface");
 		}
-	}
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		if (!conf_equal(conf_find(first, keys[i]), conf_find(other, keys[i])))
+			import_report(k->im, IMPORT_DIFFERS, k->root->first->at,
+				"this machine needs another cluster.%s than the first, which is "
+				"used",
+				keys[i]);
 }
 
-/* router_id is often the same on all machines, so it cannot name a node. */
-static void name_node(struct keepalived *k, const node *first)
+static void translate(struct keepalived *k, node *first)
 {
-	node *id = find(find(&k->root, "global_defs"), "router_id");
-	const node *source = find(first, "unicast_src_ip"), *priority = find(first, "priority");
+	struct conf *cluster = conf_group(k->im->conf, "cluster"), *result;
 
-	if (id)
-		report(k, IMPORT_UNNECESSARY, id, "a node is named by `node` or its host name");
-	k->name = name_of(k, source ? source->w[1] : priority ? priority->w[1] : "100");
-	if (source)
-		conf_string(k->im->conf, "node", k->name);
+	conf_string(cluster, "node_names", "address");
+	conf_string(cluster, "keys", "/etc/aegislb/cluster.key");
+	for (size_t i = 0; i < k->n_machines; i++)
+		add_addresses(k, i);
+	add_given_peers(k, first);
+	result = translate_machine(k, k->machines);
+	for (size_t i = 1; i < k->n_machines; i++)
+		compare(k, result, translate_machine(k, &k->machines[i]));
+	for (const struct conf *c = result->first; c; c = c->next)
+		conf_copy(cluster, c->key, c);
+	for (size_t i = 0; i < k->n_machines; i++)
+		ka_report_rest(k, &k->machines[i]);
+	ka_report(k, IMPORT_NOTE, first,
+		"aegislb does not speak VRRP; switch all nodes, open UDP and TCP port 7946 between "
+		"them, and give them one key file from `aegislb --genkey`");
+	ka_report(k, IMPORT_NOTE, first,
+		"of two nodes, one takes over only while its default gateway answers ARP; without "
+		"one, set cluster.gateway, or cluster.quorum = \"none\" to allow split brain as "
+		"VRRP does");
 }
 
 void import_keepalived(struct import *im, const struct import_file *files, size_t n)
 {
-	struct keepalived k = {
-		.im = im, .has_proxy = !conf_is_empty(conf_find(im->conf, "listeners"))};
-	node *first = NULL;
+	struct keepalived k = {.im = im,
+		.n_machines = 1,
+		.has_proxy = !conf_is_empty(conf_find(im->conf, "listeners"))};
 
 	for (size_t i = 0; i < n; i++)
-		keepalived_parse(im, &files[i], &k.root);
-	EACH(instance, &k.root)
-	if (strcmp(instance->w[0], "vrrp_instance") == 0 && k.n_instances++ == 0)
-		first = instance;
-	if (!first && !im->counts[IMPORT_ERROR])
+		add_file(&k, &files[i]);
+	if (!first_instance(k.machines) && !im->counts[IMPORT_ERROR])
 		import_report(im, IMPORT_ERROR, (struct import_place){files[0].name, 0},
 			"found no vrrp_instance");
-	if (!first || im->counts[IMPORT_ERROR])
-		return;
-	k.cluster = conf_group(im->conf, "cluster");
-	conf_string(k.cluster, "name", import_name(im, first->w[1]));
-	conf_string(k.cluster, "bind", "");
-	conf_list(k.cluster, "peers");
-	conf_string(k.cluster, "keys", "/etc/aegislb/cluster.key");
-	name_node(&k, first);
-	EACH(instance, &k.root)
-	if (strcmp(instance->w[0], "vrrp_instance") == 0)
-		add_instance(&k, instance);
-	complete_addresses(&k, first);
-	if (conf_is_empty(conf_find(k.cluster, "vips")))
-		report(&k, IMPORT_DIFFERS, first, "found no usable virtual_ipaddress");
-	report_rest(&k, &k.root);
+	if (!im->counts[IMPORT_ERROR])
+		translate(&k, first_instance(k.machines));
 }
 
 bool keepalived_detect(const char *text)

@@ -1,4 +1,4 @@
-/* Imports keepalived.conf as a `cluster` group. The files describe one machine. */
+/* Imports keepalived.conf as a `cluster` group. The files describe one machine or several. */
 #ifndef CTL_IMPORT_KEEPALIVED_KEEPALIVED_H
 #define CTL_IMPORT_KEEPALIVED_KEEPALIVED_H
 

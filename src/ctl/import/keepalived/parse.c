@@ -134,8 +134,8 @@ static void parse_line(struct parser *p, const char *s)
 	size_t n = 0;
 
 	while (*(s += strspn(s, " \t")) && !strchr("#!", *s) && !p->failed) {
-		bool quoted = *s == '"';
-		size_t length = quoted ? strcspn(s + 1, "\"")
+		bool quoted = *s == '"' || *s == '\'';
+		size_t length = quoted ? strcspn(s + 1, (char[]){*s, '\0'})
 				       : strcspn(s, s[1] == '{' && *s == '$' ? " \t#!" : " \t#!{}");
 
 		if (*s == '{' || *s == '}') {

@@ -10,7 +10,7 @@ struct keepalived_node {
 	struct import_place at;
 	const char **w; /* n words, followed by three empty ones */
 	size_t n;
-	bool used;
+	uint32_t used; /* bit N: a translation used word N */
 	struct keepalived_node *parent, *first, *last, *next;
 };
 

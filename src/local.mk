@@ -61,3 +61,18 @@ src/challenge.gen.c: $(challenge).html $(challenge).js
 	sed -e '/@SCRIPT[@]/{r $(srcdir)/$(challenge).js' -e 'd;}' $(srcdir)/$(challenge).html | \
 	od -An -v -tx1 | sed 's/ *\([0-9a-f][0-9a-f]\)/0x\1,/g'; echo '0};'; } >$@.tmp
 	@mv $@.tmp $@
+
+# The build's version is rewritten only when it changes, so a commit recompiles this one file.
+nodist_src_libaegislb_a_SOURCES += src/build.gen.c
+nodist_src_libctl_a_SOURCES = src/build.gen.c
+EXTRA_DIST += src/build-id.sh
+CLEANFILES += src/build.gen.c src/build.gen.c.tmp
+src/build.gen.c: always
+	@$(MKDIR_P) src
+	@id=$$($(SHELL) $(srcdir)/src/build-id.sh) && \
+	printf '#include "base/build.h"\nconst char build_version[] = "%.31s";\n' "$(PACKAGE_VERSION)+$$id" >$@.tmp
+	@if cmp -s $@.tmp $@; then rm $@.tmp; else mv $@.tmp $@; fi
+.PHONY: always
+always:
+dist-hook:
+	$(SHELL) $(srcdir)/src/build-id.sh >$(distdir)/BUILD-ID

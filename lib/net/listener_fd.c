@@ -119,8 +119,11 @@ bool listener_fd_revive(int fd)
 	       set_int(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, LISTENER_FD_DEFER_S);
 }
 
-const char *listener_fd_advice(const struct addr *addr, int error)
+const char *listener_fd_advice(
+	const struct addr *addr, bool udp, int error, char buf[PORT_HOLDER_MAX])
 {
+	if (error == EADDRINUSE)
+		return port_holder(addr, udp, buf);
 	if (error != EACCES || addr->port >= 1024)
 		return "";
 	return "; use a port of 1024 or higher, start as root, grant CAP_NET_BIND_SERVICE "

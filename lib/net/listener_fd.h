@@ -9,6 +9,7 @@
 #define NET_LISTENER_FD_H
 
 #include "net/addr.h"
+#include "net/port_holder.h"
 
 #include <stddef.h>
 
@@ -33,8 +34,10 @@ struct listener_fd_error {
 bool listener_fd_open(
 	const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error);
 
-/* Returns the remedies to append to a bind error if it means a privileged port, or else "". */
-const char *listener_fd_advice(const struct addr *addr, int error);
+/* Returns what to append to a bind error: the holder of a port that is in use, the remedies for a
+ * privileged port, or else "". */
+const char *listener_fd_advice(
+	const struct addr *addr, bool udp, int error, char buf[PORT_HOLDER_MAX]);
 
 enum listener_fd_retirement {
 	LISTENER_FD_DROPS,   /* new SYNs are dropped, and clients retry after a second */

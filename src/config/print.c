@@ -120,6 +120,11 @@ static bool is_under(struct config_reader *r, const config_setting_t *s, const c
 	return s && strstr(keys, arena_printf(r->scratch, " %s ", config_setting_name(s))) != NULL;
 }
 
+static bool has_scheme(const char *text, const char *scheme)
+{
+	return strncasecmp(text, scheme, strlen(scheme)) == 0 && text[strlen(scheme)];
+}
+
 /* Tests whether a free-form string may hold a credential. */
 static bool is_secret(struct config_reader *r, const config_setting_t *s, const char *text)
 {
@@ -132,7 +137,7 @@ static bool is_secret(struct config_reader *r, const config_setting_t *s, const 
 	if (is_under(r, s, " value template prefix regex ") && !is_under(r, group, " targets ") &&
 		config_setting_lookup_string(group, "name", &name))
 		return is_variable || redact_is_secret_name(span_str(name)) ||
-		       strncasecmp(text, "Bearer ", 7) == 0 || strncasecmp(text, "Basic ", 6) == 0;
+		       has_scheme(text, "Bearer ") || has_scheme(text, "Basic ");
 	if (is_under(r, s, " send send_hex command track ") ||
 		(is_under(r, s, " body ") && is_under(r, group, " health ")))
 		return is_variable || redact_is_secret_name(span_str(text));

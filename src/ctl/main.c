@@ -1,6 +1,7 @@
 /* aegisctl: inspects and controls a running aegislb over its status socket. */
 #include "config-build.h"
 
+#include "base/build.h"
 #include "base/nearest.h"
 #include "ctl/bans.h"
 #include "ctl/check.h"
@@ -414,7 +415,7 @@ int main(int argc, char **argv)
 			return EXIT_SUCCESS;
 		}
 		if (option == 'v') {
-			printf("aegisctl %s\n", PACKAGE_VERSION);
+			printf("aegisctl %s\n", build_version);
 			return EXIT_SUCCESS;
 		}
 		if (option == 'j')

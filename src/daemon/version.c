@@ -1,5 +1,6 @@
 #include "config-build.h"
 
+#include "base/build.h"
 #include "daemon/version.h"
 
 #include <event2/event.h>
@@ -10,9 +11,21 @@
 #include <openssl/crypto.h>
 #include <sodium.h>
 
+#ifdef HAVE_HTTP3
+#define HTTP3 "yes"
+#else
+#define HTTP3 "no"
+#endif
+#ifdef HAVE_MIRROR
+#define MIRROR "yes"
+#else
+#define MIRROR "no"
+#endif
+
 void version_print(FILE *out)
 {
-	fprintf(out, "aegislb %s\n", PACKAGE_VERSION);
+	fprintf(out, "aegislb %s\n", build_version);
+	fprintf(out, "features: HTTP/3 %s, connection mirroring %s\n", HTTP3, MIRROR);
 	fprintf(out, "libevent %s\n", event_get_version());
 	fprintf(out, "%s\n", OpenSSL_version(OPENSSL_VERSION));
 	/* libconfig has no runtime version function. */

@@ -217,7 +217,7 @@ static void escape(const char *from, unsigned char last, char *to, size_t size)
 	to[n] = '\0';
 }
 
-/* Formats a text line. For syslog it omits the time and level, which syslog adds. */
+/* Formats a text line. It omits the time where the reader adds its own, and for syslog the level too. */
 static int format_text(char line[LINE_MAX_BYTES], enum config_log_level level, const char *area,
 	const char *message)
 {
@@ -225,6 +225,9 @@ static int format_text(char line[LINE_MAX_BYTES], enum config_log_level level, c
 
 	if (sinks.event.kind == LOG_SINK_SYSLOG)
 		return snprintf(line, LINE_MAX_BYTES, "%s: %s\n", area, message);
+	if (sinks.event.journal)
+		return snprintf(
+			line, LINE_MAX_BYTES, "%s %s: %s\n", levels[level].name, area, message);
 	return snprintf(line, LINE_MAX_BYTES, "%s %s %s: %s\n", log_time(log_wall_us(), when),
 		levels[level].name, area, message);
 }

@@ -121,7 +121,7 @@ static void explain_overlap(const struct sockets *s, const struct bind_request *
 static struct socket_set *open_set(struct sockets *s, const struct bind_request *at)
 {
 	struct listener_fd_error error = {0};
-	char name[INHERIT_NAME_MAX];
+	char name[INHERIT_NAME_MAX], holder[PORT_HOLDER_MAX];
 	struct socket_set *set = malloc(sizeof(*set) + s->n_workers * sizeof(set->fds[0]));
 
 	if (!set) {
@@ -134,7 +134,7 @@ static struct socket_set *open_set(struct sockets *s, const struct bind_request 
 			&at->bind->addr, set->fds, s->n_workers, &error)) {
 		snprintf(at->why, at->why_size, "listener %s cannot listen on %s: %s: %s%s",
 			at->listener, at->bind->text, error.what, strerror(error.number),
-			listener_fd_advice(&at->bind->addr, error.number));
+			listener_fd_advice(&at->bind->addr, at->udp, error.number, holder));
 		if (error.number == EADDRINUSE)
 			explain_overlap(s, at);
 		free(set);

@@ -3,6 +3,7 @@
 #include "control/cluster/cluster.h"
 
 #include "base/bug.h"
+#include "base/build.h"
 #include "base/sparse.h"
 #include "control/cluster/epoch_internal.h"
 #include "control/cluster/internal.h"
@@ -423,12 +424,12 @@ bool cluster_forget(struct cluster *cl, uint64_t id)
 static bool refuse_port(
 	const struct config *c, const char *what, const char *kind, char *why, size_t why_size)
 {
-	char text[ADDR_TEXT_MAX];
+	char text[ADDR_TEXT_MAX], holder[PORT_HOLDER_MAX];
 	int error = errno;
 
 	snprintf(why, why_size, "the cluster cannot use %s %s (cluster.bind): %s: %s%s", kind,
 		addr_format(&c->cluster.bind, text), what, strerror(error),
-		listener_fd_advice(&c->cluster.bind, error));
+		listener_fd_advice(&c->cluster.bind, text_eq(kind, "UDP"), error, holder));
 	return false;
 }
 
@@ -504,7 +505,7 @@ struct gossip *cluster_gossip_new(struct cluster *cl, uint64_t epoch)
 			.n_peers = n_peers,
 			.epoch = epoch,
 			.seed = seed,
-			.version = PACKAGE_VERSION,
+			.version = build_version,
 			.items = {ITEMS_LIVE, ITEMS_TOMBSTONES},
 		},
 		(struct gossip_time){mono_now(), wall_ms});

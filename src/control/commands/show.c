@@ -3,6 +3,7 @@
 
 #include "config-build.h"
 
+#include "base/build.h"
 #include "control/core/process.h"
 #include "control/stats/sampler.h"
 #include "control/workers/workers.h"
@@ -17,7 +18,7 @@ static const struct show_command_deps *deps_of(const struct command *cmd)
 
 static void run_version(struct command *cmd)
 {
-	command_reply(cmd, SEVERITY_INFO, "%s", PACKAGE_VERSION);
+	command_reply(cmd, SEVERITY_INFO, "%s", build_version);
 }
 
 static void run_backend(struct command *cmd)

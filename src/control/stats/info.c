@@ -2,6 +2,7 @@
  * its Debian build nor we have). */
 #include "config-build.h"
 
+#include "base/build.h"
 #include "control/core/process.h"
 #include "control/stats/column.h"
 #include "control/stats/sampler.h"
@@ -161,7 +162,7 @@ static const struct stat_column keys[INFO_KEYS] = {
 
 struct info {
 	struct stat_value values[INFO_KEYS];
-	char uptime[32];
+	char uptime[32], version[48];
 };
 
 static void number(struct info *i, enum info_key key, uint64_t n)
@@ -189,9 +190,10 @@ static void put_program(const struct stat_deps *deps, struct info *i)
 
 	text(i, INFO_NAME, "aegislb");
 	/* Tools choose their commands by the leading HAProxy version. */
-	text(i, INFO_VERSION, "2.6.0-aegislb-" PACKAGE_VERSION);
+	snprintf(i->version, sizeof(i->version), "2.6.0-aegislb-%s", build_version);
+	text(i, INFO_VERSION, i->version);
 	text(i, INFO_RELEASE_DATE, RELEASE_DATE);
-	text(i, INFO_BUILD_INFO, PACKAGE_VERSION);
+	text(i, INFO_BUILD_INFO, build_version);
 	number(i, INFO_NBTHREAD, deps->workers->count);
 	number(i, INFO_NBPROC, 1);
 	number(i, INFO_PROCESS_NUM, 1);

@@ -1,6 +1,7 @@
 /* The metrics of this node itself: its process, threads, certificates and interfaces. */
 #include "control/stats/metrics_internal.h"
 
+#include "base/build.h"
 #include "config-build.h"
 #include "control/anycast/anycast.h"
 #include "control/bans/bans.h"
@@ -35,7 +36,7 @@ void metrics_write_process(struct metrics_writer *w)
 			"Access log records lost to a full disk or a slow reader.");
 	const struct metrics_deps *deps = w->deps;
 	struct textbuf_label labels[] = {
-		label("version", PACKAGE_VERSION), label("node", deps->process->config->node)};
+		label("version", build_version), label("node", deps->process->config->node)};
 
 	family(w, &info);
 	textbuf_sample_u64(w->out, &info, labels, 2, 1);

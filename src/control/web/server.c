@@ -88,7 +88,7 @@ static struct evconnlistener *listen_on(
 {
 	struct listener_fd_error error;
 	struct evconnlistener *listener;
-	char text[ADDR_TEXT_MAX], name[INHERIT_NAME_MAX];
+	char text[ADDR_TEXT_MAX], name[INHERIT_NAME_MAX], holder[PORT_HOLDER_MAX];
 	int fd;
 
 	inherit_name("status-http", addr, name);
@@ -96,7 +96,7 @@ static struct evconnlistener *listen_on(
 		!listener_fd_open(addr, &fd, 1, &error)) {
 		snprintf(why, why_size, "status.http cannot listen on %s: %s: %s%s",
 			addr_format(addr, text), error.what, strerror(error.number),
-			listener_fd_advice(addr, error.number));
+			listener_fd_advice(addr, false, error.number, holder));
 		return NULL;
 	}
 	listener = evconnlistener_new(

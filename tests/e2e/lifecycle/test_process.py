@@ -4,6 +4,7 @@ import grp
 import os
 import pathlib
 import pwd
+import re
 import signal
 import socket
 import subprocess
@@ -32,6 +33,7 @@ def refused(tmp_path, text):
 def test_version_and_help():
     version, usage = run("--version"), run("--help")
     assert version.returncode == 0 and "OpenSSL" in version.stdout and "libevent" in version.stdout
+    assert re.match(r"aegislb \d+\.\d+\.\d+\+[gs][0-9a-f]{8}\b.*\nfeatures: HTTP/3 (yes|no), ", version.stdout)
     assert usage.returncode == 0 and len(usage.stdout.splitlines()) <= 50
     assert max(map(len, usage.stdout.splitlines())) <= 100
 
@@ -97,6 +99,35 @@ def test_a_port_in_use_is_71_and_named(site):
     assert balancer.exit_status() == 71
     assert ":443" in balancer.log().splitlines()[-1]
     site.balancer = None
+
+
+@pytest.mark.parametrize("kind, held, wanted", [(socket.SOCK_STREAM, "127.0.0.1", "*"),
+                                                (socket.SOCK_STREAM, "::", "127.0.0.1"),
+                                                (socket.SOCK_DGRAM, "127.0.0.1", "127.0.0.1")])
+def test_a_port_in_use_names_its_holder(site, tmp_path, kind, held, wanted):
+    with socket.socket(socket.AF_INET6 if ":" in held else socket.AF_INET, kind) as holder:
+        holder.bind((held, 4430))
+        if kind == socket.SOCK_STREAM:
+            holder.listen()
+        (tmp_path / "a.conf").write_text(f"""state_dir = "."; status = {{ socket = "s"; }};
+            listeners = ( {{ bind = "{wanted}:4430"; quic = true; servers = "127.0.0.1:1"; }} );""")
+        result = run("-f", tmp_path / "a.conf")
+    name = pathlib.Path("/proc/self/comm").read_text().strip()
+    assert result.returncode == 71 and f"in use (held by {name}, pid {os.getpid()})" in result.stderr
+
+
+def test_the_build_id_follows_the_sources_outside_git(tmp_path):
+    def build_id():
+        return subprocess.check_output(["sh", tmp_path / "src/build-id.sh"], text=True).strip()
+
+    for folder in ("src", "lib"):
+        (tmp_path / folder).mkdir()
+    (tmp_path / "src/build-id.sh").write_bytes((EXAMPLE.parents[1] / "src/build-id.sh").read_bytes())
+    before = build_id()
+    (tmp_path / "lib/a.c").write_text("int a;\n")
+    assert re.fullmatch("s[0-9a-f]{8}", build_id()) and build_id() != before
+    (tmp_path / "BUILD-ID").write_text("g1a2b3c4d\n")
+    assert build_id() == "g1a2b3c4d"
 
 
 def test_term_lets_open_connections_go_on(site):

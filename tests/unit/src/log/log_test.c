@@ -130,12 +130,11 @@ static void open_journal(enum config_log_format format)
 	cr_assert_eq(log_open(&conf, &what), 0);
 }
 
-Test(log, journal_gets_the_level_prefix)
+Test(log, journal_gets_the_level_prefix_and_no_time)
 {
 	open_journal(LOG_FORMAT_TEXT);
 	log_error("a", "b");
-	cr_assert_eq(strncmp(read_file(path), "<3>20", 5), 0);
-	cr_assert_not_null(strstr(content, "Z error a: b\n"));
+	cr_assert_str_eq(read_file(path), "<3>error a: b\n");
 }
 
 Test(log, journal_gets_the_level_prefix_in_json)

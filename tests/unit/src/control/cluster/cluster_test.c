@@ -2,6 +2,7 @@
 
 #include "control/cluster/cluster.h"
 
+#include "base/build.h"
 #include "config/load.h"
 #include "control/store/store.h"
 
@@ -240,7 +241,7 @@ Test(cluster, nodes_find_each_other_by_one_peer_each)
 	cr_expect_eq(m->id, cluster_node_id(nodes[2].cluster, "n0"));
 	cr_expect_eq(m->addr.port, nodes[0].port);
 	cr_expect_not(m->balancer);
-	cr_expect_str_eq(m->version, PACKAGE_VERSION);
+	cr_expect_str_eq(m->version, build_version);
 	cr_expect_null(cluster_find_name(nodes[2].cluster, "n9"));
 	cr_expect_null(cluster_find(nodes[2].cluster, 42));
 }

@@ -1,0 +1,104 @@
+#include "net/port_holder.h"
+
+#include "net/sock_diag.h"
+
+#include <dirent.h>
+#include <glob.h>
+#include <linux/rtnetlink.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Listening sockets are among the first descriptors, and a busy process has very many. */
+enum { DESCRIPTORS_MAX = 256 };
+
+struct search {
+	const struct addr *addr;
+	uint64_t inode, cgroup; /* of the socket; 0: unknown */
+	unsigned uid;
+};
+
+static void on_socket(const struct inet_diag_msg *socket, size_t n, void *arg)
+{
+	struct addr bound = {.family = socket->idiag_family};
+	const struct rtattr *a = (const void *)(socket + 1);
+	ssize_t left = (ssize_t)(n - sizeof(*socket));
+	struct search *s = arg;
+
+	memcpy(bound.ip, socket->id.idiag_src, bound.family == AF_INET ? 4 : sizeof(bound.ip));
+	if (s->inode || ntohs(socket->id.idiag_sport) != s->addr->port ||
+		!(addr_is_any(&bound) || addr_is_any(s->addr) || addr_ip_eq(&bound, s->addr)))
+		return;
+	s->inode = socket->idiag_inode;
+	s->uid = socket->idiag_uid;
+	for (; RTA_OK(a, left); a = RTA_NEXT(a, left))
+		if (a->rta_type == INET_DIAG_CGROUP_ID && RTA_PAYLOAD(a) == sizeof(s->cgroup))
+			memcpy(&s->cgroup, RTA_DATA(a), sizeof(s->cgroup));
+}
+
+/* Names the process if `path`, its descriptor directory, has the socket. */
+static void name_process(const char *path, const struct search *s, char buf[PORT_HOLDER_MAX])
+{
+	long pid = strtol(path + strlen("/proc/"), NULL, 10);
+	char file[64], name[32] = "";
+	DIR *dir = opendir(path);
+	const struct dirent *e;
+	bool found = false;
+	FILE *comm;
+
+	for (int i = 0; dir && !found && i < DESCRIPTORS_MAX && (e = readdir(dir)); i++) {
+		ssize_t n = readlinkat(dirfd(dir), e->d_name, file, sizeof(file) - 1);
+
+		file[n > 0 ? n : 0] = '\0';
+		found = strncmp(file, "socket:[", 8) == 0 &&
+			strtoull(file + 8, NULL, 10) == s->inode;
+	}
+	if (dir)
+		closedir(dir);
+	snprintf(file, sizeof(file), "/proc/%ld/comm", pid);
+	if (!found || !(comm = fopen(file, "re")))
+		return;
+	if (fscanf(comm, "%31[ -~]", name) == 1)
+		snprintf(buf, PORT_HOLDER_MAX, " (held by %s, pid %ld)", name, pid);
+	fclose(comm);
+}
+
+/* A cgroup's id is the inode number of its directory. */
+static void name_unit(const char *path, const struct search *s, char buf[PORT_HOLDER_MAX])
+{
+	struct stat st;
+
+	if (stat(path, &st) == 0 && st.st_ino == s->cgroup)
+		snprintf(buf, PORT_HOLDER_MAX, " (held by %.100s)", strrchr(path, '/') + 1);
+}
+
+static void try_each(const char *pattern, void (*name)(const char *, const struct search *, char *),
+	const struct search *s, char buf[PORT_HOLDER_MAX])
+{
+	glob_t paths = {0};
+
+	if (!buf[0] && glob(pattern, 0, NULL, &paths) == 0)
+		for (size_t i = 0; i < paths.gl_pathc && !buf[0]; i++)
+			name(paths.gl_pathv[i], s, buf);
+	globfree(&paths);
+}
+
+const char *port_holder(const struct addr *addr, bool udp, char buf[PORT_HOLDER_MAX])
+{
+	struct search s = {.addr = addr};
+
+	buf[0] = '\0';
+	sock_diag_each(udp ? IPPROTO_UDP : IPPROTO_TCP, udp ? UINT32_MAX : 1u << TCP_LISTEN,
+		on_socket, &s);
+	if (!s.inode)
+		return buf;
+	try_each("/proc/[0-9]*/fd", name_process, &s, buf);
+	try_each("/sys/fs/cgroup/*.slice/*.s[ec]*", name_unit, &s, buf);
+	if (!buf[0])
+		snprintf(buf, PORT_HOLDER_MAX, " (held by a process of user id %u)", s.uid);
+	return buf;
+}

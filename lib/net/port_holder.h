@@ -1,0 +1,13 @@
+/* Finds out which program has bound a port, for error messages. Any thread. */
+#ifndef NET_PORT_HOLDER_H
+#define NET_PORT_HOLDER_H
+
+#include "net/addr.h"
+
+enum { PORT_HOLDER_MAX = 128 };
+
+/* Returns " (held by HOLDER)", or "" if no socket conflicts with `addr`. HOLDER is a process if
+ * the caller may inspect it, otherwise a systemd unit, otherwise a user id. */
+const char *port_holder(const struct addr *addr, bool udp, char buf[PORT_HOLDER_MAX]);
+
+#endif

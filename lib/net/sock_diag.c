@@ -1,0 +1,70 @@
+#include "net/sock_diag.h"
+
+#include <errno.h>
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+enum { RESPONSE_BYTES = 16384, RESPONSE_S = 1 };
+
+struct query {
+	struct nlmsghdr header;
+	struct inet_diag_req_v2 request;
+};
+
+/* Reads one netlink datagram. Returns 1 if more follow, 0 at the end, or -errno. */
+static int receive(int fd, sock_diag_fn *fn, void *arg)
+{
+	_Alignas(struct nlmsghdr) char response[RESPONSE_BYTES];
+	const struct nlmsghdr *m = (const void *)response;
+	ssize_t len = recv(fd, response, sizeof(response), 0);
+
+	if (len < 0)
+		return -errno;
+	for (; NLMSG_OK(m, len); m = NLMSG_NEXT(m, len)) {
+		const struct nlmsgerr *error = NLMSG_DATA(m);
+
+		if (m->nlmsg_type == NLMSG_DONE)
+			return 0;
+		if (m->nlmsg_type == NLMSG_ERROR)
+			return error->error < 0 ? error->error : -EPROTO;
+		if (m->nlmsg_len >= NLMSG_LENGTH(sizeof(struct inet_diag_msg)))
+			fn(NLMSG_DATA(m), m->nlmsg_len - NLMSG_HDRLEN, arg);
+	}
+	return 1;
+}
+
+static int dump(int fd, struct query *q, uint8_t family, sock_diag_fn *fn, void *arg)
+{
+	int more;
+
+	q->request.sdiag_family = family;
+	more = send(fd, q, sizeof(*q), 0) < 0 ? -errno : 1;
+	while (more > 0)
+		more = receive(fd, fn, arg);
+	return more;
+}
+
+int sock_diag_each(int protocol, uint32_t states, sock_diag_fn *fn, void *arg)
+{
+	const struct timeval timeout = {.tv_sec = RESPONSE_S};
+	struct query q = {
+		.header = {.nlmsg_len = sizeof(q),
+			.nlmsg_type = SOCK_DIAG_BY_FAMILY,
+			.nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
+		.request = {.sdiag_protocol = (uint8_t)protocol, .idiag_states = states},
+	};
+	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG), err;
+
+	if (fd < 0)
+		return -errno;
+	err = setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout)) < 0 ? -errno : 0;
+	if (err == 0)
+		err = dump(fd, &q, AF_INET, fn, arg);
+	if (err == 0)
+		err = dump(fd, &q, AF_INET6, fn, arg);
+	close(fd);
+	return err;
+}

@@ -1,0 +1,16 @@
+/* Lists the sockets of this network namespace with sock_diag(7). It needs no privilege. Any thread. */
+#ifndef NET_SOCK_DIAG_H
+#define NET_SOCK_DIAG_H
+
+#include <linux/inet_diag.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* `n` is the size of the message, including the attributes that follow `socket`. */
+typedef void sock_diag_fn(const struct inet_diag_msg *socket, size_t n, void *arg);
+
+/* Calls fn for each IPv4 and IPv6 socket of `protocol` whose state has its bit set in `states`.
+ * Returns 0 or a negative errno. */
+int sock_diag_each(int protocol, uint32_t states, sock_diag_fn *fn, void *arg);
+
+#endif

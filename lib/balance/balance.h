@@ -33,6 +33,7 @@ struct balance_target {
 	uint32_t weight;     /* share of the load; 0: never chosen */
 	uint32_t max_active; /* 0: no limit */
 	uint64_t name_hash;  /* position on the hash ring; constant for a server */
+	uint8_t tag;	     /* its bit in balance_draw.excluded, 0 to 63 */
 };
 
 struct balance_plan;
@@ -56,7 +57,13 @@ struct balance_draw {
 	const _Atomic uint32_t *active; /* open connections by id, read relaxed; NULL: all idle */
 	const uint16_t *tried;		/* targets already tried for this connection */
 	unsigned n_tried;
+	uint64_t excluded; /* the tags of further targets that count as tried */
 };
+
+/* Takes a ticket from a shared cursor, and passes over the tickets of excluded targets. A rotation
+ * among the remaining targets is therefore exact. */
+uint64_t balance_next_ticket(
+	const struct balance_plan *p, _Atomic uint64_t *cursor, uint64_t excluded);
 
 /*
  * Selects a server. Returns its index in the plan's targets, BALANCE_NONE or BALANCE_FULL. The

@@ -14,6 +14,7 @@ static void copy_entries(struct balance_plan *p, const struct balance_target *t,
 			.weight = t[i].weight,
 			.max_active = t[i].max_active,
 			.index = (uint16_t)i,
+			.tag = t[i].tag,
 		};
 	}
 }

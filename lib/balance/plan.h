@@ -13,6 +13,7 @@ struct balance_entry {
 	uint32_t weight;
 	uint32_t max_active;
 	uint16_t index; /* position in the caller's array of targets */
+	uint8_t tag;
 };
 
 struct balance_plan {
@@ -63,7 +64,7 @@ static inline bool balance_is_tried(const struct balance_entry *e, const struct 
 	for (unsigned i = 0; i < d->n_tried; i++)
 		if (d->tried[i] == e->index)
 			return true;
-	return false;
+	return d->excluded >> e->tag & 1;
 }
 
 static inline bool balance_is_open(const struct balance_entry *e, const struct balance_draw *d)

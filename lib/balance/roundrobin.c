@@ -28,6 +28,32 @@ int balance_pick_sequence(const struct balance_plan *p, const struct balance_dra
 	return e >= 0 ? e : balance_pick_least(p, d);
 }
 
+/* Counts the excluded positions from a ticket on. Without a sequence, tickets index the entries. */
+static uint32_t count_excluded(const struct balance_plan *p, uint64_t ticket, uint64_t excluded)
+{
+	uint32_t len = p->sequence ? p->sequence_len : p->n, at = (uint32_t)(ticket % len);
+
+	for (uint32_t step = 0; step < len && step < BALANCE_WALK_MAX; step++) {
+		if (!(excluded >> p->entries[p->sequence ? p->sequence[at] : at].tag & 1))
+			return step;
+		if (++at == len)
+			at = 0;
+	}
+	return 0;
+}
+
+uint64_t balance_next_ticket(
+	const struct balance_plan *p, _Atomic uint64_t *cursor, uint64_t excluded)
+{
+	uint64_t seen = atomic_load_explicit(cursor, memory_order_relaxed), ticket;
+
+	do
+		ticket = seen + (p->n > 0 ? count_excluded(p, seen, excluded) : 0);
+	while (!atomic_compare_exchange_weak_explicit(
+		cursor, &seen, ticket + 1, memory_order_relaxed, memory_order_relaxed));
+	return ticket;
+}
+
 /*
  * The power of two choices (Mitzenmacher 2001): pick two weighted random servers and use the less
  * loaded. This is nearly as even as leastconn, and does not flood a single idle server.

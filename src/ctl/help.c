@@ -39,6 +39,7 @@ static const struct entry {
 	{MAIN, "drain B/S [local]", "send no new connections to a server", "web/web-01"},
 	{MAIN, "maint B/S [local]", "drain a server and stop its health checks", "web/web-01"},
 	{MAIN, "ready B/S [local]", "return a server to service", "web/web-01"},
+	{MORE, "show services", "show which nodes serve each host", "--json"},
 	{MORE, "show health", "show each node's health check results", "--json"},
 	{MORE, "get weight B/S", "show the current and configured weights", "web/web-01"},
 	{MORE, "set weight B/S N[%]", "change a server's weight", "web/web-01 50%"},

@@ -21,6 +21,7 @@ static void add_traffic_commands(struct control *c, struct command_table *table)
 		table, &(struct bans_command_deps){
 			       .bans = c->bans, .auto_bans = c->auto_bans, .state = c->state});
 	commands_add_health(table, &(struct health_command_deps){.servers = c->servers,
+					   .services = c->services,
 					   .shared_health = c->shared_health});
 	commands_add_sessions(table, &(struct sessions_command_deps){.process = &c->process,
 					     .workers = &c->workers,
@@ -33,6 +34,8 @@ static void add_traffic_commands(struct control *c, struct command_table *table)
 					     .worker_queries = c->worker_queries,
 					     .load = c->load,
 					     .servers = c->servers,
+					     .cluster = c->cluster,
+					     .services = c->services,
 					     .vip = c->vip,
 					     .certificates = c->certificates,
 					     .sampler = c->sampler,

@@ -18,6 +18,7 @@
 #include "control/secrets/sticky_secrets.h"
 #include "control/secrets/user_files.h"
 #include "control/servers/overrides.h"
+#include "control/services/services.h"
 #include "control/state/state.h"
 #include "control/stats/sampler.h"
 #include "control/store/store.h"
@@ -303,6 +304,7 @@ void control_free(struct control *c)
 	auto_bans_free(c->auto_bans);
 	bans_free(c->bans);
 	resolver_free(c->resolver);
+	services_free(c->services);
 	overrides_free(c->overrides);
 	cluster_free(c->cluster);
 	servers_free(c->servers);

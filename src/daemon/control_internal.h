@@ -41,6 +41,7 @@ struct control {
 	struct cluster *cluster;
 	struct servers *servers;
 	struct overrides *overrides;
+	struct services *services;
 	struct resolver *resolver;
 	struct checks *checks;
 	struct shared_health *shared_health;

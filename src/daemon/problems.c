@@ -8,6 +8,7 @@
 #include "control/lifecycle/upgrade.h"
 #include "control/problems/sources/sources.h"
 #include "control/secrets/user_files.h"
+#include "control/services/services.h"
 #include "control/state/state.h"
 #include "control/traffic/traffic.h"
 #include "control/vip/vip.h"
@@ -112,6 +113,7 @@ void control_collect_problems(void *control, struct problems *list)
 	acme_report_problems(c->acme, list);
 	alerts_report_problems(c->alerts, list);
 	report_dns(c->resolver, list);
+	services_report_problems(c->services, list);
 	user_files_report_problems(c->user_files, list);
 	discovery_report_problems(c->discovery, c->servers, list);
 	problems_of_backends(&c->stat, c->shared_health, list);

@@ -4,6 +4,7 @@
 #include "control/core/notifier.h"
 #include "control/health/checks.h"
 #include "control/lifecycle/stop.h"
+#include "control/services/services.h"
 #include "control/stats/sampler.h"
 
 static void on_server_created(void *arg, const struct server *s)
@@ -84,6 +85,7 @@ static void on_servers_published(void *arg)
 	struct control *c = arg;
 
 	workers_wake_all(&c->workers);
+	services_refresh(c->services);
 }
 
 void control_watch_servers(struct control *c)

@@ -18,6 +18,7 @@
 #include "control/secrets/sticky_secrets.h"
 #include "control/secrets/user_files.h"
 #include "control/servers/overrides.h"
+#include "control/services/services.h"
 #include "control/state/state.h"
 #include "control/stats/sampler.h"
 #include "control/traffic/traffic.h"
@@ -33,6 +34,13 @@ static void on_recheck(void *arg, struct server *s)
 	struct control *c = arg;
 
 	checks_burst(c->checks, s);
+}
+
+static const struct certs *certs_of(void *arg, size_t listener)
+{
+	const struct control *c = arg;
+
+	return certificates_of(c->certificates, listener);
 }
 
 bool control_open_state(struct control *c)
@@ -52,7 +60,13 @@ bool control_open_state(struct control *c)
 		.workers = &c->workers,
 		.cluster = c->cluster,
 		.servers = c->servers});
-	if (!c->worker_queries || !c->sampler || !c->overrides || !c->bans)
+	c->services = services_new(&(struct services_deps){.base = c->base,
+		.process = &c->process,
+		.cluster = c->cluster,
+		.servers = c->servers,
+		.certs_of = certs_of,
+		.arg = c});
+	if (!c->worker_queries || !c->sampler || !c->overrides || !c->bans || !c->services)
 		return false;
 	c->auto_bans = auto_bans_new(&(struct auto_bans_deps){.base = c->base,
 		.process = &c->process,

@@ -46,6 +46,7 @@ void snapshot_free(void *snapshot)
 	snapshot_tls_drop(v->tls);
 	sticky_drop(v->sticky);
 	snapshot_auth_drop(v->auth);
+	snapshot_directory_drop(v->directory);
 	generation_drop_snapshot(v->generation);
 	free(v);
 }
@@ -119,6 +120,37 @@ void snapshot_tls_drop(struct snapshot_tls *tls)
 	tickets_free(tls->local);
 	tickets_free(tls->cluster);
 	free(tls);
+}
+
+/* --- the directory --- */
+
+struct snapshot_directory *snapshot_directory_use(struct snapshot_directory *d)
+{
+	if (d)
+		d->users++;
+	return d;
+}
+
+void snapshot_directory_drop(struct snapshot_directory *d)
+{
+	if (d && --d->users == 0)
+		arena_free(d->arena);
+}
+
+bool snapshot_is_served_elsewhere(
+	const struct snapshot *v, const char *listener, const struct span *host)
+{
+	const struct snapshot_directory *d = v->directory;
+	uint64_t own = 0, others = d ? d->hosts->tags : 0, serving;
+
+	for (unsigned tag = 1; d && tag < DIRECTORY_TAGS && d->own[tag]; tag++) {
+		others &= ~(UINT64_C(1) << tag);
+		own |= (uint64_t)(strcmp(d->own[tag], listener) == 0) << tag;
+	}
+	if (!own || !(d->hosts->incomplete & own))
+		return false;
+	serving = host ? directory_search(d->hosts, *host, own | others).serving : others;
+	return serving && !(serving & own);
 }
 
 /* --- users --- */

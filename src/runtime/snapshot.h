@@ -7,6 +7,7 @@
 #include "balance/balance.h"
 #include "config/config.h"
 #include "config/users.h"
+#include "hostmatch/directory.h"
 #include "prefixset/prefixset.h"
 #include "runtime/generation.h"
 #include "runtime/sticky.h"
@@ -20,6 +21,7 @@ struct snapshot_server {
 	uint64_t name_hash; /* identifies the server in sticky cookies */
 	bool refuses_vip;   /* it cannot be reached from a VIP, so mirroring must not use one */
 	char name[64];	    /* truncated; for display only */
+	uint8_t tag;	    /* in the directory; 0: it announces no hosts */
 };
 
 /* `plan` picks an index into servers[]. If all servers are down, it fails open to those not in
@@ -36,6 +38,8 @@ struct snapshot_backend {
 	size_t backups_begin, backups_end; /* in servers[] */
 	struct balance_plan *backup_plan;
 	unsigned route_algos; /* bit N: the plans are also prepared for balance_algo N */
+	/* The directory's tags of the servers in the plans. Bit 0 does not stand for backups. */
+	uint64_t tags;
 	bool failing_open;
 };
 
@@ -59,6 +63,21 @@ struct snapshot_auth {
 	struct users *all[];
 };
 
+/* The hosts that the TLS listeners of all cluster members can serve. */
+enum { SNAPSHOT_DIRECTORY_ADDRS = 32 * DIRECTORY_TAGS };
+struct snapshot_directory {
+	unsigned users;
+	struct arena *arena; /* owns this struct too */
+	struct directory *hosts;
+	const char
+		*own[DIRECTORY_TAGS]; /* names this node's listeners, which have the first tags */
+	size_t n_addrs;
+	struct snapshot_tagged_addr {
+		struct addr addr;
+		uint8_t tag;
+	} addrs[SNAPSHOT_DIRECTORY_ADDRS];
+};
+
 /* The addresses of Redis's host name. */
 enum { SNAPSHOT_REDIS_MAX = 8 };
 struct snapshot_redis {
@@ -72,10 +91,11 @@ struct snapshot {
 	const struct config *config;
 	struct snapshot_backend *backends; /* by slot */
 	size_t n_backends;
-	struct snapshot_bans *bans; /* NULL: none */
-	struct snapshot_tls *tls;   /* NULL: no listener terminates TLS */
-	struct sticky *sticky;	    /* NULL: none yet */
-	struct snapshot_auth *auth; /* NULL: none yet */
+	struct snapshot_bans *bans;	      /* NULL: none */
+	struct snapshot_tls *tls;	      /* NULL: no listener terminates TLS */
+	struct sticky *sticky;		      /* NULL: none yet */
+	struct snapshot_auth *auth;	      /* NULL: none yet */
+	struct snapshot_directory *directory; /* NULL: no cluster */
 	struct snapshot_redis redis;
 };
 
@@ -96,6 +116,14 @@ void snapshot_tls_drop(struct snapshot_tls *tls);
 struct snapshot_auth *snapshot_auth_new(size_t n_files);
 struct snapshot_auth *snapshot_auth_use(struct snapshot_auth *a);
 void snapshot_auth_drop(struct snapshot_auth *a);
+
+struct snapshot_directory *snapshot_directory_use(struct snapshot_directory *d);
+void snapshot_directory_drop(struct snapshot_directory *d);
+
+/* Tests whether other nodes can serve a normalized host and this node's listener cannot. With NULL,
+ * tests whether there may be such a host. */
+bool snapshot_is_served_elsewhere(
+	const struct snapshot *v, const char *listener, const struct span *host);
 
 /* Returns the users in a file, or NULL if the snapshot does not have it. */
 const struct users *snapshot_users(const struct snapshot *v, const char *path);

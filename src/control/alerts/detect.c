@@ -4,6 +4,7 @@
 #include "control/servers/servers.h"
 #include "control/vip/remote.h"
 
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -56,11 +57,42 @@ static const char *cause_of(const struct server *s, char buf[CHECK_CAUSE_MAX])
 		       : check_cause(&s->last_check, buf);
 }
 
+/* The alerts for a node's local servers have the subject "NAME on NODE", so that each node has its
+ * own. Returns `subject` or `buf`. */
+static const char *with_node(
+	const struct alerts *a, const char *subject, char buf[NOTICE_SUBJECT_SIZE])
+{
+	size_t slash = strcspn(subject, "/");
+	const struct backend *b;
+
+	snprintf(buf, NOTICE_SUBJECT_SIZE, "%.*s", (int)slash, subject);
+	b = servers_find_backend(a->deps.servers, buf);
+	for (size_t i = 0; b && i < b->n_servers; i++)
+		if ((!subject[slash] || strcmp(b->servers[i]->name, subject + slash + 1) == 0) &&
+			server_home(a->deps.process->config, b->servers[i]) &&
+			snprintf(buf, NOTICE_SUBJECT_SIZE, "%s on %s", subject, this_node(a)) <
+				NOTICE_SUBJECT_SIZE)
+			return buf;
+	return subject;
+}
+
+/* Undoes with_node(). Another node's subject stays as it is, and so names nothing here. */
+static char *without_node(
+	const struct alerts *a, const char *subject, char buf[NOTICE_SUBJECT_SIZE])
+{
+	const char *on = strstr(subject, " on ");
+	bool is_own = on && strcmp(on + strlen(" on "), this_node(a)) == 0;
+
+	snprintf(buf, NOTICE_SUBJECT_SIZE, "%.*s", is_own ? (int)(on - subject) : INT_MAX, subject);
+	return buf;
+}
+
 static void assess_backend(struct alerts *a, const char *name, struct finding *f)
 {
-	const struct backend *b = servers_find_backend(a->deps.servers, name);
+	char bare[NOTICE_SUBJECT_SIZE], cause[CHECK_CAUSE_MAX];
+	const struct backend *b =
+		servers_find_backend(a->deps.servers, without_node(a, name, bare));
 	const struct server *failed = NULL;
-	char cause[CHECK_CAUSE_MAX];
 	size_t n_up = 0;
 
 	if (!b)
@@ -88,13 +120,13 @@ static void assess_server(struct alerts *a, const char *subject, struct finding 
 	char name[NOTICE_SUBJECT_SIZE], cause[CHECK_CAUSE_MAX];
 	const struct backend *b;
 
-	snprintf(name, sizeof(name), "%.*s", (int)slash, subject);
+	without_node(a, subject, name)[slash] = '\0';
 	b = subject[slash] ? servers_find_backend(a->deps.servers, name) : NULL;
 	/* Servers that come from one host name share a name. */
 	for (size_t i = 0; b && i < b->n_servers && f->verdict != VERDICT_BAD; i++) {
 		const struct server *s = b->servers[i];
 
-		if (strcmp(s->name, subject + slash + 1) != 0)
+		if (strcmp(s->name, name + slash + 1) != 0)
 			continue;
 		if (s->admin != SERVER_READY)
 			conclude(f, VERDICT_GOOD, "server %s was taken out of service", subject);
@@ -199,6 +231,7 @@ struct scan {
 static void on_problem(void *arg, const struct problem *p, const char *text)
 {
 	struct scan *scan = arg;
+	char subject[NOTICE_SUBJECT_SIZE];
 
 	if (p->no_alert)
 		return;
@@ -207,7 +240,10 @@ static void on_problem(void *arg, const struct problem *p, const char *text)
 			strcmp(p->kind, sources[i].problems[1]) != 0)
 			continue;
 		if (++scan->n[i] <= KIND_MAX)
-			conditions_watch(scan->alerts, sources[i].kind, p->subject);
+			conditions_watch(scan->alerts, sources[i].kind,
+				sources[i].kind == backend_down || sources[i].kind == server_down
+					? with_node(scan->alerts, p->subject, subject)
+					: p->subject);
 		return;
 	}
 	if (p->severity != PROBLEM_NOTICE && ++scan->n_others <= KIND_MAX)

@@ -41,9 +41,10 @@ struct bans_command_deps {
 };
 void commands_add_bans(struct command_table *table, const struct bans_command_deps *deps);
 
-/* `show health` */
+/* `show health`, `show services` */
 struct health_command_deps {
 	struct servers *servers;
+	struct services *services;
 	struct shared_health *shared_health;
 };
 void commands_add_health(struct command_table *table, const struct health_command_deps *deps);
@@ -71,6 +72,8 @@ struct diagnose_command_deps {
 	struct worker_queries *worker_queries;
 	struct load *load;
 	struct servers *servers;
+	struct cluster *cluster;
+	struct services *services;
 	struct vip *vip;
 	struct certificates *certificates;
 	struct sampler *sampler;

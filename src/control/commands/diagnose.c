@@ -7,10 +7,11 @@
 #include "control/commands/certs_acme.h"
 #include "control/core/process.h"
 #include "control/problems/output.h"
+#include "control/services/services.h"
 #include "control/stats/responses.h"
 #include "control/stats/sampler.h"
 #include "control/stats/status.h"
-#include "control/vip/vip.h"
+#include "control/vip/remote.h"
 #include "control/workers/query.h"
 #include "control/workers/workers.h"
 #include "explain/explain.h"
@@ -419,17 +420,37 @@ static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t i
 static void diagnose_vips(struct command *cmd, struct diagnosis *d)
 {
 	struct vip *vip = deps_of(cmd)->vip;
+	struct vip_remote remote[VIP_REMOTE_MAX];
+	size_t n = vip ? vip_count(vip) : vip_remote_list(deps_of(cmd)->cluster, remote);
 
-	for (size_t i = 0; vip && i < vip_count(vip); i++) {
+	for (size_t i = 0; i < n; i++) {
 		struct vip_status v;
 
-		vip_status(vip, i, &v);
+		if (vip)
+			vip_status(vip, i, &v);
+		else
+			v = remote[i].status;
 		textbuf_fmt(cmd->out, "address %s: %s%s\n", v.address,
 			v.owner ? "on " : "on no node", v.owner ? v.owner : "");
 		depends_on(d, v.address);
 		if (!v.owner)
 			depends_on(d, "no_quorum");
 	}
+}
+
+/* --- the cluster --- */
+
+/* Returns whether any node has a route for the name. */
+static bool diagnose_nodes(struct command *cmd, struct diagnosis *d)
+{
+	struct services_verdict v = services_explain(deps_of(cmd)->services, d->normal, cmd->out);
+
+	if (v.failing > 0)
+		textbuf_fmt(v.serving > 0 ? remark(d) : finding(d),
+			"%u of %u nodes with a route cannot serve the name: run `diagnose %s` "
+			"there\n",
+			v.failing, v.failing + v.serving, d->normal);
+	return v.serving + v.failing > 0;
 }
 
 /* --- errors recorded by workers --- */
@@ -564,6 +585,7 @@ static bool diagnose_more(struct command *cmd)
 	diagnose_vips(cmd, d);
 	for (size_t i = 0; i < conf->n_listeners; i++)
 		takers += diagnose_listener(cmd, d, i);
+	takers += diagnose_nodes(cmd, d);
 	problems_each(deps_of(cmd)->problems, &(struct problems){.visit = on_problem, .arg = d});
 	if (takers == 0 && !d->is_named && !has_only_plain_tcp(conf))
 		textbuf_fmt(finding(d),

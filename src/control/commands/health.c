@@ -1,7 +1,8 @@
-/* `show health`: each node's observation of each server. */
+/* `show health`: each node's observation of each server. `show services`: each node's hosts. */
 #include "control/commands/commands.h"
 
 #include "control/health/shared_health.h"
+#include "control/services/services.h"
 #include "control/stats/status.h"
 #include "log/log.h"
 
@@ -38,14 +39,15 @@ static void write_server(struct command *cmd, const struct server *s)
 		[SERVER_READY] = "ready", [SERVER_DRAIN] = "drain", [SERVER_MAINT] = "maint"};
 	const struct shared_health *h = deps_of(cmd)->shared_health;
 	struct health_views v = shared_health_count(h, s);
+	const char *home = shared_health_home(h, s);
 	char addr[ADDR_TEXT_MAX], status[32], since[LOG_TIME_MAX];
 
-	textbuf_fmt(cmd->out, "%s/%s %s: %s%s since %s, admin %s; cluster %s",
+	textbuf_fmt(cmd->out, "%s/%s %s: %s%s%s since %s, admin %s; cluster %s",
 		s->backend->conf->name, s->name, addr_format(&s->addr, addr),
-		server_status(s, status), remark(h, s, &v),
+		server_status(s, status), home ? ", local to " : remark(h, s, &v), home ? home : "",
 		time_or_never(s->last_change_wall_us, since), admin_names[s->admin],
 		cluster_health_name(deps_of(cmd)->shared_health, s));
-	if (v.others_up + v.others_down > 0)
+	if (v.others_up + v.others_down > 0 && !home)
 		textbuf_fmt(cmd->out, " (%u up, %u down)", v.others_up + (v.own == HEALTH_UP),
 			v.others_down + (v.own == HEALTH_DOWN));
 	textbuf_str(cmd->out, s->checks_enabled ? "\n" : "; not checked\n");
@@ -88,11 +90,21 @@ static void run_health(struct command *cmd)
 	}
 }
 
+static void run_services(struct command *cmd)
+{
+	services_show(
+		deps_of(cmd)->services, strcmp(cmd->args[2], "json") == 0, SIZE_MAX, cmd->out);
+}
+
 static const struct command_def commands[] = {
 	{.name = "show health",
 		.usage = " [json]",
 		.run = run_health,
 		.help = "show each server's health as seen by each node"},
+	{.name = "show services",
+		.usage = " [json]",
+		.run = run_services,
+		.help = "show each host, the nodes that serve it, and why a node does not"},
 	{0},
 };
 

@@ -57,7 +57,7 @@ static void adopt(struct shared_health *h, struct server *s, const struct health
 	enum health_view verdict = health_adopted(v);
 	char who[96], why[128];
 
-	if (v->own != HEALTH_UNKNOWN || verdict == HEALTH_UNKNOWN)
+	if (v->own != HEALTH_UNKNOWN || verdict == HEALTH_UNKNOWN || shared_health_home(h, s))
 		return;
 	h->servers[s->id].adopted = true;
 	snprintf(why, sizeof(why), "as %s %s", describe_peer_result(h, s, verdict, who),

@@ -125,6 +125,11 @@ bool shared_health_is_fresh(const struct shared_health *h, const struct peer *p)
 	return cluster_is_live(cluster_find(h->deps.cluster, p->id));
 }
 
+const char *shared_health_home(const struct shared_health *h, const struct server *s)
+{
+	return server_home(h->deps.process->config, s);
+}
+
 struct health_views shared_health_count(const struct shared_health *h, const struct server *s)
 {
 	struct health_views v = {.own = local_state(s)};
@@ -308,7 +313,7 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 	if (kind != CLUSTER_MESSAGE_CONNECT_FAILED)
 		return;
 	s = server_of_key(h, wire_u64(&r));
-	if (r.failed || !s || !server_is_up(s))
+	if (r.failed || !s || !server_is_up(s) || shared_health_home(h, s))
 		return;
 	servers_peer_failed(h->deps.servers, s);
 	recheck(h, s);

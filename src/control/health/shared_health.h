@@ -69,4 +69,7 @@ size_t shared_health_observations(const struct shared_health *h, const struct se
 /* Counts the fresh observations by state. */
 struct health_views shared_health_count(const struct shared_health *h, const struct server *s);
 
+/* Returns server_home(). The peers' results for such a server are about other servers. */
+const char *shared_health_home(const struct shared_health *h, const struct server *s);
+
 #endif

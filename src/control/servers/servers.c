@@ -53,7 +53,7 @@ bool servers_publish(struct servers *s, struct mono now)
 
 	if (s->held)
 		return true;
-	v = snapshot_build(s->generation, s->backends, s->snapshot_number + 1, now);
+	v = snapshot_build(s->generation, s->backends, s->directory, s->snapshot_number + 1, now);
 
 	if (v) {
 		v->bans = snapshot_bans_use(s->bans);
@@ -611,6 +611,13 @@ void servers_set_auth(struct servers *s, struct snapshot_auth *auth)
 {
 	snapshot_auth_drop(s->auth);
 	s->auth = auth;
+	servers_publish(s, mono_now());
+}
+
+void servers_set_directory(struct servers *s, struct snapshot_directory *directory)
+{
+	snapshot_directory_drop(s->directory);
+	s->directory = directory;
 	servers_publish(s, mono_now());
 }
 

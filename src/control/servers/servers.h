@@ -188,6 +188,10 @@ bool server_is_up(const struct server *s);
 /* Returns whether the server is up, ready and has a nonzero weight. */
 bool server_is_usable(const struct server *s);
 
+/* Returns this node's name if the server belongs to this node alone, or else NULL. In a cluster of
+ * several machines, that is a server on loopback or a UNIX socket, or a discovered container. */
+const char *server_home(const struct config *c, const struct server *s);
+
 /* Return the weight during slow start, absolute and in percent. */
 uint32_t server_weight_now(const struct server *s, struct mono now);
 unsigned server_throttle_pct(const struct server *s, struct mono now);
@@ -253,6 +257,8 @@ void servers_set_tls(struct servers *s, struct snapshot_tls *tls);
 void servers_set_sticky(struct servers *s, struct sticky *sticky);
 
 void servers_set_auth(struct servers *s, struct snapshot_auth *auth);
+
+void servers_set_directory(struct servers *s, struct snapshot_directory *directory);
 
 /* Sets Redis's addresses. Call within a batch. */
 void servers_set_redis(struct servers *s, const struct snapshot_redis *redis);

@@ -137,9 +137,18 @@ static enum tier tier_of(
 	return is_kept(s) ? TIER_KEPT : TIER_NONE;
 }
 
+static uint8_t tag_of(const struct snapshot_directory *d, const struct addr *a)
+{
+	for (size_t i = 0; d && i < d->n_addrs; i++)
+		if (d->addrs[i].addr.port == a->port && addr_ip_eq(&d->addrs[i].addr, a))
+			return d->addrs[i].tag;
+	return 0;
+}
+
 /* Appends the servers of one tier to vb->servers, and describes them at the same index of `targets`. */
-static void add_tier(struct snapshot_backend *vb, const struct backend *b, enum tier tier,
-	struct balance_target *targets, struct mono now)
+static void add_tier(struct snapshot_backend *vb, const struct backend *b,
+	const struct snapshot_directory *directory, enum tier tier, struct balance_target *targets,
+	struct mono now)
 {
 	enum backend_choice choice = snapshot_choice(b);
 	unsigned scale = scale_of(b, now);
@@ -151,11 +160,15 @@ static void add_tier(struct snapshot_backend *vb, const struct backend *b, enum 
 		if (tier_of(b, s, choice) != tier)
 			continue;
 		vb->servers[n] = server_entry(b, s);
+		vb->servers[n].tag = b->conf->route_by_host ? tag_of(directory, &s->addr) : 0;
+		if (tier == TIER_CHOSEN || (tier == TIER_BACKUP && vb->servers[n].tag))
+			vb->tags |= UINT64_C(1) << vb->servers[n].tag;
 		targets[n] = (struct balance_target){
 			.id = s->id,
 			.weight = share_of(s->weight * scale, s, now),
 			.max_active = s->max_connections,
 			.name_hash = vb->servers[n].name_hash,
+			.tag = vb->servers[n].tag,
 		};
 		vb->n_servers++;
 	}
@@ -175,8 +188,8 @@ static struct balance_plan *new_plan(const struct snapshot_backend *vb, enum bal
 	return plan;
 }
 
-static bool build_backend(
-	struct snapshot_backend *vb, const struct backend *b, bool has_quic, struct mono now)
+static bool build_backend(struct snapshot_backend *vb, const struct backend *b,
+	const struct snapshot_directory *directory, bool has_quic, struct mono now)
 {
 	enum backend_choice choice = snapshot_choice(b);
 	struct balance_target *targets = calloc(b->n_servers + 1, sizeof(*targets));
@@ -188,19 +201,19 @@ static bool build_backend(
 	}
 	vb->failing_open = choice == CHOICE_DOWN || choice == CHOICE_ELSEWHERE;
 	vb->n_servers = 0;
-	add_tier(vb, b, TIER_CHOSEN, targets, now);
+	add_tier(vb, b, directory, TIER_CHOSEN, targets, now);
 	vb->plan = new_plan(vb, b->conf->balance, targets);
 
 	vb->backups_begin = vb->n_servers;
 	memset(targets, 0, vb->n_servers * sizeof(*targets)); /* weight 0: not in the next plan */
-	add_tier(vb, b, TIER_BACKUP, targets, now);
+	add_tier(vb, b, directory, TIER_BACKUP, targets, now);
 	vb->backups_end = vb->n_servers;
 	balances_backups = b->conf->backups == BACKUPS_ALL && vb->backups_end > vb->backups_begin;
 	if (balances_backups)
 		vb->backup_plan = new_plan(vb, b->conf->balance, targets);
 
 	if (b->conf->sticky.cookie || has_quic)
-		add_tier(vb, b, TIER_KEPT, targets, now);
+		add_tier(vb, b, directory, TIER_KEPT, targets, now);
 	free(targets);
 	return vb->plan && (vb->backup_plan || !balances_backups);
 }
@@ -220,7 +233,7 @@ static void note_route_algos(struct snapshot *v, const struct config_listener *l
 }
 
 struct snapshot *snapshot_build(struct generation *generation, struct backend *const *backends,
-	uint64_t number, struct mono now)
+	struct snapshot_directory *directory, uint64_t number, struct mono now)
 {
 	struct snapshot *v = snapshot_new(generation);
 	bool has_quic = false;
@@ -228,12 +241,14 @@ struct snapshot *snapshot_build(struct generation *generation, struct backend *c
 	if (!v)
 		return NULL;
 	v->number = number;
+	v->directory = snapshot_directory_use(directory);
 	for (size_t i = 0; i < generation->config->n_listeners; i++) {
 		has_quic |= generation->config->listeners[i].quic;
 		note_route_algos(v, &generation->config->listeners[i]);
 	}
 	for (size_t i = 0; i < generation->config->n_backends; i++)
-		if (!build_backend(&v->backends[backends[i]->slot], backends[i], has_quic, now)) {
+		if (!build_backend(&v->backends[backends[i]->slot], backends[i], directory,
+			    has_quic, now)) {
 			snapshot_free(v);
 			return NULL;
 		}

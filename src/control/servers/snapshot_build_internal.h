@@ -17,6 +17,6 @@ enum backend_choice snapshot_choice(const struct backend *b);
 
 /* Returns a new snapshot, or NULL if out of memory. */
 struct snapshot *snapshot_build(struct generation *generation, struct backend *const *backends,
-	uint64_t number, struct mono now);
+	struct snapshot_directory *directory, uint64_t number, struct mono now);
 
 #endif

@@ -1,5 +1,6 @@
 #include "control/servers/servers.h"
 
+#include "config/discovery.h"
 #include "tls/client_error.h"
 
 #include <errno.h>
@@ -127,4 +128,13 @@ const char *server_status(const struct server *s, char buf[32])
 	else
 		snprintf(buf, 32, "%s %d/%d", up ? "UP" : "DOWN", have, want);
 	return buf;
+}
+
+const char *server_home(const struct config *c, const struct server *s)
+{
+	bool is_local = s->addr.family == AF_UNIX || addr_is_loopback(&s->addr) ||
+			strncmp(s->backend->conf->name, CONFIG_DISCOVERED_PREFIX,
+				strlen(CONFIG_DISCOVERED_PREFIX)) == 0;
+
+	return is_local && c->cluster.name && !addr_is_loopback(&c->cluster.bind) ? c->node : NULL;
 }

@@ -299,6 +299,7 @@ void servers_free(struct servers *s)
 	snapshot_tls_drop(s->tls);
 	sticky_drop(s->sticky);
 	snapshot_auth_drop(s->auth);
+	snapshot_directory_drop(s->directory);
 	for (uint32_t id = 0; s->names && id < s->ids_begun; id++)
 		free(s->names[id]);
 	free(s->closes);

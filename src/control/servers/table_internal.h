@@ -34,6 +34,7 @@ struct servers {
 	struct snapshot_tls *tls;
 	struct sticky *sticky;
 	struct snapshot_auth *auth;
+	struct snapshot_directory *directory;
 	struct snapshot_redis redis;
 	uint64_t snapshot_number;
 	bool held;	    /* a batch is open */

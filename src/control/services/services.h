@@ -6,18 +6,23 @@
 
 #include "net/addr.h"
 
+struct certs;
 struct cluster;
 struct cluster_member;
 struct event_base;
+struct problems;
 struct process;
 struct servers;
 struct services;
+struct textbuf;
 
 struct services_deps {
 	struct event_base *base;
 	const struct process *process;
 	struct cluster *cluster;
 	struct servers *servers;
+	/* Returns the certificates of the listener at this index, or NULL without TLS. */
+	const struct certs *(*certs_of)(void *arg, size_t listener);
 	/* Optional. An announcement, which may be this node's, arrived, changed or was withdrawn. */
 	void (*changed)(void *arg);
 	void *arg;
@@ -46,5 +51,19 @@ enum services_lookup {
  * it restarts or is forgotten. */
 enum services_lookup services_find_listener(const struct services *s,
 	const struct cluster_member *m, const char *name, struct services_endpoint *ret);
+
+void services_report_problems(const struct services *s, struct problems *list);
+
+/* Writes `show services`, for the first `max` hosts in name order. */
+void services_show(const struct services *s, bool as_json, size_t max, struct textbuf *out);
+
+struct services_verdict {
+	unsigned serving, failing; /* the listeners whose routes name the host */
+};
+
+/* Writes a line for each listener in the cluster that terminates TLS or has a route for the
+ * normalized name. */
+struct services_verdict services_explain(
+	const struct services *s, const char *name, struct textbuf *out);
 
 #endif

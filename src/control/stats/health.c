@@ -48,7 +48,8 @@ const char *cluster_health_name(const struct shared_health *h, const struct serv
 	struct health_views v = shared_health_count(h, s);
 	enum health_view verdict = health_cluster(&v);
 
-	return verdict == HEALTH_UNKNOWN ? health_name(s) : health_state_name(verdict);
+	return verdict == HEALTH_UNKNOWN || shared_health_home(h, s) ? health_name(s)
+								     : health_state_name(verdict);
 }
 
 /* The local result has more detail than peers get, and has a state before the first check. */
@@ -83,10 +84,10 @@ static json_t *server_health(const struct shared_health *h, const struct server 
 {
 	char addr[ADDR_TEXT_MAX];
 
-	return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:o}", "backend", s->backend->conf->name,
+	return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s?,s:o}", "backend", s->backend->conf->name,
 		"server", s->name, "address", addr_format(&s->addr, addr), "state", health_name(s),
-		"admin", admin_names[s->admin], "cluster", cluster_health_name(h, s), "views",
-		observations_json(h, s));
+		"admin", admin_names[s->admin], "cluster", cluster_health_name(h, s), "local_to",
+		shared_health_home(h, s), "views", observations_json(h, s));
 }
 
 json_t *health_json(const struct servers *servers, const struct shared_health *h)

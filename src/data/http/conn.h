@@ -128,12 +128,18 @@ void http_conn_schedule(struct http_conn *c);
 
 const struct config_listener *http_conn_listener(const struct http_conn *c);
 
-/* Tests whether HTTP/2 or HTTP/3 requests may name a host other than the SNI name. If not, the
- * connection must not offer WebSockets, because Chromium does not retry a handshake after 421. It
- * then opens an HTTP/1.1 connection with the right name instead. */
+/* Tests whether HTTP/2 or HTTP/3 requests may name a host other than the SNI name. */
 static inline bool http_conn_coalesces(const struct http_conn *c)
 {
 	return !c->sni_only && http_conn_listener(c)->coalescing;
+}
+
+/* A connection that may respond with 421 must not offer WebSockets, because Chromium does not retry
+ * a handshake after 421. It then opens an HTTP/1.1 connection with the right name instead. */
+static inline bool http_conn_offers_websockets(const struct http_conn *c)
+{
+	return http_conn_coalesces(c) && !snapshot_is_served_elsewhere(loop_snapshot(c->loop),
+						 http_conn_listener(c)->name, NULL);
 }
 
 static inline const char *http_conn_scheme(const struct http_conn *c)

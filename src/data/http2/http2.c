@@ -525,7 +525,7 @@ enum http_step http2_begin(struct http_conn *c)
 		{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, MUX_STREAMS_MAX},
 		{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTP2_STREAM_WINDOW},
 		{NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, (uint32_t)http_conn_listener(c)->max_head},
-		{NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL, http_conn_coalesces(c)},
+		{NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL, http_conn_offers_websockets(c)},
 	};
 	enum { N_SETTINGS = sizeof(settings) / sizeof(settings[0]) };
 	struct http2 *h2 = calloc(1, sizeof(*h2));

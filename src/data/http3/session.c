@@ -119,7 +119,7 @@ bool http3_session_open(struct http3 *h3)
 	settings.qpack_max_dtable_capacity = QPACK_TABLE_BYTES;
 	settings.qpack_encoder_max_dtable_capacity = 0;
 	settings.qpack_blocked_streams = 0;
-	settings.enable_connect_protocol = http_conn_coalesces(&h3->conn);
+	settings.enable_connect_protocol = http_conn_offers_websockets(&h3->conn);
 	if (nghttp3_conn_server_new(&h3->session, &callbacks, &settings, NULL, h3) != 0 ||
 		nghttp3_qpack_decoder_new(
 			&h3->decoder, QPACK_TABLE_BYTES, 0, nghttp3_mem_default()) != 0 ||

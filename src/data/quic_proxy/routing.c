@@ -76,7 +76,8 @@ static enum end_reason choose_server(struct flow *f)
 {
 	struct loop *loop = flow_loop(f);
 	const struct snapshot_backend *b = &loop_snapshot(loop)->backends[f->backend];
-	struct balancer_state state = {0};
+	struct balancer_host host = {.name = span_of(f->names, f->name_len)};
+	struct balancer_state state = {.host = flow_config(f)->preserve_port ? NULL : &host};
 	struct selected_server chosen;
 	enum upstream_choice choice;
 

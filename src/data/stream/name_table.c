@@ -69,8 +69,7 @@ static struct name_pair *create(
 		.next = *slot,
 		.hash = hash,
 		.users = 1,
-		.name_len = (uint8_t)name.n,
-		.alpn_len = (uint8_t)alpn.n,
+		.host = {span_of(pair->text, name.n), span_of(pair->text + name.n, alpn.n)},
 	};
 	list_init(&pair->unused);
 	memcpy(pair->text, name.p, name.n);

@@ -4,7 +4,7 @@
 #define DATA_STREAM_NAME_TABLE_H
 
 #include "base/list.h"
-#include "base/span.h"
+#include "data/upstream/balancer.h"
 
 #include <stdint.h>
 
@@ -14,8 +14,8 @@ struct name_pair {
 	struct name_pair *next; /* in the hash bucket */
 	struct list unused;	/* in the eviction list while unreferenced */
 	uint64_t hash;
+	struct balancer_host host; /* refers to `text` */
 	uint32_t users;
-	uint8_t name_len, alpn_len;
 	uint8_t text[]; /* the name, then the protocol */
 };
 
@@ -40,12 +40,12 @@ void name_table_put(struct name_table *table, struct name_pair *pair);
 
 static inline struct span name_pair_sni(const struct name_pair *pair)
 {
-	return pair ? span_of(pair->text, pair->name_len) : span_of(NULL, 0);
+	return pair ? pair->host.name : span_of(NULL, 0);
 }
 
 static inline struct span name_pair_alpn(const struct name_pair *pair)
 {
-	return pair ? span_of(pair->text + pair->name_len, pair->alpn_len) : span_of(NULL, 0);
+	return pair ? pair->host.alpn : span_of(NULL, 0);
 }
 
 #endif

@@ -14,8 +14,11 @@ static const struct config_route *route_of(const struct conn *c)
 
 enum upstream_choice upstream_choose(struct conn *c)
 {
+	const struct config_listener *l = conn_config(c);
 	const struct config_route *route = route_of(c);
 
+	if (c->names && l->mode == MODE_PASSTHROUGH && !l->preserve_port)
+		c->hello->dispatch.choice.host = &c->names->host;
 	if (route)
 		c->hello->dispatch.choice.balance = route->balance;
 	return dispatch_select(&c->hello->dispatch, &c->client);

@@ -45,13 +45,50 @@ static void translate_tried(
 	ch->n_tried = (uint8_t)kept;
 }
 
+/* Servers without an announcement may serve any name, so they always remain. Every node that uses
+ * ACME responds to the challenges of all others. */
+static void look_up_host(const struct snapshot *v, uint16_t backend, struct balancer_host *h)
+{
+	uint64_t tags = v->backends[backend].tags;
+	struct directory_result found = {.serving = v->directory->hosts->acme & tags};
+
+	if (!span_eq(h->alpn, span_str("acme-tls/1")))
+		found = directory_search(v->directory->hosts, h->name, tags);
+	h->snapshot_number = v->number;
+	h->backend = backend;
+	h->cursor = found.cursor;
+	h->excluded = found.serving || tags & DIRECTORY_UNANNOUNCED
+			      ? tags & ~(found.serving | DIRECTORY_UNANNOUNCED)
+			      : 0;
+}
+
+/* Sets ch->excluded. Returns the round-robin position to use. If no node is known to serve the name,
+ * the exclusion is a guess, and a retry drops it. */
+static _Atomic uint64_t *restrict_to_host(
+	struct loop *loop, const struct snapshot *v, uint16_t backend, struct balancer_state *ch)
+{
+	struct balancer_host *h = ch->host;
+
+	ch->excluded = 0;
+	if (v->backends[backend].tags > DIRECTORY_UNANNOUNCED && h && h->name.n > 0) {
+		if (h->snapshot_number != v->number || h->backend != backend)
+			look_up_host(v, backend, h);
+		ch->excluded = h->cursor || ch->n_tried == 0 ? h->excluded : 0;
+		if (h->cursor)
+			return h->cursor;
+	}
+	return &loop->load->tickets[backend].next;
+}
+
 /* Returns the client's round-robin position. Retries keep it, so each client advances the rotation
  * once. */
-static uint64_t ticket_of(struct loop *loop, uint16_t backend, struct balancer_state *ch)
+static uint64_t ticket_of(
+	const struct snapshot_backend *b, _Atomic uint64_t *cursor, struct balancer_state *ch)
 {
 	if (!ch->has_ticket) {
-		ch->ticket = atomic_fetch_add_explicit(
-			&loop->load->tickets[backend].next, 1, memory_order_relaxed);
+		ch->ticket = ch->excluded
+				     ? balance_next_ticket(b->plan, cursor, ch->excluded)
+				     : atomic_fetch_add_explicit(cursor, 1, memory_order_relaxed);
 		ch->has_ticket = true;
 	}
 	return ch->ticket;
@@ -66,20 +103,20 @@ static enum balance_algo algo_of(const struct snapshot_backend *b, const struct 
 	return b->conf->balance;
 }
 
-static struct balance_draw draw_for(
-	struct loop *loop, uint16_t backend, const struct addr *client, struct balancer_state *ch)
+static struct balance_draw draw_for(struct loop *loop, const struct snapshot_backend *b,
+	_Atomic uint64_t *cursor, const struct addr *client, struct balancer_state *ch)
 {
-	const struct snapshot_backend *b = &loop_snapshot(loop)->backends[backend];
 	enum balance_algo algo = algo_of(b, ch);
 	struct balance_draw d = {
 		.active = loop->load->active,
 		.tried = ch->tried,
 		.n_tried = ch->n_tried,
+		.excluded = ch->excluded,
 	};
 
 	/* Other algorithms only break ties, and must not disturb another route's round robin. */
 	if (algo == BALANCE_ROUNDROBIN || b->route_algos == 0)
-		d.ticket = ticket_of(loop, backend, ch);
+		d.ticket = ticket_of(b, cursor, ch);
 	else
 		d.ticket = prng_next(&loop->prng);
 	if (algo == BALANCE_SOURCE)
@@ -89,12 +126,13 @@ static struct balance_draw draw_for(
 	return d;
 }
 
-static bool is_tried(const struct balancer_state *ch, size_t i)
+static bool is_ruled_out(
+	const struct snapshot_backend *b, const struct balancer_state *ch, size_t i)
 {
 	for (unsigned t = 0; t < ch->n_tried; t++)
 		if (ch->tried[t] == i)
 			return true;
-	return false;
+	return ch->excluded >> b->servers[i].tag & 1;
 }
 
 /* Returns the index of the sticky server, or BALANCE_NONE if it was removed or has failed this
@@ -103,7 +141,7 @@ static int find_preferred(const struct snapshot_backend *b, const struct balance
 {
 	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
 		if (b->servers[i].name_hash == ch->preferred)
-			return is_tried(ch, i) ? BALANCE_NONE : (int)i;
+			return is_ruled_out(b, ch, i) ? BALANCE_NONE : (int)i;
 	return BALANCE_NONE;
 }
 
@@ -118,7 +156,7 @@ static int pick(const struct snapshot_backend *b, const struct balancer_state *c
 	if (b->backup_plan)
 		return balance_pick_by(b->backup_plan, algo_of(b, ch), draw);
 	for (size_t k = b->backups_begin; k < b->backups_end; k++)
-		if (!is_tried(ch, k))
+		if (!is_ruled_out(b, ch, k))
 			return (int)k;
 	return BALANCE_NONE;
 }
@@ -139,16 +177,18 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 {
 	const struct snapshot *v = loop_snapshot(loop);
 	const struct snapshot_backend *b = &v->backends[backend];
+	_Atomic uint64_t *cursor;
 	struct balance_draw draw;
 	int preferred;
 
 	translate_tried(ch, v, b);
 	if (!b->conf)
 		return UPSTREAM_GONE;
+	cursor = restrict_to_host(loop, v, backend, ch);
 	preferred = find_preferred(b, ch);
 	if (preferred >= 0)
 		return take_slot(loop, backend, preferred, ret) ? UPSTREAM_CHOSEN : UPSTREAM_FULL;
-	draw = draw_for(loop, backend, client, ch);
+	draw = draw_for(loop, b, cursor, client, ch);
 	for (unsigned n = 0; n < CHOICES_MAX; n++) {
 		int i = pick(b, ch, &draw);
 
@@ -170,8 +210,10 @@ bool balancer_is_exhausted(struct loop *loop, uint16_t backend, struct balancer_
 	if (!b->failing_open)
 		return false;
 	translate_tried(ch, v, b);
+	restrict_to_host(loop, v, backend, ch);
 	return balance_pick(b->plan, &(struct balance_draw){.tried = ch->tried,
-					     .n_tried = ch->n_tried}) == BALANCE_NONE;
+					     .n_tried = ch->n_tried,
+					     .excluded = ch->excluded}) == BALANCE_NONE;
 }
 
 void balancer_release(struct loop *loop, uint16_t backend, uint32_t server)

@@ -19,6 +19,16 @@ enum upstream_choice {
 	UPSTREAM_GONE,	    /* a reload removed the backend */
 };
 
+/* A client's SNI name and ALPN protocol. Clients with the same pair may share one within a worker,
+ * so that they share the directory's result too. The other members start zeroed. */
+struct balancer_host {
+	struct span name, alpn;
+	uint64_t snapshot_number; /* with `backend`, what the result is valid for */
+	uint16_t backend;
+	uint64_t excluded;
+	_Atomic uint64_t *cursor; /* NULL: no node announces that it can serve the name */
+};
+
 /* State kept between attempts. Starts zeroed. */
 struct balancer_state {
 	uint64_t ticket;	  /* the round-robin position */
@@ -30,7 +40,15 @@ struct balancer_state {
 	bool has_preferred;
 	struct config_balance balance; /* the route's algorithm */
 	uint64_t preferred;	       /* name_hash of the sticky server */
+	struct balancer_host *host;    /* NULL: do not route by host */
+	uint64_t excluded;	       /* the tags of the nodes that cannot serve the host */
 };
+
+/* Tests whether the client cannot use every server. */
+static inline bool balancer_is_restricted(const struct balancer_state *ch)
+{
+	return ch->has_preferred || ch->excluded;
+}
 
 struct selected_server {
 	uint32_t server;       /* the server's id */

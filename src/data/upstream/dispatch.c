@@ -9,8 +9,8 @@ enum { BACKOFF_MAX_MS = 1000 }; /* before a failed server is tried again, as in 
 
 struct dispatch_queue {
 	struct list waiting; /* of dispatch.waiting; list_lazy_init() */
-	unsigned n_any;	     /* clients without a preferred server */
-	unsigned n_sticky;   /* clients with a preferred server */
+	unsigned n_any;	     /* clients that can use any server */
+	unsigned n_sticky;   /* clients that are restricted to some */
 };
 
 bool dispatcher_init(struct dispatcher *dispatcher, struct connector *connector)
@@ -51,7 +51,7 @@ bool dispatch_enqueue(struct dispatch *d, const struct config_backend *backend)
 		    d->lacks_resources ? CONFIG_QUEUE_ANY : backend->queue.length))
 		return false;
 	d->is_queued = true;
-	d->waits_for_any = !d->choice.has_preferred;
+	d->waits_for_any = !balancer_is_restricted(&d->choice);
 	d->queued_at = loop_now(loop);
 	list_add_tail(list_lazy_init(&q->waiting), &d->waiting);
 	if (!d->waits_for_any)
@@ -151,7 +151,8 @@ static bool must_wait(const struct dispatch *d)
 	const struct dispatch_queue *q = queue_of(d);
 	struct loop *loop = d->dispatcher->loop;
 
-	if ((d->choice.has_preferred ? fair_queue_has_cut_in : fair_queue_is_others_turn)(
+	if ((balancer_is_restricted(&d->choice) ? fair_queue_has_cut_in
+						: fair_queue_is_others_turn)(
 		    loop->load->slots, d->assigned->backend, loop->index, loop_now(loop)))
 		return true;
 	if (!d->is_queued)

@@ -1,5 +1,6 @@
 #include "control/problems/sources/sources.h"
 
+#include "control/core/process.h"
 #include "control/stats/sampler.h"
 #include "net/local_addr.h"
 #include "paths/paths.h"
@@ -157,6 +158,7 @@ static void report_health(const struct pass *p, const struct server *s, const ch
 		.no_alert = s->leaving || s->backend->down_since.us != 0};
 	struct problem failing = {PROBLEM_NOTICE, "server_failing", name, .is_cause = true};
 	char address[ADDR_TEXT_MAX], status[32], cause[CHECK_CAUSE_MAX];
+	const char *home = server_home(p->stat->process->config, s);
 	int passed, needed;
 
 	health_count(&s->health, &passed, &needed);
@@ -166,9 +168,11 @@ static void report_health(const struct pass *p, const struct server *s, const ch
 			"DOWN (%s): check the name and the nameservers; see `show dns`",
 			s->last_check.detail);
 	else if (fails_its_checks(s))
-		problems_report(p->list, server_is_up(s) ? &failing : &down, "%s (%s at %s): %s",
+		problems_report(p->list, server_is_up(s) ? &failing : &down,
+			"%s (%s at %s%s%s): %s",
 			server_is_up(s) ? server_status(s, status) : "DOWN",
-			last_check_text(s, cause), address, advice_on(p, s, address));
+			last_check_text(s, cause), address, home ? " on " : "", home ? home : "",
+			advice_on(p, s, address));
 	else if (s->checks_enabled && passed > 0)
 		problems_report(p->list, &down, "DOWN (recovering: %d of %d checks passed)", passed,
 			needed);

@@ -1,0 +1,163 @@
+/* Derives this node's announcement from its routes, certificates and servers. */
+#include "control/core/process.h"
+#include "control/servers/servers.h"
+#include "control/services/internal.h"
+
+#include <stdlib.h>
+
+/* The state of the routes that a host's requests can take. */
+struct assessment {
+	const struct servers *servers;
+	unsigned usable, unusable;
+	char target[160],
+		reason[CHECK_CAUSE_MAX]; /* of the first unusable route, or else the last */
+};
+
+static void count(struct assessment *a, const char *target, const char *reason)
+{
+	if (a->unusable == 0) {
+		snprintf(a->target, sizeof(a->target), "%s", target);
+		snprintf(a->reason, sizeof(a->reason), "%s", reason ? reason : "");
+	}
+	++*(reason ? &a->unusable : &a->usable);
+}
+
+static const char *why_unusable(const struct server *s, char buf[CHECK_CAUSE_MAX])
+{
+	if (s->admin != SERVER_READY)
+		return s->admin == SERVER_DRAIN ? "drained" : "in maintenance";
+	if (server_is_up(s))
+		return "weight 0";
+	return s->last_check.status == CHECK_INI || check_statuses[s->last_check.status].ok
+		       ? "marked down"
+		       : check_cause(&s->last_check, buf);
+}
+
+static void assess_backend(struct assessment *a, int index)
+{
+	const struct backend *b = servers_backend(a->servers, (size_t)index);
+	const struct server *s = b->n_servers > 0 ? b->servers[0] : NULL;
+	char target[sizeof(a->target)], addr[ADDR_TEXT_MAX], cause[CHECK_CAUSE_MAX];
+
+	if (!s)
+		return count(a, b->conf->name, "no servers");
+	for (size_t i = 1; i < b->n_servers && !server_is_usable(s); i++)
+		s = b->servers[i];
+	snprintf(target, sizeof(target), "%s/%s %s%s", b->conf->name, s->name,
+		addr_format(&s->addr, addr), b->n_servers > 1 ? " and others" : "");
+	count(a, target, server_is_usable(s) ? NULL : why_unusable(s, cause));
+}
+
+/* Returns whether the route takes every remaining request. A local response for one path, such as
+ * /health, says nothing about the host. Neither does an error page for the remaining paths. */
+static bool assess_route(struct assessment *a, const struct config_route *r)
+{
+	bool takes_all = !r->match && !r->exact && !r->path[0];
+
+	if (r->closed)
+		count(a, "a discovered route", r->closed);
+	for (size_t i = 0; !r->closed && i < config_route_n_backends(r); i++)
+		if (!r->split || r->split->shares[i].weight > 0)
+			assess_backend(a, config_route_backend(r, i));
+	if (!takes_all || r->closed || r->action == ACTION_BACKEND)
+		return takes_all;
+	if (r->action != ACTION_RESPOND || r->respond.status < 400)
+		count(a, r->action == ACTION_REDIRECT ? "a redirect" : "a local response", NULL);
+	else if (a->usable == 0)
+		count(a, "a local response", "responds with an error");
+	return true;
+}
+
+/* A pattern for many names counts as covered if a certificate has one of them. */
+static bool has_certificate(const struct certs *certs, const char *pattern)
+{
+	const char *suffix = pattern + (pattern[0] == '*');
+	size_t n = strlen(suffix);
+
+	if (!certs || certs_cover(certs, span_str(pattern)))
+		return true;
+	for (size_t i = 0; (suffix != pattern || n == 0) && i < certs_count(certs); i++)
+		for (size_t k = 0; k < certs_at(certs, i)->n_names; k++) {
+			const char *name = certs_at(certs, i)->names[k];
+
+			if (strlen(name) > n && strcmp(name + strlen(name) - n, suffix) == 0)
+				return true;
+		}
+	return false;
+}
+
+struct description {
+	const struct servers *servers;
+	const struct config_listener *listener;
+	const struct certs *certs;
+	struct wire_writer hosts;
+};
+
+/* Writes a pattern of this route, unless another route is first on that host. Requests that the
+ * host's routes leave over go to less specific hosts, so their routes count too. */
+static void put_host(struct description *d, const char *pattern, size_t route)
+{
+	const struct config_listener *l = d->listener;
+	struct assessment a = {.servers = d->servers};
+	int at = hostmatch_find(l->match, span_str(pattern));
+
+	if (l->hosts[at].routes[0] != route)
+		return;
+	for (bool done = false; !done && at != HOSTMATCH_NONE; at = l->hosts[at].next) {
+		for (size_t i = 0; i < l->hosts[at].n_routes; i++)
+			done |= assess_route(&a, &l->routes[l->hosts[at].routes[i]]);
+		if (a.usable + a.unusable == 0)
+			return;
+	}
+	announcement_put_host(&d->hosts,
+		&(struct announced_host){pattern,
+			(has_certificate(d->certs, pattern) ? ANNOUNCED_CERTIFICATE : 0) |
+				(a.usable > 0 ? ANNOUNCED_SOME_USABLE : 0) |
+				(a.unusable == 0 ? ANNOUNCED_ALL_USABLE : 0),
+			a.target, a.reason});
+}
+
+/* Uses the buffer of d->hosts for the binds as well. */
+static void put_listener(struct description *d, bool with_hosts, struct wire_writer *w)
+{
+	const struct config_listener *l = d->listener;
+	struct announced_listener out = {.name = l->name,
+		.flags = (l->tls ? ANNOUNCED_TLS : 0) |
+			 (l->n_accept_proxy > 0 ? ANNOUNCED_PROXY : 0) |
+			 (with_hosts ? ANNOUNCED_HOSTS : 0) |
+			 (d->certs && certs_use_acme(d->certs) ? ANNOUNCED_ACME : 0)};
+	uint8_t ip[16];
+
+	for (size_t i = 0; i < l->n_binds; i++) {
+		if (l->binds[i].addr.family == AF_UNIX)
+			continue;
+		addr_to_ipv6(&l->binds[i].addr, ip);
+		wire_put_bytes(&d->hosts, span_of(ip, sizeof(ip)));
+		wire_put_u16(&d->hosts, l->binds[i].addr.port);
+	}
+	out.binds = span_of(d->hosts.start, wire_written(&d->hosts));
+	for (size_t i = 0; with_hosts && i < l->n_routes; i++) {
+		if (l->routes[i].n_names == 0)
+			put_host(d, "", i);
+		for (size_t k = 0; k < l->routes[i].n_names; k++)
+			put_host(d, l->routes[i].names[k], i);
+	}
+	out.hosts = span_of(span_end(out.binds), wire_written(&d->hosts) - out.binds.n);
+	w->failed |= d->hosts.failed;
+	announcement_put_listener(w, &out);
+}
+
+void services_describe(const struct services_deps *deps, bool with_hosts, struct wire_writer *w)
+{
+	const struct config *c = deps->process->config;
+	void *scratch = malloc(DOCUMENT_BLOB_MAX);
+
+	w->failed |= !scratch;
+	wire_put_u8(w, ANNOUNCEMENT_VERSION);
+	for (size_t i = 0; !w->failed && i < c->n_listeners; i++)
+		put_listener(&(struct description){deps->servers, &c->listeners[i],
+				     deps->certs_of(deps->arg, i),
+				     wire_write(scratch, DOCUMENT_BLOB_MAX)},
+			with_hosts && c->listeners[i].mode == MODE_HTTP, w);
+	free(scratch);
+}

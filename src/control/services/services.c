@@ -1,0 +1,287 @@
+#include "control/core/timeval.h"
+#include "control/problems/problems.h"
+#include "control/servers/servers.h"
+#include "control/services/internal.h"
+#include "log/log.h"
+
+#include <stdlib.h>
+
+enum {
+	/* The pause after an update grows with its size, so that transfers finish and the control
+	 * thread stays responsive. */
+	PAUSE_MS = 10,
+	SENT_BYTES_PER_MS = 500,
+	READ_BYTES_PER_MS = 20000,
+	EXPIRY_S = 60, /* how long routing trusts the announcement of a member that is not live */
+};
+
+struct span services_announcement(const struct services *s, const struct cluster_member *m)
+{
+	return m->self ? span_of(s->own, s->own_bytes) : document_page(s->document, m->id, 0);
+}
+
+/* Reads the next bind address that this node can reach. Another member's loopback counts only if
+ * it gossips on loopback, and so runs on this machine. */
+static bool next_bind(struct wire_reader *r, const struct cluster_member *m, struct addr *ret)
+{
+	while (wire_left(r) >= ANNOUNCED_BIND_BYTES) {
+		*ret = addr_from_ipv6(wire_bytes(r, 16).p, 0);
+		ret->port = wire_u16(r);
+		if (m->self || !addr_is_loopback(ret) || addr_is_loopback(&m->addr))
+			return true;
+	}
+	return false;
+}
+
+enum services_lookup services_find_listener(const struct services *s,
+	const struct cluster_member *m, const char *name, struct services_endpoint *ret)
+{
+	struct wire_reader r = announcement_open(services_announcement(s, m));
+	enum services_lookup found = SERVICES_ABSENT;
+	struct announced_listener l;
+	struct addr a, gossip = m->addr;
+
+	while (announcement_next_listener(&r, &l))
+		for (struct wire_reader binds = wire_read(l.binds);
+			strcmp(l.name, name) == 0 && next_bind(&binds, m, &a);) {
+			bool is_best = addr_is_any(&a) || addr_ip_eq(&a, &gossip);
+
+			gossip.port = a.port;
+			if (is_best || found == SERVICES_ABSENT)
+				*ret = (struct services_endpoint){is_best ? gossip : a,
+					l.flags & ANNOUNCED_TLS, l.flags & ANNOUNCED_PROXY};
+			found = SERVICES_FOUND;
+			if (is_best)
+				return found;
+		}
+	return r.failed ? SERVICES_UNKNOWN : found;
+}
+
+/* --- the workers' directory --- */
+
+struct build {
+	struct services *services;
+	struct arena *arena;
+	struct snapshot_directory *result;
+	size_t bytes;	  /* of all announcements */
+	bool will_expire; /* it includes a member that is not live */
+};
+
+static void add_address(struct snapshot_directory *d, struct addr a, uint16_t port, unsigned tag)
+{
+	a.port = port;
+	if (d->n_addrs < SNAPSHOT_DIRECTORY_ADDRS)
+		d->addrs[d->n_addrs++] = (struct snapshot_tagged_addr){a, (uint8_t)tag};
+}
+
+/* Expands a wildcard bind to the member's addresses (control/bans/trusted.h). */
+static void add_wildcard(
+	struct build *b, const struct cluster_member *m, uint16_t port, unsigned tag)
+{
+	struct wire_reader r = wire_read(
+		cluster_record(b->services->deps.cluster, m->id, CLUSTER_RECORD_ADDRESSES));
+
+	add_address(b->result, m->addr, port, tag);
+	if (m->self)
+		add_address(b->result, (struct addr){.family = AF_INET, .ip = {127, 0, 0, 1}}, port,
+			tag);
+	for (bool is_known = wire_u8(&r) == 1; is_known && wire_left(&r) >= 16;)
+		add_address(b->result, addr_from_ipv6(wire_bytes(&r, 16).p, 0), port, tag);
+}
+
+static void add_member(struct build *b, const struct cluster_member *m)
+{
+	struct wire_reader r = announcement_open(services_announcement(b->services, m));
+	struct announced_listener l;
+	struct addr a;
+
+	while (announcement_next_listener(&r, &l)) {
+		unsigned tag = services_terminates(&l) ? directory_add(b->result->hosts, &l) : 0;
+
+		b->services->lacks_tags |= services_terminates(&l) && tag == 0;
+		if (tag && m->self)
+			b->result->own[tag] = arena_strdup(b->arena, l.name);
+		for (struct wire_reader binds = wire_read(l.binds);
+			tag && next_bind(&binds, m, &a);)
+			if (addr_is_any(&a))
+				add_wildcard(b, m, a.port, tag);
+			else
+				add_address(b->result, a, a.port, tag);
+	}
+}
+
+static void build(void *arg)
+{
+	struct build *b = arg;
+	struct cluster *cl = b->services->deps.cluster;
+	bool is_used[GOSSIP_MEMBERS_MAX] = {0};
+	size_t n_hosts = 0;
+
+	for (size_t i = 0; i < cluster_members(cl); i++) {
+		const struct cluster_member *m = cluster_member_at(cl, i);
+		struct span announcement = services_announcement(b->services, m);
+		long n = announcement_count_hosts(announcement);
+
+		is_used[i] = n >= 0 && (cluster_is_live(m) || log_wall_us() - m->since_wall_us <
+								      EXPIRY_S * 1000000);
+		b->will_expire |= is_used[i] && !cluster_is_live(m);
+		b->bytes += announcement.n;
+		n_hosts += is_used[i] ? (size_t)n : 0;
+	}
+	b->result = arena_alloc(b->arena, sizeof(*b->result));
+	b->result->users = 1;
+	b->result->arena = b->arena;
+	b->result->hosts = directory_new(b->arena, n_hosts);
+	b->services->lacks_tags = false;
+	for (size_t i = 0; i < cluster_members(cl); i++)
+		if (is_used[i])
+			add_member(b, cluster_member_at(cl, i));
+	directory_finish(b->result->hosts, mono_now().us);
+}
+
+/* Returns the pause in milliseconds. Leaves the directory stale if it must be built again later. */
+static uint64_t publish_directory(struct services *s)
+{
+	struct build b = {.services = s, .arena = arena_try_new()};
+
+	if (!b.arena || !arena_try(b.arena, build, &b)) {
+		arena_free(b.arena);
+		return 0;
+	}
+	s->is_stale = b.will_expire;
+	servers_set_directory(s->deps.servers, b.result);
+	return b.bytes / READ_BYTES_PER_MS;
+}
+
+/* --- updates --- */
+
+/* Publishes this node's announcement if it has changed. Returns the pause in milliseconds. */
+static uint64_t announce(struct services *s)
+{
+	uint8_t *bytes = malloc(DOCUMENT_BLOB_MAX);
+	struct wire_writer w = wire_write(bytes, bytes ? DOCUMENT_BLOB_MAX : 0);
+	struct span next;
+
+	services_describe(&s->deps, true, &w);
+	s->omits_hosts = w.failed;
+	if (bytes && w.failed) {
+		w = wire_write(bytes, DOCUMENT_BLOB_MAX);
+		services_describe(&s->deps, false, &w);
+	}
+	next = span_of(bytes, wire_written(&w));
+	if (w.failed || span_eq(next, span_of(s->own, s->own_bytes)) ||
+		(cluster_enabled(s->deps.cluster) && !document_publish(s->document, 0, next))) {
+		free(bytes);
+		return (s->omits_hosts ? DOCUMENT_BLOB_MAX : next.n) / READ_BYTES_PER_MS;
+	}
+	free(s->own);
+	s->own = bytes;
+	s->own_bytes = next.n;
+	s->has_changed = true;
+	return next.n / SENT_BYTES_PER_MS;
+}
+
+static void on_timer(evutil_socket_t fd, short what, void *arg)
+{
+	static const struct timeval later = {EXPIRY_S / 4, 0};
+	struct services *s = arg;
+	uint64_t pause_ms = PAUSE_MS + announce(s);
+	bool has_changed = s->has_changed;
+
+	(void)fd;
+	(void)what;
+	s->has_changed = false;
+	s->is_stale |= has_changed;
+	if (s->is_stale && cluster_enabled(s->deps.cluster))
+		pause_ms += publish_directory(s);
+	s->not_before = mono_add_ms(mono_now(), pause_ms);
+	evtimer_del(s->timer); /* the directory's own snapshot needs no update */
+	if (s->is_stale && cluster_enabled(s->deps.cluster))
+		evtimer_add(s->timer, &later);
+	if (has_changed && s->deps.changed)
+		s->deps.changed(s->deps.arg);
+}
+
+void services_refresh(struct services *s)
+{
+	struct timeval wait = timeval_of_us(mono_diff_us(mono_now(), s->not_before));
+
+	evtimer_add(s->timer, &wait);
+}
+
+static void note_change(struct services *s)
+{
+	s->has_changed = true;
+	services_refresh(s);
+}
+
+static void on_page(void *s, uint64_t origin, unsigned page, struct span value)
+{
+	(void)origin;
+	(void)page;
+	(void)value;
+	note_change(s);
+}
+
+static void on_member(void *s, const struct cluster_member *m)
+{
+	(void)m;
+	note_change(s);
+}
+
+static void on_record(void *s, uint64_t origin, uint16_t key, struct span value)
+{
+	if (key == CLUSTER_RECORD_ADDRESSES)
+		on_page(s, origin, 0, value);
+}
+
+static void on_forgotten(void *s, uint64_t id)
+{
+	(void)id;
+	note_change(s);
+}
+
+void services_report_problems(const struct services *s, struct problems *list)
+{
+	if (s->omits_hosts)
+		problems_add(list, PROBLEM_WARNING, "hosts_unannounced", NULL,
+			"the list of hosts exceeds 2 MiB, so balancers send every name to this "
+			"node");
+	if (s->lacks_tags)
+		problems_add(list, PROBLEM_WARNING, "hosts_unrouted", "cluster",
+			"more than %d TLS listeners announce hosts: the others get every name",
+			DIRECTORY_TAGS - 1);
+}
+
+struct services *services_new(const struct services_deps *deps)
+{
+	static const struct cluster_hooks hooks = {
+		.member = on_member, .forgotten = on_forgotten, .record = on_record};
+	static const struct document_type type = {.body_key = CLUSTER_RECORD_SERVICES,
+		.message = CLUSTER_MESSAGE_SERVICES,
+		.changed = on_page};
+	struct services *s = calloc(1, sizeof(*s));
+
+	if (!s)
+		return NULL;
+	s->deps = *deps;
+	s->timer = evtimer_new(deps->base, on_timer, s);
+	s->document = s->timer ? cluster_document(deps->cluster, &type, s) : NULL;
+	if (!s->document) {
+		services_free(s);
+		return NULL;
+	}
+	cluster_subscribe(deps->cluster, &hooks, s);
+	services_refresh(s);
+	return s;
+}
+
+void services_free(struct services *s)
+{
+	if (!s)
+		return;
+	if (s->timer)
+		event_free(s->timer);
+	free(s->own);
+	free(s);
+}

@@ -21,27 +21,30 @@ import signal
 import socket
 import struct
 import subprocess
+import sys
+import unittest
 from pathlib import Path
 from string import Template
 
-import pytest
-
 from harness import town
 from harness.actors import AEGISLB
-from harness.lab import SLOW, Machine, Network, inside, ip_batch, pace_by_acknowledgements, wait_until
+from harness.lab import SLOW, Machine, Network, Process, inside, ip_batch, pace_by_acknowledgements, wait_until
+from harness.peers import bad_link
 from harness.peers.checked_stream import Stream
 from harness.town import VIP, VIP6
 from harness.wire import client_hello
 
 PORT, PORT_TO_IPV6, PASSTHROUGH, SERVER_PORT = 7000, 7006, 443, 9000
 REMOTE, REMOTE6 = "198.51.100.7", "2001:db8:f::7"
+EVENTS = ["kill", "cut", "move", "reboot"]
+SEEDS = range(int(os.environ.get("AEGISLB_SEEDS", "1")))
 BACK_VIP, BACK_VIP6 = "10.20.0.100", "2001:db8:20::64"
 
 CONF = Template("""
 node      = "$name";
 workers   = $workers;
 state_dir = "$dir/state";
-log       = { target = "stderr"; level = "$level"; access = "$dir/access.log"; };
+log       = { target = "stderr"; level = "$level"; access = "$access"; };
 limits    = { graceful_stop = "1s"; connections_per_source = 20000; $limits };
 status    = { socket = "$dir/aegislb.sock"; };
 listeners = (
@@ -89,6 +92,12 @@ def reset(s):
     s.close()
 
 
+def forget(s):
+    """Closes the socket without sending a packet, as a crash of its host would."""
+    s.setsockopt(socket.IPPROTO_TCP, 19, 1)  # TCP_REPAIR
+    s.close()
+
+
 def is_closed(s):
     """Tells whether the socket is in TCP_CLOSE. Unless it has sent a FIN, that means a reset."""
     return s.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1) == b"\7"
@@ -123,7 +132,7 @@ class Link:
     def counts(self):
         """Returns the bytes that the access log must show."""
         return dict(bytes_in=str(self.greeting + sum(s.received for s in self.streams_in)),
-                    bytes_out=str(sum(s.received for s in self.streams_out)))
+                    bytes_out=str(1 + sum(s.received for s in self.streams_out)))
 
     def close(self):
         self.client.close()
@@ -140,7 +149,8 @@ class Node(town.Node):
         self.changes.update(changes)
         bed = self.town
         self.write_keys(bed.keys)
-        values = {**DEFAULTS, **bed.changes, **self.changes, "name": self.name, "dir": self.folder}
+        values = {**DEFAULTS, "access": self.folder / "access.log", **bed.changes, **self.changes,
+                  "name": self.name, "dir": self.folder}
         peers = ", ".join(f'"{n.address}:7946"' for n in bed.others_than(self))
         cluster = CLUSTER.substitute(values, address=self.address, peers=peers, vips=bed.vips) if bed.vips else ""
         self.conf.write_text(CONF.substitute(values, server=bed.server, server6=bed.server6, cluster=cluster))
@@ -197,7 +207,7 @@ class Bed(town.Town):
 
     def __init__(self, folder, balancers=1, two_armed=False, cluster=False, start=True, **changes):
         if not libbpf():
-            pytest.skip("needs a build with libbpf, and permission to use eBPF")
+            raise unittest.SkipTest("needs a build with libbpf, and permission to use eBPF")
         super().__init__(folder, balancers, **changes)
         self.network = Network({**self.network.addresses, "server": 103})
         self.two_armed, self.starts = two_armed, start
@@ -207,7 +217,7 @@ class Bed(town.Town):
         groups += [(f"{BACK_VIP}/24", "eth1"), (f"{BACK_VIP6}/64", "eth1")] if two_armed else []
         self.vips = ""
         if cluster or balancers > 1:
-            self.vips = ", ".join(f'{{ address = "{a}"; interface = "{i}"; }}' for a, i in groups)
+            self.vips = ", ".join(f'{{ address = "{a}"; interface = "{i}"; group = "all"; }}' for a, i in groups)
         self.address, self.address6 = (VIP, VIP6) if self.vips else ("10.10.10.10", "2001:db8:10::10")
 
     def __enter__(self):
@@ -284,8 +294,7 @@ class Bed(town.Town):
         return [self.wait_owner(vip, 30, but and but.name) for vip in (VIP, VIP6)][0]
 
     def give_to(self, node):
-        for vip in re.findall(r'address = "([^/]*)', self.vips):
-            node.move(vip, node.name)
+        node.move(VIP, node.name)
         wait_until(lambda: self.owners(VIP) == self.owners(VIP6) == [node.name], what=f"the VIPs on {node.name}")
 
     def power_off(self, node):
@@ -297,19 +306,57 @@ class Bed(town.Town):
         self.network.connect(node.name, node.number)
         self.set_up_balancer(node.name)
 
+    def disrupt(self, event):
+        """Applies one of EVENTS to the VIPs' owner. Returns that node once the other one holds the VIPs."""
+        node = self.owner()
+        if event == "kill":
+            node.kill()
+        elif event == "cut":
+            self.weather.pull(node.name)
+        elif event == "move":
+            self.give_to(self.others_than(node)[0])
+        else:
+            self.power_off(node)
+        self.owner(but=node)
+        return node
+
+    def restore(self, node):
+        """Makes a disrupted node the standby."""
+        if node.name in self.weather.pulled:
+            self.weather.plug(node.name)
+        if not node.running():
+            node.start()
+        self.wait_together()
+
+    def spoil_link(self, name, seed, loss=0.02, delay_ms=3):
+        """Puts a bad_link between the machine and its switch."""
+        if not os.access("/dev/net/tun", os.W_OK):
+            raise unittest.SkipTest("needs /dev/net/tun")
+        port, bridge = (f"{name}-b", "back") if self.two_armed and name == "server" else (name, "wire")
+        relay = Process(self.machine("switch"), self.folder / f"link-{name}", sys.executable, "-I", bad_link.__file__,
+                        f"{name}-near", f"{name}-far", f"{name}{seed}", str(loss), str(delay_ms))
+        self.stack.callback(relay.kill)
+        wait_until(lambda: "ready" in relay.log(), what="the taps")
+        self.ip("switch", f"link add {name}-br up type bridge", f"link set {port} master {name}-br",
+                f"link set {name}-near up master {name}-br", f"link set {name}-far up master {bridge}")
+
+    def load_firewall(self, node):
+        self.run(node.name, "nft", "-f", "-", input=self.run(node.name, AEGISLB, "-f", node.conf, "--print-firewall"))
+
     def listen(self, port):
         with inside(self.machine("server")):
             s = socket.create_server(("::", port), family=socket.AF_INET6, dualstack_ipv6=True, backlog=4096)
         s.settimeout(30 * SLOW)
         return self.stack.enter_context(s)
 
-    def connect(self, port=PORT, ipv6=False, client="client", source_port=0, address=None):
+    def connect(self, port=PORT, ipv6=False, client="client", source=None, address=None, mss=0):
         with inside(self.machine(client)):
             s = self.stack.enter_context(socket.socket(socket.AF_INET6 if ipv6 else socket.AF_INET))
         s.settimeout(30 * SLOW)
-        if source_port:
+        s.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, mss)
+        if source:
             s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            s.bind(("", source_port))
+            s.bind(source)
         s.connect((address or (self.address6 if ipv6 else self.address), port))
         return s
 
@@ -322,7 +369,10 @@ class Bed(town.Town):
         server.settimeout(30 * SLOW)
         received = b""
         while not received.endswith(greeting):  # a PROXY header may come first
-            received += server.recv(65536) or pytest.fail("the connection ended early")
+            assert (data := server.recv(65536)), "the connection ended early"
+            received += data
+        server.sendall(b"!")  # until the server responds, the balancer could retry with another one
+        assert client.recv(1) == b"!"
         link = Link(client, server)
         link.greeting = len(greeting)
         return link

@@ -40,7 +40,7 @@ class Stream:
             self.errors.append(error)
 
     def send(self):
-        chunk = min(CHUNK, self.rate // 100) if self.rate else CHUNK
+        chunk = min(CHUNK, self.rate // 25) if self.rate else CHUNK
         try:
             while (n := chunk if self.size is None else min(chunk, self.size - self.sent)) > 0:
                 with self.changed:
@@ -82,8 +82,9 @@ class Stream:
         wait_until(lambda: self.errors or self.received >= goal, seconds, "the stream to continue")
         self.check()
 
-    def wait_end(self, seconds=60):
-        wait_until(lambda: not any(t.is_alive() for t in self.threads), seconds, "the stream to end")
+    def wait_sent(self):
+        """Waits until the sender has written its last byte, which may not have arrived yet."""
+        self.threads[0].join()
 
     def finish(self, seconds=60):
         """Waits until everything has arrived, and returns its size. An unlimited stream stops sending."""

@@ -44,7 +44,7 @@ class Machine:
             "sh", "-c", setup, "sh",
             "systemd-nspawn", "--boot", "--quiet", "--register=no", "--keep-unit", "--console=read-only",
             f"--directory={self.folder}/root", f"--machine={self.name}", "--resolv-conf=off", "--link-journal=no",
-            "--network-namespace-path=/proc/self/ns/net", "--capability=CAP_NET_ADMIN",
+            "--network-namespace-path=/proc/self/ns/net", "--capability=CAP_NET_ADMIN,CAP_BPF,CAP_PERFMON",
             "--system-call-filter=add_key keyctl bpf",
             *(f"--bind-ro={path}" for path in self.shared),
             env={"PATH": os.environ["PATH"], "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1",

@@ -23,6 +23,7 @@ class Receiver(threading.Thread):
         super().__init__(daemon=True)
         self.deployment, self.id, self.socket = deployment, uuid.uuid4().hex, connect(deployment)
         self.last_event = self.ended = None
+        self.longest_pause = 0.0
         self.socket.settimeout(None)
         self.socket.sendall(f"GET /events?{self.id} HTTP/1.1\r\nHost: aegisagent.ai\r\n\r\n".encode())
         self.start()
@@ -31,8 +32,20 @@ class Receiver(threading.Thread):
     def run(self):
         with contextlib.suppress(OSError), self.socket:
             while self.socket.recv(65536):
-                self.last_event = time.time()
+                now = time.time()
+                self.longest_pause = max(self.longest_pause, now - (self.last_event or now))
+                self.last_event = now
         self.ended = time.time()
+
+    def await_events(self, seconds):
+        """Waits until events have continued for this long."""
+        goal = time.time() + seconds
+        wait_until(lambda: self.ended or self.last_event > goal, 30, "further events")
+        assert not self.ended, "the event stream has ended"
+
+    def stop(self):
+        with contextlib.suppress(OSError):
+            self.socket.shutdown(socket.SHUT_RDWR)
 
     def server_ended(self):
         for node in self.deployment.nodes:

@@ -14,16 +14,40 @@ pytestmark = pytest.mark.timing
 
 
 @contextlib.contextmanager
-def uninterrupted(deployment, visitor):
-    """No request fails during the block, and no WebSocket or event stream of the visitor closes."""
+def without_reconnecting(visitor):
+    """The visitor keeps each WebSocket and event stream through the block, and can still work afterwards."""
     visitor.use_all()
-    visitor.closed_websockets()
+    visitor.websocket_changes()
     opened = visitor.applications[Dashboard].streams_opened()
-    with requests_never_fail(deployment):
-        yield
+    yield
     visitor.use_all()
-    assert visitor.closed_websockets() == 0
+    assert visitor.websocket_changes() == []
     assert visitor.applications[Dashboard].streams_opened() == opened
+
+
+@contextlib.contextmanager
+def uninterrupted(deployment, visitor):
+    """In addition, no request fails during the block."""
+    with without_reconnecting(visitor), requests_never_fail(deployment):
+        yield
+
+
+@contextlib.contextmanager
+def surviving(deployment, visitor, event):
+    """The block takes the VIP from its owner, and all open connections continue. Records their pause."""
+    def are_mirrored():
+        lines = deployment.owners()[0].run("aegisctl show sess").splitlines()
+        states = {"state=mirrored" in line for line in lines if " fe=https " in line}
+        return states == {True}
+
+    with without_reconnecting(visitor):
+        receiver = Receiver(deployment)
+        wait_until(are_mirrored, 30, "all connections to be mirrored")
+        receiver.await_events(1)  # for the replication
+        yield
+        receiver.await_events(1)
+        deployment.record(f"{event}: longest pause", receiver.longest_pause)
+        receiver.stop()
 
 
 @contextlib.contextmanager
@@ -58,44 +82,76 @@ def test_restart_of_the_standby(deployment, visitor):
 
 
 def test_restart_of_the_owner(deployment, visitor):
-    """After test_package_upgrade, the visitor's connections are still in the previous process."""
-    visitor.use_all()
-    with connect(deployment), reset_in_time(deployment, "restart"):
-        began = time.monotonic()
-        deployment.balancers[0].run("systemctl restart aegislb")
-        seconds = time.monotonic() - began
+    """The VIP leaves and returns. An idle connection must not delay the stop."""
+    with surviving(deployment, visitor, "restart"):
+        with connect(deployment):
+            began = time.monotonic()
+            deployment.balancers[0].run("systemctl restart aegislb")
+            seconds = time.monotonic() - began
+        deployment.settle()
     deployment.record("systemctl restart", seconds)
     assert seconds < 5 * SLOW
-    deployment.settle()
-    visitor.use_all()
 
 
-def test_move_of_the_vip(deployment, visitor):
-    first, second = deployment.balancers
+def move_vip(deployment, target):
+    def has_moved():
+        target.run(f"aegisctl move vip {VIP} to {target.name}", check=False)  # refused while a node is joining
+        return deployment.owners() == [target]
+    wait_until(has_moved, 60, f"the VIP on {target.name}")
+
+
+def kill(deployment, owner):
+    old = owner.main_pid()
+    owner.run("systemctl kill --signal=KILL aegislb")
+    wait_until(lambda: owner.main_pid() not in (0, old), 30, "systemd to restart aegislb")
+    wait_until(lambda: "Name:" in owner.run("aegisctl show info", check=False), 30, "the new process")
+
+
+def cut(deployment, owner):
+    owner.set_link("down")
     try:
-        with reset_in_time(deployment, "move vip"):
-            first.run(f"aegisctl move vip {VIP} to {second.name}")
-        wait_until(lambda: deployment.owners() == [second], what="the move")
-        visitor.use_all()
+        wait_until(lambda: deployment.other(owner).has_address(VIP), what="the takeover")
+        deployment.await_service()
     finally:
-        first.run(f"aegisctl move vip {VIP} to {first.name}")
+        owner.set_link("up")
+
+
+def move(deployment, owner):
+    move_vip(deployment, deployment.other(owner))
+
+
+def reboot(deployment, owner):
+    owner.reboot()
+
+
+@pytest.mark.parametrize("event", [kill, cut, move, reboot])
+@pytest.mark.parametrize("name", ["lb-01", "lb-02"])
+def test_websockets_survive(deployment, visitor, name, event):
+    owner = next(machine for machine in deployment.balancers if machine.name == name)
+    try:
+        move_vip(deployment, owner)
+        with surviving(deployment, visitor, f"{event.__name__} of {name}"):
+            event(deployment, owner)
+            move_vip(deployment, deployment.balancers[0])
+            deployment.settle()
+    finally:
+        move_vip(deployment, deployment.balancers[0])
 
 
 def test_link_failure_then_restart_and_reboot_of_the_survivor(deployment, visitor):
     owner, survivor = deployment.balancers
-    visitor.use_all()  # a page that is still reconnecting would wait for the lost balancer without sending
     try:
-        began = time.monotonic()
-        owner.set_link("down")
-        wait_until(lambda: survivor.has_address(VIP), what="the takeover")
-        deployment.record("takeover after a link failure", time.monotonic() - began)
-        deployment.await_service()
-        visitor.reload_silent_pages()
-        visitor.use_all()
+        with surviving(deployment, visitor, "link failure"):
+            began = time.monotonic()
+            owner.set_link("down")
+            wait_until(lambda: survivor.has_address(VIP), what="the takeover")
+            deployment.record("takeover after a link failure", time.monotonic() - began)
+            deployment.await_service()
         visitor.screenshots("link_failure")
         owner.power_off()
 
-        survivor.run("systemctl restart aegislb")
+        with reset_in_time(deployment, "restart of the lone balancer"):
+            survivor.run("systemctl restart aegislb")
         deployment.await_service()
 
         began = time.monotonic()

@@ -56,11 +56,6 @@ class Application:
             self.open()
         self.work(next(self.visitor.serial))
 
-    def reload(self):
-        if self.window:
-            self.driver.switch_to.window(self.window)
-            self.driver.refresh()
-
     def screenshot(self, label):
         self.driver.switch_to.window(self.window)
         self.driver.save_screenshot(str(self.deployment.results / f"{label}-{self.name}.png"))
@@ -169,16 +164,12 @@ class Visitor:
         for application in self.applications.values():
             application.use()
 
-    def reload_silent_pages(self):
-        """A page that only receives cannot notice that its balancer has died, until it sends something."""
-        self.applications[Dashboard].reload()
-
     def screenshots(self, label):
         for application in self.applications.values():
             if application.window:
                 application.screenshot(label)
 
-    def closed_websockets(self):
-        """Returns how many WebSockets have closed since the last call."""
+    def websocket_changes(self):
+        """Returns the events of WebSockets that have opened or closed since the last call."""
         events = (json.loads(entry["message"])["message"] for entry in self.driver.get_log("performance"))
-        return sum(event["method"] == "Network.webSocketClosed" for event in events)
+        return [event for event in events if event["method"] in ("Network.webSocketCreated", "Network.webSocketClosed")]

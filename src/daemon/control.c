@@ -145,6 +145,7 @@ static bool make_notifier(struct control *c)
 	if (conf->name)
 		c->notifier =
 			notifier_new(c->base, conf->notify, c->process.config->node, conf->name);
+	notifier_configure(c->notifier, conf->notify, conf->notify_command);
 	return c->notifier || !conf->name;
 }
 

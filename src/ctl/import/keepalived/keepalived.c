@@ -139,7 +139,10 @@ static bool starts_as_master(const node *instance)
 /* keepalived ignores nopreempt in state MASTER. With one file, follow the author's intent. */
 static bool preempts(const struct keepalived *k, const node *instance)
 {
-	return !ka_find(instance, "nopreempt") || (k->n_machines > 1 && starts_as_master(instance));
+	node *nopreempt = ka_find(instance, "nopreempt");
+
+	ka_word(nopreempt, 1); /* keepalived ignores a value */
+	return !nopreempt || (k->n_machines > 1 && starts_as_master(instance));
 }
 
 bool ka_can_be_overtaken(struct keepalived *k, const node *instance, double change)
@@ -309,7 +312,8 @@ static void add_instance(struct keepalived *k, node *instance)
 		}
 	if (!first) {
 		ka_report(k, IMPORT_DIFFERS, instance, "found no usable virtual_ipaddress");
-		return;
+		first = conf_new(k->im->arena); /* the rest is still read, for the report */
+		conf_string(first, "address", "none");
 	}
 	if (leader == instance)
 		set_preference(k, instance, first);
@@ -329,7 +333,8 @@ static struct conf *translate_machine(struct keepalived *k, node *machine)
 	if (*k->cases)
 		conf_string(k->cluster, "notify_command",
 			arena_printf(k->im->arena,
-				"e=$AEGISLB_VIP,$AEGISLB_STATE,$AEGISLB_OWNER; %sexit 0",
+				"e=$AEGISLB_VIP,$AEGISLB_STATE,$AEGISLB_OWNER,$AEGISLB_STOPPING; "
+				"%sexit 0",
 				k->cases));
 	return k->cluster;
 }
@@ -389,7 +394,7 @@ void import_keepalived(struct import *im, const struct import_file *files, size_
 		add_file(&k, &files[i]);
 	if (!first_instance(k.machines) && !im->counts[IMPORT_ERROR])
 		import_report(im, IMPORT_ERROR, (struct import_place){files[0].name, 0},
-			"found no vrrp_instance");
+			"found no vrrp_instance; virtual_server (IPVS) is not translated");
 	if (!im->counts[IMPORT_ERROR])
 		translate(&k, first_instance(k.machines));
 }

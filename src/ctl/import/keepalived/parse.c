@@ -138,7 +138,10 @@ static void parse_line(struct parser *p, const char *s)
 		size_t length = quoted ? strcspn(s + 1, (char[]){*s, '\0'})
 				       : strcspn(s, s[1] == '{' && *s == '$' ? " \t#!" : " \t#!{}");
 
-		if (*s == '{' || *s == '}') {
+		if (*s == '{' && s[1] && strchr("{%", s[1])) {
+			fail(p, "found a template placeholder; import the file that is made from "
+				"it");
+		} else if (*s == '{' || *s == '}') {
 			add_statement(p, words, n);
 			n = 0;
 			take_brace(p, *s++);

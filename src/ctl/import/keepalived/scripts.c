@@ -192,13 +192,14 @@ static void track_interface(struct keepalived *k, struct tracked *t)
 
 /* --- notify scripts --- */
 
-/* keepalived's states, and the patterns that match AEGISLB_STATE and AEGISLB_OWNER in them. */
+/* keepalived's states, and the patterns that match their "STATE,OWNER,STOPPING" variables. */
 static const struct {
 	const char *keyword, *state, *pattern;
 } states[] = {
 	{"notify_master", "MASTER", "taken,*"},
-	{"notify_backup", "BACKUP", "moved,?*"},
-	{"notify_fault", "FAULT", "dropped,"},
+	{"notify_backup", "BACKUP", "moved,?*,"},
+	{"notify_fault", "FAULT", "dropped,,"},
+	{"notify_stop", "STOP", "dropped,*,1"},
 };
 
 /* Returns the script followed by `arguments` and a semicolon, or "". */

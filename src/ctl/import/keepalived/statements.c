@@ -76,12 +76,13 @@ static const struct leftover {
 	{" vrrp_script vrrp_track_process vrrp_sync_group ", NULL, IMPORT_UNNECESSARY,
 		"no instance uses it"},
 	{" router_id lvs_id ", NULL, IMPORT_UNNECESSARY, "nodes are named after their addresses"},
-	{" lvs_sync_daemon lvs_sync_daemon_interface ", "virtual_server", IMPORT_DIFFERS,
+	{"", "lvs_", IMPORT_UNNECESSARY, "only concerns virtual servers"},
+	{"", "virtual_server", IMPORT_DIFFERS,
 		"aegislb does not program IPVS; write a TCP listener"},
 	{" dont_track_primary ", NULL, IMPORT_DIFFERS,
 		"a node releases a VIP when its interface loses the link"},
 	{" vrrp_strict ", NULL, IMPORT_NOTE, "aegislb adds no firewall rule that blocks the VIPs"},
-	{" startup_script shutdown_script notify_fifo vrrp_notify_fifo lvs_notify_fifo "
+	{" startup_script shutdown_script notify_fifo vrrp_notify_fifo "
 	 "vrrp_startup_delay vrrp_delay_after_boot dynamic_interfaces ",
 		"notify", IMPORT_DIFFERS, "aegislb has no such setting"},
 	{" authentication virtual_router_id advert_int version preempt state priority nopreempt "
@@ -105,6 +106,9 @@ static void report_statement(struct keepalived *k, node *n)
 	}
 	if (n->parent->parent && strcmp(n->parent->w[0], "global_defs") == 0)
 		ka_report(k, IMPORT_UNNECESSARY, n, "only tunes keepalived, or is unknown to it");
+	else if (!n->parent->parent && !n->first && !strpbrk(n->w[0], "_@$~") &&
+		 !ka_among(n->w[0], " instance include "))
+		ka_report(k, IMPORT_NOTE, n, "not a keyword, so keepalived ignores this line too");
 	else
 		ka_report(k, IMPORT_DIFFERS, n, "unknown or not supported");
 }

@@ -31,7 +31,7 @@ Test(import_keepalived, translates_or_reports_each_statement)
 			"in:6: note"},
 		{UNICAST "notify_master \"systemctl start x\" }", 1, "",
 			"in:6: differs: notify_master"},
-		{UNICAST "notify_stop /bin/x }", 1, "", "in:6: differs: notify_stop"},
+		{UNICAST "notify_stop /bin/x }", 0, "dropped,*,1) /bin/x; ;;", "in:6: note"},
 		{UNICAST "track_script { s } }\nvrrp_script s {\nscript \"x ${Y}\"\nweight 2 }", 0,
 			"command = \"x \\x24{Y}\"; required = false;", ""},
 		{UNICAST "track_script { s weight 0 } }\nvrrp_script s {\nscript 'killall -0 "

@@ -31,8 +31,8 @@ MIRROR_STATIC uint16_t scale_window(
 
 /* Records the state that a packet shows. The peers do their own validation, so a forged packet is
  * forwarded like any other. It must only not end the slot or inflate its counters. */
-MIRROR_STATIC void track(struct mirror_end *from, struct mirror_end *to, bool is_client,
-	const struct mirror_packet *p)
+MIRROR_STATIC void track(
+	struct mirror_end *from, struct mirror_end *to, const struct mirror_packet *p)
 {
 	uint32_t seq = mirror_be32(p->l4.tcp.seq), ack = mirror_be32(p->l4.tcp.ack);
 	uint32_t flags = p->l4.tcp.flags, end = seq + p->payload + (flags & MIRROR_FIN);
@@ -40,6 +40,8 @@ MIRROR_STATIC void track(struct mirror_end *from, struct mirror_end *to, bool is
 	uint32_t last = from->ack_base + (uint32_t)acked;
 
 	if (flags & MIRROR_RST) { /* RFC 5961 3.2: only the exact number resets a connection */
+		if (!from->sent_rst)
+			from->sent_rst = to->sent_rst ? 2 : 1;
 		if (seq + from->seq_delta == last_ack(to))
 			from->has_reset = 1;
 		else
@@ -50,18 +52,19 @@ MIRROR_STATIC void track(struct mirror_end *from, struct mirror_end *to, bool is
 		from->seq_end = end;
 	if (flags & MIRROR_FIN && !from->has_closed) {
 		from->fin_end = end;
-		from->sent_fin = from->sent_fin ? from->sent_fin : to->sent_fin ? 2 : 1;
+		from->sent_fin = 1;
 	}
 	if (!(flags & MIRROR_ACK) || !is_current(ack, last))
 		return;
-	if (is_client && ack - last > to->seq_end + to->seq_delta - last)
-		return; /* the server has not sent that much */
+	if (ack - last > to->seq_end + to->seq_delta - last)
+		return; /* the other peer has not sent that much */
 	from->acked = acked + (ack - last);
 	from->window = mirror_be16(p->l4.tcp.window);
 	from->tsval = tsval_of(p, from->tsval);
 	from->is_heard = 1;
-	if (to->sent_fin && ack == to->fin_end + to->seq_delta)
-		to->has_closed = 1;
+	from->sent_rst = 0;
+	if (to->sent_fin && !to->has_closed && ack == to->fin_end + to->seq_delta)
+		to->has_closed = from->has_closed ? 2 : 1;
 }
 
 MIRROR_STATIC void add_to_option(struct mirror_packet *p, uint32_t offset, uint32_t delta)
@@ -147,7 +150,7 @@ MIRROR_API enum mirror_verdict mirror_ingress(
 	/* A drop is the congestion signal that the sender understands without ECN. */
 	if ((p->tos & ECN_BITS) == ECN_CONGESTED)
 		return MIRROR_DROP;
-	track(from, to, side == MIRROR_CLIENT, p);
+	track(from, to, p);
 	if (state == MIRROR_RESET || to->is_reused)
 		return MIRROR_DROP;
 	forward(from, to, p);

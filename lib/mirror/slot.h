@@ -27,19 +27,20 @@ struct mirror_end {
 	uint8_t peer_scale, local_scale; /* window scales that the peer and this host announced */
 
 	/* Written by the eBPF program. */
-	uint8_t has_closed; /* the other peer has acknowledged this peer's FIN */
+	uint8_t has_closed; /* this peer's FIN is acknowledged: 1 if it was the first, else 2 */
 	uint8_t has_reset;  /* this peer's RST was accepted by the other peer */
 	uint32_t tsval;	    /* the peer's last timestamp */
 	uint64_t acked;	    /* bytes that the peer has acknowledged, plus one for a FIN */
 	uint32_t seq_end;   /* the highest sequence number that the peer has sent */
 	uint32_t fin_end;   /* the acknowledgment number that confirms the peer's FIN */
 	uint16_t window;    /* the peer's last window, unscaled */
-	uint8_t sent_fin;   /* fin_end is valid: 1 if this peer closed first, 2 if second */
+	uint8_t sent_fin;   /* fin_end is valid */
 
 	/* Meaningful on this host only. The eBPF program sets them, and a worker clears the flags. */
 	uint8_t is_heard;   /* a packet arrived from the peer */
 	uint32_t ifindex;   /* the interface towards the peer; 0: no probe has been sent yet */
 	uint8_t is_suspect; /* a RST or SYN arrived that only a probe can verify */
+	uint8_t sent_rst;   /* its last packet was a RST: 1 if that was the first, else 2 */
 	uint8_t is_reused;  /* after the end, a new connection has taken the tuple */
 
 	/* During the switch. The worker writes `hold`, and the eBPF program the rest. */

@@ -105,8 +105,8 @@ static enum end_reason reason_of(const struct mirror_slot *s)
 	const struct mirror_end *client = &s->end[CLIENT], *server = &s->end[SERVER];
 
 	if (client->has_closed && server->has_closed)
-		return client->sent_fin == 1 ? END_CLIENT_CLOSED : END_SERVER_CLOSED;
-	return client->has_reset ? END_CLIENT_RESET : END_SERVER_RESET;
+		return client->has_closed == 1 ? END_CLIENT_CLOSED : END_SERVER_CLOSED;
+	return server->sent_rst == 1 || !client->sent_rst ? END_SERVER_RESET : END_CLIENT_RESET;
 }
 
 /* Finishes the connection if the peers have ended it. */

@@ -87,7 +87,7 @@ MIRROR_STATIC bool store(struct __sk_buff *skb, const struct mirror_packet *p)
 	uint64_t n = p->l4_bytes;
 
 	KEEP_IN_REGISTER(n);
-	if (n == 0 || n > sizeof(p->l4))
+	if (n < sizeof(p->l4.tcp) || n > sizeof(p->l4))
 		return false;
 	if (skb->protocol != protocol && bpf_skb_change_proto(skb, protocol, 0) < 0)
 		return false;

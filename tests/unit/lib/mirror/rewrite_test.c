@@ -177,6 +177,7 @@ Test(mirror_rewrite, counts_acknowledged_bytes_once, .init = join)
 		receive(SERVER, at(SERVER, 1000, 40, ACK, 0));
 	}
 	receive(CLIENT, at(CLIENT, 40, 1001, ACK, 0)); /* never sent */
+	receive(SERVER, at(SERVER, 1000, 1 << 30, ACK, 0));
 	cr_assert_eq(mirror_bytes(&slot, CLIENT), 540);
 	cr_assert_eq(mirror_bytes(&slot, SERVER), (1ull << 33) + 1000);
 }
@@ -195,8 +196,8 @@ Test(mirror_rewrite, ends_when_both_fins_are_acknowledged, .init = join)
 	cr_assert(slot.end[SERVER].has_closed && !mirror_is_over(&slot));
 	receive(SERVER, at(SERVER, 6, 1, ACK, 0));
 	cr_assert(mirror_is_over(&slot));
-	cr_assert_eq(slot.end[SERVER].sent_fin, 1);
-	cr_assert_eq(slot.end[CLIENT].sent_fin, 2);
+	cr_assert_eq(slot.end[SERVER].has_closed, 1);
+	cr_assert_eq(slot.end[CLIENT].has_closed, 2);
 	cr_assert_eq(mirror_bytes(&slot, CLIENT), 500);
 	cr_assert_eq(mirror_bytes(&slot, SERVER), (1ull << 33) + 5);
 }

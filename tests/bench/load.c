@@ -1,11 +1,12 @@
 /*
- * The TCP load generator. It runs the exchange on many loopback connections, a few at a time, in
+ * The TCP load generator. It runs the exchange on many connections, a few at a time, in
  * one edge-triggered thread, and prints one line of JSON. A connection that ends early or returns
  * unexpected data counts as failed.
  */
 #include "config-build.h"
 #include "exchange.h"
 #include "hello.h"
+#include <arpa/inet.h>
 #include <errno.h>
 #include <getopt.h>
 #include <netinet/in.h>
@@ -23,6 +24,7 @@
 
 struct plan {
 	struct exchange exchange;
+	struct in_addr address; /* default: loopback */
 	uint16_t port;
 	uint64_t connections;
 	uint64_t parallel; /* in flight at once */
@@ -172,7 +174,7 @@ static bool conn_connect(const struct load *l, struct conn *c)
 {
 	struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(l->plan.port)};
 
-	to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+	to.sin_addr = l->plan.address;
 	return setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) == 0 &&
 	       (connect(c->fd, (struct sockaddr *)&to, sizeof to) == 0 || errno == EINPROGRESS) &&
 	       watch(l, EPOLL_CTL_ADD, c);
@@ -290,7 +292,7 @@ static void report(struct load *l)
 static void usage(void)
 {
 	fputs("usage: load --port=N --exchange=TEXT [--connections=N] [--parallel=N] [--rate=N]\n"
-	      "            [--split] [--hold] [--seconds=N]\n",
+	      "            [--split] [--hold] [--seconds=N] [--address=IPV4]\n",
 		stderr);
 	exit(64);
 }
@@ -308,6 +310,7 @@ static uint64_t number(const char *text)
 static struct plan read_plan(int argc, char **argv)
 {
 	static const struct option options[] = {
+		{"address", required_argument, NULL, 'a'},
 		{"port", required_argument, NULL, 'p'},
 		{"exchange", required_argument, NULL, 'x'},
 		{"connections", required_argument, NULL, 'n'},
@@ -321,9 +324,12 @@ static struct plan read_plan(int argc, char **argv)
 	struct plan p = {.connections = 1, .parallel = 1, .seconds = 60};
 	int o;
 
+	p.address.s_addr = htonl(INADDR_LOOPBACK);
 	while ((o = getopt_long(argc, argv, "", options, NULL)) != -1) {
 		if (o == 'p')
 			p.port = (uint16_t)number(optarg);
+		else if (o == 'a' && inet_pton(AF_INET, optarg, &p.address) == 1)
+			continue;
 		else if (o == 'x' && exchange_parse(&p.exchange, optarg))
 			continue;
 		else if (o == 'n')

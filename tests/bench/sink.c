@@ -1,6 +1,6 @@
 /*
- * The server behind the balancer in the TCP benchmarks. It listens on a loopback port and prints
- * it, verifies each hello, and responds as the exchange says. When stdin ends, it prints its counts
+ * The server behind the balancer in the TCP benchmarks. It listens on a loopback port, or on
+ * --port of all addresses, and prints the port. It verifies each hello, and responds as the exchange says. When stdin ends, it prints its counts
  * as one line of JSON. One edge-triggered thread.
  */
 #include "config-build.h"
@@ -27,6 +27,7 @@ struct conn {
 struct sink {
 	struct exchange exchange;
 	int epoll, listener;
+	uint16_t port;
 	bool is_told_to_end;
 	uint64_t connections; /* connections with a complete, unchanged hello */
 	uint64_t spoiled;     /* connections with a different hello */
@@ -129,10 +130,10 @@ static void on_listener(struct sink *s)
 
 static bool listen_somewhere(struct sink *s)
 {
-	struct sockaddr_in at = {.sin_family = AF_INET};
+	struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(s->port)};
 	socklen_t size = sizeof at;
 
-	at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+	at.sin_addr.s_addr = htonl(s->port ? INADDR_ANY : INADDR_LOOPBACK);
 	s->listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (s->listener < 0 || bind(s->listener, (struct sockaddr *)&at, size) < 0 ||
 		setsockopt(s->listener, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) < 0 ||
@@ -176,7 +177,7 @@ static void sink_run(struct sink *s)
 
 static void usage(void)
 {
-	fputs("usage: sink --exchange=TEXT [--seconds=N]\n", stderr);
+	fputs("usage: sink --exchange=TEXT [--seconds=N] [--port=N]\n", stderr);
 	exit(64);
 }
 
@@ -184,6 +185,7 @@ static void read_arguments(struct sink *s, int argc, char **argv)
 {
 	static const struct option options[] = {
 		{"exchange", required_argument, NULL, 'x'},
+		{"port", required_argument, NULL, 'p'},
 		{"seconds", required_argument, NULL, 't'},
 		{0},
 	};
@@ -192,9 +194,12 @@ static void read_arguments(struct sink *s, int argc, char **argv)
 	while ((o = getopt_long(argc, argv, "", options, NULL)) != -1) {
 		if (o == 'x' && exchange_parse(&s->exchange, optarg))
 			continue;
-		if (o != 't')
+		if (o == 'p')
+			s->port = (uint16_t)strtoul(optarg, NULL, 10);
+		else if (o == 't')
+			alarm((unsigned)strtoul(optarg, NULL, 10));
+		else
 			usage();
-		alarm((unsigned)strtoul(optarg, NULL, 10));
 	}
 	if (s->exchange.hello == 0 || optind != argc)
 		usage();

@@ -1,0 +1,227 @@
+#!/usr/bin/python3
+"""Measures the CPU and the memory of connection mirroring, beside HAProxy with splicing. README explains the rows."""
+
+import argparse
+import contextlib
+import json
+import os
+import re
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from process import Failure, Process, wait_until
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
+
+GIB, SHORT_CONNECTIONS, IDLE_CONNECTIONS, BATCH = 1 << 30, 8000, 5000, 250
+BULK = f"hello=517,first={GIB},rounds=1,message={GIB},answer=1"
+SHORT = "hello=517,first=1024"
+DIRECT, HAPROXY, SOCKETS, MIRROR = "direct", "haproxy, splicing", "aegislb, mirror off", "aegislb, mirror on"
+CORES = sorted(os.sched_getaffinity(0))
+HAPROXY_CONF = """
+global
+    nbthread 1
+    tune.pipesize 1048576
+    maxconn 9000
+    maxpipes 256
+defaults
+    mode tcp
+    timeout connect 5s
+    timeout client 1h
+    timeout server 1h
+    option splice-request
+    option splice-response
+frontend https
+    bind :443 defer-accept backlog 4096
+    tcp-request inspect-delay 5s
+    tcp-request content accept if { req.ssl_hello_type 1 }
+    default_backend app
+backend app
+    server s 10.10.10.103:9000
+"""
+
+
+def busy_seconds() -> float:
+    """Returns a clock that advances while any core works. The kernel measures idle time, but only samples the rest."""
+    rows = [line.split() for line in Path("/proc/stat").read_text().splitlines() if line.startswith("cpu")]
+    idle, iowait, steal = (int(rows[0][column]) for column in (4, 5, 8))
+    return time.monotonic() * (len(rows) - 1) - (idle + iowait + steal) / os.sysconf("SC_CLK_TCK")
+
+
+def slab_bytes() -> int:
+    time.sleep(2)  # closed sockets are freed after an RCU grace period
+    rows = [line.split() for line in Path("/proc/slabinfo").read_text().splitlines()[2:]]
+    return sum(int(row[1]) * int(row[3]) for row in rows)
+
+
+def anonymous_bytes(pid: int) -> int:
+    return 1024 * int(re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0])
+
+
+def map_bytes_per_slot(pid: int) -> float:
+    """Returns the memory of the process's empty eBPF maps, divided by the capacity of the largest array."""
+    maps = []
+    for path in Path(f"/proc/{pid}/fdinfo").iterdir():
+        with contextlib.suppress(OSError):
+            maps.append(dict(re.findall(r"(\w+):\s+(\d+)", path.read_text())))
+    slots = [int(m["max_entries"]) for m in maps if m.get("map_type") == "2"]
+    return sum(int(m["memlock"]) for m in maps if "map_type" in m) / max(slots) if slots else 0
+
+
+class Bench:
+    def __init__(self, programs: Path, folder: Path):
+        from harness import lab
+        from harness.labs import mirror_lab
+        self.programs, self.folder, self.inside, self.lab = programs, folder, lab.inside, mirror_lab
+
+    def bed(self, balancers: int) -> Any:
+        folder = Path(tempfile.mkdtemp(dir=self.folder))
+        return self.lab.Bed(folder, balancers, cluster=True, start=False, workers=1, access="off")
+
+    def spawn(self, bed: Any, machine: str, cores: list[int], *argv: Any) -> Process:
+        with self.inside(bed.machine(machine)):
+            return Process(list(map(str, argv)), set(cores), self.folder / f"{machine}.log", stdin=subprocess.PIPE)
+
+    @contextlib.contextmanager
+    def balancer(self, bed: Any, variant: str, after: str) -> Iterator[tuple[str, int, list[int]]]:
+        """Yields the address and the port to connect to, and the balancers' processes."""
+        if variant == DIRECT:
+            yield bed.server, self.lab.SERVER_PORT, []
+        elif variant == HAPROXY:
+            (self.folder / "haproxy.cfg").write_text(HAPROXY_CONF)
+            with self.spawn(bed, "lb-01", CORES, "haproxy", "-db", "-f", "haproxy.cfg") as haproxy:
+                wait_until(lambda: ":443" in bed.run("lb-01", "ss", "-Hltn"), "haproxy")
+                yield bed.first.address, 443, [haproxy.popen.pid]
+        else:
+            nodes = bed.start(mirror=f'mirror = true; mirror_after = "{after}";' if variant == MIRROR else "")
+            yield bed.address, 443, [node.pid for node in nodes]
+            for node in nodes:
+                node.end()
+
+    def cpu(self, bed: Any, variant: str, exchange: str, connections: int) -> float:
+        """Returns the machine's CPU seconds for this load."""
+        is_bulk = exchange == BULK
+        with (self.spawn(bed, "server", CORES[-1:], self.programs / "sink", f"--exchange={exchange}", "--seconds=120",
+                         f"--port={self.lab.SERVER_PORT}") as sink,
+              self.balancer(bed, variant, "10ms" if is_bulk else "1s") as (address, port, _)):
+            sink.popen.stdout.readline()
+            before = busy_seconds()
+            with self.spawn(bed, "client", CORES[:1], self.programs / "load", f"--address={address}", f"--port={port}",
+                            f"--exchange={exchange}", f"--connections={connections}", "--parallel=16") as load:
+                if is_bulk and variant == MIRROR:
+                    time.sleep(0.1)
+                    wait_until(bed.first.mirrored, "the switch", 1)
+                client = json.loads(load.popen.stdout.readline() or "{}")
+                seconds = busy_seconds() - before
+            server = json.loads(sink.popen.communicate("")[0])
+        if [client.get(k) for k in ("failed", "sent", "received")] != [0, server["received"], server["sent"]]:
+            raise Failure(f"{variant}: the client counted {client}, and the server {server}")
+        return seconds
+
+    def added_cpu(self, exchange: str, connections: int, rounds: int) -> dict[str, list[float]]:
+        """Returns each round's CPU seconds: the total for DIRECT, and the difference from it for the others."""
+        variants = [DIRECT, HAPROXY, SOCKETS, MIRROR]
+        samples: dict[str, list[float]] = {variant: [] for variant in variants}
+        with self.bed(1) as bed:
+            bed.listener.close()
+            for name in ("client", "lb-01", "server"):
+                self.lab.sysctl(bed.machine(name), tcp_max_tw_buckets=0)
+            for number in range(rounds):
+                taken = {v: self.cpu(bed, v, exchange, connections) for v in variants[::-1 if number % 2 else 1]}
+                for variant in variants:
+                    samples[variant].append(taken[variant] - (variant != DIRECT) * taken[DIRECT])
+        return samples
+
+    def leave_idle(self, bed: Any, variant: str, address: str, first: int) -> None:
+        """Opens a batch of connections, and discards the sockets of their clients and servers."""
+        with contextlib.ExitStack() as batch:
+            outer, bed.stack = bed.stack, batch
+            links = [bed.open(443, address=address, source=("", 10_000 + first + i)) for i in range(BATCH)]
+            bed.stack = outer
+            time.sleep(0.25)  # for delayed acknowledgments
+            if variant == MIRROR:
+                bed.wait_mirrored(*links)
+                bed.wait_replicated(first + BATCH)
+            for link in links:
+                self.lab.forget(link.client)
+                self.lab.forget(link.server)
+
+    def memory(self, variant: str) -> list[float]:
+        """Returns the bytes per idle connection on each balancer."""
+        with self.bed(2 if variant == MIRROR else 1) as bed, self.balancer(bed, variant, "100ms") as (address, _, pids):
+            maps = [map_bytes_per_slot(pid) for pid in pids]
+            self.leave_idle(bed, variant, address, 0)
+            slab, before = slab_bytes(), [anonymous_bytes(pid) for pid in pids]
+            for first in range(BATCH, BATCH + IDLE_CONNECTIONS, BATCH):
+                self.leave_idle(bed, variant, address, first)
+            slab_share = (slab_bytes() - slab) / len(pids)
+            grown = [anonymous_bytes(pid) - size for pid, size in zip(pids, before)]
+            if variant != HAPROXY and len(bed.first.sessions()) != BATCH + IDLE_CONNECTIONS:
+                raise Failure(f"{variant}: idle connections have ended")
+            return [(slab_share + size) / IDLE_CONNECTIONS + fixed for size, fixed in zip(grown, maps)]
+
+
+def print_cpu(title: str, samples: dict[str, list[float]], scale: float) -> dict[str, float]:
+    print(f"\n{title:<44}{'median':>10}   range")
+    for variant, values in samples.items():
+        name = "direct, in total" if variant == DIRECT else f"added by {variant}"
+        print(f"  {name:<42}{statistics.median(values) * scale:>10.1f}   "
+              f"{min(values) * scale:.1f} to {max(values) * scale:.1f}")
+    return {variant: statistics.median(values) for variant, values in samples.items()}
+
+
+def judge(title: str, value: float, goal: float) -> bool:
+    before = busy_seconds()
+    time.sleep(1)
+    verdict = "met" if 0 < value <= goal else "MISSED"
+    if (others := busy_seconds() - before) > 0.2:
+        verdict = f"NOT JUDGED, because other processes use {others:.1f} cores"
+    print(f"  {title:<42}{value:>10.4g}   goal {goal}: {verdict}", flush=True)
+    return verdict == "met"
+
+
+def bulk(bench: Bench, rounds: int) -> bool:
+    medians = print_cpu("bulk: CPU in ms per GiB", bench.added_cpu(BULK, 1, rounds), 1000 / 2)
+    return judge("mirror on / haproxy", round(medians[MIRROR] / medians[HAPROXY], 2), 0.5)
+
+
+def short(bench: Bench, rounds: int) -> bool:
+    samples = bench.added_cpu(SHORT, SHORT_CONNECTIONS, 2 * rounds)
+    medians = print_cpu("short: CPU in us per connection", samples, 1e6 / SHORT_CONNECTIONS)
+    return judge("mirror on / mirror off", round(medians[MIRROR] / medians[SOCKETS], 3), 1.05)
+
+
+def memory(bench: Bench, _: int) -> bool:
+    print("\nmemory: bytes per idle connection")
+    for variant in (HAPROXY, SOCKETS):
+        print(f"  {variant:<42}{bench.memory(variant)[0]:>10.0f}")
+    owner, standby = bench.memory(MIRROR)
+    return judge(MIRROR, round(owner), 1024) & judge("its standby", round(standby), 1024)
+
+
+def main() -> int:
+    rows = {row.__name__: row for row in (bulk, short, memory)}
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--aegislb", default="aegislb", help="the program to measure")
+    parser.add_argument("--programs", type=Path, required=True, help="where load and sink were built")
+    parser.add_argument("--only", choices=rows, help="measure one row")
+    parser.add_argument("--rounds", type=int, default=9, help="rounds of bulk; short has twice as many (9)")
+    options = parser.parse_args()
+    os.environ["AEGISLB"] = options.aegislb  # the harness reads it on import
+    with tempfile.TemporaryDirectory(prefix="aegislb-mirror-") as folder:
+        bench = Bench(options.programs.resolve(), Path(folder))
+        try:
+            return not all([row(bench, options.rounds) for name, row in rows.items() if options.only in (None, name)])
+        except (Failure, unittest.SkipTest) as failure:
+            sys.exit(f"bench-mirror: {failure}")
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -44,7 +44,9 @@ lab cut NODE                    pull a node's cable
 lab cut A B                     drop all packets between A and B
 lab mute NODE                   drop the packets that a node sends
 lab loss PERCENT                drop this share of the packets between balancers
-lab heal                        remove all network faults"""
+lab heal                        remove all network faults
+
+lab mirror                      show a download that survives its balancer, in a separate lab"""
 
 TRY = """
 Run  alias lab='{lab}'  and try:

@@ -9,6 +9,7 @@ import urllib.request
 import pytest
 
 from harness.lab import SLOW, wait_until
+from harness.labs.mirror_lab import libbpf
 
 LAB = pathlib.Path(__file__).resolve().parents[3] / "contrib" / "lab" / "lab"
 
@@ -47,3 +48,13 @@ def test_the_lab_comes_up_obeys_and_leaves_nothing(tmp_path):
     finally:
         assert "stopped and removed" in lab("down")
     assert not folder.exists()
+
+
+@pytest.mark.usefixtures("towns")
+def test_the_mirror_scene():
+    if not libbpf():
+        pytest.skip("mirroring is unavailable")
+    done = subprocess.run(["sh", str(LAB), "mirror"], capture_output=True, text=True, timeout=200 * SLOW)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert len(re.findall(r" lost +continues after ", done.stdout)) == 4, done.stdout
+    assert "state=mirrored" in done.stdout

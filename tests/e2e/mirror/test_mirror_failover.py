@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import signal
 import time
 
 import pytest
@@ -151,3 +152,44 @@ def test_the_last_balancer_resets_both_sides(tmp_path):
         for link in (idle, busy):
             link.wait_reset()
             bed.wait_logged(link)
+
+
+@pytest.mark.parametrize("fault", ["partition", "stall"])
+def test_two_owners_log_each_connection_once(tmp_path, fault):
+    """Both nodes believe for a while that they own the connections. One connection ends during that time."""
+    with Bed(tmp_path, balancers=2) as bed:
+        early, late = bed.open(), bed.open()
+        stream = late.download(rate=100_000)
+        bed.wait_mirrored(early, late)
+        bed.wait_replicated(2)
+        if fault == "partition":
+            bed.weather.split(["lb-01"], ["lb-02"])
+        else:
+            bed.first.send(signal.SIGSTOP)
+        wait_until(lambda: len(bed.second.mirrored()) == 2, 20, "the takeover")
+        early.exchange()
+        early.close()
+        bed.wait_logged(early)
+        bed.weather.heal()
+        bed.first.send(signal.SIGCONT)
+        bed.wait_together()
+        bed.wait_mirrored(late)
+        stream.wait_progress()
+        stream.finish()
+        late.close()
+        bed.wait_empty(60)
+        for link in (early, late):
+            assert bed.wait_logged(link).items() >= link.counts().items()
+
+
+@pytest.mark.long
+def test_sequence_numbers_wrap_before_the_failover(tmp_path):
+    with Bed(tmp_path, balancers=2) as bed:
+        link = bed.open()
+        bed.wait_mirrored(link)
+        for stream in [link.download(9 << 30), link.upload(7 << 29)]:
+            stream.finish(600)
+        bed.disrupt("kill")
+        link.exchange()
+        link.close()
+        assert bed.wait_logged(link).items() >= link.counts().items()

@@ -85,6 +85,30 @@ def test_the_path_mtu_shrinks_after_the_switch(tmp_path, port, ipv6):
         link.exchange(1_000_000)
 
 
+@pytest.mark.parametrize("port, ipv6", [(PORT, False), (PORT_TO_IPV6, True)])
+def test_one_clients_path_mtu_does_not_keep_others_on_sockets(tmp_path, port, ipv6):
+    """The server records the MTU for the balancer's address, and then announces a smaller MSS to all clients."""
+    with Bed(tmp_path) as bed:
+        link = bed.open(port, ipv6=ipv6, client="remote")
+        bed.wait_mirrored(link)
+        bed.ip("gateway", f"route add {REMOTE} dev eth1 mtu lock 1300", f"route add {REMOTE6} dev eth1 mtu lock 1300")
+        link.exchange()
+        link = bed.open(port, ipv6=ipv6)
+        bed.wait_mirrored(link)
+        link.exchange()
+
+
+def test_the_balancers_address_is_on_a_bridge(tmp_path):
+    with Bed(tmp_path, start=False) as bed:
+        bed.ip("lb-01", "address flush dev eth0", "link add br0 up type bridge", "link set eth0 master br0",
+               "address add 10.10.10.10/24 dev br0", "route add default via 10.10.10.1")
+        bed.start()
+        for client in ("client", "remote"):
+            link = bed.open(client=client)
+            bed.wait_mirrored(link)
+            link.exchange(1_000_000)
+
+
 @pytest.mark.parametrize("mss", [536, 1220, 1412])
 def test_the_server_learns_the_clients_mss(tmp_path, mss):
     with Bed(tmp_path) as bed:

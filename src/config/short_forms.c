@@ -42,12 +42,12 @@ static config_setting_t *put(config_setting_t *parent, const char *key, config_s
 	return s;
 }
 
-/* Turns a string into a list of that string, or with `key` into a group. */
-static void wrap_string(struct config_reader *r, config_setting_t *s, const char *key)
+/* Turns a single value into a list of that value, or with `key` into a group. */
+static void wrap(struct config_reader *r, config_setting_t *s, const char *key)
 {
 	config_setting_t value;
 
-	if (!s || config_setting_type(s) != CONFIG_TYPE_STRING)
+	if (!s || !config_setting_is_scalar(s))
 		return;
 	value = take(r, s);
 	s->type = key ? CONFIG_TYPE_GROUP : CONFIG_TYPE_LIST;
@@ -153,8 +153,10 @@ static const char *listener_name(struct config_reader *r, const config_setting_t
 static const char *server_name(
 	struct config_reader *r, const config_setting_t *server, unsigned index)
 {
-	const char *address = shortest(r, member(server, "address")), *url = strstr(address, "://");
+	const char *address = "", *url;
 
+	config_setting_lookup_string(server, "address", &address);
+	url = strstr(address, "://");
 	if (url && strncasecmp(address, "http", 4) == 0)
 		address = arena_printf(r->scratch, "%.*s", (int)strcspn(url + 3, "/"), url + 3);
 	return make_name(r, address, address[0] ? 0 : index);
@@ -188,9 +190,9 @@ static void expand_servers(struct config_reader *r, config_setting_t *servers)
 {
 	config_setting_t *server;
 
-	wrap_string(r, servers, NULL);
+	wrap(r, servers, NULL);
 	for (unsigned i = 0; (server = element(servers, i)) != NULL; i++) {
-		wrap_string(r, server, "address");
+		wrap(r, server, "address");
 		if (config_setting_is_group(server))
 			set_default(server, "name", server_name(r, server, i));
 	}
@@ -251,6 +253,8 @@ static void expand_sites(struct config_reader *r, config_setting_t *sites)
 
 	if (!https)
 		return;
+	if (!member(https, "routes"))
+		config_add(https, "routes", CONFIG_TYPE_LIST);
 	if (!member(https, "tls")) {
 		config_setting_t *tls = config_add(https, "tls", CONFIG_TYPE_GROUP);
 
@@ -272,10 +276,10 @@ static void expand_sites(struct config_reader *r, config_setting_t *sites)
 
 void config_expand_short_forms(struct config_reader *r, config_setting_t *root)
 {
-	config_setting_t *s;
+	config_setting_t *s = member(root, "sites");
 
-	if (element(member(root, "sites"), 0))
-		expand_sites(r, member(root, "sites"));
+	if (s && config_setting_is_list(s))
+		expand_sites(r, s);
 	for (unsigned i = 0; (s = element(member(root, "listeners"), i)) != NULL; i++)
 		expand_listener(r, s);
 	for (unsigned i = 0; (s = element(member(root, "backends"), i)) != NULL; i++)

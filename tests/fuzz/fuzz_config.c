@@ -1,6 +1,6 @@
 /*
- * Any configuration file gives either a configuration whose routes can be looked up, or errors that
- * each name their file.
+ * Any configuration file gives either a configuration whose routes can be looked up and that can be
+ * printed, or errors that each name their file.
  */
 #include "config-build.h"
 
@@ -46,6 +46,7 @@ static void check_config(const struct config *c)
 		BUG_ON(!c->backends[i].name || c->backends[i].n_servers == 0);
 	explain_name(c, "a.example", out);
 	explain_name(c, "", out);
+	BUG_ON(!config_print(c, out));
 	fclose(out);
 	free(said);
 }

@@ -25,7 +25,8 @@ SOURCES = {"files": examples.shipped_files, "corpus": examples.fuzz_corpus,
            "manual": lambda tree: examples.manual(tree, reference_of(tree))}
 
 # The sentences that a later version reworded.
-REWORDED = [("per 60000 ms", "per 1m"), ("sticky   by the cookie", "sticky   cookie"),
+REWORDED = [("per 60000 ms", "per 1m"), (r"per (\d+)000 ms", r"per \1s"),
+            ("sticky   by the cookie", "sticky   cookie"),
             (": not seen in mode passthrough, it decides nothing", " (ignored in passthrough mode)"),
             ("200 while a server is up of each of (.*); else 503",
              r"200 if each of these backends has a server up: \1; otherwise 503")]

@@ -134,6 +134,16 @@ Test(config_short_forms, sites_keep_the_keys_of_their_listeners)
 	config_free(c);
 }
 
+Test(config_short_forms, an_empty_list_of_sites_gives_discovery_its_listeners)
+{
+	struct config *c = case_load(quoted(ACME
+		"state_dir = '.'; sites = ();"
+		"discovery = { docker = { entrypoint = 'https'; socket = 'docker.sock'; }; };"));
+
+	cr_expect(c->n_listeners == 2 && c->listeners[0].tls && c->listeners[0].n_routes == 0);
+	config_free(c);
+}
+
 Test(config_short_forms, errors_name_the_place_in_the_file)
 {
 	case_errors(quoted(ACME "sites = ({ host = 'a.org'; redirect = { host = 'b.org'; }; },\n"

@@ -1,5 +1,6 @@
 """The import command: input files, merging and exit statuses."""
 
+import re
 import subprocess
 from pathlib import Path
 
@@ -75,3 +76,76 @@ def test_a_status_page_at_an_unknown_prefix_is_an_error(tmp_path: Path) -> None:
     result = run(AEGISLB, "-c", "-f", tmp_path / "aegislb.conf")
     assert result.returncode == 78
     assert b'path_prefix: found "/stats"' in result.stderr
+
+
+def multicast(priority: int, interface: str = "eth0", more: str = "") -> str:
+    return (f"vrrp_instance v{priority} {{\n state BACKUP\n priority {priority}\n interface {interface}\n {more}\n"
+            " virtual_ipaddress {\n 10.0.0.9/24\n }\n}\nvrrp_script s {\n script true\n weight -5\n}\n")
+
+
+@pytest.mark.parametrize(("arguments", "status", "expected"), [
+    ("--peer 10.0.0.1 10.0.0.2 low high", 0, 'interface = "eth0"; prefer = "10.0.0.2";'),
+    ("high low --peer 10.0.0.1 --peer=10.0.0.2", 0, 'prefer = "10.0.0.1";'),
+    ("--peer 10.0.0.1 10.0.0.2 low", 0, 'prefer = "10.0.0.1";'),
+    ("--peer 10.0.0.1 low", 0, 'prefer = "10.0.0.1";'),
+    ("--peer 10.0.0.2 high", 0, 'prefer = "self";'),
+    ("--peer 10.0.0.1 10.0.0.2 low renamed", 0, '"10.0.0.9/24"; prefer = "10.0.0.2";'),
+    ("--peer 10.0.0.1 10.0.0.2 low weak", 1, "another cluster.track"),
+    ("--peer 10.0.0.1 10.0.0.2 weak low", 1, "weak:5: differs: s: "),
+    ("low high", 1, "--peer"),
+    ("--peer nowhere high", 1, 'found "nowhere"; expected an IP address'),
+    ("--peer 10.0.0.1", 1, "needs a keepalived file"),
+    ("--peer", 64, "usage:"),
+])
+def test_keepalived_peers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, arguments: str, status: int,
+                          expected: str) -> None:
+    monkeypatch.chdir(tmp_path)
+    for name, text in {"low": multicast(100), "high": multicast(110), "renamed": multicast(110, "ens3"),
+                       "weak": multicast(110, more="track_script { s }")}.items():
+        Path(name).write_text(text)
+    result = run(AEGISCTL, "import", "keepalived", *arguments.split())
+    assert result.returncode == status, result.stderr
+    assert expected.encode() in result.stdout + result.stderr
+    if status == 0:
+        check_loads(tmp_path, result.stdout)
+
+
+COMPOSE = """services:
+  proxy:
+    image: traefik:v3
+    command: [--entrypoints.web.address=:8000, --entrypoints.db.address=:5432, --providers.file.directory=/d]
+    ports: %s
+"""
+TCP_ROUTERS = """tcp:
+  routers:
+    chat: {entryPoints: [db], rule: "HostSNI(`a.test`) && ALPN(`xmpp-client`)", service: s, tls: {passthrough: true}}
+    db: {entryPoints: [db], rule: "HostSNI(`a.test`)", service: s, tls: {passthrough: true}}
+  services:
+    s: {loadBalancer: {servers: [{address: "192.0.2.1:5432"}]}}
+"""
+
+
+@pytest.mark.parametrize(("ports", "binds"), [
+    ('["127.0.0.1:8000:8000", "5432:5432"]', ["127.0.0.1:8000", "*:5432"]),
+    ('["[::1]:80:8000/tcp", "5432:5432/udp"]', ["[::1]:80", "127.0.0.1:5432"]),
+    ('["9000-9001:7999-8000", {target: 5432, published: 6432, host_ip: 192.0.2.7}]', ["*:9001", "192.0.2.7:6432"]),
+])
+def test_listeners_bind_what_compose_publishes(tmp_path: Path, ports: str, binds: list[str]) -> None:
+    (tmp_path / "compose.yml").write_text(COMPOSE % ports)
+    (tmp_path / "tcp.yml").write_text(TCP_ROUTERS)
+    result = run(AEGISCTL, "import", "traefik", tmp_path / "compose.yml", tmp_path / "tcp.yml")
+    assert result.returncode == 0, result.stderr
+    text = " ".join(result.stdout.decode().split())
+    assert re.findall(r'bind = \["(.*?)"\]', text) == binds
+    assert 'sni = ["a.test"]; alpn = ["xmpp-client"]; backend' in text and 'sni = ["a.test"]; backend' in text
+    check_loads(tmp_path, result.stdout)
+
+
+@pytest.mark.parametrize(("text", "message"), [
+    ("providers:\n  swarm:\n    endpoint: x\n", "stdin:2: differs: providers.swarm: only the providers docker"),
+    ("entryPoints:\n\xa0\xa0web:\n    address: :80\n", "stdin:2: error: found a no-break space"),
+    ("entryPoints:\n  web:\n    address:\xa0:80\n", "stdin:3: error: found a no-break space"),
+], ids=["swarm", "indentation", "value"])
+def test_traefik_report_names_the_cause(text: str, message: str) -> None:
+    result = run(AEGISCTL, "import", "traefik", "-", text=text)
+    assert result.returncode == 1 and message in result.stderr.decode()

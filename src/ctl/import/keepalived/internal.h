@@ -52,6 +52,9 @@ void ka_report_rest(struct keepalived *k, const node *parent);
 
 /* --- keepalived.c --- */
 
+/* Returns a machine's counterpart of an instance, whose name may differ, or NULL. */
+node *ka_twin_of(const node *instance, const node *machine);
+
 /* Returns the vrrp_sync_group that contains the instance, or NULL. */
 node *ka_sync_group(const struct keepalived *k, const node *instance);
 

@@ -8,14 +8,15 @@
 
 enum { VIPS_MAX = 24, PORT = 7946 };
 
-/* Returns an IP address in its canonical spelling, or NULL for anything else. */
+/* Returns an IP address in its canonical spelling without any "/BITS", or NULL for anything else. */
 static const char *ip_of(struct keepalived *k, const char *text)
 {
 	int family = strchr(text, ':') ? AF_INET6 : AF_INET;
 	char canonical[INET6_ADDRSTRLEN];
 	uint8_t ip[16];
 
-	if (inet_pton(family, text, ip) != 1)
+	if (inet_pton(family, arena_printf(k->im->arena, "%.*s", (int)strcspn(text, "/"), text),
+		    ip) != 1)
 		return NULL;
 	return arena_strdup(k->im->arena, inet_ntop(family, ip, canonical, sizeof(canonical)));
 }
@@ -36,8 +37,7 @@ static const char *first_vip(const node *instance)
 	return "";
 }
 
-/* Returns a machine's counterpart of an instance, whose name may differ, or NULL. */
-static node *twin_of(const node *instance, const node *machine)
+node *ka_twin_of(const node *instance, const node *machine)
 {
 	size_t n = strcspn(first_vip(instance), "/");
 
@@ -56,7 +56,7 @@ static void add_file(struct keepalived *k, const struct import_file *file)
 	node *machine = &k->machines[k->n_machines - 1];
 
 	keepalived_parse(k->im, file, parsed);
-	if (first_instance(parsed) && twin_of(first_instance(parsed), machine)) {
+	if (first_instance(parsed) && ka_twin_of(first_instance(parsed), machine)) {
 		if (k->n_machines == MACHINES_MAX)
 			import_report(k->im, IMPORT_ERROR, parsed->first->at,
 				"too many machines; the limit is 16");
@@ -85,7 +85,7 @@ static const char *add_peer(struct keepalived *k, struct import_place at, const 
 /* Other instances may reach the same machines over another network, so only the first counts. */
 static void add_addresses(struct keepalived *k, size_t machine)
 {
-	const node *instance = twin_of(first_instance(k->machines), &k->machines[machine]);
+	const node *instance = ka_twin_of(first_instance(k->machines), &k->machines[machine]);
 	node *source = ka_find(instance, "unicast_src_ip"),
 	     *peers = ka_find(instance, "unicast_peer");
 
@@ -148,7 +148,7 @@ static bool preempts(const struct keepalived *k, const node *instance)
 bool ka_can_be_overtaken(struct keepalived *k, const node *instance, double change)
 {
 	for (size_t i = 0; i < k->n_machines; i++) {
-		const node *other = twin_of(instance, &k->machines[i]);
+		const node *other = ka_twin_of(instance, &k->machines[i]);
 
 		if (other && other != instance && preempts(k, other) &&
 			priority_of(k, other) >= priority_of(k, instance) - change)
@@ -164,7 +164,7 @@ static int top_machine(struct keepalived *k, const node *instance)
 	int top = -1;
 
 	for (size_t i = 0; i < k->n_machines; i++) {
-		const node *twin = twin_of(instance, &k->machines[i]);
+		const node *twin = ka_twin_of(instance, &k->machines[i]);
 		double priority = twin ? priority_of(k, twin) : 0;
 
 		if (priority >= best)
@@ -188,7 +188,8 @@ static int guess_top_machine(struct keepalived *k, node *instance)
 			 !ka_find(first, "mcast_src_ip");
 
 	ka_report(k, IMPORT_NOTE, instance,
-		"`prefer` is a guess from one file, and must be the same on all nodes; import all "
+		"`prefer` is a guess from one file, and must mean the same node everywhere; import "
+		"all "
 		"nodes' files together to compare their priorities");
 	return is_master(k, instance) != (!lists_all || is_master(k, first));
 }
@@ -199,7 +200,7 @@ static void set_preference(struct keepalived *k, node *instance, struct conf *vi
 		  : preempts(k, instance) ? guess_top_machine(k, instance)
 					  : -1;
 	const node *best =
-		top >= 0 && k->n_machines > 1 ? twin_of(instance, &k->machines[top]) : instance;
+		top >= 0 && k->n_machines > 1 ? ka_twin_of(instance, &k->machines[top]) : instance;
 
 	if (top < 0 || !preempts(k, best))
 		return;
@@ -244,8 +245,7 @@ static size_t count_vips(struct keepalived *k, const char *key, const char *pref
 static struct conf *add_vip(struct keepalived *k, const node *instance, node *n)
 {
 	const char *text = ka_word(n, 0), *slash = strchr(text, '/'), *device = ka_option(n, "dev");
-	const char *ip =
-		ip_of(k, arena_printf(k->im->arena, "%.*s", (int)strcspn(text, "/"), text));
+	const char *ip = ip_of(k, text);
 	long all = strchr(text, ':') ? 128 : 32;
 	char *end = NULL;
 	long bits = slash ? strtol(slash + 1, &end, 10) : all;

@@ -221,13 +221,16 @@ static const char *notify_call(struct keepalived *k, node *n, const char *argume
 	return arena_printf(k->im->arena, "%s%s; ", command, arguments);
 }
 
+/* All machines share the command, so the arguments are those of the first. */
 static void add_notify(struct keepalived *k, const node *owner, node *instance, const char *vip)
 {
+	const node *twin = ka_twin_of(instance, k->machines), *first = twin ? twin : instance;
+	const char *name = import_name(k->im, owner == instance ? first->w[1] : owner->w[1]);
+	double priority = ka_number(k, ka_find(first, "priority"), 1, 1, 255, 100);
+
 	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
 		const char *arguments = arena_printf(k->im->arena, " %s %s %s %g",
-			owner == instance ? "INSTANCE" : "GROUP", import_name(k->im, owner->w[1]),
-			states[i].state,
-			ka_number(k, ka_find(instance, "priority"), 1, 1, 255, 100));
+			owner == instance ? "INSTANCE" : "GROUP", name, states[i].state, priority);
 		const char *own = notify_call(k, ka_find(owner, states[i].keyword), "");
 		const char *any = notify_call(k, ka_find(owner, "notify"), arguments);
 

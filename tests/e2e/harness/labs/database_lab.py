@@ -65,7 +65,8 @@ def imported(machine: Machine, folder: Path, text: str, key: str = "") -> Iterat
     folder.mkdir(exist_ok=True)
     (folder / "cluster.key").write_text(key)
     (folder / "cluster.key").chmod(0o600)
-    text = re.sub(r'(?m)^(user|group) *= ".*";', "", text).replace("/etc/aegislb/cluster.key", str(folder / "cluster.key"))
+    text = re.sub(r'(?m)^(user|group) *= ".*";', "", text)
+    text = text.replace("/etc/aegislb/cluster.key", str(folder / "cluster.key"))
     (folder / "aegislb.conf").write_text(text)
     script = 'mount -t tmpfs tmpfs /run && mount -t tmpfs tmpfs /var/lib && exec "$@"'
     daemon = Process(machine, folder, "unshare", "--mount", "sh", "-c", script, "sh", AEGISLB, "-f",

@@ -20,6 +20,7 @@ layers='
 	control/acme
 	control/certs
 	control/alerts
+	control/members
 	control/vip control/anycast
 	control/mirror
 	control/state

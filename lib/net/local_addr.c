@@ -30,6 +30,25 @@ bool addr_is_local(const struct addr *a)
 	return found;
 }
 
+bool addr_local_network(const struct addr *a, struct addr_prefix *ret)
+{
+	struct addr mask = {0};
+	struct ifaddrs *all;
+
+	if (getifaddrs(&all) < 0)
+		return false;
+	for (const struct ifaddrs *i = all; i; i = i->ifa_next)
+		if (has(i, a) && i->ifa_netmask)
+			mask = addr_from_sockaddr(i->ifa_netmask);
+	freeifaddrs(all);
+	*ret = (struct addr_prefix){.addr.family = a->family};
+	for (size_t i = 0; i < sizeof(mask.ip); i++) {
+		ret->addr.ip[i] = a->ip[i] & mask.ip[i];
+		ret->bits += (uint8_t)__builtin_popcount(mask.ip[i]);
+	}
+	return ret->bits > 0 && ret->bits < (a->family == AF_INET ? 32 : 128);
+}
+
 bool addr_source_for(const struct addr_prefix *to, struct addr *ret)
 {
 	struct sockaddr_storage own;

@@ -10,6 +10,9 @@
  */
 bool addr_is_local(const struct addr *a);
 
+/* Finds the network of one of this machine's addresses. Returns false if it has none. */
+bool addr_local_network(const struct addr *a, struct addr_prefix *ret);
+
 /* Finds the source address that the routing table selects for a host or a network. A prefix length
  * of 0 means the default route. Sends nothing. Returns false if there is no route. */
 bool addr_source_for(const struct addr_prefix *to, struct addr *ret);

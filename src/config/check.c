@@ -264,6 +264,15 @@ bool config_listens_at(
 	return false;
 }
 
+bool config_uses_backend(const struct config_listener *l, int backend)
+{
+	for (size_t i = 0; i < l->n_routes; i++)
+		for (size_t k = 0; k < config_route_n_backends(&l->routes[i]); k++)
+			if (config_route_backend(&l->routes[i], k) == backend)
+				return true;
+	return l->default_backend == backend || l->non_tls_backend == backend;
+}
+
 /* Rejects servers that would make a listener connect to itself. */
 static void check_loops(struct config_reader *r, const config_setting_t *servers,
 	const struct config_backend *b, const struct config_use *uses)
@@ -312,6 +321,10 @@ static void check_servers(
 		const config_setting_t *servers = element(backends, i, "servers");
 
 		check_names(r, servers, b->servers, b->n_servers, sizeof(*b->servers));
+		if (b->members && !c->cluster.name)
+			config_error(r, element(backends, i, "members"),
+				"needs a cluster; run \"aegisctl cluster init\" or \"aegisctl "
+				"cluster join\", and include its cluster.conf");
 		warn_addresses(r, servers, b);
 		check_loops(r, servers, b, uses[i]);
 		check_preserved_ports(r, servers, b, uses[i]);

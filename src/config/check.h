@@ -13,4 +13,7 @@ void config_check(struct config_reader *r, const config_setting_t *root);
 bool config_listens_at(
 	const struct config *c, const struct config_listener *l, const struct addr *a);
 
+/* Returns whether the listener forwards anything to the backend with this index. */
+bool config_uses_backend(const struct config_listener *l, int backend);
+
 #endif

@@ -68,6 +68,9 @@ static const struct entry {
 	{MORE, "add bans NET,SECONDS,[REASON]…", "add several bans", "192.0.2.7,60, 192.0.2.9,0,"},
 
 	{GROUP, "Cluster", "", ""},
+	{MAIN, "cluster init [--vip ADDRESS]", "create a cluster and print its join tokens", NULL},
+	{MAIN, "cluster join TOKEN", "write a cluster's settings and keys here", NULL},
+	{MORE, "cluster token", "print the join tokens again", NULL},
 	{MAIN, "show cluster", "list members, VIPs, quorum and warnings", "--json"},
 	{MAIN, "move vip ADDRESS to NODE", "move a VIP to another node", "10.0.0.100 to lb-02"},
 	{MORE, "leave", "hand over the VIPs and leave the cluster", ""},

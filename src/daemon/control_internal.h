@@ -42,6 +42,7 @@ struct control {
 	struct servers *servers;
 	struct overrides *overrides;
 	struct services *services;
+	struct members *members;
 	struct resolver *resolver;
 	struct checks *checks;
 	struct shared_health *shared_health;

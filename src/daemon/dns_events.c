@@ -1,6 +1,8 @@
 /* Forwards the resolver's answers to the server table, the cluster and the VIP election. */
 #include "daemon/control_internal.h"
 
+#include "control/members/members.h"
+
 struct config_cluster control_resolved_cluster(const struct control *c)
 {
 	struct config_cluster conf = c->process.config->cluster;
@@ -14,6 +16,7 @@ struct config_cluster control_resolved_cluster(const struct control *c)
 void control_update_peers(struct control *c, bool force)
 {
 	struct config_cluster conf;
+	struct dns_peers seeds;
 
 	/* During an upgrade the membership is frozen. If it fails, the next tick catches up. */
 	if (!c->process.config->cluster.name || c->process.phase != PROCESS_SERVING ||
@@ -21,7 +24,9 @@ void control_update_peers(struct control *c, bool force)
 		return;
 	if (!dns_update_peers(c->resolver, &c->process.config->cluster, &c->peers) && !force)
 		return;
-	cluster_set_peers(c->cluster, c->peers.addrs, c->peers.n_real);
+	seeds = c->peers;
+	cluster_set_peers(c->cluster, seeds.addrs,
+		members_add_seeds(c->members, seeds.addrs, seeds.n_real, GOSSIP_PEERS_MAX));
 	conf = control_resolved_cluster(c);
 	if (c->vip)
 		vip_configure(c->vip, &conf);

@@ -2,6 +2,9 @@
  * firewall_rules(). */
 #include "daemon/firewall_rules.h"
 
+#include "control/members/roster.h"
+
+#include <stdlib.h>
 #include <string.h>
 
 enum { TAILSCALE_PORT = 41641, BGP_PORT = 179, BFD_PORT = 3784, BFD_MULTIHOP_PORT = 4784 };
@@ -64,16 +67,45 @@ struct firewall_networks firewall_admin(const struct config *c)
 				 : networks(tailscale, 2);
 }
 
+/* Adds what the daemon has learned from the cluster. */
+static void append_learned(struct builder *b, struct firewall_networks *set, enum roster_kind kind)
+{
+	struct roster roster = roster_load(b->config->state_dir);
+
+	for (size_t i = 0; i < roster.n; i++)
+		if (roster.all[i].kind == kind)
+			append_host(b, set, &roster.all[i].addr);
+	free(roster.all);
+}
+
+/* Any member may become a balancer, and the daemon cannot change the rules when one does. */
+static void append_cluster(struct builder *b, struct firewall_networks *set)
+{
+	const struct config *c = b->config;
+
+	for (size_t i = 0; i < c->firewall.n_members; i++)
+		append(b, set, c->firewall.members[i]);
+	for (size_t i = 0; i < c->cluster.n_peers; i++)
+		append_host(b, set, &c->cluster.peers[i]);
+	append_learned(b, set, ROSTER_BALANCER);
+	append_learned(b, set, ROSTER_VIP);
+}
+
 /* Returns the other machines that may send PROXY headers to one of `n` listeners. */
 static struct firewall_networks proxies_of(
 	struct builder *b, const struct config_listener *listeners, size_t n)
 {
 	struct firewall_networks set = {0};
+	bool has_cluster = false;
 
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n; i++) {
+		has_cluster = has_cluster || listeners[i].accept_cluster;
 		for (size_t j = 0; j < listeners[i].n_accept_proxy; j++)
 			if (is_remote(&listeners[i].accept_proxy[j].addr))
 				append(b, &set, listeners[i].accept_proxy[j]);
+	}
+	if (has_cluster)
+		append_cluster(b, &set);
 	return set;
 }
 
@@ -98,6 +130,9 @@ static struct firewall_networks clients_of(struct builder *b, const struct confi
 		set = networks(c->firewall.balancers, c->firewall.n_balancers);
 	else if (set.n == 0 && l->n_allow == 0 && is_http && !is_balancer(c))
 		set = proxies_of(b, c->listeners, c->n_listeners);
+	/* A mirrored connection comes from the VIP. */
+	if (l->accept_cluster && set.n > 0)
+		append_learned(b, &set, ROSTER_VIP);
 	/* Behind a proxy, `allow` names the proxy's clients and not the peers. */
 	return set.n > 0 || l->n_accept_proxy > 0 ? set : networks(l->allow, l->n_allow);
 }

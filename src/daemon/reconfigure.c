@@ -8,6 +8,7 @@
 #include "control/core/notifier.h"
 #include "control/discovery/discovery.h"
 #include "control/health/checks.h"
+#include "control/members/members.h"
 #include "control/secrets/user_files.h"
 #include "control/servers/overrides.h"
 #include "control/servers/reload.h"
@@ -104,6 +105,7 @@ static void commit(struct control *c, struct config *config, struct prepared *p)
 	user_files_refresh(c->user_files);
 	resolver_configure(c->resolver);
 	dns_apply_servers(c->resolver, config, c->servers, c->overrides);
+	members_configure(c->members);
 	overrides_apply_all(c->overrides);
 	servers_end_batch(c->servers);
 	sockets_commit(c->sockets, p->generation, RETIRE_MS);

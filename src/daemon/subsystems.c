@@ -15,6 +15,7 @@
 #include "control/lifecycle/stop.h"
 #include "control/lifecycle/upgrade.h"
 #include "control/limits/shared_limits.h"
+#include "control/members/members.h"
 #include "control/secrets/sticky_secrets.h"
 #include "control/secrets/user_files.h"
 #include "control/servers/overrides.h"
@@ -43,6 +44,25 @@ static const struct certs *certs_of(void *arg, size_t listener)
 	return certificates_of(c->certificates, listener);
 }
 
+static void on_services_changed(void *arg)
+{
+	const struct control *c = arg;
+
+	members_refresh(c->members);
+}
+
+static bool open_members(struct control *c)
+{
+	c->members = members_new(&(struct members_deps){.process = &c->process,
+		.store = c->store,
+		.cluster = c->cluster,
+		.services = c->services,
+		.servers = c->servers,
+		.overrides = c->overrides});
+	control_update_peers(c, true);
+	return c->members != NULL;
+}
+
 bool control_open_state(struct control *c)
 {
 	c->worker_queries = worker_queries_new(
@@ -65,8 +85,10 @@ bool control_open_state(struct control *c)
 		.cluster = c->cluster,
 		.servers = c->servers,
 		.certs_of = certs_of,
+		.changed = on_services_changed,
 		.arg = c});
-	if (!c->worker_queries || !c->sampler || !c->overrides || !c->bans || !c->services)
+	if (!c->worker_queries || !c->sampler || !c->overrides || !c->bans || !c->services ||
+		!open_members(c))
 		return false;
 	c->auto_bans = auto_bans_new(&(struct auto_bans_deps){.base = c->base,
 		.process = &c->process,

@@ -106,6 +106,8 @@ static void explain_backend(
 		explain_server_tls(b->tls, out);
 	if (b->sticky.cookie)
 		fprintf(out, "  sticky   cookie %s\n", b->sticky.cookie);
+	if (b->members)
+		fprintf(out, "  members  every cluster member with the listener %s\n", b->members);
 	for (size_t i = 0; i < b->n_servers; i++)
 		explain_server(&b->servers[i], out);
 }

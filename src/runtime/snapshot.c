@@ -80,6 +80,15 @@ void snapshot_bans_drop(struct snapshot_bans *bans)
 	free(bans);
 }
 
+bool snapshot_is_proxy(
+	const struct snapshot *v, const struct config_listener *l, const struct addr *source)
+{
+	for (size_t i = 0; l->accept_cluster && i < v->balancers.n; i++)
+		if (addr_ip_eq(source, &v->balancers.addrs[i]))
+			return true;
+	return addr_in_any(source, l->accept_proxy, l->n_accept_proxy);
+}
+
 bool snapshot_is_banned(const struct snapshot *v, const struct addr *source)
 {
 	uint8_t key[16];

@@ -85,6 +85,13 @@ struct snapshot_redis {
 	size_t n; /* 0: the name does not resolve, or there is no name */
 };
 
+/* The addresses of the cluster's balancers, and their VIPs. The ports mean nothing. */
+enum { SNAPSHOT_BALANCERS_MAX = 192 };
+struct snapshot_balancers {
+	struct addr addrs[SNAPSHOT_BALANCERS_MAX];
+	size_t n;
+};
+
 struct snapshot {
 	uint64_t number; /* counts up with each publish */
 	struct generation *generation;
@@ -97,6 +104,7 @@ struct snapshot {
 	struct snapshot_auth *auth;	      /* NULL: none yet */
 	struct snapshot_directory *directory; /* NULL: no cluster */
 	struct snapshot_redis redis;
+	struct snapshot_balancers balancers;
 };
 
 /* Every constructor here returns NULL if out of memory. The caller fills in the zeroed arrays. */
@@ -127,6 +135,10 @@ bool snapshot_is_served_elsewhere(
 
 /* Returns the users in a file, or NULL if the snapshot does not have it. */
 const struct users *snapshot_users(const struct snapshot *v, const char *path);
+
+/* Tests whether the listener's accept_proxy has this source, which must then send a PROXY header. */
+bool snapshot_is_proxy(
+	const struct snapshot *v, const struct config_listener *l, const struct addr *source);
 
 /* Tests whether a client address is banned. */
 bool snapshot_is_banned(const struct snapshot *v, const struct addr *source);

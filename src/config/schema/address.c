@@ -261,6 +261,42 @@ void config_read_prefix(struct config_reader *r, const config_setting_t *s, void
 		config_error_why(r, s, why_no_prefix(text), PREFIX_EXPECTED);
 }
 
+static bool is_cluster_word(const config_setting_t *s)
+{
+	return text_eq(config_setting_get_string(s), "cluster");
+}
+
+static void read_proxy(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	if (!is_cluster_word(s))
+		config_read_prefix(r, s, to);
+	else if (!config_lookup(s->config, "cluster"))
+		config_error_why(r, s, "no cluster is configured", PREFIX_EXPECTED);
+}
+
+void config_read_accept_proxy(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	static const struct config_key key = {.name = "accept_proxy",
+		.type = CONFIG_LIST,
+		.read = read_proxy,
+		.max = CONFIG_PREFIXES_MAX,
+		CONFIG_ELEMENTS(config_listener, accept_proxy, n_accept_proxy)};
+	struct config_listener *l = to;
+	struct addr_prefix *networks;
+	size_t n = 0;
+
+	config_read_key(r, s, &key, l);
+	networks = arena_array(r->arena, l->n_accept_proxy, sizeof(*networks));
+	for (size_t i = 0; i < l->n_accept_proxy; i++) {
+		if (is_cluster_word(config_element(s, i)))
+			l->accept_cluster = true;
+		else
+			networks[n++] = l->accept_proxy[i];
+	}
+	l->accept_proxy = networks;
+	l->n_accept_proxy = n;
+}
+
 /* Parses a unicast address without a port. Returns NULL, or the reason for rejecting it. */
 static const char *why_no_host(const char *text, struct addr *ret)
 {

@@ -46,6 +46,9 @@ enum { CONFIG_PREFIXES_MAX = 1024 };
 		CONFIG_ELEMENTS(struct_type, array, n_##array), __VA_ARGS__                        \
 	}
 
+/* Reads a list of networks and the word "cluster" into a struct config_listener. */
+void config_read_accept_proxy(struct config_reader *r, const config_setting_t *s, void *to);
+
 /* Reads a unicast address without a port into a struct addr. */
 void config_read_ip(struct config_reader *r, const config_setting_t *s, void *to);
 

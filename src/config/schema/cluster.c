@@ -458,6 +458,17 @@ static void name_by_address(
 	c->vips = vips;
 }
 
+/* A node that finds its own address expects the others, present and future, in the same network. */
+static void default_firewall(struct config_reader *r, const struct config_cluster *c)
+{
+	struct addr_prefix *network = arena_alloc(r->arena, sizeof(*network));
+
+	if (!r->running && addr_local_network(&c->bind, network)) {
+		r->config->firewall.members = network;
+		r->config->firewall.n_members = 1;
+	}
+}
+
 static void set_times(struct config_cluster *c)
 {
 	static const struct {
@@ -488,10 +499,12 @@ void config_read_cluster(struct config_reader *r, const config_setting_t *s, voi
 	if (!config_setting_get_member(s, "keys"))
 		check_keys(r, s, c->keys,
 			"run \"aegisctl cluster init\" or \"aegisctl cluster join\" to create it");
-	if (bind)
+	if (bind) {
 		check_scope(r, bind, &c->bind);
-	else
+	} else {
 		default_bind(r, s, c);
+		default_firewall(r, c);
+	}
 	if (c->node_names == NODE_NAMES_ADDRESS)
 		name_by_address(r, s, c);
 	if (c->notify && c->notify_command)

@@ -43,8 +43,9 @@ extern const struct config_word config_modes[];
 			"tcp_keepalive", config_listener, tcp_keepalive, config_read_keepalive),   \
 		CONFIG_KEY_NETWORKS("allow", config_listener, allow, "100.64.0.0/10", .min = 1),   \
 		CONFIG_KEY_NETWORKS("deny", config_listener, deny, "192.0.2.0/24"),                \
-		CONFIG_KEY_NETWORKS(                                                               \
-			"accept_proxy", config_listener, accept_proxy, "10.10.10.10/32")
+	{                                                                                          \
+		.name = "accept_proxy", .type = CONFIG_OWN, .read = config_read_accept_proxy       \
+	}
 
 /* Reads an HTTP listener's connection limit into a struct config_rate_limit. */
 void config_read_http_rate_limit(struct config_reader *r, const config_setting_t *s, void *to);

@@ -17,20 +17,11 @@ static struct addr with_port(const struct dns_record *r, const struct addr *conf
 	return a;
 }
 
-static bool uses_backend(const struct config_listener *l, int backend)
-{
-	for (size_t i = 0; i < l->n_routes; i++)
-		for (size_t k = 0; k < config_route_n_backends(&l->routes[i]); k++)
-			if (config_route_backend(&l->routes[i], k) == backend)
-				return true;
-	return l->default_backend == backend || l->non_tls_backend == backend;
-}
-
 static bool would_loop(const struct config *c, const struct backend *b, const struct addr *a)
 {
 	for (size_t i = 0; i < c->n_listeners; i++)
 		if (config_listens_at(c, &c->listeners[i], a) &&
-			uses_backend(&c->listeners[i], (int)b->index))
+			config_uses_backend(&c->listeners[i], (int)b->index))
 			return true;
 	return false;
 }

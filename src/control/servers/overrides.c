@@ -368,7 +368,8 @@ static void apply_attr(
 		override_entry_remove(t, l.entry); /* a missing server has no overrides */
 	} else if (decide(&l) == OVERRIDE_FILE_CHANGED) {
 		overrule(t, &l); /* removed from the file; it starts afresh if it returns */
-	} else if (l.backend && l.entry && !l.entry->overruled && !l.conf) {
+	} else if (l.backend && l.entry && !l.entry->overruled && !l.conf &&
+		   !l.backend->conf->members) {
 		override_entry_overrule(t, l.entry); /* likewise for a server added by command */
 	}
 }
@@ -456,6 +457,8 @@ static void apply_server(struct overrides *t, const char *backend, const char *n
 		return;
 	}
 	value = resolve_value(t, &l, why);
+	if (l.server && l.server->member)
+		return;
 	if (l.conf && l.conf->host.lookup) { /* only DNS adds and removes these servers */
 		if (l.server && l.server->leaving)
 			cancel_removal(t, l.server, true, why);
@@ -719,6 +722,8 @@ const char *overrides_delete_server(
 
 	if (server_uses_dns(s))
 		return "This server comes from DNS: remove it there or in the configuration file.";
+	if (s->member)
+		return "This server is a cluster member: stop the node and `forget` it.";
 	if (s->admin != SERVER_MAINT)
 		return "Only servers in maintenance mode can be deleted.";
 	if (atomic_load(&t->deps.load->active[s->id]) > 0)

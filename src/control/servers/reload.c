@@ -168,7 +168,7 @@ static void take_values(struct servers *s, struct server *srv, const struct conf
 		servers_set_admin(s, srv, SERVER_READY, by);
 	}
 	server_set_initial(srv, conf);
-	srv->runtime = false;
+	srv->runtime = srv->member = false;
 	if (leaves_dns || srv->initial.weight != before.weight)
 		servers_set_weight(s, srv, srv->initial.weight, by);
 	if (leaves_dns || conf->max_connections != before.max_connections)
@@ -210,7 +210,8 @@ static void commit_backend(
 		bool was_runtime = srv->runtime;
 
 		srv->next_conf = NULL;
-		if (of_file ? is_surplus(srv, of_file) : !srv->runtime) {
+		if (of_file ? is_surplus(srv, of_file)
+			    : !srv->runtime && !(srv->member && conf->members)) {
 			servers_remove(s, srv, before->on_removed, origin_of(b));
 			continue;
 		}

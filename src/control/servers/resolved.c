@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char by[] = "by DNS";
+static const char by[] = "by DNS", by_cluster[] = "by the cluster";
 
 /* --- names --- */
 
@@ -229,4 +229,53 @@ void servers_set_targets(struct servers *s, struct backend *b, const struct conf
 			s, srv, targets->n == 1 ? conf->name : address_name(conf, &t->addr, name));
 		take_srv_values(srv, conf, t);
 	}
+}
+
+/* --- cluster members --- */
+
+static bool is_shadowed(const struct backend *b, const struct config_server *member)
+{
+	for (size_t i = 0; i < b->n_servers; i++) {
+		const struct server *srv = b->servers[i];
+
+		if (!srv->member &&
+			(server_has_name(srv, member->name) || addr_eq(&srv->addr, &member->addr)))
+			return true;
+	}
+	return false;
+}
+
+static void add_member(struct servers *s, struct backend *b, const struct config_server *conf)
+{
+	struct server *srv;
+
+	if (!server_table_reserve(b, 1) || server_table_make(s, b, conf, &srv) != SERVERS_OK) {
+		log_warning("cluster", "%s/%s cannot be added: too many servers", b->conf->name,
+			conf->name);
+		return;
+	}
+	srv->member = true;
+	servers_reset_health(s, srv);
+	servers_attach(s, srv, by_cluster);
+}
+
+void servers_set_members(
+	struct servers *s, struct backend *b, const struct config_server *all, size_t n)
+{
+	for (size_t i = b->n_servers; i-- > 0;) {
+		struct server *srv = b->servers[i];
+		size_t k = 0;
+
+		while (k < n && strcmp(all[k].name, srv->name) != 0)
+			k++;
+		if (srv->member && (k == n || is_shadowed(b, &all[k]))) {
+			servers_remove(s, srv, b->conf->on_removed, by_cluster);
+		} else if (srv->member && !addr_eq(&srv->initial.addr, &all[k].addr)) {
+			server_set_initial(srv, &all[k]);
+			move_server(s, srv, &all[k].addr, by_cluster);
+		}
+	}
+	for (size_t k = 0; k < n; k++)
+		if (!servers_find(b, all[k].name) && !is_shadowed(b, &all[k]))
+			add_member(s, b, &all[k]);
 }

@@ -1,4 +1,4 @@
-/* Servers whose address is a host name. The table has one server for each address, or a single
+/* Servers that come from DNS or from the cluster's members. For a host name, the table has one server for each address, or a single
  * unresolved one. Each has an address name such as "web@10.0.0.1", which identifies it on every
  * node. It is listed under that name, or under the configured name while it is the only one. */
 #ifndef CONTROL_SERVERS_RESOLVED_H
@@ -35,5 +35,11 @@ struct server_targets {
  * then apply the overrides. */
 void servers_set_targets(struct servers *s, struct backend *b, const struct config_server *conf,
 	const struct server_targets *targets);
+
+/* Adds, moves and removes the servers that are cluster members to match `all`. Any other server with
+ * the same name or address takes precedence. Call within a batch, and then apply the overrides. */
+enum { SERVERS_MEMBERS_MAX = 256 };
+void servers_set_members(
+	struct servers *s, struct backend *b, const struct config_server *all, size_t n);
 
 #endif

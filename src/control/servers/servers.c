@@ -61,6 +61,7 @@ bool servers_publish(struct servers *s, struct mono now)
 		v->sticky = sticky_use(s->sticky);
 		v->auth = snapshot_auth_use(s->auth);
 		v->redis = s->redis;
+		v->balancers = s->balancers;
 	}
 	if (v && qsbr_publish(s->snapshots, v)) {
 		s->snapshot_number++;
@@ -619,6 +620,11 @@ void servers_set_directory(struct servers *s, struct snapshot_directory *directo
 	snapshot_directory_drop(s->directory);
 	s->directory = directory;
 	servers_publish(s, mono_now());
+}
+
+void servers_set_balancers(struct servers *s, const struct snapshot_balancers *balancers)
+{
+	s->balancers = *balancers;
 }
 
 void servers_set_redis(struct servers *s, const struct snapshot_redis *redis)

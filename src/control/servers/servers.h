@@ -82,6 +82,7 @@ struct server {
 	uint32_t max_connections;
 	bool backup;
 	bool runtime;		      /* created by `add server` */
+	bool member;		      /* added by the backend's `members` */
 	struct config_server initial; /* from the file or from `add server` */
 	bool checks_enabled;
 	uint64_t slow_start_ms;
@@ -260,7 +261,8 @@ void servers_set_auth(struct servers *s, struct snapshot_auth *auth);
 
 void servers_set_directory(struct servers *s, struct snapshot_directory *directory);
 
-/* Sets Redis's addresses. Call within a batch. */
+/* Set the addresses of the cluster's balancers, and of Redis. Call within a batch. */
+void servers_set_balancers(struct servers *s, const struct snapshot_balancers *balancers);
 void servers_set_redis(struct servers *s, const struct snapshot_redis *redis);
 
 /* Closes connections of a server that accepts no new ones. In a batch this waits for the new

@@ -36,6 +36,7 @@ struct servers {
 	struct snapshot_auth *auth;
 	struct snapshot_directory *directory;
 	struct snapshot_redis redis;
+	struct snapshot_balancers balancers;
 	uint64_t snapshot_number;
 	bool held;	    /* a batch is open */
 	bool publish_again; /* a snapshot ran out of memory */

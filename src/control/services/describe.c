@@ -123,7 +123,7 @@ static void put_listener(struct description *d, bool with_hosts, struct wire_wri
 	const struct config_listener *l = d->listener;
 	struct announced_listener out = {.name = l->name,
 		.flags = (l->tls ? ANNOUNCED_TLS : 0) |
-			 (l->n_accept_proxy > 0 ? ANNOUNCED_PROXY : 0) |
+			 (l->n_accept_proxy > 0 || l->accept_cluster ? ANNOUNCED_PROXY : 0) |
 			 (with_hosts ? ANNOUNCED_HOSTS : 0) |
 			 (d->certs && certs_use_acme(d->certs) ? ANNOUNCED_ACME : 0)};
 	uint8_t ip[16];

@@ -172,7 +172,8 @@ static enum traffic_tier own_tier(const struct traffic *t)
 	for (size_t i = 0; i < config->n_listeners; i++) {
 		const struct config_listener *l = &config->listeners[i];
 
-		if (has_member(t->deps.cluster, l->accept_proxy, l->n_accept_proxy) ||
+		if (l->accept_cluster ||
+			has_member(t->deps.cluster, l->accept_proxy, l->n_accept_proxy) ||
 			has_member(t->deps.cluster, l->trusted_proxies, l->n_trusted_proxies))
 			return TRAFFIC_TIER_PROXIED;
 	}

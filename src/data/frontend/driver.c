@@ -43,7 +43,7 @@ static struct http_conn *take_conn(struct http *h)
 void frontend_accept(struct http *h, struct listener *l, int fd, const struct addr *client)
 {
 	struct loop *loop = l->loop;
-	bool proxied = addr_in_any(client, l->conf->accept_proxy, l->conf->n_accept_proxy);
+	bool proxied = snapshot_is_proxy(loop_snapshot(loop), l->conf, client);
 	enum end_reason refused = END_REASONS;
 	bool counted = false;
 	struct http_conn *c;

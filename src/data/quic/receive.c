@@ -120,8 +120,8 @@ static void receive(struct quic_datagram *d)
 {
 	const struct config_listener *l = d->path.socket->listener.conf;
 
-	if (l->mode == MODE_HTTP &&
-		addr_in_any(&d->path.client, l->accept_proxy, l->n_accept_proxy)) {
+	if (l->mode == MODE_HTTP && snapshot_is_proxy(loop_snapshot(d->path.socket->endpoint->loop),
+					    l, &d->path.client)) {
 		if (unwrap(d, QUIC_RELAY_TO_SERVER))
 			dispatch(d);
 	} else if (!quic_relay_is_present(d->bytes)) {

@@ -163,7 +163,7 @@ struct conn *conn_new(
 void conn_accept(struct streams *streams, struct listener *l, int fd, const struct addr *client)
 {
 	struct loop *loop = l->loop;
-	bool proxied = addr_in_any(client, l->conf->accept_proxy, l->conf->n_accept_proxy);
+	bool proxied = snapshot_is_proxy(loop_snapshot(loop), l->conf, client);
 	bool counted = false;
 	enum end_reason refused = END_REASONS;
 	struct conn *c;

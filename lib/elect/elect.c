@@ -69,7 +69,7 @@ bool elect_set_vips(struct elect *e, struct mono now, const struct elect_vip *vi
 static struct peer peer_of(struct elect *e, const struct elect_peer *p)
 {
 	const struct peer *before = elect_peer_at(e, &p->addr);
-	struct peer peer = {.addr = p->addr, .late = p->late || (e->begun && e->had_quorum)};
+	struct peer peer = {.addr = p->addr, .late = p->late || (e->ever_begun && e->had_quorum)};
 
 	if (before)
 		peer = *before;

@@ -86,7 +86,7 @@ void elect_message(struct elect *e, struct mono now, uint64_t from, uint8_t kind
 
 void elect_start(struct elect *e, struct mono now)
 {
-	e->begun = true;
+	e->begun = e->ever_begun = true;
 	elect_classify_voters(e);
 	elect_decide(e, now);
 }

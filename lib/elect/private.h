@@ -213,7 +213,8 @@ struct elect {
 	struct vip vips[ELECT_VIPS_MAX];
 	size_t n_vips;
 
-	bool begun;	       /* elect_start() was called */
+	bool begun;	       /* elect_start() was called, and no reload is in progress */
+	bool ever_begun;       /* the same, regardless of reloads */
 	bool had_quorum;       /* in this run or an earlier one */
 	bool has_unseen_peers; /* peers were configured that this node has never seen */
 	bool healthy, isolated, stopping, permanent, stop_reported;

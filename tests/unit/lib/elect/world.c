@@ -224,6 +224,7 @@ void world_reload(struct world *w, size_t node)
 	struct elect_peer peers[WORLD_NODES];
 
 	fill_peers(w, &w->nodes[node], peers);
+	cr_assert(elect_set_vips(w->nodes[node].e, w->now, w->vips, w->n_vips));
 	elect_set_peers(w->nodes[node].e, peers, w->n_peers);
 	give_kept_items(w, node);
 	elect_start(w->nodes[node].e, w->now);

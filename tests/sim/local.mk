@@ -1,13 +1,14 @@
 # The cluster simulator. See tests/sim/README.
 sim_sources = \
 	tests/sim/agree.c tests/sim/check.c tests/sim/check.h tests/sim/faults.c tests/sim/faults.h \
+	tests/sim/hosts.c tests/sim/hosts.h \
 	tests/sim/liveness.c tests/sim/main.c tests/sim/measure.c tests/sim/measure.h \
 	tests/sim/network.c tests/sim/network.h tests/sim/node.c tests/sim/node.h \
 	tests/sim/agenda.c tests/sim/agenda.h tests/sim/scenario.c tests/sim/scenario.h tests/sim/scenario_text.c \
 	tests/sim/sim.c tests/sim/sim.h tests/sim/vip.c
 check_PROGRAMS += tests/sim/sim
 tests_sim_sim_SOURCES = $(sim_sources)
-tests_sim_sim_LDADD = lib/libgossip.a lib/libelect.a lib/libbase.a
+tests_sim_sim_LDADD = lib/libgossip.a lib/libelect.a lib/libhostmatch.a lib/libbase.a
 
 TESTS += tests/sim/sim.sh tests/sim/call-order.sh
 dist_check_SCRIPTS += tests/sim/sim.sh tests/sim/call-order.sh

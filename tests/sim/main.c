@@ -6,10 +6,12 @@
  *         sim --seed N [-v]       runs one seed; -v prints a trace
  *         sim --file FILE [-v]    runs one scenario from a file
  *         sim --write N           prints the scenario of a seed, to save as a file
+ *         sim --hosts N           runs one seed of the host announcements; see hosts.c
  *         sim --measure WHAT      prints measurements; see measure.h
  *
  * Exit status: 0 success, 1 an invariant failed, 64 usage error, 99 unreadable scenario.
  */
+#include "hosts.h"
 #include "measure.h"
 #include "sim.h"
 
@@ -148,6 +150,12 @@ static int check(const char *dir, uint64_t first, uint64_t n)
 	unsigned int tests = 0;
 	int status = dir ? run_files(dir, &t, &tests) : 0;
 
+	if (dir) {
+		bool good = hosts_run(first);
+
+		t.failed += !good;
+		tests = test_line(tests, good, "host announcements converge");
+	}
 	tests = run_batches(first, n, &t, tests);
 	say_total(&t);
 	printf("1..%u\n", tests);
@@ -171,7 +179,7 @@ static int usage(void)
 {
 	fprintf(stderr,
 		"usage: sim --check DIR [N] | --seeds FIRST N | --seed N [-v] | --file FILE [-v] | "
-		"--write N | --measure WHAT\n");
+		"--write N | --hosts N | --measure WHAT\n");
 	return 64;
 }
 
@@ -186,6 +194,8 @@ int main(int argc, char **argv)
 		return check(argv[2], 1, argc > 3 ? strtoull(argv[3], NULL, 10) : CHECK_SEEDS);
 	if (strcmp(what, "--seeds") == 0 && argc > 3)
 		return check(NULL, number, strtoull(argv[3], NULL, 10));
+	if (strcmp(what, "--hosts") == 0)
+		return !hosts_run(number);
 	if (strcmp(what, "--measure") == 0)
 		return measure(argv[2]) ? 0 : usage();
 	if (strcmp(what, "--file") == 0) {

@@ -111,6 +111,8 @@ void network_send(struct sim *s, struct node *from, const struct gossip_packet *
 
 	from->bytes_out += packet->payload.n + SIM_OVERHEAD;
 	s->figures.packets++;
+	if (s->on_send)
+		s->on_send(s, from, packet);
 	if (packet->payload.n > GOSSIP_PAYLOAD_MAX) {
 		sim_fail(s, from, "a payload of %zu bytes", packet->payload.n);
 		return;

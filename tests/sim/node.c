@@ -299,6 +299,8 @@ static void on_event(struct sim *s, struct node *node, const struct gossip_event
 	}
 	if (node->elect)
 		vip_event(s, node, event);
+	if (s->on_event)
+		s->on_event(s, node, event);
 }
 
 static void arm(struct sim *s, struct node *node)

@@ -131,6 +131,8 @@ struct sim {
 	void (*on_state)(
 		struct sim *s, struct node *observer, uint64_t id, enum gossip_state state);
 	void (*on_hold)(struct sim *s, struct node *node, uint32_t vip);
+	void (*on_event)(struct sim *s, struct node *node, const struct gossip_event *event);
+	void (*on_send)(struct sim *s, struct node *node, const struct gossip_packet *packet);
 	void *arg;
 };
 

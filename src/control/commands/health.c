@@ -92,8 +92,7 @@ static void run_health(struct command *cmd)
 
 static void run_services(struct command *cmd)
 {
-	services_show(
-		deps_of(cmd)->services, strcmp(cmd->args[2], "json") == 0, SIZE_MAX, cmd->out);
+	services_show(deps_of(cmd)->services, strcmp(cmd->args[2], "json") == 0, cmd->out);
 }
 
 static const struct command_def commands[] = {

@@ -68,21 +68,28 @@ static bool assess_route(struct assessment *a, const struct config_route *r)
 	return true;
 }
 
-/* A pattern for many names counts as covered if a certificate has one of them. */
+/* A pattern for many names counts as covered if a certificate has one of them. The placeholder that
+ * ACME serves before its first order does not count. */
 static bool has_certificate(const struct certs *certs, const char *pattern)
 {
 	const char *suffix = pattern + (pattern[0] == '*');
 	size_t n = strlen(suffix);
 
-	if (!certs || certs_cover(certs, span_str(pattern)))
-		return true;
-	for (size_t i = 0; (suffix != pattern || n == 0) && i < certs_count(certs); i++)
-		for (size_t k = 0; k < certs_at(certs, i)->n_names; k++) {
-			const char *name = certs_at(certs, i)->names[k];
+	for (enum cert_kind kind = 0; certs_cover(certs, span_str(pattern)) && kind < CERT_KINDS;
+		kind++) {
+		const struct cert *c = certs_for(certs, span_str(pattern), kind);
 
-			if (strlen(name) > n && strcmp(name + strlen(name) - n, suffix) == 0)
+		if (c && c->origin != CERT_PLACEHOLDER)
+			return true;
+	}
+	for (size_t i = 0; (suffix != pattern || n == 0) && i < certs_count(certs); i++) {
+		const struct cert *c = certs_at(certs, i);
+
+		for (size_t k = 0; c->origin != CERT_PLACEHOLDER && k < c->n_names; k++)
+			if (strlen(c->names[k]) > n &&
+				strcmp(strchr(c->names[k], '\0') - n, suffix) == 0)
 				return true;
-		}
+	}
 	return false;
 }
 
@@ -111,7 +118,8 @@ static void put_host(struct description *d, const char *pattern, size_t route)
 	}
 	announcement_put_host(&d->hosts,
 		&(struct announced_host){pattern,
-			(has_certificate(d->certs, pattern) ? ANNOUNCED_CERTIFICATE : 0) |
+			(!d->certs || has_certificate(d->certs, pattern) ? ANNOUNCED_CERTIFICATE
+									 : 0) |
 				(a.usable > 0 ? ANNOUNCED_SOME_USABLE : 0) |
 				(a.unusable == 0 ? ANNOUNCED_ALL_USABLE : 0),
 			a.target, a.reason});

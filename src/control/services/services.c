@@ -215,11 +215,22 @@ static void note_change(struct services *s)
 	services_refresh(s);
 }
 
-static void on_page(void *s, uint64_t origin, unsigned page, struct span value)
+static void on_page(void *arg, uint64_t origin, unsigned page, struct span value)
 {
-	(void)origin;
+	struct services *s = arg;
+	const struct cluster_member *m = cluster_find(s->deps.cluster, origin);
+	struct wire_reader r = announcement_open(value);
+	struct announced_listener l;
+	struct announced_host h;
+	size_t n = 0, served = 0;
+
 	(void)page;
-	(void)value;
+	while (announcement_next_listener(&r, &l))
+		for (struct wire_reader hosts = wire_read(l.hosts);
+			services_terminates(&l) && announcement_next_host(&hosts, &h); n++)
+			served += announced_can_serve(&h) && h.flags & ANNOUNCED_ALL_USABLE;
+	if (m && n > 0)
+		log_info("cluster", "%s now serves %zu of its %zu hosts", m->name, served, n);
 	note_change(s);
 }
 
@@ -231,8 +242,10 @@ static void on_member(void *s, const struct cluster_member *m)
 
 static void on_record(void *s, uint64_t origin, uint16_t key, struct span value)
 {
+	(void)origin;
+	(void)value;
 	if (key == CLUSTER_RECORD_ADDRESSES)
-		on_page(s, origin, 0, value);
+		note_change(s);
 }
 
 static void on_forgotten(void *s, uint64_t id)

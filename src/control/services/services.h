@@ -54,8 +54,8 @@ enum services_lookup services_find_listener(const struct services *s,
 
 void services_report_problems(const struct services *s, struct problems *list);
 
-/* Writes `show services`, for the first `max` hosts in name order. */
-void services_show(const struct services *s, bool as_json, size_t max, struct textbuf *out);
+/* Writes `show services`, in name order. */
+void services_show(const struct services *s, bool as_json, struct textbuf *out);
 
 struct services_verdict {
 	unsigned serving, failing; /* the listeners whose routes name the host */

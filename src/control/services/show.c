@@ -121,7 +121,7 @@ static void collect_rows(
 	}
 }
 
-void services_show(const struct services *s, bool as_json, size_t max, struct textbuf *out)
+void services_show(const struct services *s, bool as_json, struct textbuf *out)
 {
 	struct listing l = {s->deps.cluster, out, as_json, {0}};
 	bool is_silent[GOSSIP_MEMBERS_MAX] = {0};
@@ -141,7 +141,7 @@ void services_show(const struct services *s, bool as_json, size_t max, struct te
 		end += rows.len / sizeof(*r);
 	}
 	textbuf_str(out, as_json ? "{\"hosts\":[" : r == end ? "no node announces a host\n" : "");
-	for (size_t n = 0; r != end && n < max; n++) {
+	for (size_t n = 0; r != end; n++) {
 		textbuf_str(out, as_json && n > 0 ? "," : "");
 		r = write_host(&l, r, end);
 	}

@@ -339,3 +339,28 @@ Test(balance, running_out_of_memory_gives_no_plan_and_leaks_nothing)
 			balance_plan_free(p);
 		}
 }
+
+/* With one of four servers excluded, the others get exactly their weights in every period. */
+Test(balance, excluded_servers_leave_an_exact_rotation)
+{
+	struct balance_target t[4];
+
+	for (uint8_t i = 0; i < 4; i++)
+		t[i] = (struct balance_target){.id = i, .weight = i + 1u, .tag = (uint8_t)(i + 60)};
+	for (unsigned out = 0; out < 4; out++) {
+		struct balance_plan *p = balance_plan_new(BALANCE_ROUNDROBIN, t, 4);
+		struct balance_draw d = {.excluded = UINT64_C(1) << t[out].tag};
+		_Atomic uint64_t cursor = 7;
+		unsigned chosen[4] = {0};
+
+		for (unsigned n = 0; n < 3 * (10 - t[out].weight); n++) {
+			d.ticket = balance_next_ticket(p, &cursor, d.excluded);
+			chosen[balance_pick(p, &d)]++;
+		}
+		for (unsigned i = 0; i < 4; i++)
+			cr_assert_eq(chosen[i], i == out ? 0 : 3 * t[i].weight);
+		d.excluded = UINT64_MAX;
+		cr_assert_eq(balance_pick(p, &d), BALANCE_NONE);
+		balance_plan_free(p);
+	}
+}

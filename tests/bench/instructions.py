@@ -6,9 +6,12 @@ shutdown, and for requests the TLS handshakes. Ratios are relative to the first 
 """
 
 import argparse
+import contextlib
 import re
 import shutil
 import signal
+import socket
+import subprocess
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -25,11 +28,46 @@ from workloads import WORKLOADS, Workload
 # Workload name: its unit, and the sizes of the short and long runs as fractions of the full workload.
 RUNS = {
     "W1": ("connection", 0.02, 0.145),
+    "W1n": ("connection", 0.02, 0.145),
+    "W1h": ("connection", 0.02, 0.145),
     "W5R": ("connection", 0.008, 0.028),
     "W6": ("request", 0.002, 0.027),
     "W7": ("request", 0.004, 0.029),
     "M1": ("request", 0.002, 0.027),
 }
+
+# Variants of W1 in a cluster. The first server is the node's own TLS listener, which announces 1,000 other hosts. In
+# W1h the announcement rules it out for each connection. In W1n, routing by host is off and its weight is 0.
+CLUSTERED = {"W1n": ("false", 0), "W1h": ("true", 1)}
+
+
+class Member(Peer):
+    def is_ready(self, port: int) -> bool:
+        """Test whether the node has made its first announcement."""
+        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as s:
+            s.connect(self.more["socket"])
+            s.sendall(b"show services\n")
+            return b"host-0.example" in s.makefile("rb").read()
+        return False
+
+
+def in_cluster(peer: Peer, bench: Bench, route_by_host: str, weight: int) -> Peer:
+    """Return a peer that is a cluster member and has a second server."""
+    keys, port = bench.folder / "cluster.key", bench.ports.free()
+    keys.touch(0o600)
+    keys.write_bytes(subprocess.check_output([peer.program, "--genkey"]))
+    hosts = ", ".join(f'"host-{i}.example"' for i in range(1000))
+    listener = f"""{{ name = "tls"; mode = "http"; bind = ["127.0.0.1:{port}"];
+        tls = {{ certificates = ["{bench.folder}/p256.pem"]; }};
+        routes = ( {{ host = [{hosts}]; respond = {{ body = ""; }}; }} ); }},"""
+    server = f"""route_by_host = {route_by_host};
+        servers = ( {{ name = "own"; address = "127.0.0.1:{port}"; weight = {weight}; }},"""
+    cluster = f"""cluster = {{ name = "bench"; bind = "127.0.0.1:{bench.ports.free()}"; keys = "{keys}";
+        profile = "slow"; }};"""
+    template = peer.template.replace("listeners = (", "listeners = ( {listener}").replace("servers = (", "{own}")
+    template = template.replace("{folder}/aegislb.sock", "{socket}") + "{cluster}"
+    more = dict(listener=listener, own=server, cluster=cluster, socket=f"{bench.folder}/member.sock")
+    return Member(peer.name, peer.program, template, peer.argv, more)
 
 
 def under_callgrind(peer: Peer, profile: Path) -> Peer:
@@ -38,13 +76,15 @@ def under_callgrind(peer: Peer, profile: Path) -> Peer:
     return replace(peer, argv=lambda *args: valgrind + peer.argv(*args))
 
 
-def total_instructions(bench: Bench, binary: str, workload: Workload | Web, profile: Path) -> int:
+def total_instructions(bench: Bench, binary: str, name: str, workload: Workload | Web, profile: Path) -> int:
     """Run one workload and return the instructions that all threads executed from start to exit."""
     profile.write_text("")
     if isinstance(workload, Web):
         measure_http(bench, under_callgrind(web_peers(binary)["aegislb"], profile), workload)
     else:
         peer = next(peer for peer in known_peers(binary, bench.programs) if peer.name == "aegislb")
+        if name in CLUSTERED:
+            peer = in_cluster(peer, bench, *CLUSTERED[name])
         bench.measure(under_callgrind(peer, profile), workload)
     total = re.search(r"^totals: (\d+)$", profile.read_text(), re.MULTILINE)
     if not total:
@@ -54,12 +94,12 @@ def total_instructions(bench: Bench, binary: str, workload: Workload | Web, prof
 
 def instructions_per_unit(bench: Bench, binary: str, name: str, profile: Path) -> float:
     """Return the cost of one more connection or request. Leave the long run's data in `profile`."""
-    workload = next(w for w in cast(list[Workload | Web], WORKLOADS) if w.name == name)
+    workload = next(w for w in cast(list[Workload | Web], WORKLOADS) if w.name == ("W1" if name in CLUSTERED else name))
     if isinstance(workload, Web):
         workload = replace(workload.counted(), warm=False)  # The subtraction covers the warm-up.
     short, long = (workload.sized(fraction) for fraction in RUNS[name][1:])
-    short_total = total_instructions(bench, binary, short, profile)
-    long_total = total_instructions(bench, binary, long, profile)
+    short_total = total_instructions(bench, binary, name, short, profile)
+    long_total = total_instructions(bench, binary, name, long, profile)
     return float((long_total - short_total) / (long.units() - short.units()))
 
 
@@ -88,7 +128,7 @@ def main() -> None:
         profiles = (args.profiles or bench.folder).resolve()
         profiles.mkdir(parents=True, exist_ok=True)
         print(f"{'workload':18}  instructions  ratio  binary")
-        for name in args.only or RUNS:
+        for name in args.only or [name for name in RUNS if name not in CLUSTERED]:
             counts: list[float] = []
             for number, binary in enumerate(args.binaries, 1):
                 count = instructions_per_unit(bench, binary, name, profiles / f"{name}.{number}")

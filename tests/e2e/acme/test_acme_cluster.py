@@ -240,7 +240,7 @@ def test_discovered_host_is_ordered_once_although_its_container_restarts(labs, t
 
 
 def test_challenge_needs_no_client_certificate_and_opens_no_way_in(labs, authority):
-    lab = labs("tls-alpn-01", backends=1, tls=f'acme = true; client_ca = "{authority.pem}";')
+    lab = labs("tls-alpn-01", backends=1, tls=f'acme = true; strict_sni = true; client_ca = "{authority.pem}";')
     node, = lab.nodes
     hold = node.folder / "hold"
     hold.touch()

@@ -198,6 +198,12 @@ def test_certificate_is_chosen_by_name_and_reloaded(start, tmp_path, key):
     assert bed.fetch(old, "/local").status == 200
 
 
+def test_strict_sni(start):
+    bed = start(config(tls='certificates = ["CERTIFICATE"]; strict_sni = true;'))
+    assert refusal(bed, bed.dial(name="other.example")) == TLS_ALERT + 112  # unrecognized_name
+    assert bed.fetch(bed.connect_http3(), "/local").status == 200
+
+
 def test_client_certificates(start, tmp_path):
     ca, other = Ca(tmp_path, "ca"), Ca(tmp_path, "other")
     Ca(tmp_path, "team", ca).issue("chained")

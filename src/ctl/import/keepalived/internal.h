@@ -19,8 +19,13 @@ struct keepalived {
 	bool has_proxy;	      /* aegislb replaces HAProxy too */
 };
 
-#define EACH(child, parent)                                                                        \
-	for (node *child = (parent) ? (parent)->first : NULL; child; child = child->next)
+static inline node *first_child(const node *parent)
+{
+	return parent ? parent->first : NULL;
+}
+
+/* Iterates over the statements of a block, which may be NULL. */
+#define EACH(child, parent) for (node *child = first_child(parent); child; child = child->next)
 
 /* Iterates over the statements with a keyword. */
 #define EACH_OF(child, parent, keyword)                                                            \

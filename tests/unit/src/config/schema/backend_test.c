@@ -102,7 +102,8 @@ Test(config_backend, words_are_of_those_that_there_are)
 	case_backend_errors("balance = \"roundrobbin\"; proxy_protocol = \"v3\"; on_down = "
 			    "\"drop\"; on_removed = 1;",
 		"t.conf:1: backends[0].balance: found \"roundrobbin\"; expected \"roundrobin\", "
-		"\"leastconn\", \"source\" or \"random2\"; did you mean \"roundrobin\"?\n"
+		"\"leastconn\", \"source\", \"random2\" or \"first\"; did you mean "
+		"\"roundrobin\"?\n"
 		"t.conf:1: backends[0].proxy_protocol: found \"v3\"; expected \"off\", \"v1\" or "
 		"\"v2\"\n"
 		"t.conf:1: backends[0].on_down: found \"drop\"; expected \"keep\" or \"close\"\n"

@@ -16,6 +16,7 @@ static const char *const names[] = {
 	[HTTP_VAR_URI] = "uri",
 	[HTTP_VAR_URL] = "url",
 	[HTTP_VAR_NODE] = "node",
+	[HTTP_VAR_UUID] = "uuid",
 	[HTTP_VAR_STATUS] = "status",
 	[HTTP_VAR_HEADER] = "header",
 	[HTTP_VAR_COOKIE] = "cookie",
@@ -39,16 +40,19 @@ static bool parse_variable(struct span name, struct http_template_part *ret)
 	struct span filter = {0};
 	bool has_argument;
 
-	ret->urlencode = cut(&name, '|', &filter);
-	if (ret->urlencode && !http_is(filter, "urlencode"))
-		return false;
+	if (cut(&name, '|', &filter)) {
+		ret->urlencode = http_is(filter, "urlencode");
+		ret->last = http_is(filter, "last");
+		if (!ret->urlencode && !ret->last)
+			return false;
+	}
 	has_argument = cut(&name, ':', &ret->text);
 	if (has_argument && (ret->text.n == 0 || !http_is_all(ret->text, HTTP_BYTE_TOKEN)))
 		return false;
 	for (size_t i = HTTP_VAR_CLIENT_IP; i < sizeof(names) / sizeof(names[0]); i++) {
 		if (has_argument == (i >= HTTP_VAR_HEADER) && http_is(name, names[i])) {
 			ret->variable = (enum http_variable)i;
-			return true;
+			return !ret->last || i == HTTP_VAR_HEADER;
 		}
 	}
 	return false;

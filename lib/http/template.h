@@ -20,6 +20,7 @@ enum http_variable {
 	HTTP_VAR_URI,
 	HTTP_VAR_URL,
 	HTTP_VAR_NODE,
+	HTTP_VAR_UUID,
 	HTTP_VAR_STATUS,
 	/* These take a name after a colon. */
 	HTTP_VAR_HEADER,
@@ -30,6 +31,7 @@ enum http_variable {
 struct http_template_part {
 	enum http_variable variable;
 	bool urlencode;
+	bool last;	  /* "{header:NAME|last}": the last element of a comma-separated list */
 	struct span text; /* the literal, or the name after the colon */
 };
 

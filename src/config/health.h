@@ -7,9 +7,10 @@
 /* The steps that a check can perform. The table in config/schema/health.c lists those of each type. */
 enum {
 	HEALTH_STEP_CONNECT = 1 << 0,
-	HEALTH_STEP_TLS = 1 << 1,  /* a TLS handshake */
-	HEALTH_STEP_HTTP = 1 << 2, /* an HTTP request and its response */
-	HEALTH_STEP_DATA = 1 << 3, /* accepts the keys `send` and `expect_reply` */
+	HEALTH_STEP_TLS = 1 << 1,     /* a TLS handshake */
+	HEALTH_STEP_HTTP = 1 << 2,    /* an HTTP request and its response */
+	HEALTH_STEP_DATA = 1 << 3,    /* accepts the keys `send` and `expect_reply` */
+	HEALTH_STEP_COMMAND = 1 << 4, /* runs a program in place of the other steps */
 };
 
 enum { CONFIG_HEALTH_HEADERS_MAX = 16 };
@@ -32,8 +33,9 @@ struct config_health_header {
 
 struct config_health {
 	const char *type;
-	unsigned steps;	    /* HEALTH_STEP_* bits; 0: the servers are not checked */
-	const char *method; /* NULL: GET */
+	unsigned steps;	     /* HEALTH_STEP_* bits; 0: the servers are not checked */
+	const char *command; /* for /bin/sh -c */
+	const char *method;  /* NULL: GET */
 	const char *path;
 	const char *host; /* Host header and SNI; NULL: those of the server */
 	const char *ca;	  /* PEM file to verify certificates against, or NULL */

@@ -22,6 +22,12 @@ struct config_rate_limit {
 struct config_header {
 	const char *name, *value;
 	const struct config_template *template; /* computes the value; may be NULL */
+	const struct regex *regex;		/* edits the received lines; may be NULL */
+	const char *replacement;
+	bool each; /* `regex` applies to each element of a comma-separated list */
+	bool add;  /* keeps the existing lines */
+	const struct addr_prefix *except; /* the clients that get no such line */
+	size_t n_except;
 };
 
 /* The key by which requests are counted. */

@@ -6,6 +6,7 @@
 #include "http/cookie.h"
 #include "http/path.h"
 #include "http/query.h"
+#include "runtime/snapshot.h"
 
 static enum match_result result_of(bool matches)
 {
@@ -159,6 +160,20 @@ static __attribute__((noinline)) enum match_result match_query(
 	return conclude(&all, in);
 }
 
+/* Counts the servers that take new clients. A named server counts whenever it is up. */
+static enum match_result match_up(const struct config_condition *c, const struct match_input *in)
+{
+	const struct snapshot_backend *b;
+	size_t n = 0;
+
+	if (!in->snapshot)
+		return MATCH_YES;
+	b = &in->snapshot->backends[generation_backend_slot(in->generation, c->backend)];
+	for (size_t i = 0; c->value && i < b->n_servers; i++)
+		n += text_eq(b->servers[i].name, c->value);
+	return result_of(!b->failing_open && (c->value ? n : b->backups_begin) >= c->at_least);
+}
+
 /* --- trees --- */
 
 static enum match_result match_group(
@@ -196,6 +211,8 @@ enum match_result match_condition(
 		return match_cookies(c, in);
 	case CONDITION_QUERY:
 		return match_query(c, in);
+	case CONDITION_UP:
+		return match_up(c, in);
 	case CONDITION_ALL:
 	case CONDITION_ANY:
 	case CONDITION_NONE:

@@ -8,6 +8,8 @@
 struct config_condition;
 struct config_listener;
 struct config_route;
+struct generation;
+struct snapshot;
 
 struct match_input {
 	struct span host; /* normalised; empty if missing or invalid */
@@ -19,6 +21,8 @@ struct match_input {
 	bool *skipped;		 /* optional, by route: set if only the route's condition failed */
 	const struct addr *peer; /* the connection's source address; NULL: unknown */
 	const struct config_listener *listener; /* set by route_find() */
+	const struct snapshot *snapshot;	/* NULL: servers count as up */
+	const struct generation *generation;	/* that the listener belongs to */
 	/* Set by a test whose result depends on which occurrence or spelling a server reads. */
 	bool is_ambiguous;
 	/* The route chosen for an ambiguous request. While it is set, ambiguous tests return

@@ -1,6 +1,6 @@
 /* Encrypts session affinity cookies with XChaCha20-Poly1305. A cookie holds a hash of the server's
- * name and its creation time. Cluster nodes share their secrets, and a single node generates one
- * at each start. Only the control thread counts references. */
+ * name and its creation time. Cluster nodes share their secrets, and a single node keeps one
+ * in state_dir. Only the control thread counts references. */
 #ifndef RUNTIME_STICKY_H
 #define RUNTIME_STICKY_H
 

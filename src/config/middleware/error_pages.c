@@ -7,7 +7,7 @@
 #include <limits.h>
 #include <stdio.h>
 
-enum { PAGES_MAX = 32 };
+enum { PAGES_MAX = 32, PAGE_HEADERS_MAX = 32 };
 
 #define STATUS_EXPECTED                                                                            \
 	"a status or a range from 400 to 599, such as \"404\", \"502-504\" or \"5xx\""
@@ -102,6 +102,14 @@ static const struct config_key page_keys[] = {
 	CONFIG_KEY_OWN("backend", config_error_page, backend, config_read_backend_name),
 	CONFIG_KEY_OWN("path", config_error_page, path, read_url),
 	CONFIG_KEY_OWN("status", config_error_page, status, config_read_respond_status),
+	CONFIG_KEY("local_only", CONFIG_FLAG, config_error_page, local_only),
+	{.name = "headers",
+		.type = CONFIG_LIST,
+		.read = config_read_fixed_header,
+		.max = PAGE_HEADERS_MAX,
+		.expected =
+			"a list such as ( { name = \"Cache-Control\"; value = \"no-cache\"; } )",
+		CONFIG_ELEMENTS(config_error_page, headers, n_headers)},
 	{0},
 };
 

@@ -1,6 +1,7 @@
 /* Describes `headers`. Responses and requests have a type each, because their edits belong at
  * opposite ends of a group. */
 #include "config/middleware/internal.h"
+#include "config/schema/address.h"
 #include "http/bytes.h"
 #include "http/field.h"
 
@@ -73,16 +74,44 @@ static const struct config_key header_keys[] = {
 		CONFIG_MEMBER(config_header, name)},
 	CONFIG_KEY_OWN("value", config_header, value, read_field_value),
 	{.name = "template", .type = CONFIG_OWN, .read = read_template},
+	CONFIG_KEY_OWN("regex", config_header, regex, config_read_pattern),
+	CONFIG_KEY_OWN("replacement", config_header, replacement, read_field_value),
+	CONFIG_KEY("each", CONFIG_FLAG, config_header, each),
+	CONFIG_KEY("add", CONFIG_FLAG, config_header, add),
+	CONFIG_KEY_NETWORKS("except", config_header, except, "127.0.0.0/8"),
 	{0},
 };
 
 /* Reads one header to set into a struct config_header. */
 static void read_set(struct config_reader *r, const config_setting_t *s, void *to)
 {
+	struct config_header *h = to;
+	size_t errors = r->errors->n_errors;
+	char error[REGEX_ERROR_SIZE];
+
 	config_read_group(r, s, header_keys, to);
-	if (config_setting_is_group(s) && !config_setting_get_member(s, "value") &&
-		!config_setting_get_member(s, "template"))
+	if (r->errors->n_errors > errors)
+		return;
+	if (h->regex ? !h->replacement || h->value || h->add || h->n_except
+		     : h->each || h->replacement)
+		config_error(
+			r, s, "expected regex, replacement and optionally each, or none of them");
+	else if (h->regex && !regex_check_replacement(h->regex, h->replacement, error))
+		config_error_why(r, s, error, "a replacement such as \"https://$1\"");
+	else if (h->regex)
+		h->value = "";
+	else if (!h->value)
 		config_error_missing(r, s, "value", "the header's value");
+}
+
+void config_read_fixed_header(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	const struct config_key keys[] = {header_keys[0],
+		CONFIG_KEY_OWN("value", config_header, value, read_field_value, .required = true,
+			.expected = "the header's value"),
+		{0}};
+
+	config_read_group(r, s, keys, to);
 }
 
 static void read_remove(struct config_reader *r, const config_setting_t *s, void *to)

@@ -45,4 +45,10 @@ const struct regex *config_read_enclosed_regex(
 const struct config_template *config_read_template(
 	struct config_reader *r, const config_setting_t *s, bool for_page);
 
+/* Reads a regular expression into a const struct regex *. */
+void config_read_pattern(struct config_reader *r, const config_setting_t *s, void *to);
+
+/* Reads a name and a fixed value into a struct config_header. */
+void config_read_fixed_header(struct config_reader *r, const config_setting_t *s, void *to);
+
 #endif

@@ -4,11 +4,6 @@
 #include "http/authority.h"
 #include "http/bytes.h"
 
-static void read_pattern(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	*(const struct regex **)to = config_read_enclosed_regex(r, s, "", "");
-}
-
 static void check_substitution(
 	struct config_reader *r, const config_setting_t *s, const struct config_substitution *sub)
 {
@@ -65,7 +60,7 @@ static bool is_authority(struct span text)
 {
 	struct http_authority authority;
 
-	return http_authority_parse(text, &authority);
+	return span_eq(text, span_str("{hostname}")) || http_authority_parse(text, &authority);
 }
 
 static void read_host(struct config_reader *r, const config_setting_t *s, void *to)
@@ -78,11 +73,12 @@ static const struct config_key rewrite_keys[] = {
 	MIDDLEWARE_KEY_STRINGS("strip_prefix", config_rewrite, strip_prefixes, read_path, "/api"),
 	CONFIG_KEY_OWN("strip_prefix_regex", config_rewrite, strip_regex, read_prefix_pattern),
 	CONFIG_KEY_OWN("path", config_rewrite, path, read_path),
-	CONFIG_KEY_OWN("regex", config_rewrite, substitution.pattern, read_pattern),
+	CONFIG_KEY_OWN("regex", config_rewrite, substitution.pattern, config_read_pattern),
 	CONFIG_KEY_OWN(
 		"replacement", config_rewrite, substitution.replacement, read_path_replacement),
 	CONFIG_KEY_OWN("add_prefix", config_rewrite, add_prefix, read_path),
 	CONFIG_KEY_OWN("host", config_rewrite, host, read_host),
+	CONFIG_KEY("verbatim", CONFIG_FLAG, config_rewrite, verbatim),
 	{0},
 };
 
@@ -138,7 +134,7 @@ static void read_url_replacement(struct config_reader *r, const config_setting_t
 }
 
 static const struct config_key redirect_keys[] = {
-	CONFIG_KEY_OWN("regex", config_redirect_regex, substitution.pattern, read_pattern),
+	CONFIG_KEY_OWN("regex", config_redirect_regex, substitution.pattern, config_read_pattern),
 	CONFIG_KEY_OWN("replacement", config_redirect_regex, substitution.replacement,
 		read_url_replacement),
 	CONFIG_KEY_OWN("status", config_redirect_regex, status, config_read_redirect_status),

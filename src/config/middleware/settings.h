@@ -51,7 +51,8 @@ struct config_rewrite {
 	const char *path;
 	struct config_substitution substitution;
 	const char *add_prefix;
-	const char *host;
+	const char *host; /* or "{hostname}" */
+	bool verbatim;
 };
 
 struct config_redirect_regex {
@@ -87,6 +88,9 @@ struct config_error_page {
 	const struct config_template *redirect;
 	const struct config_template *path; /* requested from `backend` */
 	int backend;
+	bool local_only; /* responses from servers are kept */
+	const struct config_header *headers;
+	size_t n_headers;
 };
 
 struct config_auto_ban {

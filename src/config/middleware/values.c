@@ -123,6 +123,11 @@ static bool is_header_value(struct span text)
 	return text.n > 0 && http_is_text(text);
 }
 
+void config_read_pattern(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	*(const struct regex **)to = config_read_enclosed_regex(r, s, "", "");
+}
+
 void config_read_media_type(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	config_read_valid(r, s, is_header_value, "a media type such as \"text/plain\"", to);

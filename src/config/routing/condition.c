@@ -47,6 +47,7 @@ static void put_leaf(struct line *line, const struct config_condition *c)
 		[CONDITION_HEADER] = "header",
 		[CONDITION_COOKIE] = "cookie",
 		[CONDITION_QUERY] = "query",
+		[CONDITION_UP] = "servers up in",
 	};
 	static const char *const tests[] = {
 		[CONDITION_EXISTS] = " exists",
@@ -66,7 +67,10 @@ static void put_leaf(struct line *line, const struct config_condition *c)
 	}
 	if (c->name)
 		put_quoted(line, c->name);
-	put(line, tests[c->test]);
+	if (c->kind == CONDITION_UP)
+		snprintf(text, sizeof(text), " at least %u%s", c->at_least,
+			c->value ? " named" : "");
+	put(line, c->kind == CONDITION_UP ? text : tests[c->test]);
 	if (c->variable && line->redact) { /* its value may be a secret */
 		put(line, " ${");
 		put(line, c->variable);

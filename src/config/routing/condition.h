@@ -17,6 +17,7 @@ enum condition_kind {
 	CONDITION_HEADER,
 	CONDITION_COOKIE,
 	CONDITION_QUERY,
+	CONDITION_UP, /* servers of the backend `name`; `value` names one, or is NULL */
 };
 
 enum condition_test {
@@ -37,6 +38,8 @@ struct config_condition {
 	const char *variable; /* the environment variable that supplied `value`, or NULL */
 	const struct regex *regex;
 	struct addr_prefix network;
+	int backend;
+	unsigned at_least;
 };
 
 /* Returns the condition as one line. Without `redact`, different conditions give different lines. */

@@ -217,6 +217,36 @@ static void read_query(struct config_reader *r, const config_setting_t *s, void 
 	read_field(r, s, CONDITION_QUERY, to);
 }
 
+/* --- the state of servers --- */
+
+#define UP_EXPECTED "a group such as { backend = \"web\"; }"
+
+static void read_up_backend(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	struct config_condition *c = to;
+
+	config_read_backend_name(r, s, &c->backend);
+	c->name = config_read_text(r, s, TEXT_MAX, "a backend's name");
+}
+
+static void read_up(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	static const struct config_key keys[] = {
+		{.name = "backend",
+			.type = CONFIG_OWN,
+			.read = read_up_backend,
+			.required = true,
+			.expected = "a backend's name"},
+		CONFIG_KEY("server", CONFIG_NAME, config_condition, value),
+		CONFIG_KEY_NUMBER("at_least", config_condition, at_least, 1, 4096),
+		{0},
+	};
+
+	*(struct config_condition *)to =
+		(struct config_condition){.kind = CONDITION_UP, .at_least = 1};
+	config_read_group(r, s, keys, to);
+}
+
 /* --- groups --- */
 
 /* In the order of evaluation, cheap tests first. */
@@ -232,6 +262,7 @@ enum key {
 	HEADER,
 	COOKIE,
 	QUERY,
+	UP,
 	ALL,
 	ANY,
 	NOT,
@@ -254,6 +285,7 @@ static const struct config_key match_keys[] = {
 	LIST_KEY("header", group, lists[HEADER], read_header, FIELD_EXPECTED),
 	LIST_KEY("cookie", group, lists[COOKIE], read_cookie, FIELD_EXPECTED),
 	LIST_KEY("query", group, lists[QUERY], read_query, FIELD_EXPECTED),
+	LIST_KEY("up", group, lists[UP], read_up, UP_EXPECTED),
 	LIST_KEY("all", group, lists[ALL], config_read_condition, GROUP_EXPECTED),
 	LIST_KEY("any", group, lists[ANY], config_read_condition, GROUP_EXPECTED),
 	LIST_KEY("not", group, lists[NOT], config_read_condition, GROUP_EXPECTED),
@@ -263,7 +295,7 @@ static const struct config_key match_keys[] = {
 /* Returns how the elements of a key's list are combined. */
 static enum condition_kind combination(enum key key)
 {
-	if (key == HEADER || key == COOKIE || key == QUERY || key == ALL)
+	if (key == HEADER || key == COOKIE || key == QUERY || key == UP || key == ALL)
 		return CONDITION_ALL;
 	return key == NOT ? CONDITION_NONE : CONDITION_ANY;
 }

@@ -144,11 +144,19 @@ static bool is_cookie_name(const char *name)
 	       http_is_all(span_str(name), HTTP_BYTE_TOKEN);
 }
 
+static bool is_header_text(const char *text)
+{
+	return text[0] && http_is_text(span_str(text));
+}
+
 static const struct config_key sticky_keys[] = {
 	CONFIG_KEY_TEXT("cookie", config_sticky, cookie, 1024, is_cookie_name, COOKIE_EXPECTED,
 		.required = true),
 	CONFIG_KEY_TIMEOUT("max_age", config_sticky, max_age_ms, CONFIG_DURATION_MAX_MS),
 	CONFIG_KEY_CHOICE("same_site", config_sticky, same_site, same_site_words),
+	CONFIG_KEY_TEXT("attributes", config_sticky, attributes, 256, is_header_text,
+		"cookie attributes such as \"Path=/; Secure\""),
+	CONFIG_KEY("private", CONFIG_FLAG, config_sticky, is_private),
 	{0},
 };
 

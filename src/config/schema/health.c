@@ -1,5 +1,6 @@
 #include "config/schema/health.h"
 
+#include "config/schema/track.h"
 #include "config/value.h"
 #include "http/bytes.h"
 #include "http/field.h"
@@ -32,6 +33,14 @@ static void check_request(
 			"has %zu bytes; the limit is %d", n, HEADER_BYTES_MAX);
 }
 
+static void check_command(
+	struct config_reader *r, const config_setting_t *s, struct config_health *h)
+{
+	if (!h->command)
+		config_error_missing(
+			r, s, "command", "a shell command that exits with 0 if the server is up");
+}
+
 /* The types of check. See "Adding a health check" in doc/architecture.md. */
 static const struct health_type {
 	const char *name;
@@ -40,10 +49,12 @@ static const struct health_type {
 	void (*finish)(struct config_reader *r, const config_setting_t *s, struct config_health *h);
 } types[] = {
 	{"none", 0, NULL},
+
 	{"tcp", HEALTH_STEP_CONNECT | HEALTH_STEP_DATA, NULL},
 	{"tls", HEALTH_STEP_CONNECT | HEALTH_STEP_TLS | HEALTH_STEP_DATA, NULL},
 	{"http", HEALTH_STEP_CONNECT | HEALTH_STEP_HTTP, check_request},
 	{"https", HEALTH_STEP_CONNECT | HEALTH_STEP_TLS | HEALTH_STEP_HTTP, check_request},
+	{"command", HEALTH_STEP_COMMAND, check_command},
 };
 
 enum { N_TYPES = sizeof(types) / sizeof(types[0]) };
@@ -287,6 +298,7 @@ static const struct config_key health_keys[] = {
 	CONFIG_KEY_NUMBER("port", config_health, port, 1, 65535),
 	CONFIG_KEY_CHOICE("proxy_protocol", config_health, proxy_protocol, proxy_words),
 	CONFIG_KEY_OWN("method", config_health, method, read_method),
+	CONFIG_KEY_OWN("command", config_health, command, config_read_command, .file_only = true),
 	{.name = "headers",
 		.type = CONFIG_LIST,
 		.read = read_header,
@@ -326,7 +338,9 @@ static void report_unused(
 		{{"path", "expect"}, HEALTH_STEP_HTTP, false},
 		{{"host"}, HEALTH_STEP_TLS | HEALTH_STEP_HTTP, false},
 		{{"ca"}, HEALTH_STEP_TLS, false},
-		{{"interval", "timeout", "port", "proxy_protocol"}, HEALTH_STEP_CONNECT, false},
+		{{"interval", "timeout", "port"}, HEALTH_STEP_CONNECT | HEALTH_STEP_COMMAND, false},
+		{{"proxy_protocol"}, HEALTH_STEP_CONNECT, false},
+		{{"command"}, HEALTH_STEP_COMMAND, true},
 		{{"method", "headers", "body", "expect_body"}, HEALTH_STEP_HTTP, true},
 		{{"send", "send_hex", "expect_reply", "expect_hex"}, HEALTH_STEP_DATA, true},
 	};

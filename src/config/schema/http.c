@@ -354,6 +354,7 @@ static const struct config_key listener_keys[] = {
 	{.name = "client_address", .type = CONFIG_OWN, .read = read_client_address},
 	CONFIG_KEY_OWN(
 		"forwarded_headers", config_listener, omitted_headers, read_forwarded_headers),
+	CONFIG_KEY("pass_forwarded", CONFIG_FLAG, config_listener, pass_forwarded),
 	CONFIG_KEY("abort_on_close", CONFIG_FLAG, config_listener, abort_on_close),
 	CONFIG_KEY_SIZE("max_head", config_listener, max_head, 1024, CONFIG_MAX_HEAD_LIMIT),
 	CONFIG_KEY_NUMBER(

@@ -292,6 +292,7 @@ static const struct config_key listener_keys[] = {
 	CONFIG_KEY_HTTP("trusted_proxies", NULL),
 	CONFIG_KEY_HTTP("client_address", NULL),
 	CONFIG_KEY_HTTP("forwarded_headers", NULL),
+	CONFIG_KEY_HTTP("pass_forwarded", NULL),
 	CONFIG_KEY_HTTP("abort_on_close", NULL),
 	CONFIG_KEY_HTTP("max_head", NULL),
 	CONFIG_KEY_HTTP("max_headers", NULL),

@@ -77,6 +77,7 @@ static void start_probe(struct check *c, uint64_t timeout_ms)
 	struct addr addr = probe_plan_addr(plan_of(c), &s->addr, s->health_port);
 
 	probe_set_target(c->probe, s->initial.host.name, addr.port != s->addr.port);
+	probe_set_server(c->probe, s->name);
 	probe_start(c->probe, plan_of(c), &addr, timeout_ms);
 }
 

@@ -66,6 +66,7 @@ static void on_time(evutil_socket_t fd, short what, void *arg)
 	case PROBE_HANDSHAKING:
 		probe_finish(p, CHECK_L6TIMEOUT);
 		break;
+	case PROBE_RUNNING_COMMAND:
 	case PROBE_SENDING_REQUEST:
 	case PROBE_READING_RESPONSE:
 		probe_finish(p, CHECK_L7TIMEOUT);
@@ -110,6 +111,11 @@ void probe_set_target(struct probe *p, const char *name, bool has_health_port)
 	p->target.has_health_port = has_health_port;
 }
 
+void probe_set_server(struct probe *p, const char *name)
+{
+	snprintf(p->server, sizeof(p->server), "%s", name);
+}
+
 bool probe_is_running(const struct probe *p)
 {
 	return p->state != PROBE_IDLE && p->state != PROBE_LINGERING;
@@ -132,6 +138,35 @@ static int begin(struct probe *p)
 	return -source_connect(p->fd, &p->plan->source, &p->source_turn, &p->addr);
 }
 
+static void on_command_exit(void *arg, int status, const char *how)
+{
+	struct probe *p = arg;
+
+	probe_detail(p, how);
+	p->result.detail_is_cause = true;
+	probe_finish(p, status == 0 ? CHECK_L7OK : CHECK_L7MALFORMED);
+}
+
+/* Starts the command with the server's address, port and name as $1 to $3. Returns 0 or an errno. */
+static int run_command(struct probe *p)
+{
+	const struct child_options options = {.on_exit = on_command_exit, .arg = p};
+	char ip[ADDR_TEXT_MAX], port[8], *command = strdup(p->plan->health->command);
+	char *const argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, command, (char[]){"sh"}, ip,
+		port, p->server, NULL};
+	int error;
+
+	addr_format_ip(&p->addr, ip);
+	snprintf(port, sizeof(port), "%u", (unsigned)p->addr.port);
+	p->child = command ? calloc(1, sizeof(*p->child)) : NULL;
+	error = p->child ? child_init(p->child, p->base, &options) : ENOMEM;
+	if (!error) /* the probe's own timer fires first */
+		error = child_start(
+			p->child, argv, NULL, -1, 2 * p->plan->health->timeout_ms + 1000);
+	free(command);
+	return error;
+}
+
 void probe_start(struct probe *p, const struct probe_plan *plan, const struct addr *addr,
 	uint64_t timeout_ms)
 {
@@ -144,11 +179,16 @@ void probe_start(struct probe *p, const struct probe_plan *plan, const struct ad
 	p->addr = *addr;
 	p->started = mono_now();
 	p->result = (struct check_result){0};
-	error = begin(p);
+	error = plan->health->command ? run_command(p) : begin(p);
 	if (error) {
 		p->state = PROBE_NOT_BEGUN;
 		probe_refused(p, error);
 		probe_arm(p, 0);
+		return;
+	}
+	if (plan->health->command) {
+		p->state = PROBE_RUNNING_COMMAND;
+		probe_arm(p, longest_ms);
 		return;
 	}
 	p->state = PROBE_CONNECTING;

@@ -20,6 +20,9 @@ void probe_free(struct probe *p);
 /* Describes the server of later checks. `name` is copied and may be NULL. */
 void probe_set_target(struct probe *p, const char *name, bool has_health_port);
 
+/* Sets the server name that a command gets. */
+void probe_set_server(struct probe *p, const char *name);
+
 /* Starts a check and later calls `done` once, from the loop. Borrows the arguments until then.
  * The probe must not be running. The plan's timeout applies if it is shorter than `timeout_ms`. */
 void probe_start(struct probe *p, const struct probe_plan *plan, const struct addr *addr,

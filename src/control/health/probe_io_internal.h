@@ -2,6 +2,7 @@
 #ifndef CONTROL_HEALTH_PROBE_IO_INTERNAL_H
 #define CONTROL_HEALTH_PROBE_IO_INTERNAL_H
 
+#include "control/core/child.h"
 #include "control/health/probe_h2c_internal.h"
 #include "control/health/probe_internal.h"
 
@@ -12,6 +13,7 @@ enum { PROBE_HEAD_MAX = 16384 }; /* interim responses included */
 enum probe_state {
 	PROBE_IDLE,
 	PROBE_NOT_BEGUN, /* no socket; the timer delivers the stored result */
+	PROBE_RUNNING_COMMAND,
 	PROBE_CONNECTING,
 	PROBE_SENDING_PROXY,
 	PROBE_HANDSHAKING,
@@ -37,6 +39,7 @@ struct probe {
 	probe_cb *done;
 	void *arg;
 	struct probe_target target;
+	char server[64];
 	uint32_t source_turn;
 
 	/* The running check. */
@@ -55,6 +58,7 @@ struct probe {
 	struct probe_h2c *h2c;	       /* NULL: HTTP/1 */
 	struct probe_content *content; /* NULL: none is expected */
 	size_t drained;
+	struct child *child; /* NULL: no command is running */
 };
 
 /* Transfer bytes. PROBE_MOVED means that *ret_n bytes, at least one, were transferred. */

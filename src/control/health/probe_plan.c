@@ -285,7 +285,8 @@ bool probe_plan_eq(const struct probe_plan *a, const struct probe_plan *b)
 {
 	const struct config_health *x = a->health, *y = b->health;
 
-	return a->proxy == b->proxy && text_eq(x->type, y->type) && text_eq(x->path, y->path) &&
+	return a->proxy == b->proxy && text_eq(x->type, y->type) &&
+	       text_eq(x->command, y->command) && text_eq(x->path, y->path) &&
 	       text_eq(x->host, y->host) && text_eq(x->ca, y->ca) && expect_eq(x, y) &&
 	       x->interval_ms == y->interval_ms && x->timeout_ms == y->timeout_ms &&
 	       x->port == y->port && content_eq(x, y) && a->h2c == b->h2c &&

@@ -17,6 +17,12 @@ void probe_stop(struct probe *p)
 {
 	event_del(&p->io);
 	event_del(&p->timer);
+	if (p->child) {
+		child_stop(p->child);
+		child_release(p->child);
+	}
+	free(p->child);
+	p->child = NULL;
 	SSL_free(p->ssl);
 	p->ssl = NULL;
 	probe_h2c_free(p->h2c);
@@ -83,7 +89,7 @@ void probe_finish(struct probe *p, enum check_status status)
 	p->result.status = status;
 	p->result.duration_us = mono_diff_us(p->started, mono_now());
 	result = p->result;
-	if (check_statuses[status].ok || status == CHECK_L7STATUS)
+	if (p->fd >= 0 && (check_statuses[status].ok || status == CHECK_L7STATUS))
 		linger(p);
 	else
 		probe_stop(p);
@@ -433,6 +439,7 @@ enum probe_progress probe_step(struct probe *p)
 		return step_linger(p);
 	case PROBE_IDLE:
 	case PROBE_NOT_BEGUN:
+	case PROBE_RUNNING_COMMAND:
 		break;
 	}
 	BUG_ON(true);

@@ -1,13 +1,21 @@
 #include "control/secrets/sticky_secrets.h"
 
+#include "base/textfile.h"
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
 #include "control/servers/servers.h"
+#include "control/store/store.h"
+#include "log/log.h"
 #include "runtime/sticky.h"
 
+#include <errno.h>
+#include <limits.h>
 #include <sodium.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+static const char file_name[] = "sticky.key";
 
 enum { LOOK_S = 2 }; /* polling interval for cluster key changes */
 
@@ -55,6 +63,35 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 		s->n = 0;
 }
 
+/* Makes the secret outlast a restart. The file is its version, "1", and the secret in hexadecimal.
+ * An inherited secret is in use already, so it replaces the file's. */
+static void keep_secret(uint8_t secret[STICKY_SECRET_BYTES], const char *dir, bool is_inherited)
+{
+	char path[PATH_MAX], text[2 * STICKY_SECRET_BYTES + 3] = "1 ";
+	uint8_t saved[STICKY_SECRET_BYTES];
+	struct textfile file;
+	size_t n = 0;
+	int error;
+
+	snprintf(path, sizeof(path), "%s/%s", dir, file_name);
+	if (!is_inherited && textfile_read(path, 2 * sizeof(text), 0, &file) == 0) {
+		if (strncmp(file.text, text, 2) != 0 ||
+			sodium_hex2bin(saved, sizeof(saved), file.text + 2, file.size - 2, "\n", &n,
+				NULL) != 0)
+			n = 0;
+		textfile_release(&file);
+	}
+	if (n == sizeof(saved)) {
+		memcpy(secret, saved, n);
+		return;
+	}
+	sodium_bin2hex(text + 2, sizeof(text) - 2, secret, STICKY_SECRET_BYTES);
+	error = store_write_now(dir, file_name, text);
+	if (error && error != ENOENT) /* a missing state_dir is reported already */
+		log_warning("state", "%s: %s: a restart will invalidate sticky cookies", path,
+			strerror(error));
+}
+
 static bool begin(struct sticky_secrets *s, const uint8_t *inherited)
 {
 	const struct timeval interval = {.tv_sec = LOOK_S};
@@ -64,6 +101,7 @@ static bool begin(struct sticky_secrets *s, const uint8_t *inherited)
 			memcpy(s->secrets[0], inherited, sizeof(s->secrets[0]));
 		else
 			randombytes_buf(s->secrets[0], sizeof(s->secrets[0]));
+		keep_secret(s->secrets[0], s->deps.process->config->state_dir, inherited);
 		s->n = 1;
 	}
 	if (!publish(s))

@@ -1,5 +1,5 @@
 /* Publishes the secrets for sticky cookies to the workers. They are derived from the cluster
- * keys, or random without a cluster. */
+ * keys, or random and kept in state_dir without a cluster. */
 #ifndef CONTROL_SECRETS_STICKY_SECRETS_H
 #define CONTROL_SECRETS_STICKY_SECRETS_H
 

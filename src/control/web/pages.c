@@ -12,6 +12,7 @@
 #include "control/stats/status.h"
 #include "control/traffic/traffic.h"
 #include "control/web/dashboard.h"
+#include "control/web/stats_page.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -321,7 +322,7 @@ void pages_respond(void *deps, const struct web_request *q, struct web_response 
 		web_respond_text(a, 405, "read-only: GET and HEAD\n");
 	} else if (page) {
 		page->write(d, q, a);
-	} else {
+	} else if (!stats_page_respond(d->stat, q, a)) {
 		web_respond_text(
 			a, 404, "no such page; try / /metrics /;csv /health /ready /api/v1/…\n");
 	}

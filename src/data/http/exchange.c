@@ -242,6 +242,8 @@ static void route(struct http_exchange *x, struct span bytes)
 		.head = &x->head,
 		.bytes = bytes,
 		.client = &x->client,
+		.snapshot = loop_snapshot(x->conn->loop),
+		.generation = http_exchange_generation(x),
 		.peer = &x->conn->client};
 	size_t skip;
 	int found;

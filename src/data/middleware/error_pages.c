@@ -27,13 +27,17 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	return MIDDLEWARE_CONTINUE;
 }
 
-static const struct config_error_page *find_page(const struct config_middleware *m, unsigned status)
+static const struct config_error_page *find_page(
+	const struct config_middleware *m, const struct http_response *response)
 {
 	for (size_t i = 0; i < m->n_error_pages; i++) {
 		const struct config_error_page *page = &m->error_pages[i];
 
+		if (page->local_only && response->upstream)
+			continue;
 		for (size_t k = 0; k < page->n_statuses; k++)
-			if (status >= page->statuses[k].from && status <= page->statuses[k].to)
+			if (response->status >= page->statuses[k].from &&
+				response->status <= page->statuses[k].to)
 				return page;
 	}
 	return NULL;
@@ -144,7 +148,7 @@ static enum middleware_result on_response(
 	const struct middleware_call *call, struct http_response *response)
 {
 	const struct config_error_page *page =
-		response->status >= 400 ? find_page(call->group, response->status) : NULL;
+		response->status >= 400 ? find_page(call->group, response) : NULL;
 	struct replacement *r = call->state;
 	struct http_exchange *x = call->x;
 
@@ -155,6 +159,11 @@ static enum middleware_result on_response(
 	r->status = page->status && !x->asks_tunnel ? page->status : r->original_status;
 	r->headers.pool = http_conn_pool(x->conn);
 	keep_headers(&r->headers, &x->head, response);
+	for (size_t i = 0; i < page->n_headers; i++)
+		http_edits_remove(&r->headers, span_str(page->headers[i].name));
+	for (size_t i = 0; i < page->n_headers; i++)
+		http_edits_add(&r->headers, span_str(page->headers[i].name),
+			span_str(page->headers[i].value));
 	if (!page->body.p)
 		return respond_from_template(x, r, page) ? MIDDLEWARE_RESPONDED
 							 : MIDDLEWARE_CONTINUE;

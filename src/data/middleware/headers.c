@@ -2,10 +2,53 @@
 #include "data/middleware/variables.h"
 #include "http/bytes.h"
 
-static void remove_all(struct http_edits *edits, const struct config_header *headers, size_t n)
+static bool is_excepted(const struct middleware_call *call, const struct config_header *h)
+{
+	return h->n_except > 0 && addr_in_any(&call->x->client, h->except, h->n_except);
+}
+
+static void remove_all(const struct middleware_call *call, struct http_edits *edits,
+	const struct config_header *headers, size_t n)
 {
 	for (size_t i = 0; i < n; i++)
-		http_edits_remove(edits, span_str(headers[i].name));
+		if (!headers[i].add && !headers[i].regex && !is_excepted(call, &headers[i]))
+			http_edits_remove(edits, span_str(headers[i].name));
+}
+
+/* Adds a copy of a received line with the matches of h->regex replaced. */
+static void add_replaced(struct http_edits *edits, const struct config_header *h, struct span rest)
+{
+	uint8_t line[HTTP_HEAD_MAX];
+	struct wire_writer w = wire_write(line, sizeof(line));
+
+	while (rest.n > 0) {
+		struct span part = h->each ? http_trim(http_take_until(&rest, ',')) : rest;
+		enum regex_result result =
+			regex_replace_marked(h->regex, part, h->replacement, &w, &(size_t){0});
+
+		if (result == REGEX_NO_MATCH)
+			wire_put_bytes(&w, part);
+		edits->failed |= result < REGEX_NO_MATCH;
+		if (!h->each)
+			break;
+		wire_put_bytes(&w, span_str(rest.n > 0 ? ", " : ""));
+	}
+	edits->failed |= w.failed || !http_is_text(span_of(line, wire_written(&w)));
+	http_edits_add(edits, span_str(h->name), span_of(line, wire_written(&w)));
+}
+
+/* Applies h->regex to the lines of `head` that earlier edits have kept. */
+static void replace_received(struct http_edits *edits, const struct config_header *h,
+	const struct http_head *head, struct span bytes)
+{
+	for (unsigned i = 0; i < head->n_fields; i++) {
+		const struct http_field *f = &head->fields[i];
+		struct http_edited_line line = {.name = http_part(bytes, f->name)};
+
+		if (http_same(line.name, span_str(h->name)) && http_edits_apply(edits, f, &line))
+			add_replaced(edits, h, http_part(bytes, f->value));
+	}
+	http_edits_drop_received(edits, span_str(h->name));
 }
 
 /* Expands the templates into the call's state. This precedes all edits, so that a template can read
@@ -18,7 +61,7 @@ static enum middleware_result expand_all(
 	for (size_t i = 0; i < n; i++) {
 		struct span value;
 
-		if (!headers[i].template)
+		if (!headers[i].template || is_excepted(call, &headers[i]))
 			continue;
 		expanded->pool = http_conn_pool(call->x->conn);
 		if (http_is(span_str(headers[i].name), "location"))
@@ -35,15 +78,20 @@ static enum middleware_result expand_all(
 	return MIDDLEWARE_CONTINUE;
 }
 
-/* Replaces the listed headers. A name that is listed twice yields two lines. */
-static void set_all(struct http_edits *edits, const struct config_header *headers, size_t n,
-	const struct http_edits *expanded)
+/* Replaces the listed headers. A name that is listed twice yields two lines. `head` is the received
+ * message, and is empty for a local response. */
+static void set_all(const struct middleware_call *call, struct http_edits *edits,
+	const struct config_header *headers, size_t n, struct span head)
 {
-	remove_all(edits, headers, n);
-	for (size_t i = 0; i < n; i++)
-		if (!headers[i].template)
-			http_edits_add(
-				edits, span_str(headers[i].name), span_str(headers[i].value));
+	const struct http_edits *expanded = call->state;
+
+	remove_all(call, edits, headers, n);
+	for (const struct config_header *h = headers; n > 0; h++, n--) {
+		if (h->regex && head.n > 0)
+			replace_received(edits, h, &call->x->head, head);
+		else if (!h->regex && !h->template && !is_excepted(call, h))
+			http_edits_add(edits, span_str(h->name), span_str(h->value));
+	}
 	if (expanded->pool)
 		http_edits_merge(edits, expanded);
 }
@@ -59,8 +107,8 @@ static enum middleware_result edit_request(const struct middleware_call *call)
 
 	if (expand_all(call, h->request_set, h->n_request_set) != MIDDLEWARE_CONTINUE)
 		return MIDDLEWARE_RESPONDED;
-	remove_all(&call->x->request_edits, h->request_remove, h->n_request_remove);
-	set_all(&call->x->request_edits, h->request_set, h->n_request_set, call->state);
+	remove_all(call, &call->x->request_edits, h->request_remove, h->n_request_remove);
+	set_all(call, &call->x->request_edits, h->request_set, h->n_request_set, call->head);
 	return MIDDLEWARE_CONTINUE;
 }
 
@@ -83,8 +131,9 @@ static enum middleware_result edit_response(
 {
 	const struct config_headers *h = &call->group->headers;
 
-	remove_all(&response->edits, h->response_remove, h->n_response_remove);
-	set_all(&response->edits, h->response_set, h->n_response_set, call->state);
+	remove_all(call, &response->edits, h->response_remove, h->n_response_remove);
+	set_all(call, &response->edits, h->response_set, h->n_response_set,
+		response->upstream ? response->head : span_of(NULL, 0));
 	/* The site's policy would block the script of the challenge page, which has its own. */
 	if (call->x->reason == END_CHALLENGED)
 		http_edits_remove(&response->edits, span_str("Content-Security-Policy"));

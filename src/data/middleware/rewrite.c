@@ -19,6 +19,7 @@ struct rewriting {
 	struct http_edits *edits;
 	struct span path;	/* in the request or in `current` */
 	bool changed, is_empty; /* an empty path is held as "/" */
+	bool verbatim;
 	uint8_t current[HTTP_HEAD_MAX], substituted[HTTP_HEAD_MAX];
 };
 
@@ -66,7 +67,8 @@ static enum regex_result strip_prefix(struct rewriting *w, const struct config_r
 
 static enum regex_result replace(struct rewriting *w, struct span path)
 {
-	http_edits_set(w->edits, span_str("X-Replaced-Path"), w->path);
+	if (!w->verbatim)
+		http_edits_set(w->edits, span_str("X-Replaced-Path"), w->path);
 	return set_path(w, span_str(""), path);
 }
 
@@ -89,9 +91,9 @@ static enum middleware_result out_of_memory(struct http_exchange *x)
 }
 
 /* Rewrites the cleaned path. Routes match the normalised path, so "/%61pi" must be rewritten like
- * "/api". */
+ * "/api". With `as_sent`, the path is cleaned only if the rewrite does not apply to it as it is. */
 static enum middleware_result rewrite_path(
-	struct http_exchange *x, const struct config_rewrite *conf)
+	struct http_exchange *x, const struct config_rewrite *conf, bool as_sent)
 {
 	enum regex_result result;
 	struct rewriting w;
@@ -99,8 +101,9 @@ static enum middleware_result rewrite_path(
 	w.edits = &x->request_edits;
 	w.path = x->request.path;
 	w.changed = false;
+	w.verbatim = conf->verbatim;
 	w.is_empty = x->path_stripped;
-	if (!http_path_is_plain(w.path))
+	if (!as_sent && !http_path_is_plain(w.path))
 		w.path = span_of(w.current, http_path_clean(w.path, w.current));
 	result = strip_prefix(&w, conf);
 	if (result >= REGEX_NO_MATCH)
@@ -111,7 +114,8 @@ static enum middleware_result rewrite_path(
 	if (result < REGEX_NO_MATCH)
 		return refuse(x, result);
 	if (!w.changed)
-		return MIDDLEWARE_CONTINUE;
+		return as_sent && !http_path_is_plain(w.path) ? rewrite_path(x, conf, false)
+							      : MIDDLEWARE_CONTINUE;
 	x->path_stripped = w.is_empty;
 	if (http_path_climbs(w.path))
 		return middleware_refuse(
@@ -127,10 +131,13 @@ static bool has_path(const struct http_exchange *x)
 static enum middleware_result rewrite(const struct middleware_call *call)
 {
 	const struct config_rewrite *conf = &call->group->rewrite;
+	struct span host = conf->host && conf->host[0] != '{' ? span_str(conf->host)
+							      : call->x->request.host.host;
 
-	if (conf->host && !middleware_set_host(call->x, span_str(conf->host)))
+	if (conf->host && host.n > 0 && !middleware_set_host(call->x, host))
 		return out_of_memory(call->x);
-	return has_path(call->x) ? rewrite_path(call->x, conf) : MIDDLEWARE_CONTINUE;
+	return has_path(call->x) ? rewrite_path(call->x, conf, conf->verbatim)
+				 : MIDDLEWARE_CONTINUE;
 }
 
 const struct middleware_hooks rewrite_hooks = {

@@ -103,6 +103,21 @@ uint64_t request_limit_scope(const struct http_exchange *x, const struct config_
 
 /* --- templates --- */
 
+/* Returns the last element of a header, over all its received lines. */
+static struct span last_element(const struct http_exchange *x, struct span head, struct span name)
+{
+	struct span list = request_header(x, head, name), last = span_of(NULL, 0);
+	bool is_edited = http_edits_has(
+		&x->request_edits, HTTP_EDIT_REMOVE | HTTP_EDIT_ADD | HTTP_EDIT_DROP, name);
+
+	for (unsigned i = 0; !is_edited && i < x->head.n_fields; i++)
+		if (http_same(http_part(head, x->head.fields[i].name), name))
+			list = http_part(head, x->head.fields[i].value);
+	while (list.n > 0)
+		last = http_trim(http_take_until(&list, ','));
+	return last;
+}
+
 static struct span cookie(const struct http_exchange *x, struct span head, struct span wanted)
 {
 	struct span list = request_header(x, head, span_str("Cookie")), name, value;
@@ -131,6 +146,17 @@ static struct span decimal(unsigned n, char buf[ADDR_TEXT_MAX])
 		buf[--at] = (char)('0' + n % 10);
 	while ((n /= 10) > 0);
 	return span_of(buf + at, ADDR_TEXT_MAX - at);
+}
+
+/* Returns a new random UUID (version 4). */
+static struct span uuid(struct prng *prng, char buf[ADDR_TEXT_MAX])
+{
+	static const char form[] = "xxxxxxxx-xxxx-4xxx-axxx-xxxxxxxxxxxx";
+
+	for (size_t i = 0; form[i]; i++)
+		buf[i] =
+			(char)(form[i] == 'x' ? "0123456789abcdef"[prng_next(prng) & 15] : form[i]);
+	return span_of(buf, sizeof(form) - 1);
 }
 
 static struct span host(struct http_exchange *x, struct span head, char buf[ADDR_TEXT_MAX])
@@ -193,10 +219,12 @@ static struct span value_of(struct http_exchange *x, struct span head,
 		return query;
 	case HTTP_VAR_NODE:
 		return span_str(http_exchange_generation(x)->config->node);
+	case HTTP_VAR_UUID:
+		return uuid(&x->conn->loop->prng, buf);
 	case HTTP_VAR_STATUS:
 		return decimal(status, buf);
 	case HTTP_VAR_HEADER:
-		return request_header(x, head, part->text);
+		return (part->last ? last_element : request_header)(x, head, part->text);
 	case HTTP_VAR_COOKIE:
 		return cookie(x, head, part->text);
 	case HTTP_VAR_PARAMETER:

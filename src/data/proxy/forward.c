@@ -11,7 +11,7 @@
 
 enum {
 	ADDED_ROOM = 2048, /* bytes for our own headers, excluding values copied from the client */
-	ADDED_FIELDS = 9,  /* most headers added to a response, excluding the route's edits */
+	ADDED_FIELDS = 10, /* most headers added to a response, excluding the route's edits */
 };
 
 static inline void put(struct wire_writer *w, const char *text)
@@ -124,6 +124,7 @@ struct forward {
 	struct http_exchange *x;
 	struct span bytes;
 	bool trusted;	  /* the peer is a trusted proxy: keep its forwarding headers */
+	bool passes;	  /* pass_forwarded: the received forwarding headers stay as they are */
 	uint32_t omitted; /* see config_listener.omitted_headers */
 	struct wire_writer w;
 };
@@ -291,7 +292,7 @@ static void put_client(struct forward *f)
 	uint8_t *start = f->w.p;
 	struct wire_writer w;
 
-	if (f->trusted || f->x->request_edits.removes_forwarding) {
+	if (f->trusted || f->passes || f->x->request_edits.removes_forwarding) {
 		put_client_uncached(f);
 		return;
 	}
@@ -319,12 +320,12 @@ static bool forwards_request_header(const struct forward *f, const struct hop_by
 
 	switch ((enum http_field_id)field->id) {
 	case HTTP_OTHER:
-		return !http_field_is_disguised(name) && (f->trusted || !is_x_forwarded(name)) &&
+		return !http_field_is_disguised(name) &&
+		       (f->trusted || f->passes || !is_x_forwarded(name)) &&
 		       (rewritten || !is_hop_by_hop(hop, name));
 	case HTTP_CONNECTION:
 	case HTTP_CONTENT_LENGTH:
 	case HTTP_EXPECT:
-	case HTTP_FORWARDED:
 	case HTTP_HOST:
 	case HTTP_HTTP2_SETTINGS:
 	case HTTP_KEEP_ALIVE:
@@ -332,13 +333,16 @@ static bool forwards_request_header(const struct forward *f, const struct hop_by
 	case HTTP_TE:
 	case HTTP_TRANSFER_ENCODING:
 	case HTTP_UPGRADE:
+		return false;
 	case HTTP_X_FORWARDED_FOR:
+		return f->passes;
+	case HTTP_FORWARDED:
 	case HTTP_X_FORWARDED_HOST:
 	case HTTP_X_FORWARDED_PORT:
 	case HTTP_X_FORWARDED_PROTO:
 	case HTTP_X_REAL_IP:
 	case HTTP_X_REQUEST_ID:
-		return false;
+		return f->passes && (f->omitted & 1u << field->id);
 	default:
 		return true;
 	}
@@ -421,10 +425,12 @@ static void put_request(struct forward *f)
 
 bool http_forward_request(struct http_exchange *x, struct span bytes)
 {
+	bool passes = http_exchange_listener(x)->pass_forwarded && !x->is_auth_request;
 	struct forward f = {
 		.x = x,
 		.bytes = bytes,
-		.trusted = http_origin_is_trusted(x->conn),
+		.passes = passes,
+		.trusted = !passes && http_origin_is_trusted(x->conn),
 		.omitted = omitted_headers(x),
 	};
 	/* The authority is repeated in two more fields. */

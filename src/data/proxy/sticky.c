@@ -96,9 +96,16 @@ static void put_cookie(struct wire_writer *w, const struct http_exchange *x,
 	int n;
 
 	sticky_seal(secrets, span_str(proxy_backend(x)->name), &place, text);
-	n = snprintf(line, sizeof(line), "Set-Cookie: %s=%s; Path=/; HttpOnly; SameSite=%s%s",
-		conf->cookie, text, same_site_of(x), x->client_is_secure ? "; Secure" : "");
-	if (conf->max_age_ms > 0)
+	if (conf->is_private)
+		wire_put_bytes(w, span_str("Cache-Control: private\r\n"));
+	if (conf->attributes)
+		n = snprintf(line, sizeof(line), "Set-Cookie: %s=%s; %s", conf->cookie, text,
+			conf->attributes);
+	else
+		n = snprintf(line, sizeof(line),
+			"Set-Cookie: %s=%s; Path=/; HttpOnly; SameSite=%s%s", conf->cookie, text,
+			same_site_of(x), x->client_is_secure ? "; Secure" : "");
+	if (conf->max_age_ms > 0 && !conf->attributes)
 		n += snprintf(line + n, sizeof(line) - (size_t)n, "; Max-Age=%" PRIu64,
 			conf->max_age_ms / 1000);
 	wire_put_bytes(w, span_of(line, (size_t)n));

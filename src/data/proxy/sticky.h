@@ -5,7 +5,7 @@
 #include "base/wire.h"
 #include "data/http/exchange.h"
 
-enum { HTTP_STICKY_ROOM = 256 }; /* the most that http_sticky_put() writes */
+enum { HTTP_STICKY_ROOM = 512 }; /* the most that http_sticky_put() writes */
 
 /* Prefers the server in the request's cookie, if the backend is sticky. */
 void http_sticky_read(struct http_exchange *x, struct span bytes);

@@ -19,8 +19,8 @@ ONE_OF = {
     "listeners.routes.auth": ["users", "entries"],
     "listeners.routes.cors": ["origins", "origin_regex"],
     "listeners.routes.error_pages": ["body", "file", "redirect", "backend"],
-    "listeners.routes.headers.request_set": ["value", "template"],
-    "listeners.routes.headers.response_set": ["value", "template"],
+    "listeners.routes.headers.request_set": ["value", "template", "regex"],
+    "listeners.routes.headers.response_set": ["value", "template", "regex"],
 }
 # Keys that need another setting in their group.
 NEEDS = {

@@ -3,11 +3,10 @@
 import contextlib
 import http.client
 import http.server
-import re
 import shutil
 import socket
 import ssl
-import subprocess
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -17,13 +16,11 @@ import pytest
 
 from harness import actors
 from harness.cases.haproxy_cases import CASES, FILES, PRELUDE
-from harness.lab import BALANCER, SLOW, Process, inside, wait_until
+from harness.lab import BALANCER, SLOW, inside, wait_until
+from harness.labs.haproxy_lab import CLIENT, HAPROXY, PORTS, Balancer, run_import, start_haproxy, write_files
 from harness.peers.threaded_server import ThreadedServer, tls_context
 
-CLIENT, HAPROXY = "10.10.10.50", "10.10.10.103"
-PORTS = {"a": 9001, "b": 9002, "c": 9003, "s": 9004, "t": 9005}
-# aegislb always adds these.
-OWN_HEADERS = ("x-forwarded-", "x-real-ip", "x-request-id", "x-replaced-path", "x-content-type-options")
+OWN_HEADERS = ("x-content-type-options",)  # of the status server
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -43,7 +40,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.send_header("X-Internal", "1")
         self.send_header("X-Got-Request", f"{self.command} {self.path}")
         for name, value in self.headers.items():
-            if name.lower().startswith(("x-", "host", "authorization")) and not name.lower().startswith(OWN_HEADERS):
+            if name.lower().startswith(("x-", "host", "authorization")):
                 self.send_header(f"X-Got-{name}", value)
         self.send_header("Content-Length", "0")
         self.end_headers()
@@ -60,26 +57,8 @@ def servers(network: Any, authority: actors.Authority) -> Iterator[None]:
         yield
 
 
-class Balancer(actors.Balancer):
-    def write_conf(self, folder: Path, text: str) -> None:
-        text, n = re.subn(r"^status = \{", f'status = {{ socket = "{self.socket}";', text, flags=re.M)
-        status = "" if n else f'status = {{ socket = "{self.socket}"; }};'
-        self.conf.write_text(f'workers = 1; state_dir = "{folder}/state"; {status}\n{text}')
-
-
-def write_files(site: actors.Site, text: str) -> Path:
-    pem = site.folder / "site.pem"
-    pem.write_text("".join((site.authority.folder / f"aegis-01.{part}").read_text() for part in ("pem", "key")))
-    for name, content in FILES.items():
-        (site.folder / name).write_text(content)
-    values = {"dir": site.folder, "pem": pem, "ca": site.authority.pem} | {n: f"{CLIENT}:{p}" for n, p in PORTS.items()}
-    path = site.folder / "haproxy.cfg"
-    path.write_text(re.sub(r"@(\w+)", lambda m: str(values[m[1]]), PRELUDE + text + "\n"))
-    return path
-
-
 def start_import(site: actors.Site, path: Path, status: int) -> str:
-    result = subprocess.run([actors.AEGISCTL, "import", "haproxy", path], capture_output=True, text=True, check=False)
+    result = run_import(path)
     print(result.stdout)
     assert result.returncode == status, result.stderr
     site.balancer = Balancer(site, text=result.stdout)
@@ -102,6 +81,8 @@ def send(site: actors.Site, address: str, request: str) -> dict[str, Any]:
             if url.scheme == "https":
                 tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
                 tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+                if "acme" in flags:
+                    tls.set_alpn_protocols(["acme-tls/1"])
                 if "cert" in flags:
                     tls.load_cert_chain(site.folder / "site.pem")
                 client.sock = tls.wrap_socket(client.sock, server_hostname=url.hostname)
@@ -127,10 +108,9 @@ def send(site: actors.Site, address: str, request: str) -> dict[str, Any]:
 @pytest.mark.parametrize("name", CASES)
 def test_same_results_as_haproxy(site: actors.Site, name: str) -> None:
     text, requests = CASES[name]
-    path = write_files(site, text + "\nlisten ready\n mode tcp\n bind :7999\n server c @c")
+    path = write_files(site, PRELUDE + text + "\nlisten ready\n mode tcp\n bind :7999\n server c @c", FILES)
     start_import(site, path, 0)
-    haproxy = Process(site.machine("aegis-01"), site.folder / "haproxy", "haproxy", "-db", "-f", str(path))
-    site.backends["haproxy"] = haproxy
+    haproxy = start_haproxy(site, path)
     wait_until(lambda: send(site, HAPROXY, "GET http://h:7999/")["result"] == "c", what="HAProxy")
     for request, expected in requests.items():
         if request.startswith("sick"):
@@ -150,11 +130,62 @@ def test_same_results_as_haproxy(site: actors.Site, name: str) -> None:
     "http-request auth if { path_beg /admin } !{ http_auth(missing) }",
     "http-request redirect location /login if { path_beg /admin } !{ var(txn.user) -m found }",
     "http-request allow if { rand(2) 1 }\nhttp-request deny if { path_beg /admin }",
-    "use_backend b if { path_beg /admin } { nbsrv(b) gt 0 }",
+    "use_backend b if { path_beg /admin } { be_conn(b) gt 0 }",
 ])
 def test_an_untranslated_rule_closes_only_its_requests(site: actors.Site, rule: str) -> None:
-    report = start_import(site, write_files(site, f"frontend web\nbind :80\n{rule}\ndefault_backend a"), 1)
+    text = f"{PRELUDE}frontend web\nbind :80\n{rule}\ndefault_backend a"
+    report = start_import(site, write_files(site, text, FILES), 1)
     line = PRELUDE.count("\n") + 3
     assert f"haproxy.cfg:{line}: differs: " in report
     assert send(site, BALANCER, "GET http://h/admin/x")["result"] in (403, 503)
     assert send(site, BALANCER, "GET http://h/")["result"] == "a"
+
+
+def fetch(path: str, headers: dict[str, str] | None = None) -> tuple[http.client.HTTPResponse, str]:
+    with contextlib.closing(http.client.HTTPConnection(BALANCER, timeout=20 * SLOW)) as client:
+        client.request("GET", path, headers=headers or {})
+        response = client.getresponse()
+        return response, response.read().decode()
+
+
+@pytest.mark.usefixtures("servers")
+def test_a_stats_page_without_password_shows_only_its_scope(site: actors.Site) -> None:
+    text = "listen web\nbind :80\nstats uri /st\nstats scope .\nuse_backend b if { path /b }\nserver mine @a"
+    start_import(site, write_files(site, PRELUDE + text, FILES), 0)
+    for path in "/st", "/st/metrics", "/st/api/v1/bans", "/st/api/v1/routes", "/st/stats/b":
+        response, body = fetch(path)
+        assert response.getheader("Content-Type").startswith("text/html")
+        assert "<td>web<td>mine" in body and "<td>b<" not in body
+    _, table = fetch("/st;csv")
+    assert "\nweb,mine," in table and "\nb," not in table and CLIENT not in table
+
+
+@pytest.mark.usefixtures("servers")
+def test_sticky_cookies_survive_a_restart(site: actors.Site) -> None:
+    text = "listen web\nbind :80\ncookie S insert nocache\nserver a @a cookie a\nserver b @b cookie b"
+    path = write_files(site, PRELUDE + text, FILES)
+    start_import(site, path, 0)
+    assert fetch("/")[0].getheader("Cache-Control") == "private"
+    cookies = {r.getheader("X-Server"): r.getheader("Set-Cookie").split(";")[0] for r, _ in (fetch("/"), fetch("/"))}
+    site.balancer.kill()
+    start_import(site, path, 0)
+    for server in "aabb":
+        response, _ = fetch("/", {"Cookie": cookies[server]})
+        assert (response.getheader("X-Server"), response.getheader("Set-Cookie")) == (server, None)
+    assert (site.balancer.folder / "state/sticky.key").stat().st_mode & 0o777 == 0o600
+
+
+def test_the_runtime_api_is_served_on_loopback(site: actors.Site) -> None:
+    text = "global\nstats socket ipv4\\x40127.0.0.1:9999 level admin\nlisten web\nbind :80\nserver a @a"
+    start_import(site, write_files(site, PRELUDE + text, FILES), 0)
+    with inside(site.machine("balancer")), socket.create_connection(("127.0.0.1", 9999), 20 * SLOW) as s:
+        s.sendall(b"show info\n")
+        assert s.makefile().read().startswith("Name:")
+
+
+@pytest.mark.usefixtures("servers")
+def test_each_request_gets_its_own_unique_id(site: actors.Site) -> None:
+    text = "listen web\nbind :80\nunique-id-format %[uuid()]\nunique-id-header X-Id\nserver a @a"
+    start_import(site, write_files(site, PRELUDE + text, FILES), 0)
+    ids = {uuid.UUID(fetch("/")[0].getheader("X-Got-X-Id")) for _ in range(3)}
+    assert [each.version for each in ids] == [4, 4, 4]

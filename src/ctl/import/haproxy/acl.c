@@ -162,6 +162,7 @@ static void resolve(
 	t->tests = arena_array(h->a, n + 1, sizeof(*t->tests));
 	HAP_EACH(acl, h, line->section, words)
 	{
+		hap_take_rest(acl, 0);
 		if (!acl->test)
 			acl->test = parse_test(h, acl, acl->w + 2, acl->n < 2 ? 0 : acl->n - 2);
 		t->tests[t->n_tests++] = acl->test;
@@ -186,6 +187,7 @@ static const struct hap_term *terms_of(struct haproxy *h, struct hap_line *line)
 
 	if (line->terms)
 		return line->terms;
+	hap_take_rest(line, hap_condition_start(line));
 	for (size_t i = hap_condition_start(line) + 1; i < line->n; i++) {
 		const char *word = line->w[i];
 		size_t start = i + 1;
@@ -277,6 +279,12 @@ static const struct conf *evaluate(struct hap_query *q, const struct hap_test *t
 	return hap_constant(assume);
 }
 
+const struct conf *hap_tested(struct hap_line *line, const struct conf *match)
+{
+	*(match ? &line->hits : &line->misses) = true;
+	return match;
+}
+
 const struct conf *hap_condition(struct hap_query *q, struct hap_line *line)
 {
 	struct haproxy *h = q->listener->h;
@@ -319,7 +327,11 @@ bool hap_server_names(struct haproxy *h, struct hap_line *line, struct conf *nam
 
 	for (const struct hap_term *t = terms_of(h, line); t; t = t->next) {
 		for (size_t i = 0; i < t->n_tests; i++) {
-			inspects |= hap_among(t->tests[i]->fetch, "ssl_sni|ssl_hello_type");
+			inspects |=
+				hap_among(t->tests[i]->fetch, "ssl_sni|ssl_hello_type|ssl_alpn");
+			for (const struct conf *p = t->tests[i]->patterns->first; p; p = p->next)
+				if (hap_among(t->tests[i]->fetch, "ssl_alpn|ssl_fc_alpn"))
+					conf_append(names, "alpn", p->text);
 			if (hap_among(t->tests[i]->fetch, "ssl_sni|ssl_fc_sni"))
 				add_server_names(h, t->tests[i], names);
 		}

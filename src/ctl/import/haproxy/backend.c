@@ -5,18 +5,8 @@
 
 #include <arpa/inet.h>
 
-#define SERVER_FLAGS                                                                               \
-	"check|no-check|backup|no-backup|ssl|no-ssl|check-ssl|no-check-ssl|send-proxy|"            \
-	"send-proxy-v2|no-send-proxy|no-send-proxy-v2|check-send-proxy|disabled|enabled|tfo|"      \
-	"no-sslv3|no-tlsv10|no-tlsv11|force-tlsv12|no-ssl-reuse|ssl-reuse|no-tls-tickets|"         \
-	"non-stick|stick|allow-0rtt"
-#define SERVER_VALUES                                                                              \
-	"weight|maxconn|slowstart|inter|rise|fall|port|cookie|verify|verifyhost|ca-file|crt|sni|"  \
-	"check-sni|alpn|proto|ssl-min-ver|on-marked-down|resolvers|resolve-prefer|resolve-opts|"   \
-	"init-addr|id|guid|ws"
-#define SERVER_TUNING                                                                              \
-	"fastinter|downinter|minconn|maxqueue|pool-*|max-reuse|tcp-ut|ciphers|ciphersuites|"       \
-	"check-alpn|check-proto|log-proto|error-limit|on-error"
+#define CHECK_FLAGS "check-ssl|no-check-ssl|check-send-proxy|no-check-send-proxy"
+#define TLS_OPTIONS "verify|verifyhost|ca-file|crt|sni|alpn|ssl-min-ver|ssl-max-ver"
 
 enum { SERVERS_MAX = 4096 };
 
@@ -29,59 +19,46 @@ struct builder {
 	struct conf *health; /* of the first checked server */
 	const struct hap_line *unchecked;
 	size_t n_servers, n_backups;
-	bool has_cookies, has_limits;
+	bool has_cookies, has_limits, closes_backups;
 };
 
-bool hap_flag(const struct hap_line *server, const char *flag)
+/* Reads a duration whose default unit is the second. */
+static uint64_t seconds(
+	struct haproxy *h, const struct hap_line *line, const char *text, uint64_t max)
 {
-	for (size_t i = server->n; i > 3; i--) {
-		const char *word = server->w[i - 1];
-
-		if (hap_eq(word + (hap_starts(word, "no-") ? 3 : 0), flag))
-			return hap_eq(word, flag);
-	}
-	return false;
+	return hap_duration(
+		h, line, hap_integer(text) < 0 ? text : arena_printf(h->a, "%ss", text), max);
 }
 
-static void report_options(struct haproxy *h, const struct hap_line *line, size_t from)
-{
-	for (size_t i = from; i < line->n; i++) {
-		const char *option = line->w[i];
-
-		if (hap_among(option, SERVER_FLAGS))
-			continue;
-		if (hap_among(option, SERVER_TUNING))
-			hap_note(h, line, "\"%.40s\" only tunes, and is left out", option);
-		else if (!hap_among(option, SERVER_VALUES) &&
-			 !(hap_eq(option, "observe") && hap_eq(line->w[i + 1], "layer4")))
-			hap_differs(h, line, "the option \"%.40s\" is not supported", option);
-		i += !hap_among(option, "agent-check|send-proxy*|no-*|force-*|check-via-socks4");
-	}
-}
-
-/* Returns a line "server NAME ADDRESS" with the options of default-server and then its own. */
+/* Returns a line "server NAME ADDRESS" with the options of ssl-default-server-options and
+ * default-server, and then its own. It takes all their words, so the caller must report its own. */
 static const struct hap_line *with_defaults(struct builder *b, const struct hap_line *server)
 {
 	enum { WORDS_MAX = 1024 };
 	size_t first = hap_is(server, "server-template") ? 4 : 3, n = 3;
 	const char *words[WORDS_MAX] = {"server", server->w[1], server->w[first - 1]};
+	const struct hap_line *tls = hap_find(b->h, b->h->global, "ssl-default-server-options");
 	struct hap_line *merged;
+
+	for (size_t i = 1; tls && i < tls->n; i++)
+		words[n++] = hap_word(tls, i);
 
 	HAP_EACH(line, b->h, b->s, "default-server")
 	{
 		if (line->section == b->s && line->at.file == server->at.file &&
 			line->at.line > server->at.line)
 			break;
-		report_options(b->h, line, 1);
+
 		for (size_t i = 1; i < line->n && n < WORDS_MAX / 2; i++)
-			words[n++] = line->w[i];
+			words[n++] = hap_word(line, i);
 	}
-	report_options(b->h, server, first);
+	hap_take_rest(server, 0);
 	for (size_t i = first; i < server->n; i++)
 		words[n++] = server->w[i];
 	merged = hap_add_line(b->h, NULL, server->at, words, n);
 	merged->unset = server->unset;
 	merged->section = b->s;
+	memset(merged->taken, true, 3);
 	return merged;
 }
 
@@ -142,6 +119,8 @@ static void set_tls(struct haproxy *h, const struct hap_line *line, struct conf 
 			"the server name cannot depend on the request; set tls.server_name");
 	if (name)
 		conf_string(tls, "server_name", name);
+	if (global)
+		hap_word(global, 1);
 	if (hap_eq(verify ? verify : global ? global->w[1] : "", "none"))
 		conf_bool(tls, "verify", false);
 	else if (!name)
@@ -153,27 +132,38 @@ static void set_tls(struct haproxy *h, const struct hap_line *line, struct conf 
 		conf_string(tls, "certificate", hap_tls_path(h, "crt-base", certificate));
 	if (version && hap_eq(version, "TLSv1.3"))
 		conf_string(tls, "min_version", "1.3");
+	if ((version = hap_option(line, 3, "ssl-max-ver")) && !hap_eq(version, "TLSv1.3"))
+		hap_differs(h, line, "ssl-max-ver: aegislb always offers TLS 1.3");
 }
 
 static void share_transport(struct builder *b, const struct hap_line *line)
 {
 	const char *proto = hap_option(line, 3, "proto"), *alpn = hap_option(line, 3, "alpn");
 	struct conf *shared = conf_new(b->h->a);
-	bool tls = hap_flag(line, "ssl");
+	bool tls = hap_flag(line, 3, "ssl"), v1 = hap_flag(line, 3, "send-proxy");
 
-	if (hap_flag(line, "send-proxy-v2") || hap_option(line, 3, "send-proxy-v2-ssl") ||
-		hap_option(line, 3, "send-proxy-v2-ssl-cn"))
+	if (hap_flag(line, 3, "send-proxy-v2"))
 		conf_string(shared, "proxy_protocol", "v2");
-	else if (hap_flag(line, "send-proxy"))
+	else if (v1)
 		conf_string(shared, "proxy_protocol", "v1");
 	if (b->l->http && ((proto && hap_eq(proto, "h2")) || (tls && alpn && hap_eq(alpn, "h2"))))
 		conf_string(shared, "protocol", tls ? "h2" : "h2c");
+	else if (tls && alpn && !hap_among(alpn, "http/1.1|http/1.1,*") &&
+		 !(b->l->http && strstr(alpn, "http/1.1")))
+		hap_differs(b->h, line, "aegislb cannot offer \"%.40s\" by ALPN", alpn);
+	else if (tls && alpn && hap_starts(alpn, "h2"))
+		hap_note(b->h, line, "uses HTTP/1.1; for gRPC, set protocol = \"h2\"");
 	else if (proto && !hap_eq(proto, "h1"))
 		hap_differs(b->h, line, "the protocol \"%.20s\" is not supported here", proto);
+	if (conf_find(shared, "protocol"))
+		hap_note(b->h, line, "WebSockets cannot reach a server that uses HTTP/2");
 	if (tls)
 		set_tls(b->h, line, conf_group(shared, "tls"));
+	else if (!hap_flag(line, 3, "check-ssl"))
+		hap_skip(line, 3, "", TLS_OPTIONS);
 	if (hap_option(line, 3, "on-marked-down"))
 		conf_string(shared, "on_down", "close");
+	b->closes_backups |= hap_option(line, 3, "on-marked-up") != NULL;
 	if (!b->shared)
 		b->shared = shared;
 	else if (!conf_equal(b->shared, shared))
@@ -181,11 +171,23 @@ static void share_transport(struct builder *b, const struct hap_line *line)
 			"gets the first server's TLS, PROXY protocol and on-marked-down settings");
 }
 
+/* Compares everything but the timing. */
+static bool same_check(const struct conf *a, const struct conf *b)
+{
+	static const char *const keys[] = {"type", "host", "proxy_protocol"};
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		if (!conf_equal(conf_find(a, keys[i]), conf_find(b, keys[i])))
+			return false;
+	return true;
+}
+
 static void share_health(struct builder *b, const struct hap_line *line, struct conf *server)
 {
 	struct conf *health = conf_new(b->h->a), *port;
 
-	if (!hap_flag(line, "check")) {
+	if (!hap_flag(line, 3, "check")) {
+		hap_skip(line, 3, CHECK_FLAGS, "inter|rise|fall|port|addr|check-sni|observe");
 		b->unchecked = line;
 		return;
 	}
@@ -198,7 +200,7 @@ static void share_health(struct builder *b, const struct hap_line *line, struct 
 		conf_copy(conf_group(server, "health"), "port", port);
 	if (!b->health)
 		b->health = health;
-	else if (!conf_equal(conf_find(b->health, "type"), conf_find(health, "type")))
+	else if (!same_check(b->health, health))
 		hap_differs(b->h, line, "gets the first server's type of health check");
 	else if (!conf_equal(b->health, health))
 		hap_note(b->h, line, "gets the first server's health check timing");
@@ -232,7 +234,7 @@ static void add_server(struct builder *b, struct hap_line *own)
 		hap_differs(h, line, "left out, because it is the listener's own address");
 		return;
 	}
-	if (hap_option(line, 3, "disabled") && !hap_option(line, 3, "enabled")) {
+	if (!hap_flag(line, 3, "enabled") && hap_flag(line, 3, "disabled")) {
 		hap_note(h, line,
 			"left out because it is disabled; `aegisctl add server` adds one at run "
 			"time");
@@ -251,13 +253,18 @@ static void add_server(struct builder *b, struct hap_line *own)
 	}
 	if ((value = hap_option(line, 3, "slowstart")))
 		conf_duration(server, "slow_start", hap_duration(h, line, value, HAP_DAY_MS));
-	if (hap_flag(line, "backup")) {
+	if (hap_flag(line, 3, "backup")) {
 		conf_bool(server, "backup", true);
 		b->n_backups++;
 	}
 	b->has_cookies |= hap_option(line, 3, "cookie") != NULL;
 	share_transport(b, line);
 	share_health(b, line, server);
+	hap_skip(line, 3,
+		hap_peek(h, b->s, "stick") ? "enabled|disabled"
+					   : "enabled|disabled|stick|non-stick",
+		"resolvers");
+	hap_report_words(h, line);
 }
 
 static void set_balance(struct builder *b, struct conf *backend)
@@ -265,13 +272,23 @@ static void set_balance(struct builder *b, struct conf *backend)
 	struct haproxy *h = b->h;
 	const struct hap_line *line = hap_find(h, b->s, "balance"),
 			      *stick = hap_find(h, b->s, "stick on");
-	const char *algorithm = line && line->n > 1 ? line->w[1] : "roundrobin";
+	const char *algorithm = line && line->n > 1 ? hap_word(line, 1) : "roundrobin";
+	const struct hap_line *store = hap_find(h, b->s, "stick store-request");
 
-	if (!stick && hap_find(h, b->s, "stick store-request"))
+	if (!stick && store)
 		stick = hap_find(h, b->s, "stick match");
-	if (b->n_servers == 1 && !hap_find(h, b->s, "server-template"))
+	if (b->n_servers == 1 && !hap_peek(h, b->s, "server-template")) {
+		const struct hap_line *lines[] = {line, stick, store};
+
+		for (size_t i = 0; i < 3; i++)
+			if (lines[i])
+				hap_unnecessary(h, lines[i], "the backend has one server");
 		return;
-	if (stick && hap_eq(stick->w[2], "src") && hap_condition_start(stick) == stick->n) {
+	}
+	if (store && hap_eq(store->w[2], "src"))
+		hap_word(store, 2);
+	if (stick && hap_eq(hap_word(stick, 2), "src") && hap_condition_start(stick) == stick->n) {
+		hap_option(stick, 3, "table");
 		hap_note(h, stick,
 			"became balance = \"source\", which keeps a client on a server without a "
 			"table");
@@ -279,7 +296,7 @@ static void set_balance(struct builder *b, struct conf *backend)
 	} else if (stick) {
 		hap_differs(h, stick, "clients can stick only by address or by a cookie");
 	}
-	if (hap_among(algorithm, "leastconn|source"))
+	if (hap_among(algorithm, "leastconn|source|first"))
 		conf_string(backend, "balance", algorithm);
 	else if (hap_starts(algorithm, "random"))
 		conf_string(backend, "balance", "random2");
@@ -287,37 +304,111 @@ static void set_balance(struct builder *b, struct conf *backend)
 		hap_differs(h, line, "aegislb has no such algorithm, and uses round-robin");
 }
 
+/* Returns the attributes that HAProxy would send. */
+static const char *cookie_attributes(struct haproxy *h, const struct hap_line *line)
+{
+	const char *domains = "", *others = "";
+
+	hap_option(line, 2, "domain|attr");
+	for (size_t i = 2; i < line->n; i++) {
+		if (hap_eq(line->w[i], "domain"))
+			domains = arena_printf(h->a, "%s; domain=%s", domains, line->w[++i]);
+		else if (hap_eq(line->w[i], "attr"))
+			others = arena_printf(h->a, "%s; %s", others, line->w[++i]);
+	}
+	return arena_printf(h->a, "path=/%s%s%s%s", domains,
+		hap_flag(line, 2, "httponly") ? "; HttpOnly" : "",
+		hap_flag(line, 2, "secure") ? "; Secure" : "", others);
+}
+
+/* A cookie is valid for one backend, so backends cannot share a name. */
+static const char *cookie_name(struct builder *b, const char *name)
+{
+	for (const struct conf *c = conf_list(b->h->im->conf, "backends")->first; c; c = c->next) {
+		const struct conf *other = conf_find(conf_find(c, "sticky"), "cookie");
+
+		if (other && hap_eq(other->text, name))
+			return cookie_name(b, arena_printf(b->h->a, "%.50s_%u", name,
+						      (unsigned)b->s->head->at.line));
+	}
+	return name;
+}
+
 static void set_sticky(struct builder *b, struct conf *backend)
 {
 	struct haproxy *h = b->h;
-	const struct hap_line *line = hap_find(h, b->s, "cookie");
-	const char *life = hap_option(line, 2, "maxlife"), *name = line ? line->w[1] : "";
+	const struct hap_line *line = hap_peek(h, b->s, "cookie");
+	const char *life, *name, *attributes;
+	struct conf *sticky = conf_group(backend, "sticky");
 
-	if (!line)
+	if (!b->l->http || !(hap_flag(line, 2, "dynamic") || b->has_cookies) ||
+		!(line = hap_find(h, b->s, "cookie")))
 		return;
-	if (!b->l->http || (!b->has_cookies && !hap_option(line, 2, "dynamic"))) {
-		hap_unnecessary(h, line,
-			"has no effect without HTTP mode and servers that have a cookie value");
-		return;
-	}
-	if (strlen(name) > 60 || !*name || !http_is_all(span_str(name), HTTP_BYTE_TOKEN)) {
-		hap_differs(h, line, "expected a cookie name of up to 60 characters");
+	name = hap_word(line, 1);
+	attributes = cookie_attributes(h, line);
+	if (strlen(name) > 60 || !*name || !http_is_all(span_str(name), HTTP_BYTE_TOKEN) ||
+		strlen(attributes) > 256 || !http_is_text(span_str(attributes))) {
+		hap_differs(h, line,
+			"expected a name of up to 60 characters, and attributes of up to 256");
 		return;
 	}
 	/* Without "insert", the cookie belongs to the application. */
-	if (!hap_option(line, 2, "insert"))
-		name = arena_printf(h->a, "%s_lb", name);
-	conf_string(conf_group(backend, "sticky"), "cookie", name);
-	if (life)
-		conf_duration(conf_group(backend, "sticky"), "max_age",
-			hap_duration(h, line,
-				hap_integer(life) < 0 ? life : arena_printf(h->a, "%ss", life),
-				HAP_TIMEOUT_MAX));
-	if (hap_option(line, 2, "domain"))
-		hap_differs(h, line, "the cookie applies to one host, not to a domain");
+	hap_skip(line, 2, "prefix|rewrite", "");
+	name = cookie_name(
+		b, hap_flag(line, 2, "insert") ? name : arena_printf(h->a, "%s_lb", name));
+	conf_string(sticky, "cookie", name);
+	conf_string(sticky, "attributes", attributes);
+	if (hap_flag(line, 2, "nocache"))
+		conf_bool(sticky, "private", true);
+	if ((life = hap_option(line, 2, "maxlife")))
+		conf_duration(sticky, "max_age", seconds(h, line, life, HAP_TIMEOUT_MAX));
 	hap_note(h, line,
 		"aegislb sets its own values in the cookie %s, so clients are assigned again once",
 		name);
+}
+
+void hap_keepalive(
+	struct haproxy *h, const struct hap_section *s, const char *side, struct conf *to)
+{
+	/* HAProxy leaves the timers to the kernel, whose defaults these are. */
+	static const char *const timers[][3] = {
+		{"idle", "idle", "2h"}, {"intvl", "interval", "75"}, {"cnt", "count", "9"}};
+	struct conf *keepalive = conf_group(to, "tcp_keepalive");
+
+	if (!hap_find(h, s, "option tcpka") &&
+		!hap_find(h, s, arena_printf(h->a, "option %stcpka", side))) {
+		conf_int(keepalive, "idle", 0);
+		return;
+	}
+	for (size_t i = 0; i < 3; i++) {
+		const struct hap_line *line =
+			hap_find(h, s, arena_printf(h->a, "%stcpka-%s", side, timers[i][0]));
+		const char *value = line ? hap_word(line, 1) : timers[i][2];
+
+		if (i == 2)
+			conf_int(keepalive, "count", hap_number(h, line, value, 1, 127));
+		else
+			conf_duration(keepalive, timers[i][1], seconds(h, line, value, 32767000));
+	}
+}
+
+static void set_retry_on(struct builder *b, struct conf *backend)
+{
+	const struct hap_line *line = hap_find(b->h, b->s, "retry-on");
+
+	if (!line)
+		return;
+	hap_skip(line, 1, "conn-failure|empty-response|0rtt-rejected", "");
+	for (size_t i = 1; i < line->n; i++) {
+		long status = hap_integer(line->w[i]);
+
+		if (b->l->http && status >= 400 && status <= 599)
+			conf_append(backend, "retry_on", hap_word(line, i));
+	}
+	if (!b->l->http)
+		hap_take_rest(line, 1);
+	else if (line->n > 2 || !hap_eq(line->w[1], "conn-failure"))
+		hap_note(b->h, line, "a request that was sent is retried only if it is idempotent");
 }
 
 static void set_connections(struct builder *b, struct conf *backend)
@@ -329,8 +420,10 @@ static void set_connections(struct builder *b, struct conf *backend)
 		      hap_find(h, b->s, "option http-server-close") ||
 		      hap_find(h, b->s, "option forceclose");
 	uint64_t queue = hap_timeout(h, b->s, "queue", HAP_DAY_MS);
-	long n = retries ? hap_number(h, retries, retries->w[1], 0, 999999999) : 3;
+	long n = retries ? hap_number(h, retries, hap_word(retries, 1), 0, 999999999) : 3;
 
+	if (reuse)
+		hap_word(reuse, 1);
 	if (n > 10)
 		hap_note(h, retries, "reduced to the maximum, 10");
 	conf_int(backend, "retries", n > 10 ? 10 : n);
@@ -386,6 +479,10 @@ static void translate(struct builder *b)
 	for (const struct conf *c = b->shared->first; c; c = c->next)
 		conf_copy(backend, c->key, c);
 	set_connections(b, backend);
+	set_retry_on(b, backend);
+	hap_keepalive(h, b->s, "srv", backend);
+	if (b->closes_backups)
+		conf_string(backend, "on_primary_up", "close_backups");
 	set_sticky(b, backend);
 	set_health(b, backend);
 	if (!hap_find(h, b->s, "option allbackups") && b->n_backups > 1)

@@ -4,23 +4,23 @@
 #include <arpa/inet.h>
 #include <stdlib.h>
 
-#define BIND_FLAGS                                                                                 \
-	"v4v6|v6only|tfo|defer-accept|no-sslv3|no-tlsv10|no-tlsv11|prefer-client-ciphers|"         \
-	"allow-0rtt|no-ca-names|transparent|ssl|accept-proxy|no-tlsv12|force-tlsv13|"              \
-	"no-tls-tickets|no-alpn"
-#define BIND_VALUES                                                                                \
-	"name|id|crt|crt-list|alpn|ciphers|ssl-min-ver|verify|ca-file|ca-verify-file|crl-file"
-#define BIND_TUNING                                                                                \
-	"backlog|maxconn|nice|process|thread|shards|mss|tcp-ut|npn|curves|ecdhe|ciphersuites|"     \
-	"tls-ticket-keys"
+enum { SPLIT_PORTS_MAX = 128 };
 
-/* Returns the value of an option of the line, or of the global ssl-default-bind-options. */
+/* These also search the global ssl-default-bind-options. */
 static const char *tls_option(struct haproxy *h, const struct hap_line *line, const char *option)
 {
-	const char *value = hap_option(line, 2, option);
+	const char *global =
+		hap_option(hap_find(h, h->global, "ssl-default-bind-options"), 1, option);
+	const char *own = hap_option(line, 2, option);
 
-	return value ? value
-		     : hap_option(hap_find(h, h->global, "ssl-default-bind-options"), 1, option);
+	return own ? own : global;
+}
+
+static bool tls_flag(struct haproxy *h, const struct hap_line *line, const char *flag)
+{
+	bool global = hap_flag(hap_find(h, h->global, "ssl-default-bind-options"), 1, flag);
+
+	return hap_flag(line, 2, flag) || global;
 }
 
 static void add_certificate_list(
@@ -46,7 +46,7 @@ static void add_certificate_list(
 
 static void set_ciphers(struct haproxy *h, const struct hap_line *line, struct conf *tls)
 {
-	const struct hap_line *global = hap_find(h, h->global, "ssl-default-bind-ciphers");
+	const struct hap_line *global = hap_peek(h, h->global, "ssl-default-bind-ciphers");
 	const char *own = hap_option(line, 2, "ciphers"), *usable = "";
 	char *list = arena_strdup(h->a, own ? own : global ? global->w[1] : ""), *state;
 
@@ -83,9 +83,11 @@ static void set_client_auth(struct haproxy *h, const struct hap_line *line, stru
 static void set_tls(struct haproxy *h, const struct hap_line *line, bool http, struct conf *tls)
 {
 	const char *version = tls_option(h, line, "ssl-min-ver"),
-		   *alpn = hap_option(line, 2, "alpn");
+		   *alpn = hap_option(line, 2, "alpn"),
+		   *newest = tls_option(h, line, "ssl-max-ver");
 	char *protocols = arena_strdup(h->a, alpn ? alpn : ""), *state;
 
+	hap_option(line, 2, "crt|crt-list");
 	for (size_t i = 2; i < line->n; i++) {
 		if (hap_eq(line->w[i], "crt"))
 			conf_append(tls, "certificates", hap_tls_path(h, "crt-base", line->w[++i]));
@@ -95,17 +97,21 @@ static void set_tls(struct haproxy *h, const struct hap_line *line, bool http, s
 	if (!conf_find(tls, "certificates"))
 		hap_differs(h, line, "ssl without crt; add tls.certificates");
 	conf_keep(tls);
-	if ((version && hap_eq(version, "TLSv1.3")) || tls_option(h, line, "no-tlsv12") ||
-		tls_option(h, line, "force-tlsv13"))
+	if ((version && hap_eq(version, "TLSv1.3")) || tls_flag(h, line, "no-tlsv12") ||
+		tls_flag(h, line, "force-tlsv13"))
 		conf_string(tls, "min_version", "1.3");
 	else if (version && !hap_eq(version, "TLSv1.2"))
 		hap_differs(h, line, "aegislb needs TLS 1.2 or later");
-	if (tls_option(h, line, "no-tls-tickets"))
+	if (newest && !hap_eq(newest, "TLSv1.3"))
+		hap_differs(h, line, "ssl-max-ver: aegislb always offers TLS 1.3");
+	if (tls_flag(h, line, "strict-sni"))
+		conf_bool(tls, "strict_sni", true);
+	if (tls_flag(h, line, "no-tls-tickets"))
 		conf_string(tls, "session_tickets", "off");
 	for (const char *p = strtok_r(protocols, ", ", &state); p; p = strtok_r(NULL, ", ", &state))
 		if (!http || hap_among(p, "h2|http/1.1"))
 			conf_append(tls, "alpn", p);
-	if (http && hap_option(line, 2, "no-alpn"))
+	if (http && hap_flag(line, 2, "no-alpn"))
 		conf_append(tls, "alpn", "http/1.1");
 	set_ciphers(h, line, tls);
 	set_client_auth(h, line, tls);
@@ -116,26 +122,18 @@ static struct conf *options_of(struct haproxy *h, const struct hap_line *line, b
 {
 	struct conf *options = conf_new(h->a);
 
-	for (size_t i = 2; i < line->n; i++) {
-		if (hap_among(line->w[i], BIND_VALUES)) {
-			i++;
-		} else if (hap_among(line->w[i], BIND_TUNING)) {
-			hap_note(h, line, "\"%s\" only tunes, and is left out", line->w[i++]);
-		} else if (hap_eq(line->w[i], "interface") || hap_eq(line->w[i], "namespace")) {
-			hap_differs(h, line,
-				"closed: bind to an address in place of \"%s\", then remove deny",
-				line->w[i++]);
-			conf_keep(conf_group(options, "closed"));
-		} else if (!hap_among(line->w[i], BIND_FLAGS)) {
-			hap_differs(h, line, "the option \"%.40s\" is not supported", line->w[i]);
-			i += hap_among(line->w[i], "proto|mode|user|group|uid|gid|ssl-max-ver|ca-"
-						   "ignore-err|crt-ignore-err");
-		}
+	if (hap_option(line, 2, "interface|namespace")) {
+		hap_differs(h, line,
+			"closed: bind to an address in place of an interface or namespace, then "
+			"remove deny");
+		conf_keep(conf_group(options, "closed"));
 	}
-	if (hap_option(line, 2, "accept-proxy"))
+	if (hap_flag(line, 2, "accept-proxy"))
 		hap_all_networks(options, "accept_proxy");
-	if (hap_option(line, 2, "ssl"))
+	if (hap_flag(line, 2, "ssl"))
 		set_tls(h, line, http, conf_group(options, "tls"));
+	else
+		hap_skip(line, 2, "", "crt|crt-list|alpn|ciphers|ssl-min-ver");
 	return options;
 }
 
@@ -167,7 +165,8 @@ static const char *address_of(
 	if (text[0] == '[' && hap_ends(text, "]"))
 		text = arena_printf(h->a, "%.*s", (int)strlen(text) - 2, text + 1);
 	if (hap_eq(text, "::") || (v6 && (!*text || hap_eq(text, "*"))))
-		return arena_printf(h->a, "*:%s", colon + 1);
+		return arena_printf(
+			h->a, "%s:%s", hap_flag(line, 2, "v6only") ? "[::]" : "*", colon + 1);
 	if (inet_pton(AF_INET6, text, ip) == 1)
 		return arena_printf(h->a, "[%s]:%s", text, colon + 1);
 	/* HAProxy's "*" is only IPv4, and a firewall may not cover IPv6. */
@@ -222,15 +221,6 @@ static bool claim(struct hap_listener *l, const struct hap_line *line, const cha
 	return true;
 }
 
-static bool mentions_port(const struct hap_section *s)
-{
-	for (const struct hap_line *line = s->first; line; line = line->next)
-		for (size_t i = 1; i < line->n; i++)
-			if (strstr(line->w[i], "dst_port"))
-				return true;
-	return false;
-}
-
 static struct hap_listener *listener_for(struct haproxy *h, struct hap_section *frontend,
 	const struct conf *options, unsigned port, bool by_port)
 {
@@ -255,33 +245,45 @@ static struct hap_listener *listener_for(struct haproxy *h, struct hap_section *
 	return *at;
 }
 
+static void add_address(
+	struct hap_listener *l, struct hap_line *line, const char *address, long first, long last)
+{
+	l->several_ports |= first != l->port || last != l->port;
+	l->unusual_port |= last != 80 && last != 443;
+	if (claim(l, line, address))
+		hap_address(l->h, conf_list(l->conf, "bind"), NULL, line, address);
+}
+
 void hap_bind(struct haproxy *h, struct hap_section *frontend, bool http)
 {
-	bool by_port = mentions_port(frontend);
+	bool by_port = hap_mentions(h, "dst_port"); /* each port then needs its own listener */
 
 	HAP_EACH(line, h, frontend, "bind")
 	{
 		const struct conf *options = options_of(h, line, http);
-		char *list = arena_strdup(h->a, line->w[1]), *state;
+		char *list = arena_strdup(h->a, hap_word(line, 1)), *state;
 
 		for (char *text = strtok_r(list, ",", &state); text;
 			text = strtok_r(NULL, ",", &state)) {
-			long ports[2];
+			long ports[2] = {0, -1};
 			const char *address = address_of(h, line, text, ports);
-			struct hap_listener *l;
+			bool splits = by_port && ports[1] > ports[0] &&
+				      ports[1] - ports[0] < SPLIT_PORTS_MAX;
 
-			if (!address) {
+			if (!address)
 				hap_differs(h, line,
 					"left out: expected an IP address with a TCP port, or up "
 					"to 1024 ports");
-				continue;
+			for (long port = ports[0]; address && port <= ports[splits]; port++) {
+				struct hap_listener *l =
+					listener_for(h, frontend, options, (unsigned)port, by_port);
+				const char *one = arena_printf(h->a, "%.*s:%ld",
+					(int)(strrchr(address, ':') - address), address, port);
+
+				l->http = http;
+				add_address(l, line, splits ? one : address, port,
+					splits ? port : ports[1]);
 			}
-			l = listener_for(h, frontend, options, (unsigned)ports[0], by_port);
-			l->http = http;
-			l->several_ports |= ports[0] != l->port || ports[1] != l->port;
-			l->unusual_port |= ports[1] != 80 && ports[1] != 443;
-			if (claim(l, line, address))
-				hap_address(h, conf_list(l->conf, "bind"), NULL, line, address);
 		}
 	}
 }

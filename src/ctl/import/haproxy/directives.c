@@ -1,24 +1,51 @@
 /* Reports the directives that no translator used. */
 #include "ctl/import/haproxy/internal.h"
 
-#include <strings.h>
-
-#define PROCESS "the service manager and the `user` key control the process"
+#define PROCESS "aegislb runs as a service, under its own user"
 #define TUNING "only tunes HAProxy"
 #define LOGGING "aegislb has its own log format"
 #define UNUSED "has no effect here"
 
+#define SCOPE "static files, caching and Lua are out of scope for aegislb"
+#define OLD_TLS "no-sslv3|no-tlsv10|no-tlsv11|"
+
+/* The words of a translated line that may be left out. Each is a hap_among() list. */
+static const struct spare {
+	const char *keyword;
+	const char *flags, *options; /* without effect on traffic; an option has a value */
+	const char *tuning;	     /* options that get a note */
+} spares[] = {
+	{"server",
+		OLD_TLS "tfo|no-tfo|ssl-reuse|no-ssl-reuse|tls-tickets|no-tls-tickets|allow-0rtt|"
+			"prefer-client-ciphers",
+		"id|guid|resolve-opts|init-addr|log-proto",
+		"fastinter|downinter|minconn|maxqueue|pool-*|max-reuse|tcp-ut|ciphers|ciphersuites|"
+		"check-alpn|"
+		"check-proto|error-limit|on-error|resolve-prefer"},
+	{"bind|ssl-default-bind-options",
+		OLD_TLS
+		"tfo|defer-accept|prefer-client-ciphers|allow-0rtt|no-ca-names|transparent|v4v6",
+		"name|id",
+		"backlog|maxconn|nice|process|thread|shards|mss|tcp-ut|npn|curves|ecdhe|"
+		"ciphersuites|tls-ticket-keys"},
+	{"http-check|tcp-check", "linger",
+		"comment|ver|min-recv|ok-status|error-status|tout-status|on-success|on-error|"
+		"status-code",
+		""},
+	{"cookie", "indirect", "", "maxidle"},
+};
+
+/* The directives that no translator uses, or that none did. The first match applies. */
 static const struct rule {
 	const char *keyword, *argument; /* hap_among() lists; a NULL argument matches all */
 	enum import_verdict verdict;
 	const char *reason;
 } rules[] = {
-	{"daemon|master-worker|mworker-*|pidfile|chroot|group|uid|gid|ulimit-n|set-dumpable|"
+	{"daemon|master-worker|mworker-*|pidfile|chroot|group|gid|ulimit-n|set-dumpable|"
 	 "insecure-*|strict-limits|unix-bind|setcap|default-path|zero-warning|harden.*",
 		NULL, IMPORT_UNNECESSARY, PROCESS},
 	{"nbproc|nbthread|thread-group*|cpu-*|numa-*|bind-process|tune.*|spread-checks|max-spread-*"
-	 "|"
-	 "maxpipes|maxzlibmem|maxcomp*|maxsslconn|noepoll|nokqueue|nopoll|nosplice|noreuseport|"
+	 "|maxpipes|maxzlibmem|maxcomp*|noepoll|nokqueue|nopoll|nosplice|noreuseport|"
 	 "busy-polling|profiling.*|backlog|fullconn|hash-type|hash-balance-factor|grace|"
 	 "fd-hard-limit|max-keep-alive-queue|ssl-engine|ssl-mode-async|ssl-dh-param-file|"
 	 "ssl-default-*|ssl-load-*|ssl-skip-self-issued-ca|close-spread-time|expose-*|"
@@ -31,20 +58,26 @@ static const struct rule {
 		"httplog|httpslog|tcplog|dontlognull|dontlog-normal|log-*|logasap|contstats|socket-"
 		"stats|http-ignore-probes",
 		IMPORT_UNNECESSARY, LOGGING},
+	{"user|uid", NULL, IMPORT_NOTE,
+		"the package runs as the user aegislb, which must be able to read the "
+		"certificates; without the package, set `user`"},
+	{"lua-prepend-path|external-check", NULL, IMPORT_UNNECESSARY, UNUSED},
+	{"option", "redispatch|http-keep-alive", IMPORT_UNNECESSARY, "always on"},
+	{"option", "tcpka|clitcpka|srvtcpka|forwardfor", IMPORT_UNNECESSARY, UNUSED},
+	{"option", "abortonclose", IMPORT_UNNECESSARY, "on by default, for all HTTP listeners"},
 	{"option",
-		"redispatch|abortonclose|tcpka|clitcpka|srvtcpka|http-keep-alive|forwardfor|"
-		"forwarded",
-		IMPORT_UNNECESSARY, "always on where it applies"},
-	{"option",
-		"splice-*|tcp-smart-*|nolinger|http-no-delay|independ*|prefer-last-server|http-"
-		"buffer-request|"
-		"http-pretend-keepalive|http-use-htx|http-tunnel|idle-close-on-response|httpclose|"
-		"forceclose|"
-		"http-server-close|disable-h2-upgrade",
+		"splice-*|tcp-smart-*|http-no-delay|independ*|http-pretend-keepalive|http-use-htx|"
+		"http-tunnel|"
+		"idle-close-on-response|httpclose|forceclose|http-server-close|disable-h2-upgrade",
 		IMPORT_UNNECESSARY, TUNING},
-	{"clitcpka-*|srvtcpka-*", NULL, IMPORT_UNNECESSARY, TUNING},
-	{"retry-on", NULL, IMPORT_DIFFERS,
-		"aegislb retries only failed connects, and idempotent requests without a response"},
+	{"option", "http-use-proxy-header", IMPORT_UNNECESSARY,
+		"aegislb manages keep-alive with the Connection header"},
+	{"option", "nolinger", IMPORT_NOTE, "connections end with FIN in place of RST"},
+	{"option", "prefer-last-server", IMPORT_NOTE,
+		"each request is balanced anew, except after an NTLM or Negotiate login"},
+	{"option", "http-buffer-request", IMPORT_DIFFERS,
+		"aegislb forwards a request before its body has arrived"},
+	{"maxsslconn", NULL, IMPORT_NOTE, "only limits.connections applies"},
 	{"timeout", "http-keep-alive", IMPORT_NOTE,
 		"idle client connections close after timeouts.idle"},
 	{"timeout", "client-fin|server-fin|tarpit|client-hs", IMPORT_UNNECESSARY, TUNING},
@@ -55,19 +88,24 @@ static const struct rule {
 	{"stick-table", NULL, IMPORT_UNNECESSARY,
 		"the rules that use the table are reported if they differ"},
 	{"filter", "compression|cache|trace", IMPORT_UNNECESSARY, UNUSED},
-	{"compression", "offload|minsize-*|direction", IMPORT_UNNECESSARY, TUNING},
+	{"compression", "algo|type|offload|minsize-res|direction", IMPORT_UNNECESSARY, UNUSED},
+	{"stats", "admin", IMPORT_NOTE, "the page is read-only; use aegisctl to manage servers"},
+	{"stats",
+		"enable|uri|auth|realm|scope|refresh|hide-version|show-*|timeout|maxconn|bind-"
+		"process",
+		IMPORT_UNNECESSARY, UNUSED},
 	{"acl", NULL, IMPORT_UNNECESSARY, "no translated rule uses it"},
 	{"setenv|presetenv|resetenv|unsetenv|crt-base|ca-base|ssl-server-verify|mode|enabled|"
 	 "dynamic-cookie-key",
 		NULL, IMPORT_TRANSLATED, ""},
 	{"option", HAP_CHECK_OPTIONS "|allbackups", IMPORT_UNNECESSARY, UNUSED},
 	{"balance|retries|cookie|default-server|default_backend|http-check|tcp-check|http-reuse|"
-	 "errorfile|compression|stats|monitor-uri|monitor",
+	 "errorfile|monitor-uri|monitor|maxconn|retry-on|unique-id-header|clitcpka-*|srvtcpka-*",
 		NULL, IMPORT_UNNECESSARY, UNUSED},
 	{"http-request|http-response|http-after-response|redirect|use_backend|tcp-request|server|"
-	 "server-template",
+	 "server-template|stats-http-request",
 		NULL, IMPORT_UNNECESSARY, "no traffic reaches it"},
-	{"lua-*", NULL, IMPORT_DIFFERS, "aegislb does not run Lua"},
+	{"lua-*", NULL, IMPORT_DIFFERS, SCOPE},
 	{"email-alert", NULL, IMPORT_DIFFERS, "aegislb sends no mail"},
 	{"option", "accept-invalid-*|accept-unsafe-*", IMPORT_DIFFERS,
 		"aegislb refuses invalid HTTP"},
@@ -79,12 +117,8 @@ static void report_line(struct haproxy *h, const struct hap_line *line)
 		hap_unnecessary(h, line, "turned off");
 		return;
 	}
-	if (hap_is(line, "retry-on conn-failure") && line->n == 2) {
-		hap_unnecessary(h, line, "always on");
-		return;
-	}
-	if (hap_is(line, "unique-id-header") && strcasecmp(line->w[1], "X-Request-Id") == 0) {
-		hap_unnecessary(h, line, "aegislb always sends X-Request-Id");
+	if (line->overridden) {
+		hap_unnecessary(h, line, "a later line overrides it");
 		return;
 	}
 	for (const struct rule *r = rules; r < rules + sizeof(rules) / sizeof(rules[0]); r++) {
@@ -97,6 +131,40 @@ static void report_line(struct haproxy *h, const struct hap_line *line)
 	hap_differs(h, line, "unknown or not supported");
 }
 
+void hap_report_words(struct haproxy *h, const struct hap_line *line)
+{
+	const struct spare *s = spares, *end = spares + sizeof(spares) / sizeof(spares[0]);
+	bool is_secret = hap_is(line, "user") || hap_is(line, "stats auth"), follows = false;
+
+	while (s < end && !hap_among(line->w[0], s->keyword))
+		s++;
+	if (s < end)
+		hap_skip(line, 1, s->flags, s->options);
+	for (size_t i = 0; i < line->n; i++) {
+		bool tunes = s < end && hap_among(line->w[i], s->tuning), is_left = !line->taken[i];
+
+		if (is_left && tunes)
+			hap_note(h, line, "\"%.40s\" only tunes, and is left out", line->w[i++]);
+		else if (is_left && !follows) /* the next words may be its values */
+			hap_differs(h, line, "\"%.40s\" is not supported",
+				is_secret ? "..." : line->w[i]);
+		follows = is_left && !tunes;
+	}
+}
+
+static void report_used(struct haproxy *h, const struct hap_line *line)
+{
+	if (line->unset && !line->deferred)
+		hap_differs(h, line,
+			"the environment variable %.60s is not set; set it and import again",
+			line->unset);
+	else if (line->misses && !line->hits)
+		hap_unnecessary(h, line, "its condition never holds");
+	else
+		hap_report_words(h, line);
+	import_translated(h->im, line->at);
+}
+
 static void report_section(struct haproxy *h, const struct hap_section *s)
 {
 	bool proxy = s->kind >= HAP_FRONTEND && s->kind <= HAP_BACKEND;
@@ -106,7 +174,8 @@ static void report_section(struct haproxy *h, const struct hap_section *s)
 			hap_unnecessary(h, s->head,
 				"the directives that use this section are reported if they differ");
 		else
-			hap_differs(h, s->head, "aegislb has no such feature");
+			hap_differs(h, s->head,
+				hap_is(s->head, "cache") ? SCOPE : "aegislb has no such feature");
 		return;
 	}
 	if (proxy && !s->reached) {
@@ -114,14 +183,11 @@ static void report_section(struct haproxy *h, const struct hap_section *s)
 			h, s->head, "left out, because no translated rule sends traffic to it");
 		return;
 	}
+	if (s->kind != HAP_GLOBAL)
+		hap_report_words(h, s->head);
 	for (const struct hap_line *line = s->first; line; line = line->next) {
-		if (line->used && line->unset && !line->deferred)
-			hap_differs(h, line,
-				"the environment variable %.60s is not set; set it and import "
-				"again",
-				line->unset);
-		else if (line->used)
-			import_translated(h->im, line->at);
+		if (line->used)
+			report_used(h, line);
 		else if (s->kind == HAP_USERLIST || s->kind == HAP_RESOLVERS)
 			hap_unnecessary(h, line, s->kind == HAP_USERLIST ? UNUSED : TUNING);
 		else

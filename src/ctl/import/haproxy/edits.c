@@ -4,6 +4,7 @@
 #include "ctl/import/haproxy/internal.h"
 #include "http/bytes.h"
 #include "http/field.h"
+#include "regex/regex.h"
 
 #include <strings.h>
 
@@ -14,16 +15,19 @@ static bool is_token(const char *name)
 	return *name && strlen(name) < HAP_TEXT_MAX && http_is_all(span_str(name), HTTP_BYTE_TOKEN);
 }
 
-static const char *header_variable(struct haproxy *h, const struct conf *edits, const char *name)
+static const char *header_variable(
+	struct haproxy *h, const struct conf *edits, const char *name, bool splits)
 {
-	const struct conf *headers = conf_find(edits, "headers");
+	const struct conf *headers, *host = conf_find(conf_find(edits, "rewrite"), "host");
+
+	headers = conf_find(edits, "headers");
 
 	if (hap_listed(conf_find(headers, "request_set"), name) ||
 		hap_listed(conf_find(headers, "request_remove"), name))
 		return NULL;
 	if (strcasecmp(name, "host") == 0)
-		return conf_find(conf_find(edits, "rewrite"), "host") ? NULL : "{host}";
-	return arena_printf(h->a, "{header:%s}", name);
+		return host ? host->text : "{host}";
+	return arena_printf(h->a, "{header:%s%s}", name, splits ? "|last" : "");
 }
 
 /* Translates a log variable such as "ci", or the expression between %[ and ]. */
@@ -32,13 +36,14 @@ static const char *variable(
 {
 	static const char *const table[][2] = {{"src|ci", "{client_ip}"},
 		{"src_port|cp", "{client_port}"}, {"method|HM|capture.req.method", "{method}"},
-		{"hostname|H", "{node}"}, {"capture.req.uri|HU", "{uri}"},
-		{"path|HP|HPO", "{path}"}, {"url|pathq", "{uri}"}, {"query", "{query}"},
+		{"hostname|H", "{node}"}, {"uuid|uuid()|uuid(4)|unique-id|ID", "{uuid}"},
+		{"capture.req.uri|HU", "{uri}"}, {"path|HP|HPO", "{path}"}, {"url|pathq", "{uri}"},
+		{"query", "{query}"},
 		{"req.hdr(host),field(1,:)|hdr(host),field(1,:)", "{hostname}"}};
 	struct haproxy *h = l->h;
 	char name[128], end[3] = "";
 
-	if (conf_find(edits, "rewrite") && hap_among(text, "path|url|pathq"))
+	if (conf_find(conf_find(edits, "rewrite"), "verbatim") && hap_among(text, "path|url|pathq"))
 		return NULL;
 	for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
 		if (hap_among(text, table[i][0]))
@@ -54,7 +59,7 @@ static const char *variable(
 		return NULL;
 	text += hap_starts(text, "req.") ? 4 : 0;
 	if (hap_among(text, "hdr(*|fhdr(*"))
-		return header_variable(h, edits, name);
+		return header_variable(h, edits, name, text[0] == 'h');
 	if (hap_among(text, "cook(*|urlp(*|url_param(*"))
 		return arena_printf(h->a, "{%s:%s}", text[0] == 'c' ? "cookie" : "query", name);
 	return hap_starts(text, "str(") ? arena_strdup(h->a, name) : NULL;
@@ -91,20 +96,17 @@ const char *hap_template(const struct hap_listener *l, const struct conf *edits,
 	return http_is_text(span_str(template)) ? arena_strdup(h->a, template) : NULL;
 }
 
-/* Removes the header from a list of edits, and returns the number of the remaining ones. */
-static size_t forget(struct conf *headers, const char *key, const char *name)
+/* Removes the header from a list of edits. */
+static void forget(struct conf *headers, const char *key, const char *name)
 {
-	const struct conf *list = conf_find(headers, key), *gone = hap_listed(list, name);
-	size_t n = 0;
+	const struct conf *list = conf_find(headers, key);
 
-	if (gone)
-		conf_remove(headers, key);
-	for (const struct conf *c = list ? list->first : NULL; c; c = c->next) {
-		n += c != gone;
-		if (gone && c != gone)
+	if (!hap_listed(list, name))
+		return;
+	conf_remove(headers, key);
+	for (const struct conf *c = list->first; c; c = c->next)
+		if (strcasecmp((c->text ? c : c->first)->text, name) != 0)
 			conf_copy(conf_list(headers, key), NULL, c);
-	}
-	return n;
 }
 
 static bool is_managed(const char *name)
@@ -115,29 +117,106 @@ static bool is_managed(const char *name)
 	       id == HTTP_HOST || id == HTTP_TRAILER;
 }
 
+/* Returns the list if it has room for an edit of this header, or else NULL. */
+static struct conf *edit_list(
+	struct haproxy *h, struct conf *route, const char *key, const char *name)
+{
+	struct conf *list = conf_list(conf_group(route, "headers"), key);
+	size_t n = 0;
+
+	hap_spend(h, 500);
+	for (const struct conf *c = list->first; c; c = c->next)
+		n++;
+	return n < HEADERS_MAX && is_token(name) && !is_managed(name) ? list : NULL;
+}
+
+static struct conf *add_line(struct haproxy *h, struct conf *route, bool response, const char *name,
+	const char *template)
+{
+	struct conf *list = edit_list(h, route, response ? "response_set" : "request_set", name),
+		    *header;
+	/* Computed lines are sent after fixed ones, so a line that follows one is computed too. */
+	bool computes = strchr(template, '{');
+
+	if (!list)
+		return NULL;
+	for (const struct conf *c = list->first; c; c = c->next)
+		computes |= !strcasecmp(c->first->text, name) && conf_find(c, "template");
+	header = conf_group(list, NULL);
+	conf_string(header, "name", name);
+	conf_string(header, computes ? "template" : "value", template);
+	return header;
+}
+
 bool hap_set_header(struct haproxy *h, struct conf *route, bool response, const char *name,
 	const char *template)
 {
-	const char *set = response ? "response_set" : "request_set";
 	const char *remove = response ? "response_remove" : "request_remove";
-	struct conf *headers, *header;
-	size_t n_set, n_remove;
+	struct conf *list;
 
-	if (!is_token(name) || is_managed(name))
-		return false;
-	hap_spend(h, 500);
-	headers = conf_group(route, "headers");
-	n_set = forget(headers, set, name);
-	n_remove = forget(headers, remove, name);
-	if ((template ? n_set : n_remove) == HEADERS_MAX)
-		return false;
-	if (!template) {
-		conf_append(headers, remove, name);
-		return true;
+	forget(conf_group(route, "headers"), response ? "response_set" : "request_set", name);
+	forget(conf_group(route, "headers"), remove, name);
+	if (template)
+		return add_line(h, route, response, name, template);
+	list = edit_list(h, route, remove, name);
+	return list && conf_string(list, NULL, name);
+}
+
+struct conf *hap_add_header(struct haproxy *h, struct conf *route, bool response, const char *name,
+	const char *template)
+{
+	struct conf *header = add_line(h, route, response, name, template);
+
+	if (header)
+		conf_bool(header, "add", true);
+	return header;
+}
+
+/* Tests whether a replacement removes the port from a Host header, and nothing else. */
+static bool strips_port(struct haproxy *h, const char *regex, const char *replacement)
+{
+	static const char *const hosts[] = {"a.test", "a.test:80", "a.test:443", "a.test:61234"};
+	char error[REGEX_ERROR_SIZE];
+	const struct regex *re = regex_compile(h->a, regex, 0, error);
+	uint8_t out[16];
+	size_t n;
+
+	for (size_t i = 0; i < sizeof(hosts) / sizeof(hosts[0]); i++) {
+		enum regex_result result =
+			regex_replace(re, span_str(hosts[i]), replacement, out, sizeof(out), &n);
+
+		if (!span_eq(result == REGEX_MATCH ? span_of(out, n) : span_str(hosts[i]),
+			    span_str(hosts[0])))
+			return false;
 	}
-	header = conf_group(conf_list(headers, set), NULL);
+	return !strchr(regex, '|');
+}
+
+static bool replace_header(struct haproxy *h, struct conf *route, const struct hap_line *line)
+{
+	bool response = !hap_is(line, "http-request");
+	const char *name = hap_word(line, 2), *regex = hap_whole_match(h, hap_word(line, 3));
+	const char *value = hap_replacement(h, regex, hap_word(line, 4));
+	struct conf *list = edit_list(h, route, response ? "response_set" : "request_set", name),
+		    *header;
+
+	if (!response && !strcasecmp(name, "Host") && value && strips_port(h, regex, value) &&
+		!conf_find(conf_find(route, "rewrite"), "host"))
+		return conf_string(conf_group(route, "rewrite"), "host", "{hostname}");
+	if (!list || !value || !http_is_text(span_str(value)) || hap_listed(list, name)) {
+		hap_differs(h, line, "cannot translate this replacement in %.60s", name);
+		return false;
+	}
+	if (hap_listed(conf_find(conf_find(route, "headers"),
+			       response ? "response_remove" : "request_remove"),
+		    name))
+		return true;
+	header = conf_group(list, NULL);
 	conf_string(header, "name", name);
-	conf_string(header, strchr(template, '{') ? "template" : "value", template);
+	conf_string(header, "regex", regex);
+	conf_string(header, "replacement", value);
+	if (hap_eq(line->w[1], "replace-value"))
+		conf_bool(header, "each", true);
 	return true;
 }
 
@@ -145,18 +224,15 @@ bool hap_set_header(struct haproxy *h, struct conf *route, bool response, const 
 static bool edit_special(
 	struct haproxy *h, struct conf *route, const struct hap_line *line, const char *template)
 {
-	const char *name = line->w[2], *value = line->w[3];
+	const char *name = line->w[2];
 	bool request = hap_is(line, "http-request");
 
 	if (!strcasecmp(name, "Connection") || !strcasecmp(name, "Upgrade") ||
 		!strcasecmp(name, "Keep-Alive"))
 		hap_unnecessary(h, line, "aegislb manages keep-alive and WebSocket upgrades");
-	else if (request && !strcasecmp(name, "X-Request-Id") &&
-		 (strstr(value, "uuid") || strstr(value, "unique-id") || strstr(value, "%ID")))
-		hap_unnecessary(h, line, "aegislb always sends X-Request-Id");
 	else if (!request || strcasecmp(name, "Host") != 0 || !template)
 		return false;
-	else if (*template && !strpbrk(template, "{/ @?#$"))
+	else if (hap_eq(template, "{hostname}") || (*template && !strpbrk(template, "{/ @?#$")))
 		conf_string(conf_group(route, "rewrite"), "host", template);
 	else
 		return hap_eq(template, "{host}");
@@ -165,33 +241,34 @@ static bool edit_special(
 
 bool hap_edit_header(struct hap_listener *l, struct conf *route, const struct hap_line *line)
 {
-	bool response = !hap_is(line, "http-request"), removes = hap_eq(line->w[1], "del-header");
-	const char *name = line->w[2],
-		   *template = removes ? NULL : hap_template(l, route, line->w[3]);
-	const struct conf *earlier =
-		conf_find(conf_find(route, "headers"), response ? "response_set" : "request_set");
+	bool response = !hap_is(line, "http-request"),
+	     removes = hap_eq(hap_word(line, 1), "del-header");
+	const char *name = hap_word(line, 2), *template,
+		   *method = removes ? hap_option(line, 3, "-m") : NULL;
 	bool adds = hap_eq(line->w[1], "add-header");
 	struct haproxy *h = l->h;
 
+	if (hap_starts(line->w[1], "replace-"))
+		return replace_header(h, route, line);
+	template = removes ? NULL : hap_template(l, route, hap_word(line, 3));
 	if (edit_special(h, route, line, template))
 		return true;
-	if (removes && hap_eq(line->w[3], "-m") && !hap_eq(line->w[4], "str")) {
+	if (method && !hap_eq(method, "str")) {
 		hap_differs(h, line, "headers can be removed only by their full name");
-	} else if (!removes && (!template || (response && strstr(line->w[3], "hdr(")))) {
+	} else if (!removes && (!template || (response && (strstr(line->w[3], "hdr(") ||
+								  strstr(template, "{uuid}"))))) {
 		hap_differs(h, line, "cannot compute this value of %.60s", name);
 		if (!response && !adds) /* the server may trust it, so the client's must not pass */
 			hap_set_header(h, route, false, name, NULL);
-	} else if (adds && (strcasestr(name, "cookie") || hap_listed(earlier, name))) {
-		hap_differs(h, line, "cannot add a second %.60s header", name);
-	} else if (!hap_set_header(h, route, response, name, template)) {
+	} else if (adds ? !hap_add_header(h, route, response, name, template)
+			: !hap_set_header(h, route, response, name, template)) {
 		hap_differs(h, line,
 			"cannot edit %.60s: it is invalid, managed by aegislb, or one of more than "
 			"32",
 			name);
 	} else {
-		if (adds)
-			hap_note(h, line, "replaces any %.60s header that the %s sent", name,
-				response ? "server" : "client");
+		if (template && strstr(template, "{uuid}") && !strstr(line->w[3], "uuid"))
+			hap_note(h, line, "the ID is a random UUID");
 		return true;
 	}
 	return false;
@@ -210,11 +287,12 @@ void hap_edit_response(
 			hap_unnecessary(l->h, line, "has no effect on the response");
 			continue;
 		}
-		if (!hap_among(line->w[1], "set-header|add-header|del-header")) {
+		if (!hap_among(line->w[1],
+			    "set-header|add-header|del-header|replace-header|replace-value")) {
 			hap_differs(l->h, line, "only headers of a response can be changed");
 			continue;
 		}
-		match = hap_condition(&q, line);
+		match = hap_tested(line, hap_condition(&q, line));
 		if (match && !hap_always(match))
 			hap_differs(l->h, line, "a response rule cannot have this condition");
 		else if (match && !q.unknown)

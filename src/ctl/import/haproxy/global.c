@@ -1,7 +1,7 @@
 /* Translates the settings for the whole process: user, limits, logs and resolvers. */
 #include "ctl/import/haproxy/internal.h"
 
-#include <pwd.h>
+#include "paths/paths.h"
 
 enum { NAMESERVERS_MAX = 8, CONNECTIONS_MAX = 100000000 };
 
@@ -9,7 +9,7 @@ static long max_connections(struct haproxy *h, const struct hap_section *s)
 {
 	const struct hap_line *line = hap_find(h, s, "maxconn");
 
-	return line ? hap_number(h, line, line->w[1], 0, CONNECTIONS_MAX) : 0;
+	return line ? hap_number(h, line, hap_word(line, 1), 0, CONNECTIONS_MAX) : 0;
 }
 
 /* aegislb has one limit for all listeners. */
@@ -34,16 +34,16 @@ static void set_limits(struct haproxy *h)
 		conf_int(conf_group(h->im->conf, "limits"), "connections", limit);
 	if (stop)
 		conf_duration(conf_group(h->im->conf, "limits"), "graceful_stop",
-			hap_duration(h, stop, stop->w[1], HAP_DAY_MS));
+			hap_duration(h, stop, hap_word(stop, 1), HAP_DAY_MS));
 }
 
 static void set_access_log(struct haproxy *h)
 {
 	for (const struct hap_listener *l = h->listeners; l; l = l->next) {
-		const struct hap_line *line = hap_find(h, l->frontend, "log");
+		const struct hap_line *line = hap_peek(h, l->frontend, "log");
 
 		if (line && hap_eq(line->w[1], "global"))
-			line = hap_next(h, h->global, NULL, "log");
+			line = hap_peek(h, h->global, "log");
 		if (!line)
 			continue;
 		conf_string(conf_group(h->im->conf, "log"), "access",
@@ -59,11 +59,13 @@ static void set_nameservers(struct haproxy *h, const struct hap_section *s, size
 {
 	HAP_EACH(line, h, s, "nameserver")
 	{
-		const char *address = line->w[2] + (hap_among(line->w[2], "udp@*|tcp@*") ? 4 : 0),
+		const char *address = hap_word(line, 2) +
+				      (hap_among(line->w[2], "udp@*|tcp@*") ? 4 : 0),
 			   *colon = strrchr(address, ':');
 		const char *ip = arena_printf(h->a, "%.*s",
 			(int)(colon ? (size_t)(colon - address) : strlen(address)), address);
 
+		hap_word(line, 1); /* its name */
 		if (!hap_network(h, ip) || strchr(ip, '/') ||
 			(colon && (hap_integer(colon + 1) < 1 || hap_integer(colon + 1) > 65535)) ||
 			++*count > NAMESERVERS_MAX)
@@ -90,38 +92,57 @@ static bool uses_resolvers(struct haproxy *h, const char *name)
 	return hap_eq(name, "default");
 }
 
-/* A user that does not exist would make the file invalid. */
-static void set_user(struct haproxy *h)
+/* A TCP listener in front of the status socket serves the runtime API on a port. */
+static void add_api_listener(struct haproxy *h, const struct hap_line *line, const char *port)
 {
-	const struct hap_line *line = hap_find(h, h->global, "user");
-	const char *name = line && getpwnam(line->w[1]) ? line->w[1] : "aegislb";
+	struct conf *listeners = conf_list(h->im->conf, "listeners"),
+		    *backends = conf_list(h->im->conf, "backends"), *c;
+	const char *name = hap_unique_name(h, backends, "runtime-api"),
+		   *own = hap_unique_name(h, listeners, name);
 
-	if (!line && !(line = hap_find(h, h->global, "uid")))
-		return;
-	if (getpwnam(name))
-		conf_string(h->im->conf, "user", name);
-	else
+	c = conf_group(listeners, NULL);
+	conf_string(c, "name", own);
+	conf_string(c, "mode", "tcp");
+	conf_append(c, "bind", arena_printf(h->a, "127.0.0.1:%s", port));
+	conf_string(c, "default_backend", name);
+	c = conf_group(backends, NULL);
+	conf_string(c, "name", name);
+	conf_string(conf_group(c, "health"), "type", "none");
+	c = conf_group(conf_list(c, "servers"), NULL);
+	conf_string(c, "name", "socket");
+	conf_string(c, "address", "unix:" PATHS_SYSTEM_SOCKET);
+	hap_skip(line, 3, "", "expose-fd|process|thread|name|mode|user|group");
+	hap_note(h, line, "every local user can run aegislb's commands on this port");
+}
+
+static void stats_socket(struct haproxy *h, const struct hap_line *line)
+{
+	const char *address = hap_word(line, 2), *colon = strrchr(address, ':'),
+		   *level = hap_option(line, 3, "level");
+	long port = colon ? hap_integer(colon + 1) : 0;
+
+	if (!colon || hap_among(address, "/*|unix@*")) {
 		hap_note(h, line,
-			"this machine has no such user; set `user`, or aegislb keeps running as "
-			"root");
+			"point its users at " PATHS_SYSTEM_SOCKET ", or set status.socket");
+		hap_take_rest(line, 3);
+	} else if (hap_among(address, "127.0.0.1:*|ipv4@127.0.0.1:*|localhost:*") && port > 0 &&
+		   port <= 65535 && level && hap_eq(level, "admin")) {
+		add_api_listener(h, line, colon + 1);
+	} else {
+		hap_differs(h, line,
+			"left out: on TCP, the runtime API is translated only for 127.0.0.1 with "
+			"level admin");
+	}
 }
 
 void hap_global(struct haproxy *h)
 {
 	size_t n_nameservers = 0;
 
-	set_user(h);
 	set_access_log(h);
 	set_limits(h);
 	HAP_EACH(line, h, h->global, "stats socket")
-	{
-		if (hap_among(line->w[2], "/*|unix@*") || !strchr(line->w[2], ':'))
-			hap_note(h, line,
-				"point its users at /run/aegislb/aegislb.sock, or set "
-				"status.socket");
-		else
-			hap_differs(h, line, "the runtime API is only on a UNIX socket");
-	}
+	stats_socket(h, line);
 	for (const struct hap_section *s = h->sections; s; s = s->next)
 		if (s->kind == HAP_RESOLVERS && uses_resolvers(h, s->name))
 			set_nameservers(h, s, &n_nameservers);

@@ -5,7 +5,7 @@
 struct hap_section *hap_default_backend(struct haproxy *h, struct hap_section *frontend)
 {
 	const struct hap_line *line = hap_find(h, frontend, "default_backend");
-	struct hap_section *backend = line ? hap_section(h, HAP_BACKEND, line->w[1]) : NULL;
+	struct hap_section *backend = line ? hap_section(h, HAP_BACKEND, hap_word(line, 1)) : NULL;
 
 	if (line && !backend)
 		hap_differs(h, line, "there is no backend \"%.60s\"", line->w[1]);
@@ -16,7 +16,7 @@ static bool is_http(struct haproxy *h, const struct hap_section *s)
 {
 	const struct hap_line *mode = hap_find(h, s, "mode");
 
-	if (mode && !hap_among(mode->w[1], "http|tcp"))
+	if (mode && !hap_among(hap_word(mode, 1), "http|tcp"))
 		hap_differs(h, mode, "expected http or tcp");
 	return mode && hap_eq(mode->w[1], "http");
 }
@@ -29,8 +29,9 @@ static bool serves_http(struct haproxy *h, struct hap_section *frontend)
 
 	if (is_http(h, frontend))
 		return true;
-	HAP_EACH(line, h, frontend, "use_backend")
-	{
+	for (const struct hap_line *line = frontend->first; line; line = line->next) {
+		if (!hap_is(line, "use_backend"))
+			continue;
 		backend = hap_section(h, HAP_BACKEND, line->w[1]);
 		some |= backend && is_http(h, backend);
 		all &= backend && is_http(h, backend);
@@ -45,7 +46,7 @@ bool hap_needs_http(struct haproxy *h, const struct hap_section *backend)
 		return false;
 	hap_differs(h, backend->head,
 		"a TCP listener cannot serve some backends as HTTP; those with rules are closed");
-	return hap_find(h, backend, "http-request") || hap_find(h, backend, "redirect");
+	return hap_peek(h, backend, "http-request") || hap_peek(h, backend, "redirect");
 }
 
 static const char *listener_name(struct haproxy *h, const struct hap_listener *l)
@@ -66,11 +67,9 @@ static void add_listener(struct haproxy *h, struct hap_listener *l)
 	conf_string(l->conf, "name", listener_name(h, l));
 	for (const struct conf *c = l->options->first; c; c = c->next)
 		conf_copy(l->conf, c->key, c);
+	hap_keepalive(h, l->frontend, "cli", l->conf);
 	if (l->http) {
 		hap_http(l);
-		hap_note(h, l->frontend->head,
-			"aegislb replaces the X-Forwarded-* headers of clients that are not in "
-			"trusted_proxies");
 	} else if (!hap_tcp(l)) {
 		hap_note(h, l->frontend->head,
 			"left out, because it has no server and can only close connections");
@@ -98,7 +97,7 @@ static void translate(struct haproxy *h, const struct import_file *files, size_t
 		if ((s->kind != HAP_FRONTEND && s->kind != HAP_LISTEN) ||
 			hap_find(h, s, "disabled"))
 			continue;
-		s->reached = hap_find(h, s, "bind");
+		s->reached = hap_peek(h, s, "bind");
 		hap_expand_maps(h, s);
 		hap_bind(h, s, serves_http(h, s));
 	}

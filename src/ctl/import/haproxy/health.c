@@ -13,6 +13,7 @@ struct check {
 	const struct hap_section *s;
 	const struct hap_line *server;
 	struct conf *health;
+	const char *sni;
 	bool tls, own_port, sends_proxy;
 	size_t n_headers;
 };
@@ -22,19 +23,12 @@ static bool is_token(const char *text)
 	return *text && strlen(text) <= 32 && http_is_all(span_str(text), HTTP_BYTE_TOKEN);
 }
 
-/* A section's own http-check or tcp-check rules replace those of `defaults`. */
-static const struct hap_section *rules_of(struct check *c, const char *keyword)
-{
-	const struct hap_line *last = hap_find(c->h, c->s, keyword);
-	struct hap_section *own = arena_alloc(c->h->a, sizeof(*own));
-
-	return last ? last->section : own;
-}
-
 static void connect_rule(struct check *c, const struct hap_line *line, size_t *count)
 {
-	const char *port = hap_option(line, 2, "port");
+	const char *port = hap_option(line, 2, "port"), *sni;
 
+	hap_word(line, 1);
+	hap_skip(line, 2, "default", "");
 	if (++*count > 1 || hap_option(line, 2, "addr"))
 		hap_differs(c->h, line, "a check makes one connection, to the server's address");
 	if (*count > 1)
@@ -42,8 +36,10 @@ static void connect_rule(struct check *c, const struct hap_line *line, size_t *c
 	if (port)
 		conf_int(c->health, "port", hap_number(c->h, line, port, 1, 65535));
 	c->own_port |= port != NULL;
-	c->tls |= hap_option(line, 2, "ssl") != NULL;
-	c->sends_proxy |= hap_option(line, 2, "send-proxy") != NULL;
+	c->tls |= hap_flag(line, 2, "ssl");
+	c->sends_proxy |= hap_flag(line, 2, "send-proxy");
+	if ((sni = hap_option(line, 2, "sni")))
+		c->sni = sni;
 }
 
 /* --- HTTP --- */
@@ -93,6 +89,8 @@ static void read_option(struct check *c, const struct hap_line *line)
 		     c->h->a, "%s%s%s", line->w[4], line->n > 5 ? " " : "", line->w[5]),
 	     *state;
 
+	for (size_t i = 2; i < 6; i++)
+		hap_word(line, i);
 	set_request(c, line, line->n > 3 ? line->w[2] : "OPTIONS",
 		line->n > 3   ? line->w[3]
 		: line->n > 2 ? line->w[2]
@@ -112,15 +110,16 @@ static void send_rule(struct check *c, const struct hap_line *line)
 	const char *body = hap_option(line, 2, "body");
 
 	set_request(c, line, hap_option(line, 2, "meth"), hap_option(line, 2, "uri"));
+	hap_word(line, 1);
 	for (size_t i = 2; i < line->n; i += 2) {
-		if (hap_eq(line->w[i], "hdr")) {
-			add_header(c, line, line->w[i + 1], line->w[i + 2]);
-			i++;
-		} else if (hap_ends(line->w[i], "-lf")) {
-			hap_differs(c->h, line, "a check cannot send computed values");
-		}
+		if (!hap_eq(line->w[i], "hdr"))
+			continue;
+		hap_word(line, i++);
+		add_header(c, line, hap_word(line, i), hap_word(line, i + 1));
 	}
-	if (body && *body && strlen(body) <= DATA_MAX)
+	if (body && strlen(body) > DATA_MAX)
+		hap_differs(c->h, line, "the body is too long");
+	else if (body && *body)
 		conf_string(c->health, "body", body);
 }
 
@@ -183,6 +182,8 @@ static void expect_rule(struct check *c, const struct hap_line *line)
 		i += 2;
 	negated = hap_eq(line->w[i], "!");
 	i += negated;
+	for (size_t k = 1; k <= i + 1; k++)
+		hap_word(line, k);
 	if (hap_among(line->w[i], "status|rstatus") && !conf_find(c->health, "expect"))
 		expect_status(c, line, i, negated);
 	else if (!negated && is_literal(line->w[i], line->w[i + 1]) &&
@@ -196,16 +197,33 @@ static void expect_rule(struct check *c, const struct hap_line *line)
 			c->h, line, "a check can expect only statuses and one string in the body");
 }
 
+/* A section's own option or rules replace both the option and the rules of `defaults`. */
+static const struct hap_section *rules_of(
+	struct check *c, const struct hap_line *option, const char *keyword)
+{
+	const struct hap_section *rules = hap_nearest(c->h, c->s, keyword);
+
+	for (const struct hap_section *s = c->s; s && s->head != rules->head; s = s->defaults)
+		if (s == option->section)
+			return hap_nearest(c->h, NULL, keyword);
+	return rules;
+}
+
 static void http_check(struct check *c, const struct hap_line *option)
 {
-	const struct hap_section *rules = rules_of(c, "http-check");
+	const struct hap_section *rules = rules_of(c, option, "http-check");
 	size_t connects = 0, sends = 0;
 	const struct conf *method;
 
-	read_option(c, option);
+	if (rules->head != option->section->head && hap_peek(c->h, rules, "http-check send")) {
+		conf_string(c->health, "method", "OPTIONS");
+		hap_take_rest(option, 2);
+	} else {
+		read_option(c, option);
+	}
 	HAP_EACH(line, c->h, rules, "http-check")
 	{
-		if (line->section != rules || hap_among(line->w[1], "comment|send-state"))
+		if (hap_eq(line->w[1], "comment"))
 			continue;
 		if (hap_eq(line->w[1], "connect"))
 			connect_rule(c, line, &connects);
@@ -213,7 +231,8 @@ static void http_check(struct check *c, const struct hap_line *option)
 			send_rule(c, line);
 		else if (hap_eq(line->w[1], "expect") && sends <= 1)
 			expect_rule(c, line);
-		else if (hap_eq(line->w[1], "disable-on-404") && !hap_find(c->h, c->s, "cookie"))
+		else if (hap_eq(hap_word(line, 1), "disable-on-404") &&
+			 !hap_peek(c->h, c->s, "cookie"))
 			hap_note(c->h, line, "a server that responds with 404 is shown as down");
 		else
 			hap_differs(c->h, line,
@@ -245,9 +264,9 @@ static bool is_hex(const char *text)
 
 /* Redis accepts all commands of a dialogue at once, and its "+OK" and "+PONG" add nothing to a
  * more specific reply. */
-static void tcp_check(struct check *c)
+static void tcp_check(struct check *c, const struct hap_line *option)
 {
-	const struct hap_section *rules = rules_of(c, "tcp-check");
+	const struct hap_section *rules = rules_of(c, option, "tcp-check");
 	const char *send = "", *expect = NULL;
 	struct haproxy *h = c->h;
 	size_t connects = 0;
@@ -255,11 +274,14 @@ static void tcp_check(struct check *c)
 	HAP_EACH(line, h, rules, "tcp-check")
 	{
 		const char *action = line->w[1], *text = line->w[hap_eq(action, "expect") ? 3 : 2];
-		bool ok = line->section != rules || hap_eq(action, "comment");
 
-		if (!ok && (ok = hap_eq(action, "connect")))
+		if (hap_eq(action, "connect"))
 			connect_rule(c, line, &connects);
-		if (ok || connects > 1)
+		if (hap_among(action, "connect|comment"))
+			continue;
+		for (size_t i = 1; i <= (hap_eq(action, "expect") ? 3 : 2); i++)
+			hap_word(line, i);
+		if (connects > 1)
 			continue;
 		if (hap_eq(action, "send") && strlen(send) + strlen(text) <= DATA_MAX &&
 			!conf_find(c->health, "send_hex"))
@@ -286,6 +308,7 @@ static void mysql_check(struct check *c, const struct hap_line *option)
 {
 	const char *user = hap_option(option, 2, "user");
 
+	hap_skip(option, 2, "post-41|pre-41", "");
 	if (user && strlen(user) <= 80)
 		conf_string(c->health, "send_hex",
 			arena_printf(c->h->a,
@@ -298,12 +321,37 @@ static void mysql_check(struct check *c, const struct hap_line *option)
 
 static void pgsql_check(struct check *c, const struct hap_line *option)
 {
-	const char *user = arena_printf(c->h->a, "%.63s", option->w[3]);
+	const char *user =
+		arena_printf(c->h->a, "%.63s", hap_option(option, 2, "user") ? option->w[3] : "");
 
 	conf_string(c->health, "send_hex",
 		arena_printf(c->h->a, "%08zx 00030000 7573657200 %s0000", strlen(user) + 15,
 			hex_of(c->h, user)));
 	conf_string(c->health, "expect_hex", "52 00 00 00");
+}
+
+/* The program gets the server's address as its third and fourth argument, and in variables. */
+static void external_check(struct check *c, const struct hap_line *option)
+{
+	const struct hap_line *command = hap_find(c->h, c->s, "external-check command"),
+			      *path = hap_find(c->h, c->s, "external-check path");
+	const char *program = command ? hap_word(command, 2) : "",
+		   *dirs = path ? hap_word(path, 2) : "/usr/bin:/bin";
+
+	if (!*program || strchr(program, '\'') || strchr(dirs, '\'') ||
+		strlen(program) + strlen(dirs) > HAP_TEXT_MAX) {
+		hap_differs(c->h, option, "expected \"external-check command\" with a path");
+		return;
+	}
+	conf_string(c->health, "command",
+		arena_printf(c->h->a,
+			"PATH='%s' HAPROXY_PROXY_NAME=%s HAPROXY_SERVER_ADDR=$1 "
+			"HAPROXY_SERVER_PORT=$2 HAPROXY_SERVER_NAME=$3 exec '%s' NOT_USED NOT_USED "
+			"$1 $2",
+			dirs, import_name(c->h->im, c->s->name), program));
+	hap_note(c->h, command,
+		"runs as aegislb's user, with only the server's address, port and name and the "
+		"proxy's name");
 }
 
 /* Returns the last option that selects a type of check, or NULL. */
@@ -314,12 +362,10 @@ static const struct hap_line *check_option(struct check *c)
 	for (const struct hap_section *s = c->s; s && !last; s = s->defaults)
 		for (struct hap_line *line = s->first; line; line = line->next) {
 			hap_spend(c->h, 1);
-			if (hap_is(line, "option") && hap_among(line->w[1], HAP_CHECK_OPTIONS)) {
-				line->used = true;
+			if (hap_is(line, "option") && hap_among(line->w[1], HAP_CHECK_OPTIONS))
 				last = line;
-			}
 		}
-	return last && !last->negated ? last : NULL;
+	return last ? hap_find(c->h, c->s, arena_printf(c->h->a, "option %s", last->w[1])) : NULL;
 }
 
 static void set_protocol(struct check *c, const struct hap_line *option)
@@ -329,7 +375,9 @@ static void set_protocol(struct check *c, const struct hap_line *option)
 	if (hap_eq(name, "httpchk")) {
 		http_check(c, option);
 	} else if (hap_eq(name, "tcp-check")) {
-		tcp_check(c);
+		tcp_check(c, option);
+	} else if (hap_eq(name, "external-check")) {
+		external_check(c, option);
 	} else if (hap_eq(name, "mysql-check")) {
 		mysql_check(c, option);
 	} else if (hap_eq(name, "pgsql-check")) {
@@ -339,6 +387,7 @@ static void set_protocol(struct check *c, const struct hap_line *option)
 		conf_string(c->health, "expect_reply", "+PONG");
 	} else if (hap_eq(name, "smtpchk")) {
 		conf_string(c->health, "expect_reply", "220");
+		hap_take_rest(option, 2);
 		hap_note(c->h, option, "the check waits for the greeting, and sends no HELO");
 	} else if (hap_eq(name, "ldap-check")) {
 		conf_string(c->health, "send_hex", "30 0c 02 01 01 60 07 02 01 03 04 00 80 00");
@@ -347,13 +396,48 @@ static void set_protocol(struct check *c, const struct hap_line *option)
 	c->tls |= hap_eq(name, "ssl-hello-chk");
 }
 
+static void set_transport(struct check *c, bool http)
+{
+	const struct hap_line *server = c->server;
+	bool server_tls = hap_flag(server, 3, "ssl"),
+	     refuses_tls = hap_flag(server, 3, "no-check-ssl") && !c->tls;
+	const char *verify = c->tls && !server_tls ? hap_option(server, 3, "verify") : NULL;
+
+	if (conf_find(c->health, "command"))
+		conf_string(c->health, "type", "command");
+	else if (http || c->tls || conf_find(c->health, "expect_reply") ||
+		 conf_find(c->health, "expect_hex"))
+		conf_string(c->health, "type",
+			http	 ? c->tls ? "https" : "http"
+			: c->tls ? "tls"
+				 : "tcp");
+	else
+		conf_remove(c->health, "type");
+	if (c->tls && c->sni && !conf_find(c->health, "host"))
+		conf_string(c->health, "host", c->sni);
+	if (server_tls && refuses_tls && !c->own_port)
+		hap_differs(c->h, server,
+			"no-check-ssl: a check of the service's port uses TLS like the traffic");
+	if (c->tls && !server_tls && hap_option(server, 3, "ca-file") &&
+		!(verify && hap_eq(verify, "none")))
+		hap_note(c->h, server,
+			"the check verifies the certificate only if you set health.ca");
+	if (c->own_port && !c->sends_proxy &&
+		(hap_flag(server, 3, "send-proxy") || hap_flag(server, 3, "send-proxy-v2")))
+		conf_string(c->health, "proxy_protocol", "off");
+	else if (c->sends_proxy && !hap_flag(server, 3, "send-proxy") &&
+		 !hap_flag(server, 3, "send-proxy-v2"))
+		conf_string(c->health, "proxy_protocol", "v1");
+}
+
 void hap_health(struct haproxy *h, const struct hap_section *s, const struct hap_line *server,
 	struct conf *health)
 {
 	const char *port = hap_option(server, 3, "port"), *inter = hap_option(server, 3, "inter"),
 		   *value;
-	struct check c = {h, s, server, health, .tls = hap_flag(server, "check-ssl"),
-		.own_port = port, .sends_proxy = hap_flag(server, "check-send-proxy")};
+	struct check c = {h, s, server, health, hap_option(server, 3, "check-sni"),
+		.tls = hap_flag(server, 3, "check-ssl"), .own_port = port,
+		.sends_proxy = hap_flag(server, 3, "check-send-proxy")};
 	uint64_t interval = inter ? hap_duration(h, server, inter, HAP_DAY_MS) : 2000;
 	uint64_t timeout = hap_timeout(h, s, "check", HOUR_MS);
 	const struct hap_line *option = check_option(&c);
@@ -363,18 +447,7 @@ void hap_health(struct haproxy *h, const struct hap_section *s, const struct hap
 	if (port)
 		conf_int(health, "port", hap_number(h, server, port, 1, 65535));
 	set_protocol(&c, option);
-	if (http || c.tls || conf_find(health, "expect_reply") || conf_find(health, "expect_hex"))
-		conf_string(health, "type",
-			http	? c.tls ? "https" : "http"
-			: c.tls ? "tls"
-				: "tcp");
-	else
-		conf_remove(health, "type");
-	if (c.tls && (value = hap_option(server, 3, "check-sni")) && !conf_find(health, "host"))
-		conf_string(health, "host", value);
-	if (conf_find(health, "type") && c.own_port && !c.sends_proxy &&
-		(hap_flag(server, "send-proxy") || hap_flag(server, "send-proxy-v2")))
-		hap_differs(h, server, "the health check now sends a PROXY header too");
+	set_transport(&c, http);
 	interval = interval < 10 ? 10 : interval;
 	conf_duration(health, "interval", interval);
 	if (timeout || interval != 2000)
@@ -382,6 +455,8 @@ void hap_health(struct haproxy *h, const struct hap_section *s, const struct hap
 			timeout		     ? timeout
 			: interval < HOUR_MS ? interval
 					     : HOUR_MS);
+	if ((value = hap_option(server, 3, "observe")) && !hap_eq(value, "layer4"))
+		hap_differs(h, server, "observe: only failed connects count as failed checks");
 	if ((value = hap_option(server, 3, "fall")))
 		conf_int(health, "fall", hap_number(h, server, value, 1, 1000));
 	if ((value = hap_option(server, 3, "rise")))

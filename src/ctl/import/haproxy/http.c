@@ -8,9 +8,22 @@
 
 #include <strings.h>
 
-enum { BRANCH_DEPTH_MAX = 16, BRANCH_ROUTES_MAX = 2000 };
+enum { COMBINATIONS_MAX = 128, BRANCH_ROUTES_MAX = 2000 };
 
-enum phase { CONNECTION, MONITOR, REQUEST, STATS, REDIRECT, SWITCH, FORWARD };
+/* A request for the stats page goes from STATS to STATS_RULES. */
+enum phase {
+	CONNECTION,
+	MONITOR,
+	REQUEST,
+	STATS,
+	REDIRECT,
+	SWITCH,
+	FORWARD_FOR,
+	FORWARD,
+	STATS_RULES,
+	STATS_AUTH,
+	STATS_PAGE
+};
 
 /* A condition whose requests have already left the branch. */
 struct taken {
@@ -26,7 +39,7 @@ struct branch {
 	const struct conf *match;
 	const struct taken *taken;
 	struct conf *route; /* the changes so far; each branch has its own copy */
-	unsigned depth;
+	unsigned depth;	    /* the conditional changes so far */
 	bool done;
 };
 
@@ -56,7 +69,7 @@ static const struct conf *condition(struct branch *b, struct hap_query *q)
 {
 	q->listener = b->l;
 	q->edits = b->route;
-	return narrow(b, hap_condition(q, b->line));
+	return hap_tested(b->line, narrow(b, hap_condition(q, b->line)));
 }
 
 /* Moves the requests that satisfy `match` from `b` to a new branch. */
@@ -68,7 +81,7 @@ static struct branch split(struct branch *b, const struct conf *match)
 
 	inner.match = hap_and(h, b->match, match);
 	inner.route = hap_clone(h, b->route);
-	inner.depth++;
+
 	*taken = (struct taken){match, b->taken};
 	b->taken = taken;
 	b->done = hap_always(match);
@@ -118,6 +131,7 @@ static struct branch *enter(struct branch *b, const struct conf *match, struct b
 	if (hap_always(match))
 		return b;
 	*inner = split(b, match);
+	inner->depth++;
 	return inner;
 }
 
@@ -125,7 +139,8 @@ static void leave(const struct branch *b, struct branch *inner)
 {
 	if (inner == b || inner->done)
 		return;
-	if (inner->depth > BRANCH_DEPTH_MAX || b->l->n_routes > BRANCH_ROUTES_MAX) {
+	if ((inner->depth > 1 && ++b->l->n_combinations > COMBINATIONS_MAX) ||
+		b->l->n_routes > BRANCH_ROUTES_MAX) {
 		hap_differs(b->l->h, b->line, "the conditional rules have too many combinations");
 		close_branch(inner, b->line);
 	}
@@ -202,6 +217,7 @@ static void end_request(struct branch *b)
 		return;
 	inner = split(b, match);
 	if (hap_is(b->line, "http-request use-service prometheus-exporter") && !q.unknown) {
+		hap_word(b->line, 2);
 		hap_note(b->l->h, b->line, "serves aegislb's metrics, which have other names");
 		conf_string(hap_next_rewrite(b->l->h, inner.route, b->line), "path", "/metrics");
 		hap_status_page(b->l->h, inner.route);
@@ -236,10 +252,13 @@ static void change_request(struct branch *b)
 	if (!match)
 		return;
 	inner = enter(b, match, &storage);
-	if (hap_eq(action, "allow"))
+	if (hap_eq(action, "allow") && b->phase == STATS_RULES)
+		inner->phase = STATS_PAGE;
+	else if (hap_eq(action, "allow"))
 		next_phase(inner);
-	else if (hap_ends(action, "-header") ? !hap_edit_header(b->l, inner->route, b->line)
-					     : !hap_rewrite(b->l->h, inner->route, b->line))
+	else if (hap_ends(action, "-header") || hap_eq(action, "replace-value")
+			 ? !hap_edit_header(b->l, inner->route, b->line)
+			 : !hap_rewrite(b->l->h, inner->route, b->line))
 		forget_value(b);
 	leave(b, inner);
 }
@@ -249,7 +268,7 @@ static void set_source(struct branch *b)
 	struct hap_query q = {0};
 	const struct conf *match = condition(b, &q), *client = conf_find(match, "client");
 	const char *header =
-		hap_template(b->l, NULL, arena_printf(b->l->h->a, "%%[%s]", b->line->w[2]));
+		hap_template(b->l, NULL, arena_printf(b->l->h->a, "%%[%s]", hap_word(b->line, 2)));
 	struct haproxy *h = b->l->h;
 
 	if (!header || !hap_starts(header, "{header:") || b->section != b->l->frontend || !client ||
@@ -261,7 +280,7 @@ static void set_source(struct branch *b)
 	}
 	conf_copy(b->l->conf, "trusted_proxies", client);
 	conf_string(b->l->conf, "client_address",
-		arena_printf(h->a, "%.*s", (int)strlen(header) - 2, header + 1));
+		arena_printf(h->a, "%.*s", (int)strcspn(header + 1, "|}"), header + 1));
 }
 
 static void skip_change(struct branch *b)
@@ -272,7 +291,7 @@ static void skip_change(struct branch *b)
 
 static void request_rule(struct branch *b)
 {
-	const char *action = b->line->w[1];
+	const char *action = hap_word(b->line, 1);
 	struct haproxy *h = b->l->h;
 	const struct conf *match;
 
@@ -282,19 +301,22 @@ static void request_rule(struct branch *b)
 		end_request(b);
 	else if (hap_eq(action, "auth"))
 		authenticate(b);
-	else if (hap_among(action, "allow|set-header|add-header|del-header|set-path|set-uri|"
-				   "replace-path|replace-pathq|replace-uri"))
+	else if (hap_among(action,
+			 "allow|set-header|add-header|del-header|set-path|set-uri|"
+			 "replace-path|replace-pathq|replace-uri|replace-header|replace-value"))
 		change_request(b);
 	else if (hap_eq(action, "set-src"))
 		set_source(b);
 	else if (hap_among(action, "set-var*|unset-var*|track-sc*|sc-*"))
 		hap_unnecessary(
 			h, b->line, "the rules that use this value are reported if they differ");
-	else if (hap_among(action, "capture|set-log-level|set-nice|set-priority-*|wait-for-*|"
-				   "disable-l7-retry|strict-mode|cache-use"))
+	else if (hap_among(action, "capture|set-log-level|set-nice|wait-for-handshake|"
+				   "strict-mode|cache-use"))
 		hap_unnecessary(h, b->line, "only affects logging or tuning");
-	else if (hap_among(action, "replace-header|replace-value|set-*|normalize-uri|early-hint|do-"
-				   "resolve*|add-acl*|del-*"))
+	else if (hap_is(b->line, "http-request disable-l7-retry if METH_POST") && b->line->n == 4)
+		hap_unnecessary(h, b->line, "a POST that was sent is never retried");
+	else if (hap_among(action, "set-*|normalize-uri|early-hint|do-resolve*|add-acl*|del-*|wait-"
+				   "for-body|disable-l7-retry"))
 		skip_change(b);
 	else if ((match = condition(b, &(struct hap_query){.assume = true})))
 		close_matching(b, match); /* Lua and SPOE often control access */
@@ -316,130 +338,209 @@ static void refuse_connections(struct branch *b)
 	emit(&inner);
 }
 
-/* Recognises the conditions for "this backend has no server up". */
-static void monitor_backend(struct branch *b, struct conf *respond)
-{
-	struct hap_query q = {.probe = "nbsrv", .probe_value = true};
-	bool fails = hap_always(condition(b, &q));
-	const struct hap_test *t = q.probed;
-	struct haproxy *h = b->l->h;
-	struct hap_section *s = !t	       ? NULL
-				: *t->argument ? hap_section(h, HAP_BACKEND, t->argument)
-					       : b->section;
-	const char *name =
-		s && fails && hap_compare(t, 0) && !hap_compare(t, 1) ? hap_backend(b->l, s) : NULL;
-
-	if (name)
-		conf_append(respond, "healthy_if", name);
-	else
-		hap_differs(h, b->line, "only \"nbsrv(BACKEND) lt 1\" can fail a health endpoint");
-}
-
 static void monitor(struct branch *b)
 {
 	struct haproxy *h = b->l->h;
 	const struct hap_line *line = hap_find(h, b->section, "monitor-uri");
-	struct conf *match = conf_new(h->a), *respond;
+	struct conf *match = conf_new(h->a);
 	struct branch inner;
 
 	if (!line || b->section != b->l->frontend)
 		return;
-	if (!hap_is_path(line->w[1]) || strpbrk(line->w[1], "%;") || strstr(line->w[1], "//")) {
+	if (!hap_is_path(hap_word(line, 1)) || strpbrk(line->w[1], "%;") ||
+		strstr(line->w[1], "//")) {
 		hap_differs(h, line, "expected a path without a query");
 		return;
 	}
 	conf_append(match, "path_exact", line->w[1]);
 	inner = split(b, match);
-	respond = conf_group(inner.route, "respond");
-	while ((inner.line = hap_next(h, b->section, inner.line, "monitor fail")))
-		monitor_backend(&inner, respond);
-	if (conf_is_empty(respond))
-		conf_int(respond, "status", 200);
+	while (!inner.done && (inner.line = hap_next(h, b->section, inner.line, "monitor fail"))) {
+		const struct conf *fails = condition(&inner, &(struct hap_query){0});
+		struct branch failed;
+
+		if (!fails)
+			continue;
+		failed = split(&inner, fails);
+		hap_respond_error(b->l, failed.route, b->section, 503);
+		emit(&failed);
+	}
+	if (inner.done)
+		return;
+	hap_respond_error(b->l, inner.route, b->section, 200);
 	emit(&inner);
+}
+
+/* Returns the section's `stats` lines, and the start of the page's URI. */
+static const struct hap_section *stats_of(struct branch *b, const char **ret_uri)
+{
+	const struct hap_section *s = hap_nearest(b->l->h, b->section, "stats*");
+	const struct hap_line *line = hap_find(b->l->h, s, "stats uri");
+
+	*ret_uri = line ? hap_word(line, 2) : "/haproxy?stats";
+	return s;
+}
+
+static const char *stats_path(struct haproxy *h, const char *uri)
+{
+	return arena_printf(h->a, "%s%.*s", uri[0] == '/' ? "" : "/", (int)strcspn(uri, "?;"), uri);
 }
 
 static void stats(struct branch *b)
 {
+	static const char *const suffixes[] = {"", ";csv", ";csv;norefresh"};
 	struct haproxy *h = b->l->h;
-	const struct hap_line *any = hap_find(h, b->section, "stats"),
-			      *line = hap_find(h, b->section, "stats uri");
-	const char *uri = line ? line->w[2] : "/haproxy?stats", *query = strchr(uri, '?');
-	char *path = arena_printf(
-		h->a, "%s%.*s", uri[0] == '/' ? "" : "/", (int)strcspn(uri, "?;"), uri);
+	const char *uri, *path, *query;
+	const struct hap_section *s = stats_of(b, &uri);
 	struct conf *match = conf_new(h->a);
 	const struct conf *requests;
 	struct branch inner;
 
-	if (!any)
+	if (!s->first)
 		return;
+	hap_find(h, s, "stats enable");
+	path = stats_path(h, uri);
+	query = strchr(uri, '?');
 	if (!hap_is_path(path) || strchr(path, '%') || strstr(path, "//")) {
-		hap_differs(h, any, "expected a plain path in \"stats uri\"");
+		hap_differs(h, s->head, "expected a plain path in \"stats uri\"");
 		return;
 	}
 	if (path[1])
 		conf_append(match, "path_prefix", path);
-	if (query && query[1] && query[1] != '=')
-		conf_string(conf_group(conf_list(match, "query"), NULL), "name",
-			arena_printf(h->a, "%.*s", (int)strcspn(query + 1, "=&;"), query + 1));
+	for (size_t i = 0; query && query[1] && query[1] != '=' && i < 3; i++)
+		conf_string(
+			conf_group(conf_list(conf_group(conf_list(match, "any"), NULL), "query"),
+				NULL),
+			"name",
+			arena_printf(h->a, "%.*s%s", (int)strcspn(query + 1, "=&;"), query + 1,
+				suffixes[i]));
 	requests = narrow(b, match);
 	if (!requests)
 		return;
 	inner = split(b, requests);
-	if (hap_find(h, b->section, "stats http-request") ||
-		(hap_find(h, b->section, "stats auth") &&
-			!hap_stats_auth(h, inner.route, b->section))) {
-		close_branch(&inner, any);
-		return;
-	}
-	hap_note(h, line ? line : any,
-		"serves aegislb's read-only dashboard; use aegisctl to manage servers");
-	if (path[1])
-		conf_append(hap_next_rewrite(h, inner.route, any), "strip_prefix", path);
-	hap_status_page(h, inner.route);
-	emit(&inner);
+	inner.phase = STATS_RULES;
+	inner.line = NULL;
+	walk(&inner);
 }
 
-static void compress(struct branch *b, const struct hap_section *s)
+static void stats_auth(struct branch *b)
+{
+	const struct hap_section *s = hap_nearest(b->l->h, b->section, "stats*");
+	const struct hap_line *line = hap_peek(b->l->h, s, "stats auth");
+
+	if (line && !hap_stats_auth(b->l->h, b->route, s))
+		close_branch(b, line);
+}
+
+/* The dashboard shows more than HAProxy did, so only a page with a password and no scope gets it. */
+static void stats_page(struct branch *b)
 {
 	struct haproxy *h = b->l->h;
-	const struct hap_line *algo = hap_find(h, s, "compression algo");
+	const char *uri, *scope = "";
+	const struct hap_section *s = stats_of(b, &uri);
+	bool is_full = conf_find(b->route, "auth") && !hap_peek(h, s, "stats scope");
+
+	HAP_EACH(line, h, s, "stats scope")
+	scope = arena_printf(h->a, "%.800s%s%s", scope, *scope ? "," : "",
+		import_name(h->im, hap_eq(hap_word(line, 2), ".") ? b->section->name : line->w[2]));
+	hap_note(h, s->head,
+		is_full ? "the stats page becomes aegislb's read-only dashboard"
+			: "the stats page becomes a plain table; the dashboard is on "
+			  "127.0.0.1:18081");
+	if (!is_full) {
+		struct conf *rewrite = hap_next_rewrite(h, b->route, s->head);
+
+		conf_string(rewrite, "regex", "^.*?(;csv|$).*");
+		conf_string(rewrite, "replacement", arena_printf(h->a, "/stats/%s${1}", scope));
+	} else if (stats_path(h, uri)[1]) {
+		conf_append(
+			hap_next_rewrite(h, b->route, s->head), "strip_prefix", stats_path(h, uri));
+	}
+	hap_status_page(h, b->route);
+	emit(b);
+}
+
+static void compress(struct branch *b)
+{
+	struct haproxy *h = b->l->h;
+	const struct hap_section *s =
+		hap_peek(h, b->section, "compression algo") ? b->section : b->l->frontend;
+	const struct hap_line *algo = hap_find(h, s, "compression algo"), *line;
+	struct conf *to = conf_group(b->route, "compress");
 
 	if (!algo)
 		return;
-	if (!hap_option(algo, 2, "gzip"))
+	if (!hap_flag(algo, 2, "gzip"))
 		hap_differs(h, algo, "aegislb compresses only with gzip");
-	conf_remove(b->route, "compress");
-	conf_int(conf_group(b->route, "compress"), "min_length", 0);
-	HAP_EACH(line, h, s, "compression type")
-	for (size_t i = 2; i < line->n; i++)
-		if (strchr(line->w[i], '/') && !strpbrk(line->w[i], "; "))
-			conf_append(conf_group(b->route, "compress"), "types", line->w[i]);
+	else if (algo->n > 3)
+		hap_note(h, algo, "aegislb compresses only with gzip");
+	hap_take_rest(algo, 2);
+	line = hap_find(h, s, "compression minsize-res");
+	conf_int(to, "min_length", line ? hap_number(h, line, hap_word(line, 2), 0, 999999999) : 0);
+	hap_flag(hap_find(h, s, "compression direction"), 2, "response");
+	line = hap_peek(h, s, "compression offload");
+	if (line && line->section->kind != HAP_DEFAULTS && hap_find(h, s, "compression offload"))
+		hap_set_header(h, b->route, false, "Accept-Encoding", NULL);
+	HAP_EACH(types, h,
+		hap_peek(h, b->section, "compression type") ? b->section : b->l->frontend,
+		"compression type")
+	for (size_t i = 2; i < types->n; i++)
+		if (strchr(types->w[i], '/') && !strpbrk(types->w[i], " "))
+			conf_append(to, "types",
+				arena_printf(h->a, "%.*s", (int)strcspn(hap_word(types, i), ";"),
+					types->w[i]));
+	if (!conf_find(to, "types"))
+		conf_append(to, "types", "*/*");
 }
 
-static void forward_for(struct branch *b, const struct hap_section *s)
+/* Adds the client's address after all rules have run. The backend's option names the header. */
+static void forward_for(struct branch *b)
 {
 	struct haproxy *h = b->l->h;
-	const struct hap_line *line = hap_find(h, s, "option forwardfor");
-	const char *header = hap_option(line, 2, "header"), *except = hap_option(line, 2, "except");
+	const struct hap_line *front = hap_find(h, b->l->frontend, "option forwardfor"),
+			      *back = hap_find(h, b->section, "option forwardfor");
+	const struct hap_line *lines[] = {front ? front : back, back ? back : front};
+	const char *name = hap_option(lines[1], 2, "header");
+	const struct conf *match = hap_constant(true);
+	struct branch storage, *inner;
+	struct conf *header;
 
-	if (header && strcasecmp(header, "X-Forwarded-For") != 0 &&
-		!hap_set_header(h, b->route, false, header, "{client_ip}"))
-		hap_differs(h, line, "cannot set this header");
-	if (except && hap_network(h, except))
-		conf_append(b->l->conf, "trusted_proxies", hap_network(h, except));
-	if (hap_option(line, 2, "if-none"))
-		hap_differs(h, line,
-			"a client's X-Forwarded-For is kept only if trusted_proxies lists it");
+	if (!lines[0] || hap_listed(conf_find(b->l->conf, "forwarded_headers"), "X-Forwarded-For"))
+		return;
+	name = name ? name : "X-Forwarded-For";
+	hap_option(lines[0], 2, "header");
+	if (hap_flag(lines[0], 2, "if-none") + hap_flag(lines[1], 2, "if-none") == 2) {
+		b->line = hap_add_line(h, NULL, lines[1]->at,
+			(const char *[]){"option", "if", "{",
+				arena_printf(h->a, "hdr_cnt(%s)", name), "eq", "0", "}"},
+			7);
+		match = condition(b, &(struct hap_query){0});
+	}
+	if (!match)
+		return;
+	inner = enter(b, match, &storage);
+	header = hap_add_header(h, inner->route, false, name, "{client_ip}");
+	for (size_t i = 0; i < 2; i++) {
+		const char *except = hap_option(lines[i], 2, "except");
+
+		if (!header || (except && !hap_network(h, except)))
+			hap_differs(h, lines[i], "cannot add this header");
+		else if (except)
+			conf_append(header, "except", hap_network(h, except));
+	}
+	if (inner != b)
+		next_phase(inner);
+	leave(b, inner);
 }
 
 static void forward(struct branch *b)
 {
 	struct hap_listener *l = b->l;
 	const char *name = hap_backend(l, b->section);
+	const struct hap_line *id = hap_find(l->h, l->frontend, "unique-id-header");
 	struct conf *timeouts = conf_new(l->h->a);
 
 	if (!name) {
-		hap_respond_error(l->h, b->route, b->section, 503);
+		hap_respond_error(l, b->route, b->section, 503);
 		emit(b);
 		return;
 	}
@@ -451,18 +552,19 @@ static void forward(struct branch *b)
 	hap_edit_response(l, b->route, b->section, "http-response");
 	if (b->section != l->frontend)
 		hap_edit_response(l, b->route, l->frontend, "http-response");
-	forward_for(b, l->frontend);
-	forward_for(b, b->section);
-	compress(b, l->frontend);
-	compress(b, b->section);
-	hap_error_pages(
-		l->h, b->route, hap_find(l->h, b->section, "errorfile") ? b->section : l->frontend);
+	if (id && hap_peek(l->h, l->frontend, "unique-id-format") &&
+		hap_add_header(l->h, b->route, false, hap_word(id, 1), "{uuid}"))
+		hap_note(l->h, id, "the ID is a random UUID");
+	else if (id)
+		hap_unnecessary(l->h, id, "has no effect without unique-id-format");
+	compress(b);
+	hap_error_pages(l, b->route, b->section);
 	emit(b);
 }
 
 static void go_to(struct branch *b, struct hap_section *backend)
 {
-	b->phase = !backend || backend == b->section ? FORWARD : CONNECTION;
+	b->phase = !backend || backend == b->section ? FORWARD_FOR : CONNECTION;
 	b->line = NULL;
 	if (backend) {
 		b->section = backend;
@@ -474,7 +576,7 @@ static void use_backend(struct branch *b)
 {
 	struct hap_query q = {.assume = true};
 	const struct conf *match = condition(b, &q);
-	struct hap_section *backend = hap_section(b->l->h, HAP_BACKEND, b->line->w[1]);
+	struct hap_section *backend = hap_section(b->l->h, HAP_BACKEND, hap_word(b->line, 1));
 	struct branch inner;
 
 	if (!match)
@@ -498,7 +600,8 @@ static void walk(struct branch *b)
 		void (*run)(struct branch *b);
 	} phases[] = {{NULL, refuse_connections}, {NULL, monitor}, {"http-request", request_rule},
 		{NULL, stats}, {"redirect", end_request}, {"use_backend", use_backend},
-		{NULL, forward}};
+		{NULL, forward_for}, {NULL, forward}, {"stats-http-request", request_rule},
+		{NULL, stats_auth}, {NULL, stats_page}};
 	struct haproxy *h = b->l->h;
 
 	while (!b->done) {
@@ -532,11 +635,36 @@ void hap_http_timeouts(struct hap_listener *l, const struct hap_section *backend
 	conf_duration(to, "tunnel", hap_tunnel_timeout(l, backend));
 }
 
+/* HAProxy passes a client's forwarding headers on, and adds only those that it is told to. */
+static void set_defaults(struct hap_listener *l)
+{
+	struct haproxy *h = l->h;
+	const struct hap_line *line = hap_peek(h, l->frontend, "option forwardfor");
+	bool is_plain = line && !hap_mentions(h, "X-Forwarded-For") && !hap_mentions(h, "set-src");
+
+	for (const struct hap_section *s = h->sections; s && is_plain; s = s->next)
+		is_plain = !(line = hap_peek(h, s, "option forwardfor")) || line->n == 2;
+	conf_bool(l->conf, "pass_forwarded", true);
+	conf_keep(conf_list(l->conf, "forwarded_headers"));
+	if (is_plain)
+		conf_append(l->conf, "forwarded_headers", "X-Forwarded-For");
+	if ((line = hap_find(h, l->frontend, "option forwarded"))) {
+		conf_append(l->conf, "forwarded_headers", "Forwarded");
+		hap_note(h, line, "Forwarded also names the host, and replaces the client's");
+	}
+	if (conf_find(conf_find(l->conf, "tls"), "client_ca")) {
+		hap_set_header(h, l->conf, false, "X-Forwarded-Client-Subject", NULL);
+		hap_set_header(h, l->conf, false, "X-Forwarded-Client-Fingerprint", NULL);
+	}
+	if (!hap_mentions(h, "abortonclose"))
+		conf_bool(l->conf, "abort_on_close", false);
+}
+
 void hap_http(struct hap_listener *l)
 {
 	struct haproxy *h = l->h;
 	const struct hap_section *usual = hap_default_backend(h, l->frontend);
-	const struct hap_line *first = hap_next(h, l->frontend, NULL, "use_backend");
+	const struct hap_line *first = hap_peek(h, l->frontend, "use_backend");
 	struct branch b = {.l = l,
 		.section = l->frontend,
 		.match = hap_constant(true),
@@ -549,6 +677,7 @@ void hap_http(struct hap_listener *l)
 	conf_duration(timeouts, "request",
 		request ? request : hap_timeout(h, l->frontend, "client", HAP_DAY_MS));
 	hap_http_timeouts(l, usual ? usual : l->frontend, timeouts);
+	set_defaults(l);
 	l->routes = conf_list(conf_new(h->a), "routes");
 	walk(&b);
 	hap_order_routes(l);

@@ -1,6 +1,7 @@
-/* The parts of the HAProxy importer. The files are parsed into sections of lines. Translators look
- * up the lines that they understand, which marks them as used, and directives.c reports the rest.
- * All memory belongs to the import's arena. */
+/* The parts of the HAProxy importer. The files are parsed into sections of lines. Translators take
+ * the words that they translate, with hap_find(), hap_word(), hap_option() and hap_flag(), and
+ * directives.c reports every other word. Reading line->w takes nothing. All memory belongs to the
+ * import's arena. */
 #ifndef CTL_IMPORT_HAPROXY_INTERNAL_H
 #define CTL_IMPORT_HAPROXY_INTERNAL_H
 
@@ -28,10 +29,13 @@ struct hap_line {
 	struct import_place at;
 	struct hap_section *section;
 	const char **w; /* n words, followed by several empty ones */
+	bool *taken;	/* for each word */
 	size_t n;
 	const char *unset; /* an environment variable that was left unexpanded */
 	bool negated;	   /* began with "no" */
 	bool used;
+	bool overridden;	/* by a later line, for at least one section */
+	bool hits, misses;	/* its condition can hold, or cannot, for some traffic */
 	bool deferred;		/* aegislb will expand `unset` */
 	struct hap_term *terms; /* caches: the line's condition, its ACL, its password hash */
 	struct hap_test *test;
@@ -69,11 +73,11 @@ struct hap_listener {
 	bool http, tls;
 	unsigned port; /* the first one */
 	bool several_ports;
-	bool unusual_port;   /* not 80 or 443, so clients put it in the Host header */
-	const char *sni;     /* TCP mode: the server name to assume, or NULL for none */
-	bool hello;	     /* TCP mode: assume that the client starts TLS */
-	struct conf *routes; /* HTTP mode: in first-match order */
-	size_t n_routes;
+	bool unusual_port;	/* not 80 or 443, so clients put it in the Host header */
+	const char *sni, *alpn; /* TCP mode: the server name and protocol to assume, or NULL */
+	bool hello;		/* TCP mode: assume that the client starts TLS */
+	struct conf *routes;	/* HTTP mode: in first-match order */
+	size_t n_routes, n_combinations;
 	/* What untranslated rules change. A later test on one of these is untranslatable too. */
 	bool source_unknown, path_unknown;
 	struct conf *unknown_headers; /* a list of names */
@@ -114,7 +118,7 @@ bool hap_is(const struct hap_line *line, const char *words);
 /* Accounts for work, and abandons the import when there is too much of it. */
 void hap_spend(struct haproxy *h, size_t steps);
 
-/* Iterates over the lines that start with `words`, those of `defaults` first. */
+/* Iterates over the lines that start with `words`, those of `defaults` first, and takes `words`. */
 struct hap_line *hap_next(
 	struct haproxy *h, const struct hap_section *s, struct hap_line *after, const char *words);
 #define HAP_EACH(line, h, s, words)                                                                \
@@ -124,8 +128,31 @@ struct hap_line *hap_next(
 /* Returns the last such line, or NULL if there is none or "no" cancels it. */
 struct hap_line *hap_find(struct haproxy *h, const struct hap_section *s, const char *words);
 
-/* Returns the word after the last `option` from word `from` on, or NULL. The line may be NULL. */
-const char *hap_option(const struct hap_line *line, size_t from, const char *option);
+/* Does the same, and takes nothing. */
+struct hap_line *hap_peek(struct haproxy *h, const struct hap_section *s, const char *words);
+
+/* Returns the section or nearest `defaults` that has one of the keywords, without what it inherits.
+ * Such directives replace those of `defaults`. The result is empty if there is none. */
+const struct hap_section *hap_nearest(
+	struct haproxy *h, const struct hap_section *s, const char *keywords);
+
+/* Tests whether any word of the configuration contains the text, in any case. */
+bool hap_mentions(struct haproxy *h, const char *text);
+
+/* Takes and returns word i. */
+const char *hap_word(const struct hap_line *line, size_t i);
+
+/* Takes the words from `from` on. */
+void hap_take_rest(const struct hap_line *line, size_t from);
+
+/* These search the words from `from` up to the condition, and take what they find. The line may be
+ * NULL. hap_option() returns the word after the last of `options`, a hap_among() list, or NULL.
+ * hap_flag() tests for a word that a later "no-FLAG" does not cancel. */
+const char *hap_option(const struct hap_line *line, size_t from, const char *options);
+bool hap_flag(const struct hap_line *line, size_t from, const char *flag);
+
+/* Takes the flags, and the options with their values, that have no effect on this line. */
+void hap_skip(const struct hap_line *line, size_t from, const char *flags, const char *options);
 
 /* Returns the section, or NULL. HAP_BACKEND also finds a `listen`. */
 struct hap_section *hap_section(struct haproxy *h, enum hap_kind kind, const char *name);
@@ -215,8 +242,11 @@ size_t hap_condition_start(const struct hap_line *line);
 
 const struct conf *hap_condition(struct hap_query *q, struct hap_line *line);
 
-/* Adds the patterns that the line's condition compares with the TLS server name to `names`.
- * Returns whether it looks at the TLS handshake at all. */
+/* Records whether the line's rule applies to the traffic at hand, and returns `match`. */
+const struct conf *hap_tested(struct hap_line *line, const struct conf *match);
+
+/* Adds the patterns that the line's condition compares with the TLS server name and ALPN
+ * to the lists `sni` and `alpn` of `names`. Returns whether it looks at the TLS handshake at all. */
 bool hap_server_names(struct haproxy *h, struct hap_line *line, struct conf *names);
 
 /* Translates a test on a string or address. Sets *problem if that is impossible. */
@@ -239,7 +269,11 @@ const char *hap_template(
 bool hap_set_header(struct haproxy *h, struct conf *route, bool response, const char *name,
 	const char *template);
 
-/* Applies set-header, add-header or del-header. Returns false after reporting a failure. */
+/* Adds a line after any that the header has. Returns its settings, or NULL. */
+struct conf *hap_add_header(struct haproxy *h, struct conf *route, bool response, const char *name,
+	const char *template);
+
+/* Applies a rule that edits a header. Returns false after reporting a failure. */
 bool hap_edit_header(struct hap_listener *l, struct conf *route, const struct hap_line *line);
 
 /* Applies the section's "http-response" or "http-after-response" rules. */
@@ -249,6 +283,12 @@ void hap_edit_response(
 /* Applies set-path, replace-path, set-uri or replace-uri. Returns false after reporting a failure. */
 bool hap_rewrite(struct haproxy *h, struct conf *route, const struct hap_line *line);
 
+/* Returns an expression that replaces the whole subject if `regex` matches, as HAProxy does. */
+const char *hap_whole_match(struct haproxy *h, const char *regex);
+
+/* Returns `text` with ${1} for \1, or NULL if it has variables or does not fit `regex`. */
+const char *hap_replacement(struct haproxy *h, const char *regex, const char *text);
+
 /* Returns the `rewrite` group for a change of path that follows the route's earlier ones. */
 struct conf *hap_next_rewrite(struct haproxy *h, struct conf *route, const struct hap_line *line);
 
@@ -257,12 +297,12 @@ const char *hap_middleware(struct haproxy *h, const char *name, const struct con
 
 /* Responds with the status, and with the section's errorfile for it. */
 void hap_respond_error(
-	struct haproxy *h, struct conf *route, const struct hap_section *s, long status);
+	struct hap_listener *l, struct conf *route, const struct hap_section *s, long status);
 
 /* Applies deny, return, redirect and the like. Returns false after reporting a failure. */
 bool hap_respond(struct hap_listener *l, struct conf *route, const struct hap_line *line);
 
-void hap_error_pages(struct haproxy *h, struct conf *route, const struct hap_section *s);
+void hap_error_pages(struct hap_listener *l, struct conf *route, const struct hap_section *s);
 
 /* Serves the status page from the route. */
 void hap_status_page(struct haproxy *h, struct conf *route);
@@ -289,10 +329,12 @@ bool hap_limit(struct hap_listener *l, struct conf *route, const struct hap_line
 const char *hap_backend(struct hap_listener *l, struct hap_section *s);
 
 #define HAP_CHECK_OPTIONS                                                                          \
-	"httpchk|tcp-check|ssl-hello-chk|redis-check|mysql-check|pgsql-check|smtpchk|ldap-check"
+	"httpchk|tcp-check|ssl-hello-chk|redis-check|mysql-check|pgsql-check|smtpchk|ldap-check|"  \
+	"external-check"
 
-/* Tests a server option that "no-" can turn off again. */
-bool hap_flag(const struct hap_line *server, const char *flag);
+/* Sets `tcp_keepalive` for a side, "cli" or "srv". */
+void hap_keepalive(
+	struct haproxy *h, const struct hap_section *s, const char *side, struct conf *to);
 
 /* Fills `health`. `server` holds all options of a checked server, from its fourth word on. */
 void hap_health(struct haproxy *h, const struct hap_section *s, const struct hap_line *server,
@@ -334,7 +376,10 @@ void hap_order_routes(struct hap_listener *l);
 /* Moves settings that several routes repeat into named middleware. */
 void hap_share_middleware(struct haproxy *h);
 
-/* Reports the lines that no translator used. */
+/* Reports the words of a translated line that no translator took. */
+void hap_report_words(struct haproxy *h, const struct hap_line *line);
+
+/* Reports the lines and words that no translator took. */
 void hap_report_rest(struct haproxy *h);
 
 #endif

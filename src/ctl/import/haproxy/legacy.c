@@ -5,13 +5,16 @@
 static void replace(struct haproxy *h, struct hap_line *line, size_t old, const char *const *words)
 {
 	const char **all = arena_array(h->a, line->n + 4, sizeof(*all));
+	const struct hap_line *copy;
 	size_t n = 0;
 
 	while (*words)
 		all[n++] = *words++;
 	for (size_t i = old; i < line->n; i++)
 		all[n++] = line->w[i];
-	line->w = hap_add_line(h, NULL, line->at, all, n)->w;
+	copy = hap_add_line(h, NULL, line->at, all, n);
+	line->w = copy->w;
+	line->taken = copy->taken;
 	line->n = n;
 }
 
@@ -58,6 +61,10 @@ void hap_modernize(struct haproxy *h, struct hap_line *line)
 					 : "client");
 	else if (hap_among(word, "redispatch|redisp"))
 		REPLACE(1, "option", "redispatch");
+	else if (hap_is(line, "stats http-request")) /* so that the action is the second word */
+		REPLACE(2, "stats-http-request");
+	else if (hap_eq(word, "compression") && hap_among(line->w[1], "algo-res|type-res"))
+		REPLACE(2, word, line->w[1][0] == 'a' ? "algo" : "type");
 	else if (hap_eq(word, "block"))
 		REPLACE(1, "http-request", "deny");
 	else if (hap_among(word, "reqrep|reqirep"))

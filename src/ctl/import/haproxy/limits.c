@@ -25,7 +25,7 @@ static uint64_t period_of(struct haproxy *h, const struct hap_line *tracker, con
 {
 	const char *name = hap_option(tracker, 2, "table");
 	const struct hap_section *s = name ? hap_section(h, HAP_BACKEND, name) : tracker->section;
-	const struct hap_line *table = s ? hap_find(h, s, "stick-table") : NULL;
+	const struct hap_line *table = s ? hap_peek(h, s, "stick-table") : NULL;
 
 	for (size_t i = 0; table && i < table->n; i++) {
 		const char *p = strstr(table->w[i], rate);

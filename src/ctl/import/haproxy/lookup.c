@@ -1,4 +1,6 @@
 /* Finds directives and reads their values. */
+#include "config-build.h"
+
 #include "ctl/import/haproxy/internal.h"
 
 #include <arpa/inet.h>
@@ -43,7 +45,7 @@ void hap_spend(struct haproxy *h, size_t steps)
 		longjmp(h->too_complex, 1);
 }
 
-struct hap_line *hap_next(
+static struct hap_line *next_line(
 	struct haproxy *h, const struct hap_section *s, struct hap_line *after, const char *words)
 {
 	const struct hap_section *done = after ? after->section : NULL;
@@ -54,12 +56,10 @@ struct hap_line *hap_next(
 
 		for (; line; line = line->next) {
 			hap_spend(h, 1);
-			if (hap_is(line, words)) {
-				line->used = true;
+			if (hap_is(line, words))
 				return line;
-			}
 		}
-		if (done == s)
+		if (done && done->head == s->head) /* `s` may be a copy */
 			return NULL;
 		for (; next->defaults != done; next = next->defaults)
 			hap_spend(h, 1);
@@ -68,21 +68,109 @@ struct hap_line *hap_next(
 	}
 }
 
-struct hap_line *hap_find(struct haproxy *h, const struct hap_section *s, const char *words)
+static struct hap_line *take(struct hap_line *line, const char *words)
+{
+	for (size_t i = 0; line && words; words = strchr(words + 1, ' '))
+		line->used = line->taken[i++] = true;
+	return line;
+}
+
+struct hap_line *hap_next(
+	struct haproxy *h, const struct hap_section *s, struct hap_line *after, const char *words)
+{
+	return take(next_line(h, s, after, words), words);
+}
+
+struct hap_line *hap_peek(struct haproxy *h, const struct hap_section *s, const char *words)
 {
 	struct hap_line *last = NULL;
 
-	HAP_EACH(line, h, s, words)
-	last = line;
+	for (struct hap_line *line; (line = next_line(h, s, last, words));)
+		last = line;
 	return last && !last->negated ? last : NULL;
 }
 
-const char *hap_option(const struct hap_line *line, size_t from, const char *option)
+struct hap_line *hap_find(struct haproxy *h, const struct hap_section *s, const char *words)
 {
-	for (size_t i = line ? line->n : 0; i > from; i--)
-		if (hap_eq(line->w[i - 1], option))
-			return line->w[i];
-	return NULL;
+	struct hap_line *last = hap_peek(h, s, words), *line = NULL;
+
+	while ((line = next_line(h, s, line, words)) != last && line)
+		line->overridden = true;
+	return take(last, words);
+}
+
+const struct hap_section *hap_nearest(
+	struct haproxy *h, const struct hap_section *s, const char *keywords)
+{
+	struct hap_section *own = arena_alloc(h->a, sizeof(*own));
+
+	for (hap_spend(h, sizeof(*own)); s && !own->first; s = s->defaults)
+		for (const struct hap_line *line = s->first; line; line = line->next) {
+			hap_spend(h, 1);
+			if (hap_among(line->w[0], keywords))
+				*own = *s;
+		}
+	own->defaults = NULL;
+	return own;
+}
+
+bool hap_mentions(struct haproxy *h, const char *text)
+{
+	for (const struct hap_section *s = h->sections; s; s = s->next)
+		for (const struct hap_line *line = s->first; line; line = line->next)
+			for (size_t i = 1; i < line->n; i++) {
+				hap_spend(h, 1);
+				if (strcasestr(line->w[i], text))
+					return true;
+			}
+	return false;
+}
+
+const char *hap_word(const struct hap_line *line, size_t i)
+{
+	line->taken[i] = true;
+	return line->w[i];
+}
+
+void hap_take_rest(const struct hap_line *line, size_t from)
+{
+	while (from < line->n)
+		line->taken[from++] = true;
+}
+
+const char *hap_option(const struct hap_line *line, size_t from, const char *options)
+{
+	const char *value = NULL;
+
+	for (size_t i = from, end = line ? hap_condition_start(line) : 0; i < end; i++) {
+		if (!hap_among(line->w[i], options))
+			continue;
+		hap_word(line, i);
+		value = hap_word(line, ++i);
+	}
+	return value;
+}
+
+bool hap_flag(const struct hap_line *line, size_t from, const char *flag)
+{
+	bool on = false;
+
+	for (size_t i = from, end = line ? hap_condition_start(line) : 0; i < end; i++) {
+		const char *word = line->w[i];
+
+		if (hap_among(word, "cookie|name"))
+			i++; /* the value can be any word */
+		else if (hap_eq(word, flag) || (hap_starts(word, "no-") && hap_eq(word + 3, flag)))
+			on = hap_eq(hap_word(line, i), flag);
+	}
+	return on;
+}
+
+void hap_skip(const struct hap_line *line, size_t from, const char *flags, const char *options)
+{
+	hap_option(line, from, options);
+	for (size_t i = from; i < line->n; i++)
+		line->taken[i] |= hap_among(line->w[i], flags);
 }
 
 struct hap_section *hap_section(struct haproxy *h, enum hap_kind kind, const char *name)
@@ -100,10 +188,10 @@ struct hap_section *hap_section(struct haproxy *h, enum hap_kind kind, const cha
 void hap_report(struct haproxy *h, enum import_verdict verdict, const struct hap_line *line,
 	const char *fmt, ...)
 {
-	bool two =
-		line->n > 1 &&
-		hap_among(line->w[0], "option|timeout|stats|http-*|tcp-*|server|acl|bind|balance|"
-				      "frontend|backend|listen|use_backend|errorfile|filter");
+	bool two = line->n > 1 &&
+		   hap_among(line->w[0],
+			   "option|timeout|stats*|compression|http-*|tcp-*|server|acl|bind|balance|"
+			   "frontend|backend|listen|use_backend|errorfile|filter");
 	char message[400];
 	va_list ap;
 
@@ -111,6 +199,9 @@ void hap_report(struct haproxy *h, enum import_verdict verdict, const struct hap
 	vsnprintf(message, sizeof(message), fmt, ap);
 	va_end(ap);
 	hap_spend(h, sizeof(message));
+	/* The finding covers the line, unless the line is a list of independent options. */
+	if (verdict != IMPORT_NOTE && !hap_among(line->w[0], "server|bind|cookie"))
+		hap_take_rest(line, 0);
 	import_report(h->im, verdict, line->at, "%.60s%s%.60s: %s", line->w[0], two ? " " : "",
 		two ? line->w[1] : "", message);
 }
@@ -163,7 +254,7 @@ uint64_t hap_timeout(struct haproxy *h, const struct hap_section *s, const char 
 {
 	const struct hap_line *line = hap_find(h, s, arena_printf(h->a, "timeout %s", name));
 
-	return line ? hap_duration(h, line, line->w[2], max) : 0;
+	return line ? hap_duration(h, line, hap_word(line, 2), max) : 0;
 }
 
 const char *hap_network(struct haproxy *h, const char *text)
@@ -210,8 +301,9 @@ void hap_address(struct haproxy *h, struct conf *parent, const char *key, struct
 const char *hap_tls_path(struct haproxy *h, const char *base, const char *path)
 {
 	const struct hap_line *line = hap_find(h, h->global, base);
+	const char *dir = line ? hap_word(line, 1) : NULL;
 
-	return line && path[0] != '/' ? arena_printf(h->a, "%s/%s", line->w[1], path) : path;
+	return dir && path[0] != '/' ? arena_printf(h->a, "%s/%s", dir, path) : path;
 }
 
 const char *hap_read(struct haproxy *h, const struct hap_line *line, const char *path)

@@ -32,6 +32,14 @@ static struct hap_line *insert(struct haproxy *h, struct hap_line *after,
 	return after->next = line;
 }
 
+static bool has_alternatives(const struct hap_line *rule)
+{
+	for (size_t i = 2; i < rule->n; i++)
+		if (hap_eq(rule->w[i], "||") || hap_among(rule->w[i], "or|OR|Or"))
+			return true;
+	return false;
+}
+
 static void expand(struct haproxy *h, struct hap_line *rule)
 {
 	const char *map = strstr(rule->w[1], ",map"), *text, *fetch;
@@ -41,7 +49,7 @@ static void expand(struct haproxy *h, struct hap_line *rule)
 	size_t n = 0;
 
 	if (!map || !hap_ends(map, ")]") || hap_eq(rule->w[2], "unless") ||
-		hap_option(rule, 2, "||") || hap_option(rule, 2, "or") ||
+		has_alternatives(rule) ||
 		(sscanf(map, ",map(%255[^,)],%63[^)]", path, fallback) < 1 &&
 			sscanf(map, ",map_%3[a-z](%255[^,)],%63[^)]", method, path, fallback) <
 				2) ||
@@ -68,6 +76,7 @@ static void expand(struct haproxy *h, struct hap_line *rule)
 	hap_note(h, rule, "the entries of %s are copied into the configuration", path);
 	rule->w[0] = "";
 	rule->used = true;
+	hap_take_rest(rule, 0);
 }
 
 void hap_expand_maps(struct haproxy *h, struct hap_section *frontend)

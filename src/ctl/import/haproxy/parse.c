@@ -133,6 +133,7 @@ struct hap_line *hap_add_line(struct haproxy *h, struct hap_section *s, struct i
 	hap_spend(h, 100 + 20 * n);
 	*line = (struct hap_line){.at = at, .section = s, .n = n};
 	line->w = arena_array(h->a, n + PADDING, sizeof(*line->w));
+	line->taken = arena_array(h->a, n + PADDING, sizeof(*line->taken));
 	for (size_t i = 0; i < n + PADDING; i++) {
 		line->w[i] = i < n ? arena_strdup(h->a, words[i]) : "";
 		hap_spend(h, strlen(line->w[i]));
@@ -175,8 +176,10 @@ static bool begin_section(struct parser *p)
 	else if (!*s->name && kind != HAP_OTHER)
 		p->error = "the section has no name";
 	p->last = p->last->next = s;
+	hap_word(s->head, 0);
+	hap_word(s->head, 1);
 	if ((kind == HAP_FRONTEND || kind == HAP_LISTEN) && strchr(s->head->w[2], ':'))
-		hap_add_line(h, s, p->at, (const char *[]){"bind", s->head->w[2]}, 2);
+		hap_add_line(h, s, p->at, (const char *[]){"bind", hap_word(s->head, 2)}, 2);
 	return true;
 }
 

@@ -12,7 +12,7 @@ enum { VALUES_MAX = 1024, ALTERNATION_MAX = 2000 };
 /* Collects alternatives as the members of an `any` list. */
 struct builder {
 	struct haproxy *h;
-	const struct hap_listener *l;
+	struct hap_listener *l;
 	const struct hap_test *t;
 	struct conf *any, *values;
 	const char *key, *field, *problem;
@@ -255,12 +255,17 @@ static bool test_edited(struct builder *b, const struct conf *edits, bool *resul
 
 	if (strcasecmp(b->t->argument, "host") == 0)
 		set = value = conf_find(conf_find(edits, "rewrite"), "host");
+	if (strcasecmp(b->t->argument, "host") == 0 && set && set->text[0] == '{')
+		return false; /* only the port is gone */
 	if (!set && !hap_listed(conf_find(headers, "request_remove"), b->t->argument))
 		return false;
-	if (set && (!value || b->t->method == HAP_DOM || b->t->no_port))
+	if (set && (!value || conf_find(set, "regex") ||
+			   hap_listed(&(struct conf){.first = set->key ? NULL : set->next},
+				   b->t->argument) ||
+			   b->t->method == HAP_DOM || b->t->no_port))
 		b->problem = "tests a header that an earlier rule computes";
 	*result = matches(b, value ? value->text : NULL, b->t->any_case);
-	return true;
+	return *result || !conf_find(set, "add");
 }
 
 /* Handles the counts that mean "present" or "absent". Returns like build_http(). */
@@ -269,15 +274,16 @@ static bool count_headers(struct builder *b, const struct conf *edits)
 	const struct conf *headers = conf_find(edits, "headers");
 	const struct hap_test *t = b->t;
 	bool absent = hap_compare(t, 0),
-	     set = hap_listed(conf_find(headers, "request_set"), t->argument);
+	     set = hap_listed(conf_find(headers, "request_set"), t->argument) &&
+		   !conf_find(hap_listed(conf_find(headers, "request_set"), t->argument), "regex");
 	struct conf *match;
 
-	if (set || hap_listed(conf_find(headers, "request_remove"), t->argument))
-		return hap_compare(t, set);
 	for (long n = 1; n <= 100; n++)
 		if (hap_compare(t, n) == absent || !*t->argument ||
 			!http_is_all(span_str(t->argument), HTTP_BYTE_TOKEN))
 			b->problem = "aegislb can only test whether a header is present";
+	if (set || hap_listed(conf_find(headers, "request_remove"), t->argument))
+		return hap_compare(t, set);
 	match = conf_group(b->any, NULL);
 	if (absent)
 		match = conf_group(conf_list(match, "not"), NULL);
@@ -302,7 +308,7 @@ static bool build_http(struct builder *b, const struct conf *edits)
 	if (header && test_edited(b, edits, &result))
 		return result;
 	if (header && strcasecmp(t->argument, "host") == 0) {
-		add_hosts(b, t->no_port);
+		add_hosts(b, t->no_port || conf_find(conf_find(edits, "rewrite"), "host"));
 	} else if (t->no_port) {
 		b->problem = "this converter is supported only for the Host header";
 	} else if (header || hap_among(t->fetch, "cook|cookie|urlp|url_param")) {
@@ -332,6 +338,43 @@ static bool build_http(struct builder *b, const struct conf *edits)
 	return false;
 }
 
+/* Handles the tests for "at least N servers are up", and their opposites. */
+static void count_servers(struct builder *b)
+{
+	const struct hap_test *t = b->t;
+	char *name = arena_strdup(b->h->a, t->argument), *slash = strchr(name, '/');
+	const char *server = hap_eq(t->fetch, "nbsrv") ? NULL
+			     : slash		       ? slash + 1
+						       : t->argument,
+		   *backend;
+	struct conf *match = conf_group(b->any, NULL);
+	bool absent = hap_compare(t, 0);
+	struct hap_section *s;
+	long least = 1, most = server ? 1 : 100;
+
+	name[server ? slash ? slash - name : 0 : (long)strlen(name)] = '\0';
+	s = *name ? hap_section(b->h, HAP_BACKEND, name) : t->line->section;
+	backend = s ? hap_backend(b->l, s) : NULL;
+	while (least <= most && hap_compare(t, least) == absent)
+		least++;
+	for (long n = least; n <= most; n++)
+		backend = hap_compare(t, n) == absent ? NULL : backend;
+	if (!backend || least > most ||
+		(server && !hap_listed(conf_find(s->backend, "servers"), server))) {
+		b->problem = "expected a backend with servers, and a lower or upper bound on their "
+			     "number";
+		return;
+	}
+	s->reached = true;
+	match = conf_group(
+		conf_list(absent ? conf_group(conf_list(match, "not"), NULL) : match, "up"), NULL);
+	conf_string(match, "backend", backend);
+	if (server)
+		conf_string(match, "server", server);
+	if (least > 1)
+		conf_int(match, "at_least", least);
+}
+
 static bool is_unknown(const struct hap_listener *l, const struct hap_test *t)
 {
 	if (hap_among(t->fetch, "hdr|fhdr|hdr_cnt"))
@@ -348,6 +391,9 @@ const struct conf *hap_patterns(
 	struct conf *match;
 	bool always = false;
 
+	if (!b.l->http && hap_among(t->fetch, "ssl_alpn|ssl_fc_alpn") && t->method == HAP_STR)
+		return hap_constant(matches(
+			&b, b.l->tls == hap_eq(t->fetch, "ssl_fc_alpn") ? b.l->alpn : NULL, false));
 	if (!b.l->http && hap_among(t->fetch, "ssl_sni|ssl_fc_sni")) {
 		always = matches_server_name(&b);
 		*problem = b.problem;
@@ -360,6 +406,8 @@ const struct conf *hap_patterns(
 		b.problem = "tests a value that an untranslated rule changes";
 	else if (hap_eq(t->fetch, "src") && t->method == HAP_STR)
 		add_networks(&b);
+	else if (b.l->http && hap_among(t->fetch, "nbsrv|srv_is_up"))
+		count_servers(&b);
 	else if (b.l->http)
 		always = build_http(&b, q->edits);
 	else

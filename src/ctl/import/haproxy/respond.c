@@ -5,6 +5,7 @@
 #include "http/bytes.h"
 
 #include <stdlib.h>
+#include <strings.h>
 
 enum { BODY_MAX = 1 << 20, STATUS_PORT = 18081 };
 
@@ -13,82 +14,120 @@ static bool is_media_type(const char *text)
 	return *text && strlen(text) < HAP_TEXT_MAX && http_is_text(span_str(text));
 }
 
-/* Copies the body and type of a raw HTTP response. Returns its status, or 0. */
-static long read_error_file(
-	struct haproxy *h, const struct hap_line *line, const char *path, struct conf *to)
+/* Copies the header at the start of `text`. Returns false if that is impossible. */
+static bool copy_header(struct haproxy *h, const char *text, struct conf *to, struct conf *edits)
 {
-	const char *text = hap_read(h, line, path), *body = text ? strstr(text, "\n\n") : NULL,
-		   *type;
+	size_t n = strcspn(text, ":\n");
+	const char *name = arena_printf(h->a, "%.*s", (int)n, text),
+		   *value = text + n + strspn(text + n, ": \t");
+
+	value = arena_printf(h->a, "%.*s", (int)strcspn(value, "\n"), value);
+	if (!strcasecmp(name, "Connection") || !strcasecmp(name, "Content-Length"))
+		return true;
+	if (!is_media_type(value) || strchr(value, '{'))
+		return false;
+	return strcasecmp(name, "Content-Type") ? hap_add_header(h, edits, true, name, value)
+						: conf_string(to, "type", value);
+}
+
+/* Copies a raw HTTP response: its status, type and body into `to`, and its other headers into the
+ * route `edits`. Returns false if it cannot be read. */
+static bool read_error_file(struct haproxy *h, const struct hap_line *line, const char *path,
+	struct conf *to, struct conf *edits)
+{
+	const char *text = hap_read(h, line, path), *body = text ? strstr(text, "\n\n") : NULL;
 	long status = body && hap_starts(text, "HTTP/1.") && body > text + 8
 			      ? strtol(text + 8, NULL, 10)
 			      : 0;
 
 	if (status < 200 || status > 599 || status == 204 || status == 304 ||
-		strlen(body) > BODY_MAX)
-		return 0;
-	type = strcasestr(text, "\nContent-Type:");
-	if (type && type < body) {
-		type += strlen("\nContent-Type:");
-		type += strspn(type, " ");
-		type = arena_printf(h->a, "%.*s", (int)strcspn(type, "\n"), type);
-		if (is_media_type(type))
-			conf_string(to, "type", type);
-	}
-	conf_string(to, "body", body + 2);
-	return status;
-}
-
-/* The pages that come with HAProxy only restate the status. */
-static bool is_stock_page(struct haproxy *h, const struct hap_line *line)
-{
-	const char *text = hap_read(h, line, line->w[2]);
-
-	if (!hap_ends(line->w[2], arena_printf(h->a, "/errors/%s.http", line->w[1])) ||
-		(text && !strstr(text, "<html><body><h1>")))
+		strlen(body) > BODY_MAX) {
+		hap_differs(h, line, "cannot read an HTTP response from %.200s", path);
 		return false;
-	hap_unnecessary(h, line, "taken to be HAProxy's stock page; aegislb has its own");
+	}
+	conf_int(to, "status", status);
+	for (text = strchr(text, '\n'); text < body; text = strchr(text + 1, '\n'))
+		if (!copy_header(h, text + 1, to, edits))
+			hap_differs(h, line, "cannot send a header of %.200s", path);
+	conf_string(to, "body", body + 2);
 	return true;
 }
 
-static const struct hap_line *custom_page(
-	struct haproxy *h, const struct hap_section *s, long status)
+/* Tests for the pages that come with HAProxy, which only restate the status. */
+static bool is_stock_page(struct haproxy *h, const struct hap_line *line)
 {
-	const struct hap_line *line = hap_find(h, s, arena_printf(h->a, "errorfile %ld", status));
+	static const uint32_t hashes[] = {0xe531751f, 0xe450441d, 0xc172dff7, 0x879ef3b1,
+		0xabf9c9e4, 0x5c28c394, 0xdc18c668}; /* FNV-1a of each file */
+	const char *text = hap_read(h, line, line->w[2]);
+	uint32_t hash = 0x811c9dc5;
 
-	return line && !is_stock_page(h, line) ? line : NULL;
+	if (!text && hap_ends(line->w[2], arena_printf(h->a, "/errors/%s.http", line->w[1]))) {
+		hap_note(h, line, "cannot read it, and takes it to be HAProxy's stock page");
+		return true;
+	}
+	for (; text && *text; text++)
+		hash = (hash ^ (unsigned char)*text) * 0x1000193;
+	for (size_t i = 0; i < sizeof(hashes) / sizeof(hashes[0]); i++)
+		if (hash == hashes[i] &&
+			hap_ends(line->w[2], arena_printf(h->a, "%s.http", line->w[1]))) {
+			hap_unnecessary(
+				h, line, "this is HAProxy's stock page; aegislb has its own");
+			return true;
+		}
+	return false;
+}
+
+/* Returns the errorfile line of the section, or else of the frontend. NULL means a stock page. */
+static const struct hap_line *custom_page(
+	struct hap_listener *l, const struct hap_section *s, long status)
+{
+	const char *words = arena_printf(l->h->a, "errorfile %ld", status);
+	const struct hap_line *line =
+		hap_find(l->h, hap_peek(l->h, s, words) ? s : l->frontend, words);
+
+	if (line)
+		hap_word(line, 2);
+	return line && !is_stock_page(l->h, line) ? line : NULL;
 }
 
 void hap_respond_error(
-	struct haproxy *h, struct conf *route, const struct hap_section *s, long status)
+	struct hap_listener *l, struct conf *route, const struct hap_section *s, long status)
 {
-	const struct hap_line *page = custom_page(h, s, status);
+	const struct hap_line *page = custom_page(l, s, status);
 	struct conf *respond = conf_group(route, "respond");
 
 	conf_int(respond, "status", status);
-	if (page && (status = read_error_file(h, page, page->w[2], respond)))
-		conf_int(respond, "status", status);
-	else if (page)
-		hap_differs(h, page, "cannot read an HTTP response from %.200s", page->w[2]);
+	if (page)
+		read_error_file(l->h, page, page->w[2], respond, route);
 }
 
-void hap_error_pages(struct haproxy *h, struct conf *route, const struct hap_section *s)
+void hap_error_pages(struct hap_listener *l, struct conf *route, const struct hap_section *s)
 {
-	HAP_EACH(line, h, s, "errorfile")
-	{
-		long status = hap_integer(line->w[1]);
-		struct conf *page = conf_new(h->a);
+	static const long statuses[] = {400, 408, 401, 429, 500, 502, 503, 504};
+	struct haproxy *h = l->h;
 
-		if (custom_page(h, s, status) != line || status == 403 || status == 429 ||
-			status == 200)
+	for (size_t i = 0; i < sizeof(statuses) / sizeof(statuses[0]); i++) {
+		const struct hap_line *line = custom_page(l, s, statuses[i]);
+		struct conf *page = conf_new(h->a), *edits = conf_new(h->a);
+
+		if (!line)
 			continue;
-		conf_int(conf_list(page, "statuses"), NULL, status);
-		if (status < 502 || status > 504 ||
-			read_error_file(h, line, line->w[2], page) != status) {
-			hap_differs(h, line, "aegislb sends its own page; see error_pages");
+		if (i < 2) {
+			hap_note(h, line,
+				"a malformed or incomplete request gets aegislb's own page");
 			continue;
 		}
+		conf_int(conf_list(page, "statuses"), NULL, statuses[i]);
+		conf_bool(page, "local_only", true);
+		if (!read_error_file(h, line, line->w[2], page, edits))
+			continue;
+		for (struct conf *c =
+				conf_list(conf_group(edits, "headers"), "response_set")->first;
+			c; c = c->next) {
+			conf_remove(c, "add");
+			conf_copy(conf_list(page, "headers"), NULL, c);
+		}
 		conf_copy(conf_list(route, "error_pages"), NULL, page);
-		hap_differs(h, line, "the page also replaces a server's own %ld responses", status);
 	}
 }
 
@@ -107,17 +146,17 @@ static const char *constant_text(const char *format)
 static bool respond_option(
 	struct hap_listener *l, struct conf *route, const struct hap_line *line, size_t i)
 {
-	const char *option = line->w[i], *value = line->w[i + 1];
+	const char *option = hap_word(line, i), *value = hap_word(line, i + 1);
 	struct conf *respond = conf_group(route, "respond");
 	struct haproxy *h = l->h;
 
 	if (hap_eq(option, "hdr")) {
-		const char *template = hap_template(l, route, line->w[i + 2]);
+		const char *template = hap_template(l, route, hap_word(line, i + 2));
 
-		return template && hap_set_header(h, route, true, value, template);
+		return template && hap_add_header(h, route, true, value, template);
 	}
 	if (hap_eq(option, "errorfile"))
-		return read_error_file(h, line, value, respond);
+		return read_error_file(h, line, value, respond, route);
 	if (hap_among(option, "file|lf-file"))
 		value = hap_read(h, line, value);
 	if (hap_starts(option, "lf-"))
@@ -147,10 +186,11 @@ static bool respond(struct hap_listener *l, struct conf *route, const struct hap
 			status);
 		status = 200;
 	}
-	if (hap_eq(action, "return") || hap_option(line, 2, "content-type"))
+	if (!hap_flag(line, 2, "default-errorfiles") &&
+		(hap_eq(action, "return") || hap_option(line, 2, "content-type|errorfile")))
 		conf_int(conf_group(route, "respond"), "status", status);
 	else
-		hap_respond_error(h, route, line->section, status);
+		hap_respond_error(l, route, line->section, status);
 	if (!hap_among(action, "deny|return"))
 		hap_note(h, line, "refuses the request at once, with status %ld", status);
 	for (size_t i = 2; i < end; i += hap_eq(line->w[i], "hdr") ? 3 : 2) {
@@ -175,40 +215,31 @@ static const char *redirect_target(struct hap_listener *l, const struct conf *ro
 	return text ? hap_template(l, route, text) : NULL;
 }
 
-/* `redirect` always keeps the query, so most redirects become a response with a Location header. */
+/* `redirect` changes the status for some methods and drops ports, so this writes Location itself. */
 static bool redirect(struct hap_listener *l, struct conf *route, const struct hap_line *line)
 {
 	const char *code = hap_option(line, 1, "code"), *cookie = hap_option(line, 1, "set-cookie");
 	const char *scheme = redirect_target(l, route, line, "scheme"),
 		   *prefix = redirect_target(l, route, line, "prefix");
 	const char *location = redirect_target(l, route, line, "location");
-	const char *rest = hap_option(line, 1, "drop-query") ? "{path}" : "{uri}";
+	const char *rest = hap_flag(line, 1, "drop-query") ? "{path}" : "{uri}";
 	long status = code ? hap_integer(code) : 302;
 	struct haproxy *h = l->h;
 
 	if (status < 301 || status > 308 || (status > 303 && status < 307))
 		return refuse_option(h, line, "code");
-	if (!location && (!(scheme || prefix) || conf_find(route, "rewrite")))
+	if (!location &&
+		(!(scheme || prefix) || conf_find(conf_find(route, "rewrite"), "verbatim")))
 		return refuse_option(h, line, "the target");
-	if (!location && hap_option(line, 1, "append-slash"))
-		return refuse_option(h, line, "append-slash");
-	if (hap_option(line, 1, "clear-cookie"))
-		return refuse_option(h, line, "clear-cookie");
 	if (cookie && (strpbrk(cookie, "{\r\n") ||
 			      !hap_set_header(h, route, true, "Set-Cookie",
 				      arena_printf(h->a, "%.900s; path=/;", cookie))))
 		return refuse_option(h, line, "set-cookie");
-	if (scheme && hap_eq(scheme, "https") && !l->unusual_port && !l->tls &&
-		hap_eq(rest, "{uri}")) {
-		conf_string(conf_group(route, "redirect"), "scheme", scheme);
-		conf_int(conf_group(route, "redirect"), "status", status);
-		if (status < 303)
-			hap_note(h, line, "methods other than GET and HEAD get status %d",
-				status == 301 ? 308 : 307);
-		return true;
-	}
+	if (status != 301 && status != 308)
+		hap_set_header(h, route, true, "Cache-Control", "no-cache");
 	if (scheme)
-		location = arena_printf(h->a, "%s://{host}%s", scheme, rest);
+		location = arena_printf(
+			h->a, "%s://%s%s", scheme, hap_template(l, route, "%[hdr(host)]"), rest);
 	else if (prefix)
 		location = arena_printf(h->a, "%s%s", hap_eq(prefix, "/") ? "" : prefix, rest);
 	conf_int(conf_group(route, "respond"), "status", status);

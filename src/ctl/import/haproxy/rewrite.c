@@ -16,15 +16,14 @@ struct conf *hap_next_rewrite(struct haproxy *h, struct conf *route, const struc
 				settings));
 		conf_remove(route, "rewrite");
 	}
+	conf_bool(conf_group(route, "rewrite"), "verbatim", true);
 	return conf_group(route, "rewrite");
 }
 
-/* Returns the replacement with ${1} for \1, or NULL if it is not part of a path. */
-static const char *replacement_of(struct haproxy *h, const char *text)
+const char *hap_replacement(struct haproxy *h, const char *regex, const char *text)
 {
-	char *out = arena_alloc(h->a, 2 * strlen(text) + 2), *p = out;
+	char *out = arena_alloc(h->a, 2 * strlen(text) + 1), *p = out, error[REGEX_ERROR_SIZE];
 
-	*p++ = '/';
 	for (; *text; text++) {
 		if (text[0] == '\\' && isdigit((unsigned char)text[1]))
 			p += sprintf(p, "${%c}", *++text);
@@ -33,18 +32,31 @@ static const char *replacement_of(struct haproxy *h, const char *text)
 		else if ((*p++ = *text) == '$')
 			*p++ = '$';
 	}
-	return hap_is_path(out) ? out + 1 : NULL;
+	return strlen(regex) < HAP_TEXT_MAX && strlen(out) < HAP_TEXT_MAX &&
+			       hap_is_regex(h, regex) &&
+			       regex_check_replacement(
+				       regex_compile(h->a, regex, 0, error), out, error)
+		       ? out
+		       : NULL;
+}
+
+const char *hap_whole_match(struct haproxy *h, const char *regex)
+{
+	bool starts = regex[0] == '^' || hap_among(regex, "(.*)*|(?i)^*");
+	bool ends = hap_ends(regex, "(.*)") || hap_ends(regex, "(.*)$");
+
+	if (strchr(regex, '|') && !(starts && ends && strchr(regex, '(') < strchr(regex, '|')))
+		return arena_printf(h->a, "^.*?(?:%s).*", regex);
+	return arena_printf(h->a, "%s%s%s", starts ? "" : "^.*?", regex, ends ? "" : ".*");
 }
 
 static bool substitute(struct haproxy *h, struct conf *route, const struct hap_line *line,
 	const char *regex, const char *text)
 {
-	const char *replacement = replacement_of(h, text);
-	char error[REGEX_ERROR_SIZE];
+	const char *replacement = hap_replacement(h, regex, text);
 	struct conf *rewrite;
 
-	if (!replacement || strlen(regex) >= HAP_TEXT_MAX || !hap_is_regex(h, regex) ||
-		!regex_check_replacement(regex_compile(h->a, regex, 0, error), replacement, error))
+	if (!replacement || !hap_is_path(arena_printf(h->a, "/%s", replacement)))
 		return false;
 	rewrite = hap_next_rewrite(h, route, line);
 	conf_string(rewrite, "regex", regex);
@@ -52,21 +64,15 @@ static bool substitute(struct haproxy *h, struct conf *route, const struct hap_l
 	return true;
 }
 
-/* HAProxy replaces the whole path, whereas aegislb replaces only what matched. */
 static bool replace_path(struct haproxy *h, struct conf *route, const struct hap_line *line)
 {
-	const char *regex = line->w[2];
-	bool starts = regex[0] == '^' || hap_among(regex, "(.*)*|(?i)^*");
+	const char *regex = hap_word(line, 2);
 	bool ends = hap_ends(regex, "(.*)") || hap_ends(regex, "(.*)$");
 
 	if (!hap_eq(line->w[1], "replace-path") &&
 		(!ends || strstr(regex, "\\?") || strchr(regex, ':') || !strstr(line->w[3], "\\")))
 		return false; /* the expression could treat the query differently */
-	if (strchr(regex, '|') && !(starts && ends && strchr(regex, '(') < strchr(regex, '|')))
-		regex = arena_printf(h->a, "^.*?(?:%s).*", regex);
-	else
-		regex = arena_printf(h->a, "%s%s%s", starts ? "" : "^.*?", regex, ends ? "" : ".*");
-	return substitute(h, route, line, regex, line->w[3]);
+	return substitute(h, route, line, hap_whole_match(h, regex), hap_word(line, 3));
 }
 
 static const char *unquote(struct haproxy *h, const char *text)
@@ -103,7 +109,8 @@ static bool regsub(
 
 static bool set_path(struct haproxy *h, struct conf *route, const struct hap_line *line)
 {
-	const char *value = line->w[2], *fetch = hap_eq(line->w[1], "set-path") ? "path" : "url";
+	const char *value = hap_word(line, 2),
+		   *fetch = hap_eq(line->w[1], "set-path") ? "path" : "url";
 	const char *rest = value + strcspn(value, "%");
 	const char *prefix = arena_printf(h->a, "%.*s", (int)(rest - value), value);
 	const char *converted = arena_printf(h->a, "%%[%s,regsub(", fetch);

@@ -39,6 +39,14 @@ const struct conf *hap_refused(struct hap_listener *l, const struct hap_section 
 		{
 			const char *action = line->w[2];
 
+			hap_word(line, 2);
+			if (hap_among(action,
+				    "track-sc*|sc-*|set-var*|unset-var*|capture|set-log-level"))
+				hap_unnecessary(h, line,
+					"the rules that use this value are reported if they "
+					"differ");
+			else if (hap_eq(action, "accept"))
+				hap_take_rest(line, hap_condition_start(line));
 			if (hap_among(action, "accept|track-sc*|sc-*|set-var*|unset-var*|capture|"
 					      "set-log-level"))
 				continue;
@@ -147,9 +155,9 @@ static struct hap_section *choose(struct hap_listener *l, const struct conf **re
 	HAP_EACH(line, h, l->frontend, "use_backend")
 	{
 		struct hap_query q = {.listener = l, .assume = true};
-		const struct conf *match = hap_condition(&q, line);
+		const struct conf *match = hap_tested(line, hap_condition(&q, line));
 		struct hap_section *backend =
-			match ? hap_section(h, HAP_BACKEND, line->w[1]) : NULL;
+			match ? hap_section(h, HAP_BACKEND, hap_word(line, 1)) : NULL;
 
 		if (!match)
 			continue;
@@ -176,7 +184,7 @@ static void preserve_port(struct hap_listener *l, const struct hap_section *back
 	if (!backend->client_port || (!l->several_ports && l->port == backend->client_port))
 		return;
 	if (backend->has_ports ||
-		(hap_find(l->h, l->frontend, "use_backend") &&
+		(hap_peek(l->h, l->frontend, "use_backend") &&
 			(l->tls || !hap_eq(conf_find(l->conf, "mode")->text, "tcp"))))
 		hap_differs(l->h, backend->head, "servers without a port always get port %u",
 			backend->client_port);
@@ -218,6 +226,8 @@ static struct conf *outcome(struct hap_listener *l, const char *name, bool hello
 			"closed: the tcp-request rules do not fit allow and deny lists");
 		hap_all_networks(route, "deny");
 	}
+	if (l->alpn)
+		conf_append(route, "alpn", l->alpn);
 	conf_string(route, "backend", target);
 	return route;
 }
@@ -230,7 +240,7 @@ static void add_route(struct hap_listener *l, const char *name, const struct con
 		const struct conf rest = {.first = route->first->next};
 
 		hap_spend(l->h, 10);
-		if (conf_equal(&rest, target)) {
+		if (hap_eq(route->first->key, "sni") && conf_equal(&rest, target)) {
 			conf_append(route, "sni", name);
 			return;
 		}
@@ -269,10 +279,32 @@ static void route_names(struct hap_listener *l, const struct conf *names, const 
 			conf_append(closed, "sni", name);
 	}
 	if (closed->first && open) {
+		if (l->alpn)
+			conf_append(closed, "alpn", l->alpn);
 		hap_all_networks(closed, "deny");
 		conf_copy(closed, "backend", conf_find(open, "backend"));
 		conf_copy(conf_list(l->conf, "routes"), NULL, closed);
 	}
+}
+
+/* A route with `alpn` precedes all without, so each protocol needs a route for every name. */
+static void route_protocols(struct hap_listener *l, const struct conf *names)
+{
+	const struct conf *protocols = conf_find(names, "alpn");
+
+	for (const struct conf *c = protocols ? protocols->first : NULL; c; c = c->next) {
+		const struct conf *other;
+
+		l->alpn = c->text;
+		other = outcome(l, NULL, true);
+		route_names(l, conf_find(names, "sni"), other);
+		if (other)
+			add_route(l, NULL, other);
+		else if (conf_find(l->conf, "default_backend") || !conf_find(names, "sni"))
+			hap_differs(
+				l->h, l->frontend->head, "clients cannot be refused by ALPN alone");
+	}
+	l->alpn = NULL;
 }
 
 static void route_non_tls(struct hap_listener *l)
@@ -289,7 +321,7 @@ static void route_non_tls(struct hap_listener *l)
 		conf_copy(l->conf, "non_tls_backend", target->first);
 	if (delay)
 		conf_duration(conf_group(l->conf, "timeouts"), "hello",
-			hap_duration(l->h, delay, delay->w[2], HAP_DAY_MS));
+			hap_duration(l->h, delay, hap_word(delay, 2), HAP_DAY_MS));
 }
 
 static bool collect_names(struct haproxy *h, const struct hap_section *s, struct conf *names)
@@ -300,7 +332,7 @@ static bool collect_names(struct haproxy *h, const struct hap_section *s, struct
 		if (hap_among(line->w[0], "use_backend|tcp-request") &&
 			hap_server_names(h, line, names))
 			inspects |= !hap_eq(line->w[2], "accept") ||
-				    hap_find(h, s, "tcp-request content reject");
+				    hap_peek(h, s, "tcp-request content reject");
 	return inspects;
 }
 
@@ -315,7 +347,7 @@ bool hap_tcp(struct hap_listener *l)
 	for (const struct hap_section *s = h->sections; s; s = s->next) {
 		const struct hap_line *rule =
 			s->kind == HAP_BACKEND
-				? hap_find(h, l->frontend,
+				? hap_peek(h, l->frontend,
 					  arena_printf(h->a, "use_backend %s", s->name))
 				: NULL;
 
@@ -332,6 +364,8 @@ bool hap_tcp(struct hap_listener *l)
 	else
 		for (const struct conf *c = other ? other->first : NULL; c; c = c->next)
 			conf_copy(l->conf, c->next ? c->key : "default_backend", c);
+	if (passthrough || l->tls)
+		route_protocols(l, names);
 	if (passthrough)
 		route_non_tls(l);
 	return other || conf_find(l->conf, "routes");

@@ -92,11 +92,12 @@ bool hap_auth(struct haproxy *h, struct conf *route, const struct hap_line *rule
 	HAP_EACH(user, h, list, "user")
 	{
 		const char *plain = hap_option(user, 2, "insecure-password");
+		const char *hash = hap_option(user, 2, "password"), *name = hap_word(user, 1);
 
+		hap_option(user, 2, "groups"); /* only http_auth_group tests them */
 		if (is_admitted(h, user, users))
-			add_user(h, auth, user, user->w[1],
-				plain ? hash_password(h, user, user->w[1], plain)
-				      : hap_option(user, 2, "password"));
+			add_user(h, auth, user, name,
+				plain ? hash_password(h, user, name, plain) : hash);
 	}
 	if (!conf_is_empty(auth))
 		conf_bool(auth, "forward", true);
@@ -110,11 +111,13 @@ bool hap_stats_auth(struct haproxy *h, struct conf *route, const struct hap_sect
 
 	HAP_EACH(line, h, s, "stats auth")
 	{
-		const char *colon = strchr(line->w[2], ':');
+		const char *colon = strchr(hap_word(line, 2), ':');
 		const char *user =
 			arena_printf(h->a, "%.*s", (int)strcspn(line->w[2], ":"), line->w[2]);
 
 		add_user(h, auth, line, user, hash_password(h, line, user, colon ? colon + 1 : ""));
 	}
+	if (realm)
+		hap_take_rest(realm, 2); /* HAProxy ignores further words */
 	return finish(h, route, auth, realm ? realm->w[2] : "HAProxy Statistics");
 }

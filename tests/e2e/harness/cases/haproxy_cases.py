@@ -1,8 +1,9 @@
 """HAProxy files for test_import_haproxy.py, each with requests and their expected results.
 
 A request is "[FLAG...] METHOD URL [NAME:VALUE...]". The flag "outside" sends it from 10.10.10.104 in place of
-10.10.10.50, "proxy" sends a PROXY header first, and "cert" presents a client certificate. The expected result is the
-name of the server that responds, a status, or "closed". @a, @b and @c are HTTP servers, and @s and @t use TLS.
+10.10.10.50, "proxy" sends a PROXY header first, "cert" presents a client certificate, and "acme" offers
+that protocol by ALPN. The expected result is the name of the server that responds, a status, or "closed".
+@a, @b and @c are HTTP servers, and @s and @t use TLS.
 """
 
 PRELUDE = """
@@ -34,7 +35,8 @@ userlist staff
 """
 FILES = {"nets.lst": "# office\n10.10.10.104/30\n\n192.0.2.1\n", "hosts.map": "one.test a\ntwo.test   b\n",
          "paths.map": "/api a\n/api/v2 b\n",
-         "sorry.http": "HTTP/1.0 503 Sorry\r\nContent-Type: text/html\r\n\r\nback soon"}
+         "sorry.http": "HTTP/1.0 503 Sorry\r\nContent-Type: text/html\r\n\r\nback soon",
+         "check.sh": '#!/bin/sh\ntest "$3:$4 $HAPROXY_SERVER_NAME" = "10.10.10.50:9002 b"\n'}
 ALICE, CAROL = "Authorization:Basic+YWxpY2U6c2VjcmV0", "Authorization:Basic+Y2Fyb2w6dHdvIHdvcmRz"
 WEB = "frontend web\n bind *:80\n"
 SNI = "frontend sni\n mode tcp\n bind :443\n tcp-request inspect-delay 60s\n"
@@ -363,6 +365,72 @@ CASES: dict[str, tuple[str, dict[str, str | int]]] = {
         mode tcp
         server b @b""",
         {"GET https://code.aegisagent.ai/": "b", "GET https://aegisagent.ai/": "a"}),
+    "dst_port_in_tcp_mode": (
+        """frontend range
+        mode tcp
+        bind :5000-5002
+        use_backend s if { dst_port 5001 }
+        default_backend t""",
+        {"GET https://h:5000/": "t", "GET https://h:5001/": "s", "GET https://h:5002/": "t"}),
+    "alpn": (
+        SNI + HELLO + """
+        use_backend s if { req.ssl_sni one.test }
+        use_backend t if { req.ssl_alpn acme-tls/1 }
+        default_backend s""",
+        {"acme GET https://one.test/": "s", "acme GET https://two.test/": "t", "GET https://two.test/": "s"}),
+    "strict_sni": (
+        "listen web\n bind :443 ssl crt @pem strict-sni\n server a @a",
+        {"GET https://aegisagent.ai/": "a", "GET https://other.test/": "closed"}),
+    "stats_rules": (
+        """listen metrics
+        bind :8404
+        stats uri /
+        stats http-request allow if { src 10.10.10.50 }
+        stats http-request deny if METH_POST
+        stats http-request auth realm Stats unless { http_auth(staff) }""",
+        {"GET http://h:8404/": 200, "outside GET http://h:8404/": 401, "outside POST http://h:8404/": 403,
+         f"outside GET http://h:8404/ {ALICE}": 200}),
+    "stats_replace_defaults": (
+        """defaults
+        mode http
+        stats uri /inherited
+        listen web
+        bind :80
+        stats enable
+        server a @a""",
+        {"GET http://h/inherited": "a", "GET http://h/haproxy?stats": 200, "GET http://h/haproxy?stats;csv": 200}),
+    "check_replaces_defaults": (
+        """defaults
+        mode http
+        option httpchk
+        http-check send meth GET uri /
+        listen web
+        bind :80
+        option httpchk GET /health
+        server a @a check inter 100 fall 1
+        server b @b check backup""",
+        {"sick GET http://h/": "b"}),
+    "external_check": (
+        """global
+        external-check
+        insecure-fork-wanted
+        listen web
+        bind :80
+        option external-check
+        external-check command @dir/check.sh
+        timeout check 60s
+        server a @a check inter 100 fall 1
+        server b @b check inter 100 backup""",
+        {"sick GET http://h/": "b"}),
+    "retry_on": (
+        """listen web
+        bind :80
+        balance first
+        option redispatch 1
+        retry-on conn-failure 500
+        server a @a maxconn 9
+        server b @b maxconn 9""",
+        {"GET http://h/": "a", "GET http://h/health": "b"}),
     "timeout": (
         """listen web
         bind :80

@@ -93,6 +93,72 @@ Test(import_haproxy, differences_are_reported_and_access_is_closed)
 	CHECK(examples);
 }
 
+/* Each of these lines is translated, so a word after it must be reported. */
+Test(import_haproxy, no_word_is_dropped)
+{
+	static const char *const lines[] = {"bind :81", "bind :443 ssl crt a.pem", "mode http",
+		"maxconn 5", "retries 2", "timeout connect 1s",
+		"server b 192.0.2.2:80 check inter 2s",
+		"server b 192.0.2.2:80 check\nbalance first",
+		"server b 192.0.2.2:80 check cookie b\ncookie S insert", "option forwardfor",
+		"option tcpka", "option pgsql-check user a",
+		"option httpchk\nhttp-check expect status 200",
+		"option httpchk\nhttp-check send uri /", "option tcp-check\ntcp-check connect",
+		"http-request set-header A b", "http-request del-header A",
+		"http-request set-path /a", "http-request replace-value A b c", "http-request deny",
+		"http-request allow", "http-request redirect location /a",
+		"http-response add-header A b", "redirect scheme https",
+		"tcp-request connection reject", "tcp-request content accept", "stats uri /s",
+		"stats enable", "monitor-uri /m", "http-reuse never", "retry-on 503",
+		"default_backend web", "use_backend web", "listen other 127.0.0.1:82",
+		"global\nhard-stop-after 1s", "global\nstats socket 127.0.0.1:9 level admin"};
+
+	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+		char plain[256], extended[256];
+		const struct example examples[] = {
+			{plain, 0, "", ""}, {extended, 1, "", "\"frob\""}};
+
+		snprintf(plain, sizeof(plain), WEB "%s", lines[i]);
+		snprintf(extended, sizeof(extended), WEB "%s frob", lines[i]);
+		CHECK(examples);
+	}
+}
+
+Test(import_haproxy, options_are_translated_or_reported)
+{
+	static const struct example examples[] = {
+		{WEB "option http-buffer-request", 1, "", "before its body"},
+		{WEB "compression algo-res gzip", 0, "compress = ", ""},
+		{WEB "compression algo-req gzip", 1, "", "in:6: differs"},
+		{WEB "bind :443 ssl crt a.pem ssl-max-ver TLSv1.2", 1, "", "ssl-max-ver"},
+		{"listen x\nbind :1\nserver a a.test:1 ssl verify none check no-check-ssl", 1, "",
+			"no-check-ssl"},
+		{"listen x\nmode http\nbind :1\nserver a a.test:1 proto h2", 0, "",
+			"note: server a: WebSockets"},
+		{WEB "stats auth a:b secret", 1, "", "\"...\" is not supported"},
+		{WEB "global\nlua-prepend-path /a/?.lua\nexternal-check\ndefaults\noption "
+		     "http-use-proxy-header",
+			0, "", ""},
+		{WEB "global\nlua-load a.lua", 1, "", "out of scope"},
+		{WEB "cache c", 1, "", "out of scope"},
+		{WEB "global\nstats socket :9 level admin", 1, "", "only for 127.0.0.1"},
+		{WEB "global\nstats socket 127.0.0.1:9 level user", 1, "", "with level admin"},
+		{WEB, 0, "abort_on_close", ""},
+		{TCP, 0, "tcp_keepalive = { idle = 0; }", ""},
+		{TCP "option srvtcpka\nsrvtcpka-idle 30", 0,
+			"idle = \"30s\"; interval = \"75s\"; count = 9;", ""},
+		{TCP "server b 192.0.2.2:5432 check on-marked-up shutdown-backup-sessions", 0,
+			"\"close_backups\"", ""},
+		{"listen x\nbind :1\noption httpchk\nserver a a.test:1 send-proxy check port 2", 0,
+			"proxy_protocol = \"off\"", ""},
+		{WEB "cookie S insert\nserver b b.test:1 check cookie b\nlisten two\nbind "
+		     ":81\ncookie S insert\nserver b b.test:1 cookie b",
+			0, "cookie = \"S_8\"", ""},
+	};
+
+	CHECK(examples);
+}
+
 Test(import_haproxy, addresses_and_old_syntax)
 {
 	static const struct example examples[] = {
@@ -132,6 +198,7 @@ Test(import_haproxy, many_conditional_edits_are_closed_and_not_multiplied)
 	r = run_import(import_haproxy, span_str(text));
 	cr_assert_eq(r.status, 1);
 	cr_assert_not_null(strstr(r.report, "too many combinations"));
+	cr_assert_lt(strlen(r.conf), 1000000);
 	free(r.conf);
 	free(r.report);
 }

@@ -52,7 +52,8 @@ def machines(tmp_path):
 def test_each_stage_of_the_tutorial_ends_with_a_working_site(machines):
     steps = follow_stage(machines, "One machine")
     assert list(machines.nodes) == ["lb-01"]
-    wait_until(lambda: "app/two is DOWN" in machines.run("lb-01", "aegisctl events").stdout, 30, "app/two to go down")
+    event = "example.org/127.0.0.1:3002 is DOWN"
+    wait_until(lambda: event in machines.run("lb-01", "aegisctl events").stdout, 30, "the server to go down")
     machines.run("lb-01", "curl -fsS -o /dev/null http://127.0.0.1:8081/").check_returncode()
 
     steps += follow_stage(machines, "Two machines")

@@ -1,0 +1,53 @@
+/* The cluster messages that replicate mirrored connections (doc/internals/protocol.md#mirrored-connections).
+ * Decoded spans point into the input. */
+#ifndef MIRROR_MESSAGE_H
+#define MIRROR_MESSAGE_H
+
+#include "base/span.h"
+#include "mirror/slot.h"
+
+enum { MIRROR_MESSAGE_VERSION = 1, MIRROR_MESSAGE_MAX = 480, MIRROR_DETAILS_MAX = 300 };
+
+enum mirror_message_type { MIRROR_UPDATE = 1, MIRROR_DELETE, MIRROR_CONFIRM, MIRROR_REFUSE };
+
+struct mirror_message {
+	enum mirror_message_type type;
+	uint64_t seq; /* grows with each request; a reply repeats it */
+	uint64_t id;  /* mirror_id() of the connection */
+	/* The remaining members belong to MIRROR_UPDATE. */
+	struct mirror_slot slot; /* without the members that are meaningful on one host only */
+	bool is_released;	 /* the sender has stopped managing the connection */
+	uint64_t age_ms, counted[MIRROR_SIDES];
+	struct span details;
+};
+
+enum {
+	MIRROR_NAME_LISTENER,
+	MIRROR_NAME_BACKEND,
+	MIRROR_NAME_SERVER,
+	MIRROR_NAME_SNI,
+	MIRROR_NAME_ALPN,
+	MIRROR_NAMES
+};
+
+/* The constant facts that a node needs to manage and log a connection. */
+struct mirror_details {
+	uint8_t client_ip[16]; /* IPv4 is mapped */
+	uint16_t client_port;
+	uint32_t hello_us, connect_us, first_byte_us;
+	uint8_t retries;
+	struct span names[MIRROR_NAMES];
+};
+
+/* Identifies a connection on all nodes, by the constants of its joined slot. */
+uint64_t mirror_id(const struct mirror_slot *s);
+
+/* Encode, and return the length. A name that does not fit is left empty. */
+size_t mirror_message_encode(const struct mirror_message *m, uint8_t ret[MIRROR_MESSAGE_MAX]);
+size_t mirror_details_encode(const struct mirror_details *d, uint8_t ret[MIRROR_DETAILS_MAX]);
+
+/* Decode, or return false for malformed input or an unknown version. */
+bool mirror_message_decode(struct span bytes, struct mirror_message *ret);
+bool mirror_details_decode(struct span bytes, struct mirror_details *ret);
+
+#endif

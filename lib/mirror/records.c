@@ -1,0 +1,304 @@
+/* The life of a record. A periodic pass over all records does what is due, so no event can be missed. */
+#include "mirror/replica_internal.h"
+
+#include "base/sparse.h"
+
+#include <stdlib.h>
+
+enum {
+	PASS_MS = 250,
+	PASS_BUDGET = 2048,	/* records per call */
+	TABLE_COST = 16,	/* of a record that needs system calls */
+	LINGER_MS = 3000,	/* for retransmitted FINs */
+	RELEASE_WAIT_MS = 2000, /* for a live previous owner to send its final byte counts */
+	SLOW_REFRESH_MS = 5000, /* after little traffic or a refusal */
+	REFRESH_BYTES = 1 << 20,
+};
+
+static const uint16_t reset_after_ms[] = {50, 250, 1000};
+
+/* --- storage --- */
+
+struct replica *replica_new(
+	uint32_t capacity, struct mono now, const struct replica_hooks *hooks, void *arg)
+{
+	struct replica *r = calloc(1, sizeof(*r));
+
+	if (!r)
+		return NULL;
+	/* Starting from the clock keeps sequence numbers growing across a hot upgrade. */
+	*r = (struct replica){.hooks = hooks, .arg = arg, .cursor = &r->all, .seq = now.us};
+	list_init(&r->all);
+	list_init(&r->queued);
+	list_init(&r->in_flight);
+	r->n_buckets = capacity / 2 + 1;
+	r->buckets = sparse_new(r->n_buckets, sizeof(struct record *));
+	if (r->buckets)
+		return r;
+	free(r);
+	return NULL;
+}
+
+void replica_free(struct replica *r)
+{
+	if (!r)
+		return;
+	list_for_each_safe (it, &r->all)
+		free(container_of(it, struct record, in_all));
+	free(r->buckets);
+	free(r);
+}
+
+static struct record **link_to(const struct replica *r, uint64_t id)
+{
+	struct record **link = &r->buckets[id % r->n_buckets];
+
+	while (*link && (*link)->id != id)
+		link = &(*link)->next_in_bucket;
+	return link;
+}
+
+struct record *record_find(const struct replica *r, uint64_t id)
+{
+	return *link_to(r, id);
+}
+
+struct record *record_new(struct replica *r, struct mono now, const struct mirror_message *m)
+{
+	struct record *rec = malloc(sizeof(*rec) + m->details.n);
+
+	if (!rec)
+		return NULL;
+	*rec = (struct record){.id = m->id,
+		.role = RECORD_ENDED,
+		.began_ms = (int64_t)(now.us / 1000) - (int64_t)m->age_ms,
+		.changed_at = now,
+		.n_details = (uint16_t)m->details.n};
+	if (m->details.n > 0)
+		memcpy(rec->details, m->details.p, m->details.n);
+	list_init(&rec->in_output);
+	list_add_tail(&r->all, &rec->in_all);
+	*link_to(r, m->id) = rec;
+	return rec;
+}
+
+void record_remove_slot(struct replica *r, struct record *rec)
+{
+	if (rec->slot)
+		r->hooks->remove(r->arg, rec->slot);
+	rec->slot = NULL;
+}
+
+void record_free(struct replica *r, struct record *rec)
+{
+	record_remove_slot(r, rec);
+	record_set_pending(r, rec, 0);
+	if (r->cursor == &rec->in_all)
+		r->cursor = rec->in_all.next;
+	list_del(&rec->in_all);
+	*link_to(r, rec->id) = rec->next_in_bucket;
+	free(rec);
+}
+
+/* --- events of this node --- */
+
+static uint8_t fins_of(const struct mirror_slot *s)
+{
+	const struct mirror_end *a = &s->end[0], *b = &s->end[1];
+
+	return (uint8_t)(a->sent_fin + a->has_closed + b->sent_fin + b->has_closed);
+}
+
+static void own(struct replica *r, struct mono now, struct record *rec)
+{
+	rec->role = RECORD_OWNED;
+	rec->fins = fins_of(rec->slot);
+	for (unsigned side = 0; side < MIRROR_SIDES; side++)
+		rec->counted[side] = mirror_bytes(rec->slot, side);
+	record_changed(r, now, rec);
+}
+
+bool replica_on_joined(
+	struct replica *r, struct mono now, struct mirror_slot *s, const struct mirror_message *m)
+{
+	struct record *rec = record_find(r, m->id) ? NULL : record_new(r, now, m);
+
+	if (!rec)
+		return false;
+	rec->slot = s;
+	own(r, now, rec);
+	return true;
+}
+
+/* Returns the record, or removes a slot that has none. */
+static struct record *take_back(struct replica *r, struct mirror_slot *s, enum record_role role)
+{
+	struct record *rec = record_find(r, mirror_id(s));
+
+	if (rec && rec->slot == s) {
+		rec->role = (uint8_t)role;
+		return rec;
+	}
+	r->hooks->remove(r->arg, s);
+	return NULL;
+}
+
+static void pass_by(struct replica *r, struct mono at)
+{
+	if (at.us < r->pass_at.us)
+		r->pass_at = at;
+}
+
+void replica_on_ended(struct replica *r, struct mono now, struct mirror_slot *s)
+{
+	struct record *rec = take_back(r, s, RECORD_ENDED);
+
+	if (!rec)
+		return;
+	record_changed(r, now, rec);
+	record_visit(r, now, rec);
+}
+
+void replica_on_released(struct replica *r, struct mono now, struct mirror_slot *s,
+	const uint64_t counted[MIRROR_SIDES])
+{
+	struct record *rec = take_back(r, s, RECORD_RELEASED);
+
+	if (!rec)
+		return;
+	memcpy(rec->counted, counted, sizeof(rec->counted));
+	record_changed(r, now, rec);
+}
+
+void replica_on_taken(struct replica *r, struct mono now)
+{
+	r->taken_at = r->pass_at = now;
+}
+
+/* --- the pass --- */
+
+static bool has_lasted(struct mono now, struct mono since, uint64_t ms)
+{
+	return mono_reached(now, mono_add_ms(since, ms));
+}
+
+static void visit_owned(struct replica *r, struct mono now, struct record *rec)
+{
+	uint64_t bytes = mirror_bytes(rec->slot, 0) + mirror_bytes(rec->slot, 1) - rec->counted[0] -
+			 rec->counted[1];
+	bool is_missing = r->live & r->takers & ~rec->confirmed;
+
+	if (bytes >= REFRESH_BYTES || fins_of(rec->slot) != rec->fins ||
+		has_lasted(now, rec->changed_at,
+			bytes > 0 || is_missing ? SLOW_REFRESH_MS : REPLICA_REFRESH_MS))
+		own(r, now, rec);
+}
+
+/* Repeats the RSTs, since the first ones may have missed data in flight, and removes the slot. */
+static bool visit_ended(struct replica *r, struct mono now, struct record *rec)
+{
+	enum { ROUNDS = sizeof(reset_after_ms) / sizeof(reset_after_ms[0]) };
+	const struct mirror_slot *s = rec->slot;
+	bool is_reset = s && mirror_state_of(s) == MIRROR_RESET, is_due;
+
+	if (!s) {
+		if (!rec->pending || has_lasted(now, rec->changed_at, REPLICA_EXPIRE_MS))
+			record_free(r, rec);
+		return false;
+	}
+	is_due = has_lasted(
+		now, rec->changed_at, is_reset ? reset_after_ms[rec->resets] : LINGER_MS);
+	if (is_reset && rec->resets == 0)
+		pass_by(r, mono_add_ms(now, reset_after_ms[0]));
+	if (s->end[MIRROR_CLIENT].is_reused || s->end[MIRROR_SERVER].is_reused) {
+		record_remove_slot(r, rec);
+		return true;
+	}
+	if (is_due && is_reset)
+		r->hooks->probe(r->arg, s);
+	if (is_due && (!is_reset || ++rec->resets == ROUNDS))
+		record_remove_slot(r, rec);
+	return is_due;
+}
+
+/* Two workers must not manage one connection, or both would count and log it. The slot forwards
+ * packets meanwhile. */
+static bool is_free_to_adopt(const struct replica *r, struct mono now, const struct record *rec)
+{
+	return rec->role != RECORD_COPY || !(rec->origin & r->live) ||
+	       (has_lasted(now, r->taken_at, RELEASE_WAIT_MS) &&
+		       has_lasted(now, rec->changed_at, RELEASE_WAIT_MS));
+}
+
+static bool visit_unmanaged(struct replica *r, struct mono now, struct record *rec)
+{
+	struct mirror_slot *s = rec->slot;
+	enum replica_place place = r->hooks->place(r->arg, s);
+	struct mirror_message m;
+
+	if (place == REPLICA_ELSEWHERE ||
+		(place == REPLICA_LOCAL && rec->role != RECORD_RELEASED)) {
+		if (!has_lasted(now, rec->changed_at, REPLICA_EXPIRE_MS))
+			return false;
+		record_free(r, rec);
+		return true;
+	}
+	m = record_message(rec, now);
+	if (is_free_to_adopt(r, now, rec) && r->hooks->adopt(r->arg, s, &m)) {
+		own(r, now, rec);
+		rec->holders |= rec->pending;
+	} else if (!s->end[MIRROR_CLIENT].ifindex || !s->end[MIRROR_SERVER].ifindex) {
+		r->hooks->probe(r->arg, s); /* finds the outgoing interfaces */
+	}
+	return true;
+}
+
+bool record_visit(struct replica *r, struct mono now, struct record *rec)
+{
+	if (rec->role == RECORD_ENDED)
+		return visit_ended(r, now, rec);
+	if (rec->role != RECORD_OWNED)
+		return visit_unmanaged(r, now, rec);
+	visit_owned(r, now, rec);
+	return false;
+}
+
+struct mono replica_run(struct replica *r, struct mono now)
+{
+	struct mono repeat_at;
+
+	if (r->cursor == &r->all && mono_reached(now, r->pass_at)) {
+		r->cursor = r->all.next;
+		r->pass_at = mono_add_ms(now, PASS_MS);
+	}
+	for (int budget = PASS_BUDGET; budget > 0 && r->cursor != &r->all;) {
+		struct record *rec = container_of(r->cursor, struct record, in_all);
+
+		r->cursor = r->cursor->next;
+		budget -= record_visit(r, now, rec) ? TABLE_COST : 1;
+	}
+	repeat_at = replica_send(r, now);
+	if (r->cursor != &r->all)
+		return now;
+	return list_is_empty(&r->all) || repeat_at.us < r->pass_at.us ? repeat_at : r->pass_at;
+}
+
+struct replica_counts replica_count(const struct replica *r)
+{
+	struct replica_counts n = {0};
+
+	list_for_each (it, &r->all) {
+		const struct record *rec = container_of(it, struct record, in_all);
+		uint32_t refusing = rec->holders & r->live & ~(rec->confirmed | rec->pending);
+
+		n.copies += rec->role != RECORD_OWNED && rec->role != RECORD_ENDED;
+		if (rec->role != RECORD_OWNED)
+			continue;
+		n.owned++;
+		n.confirmed += (rec->confirmed & r->live) != 0;
+		n.refused += refusing != 0;
+		if (refusing)
+			n.refused_by = r->peers[__builtin_ctz(refusing)].id;
+	}
+	return n;
+}

@@ -36,6 +36,7 @@ enum config_on_all_down { ALL_DOWN_TRY, ALL_DOWN_REFUSE };
 struct config_limits {
 	uint32_t connections;
 	uint32_t connections_per_source; /* 0: no limit */
+	uint32_t mirrored_connections;
 	uint64_t graceful_stop_ms;
 };
 

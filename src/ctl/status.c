@@ -13,6 +13,24 @@ enum { MEMBERS_SHOWN = 10, SERVERS_SHOWN = 20, BACKENDS_SHOWN = 15 };
 
 /* --- the node --- */
 
+static void show_mirroring(const json_t *mirroring)
+{
+	const char *reason;
+	json_int_t on_sockets = 0;
+	json_t *n;
+
+	if (!mirroring)
+		return;
+	json_object_foreach(json_object_get(mirroring, "on_sockets"), reason, n) on_sockets +=
+		json_integer_value(n);
+	printf("%llu mirrored, %llu confirmed by a peer, %llu on sockets, %llu copies for "
+	       "takeover\n",
+		(unsigned long long)field_number(mirroring, "mirrored"),
+		(unsigned long long)field_number(mirroring, "confirmed"),
+		(unsigned long long)on_sockets,
+		(unsigned long long)field_number(mirroring, "copies"));
+}
+
 static void show_node(const struct status_data *f, bool coloured)
 {
 	char up[AMOUNT_MAX], out[AMOUNT_MAX];
@@ -24,11 +42,13 @@ static void show_node(const struct status_data *f, bool coloured)
 		amount_duration(field_number(f->info, "Uptime_sec"), up),
 		(unsigned long long)field_number(f->info, "Nbthread"),
 		(unsigned long long)field_number(f->info, "Idle_pct"));
-	printf("%llu of %llu connections, %llu new/s, %s/s to clients\n\n",
+	printf("%llu of %llu connections, %llu new/s, %s/s to clients\n",
 		(unsigned long long)field_number(f->info, "CurrConns"),
 		(unsigned long long)field_number(f->info, "Maxconn"),
 		(unsigned long long)field_number(f->info, "ConnRate"),
 		amount_bytes(field_number(f->info, "BytesOutRate"), out));
+	show_mirroring(json_object_get(f->cluster, "mirroring"));
+	putchar('\n');
 }
 
 /* --- the cluster --- */

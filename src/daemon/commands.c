@@ -88,7 +88,7 @@ bool control_add_commands(struct control *c)
 		.servers = c->servers,
 		.sampler = c->sampler};
 	c->cluster_status = (struct cluster_status_deps){
-		.process = &c->process, .cluster = c->cluster, .vip = c->vip};
+		.mirror = c->mirror, .process = &c->process, .cluster = c->cluster, .vip = c->vip};
 	c->problems = (struct problem_source){control_collect_problems, c};
 	add_traffic_commands(c, &c->commands);
 	add_node_commands(c, &c->commands);

@@ -11,10 +11,12 @@
 #include "control/core/notifier.h"
 #include "control/discovery/discovery.h"
 #include "control/health/checks.h"
+#include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/stop.h"
 #include "control/lifecycle/systemd.h"
 #include "control/lifecycle/upgrade.h"
 #include "control/limits/shared_limits.h"
+#include "control/mirror/mirror.h"
 #include "control/secrets/sticky_secrets.h"
 #include "control/secrets/user_files.h"
 #include "control/servers/overrides.h"
@@ -81,6 +83,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 	control_update_peers(c, false);
 	state_tick(c->state);
 	servers_tick(c->servers, now);
+	mirror_tick(c->mirror, now);
 	alerts_tick(c->alerts, now);
 	sampler_tick(c->sampler, now);
 	traffic_tick(c->traffic, now);
@@ -226,10 +229,11 @@ bool control_open(struct control *c, char *why, size_t why_size)
 	return true;
 }
 
-void control_join(struct control *c, struct span membership, const char *state)
+void control_join(struct control *c, struct handoff_channel *from)
 {
-	handoff_restore_cluster(c->cluster, c->vip, membership);
-	handoff_update_counters(&c->handoff, state);
+	handoff_restore_cluster(c->cluster, c->vip, span_of(from->membership, from->membership_n));
+	handoff_update_counters(&c->handoff, from->state);
+	mirror_join(c->mirror, &from->inherited);
 }
 
 void control_await_health(struct control *c)
@@ -299,6 +303,7 @@ void control_free(struct control *c)
 	stop_free(c->stop);
 	alerts_free(c->alerts);
 	vip_free(c->vip);
+	mirror_free(c->mirror);
 	anycast_free(c->anycast);
 	state_close(c->state);
 	shared_health_free(c->shared_health);

@@ -6,6 +6,7 @@
 #include "control/cluster/cluster.h"
 
 struct control;
+struct handoff_channel;
 
 /* Borrowed until control_free(). */
 struct control_setup {
@@ -18,8 +19,9 @@ struct control_setup {
 	size_t n_workers;
 	struct cluster_ports *ports; /* control_new() takes ownership of the sockets */
 	struct sockets *sockets;
-	int *anycast_device; /* control_open() takes ownership and leaves -1 */
-	const char *program; /* executed by a hot upgrade */
+	int *anycast_device;	   /* control_open() takes ownership and leaves -1 */
+	const char *why_no_mirror; /* explains a NULL load->mirror */
+	const char *program;	   /* executed by a hot upgrade */
 	char *const *argv;
 	bool is_upgrade; /* this process replaces another, and is silent in the cluster until control_join() */
 	const char
@@ -33,8 +35,8 @@ bool control_open(struct control *c, char *why, size_t why_size);
 /* Runs the loop until this node or a peer has checked every server, for at most a second, so that the first clients
  * avoid dead servers. Does nothing without peers. Call before the workers start. */
 void control_await_health(struct control *c);
-/* Completes a hot upgrade with the old process's cluster membership and final counters. */
-void control_join(struct control *c, struct span membership, const char *state);
+/* Completes a hot upgrade with the old process's cluster membership, final counters and mirrored connections. */
+void control_join(struct control *c, struct handoff_channel *from);
 /* Runs the loop until the process stops. */
 void control_run(struct control *c);
 void control_free(struct control *c);

@@ -50,6 +50,7 @@ struct control {
 	struct auto_bans *auto_bans;
 	struct shared_limits *shared_limits; /* NULL without a cluster */
 	struct state *state;
+	struct mirror *mirror;
 	struct vip *vip;	 /* NULL without VIPs */
 	struct anycast *anycast; /* NULL without anycast addresses */
 	struct alerts *alerts;

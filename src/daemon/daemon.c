@@ -6,9 +6,11 @@
 
 #include "config/load.h"
 #include "control/access_log/access_log.h"
+#include "control/admin/admin.h"
 #include "control/anycast/device.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/systemd.h"
+#include "control/mirror/host.h"
 #include "daemon/control_internal.h"
 #include "daemon/host.h"
 #include "daemon/init.h"
@@ -73,7 +75,7 @@ struct daemon {
 	size_t n_workers;
 	struct sockets sockets;
 	const struct daemon_call *call;
-	char why[512];
+	char why[512], why_no_mirror[MIRROR_WHY_MAX];
 };
 
 static bool out_of_memory(struct daemon *d)
@@ -321,6 +323,7 @@ static bool make_control(struct daemon *d)
 		.n_workers = d->n_workers,
 		.ports = &d->ports,
 		.anycast_device = &d->anycast_device,
+		.why_no_mirror = d->why_no_mirror,
 		.sockets = &d->sockets,
 		.program = d->call->program,
 		.argv = d->call->argv,
@@ -335,6 +338,15 @@ static bool make_control(struct daemon *d)
 		if (!make_worker(d, i))
 			return false;
 	return control_open(d->control, d->why, sizeof(d->why));
+}
+
+/* Also removes the programs that a killed daemon left behind, unless this is a second instance. */
+static void open_mirror(struct daemon *d)
+{
+	if (!is_upgrade(d) && !admin_is_served(d->config->status.socket))
+		mirror_host_detach(mirror_host_handle(d->config));
+	d->load->mirror = mirror_host_open(
+		d->config, is_upgrade(d) ? d->sockets.inherit : NULL, d->why_no_mirror);
 }
 
 static void warn_unreadable(void *arg, const char *path, int error)
@@ -376,11 +388,12 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 	if (!receive(d) || !make_shared(d))
 		return false;
 	d->sockets.inherit = &d->call->handoff_channel->inherited;
+	open_mirror(d);
 	if (!sockets_prepare(&d->sockets, d->first, d->why, sizeof(d->why)) ||
 		!cluster_ports_open(c, d->sockets.inherit, &d->ports, d->why, sizeof(d->why)) ||
 		!anycast_device_open(&c->anycast, d->sockets.inherit, &d->anycast_device, d->why,
 			sizeof(d->why)) ||
-		!privilege_drop(c, d->why, sizeof(d->why)))
+		!privilege_drop(c, d->load->mirror != NULL, d->why, sizeof(d->why)))
 		return false;
 	readable_check(c, &(struct readable_visitor){warn_unreadable, NULL});
 	sockets_commit(&d->sockets, d->first, 0);
@@ -394,10 +407,7 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 	if (!start_workers(d) ||
 		!handoff_channel_ready(d->call->handoff_channel, d->why, sizeof(d->why)))
 		return false;
-	control_join(d->control,
-		span_of(d->call->handoff_channel->membership,
-			d->call->handoff_channel->membership_n),
-		d->call->handoff_channel->state);
+	control_join(d->control, d->call->handoff_channel);
 	return true;
 }
 
@@ -420,6 +430,8 @@ static void tear_down(struct daemon *d)
 	verifier_free(d->verifier);
 	qsbr_free(d->snapshots);
 	generations_release(&d->generations);
+	if (d->load)
+		mirror_table_close(d->load->mirror);
 	load_free(d->load);
 	free(d->handles);
 	free(d->workers);

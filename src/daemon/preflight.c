@@ -212,7 +212,7 @@ static bool check_as_user(const struct config *c)
 	int status;
 
 	if (pid == 0) {
-		if (!privilege_drop(c, why, sizeof(why))) {
+		if (!privilege_drop(c, false, why, sizeof(why))) {
 			report(c, NULL, "user: %s", why);
 			_exit(EXIT_SUCCESS);
 		}

@@ -15,6 +15,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 struct identity {
@@ -134,10 +135,19 @@ static const char *missing_capability(const struct config *c)
 	return NULL;
 }
 
-bool privilege_drop(const struct config *c, char *why, size_t why_size)
+/* Before Linux 5.19, even the use of an open eBPF map needs CAP_BPF. */
+static bool maps_need_capability(void)
+{
+	struct utsname host;
+
+	return uname(&host) < 0 || strverscmp(host.release, "5.19") < 0;
+}
+
+bool privilege_drop(const struct config *c, bool mirrors, char *why, size_t why_size)
 {
 	struct identity id = configured(c);
 	const char *user = c->user ? c->user : "root", *missing;
+	bool keeps_bpf;
 
 	if (!c->user && !c->group)
 		return true;
@@ -153,6 +163,8 @@ bool privilege_drop(const struct config *c, char *why, size_t why_size)
 		return false;
 	}
 	missing = missing_capability(c);
+	keeps_bpf = mirrors && maps_need_capability() &&
+		    capng_have_capability(CAPNG_PERMITTED, CAP_BPF) == 1;
 	capng_clear(CAPNG_SELECT_BOTH);
 	/* Inheritable: so that an upgrade can give them to the next program. */
 	capng_update(CAPNG_ADD, CAPNG_EFFECTIVE | CAPNG_PERMITTED | CAPNG_INHERITABLE,
@@ -161,7 +173,10 @@ bool privilege_drop(const struct config *c, char *why, size_t why_size)
 	if (c->cluster.n_vips > 0)
 		capng_updatev(CAPNG_ADD, CAPNG_EFFECTIVE | CAPNG_PERMITTED | CAPNG_INHERITABLE,
 			CAP_NET_ADMIN, CAP_NET_RAW, -1);
-	if (c->anycast.n_addresses > 0)
+	if (keeps_bpf)
+		capng_update(
+			CAPNG_ADD, CAPNG_EFFECTIVE | CAPNG_PERMITTED | CAPNG_INHERITABLE, CAP_BPF);
+	if (c->anycast.n_addresses > 0 || mirrors)
 		capng_update(CAPNG_ADD, CAPNG_EFFECTIVE | CAPNG_PERMITTED | CAPNG_INHERITABLE,
 			CAP_NET_ADMIN);
 	if (capng_change_id((int)id.uid, (int)id.gid, CAPNG_INIT_SUPP_GRP | CAPNG_CLEAR_BOUNDING) <

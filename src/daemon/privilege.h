@@ -21,8 +21,9 @@ void privilege_give_log(const struct config *c, const char *path);
 void privilege_give_state(const struct config *c);
 
 /* Switches to the configured user and group, if any. Keeps CAP_NET_BIND_SERVICE and, with VIPs,
- * CAP_NET_ADMIN and CAP_NET_RAW. Returns false and sets `why` on failure. */
-bool privilege_drop(const struct config *c, char *why, size_t why_size);
+ * CAP_NET_ADMIN and CAP_NET_RAW. With `mirrors`, keeps CAP_NET_ADMIN, and CAP_BPF on kernels that need it.
+ * Returns false and sets `why` on failure. */
+bool privilege_drop(const struct config *c, bool mirrors, char *why, size_t why_size);
 
 /* Raises the soft limit of descriptors to the hard one. Returns the limit in force. */
 size_t privilege_raise_descriptors(void);

@@ -6,6 +6,7 @@
 #include "control/anycast/anycast.h"
 #include "control/discovery/discovery.h"
 #include "control/lifecycle/upgrade.h"
+#include "control/mirror/mirror.h"
 #include "control/problems/sources/sources.h"
 #include "control/secrets/user_files.h"
 #include "control/services/services.h"
@@ -105,6 +106,7 @@ void control_collect_problems(void *control, struct problems *list)
 	report_node(c, list);
 	report_anycast(c->anycast, list);
 	vip_report_problems(c->vip, list);
+	mirror_report_problems(c->mirror, list);
 	problems_of_cluster(&c->cluster_status, list);
 	host_report_problems(&c->host, c->process.config, list);
 	report_changes(c, list);

@@ -16,6 +16,7 @@
 #include "control/lifecycle/upgrade.h"
 #include "control/limits/shared_limits.h"
 #include "control/members/members.h"
+#include "control/mirror/mirror.h"
 #include "control/secrets/sticky_secrets.h"
 #include "control/secrets/user_files.h"
 #include "control/servers/overrides.h"
@@ -274,6 +275,22 @@ static bool open_status_sockets(struct control *c, char *why, size_t why_size)
 	return c->web_server != NULL;
 }
 
+static bool open_mirror(struct control *c, char *why, size_t why_size)
+{
+	struct mirror_deps deps = {.base = c->base,
+		.process = &c->process,
+		.workers = &c->workers,
+		.load = c->load,
+		.cluster = c->cluster,
+		.servers = c->servers,
+		.checks = c->checks,
+		.why_no_table = c->setup.why_no_mirror};
+
+	snprintf(why, why_size, "out of memory");
+	c->mirror = mirror_new(&deps, c->setup.is_upgrade);
+	return c->mirror != NULL;
+}
+
 static bool open_vip(struct control *c, char *why, size_t why_size)
 {
 	struct config_cluster resolved = control_resolved_cluster(c);
@@ -287,7 +304,8 @@ static bool open_vip(struct control *c, char *why, size_t why_size)
 		.cluster = c->cluster,
 		.notifier = c->notifier,
 		.shared_health = c->shared_health,
-		.state = c->state};
+		.state = c->state,
+		.mirror = c->mirror};
 
 	if (c->process.config->cluster.n_vips == 0)
 		return true;
@@ -323,6 +341,8 @@ static int each_socket(void *control, sockets_give *give, void *arg)
 		result = web_server_each_socket(c->web_server, give, arg);
 	if (result == 0)
 		result = anycast_each_socket(c->anycast, give, arg);
+	if (result == 0)
+		result = mirror_each_socket(c->mirror, give, arg);
 	return result != 0 ? result : cluster_each_socket(c->cluster, give, arg);
 }
 
@@ -353,6 +373,7 @@ static bool open_upgrade_and_stop(struct control *c)
 		.state = c->state,
 		.acme = c->acme,
 		.vip = c->vip,
+		.mirror = c->mirror,
 		.handoff = &c->handoff,
 		.each_socket = each_socket,
 		.handed_over = on_handed_over,
@@ -387,6 +408,7 @@ static void connect_pages(struct control *c)
 		.bans = c->bans,
 		.vip = c->vip,
 		.anycast = c->anycast,
+		.mirror = c->mirror,
 		.resolver = c->resolver,
 		.acme = c->acme,
 		.certificates = c->certificates,
@@ -420,8 +442,8 @@ bool control_open_subsystems(struct control *c, char *why, size_t why_size)
 	control_watch_servers(c);
 	cluster_set_digest(c->cluster, c->process.config->digest);
 	/* A second instance must fail on the status socket before it can remove the first one's VIPs. */
-	if (!open_status_sockets(c, why, why_size) || !open_vip(c, why, why_size) ||
-		!open_anycast(c, why, why_size))
+	if (!open_status_sockets(c, why, why_size) || !open_mirror(c, why, why_size) ||
+		!open_vip(c, why, why_size) || !open_anycast(c, why, why_size))
 		return false;
 	snprintf(why, why_size, "out of memory");
 	c->traffic = traffic_new(&(struct traffic_deps){.base = c->base,

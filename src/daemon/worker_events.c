@@ -7,6 +7,7 @@
 #include "control/lifecycle/reload.h"
 #include "control/lifecycle/stop.h"
 #include "control/limits/shared_limits.h"
+#include "control/mirror/mirror.h"
 #include "control/vip/vip.h"
 #include "control/workers/query.h"
 
@@ -46,6 +47,7 @@ static void dispatch(struct control *c, struct worker_event *r, struct mono now)
 	case WORKER_EVENT_MIRROR_ENDED:
 	case WORKER_EVENT_MIRROR_RELEASED:
 	case WORKER_EVENT_MIRROR_IDLE:
+		mirror_on_worker_event(c->mirror, r, now);
 		break;
 	case WORKER_EVENT_DRAINED:
 		stop_on_drained(c->stop);

@@ -12,8 +12,9 @@ enum cluster_record {
 	CLUSTER_RECORD_LIMITS = 4,  /* 9 pages of rate limit usage: lib/ratelimit/usage.h */
 	CLUSTER_RECORD_HEALTH = 16, /* 240 pages of check results, of which a node writes 224 */
 	CLUSTER_RECORD_ACME = 256,  /* announces the manifest: control/acme/format.h */
-	CLUSTER_RECORD_HEALTH_BODY = 257,   /* announces the remaining check results */
-	CLUSTER_RECORD_SERVICES = 258, /* announces the hosts: lib/hostmatch/announcement.h */
+	CLUSTER_RECORD_HEALTH_BODY = 257, /* announces the remaining check results */
+	CLUSTER_RECORD_SERVICES = 258,	  /* announces the hosts: lib/hostmatch/announcement.h */
+	CLUSTER_RECORD_MIRROR = 272, /* whether the node takes copies: control/mirror/internal.h */
 	CLUSTER_RECORD_ALERT_TARGETS = 296, /* control/alerts/records.h */
 	CLUSTER_RECORD_ALERT_FAULTS = 297,
 	CLUSTER_RECORD_ADDRESSES = 304, /* the node's interfaces: control/bans/trusted.h */
@@ -25,6 +26,7 @@ enum cluster_message {
 	CLUSTER_MESSAGE_HEALTH = 17,   /* document transfer */
 	CLUSTER_MESSAGE_SERVICES = 18, /* document transfer */
 	CLUSTER_MESSAGE_ACME = 24,     /* document transfer */
+	CLUSTER_MESSAGE_MIRROR = 32,   /* lib/mirror/message.h */
 	CLUSTER_MESSAGE_TRAFFIC = 40,  /* control/traffic/format.h */
 	CLUSTER_MESSAGE_FAILURES = 56, /* control/bans/report.h */
 };

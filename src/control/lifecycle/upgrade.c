@@ -12,6 +12,7 @@
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/systemd.h"
+#include "control/mirror/mirror.h"
 #include "control/state/state.h"
 #include "control/store/store.h"
 #include "control/vip/vip.h"
@@ -60,6 +61,7 @@ struct upgrade {
 	struct list waiting;
 	char who[WHO_MAX], why[WHY_MAX];
 	bool has_failed;
+	json_t *taken; /* the socket names in the new process's "ready", or NULL before it */
 };
 
 /* --- the end of it --- */
@@ -183,6 +185,9 @@ static void abort_upgrade(struct upgrade *u, const char *why)
 {
 	snprintf(u->why, sizeof(u->why), "%s", why ? why : "");
 	hang_up(u);
+	mirror_resume(u->deps.mirror);
+	json_decref(u->taken);
+	u->taken = NULL;
 	u->phase = ENDING;
 	if (why)
 		kill(u->pid, SIGKILL);
@@ -362,17 +367,20 @@ static bool is_taken(const void *taken, const char *name)
 	return false;
 }
 
-static void on_ready(struct upgrade *u, const json_t *o)
+static void hand_over(void *arg)
 {
+	struct upgrade *u = arg;
 	const struct upgrade_deps *deps = &u->deps;
 	int err = send_state(u); /* send the latest counters */
 
 	if (err == 0)
+		err = mirror_save(deps->mirror, give, u);
+	if (err == 0)
 		err = send_go(u);
-
 	if (err < 0)
 		return abort_on_send_error(u, err);
 	u->phase = HANDED_OVER;
+	mirror_hand_over(deps->mirror);
 	deps->process->read_only_reason =
 		"another process has taken over, nothing changed: reconnect and try again";
 	notify_successor((int)u->pid);
@@ -386,7 +394,16 @@ static void on_ready(struct upgrade *u, const json_t *o)
 	if (u->readable)
 		event_add(u->readable, NULL);
 	on_reap(-1, 0, u);
-	u->deps.handed_over(u->deps.arg, is_taken, json_object_get(o, "taken"));
+	u->deps.handed_over(u->deps.arg, is_taken, u->taken);
+}
+
+static void on_ready(struct upgrade *u, json_t *taken)
+{
+	u->taken = json_incref(taken);
+	if (is_taken(taken, MIRROR_LAYOUT))
+		mirror_suspend(u->deps.mirror, hand_over, u);
+	else
+		hand_over(u);
 }
 
 static void on_message(struct upgrade *u, const json_t *o)
@@ -401,8 +418,8 @@ static void on_message(struct upgrade *u, const json_t *o)
 		return abort_upgrade(u, why ? why : "the new process failed");
 	if (strcmp(type, "hello") == 0 && u->phase == STARTED)
 		return on_hello(u, o);
-	if (strcmp(type, "ready") == 0 && u->phase == TALKING && taken)
-		return on_ready(u, o);
+	if (strcmp(type, "ready") == 0 && u->phase == TALKING && taken && !u->taken)
+		return on_ready(u, taken);
 	abort_upgrade(u, "the new process sent an unexpected message");
 }
 
@@ -441,7 +458,7 @@ static void on_limit(evutil_socket_t fd, short what, void *arg)
 /* Without root, only ambient capabilities survive exec. They are raised just for the spawn. */
 static void set_ambient_capabilities(bool on)
 {
-	static const int rights[] = {CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW};
+	static const int rights[] = {CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_BPF};
 
 	if (geteuid() == 0)
 		return;
@@ -597,5 +614,6 @@ void upgrade_free(struct upgrade *u)
 		event_free(u->limit);
 	if (u->reap)
 		event_free(u->reap);
+	json_decref(u->taken);
 	free(u);
 }

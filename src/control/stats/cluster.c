@@ -6,6 +6,7 @@
 #include "base/wire.h"
 #include "control/cluster/config_agreement.h"
 #include "control/core/process.h"
+#include "control/mirror/mirror.h"
 #include "control/vip/remote.h"
 #include "control/vip/vip.h"
 #include "log/log.h"
@@ -313,11 +314,11 @@ static json_t *json_vips(const struct cluster_status_deps *deps)
 
 json_t *cluster_json(const struct cluster_status_deps *deps)
 {
-	return json_pack("{s:s,s:s?,s:o,s:o,s:o,s:o}", "node", deps->process->config->node,
+	return json_pack("{s:s,s:s?,s:o,s:o,s:o,s:o,s:o*}", "node", deps->process->config->node,
 		"cluster", deps->process->config->cluster.name, "members", json_members(deps),
 		"vips", json_vips(deps), "quorum",
 		deps->vip ? vip_quorum_json(deps->vip) : json_quorum_seen(deps), "warnings",
-		json_warnings(deps));
+		json_warnings(deps), "mirroring", mirror_json(deps->mirror));
 }
 
 /* --- text --- */
@@ -464,6 +465,7 @@ void cluster_text(const struct cluster_status_deps *deps, struct textbuf *out)
 	if (!cluster_enabled(deps->cluster)) {
 		textbuf_fmt(out, "no cluster is configured: node %s is standalone\n",
 			deps->process->config->node);
+		mirror_text(deps->mirror, out);
 		return;
 	}
 	write_head(deps, out);
@@ -472,6 +474,7 @@ void cluster_text(const struct cluster_status_deps *deps, struct textbuf *out)
 	else
 		write_balancers(deps, out);
 	write_vips(deps, out);
+	mirror_text(deps->mirror, out);
 	write_keys(deps, out);
 	collect_warnings(deps, &w);
 	for (size_t i = 0; i < w.n; i++)

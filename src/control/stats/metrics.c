@@ -449,7 +449,7 @@ static void (*const firsts[])(struct metrics_writer *w) = {metrics_write_process
 	metrics_write_redis, metrics_write_dns, metrics_write_certificates, metrics_write_acme,
 	write_ends, write_request_ends, write_answers, metrics_write_workers, write_round_trips,
 	write_listeners, metrics_write_interfaces, metrics_write_alerts, metrics_write_anycast,
-	metrics_write_problems};
+	metrics_write_mirror, metrics_write_problems};
 enum { FIRSTS = sizeof(firsts) / sizeof(firsts[0]) };
 
 static void next_part(struct metrics_cursor *at)

@@ -14,9 +14,10 @@ struct metrics_deps {
 	struct servers *servers;
 	struct shared_health *shared_health;
 	struct bans *bans;
-	struct alerts *alerts;	 /* may be NULL */
-	struct vip *vip;	 /* NULL without VIPs */
-	struct anycast *anycast; /* may be NULL */
+	struct alerts *alerts;	     /* may be NULL */
+	struct vip *vip;	     /* NULL without VIPs */
+	struct anycast *anycast;     /* may be NULL */
+	const struct mirror *mirror; /* may be NULL */
 	struct certificates *certificates;
 	const struct acme *acme;	       /* may be NULL */
 	struct resolver *resolver;	       /* may be NULL */

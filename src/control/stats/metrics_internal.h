@@ -47,6 +47,7 @@ void metrics_write_dns(struct metrics_writer *w);
 void metrics_write_alerts(struct metrics_writer *w);
 void metrics_write_problems(struct metrics_writer *w);
 void metrics_write_anycast(struct metrics_writer *w);
+void metrics_write_mirror(struct metrics_writer *w);
 void metrics_write_redis(struct metrics_writer *w);
 void metrics_write_certificates(struct metrics_writer *w);
 void metrics_write_acme(struct metrics_writer *w);

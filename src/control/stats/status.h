@@ -13,7 +13,8 @@
 struct cluster_status_deps {
 	const struct process *process;
 	struct cluster *cluster;
-	struct vip *vip; /* NULL without VIPs */
+	struct vip *vip;	     /* NULL without VIPs */
+	const struct mirror *mirror; /* may be NULL */
 };
 
 /* Format `show info` as HAProxy 2.6 does. */

@@ -4,6 +4,7 @@
 #include "control/core/event_log.h"
 #include "control/core/notifier.h"
 #include "control/core/process.h"
+#include "control/mirror/mirror.h"
 #include "control/state/state.h"
 #include "control/vip/internal.h"
 #include "control/vip/remote.h"
@@ -126,10 +127,12 @@ static void on_drop(struct vip *v, const struct elect_event *e, struct mono now)
 {
 	struct vip_slot *s = &v->slots[e->vip];
 
-	if (ends_connections(v, s, e))
+	if (ends_connections(v, s, e)) {
+		mirror_vip_leaves(v->deps.mirror, &s->conf->addr, e->node);
 		vip_release(s, now);
-	else
+	} else {
 		vip_address_drop(v, s);
+	}
 	vip_log_released(v, s, e->node, e->cause);
 }
 

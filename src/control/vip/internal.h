@@ -109,6 +109,10 @@ struct vip {
 	bool upgraded;		     /* an old process may still hold connections */
 	bool handed_over;	     /* this is such an old process */
 
+	struct mono hurry_since; /* when a planned move began to mirror all connections, or zero */
+	struct mono
+		flush_until; /* a stop waits for the peers to get the released records, or zero */
+
 	bool leaving, stopped;
 	struct {
 		void (*done)(void *arg); /* NULL marks a free entry */
@@ -233,8 +237,11 @@ void vip_release(struct vip_slot *s, struct mono now);
 struct mono vip_release_due(struct vip *v, struct mono now);
 bool vip_is_releasing(const struct vip *v);
 
-/* Returns how long a planned move should wait for requests in flight. */
-uint32_t vip_drain_ms(const struct vip *v);
+/* Returns how long a planned move should wait for requests in flight and for mirroring. */
+uint32_t vip_drain_ms(const struct vip *v, struct mono now);
+
+/* Passes the held VIPs and planned moves to control/mirror. Returns when to call again. */
+struct mono vip_mirror_due(struct vip *v, struct mono now);
 
 /* Ends an old process's connections to each VIP that the new process removes. */
 void vip_follow_removals(struct vip *v);

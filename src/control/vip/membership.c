@@ -72,8 +72,11 @@ static void on_item(void *arg, const struct item *item)
 static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value)
 {
 	struct vip *v = arg;
-	struct mono now = vip_enter(v);
+	struct mono now;
 
+	if (kind >= CLUSTER_MESSAGE_CONNECT_FAILED)
+		return;
+	now = vip_enter(v);
 	elect_message(v->elect, now, from, kind, value);
 	vip_done(v, now);
 }

@@ -76,7 +76,7 @@ static bool tracks_permit(struct vip *v, struct mono now)
 	}
 	if (v->track_failed_at.us == 0)
 		v->track_failed_at = now;
-	end = mono_add_ms(v->track_failed_at, vip_drain_ms(v));
+	end = mono_add_ms(v->track_failed_at, vip_drain_ms(v, now));
 	if (!vip_holds_any(v) || mono_reached(now, end))
 		return false;
 	v->poll_at = earlier(v->poll_at, end);

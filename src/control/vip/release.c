@@ -4,19 +4,12 @@
 
 #include "control/workers/workers.h"
 #include "log/log.h"
-#include "runtime/load_counters.h"
 
 enum {
-	DRAIN_MS = 750,		 /* for requests in flight, before the move */
 	IN_FLIGHT_MS = 3,	 /* for packets in flight, after the move */
 	RESET_LIMIT_MS = 1000,	 /* less than the lease has left */
 	RESETS_PER_WAKEUP = 256, /* bounds one loop iteration */
 };
-
-uint32_t vip_drain_ms(const struct vip *v)
-{
-	return v->upgraded || atomic_load(&v->deps.load->connections) > 0 ? DRAIN_MS : 0;
-}
 
 void vip_release(struct vip_slot *s, struct mono now)
 {

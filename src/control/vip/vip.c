@@ -41,7 +41,7 @@ struct mono vip_enter(struct vip *v)
 	struct mono now = mono_now();
 
 	v->boot_us = boot_us;
-	elect_set_drain(v->elect, vip_drain_ms(v));
+	elect_set_drain(v->elect, vip_drain_ms(v, now));
 	if (paused_us > v->pause_us)
 		after_pause(v, now, paused_us);
 	return now;
@@ -49,7 +49,7 @@ struct mono vip_enter(struct vip *v)
 
 static bool is_stop_over(const struct vip *v)
 {
-	return v->stopped && v->stops[0].done && !vip_is_releasing(v);
+	return v->stopped && v->stops[0].done && !vip_is_releasing(v) && v->flush_until.us == 0;
 }
 
 static void complete_stop(struct vip *v)
@@ -83,6 +83,7 @@ void vip_done(struct vip *v, struct mono now)
 		vip_execute(v, &e, now);
 	at = earlier(elect_deadline(v->elect), vip_address_due(v, now));
 	at = earlier(at, vip_release_due(v, now));
+	at = earlier(at, vip_mirror_due(v, now));
 	at = earlier(at, earlier(v->renew_at, v->poll_at));
 	arm(v, now, at);
 }

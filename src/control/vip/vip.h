@@ -33,6 +33,7 @@ struct vip_deps {
 	struct notifier *notifier;
 	struct shared_health *shared_health;
 	struct state *state;
+	struct mirror *mirror;
 	const struct config_cluster *resolved; /* peers with names resolved; NULL: as configured */
 };
 

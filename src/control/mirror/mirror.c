@@ -1,0 +1,315 @@
+#include "control/mirror/internal.h"
+
+#include "control/cluster/cluster.h"
+#include "control/core/timeval.h"
+#include "log/log.h"
+#include "runtime/mirror/source.h"
+
+#include <stdlib.h>
+
+enum { LEASE_MS = 10000, SCAN_MS = 2000 };
+
+_Static_assert((int)MIRROR_MESSAGE_MAX <= (int)CLUSTER_VALUE_MAX, "a record fits into a message");
+
+/* --- the replica's hooks --- */
+
+static struct mirror_slot *add(void *arg, const struct mirror_slot *from)
+{
+	return mirror_table_add(((struct mirror *)arg)->table, from);
+}
+
+static struct mirror_slot *find(void *arg, const struct mirror_tuple *tuple)
+{
+	return mirror_table_find(((struct mirror *)arg)->table, tuple);
+}
+
+static void remove_slot(void *arg, struct mirror_slot *s)
+{
+	mirror_table_remove(((struct mirror *)arg)->table, s);
+}
+
+static void probe(void *arg, const struct mirror_slot *s)
+{
+	mirror_table_probe(((struct mirror *)arg)->table, s);
+}
+
+static void send_message(void *arg, uint64_t to, struct span message)
+{
+	cluster_send(((struct mirror *)arg)->deps.cluster, to, CLUSTER_MESSAGE_MIRROR, message);
+}
+
+static bool is_among(const struct addr *ip, const struct addr *all, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (addr_ip_eq(&all[i], ip))
+			return true;
+	return false;
+}
+
+static enum replica_place place(void *arg, const struct mirror_slot *s)
+{
+	const struct mirror *m = arg;
+	const struct config *c = m->deps.process->config;
+	struct addr front = mirror_local_addr(&s->end[MIRROR_CLIENT].tuple);
+	struct addr back = mirror_local_addr(&s->end[MIRROR_SERVER].tuple);
+
+	if (!mirror_find_vip(c, &front) || !mirror_find_vip(c, &back))
+		return REPLICA_LOCAL;
+	return is_among(&front, m->held, m->n_held) ? REPLICA_HELD : REPLICA_ELSEWHERE;
+}
+
+static const struct replica_hooks replica_hooks = {
+	add, find, remove_slot, probe, send_message, place, mirror_adopt};
+
+/* --- time --- */
+
+void mirror_wake(struct mirror *m)
+{
+	evtimer_add(m->timer, &(struct timeval){0});
+}
+
+static void on_timer(evutil_socket_t fd, short what, void *arg)
+{
+	struct mirror *m = arg;
+	struct mono now = mono_now(), at, step_at;
+	struct timeval wait;
+
+	(void)fd;
+	(void)what;
+	step_at = mirror_suspend_due(m, now);
+	if (m->phase == MIRROR_PASSIVE)
+		return;
+	at = replica_run(m->replica, now);
+	mirror_send_batch(m);
+	at = step_at.us < at.us ? step_at : at;
+	wait = timeval_of_us(mono_diff_us(now, at));
+	if (at.us != MONO_NEVER.us)
+		evtimer_add(m->timer, &wait);
+}
+
+void mirror_tick(struct mirror *m, struct mono now)
+{
+	if (!m->table || m->phase == MIRROR_PASSIVE)
+		return;
+	mirror_table_renew(m->table, LEASE_MS);
+	if (mono_reached(now, m->scan_at)) {
+		m->scan_at = mono_add_ms(now, SCAN_MS);
+		mirror_host_attach(&m->links, m->table, m->deps.process->config);
+	}
+	mirror_sync_cluster(m);
+}
+
+/* --- the cluster --- */
+
+enum mirror_offer mirror_offer_of(const struct mirror *m, uint64_t node)
+{
+	struct span value = cluster_record(m->deps.cluster, node, CLUSTER_RECORD_MIRROR);
+
+	return value.n >= 2 && value.p[0] == MIRROR_MESSAGE_VERSION ? value.p[1]
+								    : MIRROR_OFFER_NONE;
+}
+
+static bool set_peer(struct mirror *m, const struct cluster_member *member)
+{
+	struct replica_peer peer = {.id = member->id,
+		.epoch = member->epoch,
+		.is_live = cluster_is_live(member),
+		.takes_copies = member->state != CLUSTER_LEFT};
+
+	if (member->self || !member->balancer || m->phase == MIRROR_PASSIVE)
+		return true;
+	peer.takes_copies &= mirror_offer_of(m, peer.id) == MIRROR_OFFER_COPIES;
+	mirror_wake(m);
+	return replica_set_peer(m->replica, &peer);
+}
+
+void mirror_sync_cluster(struct mirror *m)
+{
+	struct cluster *cl = m->deps.cluster;
+	uint8_t value[] = {MIRROR_MESSAGE_VERSION, MIRROR_OFFER_COPIES};
+
+	if (m->deps.process->config->cluster.n_vips == 0)
+		return;
+	if (m->deps.process->phase != PROCESS_SERVING)
+		value[1] = MIRROR_OFFER_STOPPING;
+	else if (m->links.n == 0)
+		value[1] = MIRROR_OFFER_NONE;
+	cluster_publish(cl, CLUSTER_RECORD_MIRROR, span_of(value, sizeof(value)));
+	m->has_too_many_peers = false;
+	for (size_t i = 0; i < cluster_members(cl); i++)
+		m->has_too_many_peers |= !set_peer(m, cluster_member_at(cl, i));
+}
+
+static void on_member(void *arg, const struct cluster_member *member)
+{
+	set_peer(arg, member);
+}
+
+static void on_forgotten(void *arg, uint64_t id)
+{
+	replica_set_peer(((struct mirror *)arg)->replica, &(struct replica_peer){.id = id});
+}
+
+static void on_record(void *arg, uint64_t origin, uint16_t key, struct span value)
+{
+	struct mirror *m = arg;
+	const struct cluster_member *member =
+		key == CLUSTER_RECORD_MIRROR ? cluster_find(m->deps.cluster, origin) : NULL;
+
+	(void)value;
+	if (member)
+		set_peer(m, member);
+}
+
+static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value)
+{
+	struct mirror *m = arg;
+
+	if (kind != CLUSTER_MESSAGE_MIRROR || m->phase == MIRROR_PASSIVE)
+		return;
+	replica_on_message(m->replica, mono_now(), from, value);
+	mirror_wake(m);
+}
+
+static const struct cluster_hooks cluster_hooks = {
+	.member = on_member, .forgotten = on_forgotten, .record = on_record, .message = on_message};
+
+/* --- VIPs --- */
+
+static bool takes_copies(const struct mirror *m, const struct cluster_member *member)
+{
+	return cluster_is_live(member) && !member->self &&
+	       mirror_offer_of(m, member->id) == MIRROR_OFFER_COPIES;
+}
+
+bool mirror_has_heir(const struct mirror *m)
+{
+	for (size_t i = 0; m->table && i < cluster_members(m->deps.cluster); i++)
+		if (takes_copies(m, cluster_member_at(m->deps.cluster, i)))
+			return true;
+	return false;
+}
+
+static void abandon(struct mirror *m, const struct addr *vip)
+{
+	uint8_t ip[16];
+
+	addr_to_ipv6(vip, ip);
+	replica_abandon(m->replica, ip);
+}
+
+void mirror_vip_leaves(struct mirror *m, const struct addr *vip, uint64_t heir)
+{
+	if (m->table &&
+		!(heir ? mirror_offer_of(m, heir) == MIRROR_OFFER_COPIES : mirror_has_heir(m)))
+		abandon(m, vip);
+}
+
+void mirror_set_vips(struct mirror *m, const struct addr *held, size_t n)
+{
+	bool has_new = false;
+
+	if (!m->table)
+		return;
+	mirror_send_batch(m); /* an adoption must reach its worker before the release */
+	for (size_t i = 0; i < m->n_held; i++) {
+		const struct worker_command release = {
+			.kind = WORKER_MIRROR_RELEASE, .address = m->held[i]};
+
+		if (!mirror_find_vip(m->deps.process->config, &m->held[i]))
+			abandon(m, &m->held[i]);
+		else if (!is_among(&m->held[i], held, n))
+			workers_broadcast(m->deps.workers, &release);
+	}
+	for (size_t i = 0; i < n; i++)
+		has_new |= !is_among(&held[i], m->held, m->n_held);
+	memcpy(m->held, held, n * sizeof(*held));
+	m->n_held = n;
+	if (!has_new || m->phase == MIRROR_PASSIVE)
+		return;
+	replica_on_taken(m->replica, mono_now());
+	mirror_wake(m);
+}
+
+void mirror_add_hurry(struct mirror *m, bool on)
+{
+	atomic_fetch_add(&m->table->hurry, on ? 1 : -1);
+	if (on)
+		workers_broadcast(
+			m->deps.workers, &(struct worker_command){.kind = WORKER_MIRROR_NOW});
+}
+
+void mirror_set_hurry(struct mirror *m, bool on)
+{
+	if (!m->table || on == m->is_hurrying)
+		return;
+	m->is_hurrying = on;
+	mirror_add_hurry(m, on);
+	mirror_sync_cluster(m); /* a node that stops is no heir for others */
+}
+
+bool mirror_is_flushed(const struct mirror *m)
+{
+	return !m->table || replica_is_settled(m->replica);
+}
+
+/* A connection whose event is still in the mailbox has no record yet. */
+bool mirror_is_settled(const struct mirror *m)
+{
+	const _Atomic uint32_t *counts = m->deps.load->mirroring;
+
+	return atomic_load(&counts[MIRROR_PENDING]) == 0 && mirror_is_flushed(m) &&
+	       mirror_counts(m).owned >= atomic_load(&counts[MIRROR_NO_OBSTACLE]);
+}
+
+/* --- life --- */
+
+struct mirror *mirror_new(const struct mirror_deps *deps, bool is_upgrade)
+{
+	struct mirror *m = calloc(1, sizeof(*m));
+	struct mirror_table *t = deps->load->mirror;
+
+	if (!m)
+		return NULL;
+	m->deps = *deps;
+	if (!t && mirror_is_wanted(deps->process->config))
+		log_warning("mirror", "connections stay on sockets: %s", deps->why_no_table);
+	if (!t)
+		return m;
+	m->replica = replica_new(t->capacity, mono_now(), &replica_hooks, m);
+	m->timer = evtimer_new(deps->base, on_timer, m);
+	if (!m->replica || !m->timer) {
+		mirror_free(m);
+		return NULL;
+	}
+	m->table = t;
+	m->links.handle = mirror_host_handle(deps->process->config);
+	m->phase = is_upgrade ? MIRROR_PASSIVE : MIRROR_RUNNING;
+	atomic_store(&t->is_frozen, is_upgrade);
+	cluster_subscribe(deps->cluster, &cluster_hooks, m);
+	mirror_tick(m, mono_now());
+	return m;
+}
+
+/* The workers reset their last connections when they exited, perhaps with data in flight. */
+static void repeat_resets(const struct mirror_table *t)
+{
+	for (uint32_t i = 0; i < t->capacity; i++)
+		if (mirror_state_of(&t->slots[i]) == MIRROR_RESET)
+			mirror_table_probe(t, &t->slots[i]);
+}
+
+void mirror_free(struct mirror *m)
+{
+	if (!m)
+		return;
+	if (m->table && m->phase != MIRROR_PASSIVE) {
+		repeat_resets(m->table);
+		mirror_host_detach(m->links.handle);
+	}
+	if (m->timer)
+		event_free(m->timer);
+	replica_free(m->replica);
+	free(m->batch);
+	free(m);
+}

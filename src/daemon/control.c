@@ -16,6 +16,7 @@
 #include "control/lifecycle/systemd.h"
 #include "control/lifecycle/upgrade.h"
 #include "control/limits/shared_limits.h"
+#include "control/members/members.h"
 #include "control/mirror/mirror.h"
 #include "control/secrets/sticky_secrets.h"
 #include "control/secrets/user_files.h"
@@ -81,6 +82,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	overrides_tick(c->overrides);
 	control_update_peers(c, false);
+	members_refresh(c->members);
 	state_tick(c->state);
 	servers_tick(c->servers, now);
 	mirror_tick(c->mirror, now);
@@ -310,6 +312,7 @@ void control_free(struct control *c)
 	auto_bans_free(c->auto_bans);
 	bans_free(c->bans);
 	resolver_free(c->resolver);
+	members_free(c->members);
 	services_free(c->services);
 	overrides_free(c->overrides);
 	cluster_free(c->cluster);

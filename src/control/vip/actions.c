@@ -36,6 +36,7 @@ static void notify(struct vip *v, const struct vip_slot *s, const char *state, c
 		{"INTERFACE", s->conf->interface},
 		{"STATE", state},
 		{"OWNER", owner},
+		{"STOPPING", v->stopped || v->stops[0].done ? "1" : NULL},
 		{"CAUSE", cause != ELECT_CAUSE_NONE ? cause_text(v, cause) : NULL},
 		{0},
 	};

@@ -84,7 +84,7 @@ static json_t *server_health(const struct shared_health *h, const struct server 
 {
 	char addr[ADDR_TEXT_MAX];
 
-	return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s?,s:o}", "backend", s->backend->conf->name,
+	return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s*,s:o}", "backend", s->backend->conf->name,
 		"server", s->name, "address", addr_format(&s->addr, addr), "state", health_name(s),
 		"admin", admin_names[s->admin], "cluster", cluster_health_name(h, s), "local_to",
 		shared_health_home(h, s), "views", observations_json(h, s));

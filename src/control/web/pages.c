@@ -277,6 +277,13 @@ static void page_certs(
 	actions_show(&deps->actions, (const char *const[]){"show", "certs", "json", NULL}, a);
 }
 
+static void page_services(
+	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+{
+	(void)q;
+	actions_show(&deps->actions, (const char *const[]){"show", "services", "json", NULL}, a);
+}
+
 static const struct page {
 	const char *path;
 	void (*write)(
@@ -300,6 +307,7 @@ static const struct page {
 	{"/api/v1/history", page_history},
 	{"/api/v1/routes", page_routes},
 	{"/api/v1/certs", page_certs},
+	{"/api/v1/services", page_services},
 };
 
 static const struct page *find_page(struct span path)

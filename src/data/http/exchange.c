@@ -230,6 +230,9 @@ static const char *why_misdirected(const struct http_exchange *x, struct span ho
 		return "this connection's certificate does not cover the host";
 	if (!x->protocol->is_http1 && !http_conn_coalesces(x->conn))
 		return "this connection serves only its SNI name";
+	if (!x->protocol->is_http1 && snapshot_is_served_elsewhere(loop_snapshot(x->conn->loop),
+					      http_exchange_listener(x)->name, &host))
+		return "only another node can serve the host";
 	return NULL;
 }
 

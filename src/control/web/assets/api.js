@@ -26,6 +26,7 @@ const sources = {
     info: {parse: parseInfo},
     stat: {url: ";csv", parse: parseStat},
     history: {maxAgeMs: 5000},
+    services: {maxAgeMs: 5000},
     bans: {maxAgeMs: 10000},
     actions: {maxAgeMs: 15000},
     certs: {maxAgeMs: 15000},

@@ -5,6 +5,7 @@ const RANKS = {bad: 0, warn: 1, plain: 2, good: 3};
 export const worstFirst = (items, tone) => [...items].sort((a, b) => RANKS[tone(a)] - RANKS[tone(b)]);
 export const isUp = server => /^(UP|no check)/.test(server.status);
 export const memberTone = member => ({alive: "good", suspect: "warn", dead: "bad"})[member.state] || "plain";
+export const serviceTone = ({state}) => ({"serving": "good", "partly serving": "warn"})[state] || "bad";
 
 export const protocolOf = ({mode, tls}) => !tls ? mode : mode === "http" ? "https" : `${mode} with TLS`;
 

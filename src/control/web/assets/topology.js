@@ -4,7 +4,7 @@
 
 import {card, html, svg, update, viewUrl} from "./dom.js";
 import {count, joined, plural} from "./format.js";
-import {backendState, isUp, memberTone, protocolOf, toneOf, worstFirst} from "./status.js";
+import {backendState, isUp, memberTone, protocolOf, serviceTone, toneOf, worstFirst} from "./status.js";
 
 const BOXES_MAX = 7, CHIPS_MAX = 6;
 
@@ -47,26 +47,28 @@ function listenerBoxes(stat, routes) {
     });
 }
 
-function backendBoxes(stat, backendNodes) {
+// A backend leads to the hosts of the members among its servers, and to those that it serves itself.
+function backendBoxes({stat, cluster}, hosts) {
+    const addresses = new Map(cluster.members.map(member => [member.name, hostOf(member.address)]));
     return stat.backends.map(backend => {
-        const [detail, tone] = backendState(backend);
+        const [detail, tone] = backendState(backend), servers = new Set(backend.servers.map(server => hostOf(server.addr)));
+        const leadsTo = ({node, target}) => node === cluster.node ? target.startsWith(`${backend.pxname}/`) : servers.has(addresses.get(node));
         return {id: `backend ${backend.pxname}`, name: backend.pxname, tone, detail, url: viewUrl("servers", backend.pxname),
-            to: backend.servers.some(server => backendNodes.has(hostOf(server.addr))) ? ["services"] : [],
+            to: hosts.filter(host => host.nodes.some(leadsTo)).map(host => host.id),
             chips: backend.servers.map(server =>
                 ({text: isUp(server) ? server.svname : `${server.svname} ${server.status}`, tone: toneOf(server)}))};
     });
 }
 
-// A balancer knows the services behind it only from the traffic totals of the backend nodes.
-function remoteTier({cluster, traffic}) {
-    const {nodes, services} = traffic.backend_tier, names = Object.keys(services);
-    if (names.length === 0 || nodes.includes(cluster.node))
-        return {hosts: new Set(), boxes: []};
-    return {
-        hosts: new Set(cluster.members.filter(member => nodes.includes(member.name)).map(member => hostOf(member.address))),
-        boxes: [{id: "services", name: plural(names.length, "service"), tone: "plain", detail: "with traffic",
-            url: viewUrl("traffic"), to: [], chips: names.map(text => ({text, tone: "plain"}))}],
-    };
+// Returns the named hosts of a cluster. Each has a chip for each node with a route.
+function hostBoxes({cluster, services}) {
+    const hosts = cluster.members.length > 1 ? services.hosts.filter(({host}) => host !== "*") : [];
+    return hosts.map(({host, nodes}) => {
+        const up = nodes.filter(node => node.state === "serving").length;
+        return {id: `host ${host}`, name: host, nodes, to: [], url: viewUrl("routes", host), detail: `${up} of ${nodes.length} serving`,
+            tone: up === nodes.length ? "good" : up > 0 ? "warn" : "bad",
+            chips: nodes.map(node => ({text: joined(node.node, node.reason), tone: serviceTone(node)}))};
+    });
 }
 
 // Keeps this node and the worst boxes of a long tier, and merges the others. `aliases` maps their IDs to the merged box.
@@ -88,15 +90,15 @@ function boxElement(box, aliases) {
 }
 
 export function topologyCard(data) {
-    const remote = remoteTier(data), listeners = listenerBoxes(data.stat, data.routes), aliases = new Map();
+    const hosts = hostBoxes(data), listeners = listenerBoxes(data.stat, data.routes), aliases = new Map();
     const [balancers, self] = nodeBoxes(data.cluster, listeners);
     const tiers = [
         {title: "Virtual IPs", boxes: vipBoxes(data.cluster)},
         {title: data.cluster.cluster === null ? "Node" : "Balancers", boxes: balancers},
         {title: "Node", boxes: self},
         {title: "Listeners", boxes: listeners, url: viewUrl("routes")},
-        {title: "Backends", boxes: backendBoxes(data.stat, remote.hosts), url: viewUrl("servers"), wide: true},
-        {title: "Services on backend nodes", boxes: remote.boxes, wide: true},
+        {title: "Backends", boxes: backendBoxes(data, hosts), url: viewUrl("servers"), wide: true},
+        {title: "Hosts", boxes: hosts, url: viewUrl("routes"), wide: true},
     ].filter(tier => tier.boxes.length > 0).map(tier => ({...tier, boxes: shorten(tier, `node ${data.cluster.node}`, aliases)}));
     return card("Topology", "", html("div", {id: "topology"}, svg("svg", {"aria-hidden": "true"}),
         tiers.map(({title, boxes, wide}) => html("div", {class: wide ? "tier wide" : "tier"},

@@ -4,7 +4,7 @@ import {actionButton, areEnabled} from "./actions.js";
 import {dailyBars, historyCard} from "./charts.js";
 import {card, html, message, viewUrl} from "./dom.js";
 import {age, bytes, clock, count, duration, joined, milliseconds, plural} from "./format.js";
-import {backendState, memberTone, protocolOf, toneOf, worstFirst} from "./status.js";
+import {backendState, memberTone, protocolOf, serviceTone, toneOf, worstFirst} from "./status.js";
 import {table} from "./table.js";
 import {topologyCard} from "./topology.js";
 
@@ -92,6 +92,17 @@ const pathOf = ({path, path_type: type}) => type === "exact" ? `${path || "/"} (
 const middlewareOf = route => route.middleware.map(({name, types}) =>
     name && types.length > 0 ? `${name} (${types.join(", ")})` : name || types.join(", ")).join(", ");
 
+function clusterHosts({hosts}) {
+    const rows = hosts.flatMap(({host, nodes}) => nodes.map(node => ({host, ...node})));
+    return table({title: "Hosts in the cluster", rows: worstFirst(rows, serviceTone), empty: "No node announces a host.",
+        matches: (row, word) => coversHost([row.host], word), columns: [
+            {label: "Host", class: "name wide", text: row => row.host === "*" ? "any host" : row.host},
+            {label: "State", class: "state", pill: row => [row.state, serviceTone(row)], small: row => row.reason},
+            {label: "Node", text: row => row.node, small: row => row.listener},
+            {label: "Target", class: "wide", text: row => row.target},
+        ]});
+}
+
 function routes(data) {
     const backends = new Map(data.stat.backends.map(backend => [backend.pxname, backend]));
     const link = name => {
@@ -107,7 +118,7 @@ function routes(data) {
         {label: "Middleware", class: "wide", text: middlewareOf},
         {label: "Target", class: "wide", text: route => route.response || route.backends.join(" "),
             node: route => route.response || route.backends.map(link)},
-    ]})];
+    ]}), data.cluster.members.length > 1 && clusterHosts(data.services)];
 }
 
 // --- status codes ---
@@ -209,9 +220,9 @@ const events = data => [table({title: "Events", note: "newest first", rows: data
 
 // `search` is the placeholder of the search field.
 export const views = new Map([
-    ["overview", {label: "Overview", needs: ["stat", "cluster", "routes", "history", "traffic"], render: overview}],
+    ["overview", {label: "Overview", needs: ["stat", "cluster", "routes", "history", "services"], render: overview}],
     ["servers", {label: "Servers", needs: ["stat"], render: servers, search: "Search by name, address or state"}],
-    ["routes", {label: "Routes", needs: ["routes", "stat"], render: routes, search: "Search by host, middleware or source"}],
+    ["routes", {label: "Routes", needs: ["routes", "stat", "cluster", "services"], render: routes, search: "Search by host, middleware or source"}],
     ["responses", {label: "Status codes", needs: ["responses"], render: responses, search: "Search by backend, server or code"}],
     ["certificates", {label: "Certificates", needs: ["certs"], render: certificates, search: "Search by name, issuer or state"}],
     ["traffic", {label: "Traffic", needs: ["traffic", "cluster"], render: traffic, search: "Search by service"}],

@@ -116,10 +116,19 @@ class Client(Peer):
         context = ssl.create_default_context(cafile=site.authority.pem)
         context.set_alpn_protocols(["h2"])
         s = context.wrap_socket(socket.create_connection((BALANCER, port), 20 * SLOW), server_hostname=name)
+        self.greet(s, name)
+
+    @classmethod
+    def over(cls, s, name):
+        """Returns a client on a TLS connection that is already open."""
+        return cls.__new__(cls).greet(s, name)
+
+    def greet(self, s, name):
         super().__init__(s, True)
         self.name = name
         self.h2.initiate_connection()
         self.flush()
+        return self
 
     def __enter__(self):
         return self

@@ -1,0 +1,340 @@
+"""Nodes announce their hosts, and balancers send each name only to the nodes that can serve it."""
+
+import collections
+import contextlib
+import os
+import re
+import signal
+import ssl
+import threading
+import time
+
+import pytest
+
+from harness import release
+from harness.lab import SLOW, ip, wait_until
+from harness.labs import dashboard_lab, h3_lab
+from harness.labs.hosts_lab import BALANCER, NOTEBOOK, SITE, HostsLab
+from harness.peers import h2peer
+from harness.peers.docker_mock import Docker
+from harness.peers.threaded_server import CallbackServer
+from harness.town import VIP
+from harness.wire import client_hello, connect
+
+ONLY = "only.aegisagent.ai"
+
+
+@pytest.fixture
+def labs(towns, authority):
+    made = []
+
+    def make(**options):
+        made.append(HostsLab(towns, authority, **options))
+        return made[-1]
+    yield make
+    for lab in made:
+        lab.end()
+
+
+def route(host, body):
+    return f', {{ host = ["{host}"]; respond = {{ body = "{body}"; }}; }}'
+
+
+def chosen(lab, node):
+    """Returns how often the balancer has selected the node."""
+    rows = [line.split(",") for line in lab.balancer.ask("show stat").splitlines()]
+    return next(int(row[rows[0].index("lbtot")]) for row in rows if row[:2] == ["nodes", node.name])
+
+
+# --- routing ---
+
+def test_no_connection_fails_once_the_node_has_noticed_its_application(labs):
+    lab = labs().start()
+    first, second = lab.nodes
+    results, done = [], threading.Event()
+
+    def load():
+        while not done.is_set():
+            results.append((time.time(), lab.get(NOTEBOOK)))
+    thread = threading.Thread(target=load)
+    thread.start()
+    try:
+        wait_until(lambda: len(results) > 10, what="load")
+        stopped = time.time()
+        first.stop_application()
+        noticed = first.wait_line("notebook/local is DOWN", stopped)
+        wait_until(lambda: sum(at > noticed + 0.2 * SLOW for at, _ in results) > 30, what="more load")
+    finally:
+        done.set()
+        thread.join()
+    last = max(at for at, got in results if got != second.name)
+    print(f"last connection to {first.name}: {1000 * (last - noticed):.0f} ms after its check failed")
+    assert {got for at, got in results if at > noticed + 0.2 * SLOW} == {second.name}
+    assert lab.count(SITE) == {first.name: 6, second.name: 6}
+
+    second.stop_application()
+    lab.await_serving(NOTEBOOK)
+    before = [chosen(lab, node) for node in lab.nodes]
+    assert set(lab.count(NOTEBOOK, 4)) == {503} and set(lab.count("unknown.aegisagent.ai", 4)) == {404}
+    assert [chosen(lab, node) - 4 for node in lab.nodes] == before
+    first.start_application()
+    lab.await_serving(NOTEBOOK, first)
+    assert set(lab.count(NOTEBOOK)) == {first.name}
+
+
+def test_round_robin_is_even_for_each_host(labs):
+    lab = labs(nodes=3).start()
+    lab.nodes[1].stop_application()
+    lab.await_serving(NOTEBOOK, lab.nodes[0], lab.nodes[2])
+    counts = collections.Counter((host, lab.get(host)) for _ in range(12) for host in (NOTEBOOK, SITE, SITE))
+    assert [counts[NOTEBOOK, node.name] for node in lab.nodes] == [6, 0, 6]
+    assert [counts[SITE, node.name] for node in lab.nodes] == [8, 8, 8]
+
+
+def test_source_moves_only_the_clients_of_the_dropped_node(labs):
+    lab = labs(nodes=3, backend='balance = "source";').start()
+    sources = [f"10.10.10.{number}" for number in range(60, 90)]
+    for source in sources:
+        ip(f"address add {source}/24 dev eth0")
+    before = {source: lab.get(NOTEBOOK, source=source) for source in sources}
+    assert len(set(before.values())) == 3
+    lab.nodes[0].stop_application()
+    lab.await_serving(NOTEBOOK, *lab.nodes[1:])
+    for source, node in before.items():
+        assert lab.get(NOTEBOOK, source=source) in (["aegis-02", "aegis-03"] if node == "aegis-01" else [node])
+        assert lab.get(SITE, source=source) == node
+
+
+def test_retry_skips_a_node_that_cannot_serve(labs):
+    lab = labs(nodes=3).start()
+    lab.nodes[1].stop_application()
+    lab.await_serving(NOTEBOOK, lab.nodes[0], lab.nodes[2])
+    lab.nodes[0].kill()
+    assert set(lab.count(NOTEBOOK)) == {"aegis-03"}
+
+
+def test_key_turns_it_off(labs):
+    lab = labs().start()
+    lab.nodes[0].stop_application()
+    lab.await_serving(NOTEBOOK, lab.nodes[1])
+    lab.balancer.reload(backend="route_by_host = false;")
+    assert lab.count(NOTEBOOK) == {503: 6, "aegis-02": 6}
+
+
+def test_container_on_one_node_is_served_and_moves(labs):
+    lab = labs()
+    engines = [Docker(node.folder / "docker.sock") for node in lab.nodes]
+    for node, engine in zip(lab.nodes, engines):
+        docker = f'entrypoint = "websecure"; socket = "{engine.path}";'
+        node.changes.update(top=f"discovery = {{ docker = {{ {docker} }}; }};",
+                            routes=route("*.aegisagent.ai", "the wildcard"))
+    lab.start()
+    for node, engine in zip(lab.nodes, engines):
+        wait_until(lambda: engine.listeners, what="the event stream")
+        engine.come("app", 8502, http__routers__app__rule=f"Host(`{ONLY}`)")
+        lab.await_serving(ONLY, node)
+        assert set(lab.count(ONLY)) == {node.name}
+        engine.go("app")
+    for engine in engines:
+        engine.end()
+
+
+def test_restart_keeps_routing(labs):
+    lab = labs()
+    lab.nodes[1].changes.update(routes=route(ONLY, "here"))
+    lab.start()
+    for member in (lab.balancer, lab.nodes[1]):
+        member.end()
+        member.start()
+        lab.await_serving(ONLY, lab.nodes[1])
+        assert set(lab.count(ONLY)) == {"here"}
+
+
+def test_hot_upgrade_keeps_routing(labs):
+    lab = labs()
+    lab.nodes[1].changes.update(routes=route(ONLY, "here"))
+    lab.start()
+    with contextlib.ExitStack() as stack:
+        for member in (lab.nodes[1], lab.balancer):
+            results, done = [], threading.Event()
+
+            def load():
+                while not done.is_set():
+                    results.append(lab.get(ONLY))
+            thread = threading.Thread(target=load)
+            thread.start()
+            try:
+                member.ask("upgrade", 60)
+                stack.callback(os.kill, int(re.search(r"Pid: (\d+)", member.ask("show info"))[1]), signal.SIGKILL)
+                assert member.exit_status(30) == 0
+                lab.await_serving(ONLY, lab.nodes[1])
+            finally:
+                done.set()
+                thread.join()
+            assert set(results) == {"here"}, collections.Counter(results)
+
+
+def test_acme_challenge_goes_to_the_nodes_that_use_acme(labs):
+    """aegis-01 has the host and its certificate. aegis-02 has no certificate yet, and cannot reach its CA."""
+    lab = labs()
+    ordering = lab.nodes[1]
+    ordering.template = ordering.template.replace('certificates = ["$certificate"];', "acme = true;")
+    ordering.changes.update(top='acme = { email = "ops@example.org"; agree_tos = true; challenge = "tls-alpn-01"; '
+                                'directory = "https://127.0.0.1:1/dir"; };')
+    for member in (lab.balancer, *lab.nodes):
+        member.start()
+    wait_until(lambda: "aegis-02 (websecure): not serving, a local response: no certificate"
+               in lab.balancer.ask("show services"), what="the announcement")
+    lab.await_serving(SITE, lab.nodes[0])
+    assert set(lab.count(SITE)) == {"aegis-01"}
+    for _ in range(4):
+        with connect(BALANCER) as s, contextlib.suppress(ConnectionError):
+            s.sendall(client_hello(SITE, ["acme-tls/1"]))
+            s.recv(1)
+    assert chosen(lab, ordering) == 4
+
+
+# --- HTTP/2 and HTTP/3 ---
+
+def test_coalesced_http2_request_for_another_node_gets_421(labs, authority):
+    lab = labs().start()
+    first, second = lab.nodes
+    first.stop_application()
+    lab.await_serving(NOTEBOOK, second, at=first)
+    trust = ssl.create_default_context(cafile=authority.pem)
+    trust.set_alpn_protocols(["h2"])
+
+    def coalesced():
+        """Returns the status for the notebook on a connection to each node, and whether it offers WebSockets."""
+        found = {}
+        for _ in lab.nodes:
+            with h2peer.Client.over(lab.connect(SITE, trust=trust), SITE) as client:
+                node = client.ask().body.decode()
+                client.name = NOTEBOOK
+                found[node] = client.ask().status, client.h2.remote_settings.enable_connect_protocol
+        return found
+    assert coalesced() == {first.name: ("421", 0), second.name: ("200", 1)}
+    second.stop_application()
+    lab.await_serving(NOTEBOOK, at=first)
+    assert coalesced() == {first.name: ("503", 1), second.name: ("503", 1)}
+
+
+def test_quic_is_routed_and_coalesced_http3_gets_421(labs, tmp_path):
+    program = h3_lab.compile_client(tmp_path)
+    lab = labs().start()
+    lab.nodes[0].stop_application()
+    for member in (lab.balancer, lab.nodes[0]):
+        lab.await_serving(NOTEBOOK, lab.nodes[1], at=member)
+
+    def fetch(name, host):
+        client = h3_lab.Http3(program, BALANCER, 443, name)
+        try:
+            wait_until(lambda: client.poll() or client.ready, what="the handshake")
+            response = client.request("/", host=host)
+            wait_until(lambda: client.poll() or response.ended, what="the response")
+            return response.status
+        finally:
+            client.close()
+    assert [fetch(NOTEBOOK, NOTEBOOK) for _ in range(4)] == [200] * 4
+    assert sorted(fetch(SITE, NOTEBOOK) for _ in range(4)) == [200, 200, 421, 421]
+
+
+# --- earlier releases ---
+
+@pytest.mark.parametrize("old", ["lb-01", "aegis-01"])
+def test_cluster_with_a_released_node_keeps_serving(labs, old):
+    lab = labs(quic="")
+    lab.town.nodes[old].program = str(release.built_tree(release.LATEST) / "aegislb")
+    lab.start()
+    first, second = lab.nodes
+    lab.town.wait_together(*lab.town.nodes)
+    assert lab.count(NOTEBOOK) == {first.name: 6, second.name: 6}
+    assert second.services()["no_announcement"] == [old]
+    if old == first.name:
+        second.stop_application()
+        lab.await_serving(NOTEBOOK)
+        assert set(lab.count(NOTEBOOK)) == {first.name}
+        first.kill()
+        assert set(lab.count("unknown.aegisagent.ai", 2)) == {404}
+
+
+# --- one view ---
+
+def test_every_node_follows_a_host_to_the_application(labs):
+    lab = labs()
+    lab.balancer.changes.update(cluster=f'vips = ( {{ address = "{VIP}/24"; interface = "eth0"; }} ); quorum = "none";')
+    lab.nodes[1].changes.update(routes=route(ONLY, "here") + route("other.example", "here"))
+    lab.start().nodes[0].stop_application()
+    down = "aegis-01 (websecure): not serving, notebook/local 127.0.0.1:8502: connect refused\n"
+    up = "aegis-02 (websecure): serving, notebook/local 127.0.0.1:8502\n"
+    for member in (lab.balancer, *lab.nodes):
+        lab.await_serving(NOTEBOOK, lab.nodes[1], at=member)
+        listing = member.ask("show services")
+        assert f"  {down}" in listing and f"  {up}" in listing
+        assert f"{ONLY}\n  aegis-02 (websecure): serving, a local response\n  no route on aegis-01\n" in listing
+        assert "other.example\n  aegis-02 (websecure): not serving, a local response: no certificate\n" in listing
+        wait_until(lambda: re.search(f"address {VIP}\\S*: on lb-01", member.ask(f"diagnose {NOTEBOOK}")), 30, "the VIP")
+        diagnosis = member.ask(f"diagnose {NOTEBOOK}")
+        assert f"node {down}" in diagnosis and f"node {up}" in diagnosis and "1 of 2 nodes" in diagnosis
+    assert "faults: 0" in lab.balancer.ask(f"diagnose --check {ONLY}")
+    assert "faults: 1" in lab.balancer.ask("diagnose --check other.example")
+
+
+def test_topology_follows_a_host_to_each_node(labs, tmp_path):
+    lab = labs().start()
+    lab.nodes[0].stop_application()
+    with dashboard_lab.chromium(tmp_path) as browser:
+        browser.open()
+        browser.wait(f'[data-key="host {NOTEBOOK}"]', "1 of 2 serving")
+        assert browser.texts(f'[data-key="host {NOTEBOOK}"] .pill') == ["aegis-01 · connect refused", "aegis-02"]
+        assert NOTEBOOK in browser.evaluate("document.querySelector('[data-key=\"backend nodes\"]').dataset.to")
+        browser.click(f'[data-key="host {NOTEBOOK}"] a')
+        browser.wait('[aria-label="Hosts in the cluster"] td', "notebook/local 127.0.0.1:8502")
+        assert browser.errors() == []
+
+
+def test_loopback_server_belongs_to_its_node(labs):
+    alerts = []
+    lab = labs(top='alerts = { down_for = "1s"; up_for = "1s"; '
+                   'targets = ( { type = "webhook"; url = "http://10.10.10.50:9000/"; } ); };')
+
+    def receive(method, target, headers, body):
+        alerts.append(body.decode())
+        return 204, {}, b""
+    with CallbackServer(None, "10.10.10.50", 9000, receive):
+        first, second = lab.start().nodes
+        for node in lab.nodes:
+            node.stop_application()
+        for node in lab.nodes:
+            wait_until(lambda: f"backend notebook on {node.name} is down" in str(alerts), 20, "the alert")
+        first.start_application()
+        wait_until(lambda: "backend notebook on aegis-01 is up again" in str(alerts), 20, "the recovery")
+    assert "127.0.0.1:8502 on aegis-02" in second.ask("show problems")
+    assert re.search(r"DOWN, local to aegis-02 .* cluster DOWN", second.ask("show health"))
+
+    second.start_application()
+    first.ask("set server notebook/local state drain local")
+    lab.await_serving(NOTEBOOK, second)
+    first.end()
+    first.start()
+    wait_until(lambda: "127.0.0.1:8502: drained" in lab.balancer.ask("show services"), what="the announcement")
+    lab.await_serving(NOTEBOOK, second)
+    assert set(lab.count(NOTEBOOK)) == {second.name}
+
+
+# --- size ---
+
+@pytest.mark.long
+def test_twenty_nodes_with_a_thousand_hosts_each(labs):
+    lab = labs(nodes=19, profile="default")
+    for node in lab.nodes:
+        node.changes.update(routes="".join(f', {{ host = ["h{i}-{node.name}.aegisagent.ai"]; backend = "notebook"; }}'
+                                           for i in range(1000)))
+    lab.start()
+    started = time.time()
+    lab.nodes[0].stop_application()
+    lab.await_serving(NOTEBOOK, *lab.nodes[1:])
+    assert set(lab.count("h999-aegis-19.aegisagent.ai")) == {"aegis-19"}
+    assert len(lab.balancer.services()["hosts"]) == 19002
+    print(f"balancer: {lab.balancer.resident_bytes() >> 20} MiB")
+    assert [line for at, line in lab.balancer.lines("ms late") if at > started] == []

@@ -187,3 +187,5 @@ def test_imported_pair_fails_over(towns, tmp_path):
         await_owner(first)
         town.weather.pull(first.name)
         await_owner(second, gone=True)
+        await_event(first, "FAULT")
+    await_event(second, "STOP")

@@ -140,11 +140,11 @@ class Engine:
         assert status == 200, body
         return json.loads(body)
 
-    def cli(self, *arguments, stdin=b"", check=True):
+    def cli(self, *arguments, stdin=b"", check=True, seconds=120):
         """Runs the engine's command-line client and returns its output."""
         result = subprocess.run([*self.client_command(), *arguments], input=stdin, capture_output=True,
-                                env=self.environment, timeout=120 * SLOW)
-        assert result.returncode == 0 or not check, f"{arguments}: {result.stderr.decode()}"
+                                env=self.environment, timeout=seconds * SLOW)
+        assert result.returncode == 0 or not check, f"{arguments}: {(result.stdout + result.stderr).decode()[-5000:]}"
         return result.stdout.decode().strip()
 
     def run(self, name, labels, *options, port=80):
@@ -174,11 +174,13 @@ class Engine:
 
 class Dockerd(Engine):
     programs = ("dockerd", "docker", "containerd", "runc")
+    storage_driver = "vfs"
 
     def server_command(self):
         (self.folder / "daemon.json").write_text("{}")
         return ["dockerd", f"--host=unix://{self.socket}", f"--config-file={self.folder}/daemon.json",
-                f"--cgroup-parent=/{self.cgroup}", "--exec-opt=native.cgroupdriver=cgroupfs", "--storage-driver=vfs"]
+                f"--cgroup-parent=/{self.cgroup}", "--exec-opt=native.cgroupdriver=cgroupfs",
+                f"--storage-driver={self.storage_driver}"]
 
     def client_command(self):
         return ["docker", f"--host=unix://{self.socket}"]

@@ -209,7 +209,7 @@ void help_unknown(const char *line)
 			d = distance_to(name + 5, line);
 		if (d >= 0 && d < least && e->kind != GROUP) {
 			least = d;
-			strcpy(best, name);
+			memcpy(best, name, sizeof(best));
 		}
 	}
 	fprintf(stderr, "aegisctl: unknown command \"%s\"; ", line);

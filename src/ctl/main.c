@@ -77,7 +77,7 @@ static void suggest_name(const char *socket, const char *command)
 			if (near.best && near.distance < best.distance &&
 				row_is(row, SERVER) == is_server) {
 				best = near;
-				strcpy(found, name);
+				memcpy(found, name, sizeof(found));
 			}
 		}
 	if (found[0])

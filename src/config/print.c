@@ -134,11 +134,12 @@ static bool is_secret(struct config_reader *r, const config_setting_t *s, const 
 
 	while (!config_setting_is_group(group))
 		group = config_setting_parent(group);
-	if (is_under(r, s, " value template prefix regex ") && !is_under(r, group, " targets ") &&
+	if (is_under(r, s, " value template prefix regex replacement ") &&
+		!is_under(r, group, " targets ") &&
 		config_setting_lookup_string(group, "name", &name))
 		return is_variable || redact_is_secret_name(span_str(name)) ||
 		       has_scheme(text, "Bearer ") || has_scheme(text, "Basic ");
-	if (is_under(r, s, " send send_hex command track ") ||
+	if (is_under(r, s, " send send_hex command notify_command track ") ||
 		(is_under(r, s, " body ") && is_under(r, group, " health ")))
 		return is_variable || redact_is_secret_name(span_str(text));
 	return is_under(r, s, " password ");

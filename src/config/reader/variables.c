@@ -15,7 +15,7 @@ static const char literal_keys[] =
 	" strip_prefix_regex target template type user value ";
 
 /* Scripts and regex replacements have their own "${NAME}". */
-static const char script_keys[] = " body command replacement ";
+static const char script_keys[] = " body command notify_command replacement ";
 
 static bool is_listed(const char *keys, const char *key)
 {

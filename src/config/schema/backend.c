@@ -206,8 +206,7 @@ static const struct config_key backend_keys[] = {
 		.required = true,
 		.min = 1,
 		.max = SERVERS_MAX,
-		.expected = "a list of servers such as ( { name = \"aegis-01\"; address = "
-			    "\"10.10.10.103:443\"; } )",
+		.expected = "a list of servers such as [\"10.10.10.103:443\"]",
 		CONFIG_ELEMENTS(config_backend, servers, n_servers)},
 	CONFIG_KEY_GROUP("sticky", config_backend, sticky, sticky_keys),
 	CONFIG_KEY_GROUP("queue", config_backend, queue, queue_keys, .is_implied = true),

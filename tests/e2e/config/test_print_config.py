@@ -13,6 +13,9 @@ from harness.reference import ENTRIES, TOP
 SOURCES = {"files": examples.shipped_files, "corpus": examples.fuzz_corpus,
            "manual": lambda tree: examples.manual(tree, reference)}
 SECRET = "hunter2hunter2"
+UNITS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "k": 1024}
+# These defaults depend on the machine, or are printed as the URL that their name stands for.
+NOT_COMPARED = {"state_dir", "status.socket", "limits.connections", "acme.directory"}
 
 
 def printed(file):
@@ -39,16 +42,15 @@ def defaults_in(text):
             yield ".".join(key for _, key in path), value.removesuffix(";  # default")
 
 
+def without_unit(value):
+    number = re.fullmatch(r'"(\d+)(ms|[smhdk])"', value)
+    return str(int(number[1]) * UNITS[number[2]]) if number else value.strip('"')
+
+
 def differs_from_reference(path, value):
-    """Only a default that the reference gives as a value can be compared. Sizes are printed in bytes."""
-    documented = re.findall(r"`([^`]+)`", ENTRIES[path].default) if path in ENTRIES else []
-    documented = [re.sub(r'^"(\d+)k"$', lambda m: str(int(m[1]) * 1024), text).strip('"') for text in documented]
-    return documented and value.strip('"') not in documented and (path, value) not in RESPELLED
-
-
-RESPELLED = {("listeners.timeouts.idle", '"1d"'), ("listeners.routes.cors.max_age", '"0"'),
-             ("acme.directory", '"https://acme-v02.api.letsencrypt.org/directory"')}
-OF_THIS_MACHINE = {"state_dir", "status.socket", "limits.connections"}
+    """Only a default that the reference gives as a value can be compared."""
+    documented = re.findall(r'`(["\[\d][^`]*|true|false)`', ENTRIES[path].default) if path in ENTRIES else []
+    return documented and without_unit(value) not in map(without_unit, documented)
 
 
 @pytest.mark.parametrize("source", SOURCES)
@@ -69,7 +71,7 @@ def test_round_trip(source, tmp_path):
     print(count, "configurations")
     assert count >= len(examples.shipped_files(TOP)) and len(defaults) > 20
     assert not [(path, value) for path, value in defaults
-                if path not in OF_THIS_MACHINE and differs_from_reference(path, value)]
+                if path not in NOT_COMPARED and differs_from_reference(path, value)]
 
 
 def test_short_forms_and_old_names_are_printed_in_full(tmp_path):

@@ -86,8 +86,8 @@ Test(config_backend, name_and_servers_are_required)
 {
 	case_errors("listeners = (); backends = (\n{ } );\n",
 		"t.conf:2: backends[0].name: missing; expected a name such as \"aegis\"\n"
-		"t.conf:2: backends[0].servers: missing; expected a list of servers such as ( { "
-		"name = \"aegis-01\"; address = \"10.10.10.103:443\"; } )");
+		"t.conf:2: backends[0].servers: missing; expected a list of servers such as "
+		"[\"10.10.10.103:443\"]");
 }
 
 Test(config_backend, a_backend_without_servers_is_refused)

@@ -4,6 +4,7 @@
 
 #include "config-build.h"
 
+#include "base/build.h"
 #include "config/load.h"
 #include "control/access_log/access_log.h"
 #include "control/admin/admin.h"
@@ -455,9 +456,9 @@ int daemon_run(struct config *config, const struct daemon_call *call, char *cons
 	init_supervise_if_first();
 	if (start(&d, warnings, n_warnings)) {
 		log_notice("start",
-			"aegislb " PACKAGE_VERSION
-			" serves as %s: listeners %zu, backends %zu, workers %zu",
-			config->node, config->n_listeners, config->n_backends, d.n_workers);
+			"aegislb %s serves as %s: listeners %zu, backends %zu, workers %zu",
+			build_version, config->node, config->n_listeners, config->n_backends,
+			d.n_workers);
 		handoff_channel_release(call->handoff_channel);
 		d.sockets.inherit = NULL;
 		notify_ready();

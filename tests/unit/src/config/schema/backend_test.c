@@ -94,7 +94,7 @@ Test(config_backend, a_backend_without_servers_is_refused)
 {
 	case_errors("listeners = (); backends = ( { name = \"b\"; servers = (); } );\n",
 		"t.conf:1: backends[0].servers: found an empty list; expected a list of servers "
-		"such as ( { name = \"aegis-01\"; address = \"10.10.10.103:443\"; } )");
+		"such as [\"10.10.10.103:443\"]");
 }
 
 Test(config_backend, words_are_of_those_that_there_are)
@@ -187,7 +187,7 @@ Test(config_backend, a_health_type_is_one_that_there_is)
 {
 	case_health_errors("type = \"htps\";",
 		"t.conf:1: backends[0].health.type: found \"htps\"; expected \"none\", \"tcp\", "
-		"\"tls\", \"http\" or \"https\"; did you mean \"https\"?");
+		"\"tls\", \"http\", \"https\" or \"command\"; did you mean \"https\"?");
 }
 
 Test(config_backend, a_path_that_would_break_the_request_is_refused)

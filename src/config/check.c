@@ -3,6 +3,7 @@
 #include "config/advice.h"
 #include "config/middleware/group.h"
 #include "config/routing/check.h"
+#include "config/routing/condition.h"
 #include "config/schema/address.h"
 #include "config/schema/backend.h"
 #include "config/schema/listener.h"
@@ -343,6 +344,8 @@ static void warn_unused(
 
 			for (size_t j = 0; j < respond->n_healthy_if; j++)
 				monitored[respond->healthy_if[j]] = true;
+			if (c->listeners[i].routes[k].match)
+				condition_mark_backends(c->listeners[i].routes[k].match, monitored);
 		}
 	}
 	config_middleware_mark_backends(c, monitored);

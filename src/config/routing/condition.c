@@ -120,3 +120,11 @@ bool condition_tests_client(const struct config_condition *c)
 	return c->kind == CONDITION_CLIENT || c->kind == CONDITION_HEADER ||
 	       c->kind == CONDITION_COOKIE;
 }
+
+void condition_mark_backends(const struct config_condition *c, bool *used)
+{
+	for (size_t i = 0; i < c->n_children; i++)
+		condition_mark_backends(&c->children[i], used);
+	if (c->kind == CONDITION_UP)
+		used[c->backend] = true;
+}

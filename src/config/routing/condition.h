@@ -48,4 +48,7 @@ const char *condition_describe(struct arena *arena, const struct config_conditio
 /* Returns whether the condition can tell clients apart, by address, header or cookie. */
 bool condition_tests_client(const struct config_condition *c);
 
+/* Sets used[i] for each backend i whose servers the condition tests. */
+void condition_mark_backends(const struct config_condition *c, bool *used);
+
 #endif

@@ -293,7 +293,10 @@ void hap_edit_response(
 			continue;
 		}
 		match = hap_tested(line, hap_condition(&q, line));
-		if (match && !hap_always(match))
+		if (hap_eq(rules, "http-after-response") && !strcasecmp(line->w[2], "Set-Cookie") &&
+			!hap_eq(line->w[1], "add-header") && hap_mentions(l->h, "insert"))
+			hap_differs(l->h, line, "does not apply to the sticky cookie");
+		else if (match && !hap_always(match))
 			hap_differs(l->h, line, "a response rule cannot have this condition");
 		else if (match && !q.unknown)
 			hap_edit_header(l, route, line);

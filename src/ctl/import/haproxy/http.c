@@ -95,6 +95,8 @@ static void emit(struct branch *b)
 	if (b->section != l->frontend)
 		hap_edit_response(l, b->route, b->section, "http-after-response");
 	hap_edit_response(l, b->route, l->frontend, "http-after-response");
+	if (conf_find(b->route, "backend") || conf_find(b->route, "auth"))
+		hap_error_pages(l, b->route, b->section);
 	if (!conf_find(b->route, "backend") && conf_find(b->route, "headers")) {
 		conf_remove(conf_find(b->route, "headers"), "request_set");
 		conf_remove(conf_find(b->route, "headers"), "request_remove");
@@ -188,7 +190,6 @@ static bool limit(struct branch *b)
 {
 	const struct hap_test *t;
 	const struct conf *match = probe(b, HAP_RATE_FETCHES "|" HAP_CONNECTION_FETCHES, true, &t);
-	const char *status = hap_option(b->line, 2, "deny_status");
 	struct branch storage, *inner;
 
 	if (!t || !match)
@@ -201,8 +202,7 @@ static bool limit(struct branch *b)
 	else if (!hap_always(match))
 		hap_differs(
 			b->l->h, b->line, "only the requests that match the condition are counted");
-	else if (hap_integer(status ? status : hap_option(b->line, 2, "status")) != 429)
-		hap_differs(b->l->h, b->line, "excess requests get status 429");
+
 	leave(b, inner);
 	return true;
 }
@@ -459,8 +459,17 @@ static void stats_page(struct branch *b)
 	emit(b);
 }
 
+/* HAProxy does not inherit this from `defaults`. */
+static bool offloads(struct haproxy *h, const struct hap_section *s)
+{
+	const struct hap_line *line = hap_peek(h, s, "compression offload");
+
+	return line && line->section == s && hap_find(h, s, "compression offload");
+}
+
 static void compress(struct branch *b)
 {
+	static const char *const all[] = {"text/*", "application/*", "image/*", "font/*"};
 	struct haproxy *h = b->l->h;
 	const struct hap_section *s =
 		hap_peek(h, b->section, "compression algo") ? b->section : b->l->frontend;
@@ -477,8 +486,7 @@ static void compress(struct branch *b)
 	line = hap_find(h, s, "compression minsize-res");
 	conf_int(to, "min_length", line ? hap_number(h, line, hap_word(line, 2), 0, 999999999) : 0);
 	hap_flag(hap_find(h, s, "compression direction"), 2, "response");
-	line = hap_peek(h, s, "compression offload");
-	if (line && line->section->kind != HAP_DEFAULTS && hap_find(h, s, "compression offload"))
+	if (offloads(h, b->l->frontend) || offloads(h, b->section))
 		hap_set_header(h, b->route, false, "Accept-Encoding", NULL);
 	HAP_EACH(types, h,
 		hap_peek(h, b->section, "compression type") ? b->section : b->l->frontend,
@@ -488,8 +496,9 @@ static void compress(struct branch *b)
 			conf_append(to, "types",
 				arena_printf(h->a, "%.*s", (int)strcspn(hap_word(types, i), ";"),
 					types->w[i]));
-	if (!conf_find(to, "types"))
-		conf_append(to, "types", "*/*");
+	for (size_t i = 0, n = conf_find(to, "types") ? 0 : sizeof(all) / sizeof(all[0]); i < n;
+		i++)
+		conf_append(to, "types", all[i]);
 }
 
 /* Adds the client's address after all rules have run. The backend's option names the header. */
@@ -558,7 +567,6 @@ static void forward(struct branch *b)
 	else if (id)
 		hap_unnecessary(l->h, id, "has no effect without unique-id-format");
 	compress(b);
-	hap_error_pages(l, b->route, b->section);
 	emit(b);
 }
 

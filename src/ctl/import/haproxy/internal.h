@@ -302,6 +302,10 @@ void hap_respond_error(
 /* Applies deny, return, redirect and the like. Returns false after reporting a failure. */
 bool hap_respond(struct hap_listener *l, struct conf *route, const struct hap_line *line);
 
+/* Makes the fixed response of `route` replace aegislb's own responses with this status. */
+void hap_add_page(struct conf *to, long status, struct conf *route);
+
+/* Adds the section's errorfile pages to the route. */
 void hap_error_pages(struct hap_listener *l, struct conf *route, const struct hap_section *s);
 
 /* Serves the status page from the route. */

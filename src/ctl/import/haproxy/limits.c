@@ -51,12 +51,23 @@ static bool limit_connections(struct hap_listener *l, const struct hap_line *rul
 	return true;
 }
 
+/* Translates the rule's response. Returns false if a header depends on the request. */
+static bool respond_fixed(struct hap_listener *l, struct conf *route, const struct hap_line *rule)
+{
+	bool ok = hap_respond(l, route, rule);
+
+	for (const struct conf *c = conf_list(conf_group(route, "headers"), "response_set")->first;
+		c; c = c->next)
+		ok &= !conf_find(c, "template");
+	return ok;
+}
+
 bool hap_limit(struct hap_listener *l, struct conf *route, const struct hap_line *rule,
 	const struct hap_test *t)
 {
 	const struct hap_line *tracker = find_tracker(rule->section, t);
 	bool requests = hap_among(t->fetch, HAP_RATE_FETCHES);
-	struct conf *settings = conf_new(l->h->a), *limit;
+	struct conf *settings = conf_new(l->h->a), *limit, *refusal = conf_new(l->h->a);
 	long allowed = hap_threshold(t) - 1;
 	struct haproxy *h = l->h;
 	uint64_t period;
@@ -72,6 +83,10 @@ bool hap_limit(struct hap_listener *l, struct conf *route, const struct hap_line
 	limit = conf_group(requests ? settings : l->conf, "rate_limit");
 	conf_int(limit, requests ? "requests" : "connections", allowed);
 	conf_duration(limit, "per", period);
+	if (requests && !respond_fixed(l, refusal, rule))
+		return false;
+	if (requests)
+		hap_add_page(settings, 429, refusal);
 	if (requests)
 		conf_append(route, "middleware",
 			hap_middleware(

@@ -101,33 +101,36 @@ void hap_respond_error(
 		read_error_file(l->h, page, page->w[2], respond, route);
 }
 
+void hap_add_page(struct conf *to, long status, struct conf *route)
+{
+	struct conf *page =
+		conf_copy(conf_list(to, "error_pages"), NULL, conf_find(route, "respond"));
+
+	conf_int(conf_list(page, "statuses"), NULL, status);
+	conf_bool(page, "local_only", true);
+	if (!conf_find(page, "body"))
+		conf_string(page, "body", "");
+	for (struct conf *c = conf_list(conf_group(route, "headers"), "response_set")->first; c;
+		c = c->next) {
+		conf_remove(c, "add");
+		conf_copy(conf_list(page, "headers"), NULL, c);
+	}
+}
+
 void hap_error_pages(struct hap_listener *l, struct conf *route, const struct hap_section *s)
 {
-	static const long statuses[] = {400, 408, 401, 429, 500, 502, 503, 504};
-	struct haproxy *h = l->h;
+	static const long statuses[] = {400, 408, 401, 500, 502, 503, 504};
 
 	for (size_t i = 0; i < sizeof(statuses) / sizeof(statuses[0]); i++) {
 		const struct hap_line *line = custom_page(l, s, statuses[i]);
-		struct conf *page = conf_new(h->a), *edits = conf_new(h->a);
+		struct conf *page = conf_new(l->h->a);
 
-		if (!line)
-			continue;
-		if (i < 2) {
-			hap_note(h, line,
+		if (line && i < 2)
+			hap_note(l->h, line,
 				"a malformed or incomplete request gets aegislb's own page");
-			continue;
-		}
-		conf_int(conf_list(page, "statuses"), NULL, statuses[i]);
-		conf_bool(page, "local_only", true);
-		if (!read_error_file(h, line, line->w[2], page, edits))
-			continue;
-		for (struct conf *c =
-				conf_list(conf_group(edits, "headers"), "response_set")->first;
-			c; c = c->next) {
-			conf_remove(c, "add");
-			conf_copy(conf_list(page, "headers"), NULL, c);
-		}
-		conf_copy(conf_list(route, "error_pages"), NULL, page);
+		else if (line &&
+			 read_error_file(l->h, line, line->w[2], conf_group(page, "respond"), page))
+			hap_add_page(route, statuses[i], page);
 	}
 }
 

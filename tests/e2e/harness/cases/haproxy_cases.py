@@ -238,6 +238,14 @@ CASES: dict[str, tuple[str, dict[str, str | int]]] = {
         use_backend b if { path /2 }
         default_backend a""",
         {"GET http://h/1": "a", "GET http://h/2": "b", "GET http://h/3": 429, "outside GET http://h/4": "a"}),
+    "rate_limit_page": (
+        WEB + """
+        errorfile 403 @dir/sorry.http
+        stick-table type ip size 1k expire 1h store http_req_rate(1h)
+        http-request track-sc0 src
+        http-request deny if { sc_http_req_rate(0) gt 1 }
+        default_backend a""",
+        {"GET http://h/1": "a", "GET http://h/2": 503}),
     "maps": (
         WEB + """
         use_backend %[req.hdr(host),lower,map(@dir/hosts.map,c)]

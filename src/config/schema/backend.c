@@ -167,6 +167,8 @@ static const struct config_key queue_keys[] = {
 	{0},
 };
 
+#define SERVERS_EXPECTED "a list of servers such as [\"10.10.10.103:443\"]"
+
 static const struct config_key backend_keys[] = {
 	{.name = "name",
 		.type = CONFIG_NAME,
@@ -199,14 +201,14 @@ static const struct config_key backend_keys[] = {
 	CONFIG_KEY_CHOICE("on_all_down", config_backend, on_all_down, all_down_words),
 	CONFIG_KEY("route_by_host", CONFIG_FLAG, config_backend, route_by_host),
 	CONFIG_KEY_OWN("health", config_backend, health, config_read_health, .is_implied = true),
+	CONFIG_KEY("members", CONFIG_NAME, config_backend, members, .file_only = true),
 	{.name = "servers",
 		.type = CONFIG_LIST,
 		.needs_brackets = true,
 		.read = read_server,
-		.required = true,
 		.min = 1,
 		.max = SERVERS_MAX,
-		.expected = "a list of servers such as [\"10.10.10.103:443\"]",
+		.expected = SERVERS_EXPECTED,
 		CONFIG_ELEMENTS(config_backend, servers, n_servers)},
 	CONFIG_KEY_GROUP("sticky", config_backend, sticky, sticky_keys),
 	CONFIG_KEY_GROUP("queue", config_backend, queue, queue_keys, .is_implied = true),
@@ -237,6 +239,9 @@ void config_read_backend(struct config_reader *r, const config_setting_t *s, voi
 	*b = config_backend_defaults;
 	b->line = (int)config_place_of(r, s).line;
 	config_read_group(r, s, backend_keys, b);
+	if (config_setting_is_group(s) && !config_setting_get_member(s, "servers") &&
+		!config_setting_get_member(s, "members"))
+		config_error_missing(r, s, "servers", SERVERS_EXPECTED);
 	config_finish_backend_transport(r, s, b);
 	config_check_sources(r, s, b);
 }

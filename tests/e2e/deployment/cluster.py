@@ -2,7 +2,7 @@
 
     client 100.64.0.50 (VPN) and 198.51.100.50 -- gateway 10.10.10.1 -- switch -- lb-01, lb-02, aegis-01, aegis-02
 
-The test runs on the client. The CA and the DNS server run on the gateway. lb-20 and lb-21 are spare addresses.
+The test runs on the client. The CA and the DNS server run on the gateway. The other addresses are spare.
 """
 
 import concurrent.futures
@@ -15,12 +15,13 @@ from deployment.machine import Machine
 from harness import lab
 from harness.lab import SLOW, wait_until
 from harness.labs.acme_lab import Cloudflare, Pebble
+from harness.labs.installed_lab import join_tokens
 
 ADDRESSES = {"client": 50, "gateway": 1, "lb-01": 10, "lb-02": 11, "aegis-01": 103, "aegis-02": 104,
-             "lb-20": 20, "lb-21": 21}
+             "lb-03": 12, "aegis-03": 105, "lb-20": 20, "lb-21": 21, "lb-22": 22, "lb-23": 23, "lb-24": 24}
 GATEWAY, VIP = "10.10.10.1", "10.10.10.100"
 VPN_CLIENT, PUBLIC_CLIENT = "100.64.0.50", "198.51.100.50"
-ENGINES = {"aegis-01": "docker", "aegis-02": "podman"}
+ENGINES = {"aegis-01": "docker", "aegis-02": "podman", "aegis-03": "docker"}
 
 
 def example(name, *changes):
@@ -62,7 +63,8 @@ class Deployment(contextlib.ExitStack):
 
         self.machines = self.enter_context(self.fresh_machines("lb-01", "lb-02", "aegis-01", "aegis-02"))
         self.balancers, self.nodes = self.machines[:2], self.machines[2:]
-        self.cluster_key, self.tls_key = (self.machines[0].run("aegislb --genkey") for _ in range(2))
+        self.tokens = join_tokens(self.machines[0].run(f"aegisctl cluster init --role balancer --vip {VIP}/24"))
+        self.cluster_key = self.machines[0].path("/etc/aegislb/cluster.key").read_text()
         on_each(self.nodes, lambda node: services.start_all(node, ENGINES[node.name]))
         on_each(self.machines, self.configure)
         self.await_certificates()
@@ -102,25 +104,21 @@ class Deployment(contextlib.ExitStack):
         machine.run(f"hostname {machine.name} && update-ca-certificates && dpkg --install {self.package}")
 
     def configuration(self, machine):
-        """Returns the machine's example file, changed only in addresses, names and URLs."""
-        if machine in self.balancers:
-            peer = self.other(machine)
-            return example("balancer.conf", ('node      = "lb-01"', f'node      = "{machine.name}"'),
-                           ('bind  = "10.10.10.10:', f'bind  = "{machine.address}:'),
-                           ('peers = ["10.10.10.11:', f'peers = ["{peer.address}:'))
+        """Returns the machine's example file, changed only in URLs and paths."""
+        if machine.name not in ENGINES:
+            return example("balancer.conf")
         socket = services.PODMAN_SOCKET if ENGINES[machine.name] == "podman" else "/run/docker.sock"
-        return example("backend-node.conf", ('"aegis-01"', f'"{machine.name}"'),
-                       ('bind  = "10.10.10.103:', f'bind  = "{machine.address}:'),
+        return example("backend-node.conf",
                        ('directory = "production"', f'directory = "{self.ca.directory}"'),
                        ('provider = "cloudflare";', f'provider = "cloudflare"; api_url = "{self.cloudflare.url}";'),
                        ('"/var/run/docker.sock"', f'"{socket}"'))
 
     def configure(self, machine):
-        secrets = {"cluster.key": self.cluster_key}
-        if machine in self.nodes:
-            secrets |= {"tls.key": self.tls_key, "cloudflare.token": Cloudflare.TOKEN}
-        for name, text in secrets.items():
-            machine.write(f"/etc/aegislb/{name}", text, 0o600, "aegislb")
+        """Joins the cluster, and starts aegislb with the example file and its firewall."""
+        role = "backend" if machine.name in ENGINES else "balancer"
+        machine.run(f"aegisctl cluster join {self.tokens[role]}")
+        if role == "backend":
+            machine.write("/etc/aegislb/cloudflare.token", Cloudflare.TOKEN, 0o600, "aegislb")
         machine.write("/etc/aegislb.conf", self.configuration(machine))
         machine.run("""aegislb -f /etc/aegislb.conf --print-firewall >/etc/aegislb/firewall.nft
             nft -f /etc/aegislb/firewall.nft

@@ -332,10 +332,8 @@ Test(config_load, the_installed_examples_load)
 	char *text = example(TOP_SRCDIR "/etc/balancer.conf");
 	struct config *c = case_load(text);
 
-	cr_expect_str_eq(c->node, "lb-01");
 	cr_expect_eq(c->n_listeners, 2);
-	cr_expect_eq(c->backends[0].n_servers, 2);
-	cr_expect_str_eq(c->cluster.name, "aegis");
+	cr_expect_str_eq(c->backends[0].members, "websecure");
 	cr_expect_eq(c->cluster.n_vips, 1);
 	config_free(c);
 	free(text);

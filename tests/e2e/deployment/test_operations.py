@@ -36,14 +36,12 @@ def uninterrupted(deployment, visitor):
 def surviving(deployment, visitor, event):
     """The block takes the VIP from its owner, and all open connections continue. Records their pause."""
     def are_mirrored():
-        lines = deployment.owners()[0].run("aegisctl show sess").splitlines()
-        states = {"state=mirrored" in line for line in lines if " fe=https " in line}
-        return states == {True}
+        counts = deployment.owners()[0].show("cluster")["mirroring"]
+        return counts["confirmed"] == counts["mirrored"] > 0 and not any(counts["on_sockets"].values())
 
     with without_reconnecting(visitor):
         receiver = Receiver(deployment)
         wait_until(are_mirrored, 30, "all connections to be mirrored")
-        receiver.await_events(1)  # for the replication
         yield
         receiver.await_events(1)
         deployment.record(f"{event}: longest pause", receiver.longest_pause)

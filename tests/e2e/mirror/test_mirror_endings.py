@@ -124,8 +124,9 @@ def abort(case):
 
 
 def abort_while_sending(case):
+    """If the RST overtakes the data, the balancer learns of it only when both peers reset its probe."""
     case.near.send(bytes(200_000))
-    return abort(case)
+    return abort(case) + ["client_reset", "server_reset"] * case.bed.reorders
 
 
 def close_with_unread_data(case):

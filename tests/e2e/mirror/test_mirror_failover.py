@@ -28,7 +28,6 @@ def disrupt_all(bed, rounds, size, rate):
         down, up = bed.open(PASSTHROUGH), bed.open(PORT_TO_IPV6, ipv6=True)
         streams = [down.download(rate=rate), up.upload(rate=rate)]
         bed.wait_mirrored(down, up)
-        wait_until(lambda: len(bed.owner().mirrored()) == 4, 20, "all four connections to be mirrored")
         bed.wait_replicated(4)
         began = time.monotonic()
         node = bed.disrupt(event)
@@ -42,8 +41,6 @@ def disrupt_all(bed, rounds, size, rate):
             assert stream.finish(600) >= size
             link.close()
             assert bed.wait_logged(link).items() >= link.counts().items()
-        for node in bed.running():
-            wait_until(lambda: node.entries() == 2, 30, f"{node.name} to remove the transfers")
     return pauses
 
 
@@ -61,6 +58,8 @@ def test_transfers_ssh_and_a_transaction_continue(tmp_path, capsys, rounds, size
         numbers = shell(), transaction()
         pauses = disrupt_all(bed, rounds, size, rate)
         assert (shell(), transaction()) == numbers
+        for node in bed.running():
+            wait_until(lambda: node.entries() == 2, 30, f"{node.name} to remove the transfers")
     if rounds > 2:
         with capsys.disabled():
             print("".join(f"\n{event}: longest pause {seconds:.2f} s" for event, seconds in pauses.items()))

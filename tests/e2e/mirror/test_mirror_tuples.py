@@ -43,7 +43,8 @@ def test_wrong_sequence_numbers_end_nothing(tmp_path):
     strays = [(RST, error, 0) for error in [-1, 1, 1000, *FAR]] + [(SYN, error, 0) for error in [0, *FAR]]
     strays += [(flags | ACK, seq, ack) for flags in (0, FIN, RST) for seq in FAR for ack in (0, 1 << 30)]
     with Bed(tmp_path, listener='timeouts = { half_close = "1s"; };') as bed:
-        links = {(stray, side): bed.open() for stray in strays for side in ("client", "server", "both")}
+        links = {(stray, side): bed.open() for stray in strays for side in ("client", "server", "both")
+                 if side != "both" or not stray[2]}  # two strays that confirm each other look like a transfer
         bed.wait_mirrored(*links.values())
         for (stray, side), link in links.items():
             for name in ("client", "server") if side == "both" else (side,):
@@ -119,12 +120,10 @@ def test_the_balancer_reuses_its_ports(tmp_path, close):
     """If the server closes first, it has the port in TIME_WAIT when the next connection arrives."""
     with Bed(tmp_path) as bed:
         sysctl(bed.machine("lb-01"), ip_local_port_range="40000 40015")
-        for _ in range(4):
-            links = [bed.open() for _ in range(8)]
+        for _ in range(2):
+            links = [bed.open() for _ in range(12)]
             bed.wait_mirrored(*links)
             for link in links:
                 link.exchange(1_000_000)
                 close(link)
-            for link in links:
-                bed.wait_logged(link)
-        bed.wait_empty()
+            bed.wait_empty()

@@ -208,9 +208,10 @@ class Bed(town.Town):
     def __init__(self, folder, balancers=1, two_armed=False, cluster=False, start=True, **changes):
         if not libbpf():
             raise unittest.SkipTest("needs a build with libbpf, and permission to use eBPF")
-        super().__init__(folder, balancers, **changes)
+        super().__init__(folder, balancers)
+        self.changes = changes
         self.network = Network({**self.network.addresses, "server": 103})
-        self.two_armed, self.starts = two_armed, start
+        self.two_armed, self.starts, self.reorders = two_armed, start, False
         self.server = "10.20.0.103" if two_armed else "10.10.10.103"
         self.server6 = "2001:db8:20::103" if two_armed else "2001:db8:10::103"
         groups = [(f"{VIP}/24", "eth0"), (f"{VIP6}/64", "eth0")]
@@ -336,6 +337,7 @@ class Bed(town.Town):
         relay = Process(self.machine("switch"), self.folder / f"link-{name}", sys.executable, "-I", bad_link.__file__,
                         f"{name}-near", f"{name}-far", f"{name}{seed}", str(loss), str(delay_ms))
         self.stack.callback(relay.kill)
+        self.reorders = True
         wait_until(lambda: "ready" in relay.log(), what="the taps")
         self.ip("switch", f"link add {name}-br up type bridge", f"link set {port} master {name}-br",
                 f"link set {name}-near up master {name}-br", f"link set {name}-far up master {bridge}")
@@ -383,8 +385,9 @@ class Bed(town.Town):
         wait_until(lambda: names <= node.mirrored(), seconds, f"{node.name} to mirror {len(names)} connections")
 
     def wait_replicated(self, count, seconds=20):
-        for node in self.running():
-            wait_until(lambda: node.entries() >= count, seconds, f"{count} entries on {node.name}")
+        """Waits until a standby has confirmed this many connections."""
+        node = self.owner()
+        wait_until(lambda: node.cluster()["mirroring"]["confirmed"] >= count, seconds, f"{count} confirmed records")
 
     def wait_empty(self, seconds=30):
         """Waits until no running balancer has a session or a table entry."""

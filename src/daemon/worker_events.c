@@ -17,6 +17,7 @@ static void dispatch(struct control *c, struct worker_event *r, struct mono now)
 	case WORKER_EVENT_CONNECT_FAILED:
 		servers_connect_failed(c->servers, r->server, r->error, now);
 		shared_health_connect_failed(c->shared_health, r->server, r->error);
+		mirror_on_connect_failed(c->mirror, r->server);
 		break;
 	case WORKER_EVENT_SESSIONS:
 	case WORKER_EVENT_ERRORS:

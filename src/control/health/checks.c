@@ -59,9 +59,14 @@ struct mono checks_next(struct mono last, uint64_t interval_ms, struct mono now)
 	return (struct mono){last.us + (passed + 1) * interval};
 }
 
+const struct probe_plan *checks_plan(const struct checks *checks, const struct server *s)
+{
+	return checks->plans[s->backend->slot];
+}
+
 static const struct probe_plan *plan_of(const struct check *c)
 {
-	return c->checks->plans[c->server->backend->slot];
+	return checks_plan(c->checks, c->server);
 }
 
 static void wait_until_due(struct check *c, struct mono now)

@@ -29,6 +29,11 @@ struct probe_target {
 bool probe_plan_open(
 	struct probe_plan *plan, const struct config_backend *b, char *why, size_t why_size);
 
+/* Returns the plan of a server's backend, which is valid until the next reload. */
+struct checks;
+struct server;
+const struct probe_plan *checks_plan(const struct checks *checks, const struct server *s);
+
 /* Compares the settings, but not the content of the files they name. */
 bool probe_plan_eq(const struct probe_plan *a, const struct probe_plan *b);
 void probe_plan_close(struct probe_plan *plan);

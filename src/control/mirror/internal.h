@@ -3,6 +3,7 @@
 #define CONTROL_MIRROR_INTERNAL_H
 
 #include "control/core/process.h"
+#include "control/health/vip_checks.h"
 #include "control/mirror/host.h"
 #include "control/mirror/mirror.h"
 #include "control/workers/workers.h"
@@ -22,8 +23,9 @@ enum mirror_phase {
 
 struct mirror {
 	struct mirror_deps deps;
-	struct mirror_table *table; /* may be NULL, and then so are `replica` and `timer` */
+	struct mirror_table *table; /* may be NULL, and then so are the next three */
 	struct replica *replica;
+	struct vip_checks *vip_checks;
 	struct event *timer;
 	enum mirror_phase phase;
 	struct mirror_links links;
@@ -60,7 +62,7 @@ struct mono mirror_suspend_due(struct mirror *m, struct mono now);
 bool mirror_adopt(void *arg, struct mirror_slot *s, const struct mirror_message *message);
 void mirror_send_batch(struct mirror *m);
 
-/* sources.c: checks the servers of mirroring listeners from the VIP, if that is due or `is_forced`. */
-void mirror_check_servers(struct mirror *m, bool is_forced);
+/* sources.c: checks the servers of mirroring listeners from the VIP. */
+void mirror_check_servers(struct mirror *m, enum vip_check_cause cause);
 
 #endif

@@ -97,6 +97,8 @@ void mirror_tick(struct mirror *m, struct mono now)
 		mirror_host_attach(&m->links, m->table, m->deps.process->config);
 	}
 	mirror_sync_cluster(m);
+	vip_checks_tick(m->vip_checks);
+	mirror_check_servers(m, VIP_CHECK_PERIODIC);
 }
 
 /* --- the cluster --- */
@@ -228,6 +230,7 @@ void mirror_set_vips(struct mirror *m, const struct addr *held, size_t n)
 	if (!has_new || m->phase == MIRROR_PASSIVE)
 		return;
 	replica_on_taken(m->replica, mono_now());
+	mirror_check_servers(m, VIP_CHECK_TAKEOVER);
 	mirror_wake(m);
 }
 
@@ -278,7 +281,9 @@ struct mirror *mirror_new(const struct mirror_deps *deps, bool is_upgrade)
 		return m;
 	m->replica = replica_new(t->capacity, mono_now(), &replica_hooks, m);
 	m->timer = evtimer_new(deps->base, on_timer, m);
-	if (!m->replica || !m->timer) {
+	m->vip_checks = vip_checks_new(&(struct vip_checks_deps){
+		deps->base, deps->process, deps->servers, deps->checks, deps->load->max_servers});
+	if (!m->replica || !m->timer || !m->vip_checks) {
 		mirror_free(m);
 		return NULL;
 	}
@@ -309,6 +314,7 @@ void mirror_free(struct mirror *m)
 	}
 	if (m->timer)
 		event_free(m->timer);
+	vip_checks_free(m->vip_checks);
 	replica_free(m->replica);
 	free(m->batch);
 	free(m);

@@ -120,6 +120,26 @@ static void report_peers(const struct mirror *m, struct problems *list)
 			REPLICA_PEERS_MAX);
 }
 
+static void report_servers(const struct mirror *m, const struct backend *b, struct problems *list)
+{
+	char subject[256];
+
+	for (size_t i = 0; m->n_held > 0 && i < b->n_servers; i++) {
+		const struct server *s = b->servers[i];
+
+		if (!s->refuses_vip)
+			continue;
+		snprintf(subject, sizeof(subject), "%s/%s", b->conf->name, s->name);
+		problems_report(list,
+			&(struct problem){PROBLEM_WARNING, "mirror_vip_refused", subject,
+				.affects = b->conf->name},
+			"its check fails from the VIP %s, so its connections are not mirrored; "
+			"admit the VIP in the server's firewall and accept_proxy, and give the "
+			"server a route to it",
+			vip_checks_failure(m->vip_checks, s));
+	}
+}
+
 void mirror_report_problems(const struct mirror *m, struct problems *list)
 {
 	const struct config *c = m->deps.process->config;
@@ -147,4 +167,6 @@ void mirror_report_problems(const struct mirror *m, struct problems *list)
 				blocked_by(m, lasting[i].obstacle), lasting[i].cause);
 	if (c->cluster.n_vips > 0)
 		report_peers(m, list);
+	for (size_t i = 0; i < servers_backends(m->deps.servers); i++)
+		report_servers(m, servers_backend(m->deps.servers, i), list);
 }

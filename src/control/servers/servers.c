@@ -412,6 +412,18 @@ void servers_set_peers_up(struct servers *s, struct server *srv, bool up)
 		servers_update_and_publish(s, srv->backend, mono_now());
 }
 
+void servers_set_refuses_vip(struct servers *s, struct server *srv, bool refuses)
+{
+	if (srv->refuses_vip == refuses)
+		return;
+	srv->refuses_vip = refuses;
+	servers_announce(s, refuses ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, "%s/%s %s",
+		srv->backend->conf->name, srv->name,
+		refuses ? "fails its check from the VIP, so its connections are not mirrored"
+			: "no longer fails its check from the VIP");
+	servers_update_and_publish(s, srv->backend, mono_now());
+}
+
 void servers_force_health(struct servers *s, struct server *srv, bool up, const char *why)
 {
 	bool was_up = server_is_up(srv);

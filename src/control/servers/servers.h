@@ -90,10 +90,11 @@ struct server {
 	enum server_admin admin;
 	bool leaving; /* deleted, but still has connections */
 	struct health health;
-	bool has_result; /* this node has a result; until then the peers' verdict applies */
-	bool is_new;	 /* a new address from DNS, which is down until its first check */
-	bool peers_up;	 /* a live peer reports it as up */
-	int tls_error;	 /* of the last failed handshake that was logged; 0: none */
+	bool has_result;  /* this node has a result; until then the peers' verdict applies */
+	bool is_new;	  /* a new address from DNS, which is down until its first check */
+	bool peers_up;	  /* a live peer reports it as up */
+	bool refuses_vip; /* see health/vip_checks.h */
+	int tls_error;	  /* of the last failed handshake that was logged; 0: none */
 	struct mono tls_error_at;
 	struct check_result last_check;
 	struct mono last_check_at; /* zero before the first check */
@@ -220,6 +221,9 @@ void servers_peer_failed(struct servers *s, struct server *srv);
 
 /* Marks the server as preferred when its backend fails open. */
 void servers_set_peers_up(struct servers *s, struct server *srv, bool up);
+
+/* Makes mirroring listeners connect to the server from the node's own address. */
+void servers_set_refuses_vip(struct servers *s, struct server *srv, bool refuses);
 
 enum servers_error {
 	SERVERS_OK,

@@ -111,6 +111,7 @@ static struct snapshot_server server_entry(const struct backend *b, const struct
 		.max_connections = s->max_connections,
 		.addr = s->addr,
 		.host = s->initial.host.name,
+		.refuses_vip = s->refuses_vip,
 		.name_hash = hash_name(b->conf->name, server_address_name(s, name)),
 	};
 

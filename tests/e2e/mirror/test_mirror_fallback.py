@@ -1,0 +1,129 @@
+"""What keeps connections on sockets, how the operator learns of it, and what stays on the host."""
+
+import os
+import platform
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness.actors import AEGISCTL
+from harness.lab import wait_until
+from harness.labs.mirror_lab import SERVER_PORT, Bed
+from harness.metric_names import documented, exposed
+from harness.town import VIP
+
+# Runs its arguments under a seccomp filter that kills for bpf(), like systemd's @system-service.
+WITHOUT_BPF = """
+import ctypes, os, struct, sys
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *i) for i in [
+    (0x20, 0, 0, 0), (0x15, 0, 1, int(sys.argv[1])), (6, 0, 0, 0x80000000), (6, 0, 0, 0x7fff0000)]))
+assert ctypes.CDLL(None).prctl(22, ctypes.c_ulong(2), struct.pack("HP", 4, ctypes.addressof(code))) == 0
+os.execvp(sys.argv[2], sys.argv[2:])
+"""
+SYS_BPF = {"x86_64": "321", "aarch64": "280"}.get(platform.machine())
+
+
+def wait_problem(node, text):
+    wait_until(lambda: text in node.ask("show problems"), 20, f"the problem '{text}'")
+
+
+def filters(bed, interface="eth0"):
+    shown = [bed.run("lb-01", "tc", "filter", "show", "dev", interface, side) for side in ("ingress", "egress")]
+    return "".join(shown).count(" handle ")
+
+
+@pytest.mark.parametrize("prefix, cause", [
+    (("setpriv", "--bounding-set=-bpf,-perfmon,-sys_admin"), "CAP_BPF"),
+    pytest.param((sys.executable, "-c", WITHOUT_BPF, SYS_BPF), "SystemCallFilter",
+                 marks=pytest.mark.skipif(not SYS_BPF, reason="the number of bpf() is not known")),
+], ids=["capabilities", "seccomp"])
+def test_without_the_packet_path_connections_stay_on_sockets(tmp_path, prefix, cause):
+    with Bed(tmp_path, start=False) as bed:
+        node = bed.first.start(prefix=prefix)
+        bed.open().exchange()
+        wait_problem(node, "not mirrored (1 now)")
+        assert cause in node.ask("show problems")
+        assert node.cluster()["mirroring"]["on_sockets"]["unavailable"] == 1
+
+
+def test_a_full_table_is_reported(tmp_path):
+    with Bed(tmp_path, start=False, limits="mirrored_connections = 1;") as bed:
+        node = bed.first
+        node.write()
+        http = 'http = { bind = ["127.0.0.1:8081"]; };'
+        node.conf.write_text(node.conf.read_text().replace("{ socket", "{ %s socket" % http))
+        node.write = lambda: None
+        node.start()
+        bed.wait_mirrored(bed.open())
+        bed.open().exchange()
+        wait_problem(bed.first, "1 connections are not mirrored: the table is full")
+        status = subprocess.run([AEGISCTL, "-s", bed.first.socket, "status"], capture_output=True, text=True).stdout
+        assert "1 mirrored, 0 confirmed by a peer, 1 on sockets" in status
+        metrics = bed.run("lb-01", "curl", "-s", "http://127.0.0.1:8081/metrics")
+        assert exposed(metrics, "aegislb_mirror_") == documented("aegislb_mirror_")
+        assert 'aegislb_mirror_socket_connections{reason="table_full"} 1' in metrics
+        assert "aegislb_mirror_connections 1" in metrics
+
+
+def test_changes_that_need_a_restart_say_so(tmp_path):
+    with Bed(tmp_path, mirror="") as bed:
+        node = bed.first
+        node.write(limits="mirrored_connections = 9;")
+        assert "cannot be changed by a reload" in node.ask("reload")
+        node.write(limits="", mirror="mirror = true;")
+        node.ask("reload")
+        wait_problem(node, "restart aegislb")
+        node.upgrade()
+        wait_problem(node, "restart aegislb")
+        bed.open().exchange()
+
+
+@pytest.mark.real_root
+def test_mirroring_needs_few_privileges_also_after_an_upgrade(tmp_path):
+    with Bed(tmp_path, start=False, more='user = "nobody";') as bed:
+        for folder in (*tmp_path.parents[:2], tmp_path):
+            folder.chmod(folder.stat().st_mode | 0o111)
+        bed.first.folder.chmod(0o777)
+        node, first = bed.first.start(), bed.open()
+        bed.wait_mirrored(first)
+        status = Path(f"/proc/{node.upgrade()}/status").read_text()
+        assert node.exit_status() == 0
+        bind_service, net_admin, bpf = 1 << 10, 1 << 12, 1 << 39
+        needs_bpf = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (5, 19)
+        assert int(re.search(r"CapPrm:\s+(\w+)", status)[1], 16) == bind_service | net_admin | bpf * needs_bpf
+        bed.wait_mirrored(first, bed.open())
+        first.exchange()
+
+
+def test_filters_follow_interfaces_and_leave_with_the_daemon(tmp_path):
+    with Bed(tmp_path) as bed:
+        bed.ip("lb-01", "link add new up type veth peer name bare", "address add 10.30.0.1/24 dev new")
+        wait_until(lambda: filters(bed, "new") == 2, what="the filters on a new interface")
+        assert (filters(bed), filters(bed, "bare")) == (2, 0)
+        bed.first.end()
+        assert filters(bed) == filters(bed, "new") == 0
+        bed.first.start().kill()
+        assert filters(bed) == 2
+        bed.first.start(mirror="")
+        assert filters(bed) == 0
+
+
+@pytest.mark.usefixtures("towns")
+def test_a_server_that_refuses_the_vip_keeps_serving(tmp_path):
+    with Bed(tmp_path, cluster=True, start=False, health='type = "tcp"; port = 9001; timeout = "300ms";') as bed:
+        bed.listen(SERVER_PORT + 1)
+        chain = f"type filter hook input priority 0; ip saddr {VIP} drop;"
+        bed.run("server", "nft", "table inet t { chain c { %s }; }" % chain)
+        node, = bed.start()
+        wait_problem(node, f"app/s: its check fails from the VIP {VIP}")
+        assert "fails from the VIP" in node.ask("diagnose app")
+        link = bed.open()
+        link.exchange()
+        assert link.server.getpeername()[0].endswith(node.address)
+        wait_problem(node, "1 connections are not mirrored")
+        bed.run("server", "nft", "delete table inet t")
+        wait_until(lambda: "fails from the VIP" not in node.ask("show problems"), 20, "the end of the problem")
+        bed.wait_mirrored(bed.open())

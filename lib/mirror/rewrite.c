@@ -1,6 +1,6 @@
 #include "mirror/rewrite.h"
 
-enum { ECN_BITS = 3, ECN_CONGESTED = 3, NOPS = 0x01010101 };
+enum { ECN_BITS = 3, ECN_CONGESTED = 3, NOPS = 0x01010101, MTU_MIN = 1200 };
 
 /* Tests whether a sequence number is not older than `last`. No window exceeds 1 GiB, so the other
  * 3 GiB count as ahead. A standby's copy may be that stale. */
@@ -96,11 +96,14 @@ MIRROR_STATIC void forward(
 	p->header_change = mirror_sum_change(header, mirror_sum_l4(p));
 }
 
-/* Tells the sender of a forwarded packet that it was too big. The sender validates the number. */
+/* Tells the sender of a forwarded packet that it was too big. The sender validates the number. A
+ * server applies the MTU to all clients of the VIP, so it has a minimum. */
 MIRROR_STATIC void forward_too_big(const struct mirror_end *to, struct mirror_packet *p)
 {
 	uint32_t mtu = mirror_be32(p->l4.icmp.mtu) & 0xffff;
 
+	if (mtu < MTU_MIN)
+		mtu = MTU_MIN;
 	mirror_build_too_big(p, &to->tuple, p->quoted_seq - to->seq_delta,
 		(mtu - p->ip_bytes + mirror_ip_bytes(&to->tuple)) & 0xffff);
 }

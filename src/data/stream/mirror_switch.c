@@ -197,6 +197,8 @@ static enum mirror_obstacle describe(struct conn *c, struct mirror_slot *ret)
 			.local_scale = info[side].local_scale};
 	}
 	ret->has_timestamps = info[CLIENT].has_timestamps;
+	info[SERVER].mss = mirror_table_server_mss(
+		table_of(c), &ret->end[SERVER].tuple, info[SERVER].mss, loop_now(c->streams->loop));
 	if (info[SERVER].has_timestamps != ret->has_timestamps ||
 		info[SERVER].mss < info[CLIENT].mss)
 		return MIRROR_OPTIONS;

@@ -1,6 +1,5 @@
 #include "runtime/mirror/table.h"
 
-#include "base/mono.h"
 #include "mirror/packet.h"
 #include "net/stream.h"
 #include "runtime/mirror/kernel.h"
@@ -200,6 +199,23 @@ void mirror_table_probe(const struct mirror_table *t, const struct mirror_slot *
 		sendmsg(t->fds[peer.family == AF_INET ? MIRROR_FD_RAW4 : MIRROR_FD_RAW6], &message,
 			0);
 	}
+}
+
+/* An entry holds a hash of the address, the hour and the MSS. */
+uint32_t mirror_table_server_mss(
+	struct mirror_table *t, const struct mirror_tuple *server, uint32_t mss, struct mono now)
+{
+	uint16_t hour = (uint16_t)(now.us / 3600000000);
+	uint32_t hash = 0;
+	uint64_t known;
+
+	for (size_t i = 0; i < 4; i++)
+		hash = (hash ^ ntohl(server->peer[i])) * 0x9e3779b1;
+	known = t->server_mss[hash >> 24];
+	if (known >> 32 == hash && (uint16_t)(hour - (known >> 16)) < 24 && (uint16_t)known > mss)
+		return (uint16_t)known;
+	t->server_mss[hash >> 24] = (uint64_t)hash << 32 | (uint32_t)hour << 16 | (uint16_t)mss;
+	return mss;
 }
 
 struct mirror_tuple mirror_tuple_of(const struct addr *peer, const struct addr *local)

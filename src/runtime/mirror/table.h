@@ -4,6 +4,7 @@
 #ifndef RUNTIME_MIRROR_TABLE_H
 #define RUNTIME_MIRROR_TABLE_H
 
+#include "base/mono.h"
 #include "mirror/slot.h"
 #include "net/addr.h"
 
@@ -42,6 +43,7 @@ struct mirror_table {
 	struct mirror_slot *slots;
 	uint32_t capacity;
 	_Atomic uint32_t cursor; /* where the search for a free slot starts; 0: never used */
+	_Atomic uint64_t server_mss[256]; /* see mirror_table_server_mss() */
 	/* The control thread sets these. While `hurry` is positive, workers ignore mirror_after.
 	 * While `is_frozen` is set, they complete no switch. */
 	_Atomic int hurry;
@@ -83,6 +85,11 @@ struct mirror_slot *mirror_table_find(
  * otherwise a keepalive probe. A RST has the last known sequence number, so repeat it a few times
  * if data may be in flight. */
 void mirror_table_probe(const struct mirror_table *t, const struct mirror_slot *s);
+
+/* Notes a server's MSS, and returns the largest that it has announced within a day. A server lowers
+ * its MSS for some minutes after a forwarded ICMP error, but still accepts the larger segments. */
+uint32_t mirror_table_server_mss(
+	struct mirror_table *t, const struct mirror_tuple *server, uint32_t mss, struct mono now);
 
 /* Convert between tuples and addresses. */
 struct mirror_tuple mirror_tuple_of(const struct addr *peer, const struct addr *local);

@@ -3,16 +3,19 @@
 #include "base/wire.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
+#include <ctype.h>
 #include <pcre2.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { STEP_COST = 8, HEAP_LIMIT_KIB = 4096, GROUP_NAME_SIZE = 129 };
 
 struct regex {
 	const pcre2_code *code;
 	const char *pattern;
+	struct span prefix;
 	uint32_t n_groups;
 };
 
@@ -25,6 +28,48 @@ static void leave_to_arena(void *block, void *arena)
 {
 	(void)block;
 	(void)arena;
+}
+
+/* Tests for "|" outside all groups, and for syntax that could hide one or a quantifier. */
+static bool may_branch(const char *p)
+{
+	int depth = 0;
+
+	if (strstr(p, "\\Q") || strstr(p, "\\E") || strstr(p, "\\c") || strstr(p, "(*") ||
+		strstr(p, "[:"))
+		return true;
+	for (bool in_class = false; *p; p++) {
+		if (*p == '\\' && p[1]) {
+			p++;
+		} else if (in_class) {
+			in_class = *p != ']';
+		} else if (*p == '[') {
+			in_class = true;
+			p += p[1] == '^';
+			p += p[1] == ']';
+		} else if ((*p == '|' && depth == 0) ||
+			   (*p == '(' && p[1] == '?' && !strchr(":=!<P", p[2]))) {
+			return true;
+		} else {
+			depth += (*p == '(') - (*p == ')');
+		}
+	}
+	return false;
+}
+
+static struct span find_prefix(struct arena *arena, const char *p, unsigned flags)
+{
+	uint8_t *prefix;
+	size_t n = 0;
+
+	if (*p++ != '^' || may_branch(p))
+		return span_of(NULL, 0);
+	prefix = arena_alloc(arena, strlen(p) + 1);
+	for (; *p == '\\' ? ispunct((uint8_t)p[1]) : !strchr("^$.[|()?*+{", *p); p++) {
+		p += *p == '\\';
+		prefix[n++] = (uint8_t)(flags & REGEX_CASELESS ? tolower((uint8_t)*p) : *p);
+	}
+	return span_of(prefix, n > 0 && *p && strchr("?*{", *p) ? n - 1 : n);
 }
 
 const struct regex *regex_compile(
@@ -53,12 +98,18 @@ const struct regex *regex_compile(
 		return NULL;
 	}
 	re->pattern = arena_strdup(arena, pattern);
+	re->prefix = find_prefix(arena, pattern, flags);
 	return re;
 }
 
 const char *regex_pattern(const struct regex *re)
 {
 	return re->pattern;
+}
+
+struct span regex_prefix(const struct regex *re)
+{
+	return re->prefix;
 }
 
 /* One thread's working memory, freed when the thread exits. */

@@ -28,6 +28,10 @@ const struct regex *regex_compile(
 
 const char *regex_pattern(const struct regex *re);
 
+/* Returns a string that every matching subject starts with, in lower case for REGEX_CASELESS. It is
+ * empty unless the pattern starts with "^" and literal text. */
+struct span regex_prefix(const struct regex *re);
+
 /* Searches anywhere in `subject`. "." also matches a line break, and "$" only the very end. */
 enum regex_result regex_match(const struct regex *re, struct span subject);
 

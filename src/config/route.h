@@ -99,7 +99,9 @@ struct config_route {
 struct config_host {
 	const uint16_t *routes;	       /* indexes into config_listener.routes */
 	size_t n_routes, n_discovered; /* discovered routes come last */
-	int next; /* the next less specific host that matches the same names; -1: none */
+	const struct prefix_index
+		*index[2]; /* of the configured and the discovered routes; may be NULL */
+	int next;	   /* the next less specific host that matches the same names; -1: none */
 	int32_t next_priority; /* the highest among the routes of all less specific hosts */
 };
 

@@ -3,6 +3,7 @@
 #include "base/wire.h"
 #include "config/routing/check.h"
 #include "config/routing/condition.h"
+#include "config/routing/prefix_index.h"
 #include "http/path.h"
 #include "http/readings.h"
 #include "runtime/generation.h"
@@ -88,6 +89,45 @@ static inline int route_among(const struct config_listener *listener, const uint
 	return ROUTE_NONE;
 }
 
+static void mark_candidates(const struct prefix_index *index, size_t subject,
+	const struct match_input *in, struct span path, uint64_t *positions)
+{
+	const struct prefix_subject *s = &index->subjects[subject];
+
+	if (s->kind != CONDITION_HEADER)
+		return prefix_index_mark(
+			index, subject, s->kind == CONDITION_HOST ? in->host : path, positions);
+	for (size_t i = 0; in->head && i < in->head->n_fields; i++)
+		if (http_field_same(http_part(in->bytes, in->head->fields[i].name), s->name))
+			prefix_index_mark(index, subject,
+				http_part(in->bytes, in->head->fields[i].value), positions);
+}
+
+/* Like route_among(), for the routes that the index does not rule out. */
+static __attribute__((noinline)) int route_indexed(const struct config_listener *listener,
+	const struct prefix_index *index, const uint16_t *routes, struct match_input *in,
+	struct span path, int32_t floor)
+{
+	uint64_t positions[PREFIX_INDEX_WORDS];
+	int route = ROUTE_NONE;
+
+	memcpy(positions, index->always, index->n_words * sizeof(*positions));
+	for (size_t i = 0; i < index->n_subjects; i++)
+		mark_candidates(index, i, in, path, positions);
+	for (size_t i = 0; i < index->n_words && route == ROUTE_NONE; i++)
+		for (uint64_t bits = positions[i]; bits != 0 && route == ROUTE_NONE;
+			bits &= bits - 1)
+			route = route_among(listener, routes + i * 64 + __builtin_ctzll(bits), 1,
+				in, path, floor);
+	return route;
+}
+
+/* A path prefix skips ";parameters", and an explanation lists the routes that did not match. */
+static bool needs_scan(const struct match_input *in, struct span path)
+{
+	return in->skipped || memchr(path.p, ';', path.n);
+}
+
 /* A matching route. `depth` counts the host patterns that are more specific than the route's own. */
 struct candidate {
 	int route, depth;
@@ -104,8 +144,13 @@ static inline __attribute__((always_inline)) struct candidate best_route(
 	for (int depth = 0; at != HOSTMATCH_NONE; at = listener->hosts[at].next, depth++) {
 		const struct config_host *h = &listener->hosts[at];
 		size_t configured = h->n_routes - h->n_discovered;
-		int route = route_among(listener, h->routes + (discovered ? configured : 0),
-			discovered ? h->n_discovered : configured, in, path, best.priority);
+		const uint16_t *routes = h->routes + (discovered ? configured : 0);
+		int route = h->index[discovered] && !needs_scan(in, path)
+				    ? route_indexed(listener, h->index[discovered], routes, in,
+					      path, best.priority)
+				    : route_among(listener, routes,
+					      discovered ? h->n_discovered : configured, in, path,
+					      best.priority);
 
 		if (route == ROUTE_MATCH_LIMIT)
 			return (struct candidate){.route = route};

@@ -3,6 +3,7 @@
 #include "config/schema/hosts.h"
 
 #include "base/bug.h"
+#include "config/routing/prefix_index.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -166,6 +167,17 @@ static int32_t top_priority(const struct config_listener *l, int at)
 	return top;
 }
 
+static void index_routes(
+	struct arena *arena, const struct config_listener *l, struct config_host *h)
+{
+	size_t configured = h->n_routes - h->n_discovered;
+
+	h->index[0] = prefix_index_new(arena, l->routes, h->routes, configured);
+	if (h->n_discovered > 0)
+		h->index[1] =
+			prefix_index_new(arena, l->routes, h->routes + configured, h->n_discovered);
+}
+
 void config_build_hosts(
 	struct config_reader *r, const config_setting_t *routes, struct config_listener *l)
 {
@@ -191,6 +203,7 @@ void config_build_hosts(
 			.routes = d->routes, .n_routes = d->n, .next = next_of(l->match, d->name)};
 		for (size_t k = 0; k < d->n; k++)
 			hosts[i].n_discovered += d->routes[k] >= l->n_routes - l->n_discovered;
+		index_routes(r->config->arena, l, &hosts[i]);
 	}
 	l->hosts = hosts;
 	l->n_hosts = ds.n;

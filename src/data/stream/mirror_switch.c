@@ -256,8 +256,9 @@ static bool calibrate(struct conn *c)
 	return true;
 }
 
-/* The sockets close with a RST, which ends their connection tracking entries. The egress program
- * turns it into a window update. */
+/* The sockets close with a RST, which ends their connection tracking entries. Without a FIN before
+ * it, the client's next SYN from that port would revive the entry's SYN proxy state. The egress
+ * program turns these packets into window updates. */
 static bool join(struct conn *c)
 {
 	struct worker_event *event = mirrored_event(c->streams->loop, WORKER_EVENT_MIRROR_JOINED);
@@ -274,6 +275,7 @@ static bool join(struct conn *c)
 		return false;
 	}
 	mirror_set_state(c->mirror.slot, MIRROR_JOINED);
+	stream_end(conn_fd(c, CLIENT));
 	for (unsigned side = 0; side < SIDES; side++)
 		stream_reset(conn_take_fd(c, side));
 	mirrored_begin(c, event);

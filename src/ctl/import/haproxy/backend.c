@@ -85,6 +85,8 @@ static const char *address_of(struct builder *b, const struct hap_line *line)
 		b->s->client_port = b->l->port;
 		port = arena_printf(b->h->a, "%u", b->l->port);
 	}
+	port = arena_printf(
+		b->h->a, "%.*s", (int)strcspn(port, "/"), port); /* as HAProxy reads it */
 	if (hap_integer(port) < 1 || hap_integer(port) > 65535)
 		return NULL;
 	if (!*host || hap_eq(host, "*") || hap_eq(host, "0.0.0.0")) {

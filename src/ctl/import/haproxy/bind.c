@@ -128,6 +128,7 @@ static struct conf *options_of(struct haproxy *h, const struct hap_line *line, b
 			"remove deny");
 		conf_keep(conf_group(options, "closed"));
 	}
+
 	if (hap_flag(line, 2, "accept-proxy"))
 		hap_all_networks(options, "accept_proxy");
 	if (hap_flag(line, 2, "ssl"))
@@ -165,8 +166,7 @@ static const char *address_of(
 	if (text[0] == '[' && hap_ends(text, "]"))
 		text = arena_printf(h->a, "%.*s", (int)strlen(text) - 2, text + 1);
 	if (hap_eq(text, "::") || (v6 && (!*text || hap_eq(text, "*"))))
-		return arena_printf(
-			h->a, "%s:%s", hap_flag(line, 2, "v6only") ? "[::]" : "*", colon + 1);
+		return arena_printf(h->a, "*:%s", colon + 1);
 	if (inet_pton(AF_INET6, text, ip) == 1)
 		return arena_printf(h->a, "[%s]:%s", text, colon + 1);
 	/* HAProxy's "*" is only IPv4, and a firewall may not cover IPv6. */
@@ -245,9 +245,22 @@ static struct hap_listener *listener_for(struct haproxy *h, struct hap_section *
 	return *at;
 }
 
+/* Tests whether the frontend binds `port`, such as ":80", on all IPv4 addresses. */
+static bool binds_ipv4(const struct hap_listener *l, const char *port)
+{
+	static const char *const hosts[] = {"", "*", "0.0.0.0"};
+
+	for (size_t i = 0; i < sizeof(hosts) / sizeof(hosts[0]); i++)
+		if (hap_peek(l->h, l->frontend, arena_printf(l->h->a, "bind %s%s", hosts[i], port)))
+			return true;
+	return false;
+}
+
 static void add_address(
 	struct hap_listener *l, struct hap_line *line, const char *address, long first, long last)
 {
+	if (hap_flag(line, 2, "v6only") && address[0] == '*' && !binds_ipv4(l, address + 1))
+		hap_differs(l->h, line, "v6only: the wildcard address also accepts IPv4 clients");
 	l->several_ports |= first != l->port || last != l->port;
 	l->unusual_port |= last != 80 && last != 443;
 	if (claim(l, line, address))

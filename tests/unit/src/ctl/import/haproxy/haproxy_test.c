@@ -163,6 +163,9 @@ Test(import_haproxy, addresses_and_old_syntax)
 {
 	static const struct example examples[] = {
 		{WEB "bind :::80 v4v6", 0, "[\"*:80\"]", ""},
+		{WEB "bind :::80 v6only", 0, "[\"*:80\"]", ""},
+		{WEB "bind :::81 v6only", 1, "", "in:6: differs"},
+		{WEB "server b b.test:81/ check", 0, "\"b.test:81\"", ""},
 		{WEB "server b ${HOST}:81 check", 0, "address = ${HOST}\":81\";", "in:6: note"},
 		{WEB "server b \"${HOST-b.test}:81\" check", 0, "\"b.test:81\"", ""},
 		{WEB "reqrep ^([^\\ ]*\\ /)app/(.*) \\1\\2", 0,

@@ -35,7 +35,7 @@ static uint32_t audience(const struct replica *r, const struct record *rec)
 {
 	if (rec->role == RECORD_ENDED)
 		return rec->holders;
-	if (rec->role == RECORD_COPY || rec->role == RECORD_ORPHAN)
+	if (rec->role == RECORD_COPY || rec->role == RECORD_ORPHAN || rec->is_over)
 		return 0;
 	return r->hooks->place(r->arg, rec->slot) == REPLICA_LOCAL ? 0 : r->takers;
 }
@@ -109,7 +109,8 @@ void record_changed(struct replica *r, struct mono now, struct record *rec)
 struct mirror_message record_message(const struct record *rec, struct mono now)
 {
 	if (rec->role == RECORD_ENDED)
-		return (struct mirror_message){.type = MIRROR_DELETE, .id = rec->id};
+		return (struct mirror_message){
+			.type = MIRROR_DELETE, .id = rec->id, .is_over = rec->is_over};
 	return (struct mirror_message){.type = MIRROR_UPDATE,
 		.id = rec->id,
 		.slot = *rec->slot,
@@ -198,8 +199,8 @@ static void merge(struct mirror_slot *s, const struct mirror_slot *from)
 			e->fin_end = theirs->fin_end;
 			e->sent_fin = theirs->sent_fin;
 		}
-		if (theirs->has_closed)
-			e->has_closed = true;
+		if (theirs->has_closed && !e->has_closed)
+			e->has_closed = theirs->has_closed;
 	}
 }
 
@@ -220,12 +221,12 @@ static bool on_update(
 {
 	struct record *rec = record_find(r, m->id);
 
-	if (!rec || rec->role == RECORD_ENDED) {
+	if (rec && rec->role == RECORD_ENDED)
+		return false;
+	if (!rec) {
 		/* A released connection may have ended while its sender was cut off. */
 		if (m->is_released || r->hooks->place(r->arg, &m->slot) == REPLICA_LOCAL)
 			return false;
-		if (rec)
-			record_free(r, rec);
 		rec = record_new(r, now, m);
 		if (!rec)
 			return false;
@@ -245,13 +246,19 @@ static bool on_update(
 	return true;
 }
 
-static void on_delete(struct replica *r, struct mono now, struct record *rec)
+/* With two owners, the other one may have timed out a connection whose packets come here. Its
+ * deletion then holds only if the client and the server ended the connection. */
+static void on_delete(struct replica *r, struct mono now, struct record *rec, bool is_over)
 {
-	if (rec->role == RECORD_OWNED)
-		record_changed(
-			r, now, rec); /* two owners: restore the copies that the other deletes */
-	else if (rec->role != RECORD_ENDED)
+	if (rec->role == RECORD_OWNED && is_over) {
+		rec->is_over = true;
+		record_set_pending(r, rec, 0);
+		mirror_set_state(rec->slot, MIRROR_ENDED); /* the worker releases it */
+	} else if (rec->role == RECORD_OWNED) {
+		record_changed(r, now, rec);
+	} else if (rec->role != RECORD_ENDED) {
 		record_free(r, rec);
+	}
 }
 
 static void on_reply(
@@ -283,11 +290,14 @@ void replica_on_message(struct replica *r, struct mono now, uint64_t from, struc
 		/* Its deletion may have overtaken it. If not, the sender repeats it. */
 		if (!rec && m.seq < r->deleted_seq[i])
 			return;
+		/* A refusal would make the sender reset and log the connection. */
+		if (rec && rec->role == RECORD_ENDED && rec->is_over)
+			return record_set_pending(r, rec, rec->pending | bit);
 		is_stored = on_update(r, now, bit, &m);
 	} else if (m.type == MIRROR_DELETE) {
 		r->deleted_seq[i] = m.seq > r->deleted_seq[i] ? m.seq : r->deleted_seq[i];
 		if (rec)
-			on_delete(r, now, rec);
+			on_delete(r, now, rec, m.is_over);
 	} else {
 		if (rec)
 			on_reply(r, bit, rec, &m);

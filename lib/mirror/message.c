@@ -3,7 +3,9 @@
 #include "base/bug.h"
 #include "base/wire.h"
 
-enum { FLAG_TIMESTAMPS = 1, FLAG_RELEASED = 2, FLAGS_FIN = 3, FLAG_CLOSED = 4, SCALE_MAX = 14 };
+enum { FLAG_TIMESTAMPS = 1, FLAG_RELEASED = 2 }; /* of an update */
+enum { FLAGS_CLOSED = 3, FLAG_SENT_FIN = 4 };	 /* of a side */
+enum { SCALE_MAX = 14 };
 
 /* A tuple is in network order already. */
 _Static_assert(sizeof(struct mirror_tuple) == 36, "a tuple has no padding");
@@ -35,7 +37,7 @@ uint64_t mirror_id(const struct mirror_slot *s)
 static void put_end(struct wire_writer *w, const struct mirror_end *e)
 {
 	put_constants(w, e);
-	wire_put_u8(w, (uint8_t)(e->sent_fin | (e->has_closed ? FLAG_CLOSED : 0)));
+	wire_put_u8(w, (uint8_t)(e->has_closed | (e->sent_fin ? FLAG_SENT_FIN : 0)));
 	wire_put_u64(w, e->acked);
 	wire_put_u32(w, e->seq_end);
 	wire_put_u32(w, e->fin_end);
@@ -62,8 +64,8 @@ static void get_end(struct wire_reader *r, struct mirror_end *e)
 	e->peer_scale = wire_u8(r);
 	e->local_scale = wire_u8(r);
 	flags = wire_u8(r);
-	e->sent_fin = flags & FLAGS_FIN;
-	e->has_closed = (flags & FLAG_CLOSED) != 0;
+	e->sent_fin = (flags & FLAG_SENT_FIN) != 0;
+	e->has_closed = flags & FLAGS_CLOSED;
 	e->acked = wire_u64(r);
 	e->seq_end = wire_u32(r);
 	e->fin_end = wire_u32(r);
@@ -81,6 +83,7 @@ size_t mirror_message_encode(const struct mirror_message *m, uint8_t ret[MIRROR_
 	wire_put_u64(&w, m->seq);
 	if (m->type != MIRROR_UPDATE) {
 		wire_put_u64(&w, m->id);
+		wire_put_u8(&w, m->is_over);
 		return wire_written(&w);
 	}
 	wire_put_u8(&w, (m->slot.has_timestamps ? FLAG_TIMESTAMPS : 0) |
@@ -106,6 +109,7 @@ bool mirror_message_decode(struct span bytes, struct mirror_message *ret)
 		return false;
 	if (type != MIRROR_UPDATE) {
 		ret->id = wire_u64(&r);
+		ret->is_over = wire_u8(&r) & 1;
 		return !r.failed;
 	}
 	flags = wire_u8(&r);

@@ -14,6 +14,7 @@ struct mirror_message {
 	enum mirror_message_type type;
 	uint64_t seq; /* grows with each request; a reply repeats it */
 	uint64_t id;  /* mirror_id() of the connection */
+	bool is_over; /* MIRROR_DELETE: the client and the server ended it, rather than a balancer */
 	/* The remaining members belong to MIRROR_UPDATE. */
 	struct mirror_slot slot; /* without the members that are meaningful on one host only */
 	bool is_released;	 /* the sender has stopped managing the connection */

@@ -73,6 +73,7 @@ struct record *record_new(struct replica *r, struct mono now, const struct mirro
 		.role = RECORD_ENDED,
 		.began_ms = (int64_t)(now.us / 1000) - (int64_t)m->age_ms,
 		.changed_at = now,
+		.is_over = m->is_over,
 		.n_details = (uint16_t)m->details.n};
 	if (m->details.n > 0)
 		memcpy(rec->details, m->details.p, m->details.n);
@@ -155,6 +156,7 @@ void replica_on_ended(struct replica *r, struct mono now, struct mirror_slot *s)
 
 	if (!rec)
 		return;
+	rec->is_over |= mirror_is_over(s);
 	record_changed(r, now, rec);
 	record_visit(r, now, rec);
 }
@@ -162,8 +164,11 @@ void replica_on_ended(struct replica *r, struct mono now, struct mirror_slot *s)
 void replica_on_released(struct replica *r, struct mono now, struct mirror_slot *s,
 	const uint64_t counted[MIRROR_SIDES])
 {
-	struct record *rec = take_back(r, s, RECORD_RELEASED);
+	struct record *rec;
 
+	if (mirror_state_of(s) == MIRROR_ENDED)
+		return replica_on_ended(r, now, s);
+	rec = take_back(r, s, RECORD_RELEASED);
 	if (!rec)
 		return;
 	memcpy(rec->counted, counted, sizeof(rec->counted));

@@ -31,6 +31,7 @@ struct record {
 	uint8_t role;			 /* enum record_role */
 	uint8_t fins;			 /* the FIN flags at the latest change */
 	uint8_t resets;			 /* RST rounds repeated so far */
+	bool is_over;			 /* as in struct mirror_message */
 	uint16_t n_details;
 	uint8_t details[];
 };

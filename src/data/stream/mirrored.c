@@ -109,9 +109,26 @@ static enum end_reason reason_of(const struct mirror_slot *s)
 	return server->sent_rst == 1 || !client->sent_rst ? END_SERVER_RESET : END_CLIENT_RESET;
 }
 
-/* Finishes the connection if the peers have ended it. */
+/* Forgets the connection without logging it. */
+static void release(struct conn *c)
+{
+	struct loop *loop = c->streams->loop;
+
+	mirrored_count(c);
+	counter_add(&loop->counters->listeners[c->listener].closed, 1);
+	if (assignment_has_backend(&c->assigned))
+		account_backend_left(c);
+	report(c, mirrored_event(loop, WORKER_EVENT_MIRROR_RELEASED));
+	conn_free(c);
+}
+
+/* Finishes the connection if the peers have ended it, here or on another owner. */
 static bool has_finished(struct conn *c)
 {
+	if (mirror_state_of(c->mirror.slot) == MIRROR_ENDED) {
+		release(c);
+		return true;
+	}
 	if (!mirror_is_over(c->mirror.slot))
 		return false;
 	conn_finish(c, reason_of(c->mirror.slot));
@@ -187,18 +204,12 @@ static bool follows(const struct conn *c, const struct addr *vip)
 
 bool mirrored_release(struct conn *c, void *address)
 {
-	struct loop *loop = c->streams->loop;
 	const struct addr *vip = address;
 
 	if (c->step != STEP_MIRRORED || (vip->family != AF_UNSPEC && !follows(c, vip)) ||
 		has_finished(c))
 		return true;
-	mirrored_count(c);
-	counter_add(&loop->counters->listeners[c->listener].closed, 1);
-	if (assignment_has_backend(&c->assigned))
-		account_backend_left(c);
-	report(c, mirrored_event(loop, WORKER_EVENT_MIRROR_RELEASED));
-	conn_free(c);
+	release(c);
 	return true;
 }
 

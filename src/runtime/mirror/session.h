@@ -3,7 +3,8 @@
  * A worker owns the session from its switch or from WORKER_MIRROR_ADOPT. When the connection ends,
  * the worker logs it and sets the slot to MIRROR_ENDED or MIRROR_RESET. When it is released, the
  * worker forgets it and leaves the slot MIRROR_JOINED. In each case the control thread alone
- * removes the slot, and never while a worker owns its session. */
+ * removes the slot, and never while a worker owns its session. If another owner has logged the
+ * connection, the control thread sets MIRROR_ENDED, and the worker releases it. */
 #ifndef RUNTIME_MIRROR_SESSION_H
 #define RUNTIME_MIRROR_SESSION_H
 

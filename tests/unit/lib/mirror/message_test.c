@@ -25,8 +25,8 @@ Test(mirror_message, an_update_carries_everything_but_the_members_of_one_host)
 		e->tuple = (struct mirror_tuple){{1, 2, 3, i}, {4, 5, 6, i}, 7, 8};
 		e->seq_delta = 9, e->ts_delta = 10, e->ack_base = 11, e->tsval = 12;
 		e->peer_scale = 13, e->local_scale = 14, e->seq_end = 15, e->fin_end = 16;
-		e->acked = UINT64_C(17) << 40, e->window = 18, e->sent_fin = i + 1,
-		e->has_closed = i;
+		e->acked = UINT64_C(17) << 40, e->window = 18, e->sent_fin = i,
+		e->has_closed = i + 1;
 	}
 	m.slot = expected;
 	m.slot.is_replicated = m.slot.end[0].is_suspect = m.slot.end[1].ifindex = 1;

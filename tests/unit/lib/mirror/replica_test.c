@@ -338,7 +338,7 @@ Test(replica, two_owners_keep_their_connections_until_one_releases)
 	run_ms(20);
 	end(a, 0, MIRROR_RESET);
 	set_cut(a, false);
-	run_ms(5000);
+	run_ms(7000);
 	cr_expect(b->is_managed[0] && c->used == 10, "the other owner's deletion is undone");
 	lose_vip(a);
 	run_ms(100);
@@ -346,6 +346,24 @@ Test(replica, two_owners_keep_their_connections_until_one_releases)
 		end(b, port, MIRROR_ENDED);
 	run_ms(5000);
 	cr_expect_eq(a->used + b->used + c->used, 0);
+}
+
+Test(replica, a_stale_owner_learns_that_the_peers_ended_a_connection)
+{
+	join_all(a, 1);
+	run_ms(20);
+	set_cut(a, true);
+	take_vip(b);
+	run_ms(20);
+	b->slots[0].end[0].has_closed = b->slots[0].end[1].has_closed = 1;
+	end(b, 0, MIRROR_ENDED);
+	run_ms(5000);
+	set_cut(a, false);
+	run_ms(100);
+	cr_expect(a->slots[0].state == MIRROR_ENDED && a->slots[0].is_replicated);
+	lose_vip(a);
+	run_ms(5000);
+	cr_expect(a->used + b->used + c->used == 0 && a->adoptions == 0 && b->adoptions == 1);
 }
 
 Test(replica, a_full_standby_refuses_and_is_asked_again)

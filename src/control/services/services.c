@@ -159,12 +159,15 @@ static uint64_t publish_directory(struct services *s)
 static uint64_t announce(struct services *s)
 {
 	uint8_t *bytes = malloc(DOCUMENT_BLOB_MAX);
-	struct wire_writer w = wire_write(bytes, bytes ? DOCUMENT_BLOB_MAX : 0);
+	struct wire_writer w;
 	struct span next;
 
+	if (!bytes)
+		return 0;
+	w = wire_write(bytes, DOCUMENT_BLOB_MAX);
 	services_describe(&s->deps, true, &w);
 	s->omits_hosts = w.failed;
-	if (bytes && w.failed) {
+	if (w.failed) {
 		w = wire_write(bytes, DOCUMENT_BLOB_MAX);
 		services_describe(&s->deps, false, &w);
 	}

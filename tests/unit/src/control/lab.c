@@ -11,7 +11,9 @@
 #include "control/bans/bans.h"
 #include "control/cluster/cluster.h"
 #include "control/health/shared_health.h"
+#include "control/members/members.h"
 #include "control/servers/overrides.h"
+#include "control/services/services.h"
 #include "control/state/state.h"
 #include "control/stats/sampler.h"
 #include "control/store/store.h"
@@ -233,6 +235,8 @@ static void end(struct lab *l)
 	shared_health_free(c->shared_health);
 	auto_bans_free(c->auto_bans);
 	bans_free(c->bans);
+	members_free(c->members);
+	services_free(c->services);
 	overrides_free(c->overrides);
 	cluster_free(c->cluster);
 	store_free(c->store);

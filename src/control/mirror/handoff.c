@@ -5,6 +5,7 @@
 #include "control/mirror/internal.h"
 
 #include "base/wire.h"
+#include "control/cluster/cluster.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -77,8 +78,12 @@ int mirror_save(struct mirror *m, sockets_give *give, void *arg)
 	int fd, error = -ENOMEM;
 	FILE *out;
 
-	if (m->phase != MIRROR_SUSPENDED)
+	if (m->phase != MIRROR_SUSPENDED) {
+		/* The new process inherits this node's cluster records, but has no table. */
+		if (m->table)
+			cluster_publish(m->deps.cluster, CLUSTER_RECORD_MIRROR, span_of(NULL, 0));
 		return 0;
+	}
 	fd = memfd_create("aegislb-mirror", MFD_CLOEXEC);
 	out = open_stream(fd, "w");
 	if (!out)

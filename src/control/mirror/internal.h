@@ -30,7 +30,7 @@ struct mirror {
 	enum mirror_phase phase;
 	struct mirror_links links;
 	struct mono scan_at;
-	bool has_too_many_peers;
+	bool has_too_many_peers, has_warned;
 
 	struct addr held[ELECT_VIPS_MAX];
 	size_t n_held;

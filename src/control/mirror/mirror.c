@@ -87,8 +87,19 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 		evtimer_add(m->timer, &wait);
 }
 
+/* A reload may turn mirroring on. */
+static void warn_if_unavailable(struct mirror *m)
+{
+	bool is_unavailable = !m->deps.load->mirror && mirror_is_wanted(m->deps.process->config);
+
+	if (is_unavailable && !m->has_warned)
+		log_warning("mirror", "connections stay on sockets: %s", m->deps.why_no_table);
+	m->has_warned = is_unavailable;
+}
+
 void mirror_tick(struct mirror *m, struct mono now)
 {
+	warn_if_unavailable(m);
 	if (!m->table || m->phase == MIRROR_PASSIVE)
 		return;
 	mirror_table_renew(m->table, LEASE_MS);
@@ -275,8 +286,7 @@ struct mirror *mirror_new(const struct mirror_deps *deps, bool is_upgrade)
 	if (!m)
 		return NULL;
 	m->deps = *deps;
-	if (!t && mirror_is_wanted(deps->process->config))
-		log_warning("mirror", "connections stay on sockets: %s", deps->why_no_table);
+	warn_if_unavailable(m);
 	if (!t)
 		return m;
 	m->replica = replica_new(t->capacity, mono_now(), &replica_hooks, m);

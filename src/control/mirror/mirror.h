@@ -74,7 +74,8 @@ int mirror_each_socket(const struct mirror *m, sockets_give *give, void *arg);
 /* Mirrors all connections, and takes them from the workers. Calls `done` later, from the loop. */
 void mirror_suspend(struct mirror *m, void (*done)(void *arg), void *arg);
 
-/* Passes a suspended instance's records to `give` as a memfd. Returns 0 or a negative errno. */
+/* Passes a suspended instance's records to `give` as a memfd. Otherwise tells the peers that
+ * this node takes no more copies. Returns 0 or a negative errno. */
 int mirror_save(struct mirror *m, sockets_give *give, void *arg);
 
 /* End or cancel a suspension: after a failed upgrade, and after a successful one. */
@@ -97,6 +98,7 @@ struct replica_counts mirror_counts(const struct mirror *m);
 json_t *mirror_json(const struct mirror *m);
 void mirror_text(const struct mirror *m, struct textbuf *out);
 
+/* Adds the current faults to `list`. Accepts NULL for `m`. */
 void mirror_report_problems(const struct mirror *m, struct problems *list);
 
 #endif

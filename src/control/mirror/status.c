@@ -29,6 +29,8 @@ static const struct {
 } lasting[] = {
 	{MIRROR_TABLE_FULL, PROBLEM_WARNING,
 		"the table is full; raise limits.mirrored_connections and restart"},
+	{MIRROR_UNAVAILABLE, PROBLEM_WARNING,
+		"the kernel refuses TCP_REPAIR, which needs CAP_NET_ADMIN"},
 	{MIRROR_OPTIONS, PROBLEM_NOTICE,
 		"the server has TCP timestamps off, or a smaller MSS than the client"},
 	{MIRROR_PATH, PROBLEM_NOTICE,
@@ -142,9 +144,9 @@ static void report_servers(const struct mirror *m, const struct backend *b, stru
 
 void mirror_report_problems(const struct mirror *m, struct problems *list)
 {
-	const struct config *c = m->deps.process->config;
+	const struct config *c = m ? m->deps.process->config : NULL;
 
-	if (!mirror_is_wanted(c))
+	if (!c || !mirror_is_wanted(c))
 		return;
 	if (!m->table)
 		return problems_add(list, PROBLEM_WARNING, "mirror_unavailable", NULL,

@@ -4,11 +4,13 @@ import csv
 import json
 import os
 import re
+import shutil
 import signal
 
 import pytest
 
 from harness import release
+from harness.actors import AEGISLB
 from harness.lab import wait_until
 from harness.labs.mirror_lab import PASSTHROUGH, Bed
 from harness.town import VIP
@@ -139,6 +141,24 @@ def test_upgrades_keep_connections_and_copies(tmp_path):
         assert link.counts().items() <= line.items()
         assert bytes_out(bed.first) + bytes_out(bed.second) == int(line["bytes_out"])
         wait_until(lambda: not bed.first.entries() and not bed.second.entries(), what="empty tables")
+
+
+def test_a_downgrade_leaves_the_connections_in_the_old_process(tmp_path):
+    older, program = release.built_tree(release.LATEST) / "aegislb", tmp_path / "aegislb"
+    shutil.copy(shutil.which(AEGISLB), program)
+    with Bed(tmp_path, start=False) as bed:
+        node = bed.first.start(prefix=("sh", "-c", 'shift; exec "$0" "$@"', str(program)))
+        link = bed.open()
+        bed.wait_mirrored(link)
+        program.unlink()
+        shutil.copy(older, program)
+        node.write(mirror="")
+        node.upgrade()
+        link.exchange()
+        link.close()
+        assert link.counts().items() <= bed.wait_logged(link).items()
+        assert node.exit_status() == 0
+        assert not bed.run("lb-01", "tc", "filter", "show", "dev", "eth0", "ingress")
 
 
 def test_a_failed_upgrade_resumes_mirroring(tmp_path):

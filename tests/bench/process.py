@@ -59,7 +59,7 @@ class Process:
     def __exit__(self, *_):
         self.end()
 
-    def end(self, seconds=3):
+    def end(self, seconds=6):
         """TERM, and KILL for it and for whatever it has started."""
         if self.popen.poll() is None:
             self.popen.terminate()

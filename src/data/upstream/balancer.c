@@ -45,6 +45,21 @@ static void translate_tried(
 	ch->n_tried = (uint8_t)kept;
 }
 
+/* Finding a host's only server once saves each connection a walk past all the others. */
+static int find_only(const struct snapshot_backend *b, uint64_t excluded)
+{
+	int only = BALANCE_NONE;
+
+	for (size_t i = 0; i < b->backups_end; i++) {
+		if (excluded >> b->servers[i].tag & 1)
+			continue;
+		if (only != BALANCE_NONE)
+			return BALANCE_NONE;
+		only = (int)i;
+	}
+	return only;
+}
+
 /* Servers without an announcement may serve any name, so they always remain. Every node that uses
  * ACME responds to the challenges of all others. */
 static void look_up_host(const struct snapshot *v, uint16_t backend, struct balancer_host *h)
@@ -60,6 +75,7 @@ static void look_up_host(const struct snapshot *v, uint16_t backend, struct bala
 	h->excluded = found.serving || tags & DIRECTORY_UNANNOUNCED
 			      ? tags & ~(found.serving | DIRECTORY_UNANNOUNCED)
 			      : 0;
+	h->only = find_only(&v->backends[backend], h->excluded);
 }
 
 /* Sets ch->excluded. Returns the round-robin position to use. If no node is known to serve the name,
@@ -185,7 +201,8 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 	if (!b->conf)
 		return UPSTREAM_GONE;
 	cursor = restrict_to_host(loop, v, backend, ch);
-	preferred = find_preferred(b, ch);
+	preferred = ch->excluded && ch->n_tried == 0 && ch->host->only >= 0 ? ch->host->only
+									    : find_preferred(b, ch);
 	if (preferred >= 0)
 		return take_slot(loop, backend, preferred, ret) ? UPSTREAM_CHOSEN : UPSTREAM_FULL;
 	draw = draw_for(loop, b, cursor, client, ch);

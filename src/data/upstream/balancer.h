@@ -25,6 +25,7 @@ struct balancer_host {
 	struct span name, alpn;
 	uint64_t snapshot_number; /* with `backend`, what the result is valid for */
 	uint16_t backend;
+	int only; /* the index of the one server that is not excluded, or BALANCE_NONE */
 	uint64_t excluded;
 	_Atomic uint64_t *cursor; /* NULL: no node announces that it can serve the name */
 };

@@ -150,6 +150,8 @@ def test_servers_follow_listeners_and_end_with_forget(town):
     balancer.ask("forget aegis-02")
     for name in town.names:
         wait_until(lambda: list(town.nodes[name].servers()) == ["aegis-01"], what=f"{name} to drop the server")
+    first.reload(listener="other")
+    wait_until(lambda: "no cluster member announces a listener named web" in balancer.ask("show problems"))
 
 
 def test_a_drain_survives_every_restart_and_an_upgrade(town):

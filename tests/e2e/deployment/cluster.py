@@ -21,7 +21,7 @@ ADDRESSES = {"client": 50, "gateway": 1, "lb-01": 10, "lb-02": 11, "aegis-01": 1
              "lb-03": 12, "aegis-03": 105, "lb-20": 20, "lb-21": 21, "lb-22": 22, "lb-23": 23, "lb-24": 24}
 GATEWAY, VIP = "10.10.10.1", "10.10.10.100"
 VPN_CLIENT, PUBLIC_CLIENT = "100.64.0.50", "198.51.100.50"
-ENGINES = {"aegis-01": "docker", "aegis-02": "podman", "aegis-03": "docker"}
+ENGINES = {"aegis-01": "docker", "aegis-02": "podman"}
 
 
 def example(name, *changes):
@@ -31,6 +31,10 @@ def example(name, *changes):
         assert text.count(old) == 1, f"etc/{name} has {old!r} {text.count(old)} times"
         text = text.replace(old, new)
     return text
+
+
+def role_of(machine):
+    return "balancer" if machine.name.startswith("lb-") else "backend"
 
 
 def on_each(machines, action):
@@ -105,9 +109,9 @@ class Deployment(contextlib.ExitStack):
 
     def configuration(self, machine):
         """Returns the machine's example file, changed only in URLs and paths."""
-        if machine.name not in ENGINES:
+        if role_of(machine) == "balancer":
             return example("balancer.conf")
-        socket = services.PODMAN_SOCKET if ENGINES[machine.name] == "podman" else "/run/docker.sock"
+        socket = services.PODMAN_SOCKET if ENGINES.get(machine.name) == "podman" else "/run/docker.sock"
         return example("backend-node.conf",
                        ('directory = "production"', f'directory = "{self.ca.directory}"'),
                        ('provider = "cloudflare";', f'provider = "cloudflare"; api_url = "{self.cloudflare.url}";'),
@@ -115,7 +119,7 @@ class Deployment(contextlib.ExitStack):
 
     def configure(self, machine):
         """Joins the cluster, and starts aegislb with the example file and its firewall."""
-        role = "backend" if machine.name in ENGINES else "balancer"
+        role = role_of(machine)
         machine.run(f"aegisctl cluster join {self.tokens[role]}")
         if role == "backend":
             machine.write("/etc/aegislb/cloudflare.token", Cloudflare.TOKEN, 0o600, "aegislb")

@@ -4,7 +4,7 @@ import re
 import subprocess
 
 from deployment import image, services
-from deployment.cluster import ENGINES, VIP, VPN_CLIENT
+from deployment.cluster import VIP, VPN_CLIENT
 from harness.lab import SLOW, wait_until
 from harness.labs.installed_lab import join_tokens
 
@@ -51,7 +51,7 @@ def test_a_third_backend_node_and_a_third_balancer_need_no_change_elsewhere(depl
     before, issued = [state_of(machine) for machine in deployment.machines], deployment.ca.issued()
     with deployment.fresh_machines("aegis-03", "lb-03") as (node, balancer):
         deployment.cloudflare.listen(deployment.network.machines[node.name])
-        services.start_all(node, ENGINES[node.name])
+        services.start_all(node, "docker")
         try:
             deployment.configure(node)
             wait_until(lambda: all(node.name in servers_up(other) for other in deployment.balancers), 60, "the server")

@@ -214,7 +214,12 @@ void problems_of_backends(
 		const struct backend *b = servers_backend(stat->servers, i);
 		const char *name = b->conf->name;
 
-		if (b->n_servers == 0)
+		if (b->n_servers == 0 && b->conf->members)
+			problems_add(list, PROBLEM_CRITICAL, "backend_down", name,
+				"no cluster member announces a listener named %s; check `members` "
+				"and \"show cluster\"",
+				b->conf->members);
+		else if (b->n_servers == 0)
 			problems_report(list,
 				&(struct problem){
 					PROBLEM_NOTICE, "backend_empty", name, .is_cause = true},

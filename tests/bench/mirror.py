@@ -25,6 +25,7 @@ BULK = f"hello=517,first={GIB},rounds=1,message={GIB},answer=1"
 SHORT = "hello=517,first=1024"
 DIRECT, HAPROXY, SOCKETS, MIRROR = "direct", "haproxy, splicing", "aegislb, mirror off", "aegislb, mirror on"
 CORES = sorted(os.sched_getaffinity(0))
+NO_RESETS = "table inet t { chain c { type filter hook output priority 0; tcp flags rst drop; }; }"
 HAPROXY_CONF = """
 global
     nbthread 1
@@ -153,9 +154,11 @@ class Bench:
                 self.lab.forget(link.client)
                 self.lab.forget(link.server)
 
-    def memory(self, variant: str) -> list[float]:
-        """Returns the bytes per idle connection on each balancer."""
+    def memory(self, variant: str) -> list[tuple[float, float, float]]:
+        """Returns each balancer's bytes per idle connection: in the process, in slab objects and in the maps."""
         with self.bed(2 if variant == MIRROR else 1) as bed, self.balancer(bed, variant, "100ms") as (address, _, pids):
+            for name in ("client", "server"):  # a reset in response to a probe would end the connection
+                bed.run(name, "nft", "-f", "-", input=NO_RESETS)
             maps = [map_bytes_per_slot(pid) for pid in pids]
             self.leave_idle(bed, variant, address, 0)
             slab, before = slab_bytes(), [anonymous_bytes(pid) for pid in pids]
@@ -165,7 +168,7 @@ class Bench:
             grown = [anonymous_bytes(pid) - size for pid, size in zip(pids, before)]
             if variant != HAPROXY and len(bed.first.sessions()) != BATCH + IDLE_CONNECTIONS:
                 raise Failure(f"{variant}: idle connections have ended")
-            return [(slab_share + size) / IDLE_CONNECTIONS + fixed for size, fixed in zip(grown, maps)]
+            return [(size / IDLE_CONNECTIONS, slab_share / IDLE_CONNECTIONS, fixed) for size, fixed in zip(grown, maps)]
 
 
 def print_cpu(title: str, samples: dict[str, list[float]], scale: float) -> dict[str, float]:
@@ -199,11 +202,11 @@ def short(bench: Bench, rounds: int) -> bool:
 
 
 def memory(bench: Bench, _: int) -> bool:
-    print("\nmemory: bytes per idle connection")
-    for variant in (HAPROXY, SOCKETS):
-        print(f"  {variant:<42}{bench.memory(variant)[0]:>10.0f}")
-    owner, standby = bench.memory(MIRROR)
-    return judge(MIRROR, round(owner), 1024) & judge("its standby", round(standby), 1024)
+    print(f"\n{'memory: bytes per idle connection':<44}{'total':>10}   process + slab + maps")
+    rows = [parts for variant in (HAPROXY, SOCKETS, MIRROR) for parts in bench.memory(variant)]
+    for name, parts in zip((HAPROXY, SOCKETS, MIRROR, "its standby"), rows):
+        print(f"  {name:<42}{sum(parts):>10.0f}   {' + '.join(f'{part:.0f}' for part in parts)}")
+    return judge("mirror on", round(max(map(sum, rows[2:]))), 1024)
 
 
 def main() -> int:

@@ -209,7 +209,7 @@ class Bed(town.Town):
         if not libbpf():
             raise unittest.SkipTest("needs a build with libbpf, and permission to use eBPF")
         super().__init__(folder, balancers)
-        self.changes = changes
+        self.changes, self.hello = changes, client_hello()
         self.network = Network({**self.network.addresses, "server": 103})
         self.two_armed, self.starts, self.reorders = two_armed, start, False
         self.server = "10.20.0.103" if two_armed else "10.10.10.103"
@@ -365,7 +365,7 @@ class Bed(town.Town):
     def open(self, port=PORT, **options):
         """Returns a Link. The server is reached by IPv4, except through PORT_TO_IPV6. `options` are for connect()."""
         client = self.connect(port, **options)
-        greeting = client_hello() if port == PASSTHROUGH else b"hello"
+        greeting = self.hello if port == PASSTHROUGH else b"hello"
         client.sendall(greeting)
         server = self.stack.enter_context(self.listener.accept()[0])
         server.settimeout(30 * SLOW)

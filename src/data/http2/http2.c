@@ -12,6 +12,7 @@ enum {
 	STEPS_PER_ITERATION = 16, /* per connection, so that other clients get to run */
 	GATHER = 16384,		  /* bytes of frames to collect for one send */
 	GOAWAY_ACK_MS = 2000,	  /* wait for the client to acknowledge the first GOAWAY */
+	REST_MS = 300, /* idle time before the session is packed; longer than a round trip */
 	/* nghttp2 1.65.0 no longer remembers closed streams: see on_begin_frame(). */
 	FORGETS_CLOSED = 0x014100,
 };
@@ -286,6 +287,8 @@ static void end_session(struct http_conn *c, enum end_reason reason)
 {
 	struct http2 *h2 = http2_of(c->mux);
 
+	loop_stop_timer(c->loop, &h2->rest);
+	http2_memory_unpack(&h2->memory);
 	mux_free_streams(&h2->mux, reason);
 	nghttp2_session_del(h2->session);
 	http2_memory_release(&h2->memory, mux_pool(&h2->mux));
@@ -428,12 +431,29 @@ static void conclude(struct http2 *h2)
 	http_conn_drive(c);
 }
 
-/* --- struct http_conn_ops --- */
+/* Packs an idle session. Traffic does not move the timer, so recent frames are checked here. */
+static void on_rest(struct timer *t)
+{
+	struct http2 *h2 = container_of(t, struct http2, rest);
+	struct loop *loop = h2->mux.conn->loop;
+	struct mono due = mono_add_ms(h2->last_frame, REST_MS);
+
+	if (!list_is_empty(&h2->mux.all) || h2->out || h2->memory.packed ||
+		nghttp2_session_want_write(h2->session))
+		return;
+	if (mono_reached(loop_now(loop), due))
+		http2_memory_pack(&h2->memory);
+	else
+		loop_set_timer(loop, t, due);
+}
+
+/* --- struct http_conn_ops: each must unpack the session before using it --- */
 
 static void drive(struct http_conn *c)
 {
 	struct http2 *h2 = http2_of(c->mux);
 
+	http2_memory_unpack(&h2->memory);
 	for (unsigned n = 0; n < STEPS_PER_ITERATION; n++) {
 		bool moved = read_frames(h2);
 
@@ -444,6 +464,9 @@ static void drive(struct http_conn *c)
 			return;
 		}
 		if (!moved) {
+			if (!timer_is_set(&h2->rest) && list_is_empty(&h2->mux.all))
+				loop_set_timer(c->loop, &h2->rest,
+					mono_add_ms(loop_now(c->loop), REST_MS));
 			http_conn_wait(c, c->link.blocked);
 			return;
 		}
@@ -462,6 +485,7 @@ static void drain(struct http_conn *c, enum end_reason reason)
 {
 	struct http2 *h2 = http2_of(c->mux);
 
+	http2_memory_unpack(&h2->memory);
 	if (h2->drains) {
 		c->reason = (uint8_t)reason;
 		send_final_goaway(h2);
@@ -533,6 +557,7 @@ enum http_step http2_begin(struct http_conn *c)
 	if (!h2)
 		return http_conn_finish(c, END_NO_MEMORY);
 	mux_init(&h2->mux, c, &http2_stream_ops);
+	timer_init(&h2->rest, on_rest);
 	h2->http1_ops = c->ops;
 	c->ops = &conn_ops;
 	c->step = HTTP_STEP_HTTP2;

@@ -18,6 +18,7 @@ struct http2 {
 	const struct http_conn_ops *http1_ops; /* restored when the session ends */
 	nghttp2_session *session;
 	struct http2_memory memory;
+	struct timer rest;	 /* packs `memory` once the connection is idle */
 	struct http_buffer *out; /* frames waiting to be sent */
 	struct mono last_frame;	 /* when the last frame arrived */
 	size_t held;

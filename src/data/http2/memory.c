@@ -3,27 +3,38 @@
 #include <stdalign.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
-enum { FRAME_BUFFER_MIN = 16384, ALIGNMENT = alignof(max_align_t) };
+enum {
+	FRAME_BUFFER_BYTES = 9 + 1 + 16384, /* a frame's header, pad length and payload */
+	ALIGNMENT = alignof(max_align_t),
+};
+
+struct __attribute__((packed)) http2_word {
+	uint64_t value;
+	uint16_t offset;
+};
 
 static bool is_in_block(const struct http2_memory *m, const void *p)
 {
 	return (uintptr_t)p - (uintptr_t)m->block < BUFFERS_SPARSE;
 }
 
-/* Allocates the session object (nghttp2's first allocation) and the frame buffer (its first large
- * one) in the block. Returns NULL for other allocations. If nghttp2 allocates in another order,
- * only the memory saving is lost. */
+/* Allocates in the block up to and including the frame buffer, and returns NULL after that. If
+ * nghttp2 allocates in another order, only the memory saving is lost. */
 static void *place(struct http2_memory *m, size_t size)
 {
 	uint8_t *p = m->block + m->used;
 
-	if (m->is_full || (m->used > 0 && size < FRAME_BUFFER_MIN) || size == 0 ||
-		size > BUFFERS_SPARSE - m->used)
+	if (m->is_full || size == 0 || size > BUFFERS_SPARSE - m->used)
 		return NULL;
-	m->is_full = size >= FRAME_BUFFER_MIN;
-	m->used += (size + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
-	return p;
+	m->is_full = size == FRAME_BUFFER_BYTES;
+	if (m->is_full)
+		return p;
+	size = (size + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
+	m->used += size;
+	return memset(p, 0, size);
 }
 
 static void *on_malloc(size_t size, void *user)
@@ -50,7 +61,7 @@ static void *on_realloc(void *old, size_t size, void *user)
 		return on_malloc(size, m);
 	if (!is_in_block(m, old))
 		return realloc(old, size);
-	left = (size_t)(m->block + m->used - (uint8_t *)old);
+	left = (size_t)(m->block + BUFFERS_SPARSE - (uint8_t *)old);
 	p = malloc(size);
 	return p ? memcpy(p, old, size < left ? size : left) : NULL;
 }
@@ -72,6 +83,42 @@ bool http2_memory_init(struct http2_memory *m, struct buffers *pool, nghttp2_mem
 		.realloc = on_realloc,
 	};
 	return m->block != NULL;
+}
+
+/* Counts the nonzero words before the frame buffer, and stores them unless `ret` is NULL. */
+static size_t find_words(const struct http2_memory *m, struct http2_word *ret)
+{
+	uint64_t value;
+	size_t n = 0;
+
+	for (size_t at = 0; at < m->used; at += sizeof(value)) {
+		memcpy(&value, m->block + at, sizeof(value));
+		if (value != 0 && ret)
+			ret[n] = (struct http2_word){value, (uint16_t)at};
+		n += value != 0;
+	}
+	return n;
+}
+
+void http2_memory_pack(struct http2_memory *m)
+{
+	if (m->packed || BUFFERS_SPARSE % getpagesize() != 0)
+		return;
+	m->packed = malloc((find_words(m, NULL) + 1) * sizeof(*m->packed));
+	if (!m->packed)
+		return;
+	m->n_packed = find_words(m, m->packed);
+	madvise(m->block, BUFFERS_SPARSE, MADV_DONTNEED);
+}
+
+void http2_memory_unpack(struct http2_memory *m)
+{
+	if (!m->packed)
+		return;
+	for (const struct http2_word *w = m->packed; w < m->packed + m->n_packed; w++)
+		memcpy(m->block + w->offset, &(uint64_t){w->value}, sizeof(uint64_t));
+	free(m->packed);
+	m->packed = NULL;
 }
 
 void http2_memory_release(struct http2_memory *m, struct buffers *pool)

@@ -2,7 +2,10 @@
  *
  * nghttp2 keeps a 16 KiB buffer for outgoing frames. DATA frames bypass it, so usually only its
  * first few hundred bytes are written. From malloc, all of it would be resident. This allocator
- * puts it behind the session object in a sparse buffer, where the two share one page. */
+ * puts it in a sparse buffer, the block, behind the session object and its tables.
+ *
+ * Those take up to 9 KiB and are mostly zeros. An idle session is therefore packed: its other words
+ * move to the heap, and the block's pages go back to the system. */
 #ifndef DATA_HTTP2_MEMORY_H
 #define DATA_HTTP2_MEMORY_H
 
@@ -13,12 +16,21 @@
 struct http2_memory {
 	uint8_t *block;
 	size_t used;
-	bool is_full; /* the frame buffer is placed, and malloc serves all other requests */
+	bool is_full; /* the frame buffer follows the `used` bytes; malloc serves other requests */
+	struct http2_word *packed; /* NULL: the block is in use */
+	size_t n_packed;
 };
 
 /* Fills *ret for a session that is created next. `m` must not move while that session lives.
  * Returns false if out of memory. */
 bool http2_memory_init(struct http2_memory *m, struct buffers *pool, nghttp2_mem *ret);
+
+/* Packs a session that has nothing to send. It must not be used until http2_memory_unpack().
+ * Does nothing if memory is short. */
+void http2_memory_pack(struct http2_memory *m);
+
+/* Restores a packed session at its old address. Cannot fail. */
+void http2_memory_unpack(struct http2_memory *m);
 
 /* Returns the block to the pool, after the session was deleted. Accepts a zeroed `m`. */
 void http2_memory_release(struct http2_memory *m, struct buffers *pool);

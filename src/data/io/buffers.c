@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 enum { PAGE = 4096, SLAB_BUFFERS = 32, SPARSE_CLASS = BUFFERS_CLASSES - 1 };
 
@@ -108,7 +109,7 @@ void buffers_put(struct buffers *b, void *buffer, size_t size)
 static void trim_class(struct buffers_class *c, size_t size)
 {
 	for (; c->n_cold < c->n_idle; c->n_cold++)
-		if (size % PAGE == 0)
+		if (size % (size_t)getpagesize() == 0)
 			madvise(c->free[c->n_cold], size, MADV_DONTNEED);
 	c->n_idle = c->n_free;
 }

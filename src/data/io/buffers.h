@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { BUFFERS_CLASSES = 7, BUFFERS_LARGEST = 24 * 4096, BUFFERS_SPARSE = 5 * 4096 };
+enum { BUFFERS_CLASSES = 7, BUFFERS_LARGEST = 24 * 4096, BUFFERS_SPARSE = 7 * 4096 };
 
 struct buffers_class {
 	void **free; /* a stack, most recently used on top */
@@ -26,7 +26,7 @@ struct buffers {
 void *buffers_get(struct buffers *b, size_t size, size_t *ret_size);
 void buffers_put(struct buffers *b, void *buffer, size_t size);
 
-/* Gets and returns BUFFERS_SPARSE bytes for an object that rarely uses more than its first page.
+/* Gets and returns BUFFERS_SPARSE bytes for an object that rarely uses more than its first pages.
  * These buffers never carry data, so their other pages stay untouched and cost no memory. */
 void *buffers_get_sparse(struct buffers *b);
 void buffers_put_sparse(struct buffers *b, void *buffer);

@@ -2,6 +2,8 @@
 
 #include <criterion/criterion.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 static struct buffers pool;
 static struct http2_memory memory;
@@ -31,9 +33,25 @@ Test(http2_memory, frames_are_built_in_the_block_behind_the_session)
 	cr_assert_eq(nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, NULL, 0), 0);
 	cr_assert_eq(nghttp2_session_mem_send(session, &frame), 9);
 	cr_expect_eq((void *)session, memory.block);
-	cr_expect(frame > memory.block && frame < memory.block + memory.used);
+	cr_expect(frame >= memory.block + memory.used && frame < memory.block + BUFFERS_SPARSE);
 	nghttp2_session_del(session);
 	nghttp2_session_callbacks_del(callbacks);
+}
+
+Test(http2_memory, packing_frees_the_pages_and_keeps_the_contents)
+{
+	uint8_t expected[5000] = {1, [2047] = 2, [4999] = 3}, is_resident[BUFFERS_SPARSE / 4096];
+	uint8_t *object = mem.malloc(sizeof(expected), &memory);
+
+	if (getpagesize() != 4096)
+		cr_skip_test("needs 4 KiB pages");
+	memcpy(object, expected, sizeof(expected));
+	http2_memory_pack(&memory);
+	cr_expect_eq(memory.n_packed, 3);
+	cr_assert_eq(mincore(memory.block, BUFFERS_SPARSE, is_resident), 0);
+	cr_expect_eq((is_resident[0] | is_resident[1]) & 1, 0);
+	http2_memory_unpack(&memory);
+	cr_expect_arr_eq(object, expected, sizeof(expected));
 }
 
 Test(http2_memory, realloc_moves_contents_out_of_the_block)

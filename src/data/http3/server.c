@@ -28,17 +28,6 @@ static void reply(const struct quic_datagram *d, const uint8_t *packet, ngtcp2_s
 		quic_send(&path, span_of(packet, (size_t)n), (size_t)n);
 }
 
-static void negotiate_version(const struct quic_datagram *d)
-{
-	static const uint32_t versions[] = {NGTCP2_PROTO_VER_V1, NGTCP2_PROTO_VER_V2};
-	const struct quic_packet *p = &d->packet;
-	uint8_t packet[NGTCP2_MAX_UDP_PAYLOAD_SIZE];
-
-	reply(d, packet,
-		ngtcp2_pkt_write_version_negotiation(packet, sizeof(packet), 0, p->scid.p,
-			p->scid.n, p->dcid.p, p->dcid.n, versions, 2));
-}
-
 /* Sends a stateless reset for a connection that this worker no longer has. */
 static bool reset(const struct http3_server *server, const struct quic_datagram *d)
 {
@@ -193,12 +182,9 @@ static bool on_accept(struct quic_handler *handler, const struct quic_datagram *
 	if (d->bytes.n < QUIC_INITIAL_DATAGRAM_MIN || server->http->loop->draining ||
 		!d->path.socket->listener.conf->tls)
 		return false;
-	if (d->packet.type == QUIC_PACKET_INITIAL)
-		handle_initial(server, d);
-	else if (d->packet.type == QUIC_PACKET_OTHER_VERSION && d->packet.version != 0)
-		negotiate_version(d);
-	else
-		return false;
+	if (d->packet.type != QUIC_PACKET_INITIAL)
+		return quic_negotiate_version(d);
+	handle_initial(server, d);
 	return true;
 }
 

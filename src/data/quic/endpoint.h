@@ -109,4 +109,9 @@ bool quic_wrap(const struct quic_path *path, enum quic_relay_direction direction
  * goes through the current owner of the address that the client connected to. */
 void quic_send(struct quic_path *path, struct span bytes, size_t segment);
 
+/* Sends Version Negotiation if the datagram could start a connection of an unsupported version, and
+ * returns whether it could. The reply is smaller than the datagram. Banned and denied addresses
+ * get none. */
+bool quic_negotiate_version(const struct quic_datagram *d);
+
 #endif

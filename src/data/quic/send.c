@@ -63,3 +63,30 @@ void quic_send(struct quic_path *path, struct span bytes, size_t segment)
 		mono_reached(loop_now(loop), mono_add_ms(path->heard, SILENCE_MS)))
 		search_balancer(path, udp_next(&bytes, segment));
 }
+
+/* Version 0 is Version Negotiation itself, which never gets a reply (RFC 9000 6.1). */
+bool quic_negotiate_version(const struct quic_datagram *d)
+{
+	const struct quic_packet *p = &d->packet;
+	struct quic_path path = d->path;
+	struct loop *loop = path.socket->endpoint->loop;
+	uint8_t packet[QUIC_INITIAL_DATAGRAM_MIN];
+	struct wire_writer w = wire_write(packet, sizeof(packet));
+
+	if (p->type != QUIC_PACKET_OTHER_VERSION || p->version == 0 ||
+		d->bytes.n < QUIC_INITIAL_DATAGRAM_MIN)
+		return false;
+	if (snapshot_is_banned(loop_snapshot(loop), &path.client) ||
+		!listener_allows(loop, path.socket->listener.slot, &path.client))
+		return true;
+	wire_put_u8(&w, 0xc0); /* a long header with the fixed bit */
+	wire_put_u32(&w, 0);
+	wire_put_u8(&w, (uint8_t)p->scid.n);
+	wire_put_bytes(&w, p->scid);
+	wire_put_u8(&w, (uint8_t)p->dcid.n);
+	wire_put_bytes(&w, p->dcid);
+	wire_put_u32(&w, QUIC_V1);
+	wire_put_u32(&w, QUIC_V2);
+	quic_send(&path, span_of(packet, wire_written(&w)), wire_written(&w));
+	return true;
+}

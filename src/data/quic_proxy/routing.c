@@ -314,8 +314,10 @@ bool flow_start(struct quic_handler *h, const struct quic_datagram *d)
 	struct loop *loop = p->endpoint->loop;
 	struct span frames;
 
-	if (loop->draining || d->packet.type == QUIC_PACKET_OTHER_VERSION)
+	if (loop->draining)
 		return false;
+	if (d->packet.type == QUIC_PACKET_OTHER_VERSION)
+		return quic_negotiate_version(d);
 	if (!quic_initial_open(&d->packet, loop->scratch, &frames))
 		return resume(p, d);
 	if (d->bytes.n >= QUIC_INITIAL_DATAGRAM_MIN)

@@ -75,6 +75,28 @@ def test_refused_datagrams_do_not_reach_the_server(site: Any) -> None:
     wait_until(lambda: any("other.example" in line for line in balancer.access_log()), what="the refusal in the log")
 
 
+def test_unknown_version_gets_version_negotiation(site: Any) -> None:
+    _, server = start(site, workers=1)
+    dcid, scid, good = os.urandom(255), os.urandom(255), hello_packet()
+    with udp_socket() as client:
+        client.send(long_header(0, b"too", b"small", 0x1A2A3A4A).ljust(1199, b"\0"))
+        client.send(long_header(0, b"version", b"zero", 0).ljust(1200, b"\0"))
+        client.send(long_header(0, dcid, scid, 0x1A2A3A4A).ljust(1200, b"\0"))
+        assert client.recv(2000) == long_header(0, scid, dcid, 0).replace(b"\xc3", b"\xc0", 1) + b"".join(
+            version.to_bytes(4, "big") for version in (V1, V2))
+        client.send(good)
+        server.expect([good])
+
+
+@needs_caddy
+@needs_client
+def test_client_retries_with_a_negotiated_version(site: Any, tmp_path: Path) -> None:
+    start_caddy(site, "aegis-01", tmp_path)
+    site.start_balancer(**ONE_SERVER)
+    download = Download(tmp_path / "got", "/name", "--version=0x1a2a3a4a", "--preferred-versions=v1")
+    assert download.wait().read_text() == "aegis-01"
+
+
 def test_unvalidated_client_gets_at_most_three_times_its_bytes(site: Any) -> None:
     _, server = start(site)
     first, cid = hello_packet(), os.urandom(8)

@@ -33,6 +33,7 @@ struct tickets *tickets_new(const uint8_t *secrets, size_t n, uint64_t wall_s)
 	if (!t)
 		return NULL;
 	t->period = period;
+	crypto_kdf_derive_from_key(t->quic, sizeof(t->quic), 0, "tkt-quic", secrets);
 	for (size_t s = 0; s < n; s++)
 		for (unsigned i = 0; i < 4; i++)
 			derive(&t->keys[t->n_keys++], secrets + s * TICKETS_SECRET_BYTES,

@@ -14,6 +14,7 @@ enum {
 	TICKETS_PERIOD_S = 12 * 60 * 60,
 	TICKETS_SECRET_BYTES = 32,
 	TICKETS_SECRETS_MAX = 8, /* further secrets are ignored */
+	TICKETS_QUIC_BYTES = 64,
 };
 
 struct ticket_key {
@@ -25,6 +26,8 @@ struct tickets {
 	uint64_t period;
 	unsigned n_keys;
 	struct ticket_key keys[TICKETS_SECRETS_MAX * 4]; /* the first one encrypts */
+	/* From the active secret only. QUIC's TLS library derives its own rotating keys from it. */
+	uint8_t quic[TICKETS_QUIC_BYTES];
 };
 
 /* Derives the keys for the Unix time `wall_s`. `secrets` holds `n` secrets of

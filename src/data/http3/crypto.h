@@ -21,4 +21,7 @@ void http3_handshake_free(struct http3_handshake *h); /* NULL is allowed */
 /* Applies the client certificate policy to a complete handshake. */
 enum mtls_result http3_handshake_verify(struct http3_handshake *h);
 
+/* Completes a verified handshake: queues a session ticket if the client may resume. */
+void http3_handshake_finish(struct http3_handshake *h);
+
 #endif

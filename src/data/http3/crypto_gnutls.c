@@ -33,6 +33,7 @@ struct http3_handshake {
 	gnutls_session_t session;
 	ngtcp2_conn *quic;
 	struct tls *tls;
+	bool has_tickets;
 };
 
 static struct http3_handshake *handshake_of(gnutls_session_t session)
@@ -265,6 +266,20 @@ static int on_certificate(gnutls_session_t session, const struct gnutls_cert_ret
 
 /* --- the client --- */
 
+/* Accepts and issues session tickets. GnuTLS reads the client's ticket after on_hello(). */
+static bool enable_tickets(gnutls_session_t session)
+{
+	const struct tickets *tickets = tls_quic_tickets(handshake_of(session)->tls);
+
+	if (!tickets)
+		return false;
+	gnutls_db_set_cache_expiration(session, 2 * TICKETS_PERIOD_S);
+	/* Fails for a second ClientHello if the key is already in use. That key then stays. */
+	gnutls_session_ticket_enable_server(session,
+		&(gnutls_datum_t){(uint8_t *)(uintptr_t)tickets->quic, sizeof(tickets->quic)});
+	return true;
+}
+
 static int on_hello(gnutls_session_t session)
 {
 	char name[HOSTNAME_SIZE + 2];
@@ -283,6 +298,9 @@ static int on_hello(gnutls_session_t session)
 		return GNUTLS_E_MEMORY_ERROR;
 	gnutls_certificate_server_set_request(
 		session, requests ? GNUTLS_CERT_REQUEST : GNUTLS_CERT_IGNORE);
+	/* No ticket may contain a client certificate. GnuTLS cannot fall back to a full handshake
+	 * when the current policy refuses that certificate. */
+	handshake_of(session)->has_tickets = !requests && enable_tickets(session);
 	return 0;
 }
 
@@ -312,6 +330,17 @@ enum mtls_result http3_handshake_verify(struct http3_handshake *h)
 	result = ok ? tls_quic_verify(h->tls, sent) : MTLS_INVALID;
 	sk_X509_pop_free(sent, X509_free);
 	return result;
+}
+
+void http3_handshake_finish(struct http3_handshake *h)
+{
+	const struct cert *cert =
+		gnutls_session_is_resumed(h->session) ? choose_certificate(h->session) : NULL;
+
+	if (cert) /* it decides which other hosts the connection may serve */
+		tls_quic_present(h->tls, cert);
+	if (h->has_tickets)
+		gnutls_session_ticket_send(h->session, 1, 0);
 }
 
 /* --- setup and teardown --- */
@@ -363,7 +392,7 @@ static bool configure(gnutls_session_t session, const struct http3_crypto *crypt
 	       gnutls_alpn_set_protocols(session, &alpn, 1, GNUTLS_ALPN_MANDATORY) == 0;
 }
 
-/* Without session tickets there is no resumption, and therefore no 0-RTT. */
+/* Without GNUTLS_ENABLE_EARLY_DATA there is no 0-RTT. */
 struct http3_handshake *http3_handshake_new(
 	struct http3_crypto *crypto, ngtcp2_conn *quic, struct tls *tls)
 {
@@ -372,7 +401,8 @@ struct http3_handshake *http3_handshake_new(
 	if (!h)
 		return NULL;
 	*h = (struct http3_handshake){.ref = {get_conn, h}, .quic = quic, .tls = tls};
-	if (gnutls_init(&h->session, GNUTLS_SERVER | GNUTLS_NO_TICKETS) != 0) {
+	if (gnutls_init(&h->session,
+		    GNUTLS_SERVER | GNUTLS_NO_TICKETS | GNUTLS_NO_AUTO_SEND_TICKET) != 0) {
 		free(h);
 		return NULL;
 	}

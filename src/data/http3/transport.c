@@ -200,6 +200,7 @@ static int on_handshake(ngtcp2_conn *quic, void *user)
 			h3, mtls_end_reason(result), NGTCP2_CRYPTO_ERROR | alert_of(result));
 		return NGTCP2_ERR_CALLBACK_FAILURE;
 	}
+	http3_handshake_finish(h3->handshake);
 	return http3_session_open(h3) ? 0 : NGTCP2_ERR_CALLBACK_FAILURE;
 }
 

@@ -512,6 +512,12 @@ const struct certs *tls_current_certs(struct tls *t)
 	return t->now.certs;
 }
 
+const struct tickets *tls_quic_tickets(struct tls *t)
+{
+	load_certificates(t);
+	return t->now.tickets;
+}
+
 enum mtls_result tls_check_host(
 	struct tls *t, struct span host, const struct mtls_identity **ret_identity)
 {

@@ -7,6 +7,7 @@
 #include "data/io/tls.h"
 #include "tls/cert.h"
 #include "tls/mtls.h"
+#include "tls/tickets.h"
 
 /* Creates the TLS state. Returns NULL if out of memory. */
 struct tls *tls_quic_new(struct loop *loop, const struct tls_listener *at);
@@ -18,6 +19,10 @@ bool tls_quic_refuses(struct tls *t, struct span name);
 /* Records the server name of a ClientHello, which may be empty, and sets whether to request a
  * client certificate. Returns false if out of memory. */
 bool tls_quic_hello(struct tls *t, struct span name, bool *ret_requests_certificate);
+
+/* Returns the listener's ticket keys, or NULL if tickets are off. They are valid until the
+ * iteration ends. */
+const struct tickets *tls_quic_tickets(struct tls *t);
 
 /* Returns the certificate of that kind for the server name, or NULL. It is valid until the
  * iteration ends. */

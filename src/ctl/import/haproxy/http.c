@@ -88,6 +88,17 @@ static struct branch split(struct branch *b, const struct conf *match)
 	return inner;
 }
 
+/* Moves `auth` ahead of the route's own keys, so that a 401 lacks the fixed response's headers. */
+static void authenticate_first(struct branch *b)
+{
+	struct conf *first = conf_new(b->l->h->a);
+
+	hap_error_pages(b->l, first, b->section);
+	conf_copy(first, "auth", conf_find(b->route, "auth"));
+	conf_remove(b->route, "auth");
+	conf_append(b->route, "middleware", hap_middleware(b->l->h, "auth", first));
+}
+
 static void emit(struct branch *b)
 {
 	struct hap_listener *l = b->l;
@@ -95,8 +106,10 @@ static void emit(struct branch *b)
 	if (b->section != l->frontend)
 		hap_edit_response(l, b->route, b->section, "http-after-response");
 	hap_edit_response(l, b->route, l->frontend, "http-after-response");
-	if (conf_find(b->route, "backend") || conf_find(b->route, "auth"))
+	if (conf_find(b->route, "backend"))
 		hap_error_pages(l, b->route, b->section);
+	else if (conf_find(b->route, "auth"))
+		authenticate_first(b);
 	if (!conf_find(b->route, "backend") && conf_find(b->route, "headers")) {
 		conf_remove(conf_find(b->route, "headers"), "request_set");
 		conf_remove(conf_find(b->route, "headers"), "request_remove");

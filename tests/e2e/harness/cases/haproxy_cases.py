@@ -214,6 +214,11 @@ CASES: dict[str, tuple[str, dict[str, str | int]]] = {
         {"GET http://h/": "a", "GET http://h/private": 401, f"GET http://h/private {CAROL}": "a",
          "GET http://h/private Authorization:Basic+YWxpY2U6bm8=": 401, "GET http://h/private.bak": 401,
          f"GET http://h/private.bak {ALICE}": 403}),
+    "auth_before_return": (
+        WEB + """
+        http-request auth unless { http_auth(staff) }
+        http-request return status 418 content-type text/x string a hdr X-Secret 1""",
+        {"GET http://h/": 401, f"GET http://h/ {ALICE}": 418}),
     "auth_groups": (
         WEB + """
         http-request auth unless { http_auth_group(staff) admins } || { src 10.10.10.50 }

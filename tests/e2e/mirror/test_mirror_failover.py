@@ -192,3 +192,13 @@ def test_sequence_numbers_wrap_before_the_failover(tmp_path):
         link.exchange()
         link.close()
         assert bed.wait_logged(link).items() >= link.counts().items()
+
+
+def test_an_ipv6_vip_is_usable_before_the_new_owner_uses_it(tmp_path):
+    """The kernel routes a new address a moment later. A neighbor's reply that comes earlier costs a second."""
+    with Bed(tmp_path, balancers=2) as bed:
+        link = bed.open(PORT_TO_IPV6, ipv6=True)
+        bed.wait_mirrored(link)
+        bed.disrupt("move")
+        link.exchange()
+        assert bed.run("lb-02", "grep", "Ip6InAddrErrors", "/proc/net/snmp6").split()[1] == "0"

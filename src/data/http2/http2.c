@@ -277,6 +277,7 @@ static int open_session(struct http2 *h2)
 	http2_option_allow_blanks(option);
 	error = nghttp2_session_server_new3(&session, on, h2, option, &mem);
 	h2->session = error == 0 ? session : NULL;
+	h2->memory.is_sealed = true;
 	nghttp2_option_del(option);
 	nghttp2_session_callbacks_del(on);
 	return error;

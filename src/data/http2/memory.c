@@ -7,9 +7,12 @@
 #include <unistd.h>
 
 enum {
+	TABLES_BYTES = 10 << 10,	    /* the part of the block before the frame buffer */
 	FRAME_BUFFER_BYTES = 9 + 1 + 16384, /* a frame's header, pad length and payload */
 	ALIGNMENT = alignof(max_align_t),
 };
+
+_Static_assert(TABLES_BYTES + FRAME_BUFFER_BYTES <= (int)BUFFERS_SPARSE, "both fit the block");
 
 struct __attribute__((packed)) http2_word {
 	uint64_t value;
@@ -21,17 +24,20 @@ static bool is_in_block(const struct http2_memory *m, const void *p)
 	return (uintptr_t)p - (uintptr_t)m->block < BUFFERS_SPARSE;
 }
 
-/* Allocates in the block up to and including the frame buffer, and returns NULL after that. If
- * nghttp2 allocates in another order, only the memory saving is lost. */
+/* Allocates in the block while the session is being created, and returns NULL for other requests.
+ * All but the frame buffer is zeroed. */
 static void *place(struct http2_memory *m, size_t size)
 {
 	uint8_t *p = m->block + m->used;
 
-	if (m->is_full || size == 0 || size > BUFFERS_SPARSE - m->used)
+	if (m->is_sealed)
 		return NULL;
-	m->is_full = size == FRAME_BUFFER_BYTES;
-	if (m->is_full)
-		return p;
+	if (size == FRAME_BUFFER_BYTES && !m->has_frame_buffer) {
+		m->has_frame_buffer = true;
+		return m->block + TABLES_BYTES;
+	}
+	if (size == 0 || size > TABLES_BYTES - m->used)
+		return NULL;
 	size = (size + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
 	m->used += size;
 	return memset(p, 0, size);
@@ -46,9 +52,9 @@ static void *on_malloc(size_t size, void *user)
 
 static void *on_calloc(size_t n, size_t size, void *user)
 {
-	void *p = n == 1 ? place(user, size) : NULL;
+	void *p = n > 0 && size <= TABLES_BYTES / n ? place(user, n * size) : NULL;
 
-	return p ? memset(p, 0, size) : calloc(n, size);
+	return p ? p : calloc(n, size);
 }
 
 static void *on_realloc(void *old, size_t size, void *user)

@@ -16,7 +16,8 @@
 struct http2_memory {
 	uint8_t *block;
 	size_t used;
-	bool is_full; /* the frame buffer follows the `used` bytes; malloc serves other requests */
+	bool has_frame_buffer;
+	bool is_sealed; /* the owner sets it once the session exists; malloc then serves all requests */
 	struct http2_word *packed; /* NULL: the block is in use */
 	size_t n_packed;
 };

@@ -67,11 +67,11 @@ Test(http2_memory, realloc_moves_contents_out_of_the_block)
 
 Test(http2_memory, a_request_that_does_not_fit_comes_from_malloc)
 {
-	void *first = mem.calloc(1, BUFFERS_SPARSE / 2, &memory);
+	void *first = mem.calloc(1, 4096, &memory);
 	void *large = mem.malloc(16384, &memory);
 
 	cr_expect_eq(first, memory.block);
-	cr_expect_eq(memory.used, BUFFERS_SPARSE / 2);
+	cr_expect_eq(memory.used, 4096);
 	mem.free(large, &memory);
 	mem.free(first, &memory);
 }

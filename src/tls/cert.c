@@ -9,6 +9,7 @@
 #include <openssl/err.h>
 #include <openssl/ocsp.h>
 #include <openssl/pem.h>
+#include <openssl/provider.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,11 +43,43 @@ static bool refuse_openssl(char why[CERT_WHY_MAX], const char *what)
 	return false;
 }
 
+static OSSL_LIB_CTX *bare_library;
+
+static void make_bare_library(void)
+{
+	bare_library = OSSL_LIB_CTX_new();
+	if (bare_library)
+		OSSL_PROVIDER_load(bare_library, "null");
+}
+
+/* Returns the library context to parse in; NULL is the default one. A context without algorithms
+ * has no decoders. OpenSSL then leaves a certificate's public key encoded, and reads RSA and EC
+ * private keys with its much faster built-in parsers. Such objects cannot sign or verify. */
+static OSSL_LIB_CTX *library_for(const struct cert *c)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+	if (!c->is_deferred)
+		return NULL;
+	pthread_once(&once, make_bare_library);
+	return bare_library;
+}
+
+static X509 *read_x509(const struct cert *c, BIO *in)
+{
+	X509 *x = X509_new_ex(library_for(c), NULL);
+
+	if (x && (c->leaf ? PEM_read_bio_X509 : PEM_read_bio_X509_AUX)(in, &x, NULL, NULL))
+		return x;
+	X509_free(x);
+	return NULL;
+}
+
 static bool read_chain(struct cert *c, BIO *in, char why[CERT_WHY_MAX])
 {
 	X509 *x;
 
-	c->leaf = PEM_read_bio_X509_AUX(in, NULL, NULL, NULL);
+	c->leaf = read_x509(c, in);
 	if (!c->leaf)
 		return ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE
 			       ? refuse(why, "no PEM certificate found")
@@ -54,7 +87,7 @@ static bool read_chain(struct cert *c, BIO *in, char why[CERT_WHY_MAX])
 	c->chain = sk_X509_new_null();
 	if (!c->chain)
 		return refuse(why, "out of memory");
-	while ((x = PEM_read_bio_X509(in, NULL, NULL, NULL))) {
+	while ((x = read_x509(c, in))) {
 		if (sk_X509_push(c->chain, x) == 0) {
 			X509_free(x);
 			return refuse(why, "out of memory");
@@ -84,21 +117,43 @@ static const char *const key_problems[] = {
 	[KEY_MISMATCH] = "the private key does not match the certificate",
 };
 
+/* Compares the encoded public keys. Equal keys may differ in encoding, but not the reverse. */
+static bool has_public_key(const X509 *leaf, const EVP_PKEY *key)
+{
+	uint8_t *ours = NULL, *theirs = NULL;
+	int n = i2d_PUBKEY(key, &ours);
+	bool same = n > 0 && i2d_X509_PUBKEY(X509_get_X509_PUBKEY(leaf), &theirs) == n &&
+		    memcmp(ours, theirs, (size_t)n) == 0;
+
+	OPENSSL_free(ours);
+	OPENSSL_free(theirs);
+	return same;
+}
+
 static enum key_result parse_key(struct cert *c, struct span text)
 {
 	BIO *in = BIO_new_mem_buf(text.p, (int)text.n);
 	bool encrypted = false;
-	EVP_PKEY *key = in ? PEM_read_bio_PrivateKey(in, NULL, no_passphrase, &encrypted) : NULL;
+	EVP_PKEY *key = in ? PEM_read_bio_PrivateKey_ex(
+				     in, NULL, no_passphrase, &encrypted, library_for(c), NULL)
+			   : NULL;
 
 	BIO_free(in);
 	if (!key)
 		return encrypted ? KEY_ENCRYPTED : KEY_ABSENT;
-	if (X509_check_private_key(c->leaf, key) != 1) {
+	if (c->is_deferred ? !has_public_key(c->leaf, key)
+			   : X509_check_private_key(c->leaf, key) != 1) {
 		EVP_PKEY_free(key);
 		return KEY_MISMATCH;
 	}
 	c->key = key;
 	return KEY_LOADED;
+}
+
+/* Returns a copy for cert_open(), or NULL if memory is short or the file contains a NUL. */
+static char *copy_pem(const struct textfile *file)
+{
+	return strlen(file->text) == file->size ? strdup(file->text) : NULL;
 }
 
 static bool read_key_file(
@@ -109,6 +164,8 @@ static bool read_key_file(
 	const char *problem = error ? file_error(error)
 				    : key_problems[parse_key(c, span_of(file.text, file.size))];
 
+	if (!problem && c->is_deferred)
+		c->key_pem = copy_pem(&file);
 	textfile_release(&file);
 	*failure = is_shortage(error) ? CERT_NO_RESOURCES : CERT_INVALID;
 	if (problem) {
@@ -254,6 +311,31 @@ static void describe_key(struct cert *c)
 	c->kind = CERT_ECDSA;
 }
 
+static uint64_t mix(uint64_t hash, const void *bytes, int n)
+{
+	for (int i = 0; i < n; i++)
+		hash = (hash ^ ((const uint8_t *)bytes)[i]) * 0x100000001b3u; /* FNV-1a */
+	return hash;
+}
+
+/* Hashes the key's type and size, how the leaf is signed, and the chain. */
+static uint64_t profile_of(const struct cert *c)
+{
+	bool is_self_issued =
+		X509_NAME_cmp(X509_get_subject_name(c->leaf), X509_get_issuer_name(c->leaf)) == 0;
+	uint64_t hash = mix(is_self_issued, c->key_type, sizeof(c->key_type));
+
+	for (int i = 0; i <= sk_X509_num(c->chain); i++) {
+		uint8_t *der = NULL;
+		int n = i == 0 ? i2d_X509_ALGOR(X509_get0_tbs_sigalg(c->leaf), &der)
+			       : i2d_X509(sk_X509_value(c->chain, i - 1), &der);
+
+		hash = mix(hash, der, n);
+		OPENSSL_free(der);
+	}
+	return hash;
+}
+
 static bool describe(struct cert *c, char why[CERT_WHY_MAX])
 {
 	c->subject = name_text(X509_get_subject_name(c->leaf));
@@ -261,6 +343,7 @@ static bool describe(struct cert *c, char why[CERT_WHY_MAX])
 	c->not_before = seconds_of(X509_get0_notBefore(c->leaf));
 	c->not_after = seconds_of(X509_get0_notAfter(c->leaf));
 	describe_key(c);
+	c->profile = profile_of(c);
 	ERR_clear_error();
 	return (c->subject && c->issuer) || refuse(why, "out of memory");
 }
@@ -342,47 +425,115 @@ static bool read_all(
 		       : find_key(c, span_of(file.text, file.size), why, failure)) &&
 	     read_names(c, why) && describe(c, why);
 	ERR_clear_error();
+	if (ok && c->is_deferred) {
+		c->pem = copy_pem(&file);
+		ok = c->pem && (c->key_pem || !c->key_path);
+	}
 	textfile_release(&file);
 	if (ok)
 		read_ocsp(c, failure);
 	return ok && *failure != CERT_NO_RESOURCES;
 }
 
-struct cert *cert_read(const char *path, const char *key_path, char why[CERT_WHY_MAX],
-	enum cert_failure *ret_failure)
+static struct cert *new_cert(const char *path, enum cert_origin origin)
 {
 	struct cert *c = calloc(1, sizeof(*c));
+
+	if (!c)
+		return NULL;
+	c->users = 1;
+	c->origin = origin;
+	c->path = strdup(path);
+	if (c->path && pthread_mutex_init(&c->opening, NULL) == 0)
+		return c;
+	free(c->path);
+	free(c);
+	return NULL;
+}
+
+static void free_objects(struct cert *c)
+{
+	X509_free(c->leaf);
+	sk_X509_pop_free(c->chain, X509_free);
+	EVP_PKEY_free(c->key);
+	c->leaf = NULL;
+	c->chain = NULL;
+	c->key = NULL;
+}
+
+static void wipe_pem(char **pem)
+{
+	if (*pem)
+		OPENSSL_cleanse(*pem, strlen(*pem));
+	free(*pem);
+	*pem = NULL;
+}
+
+static struct cert *try_read(const char *path, const char *key_path, bool defers,
+	char why[CERT_WHY_MAX], enum cert_failure *ret_failure)
+{
+	struct cert *c = new_cert(path, CERT_FILE);
 
 	*ret_failure = c ? CERT_INVALID : CERT_NO_RESOURCES;
 	refuse(why, "out of memory");
 	if (!c)
 		return NULL;
-	c->users = 1;
-	c->path = strdup(path);
-	if (c->path && read_all(c, key_path, why, ret_failure))
-		return c;
-	cert_drop(c);
-	return NULL;
+	c->is_deferred = defers;
+	if (!read_all(c, key_path, why, ret_failure)) {
+		cert_drop(c);
+		return NULL;
+	}
+	if (defers)
+		free_objects(c);
+	return c;
 }
 
-static struct cert *new_labelled(const char *label)
+/* The quick check only accepts files. OpenSSL's decoders judge the rest, such as Ed25519 keys. */
+struct cert *cert_read(const char *path, const char *key_path, char why[CERT_WHY_MAX],
+	enum cert_failure *ret_failure)
 {
-	struct cert *c = calloc(1, sizeof(*c));
+	struct cert *c = try_read(path, key_path, true, why, ret_failure);
 
-	if (!c)
-		return NULL;
-	c->users = 1;
-	c->origin = CERT_ACME;
-	c->path = strdup(label);
-	if (c->path)
-		return c;
-	free(c);
-	return NULL;
+	return c ? c : try_read(path, key_path, false, why, ret_failure);
+}
+
+static bool decode(struct cert *c)
+{
+	struct cert full = {0};
+	char why[CERT_WHY_MAX];
+	enum cert_failure failure;
+
+	if (!parse_chain(&full, c->pem, strlen(c->pem), why, &failure) ||
+		parse_key(&full, span_str(c->key_pem ? c->key_pem : c->pem)) != KEY_LOADED) {
+		free_objects(&full);
+		return false;
+	}
+	c->leaf = full.leaf;
+	c->chain = full.chain;
+	c->key = full.key;
+	wipe_pem(&c->pem);
+	wipe_pem(&c->key_pem);
+	return true;
+}
+
+/* A thread waits for the lock no longer than it would take to decode the certificate itself. */
+bool cert_open(const struct cert *c)
+{
+	struct cert *writable = (struct cert *)(uintptr_t)c;
+
+	if (!c->is_deferred)
+		return true;
+	pthread_mutex_lock(&writable->opening);
+	if (c->is_deferred && decode(writable))
+		writable->is_deferred = false;
+	pthread_mutex_unlock(&writable->opening);
+	ERR_clear_error();
+	return !c->is_deferred;
 }
 
 struct cert *cert_parse(const char *label, const char *pem, char why[CERT_WHY_MAX])
 {
-	struct cert *c = new_labelled(label);
+	struct cert *c = new_cert(label, CERT_ACME);
 	size_t size = strlen(pem);
 	enum cert_failure failure;
 	bool ok;
@@ -404,7 +555,7 @@ struct cert *cert_parse(const char *label, const char *pem, char why[CERT_WHY_MA
 
 struct cert *cert_wrap(const char *label, X509 *leaf, STACK_OF(X509) * chain, EVP_PKEY *key)
 {
-	struct cert *c = new_labelled(label);
+	struct cert *c = new_cert(label, CERT_ACME);
 	char why[CERT_WHY_MAX];
 
 	if (!c)
@@ -421,7 +572,7 @@ struct cert *cert_wrap(const char *label, X509 *leaf, STACK_OF(X509) * chain, EV
 char *cert_pem(const struct cert *c, bool with_key)
 {
 	BIO *out = BIO_new(BIO_s_mem());
-	bool ok = out && PEM_write_bio_X509(out, c->leaf) == 1;
+	bool ok = out && cert_open(c) && PEM_write_bio_X509(out, c->leaf) == 1;
 	char *bytes, *pem = NULL;
 
 	for (int i = 0; ok && i < sk_X509_num(c->chain); i++)
@@ -468,9 +619,10 @@ void cert_drop(struct cert *c)
 	free(c->subject);
 	free(c->issuer);
 	free(c->ocsp);
-	X509_free(c->leaf);
-	sk_X509_pop_free(c->chain, X509_free);
-	EVP_PKEY_free(c->key);
+	free_objects(c);
+	wipe_pem(&c->pem);
+	wipe_pem(&c->key_pem);
+	pthread_mutex_destroy(&c->opening);
 	free(c->key_path);
 	free(c->path);
 	free(c);

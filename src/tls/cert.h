@@ -2,13 +2,18 @@
  *
  * The PEM file holds the certificate first, then its chain. tls/cert_paths.h says where a separate
  * key and the OCSP response (DER) are looked for. A loaded certificate is immutable and
- * reference-counted, and any thread may use it. */
+ * reference-counted, and any thread may use it.
+ *
+ * OpenSSL 3.0 takes about half a millisecond to decode each key, including the public key in each
+ * certificate. cert_read() therefore checks a file without those decoders, and leaves them to
+ * cert_open(). */
 #ifndef TLS_CERT_H
 #define TLS_CERT_H
 
 #include <limits.h>
 #include <openssl/evp.h>
 #include <openssl/x509.h>
+#include <pthread.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -26,9 +31,11 @@ struct cert {
 	char *path;	  /* only a label, unless the origin is CERT_FILE */
 	char *key_path;	  /* NULL if the key is in the same file */
 	bool is_fallback; /* served only for names that no regular certificate has */
-	X509 *leaf;
+	X509 *leaf;	  /* this and the next two: only after cert_open() */
 	STACK_OF(X509) * chain;
 	EVP_PKEY *key;
+	/* OpenSSL's security level accepts either all or none of the certificates with one profile. */
+	uint64_t profile;
 	enum cert_kind kind; /* Ed25519 counts as ECDSA */
 	char key_type[32];   /* "RSA 2048", "ECDSA P-256" */
 	char **names;	     /* normalized DNS names; a wildcard of one label is "*.x" */
@@ -38,6 +45,11 @@ struct cert {
 	uint8_t *ocsp;		       /* DER; NULL: none */
 	size_t ocsp_size;
 	int64_t ocsp_until; /* expiry; 0 if the response is for another certificate */
+
+	/* private to cert.c */
+	_Atomic bool is_deferred; /* the PEM strings have not been decoded yet */
+	pthread_mutex_t opening;
+	char *pem, *key_pem;
 };
 
 enum cert_failure {
@@ -50,6 +62,10 @@ enum cert_failure {
  * file or one next to it. Returns one reference, or NULL with `why` and `ret_failure` set. */
 struct cert *cert_read(const char *path, const char *key_path, char why[CERT_WHY_MAX],
 	enum cert_failure *ret_failure);
+
+/* Sets `leaf`, `chain` and `key`, unless they are set. It reads no file. Returns false if out of
+ * memory. Only certificates from cert_read() need it. */
+bool cert_open(const struct cert *c);
 
 /* Parses a certificate, its chain and its key from a PEM string. The origin is CERT_ACME. Returns
  * one reference, or NULL with `why` set. */

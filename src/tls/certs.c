@@ -17,15 +17,14 @@
 
 enum { READ_BUFFER = 17 * 1024 };
 
-/* The certificates of one name, at most one of each kind, and their context. */
-struct context {
-	struct cert *cert[CERT_KINDS];
-	SSL_CTX *ssl;
+/* The certificates of one name, at most one of each kind. They are borrowed from the list. */
+struct choice {
+	const struct cert *cert[CERT_KINDS];
 };
 
 struct name {
 	const char *text; /* borrowed from a certificate */
-	size_t context;
+	struct choice choice;
 };
 
 struct certs {
@@ -33,13 +32,13 @@ struct certs {
 	struct certs *base;  /* if set, it has the settings, files and policies */
 	struct arena *arena; /* owns `conf` */
 	const struct config_tls *conf;
-	const struct certs *previous; /* only during loading */
 	struct pem_files files;
 	struct mtls_policies policies;
 	struct cert **list; /* the loaded certificates, in file order */
 	size_t n_list;
-	struct context *contexts; /* the first is that of the default certificate */
-	size_t n_contexts;
+	struct choice fallback; /* for unknown names */
+	SSL_CTX *first; /* has the certificates of `fallback`; every connection starts with it */
+	SSL_CTX *empty; /* has no certificate; a connection for another name adds its own */
 	struct name *names; /* sorted by text */
 	size_t n_names;
 };
@@ -108,7 +107,7 @@ const struct cert *certs_for(const struct certs *c, struct span name, enum cert_
 {
 	const struct name *found = best(c, name);
 
-	return c->contexts[found ? found->context : 0].cert[kind];
+	return (found ? &found->choice : &c->fallback)->cert[kind];
 }
 
 /* --- OpenSSL handshake callbacks --- */
@@ -127,14 +126,32 @@ static struct certs_now *now_of(SSL *ssl)
 	return SSL_get_ex_data(ssl, now_index());
 }
 
-/* Returns the context for an SNI name. Unknown names get the default one (RFC 6066 3). */
-static const struct context *context_for(const struct certs *c, const char *asked)
+/* Returns the certificates for an SNI name. Unknown names get the default ones (RFC 6066 3). */
+static const struct choice *choice_for(const struct certs *c, const char *asked)
 {
 	char normal[HOSTNAME_SIZE];
 	int n = asked ? hostname_normalize(span_str(asked), normal) : 0;
 	const struct name *found = n > 0 ? best(c, span_of(normal, (size_t)n)) : NULL;
 
-	return &c->contexts[found ? found->context : 0];
+	return found ? &found->choice : &c->fallback;
+}
+
+static bool use_cert(SSL *ssl, const struct cert *cert)
+{
+	return cert_open(cert) &&
+	       SSL_use_cert_and_key(ssl, cert->leaf, cert->key, cert->chain, 1) == 1;
+}
+
+/* Replaces the default certificates. A context per name would cost 0.2 ms and 10 KiB each. */
+static bool use_choice(SSL *ssl, const struct certs *c, const struct choice *x)
+{
+	if (!SSL_set_SSL_CTX(ssl, c->empty))
+		return false;
+	SSL_certs_clear(ssl); /* those of the first ClientHello, after a HelloRetryRequest */
+	for (int i = 0; i < CERT_KINDS; i++)
+		if (x->cert[i] && !use_cert(ssl, x->cert[i]))
+			return false;
+	return true;
 }
 
 void certs_hello_name(SSL *ssl, char ret[HOSTNAME_SIZE])
@@ -170,7 +187,7 @@ static int on_name(SSL *ssl, int *alert, void *arg)
 {
 	const char *asked = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
 	const struct certs *certs = now_of(ssl)->certs;
-	const struct context *x = context_for(certs, asked);
+	const struct choice *x = choice_for(certs, asked);
 
 	(void)arg;
 	if (certs_refuse_name(certs, span_str(asked ? asked : "")) && !challenges_took(ssl)) {
@@ -179,9 +196,10 @@ static int on_name(SSL *ssl, int *alert, void *arg)
 	}
 	if (!asked)
 		return SSL_TLSEXT_ERR_NOACK;
-	if (x != &certs->contexts[0])
-		SSL_set_SSL_CTX(ssl, x->ssl);
-	return SSL_TLSEXT_ERR_OK;
+	if (memcmp(x, &certs->fallback, sizeof(*x)) == 0 || use_choice(ssl, certs, x))
+		return SSL_TLSEXT_ERR_OK;
+	*alert = SSL_AD_INTERNAL_ERROR;
+	return SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
 /* Selects by the server's preference. Without a common protocol, the handshake omits ALPN. */
@@ -204,7 +222,7 @@ static int on_alpn(SSL *ssl, const unsigned char **ret, unsigned char *ret_n,
 static int on_status(SSL *ssl, void *arg)
 {
 	const char *asked = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
-	const struct context *x = context_for(now_of(ssl)->certs, asked);
+	const struct choice *x = choice_for(now_of(ssl)->certs, asked);
 	X509 *leaf = SSL_get_certificate(ssl);
 	uint8_t *copy;
 
@@ -212,7 +230,8 @@ static int on_status(SSL *ssl, void *arg)
 	for (int i = 0; i < CERT_KINDS; i++) {
 		const struct cert *cert = x->cert[i];
 
-		if (!cert || cert->leaf != leaf || !cert_staples(cert, time(NULL)))
+		if (!cert || !cert_staples(cert, time(NULL)) || !cert_open(cert) ||
+			cert->leaf != leaf)
 			continue;
 		copy = OPENSSL_memdup(cert->ocsp, cert->ocsp_size);
 		if (!copy)
@@ -312,48 +331,65 @@ static bool set_options(SSL_CTX *ssl, const struct config_tls *conf)
 	       (!conf->ciphers || SSL_CTX_set_cipher_list(ssl, conf->ciphers) == 1);
 }
 
-/* Returns whether set_options() gives the same result for both. */
-static bool same_options(const struct config_tls *a, const struct config_tls *b)
+static bool rejected(const char *what, char why[CERT_WHY_MAX])
 {
-	return a->session_tickets == b->session_tickets && a->min_version == b->min_version &&
-	       (a->alpn_size > 0) == (b->alpn_size > 0) && text_eq(a->ciphers, b->ciphers);
-}
+	const char *reason = ERR_reason_error_string(ERR_peek_last_error());
 
-static const char *path_of(const struct context *x)
-{
-	for (int i = 0; i < CERT_KINDS; i++)
-		if (x->cert[i])
-			return x->cert[i]->path;
-	return "no certificate";
-}
-
-static bool open_context(struct certs *c, struct context *x, char why[CERT_WHY_MAX])
-{
-	x->ssl = SSL_CTX_new(TLS_server_method());
-	if (!x->ssl || !set_options(x->ssl, c->conf))
-		goto failed;
-	for (int i = 0; i < CERT_KINDS; i++) {
-		const struct cert *cert = x->cert[i];
-
-		if (cert && SSL_CTX_use_cert_and_key(
-				    x->ssl, cert->leaf, cert->key, cert->chain, 1) != 1)
-			goto failed;
-	}
-	return true;
-failed:
-	snprintf(why, CERT_WHY_MAX, "%s: rejected by OpenSSL: %s", path_of(x),
-		ERR_reason_error_string(ERR_peek_last_error()));
+	snprintf(why, CERT_WHY_MAX, "%s: rejected by OpenSSL: %s", what,
+		reason ? reason : "cannot be decoded");
 	ERR_clear_error();
 	return false;
+}
+
+static bool open_contexts(struct certs *c, char why[CERT_WHY_MAX])
+{
+	c->first = SSL_CTX_new(TLS_server_method());
+	c->empty = SSL_CTX_new(TLS_server_method());
+	if (!c->first || !c->empty || !set_options(c->first, c->conf) ||
+		!set_options(c->empty, c->conf))
+		return rejected("the TLS settings", why);
+	for (int i = 0; i < CERT_KINDS; i++) {
+		const struct cert *cert = c->fallback.cert[i];
+
+		if (cert && (!cert_open(cert) || SSL_CTX_use_cert_and_key(c->first, cert->leaf,
+							 cert->key, cert->chain, 1) != 1))
+			return rejected(cert->path, why);
+	}
+	return true;
+}
+
+/* Finds certificates that OpenSSL would reject in a handshake, for example for a short key. It
+ * tries one of each profile. */
+static bool check_profiles(const struct certs *c, char why[CERT_WHY_MAX])
+{
+	uint64_t *tried = calloc(c->n_list + 1, sizeof(*tried));
+	SSL *ssl = SSL_new(c->empty);
+	bool ok = tried && ssl;
+	size_t n = 0;
+
+	for (size_t i = 0; ok && i < c->n_names * CERT_KINDS; i++) {
+		const struct cert *cert = c->names[i / CERT_KINDS].choice.cert[i % CERT_KINDS];
+		size_t k = 0;
+
+		while (cert && k < n && tried[k] != cert->profile)
+			k++;
+		if (!cert || k < n)
+			continue;
+		tried[n++] = cert->profile;
+		ok = use_cert(ssl, cert) || rejected(cert->path, why);
+	}
+	SSL_free(ssl);
+	free(tried);
+	return ok;
 }
 
 /* --- indexing certificates by name --- */
 
 /* Of two certificates with the same kind and name, the one that expires later wins, or else the
  * first. Fallback certificates must be offered last. */
-static void offer(struct context *x, struct cert *cert)
+static void offer(struct choice *x, const struct cert *cert)
 {
-	struct cert **place = &x->cert[cert->kind];
+	const struct cert **place = &x->cert[cert->kind];
 
 	for (int i = 0; i < CERT_KINDS; i++)
 		if (x->cert[i] &&
@@ -362,44 +398,6 @@ static void offer(struct context *x, struct cert *cert)
 			return;
 	if (!*place || (*place)->not_after < cert->not_after)
 		*place = cert;
-}
-
-/* Reuses the previous context of `name` (NULL for the default) if its certificates are
- * unchanged. Creating a context takes 0.2 ms. */
-static bool share_context(const struct certs *previous, const char *name, struct context *x)
-{
-	const struct name *found = previous && name ? find(previous, span_str(name)) : NULL;
-	const struct context *before;
-
-	if (!previous || (name && !found))
-		return false;
-	before = &previous->contexts[found ? found->context : 0];
-	if (memcmp(before->cert, x->cert, sizeof(x->cert)) != 0 || SSL_CTX_up_ref(before->ssl) != 1)
-		return false;
-	x->ssl = before->ssl;
-	return true;
-}
-
-/* Finds or creates the context for these certificates. Returns its index, or SIZE_MAX with `why`
- * set. */
-static size_t context_with(
-	struct certs *c, const struct context *wanted, const char *name, char why[CERT_WHY_MAX])
-{
-	struct context *x;
-
-	/* Search backwards, because a certificate's names are usually consecutive. */
-	for (size_t i = c->n_contexts; i > 0; i--)
-		if (memcmp(c->contexts[i - 1].cert, wanted->cert, sizeof(wanted->cert)) == 0)
-			return i - 1;
-	x = &c->contexts[c->n_contexts++];
-	*x = *wanted;
-	for (int i = 0; i < CERT_KINDS; i++)
-		if (x->cert[i])
-			cert_use(x->cert[i]);
-	if (share_context(c->previous, name, x) || share_context(c->base, name, x) ||
-		open_context(c, x, why))
-		return c->n_contexts - 1;
-	return SIZE_MAX;
 }
 
 struct offered {
@@ -440,55 +438,48 @@ static void list_names(const struct certs *c, struct offered *offers)
 			offers[n] = (struct offered){c->list[i]->names[k], c->list[i], n};
 }
 
-static bool build_names(
-	struct certs *c, const struct offered *offers, size_t n, char why[CERT_WHY_MAX])
+static void build_names(struct certs *c, const struct offered *offers, size_t n)
 {
 	for (size_t i = 0; i < n;) {
-		const char *text = offers[i].name;
-		struct context wanted = {0};
-		size_t context;
+		struct name *name = &c->names[c->n_names++];
 
-		for (; i < n && strcmp(offers[i].name, text) == 0; i++)
-			offer(&wanted, offers[i].cert);
-		context = context_with(c, &wanted, text, why);
-		if (context == SIZE_MAX)
-			return false;
-		c->names[c->n_names++] = (struct name){text, context};
+		name->text = offers[i].name;
+		for (; i < n && strcmp(offers[i].name, name->text) == 0; i++)
+			offer(&name->choice, offers[i].cert);
 	}
-	return true;
 }
 
-/* Builds the default context: the first certificate, and its RSA or ECDSA counterpart. */
-static bool build_default(struct certs *c, char why[CERT_WHY_MAX])
+/* Chooses the default: the first certificate, and its RSA or ECDSA counterpart. */
+static void build_fallback(struct certs *c)
 {
 	struct cert *first = c->list[0]; /* NULL in an empty set */
-	struct context wanted = {0};
 
 	for (size_t i = 0; i < c->n_list; i++)
 		if (i == 0 || (first->n_names > 0 && c->list[i]->kind != first->kind &&
 				      cert_covers(c->list[i], first->names[0])))
-			offer(&wanted, c->list[i]);
-	return context_with(c, &wanted, NULL, why) == 0;
+			offer(&c->fallback, c->list[i]);
 }
 
 static bool build(struct certs *c, char why[CERT_WHY_MAX])
 {
 	size_t n = count_names(c);
 	struct offered *offers = calloc(n + 1, sizeof(*offers));
-	bool ok;
 
-	c->contexts = calloc(n + 1, sizeof(*c->contexts));
+	snprintf(why, CERT_WHY_MAX, "out of memory");
 	c->names = calloc(n + 1, sizeof(*c->names));
-	if (!offers || !c->contexts || !c->names) {
-		snprintf(why, CERT_WHY_MAX, "out of memory");
+	if (!offers || !c->names) {
 		free(offers);
 		return false;
 	}
 	list_names(c, offers);
 	qsort(offers, n, sizeof(*offers), by_name);
-	ok = build_default(c, why) && build_names(c, offers, n, why);
+	build_names(c, offers, n);
 	free(offers);
-	return ok;
+	build_fallback(c);
+	if (!open_contexts(c, why) || !check_profiles(c, why))
+		return false;
+	why[0] = '\0';
+	return true;
 }
 
 /* --- loading --- */
@@ -533,8 +524,8 @@ static bool list_certs(struct certs *c)
 	return c->list != NULL;
 }
 
-struct certs *certs_load(const struct config_tls *conf, const struct certs *previous,
-	pem_files_report_cb *report, void *arg, char why[CERT_WHY_MAX])
+static struct certs *load(const struct config_tls *conf, const struct certs *previous,
+	const struct certs *known, pem_files_report_cb *report, void *arg, char why[CERT_WHY_MAX])
 {
 	struct certs *c = calloc(1, sizeof(*c));
 
@@ -547,8 +538,8 @@ struct certs *certs_load(const struct config_tls *conf, const struct certs *prev
 	c->conf = conf;
 	if (!c->arena || !arena_try(c->arena, copy_conf, c))
 		goto failed;
-	c->previous = previous;
-	if (!pem_files_read(&c->files, c->conf, previous ? &previous->files : NULL, report, arg) ||
+	if (!pem_files_read(&c->files, c->conf, previous ? &previous->files : NULL,
+		    known ? &known->files : NULL, report, arg) ||
 		!list_certs(c))
 		goto failed;
 	why[0] = '\0';
@@ -556,7 +547,6 @@ struct certs *certs_load(const struct config_tls *conf, const struct certs *prev
 		!mtls_policies_load(
 			&c->policies, previous ? &previous->policies : NULL, report, arg))
 		goto failed;
-	c->previous = NULL;
 	return c;
 failed:
 	certs_drop(c);
@@ -568,10 +558,16 @@ static const struct certs *base_of(const struct certs *c)
 	return c->base ? c->base : c;
 }
 
+struct certs *certs_load(const struct config_tls *conf, const struct certs *known,
+	pem_files_report_cb *report, void *arg, char why[CERT_WHY_MAX])
+{
+	return load(conf, NULL, known ? base_of(known) : NULL, report, arg, why);
+}
+
 struct certs *certs_load_again(
 	const struct certs *c, pem_files_report_cb *report, void *arg, char why[CERT_WHY_MAX])
 {
-	return certs_load(c->conf, base_of(c), report, arg, why);
+	return load(c->conf, base_of(c), NULL, report, arg, why);
 }
 
 struct certs *certs_files(struct certs *c)
@@ -579,8 +575,8 @@ struct certs *certs_files(struct certs *c)
 	return c && c->base ? c->base : c;
 }
 
-struct certs *certs_extend(struct certs *base, const struct certs *previous,
-	struct cert *const *managed, size_t n_managed, char why[CERT_WHY_MAX])
+struct certs *certs_extend(
+	struct certs *base, struct cert *const *managed, size_t n_managed, char why[CERT_WHY_MAX])
 {
 	struct certs *c = calloc(1, sizeof(*c));
 
@@ -595,12 +591,10 @@ struct certs *certs_extend(struct certs *base, const struct certs *previous,
 		c->list[c->n_list++] = cert_use(c->base->list[i]);
 	for (size_t i = 0; c->list && i < n_managed; i++)
 		c->list[c->n_list++] = cert_use(managed[i]);
-	c->previous = previous && same_options(previous->conf, c->conf) ? previous : NULL;
 	if (!c->list || !build(c, why)) {
 		certs_drop(c);
 		return NULL;
 	}
-	c->previous = NULL;
 	return c;
 }
 
@@ -609,8 +603,7 @@ struct certs *certs_extend_like(struct certs *base, const struct certs *previous
 	size_t n_files = base_of(previous)->n_list;
 	char why[CERT_WHY_MAX];
 
-	return certs_extend(
-		base, previous, previous->list + n_files, previous->n_list - n_files, why);
+	return certs_extend(base, previous->list + n_files, previous->n_list - n_files, why);
 }
 
 bool certs_use_acme(const struct certs *c)
@@ -629,18 +622,14 @@ void certs_drop(struct certs *c)
 {
 	if (!c || --c->users > 0)
 		return;
-	for (size_t i = 0; i < c->n_contexts; i++) {
-		SSL_CTX_free(c->contexts[i].ssl);
-		for (int k = 0; k < CERT_KINDS; k++)
-			cert_drop(c->contexts[i].cert[k]);
-	}
+	SSL_CTX_free(c->first);
+	SSL_CTX_free(c->empty);
 	for (size_t i = 0; c->base && i < c->n_list; i++)
 		cert_drop(c->list[i]);
 	certs_drop(c->base);
 	mtls_policies_release(&c->policies);
 	pem_files_release(&c->files);
 	free(c->list);
-	free(c->contexts);
 	free(c->names);
 	arena_free(c->arena);
 	free(c);
@@ -671,7 +660,7 @@ const struct cert *certs_at(const struct certs *c, size_t i)
 
 SSL *certs_ssl(const struct certs *c, struct certs_now *now)
 {
-	SSL *ssl = SSL_new(c->contexts[0].ssl);
+	SSL *ssl = SSL_new(c->first);
 
 	if (ssl && SSL_set_ex_data(ssl, now_index(), now) == 1) {
 		SSL_set_accept_state(ssl);
@@ -683,7 +672,7 @@ SSL *certs_ssl(const struct certs *c, struct certs_now *now)
 
 bool certs_ssl_again(const struct certs *c, SSL *ssl, const SSL_CTX *first, struct certs_now *now)
 {
-	return c->contexts[0].ssl == first && SSL_set_SSL_CTX(ssl, c->contexts[0].ssl) &&
+	return c->first == first && SSL_set_SSL_CTX(ssl, c->first) &&
 	       SSL_set_ex_data(ssl, now_index(), now) == 1;
 }
 

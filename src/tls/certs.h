@@ -22,24 +22,23 @@
 
 struct certs;
 
-/* Loads the certificates that `conf` names and returns one reference. `previous` is NULL or a
- * set with the same settings; it supplies unchanged files and the last good version of broken
- * ones. Problems with single files go to `report`.
+/* Loads the certificates that `conf` names and returns one reference. `known` is NULL or
+ * any earlier set; it saves parsing unchanged files, and does not change the result. Problems with single files go to `report`.
  *
  * Returns NULL if no certificate loaded and ACME is off (`why` is then ""), or with `why`
  * set if OpenSSL rejected the settings or resources ran out. */
-struct certs *certs_load(const struct config_tls *conf, const struct certs *previous,
+struct certs *certs_load(const struct config_tls *conf, const struct certs *known,
 	pem_files_report_cb *report, void *arg, char why[CERT_WHY_MAX]);
 
-/* Loads a new set from the files of `c` as they are now, without managed certificates. Any thread. */
+/* Loads a new set from the files of `c` as they are now, without managed certificates. A
+ * broken file keeps its last good version. Any thread. */
 struct certs *certs_load_again(
 	const struct certs *c, pem_files_report_cb *report, void *arg, char why[CERT_WHY_MAX]);
 
 /* Returns a set with the files of `base` followed by `managed`, or NULL with `why` set. Of two
- * managed certificates for a name, the first wins. It reads no file, and reuses the contexts of
- * `previous`, which may be NULL. */
-struct certs *certs_extend(struct certs *base, const struct certs *previous,
-	struct cert *const *managed, size_t n_managed, char why[CERT_WHY_MAX]);
+ * managed certificates for a name, the first wins. It reads no file. */
+struct certs *certs_extend(
+	struct certs *base, struct cert *const *managed, size_t n_managed, char why[CERT_WHY_MAX]);
 
 /* Returns `base` extended with the managed certificates of `previous`, or NULL if out of memory. */
 struct certs *certs_extend_like(struct certs *base, const struct certs *previous);

@@ -146,7 +146,8 @@ static bool load_certificate(const struct tls_client *c, char why[CERT_WHY_MAX])
 
 	if (!cert)
 		return false;
-	loaded = SSL_CTX_use_cert_and_key(c->context, cert->leaf, cert->key, cert->chain, 1) == 1;
+	loaded = cert_open(cert) &&
+		 SSL_CTX_use_cert_and_key(c->context, cert->leaf, cert->key, cert->chain, 1) == 1;
 	if (!loaded)
 		ERR_error_string_n(ERR_peek_error(), why, CERT_WHY_MAX);
 	cert_drop(cert);

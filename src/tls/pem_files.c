@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 enum {
 	FILES_MAX = 100000, /* per listener */
@@ -21,7 +22,7 @@ enum {
 struct listing {
 	struct pem_files *files;
 	const struct config_tls *conf;
-	const struct pem_files *previous;
+	const struct pem_files *previous, *known;
 	pem_files_report_cb *report;
 	void *arg;
 	size_t next_previous; /* where find_before() continues */
@@ -235,19 +236,35 @@ static void keep_file(struct pem_file *f, const struct pem_file *before)
 {
 	f->stamp = before->stamp;
 	f->cert = cert_use(before->cert);
+	f->is_broken = before->is_broken;
+}
+
+/* Returns the known version of a file if reading it again would give the same result. The process
+ * may have dropped the privileges with which it read the file. */
+static const struct pem_file *find_known(
+	struct listing *l, const struct pem_file *f, bool is_fallback)
+{
+	const struct pem_file *known = find_before(l->known, f->path, &l->next_previous);
+
+	if (!known || known->is_broken || known->cert->is_fallback != is_fallback ||
+		access(f->path, R_OK) < 0 ||
+		(known->cert->key_path && access(known->cert->key_path, R_OK) < 0))
+		return NULL;
+	return known;
 }
 
 /* Returns false if memory or file descriptors ran out. */
 static bool read_file(
 	struct listing *l, struct pem_file *f, const struct pem_file *before, bool is_fallback)
 {
+	const struct pem_file *same = before ? before : find_known(l, f, is_fallback);
 	char why[CERT_WHY_MAX];
 	enum cert_failure failure;
 
 	for (unsigned i = 0; i < READS_MAX; i++) {
 		f->stamp = stamp_of(l->conf, f);
-		if (before && before->stamp == f->stamp) {
-			keep_file(f, before);
+		if (same && same->stamp == f->stamp) {
+			keep_file(f, same);
 			return true;
 		}
 		f->cert = cert_read(f->path, key_path_of(l->conf, f->entry), why, &failure);
@@ -261,6 +278,7 @@ static bool read_file(
 			return true;
 	}
 	f->cert = before ? cert_use(before->cert) : NULL;
+	f->is_broken = true;
 	report_problem(l, f->path, why, l->previous ? f->cert != NULL : is_fallback);
 	return true;
 }
@@ -297,10 +315,15 @@ static bool read_entry(struct listing *l, size_t entry)
 }
 
 bool pem_files_read(struct pem_files *files, const struct config_tls *conf,
-	const struct pem_files *previous, pem_files_report_cb *report, void *arg)
+	const struct pem_files *previous, const struct pem_files *known,
+	pem_files_report_cb *report, void *arg)
 {
-	struct listing l = {
-		.files = files, .conf = conf, .previous = previous, .report = report, .arg = arg};
+	struct listing l = {.files = files,
+		.conf = conf,
+		.previous = previous,
+		.known = known,
+		.report = report,
+		.arg = arg};
 
 	for (size_t i = 0; i < conf->n_certificates; i++)
 		if (!read_entry(&l, i))

@@ -25,6 +25,7 @@ struct pem_file {
 	enum pem_file_source source;
 	uint64_t stamp;
 	struct cert *cert; /* NULL if the file has never loaded */
+	bool is_broken;	   /* `cert` is from an earlier version of the file */
 };
 
 struct pem_files {
@@ -37,10 +38,11 @@ struct pem_files {
 typedef void pem_files_report_cb(void *arg, const char *path, const char *why, bool kept);
 
 /* Reads the files that `conf` names into the zeroed `files`. Unchanged, broken and unlistable
- * files are taken from `previous`, which may be NULL. Returns false if memory or file
+ * files are taken from `previous`, and only unchanged, readable ones from `known`. At most one of the two is set. Returns false if memory or file
  * descriptors ran out. Release `files` in either case. */
 bool pem_files_read(struct pem_files *files, const struct config_tls *conf,
-	const struct pem_files *previous, pem_files_report_cb *report, void *arg);
+	const struct pem_files *previous, const struct pem_files *known,
+	pem_files_report_cb *report, void *arg);
 void pem_files_release(struct pem_files *files);
 
 /* Returns whether a file was added, removed or changed. It reads metadata only. */

@@ -275,6 +275,21 @@ static void check_ciphers(
 	}
 }
 
+/* Returns the running certificates of the listener that has this `tls` group, or NULL. */
+static const struct certs *running_certs(const struct config_reader *r, const config_setting_t *s)
+{
+	const char *name = NULL;
+
+	config_setting_lookup_string(config_setting_parent(s), "name", &name);
+	for (size_t i = 0; r->running && i < r->running->n_listeners; i++) {
+		const struct config_listener *l = &r->running->listeners[i];
+
+		if (l->tls && text_eq(l->name, name))
+			return l->tls->certs;
+	}
+	return NULL;
+}
+
 static void load(struct config_reader *r, const config_setting_t *s, struct config_tls *tls)
 {
 	struct location at = {r, config_setting_get_member(s, "certificates")};
@@ -285,7 +300,7 @@ static void load(struct config_reader *r, const config_setting_t *s, struct conf
 			certs_files(r->certs[config_setting_index(config_setting_parent(s))]));
 		return;
 	}
-	tls->certs = certs_load(tls, NULL, on_file_problem, &at, why);
+	tls->certs = certs_load(tls, running_certs(r, s), on_file_problem, &at, why);
 	if (!tls->certs && why[0])
 		config_error(r, at.setting ? at.setting : s, "%s", why);
 }

@@ -233,7 +233,7 @@ bool certificates_set_managed(struct certificates *all, size_t listener,
 	if (!next)
 		return false;
 	certs_drop(next->certs[slot]);
-	next->certs[slot] = certs_extend(before, before, managed, n, why);
+	next->certs[slot] = certs_extend(before, managed, n, why);
 	return end_next(all, next, next->certs[slot] != NULL);
 }
 

@@ -73,7 +73,9 @@ bool tls_quic_hello(struct tls *t, struct span name, bool *ret_requests_certific
 
 const struct cert *tls_quic_certificate(struct tls *t, enum cert_kind kind)
 {
-	return certs_for(tls_current_certs(t), span_str(quic_of(t)->name), kind);
+	const struct cert *cert = certs_for(tls_current_certs(t), span_str(quic_of(t)->name), kind);
+
+	return cert && cert_open(cert) ? cert : NULL;
 }
 
 void tls_quic_present(struct tls *t, const struct cert *cert)

@@ -136,12 +136,11 @@ static struct certs *load(const struct certs *previous)
 	char why[CERT_WHY_MAX];
 
 	paths[0] = folder;
-	return certs_load(&conf, previous, say, NULL, why);
+	return previous ? certs_load_again(previous, say, NULL, why)
+			: certs_load(&conf, NULL, say, NULL, why);
 }
 
 /* --- handshakes in memory --- */
-
-static const SSL_CTX *context; /* the context of the last handshake */
 
 /* Returns the file name of the certificate that is served for `name`. */
 static const char *served(struct certs *c, const char *name, const char *sigalgs)
@@ -172,7 +171,6 @@ static const char *served(struct certs *c, const char *name, const char *sigalgs
 	x = SSL_get1_peer_certificate(client);
 	X509_NAME_get_text_by_NID(X509_get_subject_name(x), NID_commonName, common, sizeof(common));
 	X509_free(x);
-	context = SSL_get_SSL_CTX(server);
 	SSL_free(server);
 	SSL_free(client);
 	SSL_CTX_free(ctx);
@@ -321,13 +319,13 @@ Test(certs, file_is_retried_after_running_out_of_descriptors)
 	cr_assert_eq(getrlimit(RLIMIT_NOFILE, &limit), 0);
 	none = (struct rlimit){.rlim_cur = 0, .rlim_max = limit.rlim_max};
 	cr_assert_eq(setrlimit(RLIMIT_NOFILE, &none), 0);
-	after = certs_load(&named, before, say, NULL, why);
+	after = certs_load_again(before, say, NULL, why);
 	cr_assert_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
 	cr_assert_null(after);
 	cr_expect_str_eq(why, "out of memory or file descriptors");
 	cr_expect_str_eq(said, "");
 	cr_expect(certs_are_stale(before));
-	after = certs_load(&named, before, say, NULL, why);
+	after = certs_load_again(before, say, NULL, why);
 	cr_assert(after);
 	cr_expect(certs_cover(after, span_str("new.example")));
 	certs_drop(before);
@@ -338,10 +336,8 @@ Test(certs, file_is_retried_after_running_out_of_descriptors)
 /* Rereading 500 certificates would block the control thread for half a second. */
 Test(certs, unchanged_files_are_not_reread)
 {
-	struct certs_now now = {0};
 	EVP_PKEY *key = ecdsa();
 	struct certs *before, *after;
-	SSL *one, *other;
 
 	put("a.pem", key, "DNS:a.example");
 	put("b.pem", key, "DNS:b.example");
@@ -351,11 +347,6 @@ Test(certs, unchanged_files_are_not_reread)
 	cr_assert(before && after);
 	cr_expect_eq(certs_at(after, 0), certs_at(before, 0));
 	cr_expect_neq(certs_at(after, 1), certs_at(before, 1));
-	one = certs_ssl(before, &now);
-	other = certs_ssl(after, &now);
-	cr_expect_eq(SSL_get_SSL_CTX(one), SSL_get_SSL_CTX(other));
-	SSL_free(one);
-	SSL_free(other);
 	certs_drop(before);
 	cr_expect_str_eq(served(after, "a.example", NULL), "a.pem");
 	cr_expect_str_eq(served(after, "c.example", NULL), "b.pem");
@@ -363,12 +354,11 @@ Test(certs, unchanged_files_are_not_reread)
 	EVP_PKEY_free(key);
 }
 
-/* Recreating the contexts would take 0.2 ms each. */
-Test(certs, new_default_certificate_keeps_the_other_contexts)
+Test(certs, new_default_certificate_keeps_the_others_decoded)
 {
 	EVP_PKEY *key = ecdsa();
 	struct certs *before, *after;
-	const SSL_CTX *was;
+	const X509 *was;
 	X509 *x;
 
 	put("a.pem", key, "DNS:k.example");
@@ -380,7 +370,7 @@ Test(certs, new_default_certificate_keeps_the_other_contexts)
 	before = load(NULL);
 	cr_assert(before);
 	cr_expect_str_eq(served(before, "n.example", NULL), "c.pem");
-	was = context;
+	was = certs_at(before, 2)->leaf;
 	put("d.pem", key, "DNS:a.example");
 	after = load(before);
 	cr_assert(after);
@@ -388,10 +378,92 @@ Test(certs, new_default_certificate_keeps_the_other_contexts)
 	cr_expect_leq(stapled, 0);
 	certs_drop(before);
 	cr_expect_str_eq(served(after, "n.example", NULL), "c.pem");
-	cr_expect_eq(context, was);
+	cr_expect_eq(certs_at(after, 2)->leaf, was);
 	cr_expect_gt(stapled, 0);
 	certs_drop(after);
 	EVP_PKEY_free(key);
+}
+
+Test(certs, key_is_decoded_on_first_use_without_its_file)
+{
+	EVP_PKEY *keys[] = {ecdsa(), EVP_RSA_gen(2048)};
+
+	for (size_t i = 0; i < 2; i++) {
+		struct certs *c;
+
+		put("a.pem", keys[i], "DNS:a.example");
+		put("b.pem", keys[i], "DNS:b.example");
+		c = load(NULL);
+		cr_assert(c, "%s", said);
+		cr_expect_null(certs_at(c, 1)->key);
+		cr_expect_str_eq(certs_at(c, 1)->key_type, i == 0 ? "ECDSA P-256" : "RSA 2048");
+		cr_assert_eq(unlink(in_folder("b.pem")), 0);
+		cr_expect_str_eq(served(c, "b.example", NULL), "b.pem");
+		certs_drop(c);
+		EVP_PKEY_free(keys[i]);
+	}
+}
+
+Test(certs, ed25519_certificate_is_served)
+{
+	EVP_PKEY *ec = ecdsa(), *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
+	X509 *x = make_cert(ec, "b.pem", "DNS:b.example", 30);
+	struct certs *c;
+
+	X509_set_pubkey(x, key);
+	cr_assert(X509_sign(x, key, NULL) > 0);
+	put("a.pem", ec, "DNS:a.example");
+	write_pem("b.pem", x, key);
+	c = load(NULL);
+	cr_assert(c, "%s", said);
+	cr_expect_str_eq(served(c, "b.example", NULL), "b.pem");
+	certs_drop(c);
+	X509_free(x);
+	EVP_PKEY_free(key);
+	EVP_PKEY_free(ec);
+}
+
+Test(certs, weak_key_is_found_at_load)
+{
+	EVP_PKEY *key = EVP_RSA_gen(2048), *weak = EVP_RSA_gen(512);
+	char why[CERT_WHY_MAX];
+
+	put("a.pem", key, "DNS:a.example");
+	put("b.pem", key, "DNS:b.example");
+	put("c.pem", weak, "DNS:c.example");
+	paths[0] = folder;
+	cr_expect_null(certs_load(&conf, NULL, say, NULL, why));
+	cr_expect(strstr(why, "c.pem: rejected by OpenSSL"), "%s", why);
+	EVP_PKEY_free(key);
+	EVP_PKEY_free(weak);
+}
+
+Test(certs, reload_reuses_unchanged_files_and_reports_broken_ones)
+{
+	EVP_PKEY *key = ecdsa(), *other = ecdsa();
+	X509 *x = make_cert(key, "b.pem", "DNS:b.example", 30);
+	struct certs *first, *polled, *reloaded;
+	char why[CERT_WHY_MAX];
+
+	put("a.pem", key, "DNS:a.example");
+	put("b.pem", key, "DNS:b.example");
+	first = load(NULL);
+	cr_assert(first);
+	write_pem("b.pem", x, other);
+	polled = load(first);
+	cr_assert(polled && certs_count(polled) == 2);
+	said[0] = '\0';
+	reloaded = certs_load(&conf, polled, say, NULL, why);
+	cr_assert(reloaded);
+	cr_expect(strstr(said, "b.pem: the private key does not match") && !kept, "%s", said);
+	cr_expect_eq(certs_count(reloaded), 1);
+	cr_expect_eq(certs_at(reloaded, 0), certs_at(first, 0));
+	certs_drop(first);
+	certs_drop(polled);
+	certs_drop(reloaded);
+	X509_free(x);
+	EVP_PKEY_free(key);
+	EVP_PKEY_free(other);
 }
 
 Test(certs, files_that_come_and_go_are_noticed)
@@ -432,7 +504,7 @@ Test(certs, unlistable_directory_keeps_its_certificates)
 	cr_assert(before);
 	cr_assert_eq(rename(sites, aside), 0);
 	cr_expect(certs_are_stale(before));
-	without = certs_load(&two, before, say, NULL, why);
+	without = certs_load_again(before, say, NULL, why);
 	cr_assert(without);
 	cr_expect(strstr(said, "/sites: No such file") && kept, "%s", said);
 	cr_expect_eq(certs_at(without, 1), certs_at(before, 1));
@@ -441,7 +513,7 @@ Test(certs, unlistable_directory_keeps_its_certificates)
 	cr_expect_str_eq(served(without, "a.example", NULL), "sites/a.pem");
 	cr_assert_eq(rename(aside, sites), 0);
 	cr_expect(certs_are_stale(without));
-	after = certs_load(&two, without, say, NULL, why);
+	after = certs_load_again(without, say, NULL, why);
 	cr_assert(after);
 	cr_expect_eq(certs_at(after, 1), certs_at(without, 1)); /* not read again */
 	cr_expect_not(certs_are_stale(after));

@@ -50,15 +50,28 @@ static bool accept_one(struct listen_socket *l)
 	return !w->listeners.paused;
 }
 
+/* Returns when to stop accepting. A TLS listener runs most of a handshake with each accept. It gets
+ * as much time as the iteration has used so far, so that a burst of handshakes and the established
+ * connections cannot starve each other. */
+static struct mono accept_deadline(struct listen_socket *l)
+{
+	struct mono began = loop_now(&l->worker->loop), now = mono_now();
+
+	return (struct mono){now.us + mono_diff_us(began, now)};
+}
+
 /* Accepts a batch of connections. The socket is level-triggered and the batch size follows recent
  * wake-ups, so at a steady rate no accept() is wasted on EAGAIN. */
 static void on_connections(struct watch *watch, unsigned edges)
 {
 	struct listen_socket *l = container_of(watch, struct listen_socket, watch);
+	bool is_timed = l->listener.conf->tls && l->batch > 1;
+	struct mono deadline = is_timed ? accept_deadline(l) : MONO_NEVER;
 	unsigned n = 0;
 
 	(void)edges;
-	while (n < l->batch && accept_one(l))
+	while (n < l->batch && !(is_timed && n > 0 && mono_reached(mono_now(), deadline)) &&
+		accept_one(l))
 		n++;
 	if (n == l->batch && n < BATCH_MAX)
 		l->batch *= 2;

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from features import FEATURES
 from growth import GROWTHS, Growing, growth_table
+from large_sites import Sites, measure_sites
 from measure import Bench
 from peers import known_peers, web_peers
 from process import Failure
@@ -98,6 +99,8 @@ def takes_part(peer, workload):
 def measure_once(bench, results, peer, workload, watch=None):
     """One cell of one round; a failure is told and remembered, and the others go on."""
     try:
+        if isinstance(workload, Sites):
+            return {} if watch else measure_sites(bench, peer, workload)
         return bench.measure(peer, workload, watch)
     except Failure as failure:
         results.failures.append(f"{workload.name} of {peer.name if peer else 'direct'}: {failure}")

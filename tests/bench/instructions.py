@@ -30,6 +30,8 @@ RUNS = {
     "W1": ("connection", 0.02, 0.145),
     "W1n": ("connection", 0.02, 0.145),
     "W1h": ("connection", 0.02, 0.145),
+    "W5r": ("connection", 0.011, 0.043),
+    "W5e": ("connection", 0.008, 0.028),
     "W5R": ("connection", 0.008, 0.028),
     "W6": ("request", 0.002, 0.027),
     "W7": ("request", 0.004, 0.029),

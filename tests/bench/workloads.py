@@ -3,6 +3,7 @@
 from dataclasses import dataclass, replace
 
 from http_clients import Web
+from large_sites import Sites
 
 KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
 
@@ -43,7 +44,7 @@ class Workload:
 class Row:
     """One line of the table: a figure of a workload. Goals are the highest ratios allowed, or an absolute figure."""
     workload: str
-    figure: str  # cpu, p50, p99, idle, rest, after, resumed
+    figure: str  # cpu, wall, p50, p99, idle, rest, after, resumed
     label: str
     unit: str
     of_best: float | None = None
@@ -81,6 +82,10 @@ WORKLOADS = [
     Workload("T4", {"hello": 517, "first": 1}, 5000, warm=500, hold=True, feature="tcp"),
     Web("S1", "wrk", 64, requests=128000, grows="requests", feature="server_tls"),
     Web("M1", "wrk", 64, requests=128000, grows="requests", feature="middleware"),
+    Sites("C1", "start", 0, sites=10000),
+    Sites("C2", "reload", 0, sites=1000),
+    Sites("L1", "probe-burst", 5000, certificate="rsa"),
+    Sites("L2", "probe-reload", 0, sites=1000),
 ]
 QUICK = ["W1", "W1c", "W1s", "W2down1", "W2up16", "W3", "W4"]
 
@@ -99,8 +104,8 @@ ROWS = [
     Row("W4", "idle", "W4   an idle connection", "bytes", at_most=512),
     Row("W4", "rest", "W4   the process at rest", "KiB", at_most=6000),
     Row("W4b", "after", "W4b  CPU in the second after opening 8,000 tunnels", "ms", at_most=1),
-    Row("W5r", "cpu", "W5r  TLS handshake, RSA-2048, one GET", "us", of_best=0.95),
-    Row("W5e", "cpu", "W5e  TLS handshake, P-256, one GET", "us", of_best=0.90),
+    Row("W5r", "cpu", "W5r  TLS handshake, RSA-2048, one GET", "us", of_best=0.90),
+    Row("W5e", "cpu", "W5e  TLS handshake, P-256, one GET", "us", of_best=0.85),
     Row("W5R", "cpu", "W5R  TLS handshake resumed, one GET", "us", of_best=0.90),
     Row("W5R", "resumed", "W5R  share resumed", "%", at_least=100),
     Row("W6", "cpu", "W6   HTTP/1.1 GET over TLS, wrk", "us", of_best=0.75),
@@ -117,6 +122,11 @@ ROWS = [
     Row("T4", "idle", "T4   TCP mode, an idle connection", "bytes", at_most=512),
     Row("S1", "cpu", "S1   W6 with TLS to the server", "us", of_best=0.90),
     Row("M1", "cpu", "M1   W6 with five middleware", "us", of_best=0.90),
+    Row("C1", "wall", "C1   start with 10,000 certificates", "ms", at_most=3000),
+    Row("C1", "rest", "C1   memory after that start", "KiB", at_most=78125),  # 80 MB
+    Row("C2", "wall", "C2   reload with 1,000 unchanged certificates", "ms", at_most=200),
+    Row("L1", "p99", "L1   latency in a burst of handshakes, 99 %", "us", of_best=1.00),
+    Row("L2", "p99", "L2   latency in a reload, 99 %", "us", of_best=1.00),
 ]
 
 

@@ -1,7 +1,10 @@
+#include "config-build.h"
+
 #include "config/print.h"
 
 #include "base/redact.h"
 #include "base/utf8.h"
+#include "config/reader/scan.h"
 #include "config/reader/units.h"
 
 #include <inttypes.h>
@@ -10,6 +13,12 @@
 
 /* A well-formed hash that no password matches. */
 #define MASKED_HASH "$5$masked$..........................................."
+
+#define WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+#define URL_END " \t\r\n\"'<>"
+
+enum { TOKEN_MIN = 24 };      /* a word of this length in a URL's path may be a token */
+enum { DISTINCTIVE_MIN = 8 }; /* a variable's value of this length is recognised in any key */
 
 /* --- defaults --- */
 
@@ -129,7 +138,6 @@ static bool has_scheme(const char *text, const char *scheme)
 static bool is_secret(struct config_reader *r, const config_setting_t *s, const char *text)
 {
 	const config_setting_t *group = s;
-	bool is_variable = config_variable_in(r, s) != NULL;
 	const char *name;
 
 	while (!config_setting_is_group(group))
@@ -137,54 +145,149 @@ static bool is_secret(struct config_reader *r, const config_setting_t *s, const 
 	if (is_under(r, s, " value template prefix regex replacement ") &&
 		!is_under(r, group, " targets ") &&
 		config_setting_lookup_string(group, "name", &name))
-		return is_variable || redact_is_secret_name(span_str(name)) ||
-		       has_scheme(text, "Bearer ") || has_scheme(text, "Basic ");
-	if (is_under(r, s, " send send_hex command notify_command track ") ||
+		return redact_is_secret_name(span_str(name)) || has_scheme(text, "Bearer ") ||
+		       has_scheme(text, "Basic ");
+	if (is_under(r, s, " send send_hex ") ||
 		(is_under(r, s, " body ") && is_under(r, group, " health ")))
-		return is_variable || redact_is_secret_name(span_str(text));
+		return redact_is_secret_name(span_str(text));
 	return is_under(r, s, " password ");
 }
 
-/* Returns the text to print for a string. A masked text is still valid for its key. */
+static bool is_source_of(const struct config_expansion *e, const config_setting_t *s)
+{
+	for (; s; s = config_setting_parent(s))
+		if (config_setting_source_line(s) == e->key_order &&
+			text_eq(config_setting_name(s), e->key))
+			return true;
+	return strlen(e->value) >= DISTINCTIVE_MIN;
+}
+
+/* Returns the variable with the longest value that starts at p in the string of `s`, or NULL. */
+static const struct config_expansion *variable_at(
+	struct config_reader *r, const config_setting_t *s, const char *p)
+{
+	const struct config_expansion *best = NULL;
+
+	for (const struct config_expansion *e = config_text_expansions(r->text); e; e = e->next)
+		if (e->value[0] == *p && strncmp(p, e->value, strlen(e->value)) == 0 &&
+			is_source_of(e, s) && (!best || strlen(e->value) > strlen(best->value)))
+			best = e;
+	return best;
+}
+
+/* Keeps only the program. The quotes stop a shell from expanding the mask to file names. */
+static const char *masked_command(struct config_reader *r, const char *text)
+{
+	int n = (int)strspn(text, WORD "./");
+
+	if (!text[n])
+		return text;
+	return arena_printf(r->scratch, "%.*s'" REDACTED "'", text[n] == ' ' ? n + 1 : 0, text);
+}
+
+/* Replaces a string that is secret as a whole. The result is still valid for its key. */
 static const char *masked(struct config_reader *r, const config_setting_t *s, const char *text)
 {
-	size_t size = sizeof(REDACTED) * (strlen(text) + 2);
-	const char *host = strstr(text, "://");
+	const struct config_expansion *variable = text[0] ? variable_at(r, s, text) : NULL;
 
+	if (variable && strcmp(variable->value, text) == 0)
+		return text;
 	if (is_secret(r, s, text))
 		return is_under(r, s, " regex ")      ? "[*]{3}"
 		       : is_under(r, s, " send_hex ") ? "2a2a2a"
 						      : REDACTED;
 	if (is_under(r, s, " entries "))
 		return arena_printf(r->scratch, "%.*s:" MASKED_HASH, (int)strcspn(text, ":"), text);
-	if (!host || !is_under(r, s, " url api_url directory "))
-		return text;
-	text = redact(text, arena_alloc(r->scratch, size), size);
-	if (!is_under(r, config_setting_parent(s), " targets "))
-		return text;
-	host = strstr(text, "://") +
-	       strlen("://"); /* any part of a webhook's path can be its secret */
-	return arena_printf(
-		r->scratch, "%.*s/" REDACTED, (int)(host + strcspn(host, "/?") - text), text);
+	return is_under(r, s, " command notify_command track ") ? masked_command(r, text) : text;
+}
+
+/* Marks the credentials of the URL whose authority is at `host`. A password may contain a slash.
+ * Also marks each word of the path that has at least `token_min` bytes, or with 0 all of it. */
+static void hide_url(const char *host, size_t token_min, bool *hidden)
+{
+	size_t end = strcspn(host, URL_END), path = strcspn(host, "/?" URL_END);
+	const char *at = memrchr(host, '@', memchr(host, ':', path) ? end : path);
+
+	if (at) {
+		memset(hidden, true, (size_t)(at - host));
+		path = (size_t)(at - host) + strcspn(at, "/?" URL_END);
+	}
+	for (size_t i = path + 1, n; i < end; i += n + 1) {
+		n = token_min ? strspn(host + i, WORD) : strlen(host + i);
+		memset(hidden + i, n >= token_min, n);
+	}
+}
+
+/* Marks the values of the query at `query`, apart from placeholders such as {url} and $1. */
+static void hide_query(const char *query, bool *hidden)
+{
+	for (const char *p = query; *p == '?' || *p == '&';) {
+		const char *value = p + 1 + strcspn(p + 1, "=&" URL_END);
+		size_t n = *value == '=' ? strcspn(++value, "&" URL_END) : 0;
+
+		if (n > 0 && !(strchr("{$", *value) && (n == 2 || value[n - 1] == '}')))
+			memset(hidden + (value - query), true, n);
+		p = value + n;
+	}
+}
+
+/* Returns a flag for each byte of `text` that is a secret part of a URL. */
+static const bool *hidden_bytes(
+	struct config_reader *r, const config_setting_t *s, const char *text)
+{
+	bool *hidden = arena_alloc(r->scratch, strlen(text) + 1);
+	size_t token_min = is_under(r, s, " url api_url directory ") ? TOKEN_MIN : SIZE_MAX;
+
+	if (is_under(r, s, " regex host_regex origin_regex path_regex strip_prefix_regex "))
+		return hidden;
+	if (token_min == TOKEN_MIN && is_under(r, config_setting_parent(s), " targets "))
+		token_min = 0; /* any part of a webhook's path can be its secret */
+	for (const char *p = text; (p = strstr(p, "://")) != NULL; p++)
+		hide_url(p + 3, token_min, hidden + (p + 3 - text));
+	for (const char *p = text; (p = strchr(p, '?')) != NULL; p++)
+		hide_query(p, hidden + (p - text));
+	return hidden;
 }
 
 /* --- output --- */
 
-static void print_string(const char *text, FILE *out)
+/* Prints the character at p, and returns its length. */
+static size_t print_character(const char *p, FILE *out)
 {
-	fputc('"', out);
-	for (size_t n; *text; text += n ? n : 1) {
-		uint8_t c = (uint8_t)*text;
+	size_t n = utf8_length(span_of(p, strnlen(p, 4)));
+	uint8_t c = (uint8_t)*p;
 
-		n = utf8_length(span_of(text, strnlen(text, 4)));
-		if (strchr("\"\\\n\r", c))
-			fprintf(out, "\\%c", c == '\n' ? 'n' : c == '\r' ? 'r' : c);
-		else if (n == 0 || c < ' ' || c == 0x7f || (c == '$' && text[1] == '{'))
-			fprintf(out, "\\x%02x", c);
-		else
-			fwrite(text, 1, n, out);
+	if (strchr("\"\\\n\r", c))
+		fprintf(out, "\\%c", c == '\n' ? 'n' : c == '\r' ? 'r' : c);
+	else if (n == 0 || c < ' ' || c == 0x7f || (c == '$' && p[1] == '{'))
+		fprintf(out, "\\x%02x", c);
+	else
+		fwrite(p, 1, n, out);
+	return n ? n : 1;
+}
+
+/* Prints the parts that came from variables as ${NAME}, outside the quotes. */
+static void print_string(
+	struct config_reader *r, const config_setting_t *s, const char *text, FILE *out)
+{
+	const bool *hidden = hidden_bytes(r, s, text);
+	bool is_open = false;
+
+	for (size_t i = 0; text[i];) {
+		const struct config_expansion *variable = variable_at(r, s, text + i);
+
+		if (is_open != !variable)
+			fputc('"', out);
+		if (variable)
+			fprintf(out, "${%s}", variable->name);
+		else if (hidden[i] && !(is_open && hidden[i - 1]))
+			fputs(REDACTED, out);
+		is_open = !variable;
+		i += variable	 ? strlen(variable->value)
+		     : hidden[i] ? 1
+				 : print_character(text + i, out);
 	}
-	fputc('"', out);
+	fputs(is_open ? "\"" : text[0] ? "" : "\"\"", out);
 }
 
 static void print_value(struct config_reader *r, const config_setting_t *s, int indent, FILE *out);
@@ -240,7 +343,7 @@ static void print_value(struct config_reader *r, const config_setting_t *s, int 
 		print_list(r, s, indent, out);
 		break;
 	case CONFIG_TYPE_STRING:
-		print_string(path ? path : masked(r, s, config_setting_get_string(s)), out);
+		print_string(r, s, path ? path : masked(r, s, config_setting_get_string(s)), out);
 		break;
 	case CONFIG_TYPE_BOOL:
 		fputs(config_setting_get_bool(s) ? "true" : "false", out);

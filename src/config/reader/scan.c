@@ -69,7 +69,7 @@ static void record_expansion(struct config_scanner *s, const struct config_varia
 	struct config_expansion *e = arena_alloc(a, sizeof(*e));
 
 	*e = (struct config_expansion){s->code->expansions, arena_strdup(a, v->name),
-		arena_strdup(a, (const char *)v->value.p), s->key_order};
+		arena_strdup(a, (const char *)v->value.p), arena_strdup(a, s->key), s->key_order};
 	s->code->expansions = e;
 }
 

@@ -20,7 +20,7 @@ enum { CONFIG_NESTING_MAX = 32, CONFIG_KEY_MAX = 63 };
 /* A value that came from the environment. Messages show its name instead. */
 struct config_expansion {
 	const struct config_expansion *next;
-	const char *name, *value;
+	const char *name, *value, *key;
 	unsigned key_order; /* the line of its key */
 };
 

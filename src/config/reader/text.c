@@ -385,6 +385,11 @@ bool config_text_is_joined(const struct config_text *t, unsigned order, const ch
 	return config_index_find(&t->code.joined, order, span_str(key)) != CONFIG_INDEX_NONE;
 }
 
+const struct config_expansion *config_text_expansions(const struct config_text *t)
+{
+	return t->code.expansions;
+}
+
 const char *config_text_variable(const struct config_text *t, unsigned order, const char *value)
 {
 	for (const struct config_expansion *e = t->code.expansions; e; e = e->next)

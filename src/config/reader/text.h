@@ -48,4 +48,7 @@ bool config_text_is_joined(const struct config_text *t, unsigned order, const ch
 /* Returns the name of an environment variable within `value`, whose key is on that line, or NULL. */
 const char *config_text_variable(const struct config_text *t, unsigned order, const char *value);
 
+/* Returns the list of all uses of environment variables. */
+const struct config_expansion *config_text_expansions(const struct config_text *t);
+
 #endif

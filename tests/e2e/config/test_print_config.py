@@ -10,8 +10,10 @@ from harness import examples, reference
 from harness.actors import AEGISLB
 from harness.reference import ENTRIES, TOP
 
+SAMPLE = 12  # each example costs several processes, so only the long test takes them all
 SOURCES = {"files": examples.shipped_files, "corpus": examples.fuzz_corpus,
-           "manual": lambda tree: examples.manual(tree, reference)}
+           "manual": lambda tree: examples.manual(tree, reference)[::SAMPLE],
+           "whole_manual": lambda tree: examples.manual(tree, reference)}
 SECRET = "hunter2hunter2"
 UNITS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "k": 1024}
 # These defaults depend on the machine, or are printed as the URL that their name stands for.
@@ -30,7 +32,9 @@ def warnings(result):
 
 
 def explained(file, query):
-    return re.sub(r"(line |\.conf:)\d+", r"\1N", examples.run(AEGISLB, file, "--explain", query).stdout)
+    """Leaves out line numbers, and query values because they are masked."""
+    text = examples.run(AEGISLB, file, "--explain", query).stdout
+    return re.sub(r"(line |\.conf:)\d+|([?&]\w+=)[^&\s]*", r"\1\2N", text)
 
 
 def defaults_in(text):
@@ -53,7 +57,7 @@ def differs_from_reference(path, value):
     return documented and without_unit(value) not in map(without_unit, documented)
 
 
-@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize("source", ["files", "corpus", "manual", pytest.param("whole_manual", marks=pytest.mark.long)])
 def test_round_trip(source, tmp_path):
     """A failure for a new key usually means that its table row needs `hides_default`."""
     samples, defaults, count = examples.sample_files(tmp_path), set(), 0
@@ -64,7 +68,7 @@ def test_round_trip(source, tmp_path):
             second = printed(copy)
             assert second.stdout == first.stdout.replace("  # default\n", "\n")
             assert warnings(second) <= warnings(first), first.stdout + second.stderr
-            for query in examples.queries(file.read_text(errors="replace")):
+            for query in examples.queries(file.read_text(errors="replace"))[:2 if source == "manual" else None]:
                 assert explained(copy, query) == explained(file, query), first.stdout
             defaults |= set(defaults_in(first.stdout))
             count += 1
@@ -115,6 +119,47 @@ def test_secrets_are_masked_and_other_text_is_kept(tmp_path, monkeypatch):
         assert kept in text
     (tmp_path / "b.conf").write_text(text)
     printed(tmp_path / "b.conf")
+
+
+def test_urls_and_commands_are_masked_in_every_key(tmp_path):
+    (tmp_path / "a.conf").write_text('''
+        listeners = ( { mode = "http"; bind = 8080; routes = (
+            { path = "/a"; backend = "b"; match = { path_regex = "^/a(?:/x=1)?$"; };
+              error_pages = { statuses = [401]; redirect = "https://a.example/in?t=SECRET&rd={url}&k=SECRET"; }; },
+            { path = "/c"; backend = "c"; }, { path = "/d"; backend = "d"; },
+            { respond = { body = "Why? a=b <a href='ftp://u:x/SECRET@a.example/?a=SECRET'>me@a.example"; }; } ); } );
+        backends = ( { name = "b"; servers = "127.0.0.1:1"; health = { type = "http"; path = "/up?t=SECRET"; }; },
+            { name = "c"; servers = "127.0.0.1:1"; health = { type = "command"; command = "curl -u a:SECRET b"; }; },
+            { name = "d"; servers = "127.0.0.1:1"; health = { type = "command"; command = "P=SECRET psql"; }; } );
+        '''.replace("SECRET", SECRET))
+    text = printed(tmp_path / "a.conf").stdout
+    assert SECRET not in text
+    for kept in ('"/up?t=***"', "in?t=***&rd={url}&k=***", "\"curl '***'\"", '"^/a(?:/x=1)?$"',
+                 "Why? a=b <a href='ftp://***@a.example/?a=***'>me@a.example"):
+        assert kept in text
+    (tmp_path / "b.conf").write_text(text)
+    printed(tmp_path / "b.conf")
+
+
+def test_variables_are_printed_by_name(tmp_path, monkeypatch):
+    for name, value in dict(S=SECRET, PIN="zq7", N="1", HOOK=f"/{SECRET}/x", URL="http://u:p@127.0.0.1:9/zq7").items():
+        monkeypatch.setenv(name, value)
+    (tmp_path / "a.conf").write_text('''workers = ${N}; listeners = ( { mode = "http"; bind = "127.0.0.1:8080";
+        routes = ( { backend = "b";
+              host = ["a."${PIN},
+                      "b.${PIN}"];
+              }, { servers = "127.0.0.1:1";
+              path = ${HOOK}; rewrite = { add_prefix = "/" ${S} ${PIN}; }; },
+            { respond = { body = ${PIN} " and " ${S} "."; }; } ); } );
+        backends = ( { name = "b"; servers = "127.0.0.1:1"; } );
+        alerts = { targets = ( { type = "webhook"; url = ${URL} "/literal"; } ); };''')
+    text = printed(tmp_path / "a.conf").stdout
+    assert SECRET not in text and "zq7" not in text and "literal" not in text
+    for kept in ("workers = ${N};", '"127.0.0.1:8080"', '["a."${PIN}, "b."${PIN}]', "path = ${HOOK};",
+                 '"/"${S}${PIN};', '${PIN}" and "${S}".";'):
+        assert kept in text
+    (tmp_path / "b.conf").write_text(text)
+    assert printed(tmp_path / "b.conf").stdout == text.replace("  # default\n", "\n")
 
 
 def test_invalid_file_prints_nothing(tmp_path):

@@ -358,3 +358,14 @@ def test_unusable_input(tmp_path, name, text, error):
     result = run_import(tmp_path, {name: text})
     assert (result.returncode, result.stdout) == (1, "")
     assert error in result.stderr
+
+
+@pytest.mark.parametrize("key", ["disableANSChecks", "requireAllRNS"])
+def test_other_propagation_checks_are_reported(tmp_path, key):
+    def report(value):
+        acme = {"email": "ops@example.org", "dnsChallenge": {"provider": "cloudflare", "propagation": {key: value}}}
+        static = {"entryPoints": {"web": {"address": ":443", "http": {"tls": {"certResolver": "le"}}}},
+                  "certificatesResolvers": {"le": {"acme": acme}}, "providers": {"docker": {}}}
+        return run_import(tmp_path, {"traefik.yml": json.dumps(static)}).stderr.lower()
+
+    assert key.lower() in report(True) and key.lower() not in report(False)

@@ -28,8 +28,13 @@ static void read_dns(struct section *s, struct conf *acme)
 	if (traefik_flag(&s->o, "acme.dnschallenge.propagation.disablechecks",
 		    traefik_flag(&s->o, "acme.dnschallenge.disablepropagationcheck", false)))
 		conf_duration(dns, "propagation_timeout", 0);
-	traefik_note(&s->o, "acme.dnschallenge.propagation.disableanschecks", NULL);
-	traefik_note(&s->o, "acme.dnschallenge.propagation.requireallrns", NULL);
+	if (traefik_flag(&s->o, "acme.dnschallenge.propagation.disableanschecks", false))
+		traefik_differs(&s->o, "acme.dnschallenge.propagation.disableanschecks",
+			"the authoritative servers are checked; acme.dns.propagation_timeout = 0 "
+			"skips all checks");
+	if (traefik_flag(&s->o, "acme.dnschallenge.propagation.requireallrns", false))
+		traefik_differs(&s->o, "acme.dnschallenge.propagation.requireallrns",
+			"the resolvers are checked only if no authoritative server responds");
 }
 
 static void read_challenge(struct section *s, struct conf *acme)

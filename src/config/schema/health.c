@@ -54,6 +54,7 @@ static const struct health_type {
 	{"tls", HEALTH_STEP_CONNECT | HEALTH_STEP_TLS | HEALTH_STEP_DATA, NULL},
 	{"http", HEALTH_STEP_CONNECT | HEALTH_STEP_HTTP, check_request},
 	{"https", HEALTH_STEP_CONNECT | HEALTH_STEP_TLS | HEALTH_STEP_HTTP, check_request},
+	{"postgres", HEALTH_STEP_CONNECT | HEALTH_STEP_TLS, NULL}, /* TLS after an SSLRequest */
 	{"command", HEALTH_STEP_COMMAND, check_command},
 };
 
@@ -363,6 +364,11 @@ void config_read_health(struct config_reader *r, const config_setting_t *s, void
 	struct config_health *h = to;
 	size_t errors = r->errors->n_errors;
 
+	if (config_boolean(s) == 0) {
+		h->type = "none";
+		h->steps = 0;
+		return;
+	}
 	config_read_group(r, s, health_keys, h);
 	if (r->errors->n_errors > errors)
 		return;

@@ -141,6 +141,22 @@ static void check_counters(struct command *cmd, struct diagnosis *d, const struc
 			b->conf->name, (unsigned long long)full);
 }
 
+/* PostgreSQL closes a connection that starts with a ClientHello. */
+static void check_postgres(struct diagnosis *d, const struct backend *b)
+{
+	const char *type = b->conf->health.type;
+	bool fails = false;
+
+	for (size_t i = 0; i < b->n_servers; i++)
+		fails |= b->servers[i]->last_check.status == CHECK_L6RESPONSE ||
+			 b->servers[i]->last_check.status == CHECK_L6RESET;
+	if (fails && (text_eq(type, "tcp") || text_eq(type, "tls")))
+		textbuf_fmt(remark(d),
+			"if the servers of %s are PostgreSQL, set health = { type = \"postgres\"; "
+			"}\n",
+			b->conf->name);
+}
+
 static void diagnose_backend(struct command *cmd, struct diagnosis *d, unsigned index)
 {
 	const struct backend *b = servers_backend(deps_of(cmd)->servers, index);
@@ -305,6 +321,7 @@ static bool diagnose_http(
 {
 	const struct http_request get = {
 		.method_text = span_str("GET"), .path = span_of(d->path, d->path_size)};
+	const struct certs *certs = certificates_of(deps_of(cmd)->certificates, index);
 	bool skipped[INT16_MAX] = {0}, served;
 	struct match_input in = {.host = span_str(d->normal), .request = &get, .skipped = skipped};
 	int route = route_find(l, &in, &(size_t){0});
@@ -322,6 +339,12 @@ static bool diagnose_http(
 		return true;
 	}
 	served = diagnose_conditional(cmd, d, l, skipped);
+	if (route == ROUTE_NONE && !served && certs &&
+		certs_refuse_name(certs, span_str(d->sent))) {
+		textbuf_str(cmd->out, "  no route or certificate: with strict_sni, clients get the "
+				      "TLS alert unrecognized_name (112)\n");
+		return false;
+	}
 	if (route == ROUTE_NONE) {
 		textbuf_fmt(cmd->out, "  no route for \"%.*s\": clients get 404\n",
 			(int)d->path_size, (const char *)d->path);
@@ -411,6 +434,7 @@ static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t i
 	else
 		textbuf_str(cmd->out, "  default_backend: no route matches the name\n");
 	diagnose_backend(cmd, d, (unsigned)backend);
+	check_postgres(d, servers_backend(deps_of(cmd)->servers, (unsigned)backend));
 	return true;
 }
 
@@ -480,6 +504,7 @@ static void write_refusals(struct command *cmd, struct diagnosis *d)
 {
 	char when[LOG_TIME_MAX], client[ADDR_TEXT_MAX];
 	unsigned found = 0;
+	bool declined = false;
 
 	for (size_t i = 0; i < worker_query_replies(d->worker_query); i++) {
 		const struct worker_event *r = worker_query_reply(d->worker_query, i);
@@ -487,6 +512,7 @@ static void write_refusals(struct command *cmd, struct diagnosis *d)
 		for (size_t k = 0; k < r->n; k++) {
 			const struct refusal_info *e = &r->items.errors[k];
 
+			declined |= is_about(d, e) && e->reason == END_SERVER_TLS;
 			if (!is_about(d, e) || found++ >= ERRORS_SHOWN)
 				continue;
 			textbuf_fmt(cmd->out, "refused %s %s on %s: %s\n",
@@ -497,6 +523,9 @@ static void write_refusals(struct command *cmd, struct diagnosis *d)
 				end_reasons[e->reason].text);
 		}
 	}
+	if (declined)
+		textbuf_str(remark(d),
+			"a PostgreSQL server answered the SSLRequest with \"N\": set ssl = on\n");
 	if (found > ERRORS_SHOWN)
 		textbuf_fmt(
 			cmd->out, "refused: %u more (see `show errors`)\n", found - ERRORS_SHOWN);

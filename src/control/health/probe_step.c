@@ -11,6 +11,9 @@
 
 enum { LINGER_MS = 1000, LINGER_BYTES = 64 * 1024 };
 
+/* PostgreSQL replies with "S" if it accepts TLS, and otherwise with "N". */
+static const uint8_t ssl_request[] = {0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f};
+
 /* --- the end of a check --- */
 
 void probe_stop(struct probe *p)
@@ -159,6 +162,11 @@ static enum probe_progress not_moved(struct probe *p, enum probe_progress progre
 	return PROBE_OVER;
 }
 
+static bool is_postgres(const struct probe *p)
+{
+	return text_eq(p->plan->health->type, "postgres");
+}
+
 static enum probe_progress step_connected(struct probe *p)
 {
 	socklen_t size = sizeof(int);
@@ -172,6 +180,10 @@ static enum probe_progress step_connected(struct probe *p)
 		return PROBE_OVER;
 	}
 	p->len = probe_plan_proxy_header(p->plan, p->buf);
+	if (is_postgres(p)) {
+		memcpy(p->buf + p->len, ssl_request, sizeof(ssl_request));
+		p->len += sizeof(ssl_request);
+	}
 	p->sent = 0;
 	p->state = PROBE_SENDING_PROXY;
 	return PROBE_MOVED;
@@ -221,9 +233,17 @@ static enum probe_progress begin_request(struct probe *p)
 static enum probe_progress step_send_proxy(struct probe *p)
 {
 	enum probe_progress progress = send_rest(p);
+	char reply = 'S';
 
+	if (progress == PROBE_MOVED && is_postgres(p))
+		progress = probe_recv(p, &reply, 1, &(size_t){0});
 	if (progress != PROBE_MOVED)
 		return not_moved(p, progress);
+	if (reply != 'S') {
+		p->result.detail_is_cause = true;
+		finish_with_detail(p, CHECK_L6RESPONSE, "the server declined the SSLRequest");
+		return PROBE_OVER;
+	}
 	if (!probe_plan_uses_tls(p->plan, &p->target))
 		return begin_request(p);
 	p->ssl = probe_plan_ssl(p->plan, &p->target, &p->addr);

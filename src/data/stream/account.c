@@ -102,6 +102,8 @@ static void end_at_listener(struct conn *c, enum end_reason reason)
 		counter_add(&l->denied, 1);
 		record_refusal(c, reason);
 	}
+	if (reason == END_SERVER_TLS && c->hello && c->hello->awaits_postgres)
+		record_refusal(c, reason); /* `diagnose` reports the declined SSLRequest */
 	if (reason == END_LIMIT_PER_SOURCE || reason == END_LIMIT_RATE ||
 		((reason == END_BANNED || reason == END_SOURCE_REFUSED) && c->step == STEP_INSPECT))
 		counter_add(&l->refused_limit, 1);

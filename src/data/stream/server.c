@@ -147,6 +147,8 @@ static int negotiate_postgres(struct conn *c)
 	if (n < 0)
 		return (int)-n;
 	h->awaits_postgres = reply != 'S';
+	if (reply == 'N')
+		return TLS_ERROR_HANDSHAKE;
 	return h->awaits_postgres ? ECONNRESET : 0;
 }
 

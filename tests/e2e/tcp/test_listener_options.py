@@ -20,6 +20,8 @@ CONFIG = config([
     listener("offers", 8001, "web", f"tls = {{ {CERTIFICATE} }}; {ROUTES}"),
     listener("selects", 8002, "web", f'tls = {{ {CERTIFICATE} alpn = ["h2", "xmpp-client"]; }}; {ROUTES}'),
     listener("strict", 8003, "web", f"tls = {{ {CERTIFICATE} strict_sni = true; }};"),
+    f"""{{ name = "http"; mode = "http"; bind = ["ADDRESS:8006"]; tls = {{ {CERTIFICATE} strict_sni = true; }};
+        routes = ( {{ host = "{HOST}"; respond = {{}}; }} ); }}""",
     listener("default", 8004, "web"),
     listener("custom", 8005, "chat", 'tcp_keepalive = { idle = "20s"; };'),
 ], [backend("web", 9001), backend("chat", 9002, more='tcp_keepalive = { idle = "10m"; };'), backend("acme", 9003)])
@@ -62,6 +64,8 @@ def test_strict_sni_refuses_names_without_a_certificate(bed):
         with pytest.raises(ssl.SSLError, match="(?i)unrecognized.name"):
             bed.dial_tls(8003, context_for(), name)
     bed.dial_tls(8003, context_for(), HOST.upper())
+    report = bed.balancer.ask("diagnose other.example")
+    assert "with strict_sni, clients get the TLS alert unrecognized_name" in report and "get 404" not in report
 
 
 def test_keepalive_timers(bed):

@@ -5,6 +5,7 @@ import struct
 
 import pytest
 
+from harness.lab import wait_until
 from harness.labs.database_lab import initdb, postgres, psql
 from harness.labs.tcp_lab import backend, config, running
 from harness.wire import client_hello, read_exactly
@@ -21,9 +22,12 @@ def listener(port, first, second, more=""):
 
 def test_psql_reaches_the_server_of_its_name(authority, tmp_path):
     text = config([listener(8000, "one", "two"), listener(8001, "one", "secure", TLS), listener(8002, "hop", "hop"),
+                   listener(8004, "default", "default", TLS),
                    listener(8003, "one", "two", TLS + 'accept_proxy = ["127.0.0.1/32"];')],
                   [backend("one", 7001), backend("two", 7002), backend("hop", 8003, more='proxy_protocol = "v2";'),
-                   backend("secure", 7002, more="tls = { verify = false; };")])
+                   backend("secure", 7002, health='type = "postgres"; interval = "200ms"; rise = 1;',
+                           more=f'tls = {{ ca = "{authority.pem}"; server_name = "{TWO}"; }};'),
+                   backend("default", 7002, health='interval = "200ms";', more="tls = { verify = false; };")])
     initdb(tmp_path / "one")
     shutil.copytree(tmp_path / "one", tmp_path / "two")
     tls = ["ssl=on", f"ssl_cert_file={authority.folder}/aegis-01.pem", f"ssl_key_file={authority.folder}/aegis-01.key"]
@@ -34,6 +38,9 @@ def test_psql_reaches_the_server_of_its_name(authority, tmp_path):
 
     with running(authority, tmp_path, text) as bed, postgres(bed.namespace, tmp_path / "one", 7001, *tls), \
             postgres(bed.namespace, tmp_path / "two", 7002, *tls):
+        wait_until(lambda: bed.balancer.stat("s7002", "check_status", "secure") == "L6OK")
+        wait_until(lambda: 'of default are PostgreSQL, set health = { type = "postgres"; }'
+                   in bed.balancer.ask(f"diagnose {TWO}"))
         assert [reached(8000, ONE), reached(8000, TWO)] == ["7001|t", "7002|t"], "passthrough"
         assert [reached(8001, ONE), reached(8001, TWO)] == ["7001|f", "7002|t"], "terminated, and encrypted again"
         assert [reached(8002, ONE), reached(8002, TWO)] == ["7001|f", "7002|f"], "through two listeners"
@@ -72,6 +79,24 @@ def test_server_that_refuses_tls_is_skipped(bed):
     assert read_exactly(server, len(hello)) == hello
     server.sendall(b"reply")
     assert client.recv(9) == b"reply"
+
+
+def test_diagnose_reports_servers_that_refuse_tls(bed):
+    client, _ = negotiate(bed, ONE)
+    for port in 9001, 9002, 9001:
+        server = bed.answer(port)
+        assert server.recv(9999) == SSL_REQUEST
+        server.sendall(b"N")
+    assert client.recv(1) == b"\x15"
+    wait_until(lambda: 'answered the SSLRequest with "N"' in bed.balancer.ask(f"diagnose {ONE}"))
+
+
+def test_check_fails_if_the_server_refuses_tls(bed):
+    bed.reload('interval = "1h";', 'type = "postgres"; interval = "200ms"; timeout = "30s";')
+    while (server := bed.answer(9003)).recv(9999) != SSL_REQUEST:
+        pass  # the TCP check from before the reload
+    server.sendall(b"N")
+    wait_until(lambda: "declined the SSLRequest" in bed.balancer.ask(f"diagnose {TWO}"))
 
 
 def test_ignored_request_does_not_count_against_the_server(bed):

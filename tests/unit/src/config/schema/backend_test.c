@@ -187,7 +187,8 @@ Test(config_backend, a_health_type_is_one_that_there_is)
 {
 	case_health_errors("type = \"htps\";",
 		"t.conf:1: backends[0].health.type: found \"htps\"; expected \"none\", \"tcp\", "
-		"\"tls\", \"http\", \"https\" or \"command\"; did you mean \"https\"?");
+		"\"tls\", \"http\", \"https\", \"postgres\" or \"command\"; did you mean "
+		"\"https\"?");
 }
 
 Test(config_backend, a_path_that_would_break_the_request_is_refused)

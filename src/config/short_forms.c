@@ -55,10 +55,14 @@ static void wrap(struct config_reader *r, config_setting_t *s, const char *key)
 	put(s, key, value);
 }
 
-static void set_default(config_setting_t *group, const char *key, const char *text)
+/* Messages about an added key name its group, because the file does not have the key. */
+static void set_default(
+	struct config_reader *r, config_setting_t *group, const char *key, const char *text)
 {
-	if (!member(group, key))
-		config_setting_set_string(config_add(group, key, CONFIG_TYPE_STRING), text);
+	if (member(group, key))
+		return;
+	config_setting_set_string(config_add(group, key, CONFIG_TYPE_STRING), text);
+	config_note(r, member(group, key))->origin = group;
 }
 
 /* Appends a group to the list `key`, and creates the list if necessary. Messages about the group
@@ -125,24 +129,17 @@ static const char *make_name(struct config_reader *r, const char *text, uint32_t
 		r->scratch, "%.*s-%08x", CONFIG_NAME_MAX - 9, name, hash_text(text, detail));
 }
 
-/* Returns the shortest string of a value or list, the first in byte order among equals, or "". */
-static const char *shortest(struct config_reader *r, const config_setting_t *s)
+/* Returns a value or the first element of a list as a string, or "". */
+static const char *first(struct config_reader *r, const config_setting_t *s)
 {
-	const char *best = s ? config_scalar_text(r, s) : NULL;
+	const char *text = s ? config_scalar_text(r, element(s, 0) ? element(s, 0) : s) : NULL;
 
-	for (unsigned i = 0; element(s, i); i++) {
-		const char *text = shortest(r, element(s, i));
-
-		if (!best || strlen(text) < strlen(best) ||
-			(strlen(text) == strlen(best) && strcmp(text, best) < 0))
-			best = text;
-	}
-	return best ? best : "";
+	return text ? text : "";
 }
 
 static const char *listener_name(struct config_reader *r, const config_setting_t *listener)
 {
-	const char *bind = shortest(r, member(listener, "bind")), *port = bind + strspn(bind, "*:");
+	const char *bind = first(r, member(listener, "bind")), *port = bind + strspn(bind, "*:");
 
 	if (!port[strspn(port, "0123456789-")])
 		bind = arena_printf(r->scratch, "port-%s", port);
@@ -168,11 +165,15 @@ static const char *backend_name(
 {
 	static const char *const conditions[] = {
 		"exact", "path_prefix", "match", "priority", "alpn", NULL};
-	const char *prefix = shortest(r, member(listener, "name"));
-	const char *host = shortest(r, member(owner, member(owner, "sni") ? "sni" : "host"));
-	const char *path = shortest(r, member(owner, "path"));
+	const char *prefix = first(r, member(listener, "name"));
+	const char *host = first(r, member(owner, member(owner, "sni") ? "sni" : "host"));
+	const char *path = first(r, member(owner, "path"));
 	uint32_t detail = strchr(path, '_') != NULL; /* "/a_b" is not "/a/b" */
 
+	if (path[0] && config_variable_in(r, member(owner, "path"))) {
+		detail = hash_text(path, 0); /* it may be a secret */
+		path = "";
+	}
 	for (const char *const *key = conditions; *key; key++)
 		if (member(owner, *key))
 			detail += hash_setting(r, member(owner, *key));
@@ -194,7 +195,7 @@ static void expand_servers(struct config_reader *r, config_setting_t *servers)
 	for (unsigned i = 0; (server = element(servers, i)) != NULL; i++) {
 		wrap(r, server, "address");
 		if (config_setting_is_group(server))
-			set_default(server, "name", server_name(r, server, i));
+			set_default(r, server, "name", server_name(r, server, i));
 	}
 }
 
@@ -209,8 +210,8 @@ static void expand_backend(struct config_reader *r, const config_setting_t *list
 	backend = append(r, config_root_setting(owner->config), "backends", owner);
 	if (!backend)
 		return;
-	set_default(backend, "name", backend_name(r, listener, owner));
-	set_default(owner, key, shortest(r, member(backend, "name")));
+	set_default(r, backend, "name", backend_name(r, listener, owner));
+	set_default(r, owner, key, first(r, member(backend, "name")));
 	move_member(r, servers, backend);
 }
 
@@ -220,8 +221,8 @@ static void expand_listener(struct config_reader *r, config_setting_t *listener)
 
 	if (!config_setting_is_group(listener))
 		return;
-	set_default(listener, "name", listener_name(r, listener));
-	if (strcasecmp(shortest(r, member(listener, "mode")), "http") != 0)
+	set_default(r, listener, "name", listener_name(r, listener));
+	if (strcasecmp(first(r, member(listener, "mode")), "http") != 0)
 		expand_backend(r, listener, listener, "default_backend");
 	else if (servers && (route = append(r, listener, "routes", listener)) != NULL)
 		move_member(r, servers, route);
@@ -236,33 +237,37 @@ static config_setting_t *site_listener(
 	config_setting_t *root = config_setting_parent(sites), *listener;
 
 	for (unsigned i = 0; (listener = element(member(root, "listeners"), i)) != NULL; i++)
-		if (strcmp(shortest(r, member(listener, "name")), name) == 0)
+		if (strcmp(first(r, member(listener, "name")), name) == 0)
 			break;
 	if (!listener && !(listener = append(r, root, "listeners", sites)))
 		return NULL;
-	set_default(listener, "name", name);
-	set_default(listener, "mode", "http");
-	set_default(listener, "bind", bind);
+	set_default(r, listener, "name", name);
+	set_default(r, listener, "mode", "http");
+	set_default(r, listener, "bind", bind);
 	return listener;
 }
 
 static void expand_sites(struct config_reader *r, config_setting_t *sites)
 {
 	config_setting_t *https = site_listener(r, sites, SITES_LISTENER, "*:443");
-	config_setting_t *http = site_listener(r, sites, "http", "*:80"), *site, *route;
+	config_setting_t *http = site_listener(r, sites, "http", "*:80"), *site, *route, *tls;
 
 	if (!https)
 		return;
 	if (!member(https, "routes"))
 		config_add(https, "routes", CONFIG_TYPE_LIST);
-	if (!member(https, "tls")) {
-		config_setting_t *tls = config_add(https, "tls", CONFIG_TYPE_GROUP);
+	tls = member(https, "tls") ? member(https, "tls")
+				   : config_add(https, "tls", CONFIG_TYPE_GROUP);
+	if (config_setting_is_group(tls) && !member(tls, "certificates") && !member(tls, "acme")) {
+		config_setting_t *acme = config_add(tls, "acme", CONFIG_TYPE_BOOL);
 
-		config_setting_set_bool(config_add(tls, "acme", CONFIG_TYPE_BOOL), true);
+		config_setting_set_bool(acme, true);
+		acme->line = sites->line;
+		config_note(r, acme)->origin = sites;
 	}
 	if (!member(http, "routes") && !member(http, "servers")) {
 		route = append(r, http, "routes", sites);
-		set_default(config_add(route, "redirect", CONFIG_TYPE_GROUP), "scheme", "https");
+		set_default(r, config_add(route, "redirect", CONFIG_TYPE_GROUP), "scheme", "https");
 	}
 	for (unsigned i = 0; (site = element(sites, i)) != NULL; i++) {
 		if (!config_setting_is_group(site))

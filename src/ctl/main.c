@@ -53,6 +53,22 @@ static int exit_status(enum client_status status)
 
 /* --- raw commands --- */
 
+/* Lists the servers of a backend. Returns false if there are none. */
+static bool list_servers(const struct status_data *f, const char *backend)
+{
+	int n = 0;
+
+	for (size_t i = 0; i < json_array_size(f->rows); i++) {
+		const json_t *row = json_array_get(f->rows, i);
+
+		if (row_is(row, SERVER) && strcmp(field_string(row, "pxname"), backend) == 0)
+			fprintf(stderr, "%s  %s/%s\n",
+				n++ ? "" : "aegisctl: that is a backend; its servers are:\n",
+				backend, field_string(row, "svname"));
+	}
+	return n > 0;
+}
+
 /* Suggests the BACKEND/SERVER, backend or listener that is most similar to a word of `command`. */
 static void suggest_name(const char *socket, const char *command)
 {
@@ -64,7 +80,7 @@ static void suggest_name(const char *socket, const char *command)
 	if (status_data_fetch(socket, &f) != CLIENT_OK)
 		return;
 	snprintf(words, sizeof(words), "%s", command);
-	while ((word = strsep(&rest, " ")))
+	while ((word = strsep(&rest, " ")) && !(is_server && list_servers(&f, word)))
 		for (size_t i = 0; i < json_array_size(f.rows); i++) {
 			const json_t *row = json_array_get(f.rows, i);
 			struct nearest near = nearest_to(word);
@@ -80,7 +96,7 @@ static void suggest_name(const char *socket, const char *command)
 				memcpy(found, name, sizeof(found));
 			}
 		}
-	if (found[0])
+	if (found[0] && !word)
 		fprintf(stderr, "aegisctl: did you mean \"%s\"?\n", found);
 	status_data_release(&f);
 }

@@ -91,6 +91,7 @@ void config_read_stream_auto_ban(struct config_reader *r, const config_setting_t
 {
 	static const struct config_status_range limits = {TOO_MANY, TOO_MANY};
 	const config_setting_t *statuses = config_setting_get_member(s, "statuses");
+	const config_setting_t *rate_limit = config_setting_get_member(s->parent, "rate_limit");
 	struct config_middleware *m = config_middleware_new(r);
 
 	*(const struct config_middleware **)to = m;
@@ -100,7 +101,7 @@ void config_read_stream_auto_ban(struct config_reader *r, const config_setting_t
 			"requires mode = \"http\"; this listener counts the connections that its "
 			"limits refuse");
 	else if (m->auto_ban.id && r->config->limits.connections_per_source == 0 &&
-		 !config_setting_get_member(config_setting_parent(s), "rate_limit"))
+		 (!rate_limit || config_boolean(rate_limit) == 0))
 		config_warning(r, s,
 			"counts nothing until this listener has a rate_limit or "
 			"limits.connections_per_source is set");

@@ -133,7 +133,7 @@ static void read_key(struct config_reader *r, const config_setting_t *s, void *t
 		if (!text_eq(t->key.name, config_setting_name(s)))
 			continue;
 		config_read_key(r, s, &t->key, m);
-		m->has_key[i] = true;
+		m->has_key[i] = !t->key.can_be_off || config_boolean(s) != 0;
 		m->is_guard |= t->guard != GUARD_NONE && config_middleware_has(m, i);
 		m->protects |= t->guard == GUARD_ACCESS && config_middleware_has(m, i);
 	}

@@ -99,7 +99,8 @@ static const char *rate_limit_header(const struct config_middleware *m)
 }
 
 const struct config_middleware_type config_rate_limit_type = {
-	.key = CONFIG_KEY_OWN("rate_limit", config_middleware, limit, read_rate_limit),
+	.key = CONFIG_KEY_OWN(
+		"rate_limit", config_middleware, limit, read_rate_limit, .can_be_off = true),
 	.guard = GUARD_LIMIT,
 	.explain = explain_rate_limit,
 	.counted_header = rate_limit_header,
@@ -130,7 +131,8 @@ static const char *in_flight_header(const struct config_middleware *m)
 }
 
 const struct config_middleware_type config_in_flight_type = {
-	.key = CONFIG_KEY_OWN("in_flight", config_middleware, in_flight, read_in_flight),
+	.key = CONFIG_KEY_OWN(
+		"in_flight", config_middleware, in_flight, read_in_flight, .can_be_off = true),
 	.guard = GUARD_LIMIT,
 	.explain = explain_in_flight,
 	.counted_header = in_flight_header,

@@ -417,7 +417,8 @@ void config_read_key(
 	if (k->file_only && config_refuse_discovered(r, s))
 		return;
 	if (k->can_be_off && config_boolean(s) == 0) {
-		store_number(member, k->size, k->off);
+		if (k->type != CONFIG_OWN && k->type != CONFIG_LIST) /* those stay unset */
+			store_number(member, k->size, k->off);
 		return;
 	}
 	switch (k->type) {
@@ -458,7 +459,7 @@ void config_read_key(
 		refuse_in_mode(r, s, k, "http", "passthrough");
 		break;
 	case CONFIG_PASSTHROUGH:
-		refuse_in_mode(r, s, k, "passthrough", "http");
+		refuse_in_mode(r, s, k, "passthrough\" or \"tcp", "http");
 		break;
 	}
 }

@@ -3,6 +3,7 @@
 #include "config/reader/reader.h"
 
 #include "base/redact.h"
+#include "config/reader/variables.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -100,12 +101,27 @@ static const char *path_of(const config_setting_t *s, char buf[PATH_MAX_BYTES])
 		int n = name ? snprintf(part, sizeof(part), "%s%s", dot ? "." : "", name)
 			     : snprintf(part, sizeof(part), "[%d]", config_setting_index(s));
 
+		if (config_setting_is_list(s) && buf[at] == '.')
+			at = PATH_MAX_BYTES - 1; /* a key that `sites` stands for */
 		if (n < 0 || (size_t)n > at)
 			break;
 		at -= (size_t)n;
 		memcpy(buf + at, part, (size_t)n);
 	}
 	return buf + at;
+}
+
+/* Explains a "${NAME}" that was not expanded. The scanner's warning is not shown next to errors. */
+static const char *variable_hint(const struct config_reader *r, const config_setting_t *s)
+{
+	const char *text = config_setting_get_string(s), *dollar = text ? strstr(text, "${") : NULL;
+
+	while (dollar && !config_setting_name(s))
+		s = config_setting_parent(s);
+	if (!dollar || r->is_discovery ||
+		config_quoted_dollar(config_setting_name(s), dollar) != CONFIG_DOLLAR_DOUBTFUL)
+		return "";
+	return "; in this key, put an environment variable outside the quotes";
 }
 
 static void add_message(struct config_reader *r, enum config_severity severity,
@@ -126,8 +142,8 @@ static void add_message(struct config_reader *r, enum config_severity severity,
 	}
 	where = path_of(at, path);
 	vsnprintf(text, sizeof(text), fmt, ap);
-	config_errors_add(r->errors, severity, config_place_of(r, at), "%s%s%s", where,
-		*where ? ": " : "", text);
+	config_errors_add(r->errors, severity, config_place_of(r, at), "%s%s%s%s", where,
+		*where ? ": " : "", text, severity == CONFIG_ERROR ? variable_hint(r, at) : "");
 }
 
 void config_error(struct config_reader *r, const config_setting_t *at, const char *fmt, ...)

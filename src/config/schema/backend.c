@@ -191,6 +191,7 @@ static const struct config_key backend_keys[] = {
 	{.name = "retry_on",
 		.type = CONFIG_LIST,
 		.read = read_retry_status,
+		.can_be_off = true,
 		.max = RETRY_ON_MAX,
 		.expected = "a list of statuses such as [502, 503]",
 		CONFIG_ELEMENTS(config_backend, retry_on, n_retry_on)},

@@ -336,7 +336,8 @@ static void read_forwarded_headers(struct config_reader *r, const config_setting
 
 static const struct config_key listener_keys[] = {
 	CONFIG_LISTENER_KEYS("80"),
-	CONFIG_KEY_OWN("rate_limit", config_listener, rate_limit, config_read_http_rate_limit),
+	CONFIG_KEY_OWN("rate_limit", config_listener, rate_limit, config_read_http_rate_limit,
+		.can_be_off = true),
 	CONFIG_KEY_GROUP("timeouts", config_listener, timeouts, timeouts_keys, .is_implied = true),
 	{.name = "routes",
 		.type = CONFIG_LIST,

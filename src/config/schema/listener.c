@@ -264,7 +264,8 @@ static void read_tcp_tls(struct config_reader *r, const config_setting_t *s, voi
 /* The keys of passthrough and TCP listeners. */
 static const struct config_key listener_keys[] = {
 	CONFIG_LISTENER_KEYS("443"),
-	CONFIG_KEY_OWN("rate_limit", config_listener, rate_limit, read_rate_limit),
+	CONFIG_KEY_OWN(
+		"rate_limit", config_listener, rate_limit, read_rate_limit, .can_be_off = true),
 	{.name = "auto_ban",
 		.type = CONFIG_OWN,
 		.read = config_read_stream_auto_ban,

@@ -185,7 +185,7 @@ void config_finish_redis_transport(
 
 /* The upper bounds are the kernel's. */
 static const struct config_key keepalive_keys[] = {
-	CONFIG_KEY_DURATION("idle", stream_keepalive, idle_ms, 0, 32767000),
+	CONFIG_KEY_DURATION("idle", stream_keepalive, idle_ms, 0, 32767000, .can_be_off = true),
 	CONFIG_KEY_DURATION("interval", stream_keepalive, interval_ms, 1000, 32767000),
 	CONFIG_KEY_NUMBER("count", stream_keepalive, count, 1, 127),
 	{0},
@@ -196,6 +196,9 @@ void config_read_keepalive(struct config_reader *r, const config_setting_t *s, v
 	struct stream_keepalive *k = arena_alloc(r->config->arena, sizeof(*k));
 
 	*k = stream_keepalive_default;
-	config_read_group(r, s, keepalive_keys, k);
+	if (config_boolean(s) == 0)
+		k->idle_ms = 0;
+	else
+		config_read_group(r, s, keepalive_keys, k);
 	*(const struct stream_keepalive **)to = k;
 }

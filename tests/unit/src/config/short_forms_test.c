@@ -51,7 +51,7 @@ Test(config_short_forms, a_server_is_named_after_its_address)
 Test(config_short_forms, a_backend_is_named_after_its_listener_host_and_path)
 {
 	expect_backend(WEB("{" SERVERS "}"), "web");
-	expect_backend(WEB("{ host = ['www.a.org', 'a.org'];" SERVERS "}"), "web:a.org");
+	expect_backend(WEB("{ host = ['www.a.org', 'a.org'];" SERVERS "}"), "web:www.a.org");
 	expect_backend(WEB("{ host = '*.a.org'; path = '/v1/x';" SERVERS "}"), "web:_.a.org_v1_x");
 	expect_backend("listeners = ({ bind = 443; routes = ({ sni = 'a.org';" SERVERS "}); });",
 		"port-443:a.org");
@@ -64,7 +64,7 @@ Test(config_short_forms, a_backend_is_named_after_its_listener_host_and_path)
 Test(config_short_forms, names_are_unique_and_survive_reordering)
 {
 	static const char *const routes[][2] = {
-		{"host = ['a.org', 'b.org'];", "host = ['b.org', 'a.org'];"},
+		{"host = ['b.org', 'c.org'];", "host = ['b.org', 'c.org', 'a.io'];"},
 		{"host = 'a.org'; exact = true;", "exact = true; host = 'a.org';"},
 		{"path = '/a/b';", "path = '/a/b';"},
 		{"path = '/a_b';", "path = '/a_b';"},
@@ -134,6 +134,17 @@ Test(config_short_forms, sites_keep_the_keys_of_their_listeners)
 	config_free(c);
 }
 
+Test(config_short_forms, sites_keep_acme_when_other_tls_keys_are_set)
+{
+	struct config *c = case_load(quoted(ACME
+		"sites = ({ host = 'a.org';" SERVERS "});"
+		"listeners = ({ name = 'https'; tls = { hsts = '1d'; strict_sni = true; }; });"));
+
+	cr_expect(c->listeners[0].tls->strict_sni);
+	cr_expect_eq(c->acme.n_requests, 1);
+	config_free(c);
+}
+
 Test(config_short_forms, an_empty_list_of_sites_gives_discovery_its_listeners)
 {
 	struct config *c = case_load(quoted(ACME
@@ -152,7 +163,7 @@ Test(config_short_forms, errors_name_the_place_in_the_file)
 		"expected an address and a port such as \"10.10.10.103:443\" or "
 		"\"[2001:db8::1]:443\"");
 	case_errors(quoted("\nsites = ({ host = 'a.org';" SERVERS "});"),
-		"t.conf:2: sites.tls.acme: needs a top-level group such as acme = { email = "
+		"t.conf:2: sites: needs a top-level group such as acme = { email = "
 		"\"ops@example.org\"; agree_tos = true; };");
 	case_errors(quoted(WEB("{ backend = 'b';" SERVERS "}") "backends = ({ name = 'b';" SERVERS
 							       "});"),

@@ -192,11 +192,14 @@ Test(config_http, keys_of_passthrough_are_said_to_be_that)
 	case_listener_errors(
 		"mode = \"http\"; default_backend = \"b\"; timeouts = { hello = \"1s\"; };\n"
 		"routes = ( { sni = [\"a\"];" REDIRECT " );",
-		"t.conf:1: listeners[0].timeouts.hello: requires mode = \"passthrough\"; this "
+		"t.conf:1: listeners[0].timeouts.hello: requires mode = \"passthrough\" or "
+		"\"tcp\"; this "
 		"listener has mode = \"http\": use \"request\"\n"
-		"t.conf:1: listeners[0].default_backend: requires mode = \"passthrough\"; this "
+		"t.conf:1: listeners[0].default_backend: requires mode = \"passthrough\" or "
+		"\"tcp\"; this "
 		"listener has mode = \"http\": use a route without host\n"
-		"t.conf:2: listeners[0].routes[0].sni: requires mode = \"passthrough\"; this "
+		"t.conf:2: listeners[0].routes[0].sni: requires mode = \"passthrough\" or \"tcp\"; "
+		"this "
 		"listener has mode = \"http\": use \"host\"");
 }
 

@@ -142,7 +142,8 @@ Test(config_listener, a_mode_that_there_is_not_has_no_keys_that_could_be_wrong)
 		"tcp_keepalive, allow, deny, accept_proxy, rate_limit, auto_ban, timeouts, routes, "
 		"default_backend, non_tls_backend, servers, preserve_port, mirror, mirror_after, "
 		"quic, tls, "
-		"trusted_proxies, client_address, forwarded_headers, abort_on_close, max_head, "
+		"trusted_proxies, client_address, forwarded_headers, pass_forwarded, "
+		"abort_on_close, max_head, "
 		"max_headers, via, coalescing, "
 		"headers, cors, error_pages, in_flight, redirect_regex, challenge, max_body, auth, "
 		"forward_auth, rewrite, compress, middleware");

@@ -309,8 +309,7 @@ static struct nlmsghdr *start_lookup(
 	return request;
 }
 
-/* Without RTM_F_FIB_MATCH, the kernel names the loopback interface for every local address. */
-uint32_t vipaddr_interface_for(const struct vipaddr_ip *ip)
+static uint32_t look_up(const struct vipaddr_ip *ip, unsigned flags)
 {
 	struct mnl_socket *nl = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC | SOCK_NONBLOCK);
 	struct netlink_route route = {0};
@@ -319,10 +318,22 @@ uint32_t vipaddr_interface_for(const struct vipaddr_ip *ip)
 	if (!nl)
 		return 0;
 	if (mnl_socket_bind(nl, 0, MNL_SOCKET_AUTOPID) == 0)
-		vipaddr_exchange(
-			nl, 1, start_lookup(buf, ip, RTM_F_FIB_MATCH), take_answer, &route);
+		vipaddr_exchange(nl, 1, start_lookup(buf, ip, flags), take_answer, &route);
 	mnl_socket_close(nl);
 	return route.ifindex;
+}
+
+/* Without RTM_F_FIB_MATCH, the kernel names the loopback interface for every local address. */
+uint32_t vipaddr_interface_for(const struct vipaddr_ip *ip)
+{
+	return look_up(ip, RTM_F_FIB_MATCH);
+}
+
+bool vipaddr_is_local(const struct vipaddr_ip *ip)
+{
+	enum { LOOPBACK_INDEX = 1 };
+
+	return look_up(ip, 0) == LOOPBACK_INDEX;
 }
 
 /* Looks up the route to an address, through interface `ifindex` unless that is 0. */

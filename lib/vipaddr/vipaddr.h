@@ -74,6 +74,10 @@ int vipaddr_link_by_name(
 	struct vipaddr *v, const char *name, struct vipaddr_link *ret);
 int vipaddr_link_by_index(struct vipaddr *v, uint32_t ifindex, struct vipaddr_link *ret);
 
+/* Tests whether the kernel delivers packets for `ip` to this host. For an IPv6 address, that begins a
+ * moment after it was added. */
+bool vipaddr_is_local(const struct vipaddr_ip *ip);
+
 /* Returns the index of the interface that has `ip`, or else of the route to it, or 0. Needs no
  * privileges. */
 uint32_t vipaddr_interface_for(const struct vipaddr_ip *ip);

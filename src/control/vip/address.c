@@ -11,6 +11,7 @@
 enum {
 	ANNOUNCE_FOR_EVER_MS = 30000, /* refreshes neighbour caches */
 	CONTRADICT_MS = 100,	      /* time for the new owner's claim to arrive */
+	READY_WITHIN_MS = 250,	      /* for the kernel to route a new IPv6 address */
 	/* A failed renewal is retried while the lease lasts. */
 	OVERDUE_MS = VIP_LEASE_S * 1000 - 2 * VIP_RENEW_MS,
 	PUT_BACK_MS = 100, /* minimum gap between restoring a removed VIP */
@@ -227,6 +228,7 @@ bool vip_address_add(struct vip *v, struct vip_slot *s, struct mono now)
 	s->held = true;
 	s->has_stale = false;
 	s->reset_at.us = s->delete_at.us = 0;
+	s->ready_by = mono_add_ms(now, vipaddr_ip_is_v4(&s->ip) ? 0 : READY_WITHIN_MS);
 	vip_address_announce(v, s, now);
 	return true;
 }
@@ -322,6 +324,10 @@ static void announce_and_plan(struct vip *v, struct vip_slot *s, struct mono now
 	size_t n = sizeof(announce_after_ms) / sizeof(announce_after_ms[0]);
 	uint32_t wait = ANNOUNCE_FOR_EVER_MS;
 
+	if (s->announce_step == 0 && !mono_reached(now, s->ready_by) && !vipaddr_is_local(&s->ip)) {
+		s->announce_at = mono_add_ms(now, 1);
+		return;
+	}
 	announce_once(v, s, now);
 	if (s->announce_step < n) {
 		/* Delays are relative to the first announcement. */

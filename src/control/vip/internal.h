@@ -39,8 +39,9 @@ struct vip_slot {
 
 	unsigned announce_step; /* announcements sent */
 	struct mono announce_at;
-	struct mono put_at;	   /* the last lease renewal */
-	struct mono put_back_at;   /* the earliest time to restore a removed address */
+	struct mono ready_by;	 /* until then, the first announcement waits for the local route */
+	struct mono put_at;	 /* the last lease renewal */
+	struct mono put_back_at; /* the earliest time to restore a removed address */
 	struct mono contradict_at; /* our reply to another host's announcement, or zero */
 	struct mono log_at;	   /* the earliest time to repeat a warning */
 

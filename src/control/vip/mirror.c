@@ -36,16 +36,18 @@ struct mono vip_mirror_due(struct vip *v, struct mono now)
 {
 	struct mirror *m = v->deps.mirror;
 	struct addr held[ELECT_VIPS_MAX];
-	bool is_leaving = vip_is_releasing(v), hurries;
+	bool is_leaving = vip_is_releasing(v), hurries, is_ready = true;
 	size_t n = 0;
 
 	for (size_t i = 0; i < v->n_slots; i++) {
 		if (!v->slots[i].held)
 			continue;
 		held[n++] = v->slots[i].conf->addr;
+		is_ready = is_ready && v->slots[i].announce_step > 0;
 		is_leaving = is_leaving || is_moving(v, i);
 	}
-	mirror_set_vips(m, held, n);
+	if (is_ready) /* the replies to an adoption's probes must find the addresses */
+		mirror_set_vips(m, held, n);
 	hurries = is_leaving && mirror_has_heir(m);
 	mirror_set_hurry(m, hurries);
 	if (!hurries || v->hurry_since.us == 0)

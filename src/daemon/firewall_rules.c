@@ -70,9 +70,10 @@ struct firewall_networks firewall_admin(const struct config *c)
 /* Adds what the daemon has learned from the cluster. */
 static void append_learned(struct builder *b, struct firewall_networks *set, enum roster_kind kind)
 {
+	enum { SET_MAX = 2048 }; /* the unprivileged daemon writes the file */
 	struct roster roster = roster_load(b->config->state_dir);
 
-	for (size_t i = 0; i < roster.n; i++)
+	for (size_t i = 0; i < roster.n && set->n < SET_MAX; i++)
 		if (roster.all[i].kind == kind)
 			append_host(b, set, &roster.all[i].addr);
 	free(roster.all);

@@ -175,7 +175,7 @@ void mirror_on_event(struct conn *c)
 {
 	if (is_closing(c))
 		give_up(c, MIRROR_HALF_CLOSED);
-	else
+	else if (c->mirror.due.us > mono_add_ms(loop_now(c->streams->loop), LOOK_MIN_MS).us)
 		look_in(c, LOOK_MIN_MS);
 }
 

@@ -3,9 +3,11 @@
 #include "data/stream/mirror.h"
 
 #include "data/stream/account.h"
+#include "data/stream/routing.h"
 #include "data/stream/streams.h"
 #include "net/stream.h"
 #include "runtime/access_record.h"
+#include "runtime/route.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -248,11 +250,23 @@ static void restore(struct conn *c, const struct mirror_session *s)
 	c->first_byte_us = s->first_byte_us;
 	c->side[CLIENT].bytes = s->counted[CLIENT];
 	c->side[SERVER].bytes = s->counted[SERVER];
-	c->opaque = s->sni_len == 0;
 	if (s->sni_len + s->alpn_len > 0)
 		c->names = name_table_get(&c->streams->names, span_of(s->names, s->sni_len),
 			span_of(s->names + s->sni_len, MIN(s->alpn_len, ACCESS_ALPN_MAX)));
 	c->mirror.slot = s->slot;
+}
+
+/* Finds the route that leads to the session's backend, for the access log and for reloads. */
+static void find_route(struct conn *c)
+{
+	uint16_t backend = UINT16_MAX;
+
+	c->opaque = conn_config(c)->mode == MODE_TCP;
+	route_conn(c, &backend);
+	if (backend == c->assigned.backend)
+		return;
+	c->route = ROUTE_NONE;
+	c->opaque = c->opaque || name_pair_sni(c->names).n == 0;
 }
 
 static void refuse_session(struct loop *loop, const struct mirror_session *session)
@@ -277,6 +291,7 @@ void mirrored_adopt(struct streams *streams, const struct mirror_session *sessio
 		return refuse_session(loop, session);
 	restore(c, session);
 	count_adopted(c, session);
+	find_route(c);
 	enter(c);
 	probe(c);
 	if (snapshot_is_banned(snapshot, &c->client))

@@ -50,6 +50,11 @@ bool conn_migrate(struct conn *c)
 		tls_renew(c->side[CLIENT].tls);
 	if (c->pin == loop->pins.newest)
 		return true;
+	if (!assignment_has_backend(&c->assigned)) { /* adopted from a different configuration */
+		if (l)
+			pins_renew(&loop->pins, &c->pin);
+		return true;
+	}
 	backend = l ? find_backend(c, l, &route) : ROUTE_NONE;
 	if (backend != ROUTE_NONE && generation_backend_slot(g, backend) == c->assigned.backend) {
 		c->route = (int16_t)route;

@@ -15,7 +15,7 @@ enum { STEP_US = 500 };
 static bool renew_one(struct conn *c, void *arg)
 {
 	(void)arg;
-	if (c->step == STEP_PUMP && !conn_migrate(c))
+	if ((c->step == STEP_PUMP || c->step == STEP_MIRRORED) && !conn_migrate(c))
 		conn_finish(c, END_SERVER_SHUTDOWN);
 	return true;
 }

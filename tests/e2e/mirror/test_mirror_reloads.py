@@ -1,0 +1,61 @@
+"""Reloads apply to mirrored connections, and steady traffic does not delay the switch."""
+
+import socket
+import threading
+
+import pytest
+
+from harness.lab import wait_until
+from harness.labs.mirror_lab import PASSTHROUGH, Bed, is_closed
+
+pytestmark = pytest.mark.usefixtures("towns")
+
+
+def reload(node, old, new):
+    node.conf.write_text(node.conf.read_text().replace(old, new))
+    node.ask("reload")
+
+
+@pytest.mark.parametrize("adopted", [False, True], ids=["own", "adopted"])
+def test_on_removed_closes_only_a_connection_whose_route_changed(tmp_path, adopted):
+    with Bed(tmp_path, balancers=2, backend='on_removed = "close";') as bed:
+        kept, closed = bed.open(), bed.open(PASSTHROUGH)
+        bed.wait_mirrored(kept, closed)
+        if adopted:
+            bed.give_to(bed.second)
+            bed.wait_mirrored(kept, closed)
+        reload(bed.owner(), '["*:443"]; default_backend = "app"', '["*:443"]; default_backend = "app6"')
+        closed.wait_reset()
+        kept.exchange()
+        assert not is_closed(kept.client)
+
+
+def test_a_new_idle_timeout_applies(tmp_path):
+    with Bed(tmp_path) as bed:
+        link = bed.open()
+        bed.wait_mirrored(link)
+        reload(bed.first, "mirror = true;", 'mirror = true; timeouts = { idle = "1s"; };')
+        link.wait_reset()
+        assert bed.wait_logged(link)["cause"] == "idle_timeout"
+
+
+def test_a_stream_of_small_packets_does_not_keep_a_download_on_hold(tmp_path):
+    with Bed(tmp_path, mirror='mirror = true; mirror_after = "500ms";') as bed:
+        link, done = bed.open(), threading.Event()
+        link.client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+        def chatter():
+            while not done.is_set():
+                link.client.send(b"x")
+                link.server.recv(100)
+
+        download, thread = link.download(), threading.Thread(target=chatter)
+        thread.start()
+        try:
+            bed.wait_mirrored(link)
+            before = download.received
+            wait_until(lambda: download.received > before + 20_000_000, what="the download to continue")
+        finally:
+            done.set()
+            thread.join()
+        download.finish()

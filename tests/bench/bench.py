@@ -12,6 +12,7 @@ import sys
 import time
 from pathlib import Path
 
+import http3
 from features import FEATURES
 from growth import GROWTHS, Growing, growth_table
 from large_sites import Sites, measure_sites
@@ -89,6 +90,8 @@ def chosen_peers(a):
 
 
 def takes_part(peer, workload):
+    if workload.feature in http3.EDITS:
+        return http3.takes_part(peer, workload)
     if workload.feature:
         return peer.name in FEATURES[workload.feature] and (workload.name == "T2" or not peer.for_bulk_only)
     if is_web(workload):
@@ -213,6 +216,7 @@ def main():
     if a.keep:
         results.take_kept(a.keep, program)
     with Bench(a.programs, web_peers(a.aegislb, a.access) | {"traefik": TRAEFIK_WEB}, a.workers) as bench:
+        bench.is_alone = ALONE in os.environ
         bench.front_peers = {peer.name: peer for peer in peers}
         try:
             run(a, bench, results, peers, chosen)

@@ -97,10 +97,12 @@ FEATURES = {"tcp": TCP, "server_tls": SERVER_TLS, "middleware": MIDDLEWARE, "fir
 
 
 def with_feature(peer: Peer, feature: str) -> Peer:
-    if not feature:
-        return peer
+    return with_edits(peer, FEATURES[feature]) if feature else peer
+
+
+def with_edits(peer: Peer, edits: Edits) -> Peer:
     template = peer.template
-    for old, new in FEATURES[feature][peer.name]:
+    for old, new in edits[peer.name]:
         if template.count(old) != 1:
             raise ValueError(f"the {peer.name} template must contain {old!r} exactly once")
         template = template.replace(old, new)

@@ -9,10 +9,11 @@ from pathlib import Path
 from statistics import median
 
 import process
+from browser import HEADERS, PATH
 from http_measure import measure_http
 from measure import is_listening
 from peers import AEGISLB_WEB, NAME, Peer
-from report import aligned, figure_text
+from report import aligned, figure_text, spread_text
 from workloads import WORKLOADS
 
 CONFIG = """
@@ -35,6 +36,7 @@ class Setting:
     routes: int = 1
     workers: int = 1
     logs: bool = False
+    match: str = ""  # a key of MATCHES: how the routes of an HTTP listener differ
 
 
 @dataclass(frozen=True)
@@ -51,6 +53,13 @@ class Growth:
     scale: float = field(default=1e3)
 
 
+# The condition of a route, and the text in it that matches the benchmark's request.
+MATCHES = {
+    "path": ('path = "{}";', PATH),
+    "regex": ('match = {{ path_regex = "^{}[a-z]*$"; }};', PATH),
+    "header": ('match = {{ header = {{ name = "Referer"; prefix = "{}"; }}; }};', HEADERS["referer"]),
+}
+
 GROWTHS = [
     # 9500: two descriptors each, and a process has 20,000
     Growth("G1", "G1  a new connection, so many open", "W1", Setting(held=10), Setting(held=9500), ("10", "9,500"), 1.05),
@@ -63,6 +72,10 @@ GROWTHS = [
            "ms", 1e6),
     Growth("G8", "G8  p99 at 1000 new connections a second, scraped 20 times", "W1r", Setting(servers=500),
            Setting(servers=500), ("never", "20/s"), None, "us", 1.0),
+    *(Growth(f"G{n}", f"{f'G{n}':<3} HTTP/1.1 GET, so many {match} routes", "W6", Setting(routes=100, match=match),
+             Setting(routes=10000, match=match), ("100", "10,000"), 2.0)
+      for n, match in enumerate(MATCHES, 9)),
+    Growth("G12", "G12 HTTP/1.1 GET over TLS, so many workers", "W6", Setting(), Setting(workers=2), ("1", "2"), None),
 ]
 SCRAPE_MS = 5.0  # with 500 servers, at most
 
@@ -80,6 +93,7 @@ class Grown(Peer):
         if "certificate" in facts:
             text = AEGISLB_WEB.format(folder=folder, port=port, server=server, name=NAME, access=access, workers=s.workers,
                                       certificate=facts["certificate"])
+            text = with_http_routes(text, s) if s.match else text
         else:
             text = CONFIG.format(folder=folder, port=port, workers=s.workers, access=access, http=self.http(),
                                  routes=routes(s.routes), servers=servers(s.servers, server))
@@ -94,6 +108,14 @@ def routes(n):
     """The one that is asked for comes last."""
     others = [f'{{ sni = ["host-{i}.example.org"]; backend = "aegis"; }}' for i in range(1, n)]
     return ", ".join([*others, f'{{ sni = ["{NAME}"]; backend = "aegis"; }}'])
+
+
+def with_http_routes(text, setting):
+    """Replaces the one route of AEGISLB_WEB. The route that matches comes last."""
+    condition, wanted = MATCHES[setting.match]
+    values = [*(f"/service-{i}/api" for i in range(1, setting.routes)), wanted]
+    many = ", ".join(f'{{ {condition.format(value)} backend = "aegis"; }}' for value in values)
+    return text.replace(f'{{ host = ["{NAME}"]; backend = "aegis"; }}', many)
 
 
 def servers(n, port):
@@ -146,7 +168,7 @@ class Growing:
             return self.scrapes(peer)
         if row.name == "G8":
             return self.latency(peer, self.workload(row.of), 20 if is_much else 0)
-        with self.bench.on_cores(row.name == "G4"):
+        with self.bench.on_cores(row.much.workers > 1):
             if row.of == "W6":
                 return measure_http(self.bench, peer, self.workload(row.of))["cpu"]
             return self.bench.measure(peer, self.workload(row.of), held=setting.held)["cpu"]
@@ -163,7 +185,7 @@ class Growing:
 
 def growth_table(samples):
     """Aligned lines; samples are lists by row and by setting's words."""
-    lines = [["", "unit", "little", "", "much", "", "ratio", "goal: at most", ""]]
+    lines = [["", "unit", "little", "", "much", "", "ratio", "spread", "goal: at most", ""]]
     for row in GROWTHS:
         of = samples.get(row.name, {})
         if not all(of.get(word) for word in row.words):
@@ -173,7 +195,7 @@ def growth_table(samples):
         goal = f"{row.goal:.2f}" if row.goal else f"{SCRAPE_MS:.0f} ms" if row.name == "G7" else ""
         met = ratio <= row.goal if row.goal else much <= SCRAPE_MS if row.name == "G7" else None
         lines.append([row.label, row.unit, row.words[0], precise(little), row.words[1], precise(much), f"{ratio:.2f}",
-                      goal, "" if met is None else "met" if met else "MISSED"])
+                      spread_text(of), goal, "" if met is None else "met" if met else "MISSED"])
     return aligned(lines, left=(0, 1, -2, -1)) if len(lines) > 1 else ""
 
 

@@ -12,6 +12,7 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+import http3
 from features import with_feature
 from http_measure import make_certificates, measure_http
 from process import Failure, Process, busy_ns, wait_until
@@ -85,6 +86,7 @@ class Bench:
         self.load_core, self.proxy_core = cores[0], cores[-1]
         self.cores = set(cores)
         self.proxy_cores = {self.proxy_core} if workers == 1 else self.cores
+        self.is_alone = False  # in a network namespace of its own
         self.ports = Ports()
         self.foreign_ns = self.own_ns = 0
 
@@ -101,6 +103,8 @@ class Bench:
     def measure(self, peer, workload, watch=None, held=0):
         """The figures of one run: cpu (ns a unit), p50 and p99 (us), for held connections idle and rest (bytes); with
         watch (traced, profiled), what that has seen. No peer: straight to the sink. `held` connections stay open meanwhile."""
+        if workload.feature in http3.EDITS:
+            return http3.measure_http3(self, peer, workload, watch)
         if is_web(workload):
             return measure_http(self, self.web_peers[peer.name], workload, watch)
         argv = [str(self.programs / "sink"), f"--exchange={words(workload.exchange)}", f"--seconds={3 * SECONDS}"]
@@ -171,11 +175,11 @@ class Bench:
         figures["seen"] = seen
 
     @contextlib.contextmanager
-    def start(self, peer, server, **facts):
+    def start(self, peer, server, cores=None, **facts):
         port = self.ports.free()
         with tempfile.TemporaryDirectory(dir=self.folder) as folder:
             argv = peer.command(folder, port, server, workers=self.workers, **facts)
-            with Process(argv, self.proxy_cores, Path(folder) / "stderr", stdout=subprocess.DEVNULL) as proxy:
+            with Process(argv, cores or self.proxy_cores, Path(folder) / "stderr", stdout=subprocess.DEVNULL) as proxy:
                 try:
                     wait_until(lambda: is_listening(port) and peer.is_ready(port) or not proxy.is_alive(),
                                f"{peer.name} to listen", 60)

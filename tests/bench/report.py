@@ -78,6 +78,13 @@ class Results:
         return worst
 
 
+def spread_text(samples):
+    """The largest distance of a sample from the median of its cell, over the cells of one row."""
+    shares = [abs(value / median(values) - 1) for values in samples.values() if len(values) > 1 and median(values)
+              for value in values]
+    return f"{100 * max(shares):.0f} %" if shares else "-"
+
+
 def verdict(row, results):
     return judge(row, results.of(row))
 
@@ -85,14 +92,15 @@ def verdict(row, results):
 def table(results, peers):
     """The table, aligned: a row for each figure that was measured."""
     columns = [peer for peer in peers if any(peer in of for of in results.samples.values())]
-    lines = [["", "unit", *columns, "ratio", "goal", ""]]
+    lines = [["", "unit", *columns, "ratio", "spread", "goal", ""]]
     for row in ROWS:
         figures = results.of(row)
         if not figures:
             continue
         to_best = ratio(figures) if row.figure != "resumed" else None
         lines.append([row.label, row.unit, *(figure_text(figures.get(peer)) for peer in columns),
-                      "-" if to_best is None else f"{to_best:.2f}", *verdict(row, results)])
+                      "-" if to_best is None else f"{to_best:.2f}",
+                      spread_text(results.samples[row.workload, row.figure]), *verdict(row, results)])
     return aligned(lines, left=(0, 1, -2, -1))
 
 

@@ -73,7 +73,7 @@ static int avoid_reserved(int fd, const struct addr *from, const struct addr *to
 	const struct sockaddr nobody = {.sa_family = AF_UNSPEC};
 	int err = 0;
 
-	for (int i = 0; err == 0 && reserved && reserved(reserved_arg, fd, to); i++) {
+	for (int i = 0; err == 0 && reserved(reserved_arg, fd, to); i++) {
 		if (i == TRIES || connect(fd, &nobody, sizeof(nobody)) < 0)
 			return -EADDRNOTAVAIL;
 		setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &(int){i % 2}, sizeof(int));
@@ -90,7 +90,7 @@ int source_connect(int fd, const struct source_list *list, uint32_t *turn, const
 
 	if (!source_has_family(list, to->family)) {
 		err = begin(fd, to);
-		return err == 0 ? avoid_reserved(fd, NULL, to) : err;
+		return err == 0 && reserved ? avoid_reserved(fd, NULL, to) : err;
 	}
 	/* connect() then chooses the port, and can use one port for many destinations. A socket
 	 * without a port can also be bound again after a failure. */
@@ -102,5 +102,5 @@ int source_connect(int fd, const struct source_list *list, uint32_t *turn, const
 		if (from->family == to->family)
 			err = begin_from(fd, from, to);
 	}
-	return err == 0 ? avoid_reserved(fd, from, to) : err;
+	return err == 0 && reserved ? avoid_reserved(fd, from, to) : err;
 }

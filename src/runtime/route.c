@@ -33,7 +33,7 @@ struct span route_protocol(const struct config_listener *listener, const struct 
 int route_normal(const struct config_listener *listener, struct span normal, struct span alpn,
 	int *ret_route)
 {
-	int route = route_by_alpn(listener, normal, alpn);
+	int route = listener->by_alpn ? route_by_alpn(listener, normal, alpn) : ROUTE_NONE;
 
 	if (route < 0)
 		route = hostmatch_find(listener->match, normal);

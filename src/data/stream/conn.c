@@ -96,7 +96,7 @@ uint32_t conn_age_us(const struct conn *c)
 	return us < UINT32_MAX ? (uint32_t)us : UINT32_MAX;
 }
 
-uint64_t conn_age_ms(const struct conn *c)
+inline uint64_t conn_age_ms(const struct conn *c)
 {
 	return mono_diff_us(c->started, loop_now(c->streams->loop)) / 1000;
 }

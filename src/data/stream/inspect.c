@@ -155,7 +155,7 @@ static enum inspect_result inspect_postgres(struct conn *c, struct inspect_refus
 {
 	struct hello *h = c->hello;
 
-	while (h->len > 0 && !h->is_postgres) {
+	while (h->len > 0 && hello_bytes(h)[0] == 0 && !h->is_postgres) {
 		bool is_ssl = may_be(h, POSTGRES_SSL_REQUEST);
 
 		if (!is_ssl && (h->negotiates || !may_be(h, POSTGRES_GSS_REQUEST)))

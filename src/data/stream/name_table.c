@@ -79,10 +79,9 @@ static struct name_pair *create(
 	return pair;
 }
 
-struct name_pair *name_table_get(struct name_table *table, struct span name, struct span alpn)
+static inline struct name_pair *take(
+	struct name_table *table, uint64_t hash, struct span name, struct span alpn)
 {
-	uint64_t hash = hash_of(table, name, alpn);
-
 	for (struct name_pair *pair = *slot_of(table, hash); pair; pair = pair->next) {
 		if (pair->hash != hash || !span_eq(name_pair_sni(pair), name) ||
 			!span_eq(name_pair_alpn(pair), alpn))
@@ -93,7 +92,19 @@ struct name_pair *name_table_get(struct name_table *table, struct span name, str
 		}
 		return pair;
 	}
-	return create(table, hash, name, alpn);
+	return NULL;
+}
+
+struct name_pair *name_table_get(struct name_table *table, struct span name, struct span alpn)
+{
+	uint64_t *hash = &table->recent[name.n % NAME_TABLE_RECENT];
+	struct name_pair *pair = take(table, *hash, name, alpn);
+
+	if (!pair) {
+		*hash = hash_of(table, name, alpn);
+		pair = take(table, *hash, name, alpn);
+	}
+	return pair ? pair : create(table, *hash, name, alpn);
 }
 
 void name_table_put(struct name_table *table, struct name_pair *pair)

@@ -8,7 +8,7 @@
 
 #include <stdint.h>
 
-enum { NAME_TABLE_KEY_BYTES = 16, NAME_TABLE_SLOTS = 1024 };
+enum { NAME_TABLE_KEY_BYTES = 16, NAME_TABLE_SLOTS = 1024, NAME_TABLE_RECENT = 64 };
 
 struct name_pair {
 	struct name_pair *next; /* in the hash bucket */
@@ -21,6 +21,8 @@ struct name_pair {
 
 struct name_table {
 	struct name_pair **slots;
+	uint64_t
+		recent[NAME_TABLE_RECENT]; /* by name length: the last hash, which is tried first */
 	struct list unused;
 	unsigned n_unused;
 	uint8_t key[NAME_TABLE_KEY_BYTES];

@@ -192,7 +192,7 @@ bool tunnel_finds_room(struct conn *c)
 /* --- reading --- */
 
 /* Counts received bytes. The first byte from either side rules out a retry on another server. */
-static void note_received(struct conn *c, unsigned from, size_t n)
+static inline void note_received(struct conn *c, unsigned from, size_t n)
 {
 	touch(c);
 	if (from == SERVER && c->side[SERVER].bytes == 0)

@@ -80,7 +80,7 @@ static void look_up_host(const struct snapshot *v, uint16_t backend, struct bala
 
 /* Sets ch->excluded. Returns the round-robin position to use. If no node is known to serve the name,
  * the exclusion is a guess, and a retry drops it. */
-static _Atomic uint64_t *restrict_to_host(
+static inline _Atomic uint64_t *restrict_to_host(
 	struct loop *loop, const struct snapshot *v, uint16_t backend, struct balancer_state *ch)
 {
 	struct balancer_host *h = ch->host;
@@ -177,10 +177,9 @@ static int pick(const struct snapshot_backend *b, const struct balancer_state *c
 	return BALANCE_NONE;
 }
 
-static bool take_slot(struct loop *loop, uint16_t backend, int i, struct selected_server *ret)
+static inline bool take_slot(struct loop *loop, const struct snapshot_backend *b, uint16_t backend,
+	int i, struct selected_server *ret)
 {
-	const struct snapshot_backend *b = &loop_snapshot(loop)->backends[backend];
-
 	if (!load_enter_server(loop->load, b->servers[i].id, b->servers[i].max_connections))
 		return false;
 	fair_queue_taken(loop->load->slots, backend, loop->index, loop_now(loop));
@@ -204,7 +203,8 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 	preferred = ch->excluded && ch->n_tried == 0 && ch->host->only >= 0 ? ch->host->only
 									    : find_preferred(b, ch);
 	if (preferred >= 0)
-		return take_slot(loop, backend, preferred, ret) ? UPSTREAM_CHOSEN : UPSTREAM_FULL;
+		return take_slot(loop, b, backend, preferred, ret) ? UPSTREAM_CHOSEN
+								   : UPSTREAM_FULL;
 	draw = draw_for(loop, b, cursor, client, ch);
 	for (unsigned n = 0; n < CHOICES_MAX; n++) {
 		int i = pick(b, ch, &draw);
@@ -213,7 +213,7 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 			return ch->n_tried > 0 ? UPSTREAM_TRIED_ALL : UPSTREAM_NONE;
 		if (i == BALANCE_FULL)
 			return UPSTREAM_FULL;
-		if (take_slot(loop, backend, i, ret))
+		if (take_slot(loop, b, backend, i, ret))
 			return UPSTREAM_CHOSEN;
 	}
 	return UPSTREAM_FULL;

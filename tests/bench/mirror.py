@@ -147,8 +147,7 @@ class Bench:
             links = [bed.open(443, address=address, source=("", 10_000 + first + i)) for i in range(BATCH)]
             bed.stack = outer
             time.sleep(0.25)  # for delayed acknowledgments
-            if variant == MIRROR:
-                bed.wait_mirrored(*links)
+            if variant == MIRROR:  # `show sess` would leave its freed list in the heap, 200 bytes per connection
                 bed.wait_replicated(first + BATCH)
             for link in links:
                 self.lab.forget(link.client)

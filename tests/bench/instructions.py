@@ -54,7 +54,7 @@ class Member(Peer):
 
 
 def in_cluster(peer: Peer, bench: Bench, route_by_host: str, weight: int) -> Peer:
-    """Return a peer that is a cluster member and has a second server."""
+    """Return a peer that is a cluster member and has two more servers. The twin leaves a choice to make."""
     keys, port = bench.folder / "cluster.key", bench.ports.free()
     keys.touch(0o600)
     keys.write_bytes(subprocess.check_output([peer.program, "--genkey"]))
@@ -66,7 +66,8 @@ def in_cluster(peer: Peer, bench: Bench, route_by_host: str, weight: int) -> Pee
         servers = ( {{ name = "own"; address = "127.0.0.1:{port}"; weight = {weight}; }},"""
     cluster = f"""cluster = {{ name = "bench"; bind = "127.0.0.1:{bench.ports.free()}"; keys = "{keys}";
         profile = "slow"; }};"""
-    template = peer.template.replace("listeners = (", "listeners = ( {listener}").replace("servers = (", "{own}")
+    template = peer.template.replace("listeners = (", "listeners = ( {listener}")
+    template = template.replace("servers = (", '{own} {{ name = "twin"; address = "127.0.0.1:{server}"; }},')
     template = template.replace("{folder}/aegislb.sock", "{socket}") + "{cluster}"
     more = dict(listener=listener, own=server, cluster=cluster, socket=f"{bench.folder}/member.sock")
     return Member(peer.name, peer.program, template, peer.argv, more)

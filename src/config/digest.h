@@ -14,4 +14,8 @@ enum { CONFIG_DIGEST_PASSES = 1 };
 
 uint64_t config_digest(const struct config *c, const config_setting_t *root);
 
+/* Returns a digest of what all nodes must share even if balancers route by host: the cluster's
+ * profile. Returns 0 if this node has traffic that is not routed by host. */
+uint64_t config_common_digest(const struct config *c);
+
 #endif

@@ -1,6 +1,7 @@
 /* Applies a new configuration to every subsystem: prepare all that can fail, then commit or roll back. */
 #include "daemon/control_internal.h"
 
+#include "config/digest.h"
 #include "control/access_log/access_log.h"
 #include "control/acme/acme.h"
 #include "control/alerts/alerts.h"
@@ -113,7 +114,7 @@ static void commit(struct control *c, struct config *config, struct prepared *p)
 	notifier_configure(c->notifier, config->cluster.notify, config->cluster.notify_command);
 	alerts_configure(c->alerts);
 	control_update_peers(c, true);
-	cluster_set_digest(c->cluster, config->digest);
+	cluster_set_digest(c->cluster, config->digest, config_common_digest(config));
 	cluster_reload_keys(c->cluster);
 	discovery_configure(c->discovery, c->process.config);
 }

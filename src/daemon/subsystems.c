@@ -1,6 +1,7 @@
 /* Creates the control subsystems in dependency order, and implements the callbacks by which they reach upward. */
 #include "daemon/control_internal.h"
 
+#include "config/digest.h"
 #include "control/access_log/access_log.h"
 #include "control/acme/acme.h"
 #include "control/admin/admin.h"
@@ -440,7 +441,8 @@ bool control_open_subsystems(struct control *c, char *why, size_t why_size)
 	if (!c->checks)
 		return false;
 	control_watch_servers(c);
-	cluster_set_digest(c->cluster, c->process.config->digest);
+	cluster_set_digest(
+		c->cluster, c->process.config->digest, config_common_digest(c->process.config));
 	/* A second instance must fail on the status socket before it can remove the first one's VIPs. */
 	if (!open_status_sockets(c, why, why_size) || !open_mirror(c, why, why_size) ||
 		!open_vip(c, why, why_size) || !open_anycast(c, why, why_size))

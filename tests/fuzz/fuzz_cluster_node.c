@@ -18,7 +18,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	n = cluster_node_encode(&node, again);
 	BUG_ON(!cluster_node_decode(span_of(again, n), &same));
 	BUG_ON(same.has_digest != node.has_digest || same.digest != node.digest ||
-		same.active != node.active || same.n_keys != node.n_keys ||
+		same.common_digest != node.common_digest || same.active != node.active ||
+		same.n_keys != node.n_keys ||
 		memcmp(same.keys, node.keys, node.n_keys * sizeof(*node.keys)) != 0);
 	return 0;
 }

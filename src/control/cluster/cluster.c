@@ -376,12 +376,13 @@ unsigned cluster_broadcast(struct cluster *cl, uint8_t kind, struct span value)
 	return n;
 }
 
-void cluster_set_digest(struct cluster *cl, uint64_t digest)
+void cluster_set_digest(struct cluster *cl, uint64_t digest, uint64_t common_digest)
 {
 	if (cl->node.has_digest && cl->node.digest == digest)
 		return;
 	cl->node.has_digest = true;
 	cl->node.digest = digest;
+	cl->node.common_digest = common_digest;
 	publish_node(cl);
 }
 

@@ -100,7 +100,7 @@ struct cluster_member {
 	int64_t rtt_us;		/* -1 if not measured */
 	const char *version;	/* "" if unknown */
 	bool has_digest;
-	uint64_t config_digest;
+	uint64_t config_digest, common_digest; /* see config/digest.h */
 };
 
 static inline bool cluster_is_live(const struct cluster_member *m)
@@ -169,8 +169,8 @@ struct document *cluster_document(struct cluster *cl, const struct document_type
 void cluster_send(struct cluster *cl, uint64_t to, uint8_t kind, struct span value);
 unsigned cluster_broadcast(struct cluster *cl, uint8_t kind, struct span value);
 
-/* Publishes the digest of this node's configuration. */
-void cluster_set_digest(struct cluster *cl, uint64_t digest);
+/* Publishes the digests of this node's configuration. The first covers the second. */
+void cluster_set_digest(struct cluster *cl, uint64_t digest, uint64_t common_digest);
 
 /* Replaces the seed addresses. Existing members stay. */
 void cluster_set_peers(struct cluster *cl, const struct addr *peers, size_t n);

@@ -4,7 +4,6 @@
 #include "log/log.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -41,6 +40,22 @@ static bool counts(const struct cluster_member *m, enum cluster_role role)
 	return m->has_digest && role_of(m) == role && cluster_is_live(m);
 }
 
+/* Tests whether routing by host makes up for the differences between backend nodes. */
+static bool is_routed_by_host(struct cluster *cl)
+{
+	uint64_t own = cluster_member_at(cl, 0)->common_digest;
+	bool has_router = false;
+
+	for (size_t i = 0; i < cluster_members(cl); i++) {
+		const struct cluster_member *m = cluster_member_at(cl, i);
+
+		if (m->has_digest && cluster_is_live(m) && m->common_digest != own)
+			return false;
+		has_router |= m->config_digest & CONFIG_DIGEST_PASSES;
+	}
+	return has_router && own != 0;
+}
+
 /* Returns NULL if the array is full. */
 static struct group *group_of(struct group *groups, unsigned *n, uint64_t digest)
 {
@@ -53,33 +68,20 @@ static struct group *group_of(struct group *groups, unsigned *n, uint64_t digest
 	return &groups[(*n)++];
 }
 
-__attribute__((format(printf, 3, 4))) static void append(
-	char *text, size_t size, const char *fmt, ...)
+static void describe(const struct group *g, FILE *out)
 {
-	size_t n = strlen(text);
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(text + n, size - n, fmt, ap);
-	va_end(ap);
-}
-
-static void describe(const struct group *g, char *text, size_t size)
-{
-	unsigned named = g->n < NAMES_MAX ? g->n : NAMES_MAX;
-
-	append(text, size, "%s", text[0] ? "; " : "");
-	for (unsigned i = 0; i < named; i++)
-		append(text, size, "%s%s", i ? ", " : "", g->names[i]);
-	if (g->n > named)
-		append(text, size, " and %u more", g->n - named);
-	append(text, size, " %s %016" PRIx64, g->n == 1 ? "has" : "have", g->digest);
+	for (unsigned i = 0; i < g->n && i < NAMES_MAX; i++)
+		fprintf(out, "%s%s", i ? ", " : ftell(out) > 0 ? "; " : "", g->names[i]);
+	if (g->n > NAMES_MAX)
+		fprintf(out, " and %u more", g->n - NAMES_MAX);
+	fprintf(out, " %s %016" PRIx64, g->n == 1 ? "has" : "have", g->digest);
 }
 
 void cluster_agreement(struct cluster *cl, enum cluster_role role, struct cluster_agreement *ret)
 {
 	struct group groups[GROUPS_MAX];
 	unsigned n = 0;
+	FILE *out;
 
 	*ret = (struct cluster_agreement){0};
 	for (size_t i = 0; i < cluster_members(cl); i++) {
@@ -92,9 +94,13 @@ void cluster_agreement(struct cluster *cl, enum cluster_role role, struct cluste
 			g->names[g->n] = m->name;
 		g->n++;
 	}
-	ret->digests = n;
-	for (unsigned i = 0; i < n; i++)
-		describe(&groups[i], ret->text, sizeof(ret->text));
+	ret->may_differ = role == CLUSTER_ROLE_BACKEND && n > 1 && is_routed_by_host(cl);
+	ret->digests = ret->may_differ ? 1 : n;
+	out = ret->digests > 1 ? fmemopen(ret->text, sizeof(ret->text) - 1, "w") : NULL;
+	for (unsigned i = 0; out && i < n; i++)
+		describe(&groups[i], out);
+	if (out)
+		fclose(out);
 }
 
 static void check_role(struct cluster *cl, enum cluster_role role, char logged[320])
@@ -103,8 +109,6 @@ static void check_role(struct cluster *cl, enum cluster_role role, char logged[3
 	struct cluster_agreement a;
 
 	cluster_agreement(cl, role, &a);
-	if (a.digests < 2)
-		a.text[0] = '\0';
 	if (strcmp(a.text, logged) == 0)
 		return;
 	if (a.text[0])
@@ -113,7 +117,8 @@ static void check_role(struct cluster *cl, enum cluster_role role, char logged[3
 			"listeners, backends and cluster.vips the same on all of them",
 			nodes, a.text);
 	else
-		log_notice("cluster", "the configurations of the %s are equal again", nodes);
+		log_notice("cluster", "the configurations of the %s %s", nodes,
+			a.may_differ ? "may differ now" : "are equal again");
 	memcpy(logged, a.text, sizeof(a.text));
 }
 

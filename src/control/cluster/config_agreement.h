@@ -6,7 +6,8 @@
 
 struct cluster_agreement {
 	unsigned digests; /* distinct digests; more than one is a mismatch */
-	char text[320];	  /* which nodes have which digest */
+	bool may_differ;  /* they differ, but count as one because balancers route by host */
+	char text[320];	  /* which nodes have which digest, if there is a mismatch */
 };
 
 enum cluster_role {

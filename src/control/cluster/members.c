@@ -40,6 +40,7 @@ static void read_node(struct cluster *cl, struct cluster_entry *e)
 		e->node = (struct cluster_node){0};
 	e->m.has_digest = e->node.has_digest;
 	e->m.config_digest = e->node.digest;
+	e->m.common_digest = e->node.common_digest;
 }
 
 static void fill(struct cluster *cl, struct cluster_entry *e, const struct gossip_member *g)

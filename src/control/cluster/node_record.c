@@ -12,8 +12,9 @@ size_t cluster_node_encode(const struct cluster_node *n, uint8_t ret[CLUSTER_NOD
 
 	if (n->has_digest) {
 		wire_put_u8(&w, FIELD_DIGEST);
-		wire_put_u8(&w, 8);
+		wire_put_u8(&w, 16);
 		wire_put_u64(&w, n->digest);
+		wire_put_u64(&w, n->common_digest);
 	}
 	wire_put_u8(&w, FIELD_ACTIVE);
 	wire_put_u8(&w, 4);
@@ -34,6 +35,7 @@ static bool read_field(uint8_t kind, struct span body, struct cluster_node *n)
 	switch (kind) {
 	case FIELD_DIGEST:
 		n->digest = wire_u64(&r);
+		n->common_digest = wire_left(&r) >= 8 ? wire_u64(&r) : 0;
 		n->has_digest = true;
 		break;
 	case FIELD_ACTIVE:

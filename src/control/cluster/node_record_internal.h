@@ -10,7 +10,7 @@ enum { CLUSTER_NODE_BYTES_MAX = 128 };
 
 struct cluster_node {
 	bool has_digest;
-	uint64_t digest;
+	uint64_t digest, common_digest;
 	uint32_t active; /* the sending key; 0 with no keys means unknown */
 	size_t n_keys;
 	uint32_t keys[SEAL_KEYS_MAX];

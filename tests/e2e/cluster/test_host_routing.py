@@ -194,6 +194,53 @@ def test_acme_challenge_goes_to_the_nodes_that_use_acme(labs):
     assert chosen(lab, ordering) == 4
 
 
+# --- differing configurations ---
+
+def with_equal_nodes(lab):
+    for node in lab.nodes:
+        node.template = node.template.replace('body = "$name"', 'body = "site"')
+    return lab
+
+
+def await_digest_warning(lab, expected):
+    """Waits until each running member knows the others' current digests, and warns or does not."""
+    def agrees():
+        views = [member.cluster() for member in lab.town.nodes.values() if member.running()]
+        digests = [{m["name"]: m["config_digest"] for m in view["members"]} for view in views]
+        return (all(seen == digests[0] and len(seen) == len(views) and all(seen.values()) for seen in digests) and
+                all(any("digest differs" in w for w in view["warnings"]) == expected for view in views))
+    wait_until(agrees, 20, "the digest warning" if expected else "no digest warning")
+
+
+def test_backend_nodes_may_differ_only_while_routed_by_host(labs):
+    lab = with_equal_nodes(labs())
+    first, second = lab.nodes
+    second.changes.update(routes=route(ONLY, "here"))
+    first.start()
+    second.start()
+    await_digest_warning(lab, True)  # no balancer is known
+    lab.balancer.start()
+    await_digest_warning(lab, False)
+    first.wait_line("the configurations of the backend nodes may differ now")
+    lab.balancer.reload(backend="route_by_host = false;")
+    await_digest_warning(lab, True)
+    lab.balancer.reload(backend="")
+    await_digest_warning(lab, False)
+    second.end()
+    second.start(profile="default")
+    await_digest_warning(lab, True)
+
+
+@pytest.mark.parametrize("old", ["lb-01", "aegis-01"])
+def test_backend_nodes_must_be_equal_beside_a_released_node(labs, old):
+    lab = with_equal_nodes(labs(quic=""))
+    lab.town.nodes[old].program = str(release.built_tree(release.LATEST) / "aegislb")
+    lab.start()
+    await_digest_warning(lab, False)
+    lab.nodes[1].reload(routes=route(ONLY, "here"))
+    await_digest_warning(lab, True)
+
+
 # --- HTTP/2 and HTTP/3 ---
 
 def test_coalesced_http2_request_for_another_node_gets_421(labs, authority):

@@ -1,4 +1,5 @@
 #include "case.h"
+#include "config/digest.h"
 
 #include <criterion/criterion.h>
 
@@ -96,4 +97,18 @@ Test(config_digest, last_bit_tells_who_passes_tls_through)
 		digest("listeners = ( { name = \"l\"; mode = \"http\"; bind = [\"*:80\"]; routes = "
 		       "( { redirect = { scheme = \"https\"; }; } ); } ); backends = ();\n") &
 		1);
+}
+
+Test(config_digest, node_with_only_tcp_listeners_has_no_common_digest)
+{
+	struct config *c = case_load("listeners = ( { name = \"l\"; mode = \"tcp\"; bind = "
+				     "[\"*:5432\"]; default_backend = \"b\"; } );\n"
+				     "backends = ( { name = \"b\"; servers = ( { name = \"s\"; "
+				     "address = \"10.0.0.1:5432\"; } ); } );\n");
+
+	cr_expect_eq(config_common_digest(c), 0);
+	config_free(c);
+	c = case_load(BEFORE);
+	cr_expect_neq(config_common_digest(c), 0);
+	config_free(c);
 }

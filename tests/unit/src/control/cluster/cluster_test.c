@@ -270,9 +270,10 @@ Test(cluster, the_digest_is_among_what_a_member_says)
 	const struct cluster_member *m;
 
 	join_all();
-	cluster_set_digest(nodes[0].cluster, 0x1234);
+	cluster_set_digest(nodes[0].cluster, 0x1234, 0x56);
 	RUN_UNTIL((m = cluster_find_name(nodes[2].cluster, "n0"))->has_digest);
 	cr_expect_eq(m->config_digest, 0x1234);
+	cr_expect_eq(m->common_digest, 0x56);
 	cr_expect_not(cluster_find_name(nodes[2].cluster, "n1")->has_digest);
 }
 

@@ -6,6 +6,7 @@
 static const struct cluster_node full = {
 	.has_digest = true,
 	.digest = 0x0123456789abcdef,
+	.common_digest = 0xfedcba9876543210,
 	.active = 0xfeedbeef,
 	.n_keys = SEAL_KEYS_MAX,
 	.keys = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 0xfeedbeef},
@@ -20,6 +21,7 @@ Test(cluster_node, what_is_said_is_what_is_heard)
 	cr_assert(cluster_node_decode(span_of(body, n), &got));
 	cr_expect(got.has_digest);
 	cr_expect_eq(got.digest, full.digest);
+	cr_expect_eq(got.common_digest, full.common_digest);
 	cr_expect_eq(got.active, 0xfeedbeef);
 	cr_assert_eq(got.n_keys, SEAL_KEYS_MAX);
 	cr_expect_arr_eq(got.keys, full.keys, sizeof(full.keys));

@@ -540,7 +540,7 @@ Test(state, what_was_replaced_by_a_file_like_this_nodes_holds_no_longer)
 {
 	run("set weight aegis/b 9\n");
 	replace_weight_of_b(cluster_self(lab.control.cluster));
-	cluster_set_digest(lab.control.cluster, lab.config->digest);
+	cluster_set_digest(lab.control.cluster, lab.config->digest, 0);
 	overrides_tick(lab.control.overrides);
 	cr_assert_eq(lab_server(&lab, "aegis", "b")->weight, 9, "digests may be under way");
 	for (int s = 0; s < 10; s++)

@@ -121,8 +121,11 @@ void http2_memory_unpack(struct http2_memory *m)
 {
 	if (!m->packed)
 		return;
-	for (const struct http2_word *w = m->packed; w < m->packed + m->n_packed; w++)
-		memcpy(m->block + w->offset, &(uint64_t){w->value}, sizeof(uint64_t));
+	for (size_t i = 0; i < m->n_packed; i++) {
+		uint64_t value = m->packed[i].value;
+
+		memcpy(m->block + m->packed[i].offset, &value, sizeof(value));
+	}
 	free(m->packed);
 	m->packed = NULL;
 }

@@ -270,13 +270,14 @@ static int on_certificate(gnutls_session_t session, const struct gnutls_cert_ret
 static bool enable_tickets(gnutls_session_t session)
 {
 	const struct tickets *tickets = tls_quic_tickets(handshake_of(session)->tls);
+	gnutls_datum_t key = {.size = TICKETS_QUIC_BYTES};
 
 	if (!tickets)
 		return false;
+	key.data = (uint8_t *)(uintptr_t)tickets->quic;
 	gnutls_db_set_cache_expiration(session, 2 * TICKETS_PERIOD_S);
 	/* Fails for a second ClientHello if the key is already in use. That key then stays. */
-	gnutls_session_ticket_enable_server(session,
-		&(gnutls_datum_t){(uint8_t *)(uintptr_t)tickets->quic, sizeof(tickets->quic)});
+	gnutls_session_ticket_enable_server(session, &key);
 	return true;
 }
 

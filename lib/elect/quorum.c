@@ -78,13 +78,13 @@ static bool is_long_lost(const struct elect *e, struct mono now)
 }
 
 /* Schedules gateway probes. They run every heartbeat once the other voter is suspected, so that a
- * response is available when it is declared dead. */
+ * response is available when it is declared dead. They start while it joins, as it may die then. */
 static void decide_gateway(struct elect *e, struct mono now)
 {
 	uint32_t every = GATEWAY_IDLE_MS;
 
 	e->quorum.gateway_silent = false;
-	if (!e->has_gateway || e->quorum.voters != 2) {
+	if (!e->has_gateway || (e->quorum.voters != 2 && elect_joint_voters(e) != 2)) {
 		e->gateway_probed.us = 0;
 		return;
 	}
@@ -135,6 +135,7 @@ static bool vips_are_free(struct elect *e, struct mono now)
 	       !elect_is_future(e, now, mono_add_ms(e->started, e->alone_ms)) &&
 	       !elect_is_future(e, now, mono_add_ms(e->vip_heard_at, e->alone_ms)) &&
 	       !elect_is_future(e, now, mono_add_ms(e->vip_heard_at, probing_ms)) &&
+	       !elect_is_future(e, now, mono_add_ms(e->other_lost, probing_ms)) &&
 	       !elect_is_future(e, now, mono_add_ms(e->gateway_since, probing_ms));
 }
 
@@ -251,6 +252,15 @@ static bool two_voter_quorum(struct elect *e, struct mono now, const struct othe
 	return gateway_quorum(e, now, o->name);
 }
 
+/* A joining node counts as seen too. If it dies now, it still becomes the other voter. */
+static bool sole_voter_quorum(struct elect *e)
+{
+	for (size_t i = 1; i < e->n_nodes; i++)
+		if (elect_is_joining(&e->nodes[i]) && e->nodes[i].responded)
+			e->may_serve_alone = true;
+	return verdict(e, true, "the only voter");
+}
+
 static bool returning_quorum(struct elect *e)
 {
 	const struct elect_quorum *q = &e->quorum;
@@ -332,7 +342,7 @@ void elect_decide_quorum(struct elect *e, struct mono now)
 	else if (q->returning)
 		q->met = returning_quorum(e);
 	else if (q->voters == 1)
-		q->met = verdict(e, true, "the only voter");
+		q->met = sole_voter_quorum(e);
 	else if (elect_needs_admission(e, elect_self(e)))
 		q->met = verdict(e, false,
 			e->permanent ? "this node left: restart it to rejoin"

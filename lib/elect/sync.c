@@ -134,10 +134,18 @@ static void decide_synced(struct elect *e, struct mono now)
 		complete(e, now);
 }
 
+/* A node that was in sync before the second voter appeared has not asked it for a response yet. */
+static bool needs_first_contact(const struct elect *e)
+{
+	return e->synced && e->rule != ELECT_NONE && !e->may_serve_alone &&
+	       elect_joint_voters(e) > 1;
+}
+
 void elect_decide_sync(struct elect *e, struct mono now)
 {
 	decide_synced(e, now);
-	if (!e->syncing && !e->quorum.returning && !e->resigning && !e->admitting)
+	if (!e->syncing && !e->quorum.returning && !e->resigning && !e->admitting &&
+		!needs_first_contact(e))
 		return;
 	/* Old responses do not prove that their senders are still reachable. */
 	if (e->quorum.returning &&

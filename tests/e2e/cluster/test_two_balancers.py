@@ -44,6 +44,21 @@ def test_the_survivor_serves_after_a_restart(towns: Any) -> None:
     assert not survivor.lines("alive again")
 
 
+@pytest.mark.parametrize("profile", ["default", "slow"])
+def test_the_first_node_takes_over_from_a_node_that_joined_it(towns: Any, profile: str) -> None:
+    town = towns.make(2, profile=profile, peers=["10.10.10.10:7946"], cluster_more='alone_delay = "60s";')
+    first, second = town.nodes.values()
+    first.start()
+    town.wait_owner()
+    second.start()
+    wait_until(lambda: all(n.cluster()["quorum"]["alive"] == 2 for n in (first, second)), 30, "two voters")
+    first.move(VIP, second.name)
+    assert town.wait_owner(but=first.name) is second
+    second.kill()
+    assert town.wait_owner(but=second.name) is first
+    assert not first.lines("has not been seen|another host")
+
+
 def test_the_survivor_serves_ten_seconds_after_a_reboot(towns: Any) -> None:
     town = towns.make(2)
     survivor = lose_power(town)

@@ -553,3 +553,34 @@ Test(admission, joining_node_serves_after_the_old_voters_are_removed)
 	cr_expect_eq(world_voters(&w, 1), 2);
 	cr_expect(world_quorate(&w, 0) && world_quorate(&w, 1));
 }
+
+/* lb-01 serves alone and has no peers. lb-02 joins, and dies after `ms`. */
+static void lose_second_voter_after(uint64_t ms)
+{
+	world_make(&w, 2);
+	w.has_gateway = true;
+	w.n_peers = 0;
+	world_start(&w, 0);
+	world_run(&w, 3 * FAILURE_TIMEOUT_MS);
+	w.n_peers = 2;
+	world_start(&w, 1);
+	world_tell(&w, 0, 1, ELECT_ALIVE);
+	world_meet(&w, 1);
+	world_run(&w, ms);
+	world_crash(&w, 1);
+	world_tell(&w, 0, 1, ELECT_DEAD);
+	world_run(&w, JOINS_MS);
+	cr_expect_eq(world_voters(&w, 0), 2);
+	cr_expect_eq(world_owner(&w, 0), 0);
+	cr_expect_eq(w.nodes[0].drops[0], 0);
+}
+
+Test(admission, first_node_survives_the_voter_that_it_admitted)
+{
+	lose_second_voter_after(2 * JOINS_MS);
+}
+
+Test(admission, first_node_survives_a_node_that_dies_while_joining)
+{
+	lose_second_voter_after(2 * FAILURE_TIMEOUT_MS);
+}

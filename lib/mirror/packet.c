@@ -229,13 +229,13 @@ MIRROR_API void mirror_build_too_big(
 }
 
 /* The packet is a RST, because connection tracking creates no entry for one. */
-MIRROR_API void mirror_build_probe(
-	struct mirror_packet *p, const struct mirror_tuple *to, bool has_timestamps)
+MIRROR_API void mirror_build_probe(struct mirror_packet *p, const struct mirror_tuple *to,
+	bool has_timestamps, enum mirror_probe_at at)
 {
 	*p = (struct mirror_packet){.l4_bytes = has_timestamps ? TCP_BYTES + 12 : TCP_BYTES};
 	p->l4.tcp.offset = (uint8_t)(p->l4_bytes << 2);
 	p->l4.tcp.flags = MIRROR_RST;
-	p->l4.tcp.urgent = mirror_be16(MIRROR_PROBE_MARK);
+	p->l4.tcp.urgent = mirror_be16(at);
 	if (has_timestamps)
 		mirror_option_set(p, TCP_BYTES,
 			OPTION_NOP << 24 | OPTION_NOP << 16 | OPTION_TIMESTAMPS << 8 | 10);

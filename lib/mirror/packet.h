@@ -127,11 +127,13 @@ MIRROR_API void mirror_address(struct mirror_packet *p, const struct mirror_tupl
 MIRROR_API void mirror_build_too_big(
 	struct mirror_packet *p, const struct mirror_tuple *to, uint32_t seq, uint32_t mtu);
 
-/* Builds the complete packet that mirror_egress() turns into a probe or a reset. */
-MIRROR_API void mirror_build_probe(
-	struct mirror_packet *p, const struct mirror_tuple *to, bool has_timestamps);
+/* The sequence number of a probe or reset: the peer's last acknowledgment, or the end of the data
+ * sent to it. A peer that delays its acknowledgment accepts only a reset with the latter. */
+enum mirror_probe_at { MIRROR_AT_ACKED = 1, MIRROR_AT_SENT };
 
-/* The urgent pointer that marks that packet. */
-enum { MIRROR_PROBE_MARK = 1 };
+/* Builds the complete packet that mirror_egress() turns into a probe or a reset. Its urgent pointer
+ * carries `at`. */
+MIRROR_API void mirror_build_probe(struct mirror_packet *p, const struct mirror_tuple *to,
+	bool has_timestamps, enum mirror_probe_at at);
 
 #endif

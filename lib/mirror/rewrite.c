@@ -195,9 +195,11 @@ MIRROR_STATIC enum mirror_verdict hold(struct mirror_end *e, struct mirror_packe
 MIRROR_STATIC void speak_for(const struct mirror_end *from, const struct mirror_end *to,
 	bool is_reset, struct mirror_packet *p)
 {
-	bool is_probe = !is_reset && p->l4.tcp.urgent == mirror_be16(MIRROR_PROBE_MARK);
+	uint32_t at = mirror_be16(p->l4.tcp.urgent);
 
-	p->l4.tcp.seq = mirror_be32(last_ack(to) - is_probe);
+	p->l4.tcp.seq = mirror_be32(at == MIRROR_AT_SENT
+					    ? from->seq_end + from->seq_delta
+					    : last_ack(to) - (!is_reset && at == MIRROR_AT_ACKED));
 	p->l4.tcp.ack = mirror_be32(last_ack(from) - to->seq_delta);
 	p->l4.tcp.flags = is_reset ? MIRROR_RST | MIRROR_ACK : MIRROR_ACK;
 	p->l4.tcp.window = scale_window(from->window, from, to);

@@ -126,8 +126,9 @@ void servers_update_backend(struct servers *s, struct backend *b, struct mono no
 		servers_announce(s, LOG_LEVEL_NOTICE, "%s has a server again", b->conf->name);
 	} else if (!is_up && was_up) {
 		b->down_since = now;
-		b->times_down++;
-		log_backend_down(s, b);
+		if (b->times_down++ > 0 || !b->conf->members || b->n_servers > 0)
+			log_backend_down(
+				s, b); /* at the start, the members are added a moment later */
 	} else if (!is_up && b->failing_open != was_open) {
 		log_backend_down(s, b);
 	}

@@ -179,25 +179,35 @@ struct mirror_slot *mirror_table_find(
 }
 
 /* The egress program fills in the numbers, after any firewall has seen the packet. */
+static void send_probe(const struct mirror_table *t, const struct mirror_slot *s, unsigned side,
+	enum mirror_probe_at at)
+{
+	struct addr peer = addr_from_ipv6((const uint8_t *)s->end[side].tuple.peer, 0);
+	struct sockaddr_storage to;
+	struct mirror_packet p;
+	struct iovec parts[2];
+	struct msghdr message = {.msg_name = &to,
+		.msg_namelen = addr_to_sockaddr(&peer, &to),
+		.msg_iov = parts,
+		.msg_iovlen = 2};
+
+	mirror_build_probe(&p, &s->end[side].tuple, s->has_timestamps, at);
+	parts[0] = (struct iovec){&p.ip, p.ip_bytes};
+	parts[1] = (struct iovec){&p.l4, p.l4_bytes};
+	sendmsg(t->fds[peer.family == AF_INET ? MIRROR_FD_RAW4 : MIRROR_FD_RAW6], &message, 0);
+}
+
 void mirror_table_probe(const struct mirror_table *t, const struct mirror_slot *s)
 {
-	for (const struct mirror_end *e = s->end; e < s->end + MIRROR_SIDES; e++) {
-		struct addr peer = addr_from_ipv6((const uint8_t *)e->tuple.peer, 0);
-		struct sockaddr_storage to;
-		struct mirror_packet p;
-		struct iovec parts[2];
-		struct msghdr message = {.msg_name = &to,
-			.msg_namelen = addr_to_sockaddr(&peer, &to),
-			.msg_iov = parts,
-			.msg_iovlen = 2};
+	for (unsigned side = 0; side < MIRROR_SIDES; side++) {
+		const struct mirror_end *e = &s->end[side], *other = &s->end[!side];
 
 		if (e->is_reused)
 			continue;
-		mirror_build_probe(&p, &e->tuple, s->has_timestamps);
-		parts[0] = (struct iovec){&p.ip, p.ip_bytes};
-		parts[1] = (struct iovec){&p.l4, p.l4_bytes};
-		sendmsg(t->fds[peer.family == AF_INET ? MIRROR_FD_RAW4 : MIRROR_FD_RAW6], &message,
-			0);
+		send_probe(t, s, side, MIRROR_AT_ACKED);
+		if (mirror_state_of(s) == MIRROR_RESET &&
+			other->seq_end + other->seq_delta != e->ack_base + (uint32_t)e->acked)
+			send_probe(t, s, side, MIRROR_AT_SENT);
 	}
 }
 

@@ -16,7 +16,7 @@ VIP = "10.10.10.200"
 BLOCKS = [(language, text) for page in sorted(image.SOURCE.glob("doc/*.md"))
           for language, text in re.findall(r"^```(\w+)\n(.*?)^```", page.read_text(), re.M | re.S)]
 # What identifies the examples that the tests below run.
-TESTED = ("track ", '"/etc/aegislb/notify"', "notify-hetzner", "/etc/aegislb/dns-hook")
+TESTED = ("track ", '"/etc/aegislb/notify"', "notify-hetzner", "/etc/aegislb/dns-hook", "pg_isready")
 
 
 def block(language, word):
@@ -77,6 +77,20 @@ def test_track_command(pair):
     owner, standby = start_pair(pair, block("conf", "track "))
     owner.run("systemctl stop nginx")
     wait_until(lambda: standby.has_address(VIP), 30, "the VIP to follow nginx")
+
+
+def test_health_command(pair):
+    """The image has no PostgreSQL, so a script with the same options tests nginx's port."""
+    machine = pair[0]
+    machine.write("/usr/local/bin/pg_isready", '#!/bin/bash\n[ "$1$3" = -h-p ] && : <>"/dev/tcp/$2/$4"\n', 0o755)
+    health = block("conf", "pg_isready").replace("{", '{ interval = "200ms";')
+    machine.run("systemctl start nginx")
+    start(machine, f"""user = "aegislb";
+        listeners = ( {{ mode = "tcp"; bind = ["*:5432"]; default_backend = "db"; }} );
+        backends = ( {{ name = "db"; servers = ["127.0.0.1:80"]; {health} }} );""")
+    wait_until(lambda: ",UP," in machine.run("aegisctl show stat"), 30, "the check to pass")
+    machine.run("systemctl stop nginx")
+    wait_until(lambda: ",DOWN," in machine.run("aegisctl show stat"), 30, "the check to fail")
 
 
 def test_notify_script(pair):

@@ -64,13 +64,14 @@ def test_reload(deployment, visitor):
 
 
 def test_package_upgrade(deployment, visitor):
+    issued = deployment.ca.issued()
     with uninterrupted(deployment, visitor):
         for machine in deployment.machines:
             old = machine.main_pid()
             assert "failed" not in machine.run(f"dpkg --install {deployment.next_package}")
             assert machine.main_pid() not in (0, old)
             assert machine.run("systemctl show --property NRestarts --value aegislb").strip() == "0"
-    assert deployment.ca.issued() == 3
+    assert deployment.ca.issued() == issued
 
 
 def test_restart_of_the_standby(deployment, visitor):
@@ -151,6 +152,7 @@ def test_link_failure_then_restart_and_reboot_of_the_survivor(deployment, visito
         with reset_in_time(deployment, "restart of the lone balancer"):
             survivor.run("systemctl restart aegislb")
         deployment.await_service()
+        visitor.use_all()  # a handshake that the reboot interrupts would wait for its retransmissions
 
         began = time.monotonic()
         survivor.reboot()

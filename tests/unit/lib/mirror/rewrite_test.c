@@ -240,13 +240,23 @@ Test(mirror_rewrite, fills_in_probes_and_resets, .init = join)
 {
 	for (unsigned is_reset = 0; is_reset < 2; is_reset++) {
 		slot.state = is_reset ? MIRROR_RESET : MIRROR_JOINED;
-		mirror_build_probe(&packet, &slot.end[SERVER].tuple, true);
+		mirror_build_probe(&packet, &slot.end[SERVER].tuple, true, MIRROR_AT_ACKED);
 		transmit(true);
 		cr_assert_eq(mirror_egress(&slot, SERVER, &packet), MIRROR_REWRITTEN);
 		cr_assert_eq(packet.l4.tcp.flags, is_reset ? RST | ACK : ACK);
 		cr_assert_eq(seq(), socket_next[SERVER] - !is_reset);
 		cr_assert_eq(mirror_option_get(&packet, 24), 10000);
 	}
+}
+
+Test(mirror_rewrite, resets_a_peer_that_has_not_acknowledged_yet, .init = join)
+{
+	receive(SERVER, at(SERVER, 0, 0, ACK, 30));
+	slot.state = MIRROR_RESET;
+	mirror_build_probe(&packet, &slot.end[CLIENT].tuple, true, MIRROR_AT_SENT);
+	transmit(true);
+	mirror_egress(&slot, CLIENT, &packet);
+	cr_assert_eq(seq(), socket_next[CLIENT] + 30);
 }
 
 Test(mirror_rewrite, translates_too_big_between_families, .init = join)

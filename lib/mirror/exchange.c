@@ -77,9 +77,9 @@ void replica_abandon(struct replica *r, const uint8_t ip[16])
 	list_for_each (it, &r->all) {
 		struct record *rec = container_of(it, struct record, in_all);
 
-		if (rec->role == RECORD_OWNED &&
-			memcmp(rec->slot->end[MIRROR_CLIENT].tuple.local, ip, 16) == 0)
-			set_confirmed(r, rec, 0);
+		for (unsigned side = 0; rec->role == RECORD_OWNED && side < MIRROR_SIDES; side++)
+			if (memcmp(rec->slot->end[side].tuple.local, ip, 16) == 0)
+				set_confirmed(r, rec, 0);
 	}
 }
 

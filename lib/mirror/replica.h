@@ -75,7 +75,7 @@ void replica_on_message(struct replica *r, struct mono now, uint64_t from, struc
 /* Reports that this node has taken a VIP, or can adopt connections again. */
 void replica_on_taken(struct replica *r, struct mono now);
 
-/* Marks the connections to the local address `ip` as not replicated, so that workers reset them. */
+/* Marks the connections that use `ip` on either side as not replicated, so that workers reset them. */
 void replica_abandon(struct replica *r, const uint8_t ip[16]);
 
 /* Does a bounded amount of the work that is due. Returns the time of the next call. */

@@ -203,19 +203,14 @@ bool mirror_has_heir(const struct mirror *m)
 	return false;
 }
 
-static void abandon(struct mirror *m, const struct addr *vip)
+void mirror_vip_leaves(struct mirror *m, const struct addr *vip, uint64_t heir)
 {
 	uint8_t ip[16];
 
 	addr_to_ipv6(vip, ip);
-	replica_abandon(m->replica, ip);
-}
-
-void mirror_vip_leaves(struct mirror *m, const struct addr *vip, uint64_t heir)
-{
 	if (m->table &&
 		!(heir ? mirror_offer_of(m, heir) == MIRROR_OFFER_COPIES : mirror_has_heir(m)))
-		abandon(m, vip);
+		replica_abandon(m->replica, ip);
 }
 
 void mirror_set_vips(struct mirror *m, const struct addr *held, size_t n)
@@ -229,9 +224,7 @@ void mirror_set_vips(struct mirror *m, const struct addr *held, size_t n)
 		const struct worker_command release = {
 			.kind = WORKER_MIRROR_RELEASE, .address = m->held[i]};
 
-		if (!mirror_find_vip(m->deps.process->config, &m->held[i]))
-			abandon(m, &m->held[i]);
-		else if (!is_among(&m->held[i], held, n))
+		if (!is_among(&m->held[i], held, n))
 			workers_broadcast(m->deps.workers, &release);
 	}
 	for (size_t i = 0; i < n; i++)

@@ -53,18 +53,31 @@ void mirror_on_worker_event(struct mirror *m, const struct worker_event *e, stru
 
 /* --- to the workers --- */
 
-/* A connection outlives its listener, as it does on sockets. It then counts towards another one. */
-static uint16_t find_listener(const struct generation *g, struct span name)
+static bool binds(const struct config_listener *l, const struct addr *local)
+{
+	for (const struct config_bind *b = l->binds; b < l->binds + l->n_binds; b++)
+		if (local->port >= b->addr.port && local->port <= b->addr.port + b->extra_ports &&
+			(addr_is_any(&b->addr) || addr_ip_eq(&b->addr, local)))
+			return l->mode != MODE_HTTP;
+	return false;
+}
+
+/* Finds the listener by its name or, after a rename, by its address. Returns UINT16_MAX if a reload
+ * has removed it. */
+static uint16_t find_listener(
+	const struct generation *g, struct span name, const struct mirror_slot *slot)
 {
 	const struct config *c = g->config;
-	size_t other = 0;
+	struct addr local = mirror_local_addr(&slot->end[MIRROR_CLIENT].tuple);
+	uint16_t renamed = UINT16_MAX;
 
 	for (size_t i = 0; i < c->n_listeners; i++) {
 		if (span_eq(span_str(c->listeners[i].name), name))
 			return g->listener_slots[i];
-		other = c->listeners[i].mirror ? i : other;
+		if (binds(&c->listeners[i], &local))
+			renamed = g->listener_slots[i];
 	}
-	return g->listener_slots[other];
+	return renamed;
 }
 
 static const char *text_of(struct span name, char buf[UINT8_MAX + 1])
@@ -117,9 +130,9 @@ bool mirror_adopt(void *arg, struct mirror_slot *slot, const struct mirror_messa
 	const struct process *p = m->deps.process;
 	struct mirror_session *s;
 	struct mirror_details d;
+	char client[ADDR_TEXT_MAX], name[UINT8_MAX + 1];
 
-	if (m->phase != MIRROR_RUNNING || p->config->n_listeners == 0 ||
-		!mirror_details_decode(message->details, &d))
+	if (m->phase != MIRROR_RUNNING || !mirror_details_decode(message->details, &d))
 		return false;
 	s = next_session(m);
 	if (!s)
@@ -132,7 +145,7 @@ bool mirror_adopt(void *arg, struct mirror_slot *slot, const struct mirror_messa
 		.connect_us = d.connect_us,
 		.first_byte_us = d.first_byte_us,
 		.counted = {message->counted[0], message->counted[1]},
-		.listener = find_listener(p->generation, d.names[MIRROR_NAME_LISTENER]),
+		.listener = find_listener(p->generation, d.names[MIRROR_NAME_LISTENER], slot),
 		.retries = d.retries,
 		.sni_len = (uint8_t)d.names[MIRROR_NAME_SNI].n,
 		.alpn_len = (uint8_t)d.names[MIRROR_NAME_ALPN].n,
@@ -141,5 +154,9 @@ bool mirror_adopt(void *arg, struct mirror_slot *slot, const struct mirror_messa
 	memcpy(s->names, d.names[MIRROR_NAME_SNI].p, s->sni_len);
 	memcpy(s->names + s->sni_len, d.names[MIRROR_NAME_ALPN].p, s->alpn_len);
 	find_server(m, &d, s);
+	if (s->listener == UINT16_MAX)
+		log_notice("mirror", "reset the connection of %s: this node has no listener %s",
+			addr_format(&s->client, client),
+			text_of(d.names[MIRROR_NAME_LISTENER], name));
 	return true;
 }

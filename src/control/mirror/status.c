@@ -36,7 +36,10 @@ static const struct {
 	{MIRROR_PATH, PROBLEM_NOTICE,
 		"the client or the server is local, or is not reached through an Ethernet "
 		"interface"},
-	{MIRROR_NO_VIP, PROBLEM_NOTICE, "the server cannot be reached from a VIP"},
+	{MIRROR_NO_VIP, PROBLEM_NOTICE,
+		"the server cannot be reached from a VIP; if it uses the other IP version, add a "
+		"VIP "
+		"of that version and give both the same `group`"},
 	{MIRROR_SERVER_TLS, PROBLEM_NOTICE, "their backend has `tls`"},
 };
 

@@ -53,4 +53,7 @@ void mirrored_adopt(struct streams *streams, const struct mirror_session *sessio
  * AF_UNSPEC, that applies only to a replicated connection to this VIP. A conn_table_cb. */
 bool mirrored_release(struct conn *c, void *address);
 
+/* Tests whether a mirrored connection reaches its server from `vip` and cannot move with it. */
+bool mirrored_loses_source(const struct conn *c, const struct addr *vip);
+
 #endif

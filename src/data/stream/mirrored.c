@@ -7,6 +7,7 @@
 #include "data/stream/streams.h"
 #include "net/stream.h"
 #include "runtime/access_record.h"
+#include "runtime/mirror/source.h"
 #include "runtime/route.h"
 
 #include <stdlib.h>
@@ -197,11 +198,30 @@ void mirrored_end(struct conn *c)
 
 /* --- changing the owner --- */
 
+/* A peer's copy is useless once a reload has removed either VIP, and its confirmation may come late. */
+static bool can_move(const struct conn *c)
+{
+	for (unsigned side = 0; side < SIDES; side++) {
+		struct addr local = mirror_local_addr(&c->mirror.slot->end[side].tuple);
+
+		if (!mirror_find_vip(loop_snapshot(c->streams->loop)->config, &local))
+			return false;
+	}
+	return c->mirror.slot->is_replicated;
+}
+
 static bool follows(const struct conn *c, const struct addr *vip)
 {
 	struct addr local = conn_local(c);
 
-	return c->mirror.slot->is_replicated && addr_ip_eq(&local, vip);
+	return addr_ip_eq(&local, vip) && can_move(c);
+}
+
+bool mirrored_loses_source(const struct conn *c, const struct addr *vip)
+{
+	struct addr source = mirror_local_addr(&c->mirror.slot->end[SERVER].tuple);
+
+	return addr_ip_eq(&source, vip) && !can_move(c);
 }
 
 bool mirrored_release(struct conn *c, void *address)
@@ -271,8 +291,14 @@ static void find_route(struct conn *c)
 
 static void refuse_session(struct loop *loop, const struct mirror_session *session)
 {
-	struct worker_event *event = mirrored_event(loop, WORKER_EVENT_MIRROR_RELEASED);
+	bool ends = session->listener == UINT16_MAX;
+	struct worker_event *event = mirrored_event(
+		loop, ends ? WORKER_EVENT_MIRROR_ENDED : WORKER_EVENT_MIRROR_RELEASED);
 
+	if (ends) {
+		mirror_set_state(session->slot, MIRROR_RESET);
+		mirror_table_probe(loop->load->mirror, session->slot);
+	}
 	if (event)
 		*event->items.mirrored = *session;
 	loop_send_event(loop, event);

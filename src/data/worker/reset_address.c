@@ -15,14 +15,24 @@ static bool prepare_reset(int fd, const struct addr *local, const struct addr *a
 	return true;
 }
 
+static bool loses_source(const struct conn *c, const struct addr *address)
+{
+	struct addr source;
+
+	if (c->step == STEP_MIRRORED)
+		return mirrored_loses_source(c, address);
+	return stream_local(conn_fd(c, SERVER), &source) == 0 && addr_ip_eq(&source, address);
+}
+
 static bool reset_stream(struct conn *c, void *address)
 {
 	struct addr local = conn_local(c);
 
-	if (!addr_ip_eq(&local, address))
+	if (!addr_ip_eq(&local, address) && !loses_source(c, address))
 		return true;
 	for (unsigned side = 0; side < SIDES; side++)
-		prepare_reset(conn_fd(c, side), &local, address);
+		if (conn_fd(c, side) >= 0)
+			stream_set_transparent(conn_fd(c, side));
 	conn_finish(c, END_VIP_MOVED);
 	return true;
 }

@@ -19,7 +19,7 @@ struct mirror_session {
 	uint32_t hello_us, connect_us, first_byte_us; /* as in struct access_record */
 	uint64_t counted[MIRROR_SIDES]; /* mirror_bytes() that some node has counted already */
 	/* Slots and the server's id. To adopt a session whose backend or server is unknown here,
-	 * pass UINT16_MAX or UINT32_MAX. The listener must exist. */
+	 * pass UINT16_MAX or UINT32_MAX. A listener of UINT16_MAX resets the connection. */
 	uint16_t listener, backend;
 	uint32_t server_id;
 	uint8_t retries;

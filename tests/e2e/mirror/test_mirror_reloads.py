@@ -6,7 +6,8 @@ import threading
 import pytest
 
 from harness.lab import wait_until
-from harness.labs.mirror_lab import PASSTHROUGH, Bed, is_closed
+from harness.labs.mirror_lab import PASSTHROUGH, PORT_TO_IPV6, Bed, is_closed
+from harness.town import VIP
 
 pytestmark = pytest.mark.usefixtures("towns")
 
@@ -28,6 +29,36 @@ def test_on_removed_closes_only_a_connection_whose_route_changed(tmp_path, adopt
         closed.wait_reset()
         kept.exchange()
         assert not is_closed(kept.client)
+
+
+@pytest.mark.parametrize("mirrored", [True, False], ids=["mirrored", "sockets"])
+def test_removing_a_vip_resets_the_connections_that_use_it_on_either_side(tmp_path, mirrored):
+    with Bed(tmp_path, balancers=2, mirror=f'mirror = true; mirror_after = "{100 if mirrored else 60000}ms";') as bed:
+        kept = bed.open(PORT_TO_IPV6, ipv6=True)
+        closed = [bed.open(), bed.open(ipv6=True), bed.open(PORT_TO_IPV6, mss=1400)]
+        bed.wait_replicated(4 * mirrored)
+        reload(bed.first, f'{{ address = "{VIP}/24"; interface = "eth0"; group = "all"; }},', "")
+        for link in closed:
+            link.wait_reset()
+        assert len({bed.wait_logged(link)["cause"] for link in closed}) == 1
+        kept.exchange()
+        bed.open(ipv6=True).exchange()
+        wait_until(lambda: "the same `group`" in bed.first.ask("show problems"), what="the advice")
+
+
+def test_an_upgrade_resets_the_connections_of_a_removed_listener(tmp_path):
+    with Bed(tmp_path) as bed:
+        renamed, removed = bed.open(), bed.open(PORT_TO_IPV6, mss=1400)
+        bed.wait_mirrored(renamed, removed)
+        reload(bed.first, 'name = "tcp"', 'name = "new"')
+        reload(bed.first, '"to6"; mode = "tcp"; bind = ["*:7006"]', '"other"; mode = "tcp"; bind = ["*:7007"]')
+        removed.exchange()
+        bed.first.upgrade()
+        removed.wait_reset()
+        bed.first.wait_line(f"reset the connection of {removed.name}: this node has no listener to6")
+        renamed.exchange()
+        assert {name: row["fe"] for name, row in bed.first.sessions().items()} == {renamed.name: "new"}
+        wait_until(lambda: bed.first.entries() == 1, what="the removal of the entry")
 
 
 def test_a_new_idle_timeout_applies(tmp_path):

@@ -114,7 +114,8 @@ static void check_role(struct cluster *cl, enum cluster_role role, char logged[3
 	if (a.text[0])
 		log_warning("cluster",
 			"digest differs: the configurations of the %s are not equal: %s; make "
-			"listeners, backends and cluster.vips the same on all of them",
+			"listeners, backends, cluster.vips, cluster.profile and cluster.quorum the "
+			"same on all of them",
 			nodes, a.text);
 	else
 		log_notice("cluster", "the configurations of the %s %s", nodes,

@@ -4,6 +4,7 @@
 #include "ctl/cluster/files.h"
 #include "net/local_addr.h"
 #include "paths/paths.h"
+#include "vipaddr/vipaddr.h"
 
 #include <getopt.h>
 #include <limits.h>
@@ -86,6 +87,44 @@ static bool add_own_address(const struct request *q, struct token *t)
 	return true;
 }
 
+/* Returns why an address cannot be a VIP, or NULL. Another program may hold a usable one now. */
+static const char *unfit_vip(const struct addr_prefix *vip, const char *own_text)
+{
+	unsigned size = vip->addr.family == AF_INET ? 32 : 128, ones = 0;
+	struct addr own, gateway;
+	struct vipaddr_ip ip;
+
+	for (unsigned i = vip->bits; i < size; i++)
+		ones += vip->addr.ip[i / 8] >> (7 - i % 8) & 1;
+	if (vip->bits < size - 1 && (ones == 0 || (size == 32 && ones == size - vip->bits)))
+		return ones ? "the broadcast address" : "the network address";
+	if ((own_text && addr_parse_ip(own_text, &own) && addr_ip_eq(&own, &vip->addr)) ||
+		(addr_source_for(
+			 &(struct addr_prefix){vip->addr, (uint8_t)(vip->bits % size)}, &own) &&
+			addr_ip_eq(&own, &vip->addr)))
+		return "this machine's own address";
+	if (vipaddr_gateway(size == 128, 0, &ip, &(uint32_t){0}) < 0)
+		return NULL;
+	gateway = addr_from_ipv6(ip.bytes, 0);
+	return addr_ip_eq(&gateway, &vip->addr) ? "the default gateway" : NULL;
+}
+
+static bool check_vips(const struct request *q)
+{
+	const char *p = q->options.fields[TOKEN_VIPS], *why;
+	char text[ADDR_TEXT_MAX], bits[4];
+	struct addr_prefix vip;
+
+	for (int n; sscanf(p, " %63[^/]/%3s%n", text, bits, &n) == 2; p += n) {
+		vip.bits = (uint8_t)strtoul(bits, NULL, 10);
+		if (!addr_parse_ip(text, &vip.addr) || !(why = unfit_vip(&vip, q->address)))
+			continue;
+		fprintf(stderr, "aegisctl: --vip %s is %s; choose an unused address\n", text, why);
+		return false;
+	}
+	return true;
+}
+
 /* Skips the roles whose VIPs or keys this machine does not have. */
 static void print_tokens(const struct token *all)
 {
@@ -133,7 +172,7 @@ static int run_init(const struct request *q)
 			path);
 		return EXIT_FAILURE;
 	}
-	if (!add_own_address(q, &all))
+	if (!check_vips(q) || !add_own_address(q, &all))
 		return EXIT_FAILURE;
 	seal_ring_generate(all.fields[TOKEN_KEYS]);
 	seal_ring_generate(all.fields[TOKEN_TLS_KEYS]);
@@ -151,7 +190,7 @@ static int run_token(const struct request *q)
 {
 	struct token all = {0};
 
-	if (!cluster_files_read(q->dir, &all))
+	if (!check_vips(q) || !cluster_files_read(q->dir, &all))
 		return EXIT_FAILURE;
 	if (q->options.fields[TOKEN_VIPS][0])
 		memcpy(all.fields[TOKEN_VIPS], q->options.fields[TOKEN_VIPS], TOKEN_FIELD_SIZE);
@@ -159,6 +198,18 @@ static int run_token(const struct request *q)
 		return EXIT_FAILURE;
 	print_tokens(&all);
 	return EXIT_SUCCESS;
+}
+
+/* Removes the command and the comment that print_tokens() puts around a token. */
+static const char *token_in(char *line)
+{
+	char *comment = strchr(line, '#');
+	int n = 0;
+
+	if (comment)
+		memset(comment, ' ', strcspn(comment, "\n"));
+	sscanf(line, " aegisctl cluster join%n", &n);
+	return line + n;
 }
 
 static int run_join(const struct request *q, const char *text)
@@ -170,7 +221,7 @@ static int run_join(const struct request *q, const char *text)
 	if (strcmp(text, "-") == 0 && textfile_read("-", TOKEN_TEXT_SIZE,
 					      TEXTFILE_STREAM | TEXTFILE_NORMALIZE, &input) != 0)
 		return refuse(EXIT_FAILURE, "cannot read a token from standard input");
-	error = token_decode(input.text ? input.text : text, &t);
+	error = token_decode(input.text ? token_in(input.text) : text, &t);
 	textfile_release(&input);
 	if (error)
 		return refuse(EXIT_FAILURE, error);

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from harness.actors import AEGISCTL, AEGISLB
-from harness.lab import wait_until
+from harness.lab import inside, ip_batch, wait_until
 from harness.labs.acme_lab import Pebble
 from harness.labs.installed_lab import TOP, installed_machines, join_tokens
 from harness.town import VIP
@@ -85,6 +85,27 @@ def test_a_damaged_token_is_refused_and_not_echoed(tmp_path):
     wrapped = f" {token[:80]}\r\n{token[80:]}\r\n"
     assert cluster("join", "--dir", tmp_path / "b", "-", stdin=wrapped).returncode == 0
     assert contents(tmp_path / "b") == contents(tmp_path / "a")
+
+
+def test_join_reads_one_printed_line(tmp_path):
+    printed = cluster("init", "--dir", tmp_path / "a", "--address", "127.0.0.1").stdout
+    lines = [line + "\n" for line in printed.splitlines() if line.startswith("aegisctl cluster join")]
+    assert cluster("join", "--dir", tmp_path / "b", "-", stdin="".join(lines)).returncode == 1
+    assert cluster("join", "--dir", tmp_path / "b", "-", stdin=lines[-1]).returncode == 0
+    assert contents(tmp_path / "b") == contents(tmp_path / "a")
+
+
+def test_an_unusable_vip_is_refused_before_anything_is_written(towns, tmp_path):
+    with inside(towns.make(1).machine("lb-01")):
+        ip_batch("route replace default via 10.10.10.1", "address add 10.10.10.100/24 dev eth0")
+        for vip, message in [("10.10.10.10/24", "own address"), ("10.10.10.10/32", "own address"),
+                             ("2001:db8:10::10/64", "own address"), ("10.10.10.0/24", "network address"),
+                             ("2001:db8:10::/64", "network address"), ("10.10.10.255/24", "broadcast address"),
+                             ("10.10.10.1/24", "default gateway")]:
+            result = cluster("init", "--dir", tmp_path / "etc", "--vip", "10.10.10.101/24", "--vip", vip)
+            assert result.returncode == 1 and message in result.stderr and not (tmp_path / "etc").exists(), vip
+        # keepalived may still hold the VIP.
+        assert cluster("init", "--dir", tmp_path / "etc", "--vip", "10.10.10.100/24").returncode == 0
 
 
 @pytest.mark.parametrize("words, message", [

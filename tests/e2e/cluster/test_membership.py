@@ -390,7 +390,7 @@ def test_unequal_configurations_are_told_and_equal_ones_too(town):
     first, second = town.nodes["lb-01"], town.nodes["lb-02"]
     first.start(http=HTTP)
     second.start(servers='{ name = "other"; address = "10.10.10.105:443"; }')
-    first.wait_line("digest differs: the configurations of the balancers are not equal: lb-01 has .*lb-02 has")
+    first.wait_line("digest differs: the configurations of the balancers are not equal: lb-01 has .*lb-02 has.*cluster.profile")
     wait_until(lambda: any("digest differs" in w for w in first.cluster()["warnings"]), what="the warning")
     wait_until(lambda: metric(first, "aegislb_cluster_config_digest_differs") == 1, what="the metric")
     second.end()

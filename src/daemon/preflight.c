@@ -2,6 +2,7 @@
 
 #include "daemon/preflight.h"
 
+#include "control/mirror/host.h"
 #include "daemon/privilege.h"
 #include "daemon/readable.h"
 #include "paths/paths.h"
@@ -140,6 +141,13 @@ static bool changes_identity(const struct config *c)
 	return group ? group->gr_gid != getgid() : user && user->pw_gid != getgid();
 }
 
+static bool may_mirror(void)
+{
+	return has_capability(CAP_NET_ADMIN) && has_capability(CAP_NET_RAW) &&
+	       (has_capability(CAP_SYS_ADMIN) ||
+		       (has_capability(CAP_BPF) && has_capability(CAP_PERFMON)));
+}
+
 static void check_privileges(const struct config *c)
 {
 	if (geteuid() != 0 && changes_identity(c))
@@ -151,6 +159,11 @@ static void check_privileges(const struct config *c)
 			"bind: port %u needs root or CAP_NET_BIND_SERVICE; starting as this user "
 			"will fail",
 			lowest_port(c));
+	if (mirror_is_wanted(c) && !may_mirror())
+		report(c, NULL,
+			"mirror: needs CAP_BPF, CAP_PERFMON, CAP_NET_ADMIN and CAP_NET_RAW; as "
+			"this "
+			"user, connections will not be mirrored");
 	if (c->anycast.n_addresses > 0 && !has_capability(CAP_NET_ADMIN))
 		report(c, NULL, "anycast: needs CAP_NET_ADMIN; starting as this user will fail");
 	if (c->cluster.n_vips > 0 &&

@@ -361,15 +361,19 @@ static bool diagnose_http(
 	return diagnose_action(cmd, d, &l->routes[route]) || served;
 }
 
+static bool is_plain_tcp(const struct config_listener *l)
+{
+	return l->mode == MODE_TCP && !l->tls;
+}
+
 static bool has_only_plain_tcp(const struct config *c)
 {
 	for (size_t i = 0; i < c->n_listeners; i++)
-		if (c->listeners[i].mode != MODE_TCP || c->listeners[i].tls)
+		if (!is_plain_tcp(&c->listeners[i]))
 			return false;
 	return true;
 }
 
-/* Plain TCP has no host name, so the listener serves only its own name. */
 static bool diagnose_tcp(struct command *cmd, struct diagnosis *d, const struct config_listener *l)
 {
 	if (l->default_backend < 0) {
@@ -378,7 +382,7 @@ static bool diagnose_tcp(struct command *cmd, struct diagnosis *d, const struct 
 		textbuf_str(cmd->out, "  default_backend: TCP mode forwards every connection\n");
 		diagnose_backend(cmd, d, (unsigned)l->default_backend);
 	}
-	return strcmp(l->name, d->sent) == 0;
+	return true;
 }
 
 /* Returns whether a route with `alpn` matches the name. */
@@ -413,7 +417,7 @@ static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t i
 			l->n_allow, l->n_deny);
 	if (l->mode == MODE_HTTP)
 		return diagnose_http(cmd, d, l, index);
-	if (l->mode == MODE_TCP && !l->tls)
+	if (is_plain_tcp(l))
 		return diagnose_tcp(cmd, d, l);
 	if (l->non_tls_backend >= 0) {
 		textbuf_str(cmd->out, "  non_tls_backend: for clients that do not start TLS\n");
@@ -602,21 +606,36 @@ static void write_findings(struct command *cmd, const struct diagnosis *d)
 			d->n_others - OTHERS_SHOWN);
 }
 
+/* Returns whether anything serves the name. Plain TCP has no host names, so such a listener is
+ * selected by its own name, or if there is no other kind. */
+static bool diagnose_name(struct command *cmd, struct diagnosis *d)
+{
+	const struct config *c = deps_of(cmd)->process->config;
+	bool served = false, shows_tcp = has_only_plain_tcp(c);
+
+	for (size_t i = 0; i < c->n_listeners; i++)
+		if (is_plain_tcp(&c->listeners[i]) &&
+			strcasecmp(c->listeners[i].name, d->sent) == 0)
+			return diagnose_listener(cmd, d, i);
+	for (size_t i = 0; i < c->n_listeners; i++)
+		if (shows_tcp || !is_plain_tcp(&c->listeners[i]))
+			served |= diagnose_listener(cmd, d, i);
+	return diagnose_nodes(cmd, d) || served || shows_tcp;
+}
+
 static bool diagnose_more(struct command *cmd)
 {
 	struct diagnosis *d = cmd->state;
 	const struct config *conf = deps_of(cmd)->process->config;
-	unsigned takers = 0;
+	bool served;
 
 	textbuf_str(cmd->out, "name ");
 	textbuf_log_word(cmd->out, span_str(d->sent));
 	textbuf_char(cmd->out, '\n');
 	diagnose_vips(cmd, d);
-	for (size_t i = 0; i < conf->n_listeners; i++)
-		takers += diagnose_listener(cmd, d, i);
-	takers += diagnose_nodes(cmd, d);
+	served = diagnose_name(cmd, d);
 	problems_each(deps_of(cmd)->problems, &(struct problems){.visit = on_problem, .arg = d});
-	if (takers == 0 && !d->is_named && !has_only_plain_tcp(conf))
+	if (!served && !d->is_named)
 		textbuf_fmt(finding(d),
 			"no listener has a route for it: add it to a route in %s, then `reload`\n",
 			conf->file);

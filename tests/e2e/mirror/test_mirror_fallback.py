@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.actors import AEGISCTL
+from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import wait_until
 from harness.labs.mirror_lab import SERVER_PORT, Bed
 from harness.metric_names import documented, exposed
@@ -47,6 +47,14 @@ def test_without_the_packet_path_connections_stay_on_sockets(tmp_path, prefix, c
         wait_problem(node, "not mirrored (1 now)")
         assert cause in node.ask("show problems")
         assert node.cluster()["mirroring"]["on_sockets"]["unavailable"] == 1
+
+
+def test_the_check_warns_about_missing_privileges(tmp_path):
+    with Bed(tmp_path, start=False) as bed:
+        bed.first.write()
+        for prefix in (), ("setpriv", "--bounding-set=-bpf,-perfmon,-sys_admin"):
+            output = bed.run("lb-01", *prefix, AEGISLB, "-c", "-f", bed.first.conf, stderr=subprocess.STDOUT)
+            assert ("mirror: needs CAP_BPF" in output) == bool(prefix)
 
 
 def test_a_full_table_is_reported(tmp_path):

@@ -1,6 +1,7 @@
 """Real OpenSSH, PostgreSQL and Redis sessions through TCP mode survive a reload and an upgrade."""
 
 import contextlib
+import re
 
 import pytest
 
@@ -18,6 +19,11 @@ CONFIG = config([
 def bed(authority, tmp_path):
     with running(authority, tmp_path, CONFIG) as bed:
         yield bed
+
+
+def test_diagnose_takes_either_a_host_or_a_tcp_listener(bed):
+    for name, listeners in ("tcp", ["tcp"]), ("example.org", ["tls", "shared"]):
+        assert re.findall(r"^listener (\w+):", bed.balancer.ask(f"diagnose {name}"), re.M) == listeners
 
 
 def check_sessions_survive(bed, query, *commands):

@@ -3,7 +3,7 @@
 #ifndef CONTROL_CLUSTER_KINDS_H
 #define CONTROL_CLUSTER_KINDS_H
 
-/* Record keys (u16). A node can publish 256 records, and uses at most 241. Data that may outgrow
+/* Record keys (u16). A node can publish 256 records, and uses at most 243. Data that may outgrow
  * a record belongs in the body of a document (gossip/document.h), which takes only one. */
 enum cluster_record {
 	CLUSTER_RECORD_NODE = 1,    /* key ids and configuration digest */

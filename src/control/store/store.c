@@ -91,7 +91,9 @@ int store_write_now(const char *dir, const char *name, const char *text)
 	if (snprintf(path, sizeof(path), "%s/%s", dir, name) >= (int)sizeof(path) ||
 		snprintf(temporary, sizeof(temporary), "%s.new", path) >= (int)sizeof(temporary))
 		return ENAMETOOLONG;
-	unlink(temporary); /* another user may own the directory, and have put a link there */
+	/* Another user may own the directory, and have put a link there. */
+	if (unlink(temporary) < 0 && errno != ENOENT)
+		return errno;
 	fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return errno;

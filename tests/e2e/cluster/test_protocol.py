@@ -111,7 +111,7 @@ def test_it_joins_and_reads_what_a_node_says_of_itself(town, join):
     member = next(m for m in node.cluster()["members"] if m["name"] == "stranger")
     assert (member["address"], member["role"], member["version"]) == (f"{STRANGER}:7946", "backend", "stranger")
     said = fields(s.record("lb-01", NODE))
-    assert said[1].hex() == node.cluster()["members"][0]["config_digest"]
+    assert said[1][:8].hex() == node.cluster()["members"][0]["config_digest"]
     assert said[3] == said[4] == bytes.fromhex(town.keys.split()[0])
 
     def is_claimed():

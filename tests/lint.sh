@@ -26,6 +26,13 @@ clang_tidy() {
 		${CPPFLAGS:-} -fno-caret-diagnostics -Xclang -analyzer-config -Xclang max-nodes=10000
 }
 
+bpf_program=src/runtime/mirror/program.bpf.c
+
+run_cppcheck() {
+	cppcheck -j "$(nproc)" --quiet --error-exitcode=1 --inline-suppr --std=c11 --enable=warning,portability \
+		--suppress=missingIncludeSystem -Ilib -Isrc "$@"
+}
+
 # Debian's Node.js modules are also needed by a Node.js from elsewhere, which does not search their folder.
 export NODE_PATH=/usr/share/nodejs
 
@@ -50,10 +57,7 @@ run() {
 		files -path 'src/*.html' |
 			xargs tidy -quiet -errors --gnu-emacs yes --drop-empty-elements no --warn-proprietary-attributes no
 		;;
-	cppcheck)
-		cppcheck -j "$(nproc)" --quiet --error-exitcode=1 --inline-suppr --std=c11 --enable=warning,portability \
-			--suppress=missingIncludeSystem -Ilib -Isrc lib src
-		;;
+	cppcheck) run_cppcheck -i $bpf_program lib src && run_cppcheck '-DSEC(name)=' '-D__uint(name,value)=int name' $bpf_program ;;
 	clang-tidy) clang_tidy ;;
 	*)
 		echo "lint: unknown linter '$1'; expected one of: $linters" >&2

@@ -34,7 +34,7 @@ static void set_confirmed(struct replica *r, struct record *rec, uint32_t confir
 static uint32_t audience(const struct replica *r, const struct record *rec)
 {
 	if (rec->role == RECORD_ENDED)
-		return rec->holders;
+		return rec->holders & r->takers;
 	if (rec->role == RECORD_COPY || rec->role == RECORD_ORPHAN || rec->is_over)
 		return 0;
 	return r->hooks->place(r->arg, rec->slot) == REPLICA_LOCAL ? 0 : r->takers;
@@ -63,10 +63,9 @@ bool replica_set_peer(struct replica *r, const struct replica_peer *peer)
 
 		if (has_restarted && rec->role == RECORD_COPY && rec->origin == bit)
 			rec->role = RECORD_ORPHAN;
-		if (has_restarted || !r->peers[i].takes_copies) {
-			rec->holders &= ~bit;
+		/* It stays a holder: its new process may have had an update before this call. */
+		if (has_restarted || !r->peers[i].takes_copies)
 			set_confirmed(r, rec, rec->confirmed & ~bit);
-		}
 		record_set_pending(r, rec, with(rec->pending, bit, audience(r, rec) & bit));
 	}
 	return true;

@@ -294,7 +294,8 @@ struct replica_counts replica_count(const struct replica *r)
 
 	list_for_each (it, &r->all) {
 		const struct record *rec = container_of(it, struct record, in_all);
-		uint32_t refusing = rec->holders & r->live & ~(rec->confirmed | rec->pending);
+		uint32_t refusing =
+			rec->holders & r->live & r->takers & ~(rec->confirmed | rec->pending);
 
 		n.copies += rec->role != RECORD_OWNED && rec->role != RECORD_ENDED;
 		if (rec->role != RECORD_OWNED)

@@ -92,9 +92,7 @@ int store_write_now(const char *dir, const char *name, const char *text)
 		snprintf(temporary, sizeof(temporary), "%s.new", path) >= (int)sizeof(temporary))
 		return ENAMETOOLONG;
 	/* Another user may own the directory, and have put a link there. */
-	if (unlink(temporary) < 0 && errno != ENOENT)
-		return errno;
-	fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return errno;
 	result = write_whole(fd, text, strlen(text)) < 0 ? errno : 0;

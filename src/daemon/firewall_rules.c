@@ -84,7 +84,7 @@ static void append_cluster(struct builder *b, struct firewall_networks *set)
 {
 	const struct config *c = b->config;
 
-	for (size_t i = 0; i < c->firewall.n_members; i++)
+	for (size_t i = 0; c->firewall.members && i < c->firewall.n_members; i++)
 		append(b, set, c->firewall.members[i]);
 	for (size_t i = 0; i < c->cluster.n_peers; i++)
 		append_host(b, set, &c->cluster.peers[i]);

@@ -19,7 +19,7 @@ Test(mirror_message, an_update_carries_everything_but_the_members_of_one_host)
 	struct mirror_slot expected = {.state = MIRROR_JOINED, .has_timestamps = 1};
 	uint8_t bytes[MIRROR_MESSAGE_MAX];
 
-	for (uint8_t i = 0; i < MIRROR_SIDES; i++) {
+	for (uint8_t i = 0; i < (uint8_t)MIRROR_SIDES; i++) {
 		struct mirror_end *e = &expected.end[i];
 
 		e->tuple = (struct mirror_tuple){{1, 2, 3, i}, {4, 5, 6, i}, 7, 8};

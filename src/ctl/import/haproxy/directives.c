@@ -100,7 +100,8 @@ static const struct rule {
 		NULL, IMPORT_TRANSLATED, ""},
 	{"option", HAP_CHECK_OPTIONS "|allbackups", IMPORT_UNNECESSARY, UNUSED},
 	{"balance|retries|cookie|default-server|default_backend|http-check|tcp-check|http-reuse|"
-	 "errorfile|monitor-uri|monitor|maxconn|retry-on|unique-id-header|clitcpka-*|srvtcpka-*",
+	 "errorfile|errorfiles|errorloc*|"
+	 "monitor-uri|monitor|maxconn|retry-on|unique-id-header|clitcpka-*|srvtcpka-*",
 		NULL, IMPORT_UNNECESSARY, UNUSED},
 	{"http-request|http-response|http-after-response|redirect|use_backend|tcp-request|server|"
 	 "server-template|stats-http-request",

@@ -77,17 +77,65 @@ static bool is_stock_page(struct haproxy *h, const struct hap_line *line)
 	return false;
 }
 
-/* Returns the errorfile line of the section, or else of the frontend. NULL means a stock page. */
+/* Returns the errorfile line that an `errorfiles` line imports for the status, or NULL. */
+static struct hap_line *imported_page(struct haproxy *h, struct hap_line *line, long status)
+{
+	const struct hap_section *s = hap_section(h, HAP_OTHER, line->w[1]);
+	const char *code = arena_printf(h->a, "%ld", status);
+
+	line->used = true;
+	hap_take_rest(line, 0);
+	if (!s || !hap_is(s->head, "http-errors"))
+		hap_differs(h, line, "found no http-errors section with this name");
+	else if (line->n == 2 || hap_flag(line, 2, code))
+		return hap_peek(h, s, arena_printf(h->a, "errorfile %s", code));
+	return NULL;
+}
+
+/* Returns the last errorfile or errorloc line for the status in a section or its defaults. */
+static struct hap_line *page_of(struct haproxy *h, const struct hap_section *s, long status)
+{
+	struct hap_line *page = NULL, *imported;
+
+	for (; s && !page; s = s->defaults)
+		for (struct hap_line *line = s->first; line; line = line->next) {
+			hap_spend(h, 1);
+			if (hap_is(line, "errorfiles") &&
+				(imported = imported_page(h, line, status)))
+				page = imported;
+			else if (hap_among(line->w[0],
+					 "errorfile|errorloc|errorloc302|errorloc303") &&
+				 hap_integer(line->w[1]) == status)
+				page = line;
+		}
+	return page;
+}
+
+/* Copies the response of an errorfile or errorloc line into the route. */
+static bool read_page(struct haproxy *h, const struct hap_line *line, struct conf *route)
+{
+	struct conf *respond = conf_group(route, "respond");
+
+	if (hap_is(line, "errorfile"))
+		return read_error_file(h, line, line->w[2], respond, route);
+	conf_int(respond, "status", hap_is(line, "errorloc303") ? 303 : 302);
+	conf_string(respond, "body", "");
+	if (!copy_header(h, "Cache-Control: no-cache", respond, route) ||
+		!copy_header(h, arena_printf(h->a, "Location: %s", line->w[2]), respond, route))
+		hap_differs(h, line, "cannot redirect to this URL");
+	return true;
+}
+
+/* Returns the page of the section, or else of the frontend. NULL means a stock page. */
 static const struct hap_line *custom_page(
 	struct hap_listener *l, const struct hap_section *s, long status)
 {
-	const char *words = arena_printf(l->h->a, "errorfile %ld", status);
-	const struct hap_line *line =
-		hap_find(l->h, hap_peek(l->h, s, words) ? s : l->frontend, words);
+	struct hap_line *line = page_of(l->h, s, status);
 
-	if (line)
-		hap_word(line, 2);
-	return line && !is_stock_page(l->h, line) ? line : NULL;
+	if (!line && !(line = page_of(l->h, l->frontend, status)))
+		return NULL;
+	line->used = line->taken[0] = line->taken[1] = line->taken[2] = true;
+	return hap_is(line, "errorfile") && is_stock_page(l->h, line) ? NULL : line;
 }
 
 void hap_respond_error(
@@ -98,7 +146,7 @@ void hap_respond_error(
 
 	conf_int(respond, "status", status);
 	if (page)
-		read_error_file(l->h, page, page->w[2], respond, route);
+		read_page(l->h, page, route);
 }
 
 void hap_add_page(struct conf *to, long status, struct conf *route)
@@ -128,8 +176,7 @@ void hap_error_pages(struct hap_listener *l, struct conf *route, const struct ha
 		if (line && i < 2)
 			hap_note(l->h, line,
 				"a malformed or incomplete request gets aegislb's own page");
-		else if (line &&
-			 read_error_file(l->h, line, line->w[2], conf_group(page, "respond"), page))
+		else if (line && read_page(l->h, line, page))
 			hap_add_page(route, statuses[i], page);
 	}
 }

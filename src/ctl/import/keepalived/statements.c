@@ -93,6 +93,36 @@ static const struct leftover {
 		"only concerns VRRP, which the cluster protocol replaces"},
 };
 
+/* keepalived's own keywords, apart from the leftovers: at the top level, and in vrrp_* blocks. */
+static const char top_keywords[] =
+	" SSL bfd_instance child_wait_time global_defs instance interface_up_down_delays "
+	"linkbeat_interfaces linkbeat_use_polling namespace_with_ipsets net_namespace "
+	"net_namespace_ipvs static_ipaddress static_routes static_rules track_file track_group "
+	"use_pid_dir vrrp_instance vrrp_track_file vrrp_track_process vrrp_script vrrp_sync_group "
+	"virtual_server virtual_server_group ";
+static const char vrrp_keywords[] =
+	" use_vmac use_vmac_addr vmac_xmit_base use_ipvlan unicast_fault_no_peer vrf mcast_dst_ip "
+	"old_unicast_checksum track_src_ip no_virtual_ipaddress linkbeat_use_polling no_accept "
+	"v3_checksum_as_v2 strict_mode down_timer_adverts timer_expired_backup vmac_garp_intvl "
+	"thread_timer_expired owner_ignore_adverts kernel_rx_buf_size global_tracking "
+	"sync_group_tracking_weight script interval timeout weight rise fall track_file track_bfd "
+	"virtual_routes virtual_rules auth_hmac ";
+
+/* Tests whether keepalived only logs "Unknown keyword" for a statement. It reads the lines of an
+ * unknown block as if they were outside, and the closing brace ends any enclosing block. */
+static bool is_ignored(const node *n, bool is_top)
+{
+	if (strpbrk(n->w[0], "@$~") || strncmp(n->w[0], "include", 7) == 0)
+		return false;
+	if (!is_top)
+		return !n->first && !ka_among(n->w[0], vrrp_keywords) &&
+		       ka_among(n->parent->w[0], " vrrp_instance vrrp_script vrrp_sync_group ");
+	EACH (child, n)
+		if (!is_ignored(child, true))
+			return false;
+	return !ka_among(n->w[0], top_keywords);
+}
+
 static void report_statement(struct keepalived *k, node *n)
 {
 	for (size_t i = 0; i < sizeof(leftovers) / sizeof(leftovers[0]); i++) {
@@ -106,9 +136,8 @@ static void report_statement(struct keepalived *k, node *n)
 	}
 	if (n->parent->parent && strcmp(n->parent->w[0], "global_defs") == 0)
 		ka_report(k, IMPORT_UNNECESSARY, n, "only tunes keepalived, or is unknown to it");
-	else if (!n->parent->parent && !n->first && !strpbrk(n->w[0], "_@$~") &&
-		 !ka_among(n->w[0], " instance include "))
-		ka_report(k, IMPORT_NOTE, n, "not a keyword, so keepalived ignores this line too");
+	else if (is_ignored(n, !n->parent->parent))
+		ka_report(k, IMPORT_NOTE, n, "not a keyword here, so keepalived ignores it too");
 	else
 		ka_report(k, IMPORT_DIFFERS, n, "unknown or not supported");
 }

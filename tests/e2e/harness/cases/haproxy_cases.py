@@ -251,6 +251,23 @@ CASES: dict[str, tuple[str, dict[str, str | int]]] = {
         http-request deny if { sc_http_req_rate(0) gt 1 }
         default_backend a""",
         {"GET http://h/1": "a", "GET http://h/2": 503}),
+    "errorfiles_and_errorloc": (
+        """http-errors site
+        errorfile 403 @dir/sorry.http
+        errorfile 429 @dir/sorry.http
+        """ + WEB + """
+        errorloc 403 /overridden
+        errorfiles site 403
+        errorloc303 404 /missing
+        errorloc 503 http://status.test/
+        http-request deny if { path /1 }
+        http-request deny deny_status 429 if { path /2 }
+        http-request deny deny_status 404 if { path /3 }
+        use_backend down if { path /4 }
+        backend down
+        server a @a disabled""",
+        {"GET http://h/1": 503, "GET http://h/2": 429, "GET http://h/3": 303, "GET http://h/4": 302,
+         "GET http://h/5": 302}),
     "maps": (
         WEB + """
         use_backend %[req.hdr(host),lower,map(@dir/hosts.map,c)]

@@ -162,6 +162,10 @@ Test(import_haproxy, options_are_translated_or_reported)
 Test(import_haproxy, addresses_and_old_syntax)
 {
 	static const struct example examples[] = {
+		{WEB "errorloc302 503 /later", 0, "value = \"/later\";", ""},
+		{WEB "errorloc 503 /{x}", 1, "", "in:6: differs"},
+		{WEB "errorfiles missing", 1, "",
+			"in:6: differs: errorfiles: found no http-errors"},
 		{WEB "bind :::80 v4v6", 0, "[\"*:80\"]", ""},
 		{WEB "bind :::80 v6only", 0, "[\"*:80\"]", ""},
 		{WEB "bind :::81 v6only", 1, "", "in:6: differs"},

@@ -14,7 +14,7 @@ from harness.labs.monitoring_lab import ctl, exchange, request, start
 
 @pytest.fixture
 def node(site):
-    node = start(site, prefix=("unshare", "--pid", "--fork", "--kill-child"), graceful_stop="500ms")
+    node = start(site, prefix=("unshare", "--pid", "--fork", "--mount-proc", "--kill-child"), graceful_stop="500ms")
     node.init = int(Path(f"/proc/{node.pid}/task/{node.pid}/children").read_text())
     yield node
     node.kill()

@@ -24,6 +24,7 @@ GIB, SHORT_CONNECTIONS, IDLE_CONNECTIONS, BATCH = 1 << 30, 8000, 5000, 250
 BULK = f"hello=517,first={GIB},rounds=1,message={GIB},answer=1"
 SHORT = "hello=517,first=1024"
 DIRECT, HAPROXY, SOCKETS, MIRROR = "direct", "haproxy, splicing", "aegislb, mirror off", "aegislb, mirror on"
+ROUTED = "plain IP forwarding"
 CORES = sorted(os.sched_getaffinity(0))
 NO_RESETS = "table inet t { chain c { type filter hook output priority 0; tcp flags rst drop; }; }"
 HAPROXY_CONF = """
@@ -95,6 +96,15 @@ class Bench:
         """Yields the address and the port to connect to, and the balancers' processes."""
         if variant == DIRECT:
             yield bed.server, self.lab.SERVER_PORT, []
+        elif variant == ROUTED:
+            ends = {"client": bed.server, "server": f"10.10.10.{bed.network.addresses['client']}"}
+            self.lab.sysctl(bed.machine("lb-01"), **{"ip_forward": 1, "conf/all/send_redirects": 0,
+                                                     "conf/eth0/send_redirects": 0})
+            for name, peer in ends.items():
+                bed.ip(name, f"route add {peer} via {bed.first.address}")
+            yield bed.server, self.lab.SERVER_PORT, []
+            for name, peer in ends.items():
+                bed.ip(name, f"route del {peer}")
         elif variant == HAPROXY:
             (self.folder / "haproxy.cfg").write_text(HAPROXY_CONF)
             with self.spawn(bed, "lb-01", CORES, "haproxy", "-db", "-f", "haproxy.cfg") as haproxy:
@@ -128,7 +138,7 @@ class Bench:
 
     def added_cpu(self, exchange: str, connections: int, rounds: int) -> dict[str, list[float]]:
         """Returns each round's CPU seconds: the total for DIRECT, and the difference from it for the others."""
-        variants = [DIRECT, HAPROXY, SOCKETS, MIRROR]
+        variants = [DIRECT, ROUTED, HAPROXY, SOCKETS, MIRROR]
         samples: dict[str, list[float]] = {variant: [] for variant in variants}
         with self.bed(1) as bed:
             bed.listener.close()

@@ -16,9 +16,14 @@ const char *config_read_url_path(
 
 	if (!text)
 		return NULL;
+	if (!http_is_all(span_str(text), HTTP_BYTE_TARGET)) {
+		config_error_why(
+			r, s, "spaces and special characters must be encoded as %XX", expected);
+		return NULL;
+	}
 	if (raw_prefix)
 		text = arena_printf(r->scratch, "%sx", text);
-	if (http_is_all(span_str(text), HTTP_BYTE_TARGET) && !strchr(text, '?'))
+	if (!strchr(text, '?'))
 		n = http_path_normalize(span_str(text), (uint8_t *)normal);
 	if (n < 0) {
 		config_error_found(r, s, expected);

@@ -175,6 +175,15 @@ Test(config_http, path_is_one)
 		"\"/health\", without query, \"..\" and \"//\"");
 }
 
+Test(config_http, path_with_unencoded_characters_says_to_encode_them)
+{
+	expect_errors("{ path = \"/a b\"; " REDIRECT ",\n{ path = \"/caf%C3%A9\"; " REDIRECT,
+		"t.conf:1: listeners[0].routes[0].path: found \"/a b\": spaces and special "
+		"characters "
+		"must be encoded as %XX; expected a path such as \"/health\", without query, "
+		"\"..\" and \"//\"");
+}
+
 Test(config_http, path_that_was_refused_is_not_in_the_way)
 {
 	expect_errors("{ path = \"x\"; " REDIRECT ",\n{ path = 5; " REDIRECT ",\n{" REDIRECT

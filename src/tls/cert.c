@@ -37,8 +37,12 @@ static bool refuse(char why[CERT_WHY_MAX], const char *text)
 
 static bool refuse_openssl(char why[CERT_WHY_MAX], const char *what)
 {
-	const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+	unsigned long error = ERR_peek_last_error();
+	const char *reason = ERR_reason_error_string(error);
 
+	/* OpenSSL also reads over a key while it looks for certificates, so `what` may be wrong. */
+	if (ERR_GET_LIB(error) == ERR_LIB_PEM && ERR_GET_REASON(error) == PEM_R_BAD_END_LINE)
+		return refuse(why, "a PEM block has no valid END line (is the file truncated?)");
 	snprintf(why, CERT_WHY_MAX, "%s: %s", what, reason ? reason : "unknown OpenSSL error");
 	return false;
 }

@@ -246,8 +246,7 @@ static const struct pem_file *find_known(
 {
 	const struct pem_file *known = find_before(l->known, f->path, &l->next_previous);
 
-	if (!known || known->is_broken || known->cert->is_fallback != is_fallback ||
-		access(f->path, R_OK) < 0 ||
+	if (!known || known->cert->is_fallback != is_fallback || access(f->path, R_OK) < 0 ||
 		(known->cert->key_path && access(known->cert->key_path, R_OK) < 0))
 		return NULL;
 	return known;
@@ -263,7 +262,8 @@ static bool read_file(
 
 	for (unsigned i = 0; i < READS_MAX; i++) {
 		f->stamp = stamp_of(l->conf, f);
-		if (same && same->stamp == f->stamp) {
+		/* A broken file is read again, because each load must report all problems. */
+		if (same && !same->is_broken && same->stamp == f->stamp) {
 			keep_file(f, same);
 			return true;
 		}

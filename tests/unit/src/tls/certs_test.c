@@ -301,6 +301,31 @@ Test(certs, broken_pair_keeps_the_old_version_and_is_reported)
 	EVP_PKEY_free(other);
 }
 
+Test(certs, truncated_file_is_still_reported_when_another_one_changes)
+{
+	EVP_PKEY *key = ecdsa();
+	struct certs *first, *second, *third;
+	struct stat st;
+
+	put("a.pem", key, "DNS:a.example");
+	first = load(NULL);
+	cr_assert(first && stat(in_folder("a.pem"), &st) == 0);
+	cr_assert_eq(truncate(in_folder("a.pem"), st.st_size - 60), 0); /* within the key */
+	second = load(first);
+	cr_assert(second);
+	put("b.pem", key, "DNS:b.example");
+	said[0] = '\0';
+	third = load(second);
+	cr_assert(third);
+	cr_expect(strstr(said, "a.pem: a PEM block has no valid END line") && kept, "%s", said);
+	cr_expect_not(certs_are_stale(third));
+	cr_expect_str_eq(served(third, "a.example", NULL), "a.pem");
+	certs_drop(first);
+	certs_drop(second);
+	certs_drop(third);
+	EVP_PKEY_free(key);
+}
+
 /* If the file counted as broken, it would be skipped until its next renewal, two months later. */
 Test(certs, file_is_retried_after_running_out_of_descriptors)
 {

@@ -61,9 +61,16 @@ def test_what_one_node_let_through_is_refused_by_the_other(site):
 def test_a_node_that_starts_does_not_hold_the_past_against_anybody(site):
     nodes = Nodes(site, "cluster")
     assert [nodes.ask(8443, "a") for _ in range(10)] == ["200"] * 10
+    # Usage is published up to 150 ms late. A node that starts sooner is rightly charged for it.
+    assert nodes.passes_until_refused(8444, "a") < 10
     nodes.second.kill()
     nodes.start_second()
-    assert nodes.ask(8444, "a") == "200"
+
+    def is_charged(key):
+        return [nodes.ask(8443, key) for _ in range(10)] == ["200"] * 10 and nodes.passes_until_refused(8444, key) < 10
+    # All keys are in one record, so a charge shows that the total of "a" has arrived. "b" may fall into the baseline.
+    assert any(is_charged(key) for key in ("b", "c"))
+    assert [nodes.ask(8444, "a") for _ in range(10)] == ["200"] * 10
 
 
 def test_without_a_common_store_each_node_counts_by_itself(site):

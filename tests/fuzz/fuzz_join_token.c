@@ -18,7 +18,8 @@ static void check(const char *text)
 	if (token_decode(text, &t))
 		return;
 	BUG_ON(strpbrk(t.fields[TOKEN_PEERS], "\"\\\n$") ||
-		strpbrk(t.fields[TOKEN_VIPS], "\"\\\n$"));
+		strpbrk(t.fields[TOKEN_VIPS], "\"\\\n$") ||
+		strpbrk(t.fields[TOKEN_PROFILE], "\"\\\n$"));
 	BUG_ON(token_decode(token_encode(&t, encoded), &again));
 	for (int i = 0; i < TOKEN_FIELDS; i++)
 		BUG_ON(strcmp(t.fields[i], again.fields[i]) != 0);

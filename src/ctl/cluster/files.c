@@ -47,6 +47,8 @@ static const char *conf_text(const struct token *t, char buf[CONF_SIZE])
 
 	out = put_list(out, "peers", t->fields[TOKEN_PEERS]);
 	out = put_list(out, "vips", t->fields[TOKEN_VIPS]);
+	if (t->fields[TOKEN_PROFILE][0])
+		out += sprintf(out, "    profile  = \"%s\";\n", t->fields[TOKEN_PROFILE]);
 	sprintf(out, "    keys     = \"cluster.key\";\n%s};\n",
 		t->fields[TOKEN_TLS_KEYS][0] ? "    tls_keys = \"tls.key\";\n" : "");
 	return buf;
@@ -78,6 +80,16 @@ static void scan_list(const char *conf, const char *key, struct token *t, enum t
 	}
 }
 
+/* Finds the profile, which a user added, outside comments. */
+static void scan_profile(const char *p, char *ret)
+{
+	while (p && *p && sscanf(p, "profile %*[=:] \"%15[a-z]", ret) != 1)
+		if (*p == '#' || strncmp(p, "//", 2) == 0)
+			p = strchr(p, '\n');
+		else
+			p = strncmp(p, "/*", 2) == 0 ? strstr(p, "*/") : p + 1;
+}
+
 /* --- reading --- */
 
 bool cluster_files_read(const char *dir, struct token *ret)
@@ -98,10 +110,11 @@ bool cluster_files_read(const char *dir, struct token *ret)
 	}
 	scan_list(f.text, "\n    peers ", ret, TOKEN_PEERS);
 	scan_list(f.text, "\n    vips ", ret, TOKEN_VIPS);
+	scan_profile(f.text, ret->fields[TOKEN_PROFILE]);
 	if (strcmp(f.text, conf_text(ret, expected)) != 0)
 		fprintf(stderr,
-			"aegisctl: %s was edited, and a token has only addresses and keys. Repeat "
-			"the edits on the new node.\n",
+			"aegisctl: %s was edited, and a token has only addresses, keys and the "
+			"profile. Repeat other edits on the new node.\n",
 			path);
 	textfile_release(&f);
 	return true;

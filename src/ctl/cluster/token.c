@@ -43,7 +43,7 @@ const char *token_encode(const struct token *t, char buf[TOKEN_TEXT_SIZE])
 	uint8_t bytes[BYTES_MAX], hash[crypto_generichash_BYTES_MIN];
 	struct wire_writer w = wire_write(bytes, sizeof(bytes));
 
-	for (int i = 0; i < TOKEN_FIELDS; i++) {
+	for (int i = 0; i < TOKEN_FIELDS - !t->fields[TOKEN_PROFILE][0]; i++) {
 		wire_put_u16(&w, (uint16_t)strlen(t->fields[i]));
 		wire_put_bytes(&w, span_str(t->fields[i]));
 	}
@@ -59,6 +59,8 @@ static bool is_valid_field(enum token_field field, const char *text)
 	struct seal_ring *ring;
 	bool is_valid;
 
+	if (field == TOKEN_PROFILE)
+		return strlen(text) < 16 && !text[strspn(text, "abcdefghijklmnopqrstuvwxyz")];
 	if (!text[0])
 		return field == TOKEN_VIPS || field == TOKEN_TLS_KEYS;
 	if (field == TOKEN_KEYS || field == TOKEN_TLS_KEYS) {
@@ -97,7 +99,8 @@ const char *token_decode(const char *text, struct token *ret)
 		return damaged;
 	r = wire_read(span_of(bytes, n));
 	for (int i = 0; i < TOKEN_FIELDS; i++) {
-		struct span field = wire_bytes(&r, wire_u16(&r));
+		struct span field =
+			wire_bytes(&r, i == TOKEN_PROFILE && wire_left(&r) == 0 ? 0 : wire_u16(&r));
 
 		if (r.failed || field.n >= TOKEN_FIELD_SIZE)
 			return damaged;

@@ -2,7 +2,8 @@
  * keys, and is not encrypted.
  *
  * Format 1 is "aegislb1-" and then, in unpadded URL-safe base64, the fields below, each after its
- * 16-bit length, and the first 4 bytes of their BLAKE2b-128 hash. Call sodium_init() first. */
+ * 16-bit length, and the first 4 bytes of their BLAKE2b-128 hash. An empty profile is left out.
+ * Call sodium_init() first. */
 #ifndef CTL_CLUSTER_TOKEN_H
 #define CTL_CLUSTER_TOKEN_H
 
@@ -13,10 +14,11 @@ enum token_field {
 	TOKEN_VIPS,	/* likewise, with prefix lengths; "" for a backend node */
 	TOKEN_KEYS,	/* the text of cluster.key */
 	TOKEN_TLS_KEYS, /* the text of tls.key; "" for a balancer */
+	TOKEN_PROFILE,	/* cluster.profile, or "" */
 	TOKEN_FIELDS
 };
 
-enum { TOKEN_FIELD_SIZE = SEAL_FILE_MAX + 1, TOKEN_TEXT_SIZE = 6 * TOKEN_FIELD_SIZE };
+enum { TOKEN_FIELD_SIZE = SEAL_FILE_MAX + 1, TOKEN_TEXT_SIZE = 7 * TOKEN_FIELD_SIZE };
 
 struct token {
 	char fields[TOKEN_FIELDS][TOKEN_FIELD_SIZE];

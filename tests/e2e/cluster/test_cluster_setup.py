@@ -60,6 +60,23 @@ def test_a_balancer_keeps_no_tls_key_and_prints_only_its_own_token_again(tmp_pat
     assert "was edited" in cluster("token", "--dir", tmp_path, "--address", "127.0.0.1").stderr
 
 
+@pytest.mark.parametrize("edit, profile", [
+    ('    profile = "fast";\n', "fast"), ('# profile = "fast";\nquorum = "none"; profile:"slow"; ', "slow"),
+    ('// profile = "fast";\n/*\nprofile = "slow"; */\n', None)])
+def test_a_joined_node_gets_the_profile(tmp_path, edit, profile):
+    plain = init(tmp_path / "a")["backend"]
+    conf = tmp_path / "a/cluster.conf"
+    conf.write_text(conf.read_text().replace("};", edit + "};"))
+    token = join_tokens(cluster("token", "--dir", tmp_path / "a", "--address", "127.0.0.1").stdout)["backend"]
+    assert (token == plain) == (profile is None)
+    assert cluster("join", "--dir", tmp_path / "b", token).returncode == 0
+    again = cluster("token", "--dir", tmp_path / "b", "--address", "127.0.0.1")
+    assert (join_tokens(again.stdout)["backend"], again.stderr) == (token, "")
+    (tmp_path / "b/main.conf").write_text('listeners = (); backends = ();\n@include "cluster.conf"\n')
+    printed = subprocess.check_output([AEGISLB, "--print-config", "-f", tmp_path / "b/main.conf"], text=True)
+    assert re.search(f'profile += "{profile or "default"}"', printed), printed
+
+
 def test_no_file_is_overwritten(tmp_path):
     ours, theirs = init(tmp_path / "a"), init(tmp_path / "b")
     before = contents(tmp_path / "a")

@@ -59,9 +59,10 @@ static void add_node_commands(struct control *c, struct command_table *table)
 	commands_add_vip(table, &(struct vip_command_deps){.vip = c->vip});
 	commands_add_anycast(
 		table, &(struct anycast_command_deps){.store = c->store, .anycast = c->anycast});
-	commands_add_reload(
-		table, &(struct reload_command_deps){
-			       .store = c->store, .state = c->state, .reload = c->reload});
+	commands_add_reload(table, &(struct reload_command_deps){.store = c->store,
+					   .state = c->state,
+					   .reload = c->reload,
+					   .overrides = c->overrides});
 	commands_add_certs(table,
 		&(struct certs_command_deps){
 			.process = &c->process, .certificates = c->certificates, .acme = c->acme});

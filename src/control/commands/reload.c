@@ -2,6 +2,7 @@
 #include "control/commands/commands.h"
 
 #include "control/lifecycle/reload.h"
+#include "control/servers/overrides.h"
 #include "control/state/state.h"
 #include "control/store/store.h"
 
@@ -16,7 +17,7 @@ struct reload_state {
 	struct reload_waiter waiter;
 	struct store_waiter kept;
 	struct command *cmd;
-	struct textbuf errors;
+	struct textbuf lines;
 	bool refused;
 };
 
@@ -33,8 +34,11 @@ static void on_done(void *arg, char *const *errors, size_t n_errors)
 	struct reload_state *s = arg;
 
 	for (size_t i = 0; i < n_errors; i++)
-		textbuf_fmt(&s->errors, "%s%s", i > 0 ? "\n" : "", errors[i]);
+		textbuf_fmt(&s->lines, "%s%s", i > 0 ? "\n" : "", errors[i]);
 	s->refused = n_errors > 0;
+	/* A client without severity output would take any response for an error. */
+	if (!s->refused && s->cmd->session->severity != SEVERITY_NONE)
+		textbuf_span(&s->lines, overrides_discarded(deps_of(s->cmd)->overrides));
 	if (!s->refused)
 		state_save(deps_of(s->cmd)->state);
 	if (!store_wait(deps_of(s->cmd)->store, &s->kept))
@@ -45,8 +49,9 @@ static bool respond(struct command *cmd)
 {
 	struct reload_state *s = cmd->state;
 
-	if (s->refused)
-		command_error(cmd, "%.*s", (int)s->errors.len, s->errors.buf);
+	if (s->refused || s->lines.len > 0)
+		command_reply(cmd, s->refused ? SEVERITY_ERROR : SEVERITY_WARNING, "%.*s",
+			(int)s->lines.len, s->lines.buf);
 	return false;
 }
 
@@ -56,7 +61,7 @@ static void state_free(void *state)
 
 	reload_cancel_wait(&s->waiter);
 	store_cancel(&s->kept);
-	textbuf_release(&s->errors);
+	textbuf_release(&s->lines);
 	free(s);
 }
 
@@ -67,7 +72,7 @@ static void run_reload(struct command *cmd)
 	if (!s)
 		return command_error(cmd, "Out of memory.");
 	s->cmd = cmd;
-	textbuf_init(&s->errors);
+	textbuf_init(&s->lines);
 	s->waiter = (struct reload_waiter){.done = on_done, .arg = s};
 	list_init(&s->waiter.waits);
 	s->kept = (struct store_waiter){.cb = on_saved, .arg = s};

@@ -117,13 +117,29 @@ static void record_item(struct overrides *t, struct lookup *l)
 		record_applied(t, l, (struct override_applied){0});
 }
 
+struct span overrides_discarded(struct overrides *t)
+{
+	if (t->discarded_by != t->deps.process->generation->number)
+		textbuf_clear(&t->discarded);
+	t->discarded_by = t->deps.process->generation->number;
+	return span_of(t->discarded.buf, t->discarded.len);
+}
+
 /* Replicates the removal, or a node that was down or lost its state would restore the override. */
 static void overrule(struct overrides *t, struct lookup *l)
 {
+	const char *why = l->conf ? "has a new value" : "no longer has this server";
+	const char *value = l->entry->local ? l->entry->local : l->value;
+	int attr = (int)strcspn(l->key, " ");
+
 	log_notice("state",
 		"%s/%s: the %.*s set at run time is discarded: the configuration file %s",
-		l->backend_name, l->name, (int)strcspn(l->key, " "), l->key,
-		l->conf ? "has a new value" : "no longer has this server");
+		l->backend_name, l->name, attr, l->key, why);
+	if (value[0])
+		textbuf_fmt(&t->discarded,
+			"%s%s/%s: discarded the override \"%.*s %s\": the configuration file %s",
+			overrides_discarded(t).n > 0 ? "\n" : "", l->backend_name, l->name, attr,
+			l->key, value, why);
 	if (l->item.stamp == 0 && l->item.node == 0) {
 		override_entry_remove(t, l->entry);
 		l->entry = NULL;
@@ -769,5 +785,6 @@ void overrides_free(struct overrides *t)
 	for (size_t i = 0; i < t->n; i++)
 		override_entry_release(&t->entries[i]);
 	free(t->entries);
+	textbuf_release(&t->discarded);
 	free(t);
 }

@@ -32,6 +32,9 @@ void overrides_free(struct overrides *t);
 /* Applies all overrides. Call after loading the saved state and after each reload. */
 void overrides_apply_all(struct overrides *t);
 
+/* Returns a line for each override that the present configuration has discarded. */
+struct span overrides_discarded(struct overrides *t);
+
 /* Retries deletions that wait for connections, and drops superseded overrides. Call once a
  * second. */
 void overrides_tick(struct overrides *t);

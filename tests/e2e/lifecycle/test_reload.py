@@ -392,6 +392,28 @@ def test_what_was_set_at_run_time_holds_unless_the_file_says_anew(node):
     assert "aegis/s1: the weight set at run time is discarded: the configuration file has a new value" in node.said()
 
 
+def test_aegisctl_prints_the_overrides_that_a_reload_discards(node):
+    assert node.ctl("drain", "aegis/s1").returncode == 0
+    assert node.ctl("set", "server", "aegis/s0", "weight", "7", "local").returncode == 0
+    assert node.ctl("reload").stdout == ""
+    node.write(servers=[0], weight=3)
+    result = node.ctl("reload")
+    assert (result.returncode, result.stderr) == (0, "")
+    assert sorted(result.stdout.splitlines()) == [
+        'aegis/s0: discarded the override "weight 7": the configuration file has a new value',
+        'aegis/s1: discarded the override "admin drain": the configuration file no longer has this server']
+    assert node.ctl("reload").stdout == ""
+
+    # Scripts that use the socket take any response for an error.
+    assert node.ctl("set", "server", "aegis/s0", "weight", "7").returncode == 0
+    node.write(servers=[0], weight=4)
+    with socket.socket(socket.AF_UNIX) as s:
+        s.connect(str(node.folder / "socket"))
+        s.sendall(b"reload\n")
+        assert s.makefile().read() == "\n"
+    assert node.ctl("get", "weight", "aegis/s0").stdout.startswith("4 ")
+
+
 def test_a_server_that_went_stays_away_after_a_crash_at_once(node):
     """It was added by command before it came into the file: the reload's answer says that this is forgotten, too."""
     node.reload(servers=[0])

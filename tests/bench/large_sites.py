@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 INTERVAL_S = 0.001  # between the probe's requests
 RELOAD_WINDOW_S = 3
+SETTLE_S = 2  # HAProxy's master ignores a reload signal until it has re-executed, after its worker starts
 BURST_PARALLEL = 256
 CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 CONTEXT.check_hostname, CONTEXT.verify_mode = False, ssl.CERT_NONE
@@ -155,6 +156,7 @@ def measure_reload(bench: Bench, peer: Peer, workload: Sites) -> dict[str, float
     old, new = bench.ports.free(), bench.ports.free()
     peer = reloadable(with_sites(peer, make_sites(bench, workload.sites)), old)
     with running(bench, peer, workload) as (proxy, port):
+        time.sleep(SETTLE_S)
         config = proxy.log.with_name(f"{peer.name}.conf")
         config.write_text(config.read_text().replace(f"127.0.0.1:{old}", f"127.0.0.1:{new}"))
         began, figures = time.monotonic_ns(), {}

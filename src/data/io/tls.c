@@ -237,8 +237,7 @@ static struct tls *take(struct tls_cache *cache)
 	return t;
 }
 
-/* Reuses the SSL object if possible. Creating one with its BIO costs a tenth of a P-256 handshake
- * (doc/internals/decisions/012). */
+/* Reuses the SSL object if possible (doc/internals/decisions/012). */
 static bool make_ssl(struct tls *t)
 {
 	if (t->ssl && certs_ssl_again(t->now.certs, t->ssl, t->origin, &t->now))
@@ -273,10 +272,12 @@ struct tls *tls_new(struct loop *loop, const struct tls_listener *at, int fd, st
 	return t;
 }
 
-/* Tests whether an SSL object can be reused: it ended cleanly, with no partial read or write. */
+/* Tests whether an SSL object can be reused: it ended cleanly, with no partial read or write. OpenSSL
+ * counts a TLS 1.3 close_notify as pending even after it has read it. */
 static bool is_reusable(const struct tls *t)
 {
-	return t->is_ready && !t->is_broken && !SSL_has_pending(t->ssl) &&
+	return t->is_ready && !t->is_broken &&
+	       ((SSL_get_shutdown(t->ssl) & SSL_RECEIVED_SHUTDOWN) || !SSL_has_pending(t->ssl)) &&
 	       SSL_want(t->ssl) != SSL_WRITING && t->loop->tls.n_spares < TLS_SPARES_MAX &&
 	       certs_ssl_wipe(t->ssl);
 }

@@ -87,6 +87,37 @@ def test_what_a_client_asked_for_is_forgotten_before_the_next(site, certificates
             assert common_name(tls) == "first"
 
 
+@pytest.mark.parametrize("trailer", [b"", b"\x17\x03\x03\x00\x40partial record"])
+def test_bytes_after_close_notify_do_not_reach_the_next_client(site, certificates, trailer):
+    """The next client gets the same SSL object."""
+    start(site, certificates)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    for maximum in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.TLSv1_2) * 8:
+        context.maximum_version = maximum
+        incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        tls = context.wrap_bio(incoming, outgoing, server_hostname="one.example")
+        with socket.create_connection((BALANCER, PORT), 10 * SLOW) as plain:
+            def complete(call):
+                while True:
+                    with contextlib.suppress(ssl.SSLWantReadError):
+                        return call()
+                    plain.sendall(outgoing.read())
+                    assert incoming.write(plain.recv(65536)), "the balancer closed the connection"
+
+            complete(tls.do_handshake)
+            tls.write(b"GET / HTTP/1.1\r\nHost: one.example\r\n\r\n")
+            response = b""
+            while not response.endswith(b"here\n"):
+                response += complete(tls.read)
+            assert response.startswith(b"HTTP/1.1 200 ")
+            with pytest.raises(ssl.SSLWantReadError):
+                tls.unwrap()
+            plain.sendall(outgoing.read() + trailer)
+            with contextlib.suppress(ConnectionResetError):
+                read_all(plain)
+
+
 def test_versions_and_ciphers_are_those_of_the_configuration(site, certificates):
     start(site, certificates, tls='min_version = "1.2"; ciphers = "ECDHE-ECDSA-AES128-GCM-SHA256";')
 

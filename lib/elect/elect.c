@@ -218,7 +218,6 @@ void elect_vip(const struct elect *e, size_t vip, struct elect_vip_status *ret)
 	*ret = (struct elect_vip_status){
 		.owner = v->owner,
 		.term = v->owner_term,
-		.since = v->since,
 		.mine = v->phase == PHASE_HOLDING,
 		.pinned = owner ? owner->claims[vip].pinned : v->pinned,
 		.moving = v->offer.to != 0 || v->request_to != 0,

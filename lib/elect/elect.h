@@ -343,9 +343,8 @@ struct elect_quorum {
 struct elect_vip_status {
 	uint64_t owner; /* 0: none */
 	uint64_t term;
-	struct mono since; /* when this node learned of the owner */
-	bool mine;	   /* the VIP is on this node's interface */
-	bool pinned;	   /* moved by an operator, so `prefer` does not apply */
+	bool mine;   /* the VIP is on this node's interface */
+	bool pinned; /* moved by an operator, so `prefer` does not apply */
 	bool moving;
 	bool contested;	     /* more than one node claims it */
 	uint64_t missing_on; /* a live balancer that does not have the VIP configured; 0: none */

@@ -264,7 +264,6 @@ struct gossip_stats {
 	uint64_t packets_in, packets_out;
 	uint64_t refused[GOSSIP_REFUSALS];
 	uint64_t votes_cast, deaths, refutations; /* all by this node */
-	uint64_t allocation_failures;
 };
 
 void gossip_stats(const struct gossip *g, struct gossip_stats *ret);

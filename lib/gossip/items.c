@@ -1,5 +1,6 @@
 #include "gossip/items.h"
 
+#include "base/array.h"
 #include "base/bug.h"
 #include "base/list.h"
 #include "gossip/hash.h"
@@ -139,19 +140,8 @@ static size_t find(const struct items *s, const struct item *item, struct stored
 /* Reserves space for one more item or tombstone. */
 static bool reserve(struct items *s)
 {
-	size_t room = s->room ? s->room * 2 : 16;
-	struct stored **grown;
-
-	if (!minheap_reserve(&s->ends) || !minheap_reserve(&s->deleted))
-		return false;
-	if (s->n < s->room)
-		return true;
-	grown = realloc(s->stored, room * sizeof(struct stored *));
-	if (!grown)
-		return false;
-	s->stored = grown;
-	s->room = room;
-	return true;
+	return minheap_reserve(&s->ends) && minheap_reserve(&s->deleted) &&
+	       ARRAY_RESERVE(s->stored, s->room, s->n + 1);
 }
 
 /* Returns the heap that an item belongs in, or NULL. */

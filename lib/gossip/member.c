@@ -109,10 +109,8 @@ struct member *member_add(struct gossip *g, uint64_t id, struct mono now)
 		return NULL;
 	}
 	m = calloc(1, sizeof(*m));
-	if (!m) {
-		g->stats.allocation_failures++;
+	if (!m)
 		return NULL;
-	}
 	m->id = id;
 	m->rtt_us = -1;
 	m->sequence = g->sequence; /* continue after the handshake's numbers */

@@ -1,5 +1,6 @@
 #include "gossip/minheap.h"
 
+#include "base/array.h"
 #include "base/bug.h"
 
 #include <stdlib.h>
@@ -47,17 +48,7 @@ void minheap_release(struct minheap *h)
 
 bool minheap_reserve(struct minheap *h)
 {
-	size_t room = h->_room ? h->_room * 2 : 16;
-	struct minheap_node **grown;
-
-	if (h->n < h->_room)
-		return true;
-	grown = realloc(h->_nodes, room * sizeof(struct minheap_node *));
-	if (!grown)
-		return false;
-	h->_nodes = grown;
-	h->_room = room;
-	return true;
+	return ARRAY_RESERVE(h->_nodes, h->_room, h->n + 1);
 }
 
 void minheap_put(struct minheap *h, struct minheap_node *node)

@@ -1,6 +1,7 @@
 /* Queues packets and events until the caller fetches them. */
 #include "gossip/private.h"
 
+#include "base/array.h"
 #include "base/bug.h"
 
 #include <stdlib.h>
@@ -15,35 +16,13 @@ void gossip_queue_free(struct queue *q)
 	*q = (struct queue){0};
 }
 
-static bool grow(void **at, size_t *room, size_t size, size_t need, size_t max)
-{
-	size_t want = *room > 0 ? *room : 64;
-	void *p;
-
-	if (need <= *room)
-		return true;
-	if (need > max)
-		return false;
-	while (want < need)
-		want *= 2;
-	p = realloc(*at, want * size);
-	if (!p)
-		return false;
-	*at = p;
-	*room = want;
-	return true;
-}
-
 /* Appends an entry and copies its bytes. Returns NULL if there is no room. */
 static void *queue_add(struct queue *q, size_t size, struct span bytes, size_t *ret_at)
 {
-	void *slot = q->bytes;
-
-	if (!grow(&q->entries, &q->room, size, q->n + 1, ENTRIES_MAX))
+	if (q->n >= ENTRIES_MAX || q->n_bytes + bytes.n > BYTES_MAX ||
+		!array_reserve(&q->entries, &q->room, q->n + 1, size) ||
+		!ARRAY_RESERVE(q->bytes, q->bytes_room, q->n_bytes + bytes.n))
 		return NULL;
-	if (!grow(&slot, &q->bytes_room, 1, q->n_bytes + bytes.n, BYTES_MAX))
-		return NULL;
-	q->bytes = slot;
 	if (bytes.n > 0)
 		memcpy(q->bytes + q->n_bytes, bytes.p, bytes.n);
 	*ret_at = q->n_bytes;
@@ -67,10 +46,8 @@ static void add_out(struct gossip *g, struct outgoing o, struct span tlvs)
 
 	BUG_ON(tlvs.n > MESSAGE_BODY_MAX);
 	slot = queue_add(&g->out, sizeof(*slot), tlvs, &o.at);
-	if (!slot) {
-		g->stats.allocation_failures++;
+	if (!slot)
 		return;
-	}
 	o.n = tlvs.n;
 	*slot = o;
 }
@@ -134,10 +111,8 @@ void gossip_event_add(struct gossip *g, const struct queued_event *e, struct spa
 	size_t at;
 
 	slot = queue_add(&g->events, sizeof(*slot), bytes, &at);
-	if (!slot) {
-		g->stats.allocation_failures++;
+	if (!slot)
 		return;
-	}
 	*slot = *e;
 	slot->at = at;
 	slot->n = bytes.n;

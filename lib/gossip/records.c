@@ -1,5 +1,6 @@
 #include "gossip/records.h"
 
+#include "base/array.h"
 #include "base/bug.h"
 #include "gossip/hash.h"
 
@@ -137,19 +138,9 @@ static struct record record_of(const struct origin *o, const struct held *h)
 
 static enum records_status table_reserve(struct table *s)
 {
-	size_t room = s->room ? s->room * 2 : 4;
-	struct held **grown;
-
-	if (s->n < s->room)
-		return RECORDS_STORED;
 	if (s->n == RECORDS_KEYS_MAX)
 		return RECORDS_FULL;
-	grown = realloc(s->held, room * sizeof(struct held *));
-	if (!grown)
-		return RECORDS_NO_MEMORY;
-	s->held = grown;
-	s->room = room;
-	return RECORDS_STORED;
+	return ARRAY_RESERVE(s->held, s->room, s->n + 1) ? RECORDS_STORED : RECORDS_NO_MEMORY;
 }
 
 /* Takes ownership of `h` on success, replacing any record with the same key. */

@@ -123,8 +123,6 @@ void replication_on_record(struct gossip *g, struct gossip_time t, struct span b
 		self_raise_epoch(g, t.now, g->self->epoch);
 	else if (status == RECORDS_FULL)
 		g->stats.refused[GOSSIP_REFUSED_FULL]++;
-	else if (status == RECORDS_NO_MEMORY)
-		g->stats.allocation_failures++;
 }
 
 static void put_entries(struct wire_writer *w, enum message_type type,
@@ -266,8 +264,6 @@ void replication_on_item(struct gossip *g, struct gossip_time t, struct span bod
 		item_event(g, &item);
 	else if (status == ITEMS_FULL || status == ITEMS_AHEAD)
 		g->stats.refused[GOSSIP_REFUSED_FULL]++;
-	else if (status == ITEMS_NO_MEMORY)
-		g->stats.allocation_failures++;
 }
 
 void replication_send_buckets(struct gossip *g, struct member *to)

@@ -76,17 +76,11 @@ int stream_begin(int fd, const struct source_list *from, uint32_t *turn, const s
 	return err;
 }
 
-int stream_connect_from(
-	const struct source_list *from, uint32_t *turn, const struct addr *to, unsigned fd_end)
+int stream_connect(const struct addr *to, unsigned fd_end)
 {
 	int fd = stream_open(to, fd_end);
 
-	return fd < 0 ? fd : stream_begin(fd, from, turn, to);
-}
-
-int stream_connect(const struct addr *to, unsigned fd_end)
-{
-	return stream_connect_from(&(struct source_list){0}, NULL, to, fd_end);
+	return fd < 0 ? fd : stream_begin(fd, &(struct source_list){0}, NULL, to);
 }
 
 /* Without quick ACKs, a server that uses Nagle's algorithm would stall 40 ms between two writes. */

@@ -35,11 +35,8 @@ int stream_accept(int listener, struct addr *ret_peer);
  */
 int stream_connect(const struct addr *to, unsigned fd_end);
 
-/* As stream_connect, with a source address chosen by source_connect(). */
-int stream_connect_from(
-	const struct source_list *from, uint32_t *turn, const struct addr *to, unsigned fd_end);
-
-/* The two halves of stream_connect_from(). stream_begin() returns `fd`, or closes it on failure. */
+/* The two halves of stream_connect(), with a source address chosen by source_connect().
+ * stream_begin() returns `fd`, or closes it on failure. */
 int stream_open(const struct addr *to, unsigned fd_end);
 int stream_begin(int fd, const struct source_list *from, uint32_t *turn, const struct addr *to);
 

@@ -1,5 +1,7 @@
 #include "poller/poller.h"
 
+#include "base/array.h"
+
 #include <limits.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -7,7 +9,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-enum { BATCH = 256, SIZE_MIN = 256, PRIORITY_MIN = 8 };
+enum { BATCH = 256, SIZE_MIN = 256 };
 
 /* The state of one descriptor, indexed by its number. */
 struct fd_entry {
@@ -237,27 +239,13 @@ void poller_forget(struct poller *p, struct watch *w)
 	w->_watched = false;
 }
 
-static bool reserve_priority(struct poller *p)
-{
-	size_t size = p->priority_size > 0 ? 2 * p->priority_size : PRIORITY_MIN;
-	uint64_t *priority;
-
-	if (p->n_priority < p->priority_size)
-		return true;
-	priority = realloc(p->priority, size * sizeof(*priority));
-	if (!priority)
-		return false;
-	p->priority = priority;
-	p->priority_size = size;
-	return true;
-}
-
 bool poller_add_priority(struct poller *p, struct watch *w)
 {
 	uint32_t number = next_number(p);
 	struct epoll_event e = {.events = EPOLLIN, .data.u64 = key_of(w->fd, number)};
 
-	if (!make_room(p, (size_t)w->fd) || !reserve_priority(p) ||
+	if (!make_room(p, (size_t)w->fd) ||
+		!ARRAY_RESERVE(p->priority, p->priority_size, p->n_priority + 1) ||
 		epoll_ctl(p->fd, EPOLL_CTL_ADD, w->fd, &e) < 0)
 		return false;
 	p->entries[w->fd] = (struct fd_entry){.watch = w, .number = number};

@@ -1,5 +1,6 @@
 #include "qsbr/qsbr.h"
 
+#include "base/array.h"
 #include "base/bug.h"
 
 #include <stdatomic.h>
@@ -73,27 +74,12 @@ void qsbr_free(struct qsbr *q)
 	free(q);
 }
 
-static bool make_room(struct qsbr *q)
-{
-	size_t room = q->room > 0 ? 2 * q->room : 8;
-	struct retired *r;
-
-	if (q->n_retired < q->room)
-		return true;
-	r = realloc(q->retired, room * sizeof(*r));
-	if (!r)
-		return false;
-	q->retired = r;
-	q->room = room;
-	return true;
-}
-
 bool qsbr_publish(struct qsbr *q, void *object)
 {
 	void *old = qsbr_read(q);
 	uint64_t next = qsbr_generation(q) + 1;
 
-	if (!make_room(q))
+	if (!ARRAY_RESERVE(q->retired, q->room, q->n_retired + 1))
 		return false;
 	atomic_store_explicit(&q->object, object, memory_order_release);
 	atomic_store(&q->generation, next);

@@ -2,8 +2,7 @@
  * A growing string buffer, with writers for HAProxy's CSV, Prometheus and OpenMetrics text, and
  * escaped log fields. Allocation failure is sticky: write everything, then check `failed` once.
  *
- *         struct textbuf e;
- *         textbuf_init(&e);
+ *         struct textbuf e = {0};
  *         textbuf_str(&e, "hello "); textbuf_log_word(&e, span_str(name));
  *         if (!e.failed) send(e.buf, e.len);
  *         textbuf_release(&e);

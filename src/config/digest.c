@@ -12,7 +12,7 @@
 enum { DEPTH_MAX = 33, PATH_BYTES = 1024, VALUE_BYTES = 4096 };
 
 /* The digest is a sum of these hashes, so the order of keys does not matter. */
-static uint64_t hash_of(const char *path, const char *value)
+uint64_t config_hash(const char *path, const char *value)
 {
 	uint8_t hash[crypto_generichash_BYTES_MIN];
 	crypto_generichash_state state;
@@ -97,7 +97,7 @@ static void visit(struct walk *w, const config_setting_t *s, size_t path, unsign
 	if (n < 0 || (size_t)n >= PATH_BYTES - path || is_own(w, s))
 		return;
 	if (!is_aggregate(s)) {
-		w->sum += hash_of(w->path, value_of(s, value));
+		w->sum += config_hash(w->path, value_of(s, value));
 	} else if (w->depth < DEPTH_MAX) {
 		w->at[w->depth].s = s;
 		w->at[w->depth].next = 0;
@@ -133,7 +133,7 @@ static uint64_t digest_of_vip(const struct config_vip *vip)
 	snprintf(value, sizeof(value), "%u %s %d %" PRIu64 "%s%s", vip->bits,
 		vip->prefer ? vip->prefer : "", vip->preempt, vip->preempt_delay_ms,
 		vip->group ? " " : "", vip->group ? vip->group : "");
-	return hash_of(addr_format_ip(&vip->addr, text), value);
+	return config_hash(addr_format_ip(&vip->addr, text), value);
 }
 
 static uint64_t digest_of_cluster(const struct config_cluster *c)
@@ -142,9 +142,9 @@ static uint64_t digest_of_cluster(const struct config_cluster *c)
 	uint64_t sum;
 
 	snprintf(value, sizeof(value), "%s %d %d", c->name ? c->name : "", c->profile, c->quorum);
-	sum = hash_of("cluster", value);
+	sum = config_hash("cluster", value);
 	if (c->spread_vips)
-		sum += hash_of("spread_vips", "true");
+		sum += config_hash("spread_vips", "true");
 	for (size_t i = 0; i < c->n_vips; i++)
 		sum += digest_of_vip(&c->vips[i]);
 	return sum;

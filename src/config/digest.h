@@ -12,6 +12,9 @@
 
 enum { CONFIG_DIGEST_PASSES = 1 };
 
+/* Returns the first 64 bits of the BLAKE2b hash of both strings. */
+uint64_t config_hash(const char *path, const char *value);
+
 uint64_t config_digest(const struct config *c, const config_setting_t *root);
 
 /* Returns a digest of what all nodes must share even if balancers route by host: the cluster's

@@ -1,5 +1,7 @@
 #include "ctl/table.h"
 
+#include "base/array.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,15 +24,8 @@ void table_release(struct table *t)
 
 struct table_row *table_row(struct table *t)
 {
-	if (t->n == t->room) {
-		size_t room = t->room ? t->room * 2 : 32;
-		struct table_row *rows = realloc(t->rows, room * sizeof(*rows));
-
-		if (!rows)
-			return NULL;
-		t->rows = rows;
-		t->room = room;
-	}
+	if (!ARRAY_RESERVE(t->rows, t->room, t->n + 1))
+		return NULL;
 	t->rows[t->n] = (struct table_row){0};
 	return &t->rows[t->n++];
 }

@@ -21,13 +21,11 @@ static void on_released(void *arg, const char *id, const char *network)
 static json_t *parse(struct span input)
 {
 	struct docker_events events = {.released = on_released};
-	struct textbuf copy;
+	struct textbuf copy = {0};
 	json_t *list;
 
-	textbuf_init(&events.line);
 	docker_events_feed(&events, input);
 	textbuf_release(&events.line);
-	textbuf_init(&copy);
 	textbuf_span(&copy, input);
 	list = docker_json_list(copy.buf, copy.len);
 	textbuf_release(&copy);

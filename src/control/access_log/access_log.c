@@ -1,6 +1,7 @@
 #include "control/access_log/access_log.h"
 
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "control/servers/servers.h"
 #include "control/workers/workers.h"
 #include "log/log.h"
@@ -41,7 +42,6 @@ struct access_log *access_log_new(const struct access_log_deps *deps)
 		return NULL;
 	a->deps = *deps;
 	list_init(&a->watches);
-	textbuf_init(&a->line);
 	a->drain = evtimer_new(deps->base, on_drain, a);
 	if (!a->drain || !access_log_schedule(a)) {
 		access_log_free(a);
@@ -54,18 +54,15 @@ void access_log_free(struct access_log *a)
 {
 	if (!a)
 		return;
-	if (a->drain)
-		event_free(a->drain);
+	event_free_if(a->drain);
 	textbuf_release(&a->line);
 	free(a);
 }
 
 bool access_log_schedule(struct access_log *a)
 {
-	static const struct timeval interval = {0, DRAIN_MS * 1000};
-
 	if (log_access_enabled() || a->n_watches > 0)
-		return event_add(a->drain, &interval) == 0;
+		return timer_add_ms(a->drain, DRAIN_MS) == 0;
 	return event_del(a->drain) == 0;
 }
 
@@ -348,13 +345,12 @@ static bool drain_rings(struct access_log *a, size_t most)
 
 static void on_drain(evutil_socket_t fd, short what, void *arg)
 {
-	static const struct timeval next_turn = {0, 0};
 	struct access_log *a = arg;
 
 	(void)fd;
 	(void)what;
 	if (drain_rings(a, RECORDS_A_TURN))
-		event_add(a->drain, &next_turn);
+		timer_add_ms(a->drain, 0);
 	else
 		access_log_schedule(a);
 }

@@ -2,6 +2,7 @@
 #include "control/acme/internal.h"
 
 #include "control/cluster/cluster.h"
+#include "control/core/timer.h"
 
 #include <event2/event.h>
 #include <stdlib.h>
@@ -21,7 +22,7 @@ void acme_changed(struct acme *a, unsigned changes)
 {
 	a->changes |= changes;
 	if (a->is_on)
-		event_add(a->wakeup, &(struct timeval){0});
+		timer_add_ms(a->wakeup, 0);
 }
 
 /* --- starting jobs --- */
@@ -116,7 +117,6 @@ static void apply(struct acme *a, enum acme_change change, bool (*publish)(struc
 
 static void on_pass(evutil_socket_t fd, short what, void *arg)
 {
-	static const struct timeval busy = {.tv_usec = 100000}, idle = {.tv_sec = 1};
 	struct acme *a = arg;
 	const struct process *p = a->deps.process;
 	bool is_busy = false;
@@ -139,7 +139,7 @@ static void on_pass(evutil_socket_t fd, short what, void *arg)
 		storage_save(a);
 		is_busy |= jobs_continue(a);
 	}
-	event_add(a->timer, is_busy ? &busy : &idle);
+	timer_add_ms(a->timer, is_busy ? 100 : 1000);
 }
 
 /* --- lifecycle --- */
@@ -206,9 +206,7 @@ void acme_free(struct acme *a)
 	jobs_free(a);
 	peers_free(a);
 	entries_free(a);
-	if (a->timer)
-		event_free(a->timer);
-	if (a->wakeup)
-		event_free(a->wakeup);
+	event_free_if(a->timer);
+	event_free_if(a->wakeup);
 	free(a);
 }

@@ -101,11 +101,10 @@ static void write_blob(struct textbuf *out, const struct blob *b)
 static char *file_text(const struct acme *a)
 {
 	struct blob line = {0};
-	struct textbuf out;
+	struct textbuf out = {0};
 	char *text;
 	bool ok = true;
 
-	textbuf_init(&out);
 	textbuf_fmt(&out, "{\"version\":%d}\n", VERSION);
 	for (const struct account *x = a->accounts; x; x = x->next)
 		write_blob(&out, &x->blob);

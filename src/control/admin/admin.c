@@ -4,6 +4,7 @@
 #include "control/admin/client_internal.h"
 #include "control/admin/socket_internal.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "log/log.h"
 #include "paths/paths.h"
 
@@ -46,9 +47,7 @@ static bool has_backlog(const struct admin *a)
 
 static void schedule_eviction(struct admin *a)
 {
-	static const struct timeval soon = {0, EVICT_POLL_MS * 1000};
-
-	evtimer_add(a->evict, &soon);
+	timer_add_ms(a->evict, EVICT_POLL_MS);
 }
 
 /* Evicts the longest idle client, so that idle clients cannot lock others out. */
@@ -96,11 +95,10 @@ static void on_retry(evutil_socket_t fd, short what, void *arg)
 
 static void on_accept_error(struct evconnlistener *listener, void *arg)
 {
-	struct timeval later = {ACCEPT_RETRY_S, 0};
 	struct admin *a = arg;
 
 	evconnlistener_disable(listener);
-	evtimer_add(a->retry, &later);
+	timer_add_ms(a->retry, ACCEPT_RETRY_S * 1000);
 }
 
 /* --- life --- */
@@ -212,10 +210,8 @@ void admin_free(struct admin *a)
 	}
 	if (a->listener)
 		evconnlistener_free(a->listener);
-	if (a->retry)
-		event_free(a->retry);
-	if (a->evict)
-		event_free(a->evict);
+	event_free_if(a->retry);
+	event_free_if(a->evict);
 	admin_socket_close(&a->socket);
 	free(a);
 }

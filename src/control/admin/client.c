@@ -1,6 +1,7 @@
 #include "config-build.h"
 
 #include "control/admin/client_internal.h"
+#include "control/core/timer.h"
 
 #include "control/admin/command.h"
 #include "control/core/process.h"
@@ -57,9 +58,7 @@ static void on_step(evutil_socket_t fd, short what, void *arg)
 
 static void schedule_step(struct admin_client *c)
 {
-	static const struct timeval at_once;
-
-	evtimer_add(c->turn, &at_once);
+	timer_add_ms(c->turn, 0);
 }
 
 static void on_read(struct bufferevent *bev, void *arg)
@@ -320,8 +319,7 @@ static void release(struct admin_client *c)
 	command_end(&c->command);
 	textbuf_release(&c->out);
 	store_cancel(&c->kept);
-	if (c->turn)
-		event_free(c->turn);
+	event_free_if(c->turn);
 	if (c->bev)
 		bufferevent_free(c->bev);
 	free(c);
@@ -344,7 +342,6 @@ struct admin_client *admin_client_new(const struct admin_deps *deps, int fd, str
 	c->command = (struct command){
 		.table = deps->commands, .session = &c->session, .by = c->by, .out = &c->out};
 	c->kept = (struct store_waiter){.cb = on_saved, .arg = c};
-	textbuf_init(&c->out);
 	identify_peer(c, fd);
 	if (!open_events(c, fd)) {
 		release(c);

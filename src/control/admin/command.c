@@ -133,9 +133,8 @@ static void unknown(struct command *cmd)
 /* Logs an authorized command and its sender, whether or not it succeeds. */
 static void log_change(const struct command *cmd, struct span text)
 {
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_log_quoted(&e, text);
 	if (!e.failed)
 		log_notice("admin", "%.*s %s", (int)e.len, e.buf, cmd->by);

@@ -241,9 +241,8 @@ static void describe_refusal(const struct config_alert_target *t, const json_t *
 	const json_t *body = json_object_get(response, "body");
 	int n = snprintf(ret->error, sizeof(ret->error), "HTTP status %d", (int)status);
 	char reason[REASON_MAX];
-	struct textbuf out;
+	struct textbuf out = {0};
 
-	textbuf_init(&out);
 	ret->is_from_service = add_service_error(&out, t->type, body);
 	if (!ret->is_from_service)
 		add_part(&out, "", body ? body : json_object_get(response, "text"));

@@ -1,10 +1,10 @@
 #include "config-build.h"
 
 #include "control/anycast/anycast.h"
+#include "control/core/timer.h"
 
 #include "control/anycast/device.h"
 #include "control/core/event_log.h"
-#include "control/core/timeval.h"
 #include "control/health/shared_health.h"
 #include "control/store/store.h"
 #include "control/workers/workers.h"
@@ -260,26 +260,21 @@ static void on_stop_delay(evutil_socket_t fd, short what, void *arg)
 
 void anycast_stop(struct anycast *a, void (*done)(void *arg), void *arg)
 {
-	struct timeval left;
-
 	a->stopping = true;
 	a->stopped = done;
 	a->stopped_arg = arg;
 	update(a);
 	if (mono_reached(mono_now(), a->converged_at))
 		return done(arg);
-	left = timeval_of_us(mono_diff_us(mono_now(), a->converged_at));
-	evtimer_add(&a->stop_delay, &left);
+	timer_add_us(&a->stop_delay, mono_diff_us(mono_now(), a->converged_at));
 }
 
 void anycast_start(struct anycast *a)
 {
-	struct timeval tick = timeval_of_ms(TICK_MS);
-
 	if (!a)
 		return;
 	a->started = true;
-	event_add(&a->tick, &tick);
+	timer_add_ms(&a->tick, TICK_MS);
 	update(a);
 }
 

@@ -8,6 +8,7 @@
 #include "control/bans/window.h"
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "log/log.h"
 
 #include <stdio.h>
@@ -142,11 +143,10 @@ static void on_send(evutil_socket_t fd, short what, void *arg)
 /* A full report keeps the clients with the most failures. */
 static void report(struct auto_bans *a, const struct client_failures *f, uint32_t total)
 {
-	static const struct timeval soon = {.tv_usec = REPORT_EVERY_MS * 1000};
 	size_t at = 0;
 
 	if (a->n_unsent == 0)
-		evtimer_add(a->send, &soon);
+		timer_add_ms(a->send, REPORT_EVERY_MS);
 	for (size_t i = 0; i < a->n_unsent; i++) {
 		if (a->unsent[i].rule == f->rule &&
 			memcmp(a->unsent[i].ip, f->ip, sizeof(f->ip)) == 0) {

@@ -1,6 +1,8 @@
 #include "control/bans/bans.h"
 
+#include "base/array.h"
 #include "control/cluster/cluster.h"
+#include "control/core/timer.h"
 #include "control/servers/servers.h"
 #include "control/workers/workers.h"
 #include "log/log.h"
@@ -59,21 +61,6 @@ static struct ban *find(const struct bans *b, const struct addr_prefix *p)
 	return at < b->n && compare(&b->all[at].prefix, p) == 0 ? &b->all[at] : NULL;
 }
 
-static bool make_room(struct bans *b)
-{
-	size_t room = b->room ? b->room * 2 : 64;
-	struct ban *all;
-
-	if (b->n < b->room)
-		return true;
-	all = realloc(b->all, room * sizeof(*all));
-	if (!all)
-		return false;
-	b->all = all;
-	b->room = room;
-	return true;
-}
-
 /* --- to the workers --- */
 
 static struct snapshot_bans *make_set(const struct bans *b)
@@ -125,11 +112,10 @@ static void on_publish(evutil_socket_t fd, short what, void *arg)
 static void publish_soon(struct bans *b, const struct ban *cause)
 {
 	uint64_t wait_us = cause->is_automatic ? mono_diff_us(mono_now(), b->publish_at) : 0;
-	struct timeval delay = {.tv_usec = (suseconds_t)wait_us};
 
 	b->changed = true;
 	if (wait_us == 0 || !evtimer_pending(b->turn, NULL))
-		evtimer_add(b->turn, &delay);
+		timer_add_us(b->turn, wait_us);
 }
 
 /* --- items --- */
@@ -149,7 +135,7 @@ static void put(struct bans *b, const struct ban *ban)
 
 	if (old && old->stamp == ban->stamp && old->origin == ban->origin)
 		return;
-	if (!old && !make_room(b)) {
+	if (!old && !ARRAY_RESERVE(b->all, b->room, b->n + 1)) {
 		log_error("bans", "out of memory: %s is not banned on this node",
 			ban_key_format(&ban->prefix, key));
 		return;

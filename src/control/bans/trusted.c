@@ -1,5 +1,6 @@
 #include "control/bans/trusted.h"
 
+#include "base/array.h"
 #include "base/wire.h"
 #include "config/middleware/settings.h"
 #include "control/cluster/cluster.h"
@@ -78,16 +79,9 @@ void trusted_publish(struct cluster *cl)
 
 static void add(struct trusted *t, const struct addr_prefix *networks, size_t n)
 {
-	if (t->n + n > t->room) {
-		size_t room = 2 * (t->n + n);
-		struct addr_prefix *all = realloc(t->all, room * sizeof(*all));
-
-		if (!all) {
-			t->failed = true;
-			return;
-		}
-		t->all = all;
-		t->room = room;
+	if (!ARRAY_RESERVE(t->all, t->room, t->n + n)) {
+		t->failed = true;
+		return;
 	}
 	for (size_t i = 0; i < n; i++)
 		t->all[t->n++] = networks[i];

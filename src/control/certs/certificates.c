@@ -4,6 +4,7 @@
 #include "control/core/event_log.h"
 #include "control/core/process.h"
 #include "control/core/thread.h"
+#include "control/core/timer.h"
 #include "control/servers/servers.h"
 #include "log/log.h"
 #include "textbuf/textbuf.h"
@@ -295,8 +296,6 @@ static void begin_scan(struct certificates *all)
 	if (!all->readings)
 		return;
 	all->scanned = snapshot_tls_use(all->served);
-	for (size_t i = 0; i < all->scanned->n_certs; i++)
-		textbuf_init(&all->readings[i].messages);
 	if (thread_job_start(&all->scan) != 0)
 		free_scan(all);
 }
@@ -378,13 +377,12 @@ void certificates_commit(struct certificates *all, struct snapshot_tls *next)
 
 static bool begin(struct certificates *all)
 {
-	const struct timeval interval = {.tv_sec = SCAN_S};
 	struct snapshot_tls *first = certificates_prepare(all, all->deps.process->generation);
 
 	if (!first)
 		return false;
 	all->timer = event_new(all->deps.base, -1, EV_PERSIST, on_timer, all);
-	if (!all->timer || event_add(all->timer, &interval) < 0) {
+	if (!all->timer || timer_add_ms(all->timer, SCAN_S * 1000) < 0) {
 		snapshot_tls_drop(first);
 		return false;
 	}
@@ -417,8 +415,7 @@ void certificates_free(struct certificates *all)
 {
 	if (!all)
 		return;
-	if (all->timer)
-		event_free(all->timer);
+	event_free_if(all->timer);
 	if (thread_job_release(&all->scan))
 		free_scan(all);
 	json_decref(all->failures);

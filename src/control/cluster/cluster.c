@@ -1,13 +1,14 @@
 #include "config-build.h"
 
+#include "config/digest.h"
 #include "control/cluster/cluster.h"
+#include "control/core/timer.h"
 
 #include "base/bug.h"
 #include "base/build.h"
 #include "base/sparse.h"
 #include "control/cluster/epoch_internal.h"
 #include "control/cluster/internal.h"
-#include "control/core/timeval.h"
 #include "log/log.h"
 #include "net/listener_fd.h"
 #include "runtime/inherited_sockets.h"
@@ -29,19 +30,11 @@ enum {
 
 /* --- ids --- */
 
-/* Returns the first 64 bits of the BLAKE2b hash of both strings, never 0. */
+/* Returns an id, which is never 0. */
 static uint64_t hash_of(const char *first, const char *second)
 {
-	uint8_t hash[crypto_generichash_BYTES_MIN];
-	crypto_generichash_state state;
-	uint64_t id = 0;
+	uint64_t id = config_hash(first, second);
 
-	crypto_generichash_init(&state, NULL, 0, sizeof(hash));
-	crypto_generichash_update(&state, (const uint8_t *)first, strlen(first) + 1);
-	crypto_generichash_update(&state, (const uint8_t *)second, strlen(second));
-	crypto_generichash_final(&state, hash, sizeof(hash));
-	for (unsigned i = 0; i < 8; i++)
-		id = id << 8 | hash[i];
 	return id ? id : 1;
 }
 
@@ -94,12 +87,10 @@ static void send_packet(struct cluster *cl, const struct gossip_packet *p)
 static void arm(struct cluster *cl)
 {
 	struct mono at = gossip_deadline(cl->gossip), now;
-	struct timeval wait;
 
 	if (at.us == cl->deadline.us || !cl->started)
 		return;
 	now = mono_now();
-	wait = timeval_of_us(mono_diff_us(now, at));
 	cl->deadline = at;
 	cl->armed = mono_reached(now, at) ? now : at; /* measure delay from now if already due */
 	if (at.us == MONO_NEVER.us) {
@@ -108,7 +99,7 @@ static void arm(struct cluster *cl)
 	}
 	/* libevent counts from its cached time, so the timer would fire early. */
 	event_base_update_cache_time(cl->setup.base);
-	evtimer_add(cl->timer, &wait);
+	timer_add_us(cl->timer, mono_diff_us(now, at));
 }
 
 static void send_packets(struct cluster *cl, struct gossip_time t)
@@ -179,12 +170,10 @@ static void on_datagram(void *arg, const struct addr *from, struct span datagram
  * continues it. Do not call from a hook: a datagram may be in use. */
 static void receive_waiting(struct cluster *cl)
 {
-	static const struct timeval next_iteration = {0, 0};
-
 	if (!cl->socket || cl->hooks_blocked)
 		return;
 	if (cluster_socket_receive(cl->socket, CLUSTER_SOCKET_WAITING, mono_now(), on_datagram, cl))
-		evtimer_add(cl->backlog, &next_iteration);
+		timer_add_ms(cl->backlog, 0);
 }
 
 static void on_readable(evutil_socket_t fd, short what, void *arg)
@@ -586,13 +575,12 @@ struct cluster *cluster_new(const struct cluster_setup *setup)
 
 void cluster_start(struct cluster *cl)
 {
-	static const struct timeval second = {1, 0};
 	char text[ADDR_TEXT_MAX];
 
 	cl->started = true;
 	if (cluster_enabled(cl)) {
 		event_add(cl->readable, NULL);
-		event_add(cl->second, &second);
+		timer_add_ms(cl->second, 1000);
 		log_notice("cluster", "%s: node %s listens on %s, %zu peers configured",
 			cl->conf->name, cl->setup.config->node, addr_format(&cl->conf->bind, text),
 			cl->conf->n_peers);
@@ -618,15 +606,13 @@ void cluster_pause(struct cluster *cl)
 
 void cluster_unpause(struct cluster *cl)
 {
-	static const struct timeval second = {1, 0};
-
 	cl->started = true;
 	cl->hooks_blocked = false;
 	cl->armed = cl->deadline = MONO_NEVER;
 	if (cl->readable) {
 		liveness_accept(cl->liveness, true);
 		event_add(cl->readable, NULL);
-		event_add(cl->second, &second);
+		timer_add_ms(cl->second, 1000);
 	}
 	flush(cl);
 }
@@ -653,12 +639,6 @@ int cluster_each_socket(struct cluster *cl,
 	return result != 0 ? result : give(arg, name, &cl->setup.ports.tcp, 1);
 }
 
-static void free_event(struct event *e)
-{
-	if (e)
-		event_free(e);
-}
-
 void cluster_free(struct cluster *cl)
 {
 	if (!cl)
@@ -666,11 +646,11 @@ void cluster_free(struct cluster *cl)
 	cl->started = false;
 	cl->hooks_blocked = true;
 	liveness_free(cl->liveness);
-	free_event(cl->readable);
-	free_event(cl->timer);
-	free_event(cl->backlog);
-	free_event(cl->second);
-	free_event(cl->hooks);
+	event_free_if(cl->readable);
+	event_free_if(cl->timer);
+	event_free_if(cl->backlog);
+	event_free_if(cl->second);
+	event_free_if(cl->hooks);
 	for (unsigned i = 0; i < cl->n_documents; i++)
 		document_free(cl->documents[i]);
 	gossip_free(cl->gossip);

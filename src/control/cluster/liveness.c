@@ -1,9 +1,9 @@
 #include "config-build.h"
 
 #include "control/cluster/liveness_internal.h"
+#include "control/core/timer.h"
 
 #include "base/list.h"
-#include "control/core/timeval.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -112,8 +112,7 @@ static void connect_line(struct line *l);
 
 static void drop_event(struct event **e)
 {
-	if (*e)
-		event_free(*e);
+	event_free_if(*e);
 	*e = NULL;
 }
 
@@ -150,13 +149,12 @@ static void on_retry(evutil_socket_t fd, short what, void *arg)
 
 static void retry_later(struct line *l)
 {
-	struct timeval wait = timeval_of_ms(l->retry_ms);
 	bool was_open = close_line(l);
 
-	l->retry_ms = l->retry_ms * 2 < RETRY_MAX_MS ? l->retry_ms * 2 : RETRY_MAX_MS;
 	l->event = evtimer_new(l->all->base, on_retry, l);
 	if (l->event)
-		evtimer_add(l->event, &wait);
+		timer_add_ms(l->event, l->retry_ms);
+	l->retry_ms = l->retry_ms * 2 < RETRY_MAX_MS ? l->retry_ms * 2 : RETRY_MAX_MS;
 	if (was_open)
 		notify(l, false);
 }
@@ -222,7 +220,6 @@ static int open_from(const struct addr *self)
 
 static void connect_line(struct line *l)
 {
-	struct timeval limit = timeval_of_ms(CONNECT_MS);
 	struct sockaddr_storage sa;
 	socklen_t len = addr_to_sockaddr(&l->to, &sa);
 
@@ -234,7 +231,7 @@ static void connect_line(struct line *l)
 	}
 	l->state = LINE_CONNECTING;
 	l->event = event_new(l->all->base, l->fd, EV_WRITE, on_connected, l);
-	if (!l->event || event_add(l->event, &limit) < 0)
+	if (!l->event || timer_add_ms(l->event, CONNECT_MS) < 0)
 		retry_later(l);
 }
 
@@ -390,10 +387,8 @@ static void on_resume(evutil_socket_t fd, short what, void *arg)
 
 static void pause_accepting(struct liveness *all)
 {
-	static const struct timeval second = {1, 0};
-
 	event_del(all->accept);
-	evtimer_add(all->resume, &second);
+	timer_add_ms(all->resume, 1000);
 }
 
 static void on_accept(evutil_socket_t listener, short what, void *arg)

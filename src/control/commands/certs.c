@@ -4,6 +4,7 @@
 #include "base/hostname.h"
 #include "control/certs/certificates.h"
 #include "control/commands/certs_acme.h"
+#include "control/core/json.h"
 #include "control/core/process.h"
 #include "log/log.h"
 
@@ -45,21 +46,6 @@ static void write_row(struct command *cmd, const struct row *row)
 	}
 }
 
-/* JSON requires UTF-8, so other file names are escaped as in the log. */
-static json_t *path_json(const char *path)
-{
-	json_t *text = json_string(path);
-	struct textbuf escaped;
-
-	if (text)
-		return text;
-	textbuf_init(&escaped);
-	textbuf_log_word(&escaped, span_str(path));
-	text = json_stringn(escaped.buf, escaped.len);
-	textbuf_release(&escaped);
-	return text;
-}
-
 static json_t *row_json(const struct command *cmd, const struct row *row)
 {
 	const struct cert *cert = row->cert;
@@ -70,9 +56,10 @@ static json_t *row_json(const struct command *cmd, const struct row *row)
 	for (size_t i = 0; names && i < row->n_names; i++)
 		json_array_append_new(names, json_string(row->names[i]));
 	return json_pack("{s:s,s:o,s:o,s:s,s:s,s:s,s:s,s:b,s:s?,s:o*}", "listener", row->listener,
-		"file", path_json(cert->path), "names", names, "issuer", cert->issuer, "key_type",
-		cert->key_type, "not_before", log_time((uint64_t)cert->not_before * 1000000, from),
-		"not_after", log_time((uint64_t)cert->not_after * 1000000, until), "ocsp",
+		"file", json_escaped(cert->path), "names", names, "issuer", cert->issuer,
+		"key_type", cert->key_type, "not_before",
+		log_time((uint64_t)cert->not_before * 1000000, from), "not_after",
+		log_time((uint64_t)cert->not_after * 1000000, until), "ocsp",
 		cert_staples(cert, now_s), "trouble", cert_trouble(cert, now_s), "acme",
 		row->acme ? certs_acme_json(deps_of(cmd)->acme, row->acme) : NULL);
 }

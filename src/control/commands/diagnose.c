@@ -689,8 +689,6 @@ static void run_diagnose(struct command *cmd)
 	cmd->state = d;
 	cmd->state_free = diagnosis_free;
 	d->check = check_first || strcmp(cmd->args[2], "--check") == 0;
-	textbuf_init(&d->findings);
-	textbuf_init(&d->others);
 	d->subjects = json_object();
 	if (!d->subjects)
 		return command_error(cmd, "Out of memory.");

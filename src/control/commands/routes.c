@@ -198,9 +198,8 @@ static void write_explanation(struct command *cmd, const char *request)
 
 static void run_explain(struct command *cmd)
 {
-	struct textbuf request;
+	struct textbuf request = {0};
 
-	textbuf_init(&request);
 	for (unsigned i = 1; i < cmd->n_args; i++)
 		textbuf_fmt(&request, "%s%s", i > 1 ? " " : "", cmd->args[i]);
 	textbuf_char(&request, '\0');

@@ -6,6 +6,7 @@
 #include "control/access_log/access_log.h"
 #include "control/bans/item.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "control/servers/servers.h"
 #include "idna/idna.h"
 
@@ -193,20 +194,16 @@ static void trace_free(void *state)
 	struct trace *t = state;
 
 	access_log_unwatch(deps_of(t->cmd)->access_log, &t->watch);
-	if (t->look)
-		event_free(t->look);
+	event_free_if(t->look);
 	textbuf_release(&t->lines);
 	free(t);
 }
 
 static bool begin(struct command *cmd, struct trace *t, uint64_t ms)
 {
-	static const struct timeval interval = {0, LOOK_MS * 1000};
-
 	t->watch.wants = wants;
 	t->watch.on_line = on_line;
 	t->end = mono_add_ms(mono_now(), ms);
-	textbuf_init(&t->lines);
 	if (!access_log_watch(deps_of(cmd)->access_log, &t->watch)) {
 		free(t);
 		return false;
@@ -214,7 +211,7 @@ static bool begin(struct command *cmd, struct trace *t, uint64_t ms)
 	cmd->state = t;
 	cmd->state_free = trace_free;
 	t->look = event_new(deps_of(cmd)->base, -1, EV_PERSIST, on_poll, t);
-	return t->look && event_add(t->look, &interval) == 0;
+	return t->look && timer_add_ms(t->look, LOOK_MS) == 0;
 }
 
 static void run_trace(struct command *cmd)

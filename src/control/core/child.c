@@ -1,9 +1,9 @@
 #include "config-build.h"
 
 #include "control/core/child.h"
+#include "control/core/timer.h"
 
 #include "base/spawn.h"
-#include "control/core/timeval.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -45,9 +45,8 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
 static void watch(struct child *c)
 {
 	uint64_t left_us = mono_diff_us(mono_now(), c->_deadline);
-	struct timeval wait = timeval_of_us(c->_pidfd < 0 && left_us > POLL_US ? POLL_US : left_us);
 
-	event_add(&c->_exited, &wait);
+	timer_add_us(&c->_exited, c->_pidfd < 0 && left_us > POLL_US ? POLL_US : left_us);
 }
 
 static void unwatch(struct child *c)

@@ -1,11 +1,11 @@
 #include "config-build.h"
 
 #include "control/core/notifier.h"
+#include "control/core/timer.h"
 
 #include "base/list.h"
 #include "base/mono.h"
 #include "control/core/child.h"
-#include "control/core/timeval.h"
 #include "log/log.h"
 
 #include <errno.h>
@@ -175,7 +175,6 @@ static char **environment(const struct change *c)
 static void queue_retries(struct notifier *n)
 {
 	struct mono now = mono_now(), next = MONO_NEVER;
-	struct timeval wait;
 
 	list_for_each_safe (it, &n->failed) {
 		struct change *c = container_of(it, struct change, node);
@@ -187,9 +186,8 @@ static void queue_retries(struct notifier *n)
 			next = c->due;
 		}
 	}
-	wait = timeval_of_us(mono_diff_us(now, next));
 	if (!list_is_empty(&n->failed))
-		evtimer_add(n->retry, &wait);
+		timer_add_us(n->retry, mono_diff_us(now, next));
 }
 
 static void on_retry(evutil_socket_t fd, short what, void *arg)
@@ -378,8 +376,7 @@ struct notifier *notifier_new(
 	n->retry = evtimer_new(base, on_retry, n);
 	if (n->retry && child_init(&n->child, base, &options) == 0)
 		return n;
-	if (n->retry)
-		event_free(n->retry);
+	event_free_if(n->retry);
 	free(n);
 	return NULL;
 }

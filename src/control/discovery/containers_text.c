@@ -89,10 +89,9 @@ static void write_routes(struct textbuf *e, struct containers *c)
 
 bool containers_write(struct containers *c)
 {
-	struct textbuf e;
+	struct textbuf e = {0};
 	char *text;
 
-	textbuf_init(&e);
 	textbuf_str(&e, "# Generated from container labels; do not edit. See \"show "
 			"discovery\".\n");
 	textbuf_str(&e, "format = 2;\n");

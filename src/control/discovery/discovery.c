@@ -4,7 +4,7 @@
 #include "base/mono.h"
 #include "config/discovery.h"
 #include "control/core/thread.h"
-#include "control/core/timeval.h"
+#include "control/core/timer.h"
 #include "control/discovery/containers_text.h"
 #include "control/discovery/docker.h"
 #include "control/discovery/docker_events.h"
@@ -84,9 +84,7 @@ struct discovery {
 
 static void poll_in(struct discovery *d, unsigned ms)
 {
-	struct timeval t = timeval_of_ms(ms);
-
-	evtimer_add(d->timer, &t);
+	timer_add_ms(d->timer, ms);
 }
 
 static unsigned calm_ms(const struct discovery *d)
@@ -317,7 +315,7 @@ static void on_list_ended(void *arg, const char *why)
 	d->listing = (struct listing){.text = d->list_body,
 		.settings = *d->config->discovery.docker,
 		.engine = d->engine};
-	textbuf_init(&d->list_body);
+	d->list_body = (struct textbuf){0};
 	error = d->listing.text.failed ? ENOMEM : thread_job_start(&d->reader);
 	if (error) {
 		textbuf_release(&d->listing.text);
@@ -396,7 +394,6 @@ static void on_events_ended(void *arg, const char *why)
 static void ask_for_events(struct discovery *d)
 {
 	static const struct docker_hooks hooks = {on_events_begun, on_events_data, on_events_ended};
-	struct timeval restart = timeval_of_ms(RESTART_MS);
 	const char *why;
 
 	textbuf_clear(&d->parser.line);
@@ -404,7 +401,7 @@ static void ask_for_events(struct discovery *d)
 	snprintf(d->engine.socket, sizeof(d->engine.socket), "%s", d->socket);
 	d->events = docker_get(d->deps.base, &d->engine, events_path, DOCKER_ENDLESS, &hooks, d);
 	if (d->events && d->stream_lost && !d->live_restore)
-		evtimer_add(d->restart_timer, &restart);
+		timer_add_ms(d->restart_timer, RESTART_MS);
 	if (d->events)
 		return;
 	why = strerror(errno);
@@ -533,9 +530,6 @@ struct discovery *discovery_new(const struct discovery_deps *deps, const struct 
 	d->config = config;
 	d->parser =
 		(struct docker_events){.released = on_released, .changed = on_changed, .arg = d};
-	textbuf_init(&d->parser.line);
-	textbuf_init(&d->info_body);
-	textbuf_init(&d->list_body);
 	d->timer = evtimer_new(deps->base, on_poll, d);
 	d->apply = event_new(deps->base, -1, 0, on_apply, d);
 	d->restart_timer = evtimer_new(deps->base, on_restart_timeout, d);
@@ -562,12 +556,9 @@ void discovery_free(struct discovery *d)
 	textbuf_release(&d->parser.line);
 	textbuf_release(&d->info_body);
 	textbuf_release(&d->list_body);
-	if (d->apply)
-		event_free(d->apply);
-	if (d->restart_timer)
-		event_free(d->restart_timer);
-	if (d->timer)
-		event_free(d->timer);
+	event_free_if(d->apply);
+	event_free_if(d->restart_timer);
+	event_free_if(d->timer);
 	free(d->socket);
 	free(d);
 }

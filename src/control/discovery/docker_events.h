@@ -6,7 +6,7 @@
 
 enum docker_change { DOCKER_STARTED, DOCKER_STOPPED, DOCKER_FAILED };
 
-/* Initialize `line` with textbuf_init(), and clear it when a new stream starts. */
+/* Clear `line` when a new stream starts. */
 struct docker_events {
 	struct textbuf line; /* the incomplete last line */
 	/* Container `id` left `network`, or died if `network` is NULL. */

@@ -85,7 +85,6 @@ bool inspect_containers(json_t *list, struct docker_engine *engine, const atomic
 	f.base = event_base_new();
 	if (!f.base)
 		return false;
-	textbuf_init(&f.body);
 	/* A socket proxy may allow only the list, which then has to do. */
 	engine->is_denied = false;
 	for (size_t i = 0; ok && !*cancel && !engine->is_denied && i < json_array_size(list); i++) {

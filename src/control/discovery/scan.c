@@ -29,9 +29,8 @@ void scan_note(struct scan *r, const struct container *c, const char *fmt, ...)
 void scan_note_label(struct scan *r, const struct container *c, const char *name, struct span found,
 	const char *expected)
 {
-	struct textbuf quoted;
+	struct textbuf quoted = {0};
 
-	textbuf_init(&quoted);
 	textbuf_log_quoted(&quoted, span_of(found.p, found.n < QUOTED_MAX ? found.n : QUOTED_MAX));
 	scan_note(r, c, "%s: found %.*s; expected %s", name, (int)quoted.len, quoted.buf, expected);
 	textbuf_release(&quoted);

@@ -1,6 +1,7 @@
 #include "control/discovery/show.h"
 
 #include "config/schema/hosts.h"
+#include "control/core/json.h"
 #include "runtime/route.h"
 
 #include <string.h>
@@ -95,21 +96,6 @@ void show_skipped(struct textbuf *out, const struct containers *known, const str
 	}
 }
 
-/* JSON requires UTF-8, so other text is escaped as in the log. */
-static json_t *text_json(const char *text)
-{
-	json_t *json = text ? json_string(text) : json_null();
-	struct textbuf escaped;
-
-	if (json || !text)
-		return json;
-	textbuf_init(&escaped);
-	textbuf_log_word(&escaped, span_str(text));
-	json = json_stringn(escaped.buf, escaped.len);
-	textbuf_release(&escaped);
-	return json;
-}
-
 static json_t *route_json(
 	const struct config *c, const struct config_listener *l, const struct config_route *r)
 {
@@ -123,10 +109,10 @@ static json_t *route_json(
 			servers, json_pack("{s:s,s:s}", "name", b->servers[i].name, "address",
 					 addr_format(&b->servers[i].addr, text)));
 	return json_pack("{s:s,s:o,s:o,s:o,s:s?,s:o,s:o,s:b}", "listener", l->name, "host",
-		text_json(r->n_names > 0 ? r->names[0] : NULL), "path",
-		text_json(r->path ? r->path : ""), "match", text_json(r->match_text), "backend",
-		b ? b->name : NULL, "servers", servers, "closed", text_json(r->closed),
-		"overridden", is_overridden(l, r));
+		json_escaped(r->n_names > 0 ? r->names[0] : NULL), "path",
+		json_escaped(r->path ? r->path : ""), "match", json_escaped(r->match_text),
+		"backend", b ? b->name : NULL, "servers", servers, "closed",
+		json_escaped(r->closed), "overridden", is_overridden(l, r));
 }
 
 json_t *show_served_json(const struct config *c)
@@ -144,7 +130,7 @@ json_t *show_skipped_json(const struct containers *known)
 	json_t *all = json_array();
 
 	for (size_t i = 0; known && i < known->n_notes; i++)
-		json_array_append_new(all, text_json(known->notes[i]));
+		json_array_append_new(all, json_escaped(known->notes[i]));
 	return all;
 }
 

@@ -1,7 +1,7 @@
 #include "control/dns/resolver_internal.h"
 
 #include "control/core/process.h"
-#include "control/core/timeval.h"
+#include "control/core/timer.h"
 #include "control/dns/lookup_internal.h"
 #include "log/log.h"
 
@@ -93,9 +93,7 @@ const struct dns_stats *resolver_stats(const struct resolver *r)
 
 static void set_timer(struct event *timer, uint64_t us)
 {
-	struct timeval wait = timeval_of_us(us);
-
-	evtimer_add(timer, &wait);
+	timer_add_us(timer, us);
 }
 
 static void report_change(struct resolver *r)
@@ -371,10 +369,8 @@ void resolver_free(struct resolver *r)
 		return;
 	for (size_t i = 0; i < r->n; i++)
 		free_entry(r->entries[i]);
-	if (r->timer)
-		event_free(r->timer);
-	if (r->changed)
-		event_free(r->changed);
+	event_free_if(r->timer);
+	event_free_if(r->changed);
 	free(r->entries);
 	free(r);
 }

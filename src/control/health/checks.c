@@ -1,6 +1,6 @@
 #include "control/health/checks.h"
 
-#include "control/core/timeval.h"
+#include "control/core/timer.h"
 #include "control/health/probe_internal.h"
 #include "log/log.h"
 
@@ -71,9 +71,7 @@ static const struct probe_plan *plan_of(const struct check *c)
 
 static void wait_until_due(struct check *c, struct mono now)
 {
-	struct timeval t = timeval_of_us(mono_diff_us(now, c->due));
-
-	evtimer_add(&c->timer, &t);
+	timer_add_us(&c->timer, mono_diff_us(now, c->due));
 }
 
 static void start_probe(struct check *c, uint64_t timeout_ms)
@@ -115,7 +113,6 @@ uint64_t checks_burst_timeout_ms(uint64_t good_us)
 /* Restarts a running ordinary check, whose timeout is too long for a burst. */
 static void on_burst(evutil_socket_t fd, short what, void *arg)
 {
-	static const struct timeval apart = {0, BURST_MS * 1000};
 	struct check *c = arg;
 
 	(void)fd;
@@ -127,19 +124,18 @@ static void on_burst(evutil_socket_t fd, short what, void *arg)
 		start_probe(c, checks_burst_timeout_ms(c->good_us));
 	}
 	if (c->burst_left > 0)
-		evtimer_add(&c->burst_timer, &apart);
+		timer_add_ms(&c->burst_timer, BURST_MS);
 }
 
 void checks_burst(struct checks *checks, struct server *s)
 {
-	static const struct timeval at_once;
 	struct check *c = s->check;
 
 	(void)checks;
 	if (!c || s->admin == SERVER_MAINT || c->burst_left > 0)
 		return;
 	c->burst_left = (unsigned)(server_is_up(s) ? s->health.fall : s->health.rise);
-	evtimer_add(&c->burst_timer, &at_once);
+	timer_add_ms(&c->burst_timer, 0);
 }
 
 static void end_burst(struct check *c)

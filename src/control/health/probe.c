@@ -1,7 +1,7 @@
 #include "control/health/probe_internal.h"
 
 #include "base/bug.h"
-#include "control/core/timeval.h"
+#include "control/core/timer.h"
 #include "control/health/probe_io_internal.h"
 
 #include <errno.h>
@@ -13,9 +13,7 @@
 
 void probe_arm(struct probe *p, uint64_t ms)
 {
-	struct timeval t = timeval_of_ms(ms);
-
-	evtimer_add(&p->timer, &t);
+	timer_add_ms(&p->timer, ms);
 }
 
 /* --- event callbacks --- */

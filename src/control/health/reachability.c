@@ -1,6 +1,6 @@
 /* Adopts peers' verdicts, and detects servers that only this node cannot reach. */
 #include "control/cluster/cluster.h"
-#include "control/core/timeval.h"
+#include "control/core/timer.h"
 #include "control/health/shared_health_internal.h"
 #include "log/log.h"
 #include "net/local_addr.h"
@@ -82,12 +82,10 @@ static struct mono others_up_at(const struct shared_health *h, const struct serv
 
 static void schedule_update(struct shared_health *h, struct mono now, struct mono due)
 {
-	struct timeval t = timeval_of_us(mono_diff_us(now, due));
-
 	if (due.us == MONO_NEVER.us || (h->patience_at.us && h->patience_at.us <= due.us))
 		return;
 	h->patience_at = due;
-	evtimer_add(h->patience, &t);
+	timer_add_us(h->patience, mono_diff_us(now, due));
 }
 
 static bool update_reachability(

@@ -2,6 +2,7 @@
 
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "control/health/shared_health_internal.h"
 #include "log/log.h"
 
@@ -443,7 +444,6 @@ struct shared_health *shared_health_new(const struct shared_health_deps *deps)
 		.body_key = CLUSTER_RECORD_HEALTH_BODY,
 		.message = CLUSTER_MESSAGE_HEALTH,
 		.changed = on_page};
-	static const struct timeval period = {REFRESH_S, 0};
 	struct shared_health *h = calloc(1, sizeof(*h));
 
 	if (!h)
@@ -456,7 +456,7 @@ struct shared_health *shared_health_new(const struct shared_health_deps *deps)
 	h->buffer = malloc(buffer_bytes(h));
 	h->document = cluster_document(deps->cluster, &type, h);
 	if (!h->servers || !h->buffer || !h->document || !h->refresh || !h->patience ||
-		event_add(h->refresh, &period) < 0) {
+		timer_add_ms(h->refresh, REFRESH_S * 1000) < 0) {
 		shared_health_free(h);
 		return NULL;
 	}
@@ -471,10 +471,8 @@ void shared_health_free(struct shared_health *h)
 		return;
 	for (size_t i = 0; i < h->n_peers; i++)
 		free(h->peers[i].seen);
-	if (h->refresh)
-		event_free(h->refresh);
-	if (h->patience)
-		event_free(h->patience);
+	event_free_if(h->refresh);
+	event_free_if(h->patience);
 	free(h->buffer);
 	free(h->peers);
 	free(h->servers);

@@ -8,6 +8,7 @@
 #include "control/core/event_log.h"
 #include "control/core/process.h"
 #include "control/core/thread.h"
+#include "control/core/timer.h"
 #include "control/discovery/discovery.h"
 #include "control/dns/resolver.h"
 #include "control/lifecycle/systemd.h"
@@ -142,10 +143,8 @@ static void apply_config(struct reload *r, struct parse_job *b)
 
 static void schedule_poll(struct reload *r)
 {
-	static const struct timeval soon = {0, POLL_MS * 1000};
-
 	if (!evtimer_pending(r->poll_timer, NULL))
-		evtimer_add(r->poll_timer, &soon);
+		timer_add_ms(r->poll_timer, POLL_MS);
 }
 
 /* Waits for workers to release the generations that recent reloads replaced. */
@@ -371,7 +370,6 @@ void reload_free(struct reload *r)
 		return;
 	thread_job_release(&r->reader);
 	parse_job_free(r->parse);
-	if (r->poll_timer)
-		event_free(r->poll_timer);
+	event_free_if(r->poll_timer);
 	free(r);
 }

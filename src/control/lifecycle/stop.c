@@ -4,7 +4,7 @@
 #include "control/cluster/cluster.h"
 #include "control/core/event_log.h"
 #include "control/core/process.h"
-#include "control/core/timeval.h"
+#include "control/core/timer.h"
 #include "control/discovery/discovery.h"
 #include "control/lifecycle/systemd.h"
 #include "control/lifecycle/upgrade.h"
@@ -84,7 +84,6 @@ static void on_leave_sent(evutil_socket_t fd, short what, void *arg)
 /* Closing a listener resets the connections in its accept queue. */
 static void on_accept_drain(evutil_socket_t fd, short what, void *arg)
 {
-	struct timeval again = timeval_of_ms(ACCEPT_DRAIN_LOOK_MS);
 	struct stop *s = arg;
 	const struct stop_deps *deps = &s->deps;
 	struct worker_command command = {
@@ -95,7 +94,7 @@ static void on_accept_drain(evutil_socket_t fd, short what, void *arg)
 	if (deps->process->phase != PROCESS_DRAINING)
 		return;
 	if (sockets_retire_all(deps->sockets) && !mono_reached(mono_now(), s->accept_drain_ends))
-		evtimer_add(s->accept_drain, &again);
+		timer_add_ms(s->accept_drain, ACCEPT_DRAIN_LOOK_MS);
 	else
 		workers_broadcast(deps->workers, &command);
 }
@@ -105,15 +104,14 @@ static void stop_accepting(void *arg)
 {
 	struct stop *s = arg;
 	const struct stop_deps *deps = &s->deps;
-	struct timeval beats =
-		timeval_of_ms(LEAVE_HEARTBEATS * (uint64_t)deps->process->config->cluster.beat_ms);
 
 	if (deps->process->phase != PROCESS_DRAINING || s->handed_over)
 		return;
 	if (cluster_enabled(deps->cluster)) {
 		cluster_leave(deps->cluster);
 		s->leaving = true;
-		evtimer_add(s->leave_sent, &beats);
+		timer_add_ms(s->leave_sent,
+			LEAVE_HEARTBEATS * (uint64_t)deps->process->config->cluster.beat_ms);
 	}
 	s->accept_drain_ends = mono_add_ms(mono_now(), ACCEPT_DRAIN_MS);
 	on_accept_drain(-1, 0, s);
@@ -138,12 +136,11 @@ static void begin_progress(struct stop *s)
 static void begin_grace(struct stop *s)
 {
 	uint64_t grace_ms = s->deps.process->config->limits.graceful_stop_ms;
-	struct timeval grace = timeval_of_ms(grace_ms);
 
 	s->grace_ends = mono_add_ms(mono_now(), grace_ms);
 	begin_progress(s);
 	notify_extend_timeout(grace_ms + END_MS);
-	evtimer_add(s->grace, &grace);
+	timer_add_ms(s->grace, grace_ms);
 }
 
 void stop_begin(struct stop *s, const char *why)
@@ -187,7 +184,6 @@ void stop_begin(struct stop *s, const char *why)
 void stop_hand_over(struct stop *s, sockets_is_taken *is_taken, const void *taken)
 {
 	const struct stop_deps *deps = &s->deps;
-	struct timeval soon = timeval_of_ms(ANSWER_MS);
 	struct socket_set *set;
 
 	deps->process->phase = PROCESS_DRAINING;
@@ -204,7 +200,7 @@ void stop_hand_over(struct stop *s, sockets_is_taken *is_taken, const void *take
 	log_notice("stop", "stopped accepting, draining %u connections",
 		atomic_load(&deps->load->connections));
 	begin_progress(s);
-	evtimer_add(s->leave_sent, &soon);
+	timer_add_ms(s->leave_sent, ANSWER_MS);
 	s->accept_drain_ends = mono_add_ms(mono_now(), ACCEPT_DRAIN_MS);
 	on_accept_drain(-1, 0, s);
 }
@@ -270,11 +266,8 @@ void stop_free(struct stop *s)
 {
 	if (!s)
 		return;
-	if (s->grace)
-		event_free(s->grace);
-	if (s->leave_sent)
-		event_free(s->leave_sent);
-	if (s->accept_drain)
-		event_free(s->accept_drain);
+	event_free_if(s->grace);
+	event_free_if(s->leave_sent);
+	event_free_if(s->accept_drain);
 	free(s);
 }

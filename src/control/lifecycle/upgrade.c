@@ -1,5 +1,6 @@
 #include "config-build.h"
 
+#include "control/core/timer.h"
 #include "control/lifecycle/upgrade.h"
 
 #include "base/spawn.h"
@@ -8,7 +9,6 @@
 #include "control/cluster/cluster.h"
 #include "control/core/event_log.h"
 #include "control/core/process.h"
-#include "control/core/timeval.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/systemd.h"
@@ -79,8 +79,7 @@ static void complete_waiters(struct upgrade *u, const char *why)
 
 static void hang_up(struct upgrade *u)
 {
-	if (u->readable)
-		event_free(u->readable);
+	event_free_if(u->readable);
 	u->readable = NULL;
 	evtimer_del(u->limit);
 	store_cancel(&u->kept);
@@ -147,7 +146,6 @@ static void successor_ended(struct upgrade *u, int status)
  * so they close with their last connection, or once no newer process is left. */
 static void watch_successor(struct upgrade *u)
 {
-	const struct timeval again = timeval_of_ms(SUCCESSOR_LOOK_MS);
 	struct worker_command command = {.kind = WORKER_CLOSE_QUIC};
 	int status = 0;
 
@@ -158,13 +156,12 @@ static void watch_successor(struct upgrade *u)
 	command.good = u->pid != 0 || u->deps.has_live_successor(u->deps.arg);
 	workers_broadcast(u->deps.workers, &command);
 	if (command.good)
-		evtimer_add(u->reap, &again);
+		timer_add_ms(u->reap, SUCCESSOR_LOOK_MS);
 }
 
 static void on_reap(evutil_socket_t fd, short what, void *arg)
 {
 	struct upgrade *u = arg;
-	const struct timeval again = timeval_of_ms(REAP_LOOK_MS);
 	int status = 0;
 
 	(void)fd;
@@ -172,7 +169,7 @@ static void on_reap(evutil_socket_t fd, short what, void *arg)
 	if (u->phase == HANDED_OVER)
 		return watch_successor(u);
 	if (waitpid(u->pid, &status, WNOHANG) == 0) {
-		evtimer_add(u->reap, &again);
+		timer_add_ms(u->reap, REAP_LOOK_MS);
 		return;
 	}
 	describe_exit(u, status);
@@ -546,7 +543,6 @@ static const char *busy_reason(const struct upgrade *u)
 
 void upgrade_request(struct upgrade *u, const char *who, struct upgrade_waiter *waiter)
 {
-	static const struct timeval limit = {LIMIT_MS / 1000, 0};
 	const char *no = busy_reason(u);
 	int err;
 
@@ -567,7 +563,7 @@ void upgrade_request(struct upgrade *u, const char *who, struct upgrade_waiter *
 		return;
 	}
 	u->phase = STARTED;
-	evtimer_add(u->limit, &limit);
+	timer_add_ms(u->limit, LIMIT_MS);
 	log_notice(
 		"upgrade", "requested %s: started %s as process %d", who, u->program, (int)u->pid);
 }
@@ -610,10 +606,8 @@ void upgrade_free(struct upgrade *u)
 		kill(u->pid, SIGKILL);
 		waitpid(u->pid, NULL, 0);
 	}
-	if (u->limit)
-		event_free(u->limit);
-	if (u->reap)
-		event_free(u->reap);
+	event_free_if(u->limit);
+	event_free_if(u->reap);
 	json_decref(u->taken);
 	free(u);
 }

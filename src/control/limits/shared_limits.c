@@ -3,6 +3,7 @@
 #include "config/middleware/settings.h"
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "ratelimit/usage.h"
 
 #include <arpa/inet.h>
@@ -209,13 +210,11 @@ static void on_publish(evutil_socket_t fd, short what, void *arg)
 
 void shared_limits_on_usage(struct shared_limits *s, const struct limit_usage *passed, size_t n)
 {
-	static const struct timeval soon = {.tv_usec = REPORT_AFTER_MS * 1000};
-
 	for (size_t i = 0; i < n; i++)
 		usage_add(&s->own, id_of(name_of(&s->deps, passed[i].limit)), passed[i].key,
 			passed[i].n);
 	if (n > 0 && !event_pending(s->publish, EV_TIMEOUT, NULL))
-		event_add(s->publish, &soon);
+		timer_add_ms(s->publish, REPORT_AFTER_MS);
 }
 
 /* --- life --- */
@@ -244,7 +243,6 @@ struct shared_limits *shared_limits_new(const struct shared_limits_deps *deps)
 	static const struct cluster_hooks hooks = {.forgotten = on_forgotten};
 	static const struct document_type type = {
 		.first_key = CLUSTER_RECORD_LIMITS, .n_records = USAGE_PAGES, .changed = on_page};
-	static const struct timeval interval = {.tv_sec = LOOK_S};
 	struct shared_limits *s = calloc(1, sizeof(*s));
 
 	if (!s)
@@ -254,7 +252,7 @@ struct shared_limits *shared_limits_new(const struct shared_limits_deps *deps)
 	s->publish = event_new(deps->base, -1, 0, on_publish, s);
 	s->look = event_new(deps->base, -1, EV_PERSIST, on_poll, s);
 	s->document = cluster_document(deps->cluster, &type, s);
-	if (!s->document || !s->publish || !s->look || event_add(s->look, &interval) < 0) {
+	if (!s->document || !s->publish || !s->look || timer_add_ms(s->look, LOOK_S * 1000) < 0) {
 		shared_limits_free(s);
 		return NULL;
 	}
@@ -269,10 +267,8 @@ void shared_limits_free(struct shared_limits *s)
 {
 	if (!s)
 		return;
-	if (s->publish)
-		event_free(s->publish);
-	if (s->look)
-		event_free(s->look);
+	event_free_if(s->publish);
+	event_free_if(s->look);
 	list_for_each_safe (it, &s->others)
 		drop(container_of(it, struct node_usage, all));
 	free(s->limits);

@@ -1,7 +1,7 @@
 #include "control/mirror/internal.h"
 
 #include "control/cluster/cluster.h"
-#include "control/core/timeval.h"
+#include "control/core/timer.h"
 #include "log/log.h"
 #include "runtime/mirror/source.h"
 
@@ -65,14 +65,13 @@ static const struct replica_hooks replica_hooks = {
 
 void mirror_wake(struct mirror *m)
 {
-	evtimer_add(m->timer, &(struct timeval){0});
+	timer_add_ms(m->timer, 0);
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct mirror *m = arg;
 	struct mono now = mono_now(), at, step_at;
-	struct timeval wait;
 
 	(void)fd;
 	(void)what;
@@ -82,9 +81,8 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	at = replica_run(m->replica, now);
 	mirror_send_batch(m);
 	at = step_at.us < at.us ? step_at : at;
-	wait = timeval_of_us(mono_diff_us(now, at));
 	if (at.us != MONO_NEVER.us)
-		evtimer_add(m->timer, &wait);
+		timer_add_us(m->timer, mono_diff_us(now, at));
 }
 
 /* A reload may turn mirroring on. */
@@ -315,8 +313,7 @@ void mirror_free(struct mirror *m)
 		repeat_resets(m->table);
 		mirror_host_detach(m->links.handle);
 	}
-	if (m->timer)
-		event_free(m->timer);
+	event_free_if(m->timer);
 	vip_checks_free(m->vip_checks);
 	replica_free(m->replica);
 	free(m->batch);

@@ -3,6 +3,7 @@
 #include "base/textfile.h"
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "control/servers/servers.h"
 #include "control/store/store.h"
 #include "log/log.h"
@@ -94,8 +95,6 @@ static void keep_secret(uint8_t secret[STICKY_SECRET_BYTES], const char *dir, bo
 
 static bool begin(struct sticky_secrets *s, const uint8_t *inherited)
 {
-	const struct timeval interval = {.tv_sec = LOOK_S};
-
 	if (!derive(s)) {
 		if (inherited)
 			memcpy(s->secrets[0], inherited, sizeof(s->secrets[0]));
@@ -109,7 +108,7 @@ static bool begin(struct sticky_secrets *s, const uint8_t *inherited)
 	if (!s->deps.process->config->cluster.name)
 		return true;
 	s->timer = event_new(s->deps.base, -1, EV_PERSIST, on_timer, s);
-	return s->timer && event_add(s->timer, &interval) == 0;
+	return s->timer && timer_add_ms(s->timer, LOOK_S * 1000) == 0;
 }
 
 struct sticky_secrets *sticky_secrets_new(
@@ -135,8 +134,7 @@ void sticky_secrets_free(struct sticky_secrets *s)
 {
 	if (!s)
 		return;
-	if (s->timer)
-		event_free(s->timer);
+	event_free_if(s->timer);
 	sodium_memzero(s->secrets, sizeof(s->secrets));
 	free(s);
 }

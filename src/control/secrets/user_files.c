@@ -4,6 +4,7 @@
 #include "config/middleware/settings.h"
 #include "config/users.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "control/problems/problems.h"
 #include "control/servers/servers.h"
 #include "log/log.h"
@@ -157,14 +158,13 @@ void user_files_report_problems(const struct user_files *f, struct problems *lis
 
 struct user_files *user_files_new(const struct user_files_deps *deps)
 {
-	const struct timeval interval = {.tv_sec = LOOK_S};
 	struct user_files *f = calloc(1, sizeof(*f));
 
 	if (!f)
 		return NULL;
 	f->deps = *deps;
 	f->timer = event_new(deps->base, -1, EV_PERSIST, on_timer, f);
-	if (refresh(f) && f->timer && event_add(f->timer, &interval) == 0)
+	if (refresh(f) && f->timer && timer_add_ms(f->timer, LOOK_S * 1000) == 0)
 		return f;
 	user_files_free(f);
 	return NULL;
@@ -174,8 +174,7 @@ void user_files_free(struct user_files *f)
 {
 	if (!f)
 		return;
-	if (f->timer)
-		event_free(f->timer);
+	event_free_if(f->timer);
 	snapshot_auth_drop(f->served);
 	free(f);
 }

@@ -1,6 +1,8 @@
 /* This node's sorted table of override records. */
 #include "control/servers/overrides_internal.h"
 
+#include "base/array.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,21 +26,6 @@ struct override_entry *override_entry_find(const struct overrides *t, const char
 	size_t at = lower_bound(t, key);
 
 	return at < t->n && strcmp(t->entries[at].key, key) == 0 ? &t->entries[at] : NULL;
-}
-
-static bool make_room(struct overrides *t)
-{
-	size_t room = t->room ? t->room * 2 : 64;
-	struct override_entry *entries;
-
-	if (t->n < t->room)
-		return true;
-	entries = realloc(t->entries, room * sizeof(*entries));
-	if (!entries)
-		return false;
-	t->entries = entries;
-	t->room = room;
-	return true;
 }
 
 void override_entry_release(struct override_entry *e)
@@ -84,7 +71,8 @@ bool override_entry_put(struct overrides *t, const char *key, const struct overr
 		.file = strdup(here->file),
 		.local = here->local ? strdup(here->local) : NULL};
 
-	if (!e.key || !e.file || (here->local && !e.local) || (!old && !make_room(t))) {
+	if (!e.key || !e.file || (here->local && !e.local) ||
+		(!old && !ARRAY_RESERVE(t->entries, t->room, t->n + 1))) {
 		override_entry_release(&e);
 		return false;
 	}

@@ -1,6 +1,7 @@
 #include "control/servers/snapshot_build_internal.h"
 
 #include "control/servers/resolved.h"
+#include "control/servers/table_internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,19 +60,6 @@ static bool is_chosen(const struct backend *b, const struct server *s, enum back
 	return false;
 }
 
-/* FNV-1a over both names: the same server keeps its place in a `source` balance across snapshots and restarts. */
-static uint64_t hash_name(const char *backend, const char *server)
-{
-	uint64_t h = 0xcbf29ce484222325u;
-
-	for (const char *p = backend; *p; p++)
-		h = (h ^ (uint8_t)*p) * 0x100000001b3u;
-	h = (h ^ '/') * 0x100000001b3u;
-	for (const char *p = server; *p; p++)
-		h = (h ^ (uint8_t)*p) * 0x100000001b3u;
-	return h;
-}
-
 static bool is_warming_up(const struct server *s, struct mono now)
 {
 	return s->up_since.us && mono_diff_us(s->up_since, now) < s->slow_start_ms * 1000;
@@ -112,7 +100,7 @@ static struct snapshot_server server_entry(const struct backend *b, const struct
 		.addr = s->addr,
 		.host = s->initial.host.name,
 		.refuses_vip = s->refuses_vip,
-		.name_hash = hash_name(b->conf->name, server_address_name(s, name)),
+		.name_hash = server_name_hash(b, server_address_name(s, name)),
 	};
 
 	snprintf(v.name, sizeof(v.name), "%s", s->name);

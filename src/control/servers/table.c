@@ -9,9 +9,9 @@
 
 /* --- ids --- */
 
-static uint64_t hash_of(const struct backend *b, const char *name)
+uint64_t server_name_hash(const struct backend *b, const char *name)
 {
-	uint64_t h = 0xcbf29ce484222325u; /* FNV-1a */
+	uint64_t h = 0xcbf29ce484222325u;
 
 	for (const char *p = b->conf->name; *p; p++)
 		h = (h ^ (uint8_t)*p) * 0x100000001b3u;
@@ -52,7 +52,7 @@ static bool take_id(struct servers *s, uint64_t name, uint32_t *ret)
 static void retire_id(struct servers *s, const struct server *srv, bool passed)
 {
 	s->resting[s->n_resting++] = (struct retired_id){
-		.id = srv->id, .name = hash_of(srv->backend, srv->name), .passed = passed};
+		.id = srv->id, .name = server_name_hash(srv->backend, srv->name), .passed = passed};
 }
 
 /* qsbr_reclaim() returns 0 only once every worker has the newest snapshot, which uses no retired
@@ -146,7 +146,7 @@ enum servers_error server_table_make(
 	if (!srv)
 		return SERVERS_NO_MEMORY;
 	srv->name = strdup(conf->name);
-	if (!srv->name || !take_id(s, hash_of(b, conf->name), &srv->id)) {
+	if (!srv->name || !take_id(s, server_name_hash(b, conf->name), &srv->id)) {
 		error = srv->name ? SERVERS_TOO_MANY : SERVERS_NO_MEMORY;
 		free(srv->name);
 		free(srv);

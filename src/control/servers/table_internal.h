@@ -42,6 +42,10 @@ struct servers {
 	bool publish_again; /* a snapshot ran out of memory */
 };
 
+/* Hashes both names with FNV-1a. The result must not change between releases: it keeps a server in
+ * its place in a `source` balance. */
+uint64_t server_name_hash(const struct backend *b, const char *name);
+
 /* Appends a ready server to its backend and assigns an id. */
 enum servers_error server_table_add(struct servers *s, struct backend *b,
 	const struct config_server *conf, struct server **ret);

@@ -1,5 +1,7 @@
 #include "control/state/file_internal.h"
 
+#include "base/array.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -248,29 +250,11 @@ static bool read_line(struct state_line *l)
 	return read_removal(l);
 }
 
-static bool make_room(struct state_file *f)
-{
-	size_t room = f->room ? f->room * 2 : 256;
-	struct state_line *lines;
-
-	if (f->n < f->room)
-		return true;
-	lines = calloc(room, sizeof(*lines));
-	if (!lines)
-		return false;
-	if (f->n > 0)
-		memcpy(lines, f->lines, f->n * sizeof(*lines));
-	free(f->lines);
-	f->lines = lines;
-	f->room = room;
-	return true;
-}
-
 static bool add_line(struct state_file *f, const char *text, size_t n)
 {
 	struct state_line *l;
 
-	if (!make_room(f))
+	if (!ARRAY_RESERVE(f->lines, f->room, f->n + 1))
 		return false;
 	l = &f->lines[f->n];
 	*l = (struct state_line){.saved_ms = f->n > 0 ? l[-1].saved_ms : 0};

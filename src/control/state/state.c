@@ -3,6 +3,7 @@
 #include "control/bans/bans.h"
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "control/servers/overrides.h"
 #include "control/state/file_internal.h"
 #include "control/state/file_v1_internal.h"
@@ -67,11 +68,9 @@ static void log_no_memory(struct state *s)
 
 static void rewrite(struct state *s)
 {
-	struct textbuf head, lines;
+	struct textbuf head = {0}, lines = {0};
 	char *text;
 
-	textbuf_init(&head);
-	textbuf_init(&lines);
 	state_file_head(&head, s->deps.process->config->node, write_lines(s, &lines));
 	s->whole = head.len + lines.len;
 	s->appended = 0;
@@ -86,10 +85,9 @@ static void rewrite(struct state *s)
 
 static void append(struct state *s)
 {
-	struct textbuf head;
+	struct textbuf head = {0};
 	char *text;
 
-	textbuf_init(&head);
 	state_file_saved(&head, log_wall_us() / 1000);
 	s->appended += head.len + s->changes.len;
 	text = text_of(&head, &s->changes);
@@ -157,10 +155,8 @@ static void on_soon(evutil_socket_t fd, short what, void *arg)
 
 static void save_soon(struct state *s)
 {
-	struct timeval soon = {0, SOON_MS * 1000};
-
 	if (!evtimer_pending(s->soon, NULL))
-		evtimer_add(s->soon, &soon);
+		timer_add_ms(s->soon, SOON_MS);
 }
 
 /* An evicted tombstone has no origin, and a line without one would make the file unreadable. */
@@ -324,7 +320,6 @@ struct state *state_open(const struct state_deps *deps)
 		return NULL;
 	s->deps = *deps;
 	s->anew = true;
-	textbuf_init(&s->changes);
 	s->soon = evtimer_new(deps->base, on_soon, s);
 	if (!s->soon) {
 		free(s);

@@ -1,6 +1,7 @@
 /* `show cluster` as text and JSON: members, VIPs, quorum and warnings. */
 #include "config-build.h"
 
+#include "control/core/json.h"
 #include "control/stats/status.h"
 
 #include "base/wire.h"

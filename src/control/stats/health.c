@@ -1,6 +1,7 @@
 /* `show health` and `show events` as JSON. */
 #include "config-build.h"
 
+#include "control/core/json.h"
 #include "control/health/shared_health.h"
 #include "control/stats/status.h"
 
@@ -10,13 +11,6 @@
 
 static const char *const admin_names[] = {
 	[SERVER_READY] = "ready", [SERVER_DRAIN] = "drain", [SERVER_MAINT] = "maint"};
-
-json_t *json_time(uint64_t wall_us)
-{
-	char buf[LOG_TIME_MAX];
-
-	return wall_us ? json_string(log_time(wall_us, buf)) : json_null();
-}
 
 static const char *health_name(const struct server *s)
 {

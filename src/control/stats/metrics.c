@@ -11,34 +11,27 @@
 
 /* --- how connections and requests end --- */
 
-static void write_ends(struct metrics_writer *w)
+static void write_causes(struct metrics_writer *w, const struct textbuf_family *f, size_t offset)
 {
-	static const struct textbuf_family ended = COUNTER("connections_ended",
-		"Finished client connections, including refused ones, by cause.");
-
-	family(w, &ended);
+	family(w, f);
 	for (size_t i = 0; i < END_REASONS; i++) {
 		struct textbuf_label labels[] = {label("cause", end_reasons[i].name)};
-		size_t offset = offsetof(struct counters, ended) + i * sizeof(counter_t);
 
-		textbuf_sample_u64(
-			w->out, &ended, labels, 1, workers_sum(w->deps->workers, offset));
+		textbuf_sample_u64(w->out, f, labels, 1,
+			workers_sum(w->deps->workers, offset + i * sizeof(counter_t)));
 	}
 }
 
-static void write_request_ends(struct metrics_writer *w)
+static void write_ends(struct metrics_writer *w)
 {
-	static const struct textbuf_family ended = COUNTER(
-		"requests_ended", "Finished HTTP requests, including refused ones, by cause.");
+	static const struct textbuf_family
+		connections = COUNTER("connections_ended",
+			"Finished client connections, including refused ones, by cause."),
+		requests = COUNTER("requests_ended",
+			"Finished HTTP requests, including refused ones, by cause.");
 
-	family(w, &ended);
-	for (size_t i = 0; i < END_REASONS; i++) {
-		struct textbuf_label labels[] = {label("cause", end_reasons[i].name)};
-		size_t offset = offsetof(struct counters, requests_ended) + i * sizeof(counter_t);
-
-		textbuf_sample_u64(
-			w->out, &ended, labels, 1, workers_sum(w->deps->workers, offset));
-	}
+	write_causes(w, &connections, offsetof(struct counters, ended));
+	write_causes(w, &requests, offsetof(struct counters, requests_ended));
 }
 
 static void write_answers(struct metrics_writer *w)
@@ -447,9 +440,9 @@ enum { SWEEPS = sizeof(sweeps) / sizeof(sweeps[0]) };
 
 static void (*const firsts[])(struct metrics_writer *w) = {metrics_write_process,
 	metrics_write_redis, metrics_write_dns, metrics_write_certificates, metrics_write_acme,
-	write_ends, write_request_ends, write_answers, metrics_write_workers, write_round_trips,
-	write_listeners, metrics_write_interfaces, metrics_write_alerts, metrics_write_anycast,
-	metrics_write_mirror, metrics_write_problems};
+	write_ends, write_answers, metrics_write_workers, write_round_trips, write_listeners,
+	metrics_write_interfaces, metrics_write_alerts, metrics_write_anycast, metrics_write_mirror,
+	metrics_write_problems};
 enum { FIRSTS = sizeof(firsts) / sizeof(firsts[0]) };
 
 static void next_part(struct metrics_cursor *at)

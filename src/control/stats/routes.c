@@ -1,25 +1,11 @@
 #include "control/stats/routes.h"
 
 #include "config/middleware/type.h"
+#include "control/core/json.h"
 
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
-
-/* JSON requires UTF-8, so other text is escaped as in the log. */
-static json_t *text_json(const char *text)
-{
-	json_t *string = text ? json_string(text) : json_null();
-	struct textbuf escaped;
-
-	if (string || !text)
-		return string;
-	textbuf_init(&escaped);
-	textbuf_log_word(&escaped, span_str(text));
-	string = json_stringn(escaped.buf, escaped.len);
-	textbuf_release(&escaped);
-	return string;
-}
 
 /* Adds {"name", "types"}, unless the group has only references to other groups. */
 static void add_group(json_t *all, const struct config_middleware *m)
@@ -66,10 +52,9 @@ static json_t *backends_json(const struct config *c, const struct config_route *
 static json_t *response_json(const struct config_route *r)
 {
 	const struct config_redirect *to = &r->redirect;
-	struct textbuf text;
+	struct textbuf text = {0};
 	json_t *json;
 
-	textbuf_init(&text);
 	if (r->closed)
 		textbuf_fmt(&text, "closed: %s", r->closed);
 	else if (r->action == ACTION_REDIRECT)
@@ -81,7 +66,7 @@ static json_t *response_json(const struct config_route *r)
 	else if (r->action != ACTION_BACKEND)
 		textbuf_str(&text, r->action == ACTION_HEALTH ? "health endpoint" : "status page");
 	textbuf_char(&text, '\0');
-	json = text.failed ? NULL : text_json(text.len > 1 ? text.buf : NULL);
+	json = text.failed ? NULL : json_escaped(text.len > 1 ? text.buf : NULL);
 	textbuf_release(&text);
 	return json;
 }
@@ -99,11 +84,11 @@ static json_t *route_json(const struct config *c, const struct config_listener *
 		json_array_append_new(hosts, json_string(r->names[i]));
 	return json_pack("{s:s,s:s,s:b,s:o,s:o,s:s,s:o,s:i,s:o,s:o,s:o,s:s,s:o}", "listener",
 		l->name, "mode", mode, "tls", l->tls != NULL, "hosts", hosts, "path",
-		text_json(path), "path_type",
+		json_escaped(path), "path_type",
 		r->exact	 ? "exact"
 		: r->all_endings ? "prefix"
 				 : "segments",
-		"match", text_json(r->match_text), "priority", (int)r->priority, "middleware",
+		"match", json_escaped(r->match_text), "priority", (int)r->priority, "middleware",
 		middleware_json(l, r), "backends", backends_json(c, r), "response",
 		response_json(r), "source", is_discovered ? "docker" : "file", "line",
 		is_discovered ? json_null() : json_integer(r->line));

@@ -22,9 +22,6 @@ void info_text(const struct stat_deps *deps, struct textbuf *out);
 void info_typed(const struct stat_deps *deps, struct textbuf *out);
 json_t *info_json(const struct stat_deps *deps);
 
-/* Formats an RFC 3339 time, or null for 0. */
-json_t *json_time(uint64_t wall_us);
-
 /* Describes the server's last check. Returns `buf` or a static string. */
 const char *last_check_text(const struct server *s, char buf[CHECK_CAUSE_MAX]);
 

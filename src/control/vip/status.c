@@ -2,6 +2,7 @@
 #include "control/vip/internal.h"
 
 #include "control/cluster/cluster.h"
+#include "control/core/json.h"
 #include "log/log.h"
 
 #include <stdio.h>
@@ -99,21 +100,12 @@ bool vip_find(const struct vip *v, const char *address, size_t *ret)
 
 /* --- JSON --- */
 
-static json_t *text_or_null(const char *text)
-{
-	return text ? json_string(text) : json_null();
-}
-
 json_t *vip_status_json(const struct vip_status *status)
 {
-	char since[LOG_TIME_MAX];
-
 	return json_pack("{s:s,s:s,s:o,s:I,s:o,s:b,s:b,s:b}", "address", status->address,
-		"interface", status->conf->interface, "owner", text_or_null(status->owner), "term",
-		(json_int_t)status->term, "since",
-		status->since_wall_us ? json_string(log_time(status->since_wall_us, since))
-				      : json_null(),
-		"pinned", status->pinned, "moving", status->moving, "contested", status->contested);
+		"interface", status->conf->interface, "owner", json_escaped(status->owner), "term",
+		(json_int_t)status->term, "since", json_time(status->since_wall_us), "pinned",
+		status->pinned, "moving", status->moving, "contested", status->contested);
 }
 
 json_t *vip_json(const struct vip *v)

@@ -3,7 +3,7 @@
 #include "config/reader/units.h"
 #include "control/core/child.h"
 #include "control/core/event_log.h"
-#include "control/core/timeval.h"
+#include "control/core/timer.h"
 #include "log/log.h"
 
 #include <errno.h>
@@ -34,9 +34,7 @@ struct track {
 
 static void arm(struct track *k, uint64_t ms)
 {
-	struct timeval wait = timeval_of_ms(ms);
-
-	evtimer_add(&k->timer, &wait);
+	timer_add_ms(&k->timer, ms);
 }
 
 /* Writes the end of the run's output as one line of printable ASCII, and returns its length. */

@@ -4,6 +4,7 @@
 #include "control/cluster/cluster.h"
 #include "control/core/notifier.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "control/vip/internal.h"
 #include "control/workers/workers.h"
 #include "gossip/gossip.h"
@@ -66,12 +67,11 @@ static void complete_stop(struct vip *v)
 static void arm(struct vip *v, struct mono now, struct mono at)
 {
 	uint64_t us = is_stop_over(v) ? 0 : mono_diff_us(now, at);
-	struct timeval wait = {(time_t)(us / 1000000), (suseconds_t)(us % 1000000)};
 
 	if (at.us == v->armed.us && us > 0)
 		return;
 	v->armed = at;
-	evtimer_add(v->timer, &wait);
+	timer_add_us(v->timer, us);
 }
 
 void vip_done(struct vip *v, struct mono now)
@@ -318,10 +318,8 @@ void vip_free(struct vip *v)
 		if (v->slots[i].held || v->slots[i].delete_at.us != 0)
 			vip_address_drop(v, &v->slots[i]);
 	tracks_release(&v->tracks);
-	if (v->timer)
-		event_free(v->timer);
-	if (v->kernel_events)
-		event_free(v->kernel_events);
+	event_free_if(v->timer);
+	event_free_if(v->kernel_events);
 	vipaddr_close(v->addrs);
 	elect_free(v->elect);
 	free(v->peers);

@@ -34,14 +34,12 @@ static bool run(const struct actions_deps *deps, const char *const *words, const
 	enum command_level level, const char *by, struct textbuf *out)
 {
 	struct command_session session = {.level = level, .severity = SEVERITY_AS_NUMBER};
-	struct textbuf line, reply;
+	struct textbuf line = {0}, reply = {0};
 	struct command cmd = {
 		.table = deps->commands, .session = &session, .by = by, .out = &reply};
 	struct span text;
 	bool ok;
 
-	textbuf_init(&line);
-	textbuf_init(&reply);
 	for (unsigned i = 0; i <= COMMAND_ARGS_MAX; i++)
 		cmd.args[i] = "";
 	for (; words[cmd.n_args]; cmd.n_args++) {
@@ -135,14 +133,13 @@ static void act(const struct actions_deps *deps, const struct action *action,
 {
 	char target[TARGET_MAX + 1], addr[ADDR_TEXT_MAX];
 	struct session session;
-	struct textbuf by;
+	struct textbuf by = {0};
 
 	if (!login_check(deps->login, q, a, &session))
 		return;
 	if (!read_target(q->query, target))
 		return web_respond_text(
 			a, 400, "Expected ?target=BACKEND/SERVER or ?target=ADDRESS.\n");
-	textbuf_init(&by);
 	textbuf_str(&by, "by dashboard user ");
 	textbuf_log_quoted(&by, span_of(session.user, session.user_n));
 	textbuf_fmt(&by, " from %s", addr_format_ip(&q->client, addr));

@@ -1,6 +1,6 @@
 #include "control/web/connection.h"
 
-#include "control/core/timeval.h"
+#include "control/core/timer.h"
 #include "http/status.h"
 
 #include <event2/buffer.h>
@@ -42,8 +42,7 @@ static void end(struct web_connection *v)
 	v->connections->n--;
 	textbuf_release(&v->respond.body);
 	free(v->respond.state);
-	if (v->deadline)
-		event_free(v->deadline);
+	event_free_if(v->deadline);
 	if (v->bev)
 		bufferevent_free(v->bev);
 	free(v);
@@ -53,9 +52,7 @@ static void end(struct web_connection *v)
 
 static void set_deadline(struct web_connection *v, unsigned ms)
 {
-	struct timeval tv = timeval_of_ms(ms);
-
-	evtimer_add(v->deadline, &tv);
+	timer_add_ms(v->deadline, ms);
 }
 
 static void put_head(struct textbuf *e, const struct web_response *a, bool chunked)
@@ -77,10 +74,9 @@ static void put_head(struct textbuf *e, const struct web_response *a, bool chunk
 /* Takes the body. */
 static void send_response(struct web_connection *v, struct web_response *a, bool with_body)
 {
-	struct textbuf head;
+	struct textbuf head = {0};
 	bool ok;
 
-	textbuf_init(&head);
 	put_head(&head, a, false);
 	v->state = WEB_ANSWERED;
 	ok = !head.failed && !a->body.failed &&
@@ -97,7 +93,6 @@ static void send_text(struct web_connection *v, unsigned code, const char *text)
 {
 	struct web_response a = {.code = code, .type = "text/plain; charset=utf-8"};
 
-	textbuf_init(&a.body);
 	textbuf_str(&a.body, text);
 	textbuf_char(&a.body, '\n');
 	send_response(v, &a, true);
@@ -127,9 +122,7 @@ void web_response_send(struct web_response *a)
 
 static void take_turn(struct web_connections *connections)
 {
-	static const struct timeval at_once;
-
-	evtimer_add(connections->turn, &at_once);
+	timer_add_ms(connections->turn, 0);
 }
 
 static void wait_for_turn(struct web_connection *v)
@@ -144,10 +137,9 @@ static void on_written(struct bufferevent *bev, void *arg);
 static void send_chunk(struct web_connection *v)
 {
 	struct web_response *a = &v->respond;
-	struct textbuf out;
+	struct textbuf out = {0};
 	bool ok, empty;
 
-	textbuf_init(&out);
 	if (!v->begun)
 		put_head(&out, a, v->chunked);
 	if (v->chunked && a->body.len > 0)
@@ -356,7 +348,6 @@ void web_connection_begin(
 	v->connections = connections;
 	v->client = *client;
 	v->respond = (struct web_response){.code = 200, .type = "text/plain; charset=utf-8"};
-	textbuf_init(&v->respond.body);
 	list_init(&v->waits);
 	list_add_tail(refused ? &connections->refused : &connections->open, &v->node);
 	connections->n++;
@@ -408,6 +399,5 @@ void web_connections_release(struct web_connections *connections)
 {
 	while (end_first(&connections->refused) || end_first(&connections->open))
 		;
-	if (connections->turn)
-		event_free(connections->turn);
+	event_free_if(connections->turn);
 }

@@ -72,9 +72,8 @@ static void log_attempt(const struct attempt *t, bool good)
 {
 	size_t n = t->session.user_n < LOGGED_USER_MAX ? t->session.user_n : LOGGED_USER_MAX;
 	char addr[ADDR_TEXT_MAX];
-	struct textbuf line;
+	struct textbuf line = {0};
 
-	textbuf_init(&line);
 	textbuf_fmt(&line, "event=%s src=%s port=%u listener=status.http user=",
 		good ? "sign-in" : "auth-fail", addr_format_ip(&t->client, addr), t->client.port);
 	textbuf_log_quoted(&line, span_of(t->session.user, n));

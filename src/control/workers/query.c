@@ -1,7 +1,7 @@
 #include "control/workers/query.h"
 
 #include "base/list.h"
-#include "control/core/timeval.h"
+#include "control/core/timer.h"
 #include "control/workers/workers.h"
 
 #include <event2/event.h>
@@ -80,7 +80,6 @@ struct worker_query *worker_query_start(struct worker_queries *all, enum worker_
 	uint32_t max, void (*done)(void *arg), void *arg)
 {
 	const struct worker_queries_deps *deps = &all->deps;
-	struct timeval wait = timeval_of_ms(WORKER_QUERY_TIMEOUT_MS);
 	struct worker_command command = {.kind = kind, .max = max, .tag = ++all->next_tag};
 	struct worker_query *l;
 
@@ -94,9 +93,8 @@ struct worker_query *worker_query_start(struct worker_queries *all, enum worker_
 	l->done = done;
 	l->arg = arg;
 	l->timeout = evtimer_new(deps->base, on_timeout, l);
-	if (!l->timeout || evtimer_add(l->timeout, &wait) < 0) {
-		if (l->timeout)
-			event_free(l->timeout);
+	if (!l->timeout || timer_add_ms(l->timeout, WORKER_QUERY_TIMEOUT_MS) < 0) {
+		event_free_if(l->timeout);
 		free(l);
 		return NULL;
 	}

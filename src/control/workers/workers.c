@@ -155,11 +155,10 @@ void workers_on_auth_failed(struct workers *workers, const struct worker_event *
 {
 	const struct refusal_info *e = r->items.errors;
 	char addr[ADDR_TEXT_MAX];
-	struct textbuf line;
+	struct textbuf line = {0};
 
 	if (r->n == 0)
 		return;
-	textbuf_init(&line);
 	textbuf_fmt(&line, "event=auth-fail src=%s port=%u listener=%s user=",
 		addr_format_ip(&e->client, addr), e->client.port,
 		generations_listener_name(workers->process->generations, e->listener));

@@ -1,6 +1,7 @@
 #include "ctl/import/conf.h"
 
 #include "base/bug.h"
+#include "base/span.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -166,19 +167,14 @@ bool conf_is_empty(const struct conf *c)
 	return true;
 }
 
-static bool same_string(const char *a, const char *b)
-{
-	return a && b ? strcmp(a, b) == 0 : a == b;
-}
-
 bool conf_equal(const struct conf *a, const struct conf *b)
 {
 	if (!a || !b)
 		return a == b;
-	if (a->type != b->type || !same_string(a->text, b->text))
+	if (a->type != b->type || !text_eq(a->text, b->text))
 		return false;
 	for (a = a->first, b = b->first; a && b; a = a->next, b = b->next)
-		if (!same_string(a->key, b->key) || !conf_equal(a, b))
+		if (!text_eq(a->key, b->key) || !conf_equal(a, b))
 			return false;
 	return a == b;
 }

@@ -1,5 +1,6 @@
 #include "data/io/records.h"
 
+#include "log/log.h"
 #include "net/transport.h"
 
 #include <string.h>
@@ -21,14 +22,6 @@ void account_transport(struct loop *loop, struct counters_transport *t, int fd)
 	counter_add(&t->retransmitted, seen.retransmitted);
 }
 
-static uint64_t wall_us(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return (uint64_t)ts.tv_sec * 1000000 + (uint64_t)ts.tv_nsec / 1000;
-}
-
 static size_t texts_length(const struct access_record *r)
 {
 	return (size_t)r->name_len + r->alpn_len + r->method_len + r->path_len + r->agent_len +
@@ -41,7 +34,7 @@ void account_record(struct loop *loop, struct access_record *r, const uint8_t *t
 		      ACCESS_PATH_MAX + ACCESS_AGENT_MAX + ACCESS_SUBJECT_MAX];
 	size_t n = texts_length(r);
 
-	r->end_wall_us = wall_us();
+	r->end_wall_us = log_wall_us();
 	memcpy(bytes, r, sizeof(*r));
 	if (texts)
 		memcpy(bytes + sizeof(*r), texts, n);

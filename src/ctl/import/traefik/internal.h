@@ -30,7 +30,6 @@ struct router {
 	size_t order;
 	struct conf *action; /* the route's keys after those that select; NULL: closed */
 	const char *why;     /* it is closed */
-	bool is_internal;    /* Traefik derives it from the static configuration */
 	bool outranks_labels, is_served;
 };
 

@@ -14,7 +14,6 @@ struct router *router_add_internal(struct traefik *t, const struct entrypoint *e
 		.at = at,
 		.order = t->n_routers,
 		.action = conf_new(t->arena),
-		.is_internal = true,
 		.outranks_labels = true};
 	traefik_append(t->arena, &r->is.entrypoints, e->name);
 	traefik_rule_parse(t->arena, rule, TRAEFIK_HTTP, &r->is.rule);

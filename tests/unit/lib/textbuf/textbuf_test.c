@@ -15,9 +15,8 @@ static void check(struct textbuf *e, const char *expected)
 
 Test(textbuf, text_and_numbers)
 {
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_str(&e, "a=");
 	textbuf_u64(&e, 0);
 	textbuf_fmt(&e, " %s=%d ", "b", -7);
@@ -27,9 +26,8 @@ Test(textbuf, text_and_numbers)
 
 Test(textbuf, grows_as_needed_and_can_be_used_again)
 {
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	for (int i = 0; i < 100000; i++)
 		textbuf_str(&e, "0123456789");
 	cr_expect_eq(e.len, 1000000);
@@ -40,9 +38,8 @@ Test(textbuf, grows_as_needed_and_can_be_used_again)
 
 Test(textbuf, out_of_memory_is_sticky_and_keeps_the_contents)
 {
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_str(&e, "kept");
 	fault_next(1);
 	while (!e.failed)
@@ -58,9 +55,8 @@ Test(textbuf, out_of_memory_is_sticky_and_keeps_the_contents)
 Test(textbuf, oversized_write_fails_and_keeps_the_contents)
 {
 	volatile size_t too_many = SIZE_MAX - 16; /* volatile, or the compiler rejects the copy */
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_str(&e, "kept");
 	textbuf_span(&e, span_of("", too_many));
 	cr_expect(e.failed);
@@ -70,9 +66,8 @@ Test(textbuf, oversized_write_fails_and_keeps_the_contents)
 
 Test(textbuf, csv_quotes_only_where_it_must)
 {
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_csv_text(&e, span_str("plain text"));
 	textbuf_csv_text(&e, span_str("a,b"));
 	textbuf_csv_text(&e, span_str("say \"hi\""));
@@ -85,9 +80,8 @@ Test(textbuf, csv_quotes_only_where_it_must)
 
 Test(textbuf, client_text_neither_splits_nor_forges_a_log_line)
 {
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_log_quoted(&e, span_str("curl\r\n2026 \"x\" \\x41 \xc3\xa9\x7f"));
 	textbuf_char(&e, ' ');
 	textbuf_log_word(&e, span_str("a b\tc"));
@@ -106,9 +100,8 @@ static const struct textbuf_family seconds = {"aegislb_seconds", "How long.", TE
 
 Test(textbuf, prometheus_counters_keep_their_suffix)
 {
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_family(&e, &requests, TEXTBUF_PROMETHEUS);
 	textbuf_sample_u64(&e, &requests, NULL, 0, 3);
 	textbuf_metrics_end(&e, TEXTBUF_PROMETHEUS);
@@ -119,9 +112,8 @@ Test(textbuf, prometheus_counters_keep_their_suffix)
 
 Test(textbuf, openmetrics_counters_have_the_suffix_on_samples_only)
 {
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_family(&e, &requests, TEXTBUF_OPENMETRICS);
 	textbuf_sample_u64(&e, &requests, NULL, 0, 3);
 	textbuf_metrics_end(&e, TEXTBUF_OPENMETRICS);
@@ -135,9 +127,8 @@ Test(textbuf, label_values_are_escaped)
 {
 	const struct textbuf_label labels[] = {{"backend", {(const uint8_t *)"a\"b\\c\nd", 7}},
 		{"node", {(const uint8_t *)"n1", 2}}};
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_sample_u64(&e, &up, labels, 2, 1);
 	check(&e, "aegislb_up{backend=\"a\\\"b\\\\c\\nd\",node=\"n1\"} 1\n");
 }
@@ -147,9 +138,8 @@ Test(textbuf, label_values_are_utf8)
 {
 	const char *value = "caf\xc3\xa9 caf\xe9 \xed\xa0\x80 \xf0\x9f\x98\x80 \xc0\xaf \xe2\x82";
 	const struct textbuf_label label = {"file", span_str(value)};
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_sample_u64(&e, &up, &label, 1, 1);
 	check(&e, "aegislb_up{file=\"caf\xc3\xa9 caf\\\\xe9 \\\\xed\\\\xa0\\\\x80 \xf0\x9f\x98\x80 "
 		  "\\\\xc0\\\\xaf \\\\xe2\\\\x82\"} 1\n");
@@ -160,9 +150,8 @@ Test(textbuf, numbers_are_short_and_read_back_the_same)
 	const double bounds[] = {0, 0.1, 1.0 / 3, 123456789, 1e21};
 	const uint64_t counts[6] = {1};
 	const struct textbuf_histogram h = {bounds, counts, 5, 2.5};
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_sample_histogram(&e, &seconds, NULL, 0, &h);
 	check(&e, "aegislb_seconds_bucket{le=\"0\"} 1\n"
 		  "aegislb_seconds_bucket{le=\"0.1\"} 1\n"
@@ -177,9 +166,8 @@ Test(textbuf, numbers_are_short_and_read_back_the_same)
 Test(textbuf, microseconds_become_exact_seconds)
 {
 	const uint64_t values[] = {0, 1, 64, 1000000, 1500000, 1795480536123456};
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	for (size_t i = 0; i < sizeof(values) / sizeof(*values); i++)
 		textbuf_sample_seconds(&e, &up, NULL, 0, values[i]);
 	check(&e, "aegislb_up 0\naegislb_up 0.000001\naegislb_up 0.000064\naegislb_up 1\n"
@@ -192,9 +180,8 @@ Test(textbuf, histogram_buckets_are_cumulative)
 	const uint64_t counts[] = {2, 0, 5};
 	const struct textbuf_histogram h = {bounds, counts, 2, 12.25};
 	const struct textbuf_label label = {"backend", {(const uint8_t *)"b", 1}};
-	struct textbuf e;
+	struct textbuf e = {0};
 
-	textbuf_init(&e);
 	textbuf_family(&e, &seconds, TEXTBUF_PROMETHEUS);
 	textbuf_sample_histogram(&e, &seconds, &label, 1, &h);
 	textbuf_sample_histogram(&e, &seconds, NULL, 0, &h);

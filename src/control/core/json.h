@@ -1,0 +1,32 @@
+/* Builds the JSON values that several status outputs share. */
+#ifndef CONTROL_CORE_JSON_H
+#define CONTROL_CORE_JSON_H
+
+#include "log/log.h"
+#include "textbuf/textbuf.h"
+
+#include <jansson.h>
+
+/* Returns a string, or null for NULL. Text that is not UTF-8 is escaped as in the log. */
+static inline json_t *json_escaped(const char *text)
+{
+	json_t *json = text ? json_string(text) : json_null();
+	struct textbuf escaped = {0};
+
+	if (json || !text)
+		return json;
+	textbuf_log_word(&escaped, span_str(text));
+	json = json_stringn(escaped.buf, escaped.len);
+	textbuf_release(&escaped);
+	return json;
+}
+
+/* Formats an RFC 3339 time, or null for 0. */
+static inline json_t *json_time(uint64_t wall_us)
+{
+	char buf[LOG_TIME_MAX];
+
+	return wall_us ? json_string(log_time(wall_us, buf)) : json_null();
+}
+
+#endif

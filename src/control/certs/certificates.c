@@ -10,6 +10,7 @@
 #include "textbuf/textbuf.h"
 
 #include <jansson.h>
+#include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -165,6 +166,27 @@ static struct certs *keep_managed(struct certs *files, const struct certs *serve
 					       : certs_use(files);
 }
 
+/* Records the listener's problem. An error that blocks all its files precedes those of one file. */
+static void set_failure(struct certificates *all, const char *name, const struct certs_reading *r)
+{
+	const char *why = r->why[0] ? r->why : "no usable certificate found";
+	char text[PATH_MAX + 2 * CERT_WHY_MAX];
+	size_t n = 0;
+
+	for (size_t i = 0; !r->why[0] && !r->messages.failed && i < r->messages.len; i++)
+		n += r->messages.buf[i] == '\0';
+	if (n > 0)
+		why = r->messages.buf;
+	if (n > 1) {
+		snprintf(text, sizeof(text), "%s (and %zu more in the log)", why, n - 1);
+		why = text;
+	}
+	if (n > 0 || !r->now)
+		json_object_set_new(all->failures, name, json_string_nocheck(why));
+	else
+		json_object_del(all->failures, name);
+}
+
 /* Installs a listener's reloaded certificates, unless there are none. */
 static bool renew(struct certificates *all, const struct config_listener *l,
 	const struct certs_reading *r, struct certs **certs)
@@ -172,13 +194,7 @@ static bool renew(struct certificates *all, const struct config_listener *l,
 	struct certs *now = r->now ? keep_managed(r->now, *certs) : NULL;
 
 	log_messages(l, &r->messages);
-	if (r->messages.len > 0 && !r->messages.failed)
-		json_object_set_new(all->failures, l->name, json_string_nocheck(r->messages.buf));
-	else if (!r->now)
-		json_object_set_new(all->failures, l->name,
-			json_string_nocheck(r->why[0] ? r->why : "no usable certificate found"));
-	else
-		json_object_del(all->failures, l->name);
+	set_failure(all, l->name, r);
 	if (!now) {
 		log_failure(all, l, r->now ? "out of memory" : r->why);
 		return false;

@@ -101,6 +101,24 @@ def test_certificate_file_that_no_longer_loads(site, hook):
     expect_recovery(node, hook, "certificate_unloadable")
 
 
+def test_each_damaged_certificate_file_counts_until_it_is_fixed(site):
+    folder = site.folder / "certs"
+    folder.mkdir()
+    for name in "abc":
+        write_certificate(folder / f"{name}.pem", 60)
+    node = start(site, listeners=f""", {{ name = "tls"; mode = "http"; bind = ["*:8443"];
+        tls = {{ certificates = ["{folder}"]; }}; routes = ( {{ backend = "app"; }} ); }}""")
+
+    def wait_problem(pattern):
+        wait_until(lambda: re.search(pattern, faults(node).get("certificate_unloadable", "")), 20, pattern)
+
+    for name in "ab":
+        (folder / f"{name}.pem").write_text("damaged")
+    wait_problem(r"a\.pem cannot be loaded.*and 1 more")
+    write_certificate(folder / "a.pem", 60)
+    wait_problem(r"b\.pem cannot be loaded.*is fixed$")
+
+
 def test_unreadable_key_file(site, hook):
     node, pem = start_tls(site, more=hook.conf, prefix=OBEYS_MODES)
     pem.chmod(0)

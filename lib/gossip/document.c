@@ -74,6 +74,18 @@ static size_t chunk_bytes(size_t at, size_t size)
 	return size - at < CHUNK ? size - at : CHUNK;
 }
 
+/* Fills an empty blob. Returns false if the value is too long or memory runs out. */
+static bool blob_copy(struct blob *b, struct span value)
+{
+	b->bytes = value.n <= DOCUMENT_BLOB_MAX ? malloc(value.n) : NULL;
+	if (!b->bytes)
+		return false;
+	b->size = (uint32_t)value.n;
+	memcpy(b->bytes, value.p, value.n);
+	crypto_generichash(b->hash, sizeof(b->hash), value.p, value.n, NULL, 0);
+	return true;
+}
+
 /* Wipes the bytes before freeing them, because they may be a private key. */
 static void blob_clear(struct blob *b)
 {
@@ -165,20 +177,15 @@ static void announce(struct document *d)
 
 bool document_publish(struct document *d, unsigned page, struct span value)
 {
-	struct blob b = {.size = (uint32_t)value.n};
+	struct blob b = {0};
 
 	if (page < d->type->n_records)
 		return publish_record(d, d->type->first_key + page, value);
 	BUG_ON(page > d->type->n_records || !d->type->body_key);
 	if (span_eq(value, span_of(d->body.bytes, d->body.size)))
 		return true;
-	if (value.n > 0) {
-		b.bytes = value.n <= DOCUMENT_BLOB_MAX ? malloc(value.n) : NULL;
-		if (!b.bytes)
-			return false;
-		memcpy(b.bytes, value.p, value.n);
-		crypto_generichash(b.hash, sizeof(b.hash), value.p, value.n, NULL, 0);
-	}
+	if (value.n > 0 && !blob_copy(&b, value))
+		return false;
 	blob_clear(&d->body);
 	d->body = b;
 	announce(d);
@@ -381,6 +388,16 @@ struct span document_page(const struct document *d, uint64_t origin, unsigned pa
 		return gossip_record(d->node.gossip, origin, (uint16_t)(d->type->first_key + page));
 	r = replica_find(d, origin);
 	return r ? span_of(r->body.bytes, r->body.size) : span_of(NULL, 0);
+}
+
+void document_restore(struct document *d, uint64_t origin, struct span body)
+{
+	struct replica *r = calloc(1, sizeof(*r));
+
+	if (!r || !blob_copy(&r->body, body))
+		return free(r);
+	r->origin = origin;
+	list_add_tail(&d->replicas, &r->node);
 }
 
 const struct document_status *document_status(const struct document *d, uint64_t origin)

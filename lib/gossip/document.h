@@ -75,6 +75,9 @@ bool document_publish(struct document *d, unsigned page, struct span value);
 /* Returns another node's page, or an empty span. A body stays until its successor is complete. */
 struct span document_page(const struct document *d, uint64_t origin, unsigned page);
 
+/* Adopts a previous process's copy of a body, until another is announced. Call before any event. */
+void document_restore(struct document *d, uint64_t origin, struct span body);
+
 /* Returns NULL if the origin announces no body. */
 const struct document_status *document_status(const struct document *d, uint64_t origin);
 

@@ -26,6 +26,7 @@ struct control_setup {
 	bool is_upgrade; /* this process replaces another, and is silent in the cluster until control_join() */
 	const char
 		*saved; /* the old process's state (control/lifecycle/handoff_state.h), or NULL */
+	struct span services; /* its announcements (services_save()), or empty */
 };
 
 /* Creates the loop, the mailbox and the first snapshot, which the workers need. Returns NULL if out of memory. */

@@ -330,6 +330,8 @@ static bool make_control(struct daemon *d)
 		.argv = d->call->argv,
 		.is_upgrade = is_upgrade(d),
 		.saved = d->call->handoff_channel->state,
+		.services = span_of(
+			d->call->handoff_channel->services, d->call->handoff_channel->services_n),
 	};
 
 	d->control = control_new(&setup);

@@ -132,6 +132,8 @@ bool control_open_state(struct control *c)
 		.sampler = c->sampler,
 		.load = c->load,
 		.auto_bans = c->auto_bans};
+	if (c->setup.services.n > 0)
+		services_restore(c->services, c->setup.services);
 	if (c->setup.saved)
 		handoff_restore(&c->handoff, c->setup.saved);
 	return true;
@@ -375,6 +377,7 @@ static bool open_upgrade_and_stop(struct control *c)
 		.acme = c->acme,
 		.vip = c->vip,
 		.mirror = c->mirror,
+		.services = c->services,
 		.handoff = &c->handoff,
 		.each_socket = each_socket,
 		.handed_over = on_handed_over,

@@ -51,7 +51,7 @@ struct own_record {
 };
 
 /* Keeps this process's records and withdraws those that only the previous process published,
- * except the ones that vip_join() publishes. */
+ * except the ones that this process publishes once it has joined. */
 static void republish(
 	struct cluster *cl, struct gossip_time t, const struct own_record *own, size_t n)
 {
@@ -59,7 +59,9 @@ static void republish(
 	uint32_t key = 0;
 
 	while (gossip_record_next(cl->gossip, cl->id, key, &r)) {
-		bool is_kept = r.key == CLUSTER_RECORD_CLAIMS || r.key == CLUSTER_RECORD_VIPS;
+		bool is_kept = r.key == CLUSTER_RECORD_CLAIMS || r.key == CLUSTER_RECORD_VIPS ||
+			       r.key == CLUSTER_RECORD_SERVICES ||
+			       r.key == CLUSTER_RECORD_ADDRESSES;
 
 		for (size_t i = 0; i < n; i++)
 			is_kept = is_kept || own[i].key == r.key;

@@ -5,6 +5,7 @@
  *   new: hello    protocol, version, cluster_format; node, workers, cluster (config/restart.h)
  *   old: socket   name, with descriptors; once per socket
  *   old: state    with a memfd (handoff_state.h)
+ *   old: services1  with a memfd of the announcements (services_save()); only in a cluster
  *   old: end
  *   new: ready    taken: the socket names; from here on it must not fail
  *   old: state    the final counters
@@ -30,7 +31,8 @@ struct handoff_channel {
 	struct inherit inherited;
 	char *state;	  /* JSON, or NULL */
 	char *membership; /* the cluster state, or NULL */
-	size_t membership_n;
+	char *services;	  /* or NULL */
+	size_t membership_n, services_n;
 };
 
 /* Initializes the channel from the environment and removes the variable. Returns whether this

@@ -13,12 +13,14 @@
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/systemd.h"
 #include "control/mirror/mirror.h"
+#include "control/services/services.h"
 #include "control/state/state.h"
 #include "control/store/store.h"
 #include "control/vip/vip.h"
 #include "control/workers/workers.h"
 #include "log/log.h"
 #include "net/fdpass.h"
+#include "textbuf/textbuf.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -289,6 +291,7 @@ static void send_all(void *arg)
 {
 	struct upgrade *u = arg;
 	struct cluster *cl = u->deps.cluster;
+	struct textbuf hosts = {0};
 	int err;
 
 	if (store_wait(u->deps.store, &u->kept))
@@ -305,6 +308,10 @@ static void send_all(void *arg)
 	err = u->deps.each_socket(u->deps.arg, give, u);
 	if (err == 0)
 		err = send_state(u);
+	services_save(u->deps.services, &hosts);
+	if (err == 0 && cluster_enabled(cl))
+		err = send_with_memfd(u, "services1", hosts.failed ? NULL : hosts.buf, hosts.len);
+	textbuf_release(&hosts);
 	if (err == 0)
 		err = send_message(u, json_pack("{s:s}", "type", "end"), NULL, 0);
 	if (err < 0)

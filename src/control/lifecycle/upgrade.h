@@ -21,6 +21,7 @@ struct upgrade_deps {
 	const struct acme *acme; /* may be NULL */
 	struct vip *vip;	 /* NULL without VIPs */
 	struct mirror *mirror;
+	const struct services *services;
 	const struct handoff_deps *handoff;
 	/* Passes each listening socket to `give`. Returns the first nonzero result. */
 	int (*each_socket)(void *arg, sockets_give *give, void *give_arg);

@@ -3,6 +3,7 @@
 #include "control/servers/servers.h"
 #include "control/services/internal.h"
 #include "log/log.h"
+#include "textbuf/textbuf.h"
 
 #include <stdlib.h>
 
@@ -59,11 +60,55 @@ enum services_lookup services_find_listener(const struct services *s,
 
 /* --- the workers' directory --- */
 
+/* The directory is built from a list of these (doc/internals/protocol.md#services). */
+struct source {
+	struct cluster_member member;
+	struct span addresses, announcement;
+	long n_hosts;
+};
+
+void services_save(const struct services *s, struct textbuf *out)
+{
+	for (size_t i = 0; i < cluster_members(s->deps.cluster); i++) {
+		const struct cluster_member *m = cluster_member_at(s->deps.cluster, i);
+		struct span addrs =
+			cluster_record(s->deps.cluster, m->id, CLUSTER_RECORD_ADDRESSES);
+		uint8_t head[32 + CLUSTER_VALUE_MAX];
+		struct wire_writer w = wire_write(head + 16, sizeof(head) - 16);
+
+		if (!cluster_is_live(m) && log_wall_us() - m->since_wall_us >= EXPIRY_S * 1000000)
+			continue;
+		addr_to_ipv6(&m->addr, head);
+		wire_put_u64(&w, m->id);
+		wire_put_u8(&w, (uint8_t)m->state);
+		wire_put_u16(&w, (uint16_t)addrs.n);
+		wire_put_bytes(&w, addrs);
+		wire_put_u32(&w, (uint32_t)services_announcement(s, m).n);
+		textbuf_span(out, span_of(head, 16 + wire_written(&w)));
+		textbuf_span(out, services_announcement(s, m));
+	}
+}
+
+/* Skips members without a valid announcement. */
+static bool next_source(const struct services *s, struct wire_reader *r, struct source *ret)
+{
+	for (ret->n_hosts = -1; ret->n_hosts < 0 && !r->failed && wire_left(r) >= 16;) {
+		ret->member.addr = addr_from_ipv6(wire_bytes(r, 16).p, 0);
+		ret->member.id = wire_u64(r);
+		ret->member.self = ret->member.id == cluster_self(s->deps.cluster);
+		ret->member.state = wire_u8(r);
+		ret->addresses = wire_bytes(r, wire_u16(r));
+		ret->announcement = wire_bytes(r, wire_u32(r));
+		ret->n_hosts = announcement_count_hosts(ret->announcement);
+	}
+	return ret->n_hosts >= 0;
+}
+
 struct build {
 	struct services *services;
+	struct span sources;
 	struct arena *arena;
 	struct snapshot_directory *result;
-	size_t bytes;	  /* of all announcements */
 	bool will_expire; /* it includes a member that is not live */
 };
 
@@ -75,23 +120,21 @@ static void add_address(struct snapshot_directory *d, struct addr a, uint16_t po
 }
 
 /* Expands a wildcard bind to the member's addresses (control/bans/trusted.h). */
-static void add_wildcard(
-	struct build *b, const struct cluster_member *m, uint16_t port, unsigned tag)
+static void add_wildcard(struct build *b, const struct source *from, uint16_t port, unsigned tag)
 {
-	struct wire_reader r = wire_read(
-		cluster_record(b->services->deps.cluster, m->id, CLUSTER_RECORD_ADDRESSES));
+	struct wire_reader r = wire_read(from->addresses);
 
-	add_address(b->result, m->addr, port, tag);
-	if (m->self)
+	add_address(b->result, from->member.addr, port, tag);
+	if (from->member.self)
 		add_address(b->result, (struct addr){.family = AF_INET, .ip = {127, 0, 0, 1}}, port,
 			tag);
 	for (bool is_known = wire_u8(&r) == 1; is_known && wire_left(&r) >= 16;)
 		add_address(b->result, addr_from_ipv6(wire_bytes(&r, 16).p, 0), port, tag);
 }
 
-static void add_member(struct build *b, const struct cluster_member *m)
+static void add_member(struct build *b, const struct source *from)
 {
-	struct wire_reader r = announcement_open(services_announcement(b->services, m));
+	struct wire_reader r = announcement_open(from->announcement);
 	struct announced_listener l;
 	struct addr a;
 
@@ -99,12 +142,12 @@ static void add_member(struct build *b, const struct cluster_member *m)
 		unsigned tag = services_terminates(&l) ? directory_add(b->result->hosts, &l) : 0;
 
 		b->services->lacks_tags |= services_terminates(&l) && tag == 0;
-		if (tag && m->self)
+		if (tag && from->member.self)
 			b->result->own[tag] = arena_strdup(b->arena, l.name);
 		for (struct wire_reader binds = wire_read(l.binds);
-			tag && next_bind(&binds, m, &a);)
+			tag && next_bind(&binds, &from->member, &a);)
 			if (addr_is_any(&a))
-				add_wildcard(b, m, a.port, tag);
+				add_wildcard(b, from, a.port, tag);
 			else
 				add_address(b->result, a, a.port, tag);
 	}
@@ -113,36 +156,27 @@ static void add_member(struct build *b, const struct cluster_member *m)
 static void build(void *arg)
 {
 	struct build *b = arg;
-	struct cluster *cl = b->services->deps.cluster;
-	bool is_used[GOSSIP_MEMBERS_MAX] = {0};
+	struct source from;
 	size_t n_hosts = 0;
 
-	for (size_t i = 0; i < cluster_members(cl); i++) {
-		const struct cluster_member *m = cluster_member_at(cl, i);
-		struct span announcement = services_announcement(b->services, m);
-		long n = announcement_count_hosts(announcement);
-
-		is_used[i] = n >= 0 && (cluster_is_live(m) || log_wall_us() - m->since_wall_us <
-								      EXPIRY_S * 1000000);
-		b->will_expire |= is_used[i] && !cluster_is_live(m);
-		b->bytes += announcement.n;
-		n_hosts += is_used[i] ? (size_t)n : 0;
+	for (struct wire_reader r = wire_read(b->sources); next_source(b->services, &r, &from);) {
+		b->will_expire |= !cluster_is_live(&from.member);
+		n_hosts += (size_t)from.n_hosts;
 	}
 	b->result = arena_alloc(b->arena, sizeof(*b->result));
 	b->result->users = 1;
 	b->result->arena = b->arena;
 	b->result->hosts = directory_new(b->arena, n_hosts);
 	b->services->lacks_tags = false;
-	for (size_t i = 0; i < cluster_members(cl); i++)
-		if (is_used[i])
-			add_member(b, cluster_member_at(cl, i));
+	for (struct wire_reader r = wire_read(b->sources); next_source(b->services, &r, &from);)
+		add_member(b, &from);
 	directory_finish(b->result->hosts, mono_now().us);
 }
 
 /* Returns the pause in milliseconds. Leaves the directory stale if it must be built again later. */
-static uint64_t publish_directory(struct services *s)
+static uint64_t publish_directory(struct services *s, struct span sources)
 {
-	struct build b = {.services = s, .arena = arena_try_new()};
+	struct build b = {.services = s, .sources = sources, .arena = arena_try_new()};
 
 	if (!b.arena || !arena_try(b.arena, build, &b)) {
 		arena_free(b.arena);
@@ -150,7 +184,17 @@ static uint64_t publish_directory(struct services *s)
 	}
 	s->is_stale = b.will_expire;
 	servers_set_directory(s->deps.servers, b.result);
-	return b.bytes / READ_BYTES_PER_MS;
+	return sources.n / READ_BYTES_PER_MS;
+}
+
+void services_restore(struct services *s, struct span saved)
+{
+	struct source from;
+
+	for (struct wire_reader r = wire_read(saved); next_source(s, &r, &from);)
+		if (!from.member.self)
+			document_restore(s->document, from.member.id, from.announcement);
+	publish_directory(s, saved);
 }
 
 /* --- updates --- */
@@ -190,13 +234,17 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	struct services *s = arg;
 	uint64_t pause_ms = PAUSE_MS + announce(s);
 	bool has_changed = s->has_changed;
+	struct textbuf sources = {0};
 
 	(void)fd;
 	(void)what;
 	s->has_changed = false;
 	s->is_stale |= has_changed;
 	if (s->is_stale && cluster_enabled(s->deps.cluster))
-		pause_ms += publish_directory(s);
+		services_save(s, &sources);
+	if (sources.len > 0 && !sources.failed)
+		pause_ms += publish_directory(s, span_of(sources.buf, sources.len));
+	textbuf_release(&sources);
 	s->not_before = mono_add_ms(mono_now(), pause_ms);
 	evtimer_del(s->timer); /* the directory's own snapshot needs no update */
 	if (s->is_stale && cluster_enabled(s->deps.cluster))

@@ -4,6 +4,7 @@
 #ifndef CONTROL_SERVICES_SERVICES_H
 #define CONTROL_SERVICES_SERVICES_H
 
+#include "base/span.h"
 #include "net/addr.h"
 
 struct certs;
@@ -34,6 +35,11 @@ void services_free(struct services *s);
 
 /* Schedules a new announcement. Call it after each snapshot. */
 void services_refresh(struct services *s);
+
+/* Write the announcements that count for routing, and route by them in a new process. Its workers
+ * accept before it is a member and can fetch any. */
+void services_save(const struct services *s, struct textbuf *out);
+void services_restore(struct services *s, struct span saved);
 
 /* How to reach a member's listener. */
 struct services_endpoint {

@@ -6,13 +6,14 @@ import os
 import re
 import signal
 import ssl
+import subprocess
 import threading
 import time
 
 import pytest
 
 from harness import release
-from harness.lab import SLOW, ip, wait_until
+from harness.lab import SLOW, inside, ip, wait_until
 from harness.labs import dashboard_lab, h3_lab
 from harness.labs.hosts_lab import BALANCER, NOTEBOOK, SITE, HostsLab
 from harness.peers import h2peer
@@ -150,12 +151,18 @@ def test_restart_keeps_routing(labs):
         assert set(lab.count(ONLY)) == {"here"}
 
 
+def upgrade(member, stack):
+    member.ask("upgrade", 60)
+    stack.callback(os.kill, int(re.search(r"Pid: (\d+)", member.ask("show info"))[1]), signal.SIGKILL)
+    assert member.exit_status(30) == 0
+
+
 def test_hot_upgrade_keeps_routing(labs):
     lab = labs()
     lab.nodes[1].changes.update(routes=route(ONLY, "here"))
-    lab.start()
+    lab.start().await_serving(ONLY, lab.nodes[1])
     with contextlib.ExitStack() as stack:
-        for member in (lab.nodes[1], lab.balancer):
+        for member in (*lab.nodes, lab.balancer):
             results, done = [], threading.Event()
 
             def load():
@@ -164,14 +171,45 @@ def test_hot_upgrade_keeps_routing(labs):
             thread = threading.Thread(target=load)
             thread.start()
             try:
-                member.ask("upgrade", 60)
-                stack.callback(os.kill, int(re.search(r"Pid: (\d+)", member.ask("show info"))[1]), signal.SIGKILL)
-                assert member.exit_status(30) == 0
+                upgrade(member, stack)
                 lab.await_serving(ONLY, lab.nodes[1])
             finally:
                 done.set()
                 thread.join()
             assert set(results) == {"here"}, collections.Counter(results)
+
+
+def test_upgraded_balancer_routes_without_fetching_announcements(labs):
+    """The server addresses are not the gossip addresses, so the nodes' address lists are needed too."""
+    lab = labs()
+    lab.nodes[1].changes.update(routes=route(ONLY, "here"))
+    for i, node in enumerate(lab.nodes):
+        with inside(lab.town.machine(node.name)):
+            ip(f"address add 10.10.10.{200 + i}/24 dev eth0")
+        lab.balancer.changes["servers"] = lab.balancer.changes["servers"].replace(node.address, f"10.10.10.{200 + i}")
+    lab.start().await_serving(ONLY, lab.nodes[1])
+    with inside(lab.town.machine(lab.balancer.name)):
+        subprocess.run(["nft", "add table inet f; add chain inet f i { type filter hook input priority 0; }; "
+                               "add rule inet f i udp dport 7946 drop"], check=True)
+    with contextlib.ExitStack() as stack:
+        upgrade(lab.balancer, stack)
+        assert set(lab.count(ONLY)) == {"here"}
+        with inside(lab.town.machine(lab.balancer.name)):
+            subprocess.run(["nft", "delete table inet f"], check=True)
+        lab.nodes[0].reload(routes=route(ONLY, "too"))
+        lab.await_serving(ONLY, *lab.nodes)
+        assert set(lab.count(ONLY)) == {"here", "too"}
+
+
+def test_upgraded_node_does_not_withdraw_its_announcement(labs):
+    lab = labs().start()
+    first = lab.nodes[0]
+    before = len(lab.balancer.lines("aegis-01 now serves"))
+    with contextlib.ExitStack() as stack:
+        upgrade(first, stack)
+        first.reload(routes=route(ONLY, "here"))
+        lab.await_serving(ONLY, first)
+    assert len(lab.balancer.lines("aegis-01 now serves")) == before + 1, "only the reload is news"
 
 
 def test_acme_challenge_goes_to_the_nodes_that_use_acme(labs):

@@ -10,15 +10,19 @@ enum { ANNOUNCEMENT_VERSION = 1, ANNOUNCED_BIND_BYTES = 18 };
 
 enum announced_listener_flag {
 	ANNOUNCED_TLS = 1,
-	ANNOUNCED_PROXY = 2, /* accepts PROXY headers */
-	ANNOUNCED_HOSTS = 4, /* routes HTTP by host, and lists all of its hosts */
-	ANNOUNCED_ACME = 8,  /* responds to the cluster's ACME challenges */
+	ANNOUNCED_PROXY = 2,	     /* accepts PROXY headers */
+	ANNOUNCED_HOSTS = 4,	     /* routes HTTP by host, and lists all of its hosts */
+	ANNOUNCED_ACME = 8,	     /* responds to the cluster's ACME challenges */
+	ANNOUNCED_RESTRICTIONS = 16, /* its hosts have the flags from ANNOUNCED_AUTH on */
 };
 
 enum announced_host_flag {
 	ANNOUNCED_CERTIFICATE = 1, /* always set without TLS */
 	ANNOUNCED_SOME_USABLE = 2, /* a route has a usable server, or needs none */
 	ANNOUNCED_ALL_USABLE = 4,
+	ANNOUNCED_AUTH = 8,   /* the host's main route has authentication */
+	ANNOUNCED_ALLOW = 16, /* or an allow list; 32 and 64: the routes differ in these */
+	ANNOUNCED_CLIENT_CERT = 128,
 };
 
 struct announced_listener {

@@ -8,6 +8,7 @@ enum { SHARED_CURSORS = 1021 };
 struct directory_entry {
 	uint64_t listed, some_usable, all_usable; /* each is a subset of the previous one */
 	_Atomic uint64_t cursor;
+	struct directory_restricted *restricted;
 	bool is_exact;
 };
 
@@ -15,6 +16,7 @@ struct directory *directory_new(struct arena *a, size_t n_hosts)
 {
 	struct directory *d = arena_alloc(a, sizeof(*d));
 
+	d->arena = a;
 	d->n_tags = 1;
 	d->match = hostmatch_new(a);
 	d->n_entries = SHARED_CURSORS;
@@ -41,6 +43,15 @@ static void add_host(struct directory *d, const struct announced_host *h, uint64
 		e->some_usable |= bit;
 		e->all_usable |= h->flags & ANNOUNCED_ALL_USABLE ? bit : 0;
 	}
+	if (h->flags >= ANNOUNCED_AUTH && !e->restricted) {
+		e->restricted = arena_alloc(d->arena, sizeof(*e->restricted));
+		*e->restricted = (struct directory_restricted){d->restricted,
+			arena_strdup(d->arena, h->pattern[0] ? h->pattern : "*"),
+			.serving = &e->some_usable};
+		d->restricted = e->restricted;
+	}
+	for (unsigned i = 0; h->flags >= ANNOUNCED_AUTH << i; i++)
+		e->restricted->with[i] |= h->flags & ANNOUNCED_AUTH << i ? bit : 0;
 }
 
 unsigned directory_add(struct directory *d, const struct announced_listener *l)
@@ -54,6 +65,7 @@ unsigned directory_add(struct directory *d, const struct announced_listener *l)
 	bit = UINT64_C(1) << d->n_tags;
 	d->tags |= bit;
 	d->acme |= l->flags & ANNOUNCED_ACME ? bit : 0;
+	d->comparable |= l->flags & ANNOUNCED_RESTRICTIONS ? bit : 0;
 	while (announcement_next_host(&r, &h))
 		add_host(d, &h, bit);
 	return d->n_tags++;

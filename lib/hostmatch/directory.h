@@ -9,11 +9,22 @@
 
 enum { DIRECTORY_TAGS = 64, DIRECTORY_UNANNOUNCED = 1 /* the bit of tag 0 */ };
 
+/* A pattern that some listener restricts. */
+struct directory_restricted {
+	struct directory_restricted *next;
+	const char *pattern;
+	const uint64_t *serving;
+	uint64_t with[5]; /* the listeners that set each flag from ANNOUNCED_AUTH on */
+};
+
 struct directory {
 	uint64_t tags;	     /* all listeners */
 	uint64_t acme;	     /* the listeners that respond to challenges */
 	uint64_t incomplete; /* those that cannot serve everything that the others can */
+	uint64_t comparable; /* those that announce restrictions */
+	struct directory_restricted *restricted;
 	/* private */
+	struct arena *arena;
 	struct hostmatch *match;
 	struct directory_entry *entries;
 	size_t n_entries, room;

@@ -14,6 +14,7 @@
 #include "control/traffic/traffic.h"
 #include "control/vip/vip.h"
 #include "paths/paths.h"
+#include "qsbr/qsbr.h"
 
 #include <errno.h>
 #include <string.h>
@@ -115,7 +116,7 @@ void control_collect_problems(void *control, struct problems *list)
 	acme_report_problems(c->acme, list);
 	alerts_report_problems(c->alerts, list);
 	report_dns(c->resolver, list);
-	services_report_problems(c->services, list);
+	services_report_problems(c->services, qsbr_read(c->snapshots), list);
 	user_files_report_problems(c->user_files, list);
 	discovery_report_problems(c->discovery, c->servers, list);
 	problems_of_backends(&c->stat, c->shared_health, list);

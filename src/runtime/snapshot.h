@@ -71,6 +71,7 @@ struct snapshot_directory {
 	struct directory *hosts;
 	const char
 		*own[DIRECTORY_TAGS]; /* names this node's listeners, which have the first tags */
+	const char *nodes[DIRECTORY_TAGS]; /* the member of each tag */
 	size_t n_addrs;
 	struct snapshot_tagged_addr {
 		struct addr addr;

@@ -1,4 +1,5 @@
 /* Derives this node's announcement from its routes, certificates and servers. */
+#include "config/middleware/settings.h"
 #include "control/core/process.h"
 #include "control/servers/servers.h"
 #include "control/services/internal.h"
@@ -8,7 +9,9 @@
 /* The state of the routes that a host's requests can take. */
 struct assessment {
 	const struct servers *servers;
+	const struct config_listener *listener;
 	unsigned usable, unusable;
+	unsigned restrictions, in_some, not_in_all; /* of the main route, and of all routes */
 	char target[160],
 		reason[CHECK_CAUSE_MAX]; /* of the first unusable route, or else the last */
 };
@@ -48,12 +51,27 @@ static void assess_backend(struct assessment *a, int index)
 	count(a, target, server_is_usable(s) ? NULL : why_unusable(s, cause));
 }
 
+static void note_restrictions(struct assessment *a, const struct config_route *r, bool is_main)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	unsigned flags = a->listener->n_allow > 0 ? ANNOUNCED_ALLOW : 0;
+
+	for (size_t i = config_middleware_chain(a->listener, r, chain); i-- > 0;)
+		flags |= (chain[i]->auth.users || chain[i]->forward_auth.url ? ANNOUNCED_AUTH : 0) |
+			 (chain[i]->n_allow > 0 ? ANNOUNCED_ALLOW : 0);
+	a->restrictions |= is_main ? flags : 0;
+	a->in_some |= flags;
+	a->not_in_all |= ~flags;
+}
+
 /* Returns whether the route takes every remaining request. A local response for one path, such as
  * /health, says nothing about the host. Neither does an error page for the remaining paths. */
 static bool assess_route(struct assessment *a, const struct config_route *r)
 {
 	bool takes_all = !r->match && !r->exact && !r->path[0];
 
+	if (!r->closed && (r->action == ACTION_BACKEND || (takes_all && r->respond.status < 400)))
+		note_restrictions(a, r, takes_all);
 	if (r->closed)
 		count(a, "a discovered route", r->closed);
 	for (size_t i = 0; !r->closed && i < config_route_n_backends(r); i++)
@@ -105,7 +123,9 @@ struct description {
 static void put_host(struct description *d, const char *pattern, size_t route)
 {
 	const struct config_listener *l = d->listener;
-	struct assessment a = {.servers = d->servers};
+	struct assessment a = {.servers = d->servers, .listener = l};
+	const struct mtls_policy *mtls =
+		d->certs ? mtls_policy_for(certs_policies(d->certs), span_str(pattern)) : NULL;
 	int at = hostmatch_find(l->match, span_str(pattern));
 
 	if (l->hosts[at].routes[0] != route)
@@ -116,12 +136,14 @@ static void put_host(struct description *d, const char *pattern, size_t route)
 		if (a.usable + a.unusable == 0)
 			return;
 	}
+	a.restrictions |= (a.in_some & ~a.not_in_all) | (a.in_some & a.not_in_all) << 2 |
+			  (mtls && mtls->mode == CLIENT_AUTH_REQUIRED ? ANNOUNCED_CLIENT_CERT : 0);
 	announcement_put_host(&d->hosts,
 		&(struct announced_host){pattern,
 			(!d->certs || has_certificate(d->certs, pattern) ? ANNOUNCED_CERTIFICATE
 									 : 0) |
 				(a.usable > 0 ? ANNOUNCED_SOME_USABLE : 0) |
-				(a.unusable == 0 ? ANNOUNCED_ALL_USABLE : 0),
+				(a.unusable == 0 ? ANNOUNCED_ALL_USABLE : 0) | a.restrictions,
 			a.target, a.reason});
 }
 
@@ -132,7 +154,7 @@ static void put_listener(struct description *d, bool with_hosts, struct wire_wri
 	struct announced_listener out = {.name = l->name,
 		.flags = (l->tls ? ANNOUNCED_TLS : 0) |
 			 (l->n_accept_proxy > 0 || l->accept_cluster ? ANNOUNCED_PROXY : 0) |
-			 (with_hosts ? ANNOUNCED_HOSTS : 0) |
+			 (with_hosts ? ANNOUNCED_HOSTS | ANNOUNCED_RESTRICTIONS : 0) |
 			 (d->certs && certs_use_acme(d->certs) ? ANNOUNCED_ACME : 0)};
 	uint8_t ip[16];
 

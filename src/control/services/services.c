@@ -13,6 +13,7 @@ enum {
 	PAUSE_MS = 10,
 	SENT_BYTES_PER_MS = 500,
 	READ_BYTES_PER_MS = 20000,
+	ACCESS_PROBLEMS_MAX = 20,
 	EXPIRY_S = 60, /* how long routing trusts the announcement of a member that is not live */
 };
 
@@ -134,6 +135,7 @@ static void add_wildcard(struct build *b, const struct source *from, uint16_t po
 
 static void add_member(struct build *b, const struct source *from)
 {
+	const struct cluster_member *m = cluster_find(b->services->deps.cluster, from->member.id);
 	struct wire_reader r = announcement_open(from->announcement);
 	struct announced_listener l;
 	struct addr a;
@@ -142,6 +144,7 @@ static void add_member(struct build *b, const struct source *from)
 		unsigned tag = services_terminates(&l) ? directory_add(b->result->hosts, &l) : 0;
 
 		b->services->lacks_tags |= services_terminates(&l) && tag == 0;
+		b->result->nodes[tag] = m ? arena_strdup(b->arena, m->name) : "?";
 		if (tag && from->member.self)
 			b->result->own[tag] = arena_strdup(b->arena, l.name);
 		for (struct wire_reader binds = wire_read(l.binds);
@@ -305,8 +308,38 @@ static void on_forgotten(void *s, uint64_t id)
 	note_change(s);
 }
 
-void services_report_problems(const struct services *s, struct problems *list)
+/* Reports a host if one backend's servers restrict it differently, and returns whether they do. */
+static bool report_access(
+	const struct snapshot *v, const struct directory_restricted *r, struct problems *list)
 {
+	static const char *const names[] = {"authentication", "an allow list",
+		"partial authentication", "a partial allow list", "mutual TLS"};
+	struct problem p = {
+		PROBLEM_WARNING, "host_access_differs", r->pattern, .alert_after_s = 120};
+
+	for (size_t i = 0; i < v->n_backends; i++) {
+		uint64_t all = v->backends[i].tags & *r->serving & v->directory->hosts->comparable;
+
+		for (size_t k = 0; all && k < sizeof(names) / sizeof(names[0]); k++)
+			if (all & r->with[k] && all & ~r->with[k]) {
+				problems_report(list, &p,
+					"%s is set on %s but not on %s: configure both alike",
+					names[k],
+					v->directory->nodes[__builtin_ctzll(all & r->with[k])],
+					v->directory->nodes[__builtin_ctzll(all & ~r->with[k])]);
+				return true;
+			}
+	}
+	return false;
+}
+
+void services_report_problems(
+	const struct services *s, const struct snapshot *v, struct problems *list)
+{
+	struct directory_restricted *r = v->directory ? v->directory->hosts->restricted : NULL;
+
+	for (unsigned n = 0; r && n < ACCESS_PROBLEMS_MAX; r = r->next)
+		n += report_access(v, r, list);
 	if (s->omits_hosts)
 		problems_add(list, PROBLEM_WARNING, "hosts_unannounced", NULL,
 			"the list of hosts exceeds 2 MiB, so balancers send every name to this "

@@ -15,6 +15,7 @@ struct problems;
 struct process;
 struct servers;
 struct services;
+struct snapshot;
 struct textbuf;
 
 struct services_deps {
@@ -58,7 +59,8 @@ enum services_lookup {
 enum services_lookup services_find_listener(const struct services *s,
 	const struct cluster_member *m, const char *name, struct services_endpoint *ret);
 
-void services_report_problems(const struct services *s, struct problems *list);
+void services_report_problems(
+	const struct services *s, const struct snapshot *v, struct problems *list);
 
 /* Writes `show services`, in name order. */
 void services_show(const struct services *s, bool as_json, struct textbuf *out);

@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import json
 import os
 import re
 import signal
@@ -277,6 +278,56 @@ def test_backend_nodes_must_be_equal_beside_a_released_node(labs, old):
     await_digest_warning(lab, False)
     lab.nodes[1].reload(routes=route(ONLY, "here"))
     await_digest_warning(lab, True)
+
+
+def access_problems(lab):
+    return {p["subject"]: p["text"] for p in json.loads(lab.balancer.ask("show problems json"))["problems"]
+            if p["kind"] == "host_access_differs"}
+
+
+def test_access_restricted_on_only_one_node_is_a_problem(labs, authority, tmp_path):
+    (tmp_path / "users").write_text("ann:$2b$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW\n")
+    auth = f'auth = {{ users = "{tmp_path}/users"; }};'
+    allow, other_allow = 'allow = ["10.0.0.0/8"];', 'allow = ["10.10.0.0/16"];'
+    admin = 'path = "/admin"; '
+    cases = {  # the routes of each node, and the restriction that only the first has
+        "auth": ([auth], [""], "authentication"),
+        "named": (['middleware = ["login"];'], [""], "authentication"),
+        "allow": ([allow + auth], [auth], "an allow list"),
+        "cert": ([""], [""], "mutual TLS"),
+        "path": (["", admin + auth], [""], "partial authentication"),
+        "rest": ([auth, admin + auth], ["", admin + auth], "authentication"),
+        "hole": ([allow, admin], [allow], "a partial allow list"),
+        "equal": ([auth + allow, admin + auth + allow], [auth + other_allow], None),
+        "health": ([auth, 'path = "/ping"; respond = { body = "ok"; };'], [auth + "compress = true;"], None),
+        "alone": ([auth], [], None),
+    }
+    lab = labs(top='middleware = ( { name = "login"; forward_auth = { url = "http://127.0.0.1:8502/"; }; } );')
+    first, second = lab.nodes
+    for i, node in enumerate(lab.nodes):
+        servers = f'servers = ["{node.address}:8081"];'
+        node.changes.update(routes="".join(
+            f', {{ host = ["{name}.aegisagent.ai"]; {keys} {"" if "respond" in keys else servers} }}'
+            for name, case in cases.items() for keys in case[i]))
+    plain = first.template
+    first.template = plain.replace('["$certificate"];', '["$certificate"]; client_hosts = ( '
+                                   f'{{ host = ["cert.aegisagent.ai"]; client_ca = "{authority.pem}"; }} );')
+    # No balancer sends visitors to this listener.
+    second.template = plain.replace("listeners = (", """listeners = (
+        { name = "inside"; mode = "http"; bind = ["*:8443"]; tls = { certificates = ["$certificate"]; };
+          routes = ( { host = ["alone.aegisagent.ai"]; backend = "notebook"; } ); },""")
+    lab.start().await_serving("auth.aegisagent.ai", first, second)
+    assert {host: text.split(":")[0] for host, text in access_problems(lab).items()} == {
+        f"{name}.aegisagent.ai": f"{case[2]} is set on aegis-01 but not on aegis-02"
+        for name, case in cases.items() if case[2]}
+
+    first.template = plain
+    first.reload(routes=second.changes["routes"])
+    wait_until(lambda: not access_problems(lab), what="the problems to end")
+    second.template = plain.replace('mode = "http";', 'mode = "http"; ' + allow)
+    second.reload()
+    wait_until(lambda: SITE in access_problems(lab), what="the listener's allow list")
+    assert "an allow list is set on aegis-02 but not on aegis-01" in access_problems(lab)[SITE]
 
 
 # --- HTTP/2 and HTTP/3 ---

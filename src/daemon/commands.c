@@ -62,7 +62,7 @@ static void add_node_commands(struct control *c, struct command_table *table)
 	commands_add_reload(table, &(struct reload_command_deps){.store = c->store,
 					   .state = c->state,
 					   .reload = c->reload,
-					   .overrides = c->overrides});
+					   .discarded = &c->discarded});
 	commands_add_certs(table,
 		&(struct certs_command_deps){
 			.process = &c->process, .certificates = c->certificates, .acme = c->acme});

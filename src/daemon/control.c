@@ -315,6 +315,7 @@ void control_free(struct control *c)
 	members_free(c->members);
 	services_free(c->services);
 	overrides_free(c->overrides);
+	textbuf_release(&c->discarded);
 	cluster_free(c->cluster);
 	servers_free(c->servers);
 	store_free(c->store);

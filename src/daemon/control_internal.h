@@ -41,6 +41,7 @@ struct control {
 	struct cluster *cluster;
 	struct servers *servers;
 	struct overrides *overrides;
+	struct textbuf discarded; /* the overrides that the last reload discarded */
 	struct services *services;
 	struct members *members;
 	struct resolver *resolver;

@@ -98,6 +98,7 @@ static void commit(struct control *c, struct config *config, struct prepared *p)
 	c->process.generation = p->generation;
 	c->process.generation->owned = config;
 	c->process.config = config;
+	textbuf_clear(&c->discarded);
 	servers_begin_batch(c->servers);
 	servers_commit(c->servers, p->generation, p->servers);
 	checks_commit(c->checks, p->checks);

@@ -77,7 +77,8 @@ bool control_open_state(struct control *c)
 		.load = c->load,
 		.cluster = c->cluster,
 		.servers = c->servers,
-		.discovered_prefix = CONTAINERS_PREFIX});
+		.discovered_prefix = CONTAINERS_PREFIX,
+		.discarded = &c->discarded});
 	c->bans = bans_new(&(struct bans_deps){.base = c->base,
 		.workers = &c->workers,
 		.cluster = c->cluster,

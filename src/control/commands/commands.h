@@ -125,7 +125,7 @@ struct reload_command_deps {
 	struct store *store;
 	struct state *state;
 	struct reload *reload;
-	struct overrides *overrides;
+	const struct textbuf *discarded;
 };
 void commands_add_reload(struct command_table *table, const struct reload_command_deps *deps);
 

@@ -2,7 +2,6 @@
 #include "control/commands/commands.h"
 
 #include "control/lifecycle/reload.h"
-#include "control/servers/overrides.h"
 #include "control/state/state.h"
 #include "control/store/store.h"
 
@@ -32,13 +31,14 @@ static void on_saved(void *arg)
 static void on_done(void *arg, char *const *errors, size_t n_errors)
 {
 	struct reload_state *s = arg;
+	const struct textbuf *discarded = deps_of(s->cmd)->discarded;
 
 	for (size_t i = 0; i < n_errors; i++)
 		textbuf_fmt(&s->lines, "%s%s", i > 0 ? "\n" : "", errors[i]);
 	s->refused = n_errors > 0;
 	/* A client without severity output would take any response for an error. */
 	if (!s->refused && s->cmd->session->severity != SEVERITY_NONE)
-		textbuf_span(&s->lines, overrides_discarded(deps_of(s->cmd)->overrides));
+		textbuf_span(&s->lines, span_of(discarded->buf, discarded->len));
 	if (!s->refused)
 		state_save(deps_of(s->cmd)->state);
 	if (!store_wait(deps_of(s->cmd)->store, &s->kept))

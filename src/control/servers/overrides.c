@@ -6,6 +6,7 @@
 #include "control/servers/overrides_internal.h"
 #include "control/servers/resolved.h"
 #include "log/log.h"
+#include "textbuf/textbuf.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -117,14 +118,6 @@ static void record_item(struct overrides *t, struct lookup *l)
 		record_applied(t, l, (struct override_applied){0});
 }
 
-struct span overrides_discarded(struct overrides *t)
-{
-	if (t->discarded_by != t->deps.process->generation->number)
-		textbuf_clear(&t->discarded);
-	t->discarded_by = t->deps.process->generation->number;
-	return span_of(t->discarded.buf, t->discarded.len);
-}
-
 /* Replicates the removal, or a node that was down or lost its state would restore the override. */
 static void overrule(struct overrides *t, struct lookup *l)
 {
@@ -136,9 +129,9 @@ static void overrule(struct overrides *t, struct lookup *l)
 		"%s/%s: the %.*s set at run time is discarded: the configuration file %s",
 		l->backend_name, l->name, attr, l->key, why);
 	if (value[0])
-		textbuf_fmt(&t->discarded,
+		textbuf_fmt(t->deps.discarded,
 			"%s%s/%s: discarded the override \"%.*s %s\": the configuration file %s",
-			overrides_discarded(t).n > 0 ? "\n" : "", l->backend_name, l->name, attr,
+			t->deps.discarded->len > 0 ? "\n" : "", l->backend_name, l->name, attr,
 			l->key, value, why);
 	if (l->item.stamp == 0 && l->item.node == 0) {
 		override_entry_remove(t, l->entry);
@@ -785,6 +778,5 @@ void overrides_free(struct overrides *t)
 	for (size_t i = 0; i < t->n; i++)
 		override_entry_release(&t->entries[i]);
 	free(t->entries);
-	textbuf_release(&t->discarded);
 	free(t);
 }

@@ -21,6 +21,7 @@ struct overrides_deps {
 	struct cluster *cluster;
 	struct servers *servers;
 	const char *discovered_prefix; /* names the backends that are not from the file */
+	struct textbuf *discarded;     /* gets a line for each override that the file discards */
 };
 
 /* Subscribes to the cluster. Applies nothing yet. */
@@ -31,9 +32,6 @@ void overrides_free(struct overrides *t);
 
 /* Applies all overrides. Call after loading the saved state and after each reload. */
 void overrides_apply_all(struct overrides *t);
-
-/* Returns a line for each override that the present configuration has discarded. */
-struct span overrides_discarded(struct overrides *t);
 
 /* Retries deletions that wait for connections, and drops superseded overrides. Call once a
  * second. */

@@ -3,7 +3,6 @@
 #define CONTROL_SERVERS_OVERRIDES_INTERNAL_H
 
 #include "control/servers/overrides.h"
-#include "textbuf/textbuf.h"
 
 /* A struct override_applied that owns its strings. */
 struct override_entry {
@@ -17,10 +16,8 @@ struct overrides {
 	struct overrides_observer observer;
 	struct override_entry *entries; /* sorted by key */
 	size_t n, room;
-	bool unsettled;		  /* a deletion waits for connections to end */
-	unsigned calm_s;	  /* since a replaced override was last kept */
-	struct textbuf discarded; /* by the generation `discarded_by` */
-	uint32_t discarded_by;
+	bool unsettled;	 /* a deletion waits for connections to end */
+	unsigned calm_s; /* since a replaced override was last kept */
 };
 
 /* Returns the entry, valid until the table changes, or NULL. */

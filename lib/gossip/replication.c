@@ -1,8 +1,6 @@
 /* Sends, receives and repairs records and items. */
 #include "gossip/private.h"
 
-#include "base/bug.h"
-
 enum {
 	RESPONSES_MAX = 64, /* repair responses per member in RESPONSES_MS */
 	RESPONSES_MS = 50,

@@ -217,6 +217,14 @@ bool addr_ip_eq(const struct addr *a, const struct addr *b)
 	return a->family == b->family && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
 }
 
+bool addr_ip_among(const struct addr *a, const struct addr *all, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (addr_ip_eq(&all[i], a))
+			return true;
+	return false;
+}
+
 bool addr_is_loopback(const struct addr *a)
 {
 	static const uint8_t ipv6[16] = {[15] = 1};

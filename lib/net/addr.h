@@ -45,6 +45,7 @@ bool addr_in_prefix(const struct addr *a, const struct addr_prefix *p); /* ignor
 bool addr_in_any(const struct addr *a, const struct addr_prefix *p, size_t n);
 bool addr_eq(const struct addr *a, const struct addr *b); /* port included */
 bool addr_ip_eq(const struct addr *a, const struct addr *b);
+bool addr_ip_among(const struct addr *a, const struct addr *all, size_t n);
 bool addr_is_any(const struct addr *a);
 bool addr_is_loopback(const struct addr *a);
 bool addr_is_link_local(const struct addr *a); /* IPv6 only: fe80::/10 */

@@ -193,7 +193,6 @@ int udp_read(struct udp_reader *r, int fd, struct udp_message ret[UDP_READ_MAX])
 void udp_writer_init(struct udp_writer *w, int fd, const struct addr *from, const struct addr *to)
 {
 	w->fd = fd;
-	w->error = 0;
 	w->from = from;
 	w->to = to;
 	w->n = w->bytes = w->segment = 0;
@@ -268,9 +267,7 @@ void udp_flush(struct udp_writer *w)
 
 	if (w->n > 1 && (error == EINVAL || error == EMSGSIZE || error == EIO))
 		for (size_t i = 0; i < w->n; i++)
-			error = send_range(w, i, 1);
-	if (error != 0)
-		w->error = error;
+			send_range(w, i, 1);
 	w->n = w->bytes = 0;
 }
 

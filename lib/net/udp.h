@@ -50,7 +50,6 @@ int udp_read(struct udp_reader *r, int fd, struct udp_message ret[UDP_READ_MAX])
  * what the kernel refuses. */
 struct udp_writer {
 	int fd;
-	int error;		      /* the last errno, or 0 */
 	const struct addr *from, *to; /* NULL: the socket's own */
 	size_t n, bytes, segment;
 	struct iovec parts[2 * UDP_SEGMENTS_MAX]; /* a prefix and a payload per datagram */

@@ -1,6 +1,5 @@
 #include "proxyproto/proxyproto.h"
 
-#include "base/bug.h"
 #include "base/wire.h"
 
 #include <arpa/inet.h>

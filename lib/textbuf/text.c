@@ -43,6 +43,13 @@ bool textbuf_reserve(struct textbuf *e, size_t n)
 	return true;
 }
 
+void textbuf_terminated(struct textbuf *e, struct span s)
+{
+	textbuf_span(e, s);
+	if (textbuf_reserve(e, 1))
+		e->buf[e->len] = '\0';
+}
+
 void textbuf_u64(struct textbuf *e, uint64_t v)
 {
 	char digits[20];

@@ -51,6 +51,9 @@ static inline void textbuf_str(struct textbuf *e, const char *s)
 	textbuf_span(e, span_str(s));
 }
 
+/* Appends bytes, and then a NUL that `len` does not count. */
+void textbuf_terminated(struct textbuf *e, struct span s);
+
 void textbuf_u64(struct textbuf *e, uint64_t v);
 void textbuf_fmt(struct textbuf *e, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void textbuf_vfmt(struct textbuf *e, const char *fmt, va_list ap)

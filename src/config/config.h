@@ -133,7 +133,6 @@ struct config_server {
 	bool backup;
 	uint64_t slow_start_ms;
 	uint16_t health_port; /* 0: the backend's health.port, or the server's own */
-	int line;
 };
 
 enum config_same_site { SAME_SITE_LAX, SAME_SITE_STRICT, SAME_SITE_NONE };
@@ -200,7 +199,6 @@ struct config_vip {
 	const char *prefer;    /* the preferred owner; NULL: none */
 	bool preempt;	       /* false: `prefer` selects only the first owner */
 	uint64_t preempt_delay_ms;
-	int line;
 };
 
 struct config_cluster {

@@ -5,7 +5,6 @@
 #include "config-build.h"
 
 #include "base/build.h"
-#include "config/load.h"
 #include "control/access_log/access_log.h"
 #include "control/admin/admin.h"
 #include "control/anycast/device.h"

@@ -1,21 +1,11 @@
 #include "tls/cert_paths.h"
 
+#include "base/span.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-
-static bool starts_with(const char *text, const char *prefix)
-{
-	return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
-static bool ends_with(const char *text, const char *suffix)
-{
-	size_t n = strlen(text), k = strlen(suffix);
-
-	return n >= k && strcmp(text + n - k, suffix) == 0;
-}
 
 static const char *base_name(const char *path)
 {
@@ -47,7 +37,7 @@ static bool exists(const char *directory, const char *name)
 static const char *site_file(const char *directory, const char *suffix, char buf[PATH_MAX])
 {
 	const char *site = base_name(directory);
-	size_t n = strlen(site) - (ends_with(site, "_ecc") ? strlen("_ecc") : 0);
+	size_t n = strlen(site) - (text_ends(site, "_ecc") ? strlen("_ecc") : 0);
 
 	snprintf(buf, PATH_MAX, "%.*s%s", (int)n, site, suffix);
 	return buf;
@@ -89,17 +79,17 @@ void cert_paths_companions(
 	add_key(ret, path, dot, ".key");
 	add_key(ret, path, end, ".key");
 	add_key(ret, path, dot, "-key.pem");
-	if (starts_with(name, "fullchain.") || starts_with(name, "cert.") ||
-		starts_with(name, "certificate."))
+	if (text_starts(name, "fullchain.") || text_starts(name, "cert.") ||
+		text_starts(name, "certificate."))
 		add_site_keys(ret, path, name);
-	else if (ends_with(name, "cert.pem"))
+	else if (text_ends(name, "cert.pem"))
 		add_key(ret, path, end - strlen("cert.pem"), "key.pem");
 }
 
 /* Matches STEM.pem, and dehydrated's versions STEM-TIMESTAMP.pem. */
 static bool is_version_of(const char *name, const char *stem)
 {
-	if (!starts_with(name, stem))
+	if (!text_starts(name, stem))
 		return false;
 	name += strlen(stem);
 	return strcmp(name + strspn(name, "-0123456789"), ".pem") == 0;
@@ -119,7 +109,7 @@ static bool is_redundant_crt(const char *directory, const char *name)
 	char buf[PATH_MAX];
 
 	if (strcmp(name, "ca.crt") == 0 || strcmp(name, "ca.cer") == 0 ||
-		ends_with(name, ".issuer.crt"))
+		text_ends(name, ".issuer.crt"))
 		return true;
 	if (strcmp(name, site_file(directory, ".cer", buf)) == 0 &&
 		exists(directory, "fullchain.cer"))
@@ -132,9 +122,9 @@ enum cert_paths_entry cert_paths_classify(const char *directory, const char *nam
 {
 	if (name[0] == '.' || strcmp(name, "lost+found") == 0)
 		return CERT_PATHS_SKIP;
-	if (ends_with(name, ".pem"))
+	if (text_ends(name, ".pem"))
 		return is_redundant_pem(directory, name) ? CERT_PATHS_SKIP : CERT_PATHS_PEM;
-	if (ends_with(name, ".crt") || ends_with(name, ".cer") || ends_with(name, ".cert"))
+	if (text_ends(name, ".crt") || text_ends(name, ".cer") || text_ends(name, ".cert"))
 		return is_redundant_crt(directory, name) ? CERT_PATHS_SKIP : CERT_PATHS_CRT;
 	return CERT_PATHS_OTHER;
 }

@@ -2,8 +2,8 @@
 #include "config/advice.h"
 #include "config/discovered/internal.h"
 #include "config/middleware/settings.h"
+#include "config/schema/groups.h"
 #include "config/schema/hosts.h"
-#include "config/schema/http.h"
 #include "config/schema/listener.h"
 
 #include <string.h>

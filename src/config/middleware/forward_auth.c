@@ -91,7 +91,7 @@ static struct config_backend *imply_backend(
 	*b = config_backend_defaults;
 	b->retries = 1;
 	b->line = (int)config_place_of(r, url).line;
-	*server = (struct config_server){.name = "service", .weight = 1, .line = b->line};
+	*server = (struct config_server){.name = "service", .weight = 1};
 	if (!config_parse_hostname(r, address, &server->addr, &server->host) &&
 		!addr_parse(address, false, &server->addr))
 		config_error_found(r, url, URL_EXPECTED);

@@ -1,7 +1,7 @@
 /* Describes `rate_limit`, `in_flight` and `max_body`. */
 #include "config/middleware/internal.h"
 #include "config/reader/units.h"
-#include "config/schema/redis.h"
+#include "config/schema/groups.h"
 #include "config/value.h"
 
 #include <inttypes.h>

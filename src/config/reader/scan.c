@@ -17,17 +17,12 @@ enum { GROUP_KEYS_MAX = 256, REPEATED_KEYS_MAX = 30000 };
 
 static void emit(struct config_scanner *s, const char *p, size_t n)
 {
-	config_buffer_append(&s->code->text, p, n);
+	textbuf_terminated(&s->code->text, span_of(p, n));
 }
 
 static void refuse(struct config_scanner *s, const char *message)
 {
 	config_errors_add(s->errors, CONFIG_ERROR, s->at, "%s", message);
-}
-
-static bool starts_with(const char *p, const char *prefix)
-{
-	return strncmp(p, prefix, strlen(prefix)) == 0;
 }
 
 static bool in_list(const struct config_scanner *s)
@@ -105,7 +100,7 @@ static const char *expand(struct config_scanner *s, const char *p)
 /* In a list the parts of one value must touch, so that a missing comma remains an error. */
 static void begin_part(struct config_scanner *s)
 {
-	if (s->previous_end != s->code->text.n)
+	if (s->previous_end != s->code->text.len)
 		begin_value(s);
 }
 
@@ -116,9 +111,9 @@ static const char *scan_variable(struct config_scanner *s, const char *p)
 	p = expand(s, p);
 	emit(s, "\"", 1);
 	end_token(s, CONFIG_TOKEN_VARIABLE);
-	s->previous_end = s->code->text.n;
-	if (!s->stopped && *p && strchr(":./-", *p) && !starts_with(p, "//") &&
-		!starts_with(p, "/*")) {
+	s->previous_end = s->code->text.len;
+	if (!s->stopped && *p && strchr(":./-", *p) && !text_starts(p, "//") &&
+		!text_starts(p, "/*")) {
 		refuse(s, "text next to a variable needs quotes, as in ${HOST}\":80\"");
 		s->stopped = true;
 	}
@@ -201,7 +196,7 @@ static const char *scan_string(struct config_scanner *s, const char *p)
 	s->string_end = p[-1];
 	end_token(s, CONFIG_TOKEN_STRING);
 	emit(s, p, 1);
-	s->previous_end = s->code->text.n;
+	s->previous_end = s->code->text.len;
 	return p + 1;
 }
 
@@ -248,8 +243,8 @@ static const char *scan_number(struct config_scanner *s, const char *p)
 	fraction = *end == '.';
 	end += fraction ? 1 + strspn(end + 1, DIGITS) : strspn(end, "L");
 	if (isalnum((unsigned char)*end) ||
-		(*end && strchr(".:/-_%", *end) && !starts_with(end, "//") &&
-			!starts_with(end, "/*")))
+		(*end && strchr(".:/-_%", *end) && !text_starts(end, "//") &&
+			!text_starts(end, "/*")))
 		return refuse_unquoted(s, end);
 	emit(s, p, (size_t)((fraction ? end : digits) - p));
 	if (!fraction)
@@ -351,7 +346,7 @@ static void close_bracket(struct config_scanner *s, char c)
 		s->stopped = true;
 	}
 	if (s->previous == CONFIG_TOKEN_COMMA && !s->code->text.failed)
-		s->code->text.p[s->comma_offset] = ' ';
+		s->code->text.buf[s->comma_offset] = ' ';
 	emit(s, c == '}' ? "}" : ")", 1);
 	end_token(s, CONFIG_TOKEN_VALUE);
 }
@@ -360,17 +355,17 @@ static void scan_comma(struct config_scanner *s)
 {
 	if (in_list(s) && !follows_value(s))
 		refuse(s, "extra comma in a list; expected a value before it");
-	s->comma_offset = s->code->text.n;
+	s->comma_offset = s->code->text.len;
 	emit(s, ",", 1);
 	end_token(s, follows_value(s) ? CONFIG_TOKEN_COMMA : CONFIG_TOKEN_OTHER);
 }
 
 static void scan_other(struct config_scanner *s, const char *p)
 {
-	if (starts_with(p, "@include")) {
+	if (text_starts(p, "@include")) {
 		refuse(s, "@include must be on a line of its own");
-	} else if (*p == '\'' || starts_with(p, "“") || starts_with(p, "”") ||
-		   starts_with(p, "„")) {
+	} else if (*p == '\'' || text_starts(p, "“") || text_starts(p, "”") ||
+		   text_starts(p, "„")) {
 		refuse(s,
 			"found a single or curly quote; strings need straight double quotes (\")");
 		s->stopped = true;
@@ -402,13 +397,13 @@ static const char *scan_token(struct config_scanner *s, const char *p)
 		return scan_number(s, p);
 	if (is_word_byte(*p))
 		return scan_word(s, p);
-	if (*p == '#' || starts_with(p, "//"))
+	if (*p == '#' || text_starts(p, "//"))
 		return "";
-	if (starts_with(p, "/*")) {
+	if (text_starts(p, "/*")) {
 		s->comment_at = s->at;
 		return skip_block_comment(s, p + 2);
 	}
-	if (starts_with(p, NO_BREAK_SPACE)) {
+	if (text_starts(p, NO_BREAK_SPACE)) {
 		emit(s, " ", 1);
 		return p + 2;
 	}

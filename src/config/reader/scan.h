@@ -10,9 +10,9 @@
 #ifndef CONFIG_READER_SCAN_H
 #define CONFIG_READER_SCAN_H
 
-#include "config/reader/buffer.h"
 #include "config/reader/errors.h"
 #include "config/reader/index.h"
+#include "textbuf/textbuf.h"
 
 enum { CONFIG_NESTING_MAX = 32, CONFIG_KEY_MAX = 63 };
 #define CONFIG_REPEATED_KEY_MARK "**"
@@ -24,9 +24,9 @@ struct config_expansion {
 	unsigned key_order; /* the line of its key */
 };
 
-/* The scanner's output. The owner sets joined.arena and frees text.p. */
+/* The scanner's output. The owner sets joined.arena and frees text.buf. */
 struct config_code {
-	struct config_buffer text;
+	struct textbuf text;
 	struct config_index
 		joined; /* keys whose value is adjacent strings; the scope is the line */
 	size_t n_tokens;

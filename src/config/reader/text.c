@@ -24,15 +24,15 @@ struct config_text {
 	struct arena *arena;
 	const char *file;
 	struct config_code code;
-	struct config_buffer source;
-	struct config_buffer lines; /* an array of struct line */
+	struct textbuf source;
+	struct textbuf lines; /* an array of struct line */
 	atomic_uint references;
 };
 
 /* A file on the include stack. */
 struct frame {
 	const char *name;
-	struct config_buffer contents;
+	struct textbuf contents;
 	size_t offset;
 	unsigned line;
 	dev_t device;
@@ -53,7 +53,7 @@ struct reading {
 
 static unsigned count_lines(const struct config_text *t)
 {
-	return (unsigned)(t->lines.n / sizeof(struct line));
+	return (unsigned)(t->lines.len / sizeof(struct line));
 }
 
 static struct config_place here(const struct reading *r)
@@ -74,7 +74,7 @@ static void stop(struct reading *r, const char *message)
 /* Skips a byte order mark, and converts a file whose lines all end in a bare CR. */
 static const char *check_encoding(struct frame *f)
 {
-	char *p = f->contents.p;
+	char *p = f->contents.buf;
 
 	if (!p)
 		return NULL;
@@ -95,7 +95,7 @@ static const char *read_file(struct frame *f)
 	int error = textfile_read(f->name, CONFIG_TEXT_MAX, 0, &file);
 
 	f->contents =
-		(struct config_buffer){.p = file.text, .n = file.size, .failed = error == ENOMEM};
+		(struct textbuf){.buf = file.text, .len = file.size, .failed = error == ENOMEM};
 	f->device = file.stat.st_dev;
 	f->inode = file.stat.st_ino;
 	if (error && !f->contents.failed)
@@ -107,7 +107,7 @@ static void pop_frame(struct reading *r)
 {
 	struct frame *f = &r->frames[--r->depth];
 
-	free(f->contents.p);
+	free(f->contents.buf);
 	globfree(&f->matches);
 }
 
@@ -141,7 +141,7 @@ static void include_file(struct reading *r, const char *name)
 	if (!why && is_being_read(r, f.device, f.inode))
 		why = "it includes itself";
 	if (why) {
-		free(f.contents.p);
+		free(f.contents.buf);
 		refuse_include(r, name, why);
 	} else {
 		r->frames[r->depth++] = f;
@@ -226,20 +226,20 @@ static void scan_line(struct reading *r, const char *line)
 static void read_line(struct reading *r, struct frame *f)
 {
 	struct config_text *t = r->text;
-	struct line origin = {f->name, ++f->line, (unsigned)t->source.n};
-	char *line = f->contents.p + f->offset;
-	size_t left = f->contents.n - f->offset;
+	struct line origin = {f->name, ++f->line, (unsigned)t->source.len};
+	char *line = f->contents.buf + f->offset;
+	size_t left = f->contents.len - f->offset;
 	const char *end = memchr(line, '\n', left);
 	size_t n = end ? (size_t)(end - line) : left;
 
 	line[n] = '\0';
 	f->offset += n + 1;
-	config_buffer_append(&t->lines, &origin, sizeof(origin));
-	config_buffer_append(&t->source, line, n);
-	config_buffer_append(&t->source, "\n", 1);
+	textbuf_span(&t->lines, span_of(&origin, sizeof(origin)));
+	textbuf_span(&t->source, span_of(line, n));
+	textbuf_terminated(&t->source, span_str("\n"));
 	if (strlen(line) < n)
 		stop(r, "found a NUL byte; expected a UTF-8 text file");
-	else if (t->source.n > CONFIG_TEXT_MAX)
+	else if (t->source.len > CONFIG_TEXT_MAX)
 		stop(r, "the configuration and its includes are larger than the limit of 4 MiB");
 	else
 		scan_line(r, line);
@@ -255,7 +255,7 @@ static void read_next(struct reading *r)
 		r->scanner.stopped = true;
 	} else if (f->next_match < f->matches.gl_pathc) {
 		include_match(r, f->matches.gl_pathv[f->next_match++]);
-	} else if (f->offset < f->contents.n) {
+	} else if (f->offset < f->contents.len) {
 		read_line(r, f);
 	} else {
 		config_scan_end_file(&r->scanner);
@@ -277,7 +277,7 @@ static void read_all(void *arg)
 		.top_keys.arena = t->arena,
 		.expands = r->expands};
 	if (r->bytes)
-		config_buffer_append(&first->contents, r->bytes, strlen(r->bytes));
+		textbuf_terminated(&first->contents, span_str(r->bytes));
 	else
 		why = read_file(first);
 	if (why) {
@@ -333,15 +333,15 @@ void config_text_free(struct config_text *t)
 	if (!t || atomic_fetch_sub_explicit(&t->references, 1, memory_order_acq_rel) > 1)
 		return;
 	arena_free(t->arena);
-	free(t->lines.p);
-	free(t->source.p);
-	free(t->code.text.p);
+	free(t->lines.buf);
+	free(t->source.buf);
+	free(t->code.text.buf);
 	free(t);
 }
 
 const char *config_text_string(const struct config_text *t)
 {
-	return t->code.text.p ? t->code.text.p : "";
+	return t->code.text.buf ? t->code.text.buf : "";
 }
 
 size_t config_text_tokens(const struct config_text *t)
@@ -351,7 +351,7 @@ size_t config_text_tokens(const struct config_text *t)
 
 const char *config_text_source(const struct config_text *t)
 {
-	return t->source.p ? t->source.p : "";
+	return t->source.buf ? t->source.buf : "";
 }
 
 static struct line line_at(const struct config_text *t, unsigned order)
@@ -361,7 +361,7 @@ static struct line line_at(const struct config_text *t, unsigned order)
 	if (order > count_lines(t))
 		order = count_lines(t);
 	if (order > 0)
-		memcpy(&line, t->lines.p + (order - 1) * sizeof(line), sizeof(line));
+		memcpy(&line, t->lines.buf + (order - 1) * sizeof(line), sizeof(line));
 	return line;
 }
 
@@ -375,7 +375,7 @@ struct config_place config_text_place(const struct config_text *t, unsigned orde
 struct span config_text_line(const struct config_text *t, unsigned order)
 {
 	size_t start = line_at(t, order).offset;
-	size_t end = order < count_lines(t) ? line_at(t, order + 1).offset : t->source.n;
+	size_t end = order < count_lines(t) ? line_at(t, order + 1).offset : t->source.len;
 
 	return span_of(config_text_source(t) + start, end - start);
 }

@@ -1,8 +1,7 @@
 #include "config/routing/keys.h"
 
 #include "config/routing/condition.h"
-#include "config/routing/match.h"
-#include "config/routing/path.h"
+#include "config/routing/internal.h"
 #include "config/schema/listener.h"
 
 #include <stdlib.h>

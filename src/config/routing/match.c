@@ -1,7 +1,7 @@
-#include "config/routing/match.h"
+/* Reads a route's `match` group. */
+#include "config/routing/internal.h"
 
 #include "config/routing/condition.h"
-#include "config/routing/path.h"
 #include "config/schema/listener.h"
 #include "http/bytes.h"
 

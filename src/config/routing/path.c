@@ -1,4 +1,5 @@
-#include "config/routing/path.h"
+/* Reads the paths that routes match. */
+#include "config/routing/internal.h"
 
 #include "http/bytes.h"
 #include "http/path.h"

@@ -1,4 +1,5 @@
-#include "config/routing/rewrites.h"
+/* Finds rewrites that lead into a protected path. A rewritten request is not routed again. */
+#include "config/routing/internal.h"
 
 #include "config/middleware/settings.h"
 #include "config/routing/check.h"
@@ -12,11 +13,6 @@ struct reach {
 	bool is_whole;	   /* the client cannot add to it */
 	bool is_rewritten;
 };
-
-static bool begins(const char *path, const char *prefix)
-{
-	return strncmp(path, prefix, strlen(prefix)) == 0;
-}
 
 static bool is_under(const char *path, const char *prefix)
 {
@@ -34,10 +30,10 @@ static void strip(struct reach *reach, const struct config_rewrite *w)
 		const char *prefix = w->strip_prefixes.items[i];
 		size_t n = strlen(prefix);
 
-		if (begins(reach->start, prefix))
+		if (text_starts(reach->start, prefix))
 			return set_reach(
 				reach, reach->start + n - (prefix[n - 1] == '/'), reach->is_whole);
-		if (!reach->is_whole && begins(prefix, reach->start))
+		if (!reach->is_whole && text_starts(prefix, reach->start))
 			return set_reach(reach, "", false);
 	}
 	if (w->strip_regex && !reach->is_whole)
@@ -81,7 +77,7 @@ static struct reach reach_of(
 
 static bool overlaps(const struct reach *open, const char *path)
 {
-	return is_under(open->start, path) || (!open->is_whole && begins(path, open->start));
+	return is_under(open->start, path) || (!open->is_whole && text_starts(path, open->start));
 }
 
 /* A rule for an ending, such as "*.env", applies to the path before the rewrite too. */
@@ -103,7 +99,7 @@ static bool reaches(const struct reach *open, const struct config_route *guard)
 	if (guard->match && tests_reached_path(guard->match, open))
 		return true;
 	return guard->action == ACTION_BACKEND && !guard->exact && !open->is_whole &&
-	       begins("/", open->start) && config_route_is_protected(guard) &&
+	       text_starts("/", open->start) && config_route_is_protected(guard) &&
 	       !config_route_is_protected(open->route);
 }
 
@@ -139,7 +135,7 @@ static bool is_covered(const struct config_listener *l, const struct config_host
 {
 	const char *base = open->route->path;
 	const char *rest =
-		begins(guard->path, open->start) ? guard->path + strlen(open->start) : "";
+		text_starts(guard->path, open->start) ? guard->path + strlen(open->start) : "";
 
 	for (size_t i = 0; base[0] && !open->route->all_endings && i < host->n_routes; i++) {
 		const struct config_route *r = &l->routes[host->routes[i]];

@@ -2,7 +2,6 @@
 
 #include "base/hostname.h"
 #include "config/schema/listener.h"
-#include "config/value.h"
 #include "seal/ring.h"
 #include "tls/traefik_store.h"
 

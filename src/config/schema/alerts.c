@@ -1,4 +1,5 @@
-#include "config/schema/alerts.h"
+/* Reads the `alerts` group. No error message contains a URL or a token. */
+#include "config/schema/groups.h"
 
 #include "config/config.h"
 #include "config/reader/secret.h"

@@ -1,4 +1,5 @@
-#include "config/schema/anycast.h"
+/* Reads the `anycast` group. */
+#include "config/schema/groups.h"
 
 #include "config/reader/secret.h"
 #include "config/schema/address.h"

@@ -1,8 +1,7 @@
 #include "config/schema/backend.h"
 
 #include "config/schema/address.h"
-#include "config/schema/health.h"
-#include "config/schema/source.h"
+#include "config/schema/groups.h"
 #include "config/schema/transport.h"
 #include "config/value.h"
 #include "http/bytes.h"
@@ -124,7 +123,7 @@ static void read_server(struct config_reader *r, const config_setting_t *s, void
 {
 	struct config_server *server = to;
 
-	*server = (struct config_server){.weight = 1, .line = (int)config_place_of(r, s).line};
+	*server = (struct config_server){.weight = 1};
 	config_read_group(r, s, server_keys, server);
 }
 

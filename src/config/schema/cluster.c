@@ -1,9 +1,9 @@
-#include "config/schema/cluster.h"
+/* Reads the `cluster` group. */
+#include "config/schema/groups.h"
 
 #include "config/schema/acme.h"
 #include "config/schema/address.h"
 #include "config/schema/dns.h"
-#include "config/schema/track.h"
 #include "config/value.h"
 #include "elect/elect.h"
 #include "net/local_addr.h"
@@ -158,9 +158,7 @@ static void read_vip(struct config_reader *r, const config_setting_t *s, void *t
 	const config_setting_t *delay = config_setting_get_member(s, "preempt_delay");
 	struct config_vip *vip = to;
 
-	*vip = (struct config_vip){.preempt = true,
-		.preempt_delay_ms = PREEMPT_DELAY_MS,
-		.line = (int)config_place_of(r, s).line};
+	*vip = (struct config_vip){.preempt = true, .preempt_delay_ms = PREEMPT_DELAY_MS};
 	if (config_setting_type(s) == CONFIG_TYPE_STRING)
 		read_vip_address(r, s, vip);
 	else

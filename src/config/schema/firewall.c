@@ -1,4 +1,5 @@
-#include "config/schema/firewall.h"
+/* Reads the `firewall` group. */
+#include "config/schema/groups.h"
 
 #include "config/firewall.h"
 #include "config/schema/address.h"

@@ -1,6 +1,6 @@
-#include "config/schema/health.h"
+/* Reads a backend's health check. */
+#include "config/schema/groups.h"
 
-#include "config/schema/track.h"
 #include "config/value.h"
 #include "http/bytes.h"
 #include "http/field.h"

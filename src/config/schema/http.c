@@ -1,13 +1,13 @@
-#include "config/schema/http.h"
-#include "config/schema/acme.h"
+/* Reads an HTTP listener and its routes. */
+#include "config/schema/groups.h"
 
 #include "config/middleware/group.h"
 #include "config/routing/keys.h"
+#include "config/schema/acme.h"
 #include "config/schema/address.h"
 #include "config/schema/backend.h"
 #include "config/schema/hosts.h"
 #include "config/schema/listener.h"
-#include "config/schema/tls.h"
 #include "config/value.h"
 #include "http/authority.h"
 #include "http/bytes.h"

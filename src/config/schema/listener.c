@@ -5,8 +5,7 @@
 #include "config/quic.h"
 #include "config/schema/address.h"
 #include "config/schema/backend.h"
-#include "config/schema/http.h"
-#include "config/schema/tls.h"
+#include "config/schema/groups.h"
 #include "config/value.h"
 #include "idna/idna.h"
 

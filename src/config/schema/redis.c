@@ -1,10 +1,10 @@
-#include "config/schema/redis.h"
+/* Reads the `redis` group. */
+#include "config/schema/groups.h"
 
 #include "base/redact.h"
 #include "config/reader/secret.h"
 #include "config/schema/address.h"
 #include "config/schema/transport.h"
-#include "config/value.h"
 
 #include <errno.h>
 #include <stdlib.h>

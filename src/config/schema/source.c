@@ -1,4 +1,5 @@
-#include "config/schema/source.h"
+/* Checks a backend's `source` addresses. */
+#include "config/schema/groups.h"
 
 #include "config/schema/address.h"
 #include "net/local_addr.h"

@@ -1,4 +1,5 @@
-#include "config/schema/tls.h"
+/* Reads a listener's `tls` group and loads its certificates. */
+#include "config/schema/groups.h"
 
 #include "config/schema/acme.h"
 #include "config/schema/mtls.h"

@@ -1,4 +1,5 @@
-#include "config/schema/track.h"
+/* Reads the entries of cluster.track. */
+#include "config/schema/groups.h"
 
 #include "config/health.h"
 #include "config/reader/units.h"

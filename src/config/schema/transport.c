@@ -1,6 +1,6 @@
 #include "config/schema/transport.h"
 
-#include "config/schema/tls.h"
+#include "config/schema/groups.h"
 #include "idna/idna.h"
 #include "net/stream.h"
 #include "net/unix_addr.h"

@@ -46,11 +46,11 @@ static struct cert *cert_of(const struct entry *e, const json_t *json, char why[
 	struct cert *cert;
 
 	snprintf(why, CERT_WHY_MAX, "it is for other names");
-	if (strcmp(format_text(json, "certificate"), e->id_text) != 0)
+	if (strcmp(json_text_of(json, "certificate"), e->id_text) != 0)
 		return NULL;
-	format_printable(name, sizeof(name), format_text(json, "name"));
+	format_printable(name, sizeof(name), json_text_of(json, "name"));
 	snprintf(label, sizeof(label), "acme:%s/%.8s", name, e->id_text);
-	cert = cert_parse(label, format_text(json, "pem"), why);
+	cert = cert_parse(label, json_text_of(json, "pem"), why);
 	if (!cert || cert_covers_all(cert, e->wanted))
 		return cert;
 	snprintf(why, CERT_WHY_MAX, "it does not cover all the names");
@@ -204,7 +204,7 @@ static struct account *find_account(const struct acme *a, const char *directory)
 {
 	struct account *x = a->accounts;
 
-	while (x && !text_eq(format_text(x->json, "account"), directory))
+	while (x && !text_eq(json_text_of(x->json, "account"), directory))
 		x = x->next;
 	return x;
 }
@@ -217,10 +217,10 @@ const struct account *account_current(const struct acme *a)
 bool account_load(struct acme *a, struct span blob)
 {
 	json_t *json = json_loadb((const char *)blob.p, blob.n, 0, NULL);
-	struct account *known = find_account(a, format_text(json, "account"));
+	struct account *known = find_account(a, json_text_of(json, "account"));
 	struct account *x = known ? known : calloc(1, sizeof(*x));
 
-	if (!x || !format_text(json, "account")[0] || !format_text(json, "key")[0] ||
+	if (!x || !json_text_of(json, "account")[0] || !json_text_of(json, "key")[0] ||
 		!blob_set(&x->blob, blob)) {
 		if (!known)
 			free(x);

@@ -67,13 +67,6 @@ void blob_clear(struct blob *b)
 
 /* --- members --- */
 
-const char *format_text(const json_t *object, const char *name)
-{
-	const char *text = json_string_value(json_object_get(object, name));
-
-	return text ? text : "";
-}
-
 int64_t format_number(const json_t *object, const char *name)
 {
 	json_int_t n = json_integer_value(json_object_get(object, name));
@@ -116,7 +109,7 @@ void schedule_read(const json_t *json, struct schedule *ret)
 		.is_running = json_is_true(json_object_get(json, "running")),
 		.is_forced = json_is_true(json_object_get(json, "forced")),
 	};
-	format_printable(ret->error, sizeof(ret->error), format_text(json, "error"));
+	format_printable(ret->error, sizeof(ret->error), json_text_of(json, "error"));
 }
 
 /* --- manifests --- */

@@ -6,6 +6,7 @@
 
 #include "base/span.h"
 #include "control/acme/schedule.h"
+#include "control/core/json.h"
 
 #include <jansson.h>
 
@@ -43,9 +44,6 @@ struct blob {
 bool blob_set(struct blob *b, struct span text);
 bool blob_set_json(struct blob *b, json_t *json);
 void blob_clear(struct blob *b);
-
-/* Returns a string member, or "" if it is missing. */
-const char *format_text(const json_t *object, const char *name);
 
 /* Returns an integer member, or 0 if it is missing, negative or too large for a time. */
 int64_t format_number(const json_t *object, const char *name);

@@ -69,7 +69,7 @@ static json_t *order_json(const struct acme *a, const struct entry *e)
 		"agree_tos", conf->agree_tos, "names", strings_json(e->wanted.names, e->wanted.n),
 		"challenge", config_acme_challenge_name(conf->challenge), "key_type",
 		config_acme_key_type_name(conf->key_type), "profile", conf->profile, "account_key",
-		format_text(known, "key"), "account_url", format_text(known, "url"), "dns",
+		json_text_of(known, "key"), "account_url", json_text_of(known, "url"), "dns",
 		dns_json(conf), "eab",
 		conf->eab.key_id ? json_pack("{s:s,s:s}", "key_id", conf->eab.key_id,
 					   "hmac_key_file", conf->eab.hmac_key_file)
@@ -159,7 +159,7 @@ static void fail(struct job *job, const char *kind, const char *message, int64_t
 /* A Retry-After before the order is about the whole CA or the account. */
 static void on_error(struct job *job, const json_t *event)
 {
-	const char *step = format_text(event, "step");
+	const char *step = json_text_of(event, "step");
 	int64_t retry_after = format_number(event, "retry_after");
 	struct acme *a = job->acme;
 
@@ -167,7 +167,7 @@ static void on_error(struct job *job, const json_t *event)
 		(strcmp(step, "directory") == 0 || strcmp(step, "account") == 0))
 		for (size_t i = 0; i < a->n_wanted; i++)
 			schedule_hold(&a->wanted[i]->schedule, acme_now_ms(), retry_after);
-	fail(job, format_text(event, "kind"), format_text(event, "message"), retry_after);
+	fail(job, json_text_of(event, "kind"), json_text_of(event, "message"), retry_after);
 }
 
 /* Returns the certificates and the key of an event as one malloc'd string, or NULL. */
@@ -175,7 +175,7 @@ static char *pem_of(const json_t *event, const char *member)
 {
 	char *pem;
 
-	return asprintf(&pem, "%s\n%s", format_text(event, member), format_text(event, "key")) < 0
+	return asprintf(&pem, "%s\n%s", json_text_of(event, member), json_text_of(event, "key")) < 0
 		       ? NULL
 		       : pem;
 }
@@ -211,7 +211,7 @@ static void on_renewal_info(struct job *job, const json_t *event)
 	bool is_supported = json_is_true(json_object_get(event, "supported"));
 	char url[256];
 
-	format_printable(url, sizeof(url), format_text(event, "explanation_url"));
+	format_printable(url, sizeof(url), json_text_of(event, "explanation_url"));
 	if (url[0])
 		log_notice("acme", "%s: the CA explains its renewal window at %s", job->name, url);
 	if (!is_outdated(job)) {
@@ -233,8 +233,8 @@ static void abort_job(struct job *job, const char *message)
 
 static void on_account(struct job *job, const json_t *event)
 {
-	if (account_set(job->acme, format_text(job->request, "directory"),
-		    format_text(event, "key"), format_text(event, "url")))
+	if (account_set(job->acme, json_text_of(job->request, "directory"),
+		    json_text_of(event, "key"), json_text_of(event, "url")))
 		wait_for(job, WAIT_ACCOUNT_SAVED);
 	else
 		abort_job(job, "cannot store the account");
@@ -242,7 +242,7 @@ static void on_account(struct job *job, const json_t *event)
 
 static void on_challenge(struct job *job, const json_t *event)
 {
-	const char *type = format_text(event, "type");
+	const char *type = json_text_of(event, "type");
 	struct blob b = {0};
 	char *pem;
 
@@ -252,9 +252,9 @@ static void on_challenge(struct job *job, const json_t *event)
 	}
 	pem = pem_of(event, "certificate");
 	if (blob_set_json(&b, json_pack("{s:s,s:s,s:s,s:s,s:s}", "challenge", type, "name",
-				      format_text(event, "name"), "token",
-				      format_text(event, "token"), "key_authorization",
-				      format_text(event, "key_authorization"), "pem", pem)) &&
+				      json_text_of(event, "name"), "token",
+				      json_text_of(event, "token"), "key_authorization",
+				      json_text_of(event, "key_authorization"), "pem", pem)) &&
 		challenge_add(job->acme, span_of(b.text, b.size), job, 0)) {
 		job->challenge = b.hash;
 		wait_for(job, WAIT_CHALLENGE_SERVED);
@@ -267,7 +267,7 @@ static void on_challenge(struct job *job, const json_t *event)
 
 static void on_step(struct job *job, const json_t *event)
 {
-	format_printable(job->step, sizeof(job->step), format_text(event, "step"));
+	format_printable(job->step, sizeof(job->step), json_text_of(event, "step"));
 	log_debug("acme", "%s: %s", job->name, job->step);
 }
 
@@ -284,13 +284,13 @@ static void on_event(void *arg, const json_t *event)
 		{"renewal_info", on_renewal_info},
 		{"error", on_error},
 	};
-	const char *name = format_text(event, "event");
+	const char *name = json_text_of(event, "event");
 	struct job *job = arg;
 
 	if (strcmp(name, "warning") == 0) {
 		char text[SCHEDULE_ERROR_SIZE];
 
-		format_printable(text, sizeof(text), format_text(event, "message"));
+		format_printable(text, sizeof(text), json_text_of(event, "message"));
 		log_warning("acme", "%s: %s", job->name, text);
 	}
 	for (size_t i = 0; job->entry && i < sizeof(handlers) / sizeof(handlers[0]); i++)
@@ -351,7 +351,7 @@ bool jobs_have_room(const struct acme *a)
 
 	for (size_t i = 0; i < ACME_JOBS_MAX; i++)
 		n += a->jobs[i] != NULL;
-	if (!account || !format_text(account->json, "url")[0] || acme_uses_hook(a))
+	if (!account || !json_text_of(account->json, "url")[0] || acme_uses_hook(a))
 		return n == 0;
 	return n < ACME_JOBS_MAX;
 }

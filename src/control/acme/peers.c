@@ -215,7 +215,7 @@ static void sync_peer(struct acme *a, struct peer *p)
 static bool receive_account(struct acme *a, const struct peer *p, struct span text)
 {
 	json_t *json = json_loadb((const char *)text.p, text.n, 0, NULL);
-	bool fits = text_eq(format_text(json, "account"), acme_settings(a)->directory);
+	bool fits = text_eq(json_text_of(json, "account"), acme_settings(a)->directory);
 
 	json_decref(json);
 	return fits && (!wants_account(a, &p->manifest) || account_load(a, text));

@@ -182,9 +182,9 @@ bool serve_challenges(struct acme *a)
 	bool ok = set || !a->challenges;
 
 	for (const struct challenge *x = a->challenges; x && ok; x = x->next)
-		ok = x->cert ? challenges_add_tls(set, format_text(x->json, "name"), x->cert)
-			     : challenges_add_http(set, format_text(x->json, "token"),
-				       format_text(x->json, "key_authorization"));
+		ok = x->cert ? challenges_add_tls(set, json_text_of(x->json, "name"), x->cert)
+			     : challenges_add_http(set, json_text_of(x->json, "token"),
+				       json_text_of(x->json, "key_authorization"));
 	ok = ok && certificates_set_challenges(a->deps.certificates, set);
 	challenges_drop(set);
 	return ok;
@@ -203,10 +203,10 @@ static bool parse_challenge(struct challenge *x, struct span blob)
 	char why[CERT_WHY_MAX];
 
 	x->json = json_loadb((const char *)blob.p, blob.n, 0, NULL);
-	if (strcmp(format_text(x->json, "challenge"), "http-01") == 0)
-		return format_text(x->json, "token")[0] != '\0';
-	if (strcmp(format_text(x->json, "challenge"), "tls-alpn-01") == 0)
-		x->cert = cert_parse("challenge", format_text(x->json, "pem"), why);
+	if (strcmp(json_text_of(x->json, "challenge"), "http-01") == 0)
+		return json_text_of(x->json, "token")[0] != '\0';
+	if (strcmp(json_text_of(x->json, "challenge"), "tls-alpn-01") == 0)
+		x->cert = cert_parse("challenge", json_text_of(x->json, "pem"), why);
 	return x->cert != NULL;
 }
 

@@ -1,10 +1,10 @@
 #include "config-build.h"
 
 #include "control/admin/client_internal.h"
-#include "control/core/timer.h"
 
 #include "control/admin/command.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "control/state/state.h"
 #include "control/store/store.h"
 

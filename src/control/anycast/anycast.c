@@ -1,10 +1,10 @@
 #include "config-build.h"
 
 #include "control/anycast/anycast.h"
-#include "control/core/timer.h"
 
 #include "control/anycast/device.h"
 #include "control/core/event_log.h"
+#include "control/core/timer.h"
 #include "control/health/shared_health.h"
 #include "control/store/store.h"
 #include "control/workers/workers.h"

@@ -1,14 +1,14 @@
 #include "config-build.h"
 
-#include "config/digest.h"
 #include "control/cluster/cluster.h"
-#include "control/core/timer.h"
 
 #include "base/bug.h"
 #include "base/build.h"
 #include "base/sparse.h"
+#include "config/digest.h"
 #include "control/cluster/epoch_internal.h"
 #include "control/cluster/internal.h"
+#include "control/core/timer.h"
 #include "log/log.h"
 #include "net/listener_fd.h"
 #include "runtime/inherited_sockets.h"

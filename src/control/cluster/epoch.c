@@ -6,7 +6,6 @@
 #include "gossip/records.h"
 #include "log/log.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>

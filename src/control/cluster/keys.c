@@ -1,6 +1,5 @@
 #include "control/cluster/keys_internal.h"
 
-#include "base/bug.h"
 #include "log/log.h"
 
 #include <errno.h>

@@ -1,9 +1,9 @@
 #include "config-build.h"
 
 #include "control/cluster/liveness_internal.h"
-#include "control/core/timer.h"
 
 #include "base/list.h"
+#include "control/core/timer.h"
 
 #include <errno.h>
 #include <netinet/in.h>

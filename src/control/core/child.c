@@ -1,9 +1,9 @@
 #include "config-build.h"
 
 #include "control/core/child.h"
-#include "control/core/timer.h"
 
 #include "base/spawn.h"
+#include "control/core/timer.h"
 
 #include <errno.h>
 #include <fcntl.h>

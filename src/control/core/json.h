@@ -1,4 +1,4 @@
-/* Builds the JSON values that several status outputs share. */
+/* Reads and builds the JSON values that several subsystems share. */
 #ifndef CONTROL_CORE_JSON_H
 #define CONTROL_CORE_JSON_H
 
@@ -6,6 +6,14 @@
 #include "textbuf/textbuf.h"
 
 #include <jansson.h>
+
+/* Returns a string member of an object, or "" if there is none. */
+static inline const char *json_text_of(const json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+
+	return text ? text : "";
+}
 
 /* Returns a string, or null for NULL. Text that is not UTF-8 is escaped as in the log. */
 static inline json_t *json_escaped(const char *text)

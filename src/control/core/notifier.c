@@ -1,11 +1,11 @@
 #include "config-build.h"
 
 #include "control/core/notifier.h"
-#include "control/core/timer.h"
 
 #include "base/list.h"
 #include "base/mono.h"
 #include "control/core/child.h"
+#include "control/core/timer.h"
 #include "log/log.h"
 
 #include <errno.h>

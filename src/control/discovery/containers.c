@@ -2,7 +2,6 @@
 
 #include "control/discovery/containers.h"
 
-#include "config/value.h"
 #include "control/discovery/chains.h"
 #include "control/discovery/containers_text.h"
 #include "control/discovery/outages.h"
@@ -23,7 +22,7 @@ enum {
 static const char *name_of(struct scan *r, const json_t *json)
 {
 	const char *name = json_string_value(json_array_get(json_object_get(json, "Names"), 0));
-	const char *id = scan_string(json, "Id");
+	const char *id = json_text_of(json, "Id");
 
 	name = name && name[0] == '/' ? name + 1 : name;
 	if (name && config_name(name))
@@ -35,16 +34,16 @@ static const char *name_of(struct scan *r, const json_t *json)
 /* Like Traefik, waits for Docker's health check. Older lists have its result only in the status. */
 static const char *why_not_yet(struct scan *r, const struct container *c)
 {
-	const char *health = scan_string(json_object_get(c->json, "Health"), "Status");
-	const char *status = health[0] ? health : scan_string(c->json, "Status");
-	const char *code = strchr(scan_string(c->json, "Status"), '(');
+	const char *health = json_text_of(json_object_get(c->json, "Health"), "Status");
+	const char *status = health[0] ? health : json_text_of(c->json, "Status");
+	const char *code = strchr(json_text_of(c->json, "Status"), '(');
 
 	if (scan_is_stopped(c->json) && code)
 		return arena_printf(
 			r->arena, "it exited with status %ld", strtol(code + 1, NULL, 10));
 	if (!scan_is_running(c->json))
 		return arena_printf(r->arena, "it is not running (%s)",
-			scan_printable(r, scan_string(c->json, "State")));
+			scan_printable(r, json_text_of(c->json, "State")));
 	if (strstr(status, "starting"))
 		return "its health check has not passed yet";
 	return strstr(status, "unhealthy") ? "its health check is failing" : NULL;
@@ -61,7 +60,7 @@ static const char *default_service(struct scan *r, const struct container *c)
 
 	if (config_name(name) && strlen(CONFIG_DISCOVERED_PREFIX) + strlen(name) <= CONFIG_NAME_MAX)
 		return name;
-	return arena_printf(r->out->arena, "%.*s", SCAN_SHORT_ID, scan_string(c->json, "Id"));
+	return arena_printf(r->out->arena, "%.*s", SCAN_SHORT_ID, json_text_of(c->json, "Id"));
 }
 
 /* Returns whether the key starts like one for routing, but is none. It may be a misspelt restriction. */
@@ -193,7 +192,7 @@ static void collect(struct scan *r, const json_t *list)
 			.json = json,
 			.labels = json_object_get(json, "Labels")};
 
-		if (c.name && strcmp(scan_string(json, "State"), "removing") != 0)
+		if (c.name && strcmp(json_text_of(json, "State"), "removing") != 0)
 			r->listed[r->n_listed++] = c;
 	}
 	qsort(r->listed, r->n_listed, sizeof(*r->listed), by_name);

@@ -53,14 +53,14 @@ static void merge(json_t *container, const json_t *details, bool is_podman)
 	const json_t *network = json_object_get(details, "NetworkSettings");
 	const json_t *host = json_object_get(details, "HostConfig");
 	const json_t *health = json_object_get(json_object_get(details, "State"), "Health");
-	const char *sandbox = scan_string(network, "SandboxKey"), *port;
+	const char *sandbox = json_text_of(network, "SandboxKey"), *port;
 	json_t *bindings;
 
 	json_object_set_new(
-		container, "Health", json_pack("{s:s}", "Status", scan_string(health, "Status")));
+		container, "Health", json_pack("{s:s}", "Status", json_text_of(health, "Status")));
 	json_object_set_new(container, "HostConfig",
 		json_pack("{s:O?,s:s,s:b}", "AutoRemove", json_object_get(host, "AutoRemove"),
-			"NetworkMode", scan_string(host, "NetworkMode"), "Rootless",
+			"NetworkMode", json_text_of(host, "NetworkMode"), "Rootless",
 			is_podman && strstr(sandbox, "/run/user/") == sandbox));
 	json_object_set_new(container, "NetworkSettings",
 		json_pack("{s:O?}", "Networks", json_object_get(network, "Networks")));
@@ -92,7 +92,7 @@ bool inspect_containers(json_t *list, struct docker_engine *engine, const atomic
 
 		if (!scan_is_running(container))
 			continue;
-		details = fetch(&f, engine, scan_string(container, "Id"), cancel);
+		details = fetch(&f, engine, json_text_of(container, "Id"), cancel);
 		if (json_is_object(json_object_get(details, "State")))
 			merge(container, details, engine->is_podman);
 		ok = engine->has_responded || !engine->is_podman;

@@ -34,11 +34,11 @@ void outages_describe(struct scan *r, const struct container *c, const char *why
 	if (json_object_size(r->out->members) == MEMBERS_MAX)
 		return;
 	names = json_array();
-	json_object_set_new(r->out->members, scan_string(c->json, "Id"),
+	json_object_set_new(r->out->members, json_text_of(c->json, "Id"),
 		json_pack("{s:s,s:s?,s:O?,s:b,s:o}", "name", c->name, "why", why, "auto_remove",
 			json_object_get(json_object_get(c->json, "HostConfig"), "AutoRemove"),
 			"stopped", scan_is_stopped(c->json), "backends", names));
-	names = json_object_get(r->out->members, scan_string(c->json, "Id"));
+	names = json_object_get(r->out->members, json_text_of(c->json, "Id"));
 	for (size_t i = 0; i < backends.n; i++)
 		if (config_name(backends.items[i])) {
 			json_array_append_new(
@@ -97,7 +97,7 @@ void outages_update(json_t *ends, const struct containers *before, struct contai
 		json_object_set_new(configured, config->backends[i].name, json_null());
 	json_object_foreach(now->members, id, member)
 	{
-		if (scan_string(member, "why")[0] &&
+		if (json_text_of(member, "why")[0] &&
 			keep_backends(
 				now, member, configured, json_is_true(json_object_get(ends, id))))
 			json_object_set_new(member, "down", json_true());
@@ -145,9 +145,9 @@ void outages_report(
 
 	json_object_foreach(known->members, id, member)
 	{
-		const char *name = scan_string(member, "name"), *why = scan_string(member, "why");
+		const char *name = json_text_of(member, "name"), *why = json_text_of(member, "why");
 		struct problem p = {PROBLEM_CRITICAL, "container_down", name,
-			.affects = scan_string(member, "affects")};
+			.affects = json_text_of(member, "affects")};
 
 		p.no_alert = json_object_get(member, "down") && has_backend_alert(member, servers);
 		if (json_object_get(member, "removed")) {

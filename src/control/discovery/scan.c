@@ -1,6 +1,5 @@
 #include "control/discovery/scan.h"
 
-#include "config/value.h"
 #include "textbuf/textbuf.h"
 #include "traefik/default_rule.h"
 
@@ -38,21 +37,14 @@ void scan_note_label(struct scan *r, const struct container *c, const char *name
 
 /* --- labels --- */
 
-const char *scan_string(const json_t *o, const char *key)
-{
-	const char *text = json_string_value(json_object_get(o, key));
-
-	return text ? text : "";
-}
-
 bool scan_is_running(const json_t *json)
 {
-	return strcmp(scan_string(json, "State"), "running") == 0;
+	return strcmp(json_text_of(json, "State"), "running") == 0;
 }
 
 bool scan_is_stopped(const json_t *json)
 {
-	const char *state = scan_string(json, "State");
+	const char *state = json_text_of(json, "State");
 
 	return text_eq(state, "exited") || text_eq(state, "created") || text_eq(state, "dead") ||
 	       text_eq(state, "stopped") || text_eq(state, "initialized"); /* Podman */

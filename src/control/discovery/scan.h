@@ -3,6 +3,7 @@
 #define CONTROL_DISCOVERY_SCAN_H
 
 #include "base/span.h"
+#include "control/core/json.h"
 #include "control/discovery/containers.h"
 #include "traefik/translate.h"
 
@@ -58,9 +59,6 @@ void scan_note(struct scan *r, const struct container *c, const char *fmt, ...)
 /* Records a rejected value. `found` is escaped; `name` must be safe to print. */
 void scan_note_label(struct scan *r, const struct container *c, const char *name, struct span found,
 	const char *expected);
-
-/* Returns a string member of a JSON object, or "". */
-const char *scan_string(const json_t *o, const char *key);
 
 /* These read an entry of the container list. A paused or restarting container is neither. */
 bool scan_is_running(const json_t *json);

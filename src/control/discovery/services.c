@@ -1,6 +1,5 @@
 #include "control/discovery/services.h"
 
-#include "config/value.h"
 #include "control/discovery/containers_clash.h"
 #include "control/discovery/names.h"
 #include "net/addr.h"
@@ -15,14 +14,14 @@ static const char of_container[] = "container:";
 
 static const char *address_in(const json_t *network)
 {
-	const char *v4 = scan_string(network, "IPAddress");
+	const char *v4 = json_text_of(network, "IPAddress");
 
-	return v4[0] ? v4 : scan_string(network, "GlobalIPv6Address");
+	return v4[0] ? v4 : json_text_of(network, "GlobalIPv6Address");
 }
 
 static const char *network_mode(const json_t *json)
 {
-	return scan_string(json_object_get(json, "HostConfig"), "NetworkMode");
+	return json_text_of(json_object_get(json, "HostConfig"), "NetworkMode");
 }
 
 /* Returns the container whose network namespace `c` uses, or NULL if that one is not listed. */
@@ -35,7 +34,7 @@ static const json_t *network_owner(const struct scan *r, const struct container 
 	for (size_t i = 0; i < json_array_size(r->list); i++) {
 		const json_t *other = json_array_get(r->list, i);
 
-		if (strcmp(scan_string(other, "Id"), mode + strlen(of_container)) == 0)
+		if (strcmp(json_text_of(other, "Id"), mode + strlen(of_container)) == 0)
 			return other;
 	}
 	return NULL;
@@ -51,7 +50,7 @@ static const char *ip_of(struct scan *r, struct container *c, const json_t *owne
 
 	if (strcmp(network_mode(owner), "host") == 0)
 		return "127.0.0.1";
-	c->network_owner = arena_strdup(r->out->arena, scan_string(owner, "Id"));
+	c->network_owner = arena_strdup(r->out->arena, json_text_of(owner, "Id"));
 	if (!wanted[0] && json_object_get(networks, r->out->settings.network))
 		wanted = r->out->settings.network;
 	if (wanted[0] && json_object_get(networks, wanted)) {
@@ -100,7 +99,7 @@ static uint16_t exposed_port(const struct container *c)
 		const json_t *entry = json_array_get(ports, i);
 		json_int_t port = json_integer_value(json_object_get(entry, "PrivatePort"));
 
-		if (strcmp(scan_string(entry, "Type"), "tcp") == 0 && port > 0 &&
+		if (strcmp(json_text_of(entry, "Type"), "tcp") == 0 && port > 0 &&
 			port <= UINT16_MAX && (lowest == 0 || port < lowest))
 			lowest = port;
 	}
@@ -123,10 +122,10 @@ static bool find_published(const json_t *owner, int64_t port, struct addr *ret)
 		uint16_t published =
 			(uint16_t)json_integer_value(json_object_get(entry, "PublicPort"));
 
-		if (!published || strcmp(scan_string(entry, "Type"), "tcp") != 0 ||
+		if (!published || strcmp(json_text_of(entry, "Type"), "tcp") != 0 ||
 			json_integer_value(json_object_get(entry, "PrivatePort")) != port)
 			continue;
-		if (!addr_parse_ip(scan_string(entry, "IP"), ret) || addr_is_any(ret))
+		if (!addr_parse_ip(json_text_of(entry, "IP"), ret) || addr_is_any(ret))
 			addr_parse_ip("127.0.0.1", ret);
 		ret->port = published;
 		return true;
@@ -273,7 +272,7 @@ static void add_server(
 			.backend = s->backend,
 			.name = c->name,
 			.weight = weight,
-			.id = arena_strdup(r->arena, scan_string(c->json, "Id")),
+			.id = arena_strdup(r->arena, json_text_of(c->json, "Id")),
 			.network_owner = target->network_owner,
 			.network = target->network,
 			.address = url.address,
@@ -296,7 +295,7 @@ const char *services_for_url(struct scan *r, const struct container *from, struc
 	b->name = arena_printf(r->arena, CONFIG_DISCOVERED_PREFIX "auth.%s.%u%s",
 		strlen(named.all[0].name) <= 36
 			? named.all[0].name
-			: arena_printf(r->arena, "%.12s", scan_string(named.all[0].json, "Id")),
+			: arena_printf(r->arena, "%.12s", json_text_of(named.all[0].json, "Id")),
 		named.port,
 		!tls	 ? ""
 		: tls[0] ? ".insecure"
@@ -315,7 +314,7 @@ const char *services_for_url(struct scan *r, const struct container *from, struc
 			.backend = b,
 			.name = c->name,
 			.weight = 1,
-			.id = arena_strdup(r->arena, scan_string(c->json, "Id")),
+			.id = arena_strdup(r->arena, json_text_of(c->json, "Id")),
 			.network_owner = c->network_owner,
 			.network = c->network,
 			.address = url.address,

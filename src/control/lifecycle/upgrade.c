@@ -1,6 +1,5 @@
 #include "config-build.h"
 
-#include "control/core/timer.h"
 #include "control/lifecycle/upgrade.h"
 
 #include "base/spawn.h"
@@ -9,6 +8,7 @@
 #include "control/cluster/cluster.h"
 #include "control/core/event_log.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/systemd.h"

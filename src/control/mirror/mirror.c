@@ -38,14 +38,6 @@ static void send_message(void *arg, uint64_t to, struct span message)
 	cluster_send(((struct mirror *)arg)->deps.cluster, to, CLUSTER_MESSAGE_MIRROR, message);
 }
 
-static bool is_among(const struct addr *ip, const struct addr *all, size_t n)
-{
-	for (size_t i = 0; i < n; i++)
-		if (addr_ip_eq(&all[i], ip))
-			return true;
-	return false;
-}
-
 static enum replica_place place(void *arg, const struct mirror_slot *s)
 {
 	const struct mirror *m = arg;
@@ -55,7 +47,7 @@ static enum replica_place place(void *arg, const struct mirror_slot *s)
 
 	if (!mirror_find_vip(c, &front) || !mirror_find_vip(c, &back))
 		return REPLICA_LOCAL;
-	return is_among(&front, m->held, m->n_held) ? REPLICA_HELD : REPLICA_ELSEWHERE;
+	return addr_ip_among(&front, m->held, m->n_held) ? REPLICA_HELD : REPLICA_ELSEWHERE;
 }
 
 static const struct replica_hooks replica_hooks = {
@@ -222,11 +214,11 @@ void mirror_set_vips(struct mirror *m, const struct addr *held, size_t n)
 		const struct worker_command release = {
 			.kind = WORKER_MIRROR_RELEASE, .address = m->held[i]};
 
-		if (!is_among(&m->held[i], held, n))
+		if (!addr_ip_among(&m->held[i], held, n))
 			workers_broadcast(m->deps.workers, &release);
 	}
 	for (size_t i = 0; i < n; i++)
-		has_new |= !is_among(&held[i], m->held, m->n_held);
+		has_new |= !addr_ip_among(&held[i], m->held, m->n_held);
 	memcpy(m->held, held, n * sizeof(*held));
 	m->n_held = n;
 	if (!has_new || m->phase == MIRROR_PASSIVE)

@@ -27,10 +27,7 @@ static bool *find_mirrored_backends(const struct config *c)
 
 static bool permits(const struct source_list *list, const struct addr *vip)
 {
-	for (size_t i = 0; i < list->n; i++)
-		if (addr_ip_eq(&list->all[i], vip))
-			return true;
-	return !source_has_family(list, vip->family);
+	return addr_ip_among(vip, list->all, list->n) || !source_has_family(list, vip->family);
 }
 
 /* Checks from the first held VIP that connections to the server use as their source. */

@@ -1,4 +1,4 @@
-#include "control/core/timeval.h"
+#include "control/core/timer.h"
 #include "control/problems/problems.h"
 #include "control/servers/servers.h"
 #include "control/services/internal.h"
@@ -233,7 +233,6 @@ static uint64_t announce(struct services *s)
 
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
-	static const struct timeval later = {EXPIRY_S / 4, 0};
 	struct services *s = arg;
 	uint64_t pause_ms = PAUSE_MS + announce(s);
 	bool has_changed = s->has_changed;
@@ -251,16 +250,14 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	s->not_before = mono_add_ms(mono_now(), pause_ms);
 	evtimer_del(s->timer); /* the directory's own snapshot needs no update */
 	if (s->is_stale && cluster_enabled(s->deps.cluster))
-		evtimer_add(s->timer, &later);
+		timer_add_ms(s->timer, EXPIRY_S / 4 * 1000);
 	if (has_changed && s->deps.changed)
 		s->deps.changed(s->deps.arg);
 }
 
 void services_refresh(struct services *s)
 {
-	struct timeval wait = timeval_of_us(mono_diff_us(mono_now(), s->not_before));
-
-	evtimer_add(s->timer, &wait);
+	timer_add_us(s->timer, mono_diff_us(mono_now(), s->not_before));
 }
 
 static void note_change(struct services *s)
@@ -377,8 +374,7 @@ void services_free(struct services *s)
 {
 	if (!s)
 		return;
-	if (s->timer)
-		event_free(s->timer);
+	event_free_if(s->timer);
 	free(s->own);
 	free(s);
 }

@@ -1,11 +1,11 @@
 /* `show cluster` as text and JSON: members, VIPs, quorum and warnings. */
 #include "config-build.h"
 
-#include "control/core/json.h"
 #include "control/stats/status.h"
 
 #include "base/wire.h"
 #include "control/cluster/config_agreement.h"
+#include "control/core/json.h"
 #include "control/core/process.h"
 #include "control/mirror/mirror.h"
 #include "control/vip/remote.h"

@@ -5,8 +5,6 @@
 #include "control/health/shared_health.h"
 #include "control/stats/status.h"
 
-#include "log/log.h"
-
 #include <string.h>
 
 static const char *const admin_names[] = {

@@ -5,7 +5,6 @@
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
 #include "control/health/shared_health.h"
-#include "control/servers/servers.h"
 #include "control/store/store.h"
 #include "control/workers/workers.h"
 #include "health/reach.h"

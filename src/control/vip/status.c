@@ -3,7 +3,6 @@
 
 #include "control/cluster/cluster.h"
 #include "control/core/json.h"
-#include "log/log.h"
 
 #include <stdio.h>
 #include <string.h>

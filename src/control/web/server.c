@@ -2,7 +2,6 @@
 
 #include "control/core/process.h"
 #include "control/web/connection.h"
-#include "log/log.h"
 #include "net/listener_fd.h"
 
 #include <event2/listener.h>

@@ -1,10 +1,25 @@
 #include "ctl/import/command.h"
 
-#include "ctl/import/formats.h"
+#include "ctl/import/haproxy/haproxy.h"
+#include "ctl/import/keepalived/keepalived.h"
+#include "ctl/import/traefik/traefik.h"
 
 #include <pwd.h>
 #include <string.h>
 #include <sysexits.h>
+
+/* The importers, in the order in which they run. */
+static const struct import_format {
+	const char *name;
+	import_fn *run;
+	/* Recognises a file of this format among those of another. May be NULL. */
+	bool (*detect)(const char *text);
+} import_formats[] = {
+	{"haproxy", import_haproxy, NULL},
+	{"keepalived", import_keepalived, keepalived_detect},
+	{"traefik", import_traefik, NULL},
+	{0},
+};
 
 static const struct import_format *format_named(const char *word)
 {

@@ -10,7 +10,6 @@
 #include "data/http/exchange.h"
 #include "http/reply.h"
 
-struct connector;
 struct verifier;
 
 /* A request that stays suspended this long gets 503. */
@@ -64,7 +63,6 @@ struct http_body_filter {
 /* The worker's services. A middleware may keep these pointers for the life of the worker. */
 struct middleware_deps {
 	struct loop *loop;
-	struct connector *connector;
 	struct mailbox *mailbox; /* commands sent here reach worker_command */
 	struct verifier *verifier;
 };

@@ -4,7 +4,6 @@
 #include "data/http/alt_svc.h"
 #include "data/http/chain.h"
 #include "data/io/loop.h"
-#include "http/bytes.h"
 #include "http/status.h"
 
 #include <stdio.h>

@@ -4,7 +4,6 @@
 #include "net/transport.h"
 
 #include <string.h>
-#include <time.h>
 
 /* Reading TCP statistics costs a system call, so the samples per second are limited. */
 void account_transport(struct loop *loop, struct counters_transport *t, int fd)

@@ -1,7 +1,6 @@
 #include "data/io/refusals.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
 
 void refusals_add(struct refusals *r, const struct refusal_info *e, struct mono now)

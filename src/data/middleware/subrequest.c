@@ -5,7 +5,6 @@
 #include "data/http/account.h"
 #include "data/http/respond.h"
 #include "data/proxy/proxy.h"
-#include "http/bytes.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,6 +1,5 @@
 #include "data/proxy/pool.h"
 
-#include "base/bug.h"
 #include "data/http/exchange.h"
 #include "data/proxy/context.h"
 #include "data/proxy/http2_upstream.h"

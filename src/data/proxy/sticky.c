@@ -2,7 +2,6 @@
 
 #include "data/http/origin.h"
 #include "data/proxy/context.h"
-#include "http/bytes.h"
 #include "http/cookie.h"
 
 #include <inttypes.h>

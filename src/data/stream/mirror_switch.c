@@ -52,14 +52,6 @@ void mirror_set_obstacle(struct conn *c, enum mirror_obstacle obstacle)
 
 /* --- connecting --- */
 
-static bool lists(const struct source_list *sources, const struct addr *address)
-{
-	for (size_t i = 0; i < sources->n; i++)
-		if (addr_ip_eq(&sources->all[i], address))
-			return true;
-	return false;
-}
-
 /* The server's replies must follow the client's VIP. A spare socket is still bound, so it needs a
  * source even if any will do. Returns false if there is no suitable VIP. */
 static bool choose_source(struct conn *c, struct endpoint *to, struct addr *source)
@@ -72,7 +64,7 @@ static bool choose_source(struct conn *c, struct endpoint *to, struct addr *sour
 	if (vip) {
 		vip = mirror_source_vip(loop->config, vip, &to->addr);
 		if (!vip || assignment_server(&c->assigned, loop)->refuses_vip ||
-			(has_sources && !lists(&to->source, &vip->addr)))
+			(has_sources && !addr_ip_among(&vip->addr, to->source.all, to->source.n)))
 			return false;
 		*source = vip->addr;
 	}

@@ -1,6 +1,5 @@
 #include "data/worker/worker.h"
 
-#include "base/bug.h"
 #include "data/worker/commands.h"
 #include "data/worker/internal.h"
 #include "data/worker/reload.h"
@@ -96,7 +95,6 @@ static bool init_http(struct worker *w, struct verifier *verifier)
 {
 	const struct middleware_deps deps = {
 		.loop = &w->loop,
-		.connector = &w->connector,
 		.mailbox = w->mailbox,
 		.verifier = verifier,
 	};

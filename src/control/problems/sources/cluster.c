@@ -1,14 +1,8 @@
 #include "control/problems/sources/sources.h"
 
 #include "control/cluster/cluster.h"
+#include "control/core/json.h"
 #include "control/core/process.h"
-
-static const char *text_of(const json_t *o, const char *key)
-{
-	const char *text = json_string_value(json_object_get(o, key));
-
-	return text ? text : "";
-}
 
 /* Warnings are normal during a rolling change, and the alert for a lost member covers its effects. */
 static void report_warnings(const struct cluster_status_deps *deps, const json_t *warnings,
@@ -32,7 +26,7 @@ void problems_of_cluster(const struct cluster_status_deps *deps, struct problems
 	const char *name = deps->process->config->cluster.name;
 	json_t *cluster = name ? cluster_json(deps) : NULL, *item;
 	const json_t *quorum = json_object_get(cluster, "quorum");
-	const char *reason = text_of(quorum, "reason");
+	const char *reason = json_text_of(quorum, "reason");
 	bool is_member_lost = false;
 	size_t i;
 
@@ -42,20 +36,20 @@ void problems_of_cluster(const struct cluster_status_deps *deps, struct problems
 			"no quorum%s%s", reason[0] ? ": " : "", reason);
 	json_array_foreach(json_object_get(cluster, "vips"), i, item)
 	{
-		if (!text_of(item, "owner")[0])
+		if (!json_text_of(item, "owner")[0])
 			problems_add(list, PROBLEM_CRITICAL, "vip_unowned",
-				text_of(item, "address"), "no node holds this VIP");
+				json_text_of(item, "address"), "no node holds this VIP");
 	}
 	json_array_foreach(json_object_get(cluster, "members"), i, item)
 	{
-		bool is_dead = strcmp(text_of(item, "state"), "dead") == 0;
+		bool is_dead = strcmp(json_text_of(item, "state"), "dead") == 0;
 
-		if (!is_dead && strcmp(text_of(item, "state"), "left") != 0)
+		if (!is_dead && strcmp(json_text_of(item, "state"), "left") != 0)
 			continue;
 		is_member_lost = true;
 		problems_add(list, is_dead ? PROBLEM_WARNING : PROBLEM_NOTICE,
-			is_dead ? "member_down" : "member_left", text_of(item, "name"), "member %s",
-			is_dead ? "is dead" : "was stopped");
+			is_dead ? "member_down" : "member_left", json_text_of(item, "name"),
+			"member %s", is_dead ? "is dead" : "was stopped");
 	}
 	report_warnings(deps, json_object_get(cluster, "warnings"), is_member_lost, list);
 	json_decref(cluster);

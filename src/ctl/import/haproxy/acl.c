@@ -49,7 +49,7 @@ static void parse_converters(struct haproxy *h, struct hap_test *t, const char *
 		",regsub(:[0-9]+$,)", ",regsub(:\\d+$,)"};
 
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]);) {
-		if (!hap_starts(p, known[i])) {
+		if (!text_starts(p, known[i])) {
 			i++;
 			continue;
 		}
@@ -65,7 +65,7 @@ static void parse_converters(struct haproxy *h, struct hap_test *t, const char *
 static void parse_fetch(struct haproxy *h, struct hap_test *t, const char *text)
 {
 	const char *source =
-		hap_starts(text, "var(") ? variable_source(h, t->line->section, text) : NULL;
+		text_starts(text, "var(") ? variable_source(h, t->line->section, text) : NULL;
 	const char *p = source ? source : text;
 	size_t n = strcspn(p, "(,");
 	char *name = arena_printf(h->a, "%.*s", (int)n, p);
@@ -143,7 +143,7 @@ static const struct hap_test *predefined(
 	for (size_t i = 0; i < sizeof(acls) / sizeof(acls[0]); i++)
 		if (hap_eq(name, acls[i][0]))
 			return parse_test(h, line, acls[i] + 1, acls[i][2] ? 3 : 1);
-	if (hap_starts(name, "METH_"))
+	if (text_starts(name, "METH_"))
 		return parse_test(h, line, (const char *[]){"method", name + 5}, 2);
 	t = parse_test(h, line, &name, 1);
 	t->problem = arena_printf(h->a, "the ACL \"%.60s\" is undefined or not supported", name);

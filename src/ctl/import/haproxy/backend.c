@@ -65,7 +65,7 @@ static const struct hap_line *with_defaults(struct builder *b, const struct hap_
 static const char *address_of(struct builder *b, const struct hap_line *line)
 {
 	const char *text = line->w[2] + (hap_among(line->w[2], "ipv4@*|ipv6@*|unix@*") ? 5 : 0);
-	const char *colon = hap_ends(text, "]") ? NULL : strrchr(text, ':'),
+	const char *colon = text_ends(text, "]") ? NULL : strrchr(text, ':'),
 		   *port = colon ? colon + 1 : "";
 	char *host = arena_printf(
 		b->h->a, "%.*s", (int)(colon ? (size_t)(colon - text) : strlen(text)), text);
@@ -94,7 +94,7 @@ static const char *address_of(struct builder *b, const struct hap_line *line)
 			"connects to 127.0.0.1 in place of the address that the client used");
 		return arena_printf(b->h->a, "127.0.0.1:%s", port);
 	}
-	if (host[0] == '[' && hap_ends(host, "]"))
+	if (host[0] == '[' && text_ends(host, "]"))
 		host = arena_printf(b->h->a, "%.*s", (int)strlen(host) - 2, host + 1);
 	if (inet_pton(AF_INET6, host, ip) == 1)
 		return arena_printf(b->h->a, "[%s]:%s", host, port);
@@ -114,7 +114,7 @@ static void set_tls(struct haproxy *h, const struct hap_line *line, struct conf 
 		   *version = hap_option(line, 3, "ssl-min-ver");
 
 	conf_keep(tls);
-	if (sni && hap_starts(sni, "str(") && hap_ends(sni, ")"))
+	if (sni && text_starts(sni, "str(") && text_ends(sni, ")"))
 		name = arena_printf(h->a, "%.*s", (int)strlen(sni) - 5, sni + 4);
 	else if (sni)
 		hap_differs(h, line,
@@ -153,7 +153,7 @@ static void share_transport(struct builder *b, const struct hap_line *line)
 	else if (tls && alpn && !hap_among(alpn, "http/1.1|http/1.1,*") &&
 		 !(b->l->http && strstr(alpn, "http/1.1")))
 		hap_differs(b->h, line, "aegislb cannot offer \"%.40s\" by ALPN", alpn);
-	else if (tls && alpn && hap_starts(alpn, "h2"))
+	else if (tls && alpn && text_starts(alpn, "h2"))
 		hap_note(b->h, line, "uses HTTP/1.1; for gRPC, set protocol = \"h2\"");
 	else if (proto && !hap_eq(proto, "h1"))
 		hap_differs(b->h, line, "the protocol \"%.20s\" is not supported here", proto);
@@ -196,7 +196,7 @@ static void share_health(struct builder *b, const struct hap_line *line, struct 
 	hap_health(b->h, b->s, line, health);
 	port = conf_find(health, "port");
 	conf_remove(health, "port");
-	if (port && hap_starts(conf_find(server, "address")->text, "unix:"))
+	if (port && text_starts(conf_find(server, "address")->text, "unix:"))
 		hap_differs(b->h, line, "a UNIX socket is checked without a port");
 	else if (port)
 		conf_copy(conf_group(server, "health"), "port", port);
@@ -300,7 +300,7 @@ static void set_balance(struct builder *b, struct conf *backend)
 	}
 	if (hap_among(algorithm, "leastconn|source|first"))
 		conf_string(backend, "balance", algorithm);
-	else if (hap_starts(algorithm, "random"))
+	else if (text_starts(algorithm, "random"))
 		conf_string(backend, "balance", "random2");
 	else if (!hap_among(algorithm, "roundrobin|static-rr"))
 		hap_differs(h, line, "aegislb has no such algorithm, and uses round-robin");

@@ -55,7 +55,7 @@ static void set_ciphers(struct haproxy *h, const struct hap_line *line, struct c
 	for (const char *name = strtok_r(list, ":, ", &state); name;
 		name = strtok_r(NULL, ":, ", &state)) {
 		hap_spend(h, strlen(usable));
-		if (hap_starts(name, "ECDHE-") &&
+		if (text_starts(name, "ECDHE-") &&
 			(strstr(name, "GCM") || strstr(name, "CHACHA20")) && !strchr(name, '+'))
 			usable = arena_printf(h->a, "%s%s%s", usable, *usable ? ":" : "", name);
 	}
@@ -144,7 +144,7 @@ static const char *address_of(
 {
 	char *colon, *dash;
 	uint8_t ip[16];
-	bool v6 = hap_starts(text, "ipv6@");
+	bool v6 = text_starts(text, "ipv6@");
 
 	text += hap_among(text, "ipv4@*|ipv6@*") ? 5 : 0;
 	colon = strrchr(text, ':');
@@ -163,7 +163,7 @@ static const char *address_of(
 		return NULL;
 	if (dash)
 		*dash = '-';
-	if (text[0] == '[' && hap_ends(text, "]"))
+	if (text[0] == '[' && text_ends(text, "]"))
 		text = arena_printf(h->a, "%.*s", (int)strlen(text) - 2, text + 1);
 	if (hap_eq(text, "::") || (v6 && (!*text || hap_eq(text, "*"))))
 		return arena_printf(h->a, "*:%s", colon + 1);
@@ -183,7 +183,7 @@ static bool covers(const char *wide, const char *address)
 	return hap_eq(wide, address) ||
 	       (hap_eq(strrchr(wide, ':'), strrchr(address, ':')) &&
 		       (wide[0] == '*' ||
-			       (hap_starts(wide, "0.0.0.0:") && !strchr("*[", address[0]))));
+			       (text_starts(wide, "0.0.0.0:") && !strchr("*[", address[0]))));
 }
 
 /* HAProxy lets sockets overlap. Returns false if the address is taken. */
@@ -208,7 +208,7 @@ static bool claim(struct hap_listener *l, const struct hap_line *line, const cha
 			}
 		}
 	}
-	if (address[0] == '*' || hap_starts(address, "0.0.0.0:")) {
+	if (address[0] == '*' || text_starts(address, "0.0.0.0:")) {
 		const struct conf *c = own->first;
 		struct conf *list = conf_copy(l->conf, "bind", &(struct conf){.type = CONF_LIST});
 

@@ -57,12 +57,12 @@ static const char *variable(
 	if (sscanf(text, "%*[^(](%127[^)]%2s", name, end) != 2 || !hap_eq(end, ")") ||
 		!is_token(name))
 		return NULL;
-	text += hap_starts(text, "req.") ? 4 : 0;
+	text += text_starts(text, "req.") ? 4 : 0;
 	if (hap_among(text, "hdr(*|fhdr(*"))
 		return header_variable(h, edits, name, text[0] == 'h');
 	if (hap_among(text, "cook(*|urlp(*|url_param(*"))
 		return arena_printf(h->a, "{%s:%s}", text[0] == 'c' ? "cookie" : "query", name);
-	return hap_starts(text, "str(") ? arena_strdup(h->a, name) : NULL;
+	return text_starts(text, "str(") ? arena_strdup(h->a, name) : NULL;
 }
 
 const char *hap_template(const struct hap_listener *l, const struct conf *edits, const char *format)
@@ -248,7 +248,7 @@ bool hap_edit_header(struct hap_listener *l, struct conf *route, const struct ha
 	bool adds = hap_eq(line->w[1], "add-header");
 	struct haproxy *h = l->h;
 
-	if (hap_starts(line->w[1], "replace-"))
+	if (text_starts(line->w[1], "replace-"))
 		return replace_header(h, route, line);
 	template = removes ? NULL : hap_template(l, route, hap_word(line, 3));
 	if (edit_special(h, route, line, template))

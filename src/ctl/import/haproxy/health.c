@@ -51,7 +51,7 @@ static void set_request(
 		conf_string(c->health, "method", method);
 	else if (method)
 		hap_differs(c->h, line, "found \"%.40s\"; expected a method", method);
-	if (uri && hap_starts(uri, "http://") && strchr(uri + 7, '/'))
+	if (uri && text_starts(uri, "http://") && strchr(uri + 7, '/'))
 		uri = strchr(uri + 7, '/');
 	if (uri && uri[0] == '/' && strlen(uri) < HAP_TEXT_MAX && !strchr(uri, '#') &&
 		http_is_all(span_str(uri), HTTP_BYTE_TARGET))

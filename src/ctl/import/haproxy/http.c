@@ -247,7 +247,7 @@ static void forget_value(struct branch *b)
 {
 	const char *action = b->line->w[1];
 
-	if (hap_ends(action, "-header") || hap_eq(action, "replace-value"))
+	if (text_ends(action, "-header") || hap_eq(action, "replace-value"))
 		conf_string(b->l->unknown_headers, NULL, b->line->w[2]);
 	b->l->path_unknown |=
 		hap_among(action, "set-path*|set-uri|set-query|replace-path*|replace-uri");
@@ -269,7 +269,7 @@ static void change_request(struct branch *b)
 		inner->phase = STATS_PAGE;
 	else if (hap_eq(action, "allow"))
 		next_phase(inner);
-	else if (hap_ends(action, "-header") || hap_eq(action, "replace-value")
+	else if (text_ends(action, "-header") || hap_eq(action, "replace-value")
 			 ? !hap_edit_header(b->l, inner->route, b->line)
 			 : !hap_rewrite(b->l->h, inner->route, b->line))
 		forget_value(b);
@@ -284,8 +284,8 @@ static void set_source(struct branch *b)
 		hap_template(b->l, NULL, arena_printf(b->l->h->a, "%%[%s]", hap_word(b->line, 2)));
 	struct haproxy *h = b->l->h;
 
-	if (!header || !hap_starts(header, "{header:") || b->section != b->l->frontend || !client ||
-		match->first->next) {
+	if (!header || !text_starts(header, "{header:") || b->section != b->l->frontend ||
+		!client || match->first->next) {
 		hap_differs(
 			h, b->line, "set client_address, and list the proxies in trusted_proxies");
 		b->l->source_unknown = true;

@@ -102,13 +102,6 @@ static inline bool hap_eq(const char *a, const char *b)
 	return strcmp(a, b) == 0;
 }
 
-static inline bool hap_starts(const char *text, const char *prefix)
-{
-	return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
-bool hap_ends(const char *text, const char *suffix);
-
 /* Tests whether `word` is in a list separated by "|". An entry that ends in "*" is a prefix. */
 bool hap_among(const char *word, const char *list);
 

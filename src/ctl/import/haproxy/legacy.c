@@ -33,16 +33,16 @@ static void modernize_reqrep(struct haproxy *h, struct hap_line *line)
 	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
 		const char *rest;
 
-		if (!hap_starts(regex, forms[i].old) || !hap_starts(to, forms[i].replacement))
+		if (!text_starts(regex, forms[i].old) || !text_starts(to, forms[i].replacement))
 			continue;
 		rest = regex + strlen(forms[i].old);
-		if (!hap_ends(rest, "(.*)") || strpbrk(rest, " %") ||
+		if (!text_ends(rest, "(.*)") || strpbrk(rest, " %") ||
 			!hap_among(to + strlen(to) - 2, "\\*"))
 			return;
 		REPLACE(3, "http-request", "replace-path",
 			arena_printf(h->a, "%s%s%s", line->w[0][3] == 'i' ? "(?i)" : "",
 				forms[i].new, rest),
-			hap_starts(to, "\\1 ") ? to + 3 : to);
+			text_starts(to, "\\1 ") ? to + 3 : to);
 		return;
 	}
 }
@@ -50,7 +50,7 @@ static void modernize_reqrep(struct haproxy *h, struct hap_line *line)
 void hap_modernize(struct haproxy *h, struct hap_line *line)
 {
 	const char *word = line->w[0],
-		   *rules = hap_starts(word, "req") ? "http-request" : "http-response";
+		   *rules = text_starts(word, "req") ? "http-request" : "http-response";
 	const char *header = line->w[1] + (line->w[1][0] == '^');
 	size_t n = strcspn(header, ":.*[(\\| ");
 

@@ -11,8 +11,8 @@ static const struct hap_line *find_tracker(const struct hap_section *s, const st
 	for (const struct hap_line *line = s->first; line; line = line->next) {
 		size_t i = hap_is(line, "tcp-request") ? 2 : 1;
 
-		if (hap_starts(line->w[i], "track-sc") &&
-			(hap_starts(t->fetch, "src_") || line->w[i][8] == *counter))
+		if (text_starts(line->w[i], "track-sc") &&
+			(text_starts(t->fetch, "src_") || line->w[i][8] == *counter))
 			return hap_eq(line->w[i + 1], "src") && hap_condition_start(line) == line->n
 				       ? line
 				       : NULL;
@@ -74,7 +74,7 @@ bool hap_limit(struct hap_listener *l, struct conf *route, const struct hap_line
 
 	if (!tracker || allowed < 1)
 		return false;
-	if (hap_ends(t->fetch, "conn_cur"))
+	if (text_ends(t->fetch, "conn_cur"))
 		return limit_connections(l, rule, allowed);
 	period = period_of(h, tracker, requests ? "http_req_rate(" : "conn_rate(");
 	if (!period ||

@@ -10,13 +10,6 @@
 /* A step is about one string comparison or one byte of memory. */
 enum { WORK_MAX = 300000000 };
 
-bool hap_ends(const char *text, const char *suffix)
-{
-	size_t n = strlen(text), m = strlen(suffix);
-
-	return n >= m && hap_eq(text + n - m, suffix);
-}
-
 bool hap_among(const char *word, const char *list)
 {
 	for (size_t n; *list; list += n + (list[n] == '|')) {
@@ -160,7 +153,7 @@ bool hap_flag(const struct hap_line *line, size_t from, const char *flag)
 
 		if (hap_among(word, "cookie|name"))
 			i++; /* the value can be any word */
-		else if (hap_eq(word, flag) || (hap_starts(word, "no-") && hap_eq(word + 3, flag)))
+		else if (hap_eq(word, flag) || (text_starts(word, "no-") && hap_eq(word + 3, flag)))
 			on = hap_eq(hap_word(line, i), flag);
 	}
 	return on;
@@ -238,7 +231,7 @@ uint64_t hap_duration(
 		uint64_t us;
 
 		/* HAProxy ignores what follows the unit, as in "15min". */
-		if (i == 0 ? text[n] != '\0' : !hap_starts(text + n, units[i].name))
+		if (i == 0 ? text[n] != '\0' : !text_starts(text + n, units[i].name))
 			continue;
 		if (!__builtin_mul_overflow(strtoull(text, NULL, 10), units[i].us, &us) &&
 			us / 1000 <= max)

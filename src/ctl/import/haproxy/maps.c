@@ -48,7 +48,7 @@ static void expand(struct haproxy *h, struct hap_line *rule)
 	struct entry *entries;
 	size_t n = 0;
 
-	if (!map || !hap_ends(map, ")]") || hap_eq(rule->w[2], "unless") ||
+	if (!map || !text_ends(map, ")]") || hap_eq(rule->w[2], "unless") ||
 		has_alternatives(rule) ||
 		(sscanf(map, ",map(%255[^,)],%63[^)]", path, fallback) < 1 &&
 			sscanf(map, ",map_%3[a-z](%255[^,)],%63[^)]", method, path, fallback) <
@@ -83,7 +83,7 @@ void hap_expand_maps(struct haproxy *h, struct hap_section *frontend)
 {
 	for (struct hap_line *line = frontend->first, *next; line; line = next) {
 		next = line->next;
-		if (hap_is(line, "use_backend") && hap_starts(line->w[1], "%[") && !line->unset)
+		if (hap_is(line, "use_backend") && text_starts(line->w[1], "%[") && !line->unset)
 			expand(h, line);
 	}
 }

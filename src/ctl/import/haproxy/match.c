@@ -147,8 +147,8 @@ static bool can_overlap(struct haproxy *h, const struct conf *a, const struct co
 		for (const struct conf *y = b->first; y; y = y->next) {
 			hap_spend(h, 1);
 			if (hap_eq(x->text, y->text) || x->text[0] == '*' || y->text[0] == '*' ||
-				(prefixes && (hap_starts(x->text, y->text) ||
-						     hap_starts(y->text, x->text))))
+				(prefixes && (text_starts(x->text, y->text) ||
+						     text_starts(y->text, x->text))))
 				return true;
 		}
 	}

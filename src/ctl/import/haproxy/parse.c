@@ -196,10 +196,10 @@ static bool block_condition(struct parser *p)
 	if (sscanf(text, "defined(%127[^)]", a) == 1)
 		return (variable(p, a) != NULL) != negated;
 	if (hap_among(text, "version_atleast(*|feature(*|version_before(*"))
-		return hap_starts(text, "version_before") == negated;
+		return text_starts(text, "version_before") == negated;
 	if (!p->unset && hap_among(text, "streq(*|strneq(*") &&
 		sscanf(strchr(text, '('), "(%127[^,],%127[^)]", a, b) >= 1)
-		return (hap_eq(a, b) == hap_starts(text, "streq")) != negated;
+		return (hap_eq(a, b) == text_starts(text, "streq")) != negated;
 	p->error = "cannot evaluate this condition; set its variables, or remove the block";
 	return false;
 }

@@ -149,7 +149,8 @@ static void add_paths(struct builder *b)
 			b->problem = "the path and query cannot be matched as one string";
 		for (const char *c = p->text; *c; c++)
 			letters |= isalpha((unsigned char)*c) != 0;
-		plain &= hap_is_path(p->text) && (t->method == HAP_BEG || !hap_ends(p->text, "/."));
+		plain &=
+			hap_is_path(p->text) && (t->method == HAP_BEG || !text_ends(p->text, "/."));
 	}
 	if (!plain || (letters && t->any_case)) {
 		add_regexes(b, "path_regex", NULL, false);
@@ -184,7 +185,7 @@ static const char *host_of(struct builder *b, const char *pattern)
 		hostname_normalize(span_str(pattern + suffix), name) < 0)
 		return NULL;
 	if (strchr(pattern, ':') &&
-		(b->t->no_port || !(hap_ends(pattern, ":80") || hap_ends(pattern, ":443")) ||
+		(b->t->no_port || !(text_ends(pattern, ":80") || text_ends(pattern, ":443")) ||
 			!hap_listed(b->t->patterns,
 				arena_printf(b->h->a, "%s%s", suffix ? "." : "", name))))
 		return NULL;

@@ -36,7 +36,7 @@ static bool read_error_file(struct haproxy *h, const struct hap_line *line, cons
 	struct conf *to, struct conf *edits)
 {
 	const char *text = hap_read(h, line, path), *body = text ? strstr(text, "\n\n") : NULL;
-	long status = body && hap_starts(text, "HTTP/1.") && body > text + 8
+	long status = body && text_starts(text, "HTTP/1.") && body > text + 8
 			      ? strtol(text + 8, NULL, 10)
 			      : 0;
 
@@ -61,7 +61,7 @@ static bool is_stock_page(struct haproxy *h, const struct hap_line *line)
 	const char *text = hap_read(h, line, line->w[2]);
 	uint32_t hash = 0x811c9dc5;
 
-	if (!text && hap_ends(line->w[2], arena_printf(h->a, "/errors/%s.http", line->w[1]))) {
+	if (!text && text_ends(line->w[2], arena_printf(h->a, "/errors/%s.http", line->w[1]))) {
 		hap_note(h, line, "cannot read it, and takes it to be HAProxy's stock page");
 		return true;
 	}
@@ -69,7 +69,7 @@ static bool is_stock_page(struct haproxy *h, const struct hap_line *line)
 		hash = (hash ^ (unsigned char)*text) * 0x1000193;
 	for (size_t i = 0; i < sizeof(hashes) / sizeof(hashes[0]); i++)
 		if (hash == hashes[i] &&
-			hap_ends(line->w[2], arena_printf(h->a, "%s.http", line->w[1]))) {
+			text_ends(line->w[2], arena_printf(h->a, "%s.http", line->w[1]))) {
 			hap_unnecessary(
 				h, line, "this is HAProxy's stock page; aegislb has its own");
 			return true;
@@ -209,7 +209,7 @@ static bool respond_option(
 		return read_error_file(h, line, value, respond, route);
 	if (hap_among(option, "file|lf-file"))
 		value = hap_read(h, line, value);
-	if (hap_starts(option, "lf-"))
+	if (text_starts(option, "lf-"))
 		value = constant_text(value);
 	if (hap_eq(option, "content-type") && is_media_type(value))
 		conf_string(respond, "type", value);

@@ -43,7 +43,7 @@ const char *hap_replacement(struct haproxy *h, const char *regex, const char *te
 const char *hap_whole_match(struct haproxy *h, const char *regex)
 {
 	bool starts = regex[0] == '^' || hap_among(regex, "(.*)*|(?i)^*");
-	bool ends = hap_ends(regex, "(.*)") || hap_ends(regex, "(.*)$");
+	bool ends = text_ends(regex, "(.*)") || text_ends(regex, "(.*)$");
 
 	if (strchr(regex, '|') && !(starts && ends && strchr(regex, '(') < strchr(regex, '|')))
 		return arena_printf(h->a, "^.*?(?:%s).*", regex);
@@ -67,7 +67,7 @@ static bool substitute(struct haproxy *h, struct conf *route, const struct hap_l
 static bool replace_path(struct haproxy *h, struct conf *route, const struct hap_line *line)
 {
 	const char *regex = hap_word(line, 2);
-	bool ends = hap_ends(regex, "(.*)") || hap_ends(regex, "(.*)$");
+	bool ends = text_ends(regex, "(.*)") || text_ends(regex, "(.*)$");
 
 	if (!hap_eq(line->w[1], "replace-path") &&
 		(!ends || strstr(regex, "\\?") || strchr(regex, ':') || !strstr(line->w[3], "\\")))
@@ -90,7 +90,7 @@ static bool regsub(
 {
 	char *regex = arena_strdup(h->a, arguments), *to, *flags;
 
-	if (!hap_ends(regex, ")]") || strstr(regex, "),"))
+	if (!text_ends(regex, ")]") || strstr(regex, "),"))
 		return false;
 	regex[strlen(regex) - 2] = '\0';
 	to = strchr(regex, ',');
@@ -115,7 +115,7 @@ static bool set_path(struct haproxy *h, struct conf *route, const struct hap_lin
 	const char *prefix = arena_printf(h->a, "%.*s", (int)(rest - value), value);
 	const char *converted = arena_printf(h->a, "%%[%s,regsub(", fetch);
 
-	if (hap_starts(value, converted))
+	if (text_starts(value, converted))
 		return regsub(h, route, line, value + strlen(converted));
 	if (!hap_is_path(prefix) ||
 		(*rest ? !hap_eq(rest, arena_printf(h->a, "%%[%s]", fetch)) : fetch[0] != 'p'))
@@ -126,7 +126,7 @@ static bool set_path(struct haproxy *h, struct conf *route, const struct hap_lin
 
 bool hap_rewrite(struct haproxy *h, struct conf *route, const struct hap_line *line)
 {
-	if ((hap_starts(line->w[1], "replace-") ? replace_path : set_path)(h, route, line))
+	if ((text_starts(line->w[1], "replace-") ? replace_path : set_path)(h, route, line))
 		return true;
 	hap_differs(h, line, "cannot translate this rewrite; the path is sent unchanged");
 	return false;

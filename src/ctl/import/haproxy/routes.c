@@ -15,7 +15,7 @@ const char *hap_middleware(struct haproxy *h, const char *name, const struct con
 		const struct conf rest = {.first = m->first->next};
 
 		hap_spend(h, 20);
-		if (hap_starts(m->first->text, stem) && conf_equal(&rest, settings))
+		if (text_starts(m->first->text, stem) && conf_equal(&rest, settings))
 			return m->first->text;
 	}
 	name = hap_unique_name(h, list, name);

@@ -259,7 +259,7 @@ static void route_names(struct hap_listener *l, const struct conf *names, const 
 	const struct conf *open = other;
 
 	for (const struct conf *c = names ? names->first : NULL; c; c = c->next) {
-		bool wildcard = hap_starts(c->text, "*.");
+		bool wildcard = text_starts(c->text, "*.");
 		char normal[HOSTNAME_SIZE];
 		const struct conf *target;
 		const char *name;

@@ -31,7 +31,7 @@ static void add_user(struct haproxy *h, struct conf *auth, const struct hap_line
 	size_t n = 0;
 
 	for (const struct conf *c = conf_list(auth, "entries")->first; c; c = c->next, n++)
-		if (hap_starts(c->text, user) && c->text[strlen(user)] == ':') {
+		if (text_starts(c->text, user) && c->text[strlen(user)] == ':') {
 			hap_differs(h, line, "only the first password of a user is kept");
 			return;
 		}

@@ -78,7 +78,6 @@ Test(config_backend, what_the_file_says_is_what_the_config_holds)
 	cr_expect(s->backup);
 	cr_expect_eq(s->slow_start_ms, 30000);
 	cr_expect_eq(s->health_port, 9001);
-	cr_expect_eq(s->line, 5);
 	config_free(c);
 }
 

@@ -409,10 +409,11 @@ static struct config *load(const char *file, struct config_text *text, struct co
 }
 
 struct config *config_load_next(const char *file, const struct config *running,
-	const char *discovered, struct config_report *report)
+	struct certs *const *served, const char *discovered, struct config_report *report)
 {
 	struct config_errors errors = {0};
-	struct config_reader r = {.errors = &errors, .running = running, .discovered = discovered};
+	struct config_reader r = {
+		.errors = &errors, .running = running, .served = served, .discovered = discovered};
 
 	return load(file, config_text_read(file, &errors), &r, report);
 }
@@ -429,7 +430,7 @@ struct config *config_load_again(const struct config *running, struct certs *con
 
 struct config *config_load(const char *file, struct config_report *report)
 {
-	return config_load_next(file, NULL, NULL, report);
+	return config_load_next(file, NULL, NULL, NULL, report);
 }
 
 bool config_print(const struct config *c, FILE *out)

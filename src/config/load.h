@@ -18,9 +18,10 @@ enum { CONFIG_SPARE_DESCRIPTORS = 256 };
 struct config *config_load(const char *file, struct config_report *report);
 
 /* Loads `file` for a reload, on any thread. Changing a setting that needs a restart is an error.
- * `discovered` lists the discovered services; if it is NULL, they are read from state_dir. */
+ * `discovered` lists the discovered services; if it is NULL, they are read from state_dir. `served`
+ * is NULL, or holds the current certificates of each running listener (see certs_load()). */
 struct config *config_load_next(const char *file, const struct config *running,
-	const char *discovered, struct config_report *report);
+	struct certs *const *served, const char *discovered, struct config_report *report);
 
 /* Rebuilds the running configuration from its saved text, with new discovered services. `certs`
  * holds each listener's current certificates. If it is NULL, certificates and user files are read

@@ -646,6 +646,9 @@ const char *cert_trouble(const struct cert *c, int64_t now_s)
 	if (c->origin == CERT_PLACEHOLDER)
 		return "is a temporary certificate, and clients reject it: `show certs` has the "
 		       "state of the ACME order";
+	if (strncmp(c->key_type, "ECDSA ", 6) == 0 &&
+		!strstr(" P-256 P-384 secp521r1", c->key_type + 5))
+		return "has an elliptic curve that most clients reject: use P-256 or P-384";
 	if (now_s < c->not_before)
 		return "is not valid yet: check the system clock";
 	if (left_s < 0 && c->origin == CERT_ACME)

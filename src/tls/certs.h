@@ -23,7 +23,8 @@
 struct certs;
 
 /* Loads the certificates that `conf` names and returns one reference. `known` is NULL or
- * any earlier set; it saves parsing unchanged files, and does not change the result. Problems with single files go to `report`.
+ * the listener's current set. It saves parsing unchanged files, and stands in for a broken file
+ * that is only a warning. Problems with single files go to `report`.
  *
  * Returns NULL if no certificate loaded and ACME is off (`why` is then ""), or with `why`
  * set if OpenSSL rejected the settings or resources ran out. */

@@ -277,6 +277,11 @@ static bool read_file(
 		if (has_gone(f) || (failure == CERT_AUXILIARY && is_listed(f) && !before))
 			return true;
 	}
+	if (is_fallback && l->known) { /* the reload succeeds, so it must not end a site's TLS */
+		before = find_before(l->known, f->path, &l->next_previous);
+		if (before)
+			f->stamp = 0; /* makes the next scan put the file on the problem list */
+	}
 	f->cert = before ? cert_use(before->cert) : NULL;
 	f->is_broken = true;
 	report_problem(l, f->path, why, l->previous ? f->cert != NULL : is_fallback);

@@ -38,8 +38,9 @@ struct pem_files {
 typedef void pem_files_report_cb(void *arg, const char *path, const char *why, bool kept);
 
 /* Reads the files that `conf` names into the zeroed `files`. Unchanged, broken and unlistable
- * files are taken from `previous`, and only unchanged, readable ones from `known`. At most one of the two is set. Returns false if memory or file
- * descriptors ran out. Release `files` in either case. */
+ * files are taken from `previous`, but from `known` only unchanged, readable ones and broken
+ * leftovers. At most one of the two is set. Returns false if memory or file descriptors ran out.
+ * Release `files` in either case. */
 bool pem_files_read(struct pem_files *files, const struct config_tls *conf,
 	const struct pem_files *previous, const struct pem_files *known,
 	pem_files_report_cb *report, void *arg);

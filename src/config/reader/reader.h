@@ -26,6 +26,7 @@ struct config_reader {
 	/* The generic reader passes the rest to the schema untouched. */
 	struct config *config;		   /* being filled */
 	const struct config *running;	   /* NULL at startup */
+	struct certs *const *served;	   /* by running listener; may be NULL */
 	struct certs *const *certs;	   /* by listener, to be reused; NULL: read the files */
 	const char *discovered;		   /* discovered services; NULL: read them from state_dir */
 	struct config_index backend_names; /* of the first n_indexed_backends backends */

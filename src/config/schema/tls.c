@@ -282,12 +282,9 @@ static const struct certs *running_certs(const struct config_reader *r, const co
 	const char *name = NULL;
 
 	config_setting_lookup_string(config_setting_parent(s), "name", &name);
-	for (size_t i = 0; r->running && i < r->running->n_listeners; i++) {
-		const struct config_listener *l = &r->running->listeners[i];
-
-		if (l->tls && text_eq(l->name, name))
-			return l->tls->certs;
-	}
+	for (size_t i = 0; r->served && i < r->running->n_listeners; i++)
+		if (text_eq(r->running->listeners[i].name, name))
+			return r->served[i];
 	return NULL;
 }
 

@@ -39,7 +39,7 @@ struct parse_job {
 	const struct config *running;
 	bool same_file;
 	struct snapshot_tls *tls; /* holds the references to `certs` */
-	struct certs **certs;	  /* for config_load_again() */
+	struct certs **certs;	  /* by running listener */
 	char *discovered;	  /* for config_load_next() */
 	struct config *config;	  /* NULL: refused */
 	struct config_report report;
@@ -203,10 +203,10 @@ static void read_file(void *arg)
 {
 	struct parse_job *b = ((struct reload *)arg)->parse;
 
-	b->config =
-		b->same_file
-			? config_load_again(b->running, b->certs, b->discovered, &b->report)
-			: config_load_next(b->running->file, b->running, b->discovered, &b->report);
+	b->config = b->same_file
+			    ? config_load_again(b->running, b->certs, b->discovered, &b->report)
+			    : config_load_next(b->running->file, b->running, b->certs,
+				      b->discovered, &b->report);
 }
 
 /* Lets the job reuse the served certificates. Returns false if out of memory. */
@@ -233,7 +233,7 @@ static void begin(struct reload *r)
 		b->running = r->deps.process->config;
 		b->same_file = r->reload_cause.same_file;
 		b->discovered = discovered ? strdup(discovered) : NULL;
-		if (!b->same_file || take_certificates(b, &r->deps))
+		if (take_certificates(b, &r->deps))
 			error = thread_job_start(&r->reader);
 	}
 	if (error == 0)

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from harness.actors import AEGISLB
+from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import SLOW, free_port, wait_until
 
 ENCODINGS = {
@@ -43,11 +43,11 @@ class Frontend:
         self.folder, self.authority, self.port = folder, authority, free_port()
         self.conf, self.log = folder / "test.conf", folder / "log"
 
-    def issue(self, host, days=30):
+    def issue(self, host, days=30, key=None):
         base = self.folder / "issued"
         self.authority.openssl(f"req -x509 -nodes -CA ca.pem -CAkey ca.key -days {days} -subj /CN={host} "
                                f"-addext subjectAltName=DNS:{host} -keyout {base}.key -out {base}.crt "
-                               + self.authority.KEY)
+                               + (key or self.authority.KEY))
         return {"leaf": base.with_suffix(".crt").read_text(), "key": base.with_suffix(".key").read_text(),
                 "ca": (self.authority.folder / "ca.pem").read_text(), "text": "not PEM\n"}
 
@@ -82,6 +82,9 @@ class Frontend:
             finally:
                 process.terminate()
         assert process.returncode == 0, self.log.read_text()
+
+    def ctl(self, *words):
+        return subprocess.run([AEGISCTL, "-s", self.folder / "s", *words], capture_output=True, text=True, timeout=60)
 
     def is_listening(self):
         with socket.socket() as s:
@@ -155,6 +158,27 @@ def test_leftovers_next_to_pem_files_only_add_names(front):
         assert "keyless.crt" in warnings
         assert front.leaf("a.test") == front.leaf(None) == front.first["leaf"]
         assert front.leaf("b.test") == extra["leaf"]
+
+
+def test_reload_keeps_the_latest_version_of_a_broken_leftover(front):
+    files = {"b.crt": "leaf", "b.key": "key"}
+    front.install("certs", files, front.issue("b.test"))
+    with front.running():
+        renewed = front.install("certs", files, front.issue("b.test"))
+        wait_until(lambda: front.leaf("b.test") == renewed["leaf"], 20, "the renewal")
+        front.install("certs", {"b.key": "text"}, renewed)
+        assert front.ctl("reload").returncode == 0
+        assert front.leaf("b.test") == renewed["leaf"]
+        wait_until(lambda: "b.crt cannot be loaded" in front.ctl("show", "problems").stdout, 20, "the problem")
+
+
+@pytest.mark.parametrize("curve, works", [("P-384", True), ("P-521", True), ("P-224", False), ("secp256k1", False)])
+def test_unusable_curves_are_reported(front, curve, works):
+    parts = front.issue("b.test", key=f"-newkey ec -pkeyopt ec_paramgen_curve:{curve}")
+    front.install("certs", {"z.pem": "leaf key"}, parts)
+    with front.running() as warnings:
+        assert ("HTTP/1.1 200" in front.s_client("b.test")) == works
+        assert ("elliptic curve" not in warnings) == works
 
 
 @pytest.mark.parametrize("entry, files, message", [

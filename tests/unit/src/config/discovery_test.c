@@ -165,7 +165,7 @@ Test(config_discovery, files_sockets_and_file_only_keys_are_refused)
 		snprintf(text, sizeof(text), FOR_WEB "%s = ( { %s %s } );", cases[i].list,
 			is_route ? "host = \"b.example\";" : "name = \"docker:b\";", cases[i].keys);
 		snprintf(expected, sizeof(expected), ".%s: " REFUSED, cases[i].refused);
-		c = config_load_next("t.conf", NULL, text, &report);
+		c = config_load_next("t.conf", NULL, NULL, text, &report);
 		cr_assert(c && report.n_warnings > 0, "%s", text);
 		cr_expect(strstr(report.warnings[0], expected), "%s", report.warnings[0]);
 		cr_expect_eq(c->n_backends, 1);

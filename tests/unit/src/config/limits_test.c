@@ -64,7 +64,7 @@ Test(config_limits, any_failed_allocation_refuses_the_configuration)
 	write_config(20, "@include \"d/*.conf\"");
 	for (unsigned n = 1; fault_next(n); n++) {
 		struct config_report report;
-		struct config *c = config_load_next("t.conf", NULL, discovered, &report);
+		struct config *c = config_load_next("t.conf", NULL, NULL, discovered, &report);
 		bool struck = fault_struck();
 
 		if (c)

@@ -77,7 +77,7 @@ Test(config_restart, a_reload_names_the_key_that_it_cannot_change)
 		struct config_report report;
 
 		case_file("t.conf", file_with(c->after));
-		next = config_load_next("t.conf", running, NULL, &report);
+		next = config_load_next("t.conf", running, NULL, NULL, &report);
 		cr_assert_eq(report.n_errors, c->refused_key != NULL, "%s", c->after);
 		if (c->refused_key)
 			cr_expect(strstr(report.errors[0], c->refused_key) &&

@@ -282,7 +282,8 @@ void lab_open(struct lab *l)
 
 void lab_close(struct lab *l)
 {
-	static const char *const names[] = {"conf", "socket", "state.json", "state.json.bad"};
+	static const char *const names[] = {
+		"conf", "socket", "state.json", "state.json.bad", "sticky.key"};
 	char path[128];
 
 	end(l);

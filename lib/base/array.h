@@ -15,16 +15,16 @@
 static inline bool array_reserve(void *pointer, size_t *room, size_t need, size_t size)
 {
 	size_t want = *room > 0 ? *room : 4, bytes;
-	void *items;
+	void *items, *grown;
 
 	if (need <= *room)
 		return true;
 	while (want < need)
 		want *= 2;
 	memcpy(&items, pointer, sizeof(items));
-	if (__builtin_mul_overflow(want, size, &bytes) || !(items = realloc(items, bytes)))
+	if (__builtin_mul_overflow(want, size, &bytes) || !(grown = realloc(items, bytes)))
 		return false;
-	memcpy(pointer, &items, sizeof(items));
+	memcpy(pointer, &grown, sizeof(grown));
 	*room = want;
 	return true;
 }

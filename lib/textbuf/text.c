@@ -5,15 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-void textbuf_init(struct textbuf *e)
-{
-	*e = (struct textbuf){0};
-}
-
 void textbuf_release(struct textbuf *e)
 {
 	free(e->buf);
-	textbuf_init(e);
+	*e = (struct textbuf){0};
 }
 
 void textbuf_clear(struct textbuf *e)

@@ -17,6 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* A zeroed buffer is empty. */
 struct textbuf {
 	char *buf; /* not NUL-terminated; NULL until the first write */
 	size_t len;
@@ -24,7 +25,6 @@ struct textbuf {
 	size_t _room;
 };
 
-void textbuf_init(struct textbuf *e);
 void textbuf_release(struct textbuf *e);
 void textbuf_clear(struct textbuf *e); /* empties the buffer and keeps its memory */
 

@@ -1,5 +1,7 @@
 #include "ctl/client.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <limits.h>
 #include <poll.h>
@@ -106,15 +108,8 @@ static ssize_t receive(int fd, struct answer *a)
 {
 	ssize_t got;
 
-	if (a->room - a->n < 2) {
-		size_t room = a->room > 0 ? 2 * a->room : 65536;
-		char *more = realloc(a->text, room);
-
-		if (!more)
-			return -1;
-		a->text = more;
-		a->room = room;
-	}
+	if (!ARRAY_RESERVE(a->text, a->room, a->room > 0 ? a->n + 2 : 65536))
+		return -1;
 	do
 		got = recv(fd, a->text + a->n, a->room - a->n - 1, 0);
 	while (got < 0 && errno == EINTR);

@@ -9,6 +9,7 @@
 #include "control/bans/bans.h"
 #include "control/certs/certificates.h"
 #include "control/core/notifier.h"
+#include "control/core/timer.h"
 #include "control/discovery/discovery.h"
 #include "control/health/checks.h"
 #include "control/lifecycle/handoff_channel.h"
@@ -115,8 +116,6 @@ static void mask_signals(int how)
 
 static bool open_timers(struct control *c)
 {
-	struct timeval second = {1, 0};
-
 	for (int i = 0; i < CONTROL_SIGNALS; i++) {
 		c->signals[i] = evsignal_new(c->base, signals[i], on_signal, c);
 		if (!c->signals[i] || event_add(c->signals[i], NULL) < 0)
@@ -124,7 +123,7 @@ static bool open_timers(struct control *c)
 	}
 	mask_signals(SIG_UNBLOCK);
 	c->tick = event_new(c->base, -1, EV_PERSIST, on_tick, c);
-	return c->tick && event_add(c->tick, &second) == 0;
+	return c->tick && timer_add_ms(c->tick, 1000) == 0;
 }
 
 /* --- life --- */
@@ -258,12 +257,6 @@ void control_run(struct control *c)
 	discovery_configure(c->discovery, c->process.config);
 	if (c->process.phase != PROCESS_STOPPED)
 		event_base_dispatch(c->base);
-}
-
-static void event_free_if(struct event *e)
-{
-	if (e)
-		event_free(e);
 }
 
 void control_free(struct control *c)

@@ -72,7 +72,6 @@ static void run_reload(struct command *cmd)
 	if (!s)
 		return command_error(cmd, "Out of memory.");
 	s->cmd = cmd;
-	textbuf_init(&s->lines);
 	s->waiter = (struct reload_waiter){.done = on_done, .arg = s};
 	list_init(&s->waiter.waits);
 	s->kept = (struct store_waiter){.cb = on_saved, .arg = s};

@@ -82,11 +82,6 @@ struct discovery {
 	struct mono reloaded_at;
 };
 
-static void poll_in(struct discovery *d, unsigned ms)
-{
-	timer_add_ms(d->timer, ms);
-}
-
 static unsigned calm_ms(const struct discovery *d)
 {
 	uint64_t since = mono_diff_us(d->reloaded_at, mono_now()) / 1000;
@@ -97,7 +92,7 @@ static unsigned calm_ms(const struct discovery *d)
 static void poll_soon(struct discovery *d)
 {
 	if (d->refused || !evtimer_pending(d->timer, NULL))
-		poll_in(d, calm_ms(d));
+		timer_add_ms(d->timer, calm_ms(d));
 	d->refused = false;
 }
 
@@ -112,7 +107,7 @@ void discovery_reload_done(struct discovery *d, bool ok)
 		event_active(d->apply, 0, 0);
 	d->refused = !ok;
 	if (d->refused)
-		poll_in(d, d->has_disabled ? PAUSE_MS : REFUSED_MS);
+		timer_add_ms(d->timer, d->has_disabled ? PAUSE_MS : REFUSED_MS);
 }
 
 static bool needs_reload(const struct discovery *d)
@@ -231,7 +226,7 @@ static void disconnect(struct discovery *d, const char *why)
 			"Docker at %s: %s; keeping the last known containers and retrying",
 			d->socket, why);
 	snprintf(d->why, sizeof(d->why), "%s", why);
-	poll_in(d, PAUSE_MS);
+	timer_add_ms(d->timer, PAUSE_MS);
 }
 
 static bool was_noted(const struct containers *c, const char *note)
@@ -368,7 +363,7 @@ static void on_events_begun(void *arg)
 {
 	struct discovery *d = arg;
 
-	poll_in(d, 0);
+	timer_add_ms(d->timer, 0);
 }
 
 /* Events only disable servers. The next list decides everything else. */
@@ -387,7 +382,7 @@ static void on_events_ended(void *arg, const char *why)
 	d->events = NULL;
 	disconnect(d, why ? why : "the event stream ended");
 	if (!d->stream_lost)
-		poll_in(d, RECONNECT_MS);
+		timer_add_ms(d->timer, RECONNECT_MS);
 	d->stream_lost = true;
 }
 
@@ -409,7 +404,7 @@ static void ask_for_events(struct discovery *d)
 	if (errno == ENOENT && !d->known && !d->why[0])
 		snprintf(d->why, sizeof(d->why), "%s", why);
 	disconnect(d, why);
-	poll_in(d, RECONNECT_MS);
+	timer_add_ms(d->timer, RECONNECT_MS);
 }
 
 static void on_poll(evutil_socket_t fd, short what, void *arg)
@@ -517,7 +512,7 @@ void discovery_configure(struct discovery *d, const struct config *config)
 	if (d->reloading && !d->has_disabled)
 		d->reloaded_at = mono_now();
 	if (d->socket && !(d->has_disabled && evtimer_pending(d->timer, NULL)))
-		poll_in(d, d->events ? calm_ms(d) : 0);
+		timer_add_ms(d->timer, d->events ? calm_ms(d) : 0);
 }
 
 struct discovery *discovery_new(const struct discovery_deps *deps, const struct config *config)

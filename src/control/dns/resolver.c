@@ -91,15 +91,10 @@ const struct dns_stats *resolver_stats(const struct resolver *r)
 
 /* --- results --- */
 
-static void set_timer(struct event *timer, uint64_t us)
-{
-	timer_add_us(timer, us);
-}
-
 static void report_change(struct resolver *r)
 {
 	if (!evtimer_pending(r->changed, NULL))
-		set_timer(r->changed, COMBINE_US + PAUSE_US_PER_NAME * (uint64_t)r->n);
+		timer_add_us(r->changed, COMBINE_US + PAUSE_US_PER_NAME * (uint64_t)r->n);
 }
 
 static void on_changed(evutil_socket_t fd, short what, void *arg)
@@ -192,7 +187,7 @@ static void on_result(void *arg, const struct dns_result *result)
 	e->state.due = mono_add_ms(e->finished, refresh_ms(e, result->ttl_s));
 	count(&r->stats, &e->state);
 	end_lookup(e);
-	set_timer(r->timer, 0);
+	timer_add_us(r->timer, 0);
 }
 
 static void start_lookup(struct dns_entry *e, const struct config_dns *conf)
@@ -223,7 +218,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	if (r->running >= RUNNING_MAX)
 		return;
 	if (!mono_reached(now, r->next_pass)) {
-		set_timer(r->timer, mono_diff_us(now, r->next_pass));
+		timer_add_us(r->timer, mono_diff_us(now, r->next_pass));
 		return;
 	}
 	while (r->cursor < r->n) {
@@ -231,7 +226,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 
 		if (is_idle(e) && mono_reached(now, e->state.due)) {
 			start_lookup(e, &r->deps.process->config->dns);
-			set_timer(r->timer, 0);
+			timer_add_us(r->timer, 0);
 			return;
 		}
 	}
@@ -241,7 +236,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 		if (is_idle(r->entries[i]) && r->entries[i]->state.due.us < next.us)
 			next = r->entries[i]->state.due;
 	if (next.us != UINT64_MAX)
-		set_timer(r->timer, mono_diff_us(now, next));
+		timer_add_us(r->timer, mono_diff_us(now, next));
 }
 
 void resolver_refresh(struct resolver *r, const char *name)
@@ -252,7 +247,7 @@ void resolver_refresh(struct resolver *r, const char *name)
 	if (!e || e->failures > 0)
 		return;
 	e->state.due = mono_add_ms(e->finished, r->deps.process->config->dns.min_ttl_ms);
-	set_timer(r->timer, 0);
+	timer_add_us(r->timer, 0);
 }
 
 /* --- configurations --- */
@@ -331,7 +326,7 @@ void resolver_configure(struct resolver *r)
 	r->n = kept;
 	if (changed)
 		report_change(r);
-	set_timer(r->timer, 0);
+	timer_add_us(r->timer, 0);
 }
 
 static void await_names(struct resolver *r)
@@ -339,7 +334,7 @@ static void await_names(struct resolver *r)
 	struct mono end = mono_add_ms(mono_now(), DNS_WAIT_MS);
 
 	while (!resolver_prefetch(r, r->deps.process->config) && !mono_reached(mono_now(), end)) {
-		set_timer(r->timer, mono_diff_us(mono_now(), end));
+		timer_add_us(r->timer, mono_diff_us(mono_now(), end));
 		event_base_loop(r->deps.base, EVLOOP_ONCE);
 	}
 }

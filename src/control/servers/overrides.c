@@ -1,5 +1,6 @@
 #include "control/servers/overrides.h"
 
+#include "base/array.h"
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
 #include "control/servers/args.h"
@@ -517,19 +518,8 @@ struct keys {
 
 static void keys_add(struct keys *k, struct span key)
 {
-	if (k->n == k->room) {
-		size_t room = k->room ? k->room * 2 : 64;
-		char **all = realloc(k->all, room * sizeof(*all));
-
-		if (!all) {
-			k->failed = true;
-			return;
-		}
-		k->all = all;
-		k->room = room;
-	}
-	k->all[k->n] = strndup((const char *)key.p, key.n);
-	if (k->all[k->n])
+	if (ARRAY_RESERVE(k->all, k->room, k->n + 1) &&
+		(k->all[k->n] = strndup((const char *)key.p, key.n)))
 		k->n++;
 	else
 		k->failed = true;

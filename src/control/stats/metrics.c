@@ -14,12 +14,9 @@
 static void write_causes(struct metrics_writer *w, const struct textbuf_family *f, size_t offset)
 {
 	family(w, f);
-	for (size_t i = 0; i < END_REASONS; i++) {
-		struct textbuf_label labels[] = {label("cause", end_reasons[i].name)};
-
-		textbuf_sample_u64(w->out, f, labels, 1,
+	for (size_t i = 0; i < END_REASONS; i++)
+		sample(w, f, "cause", end_reasons[i].name,
 			workers_sum(w->deps->workers, offset + i * sizeof(counter_t)));
-	}
 }
 
 static void write_ends(struct metrics_writer *w)
@@ -136,13 +133,9 @@ static void write_listeners(struct metrics_writer *w)
 
 	for (size_t r = 0; r < sizeof(rows) / sizeof(rows[0]); r++) {
 		family(w, &rows[r].family);
-		for (unsigned i = 0; i < config->n_listeners; i++) {
-			struct textbuf_label labels[] = {
-				label("listener", config->listeners[i].name)};
-
-			textbuf_sample_u64(w->out, &rows[r].family, labels, 1,
+		for (unsigned i = 0; i < config->n_listeners; i++)
+			sample(w, &rows[r].family, "listener", config->listeners[i].name,
 				workers_sum_listener(w->deps->workers, i, rows[r].offset));
-		}
 	}
 }
 
@@ -162,9 +155,7 @@ struct sweep {
 static void backend_sample(
 	struct metrics_writer *w, const struct sweep *m, const struct backend *b, uint64_t value)
 {
-	struct textbuf_label labels[] = {label("backend", b->conf->name)};
-
-	textbuf_sample_u64(w->out, &m->family, labels, 1, value);
+	sample(w, &m->family, "backend", b->conf->name, value);
 }
 
 static void backend_counter(

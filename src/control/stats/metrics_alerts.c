@@ -13,11 +13,8 @@ static void write_firing(struct metrics_writer *w, const struct alerts *a)
 	for (size_t cursor = 0; alerts_next_firing(a, &cursor, &n);)
 		counts[n.severity]++;
 	family(w, &firing);
-	for (enum alert_severity s = 0; s < ALERT_SEVERITIES; s++) {
-		struct textbuf_label severity = label("severity", alert_severity_name(s));
-
-		textbuf_sample_u64(w->out, &firing, &severity, 1, counts[s]);
-	}
+	for (enum alert_severity s = 0; s < ALERT_SEVERITIES; s++)
+		sample(w, &firing, "severity", alert_severity_name(s), counts[s]);
 }
 
 void metrics_write_alerts(struct metrics_writer *w)
@@ -37,11 +34,8 @@ void metrics_write_alerts(struct metrics_writer *w)
 	for (size_t f = 0; f < sizeof(families) / sizeof(families[0]); f++) {
 		family(w, &families[f]);
 		for (size_t i = 0; i < alerts_targets(a); i++) {
-			struct textbuf_label target;
-
 			alerts_target_status(a, i, &t);
-			target = label("target", t.conf->name);
-			textbuf_sample_u64(w->out, &families[f], &target, 1,
+			sample(w, &families[f], "target", t.conf->name,
 				(uint64_t[]){t.queued, t.sent, t.failed, t.dropped}[f]);
 		}
 	}

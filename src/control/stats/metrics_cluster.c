@@ -23,11 +23,8 @@ static void write_states(struct metrics_writer *w)
 	for (size_t i = 0; i < cluster_members(w->deps->cluster); i++)
 		n[cluster_member_at(w->deps->cluster, i)->state]++;
 	textbuf_family(w->out, &family, w->format);
-	for (size_t i = 0; i < 4; i++) {
-		struct textbuf_label labels[] = {label("state", cluster_state_name(states[i]))};
-
-		textbuf_sample_u64(w->out, &family, labels, 1, n[states[i]]);
-	}
+	for (size_t i = 0; i < 4; i++)
+		sample(w, &family, "state", cluster_state_name(states[i]), n[states[i]]);
 }
 
 static void write_round_trips(struct metrics_writer *w)
@@ -72,12 +69,9 @@ static void write_agreement(struct metrics_writer *w)
 static void write_directions(
 	struct metrics_writer *w, const struct textbuf_family *f, uint64_t in, uint64_t out)
 {
-	struct textbuf_label labels[] = {label("direction", "in")};
-
 	textbuf_family(w->out, f, w->format);
-	textbuf_sample_u64(w->out, f, labels, 1, in);
-	labels[0] = label("direction", "out");
-	textbuf_sample_u64(w->out, f, labels, 1, out);
+	sample(w, f, "direction", "in", in);
+	sample(w, f, "direction", "out", out);
 }
 
 static void write_gossip(struct metrics_writer *w)
@@ -97,11 +91,8 @@ static void write_gossip(struct metrics_writer *w)
 	write_directions(w, &bytes, s.bytes_in, s.bytes_out);
 	plain(w, &errors, s.send_errors);
 	textbuf_family(w->out, &refused, w->format);
-	for (unsigned i = 0; i < CLUSTER_REFUSALS; i++) {
-		struct textbuf_label labels[] = {label("cause", s.refused[i].cause)};
-
-		textbuf_sample_u64(w->out, &refused, labels, 1, s.refused[i].count);
-	}
+	for (unsigned i = 0; i < CLUSTER_REFUSALS; i++)
+		sample(w, &refused, "cause", s.refused[i].cause, s.refused[i].count);
 }
 
 static void write_liveness(struct metrics_writer *w)
@@ -109,14 +100,12 @@ static void write_liveness(struct metrics_writer *w)
 	static const struct textbuf_family family =
 		GAUGE("cluster_lifelines", "Liveness connections to observed members; missing "
 					   "means closed for several seconds.");
-	struct textbuf_label labels[] = {label("state", "open")};
 	struct cluster_stats s;
 
 	cluster_stats(w->deps->cluster, &s);
 	textbuf_family(w->out, &family, w->format);
-	textbuf_sample_u64(w->out, &family, labels, 1, s.liveness_open);
-	labels[0] = label("state", "missing");
-	textbuf_sample_u64(w->out, &family, labels, 1, s.liveness_missing);
+	sample(w, &family, "state", "open", s.liveness_open);
+	sample(w, &family, "state", "missing", s.liveness_missing);
 }
 
 /* --- keys --- */
@@ -150,14 +139,12 @@ static void each_vip(struct metrics_writer *w, const struct textbuf_family *f, s
 {
 	textbuf_family(w->out, f, w->format);
 	for (size_t i = 0; i < vip_count(w->deps->vip); i++) {
-		struct textbuf_label labels[1];
 		struct vip_status v;
 		uint64_t n;
 
 		vip_status(w->deps->vip, i, &v);
-		labels[0] = label("address", v.address);
 		memcpy(&n, (const char *)&v + offset, sizeof(n));
-		textbuf_sample_u64(w->out, f, labels, 1, n);
+		sample(w, f, "address", v.address, n);
 	}
 }
 
@@ -179,12 +166,10 @@ static void write_vips(struct metrics_writer *w)
 	plain(w, &tracked, !w->deps->vip || !vip_track_failure(w->deps->vip));
 	textbuf_family(w->out, &held, w->format);
 	for (size_t i = 0; i < vip_count(w->deps->vip); i++) {
-		struct textbuf_label labels[1];
 		struct vip_status v;
 
 		vip_status(w->deps->vip, i, &v);
-		labels[0] = label("address", v.address);
-		textbuf_sample_u64(w->out, &held, labels, 1, v.mine);
+		sample(w, &held, "address", v.address, v.mine);
 	}
 	each_vip(w, &taken, offsetof(struct vip_status, taken));
 	each_vip(w, &dropped, offsetof(struct vip_status, dropped));

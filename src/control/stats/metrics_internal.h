@@ -41,6 +41,13 @@ static inline void plain(struct metrics_writer *w, const struct textbuf_family *
 	textbuf_sample_u64(w->out, f, NULL, 0, v);
 }
 
+/* Writes a sample with one label. */
+static inline void sample(struct metrics_writer *w, const struct textbuf_family *f,
+	const char *name, const char *value, uint64_t v)
+{
+	textbuf_sample_u64(w->out, f, (struct textbuf_label[]){label(name, value)}, 1, v);
+}
+
 /* Each function writes one or more complete metric families. */
 void metrics_write_process(struct metrics_writer *w);
 void metrics_write_dns(struct metrics_writer *w);

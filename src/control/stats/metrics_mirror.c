@@ -25,9 +25,7 @@ void metrics_write_mirror(struct metrics_writer *w)
 	plain(w, &copies, n.copies);
 	plain(w, &capacity, load->mirror ? load->mirror->capacity : 0);
 	family(w, &sockets);
-	for (unsigned i = MIRROR_PENDING; i < MIRROR_OBSTACLES; i++) {
-		struct textbuf_label reason = label("reason", mirror_obstacle_names[i]);
-
-		textbuf_sample_u64(w->out, &sockets, &reason, 1, atomic_load(&load->mirroring[i]));
-	}
+	for (unsigned i = MIRROR_PENDING; i < MIRROR_OBSTACLES; i++)
+		sample(w, &sockets, "reason", mirror_obstacle_names[i],
+			atomic_load(&load->mirroring[i]));
 }

@@ -40,13 +40,10 @@ void metrics_write_problems(struct metrics_writer *w)
 	if (!all)
 		return;
 	family(w, &counts);
-	for (enum problem_severity s = 0; s < PROBLEM_SEVERITIES; s++) {
-		struct textbuf_label severity = label("severity", problem_severity_name(s));
-
-		textbuf_sample_u64(w->out, &counts, &severity, 1,
+	for (enum problem_severity s = 0; s < PROBLEM_SEVERITIES; s++)
+		sample(w, &counts, "severity", problem_severity_name(s),
 			(uint64_t)json_integer_value(
 				json_object_get(all, problem_severity_name(s))));
-	}
 	family(w, &each);
 	for (size_t i = 0; i < json_array_size(list); i++)
 		write_problem(w, &each, list, i);

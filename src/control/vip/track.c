@@ -32,11 +32,6 @@ struct track {
 	char command[];
 };
 
-static void arm(struct track *k, uint64_t ms)
-{
-	timer_add_ms(&k->timer, ms);
-}
-
 /* Writes the end of the run's output as one line of printable ASCII, and returns its length. */
 static int format_output(struct track *k, char line[OUTPUT_MAX])
 {
@@ -99,7 +94,7 @@ static void on_ended(void *arg, int status, const char *how)
 {
 	struct track *k = arg;
 
-	arm(k, k->conf.interval_ms);
+	timer_add_ms(&k->timer, k->conf.interval_ms);
 	if (!k->child.timed_out)
 		count(k, status == 0 ? NULL : how);
 }
@@ -114,7 +109,7 @@ static void run(struct track *k)
 		log_error("vip", "cannot run tracked command %s: %s", k->name, strerror(error));
 	k->spawn_error = error;
 	if (error)
-		arm(k, k->conf.interval_ms);
+		timer_add_ms(&k->timer, k->conf.interval_ms);
 }
 
 static void track_free(struct track *k)
@@ -177,7 +172,7 @@ static struct track *find_removed(struct tracks *t, const char *command)
 static void apply(struct track *k, const struct config_track *conf)
 {
 	if (!k->child.pid && k->conf.interval_ms != conf->interval_ms)
-		arm(k, 0);
+		timer_add_ms(&k->timer, 0);
 	snprintf(k->name, sizeof(k->name), "%s", conf->name);
 	k->conf = *conf;
 	k->conf.name = k->name;

@@ -50,11 +50,6 @@ static void end(struct web_connection *v)
 
 /* --- answering --- */
 
-static void set_deadline(struct web_connection *v, unsigned ms)
-{
-	timer_add_ms(v->deadline, ms);
-}
-
 static void put_head(struct textbuf *e, const struct web_response *a, bool chunked)
 {
 	textbuf_fmt(e, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\n", a->code, http_reason(a->code),
@@ -296,7 +291,7 @@ static void on_written(struct bufferevent *bev, void *arg)
 	struct evbuffer *in = bufferevent_get_input(bev);
 
 	if (v->state == WEB_WRITING) {
-		set_deadline(v, WEB_TIMEOUT_MS);
+		timer_add_ms(v->deadline, WEB_TIMEOUT_MS);
 		wait_for_turn(v);
 	}
 	if (v->state != WEB_ANSWERED)
@@ -304,7 +299,7 @@ static void on_written(struct bufferevent *bev, void *arg)
 	v->state = WEB_LINGERING;
 	evbuffer_drain(in, evbuffer_get_length(in));
 	shutdown(bufferevent_getfd(bev), SHUT_WR);
-	set_deadline(v, WEB_LINGER_MS);
+	timer_add_ms(v->deadline, WEB_LINGER_MS);
 }
 
 static void on_event(struct bufferevent *bev, short what, void *arg)
@@ -362,7 +357,7 @@ void web_connection_begin(
 	}
 	bufferevent_setcb(v->bev, on_read, on_written, on_event, v);
 	bufferevent_setwatermark(v->bev, EV_READ, 0, WEB_HEAD_MAX);
-	set_deadline(v, WEB_TIMEOUT_MS);
+	timer_add_ms(v->deadline, WEB_TIMEOUT_MS);
 	bufferevent_enable(v->bev, EV_READ | EV_WRITE);
 	if (refused)
 		send_text(v, 403, "this source is not in status.http.allow");

@@ -1,3 +1,5 @@
+#include "config-build.h"
+
 #include "control/web/pages.h"
 
 #include "control/bans/bans.h"
@@ -95,23 +97,17 @@ static void begin_stat(const struct pages_deps *deps, struct web_response *a,
 
 /* --- pages --- */
 
-static void page_dashboard(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_dashboard(const struct pages_deps *deps, struct web_response *a)
 {
 	(void)deps;
-	(void)q;
 	dashboard_respond(a);
 }
 
 static bool accepts(const struct web_request *q, const char *type)
 {
 	struct span accept = web_header(q, "Accept");
-	size_t n = strlen(type);
 
-	for (size_t i = 0; i + n <= accept.n; i++)
-		if (memcmp(accept.p + i, type, n) == 0)
-			return true;
-	return false;
+	return accept.n > 0 && memmem(accept.p, accept.n, type, strlen(type));
 }
 
 static void page_metrics(
@@ -127,17 +123,13 @@ static void page_metrics(
 		page->metrics.format = open ? TEXTBUF_OPENMETRICS : TEXTBUF_PROMETHEUS;
 }
 
-static void page_csv(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_csv(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	begin_stat(deps, a, STAT_CSV, "text/plain; charset=utf-8");
 }
 
-static void page_health(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_health(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	if (deps->process->phase == PROCESS_SERVING)
 		web_respond_text(a, 200, "ok\n");
 	else
@@ -155,10 +147,8 @@ static bool serves_all_backends(const struct pages_deps *deps)
 	return true;
 }
 
-static void page_ready(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_ready(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	if (deps->process->phase != PROCESS_SERVING)
 		web_respond_text(a, 503, "stopping\n");
 	else if (!serves_all_backends(deps))
@@ -167,59 +157,43 @@ static void page_ready(
 		web_respond_text(a, 200, "ready\n");
 }
 
-static void page_info(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_info(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	respond_json(a, info_json(deps->stat));
 }
 
-static void page_stat(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_stat(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	begin_stat(deps, a, STAT_JSON, "application/json");
 }
 
-static void page_cluster(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_cluster(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	respond_json(a, cluster_json(deps->cluster_status));
 }
 
-static void page_server_health(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_server_health(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	respond_json(a, health_json(deps->servers, deps->shared_health));
 }
 
-static void page_events(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_events(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	respond_json(a, events_json(deps->events, 0));
 }
 
-static void page_bans(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_bans(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	respond_json(a, bans_json(deps->bans));
 }
 
-static void page_problems(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_problems(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	respond_json(a, problems_json(deps->problems));
 }
 
-static void page_history(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_history(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	respond_json(a, history_json(sampler_history(deps->stat->sampler)));
 }
 
@@ -230,12 +204,10 @@ static bool more_responses(void *state, struct textbuf *body)
 	return responses_next(page->deps->stat, &page->responses, body);
 }
 
-static void page_responses(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_responses(const struct pages_deps *deps, struct web_response *a)
 {
 	struct long_page *page = begin_long(deps, a, "application/json", more_responses);
 
-	(void)q;
 	if (page)
 		page->responses.json = true;
 }
@@ -245,10 +217,8 @@ static bool more_traffic(void *state, struct textbuf *body)
 	return traffic_report_json(state, body);
 }
 
-static void page_traffic(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_traffic(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	a->state = traffic_report_new(deps->traffic);
 	if (!a->state)
 		return out_of_memory(a);
@@ -263,34 +233,27 @@ static bool more_routes(void *state, struct textbuf *body)
 	return routes_next(page->deps->process->config, &page->routes, body);
 }
 
-static void page_routes(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_routes(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	begin_long(deps, a, "application/json", more_routes);
 }
 
-static void page_certs(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_certs(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	actions_show(&deps->actions, (const char *const[]){"show", "certs", "json", NULL}, a);
 }
 
-static void page_services(
-	const struct pages_deps *deps, const struct web_request *q, struct web_response *a)
+static void page_services(const struct pages_deps *deps, struct web_response *a)
 {
-	(void)q;
 	actions_show(&deps->actions, (const char *const[]){"show", "services", "json", NULL}, a);
 }
 
+/* The pages that depend only on the path. */
 static const struct page {
 	const char *path;
-	void (*write)(
-		const struct pages_deps *deps, const struct web_request *q, struct web_response *a);
+	void (*write)(const struct pages_deps *deps, struct web_response *a);
 } pages[] = {
 	{"/", page_dashboard},
-	{"/metrics", page_metrics},
 	{"/;csv", page_csv},
 	{"/;csv;norefresh", page_csv}, /* the URL that most HAProxy tools use */
 	{"/health", page_health},
@@ -328,8 +291,10 @@ void pages_respond(void *deps, const struct web_request *q, struct web_response 
 	if (q->method != HTTP_GET && q->method != HTTP_HEAD) {
 		a->fields = "Allow: GET, HEAD\r\n";
 		web_respond_text(a, 405, "read-only: GET and HEAD\n");
+	} else if (span_eq(q->path, span_str("/metrics"))) {
+		page_metrics(d, q, a);
 	} else if (page) {
-		page->write(d, q, a);
+		page->write(d, a);
 	} else if (!stats_page_respond(d->stat, q, a)) {
 		web_respond_text(
 			a, 404, "no such page; try / /metrics /;csv /health /ready /api/v1/…\n");

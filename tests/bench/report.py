@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 from statistics import median
 
-from verdicts import figure_text, judge, ratio
+from verdicts import figure_text, judge, paired_text, ratio
 from workloads import ROWS
 
 SCALE = {"us": 1e3, "ms/GiB": 1e6, "KiB": 1024.0, "bytes": 1.0, "ms": 1e6, "%": 0.01}  # figures are in ns and bytes
@@ -92,7 +92,7 @@ def verdict(row, results):
 def table(results, peers):
     """The table, aligned: a row for each figure that was measured."""
     columns = [peer for peer in peers if any(peer in of for of in results.samples.values())]
-    lines = [["", "unit", *columns, "ratio", "spread", "goal", ""]]
+    lines = [["", "unit", *columns, "ratio", "paired", "spread", "goal", ""]]
     for row in ROWS:
         figures = results.of(row)
         if not figures:
@@ -100,6 +100,7 @@ def table(results, peers):
         to_best = ratio(figures) if row.figure != "resumed" else None
         lines.append([row.label, row.unit, *(figure_text(figures.get(peer)) for peer in columns),
                       "-" if to_best is None else f"{to_best:.2f}",
+                      "-" if to_best is None else paired_text(results.samples[row.workload, row.figure]),
                       spread_text(results.samples[row.workload, row.figure]), *verdict(row, results)])
     return aligned(lines, left=(0, 1, -2, -1))
 

@@ -105,6 +105,16 @@ void record_changed(struct replica *r, struct mono now, struct record *rec)
 	record_set_pending(r, rec, audience(r, rec));
 }
 
+/* Leaves out the members that are meaningful on this host only, which a worker may be writing. */
+static struct mirror_slot shared_part(const struct mirror_slot *s)
+{
+	struct mirror_slot part = {.has_timestamps = s->has_timestamps};
+
+	for (unsigned side = 0; side < MIRROR_SIDES; side++)
+		memcpy(&part.end[side], &s->end[side], offsetof(struct mirror_end, is_heard));
+	return part;
+}
+
 struct mirror_message record_message(const struct record *rec, struct mono now)
 {
 	if (rec->role == RECORD_ENDED)
@@ -112,7 +122,7 @@ struct mirror_message record_message(const struct record *rec, struct mono now)
 			.type = MIRROR_DELETE, .id = rec->id, .is_over = rec->is_over};
 	return (struct mirror_message){.type = MIRROR_UPDATE,
 		.id = rec->id,
-		.slot = *rec->slot,
+		.slot = shared_part(rec->slot),
 		.is_released = rec->role == RECORD_RELEASED || rec->role == RECORD_ORPHAN,
 		.age_ms = (uint64_t)((int64_t)(now.us / 1000) - rec->began_ms),
 		.counted = {rec->counted[0], rec->counted[1]},

@@ -205,7 +205,8 @@ def test_api_version_is_negotiated(node, servers, oldest, newest, path):  # noqa
     engine = servers.engine([web_container("app", servers.add("app"))], range(oldest, newest + 1))
     start(node, engine, listener("web", node.port), 'entrypoint = "web";')
     assert fetch({"http": node.port}, "app.test/")["server"] == "app"
-    assert [asked for asked in engine.asked if asked.endswith("/json")][-1] == f"{path}/containers/json"
+    wait_until(lambda: [asked for asked in engine.asked if asked.endswith("/json")][-1] == f"{path}/containers/json",
+               what=f"a request for {path}")
 
 
 def test_podman_with_pasta_and_pods(node, servers):  # noqa: F811

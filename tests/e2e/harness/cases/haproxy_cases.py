@@ -437,6 +437,7 @@ CASES: dict[str, tuple[str, dict[str, str | int]]] = {
         listen web
         bind :80
         option httpchk GET /health
+        timeout check 60s
         server a @a check inter 100 fall 1
         server b @b check backup""",
         {"sick GET http://h/": "b"}),

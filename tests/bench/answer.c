@@ -261,6 +261,7 @@ int main(int argc, char **argv)
 	bool websocket = false;
 	int o;
 
+	signal(SIGPIPE, SIG_IGN); /* OpenSSL writes without MSG_NOSIGNAL */
 	s->size = 1024;
 	while ((o = getopt_long(argc, argv, "", options, NULL)) != -1) {
 		if (o == 'w')

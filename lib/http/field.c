@@ -86,8 +86,10 @@ bool http_field_is_disguised(struct span name)
 {
 	const struct known *k = known[name.n <= NAME_MAX_LEN ? name.n : 0];
 
+	/* Every known name starts and ends with a letter. */
 	for (unsigned i = 0; i < 4 && k[i].name; i++)
 		if ((name.p[0] | 0x20) == k[i].name[0] &&
+			(name.p[name.n - 1] | 0x20) == k[i].name[name.n - 1] &&
 			http_field_same(name, span_of(k[i].name, name.n)))
 			return !is_known(name, k[i].name);
 	return false;

@@ -4,15 +4,14 @@
 
 bool http_path_is_plain(struct span path)
 {
-	uint8_t previous = 0;
-
 	for (size_t i = 0; i < path.n; i++) {
 		uint8_t c = path.p[i];
 
+		if (c >= 'a') /* most bytes */
+			continue;
 		if (c == '%' || c == ';' || c == '\\' ||
-			(previous == '/' && (c == '/' || c == '.')))
+			((c == '/' || c == '.') && i > 0 && path.p[i - 1] == '/'))
 			return false;
-		previous = c;
 	}
 	return true;
 }

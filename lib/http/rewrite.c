@@ -62,6 +62,8 @@ bool http_path_climbs(struct span path)
 {
 	size_t length = 0, dots = 0; /* of the current segment */
 
+	if (http_path_is_plain(path) && (path.n == 0 || path.p[0] != '.'))
+		return false;
 	for (size_t i = 0; i < path.n; i++) {
 		int byte = http_path_escape(path, i);
 		bool separates;

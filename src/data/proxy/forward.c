@@ -186,7 +186,8 @@ static bool is_x_forwarded(struct span name)
 {
 	const struct span start = span_str("x-forwarded-");
 
-	return name.n > start.n && http_field_same(span_of(name.p, start.n), start);
+	return name.n > start.n && http_lower(name.p[0]) == 'x' &&
+	       http_field_same(span_of(name.p, start.n), start);
 }
 
 bool http_forward_keeps_trailer(const struct http_exchange *x, struct span name)

@@ -3,6 +3,7 @@
 #include "http/bytes.h"
 
 #include <criterion/criterion.h>
+#include <ctype.h>
 
 static void expect_only_case_variants(const char *name, enum http_field_id id)
 {
@@ -12,11 +13,14 @@ static void expect_only_case_variants(const char *name, enum http_field_id id)
 	for (size_t i = 0; i < n * 256; i++) {
 		size_t at = i / 256;
 		bool is_same = http_lower((uint8_t)i) == (uint8_t)name[at];
+		bool is_disguise = name[at] == '-' && !is_same && !isalnum((uint8_t)i);
 
 		memcpy(changed, name, n + 1);
 		changed[at] = (uint8_t)i;
 		if ((http_field_id(span_of(changed, n)) == id) != is_same)
 			cr_assert_fail("%s with byte %#x at %zu", name, changed[at], at);
+		if (http_field_is_disguised(span_of(changed, n)) != is_disguise)
+			cr_assert_fail("%s disguised by byte %#x at %zu", name, changed[at], at);
 	}
 }
 

@@ -28,13 +28,20 @@ from workloads import WORKLOADS, Workload
 # Workload name: its unit, and the sizes of the short and long runs as fractions of the full workload.
 RUNS = {
     "W1": ("connection", 0.02, 0.145),
+    "W1c": ("connection", 0.02, 0.145),
+    "W1s": ("connection", 0.02, 0.145),
     "W1n": ("connection", 0.02, 0.145),
     "W1h": ("connection", 0.02, 0.145),
+    "W3": ("round trip", 0.01, 0.06),
     "W5r": ("connection", 0.011, 0.043),
     "W5e": ("connection", 0.008, 0.028),
     "W5R": ("connection", 0.008, 0.028),
     "W6": ("request", 0.002, 0.027),
     "W7": ("request", 0.004, 0.029),
+    "W8": ("GiB", 0.002, 0.012),
+    "T1": ("connection", 0.02, 0.145),
+    "T3": ("round trip", 0.01, 0.06),
+    "S1": ("request", 0.002, 0.027),
     "M1": ("request", 0.002, 0.027),
 }
 
@@ -100,6 +107,8 @@ def instructions_per_unit(bench: Bench, binary: str, name: str, profile: Path) -
     workload = next(w for w in cast(list[Workload | Web], WORKLOADS) if w.name == ("W1" if name in CLUSTERED else name))
     if isinstance(workload, Web):
         workload = replace(workload.counted(), warm=False)  # The subtraction covers the warm-up.
+        if name == "S1":  # With more clients, the number of handshakes with the server depends on timing.
+            workload = replace(workload, connections=1)
     short, long = (workload.sized(fraction) for fraction in RUNS[name][1:])
     short_total = total_instructions(bench, binary, name, short, profile)
     long_total = total_instructions(bench, binary, name, long, profile)
@@ -130,13 +139,13 @@ def main() -> None:
     with Bench(args.programs, {}) as bench:
         profiles = (args.profiles or bench.folder).resolve()
         profiles.mkdir(parents=True, exist_ok=True)
-        print(f"{'workload':18}  instructions  ratio  binary")
+        print(f"{'workload':19}  instructions  ratio  binary")
         for name in args.only or [name for name in RUNS if name not in CLUSTERED]:
             counts: list[float] = []
             for number, binary in enumerate(args.binaries, 1):
                 count = instructions_per_unit(bench, binary, name, profiles / f"{name}.{number}")
                 counts.append(count)
-                print(f"{name:3} per {RUNS[name][0]:10}  {count:12,.0f}  {count / counts[0]:.3f}  {binary}", flush=True)
+                print(f"{name:3} per {RUNS[name][0]:10}  {count:13,.0f}  {count / counts[0]:.3f}  {binary}", flush=True)
 
 
 if __name__ == "__main__":

@@ -45,21 +45,21 @@ void frontend_accept(struct http *h, struct listener *l, int fd, const struct ad
 	struct loop *loop = l->loop;
 	bool proxied = snapshot_is_proxy(loop_snapshot(loop), l->conf, client);
 	enum end_reason refused = END_REASONS;
-	bool counted = false;
+	uint64_t source = 0;
 	struct http_conn *c;
 
 	if (!proxied)
-		refused = admission_enter(loop, l->slot, client, &counted);
+		refused = admission_enter(loop, l->slot, client, &source);
 	c = refused == END_REASONS ? take_conn(h) : NULL;
 	if (!c) {
 		admission_refuse(
-			l, fd, client, refused == END_REASONS ? END_NO_MEMORY : refused, counted);
+			l, fd, client, refused == END_REASONS ? END_NO_MEMORY : refused, source);
 		return;
 	}
 	http_conn_open(c, h, l, client, &http1_ops);
 	link_init(&c->link, fd, on_client);
 	c->link.readable = true; /* deferred accept: see LISTENER_FD_DEFER_S */
-	c->counts_source = counted;
+	c->source = source;
 	c->step = proxied ? HTTP_STEP_PROXY : handshake_first_step(c);
 	counter_add(&l->counters->opened, 1);
 	if (l->conf->tls)
@@ -132,7 +132,7 @@ static void finish(struct http_conn *c, enum end_reason reason)
 	else
 		link_close(&c->link, loop->poller);
 	http_buffer_drop(http_conn_pool(c), &c->in);
-	http_conn_release(c, &c->client);
+	http_conn_release(c);
 	list_add_tail(&c->http->free, &c->open);
 }
 

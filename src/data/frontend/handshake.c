@@ -13,7 +13,6 @@ enum http_step handshake_first_step(const struct http_conn *c)
 static enum http_step apply_proxy_header(struct http_conn *c, const struct proxyproto *header)
 {
 	enum end_reason refused;
-	bool counted;
 
 	http_buffer_take(http_conn_pool(c), &c->in, header->consumed);
 	if (!proxy_header_has_client(header))
@@ -23,8 +22,7 @@ static enum http_step apply_proxy_header(struct http_conn *c, const struct proxy
 	c->client = proxy_header_addr(&header->source);
 	c->local = proxy_header_addr(&header->destination);
 	c->sni_only = header->sni_only;
-	refused = admission_enter(c->loop, c->listener, &c->client, &counted);
-	c->counts_source = counted;
+	refused = admission_enter(c->loop, c->listener, &c->client, &c->source);
 	return refused == END_REASONS ? handshake_first_step(c) : http_conn_finish(c, refused);
 }
 

@@ -32,13 +32,12 @@ void http_conn_open(struct http_conn *c, struct http *h, const struct listener *
 	h->open++;
 }
 
-void http_conn_release(struct http_conn *c, const struct addr *admitted)
+void http_conn_release(struct http_conn *c)
 {
 	struct loop *loop = c->loop;
 
 	loop_stop_timer(loop, &c->timer);
-	if (c->counts_source)
-		admission_leave(loop, admitted);
+	admission_leave(loop, c->source);
 	load_leave(loop->load);
 	pins_drop(&loop->pins, c->pin);
 	loop->some_ended = true;

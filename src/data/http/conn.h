@@ -90,6 +90,7 @@ struct http_conn {
 	struct mono taken; /* when `unacked` last changed */
 	unsigned unacked;  /* unacknowledged bytes at the last check */
 	uint64_t bytes_in, bytes_out;
+	uint64_t source;		 /* from admission_enter() */
 	char client_text[ADDR_TEXT_MAX]; /* formatted on first use */
 	struct http_forwarded_cache forwarded;
 	uint32_t sequence;
@@ -97,8 +98,7 @@ struct http_conn {
 	uint16_t listener; /* listener slot */
 	pin_t pin;
 	uint8_t step;
-	uint8_t reason; /* enum end_reason to log after lingering */
-	bool counts_source : 1;
+	uint8_t reason;	   /* enum end_reason to log after lingering */
 	bool sni_only : 1; /* the PROXY header forbids coalescing */
 };
 
@@ -111,8 +111,8 @@ static inline bool http_conn_is_http3(const struct http_conn *c)
 void http_conn_open(struct http_conn *c, struct http *h, const struct listener *l,
 	const struct addr *client, const struct http_conn_ops *ops);
 
-/* Undoes http_conn_open(), and frees the connection slot. `admitted` is the address that admission_enter() counted. */
-void http_conn_release(struct http_conn *c, const struct addr *admitted);
+/* Undoes http_conn_open(), and frees the connection slot. */
+void http_conn_release(struct http_conn *c);
 
 /* Implements the operation `socket` for TCP. */
 int http_conn_socket(struct http_conn *c, struct addr *ret_local);

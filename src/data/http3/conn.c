@@ -95,13 +95,10 @@ bool http3_admit(struct http3 *h3)
 {
 	struct http_conn *c = &h3->conn;
 	enum end_reason refused;
-	bool counted;
 
 	h3->is_validated = true;
 	h3->server->n_unvalidated--;
-	h3->admitted = c->client;
-	refused = admission_enter(c->loop, c->listener, &c->client, &counted);
-	c->counts_source = counted;
+	refused = admission_enter(c->loop, c->listener, &c->client, &c->source);
 	if (refused != END_REASONS)
 		http3_fail_transport(h3, refused, NGTCP2_CONNECTION_REFUSED);
 	return refused == END_REASONS;
@@ -236,7 +233,7 @@ static void finish(struct http_conn *c, enum end_reason reason)
 	tls_quic_free(c->link.tls);
 	if (!h3->is_validated)
 		h3->server->n_unvalidated--;
-	http_conn_release(c, &h3->admitted);
+	http_conn_release(c);
 	free(h3);
 }
 

@@ -58,7 +58,6 @@ struct http3 {
 	struct quic_socket *socket;
 	struct wheel_timer near; /* ngtcp2's expiry is on this timer or on `far` */
 	struct timer far;
-	struct addr admitted; /* the address that counts towards connections_per_source */
 	struct mono progress; /* when response data was last acknowledged */
 	struct mono refuses_at;
 	size_t retained;

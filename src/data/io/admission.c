@@ -35,7 +35,7 @@ static enum end_reason admit_by_rate(
 }
 
 static enum end_reason admit_by_number(
-	struct loop *loop, uint16_t listener, uint64_t hash, bool *ret_counted)
+	struct loop *loop, uint16_t listener, uint64_t hash, uint64_t *ret_source)
 {
 	const struct sources_limit limit = {
 		.max_connections = loop->config->limits.connections_per_source,
@@ -46,7 +46,7 @@ static enum end_reason admit_by_number(
 	switch (sources_enter(
 		load_sources_of(&loop->load->per_source), hash, loop_now(loop), &limit)) {
 	case SOURCES_OK:
-		*ret_counted = true;
+		*ret_source = hash;
 		return END_REASONS;
 	case SOURCES_OK_UNTRACKED:
 		counter_add(&loop->counters->listeners[listener].untracked_sources, 1);
@@ -85,12 +85,12 @@ bool listener_allows(const struct loop *loop, uint16_t listener, const struct ad
 }
 
 enum end_reason admission_enter(
-	struct loop *loop, uint16_t listener, const struct addr *client, bool *ret_counted)
+	struct loop *loop, uint16_t listener, const struct addr *client, uint64_t *ret_source)
 {
 	enum end_reason refused;
 	uint64_t hash;
 
-	*ret_counted = false;
+	*ret_source = 0;
 	if (snapshot_is_banned(loop_snapshot(loop), client)) {
 		counter_add(&loop->counters->listeners[listener].banned, 1);
 		return END_BANNED;
@@ -100,32 +100,32 @@ enum end_reason admission_enter(
 	if (loop->config->limits.connections_per_source == 0 && rate_of(loop, listener)->count == 0)
 		return END_REASONS;
 	hash = load_hash_source(loop->load, client);
-	refused = admit_by_number(loop, listener, hash, ret_counted);
+	refused = admit_by_number(loop, listener, hash, ret_source);
 	if (refused == END_REASONS)
 		refused = admit_by_rate(loop, listener, client, hash);
 	if (refused == END_REASONS)
 		return refused;
 	failures_add_refusal(loop, generation_listener(loop_newest(loop), listener), client);
-	if (*ret_counted) {
-		sources_leave(load_sources_of(&loop->load->per_source), hash);
-		*ret_counted = false;
-	}
+	admission_leave(loop, *ret_source);
+	*ret_source = 0;
 	return refused;
 }
 
-bool admission_adopt(struct loop *loop, const struct addr *client)
+uint64_t admission_adopt(struct loop *loop, const struct addr *client)
 {
 	const struct sources_limit any = {.max_connections = UINT32_MAX};
+	struct sources *table = load_sources_of(&loop->load->per_source);
+	uint64_t hash = load_hash_source(loop->load, client);
 
-	return loop->config->limits.connections_per_source > 0 &&
-	       sources_enter(load_sources_of(&loop->load->per_source),
-		       load_hash_source(loop->load, client), loop_now(loop), &any) == SOURCES_OK;
+	if (loop->config->limits.connections_per_source == 0)
+		return 0;
+	return sources_enter(table, hash, loop_now(loop), &any) == SOURCES_OK ? hash : 0;
 }
 
-void admission_leave(struct loop *loop, const struct addr *client)
+void admission_leave(struct loop *loop, uint64_t source)
 {
-	sources_leave(
-		load_sources_of(&loop->load->per_source), load_hash_source(loop->load, client));
+	if (source != 0)
+		sources_leave(load_sources_of(&loop->load->per_source), source);
 }
 
 static void account_refused(
@@ -151,12 +151,11 @@ static void account_refused(
 }
 
 /* Closing with unread input sends a reset, which is the cheapest way to refuse a client. */
-void admission_refuse(
-	struct listener *l, int fd, const struct addr *client, enum end_reason reason, bool counted)
+void admission_refuse(struct listener *l, int fd, const struct addr *client, enum end_reason reason,
+	uint64_t source)
 {
 	account_refused(l, fd, client, reason);
-	if (counted)
-		admission_leave(l->loop, client);
+	admission_leave(l->loop, source);
 	stream_close(fd);
 	load_leave(l->loop->load);
 	l->loop->some_ended = true;

@@ -16,17 +16,17 @@ struct listener {
 /* Tests a client against the listener's allow and deny lists. */
 bool listener_allows(const struct loop *loop, uint16_t listener, const struct addr *client);
 
-/* Returns the reason to refuse a client, or END_REASONS to admit it. If *ret_counted is set, the
- * caller must call admission_leave() when the connection ends. */
+/* Returns the reason to refuse a client, or END_REASONS to admit it. *ret_source is the hash under
+ * which the client is counted, or 0. Pass it to admission_leave() when the connection ends. */
 enum end_reason admission_enter(
-	struct loop *loop, uint16_t listener, const struct addr *client, bool *ret_counted);
+	struct loop *loop, uint16_t listener, const struct addr *client, uint64_t *ret_source);
 
-/* Counts a client that another balancer admitted. Returns whether to call admission_leave(). */
-bool admission_adopt(struct loop *loop, const struct addr *client);
-void admission_leave(struct loop *loop, const struct addr *client);
+/* Counts a client that another balancer admitted. Returns the value for admission_leave(). */
+uint64_t admission_adopt(struct loop *loop, const struct addr *client);
+void admission_leave(struct loop *loop, uint64_t source);
 
-/* Closes, counts and logs a refused connection. `counted` comes from admission_enter(). */
+/* Closes, counts and logs a refused connection. `source` comes from admission_enter(). */
 void admission_refuse(struct listener *l, int fd, const struct addr *client, enum end_reason reason,
-	bool counted);
+	uint64_t source);
 
 #endif

@@ -185,7 +185,7 @@ bool flow_validate(struct flow *f)
 
 	if (!load_enter(loop->load, loop->config->limits.connections))
 		return false;
-	refused = admission_enter(loop, f->listener, &f->path.client, &f->counted);
+	refused = admission_enter(loop, f->listener, &f->path.client, &f->source);
 	if (refused == END_REASONS &&
 		!load_enter_server(loop->load, f->server_id, f->max_connections))
 		refused = END_SERVERS_FULL;
@@ -207,8 +207,7 @@ static void release(struct flow *f, enum end_reason reason)
 	if (f->proxy->flows->writing == f)
 		flow_flush(f->proxy);
 	flow_account_end(f, reason);
-	if (f->counted)
-		admission_leave(loop, &f->path.client);
+	admission_leave(loop, f->source);
 	if (f->state == FLOW_OPEN) {
 		balancer_release(loop, f->backend, f->server_id);
 		load_leave(loop->load);

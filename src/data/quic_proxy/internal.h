@@ -67,8 +67,8 @@ struct flow {
 	/* The client changed its connection ID during the handshake, so the ID cannot validate its
 	 * address. */
 	bool changed_cid;
-	bool retried; /* the server waits for the response to a Retry */
-	bool counted; /* admission_enter() counted the client */
+	bool retried;	 /* the server waits for the response to a Retry */
+	uint64_t source; /* from admission_enter() */
 };
 
 struct quic_flows {

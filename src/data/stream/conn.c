@@ -164,23 +164,23 @@ void conn_accept(struct streams *streams, struct listener *l, int fd, const stru
 {
 	struct loop *loop = l->loop;
 	bool proxied = snapshot_is_proxy(loop_snapshot(loop), l->conf, client);
-	bool counted = false;
+	uint64_t source = 0;
 	enum end_reason refused = END_REASONS;
 	struct conn *c;
 
 	if (!proxied)
-		refused = admission_enter(loop, l->slot, client, &counted);
+		refused = admission_enter(loop, l->slot, client, &source);
 	if (refused != END_REASONS) {
-		admission_refuse(l, fd, client, refused, counted);
+		admission_refuse(l, fd, client, refused, source);
 		return;
 	}
 	c = conn_new(streams, l->slot, l->pin, client);
 	if (!c) {
-		admission_refuse(l, fd, client, END_NO_MEMORY, counted);
+		admission_refuse(l, fd, client, END_NO_MEMORY, source);
 		return;
 	}
 	c->wants_proxy = proxied;
-	c->counts_source = counted;
+	c->source = source;
 	c->side[CLIENT].readable =
 		true; /* deferred accept usually delivers data: see LISTENER_FD_DEFER_S */
 	c->side[CLIENT].nodelay = true; /* inherited from the listening socket */
@@ -598,8 +598,7 @@ void conn_free(struct conn *c)
 	loop_stop_timer(loop, &c->timer);
 	list_del(&c->scheduled);
 	assignment_release(&c->assigned, loop);
-	if (c->counts_source)
-		admission_leave(loop, &c->client);
+	admission_leave(loop, c->source);
 	load_leave(loop->load);
 	pins_drop(&loop->pins, c->pin);
 	loop->some_ended = true;

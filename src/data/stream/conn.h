@@ -88,6 +88,7 @@ struct conn {
 	struct name_pair *names; /* SNI and ALPN; NULL: unknown */
 	struct addr client;
 	struct mono started;
+	uint64_t source;    /* from admission_enter() */
 	uint32_t active_ms; /* time of the last byte since `started`, modulo 2^32 */
 	uint32_t sequence;
 	uint32_t first_byte_us;
@@ -98,8 +99,7 @@ struct conn {
 	uint8_t step;
 	uint8_t reason; /* enum end_reason */
 	pin_t pin;
-	bool counts_source : 1; /* counted in load->per_source */
-	bool wants_proxy : 1;	/* a PROXY header comes first */
+	bool wants_proxy : 1; /* a PROXY header comes first */
 	bool opaque : 1; /* the payload is not known to be TLS: send no alert, replay nothing */
 	uint8_t socket_class : 3; /* of the server socket */
 };

@@ -69,7 +69,6 @@ static enum inspect_result apply_proxy_header(
 	struct conn *c, const struct proxyproto *header, struct inspect_refusal *ret)
 {
 	enum end_reason refused;
-	bool counted;
 
 	hello_cut(c->hello, header->consumed);
 	c->wants_proxy = false;
@@ -80,8 +79,7 @@ static enum inspect_result apply_proxy_header(
 	c->client = proxy_header_addr(&header->source);
 	c->hello->local = proxy_header_addr(&header->destination);
 	c->hello->has_local = true;
-	refused = admission_enter(c->streams->loop, c->listener, &c->client, &counted);
-	c->counts_source = counted;
+	refused = admission_enter(c->streams->loop, c->listener, &c->client, &c->source);
 	return refused == END_REASONS ? INSPECT_DONE : refuse(ret, refused, -1);
 }
 

@@ -242,7 +242,7 @@ static void count_adopted(struct conn *c, const struct mirror_session *s)
 	const struct snapshot *snapshot = loop_snapshot(loop);
 
 	load_enter(loop->load, 0);
-	c->counts_source = admission_adopt(loop, &c->client);
+	c->source = admission_adopt(loop, &c->client);
 	counter_add(&loop->counters->listeners[c->listener].opened, 1);
 	if (s->backend >= snapshot->n_backends || !snapshot->backends[s->backend].conf)
 		return;

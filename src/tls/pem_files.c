@@ -86,6 +86,7 @@ static bool keep_folder(struct listing *l, size_t entry)
 /* A site keeps its file while that is briefly missing or unreadable, as during a renewal. */
 static bool find_site_file(const struct listing *l, const char *site, char ret_path[PATH_MAX])
 {
+	const struct pem_files *earlier;
 	size_t n = strlen(site);
 	struct stat st;
 	bool found;
@@ -95,8 +96,9 @@ static bool find_site_file(const struct listing *l, const char *site, char ret_p
 	found = cert_paths_find_site_certificate(site, ret_path);
 	if (found && lstat(ret_path, &st) == 0)
 		return true;
-	for (size_t i = 0; l->previous && i < l->previous->n; i++) {
-		const char *path = l->previous->all[i].path;
+	earlier = found && l->known ? l->known : l->previous; /* a reload drops a missing file */
+	for (size_t i = 0; earlier && i < earlier->n; i++) {
+		const char *path = earlier->all[i].path;
 
 		if (strncmp(path, site, n) == 0 && path[n] == '/')
 			return snprintf(ret_path, PATH_MAX, "%s", path) < PATH_MAX;

@@ -463,6 +463,31 @@ Test(certs, weak_key_is_found_at_load)
 	EVP_PKEY_free(weak);
 }
 
+Test(certs, reload_keeps_the_certificate_of_an_unreadable_subdirectory)
+{
+	EVP_PKEY *key = ecdsa();
+	struct certs *first, *reloaded;
+	char why[CERT_WHY_MAX];
+	uid_t user = geteuid();
+
+	put("a.pem", key, "DNS:a.example");
+	cr_assert_eq(mkdir(in_folder("b"), 0700), 0);
+	put("b/tls.crt", key, "DNS:b.example");
+	first = load(NULL);
+	cr_assert(first && certs_count(first) == 2);
+	cr_assert(chmod(folder, 0755) == 0 && chmod(in_folder("a.pem"), 0644) == 0);
+	cr_assert(chmod(in_folder("b"), 0) == 0 && (user != 0 || seteuid(65534) == 0));
+	reloaded = certs_load(&conf, first, say, NULL, why);
+	cr_assert(seteuid(user) == 0 && chmod(in_folder("b"), 0700) == 0);
+	cr_assert(reloaded, "%s", said);
+	cr_expect(strstr(said, "tls.crt: Permission denied"), "%s", said);
+	cr_expect_str_eq(served(reloaded, "b.example", NULL), "b/tls.crt");
+	cr_expect(unlink(in_folder("b/tls.crt")) == 0 && rmdir(in_folder("b")) == 0);
+	certs_drop(first);
+	certs_drop(reloaded);
+	EVP_PKEY_free(key);
+}
+
 Test(certs, reload_reuses_unchanged_files_and_reports_broken_ones)
 {
 	EVP_PKEY *key = ecdsa(), *other = ecdsa();

@@ -502,7 +502,7 @@ static enum conn_step retry_unanswered(struct conn *c)
 
 static enum conn_step conn_pump(struct conn *c)
 {
-	if (c->mirror.slot)
+	if (c->mirror.slot || c->mirror.obstacle == MIRROR_BUSY)
 		mirror_on_event(c);
 	switch (tunnel_run(c)) {
 	case TUNNEL_YIELD:

@@ -18,7 +18,7 @@ void mirror_schedule(struct conn *c);
 /* Starts or continues the switch when c->mirror.due is reached. May enter STEP_MIRRORED. */
 void mirror_step(struct conn *c);
 
-/* Call during the switch, before the tunnel handles socket events. */
+/* Call during the switch and while the connection is MIRROR_BUSY, before the tunnel handles socket events. */
 void mirror_on_event(struct conn *c);
 
 /* Abandons the switch, and lets the sockets continue. */

@@ -193,7 +193,8 @@ void mirror_on_event(struct conn *c)
 {
 	if (is_closing(c))
 		give_up(c, MIRROR_HALF_CLOSED);
-	else if (c->mirror.due.us > mono_add_ms(loop_now(c->streams->loop), LOOK_MIN_MS).us)
+	else if (c->mirror.slot &&
+		 c->mirror.due.us > mono_add_ms(loop_now(c->streams->loop), LOOK_MIN_MS).us)
 		look_in(c, LOOK_MIN_MS);
 }
 

@@ -7,12 +7,13 @@ import re
 import socket
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
 
 from harness.actors import AEGISCTL, AEGISLB
-from harness.lab import wait_until
+from harness.lab import assert_within, wait_until
 from harness.labs.mirror_lab import SERVER_PORT, Bed
 from harness.metric_names import documented, exposed
 from harness.town import VIP
@@ -157,3 +158,18 @@ def test_a_paused_download_is_a_notice_until_it_continues(tmp_path):
         assert link.client.makefile("rb").read(size) == bytes(size)
         bed.wait_mirrored(link)
         assert not severities()
+
+
+def test_the_notice_about_a_silent_server_ends_when_the_client_closes(tmp_path):
+    with Bed(tmp_path, mirror='mirror = true; mirror_after = "3s";') as bed:
+        link = bed.open()
+        port = link.server.getpeername()[1]
+        bed.run("server", "nft", "-f", "-",
+                input=f"table inet t {{ chain c {{ type filter hook input priority 0; tcp sport {port} drop; }}; }}")
+        bed.first.wait_problem("does not respond", 30)
+        wait_until(bed.first.entries, 30, "another attempt")
+        wait_until(lambda: not bed.first.entries(), 10, "the pause of 4 s or more after it")
+        link.client.close()
+        closed = time.monotonic()
+        wait_until(lambda: "does not respond" not in bed.first.ask("show problems"), 30, "the end of the notice")
+        assert_within(time.monotonic() - closed, 2, "seconds with a notice about a closed connection")

@@ -12,8 +12,9 @@ enum {
 	HTTP3_STREAM_WINDOW_MAX = 8 << 20,
 	HTTP3_WINDOW = 1 << 20, /* initial flow control window of a connection */
 	HTTP3_WINDOW_MAX = 16 << 20,
-	HTTP3_RETAINED_MAX = 8 << 20,	    /* unacknowledged response buffers per connection */
-	HTTP3_ALL_RETAINED_MAX = 256 << 20, /* the same limit per worker */
+	HTTP3_RETAINED_MAX = 8 << 20,	     /* unacknowledged response buffers per connection */
+	HTTP3_ALL_RETAINED_MAX = 256 << 20,  /* the same limit per worker */
+	HTTP3_RETAINED_RESERVED = 128 << 10, /* per connection, even if memory is short */
 	/* Handshake limits per worker. Above either limit on unvalidated addresses, a client must
 	 * first answer a Retry packet. */
 	HTTP3_UNVALIDATED_MAX = 64,

@@ -75,8 +75,16 @@ void http3_stream_acked(struct mux_stream *base, uint64_t n)
  * one buffer, whose acknowledgement wakes the stream. */
 static bool has_room(const struct http3 *h3, const struct http3_stream *s)
 {
-	return !s->unacked || (!s->unsent && h3->retained < HTTP3_RETAINED_MAX &&
-				      h3->server->retained < HTTP3_ALL_RETAINED_MAX);
+	const struct loop *loop = h3->conn.loop;
+	uint64_t all = h3->server->retained;
+
+	if (!s->unacked)
+		return true;
+	if (s->unsent || h3->retained >= HTTP3_RETAINED_MAX || all >= HTTP3_ALL_RETAINED_MAX)
+		return false;
+	return h3->retained < HTTP3_RETAINED_RESERVED ||
+	       (!loop->memory.is_tight &&
+		       all < memory_watch_window_share(&loop->memory, loop->config->workers));
 }
 
 /* By default, responses of equal urgency go one after the other (RFC 9218 10), so a download would hold back all

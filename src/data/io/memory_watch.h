@@ -36,6 +36,12 @@ static inline uint64_t memory_watch_step(const struct memory_watch *m)
 	return m->limit / 128;
 }
 
+/* Returns the bytes that a worker may use to keep long paths full, for each of HTTP/2 and HTTP/3. */
+static inline uint64_t memory_watch_window_share(const struct memory_watch *m, unsigned workers)
+{
+	return m->limit / 4 / workers;
+}
+
 /* Charges for work. Ends no connection. */
 static inline void memory_watch_charge(struct memory_watch *m, struct loop *loop, uint64_t bytes)
 {

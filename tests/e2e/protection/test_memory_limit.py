@@ -17,12 +17,14 @@ import h2.events
 import pytest
 
 from harness import actors, lab, wire
-from harness.labs import h3_lab
+from harness.labs import h3_lab, quic_lab
 from harness.labs.endpoints import HOST, loopback_namespace
 from harness.peers import swarm
 from harness.peers.threaded_server import ThreadedServer
+from harness.peers.udp_delay import UdpDelay
 
 MIB = 1 << 20
+LARGE = bytes(6 * MIB)
 needs_real_memory = pytest.mark.skipif(lab.SANITIZED, reason="the sanitizer's own memory exceeds the limit")
 CONFIG = """
 node = "lb"; workers = {workers}; state_dir = "{folder}/state";
@@ -55,6 +57,9 @@ class OtherSite(http.server.BaseHTTPRequestHandler):
             self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: echo\r\n\r\n")
             while data := self.rfile.read1():
                 self.wfile.write(data)
+            return
+        if self.path == "/large":
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(LARGE) + LARGE)
             return
         self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n")
         if self.path == "/events":
@@ -341,3 +346,21 @@ def test_unfinished_quic_handshakes_do_not_block_other_clients(node):
     with node.swarm("h3", "handshakes") as clients:
         assert clients.add(2400) == 2400
         assert node.visit() == []
+
+
+@needs_real_memory
+@quic_lab.needs_client
+def test_distant_http3_downloads_slow_down_and_are_not_ended(node, tmp_path):
+    if not node.programs:
+        pytest.skip("built without HTTP/3: sh contrib/packages http3")
+    node.start("32M", workers=1)
+    clients = []
+    for folder in (tmp_path / f"client-{n}" for n in range(12)):
+        folder.mkdir()
+        node.others.append(relay := UdpDelay(("127.0.0.1", 8443), 0.4))
+        clients.append(subprocess.Popen(
+            [*quic_lab.with_hosts(folder, "127.0.0.1", HOST), "gtlsclient", "--quiet", "--exit-on-all-streams-close",
+             f"--download={folder}", HOST, str(relay.port), f"https://{HOST}/large"], stdin=subprocess.DEVNULL))
+    for client in clients:
+        client.wait(180)
+    assert [file.stat().st_size for file in tmp_path.glob("client-*/large")] == [len(LARGE)] * len(clients)

@@ -7,7 +7,6 @@ enum {
 	DISTANT_US = 5000,
 	LONG_BYTES = 256 << 10,
 	IDLE_MS = 2000,
-	MEMORY_SHARE = 4, /* windows may take 1/4 of limits.memory */
 	/* A step takes at most 1/4 of the rest, so that later streams can grow too. */
 	STEP_SHARE = 4,
 	/* A distant stream may grow by this much even if others have used up the budget. */
@@ -23,11 +22,6 @@ void http2_growth_measure(struct http2_growth *g, struct mono now)
 static bool is_distant(const struct http2_growth *g)
 {
 	return g->round_trip_us >= DISTANT_US;
-}
-
-bool http2_growth_is_crowded(const struct http2_growth *g, struct loop *loop)
-{
-	return g->counted > 0 && is_distant(g) && !mono_reached(loop_now(loop), g->busy_until);
 }
 
 /* --- lending --- */
@@ -80,13 +74,24 @@ void http2_growth_release(struct http2_stream_growth *s, struct loop *loop)
 	s->session->grown -= s->grown;
 }
 
+bool http2_growth_is_crowded(const struct http2_growth *g, struct loop *loop)
+{
+	if (g->counted == 0 || !is_distant(g))
+		return false;
+	if (!mono_reached(loop_now(loop), g->busy_until))
+		return true;
+	borrow_from_idle(loop);
+	return g->counted > HTTP2_GROWN_MAX / 2;
+}
+
 /* --- growing --- */
 
 static uint32_t largest_step(const struct http2_growth *g, const struct http2_stream_growth *s,
 	const struct loop *loop, uint32_t most)
 {
 	const struct memory_watch *m = &loop->memory;
-	uint64_t budget = MIN(m->limit / MEMORY_SHARE / loop->config->workers, HTTP2_ALL_GROWN_MAX);
+	uint64_t budget =
+		MIN(memory_watch_window_share(m, loop->config->workers), HTTP2_ALL_GROWN_MAX);
 	uint64_t step = 0;
 
 	if (m->is_tight)

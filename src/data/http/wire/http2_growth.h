@@ -44,7 +44,8 @@ struct http2_growth {
 /* Call when the peer acknowledges the SETTINGS. Unlike TCP's estimate, this round trip includes any relay. */
 void http2_growth_measure(struct http2_growth *g, struct mono now);
 
-/* Tests whether a distant peer may have queued much data of one stream, which a new stream would wait behind. */
+/* Tests whether a distant peer may have queued much data of one stream, which a new stream would wait behind, or
+ * whether stalled streams leave it little room to grow. */
 bool http2_growth_is_crowded(const struct http2_growth *g, struct loop *loop);
 
 /* Counts the stream's growth again. */

@@ -86,6 +86,7 @@ Test(http2_growth, a_stalled_stream_keeps_its_share)
 	run(&stalled);
 	http2_growth_receive(&stalled.stream, &loop, stalled.stream.grown);
 	loop.now = mono_add_ms(loop.now, 3000);
+	cr_assert(http2_growth_is_crowded(&stalled.connection, &loop));
 	run(&other);
 	cr_assert_lt(other.stream.grown, 4 * MIB);
 	release(&stalled);

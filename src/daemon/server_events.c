@@ -30,6 +30,13 @@ static void on_server_added(void *arg, struct server *s)
 	shared_health_added(all->shared_health, s);
 }
 
+static void on_all_servers_added(void *arg)
+{
+	const struct subsystems *all = arg;
+
+	shared_health_all_added(all->shared_health);
+}
+
 static void on_server_removed(void *arg, struct server *s)
 {
 	const struct subsystems *all = arg;
@@ -96,6 +103,7 @@ static bool watch_servers(struct subsystems *all)
 		.deleted = on_server_deleted,
 		.added = on_server_added,
 		.removed = on_server_removed,
+		.all_added = on_all_servers_added,
 		.close = on_server_close,
 		.recheck = on_server_recheck,
 		.state = on_server_state,

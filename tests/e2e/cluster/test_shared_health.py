@@ -195,6 +195,17 @@ def test_unequal_configurations_agree_on_the_servers_they_share(town):
     assert list(views(second, "other")) == ["lb-02"]
 
 
+def test_servers_that_a_reload_adds_get_the_results_that_arrived_before(town):
+    first, second = town.nodes["lb-01"], town.nodes["lb-02"]
+    one, two = (f'{{ name = "aegis-0{n}"; address = "10.10.10.{102 + n}:443"; }}' for n in (1, 2))
+    first.start()
+    second.start(servers=two)
+    wait_until(lambda: "lb-01" in views(second, "aegis-02"), what="the peer's results")
+    second.write(servers=f"{one}, {two}")
+    second.ask("reload")
+    assert "lb-01" in views(second, "aegis-01")
+
+
 def test_a_node_that_is_stopped_counts_for_nothing(town):
     first, second, third = town.start()
     wait_all_up(town)

@@ -357,15 +357,23 @@ static struct shared_server shared_server_of(const struct server *s)
 		.key = health_key(s->backend->conf->name, s->name), .added_at = mono_now()};
 }
 
-/* Applies peer results that arrived before the server was added. */
 void shared_health_added(struct shared_health *h, struct server *s)
 {
 	h->servers[s->id] = shared_server_of(s);
 	for (size_t i = 0; i < h->n_peers; i++)
 		h->peers[i].seen[s->id] = (struct seen){0};
+	h->has_new_servers = true;
+	publish_server(h, s->id);
+}
+
+/* Applies peer results that arrived before the servers were added. */
+void shared_health_all_added(struct shared_health *h)
+{
+	if (!h->has_new_servers)
+		return;
+	h->has_new_servers = false;
 	for (size_t i = 0; i < h->n_peers; i++)
 		reapply_pages(h, &h->peers[i]);
-	publish_server(h, s->id);
 }
 
 void shared_health_removed(struct shared_health *h, struct server *s)

@@ -30,8 +30,9 @@ struct shared_health *shared_health_new(const struct shared_health_deps *deps);
 /* Accepts NULL. */
 void shared_health_free(struct shared_health *h);
 
-/* Handle the added, removed and observed hooks of the server table. */
+/* Handle the added, all_added, removed and observed hooks of the server table. */
 void shared_health_added(struct shared_health *h, struct server *s);
+void shared_health_all_added(struct shared_health *h);
 void shared_health_removed(struct shared_health *h, struct server *s);
 void shared_health_observed(struct shared_health *h, struct server *s);
 

@@ -47,6 +47,7 @@ struct shared_health {
 	uint32_t readings;   /* counts the pages read from peers */
 	uint32_t last_found; /* the id that the last search by key found */
 	bool is_body_stale, logged_too_many;
+	bool has_new_servers; /* the peers' pages must be applied again */
 };
 
 bool shared_health_is_fresh(const struct shared_health *h, const struct peer *p);

@@ -253,5 +253,6 @@ void servers_commit(struct servers *s, struct generation *g, struct servers_next
 	next->backends = before;
 	for (size_t i = 0; i < next->n_added; i++)
 		servers_attach(s, next->added[i], origin_of(next->added[i]->backend));
+	servers_finish_adding(s);
 	next_free(next);
 }

@@ -49,6 +49,7 @@ static void restart_checks(struct servers *s, struct server *srv)
 		s->hooks.removed(s->hooks.arg, srv);
 	if (s->hooks.added)
 		s->hooks.added(s->hooks.arg, srv);
+	servers_finish_adding(s);
 }
 
 /* Keeps the old name if out of memory. */
@@ -154,6 +155,7 @@ static struct server *add_server(struct servers *s, struct backend *b,
 	}
 	server_set_initial(srv, conf);
 	servers_attach(s, srv, by);
+	servers_finish_adding(s);
 	servers_reset_health(s, srv);
 	return srv;
 }
@@ -257,6 +259,7 @@ static void add_member(struct servers *s, struct backend *b, const struct config
 	srv->member = true;
 	servers_reset_health(s, srv);
 	servers_attach(s, srv, by_cluster);
+	servers_finish_adding(s);
 }
 
 void servers_set_absent(struct servers *s, struct server *srv, bool is_absent)

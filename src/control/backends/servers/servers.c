@@ -526,6 +526,12 @@ void servers_set_max_connections(
 
 /* --- membership --- */
 
+void servers_finish_adding(struct servers *s)
+{
+	if (s->hooks.all_added)
+		s->hooks.all_added(s->hooks.arg);
+}
+
 void servers_attach(struct servers *s, struct server *srv, const char *why)
 {
 	char text[ADDR_TEXT_MAX];
@@ -577,6 +583,7 @@ enum servers_error servers_add(struct servers *s, struct backend *b,
 		b->conf->name, srv->name, addr_format(&srv->addr, text), why);
 	if (s->hooks.added)
 		s->hooks.added(s->hooks.arg, srv);
+	servers_finish_adding(s);
 	*ret = srv;
 	return SERVERS_OK;
 }

@@ -139,6 +139,8 @@ struct servers_hooks {
 	/* A server was added or is about to be freed, or its checks were switched on or off. */
 	void (*added)(void *arg, struct server *s);
 	void (*removed)(void *arg, struct server *s);
+	/* Follows each `added`. A reload calls it only once, even if it adds no server. */
+	void (*all_added)(void *arg);
 	/* A server was added or removed. */
 	void (*created)(void *arg, const struct server *s);
 	void (*deleted)(void *arg, const struct server *s);

@@ -73,6 +73,9 @@ void server_table_tick(struct servers *s);
 
 /* Attach or remove a server, with the log line and the hooks. */
 void servers_attach(struct servers *s, struct server *srv, const char *why);
+
+/* Calls the all_added hook. Call it after attaching one or more servers. */
+void servers_finish_adding(struct servers *s);
 void servers_remove(
 	struct servers *s, struct server *srv, enum config_on_gone on_removed, const char *why);
 

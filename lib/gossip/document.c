@@ -251,6 +251,45 @@ static void start_transfer(struct document *d, struct replica *r, const uint8_t 
 		request(d, r);
 }
 
+/* Makes `b` the origin's current body, and takes over its bytes. */
+static void deliver_body(struct document *d, struct replica *r, struct blob b)
+{
+	struct blob old = r->body;
+
+	r->body = b;
+	r->status.is_current = true;
+	d->type->changed(d->arg, r->origin, d->type->n_records, span_of(b.bytes, b.size));
+	blob_clear(&old);
+}
+
+static const struct blob *find_body(const struct document *d, const uint8_t *hash)
+{
+	list_for_each (it, &d->replicas)
+		if (hash_eq(container_of(it, struct replica, node)->body.hash, hash))
+			return &container_of(it, struct replica, node)->body;
+	return hash_eq(d->body.hash, hash) ? &d->body : NULL;
+}
+
+/* Ends the transfer of a body if this node holds an equal one. Returns whether it did. */
+static bool copy_known_body(struct document *d, struct replica *r)
+{
+	const struct blob *known;
+	struct blob b;
+
+	if (!d->type->copies_bodies || r->status.is_current ||
+		!(known = find_body(d, r->incoming.hash)))
+		return false;
+	b = *known;
+	b.bytes = malloc(b.size);
+	if (!b.bytes)
+		return false;
+	memcpy(b.bytes, known->bytes, b.size);
+	blob_clear(&r->incoming);
+	r->status.progressed = d->t.now;
+	deliver_body(d, r, b);
+	return true;
+}
+
 /* Delivers a complete blob. If its hash is wrong, the next tick requests it again. */
 static void finish_transfer(struct document *d, struct replica *r)
 {
@@ -265,12 +304,7 @@ static void finish_transfer(struct document *d, struct replica *r)
 	} else if (r->status.is_current) {
 		d->type->fetched(d->arg, r->origin, value);
 	} else {
-		struct blob old = r->body;
-
-		r->body = b;
-		b = old;
-		r->status.is_current = true;
-		d->type->changed(d->arg, r->origin, d->type->n_records, value);
+		return deliver_body(d, r, b);
 	}
 	blob_clear(&b);
 }
@@ -286,6 +320,8 @@ static void on_data(struct document *d, struct replica *r, const struct transfer
 		return;
 	if (m->total > DOCUMENT_BLOB_MAX || at % CHUNK != 0 || at >= m->total ||
 		m->data.n != chunk_bytes(at, m->total))
+		return;
+	if (copy_known_body(d, r))
 		return;
 	if (!b->bytes && !(b->bytes = malloc(m->total)))
 		return;

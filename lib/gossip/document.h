@@ -26,6 +26,9 @@ struct document_type {
 	uint16_t body_key;	       /* announces the body, page n_records; 0: no body */
 	uint8_t message;	       /* the message kind that carries blobs */
 	bool is_secret;		       /* blobs are exchanged only under document_set_keys() */
+	/* Nodes often have equal bodies, so a known one is copied instead of fetched. The origin then
+	 * need not know the content, which is why a secret document must not set this. */
+	bool copies_bodies;
 	/* Another node's page changed. An empty value means that it is gone. */
 	void (*changed)(void *arg, uint64_t origin, unsigned page, struct span value);
 	/* Another node's announcement changed. */

@@ -370,6 +370,7 @@ struct announcements *announcements_new(const struct announcements_deps *deps)
 		.member = on_member, .forgotten = on_forgotten, .record = on_record};
 	static const struct document_type type = {.body_key = CLUSTER_RECORD_SERVICES,
 		.message = CLUSTER_MESSAGE_SERVICES,
+		.copies_bodies = true,
 		.changed = on_page};
 	struct announcements *s = calloc(1, sizeof(*s));
 

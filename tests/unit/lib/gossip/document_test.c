@@ -11,7 +11,7 @@ enum { HEARTBEAT_MS = 50, FIRST_KEY = 16, BODY = 2, BODY_KEY = 256, KIND = 24, C
 
 struct node {
 	struct document *d; /* NULL: the test speaks for this node */
-	unsigned changes, attachments;
+	unsigned changes, attachments, messages;
 	struct span last_page; /* only its size stays valid */
 	uint8_t message[GOSSIP_MESSAGE_MAX];
 	size_t message_size;
@@ -64,9 +64,11 @@ static void on_fetched(void *arg, uint64_t origin, struct span value)
 }
 
 static const struct document_type public = {
-	FIRST_KEY, BODY, BODY_KEY, KIND, false, on_changed, NULL, on_find, on_fetched};
+	FIRST_KEY, BODY, BODY_KEY, KIND, false, false, on_changed, NULL, on_find, on_fetched};
 static const struct document_type secret = {
-	FIRST_KEY, BODY, BODY_KEY, KIND, true, on_changed, NULL, on_find, on_fetched};
+	FIRST_KEY, BODY, BODY_KEY, KIND, true, false, on_changed, NULL, on_find, on_fetched};
+static const struct document_type copying = {
+	FIRST_KEY, BODY, BODY_KEY, KIND, false, true, on_changed, NULL, on_find, on_fetched};
 
 static void flush(void *arg)
 {
@@ -76,6 +78,7 @@ static void flush(void *arg)
 static void on_event(void *arg, int i, const struct gossip_event *e)
 {
 	(void)arg;
+	nodes[i].messages += e->event == GOSSIP_EVENT_MESSAGE;
 	if (nodes[i].d) {
 		document_on_event(nodes[i].d, net_time(net, i), e);
 	} else if (e->event == GOSSIP_EVENT_MESSAGE && e->kind == KIND && e->value.n > 0) {
@@ -202,6 +205,22 @@ Test(document, old_body_stays_while_the_origin_is_unreachable)
 	net_cut(net, 0, 1, false);
 	run(1000);
 	cr_expect(status(1, 0)->is_current && has(1, 0, BODY, text(1, 1000)));
+}
+
+Test(document, known_body_is_copied_after_one_request)
+{
+	start(3, 3, &copying, 1);
+	document_publish(nodes[0].d, BODY, text(0, 50000));
+	run(1000);
+	nodes[1].messages = 0;
+	document_publish(nodes[1].d, BODY, text(0, 50000));
+	run(1000);
+	cr_expect_eq(nodes[1].messages, 2);
+	cr_expect(status(0, 1)->is_current && has(0, 1, BODY, text(0, 50000)));
+	cr_expect_eq(nodes[2].changes, 2);
+	document_publish(nodes[0].d, BODY, text(1, 50000));
+	run(1000);
+	cr_expect(has(2, 0, BODY, text(1, 50000)) && has(2, 1, BODY, text(0, 50000)));
 }
 
 Test(document, attachment_arrives_once_and_only_on_request)

@@ -74,6 +74,30 @@ unsigned directory_add(struct directory *d, const struct announced_listener *l)
 	return d->n_tags++;
 }
 
+static void copy_bit(uint64_t *set, unsigned from, unsigned to)
+{
+	*set |= (*set >> from & 1) << to;
+}
+
+unsigned directory_add_equal(
+	struct directory *d, const struct announced_listener *l, unsigned equal)
+{
+	unsigned tag = directory_add(
+		d, &(struct announced_listener){.flags = l->flags, .hosts = span_str("")});
+
+	if (tag == 0)
+		return 0;
+	for (size_t i = SHARED_CURSORS; i < d->n_entries; i++) {
+		copy_bit(&d->entries[i].listed, equal, tag);
+		copy_bit(&d->entries[i].some_usable, equal, tag);
+		copy_bit(&d->entries[i].all_usable, equal, tag);
+	}
+	for (struct directory_restricted *r = d->restricted; r; r = r->next)
+		for (size_t i = 0; i < sizeof(r->with) / sizeof(r->with[0]); i++)
+			copy_bit(&r->with[i], equal, tag);
+	return tag;
+}
+
 static uint64_t best_of(const struct directory_entry *e, uint64_t among)
 {
 	return among & (e->all_usable & among ? e->all_usable : e->some_usable);

@@ -43,6 +43,10 @@ struct directory *directory_new(struct arena *a, size_t n_hosts);
 /* Adds a listener's hosts. Returns its tag, or 0 if all tags are taken. */
 unsigned directory_add(struct directory *d, const struct announced_listener *l);
 
+/* Like directory_add(), but faster, for a listener with the same hosts as the one with tag `equal`. */
+unsigned directory_add_equal(
+	struct directory *d, const struct announced_listener *l, unsigned equal);
+
 /* Completes the table. `seed` varies the first round-robin positions between tables. */
 void directory_finish(struct directory *d, uint64_t seed);
 

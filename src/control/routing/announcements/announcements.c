@@ -67,9 +67,13 @@ enum announcements_lookup announcements_find_listener(const struct announcements
 struct source {
 	struct cluster_member member;
 	struct span addresses, announcement;
-	long n_hosts;
 	struct source *next;
 };
+
+static bool has_expired(const struct cluster_member *m)
+{
+	return !cluster_is_live(m) && log_wall_us() - m->since_wall_us >= EXPIRY_S * 1000000;
+}
 
 void announcements_save(const struct announcements *s, struct textbuf *out)
 {
@@ -80,7 +84,7 @@ void announcements_save(const struct announcements *s, struct textbuf *out)
 		uint8_t head[32 + CLUSTER_VALUE_MAX];
 		struct wire_writer w = wire_write(head + 16, sizeof(head) - 16);
 
-		if (!cluster_is_live(m) && log_wall_us() - m->since_wall_us >= EXPIRY_S * 1000000)
+		if (has_expired(m))
 			continue;
 		addr_to_ipv6(&m->addr, head);
 		wire_put_u64(&w, m->id);
@@ -93,28 +97,86 @@ void announcements_save(const struct announcements *s, struct textbuf *out)
 	}
 }
 
-/* Skips members without a valid announcement. */
-static bool next_source(const struct announcements *s, struct wire_reader *r, struct source *ret)
+static bool next_saved(const struct announcements *s, struct wire_reader *r, struct source *ret)
 {
-	for (ret->n_hosts = -1; ret->n_hosts < 0 && !r->failed && wire_left(r) >= 16;) {
-		ret->member.addr = addr_from_ipv6(wire_bytes(r, 16).p, 0);
-		ret->member.id = wire_u64(r);
-		ret->member.self = ret->member.id == cluster_self(s->deps.cluster);
-		ret->member.state = wire_u8(r);
-		ret->addresses = wire_bytes(r, wire_u16(r));
-		ret->announcement = wire_bytes(r, wire_u32(r));
-		ret->n_hosts = announcement_count_hosts(ret->announcement);
-	}
-	return ret->n_hosts >= 0;
+	if (r->failed || wire_left(r) < 16)
+		return false;
+	ret->member.addr = addr_from_ipv6(wire_bytes(r, 16).p, 0);
+	ret->member.id = wire_u64(r);
+	ret->member.self = ret->member.id == cluster_self(s->deps.cluster);
+	ret->member.state = wire_u8(r);
+	ret->addresses = wire_bytes(r, wire_u16(r));
+	ret->announcement = wire_bytes(r, wire_u32(r));
+	return !r->failed;
 }
 
 struct build {
 	struct announcements *announcements;
-	struct span sources;
+	const struct span *saved; /* by announcements_save(); NULL: use the current members */
+	struct source *sources;
+	size_t n_hosts;			   /* of the distinct announcements */
+	size_t n_bytes;			   /* of all announcements */
+	struct span hosts[DIRECTORY_TAGS]; /* by tag */
 	struct arena *arena;
 	struct snapshot_directory *result;
 	bool will_expire; /* it includes a member that is not live */
 };
+
+/* Appends a source, unless its announcement is invalid. */
+static void add_source(struct build *b, const struct source *from)
+{
+	struct source **last = &b->sources;
+	bool is_known = false;
+	long n_hosts;
+
+	for (; *last; last = &(*last)->next)
+		is_known = is_known || span_eq((*last)->announcement, from->announcement);
+	n_hosts = is_known ? 0 : announcement_count_hosts(from->announcement);
+	b->n_bytes += from->announcement.n;
+	if (n_hosts < 0)
+		return;
+	b->n_hosts += (size_t)n_hosts;
+	b->will_expire |= !cluster_is_live(&from->member);
+	*last = arena_alloc(b->arena, sizeof(*from));
+	**last = *from;
+}
+
+static void add_saved_sources(struct build *b)
+{
+	struct source from = {0};
+
+	for (struct wire_reader r = wire_read(*b->saved); next_saved(b->announcements, &r, &from);)
+		add_source(b, &from);
+}
+
+static void add_current_sources(struct build *b)
+{
+	struct cluster *cl = b->announcements->deps.cluster;
+
+	for (size_t i = 0; i < cluster_members(cl); i++) {
+		const struct cluster_member *m = cluster_member_at(cl, i);
+		struct source from = {.member = *m,
+			.addresses = cluster_record(cl, m->id, CLUSTER_RECORD_ADDRESSES),
+			.announcement = announcements_of(b->announcements, m)};
+
+		from.member.addr.scope = from.member.addr.port = 0; /* as in a saved source */
+		if (!has_expired(m))
+			add_source(b, &from);
+	}
+}
+
+/* Returns the listener's tag, or 0. Nodes often announce equal hosts, which are indexed only once. */
+static unsigned add_hosts(struct build *b, const struct announced_listener *l)
+{
+	unsigned tag;
+
+	for (tag = 1; l->hosts.n > 0 && tag < DIRECTORY_TAGS; tag++)
+		if (span_eq(b->hosts[tag], l->hosts))
+			return directory_add_equal(b->result->hosts, l, tag);
+	tag = directory_add(b->result->hosts, l);
+	b->hosts[tag] = l->hosts;
+	return tag;
+}
 
 static void add_address(struct snapshot_directory *d, struct addr a, uint16_t port, unsigned tag)
 {
@@ -150,7 +212,7 @@ static void add_member(struct build *b, const struct source *from)
 		if (announcements_terminates(&l)) {
 			l.hosts = protected_filter(
 				b->announcements->protected, b->arena, m ? m->name : "?", &l);
-			tag = directory_add(b->result->hosts, &l);
+			tag = add_hosts(b, &l);
 		}
 		b->announcements->lacks_tags |= announcements_terminates(&l) && tag == 0;
 		b->result->nodes[tag] = m ? arena_strdup(b->arena, m->name) : "?";
@@ -179,33 +241,27 @@ static const struct forwarding *build_forwarding(const struct build *b, const st
 static void build(void *arg)
 {
 	struct build *b = arg;
-	struct source from = {0}, *first = NULL, **last = &first;
-	size_t n_hosts = 0;
 
-	for (struct wire_reader r = wire_read(b->sources);
-		next_source(b->announcements, &r, &from);) {
-		b->will_expire |= !cluster_is_live(&from.member);
-		n_hosts += (size_t)from.n_hosts;
-		*last = arena_alloc(b->arena, sizeof(from));
-		**last = from;
-		last = &(*last)->next;
-	}
+	if (b->saved)
+		add_saved_sources(b);
+	else
+		add_current_sources(b);
 	b->result = arena_alloc(b->arena, sizeof(*b->result));
 	b->result->users = 1;
 	b->result->arena = b->arena;
-	b->result->hosts = directory_new(b->arena, n_hosts);
+	b->result->hosts = directory_new(b->arena, b->n_hosts);
 	b->announcements->lacks_tags = false;
-	for (const struct source *each = first; each; each = each->next)
+	for (const struct source *each = b->sources; each; each = each->next)
 		add_member(b, each);
 	directory_finish(b->result->hosts, mono_now().us);
-	b->result->forwarding = build_forwarding(b, first);
+	b->result->forwarding = build_forwarding(b, b->sources);
 	b->result->claims = protected_copy(b->announcements->protected, b->arena);
 }
 
 /* Returns the pause in milliseconds. Leaves the directory stale if it must be built again later. */
-static uint64_t publish_directory(struct announcements *s, struct span sources)
+static uint64_t publish_directory(struct announcements *s, const struct span *saved)
 {
-	struct build b = {.announcements = s, .sources = sources, .arena = arena_try_new()};
+	struct build b = {.announcements = s, .saved = saved, .arena = arena_try_new()};
 
 	if (!b.arena || !arena_try(b.arena, build, &b)) {
 		arena_free(b.arena);
@@ -214,18 +270,18 @@ static uint64_t publish_directory(struct announcements *s, struct span sources)
 	s->is_stale = b.will_expire;
 	s->generation = s->deps.process->generation->number;
 	servers_set_directory(s->deps.servers, b.result);
-	return sources.n / READ_BYTES_PER_MS;
+	return b.n_bytes / READ_BYTES_PER_MS;
 }
 
 void announcements_restore(struct announcements *s, struct span saved)
 {
 	struct source from;
 
-	for (struct wire_reader r = wire_read(saved); next_source(s, &r, &from);)
-		if (!from.member.self)
+	for (struct wire_reader r = wire_read(saved); next_saved(s, &r, &from);)
+		if (!from.member.self && announcement_count_hosts(from.announcement) >= 0)
 			document_restore(s->document, from.member.id, from.announcement);
 	protected_update(s->protected);
-	publish_directory(s, saved);
+	publish_directory(s, &saved);
 }
 
 /* --- updates --- */
@@ -265,7 +321,6 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	bool has_new_claims = protected_update(s->protected); /* the announcement depends on them */
 	uint64_t pause_ms = PAUSE_MS + announce(s);
 	bool has_changed = s->has_changed;
-	struct textbuf sources = {0};
 
 	(void)fd;
 	(void)what;
@@ -273,11 +328,8 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	has_new_claims |= protected_update(s->protected);
 	s->is_stale |= has_changed || has_new_claims ||
 		       s->generation != s->deps.process->generation->number;
-	if (s->is_stale && cluster_enabled(s->deps.cluster))
-		announcements_save(s, &sources);
-	if (sources.len > 0 && !sources.failed)
-		pause_ms += publish_directory(s, span_of(sources.buf, sources.len));
-	textbuf_release(&sources);
+	if (s->is_stale && cluster_enabled(s->deps.cluster) && cluster_members(s->deps.cluster) > 0)
+		pause_ms += publish_directory(s, NULL);
 	differences_update(&s->differences, s, qsbr_read(s->deps.snapshots), has_changed);
 	s->not_before = mono_add_ms(mono_now(), pause_ms);
 	evtimer_del(s->timer); /* the directory's own snapshot needs no update */
@@ -372,6 +424,7 @@ struct announcements *announcements_new(const struct announcements_deps *deps)
 		.message = CLUSTER_MESSAGE_SERVICES,
 		.copies_bodies = true,
 		.changed = on_page};
+	const struct span none = span_str("");
 	struct announcements *s = calloc(1, sizeof(*s));
 
 	if (!s)
@@ -386,7 +439,7 @@ struct announcements *announcements_new(const struct announcements_deps *deps)
 		return NULL;
 	}
 	if (protected_claims(s->protected)) /* saved claims must hold from the first request on */
-		publish_directory(s, span_str(""));
+		publish_directory(s, &none);
 	cluster_subscribe(deps->cluster, &hooks, s);
 	announcements_refresh(s);
 	return s;

@@ -277,7 +277,7 @@ struct span protected_filter(const struct protected_hosts *p, struct arena *a, c
 	struct announced_host h;
 	struct wire_writer w;
 
-	while (!from.table && announcement_next_host(&r, &h))
+	while (p->claims && !from.table && announcement_next_host(&r, &h))
 		if (names_container(&h) && claims_cover(p->claims, span_str(h.pattern)))
 			from.table = table_of(a, l);
 	if (!from.table)

@@ -98,10 +98,25 @@ Test(directory, marks_listeners_that_lack_a_host)
 	cr_assert_eq(d->incomplete & d->tags, B);
 }
 
+Test(directory, an_equal_listener_gets_the_same_hosts_and_restrictions)
+{
+	add("x.a.org", DOWN, "*.a.org", UP | ANNOUNCED_AUTH);
+	add("b.org", UP, NULL, 0);
+	cr_assert_eq(
+		directory_add_equal(d, &(struct announced_listener){.flags = ANNOUNCED_ACME}, 1),
+		3);
+	cr_assert_eq(find("x.a.org", A | B | C), 0);
+	cr_assert_eq(find("y.a.org", A | B | C), A | C);
+	cr_assert_eq(find("b.org", A | B | C), B);
+	cr_assert_eq(d->restricted->with[0], A | C);
+	cr_assert_eq(d->acme, C);
+}
+
 Test(directory, runs_out_of_tags)
 {
 	for (unsigned tag = 1; tag < DIRECTORY_TAGS; tag++)
 		cr_assert_eq(add("a.org", UP, NULL, 0), tag);
 	cr_assert_eq(add("a.org", UP, NULL, 0), 0);
+	cr_assert_eq(directory_add_equal(d, &(struct announced_listener){0}, 1), 0);
 	cr_assert_eq(find("a.org", UINT64_MAX), ~(uint64_t)DIRECTORY_UNANNOUNCED);
 }

@@ -1,6 +1,7 @@
 #include "runtime/forwarding/table.h"
 
 #include "config/protection/table.h"
+#include "config/reader/index.h"
 #include "runtime/forwarding/internal.h"
 
 enum { IP_BYTES = 16, KEY_ID_BYTES = 8, SERVER_BYTES = ANNOUNCED_BIND_BYTES + 1, ROUTE_BYTES = 6 };
@@ -8,6 +9,7 @@ enum { IP_BYTES = 16, KEY_ID_BYTES = 8, SERVER_BYTES = ANNOUNCED_BIND_BYTES + 1,
 struct builder {
 	struct arena *arena;
 	struct forwarding *table;
+	struct config_index routes; /* encoded routes -> the first listener that has them */
 };
 
 const struct forwarding_node *forwarding_node(const struct forwarding *f, uint64_t id)
@@ -83,6 +85,19 @@ static const struct forwarding_key *common_key(const struct forwarding_keys *own
 	return NULL;
 }
 
+/* Returns the table for the next listener. Listeners with equal routes share one. */
+static const struct route_table *read_route_table(struct builder *b, struct span encoded)
+{
+	const struct forwarding *f = b->table;
+	size_t first;
+
+	if (encoded.n == 0)
+		return NULL;
+	first = config_index_add(&b->routes, 0, encoded, f->n_listeners);
+	return first < f->n_listeners ? f->listeners[first].routes
+				      : route_table_new(b->arena, encoded);
+}
+
 static void add_listener(
 	struct builder *b, struct forwarding_node *node, const struct announced_listener *l)
 {
@@ -99,11 +114,12 @@ static void add_listener(
 	node->key = common_key(&f->keys, ids);
 	node->vips = vips;
 	f->has_peers |= !node->is_self;
-	f->listeners[f->n_listeners++] = (struct forwarding_listener){.node = node,
+	f->listeners[f->n_listeners] = (struct forwarding_listener){.node = node,
 		.name = arena_strdup(b->arena, l->name),
 		.has_tls = l->flags & ANNOUNCED_TLS,
 		.binds = read_addrs(b->arena, l->binds, ANNOUNCED_BIND_BYTES),
-		.routes = route_table_new(b->arena, announcement_part(l, ANNOUNCED_PART_ROUTES))};
+		.routes = read_route_table(b, announcement_part(l, ANNOUNCED_PART_ROUTES))};
+	f->n_listeners++;
 }
 
 static void add_node(struct builder *b, const struct forwarding_member *m)
@@ -257,7 +273,7 @@ const struct forwarding *forwarding_new(struct arena *a, const struct forwarding
 	size_t n, const struct forwarding_keys *keys, const struct generation *g)
 {
 	struct forwarding *f = arena_alloc(a, sizeof(*f));
-	struct builder b = {a, f};
+	struct builder b = {a, f, {.arena = a}};
 	struct announced_listener l;
 
 	n = n < FORWARDING_NODES_MAX ? n : FORWARDING_NODES_MAX;

@@ -136,10 +136,12 @@ struct health_views shared_health_count(const struct shared_health *h, const str
 	struct health_views v = {.own = local_state(s)};
 
 	for (size_t i = 0; i < h->n_peers; i++) {
-		if (!shared_health_is_fresh(h, &h->peers[i]))
+		enum health_view state = h->peers[i].seen[s->id].entry.state;
+
+		if (state == HEALTH_UNKNOWN || !shared_health_is_fresh(h, &h->peers[i]))
 			continue;
-		v.others_up += h->peers[i].seen[s->id].entry.state == HEALTH_UP;
-		v.others_down += h->peers[i].seen[s->id].entry.state == HEALTH_DOWN;
+		v.others_up += state == HEALTH_UP;
+		v.others_down += state == HEALTH_DOWN;
 	}
 	return v;
 }

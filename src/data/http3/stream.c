@@ -84,7 +84,8 @@ static bool has_room(const struct http3 *h3, const struct http3_stream *s)
 		return false;
 	return h3->retained < HTTP3_RETAINED_RESERVED ||
 	       (!loop->memory.is_tight &&
-		       all < memory_watch_window_share(&loop->memory, loop->config->workers));
+		       all + loop->memory.offered <
+			       memory_watch_window_share(&loop->memory, loop->config->workers));
 }
 
 /* By default, responses of equal urgency go one after the other (RFC 9218 10), so a download would hold back all

@@ -64,6 +64,8 @@ static bool is_guarded(const struct check *c, struct span path, const struct con
 
 	if (found < 0)
 		return found != ROUTE_NONE;
+	if (&l->routes[found] == c->route) /* the request passes these guards anyway */
+		return false;
 	return rewrites_describe(c->rewrites, c->host, &l->routes[found], &g) &&
 	       (g.is_moved ? g.carrier == carrier : !carrier) &&
 	       rewrites_evade(c->rewrites, c->route, &g) && shares_servers(c, &g);

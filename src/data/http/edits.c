@@ -78,6 +78,8 @@ static void append(struct http_edits *e, enum http_edit_kind kind, const struct 
 	if (kind & (HTTP_EDIT_ADD | HTTP_EDIT_REQUIRE)) {
 		e->added_headers++;
 		e->added_bytes += (uint32_t)(name.n + strlen(": \r\n"));
+	} else {
+		e->name_lengths |= 1u << (field ? field->name.n : name.n) % 32;
 	}
 }
 

@@ -16,6 +16,8 @@ struct http_edits {
 	struct buffers *pool;
 	struct http_buffer *records;	     /* NULL: no edits */
 	uint32_t added_headers, added_bytes; /* upper bounds on the head's growth */
+	/* Bit n % 32 is set if an edit may apply to a received header whose name has n bytes. */
+	uint32_t name_lengths;
 	bool removes_forwarding; /* Forwarded, X-Forwarded-* or X-Real-IP may be affected */
 	bool failed;
 };
@@ -74,6 +76,12 @@ struct http_edited_line {
 	struct span name, prefix;
 	bool rewritten;
 };
+
+/* Tests whether a received header needs http_edits_apply(). Most do not. */
+static inline bool http_edits_may_apply(const struct http_edits *e, struct span name)
+{
+	return e->name_lengths >> name.n % 32 & 1;
+}
 
 /* Applies the edits to a received header named line->name. Returns false if it is left out. */
 bool http_edits_apply(

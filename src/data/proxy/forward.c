@@ -109,7 +109,7 @@ static void find_hop_by_hop(const struct http_head *h, struct span bytes, struct
 	}
 }
 
-static bool is_hop_by_hop(const struct hop_by_hop *hop, struct span name)
+static inline bool is_hop_by_hop(const struct hop_by_hop *hop, struct span name)
 {
 	for (size_t i = 0; i < hop->n; i++)
 		if (http_same(hop->names[i], name))
@@ -197,7 +197,7 @@ bool http_forward_keeps_trailer(const struct http_exchange *x, struct span name)
 	return !http_edits_has(&x->request_edits, HTTP_EDIT_REMOVE | HTTP_EDIT_DROP, name);
 }
 
-static void put_trusted_or(
+static inline __attribute__((always_inline)) void put_trusted_or(
 	struct forward *f, const char *name, enum http_field_id id, struct span ours)
 {
 	struct span value = trusted_value(f, id);
@@ -240,13 +240,15 @@ static void put_forwarded(struct forward *f, struct span client, const struct ht
 static void put_request_id(struct forward *f)
 {
 	struct prng *prng = &f->x->conn->loop->prng;
-	char id[32];
+	uint64_t a = prng_next(prng), b = prng_next(prng);
+	const uint64_t bits[] = {a, a >> 4, b, b >> 4};
+	uint8_t id[sizeof(bits)];
 
-	for (size_t i = 0; i < sizeof(id);) {
-		uint64_t bits = prng_next(prng);
+	memcpy(id, bits, sizeof(id));
+	for (size_t i = 0; i < sizeof(id); i++) { /* without a table, so that it is vectorized */
+		uint8_t digit = id[i] & 15;
 
-		for (unsigned k = 0; k < 16; k++, bits >>= 4)
-			id[i++] = "0123456789abcdef"[bits & 15];
+		id[i] = (uint8_t)(digit + (digit < 10 ? '0' : 'a' - 10));
 	}
 	put_trusted_or(f, "X-Request-Id", HTTP_X_REQUEST_ID, span_of(id, sizeof(id)));
 }
@@ -358,7 +360,7 @@ static void put_request_field(
 	uint8_t *start = f->w.p;
 	char number[NUMBER_MAX];
 
-	if ((edits->records && !http_edits_apply(edits, field, &line)) ||
+	if ((http_edits_may_apply(edits, line.name) && !http_edits_apply(edits, field, &line)) ||
 		!forwards_request_header(f, hop, field, line.rewritten))
 		return;
 	if (line.rewritten || field == r->max_forwards) {
@@ -594,7 +596,8 @@ static void put_reply_field(struct wire_writer *w, const struct http_exchange *x
 	struct http_edited_line line = {.name = http_part(response->head, field->name)};
 	struct span value = http_part(response->head, field->value);
 
-	if (response->edits.records && !http_edits_apply(&response->edits, field, &line))
+	if (http_edits_may_apply(&response->edits, line.name) &&
+		!http_edits_apply(&response->edits, field, &line))
 		return;
 	if (!line.rewritten && !x->head.is_irregular) {
 		put_unchanged(w, response->head, field);

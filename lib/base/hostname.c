@@ -7,15 +7,14 @@ static bool is_digit(uint8_t c)
 	return c >= '0' && c <= '9';
 }
 
-/* Returns the lower-case form of a host name byte, or 0 if the byte is not allowed. */
-static uint8_t name_byte(uint8_t c)
-{
-	uint8_t lower = c | 0x20;
-
-	if (lower >= 'a' && lower <= 'z')
-		return lower;
-	return is_digit(c) || c == '.' || c == '-' || c == '_' ? c : 0;
-}
+/* For each byte that a label may contain, a bit that gives its lower-case form when set. */
+static const uint8_t lower_bit[256] = {
+	['-'] = 0x20,
+	['0' ... '9'] = 0x20,
+	['A' ... 'Z'] = 0x20,
+	['_'] = 0x40,
+	['a' ... 'z'] = 0x20,
+};
 
 static bool is_port(const uint8_t *p, const uint8_t *end)
 {
@@ -29,26 +28,23 @@ static bool is_port(const uint8_t *p, const uint8_t *end)
 
 int hostname_normalize(struct span name, char out[HOSTNAME_SIZE])
 {
-	const uint8_t *end = span_end(name);
-	size_t n = 0, label = 0;
+	size_t n = 0, most = name.n > HOSTNAME_MAX ? HOSTNAME_MAX + 1 : name.n;
 
-	for (const uint8_t *p = name.p; p < end; p++) {
-		uint8_t c = name_byte(*p);
+	for (;;) {
+		size_t label = n,
+		       stop = n + HOSTNAME_LABEL_MAX < most ? n + HOSTNAME_LABEL_MAX : most;
 
-		if (c == 0 && is_port(p, end))
+		for (; n < stop && lower_bit[name.p[n]]; n++)
+			out[n] = (char)(name.p[n] | lower_bit[name.p[n]]);
+		if (n == name.n || is_port(name.p + n, span_end(name)))
 			break;
-		if (c == 0)
+		if (name.p[n] != '.' && !lower_bit[name.p[n]])
 			return HOSTNAME_BAD_BYTE;
 		if (n > HOSTNAME_MAX)
 			return HOSTNAME_TOO_LONG;
-		if (c == '.') {
-			if (n == label)
-				return HOSTNAME_BAD_LABEL;
-			label = n + 1;
-		} else if (n - label == HOSTNAME_LABEL_MAX) {
+		if (name.p[n] != '.' || n == label)
 			return HOSTNAME_BAD_LABEL;
-		}
-		out[n++] = (char)c;
+		out[n++] = '.';
 	}
 	if (n == 0)
 		return HOSTNAME_EMPTY;

@@ -69,7 +69,8 @@ static int begin_from(int fd, const struct addr *from, const struct addr *to)
 
 /* Connects from other ports until the pair is not reserved. connect() picks even ports in sequence,
  * and bind() picks odd ones at random. */
-static int avoid_reserved(int fd, const struct addr *from, const struct addr *to)
+static __attribute__((noinline)) int avoid_reserved(
+	int fd, const struct addr *from, const struct addr *to)
 {
 	enum { TRIES = 32 };
 	const struct sockaddr nobody = {.sa_family = AF_UNSPEC};

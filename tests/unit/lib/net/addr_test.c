@@ -2,6 +2,7 @@
 
 #include <criterion/criterion.h>
 #include <netinet/in.h>
+#include <stdio.h>
 #include <string.h>
 
 static struct addr parsed(const char *text)
@@ -175,4 +176,15 @@ Test(addr, a_source_is_an_ipv4_address_or_an_ipv6_64)
 	cr_expect(same_source("[2001:db8::1]:1", "[2001:db8::ffff:1]:1"));
 	cr_expect_not(same_source("[2001:db8::1]:1", "[2001:db8:0:1::1]:1"));
 	cr_expect_not(same_source("0.0.0.0:1", "[::]:1"));
+}
+
+Test(addr, formats_every_ipv4_octet)
+{
+	for (unsigned i = 0; i < 256; i++) {
+		struct addr a = {.family = AF_INET, .ip = {(uint8_t)i, 0, 255, (uint8_t)i}};
+		char buf[ADDR_TEXT_MAX], expected[ADDR_TEXT_MAX];
+
+		snprintf(expected, sizeof(expected), "%u.0.255.%u", i, i);
+		cr_expect_str_eq(addr_format_ip(&a, buf), expected);
+	}
 }

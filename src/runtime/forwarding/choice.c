@@ -69,7 +69,7 @@ static bool is_relevant(
 }
 
 static const char *why_refused(const struct search *s, const struct forwarding_listener *l,
-	enum member_verdict verdict, int32_t rank)
+	enum member_verdict verdict, bool rewrites, int32_t rank)
 {
 	if (!forwarding_reaches(
 		    s->table, &s->request->arrival, l, s->own.in->host, rank == s->own_rank))
@@ -77,7 +77,8 @@ static const char *why_refused(const struct search *s, const struct forwarding_l
 	if (verdict == MEMBER_WEAKER || (rank != s->own_rank && may_evade_route(&s->own, rank)))
 		return "its guards differ from those of this node, or it needs a client "
 		       "certificate";
-	if (protection_rewrite_may_evade(s->request->arrival.listener->routes, l->routes, &s->own))
+	if (rewrites && protection_rewrite_may_evade(
+				s->request->arrival.listener->routes, l->routes, &s->own))
 		return "it rewrites the path, and lacks a guard that this node has on the host";
 	return NULL;
 }
@@ -125,7 +126,8 @@ static void consider(struct search *s, const struct forwarding_listener *l)
 {
 	const struct forwarding_request *r = s->request;
 	const struct announced_route *theirs;
-	enum member_verdict verdict = protection_judge(l->routes, &s->own, &theirs);
+	bool rewrites;
+	enum member_verdict verdict = protection_judge(l->routes, &s->own, &theirs, &rewrites);
 	bool is_available = l->node->is_live && l->node->key && !is_excluded(r, l->node->id);
 	const char *why;
 	int32_t rank;
@@ -136,7 +138,7 @@ static void consider(struct search *s, const struct forwarding_listener *l)
 	if (rank < s->rank ||
 		!is_relevant(s, theirs, rank, is_available && theirs->flags & ANNOUNCED_USABLE))
 		return;
-	why = why_refused(s, l, verdict, rank);
+	why = why_refused(s, l, verdict, rewrites, rank);
 	if (!why && rank > s->rank) {
 		s->rank = rank;
 		s->result = (struct forwarding_choice){.is_foreign = rank > s->own_rank};

@@ -99,16 +99,19 @@ static bool find_candidates(const struct route_table *theirs, const struct own_r
 }
 
 enum member_verdict protection_judge(const struct route_table *theirs,
-	const struct own_request *own, const struct announced_route **ret)
+	const struct own_request *own, const struct announced_route **ret, bool *ret_rewrites)
 {
 	struct route_candidates found;
 
 	*ret = NULL;
+	*ret_rewrites = false;
 	if (!find_candidates(theirs, own, &found))
 		return MEMBER_UNKNOWN;
 	if (found.n == 0)
 		return MEMBER_NO_ROUTE;
 	*ret = found.all[0];
+	for (size_t i = 0; i < found.n; i++)
+		*ret_rewrites |= found.all[i]->flags & ANNOUNCED_REWRITES;
 	return judge_candidates(&found, own);
 }
 

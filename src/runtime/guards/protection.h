@@ -31,9 +31,10 @@ enum member_verdict {
 
 /* Tests whether a member's listener can serve the request under all guards that this node has for
  * it. If conditions leave several routes possible, each must have those guards. `theirs` may be
- * NULL. Sets *ret to the most likely route there, or to NULL. */
+ * NULL. Sets *ret to the most likely route there, or to NULL. Sets *ret_rewrites if any of the
+ * possible routes rewrites the path. */
 enum member_verdict protection_judge(const struct route_table *theirs,
-	const struct own_request *own, const struct announced_route **ret);
+	const struct own_request *own, const struct announced_route **ret, bool *ret_rewrites);
 
 /* Tests whether the member may rewrite the request's path, and lacks a guard that this node has on
  * another path of the host. `ours` is the announced table of own->listener. */

@@ -61,8 +61,8 @@ static int judge(const struct node *own, const struct node *other, const char *r
 	in = sample_request_input(&sample, sample.name);
 	route = route_find(l, &in, &skip);
 	*ret = protection_judge(other->table,
-		&(struct own_request){NULL, l, route >= 0 ? &l->routes[route] : NULL, &in},
-		&theirs);
+		&(struct own_request){NULL, l, route >= 0 ? &l->routes[route] : NULL, &in}, &theirs,
+		&(bool){false});
 	return route;
 }
 

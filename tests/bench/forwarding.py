@@ -8,6 +8,7 @@ cover both nodes, but not the balancer. CPU time includes the kernel's, and need
 import argparse
 import contextlib
 import re
+import shutil
 import socket
 import statistics
 import subprocess
@@ -17,16 +18,16 @@ from collections.abc import Iterator
 from pathlib import Path
 
 FRONT, APP, WEB, GOSSIP = 18443, 18080, 18500, 18600
-# The case's name: cluster.forward, and whether only the second node has the path that is requested.
-CASES = {"forward = false": ("false", False), "local": ("true", False), "forwarded": ("true", True)}
+# The case's name: more cluster settings, and whether only the second node has the path that is requested.
+CASES = {"forward = false": ("forward = false;", False), "local": ("", False), "forwarded": ("", True)}
 REQUESTS_PER_ROUND = {1: 1000, 64: 4096}  # by the number of connections
 
 
-def configuration(folder: Path, number: int, forward: str, is_split: bool) -> str:
+def configuration(folder: Path, number: int, settings: str, is_split: bool) -> str:
     common = f"""node = "n{number}"; workers = 1; state_dir = "{folder}/state{number}";
         status = {{ socket = "{folder}/{number}.sock"; }}; limits = {{ graceful_stop = "1s"; }};
         cluster = {{ bind = "127.0.0.1:{GOSSIP + number}"; peers = ["127.0.0.1:{GOSSIP}"]; keys = "{folder}/key";
-                     profile = "slow"; forward = {forward}; }};"""
+                     profile = "slow"; {settings} }};"""
     if number == 0:
         return common + f"""listeners = ({{ bind = "127.0.0.1:{FRONT}"; default_backend = "nodes"; }});
             backends = ({{ name = "nodes"; health = {{ type = "none"; }}; route_by_host = false; servers = (
@@ -58,12 +59,13 @@ def ask(path: Path, command: str) -> str:
 @contextlib.contextmanager
 def cluster(binary: str, folder: Path, case: str, profiled: int = 0) -> Iterator[list[int]]:
     """Yield the process ids of the two nodes. The first `profiled` of them run under callgrind."""
-    forward, is_split = CASES[case]
+    settings, is_split = CASES[case]
     with contextlib.ExitStack() as stack:
         pids = []
         for number in range(3):
-            (folder / f"{number}.conf").write_text(configuration(folder, number, forward, is_split))
+            (folder / f"{number}.conf").write_text(configuration(folder, number, settings, is_split))
             valgrind = ["valgrind", "--tool=callgrind", "--vgdb=no", "--separate-threads=yes",
+                        "--toggle-collect=SSL_do_handshake", "--collect-atstart=yes",
                         f"--callgrind-out-file={folder}/profile{number}"] if 0 < number <= profiled else []
             pids.append(stack.enter_context(running(*valgrind, binary, "-f", folder / f"{number}.conf")))
         deadline = time.monotonic() + 300
@@ -86,23 +88,32 @@ def load(path: str, requests: int, options: list[str]) -> None:
         raise SystemExit(f"forwarding: unexpected result:\n{report}")
 
 
-def count(binary: str, folder: Path, case: str, options: list[str], requests: int) -> float:
-    """Return the instructions per request of all threads except the control threads."""
+def count(binary: str, folder: Path, case: str, options: list[str], requests: int, keep: Path | None) -> float:
+    """Return the instructions per request of the worker threads, without TLS handshakes."""
     with cluster(binary, folder, case, profiled=1 + CASES[case][1]):
         load("/api", requests, options)
     total = 0
     for profile in folder.glob("profile*-*"):
-        found = re.search(r"^totals: (\d+)$", profile.read_text(), re.MULTILINE)
-        total += int(found[1]) if found and not profile.name.endswith("-01") else 0
+        text = profile.read_text()
+        found = re.search(r"^totals: (\d+)$", text, re.MULTILINE)
+        total += int(found[1]) if found and " worker_run\n" in text else 0
+        if keep:
+            keep.mkdir(parents=True, exist_ok=True)
+            shutil.copy(profile, keep)
         profile.unlink()
+    if total == 0:
+        raise SystemExit(f"forwarding: found no worker in the profiles; is {binary} stripped?")
     return total / requests
 
 
-def compare_instructions(binary: str, folder: Path, options: list[str], requests: int) -> None:
+def compare_instructions(args: argparse.Namespace, folder: Path, options: list[str]) -> None:
+    rows = [(case, args.binary, case) for case in CASES]
+    if args.baseline:
+        rows[0] = ("baseline", args.baseline, "local")
     before = 0.0
-    for case in CASES:
-        cost = count(binary, folder, case, options, requests)
-        print(f"{case:16} {cost:8,.0f} instructions  {cost / (before or cost):.4f} of the line above", flush=True)
+    for name, binary, case in rows:
+        cost = count(binary, folder, case, options, args.requests, args.profiles and args.profiles / name)
+        print(f"{name:16} {cost:8,.0f} instructions  {cost / (before or cost):.4f} of the line above", flush=True)
         before = cost
 
 
@@ -138,7 +149,11 @@ def compare_cpu(binary: str, folder: Path, options: list[str], seconds: float) -
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary", help="an optimized aegislb")
-    parser.add_argument("--requests", type=int, default=20000, help="enough to outweigh the TLS handshake")
+    parser.add_argument("--requests", type=int, default=20000, help="enough to outweigh the start-up")
+    parser.add_argument("--connections", type=int, default=1, help="clients for the instruction count (1)")
+    parser.add_argument("--baseline", metavar="BINARY",
+                        help="compare a local request with this build's instead of with forward = false")
+    parser.add_argument("--profiles", type=Path, metavar="DIR", help="keep profiles for callgrind_annotate")
     parser.add_argument("--http2", action="store_true", help="the client uses HTTP/2 instead of HTTP/1.1")
     parser.add_argument("--cpu", type=float, nargs="?", const=50, metavar="SECONDS",
                         help="measure CPU time for this long (50)")
@@ -158,7 +173,7 @@ def main() -> None:
             if args.cpu:
                 compare_cpu(args.binary, folder, options, args.cpu)
             else:
-                compare_instructions(args.binary, folder, options, args.requests)
+                compare_instructions(args, folder, [*options, "-c", str(args.connections)])
 
 
 if __name__ == "__main__":

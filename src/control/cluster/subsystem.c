@@ -77,13 +77,7 @@ const struct subsystem cluster_subsystem = {.open = open_cluster,
 
 static bool open_state(struct subsystems *s)
 {
-	s->state = state_open(&(struct state_deps){.base = s->base,
-		.process = s->process,
-		.store = s->store,
-		.cluster = s->cluster,
-		.servers = s->servers,
-		.overrides = s->overrides,
-		.bans = s->bans});
+	s->state = state_open(s);
 	if (s->state)
 		state_load(s->state);
 	return s->state != NULL;

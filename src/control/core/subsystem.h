@@ -33,7 +33,8 @@ struct control_setup {
 struct subsystems {
 	struct control_setup setup;
 	struct event_base *base;
-	struct process *process;
+	const struct process *process;
+	struct process *writable_process; /* the same object, only for lifecycle/ */
 	struct problem_source problems;
 	struct qsbr *snapshots;
 	struct load *load;

@@ -71,8 +71,8 @@ bool reload_apply(
 	}
 	log_commit(log);
 	next->owned = config;
-	s->process->generation = next;
-	s->process->config = config;
+	s->writable_process->generation = next;
+	s->writable_process->config = config;
 	subsystems_commit(s, prepared);
 	subsystems_run(s, SUBSYSTEM_CONFIGURE);
 	subsystems_run(s, SUBSYSTEM_RELOADED);

@@ -52,7 +52,7 @@ static void stop_now(struct stop *s)
 
 	if (deps->process->phase == PROCESS_STOPPED)
 		return;
-	deps->process->phase = PROCESS_STOPPED;
+	deps->writable_process->phase = PROCESS_STOPPED;
 	workers_broadcast(deps->workers, &command);
 	event_base_loopbreak(deps->base);
 }
@@ -181,7 +181,7 @@ void stop_begin(struct stop *s, const char *why)
 		stop_now(s);
 		return;
 	}
-	deps->process->phase = PROCESS_DRAINING;
+	deps->writable_process->phase = PROCESS_DRAINING;
 	discovery_stop(deps->discovery);
 	log_notice("stop", "%s: stopped accepting, draining %u connections for up to %llu s", why,
 		atomic_load(&deps->load->connections),
@@ -205,7 +205,7 @@ void stop_hand_over(struct stop *s, sockets_is_taken *is_taken, const void *take
 	const struct subsystems *deps = s->deps;
 	struct socket_set *set;
 
-	deps->process->phase = PROCESS_DRAINING;
+	deps->writable_process->phase = PROCESS_DRAINING;
 	discovery_stop(deps->discovery);
 	s->handed_over = s->leaving = true;
 	vip_hand_over(deps->vip);

@@ -93,7 +93,7 @@ static void failed(struct upgrade *u)
 {
 	u->phase = IDLE;
 	u->has_failed = true;
-	u->deps->process->read_only_reason = NULL;
+	u->deps->writable_process->read_only_reason = NULL;
 	state_rewrite(u->deps->state); /* the new program may have written it already */
 	store_thaw(u->deps->store);
 	log_error("upgrade", "requested %s: %s; this process, %d, %s", u->who, u->why,
@@ -354,7 +354,7 @@ static void on_hello(struct upgrade *u, const json_t *o)
 	if (no)
 		return refuse(u, no);
 	u->phase = TALKING;
-	u->deps->process->read_only_reason =
+	u->deps->writable_process->read_only_reason =
 		"an upgrade is in progress, nothing changed: try again in a moment";
 	state_save(u->deps->state);
 	send_all(u);
@@ -389,7 +389,7 @@ static void hand_over(void *arg)
 		return abort_on_send_error(u, err);
 	u->phase = HANDED_OVER;
 	mirror_hand_over(deps->mirror);
-	deps->process->read_only_reason =
+	deps->writable_process->read_only_reason =
 		"another process has taken over, nothing changed: reconnect and try again";
 	notify_successor((int)u->pid);
 	store_abandon(deps->store);

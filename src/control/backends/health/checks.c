@@ -140,11 +140,10 @@ static void on_burst(evutil_socket_t fd, short what, void *arg)
 		timer_add_ms(&c->burst_timer, BURST_MS);
 }
 
-void checks_burst(struct checks *checks, struct server *s)
+void checks_burst(struct server *s)
 {
 	struct check *c = s->check;
 
-	(void)checks;
 	if (!c || s->admin == SERVER_MAINT || c->burst_left > 0)
 		return;
 	c->burst_left = (unsigned)(server_is_up(s) ? s->health.fall : s->health.rise);

@@ -36,7 +36,7 @@ void checks_commit(struct checks *checks, struct checks_next *next);
 
 /* Verifies a reported state change with up to `fall` or `rise` quick checks, 200 ms apart, until
  * one contradicts the report. Ignored during maintenance or another burst. */
-void checks_burst(struct checks *checks, struct server *s);
+void checks_burst(struct server *s);
 
 /* Returns the timeout of a burst check, given the duration of the last successful check. */
 uint64_t checks_burst_timeout_ms(uint64_t good_us);

@@ -13,19 +13,9 @@
 #include <stdbool.h>
 
 struct shared_health;
+struct subsystems;
 
-struct shared_health_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct load *load;
-	struct cluster *cluster;
-	struct servers *servers;
-	/* Requests a burst of checks. May be NULL. */
-	void (*recheck)(void *arg, struct server *s);
-	void *arg;
-};
-
-struct shared_health *shared_health_new(const struct shared_health_deps *deps);
+struct shared_health *shared_health_new(const struct subsystems *deps);
 
 /* Accepts NULL. */
 void shared_health_free(struct shared_health *h);

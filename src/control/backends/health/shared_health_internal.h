@@ -5,6 +5,7 @@
 
 #include "control/backends/health/record_internal.h"
 #include "control/backends/health/shared_health.h"
+#include "control/core/subsystem.h"
 #include "health/reach.h"
 
 #include <event2/event.h>
@@ -35,7 +36,7 @@ struct shared_server {
 };
 
 struct shared_health {
-	struct shared_health_deps deps;
+	const struct subsystems *deps;
 	struct peer *peers;
 	size_t n_peers;
 	struct shared_server *servers; /* by id */

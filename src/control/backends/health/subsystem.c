@@ -5,20 +5,9 @@
 #include "control/backends/health/shared_health.h"
 #include "control/monitoring/problem_sources/sources.h"
 
-static void on_recheck(void *arg, struct server *server)
-{
-	checks_burst(((struct subsystems *)arg)->checks, server);
-}
-
 static bool open_shared_health(struct subsystems *s)
 {
-	s->shared_health = shared_health_new(&(struct shared_health_deps){.base = s->base,
-		.process = s->process,
-		.load = s->load,
-		.cluster = s->cluster,
-		.servers = s->servers,
-		.recheck = on_recheck,
-		.arg = s});
+	s->shared_health = shared_health_new(s);
 	return s->shared_health != NULL;
 }
 

@@ -11,18 +11,10 @@
 
 struct member_servers;
 struct problems;
-
-struct member_servers_deps {
-	const struct process *process;
-	struct store *store;
-	struct cluster *cluster;
-	struct announcements *announcements;
-	struct servers *servers;
-	struct overrides *overrides;
-};
+struct subsystems;
 
 /* Loads and applies the saved addresses. Call before state_load(). Returns NULL if out of memory. */
-struct member_servers *member_servers_new(const struct member_servers_deps *deps);
+struct member_servers *member_servers_new(const struct subsystems *deps);
 
 /* Accepts NULL, as does member_servers_add_seeds(). */
 void member_servers_free(struct member_servers *m);

@@ -5,13 +5,14 @@
 #include "control/backends/member_servers/member_servers.h"
 #include "control/backends/member_servers/roster.h"
 #include "control/cluster/cluster.h"
+#include "control/core/subsystem.h"
 #include "gossip/gossip.h"
 #include "runtime/proxy_trust.h"
 
 enum { PROXIES_KEYS_MAX = PROXY_TRUST_KEYS_MAX / 2 };
 
 struct proxies {
-	const struct member_servers_deps *deps;
+	const struct subsystems *deps;
 	const struct roster *roster;
 	struct mono signs_from; /* when this node may announce that it signs */
 	uint32_t key_ids[PROXIES_KEYS_MAX];
@@ -26,8 +27,7 @@ struct proxies {
 };
 
 /* Borrows both arguments. The roster is the saved one, and later the current one. */
-void proxies_init(
-	struct proxies *p, const struct member_servers_deps *deps, const struct roster *roster);
+void proxies_init(struct proxies *p, const struct subsystems *deps, const struct roster *roster);
 
 /* Records that a removed member has reported that it is still running. */
 void proxies_note_running(struct proxies *p, uint64_t id);

@@ -5,12 +5,7 @@
 
 static bool open_member_servers(struct subsystems *s)
 {
-	s->member_servers = member_servers_new(&(struct member_servers_deps){.process = s->process,
-		.store = s->store,
-		.cluster = s->cluster,
-		.announcements = s->announcements,
-		.servers = s->servers,
-		.overrides = s->overrides});
+	s->member_servers = member_servers_new(s);
 	dns_peers_apply(s, true); /* adds the saved members as seeds */
 	return s->member_servers != NULL;
 }

@@ -14,17 +14,10 @@
 #include <stddef.h>
 
 struct overrides;
-
-struct overrides_deps {
-	const struct process *process;
-	struct load *load;
-	struct cluster *cluster;
-	struct servers *servers;
-	const char *discovered_prefix; /* names the backends that are not from the file */
-};
+struct subsystems;
 
 /* Subscribes to the cluster. Applies nothing yet. */
-struct overrides *overrides_new(const struct overrides_deps *deps);
+struct overrides *overrides_new(const struct subsystems *deps);
 
 /* Accepts NULL. */
 void overrides_free(struct overrides *t);

@@ -3,6 +3,7 @@
 #define CONTROL_BACKENDS_SERVERS_OVERRIDES_INTERNAL_H
 
 #include "control/backends/servers/overrides.h"
+#include "control/core/subsystem.h"
 #include "textbuf/textbuf.h"
 
 /* A struct override_applied that owns its strings. */
@@ -13,7 +14,7 @@ struct override_entry {
 };
 
 struct overrides {
-	struct overrides_deps deps;
+	const struct subsystems *deps;
 	struct overrides_observer observer;
 	struct override_entry *entries; /* sorted by key */
 	size_t n, room;

@@ -3,7 +3,6 @@
 #include "control/admin/commands/commands.h"
 #include "control/backends/servers/overrides.h"
 #include "control/backends/servers/reload.h"
-#include "control/routing/discovery/containers.h"
 
 static bool open_servers(struct subsystems *s)
 {
@@ -53,11 +52,7 @@ const struct subsystem servers_subsystem = {.open = open_servers,
 
 static bool open_overrides(struct subsystems *s)
 {
-	s->overrides = overrides_new(&(struct overrides_deps){.process = s->process,
-		.load = s->load,
-		.cluster = s->cluster,
-		.servers = s->servers,
-		.discovered_prefix = CONTAINERS_PREFIX});
+	s->overrides = overrides_new(s);
 	return s->overrides != NULL;
 }
 

@@ -5,6 +5,7 @@
 #include "control/admin/command.h"
 #include "control/cluster/shared_config/shared_config.h"
 #include "control/core/store/store.h"
+#include "control/core/subsystem.h"
 #include "control/lifecycle/reload.h"
 #include "rollout/view.h"
 
@@ -14,7 +15,7 @@ struct problems;
 enum { ID_TEXT_SIZE = 2 * ROLLOUT_ID_BYTES + 1, ID_SHOWN = 8 };
 
 struct shared_config {
-	struct shared_config_deps deps;
+	const struct subsystems *deps;
 	char name[ROLLOUT_NAME_MAX + 1]; /* "": this node uses no shared configuration */
 	struct rollout *rollout;
 	struct document *document;

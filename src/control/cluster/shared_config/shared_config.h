@@ -6,21 +6,10 @@
 #include "control/cluster/shared_config/host_tests.h"
 
 struct shared_config;
-
-struct shared_config_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct event_log *events;
-	struct store *store;
-	struct cluster *cluster;
-	struct overrides *overrides;
-	struct reload *reload;
-	struct vip *vip; /* may be NULL */
-	struct host_tests_deps tests;
-};
+struct subsystems;
 
 /* Reads the stored history. Call before cluster_start(). */
-struct shared_config *shared_config_new(const struct shared_config_deps *deps);
+struct shared_config *shared_config_new(const struct subsystems *deps);
 
 /* Accepts NULL. Call it before the reload and the store are freed. */
 void shared_config_free(struct shared_config *sc);

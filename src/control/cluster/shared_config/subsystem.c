@@ -8,15 +8,7 @@ static bool open_shared_config(struct subsystems *s)
 {
 	if (!s->process->config->cluster.name)
 		return true;
-	s->shared_config = shared_config_new(&(struct shared_config_deps){.base = s->base,
-		.process = s->process,
-		.events = s->event_log,
-		.store = s->store,
-		.cluster = s->cluster,
-		.overrides = s->overrides,
-		.reload = s->reload,
-		.vip = s->vip,
-		.tests = {s->base, s->process, s->servers, s->certificates, s->failures}});
+	s->shared_config = shared_config_new(s);
 	return s->shared_config != NULL;
 }
 

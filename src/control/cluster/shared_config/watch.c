@@ -1,6 +1,6 @@
 #include "control/cluster/shared_config/watch.h"
 
-#include "control/core/process.h"
+#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 
 #include <stdio.h>
@@ -46,7 +46,7 @@ struct subject {
 };
 
 struct watch {
-	struct host_tests_deps deps;
+	const struct subsystems *deps;
 	void (*report)(void *arg, enum watch_event event, const char *text);
 	void *arg;
 	struct event *timer;
@@ -103,7 +103,7 @@ static bool choose_samples(struct watch *w)
 
 static bool list_running(struct watch *w)
 {
-	const struct process *process = w->deps.process;
+	const struct process *process = w->deps->process;
 
 	if (w->running.all && w->generation == process->generation->number)
 		return true;
@@ -156,7 +156,7 @@ static enum host_result run_probe(struct watch *w, struct subject *s, enum host_
 		if (w->n_running == PARALLEL_MAX)
 			return HOST_PENDING;
 		if (!host_probe_start(
-			    &w->deps, probe, test, t, s->tests[test].failures, on_probe_done, w))
+			    w->deps, probe, test, t, s->tests[test].failures, on_probe_done, w))
 			return HOST_UNTESTED;
 		s->sample->is_running[test] = true;
 		w->n_running++;
@@ -192,7 +192,7 @@ static void excuse_failing_servers(struct watch *w)
 	for (struct subject *s = w->subjects; s < w->subjects + w->n_subjects; s++) {
 		const struct host_target *t = host_targets_find(&w->running, &s->keys);
 
-		if (t && host_test_now(&w->deps, HOST_TEST_HEALTH, t, ever, cause) == HOST_FAILED)
+		if (t && host_test_now(w->deps, HOST_TEST_HEALTH, t, ever, cause) == HOST_FAILED)
 			s->tests[HOST_TEST_HEALTH].is_required = false;
 	}
 }
@@ -241,7 +241,7 @@ static bool run_test(struct watch *w, struct subject *s, enum host_test test, st
 	t = host_targets_find(&w->running, &s->keys);
 	if (!t) { /* a reload or discovery has removed it */
 		if (connects(test) && s->sample->is_running[test]) {
-			host_probe_release(&w->deps, &s->sample->probes[test]);
+			host_probe_release(w->deps, &s->sample->probes[test]);
 			s->sample->is_running[test] = false;
 			w->n_running--;
 		}
@@ -249,7 +249,7 @@ static bool run_test(struct watch *w, struct subject *s, enum host_test test, st
 	}
 	if (connects(test))
 		result = run_probe(w, s, test, t, has_time, cause);
-	else if ((result = host_test_now(&w->deps, test, t, since, cause)) == HOST_PENDING &&
+	else if ((result = host_test_now(w->deps, test, t, since, cause)) == HOST_PENDING &&
 		 !has_time)
 		result = HOST_UNTESTED;
 	if (result != HOST_PENDING)
@@ -334,7 +334,7 @@ void watch_stop(struct watch *w)
 {
 	for (struct subject *s = w->subjects; s && s < w->subjects + w->n_subjects; s++) {
 		for (enum host_test test = 0; s->sample && connects(test); test++)
-			host_probe_release(&w->deps, &s->sample->probes[test]);
+			host_probe_release(w->deps, &s->sample->probes[test]);
 		free(s->sample);
 	}
 	free(w->subjects);
@@ -346,14 +346,14 @@ void watch_stop(struct watch *w)
 	evtimer_del(w->timer);
 }
 
-struct watch *watch_new(const struct host_tests_deps *deps,
+struct watch *watch_new(const struct subsystems *deps,
 	void (*report)(void *arg, enum watch_event event, const char *text), void *arg)
 {
 	struct watch *w = calloc(1, sizeof(*w));
 
 	if (!w)
 		return NULL;
-	*w = (struct watch){.deps = *deps, .report = report, .arg = arg};
+	*w = (struct watch){.deps = deps, .report = report, .arg = arg};
 	w->timer = evtimer_new(deps->base, on_timer, w);
 	if (w->timer)
 		return w;

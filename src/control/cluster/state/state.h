@@ -5,18 +5,10 @@
 
 #include <stdbool.h>
 
-struct state_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct store *store;
-	struct cluster *cluster;
-	struct servers *servers;
-	struct overrides *overrides;
-	struct bans *bans;
-};
+struct subsystems;
 
 /* Starts saving changes from any node, after a short delay. */
-struct state *state_open(const struct state_deps *deps);
+struct state *state_open(const struct subsystems *deps);
 
 /* Saves pending changes and frees `s`. Accepts NULL. */
 void state_close(struct state *s);

@@ -57,8 +57,7 @@ const struct subsystem workers_subsystem = {.open = open_workers,
 
 static bool open_worker_queries(struct subsystems *s)
 {
-	s->worker_queries = worker_queries_new(
-		&(struct worker_queries_deps){.base = s->base, .workers = s->workers});
+	s->worker_queries = worker_queries_new(s);
 	return s->worker_queries != NULL;
 }
 

@@ -6,6 +6,7 @@
 #include "control/backends/health/shared_health.h"
 #include "control/core/event_log.h"
 #include "control/core/store/store.h"
+#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "control/failover/anycast/device.h"
@@ -51,7 +52,7 @@ struct progress {
 };
 
 struct anycast {
-	struct anycast_deps deps;
+	const struct subsystems *deps;
 	int device; /* -1 after a handover */
 	unsigned ifindex;
 	struct mnl_socket *netlink;
@@ -72,7 +73,7 @@ struct anycast {
 
 static const struct config_anycast *conf_of(const struct anycast *a)
 {
-	return &a->deps.process->config->anycast;
+	return &a->deps->process->config->anycast;
 }
 
 /* --- health --- */
@@ -80,14 +81,14 @@ static const struct config_anycast *conf_of(const struct anycast *a)
 /* Counts ticks instead of time, so that a pause of the whole process is not a worker's stall. */
 static void watch_workers(struct anycast *a)
 {
-	for (size_t i = 0; i < a->deps.workers->count; i++) {
-		uint64_t loops = counter_get(&a->deps.workers->handles[i].counters->loops);
+	for (size_t i = 0; i < a->deps->workers->count; i++) {
+		uint64_t loops = counter_get(&a->deps->workers->handles[i].counters->loops);
 		struct progress *p = &a->workers[i];
 
 		p->idle_ticks = loops == p->loops ? p->idle_ticks + 1 : 0;
 		p->loops = loops;
 	}
-	workers_wake_all(a->deps.workers);
+	workers_wake_all(a->deps->workers);
 }
 
 /* Servers that are down for every node are no reason to withdraw: all nodes would do so. */
@@ -99,11 +100,11 @@ static enum anycast_state wanted_state(const struct anycast *a)
 		return ANYCAST_DRAINED;
 	if (!a->started)
 		return ANYCAST_STARTING;
-	for (size_t i = 0; i < a->deps.workers->count; i++)
+	for (size_t i = 0; i < a->deps->workers->count; i++)
 		if (a->workers[i].idle_ticks >= STALLED_TICKS)
 			return ANYCAST_STALLED;
-	if (shared_health_unreachable(a->deps.shared_health) > 0 &&
-		shared_health_reach(a->deps.shared_health).reached == 0)
+	if (shared_health_unreachable(a->deps->shared_health) > 0 &&
+		shared_health_reach(a->deps->shared_health).reached == 0)
 		return ANYCAST_NO_SERVERS;
 	return ANYCAST_ANNOUNCED;
 }
@@ -177,7 +178,7 @@ static void set_state(struct anycast *a, enum anycast_state state)
 		log_error("anycast", "%s", text);
 	else
 		log_notice("anycast", "%s", text);
-	event_log_add(a->deps.events, "anycast: %s", text);
+	event_log_add(a->deps->event_log, "anycast: %s", text);
 }
 
 static void update(struct anycast *a)
@@ -224,14 +225,14 @@ void anycast_set_drained(struct anycast *a, bool drained)
 	a->drained = drained;
 	update(a);
 	if (line)
-		store_write(a->deps.store, file_name, line);
+		store_write(a->deps->store, file_name, line);
 	else
 		log_error("anycast", "out of memory: the drain state is not saved");
 }
 
 int anycast_save_error(const struct anycast *a)
 {
-	return store_error(a->deps.store, file_name);
+	return store_error(a->deps->store, file_name);
 }
 
 struct anycast_status anycast_status(const struct anycast *a)
@@ -290,7 +291,7 @@ void anycast_hand_over(struct anycast *a)
 	a->device = -1;
 }
 
-struct anycast *anycast_new(const struct anycast_deps *deps, int device, char *why, size_t why_size)
+struct anycast *anycast_new(const struct subsystems *deps, int device, char *why, size_t why_size)
 {
 	struct anycast *a = calloc(1, sizeof(*a) + deps->workers->count * sizeof(a->workers[0]));
 
@@ -299,7 +300,7 @@ struct anycast *anycast_new(const struct anycast_deps *deps, int device, char *w
 		close(device);
 		return NULL;
 	}
-	a->deps = *deps;
+	a->deps = deps;
 	a->device = anycast_device_close_first(device, deps->process->config->limits.connections);
 	a->drained = load_drained(deps->process->config->state_dir);
 	event_assign(&a->tick, deps->base, -1, EV_PERSIST, on_tick, a);

@@ -21,20 +21,11 @@ enum anycast_state {
 };
 
 struct anycast;
-
-struct anycast_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct event_log *events;
-	struct store *store;
-	struct workers *workers;
-	struct shared_health *shared_health;
-};
+struct subsystems;
 
 /* Takes ownership of `device`, from anycast_device_open(), even on failure. Changes no address
  * before anycast_start(). */
-struct anycast *anycast_new(
-	const struct anycast_deps *deps, int device, char *why, size_t why_size);
+struct anycast *anycast_new(const struct subsystems *deps, int device, char *why, size_t why_size);
 
 /* Accepts NULL, as do the next three. */
 void anycast_free(struct anycast *a);

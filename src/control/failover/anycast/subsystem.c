@@ -6,16 +6,9 @@
 
 static bool open_anycast(struct subsystems *s)
 {
-	struct anycast_deps deps = {.base = s->base,
-		.process = s->process,
-		.events = s->event_log,
-		.store = s->store,
-		.workers = s->workers,
-		.shared_health = s->shared_health};
-
 	if (s->process->config->anycast.n_addresses == 0)
 		return true;
-	s->anycast = anycast_new(&deps, *s->setup.anycast_device, s->why, sizeof(s->why));
+	s->anycast = anycast_new(s, *s->setup.anycast_device, s->why, sizeof(s->why));
 	*s->setup.anycast_device = -1;
 	return s->anycast != NULL;
 }

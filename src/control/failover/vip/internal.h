@@ -3,6 +3,7 @@
 #define CONTROL_FAILOVER_VIP_INTERNAL_H
 
 #include "base/mono.h"
+#include "control/core/subsystem.h"
 #include "control/failover/vip/track.h"
 #include "control/failover/vip/vip.h"
 #include "elect/elect.h"
@@ -94,7 +95,7 @@ struct vip_waiter {
 enum vip_alone { VIP_NOT_ALONE, VIP_OTHER_SILENT, VIP_OTHER_LEFT };
 
 struct vip {
-	struct vip_deps deps;
+	const struct subsystems *deps;
 	struct elect *elect;
 	struct vipaddr *addrs;
 	struct vip_slot slots[VIP_SLOTS];

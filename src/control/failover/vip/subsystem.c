@@ -7,22 +7,11 @@
 static bool open_vip(struct subsystems *s)
 {
 	struct config_cluster resolved = dns_peers_cluster(s);
-	struct vip_deps deps = {.base = s->base,
-		.resolved = &resolved,
-		.process = s->process,
-		.events = s->event_log,
-		.store = s->store,
-		.workers = s->workers,
-		.load = s->load,
-		.cluster = s->cluster,
-		.notifier = s->notifier,
-		.shared_health = s->shared_health,
-		.state = s->state,
-		.mirror = s->mirror};
 
 	if (resolved.n_vips == 0)
 		return true;
-	s->vip = (s->setup.handoff ? vip_new_passive : vip_new)(&deps, s->why, sizeof(s->why));
+	s->vip = (s->setup.handoff ? vip_new_passive : vip_new)(
+		s, &resolved, s->why, sizeof(s->why));
 	return s->vip != NULL;
 }
 

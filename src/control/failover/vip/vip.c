@@ -159,7 +159,7 @@ static void on_track_changed(void *arg)
  * other node waits for the first result. */
 static void configure_tracks(struct vip *v, struct mono now)
 {
-	const struct config_cluster *conf = &v->deps.process->config->cluster;
+	const struct config_cluster *conf = &v->deps->process->config->cluster;
 
 	tracks_configure(&v->tracks, conf->tracks, conf->n_tracks, vip_holds_any(v));
 	vip_monitor_health(v, now);
@@ -167,14 +167,15 @@ static void configure_tracks(struct vip *v, struct mono now)
 
 /* --- life --- */
 
-static bool make_elect(struct vip *v, struct mono now, const struct elect_vip *vips)
+static bool make_elect(struct vip *v, const struct config_cluster *resolved, struct mono now,
+	const struct elect_vip *vips)
 {
-	const struct config *config = v->deps.process->config;
+	const struct config *config = v->deps->process->config;
 	const struct config_cluster *conf = &config->cluster;
-	const struct cluster_member *self = cluster_member_at(v->deps.cluster, 0);
+	const struct cluster_member *self = cluster_member_at(v->deps->cluster, 0);
 	enum vip_alone alone = vip_monitor_was_alone(v);
 	struct elect_config ec = {
-		.id = cluster_self(v->deps.cluster),
+		.id = cluster_self(v->deps->cluster),
 		.name = config->node,
 		.addr = vip_elect_addr(&conf->advertise),
 		.rule = conf->quorum == QUORUM_NONE ? ELECT_NONE : ELECT_MAJORITY,
@@ -191,7 +192,7 @@ static bool make_elect(struct vip *v, struct mono now, const struct elect_vip *v
 		.n_vips = v->n_slots,
 	};
 
-	vip_peers_fill(v, v->deps.resolved ? v->deps.resolved : conf);
+	vip_peers_fill(v, resolved);
 	ec.n_peers = v->n_peers;
 	ec.was_quorate = vip_peers_load(v);
 	vip_conflict_start(v, now, !ec.was_quorate);
@@ -222,9 +223,9 @@ static bool open_system(struct vip *v, char *why, size_t why_size)
 
 static bool open_events(struct vip *v)
 {
-	v->timer = evtimer_new(v->deps.base, on_timer, v);
+	v->timer = evtimer_new(v->deps->base, on_timer, v);
 	v->kernel_events = event_new(
-		v->deps.base, vipaddr_fd(v->addrs), EV_READ | EV_PERSIST, on_kernel_event, v);
+		v->deps->base, vipaddr_fd(v->addrs), EV_READ | EV_PERSIST, on_kernel_event, v);
 	return v->timer && v->kernel_events && event_add(v->kernel_events, NULL) == 0;
 }
 
@@ -235,7 +236,8 @@ static uint64_t pause_limit_us(const struct config *c)
 	return (ms < VIP_LEASE_S * 1000 ? ms : VIP_LEASE_S * 1000) * 1000;
 }
 
-struct vip *vip_new_passive(const struct vip_deps *deps, char *why, size_t why_size)
+struct vip *vip_new_passive(const struct subsystems *deps, const struct config_cluster *resolved,
+	char *why, size_t why_size)
 {
 	struct vip *v = calloc(1, sizeof(*v));
 	struct elect_vip vips[ELECT_VIPS_MAX];
@@ -244,9 +246,11 @@ struct vip *vip_new_passive(const struct vip_deps *deps, char *why, size_t why_s
 	snprintf(why, why_size, "out of memory");
 	if (!v)
 		return NULL;
-	v->deps = *deps;
-	v->tracks = (struct tracks){
-		.base = deps->base, .events = deps->events, .changed = on_track_changed, .arg = v};
+	v->deps = deps;
+	v->tracks = (struct tracks){.base = deps->base,
+		.events = deps->event_log,
+		.changed = on_track_changed,
+		.arg = v};
 	tracks_init(&v->tracks);
 	v->armed = MONO_NEVER;
 	v->renew_at = v->poll_at = now;
@@ -256,16 +260,17 @@ struct vip *vip_new_passive(const struct vip_deps *deps, char *why, size_t why_s
 	v->workers = calloc(deps->workers->count + 1, sizeof(*v->workers));
 	vip_slots_configure(v, now, vips);
 	if (!v->workers || !vip_peers_open(v) || !open_system(v, why, why_size) ||
-		!make_elect(v, now, vips) || !open_events(v)) {
+		!make_elect(v, resolved, now, vips) || !open_events(v)) {
 		vip_free(v);
 		return NULL;
 	}
 	return v;
 }
 
-struct vip *vip_new(const struct vip_deps *deps, char *why, size_t why_size)
+struct vip *vip_new(const struct subsystems *deps, const struct config_cluster *resolved, char *why,
+	size_t why_size)
 {
-	struct vip *v = vip_new_passive(deps, why, why_size);
+	struct vip *v = vip_new_passive(deps, resolved, why, why_size);
 	struct mono now = mono_now();
 
 	if (!v)
@@ -307,7 +312,7 @@ void vip_hand_over(struct vip *v)
 		v->slots[i].held = false;
 	}
 	tracks_release(&v->tracks);
-	notifier_hand_over(v->deps.notifier);
+	notifier_hand_over(v->deps->notifier);
 	v->handed_over = true;
 	evtimer_del(v->timer);
 	vip_fail_moves(v, "an upgrade interrupted the command, try again");
@@ -383,7 +388,7 @@ enum elect_result vip_forget(struct vip *v, const char *name)
 {
 	struct mono now = vip_enter(v);
 	enum elect_result result =
-		elect_forget(v->elect, now, cluster_node_id(v->deps.cluster, name));
+		elect_forget(v->elect, now, cluster_node_id(v->deps->cluster, name));
 
 	if (result == ELECT_NO_NODE)
 		result = elect_forget_peer(v->elect, now, name);
@@ -402,7 +407,7 @@ enum elect_result vip_move(struct vip *v, size_t slot, const char *node, struct 
 			free_one = &v->waiters[i];
 	if (!free_one)
 		return ELECT_BUSY;
-	result = elect_move(v->elect, now, slot, cluster_node_id(v->deps.cluster, node));
+	result = elect_move(v->elect, now, slot, cluster_node_id(v->deps->cluster, node));
 	if (result == ELECT_STARTED)
 		*free_one = (struct vip_waiter){v->slots[slot].ip, wait.cb, wait.arg};
 	vip_done(v, now);

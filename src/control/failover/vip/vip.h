@@ -21,25 +21,12 @@ enum {
 };
 
 struct vip;
-
-struct vip_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct event_log *events;
-	struct store *store;
-	struct workers *workers;
-	const struct load *load;
-	struct cluster *cluster;
-	struct notifier *notifier;
-	struct shared_health *shared_health;
-	struct state *state;
-	struct mirror *mirror;
-	const struct config_cluster *resolved; /* peers with names resolved; NULL: as configured */
-};
+struct subsystems;
 
 /* Removes stale addresses and joins the election. Call between state_load() and cluster_start(),
- * and only on a node with VIPs. Returns NULL on failure. */
-struct vip *vip_new(const struct vip_deps *deps, char *why, size_t why_size);
+ * and only on a node with VIPs. `resolved` has the peers with their names resolved. Returns NULL on failure. */
+struct vip *vip_new(const struct subsystems *deps, const struct config_cluster *resolved, char *why,
+	size_t why_size);
 
 enum { VIP_SAVE_MAX = ELECT_HANDOFF_MAX + 2 + 32 * ELECT_VIPS_MAX + 4 };
 
@@ -51,7 +38,8 @@ size_t vip_save(const struct vip *v, uint8_t ret[VIP_SAVE_MAX]);
 void vip_hand_over(struct vip *v);
 
 /* Creates a passive instance in the new process. It touches no address before vip_join(). */
-struct vip *vip_new_passive(const struct vip_deps *deps, char *why, size_t why_size);
+struct vip *vip_new_passive(const struct subsystems *deps, const struct config_cluster *resolved,
+	char *why, size_t why_size);
 
 /* Resumes from vip_save(), after cluster_start(). Empty or malformed state causes a normal
  * start. */

@@ -5,10 +5,7 @@
 
 static bool open_access_log(struct subsystems *s)
 {
-	s->access_log = access_log_new(&(struct access_log_deps){.base = s->base,
-		.process = s->process,
-		.workers = s->workers,
-		.servers = s->servers});
+	s->access_log = access_log_new(s);
 	return s->access_log != NULL;
 }
 

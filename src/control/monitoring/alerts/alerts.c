@@ -5,13 +5,13 @@
 /* How long replication may take. Acting earlier could repeat what a peer has already sent. */
 enum { SETTLE_START_MS = 5000, SETTLE_JOIN_MS = 3000, STALL_MS = 3000 };
 
-struct alerts *alerts_new(const struct alerts_deps *deps)
+struct alerts *alerts_new(const struct subsystems *deps)
 {
 	struct alerts *a = calloc(1, sizeof(*a));
 
 	if (!a)
 		return NULL;
-	a->deps = *deps;
+	a->deps = deps;
 	a->now = mono_now();
 	if (cluster_enabled(deps->cluster))
 		a->settled_at = mono_add_ms(a->now, SETTLE_START_MS);
@@ -31,7 +31,7 @@ void alerts_free(struct alerts *a)
 
 bool alerts_may_act(const struct alerts *a)
 {
-	const struct process *p = a->deps.process;
+	const struct process *p = a->deps->process;
 
 	return p->phase == PROCESS_SERVING && !p->read_only_reason &&
 	       mono_reached(a->now, a->settled_at);
@@ -41,7 +41,7 @@ bool alerts_may_act(const struct alerts *a)
  * that a flapping member cannot silence the cluster. */
 static void wait_for_replication(struct alerts *a, struct mono now)
 {
-	struct cluster *cl = a->deps.cluster;
+	struct cluster *cl = a->deps->cluster;
 	bool stalled = mono_reached(now, mono_add_ms(a->now, STALL_MS));
 	size_t n_live = 0;
 
@@ -55,7 +55,7 @@ static void wait_for_replication(struct alerts *a, struct mono now)
 
 void alerts_tick(struct alerts *a, struct mono now)
 {
-	if (a->deps.process->phase != PROCESS_SERVING || a->deps.process->read_only_reason)
+	if (a->deps->process->phase != PROCESS_SERVING || a->deps->process->read_only_reason)
 		return;
 	wait_for_replication(a, now);
 	a->now = now;

@@ -12,18 +12,9 @@
 #include "control/monitoring/alerts/notice.h"
 
 struct alerts;
+struct subsystems;
 
-struct alerts_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct event_log *events;
-	struct cluster *cluster;
-	struct servers *servers;
-	const struct problem_source *problems;
-	const char *daemon_path; /* for helper_path() */
-};
-
-struct alerts *alerts_new(const struct alerts_deps *deps);
+struct alerts *alerts_new(const struct subsystems *deps);
 
 /* Aborts deliveries in progress, which stay queued. Accepts NULL. */
 void alerts_free(struct alerts *a);

@@ -4,7 +4,7 @@
 
 #include "base/list.h"
 #include "control/cluster/cluster.h"
-#include "control/core/process.h"
+#include "control/core/subsystem.h"
 #include "control/monitoring/alerts/alerts.h"
 #include "control/monitoring/alerts/chat_api.h"
 
@@ -75,7 +75,7 @@ struct policy {
 };
 
 struct alerts {
-	struct alerts_deps deps;
+	const struct subsystems *deps;
 	struct mono now;
 	struct mono settled_at; /* until then, the items may lag behind the peers' */
 	size_t n_live;

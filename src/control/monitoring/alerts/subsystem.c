@@ -6,13 +6,7 @@
 
 static bool open_alerts(struct subsystems *s)
 {
-	s->alerts = alerts_new(&(struct alerts_deps){.base = s->base,
-		.process = s->process,
-		.events = s->event_log,
-		.cluster = s->cluster,
-		.servers = s->servers,
-		.problems = &s->problems,
-		.daemon_path = s->setup.program});
+	s->alerts = alerts_new(s);
 	return s->alerts != NULL;
 }
 

@@ -1,7 +1,7 @@
 #include "control/monitoring/failures/failures.h"
 
 #include "control/cluster/cluster.h"
-#include "control/core/process.h"
+#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/failures/last_stop.h"
@@ -41,7 +41,7 @@ struct peer {
 };
 
 struct failures {
-	struct failures_deps deps;
+	const struct subsystems *deps;
 	struct failure_table table;
 	struct list traps;
 	struct {
@@ -142,7 +142,7 @@ void failures_on_report(struct failures *f, const struct failure *all, size_t n)
 {
 	uint64_t now = now_ms();
 
-	f->table.generation = f->deps.process->generation->number;
+	f->table.generation = f->deps->process->generation->number;
 	for (size_t i = 0; i < n; i++) {
 		if (!is_trapped(f, &all[i], now) && !is_refused_test(&all[i])) {
 			struct failure_entry *e = failure_table_add(&f->table, &all[i], now);
@@ -196,7 +196,7 @@ static void send_to(struct failures *f, uint64_t to, struct header h, struct spa
 	wire_put_u16(&w, h.slot);
 	wire_put_u16(&w, h.next_slot);
 	wire_put_bytes(&w, rows);
-	cluster_send(f->deps.cluster, to, CLUSTER_MESSAGE_FAILED_REQUESTS,
+	cluster_send(f->deps->cluster, to, CLUSTER_MESSAGE_FAILED_REQUESTS,
 		span_of(bytes, wire_written(&w)));
 }
 
@@ -207,9 +207,9 @@ static void reply(struct failures *f, uint64_t to, struct header h)
 	uint64_t now = now_ms();
 	struct failure_row row;
 
-	f->table.generation = f->deps.process->generation->number;
+	f->table.generation = f->deps->process->generation->number;
 	if (h.slot == 0)
-		last_stop_load(&f->table, f->deps.process, now);
+		last_stop_load(&f->table, f->deps->process, now);
 	h.type = REPLY;
 	for (h.next_slot = h.slot; h.next_slot < FAILURE_KINDS_MAX; h.next_slot++)
 		if (failure_table_row(&f->table, h.next_slot, now, &row) &&
@@ -302,11 +302,11 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 /* Makes f->peers the list of the other live members. */
 static void update_peers(struct failures *f)
 {
-	size_t n = 0, n_members = cluster_members(f->deps.cluster);
+	size_t n = 0, n_members = cluster_members(f->deps->cluster);
 	struct peer *peers = calloc(n_members, sizeof(*peers));
 
 	for (size_t i = 1; peers && i < n_members; i++) {
-		const struct cluster_member *m = cluster_member_at(f->deps.cluster, i);
+		const struct cluster_member *m = cluster_member_at(f->deps->cluster, i);
 		struct peer *old = find_peer(f, m->id);
 
 		if (!cluster_is_live(m))
@@ -330,8 +330,8 @@ static void start_query(struct failures *f)
 		list_del(waiter);
 		list_add_tail(&f->waiting, waiter);
 	}
-	f->table.generation = f->deps.process->generation->number;
-	last_stop_load(&f->table, f->deps.process, now_ms());
+	f->table.generation = f->deps->process->generation->number;
+	last_stop_load(&f->table, f->deps->process, now_ms());
 	f->is_running = true;
 	f->query++;
 	update_peers(f);
@@ -425,13 +425,13 @@ struct failure_item *failures_list(
 	if (!items)
 		return NULL;
 	for (size_t i = 0; i < FAILURE_KINDS_MAX; i++) {
-		items[n].node = f->deps.process->config->node;
+		items[n].node = f->deps->process->config->node;
 		items[n].is_local = true;
 		n += failure_table_row(&f->table, i, now, &items[n].row) &&
 		     is_wanted(&items[n].row, host, or_unknown);
 	}
 	for (size_t i = 0; i < f->n_peers; i++) {
-		const struct cluster_member *m = cluster_find(f->deps.cluster, f->peers[i].id);
+		const struct cluster_member *m = cluster_find(f->deps->cluster, f->peers[i].id);
 		const struct rows *rows = &f->peers[i].known;
 
 		for (size_t k = 0; m && k < rows->n; k++) {
@@ -453,7 +453,7 @@ struct failure_item *failures_list(
 const char *failures_missing(const struct failures *f, size_t index)
 {
 	for (size_t i = 0; i < f->n_peers; i++) {
-		const struct cluster_member *m = cluster_find(f->deps.cluster, f->peers[i].id);
+		const struct cluster_member *m = cluster_find(f->deps->cluster, f->peers[i].id);
 
 		if (f->peers[i].is_missing && cluster_is_live(m) && index-- == 0)
 			return m->name;
@@ -463,7 +463,7 @@ const char *failures_missing(const struct failures *f, size_t index)
 
 /* --- lifecycle --- */
 
-struct failures *failures_new(const struct failures_deps *deps)
+struct failures *failures_new(const struct subsystems *deps)
 {
 	static const struct cluster_hooks hooks = {.message = on_message};
 	struct failures *f = calloc(1, sizeof(*f));
@@ -474,7 +474,7 @@ struct failures *failures_new(const struct failures_deps *deps)
 		free(f);
 		return NULL;
 	}
-	f->deps = *deps;
+	f->deps = deps;
 	f->query = randombytes_random();
 	list_init(&f->traps);
 	list_init(&f->waiting);
@@ -487,7 +487,7 @@ void failures_free(struct failures *f)
 {
 	if (!f)
 		return;
-	last_stop_save(&f->table, f->deps.process, now_ms());
+	last_stop_save(&f->table, f->deps->process, now_ms());
 	for (size_t i = 0; i < f->n_peers; i++) {
 		free(f->peers[i].known.all);
 		free(f->peers[i].arriving.all);

@@ -10,14 +10,9 @@
 #include <jansson.h>
 
 struct failures;
+struct subsystems;
 
-struct failures_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct cluster *cluster;
-};
-
-struct failures *failures_new(const struct failures_deps *deps);
+struct failures *failures_new(const struct subsystems *deps);
 void failures_free(struct failures *f);
 
 /* Counts the failures that a worker has reported. */

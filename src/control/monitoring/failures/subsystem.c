@@ -5,8 +5,7 @@
 
 static bool open_failures(struct subsystems *s)
 {
-	s->failures = failures_new(&(struct failures_deps){
-		.base = s->base, .process = s->process, .cluster = s->cluster});
+	s->failures = failures_new(s);
 	return s->failures != NULL;
 }
 

@@ -4,10 +4,7 @@
 
 static bool open_traffic(struct subsystems *s)
 {
-	s->traffic = traffic_new(&(struct traffic_deps){.base = s->base,
-		.process = s->process,
-		.workers = s->workers,
-		.cluster = s->cluster});
+	s->traffic = traffic_new(s);
 	return s->traffic != NULL;
 }
 

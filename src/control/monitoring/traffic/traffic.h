@@ -8,16 +8,10 @@
 
 struct traffic;
 struct traffic_report;
-
-struct traffic_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct workers *workers;
-	struct cluster *cluster;
-};
+struct subsystems;
 
 /* Loads the saved totals. */
-struct traffic *traffic_new(const struct traffic_deps *deps);
+struct traffic *traffic_new(const struct subsystems *deps);
 
 /* Saves the last bytes. Call after the workers have stopped. Accepts NULL. */
 void traffic_free(struct traffic *t);

@@ -4,6 +4,7 @@
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
 #include "control/core/problems/problems.h"
+#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "log/log.h"
 #include "runtime/maintenance.h"
@@ -15,7 +16,7 @@
 enum { RETRY_MS = 1000 };
 
 struct maintenance {
-	struct maintenance_deps deps;
+	const struct subsystems *deps;
 	struct event *timer; /* publishes a burst of changes at once */
 	size_t n;	     /* hosts in the last publication */
 };
@@ -38,7 +39,7 @@ static bool read_host(struct span key, char ret[HOSTNAME_SIZE])
 static bool next_host(
 	const struct maintenance *m, size_t *cursor, struct item *ret, char host[HOSTNAME_SIZE])
 {
-	while (cluster_item_next(m->deps.cluster, CLUSTER_ITEM_MAINTENANCE, cursor, ret))
+	while (cluster_item_next(m->deps->cluster, CLUSTER_ITEM_MAINTENANCE, cursor, ret))
 		if (ret->value.n > 0 && read_host(ret->key, host))
 			return true;
 	return false;
@@ -64,7 +65,7 @@ static void publish(struct maintenance *m)
 		return;
 	}
 	if (n > 0 || m->n > 0)
-		servers_set_maintenance(m->deps.servers, set);
+		servers_set_maintenance(m->deps->servers, set);
 	m->n = n;
 }
 
@@ -77,7 +78,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 
 static const char *origin_of(const struct maintenance *m, const struct item *item)
 {
-	const struct cluster_member *member = cluster_find(m->deps.cluster, item->node);
+	const struct cluster_member *member = cluster_find(m->deps->cluster, item->node);
 
 	return member ? member->name : "?";
 }
@@ -90,7 +91,7 @@ static void on_item(void *arg, const struct item *item)
 
 	if (item->kind != CLUSTER_ITEM_MAINTENANCE || !read_host(item->key, host))
 		return;
-	if (item->node != 0 && item->node != cluster_self(m->deps.cluster))
+	if (item->node != 0 && item->node != cluster_self(m->deps->cluster))
 		log_notice("state", "host %s is set to %s by node %s", host,
 			item->value.n > 0 ? "maint" : "ready", origin_of(m, item));
 	timer_add_ms(m->timer, 0);
@@ -98,14 +99,14 @@ static void on_item(void *arg, const struct item *item)
 
 bool maintenance_lists(const struct maintenance *m, const char *host)
 {
-	return cluster_item(m->deps.cluster, CLUSTER_ITEM_MAINTENANCE, span_str(host)).n > 0;
+	return cluster_item(m->deps->cluster, CLUSTER_ITEM_MAINTENANCE, span_str(host)).n > 0;
 }
 
 const char *maintenance_change(struct maintenance *m, const char *host, bool on)
 {
 	if (on && m->n >= MAINTENANCE_HOSTS_MAX && !maintenance_lists(m, host))
 		return "Limit reached: 1024 hosts are in maintenance. Use a wildcard instead.";
-	if (!cluster_item_set(m->deps.cluster, CLUSTER_ITEM_MAINTENANCE, span_str(host),
+	if (!cluster_item_set(m->deps->cluster, CLUSTER_ITEM_MAINTENANCE, span_str(host),
 		    span_str(on ? "maint" : "")))
 		return "Limit reached: the cluster cannot store more overrides and bans. Remove "
 		       "bans or server overrides first.";
@@ -118,8 +119,8 @@ const char *maintenance_ignored_by(const struct maintenance *m, unsigned *ret_co
 	const char *name = NULL;
 
 	*ret_count = 0;
-	for (size_t i = 0; i < cluster_members(m->deps.cluster); i++) {
-		const struct cluster_member *member = cluster_member_at(m->deps.cluster, i);
+	for (size_t i = 0; i < cluster_members(m->deps->cluster); i++) {
+		const struct cluster_member *member = cluster_member_at(m->deps->cluster, i);
 
 		if (!member->self && cluster_is_live(member) && member->has_digest &&
 			!(member->flags & CLUSTER_FLAG_MAINTENANCE) && (*ret_count)++ == 0)
@@ -159,14 +160,14 @@ void maintenance_report_problems(const struct maintenance *m, struct problems *l
 	}
 }
 
-struct maintenance *maintenance_new(const struct maintenance_deps *deps)
+struct maintenance *maintenance_new(const struct subsystems *deps)
 {
 	static const struct cluster_hooks hooks = {.item = on_item};
 	struct maintenance *m = calloc(1, sizeof(*m));
 
 	if (!m)
 		return NULL;
-	m->deps = *deps;
+	m->deps = deps;
 	m->timer = evtimer_new(deps->base, on_timer, m);
 	if (!m->timer) {
 		free(m);

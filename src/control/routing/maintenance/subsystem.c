@@ -5,8 +5,7 @@
 
 static bool open_maintenance(struct subsystems *s)
 {
-	s->maintenance = maintenance_new(&(struct maintenance_deps){
-		.base = s->base, .cluster = s->cluster, .servers = s->servers});
+	s->maintenance = maintenance_new(s);
 	return s->maintenance != NULL;
 }
 

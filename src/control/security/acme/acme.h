@@ -11,20 +11,10 @@
 #define ACME_FILE "acme.jsonl" /* in state_dir */
 
 struct acme;
-
-struct acme_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct event_log *events;
-	struct store *store;
-	struct cluster *cluster;
-	struct certificates *certificates;
-	struct alerts *alerts;
-	const char *daemon_path; /* for helper_path() */
-};
+struct subsystems;
 
 /* Loads the stored certificates and publishes them, with placeholders for the missing ones. */
-struct acme *acme_new(const struct acme_deps *deps);
+struct acme *acme_new(const struct subsystems *deps);
 
 /* Running orders cancel themselves. Accepts NULL. */
 void acme_free(struct acme *a);

@@ -6,8 +6,8 @@
 #define CONTROL_SECURITY_ACME_INTERNAL_H
 
 #include "base/hostname.h"
-#include "control/core/process.h"
 #include "control/core/store/store.h"
+#include "control/core/subsystem.h"
 #include "control/security/acme/acme.h"
 #include "control/security/acme/format.h"
 #include "log/log.h"
@@ -59,7 +59,7 @@ enum acme_change {
 };
 
 struct acme {
-	struct acme_deps deps;
+	const struct subsystems *deps;
 	struct event *timer, *wakeup;
 	unsigned changes; /* enum acme_change */
 	bool is_on;
@@ -88,7 +88,7 @@ struct acme {
 
 static inline const struct config_acme *acme_settings(const struct acme *a)
 {
-	return &a->deps.process->config->acme;
+	return &a->deps->process->config->acme;
 }
 
 /* A DNS hook may hold only one TXT value, so its orders must not overlap. */

@@ -144,8 +144,8 @@ static void fail(struct job *job, const char *kind, const char *message, int64_t
 		/* The event log gets the first failure that has a cause. */
 		if (!e->schedule.failing_since ||
 			strcmp(e->schedule.error, SCHEDULE_INTERRUPTED) == 0)
-			event_log_add(
-				job->acme->deps.events, "ordering %s failed: %s", job->name, text);
+			event_log_add(job->acme->deps->event_log, "ordering %s failed: %s",
+				job->name, text);
 		schedule_fail(&e->schedule, acme_now_ms(), may_have_issued(job) ? "ca" : kind, text,
 			retry_after);
 		log_time((uint64_t)schedule_next_order(&e->schedule, entry_validity(e)) * 1000000,
@@ -201,7 +201,7 @@ static void on_certificate(struct job *job, const json_t *event)
 	}
 	log_notice("acme", "%s: certificate issued, valid until %s", job->name,
 		log_time((uint64_t)e->cert->not_after * 1000000, until));
-	event_log_add(job->acme->deps.events, "certificate for %s issued", job->name);
+	event_log_add(job->acme->deps->event_log, "certificate for %s issued", job->name);
 	release_entry(job);
 }
 
@@ -329,10 +329,10 @@ static void on_ended(void *arg, const char *how)
 static void start_helper(struct job *job)
 {
 	const struct acme_helper_hooks hooks = {on_event, on_ended, job};
-	const struct acme_deps *deps = &job->acme->deps;
+	const struct subsystems *deps = job->acme->deps;
 	char path[PATH_MAX], message[PATH_MAX + 128];
 
-	helper_path(deps->daemon_path, "aegislb-acme", path);
+	helper_path(deps->setup.program, "aegislb-acme", path);
 	errno = ENOMEM;
 	job->helper =
 		job->request ? acme_helper_start(deps->base, path, job->request, &hooks) : NULL;

@@ -26,7 +26,7 @@ static const char *next_file(DIR *dir)
 
 static bool has_files(const struct acme *a)
 {
-	DIR *dir = opendir(a->deps.process->config->state_dir);
+	DIR *dir = opendir(a->deps->process->config->state_dir);
 	bool found = dir && next_file(dir);
 
 	if (dir)
@@ -37,7 +37,7 @@ static bool has_files(const struct acme *a)
 /* With an `acme` group, a node keeps unwanted certificates for routes that may return. That needs a TLS listener. */
 static bool has_unusable_certificates(const struct acme *a)
 {
-	const struct config *c = a->deps.process->config;
+	const struct config *c = a->deps->process->config;
 
 	for (size_t i = 0; i < c->n_listeners; i++)
 		if (c->listeners[i].tls)
@@ -63,7 +63,7 @@ void leftovers_report(const struct acme *a, struct problems *list)
 		problems_add(list, &problem_certificates_unused, NULL,
 			"%s/" ACME_FILE " has private keys that this node does not use: %srun "
 			"`aegisctl purge certs`",
-			a->deps.process->config->state_dir,
+			a->deps->process->config->state_dir,
 			a->is_on ? "remove the `acme` group, reload, and " : "");
 }
 
@@ -82,7 +82,7 @@ int acme_purge(struct acme *a)
 		a->changes |= CHANGED_STORAGE;
 		storage_save(a);
 	}
-	dir = opendir(a->deps.process->config->state_dir);
+	dir = opendir(a->deps->process->config->state_dir);
 	if (!dir)
 		return errno == ENOENT ? 0 : -errno;
 	while ((name = next_file(dir)))

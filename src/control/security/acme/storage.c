@@ -76,7 +76,7 @@ void storage_load(struct acme *a)
 	int error;
 
 	a->is_loaded = true;
-	snprintf(path, sizeof(path), "%s/" ACME_FILE, a->deps.process->config->state_dir);
+	snprintf(path, sizeof(path), "%s/" ACME_FILE, a->deps->process->config->state_dir);
 	error = textfile_read(path, FILE_MAX, TEXTFILE_NORMALIZE, &file);
 	if (!error)
 		load_lines(a, file.text, why, sizeof(why));
@@ -143,13 +143,13 @@ void storage_save(struct acme *a)
 		return;
 	a->changes &= ~(unsigned)CHANGED_STORAGE;
 	a->save_again = mono_add_ms(mono_now(), RETRY_MS);
-	store_write(a->deps.store, ACME_FILE, text);
+	store_write(a->deps->store, ACME_FILE, text);
 	store_cancel(&a->saved);
 	a->saved = (struct store_waiter){.cb = on_saved, .arg = a};
-	a->is_saving = store_wait(a->deps.store, &a->saved);
+	a->is_saving = store_wait(a->deps->store, &a->saved);
 }
 
 int acme_storage_error(const struct acme *a)
 {
-	return a && a->is_on ? store_error(a->deps.store, ACME_FILE) : 0;
+	return a && a->is_on ? store_error(a->deps->store, ACME_FILE) : 0;
 }

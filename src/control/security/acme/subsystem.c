@@ -5,14 +5,7 @@
 
 static bool open_acme(struct subsystems *s)
 {
-	s->acme = acme_new(&(struct acme_deps){.base = s->base,
-		.process = s->process,
-		.events = s->event_log,
-		.store = s->store,
-		.cluster = s->cluster,
-		.certificates = s->certificates,
-		.alerts = s->alerts,
-		.daemon_path = s->setup.program});
+	s->acme = acme_new(s);
 	return s->acme != NULL;
 }
 

@@ -6,16 +6,9 @@
 #include "runtime/message.h"
 
 struct auto_bans;
+struct subsystems;
 
-struct auto_bans_deps {
-	struct event_base *base;
-	const struct process *process;
-	const struct load *load;
-	struct cluster *cluster;
-	struct bans *bans;
-};
-
-struct auto_bans *auto_bans_new(const struct auto_bans_deps *deps);
+struct auto_bans *auto_bans_new(const struct subsystems *deps);
 
 /* Accepts NULL. */
 void auto_bans_free(struct auto_bans *a);

@@ -4,6 +4,7 @@
 #include "base/search.h"
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
+#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "log/log.h"
@@ -18,7 +19,7 @@ enum {
 };
 
 struct bans {
-	struct bans_deps deps;
+	const struct subsystems *deps;
 	struct ban *all; /* sorted */
 	size_t n, n_automatic, room;
 	bool changed;		/* not yet published to the workers */
@@ -81,9 +82,9 @@ static void publish(struct bans *b)
 			"out of memory: workers keep the previous ban list until the next change");
 		return;
 	}
-	servers_set_bans(b->deps.servers, set);
+	servers_set_bans(b->deps->servers, set);
 	if (b->added)
-		workers_broadcast(b->deps.workers, &command);
+		workers_broadcast(b->deps->workers, &command);
 	b->changed = b->added = false;
 }
 
@@ -113,7 +114,7 @@ static void publish_soon(struct bans *b, const struct ban *cause)
 
 static const char *node_name(const struct bans *b, uint64_t id)
 {
-	const struct cluster_member *m = cluster_find(b->deps.cluster, id);
+	const struct cluster_member *m = cluster_find(b->deps->cluster, id);
 
 	return m ? m->name : "?";
 }
@@ -141,7 +142,7 @@ static void put(struct bans *b, const struct ban *ban)
 	b->n_automatic -= old && old->is_automatic;
 	b->n_automatic += ban->is_automatic;
 	b->all[at] = *ban;
-	if (ban->origin != cluster_self(b->deps.cluster))
+	if (ban->origin != cluster_self(b->deps->cluster))
 		log_notice("bans", "%s is banned by node %s: %s", ban_key_format(&ban->prefix, key),
 			node_name(b, ban->origin), ban->value.reason);
 }
@@ -155,7 +156,7 @@ static void remove_ban(struct bans *b, struct ban *ban, const struct item *item)
 	ban_key_format(&ban->prefix, key);
 	if (item->node == 0 || (item->stamp == ban->stamp && item->node == ban->origin))
 		log_notice("bans", "%s is unbanned: the ban expired", key);
-	else if (item->node != cluster_self(b->deps.cluster))
+	else if (item->node != cluster_self(b->deps->cluster))
 		log_notice("bans", "%s is unbanned by node %s", key, node_name(b, item->node));
 	b->n_automatic -= ban->is_automatic;
 	publish_soon(b, ban);
@@ -184,7 +185,7 @@ static void apply_current(struct bans *b, struct span key)
 {
 	struct item item = {.key = key};
 
-	cluster_item_find(b->deps.cluster, CLUSTER_ITEM_BAN, key, &item);
+	cluster_item_find(b->deps->cluster, CLUSTER_ITEM_BAN, key, &item);
 	apply(b, &item);
 }
 
@@ -200,7 +201,7 @@ void bans_apply_all(struct bans *b)
 	struct item item;
 	size_t cursor = 0;
 
-	while (cluster_item_next(b->deps.cluster, CLUSTER_ITEM_BAN, &cursor, &item))
+	while (cluster_item_next(b->deps->cluster, CLUSTER_ITEM_BAN, &cursor, &item))
 		apply(b, &item);
 	if (b->changed)
 		publish(b);
@@ -212,7 +213,7 @@ static bool set_item(
 	struct bans *b, const struct addr_prefix *p, struct span value, uint64_t for_ms)
 {
 	struct mono until = for_ms > 0 ? mono_add_ms(mono_now(), for_ms) : (struct mono){0};
-	struct cluster *cl = b->deps.cluster;
+	struct cluster *cl = b->deps->cluster;
 	char key[BAN_KEY_MAX];
 
 	ban_key_format(p, key);
@@ -340,14 +341,14 @@ const struct ban *bans_at(const struct bans *b, size_t i)
 
 /* --- life --- */
 
-struct bans *bans_new(const struct bans_deps *deps)
+struct bans *bans_new(const struct subsystems *deps)
 {
 	static const struct cluster_hooks hooks = {.item = on_item};
 	struct bans *b = calloc(1, sizeof(*b));
 
 	if (!b)
 		return NULL;
-	b->deps = *deps;
+	b->deps = deps;
 	b->turn = evtimer_new(deps->base, on_publish, b);
 	if (!b->turn) {
 		free(b);
@@ -368,7 +369,7 @@ void bans_free(struct bans *b)
 
 const char *bans_origin_name(const struct bans *b, const struct ban *ban)
 {
-	const struct cluster_member *m = cluster_find(b->deps.cluster, ban->origin);
+	const struct cluster_member *m = cluster_find(b->deps->cluster, ban->origin);
 
 	return m ? m->name : "?";
 }

@@ -9,15 +9,9 @@
 #include <jansson.h>
 
 struct bans;
+struct subsystems;
 
-struct bans_deps {
-	struct event_base *base;
-	struct workers *workers;
-	struct cluster *cluster;
-	struct servers *servers;
-};
-
-struct bans *bans_new(const struct bans_deps *deps);
+struct bans *bans_new(const struct subsystems *deps);
 
 /* Accepts NULL. */
 void bans_free(struct bans *b);

@@ -6,10 +6,7 @@
 
 static bool open_bans(struct subsystems *s)
 {
-	s->bans = bans_new(&(struct bans_deps){.base = s->base,
-		.workers = s->workers,
-		.cluster = s->cluster,
-		.servers = s->servers});
+	s->bans = bans_new(s);
 	return s->bans != NULL;
 }
 
@@ -19,11 +16,7 @@ const struct subsystem bans_subsystem = {
 
 static bool open_auto_bans(struct subsystems *s)
 {
-	s->auto_bans = auto_bans_new(&(struct auto_bans_deps){.base = s->base,
-		.process = s->process,
-		.load = s->load,
-		.cluster = s->cluster,
-		.bans = s->bans});
+	s->auto_bans = auto_bans_new(s);
 	return s->auto_bans != NULL;
 }
 

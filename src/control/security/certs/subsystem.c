@@ -12,15 +12,10 @@ _Static_assert((int)TICKETS_SECRET_BYTES == (int)HANDOFF_SECRET_BYTES, "secrets 
 
 static bool open_certificates(struct subsystems *s)
 {
-	struct certificates_deps deps = {.base = s->base,
-		.process = s->process,
-		.events = s->event_log,
-		.cluster = s->cluster,
-		.servers = s->servers};
 	uint8_t secret[HANDOFF_SECRET_BYTES];
 
-	s->certificates = certificates_new(
-		&deps, handoff_secret(s->saved, "tickets", secret) ? secret : NULL);
+	s->certificates =
+		certificates_new(s, handoff_secret(s->saved, "tickets", secret) ? secret : NULL);
 	sodium_memzero(secret, sizeof(secret));
 	return s->certificates != NULL;
 }

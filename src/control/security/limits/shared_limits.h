@@ -7,16 +7,10 @@
 #include "runtime/message.h"
 
 struct shared_limits;
-
-struct shared_limits_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct load *load;
-	struct cluster *cluster;
-};
+struct subsystems;
 
 /* Subscribes to the cluster. Call before the workers start. */
-struct shared_limits *shared_limits_new(const struct shared_limits_deps *deps);
+struct shared_limits *shared_limits_new(const struct subsystems *deps);
 
 /* Accepts NULL. */
 void shared_limits_free(struct shared_limits *s);

@@ -6,8 +6,7 @@ static bool open_shared_limits(struct subsystems *s)
 {
 	if (!s->process->config->cluster.name)
 		return true;
-	s->shared_limits = shared_limits_new(&(struct shared_limits_deps){
-		.base = s->base, .process = s->process, .load = s->load, .cluster = s->cluster});
+	s->shared_limits = shared_limits_new(s);
 	return s->shared_limits != NULL;
 }
 

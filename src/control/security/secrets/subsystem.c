@@ -11,14 +11,10 @@ _Static_assert((int)STICKY_SECRET_BYTES == (int)HANDOFF_SECRET_BYTES, "secrets h
 
 static bool open_sticky_secrets(struct subsystems *s)
 {
-	struct sticky_secrets_deps deps = {.base = s->base,
-		.process = s->process,
-		.cluster = s->cluster,
-		.servers = s->servers};
 	uint8_t secret[HANDOFF_SECRET_BYTES];
 
-	s->sticky_secrets = sticky_secrets_new(
-		&deps, handoff_secret(s->saved, "sticky", secret) ? secret : NULL);
+	s->sticky_secrets =
+		sticky_secrets_new(s, handoff_secret(s->saved, "sticky", secret) ? secret : NULL);
 	sodium_memzero(secret, sizeof(secret));
 	return s->sticky_secrets != NULL;
 }
@@ -34,8 +30,7 @@ const struct subsystem sticky_secrets_subsystem = {
 
 static bool open_user_files(struct subsystems *s)
 {
-	s->user_files = user_files_new(&(struct user_files_deps){
-		.base = s->base, .process = s->process, .servers = s->servers});
+	s->user_files = user_files_new(s);
 	return s->user_files != NULL;
 }
 

@@ -5,7 +5,7 @@
 #include "config/users.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/problems/problems.h"
-#include "control/core/process.h"
+#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "log/log.h"
 
@@ -16,7 +16,7 @@
 enum { LOOK_S = 2, COMPLAINT_MS = 60000 };
 
 struct user_files {
-	struct user_files_deps deps;
+	const struct subsystems *deps;
 	struct event *timer;
 	struct snapshot_auth *served; /* holds one reference; may be NULL */
 	struct mono complained;	      /* us 0: never */
@@ -98,7 +98,7 @@ static struct users *renew(struct user_files *f, const struct config_auth *auth,
 
 static bool add_files(struct user_files *f, struct snapshot_auth *next)
 {
-	const struct config *c = f->deps.process->config;
+	const struct config *c = f->deps->process->config;
 	bool changed = false;
 
 	f->outdated = NULL;
@@ -110,7 +110,7 @@ static bool add_files(struct user_files *f, struct snapshot_auth *next)
 
 static bool refresh(struct user_files *f)
 {
-	struct snapshot_auth *next = snapshot_auth_new(count_files(f->deps.process->config));
+	struct snapshot_auth *next = snapshot_auth_new(count_files(f->deps->process->config));
 
 	if (!next)
 		return false;
@@ -120,7 +120,7 @@ static bool refresh(struct user_files *f)
 	}
 	snapshot_auth_drop(f->served);
 	f->served = next;
-	servers_set_auth(f->deps.servers, snapshot_auth_use(next));
+	servers_set_auth(f->deps->servers, snapshot_auth_use(next));
 	return true;
 }
 
@@ -159,13 +159,13 @@ void user_files_report_problems(const struct user_files *f, struct problems *lis
 	}
 }
 
-struct user_files *user_files_new(const struct user_files_deps *deps)
+struct user_files *user_files_new(const struct subsystems *deps)
 {
 	struct user_files *f = calloc(1, sizeof(*f));
 
 	if (!f)
 		return NULL;
-	f->deps = *deps;
+	f->deps = deps;
 	f->timer = event_new(deps->base, -1, EV_PERSIST, on_timer, f);
 	if (refresh(f) && f->timer && timer_add_ms(f->timer, LOOK_S * 1000) == 0)
 		return f;

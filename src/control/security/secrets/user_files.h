@@ -6,14 +6,9 @@
 struct config_auth;
 struct problems;
 struct user_files;
+struct subsystems;
 
-struct user_files_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct servers *servers;
-};
-
-struct user_files *user_files_new(const struct user_files_deps *deps);
+struct user_files *user_files_new(const struct subsystems *deps);
 
 /* Accepts NULL. */
 void user_files_free(struct user_files *f);

@@ -182,6 +182,7 @@ static void begin(struct lab *l)
 	*c = (struct subsystems){
 		.setup = {.workers = l->handles, .n_workers = LAB_WORKERS, .ports = &ports},
 		.process = &l->process,
+		.writable_process = &l->process,
 		.sockets = &no_sockets};
 	c->base = event_base_new();
 	c->snapshots = qsbr_new(0, snapshot_free);

@@ -343,8 +343,8 @@ static void check_rarely(void)
 Test(checking, burst_ends_with_the_first_good_check)
 {
 	check_rarely();
-	checks_burst(c.checks, a);
-	checks_burst(c.checks, a); /* the burst is already running */
+	checks_burst(a);
+	checks_burst(a); /* the burst is already running */
 	run_until_seen(2);
 	run_ms(700);
 	cr_expect(eq(sz, n_seen, 2));
@@ -355,7 +355,7 @@ Test(checking, burst_takes_a_dead_server_down)
 {
 	check_rarely();
 	evconnlistener_free(listener);
-	checks_burst(c.checks, a);
+	checks_burst(a);
 	RUN_UNTIL(a->checks_failed > 0);
 	cr_expect(server_is_up(a) || a->checks_failed == 3, "one failure of three");
 	RUN_UNTIL(!server_is_up(a));
@@ -367,7 +367,7 @@ Test(checking, burst_continues_until_a_recovered_server_is_up)
 {
 	check_rarely();
 	servers_force_health(c.servers, a, false, "by the test");
-	checks_burst(c.checks, a);
+	checks_burst(a);
 	RUN_UNTIL(server_is_up(a));
 	cr_expect(eq(sz, n_seen, 3), "rise is two");
 }
@@ -376,7 +376,7 @@ Test(checking, no_burst_in_maintenance)
 {
 	check_rarely();
 	servers_set_admin(c.servers, a, SERVER_MAINT, "by the test");
-	checks_burst(c.checks, a);
+	checks_burst(a);
 	run_ms(300);
 	cr_expect(eq(sz, n_seen, 1));
 }

@@ -1,6 +1,6 @@
 #include "control/monitoring/access_log/access_log.h"
 
-#include "control/core/process.h"
+#include "control/core/subsystem.h"
 #include "control/core/workers/workers.h"
 #include "log/log.h"
 #include "runtime/access_record.h"
@@ -25,7 +25,7 @@ static struct worker_handle worker;
 static struct generations generations;
 static struct process process = {.config = &config, .generations = &generations};
 static struct workers workers = {.handles = &worker, .count = 1};
-static struct access_log_deps deps = {.process = &process, .workers = &workers};
+static struct subsystems deps = {.process = &process, .workers = &workers};
 static struct access_log *access_log;
 
 /* Whether the last worker command turned records for watchers on or off. */

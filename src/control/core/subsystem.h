@@ -107,6 +107,14 @@ SUBSYSTEMS(SUBSYSTEM_DECLARATION)
 	}
 #define SUBSYSTEM_FREE(name) SUBSYSTEM_HOOK(free_##name, name##_free, name)
 
+/* Defines open_NAME() for a NAME_new() that takes only the subsystems. */
+#define SUBSYSTEM_OPEN(name)                                                                       \
+	static bool open_##name(struct subsystems *s)                                              \
+	{                                                                                          \
+		s->name = name##_new(s);                                                           \
+		return s->name != NULL;                                                            \
+	}
+
 enum subsystem_round {
 	SUBSYSTEM_START,
 	SUBSYSTEM_SERVE,

@@ -24,12 +24,7 @@ static bool restore(struct subsystems *s)
 const struct subsystem handoff_subsystem = {
 	.open = restore, .save = handoff_save, .join = handoff_update_counters};
 
-static bool open_reload(struct subsystems *s)
-{
-	s->reload = reload_new(s);
-	return s->reload != NULL;
-}
-
+SUBSYSTEM_OPEN(reload);
 SUBSYSTEM_HOOK(tick_reload, reload_tick, reload);
 
 PROBLEM_KIND(reload_refused, PROBLEM_WARNING,
@@ -75,11 +70,7 @@ const struct subsystem upgrade_subsystem = {.open = open_upgrade,
 	.commands = upgrade_commands,
 	.free = free_upgrade};
 
-static bool open_stop(struct subsystems *s)
-{
-	s->stop = stop_new(s);
-	return s->stop != NULL;
-}
+SUBSYSTEM_OPEN(stop);
 
 static void tick_stop(struct subsystems *s)
 {

@@ -5,12 +5,7 @@
 #include "control/backends/health/shared_health.h"
 #include "control/monitoring/problem_sources/sources.h"
 
-static bool open_shared_health(struct subsystems *s)
-{
-	s->shared_health = shared_health_new(s);
-	return s->shared_health != NULL;
-}
-
+SUBSYSTEM_OPEN(shared_health);
 SUBSYSTEM_FREE(shared_health);
 const struct subsystem shared_health_subsystem = {.open = open_shared_health,
 	.problems = problems_of_backends,

@@ -50,12 +50,7 @@ const struct subsystem servers_subsystem = {.open = open_servers,
 	.commands = show_commands,
 	.free = free_servers};
 
-static bool open_overrides(struct subsystems *s)
-{
-	s->overrides = overrides_new(s);
-	return s->overrides != NULL;
-}
-
+SUBSYSTEM_OPEN(overrides);
 SUBSYSTEM_HOOK(tick_overrides, overrides_tick, overrides);
 SUBSYSTEM_FREE(overrides);
 const struct subsystem overrides_subsystem = {.open = open_overrides,

@@ -55,12 +55,7 @@ const struct subsystem workers_subsystem = {.open = open_workers,
 	.metrics = metrics_write_process,
 	.free = free_workers};
 
-static bool open_worker_queries(struct subsystems *s)
-{
-	s->worker_queries = worker_queries_new(s);
-	return s->worker_queries != NULL;
-}
-
+SUBSYSTEM_OPEN(worker_queries);
 SUBSYSTEM_FREE(worker_queries);
 const struct subsystem worker_queries_subsystem = {
 	.open = open_worker_queries, .commands = sessions_commands, .free = free_worker_queries};

@@ -3,11 +3,7 @@
 #include "control/admin/commands/commands.h"
 #include "control/monitoring/access_log/access_log.h"
 
-static bool open_access_log(struct subsystems *s)
-{
-	s->access_log = access_log_new(s);
-	return s->access_log != NULL;
-}
+SUBSYSTEM_OPEN(access_log);
 
 /* Writes the waiting records to the log that they were made for. */
 static void *prepare(struct subsystems *s, struct generation *next)

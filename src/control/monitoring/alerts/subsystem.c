@@ -4,11 +4,7 @@
 #include "control/monitoring/alerts/alerts.h"
 #include "control/monitoring/stats/metrics_writer.h"
 
-static bool open_alerts(struct subsystems *s)
-{
-	s->alerts = alerts_new(s);
-	return s->alerts != NULL;
-}
+SUBSYSTEM_OPEN(alerts);
 
 static void tick(struct subsystems *s)
 {

@@ -3,12 +3,7 @@
 #include "control/admin/commands/commands.h"
 #include "control/monitoring/failures/failures.h"
 
-static bool open_failures(struct subsystems *s)
-{
-	s->failures = failures_new(s);
-	return s->failures != NULL;
-}
-
+SUBSYSTEM_OPEN(failures);
 SUBSYSTEM_FREE(failures);
 const struct subsystem failures_subsystem = {
 	.open = open_failures, .commands = failures_commands, .free = free_failures};

@@ -4,11 +4,7 @@
 #include "control/monitoring/stats/metrics_writer.h"
 #include "control/monitoring/stats/sampler.h"
 
-static bool open_sampler(struct subsystems *s)
-{
-	s->sampler = sampler_new(s);
-	return s->sampler != NULL;
-}
+SUBSYSTEM_OPEN(sampler);
 
 static void tick(struct subsystems *s)
 {

@@ -2,11 +2,7 @@
 #include "control/core/subsystem.h"
 #include "control/monitoring/traffic/traffic.h"
 
-static bool open_traffic(struct subsystems *s)
-{
-	s->traffic = traffic_new(s);
-	return s->traffic != NULL;
-}
+SUBSYSTEM_OPEN(traffic);
 
 static void tick(struct subsystems *s)
 {

@@ -3,12 +3,7 @@
 #include "control/admin/commands/commands.h"
 #include "control/routing/maintenance/maintenance.h"
 
-static bool open_maintenance(struct subsystems *s)
-{
-	s->maintenance = maintenance_new(s);
-	return s->maintenance != NULL;
-}
-
+SUBSYSTEM_OPEN(maintenance);
 SUBSYSTEM_PROBLEMS(report, maintenance_report_problems, maintenance);
 SUBSYSTEM_FREE(maintenance);
 const struct subsystem maintenance_subsystem = {.open = open_maintenance,

@@ -3,12 +3,7 @@
 #include "control/monitoring/stats/metrics_writer.h"
 #include "control/security/acme/acme.h"
 
-static bool open_acme(struct subsystems *s)
-{
-	s->acme = acme_new(s);
-	return s->acme != NULL;
-}
-
+SUBSYSTEM_OPEN(acme);
 SUBSYSTEM_HOOK(configure, acme_configure, acme);
 SUBSYSTEM_PROBLEMS(report, acme_report_problems, acme);
 

@@ -4,21 +4,11 @@
 #include "control/security/bans/auto_bans.h"
 #include "control/security/bans/bans.h"
 
-static bool open_bans(struct subsystems *s)
-{
-	s->bans = bans_new(s);
-	return s->bans != NULL;
-}
-
+SUBSYSTEM_OPEN(bans);
 SUBSYSTEM_FREE(bans);
 const struct subsystem bans_subsystem = {
 	.open = open_bans, .commands = bans_commands, .free = free_bans};
 
-static bool open_auto_bans(struct subsystems *s)
-{
-	s->auto_bans = auto_bans_new(s);
-	return s->auto_bans != NULL;
-}
-
+SUBSYSTEM_OPEN(auto_bans);
 SUBSYSTEM_FREE(auto_bans);
 const struct subsystem auto_bans_subsystem = {.open = open_auto_bans, .free = free_auto_bans};

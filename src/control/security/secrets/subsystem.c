@@ -28,12 +28,7 @@ SUBSYSTEM_FREE(sticky_secrets);
 const struct subsystem sticky_secrets_subsystem = {
 	.open = open_sticky_secrets, .save = save, .free = free_sticky_secrets};
 
-static bool open_user_files(struct subsystems *s)
-{
-	s->user_files = user_files_new(s);
-	return s->user_files != NULL;
-}
-
+SUBSYSTEM_OPEN(user_files);
 SUBSYSTEM_HOOK(configure, user_files_refresh, user_files);
 SUBSYSTEM_PROBLEMS(report, user_files_report_problems, user_files);
 SUBSYSTEM_FREE(user_files);

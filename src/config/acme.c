@@ -164,14 +164,6 @@ static void warn_unused_routes(const struct plan *p)
 	}
 }
 
-static bool has_http_listener(const struct config *c)
-{
-	for (size_t i = 0; i < c->n_listeners; i++)
-		if (c->listeners[i].mode == MODE_HTTP)
-			return true;
-	return false;
-}
-
 void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 {
 	struct config *c = r->config;
@@ -201,7 +193,7 @@ void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 		config_warning(r, first,
 			"orders nothing: no route has a host that needs a certificate; list the "
 			"names, as in acme = [\"example.org\"]");
-	if (first && c->acme.challenge == ACME_HTTP_01 && !has_http_listener(c))
+	if (first && c->acme.challenge == ACME_HTTP_01 && !config_has_listener(c, MODE_HTTP))
 		config_error(r, first,
 			"the challenge \"http-01\" needs a listener with mode = \"http\"; add one, "
 			"or change acme.challenge");

@@ -298,6 +298,15 @@ struct config {
 	struct span sections; /* by which nodes name their differences: config/sections.h */
 };
 
+/* Returns whether any listener has this mode. */
+static inline bool config_has_listener(const struct config *c, enum config_mode mode)
+{
+	for (size_t i = 0; i < c->n_listeners; i++)
+		if (c->listeners[i].mode == mode)
+			return true;
+	return false;
+}
+
 /* Returns an algorithm's name as the configuration spells it. */
 const char *config_balance_name(enum balance_algo algo);
 

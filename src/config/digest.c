@@ -165,14 +165,6 @@ static uint64_t digest_of_cluster(const struct config_cluster *c)
 	return sum + config_digest_vips(c);
 }
 
-static bool has_listener(const struct config *c, enum config_mode mode)
-{
-	for (size_t i = 0; i < c->n_listeners; i++)
-		if (c->listeners[i].mode == mode)
-			return true;
-	return false;
-}
-
 uint64_t config_digest(const struct config *c, const config_setting_t *root)
 {
 	uint64_t sum = digest_of(config_setting_get_member(root, "listeners"), false) +
@@ -181,15 +173,15 @@ uint64_t config_digest(const struct config *c, const config_setting_t *root)
 		       digest_of_cluster(&c->cluster);
 
 	return (sum & ~(uint64_t)CONFIG_DIGEST_PASSES) |
-	       (has_listener(c, MODE_PASSTHROUGH) ? CONFIG_DIGEST_PASSES : 0);
+	       (config_has_listener(c, MODE_PASSTHROUGH) ? CONFIG_DIGEST_PASSES : 0);
 }
 
 uint64_t config_common_digest(const struct config *c)
 {
-	bool passes = has_listener(c, MODE_PASSTHROUGH);
+	bool passes = config_has_listener(c, MODE_PASSTHROUGH);
 
 	for (size_t i = 0; passes && i < c->n_backends; i++)
 		if (!c->backends[i].route_by_host)
 			return 0;
-	return passes || !has_listener(c, MODE_TCP) ? 1 + (uint64_t)c->cluster.profile : 0;
+	return passes || !config_has_listener(c, MODE_TCP) ? 1 + (uint64_t)c->cluster.profile : 0;
 }

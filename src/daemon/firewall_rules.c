@@ -114,10 +114,8 @@ static struct firewall_networks proxies_of(
 
 static bool is_balancer(const struct config *c)
 {
-	for (size_t i = 0; i < c->n_listeners; i++)
-		if (c->listeners[i].mode == MODE_PASSTHROUGH)
-			return true;
-	return c->cluster.n_vips > 0 || c->anycast.n_addresses > 0;
+	return config_has_listener(c, MODE_PASSTHROUGH) || c->cluster.n_vips > 0 ||
+	       c->anycast.n_addresses > 0;
 }
 
 /* On a backend node, port 80 has no accept_proxy but also belongs behind the balancers. */

@@ -316,14 +316,6 @@ static void explain_http(const struct config *c, const struct snapshot *v,
 	explain_action(c, &l->routes[route], out);
 }
 
-static bool has_http(const struct config *c)
-{
-	for (size_t i = 0; i < c->n_listeners; i++)
-		if (c->listeners[i].mode == MODE_HTTP)
-			return true;
-	return false;
-}
-
 const char *explain_name(const struct config *c, const char *name, FILE *out)
 {
 	return explain_name_in_cluster(c, NULL, name, out);
@@ -342,7 +334,7 @@ const char *explain_name_in_cluster(
 	if (q.sample.target.n > 0)
 		fprintf(out, "path     %.*s%s\n", (int)q.sample.target.n,
 			(const char *)q.sample.target.p,
-			has_http(c) ? "" : " (ignored in passthrough mode)");
+			config_has_listener(c, MODE_HTTP) ? "" : " (ignored in passthrough mode)");
 	for (size_t i = 0; i < c->n_listeners; i++) {
 		const struct config_listener *l = &c->listeners[i];
 

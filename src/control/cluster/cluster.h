@@ -121,6 +121,9 @@ const struct cluster_member *cluster_member_at(struct cluster *cl, size_t i);
 const struct cluster_member *cluster_find(struct cluster *cl, uint64_t id);
 const struct cluster_member *cluster_find_name(struct cluster *cl, const char *name);
 
+/* Returns a member's name, or "?" if there is no such member. */
+const char *cluster_member_name(struct cluster *cl, uint64_t id);
+
 /* Returns this node's id. */
 uint64_t cluster_self(const struct cluster *cl);
 

@@ -158,6 +158,13 @@ const struct cluster_member *cluster_find(struct cluster *cl, uint64_t id)
 	return e ? &e->m : NULL;
 }
 
+const char *cluster_member_name(struct cluster *cl, uint64_t id)
+{
+	const struct cluster_member *m = cluster_find(cl, id);
+
+	return m ? m->name : "?";
+}
+
 const struct cluster_member *cluster_find_name(struct cluster *cl, const char *name)
 {
 	sort_members(cl);

@@ -182,7 +182,7 @@ static void write_ban(struct command *cmd, const struct ban *ban, struct mono no
 	else
 		textbuf_str(cmd->out, " until unban");
 	textbuf_fmt(cmd->out, ", since %s by %s", log_time(ban->stamp * 1000, since),
-		bans_origin_name(cmd->deps->bans, ban));
+		cluster_member_name(cmd->deps->cluster, ban->origin));
 	if (ban->value.reason[0])
 		textbuf_fmt(cmd->out, ": %s", ban->value.reason);
 	textbuf_char(cmd->out, '\n');

@@ -304,7 +304,7 @@ static bool errors_more(struct command *cmd)
 	return false;
 }
 
-static bool is_proxy(const struct command *cmd, const char *name)
+bool command_is_proxy(const struct command *cmd, const char *name)
 {
 	for (size_t i = 0; i < cmd->deps->process->config->n_listeners; i++)
 		if (strcmp(cmd->deps->process->config->listeners[i].name, name) == 0)
@@ -314,7 +314,7 @@ static bool is_proxy(const struct command *cmd, const char *name)
 
 static void run_errors(struct command *cmd)
 {
-	if (cmd->args[2][0] && !is_proxy(cmd, cmd->args[2]))
+	if (cmd->args[2][0] && !command_is_proxy(cmd, cmd->args[2]))
 		return command_error(cmd, "No such proxy.");
 	ask_workers(cmd, WORKER_LIST_ERRORS, ERRORS_LISTED, errors_more);
 }
@@ -326,7 +326,7 @@ const struct command_def sessions_commands[] = {
 		.flags = COMMAND_JSON,
 		.level = LEVEL_OPERATOR,
 		.help = "report recently rejected handshakes and requests",
-		.is_name = is_proxy},
+		.is_name = command_is_proxy},
 	{.name = "show sess",
 		.usage = " [id]",
 		.run = run_sessions,

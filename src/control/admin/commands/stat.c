@@ -55,14 +55,6 @@ static bool is_format_word(const char *word)
 	return false;
 }
 
-static bool proxy_exists(const struct subsystems *deps, const char *name)
-{
-	for (size_t i = 0; i < deps->process->config->n_listeners; i++)
-		if (strcmp(deps->process->config->listeners[i].name, name) == 0)
-			return true;
-	return servers_find_backend(deps->servers, name) != NULL;
-}
-
 /* "IID|NAME TYPE SID", all three or none of them. False: there is no such proxy. */
 static bool parse_filter(const struct command *cmd, unsigned from, struct stat_dump *d)
 {
@@ -79,7 +71,7 @@ static bool parse_filter(const struct command *cmd, unsigned from, struct stat_d
 	f->sid = (int)strtol(w[2], NULL, 10);
 	if (f->iid != 0)
 		return true;
-	if (!proxy_exists(cmd->deps, w[0]) || strlen(w[0]) >= sizeof(d->proxy))
+	if (!command_is_proxy(cmd, w[0]) || strlen(w[0]) >= sizeof(d->proxy))
 		return false;
 	memcpy(d->proxy, w[0], strlen(w[0]) + 1);
 	f->proxy = d->proxy;

@@ -76,13 +76,6 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	publish(arg);
 }
 
-static const char *origin_of(const struct maintenance *m, const struct item *item)
-{
-	const struct cluster_member *member = cluster_find(m->deps->cluster, item->node);
-
-	return member ? member->name : "?";
-}
-
 /* An evicted deletion has no origin. */
 static void on_item(void *arg, const struct item *item)
 {
@@ -93,7 +86,8 @@ static void on_item(void *arg, const struct item *item)
 		return;
 	if (item->node != 0 && item->node != cluster_self(m->deps->cluster))
 		log_notice("state", "host %s is set to %s by node %s", host,
-			item->value.n > 0 ? "maint" : "ready", origin_of(m, item));
+			item->value.n > 0 ? "maint" : "ready",
+			cluster_member_name(m->deps->cluster, item->node));
 	timer_add_ms(m->timer, 0);
 }
 

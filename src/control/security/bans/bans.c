@@ -112,13 +112,6 @@ static void publish_soon(struct bans *b, const struct ban *cause)
 
 /* --- items --- */
 
-static const char *node_name(const struct bans *b, uint64_t id)
-{
-	const struct cluster_member *m = cluster_find(b->deps->cluster, id);
-
-	return m ? m->name : "?";
-}
-
 static void put(struct bans *b, const struct ban *ban)
 {
 	struct ban *old = find(b, &ban->prefix);
@@ -144,7 +137,7 @@ static void put(struct bans *b, const struct ban *ban)
 	b->all[at] = *ban;
 	if (ban->origin != cluster_self(b->deps->cluster))
 		log_notice("bans", "%s is banned by node %s: %s", ban_key_format(&ban->prefix, key),
-			node_name(b, ban->origin), ban->value.reason);
+			cluster_member_name(b->deps->cluster, ban->origin), ban->value.reason);
 }
 
 /* An expired ban keeps its timestamp; an unban has a newer one. An evicted tombstone has none. */
@@ -157,7 +150,8 @@ static void remove_ban(struct bans *b, struct ban *ban, const struct item *item)
 	if (item->node == 0 || (item->stamp == ban->stamp && item->node == ban->origin))
 		log_notice("bans", "%s is unbanned: the ban expired", key);
 	else if (item->node != cluster_self(b->deps->cluster))
-		log_notice("bans", "%s is unbanned by node %s", key, node_name(b, item->node));
+		log_notice("bans", "%s is unbanned by node %s", key,
+			cluster_member_name(b->deps->cluster, item->node));
 	b->n_automatic -= ban->is_automatic;
 	publish_soon(b, ban);
 	memmove(ban, ban + 1, (--b->n - at) * sizeof(*ban));
@@ -367,13 +361,6 @@ void bans_free(struct bans *b)
 	free(b);
 }
 
-const char *bans_origin_name(const struct bans *b, const struct ban *ban)
-{
-	const struct cluster_member *m = cluster_find(b->deps->cluster, ban->origin);
-
-	return m ? m->name : "?";
-}
-
 uint64_t ban_remaining_s(const struct ban *ban, struct mono now)
 {
 	return mono_diff_us(now, ban->due) / 1000000;
@@ -389,7 +376,8 @@ static json_t *ban_json(const struct bans *b, const struct ban *ban, struct mono
 		ban->due.us ? json_string(log_time(log_wall_us() + left_us, until)) : json_null(),
 		"left_s",
 		ban->due.us ? json_integer((json_int_t)ban_remaining_s(ban, now)) : json_null(),
-		"node", bans_origin_name(b, ban), "reason", ban->value.reason);
+		"node", cluster_member_name(b->deps->cluster, ban->origin), "reason",
+		ban->value.reason);
 }
 
 json_t *bans_json(const struct bans *b)

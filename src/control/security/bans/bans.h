@@ -50,8 +50,6 @@ const struct ban *bans_find(const struct bans *b, const struct addr_prefix *p);
 size_t bans_count(const struct bans *b);
 const struct ban *bans_at(const struct bans *b, size_t i);
 
-/* Returns the name of the node that set the ban, or "?". */
-const char *bans_origin_name(const struct bans *b, const struct ban *ban);
 uint64_t ban_remaining_s(const struct ban *ban, struct mono now);
 
 /* Returns `show bans json` as a new reference, or NULL if out of memory. */

@@ -41,7 +41,7 @@ static void on_server_removed(void *arg, struct server *s)
 {
 	const struct subsystems *all = arg;
 
-	checks_server_removed(all->checks, s);
+	checks_server_removed(s);
 	shared_health_removed(all->shared_health, s);
 }
 
@@ -56,9 +56,8 @@ static void on_server_observed(void *arg, struct server *s)
 
 static void on_server_recheck(void *arg, struct server *s)
 {
-	const struct subsystems *all = arg;
-
-	checks_server_changed(all->checks, s);
+	(void)arg;
+	checks_server_changed(s);
 }
 
 static void on_server_close(void *arg, uint32_t server, enum servers_close what)

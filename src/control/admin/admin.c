@@ -215,8 +215,3 @@ void admin_free(struct admin *a)
 	admin_socket_close(&a->socket);
 	free(a);
 }
-
-bool admin_is_served(const char *path)
-{
-	return admin_socket_is_served(path);
-}

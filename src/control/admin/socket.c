@@ -1,3 +1,4 @@
+#include "control/admin/admin.h"
 #include "control/admin/socket_internal.h"
 
 #include <errno.h>
@@ -126,7 +127,7 @@ int admin_socket_adopt(struct admin_socket *s, const char *path, int fd, char *w
 	return ADMIN_SOCKET_OK;
 }
 
-bool admin_socket_is_served(const char *path)
+bool admin_is_served(const char *path)
 {
 	struct sockaddr_un sun = {.sun_family = AF_UNIX};
 

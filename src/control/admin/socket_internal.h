@@ -29,9 +29,6 @@ int admin_socket_open(
 int admin_socket_adopt(
 	struct admin_socket *s, const char *path, int fd, char *why, size_t why_size);
 
-/* Returns whether any process listens on `path`. */
-bool admin_socket_is_served(const char *path);
-
 /* Closes the socket and removes its file, unless that has been replaced. */
 void admin_socket_close(struct admin_socket *s);
 

@@ -259,11 +259,10 @@ void checks_server_added(struct checks *checks, struct server *s)
 		begin(c, 0);
 }
 
-void checks_server_removed(struct checks *checks, struct server *s)
+void checks_server_removed(struct server *s)
 {
 	struct check *c = s->check;
 
-	(void)checks;
 	if (!c)
 		return;
 	s->check = NULL;
@@ -272,11 +271,10 @@ void checks_server_removed(struct checks *checks, struct server *s)
 	free(c);
 }
 
-void checks_server_changed(struct checks *checks, struct server *s)
+void checks_server_changed(struct server *s)
 {
 	struct check *c = s->check;
 
-	(void)checks;
 	if (!c)
 		return;
 	if (s->admin == SERVER_MAINT) {
@@ -381,7 +379,7 @@ void checks_free(struct checks *checks)
 		const struct backend *b = servers_backend(checks->servers, i);
 
 		for (size_t k = 0; k < b->n_servers; k++)
-			checks_server_removed(checks, b->servers[k]);
+			checks_server_removed(b->servers[k]);
 	}
 	plans_free(checks->plans, checks->n_plans);
 	free(checks);

@@ -22,8 +22,8 @@ void checks_free(struct checks *checks);
 
 /* Handle the added, removed and recheck hooks of the server table. */
 void checks_server_added(struct checks *checks, struct server *s);
-void checks_server_removed(struct checks *checks, struct server *s);
-void checks_server_changed(struct checks *checks, struct server *s);
+void checks_server_removed(struct server *s);
+void checks_server_changed(struct server *s);
 
 struct checks_next;
 

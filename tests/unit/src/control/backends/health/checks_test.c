@@ -185,7 +185,7 @@ static struct generations generations;
 static void on_check_anew(void *arg, struct server *s)
 {
 	(void)arg;
-	checks_server_changed(c.checks, s);
+	checks_server_changed(s);
 }
 
 static void begin(void)
@@ -320,7 +320,7 @@ Test(checking, added_server_is_checked_when_it_leaves_maintenance)
 	check_rarely_from_now();
 	servers_set_admin(c.servers, b, SERVER_READY, "by the test");
 	RUN_UNTIL(b->checks_passed > 0);
-	checks_server_removed(c.checks, b);
+	checks_server_removed(b);
 	cr_expect(b->check == NULL);
 }
 

@@ -6,6 +6,7 @@
 #include "textbuf/textbuf.h"
 
 #include <jansson.h>
+#include <stdlib.h>
 
 /* Returns a string member of an object, or "" if there is none. */
 static inline const char *json_text_of(const json_t *object, const char *key)
@@ -35,6 +36,19 @@ static inline json_t *json_time(uint64_t wall_us)
 	char buf[LOG_TIME_MAX];
 
 	return wall_us ? json_string(log_time(wall_us, buf)) : json_null();
+}
+
+/* Appends `json` in compact form, with further json_dumps() flags, and releases it. NULL fails `out`. */
+static inline void json_write(struct textbuf *out, json_t *json, size_t flags)
+{
+	char *text = json ? json_dumps(json, JSON_COMPACT | flags) : NULL;
+
+	if (text)
+		textbuf_str(out, text);
+	else
+		out->failed = true;
+	free(text);
+	json_decref(json);
 }
 
 #endif

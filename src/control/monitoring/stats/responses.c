@@ -1,10 +1,10 @@
 #include "control/monitoring/stats/responses.h"
 
+#include "control/core/json.h"
 #include "control/monitoring/stats/sampler.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 static double percentile_ms(const struct recent_counts *c, unsigned percent)
 {
@@ -64,18 +64,6 @@ static json_t *row_json(const char *backend, const char *server, const struct re
 		classes, "codes", codes, "first_byte_ms", latency);
 }
 
-static void write_json(json_t *row, struct textbuf *out)
-{
-	char *text = row ? json_dumps(row, JSON_COMPACT | JSON_REAL_PRECISION(8)) : NULL;
-
-	if (text)
-		textbuf_str(out, text);
-	else
-		out->failed = true;
-	free(text);
-	json_decref(row);
-}
-
 bool responses_next(const struct subsystems *deps, struct responses_cursor *at, struct textbuf *out)
 {
 	const struct recent *recent = sampler_recent(deps->sampler);
@@ -103,7 +91,8 @@ bool responses_next(const struct subsystems *deps, struct responses_cursor *at, 
 	}
 	if (at->json) {
 		textbuf_char(out, at->begun ? ',' : '[');
-		write_json(row_json(b->conf->name, s ? s->name : NULL, &c), out);
+		json_write(out, row_json(b->conf->name, s ? s->name : NULL, &c),
+			JSON_REAL_PRECISION(8));
 	} else {
 		textbuf_fmt(out, "%s%s%s: ", b->conf->name, s ? "/" : "", s ? s->name : "");
 		responses_summary(&c, out);

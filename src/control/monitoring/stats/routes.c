@@ -4,7 +4,6 @@
 #include "control/core/json.h"
 
 #include <jansson.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* Adds {"name", "types"}, unless the group has only references to other groups. */
@@ -104,20 +103,14 @@ static void write_row(const struct config *c, struct routes_cursor *at, struct t
 		.match_text = row == l->n_routes ? NULL : "not TLS"};
 	bool is_route = row < l->n_routes;
 	json_t *json;
-	char *text;
 
 	if (!is_route && (l->mode == MODE_HTTP || fallback.backend < 0))
 		return;
 	json = route_json(c, l, is_route ? &l->routes[row] : &fallback,
 		is_route && row >= l->n_routes - l->n_discovered);
-	text = json ? json_dumps(json, JSON_COMPACT) : NULL;
-	if (text)
-		textbuf_fmt(out, "%c%s", at->begun ? ',' : '[', text);
-	else
-		out->failed = true;
+	textbuf_char(out, at->begun ? ',' : '[');
+	json_write(out, json, 0);
 	at->begun = true;
-	free(text);
-	json_decref(json);
 }
 
 bool routes_next(const struct config *c, struct routes_cursor *at, struct textbuf *out)

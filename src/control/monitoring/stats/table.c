@@ -350,31 +350,22 @@ static void put_backend_state(struct stat_row *r, const struct backend *b)
 	zeros(r, STAT_AGG_SERVER_STATUS, STAT_AGG_CHECK_STATUS);
 }
 
-static uint64_t backend_current(const struct subsystems *deps, unsigned i)
+static uint64_t backend_gauge(const struct subsystems *deps, unsigned i, size_t up, size_t down)
 {
-	uint64_t closed =
-		workers_sum_backend(deps->workers, i, offsetof(struct counters_backend, closed));
+	uint64_t n_down = workers_sum_backend(deps->workers, i, down);
 
-	return gauge(
-		workers_sum_backend(deps->workers, i, offsetof(struct counters_backend, opened)),
-		closed);
-}
-
-static uint64_t backend_queue(const struct subsystems *deps, unsigned i)
-{
-	uint64_t down = workers_sum_backend(
-		deps->workers, i, offsetof(struct counters_backend, queued_now_down));
-
-	return gauge(workers_sum_backend(
-			     deps->workers, i, offsetof(struct counters_backend, queued_now_up)),
-		down);
+	return gauge(workers_sum_backend(deps->workers, i, up), n_down);
 }
 
 static void put_backend_traffic(
 	const struct subsystems *deps, struct stat_row *r, const struct backend *b)
 {
 	const struct sampler_backend *p = sampler_backend(deps->sampler, b->index);
-	uint64_t current = backend_current(deps, b->index), queue = backend_queue(deps, b->index);
+	uint64_t current = backend_gauge(deps, b->index, offsetof(struct counters_backend, opened),
+		offsetof(struct counters_backend, closed));
+	uint64_t queue =
+		backend_gauge(deps, b->index, offsetof(struct counters_backend, queued_now_up),
+			offsetof(struct counters_backend, queued_now_down));
 	uint64_t reused = sum_servers(deps, b, offsetof(struct counters_server, reused));
 
 	number(r, STAT_QCUR, queue);

@@ -178,8 +178,6 @@ uint64_t stat_listener_current(const struct subsystems *deps, unsigned listener)
 
 void stat_header_csv(struct textbuf *out);
 void stat_row_csv(const struct stat_row *row, struct textbuf *out);
-void stat_row_typed(const struct stat_row *row, struct textbuf *out);
-void stat_row_json(const struct stat_row *row, struct textbuf *out);
 
 enum stat_format { STAT_CSV, STAT_TYPED, STAT_JSON };
 

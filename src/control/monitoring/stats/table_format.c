@@ -1,9 +1,8 @@
 /* Output formats of `show stat`. */
+#include "control/core/json.h"
 #include "control/monitoring/stats/table.h"
 
 #include <jansson.h>
-
-#include <stdlib.h>
 
 /* HAProxy puts a "-" cell before the module columns, also in the header. */
 static void module_mark(struct textbuf *out)
@@ -43,7 +42,7 @@ static struct stat_column column_of(const struct stat_row *row, unsigned id)
 	return c;
 }
 
-void stat_row_typed(const struct stat_row *row, struct textbuf *out)
+static void stat_row_typed(const struct stat_row *row, struct textbuf *out)
 {
 	static const char letters[] = {
 		[STAT_FRONTEND] = 'F', [STAT_BACKEND] = 'B', [STAT_SERVER] = 'S'};
@@ -85,19 +84,6 @@ static json_t *row_json(const struct stat_row *row)
 	return array;
 }
 
-void stat_row_json(const struct stat_row *row, struct textbuf *out)
-{
-	json_t *json = row_json(row);
-	char *line = json ? json_dumps(json, JSON_COMPACT) : NULL;
-
-	if (line)
-		textbuf_str(out, line);
-	else
-		out->failed = true;
-	free(line);
-	json_decref(json);
-}
-
 bool stat_table_next(const struct subsystems *deps, struct stat_table *t, struct textbuf *out)
 {
 	struct stat_row row;
@@ -118,7 +104,7 @@ bool stat_table_next(const struct subsystems *deps, struct stat_table *t, struct
 		break;
 	case STAT_JSON:
 		textbuf_char(out, t->begun ? ',' : '[');
-		stat_row_json(&row, out);
+		json_write(out, row_json(&row), 0);
 		break;
 	}
 	t->begun = true;

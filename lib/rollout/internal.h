@@ -134,9 +134,6 @@ static inline bool peer_uses(const struct peer *p, const char *name)
 	return p->takes_part && strcmp(p->pages->status.name, name) == 0;
 }
 
-/* Returns a present node's proposal for `name` if it awaits checks or trials, or else NULL. */
-const struct rollout_proposal *peer_open_proposal(const struct peer *p, const char *name);
-
 /* Returns a node's newest verified commit of `name`, or NULL. */
 const struct permit *peer_commit(const struct peer *p, const char *name);
 

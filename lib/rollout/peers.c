@@ -178,7 +178,8 @@ const struct permit *peer_commit(const struct peer *p, const char *name)
 	return status;
 }
 
-const struct rollout_proposal *peer_open_proposal(const struct peer *p, const char *name)
+/* Returns a present node's proposal for `name` if it awaits checks or trials, or else NULL. */
+static const struct rollout_proposal *peer_open_proposal(const struct peer *p, const char *name)
 {
 	const struct rollout_proposal *proposal = p->pages ? &p->pages->proposal : NULL;
 

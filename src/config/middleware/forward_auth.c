@@ -7,7 +7,6 @@
 #include "config/schema/dns.h"
 #include "config/schema/listener.h"
 #include "config/schema/transport.h"
-#include "config/value.h"
 #include "http/authority.h"
 #include "http/bytes.h"
 #include "http/field.h"

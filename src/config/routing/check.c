@@ -3,7 +3,6 @@
 #include "config/middleware/settings.h"
 #include "config/reader/keys.h"
 #include "config/routing/condition.h"
-#include "config/routing/internal.h"
 #include "http/field.h"
 
 static bool tests_header(const struct config_condition *c, const char *name)

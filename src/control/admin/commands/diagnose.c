@@ -2,7 +2,6 @@
 #include "control/admin/commands/diagnose_internal.h"
 
 #include "config/middleware/type.h"
-#include "control/admin/admin.h"
 #include "control/admin/commands/certs_acme.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/problems/output.h"

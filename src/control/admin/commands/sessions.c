@@ -2,7 +2,6 @@
  * their lists. */
 #include "control/admin/commands/commands.h"
 
-#include "control/admin/admin.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
 #include "control/core/workers/query.h"

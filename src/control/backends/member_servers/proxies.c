@@ -248,8 +248,7 @@ static bool sends_v1_to_member(const struct proxies *p, const struct backend *b)
 				 : h->proxy_protocol == HEALTH_PROXY_V1;
 	bool any_port;
 
-	if (!(in_traffic || in_checks) || strncmp(b->conf->name, CONFIG_DISCOVERED_PREFIX,
-						  strlen(CONFIG_DISCOVERED_PREFIX)) == 0)
+	if (!(in_traffic || in_checks) || text_starts(b->conf->name, CONFIG_DISCOVERED_PREFIX))
 		return false;
 	any_port = preserves_port(p->deps->process->config, b);
 	for (size_t i = 0; i < b->n_servers; i++) {

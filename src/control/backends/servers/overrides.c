@@ -192,7 +192,7 @@ static bool is_of_file(const struct override_entry *e)
 	struct server_key k;
 
 	return server_key_parse(span_str(e->key), &k) &&
-	       strncmp(k.backend, CONFIG_DISCOVERED_PREFIX, strlen(CONFIG_DISCOVERED_PREFIX)) != 0;
+	       !text_starts(k.backend, CONFIG_DISCOVERED_PREFIX);
 }
 
 static bool has_same_file(const struct overrides *t, uint64_t node)

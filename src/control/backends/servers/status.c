@@ -133,8 +133,7 @@ const char *server_status(const struct server *s, char buf[32])
 const char *server_home(const struct config *c, const struct server *s)
 {
 	bool is_local = s->addr.family == AF_UNIX || addr_is_loopback(&s->addr) ||
-			strncmp(s->backend->conf->name, CONFIG_DISCOVERED_PREFIX,
-				strlen(CONFIG_DISCOVERED_PREFIX)) == 0;
+			text_starts(s->backend->conf->name, CONFIG_DISCOVERED_PREFIX);
 
 	return is_local && c->cluster.name && !addr_is_loopback(&c->cluster.bind) ? c->node : NULL;
 }

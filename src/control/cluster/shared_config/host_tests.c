@@ -8,7 +8,6 @@
 #include "control/security/certs/certificates.h"
 #include "runtime/forwarding/reach.h"
 #include "tls/certs.h"
-#include "tls/mtls.h"
 
 #include <errno.h>
 #include <stdio.h>

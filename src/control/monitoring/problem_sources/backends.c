@@ -186,8 +186,7 @@ static const char *advice_on(const struct pass *p, const struct server *s, const
 		return "give aegislb's user write permission on the socket, and access to its "
 		       "directory";
 	if ((status == CHECK_L4TIMEOUT || status == CHECK_L4UNREACHABLE) &&
-		strncmp(s->backend->conf->name, CONFIG_DISCOVERED_PREFIX,
-			strlen(CONFIG_DISCOVERED_PREFIX)) == 0)
+		text_starts(s->backend->conf->name, CONFIG_DISCOVERED_PREFIX))
 		return "the container is unreachable: aegislb must share a network with it";
 	if (!p->list->for_alerts && s->addr.family != AF_UNIX &&
 		shared_health_count(p->deps->shared_health, s).others_up > 0 &&

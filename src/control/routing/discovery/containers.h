@@ -14,9 +14,6 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#define CONTAINERS_PREFIX CONFIG_DISCOVERED_PREFIX
-#define CONTAINERS_STOPPED CONFIG_CONTAINER_STOPPED
-
 struct containers_backend {
 	const char *name, *keys;
 	int64_t retries; /* 0: the default */

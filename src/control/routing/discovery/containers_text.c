@@ -80,7 +80,7 @@ static void write_routes(struct textbuf *e, struct containers *c)
 		if (r->why)
 			textbuf_fmt(e, "closed = %s; }", r->why);
 		else if (r->backend && !has_server(c, r->backend))
-			textbuf_str(e, "closed = \"" CONTAINERS_STOPPED "\"; }");
+			textbuf_str(e, "closed = \"" CONFIG_CONTAINER_STOPPED "\"; }");
 		else
 			textbuf_fmt(e, "then = { %s}; }", r->then);
 	}

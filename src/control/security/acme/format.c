@@ -7,7 +7,7 @@
 
 /* --- hashes and blobs --- */
 
-struct acme_hash acme_hash_of(struct span bytes)
+static struct acme_hash acme_hash_of(struct span bytes)
 {
 	struct acme_hash hash;
 

@@ -17,7 +17,6 @@ struct acme_hash {
 
 enum { ACME_HASH_TEXT = 33, MANIFEST_ITEMS_MAX = 2048 };
 
-struct acme_hash acme_hash_of(struct span bytes);
 const char *acme_hash_text(struct acme_hash hash, char buf[ACME_HASH_TEXT]);
 bool acme_hash_read(const json_t *string, struct acme_hash *ret);
 

@@ -408,3 +408,11 @@ const char *route_ending(const struct config_route *route)
 		return route->path[0] ? " alone" : "/ alone";
 	return route->all_endings && route->path[0] ? "*" : "";
 }
+
+bool route_names_host(const struct config_listener *l, struct span host)
+{
+	int at = hostmatch_find(l->match, host);
+
+	return at != HOSTMATCH_NONE && l->hosts[at].n_routes > 0 &&
+	       l->routes[l->hosts[at].routes[0]].n_names > 0;
+}

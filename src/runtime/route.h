@@ -38,6 +38,9 @@ struct span route_protocol(const struct config_listener *listener, const struct 
  * path is forwarded. */
 int route_find(const struct config_listener *listener, struct match_input *in, size_t *ret_skip);
 
+/* Tests whether a route names the host. A route for any host does not count. */
+bool route_names_host(const struct config_listener *l, struct span host);
+
 /* Routes one reading of a request's path (http/readings.h). in->listener must be set. */
 int route_reading(const struct config_listener *listener, struct match_input *in, struct span path);
 

@@ -240,15 +240,6 @@ static bool has_fixed_sni(const struct http_exchange *x, struct span host)
 	       (x->protocol->is_http1 || !tls_covers_name(x->conn->link.tls, host));
 }
 
-/* Tests whether a route names the host. A route for any host does not count. */
-static bool is_known_host(const struct config_listener *l, struct span host)
-{
-	int at = hostmatch_find(l->match, host);
-
-	return at != HOSTMATCH_NONE && l->hosts[at].n_routes > 0 &&
-	       l->routes[l->hosts[at].routes[0]].n_names > 0;
-}
-
 /* Returns why the client must open a new connection for this host (RFC 9110 7.4), or NULL. Without
  * SNI a new connection would be no different. Only HTTP/2 and HTTP/3 clients coalesce connections. */
 static const char *why_misdirected(const struct http_exchange *x, struct span host)
@@ -270,7 +261,7 @@ static const char *why_not_here(const struct http_exchange *x, struct span host,
 		(route < 0 || !forwarding_route_serves_host(loop_snapshot(x->conn->loop),
 				      http_exchange_generation(x), &l->routes[route], host)))
 		return "only another node can serve the host";
-	if (route == ROUTE_NONE && !x->is_unavailable && !is_known_host(l, host))
+	if (route == ROUTE_NONE && !x->is_unavailable && !route_names_host(l, host))
 		return "the host is not this connection's SNI name and has no route here";
 	return NULL;
 }

@@ -2,6 +2,7 @@
 #include "config/protection/table.h"
 #include "runtime/forwarding/internal.h"
 #include "runtime/forwarding/reach.h"
+#include "runtime/route.h"
 
 struct comparison {
 	struct arena *arena;
@@ -45,14 +46,6 @@ static void mark_outranked(
 		}
 }
 
-static bool names_host(const struct config_listener *l, struct span host)
-{
-	int at = hostmatch_find(l->match, host);
-
-	return at != HOSTMATCH_NONE && l->hosts[at].n_routes > 0 &&
-	       l->routes[l->hosts[at].routes[0]].n_names > 0;
-}
-
 static void add_foreign(struct comparison *c, const char *pattern, bool is_down)
 {
 	struct forwarding_overlay *o = &c->result;
@@ -85,7 +78,7 @@ static void compare(struct comparison *c, const struct forwarding_listener *l, b
 		if (!r->condition)
 			mark_outranked(c->conf, r, c->result.is_contested);
 		if (l->has_tls && host.n > 0 && forwarding_may_reach(c->table, c->own, l, host))
-			add_foreign(c, r->pattern, is_down && !names_host(c->conf, host));
+			add_foreign(c, r->pattern, is_down && !route_names_host(c->conf, host));
 	}
 }
 

@@ -117,7 +117,7 @@ enum member_verdict protection_judge(const struct route_table *theirs,
 
 /* --- rewrites on the member --- */
 
-static enum route_test has_condition(void *condition, const struct announced_route *entry)
+enum route_test protection_has_condition(void *condition, const struct announced_route *entry)
 {
 	return entry->condition == *(const uint64_t *)condition ? ROUTE_TEST_HOLDS
 								: ROUTE_TEST_FAILS;
@@ -130,7 +130,8 @@ static bool lacks_guards_of(struct announced_route route, struct span host,
 	struct protection rewriting)
 {
 	char path[ANNOUNCED_PATH_MAX + 3];
-	struct route_query query = {.host = host, .test = has_condition, .arg = &route.condition};
+	struct route_query query = {
+		.host = host, .test = protection_has_condition, .arg = &route.condition};
 	struct route_candidates found;
 	struct protection want;
 

@@ -52,6 +52,9 @@ struct protection_probe {
 /* A route_query.test that evaluates a condition if this configuration has an equal one. */
 enum route_test protection_test(void *probe, const struct announced_route *entry);
 
+/* A route_query.test that holds for the routes with this uint64_t condition. */
+enum route_test protection_has_condition(void *condition, const struct announced_route *entry);
+
 /* Finds user files in a snapshot. */
 struct guards_users protection_users(const struct snapshot *v);
 

@@ -4,19 +4,11 @@
 #define CONTROL_BACKENDS_HEALTH_VIP_CHECKS_H
 
 #include "control/backends/health/checks.h"
-#include "control/core/process.h"
+#include "control/core/subsystem.h"
 
 struct vip_checks;
 
-struct vip_checks_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct servers *servers;
-	const struct checks *checks;
-	uint32_t max_servers;
-};
-
-struct vip_checks *vip_checks_new(const struct vip_checks_deps *deps);
+struct vip_checks *vip_checks_new(const struct subsystems *deps);
 
 /* Accepts NULL. */
 void vip_checks_free(struct vip_checks *all);

@@ -18,21 +18,11 @@ enum {
 struct config_vip;
 struct mirror;
 struct problems;
+struct subsystems;
 struct textbuf;
 
-struct mirror_deps {
-	struct event_base *base;
-	const struct process *process;
-	struct workers *workers;
-	struct load *load;
-	struct cluster *cluster;
-	struct servers *servers;
-	struct checks *checks;
-	const char *why_no_table; /* from mirror_host_open(); borrowed */
-};
-
-/* With `is_upgrade`, no connection is mirrored or adopted before mirror_join(). */
-struct mirror *mirror_new(const struct mirror_deps *deps, bool is_upgrade);
+/* In a hot upgrade, no connection is mirrored or adopted before mirror_join(). */
+struct mirror *mirror_new(const struct subsystems *deps);
 
 /* Detaches the programs, unless a new process uses them. Call after the workers have exited.
  * Accepts NULL. */

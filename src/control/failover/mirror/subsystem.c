@@ -5,20 +5,6 @@
 #include "control/monitoring/stats/metrics_writer.h"
 #include "runtime/mirror/stalls.h"
 
-static bool open_mirror(struct subsystems *s)
-{
-	s->mirror = mirror_new(&(struct mirror_deps){.base = s->base,
-				       .process = s->process,
-				       .workers = s->workers,
-				       .load = s->load,
-				       .cluster = s->cluster,
-				       .servers = s->servers,
-				       .checks = s->checks,
-				       .why_no_table = s->setup.why_no_mirror},
-		s->setup.handoff != NULL);
-	return s->mirror != NULL;
-}
-
 static void tick(struct subsystems *s)
 {
 	mirror_tick(s->mirror, mono_now());
@@ -70,6 +56,7 @@ static void write_metrics(struct metrics_writer *w)
 }
 
 SUBSYSTEM_FREE(mirror);
+SUBSYSTEM_OPEN(mirror);
 const struct subsystem mirror_subsystem = {.open = open_mirror,
 	.tick = tick,
 	.problems = report,

@@ -5,6 +5,7 @@
 #include "config/reader/index.h"
 #include "control/core/problems/problems.h"
 #include "control/routing/announcements/internal.h"
+#include "runtime/guards/protection.h"
 #include "runtime/snapshot.h"
 
 #include <stdarg.h>
@@ -115,12 +116,6 @@ static uint64_t listeners_of(const struct comparison *c, struct span host)
 	return tags;
 }
 
-static enum route_test has_condition(void *condition, const struct announced_route *entry)
-{
-	return entry->condition == *(const uint64_t *)condition ? ROUTE_TEST_HOLDS
-								: ROUTE_TEST_FAILS;
-}
-
 /* How one listener handles the requests of an entry. */
 struct outcome {
 	struct protection protection;
@@ -132,7 +127,7 @@ static struct outcome outcome_of(const struct route_table *t, const struct annou
 {
 	uint64_t condition = e->condition;
 	struct route_query q = {span_str(e->pattern), span_str(e->path[0] ? e->path : "/"),
-		has_condition, &condition, false};
+		protection_has_condition, &condition, false};
 	const struct announced_route *r;
 	struct route_candidates found;
 

@@ -44,10 +44,7 @@ static void load_keys(const struct announcements_deps *deps, struct forwarding_k
 
 static bool forwards(const struct config *c)
 {
-	for (size_t i = 0; c->cluster.name && c->cluster.forward && i < c->n_listeners; i++)
-		if (c->listeners[i].mode == MODE_HTTP)
-			return true;
-	return false;
+	return c->cluster.name && c->cluster.forward && config_has_listener(c, MODE_HTTP);
 }
 
 /* --- announcing --- */

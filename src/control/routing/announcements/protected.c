@@ -142,10 +142,7 @@ const struct claims *protected_copy(const struct protected_hosts *p, struct aren
 
 static bool needs_claims(const struct config *c)
 {
-	for (size_t i = 0; i < c->n_listeners; i++)
-		if (c->listeners[i].mode == MODE_PASSTHROUGH)
-			return true;
-	return c->discovery.socket != NULL;
+	return c->discovery.socket || config_has_listener(c, MODE_PASSTHROUGH);
 }
 
 /* A member that has restarted keeps its last announcement until the next one arrives. */

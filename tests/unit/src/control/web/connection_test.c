@@ -1,6 +1,7 @@
 #include "control/web/connection.h"
 
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -78,13 +79,14 @@ static size_t turn(void)
 /* Reads the whole response. No loop iteration may generate more than one chunk. */
 static char *read_all(int fd)
 {
-	char *text = calloc(1, lines * (LINE + 50) + 1000);
-	size_t n = 0;
+	size_t size = lines * (LINE + 50) + 1000, n = 0;
+	char *text = calloc(1, size + 1);
 	ssize_t got;
 
 	do {
 		cr_assert_leq(turn(), WEB_CHUNK_BYTES / LINE + 1);
-		got = read(fd, text + n, 1 << 20);
+		got = read(fd, text + n, size - n);
+		cr_assert(got >= 0 || errno == EAGAIN, "read: %s", strerror(errno));
 		n += got > 0 ? (size_t)got : 0;
 	} while (got != 0);
 	return text;

@@ -128,7 +128,8 @@ static const char *missing_capability(const struct config *c)
 		{CAP_SETPCAP, "CAP_SETPCAP", true},
 	};
 
-	capng_get_caps_process();
+	if (capng_get_caps_process() < 0)
+		return NULL;
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
 		if (all[i].is_needed && capng_have_capability(CAPNG_PERMITTED, all[i].number) != 1)
 			return all[i].name;

@@ -205,7 +205,8 @@ static inline void note_received(struct conn *c, unsigned from, size_t n)
 		hello_drop(&c->streams->loop->buffers, &c->hello);
 }
 
-static enum flow forward_scratch(struct conn *c, unsigned from, size_t n)
+static inline __attribute__((always_inline)) enum flow forward_scratch(
+	struct conn *c, unsigned from, size_t n)
 {
 	struct loop *loop = c->streams->loop;
 	struct side *in = &c->side[from];
@@ -246,7 +247,8 @@ static enum flow no_data(struct conn *c, unsigned from, ssize_t n)
 	return FLOW_CONTINUE;
 }
 
-static enum flow copy(struct conn *c, unsigned from, size_t *moved)
+static inline __attribute__((always_inline)) enum flow copy(
+	struct conn *c, unsigned from, size_t *moved)
 {
 	struct side *in = &c->side[from];
 	ssize_t n = stream_recv(conn_fd(c, from), c->streams->loop->scratch, LOOP_SCRATCH_BYTES);

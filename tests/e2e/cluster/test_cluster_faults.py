@@ -88,6 +88,7 @@ def test_a_pause_shorter_than_the_lease_ends_with_one_owner(towns):
     owner.send(signal.SIGSTOP)
     heir = wait_until(lambda: next((n for n in town.others_than(owner) if n.holds()), None), what="an heir")
     assert owner.holds()
+    time.sleep(0.1)  # peers count from the last heartbeat, so the pause can still be below the failure timeout
     owner.send(signal.SIGCONT)
     owner.wait_line("this process did not run for")
     owner.wait_line(rf"{VIP} is released")

@@ -36,7 +36,7 @@ static inline uint64_t memory_watch_step(const struct memory_watch *m)
 	return m->limit / 128;
 }
 
-/* Returns the bytes that a worker may use to keep long paths full, for each of HTTP/2 and HTTP/3. */
+/* Returns a worker's budget for the growth of HTTP/2 windows. HTTP/3 responses use the rest of it. */
 static inline uint64_t memory_watch_window_share(const struct memory_watch *m, unsigned workers)
 {
 	return m->limit / 4 / workers;

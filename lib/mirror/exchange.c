@@ -27,8 +27,9 @@ void record_set_confirmed(struct replica *r, struct record *rec, uint32_t confir
 {
 	rec->confirmed = confirmed & r->takers;
 	if (rec->slot)
-		rec->slot->is_replicated =
-			rec->confirmed != 0 && rec->refusal != MIRROR_REFUSAL_BEHIND_OWNER;
+		__atomic_store_n(&rec->slot->is_replicated,
+			rec->confirmed != 0 && rec->refusal != MIRROR_REFUSAL_BEHIND_OWNER,
+			__ATOMIC_RELAXED);
 }
 
 /* Returns the peers that need this node's version of a record. */

@@ -182,6 +182,15 @@ void replica_on_released(struct replica *r, struct mono now, struct mirror_slot 
 	record_changed(r, now, rec);
 }
 
+/* A worker may be storing the route's interface, which has precedence. */
+static void default_ifindex(struct mirror_end *e, uint32_t ifindex)
+{
+	uint32_t unknown = 0;
+
+	__atomic_compare_exchange_n(
+		&e->ifindex, &unknown, ifindex, false, __ATOMIC_RELAXED, __ATOMIC_RELAXED);
+}
+
 void replica_on_taking(struct replica *r, struct mono now, const uint8_t ip[16], uint32_t ifindex)
 {
 	r->moved_at = now;
@@ -189,8 +198,8 @@ void replica_on_taking(struct replica *r, struct mono now, const uint8_t ip[16],
 		struct mirror_slot *s = container_of(it, struct record, in_all)->slot;
 
 		for (unsigned side = 0; s && side < MIRROR_SIDES; side++)
-			if (!s->end[side].ifindex && memcmp(s->end[side].tuple.local, ip, 16) == 0)
-				s->end[side].ifindex = ifindex;
+			if (memcmp(s->end[side].tuple.local, ip, 16) == 0)
+				default_ifindex(&s->end[side], ifindex);
 	}
 }
 

@@ -180,7 +180,7 @@ static bool can_move(const struct conn *c)
 		if (!mirror_find_vip(loop_snapshot(c->streams->loop)->config, &local))
 			return false;
 	}
-	return c->mirror.slot->is_replicated;
+	return __atomic_load_n(&c->mirror.slot->is_replicated, __ATOMIC_RELAXED);
 }
 
 static bool follows(const struct conn *c, const struct addr *vip)

@@ -102,7 +102,7 @@ static void send_packet(
 	if (t->link_fd < 0)
 		send_raw(t, e, parts);
 	else
-		send_frame(t, e->ifindex, e->hop,
+		send_frame(t, __atomic_load_n(&e->ifindex, __ATOMIC_RELAXED), e->hop,
 			p->ip_bytes == MIRROR_IP4_BYTES ? ETHERTYPE_IP : ETHERTYPE_IPV6, parts);
 }
 

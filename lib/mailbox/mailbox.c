@@ -118,6 +118,21 @@ void mailbox_send(struct mailbox *mb, struct mail *m)
 		mailbox_wake(mb);
 }
 
+void mailbox_put_back(struct mailbox *mb, struct mail *rest)
+{
+	struct mail *tail = rest;
+
+	while (tail->next)
+		tail = tail->next;
+	pthread_mutex_lock(&mb->lock);
+	if (!mb->first)
+		mb->last = &tail->next;
+	tail->next = mb->first;
+	mb->first = rest;
+	pthread_mutex_unlock(&mb->lock);
+	mailbox_wake(mb);
+}
+
 /* EAGAIN means that the eventfd's counter is full, so a wakeup is already pending. */
 void mailbox_wake(struct mailbox *mb)
 {

@@ -43,6 +43,9 @@ void mailbox_free(struct mailbox *mb, mailbox_cb *unread, void *arg);
 /* Queues a message and takes ownership of it. Any thread. */
 void mailbox_send(struct mailbox *mb, struct mail *m);
 
+/* Returns the rest of a batch to the front of the queue, for the next read. Receiver only. */
+void mailbox_put_back(struct mailbox *mb, struct mail *rest);
+
 /* Wakes the receiver's loop without a message. Any thread. */
 void mailbox_wake(struct mailbox *mb);
 

@@ -241,6 +241,8 @@ static void execute(struct worker *w, struct worker_command *o)
 	failure_report_flush(&w->loop); /* after WORKER_STOP, no timer fires */
 }
 
+/* A takeover can queue seconds of adoptions. The loop continues after each batch of them, or the
+ * worker would count as stalled and the node would release the VIP again. */
 void worker_execute_commands(struct mail *batch, void *arg)
 {
 	struct worker *w = arg;
@@ -250,6 +252,10 @@ void worker_execute_commands(struct mail *batch, void *arg)
 		struct worker_command *o = container_of(m, struct worker_command, mail);
 
 		next = m->next;
+		if (next && o->kind == WORKER_MIRROR_ADOPT) {
+			mailbox_put_back(w->mailbox, next);
+			next = NULL;
+		}
 		execute(w, o);
 		free(o);
 	}

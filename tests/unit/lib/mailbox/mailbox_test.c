@@ -74,6 +74,26 @@ Test(mailbox, custom_loop_can_read_the_mailbox)
 	mailbox_free(mb, NULL, NULL);
 }
 
+Test(mailbox, messages_that_are_put_back_keep_their_order)
+{
+	struct received r = {0};
+	struct mailbox *mb = mailbox_new(NULL, on_mail, &r);
+	struct pollfd readable = {.fd = mailbox_fd(mb), .events = POLLIN};
+	struct mail b = {0}, a = {&b}, c, d, e;
+
+	mailbox_put_back(mb, &a);
+	cr_expect_eq(poll(&readable, 1, 0), 1);
+	mailbox_send(mb, &c);
+	mailbox_read(mb);
+	cr_expect(r.first == &a && a.next == &b && b.next == &c && !c.next);
+	mailbox_send(mb, &d);
+	mailbox_put_back(mb, &b);
+	mailbox_send(mb, &e);
+	mailbox_read(mb);
+	cr_expect(r.first == &b && b.next == &c && c.next == &d && d.next == &e && !e.next);
+	mailbox_free(mb, NULL, NULL);
+}
+
 Test(mailbox, unread_messages_are_returned_on_free)
 {
 	struct event_base *base = event_base_new();

@@ -396,6 +396,20 @@ static void every_connection_leaves_an_access_record(void)
 	rig_free(r);
 }
 
+/* An iteration polls at most twice, so it reads at most two batches. */
+static void queued_adoptions_do_not_stall_the_loop(void)
+{
+	enum { BATCHES = 10000 };
+	struct rig *r = rig_new(&plain);
+
+	for (int i = 0; i < BATCHES; i++)
+		rig_order(r, &(struct worker_command){.kind = WORKER_MIRROR_ADOPT});
+	rig_order(r, &(struct worker_command){.kind = WORKER_LIST_ERRORS});
+	CHECK(UNTIL(r, r->reports[WORKER_EVENT_ERRORS] == 1));
+	CHECK(counter_get(&r->counters->loops) >= BATCHES / 2);
+	rig_free(r);
+}
+
 int main(void)
 {
 	static const struct tap_case cases[] = {
@@ -431,6 +445,8 @@ int main(void)
 		{"listener, a_stop_serves_the_accept_backlog", a_stop_serves_the_accept_backlog},
 		{"listener, every_connection_leaves_an_access_record",
 			every_connection_leaves_an_access_record},
+		{"listener, queued_adoptions_do_not_stall_the_loop",
+			queued_adoptions_do_not_stall_the_loop},
 	};
 
 	return tap_run(cases, sizeof(cases) / sizeof(*cases));

@@ -10,11 +10,17 @@ import pytest
 from harness.lab import libc, wait_until
 
 
+def has_exited(pid):
+    """Tells whether the main thread has ended. The kernel may still be ending other threads, such as a sanitizer's."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        return open(f"/proc/{pid}/stat").read().rsplit(")", 1)[1].split()[0] == "Z"
+    return True
+
+
 def is_running(pid):
     """A killed process holds its sockets until its last thread has ended, which need not be the first one."""
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        state = open(f"/proc/{pid}/stat").read().rsplit(")", 1)[1].split()[0]
-        return state != "Z" or len(os.listdir(f"/proc/{pid}/task")) > 1
+        return not has_exited(pid) or len(os.listdir(f"/proc/{pid}/task")) > 1
     return False
 
 

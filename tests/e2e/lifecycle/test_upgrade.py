@@ -25,7 +25,7 @@ from harness.labs.process_lab import ONE_SERVER, echo
 from harness.labs.tls_lab import certificates  # noqa: F401, a fixture
 from harness.labs.upgrade_lab import upgraded  # noqa: F401, a fixture
 from harness.labs.upgrade_lab import PIECE, Load, Upgraded
-from harness.processes import is_running, successors
+from harness.processes import has_exited, is_running, successors
 from harness.town import VIP, genkey
 from harness.wire import client_hello, connect, read_exactly
 
@@ -320,7 +320,7 @@ def test_the_unit_stops_who_took_over_and_waits_for_it(upgraded):
             s.sendall(PIECE[:100])
             assert read_exactly(s, 100) == PIECE[:100] and stopping.poll() is None
             s.close()
-    assert stopping.returncode == 0 and not is_running(u.pids[-1])
+    assert stopping.returncode == 0 and has_exited(u.pids[-1])
 
 
 def received(notify):

@@ -81,7 +81,8 @@ MIRROR_STATIC void track(
 	from->window = mirror_be16(p->l4.tcp.window);
 	from->tsval = tsval_of(p, from->tsval);
 	from->is_heard = MIRROR_HEARD;
-	from->sent_rst = 0;
+	if (!from->has_reset) /* otherwise the RST has overtaken this packet */
+		from->sent_rst = 0;
 	if (to->sent_fin && !to->has_closed && ack == to->fin_end + to->seq_delta)
 		to->has_closed = from->has_closed ? 2 : 1;
 }

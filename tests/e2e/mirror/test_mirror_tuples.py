@@ -74,6 +74,17 @@ def test_a_correct_reset_ends_the_connection(tmp_path):
         assert bed.wait_logged(link)["cause"] == "client_reset"
 
 
+def test_a_reset_that_overtakes_an_acknowledgment_names_its_sender(tmp_path):
+    """The other peer has closed by then, so it answers the acknowledgment with a RST of its own."""
+    with Bed(tmp_path) as bed:
+        links = {side: bed.open() for side in ("client", "server")}
+        bed.wait_mirrored(*links.values())
+        for side, link in links.items():
+            for flags in (RST, ACK):
+                send_stray(bed.machine(side), getattr(link, side), flags, 0)
+        assert [bed.wait_logged(link)["cause"] for link in links.values()] == ["client_reset", "server_reset"]
+
+
 def server_closes(link):
     link.server.close()
     assert link.client.recv(1) == b""

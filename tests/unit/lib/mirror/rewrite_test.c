@@ -215,6 +215,15 @@ Test(mirror_rewrite, survives_a_reset_or_fin_with_a_wrong_number, .init = join)
 	cr_assert(mirror_is_over(&slot));
 }
 
+Test(mirror_rewrite, remembers_the_first_reset_after_a_late_acknowledgment, .init = join)
+{
+	receive(SERVER, at(SERVER, 0, 0, RST, 0));
+	receive(SERVER, at(SERVER, 0, 0, ACK, 0));
+	receive(CLIENT, at(CLIENT, 0, 0, RST, 0));
+	cr_assert_eq(slot.end[SERVER].sent_rst, 1);
+	cr_assert_eq(slot.end[CLIENT].sent_rst, 2);
+}
+
 Test(mirror_rewrite, lets_a_syn_reach_the_listener_only_after_the_end, .init = join)
 {
 	cr_assert_eq(receive(CLIENT, at(CLIENT, 9, 0, SYN, 0)), MIRROR_DROP);

@@ -30,6 +30,7 @@ def pytest_ignore_collect(collection_path, config):
 @pytest.hookimpl(trylast=True)
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: takes more than some seconds; runs with --long only")
+    config.addinivalue_line("markers", "exclusive: runs while no other test does")
     config.addinivalue_line("markers", "real_root: skipped in a user namespace that has only one user")
     config.pluginmanager.register(attempts)
     if config.getoption("--tap-fd") and not hasattr(config, "workerinput"):

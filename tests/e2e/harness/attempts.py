@@ -54,7 +54,8 @@ def pytest_runtest_protocol(item, nextitem):
     while True:
         lab.missed_bounds.clear()
         item._initrequest()  # new fixtures, and so a new lab
-        with run_lock(item.config, exclusive=len(failures) + 1 == ATTEMPTS):
+        exclusive = len(failures) + 1 == ATTEMPTS or item.get_closest_marker("exclusive")
+        with run_lock(item.config, exclusive):
             reports = runtestprotocol(item, nextitem=nextitem, log=False)
         failed = [report for report in reports if report.failed]
         only_too_slow = failed and all(report.too_slow for report in failed) and not is_finding(reports)

@@ -8,10 +8,10 @@ import pytest
 from harness.lab import SANITIZED, Process, wait_until
 from harness.labs.mirror_lab import PORT_TO_IPV6, Bed, Link, is_closed
 
-pytestmark = pytest.mark.usefixtures("towns")
-# Sanitized nodes need two CPUs for the full count, and their real-time priority then starves the other tests.
-COUNT = 2000 if SANITIZED else 10_000
-BATCH, BANNED = 250, "10.10.10.51"
+pytestmark = [pytest.mark.usefixtures("towns")]
+if SANITIZED:  # the nodes then need two CPUs, and their real-time priority would starve the other tests
+    pytestmark.append(pytest.mark.exclusive)
+COUNT, BATCH, BANNED = 10_000, 250, "10.10.10.51"
 
 # A separate process, because one process may not have descriptors for both ends. It sends each message back twice.
 SERVER = """

@@ -165,7 +165,7 @@ def test_the_notice_about_a_silent_server_ends_when_the_client_closes(tmp_path):
         link = bed.open()
         port = link.server.getpeername()[1]
         bed.run("server", "nft", "-f", "-",
-                input=f"table inet t {{ chain c {{ type filter hook input priority 0; tcp sport {port} drop; }}; }}")
+                input=f"table inet t {{ chain c {{ type filter hook output priority 0; tcp dport {port} drop; }}; }}")
         bed.first.wait_problem("does not respond", 30)
         wait_until(bed.first.entries, 30, "another attempt")
         wait_until(lambda: not bed.first.entries(), 10, "the pause of 4 s or more after it")

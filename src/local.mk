@@ -72,16 +72,17 @@ $(middleware_tables): src/config/middleware/list-types.sh $(middleware_sources) 
 	$(AM_V_GEN)$(SHELL) $(srcdir)/src/config/middleware/list-types.sh $(@:src/middleware_%.gen.c=%) >$@.tmp
 	@mv $@.tmp $@
 
-# The build's version is rewritten only when it changes, so a commit recompiles this one file.
+# The build's version is rewritten only when it changes, so a commit recompiles this one file. No temporary file
+# is used, because contrib/check runs two makes in one folder.
 nodist_src_libaegislb_a_SOURCES += src/build.gen.c
 nodist_src_libctl_a_SOURCES = src/build.gen.c
 EXTRA_DIST += src/build-id.sh
-CLEANFILES += src/build.gen.c src/build.gen.c.tmp
+CLEANFILES += src/build.gen.c
 src/build.gen.c: always
 	@$(MKDIR_P) src
 	@id=$$($(SHELL) $(srcdir)/src/build-id.sh) && \
-	printf '#include "base/build.h"\nconst char build_version[] = "%.31s";\n' "$(PACKAGE_VERSION)+$$id" >$@.tmp
-	@if cmp -s $@.tmp $@; then rm $@.tmp; else mv $@.tmp $@; fi
+	text=$$(printf '#include "base/build.h"\nconst char build_version[] = "%.31s";' "$(PACKAGE_VERSION)+$$id") && \
+	{ echo "$$text" | cmp -s - $@ || echo "$$text" >$@; }
 .PHONY: always
 always:
 dist-hook:

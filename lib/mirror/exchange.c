@@ -27,9 +27,8 @@ void record_set_confirmed(struct replica *r, struct record *rec, uint32_t confir
 {
 	rec->confirmed = confirmed & r->takers;
 	if (rec->slot)
-		__atomic_store_n(&rec->slot->is_replicated,
-			rec->confirmed != 0 && rec->refusal != MIRROR_REFUSAL_BEHIND_OWNER,
-			__ATOMIC_RELAXED);
+		MIRROR_STORE(rec->slot->is_replicated,
+			rec->confirmed != 0 && rec->refusal != MIRROR_REFUSAL_BEHIND_OWNER);
 }
 
 /* Returns the peers that need this node's version of a record. */
@@ -230,18 +229,18 @@ static void merge(struct mirror_slot *s, const struct mirror_slot *from)
 		struct mirror_end *e = &s->end[side];
 
 		if (theirs->acked > e->acked)
-			e->acked = theirs->acked;
+			MIRROR_STORE(e->acked, theirs->acked);
 		if (!is_stale) {
-			e->seq_end = theirs->seq_end;
-			e->tsval = theirs->tsval;
-			e->window = theirs->window;
+			MIRROR_STORE(e->seq_end, theirs->seq_end);
+			MIRROR_STORE(e->tsval, theirs->tsval);
+			MIRROR_STORE(e->window, theirs->window);
 		}
 		if (theirs->sent_fin && !e->sent_fin) {
-			e->fin_end = theirs->fin_end;
-			e->sent_fin = theirs->sent_fin;
+			MIRROR_STORE(e->fin_end, theirs->fin_end);
+			MIRROR_STORE(e->sent_fin, theirs->sent_fin);
 		}
 		if (theirs->has_closed && !e->has_closed)
-			e->has_closed = theirs->has_closed;
+			MIRROR_STORE(e->has_closed, theirs->has_closed);
 	}
 }
 

@@ -9,11 +9,6 @@ MIRROR_STATIC bool is_current(uint32_t number, uint32_t last)
 	return number - last < 0xc0000000;
 }
 
-MIRROR_STATIC uint32_t last_ack(const struct mirror_end *e)
-{
-	return e->ack_base + (uint32_t)e->acked;
-}
-
 MIRROR_STATIC uint32_t tsval_of(const struct mirror_packet *p, uint32_t otherwise)
 {
 	return p->timestamps ? mirror_option_get(p, p->timestamps + 2u) : otherwise;
@@ -39,7 +34,7 @@ MIRROR_STATIC void count_repeat(
 {
 	uint32_t seq = mirror_be32(p->l4.tcp.seq);
 
-	if (last_ack(to) - from->seq_delta - seq < p->payload &&
+	if (mirror_last_ack(to) - from->seq_delta - seq < p->payload &&
 		(p->is_fragment || seq != from->seq_end) && from->repeats < 0xff)
 		from->repeats++;
 }
@@ -57,7 +52,7 @@ MIRROR_STATIC void track(
 	if (flags & MIRROR_RST) { /* RFC 5961 3.2: only the exact number resets a connection */
 		if (!from->sent_rst)
 			from->sent_rst = to->sent_rst ? 2 : 1;
-		if (seq + from->seq_delta == last_ack(to))
+		if (seq + from->seq_delta == mirror_last_ack(to))
 			from->has_reset = 1;
 		else
 			from->is_suspect = 1;
@@ -73,7 +68,7 @@ MIRROR_STATIC void track(
 	}
 	if (!(flags & MIRROR_ACK) || !is_current(ack, last))
 		return;
-	if (ack - last > to->seq_end + to->seq_delta - last)
+	if (ack - last > mirror_forwarded_end(to) - last)
 		return; /* the other peer has not sent that much */
 	if (ack != last && to->repeats)
 		to->repeats = 0;
@@ -134,11 +129,11 @@ MIRROR_STATIC void build_too_big(const struct mirror_end *sender, const struct m
 MIRROR_STATIC void forward_too_big(
 	struct mirror_end *receiver, const struct mirror_end *sender, struct mirror_packet *p)
 {
-	uint32_t mtu = mirror_be32(p->l4.icmp.mtu) & 0xffff, acked = last_ack(receiver);
+	uint32_t mtu = mirror_be32(p->l4.icmp.mtu) & 0xffff, acked = mirror_last_ack(receiver);
 
 	if (mtu < MIRROR_MTU_MIN && p->ip_bytes == MIRROR_IP4_BYTES &&
 		mirror_is_v4(sender->tuple.peer) &&
-		p->quoted_seq - acked <= sender->seq_end + sender->seq_delta - acked)
+		p->quoted_seq - acked <= mirror_forwarded_end(sender) - acked)
 		receiver->mtu = MIRROR_MTU_FRAGMENT;
 	build_too_big(sender, receiver, p->quoted_seq - sender->seq_delta, mtu, p);
 }
@@ -148,7 +143,8 @@ MIRROR_API void mirror_report_mtu(
 {
 	const struct mirror_end *sender = &s->end[side], *receiver = &s->end[!side];
 
-	build_too_big(sender, receiver, last_ack(receiver) - sender->seq_delta, receiver->mtu, p);
+	build_too_big(
+		sender, receiver, mirror_last_ack(receiver) - sender->seq_delta, receiver->mtu, p);
 }
 
 MIRROR_STATIC enum mirror_verdict drop(struct mirror_packet *p, enum mirror_drop reason)
@@ -287,17 +283,17 @@ MIRROR_API void mirror_fill_probe(
 {
 	const struct mirror_end *from = &s->end[!side], *to = &s->end[side];
 	uint32_t at = mirror_be16(p->l4.tcp.urgent);
-	uint32_t seq = at == MIRROR_AT_HEARD ? to->peer_ack : last_ack(to);
+	uint32_t seq = at == MIRROR_AT_HEARD ? to->peer_ack : mirror_last_ack(to);
 
-	p->l4.tcp.seq = mirror_be32(at == MIRROR_AT_SENT ? from->seq_end + from->seq_delta
-							 : seq - (!is_reset && at != 0));
-	p->l4.tcp.ack = mirror_be32(last_ack(from) - to->seq_delta);
+	p->l4.tcp.seq = mirror_be32(
+		at == MIRROR_AT_SENT ? mirror_forwarded_end(from) : seq - (!is_reset && at != 0));
+	p->l4.tcp.ack = mirror_be32(mirror_last_ack(from) - to->seq_delta);
 	p->l4.tcp.flags = is_reset ? MIRROR_RST | MIRROR_ACK : MIRROR_ACK;
-	p->l4.tcp.window = scale_window(from->window, from, to);
+	p->l4.tcp.window = scale_window(MIRROR_LOAD(from->window), from, to);
 	p->l4.tcp.urgent = 0;
 	if (p->timestamps) {
-		mirror_option_set(p, p->timestamps + 2u, from->tsval + from->ts_delta);
-		mirror_option_set(p, p->timestamps + 6u, to->tsval);
+		mirror_option_set(p, p->timestamps + 2u, MIRROR_LOAD(from->tsval) + from->ts_delta);
+		mirror_option_set(p, p->timestamps + 6u, MIRROR_LOAD(to->tsval));
 	}
 }
 

@@ -29,7 +29,8 @@ struct mirror_end {
 	uint32_t ack_base;		 /* the peer's acknowledgment number minus `acked` */
 	uint8_t peer_scale, local_scale; /* window scales that the peer and this host announced */
 
-	/* Written by the eBPF program. */
+	/* Written by the eBPF program. An update from a second owner makes the control thread write
+	 * all but has_reset, so a worker reads those with MIRROR_LOAD() once the slot is joined. */
 	uint8_t has_closed; /* this peer's FIN is acknowledged: 1 if it was the first, else 2 */
 	uint8_t has_reset;  /* this peer's RST was accepted by the other peer */
 	uint32_t tsval;	    /* the peer's last timestamp */
@@ -148,6 +149,14 @@ enum {
 	MIRROR_SEND_PRIORITY = 0x4d530000,
 };
 
+/* Read and write a member that two threads use at once. Older eBPF has no atomic loads. */
+#ifdef __bpf__
+#define MIRROR_LOAD(member) (member)
+#else
+#define MIRROR_LOAD(member) __atomic_load_n(&(member), __ATOMIC_RELAXED)
+#define MIRROR_STORE(member, value) __atomic_store_n(&(member), (value), __ATOMIC_RELAXED)
+#endif
+
 /* Read and write the state. A write publishes the slot's other members. Not for the eBPF program. */
 static inline enum mirror_state mirror_state_of(const struct mirror_slot *s)
 {
@@ -159,20 +168,36 @@ static inline void mirror_set_state(struct mirror_slot *s, enum mirror_state sta
 	__atomic_store_n(&s->state, state, __ATOMIC_SEQ_CST);
 }
 
+/* Returns the peer's last valid acknowledgment number. */
+static inline uint32_t mirror_last_ack(const struct mirror_end *e)
+{
+	return e->ack_base + (uint32_t)MIRROR_LOAD(e->acked);
+}
+
+/* Returns the highest sequence number that the peer has sent, as the other peer sees it. */
+static inline uint32_t mirror_forwarded_end(const struct mirror_end *e)
+{
+	return MIRROR_LOAD(e->seq_end) + e->seq_delta;
+}
+
 /* Returns the number of payload bytes from `side` that the other peer has acknowledged. */
 static inline uint64_t mirror_bytes(const struct mirror_slot *s, unsigned side)
 {
-	uint64_t acked = s->end[!side].acked;
+	uint64_t acked = MIRROR_LOAD(s->end[!side].acked);
 
-	return acked - (acked > 0 && s->end[side].has_closed);
+	return acked - (acked > 0 && MIRROR_LOAD(s->end[side].has_closed));
+}
+
+/* Tests whether both FINs are acknowledged. */
+static inline bool mirror_is_closed(const struct mirror_slot *s)
+{
+	return MIRROR_LOAD(s->end[0].has_closed) && MIRROR_LOAD(s->end[1].has_closed);
 }
 
 /* Tests whether the peers have ended the connection. */
 static inline bool mirror_is_over(const struct mirror_slot *s)
 {
-	const struct mirror_end *a = &s->end[0], *b = &s->end[1];
-
-	return a->has_reset || b->has_reset || (a->has_closed && b->has_closed);
+	return s->end[0].has_reset || s->end[1].has_reset || mirror_is_closed(s);
 }
 
 #endif

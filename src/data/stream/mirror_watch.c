@@ -59,8 +59,7 @@ static bool has_unacked(const struct mirror_slot *s, unsigned side)
 {
 	const struct mirror_end *e = &s->end[side], *other = &s->end[!side];
 
-	return other->repeats > 0 &&
-	       other->seq_end + other->seq_delta != e->ack_base + (uint32_t)e->acked;
+	return other->repeats > 0 && mirror_forwarded_end(other) != mirror_last_ack(e);
 }
 
 /* As on a socket, keepalive does not apply while data is being retransmitted. */
@@ -92,7 +91,7 @@ static bool has_stalled(struct conn *c, unsigned side, bool is_heard, enum mirro
 			w->strikes += STRIKES_PER_DROP;
 		return w->strikes >= STRIKES_STALLED;
 	}
-	if (sender->repeats < REPEATS_SUSPECT || !is_heard || receiver->window == 0) {
+	if (sender->repeats < REPEATS_SUSPECT || !is_heard || MIRROR_LOAD(receiver->window) == 0) {
 		if (sender->repeats > REPEATS_SUSPECT)
 			sender->repeats = REPEATS_SUSPECT;
 		w->strikes = 0;

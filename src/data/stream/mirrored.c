@@ -92,7 +92,7 @@ void mirrored_count(struct conn *c)
 	for (unsigned side = 0; side < SIDES; side++) {
 		struct side *in = &c->side[side];
 		uint64_t bytes = mirror_bytes(s, side);
-		bool has_closed = s->end[side].has_closed;
+		bool has_closed = MIRROR_LOAD(s->end[side].has_closed);
 
 		if (bytes > in->bytes || has_closed != in->eof)
 			c->active_ms = (uint32_t)conn_age_ms(c);
@@ -106,8 +106,8 @@ static enum end_reason reason_of(const struct mirror_slot *s)
 {
 	const struct mirror_end *client = &s->end[CLIENT], *server = &s->end[SERVER];
 
-	if (client->has_closed && server->has_closed)
-		return client->has_closed == 1 ? END_CLIENT_CLOSED : END_SERVER_CLOSED;
+	if (mirror_is_closed(s))
+		return MIRROR_LOAD(client->has_closed) == 1 ? END_CLIENT_CLOSED : END_SERVER_CLOSED;
 	return server->sent_rst == 1 || !client->sent_rst ? END_SERVER_RESET : END_CLIENT_RESET;
 }
 
@@ -160,8 +160,7 @@ bool mirrored_poll(struct conn *c)
 
 void mirrored_end(struct conn *c)
 {
-	const struct mirror_end *end = c->mirror.slot->end;
-	bool is_closed = end[CLIENT].has_closed && end[SERVER].has_closed;
+	bool is_closed = mirror_is_closed(c->mirror.slot);
 
 	mirror_set_state(c->mirror.slot, is_closed ? MIRROR_ENDED : MIRROR_RESET);
 	if (!is_closed)
@@ -180,7 +179,7 @@ static bool can_move(const struct conn *c)
 		if (!mirror_find_vip(loop_snapshot(c->streams->loop)->config, &local))
 			return false;
 	}
-	return __atomic_load_n(&c->mirror.slot->is_replicated, __ATOMIC_RELAXED);
+	return MIRROR_LOAD(c->mirror.slot->is_replicated);
 }
 
 static bool follows(const struct conn *c, const struct addr *vip)

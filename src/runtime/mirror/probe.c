@@ -102,7 +102,7 @@ static void send_packet(
 	if (t->link_fd < 0)
 		send_raw(t, e, parts);
 	else
-		send_frame(t, __atomic_load_n(&e->ifindex, __ATOMIC_RELAXED), e->hop,
+		send_frame(t, MIRROR_LOAD(e->ifindex), e->hop,
 			p->ip_bytes == MIRROR_IP4_BYTES ? ETHERTYPE_IP : ETHERTYPE_IPV6, parts);
 }
 
@@ -138,7 +138,7 @@ static void send_keepalive(const struct mirror_table *t, const struct mirror_slo
 static void send_resets(const struct mirror_table *t, const struct mirror_slot *s, unsigned side)
 {
 	const struct mirror_end *e = &s->end[side], *other = &s->end[!side];
-	uint32_t acked = e->ack_base + (uint32_t)e->acked, sent = other->seq_end + other->seq_delta;
+	uint32_t acked = mirror_last_ack(e), sent = mirror_forwarded_end(other);
 
 	send_probe(t, s, side, (struct probe){MIRROR_AT_ACKED, true, s->has_timestamps});
 	if (sent != acked)
@@ -157,7 +157,7 @@ void mirror_probe_side(const struct mirror_table *t, struct mirror_slot *s, unsi
 		return;
 	if (mirror_state_of(s) != MIRROR_RESET)
 		return send_keepalive(t, s, side);
-	if (t->link_fd >= 0 && !e->sent_rst && e->peer_ack != e->ack_base + (uint32_t)e->acked)
+	if (t->link_fd >= 0 && !e->sent_rst && e->peer_ack != mirror_last_ack(e))
 		send_keepalive(t, s, side);
 	send_resets(t, s, side);
 }

@@ -136,7 +136,7 @@ enum mirror_obstacle mirror_routes_update(const struct mirror_table *t, struct m
 	if (e->mtu != MIRROR_MTU_FRAGMENT)
 		e->mtu = route.is_local ? 0
 					: (uint16_t)MIN(MAX(route.mtu, MIRROR_MTU_MIN), UINT16_MAX);
-	__atomic_store_n(&e->ifindex, route.ifindex, __ATOMIC_RELAXED);
+	MIRROR_STORE(e->ifindex, route.ifindex);
 	__atomic_store_n(&e->hop, (uint8_t)hop, __ATOMIC_RELEASE);
 	return MIRROR_NO_OBSTACLE;
 }

@@ -142,6 +142,12 @@ static bool init(struct worker *w, const struct worker_setup *setup)
 	       init_http(w, setup->verifier) && listeners_init(w);
 }
 
+static void clear_caches(struct loop *loop)
+{
+	loop->now_is_known = false;
+	loop->snapshot = NULL;
+}
+
 struct worker *worker_new(const struct worker_setup *setup)
 {
 	struct worker *w = calloc(1, sizeof(*w));
@@ -152,7 +158,7 @@ struct worker *worker_new(const struct worker_setup *setup)
 		worker_free(w);
 		return NULL;
 	}
-	w->loop.now_is_known = false;
+	clear_caches(&w->loop); /* the snapshot may be freed before the thread starts */
 	return w;
 }
 
@@ -245,8 +251,7 @@ static void iterate(struct worker *w)
 	worker_report_drained(w);
 	trim_later(w);
 	count_iteration(w);
-	w->loop.now_is_known = false;
-	w->loop.snapshot = NULL;
+	clear_caches(&w->loop);
 	pins_sweep(&w->loop.pins);
 }
 

@@ -189,7 +189,7 @@ static void on_reports(struct mail *batch, void *arg)
 	}
 }
 
-static void start_worker(struct rig *r)
+static void start_worker(struct rig *r, const struct rig_options *o)
 {
 	struct worker_setup setup = {
 		.snapshots = r->snapshots,
@@ -203,6 +203,8 @@ static void start_worker(struct rig *r)
 	if (pthread_create(&r->verifier_thread, NULL, verifier_run, r->verifier) != 0)
 		broken("verifier");
 	r->worker = worker_new(&setup);
+	if (o->before_run)
+		o->before_run(r);
 	if (!r->worker || pthread_create(&r->thread, NULL, worker_run, r->worker) != 0)
 		broken("worker");
 }
@@ -236,7 +238,7 @@ struct rig *rig_new(const struct rig_options *o)
 		broken("memory");
 	make_view(r, o->has_scope);
 	open_listener(r);
-	start_worker(r);
+	start_worker(r, o);
 	return r;
 }
 

@@ -52,6 +52,7 @@ struct rig_options {
 	size_t n_servers;     /* 0: one */
 	bool has_scope;	      /* the servers are at [::1%lo] */
 	void (*compile)(struct generation *g); /* replaces middleware_compile() */
+	void (*before_run)(struct rig *r);     /* the worker exists, but has no thread yet */
 };
 
 /* Creates the fixture. Exits on failure, because that is not a test result. */

@@ -16,7 +16,8 @@
 	"\"redis\"; }; %s }"
 
 static int redis; /* the fake's listening socket */
-static const char *redis_timeout = "10s";
+static const char *redis_timeout = "10s", *redis_scheme = "";
+static void (*before_run)(struct rig *r);
 
 /* Starts the rig, and stores the worker's Redis connection in *ret. The caller must reply to its
  * probe. */
@@ -34,10 +35,10 @@ static struct rig *rig_with(const char *route, const char *on_failure, int *ret)
 		getsockname(redis, (struct sockaddr *)&in, &len) == 0);
 	snprintf(http, sizeof(http), ROUTE, route);
 	snprintf(more, sizeof(more),
-		"redis = { address = \"127.0.0.1:%u\"; timeout = \"%s\"; on_failure = \"%s\"; "
+		"redis = { address = \"%s127.0.0.1:%u\"; timeout = \"%s\"; on_failure = \"%s\"; "
 		"};\n",
-		ntohs(in.sin_port), redis_timeout, on_failure);
-	r = rig_new(&(struct rig_options){.http = http, .more = more});
+		redis_scheme, ntohs(in.sin_port), redis_timeout, on_failure);
+	r = rig_new(&(struct rig_options){.http = http, .more = more, .before_run = before_run});
 	*ret = accept(redis, NULL, NULL);
 	setsockopt(*ret, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
 	return r;
@@ -216,6 +217,33 @@ static void unsolicited_reply_only_closes_the_connection(void)
 	finish(r, &fd);
 }
 
+static int early_client;
+
+static void ban_and_connect(struct rig *r)
+{
+	rig_ban(r, "127.0.0.1");
+	qsbr_reclaim(r->snapshots);
+	early_client = rig_connect(r);
+	CHECK(send_text(early_client, "GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
+}
+
+/* Starting TLS reads the snapshot, which the control thread replaces before the worker runs. */
+static void first_client_meets_the_newest_snapshot(void)
+{
+	struct rig *r;
+	int fd;
+
+	redis_scheme = "rediss://";
+	before_run = ban_and_connect;
+	r = rig_with("", "allow", &fd);
+	redis_scheme = "";
+	before_run = NULL;
+	CHECK(fd >= 0);
+	CHECK(UNTIL(r, counter_get(&r->counters->listeners[0].banned) == 1));
+	end(&early_client);
+	finish(r, &fd);
+}
+
 int main(void)
 {
 	static const struct tap_case cases[] = {
@@ -226,6 +254,7 @@ int main(void)
 		CASE(timeout_is_detected_after_the_client_has_left),
 		CASE(unexpected_reply_is_an_outage),
 		CASE(unsolicited_reply_only_closes_the_connection),
+		CASE(first_client_meets_the_newest_snapshot),
 	};
 
 	return tap_run(cases, sizeof(cases) / sizeof(cases[0]));

@@ -92,12 +92,13 @@ static char *read_all(int fd)
 	return text;
 }
 
+/* Under ASan, each strstr() would scan the whole text, and a waiting client would time out. */
 static size_t count(const char *text, const char *what)
 {
 	size_t n = 0;
 
-	for (const char *p = strstr(text, what); p; p = strstr(p + 1, what))
-		n++;
+	for (const char *p = text; *p; p++)
+		n += *p == *what && strncmp(p, what, strlen(what)) == 0;
 	return n;
 }
 

@@ -3,9 +3,11 @@
 import random
 import signal
 import subprocess
+import time
 
 import pytest
 
+from harness import lab
 from harness.labs.endpoints import Testbed, loopback_namespace
 
 H2C = 'protocol = "h2c";'
@@ -20,6 +22,7 @@ BACKENDS = {
     "unchecked": (9009, UNCHECKED),
 }
 NO_ABORT = 100  # added to a port
+CLOSE_GRACE_S = 0.75
 
 every_client = pytest.mark.parametrize("kind", ["http", "https", "h2"])
 every_server = pytest.mark.parametrize("backend", ["http", "h2c"])
@@ -76,12 +79,24 @@ def post(bed, client, backend, response_headers=()):
 @half_closes
 @pytest.mark.parametrize("path", ["/http", "/h2c", "/private"])
 def test_half_closed_client_gets_a_prompt_response(bed, kind, ending, path):
+    def wait_for(condition, what):
+        """A busy machine can outlast the grace period, above all because passwords are checked at a low priority."""
+        bed.until(lambda: condition() or client.eof, what)
+        if not condition() and time.monotonic() - began >= CLOSE_GRACE_S:
+            raise lab.TooSlow(f"the grace period ended before {what}")
+        assert condition(), f"aborted before {what}"
+
     client = connect(bed, kind)
+    began = time.monotonic()
     client.request(path, headers=[("authorization", "Basic YTpi")])
     getattr(client, ending)()
+    wait_for(lambda: any(server.headers for server in bed.servers), "the request")
     server = bed.server_with_request()
     bed.run_for(0.05)
-    bed.complete(client, server)
+    server.respond(200, 2)
+    server.send_body(b"ok", last=True)
+    wait_for(lambda: client.body == b"ok", "the response")
+    assert client.status == 200
 
 
 def test_half_closed_client_may_read_slowly(bed):

@@ -3,6 +3,7 @@
 #include "base/array.h"
 
 #include <limits.h>
+#include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +21,8 @@ struct fd_entry {
 
 struct poller {
 	int fd;
-	int batch; /* the most events of one run */
+	int batch;		   /* the most events of one run */
+	_Atomic uint64_t *counter; /* of callbacks; may be NULL */
 	struct fd_entry *entries;
 	size_t size;
 	uint64_t *priority; /* epoll keys of the priority watches */
@@ -66,8 +68,13 @@ static void dispatch(const struct poller *p, uint64_t key, unsigned edges)
 {
 	struct watch *w = find(p, key);
 
-	if (w)
-		w->cb(w, edges);
+	if (!w)
+		return;
+	w->cb(w, edges);
+	if (p->counter)
+		atomic_store_explicit(p->counter,
+			atomic_load_explicit(p->counter, memory_order_relaxed) + 1,
+			memory_order_relaxed);
 }
 
 static bool is_priority(const struct poller *p, const struct epoll_event *e)
@@ -108,6 +115,11 @@ unsigned poller_run(struct poller *p, int timeout_ms)
 		for (int i = 0; i < priority; i++)
 			dispatch(p, events[i].data.u64, POLLER_READ);
 	return n > 0 ? (unsigned)n : 0;
+}
+
+void poller_set_counter(struct poller *p, _Atomic uint64_t *counter)
+{
+	p->counter = counter;
 }
 
 void poller_set_batch(struct poller *p, uint64_t max)

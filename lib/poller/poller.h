@@ -42,6 +42,9 @@ void poller_free(struct poller *p); /* also forgets all watches; NULL is allowed
 /* Waits for events (timeout -1: forever, 0: not at all) and runs their callbacks. Returns their number. */
 unsigned poller_run(struct poller *p, int timeout_ms);
 
+/* Makes the poller increment *counter after each callback. Other threads may only read it. */
+void poller_set_counter(struct poller *p, _Atomic uint64_t *counter);
+
 /* Limits the events of one poller_run() to `max`, which must not be 0. At most 256 are taken anyway. */
 void poller_set_batch(struct poller *p, uint64_t max);
 

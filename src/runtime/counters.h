@@ -188,6 +188,7 @@ struct counters_server {
 /* The counters of one worker. The daemon owns them. */
 struct counters {
 	alignas(64) counter_t loops; /* event loop iterations */
+	counter_t steps;	     /* events, datagrams and scheduled connections handled */
 	counter_t busy_us;	     /* spent in callbacks */
 	counter_t loop_delay_max_us; /* gauge: longest iteration; the control thread resets it */
 	counter_t ended[END_REASONS];
@@ -206,6 +207,13 @@ struct counters {
 	struct counters_backend *backends;
 	struct counters_server *servers; /* by server id */
 };
+
+/* Returns a number that grows unless the worker is stalled or asleep. Iterations alone would not
+ * tell, because one can take seconds during a burst of requests. */
+static inline uint64_t counters_progress(const struct counters *c)
+{
+	return counter_get(&c->loops) + counter_get(&c->steps);
+}
 
 /* Returns NULL if out of memory. */
 struct counters *counters_new(uint32_t n_listeners, uint32_t n_backends, uint32_t max_servers);

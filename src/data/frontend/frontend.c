@@ -19,6 +19,7 @@ void frontend_run_scheduled(struct http *h)
 		struct http_conn *c = container_of(h->run_queue.next, struct http_conn, scheduled);
 
 		list_del(&c->scheduled);
+		counter_add(&h->loop->counters->steps, 1);
 		if (c->wants_goaway && c->mux) {
 			c->wants_goaway = false;
 			http_conn_schedule(c);

@@ -180,6 +180,7 @@ static bool on_deliver(struct quic_handler *handler, const struct quic_datagram 
 
 	/* One socket event brings many datagrams, and each can expand to megabytes of headers. */
 	memory_watch_check(&loop->memory, loop, MEMORY_WATCH_PACKET_BYTES);
+	counter_add(&loop->counters->steps, 1);
 	if (d->packet.type == QUIC_PACKET_SHORT && id.n > QUIC_CID_BYTES)
 		id.n = QUIC_CID_BYTES;
 	owner = http3_ids_find(&server_of(handler)->ids, id);

@@ -348,6 +348,7 @@ void http2_upstream_run_scheduled(struct http_proxy *proxy)
 			container_of(all->next, struct http2_upstream, scheduled);
 
 		list_del(&s->scheduled);
+		counter_add(&proxy->loop->counters->steps, 1);
 		run(s);
 	}
 	list_del(mark);

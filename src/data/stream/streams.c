@@ -22,6 +22,7 @@ void streams_run_scheduled(struct streams *streams)
 		struct conn *c = container_of(streams->run_queue.next, struct conn, scheduled);
 
 		list_del(&c->scheduled);
+		counter_add(&streams->loop->counters->steps, 1);
 		conn_drive(c);
 	}
 	list_del(&streams->batch_end);

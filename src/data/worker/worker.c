@@ -134,6 +134,7 @@ static bool init(struct worker *w, const struct worker_setup *setup)
 	shedding_init(w);
 	if (!init_loop(&w->loop, setup))
 		return false;
+	poller_set_counter(w->loop.poller, &w->loop.counters->steps);
 	quic_endpoint_init(&w->quic, &w->loop);
 	quic_proxy_init(&w->quic_proxy, &w->quic);
 	connector_init(&w->connector, &w->loop, pipes_max(w->loop.config));

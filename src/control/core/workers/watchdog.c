@@ -3,13 +3,13 @@
 enum { LATE_MS = 2500 };
 
 enum watchdog_result watchdog_check(
-	struct watchdog *w, uint64_t loops, struct mono now, uint64_t since_last_us)
+	struct watchdog *w, uint64_t progress, struct mono now, uint64_t since_last_us)
 {
-	bool moved = loops != w->loops || w->moved_at.us == 0, was_stuck = w->stuck;
+	bool moved = progress != w->progress || w->moved_at.us == 0, was_stuck = w->stuck;
 
 	if (moved || (!was_stuck && since_last_us > (uint64_t)LATE_MS * 1000))
 		w->moved_at = now;
-	w->loops = loops;
+	w->progress = progress;
 	w->stuck = was_stuck ? !moved
 			     : mono_diff_us(w->moved_at, now) >= (uint64_t)WATCHDOG_STUCK_MS * 1000;
 	if (w->stuck)

@@ -1,4 +1,4 @@
-/* Detects a stalled worker from its loop counter. The caller must wake idle workers between
+/* Detects a stalled worker from its progress counter. The caller must wake idle workers between
  * checks. */
 #ifndef CONTROL_CORE_WORKERS_WATCHDOG_H
 #define CONTROL_CORE_WORKERS_WATCHDOG_H
@@ -11,7 +11,7 @@
 enum { WATCHDOG_STUCK_MS = 4000 };
 
 struct watchdog {
-	uint64_t loops; /* the counter at the last check */
+	uint64_t progress; /* the counter at the last check */
 	struct mono moved_at;
 	bool stuck;
 };
@@ -27,7 +27,7 @@ enum watchdog_result {
 /* Checks one worker; call about once a second. A check that is itself late does not count
  * against the worker, since the whole process may have been suspended. */
 enum watchdog_result watchdog_check(
-	struct watchdog *w, uint64_t loops, struct mono now, uint64_t since_last_us);
+	struct watchdog *w, uint64_t progress, struct mono now, uint64_t since_last_us);
 
 static inline bool watchdog_is_running(enum watchdog_result n)
 {

@@ -50,7 +50,7 @@ static bool watch_worker(struct workers *workers, size_t i, struct mono now, uin
 {
 	struct worker_handle *w = &workers->handles[i];
 	enum watchdog_result result =
-		watchdog_check(&w->watchdog, counter_get(&w->counters->loops), now, since_last_us);
+		watchdog_check(&w->watchdog, counters_progress(w->counters), now, since_last_us);
 
 	if (result == WATCHDOG_GOT_STUCK) {
 		log_error("control",

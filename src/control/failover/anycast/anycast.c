@@ -47,7 +47,7 @@ static const struct {
 };
 
 struct progress {
-	uint64_t loops;
+	uint64_t last;
 	unsigned idle_ticks;
 };
 
@@ -82,11 +82,11 @@ static const struct config_anycast *conf_of(const struct anycast *a)
 static void watch_workers(struct anycast *a)
 {
 	for (size_t i = 0; i < a->deps->workers->count; i++) {
-		uint64_t loops = counter_get(&a->deps->workers->handles[i].counters->loops);
+		uint64_t progress = counters_progress(a->deps->workers->handles[i].counters);
 		struct progress *p = &a->workers[i];
 
-		p->idle_ticks = loops == p->loops ? p->idle_ticks + 1 : 0;
-		p->loops = loops;
+		p->idle_ticks = progress == p->last ? p->idle_ticks + 1 : 0;
+		p->last = progress;
 	}
 	workers_wake_all(a->deps->workers);
 }

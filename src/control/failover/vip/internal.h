@@ -76,7 +76,7 @@ struct vip_gateway {
 
 /* The progress of one worker's loop. */
 struct vip_worker {
-	uint64_t loops;
+	uint64_t progress;
 	struct mono moved_at;
 	bool stuck;
 };

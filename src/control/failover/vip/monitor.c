@@ -40,11 +40,11 @@ uint64_t vip_boot_us(void)
 static void watch_worker(struct vip *v, size_t i, struct mono now)
 {
 	struct vip_worker *w = &v->workers[i];
-	uint64_t loops = counter_get(&v->deps->workers->handles[i].counters->loops);
+	uint64_t progress = counters_progress(v->deps->workers->handles[i].counters);
 	bool stuck;
 
-	if (loops != w->loops || loops == 0) { /* 0: workers start after control */
-		w->loops = loops;
+	if (progress != w->progress || progress == 0) { /* 0: workers start after control */
+		w->progress = progress;
 		w->moved_at = now;
 	}
 	stuck = mono_diff_us(w->moved_at, now) >= (uint64_t)VIP_STUCK_MS * 1000;

@@ -171,6 +171,7 @@ static bool read_names(const json_t *list, struct job *job, struct failure *f)
 		if (!add_name(job, name ? name : "", f))
 			return false;
 	}
+	job->requested = list;
 	drop_covered_names(job);
 	return true;
 }

@@ -27,6 +27,7 @@ struct job {
 	const char *directory, *ca_file, *certificate;
 	unsigned timeout;
 
+	const json_t *requested; /* the names, including those that a wildcard covers */
 	const char *names[JOB_NAMES_MAX];
 	size_t n_names;
 	const char *challenge, *profile, *key_type;

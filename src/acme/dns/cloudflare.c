@@ -25,8 +25,10 @@ struct cloudflare {
 	struct channel *ch;
 	struct http *http;
 	char *api, *token;
-	json_t *zones; /* by name: the zone, or null if the token sees none */
-	json_t *used;  /* the keys are the identifiers of the zones to clean */
+	json_t *zones;	/* by name: the zone, or null if the token sees none */
+	json_t *used;	/* the keys are the identifiers of the zones to clean */
+	json_t *values; /* the keys are the values that this job has published */
+	int64_t started;
 };
 
 struct cloudflare *cloudflare_new(struct channel *ch, struct http *http, const struct job_dns *dns)
@@ -46,6 +48,8 @@ struct cloudflare *cloudflare_new(struct channel *ch, struct http *http, const s
 		.token = token,
 		.zones = must(json_object()),
 		.used = must(json_object()),
+		.values = must(json_object()),
+		.started = time(NULL),
 	};
 	return cf;
 }
@@ -56,6 +60,7 @@ void cloudflare_free(struct cloudflare *cf)
 	text_free(&cf->token);
 	json_decref(cf->zones);
 	json_decref(cf->used);
+	json_decref(cf->values);
 	free(cf);
 }
 
@@ -239,13 +244,25 @@ bool cloudflare_create(
 		"content", "\"", value, "\"", "ttl", TTL, "comment", COMMENT_PREFIX, owner));
 	AUTO_RESPONSE r = {0};
 
+	json_object_set_new(cf->values, value, json_true());
 	/* The record exists already if a killed job had the same challenge, or a response was lost. */
 	return zone && (call(cf, action, "POST", path, record, &r) ||
 			       error_code(&r) == ERROR_IDENTICAL_RECORD ||
 			       error_code(&r) == ERROR_RECORD_EXISTS);
 }
 
-static bool is_removable(const json_t *record, const char *owner)
+/* The content may be in quotes. */
+static bool has_own_value(const struct cloudflare *cf, const json_t *record)
+{
+	for (void *i = json_object_iter(cf->values); i; i = json_object_iter_next(cf->values, i)) {
+		if (strstr(member_or(record, "content", ""), json_object_iter_key(i)))
+			return true;
+	}
+	return false;
+}
+
+/* The next attempt has the same owner, and may be running already, also on another node. */
+static bool is_removable(const struct cloudflare *cf, const json_t *record, const char *owner)
 {
 	const char *comment = member_or(record, "comment", "");
 	int64_t created;
@@ -253,9 +270,11 @@ static bool is_removable(const json_t *record, const char *owner)
 	if (!member_is(record, "type", "TXT") || !text_is_base64url(member(record, "id")) ||
 		strncmp(comment, COMMENT_PREFIX, strlen(COMMENT_PREFIX)) != 0)
 		return false;
-	return strcmp(comment + strlen(COMMENT_PREFIX), owner) == 0 ||
-	       (text_parse_time(member(record, "created_on"), &created) &&
-		       time(NULL) - created > ABANDONED_SECONDS);
+	if (!text_parse_time(member(record, "created_on"), &created))
+		created = cf->started;
+	if (strcmp(comment + strlen(COMMENT_PREFIX), owner) == 0)
+		return created <= cf->started || has_own_value(cf, record);
+	return cf->started - created > ABANDONED_SECONDS;
 }
 
 static bool delete_record(struct cloudflare *cf, const char *zone, const json_t *record)
@@ -278,7 +297,7 @@ static bool clean_zone(struct cloudflare *cf, const char *zone, const char *owne
 	for (size_t i = 0; i < json_array_size(records); i++) {
 		const json_t *record = json_array_get(records, i);
 
-		if (is_removable(record, owner) && !delete_record(cf, zone, record))
+		if (is_removable(cf, record, owner) && !delete_record(cf, zone, record))
 			return false;
 	}
 	return records != NULL;

@@ -19,8 +19,8 @@ bool cloudflare_add_zone(struct cloudflare *cf, const char *name);
 bool cloudflare_create(
 	struct cloudflare *cf, const char *owner, const char *name, const char *value);
 
-/* Deletes the records of `owner` from the added zones, and those of other owners that are older than
- * any job can be. An error skips the rest of its zone. */
+/* Deletes from the added zones this job's records, those that `owner` created before this job, and
+ * those that are older than any job can be. An error skips the rest of its zone. */
 bool cloudflare_remove(struct cloudflare *cf, const char *owner);
 
 #endif

@@ -19,7 +19,7 @@ struct records {
 	struct channel *ch;
 	const struct job *job;
 	struct cloudflare *cloudflare; /* NULL: the job's program */
-	char *owner;		       /* a digest of the account and the names */
+	char *owner;		       /* identifies the account and the certificate */
 	struct record list[JOB_NAMES_MAX];
 	struct mono cached_until[JOB_NAMES_MAX]; /* of the removed records */
 	size_t n, n_removed;
@@ -54,15 +54,15 @@ void records_free(struct records *r)
 	free(r);
 }
 
+/* The daemon may order two certificates at once if they differ in any of these settings. */
 void records_begin(struct records *r, const char *account)
 {
-	r->owner = text_digest(account);
-	for (size_t i = 0; i < r->job->n_names; i++) {
-		AUTO_STRING input = text_format("%s %s", r->owner, r->job->names[i]);
+	const struct job *job = r->job;
+	AUTO_STRING names = must(json_dumps(job->requested, JSON_COMPACT));
+	AUTO_STRING input = text_format(
+		"%s %s %s %s", account, names, job->key_type, job->profile ? job->profile : "");
 
-		text_free(&r->owner);
-		r->owner = text_digest(input);
-	}
+	r->owner = text_digest(input);
 }
 
 bool records_add(struct records *r, const char *domain, const char *key_authorization)

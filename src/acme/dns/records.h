@@ -25,7 +25,7 @@ bool records_await(struct records *r);
 bool records_withdraw(struct records *r, bool has_more);
 
 /* Removes the records. With Cloudflare, also removes those that a killed job left for the same
- * account and names. Errors are warnings. `issued` tells whether the order succeeded. */
+ * account and certificate. Errors are warnings. `issued` tells whether the order succeeded. */
 void records_remove(struct records *r, bool issued);
 
 #endif

@@ -158,6 +158,7 @@ def test_hosts_keep_their_certificates_until_the_wildcard_is_issued(labs):
     node, = lab.nodes
     node.wait_state("valid")
     issued = [node.served(host, lab.trust()) for host in hosts]
+    wait_until(lambda: not lab.cloudflare.records, what="the TXT records to be removed")
     lab.cloudflare.token = "revoked"
     node.reload(tls='acme = ["aegisagent.ai", "*.aegisagent.ai", "code.aegisagent.ai"];',
                 hosts='"aegisagent.ai", "*.aegisagent.ai"')

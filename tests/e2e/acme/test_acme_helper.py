@@ -574,6 +574,49 @@ def test_next_job_removes_the_records_of_a_killed_one(bench, held):
     assert not bench.cloudflare.records
 
 
+def waiting_order(bench, **changes):
+    """Starts an order that stops before validation. Returns it with its records."""
+    before = len(bench.cloudflare.records)
+    job = bench.dns_order({"propagation_delay": 600}, **changes)
+    job.until(step="propagation")
+    assert len(bench.cloudflare.records) == before + 2
+    return job, bench.cloudflare.records[before:]
+
+
+def cancel(job):
+    job.popen.terminate()
+    job.error("cancelled")
+
+
+@pytest.mark.parametrize("setting", ["key_type", "names"])
+def test_job_keeps_the_records_of_another_certificate_for_the_same_names(bench, setting):
+    changed = {"key_type": "ec384", "names": [bench.domain, f"*.{bench.domain}", f"www.{bench.domain}"]}
+    first, needed = waiting_order(bench)
+    bench.verify(bench.dns_order(**first.account(), **{setting: changed[setting]}))
+    assert bench.cloudflare.records == needed
+    cancel(first)
+    assert not bench.cloudflare.records
+
+
+def test_late_cleanup_keeps_the_records_of_the_next_attempt(bench):
+    first, _ = waiting_order(bench)
+    time.sleep(1.1)  # creation times are compared in whole seconds
+    second, needed = waiting_order(bench, **first.account())
+    cancel(first)
+    assert bench.cloudflare.records == needed
+    cancel(second)
+    assert not bench.cloudflare.records
+
+
+@pytest.mark.parametrize("quotes", ['"', ""], ids=["quoted", "unquoted"])
+def test_job_with_a_slow_clock_removes_its_records(bench, quotes):
+    job, records = waiting_order(bench)
+    for record in records:
+        record.update(created_on="2099-01-01T00:00:00Z", content=record["content"].replace('"', quotes))
+    cancel(job)
+    assert not bench.cloudflare.records
+
+
 def hook_calls(bench):
     return [line.split() for line in (bench.folder / "hook.log").read_text().splitlines()]
 

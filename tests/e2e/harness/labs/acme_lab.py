@@ -278,7 +278,9 @@ class Cloudflare:
                 return self.success(record)
             if [record["id"]] == path:
                 self.records.remove(record)
-                self.publish(record["name"])
+                # The DNS server can only clear a whole name, which would hide another order's records for a moment.
+                if not any((other["type"], other["name"]) == ("TXT", record["name"]) for other in self.records):
+                    self.publish(record["name"])
                 return self.success({"id": record["id"]})
         return self.error(404, 81044, "Record does not exist.")
 

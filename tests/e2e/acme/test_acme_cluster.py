@@ -329,13 +329,13 @@ def test_renew_is_not_lost_when_another_node_changes_the_schedule_at_the_same_ti
     asking = wait_until(lambda: next((node for node in lab.nodes if (node.folder / "asks").exists()), None), 30,
                         "the request for the renewal window")
     other, = lab.town.others_than(asking)
-    os.kill(asking.pid, signal.SIGSTOP)
+    asking.send(signal.SIGSTOP)
     try:
         assert "requested" in other.ask("renew aegisagent.ai")
         hold.unlink()
         wait_until(Path(f"{hold}.done").exists)
     finally:
-        os.kill(asking.pid, signal.SIGCONT)
+        asking.send(signal.SIGCONT)
     lab.wait_shared(other_than=issued)
 
 

@@ -147,6 +147,19 @@ class Network:
             machine.end()
 
 
+def send_signal(pid, number):
+    """Sends a signal. Waits for SIGSTOP to take effect: all threads keep running until its receiver gets a CPU."""
+    def is_stopped(thread):
+        try:
+            with open(f"/proc/{pid}/task/{thread}/stat") as stat:
+                return stat.read().rpartition(") ")[2][0] in "TtZX"
+        except (FileNotFoundError, ProcessLookupError):
+            return True
+    os.kill(pid, number)
+    if number == signal.SIGSTOP:
+        wait_until(lambda: all(map(is_stopped, os.listdir(f"/proc/{pid}/task"))), what=f"process {pid} to stop")
+
+
 class Process:
     """A program on a machine; what it prints is in `log()`."""
 
@@ -166,7 +179,8 @@ class Process:
         return self.popen.poll() is None
 
     def send(self, number):
-        self.popen.send_signal(number)
+        if self.popen.poll() is None:
+            send_signal(self.popen.pid, number)
 
     def exit_status(self, seconds=10):
         return self.popen.wait(seconds * SLOW)

@@ -1,7 +1,6 @@
 """The packet path reaches each peer as the kernel would, or the connection stays on sockets with the true reason."""
 
 import contextlib
-import os
 import signal
 import time
 from pathlib import Path
@@ -228,7 +227,7 @@ def test_each_daemon_works_with_inherited_programs(tmp_path, starts_old):
 def test_a_frozen_node_keeps_forwarding_and_a_dead_one_stops(tmp_path):
     with Bed(tmp_path) as bed:
         links = open_mirrored(bed)
-        os.kill(bed.first.pid, signal.SIGSTOP)
+        bed.first.send(signal.SIGSTOP)
         try:
             time.sleep(11)  # longer than the lease
             for link in links:

@@ -199,9 +199,10 @@ static const struct {
 	[HTTP_STEP_LINGER] = {step_linger, "linger"},
 };
 
+/* Runs steps until the connection must wait. If `next` is HTTP_STEP_GONE, `c` is already freed. */
 static void go(struct http_conn *c, enum http_step next)
 {
-	unsigned requests = c->requests;
+	unsigned requests = next == HTTP_STEP_GONE ? 0 : c->requests;
 
 	while (next != HTTP_STEP_WAIT && next != HTTP_STEP_GONE) {
 		c->step = (uint8_t)next;

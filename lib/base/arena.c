@@ -1,5 +1,6 @@
 #include "base/arena.h"
 
+#include "base/asan.h"
 #include "base/bug.h"
 
 #include <setjmp.h>
@@ -70,6 +71,7 @@ static struct block *block_for(struct arena *a, size_t n)
 	if (!b && a->on_failure)
 		longjmp(*a->on_failure, 1);
 	BUG_ON(!b);
+	asan_poison(b->data, size);
 	b->size = size;
 	b->next = a->blocks;
 	a->blocks = b;
@@ -78,15 +80,16 @@ static struct block *block_for(struct arena *a, size_t n)
 
 void *arena_alloc(struct arena *a, size_t n)
 {
-	size_t align = sizeof(max_align_t);
+	size_t align = sizeof(max_align_t), padded;
 	struct block *b;
 	void *p;
 
 	BUG_ON(n > SIZE_MAX / 2);
-	n = (n + align - 1) / align * align;
-	b = block_for(a, n);
+	padded = (n + ASAN_RED_ZONE + align - 1) / align * align;
+	b = block_for(a, padded);
 	p = (char *)b->data + b->used;
-	b->used += n;
+	b->used += padded;
+	asan_unpoison(p, n);
 	return p;
 }
 

@@ -1,5 +1,7 @@
 #include "base/sparse.h"
 
+#include "base/asan.h"
+
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,5 +20,7 @@ void *sparse_new(size_t n, size_t size)
 	/* Pages released with MADV_DONTNEED read as zeros. */
 	if (p && madvise(p, bytes, MADV_DONTNEED) < 0)
 		memset(p, 0, bytes);
+	if (p)
+		asan_poison((char *)p + n * size, bytes - n * size);
 	return p;
 }

@@ -1,5 +1,6 @@
 #include "ring/ring.h"
 
+#include "base/asan.h"
 #include "base/bug.h"
 
 #include <stdatomic.h>
@@ -41,11 +42,13 @@ struct ring *ring_new(size_t size_bytes)
 		return NULL;
 	memset(r, 0, sizeof(*r));
 	r->size = size_bytes;
-	r->buf = malloc(size_bytes);
+	/* gcc warns when uninitialized memory is poisoned. */
+	r->buf = ASAN_ENABLED ? calloc(1, size_bytes) : malloc(size_bytes);
 	if (!r->buf) {
 		free(r);
 		return NULL;
 	}
+	asan_poison(r->buf, size_bytes);
 	return r;
 }
 
@@ -74,6 +77,7 @@ static uint64_t to_end(const struct ring *r, uint64_t position)
 
 static void write_header(struct ring *r, uint64_t position, uint64_t value)
 {
+	asan_unpoison(at(r, position), sizeof(value));
 	memcpy(at(r, position), &value, sizeof(value));
 }
 
@@ -98,6 +102,7 @@ bool ring_put(struct ring *r, const void *record, size_t n)
 		write_header(r, head, SKIP);
 	head += skip;
 	write_header(r, head, n);
+	asan_unpoison(at(r, head) + HEADER_BYTES, n);
 	if (n > 0)
 		memcpy(at(r, head) + HEADER_BYTES, record, n);
 	atomic_store_explicit(&r->head, head + need, memory_order_release);
@@ -122,6 +127,7 @@ const void *ring_peek(struct ring *r, size_t *ret_n)
 			return NULL;
 	}
 	if (read_header(r, tail) == SKIP) {
+		asan_poison(at(r, tail), HEADER_BYTES);
 		tail += to_end(r, tail);
 		atomic_store_explicit(&r->tail, tail, memory_order_release);
 	}
@@ -132,10 +138,12 @@ const void *ring_peek(struct ring *r, size_t *ret_n)
 void ring_release(struct ring *r)
 {
 	uint64_t tail = atomic_load_explicit(&r->tail, memory_order_relaxed);
+	uint64_t size;
 
 	BUG_ON(tail == r->head_seen);
-	atomic_store_explicit(
-		&r->tail, tail + footprint(read_header(r, tail)), memory_order_release);
+	size = footprint(read_header(r, tail));
+	asan_poison(at(r, tail), size);
+	atomic_store_explicit(&r->tail, tail + size, memory_order_release);
 }
 
 uint64_t ring_dropped(const struct ring *r)

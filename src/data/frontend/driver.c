@@ -1,5 +1,6 @@
 #include "data/frontend/frontend.h"
 
+#include "base/asan.h"
 #include "base/bug.h"
 #include "data/frontend/internal.h"
 #include "data/http/account.h"
@@ -179,6 +180,7 @@ static void finish(struct http_conn *c, enum end_reason reason)
 	if (c->hop)
 		free(c->hop);
 	http_conn_release(c);
+	c = asan_move(c, sizeof(*c));
 	list_add_tail(&c->http->free, &c->open);
 }
 

@@ -1,5 +1,6 @@
 #include "data/http/chain.h"
 
+#include "base/asan.h"
 #include "base/bug.h"
 #include "config/middleware/type.h"
 #include "http/bytes.h"
@@ -32,7 +33,7 @@ void http_chain_append(struct arena *arena, struct http_chain *chain, struct htt
 	chain->steps = steps;
 	if (step.hooks->on_start)
 		chain->n_to_login = chain->n_steps;
-	chain->state_size += (step.hooks->state_size + align - 1) / align * align;
+	chain->state_size += (step.hooks->state_size + ASAN_RED_ZONE + align - 1) / align * align;
 }
 
 static const struct middleware_hooks *hooks_at(const struct http_exchange *x, size_t i)
@@ -131,6 +132,16 @@ static enum middleware_result run_steps(struct http_exchange *x, struct span hea
 	return x->request_edits.failed ? out_of_memory(x) : MIDDLEWARE_CONTINUE;
 }
 
+/* Poisons the bytes between and after the states of the steps. */
+static void poison_red_zones(struct http_chain_run *run)
+{
+	const struct http_chain_step *steps = run->chain->steps;
+
+	asan_poison(run->state, run->size - sizeof(*run));
+	for (size_t i = 0; i < run->chain->n_steps; i++)
+		asan_unpoison(run->state + steps[i].state_offset, steps[i].hooks->state_size);
+}
+
 enum middleware_result http_chain_start(
 	struct http_exchange *x, const struct http_chain *chain, struct span head)
 {
@@ -143,6 +154,8 @@ enum middleware_result http_chain_start(
 	memset(run, 0, need);
 	run->chain = chain;
 	run->size = size;
+	if (ASAN_ENABLED)
+		poison_red_zones(run);
 	run->lacks_login = chain->n_to_login > 0;
 	x->chain = run;
 	x->request_edits.pool = http_conn_pool(x->conn);

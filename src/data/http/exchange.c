@@ -1,5 +1,6 @@
 #include "data/http/exchange.h"
 
+#include "base/asan.h"
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/client_cert.h"
@@ -40,6 +41,7 @@ struct http_exchange *http_exchange_new(
 
 	if (!x)
 		return NULL;
+	asan_poison(x + 1, BUFFERS_SPARSE - sizeof(*x));
 	/* Zero everything except the log text, the handler's storage and the head, which are set
 	 * separately. */
 	memset(x, 0, offsetof(struct http_exchange, log.bytes));

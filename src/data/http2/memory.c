@@ -1,5 +1,7 @@
 #include "data/http2/memory.h"
 
+#include "base/asan.h"
+
 #include <stdalign.h>
 #include <stdlib.h>
 #include <string.h>
@@ -105,6 +107,7 @@ void http2_memory_pack(struct http2_memory *m)
 		return;
 	m->n_packed = find_words(m, m->packed);
 	madvise(m->block, BUFFERS_SPARSE, MADV_DONTNEED);
+	asan_poison(m->block, BUFFERS_SPARSE);
 }
 
 void http2_memory_note_frame(struct http2_memory *m, const uint8_t *frame)
@@ -116,6 +119,7 @@ void http2_memory_unpack(struct http2_memory *m)
 {
 	if (!m->packed)
 		return;
+	asan_unpoison(m->block, BUFFERS_SPARSE);
 	for (const struct http2_word *w = m->packed; w < m->packed + m->n_packed; w++) {
 		uint64_t value = w->value;
 

@@ -30,6 +30,12 @@ size_t buffers_size(size_t size)
 	return sizes[class_of(size)];
 }
 
+/* Returns the distance between the buffers of a slab. ASan's red zone keeps them page-aligned. */
+static size_t stride_of(unsigned i)
+{
+	return sizes[i] + (ASAN_ENABLED ? MIN(sizes[i], (size_t)getpagesize()) : 0);
+}
+
 /* Grows the `slabs` and `free` arrays for one more slab. */
 static bool grow_arrays(struct buffers_class *c)
 {
@@ -46,36 +52,52 @@ static bool grow_arrays(struct buffers_class *c)
 	return true;
 }
 
-static bool map_slab(struct buffers_class *c, size_t size)
+static bool map_slab(struct buffers_class *c, size_t stride)
 {
 	char *slab;
 
 	BUG_ON(c->n_free > 0);
 	if (!grow_arrays(c))
 		return false;
-	slab = mmap(NULL, size * SLAB_BUFFERS, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS,
-		-1, 0);
+	slab = mmap(NULL, stride * SLAB_BUFFERS, PROT_READ | PROT_WRITE,
+		MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	if (slab == MAP_FAILED)
 		return false;
 	/* A huge page would make the untouched and the trimmed pages resident. */
-	madvise(slab, size * SLAB_BUFFERS, MADV_NOHUGEPAGE);
+	madvise(slab, stride * SLAB_BUFFERS, MADV_NOHUGEPAGE);
+	asan_poison(slab, stride * SLAB_BUFFERS);
 	c->slabs[c->n_slabs++] = slab;
 	for (unsigned i = 0; i < SLAB_BUFFERS; i++)
-		c->free[i] = slab + i * size;
+		c->free[i] = slab + i * stride;
 	c->n_free = c->n_cold = SLAB_BUFFERS;
 	return true;
+}
+
+static void unmap_slab(void *slab, size_t stride)
+{
+	asan_unpoison(slab, stride * SLAB_BUFFERS);
+	munmap(slab, stride * SLAB_BUFFERS);
 }
 
 static inline void *take(struct buffers *b, unsigned i)
 {
 	struct buffers_class *c = &b->classes[i];
 
-	if (c->n_free == 0 && !map_slab(c, sizes[i]))
+	if (c->n_free == 0 && !map_slab(c, stride_of(i)))
 		return NULL;
 	c->n_free--;
 	c->n_cold = MIN(c->n_cold, c->n_free);
 	c->n_idle = MIN(c->n_idle, c->n_free);
+	asan_unpoison(c->free[c->n_free], sizes[i]);
 	return c->free[c->n_free];
+}
+
+static inline void put(struct buffers *b, unsigned i, void *buffer)
+{
+	struct buffers_class *c = &b->classes[i];
+
+	if (!asan_quarantine_hold(&c->quarantine, &buffer, sizes[i]))
+		c->free[c->n_free++] = buffer;
 }
 
 void *buffers_get(struct buffers *b, size_t size, size_t *ret_size)
@@ -93,16 +115,12 @@ void *buffers_get_sparse(struct buffers *b)
 
 void buffers_put_sparse(struct buffers *b, void *buffer)
 {
-	struct buffers_class *c = &b->classes[SPARSE_CLASS];
-
-	c->free[c->n_free++] = buffer;
+	put(b, SPARSE_CLASS, buffer);
 }
 
 void buffers_put(struct buffers *b, void *buffer, size_t size)
 {
-	struct buffers_class *c = &b->classes[class_of(size)];
-
-	c->free[c->n_free++] = buffer;
+	put(b, class_of(size), buffer);
 }
 
 /* Releases the pages of idle buffers. The bottom of the stack has been unused longest. */
@@ -125,9 +143,10 @@ void buffers_release(struct buffers *b)
 	for (unsigned i = 0; i < BUFFERS_CLASSES; i++) {
 		struct buffers_class *c = &b->classes[i];
 
-		BUG_ON(c->n_free != c->n_slabs * SLAB_BUFFERS);
+		BUG_ON(c->n_free + asan_quarantine_count(&c->quarantine) !=
+			c->n_slabs * SLAB_BUFFERS);
 		while (c->n_slabs > 0)
-			munmap(c->slabs[--c->n_slabs], sizes[i] * SLAB_BUFFERS);
+			unmap_slab(c->slabs[--c->n_slabs], stride_of(i));
 		free(c->slabs);
 		free(c->free);
 	}

@@ -3,6 +3,8 @@
 #ifndef DATA_IO_BUFFERS_H
 #define DATA_IO_BUFFERS_H
 
+#include "base/asan.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -15,6 +17,7 @@ struct buffers_class {
 	unsigned n_idle; /* entries unused since the last trim */
 	void **slabs;
 	unsigned n_slabs;
+	struct asan_quarantine quarantine;
 };
 
 struct buffers {

@@ -1,5 +1,6 @@
 #include "data/io/tls.h"
 
+#include "base/asan.h"
 #include "data/io/loop.h"
 #include "data/io/mtls_reason.h"
 #include "data/io/tls_internal.h"
@@ -301,6 +302,11 @@ void tls_free(struct tls *t)
 	if (!is_reusable(t)) {
 		free_spare(t);
 		return;
+	}
+	if (ASAN_ENABLED) {
+		t = asan_move(t, sizeof(*t));
+		BIO_set_data(SSL_get_rbio(t->ssl), t);
+		SSL_set_msg_callback_arg(t->ssl, t);
 	}
 	t->next = cache->spares;
 	cache->spares = t;

@@ -1,5 +1,6 @@
 /* Compresses responses with gzip as they stream, and flushes when the server pauses. A zlib state
  * takes about 270 KiB, so a worker has at most DEFLATERS_MAX. Further responses stay uncompressed. */
+#include "base/asan.h"
 #include "base/bug.h"
 #include "data/http/middleware.h"
 #include "data/io/loop.h"
@@ -73,12 +74,28 @@ static void deflater_free(struct deflater_pool *pool, struct http_deflater *d)
 	pool->n_deflaters--;
 }
 
+/* asan_move() would not work here, because zlib's state points back to `z`. */
+static void push_idle(struct deflater_pool *pool, struct http_deflater *d)
+{
+	pool->idle[pool->n_idle++] = d;
+	asan_poison(d, sizeof(*d));
+	asan_unpoison(&d->z.state, sizeof(void *)); /* LeakSanitizer must follow this pointer */
+}
+
+static struct http_deflater *pop_idle(struct deflater_pool *pool)
+{
+	struct http_deflater *d = pool->idle[--pool->n_idle];
+
+	asan_unpoison(d, sizeof(*d));
+	return d;
+}
+
 static struct http_deflater *deflater_take(struct deflater_pool *pool, unsigned level)
 {
 	struct http_deflater *d;
 
 	if (pool->n_idle > 0) {
-		d = pool->idle[--pool->n_idle];
+		d = pop_idle(pool);
 		deflateReset(&d->z);
 	} else if (!(d = deflater_new(pool))) {
 		return NULL;
@@ -97,7 +114,7 @@ static void release_deflater(struct compression *c)
 	if (!c->deflater)
 		return;
 	if (pool->n_idle < DEFLATERS_IDLE)
-		pool->idle[pool->n_idle++] = c->deflater;
+		push_idle(pool, c->deflater);
 	else
 		deflater_free(pool, c->deflater);
 	c->deflater = NULL;
@@ -115,7 +132,7 @@ static void worker_free(void *shared)
 	struct deflater_pool *pool = shared;
 
 	while (pool->n_idle > 0)
-		deflater_free(pool, pool->idle[--pool->n_idle]);
+		deflater_free(pool, pop_idle(pool));
 	BUG_ON(pool->n_deflaters != 0);
 	free(pool);
 }

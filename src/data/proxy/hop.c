@@ -1,5 +1,6 @@
 #include "data/proxy/hop.h"
 
+#include "base/asan.h"
 #include "base/wire.h"
 #include "data/http/chain.h"
 #include "data/http/hop.h"
@@ -85,6 +86,7 @@ static bool open_hop(struct http_exchange *x)
 	x->hop = buffers_get(pool_of(x), sizeof(*x->hop), &size);
 	if (!x->hop)
 		return false;
+	asan_poison(x->hop + 1, size - sizeof(*x->hop));
 	x->hop->size = size;
 	x->hop->n_tried = 0;
 	x->hop->is_parked = false;

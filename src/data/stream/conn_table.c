@@ -10,6 +10,19 @@ struct conn_table_slab {
 	struct conn conns[CONN_TABLE_STEP];
 };
 
+static void push_free(struct conn_table *cs, struct conn *c)
+{
+	asan_unpoison(c, sizeof(*c));
+	c->next_free = cs->free;
+	cs->free = c;
+	asan_poison(c, sizeof(*c));
+}
+
+static bool is_open(const struct conn *c)
+{
+	return !asan_is_poisoned(c) && c->step != STEP_FREE;
+}
+
 static bool grow(struct conn_table *cs)
 {
 	struct conn_table_slab *slab = calloc(1, sizeof(*slab));
@@ -21,10 +34,8 @@ static bool grow(struct conn_table *cs)
 	cs->n_slabs++;
 	if (cs->walk_left > 0)
 		cs->walk_left++;
-	for (unsigned i = CONN_TABLE_STEP; i-- > 0;) {
-		slab->conns[i].next_free = cs->free;
-		cs->free = &slab->conns[i];
-	}
+	for (unsigned i = CONN_TABLE_STEP; i-- > 0;)
+		push_free(cs, &slab->conns[i]);
 	return true;
 }
 
@@ -35,6 +46,7 @@ struct conn *conn_table_alloc(struct conn_table *cs)
 	if (!cs->free && !grow(cs))
 		return NULL;
 	c = cs->free;
+	asan_unpoison(c, sizeof(*c));
 	cs->free = c->next_free;
 	cs->open++;
 	*c = (struct conn){.step = STEP_INSPECT};
@@ -43,10 +55,12 @@ struct conn *conn_table_alloc(struct conn_table *cs)
 
 void conn_table_free(struct conn_table *cs, struct conn *c)
 {
+	void *reusable = c;
+
 	BUG_ON(c->step == STEP_FREE);
 	c->step = STEP_FREE;
-	c->next_free = cs->free;
-	cs->free = c;
+	if (!asan_quarantine_hold(&cs->quarantine, &reusable, sizeof(*c)))
+		push_free(cs, reusable);
 	cs->open--;
 }
 
@@ -65,7 +79,7 @@ void conn_table_release(struct conn_table *cs)
 static bool each_of(struct conn_table_slab *slab, conn_table_cb *cb, void *arg)
 {
 	for (unsigned i = 0; i < CONN_TABLE_STEP; i++)
-		if (slab->conns[i].step != STEP_FREE && !cb(&slab->conns[i], arg))
+		if (is_open(&slab->conns[i]) && !cb(&slab->conns[i], arg))
 			return false;
 	return true;
 }

@@ -3,6 +3,8 @@
 #ifndef DATA_STREAM_CONN_TABLE_H
 #define DATA_STREAM_CONN_TABLE_H
 
+#include "base/asan.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -15,6 +17,7 @@ struct conn_table {
 	uint32_t open;
 	struct conn_table_slab *walk; /* the next slab to visit; NULL: the first */
 	uint32_t n_slabs, walk_left;
+	struct asan_quarantine quarantine;
 };
 
 /* Returns a zeroed connection in STEP_INSPECT, or NULL if out of memory. */

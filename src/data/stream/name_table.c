@@ -1,5 +1,6 @@
 #include "data/stream/name_table.h"
 
+#include "base/asan.h"
 #include "base/bug.h"
 
 #include <sodium.h>
@@ -79,12 +80,22 @@ static struct name_pair *create(
 	return pair;
 }
 
+/* Tests whether a pair has these names. An unreferenced pair stays poisoned unless it does. */
+static inline bool matches(struct name_pair *pair, struct span name, struct span alpn)
+{
+	asan_unpoison(&pair->host, sizeof(pair->host));
+	if (span_eq(name_pair_sni(pair), name) && span_eq(name_pair_alpn(pair), alpn))
+		return true;
+	if (pair->users == 0)
+		asan_poison(&pair->host, sizeof(pair->host));
+	return false;
+}
+
 static inline struct name_pair *take(
 	struct name_table *table, uint64_t hash, struct span name, struct span alpn)
 {
 	for (struct name_pair *pair = *slot_of(table, hash); pair; pair = pair->next) {
-		if (pair->hash != hash || !span_eq(name_pair_sni(pair), name) ||
-			!span_eq(name_pair_alpn(pair), alpn))
+		if (pair->hash != hash || !matches(pair, name, alpn))
 			continue;
 		if (pair->users++ == 0) {
 			list_del(&pair->unused);
@@ -114,6 +125,7 @@ void name_table_put(struct name_table *table, struct name_pair *pair)
 	BUG_ON(pair->users == 0);
 	if (--pair->users > 0)
 		return;
+	asan_poison(&pair->host, sizeof(pair->host));
 	list_add_tail(&table->unused, &pair->unused);
 	if (++table->n_unused > UNUSED_MAX)
 		drop_oldest_unused(table);

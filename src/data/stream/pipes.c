@@ -1,5 +1,6 @@
 #include "data/stream/pipes.h"
 
+#include "base/asan.h"
 #include "base/list.h"
 
 #include <stdlib.h>
@@ -88,6 +89,7 @@ void pipes_give(struct pipes *p, struct pipe *pipe)
 		close_entry(p, e);
 		return;
 	}
+	e = asan_move(e, sizeof(*e));
 	e->next = p->free;
 	p->free = e;
 	set_free(p, p->n_free + 1);

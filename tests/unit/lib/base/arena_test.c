@@ -1,5 +1,7 @@
 #include "base/arena.h"
 
+#include "base/asan.h"
+
 #include <criterion/criterion.h>
 #include <stdint.h>
 #include <string.h>
@@ -77,3 +79,15 @@ Test(arena, freeing_null_is_allowed)
 {
 	arena_free(NULL);
 }
+
+#if ASAN_ENABLED
+Test(arena, red_zone_follows_each_allocation)
+{
+	for (size_t n = 0; n < 300; n++) {
+		char *p = arena_alloc(a, n);
+
+		arena_alloc(a, 1);
+		cr_assert(asan_is_poisoned(p + n), "%zu bytes", n);
+	}
+}
+#endif

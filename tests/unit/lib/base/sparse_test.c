@@ -1,5 +1,7 @@
 #include "base/sparse.h"
 
+#include "base/asan.h"
+
 #include <criterion/criterion.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -47,3 +49,14 @@ Test(sparse, overflowing_size_is_refused)
 	cr_assert_null(sparse_new(SIZE_MAX / 2, 3));
 	cr_assert_null(sparse_new(SIZE_MAX, 1));
 }
+
+#if ASAN_ENABLED
+Test(sparse, rest_of_the_last_page_is_poisoned)
+{
+	char *p = sparse_new(3, 7);
+
+	cr_expect_not(asan_is_poisoned(p + 20));
+	cr_expect(asan_is_poisoned(p + 21));
+	free(p);
+}
+#endif

@@ -1,6 +1,7 @@
 #include "ring/ring.h"
 
 #include "../../fault.h"
+#include "base/asan.h"
 
 #include <criterion/criterion.h>
 #include <string.h>
@@ -98,3 +99,19 @@ Test(ring, running_out_of_memory_gives_no_ring_and_leaks_nothing)
 		ring_free(r);
 	}
 }
+
+#if ASAN_ENABLED
+Test(ring, padding_and_released_records_are_poisoned)
+{
+	struct ring *r = ring_new(64);
+	const char *p;
+	size_t n;
+
+	ring_put(r, "one", 3);
+	p = ring_peek(r, &n);
+	cr_expect(asan_is_poisoned(p + n));
+	take(r, "one");
+	cr_expect(asan_is_poisoned(p));
+	ring_free(r);
+}
+#endif

@@ -1,5 +1,6 @@
 /* The middleware contract, tested with three instances of one type. */
 #include "../rig.h"
+#include "base/asan.h"
 #include "data/http/chain.h"
 #include "data/http/respond.h"
 #include "data/middleware/registry.h"
@@ -20,6 +21,9 @@ struct state {
 static const struct config_middleware groups[3]; /* only identify the instances */
 static struct settings instances[3];
 static atomic_uint entered, cancelled, ended;
+static struct state *last_state; /* set before `entered` is counted */
+static struct http_exchange *last_exchange;
+static struct http_conn *last_conn;
 
 static void on_timer(struct timer *t)
 {
@@ -48,6 +52,9 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	struct loop *loop = call->x->conn->loop;
 	struct state *state = call->state;
 
+	last_state = state;
+	last_exchange = call->x;
+	last_conn = call->x->conn;
 	entered++;
 	if (s->path)
 		middleware_set_path(call->x, span_str(s->path));
@@ -203,6 +210,20 @@ static void replacing_local(void)
 	finish(3, 0);
 }
 
+#if ASAN_ENABLED
+static void poisoning(void)
+{
+	start((struct settings){.suspend_ms = 60000}, (struct settings){0});
+	CHECK(UNTIL(rig, entered == 2));
+	CHECK(!asan_is_poisoned(last_state) && asan_is_poisoned(last_state + 1));
+	CHECK(!asan_is_poisoned(last_exchange) && asan_is_poisoned(last_exchange + 1));
+	reset(&pair.client);
+	CHECK(UNTIL(rig, asan_is_poisoned(last_conn)));
+	CHECK(asan_is_poisoned(last_state) && asan_is_poisoned(last_exchange));
+	finish(2, 1);
+}
+#endif
+
 int main(void)
 {
 	static const struct tap_case cases[] = {
@@ -212,6 +233,9 @@ int main(void)
 		{"a client reset cancels a suspended request", cancellation},
 		{"a server's response can be replaced", replacing_upstream},
 		{"a local response can be replaced", replacing_local},
+#if ASAN_ENABLED
+		{"ASan sees the bounds and the end of a request's memory", poisoning},
+#endif
 	};
 
 	return tap_run(cases, sizeof(cases) / sizeof(cases[0]));

@@ -1,5 +1,7 @@
 #include "data/http2/memory.h"
 
+#include "base/asan.h"
+
 #include <criterion/criterion.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -79,3 +81,18 @@ Test(http2_memory, a_request_that_does_not_fit_comes_from_malloc)
 	mem.free(large, &memory);
 	mem.free(first, &memory);
 }
+
+#if ASAN_ENABLED
+Test(http2_memory, packed_session_is_poisoned)
+{
+	uint8_t *object = mem.malloc(100, &memory), *frame = mem.malloc(17000, &memory);
+
+	if (getpagesize() != 4096)
+		cr_skip_test("needs 4 KiB pages");
+	http2_memory_note_frame(&memory, frame);
+	http2_memory_pack(&memory);
+	cr_expect(asan_is_poisoned(object) && asan_is_poisoned(frame));
+	http2_memory_unpack(&memory);
+	cr_expect_not(asan_is_poisoned(object) || asan_is_poisoned(frame));
+}
+#endif

@@ -1,5 +1,6 @@
 /* Tests which responses are compressed, and that they decompress to the original bytes. */
 #include "../rig.h"
+#include "base/asan.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,17 @@
 #define TEXT "HTTP/1.1 200 OK\r\nContent-Type: text/plain; charset=utf-8\r\n"
 
 enum { BIG = 3000000 };
+
+static z_stream *_Atomic last_deflater;
+
+int __real_deflate(z_stream *z, int flush);
+int __wrap_deflate(z_stream *z, int flush);
+
+int __wrap_deflate(z_stream *z, int flush)
+{
+	last_deflater = z;
+	return __real_deflate(z, flush);
+}
 
 /* Reads one chunk and returns its size, which is 0 for the last chunk. */
 static size_t chunk(int fd, uint8_t *to, size_t max)
@@ -116,6 +128,9 @@ static void response_is_compressed_and_its_headers_match(void)
 	CHECK(inflated(z, bytes, 20) && memcmp(bytes, "01234567890123456789", 20) == 0);
 	CHECK(is_whole(z));
 	reader_free(z);
+#if ASAN_ENABLED
+	CHECK(asan_is_poisoned(last_deflater));
+#endif
 	/* Both connections can be reused. */
 	CHECK(send_text(client, GET("")) && *head(server));
 	CHECK(send_text(server, TEXT "Content-Length: 2\r\n\r\nok"));

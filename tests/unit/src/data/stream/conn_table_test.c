@@ -1,5 +1,6 @@
 #include "data/stream/conn_table.h"
 
+#include "base/asan.h"
 #include "data/stream/conn.h"
 
 #include <criterion/criterion.h>
@@ -116,3 +117,20 @@ Test(conns, walk_without_connections_ends_at_once)
 	conn_table_walk_begin(&none);
 	cr_assert(eq(int, conn_table_walk(&none, meet, &met), false));
 }
+
+#if ASAN_ENABLED
+Test(conns, freed_connection_stays_poisoned_while_others_open)
+{
+	struct conn *freed = open_ones[0];
+
+	conn_table_free(&all, freed);
+	for (unsigned i = 0; i < ASAN_QUARANTINE; i++) {
+		struct conn *other = conn_table_alloc(&all);
+
+		cr_assert(asan_is_poisoned(freed) && asan_is_poisoned(&freed->step));
+		conn_table_free(&all, other);
+	}
+	cr_assert(asan_is_poisoned(&freed->next_free));
+	cr_assert(eq(ptr, conn_table_alloc(&all), freed));
+}
+#endif

@@ -1,3 +1,4 @@
+#include "base/asan.h"
 #include "base/prng.h"
 #include "data/stream/name_table.h"
 
@@ -37,3 +38,18 @@ Test(name_table, equal_names_share_a_pair_across_evictions)
 		name_table_put(&table, held[k]);
 	name_table_release(&table);
 }
+
+#if ASAN_ENABLED
+Test(name_table, unreferenced_pair_is_poisoned)
+{
+	static const uint8_t key[NAME_TABLE_KEY_BYTES] = "key";
+	struct name_table table;
+	struct name_pair *pair;
+
+	cr_assert(name_table_init(&table, key));
+	pair = name_table_get(&table, span_str("a.example"), span_str("h2"));
+	name_table_put(&table, pair);
+	cr_expect(asan_is_poisoned(&pair->host));
+	name_table_release(&table);
+}
+#endif

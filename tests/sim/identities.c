@@ -64,7 +64,7 @@ static void check_settled(struct sim *s)
 	s->n++;
 	for (uint32_t i = 0; i < s->scenario.balancers; i++) {
 		elect_quorum(s->nodes[i].elect, &q);
-		if (q.voters != s->scenario.balancers && !s->nodes[i].is_released)
+		if (q.voters != s->scenario.balancers && !sim_is_legacy(&s->nodes[i]))
 			sim_fail(s, &s->nodes[i], "counts %u voters", q.voters);
 	}
 }
@@ -231,7 +231,7 @@ bool identities_run(uint64_t first, uint64_t n)
 		sim_init(&s, &c, n == 1);
 		sim_expect_deaths(&s);
 		s.end = UINT64_MAX;
-		s.keeps_versions = true;
+		s.keeps_versions = SIM_LEGACY_RELEASE;
 		for (uint32_t i = 0; i < c.older; i++)
 			s.nodes[i].is_released = true;
 		spare(&s)->run = 1; /* so that it does not start with the others */

@@ -105,6 +105,16 @@ struct node {
 	uint32_t said;	    /* number of records published */
 };
 
+/* 1 if the linked release is 1dbed60f, which has no node identities and sends larger datagrams. */
+#ifndef SIM_LEGACY_RELEASE
+#define SIM_LEGACY_RELEASE 0
+#endif
+
+static inline bool sim_is_legacy(const struct node *node)
+{
+	return SIM_LEGACY_RELEASE && node->is_released;
+}
+
 struct check; /* check.c */
 
 /* The statistics of a run. */

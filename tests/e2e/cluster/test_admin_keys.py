@@ -81,8 +81,8 @@ def test_the_daemons_user_cannot_add_a_key_to_tokens_through_its_key_file(tmp_pa
     assert tokens(tmp_path / "a", "token") == before
 
 
-def test_tokens_work_with_the_release_both_ways(tmp_path):
-    tree = release.built_tree(release.LATEST)
+def test_tokens_work_with_a_release_without_admin_keys_both_ways(tmp_path):
+    tree = release.built_tree(release.THIRD)
     cluster(tmp_path / "old", "join", tokens(tmp_path / "new")["backend"], program=tree / "aegisctl")
     (tmp_path / "old/main.conf").write_text('listeners = (); backends = ();\n@include "cluster.conf"\n')
     subprocess.run([tree / "aegislb", "-c", "-f", tmp_path / "old/main.conf"], check=True)

@@ -5,7 +5,7 @@ import threading
 import pytest
 
 from harness import release
-from harness.clock import Clock, needs_faketime
+from harness.clock import Clock, needs_faketime, needs_faketime_library
 from harness.lab import inside, ip, wait_until
 from harness.labs.network_lab import NetworkLab, await_problem, nft, problems
 
@@ -45,13 +45,14 @@ def test_changes_made_with_a_clock_800_days_ahead(towns):
 
 
 @pytest.mark.long
-@needs_faketime
-def test_a_disagreement_with_the_last_release(towns):
+@needs_faketime_library  # only the release runs under it, and has no sanitizer
+def test_a_disagreement_with_an_earlier_release(towns):
+    released = release.built_tree(release.THIRD) / "aegislb"
     town = towns.make(2, profile="default", vips="")
     new, old = town.nodes.values()
     clock = Clock(town.folder)
     new.start()
-    release.start(old, release.built_tree(release.LATEST) / "aegislb", prefix=clock.prefix())
+    release.start(old, released, prefix=clock.prefix())
     town.wait_together()
     clock.set("+800d")
     old.ask("set server aegis/aegis-01 state drain")

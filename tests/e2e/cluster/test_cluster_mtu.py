@@ -38,9 +38,10 @@ def test_state_reaches_restarted_nodes_at_mtu_1280(towns, authority, ipv6):
     assert lab.dropped() == 0
 
 
-def test_the_larger_datagrams_of_the_last_release_are_accepted(towns, authority):
+def test_the_larger_datagrams_of_an_earlier_release_are_accepted(towns, authority):
+    released = release.built_tree(release.THIRD) / "aegislb"
     lab = NetworkLab(towns, authority, nodes=1, routes=ROUTES, backends=BACKENDS)
-    lab.nodes[0].program = release.built_tree(release.LATEST) / "aegislb"
+    lab.nodes[0].program = released
     restart_each_without_state(lab.start())
 
 

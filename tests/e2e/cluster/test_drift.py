@@ -73,12 +73,13 @@ def test_the_warning_names_the_sections_and_ignores_their_order(town):
 
 
 def test_a_released_node_causes_a_warning_only_if_its_file_differs(town):
+    released = release.built_tree(release.THIRD) / "aegislb"
     first, second, old = town.nodes.values()
     write(first, shop=OPEN, wiki=OPEN)
     write(second, wiki=OPEN, shop=OPEN)
     write(old, wiki=OPEN, shop=OPEN)
     second.start()
-    release.start(old, release.built_tree(release.LATEST) / "aegislb")
+    release.start(old, released)
     town.wait_together(second.name, old.name)
     for node in (second, old):
         await_digests(node)

@@ -319,10 +319,11 @@ def test_sticky_cookie_leads_to_its_node(labs):
 
 @pytest.mark.parametrize("cause", ["key", "release"])
 def test_sticky_without_forwarding_is_reported(labs, cause):
+    released = release.built_tree(release.THIRD) / "aegislb" if cause == "release" else None
     lab = labs("tiers", quic="", applications=applications(CHECKED + 'sticky = { cookie = "node"; };'))
     first, second = lab.nodes
     if cause == "release":
-        second.program = str(release.built_tree(release.LATEST) / "aegislb")
+        second.program = str(released)
     lab.start()
     if cause == "key":
         assert "sticky_not_forwarded" not in problems(first) | problems(second)
@@ -347,8 +348,9 @@ def test_forwarding_can_be_turned_off_on_either_node(labs):
 
 @pytest.mark.parametrize("old", [0, 1])
 def test_released_member_neither_sends_nor_receives(labs, old):
+    released = release.built_tree(release.THIRD) / "aegislb"
     lab = labs(quic="")
-    lab.nodes[old].program = str(release.built_tree(release.LATEST) / "aegislb")
+    lab.nodes[old].program = str(released)
     without_first_application(lab)
     assert [lab.get(A).status, lab.get(B).result] == [503, "lb-01"]
     assert not lab.applications["lb-02", A].requests

@@ -18,7 +18,8 @@ def cluster_id(node):
 
 
 def released_aegisctl():
-    return release.built_tree(release.LATEST) / "aegisctl"
+    """Return an aegisctl whose tokens have no cluster id."""
+    return release.built_tree(release.THIRD) / "aegisctl"
 
 
 def ban_everywhere(*nodes):
@@ -41,8 +42,8 @@ def rotate(*nodes):
 
 @pytest.mark.parametrize("tokens", ["with an id", "of the release"])
 def test_the_state_of_another_cluster_is_set_aside(towns, tokens):
-    first, second, other, node = machines(towns, 3, 1)
     options = {"program": released_aegisctl()} if tokens == "of the release" else {}
+    first, second, other, node = machines(towns, 3, 1)
     form(first, second, node, **options)
     ban_everywhere(first, node)
     node.ask("leave")
@@ -76,8 +77,9 @@ def test_a_new_cluster_on_the_same_machine_starts_without_the_old_state(towns):
 
 
 def test_a_key_rotation_keeps_the_id_and_the_state(towns):
+    aegisctl = released_aegisctl()
     first, absent, late = machines(towns, 1, 2)
-    tokens = form(first, absent, program=released_aegisctl())
+    tokens = form(first, absent, program=aegisctl)
     before = cluster_id(first)
     absent.ask(f"ban {BAN}")
     absent.end()
@@ -110,13 +112,14 @@ def test_join_tries_the_token(towns):
     assert "aegisctl cluster token" in result.stderr and list(first.states()) == ["lb-01"]
 
 
-def test_tokens_work_between_this_version_and_the_release(towns):
+@pytest.mark.parametrize("commit", [release.THIRD, release.LATEST])
+def test_tokens_work_between_this_version_and_the_release(towns, commit):
+    tree = release.built_tree(commit)
     first, second = machines(towns, 1, 1)
-    tree = release.built_tree(release.LATEST)
     tokens = first.init()
     release.start(first, tree / "aegislb")
     assert "accepts the token" in second.ctl("join", tokens["backend"]).stdout
-    shutil.rmtree(second.etc)  # the release writes no admin keys to cluster.conf, and overwrites no file
+    shutil.rmtree(second.etc)  # 1dbed60f writes no admin keys to cluster.conf, and overwrites no file
     second.join(tokens, program=tree / "aegisctl").start()
     await_responders(second)
 
@@ -222,9 +225,11 @@ def test_a_replaced_machine_that_returns_stays_out(towns):
 
 
 @pytest.mark.long
-def test_a_clone_of_the_release_is_refused_too(towns):
+@pytest.mark.parametrize("commit", [release.THIRD, release.LATEST])
+def test_a_clone_of_the_release_is_refused_too(towns, commit):
+    released = release.built_tree(commit) / "aegislb"
     balancer, original, clone = machines(towns, 1, 2)
     form(balancer, original, profile="slow")
-    release.start(clone.clone(original), release.built_tree(release.LATEST) / "aegislb")
+    release.start(clone.clone(original), released)
     until(lambda: clone.address in balancer.problems().get(("duplicate_node", "aegis-01"), ""), "the problem")
     assert responders() == {original.name} and not balancer.lines(f"has address {clone.address}")

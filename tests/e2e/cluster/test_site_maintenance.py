@@ -173,9 +173,10 @@ def test_routes_and_arguments(labs):
 
 
 def test_released_member_is_reported_and_keeps_the_state(labs):
+    released = release.built_tree(release.THIRD) / "aegislb"
     lab = labs(quic="")
     new, old = lab.nodes
-    current, old.program = old.program, str(release.built_tree(release.LATEST) / "aegislb")
+    current, old.program = old.program, str(released)
     lab.start()
     assert old.name in change(new, "maint", A)
     assert old.name in problems(new, "maintenance_ignored")[A]

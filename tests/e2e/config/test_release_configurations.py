@@ -12,7 +12,7 @@ from harness.actors import AEGISLB
 SOURCES = {"files": examples.shipped_files, "corpus": examples.fuzz_corpus,
            "manual": lambda tree: examples.manual(tree, examples.reference_of(tree))}
 
-# The sentences that a later version reworded.
+# The sentences that were reworded before release f4ba2497.
 REWORDED = [("per 60000 ms", "per 1m"), (r"per (\d+)000 ms", r"per \1s"),
             ("sticky   by the cookie", "sticky   cookie"),
             (": not seen in mode passthrough, it decides nothing", " (ignored in passthrough mode)"),
@@ -23,8 +23,9 @@ REWORDED = [("per 60000 ms", "per 1m"), (r"per (\d+)000 ms", r"per \1s"),
 def result_of(program, file, query, commit):
     result = examples.run(program, file, "--explain", query)
     text = result.stdout
-    for old, new in REWORDED:
-        text = re.sub(old, new, text)
+    if commit in (release.FIRST, release.SECOND, release.THIRD):
+        for old, new in REWORDED:
+            text = re.sub(old, new, text)
     if commit == release.FIRST:  # it applies rate limits, but does not show them
         text = re.sub(r"(?m)^  limit .*\n", "", text)
     return result.returncode, text

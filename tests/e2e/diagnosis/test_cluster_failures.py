@@ -63,9 +63,10 @@ def test_the_balancer_knows_the_failures_of_the_backend_nodes(labs):
 
 
 def test_a_member_of_an_older_release_is_named(labs):
+    released = release.built_tree(release.THIRD) / "aegislb"
     lab = labs("pair", quic="")
     new, old = lab.nodes
-    old.program = str(release.built_tree(release.LATEST) / "aegislb")
+    old.program = str(released)
     lab.start()
     assert json.loads(new.ask("show failures json"))["missing"] == [old.name]
     assert f"the failures of {old.name} are unknown" in new.ask(f"diagnose {A}")

@@ -10,6 +10,7 @@ FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 
 needs_faketime = pytest.mark.skipif(not os.path.exists(FAKETIME) or lab.SANITIZED,
                                     reason="libfaketime is not here, or does not go with sanitizers")
+needs_faketime_library = pytest.mark.skipif(not os.path.exists(FAKETIME), reason="libfaketime is not installed")
 
 
 class Clock:

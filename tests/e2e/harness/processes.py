@@ -3,7 +3,9 @@
 import contextlib
 import ctypes
 import os
+import re
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -22,6 +24,12 @@ def is_running(pid):
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
         return not has_exited(pid) or len(os.listdir(f"/proc/{pid}/task")) > 1
     return False
+
+
+def runs_program(node, program, root=Path("/")):
+    """Tells whether the daemon runs this program or a copy of it. `root` has the /proc of its PID namespace."""
+    pid = re.search(r"(?m)^Pid: (\d+)$", node.ask("show info"))[1]
+    return (root / "proc" / pid / "exe").read_bytes() == program.read_bytes()
 
 
 @contextlib.contextmanager

@@ -16,10 +16,10 @@ import pytest
 
 from harness.actors import AEGISLB
 
-FIRST, SECOND, LATEST = "66b89ab", "da963d65", "1dbed60f"
+FIRST, SECOND, THIRD, LATEST = "66b89ab", "da963d65", "1dbed60f", "f4ba2497"
 HELPERS = ["aegislb-acme", "aegislb-alert"]
 PROGRAMS = {FIRST: ["aegislb", "aegisctl"], SECOND: ["aegislb", "aegisctl", *HELPERS],
-            LATEST: ["aegislb", "aegisctl", *HELPERS]}
+            THIRD: ["aegislb", "aegisctl", *HELPERS], LATEST: ["aegislb", "aegisctl", *HELPERS]}
 COMMITS = list(PROGRAMS)
 SOURCE = Path(__file__).resolve().parents[3]
 GIT = ["git", "--git-dir", str(SOURCE / ".git")]  # a tarball may be unpacked inside some other repository

@@ -70,7 +70,8 @@ ban 2001:db8:bad::/64
 ban 198.51.100.1
 unban 198.51.100.1"""
 # In CONFIG, these outputs are empty or depend on timing. test_compatibility_commands.py compares them.
-UNSTABLE = {"show alerts", "show anycast", "show dns", "show history", "show services"}
+UNSTABLE = {"show alerts", "show anycast", "show dns", "show errors", "show failures", "show history", "show services",
+            "show sess", "show shared"}
 JSON_ROUTES = [f"/api/v1/{name}" for name in ("info", "stat", "cluster", "health", "events", "bans")]
 # The first release has no automatic certificates, no traffic totals and none of these outputs.
 LATER_OUTPUTS = ("problems", "responses", "traffic")

@@ -1,4 +1,4 @@
-"""Every command of the latest release keeps its output, as text and as JSON.
+"""Every command of each release since 1dbed60f keeps its output, as text and as JSON.
 
 The same script runs on the release and on this version. The release's `help` supplies the list of commands.
 This version may add lines and JSON members, and may append to a line. CORRECTED lists the other differences.
@@ -109,6 +109,23 @@ diagnose aegisagent.ai
 diagnose --check
 diagnose --check aegisagent.ai""".splitlines()
 LAST_CHANGES = ["reload", "upgrade", "leave"]
+# The same three lists for the commands that f4ba2497 introduced.
+LATER_CHANGES = f"""\
+set host aegisagent.ai state maint
+set host aegisagent.ai state ready
+set host aegisagent.io state maint
+set host other.test state maint
+set host aegisagent.ai
+purge certs
+rejoin
+shared head
+shared get web
+shared put xyz 0 anVuaw==
+shared put {"0" * 32} 0 anVuaw==
+shared start {"0" * 32}
+shared wait {"0" * 32}""".splitlines()
+LATER_READS = ["show failures aegisagent.ai", "show shared web"]
+LATER_LAST_CHANGES = ["rejoin"]
 OLD_DAEMON = "aegisctl: the running daemon is older than aegisctl and has no JSON form of this command; upgrade it"
 # These outputs are updated on a timer. The patterns show that this has happened.
 SETTLED = {"show traffic": "echo", "show responses": "first byte", "show services": "not serving",
@@ -121,12 +138,12 @@ VARIABLE = [r"\d{4}-\d\d-\d\dT[\d:.]+Z", r"\d\d/\w{3}/\d{4}:[\d:.]+", r"(?<![\d.
             r"\b([0-9a-f]{8}){1,2}\b", r"0x[0-9a-f]+", r"(?<=10\.10\.10\.50:)\d{5}", r"\b(\d+m)?\d+ ?m?s\b",
             r"(?<=pid )\d+", r"(?<=since_s=)\d+"]
 
-# For each command, the patterns of the release's lines that this version has corrected.
-CORRECTED = {
+# For each release and command, the patterns of the lines that this version has corrected.
+CORRECTED = {release.THIRD: {
     "show sess": r'name="-"',  # an absent value is null
     "show errors": r'name="-"',
     "diagnose": r"run `diagnose \S+` there",  # not advised if the node is this one
-}
+}}
 
 
 class ScriptedNode(Node):
@@ -162,7 +179,15 @@ def lines_of(command, output):
     return lines
 
 
-def run_script(node, clients, reads):
+def script_of(commit, commands):
+    """Return the changes, the reads and the last changes for a release with these commands."""
+    shows = [name for name in commands if name.startswith("show ") and name != "show trace"]
+    if commit == release.THIRD:
+        return CHANGES, shows + READS, LAST_CHANGES
+    return LATER_CHANGES + CHANGES, shows + LATER_READS + READS, LAST_CHANGES + LATER_LAST_CHANGES
+
+
+def run_script(node, clients, changes, reads, last_changes):
     """Return the lines of each command's output, for each aegisctl in `clients`."""
     outputs = {client: {} for client in clients}
 
@@ -177,7 +202,7 @@ def run_script(node, clients, reads):
                 record(client, line, response)
 
     wait_until(node.holds, 30, "the VIP")
-    ask(CHANGES)
+    ask(changes)
     with socket.create_connection((VIP, 443), 10 * SLOW) as refused:
         refused.sendall(b"GET / HTTP/1.0\r\n\r\n")
         read_all(refused)
@@ -192,15 +217,20 @@ def run_script(node, clients, reads):
                 record(client, line, result.stdout + result.stderr)
                 outputs[client][line].insert(0, f"status {result.returncode};")
     (node.folder / "aegislb").unlink()  # `upgrade` then fails, and the node keeps its process
-    ask(LAST_CHANGES)
+    ask(last_changes)
     node.end()
     return outputs
 
 
+@pytest.fixture(scope="module", params=[release.THIRD, release.LATEST])
+def commit(request):
+    return request.param
+
+
 @pytest.fixture(scope="module")
-def runs(tmp_path_factory, authority):
+def runs(tmp_path_factory, authority, commit):
     """The outputs by (daemon, aegisctl), each "old" or "new", and the release's commands."""
-    old = release.built_tree(release.LATEST)
+    old = release.built_tree(commit)
     clients = {"old": old / "aegisctl", "new": AEGISCTL}
     outputs, commands = {}, {}
     for daemon, tree in ("old", old), ("new", Path(AEGISLB).parent):
@@ -213,17 +243,16 @@ def runs(tmp_path_factory, authority):
             try:
                 release.start(node, release.install(tree, node.folder))
                 commands = commands or socket_commands(node)
-                shows = [name for name in commands if name.startswith("show ") and name != "show trace"]
-                for client, output in run_script(node, clients, shows + READS).items():
+                for client, output in run_script(node, clients, *script_of(commit, commands)).items():
                     outputs[daemon, client] = output
             finally:
                 server.end()
     return outputs, commands
 
 
-def missing_lines(command, old, new):
+def missing_lines(commit, command, old, new):
     """Return the lines of `old` that `new` does not have. Text must also keep its order."""
-    corrected = [pattern for start, pattern in CORRECTED.items() if command.startswith(start)]
+    corrected = [pattern for start, pattern in CORRECTED.get(commit, {}).items() if command.startswith(start)]
     missing, at = [], 0
     for line in old:
         if any(re.search(pattern, line) for pattern in corrected):
@@ -237,9 +266,9 @@ def missing_lines(command, old, new):
     return missing
 
 
-def differences(old, new):
+def differences(commit, old, new):
     return "".join(f"\n{command}\n  lacks: {missing}\n  has: {new[command]}"
-                   for command in old if (missing := missing_lines(command, old[command], new[command])))
+                   for command in old if (missing := missing_lines(commit, command, old[command], new[command])))
 
 
 def test_script_has_every_command_of_the_release(runs):
@@ -250,17 +279,18 @@ def test_script_has_every_command_of_the_release(runs):
 
 
 @pytest.mark.parametrize("aegisctl", ["new", "old"])
-def test_commands_keep_their_output(runs, aegisctl):
+def test_commands_keep_their_output(runs, commit, aegisctl):
     outputs, _ = runs
-    found = differences(outputs["old", "old"], outputs["new", aegisctl])
+    found = differences(commit, outputs["old", "old"], outputs["new", aegisctl])
     assert not found, found
 
 
-def test_aegisctl_gives_a_clear_result_with_the_released_daemon(runs):
+def test_aegisctl_gives_a_clear_result_with_the_released_daemon(runs, commit):
     outputs, _ = runs
     mixed = outputs["old", "new"]
     refused = {command for command, lines in mixed.items() if lines == ["status 1;", OLD_DAEMON]}
     assert all(command.endswith(" --json") for command in refused) and "show info --json" not in refused
-    found = differences({command: lines for command, lines in outputs["old", "old"].items() if command not in refused},
-                        mixed)
+    assert commit == release.THIRD or not refused
+    expected = {command: lines for command, lines in outputs["old", "old"].items() if command not in refused}
+    found = differences(commit, expected, mixed)
     assert not found, found

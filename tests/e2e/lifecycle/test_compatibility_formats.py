@@ -31,10 +31,15 @@ STICKY = """listeners = ( { name = "web"; mode = "http"; bind = 80; routes = ( {
 backends = ( { name = "app"; sticky = { cookie = "sid"; }; servers = ["10.10.10.50:81", "10.10.10.50:82"]; } );"""
 
 
+@pytest.fixture(params=[release.THIRD, release.LATEST])
+def commit(request):
+    return request.param
+
+
 @pytest.fixture(params=["upgrade", "rollback"])
-def trees(request):
+def trees(request, commit):
     """The folders with the programs of the writer and of the reader."""
-    pair = release.built_tree(release.LATEST), Path(AEGISLB).parent
+    pair = release.built_tree(commit), Path(AEGISLB).parent
     return pair if request.param == "upgrade" else pair[::-1]
 
 
@@ -98,7 +103,7 @@ def test_hot_upgrade_hands_over_mirrored_connections_and_copies(tmp_path, trees)
         finish(bed, link, download)
 
 
-def test_join_token_works_on_the_other_version(tmp_path, trees):
+def test_join_token_works_on_the_other_version(tmp_path, commit, trees):
     def cluster(tree, folder, *words):
         command = [tree / "aegisctl", "-s", "/nonexistent", "cluster", *words, "--dir", folder]
         return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, umask=0o077).stdout
@@ -110,7 +115,8 @@ def test_join_token_works_on_the_other_version(tmp_path, trees):
         folder = tmp_path / role
         cluster(trees[1], folder, "join", token)
         keys = {path.name: path.read_text() for path in folder.glob("*.key")}
-        if trees[1] == release.built_tree(release.LATEST):  # it keeps the token's admin key as a comment
+        if commit == release.THIRD and trees[1] == release.built_tree(commit):
+            # That release keeps the token's admin key as a comment.
             keys["cluster.key"] = re.sub(r"# admin admin1-\S+\n\Z", "", keys["cluster.key"])
         expected = ["cluster.key"] + ["tls.key"] * (role != "balancer")
         assert keys == {name: (first / name).read_text() for name in expected}

@@ -1,7 +1,9 @@
-"""The metric families of the latest release keep their order."""
+"""The metric families of each release since 1dbed60f keep their order."""
 
 import re
 import urllib.request
+
+import pytest
 
 from harness import release
 from harness.actors import AEGISLB
@@ -23,8 +25,9 @@ def families(folder, program):
             return re.findall(r"^# TYPE (\S+)", response.read().decode(), re.M)
 
 
-def test_metric_families_keep_their_order(tmp_path):
-    old = families(tmp_path / "old", release.built_tree(release.LATEST) / "aegislb")
+@pytest.mark.parametrize("commit", [release.THIRD, release.LATEST])
+def test_metric_families_keep_their_order(tmp_path, commit):
+    old = families(tmp_path / "old", release.built_tree(commit) / "aegislb")
     new = families(tmp_path / "new", AEGISLB)
     assert "aegislb_alerts_firing" in old and "aegislb_vip_held" in old
     assert [name for name in new if name in old] == old

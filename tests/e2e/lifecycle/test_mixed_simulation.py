@@ -1,4 +1,4 @@
-"""The cluster simulator, with the latest release's lib/gossip and lib/elect linked in beside this version's.
+"""The cluster simulator, with a release's lib/gossip and lib/elect linked in beside this version's.
 
 Each simulated node runs one of the two. In ordinary seeds every start picks again, so restarts upgrade and roll back.
 """
@@ -7,12 +7,10 @@ import os
 import re
 import shutil
 import subprocess
-from pathlib import Path
 
 import pytest
 
 from harness import release
-from harness.actors import AEGISLB
 from harness.release import SOURCE
 
 SEEDS = int(os.environ.get("AEGISLB_SEEDS", "100"))
@@ -60,16 +58,20 @@ def wrapper(result, name, parameters, is_released):
             f"{{ if (IS_OLD({first})) {{ {clear} {old} }} else {give}__real_{name}({', '.join([first, *rest])}); }}\n")
 
 
-@pytest.fixture(scope="module")
-def simulator(tmp_path_factory):
-    if os.environ.get("AEGISLB_SANITIZED"):
-        pytest.skip("the release is not built with sanitizers")
+def compile_with(tree, libraries, output, *arguments):
+    """Compile these libraries of a source tree. The build's own archives may need a sanitizer's runtime."""
+    (output.parent / "config-build.h").touch()  # the simulator uses no optional feature
+    sources = [path for name in libraries for path in sorted(tree.glob(f"lib/{name}/*.c"))]
+    run("cc", "-std=gnu17", "-D_GNU_SOURCE", f"-I{tree}/lib", f"-I{output.parent}", "-o", output, *sources, *arguments)
+
+
+@pytest.fixture(scope="module", params=[release.THIRD, release.LATEST])
+def simulator(request, tmp_path_factory):
     if not all(map(shutil.which, ("cc", "ld", "nm", "objcopy"))):
         pytest.skip("linking the simulator needs a compiler and binutils")
-    tree, folder = release.built_tree(release.LATEST), tmp_path_factory.mktemp("sim")
+    tree, folder = release.built_tree(request.param), tmp_path_factory.mktemp("sim")
     old = folder / "old.o"
-    run("ld", "-r", "-o", old, "--whole-archive", tree / "lib/libgossip.a", tree / "lib/libelect.a",
-        "--no-whole-archive", tree / "lib/libbase.a")
+    compile_with(tree, ["gossip", "elect", "base"], old, "-r", "-nostdlib")
     names = [line.split()[-1] for line in run("nm", "--defined-only", "--extern-only", old).splitlines()]
     run("objcopy", *(f"--redefine-sym={name}=old_{name}" for name in names), old)
 
@@ -77,11 +79,9 @@ def simulator(tmp_path_factory):
     functions = re.findall(PROTOTYPE, headers)
     (folder / "dispatch.c").write_text(DISPATCH + "".join(wrapper(*f, f[1] in names) for f in functions))
     wrapped = ["gossip_new", "elect_new", *(name for _, name, _ in functions)]
-    build = Path(AEGISLB).parent
-    libraries = [*build.glob("lib/lib*.a"), *build.glob("lib.a")]
-    run("cc", "-std=gnu17", "-D_GNU_SOURCE", f"-I{SOURCE}/lib", "-o", folder / "sim", *SOURCE.glob("tests/sim/*.c"),
-        folder / "dispatch.c", old, *(f"-Wl,--wrap={name}" for name in wrapped),
-        "-Wl,--start-group", *libraries, "-Wl,--end-group", "-lsodium")
+    compile_with(SOURCE, ["gossip", "elect", "hostmatch", "base"], folder / "sim",
+                 f"-DSIM_LEGACY_RELEASE={int(request.param == release.THIRD)}", *SOURCE.glob("tests/sim/*.c"),
+                 folder / "dispatch.c", old, *(f"-Wl,--wrap={name}" for name in wrapped), "-lsodium")
     return folder / "sim"
 
 

@@ -1,4 +1,4 @@
-"""A live cluster of the latest release is upgraded node by node, and rolled back in the same way."""
+"""A live cluster of a release is upgraded node by node, and rolled back in the same way."""
 
 import contextlib
 import json
@@ -11,6 +11,7 @@ from harness.actors import AEGISLB
 from harness.lab import wait_until
 from harness.labs.acme_cluster import AcmeCluster
 from harness.labs.upgrade_lab import Upgraded
+from harness.processes import runs_program
 from harness.town import VIP
 
 BANS = {"192.0.2.0/24", "2001:db8:bad::/64"}
@@ -37,8 +38,9 @@ def check(lab, certificate):
 
 
 @pytest.mark.parametrize("how", ["upgrade", pytest.param("restart", marks=pytest.mark.long)])
-def test_the_vip_bans_drains_and_certificates_survive_an_upgrade_and_a_rollback(towns, how):
-    released, current = release.built_tree(release.LATEST), Path(AEGISLB).parent
+@pytest.mark.parametrize("commit", [release.THIRD, release.LATEST])
+def test_the_vip_bans_drains_and_certificates_survive_an_upgrade_and_a_rollback(towns, commit, how):
+    released, current = release.built_tree(commit), Path(AEGISLB).parent
     lab = AcmeCluster(towns, balancers=3, backends=2)
     nodes = [*lab.balancers, *lab.nodes]
     with contextlib.ExitStack() as stack:
@@ -54,8 +56,9 @@ def test_the_vip_bans_drains_and_certificates_survive_an_upgrade_and_a_rollback(
         for daemon in daemons.values():
             stack.callback(daemon.end)
 
-        ids = set()
+        ids = set() if commit == release.THIRD else {node.cluster()["cluster_id"] for node in nodes}
         for tree in (current, released, current):
+            has_id = tree == current or commit != release.THIRD
             for node in nodes:
                 release.install(tree, node.folder)
                 if how == "upgrade":
@@ -63,9 +66,10 @@ def test_the_vip_bans_drains_and_certificates_survive_an_upgrade_and_a_rollback(
                 else:
                     node.end()
                     node.start()
-                assert ("cluster_id" in node.cluster()) == (tree == current)
+                assert runs_program(node, tree / "aegislb")
+                assert ("cluster_id" in node.cluster()) == has_id
                 check(lab, certificate)
-            if tree == current:
+            if has_id:
                 ids |= {node.cluster()["cluster_id"] for node in nodes}
         assert len(ids) == 1
         if how == "upgrade":

@@ -358,7 +358,7 @@ def test_clocks_may_differ(town):
 
 @pytest.mark.parametrize("old", ["lb-02", "aegis-01"])
 def test_a_released_node_works_and_upgrades_in_both_directions(town, old):
-    released = release.built_tree(release.LATEST) / "aegislb"
+    released = release.built_tree(release.THIRD) / "aegislb"
     first, second, node = start(town, {old: released})
 
     def check(program):
@@ -376,7 +376,7 @@ def test_a_released_node_works_and_upgrades_in_both_directions(town, old):
 
 
 def test_a_released_balancer_is_not_trusted_after_it_has_left(town):
-    _, balancer, node = start(town, {"lb-02": release.built_tree(release.LATEST) / "aegislb"})
+    _, balancer, node = start(town, {"lb-02": release.built_tree(release.THIRD) / "aegislb"})
     wait_until(lambda: all(town.nodes[name].cluster()["quorum"]["alive"] == 2 for name in town.names), 30, "two voters")
     town.wait_owner()
     assert get_from(town, balancer.name, NODE, header=FORGED_V1) == "vpn"

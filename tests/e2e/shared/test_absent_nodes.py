@@ -220,7 +220,7 @@ def test_a_mistake_between_the_tiers_rolls_back(cluster, mistake):
 
 @pytest.mark.long
 def test_a_released_node_keeps_its_own_file_beside_nodes_that_share_one(cluster):
-    tree = release.built_tree(release.LATEST)
+    tree = release.built_tree(release.THIRD)
     first, second = cluster.start(2)
     old = cluster.add("lb-03", start=False)
     old.shared = None

@@ -84,7 +84,7 @@ configure() {
 	done
 	mkdir -p "$work/build" && cd "$work/build" &&
 		"$top/configure" --enable-werror --disable-http3 CC="$work/toolchain/bin/x86_64-conda-linux-gnu-gcc" \
-			CFLAGS='-O0 -pipe -Wno-maybe-uninitialized -Wno-format-truncation' CPPFLAGS="$cppflags" LDFLAGS="$ldflags" \
+			CFLAGS='-O0 -pipe' CPPFLAGS="$cppflags" LDFLAGS="$ldflags" \
 			PKG_CONFIG_PATH="$work/libraries/lib/pkgconfig:$work/older/lib/pkgconfig" \
 			PCRE2_CFLAGS=' ' PCRE2_LIBS=-lpcre2-8 CURL_CFLAGS=' ' CURL_LIBS=-lcurl \
 			CONFIG_CFLAGS=' ' CONFIG_LIBS=-lconfig CAPNG_CFLAGS=' ' CAPNG_LIBS=-lcap-ng MNL_CFLAGS=' ' MNL_LIBS=-lmnl

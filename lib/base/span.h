@@ -13,6 +13,12 @@ struct span {
 	size_t n;
 };
 
+/* Without optimization, GCC assumes that span_of() reads the bytes, and warns about a buffer that
+ * is filled later. */
+#if __GNUC__ >= 11 && !defined(__OPTIMIZE__)
+static inline struct span span_of(const void *p, size_t n) __attribute__((access(none, 1)));
+#endif
+
 static inline struct span span_of(const void *p, size_t n)
 {
 	return (struct span){p, n};

@@ -112,8 +112,26 @@ AS_IF([test "x$enable_werror" = xyes], [AX_CFLAGS="$AX_CFLAGS -Werror"])
 AX_HARDEN="-fstack-protector-strong -fPIE"
 AX_LDFLAGS="-pthread -pie -Wl,-z,relro -Wl,-z,now"
 AS_IF([test "x$enable_sanitize" != xno], [
-	AX_HARDEN="-fsanitize=$enable_sanitize -fno-omit-frame-pointer -fno-sanitize-recover=all"
+	dnl Some compilers define _FORTIFY_SOURCE by default, and the sanitizers do not check the fortified functions.
+	AX_HARDEN="-fsanitize=$enable_sanitize -fno-omit-frame-pointer -fno-sanitize-recover=all -U_FORTIFY_SOURCE"
 	AX_LDFLAGS="-pthread -fsanitize=$enable_sanitize"
+	dnl Relocating ASan's tables would take a third of a short run, and the tests start thousands of processes.
+	AS_CASE([$enable_sanitize], [*address*], [AX_LDFLAGS="$AX_LDFLAGS -no-pie"])
+], [
+	dnl glibc lowers the level to what it and the compiler support, and to 0 without optimization.
+	AC_MSG_CHECKING([for the level of _FORTIFY_SOURCE])
+	fortify=none
+	AS_CASE(["$CPPFLAGS $CFLAGS"], [*_FORTIFY_SOURCE*], [fortify='set in CPPFLAGS or CFLAGS'], [
+		for level in 3 2; do
+			AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[
+#undef _FORTIFY_SOURCE
+#define _FORTIFY_SOURCE $level
+#include <string.h>
+_Static_assert(__USE_FORTIFY_LEVEL == $level, "the level is supported");]])],
+				[fortify=$level AX_HARDEN="$AX_HARDEN -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=$level"; break])
+		done
+	])
+	AC_MSG_RESULT([$fortify])
 ])
 AS_IF([test "x$enable_fuzz" = xyes], [AX_CFLAGS="$AX_CFLAGS -fsanitize=fuzzer-no-link"])
 AM_CONDITIONAL([FUZZ], [test "x$enable_fuzz" = xyes])

@@ -157,11 +157,16 @@ rule 'each system test is in a topic folder and has a unique file name' "$(
 rule 'no folder of tests/e2e has more than 40 Python files' "$(
 	find tests/e2e -name '*.py' | sed 's|/[^/]*$||' | sort | uniq -c | awk '$1 > 40'
 )"
+# The build already proves this for a header that is the first line of a source file, apart from comments.
+# shellcheck disable=SC2016,SC2086 # an awk program; CC and CPPFLAGS are lists
 rule 'each header compiles alone' "$(
-	sources lib src | grep '\.h$' | while read -r header; do
-		# shellcheck disable=SC2086 # CPPFLAGS is a list
-		echo "#include \"${header#*/}\"" | ${CC:-cc} ${CPPFLAGS:-} -std=gnu17 -Ilib -Isrc -fsyntax-only -Wall -Wextra -x c - 2>&1
-	done
+	sources lib src | grep -v '\.bpf\.c$' | xargs awk -F '"' '
+		FILENAME ~ /h$/ { headers[FILENAME]; nextfile }
+		/^(\/\*| \*|$)/ { next }
+		/^#include "/ { first[substr(FILENAME, 1, 4) $2] }
+		{ nextfile }
+		END { for (header in headers) if (!(header in first)) print header }' |
+		xargs -I {} ${CC:-cc} ${CPPFLAGS:-} -std=gnu17 -Ilib -Isrc -fsyntax-only -Wall -Wextra -include {} -x c /dev/null 2>&1
 )"
 
 echo "1..$count"

@@ -21,9 +21,11 @@ AM_TESTS_ENVIRONMENT = \
 	PYTHON3='$(PYTHON3)'; export PYTHON3; \
 	CC='$(CC)'; export CC;
 
+# The longest tests start first.
+TESTS += tests/layering.sh tests/install.sh
+include tests/sim/local.mk
 include tests/unit/local.mk
 include tests/fuzz/local.mk
-include tests/sim/local.mk
 include tests/e2e/local.mk
 include tests/bench/local.mk
 
@@ -31,9 +33,6 @@ include tests/bench/local.mk
 check-programs: $(check_PROGRAMS)
 .PHONY: check-programs
 
-if !SANITIZE
-TESTS += tests/layering.sh tests/install.sh
-endif
 dist_check_SCRIPTS += tests/layering.sh tests/install.sh tests/oldest.sh
 
 # LINTERS selects some of the linters.

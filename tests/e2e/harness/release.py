@@ -1,11 +1,12 @@
 """Provides built trees of the releases that this version must stay compatible with.
 
-Each release is built from git history, once, in a folder release-COMMIT. That folder is next to the program under test,
-where `make clean` removes it, or in the folder that AEGISLB_RELEASES names.
-`python3 -m harness.release` builds all releases.
+Each release is built from git history, once, in ~/.cache/aegislb/release-COMMIT. AEGISLB_RELEASES names another parent
+folder. With AEGISLB_LATEST_RELEASE_ONLY, a test that needs an earlier release is skipped.
+`python3 -m harness.release` fills the cache.
 """
 
 import fcntl
+import functools
 import os
 import shutil
 import subprocess
@@ -14,7 +15,7 @@ from unittest import mock
 
 import pytest
 
-from harness.actors import AEGISLB
+from harness import debian
 
 FIRST, SECOND, THIRD, LATEST = "66b89ab", "da963d65", "1dbed60f", "f4ba2497"
 HELPERS = ["aegislb-acme", "aegislb-alert"]
@@ -23,12 +24,27 @@ PROGRAMS = {FIRST: ["aegislb", "aegisctl"], SECOND: ["aegislb", "aegisctl", *HEL
 COMMITS = list(PROGRAMS)
 SOURCE = Path(__file__).resolve().parents[3]
 GIT = ["git", "--git-dir", str(SOURCE / ".git")]  # a tarball may be unpacked inside some other repository
+SELECTED = [LATEST] if os.environ.get("AEGISLB_LATEST_RELEASE_ONLY") else COMMITS
+CACHE = Path(os.environ.get("AEGISLB_RELEASES") or debian.CACHE).resolve()
+
+
+@functools.cache
+def library_versions():
+    """A cached build is outdated once an optional library is installed, or the distribution is upgraded."""
+    return subprocess.getoutput("for name in libbpf libngtcp2 libnghttp3 libconfig libsodium; do "
+                                "pkg-config --modversion $name 2>/dev/null; done")
+
+
+def is_complete(cache):
+    return (cache / "complete").exists() and (cache / "complete").read_text() == library_versions()
 
 
 def built_tree(commit=FIRST):
     """Return the directory with the release's sources and programs, or skip the test if there can be none."""
-    cache = Path(os.environ.get("AEGISLB_RELEASES") or Path(AEGISLB).resolve().parent).resolve() / f"release-{commit}"
-    if (cache / "complete").exists():
+    if commit not in SELECTED:
+        pytest.skip("needs an earlier release, which --latest-release leaves out")
+    cache = CACHE / f"release-{commit}"
+    if is_complete(cache):
         return cache / "tree"
     for tool in ("git", "autoreconf"):
         if not shutil.which(tool):
@@ -38,9 +54,10 @@ def built_tree(commit=FIRST):
     cache.mkdir(parents=True, exist_ok=True)
     with open(cache / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # other pytest processes wait for the first one's build
-        if not (cache / "complete").exists():
+        if not is_complete(cache):
+            (cache / "complete").unlink(missing_ok=True)
             build(commit, cache / "tree")
-            (cache / "complete").touch()
+            (cache / "complete").write_text(library_versions())
     return cache / "tree"
 
 
@@ -50,11 +67,12 @@ def build(commit, tree):
     # Flags and the job server of an enclosing make must not reach this build.
     inherited = ("MAKEFLAGS", "MFLAGS", "MAKELEVEL", "CFLAGS", "CPPFLAGS", "LDFLAGS", "srcdir")
     environment = {name: value for name, value in os.environ.items() if name not in inherited}
+    environment["CONFIG_SHELL"] = "/bin/sh"  # starts faster than bash
     for command in (
         [*GIT, "archive", "--output", str(tree / "source.tar"), commit],
         ["tar", "--no-same-owner", "-xf", "source.tar"],
         ["autoreconf", "--install"],
-        ["./configure", "--disable-dependency-tracking", "CFLAGS=-O0"],
+        ["./configure", "--disable-dependency-tracking", "CFLAGS=-O0 -pipe -w"],
         ["make", f"-j{len(os.sched_getaffinity(0))}", *PROGRAMS[commit]],
     ):
         result = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True)
@@ -77,6 +95,6 @@ def start(node, program, **changes):
 
 if __name__ == "__main__":
     try:
-        print(*map(built_tree, COMMITS), sep="\n")
+        print(*map(built_tree, SELECTED), sep="\n")
     except pytest.skip.Exception as reason:
         print(reason)

@@ -32,15 +32,23 @@ def result_of(program, file, query, commit):
 
 
 def parts(commit, source):
-    """A later release's manual takes too long for one test."""
-    return 4 if source == "manual" and commit != release.FIRST else 1
+    """The latest release's manual takes too long for one test."""
+    return 4 if source == "manual" and commit == release.LATEST else 1
+
+
+def examples_of(commit, source):
+    """Leave out what the latest release has too. Its own case checks those examples, and it passed this test."""
+    texts = SOURCES[source](release.built_tree(commit))
+    assert texts
+    repeated = [] if commit == release.LATEST else SOURCES[source](release.built_tree(release.LATEST))
+    return [text for text in texts if text not in repeated]
 
 
 @pytest.mark.parametrize("commit, source, part", [(commit, source, part) for commit in release.COMMITS
                                                   for source in SOURCES for part in range(parts(commit, source))])
 def test_explain_prints_the_same(commit, source, part, tmp_path):
     tree, samples, compared = release.built_tree(commit), examples.sample_files(tmp_path), 0
-    texts = SOURCES[source](tree)[part::parts(commit, source)]
+    texts = examples_of(commit, source)[part::parts(commit, source)]
     with tempfile.TemporaryDirectory() as root:  # tmp_path can be too long for a socket
         for file in examples.loadable(tree / "aegislb", texts, Path(root), samples):
             text = file.read_text(errors="replace")
@@ -51,4 +59,4 @@ def test_explain_prints_the_same(commit, source, part, tmp_path):
                 assert new == old, f"{query}\n{text}"
             compared += 1
     print(compared, "configurations")
-    assert compared > 0
+    assert compared > 0 or not texts

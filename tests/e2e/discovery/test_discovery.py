@@ -298,7 +298,8 @@ def test_huge_list_takes_bounded_memory(node, docker, item):
     docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
     node.begin()
     node.wait("a.example", "web")
-    items = b",".join([item or b"{}"] * (42_000_000 // (len(item or b"{}") + 1)))
+    entry = (item or b"{}") + b","
+    items = (entry * (42_000_000 // len(entry)))[:-1]
     docker.list_body = b"[%s]" % items if item else b'[{"Ports":[%s]}]' % items
     docker.event("container", "start", "unrelated")
     wait_until(lambda: ("too long" if item else "too large") in node.show(), 120, "the refusal")

@@ -1,6 +1,7 @@
 """Clients for HTTP/1.1, /2 and /3 that send a target and headers unchanged, and the servers behind the guards."""
 
 import contextlib
+import functools
 import http.client
 import http.server
 import json
@@ -66,6 +67,16 @@ def named_middleware(more: dict[str, str]) -> str:
     return "middleware = (" + ",".join(f'{{ name = "{name}"; {keys} }}' for name, keys in named.items()) + ");"
 
 
+@functools.cache
+def client_context(alpn: str, pem: str | None) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.set_alpn_protocols([alpn])
+    if pem:
+        context.load_cert_chain(pem)
+    return context
+
+
 class Client:
     """Each request uses a new connection, because some refusals close it."""
 
@@ -81,14 +92,9 @@ class Client:
         return {**fields, "status": int(status), "body": body.decode()}
 
     def connect(self, host: str, alpn: str, pem: str | None) -> ssl.SSLSocket:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        context.set_alpn_protocols([alpn])
-        if pem:
-            context.load_cert_chain(pem)
         sock = socket.create_connection(("127.0.0.1", self.port), TIMEOUT)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        return context.wrap_socket(sock, server_hostname=host)
+        return client_context(alpn, pem).wrap_socket(sock, server_hostname=host)
 
     def h1(self, host: str, target: str, headers: Headers, length: int, pem: str | None) -> tuple:
         lines = [f"{'POST' if length else 'GET'} {target} HTTP/1.1", f"Host: {host}", f"Content-Length: {length}",

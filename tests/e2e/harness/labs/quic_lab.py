@@ -90,7 +90,7 @@ def checksum(path: Path) -> str:
 
 def client_hello(name: str) -> bytes:
     """Returns a ClientHello message without its record header."""
-    context, sent = ssl.create_default_context(), ssl.MemoryBIO()
+    context, sent = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.MemoryBIO()
     context.set_alpn_protocols(["h3"])
     context.set_ecdh_curve("prime256v1")  # a post-quantum key share would not fit in one datagram
     with contextlib.suppress(ssl.SSLWantReadError):

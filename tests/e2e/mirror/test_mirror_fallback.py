@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from harness import release
 from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import assert_within, wait_until
 from harness.labs.mirror_lab import SERVER_PORT, Bed
@@ -98,7 +99,8 @@ def test_mirroring_needs_few_privileges_also_after_an_upgrade(tmp_path):
         for folder in (*tmp_path.parents[:2], tmp_path):
             folder.chmod(folder.stat().st_mode | 0o111)
         bed.first.folder.chmod(0o777)
-        node, first = bed.first.start(), bed.open()
+        program = release.install(Path(AEGISLB).parent, tmp_path)  # the build may be in a private folder
+        node, first = release.start(bed.first, program), bed.open()
         bed.wait_mirrored(first)
         status = Path(f"/proc/{node.upgrade()}/status").read_text()
         assert node.exit_status() == 0
@@ -122,7 +124,6 @@ def test_filters_follow_interfaces_and_leave_with_the_daemon(tmp_path):
         assert filters(bed) == 0
 
 
-@pytest.mark.usefixtures("towns")
 def test_a_server_that_refuses_the_vip_keeps_serving(tmp_path):
     with Bed(tmp_path, cluster=True, start=False, health='type = "tcp"; port = 9001; timeout = "300ms";') as bed:
         bed.listen(SERVER_PORT + 1)

@@ -115,7 +115,7 @@ def test_a_stopping_node_withdraws_first_and_accepts_meanwhile(fabric):
 
 
 @pytest.mark.parametrize("user", ["", pytest.param("nobody", marks=pytest.mark.real_root)])
-def test_reload_and_upgrade_keep_the_route(fabric, tmp_path, user):
+def test_reload_and_upgrade_keep_the_route(fabric, tmp_path, user, monkeypatch):
     f = fabric(1, more=f'user = "{user}";' if user else "")
     node, = f.nodes
     if user:
@@ -124,6 +124,7 @@ def test_reload_and_upgrade_keep_the_route(fabric, tmp_path, user):
         node.write()
         for path in (node.folder, node.keys):
             shutil.chown(path, user)
+        monkeypatch.setattr("harness.town.AEGISLB", shutil.copy(AEGISLB, tmp_path))  # the build's folder may be private
     f.start()
     changes = route_changes(f)
     with connect() as connection:
@@ -131,8 +132,6 @@ def test_reload_and_upgrade_keep_the_route(fabric, tmp_path, user):
         node.write(addresses=f'"{ANYCAST}", "192.0.2.2/32"')
         node.ask("reload")
         f.wait_routes([node], "192.0.2.2")
-        if user and subprocess.run(["setpriv", "--reuid", user, "test", "-x", AEGISLB]).returncode != 0:
-            pytest.skip(f"{user} cannot run the build")
         assert "has taken over" in node.ask("upgrade")
         successor = int(wait_until(lambda: re.search(r"process (\d+) is now serving", node.log()))[1])
         try:

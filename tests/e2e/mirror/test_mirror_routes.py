@@ -1,6 +1,8 @@
 """The packet path reaches each peer as the kernel would, or the connection stays on sockets with the true reason."""
 
 import contextlib
+import os
+import select
 import signal
 import time
 from pathlib import Path
@@ -14,7 +16,6 @@ from harness.lab import wait_until
 from harness.labs.mirror_lab import PORT, PORT_TO_IPV6, REMOTE, REMOTE6, SERVER_PORT, Bed, is_closed, sysctl
 from harness.labs.situation_lab import SituationBed
 
-pytestmark = pytest.mark.usefixtures("towns")
 FAMILIES = [dict(port=PORT), dict(port=PORT_TO_IPV6, ipv6=True)]
 KEEPALIVE = 'tcp_keepalive = { idle = "1s"; interval = "1s"; count = 60; };'
 
@@ -217,7 +218,10 @@ def test_each_daemon_works_with_inherited_programs(tmp_path, commit, starts_old)
                 link.exchange()
             if tree:
                 release.install(tree, node.folder)
-                node.upgrade()
+                with open(os.pidfd_open(node.current_pid())) as previous:
+                    node.upgrade()
+                    # Its workers may accept for another moment, and would not mirror that connection.
+                    wait_until(lambda: select.select([previous], [], [], 0)[0], what="the old process to exit")
         bed.wait_mirrored(*links)
         shut_down(node)
         for link in links:

@@ -13,11 +13,11 @@ tests_e2e_knock_SOURCES = tests/e2e/harness/peers/tcp_probe.c
 check-system: all tests/e2e/knock
 	@$(AM_TESTS_ENVIRONMENT) $(SHELL) $(srcdir)/tests/e2e/run.sh
 
+# The system tests that quick.txt lists. pytest imports only their files, so they need few packages.
+check-quick: all tests/e2e/knock
+	@$(AM_TESTS_ENVIRONMENT) set -f; $(SHELL) $(srcdir)/tests/e2e/run.sh $$(grep -v '^#' $(srcdir)/tests/e2e/quick.txt)
+
 # The system tests including the long ones, which load the machine and therefore run one at a time.
 check-long: all tests/e2e/knock
 	@$(AM_TESTS_ENVIRONMENT) AEGISLB_JOBS=0 $(SHELL) $(srcdir)/tests/e2e/run.sh --long
-.PHONY: check-system check-long
-
-# harness/release.py builds the previous releases for the compatibility tests.
-clean-local:
-	rm -rf release-66b89ab release-da963d65 release-1dbed60f
+.PHONY: check-system check-quick check-long

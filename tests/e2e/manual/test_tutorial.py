@@ -53,6 +53,12 @@ def machines(tmp_path):
 
 
 @pytest.mark.real_root
+def test_the_first_stage_prints_what_the_tutorial_shows(machines):
+    """The whole tutorial takes too long for quick.txt."""
+    assert follow_stage(machines, "One machine") > 0
+
+
+@pytest.mark.real_root
 def test_each_stage_of_the_tutorial_ends_with_a_working_site(machines):
     steps = follow_stage(machines, "One machine")
     assert list(machines.nodes) == ["lb-01"]

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from harness.lab import wait_until
+from harness.lab import assert_within, wait_until
 from harness.wire import alert_in, client_hello, connect, read_all, read_exactly
 
 SLOW_CHECKS = 'type = "https"; path = "/health"; host = "aegisagent.ai"; interval = "1s"; timeout = "20s";'
@@ -81,11 +81,9 @@ def test_an_opposite_result_starts_the_count_again(site):
     assert "DOWN" not in balancer.log()
 
 
-@pytest.mark.long
 def test_the_real_intervals(site):
-    """5 s, fall 3, rise 2, timed by nginx's log."""
-    balancer = site.start(health='type = "https"; path = "/health"; host = "aegisagent.ai"; interval = "5s"; '
-                                 'timeout = "2s"; fall = 3; rise = 2;')
+    """The defaults are 5 s, fall 3 and rise 2, timed by nginx's log."""
+    balancer = site.start(health='type = "https"; path = "/health"; host = "aegisagent.ai";')
     nginx = site.backends["aegis-01"]
     wait_until(lambda: nginx.checks(), what="a first check")
     nginx.be_sick()
@@ -95,7 +93,7 @@ def test_the_real_intervals(site):
     assert [status for _, status in nginx.checks()] == [200, 503, 503, 503, 200, 200]
     times = [at for at, _ in nginx.checks()]
     for earlier, later in zip(times, times[1:]):
-        assert 4.5 <= later - earlier <= 5.5, times
+        assert_within(abs(later - earlier - 5), 0.5, "seconds by which an interval differs from 5 s")
 
 
 def test_the_first_failed_check_takes_a_server_down_at_once(site):

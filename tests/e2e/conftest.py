@@ -1,7 +1,7 @@
 """What pytest needs to know: the fixtures of the lab, the long tests, and TAP output for `make check`."""
 
-import contextlib
 import faulthandler
+import gc
 import os
 import signal
 import sys
@@ -9,7 +9,7 @@ import threading
 
 import pytest
 
-from harness import actors, attempts, lab, scheduling, tap, town
+from harness import actors, attempts, durations, lab, scheduling, tap, town
 
 # Even under PYTHONDONTWRITEBYTECODE: without the cache, every worker spends seconds rewriting assertions.
 sys.dont_write_bytecode = False
@@ -20,6 +20,7 @@ def pytest_addoption(parser):
     parser.addoption("--tap-fd", type=int, help="also write TAP to this file descriptor")
     parser.addoption("--long", action="store_true", help="run the tests marked long too")
     parser.addoption("--deployment", action="store_true", help="run the tests in deployment/ instead of the others")
+    parser.addoption("--record-durations", action="store_true", help="update harness/durations.txt")
 
 
 def pytest_ignore_collect(collection_path, config):
@@ -33,9 +34,23 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "exclusive: runs while no other test does")
     config.addinivalue_line("markers", "real_root: skipped in a user namespace that has only one user")
     config.pluginmanager.register(attempts)
-    if config.getoption("--tap-fd") and not hasattr(config, "workerinput"):
+    if hasattr(config, "workerinput"):
+        os.setsid()  # where Linux divides CPU time between sessions, a test with many threads then starves no other
+        return
+    if config.getoption("--record-durations"):
+        config.pluginmanager.register(durations.Recorder())
+    if config.getoption("--tap-fd"):
         os.set_inheritable(config.getoption("--tap-fd"), False)
         config.pluginmanager.register(tap.Tap(os.fdopen(config.getoption("--tap-fd"), "w")))
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collection():
+    """The collected tests live as long as the worker, so the garbage collector need not scan them."""
+    gc.disable()
+    yield
+    gc.freeze()
+    gc.enable()
 
 
 def pytest_make_parametrize_id(val, argname):
@@ -48,7 +63,7 @@ def pytest_collection_modifyitems(config, items):
     if not config.getoption("--long"):
         items[:] = [item for item in items if not item.get_closest_marker("long")]
     if hasattr(config, "workerinput"):
-        scheduling.assign_groups(items, config.workerinput["workercount"])
+        scheduling.arrange(items)
     # Once gRPC has started its threads, its fork handler can hang any later use of preexec_fn.
     items.sort(key=lambda item: "grpc" in item.name)
 
@@ -106,21 +121,6 @@ def site(network, authority, tmp_path):
     """Nothing runs yet: the test says what. Whatever it started is ended, and must end well."""
     with actors.Site(network, authority, tmp_path) as site:
         yield site
-
-
-@pytest.fixture(autouse=True)
-def before_others(request):
-    """Raises the priority of a cluster test and its programs, where that is permitted.
-
-    Only the nodes get real-time priority (see town.py). If the tests had it too, they could occupy every CPU and stop
-    the kernel's own threads for a second, and with them each node that waits for one.
-    """
-    before = os.getpriority(os.PRIO_PROCESS, 0)
-    if scheduling.uses_cluster(request.node):
-        with contextlib.suppress(PermissionError):
-            os.setpriority(os.PRIO_PROCESS, 0, town.NICE)
-    yield
-    os.setpriority(os.PRIO_PROCESS, 0, before)
 
 
 @pytest.fixture

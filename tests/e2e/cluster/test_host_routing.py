@@ -50,6 +50,7 @@ def chosen(lab, node):
 
 # --- routing ---
 
+@pytest.mark.exclusive
 def test_no_connection_fails_once_the_node_has_noticed_its_application(labs):
     lab = labs().start()
     first, second = lab.nodes

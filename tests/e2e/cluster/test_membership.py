@@ -117,6 +117,7 @@ def test_who_is_stopped_has_left_and_comes_back(town):
     town.wait_together()
 
 
+@pytest.mark.exclusive
 def test_leaving_gives_up_the_vote_and_forgetting_strikes_off(town):
     town.start()
     town.wait_owner()

@@ -3,7 +3,6 @@ of them cannot reach stays in service on the others, and who starts goes by what
 
 import contextlib
 import json
-import os
 import re
 import signal
 import socket
@@ -15,7 +14,7 @@ import pytest
 
 from harness import lab
 from harness.lab import assert_within, inside, wait_until
-from harness.town import Town, has_real_time
+from harness.town import Town
 from harness.wire import read_all
 
 QUICKLY = 'type = "https"; path = "/health"; host = "aegisagent.ai"; interval = "300ms"; timeout = "2s";'
@@ -27,8 +26,6 @@ RARELY = 'type = "https"; path = "/health"; host = "aegisagent.ai"; interval = "
 @pytest.fixture
 def town(tmp_path, authority):
     with Town(tmp_path, balancers=3, backends=2, authority=authority, health=QUICKLY) as town:
-        for backend in town.backends.values() if has_real_time() else ():  # a burst's checks time out after 190 ms
-            os.sched_setscheduler(backend.pid, os.SCHED_RR, os.sched_param(5))
         yield town
 
 

@@ -55,6 +55,7 @@ def restart_all(town):
     town.start()
 
 
+@pytest.mark.exclusive
 def test_a_drain_on_one_node_drains_on_all_within_50_ms(town):
     first, *others = town.start()
     took = []

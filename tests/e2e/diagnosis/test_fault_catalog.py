@@ -64,7 +64,6 @@ def test_fault_is_diagnosed(lab, fault):
     assert is_served(lab, {**fault.broken, **fault.fixed})
 
 
-@pytest.mark.usefixtures("towns")
 def test_vip_moved(tmp_path):
     with Bed(tmp_path, balancers=2, mirror="", profile="slow") as bed:
         link = bed.open()

@@ -3,7 +3,6 @@
 `sh contrib/check --faults SEED` runs the long test. harness/faults has the actions and the checks.
 """
 
-import contextlib
 import os
 
 import pytest
@@ -12,7 +11,6 @@ from harness.faults.rig import Rig
 from harness.faults.rounds import run_rounds
 from harness.labs.mirror_lab import libbpf
 
-pytestmark = pytest.mark.usefixtures("towns")
 FIRST_SEED = int(os.environ.get("AEGISLB_FAULT_SEED", "1"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("AEGISLB_SEEDS", "1")))
 
@@ -20,8 +18,6 @@ SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("AEGISLB_SEEDS", "1"))
 def run(folder, seed, mtu, rounds, applies_revisions=False):
     if not libbpf():
         pytest.skip("needs a build with libbpf, and permission to use eBPF")
-    with contextlib.suppress(PermissionError):  # the clients need little CPU, but their threads wait for each other
-        os.setpriority(os.PRIO_PROCESS, 0, -15)
     with Rig(folder, seed, mtu, applies_revisions) as rig:
         try:
             run_rounds(rig, rounds)

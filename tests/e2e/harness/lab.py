@@ -161,7 +161,7 @@ def send_signal(pid, number):
 
 
 class Process:
-    """A program on a machine; what it prints is in `log()`."""
+    """A program on a machine; what it prints is in `log()`. Like a systemd service, it has its own session."""
 
     def __init__(self, machine, folder, *command, **options):
         folder.mkdir(exist_ok=True)
@@ -169,7 +169,7 @@ class Process:
         self.path = folder / "output.log"
         with inside(machine), open(self.path, "ab") as output:
             self.popen = subprocess.Popen([*DIE_WITH_PARENT, *command], stdin=subprocess.DEVNULL, stdout=output,
-                                          stderr=output, **options)
+                                          stderr=output, start_new_session=True, **options)
         self.pid = self.popen.pid
 
     def log(self):

@@ -1,15 +1,13 @@
-"""Decides which system tests may run at the same time."""
+"""Decides the order of the system tests, and which of them may run at the same time."""
 
+import collections
 import contextlib
 import fcntl
-import itertools
 from pathlib import Path
 
 import pytest
 
-
-def uses_cluster(item):
-    return "towns" in item.fixturenames or hasattr(item.module, "Town")
+from harness import durations
 
 
 def shares_fixture(item):
@@ -18,20 +16,23 @@ def shares_fixture(item):
     return any(overrides[-1].scope in ("module", "class") for overrides in definitions)
 
 
-def assign_groups(items, workers):
-    """Group the tests that must run on one worker. Every other test goes to the next free worker.
+def arrange(items):
+    """Sort the tests for parallel workers: the longest first, so that no worker still runs one when the others end.
 
-    Cluster tests run at a high priority, so they are limited to half of the workers. They take longest and
-    therefore start first.
+    A module with a shared fixture stays in order on one worker. Exclusive tests come last, when they need not wait
+    for a long test to end.
     """
     sharing = {item.module for item in items if shares_fixture(item)}
-    lanes = itertools.cycle(range(max(1, workers // 2)))
+    known, seconds = durations.load(), collections.Counter()
+
+    def unit(item):
+        return item.module if item.module in sharing else item
+
     for item in items:
+        seconds[unit(item)] += known.get(durations.function_of(item.nodeid), durations.UNLISTED_SECONDS)
         if item.module in sharing:
             item.add_marker(pytest.mark.xdist_group(item.module.__name__))
-        elif uses_cluster(item):
-            item.add_marker(pytest.mark.xdist_group(f"cluster{next(lanes)}"))
-    items.sort(key=lambda item: 1 if item.module in sharing else 0 if uses_cluster(item) else 2)
+    items.sort(key=lambda item: (bool(item.get_closest_marker("exclusive")), -seconds[unit(item)]))
 
 
 @contextlib.contextmanager

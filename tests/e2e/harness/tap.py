@@ -2,6 +2,8 @@
 
 import collections
 
+import pytest
+
 from harness import attempts
 
 
@@ -10,6 +12,11 @@ class Tap:
         self.stream = stream
         self.count = 0
         self.pending = collections.defaultdict(list)
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_xdist_node_collection_finished(self, node, ids):
+        if node.gateway.id == "gw0":  # contrib/check shows the number as its progress
+            print(f"# selected {len(ids)} tests", file=self.stream, flush=True)
 
     def pytest_collectreport(self, report):
         if not report.passed:

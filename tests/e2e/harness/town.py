@@ -6,7 +6,6 @@ names; the backend nodes are nginx (see actors.py)."""
 
 import contextlib
 import datetime
-import functools
 import json
 import os
 import re
@@ -33,7 +32,6 @@ LONG_S = float(os.environ.get("AEGISLB_LONG_S", "300"))
 # at most, from a client that comes every millisecond and is not let run for some of them.
 UNDER_WAY = 10
 VIP, VIP6 = "10.10.10.100", "2001:db8:10::64"
-NICE = -3  # of a cluster test; a higher priority starves the other tests
 GATEWAY = "10.10.10.1"
 
 CONF = Template("""
@@ -120,8 +118,6 @@ class Node(Process):
 
     def start(self, wait=True, prefix=(), **changes):
         self.write(**changes)
-        if os.getpriority(os.PRIO_PROCESS, 0) == NICE and has_real_time():  # heartbeats must not wait for other tests
-            prefix = ("chrt", "--rr", "6", *prefix)
         super().__init__(self.town.network.machines[self.name], self.folder, *prefix, AEGISLB, "-f", str(self.conf))
         if wait:
             wait_until(lambda: not self.running() or self.answers(), what=f"the status socket of {self.name}")
@@ -200,11 +196,6 @@ def log_time(line):
 def cpu_seconds(pid):
     fields = open(f"/proc/{pid}/stat").read().rsplit(")", 1)[1].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-@functools.cache
-def has_real_time():
-    return subprocess.run(["chrt", "--rr", "6", "true"], stderr=subprocess.DEVNULL).returncode == 0
 
 
 def genkey():

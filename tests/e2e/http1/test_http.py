@@ -343,6 +343,7 @@ def test_a_server_may_fill_up_a_chunks_size_with_blanks(site):
     assert site.curl(url("/")) == "hello"
 
 
+@pytest.mark.exclusive
 def test_an_answer_in_two_pieces_waits_for_no_acknowledgement(site):
     """A server that does not care sends the second piece once the first is acknowledged, which may take 40 ms."""
     def serve(s):

@@ -17,8 +17,6 @@ from harness.labs.mirror_lab import PASSTHROUGH, Bed
 from harness.release import install, start
 from harness.town import VIP, Node
 
-pytestmark = pytest.mark.usefixtures("towns")
-
 NODE = """node = "{0.name}"; workers = 1; state_dir = "{0.folder}/state"; limits = {{ graceful_stop = "1s"; }};
 status = {{ socket = "{0.socket}"; }};
 """

@@ -20,7 +20,6 @@ from harness.processes import runs_program
 from harness.shared_lab import CLOSED_PORT, USERS, Cluster, site, web
 from harness.town import genkey
 
-pytestmark = pytest.mark.usefixtures("towns")
 BAN, VISITOR = "192.0.2.1/32", "198.51.100.7"
 
 

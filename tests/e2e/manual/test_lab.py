@@ -49,7 +49,6 @@ def test_the_lab_comes_up_obeys_and_leaves_nothing(tmp_path):
     assert not folder.exists()
 
 
-@pytest.mark.usefixtures("towns")
 def test_the_mirror_scene():
     if not libbpf():
         pytest.skip("mirroring is unavailable")

@@ -5,12 +5,10 @@ import sys
 
 import pytest
 
-from harness.lab import SANITIZED, Process, wait_until
+from harness.lab import Process, wait_until
 from harness.labs.mirror_lab import PORT_TO_IPV6, Bed, Link, is_closed
 
-pytestmark = [pytest.mark.usefixtures("towns")]
-if SANITIZED:  # the nodes then need two CPUs, and their real-time priority would starve the other tests
-    pytestmark.append(pytest.mark.exclusive)
+pytestmark = pytest.mark.exclusive  # a worker that gets no CPU for 1 s releases the VIP
 COUNT, BATCH, BANNED = 10_000, 250, "10.10.10.51"
 
 # A separate process, because one process may not have descriptors for both ends. It sends each message back twice.

@@ -235,7 +235,6 @@ def test_each_kind_of_close_reaches_both_sides(tmp_path, lossy, seed):
         run(bed, seed, lossy)
 
 
-@pytest.mark.usefixtures("towns")
 @pytest.mark.parametrize("seed", SEEDS)
 def test_closes_work_on_a_new_owner(tmp_path, seed):
     with Bed(tmp_path, balancers=2, listeners=LISTENER) as bed:

@@ -12,8 +12,6 @@ from harness.labs.mirror_lab import EVENTS, PASSTHROUGH, PORT, PORT_TO_IPV6, Bed
 from harness.peers import sessions
 from harness.town import VIP
 
-pytestmark = pytest.mark.usefixtures("towns")
-
 SERVICES = dict(
     listeners=""", { name = "ssh"; mode = "tcp"; bind = ["*:2222"]; default_backend = "ssh"; mirror = true; },
                    { name = "db"; mode = "tcp"; bind = ["*:5432"]; default_backend = "db"; mirror = true; }""",

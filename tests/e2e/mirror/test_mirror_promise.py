@@ -16,7 +16,6 @@ from harness.labs.situation_lab import SituationBed
 from harness.peers import sessions
 from harness.town import VIP
 
-pytestmark = pytest.mark.usefixtures("towns")
 SEEDS = range(int(os.environ["AEGISLB_SEEDS"])) if "AEGISLB_SEEDS" in os.environ else [2, 5, 8, 14]
 
 # contrib/check-kernels runs these on older kernels.

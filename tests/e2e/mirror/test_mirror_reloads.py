@@ -9,8 +9,6 @@ from harness.lab import wait_until
 from harness.labs.mirror_lab import PASSTHROUGH, PORT_TO_IPV6, Bed, is_closed
 from harness.town import VIP
 
-pytestmark = pytest.mark.usefixtures("towns")
-
 
 def reload(node, old, new):
     node.conf.write_text(node.conf.read_text().replace(old, new))

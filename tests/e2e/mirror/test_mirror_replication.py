@@ -7,15 +7,12 @@ import re
 import shutil
 import signal
 
-import pytest
-
 from harness import release
 from harness.actors import AEGISLB
 from harness.lab import wait_until
 from harness.labs.mirror_lab import PASSTHROUGH, Bed
 from harness.town import VIP
 
-pytestmark = pytest.mark.usefixtures("towns")
 NEVER = 'mirror = true; mirror_after = "1h";'
 
 

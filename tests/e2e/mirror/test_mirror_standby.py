@@ -12,8 +12,6 @@ from harness.labs.mirror_lab import Bed
 from harness.labs.situation_lab import SituationBed
 from harness.town import VIP
 
-pytestmark = pytest.mark.usefixtures("towns")
-
 
 def open_confirmed(bed):
     link = bed.open()

@@ -1,10 +1,7 @@
 """A stop completes the handover of its VIPs, however short limits.graceful_stop is."""
 
-import pytest
-
 from harness.labs.mirror_lab import Bed
 
-pytestmark = pytest.mark.usefixtures("towns")
 LATE = """, { name = "late"; mode = "tcp"; bind = ["*:7001"]; default_backend = "app";
               mirror = true; mirror_after = "1h"; }"""
 

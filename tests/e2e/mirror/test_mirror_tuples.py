@@ -110,7 +110,6 @@ def test_a_client_reuses_its_port(tmp_path, firewall, ending):
             ENDINGS[ending](link)
 
 
-@pytest.mark.usefixtures("towns")
 def test_new_connections_avoid_the_ports_of_mirrored_ones(tmp_path):
     with Bed(tmp_path, balancers=2) as bed:
         for name in bed.names:
@@ -140,7 +139,6 @@ def test_the_balancer_reuses_its_ports(tmp_path, close):
             bed.wait_empty()
 
 
-@pytest.mark.usefixtures("towns")
 def test_a_reused_server_socket_takes_the_source_and_mss_of_its_new_client(tmp_path):
     with Bed(tmp_path, cluster=True, workers=1, mirror='mirror = true; mirror_after = "1h";') as bed:
         kinds = [(address, mss) for address in (bed.address, bed.first.address) for mss in (0, 700, 900)]

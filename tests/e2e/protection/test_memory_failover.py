@@ -57,7 +57,7 @@ def test_owner_at_its_memory_limit_keeps_the_vip(towns, authority, tmp_path, pro
     assert not peer.lines("is dead")
 
 
-@pytest.mark.exclusive  # the busy worker has real-time priority
+@pytest.mark.exclusive  # a worker that gets no CPU for 1 s is really stalled
 def test_owner_keeps_the_vip_during_a_long_loop_iteration(towns, authority, tmp_path):
     """One batch of events has 100 requests with large heads from each client. No route matches them."""
     route = 'path = "/other"; backend = "stuck";'

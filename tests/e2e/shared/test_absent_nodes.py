@@ -9,7 +9,7 @@ from harness import release
 from harness.lab import wait_until
 from harness.shared_lab import CLOSED_PORT, FRONT, USERS, VIP, Cluster, site, web
 
-pytestmark = [pytest.mark.real_root, pytest.mark.usefixtures("towns")]
+pytestmark = pytest.mark.real_root
 PROTECTED = site("wiki", 'auth = { users = "users"; realm = "Staff"; };')
 SECOND_LISTENER = '{ name = "more"; mode = "http"; bind = ["*:8443"]; servers = ["127.0.0.1:8080"]; }'
 

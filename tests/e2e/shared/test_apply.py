@@ -8,7 +8,7 @@ import pytest
 from harness.lab import wait_until
 from harness.shared_lab import CLOSED_PORT, TLS, USERS, VIP, Cluster, site, web
 
-pytestmark = [pytest.mark.real_root, pytest.mark.usefixtures("towns")]
+pytestmark = pytest.mark.real_root
 PROTECTED = 'auth = { users = "users"; realm = "Staff"; };'
 SECOND_LISTENER = '{ name = "more"; mode = "http"; bind = ["*:8443"]; servers = ["127.0.0.1:8080"]; %s }'
 marks = (f"mark-{number}" for number in itertools.count())

@@ -18,7 +18,7 @@ from harness.lab import wait_until
 from harness.peers.stranger import Stranger, pack, seal, unpack, unseal
 from harness.shared_lab import CLOSED_PORT, USERS, Cluster, site, web
 
-pytestmark = [pytest.mark.real_root, pytest.mark.usefixtures("towns")]
+pytestmark = pytest.mark.real_root
 STATUS, PROPOSAL, INDEX, MESSAGE = 320, 321, 322, 80
 ANNOUNCE, REQUEST, DATA, CHUNK = 1, 2, 3, 400
 TRY, COMMIT = 1, 2  # permits

@@ -10,7 +10,7 @@ import pytest
 from harness import town
 from harness.shared_lab import Cluster, site, web
 
-pytestmark = [pytest.mark.long, pytest.mark.real_root, pytest.mark.usefixtures("towns")]
+pytestmark = [pytest.mark.long, pytest.mark.real_root]
 NODES, SITES = int(os.environ.get("AEGISLB_NODES", "20")), 1000
 
 

@@ -12,7 +12,7 @@ import pytest
 from harness.lab import inside, wait_until
 from harness.shared_lab import CLOSED_PORT, VIP, Cluster, site, web
 
-pytestmark = [pytest.mark.real_root, pytest.mark.usefixtures("towns")]
+pytestmark = pytest.mark.real_root
 STATUS = 'status = { http = { bind = ["127.0.0.1:8081"]; }; };\n'
 
 

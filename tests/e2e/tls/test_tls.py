@@ -173,6 +173,7 @@ def test_certificates_are_taken_up_when_their_files_change(site, certificates):
     assert "two.example" in balancer.ask("show certs")
 
 
+@pytest.mark.exclusive
 def test_reading_two_thousand_certificates_keeps_no_beat_waiting(site, certificates):
     """Peers take a node for dead that is silent for 300 ms."""
     key = site.folder / "cluster.key"

@@ -188,7 +188,6 @@ class Host(town.Node):
     def start(self):
         self.start_application()
         super().start(wait=False, prefix=(
-            *["chrt", "--rr", "6"] * town.has_real_time(),
             "nsenter", f"--mount=/proc/{self.mounts.pid}/ns/mnt", "env", f"LD_PRELOAD={self.town.clock_library}",
             f"CLOCK_SHIFT={self.clock}", f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0"))
         self.pidfds = [os.pidfd_open(self.pid)]

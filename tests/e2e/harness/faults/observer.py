@@ -9,7 +9,6 @@ import contextlib
 import ctypes
 import datetime
 import json
-import os
 import select
 import socket
 import struct
@@ -133,8 +132,6 @@ class Observer:
     def __init__(self, history, vips):
         self.popen = subprocess.Popen([sys.executable, "-I", __file__, history, *vips], stdin=subprocess.PIPE,
                                       stdout=subprocess.PIPE, text=True)
-        with contextlib.suppress(PermissionError):
-            os.sched_setscheduler(self.popen.pid, os.SCHED_RR, os.sched_param(6))  # as the daemons have
 
     def __getattr__(self, method):
         def call(*arguments):

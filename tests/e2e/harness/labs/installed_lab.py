@@ -44,7 +44,7 @@ case $* in
     if [ -f /run/main.pid ] && kill "$(cat /run/main.pid)" 2>/dev/null; then
         while grep -qs 'State:.[^Z]' "/proc/$(cat /run/main.pid)/status"; do sleep 0.1; done
     fi
-    aegislb -f /etc/aegislb.conf >>"$SITE/$(uname -n)/output.log" 2>&1 &
+    setsid aegislb -f /etc/aegislb.conf >>"$SITE/$(uname -n)/output.log" 2>&1 &
     echo $! >/run/main.pid
     until aegisctl show version >/dev/null 2>&1; do kill -0 $!; sleep 0.1; done ;;
 'reload aegislb') aegisctl reload ;;

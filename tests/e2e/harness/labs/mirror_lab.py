@@ -217,8 +217,7 @@ def stop(pidfd):
 class Bed(town.Town):
     """One standalone balancer, or a cluster with an IPv4 and an IPv6 VIP. `changes` override DEFAULTS.
 
-    Skips the test if mirroring is unavailable. With `start`, all balancers run and lb-01 holds the VIPs. Give a test
-    with a cluster the mark usefixtures("towns"), for its priority and retries.
+    Skips the test if mirroring is unavailable. With `start`, all balancers run and lb-01 holds the VIPs.
     """
 
     def __init__(self, folder, balancers=1, two_armed=False, cluster=False, start=True, **changes):

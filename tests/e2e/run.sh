@@ -26,7 +26,7 @@ as_root unshare --net true 2>/dev/null || skip 'network namespaces need root on 
 
 # The tests mostly wait, so it takes many workers to keep the CPUs busy. A sanitized build needs fewer.
 [ -n "${AEGISLB_SANITIZED-}" ] && jobs=$((5 * $(nproc))) || jobs=$((7 * $(nproc)))
-[ $jobs -le 24 ] || jobs=24
+[ "$jobs" -le 24 ] || jobs=24
 
 # TMPDIR is not used because the path of a UNIX socket is limited to 107 bytes.
 work=$(mktemp -d /tmp/aegislb.XXXXXX) && chmod 711 "$work" || exit 99

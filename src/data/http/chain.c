@@ -196,10 +196,14 @@ const struct middleware_hooks *http_chain_suspended_by(const struct http_exchang
 
 void http_chain_cancel(struct http_exchange *x)
 {
-	const struct middleware_hooks *hooks = http_chain_suspended_by(x);
-	const struct middleware_call call = call_at(x, x->chain->entered - 1);
+	const struct middleware_hooks *hooks;
+	struct middleware_call call;
 
-	if (x->chain->suspended && hooks->on_cancel)
+	if (!x->chain->suspended) /* if on_start refused the request, no step was entered */
+		return;
+	hooks = http_chain_suspended_by(x);
+	call = call_at(x, x->chain->entered - 1);
+	if (hooks->on_cancel)
 		hooks->on_cancel(&call);
 	x->chain->suspended = false;
 }

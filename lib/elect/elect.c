@@ -221,6 +221,7 @@ void elect_vip(const struct elect *e, size_t vip, struct elect_vip_status *ret)
 		.mine = v->phase == PHASE_HOLDING,
 		.pinned = owner ? owner->claims[vip].pinned : v->pinned,
 		.moving = v->offer.to != 0 || v->request_to != 0,
+		.offered = v->offer.to != 0 && v->offer.end.us != MONO_NEVER.us,
 		.contested = v->contested,
 	};
 	for (const struct node *n = e->nodes + 1; n < e->nodes + e->n_nodes; n++)

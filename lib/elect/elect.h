@@ -352,6 +352,7 @@ struct elect_vip_status {
 	bool moving;
 	bool contested;	     /* more than one node claims it */
 	uint64_t missing_on; /* a live balancer that does not have the VIP configured; 0: none */
+	bool offered;	     /* the target of a move may have taken the VIP already */
 };
 
 /* Returns the status of the quorum, or of one VIP. */

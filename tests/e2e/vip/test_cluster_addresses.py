@@ -1,5 +1,7 @@
 """Addresses that are moved on purpose, preferred, several at once, of IPv6, or in somebody's way."""
 
+import signal
+import socket
 import subprocess
 import time
 
@@ -31,6 +33,26 @@ def test_move_vip_answers_when_it_is_done_and_nobody_is_refused(towns):
     assert seen["closed"] <= UNDER_WAY * len(targets), seen
     assert_within(gap, LATE_MS, "longest outage in ms")
     assert sum(len(n.lines(rf"{VIP} is taken over from .*: handed over")) for n in town.nodes.values()) == len(targets)
+
+
+def test_an_owner_does_not_announce_a_vip_that_it_has_offered(towns):
+    """The target may already hold it. Here the target is frozen, so the announcements continue when the move fails."""
+    town = towns.make(3, profile="slow")
+    town.start()
+    target = town.wait_owner()
+    owner = town.others_than(target)[0]
+    owner.move(VIP, owner.name)  # a new owner repeats its announcement for 5 s
+    wait_until(lambda: town.owners() == [owner.name], what="the old owner to let go")
+    target.send(signal.SIGSTOP)
+    with socket.socket(socket.AF_UNIX) as command, socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as arp:
+        command.connect(owner.socket)
+        command.sendall(f"move vip {VIP} to {target.name}\n".encode())
+        wait_until(lambda: owner.cluster()["vips"][0]["moving"], what="the offer")
+        arp.bind(("eth0", 0x0806))
+        arp.settimeout(60)
+        while arp.recv(100)[14:18] != socket.inet_aton(VIP):
+            pass
+        assert not owner.cluster()["vips"][0]["moving"] and owner.holds()
 
 
 def test_move_vip_says_what_is_wrong(towns):

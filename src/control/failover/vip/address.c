@@ -350,8 +350,12 @@ struct mono vip_address_due(struct vip *v, struct mono now)
 
 	for (size_t i = 0; i < v->n_slots; i++) {
 		struct vip_slot *s = &v->slots[i];
+		struct elect_vip_status status;
 
 		if (!s->held)
+			continue;
+		elect_vip(v->elect, i, &status);
+		if (status.offered) /* an announcement would draw clients back from the new owner */
 			continue;
 		if (s->contradict_at.us != 0 && mono_reached(now, s->contradict_at)) {
 			s->contradict_at.us = 0;

@@ -24,8 +24,8 @@ as_root() {
 }
 as_root unshare --net true 2>/dev/null || skip 'network namespaces need root on this system'
 
-# The tests mostly wait, so it takes many workers to keep the CPUs busy. A sanitized build needs fewer.
-[ -n "${AEGISLB_SANITIZED-}" ] && jobs=$((5 * $(nproc))) || jobs=$((7 * $(nproc)))
+# The tests mostly wait, so it takes several workers to keep a CPU busy.
+jobs=$((5 * $(nproc)))
 [ "$jobs" -le 24 ] || jobs=24
 
 # TMPDIR is not used because the path of a UNIX socket is limited to 107 bytes.

@@ -1,6 +1,7 @@
 """What goes over the wire, byte by byte: raw connections, TLS hellos, alerts, PROXY headers."""
 
 import contextlib
+import functools
 import os
 import socket
 import ssl
@@ -39,15 +40,20 @@ def read_exactly(s, number):
     return bytes(data)
 
 
-def client_hello(name="aegisagent.ai", alpn=()):
-    """The bytes that OpenSSL would send first."""
+@functools.cache
+def hello_context(alpn):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     if alpn:
         context.set_alpn_protocols(alpn)
+    return context
+
+
+def client_hello(name="aegisagent.ai", alpn=()):
+    """The bytes that OpenSSL would send first."""
     outgoing = ssl.MemoryBIO()
     with contextlib.suppress(ssl.SSLWantReadError):
-        context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname=name).do_handshake()
+        hello_context(tuple(alpn)).wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname=name).do_handshake()
     return outgoing.read()
 
 

@@ -176,7 +176,7 @@ def test_a_stop_resets_nobody_who_has_connected(site):
 
     threads = [threading.Thread(target=client) for _ in range(16)]
     [t.start() for t in threads]
-    wait_until(lambda: len(served) > 500, what="a stream of connections")
+    wait_until(lambda: len(served) > 500, 60, what="a stream of connections")
     balancer.send(signal.SIGTERM)
     [t.join() for t in threads]
     assert refused.is_set() and b"" not in served and not reset

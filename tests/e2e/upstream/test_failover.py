@@ -45,7 +45,7 @@ def test_no_new_connection_fails_of_64_at_a_time(site):
 
     threads = [threading.Thread(target=client) for _ in range(64)]
     [t.start() for t in threads]
-    wait_until(lambda: len(done) > 100)
+    wait_until(lambda: len(done) > 100, 60)
     site.backends["aegis-01"].kill()
     killed = time.monotonic()
     [t.join() for t in threads]

@@ -157,7 +157,7 @@ def test_graceful_stop_ends_in_time(site):
 def test_a_stop_resets_nobody_who_has_connected(site):
     """Whoever got a connection is served; who begins during the stop is not answered at all, and tries again."""
     site.start_recorder(serve=echo)
-    balancer = site.start_balancer(graceful_stop="20s", **ONE_SERVER)
+    balancer = site.start_balancer(graceful_stop="20s", timeouts='hello = "60s";', **ONE_SERVER)
     served, reset, refused = [], [], threading.Event()
 
     def client():

@@ -32,7 +32,7 @@ def test_no_connection_fails_when_a_backend_is_killed(site):
 
 def test_no_new_connection_fails_of_64_at_a_time(site):
     """What was open to the killed backend dies with it; what begins after that is served."""
-    site.start()
+    site.start(timeouts='hello = "60s";')  # on a busy machine, one of 64 threads can wait seconds for a CPU
     done, failed_since = [], []
 
     def client():

@@ -269,7 +269,8 @@ def test_reload_frees_memory_without_any_traffic(node):
         daemon.set_memory("48M")
         lab.wait_until(lambda: daemon.resident_bytes() < 48 * MIB, what="the memory to be freed")
     assert node.metric("memory_limit_bytes") == 48 * MIB
-    assert node.metric("memory_used_bytes") == pytest.approx(daemon.resident_bytes(), rel=0.25)
+    lab.wait_until(lambda: node.metric("memory_used_bytes") == pytest.approx(daemon.resident_bytes(), rel=0.25),
+                   what="the metric to match the resident memory")  # which is still falling
     assert json.loads(daemon.ask("show usage json"))["memory_kib"]["limit"] == 48 * 1024
     daemon.wait_log("limits.memory of 48 MiB reached")
 

@@ -38,6 +38,9 @@ enum announced_route_flag {
 	ANNOUNCED_PRIVATE_PATH = 128, /* the path is a secret, and is announced as "" */
 	ANNOUNCED_TESTS_CLIENT = 256, /* the condition tests an address, a header or a cookie */
 	ANNOUNCED_REWRITES = 512,     /* the route can turn one path into another route's */
+	ANNOUNCED_NO_FORWARD = 1024,  /* forward = false */
+	ANNOUNCED_NO_RETRIES = 2048,  /* a backend of the route has retries = 0 */
+	ANNOUNCED_YIELDS = 4096, /* a container's route that another node's protection turns off */
 };
 
 struct announced_route {

@@ -21,6 +21,7 @@ enum announced_part {
 	ANNOUNCED_PART_ROUTES = 1,	/* announced_route.h */
 	ANNOUNCED_PART_FORWARDING = 2,	/* runtime/forwarding/table.h */
 	ANNOUNCED_PART_PASSTHROUGH = 3, /* likewise */
+	ANNOUNCED_PART_CONDITIONS = 4,	/* config/routing/condition_wire.h */
 };
 
 enum { ANNOUNCED_PARTS_MAX = UINT16_MAX * ANNOUNCED_BIND_BYTES };

@@ -42,6 +42,11 @@ size_t hop_header_write(const struct hop_header *h, uint8_t ret[HOP_HEADER_MAX])
 	for (size_t i = 0; i < h->counted.n; i++)
 		wire_put_u64(&w, h->counted.ids[i]);
 	wire_put_bytes(&w, name);
+	if (h->flags & HOP_HAS_TERMS) {
+		wire_put_u32(&w, h->terms.rank);
+		wire_put_u8(&w, h->terms.deliveries);
+		wire_put_u8(&w, h->terms.retries);
+	}
 	return wire_written(&w);
 }
 
@@ -63,6 +68,7 @@ int hop_header_parse(struct span bytes, struct hop_header *ret)
 	if (bytes.p[HOP_FIXED_BYTES - 2] > HOP_LIMITS_MAX)
 		return -1;
 	size = HOP_FIXED_BYTES + 8u * bytes.p[HOP_FIXED_BYTES - 2] + bytes.p[HOP_FIXED_BYTES - 1];
+	size += bytes.p[1] & HOP_HAS_TERMS ? HOP_TERMS_BYTES : 0;
 	if (bytes.n < size)
 		return 0;
 	ret->flags = wire_u8(&r);
@@ -80,6 +86,12 @@ int hop_header_parse(struct span bytes, struct hop_header *ret)
 		ret->counted.ids[i] = wire_u64(&r);
 	wire_copy(&r, ret->listener, n);
 	ret->listener[n] = '\0';
+	ret->terms = (struct hop_terms){.retries = HOP_ANY_RETRIES};
+	if (ret->flags & HOP_HAS_TERMS) {
+		ret->terms.rank = wire_u32(&r);
+		ret->terms.deliveries = wire_u8(&r);
+		ret->terms.retries = wire_u8(&r);
+	}
 	if (n == 0 || strlen(ret->listener) != n || ret->major < 1 || ret->major > 3)
 		return -1;
 	return (int)size;

@@ -6,21 +6,24 @@
 #include "base/span.h"
 
 enum { HOP_VERSION = 1, HOP_NAME_MAX = 255, HOP_LIMITS_MAX = 16, HOP_FIXED_BYTES = 82 };
-enum { HOP_HEADER_MAX = HOP_FIXED_BYTES + 8 * HOP_LIMITS_MAX + HOP_NAME_MAX };
+enum { HOP_TERMS_BYTES = 6, HOP_ANY_RETRIES = UINT8_MAX };
+enum { HOP_HEADER_MAX = HOP_FIXED_BYTES + 8 * HOP_LIMITS_MAX + HOP_NAME_MAX + HOP_TERMS_BYTES };
 
 enum hop_flag {
 	HOP_SECURE = 1,		/* the client uses TLS */
 	HOP_NEW_CONNECTION = 2, /* the receiver has not admitted the client's connection yet */
 	HOP_OFFERS_QUIC = 4,	/* the sender's listener serves HTTP/3 */
 	HOP_LAST_RESORT = 8, /* no other node is left, so the receiver retries and reports errors */
+	HOP_HAS_TERMS = 16,  /* only for a receiver that announces that it reads them */
 };
 
 /* One byte that the receiver sends in the place of a response head. */
 enum hop_signal {
 	HOP_SEND_BODY = 1, /* a server is connected; the response follows */
-	HOP_DECLINED = 2,  /* no server has processed the request */
+	HOP_DECLINED = 2,  /* the request may go to another node */
 	HOP_CLOSING = 3,   /* likewise, and a new connection may succeed */
 	HOP_COUNTED = 4,   /* the u64 id of a shared rate limit follows; precedes 2 or 3 */
+	HOP_DELIVERED = 5, /* a server got the request and failed; precedes 2 or 3; needs terms */
 };
 
 enum { HOP_COUNTED_BYTES = 9 };
@@ -36,6 +39,13 @@ struct hop_address {
 	uint16_t port;
 };
 
+/* The sender's limits on serving the request. A header without them sets no limits. */
+struct hop_terms {
+	uint32_t rank;	    /* the lowest rank of a route that may serve it */
+	uint8_t deliveries; /* how often a server has got it and failed */
+	uint8_t retries;    /* how often it may be sent again in all, or HOP_ANY_RETRIES */
+};
+
 struct hop_header {
 	uint8_t flags;
 	uint8_t major, minor; /* the client's HTTP version */
@@ -44,6 +54,7 @@ struct hop_header {
 	struct hop_address client, local;
 	uint8_t visitor[16]; /* the client after `client_address` was applied */
 	struct hop_limits counted;
+	struct hop_terms terms;
 	char listener[HOP_NAME_MAX + 1];
 };
 

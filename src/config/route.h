@@ -81,6 +81,7 @@ struct config_route {
 	const char *path; /* normalised (lib/http/path.h); "": any */
 	bool exact;	  /* the path is not a prefix */
 	bool all_endings; /* "/admin" also matches "/adminer" */
+	bool forward;	  /* its requests may go to and come from other nodes */
 	int32_t priority; /* the highest wins, before host and path are compared */
 	const struct config_condition *match; /* NULL: none */
 	const char *match_text;

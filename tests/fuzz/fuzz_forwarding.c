@@ -12,7 +12,7 @@ static void search(const struct forwarding *f, const struct forwarding_listener 
 
 	for (const struct forwarding_listener *to = f->listeners;
 		to < f->listeners + f->n_listeners; to++) {
-		bool reaches = forwarding_reaches(f, &a, to, host, true);
+		bool reaches = forwarding_reach(f, &a, to, host, true) != FORWARDING_UNREACHABLE;
 
 		BUG_ON(reaches && !f->fronts && to->node->vips.n == 0);
 		BUG_ON(forwarding_may_reach(f, from, to, host) &&

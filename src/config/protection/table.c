@@ -122,6 +122,19 @@ const struct announced_route *route_table_next(
 
 /* --- searching --- */
 
+const struct announced_route *route_table_same(
+	const struct route_table *t, const struct announced_route *route)
+{
+	const struct host *h =
+		t ? lookup(t, 0, span_str(route->pattern + (route->pattern[0] == '*'))) : NULL;
+	const struct entry *e = h ? lookup(t, h->number, span_str(route->path)) : NULL;
+
+	while (e && (e->route.condition != route->condition ||
+			    (e->route.flags ^ route->flags) & ANNOUNCED_EXACT))
+		e = e->next_of_path;
+	return e ? &e->route : NULL;
+}
+
 /* `depth` grows as the pattern gets less specific. */
 struct hit {
 	const struct entry *entry;

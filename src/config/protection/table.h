@@ -20,6 +20,10 @@ void route_table_add(struct route_table *t, const struct announced_route *route)
 const struct announced_route *route_table_next(
 	const struct route_table *t, const struct announced_route *previous);
 
+/* Returns the route with the same pattern, path, `exact` and condition, or NULL. `t` may be NULL. */
+const struct announced_route *route_table_same(
+	const struct route_table *t, const struct announced_route *route);
+
 enum route_test { ROUTE_TEST_UNKNOWN, ROUTE_TEST_FAILS, ROUTE_TEST_HOLDS };
 
 struct route_query {

@@ -121,6 +121,14 @@ bool condition_tests_client(const struct config_condition *c)
 	       c->kind == CONDITION_COOKIE;
 }
 
+bool condition_tests_url(const struct config_condition *c)
+{
+	for (size_t i = 0; i < c->n_children; i++)
+		if (condition_tests_url(&c->children[i]))
+			return true;
+	return c->kind == CONDITION_HOST || c->kind == CONDITION_PATH;
+}
+
 void condition_mark_backends(const struct config_condition *c, bool *used)
 {
 	for (size_t i = 0; i < c->n_children; i++)

@@ -48,6 +48,9 @@ const char *condition_describe(struct arena *arena, const struct config_conditio
 /* Returns whether the condition can tell clients apart, by address, header or cookie. */
 bool condition_tests_client(const struct config_condition *c);
 
+/* Returns whether the condition tests the host or the path. */
+bool condition_tests_url(const struct config_condition *c);
+
 /* Sets used[i] for each backend i whose servers the condition tests. */
 void condition_mark_backends(const struct config_condition *c, bool *used);
 

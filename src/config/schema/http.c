@@ -241,6 +241,7 @@ static const struct config_key route_keys[] = {
 			    "host a route matches any name",
 		CONFIG_ELEMENTS(config_route, names, n_names)},
 	CONFIG_ROUTING_KEYS,
+	CONFIG_KEY("forward", CONFIG_FLAG, config_route, forward),
 	{.name = "backend", .type = CONFIG_OWN, .read = read_backend},
 	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY_OWN(
@@ -294,6 +295,7 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 
 	*route = (struct config_route){
 		.path = "",
+		.forward = true,
 		.backend = CONFIG_NO_BACKEND,
 		.timeouts = {.connect_ms = CONFIG_UNSET,
 			.response_ms = CONFIG_UNSET,

@@ -13,6 +13,7 @@ enum http_diversion {
 	HTTP_LOCAL,
 	HTTP_DIVERTED,	  /* the request goes to another member */
 	HTTP_UNAVAILABLE, /* its route is on members that cannot serve it */
+	HTTP_FORBIDDEN,	  /* likewise, and the local route's middleware runs before the 503 */
 };
 
 enum { HTTP_DATE_MAX = 32 };

@@ -194,7 +194,7 @@ static void dispatch(struct http_exchange *x, enum middleware_result result, str
 {
 	if (result == MIDDLEWARE_CONTINUE && x->reason == END_MAINTENANCE)
 		http_respond_maintenance(x);
-	else if (result == MIDDLEWARE_CONTINUE && x->route == ROUTE_NONE && x->is_unavailable)
+	else if (result == MIDDLEWARE_CONTINUE && x->is_unavailable)
 		http_exchange_refuse(x, 503, END_NO_SERVER, NULL);
 	else if (result == MIDDLEWARE_CONTINUE && x->route == ROUTE_NONE)
 		http_exchange_refuse(x, 404, END_NO_ROUTE, NULL);
@@ -293,12 +293,12 @@ static bool leaves_node(struct http_exchange *x, struct match_input *in, int *ro
 	enum http_diversion diversion;
 
 	if (x->conn->hop)
-		return http_hop_screen(x, *route);
+		return http_hop_screen(x, in->host, *route);
 	if (!f || !f->has_peers || x->listener != x->conn->listener)
 		return false;
 	diversion = x->conn->http->divert(x, in, *route);
-	x->is_unavailable = diversion == HTTP_UNAVAILABLE;
-	if (x->is_unavailable)
+	x->is_unavailable = diversion == HTTP_UNAVAILABLE || diversion == HTTP_FORBIDDEN;
+	if (diversion == HTTP_UNAVAILABLE)
 		*route = ROUTE_NONE;
 	return diversion == HTTP_DIVERTED;
 }

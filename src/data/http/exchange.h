@@ -120,6 +120,7 @@ struct http_exchange {
 	struct proxy_hop *hop;	      /* private to proxy/; NULL: no member has been tried */
 	uint64_t peer_node;	      /* the member that gets the request or has sent it; 0: none */
 	bool is_unavailable; /* only members that cannot serve the request have its route */
+	uint8_t deliveries;  /* how often a server of any node has got the request and failed */
 
 	struct http_log_text log;
 	max_align_t handler_storage[8]; /* saves the handler an allocation */

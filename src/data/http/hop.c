@@ -5,6 +5,8 @@
 #include "data/http/chain.h"
 #include "data/http/respond.h"
 #include "data/io/tls_hop.h"
+#include "runtime/forwarding/rank.h"
+#include "runtime/forwarding/reach.h"
 #include "runtime/route.h"
 
 #include <sodium.h>
@@ -52,10 +54,11 @@ enum http_hop_result http_hop_read_header(struct http_conn *c)
 	if (n < 0 || !tls_hop_has_current_key(c->link.tls))
 		return HTTP_HOP_BAD;
 	http_buffer_take(http_conn_pool(c), &c->in, (size_t)n);
-	c->hop->is_foreign = h->to != f->self || !enter_listener(c, h);
 	c->hop->has_asked_body = false;
 	c->client = address_of(&h->client);
 	c->local = address_of(&h->local);
+	c->hop->is_foreign = h->to != f->self || !enter_listener(c, h) ||
+			     forwarding_is_barred(f, h->listener, &c->local);
 	c->is_secure_hop = h->flags & HOP_SECURE;
 	if (h->from == from && h->connection == connection && c->listener == listener &&
 		addr_eq(&c->client, &client) && addr_eq(&c->local, &local))
@@ -132,6 +135,7 @@ static void report_limits(struct http_exchange *x)
 
 void http_hop_decline(struct http_exchange *x, enum end_reason reason)
 {
+	const struct hop_header *h = &x->conn->hop->header;
 	bool is_draining = x->conn->loop->draining;
 
 	http_exchange_enter(x, HTTP_PHASE_LOCAL);
@@ -139,6 +143,8 @@ void http_hop_decline(struct http_exchange *x, enum end_reason reason)
 	x->closes |= is_draining || x->request.body.kind != HTTP_BODY_NONE;
 	if (x->chain)
 		report_limits(x);
+	for (unsigned i = h->terms.deliveries; h->flags & HOP_HAS_TERMS && i < x->deliveries; i++)
+		put_signal(x, HOP_DELIVERED);
 	if (put_signal(x, is_draining ? HOP_CLOSING : HOP_DECLINED))
 		x->status = 503;
 }
@@ -167,6 +173,7 @@ bool http_hop_admit(struct http_exchange *x)
 	uint8_t visitor[16];
 
 	x->peer_node = c->hop->header.from;
+	x->deliveries = c->hop->header.terms.deliveries;
 	addr_to_ipv6(&x->client, visitor);
 	if (c->hop->is_foreign || memcmp(visitor, c->hop->header.visitor, sizeof(visitor)) != 0) {
 		http_hop_decline(x, END_MISDIRECTED);
@@ -181,10 +188,25 @@ bool http_hop_admit(struct http_exchange *x)
 	return refused == END_NONE;
 }
 
-bool http_hop_screen(struct http_exchange *x, int route)
+/* Returns the route if it may serve the request. The sender's announcements may be older than a reload,
+ * which can have removed the route that the sender chose. */
+static const struct config_route *accepting_route(
+	const struct http_exchange *x, struct span host, int route)
 {
-	const struct config_route *r =
-		route >= 0 ? &http_exchange_listener(x)->routes[route] : NULL;
+	const struct config_listener *l = http_exchange_listener(x);
+	struct announced_route entry;
+
+	if (route < 0 || !l->routes[route].forward)
+		return NULL;
+	entry = forwarding_own_entry(l, &l->routes[route], host);
+	return (uint32_t)forwarding_rank(&entry) >= x->conn->hop->header.terms.rank
+		       ? &l->routes[route]
+		       : NULL;
+}
+
+bool http_hop_screen(struct http_exchange *x, struct span host, int route)
+{
+	const struct config_route *r = accepting_route(x, host, route);
 	const struct snapshot *v = loop_snapshot(x->conn->loop);
 	const struct generation *g = http_exchange_generation(x);
 	bool has_no_server =

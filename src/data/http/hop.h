@@ -33,6 +33,15 @@ static inline bool http_hop_may_decline(const struct http_exchange *x)
 	return http_hop_is_forwarded(x) && !(x->conn->hop->header.flags & HOP_LAST_RESORT);
 }
 
+/* Tests whether a request may go to a further server after `deliveries` servers have got it. The
+ * sender's `retries` applies as well as the local one. */
+static inline bool http_hop_may_resend(
+	const struct http_exchange *x, unsigned deliveries, unsigned retries)
+{
+	return deliveries <= retries &&
+	       (!http_hop_is_forwarded(x) || deliveries <= x->conn->hop->header.terms.retries);
+}
+
 /* Identifies the counters of a limit on the request's route. The id is the same on all nodes. */
 uint64_t http_hop_limit_id(const struct http_exchange *x, const struct config_request_limit *limit);
 
@@ -44,7 +53,7 @@ bool http_hop_admit(struct http_exchange *x);
 
 /* Declines a request that this node cannot serve, before any middleware counts it. Returns whether it
  * did. `route` is the result of route_find(). */
-bool http_hop_screen(struct http_exchange *x, int route);
+bool http_hop_screen(struct http_exchange *x, struct span host, int route);
 
 /* Returns a request that no server has processed to its sender. */
 void http_hop_decline(struct http_exchange *x, enum end_reason reason);

@@ -45,6 +45,7 @@ struct proxy_hop {
 	size_t size;
 	uint64_t tried[TRIES_MAX]; /* the last is the current member */
 	size_t n_tried;
+	uint8_t retries; /* limits x->deliveries, or is HOP_ANY_RETRIES */
 	bool is_parked;
 	struct parked parked;
 	struct hop_limits counted;
@@ -252,16 +253,19 @@ static struct hop_address address_of(const struct addr *a)
 	return out;
 }
 
-static struct span write_header(struct http_exchange *x, const struct forwarding_listener *to,
-	bool is_last_resort, uint8_t buffer[HOP_HEADER_MAX])
+static struct span write_header(
+	struct http_exchange *x, const struct forwarding_choice *m, uint8_t buffer[HOP_HEADER_MAX])
 {
+	const struct forwarding_listener *to = m->to;
 	struct http_conn *c = x->conn;
 	struct hop_header h;
 
 	h.flags = (c->link.tls ? HOP_SECURE : 0) |
 		  (c->admitted_by != to->node->id ? HOP_NEW_CONNECTION : 0) |
 		  (http_exchange_listener(x)->quic ? HOP_OFFERS_QUIC : 0) |
-		  (is_last_resort ? HOP_LAST_RESORT : 0);
+		  (m->is_foreign && m->n_candidates == 1 ? HOP_LAST_RESORT : 0) |
+		  (to->node->reads_terms ? HOP_HAS_TERMS : 0);
+	h.terms = (struct hop_terms){(uint32_t)m->rank, x->deliveries, x->hop->retries};
 	h.major = x->protocol->is_http1 ? 1 : http_conn_is_http3(c) ? 3 : 2;
 	h.minor = x->request.minor;
 	h.from = forwarding_of(loop_snapshot(c->loop))->self;
@@ -321,9 +325,11 @@ static bool start(struct http_exchange *x, const struct match_input *in,
 	const struct forwarding_choice *m = &choice->member;
 	struct http_flow flow = x->request_body;
 	uint8_t buffer[HOP_HEADER_MAX];
-	struct span header = write_header(x, m->to, m->is_foreign && m->n_candidates == 1, buffer);
+	struct span header;
 	struct span sent = before ? http_buffer_held(before->to_server) : span_of(NULL, 0);
 
+	x->hop->retries = choice->retries;
+	header = write_header(x, m, buffer);
 	x->hop->tried[x->hop->n_tried++] = x->peer_node = m->to->node->id;
 	x->route = ROUTE_NONE;
 	http_proxy_attach(x, false);
@@ -365,6 +371,8 @@ static __attribute__((noinline)) enum http_diversion divert(
 	struct hop_choice choice = choose(x, in, route);
 	const struct forwarding_choice *m = &choice.member;
 
+	if (m->is_forbidden)
+		return HTTP_FORBIDDEN;
 	if (!m->to || !(m->is_foreign || m->is_sticky || (m->is_usable && !is_usable)) ||
 		!keep_head(x, in) || !open_hop(x))
 		return m->is_foreign ? HTTP_UNAVAILABLE : HTTP_LOCAL;
@@ -513,6 +521,7 @@ enum http_proxy_state hop_failed(struct http_exchange *x, int error)
 	const struct http_upstream *u = p->upstream;
 	bool is_declined = p->signal == HOP_DECLINED, is_closing = p->signal == HOP_CLOSING;
 	bool is_unsent = !u || !u->connected;
+	bool may_be_processed = !is_unsent && !is_declined && !is_closing;
 	bool is_stale = is_closing || (u && !is_declined && error != ETIMEDOUT &&
 					      error != ECONNREFUSED && (u->reused || is_unsent));
 
@@ -520,9 +529,11 @@ enum http_proxy_state hop_failed(struct http_exchange *x, int error)
 	http_head_begin(&x->head, HTTP_RESPONSE);
 	p->signal = 0;
 	x->conn->admitted_by = 0;
-	if (!p->replayable || !x->received || !x->hop ||
-		!(is_unsent || is_declined || is_closing ||
-			http_method_is_idempotent(x->request.method)))
+	/* A member that closes an idle connection costs no retry, unless even a possible repeat is forbidden. */
+	x->deliveries += may_be_processed && (!is_stale || p->refusals > 0);
+	if (!p->replayable || !x->received || !x->hop || x->deliveries > x->hop->retries ||
+		(may_be_processed &&
+			(x->hop->retries == 0 || !http_method_is_idempotent(x->request.method))))
 		return http_proxy_give_up(
 			x, error == ETIMEDOUT ? 504 : 502, END_SERVER_RESET, NULL);
 	if (is_stale && p->refusals++ == 0) {
@@ -564,7 +575,9 @@ enum http_proxy_state hop_connect(struct http_exchange *x)
 	p->send_broken = false;
 	if (p->refusals == 0)
 		p->upstream = http_pool_take(proxy, id, &to,
-			!http_method_is_idempotent(x->request.method) || p->holds_body, x);
+			!http_method_is_idempotent(x->request.method) || p->holds_body ||
+				x->hop->retries == 0,
+			x);
 	if (p->upstream)
 		return HTTP_PROXY_NEXT;
 	p->upstream = http_pool_connect(proxy, id, &to, span_of(NULL, 0), x, &error);

@@ -1,6 +1,7 @@
 #include "data/proxy/hop_choice.h"
 
 #include "http/cookie.h"
+#include "proxyproto/hop_header.h"
 
 enum { FAILURE_MS = 1000, EXCLUDED_MAX = 2 * PROXY_FAILURES_MAX };
 
@@ -81,6 +82,20 @@ static const char *cookie_name(const struct match_input *in, const struct config
 		       : NULL;
 }
 
+static uint8_t retries_of(
+	const struct generation *g, const struct config_route *r, const struct forwarding_choice *m)
+{
+	unsigned retries = m->has_no_retries ? 0 : HOP_ANY_RETRIES;
+
+	for (size_t i = 0; r && !m->is_foreign && i < config_route_n_backends(r); i++) {
+		const struct config_backend *b =
+			g->backends[generation_backend_slot(g, config_route_backend(r, i))];
+
+		retries = b->retries < retries ? b->retries : retries;
+	}
+	return (uint8_t)retries;
+}
+
 struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	const struct config_route *route, const uint64_t *tried, size_t n_tried)
 {
@@ -110,6 +125,9 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 		next.n_candidates = choice.member.n_candidates;
 		choice.member = next;
 	}
+	choice.retries = retries_of(in->generation, route, &choice.member);
+	if (x->deliveries > choice.retries)
+		choice.member.to = NULL;
 	choice.retires = choice.member.to && !choice.member.is_sticky &&
 			 snapshot_is_served_elsewhere(in->snapshot, l->name, &in->host) &&
 			 forwarding_is_behind_balancer(f, &r.arrival);

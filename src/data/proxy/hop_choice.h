@@ -7,7 +7,8 @@
 
 struct hop_choice {
 	struct forwarding_choice member;
-	bool retires; /* a balancer would send a new connection for this host to another node */
+	uint8_t retries; /* the lower setting of the two nodes if it is known, or HOP_ANY_RETRIES */
+	bool retires;	 /* a balancer would send a new connection for this host to another node */
 };
 
 /* Chooses a member for a request that has the local route `route`, or NULL, among those that have not

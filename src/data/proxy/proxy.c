@@ -91,11 +91,18 @@ static void drop_proxy_header(struct http_exchange *x)
 	p->has_proxy_header = false;
 }
 
+static bool may_resend(const struct http_exchange *x, unsigned deliveries)
+{
+	return http_hop_may_resend(x, deliveries, proxy_backend(x)->retries);
+}
+
 /* Handles a request that no local server has taken. Another member serves it if one can. Otherwise the
  * client gets `status`, or with 0 the servers are tried again after a pause. */
 static enum http_proxy_state unserved(
 	struct http_exchange *x, unsigned status, enum end_reason reason)
 {
+	if (x->deliveries > 0 && !may_resend(x, x->deliveries))
+		return give_up(x, status ? status : 502, reason, NULL);
 	if (http_hop_may_decline(x)) {
 		leave(x, false);
 		http_relay_forget_request(x);
@@ -127,7 +134,9 @@ static enum http_proxy_state server_failed(
 	if (x->proxy->to_status_page)
 		return give_up(x, status, reason, NULL);
 	dispatch_fail(&x->proxy->dispatch, error);
-	if (!dispatch_can_retry(&x->proxy->dispatch, proxy_backend(x))) {
+	x->deliveries += reason == END_SERVER_RESET;
+	if (!dispatch_can_retry(&x->proxy->dispatch, proxy_backend(x)) ||
+		!may_resend(x, x->deliveries)) {
 		/* If health checks mark every server down, the failure only confirms that. */
 		if (loop_snapshot(x->conn->loop)->backends[x->assigned.backend].failing_open)
 			status = 503;
@@ -203,12 +212,18 @@ static int connect_to(struct http_exchange *x, const struct endpoint *to)
 	return 0;
 }
 
+/* Tests whether an idempotent request changes nothing on the server. */
+static bool only_reads(const struct http_exchange *x)
+{
+	return x->request.method != HTTP_PUT && x->request.method != HTTP_DELETE;
+}
+
 /* Tests whether the request can be resent if a pooled connection turns out to be closed. If not, the
  * connection is checked before use. A body may exceed the replay buffer. */
 static bool can_be_sent_twice(const struct http_exchange *x)
 {
 	return http_method_is_idempotent(x->request.method) &&
-	       x->request.body.kind == HTTP_BODY_NONE;
+	       x->request.body.kind == HTTP_BODY_NONE && (only_reads(x) || may_resend(x, 1));
 }
 
 /* Takes a pooled connection to the selected server, or opens one. Returns 0 or a positive errno. */
@@ -353,6 +368,13 @@ static enum http_proxy_state handle_no_response(struct http_exchange *x, int err
 	}
 	if (!safe)
 		return give_up(x, 502, END_SERVER_RESET, NULL);
+	/* A pooled connection also ends when the server dies with the request. With retries = 0, only a
+	 * request that changes nothing gets a new connection, and only on this node. */
+	if (was_reused && !was_refused && !x->proxy->to_status_page && !may_resend(x, 1)) {
+		x->deliveries++;
+		if (!only_reads(x))
+			return give_up(x, 502, END_SERVER_RESET, NULL);
+	}
 	if (was_reused) /* the connection was idle for too long, which is not the server's fault */
 		return choose_again(x);
 	return server_failed(x, ECONNRESET, END_SERVER_RESET);

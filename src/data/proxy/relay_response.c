@@ -1,5 +1,6 @@
 #include "data/http/account.h"
 #include "data/http/chain.h"
+#include "data/http/hop.h"
 #include "data/proxy/connection_auth.h"
 #include "data/proxy/forward.h"
 #include "data/proxy/hop.h"
@@ -183,6 +184,7 @@ static bool is_retried(const struct http_exchange *x, unsigned status)
 	for (size_t i = 0; b && i < b->n_retry_on; i++)
 		if (status >= b->retry_on[i].from && status <= b->retry_on[i].to)
 			return x->assigned.retries < b->retries && x->proxy->replayable &&
+			       http_hop_may_resend(x, x->deliveries + 1u, b->retries) &&
 			       x->proxy->interim_bytes == 0 &&
 			       http_method_is_idempotent(x->request.method) &&
 			       !loop_snapshot(x->conn->loop)
@@ -278,6 +280,10 @@ static bool take_signals(struct http_exchange *x)
 		}
 		http_buffer_take(http_relay_pool(x), &u->in, 1);
 		http_relay_note_progress(x);
+		if (signal == HOP_DELIVERED) {
+			x->deliveries++;
+			continue;
+		}
 		x->proxy->holds_body = false;
 		if (signal != HOP_SEND_BODY) {
 			x->proxy->signal = signal;

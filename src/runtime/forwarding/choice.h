@@ -19,17 +19,28 @@ struct forwarding_request {
 	void *arg;
 };
 
+static inline bool forwarding_has_tried(const struct forwarding_request *r, uint64_t node)
+{
+	for (size_t i = 0; i < r->n_excluded; i++)
+		if (r->excluded[i] == node)
+			return true;
+	return false;
+}
+
 struct forwarding_choice {
 	const struct forwarding_listener *to; /* NULL: none */
-	bool is_usable;	 /* the member announces a usable server; this can be outdated */
-	bool is_sticky;	 /* a cookie names it */
-	bool is_foreign; /* the request belongs to a route that only other nodes have */
+	int32_t rank;	     /* the member must not serve the request by a route of a lower rank */
+	bool is_usable;	     /* the member announces a usable server; this can be outdated */
+	bool is_sticky;	     /* a cookie names it */
+	bool has_no_retries; /* its backend has retries = 0 */
+	bool is_foreign;     /* the request belongs to a route that only other nodes have */
+	bool is_forbidden; /* it is foreign, and guards or `forward` rule out all of those nodes */
 	unsigned n_candidates;
 };
 
-/* Considers the listeners with the most specific route, if that is at least as specific as this
- * node's. Prefers the node of a sticky cookie, then those with a usable server. A client keeps its
- * node while the candidates stay the same. */
+/* Chooses among the listeners that have the request's route (owner.h) and may serve it. Prefers the node
+ * of a sticky cookie, then those with a usable server. A client keeps its node while the candidates stay
+ * the same. */
 struct forwarding_choice forwarding_choose(
 	const struct forwarding *f, const struct forwarding_request *r);
 

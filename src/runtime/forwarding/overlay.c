@@ -1,6 +1,7 @@
 /* Finds the routes and hosts that other nodes add to one of this node's listeners. */
 #include "config/protection/table.h"
 #include "runtime/forwarding/internal.h"
+#include "runtime/forwarding/rank.h"
 #include "runtime/forwarding/reach.h"
 #include "runtime/route.h"
 
@@ -13,36 +14,25 @@ struct comparison {
 	size_t room; /* in result.foreign */
 };
 
-/* Tests whether the table has a route without a condition for the same host pattern and path. */
+/* Tests whether the table has the same route, for at least the same paths. */
 static bool has_route(const struct route_table *t, const struct announced_route *r)
 {
-	struct route_query query = {.host = span_str(r->pattern + (r->pattern[0] == '*')),
-		.path = span_str(r->path[0] ? r->path : "/")};
-	struct route_candidates found = {.n = 0};
+	const struct announced_route *same = route_table_same(t, r);
 
-	if (t)
-		route_table_find(t, &query, &found);
-	for (size_t i = 0; i < found.n; i++)
-		if (!found.all[i]->condition && text_eq(found.all[i]->pattern, r->pattern) &&
-			text_eq(found.all[i]->path, r->path) &&
-			(r->flags & ANNOUNCED_EXACT || !(found.all[i]->flags & ANNOUNCED_EXACT)))
-			return true;
-	return false;
+	return same && !(r->flags & ~same->flags & ANNOUNCED_ALL_ENDINGS);
 }
 
 static void mark_outranked(
 	const struct config_listener *l, const struct announced_route *by, bool *ret)
 {
 	struct span host = span_str(by->pattern + (by->pattern[0] == '*'));
-	int32_t rank = forwarding_rank(by->pattern, by->path, by->flags & ANNOUNCED_EXACT);
 
 	for (int at = hostmatch_find(l->match, host); at != HOSTMATCH_NONE; at = l->hosts[at].next)
 		for (size_t i = 0; i < l->hosts[at].n_routes; i++) {
 			uint16_t route = l->hosts[at].routes[i];
 
-			ret[route] = ret[route] ||
-				     (forwarding_may_yield(&l->routes[route]) &&
-					     forwarding_own_rank(&l->routes[route], host) < rank);
+			ret[route] =
+				ret[route] || forwarding_yields(l, &l->routes[route], host, by);
 		}
 }
 
@@ -75,9 +65,9 @@ static void compare(struct comparison *c, const struct forwarding_listener *l, b
 			is_down == (l->node->is_live && r->flags & ANNOUNCED_USABLE) ||
 			has_route(c->own->routes, r))
 			continue;
-		if (!r->condition)
-			mark_outranked(c->conf, r, c->result.is_contested);
-		if (l->has_tls && host.n > 0 && forwarding_may_reach(c->table, c->own, l, host))
+		mark_outranked(c->conf, r, c->result.is_contested);
+		if (l->has_tls && host.n > 0 && !(r->flags & ANNOUNCED_NO_FORWARD) &&
+			forwarding_may_reach(c->table, c->own, l, host))
 			add_foreign(c, r->pattern, is_down && !route_names_host(c->conf, host));
 	}
 }

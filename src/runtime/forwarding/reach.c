@@ -55,14 +55,16 @@ static const struct forwarding_front_route *route_for(
 }
 
 /* The balancer has checked the client against the route of its SNI name, but against no other. */
-static bool front_leads_to(const struct forwarding_front *front, struct span sni,
+static enum forwarding_reach reach_through(const struct forwarding_front *front, struct span sni,
 	const struct forwarding_listener *to, struct span host)
 {
 	const struct forwarding_front_route *r = route_for(front, to->has_tls, host);
 	const struct forwarding_server *server = server_in(r->pool, to);
 
-	return !front->is_opaque && server && server->is_ready &&
-	       (!r->is_restricted || r->id == route_for(front, to->has_tls, sni)->id);
+	if (front->is_opaque || !server ||
+		(r->is_restricted && r->id != route_for(front, to->has_tls, sni)->id))
+		return FORWARDING_UNREACHABLE;
+	return server->is_ready ? FORWARDING_REACHABLE : FORWARDING_DRAINED;
 }
 
 bool forwarding_is_behind_balancer(const struct forwarding *f, const struct forwarding_arrival *a)
@@ -75,53 +77,81 @@ bool forwarding_is_behind_balancer(const struct forwarding *f, const struct forw
 
 /* --- after a failover --- */
 
-/* Tests whether a failover would move this address and port from one listener to the other. */
-static bool fails_over(const struct forwarding_listener *from, const struct forwarding_listener *to,
-	const struct addr *a)
+/* Finds out whether a failover would move this address and port from one listener to the other. */
+static enum forwarding_reach reach_by_failover(const struct forwarding_listener *from,
+	const struct forwarding_listener *to, const struct addr *a)
 {
-	return addr_ip_among(a, from->node->vips.all, from->node->vips.n) &&
-	       addr_ip_among(a, to->node->vips.all, to->node->vips.n) &&
-	       forwarding_binds_cover(from->binds, a) && forwarding_binds_cover(to->binds, a);
+	if (!addr_ip_among(a, from->node->vips.all, from->node->vips.n) ||
+		!addr_ip_among(a, to->node->vips.all, to->node->vips.n) ||
+		!forwarding_binds_cover(from->binds, a) || !forwarding_binds_cover(to->binds, a))
+		return FORWARDING_UNREACHABLE;
+	return addr_ip_among(a, to->node->barred.all, to->node->barred.n) ? FORWARDING_BARRED
+									  : FORWARDING_REACHABLE;
 }
 
-static bool shares_vip(
+static enum forwarding_reach reach_by_any_vip(
 	const struct forwarding_listener *from, const struct forwarding_listener *to, uint16_t port)
 {
+	enum forwarding_reach best = FORWARDING_UNREACHABLE, reach;
+
 	for (size_t i = 0; i < from->node->vips.n; i++) {
 		struct addr vip = from->node->vips.all[i];
 
 		vip.port = port;
-		if (fails_over(from, to, &vip))
-			return true;
+		reach = reach_by_failover(from, to, &vip);
+		best = reach > best ? reach : best;
 	}
-	return false;
+	return best;
 }
 
 static bool shares_any_vip(const struct forwarding_listener *a, const struct forwarding_listener *b)
 {
 	for (size_t i = 0; i < a->binds.n; i++)
-		if (shares_vip(a, b, a->binds.all[i].port))
+		if (reach_by_any_vip(a, b, a->binds.all[i].port) != FORWARDING_UNREACHABLE)
 			return true;
 	return false;
 }
 
 /* If it is unknown which of a balancer's listeners the client used, each must lead there. */
-bool forwarding_reaches(const struct forwarding *f, const struct forwarding_arrival *a,
-	const struct forwarding_listener *to, struct span host, bool is_own_route)
+enum forwarding_reach forwarding_reach(const struct forwarding *f,
+	const struct forwarding_arrival *a, const struct forwarding_listener *to, struct span host,
+	bool is_own_route)
 {
+	enum forwarding_reach worst = FORWARDING_REACHABLE, reach;
 	bool has_front = false;
 
 	if (to->has_tls != a->listener->has_tls)
-		return false;
+		return FORWARDING_UNREACHABLE;
 	for (const struct forwarding_front *front = f->fronts; front; front = front->next) {
 		if (!may_have_passed(front, a))
 			continue;
-		if (!front_leads_to(front, a->sni, to, host))
-			return false;
+		reach = reach_through(front, a->sni, to, host);
+		worst = reach < worst ? reach : worst;
 		has_front = true;
 	}
-	return has_front || fails_over(a->listener, to, &a->local) ||
-	       (is_own_route && shares_vip(a->listener, to, a->local.port));
+	if (has_front)
+		return worst;
+	reach = reach_by_failover(a->listener, to, &a->local);
+	return reach == FORWARDING_UNREACHABLE && is_own_route
+		       ? reach_by_any_vip(a->listener, to, a->local.port)
+		       : reach;
+}
+
+bool forwarding_is_barred(
+	const struct forwarding *f, const char *listener, const struct addr *local)
+{
+	const struct forwarding_node *self = forwarding_node(f, f->self);
+	const struct forwarding_listener *own;
+
+	if (!self || !addr_ip_among(local, self->barred.all, self->barred.n))
+		return false;
+	/* A balancer on the VIP sends its clients to this listener whichever node holds the VIP. */
+	own = forwarding_own_listener(f, listener);
+	for (const struct forwarding_front *front = f->fronts; front; front = front->next)
+		for (size_t i = 0; i < front->n_pools; i++)
+			if (server_in(&front->pools[i], own))
+				return false;
+	return true;
 }
 
 bool forwarding_may_reach(const struct forwarding *f, const struct forwarding_listener *from,

@@ -21,12 +21,26 @@ const struct forwarding_listener *forwarding_own_listener(
 /* Tests whether the connection came through a balancer of the cluster. */
 bool forwarding_is_behind_balancer(const struct forwarding *f, const struct forwarding_arrival *a);
 
-/* Tests whether the client could reach a normalized host on another node's listener. With
- * `is_own_route`, the client's listener has the request's route too. */
-bool forwarding_reaches(const struct forwarding *f, const struct forwarding_arrival *a,
-	const struct forwarding_listener *to, struct span host, bool is_own_route);
+/* In rising order. A node that is only out of use still owns its routes. */
+enum forwarding_reach {
+	FORWARDING_UNREACHABLE,
+	FORWARDING_DRAINED, /* the balancer sends it no new clients */
+	FORWARDING_BARRED,  /* it may not take over the client's address */
+	FORWARDING_REACHABLE,
+};
 
-/* Tests whether forwarding_reaches() holds for any client of the listener `from`. */
+/* Finds out whether the client could reach a normalized host on another node's listener. With
+ * `is_own_route`, the client's listener has the request's route too. */
+enum forwarding_reach forwarding_reach(const struct forwarding *f,
+	const struct forwarding_arrival *a, const struct forwarding_listener *to, struct span host,
+	bool is_own_route);
+
+/* Tests whether one of this node's listeners must decline a request that a client sent to `local`. The
+ * sender's announcements may be outdated, and a sender of 0.3.0 does not check. */
+bool forwarding_is_barred(
+	const struct forwarding *f, const char *listener, const struct addr *local);
+
+/* Tests whether forwarding_reach() finds the listener `to` for any client of `from`. */
 bool forwarding_may_reach(const struct forwarding *f, const struct forwarding_listener *from,
 	const struct forwarding_listener *to, struct span host);
 

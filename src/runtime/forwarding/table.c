@@ -1,7 +1,8 @@
 #include "runtime/forwarding/table.h"
 
+#include "config/protection/prepare.h"
 #include "config/protection/table.h"
-#include "config/reader/index.h"
+#include "config/routing/condition_wire.h"
 #include "runtime/forwarding/internal.h"
 
 enum { IP_BYTES = 16, KEY_ID_BYTES = 8, SERVER_BYTES = ANNOUNCED_BIND_BYTES + 1, ROUTE_BYTES = 6 };
@@ -9,7 +10,8 @@ enum { IP_BYTES = 16, KEY_ID_BYTES = 8, SERVER_BYTES = ANNOUNCED_BIND_BYTES + 1,
 struct builder {
 	struct arena *arena;
 	struct forwarding *table;
-	struct config_index routes; /* encoded routes -> the first listener that has them */
+	struct config_index routes;	   /* encoded routes -> the first listener that has them */
+	const struct config_listener *own; /* any of this node's listeners; may be NULL */
 };
 
 const struct forwarding_node *forwarding_node(const struct forwarding *f, uint64_t id)
@@ -38,20 +40,19 @@ bool forwarding_binds_cover(struct forwarding_addrs binds, const struct addr *a)
 	return false;
 }
 
-int32_t forwarding_own_rank(const struct config_route *r, struct span host)
+const struct config_condition *forwarding_condition(const struct forwarding *f,
+	const struct config_listener *own, const struct announced_route *route)
 {
-	int32_t best = r->n_names == 0 ? forwarding_rank("", r->path, r->exact) : -1;
+	const struct config_route *equal;
+	size_t found;
 
-	for (size_t i = 0; i < r->n_names; i++) {
-		struct span name = span_str(r->names[i] + (r->names[i][0] == '*'));
-		size_t skip = r->names[i][0] == '*' && host.n > name.n ? host.n - name.n : 0;
-		int32_t rank = span_eq(span_of(host.p + skip, host.n - skip), name)
-				       ? forwarding_rank(r->names[i], r->path, r->exact)
-				       : -1;
-
-		best = rank > best ? rank : best;
-	}
-	return best;
+	if (route->flags & ANNOUNCED_PRIVATE_CONDITION)
+		return NULL;
+	equal = own ? config_route_with_condition(own, route) : NULL;
+	if (equal)
+		return equal->match;
+	found = config_index_find(&f->conditions, (size_t)route->condition, span_str(""));
+	return found == CONFIG_INDEX_NONE ? NULL : (const struct config_condition *)found;
 }
 
 /* --- nodes and their listeners --- */
@@ -98,6 +99,19 @@ static const struct route_table *read_route_table(struct builder *b, struct span
 				      : route_table_new(b->arena, encoded);
 }
 
+/* Decodes only new conditions, so nodes with equal files compile no regular expression here. */
+static void add_conditions(struct builder *b, struct span part)
+{
+	for (struct wire_reader r = wire_read(part); wire_left(&r) > 0 && !r.failed;) {
+		struct announced_route with = {.condition = wire_u64(&r), .path = ""};
+		struct span encoded = wire_bytes(&r, wire_u16(&r));
+
+		if (!r.failed && !forwarding_condition(b->table, b->own, &with))
+			config_index_add(&b->table->conditions, (size_t)with.condition,
+				span_str(""), (uintptr_t)condition_decode(b->arena, encoded));
+	}
+}
+
 static void add_listener(
 	struct builder *b, struct forwarding_node *node, const struct announced_listener *l)
 {
@@ -113,6 +127,11 @@ static void add_listener(
 	node->forwards = true;
 	node->key = common_key(&f->keys, ids);
 	node->vips = vips;
+	if (wire_left(&r) > 0) { /* the part of 0.3.0 ends here */
+		node->reads_terms = wire_u8(&r) & FORWARDING_READS_TERMS;
+		node->barred = read_vips(b->arena, &r);
+	}
+	add_conditions(b, announcement_part(l, ANNOUNCED_PART_CONDITIONS));
 	f->has_peers |= !node->is_self;
 	f->listeners[f->n_listeners] = (struct forwarding_listener){.node = node,
 		.name = arena_strdup(b->arena, l->name),
@@ -273,11 +292,13 @@ const struct forwarding *forwarding_new(struct arena *a, const struct forwarding
 	size_t n, const struct forwarding_keys *keys, const struct generation *g)
 {
 	struct forwarding *f = arena_alloc(a, sizeof(*f));
-	struct builder b = {a, f, {.arena = a}};
+	struct builder b = {
+		a, f, {.arena = a}, g->config->n_listeners > 0 ? g->config->listeners : NULL};
 	struct announced_listener l;
 
 	n = n < FORWARDING_NODES_MAX ? n : FORWARDING_NODES_MAX;
 	f->keys = *keys;
+	f->conditions.arena = a;
 	f->source = g->config->cluster.bind;
 	f->source.port = 0;
 	f->nodes = arena_array(a, n, sizeof(*f->nodes));

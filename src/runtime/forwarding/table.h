@@ -4,8 +4,10 @@
 #ifndef RUNTIME_FORWARDING_TABLE_H
 #define RUNTIME_FORWARDING_TABLE_H
 
+#include "config/reader/index.h"
 #include "runtime/snapshot.h"
 
+struct announced_route;
 struct route_table;
 
 enum {
@@ -14,6 +16,9 @@ enum {
 	FORWARDING_NODES_MAX = 256,
 	FORWARDING_NO_POOL = UINT16_MAX,
 };
+
+/* The flags in ANNOUNCED_PART_FORWARDING. */
+enum { FORWARDING_READS_TERMS = 1 };
 
 /* The flags in ANNOUNCED_PART_PASSTHROUGH: of the listener, a backend, a server and a route. */
 enum { PASSTHROUGH_OPAQUE = 1 }; /* the SNI name alone does not decide where a client goes */
@@ -44,7 +49,9 @@ struct forwarding_node {
 	bool is_dead;			  /* a node that has left may still finish its requests */
 	bool forwards;			  /* the member sends and accepts forwarded requests */
 	const struct forwarding_key *key; /* a key that both nodes have; NULL: none */
+	bool reads_terms;		  /* it understands HOP_HAS_TERMS */
 	struct forwarding_addrs addresses, vips;
+	struct forwarding_addrs barred; /* those of `vips` that it may not take over now */
 };
 
 struct forwarding_listener {
@@ -101,7 +108,9 @@ struct forwarding {
 	struct forwarding_listener *listeners; /* this node's too */
 	size_t n_listeners;
 	const struct forwarding_front *fronts;
-	bool has_peers; /* another node that forwards has an HTTP listener */
+	struct config_index
+		conditions; /* those that only other nodes have; the digest is the scope */
+	bool has_peers;	    /* another node that forwards has an HTTP listener */
 	uint32_t generation;
 	struct forwarding_overlay *overlays; /* by listener slot of that generation */
 	size_t n_overlays;
@@ -144,28 +153,9 @@ const struct forwarding_key *forwarding_key(const struct forwarding *f, uint64_t
 /* Tests whether one of the bind addresses accepts connections to this address and port. */
 bool forwarding_binds_cover(struct forwarding_addrs binds, const struct addr *a);
 
-/* Orders routes as route_find() does without priorities: by host pattern, and then by path. */
-static inline int32_t forwarding_rank(const char *pattern, const char *path, bool is_exact)
-{
-	size_t host = pattern[0] == '*' || !pattern[0] ? strlen(pattern) : HOSTNAME_SIZE;
-
-	return (int32_t)(host << 16 | strnlen(path, INT16_MAX) << 1 | is_exact);
-}
-
-static inline int32_t forwarding_host_rank(int32_t rank)
-{
-	return rank >> 16;
-}
-
-/* Returns the rank of one of this node's routes for a normalized host, or -1 if it is for others. */
-int32_t forwarding_own_rank(const struct config_route *r, struct span host);
-
-/* Tests whether a more specific route on another node takes precedence over this one. A local
- * response for one path, such as /health, always belongs to this node. */
-static inline bool forwarding_may_yield(const struct config_route *r)
-{
-	return !r->match && r->priority <= 0 && !r->closed &&
-	       (r->action == ACTION_BACKEND || (!r->path[0] && !r->exact));
-}
+/* Returns the condition of another node's route, or NULL if it is unknown. `own` is any of this node's
+ * listeners. */
+const struct config_condition *forwarding_condition(const struct forwarding *f,
+	const struct config_listener *own, const struct announced_route *route);
 
 #endif

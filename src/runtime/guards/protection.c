@@ -2,7 +2,6 @@
 
 #include "config/protection/listing.h"
 #include "config/protection/prepare.h"
-#include "http/path.h"
 #include "runtime/route.h"
 #include "runtime/snapshot.h"
 
@@ -18,24 +17,31 @@ struct guards_users protection_users(const struct snapshot *v)
 	return (struct guards_users){find_users, v};
 }
 
+enum route_test protection_evaluate(
+	const struct protection_probe *p, const struct config_condition *condition)
+{
+	struct match_input in = *p->in;
+	enum match_result result;
+
+	in.is_ambiguous = false;
+	in.listener = p->listener;
+	result = match_condition(condition, &in, p->path);
+	p->in->regex_spent = in.regex_spent;
+	if (in.is_ambiguous || result == MATCH_LIMIT || result == MATCH_MAYBE)
+		return ROUTE_TEST_UNKNOWN;
+	return result == MATCH_YES ? ROUTE_TEST_HOLDS : ROUTE_TEST_FAILS;
+}
+
 enum route_test protection_test(void *probe, const struct announced_route *entry)
 {
 	const struct protection_probe *p = probe;
 	const struct config_route *own = config_route_with_condition(p->listener, entry);
-	struct match_input in = *p->in;
-	enum match_result result;
 
 	if (!own || (entry->flags & ANNOUNCED_PRIVATE_CONDITION && !p->trusts_private))
 		return ROUTE_TEST_UNKNOWN;
 	if (entry->flags & ANNOUNCED_PRIVATE_PATH && !route_has_path(own, p->path))
 		return ROUTE_TEST_FAILS;
-	in.is_ambiguous = false;
-	in.listener = p->listener;
-	result = own->match ? match_condition(own->match, &in, p->path) : MATCH_YES;
-	p->in->regex_spent = in.regex_spent;
-	if (in.is_ambiguous || result == MATCH_LIMIT || result == MATCH_MAYBE)
-		return ROUTE_TEST_UNKNOWN;
-	return result == MATCH_YES ? ROUTE_TEST_HOLDS : ROUTE_TEST_FAILS;
+	return own->match ? protection_evaluate(p, own->match) : ROUTE_TEST_HOLDS;
 }
 
 /* Uses the policy as configured. Its mode cannot change with the files. */
@@ -55,64 +61,20 @@ struct span protection_of(const struct own_request *own, uint8_t buf[PROTECTION_
 	return span_of(buf, n + (own->route ? guards_of_route(own->route, &users, buf + n).n : 0));
 }
 
-static enum member_verdict judge_candidates(
-	const struct route_candidates *found, const struct own_request *own)
+bool protection_is_kept(const struct route_candidates *theirs, const struct own_request *own)
 {
 	uint8_t buf[PROTECTION_BYTES_MAX];
 	struct protection want = {.of_route = protection_of(own, buf)};
-	bool is_usable = false;
 
-	for (size_t i = 0; i < found->n; i++) {
-		struct protection have = route_protection(found, i);
+	for (size_t i = 0; i < theirs->n; i++) {
+		struct protection have = route_protection(theirs, i);
 
 		if (protection_lacks(have, want, GUARDS_ALL) != GUARDS_NONE ||
 			protection_has(have, ANNOUNCED_GUARD_CLIENT_CERT) ||
 			protection_has(want, ANNOUNCED_GUARD_CLIENT_CERT))
-			return MEMBER_WEAKER;
-		is_usable |= found->all[i]->flags & ANNOUNCED_USABLE;
-	}
-	return is_usable ? MEMBER_SERVES : MEMBER_UNUSABLE;
-}
-
-/* Returns false if the member's routes for the request are unknown. */
-static bool find_candidates(const struct route_table *theirs, const struct own_request *own,
-	struct route_candidates *ret)
-{
-	struct protection_probe p = {own->listener, own->in, own->in->request->path, false};
-	uint8_t normal[HTTP_HEAD_MAX];
-
-	if (!theirs)
-		return false;
-	if (p.path.n == 0 || p.path.p[0] != '/') /* OPTIONS * */
-		p.path = span_str("/");
-	if (!http_path_is_plain(p.path)) {
-		int n = p.path.n <= sizeof(normal) ? http_path_normalize(p.path, normal)
-						   : HTTP_PATH_BAD;
-
-		if (n < 0)
 			return false;
-		p.path = span_of(normal, (size_t)n);
 	}
-	route_table_find(theirs,
-		&(struct route_query){own->in->host, p.path, protection_test, &p, false}, ret);
-	return ret->is_complete;
-}
-
-enum member_verdict protection_judge(const struct route_table *theirs,
-	const struct own_request *own, const struct announced_route **ret, bool *ret_rewrites)
-{
-	struct route_candidates found;
-
-	*ret = NULL;
-	*ret_rewrites = false;
-	if (!find_candidates(theirs, own, &found))
-		return MEMBER_UNKNOWN;
-	if (found.n == 0)
-		return MEMBER_NO_ROUTE;
-	*ret = found.all[0];
-	for (size_t i = 0; i < found.n; i++)
-		*ret_rewrites |= found.all[i]->flags & ANNOUNCED_REWRITES;
-	return judge_candidates(&found, own);
+	return theirs->is_complete;
 }
 
 /* --- rewrites on the member --- */
@@ -173,15 +135,11 @@ static bool lacks_guards_of_host(const struct own_request *own, const struct rou
 }
 
 bool protection_rewrite_may_evade(const struct route_table *ours, const struct route_table *theirs,
-	const struct own_request *own)
+	const struct route_candidates *found, const struct own_request *own)
 {
-	struct route_candidates found;
-
-	if (!find_candidates(theirs, own, &found))
-		return true;
-	for (size_t i = 0; i < found.n; i++)
-		if (found.all[i]->flags & ANNOUNCED_REWRITES &&
-			lacks_guards_of_host(own, ours, theirs, route_protection(&found, i)))
+	for (size_t i = 0; i < found->n; i++)
+		if (found->all[i]->flags & ANNOUNCED_REWRITES &&
+			lacks_guards_of_host(own, ours, theirs, route_protection(found, i)))
 			return true;
 	return false;
 }

@@ -19,27 +19,16 @@ struct own_request {
 enum { PROTECTION_BYTES_MAX = 2 * GUARDS_BYTES_MAX };
 struct span protection_of(const struct own_request *own, uint8_t buf[PROTECTION_BYTES_MAX]);
 
-enum member_verdict {
-	MEMBER_SERVES,
-	MEMBER_UNUSABLE, /* its route has no usable server */
-	MEMBER_NO_ROUTE,
-	/* The member lacks a guard of this node or has other settings for it, or one of the two nodes requires
-	 * a client certificate. */
-	MEMBER_WEAKER,
-	MEMBER_UNKNOWN, /* the member announces no routes, or the path is ambiguous */
-};
-
-/* Tests whether a member's listener can serve the request under all guards that this node has for
- * it. If conditions leave several routes possible, each must have those guards. `theirs` may be
- * NULL. Sets *ret to the most likely route there, or to NULL. Sets *ret_rewrites if any of the
- * possible routes rewrites the path. */
-enum member_verdict protection_judge(const struct route_table *theirs,
-	const struct own_request *own, const struct announced_route **ret, bool *ret_rewrites);
+/* Tests whether a member's listener has all guards that this node has for the request, with equal
+ * settings. If conditions leave several routes possible, each must have those guards. Fails if one of
+ * the two nodes requires a client certificate. */
+bool protection_is_kept(const struct route_candidates *theirs, const struct own_request *own);
 
 /* Tests whether the member may rewrite the request's path, and lacks a guard that this node has on
- * another path of the host. `ours` is the announced table of own->listener. */
+ * another path of the host. `ours` is the announced table of own->listener, and `found` has the request's
+ * routes in `theirs`. */
 bool protection_rewrite_may_evade(const struct route_table *ours, const struct route_table *theirs,
-	const struct own_request *own);
+	const struct route_candidates *found, const struct own_request *own);
 
 /* The argument of protection_test(). */
 struct protection_probe {
@@ -48,6 +37,10 @@ struct protection_probe {
 	struct span path;    /* normalized */
 	bool trusts_private; /* assume that a private condition equals this node's own */
 };
+
+/* Evaluates a condition. An ambiguous request has an unknown result. */
+enum route_test protection_evaluate(
+	const struct protection_probe *p, const struct config_condition *condition);
 
 /* A route_query.test that evaluates a condition if this configuration has an equal one. */
 enum route_test protection_test(void *probe, const struct announced_route *entry);

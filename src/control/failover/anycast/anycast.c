@@ -10,6 +10,7 @@
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "control/failover/anycast/device.h"
+#include "control/routing/announcements/announcements.h"
 #include "log/log.h"
 
 #include <errno.h>
@@ -170,6 +171,7 @@ static void set_state(struct anycast *a, enum anycast_state state)
 	if (a->state == ANYCAST_ANNOUNCED || a->state == ANYCAST_FAILED)
 		a->converged_at = mono_add_ms(mono_now(), conf_of(a)->stop_delay_ms);
 	a->state = state;
+	announcements_refresh(a->deps->announcements);
 	if (state == ANYCAST_FAILED)
 		snprintf(text, sizeof(text), "%s", a->failure);
 	else if (state != ANYCAST_ANNOUNCED)

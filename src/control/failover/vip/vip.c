@@ -7,6 +7,7 @@
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "control/failover/vip/internal.h"
+#include "control/routing/announcements/announcements.h"
 #include "gossip/gossip.h"
 #include "log/log.h"
 
@@ -146,12 +147,24 @@ static void on_kernel_event(evutil_socket_t fd, short what, void *arg)
 	vip_done(v, now);
 }
 
+bool vip_is_barred(const struct vip *v)
+{
+	return v->is_barred;
+}
+
+static void apply_tracks(struct vip *v, struct mono now)
+{
+	v->is_barred = tracks_failure(&v->tracks) != NULL;
+	announcements_refresh(v->deps->announcements);
+	vip_monitor_health(v, now);
+}
+
 static void on_track_changed(void *arg)
 {
 	struct vip *v = arg;
 	struct mono now = vip_enter(v);
 
-	vip_monitor_health(v, now);
+	apply_tracks(v, now);
 	vip_done(v, now);
 }
 
@@ -162,7 +175,7 @@ static void configure_tracks(struct vip *v, struct mono now)
 	const struct config_cluster *conf = &v->deps->process->config->cluster;
 
 	tracks_configure(&v->tracks, conf->tracks, conf->n_tracks, vip_holds_any(v));
-	vip_monitor_health(v, now);
+	apply_tracks(v, now);
 }
 
 /* --- life --- */
@@ -252,6 +265,8 @@ struct vip *vip_new_passive(const struct subsystems *deps, const struct config_c
 		.changed = on_track_changed,
 		.arg = v};
 	tracks_init(&v->tracks);
+	for (size_t i = 0; i < resolved->n_tracks; i++)
+		v->is_barred |= resolved->tracks[i].required;
 	v->armed = MONO_NEVER;
 	v->renew_at = v->poll_at = now;
 	v->pause_us = pause_limit_us(deps->process->config);

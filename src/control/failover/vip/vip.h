@@ -103,6 +103,9 @@ bool vip_lacks_gateway(const struct vip *v);
 /* Describes the tracked command that keeps this node from holding VIPs, or returns NULL. */
 const char *vip_track_failure(const struct vip *v);
 
+/* Returns whether a required tracked command fails, or has not passed yet. */
+bool vip_is_barred(const struct vip *v);
+
 /* Adds the current faults to `list`. Accepts NULL for `v`. */
 struct problems;
 void vip_report_problems(const struct vip *v, struct problems *list);

@@ -29,6 +29,10 @@ struct announcements_deps {
 	struct store *store;
 	/* Returns the certificates of the listener at this index, or NULL without TLS. */
 	const struct certs *(*certs_of)(void *arg, size_t listener);
+	/* Test whether this node may not take over its VIPs, and its anycast addresses. Call
+	 * announcements_refresh() when a result changes. */
+	bool (*are_vips_barred)(void *arg);
+	bool (*is_anycast_barred)(void *arg);
 	/* Optional. An announcement, which may be this node's, arrived, changed or was withdrawn. */
 	void (*changed)(void *arg);
 	void *arg;

@@ -197,6 +197,15 @@ static bool rewrites_path(const struct config_listener *l, const struct config_r
 	return false;
 }
 
+static bool has_no_retries(const struct servers *servers, const struct config_route *r)
+{
+	for (size_t i = 0; i < config_route_n_backends(r); i++)
+		if (servers_backend(servers, (size_t)config_route_backend(r, i))->conf->retries ==
+			0)
+			return true;
+	return false;
+}
+
 /* A route that yields to a member stays listed. Otherwise two nodes that add the same public path to
  * a protected container would keep yielding to each other. */
 static void put_route(void *arg, struct announced_route *entry, const struct config_route *from)
@@ -207,6 +216,8 @@ static void put_route(void *arg, struct announced_route *entry, const struct con
 
 	entry->flags |= from && !yields && is_usable(d->servers, from) ? ANNOUNCED_USABLE : 0;
 	entry->flags |= from && rewrites_path(d->listener, from) ? ANNOUNCED_REWRITES : 0;
+	entry->flags |= from && has_no_retries(d->servers, from) ? ANNOUNCED_NO_RETRIES : 0;
+	entry->flags |= yields ? ANNOUNCED_YIELDS : 0;
 	if (!yields || claim.source->node)
 		announcement_put_route(&d->routes, entry);
 }

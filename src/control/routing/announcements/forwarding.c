@@ -1,6 +1,7 @@
 /* Announces what other members need in order to forward requests, and builds the workers' table from
  * their announcements (doc/internals/protocol.md#forwarded-requests). */
 #include "config/discovery.h"
+#include "config/routing/condition_wire.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/problems/problems.h"
 #include "control/core/process.h"
@@ -9,6 +10,8 @@
 
 #include <sodium.h>
 #include <stdlib.h>
+
+enum { CONDITIONS_BYTES_MAX = 65536 }; /* per listener */
 
 _Static_assert((int)FORWARDING_KEY_BYTES == (int)CLUSTER_SECRET_BYTES &&
 		       (int)FORWARDING_KEY_BYTES == (int)CONFIG_TLS_KEY_BYTES,
@@ -57,13 +60,42 @@ static void put_ip(struct wire_writer *w, const struct addr *a)
 	wire_put_bytes(w, span_of(ip, sizeof(ip)));
 }
 
-static void put_vips(struct wire_writer *w, const struct config *c)
+static void put_vips(
+	struct wire_writer *w, const struct config *c, bool with_vips, bool with_anycast)
 {
-	wire_put_u8(w, (uint8_t)(c->cluster.n_vips + c->anycast.n_addresses));
-	for (size_t i = 0; i < c->cluster.n_vips; i++)
+	size_t n_vips = with_vips ? c->cluster.n_vips : 0;
+	size_t n_anycast = with_anycast ? c->anycast.n_addresses : 0;
+
+	wire_put_u8(w, (uint8_t)(n_vips + n_anycast));
+	for (size_t i = 0; i < n_vips; i++)
 		put_ip(w, &c->cluster.vips[i].addr);
-	for (size_t i = 0; i < c->anycast.n_addresses; i++)
+	for (size_t i = 0; i < n_anycast; i++)
 		put_ip(w, &c->anycast.addresses[i]);
+}
+
+/* Writes the conditions that other nodes can evaluate, as many as fit. */
+static void put_conditions(
+	const struct config_listener *l, struct wire_writer scratch, struct wire_writer *parts)
+{
+	enum { HEAD_BYTES = 10 };
+	uint8_t *start = scratch.start;
+	size_t n = 0;
+
+	for (size_t i = 0; i < l->n_routes && n + HEAD_BYTES < CONDITIONS_BYTES_MAX; i++) {
+		const struct config_route *r = &l->routes[i];
+		struct wire_writer head = wire_write(start + n, HEAD_BYTES);
+		struct wire_writer tree =
+			wire_write(start + n + HEAD_BYTES, CONDITIONS_BYTES_MAX - n - HEAD_BYTES);
+
+		if (!r->match || r->has_private_match || r->private_path)
+			continue;
+		condition_encode(&tree, r->match);
+		wire_put_u64(&head, r->match_digest);
+		wire_put_u16(&head, (uint16_t)wire_written(&tree));
+		n += tree.failed ? 0 : HEAD_BYTES + wire_written(&tree);
+	}
+	if (n > 0)
+		announcement_put_part(parts, ANNOUNCED_PART_CONDITIONS, span_of(start, n));
 }
 
 static void put_forwarding(const struct announcements_deps *deps, struct wire_writer *w)
@@ -75,7 +107,10 @@ static void put_forwarding(const struct announcements_deps *deps, struct wire_wr
 	wire_put_u8(w, (uint8_t)keys.n);
 	for (size_t i = 0; i < keys.n; i++)
 		wire_put_u64(w, keys.all[i].id);
-	put_vips(w, deps->process->config);
+	put_vips(w, deps->process->config, true, true);
+	wire_put_u8(w, FORWARDING_READS_TERMS);
+	put_vips(w, deps->process->config, deps->are_vips_barred(deps->arg),
+		deps->is_anycast_barred(deps->arg));
 	sodium_memzero(&keys, sizeof(keys));
 }
 
@@ -130,7 +165,7 @@ static void put_passthrough(const struct announcements_deps *deps, const struct 
 	struct wire_writer *w)
 {
 	wire_put_u8(w, is_opaque(l) ? PASSTHROUGH_OPAQUE : 0);
-	put_vips(w, deps->process->config);
+	put_vips(w, deps->process->config, true, true);
 	wire_put_u16(w, (uint16_t)l->default_backend);
 	wire_put_u16(w, (uint16_t)(l->mode == MODE_TCP ? l->default_backend : l->non_tls_backend));
 	put_pools(deps, l, w);
@@ -162,6 +197,8 @@ void announcements_put_forwarding(const struct announcements_deps *deps,
 	announcement_put_part(parts,
 		is_http ? ANNOUNCED_PART_FORWARDING : ANNOUNCED_PART_PASSTHROUGH,
 		span_of(scratch.start, wire_written(&scratch)));
+	if (is_http)
+		put_conditions(l, scratch, parts);
 }
 
 /* --- the table --- */
@@ -203,6 +240,9 @@ struct forwarding_member announcements_forwarding_member(const struct announceme
 {
 	const struct cluster_member *known = cluster_find(s->deps.cluster, m->id);
 
+	/* A node that has run `leave` does not return, so its routes must not hold any request. */
+	if (known && !known->self && !cluster_is_live(known) && known->flags & CLUSTER_FLAG_REMOVED)
+		announcement = span_str("");
 	return (struct forwarding_member){.id = m->id,
 		.name = known ? known->name : "?",
 		.addr = m->addr,

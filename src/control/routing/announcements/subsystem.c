@@ -1,6 +1,8 @@
 /* Connects the announcements. */
 #include "control/core/subsystem.h"
 #include "control/backends/member_servers/member_servers.h"
+#include "control/failover/anycast/anycast.h"
+#include "control/failover/vip/vip.h"
 #include "control/routing/announcements/announcements.h"
 #include "control/security/certs/certificates.h"
 #include "qsbr/qsbr.h"
@@ -8,6 +10,20 @@
 static const struct certs *certs_of(void *arg, size_t listener)
 {
 	return certificates_of(((struct subsystems *)arg)->certificates, listener);
+}
+
+static bool are_vips_barred(void *arg)
+{
+	const struct subsystems *s = arg;
+
+	return s->vip && vip_is_barred(s->vip);
+}
+
+static bool is_anycast_barred(void *arg)
+{
+	const struct subsystems *s = arg;
+
+	return s->anycast && anycast_status(s->anycast).state == ANYCAST_DRAINED;
 }
 
 static void on_changed(void *arg)
@@ -24,6 +40,8 @@ static bool open_announcements(struct subsystems *s)
 		.snapshots = s->snapshots,
 		.store = s->store,
 		.certs_of = certs_of,
+		.are_vips_barred = are_vips_barred,
+		.is_anycast_barred = is_anycast_barred,
 		.changed = on_changed,
 		.arg = s});
 	return s->announcements != NULL;

@@ -3,6 +3,7 @@
 #include "base/prng.h"
 #include "config/protection/listing.h"
 #include "explain/sample_request.h"
+#include "http/path.h"
 #include "runtime/guards/protection.h"
 #include "runtime/route.h"
 #include "textbuf/textbuf.h"
@@ -16,6 +17,7 @@ TestSuite(protection, .init = case_enter, .fini = case_leave);
 #define SERVERS "servers = [\"10.0.0.1:80\"];"
 
 enum { ROUTES = 8 };
+enum member_verdict { MEMBER_SERVES, MEMBER_NO_ROUTE, MEMBER_WEAKER, MEMBER_VERDICTS };
 
 struct node {
 	struct config *config;
@@ -51,7 +53,10 @@ static int judge(const struct node *own, const struct node *other, const char *r
 	enum member_verdict *ret)
 {
 	const struct config_listener *l = own->config->listeners;
-	const struct announced_route *theirs;
+	struct route_candidates found;
+	struct own_request own_request;
+	struct protection_probe probe;
+	uint8_t normal[64];
 	static struct sample_request sample;
 	struct match_input in;
 	size_t skip;
@@ -60,9 +65,14 @@ static int judge(const struct node *own, const struct node *other, const char *r
 	cr_assert_null(sample_request_parse(request, &sample));
 	in = sample_request_input(&sample, sample.name);
 	route = route_find(l, &in, &skip);
-	*ret = protection_judge(other->table,
-		&(struct own_request){NULL, l, route >= 0 ? &l->routes[route] : NULL, &in}, &theirs,
-		&(bool){false});
+	own_request = (struct own_request){NULL, l, route >= 0 ? &l->routes[route] : NULL, &in};
+	probe = (struct protection_probe){l, &in,
+		span_of(normal, (size_t)http_path_normalize(in.request->path, normal)), false};
+	route_table_find(other->table,
+		&(struct route_query){in.host, probe.path, protection_test, &probe, false}, &found);
+	*ret = protection_is_kept(&found, &own_request) ? MEMBER_SERVES : MEMBER_WEAKER;
+	if (found.n == 0)
+		*ret = MEMBER_NO_ROUTE;
 	return route;
 }
 
@@ -102,7 +112,7 @@ static void generate(struct node *n, struct prng *random)
 }
 
 static void check_request(const struct node *a, const struct node *b, const char *request,
-	unsigned counts[MEMBER_UNKNOWN + 1])
+	unsigned counts[MEMBER_VERDICTS])
 {
 	enum member_verdict verdict, unused;
 	int own = judge(a, b, request, &verdict), theirs = judge(b, a, request, &unused);
@@ -119,7 +129,7 @@ Test(protection, a_member_that_may_serve_a_request_has_all_of_its_guards)
 	static const char *const hosts[] = {"a.x.test", "b.x.test", "x.test", "other"};
 	static const char *const paths[] = {"/", "/a", "/ab", "/a/b/c", "/a;v/b", "/%61/b"};
 	static const char *const rest[] = {"", " method=POST", " header=X-Api-Key:k"};
-	unsigned counts[MEMBER_UNKNOWN + 1] = {0};
+	unsigned counts[MEMBER_VERDICTS] = {0};
 	struct prng random;
 	char request[64];
 

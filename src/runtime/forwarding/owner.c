@@ -1,0 +1,186 @@
+#include "runtime/forwarding/owner.h"
+
+#include "config/routing/condition.h"
+#include "runtime/forwarding/rank.h"
+#include "runtime/route.h"
+
+/* A discovered route without a backend stands for a container that is stopped or has a bad label. */
+static bool is_application(const struct announced_route *r)
+{
+	return r->flags & (ANNOUNCED_BACKEND | ANNOUNCED_DISCOVERED);
+}
+
+int forwarding_compare(const struct announced_route *a, const struct announced_route *b)
+{
+	int order = forwarding_rank(a) - forwarding_rank(b);
+
+	if (order == 0)
+		order = is_application(a) - is_application(b);
+	return order ? order : (a->condition > b->condition) - (a->condition < b->condition);
+}
+
+static enum route_test evaluate(const struct forwarding_search *s, const struct config_condition *c)
+{
+	const struct own_request *own = &s->request->own;
+	struct protection_probe probe = {own->listener, own->in, s->path, false};
+
+	return c ? protection_evaluate(&probe, c) : ROUTE_TEST_UNKNOWN;
+}
+
+static const struct config_condition *condition_of(
+	const struct forwarding_search *s, const struct announced_route *r)
+{
+	return forwarding_condition(s->table, s->request->own.listener, r);
+}
+
+static enum route_test test_route(void *arg, const struct announced_route *r)
+{
+	const struct forwarding_search *const *s = arg;
+
+	return evaluate(*s, condition_of(*s, r));
+}
+
+/* --- this node's conditions --- */
+
+static bool names_host(const struct forwarding_search *s, const struct config_condition *c)
+{
+	for (size_t i = 0; i < c->n_children; i++)
+		if (names_host(s, &c->children[i]))
+			return true;
+	return c->kind == CONDITION_HOST && evaluate(s, c) != ROUTE_TEST_FAILS;
+}
+
+/* Tests whether the condition of this node's route `r` keeps the request from a route of `l`. */
+static bool excludes(const struct forwarding_search *s, const struct config_route *r,
+	const struct forwarding_listener *l, const struct announced_route *theirs)
+{
+	const struct own_request *own = &s->request->own;
+	struct announced_route entry;
+	int32_t rank;
+
+	if (!r->match || r == own->route || !route_has_path(r, s->path) ||
+		(r->action != ACTION_BACKEND && r->action != ACTION_STATUS && !r->closed))
+		return false;
+	entry = forwarding_own_entry(own->listener, r, own->in->host);
+	rank = forwarding_url_rank(forwarding_rank(&entry));
+	/* The condition only chooses between applications, as for a canary. */
+	if (own->route && is_application(&s->own) &&
+		rank <= forwarding_url_rank(forwarding_rank(&s->own)))
+		return false;
+	/* A route for any host says nothing about a host that only the other node knows. */
+	if (!entry.pattern[0] && theirs->pattern[0] && !names_host(s, r->match))
+		return false;
+	/* The other node has the condition too, and makes an exception for a more specific route. */
+	if (forwarding_rank(theirs) > rank && route_table_same(l->routes, &entry))
+		return false;
+	return evaluate(s, r->match) != ROUTE_TEST_HOLDS;
+}
+
+static bool is_excluded(const struct forwarding_search *s, const struct forwarding_listener *to,
+	const struct announced_route *theirs)
+{
+	const struct config_listener *l = s->request->own.listener;
+
+	for (int at = hostmatch_find(l->match, s->request->own.in->host); at != HOSTMATCH_NONE;
+		at = l->hosts[at].next)
+		for (size_t i = 0; i < l->hosts[at].n_routes; i++)
+			if (excludes(s, &l->routes[l->hosts[at].routes[i]], to, theirs))
+				return true;
+	return false;
+}
+
+/* Tests each route that the other node may choose, except those that this node has too. */
+static bool may_admit_excluded(const struct forwarding_search *s,
+	const struct forwarding_listener *l, const struct route_candidates *found)
+{
+	for (size_t i = 0; i < found->n; i++)
+		if ((!s->request->own.route ||
+			    !route_table_same(
+				    s->request->arrival.listener->routes, found->all[i])) &&
+			is_excluded(s, l, found->all[i]))
+			return true;
+	return false;
+}
+
+/* --- the other nodes' routes --- */
+
+/* Finds this node's route among those that another node may choose. If a condition is unknown, that node
+ * could fall back to a less specific route, which only the terms in the hop header prevent. */
+static const struct announced_route *find_own(const struct forwarding_search *s,
+	const struct forwarding_listener *l, const struct route_candidates *found)
+{
+	for (size_t i = 0; s->request->own.route && is_application(&s->own) && i < found->n; i++)
+		if ((i == 0 || l->node->reads_terms) &&
+			forwarding_compare(found->all[i], &s->own) == 0)
+			return found->all[i];
+	return NULL;
+}
+
+/* Tests whether a failed VIP peer has this node's route with a further condition on the client. The new
+ * owner's guards apply after a failover, or the clients that pass that condition would lose the site. */
+static bool has_failed_over(const struct forwarding_search *s, const struct forwarding_listener *l,
+	const struct announced_route *theirs)
+{
+	const struct config_condition *c = l->node->is_live ? NULL : condition_of(s, theirs);
+
+	return c && forwarding_rank(theirs) == forwarding_url_rank(forwarding_rank(&s->own)) &&
+	       !condition_tests_url(c) &&
+	       !forwarding_is_behind_balancer(s->table, &s->request->arrival);
+}
+
+static bool takes_precedence(const struct forwarding_search *s, const struct forwarding_listener *l,
+	const struct route_candidates *found)
+{
+	const struct own_request *own = &s->request->own;
+	const struct announced_route *theirs = found->all[0];
+
+	/* A node's error responses and its responses for any host apply only on that node. */
+	if (!is_application(theirs) && !(theirs->flags & ANNOUNCED_USABLE && theirs->pattern[0]))
+		return false;
+	/* Only that node can evaluate the condition. It is asked once, if this node has no route. */
+	if (!found->is_routed)
+		return !own->route && !forwarding_has_tried(s->request, l->node->id);
+	return !own->route ||
+	       (forwarding_yields(own->listener, own->route, own->in->host, theirs) &&
+		       !has_failed_over(s, l, theirs));
+}
+
+bool forwarding_find_offer(const struct forwarding_search *s, const struct forwarding_listener *l,
+	struct forwarding_offer *ret)
+{
+	const struct forwarding_request *r = s->request;
+	const struct announced_route *same;
+
+	if (l->node->is_self || l->has_tls != r->arrival.listener->has_tls || !l->routes)
+		return false;
+	route_table_find(l->routes,
+		&(struct route_query){r->own.in->host, s->path, test_route, &s, false},
+		&ret->found);
+	same = find_own(s, l, &ret->found);
+	if (!same && (ret->found.n == 0 || !takes_precedence(s, l, &ret->found)))
+		return false;
+	ret->route = same ? same : ret->found.all[0];
+	ret->reach = forwarding_reach(s->table, &r->arrival, l, r->own.in->host, same != NULL);
+	ret->why_void = NULL;
+	if (ret->reach == FORWARDING_UNREACHABLE)
+		ret->why_void = "no common VIP or balancer leads the client there";
+	else if (ret->route->flags & ANNOUNCED_YIELDS)
+		ret->why_void = "its container lacks the guards that another node has for the host";
+	else if (may_admit_excluded(s, l, &ret->found))
+		ret->why_void = "the match condition of a route on this node excludes the request";
+	return true;
+}
+
+void forwarding_find_owner(struct forwarding_search *s)
+{
+	const struct own_request *own = &s->request->own;
+	struct forwarding_offer offer;
+
+	if (own->route)
+		s->own = forwarding_own_entry(own->listener, own->route, own->in->host);
+	s->owner = own->route ? &s->own : NULL;
+	for (size_t i = 0; i < s->table->n_listeners; i++)
+		if (forwarding_find_offer(s, &s->table->listeners[i], &offer) && !offer.why_void &&
+			(!s->owner || forwarding_compare(offer.route, s->owner) > 0))
+			s->owner = offer.route;
+}

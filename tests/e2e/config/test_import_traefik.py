@@ -2,70 +2,25 @@
 
 import contextlib
 import json
-import os
 import re
 import ssl
-import subprocess
 from types import SimpleNamespace
 
 import pytest
 
-from harness.actors import AEGISCTL, AEGISLB
 from harness.cases import traefik_cases
 from harness.cases.traefik_generator import Visit
 from harness.lab import wait_until
-from harness.labs.discovery_lab import Discovering
 from harness.labs.traefik_lab import (Cases, container, differences, fetch, free_ports, labels,  # noqa: F401
-                                      needs_traefik, servers, traefik, unexpected, web_container)
+                                      needs_traefik, run_import, servers, serving, traefik, tree_of, unexpected,
+                                      web_container, write_conf)
 from harness.peers.visitor import World, observe
 
 QUIET = {"global": {"checkNewVersion": False, "sendAnonymousUsage": False}}
 READS_ALL = {"providers": {"file": {"directory": "/etc/traefik"}}}  # the static file too
 
 
-def run_import(folder, files, **environment):
-    for name, text in files.items():
-        (folder / name).write_bytes(text.encode())
-    return subprocess.run([AEGISCTL, "import", "traefik", *files], cwd=folder, capture_output=True, text=True,
-                          timeout=120, env=os.environ | environment)
-
-
-def write_conf(folder, text):
-    own = f'workers = 1; state_dir = "{folder}/state"; status = {{ socket = "{folder}/socket"; }};\n'
-    (folder / "test.conf").write_text(own + re.sub(r"^status\b[^@]*?};\s*};", "", text, flags=re.M))
-    check = subprocess.run([AEGISLB, "-c", "-f", "test.conf"], cwd=folder, capture_output=True, text=True, timeout=120)
-    assert check.returncode == 0, check.stderr + text
-
-
-@contextlib.contextmanager
-def serving(folder, text):
-    lb = Discovering(folder)
-    write_conf(folder, text)
-    lb.begin()
-    try:
-        yield lb
-    finally:
-        lb.end()
-
-
 # --- the cases of test_labels.py, as files ---
-
-LISTS = {"entryPoints", "middlewares", "prefixes", "users", "sourceRange", "status", "authResponseHeaders"}
-
-
-def tree_of(pairs):
-    tree = {}
-    for key, value in pairs.items():
-        *path, name = key.split(".")
-        node = tree
-        for part in path:
-            node = node.setdefault(part, {})
-        if name in ("tls", "compress", "contentType", "cookie") and value == "true":
-            value = {}
-        elif name in LISTS and path[-1] != "healthCheck":
-            value = [item.strip() for item in value.split(",")]
-        node[name] = value
-    return tree
 
 
 def dynamic_of(cases):

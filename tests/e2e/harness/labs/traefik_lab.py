@@ -18,6 +18,7 @@ import gzip
 import http.client
 import http.server
 import json
+import os
 import re
 import selectors
 import shutil
@@ -29,7 +30,9 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import SLOW, free_port, wait_until
+from harness.labs.discovery_lab import Discovering
 from harness.peers.docker_mock import Docker, container
 
 needs_traefik = pytest.mark.skipif(not shutil.which("traefik"), reason="traefik is not on PATH")
@@ -364,3 +367,49 @@ def labels(*lines):
 def web_container(name, port, *more, status="Up 1 second"):
     lines = (f"routers.{name}.rule=Host(`{name}.test`)", f"services.{name}.loadbalancer.server.port={port}", *more)
     return container(name, labels("enable=true", *(f"http.{line}" for line in lines)), status)
+
+
+# --- the importer ---
+
+
+def run_import(folder, files, **environment):
+    for name, text in files.items():
+        (folder / name).write_bytes(text.encode())
+    return subprocess.run([AEGISCTL, "import", "traefik", *files], cwd=folder, capture_output=True, text=True,
+                          timeout=120, env=os.environ | environment)
+
+
+def write_conf(folder, text):
+    own = f'workers = 1; state_dir = "{folder}/state"; status = {{ socket = "{folder}/socket"; }};\n'
+    (folder / "test.conf").write_text(own + re.sub(r"^status\b[^@]*?};\s*};", "", text, flags=re.M))
+    check = subprocess.run([AEGISLB, "-c", "-f", "test.conf"], cwd=folder, capture_output=True, text=True, timeout=120)
+    assert check.returncode == 0, check.stderr + text
+
+
+@contextlib.contextmanager
+def serving(folder, text):
+    lb = Discovering(folder)
+    write_conf(folder, text)
+    lb.begin()
+    try:
+        yield lb
+    finally:
+        lb.end()
+
+
+LISTS = {"entryPoints", "middlewares", "prefixes", "users", "sourceRange", "status", "authResponseHeaders"}
+
+
+def tree_of(pairs):
+    tree = {}
+    for key, value in pairs.items():
+        *path, name = key.split(".")
+        node = tree
+        for part in path:
+            node = node.setdefault(part, {})
+        if name in ("tls", "compress", "contentType", "cookie") and value == "true":
+            value = {}
+        elif name in LISTS and path[-1] != "healthCheck":
+            value = [item.strip() for item in value.split(",")]
+        node[name] = value
+    return tree

@@ -335,6 +335,13 @@ void traefik_middleware(struct traefik_object *o, const struct traefik_context *
 		ret->keys = types[i].simple ? types[i].simple(o) : types[i].in_context(o, context);
 		o->prefix = prefix;
 	}
+	/* An empty section in a file, such as `grpcWeb: {}`, counts as read from the start. */
+	for (size_t i = 0; found == 0 && i < o->n; i++) {
+		const char *type = traefik_below(o->pairs[i].key, prefix);
+
+		if (type && !strchr(type, '.') && strcmp(o->pairs[i].value, "true") == 0)
+			o->pairs[i].used = false;
+	}
 	if (traefik_finish(o) && found != 1)
 		traefik_reject(o, "TYPE", "exactly one type of middleware");
 }

@@ -1,6 +1,7 @@
 #include "traefik/pairs.h"
 
 #include "base/redact.h"
+#include "traefik/spelling.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -162,7 +163,7 @@ bool traefik_finish(struct traefik_object *o)
 	/* The value is left out, because it may be a secret. */
 	for (size_t i = 0; i < o->n && !o->why; i++)
 		if (!o->pairs[i].used && traefik_below(o->pairs[i].key, o->prefix))
-			fail(o, o->pairs[i].key, "not supported (check the spelling)");
+			fail(o, o->pairs[i].key, traefik_why_unread(o->pairs[i].key));
 	return !o->why;
 }
 

@@ -182,3 +182,15 @@ void traefik_service(struct traefik_object *o, const char *scheme, struct traefi
 		o, "loadbalancer.terminationdelay", "the listener's timeouts.half_close applies");
 	traefik_finish(o);
 }
+
+const char *traefik_internal_service(const char *name)
+{
+	if (strcmp(name, "noop") == 0)
+		return "respond = { status = 418; }; ";
+	if (strcmp(name, "ping") == 0)
+		return "respond = { body = \"OK\"; }; ";
+	if (strcmp(name, "api") == 0 || strcmp(name, "dashboard") == 0 ||
+		strcmp(name, "prometheus") == 0)
+		return "respond = { status_page = true; }; ";
+	return NULL;
+}

@@ -40,6 +40,9 @@ struct traefik_service {
  * their scheme or "". */
 void traefik_service(struct traefik_object *o, const char *scheme, struct traefik_service *ret);
 
+/* Returns the route keys for the service NAME@internal, or NULL if it has no equivalent. */
+const char *traefik_internal_service(const char *name);
+
 struct traefik_url {
 	const char *scheme, *path;
 	const char *authority, *address; /* as written, and always with a port */

@@ -115,6 +115,12 @@ static void add_instance(struct scan *r, struct chain *chain, const char *name, 
 		chain->expected = "at most 2 MiB of middleware in all routers";
 }
 
+static const char *why_undefined(struct scan *r, const char *reference)
+{
+	return scan_name_in(r, reference, "docker") ? "no running container defines it"
+						    : "its provider is not supported";
+}
+
 static void add(struct scan *r, struct chain *chain, const char *reference)
 {
 	const struct definition *d = find(r, scan_name_in(r, reference, "docker"), chain->is_tcp);
@@ -131,8 +137,7 @@ static void add(struct scan *r, struct chain *chain, const char *reference)
 	}
 	if (!d || d->why) {
 		chain->expected = arena_printf(r->arena, "a usable middleware %s (%s)",
-			scan_printable(r, reference),
-			d ? d->why : "no running container defines it");
+			scan_printable(r, reference), d ? d->why : why_undefined(r, reference));
 		return;
 	}
 	m = chain->is_plain ? &d->plain : &d->secure;

@@ -9,6 +9,7 @@
 #include "control/routing/discovery/outages.h"
 #include "control/routing/discovery/routers.h"
 #include "traefik/default_rule.h"
+#include "traefik/spelling.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -150,10 +151,16 @@ static void read_labels(struct scan *r, struct container *c)
 
 static void note_unapplied(struct scan *r, const struct container *c)
 {
-	for (const struct traefik_pair *p = c->pairs; p < c->pairs + c->n_pairs; p++)
-		if (!p->used || p->note)
+	for (const struct traefik_pair *p = c->pairs; p < c->pairs + c->n_pairs; p++) {
+		const char *why = p->note;
+
+		/* An unread label below http or tcp belongs to something with an error of its own. */
+		if (!p->used && !traefik_below(p->key, "http") && !traefik_below(p->key, "tcp"))
+			why = traefik_why_unread(p->key);
+		if (!p->used || why)
 			scan_note(r, c, "traefik.%s: not applied%s%s", scan_printable(r, p->key),
-				p->note ? ": " : "", p->note ? p->note : "");
+				why ? ": " : "", why ? why : "");
+	}
 }
 
 static void add_if_enabled(struct scan *r, struct container c)

@@ -150,6 +150,21 @@ static const char *server_as_host(
 	return keys;
 }
 
+/* An image can set labels, so a label may not publish this node's status. */
+static const char *internal_action(struct scan *r, struct traefik_object *o, const char *reference)
+{
+	const char *keys = traefik_internal_service(scan_name_in(r, reference, "internal"));
+
+	if (keys && !strstr(keys, "status_page"))
+		return keys;
+	traefik_fail(o, "service",
+		arena_printf(r->arena, "%s is not supported%s", scan_printable(r, reference),
+			keys ? " in labels; for aegislb's dashboard and metrics, add a route with "
+			       "respond = { status_page = true; } to the configuration file"
+			     : ""));
+	return "";
+}
+
 static const char *action_of(struct scan *r, struct traefik_object *o, struct router *router)
 {
 	const char *name = router->is.service, *configured = scan_name_in(r, name, "file");
@@ -159,8 +174,8 @@ static const char *action_of(struct scan *r, struct traefik_object *o, struct ro
 	if (configured)
 		return arena_printf(
 			r->arena, "backend = %s; ", traefik_quote(r->arena, configured));
-	if (strcmp(name, "noop@internal") == 0)
-		return "respond = { status = 418; }; ";
+	if (scan_name_in(r, name, "internal"))
+		return internal_action(r, o, name);
 	if (!s) {
 		traefik_reject(o, "service",
 			"the name of one service of a running container, or BACKEND@file");

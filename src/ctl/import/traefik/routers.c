@@ -74,6 +74,8 @@ static void resolve(struct traefik *t, struct section *s, struct router *r)
 	const char *missing;
 
 	r->action = conf_new(t->arena);
+	if (!action && section_name_in(t->arena, r->is.service, "internal"))
+		traefik_fail(&s->o, "service", "this internal service is not supported");
 	if (!action) {
 		traefik_reject(&s->o, "service",
 			"a usable service of these files or of the Docker provider");
@@ -89,12 +91,12 @@ static void resolve(struct traefik *t, struct section *s, struct router *r)
 					: "not defined in these files; copy it into one"));
 	if (!conf_find(conf_find(action, "respond"), "status_page"))
 		return;
-	traefik_note(&s->o, "service", "aegislb's own dashboard and metrics are served");
+	traefik_note(&s->o, "service", "status_page serves aegislb's own dashboard and metrics");
 	for (size_t i = 0; i < r->is.rule.n; i++)
 		if (r->is.rule.places[i].path[0] &&
 			strcmp(r->is.rule.places[i].path, "/metrics") != 0)
-			traefik_fail(
-				&s->o, "rule", "aegislb's dashboard needs a rule without a path");
+			traefik_fail(&s->o, "rule",
+				"aegislb's dashboard (status_page) needs a rule without a path");
 }
 
 /* Without a static file, the usual names imply the ports. */

@@ -4,6 +4,7 @@
 #include "http/bytes.h"
 #include "net/addr.h"
 #include "regex/regex.h"
+#include "traefik/spelling.h"
 
 #include <libconfig.h>
 #include <string.h>
@@ -98,8 +99,8 @@ bool section_close(struct section *s, const char *consequence)
 		const struct traefik_pair *p = &s->o.pairs[i];
 
 		if (!p->used)
-			import_report(s->im, IMPORT_DIFFERS, s->places[i],
-				"%s: not supported (check the spelling)", p->key);
+			import_report(s->im, IMPORT_DIFFERS, s->places[i], "%s: %s", p->key,
+				traefik_why_unread(p->key));
 		else if (p->note)
 			import_report(
 				s->im, verdict_of(p), s->places[i], "%s: %s", p->key, p->note);
@@ -138,8 +139,8 @@ void section_report_rest(struct import *im, const char *parent, const struct nod
 				"Kubernetes are out of scope",
 				key);
 		else if (is_set)
-			import_report(im, IMPORT_DIFFERS, n->at,
-				"%s: not supported (check the spelling)", key);
+			import_report(
+				im, IMPORT_DIFFERS, n->at, "%s: %s", key, traefik_why_unread(key));
 	}
 }
 

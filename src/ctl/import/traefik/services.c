@@ -362,18 +362,15 @@ static void translate(struct traefik *t, struct service *service)
 
 static const struct conf *internal_action(struct traefik *t, const char *name)
 {
-	struct conf *action = conf_new(t->arena), *respond = conf_group(action, "respond");
+	const char *keys = traefik_internal_service(name);
+	struct conf *action = conf_new(t->arena);
 
-	if (strcmp(name, "noop") == 0) {
-		conf_int(respond, "status", 418);
-	} else if (strcmp(name, "ping") == 0) {
-		conf_string(respond, "body", "OK");
-	} else if (strcmp(name, "api") == 0 || strcmp(name, "dashboard") == 0 ||
-		   strcmp(name, "prometheus") == 0) {
-		conf_bool(respond, "status_page", true);
+	if (!keys)
+		return NULL;
+	section_add_keys(action, keys);
+	if (conf_find(conf_find(action, "respond"), "status_page"))
 		static_enable_status(t);
-	}
-	return respond->first ? action : NULL;
+	return action;
 }
 
 const struct conf *service_action(struct traefik *t, const char *reference, bool is_tcp)

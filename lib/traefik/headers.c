@@ -60,14 +60,17 @@ static void add_security(struct traefik_object *o, struct edits *e)
 	}
 }
 
-static void add_hsts(struct traefik_object *o, bool is_plain, struct edits *e)
+static void add_tls_headers(struct traefik_object *o, bool is_plain, struct edits *e)
 {
 	int64_t seconds = traefik_number(o, "stsseconds", -1);
 	const char *value = arena_printf(o->arena, "max-age=%" PRId64 "%s%s", seconds,
 		traefik_flag(o, "stsincludesubdomains", false) ? "; includeSubDomains" : "",
 		traefik_flag(o, "stspreload", false) ? "; preload" : "");
 	bool is_development = traefik_flag(o, "isdevelopment", false);
+	const char *pins = traefik_string(o, "publickey");
 
+	if (pins[0] && !is_plain && !is_development)
+		edit(o->arena, e, "Public-Key-Pins", pins);
 	if ((traefik_flag(o, "forcestsheader", false) || !is_plain) && seconds > 0 &&
 		!is_development)
 		edit(o->arena, e, "Strict-Transport-Security", value);
@@ -131,7 +134,7 @@ const char *traefik_headers(struct traefik_object *o, const struct traefik_conte
 	for (size_t at = 0; (name = traefik_entry(o, "customresponseheaders", &at, &value));)
 		edit(a, &response, name, value);
 	add_security(o, &response);
-	add_hsts(o, context->is_plain && !traefik_section(o, "sslproxyheaders"), &response);
+	add_tls_headers(o, context->is_plain && !traefik_section(o, "sslproxyheaders"), &response);
 	if (request.names.n + response.names.n == 0)
 		return keys;
 	return arena_printf(a, "%sheaders = { %s%s}; ", keys, keys_of(a, "request", &request),

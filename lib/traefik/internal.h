@@ -25,6 +25,25 @@ bool traefik_matcher(struct arena *a, const char *name, struct traefik_list args
 /* Translates the `headers` middleware, whose section is o->prefix. */
 const char *traefik_headers(struct traefik_object *o, const struct traefik_context *context);
 
+/* Translates the `errors` middleware in the same way. */
+const char *traefik_errors(struct traefik_object *o, const struct traefik_context *context);
+
+/* Reads the section `retry` of the middleware at o->prefix. */
+struct traefik_retry traefik_retry(struct traefik_object *o);
+
+/* Reads a status to send. Returns 0 if it is unset or invalid. */
+int traefik_status(struct traefik_object *o, const char *key);
+
+static inline int count_of(struct traefik_object *o, const char *key, int unset)
+{
+	int64_t n = traefik_number(o, key, unset);
+
+	if (n >= 0 && n <= 1000000000)
+		return (int)n;
+	traefik_reject(o, key, "an integer from 0 to 1000000000");
+	return unset;
+}
+
 /* These return `name = VALUE; ` with the value of `key`, or "" if it is unset. */
 static inline const char *copy_string(struct traefik_object *o, const char *key, const char *name)
 {

@@ -8,16 +8,6 @@ static const char *required(struct traefik_object *o, const char *key, const cha
 	return keys;
 }
 
-static int count_of(struct traefik_object *o, const char *key, int unset)
-{
-	int64_t n = traefik_number(o, key, unset);
-
-	if (n >= 0 && n <= 1000000000)
-		return (int)n;
-	traefik_reject(o, key, "an integer from 0 to 1000000000");
-	return unset;
-}
-
 /* --- paths and redirects --- */
 
 static const char *rewrite(struct traefik_object *o, const char *key, const char *keys)
@@ -127,12 +117,47 @@ static const char *basic_auth(struct traefik_object *o, const struct traefik_con
 		traefik_flag(o, "removeheader", false) ? "" : "forward = true; ");
 }
 
+const char *traefik_client_tls(struct traefik_object *o, bool allows_files)
+{
+	bool is_insecure = traefik_flag(o, "tls.insecureskipverify", false);
+	const char *ca = copy_string(o, "tls.ca", "ca");
+	const char *files = arena_printf(o->arena, "%s%s%s", is_insecure ? "" : ca,
+		copy_string(o, "tls.cert", "certificate"), copy_string(o, "tls.key", "key"));
+
+	traefik_note(o, "tls.caoptional", NULL); /* Traefik ignores it too */
+	if (files[0] && !allows_files)
+		traefik_fail(o, "tls",
+			"ca, cert and key are not supported in labels; use a named middleware with "
+			"forward_auth.tls");
+	else if (strstr(files, "-----BEGIN"))
+		traefik_fail(o, "tls", "expected the names of files, not their contents");
+	return arena_printf(
+		o->arena, "%s%s", is_insecure ? "verify = false; " : "", o->why ? "" : files);
+}
+
+/* Returns an error page for a middleware's own refusal. A server's response with that status stays. */
+static const char *refusal_page(struct arena *a, int status, const char *keys)
+{
+	return arena_printf(
+		a, "error_pages = ( { statuses = [%d]; local_only = true; %s} ); ", status, keys);
+}
+
+static const char *sign_in_page(struct traefik_object *o)
+{
+	const char *url = traefik_string(o, "authsigninurl");
+
+	if (strchr(url, '{')) /* it would start a variable */
+		traefik_reject(o, "authsigninurl", "a URL with %7B in place of {");
+	return url[0] ? refusal_page(o->arena, 401, copy_string(o, "authsigninurl", "redirect"))
+		      : "";
+}
+
 static const char *forward_auth(struct traefik_object *o, const struct traefik_context *context)
 {
 	bool is_https = strncasecmp(traefik_string(o, "address"), "https:", strlen("https:")) == 0;
-	bool is_insecure = traefik_flag(o, "tls.insecureskipverify", false) && is_https;
-	const char *tls = is_insecure ? "verify = false; " : "", *backend = NULL;
-	const char *transport = is_insecure ? "tls = { verify = false; }; " : "";
+	const char *tls = traefik_client_tls(o, context->allows_files), *backend = NULL;
+	const char *transport =
+		is_https && tls[0] ? arena_printf(o->arena, "tls = { %s}; ", tls) : "";
 
 	if (context->backend_for_url)
 		backend =
@@ -145,17 +170,35 @@ static const char *forward_auth(struct traefik_object *o, const struct traefik_c
 		traefik_differs(o, "maxresponsebodysize", "the limit is 1 MiB");
 	if (!traefik_flag(o, "preservelocationheader", true))
 		traefik_note(o, "preservelocationheader", "Location is passed on unchanged");
-	return arena_printf(o->arena, "forward_auth = { %s%s%s%s%s}; ",
+	if (traefik_flag(o, "forwardbody", false))
+		traefik_fail(o, "forwardBody", "not supported");
+	if (traefik_flag(o, "preserverequestmethod", false))
+		traefik_fail(o, "preserveRequestMethod",
+			"not supported; the service gets GET, with X-Forwarded-Method");
+	traefik_note(o, "maxbodysize", NULL); /* only for forwardBody */
+	traefik_unnecessary(o, "headerfield", "it only names the user in Traefik's access log");
+	return arena_printf(o->arena, "forward_auth = { %s%s%s%s%s}; %s",
 		required(o, "address", copy_string(o, "address", "url")),
 		copy_list(o, "authresponseheaders", "copy_headers"),
 		copy_list(o, "authrequestheaders", "request_headers"),
-		copy_list(o, "addauthcookiestoresponse", "copy_cookies"), transport);
+		copy_list(o, "addauthcookiestoresponse", "copy_cookies"), transport,
+		sign_in_page(o));
 }
 
 static void check_depth(struct traefik_object *o, const char *key)
 {
 	if (count_of(o, key, 0) != 0)
-		traefik_reject(o, key, "0; set client_address on the listener instead");
+		traefik_fail(o, key, "not supported; set client_address on the listener instead");
+}
+
+static const char *reject_page(struct traefik_object *o)
+{
+	int status = traefik_below(o->prefix, "tcp") ? 0 : traefik_status(o, "rejectstatuscode");
+
+	if (status == 0 || status == 403)
+		return "";
+	return refusal_page(
+		o->arena, 403, arena_printf(o->arena, "status = %d; body = \"\"; ", status));
 }
 
 static const char *allow_list(struct traefik_object *o)
@@ -167,7 +210,8 @@ static const char *allow_list(struct traefik_object *o)
 		traefik_reject(o, "sourcerange", "a list of networks");
 	for (size_t i = 0; i < networks.n; i++)
 		networks.items[i] = traefik_network(o->arena, networks.items[i]);
-	return arena_printf(o->arena, "allow = %s; ", traefik_quote_list(o->arena, networks));
+	return arena_printf(
+		o->arena, "allow = %s; %s", traefik_quote_list(o->arena, networks), reject_page(o));
 }
 
 /* --- limits --- */
@@ -177,6 +221,9 @@ static const char *counted_by(struct traefik_object *o, bool host)
 	const char *header = traefik_string(o, "sourcecriterion.requestheadername");
 
 	check_depth(o, "sourcecriterion.ipstrategy.depth");
+	if (traefik_number(o, "sourcecriterion.ipstrategy.ipv6subnet", 64) != 64)
+		traefik_fail(o, "sourceCriterion.ipStrategy.ipv6Subnet",
+			"a length other than 64 is not supported");
 	host = !traefik_section(o, "sourcecriterion.ipstrategy") && host;
 	if (header[0])
 		return arena_printf(o->arena, "by = %s; ",
@@ -263,27 +310,6 @@ static const char *compress(struct traefik_object *o)
 	return keys[0] ? arena_printf(o->arena, "compress = { %s}; ", keys) : "compress = true; ";
 }
 
-static const char *errors(struct traefik_object *o, const struct traefik_context *context)
-{
-	const char *service = traefik_string(o, "service"), *query = traefik_string(o, "query");
-	const char *backend =
-		context->backend_of ? context->backend_of(context->arg, service) : NULL;
-	const char *url = strstr(query, "{url}");
-	struct arena *a = o->arena;
-
-	if (!backend) {
-		traefik_reject(o, "service", "an available service that passes the Host header");
-		return "";
-	}
-	if (url)
-		query = arena_printf(a, "%.*s{url|urlencode}%s", (int)(url - query), query,
-			url + strlen("{url}"));
-	return arena_printf(a, "error_pages = ( { %sbackend = %s; path = %s; } ); ",
-		required(o, "status", copy_list(o, "status", "statuses")),
-		traefik_quote(a, backend),
-		traefik_quote(a, arena_printf(a, "/%s", query + (query[0] == '/'))));
-}
-
 /* --- types --- */
 
 static const struct {
@@ -298,7 +324,7 @@ static const struct {
 	{"buffering", buffering, NULL},
 	{"compress", compress, NULL},
 	{"contenttype", content_type, NULL},
-	{"errors", NULL, errors},
+	{"errors", NULL, traefik_errors},
 	{"forwardauth", NULL, forward_auth},
 	{"headers", NULL, traefik_headers},
 	{"inflightreq", in_flight, NULL},
@@ -313,6 +339,22 @@ static const struct {
 
 enum { TCP_TYPES = 2 }; /* the first rows also apply to TCP */
 
+static void describe_refusals(struct traefik_object *o, struct traefik_middleware *m)
+{
+	bool is_forward = traefik_section(o, "forwardauth");
+	int status = traefik_status(o, "ipallowlist.rejectstatuscode");
+
+	if (traefik_string(o, "forwardauth.authsigninurl")[0])
+		m->replaces = TRAEFIK_401;
+	else if (is_forward || traefik_section(o, "basicauth"))
+		m->refuses_with = TRAEFIK_401;
+	if (status != 0 && status != 403)
+		m->replaces = TRAEFIK_403;
+	else if (is_forward || traefik_section(o, "ipallowlist") ||
+		 traefik_section(o, "ipwhitelist"))
+		m->refuses_with |= TRAEFIK_403;
+}
+
 void traefik_middleware(struct traefik_object *o, const struct traefik_context *context,
 	struct traefik_middleware *ret)
 {
@@ -324,9 +366,8 @@ void traefik_middleware(struct traefik_object *o, const struct traefik_context *
 		.keys = "", .chain = traefik_list(o, "chain.middlewares")};
 	if (traefik_section(o, "plugin"))
 		traefik_fail(o, "plugin", "plugins are not supported");
-	ret->attempts = count_of(o, "retry.attempts", 0);
-	traefik_differs(o, "retry.initialinterval", "retries are not delayed");
-	found = (ret->chain.n > 0) + (ret->attempts > 0);
+	ret->retry = traefik_retry(o);
+	found = (ret->chain.n > 0) + (ret->retry.attempts > 0);
 	for (size_t i = 0; i < n; i++) {
 		if (!traefik_section(o, types[i].name))
 			continue;
@@ -344,4 +385,5 @@ void traefik_middleware(struct traefik_object *o, const struct traefik_context *
 	}
 	if (traefik_finish(o) && found != 1)
 		traefik_reject(o, "TYPE", "exactly one type of middleware");
+	describe_refusals(o, ret);
 }

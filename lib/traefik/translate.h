@@ -51,10 +51,36 @@ struct traefik_url {
 /* Reads the URL of a server. Returns false if it is unset or invalid. */
 bool traefik_url(struct traefik_object *o, const char *key, struct traefik_url *ret);
 
+/* Reads the section `tls` of a client, and returns keys of `backends.tls`. */
+const char *traefik_client_tls(struct traefik_object *o, bool allows_files);
+
+enum { TRAEFIK_FIRST_ERROR = 400, TRAEFIK_ERRORS = 200 };
+
+struct traefik_statuses {
+	uint8_t bits[TRAEFIK_ERRORS / 8]; /* from TRAEFIK_FIRST_ERROR on */
+};
+
+/* Lists the statuses as "404", "502-504" and so on. */
+struct traefik_list traefik_status_ranges(struct arena *a, const struct traefik_statuses *set);
+
+/* The `retry` middleware, whose settings belong to the backend. */
+struct traefik_retry {
+	int64_t attempts; /* 0: unset */
+	struct traefik_statuses statuses;
+};
+
+/* Makes `into` retry wherever either of the two does. */
+void traefik_retry_merge(struct traefik_retry *into, const struct traefik_retry *from);
+
+enum { TRAEFIK_401 = 1, TRAEFIK_403 = 2 };
+
 struct traefik_middleware {
 	const char *keys;	   /* of a named middleware or a TCP route; may be "" */
 	struct traefik_list chain; /* the middleware that a chain consists of */
-	int64_t attempts;	   /* of `retry`, which belongs to the backend; 0: unset */
+	struct traefik_retry retry;
+	/* TRAEFIK_401 and TRAEFIK_403. authSigninURL and rejectStatusCode become error pages, so they
+	 * also replace the status with which a later middleware refuses. The caller must report that. */
+	unsigned refuses_with, replaces;
 };
 
 struct traefik_context {

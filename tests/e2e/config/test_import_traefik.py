@@ -38,7 +38,8 @@ def dynamic_of(cases):
 
 def as_yaml(value, indent=""):
     if isinstance(value, dict) and value:
-        return "".join(f"\n{indent}{key}: {as_yaml(item, indent + '  ')}" for key, item in value.items())
+        return "".join(f"\n{indent}{json.dumps(key) if key.isdigit() else key}: {as_yaml(item, indent + '  ')}"
+                       for key, item in value.items())  # Traefik needs quotes around a number as a key
     if isinstance(value, list):
         return "".join(f"\n{indent}- {as_yaml(item, indent + '  ').lstrip()}" for item in value)
     return json.dumps(value)
@@ -314,6 +315,14 @@ DIFFERENCES = {
     "rewrites the path": ONE | {
         FIRST + "stripPrefix.prefixes": "/api", SECOND + "ipAllowList.sourceRange": "10.0.0.0/8",
         "http.routers.admin": {"rule": "Host(`a`) && PathPrefix(`/admin`)", "service": "s", "middlewares": ["second"]}},
+    "a POST is never": ONE | {FIRST + "retry": {"attempts": 2, "status": ["503"], "retryNonIdempotentMethod": True}},
+    "retry.status applies only": {FIRST + "retry": {"attempts": 2, "status": ["503"]},
+                                  POINT + "http.middlewares": "first@file"},
+    "second has its 401 replaced": TWO | {
+        FIRST + "forwardAuth": {"address": "http://127.0.0.1:9/", "authSigninURL": "/in"},
+        SECOND + "forwardAuth.address": "http://127.0.0.1:9/other"},
+    "one Redis server": TWO | {FIRST + "rateLimit": {"average": 1, "redis": {"endpoints": ["127.0.0.1:9"]}},
+                               SECOND + "rateLimit": {"average": 1, "redis": {"endpoints": ["127.0.0.2:9"]}}},
     "expands no variables": {ACME + "email": "${MAIL}", ACME + "tlsChallenge": {}},
     "reads only that file": {"configFile": "/etc/traefik.yml"},
 }
@@ -377,6 +386,21 @@ def test_options_that_the_comparison_cannot_run(tmp_path, servers):  # noqa: F81
     for part in ('key_type="ec384"', 'profile="shortlived"', 'key_id="key"', f'ca="{servers.cert}"', 'quic=true',
                  'directory="https://127.0.0.1:9/dir"', 'nameservers=["127.0.0.1:53"]', 'propagation_delay="7s"',
                  "propagation_timeout=", 'graceful_stop="9s"', 'response="8s"'):
+        assert part in text
+
+
+def test_middleware_options_that_only_a_file_may_set(tmp_path, servers):  # noqa: F811
+    tls = {"ca": str(servers.cert), "cert": str(servers.cert), "key": str(servers.key)}
+    redis = {"endpoints": ["127.0.0.1:9"], "username": "lb", "password": "secret", "db": 2, "readTimeout": "1s",
+             "poolSize": 5, "dialTimeout": "1s", "tls": tls}
+    result = run_import(tmp_path, {"all.yml": json.dumps(READS_ALL | site_with(TWO | {
+        FIRST + "forwardAuth": {"address": "https://127.0.0.1:9/", "tls": tls},
+        SECOND + "rateLimit": {"average": 1, "redis": redis}}))})
+    assert result.returncode == 0, result.stderr
+    text = "".join("".join(settings(result.stdout)).split())
+    assert text.count(f'tls={{ca="{servers.cert}";certificate="{servers.cert}";key="{servers.key}";}}') == 2
+    for part in ('store="redis"', 'address="127.0.0.1:9";user="lb";password="secret";database=2;', 'timeout="1s"',
+                 'on_failure="deny"'):
         assert part in text
 
 

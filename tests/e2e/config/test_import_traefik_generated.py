@@ -151,9 +151,9 @@ def test_generated_files_behave_as_in_traefik(world, tmp_path, first):
 
 TOP = Path(os.environ.get("AEGISLB_SOURCE") or Path(__file__).parents[3])
 # The functions that read a key without refusing it, and the tables of keys that are passed to them.
-READER = re.compile(r"""\b(?:traefik_(?:string|data|flag|number|ms|list|section|entry|note|unnecessary|tls)
+READER = re.compile(r"""\b(?:traefik_(?:string|data|flag|number|ms|list|section|entry|note|unnecessary|tls|status)
     |copy_(?:string|list|path)|section_copy_\w+|count_of|check_depth|add_names|read_trusted|plain_part|server_key\(b,
-    |node_find|enabled)
+    |node_find|enabled|read_statuses)
     \(?\s*[^,;"]+,\s*(?:arena_printf\([^,]+,\s*)?(?:HEALTH|COOKIE)?\s*"([^"]+)"\s*[,)]""", re.X)
 TABLE = re.compile(r"(?s)\b(?:left_out|pooling|types|options)\[\] = \{(.*?)\};")
 

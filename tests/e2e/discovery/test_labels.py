@@ -236,3 +236,13 @@ def test_default_entrypoint_unapplied_labels_and_references_from_the_file(node, 
     assert statuses == [200, 404, 200, 503]
     unapplied = re.findall(r"^app: traefik\.(\S+): not applied", node.show(), re.M)
     assert [key.split(".")[-1] for key in unapplied] == ["failurewindow", "entrypoints", "rule"]
+
+
+def test_a_sign_in_url_that_hides_a_later_password_prompt_is_shown(node, servers):  # noqa: F811
+    shared = (f"middlewares.sso.forwardauth.address=http://127.0.0.1:{servers.auth}/bare",
+              "middlewares.sso.forwardauth.authsigninurl=/in",
+              f"middlewares.password.basicauth.users={traefik_lab.WORDS['USER']}")
+    engine = servers.engine([web_container("bad", servers.dead, "routers.bad.middlewares=sso,password", *shared),
+                             web_container("good", servers.dead, "routers.good.middlewares=password,sso")])
+    start(node, engine, listener("web", node.port), 'entrypoint = "web";')
+    assert re.findall(r"router (\w+): the refusals of password", node.show()) == ["bad"]

@@ -49,7 +49,9 @@ static struct definition *find(struct scan *r, const char *name, bool is_tcp)
 static bool is_same(
 	struct arena *a, const struct traefik_middleware *x, const struct traefik_middleware *y)
 {
-	return strcmp(x->keys, y->keys) == 0 && x->attempts == y->attempts &&
+	return strcmp(x->keys, y->keys) == 0 && x->retry.attempts == y->retry.attempts &&
+	       memcmp(x->retry.statuses.bits, y->retry.statuses.bits,
+		       sizeof(x->retry.statuses.bits)) == 0 &&
 	       strcmp(traefik_join(a, x->chain, ","), traefik_join(a, y->chain, ",")) == 0;
 }
 
@@ -141,8 +143,10 @@ static void add(struct scan *r, struct chain *chain, const char *reference)
 		return;
 	}
 	m = chain->is_plain ? &d->plain : &d->secure;
-	if (m->attempts > chain->attempts)
-		chain->attempts = m->attempts;
+	traefik_retry_merge(&chain->retry, &m->retry);
+	if (m->refuses_with & chain->replaced)
+		chain->hidden = d->name;
+	chain->replaced |= m->replaces;
 	for (size_t i = 0; i < m->chain.n && !chain->expected; i++)
 		add(r, chain, m->chain.items[i]);
 	if (!m->keys[0])

@@ -9,7 +9,9 @@ struct chain {
 	const char *owner; /* identifies the router; replicas have the same */
 	bool is_tcp, is_plain;
 	const char *keys; /* for the route */
-	int64_t attempts;
+	struct traefik_retry retry;
+	unsigned replaced;    /* see traefik_middleware.replaces */
+	const char *hidden;   /* a middleware whose refusals an earlier one replaces, or NULL */
 	const char *expected; /* set if a middleware is unusable */
 	struct traefik_list names;
 	unsigned steps;

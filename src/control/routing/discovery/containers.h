@@ -9,14 +9,15 @@
 
 #include "base/arena.h"
 #include "config/discovery.h"
-#include "traefik/pairs.h"
+#include "traefik/translate.h"
 
 #include <jansson.h>
 #include <stdbool.h>
 
 struct containers_backend {
 	const char *name, *keys;
-	int64_t retries; /* 0: the default */
+	struct traefik_retry retry; /* of all its routers */
+	const char *retry_keys;	    /* NULL: the defaults */
 	bool pass_host;
 };
 

@@ -27,8 +27,8 @@ static void write_backends(struct textbuf *e, const struct containers *c)
 		if (b != last)
 			textbuf_fmt(e, "%s\n    { name = \"%s\"; %s", last ? " ); }," : "", b->name,
 				b->keys);
-		if (b != last && b->retries > 0)
-			textbuf_fmt(e, "retries = %d; ", (int)b->retries);
+		if (b != last && b->retry_keys)
+			textbuf_str(e, b->retry_keys);
 		textbuf_fmt(e, "%s\n        { name = \"%s\"; address = \"%s\"; weight = %d; }",
 			b == last ? "," : "servers = (", s->name, s->address, (int)s->weight);
 		last = b;

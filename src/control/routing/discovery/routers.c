@@ -189,6 +189,30 @@ static const char *action_of(struct scan *r, struct traefik_object *o, struct ro
 		s->backend->pass_host ? "" : server_as_host(r, o, s->backend));
 }
 
+static void apply_retry(
+	struct scan *r, const struct router *router, const struct traefik_retry *retry)
+{
+	struct containers_backend *b = router->backend;
+	struct traefik_list statuses;
+
+	if (retry->attempts < 2)
+		return;
+	if (scan_name_in(r, router->is.service, "file"))
+		scan_note(r, router->container,
+			"router %s: retry is not applied to a backend of the file; set its retries "
+			"and retry_on",
+			router->name);
+	if (!b)
+		return;
+	traefik_retry_merge(&b->retry, retry);
+	statuses = traefik_status_ranges(r->arena, &b->retry.statuses);
+	b->retry_keys = arena_printf(r->arena, "retries = %d; ",
+		b->retry.attempts > RETRIES_MAX ? RETRIES_MAX : (int)b->retry.attempts - 1);
+	if (statuses.n > 0)
+		b->retry_keys = arena_printf(r->arena, "%sretry_on = %s; ", b->retry_keys,
+			traefik_quote_list(r->arena, statuses));
+}
+
 static void resolve(struct scan *r, struct traefik_object *o, struct router *router)
 {
 	struct chain chain = {.is_tcp = router->is.is_tcp,
@@ -199,9 +223,12 @@ static void resolve(struct scan *r, struct traefik_object *o, struct router *rou
 	chains_build(r, router->is.middlewares, &chain);
 	if (chain.expected)
 		traefik_reject(o, "middlewares", chain.expected);
-	if (router->backend && chain.attempts - 1 > router->backend->retries)
-		router->backend->retries =
-			chain.attempts > RETRIES_MAX ? RETRIES_MAX : chain.attempts - 1;
+	if (chain.hidden)
+		scan_note(r, router->container,
+			"router %s: the refusals of %s also get the authSigninURL or "
+			"rejectStatusCode of an earlier middleware; list it first",
+			router->name, scan_printable(r, chain.hidden));
+	apply_retry(r, router, &chain.retry);
 	router->then = arena_printf(r->arena, "%s%s", action, chain.keys);
 }
 
@@ -264,6 +291,8 @@ static void charge(struct scan *r, struct share *used, struct router *router)
 	size_t size = strlen(router->why ? router->why : router->then) +
 		      strlen(traefik_acme_keys(r->arena, &router->is.tls));
 
+	if (router->backend && router->backend->retry_keys)
+		size += strlen(router->backend->retry_keys);
 	if (used->is_second_try) {
 		rule->expected = rule->match ? router->why : rule->expected;
 		rule->match = NULL;
@@ -355,6 +384,7 @@ static int by_priority(const void *a, const void *b)
 
 static bool add_route(struct scan *r, const struct router *router, struct containers_route route)
 {
+	const char *retry = route.backend ? route.backend->retry_keys : NULL;
 	struct containers *out = r->out;
 
 	for (const struct containers_route *other = out->routes;
@@ -369,6 +399,7 @@ static bool add_route(struct scan *r, const struct router *router, struct contai
 	}
 	if (out->n_routes == ROUTES_MAX ||
 		!scan_reserve(r, strlen(route.when) + strlen(route.acme) +
+					 (retry ? strlen(retry) : 0) +
 					 strlen(route.why ? route.why : route.then))) {
 		scan_note(r, router->container,
 			"more than %d routes or 4 MiB of settings; router %s and all later ones "

@@ -106,8 +106,9 @@ const struct tls_options *tls_options_find(struct traefik *t, const char *refere
 
 /* Returns the route keys that send requests to a service, or NULL if it is unusable. */
 const struct conf *service_action(struct traefik *t, const char *reference, bool is_tcp);
-/* Raises the retries of the backends in an action. */
-void service_retry(struct traefik *t, const struct conf *action, int64_t attempts);
+/* Raises the retries of the backends in an action. Returns false if no backend of the file can take the
+ * statuses to retry. */
+bool service_retry(struct traefik *t, const struct conf *action, const struct traefik_retry *retry);
 /* Adds a backend with a unique name like `name`, and one server if `address` is not NULL. */
 struct conf *service_add_backend(struct traefik *t, const char *name, const char *address);
 
@@ -116,6 +117,11 @@ struct conf *service_add_backend(struct traefik *t, const char *name, const char
 const char *middleware_apply(struct traefik *t, struct traefik_list references, bool is_tcp,
 	const char *owner, struct conf *to);
 
+/* Reads rateLimit.redis of a middleware into the `redis` group. Returns whether it is set. */
+bool redis_translate(struct traefik *t, struct section *s);
+
+/* Returns the translation behind an entry of the output's `middleware`, or NULL for a copy of a limit. */
+const struct traefik_middleware *middleware_named(const struct traefik *t, const char *name);
 /* Returns the USES_* flags of usable HTTP middleware. */
 unsigned middleware_addresses(struct traefik *t, struct traefik_list references);
 /* Reports each middleware that would not see what an earlier one has changed. */

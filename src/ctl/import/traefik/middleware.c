@@ -8,10 +8,9 @@ enum { STEPS_MAX = 64 };
 struct middleware {
 	struct node *node;
 	bool is_tcp;
-	struct conf *keys; /* NULL while it is being translated, and if it is unusable */
-	const char *name;  /* in the output */
-	struct traefik_list chain;
-	int64_t attempts;
+	struct conf *keys;	      /* NULL while it is being translated, and if it is unusable */
+	const char *name;	      /* in the output */
+	struct traefik_middleware is; /* `retry` includes that of its chain */
 	size_t steps;
 	unsigned addresses; /* USES_* */
 	bool counts;	    /* has a rate or concurrency limit, directly or in its chain */
@@ -58,9 +57,9 @@ static const char *backend_of(void *arg, const char *service)
 static void link_chain(
 	struct traefik *t, struct section *s, struct middleware *m, struct conf *keys)
 {
-	for (size_t i = 0; i < m->chain.n; i++) {
+	for (size_t i = 0; i < m->is.chain.n; i++) {
 		const struct middleware *part =
-			m->is_tcp ? NULL : find(t, m->chain.items[i], false);
+			m->is_tcp ? NULL : find(t, m->is.chain.items[i], false);
 
 		if (!part || m->steps + part->steps > STEPS_MAX) {
 			traefik_reject(&s->o, arena_printf(t->arena, "chain.middlewares[%zu]", i),
@@ -71,7 +70,7 @@ static void link_chain(
 		m->steps += part->steps;
 		m->counts |= part->counts;
 		m->addresses |= part->addresses;
-		m->attempts = part->attempts > m->attempts ? part->attempts : m->attempts;
+		traefik_retry_merge(&m->is.retry, &part->is.retry);
 	}
 }
 
@@ -105,6 +104,14 @@ static void report_differences(struct section *s)
 		"the header is sent as by Traefik 2; Traefik 3 ignores it");
 }
 
+static void report_retry(struct traefik *t, const struct middleware *m)
+{
+	import_report(t->im, IMPORT_DIFFERS, m->node->at,
+		"middleware %s: retry.status applies only where a router and its service are in "
+		"these files; a container needs the middleware as labels",
+		m->node->key);
+}
+
 static unsigned addresses_of(const struct conf *keys, bool has_depth)
 {
 	const struct conf *limit =
@@ -122,17 +129,20 @@ static void translate(struct traefik *t, struct middleware *m)
 	const struct traefik_context context = {
 		.backend_of = backend_of, .arg = t, .allows_files = true};
 	struct conf *keys = conf_new(t->arena);
-	struct traefik_middleware is;
 	struct section s;
-	bool has_depth;
+	bool has_depth, has_redis;
 
 	section_open(t->im, m->is_tcp ? "tcp.middlewares" : "http.middlewares", m->node, &s);
 	has_depth = !m->is_tcp && take_depth(&s);
-	traefik_middleware(&s.o, &context, &is);
-	section_add_keys(keys, is.keys);
+	has_redis = redis_translate(t, &s);
+	traefik_middleware(&s.o, &context, &m->is);
+	section_add_keys(keys, m->is.keys);
+	if (has_redis && conf_find(keys, "rate_limit"))
+		conf_string(conf_find(keys, "rate_limit"), "store", "redis");
+	if (has_depth && m->is.replaces)
+		traefik_differs(&s.o, "ipAllowList.rejectStatusCode",
+			"a request without X-Forwarded-For gets 403");
 	section_check(&s, m->node->first && m->node->first->key ? m->node->first->key : "*", keys);
-	m->chain = is.chain;
-	m->attempts = is.attempts;
 	report_differences(&s);
 	m->steps = 1;
 	m->addresses = addresses_of(keys, has_depth);
@@ -144,6 +154,8 @@ static void translate(struct traefik *t, struct middleware *m)
 	if (m->is_tcp)
 		return;
 	m->name = add_entry(t, m->node->key, keys);
+	if (t->docker && traefik_status_ranges(t->arena, &m->is.retry.statuses).n > 0)
+		report_retry(t, m);
 	if (t->docker && has_depth && conf_find(keys, "allow"))
 		import_report(t->im, IMPORT_DIFFERS, m->node->at,
 			"middleware %s: for a container that names it, a client without "
@@ -176,9 +188,9 @@ static void append(struct traefik *t, struct middleware *m, const char *owner, s
 {
 	const char *name = m->name;
 
-	if (m->counts && m->chain.n > 0) {
-		for (size_t i = 0; i < m->chain.n; i++)
-			append(t, find(t, m->chain.items[i], false), owner, to);
+	if (m->counts && m->is.chain.n > 0) {
+		for (size_t i = 0; i < m->is.chain.n; i++)
+			append(t, find(t, m->is.chain.items[i], false), owner, to);
 		return;
 	}
 	if (m->counts && m->is_used)
@@ -206,8 +218,17 @@ const char *middleware_apply(struct traefik *t, struct traefik_list references, 
 			section_merge(to, m->keys);
 		else
 			append(t, m, owner, to);
-		service_retry(t, to, m->attempts);
+		if (!service_retry(t, to, &m->is.retry))
+			report_retry(t, m);
 	}
+	return NULL;
+}
+
+const struct traefik_middleware *middleware_named(const struct traefik *t, const char *name)
+{
+	for (size_t i = 0; i < t->n_middleware; i++)
+		if (text_eq(t->middleware[i].name, name))
+			return &t->middleware[i].is;
 	return NULL;
 }
 

@@ -7,6 +7,8 @@ struct walk {
 	const struct router *r;
 	struct traefik_list changed; /* header names; ":strip" after a prefix was removed */
 	bool has_own_step;	     /* one of the router's middleware has run */
+	unsigned replaced;	     /* see traefik_middleware.replaces */
+	bool has_errors;	     /* an `errors` middleware has run */
 };
 
 static void report(struct walk *w, const char *name, const char *what)
@@ -74,6 +76,24 @@ static void check_readers(struct walk *w, const struct conf *step, const char *n
 			"runs");
 }
 
+/* authSigninURL and rejectStatusCode become error pages, of which a response gets only one. */
+static void check_refusals(struct walk *w, const struct conf *step, const char *name)
+{
+	const struct traefik_middleware *m = middleware_named(w->t, name);
+
+	if (!m)
+		return;
+	if (m->refuses_with & w->replaced & TRAEFIK_401)
+		report(w, name, "has its 401 replaced by an earlier authSigninURL");
+	if (m->refuses_with & w->replaced & TRAEFIK_403)
+		report(w, name, "has its 403 replaced by an earlier rejectStatusCode");
+	if ((m->replaces & TRAEFIK_403) && w->has_errors)
+		report(w, name,
+			"sends its rejectStatusCode without the page of an earlier middleware");
+	w->replaced |= m->replaces;
+	w->has_errors |= !m->replaces && conf_find(step, "error_pages");
+}
+
 static void record_changes(struct walk *w, const struct conf *step)
 {
 	const struct conf *headers = conf_find(step, "headers"), *auth = conf_find(step, "auth"),
@@ -105,6 +125,7 @@ static void walk(struct walk *w, const struct conf *owner, bool is_routers)
 			step = step->next;
 		walk(w, step, is_routers);
 		check_readers(w, step, name->text);
+		check_refusals(w, step, name->text);
 		record_changes(w, step);
 		w->has_own_step |= is_routers;
 	}

@@ -46,16 +46,25 @@ static struct conf *backend_of(struct traefik *t, const struct conf *group)
 	return NULL;
 }
 
-void service_retry(struct traefik *t, const struct conf *action, int64_t attempts)
+bool service_retry(struct traefik *t, const struct conf *action, const struct traefik_retry *retry)
 {
+	struct traefik_list statuses = traefik_status_ranges(t->arena, &retry->statuses);
+	int64_t retries = retry->attempts > RETRIES_MAX ? RETRIES_MAX : retry->attempts - 1;
 	const struct conf *split = conf_find(action, "split");
 	struct conf *backend = backend_of(t, action);
 	const struct conf *old = conf_find(backend, "retries");
+	bool is_applied = backend || split || statuses.n == 0;
 
 	for (const struct conf *share = split ? split->first : NULL; share; share = share->next)
-		service_retry(t, share, attempts);
-	if (backend && attempts - 1 > (old ? strtol(old->text, NULL, 10) : 2))
-		conf_int(backend, "retries", attempts > RETRIES_MAX ? RETRIES_MAX : attempts - 1);
+		is_applied &= service_retry(t, share, retry);
+	if (!backend)
+		return is_applied;
+	/* Servers see each retry for a status, so the default of 2 may then be too many. */
+	if (old ? retries > strtol(old->text, NULL, 10) : retries > 2 || statuses.n > 0)
+		conf_int(backend, "retries", retries);
+	for (size_t i = 0; i < statuses.n; i++)
+		conf_append(backend, "retry_on", statuses.items[i]);
+	return true;
 }
 
 /* --- loadBalancer --- */

@@ -431,6 +431,10 @@ use headers.frameDeny=true ; headers.customFrameOptionsValue=SAMEORIGIN ; header
 router tls=true
 use headers.stsSeconds=600 ; headers.stsIncludeSubdomains=true ; headers.stsPreload=true
 > https://~/ => a / | <Strict-Transport-Security: max-age=600; includeSubDomains; preload
+[public-key]
+router tls=true
+use headers.publicKey=pin-sha256="YQ=="; max-age=5
+> https://~/ => a / | <Public-Key-Pins: pin-sha256="YQ=="; max-age=5
 [hsts-plain]
 use headers.stsSeconds=600
 > / => a / | <Strict-Transport-Security:
@@ -490,6 +494,17 @@ use forwardAuth.address=AUTH/verify ; forwardAuth.authResponseHeaders=X-User ; f
 use headers.customRequestHeaders.X-A=ok
 use forwardAuth.address=AUTH/verify
 > / => a /
+[forward-signin]
+use forwardAuth.address=AUTH/bare ; forwardAuth.authSigninURL=https://login.test/in?a=1
+> / => 302 | <Location: https://login.test/in?a=1
+> POST / => 302 | <Location: https://login.test/in?a=1
+> / | X-A: ok => a /
+> /status/401 | X-A: ok => 401 a /status/401
+[forward-defaults]
+use forwardAuth.address=AUTH/bare ; forwardAuth.headerField=X-User ; forwardAuth.forwardBody=false
++ forwardAuth.maxBodySize=1 ; forwardAuth.preserveRequestMethod=false ; forwardAuth.tls.caOptional=true
+> / => 401
+> POST / | X-A: ok => a / | >X-User:
 [forward-down]
 use forwardAuth.address=http://127.0.0.1:DEAD/
 > / => 500
@@ -499,6 +514,13 @@ use ipAllowList.sourceRange=10.0.0.0/8, 127.0.0.1
 [allow-other]
 use ipAllowList.sourceRange=10.0.0.0/8,fd00::/8
 > / | X-Forwarded-For: 10.0.0.1 => 403
+[allow-status]
+use ipAllowList.sourceRange=10.0.0.0/8 ; ipAllowList.rejectStatusCode=404
+> / => 404
+[allow-status-admitted]
+use ipAllowList.sourceRange=127.0.0.1 ; ipAllowList.rejectStatusCode=404
+> / => a /
+> /status/403 => 403 a /status/403
 [allow-host-bits]
 use ipWhiteList.sourceRange=127.0.0.9/24
 > / => a /
@@ -534,6 +556,10 @@ use rateLimit.average=1 ; rateLimit.period=1h ; rateLimit.sourceCriterion.reques
 > / | X-A: 1 => a /
 > / | X-A: 2 => a /
 > / | X-A: 1 => 429
+[rate-by-subnet]
+use rateLimit.average=1 ; rateLimit.period=1h ; rateLimit.sourceCriterion.ipStrategy.ipv6Subnet=64
+> / => a /
+> / => 429
 [rate-off]
 use rateLimit.average=0
 > / => a /
@@ -589,6 +615,32 @@ use errors.status=401 ; errors.service=^-b ; errors.query=/in?rd={url}
 container b
 rule Host(`b.~`)
 > /status/401 => 401 b /in?rd=http%3A%2F%2F~%2Fstatus%2F401
+[errors-rewrites]
+use errors.status=401-403,500-502 ; errors.service=^-b ; errors.query=/{status}/{originalStatus}
++ errors.statusRewrites.401=302 ; errors.statusRewrites.502-504=404 ; errors.statusRewrites.418=410
+container b
+rule Host(`b.~`)
+> /status/401 => 302 b /302/401
+> /status/403 => 403 b /403/403
+> /status/502 => 404 b /404/502
+> /status/503 => 503 a /status/503
+> /status/418 => 418 a /status/418
+> / => a /
+[errors-url-twice]
+use errors.status=404 ; errors.service=^-b ; errors.query=/?a={url}&b={url}
+container b
+rule Host(`b.~`)
+> /status/404 => 404 b /?a=http%3A%2F%2F~%2Fstatus%2F404&b=http%3A%2F%2F~%2Fstatus%2F404
+[retry-status]
+use retry.attempts=2 ; retry.status=500-502,429 ; retry.retryNonIdempotentMethod=false
+replica b sick
+> /health => a /health
+> /health => a /health
+> /health => a /health
+[retry-status-once]
+use retry.attempts=1 ; retry.status=500
+replica b sick
+> 2 x /health => a b-sick
 [retry]
 use retry.attempts=3
 replica b dead
@@ -694,6 +746,12 @@ use plugin.demo.key=1
 [digest]
 use digestAuth.users=test:traefik:a2688e031edb4be6a3797f3882655c05
 > / => closed digestAuth
+[forward-body]
+use forwardAuth.address=AUTH/verify ; forwardAuth.forwardBody=true
+> / => closed forwardBody: not supported
+[errors-without-body]
+use errors.status=404 ; errors.service=^-a ; errors.statusRewrites.404=204
+> / => closed statusRewrites.404
 [undefined-middleware]
 container b
 rule Host(`~`) && PathPrefix(`/admin`)

@@ -11,14 +11,15 @@ REASONS = {
         providers.docker.httpClientTimeout providers.docker.swarmModeRefreshSeconds preferServerCipherSuites stores
         hostsProxyHeaders dialKeepAlive terminationDelay forwardingTimeouts.idleConnTimeout
         forwardingTimeouts.pingTimeout forwardingTimeouts.readIdleTimeout terminatingStatusCode
-        transport.keepAliveMaxTime
+        transport.keepAliveMaxTime poolSize minIdleConns maxActiveConns writeTimeout
         """,
     "is a difference, unless it has its default value": """
         featurePolicy sourceCriterion.ipStrategy sourceCriterion.ipStrategy.depth
         allowEmptyServices constraints swarmMode useBindPortIP watch autoDetect followRedirects maxResponseBodyBytes
         maxResponseBodySize mirroring plugin udp unhealthyInterval sourceCriterion.requestHeaderName
         transport.lifeCycle.requestAcceptGraceTimeout acme.dnsChallenge.propagation.disableANSChecks
-        acme.dnsChallenge.propagation.requireAllRNS
+        acme.dnsChallenge.propagation.requireAllRNS forwardBody preserveRequestMethod
+        retry.disableRetryOnNetworkError retry.retryNonIdempotentMethod retry.timeout
         """,
     "is one of the manual's differences for every import": """
         api metrics prometheus.entryPoint sslProxyHeaders weighted.healthCheck failover.healthCheck
@@ -38,6 +39,13 @@ REASONS = {
         acme.eab.kid acme.email acme.httpChallenge acme.keyType acme.profile acme.storage acme.tlsChallenge
         forwardingTimeouts.responseHeaderTimeout transport.lifeCycle.graceTimeOut
         transport.respondingTimeouts.idleTimeout http3 http3.advertisedPort
+        """,
+    "is compared with Traefik by a case in traefik_cases.py": """
+        statusRewrites authSigninURL rejectStatusCode retry.status publicKey maxBodySize tls.caOptional
+        sourceCriterion.ipStrategy.ipv6Subnet forwardAuth.authSigninURL ipAllowList.rejectStatusCode
+        """,
+    "needs a TLS service or Redis; test_import_traefik.py checks the setting that it becomes": """
+        tls.ca tls.cert tls.key rateLimit.redis endpoints username password db readTimeout dialTimeout
         """,
 }
 NOT_COMPARED = {key: reason for reason, keys in REASONS.items() for key in keys.split()}

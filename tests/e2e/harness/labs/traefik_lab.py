@@ -47,7 +47,7 @@ AT_SERVER = ("Host", "X-A", "X-B", "X-User", "Authorization", "X-Forwarded-Prefi
 IN_RESPONSE = ("Location", "WWW-Authenticate", "Content-Encoding", "X-Powered-By", "X-Robots-Tag", "X-Frame-Options",
                "X-Content-Type-Options", "X-XSS-Protection", "Referrer-Policy", "Content-Security-Policy",
                "Permissions-Policy", "Strict-Transport-Security", "Access-Control-Allow-Origin",
-               "Access-Control-Max-Age")
+               "Access-Control-Max-Age", "Public-Key-Pins")
 IF_ORIGIN_ALLOWED = ("Access-Control-Allow-Credentials", "Access-Control-Allow-Methods", "Access-Control-Allow-Headers",
                      "Access-Control-Expose-Headers")
 
@@ -67,6 +67,8 @@ class Echo(http.server.BaseHTTPRequestHandler):
             self.wfile.write(body)
 
     def authenticate(self):
+        if self.headers["X-A"] != "ok" and self.path == "/bare":
+            return self.respond(401, b"")
         if self.headers["X-A"] != "ok":
             return self.respond(302, b"", [("Location", "https://login.test/")])
         asked = " ".join(self.headers[f"X-Forwarded-{name}"] for name in ("Method", "Proto", "Host", "Uri"))
@@ -195,7 +197,7 @@ def fetch(ports, url, method="GET", headers=(), context=CLIENT):
     # Differences in spelling, which doc/docker.md lists.
     if "server" not in seen:
         seen.pop("<X-Content-Type-Options", "")  # Go adds it to its own error pages
-    elif response.status >= 400:
+    elif response.status != 200:
         del seen[">X-Forwarded-For"]  # Traefik omits it when it fetches an error page
     if "path" in seen:
         seen[">X-Forwarded-Proto"] = seen[">X-Forwarded-Proto"].replace("ws", "http")

@@ -189,8 +189,9 @@ const char *traefik_internal_service(const char *name)
 		return "respond = { status = 418; }; ";
 	if (strcmp(name, "ping") == 0)
 		return "respond = { body = \"OK\"; }; ";
-	if (strcmp(name, "api") == 0 || strcmp(name, "dashboard") == 0 ||
-		strcmp(name, "prometheus") == 0)
+	if (strcmp(name, "prometheus") == 0)
+		return "respond = { status_page = true; }; rewrite = { path = \"/metrics\"; }; ";
+	if (strcmp(name, "api") == 0 || strcmp(name, "dashboard") == 0)
 		return "respond = { status_page = true; }; ";
 	return NULL;
 }

@@ -1,6 +1,7 @@
 #include "config/discovery.h"
 
 #include "base/nearest.h"
+#include "config/middleware/settings.h"
 #include "traefik/default_rule.h"
 
 #include <errno.h>
@@ -132,6 +133,26 @@ static void join_names(const char **names, size_t n, char ret[CONFIG_DOCKER_TEXT
 			ret + at, CONFIG_DOCKER_TEXT_SIZE - at, "%s%s,", i ? "" : ",", names[i]);
 }
 
+/* Lists, in the same form, the middleware that the file defines in place of a container. */
+static void list_middleware(
+	struct config_reader *r, const config_setting_t *s, struct config_docker *d)
+{
+	size_t at = 0;
+
+	for (const struct config_middleware *m = r->config->middleware; m && m->name; m = m->next) {
+		if (!text_starts(m->name, CONFIG_DISCOVERED_PREFIX))
+			continue;
+		if (at + strlen(m->name) >= sizeof(d->middleware))
+			config_warning(r, s,
+				"labels cannot use middleware \"%s\", because such names exceed 4 "
+				"KiB in all",
+				m->name);
+		else
+			at += (size_t)snprintf(d->middleware + at, sizeof(d->middleware) - at,
+				"%s%s,", at ? "" : ",", m->name + strlen(CONFIG_DISCOVERED_PREFIX));
+	}
+}
+
 bool config_docker_lists(const char *names, const char *name)
 {
 	char wanted[CONFIG_NAME_MAX + 3];
@@ -215,6 +236,7 @@ static void read_docker(struct config_reader *r, const config_setting_t *s, void
 			r->arena, "%s%s%s", names, i > 0 ? "," : "", in->entrypoints[i].name);
 	}
 	mark_defaults(r, s, in);
+	list_middleware(r, s, docker);
 	join_names(in->transports, in->n_transports, docker->insecure_transports);
 	join_names(in->options, in->n_options, docker->tls_options);
 	*(struct config_discovery *)to = (struct config_discovery){

@@ -20,6 +20,7 @@
 #define CONFIG_CONTAINER_STOPPED "the container has stopped"
 
 enum { CONFIG_ENTRYPOINTS_MAX = 32, CONFIG_DOCKER_TEXT_SIZE = 512 };
+enum { CONFIG_DOCKER_MIDDLEWARE_SIZE = 4096 };
 
 struct config_entrypoint {
 	char name[CONFIG_NAME_MAX + 1];
@@ -34,6 +35,8 @@ struct config_docker {
 	size_t n_entrypoints;
 	char network[CONFIG_DOCKER_TEXT_SIZE], default_rule[CONFIG_DOCKER_TEXT_SIZE];
 	char insecure_transports[CONFIG_DOCKER_TEXT_SIZE], tls_options[CONFIG_DOCKER_TEXT_SIZE];
+	char middleware
+		[CONFIG_DOCKER_MIDDLEWARE_SIZE]; /* each NAME of the file's middleware docker:NAME */
 	bool exposed_by_default;
 	bool has_entrypoint_tls, entrypoint_tls;
 };
@@ -41,7 +44,7 @@ struct config_docker {
 /* Parses a `socket` of the form tcp://IP:PORT. */
 bool config_docker_address(const char *socket, struct addr *ret);
 
-/* Tests whether `insecure_transports` or `tls_options` contains a name. */
+/* Tests whether `insecure_transports`, `tls_options` or `middleware` contains a name. */
 bool config_docker_lists(const char *names, const char *name);
 
 bool config_is_entrypoint(const struct config *c, const char *name);
@@ -49,7 +52,7 @@ bool config_is_entrypoint(const struct config *c, const char *name);
 /* Adds a placeholder to the parsed file for each discovered backend that it refers to. */
 void config_declare_discovered(struct config_reader *r, config_setting_t *root);
 
-/* Fills the struct config_discovery at `to`. The listeners must have been read. */
+/* Fills the struct config_discovery at `to`. The middleware and listeners must have been read. */
 void config_read_discovery(struct config_reader *r, const config_setting_t *s, void *to);
 
 /* Adds the discovered entries to a complete, valid r->config. Conflicting entries are skipped

@@ -46,6 +46,17 @@ static struct definition *find(struct scan *r, const char *name, bool is_tcp)
 	return NULL;
 }
 
+/* Returns the name of the file's middleware that a reference means, or NULL. The file's docker:NAME
+ * precedes the labels, so that no container can replace a guard which others rely on. */
+static const char *name_in_file(struct scan *r, const char *reference)
+{
+	const char *name = scan_name_in(r, reference, "docker");
+
+	if (config_docker_lists(r->out->settings.middleware, name))
+		return arena_printf(r->arena, CONFIG_DISCOVERED_PREFIX "%s", name);
+	return scan_name_in(r, reference, "file");
+}
+
 static bool is_same(
 	struct arena *a, const struct traefik_middleware *x, const struct traefik_middleware *y)
 {
@@ -68,6 +79,11 @@ static void read_protocol(struct scan *r, const struct container *c, bool is_tcp
 		struct traefik_object o = scan_object(r, c, prefix, d.name);
 		struct definition *first = find(r, d.name, is_tcp);
 
+		if (!is_tcp && config_docker_lists(r->out->settings.middleware, d.name)) {
+			o.prefix = prefix;
+			traefik_note(&o, d.name, "the configuration file defines this middleware");
+			continue;
+		}
 		traefik_middleware(&o, &context, &d.secure);
 		context.is_plain = true;
 		traefik_middleware(&o, &context, &d.plain);
@@ -126,7 +142,7 @@ static const char *why_undefined(struct scan *r, const char *reference)
 static void add(struct scan *r, struct chain *chain, const char *reference)
 {
 	const struct definition *d = find(r, scan_name_in(r, reference, "docker"), chain->is_tcp);
-	const char *configured = scan_name_in(r, reference, "file");
+	const char *configured = name_in_file(r, reference);
 	const struct traefik_middleware *m;
 
 	if (++chain->steps > STEPS_MAX) {

@@ -1,5 +1,7 @@
-/* Reads the static configuration from the flags or variables in a Compose file. */
+/* Reads the flags or variables, the ports and the labels of the Traefik service in a Compose file. */
 #include "ctl/import/traefik/document.h"
+
+#include "traefik/pairs.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -18,8 +20,8 @@ static const char *interpolate(struct flags *f, const char *text, bool reports_u
 	struct arena *a = f->source->arena;
 	const char *out = "", *dollar;
 
-	if (strlen(text) > 4096)
-		node_fail(f->source, "a flag is longer than 4096 bytes");
+	if (strlen(text) > 4096 && strchr(text, '$'))
+		node_fail(f->source, "a flag or label with a $ is longer than 4096 bytes");
 	while (!f->source->error && (dollar = strchr(text, '$'))) {
 		bool has_braces = dollar[1] == '{' && strchr(dollar, '}');
 		const char *name = dollar + 1 + has_braces, *end = name, *value, *dash;
@@ -43,24 +45,6 @@ static const char *interpolate(struct flags *f, const char *text, bool reports_u
 	return arena_printf(a, "%s%s", out, text);
 }
 
-/* An index, as in domains[0], stays part of the key. That is how labels spell lists too. */
-static void set(struct flags *f, const char *path, const char *value)
-{
-	struct node *n = f->root;
-
-	for (; n && *path; path += *path == '.') {
-		int length = (int)strcspn(path, ".");
-		const char *key = arena_printf(f->source->arena, "%.*s", length, path);
-		struct node *child = node_find(n, key);
-
-		n->type = NODE_MAP; /* --api=true, then --api.insecure */
-		n = child ? child : node_add(f->source, n, key, NODE_SCALAR);
-		path += length;
-	}
-	if (n && n->type == NODE_SCALAR)
-		n->text = value;
-}
-
 static void read_flag(struct flags *f, const char *flag)
 {
 	struct arena *a = f->source->arena;
@@ -74,7 +58,8 @@ static void read_flag(struct flags *f, const char *flag)
 	}
 	flag = interpolate(f, flag + strspn(flag, "-"), true);
 	n = strcspn(flag, "=");
-	set(f, arena_printf(a, "%.*s", (int)n, flag), flag[n] ? flag + n + 1 : "true");
+	node_set(f->source, f->root, arena_printf(a, "%.*s", (int)n, flag),
+		flag[n] ? flag + n + 1 : "true");
 }
 
 static void read_command(struct flags *f, const struct node *command)
@@ -135,6 +120,52 @@ static void read_ports(struct flags *f, const struct node *ports)
 	}
 }
 
+/* Compose expands variables in a whole KEY=VALUE of a list, but only in the value of a map. */
+static void read_label(struct flags *f, const struct node *n, struct node *to)
+{
+	struct arena *a = f->source->arena;
+	const char *label = n->key ? n->key : n->text, *key, *value;
+	struct node *old;
+
+	f->source->at = n->at;
+	if (!traefik_below(label, "traefik") && label[0] != '$')
+		return;
+	value = interpolate(f, n->text, true);
+	label = traefik_below(n->key ? arena_printf(a, "%s=%s", n->key, value) : value, "traefik");
+	if (!label)
+		return;
+	key = arena_printf(a, "%.*s", (int)strcspn(label, "="), label);
+	value = strchr(label, '=') ? strchr(label, '=') + 1 : "";
+	old = node_child(to, key);
+	if (old)
+		old->text = value;
+	else
+		node_add_scalar(f->source, to, key, value);
+}
+
+static void read_labels(struct flags *f, const struct node *service)
+{
+	static const char *const elsewhere[] = {"label_file", "extends"};
+	const struct node *labels = node_child(service, "labels"), *n;
+	struct node *all;
+
+	for (size_t i = 0; i < sizeof(elsewhere) / sizeof(elsewhere[0]); i++)
+		if ((n = node_child(service, elsewhere[i])))
+			import_report(f->im, IMPORT_DIFFERS, n->at,
+				"%s: not read, so labels may be missing; import the output of "
+				"\"docker compose config\"",
+				n->key);
+	f->source->at = labels ? labels->at : service->at;
+	if (labels && labels->type == NODE_SCALAR)
+		node_fail(f->source, "labels: expected a list or a map");
+	all = node_add(f->source, f->root, DOCUMENT_OWN_LABELS, NODE_MAP);
+	if (!all)
+		return;
+	all->is_taken = true;
+	for (n = labels ? labels->first : NULL; n; n = n->next)
+		read_label(f, n, all);
+}
+
 static bool runs_traefik(struct flags *f, const struct node *service)
 {
 	const struct node *image = node_child(service, "image");
@@ -158,7 +189,8 @@ struct node *document_from_compose(
 	if (!service || !f.root)
 		return node_fail(s, "services: expected a Compose service with the image traefik");
 	import_report(im, IMPORT_NOTE, service->at,
-		"Compose: paths are those inside the container; labels are read at run time");
+		"Compose: paths are those inside the container; the labels of other containers are "
+		"read at run time");
 	if (node_child(service, "command"))
 		read_command(&f, node_child(service, "command"));
 	/* Traefik uses only one source of static configuration. */
@@ -166,6 +198,7 @@ struct node *document_from_compose(
 		read_environment(&f, node_child(service, "environment"));
 	if (node_child(service, "ports") && strcmp(text_of(service, "network_mode"), "host") != 0)
 		read_ports(&f, node_child(service, "ports"));
+	read_labels(&f, service);
 	if (services->n > 1 || node_child(service, "networks")) {
 		struct node *mark = node_add(s, f.root, "other containers", NODE_SCALAR);
 

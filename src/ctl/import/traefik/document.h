@@ -4,11 +4,14 @@
 
 #include "ctl/import/traefik/node.h"
 
+/* The key of a map with the labels of Traefik's own container, without "traefik.". */
+#define DOCUMENT_OWN_LABELS "own labels"
+
 /* Returns the merged files, or NULL after reporting an error. */
 struct node *document_read(struct import *im, const struct import_file *files, size_t n);
 
 /* Converts the flags and TRAEFIK_ variables of the Traefik service in a Compose file to a static
- * configuration. Returns NULL with s->error. */
+ * configuration, and copies its labels. Returns NULL with s->error. */
 struct node *document_from_compose(
 	struct import *im, struct node_source *s, const struct node *services);
 

@@ -76,12 +76,13 @@ struct traefik {
 	struct conf *certificates;
 	struct conf *docker; /* discovery.docker; NULL without the provider */
 	struct conf *acme;   /* NULL without a usable resolver */
-	bool uses_acme;
+	bool uses_acme, has_api;
 	const char *metrics_entrypoint;
 };
 
 /* The steps, in their order. */
 void static_read(struct traefik *t);
+void own_labels_read(struct traefik *t);
 void resolvers_read(struct traefik *t);
 void tls_read(struct traefik *t);
 void transports_read(struct traefik *t);
@@ -93,6 +94,11 @@ void listeners_write(struct traefik *t);
 
 /* Turns on the status server, which replaces Traefik's dashboard and metrics. */
 void static_enable_status(struct traefik *t);
+
+/* Tests whether the name of a definition in the tree comes from a label of Traefik's container. */
+bool own_labels_define(const char *name);
+/* Returns the reference to a router's service, or NULL if the router leads to that container. */
+const char *own_labels_service(const struct traefik *t, const struct router *r);
 
 /* Returns the entry point, or NULL. */
 struct entrypoint *entrypoint_find(struct traefik *t, const char *name);
@@ -122,6 +128,8 @@ bool redis_translate(struct traefik *t, struct section *s);
 
 /* Returns the translation behind an entry of the output's `middleware`, or NULL for a copy of a limit. */
 const struct traefik_middleware *middleware_named(const struct traefik *t, const char *name);
+/* Tests whether the middleware includes a redirectScheme to HTTPS. */
+bool middleware_redirects_to_https(struct traefik *t, struct traefik_list references);
 /* Returns the USES_* flags of usable HTTP middleware. */
 unsigned middleware_addresses(struct traefik *t, struct traefik_list references);
 /* Reports each middleware that would not see what an earlier one has changed. */

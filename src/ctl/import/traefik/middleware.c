@@ -14,6 +14,7 @@ struct middleware {
 	size_t steps;
 	unsigned addresses; /* USES_* */
 	bool counts;	    /* has a rate or concurrency limit, directly or in its chain */
+	bool to_https;	    /* has a redirectScheme to HTTPS, directly or in its chain */
 	bool is_used;	    /* a router has its counters */
 };
 
@@ -21,7 +22,9 @@ static void translate(struct traefik *t, struct middleware *m);
 
 static struct middleware *find(struct traefik *t, const char *reference, bool is_tcp)
 {
-	const char *name = section_name_in(t->arena, reference, "file");
+	const char *name = own_labels_define(reference)
+				   ? reference
+				   : section_name_in(t->arena, reference, "file");
 
 	for (struct middleware *m = t->middleware; name && m < t->middleware + t->n_middleware;
 		m++) {
@@ -34,11 +37,23 @@ static struct middleware *find(struct traefik *t, const char *reference, bool is
 	return NULL;
 }
 
+/* Returns the name by which discovery finds a middleware of Traefik's own container, or NULL. */
+static const char *name_for_labels(struct traefik *t, const char *key)
+{
+	const char *name = own_labels_define(key) ? section_name_in(t->arena, key, "docker") : NULL;
+
+	if (!name || strchr(name, '.')) /* a copy of a limit */
+		return NULL;
+	name = arena_printf(t->arena, "docker:%s", name);
+	return text_eq(import_name(t->im, name), name) ? name : NULL;
+}
+
 static const char *add_entry(struct traefik *t, const char *name, const struct conf *keys)
 {
 	struct conf *all = conf_list(t->im->conf, "middleware"), *entry;
 
-	name = section_unique_name(t->im, all, name);
+	name = name_for_labels(t, name) ? name_for_labels(t, name)
+					: section_unique_name(t->im, all, name);
 	entry = conf_group(all, NULL);
 	conf_string(entry, "name", name);
 	section_merge(entry, keys);
@@ -69,6 +84,7 @@ static void link_chain(
 		conf_append(keys, "middleware", part->name);
 		m->steps += part->steps;
 		m->counts |= part->counts;
+		m->to_https |= part->to_https;
 		m->addresses |= part->addresses;
 		traefik_retry_merge(&m->is.retry, &part->is.retry);
 	}
@@ -102,6 +118,23 @@ static void report_differences(struct section *s)
 				"counts them together");
 	traefik_differs(&s->o, "headers.featurePolicy",
 		"the header is sent as by Traefik 2; Traefik 3 ignores it");
+}
+
+/* Reports what a middleware loses when it moves from labels to the file. */
+static void report_moved(struct traefik *t, struct section *s, const struct middleware *m)
+{
+	const char *host = strstr(traefik_string(&s->o, "forwardAuth.address"), "://");
+
+	if (host && !text_starts(host, "://localhost") &&
+		strcspn(host + 3, ".[") >= strcspn(host + 3, ":/?"))
+		traefik_differs(&s->o, "forwardAuth.address",
+			"outside Docker, only labels resolve the names of containers; move this "
+			"middleware to the labels of that container");
+	if (m->is_tcp || m->is.retry.attempts > 0 || !name_for_labels(t, m->node->key))
+		import_report(t->im, IMPORT_DIFFERS, m->node->at,
+			"middleware %s: does not fully apply to other containers; if one names it, "
+			"copy its labels there under another name",
+			m->node->key);
 }
 
 static void report_retry(struct traefik *t, const struct middleware *m)
@@ -147,7 +180,10 @@ static void translate(struct traefik *t, struct middleware *m)
 	m->steps = 1;
 	m->addresses = addresses_of(keys, has_depth);
 	m->counts = conf_find(keys, "rate_limit") || conf_find(keys, "in_flight");
+	m->to_https = strcasecmp(traefik_string(&s.o, "redirectScheme.scheme"), "https") == 0;
 	link_chain(t, &s, m, keys);
+	if (own_labels_define(m->node->key))
+		report_moved(t, &s, m);
 	if (!section_close(&s, "routers that use the middleware are closed"))
 		return;
 	m->keys = keys;
@@ -230,6 +266,17 @@ const struct traefik_middleware *middleware_named(const struct traefik *t, const
 		if (text_eq(t->middleware[i].name, name))
 			return &t->middleware[i].is;
 	return NULL;
+}
+
+bool middleware_redirects_to_https(struct traefik *t, struct traefik_list references)
+{
+	for (size_t i = 0; i < references.n; i++) {
+		const struct middleware *m = find(t, references.items[i], false);
+
+		if (m && m->to_https)
+			return true;
+	}
+	return false;
 }
 
 unsigned middleware_addresses(struct traefik *t, struct traefik_list references)

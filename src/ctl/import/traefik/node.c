@@ -80,3 +80,25 @@ struct node *node_find(const struct node *map, const char *path)
 			return path[length] ? node_find(n, path + length + 1) : n;
 	return NULL;
 }
+
+void node_set(struct node_source *s, struct node *root, const char *path, const char *text)
+{
+	struct node *n = root;
+
+	for (; n && *path; path += *path == '.') {
+		int length = (int)strcspn(path, ".");
+		const char *key = arena_printf(s->arena, "%.*s", length, path);
+		struct node *child = node_find(n, key);
+
+		if (n->type == NODE_LIST && n->first) {
+			node_fail(s, "%.100s: expected a section, but %s:%u makes it a list",
+				n->key, n->at.file, n->at.line);
+			return;
+		}
+		n->type = NODE_MAP; /* --api=true, then --api.insecure */
+		n = child ? child : node_add(s, n, key, NODE_SCALAR);
+		path += length;
+	}
+	if (n && n->type == NODE_SCALAR)
+		n->text = text;
+}

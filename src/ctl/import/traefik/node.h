@@ -55,6 +55,10 @@ struct node *node_child(const struct node *map, const char *key);
 /* Returns the descendant at a path such as "http.routers", in any case, or NULL. */
 struct node *node_find(const struct node *map, const char *path);
 
+/* Sets the scalar at such a path, and adds the maps above it. An index, as in domains[0], stays part
+ * of the key, because labels spell lists that way too. */
+void node_set(struct node_source *s, struct node *root, const char *path, const char *text);
+
 /* These return the root map, or NULL with s->error. */
 struct node *node_parse_yaml(struct node_source *s, const char *text);
 struct node *node_parse_toml(struct node_source *s, const char *text);

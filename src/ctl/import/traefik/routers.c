@@ -6,6 +6,8 @@
 
 #include <stdlib.h>
 
+enum { SHORTEST_RULE = sizeof("Host(`a`)") - 1 };
+
 struct router *router_add_internal(struct traefik *t, const struct entrypoint *e, const char *name,
 	const char *rule, struct import_place at)
 {
@@ -68,9 +70,40 @@ static void check_rule(struct traefik *t, struct section *s, struct traefik_rule
 		rule->match = NULL;
 }
 
+/* Tests whether the router gets requests of this kind on any entry point. */
+static bool serves(const struct traefik *t, const struct router *r, enum kind kind)
+{
+	enum kind own;
+
+	for (size_t i = 0; i < t->n_entrypoints; i++)
+		if (router_uses(r, &t->entrypoints[i], &own) && own == kind)
+			return true;
+	return false;
+}
+
+/* Returns the keys for the requests that pass the router's middleware, or NULL. */
+static const struct conf *action_of(struct traefik *t, const struct router *r)
+{
+	const char *service = own_labels_service(t, r);
+	struct conf *action = conf_new(t->arena);
+
+	/* No request gets this far. An error response would count as protection against containers. */
+	if (own_labels_define(r->name) && (!service || text_eq(service, "noop@internal")) &&
+		!serves(t, r, KIND_HTTPS) && middleware_redirects_to_https(t, r->is.middlewares)) {
+		conf_string(conf_group(action, "redirect"), "scheme", "https");
+		return action;
+	}
+	if (!service)
+		import_report(t->im, IMPORT_DIFFERS, r->at,
+			"router %s: its service is Traefik itself, so a request that passes its "
+			"middleware gets 418; service=api@internal would become status_page",
+			r->name);
+	return service_action(t, service ? service : "noop@internal", r->is.is_tcp);
+}
+
 static void resolve(struct traefik *t, struct section *s, struct router *r)
 {
-	const struct conf *action = service_action(t, r->is.service, r->is.is_tcp);
+	const struct conf *action = action_of(t, r);
 	const char *missing;
 
 	r->action = conf_new(t->arena);
@@ -97,6 +130,10 @@ static void resolve(struct traefik *t, struct section *s, struct router *r)
 			strcmp(r->is.rule.places[i].path, "/metrics") != 0)
 			traefik_fail(&s->o, "rule",
 				"aegislb's dashboard (status_page) needs a rule without a path");
+	if (own_labels_define(r->name) && !t->has_api &&
+		!text_eq(r->is.service, "prometheus@internal"))
+		traefik_fail(
+			&s->o, "service", "Traefik's API is off, so status_page is not published");
 }
 
 /* Without a static file, the usual names imply the ports. */
@@ -146,6 +183,38 @@ static bool may_negate_query(const char *rule)
 	return false;
 }
 
+static bool has_many_hosts(const struct traefik_rule *rule)
+{
+	for (const struct traefik_place *p = rule->places; p < rule->places + rule->n; p++)
+		if (!p->host[0] || p->host[0] == '*')
+			return true;
+	return false;
+}
+
+/* Traefik ranks a router among those of containers by the length of their rules, but a route of the
+ * file is either ahead of all containers or behind their more specific hosts. A catch-all that may
+ * redirect to HTTPS goes ahead, because the other choice serves applications in clear text. */
+static void rank_among_containers(struct traefik *t, struct router *r, const char *rule)
+{
+	bool is_plain = serves(t, r, KIND_HTTP);
+
+	r->outranks_labels = r->is.priority > (int64_t)strlen(rule);
+	if (!t->docker || r->is.is_tcp || r->outranks_labels || r->is.priority < SHORTEST_RULE ||
+		!has_many_hosts(&r->is.rule))
+		return;
+	if (!own_labels_define(r->name) &&
+		!(is_plain && middleware_redirects_to_https(t, r->is.middlewares)))
+		return;
+	r->outranks_labels = is_plain && !serves(t, r, KIND_HTTPS) && r->is.middlewares.n > 0;
+	import_report(t->im, IMPORT_DIFFERS, r->at,
+		"router %s: %s, where Traefik prefers those whose rule is longer than %d "
+		"characters; give it the priority 1000 to come first, or 1 to come last",
+		r->name,
+		r->outranks_labels ? "comes before all containers"
+				   : "comes after all containers that name a host",
+		(int)r->is.priority);
+}
+
 static void read_router(
 	struct traefik *t, const char *parent, struct node *node, const char *syntax)
 {
@@ -162,8 +231,8 @@ static void read_router(
 		.name = node->key, .alpn = alpn, .at = node->at, .order = 2 * t->n_routers};
 	traefik_router(&s.o, "", &r->is);
 	rule = traefik_string(&s.o, "rule");
-	r->outranks_labels = r->is.priority > (int64_t)strlen(rule);
 	check_rule(t, &s, &r->is.rule);
+	rank_among_containers(t, r, rule);
 	r->has_query = r->is.rule.match && strstr(r->is.rule.match, "query = ");
 	r->negates_query = r->has_query && may_negate_query(rule);
 	r->has_sni_wildcard = r->is.is_tcp && (strstr(rule, "`*.") || strstr(rule, "\"*."));

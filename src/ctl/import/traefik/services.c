@@ -365,6 +365,10 @@ static void translate(struct traefik *t, struct service *service)
 	traefik_finish(&s.o);
 	if (section_close(&s, "routers that use the service are closed"))
 		service->action = action;
+	if (own_labels_define(service->node->key) && conf_find(service->action, "backend"))
+		import_report(t->im, IMPORT_DIFFERS, s.at,
+			"%s: other containers must name it as %s@file", s.o.prefix,
+			conf_find(action, "backend")->text);
 }
 
 /* --- references --- */
@@ -389,20 +393,21 @@ const struct conf *service_action(struct traefik *t, const char *reference, bool
 
 	if (name)
 		return is_tcp ? NULL : internal_action(t, name);
-	name = section_name_in(t->arena, reference, "docker");
-	if (name && t->docker) {
-		name = arena_printf(t->arena, "docker:%s%s", is_tcp ? "tcp." : "", name);
-		action = conf_new(t->arena);
-		conf_string(action, "backend", name);
-		return strcmp(import_name(t->im, name), name) == 0 ? action : NULL;
-	}
-	name = section_name_in(t->arena, reference, "file");
+	name = own_labels_define(reference) ? reference
+					    : section_name_in(t->arena, reference, "file");
 	for (struct service *s = t->services; name && s < t->services + t->n_services; s++) {
 		if (s->is_tcp != is_tcp || strcmp(s->node->key, name) != 0)
 			continue;
 		if (!s->node->is_taken)
 			translate(t, s);
 		return s->action;
+	}
+	name = section_name_in(t->arena, reference, "docker");
+	if (name && t->docker) {
+		name = arena_printf(t->arena, "docker:%s%s", is_tcp ? "tcp." : "", name);
+		action = conf_new(t->arena);
+		conf_string(action, "backend", name);
+		return strcmp(import_name(t->im, name), name) == 0 ? action : NULL;
 	}
 	return NULL;
 }

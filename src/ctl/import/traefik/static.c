@@ -118,6 +118,7 @@ static void read_status(struct traefik *t)
 	const struct node *entrypoint = node_find(metrics, "prometheus.entryPoint");
 
 	t->metrics_entrypoint = entrypoint ? entrypoint->text : "traefik";
+	t->has_api = api != NULL;
 	if (api) {
 		api->is_taken = true;
 		import_report(t->im, IMPORT_NOTE, api->at,

@@ -27,21 +27,26 @@ static bool check_version(struct traefik *t)
 	return false;
 }
 
+static size_t count(const struct traefik *t, const char *path)
+{
+	const struct node *n = node_find(t->root, path);
+
+	return n ? n->n : 0;
+}
+
 void import_traefik(struct import *im, const struct import_file *files, size_t n)
 {
 	struct traefik t = {.im = im, .arena = im->arena, .root = document_read(im, files, n)};
-	const struct node *http = node_find(t.root, "http.routers"),
-			  *tcp = node_find(t.root, "tcp.routers");
-	const struct node *entrypoints = node_find(t.root, "entryPoints");
 
 	if (!t.root || !check_version(&t))
 		return;
+	static_read(&t);
+	own_labels_read(&t);
 	/* Each entry point can add a redirection, `ping` one router, and each HTTP router a refusal. */
 	t.routers = arena_array(t.arena,
-		(http ? 2 * http->n : 0) + (tcp ? tcp->n : 0) + (entrypoints ? entrypoints->n : 0) +
-			1,
+		2 * count(&t, "http.routers") + count(&t, "tcp.routers") +
+			count(&t, "entryPoints") + 1,
 		sizeof(*t.routers));
-	static_read(&t);
 	resolvers_read(&t);
 	tls_read(&t);
 	transports_read(&t);

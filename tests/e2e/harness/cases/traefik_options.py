@@ -44,6 +44,9 @@ REASONS = {
         statusRewrites authSigninURL rejectStatusCode retry.status publicKey maxBodySize tls.caOptional
         sourceCriterion.ipStrategy.ipv6Subnet forwardAuth.authSigninURL ipAllowList.rejectStatusCode
         """,
+    "is read for the labels of Traefik's own container, which test_import_compose_labels.py compares": """
+        enable
+        """,
     "needs a TLS service or Redis; test_import_traefik.py checks the setting that it becomes": """
         tls.ca tls.cert tls.key rateLimit.redis endpoints username password db readTimeout dialTimeout
         """,

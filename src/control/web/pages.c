@@ -307,6 +307,9 @@ void pages_respond(void *deps, const struct web_request *q, struct web_response 
 		web_respond_text(a, 405, "read-only: GET and HEAD\n");
 	} else if (span_eq(q->path, span_str("/metrics"))) {
 		page_metrics(d, q, a);
+	} else if (span_eq(q->path, span_str("/")) && q->query.n > 0 &&
+		   memmem(q->query.p, q->query.n, ";csv", 4)) {
+		page_csv(d, a); /* as for HAProxy's /haproxy?stats;csv */
 	} else if (page) {
 		page->write(d, a);
 	} else if (!stats_page_respond(d, q, a)) {

@@ -161,6 +161,23 @@ def test_a_stats_page_without_password_shows_only_its_scope(site: actors.Site) -
 
 
 @pytest.mark.usefixtures("servers")
+@pytest.mark.parametrize("auth", ["", "stats auth a:b"], ids=["table", "dashboard"])
+@pytest.mark.parametrize("uri", ["/", "/st", "/st/", "/haproxy?stats"])
+def test_the_stats_uri_is_a_prefix(site: actors.Site, uri: str, auth: str) -> None:
+    start_import(site, write_files(site, f"{PRELUDE}listen web\nbind :80\nstats uri {uri}\n{auth}", FILES), 0)
+    login = {"Authorization": "Basic YTpi"}
+    endings = ["", "/", ";up", ";csv", ";csv;", "/;csv", "/;csv;norefresh", ";norefresh;csv", ";up;csv"]
+    for ending in endings + ["x", "x/y;csv", "haproxy?stats", "haproxy?stats;csv", "?stats;csv"] * ("?" not in uri):
+        response, body = fetch(uri + ending, login)
+        assert (response.status, body.startswith("# pxname")) == (200, ";csv" in ending), ending
+        assert fetch(uri + ending)[0].status == (401 if auth else 200), ending
+    if auth:  # the dashboard loads its data from below the path of the page
+        data = "/haproxy/{}?stats" if "?" in uri else uri + "x/{}"
+        assert fetch(data.format("api/v1/info"), login)[0].getheader("Content-Type") == "application/json"
+        assert fetch(data.format(";csv"), login)[1].startswith("# pxname")
+
+
+@pytest.mark.usefixtures("servers")
 def test_sticky_cookies_survive_a_restart(site: actors.Site) -> None:
     text = "listen web\nbind :80\ncookie S insert nocache\nserver a @a cookie a\nserver b @b cookie b"
     path = write_files(site, PRELUDE + text, FILES)

@@ -405,8 +405,10 @@ static const char *stats_path(struct haproxy *h, const char *uri)
 static void stats(struct branch *b)
 {
 	static const char *const methods[] = {"GET", "HEAD", "POST"}; /* others go to the servers */
-	static const char *const suffixes[] = {
-		"", ";csv", ";csv;norefresh", ";norefresh", ";up", ";json"};
+	/* A route cannot test how a query starts, so these are the endings that tools and links use. */
+	static const char *const suffixes[] = {"", "/", ";", ";csv", ";csv;", "/;csv",
+		";csv;norefresh", "/;csv;norefresh", ";norefresh;csv", ";up;csv", ";csv;up",
+		";norefresh", ";up", ";up;norefresh", ";json", ";scope", ";csv;scope"};
 	struct haproxy *h = b->l->h;
 	const char *uri, *path, *query;
 	const struct hap_section *s = stats_of(b, &uri);
@@ -423,7 +425,12 @@ static void stats(struct branch *b)
 		hap_differs(h, s->head, "expected a plain path in \"stats uri\"");
 		return;
 	}
-	if (path[1] || query)
+	/* A page with a password becomes the dashboard, which loads its data with the same query. */
+	if (query && (hap_peek(h, s, "stats auth") || hap_peek(h, s, "stats http-request auth")))
+		conf_string(match, "path_regex",
+			arena_printf(h->a, "^\\Q%.*s\\E(/(;csv|api/v1/.*)?)?$",
+				(int)strlen(path) - text_ends(path, "/"), path));
+	else if (path[1] || query)
 		conf_append(match, query ? "path_exact" : "path_prefix", path);
 	for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
 		conf_append(match, "method", methods[i]);
@@ -461,6 +468,7 @@ static void stats_page(struct branch *b)
 	const char *uri, *scope = "";
 	const struct hap_section *s = stats_of(b, &uri);
 	bool is_full = conf_find(b->route, "auth") && !hap_peek(h, s, "stats scope");
+	struct conf *rewrite;
 
 	HAP_EACH(line, h, s, "stats scope")
 	scope = arena_printf(h->a, "%.800s%s%s", scope, *scope ? "," : "",
@@ -468,14 +476,17 @@ static void stats_page(struct branch *b)
 	hap_general(h, s->head, "Stats page", "it becomes %s",
 		is_full ? "aegislb's read-only dashboard"
 			: "a plain table; the dashboard is on 127.0.0.1:18081");
-	if (!is_full) {
-		struct conf *rewrite = hap_next_rewrite(h, b->route, s->head);
-
+	/* HAProxy serves the page for every URI with the prefix, so no path may lead to a 404. */
+	rewrite = hap_next_rewrite(h, b->route, s->head);
+	if (is_full) {
+		if (stats_path(h, uri)[1])
+			conf_append(rewrite, "strip_prefix", stats_path(h, uri));
+		/* The dashboard loads its data from below the path at which it was opened. */
+		conf_string(rewrite, "regex", "^/(metrics|health|ready)$|^.*?(api/v1/.*|;csv|$).*");
+		conf_string(rewrite, "replacement", "/${1}${2}");
+	} else {
 		conf_string(rewrite, "regex", "^.*?(;csv|$).*");
 		conf_string(rewrite, "replacement", arena_printf(h->a, "/stats/%s${1}", scope));
-	} else if (stats_path(h, uri)[1]) {
-		conf_append(
-			hap_next_rewrite(h, b->route, s->head), "strip_prefix", stats_path(h, uri));
 	}
 	hap_status_page(h, b->route);
 	emit(b);

@@ -431,7 +431,7 @@ CASES: dict[str, tuple[str, dict[str, str | int]]] = {
         stats http-request deny if METH_POST
         stats http-request auth realm Stats unless { http_auth(staff) }""",
         {"GET http://h:8404/": 200, "outside GET http://h:8404/": 401, "outside POST http://h:8404/": 403,
-         f"outside GET http://h:8404/ {ALICE}": 200}),
+         f"outside GET http://h:8404/ {ALICE}": 200, f"outside GET http://h:8404/haproxy?stats;csv {ALICE}": 200}),
     "stats_replace_defaults": (
         """defaults
         mode http

@@ -121,6 +121,10 @@ class Refusals:
         with contextlib.suppress(OSError):
             self.file().write_text(message, "utf-8", "replace")
 
+    def forget(self) -> None:
+        with contextlib.suppress(OSError):
+            self.file().unlink()
+
     def raise_if_recent(self) -> None:
         with contextlib.suppress(OSError):
             age = time.time() - self.file().stat().st_mtime
@@ -134,12 +138,14 @@ TRIED: dict[tuple[str, str], threading.Event] = {}
 
 
 class Api:
-    """A JSON API. `explain` extracts the error message from the body of an error response."""
+    """A JSON API. Given the body of an error response, `explain` extracts the message, and `blames_credential`
+    tests whether the credential is the cause."""
 
     def __init__(self, section: Section, default_url: str, authorization: str, deadline: float,
-                 explain: Callable[[Any], str]):
+                 explain: Callable[[Any], str], blames_credential: Callable[[Any], bool]):
         self.url = section.values.get("api_url", default_url).rstrip("/")
         self.authorization, self.deadline, self.explain = authorization, deadline, explain
+        self.blames_credential = blames_credential
         if not self.url.startswith(("https://", "http://")):
             raise SettingsError(f"api_url: found \"{self.url}\"; expected an https:// URL")
         self.logins = Refusals(self.url, authorization)
@@ -156,7 +162,11 @@ class Api:
             if sys.argv[1:] != ["--check"]:
                 self.logins.raise_if_recent()
                 self.requests.raise_if_recent()
-            return self.send(method, path, body, form, timeout)
+            response = self.send(method, path, body, form, timeout)
+            if sys.argv[1:] == ["--check"]:
+                self.logins.forget()
+                self.requests.forget()
+            return response
         finally:
             tried.set()
 
@@ -181,8 +191,9 @@ class Api:
         try:
             body = json.load(error)
             reason = self.explain(body).replace(self.authorization.split(" ", 1)[1], "(secret)")
+            is_credential = self.blames_credential(body)
         except (OSError, ValueError, LookupError, TypeError, http.client.HTTPException):
-            body, reason = None, error.reason
+            body, reason, is_credential = None, error.reason, False
         message = f"{request}: HTTP status {error.code}: {reason[:300]}"
         if error.code in (408, 423, 429) or error.code >= 500:
             temporary = Temporary(message)
@@ -191,7 +202,7 @@ class Api:
             raise temporary from None
         if error.code == 401:
             self.logins.remember(message)
-        elif error.code in (400, 403) and "RATE_LIMIT" not in reason:  # Cloudflare sends 400 for a malformed token
+        elif is_credential:  # the status does not tell: 403 can also mean maintenance or a rate limit
             self.requests.remember(message)
         refusal = Refusal(message)
         refusal.body = body

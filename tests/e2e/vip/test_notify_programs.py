@@ -142,6 +142,38 @@ def test_a_refused_credential_is_not_sent_again_for_ten_minutes(apis, tmp_path, 
     assert run(tmp_path, provider, api, settings).returncode == 0
 
 
+SETUPS = {"robot": ("hetzner", lambda: HetznerRobot(VIP),
+                    "robot_user = #ws+user\npassword_file = token\nserver = 192.0.2.2"),
+          "cloud": ("hetzner", lambda: HetznerCloud(VIP), "token_file = token"),
+          "cloudflare": ("cloudflare", new_cloudflare, RECORD)}
+
+
+@pytest.mark.parametrize("setup, error, first_status", [
+    ("cloud", hetzner_error(403, "maintenance"), 0),
+    ("cloud", hetzner_error(412, "resource_unavailable"), 0),
+    ("cloud", hetzner_error(422, "service_error"), 0),
+    ("cloud", hetzner_error(403, "resource_limit_exceeded"), 69),
+    ("cloud", hetzner_error(400, "json_error"), 69),
+    ("robot", hetzner_error(403, "RATE_LIMIT_EXCEEDED"), 75),
+    ("robot", hetzner_error(400, "INVALID_INPUT"), 69),
+    ("cloudflare", (400, {"errors": [{"code": 1004, "message": "DNS Validation Error"}]}), 69),
+    *((setup, (403, None), 69) for setup in SETUPS),  # from a firewall in front of the API
+])
+def test_other_errors_are_not_remembered(apis, tmp_path, setup, error, first_status):
+    provider, mock, settings = SETUPS[setup]
+    api = apis(mock())
+    api.script = [error]
+    assert [run(tmp_path, provider, api, settings).returncode for _ in range(2)] == [first_status, 0]
+
+
+@pytest.mark.parametrize("error", [hetzner_error(401, "unauthorized"), hetzner_error(403, "forbidden")])
+def test_a_successful_check_ends_the_wait(apis, tmp_path, error):
+    api = apis(HetznerCloud(VIP))
+    api.script = [error]
+    assert [run(tmp_path, "hetzner", api, "token_file = token", *arguments).returncode
+            for arguments in ([], [], ["--check"], [])] == [69, 69, 0, 0]
+
+
 def test_both_providers_follow_a_real_failover(towns, apis, tmp_path):
     cloudflare, cloud = new_cloudflare(), HetznerCloud(VIP)
     town = towns.make(balancers=3, cluster_more=f'notify = "{tmp_path}/notify";')

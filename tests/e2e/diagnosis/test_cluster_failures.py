@@ -55,7 +55,10 @@ def test_the_balancer_knows_the_failures_of_the_backend_nodes(labs):
     [failure] = wait_until(lambda: failures(B)["failures"], 30, "the failure")
     assert (failure["node"], failure["cause"], failure["count"], failure["client"]) == (
         second.name, "server_reset", 1, "10.10.10.50")
-    assert "faults: 0" not in report_with(lab.balancer, B, f"got 502 (server_reset) on {second.name}")
+    for node in lab.balancer, first, second:
+        assert "faults: 0" in report_with(node, B, f"got 502 (server_reset) on {second.name}")
+    assert {lab.get(B, body=b"x").status for _ in range(4)} == {502}
+    assert "faults: 0" not in report_with(lab.balancer, B, f"5 requests got 502 (server_reset) on {second.name}")
 
     names = {f"{'long' * 12}-{i}.aegisagent.ai" for i in range(25)}  # more than one datagram holds
     assert {lab.get(name).status for name in names} == {404}

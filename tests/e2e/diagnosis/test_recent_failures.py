@@ -10,7 +10,7 @@ import pytest
 from harness.actors import AEGISCTL
 from harness.cases.faults import fill_memory
 from harness.lab import SANITIZED, SLOW, assert_within, wait_until
-from harness.labs.diagnosis_lab import CLOSING, ODD, ODD_TLS, PLAIN, DiagnosisLab, drain
+from harness.labs.diagnosis_lab import CLOSING, DEAD, ODD, ODD_TLS, PLAIN, DiagnosisLab, drain
 from harness.labs.endpoints import loopback_namespace
 from harness.labs.mtls_lab import Ca
 
@@ -43,7 +43,6 @@ def test_three_502s_are_logged_once_and_explained(lab, server, advice):
     assert_within(time.monotonic() - started, 3, "three requests to a server that closes")
     report = lab.diagnose()
     assert "3 requests got 502 (server_reset) on lb" in report and advice in report
-    assert lab.diagnose("", "--check").split()[-1] != "0"
     assert f"tried http://{lab.host}:{lab.port}/ at 127.0.0.1: 502" in report
     [line] = log_lines(lab)
     assert f"warning failure: {lab.host}: 502, server_reset: 127.0.0.1:{server} closed the connection" in line
@@ -60,7 +59,7 @@ def test_five_timeouts_among_a_hundred_requests(lab):
     assert sum(lab.get("/slow" if i % 20 == 0 else "/") for i in range(100)) == 95
     report = lab.diagnose()
     assert "5 requests got 504 (answer_timeout)" in report
-    assert "faults: 0" not in lab.diagnose("", "--check")
+    assert "faults: 0" in lab.diagnose("", "--check")
     assert 'did not respond within timeouts.response = "100ms"' in report
     assert f"{lab.port}/ at 127.0.0.1: 200 OK" in report and f"{lab.port}/slow at 127.0.0.1: 504" in report
     assert "answer_timeout" not in lab.diagnose("/other")
@@ -76,8 +75,49 @@ def test_a_repair_is_recognized(lab):
     lab.configure(server=CLOSING)
     assert not lab.get() and lab.failures()
     lab.configure(server=PLAIN)
-    report = lab.diagnose("", "--check")
-    assert "before a reload; the test request works now" in report and report.endswith("faults: 0\n")
+    assert "before a reload; the test request works now" in lab.diagnose()
+    assert lab.diagnose("", "--check").endswith("faults: 0\n")
+
+
+def exit_codes(lab):
+    """Returns the exit code of the host's check, and the codes of the other commands."""
+    codes = [subprocess.run([AEGISCTL, "-s", lab.balancer.socket, *command.split()], capture_output=True,
+                            timeout=60 * SLOW).returncode
+             for command in (f"diagnose --check {lab.host}", "diagnose --check", "status", "show problems")]
+    return codes[0], set(codes[1:])
+
+
+NO_REDIS = dict(route='rate_limit = { requests = 9; store = "redis"; on_failure = "deny"; };',
+                top=f'redis = {{ address = "127.0.0.1:{DEAD}"; }};')
+# By cause: the path that fails, the settings, and the exit code once most requests fail.
+FAILURES = {
+    "answered": ("/broken", {}, 2),
+    "answer_malformed": ("/spaced", dict(server=ODD), 2),
+    "server_reset": ("/cut", dict(server=ODD), 2),
+    "answer_timeout": ("/slow", dict(server=ODD, route='timeouts = { response = "50ms"; };'), 2),
+    "auth_unavailable": ("/a", dict(route=f'forward_auth = {{ url = "http://127.0.0.1:{CLOSING}/"; }};'), 2),
+    "limit_unknown": ("/a", NO_REDIS, 2),
+    "source_refused": ("/a", dict(route='allow = ["192.0.2.1"];'), 0),
+}
+
+
+@pytest.mark.parametrize("cause", FAILURES)
+def test_failures_are_a_fault_only_above_the_threshold(lab, cause):
+    path, settings, code = FAILURES[cause]
+    lab.configure(**settings | dict(route=f'path = "{path}"; {settings.get("route", "")}',
+                                    routes=', { host = ["$host"]; backend = "$name"; }'))
+    assert not lab.get(path)
+    of_host, others = exit_codes(lab)
+    assert of_host == 0 and (others == {0} or settings is NO_REDIS)  # redis_down is a fault of the node
+    assert f"({cause}) on lb" in lab.diagnose("", "--check")
+    assert all(lab.get() for _ in range(54)) and not any(lab.get(path) for _ in range(5))
+    assert exit_codes(lab)[0] == 0, "6 of 60"
+    assert not lab.get(path) and exit_codes(lab)[0] == code
+
+
+def test_one_refused_connection_is_no_fault(lab):
+    lab.configure(server=DEAD, retries=0)
+    assert not lab.get() and exit_codes(lab) == (0, {0})
 
 
 def test_ordinary_traffic_is_no_failure(lab):

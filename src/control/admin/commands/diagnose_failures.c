@@ -2,6 +2,8 @@
 #include "control/admin/commands/diagnose_internal.h"
 
 #include "control/monitoring/failures/advice.h"
+#include "control/monitoring/stats/recent.h"
+#include "control/monitoring/stats/sampler.h"
 #include "http/status.h"
 
 #include <errno.h>
@@ -9,6 +11,7 @@
 #include <stdlib.h>
 
 enum { HOST_FAILURES_SHOWN = 8, OTHER_FAILURES_SHOWN = 3 };
+enum { CLASS_2XX = 1 }; /* in recent_counts.classes */
 
 struct report {
 	struct command *cmd;
@@ -244,13 +247,27 @@ static void judge_trial(struct report *r, const struct trial *t)
 		textbuf_str(begin(r->d, t, false), "\n");
 }
 
+/* A test may have met a single failure. A backend that serves clients speaks the right protocol. */
+static bool serves_clients(struct command *cmd, const char *backend)
+{
+	const struct backend *b = diagnose_find_backend(cmd, backend);
+	struct recent_counts c = {0};
+
+	if (b)
+		recent_backend(sampler_recent(cmd->deps->sampler), b, &c);
+	return c.classes[CLASS_2XX] > 0;
+}
+
 static void judge_server(struct report *r, unsigned i)
 {
 	const struct server_test *t = &r->d->tests[i];
 	struct textbuf text = {0};
 
-	if (!r->is_explained[i] && detection_explain(t->detection, &text))
-		textbuf_fmt(finding(r->d), "%.*s\n", (int)text.len, text.buf);
+	if (detection_explain(t->detection, &text)) {
+		if (!r->is_explained[i])
+			textbuf_fmt(remark(r->d), "%.*s\n", (int)text.len, text.buf);
+		r->d->n_faults += !serves_clients(r->cmd, t->backend);
+	}
 	textbuf_release(&text);
 	diagnose_length(r->d, t);
 }
@@ -298,7 +315,7 @@ static void judge_failure(struct report *r, const struct failure_item *item)
 	if (!is_recent)
 		textbuf_str(out, "earlier: ");
 	else
-		out = is_over || failure_blame(f) == BLAME_CLIENT ? remark(r->d) : finding(r->d);
+		out = item->row.is_fault && !is_over ? finding(r->d) : remark(r->d);
 	if (f->path[0])
 		textbuf_fmt(out, "%s: ", f->path);
 	failure_item_summary(item, out);
@@ -310,11 +327,13 @@ static void judge_failure(struct report *r, const struct failure_item *item)
 	if (!is_recent || (is_over && is_steady(failure_reason(f)) && item->is_local))
 		return textbuf_char(out, '\n');
 	explain(r, f, item->is_local, out);
-	if (item->is_local && f->backend[0] && failure_blame(f) != BLAME_CLIENT)
+	/* One failure must not make the problems of another path's backend fail --check. */
+	if (item->is_local && f->backend[0] &&
+		(r->d->check ? item->row.is_fault : failure_blame(f) != BLAME_CLIENT))
 		depends_on(r->d, f->backend);
 }
 
-/* Reports the host's failures that are, or are not, the client's fault. */
+/* Reports the host's failures that are, or are not, the client's fault. No fault is left out. */
 static void judge_failures(struct report *r, bool by_clients)
 {
 	unsigned n = 0;
@@ -324,7 +343,7 @@ static void judge_failures(struct report *r, bool by_clients)
 
 		if (f->host[0] && diagnose_covers(r->d, f) &&
 			(failure_blame(f) == BLAME_CLIENT) == by_clients &&
-			n++ < HOST_FAILURES_SHOWN)
+			(i->row.is_fault || n++ < HOST_FAILURES_SHOWN))
 			judge_failure(r, i);
 	}
 	if (n > HOST_FAILURES_SHOWN)

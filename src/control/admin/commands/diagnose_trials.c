@@ -349,6 +349,8 @@ static void try_failed_routes(struct command *cmd, struct diagnosis *d)
 		const struct failure *f = &items[i].row.failure;
 		const struct config_listener *l = find_listener(cmd, f->listener);
 
+		if (d->check && !items[i].row.is_fault)
+			continue;
 		if (l && f->path[0] && items[i].row.recent > 0 && failure_blame(f) != BLAME_CLIENT)
 			try_listener(cmd, d, l, span_str(f->path));
 	}
@@ -356,7 +358,7 @@ static void try_failed_routes(struct command *cmd, struct diagnosis *d)
 }
 
 /* Monitoring runs --check all the time, so its requests would distort the statistics. It sends them only
- * to confirm a repair. */
+ * to confirm that a fault has been repaired. */
 static bool may_be_repaired(struct diagnosis *d)
 {
 	size_t n;
@@ -364,7 +366,7 @@ static bool may_be_repaired(struct diagnosis *d)
 	bool found = false;
 
 	for (size_t i = 0; i < n; i++)
-		found |= items[i].row.recent > 0 && diagnose_may_be_over(&items[i].row);
+		found |= items[i].row.is_fault && diagnose_may_be_over(&items[i].row);
 	free(items);
 	return found;
 }

@@ -42,6 +42,7 @@ struct peer {
 
 struct failures {
 	const struct subsystems *deps;
+	failures_judge_cb *is_fault;
 	struct failure_table table;
 	struct list traps;
 	struct {
@@ -68,6 +69,14 @@ static uint64_t now_ms(void)
 }
 
 /* --- this node --- */
+
+static bool read_row(const struct failures *f, size_t slot, uint64_t now, struct failure_row *ret)
+{
+	if (!failure_table_row(&f->table, slot, now, ret))
+		return false;
+	ret->is_fault = f->is_fault(f->deps, ret);
+	return true;
+}
 
 /* Of the failures with hosts that clients may have invented, one per cause and hour is enough. */
 static bool is_news(struct failures *f, const struct failure_entry *e, uint64_t now)
@@ -212,8 +221,7 @@ static void reply(struct failures *f, uint64_t to, struct header h)
 		last_stop_load(&f->table, f->deps->process, now);
 	h.type = REPLY;
 	for (h.next_slot = h.slot; h.next_slot < FAILURE_KINDS_MAX; h.next_slot++)
-		if (failure_table_row(&f->table, h.next_slot, now, &row) &&
-			!failure_row_write(&w, &row))
+		if (read_row(f, h.next_slot, now, &row) && !failure_row_write(&w, &row))
 			break;
 	if (h.next_slot >= FAILURE_KINDS_MAX)
 		h.next_slot = 0;
@@ -427,7 +435,7 @@ struct failure_item *failures_list(
 	for (size_t i = 0; i < FAILURE_KINDS_MAX; i++) {
 		items[n].node = f->deps->process->config->node;
 		items[n].is_local = true;
-		n += failure_table_row(&f->table, i, now, &items[n].row) &&
+		n += read_row(f, i, now, &items[n].row) &&
 		     is_wanted(&items[n].row, host, or_unknown);
 	}
 	for (size_t i = 0; i < f->n_peers; i++) {
@@ -442,12 +450,18 @@ struct failure_item *failures_list(
 			row->last_age_ms += now - rows->taken.us / 1000;
 			if (row->last_age_ms >= FAILURE_RECENT_S * 1000)
 				row->recent = 0;
+			row->is_fault &= row->recent > 0;
 			n += is_wanted(row, host, or_unknown);
 		}
 	}
 	qsort(items, n, sizeof(*items), compare_items);
 	*ret_n = n;
 	return items;
+}
+
+const struct failure_table *failures_table(const struct failures *f)
+{
+	return &f->table;
 }
 
 const char *failures_missing(const struct failures *f, size_t index)
@@ -463,7 +477,7 @@ const char *failures_missing(const struct failures *f, size_t index)
 
 /* --- lifecycle --- */
 
-struct failures *failures_new(const struct subsystems *deps)
+struct failures *failures_new(const struct subsystems *deps, failures_judge_cb *is_fault)
 {
 	static const struct cluster_hooks hooks = {.message = on_message};
 	struct failures *f = calloc(1, sizeof(*f));
@@ -475,6 +489,7 @@ struct failures *failures_new(const struct subsystems *deps)
 		return NULL;
 	}
 	f->deps = deps;
+	f->is_fault = is_fault;
 	f->query = randombytes_random();
 	list_init(&f->traps);
 	list_init(&f->waiting);

@@ -12,7 +12,10 @@
 struct failures;
 struct subsystems;
 
-struct failures *failures_new(const struct subsystems *deps);
+/* Decides failure_row.is_fault for a row of this node. The statistics are in a higher layer. */
+typedef bool failures_judge_cb(const struct subsystems *deps, const struct failure_row *row);
+
+struct failures *failures_new(const struct subsystems *deps, failures_judge_cb *is_fault);
 void failures_free(struct failures *f);
 
 /* Counts the failures that a worker has reported. */
@@ -55,6 +58,9 @@ struct failure_item {
  * Returns NULL if out of memory. */
 struct failure_item *failures_list(
 	const struct failures *f, const char *host, bool or_unknown, size_t *ret_n);
+
+/* Returns this node's own failures. */
+const struct failure_table *failures_table(const struct failures *f);
 
 /* Returns the name of the i-th live member that did not reply to the last query, or NULL. */
 const char *failures_missing(const struct failures *f, size_t i);

@@ -2,8 +2,14 @@
 #include "control/core/subsystem.h"
 #include "control/admin/commands/commands.h"
 #include "control/monitoring/failures/failures.h"
+#include "control/monitoring/problem_sources/sources.h"
 
-SUBSYSTEM_OPEN(failures);
+static bool open_failures(struct subsystems *s)
+{
+	s->failures = failures_new(s, problems_failure_is_fault);
+	return s->failures != NULL;
+}
+
 SUBSYSTEM_FREE(failures);
 const struct subsystem failures_subsystem = {
 	.open = open_failures, .commands = failures_commands, .free = free_failures};

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 enum { POOLS = 4, MINUTE_MS = 60000 };
+enum { FLAG_BEFORE_RELOAD = 1, FLAG_FAULT = 2 };
 
 static bool is_live(const struct failure_entry *e, uint64_t now_ms)
 {
@@ -129,7 +130,8 @@ static bool write_row(struct wire_writer *out, const struct failure_row *row, si
 
 	if (f->client.family == AF_INET || f->client.family == AF_INET6)
 		addr_to_ipv6(&f->client, ip);
-	wire_put_u8(&w, row->is_before_reload);
+	wire_put_u8(&w, (row->is_before_reload ? FLAG_BEFORE_RELOAD : 0) |
+				(row->is_fault ? FLAG_FAULT : 0));
 	wire_put_u16(&w, f->status);
 	wire_put_u32(&w, f->count);
 	wire_put_u32(&w, row->recent);
@@ -157,11 +159,13 @@ bool failure_row_write(struct wire_writer *w, const struct failure_row *row)
 bool failure_row_read(struct wire_reader *r, struct failure_row *ret)
 {
 	struct failure *f = &ret->failure;
+	uint8_t flags = wire_u8(r);
 	struct span ip;
 	size_t n_strings;
 
 	memset(ret, 0, sizeof(*ret));
-	ret->is_before_reload = wire_u8(r) & 1;
+	ret->is_before_reload = flags & FLAG_BEFORE_RELOAD;
+	ret->is_fault = flags & FLAG_FAULT;
 	f->status = wire_u16(r);
 	f->count = wire_u32(r);
 	ret->recent = wire_u32(r);

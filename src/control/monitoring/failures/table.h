@@ -18,6 +18,7 @@ struct failure_row {
 	uint32_t recent;
 	uint64_t first_age_ms, last_age_ms;
 	bool is_before_reload; /* the node has loaded a configuration since the last one */
+	bool is_fault;	       /* its node fails too many requests; failures.c sets this */
 };
 
 struct failure_entry {

@@ -3,6 +3,7 @@
 #include "config/discovery.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
+#include "control/monitoring/failures/advice.h"
 #include "control/monitoring/stats/sampler.h"
 #include "explain/forwarding.h"
 #include "net/local_addr.h"
@@ -16,13 +17,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum {
-	FAILED_PERCENT = 10,
-	FAILED_MIN = 5,
-	SLOW_MS = 500,
-	SLOW_SAMPLES_MIN = 20,
-	MINUTE_MS = 60000
-};
+enum { FAILED_PERCENT = 10, SLOW_MS = 500, SLOW_SAMPLES_MIN = 20, MINUTE_MS = 60000 };
 
 struct pass {
 	const struct subsystems *deps;
@@ -37,7 +32,7 @@ bool problems_is_failing(const struct recent_counts *c, char text[PROBLEM_TEXT_S
 	uint64_t server_errors = c->classes[COUNTERS_STATUS_CLASSES - 1];
 	char detail[48] = "";
 
-	if (c->failed < FAILED_MIN || c->failed * 100 <= c->finished * FAILED_PERCENT)
+	if (c->failed < PROBLEMS_FAILED_MIN || c->failed * 100 <= c->finished * FAILED_PERCENT)
 		return false;
 	if (server_errors > 0)
 		snprintf(detail, sizeof(detail), " (%" PRIu64 " with 5xx)", server_errors);
@@ -45,6 +40,53 @@ bool problems_is_failing(const struct recent_counts *c, char text[PROBLEM_TEXT_S
 		"%" PRIu64 " of %" PRIu64 " %s failed in the last 5 minutes%s", c->failed,
 		c->finished, server_errors > 0 ? "requests" : "sessions", detail);
 	return true;
+}
+
+/* Returns the backend that had the failed request, or that would have had it. May return NULL. */
+static const struct backend *backend_of(const struct subsystems *deps, const struct failure *f)
+{
+	const struct config *c = deps->process->config;
+	const struct http_request get = {
+		.method_text = span_str("GET"), .path = span_str(f->path[0] ? f->path : "/")};
+	struct match_input in = {.host = span_str(f->host), .request = &get};
+
+	for (size_t i = 0; f->backend[0] && i < c->n_backends; i++)
+		if (strncmp(c->backends[i].name, f->backend, sizeof(f->backend) - 1) == 0)
+			return servers_backend(deps->servers, i);
+	for (size_t i = 0; !f->backend[0] && i < c->n_listeners; i++) {
+		const struct config_listener *l = &c->listeners[i];
+		int route = l->mode == MODE_HTTP && strncmp(l->name, f->listener,
+							    sizeof(f->listener) - 1) == 0
+				    ? route_find(l, &in, &(size_t){0})
+				    : ROUTE_NONE;
+
+		if (route >= 0 && l->routes[route].action == ACTION_BACKEND &&
+			l->routes[route].backend >= 0)
+			return servers_backend(deps->servers, (size_t)l->routes[route].backend);
+	}
+	return NULL;
+}
+
+bool problems_failure_is_fault(const struct subsystems *deps, const struct failure_row *row)
+{
+	const struct failure *f = &row->failure;
+	char unused[PROBLEM_TEXT_SIZE];
+	const struct backend *b;
+	struct recent_counts c;
+
+	if (row->recent == 0 || failure_blame(f) == BLAME_CLIENT)
+		return false;
+	b = backend_of(deps, f);
+	if (!b)
+		return false;
+	recent_backend(sampler_recent(deps->sampler), b, &c);
+	/* Middleware ended these requests, so the backend has not counted them. Those that a stop ended
+	 * are left out, because the successful requests of that process are unknown. */
+	if (!f->backend[0] && failure_reason(f) != END_STOPPING) {
+		c.failed += row->recent;
+		c.finished += row->recent;
+	}
+	return problems_is_failing(&c, unused);
 }
 
 /* Covers only HTTP, because a TCP server may rightly stay silent until the client asks. */

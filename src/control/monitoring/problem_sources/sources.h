@@ -3,8 +3,11 @@
 #define CONTROL_MONITORING_PROBLEM_SOURCES_SOURCES_H
 
 #include "control/core/problems/problems.h"
+#include "control/monitoring/failures/table.h"
 #include "control/monitoring/stats/recent.h"
 #include "control/monitoring/stats/status.h"
+
+enum { PROBLEMS_FAILED_MIN = 5 }; /* fewer recent failures are never a fault */
 
 void problems_of_backends(const struct subsystems *deps, struct problems *list);
 void problems_of_listeners(const struct subsystems *deps, struct problems *list);
@@ -13,5 +16,8 @@ void problems_of_cluster(const struct subsystems *deps, struct problems *list);
 /* Return whether the counts show too many failures or slow responses, and describe them. */
 bool problems_is_failing(const struct recent_counts *c, char text[PROBLEM_TEXT_SIZE]);
 bool problems_is_slow(const struct recent_counts *c, char text[PROBLEM_TEXT_SIZE]);
+
+/* Tests whether failures of this node are above the threshold of `backend_errors`. */
+bool problems_failure_is_fault(const struct subsystems *deps, const struct failure_row *row);
 
 #endif

@@ -100,6 +100,7 @@ struct config_route {
 	const struct config_middleware *middleware; /* NULL: none */
 	const char *closed; /* why a discovered route refuses its clients; may be NULL */
 	struct config_acme_use acme;
+	const char *container; /* whose labels define a discovered route; NULL if unknown */
 };
 
 /* In mode = "http" the routes for one pattern of host names, in order of precedence. */

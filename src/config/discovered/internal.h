@@ -4,6 +4,7 @@
  * 2: `format = 2`, `backends`, `middleware` and `routers`, by falling priority. A router has a
  *    `listener` and its `mode`, a route `when` that selects and refuses requests, and either a route `then` that
  *    serves them or the reason why it is `closed`. If `then` is invalid, the router stays closed.
+ *    Its optional `container` tells which routers have the same author.
  *    The optional `empty_backends` names the backends of services whose containers are down. */
 #ifndef CONFIG_DISCOVERED_INTERNAL_H
 #define CONFIG_DISCOVERED_INTERNAL_H

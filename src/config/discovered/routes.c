@@ -121,6 +121,9 @@ static bool read_format_2(struct adding *a, const config_setting_t *s, struct co
 		return false;
 	if (ret->n_names > 0 ? !ret->names[0] || !claim(a, s, ret) : why != NULL)
 		return false;
+	if (config_member(s, "container"))
+		ret->container =
+			arena_strdup(a->own.arena, string_of(config_member(s, "container")));
 	if (why) { /* close all that it might have matched on its host */
 		ret->exact &= ret->path != NULL;
 		ret->path = ret->path ? ret->path : "";

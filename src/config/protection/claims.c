@@ -157,13 +157,32 @@ static bool extends_to_others(const struct search *s, const struct announced_rou
 	return r->pattern[0] || !s->request->has_tls;
 }
 
-/* Containers may differ during an update, and must not then block each other. A limit alone does not
- * protect a wildcard from the containers of the node that has it. */
+/* Tests whether the discovered route has a more specific host than `r`, or else a longer path. */
+static bool is_more_specific(const struct config_route *own, const struct announced_route *r)
+{
+	const char *host = own->n_names > 0 ? own->names[0] : "";
+
+	if (strcmp(host, r->pattern) == 0)
+		return strlen(own->path) > strlen(r->path);
+	return !is_exact(r->pattern) && strlen(host) >= strlen(r->pattern);
+}
+
+/* Tests whether the discovered route needs the limits of `r`. A limit forbids nothing, so a more
+ * specific route, which is another application, does not. */
+static bool needs_limits(const struct search *s, const struct announced_route *r)
+{
+	if (r->priority > 0)
+		return true;
+	if (s->request->route && is_more_specific(s->request->route, r))
+		return false;
+	return s->source->node || is_exact(r->pattern);
+}
+
+/* Containers may differ during an update, and must not then block each other. */
 static int lacks_route_guard(const struct search *s, size_t i)
 {
 	const struct announced_route *r = s->found.all[i];
 	struct protection want = {.of_route = r->guards};
-	bool with_limits = s->source->node || r->priority > 0 || is_exact(r->pattern);
 	int kind;
 
 	if (!claims_entry_counts(r) || !(s->is_same_listener || extends_to_others(s, r)) ||
@@ -177,7 +196,7 @@ static int lacks_route_guard(const struct search *s, size_t i)
 						 protection_has(want, ANNOUNCED_GUARD_REFUSAL))
 		       ? lacks_any_admission(s, want)
 		       : protection_lacks(s->request->protection, want,
-				 with_limits ? GUARDS_ALL : GUARDS_ACCESS);
+				 needs_limits(s, r) ? GUARDS_ALL : GUARDS_ACCESS);
 	if (kind != GUARDS_NONE && s->source->node && is_in_file(s->request, r))
 		kind = GUARDS_NONE;
 	return kind != GUARDS_NONE ? kind : lacks_host_guard(s);

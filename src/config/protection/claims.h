@@ -34,6 +34,7 @@ bool claims_cover(const struct claims *c, struct span host);
 struct claim_request {
 	struct route_query query;
 	const char *node; /* has the discovered route; its sources are skipped; may be NULL */
+	const struct config_route *route; /* the discovered one; NULL if another node has it */
 	const char *listener;
 	struct protection protection;
 	/* The claims of the file on the node with the discovered route. Where the file has a member's

@@ -96,7 +96,7 @@ void config_prepare_protection(struct config_reader *r, const config_setting_t *
 		list_routes(c, l, conditions, claims);
 		p->rewrites = rewrites_new(r, l, &servers);
 		if (p->rewrites)
-			rewrites_warn(r,
+			p->refused = rewrites_list_refused(r,
 				config_setting_get_member(config_element(listeners, i), "routes"),
 				p->rewrites);
 	}

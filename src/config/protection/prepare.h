@@ -12,6 +12,7 @@ struct config_protection {
 	const struct config_index *conditions; /* see config_route_with_condition() */
 	const struct claims *claims;	       /* of the whole file; NULL without discovery */
 	const struct rewrites *rewrites;       /* NULL: no rewritten path can reach a guard */
+	const struct refused_rewrite *refused; /* a list, for the problem rewrite_refused */
 };
 
 /* Finds a route, on any listener, with the condition of an announced one. For a private condition, host

@@ -11,8 +11,11 @@
 struct search {
 	struct config_reader *reader;
 	const struct rewrites *rewrites;
-	struct config_index guards;  /* (host and group, OWN or BELOW) -> struct route_list * */
-	struct config_index guarded; /* (host, path) -> the first guarded route */
+	struct config_index guards;   /* (host and group, OWN or BELOW) -> struct route_list * */
+	struct config_index guarded;  /* (host, path) -> the first guarded route */
+	bool *is_reported;	      /* by route */
+	enum rewrite_verdict verdict; /* that is being searched for */
+	const struct refused_rewrite *refused;
 };
 
 static void list_guard(struct search *s, const struct guarded *g, size_t group)
@@ -65,6 +68,17 @@ static bool is_covered(struct search *s, const struct config_route *open, const 
 	return false;
 }
 
+/* Tests whether all rewritten paths belong to a route below the guarded one. */
+static bool is_overridden(
+	const struct rewrites *w, const struct config_route *open, const struct guarded *g)
+{
+	const struct config_route *r =
+		rewrites_find_carrier(w, g->host, w->reaches[open - w->listener->routes].start);
+
+	return r && !g->is_moved && !r->exact && !r->match && r->priority >= g->route->priority &&
+	       strlen(r->path) > strlen(g->route->path);
+}
+
 /* `host` is that of `open`, or -1 to use that of each guard. */
 static const struct config_route *search_list(
 	struct search *s, const struct config_route *open, int host, size_t scope, const char *key)
@@ -75,8 +89,9 @@ static const struct config_route *search_list(
 	for (const struct route_list *e = route_list_find(&s->guards, scope, span_str(key)); e;
 		e = e->next)
 		if (rewrites_describe(w, host >= 0 ? host : e->host, e->route, &g) &&
-			rewrites_share_servers(w, open, &g) && rewrites_evade(w, open, &g) &&
-			!is_covered(s, open, &g))
+			rewrites_share_servers(w, open, &g) &&
+			rewrites_judge(w, open, &g, span_of(NULL, 0)) == s->verdict &&
+			!is_covered(s, open, &g) && !is_overridden(w, open, &g))
 			return e->route;
 	return NULL;
 }
@@ -99,31 +114,63 @@ static const struct config_route *find_evaded(
 	return found;
 }
 
-void rewrites_warn(
-	struct config_reader *r, const config_setting_t *routes, const struct rewrites *w)
+/* Warns about a configured route, and lists any route that is refused. */
+static void report(struct search *s, const config_setting_t *routes, uint16_t open,
+	const struct config_route *guard)
 {
-	const struct config_listener *l = w->listener;
-	struct search s = {r, w, {.arena = r->scratch}, {.arena = r->scratch}};
-	bool *is_reported = arena_array(r->scratch, l->n_routes, sizeof(*is_reported));
+	const struct config_listener *l = s->rewrites->listener;
+	bool is_refused = s->verdict == REWRITE_REFUSED;
 
+	if (is_refused) {
+		struct refused_rewrite *entry =
+			arena_alloc(s->reader->config->arena, sizeof(*entry));
+
+		*entry = (struct refused_rewrite){s->refused, &l->routes[open], guard};
+		s->refused = entry;
+	}
+	if (open < l->n_routes - l->n_discovered)
+		config_warning(s->reader, config_element(routes, open),
+			"rewrites the path, so requests that would bypass the protection of the "
+			"route at line %d get %s",
+			guard->line,
+			is_refused ? "403; to serve them, add a route with the same protection for "
+				     "the path before the rewrite"
+				   : "its limits; to replace them, give this route limits of the "
+				     "same kinds");
+}
+
+/* Reports the routes that can get this verdict, and have not been reported yet. */
+static void report_all(
+	struct search *s, const config_setting_t *routes, enum rewrite_verdict verdict)
+{
+	const struct rewrites *w = s->rewrites;
+	const struct config_listener *l = w->listener;
+
+	s->verdict = verdict;
 	for (int host = 0; host < (int)l->n_hosts; host++)
-		index_host(&s, host);
-	for (int host = 0; host < (int)l->n_hosts; host++)
-		for (size_t i = 0; i < l->hosts[host].n_routes - l->hosts[host].n_discovered; i++) {
+		for (size_t i = 0; i < l->hosts[host].n_routes; i++) {
 			uint16_t open = l->hosts[host].routes[i];
 			const struct config_route *guard =
-				w->reaches[open].is_rewritten && !is_reported[open]
-					? find_evaded(&s, &l->routes[open], host)
+				w->reaches[open].is_rewritten && !s->is_reported[open]
+					? find_evaded(s, &l->routes[open], host)
 					: NULL;
 
 			if (!guard)
 				continue;
-			is_reported[open] = true;
-			config_warning(r, config_element(routes, open),
-				"rewrites the path, so requests that would bypass the protection "
-				"of "
-				"the route at line %d get 403; to serve them, add a route with the "
-				"same protection for the path before the rewrite",
-				guard->line);
+			s->is_reported[open] = true;
+			report(s, routes, open, guard);
 		}
+}
+
+const struct refused_rewrite *rewrites_list_refused(
+	struct config_reader *r, const config_setting_t *routes, const struct rewrites *w)
+{
+	struct search s = {r, w, {.arena = r->scratch}, {.arena = r->scratch},
+		.is_reported = arena_array(r->scratch, w->listener->n_routes, sizeof(bool))};
+
+	for (int host = 0; host < (int)w->listener->n_hosts; host++)
+		index_host(&s, host);
+	report_all(&s, routes, REWRITE_REFUSED);
+	report_all(&s, routes, REWRITE_LIMITED);
+	return s.refused;
 }

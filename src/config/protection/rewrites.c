@@ -9,8 +9,10 @@
 
 static void set_reach(struct reach *reach, const char *start, bool is_whole, bool is_moved)
 {
-	*reach = (struct reach){start, is_whole, true,
-		is_moved && (reach->is_moved || !reach->is_rewritten), reach->last};
+	reach->start = start;
+	reach->is_whole = is_whole;
+	reach->is_moved = is_moved && (reach->is_moved || !reach->is_rewritten);
+	reach->is_rewritten = true;
 }
 
 static void strip(struct reach *reach, const struct config_rewrite *w)
@@ -25,7 +27,7 @@ static void strip(struct reach *reach, const struct config_rewrite *w)
 		if (!reach->is_whole && text_starts(prefix, reach->start))
 			return set_reach(reach, "", false, false);
 	}
-	if (w->strip_regex && !reach->is_whole)
+	if (w->strip_regex)
 		set_reach(reach, "", false, false);
 }
 
@@ -46,13 +48,64 @@ static const char *prepend(struct arena *arena, const char *prefix, const char *
 	return arena_printf(arena, "%.*s%s", (int)(n - (prefix[n - 1] == '/')), prefix, path);
 }
 
+/* Returns the path with the matches replaced. */
+static const char *replaced(
+	struct arena *arena, const char *path, const struct regex *pattern, const char *replacement)
+{
+	uint8_t out[2 * ANNOUNCED_PATH_MAX];
+	size_t n;
+
+	if (regex_replace(pattern, span_str(path), replacement, out, sizeof(out), &n) !=
+		REGEX_MATCH)
+		return path;
+	return arena_printf(arena, "%.*s", (int)n, (const char *)out);
+}
+
+static const char *stripped(struct arena *arena, const char *path, const struct config_rewrite *w)
+{
+	for (size_t i = 0; i < w->strip_prefixes.n; i++)
+		if (text_starts(path, w->strip_prefixes.items[i]))
+			return path + strlen(w->strip_prefixes.items[i]);
+	return w->strip_regex ? replaced(arena, path, w->strip_regex, "") : path;
+}
+
+/* Tests whether a substitution replaces the whole path with a constant. */
+static bool is_constant(const struct config_substitution *sub)
+{
+	const char *pattern = regex_pattern(sub->pattern), *any = strstr(pattern, ".*");
+
+	return pattern[0] == '^' && !strchr(sub->replacement, '$') &&
+	       (pattern[strlen(pattern) - 1] == '$' || text_eq(any, ".*") || text_eq(any, ".*)"));
+}
+
+/* Applies the steps before `add_prefix` to reach->literal. A worker compares its own result with that
+ * path, so a difference between the two can only refuse a request. */
+static void rewrite_literal(
+	struct arena *arena, struct reach *reach, const struct config_rewrite *w)
+{
+	const struct config_substitution *sub = &w->substitution;
+	const char *path = stripped(arena, reach->literal, w);
+
+	if (w->path || (sub->pattern && is_constant(sub))) {
+		path = w->path ? w->path : sub->replacement;
+		reach->is_fixed = true;
+	} else if (sub->pattern) {
+		path = replaced(arena, path[0] == '/' ? path : arena_printf(arena, "/%s", path),
+			sub->pattern, sub->replacement);
+	}
+	reach->literal = !path[0] || path[0] == '/' ? path : arena_printf(arena, "/%s", path);
+}
+
 static struct reach reach_of(
 	struct arena *arena, const struct config_listener *l, const struct config_route *route)
 {
 	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
 	size_t of_listener = config_middleware_chain(l, NULL, groups);
 	size_t n = route->action == ACTION_BACKEND ? config_middleware_chain(l, route, groups) : 0;
-	struct reach reach = {.start = route->path, .is_whole = route->exact};
+	struct reach reach = {.start = route->path,
+		.is_whole = route->exact,
+		.literal = route->path[0] ? route->path : "/",
+		.is_fixed = route->exact};
 
 	for (size_t i = 0; i < n; i++) {
 		const struct config_rewrite *w = &groups[i]->rewrite;
@@ -63,10 +116,14 @@ static struct reach reach_of(
 			set_reach(&reach, w->path, true, false);
 		if (w->substitution.pattern)
 			substitute(arena, &reach, &w->substitution);
-		if (w->add_prefix && i >= of_listener)
-			set_reach(&reach, prepend(arena, w->add_prefix, reach.start),
-				reach.is_whole, true);
+		rewrite_literal(arena, &reach, w);
+		if (!w->add_prefix || i < of_listener)
+			continue;
+		set_reach(&reach, prepend(arena, w->add_prefix, reach.start), reach.is_whole, true);
+		reach.literal = reach.literal[0] ? prepend(arena, w->add_prefix, reach.literal)
+						 : w->add_prefix;
 	}
+	reach.literal = reach.literal[0] ? reach.literal : "/";
 	return reach;
 }
 
@@ -92,7 +149,8 @@ static bool is_guarded(const struct config_route *r)
 	       guards_of_route(r, NULL, buf).n > 0;
 }
 
-static const struct config_route *find_carrier(const struct rewrites *w, int host, const char *path)
+const struct config_route *rewrites_find_carrier(
+	const struct rewrites *w, int host, const char *path)
 {
 	for (int at = host; at >= 0; at = w->listener->hosts[at].next)
 		for (size_t n = strlen(path) + 1; n-- > 0;) {
@@ -119,7 +177,8 @@ bool rewrites_describe(
 
 	if (!is_guarded(route))
 		return false;
-	carrier = route->action == ACTION_BACKEND ? route : find_carrier(w, host, route->path);
+	carrier = route->action == ACTION_BACKEND ? route
+						  : rewrites_find_carrier(w, host, route->path);
 	ret->route = route;
 	ret->carrier = carrier;
 	ret->host = host;
@@ -167,30 +226,65 @@ static bool exposes_all(const struct reach *open, const struct guarded *g)
 	       (g->carrier && r->match && condition_tests_client(r->match));
 }
 
-/* A route with access control of its own may replace that of a guard for all paths, or of a guard
- * that its rewrite aims at. */
-bool rewrites_evade(
-	const struct rewrites *w, const struct config_route *open, const struct guarded *g)
+/* Tests whether the client can choose to meet the condition, even with a fixed path. */
+static bool is_steerable(const struct config_condition *c)
+{
+	for (size_t i = 0; i < c->n_children; i++)
+		if (is_steerable(&c->children[i]))
+			return true;
+	return c->kind == CONDITION_METHOD || c->kind == CONDITION_QUERY ||
+	       c->kind == CONDITION_HEADER || c->kind == CONDITION_COOKIE;
+}
+
+/* Tests whether the guard's author, or the operator, has published this one path on purpose. */
+static bool is_published(const struct rewrites *w, const struct config_route *open,
+	const struct guarded *g, struct span path)
+{
+	const struct config_listener *l = w->listener;
+	const struct reach *reach = reach_at(w, open);
+	bool is_in_file = open < l->routes + l->n_routes - l->n_discovered;
+
+	if (!is_in_file && !(open->container && text_eq(open->container, g->route->container)))
+		return false;
+	if (g->route->match && is_steerable(g->route->match))
+		return false;
+	if (path.n == 0)
+		return reach->is_fixed;
+	if (!span_eq(path, span_str(reach->literal)))
+		return false;
+	/* A prefix that becomes the guarded path itself, with or without a slash, singles out no page. */
+	return reach->is_fixed || (g->path[0] && path.n > strlen(g->path) + 1);
+}
+
+enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct config_route *open,
+	const struct guarded *g, struct span path)
 {
 	const struct reach *reach = reach_at(w, open);
 	uint8_t own[GUARDS_BYTES_MAX], theirs[GUARDS_BYTES_MAX];
 	struct protection have, want;
+	/* A request can end up outside the reach, which assumes that a `regex` matches. */
 	bool is_specific = g->path[0]
-				   ? overlaps(reach, g->path)
+				   ? path.n > 0 || overlaps(reach, g->path)
 				   : g->route->match && tests_reached_path(g->route->match, reach);
 
 	if (open == g->route || (g->is_moved && open == g->carrier) ||
-		!(is_specific || (!g->path[0] && exposes_all(reach, g))))
-		return false;
+		!(is_specific || (!g->path[0] && exposes_all(reach, g))) ||
+		is_published(w, open, g, path))
+		return REWRITE_PASSES;
 	have = (struct protection){.of_route = guards_of_route(open, NULL, own)};
 	want = (struct protection){.of_route = guards_of_route(g->route, NULL, theirs)};
+	/* A route with access control of its own may replace that of a guard for all paths, or of a guard
+	 * that its rewrite aims at. */
 	if ((!is_specific || (g->path[0] && is_within(reach, g->path))) &&
 		(config_route_refuses(g->route)
 				? protection_admits_few(have)
 				: protection_lacks(want, have, GUARDS_ADMISSION) != GUARDS_NONE))
-		return false;
-	return protection_lacks(have, want, is_specific ? GUARDS_LIMIT_KINDS : GUARDS_ACCESS) !=
-	       GUARDS_NONE;
+		return REWRITE_PASSES;
+	if (protection_lacks(have, want, GUARDS_ACCESS) != GUARDS_NONE)
+		return REWRITE_REFUSED;
+	return is_specific && protection_lacks(have, want, GUARDS_LIMIT_KINDS) != GUARDS_NONE
+		       ? REWRITE_LIMITED
+		       : REWRITE_PASSES;
 }
 
 bool rewrites_share_servers(

@@ -1,5 +1,5 @@
 /* Decides whether a rewritten path reaches what another route's guard protects. The workers refuse
- * such requests (runtime/guards/rewritten.h), and -c warns about the routes that can produce them. */
+ * or limit such requests (runtime/guards/rewritten.h), and -c warns about the routes that can produce them. */
 #ifndef CONFIG_PROTECTION_REWRITES_H
 #define CONFIG_PROTECTION_REWRITES_H
 
@@ -16,6 +16,8 @@ struct reach {
 	bool is_rewritten;
 	bool is_moved; /* the rewrite only replaces the route's `path` with `start` */
 	const struct config_middleware *last; /* the last group that rewrites the path, or NULL */
+	const char *literal; /* the result to which the client has contributed nothing */
+	bool is_fixed;	     /* the rewrite is meant to have no other result */
 };
 
 /* A route that refuses or limits requests for some servers. */
@@ -57,9 +59,16 @@ const struct rewrites *rewrites_new(struct config_reader *r, const struct config
 bool rewrites_describe(
 	const struct rewrites *w, int host, const struct config_route *route, struct guarded *ret);
 
-/* Tests whether `open` can reach the guarded path without its guards, if both have the same servers. */
-bool rewrites_evade(
-	const struct rewrites *w, const struct config_route *open, const struct guarded *g);
+enum rewrite_verdict { REWRITE_PASSES, REWRITE_LIMITED, REWRITE_REFUSED };
+
+/* Decides about requests that `open` rewrites to the guarded path, if both have the same servers.
+ * `path` is one request's rewritten path. If it is empty, the verdict is for all possible requests. */
+enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct config_route *open,
+	const struct guarded *g, struct span path);
+
+/* Returns the backend route with the longest prefix of the path, or NULL. */
+const struct config_route *rewrites_find_carrier(
+	const struct rewrites *w, int host, const char *path);
 
 /* Tests whether the route's servers may be the guarded ones, going by the configured addresses. */
 bool rewrites_share_servers(
@@ -80,8 +89,14 @@ enum { ROUTE_LIST_MAX = 32 };
 void route_list_add(struct config_index *index, size_t scope, const char *key,
 	const struct config_route *route, int host);
 
-/* Warns once for each configured route whose rewritten requests can be refused. */
-void rewrites_warn(
+struct refused_rewrite {
+	const struct refused_rewrite *next;
+	const struct config_route *route, *guard;
+};
+
+/* Returns the routes whose rewritten requests can be refused. Warns about the configured routes whose
+ * requests can be refused or limited. */
+const struct refused_rewrite *rewrites_list_refused(
 	struct config_reader *r, const config_setting_t *routes, const struct rewrites *w);
 
 #endif

@@ -67,7 +67,8 @@ static void report_rewrite(struct import *im, const char *key)
 {
 	import_report(im, IMPORT_DIFFERS, result,
 		"%.*s: rewrites the path, so requests that would bypass the protection of another "
-		"route get 403; `aegislb -c` shows the lines of both routes and the fix",
+		"route get 403 or its limits; `aegislb -c` shows the lines of both routes and the "
+		"fix",
 		(int)strcspn(key, ":"), key);
 }
 

@@ -7,9 +7,20 @@
 
 #include <stdalign.h>
 
+/* A step of another route, which runs after the request's own chain. Lives in a pooled buffer. */
+struct borrowed_step {
+	struct borrowed_step *next;
+	const struct http_chain_step *step;
+	size_t size;
+	int route;
+	alignas(max_align_t) uint8_t state[];
+};
+
 /* One request's progress through a chain. Lives in a pooled buffer. */
 struct http_chain_run {
 	const struct http_chain *chain;
+	struct borrowed_step *borrowed;
+	size_t n_steps; /* including the borrowed ones */
 	size_t size;	/* of the pooled buffer that holds this struct */
 	size_t entered; /* steps that have seen the request */
 	size_t passed;	/* steps that let it continue, and therefore see the response */
@@ -36,19 +47,39 @@ void http_chain_append(struct arena *arena, struct http_chain *chain, struct htt
 	chain->state_size += (step.hooks->state_size + ASAN_RED_ZONE + align - 1) / align * align;
 }
 
+/* Returns NULL for a step of the request's own chain. */
+static struct borrowed_step *borrowed_at(const struct http_chain_run *run, size_t i)
+{
+	struct borrowed_step *b = run->borrowed;
+
+	if (!b || i < run->chain->n_steps)
+		return NULL;
+	for (; i > run->chain->n_steps; i--)
+		b = b->next;
+	return b;
+}
+
+static const struct http_chain_step *step_at(const struct http_chain_run *run, size_t i)
+{
+	const struct borrowed_step *b = borrowed_at(run, i);
+
+	return b ? b->step : &run->chain->steps[i];
+}
+
 static const struct middleware_hooks *hooks_at(const struct http_exchange *x, size_t i)
 {
-	return x->chain->chain->steps[i].hooks;
+	return step_at(x->chain, i)->hooks;
 }
 
 static struct middleware_call call_at(struct http_exchange *x, size_t i)
 {
-	const struct http_chain_step *step = &x->chain->chain->steps[i];
+	const struct http_chain_step *step = step_at(x->chain, i);
+	struct borrowed_step *borrowed = borrowed_at(x->chain, i);
 
 	return (struct middleware_call){
 		.x = x,
 		.settings = step->settings,
-		.state = x->chain->state + step->state_offset,
+		.state = borrowed ? borrowed->state : x->chain->state + step->state_offset,
 		.shared = x->conn->http->middleware_shared[step->shared_index],
 	};
 }
@@ -121,8 +152,7 @@ static enum middleware_result run_step(struct http_exchange *x, size_t i, struct
 
 static enum middleware_result run_steps(struct http_exchange *x, struct span head)
 {
-	for (struct http_chain_run *run = x->chain; run->passed < run->chain->n_steps;
-		run->passed++) {
+	for (struct http_chain_run *run = x->chain; run->passed < run->n_steps; run->passed++) {
 		enum middleware_result result = run_step(x, run->passed, head);
 
 		if (result != MIDDLEWARE_CONTINUE)
@@ -153,6 +183,7 @@ enum middleware_result http_chain_start(
 		return out_of_memory(x);
 	memset(run, 0, need);
 	run->chain = chain;
+	run->n_steps = chain->n_steps;
 	run->size = size;
 	if (ASAN_ENABLED)
 		poison_red_zones(run);
@@ -237,6 +268,53 @@ bool middleware_set_host(struct http_exchange *x, struct span authority)
 	return true;
 }
 
+/* Tests whether the request passes this instance anyway, or its route has one of the same type. */
+static bool has_equivalent(const struct http_exchange *x, const struct http_chain_step *step)
+{
+	const struct config_middleware *own =
+		http_exchange_listener(x)->routes[x->route].middleware;
+
+	for (size_t i = 0; own && i <= own->n_uses; i++)
+		if (config_middleware_has(i < own->n_uses ? own->uses[i] : own, step->shared_index))
+			return true;
+	for (size_t i = 0; i < x->chain->n_steps; i++)
+		if (hooks_at(x, i) == step->hooks && step_at(x->chain, i)->group == step->group)
+			return true;
+	return false;
+}
+
+bool middleware_borrow_limits(struct http_exchange *x, int route)
+{
+	const struct http_chain *from =
+		http_chain_of(http_exchange_generation(x), x->listener, route);
+	struct borrowed_step **last = &x->chain->borrowed;
+
+	for (size_t i = 0; i < from->n_steps; i++) {
+		const struct http_chain_step *step = &from->steps[i];
+		size_t need = sizeof(**last) + step->hooks->state_size, size;
+
+		if (config_middleware_types[step->shared_index]->guard != GUARD_LIMIT ||
+			has_equivalent(x, step))
+			continue;
+		while (*last)
+			last = &(*last)->next;
+		*last = buffers_get(http_conn_pool(x->conn), need, &size);
+		if (!*last)
+			return false;
+		**last = (struct borrowed_step){.step = step, .size = size, .route = route};
+		memset((*last)->state, 0, step->hooks->state_size);
+		x->chain->n_steps++;
+	}
+	return true;
+}
+
+int middleware_route(const struct http_exchange *x)
+{
+	const struct borrowed_step *b = borrowed_at(x->chain, x->chain->passed);
+
+	return b ? b->route : x->route;
+}
+
 bool http_chain_accepts_body(struct http_exchange *x, size_t n)
 {
 	for (size_t i = 0; i < x->chain->passed; i++) {
@@ -258,7 +336,7 @@ bool middleware_lacks_login(const struct http_exchange *x)
 bool http_chain_has_verified(const struct http_exchange *x, const char *header)
 {
 	for (size_t i = 0; header && i < x->chain->passed; i++) {
-		const struct http_chain_step *step = &x->chain->chain->steps[i];
+		const struct http_chain_step *step = step_at(x->chain, i);
 		const struct config_middleware_type *t =
 			config_middleware_types[step->shared_index];
 
@@ -302,7 +380,7 @@ bool http_chain_rebind(struct http_exchange *x, const struct http_chain *chain)
 {
 	if (!x->chain)
 		return true;
-	if (chain->n_steps != x->chain->chain->n_steps)
+	if (x->chain->borrowed || chain->n_steps != x->chain->chain->n_steps)
 		return false;
 	for (size_t i = 0; i < chain->n_steps; i++)
 		if (chain->steps[i].hooks != hooks_at(x, i))
@@ -321,6 +399,12 @@ void http_chain_end(struct http_exchange *x)
 
 		if (hooks_at(x, i)->on_end)
 			hooks_at(x, i)->on_end(&call);
+	}
+	while (run->borrowed) {
+		struct borrowed_step *b = run->borrowed;
+
+		run->borrowed = b->next;
+		buffers_put(http_conn_pool(x->conn), b, b->size);
 	}
 	http_edits_release(&x->request_edits);
 	http_buffer_drop(http_conn_pool(x->conn), &run->head);

@@ -39,7 +39,7 @@ enum middleware_result http_chain_start(
 	struct http_exchange *x, const struct http_chain *chain, struct span head);
 
 /* Moves a forwarded request to its route's chain in a new generation. Returns false, and changes
- * nothing, if the two chains differ in their types or order. */
+ * nothing, if the two chains differ in their types or order, or if the request has borrowed limits. */
 bool http_chain_rebind(struct http_exchange *x, const struct http_chain *chain);
 
 /* The remaining functions require x->chain. */

@@ -114,6 +114,13 @@ void middleware_resume(struct http_exchange *x);
 bool middleware_set_path(struct http_exchange *x, struct span path);
 bool middleware_set_host(struct http_exchange *x, struct span authority);
 
+/* Appends another route's limits to this request's chain, except for the types that its own route
+ * has. Call it from on_request. Returns false if memory is short. */
+bool middleware_borrow_limits(struct http_exchange *x, int route);
+
+/* Returns the route that the running request hook belongs to: x->route, unless it is borrowed. */
+int middleware_route(const struct http_exchange *x);
+
 /* Returns the path before any rewriting. */
 struct span middleware_received_path(const struct http_exchange *x);
 

@@ -130,10 +130,12 @@ static bool has_path(const struct http_exchange *x)
 	return x->request.path.p[0] == '/'; /* not OPTIONS * */
 }
 
-static bool evades_guard(struct http_exchange *x, struct span head)
+/* Applies the guards of the routes that the rewritten path belongs to. */
+static enum middleware_result check_guards(struct http_exchange *x, struct span head)
 {
 	struct http_authority a = x->request.host;
 	char local[ADDR_TEXT_MAX], normal[HOSTNAME_SIZE];
+	struct rewritten_limits limits;
 	struct match_input in = {.host = a.host,
 		.request = &x->request,
 		.head = &x->head,
@@ -150,7 +152,13 @@ static bool evades_guard(struct http_exchange *x, struct span head)
 
 		in.host = span_of(normal, n > 0 ? (size_t)n : 0);
 	}
-	return rewritten_evades_guard(http_exchange_listener(x), x->route, &in);
+	if (rewritten_evades_guard(http_exchange_listener(x), x->route, &in, &limits))
+		return middleware_refuse(x, 403, END_REWRITE_REFUSED,
+			"the rewritten path is protected by another route");
+	for (size_t i = 0; i < limits.n; i++)
+		if (!middleware_borrow_limits(x, limits.routes[i]))
+			return out_of_memory(x);
+	return MIDDLEWARE_CONTINUE;
 }
 
 static enum middleware_result rewrite(const struct middleware_call *call)
@@ -167,10 +175,8 @@ static enum middleware_result rewrite(const struct middleware_call *call)
 	if (rewrite_path(x, conf, conf->verbatim) != MIDDLEWARE_CONTINUE)
 		return MIDDLEWARE_RESPONDED;
 	if (rewritten_needs_check(http_exchange_listener(x), x->route, call->group) &&
-		!span_eq(x->request.path, middleware_received_path(x)) &&
-		evades_guard(x, call->head))
-		return middleware_refuse(x, 403, END_REWRITE_REFUSED,
-			"the rewritten path is protected by another route");
+		!span_eq(x->request.path, middleware_received_path(x)))
+		return check_guards(x, call->head);
 	return MIDDLEWARE_CONTINUE;
 }
 

@@ -88,7 +88,8 @@ struct span request_limit_key(struct http_exchange *x, struct span head,
 uint64_t request_limit_scope(const struct http_exchange *x, const struct config_middleware *m)
 {
 	const struct config_listener *l = http_exchange_listener(x);
-	const struct config_route *r = m->name || m == l->middleware ? NULL : &l->routes[x->route];
+	const struct config_route *r =
+		m->name || m == l->middleware ? NULL : &l->routes[middleware_route(x)];
 	const char *parts[] = {m->name, m->name ? NULL : l->name,
 		r && r->n_names > 0 ? r->names[0] : NULL, r ? r->path : NULL,
 		r ? r->selector : NULL};

@@ -60,6 +60,7 @@ static bool find_in(const struct claims *claims, const struct subject *s, const 
 	uint8_t of_host[GUARDS_BYTES_MAX], of_route[GUARDS_BYTES_MAX];
 	struct guards_users users = protection_users(v);
 	struct claim_request request = {.query = s->query,
+		.route = s->route,
 		.listener = l->name,
 		.has_tls = l->tls != NULL,
 		.file = l->protection->claims};

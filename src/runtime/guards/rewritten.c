@@ -15,6 +15,8 @@ struct check {
 	const struct config_route *route;
 	struct match_input *in;
 	int host;
+	struct span path; /* as rewritten, without the listener's prefix */
+	struct rewritten_limits *limits;
 };
 
 bool rewritten_needs_check(
@@ -54,21 +56,38 @@ static bool shares_servers(const struct check *c, const struct guarded *g)
 	return false;
 }
 
+/* Returns false if the list is full. */
+static bool add_limits(struct rewritten_limits *limits, int route)
+{
+	for (size_t i = 0; i < limits->n; i++)
+		if (limits->routes[i] == route)
+			return true;
+	if (limits->n == REWRITTEN_LIMITS_MAX)
+		return false;
+	limits->routes[limits->n++] = route;
+	return true;
+}
+
 /* Routes the path that a client would request to reach the same resource, through `carrier` or else
  * without a rewrite. */
 static bool is_guarded(const struct check *c, struct span path, const struct config_route *carrier)
 {
 	const struct config_listener *l = c->rewrites->listener;
 	int found = route_reading(l, c->in, path);
+	enum rewrite_verdict verdict;
 	struct guarded g;
 
 	if (found < 0)
 		return found != ROUTE_NONE;
 	if (&l->routes[found] == c->route) /* the request passes these guards anyway */
 		return false;
-	return rewrites_describe(c->rewrites, c->host, &l->routes[found], &g) &&
-	       (g.is_moved ? g.carrier == carrier : !carrier) &&
-	       rewrites_evade(c->rewrites, c->route, &g) && shares_servers(c, &g);
+	if (!rewrites_describe(c->rewrites, c->host, &l->routes[found], &g) ||
+		carrier != (g.is_moved ? g.carrier : NULL))
+		return false;
+	verdict = rewrites_judge(c->rewrites, c->route, &g, c->path);
+	if (verdict == REWRITE_PASSES || !shares_servers(c, &g))
+		return false;
+	return verdict == REWRITE_REFUSED || !add_limits(c->limits, found);
 }
 
 static bool is_guarded_through(
@@ -110,14 +129,20 @@ static bool is_guarded_elsewhere(const struct check *c, struct span path, size_t
 	return false;
 }
 
+static struct span without_added(const struct rewrites *w, struct span path)
+{
+	struct span added = span_str(w->added);
+
+	if (added.n == 0 || path.n < added.n || memcmp(path.p, added.p, added.n) != 0)
+		return path;
+	return path.n > added.n ? span_of(path.p + added.n, path.n - added.n) : span_str("/");
+}
+
 static bool check_reading(const struct check *c, struct span path)
 {
 	const struct rewrites *w = c->rewrites;
-	struct span added = span_str(w->added);
 
-	if (added.n > 0 && path.n >= added.n && memcmp(path.p, added.p, added.n) == 0)
-		path = path.n > added.n ? span_of(path.p + added.n, path.n - added.n)
-					: span_str("/");
+	path = without_added(w, path);
 	for (size_t i = 0; w->moved.used > 0 && i < config_route_n_backends(c->route); i++)
 		if (is_guarded_elsewhere(
 			    c, path, w->servers[config_route_backend(c->route, i)].group))
@@ -137,12 +162,15 @@ static __attribute__((noinline)) bool check_readings(const struct check *c, stru
 	return false;
 }
 
-bool rewritten_evades_guard(const struct config_listener *l, int route, struct match_input *in)
+bool rewritten_evades_guard(const struct config_listener *l, int route, struct match_input *in,
+	struct rewritten_limits *ret)
 {
-	struct check c = {
-		l->protection->rewrites, &l->routes[route], in, hostmatch_find(l->match, in->host)};
+	const struct rewrites *w = l->protection->rewrites;
 	struct span path = in->request->path;
+	struct check c = {w, &l->routes[route], in, hostmatch_find(l->match, in->host),
+		without_added(w, path), ret};
 
+	ret->n = 0;
 	in->listener = l;
 	return http_path_is_plain(path) ? check_reading(&c, path) : check_readings(&c, path);
 }

@@ -9,8 +9,17 @@
 bool rewritten_needs_check(
 	const struct config_listener *l, int route, const struct config_middleware *group);
 
+enum { REWRITTEN_LIMITS_MAX = 8 };
+
+/* The routes whose limits apply to a rewritten request. An ambiguous path can have several. */
+struct rewritten_limits {
+	int routes[REWRITTEN_LIMITS_MAX];
+	size_t n;
+};
+
 /* Tests whether the servers of `route` could read in->request->path, the rewritten path, as one for
- * which the client would have to pass another route's guards. */
-bool rewritten_evades_guard(const struct config_listener *l, int route, struct match_input *in);
+ * which the client would have to pass another route's access control. If not, fills *ret. */
+bool rewritten_evades_guard(const struct config_listener *l, int route, struct match_input *in,
+	struct rewritten_limits *ret);
 
 #endif

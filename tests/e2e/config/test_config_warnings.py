@@ -62,7 +62,8 @@ API_ADMIN = ADMIN.replace("/admin", "/api/admin")
     ([rewriting('regex = "^/api/(.*)"; replacement = "/$1";'), ADMIN], "", True),
     ([rewriting('regex = "^/api/(.*)"; replacement = "/v2/$1";'), ADMIN], "", False),
     ([rewriting('add_prefix = "/admin";'), ADMIN], "", True),
-    ([rewriting('path = "/admin/a";'), ADMIN], "", True),
+    ([rewriting('path = "/admin/a";'), ADMIN], "", False),
+    ([rewriting('add_prefix = "/admin";'), ADMIN, '{ path = "/admin/api"; backend = "app"; }'], "", False),
     ([rewriting('path = "/healthz";'), ADMIN.replace('path = "/admin";', "")], "", False),
 ])
 def test_rewrite_into_a_protected_path(tmp_path, routes, listener, warns):

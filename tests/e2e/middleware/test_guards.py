@@ -287,9 +287,18 @@ def site_routes(guard, port):
     return [f'host = "{name}-{guard}.{DOMAIN}"; {route}' for name, routes in sites.items() for route in routes]
 
 
+LIMITS = ["rate-limit", "in-flight", "challenge", "max-body", "auto-ban"]
+
+
+def rewritten_status(guard):
+    """A rewrite into a guarded path is refused, but one into a limited path only gets the limit."""
+    return GUARDS[guard][1] or 200 if guard in LIMITS else 403
+
+
 def start_containers(sites, guard):
     first, second = sites.nodes
-    first.container(f"file-{guard}", {"": [], "/admin/s": [], "/api": ["strip"]})
+    first.container(f"file-{guard}", {"": [], "/admin/own": [], "/api": ["strip"]}
+                    | ({} if guard in LIMITS else {"/admin/s": []}))
     first.container(f"labels-{guard}", {"": [], "/admin": ["mark@file", f"{guard}@file"], "/api": ["strip"]})
     for name in "site", "priority", "path":
         first.container(f"{name}-{guard}", {"": []}, tls=False)
@@ -316,6 +325,8 @@ def visitor(request, sites):
 def unguarded(client, guard, host, paths):
     """Returns the requests that the application served although they had not passed the guard."""
     status = GUARDS[guard][1]
+    if not status:  # a rewritten request gets the limit without the mark; see test_rewrite_guards.py
+        paths = [path for path in paths if not path.startswith(("/api", "/v1", "/raw"))]
     results = {path: client.request(f"{host}-{guard}", path, length=2 * (status == 413)) for path in paths}
     return {path: result["body"] for path, result in results.items()
             if result["status"] == 200 and (status or result.get("x-guarded") != "yes")}
@@ -341,7 +352,8 @@ def test_short_forms(visitor, guard):
     assert unguarded(visitor, guard, "short", spellings(visitor, "", "/raw")) == {}
     for host, prefix in ("short", "/api"), ("short", "/v1"), ("moved", "/api"):
         assert unguarded(visitor, guard, host, to_admin(spellings(visitor, prefix))) == {}
-        assert [status_of(visitor, guard, host, prefix + path) for path in ("/admin/s", "/adminer")] == [403, 200]
+        assert [status_of(visitor, guard, host, prefix + path) for path in ("/admin/s", "/adminer")] \
+            == [rewritten_status(guard), 200]
     assert status_of(visitor, guard, "short", "/admin/s") == (GUARDS[guard][1] or 200)
 
 
@@ -350,7 +362,14 @@ def test_short_forms(visitor, guard):
 def test_discovered_routes(visitor, guard, host):
     assert unguarded(visitor, guard, host, spellings(visitor, "") + to_admin(spellings(visitor, "/api"))) == {}
     assert [status_of(visitor, guard, host, path) for path in ("/admin/s", "/api/admin/s", "/public", "/api/public")] \
-        == [GUARDS[guard][1] or 200, 403, 200, 200]
+        == [GUARDS[guard][1] or 200, rewritten_status(guard), 200, 200]
+
+
+@pytest.mark.parametrize("guard", LIMITS)
+def test_a_limit_does_not_block_a_more_specific_container(sites, guard):
+    for member, host in (sites.nodes[0], "file"), (sites.nodes[1], "app.wild"), (sites.balancer, "app.wild"):
+        check(Client("h1", member.port, sites.folder).request(f"{host}-{guard}", "/admin/own"),
+              {"status": 200, "x-guarded": None})
 
 
 @pytest.mark.parametrize("guard", GUARDS)
@@ -367,11 +386,14 @@ def test_redirect_listener(sites, guard):
 @pytest.mark.parametrize("protocol", ["h1", "h2"])
 def test_two_nodes(sites, protocol, guard):
     balancer, second = (Client(protocol, node.port, sites.folder) for node in (sites.balancer, sites.nodes[1]))
-    assert {status_of(balancer, guard, "app.wild", "/admin") for _ in range(4)} == {GUARDS[guard][1] or 200}
     for client in balancer, second:
-        assert unguarded(client, guard, "app.wild", ["/admin", "/admin/s"]) == {}
         assert unguarded(client, guard, "path", spellings(client, "")) == {}
     assert status_of(second, guard, "path", "/public") == 200
+    if guard in LIMITS:
+        return
+    assert {status_of(balancer, guard, "app.wild", "/admin") for _ in range(4)} == {GUARDS[guard][1]}
+    for client in balancer, second:
+        assert unguarded(client, guard, "app.wild", ["/admin", "/admin/s"]) == {}
     host = f"app.wild-{guard}.{DOMAIN}"
     assert f"because first protects *.wild-{guard}.{DOMAIN} with" in sites.nodes[1].problems("route_protected")[host]
     assert "is set on first but not on second" in sites.balancer.problems("host_access_differs")[host]

@@ -25,6 +25,7 @@ struct containers_backend {
 struct containers_route {
 	const struct config_entrypoint *entrypoint;
 	const char *title;			  /* "CONTAINER: router NAME" */
+	const char *container;			  /* the quoted name */
 	const char *when, *then;		  /* keys; see config/discovered/internal.h */
 	const char *acme;			  /* a key for `when` that selects nothing */
 	const struct containers_backend *backend; /* NULL unless it is a discovered one */

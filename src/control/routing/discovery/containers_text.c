@@ -77,6 +77,7 @@ static void write_routes(struct textbuf *e, struct containers *c)
 			r->entrypoint->name, config_modes[r->entrypoint->mode].name);
 		textbuf_fmt(e, "when = { %s%spriority = %zu; respond = { status = 503; }; }; ",
 			r->when, r->acme, c->n_routes - i);
+		textbuf_fmt(e, "container = %s; ", r->container);
 		if (r->why)
 			textbuf_fmt(e, "closed = %s; }", r->why);
 		else if (r->backend && !has_server(c, r->backend))

@@ -289,6 +289,7 @@ static void charge(struct scan *r, struct share *used, struct router *router)
 	struct traefik_rule *rule = &router->is.rule;
 	size_t listeners = 0, n = 0;
 	size_t size = strlen(router->why ? router->why : router->then) +
+		      strlen(router->container->name) +
 		      strlen(traefik_acme_keys(r->arena, &router->is.tls));
 
 	if (router->backend && router->backend->retry_keys)
@@ -398,7 +399,7 @@ static bool add_route(struct scan *r, const struct router *router, struct contai
 		return true;
 	}
 	if (out->n_routes == ROUTES_MAX ||
-		!scan_reserve(r, strlen(route.when) + strlen(route.acme) +
+		!scan_reserve(r, strlen(route.when) + strlen(route.acme) + strlen(route.container) +
 					 (retry ? strlen(retry) : 0) +
 					 strlen(route.why ? route.why : route.then))) {
 		scan_note(r, router->container,
@@ -427,6 +428,7 @@ static bool add_routes(struct scan *r, const struct routers *routers, const stru
 {
 	const struct traefik_rule *rule = &router->is.rule;
 	struct containers_route route = {.entrypoint = e,
+		.container = traefik_quote(r->arena, router->container->name),
 		.then = router->then,
 		.acme = e->acme && fit != FIT_BLOCKS ? traefik_acme_keys(r->arena, &router->is.tls)
 						     : "",

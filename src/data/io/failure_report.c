@@ -4,6 +4,7 @@
 #include "config/reader/units.h"
 #include "data/io/loop.h"
 #include "runtime/failure.h"
+#include "runtime/snapshot.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -183,6 +184,11 @@ void failure_report_add(struct loop *loop, const struct failure_facts *given)
 
 	if (!facts.key && facts.listener)
 		find_key(&facts);
+	/* The key makes these a kind of their own, which other senders can neither start nor hide. */
+	if (facts.reason == END_PROXY_REFUSED && facts.listener &&
+		snapshot_proxy_source(loop_snapshot(loop), facts.listener, facts.client) ==
+			PROXY_SOURCE_BALANCER)
+		facts.key = "accept_proxy";
 	set_kind(&f, &facts);
 	if (!batch) {
 		struct failure *unsent = &loop->failure_report.unsent;

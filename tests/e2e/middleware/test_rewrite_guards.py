@@ -1,24 +1,31 @@
 """Which rewritten requests are refused, and how the check grows with the number of applications."""
 
+import json
 import re
 import shutil
+import socket
 import subprocess
 
 import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import SLOW, wait_until
-from harness.labs.guards_lab import Echo, serving
+from harness.labs.guards_lab import DOMAIN, TIMEOUT, Client, Echo, Sites, serving
 from harness.labs.mtls_lab import Daemon, unused_port
 from harness.wire import connect, read_all
 
 VPN, LOCAL = 'allow = ["192.0.2.0/24"];', 'allow = ["127.0.0.0/8"];'
 REFUSE = "respond = { status = 410; };"
+DAILY = 'rate_limit = {{ requests = {}; per = "24h"; }};'
 ADMIN = f'path = "/admin"; {VPN} APP'
 
 
 def api(steps='strip_prefix = "/api";', more="APP"):
     return f'path = "/api"; rewrite = {{ {steps} }}; {more}'
+
+
+def health(steps, path="/health", exact="true"):
+    return f'path = "{path}"; exact = {exact}; rewrite = {{ {steps} }}; APP'
 
 
 # Routes, the listener's keys, and the status of each path. 403 comes from the check, unless the path is /admin.
@@ -39,7 +46,7 @@ CASES = {
                            {"/api/admin": 403, "/api/a": 200}),
     "client condition": ([f'match = {{ not = {{ client = "192.0.2.0/24"; }}; }}; {REFUSE}', "APP", api()], "",
                          {"/api/a": 403}),
-    "whole site": ([VPN + "APP", api()], "", {"/api/a": 403}),
+    "whole site": ([VPN + "APP", api()], "", {"/api/a": 403, "/api": 403}),
     "whole site and a deny list": ([VPN + "APP", api(more='deny = ["192.0.2.1"]; APP')], "", {"/api/a": 403}),
     "whole site and own guard": ([VPN + "APP", api(more=LOCAL + "APP")], "", {"/api/a": 200}),
     "whole site and one page": ([VPN + "APP", api('path = "/healthz";')], "", {"/api/a": 200}),
@@ -50,6 +57,38 @@ CASES = {
     "listener adds": ([ADMIN, "APP"], 'rewrite = { add_prefix = "/admin"; };', {"/a": 200}),
     "listener strips and adds": ([ADMIN, "APP"], 'rewrite = { strip_prefix = "/api"; add_prefix = "/v1"; };',
                                  {"/api/admin": 403, "/api/a": 200}),
+    "fixed path": ([ADMIN, health('path = "/admin/health";')], "", {"/health": 200, "/admin/health": 403}),
+    "fixed path for a prefix": ([ADMIN, api('path = "/admin";')], "", {"/api/a": 200}),
+    "fixed path behind a refusal": ([f'path = "/admin"; {REFUSE}', "APP", health('path = "/admin/a";')], "",
+                                    {"/health": 200}),
+    "fixed path and a query": ([f'match = {{ query = {{ name = "edit"; }}; }}; {ADMIN}', health('path = "/admin";')],
+                               "", {"/health": 200, "/health?edit": 403}),
+    "exact and added": ([ADMIN, health('add_prefix = "/admin";')], "", {"/health": 200, "/%68ealth": 200}),
+    "exact and stripped": ([ADMIN, health('strip_prefix = "/a";', "/a/admin")], "", {"/a/admin": 200}),
+    "exact and stripped by regex": ([ADMIN, health('strip_prefix_regex = "/v[0-9]";', "/v1/admin")], "",
+                                    {"/v1/admin": 200}),
+    "exact and regex": ([ADMIN, health('regex = "(.+)"; replacement = "/admin$1";')], "", {"/health": 200}),
+    "exact and regex on a whole site": ([VPN + "APP", health('regex = "^/(.*)"; replacement = "/${1}z";')], "",
+                                        {"/health": 200}),
+    "exact and listener": ([ADMIN, 'path = "/api/admin"; exact = true; APP'], 'rewrite = { strip_prefix = "/api"; };',
+                           {"/api/admin": 200}),
+    "constant regex": ([ADMIN, 'rewrite = { regex = "^/health$"; replacement = "/admin"; }; APP'], "",
+                       {"/health": 200}),
+    "prefix and added": ([ADMIN, health('add_prefix = "/admin";', exact="false")], "",
+                         {"/health": 200, "/health/a": 403}),
+    "prefix to the guarded path": ([ADMIN, api('regex = "^/api"; replacement = "/admin";')], "",
+                                   {"/api": 403, "/api/a": 403}),
+    "regex that does not match": ([ADMIN, api('strip_prefix = "/api"; regex = "^/old$"; replacement = "/new";')], "",
+                                  {"/api/old": 200, "/api/admin": 403}),
+    "rate limit": ([ADMIN.replace(VPN, DAILY.format(2)), api()], "",
+                   {"/api/admin/1": 200, "/admin/2": 200, "/api/admin/3": 429, "/admin/4": 429, "/api/a": 200}),
+    "own rate limit": ([ADMIN.replace(VPN, DAILY.format(1)), api(more=DAILY.format(9) + "APP")], "",
+                       {"/api/admin/1": 200, "/api/admin/2": 200}),
+    "limit and equal guard": ([ADMIN.replace(VPN, LOCAL + DAILY.format(1)), api(more=LOCAL + "APP")], "",
+                              {"/api/admin;a": 200, "/api/admin/2": 429}),
+    "limit and missing guard": ([DAILY.format(9) + ADMIN, api()], "", {"/api/admin": 403}),
+    "limit of the listener": ([ADMIN.replace(VPN, "max_body = 1;"), api()], "in_flight = { requests = 1; };",
+                              {"/api/admin": 200}),
 }
 
 
@@ -62,16 +101,77 @@ def status(port, path):
 
 def test_rewritten_requests(network, tmp_path):
     ports = {name: unused_port() for name in CASES}
-    listeners = ",".join(f"""{{ mode = "http"; bind = "127.0.0.1:{ports[name]}"; {keys}
+    listeners = ",".join(f"""{{ name = "l{ports[name]}"; mode = "http"; bind = "127.0.0.1:{ports[name]}"; {keys}
                                 routes = ({",".join(f"{{ {route} }}" for route in routes)}); }}\n"""
                          for name, (routes, keys, _) in CASES.items())
     with serving(Echo) as app, serving(Echo) as other:
         one, two = (f'"127.0.0.1:{server.port}"' for server in (app, other))
         for word, servers in {"APP": one, "OTHER": two, "BOTH": f"{two}, {one}"}.items():
             listeners = listeners.replace(word, f"servers = [{servers}];")
-        with Daemon(tmp_path).running(f"listeners = ({listeners});"):
+        with Daemon(tmp_path).running(f"listeners = ({listeners});") as daemon:
             assert {name: {path: status(ports[name], path) for path in expected}
                     for name, (_, _, expected) in CASES.items()} == {name: case[2] for name, case in CASES.items()}
+            daemon.ask("show failures")  # collects the worker's pending failures
+            listed = daemon.ask("show problems")
+            for name, (_, _, expected) in CASES.items():
+                is_refused = any(code == 403 and not path.startswith("/admin") for path, code in expected.items())
+                assert (f"listener l{ports[name]} " in listed) == is_refused, name
+            assert "faults: 0" in daemon.ask("diagnose --check")
+
+
+def test_limits_apply_to_rewritten_requests(network, tmp_path):
+    def send(head, body=b"", client="127.0.0.1"):
+        s = socket.create_connection(("127.0.0.1", port), TIMEOUT, ("127.0.0.2", 0))
+        s.sendall(f"PROXY TCP4 {client} 127.0.0.1 1 80\r\n".encode())  # auto_ban spares loopback
+        s.sendall(f"{head}\r\nHost: a.test\r\nConnection: close\r\n\r\n".encode() + body)
+        return s
+
+    port = unused_port()
+    routes = ['path = "/admin"; in_flight = { requests = 1; }; APP', 'path = "/small"; max_body = 1; APP', api(),
+              'path = "/login"; auto_ban = { statuses = [413]; failures = 1; per = "1h"; duration = "1h"; };'
+              'max_body = 1; APP']
+    text = f"""listeners = ({{ mode = "http"; bind = "127.0.0.1:{port}"; accept_proxy = ["127.0.0.2"];
+                               routes = ({",".join(f"{{ {route} }}" for route in routes)}); }});"""
+    with serving(Echo) as app, Daemon(tmp_path).running(
+            text := text.replace("APP", f'servers = ["127.0.0.1:{app.port}"];')) as daemon:
+        with send("GET /api/admin/hold HTTP/1.1") as held:
+            assert app.holding.wait(TIMEOUT)
+            daemon.reload(text)
+            assert [status(port, path) for path in ("/admin", "/api/admin", "/api/a")] == [429, 429, 200]
+            app.release.set()
+            assert b" 200 " in read_all(held)
+        assert status(port, "/api/admin") == status(port, "/api/small") == status(port, "/api/login") == 200
+        for path in "/api/small", "/api/login":
+            with send(f"POST {path} HTTP/1.1\r\nTransfer-Encoding: chunked",
+                      b"2\r\nab\r\n0\r\n\r\n", "192.0.2.9") as s:
+                assert b" 413 " in read_all(s)
+        wait_until(lambda: "192.0.2.9" in daemon.ask("show bans"), TIMEOUT, "the ban")
+
+
+def test_a_container_publishes_only_paths_that_it_guards_itself(network, tmp_path):
+    def router(name, host, rule, middleware, value):
+        return {f"http.routers.{name}.rule": f"Host(`{host}.{DOMAIN}`) && {rule}", f"http.routers.{name}.tls": "true",
+                f"http.routers.{name}.middlewares": name, f"http.middlewares.{name}.{middleware}": value}
+
+    def guard(host):
+        return router(f"{host}-guard", host, "PathPrefix(`/admin`)", "ipallowlist.sourcerange", "192.0.2.0/24")
+
+    def rewrites(host):
+        return {**router(f"{host}-1", host, "Path(`/health`)", "replacepath.path", "/admin/health"),
+                **router(f"{host}-2", host, "Path(`/info`)", "addprefix.prefix", "/admin"),
+                **router(f"{host}-3", host, "Path(`/v1/admin`)", "stripprefixregex.regex", "/v[0-9]")}
+
+    paths, expected = ["/health", "/info", "/v1/admin"], {"own": {200}, "other": {403}, "file": {403}}
+    with Sites(tmp_path) as lab:
+        node = lab.nodes[0]
+        lab.start([f'host = "file.{DOMAIN}"; path = "/admin"; {VPN} servers = ["127.0.0.1:{lab.app.port}"];'], [])
+        node.docker.come("app", lab.app.port, **guard("own"), **rewrites("own"), **guard("other"))
+        node.docker.come("guest", lab.app.port, **rewrites("other"), **rewrites("file"))
+        lab.await_containers()
+        problems, client = node.problems("rewrite_refused"), Client("h1", node.port, tmp_path)
+        assert {host: {client.request(host, path)["status"] for path in paths} for host in expected} == expected
+        assert set(problems) == {f"{host}.{DOMAIN}{path}" for host in ("other", "file") for path in paths}
+        assert "container app" in problems[f"other.{DOMAIN}/health"]
 
 
 def test_server_that_moves_to_a_guarded_address(network, tmp_path):
@@ -84,6 +184,8 @@ def test_server_that_moves_to_a_guarded_address(network, tmp_path):
         assert status(port, "/api/admin") == 200
         daemon.ask(f"set server api/a addr 127.0.0.1 port {app.port}")
         wait_until(lambda: status(port, "/api/admin") == 403, 30 * SLOW, "the refusal")
+        wait_until(lambda: "rewrite_refused" in [p["kind"] for p in json.loads(
+            daemon.ask("show problems json"))["problems"]], 30, "the problem")
 
 
 def instructions(folder, n, host, address):

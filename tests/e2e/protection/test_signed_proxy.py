@@ -180,6 +180,41 @@ def test_a_balancers_address_cannot_name_a_client(town):
     wait_until(lambda: ",UP," in next(row for row in first.ask("show stat").splitlines() if "nodes,aegis-01" in row))
 
 
+def refusal_problems(node):
+    node.ask("show failures")  # collects the worker's pending failures
+    return [p for p in json.loads(node.ask("show problems json"))["problems"] if p["kind"] == "proxy_refused"]
+
+
+def test_another_proxy_on_a_balancer_is_a_problem(town):
+    def send_from_client():
+        for address in NODE, balancer.address:
+            assert all(get(address, header=header) is None for header in FORGED)
+
+    _, balancer, node = start(town)
+    send_from_client()
+    assert not refusal_problems(node)
+    assert get_from(town, balancer.name, NODE, header=FORGED_V1) is None
+    send_from_client()
+    [problem] = wait_until(lambda: refusal_problems(node), 30, "the problem")
+    assert problem["severity"] == "notice" and f"from {balancer.address}," in problem["text"]
+    assert "add that to accept_proxy" in problem["text"]
+    assert all(get_from(town, balancer.name, NODE, header=FORGED_V2) is None for _ in range(4))
+    wait_until(lambda: refusal_problems(node)[0]["severity"] == "warning", 30, "the warning")
+    node.reload(listed=f', "{balancer.address}"')
+    assert not refusal_problems(node)
+
+
+@needs_faketime
+def test_the_problem_of_refused_headers_expires(town):
+    balancer, node = town.nodes["lb-01"], town.nodes["aegis-01"]
+    clock = Clock(node.folder)
+    start(town, aegis_01=dict(prefix=[word for word in clock.prefix() if "MONOTONIC" not in word]))
+    assert get_from(town, balancer.name, NODE, header=FORGED_V1) is None
+    wait_until(lambda: refusal_problems(node), 30, "the problem")
+    clock.set("+301")
+    wait_until(lambda: "proxy_refused" not in node.ask("show problems json"), 30, "the end of the problem")
+
+
 @pytest.mark.real_root
 @pytest.mark.parametrize("kind", [Dockerd, pytest.param(Podman, marks=pytest.mark.long)])
 def test_a_container_on_a_balancer_cannot_name_a_client(town, kind):

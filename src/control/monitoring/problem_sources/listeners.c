@@ -69,6 +69,7 @@ void problems_of_listeners(const struct subsystems *deps, struct problems *list)
 					"no local interface has the address of %s, so clients "
 					"cannot reach it: correct `bind`, or add the address",
 					l->binds[k].text);
+		problems_of_refusals(deps, l, list);
 		if (!certs)
 			continue;
 		check_certificates(certs, seen, list);

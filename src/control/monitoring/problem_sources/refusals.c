@@ -1,0 +1,108 @@
+/* Reports traffic that a built-in guard refuses, although the operator may want it served. */
+#include "control/monitoring/problem_sources/sources.h"
+
+#include "config/protection/prepare.h"
+#include "config/protection/rewrites.h"
+#include "control/monitoring/failures/advice.h"
+#include "control/monitoring/failures/failures.h"
+#include "runtime/route.h"
+
+#include <stdio.h>
+
+/* A notice, because the refusal is often wanted, and any client can cause one. */
+PROBLEM_KIND(rewrite_refused, PROBLEM_NOTICE,
+	"A route can rewrite requests to a path that [another route "
+	"guards](reference/routing.md#rewrites-and-guards). They get 403.",
+	"To serve them, add a route with the same guards, or with an exact path.");
+PROBLEM_KIND(proxy_refused, PROBLEM_WARNING,
+	"A program on a balancer sent PROXY headers without a valid signature in the last 5 "
+	"minutes. A notice below 5 headers.",
+	"Give that proxy its own source address, and add that to `accept_proxy`.");
+
+/* `guard` is NULL if it is unknown. */
+static void report_rewrite(const struct config_listener *l, const char *host, const char *path,
+	const struct config_route *guard, struct problems *list)
+{
+	char subject[PROBLEM_TEXT_SIZE], guardian[PROBLEM_TEXT_SIZE] = "another route";
+	struct problem p = problem_rewrite_refused;
+
+	p.affects = host;
+	snprintf(subject, sizeof(subject), "%s%s", host, path);
+	if (guard && !route_is_discovered(l, (int)(guard - l->routes)))
+		snprintf(guardian, sizeof(guardian), "the route at line %d", guard->line);
+	else if (guard && guard->container)
+		snprintf(guardian, sizeof(guardian), "container %s", guard->container);
+	problems_add(list, &p, subject,
+		"listener %s responds with 403 if the rewrite leads to a path that %s guards: to "
+		"serve such requests, give them a route with the same guards, or define a route "
+		"with an exact path beside the guarded one",
+		l->name, guardian);
+}
+
+static const char *public_path(const struct config_route *r)
+{
+	return r->private_path ? "" : r->path;
+}
+
+/* Loading does not foresee every refusal, for example if two names resolve to one server. */
+static bool is_foreseen(const struct config_listener *l, const struct failure *f)
+{
+	for (const struct refused_rewrite *r = l->protection->refused; r; r = r->next) {
+		bool has_host = !f->is_named;
+
+		for (size_t i = 0; i < r->route->n_names; i++)
+			has_host |= strcmp(r->route->names[i], f->host) == 0;
+		if (has_host && strncmp(public_path(r->route), f->path, sizeof(f->path) - 1) == 0)
+			return true;
+	}
+	return false;
+}
+
+static void report_headers(
+	const struct config_listener *l, const struct failure_row *row, struct problems *list)
+{
+	const struct failure *f = &row->failure;
+	struct problem p = problem_proxy_refused;
+	char ip[ADDR_TEXT_MAX];
+
+	/* Workers set the key only for a balancer's address. A reload may have admitted it since. */
+	if (!f->key[0] || !l->accept_cluster ||
+		addr_in_any(&f->client, l->accept_proxy, l->n_accept_proxy))
+		return;
+	if (row->recent < PROBLEMS_FAILED_MIN)
+		p.severity = PROBLEM_NOTICE;
+	problems_add(list, &p, l->name,
+		"refused PROXY headers without a valid signature from %s, a balancer (%u in 5 "
+		"minutes): if another proxy runs there, give it its own source address and add "
+		"that to accept_proxy; behind NAT, set cluster.advertise",
+		addr_format_ip(&f->client, ip), row->recent);
+}
+
+void problems_of_refusals(
+	const struct subsystems *deps, const struct config_listener *l, struct problems *list)
+{
+	uint64_t now_ms = mono_now().us / 1000;
+	bool has_unnamed = false;
+	struct failure_row row;
+
+	if (!l->accept_cluster && !l->protection->rewrites)
+		return;
+	for (const struct refused_rewrite *r = l->protection->refused; r; r = r->next)
+		report_rewrite(l, r->route->n_names > 0 ? r->route->names[0] : "*",
+			public_path(r->route), r->guard, list);
+	for (size_t i = 0; i < FAILURE_KINDS_MAX; i++) {
+		const struct failure *f = &row.failure;
+
+		if (!failure_table_row(failures_table(deps->failures), i, now_ms, &row) ||
+			row.recent == 0 ||
+			strncmp(l->name, f->listener, sizeof(f->listener) - 1) != 0)
+			continue;
+		if (failure_reason(f) == END_PROXY_REFUSED)
+			report_headers(l, &row, list);
+		if (failure_reason(f) != END_REWRITE_REFUSED || is_foreseen(l, f))
+			continue;
+		if (f->is_named || !has_unnamed) /* invented hosts must not fill the list */
+			report_rewrite(l, f->is_named ? f->host : "*", f->path, NULL, list);
+		has_unnamed |= !f->is_named;
+	}
+}

@@ -92,14 +92,20 @@ def reference_of(tree):
     return None
 
 
-def manual(tree, reference):
-    """Returns, for each code block and each key's example, the complete files that it can stand for."""
+def code_blocks(tree, reference):
+    """Returns, for each code block of the manual, the complete files that it can stand for."""
     pages = "".join(page.read_text() for page in sorted([*tree.glob("*.md"), *tree.glob("doc/**/*.md")]))
     if not reference:
         return [[block] for block in re.findall(r"(?ms)^```\w*\n(.*?)^```", pages)]
-    return [reference.candidates(block) for block in BLOCK.findall(pages)] + [
+    return [reference.candidates(block) for block in BLOCK.findall(pages)]
+
+
+def manual(tree, reference):
+    """Returns the same for each code block and each key's example."""
+    groups = reference.GROUPS if reference else {}
+    return code_blocks(tree, reference) + [
         reference.in_each_mode(entry.example, group)
-        for group, entries in reference.GROUPS.items() for entry in entries.values()]
+        for group, entries in groups.items() for entry in entries.values()]
 
 
 def loadable(program, examples, root, samples):

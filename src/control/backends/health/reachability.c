@@ -155,6 +155,12 @@ static bool is_reached(
 	       !mono_reached(now, mono_add_ms(own->added_at, REACH_DELAY_MIN_MS));
 }
 
+bool shared_health_is_up_elsewhere(const struct shared_health *h, const struct server *s)
+{
+	return h && h->servers[s->id].key && s->checks_enabled && s->admin == SERVER_READY &&
+	       shared_health_count(h, s).others_up > 0;
+}
+
 struct shared_reach shared_health_reach(const struct shared_health *h)
 {
 	struct shared_reach ret = {0};

@@ -36,6 +36,9 @@ bool shared_health_is_settled(const struct shared_health *h);
 bool shared_health_is_unreachable(const struct shared_health *h, const struct server *s);
 unsigned shared_health_unreachable(const struct shared_health *h);
 
+/* Tests whether the server is ready, and passes the checks of a peer. */
+bool shared_health_is_up_elsewhere(const struct shared_health *h, const struct server *s);
+
 /* Counts of ready servers with checks, used to rank this node in VIP elections. */
 struct shared_reach {
 	unsigned checked, up, reached; /* `up` for any node, `reached` by this one */

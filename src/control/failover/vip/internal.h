@@ -121,6 +121,8 @@ struct vip {
 	uint32_t poll_ms;
 	enum vip_alone alone_kept; /* as passed to the store */
 
+	int n_forwarded; /* the routes that forwarding has taken over: forwarded.c */
+	uint64_t errors_before_forwarding;
 	struct mono track_failed_at; /* zero while all tracked commands pass */
 	bool upgraded;		     /* an old process may still hold connections */
 	bool handed_over;	     /* this is such an old process */
@@ -287,6 +289,10 @@ void vip_conflict_link_up(struct vip *v, struct vip_slot *s, struct mono now);
 /* Notes an answer for the VIP. Returns false if it came from this machine. */
 bool vip_conflict_heard(struct vip_slot *s, const struct vipaddr_event *e, struct mono now);
 void vip_conflict_report(const struct vip *v, const struct vip_slot *s, struct problems *list);
+
+/* Tests whether this node holds a VIP, reaches no server, and loses no request by that. Call it on every
+ * tick. */
+bool vip_serves_by_forwarding(struct vip *v, bool reaches_no_server);
 
 /* Report to lib/elect whether this node is fit to hold VIPs. */
 void vip_monitor_health(struct vip *v, struct mono now);

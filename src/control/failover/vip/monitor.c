@@ -109,14 +109,17 @@ void vip_monitor_servers(struct vip *v, struct mono now)
 {
 	struct shared_reach r = shared_health_reach(v->deps->shared_health);
 	unsigned share = r.up > 0 ? ELECT_PRIORITY_FULL * r.reached / r.up : 0;
+	bool forwards = vip_serves_by_forwarding(v, r.up > 0 && r.reached == 0);
 
+	if (forwards) /* the delay below then bridges a brief gap, such as a peer's reload */
+		v->all_down_at = now;
 	if (v->is_behind || tracks_optional_failure(&v->tracks))
 		elect_set_priority(v->elect, now, 0);
 	else if (r.checked == 0)
 		elect_set_priority(v->elect, now, ELECT_PRIORITY_FULL);
 	else if (r.up == 0)
 		v->all_down_at = now;
-	else if (r.reached > 0)
+	else if (r.reached > 0 || forwards)
 		elect_set_priority(v->elect, now, (uint16_t)(share > 0 ? share : 1));
 	else if (mono_reached(now, mono_add_ms(v->all_down_at, REACH_DELAY_MIN_MS)))
 		elect_set_priority(v->elect, now, 0);

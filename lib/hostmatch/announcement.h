@@ -14,6 +14,7 @@ enum announced_listener_flag {
 	ANNOUNCED_HOSTS = 4,	     /* routes HTTP by host, and lists all of its hosts */
 	ANNOUNCED_ACME = 8,	     /* responds to the cluster's ACME challenges */
 	ANNOUNCED_RESTRICTIONS = 16, /* its hosts have the flags from ANNOUNCED_AUTH on */
+	ANNOUNCED_MARKS_CHECKS = 32, /* the node's health checks prove that they are a member's */
 };
 
 /* The optional parts of a listener. A reader skips unknown kinds. */

@@ -186,3 +186,32 @@ bool proxy_trust_verify(
 		       is_signed_for(t, header, peer, end_of(&t->advertised, own.port))) ||
 	       is_signed_for(t, header, peer, end_of(&own, own.port));
 }
+
+static void write_mark(const struct proxyproto_key *key, char ret[PROXY_TRUST_MARK_SIZE])
+{
+	static const uint8_t label[] = "health check";
+	uint8_t tag[PROXY_TRUST_MARK_SIZE / 2];
+
+	crypto_shorthash_siphashx24(tag, label, sizeof(label) - 1, key->bytes);
+	sodium_bin2hex(ret, PROXY_TRUST_MARK_SIZE, tag, sizeof(tag));
+}
+
+void proxy_trust_mark(
+	const struct proxy_trust *t, const struct addr *to, char ret[PROXY_TRUST_MARK_SIZE])
+{
+	ret[0] = '\0';
+	if (t && proxy_trust_source(t, to) != PROXY_SOURCE_CLIENT)
+		write_mark(&t->keys[0], ret);
+}
+
+bool proxy_trust_is_mark(const struct proxy_trust *t, struct span value)
+{
+	char mark[PROXY_TRUST_MARK_SIZE];
+
+	for (size_t i = 0; t && value.n == sizeof(mark) - 1 && i < t->n_keys; i++) {
+		write_mark(&t->keys[i], mark);
+		if (sodium_memcmp(mark, value.p, value.n) == 0)
+			return true;
+	}
+	return false;
+}

@@ -49,4 +49,14 @@ size_t proxy_trust_sign(
 bool proxy_trust_verify(
 	const struct proxy_trust *t, int fd, const struct addr *peer, struct span header);
 
+/* The header by which a member's health check differs from a visitor's request. Both have the balancer's
+ * address unless the PROXY protocol is in use. */
+#define PROXY_TRUST_CHECK_HEADER "Aegislb-Check"
+enum { PROXY_TRUST_MARK_SIZE = 2 * 16 + 1 };
+
+/* Writes that header's value for a check of `to`, or "" if that is no member's address. */
+void proxy_trust_mark(
+	const struct proxy_trust *t, const struct addr *to, char ret[PROXY_TRUST_MARK_SIZE]);
+bool proxy_trust_is_mark(const struct proxy_trust *t, struct span value);
+
 #endif

@@ -1,6 +1,7 @@
 #include "data/http/maintenance.h"
 
 #include "data/http/respond.h"
+#include "http/bytes.h"
 #include "runtime/maintenance.h"
 #include "runtime/route.h"
 
@@ -28,15 +29,23 @@ static const char page[] =
 static bool is_member_check(const struct http_exchange *x, const struct match_input *in)
 {
 	static const char product[] = "aegislb/";
+	const struct snapshot *v = in->snapshot;
+	/* Any visitor can send the User-Agent. It suffices only if the PROXY header rules out a visitor, or
+	 * while a member of an earlier release has no other proof. */
+	bool trusts_agent =
+		x->conn->is_check || (v->directory && v->directory->has_unmarked_checks);
 
-	if (proxy_trust_source(in->snapshot->proxy_trust, &x->client) == PROXY_SOURCE_CLIENT)
+	if (proxy_trust_source(v->proxy_trust, &x->client) == PROXY_SOURCE_CLIENT)
 		return false;
 	for (unsigned i = 0; i < in->head->n_fields; i++) {
-		struct span value = http_part(in->bytes, in->head->fields[i].value);
+		const struct http_field *f = &in->head->fields[i];
+		struct span value = http_part(in->bytes, f->value);
 
-		if (in->head->fields[i].id == HTTP_USER_AGENT)
-			return value.n >= strlen(product) &&
-			       memcmp(value.p, product, strlen(product)) == 0;
+		if (http_same(http_part(in->bytes, f->name), span_str(PROXY_TRUST_CHECK_HEADER)))
+			return proxy_trust_is_mark(v->proxy_trust, value);
+		if (trusts_agent && f->id == HTTP_USER_AGENT && value.n >= strlen(product) &&
+			memcmp(value.p, product, strlen(product)) == 0)
+			return true;
 	}
 	return false;
 }

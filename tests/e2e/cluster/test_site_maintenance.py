@@ -114,11 +114,18 @@ def test_maintenance_survives_reload_upgrade_and_restart(labs):
         subprocess.run(["kill", f"-{signal.SIGKILL}", str(pid)], check=True)
 
 
-def test_two_tiers_keep_their_other_hosts(labs):
+@pytest.mark.parametrize("balancer", ["proxy protocol", "plain", "released"])
+def test_two_tiers_keep_their_other_hosts(labs, balancer):
     """The balancer's health check asks for the host that is in maintenance."""
     lab = labs("tiers", routes=routes(A, B, route("*.rbnk.uk", to=C)))
     lab.balancer.template = lab.balancer.template.replace(
         'type = "none";', f'type = "https"; host = "{A}"; path = "/checked"; interval = "200ms"; timeout = "20s";')
+    if balancer != "proxy protocol":  # visitors then have the balancer's address, as its checks do
+        lab.balancer.template = lab.balancer.template.replace('proxy_protocol = "v2";', "")
+        for member in lab.members:
+            member.changes.update(proxies="", quic="")
+    if balancer == "released":
+        lab.balancer.program = str(release.built_tree(release.LATEST) / "aegislb")
     lab.start()
     change(lab.balancer, "maint", A)
     for node in lab.nodes:
@@ -129,6 +136,8 @@ def test_two_tiers_keep_their_other_hosts(labs):
         wait_until(lambda: len(requests) > count + 4, 60, "more health checks")
     assert not problems(lab.balancer, "server_down")
     assert all(shows_page(lab) for _ in range(4)) and lab.get(B).status == 200
+    assert shows_page(lab, headers=[("Aegislb-Check", "0" * 32)])
+    assert balancer == "released" or shows_page(lab, headers=[("User-Agent", "aegislb/1")])
 
     for node in lab.nodes:
         lab.stop_application(node, B)

@@ -120,6 +120,11 @@ void probe_set_target(struct probe *p, const char *name, bool has_health_port)
 	p->target.has_health_port = has_health_port;
 }
 
+void probe_set_mark(struct probe *p, const struct proxy_trust *trust, const struct addr *addr)
+{
+	proxy_trust_mark(trust, addr, p->target.mark);
+}
+
 void probe_set_server(struct probe *p, const char *name)
 {
 	snprintf(p->server, sizeof(p->server), "%s", name);

@@ -111,7 +111,8 @@ static nghttp2_nv field(const char *name, const char *value)
 		strlen(value), NGHTTP2_NV_FLAG_NONE};
 }
 
-static bool submit_request(struct probe_h2c *h, const char *scheme, const char *host)
+static bool submit_request(struct probe_h2c *h, const struct probe_target *target,
+	const char *scheme, const char *host)
 {
 	enum { PSEUDO_HEADERS = 4 };
 	static const nghttp2_settings_entry no_push = {NGHTTP2_SETTINGS_ENABLE_PUSH, 0};
@@ -124,7 +125,7 @@ static bool submit_request(struct probe_h2c *h, const char *scheme, const char *
 	};
 	struct probe_headers headers;
 
-	probe_plan_headers(h->plan, &headers);
+	probe_plan_headers(h->plan, target, &headers);
 	for (size_t i = 0; i < headers.n; i++)
 		fields[PSEUDO_HEADERS + i] = field(headers.all[i].name, headers.all[i].value);
 	return nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, &no_push, 1) == 0 &&
@@ -132,8 +133,8 @@ static bool submit_request(struct probe_h2c *h, const char *scheme, const char *
 		       h->plan->health->send.n > 0 ? &body : NULL, NULL) > 0;
 }
 
-struct probe_h2c *probe_h2c_new(const struct probe_plan *plan, const char *scheme, const char *host,
-	struct probe_content *content)
+struct probe_h2c *probe_h2c_new(const struct probe_plan *plan, const struct probe_target *target,
+	const char *scheme, const char *host, struct probe_content *content)
 {
 	struct probe_h2c *h = calloc(1, sizeof(*h));
 
@@ -141,7 +142,7 @@ struct probe_h2c *probe_h2c_new(const struct probe_plan *plan, const char *schem
 		return NULL;
 	h->plan = plan;
 	h->content = content;
-	if (open_session(h) && submit_request(h, scheme, host))
+	if (open_session(h) && submit_request(h, target, scheme, host))
 		return h;
 	probe_h2c_free(h);
 	return NULL;

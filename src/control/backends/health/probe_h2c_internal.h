@@ -14,8 +14,8 @@ enum probe_h2c_status {
 };
 
 /* Borrows `plan` and `content`, which receives the body unless it is NULL. */
-struct probe_h2c *probe_h2c_new(const struct probe_plan *plan, const char *scheme, const char *host,
-	struct probe_content *content);
+struct probe_h2c *probe_h2c_new(const struct probe_plan *plan, const struct probe_target *target,
+	const char *scheme, const char *host, struct probe_content *content);
 
 /* Accepts NULL. */
 void probe_h2c_free(struct probe_h2c *h);

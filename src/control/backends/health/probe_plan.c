@@ -184,7 +184,8 @@ static void add_default(struct probe_headers *headers, const char *name, const c
 	headers->all[headers->n++] = (struct config_health_header){name, value};
 }
 
-void probe_plan_headers(const struct probe_plan *plan, struct probe_headers *ret)
+void probe_plan_headers(
+	const struct probe_plan *plan, const struct probe_target *target, struct probe_headers *ret)
 {
 	const struct config_health *h = plan->health;
 
@@ -192,6 +193,8 @@ void probe_plan_headers(const struct probe_plan *plan, struct probe_headers *ret
 		ret->all[ret->n] = h->headers[ret->n];
 	add_default(ret, "User-Agent", USER_AGENT);
 	add_default(ret, "Accept", "*/*");
+	if (target->mark[0])
+		add_default(ret, PROXY_TRUST_CHECK_HEADER, target->mark);
 	snprintf(ret->length, sizeof(ret->length), "%zu", h->send.n);
 	if (h->send.n > 0 || text_eq(h->method, "POST") || text_eq(h->method, "PUT") ||
 		text_eq(h->method, "PATCH"))
@@ -204,11 +207,12 @@ static void put_all(struct wire_writer *w, const char *const *parts)
 		wire_put_bytes(w, span_str(*parts));
 }
 
-static void put_head(struct wire_writer *w, const struct probe_plan *plan, const char *host)
+static void put_head(struct wire_writer *w, const struct probe_plan *plan,
+	const struct probe_target *target, const char *host)
 {
 	struct probe_headers headers;
 
-	probe_plan_headers(plan, &headers);
+	probe_plan_headers(plan, target, &headers);
 	put_all(w, (const char *[]){probe_plan_method(plan), " ", plan->health->path,
 			   " HTTP/1.1\r\nHost: ", host, "\r\n", NULL});
 	for (size_t i = 0; i < headers.n; i++)
@@ -217,13 +221,13 @@ static void put_head(struct wire_writer *w, const struct probe_plan *plan, const
 	wire_put_bytes(w, span_str("Connection: close\r\n\r\n"));
 }
 
-size_t probe_plan_request(
-	const struct probe_plan *plan, const char *host, char buf[PROBE_REQUEST_MAX])
+size_t probe_plan_request(const struct probe_plan *plan, const struct probe_target *target,
+	const char *host, char buf[PROBE_REQUEST_MAX])
 {
 	struct wire_writer w = wire_write(buf, PROBE_REQUEST_MAX);
 
 	if (plan->http)
-		put_head(&w, plan, host);
+		put_head(&w, plan, target, host);
 	if (plan->health->send.n > 0)
 		wire_put_bytes(&w, plan->health->send);
 	return w.failed ? 0 : wire_written(&w);

@@ -3,6 +3,7 @@
 #define CONTROL_BACKENDS_HEALTH_PROBE_PLAN_INTERNAL_H
 
 #include "config/config.h"
+#include "runtime/proxy_trust.h"
 
 #include <openssl/ssl.h>
 #include <stdbool.h>
@@ -21,8 +22,9 @@ struct probe_plan {
 
 /* The server's properties that a check needs, besides its address. */
 struct probe_target {
-	char name[HOSTNAME_SIZE]; /* "": the server has no host name */
-	bool has_health_port;	  /* the check does not go to the service's port */
+	char name[HOSTNAME_SIZE];	  /* "": the server has no host name */
+	bool has_health_port;		  /* the check does not go to the service's port */
+	char mark[PROXY_TRUST_MARK_SIZE]; /* for PROXY_TRUST_CHECK_HEADER; "": none */
 };
 
 /* Initializes the plan. After a failure, closing it is optional. */
@@ -57,13 +59,14 @@ const char *probe_plan_host(const struct probe_plan *plan, const struct probe_ta
 const char *probe_plan_method(const struct probe_plan *plan);
 
 /* The headers of a request, except Host and Connection. */
-enum { PROBE_HEADERS_MAX = CONFIG_HEALTH_HEADERS_MAX + 3 };
+enum { PROBE_HEADERS_MAX = CONFIG_HEALTH_HEADERS_MAX + 4 };
 struct probe_headers {
 	struct config_health_header all[PROBE_HEADERS_MAX];
 	size_t n;
 	char length[24];
 };
-void probe_plan_headers(const struct probe_plan *plan, struct probe_headers *ret);
+void probe_plan_headers(const struct probe_plan *plan, const struct probe_target *target,
+	struct probe_headers *ret);
 
 /* Creates a TLS connection with SNI and verification set up, or returns NULL. */
 SSL *probe_plan_ssl(
@@ -72,8 +75,8 @@ SSL *probe_plan_ssl(
 /* Write the PROXY header and the request. Each returns its length, 0 if there is none. */
 enum { PROBE_REQUEST_MAX = 8192 };
 size_t probe_plan_proxy_header(const struct probe_plan *plan, int fd, char buf[PROBE_REQUEST_MAX]);
-size_t probe_plan_request(
-	const struct probe_plan *plan, const char *host, char buf[PROBE_REQUEST_MAX]);
+size_t probe_plan_request(const struct probe_plan *plan, const struct probe_target *target,
+	const char *host, char buf[PROBE_REQUEST_MAX]);
 
 bool probe_plan_expects(const struct probe_plan *plan, unsigned status);
 

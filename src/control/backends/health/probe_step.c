@@ -244,12 +244,13 @@ static enum probe_progress begin_request(struct probe *p)
 			return out_of_memory(p);
 	}
 	if (p->plan->h2c) {
-		p->h2c = probe_h2c_new(p->plan, p->ssl ? "https" : "http", host, p->content);
+		p->h2c = probe_h2c_new(
+			p->plan, &p->target, p->ssl ? "https" : "http", host, p->content);
 		if (!p->h2c)
 			return out_of_memory(p);
 	}
 	p->len = p->h2c ? probe_h2c_write(p->h2c, p->buf, p->room)
-			: probe_plan_request(p->plan, host, p->buf);
+			: probe_plan_request(p->plan, &p->target, host, p->buf);
 	p->sent = 0;
 	p->state = PROBE_SENDING_REQUEST;
 	return PROBE_MOVED;

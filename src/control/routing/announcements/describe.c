@@ -261,7 +261,7 @@ static void put_listener(
 	bool with_hosts = detail >= ANNOUNCEMENTS_HOSTS;
 	const struct config_listener *l = d->listener;
 	struct announced_listener out = {.name = l->name,
-		.flags = (l->tls ? ANNOUNCED_TLS : 0) |
+		.flags = ANNOUNCED_MARKS_CHECKS | (l->tls ? ANNOUNCED_TLS : 0) |
 			 (l->n_accept_proxy > 0 || l->accept_cluster ? ANNOUNCED_PROXY : 0) |
 			 (with_hosts ? ANNOUNCED_HOSTS | ANNOUNCED_RESTRICTIONS : 0) |
 			 (d->certs && certs_use_acme(d->certs) ? ANNOUNCED_ACME : 0)};

@@ -93,7 +93,8 @@ Test(checks, host_header_defaults_to_the_server_address)
 	char buf[PROBE_REQUEST_MAX];
 	char text[ADDR_TEXT_MAX];
 	const struct probe_target unnamed = {0};
-	size_t n = probe_plan_request(&plan, probe_plan_host(&plan, &unnamed, &server, text), buf);
+	size_t n = probe_plan_request(
+		&plan, &unnamed, probe_plan_host(&plan, &unnamed, &server, text), buf);
 
 	cr_assert(gt(sz, n, 0));
 	buf[n] = '\0';

@@ -1,7 +1,8 @@
-"""While one reachable node can serve a request, the request succeeds.
+"""While one reachable node can serve a request, the request succeeds, and it never reaches another application.
 
 Clients send requests on new and on open connections, while a seeded schedule stops, starts, drains and moves the
-applications. AEGISLB_SEEDS=N runs more schedules with --long.
+applications. Other seeds give the nodes different files, and a model judges each response. AEGISLB_SEEDS=N runs more
+of both with --long.
 """
 
 import collections
@@ -12,12 +13,15 @@ import time
 
 import pytest
 
+from harness.cases import forward_model as model
 from harness.lab import wait_until
 from harness.labs import h3_lab
-from harness.labs.forward_lab import A, B, CHECKED, applications, forward_labs, routes
+from harness.labs.forward_lab import A, B, CHECKED, applications, forward_labs, route, routes
 
 HOSTS = (A, B)
 STEPS = 14
+ROUNDS = 4
+SEEDS = int(os.environ.get("AEGISLB_SEEDS", "6"))
 
 
 @pytest.fixture
@@ -151,7 +155,86 @@ def test_no_request_fails_while_a_node_can_serve_it(labs, layout, seed):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(3, 3 + int(os.environ.get("AEGISLB_SEEDS", "6"))))
+@pytest.mark.parametrize("seed", range(3, 3 + SEEDS))
 @pytest.mark.parametrize("layout", ["pair", "tiers"])
 def test_more_schedules(labs, layout, seed):
     check_promise(make_lab(labs, layout, seed), seed)
+
+
+# --- nodes whose files differ ---
+
+class Round:
+    """One set of files and node states. Each node also has a host of its own, whose SNI name leads to that node."""
+
+    def __init__(self, lab, number, nodes):
+        self.lab, self.nodes, self.is_pair = lab, nodes, lab.layout == "pair"
+        self.hosts = {node.name: f"{node.name}-{number}.rbnk.uk" for node in nodes}
+        self.entries = nodes[:1] if self.is_pair else [node for node in nodes if node.state == "ready"]
+
+    def apply(self):
+        lab = self.lab
+        for member, node in zip(lab.nodes, self.nodes):
+            is_out = node.state == "out of use"
+            member.reload(routes=routes(route(self.hosts[node.name], to=A), *(each.text() for each in node.routes)),
+                          cluster='track = ( { command = "false"; } );' * (is_out and self.is_pair))
+            if lab.balancer:
+                lab.balancer.ask(f"set server nodes/{node.name} state {'drain' if is_out else 'ready'}")
+        wait_until(lambda: all(member.serving(host) for member in lab.members for host in self.hosts.values()), 30,
+                   "the announcements")
+        lab.settle()
+        for member, node in zip(lab.nodes, self.nodes):
+            if node.state == "stopped":
+                member.end()
+        wait_until(lambda: all(self.has_learned(entry, node) for entry in self.entries for node in self.nodes
+                               if node != entry), 30, "the states of the nodes")
+
+    def has_learned(self, entry, node):
+        text = self.lab.town.nodes[entry.name].ask(f"explain {self.hosts[node.name]}")
+        if self.is_pair and node.state == "out of use":  # announced together with its routes
+            return f"to {node.name} " in text
+        return f"forward  {'to' if node.state == 'ready' else 'not to'} {node.name} " in text
+
+    def results(self, entry, requests):
+        while requests:
+            with self.lab.connect(self.hosts[entry.name]) as connection:
+                while requests and not connection.is_retired:
+                    request = requests.pop()
+                    reply = connection.ask(request.path + "?k=1" * request.is_marked, request.host,
+                                           b"" if request.is_post else None, [("X-K", "1")] * request.is_marked)
+                    yield request, {
+                        200: (reply.result, reply.sent.get("x-route")), 404: model.NOT_FOUND, 421: model.NOT_FOUND,
+                        502: model.UNAVAILABLE, 503: model.UNAVAILABLE}.get(reply.status, reply.status)
+
+
+def check_ownership(labs, seed):
+    """A third of the seeds use `forward = false`, so the others also run on a release without that key."""
+    chance, counts = random.Random(seed), collections.Counter()
+    lab = labs("tiers" if seed % 2 else "pair", nodes=2 + seed % 2, quic="",
+               applications=applications('health = { type = "none"; }; retries = 0;')).start()
+    for member in lab.nodes:
+        lab.stop_application(member, B)
+        member.ask("set server c/local state drain local")
+    for number in range(ROUNDS):
+        states = ["ready"] * 3 + ["out of use"] + ["stopped"] * 2 * (number == ROUNDS - 1)
+        files = model.generate(chance, len(lab.nodes), seed % 3 == 0)
+        current = Round(lab, number, [model.Node(member.name, file, chance.choice(states) if i else "ready")
+                                      for i, (member, file) in enumerate(zip(lab.nodes, files))])
+        current.apply()
+        for entry in current.entries:
+            peers = [node for node in current.nodes if node != entry]
+            for request, result in current.results(entry, list(model.REQUESTS)):
+                right = model.right_results(entry, peers, request, current.is_pair)
+                assert result in right, f"{request} at {entry.name}\n" + "\n".join(map(str, current.nodes))
+                counts[result if isinstance(result, str) else "local" if result[0] == entry.name else "forwarded"] += 1
+    print(dict(counts))
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_only_the_route_that_owns_a_request_serves_it(labs, seed):
+    check_ownership(labs, seed)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(4, 4 + SEEDS))
+def test_more_files(labs, seed):
+    check_ownership(labs, seed)

@@ -1,0 +1,224 @@
+"""A request is served by the route that owns it, on a node that may serve it, or it is refused."""
+
+import http.client
+import json
+import subprocess
+import time
+
+import pytest
+
+from harness import release
+from harness.lab import inside, wait_until
+from harness.labs.forward_lab import A, B, C, CHECKED, Handler, applications, forward_labs, route, routes
+from harness.labs.guards_lab import Client, Sites
+
+UNCHECKED = 'health = { type = "none"; };'
+API = route(A, 'path = "/api";', to=B)
+
+
+@pytest.fixture
+def labs(towns, authority):
+    with forward_labs(towns, authority) as make:
+        yield make
+
+
+def start_with(lab, *files):
+    for node, entries in zip(lab.nodes, files):
+        node.changes["routes"] = routes(*entries)
+    return lab.start()
+
+
+def drain(lab, node, host=A):
+    node.ask(f"set server {host[0]}/local state drain local")
+    lab.settle()
+
+
+def await_explanation(node, url, text):
+    wait_until(lambda: text in node.ask(f"explain {url}"), 30, text)
+
+
+# --- nodes that may not serve ---
+
+@pytest.mark.parametrize("sender", ["current", "released"])
+def test_replica_gets_no_requests_until_it_may_take_the_vip(labs, tmp_path, sender):
+    lab = labs(quic="")
+    owner, replica = lab.nodes
+    if sender == "released":
+        owner.program = str(release.built_tree(release.LATEST) / "aegislb")
+    replica.changes["cluster"] = f"""track = ( {{ name = "optional"; command = "false"; required = false; }},
+        {{ name = "primary"; command = "test -e {tmp_path}/primary"; interval = "200ms"; timeout = "20s"; }} );"""
+    drain(lab.start(), owner)
+    assert [lab.get(body=b"x").status for _ in range(8)] == [503] * 8
+    assert not lab.applications[replica.name, A].requests
+    if sender == "current":
+        assert lab.get(address=owner.address).status == 503
+        assert "cluster.track" in owner.ask(f"explain {A}")
+    (tmp_path / "primary").touch()
+    wait_until(lambda: lab.get(body=b"x").result == replica.name, 30, "the promotion")
+    (tmp_path / "primary").unlink()
+    wait_until(lambda: lab.get(body=b"x").status == 503, 30, "the demotion")
+
+
+def test_front_end_does_not_stand_in_for_the_api(labs):
+    lab = start_with(labs("tiers"), [API], [A])
+    api, front = lab.nodes
+    for command in ("state drain", "state maint", "weight 0"):
+        assert {lab.get(A, "/api", body=b"x").result for _ in range(4)} == {api.name}
+        lab.balancer.ask(f"set server nodes/{api.name} {command}")
+        await_explanation(front, f"{A}/api", f"not to {api.name}")
+        assert {lab.get(A, path, body=b"x").status for path in ("/api", "/api/a%20b", "/%61pi")} == {503}
+        assert lab.get(A).result == front.name
+        lab.balancer.ask(f"set server nodes/{api.name} state ready; set server nodes/{api.name} weight 1")
+        await_explanation(front, f"{A}/api", f"forward  to {api.name}")
+    assert set(lab.applications[front.name, A].requests) == {"/"}
+
+
+def test_node_that_has_left_the_cluster_owns_no_route(labs):
+    lab = start_with(labs(), [A], [API])
+    assert lab.get(A, "/api").result == "lb-02"
+    lab.nodes[1].ask("leave", 60)
+    wait_until(lambda: lab.get(A, "/api").result == "lb-01", 30, "the route to go")
+
+
+# --- routes that may not serve ---
+
+def test_every_condition_of_this_node_excludes(labs):
+    cases = {"query": 'query = { name = "k"; };', "method": 'method = "POST";', "regex": 'path_regex = "^/open";',
+             "cookie": 'cookie = { name = "k"; };', "secret": 'header = { name = "X-Api-Key"; value = "k"; };',
+             "negated": 'not = { path = "/admin"; };'}
+    hosts = [f"{name}.aegisagent.ai" for name in cases]
+    lab = start_with(labs(), [
+        *(route(host, f"match = {{ {keys} }};", to=A) for host, keys in zip(hosts, cases.values())),
+        f'{{ match = {{ host = "{C}"; method = "POST"; }}; backend = "a"; }}'],
+        [B, C, *(route(host, to=A) for host in hosts)])
+    assert {host: lab.get(host, "/admin").result for host in [*hosts, C]} == dict.fromkeys([*hosts, C], 404)
+    assert "match condition" in lab.nodes[0].ask(f"explain {hosts[0]}")
+    assert lab.get(B).result == "lb-02", "no condition concerns this host"
+
+
+def test_receiver_declines_if_only_a_less_specific_route_matches(labs):
+    """The sender cannot know that, because the two conditions differ only in their secrets."""
+    def with_key(host, key):
+        return route(host, f'match = {{ header = {{ name = "X-Api-Key"; value = "{key}"; }}; }};', to=A)
+    lab = start_with(labs(), [with_key(A, "one"), with_key(B, "one")],
+                     [with_key(A, "other"), with_key(B, "one"), route(A, to=C), route(B, to=C)])
+    drain(lab, lab.nodes[0])
+    assert [lab.get(host, headers=[("X-Api-Key", "one")]).result for host in (A, B)] == [503, "lb-02"]
+    assert not lab.applications["lb-02", C].requests
+
+
+def test_container_of_the_front_end_yields_to_the_api_on_another_node(network, tmp_path):
+    with Sites(tmp_path) as lab:
+        lab.start([], [])
+        front, api = lab.nodes
+        front.container("shop", {"": []})
+        api.container("shop", {"/api": ["strip"]})
+        lab.await_containers()
+        client = Client("h1", lab.balancer.port, lab.folder)
+        for path, target in ("/api/x", "/x"), ("/y", "/y"):  # only the API's route strips the prefix
+            assert {json.loads(client.request("shop", path)["body"])["target"] for _ in range(4)} == {target}
+
+
+@pytest.mark.parametrize("sender", ["current", "released"])
+def test_forward_false_keeps_a_route_on_its_node(labs, sender):
+    lab = labs(quic="")
+    owner, standby = lab.nodes
+    off = "forward = false;"
+    if sender == "released":
+        owner.program = str(release.built_tree(release.LATEST) / "aegislb")
+    start_with(lab, [A], [route(A, off), route(B, off), C])
+    drain(lab, owner)
+    assert [lab.get(host).result for host in (A, B, C)] == [503, 404 if sender == "current" else 503, standby.name]
+    assert not lab.applications[standby.name, A].requests + lab.applications[standby.name, B].requests
+    assert lab.get(B, address=standby.address).result == standby.name
+    if sender == "current":
+        owner.reload(routes=routes(route(C, off, to=A)))
+        await_explanation(owner, C, "forward = false on this node")
+        assert lab.get(C).status == 503
+
+
+@pytest.mark.parametrize("old", [0, 1])
+def test_forwarding_works_with_the_latest_release(labs, old):
+    lab = labs(quic="", routes=routes(route(A, 'match = { method = "POST"; };')))
+    lab.nodes[old].program = str(release.built_tree(release.LATEST) / "aegislb")
+    drain(lab.start(), lab.nodes[0])
+    assert lab.get(body=b"x").result == "lb-02"
+
+
+# --- retries ---
+
+class DiesOnDelete(Handler):
+    def do_DELETE(self):
+        self.server.requests.append("DELETE")
+        self.close_connection = True
+
+
+def delete(connection):
+    connection.peer.request("DELETE", "/")
+    with connection.peer.getresponse() as response:
+        return response.status
+
+
+@pytest.mark.parametrize("retries, is_drained, is_pooled, expected", [
+    ((0, 0), False, False, [1, 0]), ((0, 2), False, True, [1, 0]), ((0, 2), True, False, [0, 1]),
+    ((2, 0), False, False, [3, 0]), ((1, 2), False, False, [1, 1]), ((2, 2), False, False, [2, 1])])
+def test_retries_limit_the_deliveries_on_all_nodes_together(labs, retries, is_drained, is_pooled, expected):
+    lab = labs()
+    for node, count in zip(lab.nodes, retries):
+        node.changes["applications"] = applications(f"{UNCHECKED} retries = {count};")
+        lab.start_application(node, A, DiesOnDelete)
+    lab.start()
+    if is_drained:
+        drain(lab, lab.nodes[0])
+    with lab.connect() as connection:
+        if is_pooled:
+            assert connection.ask().status == 200
+        assert delete(connection) == 502
+    assert [lab.applications[node.name, A].requests.count("DELETE") for node in lab.nodes] == expected
+
+
+def test_request_that_no_server_got_is_forwarded_without_retries(labs):
+    lab = labs(applications=applications(f"{UNCHECKED} retries = 0;")).start()
+    lab.stop_application(lab.nodes[0], A)
+    assert lab.get(body=b"x").result == "lb-02"
+
+
+# --- the VIP of an owner without servers ---
+
+def pair_without_servers_on_the_owner(lab):
+    for node in lab.nodes:  # the handover waits for one check timeout
+        node.changes["applications"] = applications(CHECKED.replace("20s", "3s"))
+    lab.start()
+    for host in (A, B, C):
+        lab.stop_application(lab.nodes[0], host)
+    lab.await_serving(A, lab.nodes[1])
+    return lab
+
+
+def test_owner_that_forwards_keeps_the_vip_until_forwarding_fails(labs):
+    lab = pair_without_servers_on_the_owner(labs(routes=routes(A)))
+    with lab.connect() as connection:
+        for _ in range(60):  # twice the time after which an owner without servers hands over
+            assert connection.ask(body=b"x").result == "lb-02"
+            time.sleep(0.25)
+    assert lab.town.owners() == ["lb-01"]
+
+    with inside(lab.town.machine("lb-02")):
+        subprocess.run(["nft", "add table inet t; add chain inet t c { type filter hook input priority 0; }; "
+                        "add rule inet t c tcp dport 7946 meta length > 100 reject with tcp reset"], check=True)
+
+    def has_moved():
+        try:
+            return lab.get().status == 200 and lab.town.owners() == ["lb-02"]
+        except (OSError, http.client.HTTPException):
+            return False
+    wait_until(has_moved, 60, "the handover")
+
+
+@pytest.mark.parametrize("changes", [
+    dict(routes=routes(A, route(B, "forward = false;"))), dict(cluster="forward = false;"),
+    dict(listeners=', { name = "db"; mode = "tcp"; bind = ["*:5432"]; default_backend = "c"; }')],
+    ids=["route", "cluster", "tcp"])
+def test_owner_hands_over_if_some_traffic_cannot_be_forwarded(labs, changes):
+    lab = pair_without_servers_on_the_owner(labs(**changes))
+    assert lab.town.wait_owner(but="lb-01", seconds=60).name == "lb-02"

@@ -8,6 +8,7 @@
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -21,6 +22,13 @@ int stream_accept(int listener, struct addr *ret_peer)
 		return -errno;
 	*ret_peer = addr_from_sockaddr((struct sockaddr *)&sa);
 	return fd;
+}
+
+bool stream_can_accept(int listener)
+{
+	struct pollfd p = {.fd = listener, .events = POLLIN};
+
+	return poll(&p, 1, 0) > 0 && (p.revents & POLLIN);
 }
 
 /*

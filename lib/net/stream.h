@@ -25,6 +25,9 @@ void stream_set_keepalive(int fd, const struct stream_keepalive *k);
 /* Accepts a connection. It is close-on-exec and inherits the listener's options. */
 int stream_accept(int listener, struct addr *ret_peer);
 
+/* Returns whether a connection waits to be accepted. */
+bool stream_can_accept(int listener);
+
 /*
  * Starts a connection and returns the socket. Sends return -EAGAIN until it is established, or the
  * connect error. Returns -EMFILE if the descriptor would be `fd_end` or higher. TCP keepalive has

@@ -56,6 +56,7 @@ const struct end_reason_text end_reasons[END_REASONS] = {
 	[END_CHALLENGED] = {"LC", "challenged", "proof of work required"},
 	[END_ANSWER_TIMEOUT] = {"TS", "answer_timeout", "server response timeout"},
 	[END_SILENCE_TIMEOUT] = {"TN", "silence_timeout", "no data during a request or response"},
+	[END_CLIENT_STALLED] = {"TW", "client_stalled", "stalled while other clients waited"},
 	[END_ANSWER_MALFORMED] = {"SM", "answer_malformed", "malformed server response"},
 	[END_UNAUTHORIZED] = {"RU", "unauthorized", "missing or invalid credentials"},
 	[END_AUTH_UNAVAILABLE] = {"RA", "auth_unavailable",

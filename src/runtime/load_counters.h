@@ -5,6 +5,7 @@
 
 #include "base/span.h"
 #include "ratelimit/sources.h"
+#include "runtime/contention.h"
 #include "runtime/fair_queue.h"
 #include "runtime/generation.h"
 #include "runtime/memory_limit.h"
@@ -42,6 +43,7 @@ struct load {
 	load_sources *per_listener;  /* connection rates, by listener slot */
 	struct mirror_table *mirror; /* set before the workers start; NULL: nothing is mirrored */
 	struct memory_limit memory;
+	alignas(64) struct contention contention;
 	/* Established connections of mirroring listeners, by obstacle. MIRROR_NO_OBSTACLE counts
 	 * the mirrored ones. */
 	alignas(64) _Atomic uint32_t mirroring[MIRROR_OBSTACLES];

@@ -86,8 +86,7 @@ void frontend_accept_member(struct http *h, int fd, const struct addr *member)
 	while (l.slot < g->n_listeners &&
 		!(g->listeners[l.slot] && g->listeners[l.slot]->mode == MODE_HTTP))
 		l.slot++;
-	if (!is_wanted || l.slot == g->n_listeners ||
-		!load_enter(loop->load, loop->config->limits.connections)) {
+	if (!is_wanted || l.slot == g->n_listeners || !loop_take_slot(loop)) {
 		stream_close(fd);
 		return;
 	}

@@ -46,6 +46,8 @@ struct http *frontend_new(
 	h->middleware_shared = middleware_shared;
 	h->forward = http_proxy_handle;
 	h->divert = hop_divert;
+	h->awaits_client = http_proxy_awaits_client;
+	h->evict = http_proxy_evict;
 	list_init(&h->conns);
 	list_init(&h->run_queue);
 	list_init(&h->free);

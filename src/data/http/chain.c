@@ -326,6 +326,17 @@ bool http_chain_accepts_body(struct http_exchange *x, size_t n)
 	return true;
 }
 
+bool http_chain_is_contended(struct http_exchange *x)
+{
+	for (size_t i = 0; i < x->chain->passed; i++) {
+		const struct middleware_call call = call_at(x, i);
+
+		if (hooks_at(x, i)->is_contended && hooks_at(x, i)->is_contended(&call))
+			return true;
+	}
+	return false;
+}
+
 /* --- the response --- */
 
 bool middleware_lacks_login(const struct http_exchange *x)

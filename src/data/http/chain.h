@@ -58,6 +58,9 @@ void http_chain_cancel(struct http_exchange *x);
 /* Asks each middleware whether n more bytes of request body are acceptable. */
 bool http_chain_accepts_body(struct http_exchange *x, size_t n);
 
+/* Tests whether another request needs a slot that this one holds in a middleware. */
+bool http_chain_is_contended(struct http_exchange *x);
+
 /* Runs the response hooks. Returns false if one of them replaced the response. */
 bool http_chain_filter_response(struct http_exchange *x, struct http_response *response);
 

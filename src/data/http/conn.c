@@ -79,6 +79,21 @@ bool http_conn_is_reading(struct http_conn *c, uint64_t within_ms)
 	return !mono_reached(now, mono_add_ms(c->taken, within_ms));
 }
 
+bool http_conn_is_contended(const struct http_conn *c, uint64_t within_ms)
+{
+	return loop_is_contended(c->loop, CONTENTION_NODE, within_ms) ||
+	       (c->source != 0 && loop_is_contended(c->loop, c->source, within_ms));
+}
+
+uint64_t http_conn_reader_timeout_ms(const struct http_conn *c)
+{
+	const struct config_listener_timeouts *t = &http_conn_listener(c)->timeouts;
+
+	if (t->silence_ms > HTTP_STALL_MS && http_conn_is_contended(c, t->idle_ms))
+		return HTTP_STALL_MS;
+	return t->silence_ms;
+}
+
 void http_conn_schedule(struct http_conn *c)
 {
 	if (list_is_empty(&c->scheduled))

@@ -172,6 +172,18 @@ void http_conn_set_deadline(struct http_conn *c, uint64_t ms);
  * twice as long. Costs a system call. */
 bool http_conn_is_reading(struct http_conn *c, uint64_t within_ms);
 
+enum {
+	HTTP_STALL_MS = 30000,	   /* how long a client may stall while other clients wait */
+	HTTP_CONTENTION_MS = 2000, /* how long a refused client counts as waiting */
+};
+
+/* Tests whether, within this time, another client has needed this connection's slot or descriptor. */
+bool http_conn_is_contended(const struct http_conn *c, uint64_t within_ms);
+
+/* Returns how long the end of a response may wait for the client after its exchange. 0: for ever.
+ * Call it once per timeouts.idle. */
+uint64_t http_conn_reader_timeout_ms(const struct http_conn *c);
+
 /* Closes, logs and frees the connection. Every connection ends here. */
 static inline enum http_step http_conn_finish(struct http_conn *c, enum end_reason reason)
 {

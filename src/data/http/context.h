@@ -25,6 +25,9 @@ struct http {
 		struct http_exchange *x, const struct config_route *route, struct span head);
 	/* Decides whether a request with this route goes to another member: see proxy/hop.h. */
 	enum http_diversion (*divert)(struct http_exchange *x, struct match_input *in, int route);
+	/* Find and end requests that their clients have stalled: see proxy/proxy.h. */
+	bool (*awaits_client)(const struct http_exchange *x);
+	bool (*evict)(struct http_exchange *x);
 	struct http_proxy *proxy;
 	void *const *middleware_shared; /* per-worker state, by http_chain_step.shared_index */
 	struct list conns;		/* open connections */

@@ -32,6 +32,8 @@ struct http_protocol {
 	bool (*watch)(struct http_exchange *x);
 	/* Tests whether the client has closed or reset. */
 	bool (*is_gone)(const struct http_exchange *x);
+	/* Tests whether other requests may have used up the connection's upload window. May be NULL. */
+	bool (*lacks_window)(const struct http_exchange *x);
 	/* Ends the response or tunnel. The client may keep sending. */
 	void (*end)(struct http_exchange *x);
 	/* drive() moves the exchange's data now, and wake() by the end of this event loop
@@ -97,7 +99,8 @@ struct http_exchange {
 	/* Timeouts */
 	enum http_phase phase;
 	struct timer timer;
-	struct mono active; /* the last progress or change of phase */
+	struct mono active;	      /* the last progress or change of phase */
+	struct mono next_stall_check; /* applies if it is over HTTP_STALL_MS after `active` */
 
 	/* Shared by the client protocol, the middleware and the handler */
 	struct http_flow request_body, response_body;

@@ -85,6 +85,8 @@ struct middleware_hooks {
 	void (*on_cancel)(const struct middleware_call *call);
 	/* Checks n more bytes of a request body that has no Content-Length. False causes a 413. */
 	bool (*accepts_body)(const struct middleware_call *call, size_t n);
+	/* Tests whether a slot that the request holds was denied to another within HTTP_CONTENTION_MS. */
+	bool (*is_contended)(const struct middleware_call *call);
 	/* May edit the response, or replace it by responding if its status is at least 200. To respond
 	 * later, it calls http_exchange_suspend() and returns MIDDLEWARE_RESPONDED. */
 	enum middleware_result (*on_response)(

@@ -1,8 +1,12 @@
-/* The timer of an exchange: the timeout of each phase, and abort_on_close. */
+/* The timer of an exchange: the timeout of each phase, abort_on_close, and stalled clients. */
 #include "data/http/chain.h"
 #include "data/http/exchange.h"
+#include "net/transport.h"
 
-enum { CLOSE_GRACE_MS = 750 }; /* time without progress after the client has closed */
+enum {
+	CLOSE_GRACE_MS = 750,  /* time without progress after the client has closed */
+	STALL_CHECK_MS = 1000, /* how often a stalled exchange looks for waiting clients */
+};
 
 const struct config_listener_timeouts *http_exchange_timeouts(const struct http_exchange *x)
 {
@@ -46,12 +50,23 @@ static struct mono phase_deadline(const struct http_exchange *x)
 	return ms > 0 ? mono_add_ms(x->active, ms) : MONO_NEVER;
 }
 
+static struct mono stall_deadline(const struct http_exchange *x)
+{
+	struct mono first = mono_add_ms(x->active, HTTP_STALL_MS);
+
+	if (x->phase == HTTP_PHASE_TUNNEL)
+		return MONO_NEVER;
+	return first.us > x->next_stall_check.us ? first : x->next_stall_check;
+}
+
 void http_exchange_arm_timer(struct http_exchange *x)
 {
-	struct mono due = phase_deadline(x), aborts = abort_deadline(x);
+	struct mono due = phase_deadline(x), aborts = abort_deadline(x), stalls = stall_deadline(x);
 
 	if (aborts.us < due.us)
 		due = aborts;
+	if (stalls.us < due.us)
+		due = stalls;
 	if (!timer_is_set(&x->timer) || due.us < x->timer.wheel.deadline.us)
 		loop_set_timer(x->conn->loop, &x->timer, due);
 }
@@ -87,6 +102,50 @@ static void time_out(struct http_exchange *x)
 	x->protocol->drive(x);
 }
 
+/* Tests whether another client needs something that the exchange holds. */
+static bool is_contended(struct http_exchange *x)
+{
+	const struct assignment *a = &x->assigned;
+	struct loop *loop = x->conn->loop;
+
+	if (a->holds_slot &&
+		(loop_is_contended(loop, contention_backend_key(a->backend), HTTP_CONTENTION_MS) ||
+			loop_is_contended(
+				loop, contention_server_key(a->server_id), HTTP_CONTENTION_MS)))
+		return true;
+	return http_conn_is_contended(x->conn, HTTP_CONTENTION_MS) ||
+	       (x->chain && http_chain_is_contended(x));
+}
+
+/* Decides whether a silent exchange must make room for other clients, and plans the next check. */
+static bool check_stall(struct http_exchange *x, struct mono now)
+{
+	const struct link *link = &x->conn->link;
+	bool awaits_client = x->phase == HTTP_PHASE_LOCAL ||
+			     (x->phase == HTTP_PHASE_EXCHANGE && x->conn->http->awaits_client(x));
+
+	if (!awaits_client || http_exchange_timeouts(x)->silence_ms == 0) {
+		x->next_stall_check = mono_add_ms(now, HTTP_STALL_MS);
+		return false;
+	}
+	x->next_stall_check = mono_add_ms(now, STALL_CHECK_MS);
+	if (!is_contended(x))
+		return false;
+	/* Only the kernel sees a slow client drain a full socket. */
+	return !link->blocked || transport_silent_ms(link->watch.fd) >= HTTP_STALL_MS;
+}
+
+static void evict(struct http_exchange *x)
+{
+	/* After a 408, an HTTP/2 or HTTP/3 connection would keep its slot until timeouts.idle. */
+	bool must_close = x->conn->mux && http_conn_is_contended(x->conn, HTTP_CONTENTION_MS);
+
+	if (!must_close && x->phase != HTTP_PHASE_LOCAL && x->conn->http->evict(x))
+		x->protocol->drive(x);
+	else
+		x->protocol->finish(x, END_CLIENT_STALLED);
+}
+
 void http_exchange_on_timer(struct timer *t)
 {
 	struct http_exchange *x = container_of(t, struct http_exchange, timer);
@@ -100,6 +159,8 @@ void http_exchange_on_timer(struct timer *t)
 		x->active = now;
 	if (mono_reached(now, phase_deadline(x)))
 		time_out(x);
+	else if (mono_reached(now, stall_deadline(x)) && check_stall(x, now))
+		evict(x);
 	else
 		http_exchange_arm_timer(x);
 }

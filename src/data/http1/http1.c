@@ -224,6 +224,7 @@ static enum http_step send_local(struct http_conn *c)
 	if (error != -EAGAIN)
 		return http_conn_finish(c, END_CLIENT_RESET);
 	http_conn_set_deadline(c, http_exchange_timeouts(c->exchange)->silence_ms);
+	http_exchange_arm_timer(c->exchange);
 	return http_conn_wait(c, true);
 }
 

@@ -523,12 +523,12 @@ static bool is_in_use(struct http_conn *c)
 /* Applies timeouts.silence instead while the end of a response waits for the client to read. */
 static bool awaits_reader(struct http_conn *c)
 {
-	const struct config_listener_timeouts *t = &http_conn_listener(c)->timeouts;
+	uint64_t ms = http_conn_reader_timeout_ms(c);
 
 	if ((!http2_of(c->mux)->out && link_unacked(&c->link) == 0) ||
-		(t->silence_ms > 0 && !http_conn_is_reading(c, t->silence_ms)))
+		(ms > 0 && !http_conn_is_reading(c, ms)))
 		return false;
-	http_conn_set_deadline(c, t->idle_ms);
+	http_conn_set_deadline(c, http_conn_listener(c)->timeouts.idle_ms);
 	return true;
 }
 

@@ -59,7 +59,7 @@ void http3_set_busy(struct mux *m, bool busy)
 /* Tests whether the client has yet to take the end of a response, and timeouts.silence allows that. */
 static bool awaits_reader(const struct http3 *h3)
 {
-	uint64_t ms = http_conn_listener(&h3->conn)->timeouts.silence_ms;
+	uint64_t ms = http_conn_reader_timeout_ms(&h3->conn);
 
 	return h3->retained > 0 &&
 	       (ms == 0 || !mono_reached(loop_now(h3->conn.loop), mono_add_ms(h3->progress, ms)));

@@ -141,7 +141,7 @@ static bool enter(struct http3_server *server)
 {
 	struct loop *loop = server->http->loop;
 
-	if (!load_enter(loop->load, loop->config->limits.connections))
+	if (!loop_take_slot(loop))
 		return false;
 	if (server->n_handshakes >= HTTP3_HANDSHAKES_MAX)
 		http_conn_finish(

@@ -56,6 +56,7 @@ static enum end_reason admit_by_number(
 		break;
 	}
 	counter_add(&loop->counters->listeners[listener].limited_source, 1);
+	loop_note_contention(loop, hash);
 	return END_LIMIT_PER_SOURCE;
 }
 

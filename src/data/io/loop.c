@@ -36,6 +36,14 @@ void loop_send_event(struct loop *loop, struct worker_event *r)
 		mailbox_send(loop->control, &r->mail);
 }
 
+bool loop_take_slot(struct loop *loop)
+{
+	if (load_enter(loop->load, loop->config->limits.connections))
+		return true;
+	loop_note_contention(loop, CONTENTION_NODE);
+	return false;
+}
+
 bool errno_is_shortage(int error)
 {
 	return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;

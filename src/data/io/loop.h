@@ -109,6 +109,20 @@ static inline void loop_stop_timer(struct loop *loop, struct timer *t)
 	timer_stop(&loop->timers, t);
 }
 
+/* Notes that a limit makes a client wait, or refuses it. */
+static inline void loop_note_contention(struct loop *loop, uint64_t key)
+{
+	contention_note(&loop->load->contention, key, loop_now(loop));
+}
+
+static inline bool loop_is_contended(struct loop *loop, uint64_t key, uint64_t within_ms)
+{
+	return contention_is_recent(&loop->load->contention, key, loop_now(loop), within_ms);
+}
+
+/* Takes a slot of limits.connections for a client that has arrived, or notes the contention. */
+bool loop_take_slot(struct loop *loop);
+
 /* Schedules the tick, which retries work that waits for capacity held by other workers. */
 void loop_want_tick(struct loop *loop);
 

@@ -62,12 +62,21 @@ static enum middleware_result on_request(const struct middleware_call *call)
 {
 	const struct config_middleware *m = call->group;
 	struct counter **held = call->state;
+	uint64_t key = key_of(call);
 
-	*held = acquire(key_of(call), m->in_flight.rate.count);
+	*held = acquire(key, m->in_flight.rate.count);
 	if (*held)
 		return MIDDLEWARE_CONTINUE;
+	loop_note_contention(call->x->conn->loop, key);
 	call->x->is_blameless = m->in_flight.by == LIMIT_BY_HOST;
 	return middleware_refuse(call->x, 429, END_LIMIT_REQUESTS, "too many requests in progress");
+}
+
+static bool is_contended(const struct middleware_call *call)
+{
+	const struct counter *c = *(struct counter **)call->state;
+
+	return c && loop_is_contended(call->x->conn->loop, c->key, HTTP_CONTENTION_MS);
 }
 
 static void on_end(const struct middleware_call *call)
@@ -89,5 +98,6 @@ static void on_end(const struct middleware_call *call)
 const struct middleware_hooks in_flight_hooks = {
 	.state_size = sizeof(struct counter *),
 	.on_request = on_request,
+	.is_contended = is_contended,
 	.on_end = on_end,
 };

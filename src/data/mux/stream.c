@@ -7,6 +7,8 @@
 
 #include <errno.h>
 
+enum { CROWDED_BYTES = 256 << 10 }; /* half of the smallest upload window of a connection */
+
 /* --- ending a stream --- */
 
 /* Returns flow control credit for the body bytes that were consumed or dropped. */
@@ -138,6 +140,15 @@ static bool protocol_is_gone(const struct http_exchange *x)
 	return stream_of(x)->closed;
 }
 
+static bool protocol_lacks_window(const struct http_exchange *x)
+{
+	size_t held = 0;
+
+	list_for_each (it, &stream_of(x)->mux->all)
+		held += container_of(it, struct mux_stream, all)->held;
+	return held >= CROWDED_BYTES;
+}
+
 static void protocol_end(struct http_exchange *x)
 {
 	stream_of(x)->mux->ops->resume(stream_of(x));
@@ -161,7 +172,11 @@ static void protocol_finish(struct http_exchange *x, enum end_reason reason)
 	struct mux *m = stream_of(x)->mux;
 
 	mux_stream_abort(stream_of(x), reason, m->ops->internal_error);
-	m->ops->drive(m->conn);
+	if (reason == END_CLIENT_STALLED && m->n_exchanges == 0 &&
+		http_conn_is_contended(m->conn, HTTP_CONTENTION_MS))
+		http_conn_finish(m->conn, reason);
+	else
+		m->ops->drive(m->conn);
 }
 
 static const struct http_protocol protocol = {
@@ -169,6 +184,7 @@ static const struct http_protocol protocol = {
 	.send = protocol_send,
 	.watch = protocol_watch,
 	.is_gone = protocol_is_gone,
+	.lacks_window = protocol_lacks_window,
 	.end = protocol_end,
 	.drive = protocol_drive,
 	.wake = protocol_wake,

@@ -51,6 +51,7 @@ struct proxy_request {
 	bool replayable;       /* the request can be sent to another server */
 	bool send_broken;      /* the server accepts no more data */
 	bool asked_upgrade;
+	bool is_grpc;
 	bool is_http2;		 /* the protocol to the server */
 	bool has_slow_handshake; /* this attempt has outlasted the default connect timeout */
 	bool response_keeps_alive;
@@ -66,6 +67,7 @@ struct proxy_request {
 	uint8_t signal;	     /* enum hop_signal; 0: none */
 	uint32_t head_bytes; /* in to_server, before the body */
 	struct mono sent_at;
+	struct mono checked_at; /* when the member was last seen alive; no progress of the client */
 };
 
 /* Returns the pinned configuration of the request's backend. */

@@ -197,7 +197,8 @@ static uint64_t timeout_ms(const struct http_exchange *x)
 		return http_exchange_timeouts(x)->tunnel_ms;
 	if (x->out)
 		return http_exchange_timeouts(x)->silence_ms;
-	return x->status == 0 ? WAITING_TICK_MS : RUNNING_TICK_MS;
+	return mono_diff_us(x->active, x->proxy->checked_at) / 1000 +
+	       (x->status == 0 ? WAITING_TICK_MS : RUNNING_TICK_MS);
 }
 
 /* Tests whether the member is dead, or its machine does not acknowledge a request head. A member that
@@ -222,7 +223,7 @@ static bool time_out(struct http_exchange *x)
 	if (link && x->out)
 		return false;
 	if (link && !is_lost(x)) {
-		x->active = loop_now(x->conn->loop);
+		x->proxy->checked_at = loop_now(x->conn->loop);
 		return true;
 	}
 	if (x->status != 0)

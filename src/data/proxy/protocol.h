@@ -14,18 +14,23 @@ static inline bool proxy_is_grpc_type(struct span type)
 	       (type.n == grpc.n || type.p[grpc.n] == '+' || type.p[grpc.n] == ';');
 }
 
+static inline bool proxy_is_grpc(const struct http_exchange *x, struct span bytes)
+{
+	if (x->request.method != HTTP_POST)
+		return false;
+	for (unsigned i = 0; i < x->head.n_fields; i++)
+		if (http_is(http_part(bytes, x->head.fields[i].name), "content-type"))
+			return proxy_is_grpc_type(http_part(bytes, x->head.fields[i].value));
+	return false;
+}
+
 /* Unless the file sets `protocol`, gRPC uses HTTP/2 over TLS, and a WebSocket uses HTTP/1.1. */
 static inline bool proxy_uses_http2(
 	const struct http_exchange *x, const struct config_backend *b, struct span bytes)
 {
 	if (b->protocol == PROTOCOL_H2C)
 		return !b->picks_protocol || !http_is(x->request.upgrade, "websocket");
-	if (!b->tls || !b->picks_protocol || x->request.method != HTTP_POST)
-		return false;
-	for (unsigned i = 0; i < x->head.n_fields; i++)
-		if (http_is(http_part(bytes, x->head.fields[i].name), "content-type"))
-			return proxy_is_grpc_type(http_part(bytes, x->head.fields[i].value));
-	return false;
+	return b->tls && b->picks_protocol && proxy_is_grpc(x, bytes);
 }
 
 #endif

@@ -554,6 +554,32 @@ static bool time_out(struct http_exchange *x)
 	return true;
 }
 
+bool http_proxy_awaits_client(const struct http_exchange *x)
+{
+	const struct proxy_request *p = x->proxy;
+
+	/* A gRPC stream pauses at will. A forwarded request that looks like one is left to the
+	 * member that serves it. */
+	if (p->is_grpc || (p->is_hop && x->request.wants_trailers && !x->request.has_length &&
+				  x->request.method == HTTP_POST))
+		return false;
+	if (x->out)
+		return true;
+	if (x->request_body.done || x->request.expects_continue)
+		return false;
+	/* A server holds the body back. */
+	if (proxy_unsent(x).n > 0 || p->holds_body || p->send_broken ||
+		(x->protocol->lacks_window && x->protocol->lacks_window(x)))
+		return false;
+	/* A body without a length beside a running response is a stream in both directions. */
+	return x->status == 0 || x->request.has_length || http_exchange_response_done(x);
+}
+
+bool http_proxy_evict(struct http_exchange *x)
+{
+	return give_up(x, 408, END_CLIENT_STALLED, NULL) != HTTP_PROXY_ENDED;
+}
+
 /* --- setup and teardown --- */
 
 static void release(struct http_exchange *x)
@@ -592,6 +618,7 @@ void http_proxy_attach(struct http_exchange *x, bool is_h2c)
 static bool attach(struct http_exchange *x, struct span bytes, bool is_h2c)
 {
 	http_proxy_attach(x, is_h2c);
+	x->proxy->is_grpc = is_h2c && proxy_is_grpc(x, bytes);
 	if (!http_forward_request(x, bytes))
 		return false;
 	x->proxy->head_bytes = x->proxy->to_server->end;

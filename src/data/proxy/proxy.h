@@ -32,6 +32,13 @@ enum http_proxy_state http_proxy_run(struct http_exchange *x);
  * exchange. */
 bool http_proxy_lose_server(struct http_exchange *x);
 
+/* Tests whether the client must send more of its body, or read, before the exchange can continue.
+ * Streams that pause by design do not count. Requires HTTP_PHASE_EXCHANGE. */
+bool http_proxy_awaits_client(const struct http_exchange *x);
+
+/* Leaves the server, and prepares a 408. Returns false if the response has already begun. */
+bool http_proxy_evict(struct http_exchange *x);
+
 /* Returns the state for `show sess`. */
 const char *http_proxy_phase(const struct http_exchange *x);
 

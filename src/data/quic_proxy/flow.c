@@ -183,7 +183,7 @@ bool flow_validate(struct flow *f)
 	struct loop *loop = flow_loop(f);
 	enum end_reason refused;
 
-	if (!load_enter(loop->load, loop->config->limits.connections))
+	if (!loop_take_slot(loop))
 		return false;
 	refused = admission_enter(loop, f->listener, &f->path.client, &f->source);
 	if (refused == END_NONE && !load_enter_server(loop->load, f->server_id, f->max_connections))

@@ -180,8 +180,10 @@ static int pick(const struct snapshot_backend *b, const struct balancer_state *c
 static inline bool take_slot(struct loop *loop, const struct snapshot_backend *b, uint16_t backend,
 	int i, struct selected_server *ret)
 {
-	if (!load_enter_server(loop->load, b->servers[i].id, b->servers[i].max_connections))
+	if (!load_enter_server(loop->load, b->servers[i].id, b->servers[i].max_connections)) {
+		loop_note_contention(loop, contention_server_key(b->servers[i].id));
 		return false;
+	}
 	fair_queue_taken(loop->load->slots, backend, loop->index, loop_now(loop));
 	*ret = (struct selected_server){b->servers[i].id, (uint16_t)i};
 	return true;
@@ -212,10 +214,11 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 		if (i == BALANCE_NONE)
 			return ch->n_tried > 0 ? UPSTREAM_TRIED_ALL : UPSTREAM_NONE;
 		if (i == BALANCE_FULL)
-			return UPSTREAM_FULL;
+			break;
 		if (take_slot(loop, b, backend, i, ret))
 			return UPSTREAM_CHOSEN;
 	}
+	loop_note_contention(loop, contention_backend_key(backend));
 	return UPSTREAM_FULL;
 }
 

@@ -96,6 +96,14 @@ void listeners_accept_waiting(struct worker *w)
 		accept_waiting(listener_of(it));
 }
 
+bool listeners_have_waiting(const struct worker *w)
+{
+	list_for_each (it, &w->listeners.all)
+		if (stream_can_accept(listener_of(it)->watch.fd))
+			return true;
+	return false;
+}
+
 static void unwatch_all(struct worker *w)
 {
 	list_for_each (it, &w->listeners.all)

@@ -32,6 +32,9 @@ void listeners_remove(struct worker *w, uint32_t number);
 /* Accepts all backlogs as far as capacity allows, because closing would reset them. */
 void listeners_accept_waiting(struct worker *w);
 
+/* Tests whether a client waits to be accepted. Costs a system call for each socket. */
+bool listeners_have_waiting(const struct worker *w);
+
 /* Stops accepting permanently. The control thread closes the sockets. */
 void listeners_stop(struct worker *w);
 

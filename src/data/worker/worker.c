@@ -36,6 +36,8 @@ static void on_tick(struct timer *t)
 	struct worker *w = container_of(t, struct worker, loop.tick);
 
 	use_room(w);
+	if (w->listeners.paused && listeners_have_waiting(w))
+		loop_note_contention(&w->loop, CONTENTION_NODE);
 	if (w->listeners_stale)
 		w->listeners_stale = !listeners_update(w);
 	if (w->dispatcher.n_waiting > 0 || w->listeners.paused || w->listeners.reported ||
@@ -65,6 +67,7 @@ static void on_generation(struct loop *loop)
 
 static void on_shortage(struct loop *loop, int error)
 {
+	loop_note_contention(loop, CONTENTION_NODE);
 	listeners_pause(container_of(loop, struct worker, loop), error);
 }
 

@@ -12,7 +12,7 @@ from harness.labs.endpoints import loopback_namespace
 from harness.labs.mirror_lab import Bed
 
 SOURCE = Path(__file__).parents[3] / "src/runtime/counters.c"
-OWN_TESTS = {"vip_moved", "mirror_stalled"}
+OWN_TESTS = {"vip_moved", "mirror_stalled", "client_stalled"}  # the last in protection/test_stalled_clients.py
 
 
 @pytest.fixture(scope="module")

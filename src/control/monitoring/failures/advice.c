@@ -144,6 +144,10 @@ static const struct advice table[END_REASONS] = {
 	[END_REQUEST_TIMEOUT] = {BLAME_CLIENT, NULL,
 		"the client did not send its request within <setting>",
 		"raise <key> if the client is slow"},
+	[END_CLIENT_STALLED] = {BLAME_CLIENT, NULL,
+		"<client> stopped sending or reading for 30 s while other clients waited",
+		"if such pauses are normal, raise the limit that was reached: max_connections, "
+		"in_flight, limits.connections or limits.connections_per_source"},
 	[END_REQUEST_CLOSED] = {BLAME_CLIENT, NULL,
 		"the client closed before its request was complete",
 		"check the client, which must end the request with an empty line"},

@@ -171,7 +171,8 @@ static void finish(struct http_conn *c, enum end_reason reason)
 	}
 	http_pool_drop_client(c);
 	http_account_close(c, reason);
-	if (cut_short || reason == END_VIP_MOVED || reason == END_LIMIT_MEMORY)
+	if (cut_short || reason == END_VIP_MOVED ||
+		(reason == END_LIMIT_MEMORY && !c->is_shed_idle))
 		link_reset(&c->link, loop->poller);
 	else
 		link_close(&c->link, loop->poller);

@@ -110,6 +110,7 @@ struct http_conn {
 	bool sni_only : 1;	/* the PROXY header forbids coalescing */
 	bool is_check : 1;	/* the PROXY header names no client */
 	bool is_secure_hop : 1; /* the client of the forwarded request uses TLS */
+	bool is_shed_idle : 1;	/* limits.memory closes it between requests, without a reset */
 	bool is_retired : 1,
 		wants_goaway : 1; /* the client's next connection goes to a better node */
 };

@@ -483,6 +483,13 @@ static void drive(struct http_conn *c)
 
 static void finish(struct http_conn *c, enum end_reason reason)
 {
+	struct http2 *h2 = http2_of(c->mux);
+
+	if (c->is_shed_idle) { /* the client can then repeat a request that crosses the close */
+		http2_memory_unpack(&h2->memory);
+		send_final_goaway(h2);
+		send_frames(h2);
+	}
 	end_session(c, reason);
 	http_conn_finish(c, reason);
 }

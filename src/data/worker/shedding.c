@@ -12,10 +12,12 @@
 #include <sys/param.h>
 
 enum {
-	AGAIN_MS = 250,	   /* scores rise with time, so a tight worker looks again */
-	TIME_SHARE = 20,   /* ... but for at most 1/20 of its time */
-	POOL_PERCENT = 90, /* idle server connections are closed from here */
-	JUMP_STEPS = 4,	   /* growth after which free memory may explain the pressure */
+	AGAIN_MS = 250,	     /* scores rise with time, so a tight worker looks again */
+	TIME_SHARE = 20,     /* ... but for at most 1/20 of its time */
+	RECENT_PERCENT = 85, /* from here, recently used and server connections are closed too */
+	RECENT_MS = 1000,    /* a client may be about to send its next request, */
+	RECENT_UNUSED_MS = 4000, /* or its first */
+	JUMP_STEPS = 4,		 /* growth after which free memory may explain the pressure */
 	LARGE_BYTES = 256 << 10,
 };
 
@@ -64,16 +66,33 @@ static int by_falling_score(const void *a, const void *b)
 	return (x < y) - (x > y);
 }
 
+static void sort_holders(struct survey *s)
+{
+	if (s->n > 0)
+		qsort(s->holders, s->n, sizeof(*s->holders), by_falling_score);
+}
+
+static struct holding weigh(const struct http_conn *c)
+{
+	return c->mux ? c->ops->weigh(c) : http_weigh_conn(c);
+}
+
+static bool is_idle(const struct http_conn *c)
+{
+	if (c->mux)
+		return list_is_empty(&c->mux->all) && !c->link.blocked;
+	return c->step == HTTP_STEP_HEAD && !c->exchange && !c->in;
+}
+
 static void take_survey(struct worker *w, struct survey *s)
 {
 	conn_table_each(&w->streams.conns, note_stream, s);
 	list_for_each (it, &w->http->conns) {
 		struct http_conn *c = container_of(it, struct http_conn, open);
 
-		note(s, (struct holder){c->mux ? c->ops->weigh(c) : http_weigh_conn(c), .http = c});
+		note(s, (struct holder){weigh(c), .http = c});
 	}
-	if (s->n > 0)
-		qsort(s->holders, s->n, sizeof(*s->holders), by_falling_score);
+	sort_holders(s);
 }
 
 /* Tests for a slow client that only looks stalled. The kernel reports writability when a third of
@@ -105,14 +124,67 @@ static uint64_t end_holder(const struct holder *h)
 	return h->holding.bytes;
 }
 
-/* Ends holders until the rest are below the cutoff, which rises with each, and returns their number. */
+static uint64_t reserved_bytes(const struct loop *loop)
+{
+	return loop->memory.limit / MEMORY_RESERVED_SHARE / loop->config->workers;
+}
+
+/* Lists the connections without a request. Their score is their idle time in milliseconds. */
+static void take_idle_survey(struct worker *w, struct survey *s)
+{
+	list_for_each (it, &w->http->conns) {
+		struct http_conn *c = container_of(it, struct http_conn, open);
+		struct mono since = c->requests > 0 ? c->active : c->started;
+		uint64_t idle_ms = mono_diff_us(since, loop_now(&w->loop)) / 1000;
+
+		if (is_idle(c))
+			note(s, (struct holder){{weigh(c).bytes, idle_ms}, .http = c});
+	}
+	sort_holders(s);
+}
+
+/* Closes idle client connections, oldest first, until memory is no longer tight. Lowers the estimate
+ * in *used, and returns their number. */
+static size_t close_idle(struct worker *w, uint64_t *used)
+{
+	uint64_t limit = w->loop.memory.limit;
+	struct survey s = {0};
+	size_t closed = 0;
+
+	take_idle_survey(w, &s);
+	for (size_t i = 0; i < s.n && *used >= memory_limit_percent(limit, MEMORY_TIGHT_PERCENT);
+		i++) {
+		const struct holder *h = &s.holders[i];
+		struct http_conn *c = h->http;
+		bool is_recent =
+			h->holding.score < (c->requests > 0 ? RECENT_MS : RECENT_UNUSED_MS);
+
+		/* A close can cross a request, so busy clients pay only if they are the cause. */
+		if (is_recent && (*used < memory_limit_percent(limit, RECENT_PERCENT) ||
+					 s.bytes[size_of(h)] <= reserved_bytes(&w->loop) / 2))
+			continue;
+		if (link_is_open(&c->link) &&
+			(link_has_unread(&c->link) || link_unacked(&c->link) > 0))
+			continue;
+		c->is_shed_idle = true;
+		http_conn_finish(c, END_LIMIT_MEMORY);
+		closed++;
+		s.bytes[size_of(h)] -= h->holding.bytes;
+		/* The other workers close about as much. */
+		*used -= MIN(h->holding.bytes * w->loop.config->workers, *used);
+	}
+	free(s.holders);
+	return closed;
+}
+
+/* Ends idle connections, and then holders until the rest are below the cutoff, which rises with
+ * each. Returns their number. */
 static size_t end_holders(struct worker *w)
 {
 	struct memory_watch *m = &w->loop.memory;
-	uint64_t reserved = m->limit / MEMORY_RESERVED_SHARE / w->loop.config->workers;
-	struct survey s = {.cutoff = memory_limit_cutoff(m->used, m->limit)};
-	uint64_t used = m->used;
-	size_t ended = 0;
+	uint64_t reserved = reserved_bytes(&w->loop), used = m->used;
+	size_t ended = close_idle(w, &used);
+	struct survey s = {.cutoff = memory_limit_cutoff(used, m->limit)};
 
 	take_survey(w, &s);
 	for (size_t i = 0; i < s.n && s.holders[i].holding.score >= s.cutoff; i++) {
@@ -165,7 +237,7 @@ static void shed(struct loop *loop)
 
 	if (m->used >= m->shed_at + JUMP_STEPS * memory_watch_step(m))
 		release_unused(w);
-	if (m->used >= memory_limit_percent(m->limit, POOL_PERCENT)) {
+	if (m->used >= memory_limit_percent(m->limit, RECENT_PERCENT)) {
 		http_pool_drop(w->proxy, UINT32_MAX);
 		http2_upstream_drop_idle(w->proxy);
 	}

@@ -1,4 +1,5 @@
-/* Frees memory near limits.memory: first caches, then the connections with the highest scores. */
+/* Frees memory near limits.memory: first caches, then idle connections, then those with
+ * the highest scores. */
 #ifndef DATA_WORKER_SHEDDING_H
 #define DATA_WORKER_SHEDDING_H
 

@@ -26,3 +26,21 @@ uint32_t transport_silent_ms(int fd)
 		return UINT32_MAX;
 	return info.tcpi_last_data_sent;
 }
+
+void transport_limit_unread(int fd)
+{
+	enum { NEAR_US = 250, BUFFER_BYTES = 512 << 10 }; /* enough for 10 Gbit/s */
+	struct tcp_info info = {.tcpi_min_rtt = UINT32_MAX};
+	int bytes;
+
+	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) < 0 ||
+		info.tcpi_min_rtt > NEAR_US ||
+		getsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, &(socklen_t){sizeof(bytes)}) < 0)
+		return;
+	/* A buffer that shrinks drops data for which the peer already has a window. */
+	if (bytes < BUFFER_BYTES)
+		bytes = BUFFER_BYTES;
+	/* The kernel doubles the value, and the window's clamp does not follow the buffer. */
+	setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){bytes / 2}, sizeof(int));
+	setsockopt(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, &bytes, sizeof(bytes));
+}

@@ -1,4 +1,5 @@
-/* Reads a TCP connection's round-trip time and retransmissions from TCP_INFO. Any thread. */
+/* Reads a TCP connection's round-trip time and retransmissions from TCP_INFO, and sizes its buffers
+ * by them. Any thread. */
 #ifndef NET_TRANSPORT_H
 #define NET_TRANSPORT_H
 
@@ -16,5 +17,11 @@ bool transport_read(int fd, struct transport *ret);
 
 /* Returns the time since the kernel last sent data, or UINT32_MAX if that is unknown. */
 uint32_t transport_silent_ms(int fd);
+
+/* The limit on a socket's unsent data. A connection that has carried less needs no limits. */
+enum { TRANSPORT_BULK_BYTES = 128 << 10 };
+
+/* Stops the receive buffer's growth if the peer is so near that a small window does not slow it. */
+void transport_limit_unread(int fd);
 
 #endif

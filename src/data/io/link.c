@@ -3,6 +3,7 @@
 #include "data/io/records.h"
 #include "data/io/tls_connect.h"
 #include "net/stream.h"
+#include "net/transport.h"
 
 #include <errno.h>
 #include <sys/param.h>
@@ -112,26 +113,41 @@ ssize_t link_recv(struct link *l, void *buf, size_t n)
 	return got;
 }
 
-ssize_t link_send(struct link *l, struct span bytes)
+/* Sets the limit only once the link could exceed it, which saves small connections a system call. */
+static inline ssize_t send_within(struct link *l, struct span bytes, uint32_t unsent_max)
 {
 	ssize_t sent = l->connecting ? continue_connect(l) : 0;
 
 	if (sent < 0)
 		return sent;
+	if (l->sent_bytes < unsent_max) {
+		l->sent_bytes = (uint32_t)MIN(l->sent_bytes + bytes.n, unsent_max);
+		if (l->sent_bytes == unsent_max)
+			stream_limit_unsent(l->watch.fd, unsent_max);
+	}
 	sent = l->tls ? tls_send(l->tls, bytes) : stream_send(l->watch.fd, bytes.p, bytes.n);
 	if (sent == -EAGAIN || (sent >= 0 && (size_t)sent < bytes.n && !l->tls))
 		l->blocked = true;
 	return sent;
 }
 
+ssize_t link_send(struct link *l, struct span bytes)
+{
+	return send_within(l, bytes, TRANSPORT_BULK_BYTES);
+}
+
 ssize_t link_send_frames(struct link *l, struct span bytes)
 {
 	enum { UNSENT_MAX = 16384 };
 
-	if (l->frame_bytes < UNSENT_MAX && l->frame_bytes + bytes.n >= UNSENT_MAX)
-		stream_limit_unsent(l->watch.fd, UNSENT_MAX);
-	l->frame_bytes = (uint16_t)MIN(l->frame_bytes + bytes.n, UNSENT_MAX);
-	return link_send(l, bytes);
+	return send_within(l, bytes, UNSENT_MAX);
+}
+
+void link_limit_unread(struct link *l)
+{
+	if (!l->limits_unread)
+		transport_limit_unread(l->watch.fd);
+	l->limits_unread = true;
 }
 
 bool link_peer_has_closed(struct link *l)

@@ -23,9 +23,10 @@ struct link {
 	bool ended : 1;	    /* a FIN arrived, perhaps after unread data */
 	bool failed : 1;    /* a reset or error arrived */
 	bool watches_writes : 1;
-	bool finished : 1;    /* the sending side is shut down */
-	bool connecting : 1;  /* the TLS handshake with a server is not done */
-	uint16_t frame_bytes; /* counted by link_send_frames(), up to its limit */
+	bool finished : 1;   /* the sending side is shut down */
+	bool connecting : 1; /* the TLS handshake with a server is not done */
+	bool limits_unread : 1;
+	uint32_t sent_bytes; /* counted until the unsent data is limited */
 };
 
 /* Takes ownership of a socket. `cb` must pass its events to link_note() first. */
@@ -63,12 +64,16 @@ void link_unsecure(struct link *l);
 ssize_t link_recv(struct link *l, void *buf, size_t n);
 
 /* Sends at least one of `bytes` and returns the count, or -EAGAIN, or another negative errno.
- * Never returns 0 for a span that is not empty, so a send loop always makes progress or ends. */
+ * Never returns 0 for a span that is not empty, so a send loop always makes progress or ends.
+ * Blocks at about TRANSPORT_BULK_BYTES of unsent data. Data in flight does not count. */
 ssize_t link_send(struct link *l, struct span bytes);
 
 /* Like link_send(), for a link that many streams share. Once it has carried more than small messages, little
  * unsent data stays in the socket, where a later frame could not overtake it. */
 ssize_t link_send_frames(struct link *l, struct span bytes);
+
+/* Keeps a nearby peer from queueing megabytes in the socket. Only the first call has a cost. */
+void link_limit_unread(struct link *l);
 
 /* Returns true if the peer sent a FIN or a reset, or if its next TLS record is close_notify. Consumes no data. */
 bool link_peer_has_closed(struct link *l);

@@ -8,6 +8,7 @@
 #include "data/proxy/pool.h"
 #include "data/proxy/relay_internal.h"
 #include "http/bytes.h"
+#include "net/transport.h"
 #include "proxyproto/hop_header.h"
 
 #include <errno.h>
@@ -425,12 +426,23 @@ static enum http_relay_state read_reply(struct http_exchange *x)
 
 /* --- towards the client --- */
 
+/* Tests for a long response on a connection of its own. One large read already counts, because a few
+ * more would make the kernel enlarge the socket's buffer. */
+static bool is_bulk(const struct http_exchange *x)
+{
+	return (x->bytes_out >= TRANSPORT_BULK_BYTES ||
+		       (!x->response_body.done && http_buffer_held(x->out).n >= REPLY_CHUNK)) &&
+	       !x->proxy->upstream->is_stream;
+}
+
 enum http_relay_state http_relay_send_response(struct http_exchange *x)
 {
 	int error;
 
 	if (!x->out)
 		return HTTP_RELAY_DONE;
+	if (is_bulk(x))
+		link_limit_unread(&x->proxy->upstream->link);
 	error = x->protocol->send(x);
 	x->proxy->keeps_up = error == 0;
 	if (error == -EAGAIN)

@@ -63,6 +63,7 @@ struct side {
 	bool piped : 1;	   /* unsent is a pipe */
 	bool paused : 1;   /* read events are off, for backpressure */
 	bool nodelay : 1;
+	bool is_bulk : 1; /* the queues of its data are limited */
 };
 
 /* The limit on the queued data from one side, until the switch (mirror_bounds.c). */

@@ -4,7 +4,9 @@
 #include "data/stream/account.h"
 #include "data/stream/mirror.h"
 #include "data/stream/streams.h"
+#include "net/repair.h"
 #include "net/stream.h"
+#include "net/transport.h"
 #include "tls/client_error.h"
 
 #include <errno.h>
@@ -15,6 +17,8 @@ enum {
 		4 << 20, /* the same for splice(): about 1 ms (doc/internals/decisions/015) */
 	BULK_BYTES =
 		LOOP_SCRATCH_BYTES, /* a read this long starts splicing; a shorter splice stops it */
+	LONG_BYTES = 32 << 20,	    /* the rate is checked once per this many bytes */
+	FAST_BYTES_PER_MS = 25000,  /* 200 Mbit/s */
 };
 
 /* The state of one direction of the tunnel. */
@@ -192,6 +196,26 @@ bool tunnel_finds_room(struct conn *c)
 
 /* --- reading --- */
 
+/* Keeps the kernel from queueing megabytes for a receiver that has paused. A long and fast transfer
+ * gets the kernel's sizes back, because short queues would make its splices short and costly. */
+static void size_queues(struct conn *c, unsigned from, size_t n)
+{
+	struct side *in = &c->side[from];
+
+	if (c->mirror.is_bounded)
+		return;
+	if (!in->is_bulk) {
+		in->is_bulk = true;
+		c->socket_class = SOCKET_SINGLE_USE; /* its next server may be distant */
+		transport_limit_unread(conn_fd(c, from));
+		stream_limit_unsent(conn_fd(c, !from), TRANSPORT_BULK_BYTES);
+	} else if (in->bytes % LONG_BYTES < n && in->splices &&
+		   in->bytes >= conn_age_ms(c) * FAST_BYTES_PER_MS) {
+		repair_limit_input(conn_fd(c, from), 0);
+		repair_limit_output(conn_fd(c, !from), 0);
+	}
+}
+
 /* Counts received bytes. The first byte from either side rules out a retry on another server. */
 static inline void note_received(struct conn *c, unsigned from, size_t n)
 {
@@ -201,6 +225,9 @@ static inline void note_received(struct conn *c, unsigned from, size_t n)
 	account_bytes(c, from, n);
 	if (c->mirror.is_bounded && c->side[from].bytes >= MIRROR_BOUND_MIN)
 		mirror_bound(c, from);
+	/* One large read already counts, because the first splice would enlarge the buffer. */
+	if (n >= BULK_BYTES || c->side[from].bytes >= TRANSPORT_BULK_BYTES)
+		size_queues(c, from, n);
 	if (c->hello)
 		hello_drop(&c->streams->loop->buffers, &c->hello);
 }

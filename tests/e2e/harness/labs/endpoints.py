@@ -160,7 +160,7 @@ class Http2(Endpoint):
 
     def __init__(self, sock, context=None, server_side=False):
         super().__init__(sock, context, server_side)
-        self.stream = None
+        self.stream, self.goaway = None, False
         self.h2 = h2.connection.H2Connection(h2.config.H2Configuration(not server_side, header_encoding="utf-8"))
         self.h2.initiate_connection()
         self.h2.update_settings({h2.settings.SettingCodes.INITIAL_WINDOW_SIZE: WINDOW})
@@ -179,7 +179,7 @@ class Http2(Endpoint):
             elif isinstance(event, h2.events.DataReceived):
                 self.body += event.data
             elif isinstance(event, h2.events.ConnectionTerminated):
-                self.eof = True
+                self.eof = self.goaway = True
             self.stream_ended |= isinstance(event, h2.events.StreamEnded)
             self.stream_reset |= isinstance(event, h2.events.StreamReset)
         self.write(self.h2.data_to_send())

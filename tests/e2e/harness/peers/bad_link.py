@@ -1,7 +1,7 @@
 """A link that loses, delays, reorders and duplicates TCP packets, for kernels without netem.
 
-Run as a program, it relays frames between two new tap devices: bad_link.py TAP TAP SEED LOSS DELAY_MS. The taps have no
-offloads, so packets have their real size and the receiver verifies their checksums.
+Run as a program, it relays frames between two new tap devices: bad_link.py TAP TAP SEED LOSS DELAY_MS [in-order].
+The taps have no offloads, so packets have their real size and the receiver verifies their checksums.
 """
 
 import contextlib
@@ -53,6 +53,8 @@ def relay(a, b, rng, loss, delay):
 
 
 if __name__ == "__main__":
+    if "in-order" in sys.argv[6:]:
+        REORDERED = DUPLICATED = 0
     taps = [open_tap(name) for name in sys.argv[1:3]]
     print("ready", flush=True)
     relay(*taps, random.Random(sys.argv[3]), float(sys.argv[4]), float(sys.argv[5]) / 1000)

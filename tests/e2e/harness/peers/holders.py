@@ -13,17 +13,18 @@ node = "lb"; workers = {workers}; state_dir = "{folder}/state"; status = {{ sock
 log = {{ target = "stderr"; access = "{folder}/access.log"; }};
 limits = {{ graceful_stop = "0s"; {limits} }};
 listeners = (
-    {{ name = "plain"; mode = "http"; bind = ["127.0.0.1:80"]; routes = ( {routes} ); {listener} }},
+    {{ name = "plain"; mode = "http"; bind = ["*:80"]; routes = ( {routes} ); {listener} }},
     {{ name = "secure"; mode = "http"; bind = ["127.0.0.1:443"]; routes = ( {routes} ); {listener} quic = {quic};
        tls = {{ certificates = ["{pem}"]; }}; }},
-    {{ name = "tcp"; mode = "tcp"; bind = ["127.0.0.1:81"]; default_backend = "app"; }},
+    {{ name = "tcp"; mode = "tcp"; bind = ["*:81"]; default_backend = "app"; }},
     {{ name = "tls"; mode = "tcp"; bind = ["127.0.0.1:444"]; default_backend = "app";
        tls = {{ certificates = ["{pem}"]; }}; }} );
 backends = (
     {{ name = "app"; health = {{ type = "none"; }}; {backend}
-       servers = ( {{ name = "one"; address = "127.0.0.1:8080"; {server} }} ); }} {backends} );
+       servers = ( {{ name = "one"; address = "{address}:8080"; {server} }} ); }} {backends} );
 """
-DEFAULTS = dict(workers=2, limits="", listener="", routes='{ backend = "app"; }', backend="", server="", backends="")
+DEFAULTS = dict(workers=2, limits="", listener="", routes='{ backend = "app"; }', backend="", server="", backends="",
+                address="127.0.0.1")
 PORTS = {"http": 80, "tcp": 81, "https": 443, "h2": 443, "tls": 444}
 
 
@@ -49,7 +50,7 @@ class Holders:
     def connect(self, kind):
         if kind == "h3":
             self.program = self.program or h3_lab.compile_client(self.bed.folder)
-            client = h3_lab.Http3(self.program, "127.0.0.1", 443)
+            client = h3_lab.Http3(self.program, "127.0.0.1", 443, window=4096)
         else:
             sock = socket.create_connection(("127.0.0.1", PORTS[kind]), 60 * lab.SLOW)
             client = (endpoints.Http2 if kind == "h2" else endpoints.Http1)(sock, self.contexts.get(kind))

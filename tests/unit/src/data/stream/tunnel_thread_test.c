@@ -2,6 +2,7 @@
 #include "../rig.h"
 
 #include "base/prng.h"
+#include "net/stream.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -136,8 +137,7 @@ static void response_is_complete_although_the_server_resets_after_it(void)
 	set_buffers(p.client, 8192);
 	for (unsigned i = 0; i < PIECES; i++)
 		CHECK(put(p.server, piece, sizeof(piece)));
-	CHECK(UNTIL(
-		r, counter_get(&r->counters->listeners[0].bytes_out) >= PIECES * sizeof(piece)));
+	CHECK(UNTIL(r, stream_unacked(p.server) == 0));
 	reset(&p.server);
 	CHECK(read_to_end(p.client) == PIECES * sizeof(piece));
 	rig_close(&p);

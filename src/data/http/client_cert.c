@@ -1,6 +1,7 @@
 #include "data/http/client_cert.h"
 
 #include "data/http/hop.h"
+#include "data/http/misdirected.h"
 #include "data/io/mtls_reason.h"
 #include "data/io/tls.h"
 
@@ -23,11 +24,11 @@ static void log_subject(struct http_log_text *log, struct span subject)
 	memcpy(log->bytes + at, subject.p, log->subject_len);
 }
 
-static bool refuse(struct http_exchange *x, enum mtls_result result)
+static bool refuse(struct http_exchange *x, struct span head, enum mtls_result result)
 {
 	x->closes = true;
 	if (result == MTLS_MISDIRECTED)
-		http_exchange_refuse(x, 421, END_MISDIRECTED,
+		http_refuse_misdirected(x, head,
 			"open a new TLS connection to this host to present a client certificate");
 	else
 		http_exchange_refuse(
@@ -53,14 +54,15 @@ static bool screen_forwarded(
 	return false;
 }
 
-static bool authenticate(struct http_exchange *x, const struct config_tls *conf, struct span host)
+static bool authenticate(
+	struct http_exchange *x, const struct config_tls *conf, struct span host, struct span head)
 {
 	const struct mtls_identity *identity;
 	bool is_offloaded = x->listener != x->conn->listener;
 	enum mtls_result result;
 
 	if (!x->conn->link.tls && !is_offloaded) /* a reload added TLS to the listener */
-		return refuse(x, MTLS_MISDIRECTED);
+		return refuse(x, head, MTLS_MISDIRECTED);
 	if (conf->n_mtls > 1 && has_malformed_host(x, host)) {
 		http_exchange_refuse(x, 400, END_REQUEST_MALFORMED, "Host is not a valid name");
 		return false;
@@ -69,10 +71,10 @@ static bool authenticate(struct http_exchange *x, const struct config_tls *conf,
 		return screen_forwarded(x, conf, host);
 	if (is_offloaded) /* the client was not asked for a certificate */
 		return !mtls_policy_for(certs_policies(conf->certs), host) ||
-		       refuse(x, MTLS_MISSING);
+		       refuse(x, head, MTLS_MISSING);
 	result = tls_check_host(x->conn->link.tls, host, &identity);
 	if (result != MTLS_OK)
-		return refuse(x, result);
+		return refuse(x, head, result);
 	if (!identity)
 		return true;
 	http_edits_add(
@@ -93,11 +95,11 @@ bool http_client_cert_check(struct http_exchange *x, struct span host, struct sp
 	/* A removed listener's CRL is out of date, and its successor may require a certificate. */
 	if (!generation_listener(newest, x->listener) &&
 		(has_policy || newest->config->n_identity_headers > 0))
-		return refuse(x, MTLS_MISDIRECTED);
+		return refuse(x, head, MTLS_MISDIRECTED);
 	x->request_edits.pool = http_conn_pool(x->conn);
 	for (size_t i = 0; i < config->n_identity_headers; i++)
 		remove_header(x, head, span_str(config->identity_headers[i]));
-	if (has_policy && !authenticate(x, conf, host))
+	if (has_policy && !authenticate(x, conf, host, head))
 		return false;
 	if (x->request_edits.failed)
 		http_exchange_refuse(x, 503, END_NO_MEMORY, NULL);

@@ -6,6 +6,7 @@
 #include "data/http/client_cert.h"
 #include "data/http/hop.h"
 #include "data/http/maintenance.h"
+#include "data/http/misdirected.h"
 #include "data/http/offload.h"
 #include "data/http/origin.h"
 #include "data/http/respond.h"
@@ -352,7 +353,7 @@ static bool route_on_listener(struct http_exchange *x, struct span bytes)
 	in.head = &x->head;
 	in.bytes = bytes;
 	if (misdirected) {
-		http_exchange_refuse(x, 421, END_MISDIRECTED, misdirected);
+		http_refuse_misdirected(x, bytes, misdirected);
 		return false;
 	}
 	if (!http_client_cert_admit(x, host, bytes))
@@ -379,7 +380,7 @@ static bool route_on_listener(struct http_exchange *x, struct span bytes)
 	else if (is_coalesced)
 		misdirected = why_not_here(x, host, found);
 	if (misdirected) {
-		http_exchange_refuse(x, 421, END_MISDIRECTED, misdirected);
+		http_refuse_misdirected(x, bytes, misdirected);
 		return false;
 	}
 	x->route = (int16_t)found;

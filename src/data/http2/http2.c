@@ -617,6 +617,10 @@ enum http_step http2_begin(struct http_conn *c)
 		nghttp2_session_set_local_window_size(
 			h2->session, NGHTTP2_FLAG_NONE, 0, HTTP2_WINDOW) != 0)
 		return http_conn_finish(c, END_NO_MEMORY);
+	/* An empty ORIGIN frame (RFC 8336) keeps Firefox from sending other hosts here. Each refusal
+	 * would make it give up this connection. */
+	if (c->link.tls && !http_conn_offers_websockets(c))
+		nghttp2_submit_origin(h2->session, NGHTTP2_FLAG_NONE, NULL, 0);
 	if (c->in) { /* with prior knowledge, the preface has been read */
 		process_input(h2, http_buffer_held(c->in));
 		http_buffer_drop(http_conn_pool(c), &c->in);

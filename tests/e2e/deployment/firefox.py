@@ -48,12 +48,13 @@ class Firefox:
 
 
 @contextlib.contextmanager
-def firefox(folder, root_certificate):
+def firefox(folder, root_certificate, prefix=(), preferences=()):
     program, port = image.require("certutil", "firefox-esr"), free_port()
+    preferences = {**PREFERENCES, **dict(preferences), "marionette.port": port}
     folder.mkdir()
     image.run("certutil", "-d", f"sql:{folder}", "-A", "-t", "C,,", "-n", "CA", "-i", root_certificate)
     (folder / "user.js").write_text("".join(f"user_pref({json.dumps(name)}, {json.dumps(value)});\n"
-                                            for name, value in {**PREFERENCES, "marionette.port": port}.items()))
+                                            for name, value in preferences.items()))
 
     def connect():
         assert process.poll() is None, (folder / "output.log").read_text()
@@ -61,7 +62,7 @@ def firefox(folder, root_certificate):
             return socket.create_connection(("127.0.0.1", port), 180 * SLOW)
 
     with open(folder / "output.log", "w") as log:
-        process = subprocess.Popen([*DIE_WITH_PARENT, program, "--headless", "--marionette", "--no-remote",
+        process = subprocess.Popen([*DIE_WITH_PARENT, *prefix, program, "--headless", "--marionette", "--no-remote",
                                     "--profile", folder], stdout=log, stderr=log,
                                    env={**os.environ, "HOME": str(folder)})
     try:

@@ -216,6 +216,14 @@ def test_listener_can_refuse_coalescing_by_itself(site):
     assert ask_h2(site, CODE, NOTEBOOKS) == (421, False)
 
 
+@pytest.mark.parametrize("agent, status", [("Mozilla/5.0 (X11; rv:140.0) Gecko/20100101 Firefox/140.0", "408"),
+                                           ("Mozilla/5.0 (X11) AppleWebKit/537.36 (KHTML, like Gecko)", "421")])
+def test_each_browser_gets_the_status_that_it_retries(site, agent, status):
+    start_tiers(site)
+    assert site.curl("--http2", "--no-fail", "-o", "/dev/null", "-w", "%{http_code}", "-A", agent,
+                     "-H", f"Host: {CODE}", "--resolve", f"{APEX}:443:{BALANCER}", f"https://{APEX}/") == status
+
+
 def open_in_chromium(site, url):
     """Trusts the nodes' keys by name, because Chromium never coalesces after a certificate error."""
     def pin(node):

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from harness import lab
-from harness.labs import apps_lab, endpoints
+from harness.labs import apps_lab, endpoints, forward_lab
 from harness.peers.holders import open_holders, send_byte, until
 
 STALL = 30
@@ -46,6 +46,7 @@ LIMITS = {
     "no_queue": dict(server="max_connections = COUNT;", backend="queue = { length = 0; };"),
     "connections": dict(limits="connections = COUNT;"),
     "per_source": dict(limits="connections_per_source = COUNT;"),
+    "in_flight": dict(listener="in_flight = { requests = COUNT; };"),
 }
 
 
@@ -81,7 +82,7 @@ def test_stalled_uploads_give_up_their_descriptors(holders):
 @pytest.mark.parametrize("kind", ["http", "h2", "h3"])
 def test_unread_small_responses_give_up_their_connection(holders, kind):
     """No server is at work: the node responds itself, or holds the whole rest of the response."""
-    holders.start(limits="connections = 1;", listener='timeouts = { idle = "5s"; silence = "1h"; };',
+    holders.start(limits="connections = 1;", listener='timeouts = { idle = "15s"; silence = "1h"; };',
                   routes=f'{{ backend = "app"; }}, {{ path = "/local"; respond = {{ body = "{"x" * 4000}"; }}; }}')
     if kind == "http":
         holders.connect(kind).write(b"GET /local HTTP/1.1\r\nHost: a.test\r\n\r\n" * 1500)
@@ -90,8 +91,10 @@ def test_unread_small_responses_give_up_their_connection(holders, kind):
         for _ in range(90):
             client.request("/local")
     else:
-        pause_download(holders, kind, f"/download?{260 << 10}")
-    assert take_slot(holders)
+        pause_download(holders, kind, "/download?6000")
+        holders.bed.wait_cause("answered")
+    began = time.monotonic()
+    assert take_slot(holders) and time.monotonic() - began > STALL / 2
 
 
 def test_only_the_stalled_upload_is_ended_at_a_full_server(holders):
@@ -150,3 +153,22 @@ def test_only_the_stalled_upload_is_ended_at_a_full_server(holders):
     assert len(holders.bed.wait_cause("client_stalled")) == 1
     wait_sessions(daemon, count)
     wait_sessions(daemon, 1, "rpc")
+
+
+@pytest.mark.long
+def test_forwarded_upload_is_ended_for_a_limit_of_the_first_node(towns, authority):
+    def is_served():
+        with contextlib.suppress(OSError), forward_lab.Connection(pair, forward_lab.A) as visitor:
+            return visitor.ask().status == 200
+        time.sleep(0.5)
+
+    with forward_lab.forward_labs(towns, authority) as make:
+        pair = make("pair")
+        pair.nodes[0].template = pair.nodes[0].template.replace("limits = {", "limits = { connections_per_source = 1;")
+        pair.start().stop_application(pair.nodes[0], forward_lab.A)
+        pair.await_serving(forward_lab.A, pair.nodes[1])
+        with forward_lab.Connection(pair, forward_lab.A) as stalled:
+            stalled.socket.sendall(f"POST / HTTP/1.1\r\nHost: {forward_lab.A}\r\nContent-Length: 9\r\n\r\nx".encode())
+            assert not is_served()
+            lab.wait_until(is_served, 60, "a slot")
+            assert stalled.socket.recv(100).startswith(b"HTTP/1.1 408")

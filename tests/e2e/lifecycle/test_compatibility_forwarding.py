@@ -1,0 +1,78 @@
+"""A pair of the latest release and a pair of this version forward the same requests, except as NEWS says.
+
+test_compatibility_behavior.py compares single nodes. After a release, move the new results from INTENDED to RELEASED.
+"""
+
+import re
+
+import pytest
+
+from harness import release
+from harness.labs.forward_lab import A, B, Handler, applications, forward_labs, routes
+from harness.reference import TOP
+
+POSTS, API = 'match = { method = "POST"; };', 'path = "/api";'
+UP, STOPPED, DRAINED = (f'backend = "{name}";' for name in "abc")
+# The routes of one host on the owner and on the standby
+HOSTS = {
+    "healthy": ([UP], [UP]), "stopped": ([STOPPED], [UP]), "drained": ([DRAINED], [UP]), "down": ([DRAINED], [DRAINED]),
+    "standby": ([], [UP]), "paths": ([UP], [API + UP]), "equal-condition": ([POSTS + DRAINED], [POSTS + UP]),
+    "own-condition": ([POSTS + UP], [UP]), "their-condition": ([UP], [API + POSTS + UP]),
+    "guard": ([UP + "max_body = 9;"], [API + UP]),
+}
+# A step, its result in the release and in this version, and words from the newest section of NEWS
+INTENDED = {
+    "GET own-condition": ("lb-02", 404, "A request that a `match` condition excludes is not forwarded"),
+    "POST their-condition": ("lb-01", "lb-02", "more specific route also wins if it has `match`"),
+    "GET guard": ("lb-01", 503, "gets 503 if no node may serve the most specific route"),
+    "POST guard": ("lb-01", 503, "gets 503 if no node may serve the most specific route"),
+    "dying application": ("lb-02", 502, "`retries` limits the repeats on all nodes together"),
+    "replica": ("lb-02", 503, "A node whose required tracked command fails"),
+}
+RELEASED = {
+    "GET healthy": "lb-01", "POST healthy": "lb-01", "GET down": 503, "POST down": 503, "GET equal-condition": 404,
+    "POST own-condition": "lb-01", "GET their-condition": "lb-01", "POST equal-condition": "lb-02",
+    **{f"{method} {name}": "lb-02" for method in ("GET", "POST")
+       for name in ("stopped", "drained", "standby", "paths")},
+    **{step: old for step, (old, _, _) in INTENDED.items()},
+}
+
+
+class Dies(Handler):
+    def do_GET(self):
+        if self.path == "/die":
+            self.close_connection = True
+        else:
+            self.serve()
+
+
+def observe(lab):
+    owner, standby = lab.nodes
+    for i, node in enumerate(lab.nodes):
+        node.changes["routes"] = routes(*(f'{{ host = ["{name}.aegisagent.ai"]; {keys} }}'
+                                          for name, files in HOSTS.items() for keys in files[i]))
+    lab.start_application(owner, A, Dies)
+    lab.start().stop_application(owner, B)
+    for node in lab.nodes:
+        node.ask("set server c/local state drain local")
+    lab.settle()
+    results = {f"{method} {name}": lab.get(f"{name}.aegisagent.ai", "/api", body=body).result
+               for name in HOSTS for method, body in (("GET", None), ("POST", b"x"))}
+    results["dying application"] = lab.get("healthy.aegisagent.ai", "/die").result
+    standby.reload(cluster='track = ( { command = "false"; } );')
+    return results | {"replica": lab.settle().get("drained.aegisagent.ai").result}
+
+
+@pytest.mark.parametrize("version", ["released", "current"])
+def test_a_pair_forwards_as_the_release_does(towns, authority, version):
+    with forward_labs(towns, authority) as make:
+        lab = make(quic="", applications=applications('health = { type = "none"; }; retries = 0;'))
+        changes = {step: new for step, (_, new, _) in INTENDED.items() if version == "current"}
+        for node in lab.nodes if version == "released" else ():
+            node.program = str(release.built_tree(release.LATEST) / "aegislb")
+        assert observe(lab) == RELEASED | changes
+
+
+def test_news_lists_the_intended_differences():
+    newest = " ".join(re.split(r"(?m)^=+$", (TOP / "NEWS").read_text())[1].split())
+    assert [news for _, _, news in INTENDED.values() if news not in newest] == []

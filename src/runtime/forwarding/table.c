@@ -152,7 +152,7 @@ static void add_node(struct builder *b, const struct forwarding_member *m)
 		.name = arena_strdup(b->arena, m->name),
 		.addr = m->addr,
 		.is_self = m->is_self,
-		.is_live = m->is_live,
+		.is_live = m->is_live && !m->is_outdated,
 		.is_dead = m->is_dead,
 		.addresses = read_addrs(b->arena,
 			wire_bytes(&record, is_known ? wire_left(&record) : 0), IP_BYTES)};

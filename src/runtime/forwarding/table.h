@@ -122,6 +122,7 @@ struct forwarding_member {
 	const char *name;
 	struct addr addr;
 	bool is_self, is_live, is_dead;
+	bool is_outdated; /* the announcement is that of its previous run, so it gets no requests */
 	struct span addresses, announcement;
 };
 

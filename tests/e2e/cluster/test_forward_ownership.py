@@ -1,8 +1,10 @@
 """A request is served by the route that owns it, on a node that may serve it, or it is refused."""
 
+import contextlib
 import http.client
 import json
 import subprocess
+import threading
 import time
 
 import pytest
@@ -71,6 +73,30 @@ def test_front_end_does_not_stand_in_for_the_api(labs):
         lab.balancer.ask(f"set server nodes/{api.name} state ready; set server nodes/{api.name} weight 1")
         await_explanation(front, f"{A}/api", f"forward  to {api.name}")
     assert set(lab.applications[front.name, A].requests) == {"/"}
+
+
+def test_front_end_does_not_stand_in_while_the_node_of_the_api_restarts(labs):
+    lab = start_with(labs("tiers", quic=""), [API], [A])
+    member = lab.nodes[0]
+    done = threading.Event()
+
+    def post():
+        while not done.wait(0.001):
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                lab.get(A, "/api", body=b"x")
+    thread = threading.Thread(target=post)
+    thread.start()
+    try:
+        for stop in member.end, member.kill:
+            stop()
+            member.start()
+            lab.town.wait_together(*lab.town.nodes, seconds=60)
+            lab.settle()
+    finally:
+        done.set()
+        thread.join()
+    assert lab.applications[lab.nodes[0].name, B].requests
+    assert len(lab.applications[lab.nodes[1].name, A].requests) == 0
 
 
 def test_node_that_has_left_the_cluster_owns_no_route(labs):

@@ -239,7 +239,11 @@ struct forwarding_member announcements_forwarding_member(const struct announceme
 	const struct cluster_member *m, struct span addresses, struct span announcement)
 {
 	const struct cluster_member *known = cluster_find(s->deps.cluster, m->id);
+	bool is_outdated = announcement.n == 0;
 
+	/* A restart withdraws the announcement. Less specific routes must not stand in meanwhile. */
+	if (is_outdated)
+		announcement = protected_last_announcement(s->protected, m->id);
 	/* A node that has run `leave` does not return, so its routes must not hold any request. */
 	if (known && !known->self && !cluster_is_live(known) && known->flags & CLUSTER_FLAG_REMOVED)
 		announcement = span_str("");
@@ -249,6 +253,7 @@ struct forwarding_member announcements_forwarding_member(const struct announceme
 		.is_self = m->self,
 		.is_live = cluster_is_live(m),
 		.is_dead = m->state == CLUSTER_DEAD,
+		.is_outdated = is_outdated,
 		.addresses = addresses,
 		.announcement = announcement};
 }

@@ -169,6 +169,14 @@ static void read_members(struct protected_hosts *p)
 	}
 }
 
+struct span protected_last_announcement(const struct protected_hosts *p, uint64_t id)
+{
+	for (size_t i = 0; i < p->members.n; i++)
+		if (p->members.at[i].id == id)
+			return span_of(p->members.at[i].bytes, p->members.at[i].n_bytes);
+	return span_str("");
+}
+
 static bool rebuild(struct protected_hosts *p)
 {
 	struct build b = {.hosts = p, .arena = arena_try_new()};
@@ -190,9 +198,11 @@ bool protected_update(struct protected_hosts *p)
 	const struct announcements_deps *deps = &p->announcements->deps;
 	bool has_changed;
 
-	if (!cluster_enabled(deps->cluster) || !needs_claims(config_of(p)))
+	if (!cluster_enabled(deps->cluster))
 		return false;
 	read_members(p);
+	if (!needs_claims(config_of(p)))
+		return false;
 	has_changed = p->is_stale && rebuild(p);
 	if (config_of(p)->discovery.socket && p->digest != p->saved_digest &&
 		protected_file_write(deps->store, &p->members))

@@ -19,6 +19,9 @@ void protected_free(struct protected_hosts *p);
 /* Reads the members' current announcements. Returns whether protection may have changed. */
 bool protected_update(struct protected_hosts *p);
 
+/* Returns a member's last announcement, which outlasts its restart, or an empty span. */
+struct span protected_last_announcement(const struct protected_hosts *p, uint64_t id);
+
 /* Returns the claims of all members, or NULL. They are valid until the next update. */
 const struct claims *protected_claims(const struct protected_hosts *p);
 

@@ -90,5 +90,7 @@ struct forwarding_overlay forwarding_overlay_new(
 			if (!l->node->is_self && l->routes && l->has_tls == c.own->has_tls &&
 				forwarding_are_siblings(f, c.own, l))
 				compare(&c, l, is_down);
+	for (size_t i = 0; i < own->n_routes; i++)
+		c.result.has_contested |= c.result.is_contested[i];
 	return c.result;
 }

@@ -316,5 +316,7 @@ const struct forwarding *forwarding_new(struct arena *a, const struct forwarding
 	for (size_t i = 0; i < g->n_listeners; i++)
 		if (g->listeners[i] && g->listeners[i]->mode == MODE_HTTP)
 			f->overlays[i] = forwarding_overlay_new(a, f, g->listeners[i]);
+	for (size_t i = 0; i < g->n_listeners; i++)
+		f->is_contested |= f->overlays[i].has_contested;
 	return f;
 }

@@ -92,6 +92,7 @@ struct forwarding_front {
 /* The other nodes' additions to one of this node's HTTP listeners. */
 struct forwarding_overlay {
 	bool *is_contested; /* by route: another node has a more specific one */
+	bool has_contested;
 	/* The host patterns that only other nodes name, and that some client of the listener may reach. */
 	const char **foreign;
 	size_t n_foreign;
@@ -110,6 +111,7 @@ struct forwarding {
 	const struct forwarding_front *fronts;
 	struct config_index
 		conditions; /* those that only other nodes have; the digest is the scope */
+	bool is_contested;  /* one of the overlays has a contested route */
 	bool has_peers;	    /* another node that forwards has an HTTP listener */
 	uint32_t generation;
 	struct forwarding_overlay *overlays; /* by listener slot of that generation */

@@ -35,6 +35,11 @@ def drain(lab, node, host=A):
     lab.settle()
 
 
+def result_of(lab, path="/"):
+    with contextlib.suppress(OSError, http.client.HTTPException):
+        return lab.get(A, path).result
+
+
 def await_explanation(node, url, text):
     wait_until(lambda: text in node.ask(f"explain {url}"), 30, text)
 
@@ -97,6 +102,29 @@ def test_front_end_does_not_stand_in_while_the_node_of_the_api_restarts(labs):
         thread.join()
     assert lab.applications[lab.nodes[0].name, B].requests
     assert len(lab.applications[lab.nodes[1].name, A].requests) == 0
+
+
+@pytest.mark.parametrize("layout", ["pair", "tiers"])
+def test_restarted_node_remembers_the_routes_of_a_stopped_one(labs, layout):
+    lab = start_with(labs(layout), [A], [API])
+    front, api = lab.nodes
+    for node in api, front:
+        node.end()
+    front.start()
+    await_explanation(front, f"{A}/api", f"not to {api.name} (web): it is down")
+    wait_until(lambda: result_of(lab) == front.name, 60, "the front end")
+    assert lab.get(A, "/api", body=b"x").status == 503
+    front.ask(f"forget {api.name}")
+    wait_until(lambda: result_of(lab, "/api") == front.name, 30, "the route to go")
+
+
+def test_route_that_both_nodes_had_can_be_removed_while_both_are_stopped(labs):
+    lab = start_with(labs(), [A, API], [A, API])
+    for node in reversed(lab.nodes):
+        node.end()
+    lab.nodes[0].start(routes=routes(A))
+    wait_until(lambda: result_of(lab) == "lb-01", 60, "the VIP")
+    assert lab.get(A, "/api").result == "lb-01"
 
 
 def test_node_that_has_left_the_cluster_owns_no_route(labs):
@@ -232,13 +260,7 @@ def test_owner_that_forwards_keeps_the_vip_until_forwarding_fails(labs):
     with inside(lab.town.machine("lb-02")):
         subprocess.run(["nft", "add table inet t; add chain inet t c { type filter hook input priority 0; }; "
                         "add rule inet t c tcp dport 7946 meta length > 100 reject with tcp reset"], check=True)
-
-    def has_moved():
-        try:
-            return lab.get().status == 200 and lab.town.owners() == ["lb-02"]
-        except (OSError, http.client.HTTPException):
-            return False
-    wait_until(has_moved, 60, "the handover")
+    wait_until(lambda: result_of(lab) == "lb-02" and lab.town.owners() == ["lb-02"], 60, "the handover")
 
 
 @pytest.mark.parametrize("changes", [

@@ -7,6 +7,7 @@
 #include "control/core/store/store.h"
 #include "control/failover/vip/vip.h"
 #include "control/monitoring/stats/status.h"
+#include "control/routing/announcements/announcements.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -206,6 +207,7 @@ static void run_forget(struct command *cmd)
 	if (m && (m->self || m->state == CLUSTER_ALIVE || m->state == CLUSTER_SUSPECT))
 		return refuse_forget(cmd, m);
 	is_removed = cluster_is_removed(cl, cluster_node_id(cl, name));
+	is_removed |= !m && announcements_forget(cmd->deps->announcements, name);
 	if (!cmd->deps->vip && !is_removed && (!m || m->balancer))
 		return command_error(cmd,
 			m ? "%s is a voting balancer: run `forget` on another balancer."

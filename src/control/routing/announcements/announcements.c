@@ -322,6 +322,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	bool has_new_claims = protected_update(s->protected); /* the announcement depends on them */
 	uint64_t pause_ms = PAUSE_MS + announce(s);
 	bool has_changed = s->has_changed;
+	const struct forwarding *f;
 
 	(void)fd;
 	(void)what;
@@ -331,6 +332,8 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 		       s->generation != s->deps.process->generation->number;
 	if (s->is_stale && cluster_enabled(s->deps.cluster) && cluster_members(s->deps.cluster) > 0)
 		pause_ms += publish_directory(s, NULL);
+	f = forwarding_of(qsbr_read(s->deps.snapshots));
+	protected_save(s->protected, f && f->is_contested);
 	differences_update(&s->differences, s, qsbr_read(s->deps.snapshots), has_changed);
 	s->not_before = mono_add_ms(mono_now(), pause_ms);
 	evtimer_del(s->timer); /* the directory's own snapshot needs no update */
@@ -349,6 +352,12 @@ static void note_change(struct announcements *s)
 {
 	s->has_changed = true;
 	announcements_refresh(s);
+}
+
+bool announcements_forget(struct announcements *s, const char *node)
+{
+	note_change(s);
+	return protected_forget(s->protected, node);
 }
 
 static void on_page(void *arg, uint64_t origin, unsigned page, struct span value)

@@ -50,6 +50,10 @@ void announcements_refresh(struct announcements *s);
 void announcements_save(const struct announcements *s, struct textbuf *out);
 void announcements_restore(struct announcements *s, struct span saved);
 
+/* Drops the saved announcement of a member that has been down since before this node's start. Returns
+ * whether there was one. */
+bool announcements_forget(struct announcements *s, const char *node);
+
 /* How to reach a member's listener. */
 struct announcements_endpoint {
 	struct addr addr; /* for a wildcard bind, the member's gossip address with that port */

@@ -6,6 +6,7 @@
 #include "control/core/problems/problems.h"
 #include "control/core/process.h"
 #include "control/routing/announcements/internal.h"
+#include "control/routing/announcements/protected_file.h"
 #include "runtime/forwarding/reach.h"
 
 #include <sodium.h>
@@ -215,6 +216,7 @@ static bool is_listed(const struct forwarding_member *all, size_t n, uint64_t id
 const struct forwarding *announcements_build_forwarding(
 	const struct announcements *s, struct arena *a, struct forwarding_member *all, size_t n)
 {
+	const struct protected_members *last = protected_last(s->protected);
 	struct cluster *cl = s->deps.cluster;
 	const struct forwarding *f;
 	struct forwarding_keys keys;
@@ -229,6 +231,14 @@ const struct forwarding *announcements_build_forwarding(
 				cluster_record(cl, m->id, CLUSTER_RECORD_ADDRESSES),
 				announcements_of(s, m));
 	}
+	/* Members that have been down since before this node's start */
+	for (size_t i = 0; i < last->n && n < FORWARDING_NODES_MAX; i++)
+		if (!is_listed(all, n, last->at[i].id))
+			all[n++] = (struct forwarding_member){.id = last->at[i].id,
+				.name = last->at[i].name,
+				.is_dead = true,
+				.addresses = span_str(""),
+				.announcement = span_of(last->at[i].bytes, last->at[i].n_bytes)};
 	load_keys(&s->deps, &keys);
 	f = forwarding_new(a, all, n, &keys, s->deps.process->generation);
 	sodium_memzero(&keys, sizeof(keys));
@@ -239,11 +249,13 @@ struct forwarding_member announcements_forwarding_member(const struct announceme
 	const struct cluster_member *m, struct span addresses, struct span announcement)
 {
 	const struct cluster_member *known = cluster_find(s->deps.cluster, m->id);
+	const struct protected_members *last = protected_last(s->protected);
 	bool is_outdated = announcement.n == 0;
 
 	/* A restart withdraws the announcement. Less specific routes must not stand in meanwhile. */
-	if (is_outdated)
-		announcement = protected_last_announcement(s->protected, m->id);
+	for (size_t i = 0; is_outdated && i < last->n; i++)
+		if (last->at[i].id == m->id)
+			announcement = span_of(last->at[i].bytes, last->at[i].n_bytes);
 	/* A node that has run `leave` does not return, so its routes must not hold any request. */
 	if (known && !known->self && !cluster_is_live(known) && known->flags & CLUSTER_FLAG_REMOVED)
 		announcement = span_str("");

@@ -2,6 +2,7 @@
 
 #include "base/fnv.h"
 #include "config/discovery.h"
+#include "control/cluster/identity.h"
 #include "control/core/problems/problems.h"
 #include "control/core/process.h"
 #include "control/core/timer.h"
@@ -154,7 +155,8 @@ static void read_members(struct protected_hosts *p)
 	for (size_t i = all->n; i-- > 0;) {
 		if (cluster_find(cl, all->at[i].id)) {
 			all->at[i].is_known = true;
-		} else if (all->at[i].is_known || !evtimer_pending(p->expiry, NULL)) {
+		} else if (all->at[i].is_known || !evtimer_pending(p->expiry, NULL) ||
+			   cluster_is_removed(cl, all->at[i].id)) {
 			protected_members_remove(all, i);
 			p->is_stale = true;
 		}
@@ -169,12 +171,20 @@ static void read_members(struct protected_hosts *p)
 	}
 }
 
-struct span protected_last_announcement(const struct protected_hosts *p, uint64_t id)
+const struct protected_members *protected_last(const struct protected_hosts *p)
+{
+	return &p->members;
+}
+
+bool protected_forget(struct protected_hosts *p, const char *node)
 {
 	for (size_t i = 0; i < p->members.n; i++)
-		if (p->members.at[i].id == id)
-			return span_of(p->members.at[i].bytes, p->members.at[i].n_bytes);
-	return span_str("");
+		if (strcmp(p->members.at[i].name, node) == 0) {
+			protected_members_remove(&p->members, i);
+			p->is_stale = true;
+			return true;
+		}
+	return false;
 }
 
 static bool rebuild(struct protected_hosts *p)
@@ -195,19 +205,25 @@ static bool rebuild(struct protected_hosts *p)
 
 bool protected_update(struct protected_hosts *p)
 {
-	const struct announcements_deps *deps = &p->announcements->deps;
-	bool has_changed;
-
-	if (!cluster_enabled(deps->cluster))
+	if (!cluster_enabled(p->announcements->deps.cluster))
 		return false;
 	read_members(p);
-	if (!needs_claims(config_of(p)))
-		return false;
-	has_changed = p->is_stale && rebuild(p);
-	if (config_of(p)->discovery.socket && p->digest != p->saved_digest &&
-		protected_file_write(deps->store, &p->members))
-		p->saved_digest = p->digest;
-	return has_changed;
+	/* Claims that exist only for their digest must be current too. */
+	return (p->claims || needs_claims(config_of(p))) && p->is_stale && rebuild(p);
+}
+
+void protected_save(struct protected_hosts *p, bool is_contested)
+{
+	static const struct protected_members none;
+	bool is_needed = is_contested || config_of(p)->discovery.socket;
+	uint64_t digest;
+
+	if (is_contested && !p->claims)
+		rebuild(p);
+	digest = is_needed ? p->digest : 0;
+	if (digest != p->saved_digest &&
+		protected_file_write(p->announcements->deps.store, is_needed ? &p->members : &none))
+		p->saved_digest = digest;
 }
 
 static void on_expiry(evutil_socket_t fd, short what, void *arg)
@@ -228,7 +244,7 @@ struct protected_hosts *protected_new(struct announcements *s)
 		return NULL;
 	}
 	p->announcements = s;
-	if (cluster_enabled(s->deps.cluster) && config_of(p)->discovery.socket)
+	if (cluster_enabled(s->deps.cluster))
 		protected_file_read(config_of(p)->state_dir, &p->members);
 	if (p->members.n > 0) {
 		timer_add_ms(p->expiry, SAVED_MS);

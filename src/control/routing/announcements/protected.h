@@ -1,6 +1,6 @@
 /* Remembers the hosts that each member protects, so that no discovered route takes them
  * (config/protection/claims.h). A member's protection outlasts its failure, and a restart of this
- * node: a node with discovery saves the announcements in state_dir. */
+ * node: the announcements are saved in state_dir. Forwarding uses them too. */
 #ifndef CONTROL_ROUTING_ANNOUNCEMENTS_PROTECTED_H
 #define CONTROL_ROUTING_ANNOUNCEMENTS_PROTECTED_H
 
@@ -9,6 +9,7 @@
 
 struct problems;
 struct protected_hosts;
+struct protected_members;
 struct announcements;
 struct snapshot;
 
@@ -19,8 +20,15 @@ void protected_free(struct protected_hosts *p);
 /* Reads the members' current announcements. Returns whether protection may have changed. */
 bool protected_update(struct protected_hosts *p);
 
-/* Returns a member's last announcement, which outlasts its restart, or an empty span. */
-struct span protected_last_announcement(const struct protected_hosts *p, uint64_t id);
+/* Saves the announcements on a node with discovery, or if another member's route takes requests from one of
+ * this node's. Nodes with equal routes save none, so an edit while both are stopped has its full effect. */
+void protected_save(struct protected_hosts *p, bool is_contested);
+
+/* Returns the last announcement of each member, which outlasts a restart of either node. */
+const struct protected_members *protected_last(const struct protected_hosts *p);
+
+/* Drops a member's last announcement. Returns whether there was one. */
+bool protected_forget(struct protected_hosts *p, const char *node);
 
 /* Returns the claims of all members, or NULL. They are valid until the next update. */
 const struct claims *protected_claims(const struct protected_hosts *p);

@@ -385,7 +385,10 @@ def steady_posts(lab):
 
 
 def test_reload_and_hot_upgrade_lose_no_request(labs):
-    lab = without_first_application(labs())
+    lab = labs()
+    lab.nodes[1].changes["cluster"] = 'track = ( { command = "sleep 0.5"; interval = "1m"; timeout = "30s"; } );'
+    without_first_application(lab)
+    wait_until(lambda: lab.get().status == 200, 30, "the first run of the tracked command")
     with contextlib.ExitStack() as stack, steady_posts(lab) as wait:
         for node in lab.nodes:
             node.reload()

@@ -102,7 +102,8 @@ struct vip {
 	size_t n_slots;
 	struct vip_worker *workers;
 	struct tracks tracks;
-	bool is_barred; /* vip_is_barred(); also valid while the commands do not run */
+	bool passed_before; /* in the process before a hot upgrade; counts until the first results */
+	bool is_barred;	    /* vip_is_barred(); also valid while the commands do not run */
 	struct vip_gateway gateway;
 	bool looks_again; /* listing the addresses failed and must be retried */
 	struct elect_peer *peers;

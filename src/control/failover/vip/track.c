@@ -231,3 +231,14 @@ const char *tracks_optional_failure(const struct tracks *t)
 {
 	return first_failure(t, false);
 }
+
+bool tracks_are_pending(const struct tracks *t)
+{
+	list_for_each (it, &t->all) {
+		const struct track *k = container_of(it, struct track, node);
+
+		if (!k->removed && !k->passing && k->conf.required && k->decided)
+			return false;
+	}
+	return tracks_failure(t) != NULL;
+}

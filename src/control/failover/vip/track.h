@@ -24,6 +24,9 @@ void tracks_configure(
 /* Kills running commands and forgets all. May be called again. */
 void tracks_release(struct tracks *t);
 
+/* Tests whether only required commands that have no result yet count as failing. */
+bool tracks_are_pending(const struct tracks *t);
+
 /* Describe the first failing command that is required, or that is not. NULL: there is none. */
 const char *tracks_failure(const struct tracks *t);
 const char *tracks_optional_failure(const struct tracks *t);

@@ -1,6 +1,7 @@
 #include "control/failover/vip/vip.h"
 
 #include "base/bug.h"
+#include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
 #include "control/core/notifier.h"
 #include "control/core/process.h"
@@ -10,6 +11,7 @@
 #include "control/routing/announcements/announcements.h"
 #include "gossip/gossip.h"
 #include "log/log.h"
+#include "runtime/forwarding/table.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -154,7 +156,8 @@ bool vip_is_barred(const struct vip *v)
 
 static void apply_tracks(struct vip *v, struct mono now)
 {
-	v->is_barred = tracks_failure(&v->tracks) != NULL;
+	v->passed_before &= tracks_are_pending(&v->tracks);
+	v->is_barred = tracks_failure(&v->tracks) && !v->passed_before;
 	announcements_refresh(v->deps->announcements);
 	vip_monitor_health(v, now);
 }
@@ -249,6 +252,15 @@ static uint64_t pause_limit_us(const struct config *c)
 	return (ms < VIP_LEASE_S * 1000 ? ms : VIP_LEASE_S * 1000) * 1000;
 }
 
+/* After a hot upgrade, the forwarding table still has the previous process's announcement. */
+static bool has_passed_before(const struct subsystems *deps)
+{
+	const struct forwarding_node *self = forwarding_node(
+		forwarding_of(servers_snapshot(deps->servers)), cluster_self(deps->cluster));
+
+	return self && self->reads_terms && self->barred.n == 0;
+}
+
 struct vip *vip_new_passive(const struct subsystems *deps, const struct config_cluster *resolved,
 	char *why, size_t why_size)
 {
@@ -265,7 +277,8 @@ struct vip *vip_new_passive(const struct subsystems *deps, const struct config_c
 		.changed = on_track_changed,
 		.arg = v};
 	tracks_init(&v->tracks);
-	for (size_t i = 0; i < resolved->n_tracks; i++)
+	v->passed_before = has_passed_before(deps);
+	for (size_t i = 0; !v->passed_before && i < resolved->n_tracks; i++)
 		v->is_barred |= resolved->tracks[i].required;
 	v->armed = MONO_NEVER;
 	v->renew_at = v->poll_at = now;

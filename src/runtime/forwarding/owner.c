@@ -145,21 +145,50 @@ static bool takes_precedence(const struct forwarding_search *s, const struct for
 		       !has_failed_over(s, l, theirs));
 }
 
+/* Finds a route for a more specific host or path whose condition only its node can evaluate. That node is
+ * asked first, and declines the request if the condition fails. */
+static const struct announced_route *find_uncertain(const struct forwarding_search *s,
+	const struct forwarding_listener *l, const struct route_candidates *found)
+{
+	const struct own_request *own = &s->request->own;
+	const struct announced_route *least = NULL;
+
+	if (!own->route || !l->node->reads_terms || forwarding_has_tried(s->request, l->node->id))
+		return NULL;
+	for (size_t i = 0; i < found->n; i++) {
+		const struct announced_route *r = found->all[i];
+
+		if (!is_application(r) ||
+			forwarding_rank(r) <= forwarding_url_rank(forwarding_rank(&s->own)) ||
+			!forwarding_yields(own->listener, own->route, own->in->host, r) ||
+			route_table_same(s->request->arrival.listener->routes, r))
+			continue;
+		if (i == 0 && found->is_routed) /* the node gets the request in any case */
+			return NULL;
+		if (!least || forwarding_rank(r) < forwarding_rank(least))
+			least = r;
+	}
+	return least;
+}
+
 bool forwarding_find_offer(const struct forwarding_search *s, const struct forwarding_listener *l,
 	struct forwarding_offer *ret)
 {
 	const struct forwarding_request *r = s->request;
-	const struct announced_route *same;
+	const struct announced_route *same = NULL;
 
 	if (l->node->is_self || l->has_tls != r->arrival.listener->has_tls || !l->routes)
 		return false;
 	route_table_find(l->routes,
 		&(struct route_query){r->own.in->host, s->path, test_route, &s, false},
 		&ret->found);
-	same = find_own(s, l, &ret->found);
-	if (!same && (ret->found.n == 0 || !takes_precedence(s, l, &ret->found)))
+	ret->route = find_uncertain(s, l, &ret->found);
+	if (!ret->route)
+		ret->route = same = find_own(s, l, &ret->found);
+	if (!ret->route && ret->found.n > 0 && takes_precedence(s, l, &ret->found))
+		ret->route = ret->found.all[0];
+	if (!ret->route)
 		return false;
-	ret->route = same ? same : ret->found.all[0];
 	ret->reach = forwarding_reach(s->table, &r->arrival, l, r->own.in->host, same != NULL);
 	ret->why_void = NULL;
 	if (ret->reach == FORWARDING_UNREACHABLE)

@@ -161,6 +161,14 @@ def test_receiver_declines_if_only_a_less_specific_route_matches(labs):
     assert not lab.applications["lb-02", C].requests
 
 
+def test_other_node_evaluates_a_condition_with_a_secret(labs):
+    secret = 'path = "/api"; match = { header = { name = "X-Api-Key"; value = "k"; }; };'
+    lab = start_with(labs(), [A, B], [route(A, secret, to=C), route(B, secret, to=C), B])
+    for host in (A, B):
+        assert [lab.get(host, "/api", body=b"x", headers=[("X-Api-Key", key)]).result for key in ("k", "wrong")] == [
+            "lb-02", "lb-01"]
+
+
 def test_container_of_the_front_end_yields_to_the_api_on_another_node(network, tmp_path):
     with Sites(tmp_path) as lab:
         lab.start([], [])

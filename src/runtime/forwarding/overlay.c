@@ -23,16 +23,24 @@ static bool has_route(const struct route_table *t, const struct announced_route 
 }
 
 static void mark_outranked(
-	const struct config_listener *l, const struct announced_route *by, bool *ret)
+	struct comparison *c, const struct forwarding_node *node, const struct announced_route *by)
 {
+	const struct config_listener *l = c->conf;
 	struct span host = span_str(by->pattern + (by->pattern[0] == '*'));
 
 	for (int at = hostmatch_find(l->match, host); at != HOSTMATCH_NONE; at = l->hosts[at].next)
 		for (size_t i = 0; i < l->hosts[at].n_routes; i++) {
-			uint16_t route = l->hosts[at].routes[i];
+			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
 
-			ret[route] =
-				ret[route] || forwarding_yields(l, &l->routes[route], host, by);
+			if (!forwarding_yields(l, r, host, by))
+				continue;
+			c->result.has_contested = c->result.is_contested[r - l->routes] = true;
+			if (by->flags & ANNOUNCED_NO_FORWARD && r->action == ACTION_BACKEND &&
+				text_eq(forwarding_pattern(r, host), by->pattern) &&
+				text_starts(by->path, r->path)) {
+				c->result.withheld = by;
+				c->result.withheld_by = node;
+			}
 		}
 }
 
@@ -65,7 +73,7 @@ static void compare(struct comparison *c, const struct forwarding_listener *l, b
 			is_down == (l->node->is_live && r->flags & ANNOUNCED_USABLE) ||
 			has_route(c->own->routes, r))
 			continue;
-		mark_outranked(c->conf, r, c->result.is_contested);
+		mark_outranked(c, l->node, r);
 		if (l->has_tls && host.n > 0 && !(r->flags & ANNOUNCED_NO_FORWARD) &&
 			forwarding_may_reach(c->table, c->own, l, host))
 			add_foreign(c, r->pattern, is_down && !route_names_host(c->conf, host));
@@ -90,7 +98,5 @@ struct forwarding_overlay forwarding_overlay_new(
 			if (!l->node->is_self && l->routes && l->has_tls == c.own->has_tls &&
 				forwarding_are_siblings(f, c.own, l))
 				compare(&c, l, is_down);
-	for (size_t i = 0; i < own->n_routes; i++)
-		c.result.has_contested |= c.result.is_contested[i];
 	return c.result;
 }

@@ -93,6 +93,9 @@ struct forwarding_front {
 struct forwarding_overlay {
 	bool *is_contested; /* by route: another node has a more specific one */
 	bool has_contested;
+	/* Another node's route with forward = false, for a part of a host that this listener serves */
+	const struct announced_route *withheld;
+	const struct forwarding_node *withheld_by;
 	/* The host patterns that only other nodes name, and that some client of the listener may reach. */
 	const char **foreign;
 	size_t n_foreign;

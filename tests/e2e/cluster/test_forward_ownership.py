@@ -199,6 +199,16 @@ def test_forward_false_keeps_a_route_on_its_node(labs, sender):
         assert lab.get(C).status == 503
 
 
+def test_forward_false_on_a_part_of_a_host_is_a_problem(labs):
+    off = "forward = false;"
+    lab = start_with(labs(), [route(A, off)], [route(A, off), route(B, off)])
+    owner, standby = lab.nodes
+    assert "route_not_forwarded" not in owner.ask("show problems json")
+    standby.reload(routes=routes(route(A, 'path = "/api";' + off)))
+    wait_until(lambda: "route_not_forwarded" in owner.ask("show problems json"), 30, "the problem")
+    assert lab.get(A, "/api").status == 503
+
+
 @pytest.mark.parametrize("old", [0, 1])
 def test_forwarding_works_with_the_latest_release(labs, old):
     lab = labs(quic="", routes=routes(route(A, 'match = { method = "POST"; };')))

@@ -344,6 +344,10 @@ PROBLEM_KIND(forward_keys_differ, PROBLEM_WARNING,
 	"A member has other `cluster.tls_keys`, so no request is "
 	"[forwarded](cluster.md#forwarding-between-nodes) between the two nodes.",
 	"Give both the same keys.", .alert_after_s = 120);
+PROBLEM_KIND(route_not_forwarded, PROBLEM_WARNING,
+	"A member's route for a part of this node's host has "
+	"[`forward = false`](cluster.md#keeping-a-site-on-its-node), so its requests get 503 here.",
+	"Remove the key, or give the route a host of its own.");
 
 static void report_sticky(
 	const struct announcements *s, const struct cluster_member *m, struct problems *list)
@@ -377,6 +381,18 @@ void announcements_report_forwarding(
 
 		if (!list->for_alerts && !m->self && cluster_is_live(m))
 			report_sticky(s, m, list);
+	}
+	for (size_t i = 0; f && i < f->n_overlays; i++) {
+		const struct forwarding_overlay *o = &f->overlays[i];
+
+		if (o->withheld)
+			problems_add(list, &problem_route_not_forwarded,
+				o->withheld->pattern[0] ? o->withheld->pattern : "*",
+				"a more specific route on %s has forward = false, so its requests "
+				"get "
+				"503 on this node: remove the key, or give that route a host of "
+				"its own",
+				o->withheld_by->name);
 	}
 	for (size_t i = 0; f && i < f->n_nodes; i++) {
 		const struct forwarding_node *n = &f->nodes[i];

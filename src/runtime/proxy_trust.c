@@ -187,29 +187,36 @@ bool proxy_trust_verify(
 	       is_signed_for(t, header, peer, end_of(&own, own.port));
 }
 
-static void write_mark(const struct proxyproto_key *key, char ret[PROXY_TRUST_MARK_SIZE])
+static void write_mark(const struct proxyproto_key *key, const struct proxy_trust_check *check,
+	char ret[PROXY_TRUST_MARK_SIZE])
 {
-	static const uint8_t label[] = "health check";
+	const struct span parts[] = {
+		check->method, span_str(" "), check->host, span_str(" "), check->path};
 	uint8_t tag[PROXY_TRUST_MARK_SIZE / 2];
+	crypto_generichash_state state;
 
-	crypto_shorthash_siphashx24(tag, label, sizeof(label) - 1, key->bytes);
+	crypto_generichash_init(&state, key->bytes, sizeof(key->bytes), sizeof(tag));
+	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+		crypto_generichash_update(&state, parts[i].p, parts[i].n);
+	crypto_generichash_final(&state, tag, sizeof(tag));
 	sodium_bin2hex(ret, PROXY_TRUST_MARK_SIZE, tag, sizeof(tag));
 }
 
-void proxy_trust_mark(
-	const struct proxy_trust *t, const struct addr *to, char ret[PROXY_TRUST_MARK_SIZE])
+void proxy_trust_mark(const struct proxy_trust *t, const struct addr *to,
+	const struct proxy_trust_check *check, char ret[PROXY_TRUST_MARK_SIZE])
 {
 	ret[0] = '\0';
 	if (t && proxy_trust_source(t, to) != PROXY_SOURCE_CLIENT)
-		write_mark(&t->keys[0], ret);
+		write_mark(&t->keys[0], check, ret);
 }
 
-bool proxy_trust_is_mark(const struct proxy_trust *t, struct span value)
+bool proxy_trust_is_mark(
+	const struct proxy_trust *t, const struct proxy_trust_check *check, struct span value)
 {
 	char mark[PROXY_TRUST_MARK_SIZE];
 
 	for (size_t i = 0; t && value.n == sizeof(mark) - 1 && i < t->n_keys; i++) {
-		write_mark(&t->keys[i], mark);
+		write_mark(&t->keys[i], check, mark);
 		if (sodium_memcmp(mark, value.p, value.n) == 0)
 			return true;
 	}

@@ -54,9 +54,15 @@ bool proxy_trust_verify(
 #define PROXY_TRUST_CHECK_HEADER "Aegislb-Check"
 enum { PROXY_TRUST_MARK_SIZE = 2 * 16 + 1 };
 
+/* The value is valid for one request only, because applications see it and may log it. */
+struct proxy_trust_check {
+	struct span method, host, path; /* as sent, without a query */
+};
+
 /* Writes that header's value for a check of `to`, or "" if that is no member's address. */
-void proxy_trust_mark(
-	const struct proxy_trust *t, const struct addr *to, char ret[PROXY_TRUST_MARK_SIZE]);
-bool proxy_trust_is_mark(const struct proxy_trust *t, struct span value);
+void proxy_trust_mark(const struct proxy_trust *t, const struct addr *to,
+	const struct proxy_trust_check *check, char ret[PROXY_TRUST_MARK_SIZE]);
+bool proxy_trust_is_mark(
+	const struct proxy_trust *t, const struct proxy_trust_check *check, struct span value);
 
 #endif

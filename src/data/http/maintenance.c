@@ -30,6 +30,8 @@ static bool is_member_check(const struct http_exchange *x, const struct match_in
 {
 	static const char product[] = "aegislb/";
 	const struct snapshot *v = in->snapshot;
+	const struct proxy_trust_check check = {
+		in->request->method_text, in->request->authority, in->request->path};
 	/* Any visitor can send the User-Agent. It suffices only if the PROXY header rules out a visitor, or
 	 * while a member of an earlier release has no other proof. */
 	bool trusts_agent =
@@ -42,7 +44,7 @@ static bool is_member_check(const struct http_exchange *x, const struct match_in
 		struct span value = http_part(in->bytes, f->value);
 
 		if (http_same(http_part(in->bytes, f->name), span_str(PROXY_TRUST_CHECK_HEADER)))
-			return proxy_trust_is_mark(v->proxy_trust, value);
+			return proxy_trust_is_mark(v->proxy_trust, &check, value);
 		if (trusts_agent && f->id == HTTP_USER_AGENT && value.n >= strlen(product) &&
 			memcmp(value.p, product, strlen(product)) == 0)
 			return true;

@@ -10,7 +10,7 @@ from harness import release
 from harness.actors import AEGISCTL
 from harness.lab import SLOW, wait_until
 from harness.labs import h3_lab
-from harness.labs.forward_lab import A, B, C, forward_labs, route, routes
+from harness.labs.forward_lab import A, B, C, Handler, forward_labs, route, routes
 
 VERSIONS = (1, 2, 3) if h3_lab.is_built_in() else (1, 2)
 
@@ -119,13 +119,20 @@ def test_two_tiers_keep_their_other_hosts(labs, balancer):
     """The balancer's health check asks for the host that is in maintenance."""
     lab = labs("tiers", routes=routes(A, B, route("*.rbnk.uk", to=C)))
     lab.balancer.template = lab.balancer.template.replace(
-        'type = "none";', f'type = "https"; host = "{A}"; path = "/checked"; interval = "200ms"; timeout = "20s";')
+        'type = "none";', f'type = "https"; host = "{A}"; path = "/c?k=1"; interval = "200ms"; timeout = "20s";')
     if balancer != "proxy protocol":  # visitors then have the balancer's address, as its checks do
         lab.balancer.template = lab.balancer.template.replace('proxy_protocol = "v2";', "")
         for member in lab.members:
             member.changes.update(proxies="", quic="")
     if balancer == "released":
         lab.balancer.program = str(release.built_tree(release.LATEST) / "aegislb")
+    marks = {"0" * 32}
+
+    class Logs(Handler):
+        def do_GET(self):
+            marks.update(self.headers.get_all("Aegislb-Check", []))
+            self.serve()
+    lab.start_application(lab.nodes[0], A, Logs)
     lab.start()
     change(lab.balancer, "maint", A)
     for node in lab.nodes:
@@ -136,7 +143,7 @@ def test_two_tiers_keep_their_other_hosts(labs, balancer):
         wait_until(lambda: len(requests) > count + 4, 60, "more health checks")
     assert not problems(lab.balancer, "server_down")
     assert all(shows_page(lab) for _ in range(4)) and lab.get(B).status == 200
-    assert shows_page(lab, headers=[("Aegislb-Check", "0" * 32)])
+    assert all(shows_page(lab, headers=[("Aegislb-Check", mark)]) for mark in marks), "valid for the check alone"
     assert balancer == "released" or shows_page(lab, headers=[("User-Agent", "aegislb/1")])
 
     for node in lab.nodes:

@@ -92,8 +92,8 @@ static void start_probe(struct check *c, uint64_t timeout_ms)
 	struct addr addr = probe_plan_addr(plan_of(c), &s->addr, s->health_port);
 	const struct snapshot *v = servers_snapshot(c->checks->servers);
 
-	probe_set_mark(c->probe, v ? v->proxy_trust : NULL, &addr);
 	probe_set_target(c->probe, s->initial.host.name, addr.port != s->addr.port);
+	probe_set_mark(c->probe, plan_of(c), v ? v->proxy_trust : NULL, &addr);
 	probe_set_server(c->probe, s->name);
 	probe_allow_slow_handshake(c->probe, allows_slow_handshake(c, timeout_ms));
 	probe_start(c->probe, plan_of(c), &addr, timeout_ms);

@@ -120,9 +120,18 @@ void probe_set_target(struct probe *p, const char *name, bool has_health_port)
 	p->target.has_health_port = has_health_port;
 }
 
-void probe_set_mark(struct probe *p, const struct proxy_trust *trust, const struct addr *addr)
+void probe_set_mark(struct probe *p, const struct probe_plan *plan, const struct proxy_trust *trust,
+	const struct addr *addr)
 {
-	proxy_trust_mark(trust, addr, p->target.mark);
+	const char *path = plan->health->path;
+	char text[ADDR_TEXT_MAX];
+
+	if (plan->http)
+		proxy_trust_mark(trust, addr,
+			&(struct proxy_trust_check){span_str(probe_plan_method(plan)),
+				span_str(probe_plan_host(plan, &p->target, addr, text)),
+				span_of(path, strcspn(path, "?"))},
+			p->target.mark);
 }
 
 void probe_set_server(struct probe *p, const char *name)

@@ -21,7 +21,8 @@ void probe_free(struct probe *p);
 void probe_set_target(struct probe *p, const char *name, bool has_health_port);
 
 /* Marks the next HTTP checks as a member's if `addr` belongs to a member. */
-void probe_set_mark(struct probe *p, const struct proxy_trust *trust, const struct addr *addr);
+void probe_set_mark(struct probe *p, const struct probe_plan *plan, const struct proxy_trust *trust,
+	const struct addr *addr);
 
 /* Makes the probe sign the PROXY headers that it sends to cluster members. */
 void probe_sign_headers(struct probe *p, const struct servers *servers);

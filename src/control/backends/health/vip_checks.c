@@ -33,7 +33,8 @@ static void start_step(struct vip_check *c, enum step step)
 {
 	c->step = step;
 	c->plan.source = step == FROM_VIP ? (struct source_list){&c->vip, 1} : c->own_source;
-	probe_set_mark(c->probe, servers_snapshot(c->all->deps->servers)->proxy_trust, &c->target);
+	probe_set_mark(c->probe, &c->plan, servers_snapshot(c->all->deps->servers)->proxy_trust,
+		&c->target);
 	probe_start(c->probe, &c->plan, &c->target, c->health.timeout_ms);
 }
 

@@ -75,6 +75,7 @@ def test_front_end_does_not_stand_in_for_the_api(labs):
         await_explanation(front, f"{A}/api", f"not to {api.name}")
         assert {lab.get(A, path, body=b"x").status for path in ("/api", "/api/a%20b", "/%61pi")} == {503}
         assert lab.get(A).result == front.name
+        assert "no node with the route is available" in front.ask(f"diagnose {A}/api", 30)
         lab.balancer.ask(f"set server nodes/{api.name} state ready; set server nodes/{api.name} weight 1")
         await_explanation(front, f"{A}/api", f"forward  to {api.name}")
     assert set(lab.applications[front.name, A].requests) == {"/"}

@@ -212,6 +212,7 @@ static bool is_rerouted(const struct config_listener *l, const struct config_rou
 static bool find_route(
 	struct command *cmd, struct diagnosis *d, const struct config_listener *l, struct trial *t)
 {
+	struct forwarding_outlook outlook = {0};
 	const struct config *c = cmd->deps->process->config;
 	const struct http_request get = {.method_text = span_str("GET"), .path = t->path};
 	struct match_input in = {.host = span_str(d->normal), .request = &get};
@@ -235,10 +236,12 @@ static bool find_route(
 		return false;
 	if (l->mode != MODE_HTTP)
 		return backend >= 0 && !text_eq(c->backends[backend].health.type, "postgres");
-	t->is_forwarded =
-		route >= ROUTE_NONE &&
-		explain_forwarding(servers_snapshot(cmd->deps->servers), l, route, &in, NULL).node;
-	return route >= 0 || t->is_forwarded;
+	if (route >= ROUTE_NONE)
+		outlook = explain_forwarding(
+			servers_snapshot(cmd->deps->servers), l, route, &in, NULL);
+	t->is_forwarded = outlook.node != NULL;
+	/* A request to this node's own address would reach a less specific route, which clients do not. */
+	return t->is_forwarded || (route >= 0 && !outlook.is_foreign);
 }
 
 static void start_trial(struct command *cmd, struct diagnosis *d, const struct config_listener *l,

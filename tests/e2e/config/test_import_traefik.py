@@ -215,7 +215,7 @@ def test_site_with_containers_and_a_shared_port(tmp_path, servers, proxy, monkey
     result = run_import(tmp_path, {"traefik.toml": STATIC.format(engine=engine.port, **ports),
                                    "dynamic.yml": DYNAMIC.format(cert=servers.cert, key=servers.key, **own)})
     assert result.returncode == 0, result.stderr
-    assert 'idle = "7m"; silence = 0;' in result.stdout
+    assert 'idle = "7m"; silence = "1d";' in result.stdout
     expected = {
         "split": "a", "failover": "b", "base": "b", "file": "app", "app": "app", "self": "self", "tcp": "tcp",
         "ends": "a", "vpn": None, "lab": None, "aegisagent.ai": "aegis", "code.aegisagent.ai": "aegis",

@@ -226,9 +226,10 @@ static struct conf *write_http(struct plan *p)
 	set_timeout(listener, "request", e->read_ms);
 	set_timeout(listener, "response", x->response_ms ? x->response_ms : e->write_ms);
 	set_timeout(listener, "idle", e->idle_ms ? e->idle_ms : e->read_ms);
-	/* One timeout covers both directions, so neither may end earlier than before. */
-	set_timeout(
-		listener, "silence", e->read_ms && e->write_ms ? MAX(e->read_ms, e->write_ms) : 0);
+	/* One timeout covers both directions, so neither may end earlier than before. Turning it off would
+	 * also let the stalled uploads that readTimeout ends keep other clients waiting. */
+	set_timeout(listener, "silence",
+		e->read_ms ? MAX(e->read_ms, e->write_ms ? e->write_ms : DAY_MS) : 0);
 	set_timeout(listener, "tunnel", 0);
 	has_options = kind == KIND_HTTP || tls_write(p->t, e, kind, listener);
 	write_http3(p, listener);

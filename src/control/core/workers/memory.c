@@ -10,8 +10,8 @@ enum {
 	NEAR_PERCENT = 90,
 };
 
-static const char remedy[] =
-	"find them by cause=limit_memory in the access log, or raise the limit";
+static const char remedy[] = "find them by cause=limit_memory in the access log, which omits idle "
+			     "connections, or raise the limit";
 
 void workers_on_memory_tight(struct workers *workers, const struct memory_limit *memory,
 	const struct worker_event *r, struct mono now)

@@ -78,6 +78,34 @@ def test_a_catch_all_redirect_keeps_applications_off_plain_http(tmp_path, server
         assert (result.returncode, fetch(ports, "a.test/")["status"]) == (exit_status, status), result.stderr
 
 
+HOSTS = "Host(`a.test`) || Host(`www.a.test`) || Host(`other.a.test`)"
+
+
+@pytest.mark.parametrize("source", ["labels", "file"])
+@pytest.mark.parametrize("rule, scheme, middleware, status, message", [
+    (HOSTS, "http", "to-https", 302, "comes before all containers"),
+    ("Host(`a.test`)", "http", "to-https", 200, None),  # the container's rule is longer
+    (HOSTS, "https", "password", 401, None),  # a protected host
+    ("PathPrefix(`/api/a-long-path-for-admins`)", "https", "password", 401, "comes before all containers"),
+    ("PathPrefix(`/api/a-long-path-for-admins`)", "https", "unusable", 503, "comes before all containers"),
+    ("PathPrefix(`/`)", "https", "password", 200, "without this router's redirect, authentication"),
+], ids=["redirect", "short-rule", "host-guard", "path-guard", "closed", "fallback"])
+def test_a_router_holds_against_a_more_specific_container(tmp_path, servers, source, rule, scheme, middleware, status,
+                                                          message):
+    ports, app = free_ports("http", "https"), servers.add("a")
+    engine = servers.engine([web_container("a", app, "routers.a.rule=Host(`a.test`) && PathPrefix(`/api`)"),
+                             web_container("b", app)])
+    router = {"rule": rule, "entrypoints": "web" if scheme == "http" else "websecure", "service": "a@docker",
+              "middlewares": f"{middleware}@docker"}
+    own = [f"http.routers.x.{key}={value}" for key, value in router.items() if source == "labels"]
+    result = import_compose(tmp_path, servers, [CATCH_ALL[-1], PASSWORD, *own], flags(ports, engine.port),
+                            None if own else {"routers": {"x": router}})
+    with serving(tmp_path, result.stdout):
+        wait_until(lambda: fetch(ports, f"{scheme}://b.test/")["status"] == 200, 60, "an unrelated container")
+        assert fetch(ports, f"{scheme}://a.test/api/a-long-path-for-admins")["status"] == status
+    assert result.returncode == bool(message) and (message or "") in result.stderr, result.stderr
+
+
 def test_a_container_cannot_redefine_imported_middleware(tmp_path, servers):
     ports = free_ports("http", "https")
     engine = servers.engine([web_container("a", servers.add("a"), "routers.a.middlewares=password"),
@@ -107,7 +135,11 @@ def test_a_router_for_metrics_does_not_publish_the_dashboard(tmp_path, servers):
 
 DIFFERENCES = {
     "API is off": DASHBOARD,
-    "status_page": [*DASHBOARD, "http.routers.board.rule=Host(`board.test`) && PathPrefix(`/api`)"],
+    "status_page.*only a Host": [*DASHBOARD, f"{DASHBOARD[0]} && (PathPrefix(`/api`) || PathPrefix(`/dashboard`))"],
+    "without this router's": [f"http.routers.x.rule={HOSTS}", "http.routers.x.service=a@docker",
+                              "http.routers.x.middlewares=slow", "http.middlewares.slow.ratelimit.average=1"],
+    "gets its connections": ["tcp.routers.x.rule=HostSNI(`*`)", "tcp.routers.x.priority=1000",
+                             "tcp.routers.x.tls.passthrough=true", "tcp.routers.x.service=a@docker"],
     "not supported": [*DASHBOARD, "http.routers.board.service=rest@internal"],
     "Traefik itself": [DASHBOARD[0], "http.services.board.loadbalancer.server.port=8080"],
     "as nas_docker@file": ["http.services.nas.loadbalancer.server.url=http://192.0.2.1", DASHBOARD[0]],
@@ -127,6 +159,22 @@ def test_a_label_without_an_equivalent_gives_exit_status_1(tmp_path, servers, me
     result = import_compose(tmp_path, servers, DIFFERENCES[message])
     assert result.returncode == 1 and re.search(rf"compose.yml:\d+: differs: .*{message}", result.stderr), result.stderr
     write_conf(tmp_path, result.stdout)
+
+
+def test_unusable_middleware_is_not_reported_as_missing(tmp_path, servers):
+    command = [*flags({"http": 80, "https": 443}, servers.dead), "--entrypoints.web.http.middlewares=old@docker"]
+    report = import_compose(tmp_path, servers, [
+        "http.middlewares.old.basicauth.users=u:{SHA}UWuXg/ylF+7L0dBk2i0WUxCxl1k=", *CATCH_ALL,
+        "http.middlewares.both.chain.middlewares=to-https,old", "http.routers.all.middlewares=old"], command).stderr
+    assert "not defined" not in report and "found nothing" not in report, report
+    assert report.count('"old@docker" is unusable') == 3, report
+
+
+def test_a_second_traefik_service_is_reported(tmp_path):
+    proxy = {"image": "traefik:v3", "command": ["--entrypoints.web.address=:80"]}
+    services = {"outer": proxy, "app": {"image": "traefik/whoami"}, "inner": proxy}
+    result = run_import(tmp_path, {"compose.yml": json.dumps({"services": services}, indent=1)})
+    assert (result.returncode, re.findall(r"differs: services\.(\w+)", result.stderr)) == (1, ["inner"])
 
 
 @pytest.mark.parametrize("key", ["label_file", "extends"])

@@ -191,6 +191,12 @@ struct node *document_from_compose(
 	import_report(im, IMPORT_NOTE, service->at,
 		"Compose: paths are those inside the container; the labels of other containers are "
 		"read at run time");
+	for (const struct node *other = service->next; other; other = other->next)
+		if (other->key && runs_traefik(&f, other))
+			import_report(im, IMPORT_DIFFERS, other->at,
+				"services.%s: left out, because only the first Traefik service is "
+				"imported; import it from a separate Compose file",
+				other->key);
 	if (node_child(service, "command"))
 		read_command(&f, node_child(service, "command"));
 	/* Traefik uses only one source of static configuration. */

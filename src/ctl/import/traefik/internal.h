@@ -122,6 +122,8 @@ struct conf *service_add_backend(struct traefik *t, const char *name, const char
  * reference that cannot be used. */
 const char *middleware_apply(struct traefik *t, struct traefik_list references, bool is_tcp,
 	const char *owner, struct conf *to);
+/* Returns a message for a reference that middleware_apply() refused. */
+const char *middleware_why_refused(struct traefik *t, const char *reference, bool is_tcp);
 
 /* Reads rateLimit.redis of a middleware into the `redis` group. Returns whether it is set. */
 bool redis_translate(struct traefik *t, struct section *s);
@@ -161,6 +163,8 @@ void resolvers_write(
 void resolvers_write_route(
 	struct traefik *t, const struct router *r, const struct conf *listener, struct conf *route);
 
+/* Tests whether a route's keys, or its middleware, can refuse a request. */
+bool routes_have_guard(struct traefik *t, const struct conf *step, bool counts_limits);
 /* Closes each router whose rule aegislb reads differently, if that can admit a refused client. */
 void routes_close_inexact(struct traefik *t);
 

@@ -239,9 +239,7 @@ static struct conf *write_http(struct plan *p)
 		close_http(
 			p, listener, "an allow list with ipStrategy.depth works only on a router");
 	else if (missing)
-		close_http(p, listener,
-			arena_printf(p->t->arena,
-				"the middleware %s is unusable or not in these files", missing));
+		close_http(p, listener, middleware_why_refused(p->t, missing, false));
 	else if (!has_options)
 		close_http(p, listener, "the TLS options are unusable or not in these files");
 	routes_write_http(p->t, e, kind, listener);

@@ -20,21 +20,36 @@ struct middleware {
 
 static void translate(struct traefik *t, struct middleware *m);
 
-static struct middleware *find(struct traefik *t, const char *reference, bool is_tcp)
+static struct middleware *find_definition(struct traefik *t, const char *reference, bool is_tcp)
 {
 	const char *name = own_labels_define(reference)
 				   ? reference
 				   : section_name_in(t->arena, reference, "file");
 
-	for (struct middleware *m = t->middleware; name && m < t->middleware + t->n_middleware;
-		m++) {
-		if (m->is_tcp != is_tcp || strcmp(m->node->key, name) != 0)
-			continue;
-		if (!m->node->is_taken)
-			translate(t, m);
-		return m->keys ? m : NULL;
-	}
+	for (struct middleware *m = t->middleware; name && m < t->middleware + t->n_middleware; m++)
+		if (m->is_tcp == is_tcp && strcmp(m->node->key, name) == 0)
+			return m;
 	return NULL;
+}
+
+static struct middleware *find(struct traefik *t, const char *reference, bool is_tcp)
+{
+	struct middleware *m = find_definition(t, reference, is_tcp);
+
+	if (m && !m->node->is_taken)
+		translate(t, m);
+	return m && m->keys ? m : NULL;
+}
+
+const char *middleware_why_refused(struct traefik *t, const char *reference, bool is_tcp)
+{
+	const struct middleware *m = find_definition(t, reference, is_tcp);
+	const char *why = "is not defined in these files; copy it into one";
+
+	if (m)
+		why = m->keys ? "exceeds the limit of 64 for HTTP or 1 for TCP" : "is unusable";
+	return arena_printf(
+		t->arena, "the middleware %s %s", traefik_quote(t->arena, reference), why);
 }
 
 /* Returns the name by which discovery finds a middleware of Traefik's own container, or NULL. */
@@ -77,8 +92,8 @@ static void link_chain(
 			m->is_tcp ? NULL : find(t, m->is.chain.items[i], false);
 
 		if (!part || m->steps + part->steps > STEPS_MAX) {
-			traefik_reject(&s->o, arena_printf(t->arena, "chain.middlewares[%zu]", i),
-				"a usable middleware of these files, and at most 64 in all");
+			traefik_fail(&s->o, "chain.middlewares",
+				middleware_why_refused(t, m->is.chain.items[i], m->is_tcp));
 			return;
 		}
 		conf_append(keys, "middleware", part->name);

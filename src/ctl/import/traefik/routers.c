@@ -6,8 +6,6 @@
 
 #include <stdlib.h>
 
-enum { SHORTEST_RULE = sizeof("Host(`a`)") - 1 };
-
 struct router *router_add_internal(struct traefik *t, const struct entrypoint *e, const char *name,
 	const char *rule, struct import_place at)
 {
@@ -117,11 +115,8 @@ static void resolve(struct traefik *t, struct section *s, struct router *r)
 	section_merge(r->action, action);
 	missing = middleware_apply(t, r->is.middlewares, r->is.is_tcp, r->name, r->action);
 	if (missing)
-		traefik_fail(&s->o, "middlewares",
-			arena_printf(t->arena, "%s is %s", traefik_quote(t->arena, missing),
-				section_name_in(t->arena, missing, "file")
-					? "undefined, unusable or one too many"
-					: "not defined in these files; copy it into one"));
+		traefik_fail(
+			&s->o, "middlewares", middleware_why_refused(t, missing, r->is.is_tcp));
 	if (!conf_find(conf_find(action, "respond"), "status_page"))
 		return;
 	traefik_note(&s->o, "service", "status_page serves aegislb's own dashboard and metrics");
@@ -129,7 +124,8 @@ static void resolve(struct traefik *t, struct section *s, struct router *r)
 		if (r->is.rule.places[i].path[0] &&
 			strcmp(r->is.rule.places[i].path, "/metrics") != 0)
 			traefik_fail(&s->o, "rule",
-				"aegislb's dashboard (status_page) needs a rule without a path");
+				"aegislb's dashboard (status_page) is served at /, so it needs a "
+				"rule with only a Host of its own");
 	if (own_labels_define(r->name) && !t->has_api &&
 		!text_eq(r->is.service, "prometheus@internal"))
 		traefik_fail(
@@ -183,36 +179,79 @@ static bool may_negate_query(const char *rule)
 	return false;
 }
 
-static bool has_many_hosts(const struct traefik_rule *rule)
+/* Where a container's rule can be more specific than a router's, yet rank below it in Traefik. */
+enum {
+	CONTESTED_HOST = 1,	/* a named host */
+	CONTESTED_WILDCARD = 2, /* the hosts below a domain */
+	CONTESTED_PATH = 4,	/* a path on every host */
+	CONTESTED_ALL = 8,
+};
+
+static unsigned contested_places(const struct router *r)
 {
-	for (const struct traefik_place *p = rule->places; p < rule->places + rule->n; p++)
-		if (!p->host[0] || p->host[0] == '*')
-			return true;
-	return false;
+	unsigned all = 0;
+
+	for (size_t i = 0; i < r->is.rule.n; i++) {
+		const struct traefik_place *p = &r->is.rule.places[i];
+		bool is_named = p->host[0] && p->host[0] != '*';
+		size_t shortest_rule =
+			is_named ? strlen("Host(``)&&Path(`/`)") + strlen(p->host) + strlen(p->path)
+				 : strlen("Host(`a`)");
+
+		if (r->is.priority < (int64_t)shortest_rule)
+			continue;
+		if (p->host[0])
+			all |= is_named ? CONTESTED_HOST : CONTESTED_WILDCARD;
+		else
+			all |= strlen(p->path) > 1 ? CONTESTED_PATH : CONTESTED_ALL;
+	}
+	return all;
+}
+
+static void report_rank(struct traefik *t, const struct router *r)
+{
+	import_report(t->im, IMPORT_DIFFERS, r->at,
+		"router %s: %s; Traefik prefers only containers whose rule is longer than %d "
+		"characters; give it the priority 1000 to come first, or 1 to come last",
+		r->name,
+		r->outranks_labels
+			? "comes before all containers, so its requests skip their services and "
+			  "middleware"
+			: "a container with a more specific host or path can serve its requests "
+			  "without this router's redirect, authentication or other middleware",
+		(int)r->is.priority);
 }
 
 /* Traefik ranks a router among those of containers by the length of their rules, but a route of the
- * file is either ahead of all containers or behind their more specific hosts. A catch-all that may
- * redirect to HTTPS goes ahead, because the other choice serves applications in clear text. */
+ * file is either ahead of all containers or behind the more specific ones. A router goes ahead if
+ * the other choice could serve an application in clear text, or a guarded path without its guard. */
 static void rank_among_containers(struct traefik *t, struct router *r, const char *rule)
 {
-	bool is_plain = serves(t, r, KIND_HTTP);
+	unsigned contested = t->docker ? contested_places(r) : 0;
+	bool has_many_hosts = contested & ~CONTESTED_HOST, has_middleware = r->is.middlewares.n > 0;
+	bool is_own = own_labels_define(r->name), is_plain = serves(t, r, KIND_HTTP);
+	bool guards = has_middleware && (!r->action || routes_have_guard(t, r->action, false));
+	bool redirects = is_plain && middleware_redirects_to_https(t, r->is.middlewares);
 
 	r->outranks_labels = r->is.priority > (int64_t)strlen(rule);
-	if (!t->docker || r->is.is_tcp || r->outranks_labels || r->is.priority < SHORTEST_RULE ||
-		!has_many_hosts(&r->is.rule))
+	if (r->is.is_tcp && has_many_hosts && (is_own || guards))
+		import_report(t->im, IMPORT_DIFFERS, r->at,
+			"router %s: a container with a more specific HostSNI gets its connections, "
+			"without this router's middleware and regardless of priorities",
+			r->name);
+	if (r->is.is_tcp || r->outranks_labels || !contested)
 		return;
-	if (!own_labels_define(r->name) &&
-		!(is_plain && middleware_redirects_to_https(t, r->is.middlewares)))
-		return;
-	r->outranks_labels = is_plain && !serves(t, r, KIND_HTTPS) && r->is.middlewares.n > 0;
-	import_report(t->im, IMPORT_DIFFERS, r->at,
-		"router %s: %s, where Traefik prefers those whose rule is longer than %d "
-		"characters; give it the priority 1000 to come first, or 1 to come last",
-		r->name,
-		r->outranks_labels ? "comes before all containers"
-				   : "comes after all containers that name a host",
-		(int)r->is.priority);
+	/* The middleware of a catch-all on Traefik's container can also be a redirectRegex. */
+	if (is_plain && !serves(t, r, KIND_HTTPS) &&
+		(redirects || (is_own && has_many_hosts && has_middleware)))
+		r->outranks_labels = true;
+	/* A guard for all hosts and paths stays behind, or no container would get any request. */
+	if (guards && (contested & CONTESTED_PATH) && !(contested & CONTESTED_ALL))
+		r->outranks_labels = true;
+	/* A guard on a named host needs no report, because discovery protects that host. */
+	if (r->outranks_labels || redirects || (guards && (contested & CONTESTED_ALL)) ||
+		(is_own && (has_many_hosts || (has_middleware && !guards))))
+		report_rank(t, r);
 }
 
 static void read_router(
@@ -232,7 +271,6 @@ static void read_router(
 	traefik_router(&s.o, "", &r->is);
 	rule = traefik_string(&s.o, "rule");
 	check_rule(t, &s, &r->is.rule);
-	rank_among_containers(t, r, rule);
 	r->has_query = r->is.rule.match && strstr(r->is.rule.match, "query = ");
 	r->negates_query = r->has_query && may_negate_query(rule);
 	r->has_sni_wildcard = r->is.is_tcp && (strstr(rule, "`*.") || strstr(rule, "\"*."));
@@ -249,6 +287,7 @@ static void read_router(
 	if (!section_close(
 		    &s, r->is.rule.n > 0 ? "the router is closed" : "the router is left out"))
 		r->action = NULL;
+	rank_among_containers(t, r, rule);
 	if (!r->action || r->is.is_tcp)
 		return;
 	r->addresses = middleware_addresses(t, r->is.middlewares) |

@@ -37,20 +37,23 @@ static bool overlap(const struct traefik_place *a, const struct traefik_place *b
 	       (path_covers(a, b) || path_covers(b, a));
 }
 
-/* Tests whether a route's keys, or its middleware, can refuse a request. */
-static bool has_guard(struct traefik *t, const struct conf *step)
+bool routes_have_guard(struct traefik *t, const struct conf *step, bool counts_limits)
 {
-	static const char *const guards[] = {
-		"allow", "auth", "forward_auth", "rate_limit", "in_flight", "max_body", "respond"};
+	static const char *const guards[] = {"allow", "auth", "forward_auth", "respond"};
+	static const char *const limits[] = {"rate_limit", "in_flight", "max_body"};
 	const struct conf *names = conf_find(step, "middleware");
 
+	for (size_t i = 0; counts_limits && i < COUNT(limits); i++)
+		if (conf_find(step, limits[i]))
+			return true;
 	for (size_t i = 0; i < COUNT(guards); i++)
 		if (conf_find(step, guards[i]))
 			return true;
 	for (const struct conf *name = names ? names->first : NULL; name; name = name->next)
 		for (const struct conf *m = conf_find(t->im->conf, "middleware")->first; m;
 			m = m->next)
-			if (text_eq(conf_find(m, "name")->text, name->text) && has_guard(t, m))
+			if (text_eq(conf_find(m, "name")->text, name->text) &&
+				routes_have_guard(t, m, counts_limits))
 				return true;
 	return false;
 }
@@ -74,7 +77,8 @@ static bool compete(const struct traefik *t, const struct router *a, const struc
 static bool precedes_guard(struct traefik *t, const struct router *r)
 {
 	for (const struct router *later = r + 1; later < t->routers + t->n_routers; later++)
-		if (compete(t, r, later) && (!later->action || has_guard(t, later->action)))
+		if (compete(t, r, later) &&
+			(!later->action || routes_have_guard(t, later->action, true)))
 			return true;
 	return false;
 }
@@ -82,8 +86,9 @@ static bool precedes_guard(struct traefik *t, const struct router *r)
 void routes_close_inexact(struct traefik *t)
 {
 	for (struct router *r = t->routers; r < t->routers + t->n_routers; r++) {
-		if (r->has_query && (!r->action || r->negates_query || has_guard(t, r->action) ||
-					    precedes_guard(t, r)))
+		if (r->has_query &&
+			(!r->action || r->negates_query || routes_have_guard(t, r->action, true) ||
+				precedes_guard(t, r)))
 			r->why = "its Query decides who is admitted, and Traefik also splits a "
 				 "query at \";\"";
 		else if (r->has_sni_wildcard && r->action && precedes_guard(t, r))

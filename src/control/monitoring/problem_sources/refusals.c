@@ -44,18 +44,37 @@ static const char *public_path(const struct config_route *r)
 	return r->private_path ? "" : r->path;
 }
 
+static bool may_be_route_of(const struct config_route *r, const struct failure *f)
+{
+	bool has_host = !f->is_named;
+
+	for (size_t i = 0; i < r->n_names; i++)
+		has_host |= strcmp(r->names[i], f->host) == 0;
+	return has_host && strncmp(public_path(r), f->path, sizeof(f->path) - 1) == 0;
+}
+
 /* Loading does not foresee every refusal, for example if two names resolve to one server. */
 static bool is_foreseen(const struct config_listener *l, const struct failure *f)
 {
-	for (const struct refused_rewrite *r = l->protection->refused; r; r = r->next) {
-		bool has_host = !f->is_named;
-
-		for (size_t i = 0; i < r->route->n_names; i++)
-			has_host |= strcmp(r->route->names[i], f->host) == 0;
-		if (has_host && strncmp(public_path(r->route), f->path, sizeof(f->path) - 1) == 0)
+	for (const struct refused_rewrite *r = l->protection->refused; r; r = r->next)
+		if (may_be_route_of(r->route, f))
 			return true;
-	}
 	return false;
+}
+
+/* A correct exact route still refuses variants of its path, such as "/health;x". That needs no fix. */
+static bool has_exact_route(const struct config_listener *l, const struct failure *f)
+{
+	bool found = false;
+
+	for (const struct config_route *r = l->routes; r < l->routes + l->n_routes; r++) {
+		if (!may_be_route_of(r, f))
+			continue;
+		if (!r->exact)
+			return false;
+		found = true;
+	}
+	return found;
 }
 
 static void report_headers(
@@ -99,7 +118,8 @@ void problems_of_refusals(
 			continue;
 		if (failure_reason(f) == END_PROXY_REFUSED)
 			report_headers(l, &row, list);
-		if (failure_reason(f) != END_REWRITE_REFUSED || is_foreseen(l, f))
+		if (failure_reason(f) != END_REWRITE_REFUSED || is_foreseen(l, f) ||
+			has_exact_route(l, f))
 			continue;
 		if (f->is_named || !has_unnamed) /* invented hosts must not fill the list */
 			report_rewrite(l, f->is_named ? f->host : "*", f->path, NULL, list);

@@ -11,10 +11,9 @@
 struct search {
 	struct config_reader *reader;
 	const struct rewrites *rewrites;
-	struct config_index guards;   /* (host and group, OWN or BELOW) -> struct route_list * */
-	struct config_index guarded;  /* (host, path) -> the first guarded route */
-	bool *is_reported;	      /* by route */
-	enum rewrite_verdict verdict; /* that is being searched for */
+	struct config_index guards;  /* (host and group, OWN or BELOW) -> struct route_list * */
+	struct config_index guarded; /* (host, path) -> the first guarded route */
+	bool *is_reported;	     /* by route */
 	const struct refused_rewrite *refused;
 };
 
@@ -49,10 +48,9 @@ static void index_host(struct search *s, int host)
 
 /* Tests whether a route below `open` guards the paths that become the guarded ones. That cannot be
  * enough if `open` also matches within a segment: stripping "/api" turns "/apiadmin" into "/admin". */
-static bool is_covered(struct search *s, const struct config_route *open, const struct guarded *g)
+static bool is_covered(struct search *s, const struct config_route *open, const char *start,
+	const struct guarded *g)
 {
-	const struct rewrites *w = s->rewrites;
-	const char *start = w->reaches[open - w->listener->routes].start;
 	size_t base = strlen(open->path);
 	char path[sizeof(g->path) + ANNOUNCED_PATH_MAX];
 
@@ -69,14 +67,25 @@ static bool is_covered(struct search *s, const struct config_route *open, const 
 }
 
 /* Tests whether all rewritten paths belong to a route below the guarded one. */
-static bool is_overridden(
-	const struct rewrites *w, const struct config_route *open, const struct guarded *g)
+static bool is_overridden(const struct rewrites *w, const char *start, const struct guarded *g)
 {
-	const struct config_route *r =
-		rewrites_find_carrier(w, g->host, w->reaches[open - w->listener->routes].start);
+	const struct config_route *r = rewrites_find_carrier(w, g->host, start);
 
 	return r && !g->is_moved && !r->exact && !r->match && r->priority >= g->route->priority &&
 	       strlen(r->path) > strlen(g->route->path);
+}
+
+static bool can_be_refused(
+	struct search *s, const struct config_route *open, const struct guarded *g)
+{
+	const struct rewrites *w = s->rewrites;
+
+	for (const struct reach *reach = &w->reaches[open - w->listener->routes];
+		reach && reach->is_rewritten; reach = reach->may_miss ? reach->unmatched : NULL)
+		if (rewrites_judge(w, open, reach, g, span_of(NULL, 0)) == REWRITE_REFUSED &&
+			!is_covered(s, open, reach->start, g) && !is_overridden(w, reach->start, g))
+			return true;
+	return false;
 }
 
 /* `host` is that of `open`, or -1 to use that of each guard. */
@@ -89,9 +98,7 @@ static const struct config_route *search_list(
 	for (const struct route_list *e = route_list_find(&s->guards, scope, span_str(key)); e;
 		e = e->next)
 		if (rewrites_describe(w, host >= 0 ? host : e->host, e->route, &g) &&
-			rewrites_share_servers(w, open, &g) &&
-			rewrites_judge(w, open, &g, span_of(NULL, 0)) == s->verdict &&
-			!is_covered(s, open, &g) && !is_overridden(w, open, &g))
+			rewrites_share_servers(w, open, &g) && can_be_refused(s, open, &g))
 			return e->route;
 	return NULL;
 }
@@ -119,34 +126,24 @@ static void report(struct search *s, const config_setting_t *routes, uint16_t op
 	const struct config_route *guard)
 {
 	const struct config_listener *l = s->rewrites->listener;
-	bool is_refused = s->verdict == REWRITE_REFUSED;
+	struct refused_rewrite *entry = arena_alloc(s->reader->config->arena, sizeof(*entry));
 
-	if (is_refused) {
-		struct refused_rewrite *entry =
-			arena_alloc(s->reader->config->arena, sizeof(*entry));
-
-		*entry = (struct refused_rewrite){s->refused, &l->routes[open], guard};
-		s->refused = entry;
-	}
+	*entry = (struct refused_rewrite){s->refused, &l->routes[open], guard};
+	s->refused = entry;
 	if (open < l->n_routes - l->n_discovered)
 		config_warning(s->reader, config_element(routes, open),
 			"rewrites the path, so requests that would bypass the protection of the "
-			"route at line %d get %s",
-			guard->line,
-			is_refused ? "403; to serve them, add a route with the same protection for "
-				     "the path before the rewrite"
-				   : "its limits; to replace them, give this route limits of the "
-				     "same kinds");
+			"route at line %d get 403; to serve them, add a route with the same "
+			"protection for the path before the rewrite",
+			guard->line);
 }
 
-/* Reports the routes that can get this verdict, and have not been reported yet. */
-static void report_all(
-	struct search *s, const config_setting_t *routes, enum rewrite_verdict verdict)
+/* Reports each route once, even if it has several hosts. */
+static void report_all(struct search *s, const config_setting_t *routes)
 {
 	const struct rewrites *w = s->rewrites;
 	const struct config_listener *l = w->listener;
 
-	s->verdict = verdict;
 	for (int host = 0; host < (int)l->n_hosts; host++)
 		for (size_t i = 0; i < l->hosts[host].n_routes; i++) {
 			uint16_t open = l->hosts[host].routes[i];
@@ -170,7 +167,6 @@ const struct refused_rewrite *rewrites_list_refused(
 
 	for (int host = 0; host < (int)w->listener->n_hosts; host++)
 		index_host(&s, host);
-	report_all(&s, routes, REWRITE_REFUSED);
-	report_all(&s, routes, REWRITE_LIMITED);
+	report_all(&s, routes);
 	return s.refused;
 }

@@ -31,15 +31,6 @@ static void strip(struct reach *reach, const struct config_rewrite *w)
 		set_reach(reach, "", false, false);
 }
 
-static void substitute(
-	struct arena *arena, struct reach *reach, const struct config_substitution *sub)
-{
-	const char *pattern = regex_pattern(sub->pattern);
-	int n = pattern[0] == '^' ? (int)strcspn(sub->replacement, "$") : 0;
-
-	set_reach(reach, arena_printf(arena, "%.*s", n, sub->replacement), false, false);
-}
-
 /* Joins two paths with one slash, as `add_prefix` does. */
 static const char *prepend(struct arena *arena, const char *prefix, const char *path)
 {
@@ -48,7 +39,7 @@ static const char *prepend(struct arena *arena, const char *prefix, const char *
 	return arena_printf(arena, "%.*s%s", (int)(n - (prefix[n - 1] == '/')), prefix, path);
 }
 
-/* Returns the path with the matches replaced. */
+/* Returns the path with the matches replaced, or `path` itself if there is none. */
 static const char *replaced(
 	struct arena *arena, const char *path, const struct regex *pattern, const char *replacement)
 {
@@ -59,6 +50,18 @@ static const char *replaced(
 		REGEX_MATCH)
 		return path;
 	return arena_printf(arena, "%.*s", (int)n, (const char *)out);
+}
+
+static void substitute(
+	struct arena *arena, struct reach *reach, const struct config_substitution *sub)
+{
+	const char *pattern = regex_pattern(sub->pattern);
+	int n = pattern[0] == '^' ? (int)strcspn(sub->replacement, "$") : 0;
+	const char *sample =
+		reach->is_whole ? reach->start : arena_printf(arena, "%s/~0/a.b", reach->start);
+
+	reach->may_miss = replaced(arena, sample, sub->pattern, "") == sample;
+	set_reach(reach, arena_printf(arena, "%.*s", n, sub->replacement), false, false);
 }
 
 static const char *stripped(struct arena *arena, const char *path, const struct config_rewrite *w)
@@ -96,8 +99,9 @@ static void rewrite_literal(
 	reach->literal = !path[0] || path[0] == '/' ? path : arena_printf(arena, "/%s", path);
 }
 
-static struct reach reach_of(
-	struct arena *arena, const struct config_listener *l, const struct config_route *route)
+/* Assumes that no `regex` matches from position `missed_from` of the middleware chain on. */
+static struct reach reach_of(struct arena *arena, const struct config_listener *l,
+	const struct config_route *route, size_t missed_from)
 {
 	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
 	size_t of_listener = config_middleware_chain(l, NULL, groups);
@@ -108,23 +112,44 @@ static struct reach reach_of(
 		.is_fixed = route->exact};
 
 	for (size_t i = 0; i < n; i++) {
-		const struct config_rewrite *w = &groups[i]->rewrite;
+		struct config_rewrite w = groups[i]->rewrite;
 
-		reach.last = config_rewrites_path(w) ? groups[i] : reach.last;
-		strip(&reach, w);
-		if (w->path)
-			set_reach(&reach, w->path, true, false);
-		if (w->substitution.pattern)
-			substitute(arena, &reach, &w->substitution);
-		rewrite_literal(arena, &reach, w);
-		if (!w->add_prefix || i < of_listener)
+		reach.last = config_rewrites_path(&w) ? groups[i] : reach.last;
+		if (i >= missed_from)
+			w.substitution.pattern = NULL;
+		strip(&reach, &w);
+		if (w.path)
+			set_reach(&reach, w.path, true, false);
+		if (w.substitution.pattern)
+			substitute(arena, &reach, &w.substitution);
+		rewrite_literal(arena, &reach, &w);
+		if (!w.add_prefix || i < of_listener)
 			continue;
-		set_reach(&reach, prepend(arena, w->add_prefix, reach.start), reach.is_whole, true);
-		reach.literal = reach.literal[0] ? prepend(arena, w->add_prefix, reach.literal)
-						 : w->add_prefix;
+		set_reach(&reach, prepend(arena, w.add_prefix, reach.start), reach.is_whole, true);
+		reach.literal = reach.literal[0] ? prepend(arena, w.add_prefix, reach.literal)
+						 : w.add_prefix;
 	}
 	reach.literal = reach.literal[0] ? reach.literal : "/";
 	return reach;
+}
+
+/* Fills in the route's reach, and its `unmatched` list with one entry per `regex`. */
+static void list_reaches(struct arena *arena, const struct config_listener *l,
+	const struct config_route *route, struct reach *reach)
+{
+	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
+
+	*reach = reach_of(arena, l, route, CONFIG_CHAIN_MAX);
+	for (size_t i = config_middleware_chain(l, route, groups); i-- > 0;) {
+		struct reach *unmatched;
+
+		if (!groups[i]->rewrite.substitution.pattern)
+			continue;
+		unmatched = arena_alloc(arena, sizeof(*unmatched));
+		*unmatched = reach_of(arena, l, route, i);
+		reach->unmatched = unmatched;
+		reach = unmatched;
+	}
 }
 
 static const char *added_by(struct arena *arena, const struct config_listener *l)
@@ -238,10 +263,9 @@ static bool is_steerable(const struct config_condition *c)
 
 /* Tests whether the guard's author, or the operator, has published this one path on purpose. */
 static bool is_published(const struct rewrites *w, const struct config_route *open,
-	const struct guarded *g, struct span path)
+	const struct reach *reach, const struct guarded *g, struct span path)
 {
 	const struct config_listener *l = w->listener;
-	const struct reach *reach = reach_at(w, open);
 	bool is_in_file = open < l->routes + l->n_routes - l->n_discovered;
 
 	if (!is_in_file && !(open->container && text_eq(open->container, g->route->container)))
@@ -257,19 +281,17 @@ static bool is_published(const struct rewrites *w, const struct config_route *op
 }
 
 enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct config_route *open,
-	const struct guarded *g, struct span path)
+	const struct reach *reach, const struct guarded *g, struct span path)
 {
-	const struct reach *reach = reach_at(w, open);
 	uint8_t own[GUARDS_BYTES_MAX], theirs[GUARDS_BYTES_MAX];
 	struct protection have, want;
-	/* A request can end up outside the reach, which assumes that a `regex` matches. */
+	/* The reach is an estimate, so a request in the guarded path counts even outside it. */
 	bool is_specific = g->path[0]
 				   ? path.n > 0 || overlaps(reach, g->path)
 				   : g->route->match && tests_reached_path(g->route->match, reach);
 
 	if (open == g->route || (g->is_moved && open == g->carrier) ||
-		!(is_specific || (!g->path[0] && exposes_all(reach, g))) ||
-		is_published(w, open, g, path))
+		!(is_specific || (!g->path[0] && exposes_all(reach, g))))
 		return REWRITE_PASSES;
 	have = (struct protection){.of_route = guards_of_route(open, NULL, own)};
 	want = (struct protection){.of_route = guards_of_route(g->route, NULL, theirs)};
@@ -280,7 +302,8 @@ enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct confi
 				? protection_admits_few(have)
 				: protection_lacks(want, have, GUARDS_ADMISSION) != GUARDS_NONE))
 		return REWRITE_PASSES;
-	if (protection_lacks(have, want, GUARDS_ACCESS) != GUARDS_NONE)
+	if (protection_lacks(have, want, GUARDS_ACCESS) != GUARDS_NONE &&
+		!is_published(w, open, reach, g, path))
 		return REWRITE_REFUSED;
 	return is_specific && protection_lacks(have, want, GUARDS_LIMIT_KINDS) != GUARDS_NONE
 		       ? REWRITE_LIMITED
@@ -367,13 +390,14 @@ const struct rewrites *rewrites_new(
 
 	for (size_t i = 0; i < l->n_routes && !(has_guard && has_rewrite); i++) {
 		has_guard |= is_guarded(&l->routes[i]);
-		has_rewrite |= reach_of(r->scratch, l, &l->routes[i]).is_rewritten;
+		has_rewrite |=
+			reach_of(r->scratch, l, &l->routes[i], CONFIG_CHAIN_MAX).is_rewritten;
 	}
 	if (!has_guard || !has_rewrite)
 		return NULL;
 	reaches = arena_array(arena, l->n_routes, sizeof(*reaches));
 	for (size_t i = 0; i < l->n_routes; i++)
-		reaches[i] = reach_of(arena, l, &l->routes[i]);
+		list_reaches(arena, l, &l->routes[i], &reaches[i]);
 	if (!*servers)
 		*servers = server_sets_new(r->config, r->scratch);
 	w = arena_alloc(arena, sizeof(*w));

@@ -1,5 +1,5 @@
 /* Decides whether a rewritten path reaches what another route's guard protects. The workers refuse
- * or limit such requests (runtime/guards/rewritten.h), and -c warns about the routes that can produce them. */
+ * or limit such requests (runtime/guards/rewritten.h), and -c warns about the refusals. */
 #ifndef CONFIG_PROTECTION_REWRITES_H
 #define CONFIG_PROTECTION_REWRITES_H
 
@@ -18,6 +18,9 @@ struct reach {
 	const struct config_middleware *last; /* the last group that rewrites the path, or NULL */
 	const char *literal; /* the result to which the client has contributed nothing */
 	bool is_fixed;	     /* the rewrite is meant to have no other result */
+	/* The reach of requests that the last `regex` does not match; NULL without a `regex`. */
+	const struct reach *unmatched;
+	bool may_miss; /* that `regex` does not seem to match every path; only for warnings */
 };
 
 /* A route that refuses or limits requests for some servers. */
@@ -62,9 +65,9 @@ bool rewrites_describe(
 enum rewrite_verdict { REWRITE_PASSES, REWRITE_LIMITED, REWRITE_REFUSED };
 
 /* Decides about requests that `open` rewrites to the guarded path, if both have the same servers.
- * `path` is one request's rewritten path. If it is empty, the verdict is for all possible requests. */
+ * `path` is one request's rewritten path. If it is empty, the verdict is for all of `reach`. */
 enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct config_route *open,
-	const struct guarded *g, struct span path);
+	const struct reach *reach, const struct guarded *g, struct span path);
 
 /* Returns the backend route with the longest prefix of the path, or NULL. */
 const struct config_route *rewrites_find_carrier(
@@ -94,8 +97,7 @@ struct refused_rewrite {
 	const struct config_route *route, *guard;
 };
 
-/* Returns the routes whose rewritten requests can be refused. Warns about the configured routes whose
- * requests can be refused or limited. */
+/* Returns the routes whose rewritten requests can be refused. Warns about the configured ones. */
 const struct refused_rewrite *rewrites_list_refused(
 	struct config_reader *r, const config_setting_t *routes, const struct rewrites *w);
 

@@ -25,6 +25,7 @@ struct http_chain_run {
 	size_t entered; /* steps that have seen the request */
 	size_t passed;	/* steps that let it continue, and therefore see the response */
 	bool suspended, has_error_page, lacks_login;
+	unsigned missed_regexes;
 	struct span received_path;
 	struct http_buffer *head;	 /* saved while suspended */
 	struct http_buffer *path, *host; /* rewritten */
@@ -255,6 +256,16 @@ bool middleware_set_path(struct http_exchange *x, struct span path)
 	x->request.path = http_buffer_held(x->chain->path);
 	x->extra_slashes = 0;
 	return true;
+}
+
+void middleware_count_regex(struct http_exchange *x, bool has_matched)
+{
+	x->chain->missed_regexes = has_matched ? 0 : x->chain->missed_regexes + 1;
+}
+
+unsigned middleware_missed_regexes(const struct http_exchange *x)
+{
+	return x->chain->missed_regexes;
 }
 
 bool middleware_set_host(struct http_exchange *x, struct span authority)

@@ -116,6 +116,12 @@ void middleware_resume(struct http_exchange *x);
 bool middleware_set_path(struct http_exchange *x, struct span path);
 bool middleware_set_host(struct http_exchange *x, struct span authority);
 
+/* Records whether the `regex` of a rewrite has matched. */
+void middleware_count_regex(struct http_exchange *x, bool has_matched);
+
+/* Returns the number of misses since the last match. */
+unsigned middleware_missed_regexes(const struct http_exchange *x);
+
 /* Appends another route's limits to this request's chain, except for the types that its own route
  * has. Call it from on_request. Returns false if memory is short. */
 bool middleware_borrow_limits(struct http_exchange *x, int route);

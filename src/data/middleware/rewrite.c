@@ -99,6 +99,7 @@ static enum middleware_result rewrite_path(
 {
 	enum regex_result result;
 	struct rewriting w;
+	bool is_replaced;
 
 	w.edits = &x->request_edits;
 	w.path = x->request.path;
@@ -110,14 +111,19 @@ static enum middleware_result rewrite_path(
 	result = strip_prefix(&w, conf);
 	if (result >= REGEX_NO_MATCH)
 		result = replace_path(&w, conf);
+	is_replaced = result == REGEX_MATCH;
 	if (result >= REGEX_NO_MATCH && conf->add_prefix)
 		result = w.is_empty ? set_path(&w, span_str(""), span_str(conf->add_prefix))
 				    : set_path(&w, span_str(conf->add_prefix), w.path);
 	if (result < REGEX_NO_MATCH)
 		return refuse(x, result);
+	if (!w.changed && as_sent && !http_path_is_plain(w.path))
+		return rewrite_path(x, conf, false);
+	/* The guard check cannot infer this from the path, because a client can imitate a replacement. */
+	if (conf->substitution.pattern)
+		middleware_count_regex(x, is_replaced);
 	if (!w.changed)
-		return as_sent && !http_path_is_plain(w.path) ? rewrite_path(x, conf, false)
-							      : MIDDLEWARE_CONTINUE;
+		return MIDDLEWARE_CONTINUE;
 	x->path_stripped = w.is_empty;
 	if (http_path_climbs(w.path))
 		return middleware_refuse(
@@ -152,7 +158,8 @@ static enum middleware_result check_guards(struct http_exchange *x, struct span 
 
 		in.host = span_of(normal, n > 0 ? (size_t)n : 0);
 	}
-	if (rewritten_evades_guard(http_exchange_listener(x), x->route, &in, &limits))
+	if (rewritten_evades_guard(http_exchange_listener(x), x->route,
+		    middleware_missed_regexes(x), &in, &limits))
 		return middleware_refuse(x, 403, END_REWRITE_REFUSED,
 			"the rewritten path is protected by another route");
 	for (size_t i = 0; i < limits.n; i++)

@@ -17,6 +17,7 @@ struct check {
 	int host;
 	struct span path; /* as rewritten, without the listener's prefix */
 	struct rewritten_limits *limits;
+	const struct reach *reach;
 };
 
 bool rewritten_needs_check(
@@ -84,7 +85,7 @@ static bool is_guarded(const struct check *c, struct span path, const struct con
 	if (!rewrites_describe(c->rewrites, c->host, &l->routes[found], &g) ||
 		carrier != (g.is_moved ? g.carrier : NULL))
 		return false;
-	verdict = rewrites_judge(c->rewrites, c->route, &g, c->path);
+	verdict = rewrites_judge(c->rewrites, c->route, c->reach, &g, c->path);
 	if (verdict == REWRITE_PASSES || !shares_servers(c, &g))
 		return false;
 	return verdict == REWRITE_REFUSED || !add_limits(c->limits, found);
@@ -162,14 +163,16 @@ static __attribute__((noinline)) bool check_readings(const struct check *c, stru
 	return false;
 }
 
-bool rewritten_evades_guard(const struct config_listener *l, int route, struct match_input *in,
-	struct rewritten_limits *ret)
+bool rewritten_evades_guard(const struct config_listener *l, int route, unsigned missed_regexes,
+	struct match_input *in, struct rewritten_limits *ret)
 {
 	const struct rewrites *w = l->protection->rewrites;
 	struct span path = in->request->path;
 	struct check c = {w, &l->routes[route], in, hostmatch_find(l->match, in->host),
-		without_added(w, path), ret};
+		without_added(w, path), ret, &w->reaches[route]};
 
+	for (; missed_regexes > 0 && c.reach->unmatched; missed_regexes--)
+		c.reach = c.reach->unmatched;
 	ret->n = 0;
 	in->listener = l;
 	return http_path_is_plain(path) ? check_reading(&c, path) : check_readings(&c, path);

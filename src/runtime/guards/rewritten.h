@@ -18,8 +18,9 @@ struct rewritten_limits {
 };
 
 /* Tests whether the servers of `route` could read in->request->path, the rewritten path, as one for
- * which the client would have to pass another route's access control. If not, fills *ret. */
-bool rewritten_evades_guard(const struct config_listener *l, int route, struct match_input *in,
-	struct rewritten_limits *ret);
+ * which the client would have to pass another route's access control. If not, fills *ret.
+ * `missed_regexes` counts the rewrites whose `regex` has not matched since the last one that did. */
+bool rewritten_evades_guard(const struct config_listener *l, int route, unsigned missed_regexes,
+	struct match_input *in, struct rewritten_limits *ret);
 
 #endif

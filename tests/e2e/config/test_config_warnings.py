@@ -41,6 +41,7 @@ def rewriting(steps, more='path = "/api";'):
 
 
 LISTENER_STRIPS = 'rewrite = { strip_prefix = "/api"; };'
+STRIP_AND_REPLACE = rewriting('strip_prefix = "/api"; regex = "^/v1/(.*)"; replacement = "/pub/$1";')
 API_ADMIN = ADMIN.replace("/admin", "/api/admin")
 
 
@@ -54,7 +55,11 @@ API_ADMIN = ADMIN.replace("/admin", "/api/admin")
     ([STRIP, ADMIN, ADMIN.replace("/admin", "/api/other")], "", True),
     ([STRIP, ADMIN.replace("path", 'host = "a.test"; path')], "", True),
     ([STRIP.replace("path", 'host = "a.test"; path'), ADMIN], "", True),
-    ([STRIP, '{ path = "/login"; rate_limit = { requests = 1; }; backend = "app"; }'], "", True),
+    ([STRIP, '{ path = "/login"; rate_limit = { requests = 1; }; backend = "app"; }'], "", False),
+    ([STRIP_AND_REPLACE, ADMIN], "", True),
+    ([STRIP_AND_REPLACE, ADMIN, API_ADMIN], "", False),
+    ([STRIP_AND_REPLACE, ADMIN.replace('path = "/admin";', "")], "", True),
+    ([STRIP_AND_REPLACE.replace("/v1", ""), ADMIN], "", False),
     ([STRIP, '{ rate_limit = { requests = 1; }; backend = "app"; }'], "", False),
     ([rewriting('strip_prefix = "/api";', 'path = "/api"; deny = ["192.0.2.1"];'), ADMIN], "", True),
     ([rewriting('strip_prefix = "/api";', 'path = "/api/v1";'), ADMIN], "", False),

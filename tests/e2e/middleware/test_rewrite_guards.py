@@ -18,6 +18,7 @@ VPN, LOCAL = 'allow = ["192.0.2.0/24"];', 'allow = ["127.0.0.0/8"];'
 REFUSE = "respond = { status = 410; };"
 DAILY = 'rate_limit = {{ requests = {}; per = "24h"; }};'
 ADMIN = f'path = "/admin"; {VPN} APP'
+STRIP_AND_REPLACE = 'strip_prefix = "/api"; regex = "^/h$"; replacement = "/health";'
 
 
 def api(steps='strip_prefix = "/api";', more="APP"):
@@ -80,6 +81,28 @@ CASES = {
                                    {"/api": 403, "/api/a": 403}),
     "regex that does not match": ([ADMIN, api('strip_prefix = "/api"; regex = "^/old$"; replacement = "/new";')], "",
                                   {"/api/old": 200, "/api/admin": 403}),
+    "whole site and a constant regex": ([VPN + "APP", api(STRIP_AND_REPLACE)], "",
+                                        {"/api/h": 200, "/api/secret": 403, "/api/health/a": 403, "/api": 403}),
+    "whole site and a verbatim regex": ([VPN + "APP", api(STRIP_AND_REPLACE + "verbatim = true;")], "",
+                                        {"/api/h": 200, "/%61pi/h": 200, "/%61pi/secret": 403}),
+    "whole site and a regex with a group": (
+        [VPN + "APP", api('strip_prefix = "/api"; regex = "^/v1/([0-9]+)$"; replacement = "/users/$1/logo";')], "",
+        {"/api/v1/7": 200, "/api/secret": 403, "/api/users/7/secret": 403}),
+    "whole site and a regex for all paths": (
+        [VPN + "APP", api('strip_prefix = "/api"; regex = "^/(.*)"; replacement = "/pub/$1";')], "", {"/api/a": 200}),
+    "regex before the strip": ([VPN + "APP", api()], 'rewrite = { regex = "^/api/h$"; replacement = "/health"; };',
+                               {"/api/h": 200, "/api/secret": 403}),
+    "two regexes": ([VPN + "APP", api('regex = "^/h$"; replacement = "/health";')],
+                    'rewrite = { regex = "^/api/v1/(.*)"; replacement = "/$1"; };',
+                    {"/api/v1/h": 200, "/api/v1/secret": 403, "/api/a": 200}),
+    "own guard and a regex that does not match": (
+        [ADMIN, api(STRIP_AND_REPLACE.replace("/health", "/admin/health"), LOCAL + "APP")], "",
+        {"/api/h": 200, "/api/admin/a": 403}),
+    "exact with a parameter": ([ADMIN, health('add_prefix = "/admin";')], "", {"/health;x": 403}),
+    "fixed path and a limit": ([ADMIN.replace(VPN, DAILY.format(2)), api('path = "/admin";')], "",
+                               {"/api/1": 200, "/admin": 200, "/api/3": 429}),
+    "fixed path, guard and limit": ([DAILY.format(1) + ADMIN, health('path = "/admin";')], "",
+                                    {"/health": 200, "/health?2": 429}),
     "rate limit": ([ADMIN.replace(VPN, DAILY.format(2)), api()], "",
                    {"/api/admin/1": 200, "/admin/2": 200, "/api/admin/3": 429, "/admin/4": 429, "/api/a": 200}),
     "own rate limit": ([ADMIN.replace(VPN, DAILY.format(1)), api(more=DAILY.format(9) + "APP")], "",
@@ -114,7 +137,8 @@ def test_rewritten_requests(network, tmp_path):
             daemon.ask("show failures")  # collects the worker's pending failures
             listed = daemon.ask("show problems")
             for name, (_, _, expected) in CASES.items():
-                is_refused = any(code == 403 and not path.startswith("/admin") for path, code in expected.items())
+                is_refused = any(code == 403 and not path.startswith(("/admin", "/health;"))
+                                 for path, code in expected.items())
                 assert (f"listener l{ports[name]} " in listed) == is_refused, name
             assert "faults: 0" in daemon.ask("diagnose --check")
 
@@ -172,6 +196,22 @@ def test_a_container_publishes_only_paths_that_it_guards_itself(network, tmp_pat
         assert {host: {client.request(host, path)["status"] for path in paths} for host in expected} == expected
         assert set(problems) == {f"{host}.{DOMAIN}{path}" for host in ("other", "file") for path in paths}
         assert "container app" in problems[f"other.{DOMAIN}/health"]
+
+
+def test_labels_with_a_regex_that_does_not_match(network, tmp_path):
+    host = f"Host(`a.{DOMAIN}`)"
+    labels = {"routers.site.rule": host, "routers.site.tls": "true", "routers.site.middlewares": "vpn",
+              "routers.api.rule": f"{host} && PathPrefix(`/api`)", "routers.api.tls": "true",
+              "routers.api.middlewares": "cut,alias", "middlewares.vpn.ipallowlist.sourcerange": "192.0.2.0/24",
+              "middlewares.cut.stripprefix.prefixes": "/api", "middlewares.alias.replacepathregex.regex": "^/h$",
+              "middlewares.alias.replacepathregex.replacement": "/health"}
+    with Sites(tmp_path) as lab:
+        node = lab.nodes[0]
+        lab.start([f'host = "file.{DOMAIN}"; {REFUSE}'], [])
+        node.docker.come("app", lab.app.port, **{f"http.{key}": value for key, value in labels.items()})
+        lab.await_containers()
+        client = Client("h1", node.port, tmp_path)
+        assert [client.request("a", path)["status"] for path in ("/api/h", "/api/secret")] == [200, 403]
 
 
 def test_server_that_moves_to_a_guarded_address(network, tmp_path):

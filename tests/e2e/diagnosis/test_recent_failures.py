@@ -115,6 +115,37 @@ def test_failures_are_a_fault_only_above_the_threshold(lab, cause):
     assert not lab.get(path) and exit_codes(lab)[0] == code
 
 
+BROKEN = 'rewrite = { path = "/broken"; };'
+
+
+def test_a_failing_host_on_a_healthy_backend_is_a_fault(lab):
+    others = ', { host = ["busy.test"]; backend = "$name"; }'
+    lab.configure(route=BROKEN, routes=others)
+    failing, lab.host = lab.host, "busy.test"
+    assert all(lab.get() for _ in range(30))
+    lab.host = failing
+    assert not lab.get() and exit_codes(lab)[0] == 0
+    assert not lab.get() and exit_codes(lab) == (2, {0})
+    assert "faults: 0" in lab.balancer.ask("diagnose --check busy.test")
+    lab.configure(routes=others)
+    assert exit_codes(lab)[0] == 0
+
+
+def test_a_quiet_host_is_a_fault_once_a_client_has_failed(lab):
+    lab.configure(route=BROKEN)
+    assert "500" in lab.diagnose() and exit_codes(lab)[0] == 0
+    assert not lab.get() and exit_codes(lab)[0] == 2
+
+
+def test_failures_of_another_page_are_a_fault_only_above_the_threshold(lab):
+    lab.configure()
+    for _ in range(4):
+        assert not lab.get("/broken") and exit_codes(lab)[0] == 0
+    assert not lab.get("/broken") and exit_codes(lab)[0] == 2
+    lab.configure()
+    assert exit_codes(lab)[0] == 2, "a reload keeps backend_errors"
+
+
 def test_one_refused_connection_is_no_fault(lab):
     lab.configure(server=DEAD, retries=0)
     assert not lab.get() and exit_codes(lab) == (0, {0})

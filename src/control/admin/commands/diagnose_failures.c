@@ -288,15 +288,43 @@ bool diagnose_may_be_over(const struct failure_row *row)
 	return is_steady(failure_reason(&row->failure)) || row->is_before_reload;
 }
 
-static bool works_now(const struct diagnosis *d, const struct failure_item *item)
+/* The backend's threshold misses a quiet host, and one that shares its backend with a busy host. */
+bool diagnose_is_suspect(struct command *cmd, const struct failure_item *item)
+{
+	const struct diagnosis *d = cmd->state;
+	const struct failure *f = &item->row.failure;
+	size_t n = strlen(f->path);
+
+	if (item->row.recent == 0 || f->status < 500 || failure_blame(f) == BLAME_CLIENT ||
+		n > d->path_size || memcmp(f->path, d->path, n) != 0)
+		return false;
+	return item->row.recent > 1 || (item->is_local && failure_reason(f) == END_ANSWERED &&
+					       !serves_clients(cmd, f->backend));
+}
+
+static bool has_same_route(const struct trial *t, const struct failure_item *item)
 {
 	const struct failure *f = &item->row.failure;
+
+	if (item->is_local && (t->owner[0] || strcmp(t->route.listener, f->listener) != 0))
+		return false;
+	return strcmp(t->route.path, f->path) == 0 || t->is_passthrough;
+}
+
+static bool is_confirmed(const struct report *r, const struct failure_item *item)
+{
+	for (const struct trial *t = r->d->trials; t < r->d->trials + r->d->n_trials; t++)
+		if (has_same_route(t, item) && attempt_result(t->attempt)->status >= 500)
+			return diagnose_is_suspect(r->cmd, item);
+	return false;
+}
+
+static bool works_now(const struct diagnosis *d, const struct failure_item *item)
+{
 	bool has_passed = false;
 
 	for (const struct trial *t = d->trials; t < d->trials + d->n_trials; t++) {
-		if (item->is_local && (t->owner[0] || strcmp(t->route.listener, f->listener) != 0))
-			continue;
-		if (strcmp(t->route.path, f->path) != 0 && !t->is_passthrough)
+		if (!has_same_route(t, item))
 			continue;
 		if (!trial_has_passed(t))
 			return false;
@@ -383,6 +411,8 @@ void diagnose_failures(struct command *cmd, struct diagnosis *d)
 	const char *name;
 
 	r.items = failures_list(d->failures, d->normal, true, &r.n_items);
+	for (size_t i = 0; i < r.n_items; i++)
+		r.items[i].row.is_fault |= is_confirmed(&r, &r.items[i]);
 	for (unsigned i = 0; i < d->n_trials; i++)
 		write_trial(d, &d->trials[i], cmd->out);
 	for (unsigned i = 0; i < d->n_tests; i++) {

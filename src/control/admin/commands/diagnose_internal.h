@@ -94,6 +94,9 @@ bool diagnose_covers(const struct diagnosis *d, const struct failure *f);
 /* Tests whether a successful test request proves that this failure has ended. */
 bool diagnose_may_be_over(const struct failure_row *row);
 
+/* Tests whether a failing test request would make these failures a fault, even below the threshold. */
+bool diagnose_is_suspect(struct command *cmd, const struct failure_item *item);
+
 /* Writes the results of the test requests, and turns them and the recent failures into findings. */
 void diagnose_failures(struct command *cmd, struct diagnosis *d);
 

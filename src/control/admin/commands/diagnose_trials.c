@@ -361,15 +361,16 @@ static void try_failed_routes(struct command *cmd, struct diagnosis *d)
 }
 
 /* Monitoring runs --check all the time, so its requests would distort the statistics. It sends them only
- * to confirm that a fault has been repaired. */
-static bool may_be_repaired(struct diagnosis *d)
+ * to confirm a suspected fault, or the repair of a known one. */
+static bool needs_confirmation(struct command *cmd, struct diagnosis *d)
 {
 	size_t n;
 	struct failure_item *items = failures_list(d->failures, d->normal, false, &n);
 	bool found = false;
 
 	for (size_t i = 0; i < n; i++)
-		found |= items[i].row.is_fault && diagnose_may_be_over(&items[i].row);
+		found |= items[i].row.is_fault ? diagnose_may_be_over(&items[i].row)
+					       : diagnose_is_suspect(cmd, &items[i]);
 	free(items);
 	return found;
 }
@@ -390,7 +391,7 @@ static void on_collected(void *arg)
 
 	if (!d->normal[0] || names_tcp_listener(c, d->sent))
 		return on_flushed(cmd);
-	d->sends_requests = !d->check || may_be_repaired(d);
+	d->sends_requests = !d->check || needs_confirmation(cmd, d);
 	for (size_t i = 0; i < c->n_listeners; i++)
 		try_listener(cmd, d, &c->listeners[i], span_of(d->path, d->path_size));
 	if (!d->has_path)

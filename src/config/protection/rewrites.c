@@ -99,9 +99,9 @@ static void rewrite_literal(
 	reach->literal = !path[0] || path[0] == '/' ? path : arena_printf(arena, "/%s", path);
 }
 
-/* Assumes that no `regex` matches from position `missed_from` of the middleware chain on. */
+/* With `missed_from`, assumes that no `regex` matches from that position of the middleware chain on. */
 static struct reach reach_of(struct arena *arena, const struct config_listener *l,
-	const struct config_route *route, size_t missed_from)
+	const struct config_route *route, const size_t *missed_from)
 {
 	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
 	size_t of_listener = config_middleware_chain(l, NULL, groups);
@@ -115,7 +115,7 @@ static struct reach reach_of(struct arena *arena, const struct config_listener *
 		struct config_rewrite w = groups[i]->rewrite;
 
 		reach.last = config_rewrites_path(&w) ? groups[i] : reach.last;
-		if (i >= missed_from)
+		if (missed_from && i >= *missed_from)
 			w.substitution.pattern = NULL;
 		strip(&reach, &w);
 		if (w.path)
@@ -139,14 +139,14 @@ static void list_reaches(struct arena *arena, const struct config_listener *l,
 {
 	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
 
-	*reach = reach_of(arena, l, route, CONFIG_CHAIN_MAX);
+	*reach = reach_of(arena, l, route, NULL);
 	for (size_t i = config_middleware_chain(l, route, groups); i-- > 0;) {
 		struct reach *unmatched;
 
 		if (!groups[i]->rewrite.substitution.pattern)
 			continue;
 		unmatched = arena_alloc(arena, sizeof(*unmatched));
-		*unmatched = reach_of(arena, l, route, i);
+		*unmatched = reach_of(arena, l, route, &i);
 		reach->unmatched = unmatched;
 		reach = unmatched;
 	}
@@ -390,8 +390,7 @@ const struct rewrites *rewrites_new(
 
 	for (size_t i = 0; i < l->n_routes && !(has_guard && has_rewrite); i++) {
 		has_guard |= is_guarded(&l->routes[i]);
-		has_rewrite |=
-			reach_of(r->scratch, l, &l->routes[i], CONFIG_CHAIN_MAX).is_rewritten;
+		has_rewrite |= reach_of(r->scratch, l, &l->routes[i], NULL).is_rewritten;
 	}
 	if (!has_guard || !has_rewrite)
 		return NULL;

@@ -204,7 +204,9 @@ struct forwarding_choice forwarding_choose(
 	}
 	choice = choose(&s);
 	/* The guards of a path without a normal form cannot be compared. Its start still shows the owner. */
-	return n < 0 ? (struct forwarding_choice){.is_foreign = choice.is_foreign} : choice;
+	if (n < 0)
+		return (struct forwarding_choice){.is_foreign = choice.is_foreign};
+	return choice;
 }
 
 /* A local response for any host is only a fallback. */

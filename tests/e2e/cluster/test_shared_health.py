@@ -203,7 +203,9 @@ def test_servers_that_a_reload_adds_get_the_results_that_arrived_before(town):
     assert "lb-01" in views(second, "aegis-01")
 
 
-def test_a_node_that_is_stopped_counts_for_nothing(town):
+def test_a_node_that_is_stopped_counts_for_nothing(towns):
+    """A node that runs late does not vote, so frequent TLS checks and fast heartbeats would need an idle machine."""
+    town = towns.make(3, backends=2, health=SLOWLY, profile="slow")
     first, second, third = town.start()
     wait_all_up(town)
     third.send(signal.SIGSTOP)

@@ -18,6 +18,7 @@ enum {
 	STRIKES_STALLED = 12, /* probes in a row that the receiver has answered, one per second */
 	STRIKES_PER_DROP = 3,
 	RETRANSMIT_MS = 925000, /* how long Linux repeats data by default */
+	CATCH_UP_MS = 5000,
 };
 
 static struct mirror_table *table_of(const struct conn *c)
@@ -76,6 +77,16 @@ static bool is_keepalive_due(struct conn *c, unsigned side, bool is_heard)
 	if (has_unacked(c->mirror.slot, side) && age - w->heard_ms < RETRANSMIT_MS)
 		return false;
 	return k->idle_ms != 0 && age - w->heard_ms >= k->idle_ms + w->probes * k->interval_ms;
+}
+
+/* Tests whether the slot lacks the peer's current acknowledgment. After a takeover, that counts only
+ * once the other peer has answered, and a peer ignores probes that come too soon after its last answer. */
+static bool is_behind(const struct conn *c, unsigned side)
+{
+	const struct mirror_end *e = &c->mirror.slot->end[side];
+
+	return !table_of(c)->is_legacy && MIRROR_LOAD(e->peer_ack) != mirror_last_ack(e) &&
+	       (uint32_t)conn_age_ms(c) - c->mirror.watch[side].heard_ms < CATCH_UP_MS;
 }
 
 /* Tests whether packets for the peer of `side` keep failing, though sockets would deliver them. */
@@ -143,6 +154,7 @@ static enum end_reason watch_side(struct conn *c, unsigned side, bool *probes)
 			return side == CLIENT ? END_CLIENT_RESET : END_SERVER_RESET;
 		*probes = true;
 	}
+	*probes = *probes || (!is_heard && is_behind(c, side));
 	return END_NONE;
 }
 

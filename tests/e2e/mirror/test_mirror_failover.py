@@ -8,7 +8,7 @@ import time
 import pytest
 
 from harness.lab import wait_until
-from harness.labs.mirror_lab import EVENTS, PASSTHROUGH, PORT, PORT_TO_IPV6, Bed, Link, is_closed
+from harness.labs.mirror_lab import EVENTS, PASSTHROUGH, PORT, PORT_TO_IPV6, Bed, Link, is_closed, sysctl
 from harness.peers import sessions
 from harness.town import VIP
 
@@ -117,15 +117,20 @@ def test_a_crashed_owner_forwards_nothing_after_its_restart(tmp_path):
             assert bed.run("lb-01", "tc", "filter", "show", "dev", "eth0", direction) == ""
 
 
+@pytest.mark.parametrize("answer_gap_ms", [500, 1500])
 @pytest.mark.parametrize("direction", [Link.upload, Link.download])
-def test_a_new_owner_catches_up_with_a_silent_connection(tmp_path, direction):
-    """The standby's record predates the transfer, and the peers send nothing more of their own accord."""
+def test_a_new_owner_catches_up_with_a_silent_connection(tmp_path, direction, answer_gap_ms):
+    """The standby's record predates the transfer, and the peers send nothing more of their own accord.
+
+    With the longer gap between answers, the peers ignore at least one of the first two probes."""
     with Bed(tmp_path, balancers=2) as bed:
+        for name in ("client", "server"):
+            sysctl(bed.machine(name), tcp_invalid_ratelimit=answer_gap_ms)
         links = [bed.open() for _ in range(4)]
         bed.wait_mirrored(*links)
         bed.wait_replicated(len(links))
         for link in links:
-            direction(link, 3_000_000).finish()
+            direction(link, 500_000).finish()  # 1 MiB would refresh the record
         time.sleep(0.3)  # for delayed acknowledgments
         bed.disrupt("kill")
 

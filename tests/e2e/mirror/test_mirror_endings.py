@@ -147,7 +147,8 @@ def send_after_close(case):
 
 def crash(case):
     forget(case.near)
-    case.far.send(b"are you there?")
+    with contextlib.suppress(ConnectionResetError):  # a packet in flight may have caused the reset already
+        case.far.send(b"are you there?")
     case.wait_reset()
     return [f"{case.side}_reset"]
 

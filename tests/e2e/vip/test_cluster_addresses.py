@@ -89,15 +89,16 @@ def test_the_preferred_node_takes_it_back_when_it_is_healthy(towns):
 
 
 def test_preempt_off_leaves_it_where_it_is(towns):
-    town = towns.make(3, vips=vips(prefer='prefer = "lb-02"; preempt_delay = "off";'))
-    town.start()
-    wait_until(lambda: town.owners() == ["lb-02"], what="the preferred node to own it first")
-    town.nodes["lb-02"].kill()
-    heir = town.wait_owner(but="lb-02")
-    town.nodes["lb-02"].start()
-    town.wait_together()
-    time.sleep(2)
-    assert town.owners() == [heir.name]
+    """The preferred node starts last. A second VIP, whose delay exceeds the default, shows when preemption was due."""
+    other = "10.10.10.201"
+    town = towns.make(3, vips=vips(f'{{ address = "{other}/24"; interface = "eth0"; prefer = "lb-02"; preempt_delay = "6s"; }}',
+                                   prefer='prefer = "lb-02"; preempt_delay = "off";'))
+    town.start("lb-01", "lb-03")
+    town.wait_owner()
+    town.wait_owner(other)
+    preferred = town.nodes["lb-02"].start()
+    wait_until(lambda: preferred.holds(other), 30, "the preferred node to take the second VIP")
+    assert town.wait_owner() is not preferred
 
 
 def test_an_ipv6_address_moves_as_well(towns):

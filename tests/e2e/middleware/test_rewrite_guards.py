@@ -42,6 +42,8 @@ CASES = {
     "refusal for other servers": ([f'path = "/admin"; {REFUSE}', "OTHER", api()], "", {"/api/admin": 200}),
     "refusal behind a rewrite": ([f'path = "/api/admin"; {REFUSE}', api(), api().replace("/api", "/v1")], "",
                                  {"/v1/admin": 403, "/v1/a": 200, "/api/a": 200, "/api/api/admin": 200}),
+    "guard with a regex": ([f'path = "/panel"; rewrite = {{ regex = "^/panel"; replacement = "/admin"; }}; {LOCAL} APP',
+                            ADMIN.replace(VPN, LOCAL), api()], "", {"/panel/a": 200, "/api/admin/a": 403, "/api/a": 200}),
     "default response": ([REFUSE, api()], "", {"/api/a": 200}),
     "regular expression": ([f'match = {{ path_regex = "^/admin"; }}; {REFUSE}', "APP", api()], "",
                            {"/api/admin": 403, "/api/a": 200}),

@@ -184,6 +184,7 @@ struct counters_server {
 	counter_t failed;	  /* sessions with a 5xx status or a response error */
 	counter_t codes[COUNTERS_CODES];
 	struct counters_histogram first_byte;
+	counter_t abandoned; /* HTTP requests whose clients left while the response was late */
 };
 
 /* The counters of one worker. The daemon owns them. */

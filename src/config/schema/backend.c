@@ -200,6 +200,7 @@ static const struct config_key backend_keys[] = {
 	CONFIG_KEY_CHOICE("on_down", config_backend, on_down, on_gone_words),
 	CONFIG_KEY_CHOICE("on_removed", config_backend, on_removed, on_gone_words),
 	CONFIG_KEY_CHOICE("on_all_down", config_backend, on_all_down, all_down_words),
+	CONFIG_KEY("outlier_detection", CONFIG_FLAG, config_backend, outlier_detection),
 	CONFIG_KEY("route_by_host", CONFIG_FLAG, config_backend, route_by_host),
 	CONFIG_KEY_OWN("health", config_backend, health, config_read_health, .is_implied = true),
 	CONFIG_KEY("members", CONFIG_NAME, config_backend, members, .file_only = true),
@@ -228,6 +229,7 @@ bool config_is_backend_key(const char *name)
 const struct config_backend config_backend_defaults = {
 	.balance = BALANCE_ROUNDROBIN,
 	.retries = 2,
+	.outlier_detection = true,
 	.route_by_host = true,
 	.queue = {.length = CONFIG_QUEUE_ANY, .timeout_ms = CONFIG_UNSET},
 	.health = {.type = "tcp",

@@ -8,6 +8,7 @@
 #include "config/config.h"
 #include "control/core/event_log.h"
 #include "health/health.h"
+#include "outlier/status.h"
 #include "qsbr/qsbr.h"
 #include "runtime/counters.h"
 #include "runtime/load_counters.h"
@@ -91,6 +92,7 @@ struct server {
 	enum server_admin admin;
 	bool leaving; /* deleted, but still has connections */
 	struct health health;
+	struct outlier_status outlier;
 	bool has_result;  /* this node has a result; until then the peers' verdict applies */
 	bool is_new;	  /* a new address from DNS, which is down until its first check */
 	bool peers_up;	  /* a live peer reports it as up */

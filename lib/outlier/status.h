@@ -23,6 +23,7 @@ struct outlier_status {
 	bool serves_nobody;	  /* it is ejected, and pinned clients move too */
 	bool is_hung;		  /* it responds to nothing, but stays in service */
 	uint8_t share;		  /* while it returns: the percentage of its normal traffic */
+	bool admits_writes;	  /* while it returns: that share is not limited to reads */
 	struct mono since;	  /* when it left service or was found hung */
 	uint64_t ejections[OUTLIER_CAUSES];
 	/* Explains the current ejection or `is_hung`, for the operator. Has no text from a client. */

@@ -13,3 +13,10 @@ tests_sim_sim_LDADD = lib/libgossip.a lib/libelect.a lib/libhostmatch.a lib/libb
 TESTS += tests/sim/sim.sh tests/sim/call-order.sh
 dist_check_SCRIPTS += tests/sim/sim.sh tests/sim/call-order.sh
 EXTRA_DIST += tests/sim/README tests/sim/scenarios
+
+# The simulator of outlier detection.
+check_PROGRAMS += tests/sim/outlier-sim
+tests_sim_outlier_sim_SOURCES = tests/sim/agenda.c tests/sim/outliers/main.c tests/sim/outliers/model.c \
+	tests/sim/outliers/model.h tests/sim/outliers/workload.c
+tests_sim_outlier_sim_LDADD = lib/liboutlier.a lib/libbase.a -lm
+TESTS += tests/sim/outlier-sim

@@ -1,0 +1,62 @@
+/* The messages by which a node compares an application with its copy on another node, the partner
+ * (doc/internals/protocol.md#outlier-detection). */
+#ifndef OUTLIER_MESSAGE_H
+#define OUTLIER_MESSAGE_H
+
+#include "base/wire.h"
+#include "outlier/counts.h"
+
+enum {
+	OUTLIER_PATTERN_SIZE = 256,
+	OUTLIER_HOST_SIZE = 160,
+	OUTLIER_MESSAGE_MAX = 48 + OUTLIER_PATTERN_SIZE + OUTLIER_HOST_SIZE,
+};
+
+/* The outcome of a test request. The numbers are part of the cluster protocol. */
+enum outlier_result {
+	OUTLIER_UNTESTED, /* also after a failed connect, which is left to the health checks */
+	OUTLIER_TEST_PASSED,
+	OUTLIER_TEST_FAILED,
+	OUTLIER_TEST_TIMED_OUT,
+};
+
+/* How the servers that are in service cope with their recent requests. */
+struct outlier_summary {
+	uint16_t in_service;
+	bool is_broken;	 /* each of them fails or ignores both clients and test requests */
+	bool has_sample; /* there were enough requests for the percentages */
+	bool has_queue;
+	uint8_t percent[OUTLIER_SYMPTOMS];
+	uint32_t latency_ms; /* the mean time to a response */
+};
+
+struct outlier_query {
+	uint64_t stamp; /* the sender's clock, which the reply repeats */
+	bool wants_lease;
+	bool wants_test;
+	uint32_t max_age_ms; /* a test that began this recently will do */
+	/* The caller sets the other members. */
+	uint16_t backend; /* the reply repeats it */
+	uint64_t route;	  /* a digest of the partner's listener name and of the route */
+	uint64_t servers; /* a digest of the servers' addresses; 0: they are node-local */
+	char pattern[OUTLIER_PATTERN_SIZE]; /* a host pattern of the route */
+	char host[OUTLIER_HOST_SIZE];	    /* for the test request; may be empty */
+};
+
+struct outlier_reply {
+	uint64_t stamp;
+	uint16_t backend;
+	bool grants_lease;
+	enum outlier_result result; /* of the last test */
+	uint32_t age_ms, took_ms;   /* both from the start of that test */
+	struct outlier_summary summary;
+};
+
+void outlier_query_write(struct wire_writer *w, const struct outlier_query *q);
+void outlier_reply_write(struct wire_writer *w, const struct outlier_reply *r);
+
+/* Return false if the message is malformed or of another version. Further bytes are ignored. */
+bool outlier_query_read(struct span message, struct outlier_query *ret);
+bool outlier_reply_read(struct span message, struct outlier_reply *ret);
+
+#endif

@@ -1,0 +1,177 @@
+/* Tests outlier detection with generated loads and faults, and prints TAP. See ../README. */
+#include "model.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { FAULT_SEEDS = 10, DAY_S = 86400 };
+
+struct tap {
+	unsigned count, failed;
+};
+
+static void begin_line(struct tap *t, bool ok)
+{
+	t->failed += !ok;
+	printf("%sok %u - ", ok ? "" : "not ", ++t->count);
+}
+
+/* A workload is healthy if no client waits for more than half of its timeout without outlier
+ * detection. Otherwise any change in the order of requests could lose one. */
+static struct scenario find_healthy(uint64_t seed, double duration_s)
+{
+	struct scenario sc = healthy_scenario(seed, duration_s);
+
+	sc.is_off = true;
+	while (model_run(&sc).lost > 0) {
+		sc.rate /= 2;
+		sc.burst = (sc.burst + 1) / 2;
+	}
+	sc.is_off = false;
+	sc.timeout_s *= 2;
+	return sc;
+}
+
+static void test_healthy(struct tap *t, uint64_t first, uint64_t n, double hours)
+{
+	struct results sum = {0};
+	double server_days = 0;
+	unsigned affected = 0;
+
+	for (uint64_t seed = first; seed < first + n; seed++) {
+		struct scenario sc = find_healthy(seed, hours * 3600);
+		struct results r;
+
+		sc.is_verbose = n == 1;
+		r = model_run(&sc);
+		if (r.ejections + r.lost > 0)
+			printf("# seed %" PRIu64 ": %" PRIu64 " ejections, %" PRIu64
+			       " lost; %u servers with %u workers, %.2f requests/s\n",
+				seed, r.ejections, r.lost, sc.n_servers, sc.n_workers, sc.rate);
+		affected += r.ejections > 0;
+		sum = (struct results){sum.requests + r.requests, sum.lost + r.lost,
+			sum.ejections + r.ejections, .hangs = sum.hangs + r.hangs,
+			.repeats = sum.repeats + r.repeats, .tests = sum.tests + r.tests};
+		server_days += sc.n_servers * sc.duration_s / DAY_S;
+	}
+	begin_line(t, sum.lost == 0 && sum.requests > 0);
+	printf("%" PRIu64 " healthy workloads lose %" PRIu64 " of %" PRIu64 " requests\n", n,
+		sum.lost, sum.requests);
+	/* Most ejections come early, before the application's stalls are known. A shorter run than a
+	 * day therefore gets the allowance of a whole day. */
+	begin_line(t, (double)sum.ejections < server_days * fmax(24 / hours, 1));
+	printf("%" PRIu64 " ejections in %u workloads: %.3f per server and day\n", sum.ejections,
+		affected, (double)sum.ejections / server_days);
+	printf("# %" PRIu64 " test requests, %" PRIu64 " repeated reads, %" PRIu64
+	       " reports of a hang\n",
+		sum.tests, sum.repeats, sum.hangs);
+}
+
+/* Checks the worst share of lost requests, and that exactly the faulty servers leave and return. */
+static void test_fault(struct tap *t, struct scenario sc, const char *variant, double max_percent)
+{
+	static const char *const layouts[] = {"one node", "two tiers", "a pair"};
+	static const char *const faults[] = {"", "errors", "a hang", "slowness", "low capacity"};
+	double worst = 0;
+	bool ok = true;
+
+	for (sc.seed = 1; sc.seed <= FAULT_SEEDS; sc.seed++) {
+		struct results r = model_run(&sc);
+
+		worst = fmax(worst, 100.0 * (double)r.lost / (double)r.requests);
+		ok = ok && r.healthy_ejections == 0 && r.out_at_end == 0 && worst <= max_percent;
+		if (!ok) {
+			sc.is_verbose = true;
+			model_run(&sc);
+			break;
+		}
+	}
+	begin_line(t, ok);
+	printf("%s in %s%s: at most %.1f %% lost\n", faults[sc.fault], layouts[sc.layout], variant,
+		worst);
+}
+
+static void test_variants(struct tap *t, struct scenario base)
+{
+	double target = base.layout == ONE_NODE ? 1 : 3;
+	struct scenario sc = base;
+
+	test_fault(t, sc, "", target);
+	sc.spares_tests = true;
+	test_fault(t, sc, ", unseen by test requests", sc.layout == ONE_NODE ? 1.5 : 15);
+	sc = base;
+	sc.pages[0].is_write = true;
+	test_fault(t, sc, ", with only writes", 6 * target);
+	sc = base;
+	sc.rate = 0.3;
+	sc.fault_until_s = 600;
+	sc.duration_s = 700;
+	test_fault(t, sc, ", with one visitor", 2);
+	if (base.layout == PAIR)
+		return;
+	sc = base;
+	sc.n_servers = 4;
+	sc.n_faulty = 2;
+	test_fault(t, sc, ", on two of four servers", 3 * target);
+}
+
+/* Three servers cannot carry this load, and would lose nearly all requests. */
+static void test_overload(struct tap *t)
+{
+	struct scenario sc = faulty_scenario(0, ONE_NODE, FAULT_HANG);
+
+	sc.rate = 560;
+	sc.fault_until_s = 13;
+	sc.duration_s = 60;
+	test_fault(t, sc, ", briefly and near capacity", 0);
+	sc.fault_until_s = 300;
+	sc.duration_s = 320;
+	sc.fault = FAULT_ERRORS;
+	test_fault(t, sc, ", near capacity", 33);
+}
+
+/* The model checks the limit of half the servers. */
+static void test_random_faults(struct tap *t)
+{
+	uint64_t ejections = 0;
+
+	for (uint64_t seed = 0; seed < 200; seed++) {
+		struct scenario sc = healthy_scenario(seed, 200);
+
+		sc.fault = FAULT_ERRORS + seed % 4;
+		sc.n_faulty = 1 + (unsigned)(seed / 4 % sc.n_servers);
+		sc.spares_tests = seed % 3 == 0;
+		sc.message_loss = 0.1 * (double)(seed % 7);
+		sc.timeout_s = 10;
+		sc.fault_from_s = 30;
+		sc.fault_until_s = 150;
+		ejections += model_run(&sc).ejections;
+	}
+	begin_line(t, ejections > 100);
+	printf("half of the servers stay in service through %" PRIu64 " ejections\n", ejections);
+}
+
+int main(int argc, char **argv)
+{
+	struct tap t = {0};
+
+	if (argc == 5 && strcmp(argv[1], "--healthy") == 0) {
+		test_healthy(&t, strtoull(argv[2], NULL, 10), strtoull(argv[3], NULL, 10),
+			strtod(argv[4], NULL));
+	} else if (argc == 1) {
+		for (enum layout layout = ONE_NODE; layout <= PAIR; layout++)
+			for (enum fault fault = FAULT_ERRORS; fault <= FAULT_CAPACITY; fault++)
+				test_variants(&t, faulty_scenario(0, layout, fault));
+		test_overload(&t);
+		test_random_faults(&t);
+		test_healthy(&t, 1, 200, 0.25);
+	} else {
+		fprintf(stderr, "usage: %s [--healthy FIRST-SEED SEEDS HOURS]\n", argv[0]);
+		return 64;
+	}
+	printf("1..%u\n", t.count);
+	return t.failed > 0;
+}

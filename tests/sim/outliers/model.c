@@ -1,0 +1,470 @@
+#include "model.h"
+
+#include "../agenda.h"
+#include "base/bug.h"
+#include "base/list.h"
+#include "outlier/outlier.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { ATTEMPTS_MAX = 16384, MESSAGES_MAX = 256, PROVOKER = 1000000 };
+enum { ARRIVAL, PROVOCATION, ATTEMPT, STEP, QUERY, REPLY };
+
+/* A request at one server. A server finishes its work even if the request has left. */
+struct attempt {
+	uint32_t version; /* odd while in use */
+	const struct page *page;
+	double work_s;
+	uint64_t client, arrived, deadline, sent, done, review;
+	unsigned server, moves;
+	bool is_test, is_late, has_fault, fails;
+	bool is_trial;
+	unsigned tried;
+	uint64_t waited;
+};
+
+struct server {
+	struct outlier_server state;
+	uint64_t free_at[WORKERS_MAX], next_alert;
+	unsigned comparisons[OUTLIER_SYMPTOMS];
+};
+
+struct node {
+	struct outlier_group group;
+	struct model *model;
+	struct outlier_server *servers[SERVERS_MAX];
+	uint64_t due, stepped_at;
+	unsigned partner;
+};
+
+struct model {
+	const struct scenario *sc;
+	struct results results;
+	struct agenda agenda;
+	uint64_t now, ticket;
+	struct prng load, chance; /* the load is the same with and without detection */
+	struct server servers[SERVERS_MAX];
+	struct node nodes[SERVERS_MAX];
+	struct attempt attempts[ATTEMPTS_MAX];
+	uint32_t unused[ATTEMPTS_MAX], n_unused, n_attempts;
+	struct outlier_query queries[MESSAGES_MAX];
+	struct outlier_reply replies[MESSAGES_MAX];
+	uint32_t n_messages;
+};
+
+static uint64_t us(double seconds)
+{
+	return (uint64_t)(seconds * 1e6);
+}
+
+static uint64_t earlier(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static void plan(struct model *m, uint64_t at, unsigned kind, uint32_t a, uint32_t b, uint32_t c)
+{
+	agenda_put(&m->agenda, at > m->now ? at : m->now, (enum event_kind)kind, a, b, c);
+}
+
+static struct node *node_of(struct model *m, unsigned server)
+{
+	return &m->nodes[m->sc->layout == ONE_NODE ? 0 : server];
+}
+
+static void step_at(struct node *n, uint64_t at)
+{
+	if (at >= n->due || n->model->sc->is_off)
+		return;
+	n->due = at;
+	plan(n->model, at, STEP, (uint32_t)(n - n->model->nodes), 0, 0);
+}
+
+static void step_soon(struct node *n)
+{
+	step_at(n, n->stepped_at + OUTLIER_STEP_MS * 1000);
+}
+
+/* --- servers --- */
+
+static bool is_in_fault(const struct scenario *sc, uint64_t t)
+{
+	return t >= us(sc->fault_from_s) && t < us(sc->fault_until_s);
+}
+
+/* Servers work in arrival order, so the time of the response is known at once. */
+static void serve(struct model *m, struct attempt *a)
+{
+	const struct scenario *sc = m->sc;
+	uint64_t *free_at = m->servers[a->server].free_at, *worker = free_at, start;
+	bool is_spared = a->is_test && sc->spares_tests,
+	     needs_worker = !is_spared && !a->page->is_poll;
+	enum fault fault = a->server < sc->n_faulty && !is_spared ? sc->fault : NO_FAULT;
+	bool has_one_worker = fault == FAULT_CAPACITY && is_in_fault(sc, m->now);
+	double work_s = a->work_s * (needs_worker ? sc->slowness[a->server] : 1);
+
+	for (unsigned i = 1; !has_one_worker && *worker > m->now && i < sc->n_workers; i++)
+		worker = free_at[i] < *worker ? &free_at[i] : worker;
+	start = needs_worker && *worker > m->now ? *worker : m->now;
+	fault = is_in_fault(sc, start) ? fault : NO_FAULT;
+	if (fault == FAULT_HANG)
+		start = us(sc->fault_until_s);
+	else if (fault != NO_FAULT)
+		work_s *= fault == FAULT_SLOW	  ? 20
+			  : fault == FAULT_ERRORS ? 0.02
+						  : 10.0 / sc->n_workers;
+	a->done = start + us(work_s);
+	a->has_fault = fault == FAULT_ERRORS;
+	a->fails = a->has_fault || draw_uniform(&m->chance, 0, 1) < a->page->failure_rate;
+	if (needs_worker)
+		*worker = a->done;
+}
+
+/* --- workers, after src/data/proxy/outcome.c --- */
+
+static void await(struct model *m, const struct attempt *a)
+{
+	plan(m, earlier(earlier(a->done, a->deadline), a->review), ATTEMPT,
+		(uint32_t)(a - m->attempts), a->version, 0);
+}
+
+static void send_to(struct model *m, struct attempt request, unsigned server)
+{
+	uint32_t slot = m->n_unused > 0 ? m->unused[--m->n_unused] : m->n_attempts++;
+
+	BUG_ON(slot >= ATTEMPTS_MAX);
+	request.version = m->attempts[slot].version + 1;
+	request.server = server;
+	request.sent = m->now;
+	request.review = request.is_test ? UINT64_MAX : m->now + OUTLIER_LATE_MS * 1000;
+	request.is_late = false;
+	serve(m, &request);
+	m->attempts[slot] = request;
+	await(m, &m->attempts[slot]);
+}
+
+static void end(struct model *m, struct attempt *a)
+{
+	m->servers[a->server].state.counts[OUTLIER_WAITING + a->page->is_write] -= a->is_late;
+	a->version++;
+	m->unused[m->n_unused++] = (uint32_t)(a - m->attempts);
+}
+
+static void finish(struct model *m, struct attempt *a, bool is_lost)
+{
+	if (m->sc->fault == NO_FAULT || is_in_fault(m->sc, a->arrived)) {
+		m->results.requests++;
+		m->results.lost += is_lost;
+	}
+	end(m, a);
+}
+
+/* Returns the next server in service, or `except` if there is no other. */
+static unsigned pick(struct model *m, unsigned except)
+{
+	for (unsigned n = 0; n < m->sc->n_servers; n++) {
+		unsigned i = m->sc->layout == PAIR ? n : (unsigned)(m->ticket++ % m->sc->n_servers);
+
+		if (i != except && m->servers[i].state.status.state == OUTLIER_IN_SERVICE)
+			return i;
+	}
+	return except;
+}
+
+static bool move_attempt(struct model *m, struct attempt *a)
+{
+	unsigned to = a->page->is_write || a->moves == 2 ? a->server : pick(m, a->server);
+
+	if (to == a->server)
+		return false;
+	a->moves++;
+	m->results.repeats++;
+	end(m, a);
+	send_to(m, *a, to);
+	return true;
+}
+
+static bool begin_trial(struct model *m, struct attempt *a, enum outlier_symptom symptom)
+{
+	struct server *s = &m->servers[a->server];
+	bool is_ejected = s->state.status.state != OUTLIER_IN_SERVICE &&
+			  (symptom == OUTLIER_FAILURES || s->state.status.cause != OUTLIER_ERRORS);
+
+	if (a->moves > 0 || (!is_ejected && s->comparisons[symptom] == 0))
+		return false;
+	a->is_trial = true;
+	a->tried = a->server;
+	a->waited = symptom == OUTLIER_DELAYS ? m->now - a->sent : 0;
+	if (!move_attempt(m, a))
+		return a->is_trial = false;
+	s->comparisons[symptom] -= !is_ejected;
+	return true;
+}
+
+static void end_trial(struct model *m, struct attempt *a, enum outlier_count result)
+{
+	m->servers[a->tried].state.counts[result] += a->is_trial;
+	a->is_trial = false;
+}
+
+static void count_bad(struct model *m, const struct attempt *a, enum outlier_count what,
+	enum outlier_symptom symptom)
+{
+	struct server *s = &m->servers[a->server];
+
+	s->state.counts[what]++;
+	step_soon(node_of(m, a->server));
+	if (m->now < s->next_alert)
+		return;
+	s->next_alert = m->now + 50000;
+	outlier_note_client(&s->state, symptom, a->client);
+}
+
+static void on_response(struct model *m, struct attempt *a)
+{
+	uint64_t *counts = m->servers[a->server].state.counts, took = m->now - a->sent;
+
+	end_trial(m, a, a->fails ? OUTLIER_REFUTED : OUTLIER_CONFIRMED);
+	if (a->fails) {
+		count_bad(m, a, OUTLIER_FAILED, OUTLIER_FAILURES);
+		if (!begin_trial(m, a, OUTLIER_FAILURES))
+			finish(m, a, a->has_fault);
+		return;
+	}
+	counts[OUTLIER_SERVED + a->page->is_write]++;
+	counts[OUTLIER_SERVED_US] += took;
+	counts[OUTLIER_SERVED_LATE + a->page->is_write] += a->is_late;
+	counts[OUTLIER_SERVED_LATE_US + a->page->is_write] += a->is_late ? took : 0;
+	finish(m, a, false);
+}
+
+static void on_attempt(struct model *m, struct attempt *a)
+{
+	struct outlier_server *s = &m->servers[a->server].state;
+	enum outlier_result result = a->fails ? OUTLIER_TEST_FAILED : OUTLIER_TEST_PASSED;
+
+	if (a->is_test) {
+		outlier_tested(s, m->now < a->done ? OUTLIER_TEST_TIMED_OUT : result,
+			(struct mono){m->now});
+		step_soon(node_of(m, a->server));
+		return end(m, a);
+	}
+	if (a->waited > 0 && 4 * (m->now - a->sent) > a->waited)
+		end_trial(m, a, OUTLIER_REFUTED);
+	if (m->now >= a->done)
+		return on_response(m, a);
+	if (m->now >= a->deadline) {
+		if (a->is_late)
+			count_bad(m, a, OUTLIER_ABANDONED, OUTLIER_LOSSES);
+		return finish(m, a, true);
+	}
+	a->review = UINT64_MAX;
+	if (!a->is_late) {
+		a->is_late = true;
+		s->counts[OUTLIER_WAITING + a->page->is_write]++;
+		count_bad(m, a, OUTLIER_LATE, OUTLIER_DELAYS);
+		a->review = a->sent + 1000 * (uint64_t)(s->trial_ms ? s->trial_ms : 1000);
+	} else if (begin_trial(m, a, OUTLIER_DELAYS)) {
+		return;
+	}
+	await(m, a);
+}
+
+/* --- clients --- */
+
+static struct attempt new_request(struct model *m, const struct page *page, uint64_t client)
+{
+	return (struct attempt){.page = page,
+		.work_s = draw_work_s(page, &m->load),
+		.client = client,
+		.arrived = m->now,
+		.deadline = m->now + us(m->sc->timeout_s)};
+}
+
+static void on_arrival(struct model *m)
+{
+	const struct scenario *sc = m->sc;
+	uint64_t client = 1 + prng_below(&m->load, sc->n_clients);
+
+	for (uint64_t n = 1 + prng_below(&m->load, sc->burst); n > 0; n--) {
+		struct attempt a = new_request(m, draw_page(sc, &m->load), client);
+		unsigned i =
+			sc->layout == PAIR ? 0 : (unsigned)prng_below(&m->chance, sc->n_servers);
+		const struct outlier_status *s = &m->servers[i].state.status;
+		bool is_trial = (!a.page->is_write || s->admits_writes) &&
+				prng_below(&m->chance, 100) < s->share;
+
+		send_to(m, a, is_trial ? i : pick(m, SERVERS_MAX));
+	}
+	plan(m, m->now + us(-log(draw_uniform(&m->load, 0, 1)) * (sc->burst + 1) / 2 / sc->rate),
+		ARRIVAL, 0, 0, 0);
+}
+
+/* The client alternates between reads and writes every ten minutes. */
+static void on_provocation(struct model *m)
+{
+	static const struct page bad[] = {{.median_s = 0.001, .failure_rate = 1},
+		{.median_s = 0.001, .failure_rate = 1, .is_write = true}};
+
+	send_to(m, new_request(m, &bad[m->now / us(600) % 2], PROVOKER), 0);
+	plan(m, m->now + us(0.2), PROVOCATION, 0, 0, 0);
+}
+
+/* --- the control thread, after src/control/backends/outliers --- */
+
+static struct model *model_of(struct outlier_group *g)
+{
+	return container_of(g, struct node, group)->model;
+}
+
+static unsigned index_of(const struct model *m, struct outlier_server *s)
+{
+	return (unsigned)(container_of(s, struct server, state) - m->servers);
+}
+
+static void test(struct outlier_group *g, struct outlier_server *s)
+{
+	struct model *m = model_of(g);
+
+	m->results.tests++;
+	send_to(m,
+		(struct attempt){.page = m->sc->pages,
+			.work_s = draw_work_s(m->sc->pages, &m->chance),
+			.is_test = true,
+			.deadline = m->now + OUTLIER_TEST_TIMEOUT_MS * 1000},
+		index_of(m, s));
+}
+
+static void changed(struct outlier_group *g, struct outlier_server *s, const char *event)
+{
+	struct model *m = model_of(g);
+	unsigned out = 0;
+
+	for (unsigned i = 0; i < m->sc->n_servers; i++)
+		out += m->servers[i].state.status.state != OUTLIER_IN_SERVICE;
+	BUG_ON(2 * out > m->sc->n_servers);
+	m->results.out_at_end = out;
+	m->results.hangs += s->status.is_hung;
+	if (m->sc->is_verbose)
+		printf("# %9.2f s: server %u %s (share %u)\n", (double)m->now / 1e6, index_of(m, s),
+			event ? event : "changes", s->status.share);
+}
+
+static void move(struct outlier_group *g, struct outlier_server *s, uint32_t max_age_ms)
+{
+	struct model *m = model_of(g);
+
+	for (struct attempt *a = m->attempts; a < m->attempts + m->n_attempts; a++)
+		if (a->version % 2 && !a->is_test && a->server == index_of(m, s) &&
+			(m->now - a->sent) / 1000 <= max_age_ms)
+			move_attempt(m, a);
+}
+
+static void compare(
+	struct outlier_group *g, struct outlier_server *s, enum outlier_symptom symptom, unsigned n)
+{
+	(void)g;
+	container_of(s, struct server, state)->comparisons[symptom] = n;
+}
+
+/* Returns the slot for the message. A network that loses messages also delays and reorders them. */
+static uint32_t transmit(struct model *m, unsigned kind, uint32_t from, uint32_t to)
+{
+	uint32_t slot = m->n_messages++ % MESSAGES_MAX;
+	double loss = m->sc->message_loss;
+
+	if (draw_uniform(&m->chance, 0, 1) >= loss)
+		plan(m, m->now + us(draw_uniform(&m->chance, 0.0002, 0.001 + loss)), kind, to, from,
+			slot);
+	return slot;
+}
+
+static void ask(struct outlier_group *g, struct outlier_query *q)
+{
+	struct node *n = container_of(g, struct node, group);
+
+	n->model->queries[transmit(n->model, QUERY, (uint32_t)(n - n->model->nodes), n->partner)] =
+		*q;
+}
+
+static void step(struct model *m, struct node *n)
+{
+	if (outlier_needs_other_partner(&n->group)) {
+		do
+			n->partner = (n->partner + 1) % m->sc->n_servers;
+		while (&m->nodes[n->partner] == n);
+		outlier_forget_partner(&n->group);
+	}
+	n->stepped_at = m->now;
+	step_at(n, outlier_step(&n->group, (struct mono){m->now}).us);
+}
+
+static void handle(struct model *m, const struct event *e)
+{
+	struct node *n = &m->nodes[e->a % SERVERS_MAX];
+	struct outlier_reply reply;
+
+	if (e->kind == ARRIVAL) {
+		on_arrival(m);
+	} else if (e->kind == PROVOCATION) {
+		on_provocation(m);
+	} else if (e->kind == ATTEMPT && m->attempts[e->a].version == e->b) {
+		on_attempt(m, &m->attempts[e->a]);
+	} else if (e->kind == STEP && m->now >= n->due) {
+		n->due = UINT64_MAX;
+		step(m, n);
+	} else if (e->kind == QUERY) {
+		step(m, n);
+		reply = outlier_respond(&n->group, e->b + 1, &m->queries[e->c]);
+		m->replies[transmit(m, REPLY, e->a, e->b)] = reply;
+	} else if (e->kind == REPLY && n->partner == e->b) {
+		outlier_replied(&n->group, &m->replies[e->c], (struct mono){m->now});
+	}
+}
+
+static void add_server(struct model *m, unsigned i)
+{
+	static const struct outlier_hooks hooks = {test, changed, move, compare, ask};
+	struct node *n = node_of(m, i);
+
+	n->model = m;
+	n->due = UINT64_MAX;
+	n->partner = (i + 1) % m->sc->n_servers;
+	n->servers[n->group.n] = &m->servers[i].state;
+	n->group = (struct outlier_group){&hooks, n->servers, n->group.n + 1, .may_test = true,
+		.may_eject = true, .has_partner = m->sc->layout != ONE_NODE};
+}
+
+struct results model_run(const struct scenario *sc)
+{
+	struct model *m = calloc(1, sizeof(*m));
+	struct results results;
+	struct event e;
+
+	BUG_ON(!m);
+	m->sc = sc;
+	prng_init(&m->load, 2 * sc->seed);
+	prng_init(&m->chance, 2 * sc->seed + 1);
+	for (unsigned i = 0; i < sc->n_servers; i++)
+		add_server(m, i);
+	plan(m, us(1), ARRIVAL, 0, 0, 0);
+	if (sc->has_provoker)
+		plan(m, us(1), PROVOCATION, 0, 0, 0);
+	while (agenda_take(&m->agenda, &e) && e.at < us(sc->duration_s)) {
+		m->now = e.at;
+		handle(m, &e);
+	}
+	results = m->results;
+	for (unsigned i = 0; i < sc->n_servers * OUTLIER_CAUSES; i++) {
+		uint64_t n =
+			m->servers[i / OUTLIER_CAUSES].state.status.ejections[i % OUTLIER_CAUSES];
+
+		results.ejections += n;
+		results.healthy_ejections += i / OUTLIER_CAUSES >= sc->n_faulty ? n : 0;
+	}
+	agenda_release(&m->agenda);
+	free(m);
+	return results;
+}

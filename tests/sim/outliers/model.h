@@ -1,0 +1,63 @@
+/* Runs lib/outlier on virtual time, between models of the clients, the workers and the servers. */
+#ifndef SIM_OUTLIERS_MODEL_H
+#define SIM_OUTLIERS_MODEL_H
+
+#include "base/prng.h"
+
+#include <stdbool.h>
+
+enum { SERVERS_MAX = 8, WORKERS_MAX = 64, PAGES_MAX = 10 };
+
+/* In a cluster, each node has one server. Clients reach all nodes of two tiers, and one of a pair. */
+enum layout { ONE_NODE, TWO_TIERS, PAIR };
+
+enum fault { NO_FAULT, FAULT_ERRORS, FAULT_HANG, FAULT_SLOW, FAULT_CAPACITY };
+
+struct page {
+	double share;
+	double median_s;
+	double sigma; /* of a log-normal distribution */
+	double alpha; /* of a Pareto distribution, which replaces it; 0: none */
+	double failure_rate;
+	bool is_write;
+	bool is_poll; /* it occupies no worker */
+};
+
+struct scenario {
+	uint64_t seed;
+	enum layout layout;
+	unsigned n_servers, n_workers;
+	double slowness[SERVERS_MAX];
+	struct page pages[PAGES_MAX]; /* the first is also the test request */
+	unsigned n_pages;
+	double rate;	/* requests per second */
+	unsigned burst; /* up to this many requests arrive together */
+	unsigned n_clients;
+	bool has_provoker; /* a client times bad requests so that one server gets all of them */
+	double timeout_s, duration_s;
+	double message_loss;
+	enum fault fault;
+	unsigned n_faulty; /* the first servers have the fault */
+	bool spares_tests;
+	double fault_from_s, fault_until_s;
+	bool is_off, is_verbose;
+};
+
+struct results {
+	uint64_t requests,
+		lost; /* in the fault, if there is one; a page's own errors are no loss */
+	uint64_t ejections, healthy_ejections, hangs, repeats, tests;
+	unsigned out_at_end;
+};
+
+/* Aborts if more than half of the servers are ever out of service. */
+struct results model_run(const struct scenario *sc);
+
+/* workload.c */
+double draw_uniform(struct prng *g, double from, double to);
+const struct page *draw_page(const struct scenario *sc, struct prng *g);
+double draw_work_s(const struct page *p, struct prng *g);
+struct scenario healthy_scenario(uint64_t seed, double duration_s);
+struct scenario faulty_scenario(uint64_t seed, enum layout layout, enum fault fault);
+
+#endif

@@ -29,6 +29,7 @@ layers='
 	control/cluster/state
 	control/security/limits
 	control/security/bans control/routing/maintenance
+	control/backends/outliers
 	control/backends/health
 	control/backends/dns
 	control/routing/announcements

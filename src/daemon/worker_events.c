@@ -3,6 +3,7 @@
 
 #include "base/list.h"
 #include "control/backends/health/shared_health.h"
+#include "control/backends/outliers/outliers.h"
 #include "control/backends/servers/localhost.h"
 #include "control/core/workers/memory.h"
 #include "control/core/workers/query.h"
@@ -26,6 +27,9 @@ static void dispatch(const struct subsystems *s, struct worker_event *r, struct 
 		servers_connect_failed(s->servers, r->server, r->error, now);
 		shared_health_connect_failed(s->shared_health, r->server, r->error);
 		mirror_on_connect_failed(s->mirror, r->server);
+		break;
+	case WORKER_EVENT_SYMPTOM:
+		outliers_on_symptom(s->outliers, r->server, r->items.symptom);
 		break;
 	case WORKER_EVENT_SESSIONS:
 	case WORKER_EVENT_ERRORS:

@@ -24,6 +24,13 @@ static const char *occasion(const struct forwarding_choice *choice, bool is_usab
 					       : "because this node has no usable server";
 }
 
+static bool is_ejected(const struct snapshot *v, const struct config_route *r)
+{
+	return r->action == ACTION_BACKEND && !r->closed && !r->split &&
+	       v->backends[generation_backend_slot(v->generation, r->backend)].ejection.state ==
+		       OUTLIER_EJECTED;
+}
+
 struct forwarding_outlook explain_forwarding(const struct snapshot *v,
 	const struct config_listener *l, int route, const struct match_input *request, FILE *out)
 {
@@ -42,7 +49,8 @@ struct forwarding_outlook explain_forwarding(const struct snapshot *v,
 	in.skipped = NULL;
 	r.arrival = forwarding_typical_arrival(f, own, l->tls ? in.host : span_str(""));
 	choice = forwarding_choose(f, &r);
-	is_usable = r.own.route && forwarding_route_is_usable(v, v->generation, r.own.route);
+	is_usable = r.own.route && forwarding_route_is_usable(v, v->generation, r.own.route) &&
+		    !is_ejected(v, r.own.route);
 	is_now = choice.to && (choice.is_foreign || (choice.is_usable && !is_usable));
 	if (out && choice.to)
 		fprintf(out, "  forward  to %s (%s), %s%s\n", choice.to->node->name,

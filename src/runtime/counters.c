@@ -120,7 +120,8 @@ struct counters *counters_new(uint32_t n_listeners, uint32_t n_backends, uint32_
 	t->listeners = sparse_new(n_listeners + 1, sizeof(*t->listeners));
 	t->backends = sparse_new(n_backends + 1, sizeof(*t->backends));
 	t->servers = sparse_new(max_servers + 1, sizeof(*t->servers));
-	if (!t->listeners || !t->backends || !t->servers) {
+	t->outcomes = sparse_new(max_servers + 1, sizeof(*t->outcomes));
+	if (!t->listeners || !t->backends || !t->servers || !t->outcomes) {
 		counters_free(t);
 		return NULL;
 	}
@@ -134,5 +135,6 @@ void counters_free(struct counters *t)
 	free(t->listeners);
 	free(t->backends);
 	free(t->servers);
+	free(t->outcomes);
 	free(t);
 }

@@ -3,6 +3,9 @@
 #ifndef RUNTIME_COUNTERS_H
 #define RUNTIME_COUNTERS_H
 
+#include "base/mono.h"
+#include "outlier/counts.h"
+
 #include <stdalign.h>
 #include <stdatomic.h>
 #include <stddef.h>
@@ -187,6 +190,16 @@ struct counters_server {
 	counter_t abandoned; /* HTTP requests whose clients left while the response was late */
 };
 
+/* What a worker and outlier detection tell each other about a server. A hot upgrade resets it. */
+struct counters_outcomes {
+	counter_t counts[OUTLIER_COUNTS];
+	struct mono next_alert; /* private to the worker */
+	/* The control thread sets these: how many bad requests may be repeated on a sibling, and how
+	 * long such a request waits first. */
+	counter_t comparisons[OUTLIER_SYMPTOMS];
+	counter_t trial_ms;
+};
+
 /* The counters of one worker. The daemon owns them. */
 struct counters {
 	alignas(64) counter_t loops; /* event loop iterations */
@@ -207,7 +220,8 @@ struct counters {
 	uint32_t n_listeners, n_backends, max_servers;
 	struct counters_listener *listeners;
 	struct counters_backend *backends;
-	struct counters_server *servers; /* by server id */
+	struct counters_server *servers;    /* by server id */
+	struct counters_outcomes *outcomes; /* likewise */
 };
 
 /* Returns a number that grows unless the worker is stalled or asleep. Iterations alone would not

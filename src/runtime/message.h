@@ -6,6 +6,7 @@
 
 #include "mailbox/mailbox.h"
 #include "net/addr.h"
+#include "outlier/message.h"
 #include "runtime/counters.h"
 #include "runtime/failure.h"
 #include "runtime/load_counters.h"
@@ -17,6 +18,7 @@
 enum worker_command_kind {
 	WORKER_CLOSE_SERVER,  /* end every connection to `server` with `reason` */
 	WORKER_REDISPATCH,    /* move passthrough connections that `server` has not responded to */
+	WORKER_MOVE_REQUESTS, /* move the reads that have waited at `server` for at most `max` ms */
 	WORKER_CLOSE_BANNED,  /* end every connection whose client the newest snapshot bans */
 	WORKER_CLOSE_SESSION, /* end the connection numbered `session` */
 	/* Reset every connection to the local IP `address`, and reply. Mirrored connections whose
@@ -94,8 +96,17 @@ struct client_failures {
 	uint32_t rule, n;
 };
 
+/* A request that went wrong at a server, for outlier detection. */
+struct symptom_report {
+	enum outlier_symptom symptom;
+	uint64_t client; /* load_hash_source(); 0: the client is no fair sample */
+	char host
+		[OUTLIER_HOST_SIZE]; /* the Host header that the server got; "" if it is too long */
+};
+
 enum worker_event_kind {
 	WORKER_EVENT_CONNECT_FAILED, /* passive health: server `server` refused or timed out, `error` is an errno */
+	WORKER_EVENT_SYMPTOM,		/* items.symptom is about `server` */
 	WORKER_EVENT_SESSIONS,		/* sessions[n] in `items` */
 	WORKER_EVENT_ERRORS,		/* errors[n] in `items` */
 	WORKER_EVENT_AUTH_FAILED,	/* errors[0].name is the user; n is 0 if out of memory */
@@ -134,6 +145,7 @@ struct worker_event {
 		struct limit_usage *passed;
 		struct client_failures *failures;
 		struct failure *failed;
+		struct symptom_report *symptom;
 		struct mirror_session *mirrored;
 		char *away; /* the log message */
 	} items;

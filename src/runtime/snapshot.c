@@ -41,6 +41,7 @@ void snapshot_free(void *snapshot)
 	for (size_t i = 0; i < v->n_backends; i++) {
 		balance_plan_free(v->backends[i].plan);
 		balance_plan_free(v->backends[i].backup_plan);
+		balance_plan_free(v->backends[i].best_plan);
 		free(v->backends[i].servers);
 	}
 	free(v->backends);

@@ -8,11 +8,26 @@
 #include "config/config.h"
 #include "config/users.h"
 #include "hostmatch/directory.h"
+#include "outlier/status.h"
 #include "prefixset/prefixset.h"
 #include "runtime/generation.h"
 #include "runtime/proxy_trust.h"
 #include "sticky/sticky.h"
 #include "tls/certs.h"
+
+/* The part of struct outlier_status that workers need. */
+struct snapshot_ejection {
+	uint8_t state; /* enum outlier_state */
+	uint8_t share;
+	bool serves_nobody, admits_writes, is_for_delays;
+};
+
+/* Tests whether a request is a trial request for a returning server, given a random number. */
+static inline bool snapshot_admits_trial(
+	const struct snapshot_ejection *e, bool is_read, uint64_t random)
+{
+	return (is_read || e->admits_writes) && random % 100 < e->share;
+}
 
 struct snapshot_server {
 	uint32_t id;		  /* indexes load.active and the counters */
@@ -23,6 +38,7 @@ struct snapshot_server {
 	bool refuses_vip;   /* the server is unreachable from a VIP, so mirroring uses none */
 	char name[64];	    /* truncated; for display only */
 	uint8_t tag;	    /* in the directory; 0: it announces no hosts */
+	struct snapshot_ejection ejection;
 };
 
 /* `plan` picks an index into servers[]. If all servers are down, it fails open to those not in
@@ -42,6 +58,10 @@ struct snapshot_backend {
 	/* The directory's tags of the servers in the plans. Bit 0 does not stand for backups. */
 	uint64_t tags;
 	bool failing_open;
+	/* The best state of a server in `plan`. Unless that is "in service", the node steps aside. */
+	struct snapshot_ejection ejection;
+	/* The servers of `plan` that are in that state, for HTTP requests. NULL: none is ejected. */
+	struct balance_plan *best_plan;
 };
 
 struct snapshot_bans {

@@ -45,6 +45,8 @@ enum cluster_message {
 	CLUSTER_MESSAGE_FAILURES = 56,	      /* security/bans/report.h */
 	CLUSTER_MESSAGE_FAILED_REQUESTS = 72, /* monitoring/failures/failures.c */
 	CLUSTER_MESSAGE_SHARED = 80,	      /* document transfer */
+	CLUSTER_MESSAGE_OUTLIER_QUERY = 88,   /* lib/outlier/message.h */
+	CLUSTER_MESSAGE_OUTLIER_REPLY = 89,
 };
 
 /* Item types (u8). */

@@ -48,6 +48,7 @@
 	ROW(discovery,		20,	21,	0) \
 	ROW(reload,		11,	17,	0) \
 	ROW(checks,		0,	0,	0) \
+	ROW(outliers,		0,	0,	0) \
 	/* From here on, changes to servers reach the rows above. */ \
 	ROW(server_events,	0,	0,	0) \
 	/* A second instance must fail on the status socket before it can remove the first one's VIPs. */ \

@@ -79,6 +79,25 @@ void frontend_close(struct http *h, const struct worker_command *o)
 	}
 }
 
+static bool move_request(struct http_exchange *x, const void *command)
+{
+	const struct worker_command *o = command;
+
+	if (x->assigned.holds_slot && x->assigned.server_id == o->server &&
+		mono_diff_us(x->active, loop_now(x->conn->loop)) / 1000 <= o->max)
+		http_proxy_move(x);
+	return true;
+}
+
+void frontend_move_requests(struct http *h, const struct worker_command *o)
+{
+	list_for_each_safe (it, &h->conns) {
+		struct http_conn *c = container_of(it, struct http_conn, open);
+
+		c->ops->filter(c, move_request, o, END_NONE);
+	}
+}
+
 void frontend_drain(struct http *h, bool idle_may_stay)
 {
 	h->idle_may_stay = idle_may_stay;

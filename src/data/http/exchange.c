@@ -56,6 +56,7 @@ struct http_exchange *http_exchange_new(
 	x->protocol = protocol;
 	x->in = in;
 	x->started = x->active = loop_now(c->loop);
+	x->review_at = MONO_NEVER;
 	x->assigned = ASSIGNMENT_NONE;
 	x->route = ROUTE_NONE;
 	x->reason = END_ANSWERED;

@@ -61,6 +61,8 @@ struct http_handler {
 	/* Handles that timeout. Returns false to abort the exchange as silent for too long. */
 	bool (*time_out)(struct http_exchange *x);
 	void (*release)(struct http_exchange *x);
+	/* Runs at x->review_at, and must change that. Returns true if the exchange must be driven. */
+	bool (*review)(struct http_exchange *x);
 };
 
 struct http_exchange {
@@ -101,6 +103,7 @@ struct http_exchange {
 	struct timer timer;
 	struct mono active;	      /* the last progress or change of phase */
 	struct mono next_stall_check; /* applies if it is over HTTP_STALL_MS after `active` */
+	struct mono review_at;	      /* see struct http_handler; MONO_NEVER: no review */
 
 	/* Shared by the client protocol, the middleware and the handler */
 	struct http_flow request_body, response_body;
@@ -124,6 +127,14 @@ struct http_exchange {
 	uint64_t peer_node;	      /* the member that gets the request or has sent it; 0: none */
 	bool is_unavailable; /* only members that cannot serve the request have its route */
 	uint8_t deliveries;  /* how often a server of any node has got the request and failed */
+
+	/* Private to proxy/outcome.h. It outlasts the proxy's state when a request is forwarded. */
+	struct {
+		uint8_t gauge; /* the enum outlier_count that includes the request; 0: none */
+		bool is_trial; /* the next response is compared with that of `tried_server` */
+		uint32_t tried_server;
+		uint32_t waited_ms; /* there; 0: it failed */
+	} outcome;
 
 	struct http_log_text log;
 	max_align_t handler_storage[8]; /* saves the handler an allocation */

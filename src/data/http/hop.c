@@ -209,12 +209,12 @@ bool http_hop_screen(struct http_exchange *x, struct span host, int route)
 	const struct config_route *r = accepting_route(x, host, route);
 	const struct snapshot *v = loop_snapshot(x->conn->loop);
 	const struct generation *g = http_exchange_generation(x);
+	const struct snapshot_backend *b =
+		r && !r->closed && r->action == ACTION_BACKEND && !r->split
+			? &v->backends[generation_backend_slot(g, r->backend)]
+			: NULL;
 	bool has_no_server =
-		r &&
-		(r->closed ||
-			(r->action == ACTION_BACKEND && !r->split &&
-				v->backends[generation_backend_slot(g, r->backend)].n_servers ==
-					0));
+		r && (r->closed || (b && (b->n_servers == 0 || b->ejection.serves_nobody)));
 
 	if (r && !(has_no_server && http_hop_may_decline(x)))
 		return false;

@@ -67,6 +67,7 @@ void http_exchange_arm_timer(struct http_exchange *x)
 		due = aborts;
 	if (stalls.us < due.us)
 		due = stalls;
+	due = mono_min(due, x->review_at);
 	if (!timer_is_set(&x->timer) || due.us < x->timer.wheel.deadline.us)
 		loop_set_timer(x->conn->loop, &x->timer, due);
 }
@@ -161,6 +162,8 @@ void http_exchange_on_timer(struct timer *t)
 		time_out(x);
 	else if (mono_reached(now, stall_deadline(x)) && check_stall(x, now))
 		evict(x);
+	else if (mono_reached(now, x->review_at) && x->handler->review(x))
+		x->protocol->drive(x);
 	else
 		http_exchange_arm_timer(x);
 }

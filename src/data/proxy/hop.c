@@ -8,6 +8,7 @@
 #include "data/proxy/connection_auth.h"
 #include "data/proxy/forward.h"
 #include "data/proxy/hop_choice.h"
+#include "data/proxy/outcome.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/proxy_internal.h"
 #include "net/stream.h"
@@ -242,7 +243,7 @@ static void release(struct http_exchange *x)
 	http_proxy_handler.release(x);
 }
 
-static const struct http_handler handler = {timeout_ms, time_out, release};
+static const struct http_handler handler = {timeout_ms, time_out, release, NULL};
 
 /* --- starting an attempt --- */
 
@@ -392,6 +393,21 @@ static bool is_contested(const struct http_exchange *x, const struct match_input
 	       f->overlays[x->conn->listener].is_contested[route];
 }
 
+/* Tests whether a request stays with this node's servers although all of them are ejected. Trial
+ * requests are drawn by connection, so that a browser does not alternate between two nodes. */
+static __attribute__((noinline)) bool stays_despite_ejection(struct http_exchange *x,
+	const struct snapshot_backend *b, const struct config_route *r, enum hop_cookie cookie)
+{
+	enum balance_algo algo = balancer_algo(b, r->balance);
+
+	if (r->split || algo == BALANCE_FIRST)
+		return true;
+	if (cookie == HOP_COOKIE_LOCAL || algo == BALANCE_SOURCE || hop_is_pinned_by_balancer(x))
+		return !b->ejection.serves_nobody;
+	return snapshot_admits_trial(
+		&b->ejection, outcome_is_read(&x->request), prng_mix(x->conn->sequence));
+}
+
 enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, int route)
 {
 	const struct config_route *r = route >= 0 ? &in->listener->routes[route] : NULL;
@@ -418,6 +434,8 @@ enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, 
 		is_usable |= b->n_servers > 0 && !b->failing_open;
 	else if (proxy->failures_until.us > x->started.us && !r->split)
 		is_usable &= !hop_has_failed(proxy, slot);
+	if (b->ejection.state != OUTLIER_IN_SERVICE)
+		is_usable &= stays_despite_ejection(x, b, r, cookie);
 	if (!is_usable || cookie == HOP_COOKIE_OTHER || is_contested(x, in, route))
 		result = divert(x, in, route, is_usable);
 	if (result == HTTP_LOCAL)
@@ -450,6 +468,17 @@ static bool parse_received(struct http_exchange *x, struct received *r)
 	r->in.bytes = bytes;
 	r->in.listener = http_exchange_listener(x);
 	return true;
+}
+
+bool hop_has_stand_in(struct http_exchange *x, bool moves_pinned)
+{
+	struct hop_choice choice;
+	struct received r;
+
+	if (x->hop || (!moves_pinned && hop_is_pinned_by_balancer(x)) || !parse_received(x, &r))
+		return false;
+	choice = choose(x, &r.in, x->route);
+	return choice.member.to && choice.member.is_usable && x->deliveries < choice.retries;
 }
 
 /* After a timeout, only a member that announces a usable server is worth another wait. */

@@ -73,6 +73,21 @@ static struct forwarding_arrival arrival_of(
 	return a;
 }
 
+bool hop_is_pinned_by_balancer(struct http_exchange *x)
+{
+	const struct forwarding *f = forwarding_of(loop_snapshot(x->conn->loop));
+	const struct forwarding_listener *own =
+		f ? forwarding_own_listener(f, http_exchange_listener(x)->name) : NULL;
+	struct forwarding_arrival arrival;
+	char sni[HOSTNAME_SIZE];
+
+	if (!own)
+		return false;
+	arrival = arrival_of(x->conn, own, sni);
+	return forwarding_is_behind_balancer(f, &arrival) &&
+	       forwarding_is_pinned(f, own, arrival.sni);
+}
+
 static const char *cookie_name(const struct match_input *in, const struct config_route *r)
 {
 	const struct generation *g = in->generation;

@@ -11,6 +11,7 @@
 #include "data/proxy/forward.h"
 #include "data/proxy/hop.h"
 #include "data/proxy/http2_upstream.h"
+#include "data/proxy/outcome.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/protocol.h"
 #include "data/proxy/proxy_internal.h"
@@ -46,6 +47,7 @@ static void leave(struct http_exchange *x, bool keep)
 	else if (u)
 		http_pool_close(u);
 	x->proxy->upstream = NULL;
+	outcome_end(x);
 	assignment_release(&x->assigned, x->conn->loop);
 }
 
@@ -54,6 +56,7 @@ static void leave(struct http_exchange *x, bool keep)
 static enum http_proxy_state give_up(
 	struct http_exchange *x, unsigned status, enum end_reason reason, const char *why)
 {
+	outcome_fail(x, reason);
 	leave(x, false);
 	if (x->status != 0) {
 		x->reason = (uint8_t)reason;
@@ -154,6 +157,22 @@ static enum http_proxy_state connect_failed(struct http_exchange *x, int error)
 		counter_add(
 			&x->conn->loop->counters->servers[x->assigned.server_id].connect_errors, 1);
 	return server_failed(x, error, dispatch_failure_reason(error));
+}
+
+/* Takes a request to a sibling of its server, on this node or another. Requires outcome_may_move(). */
+static enum http_proxy_state move(struct http_exchange *x)
+{
+	const struct snapshot_backend *b =
+		&loop_snapshot(x->conn->loop)->backends[x->assigned.backend];
+	struct dispatch *d = &x->proxy->dispatch;
+
+	http_head_begin(&x->head, HTTP_RESPONSE);
+	x->deliveries += x->proxy->upstream->connected;
+	dispatch_fail(d, 0);
+	if (!balancer_has_sibling(b, &d->choice, x->assigned.server_id))
+		return unserved(x, 503, END_NO_SERVER);
+	x->assigned.retries++;
+	return choose_again(x);
 }
 
 /* --- connecting --- */
@@ -287,6 +306,7 @@ static enum http_proxy_state attempt(struct http_exchange *x)
 	http_exchange_enter(x, HTTP_PHASE_EXCHANGE);
 	if (error != 0)
 		return connect_failed(x, error);
+	outcome_begin(x);
 	if (x->proxy->upstream->connected)
 		http_account_server_reused(x);
 	return HTTP_PROXY_NEXT;
@@ -377,6 +397,7 @@ static enum http_proxy_state handle_no_response(struct http_exchange *x, int err
 	}
 	if (was_reused) /* the connection was idle for too long, which is not the server's fault */
 		return choose_again(x);
+	outcome_fail(x, END_SERVER_RESET);
 	return server_failed(x, ECONNRESET, END_SERVER_RESET);
 }
 
@@ -405,6 +426,8 @@ static enum http_proxy_state exchange(struct http_exchange *x)
 					: handle_no_response(x, x->proxy->error);
 	case HTTP_RELAY_RETRY:
 		return server_failed(x, 0, END_SERVER_RESET);
+	case HTTP_RELAY_MOVE:
+		return move(x);
 	case HTTP_RELAY_CLIENT_GONE:
 		x->reason = x->proxy->error ? END_CLIENT_RESET : END_CLIENT_CLOSED;
 		return HTTP_PROXY_ENDED;
@@ -490,7 +513,23 @@ bool http_proxy_lose_server(struct http_exchange *x)
 	return true;
 }
 
+void http_proxy_move(struct http_exchange *x)
+{
+	if (x->phase != HTTP_PHASE_EXCHANGE || x->status != 0 || !outcome_may_move(x))
+		return;
+	move(x);
+	x->protocol->wake(x);
+}
+
 /* --- timeouts --- */
+
+static bool review(struct http_exchange *x)
+{
+	if (!outcome_review(x))
+		return false;
+	move(x);
+	return true;
+}
 
 /* Tests whether the client has sent the whole request, or waits for 100 Continue. */
 static bool awaits_response(const struct http_exchange *x)
@@ -591,7 +630,7 @@ static void release(struct http_exchange *x)
 		hop_release(x);
 }
 
-const struct http_handler http_proxy_handler = {timeout_ms, time_out, release};
+const struct http_handler http_proxy_handler = {timeout_ms, time_out, release, review};
 
 static void on_resume(struct dispatch *d)
 {
@@ -629,6 +668,8 @@ bool http_proxy_begin(struct http_exchange *x, struct span bytes)
 {
 	bool ok = attach(x, bytes, proxy_uses_http2(x, proxy_backend(x), bytes));
 
+	x->proxy->dispatch.choice.client =
+		outcome_is_read(&x->request) ? BALANCER_READ : BALANCER_WRITE;
 	http_account_backend_opened(x);
 	http_sticky_read(x, bytes);
 	connection_auth_request(x, bytes);

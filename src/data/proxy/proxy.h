@@ -32,6 +32,10 @@ enum http_proxy_state http_proxy_run(struct http_exchange *x);
  * exchange. */
 bool http_proxy_lose_server(struct http_exchange *x);
 
+/* Moves a request that waits for its response to a sibling of its server, if that is safe. May free
+ * the exchange. */
+void http_proxy_move(struct http_exchange *x);
+
 /* Tests whether the client must send more of its body, or read, before the exchange can continue.
  * Streams that pause by design do not count. Requires HTTP_PHASE_EXCHANGE. */
 bool http_proxy_awaits_client(const struct http_exchange *x);

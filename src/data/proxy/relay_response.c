@@ -5,6 +5,7 @@
 #include "data/proxy/forward.h"
 #include "data/proxy/hop.h"
 #include "data/proxy/http2_upstream.h"
+#include "data/proxy/outcome.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/relay_internal.h"
 #include "http/bytes.h"
@@ -209,11 +210,13 @@ static enum http_relay_state take_head(struct http_exchange *x)
 	if (!http_reply_validate(&x->head, bytes, asked, &reply, &why) ||
 		(x->asks_tunnel && !is_valid_tunnel_response(x, bytes, &reply)))
 		return HTTP_RELAY_SERVER_BAD;
+	interim = http_reply_is_interim(&reply);
+	if (!interim && outcome_response(x, reply.status))
+		return HTTP_RELAY_MOVE;
 	if (is_retried(x, reply.status)) {
 		http_head_begin(&x->head, HTTP_RESPONSE);
 		return HTTP_RELAY_RETRY;
 	}
-	interim = http_reply_is_interim(&reply);
 	if (interim && (x->proxy->interim_bytes += x->head.len) > HTTP_HEAD_MAX)
 		return HTTP_RELAY_SERVER_BAD; /* a server must not send interim responses without end */
 	connection_auth_response(x, bytes, &reply);

@@ -110,19 +110,10 @@ static uint64_t ticket_of(
 	return ch->ticket;
 }
 
-/* Returns the route's algorithm, or the backend's if a reload has dropped the tables for the
- * route's. */
-static enum balance_algo algo_of(const struct snapshot_backend *b, const struct balancer_state *ch)
-{
-	if (ch->balance.is_set && b->route_algos & 1u << ch->balance.algo)
-		return (enum balance_algo)ch->balance.algo;
-	return b->conf->balance;
-}
-
 static struct balance_draw draw_for(struct loop *loop, const struct snapshot_backend *b,
 	_Atomic uint64_t *cursor, const struct addr *client, struct balancer_state *ch)
 {
-	enum balance_algo algo = algo_of(b, ch);
+	enum balance_algo algo = balancer_algo(b, ch->balance);
 	struct balance_draw d = {
 		.active = loop->load->active,
 		.tried = ch->tried,
@@ -151,30 +142,60 @@ static bool is_ruled_out(
 	return ch->excluded >> b->servers[i].tag & 1;
 }
 
-/* Returns the index of the sticky server, or BALANCE_NONE if it was removed or has failed this
- * client. */
+/* Returns the index of the sticky server, or BALANCE_NONE if it was removed, has failed this
+ * client or serves nobody. */
 static int find_preferred(const struct snapshot_backend *b, const struct balancer_state *ch)
 {
 	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
 		if (b->servers[i].name_hash == ch->preferred)
-			return is_ruled_out(b, ch, i) ? BALANCE_NONE : (int)i;
+			return is_ruled_out(b, ch, i) || b->servers[i].ejection.serves_nobody
+				       ? BALANCE_NONE
+				       : (int)i;
 	return BALANCE_NONE;
 }
 
 /* Picks a server. Uses the backup servers once every other server has failed this client. */
-static int pick(const struct snapshot_backend *b, const struct balancer_state *ch,
-	const struct balance_draw *draw)
+static inline __attribute__((always_inline)) int pick(const struct snapshot_backend *b,
+	const struct balancer_state *ch, const struct balance_draw *draw)
 {
-	int i = b->plan ? balance_pick_by(b->plan, algo_of(b, ch), draw) : BALANCE_NONE;
+	int i = b->plan ? balance_pick_by(b->plan, balancer_algo(b, ch->balance), draw)
+			: BALANCE_NONE;
 
 	if (i != BALANCE_NONE)
 		return i;
 	if (b->backup_plan)
-		return balance_pick_by(b->backup_plan, algo_of(b, ch), draw);
+		return balance_pick_by(b->backup_plan, balancer_algo(b, ch->balance), draw);
 	for (size_t k = b->backups_begin; k < b->backups_end; k++)
 		if (!is_ruled_out(b, ch, k))
 			return (int)k;
 	return BALANCE_NONE;
+}
+
+/* Picks a server for a request while some are ejected. Those still come before the backups, which are
+ * only for servers that are down. */
+static __attribute__((noinline)) int pick_despite_ejections(struct loop *loop,
+	const struct snapshot_backend *b, const struct balancer_state *ch,
+	const struct balance_draw *draw)
+{
+	enum balance_algo algo = balancer_algo(b, ch->balance);
+	struct balance_draw trial = *draw;
+	int i;
+
+	if (ch->client == BALANCER_CONNECTION || algo == BALANCE_FIRST)
+		return pick(b, ch, draw);
+	if (algo == BALANCE_SOURCE) {
+		i = pick(b, ch, draw);
+		if (i < 0 || !b->servers[i].ejection.serves_nobody)
+			return i;
+	} else if (ch->n_tried == 0) {
+		trial.ticket = prng_next(&loop->prng);
+		i = balance_pick_by(b->plan, BALANCE_ROUNDROBIN, &trial);
+		if (i >= 0 && snapshot_admits_trial(&b->servers[i].ejection,
+				      ch->client == BALANCER_READ, prng_next(&loop->prng)))
+			return i;
+	}
+	i = balance_pick_by(b->best_plan, algo, draw);
+	return i == BALANCE_NONE ? pick(b, ch, draw) : i;
 }
 
 static inline bool take_slot(struct loop *loop, const struct snapshot_backend *b, uint16_t backend,
@@ -209,7 +230,8 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 								   : UPSTREAM_FULL;
 	draw = draw_for(loop, b, cursor, client, ch);
 	for (unsigned n = 0; n < CHOICES_MAX; n++) {
-		int i = pick(b, ch, &draw);
+		int i = b->best_plan ? pick_despite_ejections(loop, b, ch, &draw)
+				     : pick(b, ch, &draw);
 
 		if (i == BALANCE_NONE)
 			return ch->n_tried > 0 ? UPSTREAM_TRIED_ALL : UPSTREAM_NONE;
@@ -220,6 +242,27 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 	}
 	loop_note_contention(loop, contention_backend_key(backend));
 	return UPSTREAM_FULL;
+}
+
+bool balancer_pins(const struct snapshot_backend *b, const struct balancer_state *ch,
+	const struct snapshot_server *s)
+{
+	return (ch->has_preferred && ch->preferred == s->name_hash) ||
+	       balancer_algo(b, ch->balance) == BALANCE_SOURCE;
+}
+
+bool balancer_has_sibling(
+	const struct snapshot_backend *b, const struct balancer_state *ch, uint32_t server)
+{
+	for (size_t i = 0; !b->failing_open && i < b->backups_begin; i++) {
+		bool is_tried = b->servers[i].id == server;
+
+		for (unsigned t = 0; t < ch->n_tried; t++)
+			is_tried |= ch->tried_ids[t] == b->servers[i].id;
+		if (!is_tried && b->servers[i].ejection.state == OUTLIER_IN_SERVICE)
+			return true;
+	}
+	return false;
 }
 
 bool balancer_is_exhausted(struct loop *loop, uint16_t backend, struct balancer_state *ch)

@@ -30,6 +30,9 @@ struct balancer_host {
 	_Atomic uint64_t *cursor; /* NULL: no node announces that it can serve the name */
 };
 
+/* Ejections apply only to HTTP requests. A read can be repeated. */
+enum balancer_client { BALANCER_CONNECTION, BALANCER_READ, BALANCER_WRITE };
+
 /* State kept between attempts. Starts zeroed. */
 struct balancer_state {
 	uint64_t ticket;	  /* the round-robin position */
@@ -37,6 +40,7 @@ struct balancer_state {
 	uint32_t tried_ids[BALANCER_TRIES_MAX];
 	uint16_t tried[BALANCER_TRIES_MAX]; /* indexes into the backend's servers */
 	uint8_t n_tried;
+	uint8_t client; /* enum balancer_client */
 	bool has_ticket;
 	bool has_preferred;
 	struct config_balance balance; /* the route's algorithm */
@@ -50,6 +54,24 @@ static inline bool balancer_is_restricted(const struct balancer_state *ch)
 {
 	return ch->has_preferred || ch->excluded;
 }
+
+/* Returns the route's algorithm, or the backend's if a reload has dropped the tables for the
+ * route's. */
+static inline enum balance_algo balancer_algo(
+	const struct snapshot_backend *b, struct config_balance of_route)
+{
+	if (of_route.is_set && b->route_algos & 1u << of_route.algo)
+		return (enum balance_algo)of_route.algo;
+	return b->conf->balance;
+}
+
+/* Tests whether a cookie or the client's address binds it to its server. */
+bool balancer_pins(const struct snapshot_backend *b, const struct balancer_state *ch,
+	const struct snapshot_server *s);
+
+/* Tests for a server other than `server` that is up and in service, and has not failed this client. */
+bool balancer_has_sibling(
+	const struct snapshot_backend *b, const struct balancer_state *ch, uint32_t server);
 
 struct selected_server {
 	uint32_t server;       /* the server's id */

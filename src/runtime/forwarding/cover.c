@@ -61,3 +61,51 @@ bool forwarding_covers(
 	}
 	return own != NULL;
 }
+
+const struct forwarding_listener *forwarding_stand_in(const struct snapshot *v,
+	const struct config_listener *l, const struct config_route *r, const char *pattern,
+	uint64_t from)
+{
+	const struct forwarding *f = forwarding_of(v);
+	const struct forwarding_listener *own = f ? forwarding_own_listener(f, l->name) : NULL;
+	struct announced_route entry = route_listing_entry(l, (size_t)(r - l->routes));
+	struct match_input in = {.host = span_str(pattern + (pattern[0] == '*'))};
+	const struct forwarding_listener *best = NULL;
+	struct forwarding_arrival arrival;
+
+	if (!own)
+		return NULL;
+	entry.pattern = pattern;
+	arrival = forwarding_typical_arrival(f, own, l->tls ? in.host : span_str(""));
+	for (size_t i = 0; i < f->n_listeners; i++) {
+		const struct forwarding_listener *to = &f->listeners[i];
+
+		if ((!best || to->node->id - from < best->node->id - from) &&
+			forwarding_reach(f, &arrival, to, in.host, true) == FORWARDING_REACHABLE &&
+			serves(to, &entry, &(struct own_request){v, l, r, &in}))
+			best = to;
+	}
+	return best;
+}
+
+bool forwarding_steps_aside(const struct snapshot *v, const struct config_listener *l,
+	const struct config_route *r, const char *pattern)
+{
+	const struct forwarding *f = forwarding_of(v);
+	const struct snapshot_ejection *e;
+
+	/* After a failed publish, the snapshot can be older than the route. */
+	if (!f || r->closed || r->action != ACTION_BACKEND || r->split ||
+		(size_t)r->backend >= v->config->n_backends)
+		return false;
+	e = &v->backends[generation_backend_slot(v->generation, r->backend)].ejection;
+	/* A returning server needs clients for its trial. The node forwards the others. */
+	if (e->state != OUTLIER_EJECTED || !forwarding_stand_in(v, l, r, pattern, 0))
+		return false;
+	/* The announcement would also move the clients that a balancer pins. A wildcard may include a
+	 * name with such clients, so its requests are only forwarded. */
+	return e->serves_nobody ||
+	       (pattern[0] && pattern[0] != '*' &&
+		       !forwarding_is_pinned(
+			       f, forwarding_own_listener(f, l->name), span_str(pattern)));
+}

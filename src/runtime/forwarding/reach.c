@@ -75,6 +75,18 @@ bool forwarding_is_behind_balancer(const struct forwarding *f, const struct forw
 	return false;
 }
 
+bool forwarding_is_pinned(
+	const struct forwarding *f, const struct forwarding_listener *own, struct span name)
+{
+	for (const struct forwarding_front *front = f->fronts; front; front = front->next) {
+		const struct forwarding_front_route *r = route_for(front, own->has_tls, name);
+
+		if (front->node->is_live && !r->spreads && server_in(r->pool, own))
+			return true;
+	}
+	return false;
+}
+
 /* --- after a failover --- */
 
 /* Finds out whether a failover would move this address and port from one listener to the other. */

@@ -202,8 +202,12 @@ static void read_pool(struct builder *b, const struct forwarding_node *balancer,
 	struct span servers;
 	struct forwarding_addrs addrs;
 
+	unsigned flags;
+
 	ret->id = wire_u16(r);
-	ret->sends_proxy = wire_u8(r) & PASSTHROUGH_SENDS_PROXY;
+	flags = wire_u8(r);
+	ret->sends_proxy = flags & PASSTHROUGH_SENDS_PROXY;
+	ret->spreads = flags & PASSTHROUGH_SPREADS;
 	servers = wire_bytes(r, (size_t)wire_u16(r) * SERVER_BYTES);
 	addrs = read_addrs(b->arena, servers, SERVER_BYTES);
 	ret->servers = arena_array(b->arena, addrs.n, sizeof(*ret->servers));
@@ -233,10 +237,13 @@ static void read_routes(struct builder *b, struct wire_reader *r, struct forward
 	front->routes = arena_array(b->arena, room, sizeof(*front->routes));
 	for (size_t n = 0; n < room && wire_left(r) > 0 && !r->failed; n++) {
 		const char *pattern = announcement_string(r);
+		unsigned flags;
 
 		front->routes[n].id = wire_u16(r);
 		front->routes[n].pool = find_pool(front, wire_u16(r));
-		front->routes[n].is_restricted = wire_u8(r) & PASSTHROUGH_RESTRICTED;
+		flags = wire_u8(r);
+		front->routes[n].is_restricted = flags & PASSTHROUGH_RESTRICTED;
+		front->routes[n].spreads = flags & PASSTHROUGH_SPREADS;
 		if (!r->failed && pattern[0])
 			hostmatch_add(front->match, span_str(pattern), (int)n, &same);
 		else if (!r->failed)
@@ -270,6 +277,8 @@ static void add_front(
 	front->fallback =
 		(struct forwarding_front_route){UINT16_MAX, .pool = find_pool(front, fallback)};
 	front->plain = (struct forwarding_front_route){UINT16_MAX, .pool = find_pool(front, plain)};
+	front->fallback.spreads = front->fallback.pool && front->fallback.pool->spreads;
+	front->plain.spreads = front->plain.pool && front->plain.pool->spreads;
 	read_routes(b, &r, front);
 	front->is_opaque |= r.failed;
 	front->next = b->table->fronts;

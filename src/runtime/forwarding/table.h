@@ -25,6 +25,8 @@ enum { PASSTHROUGH_OPAQUE = 1 }; /* the SNI name alone does not decide where a c
 enum { PASSTHROUGH_SENDS_PROXY = 1 };
 enum { PASSTHROUGH_READY = 1 };
 enum { PASSTHROUGH_RESTRICTED = 1 };
+/* Of a backend or a route: its algorithm is neither "source" nor "first". */
+enum { PASSTHROUGH_SPREADS = 2 };
 
 struct forwarding_key {
 	uint64_t id;
@@ -65,7 +67,7 @@ struct forwarding_listener {
 /* The listeners that are the servers of one backend of a balancer. */
 struct forwarding_pool {
 	uint16_t id;
-	bool sends_proxy;
+	bool sends_proxy, spreads;
 	size_t n;
 	struct forwarding_server {
 		const struct forwarding_listener *listener;
@@ -86,6 +88,7 @@ struct forwarding_front {
 		uint16_t id;
 		bool is_restricted; /* by `allow` or `deny` */
 		const struct forwarding_pool *pool;
+		bool spreads;
 	} * routes, fallback, plain; /* for other names, and for clients without TLS */
 };
 

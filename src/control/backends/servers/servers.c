@@ -426,6 +426,12 @@ void servers_set_refuses_vip(struct servers *s, struct server *srv, bool refuses
 	servers_update_and_publish(s, srv->backend, mono_now());
 }
 
+void servers_set_outlier(struct servers *s, struct server *srv, const struct outlier_status *status)
+{
+	srv->outlier = *status;
+	servers_publish(s, mono_now());
+}
+
 void servers_force_health(struct servers *s, struct server *srv, bool up, const char *why)
 {
 	bool was_up = server_is_up(srv);

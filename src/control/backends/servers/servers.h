@@ -230,6 +230,10 @@ void servers_set_peers_up(struct servers *s, struct server *srv, bool up);
 /* Makes mirroring listeners connect to the server from the node's own address. */
 void servers_set_refuses_vip(struct servers *s, struct server *srv, bool refuses);
 
+/* Applies a decision of outlier detection. */
+void servers_set_outlier(
+	struct servers *s, struct server *srv, const struct outlier_status *status);
+
 enum servers_error {
 	SERVERS_OK,
 	SERVERS_NO_MEMORY,

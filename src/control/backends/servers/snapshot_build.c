@@ -101,6 +101,11 @@ static struct snapshot_server server_entry(const struct backend *b, const struct
 		.host = s->initial.host.name,
 		.refuses_vip = s->refuses_vip,
 		.name_hash = server_name_hash(b, server_address_name(s, name)),
+		.ejection = {.state = (uint8_t)s->outlier.state,
+			.share = s->outlier.share,
+			.serves_nobody = s->outlier.serves_nobody,
+			.admits_writes = s->outlier.admits_writes,
+			.is_for_delays = s->outlier.cause != OUTLIER_ERRORS},
 	};
 
 	snprintf(v.name, sizeof(v.name), "%s", s->name);
@@ -177,12 +182,42 @@ static struct balance_plan *new_plan(const struct snapshot_backend *vb, enum bal
 	return plan;
 }
 
+/* Orders the states of outlier detection, the best first. */
+static unsigned rank_of(const struct snapshot_ejection *e)
+{
+	return e->state == OUTLIER_EJECTED ? 2u + e->serves_nobody : e->state == OUTLIER_RETURNING;
+}
+
+/* Adds the plan without the ejected servers, if there are any. Changes the weights in `targets`. */
+static bool plan_ejections(struct snapshot_backend *vb, struct balance_target *targets)
+{
+	bool has_ejected = false;
+
+	for (size_t i = 0; i < vb->n_servers; i++) {
+		const struct snapshot_ejection *e = &vb->servers[i].ejection;
+
+		has_ejected |= e->state != OUTLIER_IN_SERVICE;
+		if (i == 0 || rank_of(e) < rank_of(&vb->ejection))
+			vb->ejection = *e;
+	}
+	if (!has_ejected)
+		return true;
+	/* Trial requests are drawn by weight, whatever the algorithm. */
+	if (!balance_plan_add(vb->plan, BALANCE_ROUNDROBIN, targets))
+		return false;
+	for (size_t i = 0; i < vb->n_servers; i++)
+		if (rank_of(&vb->servers[i].ejection) > rank_of(&vb->ejection))
+			targets[i].weight = 0;
+	vb->best_plan = new_plan(vb, vb->conf->balance, targets);
+	return vb->best_plan != NULL;
+}
+
 static bool build_backend(struct snapshot_backend *vb, const struct backend *b,
 	const struct snapshot_directory *directory, bool has_quic, struct mono now)
 {
 	enum backend_choice choice = snapshot_choice(b);
 	struct balance_target *targets = calloc(b->n_servers + 1, sizeof(*targets));
-	bool balances_backups;
+	bool balances_backups, has_plans;
 
 	if (!targets || !snapshot_backend_reserve(vb, b->n_servers)) {
 		free(targets);
@@ -192,6 +227,7 @@ static bool build_backend(struct snapshot_backend *vb, const struct backend *b,
 	vb->n_servers = 0;
 	add_tier(vb, b, directory, TIER_CHOSEN, targets, now);
 	vb->plan = new_plan(vb, b->conf->balance, targets);
+	has_plans = vb->plan && plan_ejections(vb, targets);
 
 	vb->backups_begin = vb->n_servers;
 	memset(targets, 0, vb->n_servers * sizeof(*targets)); /* weight 0: not in the next plan */
@@ -204,7 +240,7 @@ static bool build_backend(struct snapshot_backend *vb, const struct backend *b,
 	if (b->conf->sticky.cookie || has_quic)
 		add_tier(vb, b, directory, TIER_KEPT, targets, now);
 	free(targets);
-	return vb->plan && (vb->backup_plan || !balances_backups);
+	return has_plans && (vb->backup_plan || !balances_backups);
 }
 
 static void note_route_algos(struct snapshot *v, const struct config_listener *l)

@@ -4,6 +4,7 @@
 #include "control/core/process.h"
 #include "control/routing/announcements/internal.h"
 #include "qsbr/qsbr.h"
+#include "runtime/forwarding/cover.h"
 #include "runtime/guards/claimed.h"
 #include "runtime/guards/protection.h"
 
@@ -13,6 +14,7 @@
 struct assessment {
 	const struct servers *servers;
 	const struct config_listener *listener;
+	const char *pattern;
 	unsigned usable, unusable;
 	unsigned restrictions, in_some, not_in_all; /* of the main route, and of all routes */
 	char target[160],
@@ -39,7 +41,7 @@ static const char *why_unusable(const struct server *s, char buf[CHECK_CAUSE_MAX
 		       : check_cause(&s->last_check, buf);
 }
 
-static void assess_backend(struct assessment *a, int index)
+static void assess_backend(struct assessment *a, const struct config_route *r, int index)
 {
 	const struct backend *b = servers_backend(a->servers, (size_t)index);
 	const struct server *s = b->n_servers > 0 ? b->servers[0] : NULL;
@@ -51,6 +53,8 @@ static void assess_backend(struct assessment *a, int index)
 		s = b->servers[i];
 	snprintf(target, sizeof(target), "%s/%s %s%s", b->conf->name, s->name,
 		addr_format(&s->addr, addr), b->n_servers > 1 ? " and others" : "");
+	if (forwarding_steps_aside(servers_snapshot(a->servers), a->listener, r, a->pattern))
+		return count(a, target, "ejected");
 	count(a, target, server_is_usable(s) ? NULL : why_unusable(s, cause));
 }
 
@@ -79,7 +83,7 @@ static bool assess_route(struct assessment *a, const struct config_route *r)
 		count(a, "a discovered route", r->closed);
 	for (size_t i = 0; !r->closed && i < config_route_n_backends(r); i++)
 		if (!r->split || r->split->shares[i].weight > 0)
-			assess_backend(a, config_route_backend(r, i));
+			assess_backend(a, r, config_route_backend(r, i));
 	if (!takes_all || r->closed || r->action == ACTION_BACKEND)
 		return takes_all;
 	if (r->action != ACTION_RESPOND || r->respond.status < 400)
@@ -139,7 +143,7 @@ static bool is_claimed(const struct description *d, const struct config_route *r
 static void put_host(struct description *d, const char *pattern, size_t route)
 {
 	const struct config_listener *l = d->listener;
-	struct assessment a = {.servers = d->servers, .listener = l};
+	struct assessment a = {.servers = d->servers, .listener = l, .pattern = pattern};
 	const struct mtls_policy *mtls =
 		d->certs ? mtls_policy_for(certs_policies(d->certs), span_str(pattern)) : NULL;
 	int at = hostmatch_find(l->match, span_str(pattern));
@@ -214,7 +218,10 @@ static void put_route(void *arg, struct announced_route *entry, const struct con
 	struct claim claim;
 	bool yields = from && is_claimed(d, from, &claim);
 
-	entry->flags |= from && !yields && is_usable(d->servers, from) ? ANNOUNCED_USABLE : 0;
+	if (from && !yields && is_usable(d->servers, from) &&
+		!forwarding_steps_aside(
+			servers_snapshot(d->servers), d->listener, from, entry->pattern))
+		entry->flags |= ANNOUNCED_USABLE;
 	entry->flags |= from && rewrites_path(d->listener, from) ? ANNOUNCED_REWRITES : 0;
 	entry->flags |= from && has_no_retries(d->servers, from) ? ANNOUNCED_NO_RETRIES : 0;
 	entry->flags |= yields ? ANNOUNCED_YIELDS : 0;

@@ -115,12 +115,28 @@ static void put_forwarding(const struct announcements_deps *deps, struct wire_wr
 	sodium_memzero(&keys, sizeof(keys));
 }
 
+static unsigned spreads(enum balance_algo algo)
+{
+	return algo == BALANCE_SOURCE || algo == BALANCE_FIRST ? 0 : PASSTHROUGH_SPREADS;
+}
+
+static uint8_t route_flags(const struct config *c, const struct config_route *r)
+{
+	unsigned flags = r->n_allow + r->n_deny > 0 ? PASSTHROUGH_RESTRICTED : 0;
+
+	if (!r->closed && r->backend >= 0)
+		flags |= spreads(
+			r->balance.is_set ? r->balance.algo : c->backends[r->backend].balance);
+	return (uint8_t)flags;
+}
+
 static void put_pool(struct wire_writer *w, const struct backend *b)
 {
 	static const struct addr unspecified = {.family = AF_INET};
 
 	wire_put_u16(w, (uint16_t)b->index);
-	wire_put_u8(w, b->conf->proxy_protocol != PROXY_OFF ? PASSTHROUGH_SENDS_PROXY : 0);
+	wire_put_u8(w, (b->conf->proxy_protocol != PROXY_OFF ? PASSTHROUGH_SENDS_PROXY : 0) |
+			       spreads(b->conf->balance));
 	wire_put_u16(w, (uint16_t)b->n_servers);
 	for (size_t i = 0; i < b->n_servers; i++) {
 		const struct server *s = b->servers[i];
@@ -177,7 +193,7 @@ static void put_passthrough(const struct announcements_deps *deps, const struct 
 			announcement_put_string(w, r->n_names > 0 ? r->names[k] : "");
 			wire_put_u16(w, (uint16_t)i);
 			wire_put_u16(w, (uint16_t)(r->closed ? -1 : r->backend));
-			wire_put_u8(w, r->n_allow + r->n_deny > 0 ? PASSTHROUGH_RESTRICTED : 0);
+			wire_put_u8(w, route_flags(deps->process->config, r));
 		}
 	}
 }

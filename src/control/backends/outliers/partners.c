@@ -1,0 +1,174 @@
+/* Finds the same application on another node, and carries the messages of lib/outlier to it. Two
+ * backends are the same application if a request for one may be forwarded to the other. */
+#include "base/fnv.h"
+#include "base/list.h"
+#include "base/prng.h"
+#include "config/protection/listing.h"
+#include "control/backends/outliers/internal.h"
+#include "control/cluster/cluster.h"
+#include "runtime/forwarding/cover.h"
+
+#include <stdio.h>
+
+static uint64_t route_digest(const char *listener, const struct config_listener *l, size_t route)
+{
+	struct announced_route entry = route_listing_entry(l, route);
+	uint64_t digest = fnv64_byte(
+		fnv64(FNV64_START, span_str(listener)), entry.flags & ANNOUNCED_EXACT ? 1 : 0);
+
+	return fnv64(digest, span_str(entry.path)) ^ entry.condition;
+}
+
+/* Nodes that share their servers are no siblings: that would count each server twice. */
+static uint64_t servers_digest(const struct config *c, const struct backend *b)
+{
+	char text[ADDR_TEXT_MAX];
+	uint64_t digest = 0;
+
+	for (size_t i = 0; i < b->n_servers; i++) {
+		if (server_home(c, b->servers[i]))
+			return 0;
+		digest += prng_mix(
+			fnv64(FNV64_START, span_str(addr_format(&b->servers[i]->addr, text))));
+	}
+	return digest;
+}
+
+static bool has_one_backend(const struct config_route *r)
+{
+	return r->action == ACTION_BACKEND && !r->closed && !r->split && r->backend >= 0;
+}
+
+/* Looks for the first stand-in for one route, in the circular order of node ids from `from` on. */
+static bool find_for_route(
+	struct watched_backend *w, const struct config_listener *l, size_t route, uint64_t from)
+{
+	const struct snapshot *v = servers_snapshot(w->all->deps.servers);
+	const struct config_route *r = &l->routes[route];
+
+	for (size_t i = 0; i < r->n_names || i == 0; i++) {
+		const char *pattern = r->n_names > 0 ? r->names[i] : "";
+		const struct forwarding_listener *to = forwarding_stand_in(v, l, r, pattern, from);
+
+		if (!to)
+			continue;
+		w->partner = to->node->id;
+		w->route = route_digest(to->name, l, route);
+		snprintf(w->pattern, sizeof(w->pattern), "%s", pattern);
+		return true;
+	}
+	return false;
+}
+
+static void find_from(struct watched_backend *w, const struct config *c, uint64_t from)
+{
+	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
+		for (size_t i = 0; l->mode == MODE_HTTP && i < l->n_routes; i++)
+			if (has_one_backend(&l->routes[i]) &&
+				l->routes[i].backend == (int)w->backend->index &&
+				find_for_route(w, l, i, from))
+				return;
+}
+
+void outliers_find_partner(struct watched_backend *w)
+{
+	const struct snapshot *v = servers_snapshot(w->all->deps.servers);
+	const struct forwarding *f = forwarding_of(v);
+	bool wants_other = outlier_needs_other_partner(&w->group);
+	uint64_t before = w->partner;
+
+	if (w->snapshot_number == v->number && !wants_other)
+		return;
+	w->snapshot_number = v->number;
+	w->partner = 0;
+	if (f && f->has_peers)
+		find_from(w, v->config, before ? before + wants_other : f->self);
+	if (w->partner != before || wants_other)
+		outlier_forget_partner(&w->group);
+	w->group.has_partner = w->partner != 0;
+}
+
+void outliers_ask_partner(struct outlier_group *g, struct outlier_query *q)
+{
+	const struct watched_backend *w = container_of(g, struct watched_backend, group);
+	uint8_t bytes[OUTLIER_MESSAGE_MAX];
+	struct wire_writer out = wire_write(bytes, sizeof(bytes));
+
+	_Static_assert(sizeof(bytes) <= CLUSTER_VALUE_MAX, "a query fits a message");
+	q->backend = w->slot;
+	q->route = w->route;
+	q->servers = servers_digest(servers_snapshot(w->all->deps.servers)->config, w->backend);
+	memcpy(q->pattern, w->pattern, sizeof(q->pattern));
+	memcpy(q->host, w->host, sizeof(q->host));
+	outlier_query_write(&out, q);
+	cluster_send(w->all->deps.cluster, w->partner, CLUSTER_MESSAGE_OUTLIER_QUERY,
+		span_of(bytes, wire_written(&out)));
+}
+
+static const struct backend *backend_for(
+	const struct servers *servers, const struct outlier_query *q)
+{
+	const struct config *c = servers_snapshot(servers)->config;
+
+	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners;
+		l++) {
+		int at = l->mode == MODE_HTTP ? hostmatch_find(l->match, span_str(q->pattern))
+					      : HOSTMATCH_NONE;
+
+		for (size_t i = 0; at != HOSTMATCH_NONE && i < l->hosts[at].n_routes; i++) {
+			size_t route = l->hosts[at].routes[i];
+			const struct config_route *r = &l->routes[route];
+
+			if (has_one_backend(r) && r->forward &&
+				route_digest(l->name, l, route) == q->route)
+				return servers_backend(servers, (size_t)r->backend);
+		}
+	}
+	return NULL;
+}
+
+static void respond(struct outliers *all, uint64_t from, const struct outlier_query *q)
+{
+	const struct snapshot *v = servers_snapshot(all->deps.servers);
+	const struct backend *b = forwarding_of(v) ? backend_for(all->deps.servers, q) : NULL;
+	uint8_t bytes[OUTLIER_MESSAGE_MAX];
+	struct wire_writer out = wire_write(bytes, sizeof(bytes));
+	struct watched_backend *w;
+	struct outlier_reply reply;
+
+	if (!b || (q->servers != 0 && q->servers == servers_digest(v->config, b)))
+		return;
+	w = outliers_watch(all, b);
+	if (!w || !outliers_step(w))
+		return;
+	if (w->group.n_suspects == 0)
+		memcpy(w->host, q->host, sizeof(w->host));
+	reply = outlier_respond(&w->group, from, q);
+	outlier_reply_write(&out, &reply);
+	cluster_send(all->deps.cluster, from, CLUSTER_MESSAGE_OUTLIER_REPLY,
+		span_of(bytes, wire_written(&out)));
+}
+
+static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value)
+{
+	struct outliers *all = arg;
+	struct outlier_query query;
+	struct outlier_reply reply;
+	struct watched_backend *w;
+
+	if (kind == CLUSTER_MESSAGE_OUTLIER_QUERY && outlier_query_read(value, &query))
+		return respond(all, from, &query);
+	if (kind != CLUSTER_MESSAGE_OUTLIER_REPLY || !outlier_reply_read(value, &reply) ||
+		reply.backend >= all->deps.load->n_backends)
+		return;
+	w = all->backends[reply.backend];
+	if (w && w->partner == from)
+		outlier_replied(&w->group, &reply, mono_now());
+}
+
+void outliers_subscribe(struct outliers *all)
+{
+	static const struct cluster_hooks hooks = {.message = on_message};
+
+	cluster_subscribe(all->deps.cluster, &hooks, all);
+}

@@ -1,0 +1,151 @@
+"""A node whose application is half-broken steps aside for the same application on another node."""
+
+import re
+import time
+
+import pytest
+
+from harness import release
+from harness.lab import wait_until
+from harness.labs.forward_lab import A, B, applications, forward_labs, route, routes
+from harness.peers.moody_server import Mood, traffic
+
+
+@pytest.fixture
+def labs(towns, authority):
+    moods = []
+    with forward_labs(towns, authority) as make:
+        def prepare(layout, keys="", **options):
+            lab = make(layout, applications=applications(keys), **options)
+            for node in lab.nodes:
+                node.mood = Mood(node.name)
+                moods.append(node.mood)
+                lab.start_application(node, A, node.mood.handler)
+            return lab
+        yield prepare
+        for mood in moods:
+            mood.fault = None
+
+
+def await_log(node, pattern):
+    wait_until(lambda: re.search(pattern, node.log()), 60, pattern)
+
+
+def visitors(lab, **options):
+    return traffic(lambda n: lab.get(A, f"/page?{n}", **options).result, 0.15)
+
+
+def warm_up(lab):
+    for _ in range(20):
+        lab.get()
+
+
+@pytest.mark.parametrize("layout", ["pair", "tiers"])
+@pytest.mark.parametrize("fault", ["errors", "hang", "slow"])
+def test_node_steps_aside_and_returns(labs, layout, fault):
+    lab = labs(layout).start()
+    bad, good = lab.nodes
+    warm_up(lab)
+    bad.mood.fault = fault
+    with visitors(lab):
+        await_log(bad, "a/local is ejected")
+    lab.await_serving(A, good)
+    lab.await_serving(B, bad, good)
+    forwarded = lab.metric(bad, "aegislb_forward_sent_total")
+    assert {lab.get(body=b"x").result for _ in range(6)} == {good.name}
+    forwarded = lab.metric(bad, "aegislb_forward_sent_total") - forwarded
+    assert forwarded == (6 if layout == "pair" else 0)
+    bad.mood.fault = None
+    with visitors(lab) as results:
+        await_log(bad, "a/local is back in service")
+    assert set(results) <= {bad.name, good.name}
+    lab.await_serving(A, bad, good)
+    assert bad.name in {lab.get().result for _ in range(4)}
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_waiting_request_of_a_single_visitor_is_forwarded(labs, version):
+    lab = labs("tiers").start()
+    bad, good = lab.nodes
+    with lab.connect_to(bad, version=version) as connection:
+        bad.mood.fault = "hang"
+        assert connection.ask("/page").result == good.name
+
+
+def test_errors_behind_a_working_start_page_are_found(labs):
+    lab = labs("pair").start()
+    bad, good = lab.nodes
+    bad.mood.spared, bad.mood.fault = ("/",), "errors"
+    with visitors(lab):
+        await_log(bad, "a/local is ejected.*a sibling served the same requests")
+    assert {lab.get(A, "/page").result for _ in range(6)} == {good.name}
+
+
+def test_two_nodes_never_both_step_aside(labs):
+    lab = labs("tiers").start()
+    first, second = lab.nodes
+    first.mood.fault = "errors"
+    with visitors(lab):
+        await_log(first, "a/local is ejected")
+        second.mood.fault = "errors"
+        await_log(first, "a/local is back in service")
+        lab.await_serving(A, first, second)
+        assert "is ejected" not in second.log()
+        first.mood.fault = None
+        await_log(second, "a/local is ejected")
+    lab.await_serving(A, first)
+
+
+def test_ejection_ends_when_the_other_node_dies(labs):
+    lab = labs("tiers").start()
+    bad, good = lab.nodes
+    warm_up(lab)
+    bad.mood.fault = "slow"
+    with visitors(lab):
+        await_log(bad, "a/local is ejected")
+    good.kill()
+    await_log(bad, "a/local is back in service: too few other servers are left")
+    wait_until(lambda: bad.name in lab.balancer.serving(A), 30, "the announcement")
+
+
+@pytest.mark.parametrize("pin", ["source", "cookie"])
+def test_pinned_client_leaves_its_node_only_if_that_serves_nobody(labs, pin):
+    lab = labs("tiers", 'sticky = { cookie = "sid"; };' if pin == "cookie" else "")
+    if pin == "source":
+        lab.balancer.changes["listener"] = f'routes = ( {{ sni = ["{A}"]; backend = "nodes"; balance = "source"; }} );'
+    warm_up(lab.start())
+    reply = lab.get()
+    headers = [("Cookie", reply.headers.get("set-cookie", "a=b").split(";")[0])]
+    own, other = sorted(lab.nodes, key=lambda node: node.name != reply.result)
+    own.mood.fault = "slow"
+    with visitors(lab, headers=headers) as results:
+        await_log(own, "a/local is ejected")
+        assert lab.settle().get(headers=headers).result == own.name
+    assert set(results) == {own.name}
+    own.mood.fault = "hang"
+    assert lab.get(headers=headers).result == lab.get(body=b"x", headers=headers).result == other.name
+
+
+@pytest.mark.parametrize("peer", ["released", "guarded", "not_forwarding"])
+def test_node_without_an_equal_partner_keeps_serving(labs, peer):
+    lab = labs("pair", quic="")
+    owner, standby = lab.nodes
+    if peer == "released":
+        standby.program = str(release.built_tree(release.LATEST) / "aegislb")
+    else:
+        owner.changes["routes"] = routes(route(A, 'allow = ["10.0.0.0/8"];' if peer == "guarded" else "forward = false;"))
+    lab.start()
+    owner.mood.fault = "hang"
+    with traffic(lambda n: lab.get().result, 1) as results:
+        await_log(owner, "a/local is hung")
+        owner.mood.fault = None
+    assert set(results) == {owner.name} and not standby.mood.tests
+
+
+def test_long_polls_stay_on_their_node(labs):
+    lab = labs("pair").start()
+    owner, standby = lab.nodes
+    warm_up(lab)
+    with traffic(lambda n: lab.get(A, "/poll?sleep=5").result, 0.2) as results:
+        time.sleep(5)
+    assert set(results) == {owner.name} and not standby.mood.requests

@@ -1,0 +1,87 @@
+"""An HTTP application that can fail, hang or slow down while its port stays open."""
+
+import contextlib
+import http.server
+import json
+import threading
+import time
+import urllib.parse
+
+
+class Mood:
+    """The state of one server. `fault` is None, "errors", "hang", "slow" or "close", and spares the paths in `spared`.
+
+    On any server, the query `status=N` sets the status, `sleep=S` delays the response, and `stream=S` its body.
+    """
+
+    def __init__(self, name, workers=1000):
+        self.name, self.fault, self.spared = name, None, ()
+        self.requests, self.tests = [], []
+        self.workers = threading.Semaphore(workers)
+        self.handler = type("Handler", (Handler,), dict(mood=self))
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def serve(self):
+        mood, url = self.mood, urllib.parse.urlsplit(self.path)
+        query = dict(urllib.parse.parse_qsl(url.query))
+        if "outlier" in self.headers.get("User-Agent", ""):
+            mood.tests.append((self.command, self.path, dict(self.headers)))
+        else:
+            mood.requests.append((self.command, self.path))
+        fault = None if url.path in mood.spared else mood.fault
+        deadline = time.monotonic() + 120
+        while fault == mood.fault == "hang" and time.monotonic() < deadline:
+            time.sleep(0.1)
+        with mood.workers:
+            self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            time.sleep(float(query.get("sleep", 1.5 if fault == "slow" else 0)))
+            if fault == "close":
+                self.close_connection = True
+            else:
+                self.respond(500 if fault == "errors" else int(query.get("status", 200)), int(query.get("stream", 0)))
+
+    def respond(self, status, seconds):
+        content = json.dumps(dict(node=self.mood.name)).encode() if status == 200 else b"failed"
+        self.send_response(status)
+        self.send_header("Content-Length", len(content) + 5 * seconds)
+        self.end_headers()
+        self.wfile.write(content)
+        for _ in range(5 * seconds):
+            time.sleep(0.2)
+            self.wfile.write(b" ")
+
+    do_GET = do_POST = serve
+
+    def log_message(self, *_):
+        pass
+
+
+@contextlib.contextmanager
+def traffic(request, gap=0.1):
+    """Calls request(number) in a new thread every `gap` seconds. Yields the list of results."""
+    results, threads, stop = [], [], threading.Event()
+
+    def call(number):
+        try:
+            results.append(request(number))
+        except OSError as error:
+            results.append(type(error).__name__)
+
+    def run():
+        while not stop.wait(gap):
+            threads.append(threading.Thread(target=call, args=(len(threads),), daemon=True))
+            threads[-1].start()
+
+    runner = threading.Thread(target=run, daemon=True)
+    runner.start()
+    try:
+        yield results
+    finally:
+        stop.set()
+        runner.join()
+    for thread in threads:
+        thread.join()

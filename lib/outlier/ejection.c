@@ -157,6 +157,9 @@ static bool serves_nobody(const struct outlier_group *g, const struct outlier_se
 	if (t->failed > 0 && t->failed + s->tests_failed >= FAILURES &&
 		!is_within(g, t->served_at, FAILURES_MS))
 		return true;
+	/* An overloaded server still works, but only for clients that have left. */
+	if (t->abandoned >= 4 * CROWD && !is_within(g, t->served_at, FAILURES_MS))
+		return true;
 	return silence_ms(g, s) >= (is_urgent ? SILENCE_MS : 2 * SILENCE_MS);
 }
 

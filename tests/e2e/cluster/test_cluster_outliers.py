@@ -1,13 +1,15 @@
 """A node whose application is half-broken steps aside for the same application on another node."""
 
+import os
 import re
+import signal
 import time
 
 import pytest
 
 from harness import release
 from harness.lab import wait_until
-from harness.labs.forward_lab import A, B, applications, forward_labs, route, routes
+from harness.labs.forward_lab import A, B, applications, forward_labs, route
 from harness.peers.moody_server import Mood, traffic
 
 
@@ -108,6 +110,23 @@ def test_ejection_ends_when_the_other_node_dies(labs):
     wait_until(lambda: bad.name in lab.balancer.serving(A), 30, "the announcement")
 
 
+def test_ejection_survives_a_hot_upgrade(labs):
+    lab = labs("pair").start()
+    bad, good = lab.nodes
+    bad.mood.fault = "errors"
+    with visitors(lab):
+        await_log(bad, "a/local is ejected")
+    pid = int(re.search(r"Process (\d+) has taken over", bad.ask("upgrade", 60))[1])
+    try:
+        with visitors(lab, body=b"x") as results:
+            time.sleep(4)  # longer than the old process's lease
+        assert set(results) == {good.name}
+        bad.mood.fault = None
+        await_log(bad, "a/local is back in service: it passed its trial")
+    finally:
+        os.kill(pid, signal.SIGKILL)
+
+
 @pytest.mark.parametrize("pin", ["source", "cookie"])
 def test_pinned_client_leaves_its_node_only_if_that_serves_nobody(labs, pin):
     lab = labs("tiers", 'sticky = { cookie = "sid"; };' if pin == "cookie" else "")
@@ -133,7 +152,7 @@ def test_node_without_an_equal_partner_keeps_serving(labs, peer):
     if peer == "released":
         standby.program = str(release.built_tree(release.LATEST) / "aegislb")
     else:
-        owner.changes["routes"] = routes(route(A, 'allow = ["10.0.0.0/8"];' if peer == "guarded" else "forward = false;"))
+        owner.changes["routes"] = route(A, 'allow = ["10.0.0.0/8"];' if peer == "guarded" else "forward = false;")
     lab.start()
     owner.mood.fault = "hang"
     with traffic(lambda n: lab.get().result, 1) as results:

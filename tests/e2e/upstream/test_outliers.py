@@ -31,7 +31,8 @@ def start(site):
                 servers.append(f'{{ name = "{mood.name}"; address = "127.0.0.1:{port}"; '
                                f'backup = {str(mood.name in backups).lower()}; }}')
             site.balancer = middleware_lab.Balancer(site, text=f"""
-                listeners = ( {{ name = "web"; mode = "http"; bind = ["*:80"]; routes = ( {{ backend = "app"; }} ); }} );
+                listeners = ( {{ name = "web"; mode = "http"; bind = ["*:80"];
+                                routes = ( {{ backend = "app"; }} ); }} );
                 backends = ( {{ name = "app"; {keys} servers = ( {", ".join(servers)} ); }} );""")
             return moods
         yield run

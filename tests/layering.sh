@@ -59,7 +59,7 @@ layers='
 max_files=42
 
 # These folders of lib make no system calls: time, packets and randomness are passed in as arguments.
-pure='sni proxyproto hostmatch http balance health outlier prefixset ratelimit wheel ring textbuf gossip elect mirror traefik rollout'
+pure='sni proxyproto hostmatch http balance health outlier overload prefixset ratelimit wheel ring textbuf gossip elect mirror traefik rollout'
 system_headers='sys/(socket|epoll|eventfd|time|un|uio|random)\.h|netinet/|netdb\.h|pthread\.h|threads\.h|unistd\.h'
 system_headers=$system_headers'|fcntl\.h|poll\.h|syslog\.h|event2/|openssl/|libconfig\.h|sodium\.h|jansson\.h'
 

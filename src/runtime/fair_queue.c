@@ -7,13 +7,17 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-/* A turn is one word. Its TURN_WORKER bits hold the worker's index plus 1, and the other bits hold
- * its deadline in microseconds. */
+/* A turn is one word. Its TURN_WORKER bits hold the worker's index plus 1, and its TURN_DEADLINE bits
+ * a time in microseconds. The top byte is a serial number, which identifies it across renewals. */
+#define TURN_DEADLINE UINT64_C(0x007fffffffffff80)
+#define TURN_RENEWED (UINT64_C(1) << 55)
+
 enum {
 	WORKERS = 64,
 	NO_WORKER = WORKERS,
 	TURN_US = 100000,
 	TURN_WORKER = 0x7f,
+	TURN_SERIAL_SHIFT = 56,
 };
 
 struct queue_worker {
@@ -70,7 +74,17 @@ static uint64_t read_relaxed(const _Atomic uint64_t *a)
 /* Returns the worker that has the turn, or NO_WORKER if there is none or the turn has expired. */
 static unsigned owner_of(uint64_t turn, struct mono now)
 {
-	return turn > now.us ? (unsigned)(turn & TURN_WORKER) - 1 : NO_WORKER;
+	return (turn & TURN_DEADLINE) > now.us ? (unsigned)(turn & TURN_WORKER) - 1 : NO_WORKER;
+}
+
+static uint64_t identity_of(uint64_t turn)
+{
+	return turn & ~(TURN_DEADLINE | TURN_RENEWED);
+}
+
+static uint64_t deadline_from(struct mono now)
+{
+	return (now.us + TURN_US) & TURN_DEADLINE;
 }
 
 /* Returns the next waiting worker after `worker` in round-robin order. `worker` itself comes last. */
@@ -92,8 +106,9 @@ static void wake(struct fair_queue *p, unsigned worker)
 
 static void give_turn(struct fair_queue *p, uint32_t backend, unsigned to, struct mono now)
 {
+	uint64_t serial = (read_relaxed(&p->turns[backend]) >> TURN_SERIAL_SHIFT) + 1;
 	uint64_t turn =
-		to == NO_WORKER ? 0 : ((now.us + TURN_US) & ~(uint64_t)TURN_WORKER) | (to + 1);
+		to == NO_WORKER ? 0 : serial << TURN_SERIAL_SHIFT | deadline_from(now) | (to + 1);
 
 	atomic_store_explicit(&p->turns[backend], turn, memory_order_relaxed);
 }
@@ -114,20 +129,26 @@ static bool took_in_this_iteration(const struct queue_worker *w, uint32_t backen
 	return w->backend == backend && w->took.us == now.us;
 }
 
-void fair_queue_taken(struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now)
+/* Not inlined, so that a backend without a queue saves no registers for it. */
+__attribute__((noinline)) static void use_turn(
+	struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now, uint64_t turn)
 {
-	uint64_t turn = read_relaxed(&p->turns[backend]);
-	struct queue_worker *w;
+	struct queue_worker *w = &p->workers[worker];
 
-	if ((read_relaxed(&p->waiting[backend]) == 0 && turn == 0) || worker >= WORKERS)
-		return;
-	w = &p->workers[worker];
 	if (pass_turn(p, backend, worker, now)) {
 		w->backend = backend;
 		w->took = now;
 	} else if (!took_in_this_iteration(w, backend, now)) {
-		w->skipped_turn = turn;
+		w->skipped_turn = identity_of(turn);
 	}
+}
+
+void fair_queue_taken(struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now)
+{
+	uint64_t turn = read_relaxed(&p->turns[backend]);
+
+	if ((read_relaxed(&p->waiting[backend]) != 0 || turn != 0) && worker < WORKERS)
+		use_turn(p, backend, worker, now, turn);
 }
 
 void fair_queue_wait(
@@ -136,13 +157,24 @@ void fair_queue_wait(
 	uint64_t bit = worker < WORKERS ? (uint64_t)1 << worker : 0;
 
 	if (waits) {
-		atomic_fetch_or_explicit(&p->waiting[backend], bit, memory_order_relaxed);
+		if (!(read_relaxed(&p->waiting[backend]) & bit))
+			atomic_fetch_or_explicit(&p->waiting[backend], bit, memory_order_relaxed);
 		return;
 	}
 	atomic_fetch_and_explicit(&p->waiting[backend], ~bit, memory_order_relaxed);
 	pass_turn(p, backend, worker, now);
 	fair_queue_freed(
 		p, backend, worker, now); /* offer the slots that this worker did not use */
+}
+
+void fair_queue_renew(struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now)
+{
+	uint64_t turn = read_relaxed(&p->turns[backend]);
+	uint64_t renewed = identity_of(turn) | TURN_RENEWED | deadline_from(now);
+
+	if ((turn & TURN_WORKER) == worker + 1 && renewed != turn)
+		atomic_compare_exchange_strong_explicit(&p->turns[backend], &turn, renewed,
+			memory_order_relaxed, memory_order_relaxed);
 }
 
 /* Tests whether a worker other than `worker` has the turn, and wakes it if so. */
@@ -152,7 +184,9 @@ static bool wake_other_owner(struct fair_queue *p, uint64_t turn, unsigned worke
 
 	if (owner == NO_WORKER || owner == worker)
 		return false;
-	wake(p, owner);
+	/* Two workers with turns at different backends must not wake each other in a busy loop. */
+	if (!(turn & TURN_RENEWED))
+		wake(p, owner);
 	return true;
 }
 
@@ -167,7 +201,8 @@ bool fair_queue_has_cut_in(struct fair_queue *p, uint32_t backend, unsigned work
 {
 	uint64_t turn = read_relaxed(&p->turns[backend]);
 
-	return worker < WORKERS && turn == p->workers[worker].skipped_turn &&
+	return worker < WORKERS && turn != 0 &&
+	       identity_of(turn) == p->workers[worker].skipped_turn &&
 	       wake_other_owner(p, turn, worker, now);
 }
 

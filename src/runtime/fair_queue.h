@@ -1,8 +1,10 @@
 /* Shares the connection slots of a full backend between workers. Otherwise a worker that frees a
  * slot could always refill it and starve the others. Workers with queued clients take turns.
  * Taking a slot passes the turn on, but the worker may take more until its loop iteration ends.
- * An unused turn expires after 100 ms. The queue is lock-free, so a race may let one client go
- * early. Workers beyond the first 64 do not wait for turns. */
+ * An unused turn expires after 100 ms, unless it is renewed. The queue is lock-free, so a race may
+ * let one client go early. Workers beyond the first 64 do not wait for turns.
+ *
+ * `backend` is a backend's slot, or load_server_queue() for the turns at a single server. */
 #ifndef RUNTIME_FAIR_QUEUE_H
 #define RUNTIME_FAIR_QUEUE_H
 
@@ -24,6 +26,10 @@ void fair_queue_join(struct fair_queue *p, unsigned worker, struct mailbox *mail
 /* Records whether a worker has clients queued for any server of the backend. */
 void fair_queue_wait(
 	struct fair_queue *p, uint32_t backend, unsigned worker, bool waits, struct mono now);
+
+/* Extends the worker's turn, if it has one, because it found no free slot. From then on, only
+ * fair_queue_freed() wakes it. */
+void fair_queue_renew(struct fair_queue *p, uint32_t backend, unsigned worker, struct mono now);
 
 /* Tests whether another worker has the turn, and wakes it if so. */
 bool fair_queue_is_others_turn(

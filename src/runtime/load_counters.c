@@ -2,6 +2,8 @@
 
 #include "base/sparse.h"
 #include "config/middleware/settings.h"
+#include "overload/queue_shares.h"
+#include "overload/retry_budget.h"
 
 #include <sodium.h>
 #include <stdlib.h>
@@ -106,10 +108,14 @@ struct load *load_new(const struct load_size *size)
 	load->tickets = sparse_new(size->backends + 1, sizeof(*load->tickets));
 	load->active = sparse_new(size->servers + 1, sizeof(*load->active));
 	load->queued = sparse_new(size->backends + 1, sizeof(*load->queued));
-	load->slots = fair_queue_new(size->backends);
+	load->slots = fair_queue_new(load_server_queue(load, size->servers));
+	load->retry_budgets = sparse_new(size->backends + 1, sizeof(*load->retry_budgets));
+	load->shares = sparse_new(size->backends + 1, sizeof(*load->shares));
+	load->shares_table = sparse_new(1, sizeof(*load->shares_table));
 	load->per_listener = calloc(size->listeners + 1, sizeof(*load->per_listener));
 	load->per_limit = sparse_new(size->limits + 1, sizeof(*load->per_limit));
 	if (!load->tickets || !load->active || !load->queued || !load->slots ||
+		!load->retry_budgets || !load->shares || !load->shares_table ||
 		!load->per_listener || !load->per_limit) {
 		load_free(load);
 		return NULL;
@@ -132,6 +138,9 @@ void load_free(struct load *load)
 	free(load->per_listener);
 	free(load->active);
 	free(load->queued);
+	free(load->shares_table);
+	free(load->shares);
+	free(load->retry_budgets);
 	fair_queue_free(load->slots);
 	free(load->tickets);
 	memory_limit_release(&load->memory);

@@ -34,6 +34,10 @@ struct load {
 	_Atomic uint32_t *queued;    /* queue length by backend slot */
 	struct fair_queue *slots;    /* shares the connection slots of full backends fairly */
 	_Atomic uint32_t *active;    /* by server id: connections open or being opened to it */
+	/* Overload protection: lib/overload. The arrays are by backend slot. */
+	struct retry_budget *retry_budgets;
+	struct queue_shares *shares;
+	struct queue_shares_table *shares_table;
 	/* The control thread creates these tables before a generation needs them. Unused ones
 	 * are NULL. */
 	load_sources per_source;
@@ -90,6 +94,12 @@ void load_set_cluster_key(struct load *load, const uint8_t key[16]);
 /* Takes a connection slot at a server, or returns false if `max` are taken. 0 means no limit. */
 bool load_enter_server(struct load *load, uint32_t server, uint32_t max);
 void load_leave_server(struct load *load, uint32_t server);
+
+/* Returns the index in `slots` for the clients that can use only this server. */
+static inline uint32_t load_server_queue(const struct load *load, uint32_t server)
+{
+	return load->n_backends + 1 + server;
+}
 
 /* Takes a queue entry, or returns false if `max` are taken. CONFIG_QUEUE_ANY means no limit. */
 bool load_enter_queue(struct load *load, uint32_t backend, uint32_t max);

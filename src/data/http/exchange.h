@@ -137,7 +137,7 @@ struct http_exchange {
 	} outcome;
 
 	struct http_log_text log;
-	max_align_t handler_storage[8]; /* saves the handler an allocation */
+	max_align_t handler_storage[9]; /* saves the handler an allocation */
 	struct http_head head;
 };
 

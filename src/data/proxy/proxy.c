@@ -133,13 +133,18 @@ static enum http_proxy_state server_failed(
 	struct http_exchange *x, int error, enum end_reason reason)
 {
 	unsigned status = reason == END_CONNECT_TIMEOUT ? 504 : 502;
+	bool retries;
 
 	if (x->proxy->to_status_page)
 		return give_up(x, status, reason, NULL);
 	dispatch_fail(&x->proxy->dispatch, error);
 	x->deliveries += reason == END_SERVER_RESET;
-	if (!dispatch_can_retry(&x->proxy->dispatch, proxy_backend(x)) ||
-		!may_resend(x, x->deliveries)) {
+	retries = dispatch_can_retry(&x->proxy->dispatch, proxy_backend(x)) &&
+		  may_resend(x, x->deliveries);
+	/* Without an error, retry_on has asked the budget already. */
+	if (reason == END_SERVER_RESET && error != 0 && !http2_upstream_refused(x->proxy->upstream))
+		retries = dispatch_budget_retry(&x->proxy->dispatch, DISPATCH_CLOSED, retries);
+	if (!retries) {
 		/* If health checks mark every server down, the failure only confirms that. */
 		if (loop_snapshot(x->conn->loop)->backends[x->assigned.backend].failing_open)
 			status = 503;
@@ -292,7 +297,9 @@ static enum http_proxy_state wait_in_queue(struct http_exchange *x)
 		x->reason = END_CLIENT_CLOSED;
 		return HTTP_PROXY_ENDED;
 	}
-	if (dispatch_enqueue(&x->proxy->dispatch, proxy_backend(x)))
+	if (x->protocol->is_gone(x))
+		dispatch_note_close(&x->proxy->dispatch);
+	if (dispatch_enqueue(&x->proxy->dispatch, proxy_backend(x), &x->client))
 		return HTTP_PROXY_WAIT;
 	return give_up(x, 503, END_QUEUE_FULL, NULL);
 }
@@ -573,8 +580,7 @@ static bool time_out(struct http_exchange *x)
 	if (x->phase == HTTP_PHASE_TUNNEL)
 		return false;
 	if (x->phase == HTTP_PHASE_CHOOSE) {
-		dispatch_dequeue(&p->dispatch);
-		give_up(x, 503, dispatch_timeout_reason(&p->dispatch), NULL);
+		give_up(x, 503, dispatch_time_out(&p->dispatch), NULL);
 	} else if (x->phase == HTTP_PHASE_BACKOFF) {
 		balancer_forget_tries(&p->dispatch.choice);
 		choose_again(x);

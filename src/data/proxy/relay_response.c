@@ -176,22 +176,28 @@ static enum http_relay_state forward_head(
 	return state;
 }
 
-/* Tests whether retry_on discards the response. While all servers are down, the first response
- * stands. */
+/* While all servers are down, the first response stands. */
+static bool can_retry(const struct http_exchange *x, const struct config_backend *b)
+{
+	return x->assigned.retries < b->retries && x->proxy->replayable &&
+	       http_hop_may_resend(x, x->deliveries + 1u, b->retries) &&
+	       x->proxy->interim_bytes == 0 && http_method_is_idempotent(x->request.method) &&
+	       !loop_snapshot(x->conn->loop)->backends[x->assigned.backend].failing_open;
+}
+
+/* Tests whether retry_on discards the response, and reports the result to the retry budget. */
 static bool is_retried(const struct http_exchange *x, unsigned status)
 {
 	const struct config_backend *b =
 		assignment_has_backend(&x->assigned) ? proxy_backend(x) : NULL;
 
-	for (size_t i = 0; b && i < b->n_retry_on; i++)
+	if (!b)
+		return false;
+	for (size_t i = 0; i < b->n_retry_on; i++)
 		if (status >= b->retry_on[i].from && status <= b->retry_on[i].to)
-			return x->assigned.retries < b->retries && x->proxy->replayable &&
-			       http_hop_may_resend(x, x->deliveries + 1u, b->retries) &&
-			       x->proxy->interim_bytes == 0 &&
-			       http_method_is_idempotent(x->request.method) &&
-			       !loop_snapshot(x->conn->loop)
-					->backends[x->assigned.backend]
-					.failing_open;
+			return dispatch_budget_retry(
+				&x->proxy->dispatch, DISPATCH_BAD_STATUS, can_retry(x, b));
+	dispatch_succeed(&x->proxy->dispatch, x->assigned.backend);
 	return false;
 }
 

@@ -333,7 +333,9 @@ static enum conn_step wait_in_queue(struct conn *c)
 
 	if (client_has_left(c) || closed_without_data(c))
 		return conn_finish(c, END_CLIENT_CLOSED);
-	if (!dispatch_enqueue(&c->hello->dispatch, conn_backend(c)))
+	if (c->side[CLIENT].ended)
+		dispatch_note_close(&c->hello->dispatch);
+	if (!dispatch_enqueue(&c->hello->dispatch, conn_backend(c), &c->client))
 		return refuse(c, END_QUEUE_FULL, SNI_ALERT_INTERNAL_ERROR);
 	if (!was_queued)
 		set_timer(
@@ -705,7 +707,7 @@ static void on_timer(struct timer *t)
 		conn_finish(c, END_TLS_TIMEOUT);
 		break;
 	case STEP_CHOOSE:
-		run_steps(c, refuse(c, dispatch_timeout_reason(&c->hello->dispatch),
+		run_steps(c, refuse(c, dispatch_time_out(&c->hello->dispatch),
 				     SNI_ALERT_INTERNAL_ERROR));
 		break;
 	case STEP_BACKOFF:

@@ -1,6 +1,7 @@
 #include "data/upstream/dispatch.h"
 
 #include "base/sparse.h"
+#include "overload/queue_shares.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -8,9 +9,9 @@
 enum { BACKOFF_MAX_MS = 1000 }; /* before a failed server is tried again, as in HAProxy */
 
 struct dispatch_queue {
-	struct list waiting; /* of dispatch.waiting; list_lazy_init() */
-	unsigned n_any;	     /* clients that can use any server */
-	unsigned n_sticky;   /* clients that are restricted to some */
+	struct backlog waiting;
+	unsigned n_any;	   /* clients that can use any server */
+	unsigned n_sticky; /* clients that are restricted to some */
 };
 
 bool dispatcher_init(struct dispatcher *dispatcher, struct connector *connector)
@@ -18,11 +19,14 @@ bool dispatcher_init(struct dispatcher *dispatcher, struct connector *connector)
 	*dispatcher = (struct dispatcher){.loop = connector->loop, .connector = connector};
 	dispatcher->queues =
 		sparse_new(dispatcher->loop->load->n_backends + 1, sizeof(struct dispatch_queue));
-	return dispatcher->queues != NULL;
+	dispatcher->index = sparse_new(1, sizeof(*dispatcher->index));
+	dispatcher->budgets = dispatcher->loop->load->retry_budgets;
+	return dispatcher->queues && dispatcher->index;
 }
 
 void dispatcher_release(struct dispatcher *dispatcher)
 {
+	free(dispatcher->index);
 	free(dispatcher->queues);
 }
 
@@ -33,27 +37,46 @@ static struct dispatch_queue *queue_of(const struct dispatch *d)
 	return &d->dispatcher->queues[d->assigned->backend];
 }
 
-bool dispatch_enqueue(struct dispatch *d, const struct config_backend *backend)
+/* Takes a queue entry, if necessary at the expense of the address that has the most. */
+static bool take_entry(struct loop *loop, uint16_t slot, uint32_t length, uint64_t key)
+{
+	struct load *load = loop->load;
+
+	if (load_enter_queue(load, slot, length))
+		return true;
+	if (length == 0 || !queue_shares_admit(&load->shares[slot], load->shares_table, key))
+		return false;
+	loop->some_ended = true; /* runs displace_excess(); other workers do on their next tick */
+	return load_enter_queue(load, slot, CONFIG_QUEUE_ANY);
+}
+
+bool dispatch_enqueue(
+	struct dispatch *d, const struct config_backend *backend, const struct addr *client)
 {
 	struct loop *loop = d->dispatcher->loop;
 	struct dispatch_queue *q = queue_of(d);
 	uint16_t slot = d->assigned->backend;
+	uint64_t key;
 
 	if (d->is_queued) {
 		/* Servers that failed this client may have recovered. Try them again even without
 		 * retries left, or this client would block the clients behind it. */
-		if (mono_reached(loop_now(loop), mono_add_ms(d->queued_at, BACKOFF_MAX_MS)))
+		if (mono_reached(loop_now(loop), mono_add_ms(d->waiting.since, BACKOFF_MAX_MS)))
 			balancer_forget_tries(&d->choice);
 		return true;
 	}
+	key = load_hash_source(loop->load, client) + slot;
 	/* queue.length limits the wait for servers. It does not apply to a shortage on this node. */
-	if (!load_enter_queue(loop->load, slot,
-		    d->lacks_resources ? CONFIG_QUEUE_ANY : backend->queue.length))
+	if (!take_entry(
+		    loop, slot, d->lacks_resources ? CONFIG_QUEUE_ANY : backend->queue.length, key))
 		return false;
+	if (!backlog_add(&q->waiting, d->dispatcher->index, &d->waiting, key, loop_now(loop))) {
+		load_leave_queue(loop->load, slot);
+		return false;
+	}
+	queue_shares_add(&loop->load->shares[slot], loop->load->shares_table, key);
 	d->is_queued = true;
 	d->waits_for_any = !balancer_is_restricted(&d->choice);
-	d->queued_at = loop_now(loop);
-	list_add_tail(list_lazy_init(&q->waiting), &d->waiting);
 	if (!d->waits_for_any)
 		q->n_sticky++;
 	else if (q->n_any++ == 0)
@@ -64,17 +87,38 @@ bool dispatch_enqueue(struct dispatch *d, const struct config_backend *backend)
 	return true;
 }
 
-void dispatch_dequeue(struct dispatch *d)
+void dispatch_note_close(struct dispatch *d)
 {
-	struct loop *loop;
-	uint16_t slot;
+	if (d->is_queued && !d->has_closed)
+		backlog_note_abandoned(
+			&queue_of(d)->waiting, &d->waiting, loop_now(d->dispatcher->loop));
+	d->has_closed = true;
+}
 
-	if (!d->is_queued)
+/* Gives up the worker's turn at the client's server. Other clients that wait for that server ask for
+ * a new turn on their next attempt. */
+static void leave_server_queue(struct dispatch *d)
+{
+	struct loop *loop = d->dispatcher->loop;
+
+	if (d->server_queue == 0)
 		return;
-	loop = d->dispatcher->loop;
-	slot = d->assigned->backend;
-	d->is_queued = false;
-	list_del(&d->waiting);
+	fair_queue_wait(loop->load->slots, d->server_queue, loop->index, false, loop_now(loop));
+	fair_queue_freed(loop->load->slots, d->assigned->backend, loop->index, loop_now(loop));
+	d->server_queue = 0;
+}
+
+static void remove_entry(struct dispatch *d, enum backlog_exit how)
+{
+	struct loop *loop = d->dispatcher->loop;
+	uint16_t slot = d->assigned->backend;
+
+	d->is_queued = d->may_select = false;
+	if (d->dispatcher->resumed == d)
+		d->dispatcher->resumed = NULL;
+	queue_shares_remove(loop->load->shares_table, backlog_key(&d->waiting));
+	backlog_remove(&queue_of(d)->waiting, &d->waiting, how, loop_now(loop));
+	leave_server_queue(d);
 	if (!d->waits_for_any)
 		queue_of(d)->n_sticky--;
 	else if (--queue_of(d)->n_any == 0)
@@ -82,50 +126,73 @@ void dispatch_dequeue(struct dispatch *d)
 	d->dispatcher->n_waiting--;
 	load_leave_queue(loop->load, slot);
 	counter_add(&loop->counters->backends[slot].queued_now_down, 1);
-	counters_observe(
-		&loop->counters->backends[slot].queue, mono_diff_us(d->queued_at, loop_now(loop)));
+	counters_observe(&loop->counters->backends[slot].queue,
+		mono_diff_us(d->waiting.since, loop_now(loop)));
 }
 
-static struct dispatch *first_of(const struct dispatch_queue *q)
+__attribute__((noinline)) static void leave_queue(struct dispatch *d, enum backlog_exit how)
 {
-	return list_is_empty(&q->waiting) ? NULL
-					  : container_of(q->waiting.next, struct dispatch, waiting);
+	queue_shares_claim_excess(&d->dispatcher->loop->load->shares[d->assigned->backend]);
+	remove_entry(d, how);
 }
 
-static void serve_in_order(struct dispatch_queue *q)
+static inline void dequeue(struct dispatch *d, enum backlog_exit how)
 {
-	struct dispatch *d;
+	if (d->is_queued)
+		leave_queue(d, how);
+}
 
-	while ((d = first_of(q)) != NULL) {
+void dispatch_dequeue(struct dispatch *d)
+{
+	dequeue(d, BACKLOG_ABANDONED);
+}
+
+enum end_reason dispatch_time_out(struct dispatch *d)
+{
+	dequeue(d, BACKLOG_TIMED_OUT);
+	return d->lacks_resources ? END_NO_DESCRIPTORS : END_SERVERS_FULL;
+}
+
+/* Shortens a queue that take_entry() has overfilled. A displaced client makes another attempt, and
+ * finds the queue full. */
+static void displace_excess(struct dispatcher *dispatcher, size_t slot)
+{
+	const struct queue_shares_table *table = dispatcher->loop->load->shares_table;
+	struct queue_shares *shares = &dispatcher->loop->load->shares[slot];
+	struct backlog_entry *e = backlog_oldest(&dispatcher->queues[slot].waiting);
+	uint64_t key;
+
+	queue_shares_compare(shares, table, backlog_key(e));
+	while (queue_shares_find_excess(shares, table, &key) &&
+		(e = backlog_newest_of(dispatcher->index, key)) != NULL &&
+		queue_shares_claim_excess(shares)) {
+		struct dispatch *d = container_of(e, struct dispatch, waiting);
+
+		remove_entry(d, BACKLOG_REFUSED);
 		d->resume(d);
-		if (first_of(q) == d)
-			return; /* still no free slot */
 	}
 }
 
-/* Resumes each client once, so that a sticky client whose server is full does not block the others.
- * Each client first moves to the tail, behind a marker. That preserves the order, and is safe when
- * resuming one client ends others. */
-static void serve_each(struct dispatcher *dispatcher, struct dispatch_queue *q)
+/* Resumes clients until all servers are full. Resumes every sticky client, so that one whose server is
+ * full does not block the others. */
+static void serve(struct dispatcher *dispatcher, struct dispatch_queue *q)
 {
-	struct list mark;
+	struct backlog_entry *e;
 	bool all_full = false;
 
-	list_add_tail(&q->waiting, &mark);
-	while (q->waiting.next != &mark) {
-		struct dispatch *d = first_of(q);
+	backlog_rewind(&q->waiting, loop_now(dispatcher->loop));
+	while ((!all_full || q->n_sticky > 0) && (e = backlog_next(&q->waiting)) != NULL) {
+		struct dispatch *d = container_of(e, struct dispatch, waiting);
 		bool any = d->waits_for_any;
 
-		list_del(&d->waiting);
-		list_add_tail(&q->waiting, &d->waiting);
 		if (any && all_full)
 			continue;
 		dispatcher->resumed = d;
+		d->may_select = true;
 		d->resume(d);
+		all_full |= any && dispatcher->resumed; /* remove_entry() clears it */
 		dispatcher->resumed = NULL;
-		all_full |= any && q->waiting.prev == &d->waiting;
 	}
-	list_del(&mark);
 }
 
 void dispatcher_serve(struct dispatcher *dispatcher)
@@ -135,29 +202,117 @@ void dispatcher_serve(struct dispatcher *dispatcher)
 	for (size_t i = 0; dispatcher->n_waiting > 0 && i < n; i++) {
 		struct dispatch_queue *q = &dispatcher->queues[i];
 
-		if (q->n_sticky > 0)
-			serve_each(dispatcher, q);
-		else if (q->n_any > 0)
-			serve_in_order(q);
+		if (q->n_sticky + q->n_any == 0)
+			continue;
+		serve(dispatcher, q);
+		if (backlog_oldest(&q->waiting))
+			displace_excess(dispatcher, i);
 	}
 }
 
 /* --- attempts --- */
 
-/* Tests whether an earlier client or another worker has priority. Queued sticky clients do not
- * delay a new client, because their servers may be full while others have free slots. */
-static bool must_wait(const struct dispatch *d)
+static inline bool is_other_workers_turn(const struct dispatch *d)
 {
-	const struct dispatch_queue *q = queue_of(d);
 	struct loop *loop = d->dispatcher->loop;
 
-	if ((balancer_is_restricted(&d->choice) ? fair_queue_has_cut_in
-						: fair_queue_is_others_turn)(
-		    loop->load->slots, d->assigned->backend, loop->index, loop_now(loop)))
-		return true;
-	if (!d->is_queued)
-		return q->n_any > 0;
-	return q->waiting.next != &d->waiting && d->dispatcher->resumed != d;
+	return (balancer_is_restricted(&d->choice) ? fair_queue_has_cut_in
+						   : fair_queue_is_others_turn)(
+		loop->load->slots, d->assigned->backend, loop->index, loop_now(loop));
+}
+
+/* Returns load_server_queue() of the only server that the client can use, or 0. */
+static uint32_t find_server_queue(const struct dispatch *d)
+{
+	struct loop *loop = d->dispatcher->loop;
+	const struct snapshot_backend *b = &loop_snapshot(loop)->backends[d->assigned->backend];
+	const struct balancer_state *ch = &d->choice;
+
+	if (ch->excluded && ch->host->only >= 0)
+		return load_server_queue(loop->load, b->servers[ch->host->only].id);
+	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
+		if (b->servers[i].name_hash == ch->preferred &&
+			!b->servers[i].ejection.serves_nobody)
+			return load_server_queue(loop->load, b->servers[i].id);
+	return 0;
+}
+
+/* Keeps the worker's turn for a client that found no slot, however slow the servers are. A client that
+ * avoids failed servers must not keep other workers from them. */
+static void await_slot(struct dispatch *d)
+{
+	struct loop *loop = d->dispatcher->loop;
+	struct fair_queue *slots = loop->load->slots;
+
+	if (d->choice.n_tried > 0)
+		return;
+	if (!balancer_is_restricted(&d->choice))
+		return fair_queue_renew(slots, d->assigned->backend, loop->index, loop_now(loop));
+	if (d->server_queue != find_server_queue(d)) {
+		leave_server_queue(d);
+		d->server_queue = find_server_queue(d);
+	}
+	if (d->server_queue == 0)
+		return;
+	fair_queue_wait(slots, d->server_queue, loop->index, true, loop_now(loop));
+	fair_queue_renew(slots, d->server_queue, loop->index, loop_now(loop));
+}
+
+/* Releases a slot that was just taken if the sticky clients of another worker have the turn at its
+ * server. Otherwise passes that turn on, and returns false. */
+static bool yield_slot(const struct dispatch *d, uint32_t server)
+{
+	struct loop *loop = d->dispatcher->loop;
+	struct fair_queue *slots = loop->load->slots;
+	uint32_t queue = load_server_queue(loop->load, server);
+
+	if (!fair_queue_is_others_turn(slots, queue, loop->index, loop_now(loop))) {
+		fair_queue_wait(slots, queue, loop->index, false, loop_now(loop));
+		return false;
+	}
+	load_leave_server(loop->load, server);
+	fair_queue_freed(slots, queue, loop->index, loop_now(loop));
+	return true;
+}
+
+/* Not inlined, so that a client that need not wait saves no registers for it. */
+__attribute__((noinline)) static enum upstream_choice select_queued(
+	struct dispatch *d, const struct addr *client, struct selected_server *ret)
+{
+	enum upstream_choice choice;
+
+	if (!d->may_select)
+		return UPSTREAM_FULL;
+	d->may_select = false;
+	if (is_other_workers_turn(d)) {
+		leave_server_queue(d); /* or each of the two workers would wait for the other */
+		return UPSTREAM_FULL;
+	}
+	d->lacks_resources = false;
+	choice =
+		balancer_select(d->dispatcher->loop, d->assigned->backend, client, &d->choice, ret);
+	if (choice == UPSTREAM_CHOSEN && yield_slot(d, ret->server))
+		choice = UPSTREAM_FULL;
+	if (choice == UPSTREAM_FULL) {
+		await_slot(d);
+		return choice;
+	}
+	/* An HTTP/3 request makes its attempt after serve() has returned, so run that again. */
+	d->dispatcher->loop->some_ended = true;
+	if (choice != UPSTREAM_CHOSEN)
+		dequeue(d, BACKLOG_REFUSED);
+	return choice;
+}
+
+/* Queued sticky clients do not delay a new client, because their servers may be full while others have
+ * free slots. */
+static enum upstream_choice select_new(
+	struct dispatch *d, const struct addr *client, struct selected_server *ret)
+{
+	if (is_other_workers_turn(d) || queue_of(d)->n_any > 0)
+		return UPSTREAM_FULL;
+	d->lacks_resources = false;
+	return balancer_select(d->dispatcher->loop, d->assigned->backend, client, &d->choice, ret);
 }
 
 /* Counts a retry (same server) or a redispatch against the server that failed, as HAProxy does. */
@@ -177,18 +332,14 @@ enum upstream_choice dispatch_select(struct dispatch *d, const struct addr *clie
 	struct selected_server selected;
 	enum upstream_choice choice;
 
-	if (must_wait(d))
-		return UPSTREAM_FULL;
-	d->lacks_resources = false;
-	choice = balancer_select(loop, a->backend, client, &d->choice, &selected);
+	choice = d->is_queued ? select_queued(d, client, &selected)
+			      : select_new(d, client, &selected);
 	if (choice == UPSTREAM_CHOSEN) {
 		if (a->retries > 0 && a->server_id != UINT32_MAX)
 			count_retry(a, loop->counters, a->server_id == selected.server);
 		a->server_id = selected.server;
 		a->server_index = selected.server_index;
 		a->holds_slot = true;
-	} else if (choice != UPSTREAM_FULL) {
-		dispatch_dequeue(d);
 	}
 	return choice;
 }
@@ -200,7 +351,7 @@ bool dispatch_commit(struct dispatch *d, int error)
 
 	if (error == 0 || !errno_is_shortage(error)) {
 		counter_add(&loop->counters->servers[a->server_id].chosen, 1);
-		dispatch_dequeue(d);
+		dequeue(d, BACKLOG_SERVED);
 		return true;
 	}
 	loop->on_shortage(loop, error);
@@ -228,6 +379,21 @@ bool dispatch_can_retry(struct dispatch *d, const struct config_backend *backend
 	       !balancer_is_exhausted(d->dispatcher->loop, d->assigned->backend, &d->choice);
 }
 
+bool dispatch_budget_retry(struct dispatch *d, enum dispatch_failure how, bool can_retry)
+{
+	struct loop *loop = d->dispatcher->loop;
+	uint16_t slot = d->assigned->backend;
+	const struct retry_failure failure = {
+		.server = d->assigned->server_index,
+		.n_servers = loop_snapshot(loop)->backends[slot].backups_end,
+		.is_close = how == DISPATCH_CLOSED,
+		.can_retry = can_retry,
+	};
+
+	return retry_budget_fail(
+		&d->dispatcher->budgets[slot], &d->resends, failure, loop_now(loop));
+}
+
 uint64_t dispatch_queue_ms(const struct config_backend *backend, uint64_t connect_ms)
 {
 	return backend->queue.timeout_ms == CONFIG_UNSET ? connect_ms : backend->queue.timeout_ms;
@@ -236,11 +402,6 @@ uint64_t dispatch_queue_ms(const struct config_backend *backend, uint64_t connec
 uint64_t dispatch_backoff_ms(uint64_t connect_ms)
 {
 	return connect_ms > 0 && connect_ms < BACKOFF_MAX_MS ? connect_ms : BACKOFF_MAX_MS;
-}
-
-enum end_reason dispatch_timeout_reason(const struct dispatch *d)
-{
-	return d->lacks_resources ? END_NO_DESCRIPTORS : END_SERVERS_FULL;
 }
 
 enum end_reason dispatch_failure_reason(int error)

@@ -104,6 +104,18 @@ def test_request_is_forwarded_logged_and_counted(start, path):
     assert bed.balancer.stat("FRONTEND", "hrsp_2xx", "web") == "1"
 
 
+def test_queued_request_is_served(start):
+    bed = start(config().replace('name = "one";', 'name = "one"; max_connections = 1;')
+                .replace('name = "http";', 'name = "http"; queue = { timeout = "1h"; };'))
+    first, second = bed.connect_http3(), bed.connect_http3()
+    first.request("/")
+    server = bed.server_with_request()
+    second.request("/")
+    bed.until(lambda: bed.balancer.stat("BACKEND", "qcur", "http") == "1", "a queued request")
+    bed.complete(first, server, [("connection", "close")])
+    bed.complete(second, bed.server_with_request())
+
+
 def test_tcp_responses_advertise_the_requested_port(start):
     bed = start()
     client = bed.connect("https", 8443)

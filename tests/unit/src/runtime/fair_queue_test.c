@@ -122,3 +122,22 @@ Test(fair_queue, client_for_one_server_may_go_ahead_once_per_turn)
 	now.us++;
 	cr_expect(not(fair_queue_has_cut_in(all, 1, A, now)), "B has had its turn");
 }
+
+Test(fair_queue, renewed_turn_outlasts_a_slow_request)
+{
+	fair_queue_wait(all, 1, B, true, now);
+	fair_queue_taken(all, 1, A, now);
+	fair_queue_taken(all, 1, C, now);
+	for (unsigned tick = 0; tick < 50; tick++) {
+		now = mono_add_ms(now, 20);
+		fair_queue_renew(all, 1, B, now);
+	}
+	cr_expect(not(may_take(A)));
+	cr_expect(fair_queue_has_cut_in(all, 1, C, now));
+	cr_expect(not(fair_queue_called(all, B)), "no slot is free");
+	fair_queue_freed(all, 1, A, now);
+	cr_expect(fair_queue_called(all, B));
+	now = mono_add_ms(now, 100);
+	fair_queue_renew(all, 1, A, now);
+	cr_expect(may_take(A), "only B can renew its turn");
+}

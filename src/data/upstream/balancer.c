@@ -195,7 +195,14 @@ static __attribute__((noinline)) int pick_despite_ejections(struct loop *loop,
 			return i;
 	}
 	i = balance_pick_by(b->best_plan, algo, draw);
-	return i == BALANCE_NONE ? pick(b, ch, draw) : i;
+	if (i != BALANCE_NONE)
+		return i;
+	/* A second attempt at the others is better than a wait at a hung server. */
+	i = pick(b, ch, draw);
+	return i >= 0 && b->servers[i].ejection.serves_nobody &&
+			       b->servers[i].ejection.is_for_delays
+		       ? BALANCE_NONE
+		       : i;
 }
 
 static inline bool take_slot(struct loop *loop, const struct snapshot_backend *b, uint16_t backend,

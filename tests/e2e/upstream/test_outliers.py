@@ -133,6 +133,13 @@ def test_failed_trial_requests_are_repeated(site, start):
     assert set(results) == {"b"}
 
 
+def test_retry_avoids_a_hung_server(site, start):
+    a, _ = start(keys="retry_on = [503];")
+    eject(site, a, "hang")
+    site.balancer.wait_log("app/a serves nobody", 30)
+    assert ask("/page?status=503") == 503
+
+
 def test_at_most_half_are_ejected_and_never_the_last(site, start):
     *broken, _ = start("abc")
     for mood in broken:

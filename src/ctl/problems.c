@@ -15,6 +15,8 @@ bool problems_none_of(const json_t *server)
 {
 	const char *status = field_string(server, "status");
 
+	if (json_is_object(json_object_get(server, "outlier")))
+		return false;
 	if (strcmp(field_string(server, "check_status"), "INI") == 0 &&
 		strncmp(status, "UP", 2) == 0)
 		return true; /* new, and not checked yet */

@@ -304,9 +304,23 @@ static uint64_t errors_of(const json_t *row)
 	return broken > responses ? broken : responses;
 }
 
-static struct table_row *backend_row(struct table *t, const json_t *row, bool whole)
+static void state_cell(struct table_row *r, const json_t *row)
 {
 	const char *status = field_string(row, "status");
+	const char *outlier = field_string(json_object_get(row, "outlier"), "state");
+
+	if (outlier[0])
+		table_text(r, strcmp(outlier, "hung") == 0 ? COLOUR_BAD : COLOUR_WARN, "%s (%s)",
+			status, outlier);
+	else if (strchr(status, '/'))
+		table_text(r, colour_of(status), "%s (%s)", status,
+			status[0] == 'U' ? "failing" : "recovering");
+	else
+		table_text(r, colour_of(status), "%s", status);
+}
+
+static struct table_row *backend_row(struct table *t, const json_t *row, bool whole)
+{
 	unsigned long long errors = errors_of(row);
 	struct table_row *r = table_row(t);
 	char since[AMOUNT_MAX];
@@ -315,10 +329,7 @@ static struct table_row *backend_row(struct table *t, const json_t *row, bool wh
 		field_string(row, whole ? "pxname" : "svname"));
 	table_text(r, COLOUR_PLAIN, "%s%s", field_string(row, whole ? "algo" : "addr"),
 		!whole && field_number(row, "bck") ? " (backup)" : "");
-	table_text(r, colour_of(status), "%s%s", status,
-		!strchr(status, '/') ? ""
-		: status[0] == 'U'   ? " (failing)"
-				     : " (recovering)");
+	state_cell(r, row);
 	table_text(r, COLOUR_PLAIN, "%s", amount_duration(field_number(row, "lastchg"), since));
 	number_cell(r, row, "weight");
 	number_cell(r, row, "scur");
@@ -398,6 +409,14 @@ static void show_backends(const struct status_data *f, bool all, bool coloured)
 	table_release(&t);
 }
 
+static bool has_abandoned(const struct status_data *f)
+{
+	for (size_t i = 0; i < json_array_size(f->rows); i++)
+		if (field_number(json_array_get(f->rows, i), "abandoned") > 0)
+			return true;
+	return false;
+}
+
 static void response_row(struct table *t, const json_t *row)
 {
 	static const char *const classes[] = {"hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx"};
@@ -415,19 +434,22 @@ static void response_row(struct table *t, const json_t *row)
 		else
 			table_number(r, "-");
 	table_number(r, "%llu ms", (unsigned long long)field_number(row, "rtime"));
+	if (field_number(row, "abandoned") > 0)
+		number_cell(r, row, "abandoned");
 }
 
 /* Prints status classes and the average time to first byte of the backends that had sessions. */
 static void show_responses(const struct status_data *f, bool all, bool coloured)
 {
-	static const char *const names[] = {"RESPONSES", "2XX", "3XX", "4XX", "5XX", "FIRST BYTE"};
+	static const char *const names[] = {
+		"RESPONSES", "2XX", "3XX", "4XX", "5XX", "FIRST BYTE", "ABANDONED"};
 	bool each = all || count(f, SERVER) <= SERVERS_SHOWN;
 	struct table t = {0};
 	size_t first = 0;
 
 	if (!all && count(f, BACKEND) > BACKENDS_SHOWN)
 		return;
-	head(&t, names, sizeof(names) / sizeof(names[0]), 1);
+	head(&t, names, sizeof(names) / sizeof(names[0]) - (has_abandoned(f) ? 0 : 1), 1);
 	for (size_t i = 0; i < json_array_size(f->rows); i++) {
 		const json_t *row = json_array_get(f->rows, i);
 
@@ -453,6 +475,7 @@ enum client_status status_show(const char *socket, bool all, bool coloured)
 
 	if (status != CLIENT_OK)
 		return status;
+	status_data_join_health(&f);
 	show_cluster(&f, coloured);
 	show_node(&f, coloured);
 	problems_show(&f, all, coloured);

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 json_t *status_data_query(const char *socket, const char *command, enum client_status *ret_status)
@@ -112,6 +113,42 @@ enum client_status status_data_fetch(const char *socket, struct status_data *ret
 	for (int i = 0; i < ANSWERS; i++)
 		json_decref(answers[i]);
 	return status;
+}
+
+/* Both lists have the same order, unless a server was added or removed between the two commands. */
+static const json_t *find_health(const json_t *health, const json_t *row, size_t *next)
+{
+	for (size_t i = *next; i < json_array_size(health); i++) {
+		const json_t *h = json_array_get(health, i);
+
+		if (strcmp(field_string(h, "backend"), field_string(row, "pxname")) == 0 &&
+			strcmp(field_string(h, "server"), field_string(row, "svname")) == 0) {
+			*next = i + 1;
+			return h;
+		}
+	}
+	return NULL;
+}
+
+void status_data_join_health(struct status_data *f)
+{
+	uint64_t sum = 0;
+	size_t next = 0;
+
+	for (size_t i = 0; i < json_array_size(f->rows); i++) {
+		json_t *row = json_array_get(f->rows, i);
+
+		if (row_is(row, SERVER)) {
+			const json_t *h = find_health(f->health, row, &next);
+
+			json_object_set(row, "outlier", json_object_get(h, "outlier"));
+			json_object_set(row, "abandoned", json_object_get(h, "abandoned"));
+			sum += field_number(h, "abandoned");
+		} else if (row_is(row, BACKEND)) {
+			json_object_set_new(row, "abandoned", json_integer((json_int_t)sum));
+			sum = 0;
+		}
+	}
 }
 
 void status_data_release(struct status_data *f)

@@ -18,6 +18,10 @@ struct status_data {
 enum client_status status_data_fetch(const char *socket, struct status_data *ret);
 void status_data_release(struct status_data *f);
 
+/* Adds `outlier` and `abandoned` from `health` to the servers' rows, and the sum of `abandoned` to the
+ * backends' rows. */
+void status_data_join_health(struct status_data *f);
+
 /* Returns a new reference to the JSON response, or prints an error and returns NULL. */
 json_t *status_data_query(const char *socket, const char *command, enum client_status *ret_status);
 

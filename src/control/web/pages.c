@@ -175,7 +175,7 @@ static void page_cluster(const struct subsystems *deps, struct web_response *a)
 
 static void page_server_health(const struct subsystems *deps, struct web_response *a)
 {
-	respond_json(a, health_json(deps->servers, deps->shared_health));
+	respond_json(a, health_json(deps));
 }
 
 static void page_events(const struct subsystems *deps, struct web_response *a)

@@ -10,6 +10,7 @@
 #include "control/core/workers/workers.h"
 #include "control/failover/mirror/mirror.h"
 #include "control/failover/vip/remote.h"
+#include "control/monitoring/stats/outlier_report.h"
 #include "control/monitoring/stats/responses.h"
 #include "control/monitoring/stats/sampler.h"
 #include "control/monitoring/stats/status.h"
@@ -80,7 +81,10 @@ static void write_server(struct command *cmd, const struct server *s)
 	if (s->checks_enabled)
 		textbuf_fmt(cmd->out, ", last check %s %s",
 			check_statuses[s->last_check.status].haproxy, last_check_text(s, text));
-	textbuf_fmt(cmd->out, ", %u sessions\n", active);
+	textbuf_fmt(cmd->out, ", %u sessions%s\n", active,
+		outlier_report_is_ejected(s) ? ", ejected"
+		: outlier_report_is_hung(s)  ? ", hung"
+					     : "");
 }
 
 /* --- a backend --- */

@@ -2,6 +2,7 @@
 #include "control/admin/commands/commands.h"
 
 #include "control/backends/health/shared_health.h"
+#include "control/monitoring/stats/outlier_report.h"
 #include "control/monitoring/stats/status.h"
 #include "control/routing/announcements/announcements.h"
 #include "log/log.h"
@@ -68,6 +69,7 @@ static void write_health(struct command *cmd, const struct server *s)
 	write_server(cmd, s);
 	for (size_t i = 0; s->checks_enabled && i < n; i++)
 		write_observation(cmd, s, &observations[i], i == 0);
+	outlier_report_write(s, cmd->out);
 }
 
 static void run_health(struct command *cmd)
@@ -75,7 +77,7 @@ static void run_health(struct command *cmd)
 	const struct servers *all = cmd->deps->servers;
 
 	if (cmd->json)
-		return command_json(cmd, health_json(cmd->deps->servers, cmd->deps->shared_health));
+		return command_json(cmd, health_json(cmd->deps));
 	for (size_t i = 0; i < servers_backends(all); i++) {
 		const struct backend *b = servers_backend(all, i);
 

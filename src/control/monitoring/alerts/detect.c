@@ -231,6 +231,7 @@ struct scan {
 static void on_problem(void *arg, const struct problem *p, const char *text)
 {
 	struct scan *scan = arg;
+	struct problem listed = *p;
 	char subject[NOTICE_SUBJECT_SIZE];
 
 	if (p->no_alert)
@@ -245,8 +246,11 @@ static void on_problem(void *arg, const struct problem *p, const char *text)
 					: p->subject);
 		return;
 	}
-	if (p->severity != PROBLEM_NOTICE && ++scan->n_others <= KIND_MAX)
-		conditions_list(scan->alerts, p, text);
+	if (p->severity == PROBLEM_NOTICE || ++scan->n_others > KIND_MAX)
+		return;
+	if (text_starts(p->kind, "server_"))
+		listed.subject = with_node(scan->alerts, p->subject, subject);
+	conditions_list(scan->alerts, &listed, text);
 }
 
 void detect_scan(struct alerts *a)

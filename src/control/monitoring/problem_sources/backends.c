@@ -4,6 +4,7 @@
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
 #include "control/monitoring/failures/advice.h"
+#include "control/monitoring/stats/outlier_report.h"
 #include "control/monitoring/stats/sampler.h"
 #include "explain/forwarding.h"
 #include "net/local_addr.h"
@@ -115,6 +116,13 @@ PROBLEM_KIND(backend_slow, PROBLEM_WARNING,
 	"Check the service's load.", .no_alert = true);
 PROBLEM_KIND(server_down, PROBLEM_WARNING, "A server is down.",
 	"Start it. `show health` has the cause.", .alert = "server_down", .joint = " is ");
+PROBLEM_KIND(server_ejected, PROBLEM_WARNING,
+	"A server is [ejected](backends.md#outlier-detection), or has not fully returned. This "
+	"replaces its `server_errors` and `server_slow`.",
+	"Check the service's log and load. It returns automatically.", .joint = " is ");
+PROBLEM_KIND(server_hung, PROBLEM_CRITICAL,
+	"A server responds to no request, and cannot be ejected.",
+	"Check the service's log, or restart it.", .joint = " is ");
 PROBLEM_KIND(server_failing, PROBLEM_NOTICE, "A server that is still up fails checks.",
 	"See `show health`.", .is_cause = true, .joint = " is ");
 PROBLEM_KIND(server_disabled, PROBLEM_NOTICE, "An operator drained or disabled a server.",
@@ -270,6 +278,23 @@ static void report_health(const struct pass *p, const struct server *s, const ch
 			p->list, &down, name, "DOWN (marked down): `show events` has the cause");
 }
 
+static void report_outlier(const struct pass *p, const struct server *s, const char *name)
+{
+	static const char *const remedies[OUTLIER_CAUSES] = {
+		[OUTLIER_ERRORS] = "check the service's log",
+		[OUTLIER_SILENT] = "check the service's log, or restart it",
+		[OUTLIER_SLOW] = "check the service's load",
+	};
+	bool is_hung = outlier_report_is_hung(s);
+	/* An alert's subject already names the node. */
+	const char *home = p->list->for_alerts ? NULL : server_home(p->deps->process->config, s);
+
+	problems_add(p->list, is_hung ? &problem_server_hung : &problem_server_ejected, name,
+		"%s%s%s: %s; %s", is_hung ? "hung" : "ejected", home ? " on " : "",
+		home ? home : "", s->outlier.evidence,
+		remedies[is_hung ? OUTLIER_SILENT : s->outlier.cause]);
+}
+
 static void check_server(struct pass *p, const struct server *s)
 {
 	char name[PROBLEM_TEXT_SIZE];
@@ -281,6 +306,8 @@ static void check_server(struct pass *p, const struct server *s)
 			s->admin == SERVER_DRAIN ? "drain" : "maintenance", name);
 	if (s->checks_enabled && s->last_check.status == CHECK_SOCKET)
 		p->unchecked = s;
+	if (outlier_report_is_ejected(s) || outlier_report_is_hung(s))
+		return report_outlier(p, s, name);
 	if (!server_is_up(s) || fails_its_checks(s))
 		report_health(p, s, name);
 	else if (s->tls_error && !mono_reached(mono_now(), mono_add_ms(s->tls_error_at, MINUTE_MS)))

@@ -3,6 +3,9 @@
 
 #include "control/backends/health/shared_health.h"
 #include "control/core/json.h"
+#include "control/core/subsystem.h"
+#include "control/monitoring/stats/outlier_report.h"
+#include "control/monitoring/stats/sampler.h"
 #include "control/monitoring/stats/status.h"
 
 #include <string.h>
@@ -72,25 +75,30 @@ static json_t *observations_json(const struct shared_health *h, const struct ser
 	return array;
 }
 
-static json_t *server_health(const struct shared_health *h, const struct server *s)
+static json_t *server_health(const struct subsystems *deps, const struct server *s)
 {
+	const struct shared_health *h = deps->shared_health;
+	uint64_t abandoned = sampler_count_server(
+		deps->sampler, s->id, offsetof(struct counters_server, abandoned));
 	char addr[ADDR_TEXT_MAX];
 
-	return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s*,s:o}", "backend", s->backend->conf->name,
-		"server", s->name, "address", addr_format(&s->addr, addr), "state", health_name(s),
-		"admin", admin_names[s->admin], "cluster", cluster_health_name(h, s), "local_to",
-		shared_health_home(h, s), "views", observations_json(h, s));
+	return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s*,s:o,s:o,s:I}", "backend",
+		s->backend->conf->name, "server", s->name, "address", addr_format(&s->addr, addr),
+		"state", health_name(s), "admin", admin_names[s->admin], "cluster",
+		cluster_health_name(h, s), "local_to", shared_health_home(h, s), "views",
+		observations_json(h, s), "outlier", outlier_report_json(s), "abandoned",
+		(json_int_t)abandoned);
 }
 
-json_t *health_json(const struct servers *servers, const struct shared_health *h)
+json_t *health_json(const struct subsystems *deps)
 {
 	json_t *array = json_array();
 
-	for (size_t i = 0; i < servers_backends(servers); i++) {
-		const struct backend *b = servers_backend(servers, i);
+	for (size_t i = 0; i < servers_backends(deps->servers); i++) {
+		const struct backend *b = servers_backend(deps->servers, i);
 
 		for (size_t k = 0; array && k < b->n_servers; k++)
-			if (json_array_append_new(array, server_health(h, b->servers[k])) < 0) {
+			if (json_array_append_new(array, server_health(deps, b->servers[k])) < 0) {
 				json_decref(array);
 				array = NULL;
 			}

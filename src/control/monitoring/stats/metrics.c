@@ -5,6 +5,7 @@
 #include "control/core/process.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/metrics_writer.h"
+#include "control/monitoring/stats/outlier_report.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -282,6 +283,18 @@ static uint64_t server_usable(const struct subsystems *deps, const struct server
 	return server_is_usable(s);
 }
 
+static uint64_t server_ejected(const struct subsystems *deps, const struct server *s)
+{
+	(void)deps;
+	return outlier_report_is_ejected(s);
+}
+
+static uint64_t server_hung(const struct subsystems *deps, const struct server *s)
+{
+	(void)deps;
+	return outlier_report_is_hung(s);
+}
+
 static uint64_t server_weight(const struct subsystems *deps, const struct server *s)
 {
 	(void)deps;
@@ -325,6 +338,18 @@ static void server_checks(struct metrics_writer *w, const struct sweep *m, const
 
 		if (s->checks_by_status[i] > 0)
 			textbuf_sample_u64(w->out, &m->family, labels, 3, s->checks_by_status[i]);
+	}
+}
+
+/* Includes zeros, so that increase() sees the first ejection. */
+static void server_ejections(
+	struct metrics_writer *w, const struct sweep *m, const struct server *s)
+{
+	for (enum outlier_cause cause = 0; cause < OUTLIER_CAUSES; cause++) {
+		struct textbuf_label labels[] = {label("backend", s->backend->conf->name),
+			label("server", s->name), label("cause", outlier_cause_name(cause))};
+
+		textbuf_sample_u64(w->out, &m->family, labels, 3, s->outlier.ejections[cause]);
 	}
 }
 
@@ -398,6 +423,12 @@ static const struct sweep sweeps[] = {
 	{GAUGE("server_up", "1 while the server's health state is up."), VALUE(server_up)},
 	{GAUGE("server_usable", "1 while the server is up, ready and has a nonzero weight."),
 		VALUE(server_usable)},
+	{GAUGE("server_ejected", "1 while outlier detection avoids the server."),
+		VALUE(server_ejected)},
+	{GAUGE("server_hung", "1 while the server responds to nothing and is not ejected."),
+		VALUE(server_hung)},
+	{COUNTER("server_ejections", "Times the server was ejected, by cause."),
+		.server = server_ejections},
 	{GAUGE("server_weight", "Current weight of the server."), VALUE(server_weight)},
 	{GAUGE("server_connections", "Connections open, or being opened, to the server."),
 		VALUE(server_connections)},
@@ -417,6 +448,9 @@ static const struct sweep sweeps[] = {
 		OF_SERVER(connect_errors)},
 	{COUNTER("server_response_errors", "Responses that were reset, malformed or timed out."),
 		OF_SERVER(response_errors)},
+	{COUNTER("server_abandoned",
+		 "HTTP requests whose clients left while the response was late."),
+		OF_SERVER(abandoned)},
 	{COUNTER("server_responses", "HTTP responses from the server, by status class."),
 		.server = server_statuses, .offset = offsetof(struct counters_server, answers)},
 	{COUNTER("server_status_codes", "HTTP responses from the server, by common status code."),

@@ -76,6 +76,7 @@ static struct recent_counts read_server(const struct workers *workers, uint32_t 
 
 		c.failed += counter_get(&s->failed) + refused;
 		c.finished += counter_get(&s->closed) + refused;
+		c.abandoned += counter_get(&s->abandoned);
 		add_all(c.classes, s->answers, COUNTERS_STATUS_CLASSES);
 		add_all(c.codes, s->codes, COUNTERS_CODES);
 		add_all(c.first_byte, s->first_byte.bucket, COUNTERS_BUCKETS);
@@ -130,6 +131,7 @@ static void subtract(struct recent_counts *c, const struct recent_counts *before
 {
 	c->finished -= before->finished;
 	c->failed -= before->failed;
+	c->abandoned -= before->abandoned;
 	if (c->finished < c->failed) /* a worker counts the failure first */
 		c->finished = c->failed;
 	for (unsigned i = 0; i < COUNTERS_STATUS_CLASSES; i++)

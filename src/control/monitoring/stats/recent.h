@@ -11,6 +11,7 @@ struct subsystems;
 struct recent_counts {
 	uint64_t finished; /* requests or connections; for a server also failed connects */
 	uint64_t failed;
+	uint64_t abandoned; /* only for a server */
 	uint64_t classes[COUNTERS_STATUS_CLASSES];
 	uint64_t codes[COUNTERS_CODES];
 	uint64_t first_byte[COUNTERS_BUCKETS];

@@ -1,6 +1,7 @@
 #include "control/monitoring/stats/responses.h"
 
 #include "control/core/json.h"
+#include "control/monitoring/stats/outlier_report.h"
 #include "control/monitoring/stats/sampler.h"
 
 #include <inttypes.h>
@@ -40,9 +41,11 @@ void responses_summary(const struct recent_counts *c, struct textbuf *out)
 	if (recent_samples(c->first_byte) > 0)
 		textbuf_fmt(out, "; first byte p50 %.1f ms, p95 %.1f ms, p99 %.1f ms",
 			percentile_ms(c, 50), percentile_ms(c, 95), percentile_ms(c, 99));
+	if (c->abandoned > 0)
+		textbuf_fmt(out, "; %" PRIu64 " abandoned by clients", c->abandoned);
 }
 
-static json_t *row_json(const char *backend, const char *server, const struct recent_counts *c)
+static json_t *row_json(const char *backend, const struct server *s, const struct recent_counts *c)
 {
 	json_t *classes = json_object(), *codes = json_object(), *latency = json_null();
 	char key[16];
@@ -59,9 +62,11 @@ static json_t *row_json(const char *backend, const char *server, const struct re
 	if (recent_samples(c->first_byte) > 0)
 		latency = json_pack("{s:f,s:f,s:f}", "p50", percentile_ms(c, 50), "p95",
 			percentile_ms(c, 95), "p99", percentile_ms(c, 99));
-	return json_pack("{s:s,s:s?,s:I,s:I,s:o,s:o,s:o}", "backend", backend, "server", server,
-		"finished", (json_int_t)c->finished, "failed", (json_int_t)c->failed, "classes",
-		classes, "codes", codes, "first_byte_ms", latency);
+	return json_pack("{s:s,s:s?,s:I,s:I,s:o,s:o,s:o,s:o*,s:o*}", "backend", backend, "server",
+		s ? s->name : NULL, "finished", (json_int_t)c->finished, "failed",
+		(json_int_t)c->failed, "classes", classes, "codes", codes, "first_byte_ms", latency,
+		"abandoned", s ? json_integer((json_int_t)c->abandoned) : NULL, "outlier",
+		s ? outlier_report_json(s) : NULL);
 }
 
 bool responses_next(const struct subsystems *deps, struct responses_cursor *at, struct textbuf *out)
@@ -91,8 +96,7 @@ bool responses_next(const struct subsystems *deps, struct responses_cursor *at, 
 	}
 	if (at->json) {
 		textbuf_char(out, at->begun ? ',' : '[');
-		json_write(out, row_json(b->conf->name, s ? s->name : NULL, &c),
-			JSON_REAL_PRECISION(8));
+		json_write(out, row_json(b->conf->name, s, &c), JSON_REAL_PRECISION(8));
 	} else {
 		textbuf_fmt(out, "%s%s%s: ", b->conf->name, s ? "/" : "", s ? s->name : "");
 		responses_summary(&c, out);

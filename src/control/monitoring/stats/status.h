@@ -28,7 +28,7 @@ const char *health_observation_text(const struct health_observation *v, char buf
 const char *cluster_health_name(const struct shared_health *h, const struct server *s);
 
 /* Format `show health` and `show cluster`. */
-json_t *health_json(const struct servers *servers, const struct shared_health *h);
+json_t *health_json(const struct subsystems *deps);
 json_t *cluster_json(const struct subsystems *deps);
 
 void cluster_text(const struct subsystems *deps, struct textbuf *out);

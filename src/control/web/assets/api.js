@@ -41,6 +41,13 @@ const loadedAt = new Map();
 
 export const expire = () => loadedAt.clear();
 
+// Gives each server's row of `show stat` the `outlier` of its row in `responses`.
+function joinOutliers({stat, responses}) {
+    const outliers = new Map(responses.filter(row => row.outlier).map(row => [`${row.backend}/${row.server}`, row.outlier]));
+    for (const row of stat.servers)
+        row.outlier = outliers.get(`${row.pxname}/${row.svname}`);
+}
+
 export async function load(name) {
     const {url = `api/v1/${name}`, parse = JSON.parse, maxAgeMs = 0} = sources[name] || {};
     if (performance.now() - loadedAt.get(name) < maxAgeMs)
@@ -50,6 +57,8 @@ export async function load(name) {
         throw new Error(`status ${response.status} for ${url}`);
     data[name] = parse(await response.text());
     loadedAt.set(name, performance.now());
+    if ((name === "stat" || name === "responses") && data.stat && data.responses)
+        joinOutliers(data);
 }
 
 // A route may serve the page below a prefix, or only with a query, so each request repeats both. Its own

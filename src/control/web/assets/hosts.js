@@ -1,7 +1,7 @@
 // Lists the hosts, and rates each by what its clients get.
 
 import {age, count, joined, plural} from "./format.js";
-import {failureTone, isUp, worstFirst} from "./status.js";
+import {countOutliers, failureTone, isUp, worstFirst} from "./status.js";
 
 const SHARED_FAILURES_BAD = 3;
 
@@ -90,6 +90,12 @@ function serverState({routes, nodes, peer}, backends) {
     return backends.every(backend => backend.servers.some(isUp)) ? ["", "good"] : ["a backend is down", "warn"];
 }
 
+function outlierState(backends) {
+    const servers = backends.flatMap(backend => backend.servers);
+    const hung = countOutliers(servers, "hung"), ejected = countOutliers(servers, "ejected");
+    return hung > 0 ? [`${plural(hung, "server")} hung`, "bad"] : ejected > 0 && [`${plural(ejected, "server")} ejected`, "warn"];
+}
+
 // Only backends count their successes, so the share of failures is unknown if other hosts use the same backend.
 function failureState({failures}, finished, isShared) {
     const failed = recentSum(failures), last = failures.map(failure => failure.last).sort().pop();
@@ -112,9 +118,10 @@ export function ratedHosts(data) {
     }
     return [...hosts.values()].map(host => {
         const backends = [...new Set(host.routes.flatMap(route => route.backends))].filter(name => stat.has(name));
+        const rows = backends.map(name => stat.get(name));
         const states = inMaintenance.some(({subject}) => includesHost(subject, host.key)) ? [["in maintenance", "plain"]] : [
             failureState(host, backends.reduce((sum, name) => sum + (finished.get(name) || 0), 0), backends.some(name => users.get(name).length > 1)),
-            certificateState(host, certs), serverState(host, backends.map(name => stat.get(name)))].filter(Boolean);
+            certificateState(host, certs), outlierState(rows), serverState(host, rows)].filter(Boolean);
         const [[, tone]] = worstFirst(states, state => state[1]);
         return {...host, backends, tone, detail: joined(...states.filter(state => tone === "good" || state[1] !== "good").map(([text]) => text)),
             name: !host.key.startsWith("* ") ? host.key : host.routes[0].mode === "tcp" ? "all connections" : "any host"};

@@ -1,9 +1,13 @@
 // Maps the states of listeners, backends, servers and members to a label and a tone.
 
+import {joined} from "./format.js";
+
 const RANKS = {bad: 0, warn: 1, plain: 2, good: 3};
 
 export const worstFirst = (items, tone) => [...items].sort((a, b) => RANKS[tone(a)] - RANKS[tone(b)]);
 export const isUp = server => /^(UP|no check)/.test(server.status);
+export const serverLabel = ({status, outlier}) => outlier ? outlier.state : status;
+export const countOutliers = (servers, state) => servers.filter(({outlier}) => outlier && outlier.state === state).length;
 export const memberTone = member => ({alive: "good", suspect: "warn", dead: "bad"})[member.state] || "plain";
 export const serviceTone = ({state}) => ({"serving": "good", "partly serving": "warn"})[state] || "bad";
 export const failureTone = ({failed, finished}) => failed > finished / 10 ? "bad" : failed > 0 ? "warn" : "plain";
@@ -11,7 +15,9 @@ export const failureTone = ({failed, finished}) => failed > finished / 10 ? "bad
 export const protocolOf = ({mode, tls}) => !tls ? mode : mode === "http" ? "https" : `${mode} with TLS`;
 
 // Takes a listener's or a server's row of `show stat`.
-export function toneOf({status}) {
+export function toneOf({status, outlier}) {
+    if (outlier)
+        return outlier.state === "hung" ? "bad" : "warn";
     if (/^(UP$|OPEN|no check)/.test(status))
         return "good";
     if (/^(DOWN|FULL)/.test(status))
@@ -20,8 +26,9 @@ export function toneOf({status}) {
 }
 
 export function backendState({servers}) {
-    const up = servers.filter(isUp).length;
+    const up = servers.filter(isUp).length, ejected = countOutliers(servers, "ejected"), hung = countOutliers(servers, "hung");
     if (servers.length === 0)
         return ["no servers", "plain"];
-    return [`${up} of ${servers.length} up`, up === servers.length ? "good" : up > 0 ? "warn" : "bad"];
+    return [joined(`${up} of ${servers.length} up`, ejected > 0 && `${ejected} ejected`, hung > 0 && `${hung} hung`),
+        up === 0 || hung > 0 ? "bad" : up < servers.length || ejected > 0 ? "warn" : "good"];
 }

@@ -6,7 +6,7 @@ import {card, html, svg, update, viewUrl} from "./dom.js";
 import {count, joined, plural} from "./format.js";
 import {ratedHosts} from "./hosts.js";
 import {untangle} from "./layout.js";
-import {backendState, failureTone, isUp, memberTone, protocolOf, serviceTone, toneOf, worstFirst} from "./status.js";
+import {backendState, failureTone, isUp, memberTone, protocolOf, serverLabel, serviceTone, toneOf, worstFirst} from "./status.js";
 
 const BOXES_MAX = 7, CHIPS_MAX = 6, TARGETS_MAX = 2;
 
@@ -66,7 +66,7 @@ function backendBoxes({stat, responses}) {
         return {id: `backend ${backend.pxname}`, name: backend.pxname, tone: isFailing ? "bad" : health, to: [],
             detail: joined(state, isFailing && `${count(row.failed)} of ${count(row.finished)} failed`), url: viewUrl("servers", backend.pxname),
             chips: backend.servers.map(server =>
-                ({text: isUp(server) ? server.svname : `${server.svname} ${server.status}`, tone: toneOf(server)}))};
+                ({text: isUp(server) && !server.outlier ? server.svname : `${server.svname} ${serverLabel(server)}`, tone: toneOf(server)}))};
     });
 }
 

@@ -5,7 +5,7 @@ import {dailyBars, historyCard} from "./charts.js";
 import {card, html, message, viewUrl} from "./dom.js";
 import {age, bytes, clock, count, duration, joined, milliseconds, plural} from "./format.js";
 import {failureSubject, includesHost, isFault, outcome} from "./hosts.js";
-import {backendState, failureTone, memberTone, protocolOf, serviceTone, toneOf, worstFirst} from "./status.js";
+import {backendState, failureTone, memberTone, protocolOf, serverLabel, serviceTone, toneOf, worstFirst} from "./status.js";
 import {table} from "./table.js";
 import {topologyCard} from "./topology.js";
 
@@ -86,15 +86,24 @@ function serverActions(row, {problems, notice}) {
     const notices = problems.filter(problem => problem.severity === "notice");
     if (/^(DRAIN|MAINT)$/.test(row.status) || notices.some(({kind, subject}) => kind === "server_disabled" && subject === serverName(row)))
         return ["ready"];
-    return toneOf(row) === "bad" && notices.length < notice ? ["drain", "ready"] : ["drain"];
+    return /^DOWN/.test(row.status) && notices.length < notice ? ["drain", "ready"] : ["drain"];
 }
+
+const outlierTable = rows => rows.length > 0 && table({title: "Ejected and hung servers", rows, key: serverName, first: 10, columns: [
+    {label: "Server", class: "name", text: serverName, small: row => row.addr},
+    {label: "State", class: "state", pill: row => [serverLabel(row), toneOf(row)], small: row => `for ${age(row.outlier.since)}`},
+    {label: "Evidence", class: "wide", text: row => row.outlier.evidence,
+        small: ({outlier: {returning_percent: percent}}) => percent !== null && `returning with ${percent}\u00a0% of its traffic`},
+]});
 
 // Only faults change the order, so that a row stays in place when it is drained.
 const servers = data => [
+    outlierTable(data.stat.servers.filter(row => row.outlier)),
     table({title: "Servers", rows: worstFirst(data.stat.servers, row => toneOf(row) === "bad" ? "bad" : "good"),
         key: serverName, empty: "No servers.", columns: [
             {label: "Server", class: "name", text: serverName, small: row => joined(row.addr, row.bck === "1" && "backup")},
-            {label: "State", class: "state", pill: row => [row.status, toneOf(row)], small: row => `for ${duration(Number(row.lastchg))}`},
+            {label: "State", class: "state", pill: row => [serverLabel(row), toneOf(row)],
+                small: row => `for ${row.outlier ? age(row.outlier.since) : duration(Number(row.lastchg))}`},
             number("Weight", row => row.weight + (row.throttle && ` of ${row.uweight}`)),
             ...loadColumns, counter("Connect errors", "econ"),
             {label: "Last check", class: "wide", text: lastCheck, small: checkCode},
@@ -157,7 +166,8 @@ function responseTable(title, label, rows) {
     return table({title, note: "last 5 minutes; p50 to p99 are the time to first byte", key: responseName, empty: "None.",
         rows: rows.sort((a, b) => b.failed - a.failed || b.finished - a.finished), columns: [
             {label, class: "name", text: responseName},
-            {label: "Failed", class: "state", pill: row => [`${count(row.failed)} of ${count(row.finished)} failed`, failureTone(row)]},
+            {label: "Failed", class: "state", pill: row => [`${count(row.failed)} of ${count(row.finished)} failed`, failureTone(row)],
+                small: row => row.abandoned > 0 && `${count(row.abandoned)} abandoned`},
             ...["2xx", "3xx", "4xx", "5xx"].map(classColumn), ...["p50", "p95", "p99"].map(percentile),
             {label: "Codes", class: "wide", text: row => joined(...Object.entries(row.codes).map(([code, n]) => `${code}:\u00a0${count(n)}`))},
         ]});
@@ -236,7 +246,8 @@ const bans = data => [
     actionsNote(data),
 ];
 
-const eventTone = ({text}) => / is DOWN|no server/.test(text) ? "text-bad" : / is UP/.test(text) ? "text-good" : undefined;
+const eventTone = ({text}) => / is (DOWN|ejected|hung)|no server/.test(text) ? "text-bad"
+    : / is (UP|back in service)/.test(text) ? "text-good" : undefined;
 
 const events = data => [table({title: "Events", note: "newest first", rows: data.events, empty: "No events.", columns: [
     {label: "Time", class: "name wide time", text: event => clock(event.time)},
@@ -247,8 +258,9 @@ const events = data => [table({title: "Events", note: "newest first", rows: data
 export const views = new Map([
     ["overview", {label: "Overview", needs: ["stat", "cluster", "routes", "history", "services", "responses", "certs"], render: overview}],
     ["failures", {label: "Failures", needs: [], render: failureView, search: "Search by host, node or cause"}],
-    ["servers", {label: "Servers", needs: ["stat"], render: servers, search: "Search by name, address or state"}],
-    ["routes", {label: "Routes", needs: ["routes", "stat", "cluster", "services"], render: routes, search: "Search by host, middleware or source"}],
+    ["servers", {label: "Servers", needs: ["stat", "responses"], render: servers, search: "Search by name, address or state"}],
+    ["routes", {label: "Routes", needs: ["routes", "stat", "responses", "cluster", "services"], render: routes,
+        search: "Search by host, middleware or source"}],
     ["responses", {label: "Status codes", needs: ["responses"], render: responses, search: "Search by backend, server or code"}],
     ["certificates", {label: "Certificates", needs: ["certs"], render: certificates, search: "Search by name, issuer or state"}],
     ["traffic", {label: "Traffic", needs: ["traffic", "cluster"], render: traffic, search: "Search by service"}],

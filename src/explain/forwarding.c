@@ -16,17 +16,20 @@ static void on_refusal(void *arg, const struct forwarding_listener *l, const cha
 		fprintf(r->out, "  forward  not to %s (%s): %s\n", l->node->name, l->name, why);
 }
 
-static const char *occasion(const struct forwarding_choice *choice, bool is_usable)
+static const char *occasion(
+	const struct forwarding_choice *choice, bool is_usable, bool has_ejected)
 {
 	if (choice->is_foreign)
 		return "because this node lacks the route";
+	if (has_ejected && choice->is_usable)
+		return "because this node's servers are ejected";
 	return is_usable || !choice->is_usable ? "if this node's servers fail"
 					       : "because this node has no usable server";
 }
 
 static bool is_ejected(const struct snapshot *v, const struct config_route *r)
 {
-	return r->action == ACTION_BACKEND && !r->closed && !r->split &&
+	return r && r->action == ACTION_BACKEND && !r->closed && !r->split &&
 	       v->backends[generation_backend_slot(v->generation, r->backend)].ejection.state ==
 		       OUTLIER_EJECTED;
 }
@@ -54,7 +57,7 @@ struct forwarding_outlook explain_forwarding(const struct snapshot *v,
 	is_now = choice.to && (choice.is_foreign || (choice.is_usable && !is_usable));
 	if (out && choice.to)
 		fprintf(out, "  forward  to %s (%s), %s%s\n", choice.to->node->name,
-			choice.to->name, occasion(&choice, is_usable),
+			choice.to->name, occasion(&choice, is_usable, is_ejected(v, r.own.route)),
 			choice.is_usable ? "" : "; it has no usable server");
 	else if (out && choice.is_foreign)
 		fprintf(out,

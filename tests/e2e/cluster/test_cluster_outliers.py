@@ -157,6 +157,7 @@ def test_node_without_an_equal_partner_keeps_serving(labs, peer):
     owner.mood.fault = "hang"
     with traffic(lambda n: lab.get().result, 1) as results:
         await_log(owner, "a/local is hung")
+        wait_until(lambda: "a server is hung" in standby.ask("show services"), 30, "the announcement")
         owner.mood.fault = None
     assert set(results) == {owner.name} and not standby.mood.tests
 

@@ -15,6 +15,7 @@ struct assessment {
 	const struct servers *servers;
 	const struct config_listener *listener;
 	const char *pattern;
+	const char *fault; /* of a server of a usable route; may be NULL */
 	unsigned usable, unusable;
 	unsigned restrictions, in_some, not_in_all; /* of the main route, and of all routes */
 	char target[160],
@@ -53,6 +54,11 @@ static void assess_backend(struct assessment *a, const struct config_route *r, i
 		s = b->servers[i];
 	snprintf(target, sizeof(target), "%s/%s %s%s", b->conf->name, s->name,
 		addr_format(&s->addr, addr), b->n_servers > 1 ? " and others" : "");
+	for (size_t i = 0; i < b->n_servers; i++)
+		if (b->servers[i]->outlier.is_hung)
+			a->fault = "a server is hung";
+		else if (b->servers[i]->outlier.state != OUTLIER_IN_SERVICE && !a->fault)
+			a->fault = "a server is ejected";
 	if (forwarding_steps_aside(servers_snapshot(a->servers), a->listener, r, a->pattern))
 		return count(a, target, "ejected");
 	count(a, target, server_is_usable(s) ? NULL : why_unusable(s, cause));
@@ -167,7 +173,7 @@ static void put_host(struct description *d, const char *pattern, size_t route)
 									 : 0) |
 				(a.usable > 0 ? ANNOUNCED_SOME_USABLE : 0) |
 				(a.unusable == 0 ? ANNOUNCED_ALL_USABLE : 0) | a.restrictions,
-			a.target, a.reason});
+			a.target, a.unusable == 0 && a.fault ? a.fault : a.reason});
 }
 
 static bool is_usable(const struct servers *servers, const struct config_route *r)

@@ -25,7 +25,7 @@ struct listing {
 	const struct snapshot *snapshot; /* NULL: do not show forwarding */
 };
 
-/* Returns why the node does not serve the host, or serves only some paths, or "". */
+/* Returns why the node does not serve the host, or serves it only in part or badly, or "". */
 static const char *reason_of(const struct cluster_member *m, const struct announced_host *h)
 {
 	if (!cluster_is_live(m))

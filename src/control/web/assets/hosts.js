@@ -96,6 +96,13 @@ function outlierState(backends) {
     return hung > 0 ? [`${plural(hung, "server")} hung`, "bad"] : ejected > 0 && [`${plural(ejected, "server")} ejected`, "warn"];
 }
 
+// A node that serves a host gives a reason only for a hung or ejected server.
+function announcedOutlierState({nodes}) {
+    const states = nodes.filter(({state, reason}) => state === "serving" && reason)
+        .map(({node, reason}) => [`${reason} on ${node}`, reason.endsWith("hung") ? "bad" : "warn"]);
+    return worstFirst(states, state => state[1])[0];
+}
+
 // Only backends count their successes, so the share of failures is unknown if other hosts use the same backend.
 function failureState({failures}, finished, isShared) {
     const failed = recentSum(failures), last = failures.map(failure => failure.last).sort().pop();
@@ -121,7 +128,7 @@ export function ratedHosts(data) {
         const rows = backends.map(name => stat.get(name));
         const states = inMaintenance.some(({subject}) => includesHost(subject, host.key)) ? [["in maintenance", "plain"]] : [
             failureState(host, backends.reduce((sum, name) => sum + (finished.get(name) || 0), 0), backends.some(name => users.get(name).length > 1)),
-            certificateState(host, certs), outlierState(rows), serverState(host, rows)].filter(Boolean);
+            certificateState(host, certs), outlierState(rows) || announcedOutlierState(host), serverState(host, rows)].filter(Boolean);
         const [[, tone]] = worstFirst(states, state => state[1]);
         return {...host, backends, tone, detail: joined(...states.filter(state => tone === "good" || state[1] !== "good").map(([text]) => text)),
             name: !host.key.startsWith("* ") ? host.key : host.routes[0].mode === "tcp" ? "all connections" : "any host"};

@@ -7,6 +7,7 @@ enum {
 	IMMUNE_MS = 30000,
 	BACKLOG_MIN_MS = 30000,
 	BACKLOG_MAX_MS = 300000,
+	SURGE_MS = 10000,
 	MEASURE_MS = 4000,
 	USEFUL_MS =
 		4000, /* a server that responds within this time helps clients that would be lost */
@@ -76,8 +77,11 @@ bool outlier_is_needed(struct outlier_group *g, struct outlier_server *s)
 	double failure_rate = s->status.serves_nobody || s->status.cause != OUTLIER_ERRORS
 				      ? !responds || own_ms >= USEFUL_MS
 				      : e->failure_rate;
+	/* At first, the siblings lose moved requests whose clients had already waited for long. */
+	bool counts_losses =
+		failure_rate < 1 || (is_strained && !is_within(g, s->status.since, SURGE_MS));
 	bool loses_more = is_sinking(g, e, &others) ||
-			  (others.has_sample && (is_strained || failure_rate < 1) &&
+			  (others.has_sample && counts_losses &&
 				  losses > 5 + 100 * failure_rate / (others.in_service + 1));
 	bool is_as_fast = is_strained && responds && s->status.cause != OUTLIER_ERRORS &&
 			  own_ms <= at_least(others.latency_ms, OUTLIER_LATE_MS);

@@ -39,7 +39,8 @@ static bool affects_many(const struct outlier_trend *t)
 }
 
 /* Another node's copy of the application may not know the client's session. A request is therefore
- * repeated there only if most requests go wrong, and a late one only once clients give up. */
+ * repeated there only if most requests go wrong, and a late one only once clients give up or all
+ * of them are stuck. */
 static bool shows(struct outlier_group *g, struct outlier_server *s, enum outlier_symptom symptom)
 {
 	const struct outlier_trend *all = s->traffic.trends;
@@ -58,7 +59,8 @@ static bool shows(struct outlier_group *g, struct outlier_server *s, enum outlie
 			!is_within(g, s->test.started, ACTIVE_MS) ||
 			(s->testing_since.us && ms_since(g, s->testing_since) >= OUTLIER_LATE_MS))
 			return false;
-		if (!loses_clients && (is_alone || all[symptom].score < SCORE_CERTAIN ||
+		if (!loses_clients && ((is_alone && !outlier_is_stuck(g, s)) ||
+					      all[symptom].score < SCORE_CERTAIN ||
 					      both(s->counts, OUTLIER_WAITING) < CROWD))
 			return false;
 		symptom = loses_clients ? OUTLIER_LOSSES : symptom;
@@ -99,8 +101,9 @@ static void judge(struct outlier_group *g, struct outlier_server *s)
 	bool is_confirmed = c->confirmed >= CONFIRMATIONS && (is_delay || t->score >= SCORE_LIKELY);
 	bool is_certain = is_delay ? ms_since(g, c->since) >= DELAYS_MS : t->score >= SCORE_CERTAIN;
 	struct outlier_verdict v = {.cause = OUTLIER_ERRORS, .behind_since = c->since};
+	bool is_widespread = affects_many(t) || (is_delay && outlier_is_stuck(g, s));
 
-	if (!is_confirmed && !(is_certain && siblings.has_sample && affects_many(t) &&
+	if (!is_confirmed && !(is_certain && siblings.has_sample && is_widespread &&
 				     !is_within(g, c->not_before, FORGIVE_MS)))
 		return;
 	if (is_delay) {
@@ -113,8 +116,9 @@ static void judge(struct outlier_group *g, struct outlier_server *s)
 		"%u %% of its recent requests %s, against %u %% on its siblings; %s",
 		percent_of(s, c->symptom), is_delay ? "were late" : "failed",
 		siblings.percent[c->symptom],
-		is_confirmed ? "a sibling served the same requests"
-			     : "several clients are affected");
+		is_confirmed	  ? "a sibling served the same requests"
+		: affects_many(t) ? "several clients are affected"
+				  : "both reads and writes wait");
 	outlier_eject(g, s, &v);
 }
 

@@ -140,7 +140,7 @@ static uint64_t silence_ms(const struct outlier_group *g, const struct outlier_s
 		return 0;
 	if (s->ejection.is_tested && s->test.result != OUTLIER_TEST_TIMED_OUT)
 		us = at_least(us, mono_add_ms(s->test.started, s->test.took_ms).us);
-	else if (!s->ejection.is_tested && s->traffic.abandoned < CROWD)
+	else if (!s->ejection.is_tested && s->traffic.abandoned < CROWD && !outlier_is_stuck(g, s))
 		return 0;
 	return outlier_is_streaming(g, s) ? 0 : ms_since(g, (struct mono){us});
 }

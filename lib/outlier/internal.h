@@ -67,6 +67,10 @@ struct outlier_summary outlier_siblings(struct outlier_group *g, const struct ou
 /* Tests whether the server sends the bodies of earlier responses, although it begins no new one. */
 bool outlier_is_streaming(const struct outlier_group *g, const struct outlier_server *s);
 
+/* Tests whether many reads and writes wait, and none is served, although both are normally prompt. A
+ * wave of long polls would be of one class. */
+bool outlier_is_stuck(const struct outlier_group *g, const struct outlier_server *s);
+
 /* Sets s->trial_ms from the latency of the siblings. */
 void outlier_time_trials(struct outlier_group *g, struct outlier_server *s);
 

@@ -11,7 +11,7 @@ enum { RECENT = 16, USUAL = 512, NORM = 256, SAMPLE = 6, ASSUMED_GOOD = 100 };
 enum { RECENT_MS = 60000, SCORE_MS = 300000, LEARNED_MS = 24 * 3600 * 1000 };
 
 enum { TRIAL_MIN_MS = 1000, TRIAL_MAX_MS = 60000, TRIAL_FACTOR = 8 };
-enum { BODY_MS = 1000, STREAM_GAP_MS = 2000 };
+enum { STUCK_MS = 1500, BODY_MS = 1000, STREAM_GAP_MS = 2000 };
 
 static double fading(uint64_t elapsed_ms, double life_ms)
 {
@@ -216,6 +216,16 @@ struct outlier_summary outlier_siblings(struct outlier_group *g, const struct ou
 		local.in_service--;
 	}
 	return local.in_service > 0 ? local : outlier_partner_summary(g);
+}
+
+bool outlier_is_stuck(const struct outlier_group *g, const struct outlier_server *s)
+{
+	for (size_t i = 0; i < OUTLIER_CLASSES; i++)
+		if (s->counts[OUTLIER_WAITING + i] < CROWD || g->norm.late[i].weight < RECENT ||
+			mean_of(g->norm.late[i]) > 0.02)
+			return false;
+	return both(s->counts, OUTLIER_WAITING) >= 4 * CROWD &&
+	       !is_within(g, s->traffic.served_at, STUCK_MS);
 }
 
 void outlier_time_trials(struct outlier_group *g, struct outlier_server *s)

@@ -402,8 +402,9 @@ static __attribute__((noinline)) bool stays_despite_ejection(struct http_exchang
 
 	if (r->split || algo == BALANCE_FIRST)
 		return true;
-	if (cookie == HOP_COOKIE_LOCAL || algo == BALANCE_SOURCE || hop_is_pinned_by_balancer(x))
-		return !b->ejection.serves_nobody;
+	if (!b->ejection.serves_nobody && (cookie == HOP_COOKIE_LOCAL || algo == BALANCE_SOURCE ||
+						  hop_is_pinned_by_balancer(x)))
+		return true;
 	return snapshot_admits_trial(
 		&b->ejection, outcome_is_read(&x->request), prng_mix(x->conn->sequence));
 }

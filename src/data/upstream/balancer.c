@@ -187,13 +187,14 @@ static __attribute__((noinline)) int pick_despite_ejections(struct loop *loop,
 		i = pick(b, ch, draw);
 		if (i < 0 || !b->servers[i].ejection.serves_nobody)
 			return i;
-	} else if (ch->n_tried == 0) {
+	} else {
 		trial.ticket = prng_next(&loop->prng);
 		i = balance_pick_by(b->plan, BALANCE_ROUNDROBIN, &trial);
-		if (i >= 0 && snapshot_admits_trial(&b->servers[i].ejection,
-				      ch->client == BALANCER_READ, prng_next(&loop->prng)))
-			return i;
 	}
+	if (i >= 0 && ch->n_tried == 0 &&
+		snapshot_admits_trial(&b->servers[i].ejection, ch->client == BALANCER_READ,
+			prng_next(&loop->prng)))
+		return i;
 	i = balance_pick_by(b->best_plan, algo, draw);
 	if (i != BALANCE_NONE)
 		return i;

@@ -101,7 +101,8 @@ static void test_variants(struct tap *t, struct scenario base)
 
 	test_fault(t, sc, "", target);
 	sc.spares_tests = true;
-	test_fault(t, sc, ", unseen by test requests", sc.layout == ONE_NODE ? 1.5 : 15);
+	test_fault(t, sc, ", unseen by test requests",
+		sc.layout == ONE_NODE || sc.fault <= FAULT_HANG ? target : 15);
 	sc = base;
 	sc.pages[0].is_write = true;
 	test_fault(t, sc, ", with only writes", 6 * target);

@@ -33,7 +33,8 @@ enum config_protocol { PROTOCOL_HTTP1, PROTOCOL_H2C };
 enum config_proxy { PROXY_OFF, PROXY_V1, PROXY_V2 };
 /* Which clients may reuse an idle server connection: all, the one that opened it, or none. */
 enum config_reuse { REUSE_ALWAYS, REUSE_CLIENT, REUSE_NEVER };
-enum config_on_gone { ON_GONE_KEEP, ON_GONE_CLOSE };
+/* ON_GONE_UNSET is only for on_down. It keeps connections unless their cluster member is lost. */
+enum config_on_gone { ON_GONE_KEEP, ON_GONE_CLOSE, ON_GONE_UNSET };
 enum config_on_all_down { ALL_DOWN_TRY, ALL_DOWN_REFUSE };
 
 #define CONFIG_MEMORY_MIN ((uint64_t)32 << 20)

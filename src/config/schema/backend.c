@@ -229,6 +229,7 @@ bool config_is_backend_key(const char *name)
 const struct config_backend config_backend_defaults = {
 	.balance = BALANCE_ROUNDROBIN,
 	.retries = 2,
+	.on_down = ON_GONE_UNSET,
 	.outlier_detection = true,
 	.route_by_host = true,
 	.queue = {.length = CONFIG_QUEUE_ANY, .timeout_ms = CONFIG_UNSET},

@@ -72,6 +72,19 @@ def test_the_warning_names_the_sections_and_ignores_their_order(town):
     wait_until(first.holds, 60, "the preferred node to take the VIP back")
 
 
+def test_new_defaults_do_not_change_the_digest(town):
+    new, old, _ = town.nodes.values()
+    for node in (new, old):
+        write(node, shop=OPEN)
+    new.start()
+    release.start(old, release.built_tree(release.LATEST) / "aegislb")
+    town.wait_together(new.name, old.name)
+    for node in (new, old):
+        await_digests(node)
+        assert len({member["config_digest"] for member in node.cluster()["members"]}) == 1
+        assert not warning(node)
+
+
 def test_a_released_node_causes_a_warning_only_if_its_file_differs(town):
     released = release.built_tree(release.THIRD) / "aegislb"
     first, second, old = town.nodes.values()

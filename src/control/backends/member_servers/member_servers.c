@@ -1,4 +1,5 @@
 #include "control/backends/member_servers/member_servers.h"
+#include "control/backends/health/lost_members.h"
 
 #include "config/check.h"
 #include "config/digest.h"
@@ -27,6 +28,7 @@ struct member_servers {
 	const struct subsystems *deps;
 	struct roster roster;
 	struct proxies proxies;
+	struct lost_members *lost;
 	char *text;		   /* of the roster */
 	struct mono trusted_until; /* for the entries of nodes that are not members */
 };
@@ -229,8 +231,15 @@ void member_servers_refresh(struct member_servers *m)
 		publish(m);
 }
 
+void member_servers_tick(struct member_servers *m)
+{
+	member_servers_refresh(m);
+	lost_members_tick(m->lost);
+}
+
 void member_servers_configure(struct member_servers *m)
 {
+	lost_members_cancel_checks(m->lost);
 	if (!m->deps->process->config->cluster.name) {
 		apply(m);
 		return;
@@ -323,6 +332,11 @@ struct member_servers *member_servers_new(const struct subsystems *deps)
 
 	if (!m)
 		return NULL;
+	m->lost = lost_members_new(deps);
+	if (!m->lost) {
+		free(m);
+		return NULL;
+	}
 	m->deps = deps;
 	m->trusted_until = mono_add_ms(mono_now(), UNCONFIRMED_MS);
 	if (!cluster_enabled(deps->cluster))
@@ -339,6 +353,7 @@ void member_servers_free(struct member_servers *m)
 {
 	if (!m)
 		return;
+	lost_members_free(m->lost);
 	free(m->roster.all);
 	free(m->text);
 	sodium_memzero(&m->proxies, sizeof(m->proxies));

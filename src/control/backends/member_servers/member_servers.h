@@ -19,8 +19,11 @@ struct member_servers *member_servers_new(const struct subsystems *deps);
 /* Accepts NULL, as does member_servers_add_seeds(). */
 void member_servers_free(struct member_servers *m);
 
-/* Applies changes of the members and their announcements. Also call it once a second. */
+/* Applies changes of the members and their announcements. */
 void member_servers_refresh(struct member_servers *m);
+
+/* Refreshes, and looks for lost members (health/lost_members.h). Call once a second. */
+void member_servers_tick(struct member_servers *m);
 
 /* Applies a new configuration. Call within a batch, and then apply the overrides. */
 void member_servers_configure(struct member_servers *m);

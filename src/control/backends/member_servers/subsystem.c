@@ -10,7 +10,7 @@ static bool open_member_servers(struct subsystems *s)
 	return s->member_servers != NULL;
 }
 
-SUBSYSTEM_HOOK(tick, member_servers_refresh, member_servers);
+SUBSYSTEM_HOOK(tick, member_servers_tick, member_servers);
 SUBSYSTEM_HOOK(configure, member_servers_configure, member_servers);
 SUBSYSTEM_PROBLEMS(report, member_servers_report_problems, member_servers);
 SUBSYSTEM_FREE(member_servers);

@@ -20,7 +20,7 @@ Test(config_backend, defaults_match_the_manual)
 	cr_expect_eq(b->balance, BALANCE_ROUNDROBIN);
 	cr_expect_eq(b->proxy_protocol, PROXY_OFF);
 	cr_expect_eq(b->retries, 2);
-	cr_expect_eq(b->on_down, ON_GONE_KEEP);
+	cr_expect_eq(b->on_down, ON_GONE_UNSET);
 	cr_expect_eq(b->on_removed, ON_GONE_KEEP);
 	cr_expect_str_eq(b->health.type, "tcp");
 	cr_expect_eq(b->health.steps, HEALTH_STEP_CONNECT | HEALTH_STEP_DATA);

@@ -369,10 +369,22 @@ static void warn_needs_http(struct config_reader *r, const config_setting_t *key
 				input);
 }
 
+static bool has_http_use(const struct config_use *use)
+{
+	while (use && use->listener->mode != MODE_HTTP)
+		use = use->next;
+	return use != NULL;
+}
+
 static void warn_http_keys(
 	struct config_reader *r, const config_setting_t *backends, struct config_use *const *uses)
 {
 	for (size_t b = 0; b < r->config->n_backends; b++) {
+		const config_setting_t *detection = config_setting_get_member(
+			config_setting_get_elem(backends, (unsigned)b), "outlier_detection");
+
+		if (detection && r->config->backends[b].outlier_detection && !has_http_use(uses[b]))
+			warn_needs_http(r, detection, uses[b], "responses");
 		if (r->config->backends[b].sticky.cookie)
 			warn_needs_http(r, element(backends, b, "sticky"), uses[b], "cookies");
 		if (r->config->backends[b].n_retry_on > 0)

@@ -69,6 +69,12 @@ def test_one_command_protects_a_new_site_on_both_nodes(pair):
         assert "digest differs" not in node.log()
 
 
+def test_a_revision_can_turn_off_outlier_detection(pair):
+    pair.must_apply(web(site("wiki", "outlier_detection = false;"), mark=next(marks)))
+    for node in pair.nodes:
+        assert node.get("wiki") == (200, node.name) and "digest differs" not in node.log()
+
+
 def test_a_typo_changes_nothing(pair):
     expect_refusal(pair, web(site("wiki").replace("servers", "sevrers")), r"site\.conf[^:\n]*:3: .*sevrers")
 

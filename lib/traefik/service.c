@@ -176,8 +176,9 @@ void traefik_service(struct traefik_object *o, const char *scheme, struct traefi
 	ret->pass_host = traefik_flag(o, "loadbalancer.passhostheader", true);
 	traefik_note(
 		o, "loadbalancer.responseforwarding", NULL); /* responses are never held back */
-	traefik_differs(
-		o, "loadbalancer.passivehealthcheck", "failed connects count as failed checks");
+	traefik_differs(o, "loadbalancer.passivehealthcheck",
+		"outlier detection compares the servers instead, and failed connects count as "
+		"failed checks");
 	traefik_differs(
 		o, "loadbalancer.terminationdelay", "the listener's timeouts.half_close applies");
 	traefik_finish(o);

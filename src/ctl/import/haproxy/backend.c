@@ -1,4 +1,5 @@
 /* Translates a backend and its servers. */
+#include "ctl/import/backend.h"
 #include "base/hostname.h"
 #include "ctl/import/haproxy/internal.h"
 
@@ -20,7 +21,7 @@ struct builder {
 	size_t n_servers, n_backups;
 	struct conf *names;   /* a list of the servers' host names */
 	struct conf *cookies; /* a list of the servers' values */
-	bool has_limits, closes_backups;
+	bool has_limits, closes_backups, observes_responses;
 };
 
 /* Returns a line "server NAME ADDRESS" with the options of ssl-default-server-options and
@@ -189,8 +190,7 @@ static void share_transport(struct builder *b, const struct hap_line *line)
 	else if (!hap_flag(line, 3, "check-ssl"))
 		hap_skip(line, 3, "", TLS_OPTIONS);
 	set_source(b, line, shared);
-	if (hap_option(line, 3, "on-marked-down"))
-		conf_string(shared, "on_down", "close");
+	conf_string(shared, "on_down", hap_option(line, 3, "on-marked-down") ? "close" : "keep");
 	b->closes_backups |= hap_option(line, 3, "on-marked-up") != NULL;
 	if (!b->shared)
 		b->shared = shared;
@@ -211,6 +211,22 @@ static bool same_check(const struct conf *a, const struct conf *b)
 	return true;
 }
 
+static void share_observe(struct builder *b, const struct hap_line *line)
+{
+	const char *layer = hap_option(line, 3, "observe");
+
+	if (b->l->http && text_eq(layer, "layer7")) {
+		b->observes_responses = true;
+		hap_differs(b->h, line,
+			"observe: became outlier detection, which compares the backend's servers; "
+			"error-limit and on-error do not apply");
+	} else if (layer) {
+		hap_differs(b->h, line,
+			"observe: each failed connect counts as a failed check, and nothing else "
+			"does");
+	}
+}
+
 static void share_health(struct builder *b, const struct hap_line *line, struct conf *server)
 {
 	struct conf *health = conf_new(b->h->a), *port;
@@ -223,6 +239,7 @@ static void share_health(struct builder *b, const struct hap_line *line, struct 
 		return;
 	}
 	hap_health(b->h, b->s, line, health);
+	share_observe(b, line);
 	port = conf_find(health, "port");
 	conf_remove(health, "port");
 	if (port && text_starts(conf_find(server, "address")->text, "unix:"))
@@ -540,6 +557,8 @@ static void translate(struct builder *b)
 	if (b->l->http)
 		hap_sticky(h, b->s, backend);
 	set_health(b, backend);
+	if (b->l->http && !b->observes_responses)
+		import_disable_outlier_detection(backend);
 	if (!hap_find(h, b->s, "option allbackups") && b->n_backups > 1)
 		conf_string(backend, "backups", "first");
 	conf_copy(backend, "servers", b->servers);

@@ -477,10 +477,6 @@ void hap_health(struct haproxy *h, const struct hap_section *s, const struct hap
 			timeout		     ? timeout
 			: interval < HOUR_MS ? interval
 					     : HOUR_MS);
-	if (hap_option(server, 3, "observe"))
-		hap_differs(h, server,
-			"observe: each failed connect counts as a failed check, and nothing else "
-			"does");
 	if (hap_option(server, 3, "fastinter|downinter"))
 		hap_general(h, server, "Health checks", "the interval is the same in every state");
 	if ((value = hap_option(server, 3, "fall")))

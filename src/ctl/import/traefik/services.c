@@ -1,5 +1,6 @@
 /* Translates services to backends, and to the route keys that use them. */
 #include "base/hostname.h"
+#include "ctl/import/backend.h"
 #include "ctl/import/traefik/internal.h"
 #include "net/addr.h"
 
@@ -249,6 +250,9 @@ static void translate_balancer(
 	if (b.is_tcp &&
 		!conf_find(backend, "health")) /* some servers count a check as a failed login */
 		conf_string(conf_group(backend, "health"), "type", "none");
+	conf_string(backend, "on_down", "keep");
+	if (!b.is_tcp && !traefik_section(&s->o, "loadbalancer.passivehealthcheck"))
+		import_disable_outlier_detection(backend);
 	conf_copy(backend, "servers", b.servers);
 	if (b.first.path[0])
 		conf_string(conf_group(action, "rewrite"), "add_prefix", b.first.path);
@@ -296,7 +300,7 @@ static void translate_weighted(struct traefik *t, struct section *s, struct conf
 
 static bool has_same_settings(const struct conf *a, const struct conf *b)
 {
-	static const char *const keys[] = {"health", "sticky", "balance"};
+	static const char *const keys[] = {"health", "outlier_detection", "sticky", "balance"};
 
 	for (size_t i = 0; i < COUNT(keys); i++)
 		if (!conf_equal(conf_find(a, keys[i]), conf_find(b, keys[i])))

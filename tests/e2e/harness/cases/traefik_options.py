@@ -19,7 +19,7 @@ REASONS = {
         maxResponseBodySize mirroring plugin udp unhealthyInterval sourceCriterion.requestHeaderName
         transport.lifeCycle.requestAcceptGraceTimeout acme.dnsChallenge.propagation.disableANSChecks
         acme.dnsChallenge.propagation.requireAllRNS forwardBody preserveRequestMethod
-        retry.disableRetryOnNetworkError retry.retryNonIdempotentMethod retry.timeout
+        retry.disableRetryOnNetworkError retry.retryNonIdempotentMethod retry.timeout loadBalancer.passiveHealthCheck
         """,
     "is one of the manual's differences for every import": """
         api metrics prometheus.entryPoint sslProxyHeaders weighted.healthCheck failover.healthCheck

@@ -71,7 +71,7 @@ def test_a_death_that_one_sees_is_known_to_all_within_a_second(town):
     assert_within(max(at.values()) - min(at.values()), lab.SLOW, "seconds until all nodes report DOWN")
     wait_seen(town, {name: "DOWN" for name in town.names})
     shown = health(town.nodes["lb-02"])
-    assert set(shown) == {"backend", "server", "address", "state", "admin", "cluster", "views"}
+    assert set(shown) == {"backend", "server", "address", "state", "admin", "cluster", "views", "outlier", "abandoned"}
     assert shown["cluster"] == shown["state"] == "DOWN" and shown["views"][0]["node"] == "lb-02"
     assert set(shown["views"][1]) == {"node", "state", "checked", "status", "last"}
     assert shown["views"][1]["status"] == "L4CON" and shown["views"][1]["last"] == "connect refused"

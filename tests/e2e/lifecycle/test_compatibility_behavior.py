@@ -39,10 +39,13 @@ INTENDED = {
         f"""{{ {APP} }}, {{ {APP} path = "/upload"; max_body = 1; }},
             {{ {APP} path = "/files"; rewrite = {{ strip_prefix = "/files"; add_prefix = "/upload"; }}; }}"""),
 }
+# Outlier detection may repeat a failed GET on a sibling. Which one depends on timing.
+REPEATED = r"many failures, \d: GET .*: 503 \S+ (\S+) -> 503 \S+ \1"
 
 
 def unintended(differences):
-    return sorted(line for line in differences if not any(re.fullmatch(i.difference, line) for i in INTENDED.values()))
+    patterns = [REPEATED, *(intended.difference for intended in INTENDED.values())]
+    return sorted(line for line in differences if not any(re.fullmatch(pattern, line) for pattern in patterns))
 
 
 def compare(folder, texts):

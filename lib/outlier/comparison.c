@@ -101,9 +101,12 @@ static void judge(struct outlier_group *g, struct outlier_server *s)
 	bool is_confirmed = c->confirmed >= CONFIRMATIONS && (is_delay || t->score >= SCORE_LIKELY);
 	bool is_certain = is_delay ? ms_since(g, c->since) >= DELAYS_MS : t->score >= SCORE_CERTAIN;
 	struct outlier_verdict v = {.cause = OUTLIER_ERRORS, .behind_since = c->since};
+	/* Idle siblings have not met the requests that fail, as with leastconn and unequal weights. */
+	bool has_sample = siblings.has_sample &&
+			  (g->summary.in_service == 1 || c->served_by_siblings >= CROWD);
 	bool is_widespread = affects_many(t) || (is_delay && outlier_is_stuck(g, s));
 
-	if (!is_confirmed && !(is_certain && siblings.has_sample && is_widespread &&
+	if (!is_confirmed && !(is_certain && has_sample && is_widespread &&
 				     !is_within(g, c->not_before, FORGIVE_MS)))
 		return;
 	if (is_delay) {
@@ -139,11 +142,12 @@ void outlier_comparison_step(struct outlier_group *g, struct outlier_server *s)
 			continue;
 		c->since = g->now;
 		c->symptom = i;
-		c->confirmed = 0;
+		c->confirmed = c->served_by_siblings = 0;
 		c->allowed_at = (struct mono){0};
 	}
 	if (c->since.us == 0)
 		return;
+	c->served_by_siblings += g->served - both(t->added, OUTLIER_SERVED);
 	/* A repeat can end without a result, for example if its client leaves. */
 	if (t->added[OUTLIER_CONFIRMED] > 0 || !is_within(g, c->allowed_at, 2 * ACTIVE_MS)) {
 		c->confirmed += t->added[OUTLIER_CONFIRMED];

@@ -67,6 +67,7 @@ struct outlier_comparison {
 	struct mono since; /* zero: none */
 	enum outlier_symptom symptom;
 	uint64_t confirmed;
+	uint64_t served_by_siblings; /* local ones, in the meantime */
 	struct mono allowed_at, not_before;
 	unsigned refutations;
 };
@@ -157,6 +158,7 @@ struct outlier_group {
 	/* Sums over the servers that are in service. */
 	struct outlier_window recent[OUTLIER_SYMPTOMS], usual[OUTLIER_SYMPTOMS], latency_ms;
 	struct outlier_summary summary;
+	uint64_t served; /* in this step */
 	size_t n_suspects;
 	struct outlier_server *witness; /* the local sibling that gets the same test requests */
 	struct outlier_partner partner;

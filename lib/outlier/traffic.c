@@ -198,6 +198,7 @@ void outlier_traffic_update(struct outlier_group *g, uint64_t elapsed_ms)
 		served += both(g->servers[i]->traffic.added, OUTLIER_SERVED);
 		g->summary.in_service++;
 	}
+	g->served = served;
 	g->seen_queue_drops = g->queue_drops;
 	add(&g->dropped, drops, drops + served, 4 * RECENT);
 	for (size_t i = 0; i < g->n; i++)

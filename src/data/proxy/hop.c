@@ -435,7 +435,7 @@ enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, 
 		is_usable |= b->n_servers > 0 && !b->failing_open;
 	else if (proxy->failures_until.us > x->started.us && !r->split)
 		is_usable &= !hop_has_failed(proxy, slot);
-	if (b->ejection.state != OUTLIER_IN_SERVICE)
+	if (b->ejection.state != OUTLIER_IN_SERVICE && b->conf)
 		is_usable &= stays_despite_ejection(x, b, r, cookie);
 	if (!is_usable || cookie == HOP_COOKIE_OTHER || is_contested(x, in, route))
 		result = divert(x, in, route, is_usable);

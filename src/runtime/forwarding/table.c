@@ -201,7 +201,6 @@ static void read_pool(struct builder *b, const struct forwarding_node *balancer,
 {
 	struct span servers;
 	struct forwarding_addrs addrs;
-
 	unsigned flags;
 
 	ret->id = wire_u16(r);

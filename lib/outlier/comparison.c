@@ -98,7 +98,9 @@ static void judge(struct outlier_group *g, struct outlier_server *s)
 	const struct outlier_trend *t = &s->traffic.trends[c->symptom];
 	struct outlier_summary siblings = outlier_siblings(g, s);
 	bool is_delay = c->symptom == OUTLIER_DELAYS;
-	bool is_confirmed = c->confirmed >= CONFIRMATIONS && (is_delay || t->score >= SCORE_LIKELY);
+	/* A few reads that fail by chance must not confirm the writes that one client makes fail. */
+	bool fails_reads = t->score >= SCORE_LIKELY && mean_of(s->traffic.failed_reads) >= 0.2;
+	bool is_confirmed = c->confirmed >= CONFIRMATIONS && (is_delay || fails_reads);
 	bool is_certain = is_delay ? ms_since(g, c->since) >= DELAYS_MS : t->score >= SCORE_CERTAIN;
 	struct outlier_verdict v = {.cause = OUTLIER_ERRORS, .behind_since = c->since};
 	/* Idle siblings have not met the requests that fail, as with leastconn and unequal weights. */

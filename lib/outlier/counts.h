@@ -20,9 +20,10 @@ enum outlier_count {
 
 	OUTLIER_UPLOADING = OUTLIER_WAITING + OUTLIER_CLASSES, /* gauge: slow uploads in progress */
 	OUTLIER_SERVED_US,
-	OUTLIER_BYTES,	   /* sent to clients */
-	OUTLIER_LATE,	   /* requests that became late */
-	OUTLIER_FAILED,	   /* error responses, invalid responses, resets and timeouts */
+	OUTLIER_BYTES,	/* sent to clients */
+	OUTLIER_LATE,	/* requests that became late */
+	OUTLIER_FAILED, /* error responses, invalid responses, resets and timeouts */
+	OUTLIER_FAILED_READS,
 	OUTLIER_REFUSED,   /* the failures that suggest overload: 503, 504 and timeouts */
 	OUTLIER_ABANDONED, /* late requests whose client left */
 	/* A read that failed or was late here was repeated on a sibling. The sibling served it well,

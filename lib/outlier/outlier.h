@@ -41,7 +41,7 @@ struct outlier_trend {
 struct outlier_traffic {
 	uint64_t seen[OUTLIER_COUNTS], added[OUTLIER_COUNTS]; /* up to this step, and in it */
 	struct outlier_trend trends[OUTLIER_SYMPTOMS];
-	struct outlier_window latency_ms;
+	struct outlier_window latency_ms, failed_reads;
 	struct mono served_at, streamed_at;
 	/* Since the last good response: when a request first became late, and two counts. */
 	struct mono quiet_since;

@@ -99,6 +99,9 @@ static void absorb(const struct outlier_group *g, struct outlier_server *s, uint
 		t->added[i] = s->counts[i] - t->seen[i];
 	memcpy(t->seen, s->counts, sizeof(t->seen));
 	note_times(g, t, elapsed_ms);
+	add(&t->failed_reads, t->added[OUTLIER_FAILED_READS],
+		t->added[OUTLIER_FAILED_READS] + t->added[OUTLIER_SERVED + OUTLIER_READ],
+		2 * RECENT);
 	add(&t->latency_ms, t->added[OUTLIER_SERVED_US] / 1000, both(t->added, OUTLIER_SERVED),
 		RECENT);
 	for (enum outlier_symptom i = 0; i < OUTLIER_SYMPTOMS; i++) {

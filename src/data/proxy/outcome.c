@@ -152,6 +152,7 @@ static void refute_if_slow(struct http_exchange *x)
 static void count_failure(struct http_exchange *x, bool is_refusal)
 {
 	count(x, OUTLIER_FAILED, 1);
+	count(x, OUTLIER_FAILED_READS, outcome_class(x) == OUTLIER_READ);
 	count(x, OUTLIER_REFUSED, is_refusal);
 	alert(x, OUTLIER_FAILURES);
 }

@@ -134,6 +134,18 @@ static void test_overload(struct tap *t)
 	test_fault(t, sc, ", near capacity", 33);
 }
 
+static void test_provoker(struct tap *t)
+{
+	struct scenario sc = faulty_scenario(1, ONE_NODE, NO_FAULT);
+
+	sc.pages[0].failure_rate = 0.02;
+	sc.has_provoker = true;
+	sc.rate = 20;
+	sc.duration_s = 3600;
+	begin_line(t, model_run(&sc).ejections == 0);
+	printf("random errors do not confirm those that a client provokes\n");
+}
+
 /* The model checks the limit of half the servers. */
 static void test_random_faults(struct tap *t)
 {
@@ -167,6 +179,7 @@ int main(int argc, char **argv)
 			for (enum fault fault = FAULT_ERRORS; fault <= FAULT_CAPACITY; fault++)
 				test_variants(&t, faulty_scenario(0, layout, fault));
 		test_overload(&t);
+		test_provoker(&t);
 		test_random_faults(&t);
 		test_healthy(&t, 1, 200, 0.25);
 	} else {

@@ -228,6 +228,7 @@ static void on_response(struct model *m, struct attempt *a)
 
 	end_trial(m, a, a->fails ? OUTLIER_REFUTED : OUTLIER_CONFIRMED);
 	if (a->fails) {
+		counts[OUTLIER_FAILED_READS] += !a->page->is_write;
 		count_bad(m, a, OUTLIER_FAILED, OUTLIER_FAILURES);
 		if (!begin_trial(m, a, OUTLIER_FAILURES))
 			finish(m, a, a->has_fault);

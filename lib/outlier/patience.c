@@ -9,7 +9,7 @@ enum {
 	STALL_MAX_MS = 60000,
 	STALL_GAP_MS = 5000, /* stalls that end closer together count as one */
 	STALL_FACTOR = 2,
-	HABIT_FACTOR = 16,
+	HABIT_FACTOR = 8,
 	NORM_FACTOR = 8,
 };
 
@@ -20,10 +20,10 @@ static bool stalls_often(const struct outlier_group *g)
 }
 
 /* A stall that led to an ejection or a report may have been a real fault, and must not delay the
- * detection of the next one. It counts only for an application that also has shorter stalls. */
+ * detection of the next one. It counts only for an application that has had two shorter stalls. */
 void outlier_learn_stall(struct outlier_group *g, uint64_t ms, bool was_reported)
 {
-	if (was_reported && g->stalls < 0.5)
+	if (was_reported && g->stalls <= 1)
 		return;
 	g->stalls += !is_within(g, g->stalled_at, STALL_GAP_MS);
 	g->stalled_at = g->now;

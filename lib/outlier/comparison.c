@@ -1,7 +1,7 @@
 /* Finds faults that the test request does not show, such as a lost database connection behind a static
  * start page. Statistics alone can be fooled: a client that alternates good and bad requests sends all
  * bad ones to one of two servers. So either a sibling must serve the very requests that went wrong, or
- * several clients must be affected. */
+ * several clients must be affected, or the fault must stay with the server when the rotation shifts. */
 #include "outlier/internal.h"
 
 #include <stdio.h>
@@ -12,6 +12,8 @@ enum {
 	DOUBLINGS_MAX = 6,
 	FORGIVE_MS = 120000,
 	DELAYS_MS = 2000, /* how long delays must last if no read can confirm them */
+	UNSERVED_MS = 3000,
+	SHIFTS = 3,
 	ACTIVE_MS = 5000,
 	WATCH_MS = 100,
 };
@@ -38,43 +40,83 @@ static bool affects_many(const struct outlier_trend *t)
 	return distinct >= 3;
 }
 
+/* Tests whether clients give up one after the other. Two are enough where responses are normally
+ * prompt. Elsewhere they may only be leaving long polls. */
+static bool loses_clients(const struct outlier_group *g, const struct outlier_server *s)
+{
+	const struct outlier_window *late = g->norm.late;
+	const struct outlier_traffic *t = &s->traffic;
+
+	if (t->abandoned >= CROWD && t->trends[OUTLIER_LOSSES].score >= SCORE_LIKELY)
+		return true;
+	return t->abandoned >= 2 && !is_within(g, t->served_at, UNSERVED_MS) &&
+	       late[OUTLIER_READ].weight + late[OUTLIER_WRITE].weight >= CROWD &&
+	       mean_of(late[OUTLIER_READ]) < 0.1 && mean_of(late[OUTLIER_WRITE]) < 0.1;
+}
+
+bool outlier_fails_all(const struct outlier_group *g, const struct outlier_server *s)
+{
+	return (s->traffic.failed >= STREAK || loses_clients(g, s)) &&
+	       !is_within(g, s->traffic.served_at, UNSERVED_MS);
+}
+
 /* Another node's copy of the application may not know the client's session. A request is therefore
  * repeated there only if most requests go wrong, and a late one only once clients give up or all
  * of them are stuck. */
 static bool shows(struct outlier_group *g, struct outlier_server *s, enum outlier_symptom symptom)
 {
-	const struct outlier_trend *all = s->traffic.trends;
+	double score = s->traffic.trends[symptom].score;
 	bool is_alone = g->summary.in_service == 1;
-	bool loses_clients = all[OUTLIER_LOSSES].score >= SCORE_LIKELY;
-	struct outlier_summary siblings;
 
 	if (symptom == OUTLIER_FAILURES) {
-		if (all[symptom].score < (is_alone ? SCORE_LIKELY : SCORE_SUSPECT) ||
+		if (score < (is_alone ? SCORE_LIKELY : SCORE_SUSPECT) ||
 			(is_alone && percent_of(s, symptom) < 40))
 			return false;
 	} else {
 		/* Delays that the test request shares are judged by the suspicion. */
-		if (both(s->counts, OUTLIER_WAITING) == 0 || s->test.result == OUTLIER_UNTESTED ||
-			s->test.took_ms >= OUTLIER_LATE_MS ||
-			!is_within(g, s->test.started, ACTIVE_MS) ||
+		if (s->test.result == OUTLIER_UNTESTED || s->test.took_ms >= OUTLIER_LATE_MS ||
 			(s->testing_since.us && ms_since(g, s->testing_since) >= OUTLIER_LATE_MS))
 			return false;
-		if (!loses_clients && ((is_alone && !outlier_is_stuck(g, s)) ||
-					      all[symptom].score < SCORE_CERTAIN ||
-					      both(s->counts, OUTLIER_WAITING) < CROWD))
+		if (loses_clients(g, s))
+			return is_within(g, s->traffic.late_at, FORGIVE_MS) &&
+			       2u * outlier_siblings(g, s).percent[OUTLIER_LOSSES] <=
+				       percent_of(s, OUTLIER_LOSSES);
+		if ((is_alone && !outlier_is_stuck(g, s)) || score < SCORE_CERTAIN ||
+			both(s->counts, OUTLIER_WAITING) < CROWD ||
+			!is_within(g, s->test.started, ACTIVE_MS) ||
+			outlier_siblings(g, s).latency_ms > 2 * OUTLIER_LATE_MS / SLOW_FACTOR)
 			return false;
-		symptom = loses_clients ? OUTLIER_LOSSES : symptom;
 	}
-	siblings = outlier_siblings(g, s);
-	if (symptom == OUTLIER_DELAYS &&
-		SLOW_FACTOR * (uint64_t)siblings.latency_ms > 2 * OUTLIER_LATE_MS)
-		return false;
-	return (is_alone || siblings.in_service > 0) &&
-	       percent_of(s, symptom) > 2u * siblings.percent[symptom];
+	return percent_of(s, symptom) > 2u * outlier_siblings(g, s).percent[symptom];
+}
+
+/* A write cannot be repeated, but the next ones can be dealt out differently. If a client's pattern
+ * brought the bad ones here, the server now gets a good one, or a sibling a bad one. */
+static void shift_rotation(struct outlier_group *g, struct outlier_server *s)
+{
+	struct outlier_comparison *c = &s->comparison;
+	uint64_t bad = s->traffic.bad_writes;
+
+	if (bad < STREAK || g->summary.in_service < 2 ||
+		is_within(g, g->shifted_in_vain_at, FORGIVE_MS) ||
+		outlier_siblings(g, s).percent[c->symptom] > 5) {
+		if (c->shifts > 0)
+			g->shifted_in_vain_at = g->now;
+		c->shifts = 0;
+	} else if (c->shifts == 0 || (c->shifts <= SHIFTS && bad >= c->bad_at_shift + 2)) {
+		c->bad_at_shift = bad;
+		if (c->shifts++ < SHIFTS)
+			g->hooks->shift(g);
+	}
 }
 
 void outlier_comparison_stop(struct outlier_group *g, struct outlier_server *s)
 {
+	if (s->comparison.shifts > 0 && s->comparison.shifts <= SHIFTS &&
+		s->traffic.bad_writes < STREAK)
+		g->shifted_in_vain_at = g->now;
+	s->comparison.shifts = 0;
+	s->compares_pinned = false;
 	if (s->comparison.since.us != 0)
 		g->hooks->compare(g, s, s->comparison.symptom, 0);
 	s->comparison.since = (struct mono){0};
@@ -106,7 +148,8 @@ static void judge(struct outlier_group *g, struct outlier_server *s)
 	/* Idle siblings have not met the requests that fail, as with leastconn and unequal weights. */
 	bool has_sample = siblings.has_sample &&
 			  (g->summary.in_service == 1 || c->served_by_siblings >= CROWD);
-	bool is_widespread = affects_many(t) || (is_delay && outlier_is_stuck(g, s));
+	bool is_widespread =
+		affects_many(t) || c->shifts > SHIFTS || (is_delay && outlier_is_stuck(g, s));
 
 	if (!is_confirmed && !(is_certain && has_sample && is_widespread &&
 				     !is_within(g, c->not_before, FORGIVE_MS)))
@@ -116,14 +159,16 @@ static void judge(struct outlier_group *g, struct outlier_server *s)
 								       : OUTLIER_SLOW;
 		v.behind_since = ms_before(c->since, DELAYS_MS);
 	}
+	v.affects_many = affects_many(t);
 	v.is_tested = !is_delay && s->tests_failed > 0 && s->suspicion.rounds > 0;
 	snprintf(v.evidence, sizeof(v.evidence),
 		"%u %% of its recent requests %s, against %u %% on its siblings; %s",
 		percent_of(s, c->symptom), is_delay ? "were late" : "failed",
 		siblings.percent[c->symptom],
-		is_confirmed	  ? "a sibling served the same requests"
-		: affects_many(t) ? "several clients are affected"
-				  : "both reads and writes wait");
+		is_confirmed	     ? "a sibling served the same requests"
+		: c->shifts > SHIFTS ? "that held in any order of requests"
+		: affects_many(t)    ? "several clients are affected"
+				     : "both reads and writes wait");
 	outlier_eject(g, s, &v);
 }
 
@@ -131,6 +176,7 @@ void outlier_comparison_step(struct outlier_group *g, struct outlier_server *s)
 {
 	struct outlier_comparison *c = &s->comparison;
 	const struct outlier_traffic *t = &s->traffic;
+	bool fails_all = outlier_fails_all(g, s);
 
 	if (!g->may_eject || (g->summary.in_service < 2 && !g->has_partner) ||
 		!mono_reached(g->now, c->not_before) || !mono_reached(g->now, s->immune_until))
@@ -151,7 +197,9 @@ void outlier_comparison_step(struct outlier_group *g, struct outlier_server *s)
 		return;
 	c->served_by_siblings += g->served - both(t->added, OUTLIER_SERVED);
 	/* A repeat can end without a result, for example if its client leaves. */
-	if (t->added[OUTLIER_CONFIRMED] > 0 || !is_within(g, c->allowed_at, 2 * ACTIVE_MS)) {
+	if (t->added[OUTLIER_CONFIRMED] > 0 || !is_within(g, c->allowed_at, 2 * ACTIVE_MS) ||
+		fails_all != s->compares_pinned) {
+		s->compares_pinned = fails_all;
 		c->confirmed += t->added[OUTLIER_CONFIRMED];
 		c->allowed_at = g->now;
 		outlier_time_trials(g, s);
@@ -161,5 +209,6 @@ void outlier_comparison_step(struct outlier_group *g, struct outlier_server *s)
 		g, is_within(g, c->symptom == OUTLIER_DELAYS ? t->late_at : t->failed_at, ACTIVE_MS)
 			   ? WATCH_MS
 			   : ACTIVE_MS);
+	shift_rotation(g, s);
 	judge(g, s);
 }

@@ -24,6 +24,8 @@ enum outlier_count {
 	OUTLIER_LATE,	/* requests that became late */
 	OUTLIER_FAILED, /* error responses, invalid responses, resets and timeouts */
 	OUTLIER_FAILED_READS,
+	/* Failed and abandoned writes whose server round robin has chosen. */
+	OUTLIER_BAD_ROTATED,
 	OUTLIER_REFUSED,   /* the failures that suggest overload: 503, 504 and timeouts */
 	OUTLIER_ABANDONED, /* late requests whose client left */
 	/* A read that failed or was late here was repeated on a sibling. The sibling served it well,

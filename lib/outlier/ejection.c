@@ -21,6 +21,8 @@ enum {
 	/* Or after so many failures in a row, test requests included, over at least this time. */
 	FAILURES = 12,
 	FAILURES_MS = 1000,
+	ONE_CLIENT_MS = 30000, /* replaces that time if one client may have caused them all */
+	EVIDENCE_MS = 30000,   /* the longest wait for a request that shows a recovery */
 };
 
 static void hold(struct outlier_group *g, struct outlier_server *s)
@@ -44,11 +46,16 @@ bool outlier_eject(
 		.behind_since = v->behind_since,
 		.failure_rate = mean_of(s->traffic.trends[OUTLIER_FAILURES].recent),
 		.abandoned_before = s->counts[OUTLIER_ABANDONED] - s->suspicion.abandoned,
+		.affects_many = v->affects_many,
+		.had_few_clients = v->cause == OUTLIER_SILENT && s->traffic.abandoned == 0 &&
+				   both(s->counts, OUTLIER_WAITING) < 2 * CROWD,
 		.before = outlier_siblings(g, s)};
 	if (s->suspicion.since.us != 0)
 		g->norm = s->suspicion.norm; /* the fault is not normal */
 	s->suspicion = (struct outlier_suspicion){0};
 	outlier_comparison_stop(g, s);
+	s->compares_pinned = outlier_fails_all(g, s);
+	g->hooks->compare(g, s, OUTLIER_FAILURES, 0);
 	s->strikes -= (unsigned)at_most(ms_since(g, s->returned_at) / STRIKE_LIFE_MS, s->strikes);
 	hold(g, s);
 	g->summary.in_service--;
@@ -77,6 +84,12 @@ void outlier_resume(struct outlier_server *s, bool is_tested, struct mono now)
 		.failure_rate = 1};
 }
 
+static bool has_recovered(const struct outlier_server *s)
+{
+	return s->ejection.is_tested ||
+	       (s->traffic.failed + s->traffic.abandoned == 0 && s->traffic.bad_writes < STREAK);
+}
+
 static void restore(struct outlier_group *g, struct outlier_server *s, const char *why)
 {
 	if (s->status.cause != OUTLIER_ERRORS &&
@@ -90,10 +103,11 @@ static void restore(struct outlier_group *g, struct outlier_server *s, const cha
 	memset(s->traffic.trends, 0, sizeof(s->traffic.trends));
 	s->traffic.latency_ms = (struct outlier_window){0};
 	s->traffic.quiet_since = (struct mono){0};
-	s->traffic.failed = s->traffic.abandoned = 0;
-	/* If no request has shown that the fault is gone, the next failed read is repeated. */
-	if (s->status.cause == OUTLIER_ERRORS && !s->ejection.is_tested &&
-		!mono_reached(s->traffic.served_at, s->traffic.failed_at))
+	s->traffic.bad_writes = 0;
+	/* Unless a request has shown that the fault is gone, the next bad read is repeated. */
+	if (has_recovered(s))
+		s->traffic.failed = s->traffic.abandoned = 0;
+	else if (s->status.cause == OUTLIER_ERRORS)
 		s->traffic.trends[OUTLIER_FAILURES] =
 			(struct outlier_trend){.recent = {1, 1}, .score = SCORE_CERTAIN};
 	g->summary.in_service++;
@@ -114,6 +128,8 @@ static const char *why_undo(struct outlier_group *g, struct outlier_server *s)
 	if (!outlier_may_spare(g, g->n - g->summary.in_service) &&
 		!is_within(g, e->resumed_at, HOLD_MS))
 		return "too few other servers are left";
+	if (others.is_broken && is_within(g, g->moved_at, 2 * SILENCE_MS))
+		outlier_learn_blocking(g);
 	if (others.is_broken)
 		return "its siblings fail too";
 	if (e->is_tested && s->status.state == OUTLIER_EJECTED &&
@@ -155,7 +171,10 @@ static bool serves_nobody(const struct outlier_group *g, const struct outlier_se
 	if (s->status.serves_nobody || s->status.state == OUTLIER_RETURNING)
 		return s->status.serves_nobody;
 	if (t->failed > 0 && t->failed + s->tests_failed >= FAILURES &&
-		!is_within(g, t->served_at, FAILURES_MS))
+		!is_within(g, t->served_at,
+			s->ejection.is_tested || s->ejection.affects_many || s->tests_failed > 0
+				? FAILURES_MS
+				: ONE_CLIENT_MS))
 		return true;
 	/* An overloaded server still works, but only for clients that have left. */
 	if (t->abandoned >= 4 * CROWD && !is_within(g, t->served_at, FAILURES_MS))
@@ -170,6 +189,11 @@ static void move_clients(struct outlier_group *g, struct outlier_server *s)
 		!e->has_moved_all && s->status.cause != OUTLIER_ERRORS &&
 		(e->is_tested ? silence_ms(g, s) : ms_since(g, e->behind_since)) >= SILENCE_MS;
 
+	/* Until it is clear that the server serves nobody, only the affected clients move. */
+	if (outlier_fails_all(g, s) != s->compares_pinned) {
+		s->compares_pinned = !s->compares_pinned;
+		g->hooks->compare(g, s, OUTLIER_FAILURES, 0);
+	}
 	if (serves_nobody(g, s) != s->status.serves_nobody) {
 		s->status.serves_nobody = !s->status.serves_nobody;
 		is_due |= s->status.serves_nobody;
@@ -178,6 +202,8 @@ static void move_clients(struct outlier_group *g, struct outlier_server *s)
 	}
 	if (is_due)
 		g->hooks->move(g, s, UINT32_MAX);
+	if (is_due && e->had_few_clients)
+		g->moved_at = g->now;
 	e->has_moved_all |= is_due;
 }
 
@@ -214,8 +240,9 @@ static void run_trials(struct outlier_group *g, struct outlier_server *s)
 	/* A request that also goes wrong on a sibling speaks for the server. */
 	e->served += both(added, OUTLIER_SERVED) + added[OUTLIER_REFUTED];
 	e->failed += added[OUTLIER_FAILED] + TRIALS * added[OUTLIER_CONFIRMED];
-	if (e->failed >= TRIALS &&
-		e->failed > (added[OUTLIER_CONFIRMED] ? e->served / 4 : 2 * e->served)) {
+	if ((added[OUTLIER_BAD_ROTATED] > 0 && s->traffic.bad_writes > STREAK) ||
+		(e->failed >= TRIALS &&
+			e->failed > (added[OUTLIER_CONFIRMED] ? e->served / 4 : 2 * e->served))) {
 		hold(g, s);
 		e->behind_since = g->now;
 		g->hooks->changed(g, s, NULL);
@@ -224,12 +251,19 @@ static void run_trials(struct outlier_group *g, struct outlier_server *s)
 	needed_ms = e->served >= TRIALS ? STAGE_MS : 2 * STAGE_MS;
 	if (e->served == 0 && both(s->counts, OUTLIER_WAITING) > 0)
 		needed_ms += STAGE_MS; /* for the result of a late trial */
+	if (s->status.share == 100 && !has_recovered(s))
+		needed_ms = EVIDENCE_MS;
 	if (ms_since(g, e->stage_since) < needed_ms)
 		return;
 	if (s->status.share == 100)
-		return restore(g, s, "it passed its trial");
-	/* Writes cannot be repeated, so they are trial requests only where no reads arrive. */
-	s->status.admits_writes |= s->status.share > FIRST_SHARE && e->served + e->failed == 0;
+		return restore(g, s,
+			has_recovered(s) ? "it passed its trial" : "no client came for its trial");
+	/* Writes cannot be repeated, so they are trial requests only where no reads arrive, or where
+	 * only writes show the fault. */
+	s->status.admits_writes |=
+		s->status.share > FIRST_SHARE &&
+		(e->served + e->failed == 0 ||
+			(e->served > 0 && !e->is_tested && s->traffic.bad_writes >= STREAK));
 	begin_stage(g, s, 2u * s->status.share);
 }
 

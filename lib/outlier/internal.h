@@ -9,6 +9,7 @@ enum { SCORE_SUSPECT = 10, SCORE_LIKELY = 20, SCORE_CERTAIN = 30, SCORE_MAX = 40
 
 enum {
 	CROWD = 4,	/* so many waiting or lost requests are more than one slow page */
+	STREAK = 6,	/* so many bad requests in a row are no accident */
 	SLOW_FACTOR = 5 /* a slow server takes this many times as long as its sibling */
 };
 
@@ -67,6 +68,9 @@ struct outlier_summary outlier_siblings(struct outlier_group *g, const struct ou
 /* Tests whether the server sends the bodies of earlier responses, although it begins no new one. */
 bool outlier_is_streaming(const struct outlier_group *g, const struct outlier_server *s);
 
+/* Tests whether the local siblings of a server in service are hardly ever late. */
+bool outlier_has_prompt_siblings(const struct outlier_group *g, const struct outlier_server *s);
+
 /* Tests whether many reads and writes wait, and none is served, although both are normally prompt. A
  * wave of long polls would be of one class. */
 bool outlier_is_stuck(const struct outlier_group *g, const struct outlier_server *s);
@@ -105,6 +109,9 @@ uint64_t outlier_patience_ms(const struct outlier_group *g, const struct outlier
 /* Learns from a stall that all clients sat out. */
 void outlier_learn_stall(struct outlier_group *g, uint64_t ms, bool was_reported);
 
+/* Learns that a single request can block a server, because a moved one has blocked the sibling too. */
+void outlier_learn_blocking(struct outlier_group *g);
+
 /* --- capacity.c: whether the other servers can carry the load --- */
 
 void outlier_note_backlog(struct outlier_group *g);
@@ -125,13 +132,17 @@ void outlier_suspicion_step(struct outlier_group *g, struct outlier_server *s);
 bool outlier_is_broken(const struct outlier_group *g, const struct outlier_server *s);
 
 void outlier_comparison_step(struct outlier_group *g, struct outlier_server *s);
+
+/* Tests whether every request has gone wrong for some seconds. They may all be one client's. */
+bool outlier_fails_all(const struct outlier_group *g, const struct outlier_server *s);
+
 void outlier_comparison_stop(struct outlier_group *g, struct outlier_server *s);
 
 /* --- ejection.c: from there back into service --- */
 
 struct outlier_verdict {
 	enum outlier_cause cause;
-	bool is_tested;
+	bool is_tested, affects_many;
 	uint64_t witness_ms;
 	struct mono behind_since;
 	char evidence[OUTLIER_EVIDENCE_MAX];

@@ -46,6 +46,8 @@ struct outlier_traffic {
 	/* Since the last good response: when a request first became late, and two counts. */
 	struct mono quiet_since;
 	uint64_t failed, abandoned;
+	bool began_with_write;
+	uint64_t bad_writes; /* in a row, all placed by round robin */
 	struct mono failed_at, late_at;
 };
 
@@ -56,9 +58,10 @@ struct outlier_suspicion {
 	struct mono round_since;    /* when the suspect and the witness were last asked together */
 	struct mono contrast_since; /* the witness has been much faster since then */
 	unsigned rounds;	    /* that the suspect failed and the witness passed */
-	uint64_t slowest_ms;	    /* of its test requests */
+	unsigned slow_tests;
+	uint64_t slowest_ms; /* of its test requests */
 	uint64_t prompt, late, abandoned;
-	bool has_late[OUTLIER_CLASSES];
+	bool has_late[OUTLIER_CLASSES], began_with_write;
 	struct outlier_norm norm; /* from before the suspicion */
 };
 
@@ -70,11 +73,14 @@ struct outlier_comparison {
 	uint64_t served_by_siblings; /* local ones, in the meantime */
 	struct mono allowed_at, not_before;
 	unsigned refutations;
+	unsigned shifts; /* of the rotation */
+	uint64_t bad_at_shift;
 };
 
 struct outlier_ejection {
 	bool is_tested; /* test requests show the fault, so they also show its end */
 	bool has_moved_all;
+	bool had_few_clients, affects_many;
 	uint64_t prompt_ms; /* a test request that takes longer does not pass */
 	struct mono resumed_at, behind_since, hold_until, stage_since, strained_since;
 	uint64_t served, failed; /* in this stage of the return */
@@ -90,6 +96,7 @@ struct outlier_server {
 	uint64_t counts[OUTLIER_COUNTS]; /* input: totals of all workers */
 	struct outlier_status status;	 /* output */
 	uint32_t trial_ms; /* output: the wait before a late trial request is repeated; 0: unset */
+	bool compares_pinned; /* output: the reads of pinned clients may be repeated too */
 	/* private */
 	struct outlier_traffic traffic;
 	struct outlier_suspicion suspicion;
@@ -115,6 +122,8 @@ struct outlier_hooks {
 	/* Sets how many reads with this symptom each worker may repeat on a sibling. */
 	void (*compare)(struct outlier_group *g, struct outlier_server *s,
 		enum outlier_symptom symptom, unsigned n);
+	/* Advances the round robin by one server. */
+	void (*shift)(struct outlier_group *g);
 	/* Completes the query, and sends it to the partner. */
 	void (*ask)(struct outlier_group *g, struct outlier_query *q);
 };
@@ -149,6 +158,8 @@ struct outlier_group {
 	double stall_ms;    /* the longest stall that seems normal for the application */
 	double stalls;	    /* how many there were */
 	struct mono stalled_at;
+	struct mono moved_at; /* when the oldest of a few waiting reads last moved */
+	struct mono shifted_in_vain_at;
 	double doubt; /* further rounds of tests, because they sometimes fail by chance */
 	struct mono short_since; /* the servers in service also have the load of an ejected one */
 	uint32_t latency_before_ms;

@@ -31,18 +31,34 @@ void outlier_learn_stall(struct outlier_group *g, uint64_t ms, bool was_reported
 		g->stall_ms = (double)at_most(ms, STALL_MAX_MS);
 }
 
+void outlier_learn_blocking(struct outlier_group *g)
+{
+	g->stalls = g->stalls > 4 ? g->stalls : 4;
+	g->stall_ms = (double)at_least((uint64_t)g->stall_ms, BUSY_MS / HABIT_FACTOR);
+}
+
 /* Returns how long the late requests of one class can keep a healthy server busy. */
 static uint64_t usual_ms(
-	const struct outlier_group *g, const struct outlier_suspicion *c, enum outlier_class class)
+	const struct outlier_group *g, const struct outlier_server *s, enum outlier_class kind)
 {
-	uint64_t ms = 0;
+	const struct outlier_suspicion *c = &s->suspicion;
+	/* Reads may only be waiting behind a write, such as a language model's prompt. */
+	bool blames_write =
+		kind == OUTLIER_WRITE && (c->began_with_write || !c->has_late[OUTLIER_READ]);
+	uint64_t ms;
 
-	if (c->norm.late[class].weight < 1) /* a first write may be a language model's prompt */
-		ms = c->has_late[OUTLIER_READ] || c->abandoned > 0 ? PATIENCE_MS : BUSY_MS;
-	else if (mean_of(c->norm.late[class]) >= 0.1)
-		ms = (uint64_t)(NORM_FACTOR * mean_of(c->norm.late_ms[class]));
+	if (c->norm.late[kind].weight < 1)
+		return blames_write && c->abandoned == 0 &&
+				       both(s->counts, OUTLIER_WAITING) < 4 * CROWD
+			       ? BUSY_MS
+			       : PATIENCE_MS;
+	/* With few visitors, a slow server's own responses would soon pass for normal. */
+	if (mean_of(c->norm.late[kind]) < 0.1 ||
+		(c->slow_tests >= 2 && outlier_has_prompt_siblings(g, s) && !blames_write))
+		return 0;
+	ms = (uint64_t)(NORM_FACTOR * mean_of(c->norm.late_ms[kind]));
 	/* Long polls take long too, but they do not keep the server from responding. */
-	return g->is_concurrent && c->has_late[OUTLIER_READ] && !stalls_often(g)
+	return g->is_concurrent && !(blames_write && c->abandoned == 0) && !stalls_often(g)
 		       ? at_most(ms, LEARNED_MS)
 		       : ms;
 }
@@ -59,9 +75,9 @@ uint64_t outlier_patience_ms(const struct outlier_group *g, const struct outlier
 		return min_ms; /* clients do not give up on a normal delay */
 	ms >>= 2 * c->abandoned;
 	for (enum outlier_class i = 0; i < OUTLIER_CLASSES; i++)
-		ms = c->has_late[i] ? at_least(ms, usual_ms(g, c, i)) : ms;
+		ms = c->has_late[i] ? at_least(ms, usual_ms(g, s, i)) : ms;
 	if (affected < 4 * CROWD &&
 		(outlier_is_streaming(g, s) || s->counts[OUTLIER_UPLOADING] > 0))
-		ms = at_least(ms, BUSY_MS);
+		ms = at_least(ms, (uint64_t)BUSY_MS >> 2 * c->abandoned);
 	return at_least(ms, min_ms);
 }

@@ -81,6 +81,7 @@ static void begin(struct outlier_group *g, struct outlier_server *s)
 		.round_since = g->now,
 		.late = both(s->counts, OUTLIER_WAITING),
 		.abandoned = at_most(s->traffic.abandoned, CROWD - 1),
+		.began_with_write = quiet.us != 0 && s->traffic.began_with_write,
 		.norm = g->norm};
 }
 
@@ -221,6 +222,9 @@ static void examine(struct outlier_group *g, struct outlier_server *s)
 		/* If clients are served promptly, only the test request is slow. */
 		if (4 * c->prompt > c->late && ms_since(g, s->testing_since) >= OUTLIER_LATE_MS)
 			return clear(g, s);
+		if (is_silent(s) && ms_since(g, s->testing_since) >= QUIET_MS &&
+			is_within(g, g->moved_at, PATIENCE_MS + QUIET_MS))
+			outlier_learn_blocking(g);
 		return judge_delay(g, s);
 	}
 	if (!mono_reached(test->started, c->round_since))
@@ -232,6 +236,7 @@ static void examine(struct outlier_group *g, struct outlier_server *s)
 	c->slowest_ms = at_least(c->slowest_ms, test->took_ms);
 	if (test->took_ms < OUTLIER_LATE_MS || !needs_another_test(g, s))
 		return acquit(g, s);
+	c->slow_tests++;
 	c->round_since = g->now;
 	outlier_test_after(g, s, g->now);
 }

@@ -10,7 +10,7 @@ enum { RECENT = 16, USUAL = 512, NORM = 256, SAMPLE = 6, ASSUMED_GOOD = 100 };
 /* How long it takes for most of a value to fade. */
 enum { RECENT_MS = 60000, SCORE_MS = 300000, LEARNED_MS = 24 * 3600 * 1000 };
 
-enum { TRIAL_MIN_MS = 1000, TRIAL_MAX_MS = 60000, TRIAL_FACTOR = 8 };
+enum { TRIAL_MIN_MS = 1000, TRIAL_MAX_MS = 3000, TRIAL_FACTOR = 8 };
 enum { STUCK_MS = 1500, BODY_MS = 1000, STREAM_GAP_MS = 2000 };
 
 static double fading(uint64_t elapsed_ms, double life_ms)
@@ -79,10 +79,15 @@ static void note_times(
 		t->failed = t->added[OUTLIER_FAILED] > 0;
 		t->abandoned = 0;
 	}
+	t->bad_writes = t->added[OUTLIER_SERVED + OUTLIER_WRITE] > 0
+				? 0
+				: t->bad_writes + t->added[OUTLIER_BAD_ROTATED];
 	if (t->added[OUTLIER_FAILED] > 0)
 		t->failed_at = g->now;
 	if (t->added[OUTLIER_LATE] > 0) {
 		t->late_at = g->now;
+		if (t->quiet_since.us == 0 || is_within(g, t->quiet_since, OUTLIER_LATE_MS / 2))
+			t->began_with_write = t->seen[OUTLIER_WAITING + OUTLIER_WRITE] > 0;
 		t->quiet_since = t->quiet_since.us ? t->quiet_since : g->now;
 	}
 	if (t->added[OUTLIER_BYTES] > 0 && elapsed_ms < BODY_MS &&
@@ -114,6 +119,15 @@ static void absorb(const struct outlier_group *g, struct outlier_server *s, uint
 	}
 }
 
+static void add_to_norm(
+	struct outlier_group *g, const struct outlier_traffic *t, enum outlier_class kind)
+{
+	uint64_t late = t->added[OUTLIER_SERVED_LATE + kind];
+
+	add(&g->norm.late[kind], late, t->added[OUTLIER_SERVED + kind], NORM);
+	add(&g->norm.late_ms[kind], t->added[OUTLIER_SERVED_LATE_US + kind] / 1000, late, NORM);
+}
+
 static void add_to_group(struct outlier_group *g, const struct outlier_traffic *t)
 {
 	for (size_t i = 0; i < OUTLIER_SYMPTOMS; i++) {
@@ -121,12 +135,8 @@ static void add_to_group(struct outlier_group *g, const struct outlier_traffic *
 		merge(&g->usual[i], t->trends[i].usual);
 	}
 	merge(&g->latency_ms, t->latency_ms);
-	for (size_t i = 0; i < OUTLIER_CLASSES; i++) {
-		uint64_t late = t->added[OUTLIER_SERVED_LATE + i];
-
-		add(&g->norm.late[i], late, t->added[OUTLIER_SERVED + i], NORM);
-		add(&g->norm.late_ms[i], t->added[OUTLIER_SERVED_LATE_US + i] / 1000, late, NORM);
-	}
+	add_to_norm(g, t, OUTLIER_READ);
+	add_to_norm(g, t, OUTLIER_WRITE);
 }
 
 #define LN_2 0.693
@@ -195,8 +205,12 @@ void outlier_traffic_update(struct outlier_group *g, uint64_t elapsed_ms)
 	g->doubt *= fading(elapsed_ms, LEARNED_MS);
 	for (size_t i = 0; i < g->n; i++) {
 		absorb(g, g->servers[i], elapsed_ms);
-		if (g->servers[i]->status.state != OUTLIER_IN_SERVICE)
+		if (g->servers[i]->status.state != OUTLIER_IN_SERVICE) {
+			/* A long write that its client sat out may be all that was wrong. */
+			if (g->servers[i]->ejection.had_few_clients)
+				add_to_norm(g, &g->servers[i]->traffic, OUTLIER_WRITE);
 			continue;
+		}
 		add_to_group(g, &g->servers[i]->traffic);
 		served += both(g->servers[i]->traffic.added, OUTLIER_SERVED);
 		g->summary.in_service++;
@@ -220,6 +234,14 @@ struct outlier_summary outlier_siblings(struct outlier_group *g, const struct ou
 		local.in_service--;
 	}
 	return local.in_service > 0 ? local : outlier_partner_summary(g);
+}
+
+bool outlier_has_prompt_siblings(const struct outlier_group *g, const struct outlier_server *s)
+{
+	struct outlier_window w =
+		without(g->usual[OUTLIER_DELAYS], s->traffic.trends[OUTLIER_DELAYS].usual);
+
+	return w.weight >= CROWD && mean_of(w) < 0.02;
 }
 
 bool outlier_is_stuck(const struct outlier_group *g, const struct outlier_server *s)

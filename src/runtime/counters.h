@@ -198,6 +198,7 @@ struct counters_outcomes {
 	 * long such a request waits first. */
 	counter_t comparisons[OUTLIER_SYMPTOMS];
 	counter_t trial_ms;
+	counter_t compares_pinned; /* 1: the requests of pinned clients too */
 };
 
 /* The counters of one worker. The daemon owns them. */

@@ -88,7 +88,9 @@ void http_account_first_byte(struct http_exchange *x)
 	if (!x->assigned.holds_slot)
 		return;
 	counters_observe(&backend_of(x)->first_byte, x->first_byte_us);
-	counters_observe(&server_of(x)->first_byte, x->first_byte_us);
+	/* The wait at an earlier server must not make this one look slow. */
+	counters_observe(&server_of(x)->first_byte,
+		x->first_byte_us - (x->deliveries > 0 ? x->connect_us : 0));
 	counter_add(&server_of(x)->answers[status_class(x)], 1);
 	counters_count_code(server_of(x)->codes, x->status);
 }

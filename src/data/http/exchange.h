@@ -128,10 +128,11 @@ struct http_exchange {
 	bool is_unavailable; /* only members that cannot serve the request have its route */
 	uint8_t deliveries;  /* how often a server of any node has got the request and failed */
 
-	/* Private to proxy/outcome.h. It outlasts the proxy's state when a request is forwarded. */
+	/* Private to proxy/; see outcome.h. It outlasts the proxy's state when a request is forwarded. */
 	struct {
-		uint8_t gauge; /* the enum outlier_count that includes the request; 0: none */
-		bool is_trial; /* the next response is compared with that of `tried_server` */
+		uint8_t gauge;	    /* the enum outlier_count that includes the request; 0: none */
+		bool is_trial;	    /* the next response is compared with that of `tried_server` */
+		bool is_comparison; /* that server is only a suspect */
 		uint32_t tried_server;
 		uint32_t waited_ms; /* there; 0: it failed */
 	} outcome;

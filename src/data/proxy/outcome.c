@@ -94,7 +94,7 @@ static bool is_repeatable(const struct http_exchange *x)
 		       http_hop_may_resend(x, x->deliveries + 1u, retries));
 }
 
-bool outcome_may_move(struct http_exchange *x)
+static bool may_move(struct http_exchange *x, bool compares_pinned)
 {
 	struct loop *loop = x->conn->loop;
 	const struct snapshot_backend *b = &loop_snapshot(loop)->backends[x->assigned.backend];
@@ -105,13 +105,20 @@ bool outcome_may_move(struct http_exchange *x)
 	if (!b->conf || !is_repeatable(x) || x->protocol->is_gone(x))
 		return false;
 	if (!is_down && (balancer_algo(b, choice->balance) == BALANCE_FIRST ||
-				(!serves_nobody && is_pinned(x, s))))
+				(!serves_nobody && !compares_pinned && is_pinned(x, s))))
 		return false;
 	if (balancer_has_sibling(b, choice, x->assigned.server_id))
 		return true;
 	if (http_hop_is_forwarded(x))
 		return serves_nobody && http_hop_may_decline(x);
-	return x->received && hop_has_stand_in(x, serves_nobody);
+	/* The other node would replace the cookie, and a comparison must not move a session. */
+	return x->received && (serves_nobody || !choice->has_preferred) &&
+	       hop_has_stand_in(x, serves_nobody || compares_pinned);
+}
+
+bool outcome_may_move(struct http_exchange *x)
+{
+	return may_move(x, false);
 }
 
 /* Decides whether a sibling gets a request that went wrong. That holds for the requests of an ejected
@@ -119,16 +126,19 @@ bool outcome_may_move(struct http_exchange *x)
 static bool begin_trial(struct http_exchange *x, enum outlier_symptom symptom)
 {
 	const struct snapshot_server *s = assignment_server(&x->assigned, x->conn->loop);
-	counter_t *allowed = &outcomes_of(x, x->assigned.server_id)->comparisons[symptom];
+	struct counters_outcomes *o = outcomes_of(x, x->assigned.server_id);
+	counter_t *allowed = &o->comparisons[symptom];
 	uint64_t left = counter_get(allowed);
 	bool is_ejected = s && s->ejection.state != OUTLIER_IN_SERVICE &&
 			  (symptom == OUTLIER_FAILURES || s->ejection.is_for_delays);
 
-	if ((!is_ejected && left == 0) || x->deliveries > 0 || !outcome_may_move(x))
+	if ((!is_ejected && left == 0) || x->deliveries > 0 ||
+		!may_move(x, counter_get(&o->compares_pinned)))
 		return false;
 	if (!is_ejected)
 		atomic_compare_exchange_strong(allowed, &left, left - 1);
 	x->outcome.is_trial = true;
+	x->outcome.is_comparison = !is_ejected;
 	x->outcome.tried_server = x->assigned.server_id;
 	x->outcome.waited_ms = symptom == OUTLIER_DELAYS ? (uint32_t)(waited_us(x) / 1000) : 0;
 	return true;
@@ -149,11 +159,23 @@ static void refute_if_slow(struct http_exchange *x)
 
 /* --- the end of an attempt --- */
 
+static void count_if_rotated_write(struct http_exchange *x)
+{
+	const struct snapshot_backend *b =
+		&loop_snapshot(x->conn->loop)->backends[x->assigned.backend];
+	const struct balancer_state *choice = &x->proxy->dispatch.choice;
+
+	count(x, OUTLIER_BAD_ROTATED,
+		outcome_class(x) == OUTLIER_WRITE && !choice->has_preferred && b->conf &&
+			balancer_algo(b, choice->balance) == BALANCE_ROUNDROBIN);
+}
+
 static void count_failure(struct http_exchange *x, bool is_refusal)
 {
 	count(x, OUTLIER_FAILED, 1);
 	count(x, OUTLIER_FAILED_READS, outcome_class(x) == OUTLIER_READ);
 	count(x, OUTLIER_REFUSED, is_refusal);
+	count_if_rotated_write(x);
 	alert(x, OUTLIER_FAILURES);
 }
 
@@ -162,10 +184,10 @@ bool outcome_unusual_response(struct http_exchange *x, unsigned status)
 	bool has_failed = outlier_is_failure(status), was_late = is_late(x);
 
 	refute_if_slow(x);
-	/* Another node may refuse or redirect a request only because it lacks the session. */
-	if (has_failed || !x->proxy->is_hop || status < 300 || status == 304)
-		end_trial(x, has_failed ? OUTLIER_REFUTED : OUTLIER_CONFIRMED);
-	x->outcome.is_trial = false;
+	/* A sibling may refuse or redirect a request only because it lacks the session. */
+	end_trial(x, has_failed || (x->outcome.is_comparison && status >= 300 && status != 304)
+			     ? OUTLIER_REFUTED
+			     : OUTLIER_CONFIRMED);
 	if (!x->assigned.holds_slot)
 		return false;
 	set_gauge(x, 0);
@@ -196,6 +218,7 @@ void outcome_stop_waiting(struct http_exchange *x)
 	if (is_late(x) && (x->reason == END_CLIENT_CLOSED || x->reason == END_CLIENT_RESET)) {
 		count(x, OUTLIER_ABANDONED, 1);
 		counter_add(&x->conn->loop->counters->servers[x->assigned.server_id].abandoned, 1);
+		count_if_rotated_write(x);
 		alert(x, OUTLIER_LOSSES);
 	}
 	set_gauge(x, 0);

@@ -111,6 +111,23 @@ def test_request_that_must_not_be_repeated_stays(site, start, keys, body):
     assert len([path for _, path in a.requests + b.requests if "once" in path]) == len(results)
 
 
+@pytest.mark.parametrize("fault, keys, body", [("errors", "", b"x"), ("errors", COOKIE, None), ("hang", "", None),
+                                               ("hang", COOKIE, None)])
+def test_single_visitor_reveals_a_fault_behind_a_working_start_page(site, start, fault, keys, body):
+    (a, _), jar = start(keys=keys), {}
+    warm_up()
+    assert ask(jar=jar) == "a"
+    a.spared, a.fault = ("/",), fault
+
+    def visit():
+        with contextlib.suppress(TimeoutError):
+            ask(body=body, jar=jar, timeout=5)
+        return "app/a is ejected" in site.balancer.log()
+
+    wait_until(visit, 90, "the ejection")
+    assert {ask(body=body, jar=jar) for _ in range(4)} == {"b"}
+
+
 def test_server_that_closes_connections_is_ejected(site, start):
     a, _ = start(keys='health = { type = "none"; };')
     eject(site, a, "close")
@@ -228,11 +245,46 @@ def test_busy_server_is_not_ejected(site, start, workers, work):
     assert "ejected" not in site.balancer.log() and set(results) == {"a", "b"}
 
 
+def test_slow_page_that_blocks_its_server_is_repeated_only_once(site, start):
+    a, b = start(workers=1)
+    warm_up()
+    ask("/export?sleep=7")
+    site.balancer.wait_log("is back in service", 60)
+    ask("/again?sleep=7")
+    assert site.balancer.log().count("is ejected") == 1
+    assert (a.requests + b.requests).count(("GET", "/again?sleep=7")) == 1
+
+
+def test_pinned_client_that_provokes_errors_keeps_its_server(site, start):
+    (_, b), jar = start(keys=COOKIE), {}
+    assert ask(jar=jar) == "a"
+    wait_until(lambda: ask("/page?status=500", jar=jar) == 500 and b.requests, 60, "a comparison")
+    assert ask(jar=jar) == "a" and "ejected" not in site.balancer.log()
+
+
+def test_failing_page_of_one_pinned_client_does_not_move_another(site, start):
+    (a, _), jar = start(keys=COOKIE), {}
+    assert ask(jar=jar) == "a"
+    a.spared, a.fault = ("/", "/page"), "errors"
+    with traffic(lambda n: ask("/broken", jar=dict(jar))):
+        site.balancer.wait_log("app/a is ejected", 30)
+        time.sleep(2)
+        assert ask(jar=jar) == "a"
+
+
+def test_long_polls_are_not_repeated_beside_a_failing_page(start):
+    a, b = start()
+    with traffic(lambda n: ask(f"/poll?sleep=4&{n}" if n % 10 == 0 else f"/page?status={200 if n % 2 else 503}")):
+        time.sleep(6)
+    polls = [path for _, path in a.requests + b.requests if "poll" in path]
+    assert len(polls) == len(set(polls)) > 0
+
+
 def test_language_model_is_not_ejected(site, start):
     start(workers=1)
     ask("/v1/models"), ask("/v1/models")
-    assert ask("/v1/chat?sleep=6", b"prompt") == "a"
-    with traffic(lambda n: ask("/v1/models"), 0.5):
+    with traffic(lambda n: ask("/v1/models"), 1):
+        ask("/v1/chat?sleep=6", b"prompt")
         ask("/v1/chat?sleep=8", b"prompt")
     assert "ejected" not in site.balancer.log()
 
@@ -242,7 +294,7 @@ def test_language_model_is_not_ejected(site, start):
 def test_errors_that_the_request_causes_eject_nothing(site, start, body, period):
     a, b = start()
     for n in range(300):
-        assert ask(f"/page?status={200 if n % period else 500}", body) == ("ab"[n % 2] if n % period else 500)
+        assert ask(f"/page?status={200 if n % period else 500}", body) in (("a", "b") if n % period else (500,))
         time.sleep(0.01)
     assert "ejected" not in site.balancer.log()
     assert len(a.requests + b.requests) <= (300 if body else 320)

@@ -215,6 +215,8 @@ static void count_bad(struct model *m, const struct attempt *a, enum outlier_cou
 	struct server *s = &m->servers[a->server];
 
 	s->state.counts[what]++;
+	s->state.counts[OUTLIER_BAD_ROTATED] +=
+		a->page->is_write && symptom != OUTLIER_DELAYS && a->client != PROVOKER;
 	step_soon(node_of(m, a->server));
 	if (m->now < s->next_alert)
 		return;
@@ -370,6 +372,11 @@ static void compare(
 	container_of(s, struct server, state)->comparisons[symptom] = n;
 }
 
+static void shift(struct outlier_group *g)
+{
+	model_of(g)->ticket++;
+}
+
 /* Returns the slot for the message. A network that loses messages also delays and reorders them. */
 static uint32_t transmit(struct model *m, unsigned kind, uint32_t from, uint32_t to)
 {
@@ -427,7 +434,7 @@ static void handle(struct model *m, const struct event *e)
 
 static void add_server(struct model *m, unsigned i)
 {
-	static const struct outlier_hooks hooks = {test, changed, move, compare, ask};
+	static const struct outlier_hooks hooks = {test, changed, move, compare, shift, ask};
 	struct node *n = node_of(m, i);
 
 	n->model = m;

@@ -33,7 +33,7 @@ struct scenario {
 	double rate;	/* requests per second */
 	unsigned burst; /* up to this many requests arrive together */
 	unsigned n_clients;
-	bool has_provoker; /* a client times bad requests so that one server gets all of them */
+	bool has_provoker; /* a client that is pinned to one server sends only bad requests */
 	double timeout_s, duration_s;
 	double message_loss;
 	enum fault fault;

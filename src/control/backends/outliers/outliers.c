@@ -70,6 +70,8 @@ static void compare(struct outlier_group *g, struct outlier_server *state,
 			&workers->handles[i].counters->outcomes[watched(state)->server->id];
 
 		atomic_store_explicit(&o->trial_ms, state->trial_ms, memory_order_relaxed);
+		atomic_store_explicit(
+			&o->compares_pinned, state->compares_pinned, memory_order_relaxed);
 		atomic_store_explicit(&o->comparisons[symptom], n, memory_order_relaxed);
 	}
 }
@@ -96,7 +98,15 @@ static void move(struct outlier_group *g, struct outlier_server *state, uint32_t
 					     .max = max_age_ms});
 }
 
-static const struct outlier_hooks hooks = {test, changed, move, compare, outliers_ask_partner};
+static void shift(struct outlier_group *g)
+{
+	uint16_t slot = container_of(g, struct watched_backend, group)->slot;
+
+	atomic_fetch_add_explicit(&deps_of(g)->load->tickets[slot].next, 1, memory_order_relaxed);
+}
+
+static const struct outlier_hooks hooks = {
+	test, changed, move, compare, shift, outliers_ask_partner};
 
 /* --- the members of a group --- */
 

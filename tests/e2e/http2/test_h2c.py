@@ -251,7 +251,7 @@ def test_server_that_resets_before_an_answer(site, start):
         server.flush()
 
     Farm(site, answer)
-    start(servers=TWO)
+    start(servers=TWO, backend="outlier_detection = false;")
     second = Farm(site, echo, "aegis-02")
     assert [code(site) for _ in range(4)] == ["200"] * 4
     assert {code(site, "-d", "x") for _ in range(4)} == {"200", "502"}
@@ -395,7 +395,7 @@ def test_connection_that_fell_silent_is_left(site, start):
             echo(server, stream, m)
 
     farm = Farm(site, answer)
-    start(listeners=PLAIN.replace('response = "20s"', 'response = "3s"'))
+    start(listeners=PLAIN.replace('response = "20s"', 'response = "3s"'), backend="outlier_detection = false;")
     assert code(site) == "504"
     assert code(site) == "200"
     assert len(farm.servers) == 2

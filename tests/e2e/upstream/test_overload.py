@@ -33,7 +33,10 @@ class Server:
 
     def serve(self, s):
         with s, contextlib.suppress(OSError):
-            if request := s.recv(4096):
+            request = s.recv(4096)
+            if b"aegislb-outlier-detection" in request:  # a test request must not take a client's turn
+                s.sendall(b"HTTP/1.0 204 X\r\n\r\n")
+            elif request:
                 self.paths.append(request.split()[1].decode())
                 if self.gate.acquire(timeout=60 * SLOW) and self.status:
                     s.sendall(b"HTTP/1.0 %d X\r\nContent-Length: 0\r\n\r\n" % self.status)

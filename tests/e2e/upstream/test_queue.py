@@ -27,9 +27,10 @@ class Slow:
     def serve(self, s):
         with s, s.makefile("rb") as f:
             while line := f.readline():
+                if b"User-Agent: aegislb-outlier-detection" in list(iter(lambda: f.readline().strip(), b"")):
+                    s.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+                    return
                 self.paths.append(line.split()[1].decode())
-                while f.readline().strip():
-                    pass
                 self.gate.acquire(timeout=30 * SLOW)
                 s.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nok\n")
 

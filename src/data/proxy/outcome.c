@@ -242,8 +242,12 @@ bool outcome_review(struct http_exchange *x)
 	uint64_t waited_ms = waited_us(x) / 1000;
 
 	x->review_at = MONO_NEVER;
-	if (is_late(x))
+	if (is_late(x) && awaits_server(x)) {
+		/* An upload can continue, as when its client stops waiting for 100 Continue. */
+		if (!x->request_body.done)
+			x->review_at = mono_add_ms(loop_now(x->conn->loop), OUTLIER_LATE_MS);
 		return begin_trial(x, OUTLIER_DELAYS);
+	}
 	if (!awaits_server(x) || waited_ms < OUTLIER_LATE_MS) {
 		bool is_active = waited_ms < UPLOAD_GAP_MS;
 

@@ -224,17 +224,19 @@ def test_hung_server_without_a_sibling_is_only_reported(site, start, options):
 
 # --- no harm ---
 
-def slow_upload():
+def slow_upload(**headers):
     def body():
+        time.sleep(1 if headers else 0)
         for _ in range(35):
             time.sleep(0.2)
             yield b"x"
-    return ask(body=body(), **{"Content-Length": 35})
+    return ask(body=body(), **{"Content-Length": 35}, **headers)
 
 
 @pytest.mark.parametrize("workers, work", [
     (1000, lambda: ask("/poll?sleep=7")), (1, lambda: ask("/events?stream=7")), (1, slow_upload),
-], ids=["long_poll", "event_stream", "slow_upload"])
+    (1, lambda: slow_upload(Expect="100-continue")),
+], ids=["long_poll", "event_stream", "slow_upload", "upload_after_expect"])
 def test_busy_server_is_not_ejected(site, start, workers, work):
     a, b = start(workers=workers)
     warm_up()

@@ -56,6 +56,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     do_GET = do_POST = serve
 
+    def handle_expect_100(self):
+        return True  # without 100 Continue, like many small servers
+
     def log_message(self, *_):
         pass
 

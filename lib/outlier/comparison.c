@@ -166,9 +166,9 @@ static void judge(struct outlier_group *g, struct outlier_server *s)
 		percent_of(s, c->symptom), is_delay ? "were late" : "failed",
 		siblings.percent[c->symptom],
 		is_confirmed	     ? "a sibling served the same requests"
-		: c->shifts > SHIFTS ? "that held in any order of requests"
+		: c->shifts > SHIFTS ? "changing the round-robin order did not help"
 		: affects_many(t)    ? "several clients are affected"
-				     : "both reads and writes wait");
+				     : "it responds to no client");
 	outlier_eject(g, s, &v);
 }
 

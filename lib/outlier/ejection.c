@@ -257,7 +257,8 @@ static void run_trials(struct outlier_group *g, struct outlier_server *s)
 		return;
 	if (s->status.share == 100)
 		return restore(g, s,
-			has_recovered(s) ? "it passed its trial" : "no client came for its trial");
+			has_recovered(s) ? "it passed its trial"
+					 : "its trial ended, but no request confirmed a recovery");
 	/* Writes cannot be repeated, so they are trial requests only where no reads arrive, or where
 	 * only writes show the fault. */
 	s->status.admits_writes |=

@@ -189,7 +189,8 @@ static bool list_members(struct watched_backend *w)
 		if (s && s->server && !addr_eq(&s->addr, &server->addr))
 			leave_group(s, "is back in service: it has a new address");
 		else if (s && s->server && !is_member)
-			leave_group(s, "is no longer ejected: it gets no new clients anyway");
+			leave_group(s,
+				"is no longer ejected: it is down, disabled or an unused backup");
 		if (is_member && !join_group(w, server))
 			return false;
 	}

@@ -451,7 +451,8 @@ static void show(const struct gossip *g, const struct member *m, struct gossip_m
 		.protocol_min = m->protocol_min,
 		.protocol_max = m->protocol_max,
 		.has_duplicate = duplicate_is_known(g, g->ticked_for, m),
-		.duplicate = m->contest.addr};
+		.duplicate = m->contest.addr,
+		.has_exited = m->has_exited};
 	ret->hears_us = ret->heard && !passed(m->hears_us_at, g->ticked_for, g->failure_timeout_us);
 }
 

@@ -203,6 +203,9 @@ struct gossip_member {
 	uint8_t protocol_min, protocol_max;
 	bool has_duplicate; /* a second process has its id, at the address `duplicate` */
 	struct gossip_addr duplicate;
+	/* For a dead member: its liveness connection had closed. That is assumed in a large cluster
+	 * if this node was no observer, and so had none. */
+	bool has_exited;
 };
 
 /* Returns the number of members, including this node. */

@@ -206,6 +206,10 @@ void member_set_status(struct gossip *g, struct mono now, struct member *m,
 {
 	if (m->status == status && m->dead_locally == dead_locally)
 		return;
+	if (m->status != status)
+		m->has_exited =
+			status == MEMBER_DEAD &&
+			(is_set(m->liveness_ended_at) || (!m->is_neighbour && !dead_locally));
 	m->status = status;
 	m->dead_locally = dead_locally;
 	g->hash_stale = g->neighbours_stale = g->recount_due = true;

@@ -145,6 +145,7 @@ struct member {
 	/* Neighbour status and the liveness connection. */
 	struct mono neighbour_since;
 	bool liveness_wanted, liveness_open;
+	bool has_exited;	       /* see struct gossip_member */
 	struct mono liveness_ended_at; /* 0: open, or the member outlived it */
 
 	/* Observers' votes that this member is dead. */

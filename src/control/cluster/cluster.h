@@ -97,8 +97,9 @@ struct cluster_member {
 	struct addr addr;
 	enum cluster_state state;
 	bool self;
-	uint64_t epoch; /* grows with each restart */
-	bool balancer;	/* has VIPs, and so votes */
+	uint64_t epoch;	 /* grows with each restart */
+	bool balancer;	 /* has VIPs, and so votes */
+	bool has_exited; /* see struct gossip_member */
 	uint64_t incarnation;
 	uint64_t since_wall_us; /* when `state` last changed */
 	int64_t rtt_us;		/* -1 if not measured */

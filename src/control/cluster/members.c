@@ -60,6 +60,7 @@ static void fill(struct cluster *cl, struct cluster_entry *e, const struct gossi
 		.self = g->self,
 		.epoch = g->epoch,
 		.balancer = g->balancer,
+		.has_exited = g->has_exited,
 		.incarnation = g->incarnation,
 		.since_wall_us = log_wall_us() - for_us,
 		.rtt_us = g->rtt_us,

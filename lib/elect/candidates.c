@@ -21,9 +21,8 @@ void elect_track_readiness(struct elect *e, struct mono now)
 
 bool elect_can_take(const struct elect *e, const struct vip *v, const struct node *n)
 {
-	for (size_t i = 0; i < e->n_vips; i++)
-		if (e->vips[i].leader == v->leader && n->claims[i].add_failed)
-			return false;
+	if (elect_group_failed_on(e, v, n))
+		return false;
 	return n->id != 0 && n != &e->nodes[0] && elect_is_heard(e, n) && elect_is_voter(n) &&
 	       n->has_record && n->ready && n->claims[v - e->vips].configured;
 }

@@ -19,6 +19,8 @@ static void decide_vip(struct elect *e, struct mono now, struct vip *v)
 	else if (elect_group_failed(e, v))
 		elect_release(v, ELECT_ADD_FAILED, 0);
 	elect_decide_owner(e, now, v, &best);
+	elect_track_incumbent(e, now, v);
+	elect_decide_probing(e, now, v);
 	if (v->campaign.term != 0)
 		elect_decide_campaign(e, now, v, best);
 	if (v->phase == PHASE_NONE && v->campaign.term == 0 && !best)

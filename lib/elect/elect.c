@@ -116,6 +116,11 @@ void elect_set_alone_delay(struct elect *e, uint32_t ms)
 	e->alone_ms = ms;
 }
 
+void elect_set_stranded(struct elect *e, bool is_stranded)
+{
+	e->is_stranded = is_stranded;
+}
+
 void elect_set_drain(struct elect *e, uint32_t ms)
 {
 	e->drain_ms = ms;
@@ -223,6 +228,8 @@ void elect_vip(const struct elect *e, size_t vip, struct elect_vip_status *ret)
 		.moving = v->offer.to != 0 || v->request_to != 0,
 		.offered = v->offer.to != 0 && v->offer.end.us != MONO_NEVER.us,
 		.contested = v->contested,
+		.is_probed = v->probing.is_running,
+		.answered_by = v->probing.answered_by,
 	};
 	for (const struct node *n = e->nodes + 1; n < e->nodes + e->n_nodes; n++)
 		if (elect_is_heard(e, n) && n->balancer && n->has_record &&

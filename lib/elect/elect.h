@@ -142,6 +142,7 @@ struct elect_member {
 	bool role_known;
 	bool has_digest;
 	uint64_t digest; /* configuration digest */
+	bool has_exited; /* dead because its process ended, so its kernel's replies mean nothing */
 };
 
 /* Reports a new or changed member. For this node itself, only the digest is used. */
@@ -178,6 +179,16 @@ void elect_gateway(struct elect *e, struct mono now);
 
 /* Reports that another host announced a VIP or responded to ELECT_PROBE_VIPS. */
 void elect_vip_heard(struct elect *e, struct mono now);
+
+/* An ARP or neighbour discovery packet about a VIP. */
+enum elect_packet { ELECT_PACKET_PROBE, ELECT_PACKET_REPLY, ELECT_PACKET_ANNOUNCEMENT };
+
+/* Reports such a packet that has the MAC address of member `from`. */
+void elect_link_packet(
+	struct elect *e, struct mono now, size_t vip, uint64_t from, enum elect_packet kind);
+
+/* Sets whether all servers are down, as far as this node knows. Applies from the next input. */
+void elect_set_stranded(struct elect *e, bool is_stranded);
 
 /* Relaxes the rule for two voters. A node that has not seen the other one gains quorum once the
  * gateway responds and no other host has answered for a VIP for `ms`. A lone owner also keeps its
@@ -310,6 +321,8 @@ enum elect_event_kind {
 	ELECT_MOVED,	     /* vip, node, ok, text: the outcome of elect_move() */
 	ELECT_STOPPED,	     /* elect_stop() has finished */
 	ELECT_FULL,	     /* node: the first node ignored because of ELECT_NODES_MAX */
+	ELECT_PROBE_OWNER,   /* vip: ask whether a silent node has it; see elect_link_packet() */
+	ELECT_DEFEND,	     /* vip: announce it once, to show the prober that this process runs */
 };
 
 struct elect_event {
@@ -350,9 +363,11 @@ struct elect_vip_status {
 	bool mine;   /* the VIP is on this node's interface */
 	bool pinned; /* moved by an operator, so `prefer` does not apply */
 	bool moving;
-	bool contested;	     /* more than one node claims it */
-	uint64_t missing_on; /* a live balancer that does not have the VIP configured; 0: none */
-	bool offered;	     /* the target of a move may have taken the VIP already */
+	bool contested;	      /* more than one node claims it */
+	uint64_t missing_on;  /* a live balancer that does not have the VIP configured; 0: none */
+	bool offered;	      /* the target of a move may have taken the VIP already */
+	bool is_probed;	      /* a silent balancer may still hold it */
+	uint64_t answered_by; /* the silent balancer that does; 0: none */
 };
 
 /* Returns the status of the quorum, or of one VIP. */

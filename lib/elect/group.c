@@ -26,6 +26,14 @@ bool elect_group_failed(const struct elect *e, const struct vip *v)
 	return false;
 }
 
+bool elect_group_failed_on(const struct elect *e, const struct vip *v, const struct node *n)
+{
+	for (size_t i = 0; i < e->n_vips; i++)
+		if (e->vips[i].leader == v->leader && n->claims[i].add_failed)
+			return true;
+	return false;
+}
+
 bool elect_group_is_here(const struct elect *e, const struct vip *v)
 {
 	for (size_t i = 0; i < e->n_vips; i++)

@@ -108,6 +108,18 @@ void elect_vip_heard(struct elect *e, struct mono now)
 	elect_decide(e, now);
 }
 
+void elect_link_packet(
+	struct elect *e, struct mono now, size_t vip, uint64_t from, enum elect_packet kind)
+{
+	struct node *n = elect_find(e, from);
+
+	BUG_ON(vip >= e->n_vips);
+	if (!n || n == elect_self(e) || !e->begun)
+		return;
+	elect_on_link_packet(e, now, &e->vips[vip], n, kind);
+	elect_decide(e, now);
+}
+
 void elect_set_gateway(struct elect *e, struct mono now, bool has_gateway)
 {
 	if (!has_gateway)
@@ -183,6 +195,7 @@ void elect_retry_hold(struct elect *e, struct mono now, size_t vip)
 {
 	BUG_ON(vip >= e->n_vips);
 	e->vips[vip].add_retry_at.us = 0;
+	elect_note_gap_end(e, now);
 	elect_decide(e, now);
 }
 

@@ -206,7 +206,7 @@ static bool next_notification(struct elect *e, struct elect_event *ret)
 	for (size_t i = 0; i < e->n_vips; i++) {
 		struct vip *v = &e->vips[i];
 
-		if (v->owner_due) {
+		if (v->owner_due && !v->probing.is_running) {
 			v->owner_due = false;
 			if (v->owner == v->owner_was)
 				continue;
@@ -230,6 +230,22 @@ static bool next_notification(struct elect *e, struct elect_event *ret)
 	return false;
 }
 
+static bool next_link_packet(struct elect *e, struct elect_event *ret)
+{
+	for (size_t i = 0; i < e->n_vips; i++) {
+		struct vip *v = &e->vips[i];
+		bool probes = v->probing.due, defends = v->defend_due && v->phase == PHASE_HOLDING;
+
+		v->probing.due = v->defend_due = false;
+		if (!probes && !defends)
+			continue;
+		*ret = (struct elect_event){
+			.kind = probes ? ELECT_PROBE_OWNER : ELECT_DEFEND, .vip = i};
+		return true;
+	}
+	return false;
+}
+
 static bool is_stopped(const struct elect *e)
 {
 	for (size_t i = 0; i < e->n_vips; i++)
@@ -242,7 +258,7 @@ bool elect_next(struct elect *e, struct mono now, struct elect_event *ret)
 {
 	(void)now;
 	if (next_change(e, ret) || next_record(e, ret) || next_item(e, ret) ||
-		next_message(e, ret) || next_notification(e, ret))
+		next_message(e, ret) || next_notification(e, ret) || next_link_packet(e, ret))
 		return true;
 	if (e->gateway_due) {
 		e->gateway_due = false;

@@ -41,7 +41,9 @@
  *	last three   idle         outbid, no quorum, unhealthy, paused, or stopping with no taker
  *
  *    The last three are adding, holding and offering. Idle and campaigning are PHASE_NONE, with
- *    campaign.term set for the latter. Offering is PHASE_HOLDING with offer.to set.
+ *    campaign.term set for the latter. Offering is PHASE_HOLDING with offer.to set. It is no node's
+ *    turn while a silent balancer answers for the VIP (probing.c), and the last owner's turn comes
+ *    first (incumbent.c).
  *
  * Local invariants, checked by elect_is_valid():
  *  - A node with a claim sees itself as the owner, has quorum, is healthy, and is synced or in
@@ -84,7 +86,7 @@ struct node {
 	bool excluded;		 /* does not count until its admission completes */
 	struct mono joint_since; /* start of its joint quorum phase; 0: not in it */
 
-	bool member, role_known, balancer, has_digest;
+	bool member, role_known, balancer, has_digest, has_exited;
 	enum elect_state state;
 	uint64_t digest;
 
@@ -149,6 +151,16 @@ struct refusal {
 	uint8_t reason; /* enum elect_result */
 };
 
+/* The probes for a VIP without an owner. */
+struct probing {
+	bool is_running, due;
+	bool is_announced;    /* the holder's process runs */
+	unsigned unanswered;  /* probes in a row, including the latest */
+	uint64_t answered_by; /* 0: none */
+	struct mono next;
+	struct mono trusted_until; /* later replies are ignored; 0: there was no reply */
+};
+
 struct vip {
 	struct elect_vip c;
 	uint32_t key;
@@ -168,6 +180,15 @@ struct vip {
 	uint64_t owner, owner_term, owner_was, last_owner;
 	struct mono since, free_since, settle_until, retry_at;
 	bool contested, owner_due;
+
+	/* The node that held it last, and the highest term that was claimed. */
+	uint64_t incumbent, incumbent_term;
+	bool was_pinned; /* when this node last held it */
+
+	/* Silent balancers, as a candidate and as an owner sees them. */
+	struct probing probing;
+	struct mono defend_at, rival_since, rival_at;
+	bool defend_due, has_yielded;
 
 	/* This node as a candidate and as a voter. */
 	bool withheld; /* see elect_set_withheld() */
@@ -221,15 +242,16 @@ struct elect {
 	bool has_moved;	       /* its VOTER item had another address, which is `former_addr` */
 	bool move_recorded;
 	struct elect_addr former_addr;
-	bool healthy, isolated, stopping, permanent, stop_reported;
+	bool healthy, isolated, is_stranded, stopping, permanent, stop_reported;
 	bool paused;   /* not in sync since a long pause */
 	bool in_grace; /* after a short pause: VIPs are kept until grace_until */
 	struct mono grace_until;
 	struct mono stop_drain_until, stop_until;
 	struct mono reconnected_at; /* when the last isolation ended */
-	struct mono waits_since;    /* since when a node awaits admission; 0: none does */
-	bool admitting;		    /* an admission is waiting for SYNC responses */
-	bool resigning;		    /* a permanent stop is waiting for another voter's response */
+	struct mono gap_until; /* after a gap, VIPs are reserved for their incumbents until then */
+	struct mono waits_since; /* since when a node awaits admission; 0: none does */
+	bool admitting;		 /* an admission is waiting for SYNC responses */
+	bool resigning;		 /* a permanent stop is waiting for another voter's response */
 
 	/* Quorum. */
 	struct elect_quorum quorum;
@@ -242,9 +264,10 @@ struct elect {
 	struct mono other_suspected, other_lost; /* when other_alive and other_heard ended */
 	bool has_gateway, gateway_responded, gateway_due;
 	struct mono gateway_at, gateway_next;
-	struct mono gateway_probed; /* first probe since there are two voters; 0: none */
-	struct mono gateway_since;  /* start of its current run of responses */
-	struct mono vip_heard_at;   /* when another host last answered for a VIP; 0: never */
+	struct mono gateway_probed;  /* first probe since there are two voters; 0: none */
+	struct mono gateway_since;   /* start of its current run of responses */
+	struct mono gateway_late_at; /* its first response after other_lost, if that was late */
+	struct mono vip_heard_at;    /* when another host last answered for a VIP; 0: never */
 	struct mono vip_probe_next;
 	bool vip_probe_due;
 
@@ -346,6 +369,8 @@ bool elect_holds_any(const struct elect *e);
 void elect_link_groups(struct elect *e);
 /* Tests whether this node failed to add a VIP of the group, and so may hold none of them. */
 bool elect_group_failed(const struct elect *e, const struct vip *v);
+/* The same for another node. */
+bool elect_group_failed_on(const struct elect *e, const struct vip *v, const struct node *n);
 /* Tests whether this node owns part of the group. */
 bool elect_group_is_here(const struct elect *e, const struct vip *v);
 /* Tests whether another node owns part of the group, this node none, and that node may add `v`. */
@@ -363,6 +388,24 @@ void elect_track_readiness(struct elect *e, struct mono now);
 bool elect_can_take(const struct elect *e, const struct vip *v, const struct node *n);
 bool elect_is_better(
 	const struct elect *e, const struct vip *v, const struct node *a, const struct node *b);
+
+/* --- incumbent.c: the last owner --- */
+
+void elect_track_incumbent(struct elect *e, struct mono now, struct vip *v);
+/* Notes the end of a gap on this node, which the incumbents may have shared. */
+void elect_note_gap_end(struct elect *e, struct mono now);
+/* Tests whether this node held the VIP last, and should take it again. */
+bool elect_is_incumbent(const struct elect *e, const struct vip *v);
+/* Returns when the best of the other candidates may campaign for a VIP without an owner. */
+struct mono elect_reserved_until(struct elect *e, const struct vip *v);
+
+/* --- probing.c: silent owners --- */
+
+void elect_decide_probing(struct elect *e, struct mono now, struct vip *v);
+/* Tests whether a silent balancer may still hold a VIP of the group. */
+bool elect_group_is_probed(const struct elect *e, const struct vip *v);
+void elect_on_link_packet(
+	struct elect *e, struct mono now, struct vip *v, struct node *from, enum elect_packet kind);
 
 /* --- voting.c: campaigns and votes --- */
 

@@ -175,10 +175,18 @@ static bool just_reconnected(struct elect *e, struct mono now)
 	       elect_is_future(e, now, mono_add_ms(e->gateway_since, e->failure_timeout_ms));
 }
 
+/* The same for a gap that was too short to cost the quorum. */
+static bool was_cut_off(struct elect *e, struct mono now, const struct other *o)
+{
+	return e->gateway_late_at.us > e->other_lost.us && !(o->node && o->node->has_exited) &&
+	       elect_is_future(e, now, mono_add_ms(e->gateway_late_at, e->failure_timeout_ms));
+}
+
 /* Breaks the tie when the other voter is unreachable. During a short grace period without a gateway
  * response, this node keeps its VIPs but takes over none. */
-static bool gateway_quorum(struct elect *e, struct mono now, const char *other)
+static bool gateway_quorum(struct elect *e, struct mono now, const struct other *o)
 {
+	const char *other = o->name;
 	const char *is = e->isolated ? "is isolated" : "is dead";
 	const char *name = e->isolated ? "this node" : other;
 	struct mono grace = mono_add_ms(e->other_lost, GRACE_HEARTBEATS * e->heartbeat_ms);
@@ -192,8 +200,8 @@ static bool gateway_quorum(struct elect *e, struct mono now, const char *other)
 		if (just_reconnected(e, now))
 			return verdict(e, false,
 				"%s %s, and the gateway has only just become reachable", name, is);
-		e->quorum_fresh = responded_within(e, now, e->failure_timeout_ms / 2) ||
-				  mono_reached(e->gateway_at, e->other_suspected);
+		e->quorum_fresh = responded_within(e, now, e->failure_timeout_ms / 2) &&
+				  !was_cut_off(e, now, o);
 		elect_wake_at(e, mono_add_ms((struct mono){e->gateway_at.us + 1},
 					 2 * e->failure_timeout_ms));
 		return verdict(e, true, "%s %s, the gateway answers", name, is);
@@ -249,7 +257,7 @@ static bool two_voter_quorum(struct elect *e, struct mono now, const struct othe
 		return verdict(e, true, "%s left", o->name);
 	if (!e->may_serve_alone)
 		return first_contact_quorum(e, now, o->name);
-	return gateway_quorum(e, now, o->name);
+	return gateway_quorum(e, now, o);
 }
 
 /* A joining node counts as seen too. If it dies now, it still becomes the other voter. */
@@ -387,6 +395,9 @@ void elect_note_gateway_response(struct elect *e, struct mono now)
 {
 	if (!responded_within(e, now, 2 * e->failure_timeout_ms))
 		e->gateway_since = now;
+	if (!e->other_heard && !mono_reached(e->gateway_at, e->other_suspected) &&
+		mono_reached(now, mono_add_ms(e->other_suspected, e->heartbeat_ms)))
+		e->gateway_late_at = now;
 	e->gateway_responded = true;
 	e->gateway_at = now;
 }

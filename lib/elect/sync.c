@@ -108,6 +108,8 @@ static void skip_uncertain_terms(struct elect *e)
 static void complete(struct elect *e, struct mono now)
 {
 	skip_uncertain_terms(e);
+	if (e->quorum_reported != REPORTED_NOTHING)
+		elect_note_gap_end(e, now);
 	e->synced = true;
 	e->synced_at = now;
 	e->syncing = e->paused = e->in_grace = false;

@@ -150,6 +150,8 @@ bool elect_update_member(struct elect *e, const struct elect_member *m)
 		/* The member may have announced our VIPs during the partition. */
 		if (n->member && n->state == ELECT_DEAD && m->state == ELECT_ALIVE)
 			elect_announce_all(e);
+		if (n->state != m->state)
+			n->has_exited = m->state == ELECT_DEAD && m->has_exited;
 		n->member = true;
 		n->state = m->state;
 		n->responded =

@@ -122,25 +122,38 @@ static bool gets_no_votes(struct elect *e)
 	return e->rule != ELECT_NONE && e->quorum.voters > 2 && p && p->awaited;
 }
 
-/* Starts a campaign for a VIP without an owner. The best candidate starts immediately. The others
- * wait according to their rank, in case the better ones fail to claim. */
-void elect_consider_claim(struct elect *e, struct mono now, struct vip *v)
+/* The best candidate goes first. The others wait according to their rank, in case the better ones
+ * fail to claim. */
+static bool is_own_turn(struct elect *e, struct mono now, const struct vip *v)
 {
-	struct campaign campaign = {0};
 	uint32_t rank = 0;
 
-	if (!elect_may_hold(e) || e->stopping || !e->quorum_fresh || gets_no_votes(e))
-		return;
-	if (v->withheld || elect_group_failed(e, v) || elect_is_future(e, now, v->retry_at) ||
-		elect_group_is_elsewhere(e, v) || awaits_better_candidate(e, now, v))
-		return;
-	for (size_t i = 1; i < e->n_nodes && !elect_group_is_here(e, v); i++) {
+	if (awaits_better_candidate(e, now, v))
+		return false;
+	if (elect_group_is_here(e, v))
+		return true;
+	for (size_t i = 1; i < e->n_nodes; i++) {
 		const struct node *n = &e->nodes[i];
 
 		rank += elect_can_take(e, v, n) && elect_is_better(e, v, n, elect_self(e));
 	}
-	if (rank > 0 && elect_is_future(e, now,
-				mono_add_ms(v->free_since, 2 * rank * e->failure_timeout_ms)))
+	return !elect_is_future(
+		e, now, mono_add_ms(elect_reserved_until(e, v), 2 * rank * e->failure_timeout_ms));
+}
+
+/* Starts a campaign for a VIP without an owner. */
+void elect_consider_claim(struct elect *e, struct mono now, struct vip *v)
+{
+	struct campaign campaign = {0};
+
+	if (!elect_may_hold(e) || e->stopping || !e->quorum_fresh || gets_no_votes(e))
+		return;
+	if (v->withheld || elect_group_failed(e, v) || elect_is_future(e, now, v->retry_at) ||
+		elect_group_is_elsewhere(e, v) || elect_group_is_probed(e, v))
+		return;
+	if (elect_is_incumbent(e, v))
+		campaign.pin = v->was_pinned;
+	else if (!is_own_turn(e, now, v))
 		return;
 	campaign.term = v->highest_term + 1;
 	campaign.cause = vacancy_cause(e, v);

@@ -122,36 +122,61 @@ static bool is_host_v4(struct span ip)
 	return ip.n == 4 && ip.p[0] != 0 && ip.p[0] != 127 && ip.p[0] < 224;
 }
 
+struct arp {
+	uint16_t operation;
+	uint8_t mac[VIPADDR_MAC_BYTES];
+	struct span sender, target;
+};
+
 /* Trailing bytes are allowed, because Ethernet pads short frames. */
-bool packet_read_arp(struct span bytes, struct packet_claim *ret)
+static bool read_arp(struct span bytes, struct arp *ret)
 {
 	struct wire_reader r = wire_read(bytes);
 	bool ethernet = wire_u16(&r) == ETHERNET;
 	bool ipv4 = wire_u16(&r) == IPV4;
 	bool lengths = wire_u8(&r) == VIPADDR_MAC_BYTES && wire_u8(&r) == 4;
-	uint16_t operation = wire_u16(&r);
-	struct span sender_mac = wire_bytes(&r, VIPADDR_MAC_BYTES), sender = wire_bytes(&r, 4);
-	struct span target;
-	struct packet_claim c;
+	struct span sender_mac;
 
+	ret->operation = wire_u16(&r);
+	sender_mac = wire_bytes(&r, VIPADDR_MAC_BYTES);
+	ret->sender = wire_bytes(&r, 4);
 	wire_bytes(&r, VIPADDR_MAC_BYTES);
-	target = wire_bytes(&r, 4);
-	if (r.failed || !ethernet || !ipv4 || !lengths || !is_host_v4(sender))
+	ret->target = wire_bytes(&r, 4);
+	return !r.failed && ethernet && ipv4 && lengths && read_mac(sender_mac, ret->mac);
+}
+
+bool packet_read_arp(struct span bytes, struct packet_claim *ret)
+{
+	struct vipaddr_ip ip;
+	struct arp a;
+
+	if (!read_arp(bytes, &a) || !is_host_v4(a.sender))
 		return false;
-	if (operation != PACKET_ARP_REPLY &&
-		(operation != PACKET_ARP_REQUEST || !span_eq(sender, target)))
+	if (a.operation != PACKET_ARP_REPLY &&
+		(a.operation != PACKET_ARP_REQUEST || !span_eq(a.sender, a.target)))
 		/* an ordinary request does not prove that its sender owns the address */
 		return false;
-	if (!read_mac(sender_mac, c.mac))
-		return false;
-	c.ip = mapped(sender);
-	c.answer = operation == PACKET_ARP_REPLY && !span_eq(sender, target);
-	*ret = c;
+	ip = mapped(a.sender);
+	*ret = claim(&ip, a.mac);
+	ret->answer = !span_eq(a.sender, a.target);
 	return true;
 }
 
-/* Finds the target link-layer address option. Fails if any option is malformed. */
-static bool read_options(struct wire_reader *r, uint8_t ret_mac[VIPADDR_MAC_BYTES])
+bool packet_read_arp_probe(struct span bytes, struct packet_claim *ret)
+{
+	struct vipaddr_ip ip;
+	struct arp a;
+
+	if (!read_arp(bytes, &a) || a.operation != PACKET_ARP_REQUEST ||
+		!span_eq(a.sender, span_of("\0\0\0\0", 4)) || !is_host_v4(a.target))
+		return false;
+	ip = mapped(a.target);
+	*ret = claim(&ip, a.mac);
+	return true;
+}
+
+/* Finds a link-layer address option. Fails if any option is malformed. */
+static bool read_options(struct wire_reader *r, uint8_t option, uint8_t ret_mac[VIPADDR_MAC_BYTES])
 {
 	bool found = false;
 
@@ -162,13 +187,13 @@ static bool read_options(struct wire_reader *r, uint8_t ret_mac[VIPADDR_MAC_BYTE
 		if (units == 0)
 			return false;
 		rest = wire_bytes(r, (size_t)units * OPTION_UNIT - 2);
-		if (type == TARGET_LINK_ADDRESS && units == 1)
+		if (type == option && units == 1)
 			found = read_mac(rest, ret_mac);
 	}
 	return found && !r->failed;
 }
 
-bool packet_read_nd(struct span bytes, struct packet_claim *ret)
+static bool read_nd(struct span bytes, uint8_t expected, uint8_t option, struct packet_claim *ret)
 {
 	struct wire_reader r = wire_read(bytes);
 	uint8_t type = wire_u8(&r), code = wire_u8(&r), flags;
@@ -179,12 +204,22 @@ bool packet_read_nd(struct span bytes, struct packet_claim *ret)
 	flags = wire_u8(&r);
 	wire_bytes(&r, 3);
 	target = wire_bytes(&r, 16);
-	if (r.failed || type != ADVERTISEMENT || code != 0 || target.p[0] == 0xff)
+	if (r.failed || type != expected || code != 0 || target.p[0] == 0xff)
 		return false;
 	memcpy(c.ip.bytes, target.p, 16);
-	if (vipaddr_ip_is_v4(&c.ip) || !read_options(&r, c.mac))
+	if (vipaddr_ip_is_v4(&c.ip) || !read_options(&r, option, c.mac))
 		return false;
 	c.answer = flags & FLAG_SOLICITED;
 	*ret = c;
 	return true;
+}
+
+bool packet_read_nd(struct span bytes, struct packet_claim *ret)
+{
+	return read_nd(bytes, ADVERTISEMENT, TARGET_LINK_ADDRESS, ret);
+}
+
+bool packet_read_nd_probe(struct span bytes, struct packet_claim *ret)
+{
+	return read_nd(bytes, SOLICITATION, SOURCE_LINK_ADDRESS, ret);
 }

@@ -40,4 +40,8 @@ struct packet_claim {
 bool packet_read_arp(struct span bytes, struct packet_claim *ret);
 bool packet_read_nd(struct span bytes, struct packet_claim *ret);
 
+/* Likewise for an ARP probe and a neighbour solicitation. `ip` is the address that `mac` asks for. */
+bool packet_read_arp_probe(struct span bytes, struct packet_claim *ret);
+bool packet_read_nd_probe(struct span bytes, struct packet_claim *ret);
+
 #endif

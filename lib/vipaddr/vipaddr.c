@@ -41,13 +41,14 @@ static struct mnl_socket *open_netlink(unsigned groups)
 	return nl;
 }
 
-/* Attaches a filter that passes only ARP replies and gratuitous requests. */
+/* Attaches a filter that passes only ARP replies, probes and gratuitous requests. */
 static bool filter_arp(int fd)
 {
 	struct sock_filter code[] = {
 		BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 6), /* the operation */
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, PACKET_ARP_REPLY, 5, 0),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, PACKET_ARP_REPLY, 6, 0),
 		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 14), /* the sender's address */
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0, 4, 0),
 		BPF_STMT(BPF_MISC | BPF_TAX, 0),
 		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 24), /* the target's address */
 		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_X, 0, 1, 0),
@@ -84,6 +85,7 @@ static int open_nd(void)
 		return -1;
 	ICMP6_FILTER_SETBLOCKALL(&filter);
 	ICMP6_FILTER_SETPASS(ND_NEIGHBOR_ADVERT, &filter);
+	ICMP6_FILTER_SETPASS(ND_NEIGHBOR_SOLICIT, &filter);
 	if (setsockopt(fd, IPPROTO_ICMPV6, ICMP6_FILTER, &filter, sizeof(filter)) < 0 ||
 		setsockopt(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, &hops, sizeof(hops)) < 0 ||
 		setsockopt(fd, IPPROTO_IPV6, IPV6_MULTICAST_LOOP, &off, sizeof(off)) < 0 ||
@@ -292,13 +294,16 @@ int vipaddr_fd(const struct vipaddr *v)
 	return v->epoll;
 }
 
-static bool heard(const struct vipaddr *v, const struct packet_claim *claim, uint32_t ifindex,
-	struct vipaddr_event *ret)
+static bool heard(const struct vipaddr *v, enum vipaddr_event_kind kind,
+	const struct packet_claim *claim, uint32_t ifindex, struct vipaddr_event *ret)
 {
 	if (is_own_mac(v, claim->mac))
 		return false;
-	*ret = (struct vipaddr_event){
-		.kind = VIPADDR_HEARD, .ip = claim->ip, .ifindex = ifindex, .to_us = claim->answer};
+	*ret = (struct vipaddr_event){.kind = kind,
+		.ip = claim->ip,
+		.ifindex = ifindex,
+		.to_us = claim->answer,
+		.is_gratuitous = kind == VIPADDR_HEARD && !claim->answer};
 	memcpy(ret->mac, claim->mac, sizeof(ret->mac));
 	return true;
 }
@@ -317,11 +322,14 @@ static bool receive_arp(struct vipaddr *v, struct vipaddr_event *ret)
 		if (n < 0)
 			return false;
 		from_size = sizeof(from);
-		if (!packet_read_arp(span_of(packet, (size_t)n), &claim))
-			continue;
-		claim.answer = claim.answer && from.sll_pkttype == PACKET_HOST;
-		if (heard(v, &claim, (uint32_t)from.sll_ifindex, ret))
+		if (packet_read_arp_probe(span_of(packet, (size_t)n), &claim) &&
+			heard(v, VIPADDR_PROBED, &claim, (uint32_t)from.sll_ifindex, ret))
 			return true;
+		if (!packet_read_arp(span_of(packet, (size_t)n), &claim) ||
+			!heard(v, VIPADDR_HEARD, &claim, (uint32_t)from.sll_ifindex, ret))
+			continue;
+		ret->to_us = ret->to_us && from.sll_pkttype == PACKET_HOST;
+		return true;
 	}
 	return false;
 }
@@ -367,9 +375,13 @@ static bool receive_nd(struct vipaddr *v, struct vipaddr_event *ret)
 		n = recvmsg(v->nd, &message, 0);
 		if (n < 0)
 			return false;
-		if (!(message.msg_flags & MSG_TRUNC) && came_over_link(&message, &ifindex) &&
-			packet_read_nd(span_of(packet, (size_t)n), &claim) &&
-			heard(v, &claim, ifindex, ret))
+		if (message.msg_flags & MSG_TRUNC || !came_over_link(&message, &ifindex))
+			continue;
+		if (packet_read_nd(span_of(packet, (size_t)n), &claim) &&
+			heard(v, VIPADDR_HEARD, &claim, ifindex, ret))
+			return true;
+		if (packet_read_nd_probe(span_of(packet, (size_t)n), &claim) &&
+			heard(v, VIPADDR_PROBED, &claim, ifindex, ret))
 			return true;
 	}
 	return false;

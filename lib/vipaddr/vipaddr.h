@@ -161,6 +161,7 @@ enum vipaddr_event_kind {
 	VIPADDR_LINK,	   /* link: an interface appeared or changed */
 	VIPADDR_LINK_GONE, /* link: an interface was removed */
 	VIPADDR_HEARD,	   /* ip, ifindex, mac, to_us: another host claims this address */
+	VIPADDR_PROBED,	   /* ip, ifindex, mac: another host asks whether this address is in use */
 	VIPADDR_MISSED,	   /* notifications were lost: reread links and addresses */
 };
 
@@ -171,7 +172,8 @@ struct vipaddr_event {
 	struct vipaddr_ip ip;
 	uint32_t ifindex;
 	uint8_t mac[VIPADDR_MAC_BYTES];
-	bool to_us; /* a reply to this machine, not a broadcast announcement */
+	bool to_us;	    /* a reply to this machine, not a broadcast announcement */
+	bool is_gratuitous; /* an announcement, not a reply to any host */
 };
 
 int vipaddr_fd(const struct vipaddr *v); /* readable while events are pending (level-triggered) */

@@ -26,6 +26,8 @@ static void check_arp(struct span bytes)
 	struct packet_claim claim, again;
 	uint8_t packet[PACKET_ARP_BYTES];
 
+	if (packet_read_arp_probe(bytes, &claim))
+		check_claim(&claim, true);
 	if (!packet_read_arp(bytes, &claim))
 		return;
 	check_claim(&claim, true);
@@ -39,6 +41,8 @@ static void check_nd(struct span bytes)
 	struct packet_claim claim, again;
 	uint8_t packet[PACKET_ND_BYTES];
 
+	if (packet_read_nd_probe(bytes, &claim))
+		check_claim(&claim, false);
 	if (!packet_read_nd(bytes, &claim))
 		return;
 	check_claim(&claim, false);

@@ -10,13 +10,14 @@
 #include <stdint.h>
 
 enum event_kind {
-	EVENT_PACKET,	/* a: slot */
-	EVENT_TICK,	/* a: node */
-	EVENT_START,	/* a: node; its first start */
-	EVENT_RELOAD,	/* a: node; its configuration now lists all balancers */
-	EVENT_RENEW,	/* a: node, b: run; renew its VIP leases */
-	EVENT_GATEWAY,	/* a: node, b: run; a gateway response arrives */
-	EVENT_VIP,	/* a: node, b: run; another host answers for a VIP */
+	EVENT_PACKET,  /* a: slot */
+	EVENT_TICK,    /* a: node */
+	EVENT_START,   /* a: node; its first start */
+	EVENT_RELOAD,  /* a: node; its configuration now lists all balancers */
+	EVENT_RENEW,   /* a: node, b: run; renew its VIP leases */
+	EVENT_GATEWAY, /* a: node, b: run; a gateway response arrives */
+	EVENT_VIP,     /* a: node, b: run; another host answers for a VIP */
+	EVENT_LINK, /* a: node, b: sender, c: VIP << 8 | enum elect_packet; an ARP packet arrives */
 	EVENT_LIVENESS, /* a: observer, b: target, c: generation; see liveness.c */
 	EVENT_EXIT,	/* a: node, b: run; the process exits after leaving */
 	EVENT_BEGIN,	/* a: fault */

@@ -1,6 +1,7 @@
 # The cluster simulator. See tests/sim/README.
 sim_sources = \
 	tests/sim/agree.c tests/sim/check.c tests/sim/check.h tests/sim/faults.c tests/sim/faults.h \
+	tests/sim/gaps.c tests/sim/gaps.h \
 	tests/sim/hosts.c tests/sim/hosts.h tests/sim/identities.c tests/sim/identities.h \
 	tests/sim/liveness.c tests/sim/main.c tests/sim/measure.c tests/sim/measure.h \
 	tests/sim/network.c tests/sim/network.h tests/sim/node.c tests/sim/node.h \

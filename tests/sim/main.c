@@ -8,10 +8,12 @@
  *         sim --write N           prints the scenario of a seed, to save as a file
  *         sim --hosts N           runs one seed of the host announcements; see hosts.c
  *         sim --identities FIRST N  runs N seeds that move and clone nodes; see identities.h
+ *         sim --gaps FIRST N      runs N seeds of brief gaps and failovers; see gaps.h
  *         sim --measure WHAT      prints measurements; see measure.h
  *
  * Exit status: 0 success, 1 an invariant failed, 64 usage error, 99 unreadable scenario.
  */
+#include "gaps.h"
 #include "hosts.h"
 #include "identities.h"
 #include "measure.h"
@@ -21,7 +23,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum { CHECK_SEEDS = 10000, BATCH = 1000, IDENTITY_SHARE = 200 };
+enum { CHECK_SEEDS = 10000, BATCH = 1000, IDENTITY_SHARE = 200, GAP_SHARE = 10 };
 
 struct total {
 	uint64_t seeds, failed, steps, packets, deaths, false_deaths;
@@ -160,6 +162,9 @@ static int check(const char *dir, uint64_t first, uint64_t n)
 		good = identities_run(first, n / IDENTITY_SHARE + 2);
 		t.failed += !good;
 		tests = test_line(tests, good, "moved and cloned nodes keep their identities");
+		good = gaps_run(first, n / GAP_SHARE + 2);
+		t.failed += !good;
+		tests = test_line(tests, good, "gaps move no VIP, and failovers are on time");
 	}
 	tests = run_batches(first, n, &t, tests);
 	say_total(&t);
@@ -184,7 +189,7 @@ static int usage(void)
 {
 	fprintf(stderr,
 		"usage: sim --check DIR [N] | --seeds FIRST N | --seed N [-v] | --file FILE [-v] | "
-		"--write N | --hosts N | --identities FIRST N | --measure WHAT\n");
+		"--write N | --hosts N | --identities FIRST N | --gaps FIRST N | --measure WHAT\n");
 	return 64;
 }
 
@@ -203,6 +208,8 @@ int main(int argc, char **argv)
 		return !hosts_run(number);
 	if (strcmp(what, "--identities") == 0 && argc > 3)
 		return !identities_run(number, strtoull(argv[3], NULL, 10));
+	if (strcmp(what, "--gaps") == 0 && argc > 3)
+		return !gaps_run(number, strtoull(argv[3], NULL, 10));
 	if (strcmp(what, "--measure") == 0)
 		return measure(argv[2]) ? 0 : usage();
 	if (strcmp(what, "--file") == 0) {

@@ -61,6 +61,8 @@ void vip_tell(struct sim *s, struct node *node, uint64_t id); /* reports a membe
 void vip_renew(struct sim *s, struct node *node, uint32_t run);
 void vip_gateway(struct sim *s, struct node *node, uint32_t run);
 void vip_heard(struct sim *s, struct node *node, uint32_t run);
+void vip_link_packet(struct sim *s, struct node *node, const struct node *from, uint32_t vip,
+	enum elect_packet kind);
 bool vip_reaches_gateway(const struct sim *s, const struct node *node);
 /* ARP also works across a cut between two nodes that both reach the gateway, as with a firewall. */
 bool vip_shares_link(const struct sim *s, const struct node *a, const struct node *b);

@@ -96,6 +96,9 @@ static void step(struct sim *s, const struct event *e)
 	case EVENT_VIP:
 		vip_heard(s, &s->nodes[e->a], e->b);
 		break;
+	case EVENT_LINK:
+		vip_link_packet(s, &s->nodes[e->a], &s->nodes[e->b], e->c >> 8, e->c & 0xff);
+		break;
 	case EVENT_LIVENESS:
 		liveness_event(s, e->a, e->b, e->c);
 		break;

@@ -96,6 +96,7 @@ struct node {
 	uint32_t named;	       /* configured balancers when it last had quorum; 0: never had it */
 	bool names_all;	       /* its configuration includes the late balancers */
 
+	bool is_renewal_owed;	      /* it was paused or out of sync when the last one was due */
 	bool holds[SIM_VIPS_MAX];     /* the process believes that it holds the VIP */
 	uint64_t lease[SIM_VIPS_MAX]; /* when the VIP expires from its interface; 0: absent */
 	uint64_t since[SIM_VIPS_MAX]; /* when the VIP was added to its interface */
@@ -104,6 +105,11 @@ struct node {
 	uint64_t bytes_out; /* all headers included */
 	uint32_t said;	    /* number of records published */
 };
+
+/* 1 if a release is linked in. */
+#ifndef SIM_MIXED
+#define SIM_MIXED 0
+#endif
 
 /* 1 if the linked release is 1dbed60f, which has no node identities and sends larger datagrams. */
 #ifndef SIM_LEGACY_RELEASE

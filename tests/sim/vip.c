@@ -101,6 +101,33 @@ static void probe_vips(struct sim *s, const struct node *node)
 					node->run, 0);
 }
 
+static void send_arp(struct sim *s, const struct node *from, const struct node *to, uint32_t vip,
+	enum elect_packet kind)
+{
+	if (to != from && vip_shares_link(s, from, to) && !sim_chance(s, s->net.loss))
+		agenda_put(&s->agenda, s->now + GATEWAY_US / 2, EVENT_LINK, to->index, from->index,
+			vip << 8 | kind);
+}
+
+static void broadcast_arp(
+	struct sim *s, const struct node *from, size_t vip, enum elect_packet kind)
+{
+	for (uint32_t i = 0; i < s->scenario.balancers; i++)
+		send_arp(s, from, &s->nodes[i], (uint32_t)vip, kind);
+}
+
+/* The kernel replies to a probe. A node of an earlier release does not publish its MAC address. */
+void vip_link_packet(struct sim *s, struct node *node, const struct node *from, uint32_t vip,
+	enum elect_packet kind)
+{
+	if (kind == ELECT_PACKET_PROBE && vip_is_on(s, node, vip))
+		send_arp(s, node, from, vip, ELECT_PACKET_REPLY);
+	if (node->state != NODE_RUNNING || !node->elect || (SIM_MIXED && from->is_released))
+		return;
+	elect_link_packet(node->elect, node_mono(s, node), vip, from->id, kind);
+	node_drain(s, node);
+}
+
 bool vip_start(struct sim *s, struct node *node, bool resumed)
 {
 	const struct scenario *c = &s->scenario;
@@ -172,6 +199,7 @@ void vip_tell(struct sim *s, struct node *node, uint64_t id)
 		.role_known = true,
 		.has_digest = about.n > 0,
 		.digest = about.n > 0 ? about.p[0] : 0,
+		.has_exited = m.has_exited,
 	};
 	elect_member(node->elect, node_mono(s, node), &member);
 }
@@ -263,6 +291,7 @@ static void hold(struct sim *s, struct node *node, const struct elect_event *eve
 	if (!vip_is_on(s, node, vip))
 		node->since[vip] = s->now;
 	lease(s, node, vip);
+	broadcast_arp(s, node, vip, ELECT_PACKET_ANNOUNCEMENT);
 	check_hold(s, node, vip);
 	node->has_held = true;
 	if (s->on_hold)
@@ -330,6 +359,13 @@ static void act(struct sim *s, struct node *node, const struct elect_event *even
 	case ELECT_PROBE_VIPS:
 		probe_vips(s, node);
 		break;
+	case ELECT_PROBE_OWNER:
+		broadcast_arp(s, node, event->vip, ELECT_PACKET_PROBE);
+		break;
+	case ELECT_ANNOUNCE:
+	case ELECT_DEFEND:
+		broadcast_arp(s, node, event->vip, ELECT_PACKET_ANNOUNCEMENT);
+		break;
 	case ELECT_STOPPED:
 		if (!node->leaving)
 			stopped(s, node);
@@ -342,7 +378,7 @@ static void act(struct sim *s, struct node *node, const struct elect_event *even
 			event->text ? event->text : "done");
 		break;
 	default:
-		break; /* announcements and log messages */
+		break; /* log messages */
 	}
 }
 
@@ -352,6 +388,12 @@ void vip_drain(struct sim *s, struct node *node)
 
 	while (elect_next(node->elect, node_mono(s, node), &event))
 		act(s, node, &event);
+	if (!node->is_renewal_owed || !elect_may_renew(node->elect))
+		return;
+	node->is_renewal_owed = false;
+	for (uint32_t v = 0; v < s->scenario.vips; v++)
+		if (node->holds[v])
+			lease(s, node, v);
 }
 
 void vip_renew(struct sim *s, struct node *node, uint32_t run)
@@ -366,6 +408,8 @@ void vip_renew(struct sim *s, struct node *node, uint32_t run)
 		any = true;
 		if (node->state == NODE_RUNNING && elect_may_renew(node->elect))
 			lease(s, node, v);
+		else
+			node->is_renewal_owed = true;
 	}
 	if (any)
 		agenda_put(&s->agenda, s->now + SIM_RENEW_US, EVENT_RENEW, node->index, run, 0);

@@ -3,7 +3,7 @@
 #ifndef CONTROL_CLUSTER_KINDS_H
 #define CONTROL_CLUSTER_KINDS_H
 
-/* Record keys (u16). A node can publish 256 records, and uses at most 243. Data that may outgrow
+/* Record keys (u16). A node can publish 256 records, and uses at most 244. Data that may outgrow
  * a record belongs in the body of a document (gossip/document.h), which takes only one. */
 enum cluster_record {
 	CLUSTER_RECORD_NODE = 1,    /* key ids, configuration digest and flags */
@@ -20,6 +20,7 @@ enum cluster_record {
 	CLUSTER_RECORD_ALERT_FAULTS = 297,
 	CLUSTER_RECORD_ADDRESSES = 304, /* the node's interfaces: security/bans/trusted.h */
 	CLUSTER_RECORD_DIGESTS = 305,	/* of its replicated state: control/cluster/digests.h */
+	CLUSTER_RECORD_MACS = 306,	/* of the VIPs' interfaces: failover/vip/neighbors.c */
 	CLUSTER_RECORD_SHARED =
 		320, /* 2 pages, the status and the proposal: lib/rollout/records.h */
 	CLUSTER_RECORD_SHARED_INDEX = 322, /* announces the index of the history */

@@ -79,13 +79,13 @@ def simulator(request, tmp_path_factory):
     functions = re.findall(PROTOTYPE, headers)
     (folder / "dispatch.c").write_text(DISPATCH + "".join(wrapper(*f, f[1] in names) for f in functions))
     wrapped = ["gossip_new", "elect_new", *(name for _, name, _ in functions)]
-    compile_with(SOURCE, ["gossip", "elect", "hostmatch", "base"], folder / "sim",
+    compile_with(SOURCE, ["gossip", "elect", "hostmatch", "base"], folder / "sim", "-DSIM_MIXED",
                  f"-DSIM_LEGACY_RELEASE={int(request.param == release.THIRD)}", *SOURCE.glob("tests/sim/*.c"),
                  folder / "dispatch.c", old, *(f"-Wl,--wrap={name}" for name in wrapped), "-lsodium")
     return folder / "sim"
 
 
-@pytest.mark.parametrize("mode, count", [("--seeds", SEEDS), ("--identities", SEEDS // 5)])
+@pytest.mark.parametrize("mode, count", [("--seeds", SEEDS), ("--identities", SEEDS // 5), ("--gaps", SEEDS)])
 def test_the_invariants_hold_in_a_mixed_cluster(simulator, mode, count):
     output = run(simulator, mode, 1, count)
     assert re.search(r"starts: [1-9]\d* new, [1-9]\d* old", output), output

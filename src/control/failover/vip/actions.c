@@ -139,6 +139,7 @@ static void on_drop(struct vip *v, const struct elect_event *e, struct mono now)
 		vip_address_drop(v, s);
 	}
 	vip_log_released(v, s, e->node, e->cause);
+	vip_pause_on_drop(v, e, now);
 }
 
 static void on_owner(struct vip *v, const struct elect_event *e, struct mono now)
@@ -148,6 +149,7 @@ static void on_owner(struct vip *v, const struct elect_event *e, struct mono now
 
 	s->since_wall_us = log_wall_us();
 	vip_publish(v);
+	vip_pause_on_owner(v, e, now);
 	if (s->has_stale && e->node != 0 && e->node != self)
 		vip_release(s, now);
 	s->moves += e->was != 0 || e->node != 0;
@@ -229,6 +231,13 @@ void vip_execute(struct vip *v, const struct elect_event *e, struct mono now)
 		break;
 	case ELECT_PROBE_VIPS:
 		vip_probe_addresses(v);
+		break;
+	case ELECT_PROBE_OWNER:
+		if (v->slots[e->vip].has_link)
+			vipaddr_probe(v->addrs, &v->slots[e->vip].ip, &v->slots[e->vip].link);
+		break;
+	case ELECT_DEFEND:
+		vip_address_announce_once(v, &v->slots[e->vip], now);
 		break;
 	case ELECT_OWNER:
 		on_owner(v, e, now);

@@ -288,7 +288,8 @@ void vip_address_renew(struct vip *v, struct mono now)
 	if (v->looks_again)
 		inspect_addresses(v);
 	report_missing_links(v, now);
-	if (!elect_may_renew(v->elect))
+	v->is_renewal_owed = !elect_may_renew(v->elect);
+	if (v->is_renewal_owed)
 		return;
 	for (size_t i = 0; i < v->n_slots; i++) {
 		struct vip_slot *s = &v->slots[i];
@@ -310,7 +311,7 @@ void vip_address_refresh(struct vip *v, struct mono now)
 
 /* --- announcing --- */
 
-static void announce_once(struct vip *v, struct vip_slot *s, struct mono now)
+void vip_address_announce_once(struct vip *v, struct vip_slot *s, struct mono now)
 {
 	int err = vipaddr_announce(v->addrs, &s->ip, &s->link);
 
@@ -328,7 +329,7 @@ static void announce_and_plan(struct vip *v, struct vip_slot *s, struct mono now
 		s->announce_at = mono_add_ms(now, 1);
 		return;
 	}
-	announce_once(v, s, now);
+	vip_address_announce_once(v, s, now);
 	if (s->announce_step < n) {
 		/* Delays are relative to the first announcement. */
 		wait = announce_after_ms[s->announce_step] -
@@ -554,7 +555,11 @@ void vip_address_read_events(struct vip *v, struct mono now)
 			on_link(v, &e.link, e.kind == VIPADDR_LINK_GONE, now);
 			break;
 		case VIPADDR_HEARD:
+			vip_neighbors_heard(v, &e, now);
 			on_heard(v, &e, now);
+			break;
+		case VIPADDR_PROBED:
+			vip_neighbors_heard(v, &e, now);
 			break;
 		case VIPADDR_MISSED:
 			on_missed(v, now);

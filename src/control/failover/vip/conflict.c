@@ -1,8 +1,8 @@
 /* Probes for other hosts that answer for a VIP (RFC 5227).
  *
- * Until some member has owned a VIP, this node claims it only after its probes went unanswered. A
- * failover is never delayed. An owner keeps probing, because a host that is given the address later
- * need not announce it. */
+ * Until some member has owned a VIP, this node claims it only after its probes went unanswered. Other
+ * hosts never delay a failover. An owner keeps probing, because a host that is given the address
+ * later need not announce it. */
 #include "control/cluster/cluster.h"
 #include "control/core/problems/problems.h"
 #include "control/core/process.h"

@@ -23,6 +23,7 @@ static void sync_member(struct vip *v, struct mono now, const struct cluster_mem
 		.role_known = m->name[0] != '\0',
 		.has_digest = m->has_digest,
 		.digest = m->config_digest,
+		.has_exited = m->has_exited,
 	};
 
 	elect_member(v->elect, now, &member);
@@ -35,6 +36,7 @@ static void on_member(void *arg, const struct cluster_member *m)
 
 	vip_monitor_connectivity(v, now);
 	sync_member(v, now, m);
+	vip_pause_on_member(v, now);
 	vip_done(v, now);
 	vip_monitor_alone(v);
 }

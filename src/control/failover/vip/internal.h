@@ -63,6 +63,9 @@ struct vip_slot {
 	size_t n_reset;	       /* connections so far */
 	bool has_stale;	       /* the VIP was dropped without a reset */
 
+	uint64_t paused_us; /* the last pause in which this node held the VIP, or zero */
+	struct mono resumed_at;
+
 	uint64_t taken, dropped, moves;
 	uint64_t since_wall_us;
 };
@@ -72,6 +75,12 @@ struct vip_gateway {
 	struct vipaddr_link link;
 	bool known;
 	struct mono resolve_at;
+};
+
+/* A member that counts as down, although its probes or announcements arrive (neighbors.c). */
+struct vip_unreached {
+	uint64_t id; /* 0: none */
+	struct mono since, heard_at;
 };
 
 /* The progress of one worker's loop. */
@@ -121,6 +130,15 @@ struct vip {
 	uint64_t pause_us;	 /* after a longer pause, peers may have taken the VIPs */
 	uint32_t poll_ms;
 	enum vip_alone alone_kept; /* as passed to the store */
+
+	bool is_renewal_owed; /* the last one was skipped, because the node was not in sync */
+	struct vip_unreached unreached;
+
+	/* The last VIP that a pause cost (pause.c). */
+	char pause_loss[192]; /* empty: none */
+	struct mono pause_loss_at;
+	unsigned voters_alive;
+	struct mono peer_returned_at; /* when that number last grew on an owner, or zero */
 
 	int n_forwarded; /* the routes that forwarding has taken over: forwarded.c */
 	uint64_t errors_before_forwarding;
@@ -268,6 +286,9 @@ void vip_follow_removals(struct vip *v);
 /* Restarts the announcement schedule. */
 void vip_address_announce(struct vip *v, struct vip_slot *s, struct mono now);
 
+/* Sends one announcement, apart from the schedule. */
+void vip_address_announce_once(struct vip *v, struct vip_slot *s, struct mono now);
+
 /* Renews the leases, and reports failures to lib/elect. */
 void vip_address_renew(struct vip *v, struct mono now);
 
@@ -290,6 +311,22 @@ void vip_conflict_link_up(struct vip *v, struct vip_slot *s, struct mono now);
 /* Notes an answer for the VIP. Returns false if it came from this machine. */
 bool vip_conflict_heard(struct vip_slot *s, const struct vipaddr_event *e, struct mono now);
 void vip_conflict_report(const struct vip *v, const struct vip_slot *s, struct problems *list);
+
+/* Publishes CLUSTER_RECORD_MACS, if it has changed. */
+void vip_neighbors_publish(struct vip *v);
+
+/* Passes a member's probe, reply or announcement for a VIP to lib/elect. Ignores other packets. */
+void vip_neighbors_heard(struct vip *v, const struct vipaddr_event *e, struct mono now);
+void vip_neighbors_report(const struct vip *v, struct problems *list);
+
+/* Reports a pause to lib/elect. Call vip_done() afterwards. */
+void vip_pause_ended(struct vip *v, struct mono now, uint64_t paused_us);
+
+/* Follow ELECT_DROP, ELECT_OWNER and the members, to find out whether a pause has cost a VIP. */
+void vip_pause_on_drop(struct vip *v, const struct elect_event *e, struct mono now);
+void vip_pause_on_owner(struct vip *v, const struct elect_event *e, struct mono now);
+void vip_pause_on_member(struct vip *v, struct mono now);
+void vip_pause_report(const struct vip *v, struct problems *list);
 
 /* Tests whether this node holds a VIP, reaches no server, and loses no request by that. Call it on every
  * tick. */

@@ -111,6 +111,7 @@ void vip_monitor_servers(struct vip *v, struct mono now)
 	unsigned share = r.up > 0 ? ELECT_PRIORITY_FULL * r.reached / r.up : 0;
 	bool forwards = vip_serves_by_forwarding(v, r.up > 0 && r.reached == 0);
 
+	elect_set_stranded(v->elect, r.checked > 0 && r.up == 0);
 	if (forwards) /* the delay below then bridges a brief gap, such as a peer's reload */
 		v->all_down_at = now;
 	if (v->is_behind || tracks_optional_failure(&v->tracks))
@@ -247,6 +248,15 @@ enum vip_alone vip_monitor_was_alone(struct vip *v)
 	return v->alone_kept;
 }
 
+static bool is_any_probed(const struct vip *v)
+{
+	struct elect_vip_status status = {0};
+
+	for (size_t i = 0; i < v->n_slots && !status.is_probed; i++)
+		elect_vip(v->elect, i, &status);
+	return status.is_probed;
+}
+
 /* Two nodes that stop together each see the other leave, yet neither may resume alone. A
  * stopping node therefore keeps an existing marker but writes no new one. */
 static enum vip_alone look_who_is_there(const struct vip *v)
@@ -257,7 +267,7 @@ static enum vip_alone look_who_is_there(const struct vip *v)
 	elect_quorum(v->elect, &q);
 	if (q.alive > 1)
 		return VIP_NOT_ALONE;
-	if (q.voters != 2 || !q.in_sync || (q.other_left && stops))
+	if (q.voters != 2 || !q.in_sync || (q.other_left && stops) || is_any_probed(v))
 		return v->alone_kept;
 	return q.other_left ? VIP_OTHER_LEFT : VIP_OTHER_SILENT;
 }

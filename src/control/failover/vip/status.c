@@ -77,6 +77,8 @@ void vip_status(const struct vip *v, size_t i, struct vip_status *ret)
 	struct elect_vip_status e;
 
 	elect_vip(v->elect, i, &e);
+	if (!e.owner)
+		e.owner = e.answered_by;
 	owner = e.owner ? cluster_find(v->deps->cluster, e.owner) : NULL;
 	*ret = (struct vip_status){
 		.conf = s->conf,

@@ -22,23 +22,6 @@ enum { POLL_BEATS = 4 };
 
 /* --- time --- */
 
-/* After the failure timeout, peers may have taken the VIPs. After a lease, the kernel has
- * removed them. */
-static void after_pause(struct vip *v, struct mono now, uint64_t paused_us)
-{
-	bool long_one = paused_us > (uint64_t)VIP_LEASE_S * 1000000;
-
-	log_warning("vip", "this process did not run for %llu ms: %s",
-		(unsigned long long)paused_us / 1000,
-		long_one ? "releasing the VIPs until their current owners are known"
-			 : "asking peers for the current VIP owners");
-	if (long_one)
-		elect_long_pause(v->elect, now);
-	else
-		elect_short_pause(v->elect, now);
-	vip_done(v, now);
-}
-
 struct mono vip_enter(struct vip *v)
 {
 	uint64_t boot_us = vip_boot_us(), paused_us = boot_us - v->boot_us;
@@ -46,8 +29,10 @@ struct mono vip_enter(struct vip *v)
 
 	v->boot_us = boot_us;
 	elect_set_drain(v->elect, vip_drain_ms(v, now));
-	if (paused_us > v->pause_us)
-		after_pause(v, now, paused_us);
+	if (paused_us > v->pause_us) {
+		vip_pause_ended(v, now, paused_us);
+		vip_done(v, now);
+	}
 	return now;
 }
 
@@ -84,6 +69,8 @@ void vip_done(struct vip *v, struct mono now)
 
 	while (elect_next(v->elect, now, &e))
 		vip_execute(v, &e, now);
+	if (v->is_renewal_owed && elect_may_renew(v->elect)) /* the lease may be about to end */
+		v->renew_at = now;
 	at = mono_min(at, elect_deadline(v->elect));
 	at = mono_min(at, vip_address_due(v, now));
 	at = mono_min(at, vip_release_due(v, now));
@@ -112,6 +99,7 @@ static void run_due_work(struct vip *v, struct mono now)
 		vip_monitor_alone(v);
 		vip_peers_save(v);
 		vip_share_voters(v);
+		vip_neighbors_publish(v);
 	}
 	if (mono_reached(now, v->poll_at))
 		vip_poll(v, now);

@@ -1,0 +1,69 @@
+/* Gives a VIP without an owner back to its incumbent, the node that held it last. That node still has
+ * the VIP's connections. The rule affects only when nodes campaign, so releases without it agree on
+ * every vote. */
+#include "elect/private.h"
+
+/* After a long gap, a kernel asks for its neighbours only once a second. */
+enum { NEIGHBOUR_RETRY_MS = 1000 };
+
+/* A node that returns from a partition learns of a later owner by its term, and may see an outdated
+ * claim for a moment. */
+void elect_track_incumbent(struct elect *e, struct mono now, struct vip *v)
+{
+	for (size_t i = 1; i < e->n_nodes; i++) {
+		const struct claim *c = &e->nodes[i].claims[v - e->vips];
+
+		if (c->term <= v->incumbent_term || c->term > ELECT_TERM_MAX)
+			continue;
+		v->incumbent_term = c->term;
+		if (!c->add_failed)
+			v->incumbent = e->nodes[i].id;
+	}
+	if (v->phase == PHASE_HOLDING) {
+		v->incumbent = v->owner;
+		v->was_pinned = v->pinned;
+		if (v->term > v->incumbent_term)
+			v->incumbent_term = v->term;
+	} else if (v->owner != 0 &&
+		   mono_reached(now, mono_add_ms(v->since, e->failure_timeout_ms))) {
+		v->incumbent = v->owner;
+	}
+}
+
+void elect_note_gap_end(struct elect *e, struct mono now)
+{
+	e->gap_until = mono_add_ms(now, NEIGHBOUR_RETRY_MS + e->failure_timeout_ms);
+}
+
+/* Reaching a server counts for more than the old connections. */
+static bool serves_as_well(const struct elect *e, const struct vip *v, const struct node *n)
+{
+	for (size_t i = 0; n->priority == 0 && i < e->n_nodes; i++)
+		if (e->nodes[i].priority > 0 && (i == 0 || elect_can_take(e, v, &e->nodes[i])))
+			return false;
+	return true;
+}
+
+bool elect_is_incumbent(const struct elect *e, const struct vip *v)
+{
+	return v->incumbent == e->nodes[0].id && serves_as_well(e, v, &e->nodes[0]);
+}
+
+/* A restarted node has no term, and no connections. */
+static bool may_continue(const struct elect *e, const struct vip *v, const struct node *n)
+{
+	return n->member && n->state != ELECT_LEFT && !n->has_exited && !n->leaving && n->healthy &&
+	       n->claims[v - e->vips].term != 0 && serves_as_well(e, v, n);
+}
+
+struct mono elect_reserved_until(struct elect *e, const struct vip *v)
+{
+	const struct node *n = elect_find(e, v->incumbent);
+	struct mono until = v->free_since;
+
+	if (!n || n == elect_self(e) || !may_continue(e, v, n))
+		return until;
+	if (elect_is_heard(e, n) && !elect_group_failed_on(e, v, n))
+		until = mono_add_ms(until, e->failure_timeout_ms);
+	return until.us > e->gap_until.us ? until : e->gap_until;
+}

@@ -1,0 +1,153 @@
+/* Keeps a node from taking a VIP that a silent balancer still answers for, by ARP or neighbour
+ * discovery.
+ *
+ * A reply shows only that a kernel, or a cache in the network, has the address. Replies therefore
+ * count for about one lease. An owner that runs also announces the VIP when it is probed, and each
+ * announcement renews that time. Announcements count only where no majority decides. */
+#include "elect/private.h"
+
+enum {
+	PROBES = 4, /* unanswered in a row, before the VIP counts as free */
+	QUICK_PROBES_PER_HEARTBEAT = 6,
+	SLOW_PROBE_MAX_MS = 500,
+	TRUST_MS = 2200,
+	DEFEND_MS = 400, /* between two announcements for probes */
+};
+
+static bool is_silent(const struct node *n)
+{
+	return n->member && n->balancer && n->state == ELECT_DEAD && !n->has_exited;
+}
+
+static bool majority_decides(const struct elect *e)
+{
+	return e->rule == ELECT_MAJORITY && e->quorum.voters > 2;
+}
+
+/* --- The candidate --- */
+
+/* A silent balancer may also have taken the VIP after this node released it. */
+static bool may_be_held(struct elect *e, const struct vip *v)
+{
+	const struct node *last = elect_find(e, v->last_owner);
+
+	if (last && last != elect_self(e))
+		return is_silent(last);
+	for (size_t i = 1; i < e->n_nodes; i++)
+		if (is_silent(&e->nodes[i]))
+			return true;
+	return false;
+}
+
+/* An owner that is known to run gets a failure timeout to answer, like any other member. */
+static uint64_t interval_us(const struct elect *e, const struct probing *p)
+{
+	uint64_t slow_ms = e->failure_timeout_ms / PROBES;
+
+	if (!p->is_announced)
+		return UINT64_C(1000) * e->heartbeat_ms / QUICK_PROBES_PER_HEARTBEAT;
+	return 1000 * (slow_ms < SLOW_PROBE_MAX_MS ? slow_ms : SLOW_PROBE_MAX_MS);
+}
+
+/* Counts probes instead of time, because a stalled process hears no reply. */
+void elect_decide_probing(struct elect *e, struct mono now, struct vip *v)
+{
+	struct probing *p = &v->probing;
+
+	if (v->owner != 0 || !elect_may_hold(e) || e->stopping || !may_be_held(e, v)) {
+		*p = (struct probing){0};
+		return;
+	}
+	if (p->unanswered > PROBES)
+		return;
+	p->is_running = true;
+	v->free_since = now;
+	/* Silence proves nothing while this node may be cut off. */
+	if (!e->quorum_fresh || elect_is_future(e, now, p->next))
+		return;
+	if (++p->unanswered > PROBES) {
+		p->is_running = false;
+		p->answered_by = 0;
+		return;
+	}
+	p->due = true;
+	p->next.us = now.us + interval_us(e, p);
+	elect_wake_at(e, p->next);
+}
+
+bool elect_group_is_probed(const struct elect *e, const struct vip *v)
+{
+	for (size_t i = 0; i < e->n_vips; i++)
+		if (e->vips[i].leader == v->leader && e->vips[i].probing.is_running)
+			return true;
+	return false;
+}
+
+static void note_answer(
+	struct elect *e, struct mono now, struct vip *v, const struct node *from, bool is_announced)
+{
+	struct probing *p = &v->probing;
+	struct mono next = mono_add_ms(now, e->heartbeat_ms);
+
+	if (is_announced || p->trusted_until.us == 0)
+		p->trusted_until = mono_add_ms(now, TRUST_MS);
+	if (mono_reached(now, p->trusted_until))
+		return;
+	p->is_announced |= is_announced;
+	p->answered_by = from->id;
+	if (p->unanswered > 0 && p->next.us < next.us)
+		p->next = next;
+	p->unanswered = 0;
+}
+
+/* --- The owner --- */
+
+/* Ends a split brain in which only ARP works. Neither node knows the other's term, so the ids
+ * decide. The wait lets the terms decide first, if the partition is healing. */
+static void note_rival(struct elect *e, struct mono now, struct vip *v, const struct node *rival)
+{
+	if (v->rival_at.us == 0 || mono_reached(now, mono_add_ms(v->rival_at, TRUST_MS)))
+		v->rival_since = now;
+	v->rival_at = now;
+	if (rival->id > elect_self(e)->id &&
+		mono_reached(now, mono_add_ms(v->rival_since, TRUST_MS + e->failure_timeout_ms)))
+		elect_release(v, ELECT_OUTBID, rival->id);
+}
+
+/* An owner that cannot serve yields to the candidate. It does so once, because the candidate may
+ * reach no server either. */
+static void defend(struct elect *e, struct mono now, struct vip *v, const struct node *from)
+{
+	bool can_serve = !e->is_stranded && elect_self(e)->priority > 0;
+
+	if (can_serve || !is_silent(from)) {
+		v->has_yielded = false;
+	} else if (!v->has_yielded) {
+		v->has_yielded = true;
+		v->retry_at = mono_add_ms(now, 2 * e->failure_timeout_ms);
+		elect_release(v, ELECT_HANDED_OVER, from->id);
+		return;
+	}
+	if (!mono_reached(now, v->defend_at))
+		return;
+	v->defend_due = true;
+	v->defend_at = mono_add_ms(now, DEFEND_MS);
+}
+
+void elect_on_link_packet(
+	struct elect *e, struct mono now, struct vip *v, struct node *from, enum elect_packet kind)
+{
+	bool is_announced = kind == ELECT_PACKET_ANNOUNCEMENT && !majority_decides(e);
+
+	if (is_announced)
+		from->has_exited = false;
+	if (kind == ELECT_PACKET_PROBE) {
+		if (v->phase == PHASE_HOLDING && e->synced && v->offer.to == 0 &&
+			!majority_decides(e))
+			defend(e, now, v, from);
+	} else if (is_silent(from) && v->phase == PHASE_NONE) {
+		note_answer(e, now, v, from, is_announced);
+	} else if (is_silent(from) && is_announced) {
+		note_rival(e, now, v, from);
+	}
+}

@@ -1,0 +1,101 @@
+/* Recognizes the ARP and neighbour discovery packets of other balancers by their MAC addresses, for
+ * lib/elect. CLUSTER_RECORD_MACS has a version byte, and then the MAC address of each VIP's
+ * interface. */
+#include "base/wire.h"
+#include "control/cluster/cluster.h"
+#include "control/core/problems/problems.h"
+#include "control/core/process.h"
+#include "control/failover/vip/internal.h"
+
+enum {
+	RECORD_VERSION = 1,
+	QUIET_MS = 2000,	/* without a packet, before the evidence is dropped */
+	REPORT_AFTER_MS = 3000, /* longer than members take to reconnect after a gap */
+};
+
+void vip_neighbors_publish(struct vip *v)
+{
+	uint8_t value[1 + ELECT_VIPS_MAX * VIPADDR_MAC_BYTES];
+	struct wire_writer w = wire_write(value, sizeof(value));
+
+	wire_put_u8(&w, RECORD_VERSION);
+	for (const struct vip_slot *s = v->slots; s < v->slots + v->n_slots; s++)
+		if (s->has_link && s->link.ethernet)
+			wire_put_bytes(&w, span_of(s->link.mac, VIPADDR_MAC_BYTES));
+	cluster_publish(v->deps->cluster, CLUSTER_RECORD_MACS, span_of(value, wire_written(&w)));
+}
+
+static bool has_mac(const struct cluster *cl, uint64_t id, const uint8_t mac[VIPADDR_MAC_BYTES])
+{
+	struct wire_reader r = wire_read(cluster_record(cl, id, CLUSTER_RECORD_MACS));
+	bool is_known = wire_u8(&r) == RECORD_VERSION;
+
+	while (is_known && wire_left(&r) >= VIPADDR_MAC_BYTES)
+		if (span_eq(wire_bytes(&r, VIPADDR_MAC_BYTES), span_of(mac, VIPADDR_MAC_BYTES)))
+			return true;
+	return false;
+}
+
+/* A machine that has changed its name belongs to two members, of which the newer one counts. */
+static const struct cluster_member *sender_of(struct cluster *cl, const struct vipaddr_event *e)
+{
+	const struct cluster_member *sender = NULL;
+
+	for (size_t i = 1; i < cluster_members(cl); i++) {
+		const struct cluster_member *m = cluster_member_at(cl, i);
+
+		if (has_mac(cl, m->id, e->mac) && (!sender || m->epoch > sender->epoch))
+			sender = m;
+	}
+	return sender;
+}
+
+static bool is_recent(const struct vip_unreached *u, struct mono now)
+{
+	return u->id != 0 && !mono_reached(now, mono_add_ms(u->heard_at, QUIET_MS));
+}
+
+static void note_running(struct vip_unreached *u, uint64_t id, struct mono now)
+{
+	if (!is_recent(u, now))
+		*u = (struct vip_unreached){.id = id, .since = now};
+	if (u->id == id)
+		u->heard_at = now;
+}
+
+void vip_neighbors_heard(struct vip *v, const struct vipaddr_event *e, struct mono now)
+{
+	const struct vip_slot *s = vip_slot_of(v, &e->ip);
+	const struct cluster_member *m = s ? sender_of(v->deps->cluster, e) : NULL;
+	enum elect_packet kind = e->kind == VIPADDR_PROBED ? ELECT_PACKET_PROBE
+				 : e->is_gratuitous	   ? ELECT_PACKET_ANNOUNCEMENT
+							   : ELECT_PACKET_REPLY;
+
+	if (!m || e->ifindex != s->link.ifindex)
+		return;
+	if (kind != ELECT_PACKET_REPLY && !cluster_is_live(m))
+		note_running(&v->unreached, m->id, now);
+	elect_link_packet(v->elect, now, (size_t)(s - v->slots), m->id, kind);
+}
+
+PROBLEM_KIND(cluster_port_blocked, PROBLEM_CRITICAL,
+	"The other balancer runs on the VIP's network, but "
+	"[cluster traffic does not pass](cluster.md#two-balancers).",
+	"Allow the cluster port for UDP and TCP.");
+
+void vip_neighbors_report(const struct vip *v, struct problems *list)
+{
+	const struct vip_unreached *u = &v->unreached;
+	const struct cluster_member *m =
+		is_recent(u, mono_now()) ? cluster_find(v->deps->cluster, u->id) : NULL;
+
+	if (!m || cluster_is_live(m) ||
+		!mono_reached(u->heard_at, mono_add_ms(u->since, REPORT_AFTER_MS)))
+		return;
+	problems_add(list, &problem_cluster_port_blocked, m->name,
+		"runs on the VIP's network, but cluster traffic with %s does not pass: allow UDP "
+		"and "
+		"TCP port %u both ways, and check the cluster's network and key; do not `forget` "
+		"it",
+		v->deps->process->config->node, m->addr.port);
+}

@@ -1,0 +1,49 @@
+"""Storage that can stall for reads as well as writes, like a hung NFS server or SAN."""
+
+import contextlib
+import shutil
+import signal
+from pathlib import Path
+
+import pytest
+
+from harness.lab import Process, wait_until
+
+UNCACHED = "attr_timeout=0,entry_timeout=0,negative_timeout=0"
+
+
+class Storage:
+    """Mounts `path` over itself with bindfs, in a mount namespace of its own. Stopping bindfs stalls every access.
+
+    Only a program that is started with the prefix `enter` sees the mount. The test uses the same files at the same
+    paths, and never stalls. A UNIX socket must be outside `path`. `parent` is a prefix that enters the mount namespace
+    to start from, and `folder` receives the output of bindfs.
+    """
+
+    def __init__(self, machine, folder, path, parent=()):
+        if not shutil.which("bindfs") or not Path("/dev/fuse").exists():
+            pytest.skip("needs bindfs and /dev/fuse")
+        self.server = Process(machine, folder, *parent, "unshare", "--mount",
+                              "bindfs", "-f", "-o", UNCACHED, path, path)
+        mounts = Path(f"/proc/{self.server.pid}/mounts")
+        wait_until(lambda: not self.server.running() or f" {path} fuse" in mounts.read_text(), 30, "the mount")
+        assert self.server.running(), self.server.log()
+        self.enter = ["nsenter", f"--mount=/proc/{self.server.pid}/ns/mnt"]
+
+    def stall(self):
+        self.server.send(signal.SIGSTOP)
+
+    def resume(self):
+        self.server.send(signal.SIGCONT)
+
+    @contextlib.contextmanager
+    def stalled(self):
+        self.stall()
+        try:
+            yield
+        finally:
+            self.resume()
+
+    def end(self):
+        """Call it after the programs that use the mount have ended."""
+        self.server.kill()

@@ -98,7 +98,7 @@ struct gossip *gossip_new(const struct gossip_config *config, struct gossip_time
 	prng_init(&g->prng, config->seed ^ config->id);
 	g->heartbeat_us = config->heartbeat_ms * 1000;
 	g->failure_timeout_us = config->failure_timeout_ms * 1000;
-	g->next_heartbeat = g->ticked_for = g->listening_since = t.now;
+	g->next_heartbeat = g->ticked_for = g->listening_since = g->running_since = t.now;
 	if (!replication_new(g, config) || !set_self(g, config, t) || !set_peers(g, config, t)) {
 		gossip_free(g);
 		return NULL;
@@ -309,7 +309,7 @@ void gossip_input_own(struct gossip *g, struct gossip_time t, const struct gossi
 void gossip_lagged(struct gossip *g, struct gossip_time t, uint64_t lag_us)
 {
 	if (lag_us > 2 * (uint64_t)g->heartbeat_us)
-		suspicion_lagged(g, t.now);
+		suspicion_lagged(g, t.now, lag_us);
 }
 
 void gossip_tick(struct gossip *g, struct gossip_time t)

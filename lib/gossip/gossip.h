@@ -109,7 +109,7 @@ struct mono gossip_deadline(const struct gossip *g);
 void gossip_liveness(struct gossip *g, struct gossip_time t, uint64_t id, bool open);
 
 /* Reports event loop lag. After a lag of more than two heartbeats, this node casts no votes for one
- * failure timeout. */
+ * failure timeout, except against a member that has been silent for three. */
 void gossip_lagged(struct gossip *g, struct gossip_time t, uint64_t lag_us);
 
 /* Replaces the configured peers (at most GOSSIP_PEERS_MAX). Members are not affected. */

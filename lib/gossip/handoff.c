@@ -160,7 +160,7 @@ static bool self_input(struct gossip *g, struct gossip_time t, struct wire_reade
 		return false;
 	g->self->epoch = epoch;
 	g->self->incarnation = incarnation;
-	g->self->epoch_at = g->listening_since = t.now;
+	g->self->epoch_at = g->listening_since = g->running_since = t.now;
 	records_resume(g->records, epoch);
 	/* Other nodes accept a new program version only with a higher incarnation. */
 	if (strcmp(version, g->self->version) != 0 && incarnation < UINT32_MAX)

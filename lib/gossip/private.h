@@ -28,7 +28,7 @@
  *	condition     cause                               effect
  *	isolated      no packet for the failure timeout   all members are dead locally
  *	unheard       most neighbours cannot hear it      it does not blame them for that
- *	lagging       its loop was two heartbeats late    no votes for one failure timeout
+ *	lagging       its loop was two heartbeats late    it votes only after a long silence
  *	accused       a claim reports it dead or left     it raises its incarnation
  *	outdated      others know a later state of it     it raises its epoch
  *	yielded       another process has its id          it only sends unaddressed challenges
@@ -238,6 +238,7 @@ struct gossip {
 	unsigned int urgent;	     /* urgent heartbeat rounds still to send */
 	uint64_t late_us;	     /* decaying maximum of timer lateness */
 	struct mono listening_since; /* startup, or the last event loop lag */
+	struct mono running_since;   /* the same for lags of a failure timeout or more */
 	struct mono lagged_until;
 	struct mono heard_any_at, reconnected_at;
 	struct mono no_vitals_at; /* when the cluster was last too small for VITALS */
@@ -449,7 +450,7 @@ void suspicion_heard(struct gossip *g, struct mono now, struct mono arrived, str
 /* Notes when the member last heard this node, according to its heartbeat. */
 void suspicion_hears_us(
 	struct gossip *g, struct mono now, struct member *m, const struct message_heartbeat *b);
-void suspicion_lagged(struct gossip *g, struct mono now);
+void suspicion_lagged(struct gossip *g, struct mono now, uint64_t lag_us);
 struct mono suspicion_deadline(const struct gossip *g);
 
 /* --- membership.c: claims and updates --- */

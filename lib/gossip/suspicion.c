@@ -1,7 +1,10 @@
 /* The failure detector: casts votes against unreachable members, and counts all votes. */
 #include "gossip/private.h"
 
-enum { RECONNECT_HEARTBEATS = 6 }; /* grace period after an isolation */
+enum {
+	RECONNECT_HEARTBEATS = 6, /* grace period after an isolation */
+	LONG_SILENCE_TIMEOUTS = 3,
+};
 
 /* Returns two heartbeat intervals plus an allowance for jitter. */
 static uint64_t two_heartbeats_us(const struct gossip *g)
@@ -51,9 +54,25 @@ bool suspicion_is_heard(const struct gossip *g, struct mono now, const struct me
 	       !passed(m->heard_at, now, g->failure_timeout_us);
 }
 
+/* Tests for a silence that brief lags cannot explain. In a small cluster, a node that always lags
+ * would otherwise block every verdict. A large one has enough other observers. */
+static bool is_long_silent(const struct gossip *g, struct mono now, const struct member *m)
+{
+	struct mono since =
+		later(later(m->heard_at, m->neighbour_since), later(m->epoch_at, g->running_since));
+
+	return g->n_known <= FULL_MESH &&
+	       passed(since, now, LONG_SILENCE_TIMEOUTS * (uint64_t)g->failure_timeout_us);
+}
+
+static bool may_vote(const struct gossip *g, struct mono now, const struct member *m)
+{
+	return !suspicion_is_lagging(g, now) || is_long_silent(g, now, m);
+}
+
 static bool link_works(const struct gossip *g, struct mono now, const struct member *m)
 {
-	if (mono_reached(now, inbound_deadline(g, m)))
+	if (mono_reached(now, inbound_deadline(g, m)) || is_long_silent(g, now, m))
 		return false;
 	return g->unheard || !m->has_session || !mono_reached(now, outbound_deadline(g, m));
 }
@@ -291,7 +310,7 @@ static void review_local_verdict(struct gossip *g, struct mono now, struct membe
 static void update_vote(struct gossip *g, struct mono now, struct member *m)
 {
 	bool contested = is_contested(g, now, m);
-	bool can = !suspicion_is_lagging(g, now) && !g->has_left;
+	bool can = may_vote(g, now, m) && !g->has_left;
 
 	drop_old_votes(g, now, m);
 	if (m->dead_locally) {
@@ -427,12 +446,14 @@ void suspicion_hears_us(
 		set_vote(g, now, m, false);
 }
 
-void suspicion_lagged(struct gossip *g, struct mono now)
+void suspicion_lagged(struct gossip *g, struct mono now, uint64_t lag_us)
 {
 	g->lagged_until = mono_add_us(now, g->failure_timeout_us);
 	g->listening_since = now;
+	if (lag_us >= g->failure_timeout_us)
+		g->running_since = now;
 	for (size_t i = 0; i < g->n_members; i++)
-		if (g->members[i]->voted)
+		if (!may_vote(g, now, g->members[i]))
 			set_vote(g, now, g->members[i], false);
 }
 

@@ -592,6 +592,35 @@ Test(gossip, lagging_node_casts_no_votes)
 	net_free(net);
 }
 
+/* Runs the network while node 0 is always three heartbeats late. */
+static void run_with_lag(struct net *net, unsigned ms)
+{
+	for (unsigned i = 0; i < ms; i += 4 * net->heartbeat_ms) {
+		net_stop(net, 0);
+		net_run(net, 4 * net->heartbeat_ms - 1);
+		net_continue(net, 0);
+		net_run(net, 1);
+	}
+}
+
+Test(gossip, node_that_always_lags_still_detects_a_hung_member)
+{
+	for (int n = 2; n <= 3; n++) {
+		struct net *net = started(n);
+
+		run_with_lag(net, 10 * net->failure_timeout_ms);
+		cr_assert(net_agrees(net));
+		net_stop(net, 1);
+		run_with_lag(net, 4 * net->failure_timeout_ms);
+		for (int i = 0; i < n; i += 2)
+			cr_expect_eq(net_state(net, i, 1), GOSSIP_DEAD, "n%d of %d", i, n);
+		net_continue(net, 1);
+		run_with_lag(net, 4 * net->failure_timeout_ms);
+		cr_expect(net_agrees(net));
+		net_free(net);
+	}
+}
+
 /* Returns the delay of the next urgent heartbeat after a timer that ran late_ms late. */
 static uint64_t hurry_us(unsigned late_ms)
 {

@@ -481,9 +481,13 @@ bool cluster_ports_open(const struct config *c, struct inherit *inherit, struct 
 	if (!ret->ring)
 		return false;
 	inherit_name("cluster-udp", &c->cluster.bind, name);
-	if (!inherit_take(inherit, name, ret->udp, CLUSTER_SOCKET_FDS) &&
-		!cluster_socket_udp(&c->cluster.bind, ret->udp, &what))
-		return refuse_port(c, what, "UDP", why, why_size);
+	if (!inherit_take(inherit, name, ret->udp, CLUSTER_SOCKET_FDS)) {
+		struct gossip_addr own = cluster_addr_to(&c->cluster.bind);
+
+		if (!cluster_socket_udp(&c->cluster.bind, ret->udp, &what))
+			return refuse_port(c, what, "UDP", why, why_size);
+		cluster_socket_announce(own.ip);
+	}
 	inherit_name("cluster-tcp", &c->cluster.bind, name);
 	if (!inherit_take(inherit, name, &ret->tcp, 1))
 		ret->tcp = cluster_socket_tcp(&c->cluster.bind, &what);

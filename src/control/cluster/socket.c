@@ -4,6 +4,7 @@
 
 #include "net/sockopt.h"
 #include "seal/seal.h"
+#include "vipaddr/vipaddr.h"
 
 #include <errno.h>
 #include <linux/filter.h>
@@ -150,6 +151,20 @@ int cluster_socket_tcp(const struct addr *at, const char **ret_what)
 	if (listen(fd, BACKLOG) < 0)
 		return failed(fd, "listen", ret_what);
 	return fd;
+}
+
+void cluster_socket_announce(const uint8_t mapped_ip[16])
+{
+	const char *what;
+	struct vipaddr *v = vipaddr_open(&what);
+	struct vipaddr_link link;
+	struct vipaddr_ip ip;
+
+	memcpy(ip.bytes, mapped_ip, sizeof(ip.bytes));
+	if (v && vipaddr_is_local(&ip) &&
+		vipaddr_link_by_index(v, vipaddr_interface_for(&ip), &link) == 0)
+		vipaddr_announce(v, &ip, &link);
+	vipaddr_close(v);
 }
 
 /* --- life --- */

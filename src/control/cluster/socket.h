@@ -30,6 +30,11 @@ enum cluster_socket_which {
 bool cluster_socket_udp(const struct addr *at, int ret[CLUSTER_SOCKET_FDS], const char **ret_what);
 int cluster_socket_tcp(const struct addr *at, const char **ret_what);
 
+/* Announces this node's address by ARP or neighbour discovery. If the machine has replaced another
+ * one, the members would otherwise send to the old MAC address for up to a minute. Does nothing
+ * without CAP_NET_RAW. */
+void cluster_socket_announce(const uint8_t mapped_ip[16]);
+
 /* Takes ownership of `fds` on success. */
 struct cluster_socket *cluster_socket_new(const int fds[CLUSTER_SOCKET_FDS]);
 

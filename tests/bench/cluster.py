@@ -9,6 +9,7 @@ import os
 import random
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -28,14 +29,15 @@ def arguments():
     parser.add_argument("--programs", default=HERE, help="where knock and forge were built")
     parser.add_argument("--only", type=lambda text: text.split(","), help=f"rows: {', '.join(ROW_NAMES)}")
     parser.add_argument("--peers", type=lambda text: text.split(","), help="e.g. aegislb,serf")
+    parser.add_argument("--profile", default="fast", help="aegislb's cluster.profile; the goals are for fast")
     parser.add_argument("--trials", type=int, default=10, help="how often each fault is made (10)")
     parser.add_argument("--minutes", type=float, default=1.0, help="how long losses are watched (1)")
     parser.add_argument("--json", metavar="FILE", help="write all samples there")
     return parser.parse_args()
 
 
-ROW_NAMES = ["calm", "kill", "cut", "silence", "stop", "move", "answerers", "detect-3", "detect-20", "detect-100", "loss-2",
-             "loss-3", "loss-5", "quiet-3", "quiet-20", "quiet-100", "forged", "flooded", "admin", "start-100"]
+ROW_NAMES = ["calm", "kill", "cut", "silence", "hang", "stop", "move", "answerers", "detect-3", "detect-20", "detect-100",
+             "loss-2", "loss-3", "loss-5", "quiet-3", "quiet-20", "quiet-100", "forged", "flooded", "admin", "start-100"]
 
 
 class Bench:
@@ -102,6 +104,13 @@ class Bench:
             p.together()
         self.gaps(peer, "its host dead: no answer for", Goal(300, 350), 3,
                   lambda town, p, owner: town.weather.cut((owner, "*"), ("*", owner)), mend)
+
+    def hang(self, peer):
+        def mend(town, p, owner):
+            town.nodes[owner].send(signal.SIGCONT)
+            p.together()
+        self.gaps(peer, "its daemon hung: no answer for", Goal(None, 3500), 3,
+                  lambda town, p, owner: town.nodes[owner].send(signal.SIGSTOP), mend)
 
     def stop(self, peer):
         seen = self.gaps(peer, "it is asked to stop: no answer for", Goal(None, 5), 3,
@@ -349,7 +358,7 @@ def rows(bench):
     ours = lambda p: p.name == "aegislb"  # noqa: E731
     return [
         ("calm", ours, bench.calm), ("kill", movers, bench.kill), ("cut", movers, bench.cut), ("silence", movers, bench.silence),
-        ("stop", movers, bench.stop), ("move", ours, bench.move), ("answerers", movers, bench.answerers),
+        ("hang", ours, bench.hang), ("stop", movers, bench.stop), ("move", ours, bench.move), ("answerers", movers, bench.answerers),
         ("detect-3", knowers, lambda p: bench.detect(p, 3, Goal(None, 340))),
         ("detect-20", knowers, lambda p: bench.detect(p, 20, Goal(None, 340))),
         ("detect-100", ours, lambda p: bench.detect(p.slower(), 100, Goal(None, 700))),
@@ -370,7 +379,7 @@ def main():
         os.execvp("unshare", ["unshare", "--user", "--map-root-user", "--net", sys.executable, "-B", *sys.argv])
     from rivals import Aegislb, Keepalived, Serf
     peers = []
-    for peer in (Aegislb(), Keepalived(0.1), Keepalived(1), Serf()):
+    for peer in (Aegislb(options.profile), Keepalived(0.1), Keepalived(1), Serf()):
         if options.peers and peer.name.split()[0] not in options.peers and peer.name not in options.peers:
             continue
         why = peer.missing()

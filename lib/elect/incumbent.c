@@ -19,6 +19,8 @@ void elect_track_incumbent(struct elect *e, struct mono now, struct vip *v)
 		if (!c->add_failed)
 			v->incumbent = e->nodes[i].id;
 	}
+	if (v->owner != 0 && e->synced)
+		v->gap_until.us = 0;
 	if (v->phase == PHASE_HOLDING) {
 		v->incumbent = v->owner;
 		v->was_pinned = v->pinned;
@@ -30,9 +32,9 @@ void elect_track_incumbent(struct elect *e, struct mono now, struct vip *v)
 	}
 }
 
-void elect_note_gap_end(struct elect *e, struct mono now)
+void elect_note_gap_end(const struct elect *e, struct mono now, struct vip *v)
 {
-	e->gap_until = mono_add_ms(now, NEIGHBOUR_RETRY_MS + e->failure_timeout_ms);
+	v->gap_until = mono_add_ms(now, NEIGHBOUR_RETRY_MS + e->failure_timeout_ms);
 }
 
 /* Reaching a server counts for more than the old connections. */
@@ -65,5 +67,5 @@ struct mono elect_reserved_until(struct elect *e, const struct vip *v)
 		return until;
 	if (elect_is_heard(e, n) && !elect_group_failed_on(e, v, n))
 		until = mono_add_ms(until, e->failure_timeout_ms);
-	return until.us > e->gap_until.us ? until : e->gap_until;
+	return until.us > v->gap_until.us ? until : v->gap_until;
 }

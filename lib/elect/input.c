@@ -195,7 +195,7 @@ void elect_retry_hold(struct elect *e, struct mono now, size_t vip)
 {
 	BUG_ON(vip >= e->n_vips);
 	e->vips[vip].add_retry_at.us = 0;
-	elect_note_gap_end(e, now);
+	elect_note_gap_end(e, now, &e->vips[vip]);
 	elect_decide(e, now);
 }
 

@@ -161,6 +161,11 @@ struct probing {
 	struct mono trusted_until; /* later replies are ignored; 0: there was no reply */
 };
 
+/* Packets of one kind that arrive without a long break. */
+struct streak {
+	struct mono since, last; /* 0: none has arrived */
+};
+
 struct vip {
 	struct elect_vip c;
 	uint32_t key;
@@ -183,11 +188,13 @@ struct vip {
 
 	/* The node that held it last, and the highest term that was claimed. */
 	uint64_t incumbent, incumbent_term;
-	bool was_pinned; /* when this node last held it */
+	bool was_pinned;       /* when this node last held it */
+	struct mono gap_until; /* reserved for that node until then; 0 once it has an owner again */
 
 	/* Silent balancers, as a candidate and as an owner sees them. */
 	struct probing probing;
-	struct mono defend_at, rival_since, rival_at;
+	struct streak probes, rival_announcements;
+	struct mono defend_at;
 	bool defend_due, has_yielded;
 
 	/* This node as a candidate and as a voter. */
@@ -248,10 +255,9 @@ struct elect {
 	struct mono grace_until;
 	struct mono stop_drain_until, stop_until;
 	struct mono reconnected_at; /* when the last isolation ended */
-	struct mono gap_until; /* after a gap, VIPs are reserved for their incumbents until then */
-	struct mono waits_since; /* since when a node awaits admission; 0: none does */
-	bool admitting;		 /* an admission is waiting for SYNC responses */
-	bool resigning;		 /* a permanent stop is waiting for another voter's response */
+	struct mono waits_since;    /* since when a node awaits admission; 0: none does */
+	bool admitting;		    /* an admission is waiting for SYNC responses */
+	bool resigning;		    /* a permanent stop is waiting for another voter's response */
 
 	/* Quorum. */
 	struct elect_quorum quorum;
@@ -392,8 +398,8 @@ bool elect_is_better(
 /* --- incumbent.c: the last owner --- */
 
 void elect_track_incumbent(struct elect *e, struct mono now, struct vip *v);
-/* Notes the end of a gap on this node, which the incumbents may have shared. */
-void elect_note_gap_end(struct elect *e, struct mono now);
+/* Notes the end of a gap on this node, which the incumbent may have shared. */
+void elect_note_gap_end(const struct elect *e, struct mono now, struct vip *v);
 /* Tests whether this node held the VIP last, and should take it again. */
 bool elect_is_incumbent(const struct elect *e, const struct vip *v);
 /* Returns when the best of the other candidates may campaign for a VIP without an owner. */

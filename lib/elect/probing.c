@@ -102,27 +102,33 @@ static void note_answer(
 
 /* --- The owner --- */
 
+/* Adds a packet, and tests whether the streak has lasted for `ms`. */
+static bool extend_streak(struct streak *s, struct mono now, uint64_t ms)
+{
+	if (s->last.us == 0 || mono_reached(now, mono_add_ms(s->last, TRUST_MS)))
+		s->since = now;
+	s->last = now;
+	return mono_reached(now, mono_add_ms(s->since, ms));
+}
+
 /* Ends a split brain in which only ARP works. Neither node knows the other's term, so the ids
  * decide. The wait lets the terms decide first, if the partition is healing. */
 static void note_rival(struct elect *e, struct mono now, struct vip *v, const struct node *rival)
 {
-	if (v->rival_at.us == 0 || mono_reached(now, mono_add_ms(v->rival_at, TRUST_MS)))
-		v->rival_since = now;
-	v->rival_at = now;
 	if (rival->id > elect_self(e)->id &&
-		mono_reached(now, mono_add_ms(v->rival_since, TRUST_MS + e->failure_timeout_ms)))
+		extend_streak(&v->rival_announcements, now, TRUST_MS + e->failure_timeout_ms))
 		elect_release(v, ELECT_OUTBID, rival->id);
 }
 
 /* An owner that cannot serve yields to the candidate. It does so once, because the candidate may
- * reach no server either. */
+ * reach no server either. A few probes do not suffice, because a starting node sends them too. */
 static void defend(struct elect *e, struct mono now, struct vip *v, const struct node *from)
 {
 	bool can_serve = !e->is_stranded && elect_self(e)->priority > 0;
 
 	if (can_serve || !is_silent(from)) {
 		v->has_yielded = false;
-	} else if (!v->has_yielded) {
+	} else if (!v->has_yielded && extend_streak(&v->probes, now, e->failure_timeout_ms)) {
 		v->has_yielded = true;
 		v->retry_at = mono_add_ms(now, 2 * e->failure_timeout_ms);
 		elect_release(v, ELECT_HANDED_OVER, from->id);

@@ -108,8 +108,6 @@ static void skip_uncertain_terms(struct elect *e)
 static void complete(struct elect *e, struct mono now)
 {
 	skip_uncertain_terms(e);
-	if (e->quorum_reported != REPORTED_NOTHING)
-		elect_note_gap_end(e, now);
 	e->synced = true;
 	e->synced_at = now;
 	e->syncing = e->paused = e->in_grace = false;
@@ -117,6 +115,8 @@ static void complete(struct elect *e, struct mono now)
 	for (size_t i = 1; i < e->n_nodes; i++)
 		e->nodes[i].request_due = false;
 	for (size_t i = 0; i < e->n_vips; i++) {
+		if (e->quorum_reported != REPORTED_NOTHING)
+			elect_note_gap_end(e, now, &e->vips[i]);
 		e->vips[i].free_since = now;
 		e->vips[i].settle_until = mono_add_ms(now, e->failure_timeout_ms);
 	}

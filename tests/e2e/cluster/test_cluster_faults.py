@@ -85,6 +85,7 @@ def test_a_pause_shorter_than_the_lease_ends_with_one_owner(towns):
     town = towns.make(3)
     town.start()
     owner = town.wait_owner()
+    town.weather.no_arp(*town.names)  # the others would wait while its kernel answers for the VIP
     owner.send(signal.SIGSTOP)
     heir = wait_until(lambda: next((n for n in town.others_than(owner) if n.holds()), None), what="an heir")
     assert owner.holds()

@@ -515,9 +515,8 @@ static void on_heard(struct vip *v, const struct vipaddr_event *e, struct mono n
 		s->contradict_at = mono_add_ms(now, CONTRADICT_MS);
 	if (may_log(s, now))
 		log_warning("vip",
-			"another host on %s (%02x:%02x:%02x:%02x:%02x:%02x) announces %s, which "
-			"this node "
-			"owns",
+			"another host on %s (%02x:%02x:%02x:%02x:%02x:%02x) announces %s, "
+			"which this node owns",
 			s->conf->interface, e->mac[0], e->mac[1], e->mac[2], e->mac[3], e->mac[4],
 			e->mac[5], s->text);
 }

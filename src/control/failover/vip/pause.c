@@ -110,9 +110,7 @@ void vip_pause_report(const struct vip *v, struct problems *list)
 	if (v->pause_loss[0] && ago_ms < REPORT_MS)
 		problems_add(list, &problem_owner_paused, NULL,
 			"%s, %llu min ago; to keep sessions through a VM snapshot or migration, "
-			"set "
-			"mirror = true on TCP and passthrough listeners, or profile = \"slow\" on "
-			"all "
-			"nodes for pauses below 3 s",
+			"set mirror = true on TCP and passthrough listeners, "
+			"or profile = \"slow\" on all nodes for pauses below 3 s",
 			v->pause_loss, (unsigned long long)ago_ms / 60000);
 }

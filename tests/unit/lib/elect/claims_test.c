@@ -276,6 +276,7 @@ Test(claims, paused_node_releases_all_vips_and_syncs_before_claiming)
 	for (size_t i = 0; i < 3; i++)
 		w.cut[i][owner] = true;
 	world_tell_all(&w, owner, ELECT_DEAD);
+	world_run(&w, HEARTBEAT_MS); /* the probes for the silent owner */
 	w.now = mono_add_ms(w.now, 10000);
 	elect_long_pause(w.nodes[owner].e, w.now);
 	world_drain(&w);

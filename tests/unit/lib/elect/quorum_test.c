@@ -203,6 +203,7 @@ Test(quorum, in_a_partition_of_two_only_the_node_with_the_gateway_owns)
 	world_tell(&w, owner, other, ELECT_SUSPECT);
 	world_run(&w, FAILURE_TIMEOUT_MS);
 	world_part(&w, owner, other);
+	world_run(&w, HEARTBEAT_MS); /* the probes for the silent owner */
 	cr_expect(w.nodes[other].has[0]);
 	world_run(&w, 2 * FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), (int)other);
@@ -305,6 +306,7 @@ Test(quorum, majority_side_of_a_partition_owns_all_vips)
 	for (size_t a = 0; a < 3; a++)
 		for (size_t b = 3; b < 5; b++)
 			world_part(&w, a, b);
+	world_run(&w, HEARTBEAT_MS); /* the probes for the silent owner */
 	cr_expect_eq(world_owner(&w, 0), 0);
 	cr_expect(
 		world_owner(&w, 1) >= 0 && world_owner(&w, 1) < 3, "owner %d", world_owner(&w, 1));

@@ -125,6 +125,25 @@ static void hold(struct world *w, size_t node, const struct elect_event *ev)
 	elect_held(n->e, w->now, ev->vip, !n->interface_broken);
 }
 
+static void deliver_arp(struct world *w, size_t from, size_t to, size_t vip, enum elect_packet kind)
+{
+	if (!w->nodes[to].e)
+		return;
+	elect_link_packet(w->nodes[to].e, w->now, vip, world_id(from), kind);
+	drain(w, to);
+}
+
+static void broadcast_arp(struct world *w, size_t from, size_t vip, enum elect_packet kind)
+{
+	for (size_t to = 0; w->has_arp && to < w->n; to++) {
+		if (to == from)
+			continue;
+		if (kind == ELECT_PACKET_PROBE && w->nodes[to].has[vip])
+			deliver_arp(w, to, from, vip, ELECT_PACKET_REPLY);
+		deliver_arp(w, from, to, vip, kind);
+	}
+}
+
 static void act(struct world *w, size_t node, const struct elect_event *ev)
 {
 	struct world_node *n = &w->nodes[node];
@@ -137,6 +156,7 @@ static void act(struct world *w, size_t node, const struct elect_event *ev)
 		break;
 	case ELECT_HOLD:
 		hold(w, node, ev);
+		broadcast_arp(w, node, ev->vip, ELECT_PACKET_ANNOUNCEMENT);
 		break;
 	case ELECT_ANNOUNCE:
 		n->announced[ev->vip]++;
@@ -156,6 +176,12 @@ static void act(struct world *w, size_t node, const struct elect_event *ev)
 			elect_gateway(n->e, w->now);
 		break;
 	case ELECT_PROBE_VIPS:
+		break;
+	case ELECT_PROBE_OWNER:
+		broadcast_arp(w, node, ev->vip, ELECT_PACKET_PROBE);
+		break;
+	case ELECT_DEFEND:
+		broadcast_arp(w, node, ev->vip, ELECT_PACKET_ANNOUNCEMENT);
 		break;
 	case ELECT_OWNER:
 		n->last_owner = *ev;
@@ -258,7 +284,7 @@ void world_start(struct world *w, size_t node)
 	memset(n->sees, 0, sizeof(n->sees));
 	memset(n->has, 0, sizeof(n->has));
 	n->record_n = 0;
-	n->stopped = n->was_moved = false;
+	n->stopped = n->was_moved = n->has_exited = false;
 	n->e = elect_new(&config, w->now);
 	cr_assert_not_null(n->e);
 	give_kept_items(w, node);
@@ -273,6 +299,7 @@ void world_crash(struct world *w, size_t node)
 		n->named = n->names;
 	elect_free(n->e);
 	n->e = NULL;
+	n->has_exited = true;
 	memset(n->has, 0, sizeof(n->has));
 }
 
@@ -287,6 +314,7 @@ void world_tell(struct world *w, size_t at, size_t node, enum elect_state state)
 		.role_known = true,
 		.has_digest = true,
 		.digest = w->digests[node],
+		.has_exited = w->nodes[node].has_exited,
 	};
 
 	if (!w->nodes[at].e)

@@ -27,6 +27,7 @@ struct world_node {
 	bool is_backend; /* has no VIPs: others see it, but it has no elect instance */
 	bool has[WORLD_VIPS];
 	bool interface_broken;
+	bool has_exited; /* set by world_crash(), and reported with its death */
 	unsigned announced[WORLD_VIPS], drops[WORLD_VIPS], asked;
 	struct elect_event last_drop, last_hold, last_owner, moved;
 	bool was_moved, stopped;
@@ -42,6 +43,7 @@ struct world_node {
 struct world {
 	struct mono now;
 	size_t n, n_vips, n_peers;
+	bool has_arp; /* probes and announcements arrive, even across a cut */
 	bool has_gateway, resumed, other_left, spread;
 	enum elect_rule rule;
 	struct elect_vip vips[WORLD_VIPS];

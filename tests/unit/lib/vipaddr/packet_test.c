@@ -85,6 +85,34 @@ Test(packet, ordinary_request_is_no_claim)
 	cr_assert_not(packet_read_nd(span_of(nd, sizeof(nd)), &claim));
 }
 
+Test(packet, probes_round_trip)
+{
+	static const struct vipaddr_ip none = {{[10] = 0xff, [11] = 0xff}};
+	uint8_t arp[PACKET_ARP_BYTES], nd[PACKET_ND_BYTES];
+
+	packet_arp_request(arp, &vip, &none, mac);
+	cr_assert_not(packet_read_arp_probe(span_of(arp, sizeof(arp) - 1), &claim));
+	cr_assert(packet_read_arp_probe(span_of(arp, sizeof(arp)), &claim));
+	cr_assert(vipaddr_ip_eq(&claim.ip, &vip));
+	cr_assert_arr_eq(claim.mac, mac, VIPADDR_MAC_BYTES);
+	packet_nd_solicitation(nd, &vip6, mac);
+	cr_assert(packet_read_nd_probe(span_of(nd, sizeof(nd)), &claim));
+	cr_assert(vipaddr_ip_eq(&claim.ip, &vip6));
+	cr_assert_arr_eq(claim.mac, mac, VIPADDR_MAC_BYTES);
+}
+
+Test(packet, other_packets_are_no_probes)
+{
+	uint8_t arp[PACKET_ARP_BYTES], nd[PACKET_ND_BYTES];
+
+	packet_arp_request(arp, &vip, &own, mac);
+	cr_assert_not(packet_read_arp_probe(span_of(arp, sizeof(arp)), &claim));
+	packet_arp_announcement(arp, PACKET_ARP_REQUEST, &vip, mac);
+	cr_assert_not(packet_read_arp_probe(span_of(arp, sizeof(arp)), &claim));
+	packet_nd_announcement(nd, &vip6, mac);
+	cr_assert_not(packet_read_nd_probe(span_of(nd, sizeof(nd)), &claim));
+}
+
 Test(packet, truncated_packet_is_refused)
 {
 	uint8_t arp[PACKET_ARP_BYTES], nd[PACKET_ND_BYTES];

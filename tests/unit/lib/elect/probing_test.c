@@ -1,0 +1,102 @@
+#include "world.h"
+
+#include <criterion/criterion.h>
+
+enum { QUICK_MS = HEARTBEAT_MS, TRUST_MS = 2200 };
+
+static struct world w;
+
+static void stop_world(void)
+{
+	world_end(&w);
+}
+
+/* Starts n nodes that exchange ARP packets. Node 0 owns the VIP. */
+static void boot(size_t n)
+{
+	world_make(&w, n);
+	w.has_gateway = w.has_arp = true;
+	w.vips[0].prefer = world_id(0);
+	world_boot(&w);
+	cr_assert_eq(world_owner(&w, 0), 0);
+}
+
+/* The node falls silent, and its kernel keeps the VIP if it had it. */
+static void hang(size_t node)
+{
+	world_crash(&w, node);
+	w.nodes[node].has_exited = false;
+	w.nodes[node].has[0] = node == 0;
+	world_tell_all(&w, node, ELECT_DEAD);
+}
+
+TestSuite(probing, .fini = stop_world);
+
+Test(probing, takeover_waits_until_the_replies_end)
+{
+	struct elect_vip_status status;
+
+	boot(3);
+	hang(0);
+	world_run(&w, 1000);
+	cr_expect_eq(world_owner(&w, 0), 0);
+	elect_vip(w.nodes[1].e, 0, &status);
+	cr_expect_eq(status.answered_by, world_id(0));
+	w.nodes[0].has[0] = false;
+	world_run(&w, HEARTBEAT_MS + QUICK_MS);
+	cr_expect_gt(world_owner(&w, 0), 0);
+}
+
+Test(probing, replies_count_for_about_one_lease)
+{
+	boot(2);
+	hang(0);
+	world_run(&w, TRUST_MS + HEARTBEAT_MS + QUICK_MS);
+	cr_expect(w.nodes[1].has[0]);
+}
+
+Test(probing, exited_owner_is_not_probed)
+{
+	boot(2);
+	world_crash(&w, 0);
+	w.nodes[0].has[0] = true;
+	world_tell_all(&w, 0, ELECT_DEAD);
+	cr_expect(w.nodes[1].has[0]);
+}
+
+Test(probing, running_owner_of_a_pair_keeps_its_vip)
+{
+	boot(2);
+	world_part(&w, 0, 1);
+	world_run(&w, 10 * TRUST_MS);
+	cr_expect_eq(world_owner(&w, 0), 0);
+	cr_expect_eq(w.nodes[0].drops[0] + w.nodes[1].drops[0], 0);
+}
+
+Test(probing, owner_without_servers_yields_once)
+{
+	boot(2);
+	elect_set_stranded(w.nodes[0].e, true);
+	elect_set_stranded(w.nodes[1].e, true);
+	world_part(&w, 0, 1);
+	world_run(&w, 3 * FAILURE_TIMEOUT_MS);
+	cr_expect_eq(world_owner(&w, 0), 1);
+	world_run(&w, 10 * TRUST_MS);
+	cr_expect_geq(world_owner(&w, 0), 0);
+	cr_expect_eq(w.nodes[0].drops[0], 1);
+	cr_expect_leq(w.nodes[1].drops[0], 1);
+}
+
+/* A starting node probes before its first handshake, and cannot take the VIP yet. */
+Test(probing, owner_without_servers_does_not_yield_to_a_booting_peer)
+{
+	boot(2);
+	elect_set_stranded(w.nodes[0].e, true);
+	hang(1);
+	for (int i = 0; i < 3; i++) {
+		elect_link_packet(w.nodes[0].e, w.now, 0, world_id(1), ELECT_PACKET_PROBE);
+		world_drain(&w);
+		world_run(&w, 30);
+	}
+	cr_expect_eq(w.nodes[0].drops[0], 0);
+}

@@ -65,7 +65,7 @@ CADDY = """{{
 
 @dataclass(frozen=True)
 class Route:
-    """How a request travels. `mode` is http, h2c (to the server), passthrough, mirrored or forwarded."""
+    """How a request travels. `mode` is http, h2c (to the server), passthrough, mirrored, forwarded or tiers."""
     name: str
     far: str  # "client" or "server"
     mode: str
@@ -84,6 +84,7 @@ class Line:
     loss: float
     mbit_per_s: int = 200
     seed: int = 0
+    queue: float = 1  # in round trips
 
 
 @dataclass(frozen=True)
@@ -134,12 +135,12 @@ class Site:
 
     def connect(self, line: Line) -> None:
         """Creates two switches with the line between them. Fixed hardware addresses save ARP's round trip."""
-        names = [name for name in ADDRESSES if name != "node" or self.route.mode == "forwarded"]
+        names = [name for name in ADDRESSES if name != "node" or self.route.mode in ("forwarded", "tiers")]
         for name in ("switch", *names):
             self.machines[name] = Machine()
             self.stack.callback(self.machines[name].end)
         relay = self.spawn("switch", self.setup.line, "near0", "far0", str(line.mbit_per_s), str(line.round_trip_ms),
-                           str(line.loss), str(line.seed), stdout=subprocess.PIPE)
+                           str(line.loss), str(line.seed), str(line.queue), stdout=subprocess.PIPE)
         if not relay.stdout or not relay.stdout.readline():
             raise Failure("the line did not start: it needs root and /dev/net/tun")
         hardware = {address: f"02:00:00:00:00:{int(address.split('.')[3]):02x}" for address in ADDRESSES.values()}

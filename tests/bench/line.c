@@ -1,8 +1,8 @@
 /* A long line between two new tap devices, for kernels without netem.
  *
- * Usage: line TAP TAP MBIT_PER_S ROUND_TRIP_MS LOSS SEED
+ * Usage: line TAP TAP MBIT_PER_S ROUND_TRIP_MS LOSS SEED QUEUE
  *
- * Each direction has the given rate and half the round trip. Its queue holds one round trip of data,
+ * Each direction has the given rate and half the round trip. Its queue holds QUEUE round trips of data,
  * and drops what does not fit. LOSS is the share of IP packets that get lost in each direction. The
  * same seed loses the same packets by number. Prints a line when the devices exist. */
 #define _GNU_SOURCE
@@ -42,7 +42,7 @@ struct direction {
 };
 
 static double ns_per_byte, loss;
-static int64_t round_trip_ns;
+static int64_t round_trip_ns, queue_ns;
 
 static int64_t now_ns(void)
 {
@@ -81,7 +81,7 @@ static void take(struct direction *d)
 		f->n = read(d->from, f->bytes, sizeof(f->bytes));
 		if (f->n <= 0)
 			return;
-		if (is_lost(d, f) || d->busy_until - now > round_trip_ns)
+		if (is_lost(d, f) || d->busy_until - now > queue_ns)
 			continue;
 		d->busy_until = MAX(d->busy_until, now) + (int64_t)((double)f->n * ns_per_byte);
 		f->due = d->busy_until + round_trip_ns / 2;
@@ -108,13 +108,14 @@ int main(int argc, char **argv)
 	static struct direction d[2];
 	struct pollfd fds[2];
 
-	if (argc != 7) {
-		fputs("usage: line TAP TAP MBIT_PER_S ROUND_TRIP_MS LOSS SEED\n", stderr);
+	if (argc != 8) {
+		fputs("usage: line TAP TAP MBIT_PER_S ROUND_TRIP_MS LOSS SEED QUEUE\n", stderr);
 		return 2;
 	}
 	ns_per_byte = 8000 / strtod(argv[3], NULL);
 	round_trip_ns = (int64_t)(strtod(argv[4], NULL) * 1e6);
 	loss = strtod(argv[5], NULL);
+	queue_ns = (int64_t)(strtod(argv[7], NULL) * (double)round_trip_ns);
 	for (int i = 0; i < 2; i++) {
 		d[i].from = d[!i].to = open_tap(argv[1 + i]);
 		d[i].random[1] = (unsigned short)i;

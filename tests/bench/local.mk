@@ -47,10 +47,14 @@ bench-mirror: all tests/bench/load tests/bench/sink
 bench-distance: all tests/bench/line
 	$(PYTHON3) -B $(srcdir)/tests/bench/distance.py --aegislb '$(abs_builddir)/aegislb' \
 		--programs '$(abs_builddir)/tests/bench' $(BENCH)
+# Downloads through two tiers, mirrored and on sockets
+bench-mirror-speed: all tests/bench/line
+	$(PYTHON3) -B $(srcdir)/tests/bench/mirror_speed.py --aegislb '$(abs_builddir)/aegislb' \
+		--programs '$(abs_builddir)/tests/bench' $(BENCH)
 # Failed requests while a server is half broken, beside HAProxy, nginx and Caddy
 bench-half-broken: all
 	$(PYTHON3) -B $(srcdir)/tests/bench/half_broken.py --aegislb '$(abs_builddir)/aegislb' $(BENCH)
-.PHONY: bench bench-report bench-quick bench-instructions bench-cluster bench-mirror bench-distance bench-half-broken
+.PHONY: bench bench-report bench-quick bench-instructions bench-cluster bench-mirror bench-mirror-speed bench-distance bench-half-broken
 
 EXTRA_DIST += tests/bench/README tests/bench/bench.py tests/bench/cluster.py tests/bench/cluster_table.py tests/bench/growth.py tests/bench/measure.py tests/bench/peers.py \
 	tests/bench/features.py tests/bench/instructions.py tests/bench/process.py tests/bench/report.py tests/bench/rivals.py tests/bench/watch.py tests/bench/workloads.py \
@@ -58,4 +62,4 @@ EXTRA_DIST += tests/bench/README tests/bench/bench.py tests/bench/cluster.py tes
 	tests/bench/distance.py tests/bench/distance_clients.py tests/bench/distance_site.py \
 	tests/bench/half_broken.py tests/bench/half_broken_client.py tests/bench/half_broken_configs.py \
 	tests/bench/half_broken_server.py tests/bench/half_broken_site.py \
-	tests/bench/forwarding.py tests/bench/http3.py tests/bench/large_sites.py tests/bench/mirror.py tests/bench/verdicts.py tests/bench/RESULTS.md
+	tests/bench/forwarding.py tests/bench/http3.py tests/bench/large_sites.py tests/bench/mirror.py tests/bench/mirror_speed.py tests/bench/verdicts.py tests/bench/RESULTS.md

@@ -127,15 +127,19 @@ _Static_assert(sizeof(struct mirror_slot) == 216, "a hot upgrade inherits the sl
 
 /* The indexes of a second shared array, of 64-bit words. Older programs have only the first word. */
 enum {
-	MIRROR_WORD_LEASE,     /* the monotonic time until which the programs are active, in ns */
-	MIRROR_WORD_TESTED,    /* the interface on which the egress program last saw a test frame */
-	MIRROR_WORD_TOO_BIG,   /* when a server was last sent an ICMP error, in ns */
-	MIRROR_WORD_DROPS = 8, /* a counter for each enum mirror_drop */
+	MIRROR_WORD_LEASE,   /* the monotonic time until which the programs are active, in ns */
+	MIRROR_WORD_TESTED,  /* the interface on which the egress program last saw a test frame */
+	MIRROR_WORD_TOO_BIG, /* when a server was last sent an ICMP error, in ns */
+	MIRROR_WORD_READS_MACS, /* 1 if the programs know MIRROR_WORD_MACS; set when they are loaded */
+	MIRROR_WORD_DROPS = 8,	   /* a counter for each enum mirror_drop */
+	MIRROR_WORD_MACS = 16,	   /* this host's addresses on bridges, up to the first zero */
 	MIRROR_WORD_GATEWAYS = 32, /* two words for each enum mirror_hop; IPv4 is mapped */
 	/* 16 bits for each local port: the largest MSS in a SYN-ACK, or 0 */
 	MIRROR_WORD_OFFERS = MIRROR_WORD_GATEWAYS + 2 * MIRROR_HOPS,
 	MIRROR_WORDS = MIRROR_WORD_OFFERS + 65536 / 4
 };
+
+enum { MIRROR_MACS = MIRROR_WORD_GATEWAYS - MIRROR_WORD_MACS };
 
 /* Socket priorities that instruct the egress program. */
 enum {

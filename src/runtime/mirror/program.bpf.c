@@ -94,9 +94,8 @@ MIRROR_STATIC struct mirror_packet *load(struct __sk_buff *skb, bool is_outgoing
 	struct mirror_packet *p = bpf_map_lookup_elem(&mirror_scratch, &(uint32_t){0});
 	uint64_t n = skb->len - ETH_HLEN;
 
-	if (!p || skb->vlan_present ||
-		(skb->protocol != mirror_be16(ETH_P_IP) &&
-			skb->protocol != mirror_be16(ETH_P_IPV6)))
+	if (!p || (skb->protocol != mirror_be16(ETH_P_IP) &&
+			  skb->protocol != mirror_be16(ETH_P_IPV6)))
 		return NULL;
 	p->size = n;
 	if (n > sizeof(p->raw))
@@ -109,6 +108,29 @@ MIRROR_STATIC struct mirror_packet *load(struct __sk_buff *skb, bool is_outgoing
 	p->mark = skb->mark;
 	p->segment_size = skb->gso_size;
 	return skip_jumbo(skb, p) && mirror_parse(p, is_outgoing) ? p : NULL;
+}
+
+/* On a bridge's port, a frame for the bridge looks like one for another host, and still has its VLAN tag. */
+MIRROR_STATIC bool is_for_bridge(struct __sk_buff *skb)
+{
+	uint64_t destination = 0;
+
+	if (bpf_skb_load_bytes(skb, 0, &destination, ETH_ALEN) < 0)
+		return false;
+	for (uint32_t i = 0; i < MIRROR_MACS; i++) {
+		const uint64_t *mac = word(MIRROR_WORD_MACS + i);
+
+		if (!mac || *mac == 0)
+			return false;
+		if (*mac == destination)
+			return true;
+	}
+	return false;
+}
+
+MIRROR_STATIC bool is_for_host(struct __sk_buff *skb)
+{
+	return (skb->pkt_type == PACKET_HOST && !skb->vlan_present) || is_for_bridge(skb);
 }
 
 /* Tests whether a socket listens where the client has connected. */
@@ -158,6 +180,14 @@ MIRROR_STATIC struct mirror_slot *find(
 }
 
 /* --- writing --- */
+
+/* Does what the bridge would have done for a frame to this host. Returns false on failure. */
+MIRROR_STATIC bool leave_port(struct __sk_buff *skb)
+{
+	if (skb->pkt_type != PACKET_HOST)
+		bpf_skb_change_type(skb, PACKET_HOST);
+	return !skb->vlan_present || bpf_skb_vlan_pop(skb) == 0;
+}
 
 /* Writes the headers back. Returns false on failure. */
 MIRROR_STATIC bool store(struct __sk_buff *skb, struct mirror_packet *p)
@@ -254,7 +284,7 @@ MIRROR_STATIC int send_for_daemon(struct __sk_buff *skb)
 SEC("classifier")
 int aegislb_ingress(struct __sk_buff *skb)
 {
-	struct mirror_packet *p = skb->pkt_type == PACKET_HOST ? load(skb, false) : NULL;
+	struct mirror_packet *p = is_for_host(skb) ? load(skb, false) : NULL;
 	unsigned side = 0;
 	struct mirror_slot *s = p ? find(skb, p, &side) : NULL;
 	enum mirror_verdict verdict = s ? mirror_ingress(s, side, p) : MIRROR_PASS;
@@ -265,7 +295,7 @@ int aegislb_ingress(struct __sk_buff *skb)
 		count_drop(p->drop);
 	if (verdict == MIRROR_DROP)
 		return TC_ACT_SHOT;
-	if (!store(skb, p)) {
+	if (!leave_port(skb) || !store(skb, p)) {
 		s->end[side].dropped = MIRROR_DROP_REWRITE;
 		count_drop(MIRROR_DROP_REWRITE);
 		return TC_ACT_SHOT;
@@ -309,7 +339,7 @@ int aegislb_egress(struct __sk_buff *skb)
 		return TC_ACT_UNSPEC;
 	if (skb->priority == MIRROR_SEND_PRIORITY)
 		return send_for_daemon(skb);
-	p = load(skb, true);
+	p = skb->vlan_present ? NULL : load(skb, true);
 	if (!p)
 		return TC_ACT_UNSPEC;
 	s = find(skb, p, &side);

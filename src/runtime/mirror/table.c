@@ -89,8 +89,11 @@ struct mirror_table *mirror_table_open(uint32_t capacity, char *why, size_t why_
 		fds[MIRROR_FD_RAW6] = open_raw(AF_INET6);
 		if (fds[MIRROR_FD_RAW6] < 0 && errno == EAFNOSUPPORT)
 			fds[MIRROR_FD_RAW6] = open_raw(AF_INET);
-		if (fds[MIRROR_FD_RAW4] >= 0 && fds[MIRROR_FD_RAW6] >= 0)
+		if (fds[MIRROR_FD_RAW4] >= 0 && fds[MIRROR_FD_RAW6] >= 0) {
+			mirror_kernel_set(fds[MIRROR_FD_WORDS], &(uint32_t){MIRROR_WORD_READS_MACS},
+				&(uint64_t){1}, false);
 			return map_table(fds, -1, why, why_size);
+		}
 		snprintf(why, why_size, "cannot open a raw socket: %s; it needs CAP_NET_RAW",
 			strerror(errno));
 	}

@@ -1,7 +1,8 @@
 #include "control/failover/mirror/filters.h"
 
+#include "control/failover/mirror/netlink.h"
+
 #include <errno.h>
-#include <libmnl/libmnl.h>
 #include <linux/if_ether.h>
 #include <linux/pkt_cls.h>
 #include <linux/pkt_sched.h>
@@ -13,7 +14,7 @@
 #define NAME_PREFIX "aegislb_"
 
 /* Filters run in ascending order of priority. `tc filter add` counts down from 49152. */
-enum { PRIORITY = 7946, REQUEST_WORDS = 64, REPLY_BYTES = 32768 };
+enum { PRIORITY = 7946, REQUEST_WORDS = 64 };
 
 static const struct direction {
 	uint32_t parent;
@@ -37,40 +38,9 @@ static struct nlmsghdr *start(uint32_t *buf, uint16_t type, uint16_t flags, stru
 	return request;
 }
 
-/* Passes each reply to `cb`, which may be NULL. Returns 0 or an errno. */
-static int exchange(const struct nlmsghdr *request, mnl_cb_t cb, void *arg)
-{
-	_Alignas(struct nlmsghdr) uint8_t reply[REPLY_BYTES];
-	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE), error;
-	int result = fd >= 0 && send(fd, request, request->nlmsg_len, 0) > 0 ? MNL_CB_OK : -1;
-
-	while (result > 0) {
-		ssize_t n = recv(fd, reply, sizeof(reply), 0);
-
-		result = n < 0 ? -1 : mnl_cb_run(reply, (size_t)n, 0, 0, cb, arg);
-	}
-	error = result < 0 ? errno : 0;
-	if (fd >= 0)
-		close(fd);
-	return error;
-}
-
-/* Finds an attribute among the `size` bytes at `first`. */
-static const struct nlattr *attribute(const void *first, size_t size, uint16_t type)
-{
-	const char *end = (const char *)first + size;
-
-	for (const struct nlattr *a = first; mnl_attr_ok(a, (int)(end - (const char *)a));
-		a = mnl_attr_next(a))
-		if (mnl_attr_get_type(a) == type)
-			return a;
-	return NULL;
-}
-
 static const struct nlattr *tc_attribute(const struct nlmsghdr *message, uint16_t type)
 {
-	return attribute(mnl_nlmsg_get_payload_offset(message, sizeof(struct tcmsg)),
-		mnl_nlmsg_get_payload_len(message) - sizeof(struct tcmsg), type);
+	return mirror_netlink_attribute(message, sizeof(struct tcmsg), type);
 }
 
 static bool begins_with(const struct nlattr *a, const char *prefix)
@@ -104,10 +74,13 @@ static int ensure_qdisc(struct mirror_filters *f)
 	int error;
 
 	mnl_attr_put_strz(request, TCA_KIND, "clsact");
-	error = exchange(request, NULL, NULL);
+	error = mirror_netlink_exchange(request, NULL, NULL);
 	if (error != EEXIST)
 		return error;
-	return exchange(start(buf, RTM_GETQDISC, NLM_F_DUMP, (struct tcmsg){0}), on_qdisc, f);
+	if (f->is_port) /* its only filter works on either qdisc */
+		return 0;
+	return mirror_netlink_exchange(
+		start(buf, RTM_GETQDISC, NLM_F_DUMP, (struct tcmsg){0}), on_qdisc, f);
 }
 
 /* --- the filters of one direction --- */
@@ -121,10 +94,8 @@ static bool runs_packet_path(const struct nlmsghdr *message)
 {
 	const struct nlattr *options = tc_attribute(message, TCA_OPTIONS);
 
-	return options && begins_with(tc_attribute(message, TCA_KIND), "bpf") &&
-	       begins_with(attribute(mnl_attr_get_payload(options),
-				   mnl_attr_get_payload_len(options), TCA_BPF_NAME),
-		       NAME_PREFIX);
+	return begins_with(tc_attribute(message, TCA_KIND), "bpf") &&
+	       begins_with(mirror_netlink_nested(options, TCA_BPF_NAME), NAME_PREFIX);
 }
 
 /* Another instance of aegislb passes on the packets that are not its own. */
@@ -152,7 +123,7 @@ static struct listing list(const struct mirror_filters *f, const struct directio
 	struct listing l = {.handle = f->handle};
 	uint32_t buf[REQUEST_WORDS];
 
-	exchange(start(buf, RTM_GETTFILTER, NLM_F_DUMP, head), on_filter, &l);
+	mirror_netlink_exchange(start(buf, RTM_GETTFILTER, NLM_F_DUMP, head), on_filter, &l);
 	return l;
 }
 
@@ -177,7 +148,7 @@ static int set_filter(const struct mirror_filters *f, const struct direction *d,
 		mnl_attr_put_u32(request, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
 		mnl_attr_nest_end(request, options);
 	}
-	return exchange(request, NULL, NULL);
+	return mirror_netlink_exchange(request, NULL, NULL);
 }
 
 /* Nothing can run before priority 1. The filter there may still pass packets on. */
@@ -190,12 +161,13 @@ static uint32_t choose_priority(const struct listing *l)
 
 bool mirror_filters_ensure(struct mirror_filters *f, const struct mirror_table *t, bool replaces)
 {
+	const struct direction *end = directions + (f->is_port ? 1 : 2);
 	bool has_changed = false;
 
 	replaces |= f->refusal == MIRROR_REFUSAL_QDISC;
 	f->refusal = MIRROR_REFUSAL_NONE;
 	f->error = 0;
-	for (const struct direction *d = directions; d < directions + 2 && !f->error; d++) {
+	for (const struct direction *d = directions; d < end && !f->error; d++) {
 		struct listing l = list(f, d);
 		uint32_t priority = choose_priority(&l);
 

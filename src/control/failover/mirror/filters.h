@@ -9,11 +9,12 @@
 struct mirror_filters {
 	uint32_t handle;	     /* tells this instance's filters from those of another */
 	unsigned ifindex;	     /* the interface */
+	bool is_port;		     /* of a bridge: it gets only the ingress program */
 	enum mirror_refusal refusal; /* why packets may miss the programs */
 	int error;		     /* the errno of MIRROR_REFUSAL_NO_FILTER */
 };
 
-/* Makes both programs the first filters of the interface, and sets `refusal` and `error`. With
+/* Makes the programs the first filters of the interface, and sets `refusal` and `error`. With
  * `replaces`, a filter that exists gets this table's program too. Returns whether it changed one. */
 bool mirror_filters_ensure(struct mirror_filters *f, const struct mirror_table *t, bool replaces);
 

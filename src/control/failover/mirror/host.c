@@ -2,6 +2,7 @@
 
 #include "control/failover/mirror/host.h"
 
+#include "control/failover/mirror/bridges.h"
 #include "log/log.h"
 
 #include <errno.h>
@@ -167,22 +168,112 @@ static void attach(struct scan *s, const char *name)
 		s->after.all[s->after.n++] = link;
 }
 
+/* --- the ports of bridges --- */
+
+static const struct mirror_link *find_port(const struct mirror_ports *ports, unsigned index)
+{
+	for (size_t i = 0; i < ports->n; i++)
+		if (ports->all[i].filters.ifindex == index)
+			return &ports->all[i];
+	return NULL;
+}
+
+static void attach_port(struct scan *s, const struct mirror_device *device)
+{
+	struct mirror_ports *ports = &s->after.ports;
+	struct mirror_link port = {
+		.filters = {
+			.handle = s->after.handle, .ifindex = device->ifindex, .is_port = true}};
+
+	if (mirror_link_by_index(&s->after, device->ifindex) || find_port(ports, device->ifindex))
+		return;
+	if (ports->n == MIRROR_LINKS_MAX) {
+		memcpy(ports->left_out, device->name, IF_NAMESIZE);
+		return;
+	}
+	memcpy(port.name, device->name, IF_NAMESIZE);
+	mirror_filters_ensure(
+		&port.filters, s->table, !find_port(&s->before->ports, device->ifindex));
+	if (port.filters.error != ENODEV)
+		ports->all[ports->n++] = port;
+}
+
+/* Tells the ingress program which frames on a port are for this host. Returns false if the list is full. */
+static bool list_mac(uint64_t macs[MIRROR_MACS], uint64_t mac)
+{
+	for (size_t i = 0; i < MIRROR_MACS; i++) {
+		if (macs[i] == 0)
+			macs[i] = mac;
+		if (macs[i] == mac)
+			return true;
+	}
+	return false;
+}
+
+/* The first `n_vip_links` interfaces have VIPs. Their bridges count whatever br_netfilter does, because
+ * nftables can also track connections there. The ports of a container bridge are left alone if possible. */
+static void attach_ports(struct scan *s, const struct mirror_devices *devices, size_t n_vip_links)
+{
+	bool all_call_firewall = mirror_bridges_call_firewall();
+	uint64_t macs[MIRROR_MACS] = {0};
+
+	for (size_t i = 0; i < s->after.n; i++) {
+		const struct mirror_link *link = &s->after.all[i];
+		const struct mirror_device *bridge =
+			mirror_devices_bridge_of(devices, link->filters.ifindex);
+
+		if (!bridge || (i >= n_vip_links && !all_call_firewall && !bridge->calls_firewall))
+			continue;
+		if (!list_mac(macs, mirror_devices_find(devices, link->filters.ifindex)->mac)) {
+			memcpy(s->after.ports.left_out, link->name, IF_NAMESIZE);
+			continue;
+		}
+		for (size_t k = 0; k < devices->n; k++)
+			if (devices->all[k].master == bridge->ifindex)
+				attach_port(s, &devices->all[k]);
+	}
+	for (size_t i = 0; i < MIRROR_MACS; i++)
+		MIRROR_STORE(s->table->words[MIRROR_WORD_MACS + i], macs[i]);
+}
+
+static void scan_ports(struct scan *s, size_t n_vip_links)
+{
+	const struct mirror_ports *before = &s->before->ports;
+	struct mirror_devices devices;
+
+	if (!mirror_devices_init(&devices)) {
+		s->after.ports = *before;
+		return;
+	}
+	attach_ports(s, &devices, n_vip_links);
+	mirror_devices_release(&devices);
+	for (const struct mirror_link *l = before->all; l < before->all + before->n; l++)
+		if (!find_port(&s->after.ports, l->filters.ifindex) &&
+			!mirror_link_by_index(&s->after, l->filters.ifindex))
+			mirror_filters_remove(&l->filters);
+}
+
+/* --- all of them --- */
+
 bool mirror_host_attach(
 	struct mirror_links *links, const struct mirror_table *t, const struct config *c)
 {
 	struct scan s = {.table = t, .before = links, .after.handle = links->handle};
 	bool uses_loopback = c->cluster.n_vips > 0 && !t->is_legacy;
 	struct ifaddrs *all;
+	size_t n_vip_links;
 
 	if (getifaddrs(&all) < 0)
 		return false;
 	s.all = all;
 	for (size_t i = 0; i < c->cluster.n_vips; i++)
 		attach(&s, c->cluster.vips[i].interface);
+	n_vip_links = s.after.n;
 	for (const struct ifaddrs *a = all; a; a = a->ifa_next)
 		if (has_address(a) && (uses_loopback || !(a->ifa_flags & IFF_LOOPBACK)))
 			attach(&s, a->ifa_name);
 	freeifaddrs(all);
+	scan_ports(&s, n_vip_links);
 	s.has_changed |= links->n != s.after.n;
 	*links = s.after;
 	return s.has_changed;

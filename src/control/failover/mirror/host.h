@@ -21,6 +21,11 @@ struct mirror_links {
 	} all[MIRROR_LINKS_MAX];
 	size_t n;
 	char left_out[IF_NAMESIZE]; /* an interface beyond MIRROR_LINKS_MAX, or "" */
+	struct mirror_ports {
+		struct mirror_link all[MIRROR_LINKS_MAX];
+		size_t n;
+		char left_out[IF_NAMESIZE]; /* one that exceeds a limit, or "" */
+	} ports;			    /* of the bridges below those interfaces */
 };
 
 /* Tests whether any listener has `mirror`. */
@@ -35,7 +40,8 @@ struct mirror_table *mirror_host_open(
 uint32_t mirror_host_handle(const struct config *c);
 
 /* Attaches the programs to each Ethernet interface that has an address or may get a VIP, and
- * to the loopback interface for local peers. Repairs their filters. Returns whether an interface has changed. */
+ * to the loopback interface for local peers, and to the ports of bridges. Repairs their filters.
+ * Returns whether an interface has changed. */
 bool mirror_host_attach(
 	struct mirror_links *links, const struct mirror_table *t, const struct config *c);
 

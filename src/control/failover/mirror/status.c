@@ -216,6 +216,28 @@ static void report_links(const struct mirror_links *links, struct problems *list
 			MIRROR_LINKS_MAX);
 }
 
+static void report_ports(const struct mirror *m, struct problems *list)
+{
+	const struct mirror_ports *ports = &m->links.ports;
+
+	for (const struct mirror_link *l = ports->all; l < ports->all + ports->n; l++)
+		if (l->filters.refusal != MIRROR_REFUSAL_NONE)
+			problems_add(list, &problem_mirror_interface, l->name,
+				"the firewall may drop mirrored packets from this bridge port: "
+				"%s%s%s",
+				refusals[l->filters.refusal], l->filters.error ? ": " : "",
+				l->filters.error ? strerror(l->filters.error) : "");
+	if (ports->left_out[0])
+		problems_add(list, &problem_mirror_interface, ports->left_out,
+			"the firewall may drop mirrored packets from this interface: the packet "
+			"path covers only %d bridges with %d ports in all",
+			MIRROR_MACS, MIRROR_LINKS_MAX);
+	if (ports->n > 0 && !m->table->is_legacy && !m->table->words[MIRROR_WORD_READS_MACS])
+		problems_add(list, &problem_mirror_outdated, NULL,
+			"a hot upgrade has kept the previous release's packet path, so the "
+			"firewall may drop mirrored packets on a bridge: restart aegislb");
+}
+
 static void report_stalls(const struct mirror_table *t, struct problems *list)
 {
 	struct mirror_stall stalls[MIRROR_STALLS_MAX];
@@ -249,6 +271,7 @@ void mirror_report_problems(const struct mirror *m, struct problems *list)
 			"a hot upgrade has kept the previous release's packet path, which ignores "
 			"policy routing and MTUs: restart aegislb");
 	report_links(&m->links, list);
+	report_ports(m, list);
 	report_stalls(m->table, list);
 	for (unsigned i = 0; i < MIRROR_OBSTACLES; i++) {
 		const struct mirror_obstacle_info *o = &mirror_obstacles[i];

@@ -20,11 +20,13 @@ enum {
 	TLV_AUTHORITY = 0x02,
 	TLV_CRC32C = 0x03,
 	TLV_SNI_ONLY = 0xe7, /* anyone may use 0xe0 to 0xef, so the value must match too */
+	TLV_MIRROR = 0xe9,
 };
 
 static const uint8_t v2_signature[V2_SIGNATURE] = {
 	0x0d, 0x0a, 0x0d, 0x0a, 0x00, 0x0d, 0x0a, 0x51, 0x55, 0x49, 0x54, 0x0a};
 static const char sni_only[] = "sni-only";
+static const char mirror_format[] = "mirror1";
 static const char v1_signature[] = "PROXY ";
 static const char v1_unknown[] = "PROXY UNKNOWN\r\n";
 
@@ -152,6 +154,16 @@ static bool crc_is_right(struct span header, struct span sum)
 	return ~crc == wire_u32(&r);
 }
 
+static void read_mirror(struct span value, struct proxyproto *out)
+{
+	struct wire_reader r = wire_read(value);
+	struct span format = wire_bytes(&r, sizeof(mirror_format) - 1);
+	uint32_t round_trip_us = wire_u32(&r);
+
+	if (!r.failed && span_eq(format, span_str(mirror_format)))
+		out->mirror_round_trip_us = round_trip_us;
+}
+
 static enum proxyproto_status parse_tlvs(
 	struct span header, struct wire_reader *r, struct proxyproto *out)
 {
@@ -167,6 +179,8 @@ static enum proxyproto_status parse_tlvs(
 			out->authority = value;
 		else if (type == TLV_SNI_ONLY)
 			out->sni_only |= span_eq(value, span_str(sni_only));
+		else if (type == TLV_MIRROR)
+			read_mirror(value, out);
 		else if (type == TLV_CRC32C && !crc_is_right(header, value))
 			return malformed(out, "PROXY header with a wrong CRC32c");
 	}
@@ -298,6 +312,14 @@ static void put_tlv(struct wire_writer *w, uint8_t type, struct span value)
 	wire_put_bytes(w, value);
 }
 
+static void put_mirror(struct wire_writer *w, uint32_t round_trip_us)
+{
+	wire_put_u8(w, TLV_MIRROR);
+	wire_put_u16(w, sizeof(mirror_format) - 1 + sizeof(round_trip_us));
+	wire_put_bytes(w, span_str(mirror_format));
+	wire_put_u32(w, round_trip_us);
+}
+
 static void put_v2_start(struct wire_writer *w, uint8_t command, enum proxyproto_family family)
 {
 	wire_put_bytes(w, span_of(v2_signature, sizeof(v2_signature)));
@@ -336,6 +358,8 @@ size_t proxyproto_write_v2(void *buf, size_t size, const struct proxyproto_addr 
 	put_tlv(&w, TLV_AUTHORITY, tlvs->authority);
 	if (tlvs->sni_only)
 		put_tlv(&w, TLV_SNI_ONLY, span_str(sni_only));
+	if (tlvs->mirror_round_trip_us != 0)
+		put_mirror(&w, tlvs->mirror_round_trip_us);
 	return finish_v2(&w);
 }
 

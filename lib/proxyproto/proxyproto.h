@@ -4,8 +4,8 @@
  * payload starts at `consumed`.
  *
  * Version 1 must be spelled exactly as specified, in at most 107 bytes with its CRLF. Version 2 has
- * at most PROXYPROTO_MAX bytes. A CRC32c TLV is verified; ALPN, AUTHORITY and sni-only are
- * returned; other TLVs are skipped, but their lengths must add up. The contents of LOCAL are
+ * at most PROXYPROTO_MAX bytes. A CRC32c TLV is verified; those of struct proxyproto_tlvs
+ * are returned; other TLVs are skipped, but their lengths must add up. The contents of LOCAL are
  * ignored. UNIX sockets, datagrams, UNKNOWN and UNSPEC are valid but give no addresses, so those of
  * the connection apply.
  */
@@ -17,7 +17,7 @@
 enum {
 	PROXYPROTO_MAX = 4096,	    /* longest header accepted */
 	PROXYPROTO_TEXT_MAX = 255,  /* longest ALPN protocol or authority written */
-	PROXYPROTO_WRITE_MAX = 579, /* no written header is longer */
+	PROXYPROTO_WRITE_MAX = 593, /* no written header is longer */
 };
 
 enum proxyproto_status {
@@ -48,8 +48,9 @@ struct proxyproto {
 	uint8_t version;
 	bool local; /* sent by the proxy on its own behalf, for instance a health check */
 	struct proxyproto_addr source, destination;
-	struct span alpn, authority; /* empty if not sent; borrowed from the bytes parsed */
-	bool sni_only;		     /* see struct proxyproto_tlvs */
+	struct span alpn, authority;   /* empty if not sent; borrowed from the bytes parsed */
+	bool sni_only;		       /* see struct proxyproto_tlvs */
+	uint32_t mirror_round_trip_us; /* the same */
 	/* For PROXYPROTO_MALFORMED: the reason, as a static string. */
 	const char *error;
 };
@@ -69,6 +70,9 @@ struct proxyproto_tlvs {
 	/* The server was chosen for the SNI name alone, and should refuse requests for other hosts.
 	 * Sent as the custom type 0xE7 with the value "sni-only". */
 	bool sni_only;
+	/* The sender expects to mirror the connection, and has this round trip to the client. Unless it
+	 * is 0, it is sent as the custom type 0xE9 with the value "mirror1" and a u32. */
+	uint32_t mirror_round_trip_us;
 };
 
 size_t proxyproto_write_v2(void *buf, size_t size, const struct proxyproto_addr *source,

@@ -28,6 +28,7 @@ static enum http_step apply_proxy_header(struct http_conn *c, const struct proxy
 	c->client = proxy_header_addr(&header->source);
 	c->local = proxy_header_addr(&header->destination);
 	c->sni_only = header->sni_only;
+	congestion_expect(&c->link.congestion, c->link.watch.fd, header->mirror_round_trip_us);
 	refused = admission_enter(c->loop, c->listener, &c->client, &c->source);
 	return refused == END_NONE ? handshake_first_step(c) : http_conn_finish(c, refused);
 }

@@ -128,6 +128,8 @@ static inline ssize_t send_within(struct link *l, struct span bytes, uint32_t un
 	sent = l->tls ? tls_send(l->tls, bytes) : stream_send(l->watch.fd, bytes.p, bytes.n);
 	if (sent == -EAGAIN || (sent >= 0 && (size_t)sent < bytes.n && !l->tls))
 		l->blocked = true;
+	if (congestion_is_watched(&l->congestion) && sent > 0)
+		congestion_note_sent(&l->congestion, l->watch.fd, (size_t)sent);
 	return sent;
 }
 

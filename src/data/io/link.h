@@ -5,6 +5,7 @@
 
 #include "base/span.h"
 #include "net/addr.h"
+#include "net/congestion.h"
 #include "poller/poller.h"
 #include "runtime/counters.h"
 
@@ -26,6 +27,7 @@ struct link {
 	bool finished : 1;   /* the sending side is shut down */
 	bool connecting : 1; /* the TLS handshake with a server is not done */
 	bool limits_unread : 1;
+	struct congestion congestion;
 	uint32_t sent_bytes; /* counted until the unsent data is limited */
 };
 

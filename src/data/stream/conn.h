@@ -9,6 +9,7 @@
 #include "data/stream/hello.h"
 #include "data/stream/name_table.h"
 #include "net/addr.h"
+#include "net/congestion.h"
 #include "net/pipe.h"
 #include "poller/poller.h"
 #include "runtime/counters.h"
@@ -81,7 +82,7 @@ struct mirror_watch {
 	uint8_t strikes;   /* consecutive signs that packets do not reach the peer */
 };
 
-/* The state of a connection whose listener has `mirror`. */
+/* The state of a connection whose listener has `mirror`, or that a balancer before this node mirrors. */
 struct conn_mirror {
 	struct mirror_slot *slot; /* during and after the switch */
 	struct mono due;	  /* the next mirror_step(); zero: never */
@@ -98,6 +99,7 @@ struct conn_mirror {
 	uint8_t tries;	    /* failed switches */
 	bool is_counted;    /* in load->mirroring[obstacle] */
 	bool is_bounded;    /* `bound` applies */
+	struct congestion congestion; /* of the client's socket, behind such a balancer */
 };
 
 struct conn {

@@ -12,6 +12,9 @@
  * `source` receives an address that the endpoint then refers to. */
 void mirror_prepare(struct conn *c, struct endpoint *to, struct addr *source);
 
+/* Returns the client's round trip for the PROXY header, or 0 if the server need not prepare for it. */
+uint32_t mirror_announced_round_trip(const struct conn *c);
+
 /* Counts the established connection, and schedules its switch. */
 void mirror_schedule(struct conn *c);
 

@@ -8,6 +8,7 @@
 #include "mirror/rewrite.h"
 #include "net/repair.h"
 #include "net/stream.h"
+#include "net/transport.h"
 #include "runtime/mirror/mss.h"
 #include "runtime/mirror/probe.h"
 #include "runtime/mirror/routes.h"
@@ -22,9 +23,10 @@ _Static_assert((int)CLIENT == MIRROR_CLIENT && (int)SERVER == MIRROR_SERVER, "si
 enum {
 	LOOK_MIN_MS = 1, /* the timer's next step */
 	LOOK_MAX_MS = 1000,
-	PATIENCE_MS = 2000, /* for a probe's reply, and while both senders are held */
-	REPROBE_MS = 600,   /* Linux answers one probe per 500 ms */
-	RETRY_MS = 1000,    /* doubles with each failure */
+	ROUND_TRIPS_MS = 500, /* a longer wait is not for data in flight */
+	PATIENCE_MS = 2000,   /* for a probe's reply, and while both senders are held */
+	REPROBE_MS = 600,     /* Linux answers one probe per 500 ms */
+	RETRY_MS = 1000,      /* doubles with each failure */
 	RETRY_DOUBLINGS = 6,
 	FILTER_DOUBLINGS = 2, /* the control thread repairs the filters */
 	MSS_MIN = 88,
@@ -123,6 +125,15 @@ void mirror_prepare(struct conn *c, struct endpoint *to, struct addr *source)
 	c->mirror.due.us = 0;
 	c->mirror.is_bounded = false;
 	c->mirror.obstacle = conn_config(c)->mirror ? prepare(c, to, source) : MIRROR_NO_OBSTACLE;
+}
+
+uint32_t mirror_announced_round_trip(const struct conn *c)
+{
+	struct transport t;
+
+	if (c->mirror.obstacle != MIRROR_PENDING || !transport_read(conn_fd(c, CLIENT), &t))
+		return 0;
+	return t.round_trip_us >= CONGESTION_DISTANT_US ? t.round_trip_us : 0;
 }
 
 void mirror_schedule(struct conn *c)
@@ -277,6 +288,15 @@ static bool probe(struct conn *c, unsigned side)
 	return repair_probe(conn_fd(c, side));
 }
 
+/* A probe would carry the socket's delayed acknowledgment, and the peer discards probes. A sender that
+ * thus misses the D-SACK for its tail loss probe believes in a loss, and ends its slow start. */
+static void acknowledge(struct conn *c, unsigned side)
+{
+	set_hold(c, side, MIRROR_REOPENING);
+	repair_probe(conn_fd(c, side));
+	set_hold(c, side, MIRROR_OPEN);
+}
+
 /* Enters the tuples, and probes both peers to prove the path and to learn their timestamps. The egress
  * program runs, so if it misses the probe, the packet had another tuple by then. */
 static enum mirror_obstacle start(struct conn *c)
@@ -295,6 +315,8 @@ static enum mirror_obstacle start(struct conn *c)
 	for (unsigned side = 0; side < SIDES; side++) {
 		const struct mirror_end *e = &c->mirror.slot->end[side];
 
+		if (c->side[side].bytes >= MIRROR_BOUND_MIN)
+			acknowledge(c, side);
 		if (!probe(c, side))
 			return MIRROR_UNAVAILABLE;
 		if (!e->own_seen)
@@ -402,6 +424,12 @@ static bool hold_senders(struct conn *c, const uint64_t left[SIDES])
 	return left[first] > 0;
 }
 
+/* The last acknowledgment causes no event, and the line is idle until the worker has noticed it. */
+static uint32_t pause_ms(uint32_t waited_ms)
+{
+	return LOOK_MIN_MS + MIN(waited_ms / (waited_ms < ROUND_TRIPS_MS ? 32 : 4), LOOK_MAX_MS);
+}
+
 /* No sender is held until both peers have been heard through the packet path. */
 static void advance(struct conn *c)
 {
@@ -423,7 +451,7 @@ static void advance(struct conn *c)
 	for (unsigned side = 0; side < SIDES && waited >= REPROBE_MS; side++)
 		if (is_drained || !end[side].is_heard)
 			probe(c, side);
-	look_in(c, LOOK_MIN_MS + MIN((may_wait ? conn_idle_ms(c) : waited) / 4, LOOK_MAX_MS));
+	look_in(c, pause_ms(may_wait ? conn_idle_ms(c) : waited));
 }
 
 static void step(struct conn *c)

@@ -53,7 +53,9 @@ static size_t write_proxy_header(struct conn *c, enum config_proxy version, uint
 	struct hello *h = c->hello;
 	const struct proxyproto_tlvs tlvs = {.alpn = name_pair_alpn(c->names),
 		.authority = name_pair_sni(c->names),
-		.sni_only = forbids_coalescing(c)};
+		.sni_only = forbids_coalescing(c),
+		.mirror_round_trip_us =
+			conn_config(c)->mirror ? mirror_announced_round_trip(c) : 0};
 
 	if (!h->has_local)
 		h->has_local = stream_local(conn_fd(c, CLIENT), &h->local) == 0;

@@ -207,7 +207,8 @@ static void size_queues(struct conn *c, unsigned from, size_t n)
 	if (!in->is_bulk) {
 		in->is_bulk = true;
 		c->socket_class = SOCKET_SINGLE_USE; /* its next server may be distant */
-		transport_limit_unread(conn_fd(c, from));
+		if (from == SERVER || !congestion_is_distant(&c->mirror.congestion))
+			transport_limit_unread(conn_fd(c, from));
 		stream_limit_unsent(conn_fd(c, !from), TRANSPORT_BULK_BYTES);
 	} else if (in->bytes % LONG_BYTES < n && in->splices &&
 		   in->bytes >= conn_age_ms(c) * FAST_BYTES_PER_MS) {
@@ -223,6 +224,8 @@ static inline void note_received(struct conn *c, unsigned from, size_t n)
 	if (from == SERVER && c->side[SERVER].bytes == 0)
 		account_first_byte(c);
 	account_bytes(c, from, n);
+	if (from == SERVER && congestion_is_watched(&c->mirror.congestion))
+		congestion_note_sent(&c->mirror.congestion, conn_fd(c, CLIENT), n);
 	if (c->mirror.is_bounded && c->side[from].bytes >= MIRROR_BOUND_MIN)
 		mirror_bound(c, from);
 	/* One large read already counts, because the first splice would enlarge the buffer. */

@@ -398,7 +398,8 @@ Test(proxyproto, longest_header_fits_the_stated_size)
 	struct proxyproto_addr end = addr("2001:db8::1", 1);
 	struct proxyproto_tlvs tlvs = {.alpn = span_of(text, PROXYPROTO_TEXT_MAX),
 		.authority = span_of(text, PROXYPROTO_TEXT_MAX),
-		.sni_only = true};
+		.sni_only = true,
+		.mirror_round_trip_us = 1};
 	uint8_t buf[PROXYPROTO_WRITE_MAX];
 
 	cr_assert_eq(
@@ -421,6 +422,27 @@ Test(proxyproto, sni_only_needs_both_its_type_and_its_value)
 	buf[n - 1] = 'x';
 	cr_assert_eq(proxyproto_parse(span_of(buf, n), &header), PROXYPROTO_DONE);
 	cr_expect(!header.sni_only);
+}
+
+Test(proxyproto, mirror_round_trip_needs_its_type_and_its_format)
+{
+	struct proxyproto_addr end = addr("192.0.2.1", 1);
+	uint8_t buf[PROXYPROTO_WRITE_MAX];
+	size_t n = proxyproto_write_v2(buf, sizeof(buf), &end, &end,
+		&(struct proxyproto_tlvs){.mirror_round_trip_us = 100000});
+	struct proxyproto header;
+
+	cr_assert_arr_eq(buf + n - 14, "\xe9\0\x0bmirror1\0\x01\x86\xa0", 14);
+	cr_assert_eq(proxyproto_parse(span_of(buf, n), &header), PROXYPROTO_DONE);
+	cr_expect_eq(header.mirror_round_trip_us, 100000);
+	buf[n - 5] = '2';
+	cr_assert_eq(proxyproto_parse(span_of(buf, n), &header), PROXYPROTO_DONE);
+	cr_expect_eq(header.mirror_round_trip_us, 0);
+	buf[n - 5] = '1';
+	buf[15]--; /* the lengths of the header and of the TLV */
+	buf[n - 12]--;
+	cr_assert_eq(proxyproto_parse(span_of(buf, n - 1), &header), PROXYPROTO_DONE);
+	cr_expect_eq(header.mirror_round_trip_us, 0);
 }
 
 Test(proxyproto, header_that_does_not_fit_is_not_written)

@@ -56,7 +56,7 @@ static struct other find_other(const struct elect *e)
 static void watch_other(struct elect *e, struct mono now, const struct other *o)
 {
 	if (e->other_alive && !o->alive)
-		e->other_suspected = now;
+		e->other_suspected = e->gateway_next = now;
 	if (e->other_heard && !o->heard)
 		e->other_lost = now;
 	e->other_left = e->other_left && !(o->node && o->node->member);

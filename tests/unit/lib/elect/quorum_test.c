@@ -78,6 +78,19 @@ Test(quorum, restart_after_serving_alone_does_not_wait)
 	cr_expect_eq(world_owner(&w, 0), 0);
 }
 
+/* A reply that comes a heartbeat after the loss would look like the end of a gap. */
+Test(quorum, gateway_is_probed_at_once_even_if_a_probe_is_almost_due)
+{
+	size_t owner = two_nodes(true), other = 1 - owner;
+	unsigned asked = w.nodes[other].asked;
+
+	while (w.nodes[other].asked == asked)
+		world_run(&w, 1);
+	world_run(&w, 1000 - HEARTBEAT_MS);
+	world_part(&w, owner, other);
+	cr_expect_eq(w.nodes[other].asked, asked + 2);
+}
+
 Test(quorum, survivor_of_two_with_a_gateway_takes_over_immediately)
 {
 	size_t dead = two_nodes(true), alive = 1 - dead;

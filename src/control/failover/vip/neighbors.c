@@ -94,7 +94,6 @@ void vip_neighbors_report(const struct vip *v, struct problems *list)
 		return;
 	problems_add(list, &problem_cluster_port_blocked, m->name,
 		"runs on the VIP's network, but cluster traffic with %s does not pass: "
-		"allow UDP and TCP port %u both ways, and check the cluster's network and key; "
-		"do not `forget` it",
+		"allow UDP and TCP port %u both ways, and check the cluster's network and key",
 		v->deps->process->config->node, m->addr.port);
 }

@@ -2,26 +2,17 @@
 
 #include "base/bug.h"
 
-#include <signal.h>
-
-int thread_start(pthread_t *ret, void *(*run)(void *), void *arg)
-{
-	sigset_t all, before;
-	int error;
-
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	error = pthread_create(ret, NULL, run, arg);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return error;
-}
+#include <stdatomic.h>
 
 static void *run_job(void *arg)
 {
 	struct thread_job *job = arg;
 
 	job->_run(job->_arg);
-	mailbox_send(job->_mailbox, &job->_mail);
+	if (atomic_exchange(&job->_is_claimed, true))
+		job->_discard(job->_arg);
+	else
+		mailbox_send(job->_mailbox, &job->_mail);
 	return NULL;
 }
 
@@ -48,6 +39,8 @@ int thread_job_start(struct thread_job *job)
 	int error;
 
 	BUG_ON(job->is_running);
+	job->_is_claimed = false;
+	job->_started = mono_now();
 	error = thread_start(&job->_thread, run_job, job);
 	job->is_running = error == 0;
 	return error;
@@ -59,4 +52,24 @@ bool thread_job_release(struct thread_job *job)
 		pthread_join(job->_thread, NULL);
 	mailbox_free(job->_mailbox, NULL, NULL);
 	return job->is_running;
+}
+
+bool thread_job_abandon(struct thread_job *job, void (*discard)(void *arg))
+{
+	struct mailbox *mailbox = job->_mailbox;
+	pthread_t thread = job->_thread;
+
+	job->_discard = discard;
+	if (!job->is_running || atomic_exchange(&job->_is_claimed, true)) {
+		thread_job_release(job);
+		return false;
+	}
+	pthread_detach(thread); /* `job` may be freed already */
+	mailbox_free(mailbox, NULL, NULL);
+	return true;
+}
+
+struct mono thread_job_busy_since(const struct thread_job *job)
+{
+	return job->is_running && !job->_is_claimed ? job->_started : (struct mono){0};
 }

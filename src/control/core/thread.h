@@ -2,20 +2,20 @@
 #ifndef CONTROL_CORE_THREAD_H
 #define CONTROL_CORE_THREAD_H
 
+#include "base/mono.h"
+#include "base/thread_start.h"
 #include "mailbox/mailbox.h"
 
-#include <pthread.h>
 #include <stdbool.h>
-
-/* Starts a thread with all signals blocked. Returns 0 or an errno. */
-int thread_start(pthread_t *ret, void *(*run)(void *), void *arg);
 
 /* A job that runs on a temporary thread, one run at a time. The data that `run` uses belongs to
  * that thread while `is_running` is set. */
 struct thread_job {
 	bool is_running;
 
-	void (*_run)(void *arg), (*_done)(void *arg);
+	void (*_run)(void *arg), (*_done)(void *arg), (*_discard)(void *arg);
+	_Atomic bool _is_claimed; /* by the thread when it finishes, or by thread_job_abandon() */
+	struct mono _started;
 	void *_arg;
 	pthread_t _thread;
 	struct mailbox *_mailbox;
@@ -33,5 +33,12 @@ int thread_job_start(struct thread_job *job);
 /* Waits for the thread and frees the resources of `job`, which may be all zero. Returns true if a
  * run was pending: `done` is not called for it, so the caller disposes of its result. */
 bool thread_job_release(struct thread_job *job);
+
+/* Releases `job` without waiting for a run that may be stuck. Returns true if the run continues: the
+ * thread then calls `discard` at its end, and owns `job` and its data from now on. */
+bool thread_job_abandon(struct thread_job *job, void (*discard)(void *arg));
+
+/* Returns when the thread started, or zero if it is not at work. */
+struct mono thread_job_busy_since(const struct thread_job *job);
 
 #endif

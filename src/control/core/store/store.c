@@ -3,7 +3,7 @@
 #include "control/core/store/store.h"
 
 #include "base/bug.h"
-#include "control/core/thread.h"
+#include "base/thread_start.h"
 #include "log/log.h"
 #include "mailbox/mailbox.h"
 
@@ -44,6 +44,7 @@ struct store {
 	unsigned n_files, turn; /* turn: the next file to write */
 	uint64_t writes;
 	bool busy; /* the thread has the job */
+	struct mono given_at;
 	bool frozen, abandoned;
 	struct list waiters;
 	pthread_t thread;
@@ -204,6 +205,7 @@ static void start_next(struct store *s)
 		s->turn = (s->turn + i + 1) % s->n_files;
 		take(s, f);
 		s->busy = true;
+		s->given_at = mono_now();
 		give_job(s);
 		return;
 	}
@@ -357,6 +359,11 @@ bool store_wait(struct store *s, struct store_waiter *waiter)
 	waiter->_until = s->writes;
 	list_add_tail(&s->waiters, &waiter->_node);
 	return true;
+}
+
+struct mono store_busy_since(const struct store *s)
+{
+	return s->busy ? s->given_at : (struct mono){0};
 }
 
 uint64_t store_writes(const struct store *s)

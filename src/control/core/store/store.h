@@ -7,6 +7,7 @@
 #define CONTROL_CORE_STORE_STORE_H
 
 #include "base/list.h"
+#include "base/mono.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -54,6 +55,9 @@ void store_thaw(struct store *s);
 
 /* Stops writing permanently, because another process now owns the directory. */
 void store_abandon(struct store *s);
+
+/* Returns when the write in progress began, or zero. */
+struct mono store_busy_since(const struct store *s);
 
 /* Returns the number of writes requested so far. */
 uint64_t store_writes(const struct store *s);

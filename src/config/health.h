@@ -39,8 +39,9 @@ struct config_health {
 	const char *user;    /* the MySQL account, or NULL */
 	const char *method;  /* NULL: GET */
 	const char *path;
-	const char *host; /* Host header and SNI; NULL: those of the server */
-	const char *ca;	  /* PEM file to verify certificates against, or NULL */
+	const char *host;	    /* Host header and SNI; NULL: those of the server */
+	const struct span *ca_text; /* the contents of `ca` */
+	const char *ca;		    /* PEM file to verify certificates against, or NULL */
 	const struct config_health_header *headers;
 	size_t n_headers;
 	struct span send;     /* the request body, or the bytes that a TCP or TLS check sends */

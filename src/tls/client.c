@@ -4,7 +4,10 @@
 #include "tls/pem.h"
 #include "tls/pem_files.h"
 
+#include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
+#include <limits.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <sodium.h>
@@ -17,11 +20,21 @@ enum { READ_BUFFER = 34 * 1024 };
 
 /* --- sharing contexts --- */
 
+/* Returns the system's folders of CAs, separated by colons. */
+static const char *ca_folders(void)
+{
+	const char *folders = getenv(X509_get_default_cert_dir_env());
+
+	return folders ? folders : X509_get_default_cert_dir();
+}
+
 static uint64_t stamp_files(const struct tls_client *c)
 {
 	const char *ca = c->ca ? c->ca : getenv(X509_get_default_cert_file_env());
 	uint64_t stamp = pem_files_stamp(0, ca ? ca : X509_get_default_cert_file());
 
+	if (!c->ca)
+		stamp = pem_files_stamp(stamp, ca_folders());
 	return pem_files_stamp(pem_files_stamp(stamp, c->certificate), c->key);
 }
 
@@ -120,13 +133,46 @@ static void parse_extensions(X509_STORE *store)
 	ERR_clear_error();
 }
 
+/* Loads the files that `openssl rehash` has named. Like OpenSSL, it skips those that do not load. */
+static void load_ca_folder(X509_STORE *store, struct span folder)
+{
+	char path[PATH_MAX];
+	int n = snprintf(path, sizeof(path), "%.*s", (int)folder.n, (const char *)folder.p);
+	DIR *dir = n < PATH_MAX - NAME_MAX - 1 ? opendir(path) : NULL;
+
+	if (!dir)
+		return;
+	for (const struct dirent *file; (file = readdir(dir));) {
+		if (fnmatch("????????.[0-9]*", file->d_name, 0) != 0)
+			continue;
+		snprintf(path + n, sizeof(path) - (size_t)n, "/%s", file->d_name);
+		pem_load_store(store, path);
+	}
+	closedir(dir);
+}
+
+/* Replaces SSL_CTX_set_default_verify_paths(), with which a worker would search the folders during
+ * a handshake. */
+static const char *load_system_cas(SSL_CTX *context)
+{
+	if (SSL_CTX_set_default_verify_file(context) != 1)
+		return strerror(ENOMEM);
+	for (const char *rest = ca_folders(); *rest; rest += strspn(rest, ":")) {
+		struct span folder = span_of(rest, strcspn(rest, ":"));
+
+		load_ca_folder(SSL_CTX_get_cert_store(context), folder);
+		rest += folder.n;
+	}
+	return NULL;
+}
+
 /* Returns why the CAs cannot be loaded, or NULL. Any certificate in the file is a trust anchor. */
 static const char *load_ca(SSL_CTX *context, const char *file)
 {
 	const char *why;
 
 	if (!file)
-		return SSL_CTX_set_default_verify_paths(context) == 1 ? NULL : strerror(ENOMEM);
+		return load_system_cas(context);
 	X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
 	why = pem_load_store(SSL_CTX_get_cert_store(context), file);
 	if (why)

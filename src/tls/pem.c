@@ -69,19 +69,32 @@ static const char *add_all(X509_STORE *store, BIO *in)
 	return why;
 }
 
+const char *pem_read_store(const char *path, struct textfile *ret)
+{
+	int error = pem_read(path, STORE_MAX, ret);
+
+	if (error == EINVAL)
+		return "it is not a regular file";
+	return error ? textfile_error(error, "it is larger than 64 MiB") : NULL;
+}
+
+const char *pem_parse_store(X509_STORE *store, struct span text)
+{
+	BIO *in = BIO_new_mem_buf(text.p, (int)text.n);
+	const char *why = in ? add_all(store, in) : strerror(ENOMEM);
+
+	BIO_free(in);
+	return why;
+}
+
 const char *pem_load_store(X509_STORE *store, const char *path)
 {
 	struct textfile file;
-	int error = pem_read(path, STORE_MAX, &file);
-	const char *why;
-	BIO *in;
+	const char *why = pem_read_store(path, &file);
 
-	if (error)
-		return error == EINVAL ? "it is not a regular file"
-				       : textfile_error(error, "it is larger than 64 MiB");
-	in = BIO_new_mem_buf(file.text, (int)file.size);
-	why = in ? add_all(store, in) : strerror(ENOMEM);
-	BIO_free(in);
+	if (why)
+		return why;
+	why = pem_parse_store(store, span_of(file.text, file.size));
 	textfile_release(&file);
 	return why;
 }

@@ -1,6 +1,7 @@
 /* Reads a backend's health check. */
 #include "config/schema/groups.h"
 
+#include "base/list.h"
 #include "config/handshake.h"
 #include "config/value.h"
 #include "health/mysql.h"
@@ -128,30 +129,46 @@ static void read_health_host(struct config_reader *r, const config_setting_t *s,
 }
 
 /* Returns why no certificate can be loaded from the file, or NULL. */
-static const char *why_no_certificates(const char *file)
+/* Returns why the file has no certificates, or NULL after copying it into the configuration. */
+static const char *load_ca(struct config_reader *r, const char *file, struct span *ret_text)
 {
-	X509_STORE *store = X509_STORE_new();
-	const char *why = store ? pem_load_store(store, file) : strerror(ENOMEM);
+	struct textfile text;
+	const char *why = pem_read_store(file, &text);
+	X509_STORE *store;
 
+	if (why)
+		return why;
+	*ret_text = span_of(
+		memcpy(arena_alloc(r->arena, text.size + 1), text.text, text.size), text.size);
+	textfile_release(&text);
+	store = X509_STORE_new();
+	why = store ? pem_parse_store(store, *ret_text) : strerror(ENOMEM);
 	X509_STORE_free(store);
 	return why;
 }
 
+/* Keeps the contents too, so that the control thread need not read the file. */
 static void read_health_ca(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	const char *file = config_read_path_or_cwd(r, s, HEALTH_CA_EXPECTED);
-	const char *why = NULL;
+	struct config_health *h = container_of(to, struct config_health, ca);
+	const char *file = config_read_path_or_cwd(r, s, HEALTH_CA_EXPECTED), *why = NULL;
+	struct span *text;
+	size_t known;
 
 	if (!file)
 		return;
-	if (config_index_find(&r->valid_ca_files, 0, span_str(file)) == CONFIG_INDEX_NONE)
-		why = why_no_certificates(file);
+	known = config_index_find(&r->valid_ca_files, 0, span_str(file));
+	text = known == CONFIG_INDEX_NONE ? arena_alloc(r->arena, sizeof(*text))
+					  : (struct span *)known;
+	if (known == CONFIG_INDEX_NONE)
+		why = load_ca(r, file, text);
 	if (why) {
 		config_error_why(r, s, why, HEALTH_CA_EXPECTED);
 		return;
 	}
-	config_index_add(&r->valid_ca_files, 0, span_str(file), 0);
-	memcpy(to, &file, sizeof(file));
+	config_index_add(&r->valid_ca_files, 0, span_str(file), (size_t)text);
+	h->ca = file;
+	h->ca_text = text;
 }
 
 static void read_expect(struct config_reader *r, const config_setting_t *s, void *to)

@@ -35,7 +35,7 @@ bool probe_plan_is_bare(
 static bool set_tls_options(SSL_CTX *tls, const struct probe_plan *plan)
 {
 	static const unsigned char http1[] = "\x08http/1.1";
-	const char *ca = plan->health->ca;
+	const struct span *ca = plan->health->ca_text;
 
 	/* Every check does a full handshake. A close without close_notify is not an error. */
 	SSL_CTX_set_session_cache_mode(tls, SSL_SESS_CACHE_OFF);
@@ -46,7 +46,7 @@ static bool set_tls_options(SSL_CTX *tls, const struct probe_plan *plan)
 	if (!ca)
 		return true;
 	SSL_CTX_set_verify(tls, SSL_VERIFY_PEER, NULL);
-	return !pem_load_store(SSL_CTX_get_cert_store(tls), ca);
+	return !pem_parse_store(SSL_CTX_get_cert_store(tls), *ca);
 }
 
 static bool open_tls(struct probe_plan *plan)
@@ -288,12 +288,7 @@ bool probe_plan_open(
 		return false;
 	}
 	if (has_tls && !open_tls(plan)) {
-		X509_STORE *store = X509_STORE_new();
-		const char *reason = store && h->ca ? pem_load_store(store, h->ca) : NULL;
-
-		X509_STORE_free(store);
-		snprintf(why, why_size, "backend %s: health.ca %s: %s", b->name, h->ca ? h->ca : "",
-			reason ? reason : "out of memory");
+		snprintf(why, why_size, "backend %s: out of memory", b->name);
 		ERR_clear_error();
 		return false;
 	}

@@ -2,6 +2,7 @@
  * thread, and every case fails after CASE_MS. Prints TAP. */
 #include "control/backends/health/probe_internal.h"
 
+#include "base/textfile.h"
 #include "probe_server.h"
 
 #include <openssl/ssl.h>
@@ -300,13 +301,25 @@ static void test_clean_close(void)
 
 /* --- certificates --- */
 
+static void set_ca(struct config_backend *b, const char *path)
+{
+	static char pem[8192];
+	static struct span text;
+
+	if (textfile_read_start(path, 0, pem, sizeof(pem)) != 0)
+		abort();
+	text = span_str(pem);
+	b->health.ca = path;
+	b->health.ca_text = &text;
+}
+
 static void test_certificates(void)
 {
 	struct config_backend b = backend(HEALTH_HTTPS);
 	struct probe_server *s = probe_server_start(serve_https_ok);
 	struct outcome o;
 
-	b.health.ca = probe_server_ca();
+	set_ca(&b, probe_server_ca());
 	o = probe(&b, probe_server_addr(s));
 	probe_server_stop(s);
 	expect("ca: chain and name are right", &o, CHECK_L7OK, "HTTP status 200");
@@ -326,7 +339,7 @@ static void test_certificates(void)
 
 	s = probe_server_start(serve_https_ok);
 	b.health.host = "node.test";
-	b.health.ca = probe_server_other_ca();
+	set_ca(&b, probe_server_other_ca());
 	o = probe(&b, probe_server_addr(s));
 	probe_server_stop(s);
 	expect("ca: another one's certificate", &o, CHECK_L6CERTIFICATE,

@@ -4,11 +4,12 @@
 
 #include "base/fnv.h"
 #include "base/hostname.h"
+#include "control/core/thread.h"
 
 #include <ares.h>
 #include <arpa/nameser.h>
 #include <ctype.h>
-#include <event2/event.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,13 +18,22 @@
 enum { TRIES = 2, SOCKETS_MAX = 2 * CONFIG_NAMESERVERS_MAX, ANY_PORT = 9 };
 
 struct dns_lookup {
+	struct thread_job job;
+
+	/* Copies for the thread, which may outlive the originals. */
 	struct dns_request request;
+	struct config_dns conf;
+	struct dns_answer previous;
+	struct addr nameservers[CONFIG_NAMESERVERS_MAX];
+	const char *search[CONFIG_SEARCH_MAX];
+
+	/* owner: the thread, while it runs */
 	ares_channel channel;
 	int family;
-	struct event *timer, *sockets[SOCKETS_MAX];
+	struct pollfd sockets[SOCKETS_MAX];
 	unsigned pending; /* queries */
-	bool closing;
 	struct dns_result result;
+	char strings[]; /* the name and the search domains */
 };
 
 /* The address query for a host name, or for one SRV target. */
@@ -241,7 +251,7 @@ static void on_host(void *arg, int status, int timeouts, struct ares_addrinfo *i
 		if (!is_negative(status))
 			keep_previous(q, AF_UNSPEC);
 	}
-	if (q->family == AF_UNSPEC && !q->lookup->closing)
+	if (q->family == AF_UNSPEC)
 		query_lost_families(q, info);
 	end_query(q, info);
 }
@@ -279,53 +289,37 @@ static void on_srv(void *arg, int status, int timeouts, unsigned char *message, 
 	ares_free_data(all);
 }
 
-/* --- the event loop --- */
-
-static void arm_timer(struct dns_lookup *l)
-{
-	struct timeval wait = {0, 0}, longest = {1, 0};
-
-	evtimer_add(l->timer, l->pending > 0 ? ares_timeout(l->channel, &longest, &wait) : &wait);
-}
-
-static void on_event(evutil_socket_t fd, short what, void *arg)
-{
-	struct dns_lookup *l = arg;
-
-	if (l->pending > 0)
-		ares_process_fd(l->channel, what & EV_READ ? fd : ARES_SOCKET_BAD,
-			what & EV_WRITE ? fd : ARES_SOCKET_BAD);
-	if (l->pending > 0) {
-		arm_timer(l);
-		return;
-	}
-	if (l->result.answer.n > 0 && !l->result.transient)
-		l->result.error = NULL; /* some SRV targets may not exist */
-	else if (!l->result.error)
-		note_error(l, ARES_ENODATA);
-	l->request.done(l->request.arg, &l->result);
-}
+/* --- the thread --- */
 
 /* If a socket cannot be watched, its queries time out. */
 static void on_socket_state(void *arg, ares_socket_t fd, int readable, int writable)
 {
-	int what = (readable ? EV_READ : 0) | (writable ? EV_WRITE : 0);
+	int events = (readable ? POLLIN : 0) | (writable ? POLLOUT : 0);
 	struct dns_lookup *l = arg;
-	struct event **slot = NULL;
+	struct pollfd *slot = NULL;
 
-	for (size_t i = 0; i < SOCKETS_MAX; i++) {
-		if (l->sockets[i] && event_get_fd(l->sockets[i]) == fd) {
-			event_free(l->sockets[i]);
-			l->sockets[i] = NULL;
-		}
-		if (!l->sockets[i])
-			slot = &l->sockets[i];
+	for (struct pollfd *p = l->sockets; p < l->sockets + SOCKETS_MAX; p++) {
+		if (p->fd == fd)
+			*p = (struct pollfd){.fd = -1};
+		if (p->fd < 0)
+			slot = p;
 	}
-	if (!what || !slot)
-		return;
-	*slot = event_new(l->request.base, fd, (short)(what | EV_PERSIST), on_event, l);
-	if (*slot)
-		event_add(*slot, NULL);
+	if (events && slot)
+		*slot = (struct pollfd){.fd = fd, .events = (short)events};
+}
+
+/* Waits for one socket or for a timeout, and lets c-ares handle it. */
+static void process(struct dns_lookup *l)
+{
+	struct timeval wait, longest = {1, 0};
+	const struct timeval *t = ares_timeout(l->channel, &longest, &wait);
+	struct pollfd ready = {0};
+
+	if (poll(l->sockets, SOCKETS_MAX, (int)(t->tv_sec * 1000 + (t->tv_usec + 999) / 1000)) > 0)
+		for (size_t i = 0; i < SOCKETS_MAX && !ready.revents; i++)
+			ready = l->sockets[i];
+	ares_process_fd(l->channel, ready.revents & ~POLLOUT ? ready.fd : ARES_SOCKET_BAD,
+		ready.revents & POLLOUT ? ready.fd : ARES_SOCKET_BAD);
 }
 
 static int set_nameservers(struct dns_lookup *l, const struct config_dns *conf)
@@ -363,45 +357,90 @@ static int open_channel(struct dns_lookup *l, const struct config_dns *conf)
 								 : status;
 }
 
+static void run(void *arg)
+{
+	struct dns_lookup *l = arg;
+	int status = open_channel(l, &l->conf);
+
+	if (status != ARES_SUCCESS) {
+		fail(l, status);
+	} else if (config_is_srv(l->request.name)) {
+		l->pending++;
+		ares_search(l->channel, l->request.name, ns_c_in, ns_t_srv, on_srv, l);
+	} else {
+		query_host(l, l->request.name, (struct dns_record){0}, l->family, on_host);
+	}
+	while (l->pending > 0)
+		process(l);
+	if (l->channel)
+		ares_destroy(l->channel);
+	if (l->result.answer.n > 0 && !l->result.transient)
+		l->result.error = NULL; /* some SRV targets may not exist */
+	else if (!l->result.error)
+		note_error(l, ARES_ENODATA);
+}
+
+/* --- for control --- */
+
+static void on_done(void *arg)
+{
+	struct dns_lookup *l = arg;
+
+	l->request.done(l->request.arg, &l->result);
+}
+
+static struct dns_lookup *copy_input(
+	const struct dns_request *request, const struct config_dns *conf)
+{
+	size_t bytes = strlen(request->name) + 1;
+	struct dns_lookup *l;
+	char *to;
+
+	for (size_t i = 0; i < conf->n_search; i++)
+		bytes += strlen(conf->search[i]) + 1;
+	l = calloc(1, sizeof(*l) + bytes);
+	if (!l)
+		return NULL;
+	l->request = *request;
+	l->previous = *request->previous;
+	l->request.previous = &l->previous;
+	l->request.name = l->strings;
+	to = stpcpy(l->strings, request->name) + 1;
+	l->conf = *conf;
+	l->conf.nameservers = l->nameservers;
+	l->conf.search = l->search;
+	for (size_t i = 0; i < conf->n_nameservers; i++)
+		l->nameservers[i] = conf->nameservers[i];
+	for (size_t i = 0; i < conf->n_search; i++) {
+		l->search[i] = to;
+		to = stpcpy(to, conf->search[i]) + 1;
+	}
+	return l;
+}
+
 struct dns_lookup *dns_lookup_start(
 	const struct dns_request *request, const struct config_dns *conf)
 {
 	static const int families[] = {[DNS_FAMILY_ANY] = AF_UNSPEC,
 		[DNS_FAMILY_IPV4] = AF_INET,
 		[DNS_FAMILY_IPV6] = AF_INET6};
-	struct dns_lookup *l = calloc(1, sizeof(*l));
-	int status;
+	struct dns_lookup *l = copy_input(request, conf);
 
-	if (l)
-		l->timer = evtimer_new(request->base, on_event, l);
-	if (!l || !l->timer) {
-		free(l);
+	if (!l)
 		return NULL;
-	}
-	l->request = *request;
 	l->family = families[conf->family];
 	l->result.ttl_s = UINT32_MAX;
-	status = open_channel(l, conf);
-	if (status != ARES_SUCCESS) {
-		fail(l, status);
-	} else if (config_is_srv(request->name)) {
-		l->pending++;
-		ares_search(l->channel, request->name, ns_c_in, ns_t_srv, on_srv, l);
-	} else {
-		query_host(l, request->name, (struct dns_record){0}, l->family, on_host);
-	}
-	arm_timer(l);
-	return l;
+	for (size_t i = 0; i < SOCKETS_MAX; i++)
+		l->sockets[i].fd = -1;
+	if (thread_job_init(&l->job, request->base, run, on_done, l) &&
+		thread_job_start(&l->job) == 0)
+		return l;
+	dns_lookup_free(l);
+	return NULL;
 }
 
 void dns_lookup_free(struct dns_lookup *l)
 {
-	if (!l)
-		return;
-	l->closing = true;
-	if (l->channel)
-		ares_destroy(
-			l->channel); /* ends the queries and closes the sockets, with callbacks */
-	event_free(l->timer);
-	free(l);
+	if (l && !thread_job_abandon(&l->job, free))
+		free(l);
 }

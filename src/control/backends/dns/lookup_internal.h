@@ -1,5 +1,5 @@
-/* Resolves one name with c-ares on the event loop. Each lookup has its own channel, so it uses a
- * new source port and sees the current /etc/resolv.conf and /etc/hosts. */
+/* Resolves one name with c-ares. Each lookup has its own channel, so it uses a new source port and
+ * sees the current /etc/resolv.conf and /etc/hosts. Because it reads them, it has its own thread. */
 #ifndef CONTROL_BACKENDS_DNS_LOOKUP_INTERNAL_H
 #define CONTROL_BACKENDS_DNS_LOOKUP_INTERNAL_H
 
@@ -19,13 +19,13 @@ struct dns_result {
 struct dns_request {
 	struct event_base *base;
 	const char *name;
-	const struct dns_answer *previous; /* must outlive the lookup */
+	const struct dns_answer *previous;
 	/* Called once, from the loop. The result lives until dns_lookup_free(). */
 	void (*done)(void *arg, const struct dns_result *result);
 	void *arg;
 };
 
-/* Does not keep `conf`. Returns NULL if out of memory. */
+/* Copies its arguments. Returns NULL if out of memory, descriptors or threads. */
 struct dns_lookup *dns_lookup_start(
 	const struct dns_request *request, const struct config_dns *conf);
 

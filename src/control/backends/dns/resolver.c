@@ -199,7 +199,7 @@ static bool is_idle(const struct dns_entry *e)
 }
 
 /* Continues the pass over the table. Starts at most one lookup per loop iteration, because each
- * reads files. */
+ * starts a thread. */
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct resolver *r = arg;

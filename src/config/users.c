@@ -1,5 +1,6 @@
 #include "config/users.h"
 
+#include "base/mono.h"
 #include "base/textfile.h"
 #include "config/digest.h"
 
@@ -24,6 +25,7 @@ struct users {
 	size_t n;
 	uint64_t digest;
 	struct stat as_read;
+	struct mono read_at;
 	bool is_missing;
 	char warning[USERS_WHY_MAX], problem[USERS_WHY_MAX];
 };
@@ -39,8 +41,10 @@ static bool refuse(char *why, const char *what)
 static bool read_file(struct users *u, char *why)
 {
 	struct textfile file;
-	int error = textfile_read(u->path, FILE_MAX, TEXTFILE_NORMALIZE, &file);
+	int error;
 
+	u->read_at = mono_now();
+	error = textfile_read(u->path, FILE_MAX, TEXTFILE_NORMALIZE, &file);
 	u->text = file.text;
 	u->as_read = file.stat;
 	u->is_missing = error == ENOENT || error == ENOTDIR;
@@ -339,15 +343,23 @@ const char *users_problem(const struct users *u)
 	return u->problem[0] ? u->problem : NULL;
 }
 
+static bool differs(const struct users *u, const struct stat *now)
+{
+	return now->st_ino != u->as_read.st_ino || now->st_size != u->as_read.st_size ||
+	       now->st_mtim.tv_sec != u->as_read.st_mtim.tv_sec ||
+	       now->st_mtim.tv_nsec != u->as_read.st_mtim.tv_nsec;
+}
+
 bool users_are_stale(const struct users *u)
 {
 	struct stat now;
 
-	if (stat(u->path, &now) < 0)
-		return !u->is_missing;
-	return now.st_ino != u->as_read.st_ino || now.st_size != u->as_read.st_size ||
-	       now.st_mtim.tv_sec != u->as_read.st_mtim.tv_sec ||
-	       now.st_mtim.tv_nsec != u->as_read.st_mtim.tv_nsec;
+	return stat(u->path, &now) < 0 ? !u->is_missing : differs(u, &now);
+}
+
+bool users_supersede(const struct users *u, const struct users *other)
+{
+	return u->read_at.us > other->read_at.us && differs(other, &u->as_read);
 }
 
 /* --- looking up --- */

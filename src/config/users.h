@@ -43,6 +43,9 @@ const char *users_warning(const struct users *u);
 /* Returns whether the file has changed since it was loaded. */
 bool users_are_stale(const struct users *u);
 
+/* Returns whether `u` is a later version of the file than `other`. */
+bool users_supersede(const struct users *u, const struct users *other);
+
 /* Returns the user's hash, or NULL for an unknown user. */
 const char *users_hash(const struct users *u, struct span name);
 

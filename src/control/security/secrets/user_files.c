@@ -6,6 +6,7 @@
 #include "control/backends/servers/servers.h"
 #include "control/core/problems/problems.h"
 #include "control/core/subsystem.h"
+#include "control/core/thread.h"
 #include "control/core/timer.h"
 #include "log/log.h"
 
@@ -15,6 +16,13 @@
 
 enum { LOOK_S = 2, COMPLAINT_MS = 60000 };
 
+/* The result of polling one file. */
+struct users_reading {
+	bool is_stale;
+	struct users *now; /* NULL if nothing new was loaded; see `why` */
+	char why[USERS_WHY_MAX];
+};
+
 struct user_files {
 	const struct subsystems *deps;
 	struct event *timer;
@@ -23,6 +31,10 @@ struct user_files {
 	/* The last file of `served` that could not be reloaded, or NULL. */
 	const struct users *outdated;
 	char why_outdated[USERS_WHY_MAX];
+
+	struct thread_job scan;
+	struct snapshot_auth *scanned;	/* `served` when the scan began */
+	struct users_reading *readings; /* by index in `scanned` */
 };
 
 /* --- configured files --- */
@@ -64,71 +76,135 @@ static void log_failure(struct user_files *f, const char *path, const char *why,
 		path, why, effect, LOOK_S);
 }
 
-/* Returns the current users, reloading the file if it changed. */
-static struct users *renew(struct user_files *f, const struct config_auth *auth, bool *ret_changed)
+static void log_reloaded(struct user_files *f, const struct users *now)
 {
-	struct users *before = find(f->served, auth->file), *now;
-	char why[USERS_WHY_MAX];
-
-	if (!before) {
-		*ret_changed = true;
-		before = auth->users;
-	}
-	if (!users_are_stale(before))
-		return users_use(before);
-	now = users_reload(auth->file, why);
-	if (!now) {
-		f->outdated = before;
-		memcpy(f->why_outdated, why, sizeof(why));
-		log_failure(f, auth->file, why, "keeping the previous users");
-		return users_use(before);
-	}
-	*ret_changed = true;
 	f->complained = (struct mono){0};
 	if (users_problem(now))
-		log_failure(f, auth->file, users_problem(now), effect_of(now));
+		log_failure(f, users_path(now), users_problem(now), effect_of(now));
 	if (users_warning(now))
-		log_warning("auth", "%s: %s", auth->file, users_warning(now));
-	log_notice("auth", "%s reloaded: %zu user%s", auth->file, users_count(now),
+		log_warning("auth", "%s: %s", users_path(now), users_warning(now));
+	log_notice("auth", "%s reloaded: %zu user%s", users_path(now), users_count(now),
 		users_count(now) == 1 ? "" : "s");
-	return now;
+}
+
+/* Returns the latest version of a file, from the configuration or from a scan. */
+static struct users *latest(struct user_files *f, const struct config_auth *auth)
+{
+	struct users *before = find(f->served, auth->file);
+
+	if (before && !users_supersede(auth->users, before))
+		return before;
+	if (before)
+		log_reloaded(f, auth->users);
+	return auth->users;
 }
 
 /* --- all of them --- */
 
-static bool add_files(struct user_files *f, struct snapshot_auth *next)
+/* Publishes `next` if it differs, and otherwise frees it. */
+static void serve(struct user_files *f, struct snapshot_auth *next)
 {
-	const struct config *c = f->deps->process->config;
-	bool changed = false;
+	bool changed = next->n != (f->served ? f->served->n : 0);
 
-	f->outdated = NULL;
-	for (const struct config_middleware *m = c->middleware; m; m = m->next)
-		if (m->auth.file && !find(next, m->auth.file))
-			next->all[next->n++] = renew(f, &m->auth, &changed);
-	return changed || (f->served && f->served->n != next->n);
-}
-
-static bool refresh(struct user_files *f)
-{
-	struct snapshot_auth *next = snapshot_auth_new(count_files(f->deps->process->config));
-
-	if (!next)
-		return false;
-	if (!add_files(f, next)) {
+	for (size_t i = 0; i < next->n; i++)
+		changed |= find(f->served, users_path(next->all[i])) != next->all[i];
+	if (!changed) {
 		snapshot_auth_drop(next);
-		return true;
+		return;
 	}
 	snapshot_auth_drop(f->served);
 	f->served = next;
 	servers_set_auth(f->deps->servers, snapshot_auth_use(next));
+}
+
+static bool refresh(struct user_files *f)
+{
+	const struct config *c = f->deps->process->config;
+	struct snapshot_auth *next = snapshot_auth_new(count_files(c));
+
+	if (!next)
+		return false;
+	for (const struct config_middleware *m = c->middleware; m; m = m->next)
+		if (m->auth.file && !find(next, m->auth.file))
+			next->all[next->n++] = users_use(latest(f, &m->auth));
+	if (f->outdated && find(next, users_path(f->outdated)) != f->outdated)
+		f->outdated = NULL;
+	serve(f, next);
 	return true;
+}
+
+/* --- scanning for changed files --- */
+
+/* Runs on a background thread. */
+static void scan_files(void *arg)
+{
+	const struct user_files *f = arg;
+
+	for (size_t i = 0; i < f->scanned->n; i++) {
+		struct users_reading *r = &f->readings[i];
+
+		r->is_stale = users_are_stale(f->scanned->all[i]);
+		if (r->is_stale)
+			r->now = users_reload(users_path(f->scanned->all[i]), r->why);
+	}
+}
+
+static void free_scan(struct user_files *f)
+{
+	for (size_t i = 0; i < f->scanned->n; i++)
+		users_drop(f->readings[i].now);
+	free(f->readings);
+	snapshot_auth_drop(f->scanned);
+}
+
+/* Returns the users that follow `before`. */
+static struct users *renew(
+	struct user_files *f, struct users *before, const struct users_reading *r)
+{
+	if (r->now) {
+		log_reloaded(f, r->now);
+		return r->now;
+	}
+	if (r->is_stale) {
+		f->outdated = before;
+		memcpy(f->why_outdated, r->why, sizeof(r->why));
+		log_failure(f, users_path(before), r->why, "keeping the previous users");
+	}
+	return before;
+}
+
+/* If a reload has changed the files meanwhile, or memory runs out, the next scan finds the changes. */
+static void on_scanned(void *arg)
+{
+	struct user_files *f = arg;
+	struct snapshot_auth *next =
+		f->scanned == f->served ? snapshot_auth_new(f->served->n) : NULL;
+
+	if (next) {
+		f->outdated = NULL;
+		for (size_t i = 0; i < f->served->n; i++)
+			next->all[next->n++] =
+				users_use(renew(f, f->served->all[i], &f->readings[i]));
+		serve(f, next);
+	}
+	free_scan(f);
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
+	struct user_files *f = arg;
+
 	(void)fd;
 	(void)what;
-	refresh(arg);
+	refresh(f); /* repeats one that ran out of memory */
+	if (!f->served || f->served->n == 0 || f->scan.is_running)
+		return;
+	f->readings = calloc(f->served->n, sizeof(*f->readings));
+	if (!f->readings)
+		return;
+	f->scanned = snapshot_auth_use(f->served);
+	if (thread_job_start(&f->scan) != 0)
+		free_scan(f);
 }
 
 void user_files_refresh(struct user_files *f)
@@ -167,7 +243,8 @@ struct user_files *user_files_new(const struct subsystems *deps)
 		return NULL;
 	f->deps = deps;
 	f->timer = event_new(deps->base, -1, EV_PERSIST, on_timer, f);
-	if (refresh(f) && f->timer && timer_add_ms(f->timer, LOOK_S * 1000) == 0)
+	if (thread_job_init(&f->scan, deps->base, scan_files, on_scanned, f) && refresh(f) &&
+		f->timer && timer_add_ms(f->timer, LOOK_S * 1000) == 0)
 		return f;
 	user_files_free(f);
 	return NULL;
@@ -178,6 +255,8 @@ void user_files_free(struct user_files *f)
 	if (!f)
 		return;
 	event_free_if(f->timer);
+	if (thread_job_release(&f->scan))
+		free_scan(f);
 	snapshot_auth_drop(f->served);
 	free(f);
 }

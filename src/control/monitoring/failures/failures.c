@@ -2,6 +2,7 @@
 
 #include "control/cluster/cluster.h"
 #include "control/core/subsystem.h"
+#include "control/core/thread.h"
 #include "control/core/timer.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/failures/last_stop.h"
@@ -61,6 +62,9 @@ struct failures {
 	uint32_t query;
 	bool is_running;
 	struct mono finished;
+
+	struct thread_job reader;
+	struct last_stop last_stop;
 };
 
 static uint64_t now_ms(void)
@@ -217,8 +221,6 @@ static void reply(struct failures *f, uint64_t to, struct header h)
 	struct failure_row row;
 
 	f->table.generation = f->deps->process->generation->number;
-	if (h.slot == 0)
-		last_stop_load(&f->table, f->deps->process, now);
 	h.type = REPLY;
 	for (h.next_slot = h.slot; h.next_slot < FAILURE_KINDS_MAX; h.next_slot++)
 		if (read_row(f, h.next_slot, now, &row) && !failure_row_write(&w, &row))
@@ -339,7 +341,6 @@ static void start_query(struct failures *f)
 		list_add_tail(&f->waiting, waiter);
 	}
 	f->table.generation = f->deps->process->generation->number;
-	last_stop_load(&f->table, f->deps->process, now_ms());
 	f->is_running = true;
 	f->query++;
 	update_peers(f);
@@ -475,6 +476,28 @@ const char *failures_missing(const struct failures *f, size_t index)
 	return NULL;
 }
 
+/* --- the previous process --- */
+
+static void read_last_stop(void *arg)
+{
+	last_stop_read(&((struct failures *)arg)->last_stop);
+}
+
+static void on_last_stop_read(void *arg)
+{
+	struct failures *f = arg;
+
+	f->table.generation = f->deps->process->generation->number;
+	last_stop_load(&f->last_stop, &f->table, now_ms());
+}
+
+/* A process that is ending leaves the file to its successor. */
+void failures_tick(struct failures *f)
+{
+	if (!f->reader.is_running && f->deps->process->phase == PROCESS_SERVING)
+		thread_job_start(&f->reader);
+}
+
 /* --- lifecycle --- */
 
 struct failures *failures_new(const struct subsystems *deps, failures_judge_cb *is_fault)
@@ -482,9 +505,12 @@ struct failures *failures_new(const struct subsystems *deps, failures_judge_cb *
 	static const struct cluster_hooks hooks = {.message = on_message};
 	struct failures *f = calloc(1, sizeof(*f));
 
-	if (f)
-		f->timer = evtimer_new(deps->base, on_timer, f);
-	if (!f || !f->timer) {
+	if (!f)
+		return NULL;
+	f->timer = evtimer_new(deps->base, on_timer, f);
+	if (!f->timer ||
+		!thread_job_init(&f->reader, deps->base, read_last_stop, on_last_stop_read, f)) {
+		event_free_if(f->timer);
 		free(f);
 		return NULL;
 	}
@@ -494,6 +520,9 @@ struct failures *failures_new(const struct subsystems *deps, failures_judge_cb *
 	list_init(&f->traps);
 	list_init(&f->waiting);
 	list_init(&f->waiting_for_next);
+	f->last_stop.state_dir = deps->process->config->state_dir;
+	read_last_stop(f);
+	on_last_stop_read(f);
 	cluster_subscribe(deps->cluster, &hooks, f);
 	return f;
 }
@@ -502,6 +531,7 @@ void failures_free(struct failures *f)
 {
 	if (!f)
 		return;
+	thread_job_release(&f->reader);
 	last_stop_save(&f->table, f->deps->process, now_ms());
 	for (size_t i = 0; i < f->n_peers; i++) {
 		free(f->peers[i].known.all);

@@ -18,6 +18,9 @@ typedef bool failures_judge_cb(const struct subsystems *deps, const struct failu
 struct failures *failures_new(const struct subsystems *deps, failures_judge_cb *is_fault);
 void failures_free(struct failures *f);
 
+/* Looks for the failures that the previous process has left. Call it once a second. */
+void failures_tick(struct failures *f);
+
 /* Counts the failures that a worker has reported. */
 void failures_on_report(struct failures *f, const struct failure *all, size_t n);
 

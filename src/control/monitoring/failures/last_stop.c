@@ -14,7 +14,7 @@
 
 #define NAME "last-stop"
 
-enum { VERSION = 1, BYTES_MAX = 8192 };
+enum { VERSION = 1, BYTES_MAX = LAST_STOP_BYTES_MAX };
 
 void last_stop_save(const struct failure_table *t, const struct process *process, uint64_t now_ms)
 {
@@ -52,15 +52,19 @@ static void add_rows(struct failure_table *t, struct span bytes, uint64_t now_ms
 	}
 }
 
-void last_stop_load(struct failure_table *t, const struct process *process, uint64_t now_ms)
+void last_stop_read(struct last_stop *l)
 {
 	char path[PATH_MAX], text[2 * BYTES_MAX + 1];
-	uint8_t bytes[BYTES_MAX];
-	size_t n_bytes;
 
-	snprintf(path, sizeof(path), "%s/" NAME, process->config->state_dir);
-	if (textfile_read_start(path, TEXTFILE_NO_LINK, text, sizeof(text)) == 0 &&
-		unlink(path) == 0 && text[0] &&
-		sodium_hex2bin(bytes, sizeof(bytes), text, strlen(text), NULL, &n_bytes, NULL) == 0)
-		add_rows(t, span_of(bytes, n_bytes), now_ms);
+	snprintf(path, sizeof(path), "%s/" NAME, l->state_dir);
+	if (textfile_read_start(path, TEXTFILE_NO_LINK, text, sizeof(text)) != 0 ||
+		unlink(path) < 0 ||
+		sodium_hex2bin(l->bytes, sizeof(l->bytes), text, strlen(text), NULL, &l->n, NULL) !=
+			0)
+		l->n = 0;
+}
+
+void last_stop_load(const struct last_stop *l, struct failure_table *t, uint64_t now_ms)
+{
+	add_rows(t, span_of(l->bytes, l->n), now_ms);
 }

@@ -10,8 +10,19 @@
 /* Writes the file at exit, if there were such requests. Errors are ignored. */
 void last_stop_save(const struct failure_table *t, const struct process *process, uint64_t now_ms);
 
-/* Adds the file's failures to the table, and removes it. Call it before each listing, because the
- * old process of an upgrade exits at any time. */
-void last_stop_load(struct failure_table *t, const struct process *process, uint64_t now_ms);
+enum { LAST_STOP_BYTES_MAX = 8192 };
+
+struct last_stop {
+	const char *state_dir;
+	uint8_t bytes[LAST_STOP_BYTES_MAX];
+	size_t n; /* 0: there was no file */
+};
+
+/* Reads the file and removes it. Poll it, because the old process of an upgrade exits at any time.
+ * Any thread. */
+void last_stop_read(struct last_stop *l);
+
+/* Adds the failures that were read to the table. */
+void last_stop_load(const struct last_stop *l, struct failure_table *t, uint64_t now_ms);
 
 #endif

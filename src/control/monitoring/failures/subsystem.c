@@ -10,6 +10,7 @@ static bool open_failures(struct subsystems *s)
 	return s->failures != NULL;
 }
 
+SUBSYSTEM_HOOK(tick, failures_tick, failures);
 SUBSYSTEM_FREE(failures);
 const struct subsystem failures_subsystem = {
-	.open = open_failures, .commands = failures_commands, .free = free_failures};
+	.open = open_failures, .tick = tick, .commands = failures_commands, .free = free_failures};

@@ -52,6 +52,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	subsystems_run(&c->all, SUBSYSTEM_TICK);
+	log_tick();
 	if (c->all.was_replaced)
 		log_follow();
 	if (workers_check_progress(c->all.workers, now, mono_diff_us(c->ticked_at, now)) &&

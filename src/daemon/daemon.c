@@ -5,6 +5,7 @@
 #include "config-build.h"
 
 #include "base/build.h"
+#include "base/code_lock.h"
 #include "control/admin/admin.h"
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
@@ -81,6 +82,12 @@ struct daemon {
 static bool out_of_memory(struct daemon *d)
 {
 	snprintf(d->why, sizeof(d->why), "out of memory");
+	return false;
+}
+
+static bool thread_failed(struct daemon *d, int err)
+{
+	snprintf(d->why, sizeof(d->why), "a thread cannot be started: %s", strerror(err));
 	return false;
 }
 
@@ -211,9 +218,7 @@ static bool start_workers(struct daemon *d)
 	if (err == 0)
 		err = start_verifier(d);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	if (err)
-		snprintf(d->why, sizeof(d->why), "a thread cannot be started: %s", strerror(err));
-	return err == 0;
+	return err == 0 || thread_failed(d, err);
 }
 
 /* Joins a worker while draining the access records, because its last connections may overfill the ring. */
@@ -375,6 +380,7 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 		return false;
 	}
 	ignore_broken_pipes();
+	code_lock();
 	if (!prepare_directories(d, c))
 		return false;
 	privilege_give_log(c, c->log.target);
@@ -391,7 +397,10 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 			sizeof(d->why)) ||
 		!privilege_drop(c, d->load->mirror != NULL, d->why, sizeof(d->why)))
 		return false;
-	readable_check(c, &(struct readable_visitor){warn_unreadable, NULL});
+	readable_check(c, &(struct readable_visitor){.visit = warn_unreadable});
+	err = log_start();
+	if (err)
+		return thread_failed(d, err);
 	sockets_commit(&d->sockets, d->first, 0);
 	if (!make_control(d))
 		return false;
@@ -437,6 +446,7 @@ static void tear_down(struct daemon *d)
 __attribute__((noreturn)) static void abort_upgrade(const struct daemon *d)
 {
 	log_error("upgrade", "%s", d->why);
+	log_close(); /* the old process kills this one when it gets the reason */
 	handoff_channel_fail(d->call->handoff_channel, d->why);
 	_exit(EX_OSERR);
 }

@@ -224,7 +224,7 @@ static bool check_as_user(const struct config *c)
 			report(c, NULL, "user: %s", why);
 			_exit(EXIT_SUCCESS);
 		}
-		readable_check(c, &(struct readable_visitor){warn_unreadable, NULL});
+		readable_check(c, &(struct readable_visitor){.visit = warn_unreadable});
 		_exit(check_runtime_files(c, true) ? EXIT_SUCCESS : EX_CONFIG);
 	}
 	if (pid > 0 && waitpid(pid, &status, 0) == pid)

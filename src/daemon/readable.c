@@ -19,8 +19,15 @@ static bool check(const char *path, bool may_be_missing, const struct readable_v
 	return false;
 }
 
+static void note_progress(const char *path, const struct readable_visitor *report)
+{
+	if (path && report->progress)
+		*report->progress = path;
+}
+
 static void check_file(const char *path, const struct readable_visitor *report)
 {
+	note_progress(path, report);
 	check(path, false, report);
 }
 
@@ -29,6 +36,7 @@ static bool check_certificate(const struct cert *cert, const struct readable_vis
 {
 	struct cert_paths_companions files;
 
+	note_progress(cert->path, report);
 	cert_paths_companions(cert->path, cert->key_path, &files);
 	return check(cert->path, true, report) && check(cert->key_path, true, report) &&
 	       check(files.ocsp, true, report);

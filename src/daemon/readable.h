@@ -8,6 +8,8 @@
 struct readable_visitor {
 	void (*visit)(void *arg, const char *path, int error);
 	void *arg;
+	const char *_Atomic
+		*progress; /* receives each configured path before its test; may be NULL */
 };
 
 /* Visits each unreadable or missing file, but at most one certificate per listener. Any thread. */

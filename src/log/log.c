@@ -1,8 +1,7 @@
 #include "log/log.h"
 
 #include "base/escape.h"
-#include "base/mono.h"
-#include "log/sink.h"
+#include "log/target.h"
 #include "paths/paths.h"
 
 #include <errno.h>
@@ -15,19 +14,22 @@
 #include <unistd.h>
 
 enum { LINE_MAX_BYTES = 2048, ACCESS_BUFFER_BYTES = 65536, ACCESS_REPORT_MS = 60000 };
+enum { CLOSE_MS = 10000 };
 
 /* The program's only mutable global. Control thread only. */
 static struct {
-	struct log_sink event, access;
+	struct log_target event, access;
+	struct log_target *replaced;	/* a list; their threads still have lines to write */
+	struct log_sink standard_error; /* as examined at the start */
+	bool has_threads;
 	enum config_log_level level;
 	enum config_log_format format;
-	uint64_t event_lost;	  /* dropped lines that are not reported yet */
 	uint64_t access_lost;	  /* dropped since the last successful write */
 	struct mono access_again; /* time of the next report */
 	uint64_t access_lost_ever;
 	size_t access_used;
 	char access_buffer[ACCESS_BUFFER_BYTES];
-} sinks = {.event = {.kind = LOG_SINK_FD, .fd = STDERR_FILENO}, .level = LOG_LEVEL_INFO};
+} sinks = {.event.sink = {.kind = LOG_SINK_FD, .fd = STDERR_FILENO}, .level = LOG_LEVEL_INFO};
 
 static const struct {
 	const char *name;
@@ -40,119 +42,237 @@ static const struct {
 	[LOG_LEVEL_ERROR] = {"error", LOG_ERR},
 };
 
+/* A NULL target is unchanged, and keeps its queue. */
 struct log_next {
-	struct log_sink event, access;
+	struct log_target *event, *access;
 	enum config_log_level level;
 	enum config_log_format format;
 };
 
-/* Opens both log targets. Returns 0, or an errno with the file's name in *ret_what. */
-static int open_sinks(struct log_next *n, const struct config_log *conf, const char **ret_what)
+static void report_access_lost(void);
+
+/* --- opening and closing --- */
+
+int log_open(const struct config_log *conf, const char **ret_what)
 {
-	int err = log_sink_open(&n->event, conf->target);
+	struct log_target event = {0}, access = {0};
+	int err = log_sink_open(&event.sink, conf->target);
 
 	if (err) {
 		*ret_what = conf->target;
 		return err;
 	}
-	err = log_sink_open(&n->access, conf->access);
+	err = log_sink_open(&access.sink, conf->access);
 	if (err) {
-		log_sink_close(&n->event);
+		log_sink_close(&event.sink);
 		*ret_what = conf->access;
 		return err;
 	}
-	n->level = conf->level;
-	n->format = conf->format;
+	log_sink_open(&sinks.standard_error, "stderr");
+	sinks.event = event;
+	sinks.access = access;
+	sinks.level = conf->level;
+	sinks.format = conf->format;
 	return 0;
 }
 
-static void switch_sinks(const struct log_next *n)
+int log_start(void)
 {
-	sinks.access_lost = 0;
-	sinks.access_again = (struct mono){0};
-	sinks.event = n->event;
-	sinks.access = n->access;
-	sinks.level = n->level;
-	sinks.format = n->format;
+	int err = log_target_start(&sinks.event, false);
+
+	sinks.has_threads = true;
+	tzset(); /* syslog's first time stamp would read /etc/localtime */
+	return err ? err : log_target_start(&sinks.access, true);
 }
 
-int log_open(const struct config_log *conf, const char **ret_what)
+/* Frees the replaced targets that have written their lines. */
+static void close_replaced(unsigned wait_ms)
 {
-	struct log_next n;
-	int err = open_sinks(&n, conf, ret_what);
+	for (struct log_target **at = &sinks.replaced, *t; (t = *at);) {
+		if (!log_target_close(t, wait_ms)) {
+			at = &t->next;
+			continue;
+		}
+		*at = t->next;
+		if (t->lost > 0)
+			log_warning("log", "%llu lines of a replaced log were dropped",
+				(unsigned long long)t->lost);
+		free(t);
+	}
+}
+
+void log_close(void)
+{
+	log_access_flush();
+	close_replaced(CLOSE_MS);
+	if (!log_target_close(&sinks.access, CLOSE_MS))
+		log_error(
+			"log", "the last lines of the access log are lost: its storage is stalled");
+	if (sinks.access.lost > 0)
+		report_access_lost();
+	sinks.access.sink.kind = LOG_SINK_OFF;
+	log_target_close(&sinks.event, CLOSE_MS);
+	sinks.has_threads = false;
+}
+
+/* --- reloading --- */
+
+static bool refuse(const char *target, int err, char *why, size_t why_size)
+{
+	snprintf(why, why_size, "log %s: %s%s", target, strerror(err), paths_write_hint(err));
+	return false;
+}
+
+bool log_check(const struct config_log *conf, char *why, size_t why_size)
+{
+	int err = log_sink_check(conf->target);
 
 	if (err)
+		return refuse(conf->target, err, why, why_size);
+	err = log_sink_check(conf->access);
+	return !err || refuse(conf->access, err, why, why_size);
+}
+
+static bool is_same_file(const struct log_target *t, const char *target)
+{
+	return t->sink.is_file && strcmp(t->sink.path ? t->sink.path : "stderr", target) == 0;
+}
+
+/* Sets *ret unless the target is unchanged. Returns 0 or an errno. */
+static int prepare_target(const char *target, bool is_access, struct log_target **ret)
+{
+	struct log_target *t;
+	int err;
+
+	if (is_same_file(is_access ? &sinks.access : &sinks.event, target))
+		return 0;
+	*ret = t = calloc(1, sizeof(*t));
+	err = t ? log_sink_init(&t->sink, target) : ENOMEM;
+	if (err)
 		return err;
-	switch_sinks(&n);
-	return 0;
+	if (t->sink.fd == STDERR_FILENO)
+		t->sink = sinks.standard_error;
+	return sinks.has_threads ? log_target_start(t, is_access) : 0;
 }
 
 struct log_next *log_prepare(const struct config_log *conf, char *why, size_t why_size)
 {
-	struct log_next *n = malloc(sizeof(*n));
-	const char *what = "";
-	int err = n ? open_sinks(n, conf, &what) : ENOMEM;
+	struct log_next *n = calloc(1, sizeof(*n));
+	const char *what = conf->target;
+	int err = n ? prepare_target(what, false, &n->event) : ENOMEM;
 
-	if (err == 0)
-		return n;
-	snprintf(why, why_size, "log %s: %s%s", what, strerror(err), paths_write_hint(err));
-	free(n);
-	return NULL;
+	if (!err) {
+		what = conf->access;
+		err = prepare_target(what, true, &n->access);
+	}
+	if (err) {
+		refuse(what, err, why, why_size);
+		log_roll_back(n);
+		return NULL;
+	}
+	n->level = conf->level;
+	n->format = conf->format;
+	return n;
+}
+
+/* Takes ownership of `t`, which may be NULL. */
+static void retire(struct log_target *t)
+{
+	if (!t)
+		return;
+	t->next = sinks.replaced;
+	sinks.replaced = t;
+}
+
+static void switch_target(struct log_target *current, struct log_target *next)
+{
+	struct log_target old = *current;
+
+	if (next) {
+		*current = *next;
+		*next = old;
+		retire(next);
+	}
+	log_target_request(current, LOG_OPEN);
 }
 
 void log_commit(struct log_next *next)
 {
 	log_access_flush();
-	log_sink_close(&sinks.event);
-	log_sink_close(&sinks.access);
-	switch_sinks(next);
+	if (next->access) {
+		sinks.access_lost = 0;
+		sinks.access_again = (struct mono){0};
+	}
+	switch_target(&sinks.event, next->event);
+	switch_target(&sinks.access, next->access);
+	sinks.level = next->level;
+	sinks.format = next->format;
 	free(next);
+	close_replaced(0);
 }
 
 void log_roll_back(struct log_next *next)
 {
 	if (!next)
 		return;
-	log_sink_close(&next->event);
-	log_sink_close(&next->access);
+	retire(next->event);
+	retire(next->access);
 	free(next);
+	close_replaced(0);
 }
 
-void log_close(void)
+/* --- rotation --- */
+
+static void report_open_failure(struct log_target *t)
 {
-	log_access_flush();
-	log_sink_close(&sinks.event);
-	log_sink_close(&sinks.access);
-	sinks.access.kind = LOG_SINK_OFF;
+	if (!t->has_failed_to_open)
+		return;
+	t->has_failed_to_open = sinks.event.has_reopened = sinks.access.has_reopened = false;
+	log_error("log", "%s cannot be reopened, the old file stays in use: %s", t->sink.path,
+		strerror(t->sink.reopen_error));
 }
 
-static bool reopen(struct log_sink *s)
+static void report_reopening(void)
 {
-	int err = log_sink_reopen(s);
-
-	s->reopen_error = err;
-	if (err)
-		log_error("log", "%s cannot be reopened, the old file stays in use: %s", s->path,
-			strerror(err));
-	return err == 0;
+	report_open_failure(&sinks.event);
+	report_open_failure(&sinks.access);
+	if (!sinks.event.has_reopened || !sinks.access.has_reopened)
+		return;
+	sinks.event.has_reopened = sinks.access.has_reopened = false;
+	log_notice("log", "log files were reopened");
 }
 
 void log_reopen(void)
 {
-	bool event, access;
-
 	log_access_flush();
-	event = reopen(&sinks.event);
-	access = reopen(&sinks.access);
-	if (event && access)
-		log_notice("log", "log files were reopened");
+	log_target_request(&sinks.event, LOG_REOPEN);
+	log_target_request(&sinks.access, LOG_REOPEN);
+	report_reopening();
 }
 
 void log_follow(void)
 {
-	if (log_sink_is_replaced(&sinks.event) || log_sink_is_replaced(&sinks.access))
-		log_reopen();
+	log_target_request(&sinks.event, LOG_FOLLOW);
+	log_target_request(&sinks.access, LOG_FOLLOW);
 }
+
+void log_tick(void)
+{
+	log_target_collect(&sinks.event);
+	log_target_collect(&sinks.access);
+	report_reopening();
+	report_access_lost();
+	close_replaced(0);
+}
+
+struct mono log_busy_since(bool access)
+{
+	const struct log_writer *w = access ? sinks.access.writer : sinks.event.writer;
+
+	return w ? log_writer_busy_since(w) : (struct mono){0};
+}
+
+/* --- the event log --- */
 
 bool log_enabled(enum config_log_level level)
 {
@@ -184,17 +304,18 @@ const char *log_time(uint64_t wall_us, char buf[LOG_TIME_MAX])
 	return buf;
 }
 
-/* Writes an event line. For journald it prefixes the priority, as in sd-daemon(3). */
-static void write_event(const char *line, size_t n)
+/* Writes an event line. For journald it prefixes the priority, as in sd-daemon(3). If the line is
+ * dropped, it counts as `weight` lines. */
+static void write_event(const char *line, size_t n, uint64_t weight)
 {
 	char marked[LINE_MAX_BYTES + sizeof("<7>")];
 
-	if (sinks.event.journal && n <= LINE_MAX_BYTES) {
-		n = (size_t)snprintf(
-			marked, sizeof(marked), "<%d>%.*s", sinks.event.priority, (int)n, line);
+	if (sinks.event.sink.journal && n <= LINE_MAX_BYTES) {
+		n = (size_t)snprintf(marked, sizeof(marked), "<%d>%.*s", sinks.event.sink.priority,
+			(int)n, line);
 		line = marked;
 	}
-	sinks.event_lost += log_sink_write(&sinks.event, line, n);
+	log_target_write(&sinks.event, line, n, weight);
 }
 
 /* Formats a text line. It omits the time where the reader adds its own, and for syslog the level too. */
@@ -203,16 +324,17 @@ static int format_text(char line[LINE_MAX_BYTES], enum config_log_level level, c
 {
 	char when[LOG_TIME_MAX];
 
-	if (sinks.event.kind == LOG_SINK_SYSLOG)
+	if (sinks.event.sink.kind == LOG_SINK_SYSLOG)
 		return snprintf(line, LINE_MAX_BYTES, "%s: %s\n", area, message);
-	if (sinks.event.journal)
+	if (sinks.event.sink.journal)
 		return snprintf(
 			line, LINE_MAX_BYTES, "%s %s: %s\n", levels[level].name, area, message);
 	return snprintf(line, LINE_MAX_BYTES, "%s %s %s: %s\n", log_time(log_wall_us(), when),
 		levels[level].name, area, message);
 }
 
-static void write_text(enum config_log_level level, const char *area, const char *message)
+static void write_text(
+	enum config_log_level level, const char *area, const char *message, uint64_t weight)
 {
 	char line[LINE_MAX_BYTES];
 	size_t length = (size_t)format_text(line, level, area, message);
@@ -221,7 +343,7 @@ static void write_text(enum config_log_level level, const char *area, const char
 		length = sizeof(line) - 1;
 		line[length - 1] = '\n';
 	}
-	write_event(line, length);
+	write_event(line, length, weight);
 }
 
 static json_t *json_line(enum config_log_level level, const char *area, const char *message)
@@ -232,7 +354,8 @@ static json_t *json_line(enum config_log_level level, const char *area, const ch
 		levels[level].name, "area", area, "message", message);
 }
 
-static void write_json(enum config_log_level level, const char *area, const char *message)
+static void write_json(
+	enum config_log_level level, const char *area, const char *message, uint64_t weight)
 {
 	json_t *o = json_line(level, area, message);
 	char *text = o ? json_dumps(o, JSON_COMPACT | JSON_PRESERVE_ORDER) : NULL;
@@ -241,36 +364,35 @@ static void write_json(enum config_log_level level, const char *area, const char
 		size_t n = strlen(text);
 
 		text[n] = '\n'; /* replaces the NUL, so that the line takes one write */
-		write_event(text, n + 1);
+		write_event(text, n + 1, weight);
 	}
 	free(text);
 	json_decref(o);
 }
 
-static void write_line(enum config_log_level level, const char *area, const char *message)
+static void write_line(
+	enum config_log_level level, const char *area, const char *message, uint64_t weight)
 {
-	sinks.event.priority = levels[level].syslog;
+	sinks.event.sink.priority = levels[level].syslog;
 	if (sinks.format == LOG_FORMAT_JSON)
-		write_json(level, area, message);
+		write_json(level, area, message, weight);
 	else
-		write_text(level, area, message);
+		write_text(level, area, message, weight);
 }
 
 /* Reports the dropped lines as soon as the target accepts output again. */
 static void report_lost(void)
 {
 	char message[128];
-	uint64_t lost = sinks.event_lost;
+	uint64_t lost = sinks.event.lost;
 
 	if (lost == 0)
 		return;
-	sinks.event_lost = 0;
+	sinks.event.lost = 0;
 	snprintf(message, sizeof(message), "%llu log lines were dropped: %s",
 		(unsigned long long)lost,
-		sinks.event.error ? strerror(sinks.event.error) : "the log reader was too slow");
-	write_line(LOG_LEVEL_WARNING, "log", message);
-	if (sinks.event_lost > 0)
-		sinks.event_lost = lost;
+		log_target_cause(&sinks.event, "the log reader was too slow"));
+	write_line(LOG_LEVEL_WARNING, "log", message, lost);
 }
 
 static void log_line(enum config_log_level level, const char *area, const char *fmt, va_list ap)
@@ -285,7 +407,7 @@ static void log_line(enum config_log_level level, const char *area, const char *
 	vsnprintf(raw, sizeof(raw), fmt, ap);
 	escape_copy(message, sizeof(message), raw);
 	report_lost();
-	write_line(level, area, message);
+	write_line(level, area, message, 1);
 }
 
 #define LOG_AT(name, level)                                                                        \
@@ -308,17 +430,21 @@ const char *log_error_mark(void)
 	return log_sink_is_journal(STDERR_FILENO) ? "<3>" : "";
 }
 
+/* --- the access log --- */
+
 bool log_access_enabled(void)
 {
-	return sinks.access.kind != LOG_SINK_OFF;
+	return sinks.access.sink.kind != LOG_SINK_OFF;
 }
 
 /* Reports dropped lines immediately, then once a minute, and on recovery. */
-static void report_access_lost(size_t lost)
+static void report_access_lost(void)
 {
+	uint64_t lost = sinks.access.lost;
 	struct mono now = mono_now();
 
-	if (lost == 0 && sinks.access_lost > 0) {
+	sinks.access.lost = 0;
+	if (lost == 0 && sinks.access_lost > 0 && !sinks.access.is_failing) {
 		log_notice("log", "the access log is writable again; %llu lines were dropped",
 			(unsigned long long)sinks.access_lost);
 		sinks.access_lost = 0;
@@ -333,17 +459,17 @@ static void report_access_lost(size_t lost)
 		"the access log cannot be written, %llu lines dropped so far: %s; check the disk "
 		"or the log reader",
 		(unsigned long long)sinks.access_lost,
-		sinks.access.error ? strerror(sinks.access.error) : "the reader is too slow");
+		log_target_cause(&sinks.access, "the reader is too slow"));
 	sinks.access_again = mono_add_ms(now, ACCESS_REPORT_MS);
 }
 
 const char *log_write_error(bool access)
 {
-	const struct log_sink *s = access ? &sinks.access : &sinks.event;
+	const struct log_target *t = access ? &sinks.access : &sinks.event;
 
-	if ((access ? sinks.access_lost : sinks.event_lost) > 0)
-		return s->error ? strerror(s->error) : "the reader is too slow";
-	return s->reopen_error ? strerror(s->reopen_error) : NULL;
+	if (t->is_failing)
+		return log_target_cause(t, "the reader is too slow");
+	return t->sink.reopen_error ? strerror(t->sink.reopen_error) : NULL;
 }
 
 uint64_t log_access_lost(void)
@@ -356,8 +482,10 @@ void log_access_flush(void)
 	size_t n = sinks.access_used;
 
 	sinks.access_used = 0;
-	if (n > 0)
-		report_access_lost(log_sink_write(&sinks.access, sinks.access_buffer, n));
+	if (n == 0)
+		return;
+	log_target_write(&sinks.access, sinks.access_buffer, n, 0);
+	report_access_lost();
 }
 
 void log_access(const char *line, size_t n)

@@ -1,7 +1,8 @@
 /* The event log, and the output of the access log. Each goes to stderr, syslog or a file.
  *
  * Only the control thread may log (and main, before the workers start). Workers update counters
- * and write access records instead.
+ * and write access records instead. After log_start(), no function waits for storage unless it
+ * says so.
  *
  * Text:  2026-11-23T16:21:05.123Z notice health: aegis/aegis-02 is DOWN: connect refused (3/3), 1 server left
  * JSON:  {"time":…,"level":"notice","area":"health","message":…, further fields}
@@ -10,6 +11,7 @@
 #ifndef LOG_LOG_H
 #define LOG_LOG_H
 
+#include "base/mono.h"
 #include "log/settings.h"
 
 #include <stdarg.h>
@@ -20,10 +22,19 @@
 /* Opens the targets. Until then, text goes to stderr at level info. Returns 0, or an errno with
  * the file's name in *ret_what. */
 int log_open(const struct config_log *conf, const char **ret_what);
+
+/* Hands the log files to threads of their own. Call it after the last fork() and after dropping
+ * privileges. Returns 0 or an errno. */
+int log_start(void);
+
+/* Writes the queued lines, and waits for storage at most 10 s for each log. */
 void log_close(void);
 
-/* Opens the targets for a reload. Pass the result to log_commit() or log_roll_back(). Returns
- * NULL with `why` set on failure. */
+/* Tests whether a reload could open the targets, or sets `why`. It waits for storage. Any thread. */
+bool log_check(const struct config_log *conf, char *why, size_t why_size);
+
+/* Prepares the targets for a reload, after log_check(). Pass the result to log_commit() or
+ * log_roll_back(). Returns NULL with `why` set on failure. */
 struct log_next;
 struct log_next *log_prepare(const struct config_log *conf, char *why, size_t why_size);
 void log_commit(struct log_next *next);
@@ -35,6 +46,12 @@ void log_reopen(void);
 /* Reopens the files that were rotated. A process that no longer gets SIGUSR1 calls this once a
  * second. */
 void log_follow(void);
+
+/* Reports the results of the threads. Call it once a second. */
+void log_tick(void);
+
+/* Returns when the current write to the access log, or else the event log, began; or zero. */
+struct mono log_busy_since(bool access);
 
 bool log_enabled(enum config_log_level level);
 

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
@@ -75,12 +76,12 @@ static int open_safely(const char *path, int flags)
 }
 
 /* Opens the file for appending. A FIFO is opened read-write, or open() would wait for a reader. */
-static int open_file(const char *path)
+static int open_file(const char *path, int create)
 {
 	struct stat there;
 	int mode = stat(path, &there) == 0 && S_ISFIFO(there.st_mode) ? O_RDWR : O_WRONLY;
 
-	return open_safely(path, mode | O_CREAT | O_APPEND | O_CLOEXEC | O_NOCTTY);
+	return open_safely(path, mode | create | O_APPEND | O_CLOEXEC | O_NOCTTY);
 }
 
 /* Returns whether the file ends in a partial line, as after a full disk or a power failure. */
@@ -121,34 +122,65 @@ bool log_sink_is_journal(int fd)
 	       st.st_dev == device && st.st_ino == inode;
 }
 
-int log_sink_open(struct log_sink *s, const char *target)
+static bool is_path(const char *target)
 {
-	*s = (struct log_sink){.kind = LOG_SINK_OFF, .fd = -1};
-	if (strcmp(target, "off") == 0)
-		return 0;
+	return strcmp(target, "off") != 0 && strcmp(target, "syslog") != 0 &&
+	       strcmp(target, "stderr") != 0;
+}
+
+int log_sink_init(struct log_sink *s, const char *target)
+{
+	*s = (struct log_sink){.kind = LOG_SINK_FD, .fd = -1};
+	if (is_path(target)) {
+		s->is_file = true;
+		s->path = strdup(target);
+		return s->path ? 0 : ENOMEM;
+	}
 	if (strcmp(target, "syslog") == 0) {
 		s->kind = LOG_SINK_SYSLOG;
 		s->priority = LOG_INFO;
 		s->fd = open_syslog();
 		return s->fd >= 0 ? 0 : errno;
 	}
-	s->kind = LOG_SINK_FD;
-	s->fd = STDERR_FILENO;
-	if (strcmp(target, "stderr") == 0) {
+	if (strcmp(target, "stderr") == 0)
+		s->fd = STDERR_FILENO;
+	else
+		s->kind = LOG_SINK_OFF;
+	return 0;
+}
+
+int log_sink_open(struct log_sink *s, const char *target)
+{
+	int error = log_sink_init(s, target);
+	struct stat st;
+
+	if (!error && s->fd == STDERR_FILENO) {
 		s->journal = log_sink_is_journal(s->fd);
+		s->is_file = fstat(s->fd, &st) == 0 && S_ISREG(st.st_mode);
+	}
+	if (!error)
+		error = log_sink_reopen(s);
+	if (error)
+		log_sink_close(s);
+	return error;
+}
+
+int log_sink_check(const char *target)
+{
+	char dir[PATH_MAX];
+	int fd;
+
+	if (!is_path(target))
+		return 0;
+	fd = open_file(target, 0);
+	if (fd >= 0) {
+		close(fd);
 		return 0;
 	}
-	s->path = strdup(target);
-	if (!s->path)
-		return ENOMEM;
-	s->fd = open_file(target);
-	if (s->fd >= 0) {
-		s->torn = ends_torn(target, s->fd);
-		return 0;
-	}
-	free(s->path);
-	s->path = NULL;
-	return errno;
+	if (errno != ENOENT)
+		return errno;
+	snprintf(dir, sizeof(dir), "%s", target);
+	return access(dirname(dir), W_OK | X_OK) < 0 ? errno : 0;
 }
 
 void log_sink_close(struct log_sink *s)
@@ -165,10 +197,11 @@ int log_sink_reopen(struct log_sink *s)
 
 	if (!s->path)
 		return 0;
-	fd = open_file(s->path);
+	fd = open_file(s->path, O_CREAT);
 	if (fd < 0)
 		return errno;
-	close(s->fd);
+	if (s->fd >= 0)
+		close(s->fd);
 	s->fd = fd;
 	s->torn = ends_torn(s->path, fd);
 	return 0;
@@ -258,7 +291,7 @@ static size_t first_line(const char *p, size_t n)
 	return end ? (size_t)(end - p) + 1 : n;
 }
 
-static size_t count_lines(const char *p, size_t n)
+size_t log_count_lines(const char *p, size_t n)
 {
 	size_t lines = 0;
 
@@ -278,7 +311,7 @@ static bool end_torn_line(struct log_sink *s)
 size_t log_sink_write(struct log_sink *s, const char *lines, size_t n)
 {
 	if (!end_torn_line(s))
-		return count_lines(lines, n);
+		return log_count_lines(lines, n);
 	while (n > 0) {
 		size_t most =
 			s->kind == LOG_SINK_SYSLOG ? first_line(lines, n) : whole_lines(lines, n);
@@ -290,5 +323,5 @@ size_t log_sink_write(struct log_sink *s, const char *lines, size_t n)
 		n -= done;
 		s->torn = lines[-1] != '\n';
 	}
-	return count_lines(lines, n);
+	return log_count_lines(lines, n);
 }

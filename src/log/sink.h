@@ -1,5 +1,5 @@
-/* A log target that never blocks. If a pipe, terminal or socket is full, lines are dropped and
- * counted. Internal to src/log. */
+/* The system calls for a log. If a pipe, terminal or socket is full, lines are dropped and counted.
+ * A file can block. Internal to src/log. */
 #ifndef LOG_SINK_H
 #define LOG_SINK_H
 
@@ -17,11 +17,19 @@ struct log_sink {
 	int error;	  /* errno of the last drop; 0 if the reader was too slow */
 	int reopen_error; /* errno of the last reopening, or 0 */
 	bool torn;	  /* the last line was written only in part */
+	bool is_file;	  /* it has a path, or stderr is a regular file */
 	bool journal;	  /* journald reads it and understands a <priority> prefix */
 };
 
 /* Opens "off", "syslog", "stderr" or a path. Returns 0 or an errno. */
 int log_sink_open(struct log_sink *s, const char *target);
+
+/* Does the same without touching a file. A path needs log_sink_reopen(), and stderr is not examined. */
+int log_sink_init(struct log_sink *s, const char *target);
+
+/* Returns the errno that opening the target would give, or 0. Creates nothing. */
+int log_sink_check(const char *target);
+
 void log_sink_close(struct log_sink *s); /* the sink then writes to stderr */
 
 /* Returns whether `fd` is the stream that $JOURNAL_STREAM names. */
@@ -35,5 +43,7 @@ bool log_sink_is_replaced(const struct log_sink *s);
 
 /* Writes newline-terminated lines. Returns the number of lines dropped. */
 size_t log_sink_write(struct log_sink *s, const char *lines, size_t n);
+
+size_t log_count_lines(const char *p, size_t n);
 
 #endif

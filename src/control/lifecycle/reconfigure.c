@@ -58,7 +58,6 @@ bool reload_apply(
 
 	if (next)
 		snprintf(s->why, sizeof(s->why), "out of memory");
-	/* The log comes last, because opening it creates its files. */
 	if (next && load_prepare(s->load, next) && subsystems_prepare(s, next, prepared))
 		log = log_prepare(&config->log, s->why, sizeof(s->why));
 	if (!log || is_check) {

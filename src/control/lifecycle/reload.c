@@ -13,6 +13,7 @@
 #include "control/lifecycle/systemd.h"
 #include "control/monitoring/access_log/access_log.h"
 #include "control/routing/discovery/discovery.h"
+#include "control/security/acme/acme.h"
 #include "control/security/certs/certificates.h"
 #include "log/log.h"
 #include "qsbr/qsbr.h"
@@ -45,6 +46,9 @@ struct parse_job {
 	char *discovered;			/* for config_load_next() */
 	struct config *config;			/* NULL: refused */
 	struct config_report report;
+	char log_error[512];  /* why a log cannot be opened, or "" */
+	bool needs_acme_file; /* if the configuration turns ACME on */
+	struct acme_file acme_file;
 };
 
 struct reload {
@@ -139,6 +143,7 @@ static void parse_job_free(struct parse_job *b)
 	config_report_release(&b->report);
 	config_free(b->config);
 	snapshot_tls_drop(b->tls);
+	textfile_release(&b->acme_file.text);
 	free(b->certs);
 	free(b->discovered);
 	free(b);
@@ -163,10 +168,14 @@ static void check_config(struct reload *r, const struct parse_job *b)
 static void apply_config(struct reload *r, struct parse_job *b)
 {
 	char why[512];
+	bool is_applied;
 
 	if (!r->revision)
 		log_warnings(&b->report);
-	if (!reload_apply(r->deps, b->config, false, why, sizeof(why))) {
+	acme_lend_file(r->deps->acme, &b->acme_file);
+	is_applied = reload_apply(r->deps, b->config, false, why, sizeof(why));
+	acme_lend_file(r->deps->acme, NULL);
+	if (!is_applied) {
 		refuse_why(r, why);
 		return;
 	}
@@ -217,6 +226,8 @@ static void finish_reload(struct reload *r)
 		refuse_why(r, "this node is stopping");
 	else if (r->deps->process->read_only_reason)
 		refuse_why(r, r->deps->process->read_only_reason);
+	else if (b->log_error[0])
+		refuse_why(r, b->log_error);
 	else if (b->config && r->revision && r->revision->is_check)
 		check_config(r, b);
 	else if (b->config)
@@ -237,10 +248,8 @@ static void on_read(void *arg)
 	finish_reload(r);
 }
 
-static void read_file(void *arg)
+static void parse(struct parse_job *b)
 {
-	struct parse_job *b = ((struct reload *)arg)->parse;
-
 	if (b->revision) {
 		b->config = config_load_revision(b->running, b->revision->revision, true, b->certs,
 			b->discovered, &b->report);
@@ -250,6 +259,19 @@ static void read_file(void *arg)
 			    ? config_load_again(b->running, b->certs, b->discovered, &b->report)
 			    : config_load_next(b->running->file, b->running, b->certs,
 				      b->discovered, &b->report);
+}
+
+/* Runs on the thread, and reads every file that applying the configuration needs. */
+static void read_file(void *arg)
+{
+	struct parse_job *b = ((struct reload *)arg)->parse;
+
+	parse(b);
+	if (!b->config)
+		return;
+	log_check(&b->config->log, b->log_error, sizeof(b->log_error));
+	if (b->needs_acme_file && b->config->acme.directory)
+		acme_read_file(b->running->state_dir, &b->acme_file);
 }
 
 /* Lets the job reuse the served certificates. Returns false if out of memory. */
@@ -276,6 +298,7 @@ static void begin(struct reload *r)
 		b->running = r->deps->process->config;
 		b->same_file = r->reload_cause.same_file;
 		b->revision = r->revision;
+		b->needs_acme_file = acme_needs_file(r->deps->acme);
 		b->discovered = discovered ? strdup(discovered) : NULL;
 		if (take_certificates(b, r->deps))
 			error = thread_job_start(&r->reader);

@@ -160,6 +160,17 @@ def send_signal(pid, number):
         wait_until(lambda: all(map(is_stopped, os.listdir(f"/proc/{pid}/task"))), what=f"process {pid} to stop")
 
 
+def await_log_threads(pid):
+    """aegislb writes its log on a thread. Waits until that is idle, so that the file has every line logged so far."""
+    def is_writing(thread):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{thread}/stat") as stat:
+            return stat.read().partition(" ")[2].startswith(("(log) R", "(log) D"))
+    deadline = time.monotonic() + 1  # a test may have stalled its storage
+    with contextlib.suppress(OSError):
+        while any(map(is_writing, os.listdir(f"/proc/{pid}/task"))) and time.monotonic() < deadline:
+            time.sleep(0.001)
+
+
 class Process:
     """A program on a machine; what it prints is in `log()`. Like a systemd service, it has its own session."""
 
@@ -173,6 +184,7 @@ class Process:
         self.pid = self.popen.pid
 
     def log(self):
+        await_log_threads(self.pid)
         return self.path.read_text(errors="replace")
 
     def running(self):

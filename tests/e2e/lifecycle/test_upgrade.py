@@ -112,8 +112,7 @@ def test_who_goes_on_writes_to_the_new_access_log_too(upgraded):
         u.upgrade()
         log.rename(log.with_name("access.log.1"))
         os.kill(u.pids[-1], signal.SIGUSR1)
-        fds = f"/proc/{u.pids[0]}/fd"
-        wait_until(lambda: str(log) in {os.path.realpath(f"{fds}/{fd}") for fd in os.listdir(fds)},
+        wait_until(lambda: str(log) in subprocess.getoutput(f"readlink /proc/{u.pids[0]}/task/*/fd/*").splitlines(),
                    what="the first process to see the new file")
     wait_until(lambda: len(u.balancer.access_log()) == 1, what="the client's line in the new access log")
 

@@ -9,6 +9,7 @@
 #include "log/log.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* One line of the list. A placeholder is listed once for each order that it stands in for. */
@@ -170,10 +171,16 @@ static void run_renew(struct command *cmd)
 			name);
 }
 
-static void run_purge(struct command *cmd)
+struct purging {
+	struct acme_purge request;
+	struct command *cmd;
+	int files; /* or a negative errno */
+};
+
+static bool respond_purge(struct command *cmd)
 {
 	const char *dir = cmd->deps->process->config->state_dir;
-	int files = acme_purge(cmd->deps->acme);
+	int files = ((const struct purging *)cmd->state)->files;
 
 	if (files == -EBUSY)
 		command_error(cmd,
@@ -188,6 +195,37 @@ static void run_purge(struct command *cmd)
 			"Deleted the automatic certificates, their keys and the ACME account from "
 			"%s.",
 			dir);
+	return false;
+}
+
+static void on_purged(void *arg, int result)
+{
+	struct purging *p = arg;
+
+	p->files = result;
+	command_resume(p->cmd);
+}
+
+static void free_purging(void *state)
+{
+	struct purging *p = state;
+
+	acme_cancel_purge(p->cmd->deps->acme, &p->request);
+	free(p);
+}
+
+static void run_purge(struct command *cmd)
+{
+	struct purging *p = malloc(sizeof(*p));
+
+	if (!p)
+		return command_error(cmd, "Out of memory.");
+	*p = (struct purging){.request = {on_purged, p}, .cmd = cmd};
+	cmd->state = p;
+	cmd->state_free = free_purging;
+	cmd->more = respond_purge;
+	p->files = acme_purge(cmd->deps->acme, &p->request);
+	cmd->waiting = p->files == 0;
 }
 
 static void write_tickets(struct command *cmd, const char *kind, const struct tickets *t)

@@ -189,7 +189,8 @@ struct acme *acme_new(const struct subsystems *deps)
 	a->deps = deps;
 	a->timer = evtimer_new(deps->base, on_pass, a);
 	a->wakeup = evtimer_new(deps->base, on_pass, a);
-	if (!a->timer || !a->wakeup || !peers_init(a)) {
+	helper_path(deps->setup.program, "aegislb-acme", a->program);
+	if (!a->timer || !a->wakeup || !leftovers_init(a) || !peers_init(a)) {
 		acme_free(a);
 		return NULL;
 	}
@@ -205,6 +206,7 @@ void acme_free(struct acme *a)
 		storage_save(a);
 	a->is_on = false;
 	store_cancel(&a->saved);
+	thread_job_release(&a->leftovers.job);
 	jobs_free(a);
 	peers_free(a);
 	entries_free(a);

@@ -6,6 +6,7 @@
 #ifndef CONTROL_SECURITY_ACME_ACME_H
 #define CONTROL_SECURITY_ACME_ACME_H
 
+#include "base/textfile.h"
 #include "tls/cert.h"
 
 #define ACME_FILE "acme.jsonl" /* in state_dir */
@@ -18,6 +19,22 @@ struct acme *acme_new(const struct subsystems *deps);
 
 /* Running orders cancel themselves. Accepts NULL. */
 void acme_free(struct acme *a);
+
+/* ACME_FILE as read by a reload's thread, for a reload that turns ACME on. */
+struct acme_file {
+	bool was_read;
+	struct textfile text;
+	int error;
+};
+
+/* Returns whether turning ACME on would load the file. */
+bool acme_needs_file(const struct acme *a);
+
+/* Reads the file. The caller releases `text`. Any thread. */
+void acme_read_file(const char *state_dir, struct acme_file *ret);
+
+/* Lends the file to the following acme_configure(). NULL ends that. */
+void acme_lend_file(struct acme *a, const struct acme_file *file);
 
 /* Applies a new configuration. Call after certificates_commit(). */
 void acme_configure(struct acme *a);
@@ -73,8 +90,20 @@ const char *acme_sharing(const struct acme *a);
  * still applies. Returns false if an order is already running. */
 bool acme_renew(struct acme *a, size_t i);
 
-/* Deletes the stored certificates, keys and accounts. Returns the number of files, -EBUSY while the configuration has an
- * `acme` group, or another negative errno. */
-int acme_purge(struct acme *a);
+struct acme_purge {
+	/* Receives the number of deleted files, or a negative errno. */
+	void (*done)(void *arg, int result);
+	void *arg;
+};
+
+/* Withdraws the request's `done`. The files are deleted anyway. */
+void acme_cancel_purge(struct acme *a, const struct acme_purge *request);
+
+/* Looks again for keys that were reported as unused. Call it once a second. */
+void acme_tick(struct acme *a);
+
+/* Deletes the stored certificates, keys and accounts on a thread. Returns 0 if `done` will follow, -EBUSY while the
+ * configuration has an `acme` group, or another negative errno. */
+int acme_purge(struct acme *a, struct acme_purge *request);
 
 #endif

@@ -6,8 +6,10 @@
 #define CONTROL_SECURITY_ACME_INTERNAL_H
 
 #include "base/hostname.h"
+#include "control/core/helper_path.h"
 #include "control/core/store/store.h"
 #include "control/core/subsystem.h"
+#include "control/core/thread.h"
 #include "control/security/acme/acme.h"
 #include "control/security/acme/format.h"
 #include "log/log.h"
@@ -58,6 +60,19 @@ enum acme_change {
 	CHANGED_ENTRY = CHANGED_MANIFEST | CHANGED_STORAGE,
 };
 
+/* The thread that looks for unused private keys in state_dir, or deletes them (leftovers.c). */
+struct leftovers {
+	struct thread_job job;
+	const char *dir;
+	bool are_present;
+	struct acme_purge *purge; /* the request that is waiting or running, or NULL */
+	bool is_purge_due;
+
+	/* owner: the thread, while it runs */
+	bool deletes, were_found;
+	int result; /* as for struct acme_purge */
+};
+
 struct acme {
 	const struct subsystems *deps;
 	struct event *timer, *wakeup;
@@ -79,7 +94,9 @@ struct acme {
 	struct store_waiter saved;
 	struct mono save_again;
 	bool is_loaded, is_saving, has_saved;
-	bool may_have_leftovers; /* false: state_dir had no keys when ACME was off from the start */
+	const struct acme_file *file; /* during a reload that has read it; otherwise NULL */
+	struct leftovers leftovers;
+	char program[PATH_MAX]; /* aegislb-acme */
 
 	struct peer *peers;
 	struct document *document; /* the manifest is its body */
@@ -154,6 +171,7 @@ void status_update_alerts(struct acme *a);
 void import_apply(struct acme *a);
 
 /* leftovers.c: notice and report private keys that the configuration has no use for. */
+bool leftovers_init(struct acme *a);
 void leftovers_configure(struct acme *a);
 void leftovers_report(const struct acme *a, struct problems *list);
 

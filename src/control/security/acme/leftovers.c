@@ -24,14 +24,77 @@ static const char *next_file(DIR *dir)
 	return NULL;
 }
 
-static bool has_files(const struct acme *a)
+static int delete_files(DIR *dir)
 {
-	DIR *dir = opendir(a->deps->process->config->state_dir);
-	bool found = dir && next_file(dir);
+	int count = 0, error = 0;
+	const char *name;
 
+	while ((name = next_file(dir)))
+		if (unlinkat(dirfd(dir), name, 0) == 0)
+			count++;
+		else
+			error = errno;
+	fsync(dirfd(dir));
+	rewinddir(dir);
+	return error ? -error : count;
+}
+
+/* Runs on a background thread. */
+static void scan(void *arg)
+{
+	struct leftovers *l = arg;
+	DIR *dir = opendir(l->dir);
+
+	l->result = dir || errno == ENOENT ? 0 : -errno;
+	if (dir && l->deletes)
+		l->result = delete_files(dir);
+	l->were_found = dir && next_file(dir);
 	if (dir)
 		closedir(dir);
-	return found;
+}
+
+/* Returns 0 or an errno. */
+static int start_scan(struct leftovers *l)
+{
+	if (l->job.is_running)
+		return 0;
+	l->deletes = l->is_purge_due;
+	l->is_purge_due = false;
+	return thread_job_start(&l->job);
+}
+
+static void end_purge(struct leftovers *l, int result)
+{
+	const struct acme_purge *request = l->purge;
+
+	l->purge = NULL;
+	if (request)
+		request->done(request->arg, result);
+}
+
+static void on_scanned(void *arg)
+{
+	struct leftovers *l = arg;
+	int error;
+
+	l->are_present = l->were_found;
+	if (l->is_purge_due) {
+		error = start_scan(l);
+		if (error)
+			end_purge(l, -error);
+	} else if (l->deletes) {
+		end_purge(l, l->result);
+	}
+}
+
+bool leftovers_init(struct acme *a)
+{
+	struct leftovers *l = &a->leftovers;
+
+	l->dir = a->deps->process->config->state_dir;
+	scan(l);
+	on_scanned(l);
+	return thread_job_init(&l->job, a->deps->base, scan, on_scanned, l);
 }
 
 /* With an `acme` group, a node keeps unwanted certificates for routes that may return. That needs a TLS listener. */
@@ -50,7 +113,14 @@ static bool has_unusable_certificates(const struct acme *a)
 
 void leftovers_configure(struct acme *a)
 {
-	a->may_have_leftovers = a->is_loaded || has_files(a);
+	if (!a->is_on)
+		start_scan(&a->leftovers);
+}
+
+void acme_tick(struct acme *a)
+{
+	if (a->is_loaded || a->leftovers.are_present)
+		leftovers_configure(a);
 }
 
 PROBLEM_KIND(certificates_unused, PROBLEM_WARNING,
@@ -59,7 +129,7 @@ PROBLEM_KIND(certificates_unused, PROBLEM_WARNING,
 
 void leftovers_report(const struct acme *a, struct problems *list)
 {
-	if (a->is_on ? has_unusable_certificates(a) : a->may_have_leftovers && has_files(a))
+	if (a->is_on ? has_unusable_certificates(a) : a->leftovers.are_present)
 		problems_add(list, &problem_certificates_unused, NULL,
 			"%s/" ACME_FILE " has private keys that this node does not use: %srun "
 			"`aegisctl purge certs`",
@@ -67,14 +137,14 @@ void leftovers_report(const struct acme *a, struct problems *list)
 			a->is_on ? "remove the `acme` group, reload, and " : "");
 }
 
-int acme_purge(struct acme *a)
+int acme_purge(struct acme *a, struct acme_purge *request)
 {
-	int count = 0, error = 0;
-	const char *name;
-	DIR *dir;
+	int error;
 
 	if (a->is_on)
 		return -EBUSY;
+	if (a->leftovers.purge)
+		return -EALREADY;
 	jobs_free(a);
 	entries_free(a);
 	a->is_loaded = a->has_saved = false;
@@ -82,15 +152,15 @@ int acme_purge(struct acme *a)
 		a->changes |= CHANGED_STORAGE;
 		storage_save(a);
 	}
-	dir = opendir(a->deps->process->config->state_dir);
-	if (!dir)
-		return errno == ENOENT ? 0 : -errno;
-	while ((name = next_file(dir)))
-		if (unlinkat(dirfd(dir), name, 0) == 0)
-			count++;
-		else
-			error = errno;
-	fsync(dirfd(dir));
-	closedir(dir);
-	return error ? -error : count;
+	a->leftovers.is_purge_due = true;
+	error = start_scan(&a->leftovers);
+	if (!error)
+		a->leftovers.purge = request;
+	return -error;
+}
+
+void acme_cancel_purge(struct acme *a, const struct acme_purge *request)
+{
+	if (a->leftovers.purge == request)
+		a->leftovers.purge = NULL;
 }

@@ -69,20 +69,41 @@ static void keep_copy(const char *path, const char *why)
 		log_error("acme", "%s: %s; cannot keep a copy: %s", path, why, strerror(errno));
 }
 
+bool acme_needs_file(const struct acme *a)
+{
+	return !a->is_loaded;
+}
+
+void acme_read_file(const char *state_dir, struct acme_file *ret)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/" ACME_FILE, state_dir);
+	ret->error = textfile_read(path, FILE_MAX, TEXTFILE_NORMALIZE, &ret->text);
+	ret->was_read = true;
+}
+
+void acme_lend_file(struct acme *a, const struct acme_file *file)
+{
+	a->file = file && file->was_read ? file : NULL;
+}
+
 void storage_load(struct acme *a)
 {
+	const char *dir = a->deps->process->config->state_dir;
 	char path[PATH_MAX], why[128] = "";
-	struct textfile file;
-	int error;
+	struct acme_file own = {0};
+	const struct acme_file *file = a->file ? a->file : &own;
 
 	a->is_loaded = true;
-	snprintf(path, sizeof(path), "%s/" ACME_FILE, a->deps->process->config->state_dir);
-	error = textfile_read(path, FILE_MAX, TEXTFILE_NORMALIZE, &file);
-	if (!error)
-		load_lines(a, file.text, why, sizeof(why));
-	else if (error != ENOENT)
-		snprintf(why, sizeof(why), "%s", strerror(error));
-	textfile_release(&file);
+	if (!a->file) /* at the start */
+		acme_read_file(dir, &own);
+	if (!file->error)
+		load_lines(a, file->text.text, why, sizeof(why));
+	else if (file->error != ENOENT)
+		snprintf(why, sizeof(why), "%s", strerror(file->error));
+	textfile_release(&own.text);
+	snprintf(path, sizeof(path), "%s/" ACME_FILE, dir);
 	if (why[0])
 		keep_copy(path, why);
 }

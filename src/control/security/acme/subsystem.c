@@ -62,8 +62,10 @@ static void write_metrics(struct metrics_writer *w)
 	plain(w, &unsaved, acme_storage_error(acme) != 0);
 }
 
+SUBSYSTEM_HOOK(tick, acme_tick, acme);
 SUBSYSTEM_FREE(acme);
 const struct subsystem acme_subsystem = {.open = open_acme,
+	.tick = tick,
 	.configure = configure,
 	.problems = report,
 	.metrics = write_metrics,

@@ -1,0 +1,11 @@
+/* Keeps the program's code in memory. A page that the kernel has evicted is read from storage when
+ * it runs next, and that would stop a thread for as long as the storage stalls. */
+#ifndef BASE_CODE_LOCK_H
+#define BASE_CODE_LOCK_H
+
+/* Locks the program in full, and each page of its libraries from its first use. The other pages are
+ * only read into the page cache, so they add nothing to the resident size. What exceeds
+ * RLIMIT_MEMLOCK stays unlocked. */
+void code_lock(void);
+
+#endif

@@ -36,6 +36,7 @@ layers='
 	control/backends/servers
 	control/cluster
 	control/core/workers
+	control/core/storage
 	control/core/store
 	control/core
 	control/core/problems

@@ -1,5 +1,6 @@
 /* Reports the problems of the machine around the daemon: its user, its files and BIRD. */
 #include "config/advice.h"
+#include "control/core/storage/storage.h"
 #include "control/core/subsystem.h"
 #include "daemon/daemon.h"
 #include "daemon/readable.h"
@@ -13,16 +14,24 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* The results of the checks that are too slow to repeat for each reader. */
-struct host {
-	struct mono checked_at;
+/* The results of the checks that touch files. */
+struct host_findings {
 	json_t *unreadable; /* an errno by path; owned */
-	bool lacks_bgp;
-	const char *forgotten_cluster; /* NULL, or in `advice` */
+	int log_error, access_log_error;
+	bool lacks_bgp, has_forgotten_cluster;
 	char advice[CONFIG_ADVICE_SIZE];
 };
 
-enum { CHECK_MS = 500, CHECK_FOR_ALERTS_MS = 5000 };
+struct host {
+	const struct process *process;
+	struct host_findings found;
+	struct thread_job check;
+	struct storage_watch watch;
+
+	/* owner: the thread, while it runs */
+	struct generation *checked; /* held, so that a reload does not free its configuration */
+	struct host_findings next;
+};
 
 /* Returns whether a /proc/net table lacks a listener on port 179. Listeners precede the connections. */
 static bool lacks_bgp_listener(const char *table, bool if_unreadable)
@@ -49,16 +58,64 @@ static void on_unreadable(void *arg, const char *path, int error)
 	json_object_set_new_nocheck(arg, path, json_integer(error));
 }
 
-/* The service's sandbox hides BIRD's process, and its control socket needs a group, but its port is visible. */
-static void refresh(struct host *h, const struct config *c)
+/* A reload opens the log files again, so it fails even while the open file can be written. */
+static int log_file_error(struct host *h, const char *target)
 {
-	json_decref(h->unreadable);
-	h->checked_at = mono_now();
-	h->unreadable = json_object();
-	readable_check(c, &(struct readable_visitor){on_unreadable, h->unreadable});
-	h->forgotten_cluster = config_forgotten_cluster(c, h->advice);
-	h->lacks_bgp = c->anycast.n_addresses > 0 && lacks_bgp_listener("/proc/net/tcp", false) &&
+	if (!strchr(target, '/'))
+		return 0;
+	h->watch.path = target;
+	return access(target, W_OK) < 0 && errno != ENOENT ? errno : 0;
+}
+
+/* Runs on a background thread. */
+static void check(void *arg)
+{
+	struct host *h = arg;
+	const struct config *c = h->checked->config;
+	struct host_findings *f = &h->next;
+
+	f->has_forgotten_cluster = config_forgotten_cluster(c, f->advice) != NULL;
+	/* The service's sandbox hides BIRD's process, and its control socket needs a group, but its port is visible. */
+	f->lacks_bgp = c->anycast.n_addresses > 0 && lacks_bgp_listener("/proc/net/tcp", false) &&
 		       lacks_bgp_listener("/proc/net/tcp6", true);
+	readable_check(c, &(struct readable_visitor){on_unreadable, f->unreadable, &h->watch.path});
+	f->log_error = log_file_error(h, c->log.target);
+	f->access_log_error = log_file_error(h, c->log.access);
+}
+
+static void prepare_check(struct host *h)
+{
+	h->next = (struct host_findings){.unreadable = json_object()};
+	h->checked = h->process->generation;
+	h->watch.path = h->checked->config->file;
+	generation_add_snapshot(h->checked);
+}
+
+static void end_check(struct host *h, bool is_valid)
+{
+	json_decref(is_valid ? h->found.unreadable : h->next.unreadable);
+	if (is_valid)
+		h->found = h->next;
+	generation_drop_snapshot(h->checked);
+}
+
+static void start_check(struct host *h)
+{
+	if (h->check.is_running)
+		return;
+	prepare_check(h);
+	if (thread_job_start(&h->check) != 0)
+		end_check(h, false);
+}
+
+static void on_checked(void *arg)
+{
+	struct host *h = arg;
+	bool is_current = h->checked == h->process->generation;
+
+	end_check(h, true);
+	if (!is_current)
+		start_check(h);
 }
 
 PROBLEM_KIND(access_log_unwritable, PROBLEM_WARNING, "The access log cannot be written.",
@@ -80,13 +137,12 @@ PROBLEM_KIND(
 PROBLEM_KIND(descriptors_low, PROBLEM_NOTICE, "The file descriptor limit is low.",
 	"Raise `LimitNOFILE=` or `ulimit -n`.");
 
-/* A reload opens the log files again, so it fails even while the open file can be written. */
-static void check_log(const char *target, bool is_access, struct problems *list)
+static void check_log(const char *target, bool is_access, int open_error, struct problems *list)
 {
 	const char *why = log_write_error(is_access);
 
-	if (!why && strchr(target, '/') && access(target, W_OK) < 0 && errno != ENOENT)
-		why = strerror(errno);
+	if (!why && open_error)
+		why = strerror(open_error);
 	if (why)
 		problems_add(list,
 			is_access ? &problem_access_log_unwritable : &problem_log_unwritable, NULL,
@@ -97,15 +153,11 @@ static void check_log(const char *target, bool is_access, struct problems *list)
 static void report(const struct subsystems *s, struct problems *list)
 {
 	const struct config *c = s->process->config;
-	struct host *h = s->host;
+	const struct host_findings *h = &s->host->found;
 	struct rlimit files;
 	const char *path;
 	json_t *error;
 
-	if (!h->unreadable || mono_reached(mono_now(),
-				      mono_add_ms(h->checked_at,
-					      list->for_alerts ? CHECK_FOR_ALERTS_MS : CHECK_MS)))
-		refresh(h, c);
 	json_object_foreach(h->unreadable, path, error)
 	{
 		problems_add(list, &problem_file_unreadable, path,
@@ -118,10 +170,10 @@ static void report(const struct subsystems *s, struct problems *list)
 		problems_add(list, &problem_bird_down, NULL,
 			"nothing listens on the BGP port, so no anycast address is announced: "
 			"start BIRD, and see `birdc show protocols`");
-	if (h->forgotten_cluster)
-		problems_add(list, &problem_cluster_not_included, NULL, "%s", h->forgotten_cluster);
-	check_log(c->log.target, false, list);
-	check_log(c->log.access, true, list);
+	if (h->has_forgotten_cluster)
+		problems_add(list, &problem_cluster_not_included, NULL, "%s", h->advice);
+	check_log(c->log.target, false, h->log_error, list);
+	check_log(c->log.access, true, h->access_log_error, list);
 	/* Notices, so that `diagnose --check` passes on a node that works. */
 	if (geteuid() == 0)
 		problems_add(list, &problem_running_as_root, NULL,
@@ -134,14 +186,33 @@ static void report(const struct subsystems *s, struct problems *list)
 
 static bool open_host(struct subsystems *s)
 {
-	s->host = calloc(1, sizeof(*s->host));
-	return s->host != NULL;
+	struct host *h = s->host = calloc(1, sizeof(*h));
+
+	if (!h || !thread_job_init(&h->check, s->base, check, on_checked, h))
+		return false;
+	h->process = s->process;
+	h->watch.job = &h->check;
+	storage_watch(s->storage, &h->watch);
+	prepare_check(h);
+	check(h);
+	end_check(h, true);
+	return true;
 }
 
 static void free_host(struct subsystems *s)
 {
-	json_decref(s->host->unreadable);
+	if (!s->host)
+		return;
+	storage_unwatch(&s->host->watch);
+	if (thread_job_release(&s->host->check))
+		end_check(s->host, false);
+	json_decref(s->host->found.unreadable);
 	free(s->host);
 }
 
-const struct subsystem host_subsystem = {.open = open_host, .problems = report, .free = free_host};
+SUBSYSTEM_HOOK(check_again, start_check, host);
+const struct subsystem host_subsystem = {.open = open_host,
+	.tick = check_again,
+	.reloaded = check_again,
+	.problems = report,
+	.free = free_host};

@@ -272,7 +272,7 @@ static void publish_node(struct cluster *cl)
 	cluster_publish(cl, CLUSTER_RECORD_NODE, span_of(body, n));
 }
 
-void cluster_reload_keys(struct cluster *cl)
+void cluster_apply_keys(struct cluster *cl)
 {
 	struct cluster_keys_member members[GOSSIP_MEMBERS_MAX];
 	size_t n = 0;
@@ -297,7 +297,8 @@ static void on_second(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	cluster_reload_keys(cl);
+	cluster_files_poll(cl);
+	cluster_apply_keys(cl);
 	cluster_check_faults(cl);
 	cluster_identity_tick(cl);
 	if (cl->node.flags & CLUSTER_FLAG_REMOVED)
@@ -575,7 +576,7 @@ static bool take_ports(struct cluster *cl)
 	cl->liveness = liveness_new(cl->setup.base, p->tcp, &cl->conf->bind, &hooks);
 	cl->readable = event_new(cl->setup.base, p->udp[CLUSTER_SOCKET_PROMPT],
 		EV_READ | EV_PERSIST, on_readable, cl);
-	return cl->socket && cl->keys && cl->liveness && cl->readable;
+	return cl->socket && cl->keys && cl->liveness && cl->readable && cluster_files_open(cl);
 }
 
 /* Closes the sockets that were not transferred. */
@@ -709,6 +710,7 @@ void cluster_free(struct cluster *cl)
 	free(cl->sections.own);
 	gossip_free(cl->gossip);
 	cluster_socket_free(cl->socket);
+	thread_job_release(&cl->files.job);
 	cluster_keys_free(cl->keys);
 	free(cl->faults.comparisons);
 	free(cl->entries);

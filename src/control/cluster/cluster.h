@@ -10,6 +10,7 @@
 #ifndef CONTROL_CLUSTER_CLUSTER_H
 #define CONTROL_CLUSTER_CLUSTER_H
 
+#include "base/list.h"
 #include "base/mono.h"
 #include "base/span.h"
 #include "config/config.h"
@@ -214,8 +215,18 @@ bool cluster_item_next(const struct cluster *cl, uint8_t kind, size_t *cursor, s
 /* Restores a saved item with its stamp and origin. Call before cluster_start(). */
 bool cluster_item_load(struct cluster *cl, const struct item *item);
 
-/* Rereads the key file if it changed. On an error it logs and keeps the old keys. */
-void cluster_reload_keys(struct cluster *cl);
+struct cluster_files_waiter {
+	void (*cb)(void *arg);
+	void *arg;
+	struct list _node;
+};
+
+/* Rereads the key file on a thread, applies it, and then calls `waiter`, which may be NULL. Returns
+ * false if no call will follow, as without a cluster. */
+bool cluster_read_files(struct cluster *cl, struct cluster_files_waiter *waiter);
+
+/* Cancels a wait. Safe on a waiter that is zeroed or has been called. */
+void cluster_cancel_read(struct cluster_files_waiter *waiter);
 
 /* Describes the key change that is waiting for another node, or returns "". */
 const char *cluster_pending_key_change(const struct cluster *cl);

@@ -15,11 +15,12 @@
 
 static const char file_name[] = "epoch";
 
-uint64_t cluster_epoch_stored(const char *state_dir)
+uint64_t cluster_epoch_read(const char *state_dir, bool *ret_is_damaged)
 {
 	char path[PATH_MAX], text[32] = "", *end;
 	unsigned long long v;
 
+	*ret_is_damaged = false;
 	if (snprintf(path, sizeof(path), "%s/%s", state_dir, file_name) >= (int)sizeof(path))
 		return 0;
 	if (textfile_read_start(path, 0, text, sizeof(text)) != 0)
@@ -27,8 +28,19 @@ uint64_t cluster_epoch_stored(const char *state_dir)
 	v = strtoull(text, &end, 10);
 	if (text[0] >= '0' && text[0] <= '9' && *end == '\n' && v < RECORDS_NUMBER_MAX)
 		return v;
-	log_warning("cluster", "%s contains no valid epoch; using the system clock", path);
+	*ret_is_damaged = true;
 	return 0;
+}
+
+uint64_t cluster_epoch_stored(const char *state_dir)
+{
+	bool is_damaged;
+	uint64_t epoch = cluster_epoch_read(state_dir, &is_damaged);
+
+	if (is_damaged)
+		log_warning("cluster", "%s/%s contains no valid epoch; using the system clock",
+			state_dir, file_name);
+	return epoch;
 }
 
 uint64_t cluster_epoch_next(uint64_t kept, const char *state_dir, uint64_t wall_ms)

@@ -4,6 +4,7 @@
 #ifndef CONTROL_CLUSTER_EPOCH_INTERNAL_H
 #define CONTROL_CLUSTER_EPOCH_INTERNAL_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct store;
@@ -16,5 +17,8 @@ void cluster_epoch_save(struct store *store, uint64_t epoch);
 
 /* Returns the stored epoch, or 0 if the file is missing or invalid. */
 uint64_t cluster_epoch_stored(const char *state_dir);
+
+/* Does the same without logging. Any thread. */
+uint64_t cluster_epoch_read(const char *state_dir, bool *ret_is_damaged);
 
 #endif

@@ -4,7 +4,6 @@
 #include "base/textfile.h"
 #include "base/wire.h"
 #include "config/digest.h"
-#include "control/cluster/epoch_internal.h"
 #include "control/cluster/internal.h"
 #include "control/core/problems/problems.h"
 #include "control/core/store/store.h"
@@ -56,10 +55,9 @@ static uint64_t hash_settings(const struct config_cluster *c)
 	return sum;
 }
 
-/* Returns when `aegisctl cluster join` last ran, which touches cluster.conf, or 0. */
-static uint64_t joined_ns(const struct cluster *cl)
+uint64_t cluster_identity_joined_ns(const char *keys)
 {
-	const char *keys = cl->conf->keys, *slash = strrchr(keys, '/');
+	const char *slash = strrchr(keys, '/');
 	char path[PATH_MAX];
 	struct stat st;
 
@@ -105,7 +103,7 @@ static int set_aside(const char *dir, uint64_t id)
 /* A higher stored epoch shows that an earlier release, which ignores the file, has rejoined. */
 static bool stays_removed(const struct cluster *cl, const struct identity_file *saved)
 {
-	uint64_t joined = joined_ns(cl);
+	uint64_t joined = cluster_identity_joined_ns(cl->conf->keys);
 
 	return saved->left_epoch != 0 && (joined == saved->joined_ns || joined == 0) &&
 	       cl->identity.previous_epoch <= saved->left_epoch;
@@ -271,11 +269,11 @@ bool cluster_is_outside(const struct cluster *cl)
 
 void cluster_remove_self(struct cluster *cl)
 {
-	uint64_t stored = cluster_epoch_stored(cl->setup.config->state_dir);
+	uint64_t stored = cl->files.marks.epoch;
 
 	cl->identity.is_removed = true;
 	cl->identity.file.left_epoch = stored ? stored : 1; /* an upgrade raises only the file's */
-	cl->identity.file.joined_ns = joined_ns(cl);
+	cl->identity.file.joined_ns = cl->files.marks.joined_ns;
 	cluster_identity_tick(cl);
 }
 

@@ -18,6 +18,10 @@ struct cluster_identity {
 	bool has_yielded;	       /* as last logged */
 };
 
+/* Returns when `aegisctl cluster join` last ran, which touches cluster.conf beside `keys`, or 0. Any
+ * thread. */
+uint64_t cluster_identity_joined_ns(const char *keys);
+
 /* Reads the identity, and sets the state of another cluster aside. Call before any state is read.
  * Logs an error and returns false if that state would stay in use. */
 bool cluster_identity_open(struct cluster *cl);

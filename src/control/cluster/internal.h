@@ -11,6 +11,7 @@
 #include "control/cluster/node_record_internal.h"
 #include "control/cluster/sections_internal.h"
 #include "control/cluster/socket.h"
+#include "control/core/thread.h"
 #include "gossip/gossip.h"
 #include "log/log.h"
 #include "seal/seal.h"
@@ -35,11 +36,29 @@ struct cluster_subscriber {
 	void *arg;
 };
 
+/* What `leave` records, to tell a later start whether the node was added again. */
+struct cluster_marks {
+	uint64_t epoch, joined_ns;
+};
+
+/* The thread that reads files (files.c). */
+struct cluster_files {
+	struct thread_job job;
+	struct list waiting;
+	bool is_requested;	    /* another read must follow the running one */
+	struct cluster_marks marks; /* as of the last read that had a waiter */
+
+	/* owner: the thread, while it runs */
+	bool reads_marks;
+	struct cluster_marks read;
+};
+
 struct cluster {
 	struct cluster_setup setup;
 	const struct config_cluster *conf;
 	uint64_t id, cluster_id;
 	struct cluster_identity identity;
+	struct cluster_files files;
 	struct gossip *gossip;
 	/* These three are NULL without a cluster. */
 	struct cluster_keys *keys;
@@ -90,6 +109,13 @@ void cluster_done(struct cluster *cl, struct gossip_time t);
 
 /* Creates the protocol state. An `epoch` of 0 selects this node's next epoch. */
 struct gossip *cluster_gossip_new(struct cluster *cl, uint64_t epoch);
+
+/* Prepare the thread that reads files, and start it unless it is running. */
+bool cluster_files_open(struct cluster *cl);
+void cluster_files_poll(struct cluster *cl);
+
+/* Applies as much of the key file as the members allow. */
+void cluster_apply_keys(struct cluster *cl);
 
 /* Update the member cache, for all members or for a new or changed one. */
 void cluster_entries_refresh(struct cluster *cl);

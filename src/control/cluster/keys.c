@@ -14,11 +14,15 @@ struct cluster_keys {
 	const char *path;
 	struct seal_ring *file;	      /* last valid file contents */
 	struct seal_ring *ring;	      /* keys in use */
-	struct stat seen;	      /* file status at the last read */
 	bool settled;		      /* `ring` matches `file` */
 	char waits[256], logged[256]; /* current and last logged reason to wait */
 	char refused[256];	      /* last logged file error */
 	char clash[160];	      /* error for a reused key ID */
+
+	/* owner: the caller of cluster_keys_read() */
+	struct stat seen;	/* file status at the last successful read */
+	struct seal_ring *read; /* new contents, or NULL */
+	char read_error[512];
 };
 
 /* --- the file --- */
@@ -52,38 +56,41 @@ static bool keeps_ids(struct cluster_keys *k, const struct seal_ring *next)
 	return true;
 }
 
-/* Returns true if the file has changed. */
-static bool reread(struct cluster_keys *k)
+void cluster_keys_read(struct cluster_keys *k)
 {
-	struct seal_ring *next;
-	struct stat st;
-	char why[512];
+	struct stat st = {0};
 
+	k->read_error[0] = '\0';
 	if (stat(k->path, &st) == 0 && same_file(&st, &k->seen))
-		return false;
-	memset(&k->seen, 0, sizeof(k->seen));
-	next = seal_ring_load(k->path, why, sizeof(why));
-	if (!next && access(k->path, R_OK) < 0 && errno == EACCES)
-		snprintf(why, sizeof(why),
+		return;
+	k->read = seal_ring_load(k->path, k->read_error, sizeof(k->read_error));
+	k->seen = k->read ? st : (struct stat){0};
+	if (!k->read && access(k->path, R_OK) < 0 && errno == EACCES)
+		snprintf(k->read_error, sizeof(k->read_error),
 			"%s cannot be read by the daemon's user; change its owner (chown), or "
 			"restart after changing keys",
 			k->path);
-	if (!next && strncmp(why, k->refused, 250) != 0) {
-		log_error("cluster", "%s: keeping the current keys", why);
-		snprintf(k->refused, sizeof(k->refused), "%.250s", why);
+}
+
+void cluster_keys_load(struct cluster_keys *k)
+{
+	struct seal_ring *next = k->read;
+
+	if (!next && k->read_error[0] && strncmp(k->read_error, k->refused, 250) != 0) {
+		log_error("cluster", "%s: keeping the current keys", k->read_error);
+		snprintf(k->refused, sizeof(k->refused), "%.250s", k->read_error);
 	}
 	if (!next)
-		return false;
-	k->seen = st;
+		return;
+	k->read = NULL;
 	k->refused[0] = '\0';
 	if (!keeps_ids(k, next) || seal_ring_equal(next, k->file)) {
 		seal_ring_free(next);
-		return false;
+		return;
 	}
 	seal_ring_free(k->file);
 	k->file = next;
 	k->settled = false;
-	return true;
 }
 
 /* --- members that block a rotation --- */
@@ -238,7 +245,6 @@ static bool apply_ring(struct cluster_keys *k, const struct cluster_keys_member 
 bool cluster_keys_update(
 	struct cluster_keys *k, const struct cluster_keys_member *members, size_t n_members)
 {
-	reread(k);
 	return !k->settled && apply_ring(k, members, n_members);
 }
 
@@ -267,6 +273,7 @@ void cluster_keys_free(struct cluster_keys *k)
 		return;
 	seal_ring_free(k->file);
 	seal_ring_free(k->ring);
+	seal_ring_free(k->read);
 	free(k);
 }
 

@@ -26,6 +26,12 @@ void cluster_keys_free(struct cluster_keys *k);
 /* Returns the keys in use, valid until the next cluster_keys_update(). */
 const struct seal_ring *cluster_keys_ring(const struct cluster_keys *k);
 
+/* Reads the file if it has changed. It may run on another thread, beside all functions but the next. */
+void cluster_keys_read(struct cluster_keys *k);
+
+/* Takes the result of cluster_keys_read(). On an error it logs and keeps the old keys. */
+void cluster_keys_load(struct cluster_keys *k);
+
 /* Applies as much of the key file as the live peers in `members` allow. Returns whether the ring
  * changed. */
 bool cluster_keys_update(

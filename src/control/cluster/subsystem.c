@@ -7,6 +7,7 @@
 #include "control/cluster/identity.h"
 #include "control/cluster/state/state.h"
 #include "control/core/notifier.h"
+#include "control/core/storage/storage.h"
 #include "control/core/workers/workers.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/handoff_state.h"
@@ -14,9 +15,7 @@
 #include "control/monitoring/stats/metrics_writer.h"
 #include "paths/paths.h"
 
-#include <errno.h>
 #include <string.h>
-#include <unistd.h>
 
 static bool open_cluster(struct subsystems *s)
 {
@@ -55,7 +54,7 @@ static void reloaded(struct subsystems *s)
 	cluster_set_config(s->cluster, s->process->config);
 	dns_peers_apply(s, true); /* also gives the election the new digests */
 	cluster_identity_configure(s->cluster, conf);
-	cluster_reload_keys(s->cluster);
+	cluster_read_files(s->cluster, NULL);
 }
 
 static int each_socket(const struct subsystems *s, sockets_give *give, void *arg)
@@ -92,8 +91,10 @@ PROBLEM_KIND(state_unwritable, PROBLEM_WARNING, "`state_dir` cannot be written."
 static void report_state(const struct subsystems *s, struct problems *list)
 {
 	const char *dir = s->process->config->state_dir;
-	int error = access(dir, W_OK | X_OK) < 0 ? errno : state_error(s->state);
+	int error = storage_state_dir_error(s->storage);
 
+	if (!error)
+		error = state_error(s->state);
 	if (error)
 		problems_add(list, &problem_state_unwritable, NULL,
 			"cannot write to state_dir %s, so runtime state will not survive a "

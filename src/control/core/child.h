@@ -10,39 +10,55 @@
 #include <event2/event_struct.h>
 #include <stdbool.h>
 
+/* Tests whether something else is to blame for a slow run. The timeout then begins again, but only
+ * in the run's first CHILD_EXCUSED_MS. It is also called at half of the timeout. */
+struct child_excuse {
+	bool (*applies)(void *arg); /* may be NULL */
+	void *arg;
+};
+
+enum { CHILD_EXCUSED_MS = 60000 };
+
 struct child_options {
 	size_t output_max; /* bytes of standard output to keep; 0 sends it to /dev/null */
 	bool with_stderr;  /* collect standard error too */
 	/* Optional. Reports new bytes in `output`. Must not release the child. */
 	void (*on_output)(void *arg);
 	/* Optional. Reports a kill at the timeout, and again each time the process survives
-	 * another timeout, as on a hung disk. */
+	 * another timeout, as on a hung disk. May release the child. */
 	void (*on_timeout)(void *arg);
 	/* Reports the end of a run, after its last output. `status` is from waitpid(), and `how` is
 	 * "exited with status N" or "was killed by signal N". May restart or release the child. */
 	void (*on_exit)(void *arg, int status, const char *how);
+	/* Reports that the program could not be started. May restart or release the child. */
+	void (*on_start_error)(void *arg, int error);
 	void *arg;
+	struct child_excuse excuse;
 };
 
 struct child {
-	pid_t pid; /* 0: not running */
+	pid_t pid; /* 0: not running, or still starting */
+	bool is_starting;
 	bool timed_out;
 	struct evbuffer *output; /* the end of this run's output; the owner may drain it */
 
 	struct child_options _options;
 	struct event_base *_base;
+	struct launch *_launch;
+	bool _must_kill; /* a process that is still starting */
 	struct event _exited, _readable;
 	int _pidfd;
 	int _pipe[2]; /* outlives each run, so a process that a run leaves behind gets no SIGPIPE */
 	uint64_t _timeout_ms;
-	struct mono _deadline;
+	struct mono _deadline, _excused_until;
 };
 
 /* Prepares `c`, which must not move afterwards. Returns 0 or an errno; child_release() is safe in both cases. */
 int child_init(struct child *c, struct event_base *base, const struct child_options *options);
 
 /* Starts argv[0] as spawn_program() does, with `input` or -1 as its standard input. A NULL `env`
- * means the daemon's environment. Returns 0 or an errno. */
+ * means the daemon's environment. The start may wait for storage on a thread, and the timeout begins
+ * after it. Returns an errno, or 0 if on_exit() or on_start_error() will follow. */
 int child_start(
 	struct child *c, char *const argv[], char *const env[], int input, uint64_t timeout_ms);
 
@@ -52,7 +68,8 @@ void child_set_timeout(struct child *c, uint64_t timeout_ms);
 /* Kills the process group, if it is running. on_exit() follows. */
 void child_kill(const struct child *c);
 
-/* Kills and reaps the process, if it is running. No callback follows. */
+/* Kills the process, if it is running or starting, and does not wait. No callback follows. Call
+ * child_release() next. */
 void child_stop(struct child *c);
 
 /* Frees the resources of `c`. A process that is still running continues unsupervised. */

@@ -241,6 +241,22 @@ static void on_timeout(void *arg)
 		NOTIFIER_RUN_MS / 1000, n->running->vars[0]);
 }
 
+static void fail_start(struct notifier *n, struct change *c, int error)
+{
+	log_error("notify", "%s cannot be run: %s (%s)", name_of(n), strerror(error), c->vars[0]);
+	retry_or_free(n, c, "cannot be run: error", error);
+}
+
+static void on_start_error(void *arg, int error)
+{
+	struct notifier *n = arg;
+	struct change *c = n->running;
+
+	n->running = NULL;
+	fail_start(n, c, error);
+	start_next(n);
+}
+
 static void run(struct notifier *n, struct change *c)
 {
 	char **env = environment(c);
@@ -252,12 +268,10 @@ static void run(struct notifier *n, struct change *c)
 		    : ENOMEM;
 
 	free(env);
-	if (!error) {
+	if (error)
+		fail_start(n, c, error);
+	else
 		n->running = c;
-		return;
-	}
-	log_error("notify", "%s cannot be run: %s (%s)", n->program, strerror(error), c->vars[0]);
-	retry_or_free(n, c, "cannot be run: error", error);
 }
 
 static void start_next(struct notifier *n)
@@ -359,8 +373,10 @@ struct notifier *notifier_new(
 	struct event_base *base, const char *program, const char *node, const char *cluster)
 {
 	struct notifier *n = calloc(1, sizeof(*n));
-	const struct child_options options = {
-		.on_timeout = on_timeout, .on_exit = on_ended, .arg = n};
+	const struct child_options options = {.on_timeout = on_timeout,
+		.on_exit = on_ended,
+		.on_start_error = on_start_error,
+		.arg = n};
 
 	if (!n)
 		return NULL;

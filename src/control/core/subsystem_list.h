@@ -14,6 +14,7 @@
 	ROW(event_log,		0,	12,	0) \
 	ROW(workers,		1,	0,	1) \
 	ROW(store,		0,	0,	0) \
+	ROW(storage,		0,	0,	0) \
 	/* Runs the loop while it opens, so it precedes every subsystem that starts a timer. */ \
 	ROW(resolver,		17,	22,	2) \
 	/* Builds the workers' first snapshot. In a reload, it commits first and publishes the next one. */ \

@@ -9,6 +9,7 @@
 #include "control/core/event_log.h"
 #include "control/core/process.h"
 #include "control/core/store/store.h"
+#include "control/core/thread.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "control/failover/mirror/mirror.h"
@@ -44,12 +45,13 @@ enum {
 	SEND_LIMIT_MS = 500, /* bounds blocking if the new process does not read */
 	REAP_LOOK_MS = 5,
 	SUCCESSOR_LOOK_MS = 250,
+	HANDOFF_FD = 3, /* in the new process */
 	WHO_MAX = 128,
 	WHY_MAX = 512,
 };
 
 /* In this order; a failure leads back to IDLE. */
-enum phase { IDLE, STARTED, TALKING, ENDING, HANDED_OVER };
+enum phase { IDLE, SPAWNING, STARTED, TALKING, ENDING, HANDED_OVER };
 
 struct upgrade {
 	struct subsystems *deps;
@@ -59,10 +61,16 @@ struct upgrade {
 	int fd;
 	struct event *readable, *limit, *reap;
 	struct store_waiter kept;
+	struct cluster_files_waiter keys_read;
 	struct list waiting;
 	char who[WHO_MAX], why[WHY_MAX];
 	bool has_failed;
 	json_t *taken; /* the socket names in the new process's "ready", or NULL before it */
+
+	/* The thread that starts the new process, which takes as long as reading the program. */
+	struct thread_job spawner;
+	int childs_end, spawn_error;
+	pid_t spawned;
 };
 
 /* --- the end of it --- */
@@ -84,6 +92,7 @@ static void hang_up(struct upgrade *u)
 	u->readable = NULL;
 	evtimer_del(u->limit);
 	store_cancel(&u->kept);
+	cluster_cancel_read(&u->keys_read);
 	if (u->fd >= 0)
 		close(u->fd);
 	u->fd = -1;
@@ -300,7 +309,6 @@ static void send_all(void *arg)
 
 	if (store_wait(u->deps->store, &u->kept))
 		return;
-	cluster_reload_keys(cl);
 	if (cluster_pending_key_change(cl)[0])
 		return refuse_keys(u, cluster_pending_key_change(cl));
 	err = state_error(u->deps->state);
@@ -357,7 +365,8 @@ static void on_hello(struct upgrade *u, const json_t *o)
 	u->deps->writable_process->read_only_reason =
 		"an upgrade is in progress, nothing changed: try again in a moment";
 	state_save(u->deps->state);
-	send_all(u);
+	if (!cluster_read_files(u->deps->cluster, &u->keys_read))
+		send_all(u);
 }
 
 /* --- the handover --- */
@@ -463,16 +472,15 @@ static void on_limit(evutil_socket_t fd, short what, void *arg)
 
 /* --- its start --- */
 
-/* Without root, only ambient capabilities survive exec. They are raised just for the spawn. */
-static void set_ambient_capabilities(bool on)
+/* Without root, only ambient capabilities survive exec. This raises them for the calling thread. */
+static void raise_ambient_capabilities(void)
 {
 	static const int rights[] = {CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_BPF};
 
 	if (geteuid() == 0)
 		return;
 	for (size_t i = 0; i < sizeof(rights) / sizeof(rights[0]); i++)
-		prctl(PR_CAP_AMBIENT, on ? PR_CAP_AMBIENT_RAISE : PR_CAP_AMBIENT_LOWER, rights[i],
-			0, 0);
+		prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, rights[i], 0, 0);
 }
 
 /* Returns the environment plus the entry that names the handoff descriptor. */
@@ -491,7 +499,7 @@ static char **environment(char *entry)
 	return env;
 }
 
-static int spawn(struct upgrade *u, int end, char **env)
+static int spawn(struct upgrade *u, char **env)
 {
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attr;
@@ -501,46 +509,74 @@ static int spawn(struct upgrade *u, int end, char **env)
 	sigemptyset(&none);
 	sigfillset(&all);
 	posix_spawn_file_actions_init(&files);
-	posix_spawn_file_actions_adddup2(&files, end, end); /* not closed by the exec */
+	posix_spawn_file_actions_adddup2(&files, u->childs_end, HANDOFF_FD);
+	/* While exec waits for storage, these copies would keep the clients' connections open. */
+	posix_spawn_file_actions_addclosefrom_np(&files, HANDOFF_FD + 1);
 	posix_spawnattr_init(&attr);
 	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
 	posix_spawnattr_setsigmask(&attr, &none);
 	posix_spawnattr_setsigdefault(&attr, &all);
-	set_ambient_capabilities(true);
-	err = posix_spawn(&u->pid, u->deps->setup.program, &files, &attr, u->deps->setup.argv, env);
-	set_ambient_capabilities(false);
+	raise_ambient_capabilities();
+	err = posix_spawn(
+		&u->spawned, u->deps->setup.program, &files, &attr, u->deps->setup.argv, env);
 	posix_spawnattr_destroy(&attr);
 	posix_spawn_file_actions_destroy(&files);
 	return err;
 }
 
+/* Runs on the thread. */
+static void run_spawn(void *arg)
+{
+	struct upgrade *u = arg;
+	char entry[64], **env;
+
+	snprintf(entry, sizeof(entry), HANDOFF_ENV "=%d", HANDOFF_FD);
+	env = environment(entry);
+	u->spawn_error = env ? spawn(u, env) : ENOMEM;
+	free(env);
+	close(u->childs_end);
+}
+
+static void fail_start(struct upgrade *u, int err)
+{
+	snprintf(u->why, sizeof(u->why), "%s cannot be started: %s", u->deps->setup.program,
+		strerror(err));
+	hang_up(u);
+	failed(u);
+}
+
+static void on_spawned(void *arg)
+{
+	struct upgrade *u = arg;
+
+	if (u->spawn_error)
+		return fail_start(u, u->spawn_error);
+	u->pid = u->spawned;
+	u->phase = STARTED;
+	log_notice("upgrade", "requested %s: started %s as process %d", u->who,
+		u->deps->setup.program, (int)u->pid);
+	timer_add_ms(u->limit, LIMIT_MS);
+	u->readable = event_new(u->deps->base, u->fd, EV_READ | EV_PERSIST, on_readable, u);
+	if (!u->readable || event_add(u->readable, NULL) < 0)
+		abort_upgrade(u, strerror(ENOMEM));
+	else if (u->deps->process->phase != PROCESS_SERVING)
+		upgrade_cancel(u);
+}
+
 static int start(struct upgrade *u)
 {
 	static const struct timeval limit = {0, SEND_LIMIT_MS * 1000};
-	char entry[64];
 	int ends[2], err = -fdpass_pair(ends);
-	char **env;
 
 	if (err)
 		return err;
-	snprintf(entry, sizeof(entry), HANDOFF_ENV "=%d", ends[1]);
-	env = environment(entry);
-	err = env ? spawn(u, ends[1], env) : ENOMEM;
-	free(env);
-	close(ends[1]);
-	if (err) {
-		close(ends[0]);
-		return err;
-	}
 	u->fd = ends[0];
+	u->childs_end = ends[1];
 	setsockopt(u->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
-	u->readable = event_new(u->deps->base, u->fd, EV_READ | EV_PERSIST, on_readable, u);
-	if (u->readable && event_add(u->readable, NULL) == 0)
-		return 0;
-	kill(u->pid, SIGKILL);
-	waitpid(u->pid, NULL, 0);
-	hang_up(u);
-	return ENOMEM;
+	err = thread_job_start(&u->spawner);
+	if (err)
+		close(u->childs_end);
+	return err;
 }
 
 static const char *busy_reason(const struct upgrade *u)
@@ -567,16 +603,10 @@ void upgrade_request(struct upgrade *u, const char *who, struct upgrade_waiter *
 	if (waiter)
 		list_add_tail(&u->waiting, &waiter->waits);
 	err = start(u);
-	if (err) {
-		snprintf(u->why, sizeof(u->why), "%s cannot be started: %s", u->deps->setup.program,
-			strerror(err));
-		failed(u);
-		return;
-	}
-	u->phase = STARTED;
-	timer_add_ms(u->limit, LIMIT_MS);
-	log_notice("upgrade", "requested %s: started %s as process %d", who, u->deps->setup.program,
-		(int)u->pid);
+	if (err)
+		fail_start(u, err);
+	else
+		u->phase = SPAWNING;
 }
 
 void upgrade_cancel(struct upgrade *u)
@@ -597,10 +627,12 @@ struct upgrade *upgrade_new(struct subsystems *deps, bool (*is_served)(const cha
 	u->is_served = is_served;
 	u->fd = -1;
 	u->kept = (struct store_waiter){.cb = send_all, .arg = u};
+	u->keys_read = (struct cluster_files_waiter){.cb = send_all, .arg = u};
 	list_init(&u->waiting);
 	u->limit = evtimer_new(deps->base, on_limit, u);
 	u->reap = evtimer_new(deps->base, on_reap, u);
-	if (u->limit && u->reap)
+	if (u->limit && u->reap &&
+		thread_job_init(&u->spawner, deps->base, run_spawn, on_spawned, u))
 		return u;
 	upgrade_free(u);
 	return NULL;
@@ -610,6 +642,10 @@ void upgrade_free(struct upgrade *u)
 {
 	if (!u)
 		return;
+	if (thread_job_release(&u->spawner) && u->spawn_error == 0) {
+		u->pid = u->spawned;
+		u->phase = STARTED;
+	}
 	if (u->limit)
 		hang_up(u);
 	if (u->phase == STARTED || u->phase == TALKING || u->phase == ENDING) {

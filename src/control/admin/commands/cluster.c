@@ -33,6 +33,7 @@ static bool refuse_alone(struct command *cmd)
 struct leaving {
 	const struct subsystems *deps;
 	struct command *cmd; /* NULL once the client has disconnected */
+	struct cluster_files_waiter read;
 	struct store_waiter kept;
 	bool done, overtaken; /* overtaken: an upgrade cancelled the leave */
 };
@@ -61,7 +62,7 @@ static void finish_leaving(void *arg)
 		free(l);
 }
 
-static void on_handed_over(void *arg)
+static void on_files_read(void *arg)
 {
 	struct leaving *l = arg;
 
@@ -74,6 +75,16 @@ static void on_handed_over(void *arg)
 	l->kept = (struct store_waiter){.cb = finish_leaving, .arg = l};
 	if (!store_wait(l->deps->store, &l->kept))
 		finish_leaving(l);
+}
+
+/* cluster_remove_self() records the state of two files. */
+static void on_handed_over(void *arg)
+{
+	struct leaving *l = arg;
+
+	l->read = (struct cluster_files_waiter){.cb = on_files_read, .arg = l};
+	if (!cluster_read_files(l->deps->cluster, &l->read))
+		on_files_read(l);
 }
 
 static void forget_client(void *state)
@@ -138,12 +149,7 @@ static void run_leave(struct command *cmd)
 		return;
 	if (cluster_connectivity(cmd->deps->cluster).left)
 		return command_error(cmd, "This node has left the cluster already.");
-	if (!cmd->deps->vip) {
-		leave(cmd->deps);
-		reply_left(cmd);
-		return;
-	}
-	if (vip_is_leaving(cmd->deps->vip))
+	if (cmd->deps->vip && vip_is_leaving(cmd->deps->vip))
 		return command_error(cmd, "This node is leaving the cluster already.");
 	l = calloc(1, sizeof(*l));
 	if (!l)
@@ -153,7 +159,10 @@ static void run_leave(struct command *cmd)
 	cmd->state_free = forget_client;
 	cmd->more = respond_leave;
 	cmd->waiting = true;
-	vip_stop(cmd->deps->vip, true, on_handed_over, l);
+	if (cmd->deps->vip)
+		vip_stop(cmd->deps->vip, true, on_handed_over, l);
+	else
+		on_handed_over(l);
 }
 
 static void run_rejoin(struct command *cmd)

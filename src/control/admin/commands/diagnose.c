@@ -32,6 +32,7 @@ static void diagnosis_free(void *state)
 	struct diagnosis *d = state;
 
 	diagnose_trials_release(d);
+	diagnose_file_free(d->file);
 	worker_query_free(d->worker_query);
 	json_decref(d->subjects);
 	textbuf_release(&d->findings);
@@ -680,8 +681,10 @@ static bool diagnose_more(struct command *cmd)
 {
 	struct diagnosis *d = cmd->state;
 	const struct config *conf = cmd->deps->process->config;
-	bool served, has_changed = diagnose_file_has_changed(conf);
+	bool served, has_changed = diagnose_file_has_changed(d->file);
 
+	if (diagnose_file_wait(d->file))
+		return true;
 	textbuf_str(cmd->out, "name ");
 	textbuf_log_word(cmd->out, span_str(d->sent));
 	textbuf_char(cmd->out, '\n');
@@ -761,6 +764,7 @@ static void run_diagnose(struct command *cmd)
 		ERRORS_ASKED, diagnose_trials_start, cmd);
 	if (!d->worker_query)
 		return command_error(cmd, "Too many listings in progress, try again.");
+	d->file = diagnose_file_start(cmd);
 	cmd->more = diagnose_more;
 	cmd->waiting = true;
 }

@@ -2,17 +2,12 @@
  * an incomplete certificate chain, and a file that was not reloaded. */
 #include "control/admin/commands/diagnose_internal.h"
 
-#include "config/reader/errors.h"
-#include "config/reader/text.h"
 #include "control/core/process.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/failures/advice.h"
 #include "tls/cert.h"
 
 #include <stdlib.h>
-#include <sys/stat.h>
-
-enum { FILE_BYTES_MAX = 1 << 20 }; /* a larger one would hold up the control thread */
 
 static bool is_loopback_only(const struct config_listener *l)
 {
@@ -94,23 +89,4 @@ void diagnose_chain(struct command *cmd, struct diagnosis *d, const struct cert 
 			"unless they trust \"%s\" itself, append its certificate (use "
 			"fullchain.pem)\n",
 			cert->path, cert->issuer);
-}
-
-bool diagnose_file_has_changed(const struct config *c)
-{
-	struct config_errors errors = {0};
-	struct config_report report = {0};
-	struct config_text *now;
-	struct stat st;
-	bool differs;
-
-	if (!c->text || stat(c->file, &st) < 0 || !S_ISREG(st.st_mode) ||
-		st.st_size > FILE_BYTES_MAX)
-		return false;
-	now = config_text_read(c->file, &errors);
-	differs = now && strcmp(config_text_source(now), config_text_source(c->text)) != 0;
-	config_text_free(now);
-	config_errors_report(&errors, &report);
-	config_report_release(&report);
-	return differs;
 }

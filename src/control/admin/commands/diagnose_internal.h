@@ -43,6 +43,7 @@ struct diagnosis {
 	bool check;    /* --check: end with the number of faults */
 
 	struct worker_query *worker_query, *flush;
+	struct file_comparison *file;
 	struct failures *failures;
 	struct failures_waiter waiter;
 	struct trial trials[TRIALS_MAX];
@@ -124,6 +125,13 @@ void diagnose_length(struct diagnosis *d, const struct server_test *t);
 void diagnose_write_unchecked(struct command *cmd, const struct diagnosis *d);
 
 /* Tests whether the file, or one that it includes, differs from the running configuration. */
-bool diagnose_file_has_changed(const struct config *c);
+bool diagnose_file_has_changed(const struct file_comparison *f);
+
+/* diagnose_file.c: start that comparison, and end it. The other functions accept its NULL. */
+struct file_comparison *diagnose_file_start(struct command *cmd);
+void diagnose_file_free(struct file_comparison *f);
+
+/* Suspends the command until the result is there, for 2 s at most. Returns false if it is. */
+bool diagnose_file_wait(struct file_comparison *f);
 
 #endif

@@ -36,6 +36,7 @@ struct check {
 struct checks {
 	struct event_base *base;
 	struct servers *servers;
+	struct child_excuse excuse;
 	struct probe_plan **plans; /* by backend slot; NULL: none */
 	size_t n_plans;
 	struct mono last_warning; /* last warning about a local failure; 0: never */
@@ -241,6 +242,7 @@ static bool add(struct checks *checks, struct server *s)
 		return false;
 	}
 	probe_sign_headers(c->probe, checks->servers);
+	probe_set_excuse(c->probe, checks->excuse);
 	c->checks = checks;
 	c->server = s;
 	evtimer_assign(&c->timer, checks->base, on_due, c);
@@ -355,7 +357,7 @@ static bool start_checks(struct checks *checks, size_t slot)
 }
 
 struct checks *checks_new(struct event_base *base, struct servers *servers,
-	const struct generation *g, char *why, size_t why_size)
+	struct child_excuse excuse, const struct generation *g, char *why, size_t why_size)
 {
 	struct checks *checks = calloc(1, sizeof(*checks));
 
@@ -364,6 +366,7 @@ struct checks *checks_new(struct event_base *base, struct servers *servers,
 		return NULL;
 	checks->base = base;
 	checks->servers = servers;
+	checks->excuse = excuse;
 	checks->plans = open_plans(g, why, why_size);
 	checks->n_plans = g->n_backends;
 	if (!checks->plans || !start_checks(checks, ALL_SLOTS)) {

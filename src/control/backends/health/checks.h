@@ -6,6 +6,7 @@
 
 #include "base/mono.h"
 #include "control/backends/servers/servers.h"
+#include "control/core/child.h"
 
 #include <event2/event.h>
 #include <stddef.h>
@@ -13,9 +14,9 @@
 
 struct checks;
 
-/* Starts checking all servers. Returns NULL on failure. */
+/* Starts checking all servers. `excuse` is for checks that run a command. Returns NULL on failure. */
 struct checks *checks_new(struct event_base *base, struct servers *servers,
-	const struct generation *g, char *why, size_t why_size);
+	struct child_excuse excuse, const struct generation *g, char *why, size_t why_size);
 
 /* Accepts NULL. */
 void checks_free(struct checks *checks);

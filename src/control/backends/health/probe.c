@@ -54,6 +54,7 @@ static void on_time(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	switch (p->state) {
 	case PROBE_IDLE:
+	case PROBE_RUNNING_COMMAND: /* the child has the timer */
 		break;
 	case PROBE_NOT_BEGUN:
 		probe_finish(p, p->result.status);
@@ -70,7 +71,6 @@ static void on_time(evutil_socket_t fd, short what, void *arg)
 			probe_finish(p, CHECK_L6TIMEOUT);
 		}
 		break;
-	case PROBE_RUNNING_COMMAND:
 	case PROBE_SENDING_REQUEST:
 	case PROBE_READING_RESPONSE:
 		probe_finish(p, CHECK_L7TIMEOUT);
@@ -149,6 +149,11 @@ void probe_sign_headers(struct probe *p, const struct servers *servers)
 	p->servers = servers;
 }
 
+void probe_set_excuse(struct probe *p, struct child_excuse excuse)
+{
+	p->excuse = excuse;
+}
+
 bool probe_is_running(const struct probe *p)
 {
 	return p->state != PROBE_IDLE && p->state != PROBE_LINGERING;
@@ -193,10 +198,28 @@ static void on_command_exit(void *arg, int status, const char *how)
 	probe_finish(p, status == 0 ? CHECK_L7OK : CHECK_L7MALFORMED);
 }
 
+static void on_command_timeout(void *arg)
+{
+	probe_finish(arg, CHECK_L7TIMEOUT);
+}
+
+static void on_start_error(void *arg, int error)
+{
+	struct probe *p = arg;
+
+	p->state = PROBE_NOT_BEGUN;
+	probe_refused(p, error);
+	probe_arm(p, 0);
+}
+
 /* Starts the command with the server's address, port and name as $1 to $3. Returns 0 or an errno. */
 static int run_command(struct probe *p)
 {
-	const struct child_options options = {.on_exit = on_command_exit, .arg = p};
+	const struct child_options options = {.on_timeout = on_command_timeout,
+		.on_exit = on_command_exit,
+		.on_start_error = on_start_error,
+		.arg = p,
+		.excuse = p->excuse};
 	char ip[ADDR_TEXT_MAX], port[8], *command = strdup(p->plan->health->command);
 	char *const argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, command, (char[]){"sh"}, ip,
 		port, p->server, NULL};
@@ -206,9 +229,8 @@ static int run_command(struct probe *p)
 	snprintf(port, sizeof(port), "%u", (unsigned)p->addr.port);
 	p->child = command ? calloc(1, sizeof(*p->child)) : NULL;
 	error = p->child ? child_init(p->child, p->base, &options) : ENOMEM;
-	if (!error) /* the probe's own timer fires first */
-		error = child_start(
-			p->child, argv, NULL, -1, 2 * p->plan->health->timeout_ms + 1000);
+	if (!error)
+		error = child_start(p->child, argv, NULL, -1, p->plan->health->timeout_ms);
 	free(command);
 	return error;
 }
@@ -227,14 +249,11 @@ void probe_start(struct probe *p, const struct probe_plan *plan, const struct ad
 	p->result = (struct check_result){0};
 	error = plan->health->command ? run_command(p) : begin(p);
 	if (error) {
-		p->state = PROBE_NOT_BEGUN;
-		probe_refused(p, error);
-		probe_arm(p, 0);
+		on_start_error(p, error);
 		return;
 	}
 	if (plan->health->command) {
 		p->state = PROBE_RUNNING_COMMAND;
-		probe_arm(p, longest_ms);
 		return;
 	}
 	p->state = PROBE_CONNECTING;

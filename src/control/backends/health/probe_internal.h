@@ -6,6 +6,7 @@
 
 #include "control/backends/health/probe_plan_internal.h"
 #include "control/backends/servers/servers.h"
+#include "control/core/child.h"
 
 #include <event2/event.h>
 
@@ -29,6 +30,9 @@ void probe_sign_headers(struct probe *p, const struct servers *servers);
 
 /* Sets the server name that a command gets. */
 void probe_set_server(struct probe *p, const char *name);
+
+/* Sets what extends the timeout of a command. */
+void probe_set_excuse(struct probe *p, struct child_excuse excuse);
 
 /* Sets whether the next check gets CONFIG_HANDSHAKE_MS more if it times out in the TLS handshake. */
 void probe_allow_slow_handshake(struct probe *p, bool allows);

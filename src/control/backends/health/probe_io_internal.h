@@ -64,6 +64,7 @@ struct probe {
 	struct mysql_login mysql;
 	bool is_bare; /* see probe_plan_is_bare() */
 	size_t drained;
+	struct child_excuse excuse;
 	struct child *child; /* NULL: no command is running */
 };
 

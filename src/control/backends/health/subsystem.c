@@ -3,6 +3,7 @@
 #include "control/admin/commands/commands.h"
 #include "control/backends/health/checks.h"
 #include "control/backends/health/shared_health.h"
+#include "control/core/storage/storage.h"
 #include "control/monitoring/problem_sources/sources.h"
 
 SUBSYSTEM_OPEN(shared_health);
@@ -14,7 +15,8 @@ const struct subsystem shared_health_subsystem = {.open = open_shared_health,
 
 static bool open_checks(struct subsystems *s)
 {
-	s->checks = checks_new(s->base, s->servers, s->process->generation, s->why, sizeof(s->why));
+	s->checks = checks_new(s->base, s->servers, storage_excuse(s->storage),
+		s->process->generation, s->why, sizeof(s->why));
 	return s->checks != NULL;
 }
 

@@ -94,22 +94,30 @@ static void on_ended(void *arg, int status, const char *how)
 {
 	struct track *k = arg;
 
+	k->spawn_error = 0;
 	timer_add_ms(&k->timer, k->conf.interval_ms);
 	if (!k->child.timed_out)
 		count(k, status == 0 ? NULL : how);
 }
 
 /* A failure to start the shell says nothing about the service, so the state stays. */
+static void on_start_error(void *arg, int error)
+{
+	struct track *k = arg;
+
+	if (error != k->spawn_error)
+		log_error("vip", "cannot run tracked command %s: %s", k->name, strerror(error));
+	k->spawn_error = error;
+	timer_add_ms(&k->timer, k->conf.interval_ms);
+}
+
 static void run(struct track *k)
 {
 	char *const argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, k->command, NULL};
 	int error = child_start(&k->child, argv, NULL, -1, k->conf.timeout_ms);
 
-	if (error && error != k->spawn_error)
-		log_error("vip", "cannot run tracked command %s: %s", k->name, strerror(error));
-	k->spawn_error = error;
 	if (error)
-		timer_add_ms(&k->timer, k->conf.interval_ms);
+		on_start_error(k, error);
 }
 
 static void track_free(struct track *k)
@@ -141,7 +149,9 @@ static struct track *track_new(struct tracks *t, const char *command, bool passi
 		.with_stderr = true,
 		.on_timeout = on_timeout,
 		.on_exit = on_ended,
-		.arg = k};
+		.on_start_error = on_start_error,
+		.arg = k,
+		.excuse = t->excuse};
 
 	if (!k)
 		return NULL;
@@ -171,7 +181,7 @@ static struct track *find_removed(struct tracks *t, const char *command)
 
 static void apply(struct track *k, const struct config_track *conf)
 {
-	if (!k->child.pid && k->conf.interval_ms != conf->interval_ms)
+	if (!k->child.pid && !k->child.is_starting && k->conf.interval_ms != conf->interval_ms)
 		timer_add_ms(&k->timer, 0);
 	snprintf(k->name, sizeof(k->name), "%s", conf->name);
 	k->conf = *conf;

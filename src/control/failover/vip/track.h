@@ -4,13 +4,15 @@
 
 #include "base/list.h"
 #include "config/health.h"
+#include "control/core/child.h"
 
-/* Set the first four members, then call tracks_init(). */
+/* Set the first five members, then call tracks_init(). */
 struct tracks {
 	struct event_base *base;
 	struct event_log *events;
 	void (*changed)(void *arg); /* called from the loop when a command changes state */
 	void *arg;
+	struct child_excuse excuse;
 	struct list all;
 };
 

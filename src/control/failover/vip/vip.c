@@ -5,6 +5,7 @@
 #include "control/cluster/cluster.h"
 #include "control/core/notifier.h"
 #include "control/core/process.h"
+#include "control/core/storage/storage.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "control/failover/vip/internal.h"
@@ -263,7 +264,8 @@ struct vip *vip_new_passive(const struct subsystems *deps, const struct config_c
 	v->tracks = (struct tracks){.base = deps->base,
 		.events = deps->event_log,
 		.changed = on_track_changed,
-		.arg = v};
+		.arg = v,
+		.excuse = storage_excuse(deps->storage)};
 	tracks_init(&v->tracks);
 	v->passed_before = has_passed_before(deps);
 	for (size_t i = 0; !v->passed_before && i < resolved->n_tracks; i++)

@@ -12,6 +12,7 @@ struct alerts *alerts_new(const struct subsystems *deps)
 	if (!a)
 		return NULL;
 	a->deps = deps;
+	helper_path(deps->setup.program, "aegislb-alert", a->program);
 	a->now = mono_now();
 	if (cluster_enabled(deps->cluster))
 		a->settled_at = mono_add_ms(a->now, SETTLE_START_MS);

@@ -18,6 +18,7 @@ enum {
 
 struct post {
 	struct child child;
+	const char *program;
 	post_done *done;
 	void *arg;
 };
@@ -30,6 +31,16 @@ static void on_ended(void *arg, int status, const char *how)
 
 	(void)status;
 	(void)how;
+	p->done(p->arg, response);
+	json_decref(response);
+}
+
+static void on_start_error(void *arg, int error)
+{
+	struct post *p = arg;
+	json_t *response = json_pack("{s:o*}", "error",
+		json_sprintf("cannot run %.160s: %s", p->program, strerror(error)));
+
 	p->done(p->arg, response);
 	json_decref(response);
 }
@@ -55,13 +66,15 @@ struct post *post_start(struct event_base *base, const char *program, const json
 	post_done *done, void *arg)
 {
 	struct post *p = malloc(sizeof(*p));
-	const struct child_options options = {
-		.output_max = RESPONSE_MAX, .on_exit = on_ended, .arg = p};
+	const struct child_options options = {.output_max = RESPONSE_MAX,
+		.on_exit = on_ended,
+		.on_start_error = on_start_error,
+		.arg = p};
 	int error;
 
 	if (!p)
 		return NULL;
-	*p = (struct post){.done = done, .arg = arg};
+	*p = (struct post){.program = program, .done = done, .arg = arg};
 	error = child_init(&p->child, base, &options);
 	if (!error)
 		error = start(p, program, request);

@@ -1,5 +1,4 @@
 /* Delivers the queues of the targets for which this node is the sender, and sends tests. */
-#include "control/core/helper_path.h"
 #include "control/monitoring/alerts/internal.h"
 #include "control/monitoring/alerts/post.h"
 #include "log/log.h"
@@ -30,8 +29,7 @@ static struct post *start_post(const struct target *t, const struct notice *noti
 	const struct subsystems *deps = t->alerts->deps;
 	json_t *request =
 		chat_api_request(t->conf, deps->process->config->cluster.name, notices, n);
-	char buf[PATH_MAX];
-	const char *program = helper_path(deps->setup.program, "aegislb-alert", buf);
+	const char *program = t->alerts->program;
 	struct post *post = request ? post_start(deps->base, program, request, done, arg) : NULL;
 
 	if (!post)

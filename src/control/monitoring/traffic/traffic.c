@@ -2,6 +2,7 @@
 
 #include "base/sparse.h"
 #include "control/cluster/cluster.h"
+#include "control/core/storage/storage.h"
 #include "control/core/subsystem.h"
 #include "control/core/thread.h"
 #include "control/core/workers/workers.h"
@@ -39,6 +40,7 @@ struct traffic {
 
 	struct traffic_update update; /* belongs to the thread while `job` runs */
 	struct thread_job job;
+	struct storage_watch watch;
 	bool saved_at_drain;
 	struct mono save_due;
 
@@ -284,6 +286,9 @@ struct traffic *traffic_new(const struct subsystems *deps)
 	t->save_due = mono_add_ms(mono_now(), SAVE_MS);
 	traffic_file_update(&t->update);
 	finish_update(t);
+	t->watch.job = &t->job;
+	t->watch.path = t->dir;
+	storage_watch(deps->storage, &t->watch);
 	cluster_subscribe(deps->cluster, &hooks, t);
 	return t;
 }
@@ -292,6 +297,7 @@ void traffic_free(struct traffic *t)
 {
 	if (!t)
 		return;
+	storage_unwatch(&t->watch);
 	if (thread_job_release(&t->job))
 		finish_update(t);
 	collect(t);

@@ -3,7 +3,6 @@
 
 #include "base/redact.h"
 #include "control/core/event_log.h"
-#include "control/core/helper_path.h"
 #include "control/security/acme/internal.h"
 #include "control/security/acme/runner.h"
 
@@ -325,22 +324,30 @@ static void on_ended(void *arg, const char *how)
 	free_job(job);
 }
 
+static void on_not_started(void *arg, int error)
+{
+	struct job *job = arg;
+	char message[PATH_MAX + 128];
+
+	snprintf(
+		message, sizeof(message), "cannot run %s: %s", job->acme->program, strerror(error));
+	if (job->entry)
+		fail(job, "internal", message, 0);
+	free_job(job);
+}
+
 /* Frees the job on failure. */
 static void start_helper(struct job *job)
 {
-	const struct acme_helper_hooks hooks = {on_event, on_ended, job};
-	const struct subsystems *deps = job->acme->deps;
-	char path[PATH_MAX], message[PATH_MAX + 128];
+	const struct acme_helper_hooks hooks = {on_event, on_ended, on_not_started, job};
+	const struct acme *a = job->acme;
 
-	helper_path(deps->setup.program, "aegislb-acme", path);
 	errno = ENOMEM;
-	job->helper =
-		job->request ? acme_helper_start(deps->base, path, job->request, &hooks) : NULL;
-	if (job->helper)
-		return;
-	snprintf(message, sizeof(message), "cannot run %s: %s", path, strerror(errno));
-	fail(job, "internal", message, 0);
-	free_job(job);
+	job->helper = job->request
+			      ? acme_helper_start(a->deps->base, a->program, job->request, &hooks)
+			      : NULL;
+	if (!job->helper)
+		on_not_started(job, errno);
 }
 
 /* Orders run one at a time until there is an account, so that they do not create several. */

@@ -61,6 +61,13 @@ static void on_ended(void *arg, int status, const char *how)
 	h->hooks.ended(h->hooks.arg, how);
 }
 
+static void on_start_error(void *arg, int error)
+{
+	struct acme_helper *h = arg;
+
+	h->hooks.not_started(h->hooks.arg, error);
+}
+
 /* Returns 0 or an errno. */
 static int start(struct acme_helper *h, const char *program, const json_t *job)
 {
@@ -88,6 +95,7 @@ struct acme_helper *acme_helper_start(struct event_base *base, const char *progr
 	const struct child_options options = {.output_max = LINE_MAX_BYTES,
 		.on_output = on_output,
 		.on_exit = on_ended,
+		.on_start_error = on_start_error,
 		.arg = h};
 	int error;
 

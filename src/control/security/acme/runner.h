@@ -12,6 +12,8 @@ struct acme_helper_hooks {
 	void (*event)(void *arg, const json_t *event);
 	/* The process has ended; `how` completes "aegislb-acme ...". It may free the helper. */
 	void (*ended)(void *arg, const char *how);
+	/* The program could not be started. It may free the helper. */
+	void (*not_started)(void *arg, int error);
 	void *arg;
 };
 

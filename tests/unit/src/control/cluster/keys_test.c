@@ -76,6 +76,8 @@ static bool follow(const struct cluster_node *one, const struct cluster_node *ot
 {
 	const struct cluster_keys_member members[] = {{"lb-02", one}, {"lb-03", other}};
 
+	cluster_keys_read(keys);
+	cluster_keys_load(keys);
 	return cluster_keys_update(keys, members, 2);
 }
 
@@ -153,6 +155,8 @@ Test(cluster_keys, reverted_change_is_no_longer_pending)
 Test(cluster_keys, changes_apply_at_once_without_members)
 {
 	write_keys(KEY_B "active\n");
+	cluster_keys_read(keys);
+	cluster_keys_load(keys);
 	cr_expect(cluster_keys_update(keys, NULL, 0));
 	cr_expect_eq(active(), 0xb);
 	cr_expect_not(holds(0xa));

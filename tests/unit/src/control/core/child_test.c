@@ -16,7 +16,8 @@ static struct event_base *base;
 static struct child child;
 static char ending[64];
 static unsigned timeouts;
-static bool has_no_pidfd;
+static int start_error;
+static bool has_no_pidfd, is_excused;
 
 int __real_spawn_pidfd(pid_t pid);
 int __wrap_spawn_pidfd(pid_t pid);
@@ -38,10 +39,25 @@ static void on_ended(void *arg, int status, const char *how)
 	snprintf(ending, sizeof(ending), "%s", how);
 }
 
+static void on_start_error(void *arg, int error)
+{
+	(void)arg;
+	start_error = error;
+}
+
+static bool excuses(void *arg)
+{
+	(void)arg;
+	return is_excused;
+}
+
 static void set_up(void)
 {
-	const struct child_options options = {
-		.output_max = OUTPUT_MAX, .on_timeout = on_timeout, .on_exit = on_ended};
+	const struct child_options options = {.output_max = OUTPUT_MAX,
+		.on_timeout = on_timeout,
+		.on_exit = on_ended,
+		.on_start_error = on_start_error,
+		.excuse = {excuses, NULL}};
 
 	base = event_base_new();
 	cr_assert_eq(child_init(&child, base, &options), 0);
@@ -60,6 +76,8 @@ static void start(const char *script, int input)
 	char *const argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, (char *)(uintptr_t)script, NULL};
 
 	cr_assert_eq(child_start(&child, argv, NULL, input, LONG_MS), 0);
+	while (child.is_starting)
+		event_base_loop(base, EVLOOP_ONCE);
 }
 
 static void expect_end(const char *how, const char *output)
@@ -120,16 +138,15 @@ Test(child, other_descriptors_are_not_inherited)
 	expect_end("exited with status 1", "");
 }
 
-Test(child, stop_ends_the_process_without_a_callback)
+Test(child, stop_ends_the_process_without_a_callback, .timeout = 60)
 {
 	pid_t pid;
 
 	start("exec sleep 600", -1);
 	pid = child.pid;
 	child_stop(&child);
-	waitpid(pid, NULL, 0); /* an overloaded machine may outlast the wait in child_stop() */
-	event_base_loop(base, EVLOOP_NONBLOCK);
-	cr_expect_eq(kill(pid, 0), -1);
+	while (kill(pid, 0) == 0) /* until it is reaped */
+		event_base_loop(base, EVLOOP_ONCE);
 	cr_expect_eq(child.pid, 0);
 	cr_expect_str_empty(ending);
 }
@@ -138,6 +155,37 @@ Test(child, missing_program_is_an_error)
 {
 	char *const argv[] = {(char[]){"/nonexistent"}, NULL};
 
-	cr_expect_eq(child_start(&child, argv, NULL, -1, LONG_MS), ENOENT);
+	cr_assert_eq(child_start(&child, argv, NULL, -1, LONG_MS), 0);
+	while (child.is_starting)
+		event_base_loop(base, EVLOOP_ONCE);
+	cr_expect_eq(start_error, ENOENT);
 	cr_expect_eq(child.pid, 0);
+}
+
+Test(child, excused_run_outlasts_its_timeout)
+{
+	is_excused = true;
+	start("sleep 0.2; printf late", -1);
+	child_set_timeout(&child, 20);
+	expect_end("exited with status 0", "late");
+	cr_expect_eq(timeouts, 0);
+}
+
+Test(child, stop_during_the_start_kills_the_process, .timeout = 60)
+{
+	char *const argv[] = {(char[]){"/bin/sleep"}, (char[]){"600"}, NULL};
+	const struct child_options options = {.on_exit = on_ended};
+	struct child other;
+	int ends[2];
+	char byte;
+
+	/* The process holds the pipe's write end, so end of file proves that it died. */
+	cr_assert_eq(pipe2(ends, O_CLOEXEC), 0);
+	cr_assert_eq(child_init(&other, base, &options), 0);
+	cr_assert_eq(child_start(&other, argv, NULL, ends[1], LONG_MS), 0);
+	close(ends[1]);
+	child_stop(&other);
+	child_release(&other);
+	cr_expect_eq(read(ends[0], &byte, 1), 0);
+	close(ends[0]);
 }

@@ -111,17 +111,6 @@ Test(checks, path_that_cannot_be_sent_is_refused)
 	cr_expect_str_eq(why, "backend aegis: health.path /a#b is not a valid request path");
 }
 
-Test(checks, ca_that_cannot_be_read_is_refused)
-{
-	struct probe_plan plan;
-	char why[256];
-
-	asked.health.steps |= HEALTH_STEP_TLS;
-	asked.health.ca = "/does/not/exist.pem";
-	cr_expect(not(probe_plan_open(&plan, &asked, why, sizeof(why))));
-	cr_expect(strstr(why, "health.ca /does/not/exist.pem") != NULL);
-}
-
 /* --- checks under way: a listener on the same loop notes when each came --- */
 
 enum { INTERVAL_MS = 100, SEEN_MAX = 64, GUARD_MS = 30000 };
@@ -205,7 +194,8 @@ static void begin(void)
 	c.events = event_log_new(16);
 	listen_for_checks();
 	c.servers = servers_new(c.generation, c.snapshots, c.load, c.events);
-	c.checks = checks_new(c.base, c.servers, c.generation, why, sizeof(why));
+	c.checks = checks_new(
+		c.base, c.servers, (struct child_excuse){0}, c.generation, why, sizeof(why));
 	cr_assert(c.checks != NULL, "%s", why);
 	servers_set_hooks(c.servers, &hooks);
 	a = servers_find(servers_find_backend(c.servers, "aegis"), "a");

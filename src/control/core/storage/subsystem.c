@@ -1,0 +1,13 @@
+/* Connects the detection of stalled storage. */
+#include "control/core/subsystem.h"
+#include "control/core/storage/storage.h"
+
+SUBSYSTEM_OPEN(storage);
+SUBSYSTEM_HOOK(tick, storage_tick, storage);
+SUBSYSTEM_PROBLEMS(report, storage_report_problems, storage);
+SUBSYSTEM_FREE(storage);
+const struct subsystem storage_subsystem = {.open = open_storage,
+	.is_early = true,
+	.tick = tick,
+	.problems = report,
+	.free = free_storage};

@@ -124,9 +124,10 @@ static const char *why_undo(struct outlier_group *g, struct outlier_server *s)
 
 	if (!g->may_eject)
 		return "the backend no longer ejects servers";
-	/* A new process needs a moment to renew the lease of the old one. */
+	/* A new process needs a moment to renew the lease of the old one. So does a new partner. */
 	if (!outlier_may_spare(g, g->n - g->summary.in_service) &&
-		!is_within(g, e->resumed_at, HOLD_MS))
+		!is_within(g, e->resumed_at, HOLD_MS) &&
+		!(g->has_partner && is_within(g, g->partner.replaced_at, HOLD_MS)))
 		return "too few other servers are left";
 	if (others.is_broken && is_within(g, g->moved_at, 2 * SILENCE_MS))
 		outlier_learn_blocking(g);

@@ -136,6 +136,7 @@ struct outlier_partner {
 	struct outlier_test test;
 	struct outlier_summary summary;
 	struct mono lease_until; /* the partner keeps its servers in service until then */
+	struct mono replaced_at; /* when it replaced a partner whose lease was still running */
 	uint64_t promised_to;	 /* the node that has this node's lease */
 	struct mono promised_until;
 };

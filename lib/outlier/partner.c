@@ -110,6 +110,8 @@ bool outlier_needs_other_partner(const struct outlier_group *g)
 
 void outlier_forget_partner(struct outlier_group *g)
 {
-	g->partner = (struct outlier_partner){
-		.promised_to = g->partner.promised_to, .promised_until = g->partner.promised_until};
+	g->partner =
+		(struct outlier_partner){.replaced_at = has_lease(g) ? g->now : (struct mono){0},
+			.promised_to = g->partner.promised_to,
+			.promised_until = g->partner.promised_until};
 }

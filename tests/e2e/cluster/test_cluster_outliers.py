@@ -110,6 +110,21 @@ def test_ejection_ends_when_the_other_node_dies(labs):
     wait_until(lambda: bad.name in lab.balancer.serving(A), 30, "the announcement")
 
 
+def test_ejection_survives_the_drain_of_one_of_two_siblings(labs):
+    """Either sibling may be the one that has promised to keep serving."""
+    lab = labs("tiers", nodes=3).start()
+    bad, *siblings = lab.nodes
+    bad.mood.fault = "errors"
+    with visitors(lab):
+        await_log(bad, "a/local is ejected")
+    for node in siblings:
+        assert "error" not in lab.balancer.ask(f"set severity-output string; set server nodes/{node.name} state drain")
+        time.sleep(3)  # longer than the promise lasts
+        assert "is back in service" not in bad.log()
+        lab.balancer.ask(f"set server nodes/{node.name} state ready")
+        time.sleep(0.5)
+
+
 def test_ejection_survives_a_hot_upgrade(labs):
     lab = labs("pair").start()
     bad, good = lab.nodes

@@ -3,40 +3,79 @@
 `sh contrib/check --faults SEED` runs the long test. harness/faults has the actions and the checks.
 """
 
+import contextlib
 import os
+import re
+import signal
+import time
 
 import pytest
 
+from harness.faults import actions, checks
+from harness.faults.hosts import Host
 from harness.faults.rig import Rig
-from harness.faults.rounds import run_rounds
+from harness.faults.rounds import Round, prepare, run_rounds
+from harness.lab import send_signal, wait_until
 from harness.labs.mirror_lab import libbpf
 
 FIRST_SEED = int(os.environ.get("AEGISLB_FAULT_SEED", "1"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("AEGISLB_SEEDS", "1")))
 
 
-def run(folder, seed, mtu, rounds, applies_revisions=False):
+@contextlib.contextmanager
+def running(folder, *arguments, **options):
     if not libbpf():
         pytest.skip("needs a build with libbpf, and permission to use eBPF")
-    with Rig(folder, seed, mtu, applies_revisions) as rig:
+    with Rig(folder, *arguments, **options) as rig:
         try:
-            run_rounds(rig, rounds)
+            yield rig
         except BaseException:
             print(rig.report())
             raise
-        print(f"seed {seed}, MTU {mtu}: {len(rounds)} rounds, {len(rig.observer.stalls())} stalls, "
-              f"{rig.requests.judged} requests judged, {rig.requests.excused} excused"
-              + (f", applies: {dict(rig.revisions.outcomes)}" if rig.revisions else ""))
+        finally:
+            print(rig.summary())
 
 
-def test_a_short_history(tmp_path):
-    """These rounds have a removal, an upgrade, a cut, and the crash of a balancer and of a backend node."""
-    run(tmp_path, seed=22, mtu=1280, rounds=range(7, 9))
+@pytest.mark.parametrize("balancers, mtu, number, expected", [
+    (3, 1280, 189, {"crash", "upgrade", "half_break_the_application", "cut_one_link"}),
+    (2, 1500, 32, {"reload", "power_failure", "upgrade", "drain_or_ready"}),
+], ids=["three", "pair"])
+def test_a_short_history(tmp_path, balancers, mtu, number, expected):
+    with running(tmp_path, 22, balancers, mtu, may_be_retried=True) as rig:
+        run_rounds(rig, [number])
+    assert expected <= set(rig.actions), "the list of actions has changed, so choose another round"
+
+
+def test_a_hang_in_a_reload_is_a_violation(tmp_path, monkeypatch):
+    """Tests the test: the owner of a VIP stands still for 5 s, and neither the observer nor the ledger is told."""
+    def hang_and_run(line):
+        nonlocal began
+        began = time.monotonic()
+        send_signal(owner.pid, signal.SIGSTOP)
+        wait_until(lambda: rig.witness.running_time(began, time.monotonic()) > 5, 120, "the end of the hang")
+        send_signal(owner.pid, signal.SIGCONT)
+        return Host.must(owner, line)
+
+    with running(tmp_path, 1, 2, 1500, may_be_retried=True) as rig:
+        prepare(rig)
+        owner, = (host for host in rig.balancers if host.name in rig.observer.holders()[rig.vips[0]])
+        monkeypatch.setattr(owner, "must", hang_and_run)
+        began, rig.may_be_retried = time.monotonic(), False
+        actions.reload(Round(rig, 1), owner)
+        checks.service(rig)
+        with pytest.raises(checks.Violation, match=f"{owner} stood still by itself"):
+            checks.availability(rig)
+        if not checks.has_stalled(rig, began) and rig.witness.running_time(began, began + 3) > 2.8:
+            history = rig.history.read_text()
+            assert re.search(rf"violation: \S+ {rig.vips[0]} has moved", history)
+            assert re.search(rf"violation: \S+ HTTP/1 to {rig.vips[0]} on a new connection", history)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("mtu", [1500, 1280])
+@pytest.mark.parametrize("balancers", [3, 2], ids=["three", "pair"])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_long_history(tmp_path, seed, mtu):
+def test_a_long_history(tmp_path, seed, balancers, mtu):
     first, _, last = os.environ.get("AEGISLB_ROUNDS", "25").rpartition("-")
-    run(tmp_path, seed, mtu, range(int(first or 1), int(last) + 1), os.environ.get("AEGISLB_REVISIONS") != "no")
+    with running(tmp_path, seed, balancers, mtu, os.environ.get("AEGISLB_REVISIONS") != "no") as rig:
+        run_rounds(rig, range(int(first or 1), int(last) + 1))

@@ -2,9 +2,11 @@
 
 An action is a function of the round and a host. If it has a `yield`, the fault lasts while other actions run, and the
 rest of the function repairs it. To add one, write that function, and add what it changes to checks.agreement().
+An action may cost clients nothing, except in a `with` block that names one of the bounds in bounds.py.
 """
 
 import collections
+import contextlib
 import os
 import re
 import shutil
@@ -12,7 +14,7 @@ import signal
 import socketserver
 import time
 
-from harness.faults import checks
+from harness.faults import bounds, checks
 from harness.faults.rig import ADDRESSES
 from harness.peers.threaded_server import ThreadedServer
 
@@ -43,7 +45,7 @@ def may_stop(r, host):
 
 
 def may_be_silent(r, host):
-    return is_balancer(r, host) or may_stop(r, host)
+    return is_balancer(r, host) and not r.rig.is_pair or may_stop(r, host)
 
 
 def may_change_voters(r, host):
@@ -52,8 +54,19 @@ def may_change_voters(r, host):
 
 
 def may_be_cut(r, host):
-    """The manual says that a partition can split the two voters that remain after a removal."""
-    return may_be_silent(r, host) and (is_backend(r, host) or not r.changes_voters) and not r.has_clone
+    """The manual says that a partition can split the two voters that remain after a removal. An ejection needs a
+    sibling that the node reaches."""
+    is_excluded = r.has_spoiled_application if is_backend(r, host) else r.changes_voters
+    return may_be_silent(r, host) and not is_excluded and not r.has_clone
+
+
+def may_be_partitioned(r, host):
+    """The manual says that a pair splits if both nodes reach the gateway but not each other."""
+    return may_be_cut(r, host) and (is_backend(r, host) or not r.rig.is_pair)
+
+
+def is_undisturbed(r, host):
+    return r.is_whole() and not r.occupied
 
 
 # --- processes and machines ---
@@ -61,7 +74,7 @@ def may_be_cut(r, host):
 @action(3, may_stop)
 def crash(r, host):
     with r.out_of_service(host):
-        host.kill()
+        r.kill(host)
         yield
         host.start()
 
@@ -69,7 +82,7 @@ def crash(r, host):
 @action(2, may_stop)
 def power_failure(r, host):
     with r.out_of_service(host):
-        host.power_off()
+        r.power_off(host)
         yield
         host.boot()
         host.start()
@@ -86,28 +99,48 @@ def stop(r, host):
 @action(3, may_be_silent)
 def pause(r, host):
     with r.out_of_service(host, loses_memory=False):
-        host.send(signal.SIGSTOP)
+        with r.costing(host, bounds.HANG, bounds.NODE_HANG):
+            host.send(signal.SIGSTOP)
         yield
-        r.disrupt()
         host.send(signal.SIGCONT)
 
 
 @action(1, is_backend, may_stop)
 def crash_and_let_another_program_listen(r, host):
     with r.out_of_service(host):
-        host.kill()
+        r.kill(host, bounds.NODE_HANG)  # the health check passes
         with ThreadedServer(("", 443), socketserver.BaseRequestHandler, machine=r.rig.machine(host.name)):
             yield
-            r.disrupt()  # a health check may pass before the program ends
         host.start()
 
 
 @action(3, is_backend, may_stop, lambda r, host: host.application)
 def stop_the_application(r, host):
-    with r.rig.requests.application_dying():
+    with r.rig.ledger.during(bounds.APPLICATION_CRASH):
         host.stop_application()
     yield
     host.start_application()
+
+
+def may_be_spoiled(r, host):
+    """Detection needs requests and a sibling, and ejects at most half of the servers."""
+    return (host.application and r.has_majority() and not r.has_spoiled_application and not r.has_cut_backend
+            and host.name not in r.writers)
+
+
+@action(6, is_backend, may_stop, may_be_spoiled)
+def half_break_the_application(r, host):
+    fault = r.choose(["hangs", "fails", "is_slow"], "fault")
+    r.has_spoiled_application = True
+    r.writers[host.name] = None, None  # a drain would delay the detection
+    r.check()
+    with r.occupying(host):
+        with r.rig.ledger.during(bounds.ERRORS if fault == "fails" else bounds.DELAYS):
+            host.application.spoil(fault)
+        r.check()
+        yield
+        host.application.repair(fault)
+    r.afterwards.append(lambda: checks.ejection_ends(r.rig, host))
 
 
 @action(2)
@@ -116,6 +149,27 @@ def fill_the_disk(r, host):
     host.fill_disk()
     yield
     host.free_disk()
+
+
+@action(3)
+def stall_the_storage(r, host):
+    """Other actions avoid the host, because a command that changes its state waits for the storage."""
+    with r.occupying(host), contextlib.ExitStack() as stack:
+        with r.often_alone():
+            stack.enter_context(host.storage.stalled())
+            time.sleep(2)
+        yield
+
+
+@action(2, lambda r, host: r.has_majority())
+def stall_the_storage_of_all(r, host):
+    r.check()
+    with contextlib.ExitStack() as stack:
+        for node in r.rig.nodes:
+            if node not in r.occupied:
+                stack.enter_context(node.storage.stalled())
+        time.sleep(r.choose([2, 4, 8], "seconds"))
+    r.check()
 
 
 @action(2)
@@ -130,18 +184,19 @@ def set_the_clock(r, host):
 # --- the network ---
 
 def partition(r, host, pairs):
-    r.disrupt()
     r.has_partition |= is_balancer(r, host)
+    r.has_cut_backend |= is_backend(r, host)
     r.cuts.append(pairs)
     r.unheard.update(node for pair in pairs for node in pair if is_balancer(r, host))
-    r.apply_cuts()
+    with r.rig.ledger.during(bounds.PARTITION if is_balancer(r, host) else bounds.NODE_LOST):
+        r.apply_cuts()
     yield
-    r.disrupt()
     r.cuts.remove(pairs)
-    r.apply_cuts()
+    with r.rig.ledger.during(bounds.PARTITION) if is_balancer(r, host) else contextlib.nullcontext():
+        r.apply_cuts()
 
 
-@action(4, may_be_cut)
+@action(4, may_be_partitioned)
 def cut_one_link(r, host):
     """A backend node may be cut from any node. A balancer is cut from another balancer."""
     peer = r.choose([n for n in (r.rig.balancers if is_balancer(r, host) else r.rig.nodes) if n is not host], "peer")
@@ -149,7 +204,7 @@ def cut_one_link(r, host):
     yield from partition(r, host, pairs[r.choose(list(pairs), "direction")])
 
 
-@action(2, may_be_cut)
+@action(2, may_be_partitioned)
 def isolate(r, host):
     """Clients still reach the host."""
     yield from partition(r, host, [pair for peer in r.rig.nodes for pair in ((host, peer), (peer, host))])
@@ -159,10 +214,54 @@ def isolate(r, host):
 def pull_the_cable(r, host):
     with r.out_of_service(host, loses_memory=False):
         r.has_partition |= is_balancer(r, host)
-        r.rig.weather.pull(host.name)
+        with r.costing(host, bounds.POWER, bounds.NODE_LOST):
+            r.rig.weather.pull(host.name)
         yield
-        r.disrupt()
         r.rig.weather.plug(host.name)
+
+
+# --- brief gaps ---
+
+@contextlib.contextmanager
+def briefly(r, seconds):
+    """The block begins a fault, and puts its repair on the stack. On a busy machine, the fault may not stay brief."""
+    r.check()
+    checks.membership(r.rig)
+    began = time.monotonic()
+    with contextlib.ExitStack() as stack:
+        yield stack
+        time.sleep(seconds)
+    if (elapsed := time.monotonic() - began) > seconds + 0.3:
+        r.rig.note(f"    it has lasted {elapsed:.2f} s")
+        r.rig.ledger.open(bounds.OVERLAP, begin=began).close()
+    r.check()
+    checks.membership(r.rig)
+
+
+@action(4, is_balancer, is_undisturbed)
+def stand_still_briefly(r, host):
+    """The kernel still answers for the VIPs."""
+    with briefly(r, 1) as stack:
+        stack.enter_context(r.rig.ledger.during(bounds.STANDSTILL, r.vips_of(host)))
+        stack.callback(host.send, signal.SIGCONT)
+        host.send(signal.SIGSTOP)
+
+
+@action(4, is_balancer, is_undisturbed)
+def block_a_switch_port_briefly(r, host):
+    """The balancer may lose its own VIPs, and takes no others."""
+    with briefly(r, r.choose([0.7, 0.8, 0.9], "seconds")) as stack:
+        stack.enter_context(r.rig.ledger.during(bounds.PORT_GAP, r.vips_of(host)))
+        stack.callback(r.apply_cuts)
+        r.rig.weather.cut((host.name, "*"), ("*", host.name))
+
+
+@action(4, is_undisturbed)
+def block_the_switch_briefly(r, host):
+    with briefly(r, 1.5) as stack:
+        stack.enter_context(r.rig.ledger.during(bounds.GAP))
+        stack.callback(r.apply_cuts)
+        r.rig.weather.cut(("*", "*"))
 
 
 # --- commands ---
@@ -171,13 +270,17 @@ def pull_the_cable(r, host):
 def reload(r, host):
     host.revision += 1
     host.write()
-    host.must("reload")
+    with r.often_alone():
+        host.must("reload")
 
 
 @action(3)
 def upgrade(r, host):
     """A node that cannot save its state refuses the upgrade. The operator repeats it after the repair."""
-    if error := host.upgrade():
+    with r.often_alone():
+        r.note_upgrade(host, time.monotonic())
+        error = host.upgrade()
+    if error:
         if host not in r.forgetful or "No space left" not in error:
             raise checks.Violation(f"the upgrade of {host} failed: {error}")
         r.afterwards.append(lambda: checks.wait_for(r.rig, lambda: filter(None, [host.upgrade()]), pause=0.5))
@@ -186,8 +289,9 @@ def upgrade(r, host):
 @action(2, is_balancer)
 def move_a_vip(r, host):
     """The move may fail if the faults leave no eligible node."""
-    r.disrupt()
-    r.rig.note("    " + host.command(f"move vip {r.choose(r.rig.vips, 'VIP')} to {r.choose(r.rig.balancers, 'to')}"))
+    vip, target = r.choose(r.rig.vips, "VIP"), r.choose(r.rig.balancers, "to")
+    with r.rig.ledger.during(bounds.HANDOVER, [vip]) if r.is_settled() else r.rig.ledger.during(bounds.OVERLAP):
+        r.rig.note("    " + host.command(f"move vip {vip} to {target}"))
 
 
 def drainable(r):
@@ -198,7 +302,8 @@ def drainable(r):
 @action(4, is_balancer, lambda r, host: drainable(r))
 def drain_or_ready(r, host):
     name = r.choose(drainable(r), "server")
-    host.must(f"set server nodes/{name} state {r.toggle(host, r.rig.drains, name, 'drain', 'ready')}")
+    with r.often_alone():
+        host.must(f"set server nodes/{name} state {r.toggle(host, r.rig.drains, name, 'drain', 'ready')}")
 
 
 @action(4, lambda r, host: set(r.rig.bans) - set(r.writers))
@@ -212,7 +317,8 @@ def ban_or_unban(r, host):
 
 def leave(r, host):
     """Returns whether the node has given up its place."""
-    response = host.command("leave")
+    with r.costing(host, bounds.HANDOVER, bounds.NODE_STOP):
+        response = host.command("leave")
     r.rig.note(f"    {response}")
     r.stop(host)
     r.rig.drains.update({host.name: None} if r.rig.drains.get(host.name) else {})
@@ -257,7 +363,7 @@ def other_number(host):
 @action(2, may_stop)
 def change_the_address(r, host):
     with r.out_of_service(host):
-        r.stop(host) if r.choose([False, True], "stops first") else host.power_off()
+        r.stop(host) if r.choose([False, True], "stops first") else r.power_off(host)
         host.set_number(other_number(host))
         yield
         host.boot()
@@ -268,7 +374,7 @@ def change_the_address(r, host):
 def replace_the_machine(r, host):
     """The new machine has the old name and an empty disk. It gets its settings from a token or from a backup."""
     with r.changing_member(host, keeps_server=True):
-        host.power_off()
+        r.power_off(host)
         yield
         host.mac, old_address = host.new_mac(), host.address
         has_backup = r.choose([False, True], "restores the settings")
@@ -297,11 +403,12 @@ def clone(r, host):
         started = time.monotonic()
         copy.start()
         checks.clone_is_reported(r.rig, host)
-        if may_have_won := checks.has_stalled(r.rig, started):
-            r.disrupt()
-        yield
+        may_have_won = checks.has_stalled(r.rig, started)
         if may_have_won:
-            r.disrupt()
+            r.rig.ledger.open(bounds.OVERLAP, begin=started).close()
+        yield
         copy.end(r.choose([signal.SIGTERM, signal.SIGKILL], "signal"))
+        if may_have_won:
+            r.rig.ledger.open(bounds.OVERLAP, begin=started).close()
     copy.stop_application()
     copy.erase()

@@ -1,17 +1,16 @@
 """What must be true while faults last, and after they have healed.
 
-No check has a time bound, other than a generous one for reaching a condition.
+Only availability() has tight time bounds. The other checks wait generously for a condition.
 """
 
 import http.client
 import re
 import time
 
-from harness.faults.clients import STALL_EFFECT_S, Session
+from harness.faults.clients import Session
 from harness.faults.hosts import SITE
-from harness.faults.observer import clock_time
 from harness.faults.rig import OTHER_VIP
-from harness.lab import SLOW
+from harness.lab import SLOW, assert_within
 from harness.labs.forward_lab import Connection
 
 PATIENCE_S = 30
@@ -19,6 +18,8 @@ PATIENCE_S = 30
 ENVIRONMENT = {"running_as_root", "descriptors_low"}
 # These count the last five minutes, in which servers did fail or pause.
 RECENT = {"backend_errors", "server_errors", "backend_slow", "server_slow"}
+# This one stays for a day.
+PAST = {"owner_paused"}
 
 
 class Violation(AssertionError):
@@ -44,7 +45,8 @@ def wait_for(rig, find_faults, pause=0.1, patience_s=PATIENCE_S):
 
 
 def has_stalled(rig, since):
-    return any(end + STALL_EFFECT_S > since for _, end in rig.observer.stalls())
+    """Tells whether a stall of the machine may have had an effect after that moment."""
+    return any(not rig.ledger.has_expired(stall, since) for stall in rig.ledger.stalls())
 
 
 # --- while faults last ---
@@ -61,19 +63,16 @@ def one_holder_at_most(rig):
 
 
 def service(rig):
-    """Waits until each VIP has one holder and requests succeed. From then on, none may fail."""
+    """Waits until all bounds have run out, each VIP has one holder, and later requests have succeeded."""
     def faults():
-        for fault in wrong_holders(rig, must_be_held=True):
-            rig.requests.restart_streaks()
-            yield fault
-        if visitor := rig.requests.missing_streak():
-            yield f"{visitor} does not work: {[r.error for r in rig.requests.results if r.error][-3:]}"
+        yield from wrong_holders(rig, must_be_held=True)
+        for visitor in rig.requests.visitors:
+            if not visitor.has_streak(since):
+                yield f"{visitor} does not work: {[result.error for result in visitor.recent.copy()][-3:]}"
 
-    rig.requests.restart_streaks()
+    wait_for(rig, lambda: iter(["a bound does not run out"] * (time.monotonic() < rig.ledger.quiet_at())))
+    since = time.monotonic()
     wait_for(rig, faults)
-    if rig.requests.is_suspended():
-        rig.note("    requests succeed again")
-    rig.requests.resume()
 
 
 def membership(rig):
@@ -82,12 +81,14 @@ def membership(rig):
 
 def removal(rig, gone):
     """A node that has left and stopped is no member, voter, server or problem."""
+    voters = len(rig.balancers) - 1
+
     def faults():
         for host in rig.nodes:
             for subject in ("cluster", "health", "services", "problems") if host is not gone else ():
                 if f'"{gone.name}"' in (text := host.ask(f"show {subject} json")):
                     yield f"{host} still has {gone} in `show {subject}`: {text[:600]}"
-            if host.is_up and host.role == gone.role == "balancer" and host.cluster()["quorum"]["voters"] != 2:
+            if host.is_up and host.role == gone.role == "balancer" and host.cluster()["quorum"]["voters"] != voters:
                 yield f"{host} has the quorum {host.cluster()['quorum']}"
 
     wait_for(rig, faults, pause=0.3)
@@ -118,6 +119,12 @@ def clone_is_reported(rig, original):
 
 # --- after healing ---
 
+def ejection_ends(rig, host):
+    """After several relapses, a server stays out for 64 s."""
+    wait_for(rig, lambda: (p["text"] for p in host.show("problems")["problems"] if p["kind"] == "server_ejected"),
+             pause=0.3, patience_s=64 + PATIENCE_S)
+
+
 def compare(host, subject, found, expected):
     if found != expected:
         yield f"{host} has the {subject} {sorted(found - expected)} and lacks {sorted(expected - found)}"
@@ -132,7 +139,7 @@ def wrong_membership(rig):
                            members)
         if host.role == "balancer":
             yield from compare(host, "owners", {(v["address"], v["owner"] or "") for v in view["vips"]}, owners)
-            if (view["quorum"]["voters"], view["quorum"]["alive"]) != (3, 3):
+            if (view["quorum"]["voters"], view["quorum"]["alive"]) != (len(rig.balancers),) * 2:
                 yield f"{host} has the quorum {view['quorum']}"
 
 
@@ -176,7 +183,7 @@ def problems(rig):
     for host in rig.nodes:
         for problem in host.show("problems")["problems"]:
             is_chosen = problem["kind"] == "server_disabled" and rig.drains[problem["subject"][6:]] is not False
-            if not is_chosen and problem["kind"] not in ENVIRONMENT | RECENT:
+            if not is_chosen and problem["kind"] not in ENVIRONMENT | RECENT | PAST:
                 yield f"{host} lists the problem {problem['kind']}: {problem['subject']}: {problem['text']}"
 
 
@@ -218,10 +225,19 @@ def agreement(rig):
     wait_for(rig, lambda: wrong_responses(rig), pause=0.5)
 
 
-def no_failed_request(rig):
-    if failed := rig.requests.judge():
-        raise Violation(f"{len(failed)} requests failed although a node could serve them:\n" + "\n".join(
-            f"{clock_time(r.started)} to {clock_time(r.ended)} {r.visitor}: {r.error}" for r in failed[:10]))
+def availability(rig):
+    """Clients have lost no more than the bounds allow, no VIP has moved without cause, and no daemon has stood still.
+
+    If the rig may be retried, a missed time bound does not end the test at once.
+    """
+    findings = rig.ledger.judge(rig.requests.take_results())
+    texts = [f.text if f.seconds is None else f"{f.text}: {f.seconds:.2f}, above {f.bound:g}" for f in findings]
+    for text in texts:
+        rig.note(f"    violation: {text}")
+    if any(finding.seconds is None or not rig.may_be_retried for finding in findings):
+        raise Violation(f"{len(findings)} violations of availability:\n" + "\n".join(texts[:10]))
+    for finding in findings[:3]:
+        assert_within(finding.seconds, finding.bound, finding.text)
 
 
 def broken(sessions):

@@ -1,13 +1,15 @@
-"""The clients of the fault test, and the promises of forwarding and mirroring as they see them."""
+"""The clients of the fault test, which send requests and keep mirrored connections."""
 
 import collections
 import contextlib
+import itertools
 import math
 import os
 import socket
 import threading
 import time
 
+from harness.faults.bounds import LATE_S
 from harness.faults.hosts import DATABASE_PORT, SITE
 from harness.faults.observer import clock_time
 from harness.lab import SLOW, inside
@@ -16,119 +18,89 @@ from harness.labs.mirror_lab import reset
 from harness.peers.checked_stream import PATTERN, PERIOD
 
 PAUSE_S = 0.15
-STUCK_S = 0.8  # grows while visitors are replaced, because the machine may just be slow
-STREAK, STREAK_S = 3, 1.3  # successes of each visitor in a row, and for more than two failure timeouts
-STALL_EFFECT_S = 4  # for the failover that a stall causes, and the lease of the stalled node
+GIVE_UP_S = LATE_S + 1.5
+STREAK = 3  # successes of each visitor in a row
 
-Result = collections.namedtuple("Result", "started ended visitor error")
+Result = collections.namedtuple("Result", "started ended vip visitor error was_abandoned")
 
 
 class Visitor(threading.Thread):
-    """Sends requests to one VIP until `is_done` is set. Every other request on an open connection is a POST."""
+    """Starts requests to one VIP at a fixed rate, so that a request that hangs does not hide the length of an outage.
+
+    Every other request on an open connection is a POST. While that connection is busy, the visitor opens another.
+    """
 
     def __init__(self, requests, vip, version, keeps_open):
         super().__init__(daemon=True)
-        self.requests, self.kind, self.is_done = requests, (vip, version, keeps_open), False
-        self.streak, self.started, self.connection = [], time.monotonic(), None
+        self.requests, self.vip, self.version, self.keeps_open = requests, vip, version, keeps_open
+        self.idle, self.under_way, self.recent = [], set(), collections.deque(maxlen=100)
         self.start()
 
     def __str__(self):
-        vip, version, keeps_open = self.kind
-        return f"HTTP/{version} to {vip} on {'an open' if keeps_open else 'a new'} connection"
+        return f"HTTP/{self.version} to {self.vip} on {'an open' if self.keeps_open else 'a new'} connection"
 
-    def ask(self, body):
-        vip, version, _ = self.kind
-        self.connection = self.connection or Connection(self.requests.rig, SITE, version, vip)
-        reply = self.connection.ask("/", SITE, body)
-        if not reply.seen:
-            return f"status {reply.status}" + (" of a POST" if body else "")
-        if reply.sent["x-forwarded-for"] != CLIENT:
-            self.requests.rig.violations.append(f"the application saw {reply.sent} of {self}")
+    def ask(self, connection, body):
+        """Returns the error, or None."""
+        with contextlib.ExitStack() as stack:
+            connection = stack.enter_context(
+                connection or Connection(self.requests.rig, SITE, self.version, self.vip, timeout=GIVE_UP_S))
+            reply = connection.ask("/", SITE, body)
+            if not reply.seen:
+                return f"status {reply.status}" + (" of a POST" if body else "")
+            if reply.sent["x-forwarded-for"] != CLIENT:
+                self.requests.rig.violations.append(f"the application saw {reply.sent} of {self}")
+            if self.keeps_open and not connection.is_retired and not self.requests.is_done.is_set():
+                self.idle.append(connection)
+                stack.pop_all()
         return None
 
+    def request(self, started, connection, body):
+        try:
+            error = self.ask(connection, body)
+        except Exception as exception:
+            error = repr(exception)[:200]
+        ended = time.monotonic()
+        result = Result(started, ended, self.vip, str(self), error, bool(error) and ended - started >= GIVE_UP_S)
+        self.requests.results.append(result)
+        self.recent.append(result)
+        self.under_way.remove(started)
+
     def run(self):
-        count = 0
-        while not self.is_done:
-            count, self.started = count + 1, time.monotonic()
-            try:
-                error = self.ask(b"x" * 3000 if self.kind[2] and count % 2 else None)
-            except Exception as exception:
-                error = repr(exception)
-            self.requests.results.append(Result(self.started, time.monotonic(), str(self), error))
-            self.streak = [] if error else [*self.streak[:STREAK - 1], self.started]
-            if self.connection and (error or self.is_done or self.connection.is_retired or not self.kind[2]):
-                self.connection = self.connection.__exit__()
-            time.sleep(PAUSE_S)
-        if self.connection:
-            self.connection.__exit__()
+        for count in itertools.count():
+            is_done = self.requests.is_done.wait(PAUSE_S)
+            while len(self.idle) > (0 if is_done else 1):
+                self.idle.pop(0).__exit__()
+            if is_done:
+                return
+            self.under_way.add(started := time.monotonic())
+            body = b"x" * 3000 if self.keeps_open and count % 2 else None
+            threading.Thread(target=self.request, args=(started, self.idle.pop() if self.idle else None, body),
+                             daemon=True).start()
+
+    def has_streak(self, since):
+        """Tells whether all earlier requests have ended, and the latest ones have succeeded."""
+        if min(self.under_way.copy(), default=since) < since:
+            return False
+        latest = sorted(result for result in self.recent.copy() if result.started >= since)[-STREAK:]
+        return len(latest) == STREAK and not any(result.error for result in latest)
 
 
 class Requests:
-    """While a node can serve a request, it succeeds.
-
-    A fault that ends connections or needs a failover suspends this promise. It holds again, whatever faults remain,
-    once every visitor has had a streak of successes.
-    """
+    """Four visitors, and the results that have not been judged yet."""
 
     def __init__(self, rig):
-        self.rig, self.results, self.deaths, self.stuck_s = rig, [], [], STUCK_S
-        self.suspensions, self.judged, self.excused = [[0, math.inf]], 0, 0
+        self.rig, self.results, self.is_done = rig, [], threading.Event()
         first, second = rig.vips
         self.visitors = [Visitor(self, *kind) for kind in
                          [(first, 1, False), (second, 2, False), (first, 2, True), (second, 1, True)]]
 
-    def is_suspended(self):
-        return self.suspensions[-1][1] == math.inf
-
-    def suspend(self):
-        if not self.is_suspended():
-            self.suspensions.append([time.monotonic(), math.inf])
-
-    def restart_streaks(self):
-        for visitor in self.visitors:
-            visitor.streak = []
-
-    def missing_streak(self):
-        """Returns a visitor that lacks a streak. Replaces those that wait for a paused or unreachable node."""
-        for i, visitor in enumerate(self.visitors):
-            if self.is_suspended() and time.monotonic() - visitor.started > self.stuck_s:
-                self.stuck_s += 0.1
-                visitor.is_done, self.visitors[i] = True, Visitor(self, *visitor.kind)
-                self.restart_streaks()
-        seconds = STREAK_S if self.is_suspended() else 0
-        return next((v for v in self.visitors if len(s := v.streak) < STREAK or s[-1] - s[0] < seconds), None)
-
-    def resume(self):
-        if self.is_suspended():
-            self.suspensions[-1][1], self.stuck_s = time.monotonic(), STUCK_S
-
-    @contextlib.contextmanager
-    def application_dying(self):
-        started = time.monotonic()
-        yield
-        self.deaths.append((started, time.monotonic()))
-
-    def judge(self):
-        """Returns the requests that have failed since the last call, against the promise."""
-        results = [self.results.pop(0) for _ in range(len(self.results))]
-        excuses = self.suspensions + [(begin, end + STALL_EFFECT_S) for begin, end in self.rig.observer.stalls()]
-        promised = [result for result in results if not overlaps(result, excuses)]
-        self.judged, self.excused = self.judged + len(promised), self.excused + len(results) - len(promised)
-        return [result for result in promised
-                if result.error and not (overlaps(result, self.deaths) and cannot_be_repeated(result.error))]
+    def take_results(self):
+        return sorted(self.results.pop(0) for _ in range(len(self.results)))
 
     def close(self):
+        self.is_done.set()
         for visitor in self.visitors:
-            visitor.is_done = True
-
-
-def overlaps(result, periods):
-    return any(result.started <= end and result.ended >= begin for begin, end in periods)
-
-
-def cannot_be_repeated(error):
-    """A request in a dying application is lost if it is a POST or its response has begun."""
-    return error == "status 502 of a POST" or error.startswith(("status 0", "status 200", "IncompleteRead"))
+            visitor.join()
 
 
 class Flow:

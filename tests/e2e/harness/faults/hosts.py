@@ -16,18 +16,20 @@ from string import Template
 
 from harness import town
 from harness.actors import AEGISCTL
+from harness.faults.application import Application
 from harness.lab import SLOW, Machine, Process, inside, ip_batch, wait_until
 from harness.labs.installed_lab import join_tokens
+from harness.storage import Storage
 
 SITE, DATABASE, DATABASE_PORT = "www.example.org", "10.10.10.60", 5432
 SHARED_NAMES = {"balancer": "front", "backend": "web"}
 
 COMMON = """
-node = "$node"; workers = 2; state_dir = "$dir/disk/state";
-log = { target = "stderr"; level = "info"; access = "$dir/access.log"; };
+node = "$node"; workers = 2; state_dir = "$storage/disk/state";
+log = { target = "stderr"; level = "info"; access = "$storage/access.log"; };
 limits = { graceful_stop = "1s"; };
 status = { socket = "$dir/aegislb.sock"; };
-@include "$dir/etc/cluster.conf"
+@include "$storage/etc/cluster.conf"
 $shared
 """
 BALANCER = COMMON + """
@@ -50,32 +52,33 @@ listeners = ( {
 backends = ( { name = "app"; health = { interval = "300ms"; timeout = "20s"; fall = 2; rise = 1; };
                servers = ( { name = "local"; address = "127.0.0.1:8080"; } ); } );
 """
-APPLICATION = """
-daemon off; master_process off; user root root; pid pid; events { }
-http { access_log off; client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t;
-       scgi_temp_path t; server { listen 127.0.0.1:8080;
-       return 200 '{"node": "$name", "headers": [["x-forwarded-for", "$$http_x_forwarded_for"]]}'; } }
-"""
 # With these, an announcement needs several datagrams.
 OTHER_HOSTS = ", ".join(f'"{random.Random(i).randbytes(12).hex()}.example.org"' for i in range(40))
 
 
 class Host(town.Node):
-    """`name` is the machine's, and `node` the daemon's. They differ only on a clone."""
+    """`name` is the machine's, and `node` the daemon's. They differ only on a clone.
+
+    The configuration, the access log and the state are on `storage`, which can stall. The state is also on `disk`,
+    which can fill up.
+    """
 
     def __init__(self, rig, name, role):
         super().__init__(rig, name, rig.network.addresses[name])
         self.role, self.node, self.revision, self.joined_with = role, name, 0, None
-        self.etc, self.clock = self.folder / "etc", self.folder / "clock"
+        self.files, self.clock = self.folder / "files", self.folder / "clock"
+        self.etc, self.conf = self.files / "etc", self.files / "aegislb.conf"
         self.pidfds, self.application = [], None  # the processes, oldest first
         self.is_up = False  # started, and neither paused nor ended by the test
         self.clock.write_bytes(bytes(8))
-        (self.folder / "disk").mkdir()
+        (self.files / "disk").mkdir(parents=True)
         self.mounts = Process(rig.machine("switch"), self.folder / "mounts", "unshare", "--mount", "sh", "-ec",
                               'mount -t tmpfs -o size=1m tmpfs "$0"; echo mounted; exec sleep infinity',
-                              self.folder / "disk")
+                              self.files / "disk")
         wait_until(lambda: "mounted" in self.mounts.log(), 30, "the disk")
-        self.disk = Path(f"/proc/{self.mounts.pid}/root{self.folder}/disk")
+        self.disk = Path(f"/proc/{self.mounts.pid}/root{self.files}/disk")
+        self.storage = Storage(rig.machine("switch"), self.folder / "storage", self.files,
+                               parent=["nsenter", f"--mount=/proc/{self.mounts.pid}/ns/mnt"])
         self.mac = self.new_mac()
 
     def __str__(self):
@@ -129,13 +132,7 @@ class Host(town.Node):
 
     def start_application(self):
         if self.role == "backend" and not self.application:
-            folder = self.folder / "application"
-            folder.mkdir(exist_ok=True)
-            (folder / "pid").unlink(missing_ok=True)
-            (folder / "nginx.conf").write_text(Template(APPLICATION).substitute(name=self.name))
-            self.application = Process(self.town.machine(self.name), folder, "nginx", "-p", folder, "-c", "nginx.conf",
-                                       "-e", "stderr")
-            wait_until((folder / "pid").exists, 30, f"the application on {self}")
+            self.application = Application(self.town.machine(self.name), self.folder / "application", self.name)
 
     def stop_application(self):
         if self.application:
@@ -182,13 +179,14 @@ class Host(town.Node):
 
     def write(self):
         self.conf.write_text(Template(BACKEND if self.role == "backend" else BALANCER).substitute(
-            node=self.node, dir=self.folder, certificate=self.town.certificate, own_host=self.own_host(),
-            other_hosts=OTHER_HOSTS, shared=f'shared = "{SHARED_NAMES[self.role]}";' * self.shares_configuration()))
+            node=self.node, dir=self.folder, storage=self.files, certificate=self.town.certificate,
+            own_host=self.own_host(), other_hosts=OTHER_HOSTS,
+            shared=f'shared = "{SHARED_NAMES[self.role]}";' * self.shares_configuration()))
 
     def start(self):
         self.start_application()
         super().start(wait=False, prefix=(
-            "nsenter", f"--mount=/proc/{self.mounts.pid}/ns/mnt", "env", f"LD_PRELOAD={self.town.clock_library}",
+            *self.storage.enter, "env", f"LD_PRELOAD={self.town.clock_library}",
             f"CLOCK_SHIFT={self.clock}", f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0"))
         self.pidfds = [os.pidfd_open(self.pid)]
         wait_until(lambda: not self.running() or self.answers(), 30, f"the status socket of {self}")
@@ -240,6 +238,8 @@ class Host(town.Node):
         self.ip("address flush dev eth0")
 
     def close(self):
+        self.storage.resume()
         self.kill()
         self.stop_application()
+        self.storage.end()
         self.mounts.kill()

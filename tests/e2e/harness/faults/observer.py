@@ -1,7 +1,6 @@
 """Watches the machines from outside: which kernels have a VIP, and when a daemon does not respond.
 
-An overloaded machine can stall any daemon, which is then a real failure, so the checks must know of every stall. The
-observer is a process of its own, because a stall of the test's threads must not count.
+The observer is a process of its own, because a stall of the test's threads must not count.
 """
 
 import collections
@@ -17,7 +16,7 @@ import sys
 import time
 
 PERIOD_S = 0.2
-STALL_S = 0.45  # with the heartbeats before and after it, a longer silence can reach the failure timeout of 0.6 s
+NOTED_SILENCE_S = 0.45  # with the heartbeats before and after it, a longer one can reach the failure timeout of 0.6 s
 # A lease outlasts its daemon by up to 2.7 s. A partial partition can give two owners for up to 2.5 s.
 OVERLAP_SAMPLES = 26
 
@@ -50,12 +49,14 @@ def addresses(netlink):
 
 
 class Watch:
-    """The observer's process. The test calls the first five methods through Observer."""
+    """The observer's process. The test calls the first six methods through Observer."""
 
     def __init__(self, history, *vips):
         self.history, self.vips, self.netlinks = history, vips, {}
         self.paths, self.responded, self.asked = {}, {}, {}  # by daemon
-        self.past_stalls, self.before, self.overlaps, self.too_long = [], {}, collections.Counter(), []
+        self.starting = set()  # the socket of a starting daemon opens before its workers run
+        self.before, self.last_holders, self.sampled = {}, {}, time.monotonic()
+        self.past_silences, self.moves, self.overlaps, self.too_long = [], [], collections.Counter(), []
 
     def watch_machine(self, name, pid):
         with open(f"/proc/{pid}/ns/net") as namespace:
@@ -68,25 +69,32 @@ class Watch:
             self.end_silence(name)
         if path:
             self.paths[name], self.responded[name] = path, time.monotonic()
+            self.starting.add(name)
 
     def holders(self):
         """Returns the names of the machines that have each VIP."""
         found = {name: addresses(netlink) for name, netlink in self.netlinks.items()}
         return {vip: sorted(name for name in found if vip in found[name]) for vip in self.vips}
 
-    def stalls(self):
-        """Returns the start and the end of each stall, including those that still last."""
-        now = time.monotonic()
-        return self.past_stalls + [(self.responded[n], now) for n in self.paths if now - self.responded[n] > STALL_S]
+    def silences(self):
+        """Returns the daemon, the beginning and the end of each silence that has ended."""
+        return self.past_silences
+
+    def take_moves(self):
+        """Returns the VIP, its new holder, and the times of the samples around each move since the last call."""
+        moves, self.moves = self.moves, []
+        return moves
 
     def split_brains(self):
         return self.too_long
 
     def end_silence(self, name):
         since, self.responded[name] = self.responded[name], time.monotonic()
-        if self.responded[name] - since > STALL_S:
-            self.past_stalls.append((since, self.responded[name]))
-            note(self.history, f"    {name} stalled for {self.responded[name] - since:.2f} s")
+        if name in self.starting:
+            self.starting.remove(name)
+        elif self.responded[name] - since > NOTED_SILENCE_S:
+            self.past_silences.append((name, since, self.responded[name]))
+            note(self.history, f"    {name} was silent for {self.responded[name] - since:.2f} s")
         if name in self.asked:
             self.asked.pop(name).close()
 
@@ -101,10 +109,15 @@ class Watch:
 
     def sample_vips(self):
         """Counts samples and not seconds, so that a stall of the whole machine does not lengthen an overlap."""
+        since, self.sampled = self.sampled, time.monotonic()
         for vip, names in self.holders().items():
             if names != self.before.get(vip, []):
                 note(self.history, f"    {vip} is on {' and '.join(names) or 'no machine'}")
+            self.moves += [(vip, name, since, time.monotonic()) for name in names
+                           if name not in self.last_holders.get(vip, names)]
             self.before[vip] = names
+            if names:
+                self.last_holders[vip] = names
             self.overlaps[vip] = self.overlaps[vip] + 1 if len(names) > 1 else 0
             if self.overlaps[vip] == OVERLAP_SAMPLES:
                 self.too_long.append(f"{' and '.join(names)} have held {vip} for {OVERLAP_SAMPLES * PERIOD_S:.1f} s")
@@ -131,7 +144,7 @@ class Observer:
 
     def __init__(self, history, vips):
         self.popen = subprocess.Popen([sys.executable, "-I", __file__, history, *vips], stdin=subprocess.PIPE,
-                                      stdout=subprocess.PIPE, text=True)
+                                      stdout=subprocess.PIPE, text=True, start_new_session=True)
 
     def __getattr__(self, method):
         def call(*arguments):

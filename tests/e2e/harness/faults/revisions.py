@@ -56,7 +56,6 @@ class Revisions:
         self.rig, self.running, self.numbers = rig, [], itertools.count(1)
         self.current, self.outcomes = {}, collections.Counter()  # the first maps a role to a mark
         self.key = shutil.copy(rig.nodes[0].etc / "admin.key", rig.folder)
-        checks.membership(rig)
         for role in SHARED_NAMES:
             self.repair(role)
 
@@ -96,7 +95,7 @@ class Revisions:
     # --- during a round ---
 
     def begin_round(self, number):
-        self.random = random.Random(f"{self.rig.seed} {self.rig.mtu} {number} revisions")
+        self.random = random.Random(f"{self.rig.title} {number} revisions")
 
     def step(self):
         """May start an apply through any running node, or kill one. Draws the same numbers in any state."""

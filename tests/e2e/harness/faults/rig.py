@@ -1,5 +1,6 @@
-"""Three balancers and three backend nodes, set up by `init` and `join`, with their clients and a second cluster."""
+"""Two or three balancers and three backend nodes, set up by `init` and `join`, with clients and a second cluster."""
 
+import collections
 import contextlib
 import datetime
 import os
@@ -9,15 +10,18 @@ import shlex
 import socket
 import ssl
 import subprocess
+import time
 from pathlib import Path
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from harness.faults import observer
+from harness.faults import bounds, observer
 from harness.faults.clients import Requests
 from harness.faults.hosts import DATABASE_PORT, Host
+from harness.faults.ledger import Ledger
+from harness.faults.witness import Witness
 from harness.lab import SLOW, Network, inside, ip_batch
 from harness.labs.installed_lab import join_tokens
 from harness.weather import Weather
@@ -45,12 +49,14 @@ def write_certificate(path):
 class Rig:
     """`drains` and `bans` are what the operator has set. A value of None may rightly have been lost."""
 
-    def __init__(self, folder, seed, mtu, applies_revisions):
+    def __init__(self, folder, seed, balancers, mtu, applies_revisions=False, may_be_retried=False):
         self.folder, self.seed, self.mtu, self.vips = folder, seed, mtu, VIPS
-        self.applies_revisions, self.revisions = applies_revisions, None
+        self.balancer_names, self.is_pair = ["lb-01", "lb-02", "lb-03"][:balancers], balancers == 2
+        self.applies_revisions, self.revisions, self.may_be_retried = applies_revisions, None, may_be_retried
+        self.title, self.actions = f"seed {seed}, {balancers} balancers, MTU {mtu}", collections.Counter()
         self.town = self  # for forward_lab.Connection
         self.random, self.random_bytes = random.Random(f"{seed} {mtu}"), random.Random(seed).randbytes
-        self.network, self.violations = Network(ADDRESSES), []
+        self.network, self.violations, self.created = Network(ADDRESSES), [], time.monotonic()
         self.history, self.sessions, self.hosts, self.log_starts = folder / "history", [], [], {}
         self.drains, self.bans = {}, dict.fromkeys(BANNABLE, False)
 
@@ -65,8 +71,15 @@ class Rig:
         """Returns the last round's logs, the history and the seed."""
         logs = [f"--- log of {host}\n{host.log()[self.log_starts.get(host, 0):][-8000:]}"
                 for host in self.hosts if host.popen]
-        return "\n".join([*logs, "--- history", self.history.read_text(), *self.findings(),
-                          f"seed {self.seed}, MTU {self.mtu}: sh contrib/check --faults {self.seed}"])
+        stalls = [f"{observer.clock_time(stall.end)}     the machine stalled for {stall.end - stall.begin:.2f} s"
+                  for stall in self.ledger.stalls()]
+        history = sorted(self.history.read_text().splitlines() + stalls, key=lambda line: line[:12])
+        return "\n".join([*logs, "--- history", *history, *self.findings(),
+                          f"{self.title}: sh contrib/check --faults {self.seed}"])
+
+    def summary(self):
+        return "\n".join([self.title, self.ledger.summary(), f"actions: {dict(sorted(self.actions.items()))}",
+                          *([f"applies: {dict(self.revisions.outcomes)}"] if self.revisions else [])])
 
     def machine(self, name):
         return self.network.machines[name]
@@ -77,8 +90,10 @@ class Rig:
             self.stack.enter_context(self.network)
             self.observer = observer.Observer(self.history, [*VIPS, OTHER_VIP])
             self.stack.callback(self.observer.close)
+            self.witness = self.stack.enter_context(contextlib.closing(Witness()))
+            self.ledger = Ledger(self)
             self.weather = Weather(self.network)
-            self.balancers = [self.add_host(f"lb-0{i}", "balancer") for i in (1, 2, 3)]
+            self.balancers = [self.add_host(name, "balancer") for name in self.balancer_names]
             self.backends = [self.add_host(f"app-0{i}", "backend") for i in (1, 2, 3)]
             self.other, self.spare = self.add_host("other", "balancer"), self.add_host("spare", "backend")
             self.nodes, self.drains = self.balancers + self.backends, {host.name: False for host in self.backends}
@@ -121,9 +136,12 @@ class Rig:
         for host in others:
             host.join(tokens[host.role])
             host.start()
-        self.requests = Requests(self)
-        self.stack.callback(self.requests.close)
         self.stack.callback(self.close_sessions)
+
+    def start_clients(self):
+        """The cluster must be complete. Its first election counts like any overlap of faults."""
+        self.ledger.open(bounds.OVERLAP, begin=self.created).close()
+        self.requests = self.stack.enter_context(contextlib.closing(Requests(self)))
 
     def close_sessions(self):
         while self.sessions:

@@ -118,7 +118,7 @@ class Reply:
 class Connection:
     """A client's connection over HTTP/1.1, /2 or /3. `is_retired` is set once the node has asked for a new one."""
 
-    def __init__(self, lab, name, version=1, address=None, source=CLIENT, port=443):
+    def __init__(self, lab, name, version=1, address=None, source=CLIENT, port=443, timeout=30 * SLOW):
         self.name, self.version, self.is_retired = name, version, False
         address = address or lab.address
         if version == 3:
@@ -126,7 +126,7 @@ class Connection:
             self.until(lambda: self.peer.ready)
             return
         with inside(lab.town.machine("client")):
-            s = socket.create_connection((address, port), 30 * SLOW, (source, 0))
+            s = socket.create_connection((address, port), timeout, (source, 0))
         s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket = lab.contexts[version].wrap_socket(s, server_hostname=name)
         self.peer = h2peer.Client.over(self.socket, name) if version == 2 else http.client.HTTPConnection(name)

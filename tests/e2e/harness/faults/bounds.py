@@ -1,0 +1,58 @@
+"""What each event may cost clients, according to the manual. An event without a bound may cost nothing.
+
+A request is lost if it fails or is late. A bound covers the requests that are under way at the event, or start within
+its seconds and the allowance. tests/e2e/faults/README lists the bounds.
+"""
+
+import collections
+
+from harness.lab import SLOW
+
+ALLOWANCE_S = 0.5 * SLOW  # for a busy machine; it is added to every time here
+LATE_S = 0.4 + ALLOWANCE_S  # without a sanitizer, a lost SYN makes a request late
+SILENCE_S = 0.6  # the failure timeout: no daemon may stand still for longer
+
+Bound = collections.namedtuple("Bound", "name seconds covers moves_vips", defaults=[lambda result: True, False])
+
+
+def is_delay(result):
+    return not result.error
+
+
+def cannot_be_repeated(result):
+    """A request in a dying application is lost if it is a POST or its response has begun."""
+    return (result.error or "").startswith(("status 502 of a POST", "status 0", "status 200", "IncompleteRead"))
+
+
+# Balancers: "Failover times" in doc/reference/cluster.md
+HANDOVER = Bound("handover", 0, lambda result: False, moves_vips=True)
+CRASH = Bound("crash of a balancer", 0.1, moves_vips=True)
+POWER = Bound("lost balancer", 0.6, moves_vips=True)
+HANG = Bound("hung balancer", 3.5, moves_vips=True)
+# A process that has just taken over in an upgrade has no liveness connection yet, and takes a crash for a hang.
+UNSEEN_CRASH = HANG._replace(name="crash during a peer's upgrade")
+# The failure timeout, and two owners for 2.5 s: doc/internals/elections.md
+PARTITION = Bound("partition", 3.1, moves_vips=True)
+# The manual has no figure for these. A balancer that has just started needs up to 5 s to learn of absent nodes.
+OVERLAP = Bound("overlapping faults of balancers", 5, moves_vips=True)
+NO_MAJORITY = OVERLAP._replace(name="no majority")
+
+# Brief gaps, counted from their end. After a gap, a kernel asks for its neighbors only once a second.
+STANDSTILL = Bound("standstill", 0, is_delay)
+GAP = Bound("gap for all", 1 + SILENCE_S)
+PORT_GAP = GAP._replace(name="gap on the owner's port", moves_vips=True)
+
+# Backend nodes: the health check in hosts.py, and "Members as servers" in doc/reference/cluster.md
+NODE_STOP = Bound("stop of a backend node", 0, lambda result: bool(result.error))
+NODE_CRASH = Bound("crash of a backend node", 0.1)
+NODE_LOST = Bound("lost backend node", 0.3 + 1)
+NODE_HANG = Bound("hung backend node", SILENCE_S + 3)
+
+# Applications: "What ejects a server" in doc/reference/backends.md
+APPLICATION_CRASH = Bound("crash of an application", 0, cannot_be_repeated)
+ERRORS = Bound("failing application", 3)  # three test requests
+DELAYS = Bound("hung or slow application", 0.5 + 4 + 1)  # a late request, the allowed delay, and a test request
+
+# A stall of the machine can look like a hung daemon, if it comes close to the failure timeout.
+STALL_S = 0.3
+STALL = HANG._replace(name="stall of the machine")

@@ -9,13 +9,18 @@
 
 enum {
 	NAME_BYTES = 16,
-	/* More than a socket holds unsent, so that the first check follows an acknowledgment. */
-	CHECK_KIB = 255,
+	/* More than a socket holds unsent, so that the check of BBR follows an acknowledgment. */
+	BBR_CHECK_KIB = 255,
+	RENO_CHECK_KIB = 48,	   /* often enough to see the brief queue of a narrow line */
 	NO_THRESHOLD = 0x7fffffff, /* the slow start threshold until the first loss */
 	/* In segments: about the window of BBR with the wrong round trip, and one for which it is worth
 	 * waiting 10 s until BBR has corrected that. */
 	WINDOW_USELESS = 16,
 	WINDOW_SMALL = 128,
+	CAPACITY_UNIT = 32,
+	CAPACITY_MAX = 31,
+	/* Slow start shows up to twice the capacity, and a full line's loss leaves at least half of it. */
+	CAPACITY_DIVISOR = 6,
 };
 
 static bool select_algorithm(int fd, const char *name)
@@ -68,17 +73,34 @@ static void check_bbr(struct congestion *c, int fd)
 	c->stage = CONGESTION_RENO_FOR_BBR;
 }
 
+/* A queue shows that the line is full, and the part of the window that is not queued is its capacity. */
+static void note_capacity(struct congestion *c, const struct congestion_sample *s)
+{
+	uint64_t units;
+
+	if (s->round_trip_us < share_us(c, 120))
+		return;
+	units = (uint64_t)s->window * share_us(c, 100) / s->round_trip_us / CAPACITY_UNIT + 1;
+	c->capacity = MAX(c->capacity, MIN(units, CAPACITY_MAX)) & CAPACITY_MAX;
+}
+
+/* Losses far below the line's capacity are random, and only BBR stays fast with those. */
+static bool is_starved(const struct congestion *c, uint32_t threshold)
+{
+	uint32_t share = c->capacity * CAPACITY_UNIT / CAPACITY_DIVISOR;
+
+	return threshold < WINDOW_USELESS ||
+	       (threshold < WINDOW_SMALL && (c->capacity == 0 || threshold < share));
+}
+
 bool congestion_ends_reno(struct congestion *c, const struct congestion_sample *s)
 {
 	bool is_switched = s->round_trip_us >= share_us(c, 80);
 
 	if (c->stage == CONGESTION_RENO_FOR_CUBIC)
 		return is_switched || s->threshold < NO_THRESHOLD;
-	if (s->round_trip_us >= share_us(c, 120))
-		c->has_queued = true;
-	/* Losses on a line that was never full are random, and only BBR stays fast with those. */
-	return suits_bbr(c, s->min_round_trip_us) ||
-	       (is_switched && s->threshold < (c->has_queued ? WINDOW_USELESS : WINDOW_SMALL));
+	note_capacity(c, s);
+	return suits_bbr(c, s->min_round_trip_us) || (is_switched && is_starved(c, s->threshold));
 }
 
 /* If the process may not select the former algorithm, Reno stays. */
@@ -87,8 +109,9 @@ static void check_reno(struct congestion *c, int fd)
 	struct tcp_info info = {0};
 
 	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) < 0 ||
-		!congestion_ends_reno(c, &(struct congestion_sample){info.tcpi_rtt,
-						 info.tcpi_min_rtt, info.tcpi_snd_ssthresh}))
+		!congestion_ends_reno(
+			c, &(struct congestion_sample){info.tcpi_rtt, info.tcpi_min_rtt,
+				   info.tcpi_snd_ssthresh, info.tcpi_snd_cwnd}))
 		return;
 	select_algorithm(fd, c->stage == CONGESTION_RENO_FOR_BBR ? "bbr" : "cubic");
 	c->stage = CONGESTION_SETTLED;
@@ -97,9 +120,10 @@ static void check_reno(struct congestion *c, int fd)
 void congestion_note_sent(struct congestion *c, int fd, size_t bytes)
 {
 	size_t kib = c->unchecked_kib + (bytes + 1023) / 1024;
+	bool is_due = kib >= (c->stage == CONGESTION_BBR ? BBR_CHECK_KIB : RENO_CHECK_KIB);
 
-	c->unchecked_kib = kib < CHECK_KIB ? (uint8_t)kib : 0;
-	if (kib < CHECK_KIB)
+	c->unchecked_kib = is_due ? 0 : (uint8_t)kib;
+	if (!is_due)
 		return;
 	if (c->stage == CONGESTION_BBR)
 		check_bbr(c, fd);

@@ -22,7 +22,7 @@ enum congestion_stage {
 /* Zero is valid. The struct is small, because every connection has one. */
 struct congestion {
 	uint8_t stage : 3;     /* enum congestion_stage */
-	bool has_queued : 1;   /* the round trip has shown a full line */
+	uint8_t capacity : 5;  /* of the line, in units of 32 segments; 0: it has never been full */
 	uint8_t one_way_ms;    /* half of the client's round trip, at most 255 */
 	uint8_t unchecked_kib; /* sent since the last check */
 };
@@ -37,6 +37,7 @@ struct congestion_sample {
 	uint32_t round_trip_us;	    /* smoothed */
 	uint32_t min_round_trip_us; /* of the last 300 s, with which BBR would start */
 	uint32_t threshold;	    /* of slow start, in segments */
+	uint32_t window;	    /* the congestion window, in segments */
 };
 
 /* Decides whether Reno, which stands in, gives way to the former algorithm. */

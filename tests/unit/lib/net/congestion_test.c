@@ -16,7 +16,14 @@ static struct congestion standing_in(enum congestion_stage stage)
 static bool ends(struct congestion *c, uint32_t round_trip_us, uint32_t threshold)
 {
 	return congestion_ends_reno(
-		c, &(struct congestion_sample){round_trip_us, LAN_US, threshold});
+		c, &(struct congestion_sample){round_trip_us, LAN_US, threshold, 20});
+}
+
+/* Reports the end of a slow start, with a queue of one round trip. */
+static void fill_line(struct congestion *c, uint32_t segments)
+{
+	cr_assert(!congestion_ends_reno(
+		c, &(struct congestion_sample){2 * CLIENT_US, LAN_US, NO_LOSS, 4 * segments}));
 }
 
 Test(congestion, cubic_returns_after_the_switch_or_a_loss)
@@ -35,7 +42,7 @@ Test(congestion, bbr_returns_once_the_kernel_has_forgotten_the_balancer)
 
 	cr_expect(!ends(&c, CLIENT_US, NO_LOSS));
 	cr_expect(congestion_ends_reno(
-		&c, &(struct congestion_sample){CLIENT_US, CLIENT_US, NO_LOSS}));
+		&c, &(struct congestion_sample){CLIENT_US, CLIENT_US, NO_LOSS, 20}));
 }
 
 Test(congestion, bbr_returns_if_random_loss_keeps_the_window_small)
@@ -51,9 +58,18 @@ Test(congestion, reno_stays_on_a_narrow_line_that_it_has_filled)
 {
 	struct congestion c = standing_in(CONGESTION_RENO_FOR_BBR);
 
-	cr_expect(!ends(&c, 2 * CLIENT_US, NO_LOSS));
+	fill_line(&c, 70);
 	cr_expect(!ends(&c, CLIENT_US, 50));
 	cr_expect(ends(&c, CLIENT_US, 10), "BBR is never slower than this");
+}
+
+Test(congestion, bbr_returns_on_a_wide_line_that_was_full_before_the_losses)
+{
+	struct congestion c = standing_in(CONGESTION_RENO_FOR_BBR);
+
+	fill_line(&c, 1700);
+	cr_expect(!ends(&c, 2 * CLIENT_US, 500), "jitter must not make the line look narrow");
+	cr_expect(ends(&c, CLIENT_US, 100));
 }
 
 Test(congestion, a_nearby_client_is_not_watched)

@@ -36,13 +36,13 @@ def running(folder, *arguments, **options):
             print(rig.summary())
 
 
-@pytest.mark.parametrize("balancers, mtu, number, expected", [
-    (3, 1280, 189, {"crash", "upgrade", "half_break_the_application", "cut_one_link"}),
-    (2, 1500, 32, {"reload", "power_failure", "upgrade", "drain_or_ready"}),
+@pytest.mark.parametrize("balancers, mtu, rounds, expected", [
+    (3, 1280, [189], {"crash", "upgrade", "half_break_the_application", "cut_one_link"}),
+    (2, 1500, [21, 32], {"block_the_switch_briefly", "stall_the_storage", "reload", "power_failure", "drain_or_ready"}),
 ], ids=["three", "pair"])
-def test_a_short_history(tmp_path, balancers, mtu, number, expected):
+def test_a_short_history(tmp_path, balancers, mtu, rounds, expected):
     with running(tmp_path, 22, balancers, mtu, may_be_retried=True) as rig:
-        run_rounds(rig, [number])
+        run_rounds(rig, rounds)
     assert expected <= set(rig.actions), "the list of actions has changed, so choose another round"
 
 
@@ -58,6 +58,7 @@ def test_a_hang_in_a_reload_is_a_violation(tmp_path, monkeypatch):
 
     with running(tmp_path, 1, 2, 1500, may_be_retried=True) as rig:
         prepare(rig)
+        rig.ledger.windows.clear()  # on a busy machine, the bound of the start may still last
         owner, = (host for host in rig.balancers if host.name in rig.observer.holders()[rig.vips[0]])
         monkeypatch.setattr(owner, "must", hang_and_run)
         began, rig.may_be_retried = time.monotonic(), False

@@ -103,8 +103,9 @@ def traced(node):
     """Yields a list that receives the system calls in which the control thread and the workers can wait for a file."""
     threads = [task.name for task in Path(f"/proc/{node.pid}/task").iterdir() if task.name == str(node.pid)
                or (task / "comm").exists() and (task / "comm").read_text().startswith("worker")]
-    strace = Process(node.town.machine(node.name), node.folder / "strace", "strace", "-y", "-s0", "-p", ",".join(threads),
-                     "-e", "trace=%file,%fstat,write,writev,pwrite64,fsync,fdatasync,vfork,clone,clone3")
+    strace = Process(node.town.machine(node.name), node.folder / "strace", "strace", "-y", "-s0",
+                     "-e", "trace=%file,%fstat,write,writev,pwrite64,fsync,fdatasync,vfork,clone,clone3",
+                     "-p", ",".join(threads))
     node.town.others.append(strace)
     wait_until(lambda: strace.log().count("attached") == len(threads) == 2, what="strace")
     calls = []

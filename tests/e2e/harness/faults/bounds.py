@@ -44,6 +44,8 @@ PORT_GAP = GAP._replace(name="gap on the owner's port", moves_vips=True)
 
 # Backend nodes: the health check in hosts.py, and "Members as servers" in doc/reference/cluster.md
 NODE_STOP = Bound("stop of a backend node", 0, lambda result: bool(result.error))
+# It waits for the newest revision before it accepts clients: doc/internals/shared-configuration.md
+NODE_START = Bound("start of a backend node", 1, is_delay)
 NODE_CRASH = Bound("crash of a backend node", 0.1)
 NODE_LOST = Bound("lost backend node", 0.3 + 1)
 NODE_HANG = Bound("hung backend node", SILENCE_S + 3)

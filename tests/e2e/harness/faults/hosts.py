@@ -17,6 +17,7 @@ from string import Template
 from harness import town
 from harness.actors import AEGISCTL
 from harness.faults.application import Application
+from harness.faults import bounds
 from harness.lab import SLOW, Machine, Process, inside, ip_batch, wait_until
 from harness.labs.installed_lab import join_tokens
 from harness.storage import Storage
@@ -191,6 +192,8 @@ class Host(town.Node):
         self.pidfds = [os.pidfd_open(self.pid)]
         wait_until(lambda: not self.running() or self.answers(), 30, f"the status socket of {self}")
         assert self.running(), f"{self} ended with {self.popen.returncode}"
+        if self.role == "backend":
+            self.town.ledger.open(bounds.NODE_START).close()
         self.expect_responses(True)
 
     def expect_responses(self, is_up):

@@ -120,8 +120,7 @@ def compare_instructions(args: argparse.Namespace, folder: Path, options: list[s
 def cpu_us(pids: list[int], path: str, requests: int, options: list[str]) -> float:
     """Return the CPU time that these processes need for a load."""
     def used_ns() -> int:
-        return sum(int(stat.read_text().split()[0])
-                   for pid in pids for stat in Path(f"/proc/{pid}/task").glob("*/schedstat"))
+        return sum(time.clock_gettime_ns(~pid << 3 | 2) for pid in pids)  # as clock_getcpuclockid(3)
     before = used_ns()
     load(path, requests, options)
     return (used_ns() - before) / 1000

@@ -192,7 +192,8 @@ class Bench:
                 wait_until(lambda: len(bed.first.mirrored()) == HELD_CONNECTIONS, "the switch")
             for pid in pids if self.has_one_core else []:
                 for thread in map(int, os.listdir(f"/proc/{pid}/task")):
-                    os.sched_setaffinity(thread, CORES[-1:])
+                    with contextlib.suppress(ProcessLookupError):  # a background thread has just ended
+                        os.sched_setaffinity(thread, CORES[-1:])
             one_round()
             yield one_round
 

@@ -86,7 +86,8 @@ class Process:
             pid = todo.pop()
             ids.append(pid)
             for task in Path(f"/proc/{pid}/task").iterdir():
-                todo += map(int, (task / "children").read_text().split())
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has just ended
+                    todo += map(int, (task / "children").read_text().split())
         return ids
 
     def cpu_ns(self):
@@ -123,8 +124,8 @@ def never_idle(folder):
 
 def cpu_ns(pids):
     """User and system time so far, of all threads of these processes; exact for those that sleep."""
-    tasks = [task for pid in pids for task in Path(f"/proc/{pid}/task").iterdir()]
-    return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks)
+    # The clock of clock_getcpuclockid(3), which includes the threads that have ended.
+    return sum(time.clock_gettime_ns(~pid << 3 | 2) for pid in pids)
 
 
 def busy_ns(core):

@@ -73,7 +73,9 @@ def held(thread):
 def worker_threads(balancer):
     """Those that run workers; one at least."""
     def name(thread):
-        return open(f"/proc/{balancer.pid}/task/{thread}/comm").read()
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # a background thread has just ended
+            return open(f"/proc/{balancer.pid}/task/{thread}/comm").read()
+        return ""
 
     threads = wait_until(lambda: [t for t in os.listdir(f"/proc/{balancer.pid}/task") if name(t).startswith("worker ")],
                          what="a thread with the name of a worker")

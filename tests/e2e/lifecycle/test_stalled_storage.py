@@ -8,12 +8,12 @@ import signal
 import socket
 import subprocess
 import time
-from pathlib import Path
 
 import pytest
 
 from harness.lab import SLOW, Process, wait_until
 from harness.labs.network_lab import problems
+from harness.processes import worker_threads
 from harness.storage_lab import StorageLab
 from harness.town import GATEWAY, VIP, genkey
 
@@ -101,8 +101,7 @@ def test_a_tracked_command_that_hangs_on_working_storage_still_moves_the_vip(lab
 @contextlib.contextmanager
 def traced(node):
     """Yields a list that receives the system calls in which the control thread and the workers can wait for a file."""
-    threads = [task.name for task in Path(f"/proc/{node.pid}/task").iterdir() if task.name == str(node.pid)
-               or (task / "comm").exists() and (task / "comm").read_text().startswith("worker")]
+    threads = list(map(str, [node.pid, *worker_threads(node)]))
     strace = Process(node.town.machine(node.name), node.folder / "strace", "strace", "-y", "-s0",
                      "-e", "trace=%file,%fstat,write,writev,pwrite64,fsync,fdatasync,vfork,clone,clone3",
                      "-p", ",".join(threads))

@@ -138,9 +138,12 @@ def test_no_thread_that_serves_or_keeps_time_touches_a_file(lab):
 
 
 @pytest.mark.real_root
-def test_a_frozen_file_system_as_in_a_backup_moves_nothing(towns, tmp_path):
+@pytest.mark.parametrize("writer", ["access log", "tracked command"])
+def test_a_frozen_file_system_as_in_a_backup_moves_nothing(towns, tmp_path, writer):
+    """A freeze blocks only writes. In the second case, the daemon itself has nothing to write."""
     town = towns.make(2, backends=1, profile="default", cluster_more=f'gateway = "{GATEWAY}";')
-    image, disk = tmp_path / "image", tmp_path / "disk"
+    owner, standby = town.nodes.values()
+    image, disk = tmp_path / "image", owner.folder / "state"
     disk.mkdir()
     subprocess.run(["mkfs.ext4", "-q", image, "8M"], check=True, capture_output=True)
     mounts = Process(town.machine("switch"), tmp_path / "mounts", "unshare", "--mount", "sh", "-ec",
@@ -149,17 +152,20 @@ def test_a_frozen_file_system_as_in_a_backup_moves_nothing(towns, tmp_path):
     if "mounted" not in wait_until(mounts.log, 30, "the mount"):
         pytest.skip("needs loop devices")
     enter = ["nsenter", f"--mount=/proc/{mounts.pid}/ns/mnt"]
-    owner, standby = town.nodes.values()
     owner.start(prefix=enter)
-    owner.conf.write_text(owner.conf.read_text().replace('format = "text";', f'access = "{disk}/access.log";'))
+    old, new = {"access log": ('format = "text";', f'access = "{disk}/access.log";'),
+                "tracked command": ("quorum =", f'track = ( {{ command = "date >{disk}/t"; timeout = "2s"; }} ); '
+                                                "quorum =")}[writer]
+    owner.conf.write_text(owner.conf.read_text().replace(old, new))
     assert owner.ask("reload").strip() == ""
     standby.start()
     town.wait_together()
     owner.move(VIP, owner.name)
     town.wait_answer()
+    time.sleep(2)  # for the last writes of the start
     since = time.time()
     # A shell thaws it, because a frozen file system would outlive a killed test.
-    with subprocess.Popen([*enter, "sh", "-c", f"fsfreeze -f {disk} && sleep 4 && fsfreeze -u {disk}"],
+    with subprocess.Popen([*enter, "sh", "-c", f"fsfreeze -f {disk} && sleep 5 && fsfreeze -u {disk}"],
                           start_new_session=True) as backup:
         while backup.poll() is None:
             assert town.answers(timeout=2 * SLOW)

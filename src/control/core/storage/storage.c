@@ -6,6 +6,8 @@
 #include "log/log.h"
 
 #include <errno.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -70,11 +72,15 @@ bool storage_is_stalled(const struct storage *st)
 static void run_test(void *arg)
 {
 	struct storage *st = arg;
+	char missing[PATH_MAX];
 
 	st->test_watch.path = st->file;
 	(void)!access(st->file, F_OK);
 	st->test_watch.path = st->state_dir;
 	st->tested_error = access(st->state_dir, W_OK | X_OK) < 0 ? errno : 0;
+	/* A frozen file system blocks only writes. This waits like one, but fails without using the disk. */
+	snprintf(missing, sizeof(missing), "%s/freeze-test", st->state_dir);
+	rmdir(missing);
 }
 
 static void on_tested(void *arg)
@@ -138,9 +144,8 @@ void storage_report_problems(const struct storage *st, struct problems *list)
 
 	if (waited_ms(w.since) >= REPORT_MS)
 		problems_add(list, &problem_storage_stalled, NULL,
-			"the storage of %s has not responded for %llu s, so logs, reloads and "
-			"saved "
-			"commands wait; check the disk, the file server or a running backup",
+			"the storage of %s has not responded for %llu s, which delays logs, "
+			"reloads and commands; check the disk, the file server or a running backup",
 			w.path, waited_ms(w.since) / 1000);
 }
 

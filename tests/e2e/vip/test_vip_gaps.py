@@ -154,6 +154,16 @@ def test_a_pair_with_a_blocked_port_has_one_holder_and_still_fails_over(cluster,
     wait_until(lambda: not any(problems(node, "cluster_port_blocked") for node in c.town.running()), what="its end")
 
 
+def test_a_standby_that_restarts_behind_a_blocked_port_names_the_port(cluster):
+    """It has not learned its peer's MAC address, so the owner looks like any other host."""
+    c = cluster()
+    c.block_port(c.standby)
+    c.standby.kill()
+    c.standby.start()
+    assert "remove the address" not in await_problem(c.standby, "vip_conflict", "another balancer", "port 7946")
+    c.check_session()
+
+
 def test_a_split_brain_ends_when_only_arp_works_again(cluster):
     c = cluster()
     c.town.weather.split(["lb-01"], ["lb-02"])

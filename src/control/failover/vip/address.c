@@ -406,6 +406,8 @@ static void on_own_address(struct vip *v, const struct vipaddr_entry *e, struct 
 static void on_removed(struct vip *v, const struct vipaddr_entry *e, struct mono now)
 {
 	struct vip_slot *s = vip_slot_of(v, &e->ip);
+	/* The kernel rounds the lifetime, and may end it early. */
+	bool has_expired = s && mono_reached(now, mono_add_ms(s->put_at, VIP_LEASE_S * 750));
 
 	if (!s)
 		return on_own_address(v, e, now);
@@ -422,8 +424,10 @@ static void on_removed(struct vip *v, const struct vipaddr_entry *e, struct mono
 		return;
 	}
 	if (may_log(s, now))
-		log_warning("vip", "%s was removed from %s by another program; restoring it",
-			s->text, s->conf->interface);
+		log_warning("vip", "%s was removed from %s %s; restoring it", s->text,
+			s->conf->interface,
+			has_expired ? "because its lifetime ended during a pause"
+				    : "by another program");
 	vip_address_announce(v, s, now);
 }
 

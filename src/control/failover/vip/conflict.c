@@ -9,6 +9,8 @@
 #include "control/failover/vip/internal.h"
 #include "net/local_addr.h"
 
+#include <stdio.h>
+
 enum {
 	FIRST_PROBES = 3,
 	FIRST_PROBE_MS = 30,
@@ -178,16 +180,26 @@ PROBLEM_KIND(vip_conflict, PROBLEM_CRITICAL,
 void vip_conflict_report(const struct vip *v, const struct vip_slot *s, struct problems *list)
 {
 	const struct vip_conflict *c = &s->conflict;
+	char advice[160] =
+		"remove the address from that host or its cluster, or choose another VIP";
+	struct elect_quorum quorum;
 
 	if (!has_rival(c) || !mono_reached(c->heard_at, mono_add_ms(c->since, REPORT_AFTER_MS)))
 		return;
 	if (cluster_connectivity(v->deps->cluster)
 			.yielded) /* a refused clone hears the rightful owner */
 		return;
+	/* After a restart, this node does not know the MAC address of a peer that it cannot reach. */
+	elect_quorum(v->elect, &quorum);
+	if (!s->held && quorum.alive < quorum.voters)
+		snprintf(advice, sizeof(advice),
+			"if it is another balancer of this cluster, allow UDP and TCP port %u "
+			"between them; otherwise take the address off that host",
+			v->deps->process->config->cluster.bind.port);
 	problems_add(list, &problem_vip_conflict, s->text,
 		"another host on %s (%02x:%02x:%02x:%02x:%02x:%02x) answers for this VIP, %s %s "
-		"%s: remove the address from that host or its cluster, or choose another VIP",
+		"%s: %s",
 		s->conf->interface, c->mac[0], c->mac[1], c->mac[2], c->mac[3], c->mac[4],
 		c->mac[5], s->held ? "which" : "so", v->deps->process->config->node,
-		s->held ? "holds" : "does not take it");
+		s->held ? "holds" : "does not take it", advice);
 }

@@ -85,10 +85,10 @@ class Deployment(contextlib.ExitStack):
             Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
 
     @contextlib.contextmanager
-    def fresh_machines(self, *names):
+    def fresh_machines(self, *names, can_stall=False):
         """Boots machines that have an entry in ADDRESSES, and installs the package. Keeps their journals at the end."""
         shared = [self.package.parent, *services.shared_folders()]
-        machines = [Machine(name, self.network, self.base, self.folder / name, shared) for name in names]
+        machines = [Machine(name, self.network, self.base, self.folder / name, shared, can_stall) for name in names]
         with contextlib.ExitStack() as stack:
             for machine in machines:
                 stack.callback(self.running.remove, machine)

@@ -10,6 +10,7 @@ from pathlib import Path
 from deployment import image
 from harness import lab
 from harness.lab import SLOW, wait_until
+from harness.storage import CACHED, Storage
 
 
 def cgroup2_mount():
@@ -20,25 +21,32 @@ def cgroup2_mount():
 class Machine:
     """The disk survives a reboot. The network namespace does not, so no address or firewall rule stays behind."""
 
-    def __init__(self, name, network, base, folder, shared):
-        """`shared` lists folders of the host that the machine can read at the same paths."""
+    def __init__(self, name, network, base, folder, shared, can_stall=False):
+        """`shared` lists folders of the host that the machine can read at the same paths. With `can_stall`, the root
+        file system is on `storage`."""
         self.name, self.network, self.base, self.folder, self.shared = name, network, base, folder, shared
         self.address = f"10.10.10.{network.addresses[name]}"
         self.cgroup = cgroup2_mount() / f"aegislb-deployment-{os.getpid()}-{name}"
-        self.container = self.init = None
+        self.can_stall, self.container, self.init, self.storage = can_stall, None, None, None
 
     def power_on(self):
         """Starts the boot. await_boot() waits for its end."""
         with lab.inside(self.network.machines[self.name]):
             lab.ip(f"route replace default via 10.10.10.{self.network.addresses['gateway']}")
         self.cgroup.mkdir()
+        mount, enter = image.overlay_mount(self.base, self.folder), []
+        if self.can_stall:
+            parent = ["unshare", "--mount", "sh", "-c", f'{mount} && exec "$@"', "sh"]
+            self.storage = Storage(self.network.machines[self.name], self.folder / "storage", self.folder / "root",
+                                   parent, CACHED)
+            mount, enter = "", self.storage.enter
         # The container gets a cgroup tree and a /run of its own, whatever the host's init system is.
         setup = f"""set -e
             mount -t tmpfs tmpfs /run && mount -t cgroup2 cgroup2 /sys/fs/cgroup
-            {image.overlay_mount(self.base, self.folder)}
+            {mount}
             exec "$@" """
         self.container = lab.Process(
-            self.network.machines[self.name], self.folder,
+            self.network.machines[self.name], self.folder, *enter,
             "sh", "-c", f'echo $$ >{self.cgroup}/cgroup.procs && exec "$@"', "sh",
             "unshare", "--mount", "--cgroup", "--pid", "--fork", "--kill-child", "--mount-proc",
             "sh", "-c", setup, "sh",
@@ -68,7 +76,9 @@ class Machine:
             wait_until(lambda: "populated 0" in (self.cgroup / "cgroup.events").read_text(), 30, "all processes")
             for folder, _, _ in os.walk(self.cgroup, topdown=False):
                 os.rmdir(folder)
-        self.container = self.init = None
+        if self.storage:
+            self.storage.end()
+        self.container = self.init = self.storage = None
 
     def reboot(self):
         """Shuts down in order, if the machine is running, and boots again."""

@@ -10,6 +10,8 @@ import pytest
 from harness.lab import Process, wait_until
 
 UNCACHED = "attr_timeout=0,entry_timeout=0,negative_timeout=0"
+# For a root file system. As with a disk, the way to /run and /proc then needs no storage.
+CACHED = "attr_timeout=3600,entry_timeout=3600,kernel_cache,suid,dev"
 
 
 class Storage:
@@ -20,13 +22,19 @@ class Storage:
     to start from, and `folder` receives the output of bindfs.
     """
 
-    def __init__(self, machine, folder, path, parent=()):
+    def __init__(self, machine, folder, path, parent=(), options=UNCACHED):
         if not shutil.which("bindfs") or not Path("/dev/fuse").exists():
             pytest.skip("needs bindfs and /dev/fuse")
-        self.server = Process(machine, folder, *parent, "unshare", "--mount",
-                              "bindfs", "-f", "-o", UNCACHED, path, path)
-        mounts = Path(f"/proc/{self.server.pid}/mounts")
-        wait_until(lambda: not self.server.running() or f" {path} fuse" in mounts.read_text(), 30, "the mount")
+        source = folder / "source"  # bindfs would deadlock in statfs() on a path below its own mount
+        source.mkdir(parents=True, exist_ok=True)
+        self.server = Process(machine, folder, *parent, "unshare", "--mount", "sh", "-c",
+                              f"mount --rbind {path} {source} && mount -t tmpfs empty {path} && "
+                              f"exec bindfs -f -o {options} {source} {path}")
+
+        def is_mounted():
+            with contextlib.suppress(OSError):  # bindfs has just failed
+                return f" {path} fuse" in Path(f"/proc/{self.server.pid}/mounts").read_text()
+        wait_until(lambda: not self.server.running() or is_mounted(), 30, "the mount")
         assert self.server.running(), self.server.log()
         self.enter = ["nsenter", f"--mount=/proc/{self.server.pid}/ns/mnt"]
 

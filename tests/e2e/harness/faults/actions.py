@@ -118,6 +118,8 @@ def crash_and_let_another_program_listen(r, host):
 def stop_the_application(r, host):
     with r.rig.ledger.during(bounds.APPLICATION_CRASH):
         host.stop_application()
+    if r.has_cut_backend:
+        r.rig.ledger.open(bounds.CRASH_BEHIND_CUT).close()
     yield
     host.start_application()
 

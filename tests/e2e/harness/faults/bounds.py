@@ -24,6 +24,14 @@ def cannot_be_repeated(result):
     return (result.error or "").startswith(("status 502 of a POST", "status 0", "status 200", "IncompleteRead"))
 
 
+def last_connections(begin, end):
+    """A planned handover resets the connections that are too young to be mirrored. It lies between the two times."""
+    def covers(result):
+        return ("new connection" in result.visitor and "ConnectionResetError" in (result.error or "")
+                and begin - 0.1 * SLOW < result.started < end)
+    return Bound("last connections before a handover", 0, covers)
+
+
 # Balancers: "Failover times" in doc/reference/cluster.md
 HANDOVER = Bound("handover", 0, lambda result: False, moves_vips=True)
 CRASH = Bound("crash of a balancer", 0.1, moves_vips=True)
@@ -52,6 +60,8 @@ NODE_HANG = Bound("hung backend node", SILENCE_S + 3)
 
 # Applications: "What ejects a server" in doc/reference/backends.md
 APPLICATION_CRASH = Bound("crash of an application", 0, cannot_be_repeated)
+# Until the balancers know, its node may forward to a node that it cannot reach, and wait for the connect timeout.
+CRASH_BEHIND_CUT = Bound("crash of an application while backend nodes are cut off", 0.1, is_delay)
 ERRORS = Bound("failing application", 3)  # three test requests
 DELAYS = Bound("hung or slow application", 0.5 + 4 + 1)  # a late request, the allowed delay, and a test request
 

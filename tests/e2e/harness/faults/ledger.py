@@ -86,6 +86,8 @@ class Ledger:
             windows = self.touching(self.windows + stalls, vip, begin, end)
             if vip in self.rig.vips and not any(window.bound.moves_vips for window in windows):
                 yield self.finding(f"{clock_time(end)} {vip} has moved to {name}", end)
+            elif any(window.bound is bounds.HANDOVER for window in windows):
+                self.windows.append(Window(bounds.last_connections(begin, end), [vip], begin, end))
 
     def judge_request(self, result, stalls):
         """A request that was already late is not the cost of a later event."""

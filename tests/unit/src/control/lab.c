@@ -156,11 +156,11 @@ static void on_left(void *arg, const struct server *s)
 static void begin(struct lab *l)
 {
 	static const struct subsystem *const opened[] = {&event_log_subsystem, &workers_subsystem,
-		&store_subsystem, &servers_subsystem, &cluster_subsystem, &worker_queries_subsystem,
-		&sampler_subsystem, &overrides_subsystem, &bans_subsystem, &announcements_subsystem,
-		&member_servers_subsystem, &auto_bans_subsystem, &failures_subsystem,
-		&state_subsystem, &maintenance_subsystem, &alerts_subsystem,
-		&shared_health_subsystem, &admin_subsystem, &host_subsystem};
+		&store_subsystem, &storage_subsystem, &servers_subsystem, &cluster_subsystem,
+		&worker_queries_subsystem, &sampler_subsystem, &overrides_subsystem,
+		&bans_subsystem, &announcements_subsystem, &member_servers_subsystem,
+		&auto_bans_subsystem, &failures_subsystem, &state_subsystem, &maintenance_subsystem,
+		&alerts_subsystem, &shared_health_subsystem, &admin_subsystem, &host_subsystem};
 	static struct sockets no_sockets;
 	struct cluster_ports ports = CLUSTER_PORTS_NONE;
 	struct subsystems *c = &l->control;

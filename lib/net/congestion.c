@@ -56,20 +56,26 @@ static bool suits_bbr(const struct congestion *c, uint32_t min_round_trip_us)
 	return min_round_trip_us >= share_us(c, 50);
 }
 
+/* Only the start of BBR clears the slow start threshold. */
+static void restart_reno(int fd)
+{
+	const uint64_t any_rate = UINT64_MAX - 1; /* a limit turns pacing on */
+
+	select_algorithm(fd, "bbr");
+	select_algorithm(fd, "reno");
+	setsockopt(fd, SOL_SOCKET, SO_MAX_PACING_RATE, &any_rate, sizeof(any_rate));
+}
+
 /* BBR forgets the balancer's round trip after 10 s, so a later download needs no help. */
 static void check_bbr(struct congestion *c, int fd)
 {
-	const uint64_t any_rate = UINT64_MAX - 1; /* a limit turns pacing on */
 	struct tcp_bbr_info bbr = {0};
 
 	getsockopt(fd, IPPROTO_TCP, TCP_CC_INFO, &bbr, &(socklen_t){sizeof(bbr)});
 	c->stage = CONGESTION_SETTLED;
 	if (suits_bbr(c, bbr.bbr_min_rtt) || !select_algorithm(fd, "reno"))
 		return;
-	/* BBR may have set a slow start threshold, and only its own start clears that. */
-	select_algorithm(fd, "bbr");
-	select_algorithm(fd, "reno");
-	setsockopt(fd, SOL_SOCKET, SO_MAX_PACING_RATE, &any_rate, sizeof(any_rate));
+	restart_reno(fd); /* BBR may have set a threshold */
 	c->stage = CONGESTION_RENO_FOR_BBR;
 }
 
@@ -113,7 +119,13 @@ static void check_reno(struct congestion *c, int fd)
 			c, &(struct congestion_sample){info.tcpi_rtt, info.tcpi_min_rtt,
 				   info.tcpi_snd_ssthresh, info.tcpi_snd_cwnd}))
 		return;
-	select_algorithm(fd, c->stage == CONGESTION_RENO_FOR_BBR ? "bbr" : "cubic");
+	/* The switch drops a segment that arrives in its last step, so one loss proves no lossy line. */
+	if (c->stage == CONGESTION_RENO_FOR_BBR && !suits_bbr(c, info.tcpi_min_rtt)) {
+		restart_reno(fd);
+		c->stage = CONGESTION_RENO_AFTER_LOSS;
+		return;
+	}
+	select_algorithm(fd, c->stage == CONGESTION_RENO_FOR_CUBIC ? "cubic" : "bbr");
 	c->stage = CONGESTION_SETTLED;
 }
 

@@ -12,11 +12,12 @@
 enum { CONGESTION_DISTANT_US = 2000 };
 
 enum congestion_stage {
-	CONGESTION_NEAR,	   /* no distant client was announced */
-	CONGESTION_SETTLED,	   /* the socket keeps its algorithm from here on */
-	CONGESTION_BBR,		   /* BBR runs, and no download has tested it yet */
-	CONGESTION_RENO_FOR_BBR,   /* Reno stands in */
-	CONGESTION_RENO_FOR_CUBIC, /* Reno stands in */
+	CONGESTION_NEAR,	    /* no distant client was announced */
+	CONGESTION_SETTLED,	    /* the socket keeps its algorithm from here on */
+	CONGESTION_BBR,		    /* BBR runs, and no download has tested it yet */
+	CONGESTION_RENO_FOR_BBR,    /* Reno stands in */
+	CONGESTION_RENO_AFTER_LOSS, /* for BBR, and one loss has been put down to the switch */
+	CONGESTION_RENO_FOR_CUBIC,  /* Reno stands in */
 };
 
 /* Zero is valid. The struct is small, because every connection has one. */

@@ -100,7 +100,7 @@ def test_reno_stands_in_for_bbr_and_the_download_survives(tmp_path, mode):
         assert algorithm_of(bed) == "bbr"
         download = link.download(rate=1_000_000)
         download.wait_progress(600_000)
-        assert algorithm_of(bed) == "reno"
+        assert algorithm_of(bed) == "reno", member_socket(bed)
         bed.wait_replicated(1)
         bed.disrupt("kill")
         download.wait_progress(200_000)

@@ -2,11 +2,13 @@
 
 import json
 import shutil
+import signal
 import subprocess
 
 from harness.actors import AEGISCTL
 from harness.lab import wait_until
 from harness.labs.acme_cluster import BACKEND_NODE, CLUSTER, COMMON, AcmeCluster, has_private_key
+from harness.storage import Storage
 
 PASSTHROUGH = COMMON + CLUSTER + """
 listeners = ( { name = "websecure"; mode = "passthrough"; bind = "*:443"; default_backend = "nodes"; } );
@@ -60,3 +62,20 @@ def test_a_pair_that_becomes_balancers_reports_its_keys_and_deletes_them(towns, 
         assert [purge(node).returncode for _ in range(2)] == [0, 0]
         node.end()
         assert not files_with_keys(node) and not problem(node.start())
+
+
+def test_the_problem_stays_listed_while_the_node_searches_its_state_directory(towns, request):
+    lab = AcmeCluster(towns, backends=1)
+    node, = lab.nodes
+    node.store.parent.mkdir(parents=True)
+    storage = Storage(lab.town.machine(node.name), node.folder / "bindfs", node.store.parent)
+    request.addfinalizer(storage.end)
+    request.addfinalizer(lab.end)
+    node.start(prefix=storage.enter)
+    wait_until(lambda: node.store.exists() and '"pem"' in node.store.read_text(), 60, "the saved certificate")
+    node.template = PASSTHROUGH.replace(CLUSTER, "")
+    with storage.stalled():
+        node.write()
+        node.send(signal.SIGHUP)  # the `reload` command would wait for the state file
+        node.wait_line("config: .* reloaded")
+        assert "aegisctl purge certs" in problem(node)

@@ -160,7 +160,7 @@ void acme_configure(struct acme *a)
 	bool was_on = a->is_on, shared_keys = a->shares_keys;
 
 	a->is_on = acme_settings(a)->directory != NULL;
-	leftovers_configure(a);
+	leftovers_configure(a, was_on);
 	if (!was_on && !a->is_on)
 		return;
 	if (!was_on)

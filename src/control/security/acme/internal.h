@@ -172,7 +172,7 @@ void import_apply(struct acme *a);
 
 /* leftovers.c: notice and report private keys that the configuration has no use for. */
 bool leftovers_init(struct acme *a);
-void leftovers_configure(struct acme *a);
+void leftovers_configure(struct acme *a, bool was_on);
 void leftovers_report(const struct acme *a, struct problems *list);
 
 /* --- storage.c --- */

@@ -97,6 +97,14 @@ bool leftovers_init(struct acme *a)
 	return thread_job_init(&l->job, a->deps->base, scan, on_scanned, l);
 }
 
+static bool has_certificates(const struct acme *a)
+{
+	for (const struct entry *e = a->entries; e; e = e->next)
+		if (e->cert)
+			return true;
+	return false;
+}
+
 /* With an `acme` group, a node keeps unwanted certificates for routes that may return. That needs a TLS listener. */
 static bool has_unusable_certificates(const struct acme *a)
 {
@@ -105,14 +113,13 @@ static bool has_unusable_certificates(const struct acme *a)
 	for (size_t i = 0; i < c->n_listeners; i++)
 		if (c->listeners[i].tls)
 			return false;
-	for (const struct entry *e = a->entries; e; e = e->next)
-		if (e->cert)
-			return true;
-	return false;
+	return has_certificates(a);
 }
 
-void leftovers_configure(struct acme *a)
+void leftovers_configure(struct acme *a, bool was_on)
 {
+	if (was_on) /* keeps the problem listed until the scan ends, which can take long */
+		a->leftovers.are_present = has_certificates(a);
 	if (!a->is_on)
 		start_scan(&a->leftovers);
 }
@@ -120,7 +127,7 @@ void leftovers_configure(struct acme *a)
 void acme_tick(struct acme *a)
 {
 	if (a->is_loaded || a->leftovers.are_present)
-		leftovers_configure(a);
+		leftovers_configure(a, false);
 }
 
 PROBLEM_KIND(certificates_unused, PROBLEM_WARNING,

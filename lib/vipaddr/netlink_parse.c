@@ -131,6 +131,7 @@ bool netlink_parse_link(const struct nlmsghdr *message, struct vipaddr_link *ret
 	link.name[sizeof(link.name) - 1] = '\0';
 	link.ifindex = (uint32_t)head.ifi_index;
 	link.up = (head.ifi_flags & (IFF_UP | IFF_RUNNING)) == (IFF_UP | IFF_RUNNING);
+	link.lacks_carrier = (head.ifi_flags & IFF_UP) && !link.up;
 	link.ethernet = head.ifi_type == ARPHRD_ETHER && attrs[IFLA_ADDRESS] &&
 			mnl_attr_get_payload_len(attrs[IFLA_ADDRESS]) == VIPADDR_MAC_BYTES;
 	if (link.ethernet)

@@ -46,8 +46,9 @@ static inline bool vipaddr_ip_eq(const struct vipaddr_ip *a, const struct vipadd
 struct vipaddr_link {
 	uint32_t ifindex;
 	char name[VIPADDR_NAME_SIZE];
-	bool up;       /* administratively up, with carrier */
-	bool ethernet; /* has a MAC address, so announcements and probes work */
+	bool up;	    /* administratively up, with carrier */
+	bool lacks_carrier; /* administratively up, without carrier */
+	bool ethernet;	    /* has a MAC address, so announcements and probes work */
 	uint8_t mac[VIPADDR_MAC_BYTES];
 };
 

@@ -103,6 +103,18 @@ def test_a_standby_waits_for_its_peer_after_a_gap_on_its_port(cluster, has_arp):
         c.check_unmoved()
 
 
+@pytest.mark.exclusive
+@pytest.mark.parametrize("balancers, vip", [(2, VIP), (3, VIP), (2, VIP6)])
+def test_a_brief_loss_of_carrier_on_the_owner_moves_no_vip(cluster, balancers, vip):
+    c = cluster(balancers, vip)
+    for seconds in (0.05, 0.1, 0.2, 0.3) * 2:
+        c.town.weather.pull(c.owner.name)
+        time.sleep(seconds)
+        c.town.weather.heal()
+        time.sleep(1.2)  # the kernel reports a change of carrier at most once a second
+        c.check_unmoved()
+
+
 @pytest.mark.parametrize("balancers", [2, 3])
 @pytest.mark.parametrize("gap", ["silent switch", "rebooted switch", "paused host"])
 def test_the_last_owner_continues_after_a_gap_for_all(cluster, balancers, gap):

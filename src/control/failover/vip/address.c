@@ -2,6 +2,7 @@
 #include "control/failover/vip/internal.h"
 
 #include "control/core/event_log.h"
+#include "control/core/process.h"
 #include "log/log.h"
 
 #include <errno.h>
@@ -272,6 +273,14 @@ static void give_up(struct vip *v, struct vip_slot *s, struct mono now)
 	elect_held(v->elect, now, (size_t)(s - v->slots), false);
 }
 
+static void lose_link(struct vip *v, struct vip_slot *s, struct mono now)
+{
+	if (!s->held)
+		return;
+	log_warning("vip", "%s lost its interface: %s is down", s->text, s->conf->interface);
+	give_up(v, s, now);
+}
+
 /* A node that cannot hold one VIP of a group must not be offered the others. */
 static void report_missing_links(struct vip *v, struct mono now)
 {
@@ -373,6 +382,21 @@ struct mono vip_address_due(struct vip *v, struct mono now)
 
 /* --- external changes --- */
 
+struct mono vip_address_await_carrier(struct vip *v, struct mono now)
+{
+	struct mono next = MONO_NEVER;
+
+	for (struct vip_slot *s = v->slots; s < v->slots + v->n_slots; s++) {
+		if (!s->held || !s->has_link || s->link.up)
+			continue;
+		if (mono_reached(now, s->carrier_due))
+			lose_link(v, s, now);
+		else
+			next = mono_min(next, s->carrier_due);
+	}
+	return next;
+}
+
 struct vip_slot *vip_slot_of(struct vip *v, const struct vipaddr_ip *ip)
 {
 	for (size_t i = 0; i < v->n_slots; i++)
@@ -439,12 +463,26 @@ static void on_added(struct vip *v, const struct vipaddr_entry *e, struct mono n
 		inspect_addresses(v);
 }
 
-static void lose_link(struct vip *v, struct vip_slot *s, struct mono now)
+/* Keeps the VIP through a brief loss of carrier, if the other balancers cannot hear of a release
+ * anyway. They take over after the failure timeout in either case, so waiting delays no failover. */
+static void begin_outage(struct vip *v, struct vip_slot *s, struct mono now)
 {
-	if (!s->held)
-		return;
-	log_warning("vip", "%s lost its interface: %s is down", s->text, s->conf->interface);
-	give_up(v, s, now);
+	if (s->held && s->link.lacks_carrier && vip_neighbors_share_link(v, &s->link))
+		s->carrier_due = mono_add_ms(now, v->deps->process->config->cluster.silent_ms);
+	else
+		lose_link(v, s, now);
+}
+
+static void end_outage(struct vip *v, struct vip_slot *s, struct mono now)
+{
+	vip_conflict_link_up(v, s, now);
+	if (s->held) {
+		log_notice(
+			"vip", "%s is kept: %s has its carrier again", s->text, s->conf->interface);
+		vip_address_announce(
+			v, s, now); /* the switch has forgotten this port's MAC address */
+	}
+	elect_retry_hold(v->elect, now, (size_t)(s - v->slots));
 }
 
 /* Handles a replaced interface or a new MAC address, as after a bond failover. Neighbours still
@@ -471,12 +509,10 @@ static void take_link(
 	s->link = *link;
 	if (before.ifindex != link->ifindex)
 		inspect_addresses(v);
-	if (!was_up && link->up)
-		vip_conflict_link_up(v, s, now);
 	if (was_up && !link->up)
-		lose_link(v, s, now);
+		begin_outage(v, s, now);
 	else if (!was_up && link->up)
-		elect_retry_hold(v->elect, now, (size_t)(s - v->slots));
+		end_outage(v, s, now);
 	else if (was_up && (before.ifindex != link->ifindex ||
 				   memcmp(before.mac, link->mac, sizeof(before.mac)) != 0))
 		change_link(v, s, now);
@@ -485,17 +521,22 @@ static void take_link(
 /* Compares kernel names, because the configured name may be an altname. */
 static void on_link(struct vip *v, const struct vipaddr_link *link, bool gone, struct mono now)
 {
+	bool has_returned = false;
+
 	for (size_t i = 0; i < v->n_slots; i++) {
 		struct vip_slot *s = &v->slots[i];
 		bool is_same = s->has_link && s->link.ifindex == link->ifindex;
 
 		if (!gone && strcmp(s->link.name, link->name) == 0) {
+			has_returned |= is_same && !s->link.up && link->up;
 			take_link(v, s, link, now);
 		} else if (is_same) { /* removed or renamed */
 			lose_link(v, s, now);
 			s->has_link = false;
 		}
 	}
+	if (has_returned)
+		vip_neighbors_resolve(v, link);
 }
 
 /* Another host announces the VIP. Waits for its claim, and announces again if none arrives. */

@@ -36,6 +36,7 @@ struct vip_slot {
 	char text[VIP_TEXT_MAX]; /* without the prefix length */
 	struct vipaddr_link link;
 	bool has_link;
+	struct mono carrier_due; /* a held VIP is released if its link has no carrier by then */
 	bool held;
 	bool foreign; /* another program put it on this interface; leave it alone */
 	bool others;  /* another program put it on some local interface */
@@ -292,6 +293,9 @@ void vip_address_announce_once(struct vip *v, struct vip_slot *s, struct mono no
 /* Renews the leases, and reports failures to lib/elect. */
 void vip_address_renew(struct vip *v, struct mono now);
 
+/* Releases the VIPs whose carrier has not returned in time. Returns when to call it again. */
+struct mono vip_address_await_carrier(struct vip *v, struct mono now);
+
 /* Sends the announcements that are due. Returns the time of the next. */
 struct mono vip_address_due(struct vip *v, struct mono now);
 
@@ -314,6 +318,13 @@ void vip_conflict_report(const struct vip *v, const struct vip_slot *s, struct p
 
 /* Publishes CLUSTER_RECORD_MACS, if it has changed. */
 void vip_neighbors_publish(struct vip *v);
+
+/* Returns whether cluster traffic to every other balancer passes directly over this link. */
+bool vip_neighbors_share_link(struct vip *v, const struct vipaddr_link *link);
+
+/* Refills the kernel's neighbour cache for the balancers and the gateway. A loss of carrier empties
+ * it, and the kernel repeats its own lost requests only after a second, when the VIP has moved. */
+void vip_neighbors_resolve(struct vip *v, const struct vipaddr_link *link);
 
 /* Passes a member's probe, reply or announcement for a VIP to lib/elect. Ignores other packets. */
 void vip_neighbors_heard(struct vip *v, const struct vipaddr_event *e, struct mono now);

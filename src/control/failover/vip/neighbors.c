@@ -50,6 +50,39 @@ static const struct cluster_member *sender_of(struct cluster *cl, const struct v
 	return sender;
 }
 
+static bool is_on_link(
+	struct vip *v, const struct cluster_member *m, const struct vipaddr_link *link)
+{
+	struct vipaddr_ip ip = vip_ip_of(&m->addr);
+	uint32_t ifindex;
+
+	return vipaddr_neighbour(v->addrs, &ip, &ifindex) == 0 && ifindex == link->ifindex;
+}
+
+bool vip_neighbors_share_link(struct vip *v, const struct vipaddr_link *link)
+{
+	for (size_t i = 1; i < cluster_members(v->deps->cluster); i++) {
+		const struct cluster_member *m = cluster_member_at(v->deps->cluster, i);
+
+		if (m->balancer && cluster_is_live(m) && !is_on_link(v, m, link))
+			return false;
+	}
+	return true;
+}
+
+void vip_neighbors_resolve(struct vip *v, const struct vipaddr_link *link)
+{
+	for (size_t i = 1; i < cluster_members(v->deps->cluster); i++) {
+		const struct cluster_member *m = cluster_member_at(v->deps->cluster, i);
+		struct vipaddr_ip ip = vip_ip_of(&m->addr);
+
+		if (m->balancer && is_on_link(v, m, link))
+			vipaddr_ask(v->addrs, &ip, link);
+	}
+	if (v->gateway.known && v->gateway.link.ifindex == link->ifindex)
+		vipaddr_ask(v->addrs, &v->gateway.ip, link);
+}
+
 static bool is_recent(const struct vip_unreached *u, struct mono now)
 {
 	return u->id != 0 && !mono_reached(now, mono_add_ms(u->heard_at, QUIET_MS));

@@ -66,7 +66,7 @@ static void arm(struct vip *v, struct mono now, struct mono at)
 void vip_done(struct vip *v, struct mono now)
 {
 	struct elect_event e;
-	struct mono at = vip_conflict_due(v, now);
+	struct mono at = mono_min(vip_conflict_due(v, now), vip_address_await_carrier(v, now));
 
 	while (elect_next(v->elect, now, &e))
 		vip_execute(v, &e, now);

@@ -17,6 +17,7 @@ enum {
 	 * waiting 10 s until BBR has corrected that. */
 	WINDOW_USELESS = 16,
 	WINDOW_SMALL = 128,
+	QUEUE_PERCENT = 150, /* of the client's round trip */
 	CAPACITY_UNIT = 32,
 	CAPACITY_MAX = 31,
 	/* Slow start shows up to twice the capacity, and a full line's loss leaves at least half of it. */
@@ -79,12 +80,13 @@ static void check_bbr(struct congestion *c, int fd)
 	c->stage = CONGESTION_RENO_FOR_BBR;
 }
 
-/* A queue shows that the line is full, and the part of the window that is not queued is its capacity. */
+/* A queue shows that the line is full, and the part of the window that is not queued is its capacity.
+ * Jitter looks like a short queue, and would keep Reno on a lossy line, so only a long one counts. */
 static void note_capacity(struct congestion *c, const struct congestion_sample *s)
 {
 	uint64_t units;
 
-	if (s->round_trip_us < share_us(c, 120))
+	if (s->round_trip_us < share_us(c, QUEUE_PERCENT))
 		return;
 	units = (uint64_t)s->window * share_us(c, 100) / s->round_trip_us / CAPACITY_UNIT + 1;
 	c->capacity = MAX(c->capacity, MIN(units, CAPACITY_MAX)) & CAPACITY_MAX;

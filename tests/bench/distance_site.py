@@ -85,6 +85,7 @@ class Line:
     mbit_per_s: int = 200
     seed: int = 0
     queue: float = 1  # in round trips
+    jitter: float = 0  # the most extra delay in each direction, in round trips
 
 
 @dataclass(frozen=True)
@@ -140,7 +141,7 @@ class Site:
             self.machines[name] = Machine()
             self.stack.callback(self.machines[name].end)
         relay = self.spawn("switch", self.setup.line, "near0", "far0", str(line.mbit_per_s), str(line.round_trip_ms),
-                           str(line.loss), str(line.seed), str(line.queue), stdout=subprocess.PIPE)
+                           str(line.loss), str(line.seed), str(line.queue), str(line.jitter), stdout=subprocess.PIPE)
         if not relay.stdout or not relay.stdout.readline():
             raise Failure("the line did not start: it needs root and /dev/net/tun")
         hardware = {address: f"02:00:00:00:00:{int(address.split('.')[3]):02x}" for address in ADDRESSES.values()}

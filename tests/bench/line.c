@@ -1,10 +1,11 @@
 /* A long line between two new tap devices, for kernels without netem.
  *
- * Usage: line TAP TAP MBIT_PER_S ROUND_TRIP_MS LOSS SEED QUEUE
+ * Usage: line TAP TAP MBIT_PER_S ROUND_TRIP_MS LOSS SEED QUEUE JITTER
  *
  * Each direction has the given rate and half the round trip. Its queue holds QUEUE round trips of data,
  * and drops what does not fit. LOSS is the share of IP packets that get lost in each direction. The
- * same seed loses the same packets by number. Prints a line when the devices exist. */
+ * same seed loses the same packets by number. Each packet is delayed by up to JITTER round trips more,
+ * and keeps its order. Prints a line when the devices exist. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <linux/if_ether.h>
@@ -42,7 +43,7 @@ struct direction {
 };
 
 static double ns_per_byte, loss;
-static int64_t round_trip_ns, queue_ns;
+static int64_t round_trip_ns, queue_ns, jitter_ns;
 
 static int64_t now_ns(void)
 {
@@ -84,7 +85,8 @@ static void take(struct direction *d)
 		if (is_lost(d, f) || d->busy_until - now > queue_ns)
 			continue;
 		d->busy_until = MAX(d->busy_until, now) + (int64_t)((double)f->n * ns_per_byte);
-		f->due = d->busy_until + round_trip_ns / 2;
+		f->due = d->busy_until + round_trip_ns / 2 +
+			 (int64_t)(drand48() * (double)jitter_ns);
 		d->end++;
 	}
 }
@@ -108,14 +110,16 @@ int main(int argc, char **argv)
 	static struct direction d[2];
 	struct pollfd fds[2];
 
-	if (argc != 8) {
-		fputs("usage: line TAP TAP MBIT_PER_S ROUND_TRIP_MS LOSS SEED QUEUE\n", stderr);
+	if (argc != 9) {
+		fputs("usage: line TAP TAP MBIT_PER_S ROUND_TRIP_MS LOSS SEED QUEUE JITTER\n",
+			stderr);
 		return 2;
 	}
 	ns_per_byte = 8000 / strtod(argv[3], NULL);
 	round_trip_ns = (int64_t)(strtod(argv[4], NULL) * 1e6);
 	loss = strtod(argv[5], NULL);
 	queue_ns = (int64_t)(strtod(argv[7], NULL) * (double)round_trip_ns);
+	jitter_ns = (int64_t)(strtod(argv[8], NULL) * (double)round_trip_ns);
 	for (int i = 0; i < 2; i++) {
 		d[i].from = d[!i].to = open_tap(argv[1 + i]);
 		d[i].random[1] = (unsigned short)i;

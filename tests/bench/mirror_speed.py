@@ -53,7 +53,8 @@ CASES = [Case("2 MB", 2 * MB), Case("5 MB", 5 * MB), Case("25 MB", 25 * MB), Cas
          Case("50 MB, 1 ms away", 50 * MB, Line(1, 0, queue=20)),
          Case("50 MB, queue of 20 ms", 50 * MB, Line(100, 0, queue=0.2), has_goal=False),
          Case("100 MB, 0.1 % loss", 100 * MB, Line(100, 0.001), has_goal=False),
-         Case("100 MB, 1 % loss", 100 * MB, Line(100, 0.01), has_goal=False)]
+         Case("100 MB, 1 % loss", 100 * MB, Line(100, 0.01), has_goal=False),
+         Case("100 MB, 0.3 % loss, jitter of 30 ms", 100 * MB, Line(100, 0.003, jitter=0.3), has_goal=False)]
 
 
 def member_user(algorithm: str) -> str:

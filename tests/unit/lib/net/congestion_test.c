@@ -72,6 +72,14 @@ Test(congestion, bbr_returns_on_a_wide_line_that_was_full_before_the_losses)
 	cr_expect(ends(&c, CLIENT_US, 100));
 }
 
+Test(congestion, jitter_on_a_lossy_line_is_not_taken_for_a_queue)
+{
+	struct congestion c = standing_in(CONGESTION_RENO_FOR_BBR);
+
+	cr_expect(!ends(&c, 140000, NO_LOSS));
+	cr_expect(ends(&c, 140000, 50));
+}
+
 Test(congestion, a_nearby_client_is_not_watched)
 {
 	struct congestion c = {0};

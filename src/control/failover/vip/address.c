@@ -464,11 +464,14 @@ static void on_added(struct vip *v, const struct vipaddr_entry *e, struct mono n
 }
 
 /* Keeps the VIP through a brief loss of carrier, if the other balancers cannot hear of a release
- * anyway. They take over after the failure timeout in either case, so waiting delays no failover. */
+ * anyway. They take over after the failure timeout in either case, so waiting delays no failover.
+ * The wait ends before this node loses its quorum, so that the log names the real cause. */
 static void begin_outage(struct vip *v, struct vip_slot *s, struct mono now)
 {
+	uint32_t wait_ms = v->deps->process->config->cluster.silent_ms * 3 / 4;
+
 	if (s->held && s->link.lacks_carrier && vip_neighbors_share_link(v, &s->link))
-		s->carrier_due = mono_add_ms(now, v->deps->process->config->cluster.silent_ms);
+		s->carrier_due = mono_add_ms(now, wait_ms);
 	else
 		lose_link(v, s, now);
 }

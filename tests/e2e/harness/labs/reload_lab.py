@@ -6,7 +6,7 @@ import subprocess
 import threading
 
 from harness.actors import AEGISCTL, AEGISLB
-from harness.lab import free_port, wait_until
+from harness.lab import await_log_threads, free_port, wait_until
 from harness.wire import client_hello
 
 NAME = "aegisagent.ai"
@@ -49,6 +49,8 @@ class Server:
 class Node:
     """One balancer on loopback, whose file the test rewrites."""
 
+    process = None
+
     def __init__(self, folder):
         self.folder = folder
         self.port, self.extra_port = free_port(), free_port()
@@ -63,6 +65,8 @@ class Node:
         wait_until(lambda: (self.folder / "socket").exists() and "serves as" in self.said(), what="the start")
 
     def said(self):
+        if self.process:
+            await_log_threads(self.process.pid)
         return (self.folder / "log").read_text()
 
     def write(self, extra=False, weight=1, node="n", servers=None, on_removed="keep", more=""):

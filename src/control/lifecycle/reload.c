@@ -307,7 +307,8 @@ static void begin(struct reload *r)
 		return;
 	r->parse = NULL;
 	parse_job_free(b);
-	refuse_why(r, strerror(error));
+	refuse_why(r, error == EAGAIN ? "cannot start a thread: out of memory or tasks"
+				      : strerror(error));
 	notify_ready();
 }
 

@@ -22,13 +22,20 @@ static uint32_t with(uint32_t mask, uint32_t bit, bool is_set)
 }
 
 /* A peer that is merely unreachable still counts. It may still be forwarding the connection, so
- * this node must not reset it. */
+ * this node must not reset it. That includes a peer whose copy is from the former owner. */
 void record_set_confirmed(struct replica *r, struct record *rec, uint32_t confirmed)
 {
 	rec->confirmed = confirmed & r->takers;
 	if (rec->slot)
 		MIRROR_STORE(rec->slot->is_replicated,
-			rec->confirmed != 0 && rec->refusal != MIRROR_REFUSAL_BEHIND_OWNER);
+			(rec->confirmed | rec->presumed) &&
+				rec->refusal != MIRROR_REFUSAL_BEHIND_OWNER);
+}
+
+static void set_copy(struct replica *r, struct record *rec, uint32_t peers, bool exists)
+{
+	rec->presumed &= ~peers;
+	record_set_confirmed(r, rec, with(rec->confirmed, peers, exists));
 }
 
 /* Returns the peers that need this node's version of a record. */
@@ -81,7 +88,7 @@ bool replica_set_peer(struct replica *r, const struct replica_peer *peer)
 		follow_peer(r, rec, bit, has_restarted);
 		/* The peer stays a holder: its new process may have had an update before this call. */
 		if (has_restarted || !r->peers[i].takes_copies)
-			record_set_confirmed(r, rec, rec->confirmed & ~bit);
+			set_copy(r, rec, bit, false);
 		record_set_pending(r, rec, with(rec->pending, bit, audience(r, rec) & bit));
 	}
 	return true;
@@ -99,7 +106,7 @@ void replica_abandon(struct replica *r, const uint8_t ip[16], uint64_t heir)
 			continue;
 		for (unsigned side = 0; side < MIRROR_SIDES; side++)
 			if (memcmp(rec->slot->end[side].tuple.local, ip, 16) == 0)
-				record_set_confirmed(r, rec, 0);
+				set_copy(r, rec, UINT32_MAX, false);
 	}
 }
 
@@ -314,7 +321,7 @@ static void on_reply(
 	bool is_current = m->seq >= rec->changed_seq;
 
 	if (is_current || m->type == MIRROR_CONFIRM)
-		record_set_confirmed(r, rec, with(rec->confirmed, bit, m->type == MIRROR_CONFIRM));
+		set_copy(r, rec, bit, m->type == MIRROR_CONFIRM);
 	if (is_current && m->type == MIRROR_REFUSE)
 		rec->peer_refusal = (uint8_t)m->refusal;
 	if (is_current) {

@@ -308,6 +308,8 @@ static bool visit_unmanaged(struct replica *r, struct mono now, struct record *r
 	}
 	m = record_message(rec, now);
 	if (is_free_to_adopt(r, now, rec) && r->hooks->adopt(r->arg, s, &m)) {
+		if (rec->role != RECORD_RELEASED)
+			rec->presumed = r->takers;
 		own(r, now, rec);
 		rec->holders |= rec->pending;
 	} else if (s->end[MIRROR_CLIENT].hop == MIRROR_HOP_UNKNOWN ||

@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import signal
+import time
 
 from harness import release
 from harness.actors import AEGISLB
@@ -74,6 +75,37 @@ def test_an_owner_that_was_cut_off_resets_and_logs_nothing(tmp_path):
         wait_counts(bed.first, mirrored=1)
         assert_logged_once(bed, kept)
         assert len(bed.logged(ended)) == 1
+
+
+def test_a_connection_survives_a_brief_loss_of_carrier(tmp_path):
+    with Bed(tmp_path, balancers=2) as bed:
+        link = bed.open()
+        wait_counts(bed.first, confirmed=1)
+        bed.weather.pull("lb-01")
+        time.sleep(0.1)
+        bed.weather.plug("lb-01")
+        assert_logged_once(bed, link)
+
+
+def test_a_second_owner_that_was_cut_off_does_not_reset_what_the_third_one_carries(tmp_path):
+    """lb-03 has its copy from the first owner, and has confirmed nothing to the second one."""
+    with Bed(tmp_path, balancers=3) as bed:
+        link, third = bed.open(), bed.nodes["lb-03"]
+        wait_counts(bed.first, confirmed=1)
+        third.send(signal.SIGSTOP)
+        bed.second.wait_line("lb-03 .* is dead")
+        bed.give_to(bed.second)
+        wait_counts(bed.second, mirrored=1)
+        bed.first.send(signal.SIGTERM)
+        bed.first.exit_status()
+        bed.weather.split(["lb-02"], ["lb-01", "lb-03", "client", "server", "gateway"])
+        third.send(signal.SIGCONT)
+        bed.first.start()
+        wait_until(lambda: len(bed.first.mirrored()) + len(third.mirrored()) == 1, 30, "a new owner")
+        link.exchange()
+        bed.weather.heal()
+        wait_counts(bed.second, mirrored=0)
+        assert_logged_once(bed, link)
 
 
 def test_a_connection_survives_split_brain(tmp_path):

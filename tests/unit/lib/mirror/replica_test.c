@@ -376,6 +376,27 @@ Test(replica, a_stale_owner_learns_that_the_peers_ended_a_connection)
 	cr_expect(a->used + b->used + c->used == 0 && a->adoptions == 0 && b->adoptions == 1);
 }
 
+Test(replica, an_adopted_connection_is_not_reset_while_a_silent_peer_may_have_a_copy)
+{
+	b->capacity = 2;
+	c->capacity = 1;
+	join_all(a, 1);
+	run_ms(20);
+	join_on(a, 1, 0);
+	run_ms(20);
+	set_cut(b, true);
+	take_vip(b);
+	run_ms(5);
+	restart(a);
+	a->capacity = 0;
+	introduce();
+	cr_expect(b->adoptions == 2 && b->slots[0].is_replicated && b->slots[1].is_replicated);
+	set_cut(b, false);
+	run_ms(20);
+	cr_expect(b->slots[0].is_replicated && !b->slots[1].is_replicated,
+		"a refusal ends the doubt");
+}
+
 Test(replica, a_full_standby_refuses_and_is_asked_again)
 {
 	set_cut(c, true);

@@ -68,7 +68,7 @@ def node(engine, tmp_path):
         http = f'http = {{ bind = "127.0.0.1:{STATUS}"; allow = ["127.0.0.1"]; }};'
         node.conf.write_text(node.conf.read_text().replace("status = {", "status = { " + http) + SETTINGS)
         yield node
-        if hasattr(node, "process"):
+        if node.process:
             node.end()
 
 

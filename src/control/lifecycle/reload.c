@@ -307,7 +307,7 @@ static void begin(struct reload *r)
 		return;
 	r->parse = NULL;
 	parse_job_free(b);
-	refuse_why(r, error == EAGAIN ? "cannot start a thread: out of memory or tasks"
+	refuse_why(r, error == EAGAIN ? "cannot start a thread: out of memory, or too many threads"
 				      : strerror(error));
 	notify_ready();
 }

@@ -27,10 +27,9 @@ struct record {
 	struct mono changed_at, sent_at; /* sent_at is zero unless the record is in flight */
 	uint32_t pending;		 /* peers that have not replied to the latest change */
 	uint32_t confirmed;		 /* peers that have a copy */
-	uint32_t
-		presumed; /* peers that the former owner served too, and that have not replied since */
-	uint32_t holders;     /* peers that may have one */
-	uint32_t origin;      /* the peer that sent the last update */
+	uint32_t presumed;		 /* peers that may have the former owner's copy */
+	uint32_t holders;		 /* peers that may have one */
+	uint32_t origin;		 /* the peer that sent the last update */
 	uint32_t started;     /* peers that have started since this node got its own copy */
 	uint8_t refusal;      /* enum mirror_refusal: the result of hooks.check */
 	uint8_t peer_refusal; /* the last one that a peer sent */

@@ -482,8 +482,8 @@ static void end_outage(struct vip *v, struct vip_slot *s, struct mono now)
 	if (s->held) {
 		log_notice(
 			"vip", "%s is kept: %s has its carrier again", s->text, s->conf->interface);
-		vip_address_announce(
-			v, s, now); /* the switch has forgotten this port's MAC address */
+		/* The switch has forgotten this port's MAC address. */
+		vip_address_announce(v, s, now);
 	}
 	elect_retry_hold(v->elect, now, (size_t)(s - v->slots));
 }

@@ -323,7 +323,7 @@ void vip_neighbors_publish(struct vip *v);
 bool vip_neighbors_share_link(struct vip *v, const struct vipaddr_link *link);
 
 /* Refills the kernel's neighbour cache for the balancers and the gateway. A loss of carrier empties
- * it, and the kernel repeats its own lost requests only after a second, when the VIP has moved. */
+ * it. The kernel repeats a lost request only after a second, and by then the VIP would have moved. */
 void vip_neighbors_resolve(struct vip *v, const struct vipaddr_link *link);
 
 /* Passes a member's probe, reply or announcement for a VIP to lib/elect. Ignores other packets. */

@@ -15,6 +15,7 @@
 
 enum {
 	CONNECT_MS = 3000,
+	REOPEN_MS = 100, /* the longest that reopening delays the report of a close */
 	RETRY_MIN_MS = 100,
 	RETRY_MAX_MS = 5000,
 	ACCEPTS_PER_ITERATION = 16,
@@ -26,7 +27,12 @@ enum {
 	KEEPALIVE_PROBES = 20,
 };
 
-enum line_state { LINE_WAITING, LINE_CONNECTING, LINE_OPEN };
+enum line_state {
+	LINE_WAITING,
+	LINE_CONNECTING,
+	LINE_OPEN,
+	LINE_REOPENING, /* connecting after a close that has not been reported */
+};
 
 /* An outgoing liveness connection. */
 struct line {
@@ -38,6 +44,7 @@ struct line {
 	int fd; /* -1: waiting for the next try */
 	struct event *event;
 	unsigned retry_ms;
+	struct mono opened;
 	struct mono closed; /* when it last stopped being open */
 };
 
@@ -123,10 +130,10 @@ static void notify(struct line *l, bool open)
 	l->all->hooks.changed(l->all->hooks.arg, l->id, open);
 }
 
-/* Returns true if it was open; the caller then reports the close. */
+/* Returns true if it was last reported as open; the caller then reports the close. */
 static bool close_line(struct line *l)
 {
-	bool was_open = l->state == LINE_OPEN;
+	bool was_open = l->state == LINE_OPEN || l->state == LINE_REOPENING;
 
 	if (was_open)
 		l->closed = mono_now();
@@ -160,6 +167,21 @@ static void retry_later(struct line *l)
 		notify(l, false);
 }
 
+/* After a hot upgrade, the old process closes its connections, but the new one has the listener.
+ * So the close is reported only if a new connection fails too. Otherwise one late heartbeat of the
+ * new process would look like a crash, and move the VIP. */
+static void on_closed_by_peer(struct line *l)
+{
+	/* A peer that closes every connection must not cause a busy loop. */
+	if (!mono_reached(mono_now(), mono_add_ms(l->opened, RETRY_MIN_MS))) {
+		retry_later(l);
+		return;
+	}
+	close_line(l);
+	l->state = LINE_REOPENING;
+	connect_line(l);
+}
+
 static void on_readable(evutil_socket_t fd, short what, void *arg)
 {
 	struct line *l = arg;
@@ -173,7 +195,7 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
 		retry_later(l);
 		break;
 	case END_BY_PEER:
-		retry_later(l);
+		on_closed_by_peer(l);
 		break;
 	}
 }
@@ -184,7 +206,7 @@ static void on_connected(evutil_socket_t fd, short what, void *arg)
 	int error = 0;
 	socklen_t n = sizeof(error);
 
-	if (what & EV_TIMEOUT || getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &n) < 0 || error) {
+	if (!(what & EV_WRITE) || getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &n) < 0 || error) {
 		retry_later(l);
 		return;
 	}
@@ -196,6 +218,7 @@ static void on_connected(evutil_socket_t fd, short what, void *arg)
 	}
 	set_keepalive(fd);
 	l->retry_ms = RETRY_MIN_MS;
+	l->opened = mono_now();
 	l->state = LINE_OPEN;
 	notify(l, true);
 }
@@ -223,6 +246,7 @@ static void connect_line(struct line *l)
 {
 	struct sockaddr_storage sa;
 	socklen_t len = addr_to_sockaddr(&l->to, &sa);
+	bool is_reopening = l->state == LINE_REOPENING;
 
 	l->fd = open_from(&l->all->self);
 	if (l->fd < 0 ||
@@ -230,9 +254,10 @@ static void connect_line(struct line *l)
 		retry_later(l);
 		return;
 	}
-	l->state = LINE_CONNECTING;
+	if (!is_reopening)
+		l->state = LINE_CONNECTING;
 	l->event = event_new(l->all->base, l->fd, EV_WRITE, on_connected, l);
-	if (!l->event || timer_add_ms(l->event, CONNECT_MS) < 0)
+	if (!l->event || timer_add_ms(l->event, is_reopening ? REOPEN_MS : CONNECT_MS) < 0)
 		retry_later(l);
 }
 

@@ -25,7 +25,7 @@ from harness.labs.process_lab import ONE_SERVER, echo
 from harness.labs.tls_lab import certificates  # noqa: F401, a fixture
 from harness.labs.upgrade_lab import upgraded  # noqa: F401, a fixture
 from harness.labs.upgrade_lab import PIECE, Load, Upgraded
-from harness.processes import has_exited, is_running, successors
+from harness.processes import has_exited, held, is_running, successors
 from harness.town import VIP, genkey
 from harness.wire import client_hello, connect, read_exactly
 
@@ -474,6 +474,22 @@ def test_an_address_and_a_membership_outlast_upgrades(towns):
         # and it is a member like any other: whoever holds the address hands it over at a stop
         os.kill(pids[-1], signal.SIGTERM)
         wait_until(lambda: [n for n in town.others_than(owner) if n.holds()], 20, "another owner")
+
+
+def test_the_exit_of_the_old_process_is_not_taken_for_a_crash(towns):
+    """The exit closes the liveness connections. The new process is late just then, by less than the failure timeout."""
+    town = towns.make(balancers=2, profile="slow")
+    town.start(*town.names)
+    owner = town.wait_owner()
+    other, = town.others_than(owner)
+    wait_until(lambda: all(n.cluster()["quorum"]["in_sync"] for n in town.running()), what="both to be in sync")
+    with successors(town.nodes.values()) as pids:
+        pids.append(int(re.search(r"Process (\d+) has taken over", owner.ask("upgrade", timeout=60))[1]))
+        with held(pids[0]):
+            time.sleep(1)
+        assert owner.exit_status() == 0
+        town.wait_together()
+        assert not other.lines("liveness connection closed|is taken over") and town.wait_owner() is owner
 
 
 def test_who_waits_for_a_move_is_told_that_another_process_took_over(towns):

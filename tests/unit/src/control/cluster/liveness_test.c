@@ -13,6 +13,7 @@
 struct node {
 	struct liveness *lines;
 	struct addr addr;
+	int listener;
 	bool strict;   /* no address belongs to a member */
 	bool gives_up; /* the close callback unwatches the peer */
 	unsigned opened, ended;
@@ -58,6 +59,7 @@ static void open_node(struct node *n)
 	cr_assert_geq(fd, 0, "%s", what);
 	cr_assert_eq(getsockname(fd, (struct sockaddr *)&sa, &len), 0);
 	n->addr = addr_from_sockaddr((struct sockaddr *)&sa);
+	n->listener = fd;
 	n->lines = liveness_new(base, fd, &n->addr, &hooks);
 	cr_assert(n->lines);
 }
@@ -110,6 +112,49 @@ Test(liveness, closed_connection_is_reported_and_reopened)
 	RUN_UNTIL(a.opened == 2);
 }
 
+static void run_for(unsigned ms)
+{
+	struct mono later = mono_add_ms(mono_now(), ms);
+
+	RUN_UNTIL(mono_reached(mono_now(), later));
+}
+
+/* Ends b as the old process of a hot upgrade does. Returns the listener, which stays open. */
+static int connect_and_hand_over(void)
+{
+	int listener = dup(b.listener);
+
+	liveness_watch(a.lines, 7, &b.addr);
+	RUN_UNTIL(a.opened == 1 && liveness_incoming(b.lines) == 1);
+	run_for(150);
+	liveness_free(b.lines);
+	b.lines = NULL;
+	RUN_UNTIL(a.opened == 2);
+	return listener;
+}
+
+Test(liveness, close_is_not_reported_if_another_process_has_the_listener)
+{
+	int listener = connect_and_hand_over();
+
+	cr_expect_eq(a.ended, 0);
+	close(listener);
+	RUN_UNTIL(a.ended == 1);
+	cr_expect_eq(liveness_open(a.lines), 0);
+}
+
+Test(liveness, close_is_reported_if_the_next_connection_is_refused)
+{
+	liveness_watch(a.lines, 7, &b.addr);
+	RUN_UNTIL(a.opened == 1 && liveness_incoming(b.lines) == 1);
+	run_for(150);
+	liveness_free(b.lines);
+	b.lines = NULL;
+	RUN_UNTIL(a.ended == 1);
+	run_for(300);
+	cr_expect(a.ended == 1 && a.opened == 1);
+}
+
 Test(liveness, unwatch_closes_without_a_callback)
 {
 	liveness_watch(a.lines, 7, &b.addr);
@@ -123,16 +168,13 @@ Test(liveness, unwatch_closes_without_a_callback)
 /* A closed connection may lead to the member's removal. */
 Test(liveness, close_callback_may_unwatch_the_peer)
 {
-	struct mono later;
-
 	a.gives_up = true;
 	liveness_watch(a.lines, 7, &b.addr);
 	RUN_UNTIL(a.opened == 1 && liveness_incoming(b.lines) == 1);
 	liveness_free(b.lines);
 	RUN_UNTIL(a.ended == 1);
 	open_node(&b);
-	later = mono_add_ms(mono_now(), 300);
-	RUN_UNTIL(mono_reached(mono_now(), later));
+	run_for(300);
 	cr_expect_eq(liveness_incoming(b.lines), 0, "it is not tried again");
 	cr_expect_eq(a.opened, 1);
 }

@@ -21,7 +21,8 @@ enum { LIVENESS_NEW_MAX = 512, LIVENESS_NEW_MS = 2000 };
 struct liveness;
 
 struct liveness_hooks {
-	/* An outgoing connection opened or closed. May call liveness_unwatch(). */
+	/* An outgoing connection opened or closed. One that is reopened at once is only reported as
+	 * open again. May call liveness_unwatch(). */
 	void (*changed)(void *arg, uint64_t id, bool open);
 	/* Must ignore the port. */
 	bool (*is_member)(void *arg, const struct addr *from);

@@ -12,7 +12,7 @@ layers='
 	control
 	control/web
 	control/admin/commands
-	control/cluster/shared_config
+	control/lifecycle/shared_config
 	control/admin
 	control/lifecycle
 	control/monitoring/problem_sources
@@ -26,7 +26,7 @@ layers='
 	control/backends/member_servers
 	control/failover/vip control/failover/anycast
 	control/failover/mirror
-	control/cluster/state
+	control/lifecycle/state
 	control/security/limits
 	control/security/bans control/routing/maintenance
 	control/backends/outliers

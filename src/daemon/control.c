@@ -1,10 +1,10 @@
 #include "daemon/control_internal.h"
 
 #include "control/backends/health/shared_health.h"
-#include "control/cluster/shared_config/shared_config.h"
 #include "control/core/timer.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/reload.h"
+#include "control/lifecycle/shared_config/shared_config.h"
 #include "control/lifecycle/stop.h"
 #include "control/lifecycle/systemd.h"
 #include "control/lifecycle/upgrade.h"

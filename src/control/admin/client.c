@@ -4,10 +4,10 @@
 #include "control/admin/client_internal.h"
 
 #include "control/admin/command.h"
-#include "control/cluster/state/state.h"
 #include "control/core/process.h"
 #include "control/core/store/store.h"
 #include "control/core/timer.h"
+#include "control/lifecycle/state/state.h"
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>

@@ -3,9 +3,9 @@
 #include "base/bug.h"
 #include "base/hostname.h"
 #include "control/admin/command.h"
-#include "control/cluster/state/state.h"
 #include "control/core/process.h"
 #include "control/core/store/store.h"
+#include "control/lifecycle/state/state.h"
 #include "control/web/login.h"
 #include "http/query.h"
 

@@ -2,7 +2,7 @@
 #include "control/admin/commands/commands.h"
 
 #include "control/cluster/cluster.h"
-#include "control/cluster/state/state.h"
+#include "control/lifecycle/state/state.h"
 #include "control/security/bans/auto_bans.h"
 #include "control/security/bans/bans.h"
 #include "log/log.h"

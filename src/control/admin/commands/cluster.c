@@ -2,10 +2,10 @@
 #include "control/admin/commands/commands.h"
 
 #include "control/cluster/identity.h"
-#include "control/cluster/state/state.h"
 #include "control/core/process.h"
 #include "control/core/store/store.h"
 #include "control/failover/vip/vip.h"
+#include "control/lifecycle/state/state.h"
 #include "control/monitoring/stats/status.h"
 #include "control/routing/announcements/announcements.h"
 

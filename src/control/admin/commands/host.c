@@ -1,8 +1,8 @@
 #include "control/admin/commands/commands.h"
 
 #include "base/nearest.h"
-#include "control/cluster/state/state.h"
 #include "control/core/process.h"
+#include "control/lifecycle/state/state.h"
 #include "control/routing/announcements/announcements.h"
 #include "control/routing/maintenance/maintenance.h"
 #include "explain/explain.h"

@@ -2,9 +2,9 @@
 #include "control/admin/commands/commands.h"
 
 #include "control/backends/servers/overrides.h"
-#include "control/cluster/state/state.h"
 #include "control/core/store/store.h"
 #include "control/lifecycle/reload.h"
+#include "control/lifecycle/state/state.h"
 
 #include <stdlib.h>
 

@@ -4,8 +4,8 @@
 #include "control/backends/servers/args.h"
 #include "control/backends/servers/overrides.h"
 #include "control/backends/servers/resolved.h"
-#include "control/cluster/state/state.h"
 #include "control/core/workers/workers.h"
+#include "control/lifecycle/state/state.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /* Planned moves of virtual addresses. */
 #include "control/admin/commands/commands.h"
 
-#include "control/cluster/shared_config/shared_config.h"
 #include "control/failover/vip/vip.h"
+#include "control/lifecycle/shared_config/shared_config.h"
 
 #include <stdlib.h>
 #include <string.h>

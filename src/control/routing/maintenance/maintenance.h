@@ -1,5 +1,5 @@
 /* The cluster-wide list of hosts in maintenance. Each is a replicated item
- * (doc/internals/protocol.md#maintenance-kind-12), so control/cluster/state saves it. */
+ * (doc/internals/protocol.md#maintenance-kind-12), so control/lifecycle/state saves it. */
 #ifndef CONTROL_ROUTING_MAINTENANCE_MAINTENANCE_H
 #define CONTROL_ROUTING_MAINTENANCE_MAINTENANCE_H
 

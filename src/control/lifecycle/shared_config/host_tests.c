@@ -1,4 +1,4 @@
-#include "control/cluster/shared_config/host_tests.h"
+#include "control/lifecycle/shared_config/host_tests.h"
 
 #include "base/hostname.h"
 #include "control/backends/servers/servers.h"

@@ -1,4 +1,4 @@
-#include "control/cluster/shared_config/host_targets.h"
+#include "control/lifecycle/shared_config/host_targets.h"
 
 #include "base/prng.h"
 #include "config/middleware/settings.h"

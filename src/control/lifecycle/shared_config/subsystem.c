@@ -1,6 +1,6 @@
 #include "control/core/subsystem.h"
 
-#include "control/cluster/shared_config/internal.h"
+#include "control/lifecycle/shared_config/internal.h"
 #include "control/monitoring/stats/metrics_writer.h"
 
 /* A member without `shared` takes part too, because an apply can run on any node. */

@@ -1,7 +1,7 @@
 /* Persists the cluster's items (overrides, bans, voters) and this node's override records in
  * state_dir/state.json. Deletions are saved too, so that a stale peer cannot undo them. */
-#ifndef CONTROL_CLUSTER_STATE_STATE_H
-#define CONTROL_CLUSTER_STATE_STATE_H
+#ifndef CONTROL_LIFECYCLE_STATE_STATE_H
+#define CONTROL_LIFECYCLE_STATE_STATE_H
 
 #include <stdbool.h>
 

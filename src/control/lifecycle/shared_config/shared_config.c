@@ -1,14 +1,14 @@
-#include "control/cluster/shared_config/internal.h"
+#include "control/lifecycle/shared_config/internal.h"
 
 #include "base/textfile.h"
 #include "config/shared.h"
 #include "control/backends/servers/overrides.h"
 #include "control/cluster/cluster.h"
-#include "control/cluster/shared_config/watch.h"
 #include "control/core/event_log.h"
 #include "control/core/process.h"
 #include "control/core/timer.h"
 #include "control/failover/vip/vip.h"
+#include "control/lifecycle/shared_config/watch.h"
 #include "log/log.h"
 
 #include <errno.h>

@@ -3,7 +3,7 @@
 
 #include "control/backends/servers/overrides.h"
 #include "control/cluster/cluster.h"
-#include "control/cluster/state/state.h"
+#include "control/lifecycle/state/state.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,9 +1,9 @@
 /* Finds the hosts that a revision breaks. It tests them before the revision is tried, and again while it
  * runs. Only a test that passed before can fail the trial. */
-#ifndef CONTROL_CLUSTER_SHARED_CONFIG_WATCH_H
-#define CONTROL_CLUSTER_SHARED_CONFIG_WATCH_H
+#ifndef CONTROL_LIFECYCLE_SHARED_CONFIG_WATCH_H
+#define CONTROL_LIFECYCLE_SHARED_CONFIG_WATCH_H
 
-#include "control/cluster/shared_config/host_tests.h"
+#include "control/lifecycle/shared_config/host_tests.h"
 
 enum watch_event {
 	WATCH_READY,   /* the tests before the trial are done */

@@ -1,12 +1,12 @@
 /* State and functions shared by the files of this folder. */
-#ifndef CONTROL_CLUSTER_SHARED_CONFIG_INTERNAL_H
-#define CONTROL_CLUSTER_SHARED_CONFIG_INTERNAL_H
+#ifndef CONTROL_LIFECYCLE_SHARED_CONFIG_INTERNAL_H
+#define CONTROL_LIFECYCLE_SHARED_CONFIG_INTERNAL_H
 
 #include "control/admin/command.h"
-#include "control/cluster/shared_config/shared_config.h"
 #include "control/core/store/store.h"
 #include "control/core/subsystem.h"
 #include "control/lifecycle/reload.h"
+#include "control/lifecycle/shared_config/shared_config.h"
 #include "rollout/view.h"
 
 struct metrics_writer;

@@ -1,6 +1,6 @@
 /* Imports version 1 of state.json, which lists each server's differences from the configuration. */
-#ifndef CONTROL_CLUSTER_STATE_FILE_V1_INTERNAL_H
-#define CONTROL_CLUSTER_STATE_FILE_V1_INTERNAL_H
+#ifndef CONTROL_LIFECYCLE_STATE_FILE_V1_INTERNAL_H
+#define CONTROL_LIFECYCLE_STATE_FILE_V1_INTERNAL_H
 
 #include "control/backends/servers/overrides.h"
 

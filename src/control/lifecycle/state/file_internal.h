@@ -9,8 +9,8 @@
  * and the last line for a key wins. A power failure can leave an unterminated last line, which was
  * never acknowledged. "left_ms" is an item's remaining lifetime at the preceding "saved_ms".
  * Bytes other than plain ASCII are stored in "key_hex" and "value_hex". */
-#ifndef CONTROL_CLUSTER_STATE_FILE_INTERNAL_H
-#define CONTROL_CLUSTER_STATE_FILE_INTERNAL_H
+#ifndef CONTROL_LIFECYCLE_STATE_FILE_INTERNAL_H
+#define CONTROL_LIFECYCLE_STATE_FILE_INTERNAL_H
 
 #include "control/backends/servers/overrides.h"
 #include "control/cluster/cluster.h"

@@ -1,9 +1,9 @@
 /* The tests by which a node finds out whether one of its targets works. Each may be without a result. */
-#ifndef CONTROL_CLUSTER_SHARED_CONFIG_HOST_TESTS_H
-#define CONTROL_CLUSTER_SHARED_CONFIG_HOST_TESTS_H
+#ifndef CONTROL_LIFECYCLE_SHARED_CONFIG_HOST_TESTS_H
+#define CONTROL_LIFECYCLE_SHARED_CONFIG_HOST_TESTS_H
 
 #include "base/mono.h"
-#include "control/cluster/shared_config/host_targets.h"
+#include "control/lifecycle/shared_config/host_targets.h"
 #include "control/monitoring/failures/failures.h"
 
 struct subsystems;

@@ -1,4 +1,4 @@
-#include "control/cluster/state/file_v1_internal.h"
+#include "control/lifecycle/state/file_v1_internal.h"
 
 #include "control/backends/servers/args.h"
 #include "control/backends/servers/overrides.h"

@@ -1,6 +1,6 @@
 /* Lists what a configuration serves, so that the same hosts can be tested before and after a change. */
-#ifndef CONTROL_CLUSTER_SHARED_CONFIG_HOST_TARGETS_H
-#define CONTROL_CLUSTER_SHARED_CONFIG_HOST_TARGETS_H
+#ifndef CONTROL_LIFECYCLE_SHARED_CONFIG_HOST_TARGETS_H
+#define CONTROL_LIFECYCLE_SHARED_CONFIG_HOST_TARGETS_H
 
 #include "config/config.h"
 

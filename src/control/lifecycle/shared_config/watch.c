@@ -1,4 +1,4 @@
-#include "control/cluster/shared_config/watch.h"
+#include "control/lifecycle/shared_config/watch.h"
 
 #include "control/core/subsystem.h"
 #include "control/core/timer.h"

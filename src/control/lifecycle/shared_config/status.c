@@ -1,5 +1,5 @@
 /* `show shared`, and the problems and metrics of shared configurations. */
-#include "control/cluster/shared_config/internal.h"
+#include "control/lifecycle/shared_config/internal.h"
 
 #include "config/shared.h"
 #include "control/core/json.h"

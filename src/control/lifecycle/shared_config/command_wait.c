@@ -1,5 +1,5 @@
 /* Lets a command wait for the rollout. */
-#include "control/cluster/shared_config/internal.h"
+#include "control/lifecycle/shared_config/internal.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* The socket commands behind `aegisctl apply`, `edit` and `rollback` (doc/runtime-api.md). An apply spans
  * many connections, which name it by the id of its revision. */
-#include "control/cluster/shared_config/internal.h"
+#include "control/lifecycle/shared_config/internal.h"
 
 #include "control/cluster/cluster.h"
 #include "control/core/json.h"

@@ -1,4 +1,4 @@
-#include "control/cluster/state/file_internal.h"
+#include "control/lifecycle/state/file_internal.h"
 
 #include "base/array.h"
 

@@ -1,9 +1,9 @@
 /* The cluster's shared configurations (doc/internals/shared-configuration.md). Connects lib/rollout, which
  * makes the decisions, to the cluster's documents, to reloads and to the state directory. */
-#ifndef CONTROL_CLUSTER_SHARED_CONFIG_SHARED_CONFIG_H
-#define CONTROL_CLUSTER_SHARED_CONFIG_SHARED_CONFIG_H
+#ifndef CONTROL_LIFECYCLE_SHARED_CONFIG_SHARED_CONFIG_H
+#define CONTROL_LIFECYCLE_SHARED_CONFIG_SHARED_CONFIG_H
 
-#include "control/cluster/shared_config/host_tests.h"
+#include "control/lifecycle/shared_config/host_tests.h"
 
 struct shared_config;
 struct subsystems;

@@ -23,7 +23,7 @@ layers='
 	control/security/acme
 	control/security/certs
 	control/monitoring/alerts
-	control/backends/member_servers
+	control/routing/member_servers
 	control/failover/vip control/failover/anycast
 	control/failover/mirror
 	control/lifecycle/state

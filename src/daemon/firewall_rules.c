@@ -2,7 +2,7 @@
  * firewall_rules(). */
 #include "daemon/firewall_rules.h"
 
-#include "control/backends/member_servers/roster.h"
+#include "control/routing/member_servers/roster.h"
 
 #include <stdlib.h>
 #include <string.h>

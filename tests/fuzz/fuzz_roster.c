@@ -1,6 +1,6 @@
-/* control/backends/member_servers/roster: whatever is read from the file is written and read back unchanged. */
+/* control/routing/member_servers/roster: whatever is read from the file is written and read back unchanged. */
 #include "base/bug.h"
-#include "control/backends/member_servers/roster.h"
+#include "control/routing/member_servers/roster.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,11 +2,11 @@
 #include "control/core/subsystem.h"
 #include "control/admin/commands/commands.h"
 #include "control/backends/dns/apply.h"
-#include "control/backends/member_servers/member_servers.h"
 #include "control/cluster/cluster.h"
 #include "control/failover/vip/vip.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/monitoring/stats/metrics_writer.h"
+#include "control/routing/member_servers/member_servers.h"
 
 #include <stdlib.h>
 

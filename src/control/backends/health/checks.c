@@ -1,7 +1,7 @@
 #include "control/backends/health/checks.h"
 
 #include "config/handshake.h"
-#include "control/backends/health/probe_internal.h"
+#include "control/backends/health/probe.h"
 #include "control/backends/servers/localhost.h"
 #include "control/core/timer.h"
 #include "log/log.h"

@@ -1,4 +1,4 @@
-#include "control/backends/health/probe_internal.h"
+#include "control/backends/health/probe.h"
 
 #include "base/bug.h"
 #include "config/handshake.h"

@@ -3,7 +3,7 @@
 #define CONTROL_BACKENDS_HEALTH_PROBE_H2C_INTERNAL_H
 
 #include "control/backends/health/probe_content_internal.h"
-#include "control/backends/health/probe_plan_internal.h"
+#include "control/backends/health/probe_plan.h"
 
 struct probe_h2c;
 

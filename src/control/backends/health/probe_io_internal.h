@@ -2,8 +2,8 @@
 #ifndef CONTROL_BACKENDS_HEALTH_PROBE_IO_INTERNAL_H
 #define CONTROL_BACKENDS_HEALTH_PROBE_IO_INTERNAL_H
 
+#include "control/backends/health/probe.h"
 #include "control/backends/health/probe_h2c_internal.h"
-#include "control/backends/health/probe_internal.h"
 #include "control/core/child.h"
 #include "health/mysql.h"
 

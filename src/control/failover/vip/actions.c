@@ -1,12 +1,12 @@
 /* Executes and logs the actions that lib/elect requests. */
 #include "base/wire.h"
 #include "control/cluster/cluster.h"
+#include "control/cluster/vip_remote.h"
 #include "control/core/event_log.h"
 #include "control/core/notifier.h"
 #include "control/core/process.h"
 #include "control/failover/mirror/mirror.h"
 #include "control/failover/vip/internal.h"
-#include "control/failover/vip/remote.h"
 #include "control/lifecycle/state/state.h"
 #include "log/log.h"
 

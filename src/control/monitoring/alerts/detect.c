@@ -1,7 +1,7 @@
 /* Turns the list of problems into conditions. Backends, servers, members and VIPs have alerts with
  * their own names and delays, and recover only on positive evidence. */
 #include "control/backends/servers/servers.h"
-#include "control/failover/vip/remote.h"
+#include "control/cluster/vip_remote.h"
 #include "control/monitoring/alerts/internal.h"
 
 #include <limits.h>

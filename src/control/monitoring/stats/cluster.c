@@ -6,10 +6,10 @@
 #include "base/wire.h"
 #include "control/cluster/config_agreement.h"
 #include "control/cluster/identity.h"
+#include "control/cluster/vip_remote.h"
 #include "control/core/json.h"
 #include "control/core/process.h"
 #include "control/failover/mirror/mirror.h"
-#include "control/failover/vip/remote.h"
 #include "control/failover/vip/vip.h"
 #include "log/log.h"
 

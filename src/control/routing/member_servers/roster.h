@@ -2,8 +2,8 @@
  *
  * Format 1 has the line "aegislb members 1", and then one line for each entry:
  * KIND NODE LISTENER ADDRESS:PORT, with "-" for an absent name. Readers skip unknown kinds. */
-#ifndef CONTROL_BACKENDS_MEMBER_SERVERS_ROSTER_H
-#define CONTROL_BACKENDS_MEMBER_SERVERS_ROSTER_H
+#ifndef CONTROL_ROUTING_MEMBER_SERVERS_ROSTER_H
+#define CONTROL_ROUTING_MEMBER_SERVERS_ROSTER_H
 
 #include "net/addr.h"
 

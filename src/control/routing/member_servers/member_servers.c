@@ -1,17 +1,17 @@
-#include "control/backends/member_servers/member_servers.h"
-#include "control/backends/health/lost_members.h"
+#include "control/routing/member_servers/member_servers.h"
+#include "control/routing/member_servers/lost_members.h"
 
 #include "config/check.h"
 #include "config/digest.h"
-#include "control/backends/member_servers/proxies_internal.h"
-#include "control/backends/member_servers/roster.h"
 #include "control/backends/servers/overrides.h"
 #include "control/backends/servers/resolved.h"
 #include "control/cluster/identity.h"
+#include "control/cluster/vip_remote.h"
 #include "control/core/store/store.h"
 #include "control/core/subsystem.h"
-#include "control/failover/vip/remote.h"
 #include "control/routing/announcements/announcements.h"
+#include "control/routing/member_servers/proxies_internal.h"
+#include "control/routing/member_servers/roster.h"
 #include "log/log.h"
 
 #include <sodium.h>

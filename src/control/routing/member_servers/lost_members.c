@@ -1,7 +1,7 @@
-#include "control/backends/health/lost_members.h"
+#include "control/routing/member_servers/lost_members.h"
 
 #include "control/backends/health/checks.h"
-#include "control/backends/health/probe_internal.h"
+#include "control/backends/health/probe.h"
 #include "control/cluster/cluster.h"
 #include "control/core/subsystem.h"
 #include "control/core/workers/workers.h"

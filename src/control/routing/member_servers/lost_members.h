@@ -4,8 +4,8 @@
  * The server's health state is not enough evidence. A `members` server is down and unchecked as soon
  * as its member is absent, and a peer's report can take any server down within a second. So this
  * module runs the backend's check itself. Control thread. */
-#ifndef CONTROL_BACKENDS_HEALTH_LOST_MEMBERS_H
-#define CONTROL_BACKENDS_HEALTH_LOST_MEMBERS_H
+#ifndef CONTROL_ROUTING_MEMBER_SERVERS_LOST_MEMBERS_H
+#define CONTROL_ROUTING_MEMBER_SERVERS_LOST_MEMBERS_H
 
 struct lost_members;
 struct subsystems;

@@ -1,4 +1,4 @@
-#include "control/backends/member_servers/proxies_internal.h"
+#include "control/routing/member_servers/proxies_internal.h"
 
 #include "base/wire.h"
 #include "config/check.h"

@@ -1,7 +1,7 @@
 /* Connects the servers that come from the cluster's members. */
 #include "control/core/subsystem.h"
 #include "control/backends/dns/apply.h"
-#include "control/backends/member_servers/member_servers.h"
+#include "control/routing/member_servers/member_servers.h"
 
 static bool open_member_servers(struct subsystems *s)
 {

@@ -1,11 +1,11 @@
 /* Decides which members may send PROXY headers, and to which listeners this node signs them. */
-#ifndef CONTROL_BACKENDS_MEMBER_SERVERS_PROXIES_INTERNAL_H
-#define CONTROL_BACKENDS_MEMBER_SERVERS_PROXIES_INTERNAL_H
+#ifndef CONTROL_ROUTING_MEMBER_SERVERS_PROXIES_INTERNAL_H
+#define CONTROL_ROUTING_MEMBER_SERVERS_PROXIES_INTERNAL_H
 
-#include "control/backends/member_servers/member_servers.h"
-#include "control/backends/member_servers/roster.h"
 #include "control/cluster/cluster.h"
 #include "control/core/subsystem.h"
+#include "control/routing/member_servers/member_servers.h"
+#include "control/routing/member_servers/roster.h"
 #include "gossip/gossip.h"
 #include "runtime/proxy_trust.h"
 

@@ -1,8 +1,8 @@
 /* VIP status for a node without VIPs, read from the balancers' records. An entry of
  * CLUSTER_RECORD_VIPS has the address length, the address, the time it was acquired (wall clock,
  * ms; 0 if not held) and the length-prefixed interface name. */
-#ifndef CONTROL_FAILOVER_VIP_REMOTE_H
-#define CONTROL_FAILOVER_VIP_REMOTE_H
+#ifndef CONTROL_CLUSTER_VIP_REMOTE_H
+#define CONTROL_CLUSTER_VIP_REMOTE_H
 
 #include "base/wire.h"
 #include "control/cluster/cluster.h"

@@ -4,8 +4,8 @@
  *
  * What was learned is kept in state_dir (roster.h). After a restart or an upgrade it applies from
  * the first connection, and lets the node find the cluster while its configured peers are down. */
-#ifndef CONTROL_BACKENDS_MEMBER_SERVERS_MEMBER_SERVERS_H
-#define CONTROL_BACKENDS_MEMBER_SERVERS_MEMBER_SERVERS_H
+#ifndef CONTROL_ROUTING_MEMBER_SERVERS_MEMBER_SERVERS_H
+#define CONTROL_ROUTING_MEMBER_SERVERS_MEMBER_SERVERS_H
 
 #include "net/addr.h"
 

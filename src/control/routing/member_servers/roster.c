@@ -1,4 +1,4 @@
-#include "control/backends/member_servers/roster.h"
+#include "control/routing/member_servers/roster.h"
 
 #include "base/textfile.h"
 #include "config/value.h"

@@ -1,4 +1,4 @@
-#include "control/failover/vip/remote.h"
+#include "control/cluster/vip_remote.h"
 
 #include "base/wire.h"
 #include "control/cluster/cluster.h"

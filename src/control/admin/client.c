@@ -3,7 +3,7 @@
 #include "base/escape.h"
 #include "control/admin/client_internal.h"
 
-#include "control/admin/command.h"
+#include "control/core/command.h"
 #include "control/core/process.h"
 #include "control/core/store/store.h"
 #include "control/core/timer.h"

@@ -1,4 +1,4 @@
-#include "control/admin/command.h"
+#include "control/core/command.h"
 
 #include "base/escape.h"
 #include "control/core/subsystem.h"

@@ -1,7 +1,7 @@
 /* Connects the automatic certificates, and writes their metrics. */
-#include "control/core/subsystem.h"
-#include "control/monitoring/stats/metrics_writer.h"
 #include "control/security/acme/acme.h"
+#include "control/core/metrics_writer.h"
+#include "control/core/subsystem.h"
 
 SUBSYSTEM_OPEN(acme);
 SUBSYSTEM_HOOK(configure, acme_configure, acme);

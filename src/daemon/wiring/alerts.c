@@ -1,8 +1,8 @@
 /* Connects the alerts, and writes their metrics. */
-#include "control/core/subsystem.h"
-#include "control/admin/commands/commands.h"
 #include "control/monitoring/alerts/alerts.h"
-#include "control/monitoring/stats/metrics_writer.h"
+#include "control/admin/commands/commands.h"
+#include "control/core/metrics_writer.h"
+#include "control/core/subsystem.h"
 
 SUBSYSTEM_OPEN(alerts);
 

@@ -1,8 +1,8 @@
 /* Connects the anycast addresses, and reports their state. */
-#include "control/core/subsystem.h"
-#include "control/admin/commands/commands.h"
 #include "control/failover/anycast/anycast.h"
-#include "control/monitoring/stats/metrics_writer.h"
+#include "control/admin/commands/commands.h"
+#include "control/core/metrics_writer.h"
+#include "control/core/subsystem.h"
 
 static bool open_anycast(struct subsystems *s)
 {

@@ -1,9 +1,9 @@
 /* Connects the certificates and ticket keys. */
-#include "control/core/subsystem.h"
 #include "control/admin/commands/commands.h"
+#include "control/core/metrics_writer.h"
+#include "control/core/subsystem.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/monitoring/problem_sources/sources.h"
-#include "control/monitoring/stats/metrics_writer.h"
 #include "control/security/certs/certificates.h"
 
 #include <sodium.h>

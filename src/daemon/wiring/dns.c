@@ -1,11 +1,11 @@
 /* Connects the resolver, and passes its answers to the server table, the cluster and the VIP election. */
-#include "control/core/subsystem.h"
 #include "control/admin/commands/commands.h"
 #include "control/backends/dns/apply.h"
 #include "control/cluster/cluster.h"
+#include "control/core/metrics_writer.h"
+#include "control/core/subsystem.h"
 #include "control/failover/vip/vip.h"
 #include "control/lifecycle/handoff_channel.h"
-#include "control/monitoring/stats/metrics_writer.h"
 #include "control/routing/member_servers/member_servers.h"
 
 #include <stdlib.h>

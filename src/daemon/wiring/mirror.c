@@ -1,8 +1,8 @@
 /* Connects connection mirroring, and writes its metrics. */
-#include "control/core/subsystem.h"
 #include "control/failover/mirror/mirror.h"
+#include "control/core/metrics_writer.h"
+#include "control/core/subsystem.h"
 #include "control/lifecycle/handoff_channel.h"
-#include "control/monitoring/stats/metrics_writer.h"
 #include "runtime/mirror/stalls.h"
 
 static void tick(struct subsystems *s)

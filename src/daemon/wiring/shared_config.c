@@ -1,7 +1,7 @@
 #include "control/core/subsystem.h"
 
+#include "control/core/metrics_writer.h"
 #include "control/lifecycle/shared_config/internal.h"
-#include "control/monitoring/stats/metrics_writer.h"
 
 /* A member without `shared` takes part too, because an apply can run on any node. */
 static bool open_shared_config(struct subsystems *s)

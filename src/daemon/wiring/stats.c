@@ -1,7 +1,7 @@
 /* Connects the sampler of the counters. */
-#include "control/core/subsystem.h"
 #include "control/admin/commands/commands.h"
-#include "control/monitoring/stats/metrics_writer.h"
+#include "control/core/metrics_writer.h"
+#include "control/core/subsystem.h"
 #include "control/monitoring/stats/sampler.h"
 
 SUBSYSTEM_OPEN(sampler);

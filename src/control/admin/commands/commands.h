@@ -3,7 +3,7 @@
 #ifndef CONTROL_ADMIN_COMMANDS_COMMANDS_H
 #define CONTROL_ADMIN_COMMANDS_COMMANDS_H
 
-#include "control/admin/command.h"
+#include "control/core/command.h"
 #include "control/core/subsystem.h"
 
 extern const struct command_def alerts_commands[], anycast_commands[], bans_commands[],

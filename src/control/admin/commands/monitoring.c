@@ -1,9 +1,9 @@
 /* `show problems`, `show responses`, `show traffic`, `show history`. */
 #include "control/admin/commands/commands.h"
 
+#include "control/core/metrics_writer.h"
 #include "control/core/problems/output.h"
 #include "control/monitoring/stats/history.h"
-#include "control/monitoring/stats/metrics_writer.h"
 #include "control/monitoring/stats/responses.h"
 #include "control/monitoring/stats/sampler.h"
 #include "control/monitoring/traffic/traffic.h"

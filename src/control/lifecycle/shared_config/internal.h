@@ -2,7 +2,7 @@
 #ifndef CONTROL_LIFECYCLE_SHARED_CONFIG_INTERNAL_H
 #define CONTROL_LIFECYCLE_SHARED_CONFIG_INTERNAL_H
 
-#include "control/admin/command.h"
+#include "control/core/command.h"
 #include "control/core/store/store.h"
 #include "control/core/subsystem.h"
 #include "control/lifecycle/reload.h"

@@ -3,9 +3,9 @@
 
 #include "config/shared.h"
 #include "control/core/json.h"
+#include "control/core/metrics_writer.h"
 #include "control/core/problems/problems.h"
 #include "control/core/process.h"
-#include "control/monitoring/stats/metrics_writer.h"
 
 #include <inttypes.h>
 #include <sodium.h>

@@ -2,9 +2,9 @@
 
 #include "base/mono.h"
 #include "control/backends/servers/servers.h"
+#include "control/core/metrics_writer.h"
 #include "control/core/process.h"
 #include "control/core/workers/workers.h"
-#include "control/monitoring/stats/metrics_writer.h"
 #include "control/monitoring/stats/outlier_report.h"
 
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* The cluster's part of the metrics. */
-#include "control/monitoring/stats/metrics_writer.h"
+#include "control/core/metrics_writer.h"
 
 #include "control/cluster/config_agreement.h"
 #include "control/core/notifier.h"

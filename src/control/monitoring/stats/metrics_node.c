@@ -1,5 +1,5 @@
 /* The metrics of this node itself: its process, threads and interfaces. */
-#include "control/monitoring/stats/metrics_writer.h"
+#include "control/core/metrics_writer.h"
 
 #include "base/build.h"
 #include "config-build.h"

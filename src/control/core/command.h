@@ -3,8 +3,8 @@
  * A handler writes its response to `out` and returns. To stream, it sets `more`, which is called
  * as the client reads until it returns false. To wait for something, it also sets `waiting` and
  * later calls command_resume(). */
-#ifndef CONTROL_ADMIN_COMMAND_H
-#define CONTROL_ADMIN_COMMAND_H
+#ifndef CONTROL_CORE_COMMAND_H
+#define CONTROL_CORE_COMMAND_H
 
 #include "control/core/command_line.h"
 #include "textbuf/textbuf.h"

@@ -1,6 +1,6 @@
 /* Writes metric families, for the `metrics` hook of a subsystem. */
-#ifndef CONTROL_MONITORING_STATS_METRICS_WRITER_H
-#define CONTROL_MONITORING_STATS_METRICS_WRITER_H
+#ifndef CONTROL_CORE_METRICS_WRITER_H
+#define CONTROL_CORE_METRICS_WRITER_H
 
 #include "control/monitoring/stats/metrics.h"
 #include "textbuf/textbuf.h"

@@ -90,8 +90,8 @@ struct limit_usage {
 	uint32_t n;
 };
 
-/* A client's failures under one auto_ban rule. */
-struct client_failures {
+/* A client's offenses under one auto_ban rule. */
+struct client_offenses {
 	uint8_t ip[16]; /* IPv4 is mapped */
 	uint32_t rule, n;
 };
@@ -111,7 +111,7 @@ enum worker_event_kind {
 	WORKER_EVENT_ERRORS,		/* errors[n] in `items` */
 	WORKER_EVENT_AUTH_FAILED,	/* errors[0].name is the user; n is 0 if out of memory */
 	WORKER_EVENT_LIMIT_USAGE,	/* passed[n] in `items` */
-	WORKER_EVENT_FAILURES,		/* failures[n] in `items` */
+	WORKER_EVENT_OFFENSES,		/* offenses[n] in `items` */
 	WORKER_EVENT_FAILED_REQUESTS,	/* failed[n] in `items` */
 	WORKER_EVENT_REDIS,		/* an outage if items.away is set, otherwise a recovery */
 	WORKER_EVENT_STOPPED_ACCEPTING, /* the listeners are released, so they can be closed */
@@ -143,7 +143,7 @@ struct worker_event {
 		struct session_info *sessions;
 		struct refusal_info *errors;
 		struct limit_usage *passed;
-		struct client_failures *failures;
+		struct client_offenses *offenses;
 		struct failure *failed;
 		struct symptom_report *symptom;
 		struct mirror_session *mirrored;

@@ -1,4 +1,4 @@
-/* Any bytes can be restored as token buckets or failure counts, and the tables stay usable. */
+/* Any bytes can be restored as token buckets or offense counts, and the tables stay usable. */
 #include "base/bug.h"
 #include "control/security/bans/window.h"
 #include "ratelimit/sources.h"
@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	sources_restore(sources, span_of(data, size));
 	BUG_ON(sources_count(sources) != 0);
 	windows_restore(windows, span_of(data, size), now);
-	BUG_ON(windows_add(windows, 1, 1000, now, (struct window_total){1, true}).failures == 0);
+	BUG_ON(windows_add(windows, 1, 1000, now, (struct window_total){1, true}).offenses == 0);
 	sources_free(sources);
 	free(windows);
 	return 0;

@@ -45,7 +45,7 @@ bool config_auto_ban_counts(const struct config_auto_ban *rule, unsigned status)
 	return false;
 }
 
-/* The id is part of the cluster protocol: see FAILURES in doc/internals/protocol.md. */
+/* The id is part of the cluster protocol: see OFFENSES in doc/internals/protocol.md. */
 static uint32_t id_of(const struct config_auto_ban *rule)
 {
 	uint8_t bytes[20 + 100], hash[crypto_generichash_BYTES_MIN];

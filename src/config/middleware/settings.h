@@ -74,7 +74,7 @@ struct config_auto_ban {
 	size_t n_exempt;
 };
 
-/* Tests whether a response with this status is a failure. */
+/* Tests whether a response with this status is an offense. */
 bool config_auto_ban_counts(const struct config_auto_ban *rule, unsigned status);
 
 enum config_challenge_by { CHALLENGE_BY_SOURCE, CHALLENGE_BY_ROUTE };

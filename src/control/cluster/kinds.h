@@ -43,7 +43,7 @@ enum cluster_message {
 	CLUSTER_MESSAGE_ACME = 24,	      /* document transfer */
 	CLUSTER_MESSAGE_MIRROR = 32,	      /* lib/mirror/message.h */
 	CLUSTER_MESSAGE_TRAFFIC = 40,	      /* monitoring/traffic/format.h */
-	CLUSTER_MESSAGE_FAILURES = 56,	      /* security/bans/report.h */
+	CLUSTER_MESSAGE_OFFENSES = 56,	      /* security/bans/report.h */
 	CLUSTER_MESSAGE_FAILED_REQUESTS = 72, /* monitoring/failures/failures.c */
 	CLUSTER_MESSAGE_SHARED = 80,	      /* document transfer */
 	CLUSTER_MESSAGE_OUTLIER_QUERY = 88,   /* lib/outlier/message.h */

@@ -41,8 +41,8 @@ static void dispatch(const struct subsystems *s, struct worker_event *r, struct 
 	case WORKER_EVENT_LIMIT_USAGE:
 		shared_limits_on_usage(s->shared_limits, r->items.passed, r->n);
 		break;
-	case WORKER_EVENT_FAILURES:
-		auto_bans_on_failures(s->auto_bans, r->items.failures, r->n);
+	case WORKER_EVENT_OFFENSES:
+		auto_bans_on_offenses(s->auto_bans, r->items.offenses, r->n);
 		break;
 	case WORKER_EVENT_FAILED_REQUESTS:
 		failures_on_report(s->failures, r->items.failed, r->n);

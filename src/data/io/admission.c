@@ -110,7 +110,7 @@ enum end_reason admission_enter(
 		refused = admit_by_rate(loop, listener, client, hash);
 	if (refused == END_NONE)
 		return refused;
-	failures_add_refusal(loop, generation_listener(loop_newest(loop), listener), client);
+	offenses_add_refusal(loop, generation_listener(loop_newest(loop), listener), client);
 	admission_leave(loop, *ret_source);
 	*ret_source = 0;
 	return refused;

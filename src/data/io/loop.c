@@ -87,7 +87,7 @@ bool loop_init(struct loop *loop)
 	prng_init(&loop->prng, seed);
 	reserve_descriptors(loop);
 	limit_usage_init(loop);
-	failures_init(loop);
+	offenses_init(loop);
 	failure_report_init(loop);
 	loop->poller = poller_new();
 	return loop->poller && timers_init(&loop->timers, loop_now(loop));

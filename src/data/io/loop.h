@@ -6,9 +6,9 @@
 #include "base/prng.h"
 #include "data/io/buffers.h"
 #include "data/io/failure_report.h"
-#include "data/io/failures.h"
 #include "data/io/limit_usage.h"
 #include "data/io/memory_watch.h"
+#include "data/io/offenses.h"
 #include "data/io/pins.h"
 #include "data/io/refusals.h"
 #include "data/io/timers.h"
@@ -53,7 +53,7 @@ struct loop {
 	struct tls_cache tls;
 	struct refusals refusals;
 	struct limit_usage_batch limit_usage;
-	struct failures_batch failures;
+	struct offenses_batch offenses;
 	struct failure_report failure_report;
 	uint8_t scratch[LOOP_SCRATCH_BYTES]; /* for reads that are consumed at once */
 };

@@ -13,7 +13,7 @@ static enum middleware_result on_response(
 		!config_auto_ban_counts(rule, response->status))
 		return MIDDLEWARE_CONTINUE;
 	x->counted_by_rule = rule->id;
-	failures_add(x->conn->loop, rule, &x->client);
+	offenses_add(x->conn->loop, rule, &x->client);
 	return MIDDLEWARE_CONTINUE;
 }
 

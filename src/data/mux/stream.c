@@ -1,7 +1,7 @@
 #include "data/mux/stream.h"
 
 #include "data/http/account.h"
-#include "data/proxy/forward.h"
+#include "data/proxy/head_writer.h"
 #include "data/proxy/proxy.h"
 #include "data/proxy/relay.h"
 
@@ -260,7 +260,7 @@ void mux_stream_begin(struct mux_stream *s)
 
 bool mux_stream_add_trailer(struct mux_stream *s, struct span name, struct span value)
 {
-	return !s->x || !http_forward_keeps_trailer(s->x, name) ||
+	return !s->x || !head_writer_keeps_trailer(s->x, name) ||
 	       http_trailers_add(mux_pool(s->mux), &s->x->request_trailers, name, value);
 }
 

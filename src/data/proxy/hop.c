@@ -6,7 +6,7 @@
 #include "data/http/hop.h"
 #include "data/io/tls_hop.h"
 #include "data/proxy/connection_auth.h"
-#include "data/proxy/forward.h"
+#include "data/proxy/head_writer.h"
 #include "data/proxy/hop_choice.h"
 #include "data/proxy/outcome.h"
 #include "data/proxy/pool.h"
@@ -341,7 +341,7 @@ static bool start(struct http_exchange *x, const struct match_input *in,
 	x->proxy->binds_upstream = connection_auth_is_used(in->head, in->bytes);
 	if (choice->retires)
 		retire(x);
-	if (!http_forward_as_received(x, in, header))
+	if (!head_writer_put_as_received(x, in, header))
 		return false;
 	x->proxy->head_bytes = (uint32_t)http_buffer_held(x->proxy->to_server).n;
 	return !before || !has_read_body(x) ||

@@ -6,7 +6,7 @@
 
 #include <nghttp2/nghttp2.h>
 
-/* Splits a head written by forward.c, lowercasing names in place. Returns an array that points
+/* Splits a head written by head_writer.c, lowercasing names in place. Returns an array that points
  * into it, for the caller to free, or NULL if out of memory. */
 nghttp2_nv *http2_upstream_request(
 	uint8_t *bytes, size_t n, const char *scheme, size_t *ret_len, size_t *ret_fields);

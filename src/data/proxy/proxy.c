@@ -8,7 +8,7 @@
 #include "data/io/tls_connect.h"
 #include "data/proxy/connection_auth.h"
 #include "data/proxy/context.h"
-#include "data/proxy/forward.h"
+#include "data/proxy/head_writer.h"
 #include "data/proxy/hop.h"
 #include "data/proxy/http2_upstream.h"
 #include "data/proxy/outcome.h"
@@ -339,8 +339,7 @@ static enum http_proxy_state choose(struct http_exchange *x)
 
 static bool keeps_trailer(struct http_flow *f, struct span name)
 {
-	return http_forward_keeps_trailer(
-		container_of(f, struct http_exchange, request_body), name);
+	return head_writer_keeps_trailer(container_of(f, struct http_exchange, request_body), name);
 }
 
 /* Sets the protocol to the server, and the framing of the request body for it. */
@@ -664,7 +663,7 @@ static bool attach(struct http_exchange *x, struct span bytes, bool is_h2c)
 {
 	http_proxy_attach(x, is_h2c);
 	x->proxy->is_grpc = is_h2c && proxy_is_grpc(x, bytes);
-	if (!http_forward_request(x, bytes))
+	if (!head_writer_put_request(x, bytes))
 		return false;
 	x->proxy->head_bytes = x->proxy->to_server->end;
 	return true;

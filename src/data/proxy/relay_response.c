@@ -2,7 +2,7 @@
 #include "data/http/chain.h"
 #include "data/http/hop.h"
 #include "data/proxy/connection_auth.h"
-#include "data/proxy/forward.h"
+#include "data/proxy/head_writer.h"
 #include "data/proxy/hop.h"
 #include "data/proxy/http2_upstream.h"
 #include "data/proxy/outcome.h"
@@ -168,9 +168,9 @@ static enum http_relay_state forward_head(
 
 	if (x->chain && !http_chain_filter_response(x, &response))
 		state = HTTP_RELAY_REPLACED;
-	else if (!http_forward_fits(x, &response))
+	else if (!head_writer_response_fits(x, &response))
 		state = HTTP_RELAY_SERVER_BAD;
-	else if (!http_forward_response(x, &response))
+	else if (!head_writer_put_response(x, &response))
 		state = HTTP_RELAY_NO_MEMORY;
 	http_edits_release(&response.edits);
 	return state;

@@ -145,7 +145,7 @@ void flow_read_hello(struct flow *f, const struct quic_datagram *d);
 /* Moves a routed flow to the newest generation. Returns false if it must end. */
 bool flow_migrate(struct flow *f);
 
-/* --- forward.c: moving datagrams --- */
+/* --- relay.c: moving datagrams --- */
 
 /* Queues a datagram for the server, and borrows it until flow_flush(). */
 void flow_send_to_server(struct flow *f, struct span datagram);

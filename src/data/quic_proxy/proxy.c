@@ -119,7 +119,7 @@ static bool deliver(struct quic_handler *h, const struct quic_datagram *d)
 			return true;
 	} else if (!f->resumed && !has_first_cid(f, &d->packet)) {
 		/* OpenSSL's client changes its connection ID during the handshake. The server's
-		 * reply then validates the address: see forward.c. */
+		 * reply then validates the address: see relay.c. */
 		if (d->packet.type == QUIC_PACKET_SHORT || !f->replied)
 			return true;
 		f->changed_cid = true;

@@ -31,7 +31,7 @@ struct rule {
 
 struct auto_bans {
 	const struct subsystems *deps;
-	struct windows *windows; /* NULL until the first failure */
+	struct windows *windows; /* NULL until the first offense */
 
 	/* Derived from the configuration and the members. */
 	uint32_t generation;
@@ -40,9 +40,9 @@ struct auto_bans {
 	size_t n_rules;
 	struct trusted *trusted; /* NULL: outdated */
 
-	/* The failures that the other nodes have not heard of. */
+	/* The offenses that the other nodes have not heard of. */
 	struct event *send;
-	struct client_failures unsent[REPORT_ENTRIES];
+	struct client_offenses unsent[REPORT_ENTRIES];
 	uint32_t unsent_totals[REPORT_ENTRIES];
 	size_t n_unsent;
 
@@ -131,17 +131,17 @@ static void on_send(evutil_socket_t fd, short what, void *arg)
 	struct auto_bans *a = arg;
 	struct cluster *cl = a->deps->cluster;
 	uint8_t buf[REPORT_BYTES];
-	struct span value = failure_report_encode(a->unsent, a->n_unsent, buf);
+	struct span value = offense_report_encode(a->unsent, a->n_unsent, buf);
 
 	(void)fd;
 	(void)what;
 	a->n_unsent = 0;
 	if (!a->deps->process->read_only_reason)
-		cluster_broadcast(cl, CLUSTER_MESSAGE_FAILURES, value);
+		cluster_broadcast(cl, CLUSTER_MESSAGE_OFFENSES, value);
 }
 
-/* A full report keeps the clients with the most failures. */
-static void report(struct auto_bans *a, const struct client_failures *f, uint32_t total)
+/* A full report keeps the clients with the most offenses. */
+static void report(struct auto_bans *a, const struct client_offenses *f, uint32_t total)
 {
 	size_t at = 0;
 
@@ -196,7 +196,7 @@ static bool may_ban(struct auto_bans *a)
 	return false;
 }
 
-/* A client that cannot be banned now keeps its count, so its next failure tries again. */
+/* A client that cannot be banned now keeps its count, so its next offense tries again. */
 static bool ban(struct auto_bans *a, const struct rule *rule, const struct addr_prefix *source)
 {
 	struct ban_value v = {.for_ms = rule->duration_ms};
@@ -224,8 +224,8 @@ static void warn_trusted(struct auto_bans *a, const struct addr *client)
 			addr_format_ip(client, text));
 }
 
-/* Only a node that saw one of the failures bans, so the others do not repeat the write. */
-static void count(struct auto_bans *a, const struct client_failures *f, bool is_local)
+/* Only a node that saw one of the offenses bans, so the others do not repeat the write. */
+static void count(struct auto_bans *a, const struct client_offenses *f, bool is_local)
 {
 	const struct rule wanted = {.id = f->rule};
 	const struct rule *rule = bsearch(&wanted, a->rules, a->n_rules, sizeof(wanted), by_id);
@@ -241,18 +241,18 @@ static void count(struct auto_bans *a, const struct client_failures *f, bool is_
 		return;
 	}
 	if (bans_find(a->deps->bans, &source))
-		return; /* the failure happened just before the ban */
+		return; /* the offense happened just before the ban */
 	key = key_of(a, rule->id, &source);
 	total = windows_add(a->windows, key, rule->within_ms, mono_now(),
 		(struct window_total){f->n, is_local});
-	if (total.failures >= rule->failures && total.has_local && ban(a, rule, &source))
+	if (total.offenses >= rule->failures && total.has_local && ban(a, rule, &source))
 		return;
 	if (is_local && cluster_enabled(a->deps->cluster))
-		report(a, f, total.failures);
+		report(a, f, total.offenses);
 }
 
 static void count_all(
-	struct auto_bans *a, const struct client_failures *all, size_t n, bool is_local)
+	struct auto_bans *a, const struct client_offenses *all, size_t n, bool is_local)
 {
 	refresh(a);
 	if (a->n_rules == 0)
@@ -263,7 +263,7 @@ static void count_all(
 		count(a, &all[i], is_local);
 }
 
-void auto_bans_on_failures(struct auto_bans *a, const struct client_failures *all, size_t n)
+void auto_bans_on_offenses(struct auto_bans *a, const struct client_offenses *all, size_t n)
 {
 	count_all(a, all, n, true);
 }
@@ -279,11 +279,11 @@ struct windows *auto_bans_windows(struct auto_bans *a, bool create)
 
 static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value)
 {
-	struct client_failures all[REPORT_ENTRIES];
+	struct client_offenses all[REPORT_ENTRIES];
 
 	(void)from;
-	if (kind == CLUSTER_MESSAGE_FAILURES)
-		count_all(arg, all, failure_report_decode(value, all), false);
+	if (kind == CLUSTER_MESSAGE_OFFENSES)
+		count_all(arg, all, offense_report_decode(value, all), false);
 }
 
 /* A ban clears the client's counts, so that it starts afresh after an unban. Another node may not

@@ -1,4 +1,4 @@
-/* Counts the failures that workers and other nodes report, and bans the clients that reach the
+/* Counts the offenses that workers and other nodes report, and bans the clients that reach the
  * limit of an auto_ban rule. Memory, cluster traffic and the rate of new bans are bounded. */
 #ifndef CONTROL_SECURITY_BANS_AUTO_BANS_H
 #define CONTROL_SECURITY_BANS_AUTO_BANS_H
@@ -13,10 +13,10 @@ struct auto_bans *auto_bans_new(const struct subsystems *deps);
 /* Accepts NULL. */
 void auto_bans_free(struct auto_bans *a);
 
-/* Handles WORKER_EVENT_FAILURES. */
-void auto_bans_on_failures(struct auto_bans *a, const struct client_failures *all, size_t n);
+/* Handles WORKER_EVENT_OFFENSES. */
+void auto_bans_on_offenses(struct auto_bans *a, const struct client_offenses *all, size_t n);
 
-/* Returns the failure counts for an upgrade handoff. Without `create`, NULL means that there are none. */
+/* Returns the offense counts for an upgrade handoff. Without `create`, NULL means that there are none. */
 struct windows *auto_bans_windows(struct auto_bans *a, bool create);
 
 /* Tests whether a network contains a member or a trusted proxy (security/bans/trusted.h). */

@@ -4,13 +4,13 @@
 
 enum { VERSION = 1 };
 
-struct span failure_report_encode(
-	const struct client_failures *entries, size_t n, uint8_t buf[REPORT_BYTES])
+struct span offense_report_encode(
+	const struct client_offenses *entries, size_t n, uint8_t buf[REPORT_BYTES])
 {
 	struct wire_writer w = wire_write(buf, REPORT_BYTES);
 
 	wire_put_u8(&w, VERSION);
-	for (const struct client_failures *f = entries; f < entries + n; f++) {
+	for (const struct client_offenses *f = entries; f < entries + n; f++) {
 		wire_put_u32(&w, f->rule);
 		wire_put_bytes(&w, span_of(f->ip, sizeof(f->ip)));
 		wire_put_u16(&w, f->n < UINT16_MAX ? (uint16_t)f->n : UINT16_MAX);
@@ -18,7 +18,7 @@ struct span failure_report_encode(
 	return span_of(buf, wire_written(&w));
 }
 
-size_t failure_report_decode(struct span value, struct client_failures ret[REPORT_ENTRIES])
+size_t offense_report_decode(struct span value, struct client_offenses ret[REPORT_ENTRIES])
 {
 	struct wire_reader r = wire_read(value);
 	size_t n = 0;
@@ -32,7 +32,7 @@ size_t failure_report_decode(struct span value, struct client_failures ret[REPOR
 
 		if (r.failed)
 			return 0;
-		ret[n] = (struct client_failures){.rule = rule, .n = count};
+		ret[n] = (struct client_offenses){.rule = rule, .n = count};
 		memcpy(ret[n++].ip, ip.p, ip.n);
 	}
 	return n;

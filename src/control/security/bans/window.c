@@ -8,7 +8,7 @@ enum { STEPS = 16, WAYS = 8, SETS = WINDOWS_KEYS / WAYS };
 
 struct window {
 	uint64_t key;  /* 0: free */
-	uint64_t step; /* of the latest failure */
+	uint64_t step; /* of the latest offense */
 	uint32_t step_ms;
 	bool has_local;
 	uint16_t counts[STEPS]; /* by step, modulo STEPS */
@@ -80,11 +80,11 @@ struct window_total windows_add(
 	sum = advance(e, now);
 	count = &e->counts[e->step % STEPS];
 	room = UINT16_MAX - *count;
-	if (n.failures > room)
-		n.failures = room;
-	*count = (uint16_t)(*count + n.failures);
+	if (n.offenses > room)
+		n.offenses = room;
+	*count = (uint16_t)(*count + n.offenses);
 	e->has_local |= n.has_local;
-	return (struct window_total){sum + n.failures, e->has_local};
+	return (struct window_total){sum + n.offenses, e->has_local};
 }
 
 void windows_reset(struct windows *w, uint64_t key)

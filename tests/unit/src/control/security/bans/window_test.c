@@ -24,10 +24,10 @@ static uint32_t add(uint64_t key, uint64_t at_ms, uint32_t n)
 {
 	return windows_add(
 		w, key, WINDOW_MS, (struct mono){at_ms * 1000}, (struct window_total){n, true})
-		.failures;
+		.offenses;
 }
 
-Test(window, a_failure_counts_for_at_most_the_window)
+Test(window, an_offense_counts_for_at_most_the_window)
 {
 	cr_assert_eq(add(1, 100000, 1), 1);
 	cr_assert_eq(add(1, 108000, 2), 3);
@@ -44,7 +44,7 @@ Test(window, a_count_saturates)
 	cr_assert_eq(add(1, 1000, UINT32_MAX), UINT16_MAX);
 }
 
-Test(window, a_million_single_failures_do_not_erase_a_repeated_one)
+Test(window, a_million_single_offenses_do_not_erase_a_repeated_one)
 {
 	uint64_t key = 1;
 

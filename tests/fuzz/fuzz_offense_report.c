@@ -6,10 +6,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct client_failures entries[REPORT_ENTRIES];
-	size_t n = failure_report_decode(span_of(data, size), entries);
+	struct client_offenses entries[REPORT_ENTRIES];
+	size_t n = offense_report_decode(span_of(data, size), entries);
 	uint8_t buf[REPORT_BYTES];
 
-	BUG_ON(n > 0 && !span_eq(failure_report_encode(entries, n, buf), span_of(data, size)));
+	BUG_ON(n > 0 && !span_eq(offense_report_encode(entries, n, buf), span_of(data, size)));
 	return 0;
 }

@@ -1,4 +1,4 @@
-#include "data/io/failures.h"
+#include "data/io/offenses.h"
 
 #include "config/middleware/settings.h"
 #include "data/io/loop.h"
@@ -10,34 +10,34 @@ enum { REPORT_AFTER_MS = 10 };
 
 static void on_timer(struct timer *t)
 {
-	struct loop *loop = container_of(t, struct loop, failures.timer);
-	struct failures_batch *b = &loop->failures;
-	struct worker_event *r = worker_event_new(WORKER_EVENT_FAILURES, loop->index);
+	struct loop *loop = container_of(t, struct loop, offenses.timer);
+	struct offenses_batch *b = &loop->offenses;
+	struct worker_event *r = worker_event_new(WORKER_EVENT_OFFENSES, loop->index);
 
 	if (r)
-		r->items.failures = malloc(b->n * sizeof(*b->all));
-	if (r && r->items.failures) {
-		memcpy(r->items.failures, b->all, b->n * sizeof(*b->all));
+		r->items.offenses = malloc(b->n * sizeof(*b->all));
+	if (r && r->items.offenses) {
+		memcpy(r->items.offenses, b->all, b->n * sizeof(*b->all));
 		r->n = b->n;
 	}
 	b->n = 0;
 	loop_send_event(loop, r);
 }
 
-void failures_init(struct loop *loop)
+void offenses_init(struct loop *loop)
 {
-	timer_init(&loop->failures.timer, on_timer);
+	timer_init(&loop->offenses.timer, on_timer);
 }
 
-void failures_add(struct loop *loop, const struct config_auto_ban *rule, const struct addr *client)
+void offenses_add(struct loop *loop, const struct config_auto_ban *rule, const struct addr *client)
 {
-	struct failures_batch *b = &loop->failures;
-	struct client_failures added = {.rule = rule->id, .n = 1};
+	struct offenses_batch *b = &loop->offenses;
+	struct client_offenses added = {.rule = rule->id, .n = 1};
 
 	if (client->family == AF_UNSPEC || addr_in_any(client, rule->exempt, rule->n_exempt))
 		return;
 	addr_to_ipv6(client, added.ip);
-	for (struct client_failures *f = b->all; f < b->all + b->n; f++) {
+	for (struct client_offenses *f = b->all; f < b->all + b->n; f++) {
 		if (f->rule == added.rule && memcmp(f->ip, added.ip, sizeof(f->ip)) == 0) {
 			f->n++;
 			return;
@@ -45,11 +45,11 @@ void failures_add(struct loop *loop, const struct config_auto_ban *rule, const s
 	}
 	if (b->n == 0)
 		loop_set_timer(loop, &b->timer, mono_add_ms(loop_now(loop), REPORT_AFTER_MS));
-	if (b->n < FAILURES_BATCH)
+	if (b->n < OFFENSES_BATCH)
 		b->all[b->n++] = added;
 }
 
-void failures_add_refusal(
+void offenses_add_refusal(
 	struct loop *loop, const struct config_listener *l, const struct addr *client)
 {
 	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
@@ -62,6 +62,6 @@ void failures_add_refusal(
 		if (rule->id == counted || !config_auto_ban_counts(rule, 429))
 			continue;
 		counted = rule->id;
-		failures_add(loop, rule, client);
+		offenses_add(loop, rule, client);
 	}
 }

@@ -1,4 +1,4 @@
-#include "data/proxy/forward.h"
+#include "data/proxy/head_writer.h"
 
 #include "base/wire.h"
 #include "data/http/alt_svc.h"
@@ -119,8 +119,8 @@ static inline bool is_hop_by_hop(const struct hop_by_hop *hop, struct span name)
 
 /* --- forwarding headers --- */
 
-/* The state for writing one forwarded request head. */
-struct forward {
+/* The state for writing one request head. */
+struct request_writer {
 	struct http_exchange *x;
 	struct span bytes;
 	bool trusted;	  /* the peer is a trusted proxy: keep its forwarding headers */
@@ -130,7 +130,7 @@ struct forward {
 };
 
 /* Returns the first value of a header, or an empty span if it is missing or the peer is not trusted. */
-static struct span trusted_value(const struct forward *f, enum http_field_id id)
+static struct span trusted_value(const struct request_writer *f, enum http_field_id id)
 {
 	const struct http_head *h = &f->x->head;
 
@@ -142,7 +142,7 @@ static struct span trusted_value(const struct forward *f, enum http_field_id id)
 
 /* Starts a list header with the values from a trusted proxy, each followed by a comma. The caller
  * appends this node's value. */
-static void begin_list(struct forward *f, const char *name, enum http_field_id id)
+static void begin_list(struct request_writer *f, const char *name, enum http_field_id id)
 {
 	const struct http_head *h = &f->x->head;
 
@@ -158,7 +158,7 @@ static void begin_list(struct forward *f, const char *name, enum http_field_id i
 	}
 }
 
-static bool is_changed(const struct forward *f, struct span name)
+static bool is_changed(const struct request_writer *f, struct span name)
 {
 	return f->x->request_edits.records &&
 	       http_edits_has(&f->x->request_edits, HTTP_EDIT_REMOVE, name);
@@ -175,7 +175,7 @@ static uint32_t omitted_headers(const struct http_exchange *x)
 }
 
 /* Tests whether a forwarding header is chosen by the listener and not removed by middleware. */
-static bool sends(const struct forward *f, const char *name, enum http_field_id id)
+static bool sends(const struct request_writer *f, const char *name, enum http_field_id id)
 {
 	return !(f->omitted & 1u << id) && !is_changed(f, span_str(name));
 }
@@ -190,7 +190,7 @@ static bool is_x_forwarded(struct span name)
 	       http_field_same(span_of(name.p, start.n), start);
 }
 
-bool http_forward_keeps_trailer(const struct http_exchange *x, struct span name)
+bool head_writer_keeps_trailer(const struct http_exchange *x, struct span name)
 {
 	if (is_x_forwarded(name) && !http_origin_is_trusted(x->conn))
 		return false;
@@ -198,7 +198,7 @@ bool http_forward_keeps_trailer(const struct http_exchange *x, struct span name)
 }
 
 static inline __attribute__((always_inline)) void put_trusted_or(
-	struct forward *f, const char *name, enum http_field_id id, struct span ours)
+	struct request_writer *f, const char *name, enum http_field_id id, struct span ours)
 {
 	struct span value = trusted_value(f, id);
 
@@ -216,7 +216,8 @@ static struct span client_text(struct http_conn *c)
 
 /* Writes the Forwarded header. Quotes a value only if it is not a token, as with a port or an IPv6
  * address (RFC 7239 4), because some servers do not remove the quotes. */
-static void put_forwarded(struct forward *f, struct span client, const struct http_origin *origin)
+static void put_forwarded(
+	struct request_writer *f, struct span client, const struct http_origin *origin)
 {
 	bool quoted = f->x->conn->client.family != AF_INET;
 
@@ -237,7 +238,7 @@ static void put_forwarded(struct forward *f, struct span client, const struct ht
 	wire_put_text(&f->w, "\r\n");
 }
 
-static void put_request_id(struct forward *f)
+static void put_request_id(struct request_writer *f)
 {
 	struct prng *prng = &f->x->conn->loop->prng;
 	uint64_t a = prng_next(prng), b = prng_next(prng);
@@ -255,7 +256,7 @@ static void put_request_id(struct forward *f)
 
 /* Writes X-Real-IP. With client_address, only that header is trusted, because the proxy may pass on a
  * forged X-Real-IP. */
-static void put_real_ip(struct forward *f, struct span peer)
+static void put_real_ip(struct request_writer *f, struct span peer)
 {
 	char text[ADDR_TEXT_MAX];
 
@@ -265,7 +266,7 @@ static void put_real_ip(struct forward *f, struct span peer)
 		put_field(&f->w, "X-Real-IP", span_str(addr_format_ip(&f->x->client, text)));
 }
 
-static void put_client_uncached(struct forward *f)
+static void put_client_uncached(struct request_writer *f)
 {
 	struct span client = client_text(f->x->conn);
 	struct http_origin origin = http_origin_of(f->x, f->bytes);
@@ -288,7 +289,7 @@ static void put_client_uncached(struct forward *f)
 
 /* Writes the forwarding headers. Without a trusted proxy or route edits they are the same for every
  * request of a connection to one host, so they are cached. Copying them is ten times faster. */
-static void put_client(struct forward *f)
+static void put_client(struct request_writer *f)
 {
 	struct http_forwarded_cache *kept = &f->x->conn->forwarded;
 	struct span host = f->x->request.authority, lines;
@@ -316,7 +317,7 @@ static void put_client(struct forward *f)
 
 /* --- requests --- */
 
-static bool forwards_request_header(const struct forward *f, const struct hop_by_hop *hop,
+static bool forwards_request_header(const struct request_writer *f, const struct hop_by_hop *hop,
 	const struct http_field *field, bool rewritten)
 {
 	struct span name = http_part(f->bytes, field->name);
@@ -352,7 +353,7 @@ static bool forwards_request_header(const struct forward *f, const struct hop_by
 }
 
 static void put_request_field(
-	struct forward *f, const struct hop_by_hop *hop, const struct http_field *field)
+	struct request_writer *f, const struct hop_by_hop *hop, const struct http_field *field)
 {
 	const struct http_request *r = &f->x->request;
 	const struct http_edits *edits = &f->x->request_edits;
@@ -379,7 +380,7 @@ static void put_request_field(
 }
 
 static inline __attribute__((always_inline)) void put_request_framing(
-	struct forward *f, const struct http_request *r)
+	struct request_writer *f, const struct http_request *r)
 {
 	if (r->body.kind == HTTP_BODY_CHUNKED || r->body.kind == HTTP_BODY_CLOSE)
 		wire_put_text(&f->w, "Transfer-Encoding: chunked\r\n");
@@ -398,7 +399,7 @@ static inline __attribute__((always_inline)) void put_request_framing(
 		wire_put_text(&f->w, "TE: trailers\r\n");
 }
 
-static void put_request(struct forward *f)
+static void put_request(struct request_writer *f)
 {
 	const struct http_request *r = &f->x->request;
 	const struct http_head *h = &f->x->head;
@@ -426,10 +427,10 @@ static void put_request(struct forward *f)
 	wire_put_text(&f->w, "\r\n");
 }
 
-bool http_forward_request(struct http_exchange *x, struct span bytes)
+bool head_writer_put_request(struct http_exchange *x, struct span bytes)
 {
 	bool passes = http_exchange_listener(x)->pass_forwarded && !x->is_auth_request;
-	struct forward f = {
+	struct request_writer f = {
 		.x = x,
 		.bytes = bytes,
 		.passes = passes,
@@ -468,7 +469,7 @@ static bool is_for_member(
 	}
 }
 
-static void put_as_received(struct forward *f, const struct match_input *in)
+static void put_as_received(struct request_writer *f, const struct match_input *in)
 {
 	const struct http_request *r = in->request;
 	char local[ADDR_TEXT_MAX];
@@ -496,10 +497,10 @@ static void put_as_received(struct forward *f, const struct match_input *in)
 	wire_put_text(&f->w, "\r\n");
 }
 
-bool http_forward_as_received(
+bool head_writer_put_as_received(
 	struct http_exchange *x, const struct match_input *in, struct span header)
 {
-	struct forward f = {.x = x};
+	struct request_writer f = {.x = x};
 	struct http_buffer *to;
 
 	if (!http_buffer_reserve(&x->conn->loop->buffers, &x->proxy->to_server,
@@ -651,7 +652,7 @@ static void put_reply(
 	wire_put_text(w, "\r\n");
 }
 
-bool http_forward_fits(const struct http_exchange *x, const struct http_response *response)
+bool head_writer_response_fits(const struct http_exchange *x, const struct http_response *response)
 {
 	unsigned added = ADDED_FIELDS + http_exchange_listener(x)->quic; /* Alt-Svc */
 
@@ -660,7 +661,7 @@ bool http_forward_fits(const struct http_exchange *x, const struct http_response
 		       rewritten_size(&x->head) + response->edits.added_bytes <= HTTP_HEAD_MAX);
 }
 
-bool http_forward_response(struct http_exchange *x, const struct http_response *response)
+bool head_writer_put_response(struct http_exchange *x, const struct http_response *response)
 {
 	struct wire_writer w;
 	size_t room = rewritten_size(&x->head) + response->edits.added_bytes;

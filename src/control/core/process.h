@@ -3,8 +3,7 @@
  *
  * Conventions for all of src/control, unless a header says otherwise:
  * - Everything runs on the control thread.
- * - A constructor borrows `struct subsystems`, or copies its `struct ..._deps`. The objects that the subsystem
- *   uses must outlive it.
+ * - A constructor copies its `struct ..._deps`, which lists what the subsystem uses. Those objects must outlive it.
  * - A constructor returns NULL if out of memory. A function that takes `why` writes the reason for a failure there. */
 #ifndef CONTROL_CORE_PROCESS_H
 #define CONTROL_CORE_PROCESS_H

@@ -107,11 +107,11 @@ SUBSYSTEMS(SUBSYSTEM_DECLARATION)
 	}
 #define SUBSYSTEM_FREE(name) SUBSYSTEM_HOOK(free_##name, name##_free, name)
 
-/* Defines open_NAME() for a NAME_new() that takes only the subsystems. */
-#define SUBSYSTEM_OPEN(name)                                                                       \
+/* Defines open_NAME() for a NAME_new() that takes only a `struct NAME_deps`. The arguments are its members. */
+#define SUBSYSTEM_OPEN(name, ...)                                                                  \
 	static bool open_##name(struct subsystems *s)                                              \
 	{                                                                                          \
-		s->name = name##_new(s);                                                           \
+		s->name = name##_new(&(struct name##_deps){__VA_ARGS__});                          \
 		return s->name != NULL;                                                            \
 	}
 
@@ -136,10 +136,14 @@ bool subsystems_prepare(struct subsystems *s, struct generation *next, void **pr
 void subsystems_abort(struct subsystems *s, void **prepared);
 void subsystems_commit(struct subsystems *s, void **prepared);
 void subsystems_problems(void *subsystems, struct problems *list);
-void subsystems_save(const struct subsystems *s, json_t *state);
-int subsystems_each_socket(const struct subsystems *s, sockets_give *give, void *arg);
-void subsystems_hand_over(struct subsystems *s, sockets_is_taken *is_taken, const void *taken);
+void subsystems_save(void *subsystems, json_t *state);
+int subsystems_each_socket(void *subsystems, sockets_give *give, void *arg);
+void subsystems_hand_over(void *subsystems, sockets_is_taken *is_taken, const void *taken);
 void subsystems_free(struct subsystems *s);
+
+/* Implements reload_deps.apply (reconfigure.c). */
+bool subsystems_reconfigure(
+	void *subsystems, struct config *config, bool is_check, char *why, size_t why_size);
 
 /* Returns the next table of commands, or NULL at the end. `at` starts at 0. */
 const struct command_def *subsystems_next_commands(unsigned *at);

@@ -76,15 +76,18 @@ void subsystems_commit(struct subsystems *s, void **prepared)
 			rows[i].hooks->commit(s, prepared[i]);
 }
 
-void subsystems_save(const struct subsystems *s, json_t *state)
+void subsystems_save(void *subsystems, json_t *state)
 {
+	struct subsystems *s = subsystems;
+
 	for (size_t i = 0; i < SUBSYSTEM_ROWS; i++)
 		if (hooks_of(s, i)->save)
 			rows[i].hooks->save(s, state);
 }
 
-int subsystems_each_socket(const struct subsystems *s, sockets_give *give, void *arg)
+int subsystems_each_socket(void *subsystems, sockets_give *give, void *arg)
 {
+	struct subsystems *s = subsystems;
 	int result = 0;
 
 	for (size_t i = 0; result == 0 && i < SUBSYSTEM_ROWS; i++)
@@ -93,8 +96,10 @@ int subsystems_each_socket(const struct subsystems *s, sockets_give *give, void 
 	return result;
 }
 
-void subsystems_hand_over(struct subsystems *s, sockets_is_taken *is_taken, const void *taken)
+void subsystems_hand_over(void *subsystems, sockets_is_taken *is_taken, const void *taken)
 {
+	struct subsystems *s = subsystems;
+
 	for (size_t i = 0; i < SUBSYSTEM_ROWS; i++)
 		if (hooks_of(s, i)->hand_over)
 			rows[i].hooks->hand_over(s, is_taken, taken);

@@ -79,7 +79,7 @@ static void visit_slots(
 	}
 }
 
-static void visit_tables(const struct subsystems *deps, json_t *buckets, table_fn *visit)
+static void visit_tables(const struct handoff_deps *deps, json_t *buckets, table_fn *visit)
 {
 	const struct generations *all = deps->process->generation->all;
 	struct load *load = deps->load;
@@ -133,7 +133,7 @@ void handoff_restore_login(const json_t *limits, struct handoff_login *login)
 
 /* --- the whole member --- */
 
-json_t *handoff_save_limits(const struct subsystems *deps)
+json_t *handoff_save_limits(const struct handoff_deps *deps)
 {
 	const struct windows *windows = auto_bans_windows(deps->auto_bans, false);
 	json_t *buckets = json_object(), *limits;
@@ -158,7 +158,7 @@ void handoff_restore_hash_key(struct load *load, const json_t *limits)
 	free(key);
 }
 
-void handoff_restore_limits(const struct subsystems *deps, const json_t *limits)
+void handoff_restore_limits(const struct handoff_deps *deps, const json_t *limits)
 {
 	struct windows *windows;
 	uint8_t *failures;

@@ -41,7 +41,7 @@ static void add_all(json_t *to, const void *counters, unsigned n)
 }
 
 static json_t *counters(
-	const struct subsystems *deps, sum_fn *sum, unsigned i, const void *cleared, unsigned n)
+	const struct handoff_deps *deps, sum_fn *sum, unsigned i, const void *cleared, unsigned n)
 {
 	json_t *a = json_array();
 
@@ -52,7 +52,7 @@ static json_t *counters(
 	return a;
 }
 
-static json_t *counters_left(const struct subsystems *deps, unsigned backend)
+static json_t *counters_left(const struct handoff_deps *deps, unsigned backend)
 {
 	json_t *a = json_array();
 
@@ -60,7 +60,7 @@ static json_t *counters_left(const struct subsystems *deps, unsigned backend)
 	return a;
 }
 
-static json_t *server_text(const struct subsystems *deps, const struct server *s)
+static json_t *server_text(const struct handoff_deps *deps, const struct server *s)
 {
 	const struct check_result *r = &s->last_check;
 	json_t *by_status = json_array();
@@ -94,7 +94,7 @@ static json_t *downtime(const struct backend *b)
 }
 
 /* Process-wide end causes, keyed by name because their order may change. */
-static json_t *ended(const struct subsystems *deps, size_t offset)
+static json_t *ended(const struct handoff_deps *deps, size_t offset)
 {
 	json_t *o = json_object();
 
@@ -116,7 +116,7 @@ void handoff_save_secret(json_t *state, const char *name, const uint8_t *secret)
 	sodium_memzero(hex, sizeof(hex));
 }
 
-void handoff_save(const struct subsystems *deps, json_t *state)
+void handoff_save(const struct handoff_deps *deps, json_t *state)
 {
 	json_t *servers = json_array(), *backends = json_object(), *left = json_object(),
 	       *downtimes = json_object(), *listeners = json_object();
@@ -233,7 +233,7 @@ static void load_health(struct health *h, const json_t *o)
 	}
 }
 
-static struct server *find_server(const struct subsystems *deps, const json_t *o)
+static struct server *find_server(const struct handoff_deps *deps, const json_t *o)
 {
 	const char *backend = json_string_value(json_object_get(o, "backend"));
 	const char *name = json_string_value(json_object_get(o, "server"));
@@ -242,7 +242,7 @@ static struct server *find_server(const struct subsystems *deps, const json_t *o
 	return b && name ? servers_find(b, name) : NULL;
 }
 
-static void load_server(const struct subsystems *deps, const json_t *o)
+static void load_server(const struct handoff_deps *deps, const json_t *o)
 {
 	struct server *s = find_server(deps, o);
 
@@ -263,7 +263,7 @@ static void load_server(const struct subsystems *deps, const json_t *o)
 		servers_force_health(deps->servers, s, true, "by the configuration file");
 }
 
-static void count_server(const struct subsystems *deps, const json_t *o)
+static void count_server(const struct handoff_deps *deps, const json_t *o)
 {
 	struct server *s = find_server(deps, o);
 	struct counters_server *t;
@@ -287,7 +287,8 @@ static void load_downtime(struct backend *b, const json_t *o)
 	b->times_down = number(o, "times_down");
 }
 
-static void count_backend(const struct subsystems *deps, const struct backend *b, const json_t *all)
+static void count_backend(
+	const struct handoff_deps *deps, const struct backend *b, const json_t *all)
 {
 	struct counters_backend *t = &deps->workers->inherited->backends[b->slot];
 	const char *name = b->conf->name;
@@ -306,7 +307,7 @@ static void load_ended(counter_t *to, const json_t *o)
 		atomic_store_explicit(&to[i], number(o, end_reasons[i].name), memory_order_relaxed);
 }
 
-static void count_listener(const struct subsystems *deps, unsigned i, const json_t *listeners)
+static void count_listener(const struct handoff_deps *deps, unsigned i, const json_t *listeners)
 {
 	uint32_t slot = deps->process->generation->listener_slots[i];
 	struct counters_listener *t = &deps->workers->inherited->listeners[slot];
@@ -317,7 +318,7 @@ static void count_listener(const struct subsystems *deps, unsigned i, const json
 	even(&t->closed, &t->opened);
 }
 
-static void count_all(const struct subsystems *deps, const json_t *all)
+static void count_all(const struct handoff_deps *deps, const json_t *all)
 {
 	const json_t *servers = json_object_get(all, "servers");
 	const struct counters *shape = deps->workers->handles[0].counters;
@@ -339,7 +340,7 @@ static void count_all(const struct subsystems *deps, const json_t *all)
 	sampler_rebase(deps->sampler);
 }
 
-void handoff_restore(const struct subsystems *deps)
+void handoff_restore(const struct handoff_deps *deps)
 {
 	const json_t *all = deps->saved, *listed = json_object_get(all, "servers"),
 		     *downtimes = json_object_get(all, "downtimes");
@@ -359,7 +360,7 @@ void handoff_restore(const struct subsystems *deps)
 	handoff_restore_limits(deps, json_object_get(all, "limits"));
 }
 
-void handoff_update_counters(struct subsystems *deps)
+void handoff_update_counters(const struct handoff_deps *deps)
 {
 	if (deps->saved)
 		count_all(deps, deps->saved);

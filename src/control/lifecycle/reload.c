@@ -6,7 +6,6 @@
 #include "config/shared.h"
 #include "control/backends/dns/resolver.h"
 #include "control/core/event_log.h"
-#include "control/core/subsystem.h"
 #include "control/core/thread.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
@@ -52,7 +51,7 @@ struct parse_job {
 };
 
 struct reload {
-	struct subsystems *deps;
+	struct reload_deps deps;
 	struct list waiting, next; /* waiters for the current and the next reload */
 	struct reload_cause reload_cause, next_cause;
 	const struct reload_revision *revision, *next_revision; /* in progress, and waiting */
@@ -95,10 +94,10 @@ static void refuse(struct reload *r, char *const *errors, size_t n)
 		"reload requested %s: refused, nothing changed; fix the errors above and reload "
 		"again",
 		r->reload_cause.origin);
-	if (!r->reload_cause.same_file && r->deps->process->phase == PROCESS_SERVING &&
-		!r->deps->process->read_only_reason)
+	if (!r->reload_cause.same_file && r->deps.process->phase == PROCESS_SERVING &&
+		!r->deps.process->read_only_reason)
 		shorten_copy(r->refusal, sizeof(r->refusal), span_str(n > 0 ? errors[0] : "?"));
-	event_log_add(r->deps->event_log, "reload refused: %s", n > 0 ? errors[0] : "?");
+	event_log_add(r->deps.event_log, "reload refused: %s", n > 0 ? errors[0] : "?");
 	complete_waiters(&r->waiting, errors, n);
 }
 
@@ -110,20 +109,20 @@ static void refuse_why(struct reload *r, const char *why)
 	if (r->revision)
 		snprintf(line, sizeof(line), "%s", why);
 	else
-		snprintf(line, sizeof(line), "%s: %s", r->deps->process->config->file, why);
+		snprintf(line, sizeof(line), "%s: %s", r->deps.process->config->file, why);
 	refuse(r, lines, 1);
 }
 
 static void report_success(struct reload *r)
 {
-	const struct config *c = r->deps->process->config;
+	const struct config *c = r->deps.process->config;
 
 	log_notice("config", "%s reloaded, requested %s: listeners %zu, backends %zu",
 		r->reload_cause.same_file ? "discovered services" : c->file, r->reload_cause.origin,
 		c->n_listeners, c->n_backends);
 	if (!r->reload_cause.same_file)
 		r->refusal[0] = '\0';
-	event_log_add(r->deps->event_log, "reloaded, requested %s", r->reload_cause.origin);
+	event_log_add(r->deps.event_log, "reloaded, requested %s", r->reload_cause.origin);
 	complete_waiters(&r->waiting, NULL, 0);
 }
 
@@ -159,7 +158,7 @@ static void check_config(struct reload *r, const struct parse_job *b)
 {
 	char why[512];
 
-	if (reload_apply(r->deps, b->config, true, why, sizeof(why)))
+	if (r->deps.apply(r->deps.arg, b->config, true, why, sizeof(why)))
 		complete_revision(r, b->config, b->report.warnings, b->report.n_warnings);
 	else
 		refuse_why(r, why);
@@ -172,9 +171,9 @@ static void apply_config(struct reload *r, struct parse_job *b)
 
 	if (!r->revision)
 		log_warnings(&b->report);
-	acme_lend_file(r->deps->acme, &b->acme_file);
-	is_applied = reload_apply(r->deps, b->config, false, why, sizeof(why));
-	acme_lend_file(r->deps->acme, NULL);
+	acme_lend_file(r->deps.acme, &b->acme_file);
+	is_applied = r->deps.apply(r->deps.arg, b->config, false, why, sizeof(why));
+	acme_lend_file(r->deps.acme, NULL);
 	if (!is_applied) {
 		refuse_why(r, why);
 		return;
@@ -183,7 +182,7 @@ static void apply_config(struct reload *r, struct parse_job *b)
 	if (!r->revision)
 		return report_success(r);
 	log_warnings(&b->report); /* only now, because a revision that fails is retried */
-	complete_revision(r, r->deps->process->config, NULL, 0);
+	complete_revision(r, r->deps.process->config, NULL, 0);
 }
 
 static void schedule_poll(struct reload *r)
@@ -195,7 +194,7 @@ static void schedule_poll(struct reload *r)
 /* Waits for workers to release the generations that recent reloads replaced. */
 static bool must_wait(struct reload *r)
 {
-	const struct subsystems *deps = r->deps;
+	const struct reload_deps *deps = &r->deps;
 
 	return sockets_has(deps->sockets, SOCKET_SET_LEFT) ||
 	       (deps->process->generations->n_alive >= GENERATIONS_MAX - 1 &&
@@ -205,9 +204,9 @@ static bool must_wait(struct reload *r)
 /* Resolves new host names first, so that their servers work from the first request. */
 static bool awaits_dns(struct reload *r)
 {
-	return r->deps->process->phase == PROCESS_SERVING &&
+	return r->deps.process->phase == PROCESS_SERVING &&
 	       !mono_reached(mono_now(), r->dns_deadline) &&
-	       !resolver_prefetch(r->deps->resolver, r->parse->config);
+	       !resolver_prefetch(r->deps.resolver, r->parse->config);
 }
 
 /* Handles the parse result. A valid configuration waits until closing listeners are closed. */
@@ -222,10 +221,10 @@ static void finish_reload(struct reload *r)
 	}
 	r->parse = NULL;
 	r->polls = 0;
-	if (r->deps->process->phase != PROCESS_SERVING)
+	if (r->deps.process->phase != PROCESS_SERVING)
 		refuse_why(r, "this node is stopping");
-	else if (r->deps->process->read_only_reason)
-		refuse_why(r, r->deps->process->read_only_reason);
+	else if (r->deps.process->read_only_reason)
+		refuse_why(r, r->deps.process->read_only_reason);
 	else if (b->log_error[0])
 		refuse_why(r, b->log_error);
 	else if (b->config && r->revision && r->revision->is_check)
@@ -275,7 +274,7 @@ static void read_file(void *arg)
 }
 
 /* Lets the job reuse the served certificates. Returns false if out of memory. */
-static bool take_certificates(struct parse_job *b, const struct subsystems *deps)
+static bool take_certificates(struct parse_job *b, const struct reload_deps *deps)
 {
 	b->certs = calloc(deps->process->config->n_listeners + 1, sizeof(struct certs *));
 	if (!b->certs)
@@ -288,19 +287,19 @@ static bool take_certificates(struct parse_job *b, const struct subsystems *deps
 
 static void begin(struct reload *r)
 {
-	const char *discovered = discovery_known(r->deps->discovery);
+	const char *discovered = discovery_known(r->deps.discovery);
 	struct parse_job *b = calloc(1, sizeof(*b));
 	int error = ENOMEM;
 
 	notify_reloading();
 	r->parse = b;
 	if (b) {
-		b->running = r->deps->process->config;
+		b->running = r->deps.process->config;
 		b->same_file = r->reload_cause.same_file;
 		b->revision = r->revision;
-		b->needs_acme_file = acme_needs_file(r->deps->acme);
+		b->needs_acme_file = acme_needs_file(r->deps.acme);
 		b->discovered = discovered ? strdup(discovered) : NULL;
-		if (take_certificates(b, r->deps))
+		if (take_certificates(b, &r->deps))
 			error = thread_job_start(&r->reader);
 	}
 	if (error == 0)
@@ -388,7 +387,7 @@ bool reload_is_for_revision(const struct reload *r)
 
 static void release_sockets(struct reload *r)
 {
-	const struct subsystems *deps = r->deps;
+	const struct reload_deps *deps = &r->deps;
 	struct socket_set *set;
 
 	while ((set = sockets_next_to_leave(deps->sockets, mono_now())) != NULL) {
@@ -405,10 +404,10 @@ static void on_poll(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	if (r->deps->process->phase != PROCESS_SERVING)
+	if (r->deps.process->phase != PROCESS_SERVING)
 		return;
 	release_sockets(r);
-	if (sockets_has(r->deps->sockets, SOCKET_SET_RETIRED))
+	if (sockets_has(r->deps.sockets, SOCKET_SET_RETIRED))
 		schedule_poll(r);
 	if (r->parse && !r->reader.is_running)
 		finish_reload(r);
@@ -416,14 +415,14 @@ static void on_poll(evutil_socket_t fd, short what, void *arg)
 
 void reload_on_socket_released(struct reload *r, uint32_t socket)
 {
-	if (sockets_gave_up(r->deps->sockets, socket) && r->parse)
+	if (sockets_gave_up(r->deps.sockets, socket) && r->parse)
 		schedule_poll(r);
 }
 
 /* Access records refer to their generation, so write them before freeing it. */
 void reload_tick(struct reload *r)
 {
-	const struct subsystems *deps = r->deps;
+	const struct reload_deps *deps = &r->deps;
 	bool freed = false;
 
 	qsbr_reclaim(deps->snapshots);
@@ -442,13 +441,13 @@ void reload_tick(struct reload *r)
 
 /* --- setup and teardown --- */
 
-struct reload *reload_new(struct subsystems *deps)
+struct reload *reload_new(const struct reload_deps *deps)
 {
 	struct reload *r = calloc(1, sizeof(*r));
 
 	if (!r)
 		return NULL;
-	r->deps = deps;
+	r->deps = *deps;
 	list_init(&r->waiting);
 	list_init(&r->next);
 	r->poll_timer = evtimer_new(deps->base, on_poll, r);

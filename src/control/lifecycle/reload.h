@@ -6,15 +6,28 @@
 
 #include "base/list.h"
 #include "config/config.h"
+#include "control/core/process.h"
 
-struct subsystems;
+struct reload_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct load *load;
+	struct qsbr *snapshots;
+	struct event_log *event_log;
+	struct workers *workers;
+	struct resolver *resolver;
+	struct sockets *sockets;
+	struct certificates *certificates;
+	struct acme *acme;
+	struct access_log *access_log;
+	struct discovery *discovery;
+	/* Switches all subsystems to `config` and takes ownership of it, or returns false and changes nothing.
+	 * With `is_check`, it only finds out whether it could. */
+	bool (*apply)(void *arg, struct config *config, bool is_check, char *why, size_t why_size);
+	void *arg;
+};
 
-struct reload *reload_new(struct subsystems *deps);
-
-/* Switches all subsystems to `config` and takes ownership of it, or returns false and changes nothing
- * (reconfigure.c). With `is_check`, it only finds out whether it could. */
-bool reload_apply(
-	struct subsystems *s, struct config *config, bool is_check, char *why, size_t why_size);
+struct reload *reload_new(const struct reload_deps *deps);
 
 /* Accepts NULL. */
 void reload_free(struct reload *r);

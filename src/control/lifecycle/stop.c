@@ -26,7 +26,7 @@ enum {
 };
 
 struct stop {
-	const struct subsystems *deps;
+	struct stop_deps deps;
 	struct event *grace; /* ends a graceful stop that takes too long */
 	struct mono grace_ends;
 	struct event *accept_drain; /* lets pending handshakes complete */
@@ -47,12 +47,12 @@ struct stop {
 
 static void stop_now(struct stop *s)
 {
-	const struct subsystems *deps = s->deps;
+	const struct stop_deps *deps = &s->deps;
 	struct worker_command command = {.kind = WORKER_STOP, .reason = END_STOPPING};
 
 	if (deps->process->phase == PROCESS_STOPPED)
 		return;
-	deps->writable_process->phase = PROCESS_STOPPED;
+	deps->process->phase = PROCESS_STOPPED;
 	workers_broadcast(deps->workers, &command);
 	event_base_loopbreak(deps->base);
 }
@@ -60,7 +60,7 @@ static void stop_now(struct stop *s)
 static void on_grace_over(evutil_socket_t fd, short what, void *arg)
 {
 	struct stop *s = arg;
-	const struct subsystems *deps = s->deps;
+	const struct stop_deps *deps = &s->deps;
 
 	(void)fd;
 	(void)what;
@@ -78,7 +78,7 @@ static void on_grace_over(evutil_socket_t fd, short what, void *arg)
 static void on_leave_sent(evutil_socket_t fd, short what, void *arg)
 {
 	struct stop *s = arg;
-	const struct subsystems *deps = s->deps;
+	const struct stop_deps *deps = &s->deps;
 
 	(void)fd;
 	(void)what;
@@ -93,7 +93,7 @@ static void on_leave_sent(evutil_socket_t fd, short what, void *arg)
 static void on_accept_drain(evutil_socket_t fd, short what, void *arg)
 {
 	struct stop *s = arg;
-	const struct subsystems *deps = s->deps;
+	const struct stop_deps *deps = &s->deps;
 	struct worker_command command = {
 		.kind = WORKER_STOP_ACCEPTING, .good = s->handed_over && !s->asked};
 
@@ -111,7 +111,7 @@ static void on_accept_drain(evutil_socket_t fd, short what, void *arg)
 static void stop_accepting(void *arg)
 {
 	struct stop *s = arg;
-	const struct subsystems *deps = s->deps;
+	const struct stop_deps *deps = &s->deps;
 
 	if (deps->process->phase != PROCESS_DRAINING || s->handed_over)
 		return;
@@ -139,7 +139,7 @@ static void on_vips_released(void *arg)
 
 	s->holds_vips = false;
 	if (s->is_overdue) /* leaves time to announce the leave */
-		timer_add_ms(s->grace, s->deps->process->config->cluster.beat_ms);
+		timer_add_ms(s->grace, s->deps.process->config->cluster.beat_ms);
 	on_released(s);
 }
 
@@ -147,13 +147,13 @@ static void on_vips_released(void *arg)
 
 static void begin_progress(struct stop *s)
 {
-	s->progress = atomic_load(&s->deps->load->connections);
+	s->progress = atomic_load(&s->deps.load->connections);
 	s->progress_at = mono_add_ms(mono_now(), PROGRESS_MS);
 }
 
 static void begin_grace(struct stop *s)
 {
-	uint64_t grace_ms = s->deps->process->config->limits.graceful_stop_ms;
+	uint64_t grace_ms = s->deps.process->config->limits.graceful_stop_ms;
 
 	s->grace_ends = mono_add_ms(mono_now(), grace_ms);
 	begin_progress(s);
@@ -163,7 +163,7 @@ static void begin_grace(struct stop *s)
 
 void stop_begin(struct stop *s, const char *why)
 {
-	const struct subsystems *deps = s->deps;
+	const struct stop_deps *deps = &s->deps;
 
 	if (s->handed_over && !s->asked) {
 		struct worker_command command = {.kind = WORKER_STOP_ACCEPTING};
@@ -181,7 +181,7 @@ void stop_begin(struct stop *s, const char *why)
 		stop_now(s);
 		return;
 	}
-	deps->writable_process->phase = PROCESS_DRAINING;
+	deps->process->phase = PROCESS_DRAINING;
 	discovery_stop(deps->discovery);
 	log_notice("stop", "%s: stopped accepting, draining %u connections for up to %llu s", why,
 		atomic_load(&deps->load->connections),
@@ -202,10 +202,10 @@ void stop_begin(struct stop *s, const char *why)
 /* Listeners that the new process did not take are closed as in a normal stop. */
 void stop_hand_over(struct stop *s, sockets_is_taken *is_taken, const void *taken)
 {
-	const struct subsystems *deps = s->deps;
+	const struct stop_deps *deps = &s->deps;
 	struct socket_set *set;
 
-	deps->writable_process->phase = PROCESS_DRAINING;
+	deps->process->phase = PROCESS_DRAINING;
 	discovery_stop(deps->discovery);
 	s->handed_over = s->leaving = true;
 	vip_hand_over(deps->vip);
@@ -228,13 +228,13 @@ void stop_hand_over(struct stop *s, sockets_is_taken *is_taken, const void *take
 
 void stop_on_accept_stopped(struct stop *s)
 {
-	if (++s->gave_up == s->deps->workers->count)
-		sockets_close_all(s->deps->sockets);
+	if (++s->gave_up == s->deps.workers->count)
+		sockets_close_all(s->deps.sockets);
 }
 
 void stop_on_drained(struct stop *s)
 {
-	if (++s->drained < s->deps->workers->count || s->deps->process->phase != PROCESS_DRAINING)
+	if (++s->drained < s->deps.workers->count || s->deps.process->phase != PROCESS_DRAINING)
 		return;
 	log_notice("stop", "all connections are closed");
 	if (!s->leaving)
@@ -243,7 +243,7 @@ void stop_on_drained(struct stop *s)
 
 void stop_tick(struct stop *s, struct mono now)
 {
-	const struct subsystems *deps = s->deps;
+	const struct stop_deps *deps = &s->deps;
 	unsigned open = atomic_load(&deps->load->connections);
 
 	if (deps->process->phase != PROCESS_DRAINING || open == 0 ||
@@ -260,13 +260,13 @@ void stop_tick(struct stop *s, struct mono now)
 
 /* --- life --- */
 
-struct stop *stop_new(const struct subsystems *deps)
+struct stop *stop_new(const struct stop_deps *deps)
 {
 	struct stop *s = calloc(1, sizeof(*s));
 
 	if (!s)
 		return NULL;
-	s->deps = deps;
+	s->deps = *deps;
 	s->grace = evtimer_new(deps->base, on_grace_over, s);
 	s->leave_sent = evtimer_new(deps->base, on_leave_sent, s);
 	s->accept_drain = evtimer_new(deps->base, on_accept_drain, s);

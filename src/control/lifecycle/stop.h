@@ -5,11 +5,26 @@
 #define CONTROL_LIFECYCLE_STOP_H
 
 #include "base/mono.h"
-#include "control/core/subsystem.h"
+#include "control/core/process.h"
+#include "runtime/sockets/sockets.h"
 
 #include <stdbool.h>
 
-struct stop *stop_new(const struct subsystems *deps);
+struct stop_deps {
+	struct event_base *base;
+	struct process *process;
+	struct load *load;
+	struct event_log *event_log;
+	struct workers *workers;
+	struct sockets *sockets;
+	struct cluster *cluster;
+	struct discovery *discovery;
+	struct vip *vip;
+	struct anycast *anycast;
+	struct upgrade *upgrade;
+};
+
+struct stop *stop_new(const struct stop_deps *deps);
 
 /* Accepts NULL. */
 void stop_free(struct stop *s);

@@ -54,8 +54,7 @@ enum {
 enum phase { IDLE, SPAWNING, STARTED, TALKING, ENDING, HANDED_OVER };
 
 struct upgrade {
-	struct subsystems *deps;
-	bool (*is_served)(const char *path);
+	struct upgrade_deps deps;
 	enum phase phase;
 	pid_t pid;
 	int fd;
@@ -102,13 +101,13 @@ static void failed(struct upgrade *u)
 {
 	u->phase = IDLE;
 	u->has_failed = true;
-	u->deps->writable_process->read_only_reason = NULL;
-	state_rewrite(u->deps->state); /* the new program may have written it already */
-	store_thaw(u->deps->store);
+	u->deps.process->read_only_reason = NULL;
+	state_rewrite(u->deps.state); /* the new program may have written it already */
+	store_thaw(u->deps.store);
 	log_error("upgrade", "requested %s: %s; this process, %d, %s", u->who, u->why,
 		(int)getpid(),
-		u->deps->process->phase == PROCESS_SERVING ? "keeps serving" : "stops");
-	event_log_add(u->deps->event_log, "upgrade failed: %s", u->why);
+		u->deps.process->phase == PROCESS_SERVING ? "keeps serving" : "stops");
+	event_log_add(u->deps.event_log, "upgrade failed: %s", u->why);
 	complete_waiters(u, u->why);
 }
 
@@ -140,7 +139,7 @@ static void successor_ended(struct upgrade *u, int status)
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
 		return;
 	describe_exit(u, status);
-	if (u->is_served(u->deps->process->config->status.socket)) {
+	if (u->deps.is_served(u->deps.process->config->status.socket)) {
 		log_notice("upgrade",
 			"process %d, which had taken over, has exited: %s; a newer process is "
 			"serving",
@@ -163,8 +162,8 @@ static void watch_successor(struct upgrade *u)
 		successor_ended(u, status);
 		u->pid = 0;
 	}
-	command.good = u->pid != 0 || u->is_served(u->deps->process->config->status.socket);
-	workers_broadcast(u->deps->workers, &command);
+	command.good = u->pid != 0 || u->deps.is_served(u->deps.process->config->status.socket);
+	workers_broadcast(u->deps.workers, &command);
 	if (command.good)
 		timer_add_ms(u->reap, SUCCESSOR_LOOK_MS);
 }
@@ -192,7 +191,7 @@ static void abort_upgrade(struct upgrade *u, const char *why)
 {
 	snprintf(u->why, sizeof(u->why), "%s", why ? why : "");
 	hang_up(u);
-	mirror_resume(u->deps->mirror);
+	mirror_resume(u->deps.mirror);
 	json_decref(u->taken);
 	u->taken = NULL;
 	u->phase = ENDING;
@@ -247,7 +246,7 @@ static int send_state(struct upgrade *u)
 	char *text;
 	int err;
 
-	subsystems_save(u->deps, state);
+	u->deps.save(u->deps.arg, state);
 	text = json_dumps(state, JSON_COMPACT);
 	err = send_with_memfd(u, "state", text, text ? strlen(text) : 0);
 	json_decref(state);
@@ -262,12 +261,12 @@ static int send_go(struct upgrade *u)
 	uint8_t *bytes;
 	int err;
 
-	cluster_pause(u->deps->cluster);
-	bytes = handoff_save_cluster(u->deps->cluster, u->deps->vip, &n);
+	cluster_pause(u->deps.cluster);
+	bytes = handoff_save_cluster(u->deps.cluster, u->deps.vip, &n);
 	err = send_with_memfd(u, "go", bytes, n);
 	free(bytes);
 	if (err < 0)
-		cluster_unpause(u->deps->cluster);
+		cluster_unpause(u->deps.cluster);
 	return err;
 }
 
@@ -285,7 +284,7 @@ static void refuse_unsaved(struct upgrade *u, const char *file, int error)
 	snprintf(why, sizeof(why),
 		"%.300s/%s cannot be written (%s), so runtime state would be lost: fix "
 		"that and try again",
-		u->deps->process->config->state_dir, file, strerror(error));
+		u->deps.process->config->state_dir, file, strerror(error));
 	refuse(u, why);
 }
 
@@ -303,24 +302,24 @@ static void refuse_keys(struct upgrade *u, const char *waits)
 static void send_all(void *arg)
 {
 	struct upgrade *u = arg;
-	struct cluster *cl = u->deps->cluster;
+	struct cluster *cl = u->deps.cluster;
 	struct textbuf hosts = {0};
 	int err;
 
-	if (store_wait(u->deps->store, &u->kept))
+	if (store_wait(u->deps.store, &u->kept))
 		return;
 	if (cluster_pending_key_change(cl)[0])
 		return refuse_keys(u, cluster_pending_key_change(cl));
-	err = state_error(u->deps->state);
-	if (err && !state_is_empty(u->deps->state))
+	err = state_error(u->deps.state);
+	if (err && !state_is_empty(u->deps.state))
 		return refuse_unsaved(u, "state.json", err);
-	if (acme_storage_error(u->deps->acme))
-		return refuse_unsaved(u, ACME_FILE, acme_storage_error(u->deps->acme));
-	store_freeze(u->deps->store);
-	err = subsystems_each_socket(u->deps, give, u);
+	if (acme_storage_error(u->deps.acme))
+		return refuse_unsaved(u, ACME_FILE, acme_storage_error(u->deps.acme));
+	store_freeze(u->deps.store);
+	err = u->deps.each_socket(u->deps.arg, give, u);
 	if (err == 0)
 		err = send_state(u);
-	announcements_save(u->deps->announcements, &hosts);
+	announcements_save(u->deps.announcements, &hosts);
 	if (err == 0 && cluster_enabled(cl))
 		err = send_with_memfd(u, "services1", hosts.failed ? NULL : hosts.buf, hosts.len);
 	textbuf_release(&hosts);
@@ -331,14 +330,14 @@ static void send_all(void *arg)
 }
 
 /* The new process would rejoin and reacquire the VIPs. */
-static bool leaves_cluster(const struct subsystems *deps)
+static bool leaves_cluster(const struct upgrade_deps *deps)
 {
 	return cluster_connectivity(deps->cluster).left || (deps->vip && vip_is_leaving(deps->vip));
 }
 
 /* Returns why the new process must not take over, or NULL. The reason may be stored in `why`. */
 static const char *incompatibility(
-	const struct subsystems *deps, const json_t *o, char why[WHY_MAX])
+	const struct upgrade_deps *deps, const json_t *o, char why[WHY_MAX])
 {
 	if (json_integer_value(json_object_get(o, "protocol")) < 1)
 		return "the new binary supports no compatible handoff version";
@@ -357,15 +356,15 @@ static const char *incompatibility(
 static void on_hello(struct upgrade *u, const json_t *o)
 {
 	char why[WHY_MAX];
-	const char *no = incompatibility(u->deps, o, why);
+	const char *no = incompatibility(&u->deps, o, why);
 
 	if (no)
 		return refuse(u, no);
 	u->phase = TALKING;
-	u->deps->writable_process->read_only_reason =
+	u->deps.process->read_only_reason =
 		"an upgrade is in progress, nothing changed: try again in a moment";
-	state_save(u->deps->state);
-	if (!cluster_read_files(u->deps->cluster, &u->keys_read))
+	state_save(u->deps.state);
+	if (!cluster_read_files(u->deps.cluster, &u->keys_read))
 		send_all(u);
 }
 
@@ -387,7 +386,7 @@ static bool is_taken(const void *taken, const char *name)
 static void hand_over(void *arg)
 {
 	struct upgrade *u = arg;
-	const struct subsystems *deps = u->deps;
+	const struct upgrade_deps *deps = &u->deps;
 	int err = send_state(u); /* send the latest counters */
 
 	if (err == 0)
@@ -398,7 +397,7 @@ static void hand_over(void *arg)
 		return abort_on_send_error(u, err);
 	u->phase = HANDED_OVER;
 	mirror_hand_over(deps->mirror);
-	deps->writable_process->read_only_reason =
+	deps->process->read_only_reason =
 		"another process has taken over, nothing changed: reconnect and try again";
 	notify_successor((int)u->pid);
 	store_abandon(deps->store);
@@ -411,14 +410,14 @@ static void hand_over(void *arg)
 	if (u->readable)
 		event_add(u->readable, NULL);
 	on_reap(-1, 0, u);
-	subsystems_hand_over(u->deps, is_taken, u->taken);
+	u->deps.hand_over(u->deps.arg, is_taken, u->taken);
 }
 
 static void on_ready(struct upgrade *u, json_t *taken)
 {
 	u->taken = json_incref(taken);
 	if (is_taken(taken, MIRROR_LAYOUT))
-		mirror_suspend(u->deps->mirror, hand_over, u);
+		mirror_suspend(u->deps.mirror, hand_over, u);
 	else
 		hand_over(u);
 }
@@ -517,8 +516,7 @@ static int spawn(struct upgrade *u, char **env)
 	posix_spawnattr_setsigmask(&attr, &none);
 	posix_spawnattr_setsigdefault(&attr, &all);
 	raise_ambient_capabilities();
-	err = posix_spawn(
-		&u->spawned, u->deps->setup.program, &files, &attr, u->deps->setup.argv, env);
+	err = posix_spawn(&u->spawned, u->deps.program, &files, &attr, u->deps.argv, env);
 	posix_spawnattr_destroy(&attr);
 	posix_spawn_file_actions_destroy(&files);
 	return err;
@@ -539,8 +537,8 @@ static void run_spawn(void *arg)
 
 static void fail_start(struct upgrade *u, int err)
 {
-	snprintf(u->why, sizeof(u->why), "%s cannot be started: %s", u->deps->setup.program,
-		strerror(err));
+	snprintf(
+		u->why, sizeof(u->why), "%s cannot be started: %s", u->deps.program, strerror(err));
 	hang_up(u);
 	failed(u);
 }
@@ -553,13 +551,13 @@ static void on_spawned(void *arg)
 		return fail_start(u, u->spawn_error);
 	u->pid = u->spawned;
 	u->phase = STARTED;
-	log_notice("upgrade", "requested %s: started %s as process %d", u->who,
-		u->deps->setup.program, (int)u->pid);
+	log_notice("upgrade", "requested %s: started %s as process %d", u->who, u->deps.program,
+		(int)u->pid);
 	timer_add_ms(u->limit, LIMIT_MS);
-	u->readable = event_new(u->deps->base, u->fd, EV_READ | EV_PERSIST, on_readable, u);
+	u->readable = event_new(u->deps.base, u->fd, EV_READ | EV_PERSIST, on_readable, u);
 	if (!u->readable || event_add(u->readable, NULL) < 0)
 		abort_upgrade(u, strerror(ENOMEM));
-	else if (u->deps->process->phase != PROCESS_SERVING)
+	else if (u->deps.process->phase != PROCESS_SERVING)
 		upgrade_cancel(u);
 }
 
@@ -581,7 +579,7 @@ static int start(struct upgrade *u)
 
 static const char *busy_reason(const struct upgrade *u)
 {
-	if (u->deps->process->phase != PROCESS_SERVING)
+	if (u->deps.process->phase != PROCESS_SERVING)
 		return "this process is stopping";
 	if (u->phase != IDLE)
 		return "an upgrade is in progress already";
@@ -617,14 +615,13 @@ void upgrade_cancel(struct upgrade *u)
 
 /* --- life --- */
 
-struct upgrade *upgrade_new(struct subsystems *deps, bool (*is_served)(const char *path))
+struct upgrade *upgrade_new(const struct upgrade_deps *deps)
 {
 	struct upgrade *u = calloc(1, sizeof(*u));
 
 	if (!u)
 		return NULL;
-	u->deps = deps;
-	u->is_served = is_served;
+	u->deps = *deps;
 	u->fd = -1;
 	u->kept = (struct store_waiter){.cb = send_all, .arg = u};
 	u->keys_read = (struct cluster_files_waiter){.cb = send_all, .arg = u};

@@ -6,11 +6,36 @@
 #define CONTROL_LIFECYCLE_UPGRADE_H
 
 #include "base/list.h"
-#include "control/core/subsystem.h"
+#include "control/core/process.h"
+#include "runtime/sockets/sockets.h"
 
-/* `is_served` tests whether a process responds on a status socket. It finds a newer process when the
- * direct successor has died. */
-struct upgrade *upgrade_new(struct subsystems *deps, bool (*is_served)(const char *path));
+#include <jansson.h>
+
+struct upgrade_deps {
+	struct event_base *base;
+	struct process *process;
+	struct event_log *event_log;
+	struct workers *workers;
+	struct store *store;
+	struct cluster *cluster;
+	struct announcements *announcements;
+	struct state *state;
+	struct acme *acme;
+	struct mirror *mirror;
+	struct vip *vip;
+	const char *program;
+	char *const *argv;
+	/* Tests whether a process responds on a status socket. It finds a newer process when the direct
+	 * successor has died. */
+	bool (*is_served)(const char *path);
+	/* These run the hooks of the same name in all subsystems (core/subsystem.h). */
+	void (*save)(void *arg, json_t *state);
+	int (*each_socket)(void *arg, sockets_give *give, void *give_arg);
+	void (*hand_over)(void *arg, sockets_is_taken *is_taken, const void *taken);
+	void *arg;
+};
+
+struct upgrade *upgrade_new(const struct upgrade_deps *deps);
 
 /* Accepts NULL. */
 void upgrade_free(struct upgrade *u);

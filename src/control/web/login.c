@@ -1,6 +1,5 @@
 #include "control/web/login.h"
 
-#include "control/core/subsystem.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/security/secrets/user_files.h"
 #include "http/basic.h"
@@ -21,7 +20,7 @@ static const struct sources_limit per_source = {.count = 10, .per_us = MINUTE_US
 static const struct sources_limit in_total = {.count = 60, .per_us = MINUTE_US};
 
 struct login {
-	const struct subsystems *deps;
+	struct login_deps deps;
 	struct mailbox *mailbox; /* receives the verifier's results */
 	struct handoff_login state;
 	struct list attempts;
@@ -41,8 +40,7 @@ struct attempt {
 
 static const struct users *users_of(const struct login *l)
 {
-	return user_files_current(
-		l->deps->user_files, l->deps->process->config->status.actions.auth);
+	return user_files_current(l->deps.user_files, l->deps.process->config->status.actions.auth);
 }
 
 static uint64_t now_s(void)
@@ -138,7 +136,7 @@ static void on_cancel(void *arg)
 
 static bool is_too_fast(struct login *l, const struct addr *client, struct web_response *a)
 {
-	uint64_t source = load_hash_source(l->deps->load, client), wait_us = 0, wait_s;
+	uint64_t source = load_hash_source(l->deps.load, client), wait_us = 0, wait_s;
 	struct mono now = mono_now();
 
 	if (sources_take(l->state.per_source, source, now, &per_source, &wait_us) !=
@@ -163,7 +161,7 @@ static void verify(struct login *l, const struct addr *client, struct span user,
 		.known = hash != NULL};
 	struct attempt *t = malloc(sizeof(*t));
 
-	if (!t || !verifier_ask(l->deps->setup.verifier, &question)) {
+	if (!t || !verifier_ask(l->deps.verifier, &question)) {
 		free(t);
 		return web_respond_text(
 			a, 503, "Too many passwords are being checked. Try again.\n");
@@ -219,13 +217,13 @@ void login_sign_out(struct login *l, const struct web_request *q, struct web_res
 
 /* --- creation --- */
 
-struct login *login_new(const struct subsystems *deps, const uint8_t *inherited)
+struct login *login_new(const struct login_deps *deps, const uint8_t *inherited)
 {
 	struct login *l = calloc(1, sizeof(*l));
 
 	if (!l)
 		return NULL;
-	l->deps = deps;
+	l->deps = *deps;
 	list_init(&l->attempts);
 	if (inherited)
 		memcpy(l->key, inherited, sizeof(l->key));

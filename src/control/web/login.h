@@ -3,6 +3,7 @@
 #ifndef CONTROL_WEB_LOGIN_H
 #define CONTROL_WEB_LOGIN_H
 
+#include "control/core/process.h"
 #include "control/web/connection.h"
 #include "control/web/session.h"
 
@@ -10,10 +11,16 @@
  * itself, and it does not clash with the `auth` of a status_page route. */
 #define LOGIN_HEADER "Aegislb-Authorization"
 
-struct subsystems;
+struct login_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct load *load;
+	struct user_files *user_files;
+	struct verifier *verifier;
+};
 
 /* `inherited` is the old process's login_key(), or NULL. Returns NULL if out of memory. */
-struct login *login_new(const struct subsystems *deps, const uint8_t *inherited);
+struct login *login_new(const struct login_deps *deps, const uint8_t *inherited);
 
 /* Call after the verifier has stopped and the connections are closed. Accepts NULL. */
 void login_free(struct login *l);

@@ -1,9 +1,9 @@
 /* Connects the access log. */
-#include "control/core/subsystem.h"
-#include "control/admin/commands/commands.h"
 #include "control/monitoring/access_log/access_log.h"
+#include "control/admin/commands/commands.h"
+#include "control/core/subsystem.h"
 
-SUBSYSTEM_OPEN(access_log);
+SUBSYSTEM_OPEN(access_log, s->base, s->process, s->workers, s->servers);
 
 /* Writes the waiting records to the log that they were made for. */
 static void *prepare(struct subsystems *s, struct generation *next)

@@ -2,8 +2,10 @@
 #include "control/security/acme/acme.h"
 #include "control/core/metrics_writer.h"
 #include "control/core/subsystem.h"
+#include "control/monitoring/alerts/alerts.h"
 
-SUBSYSTEM_OPEN(acme);
+SUBSYSTEM_OPEN(acme, s->base, s->process, s->event_log, s->store, s->cluster, s->alerts,
+	s->certificates, s->setup.program, alerts_raise, alerts_clear);
 SUBSYSTEM_HOOK(configure, acme_configure, acme);
 SUBSYSTEM_PROBLEMS(report, acme_report_problems, acme);
 

@@ -4,7 +4,8 @@
 #include "control/core/metrics_writer.h"
 #include "control/core/subsystem.h"
 
-SUBSYSTEM_OPEN(alerts);
+SUBSYSTEM_OPEN(alerts, s->base, s->process, s->event_log, s->servers, s->cluster, s->setup.program,
+	&s->problems);
 
 static void tick(struct subsystems *s)
 {

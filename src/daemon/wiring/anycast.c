@@ -8,7 +8,9 @@ static bool open_anycast(struct subsystems *s)
 {
 	if (s->process->config->anycast.n_addresses == 0)
 		return true;
-	s->anycast = anycast_new(s, *s->setup.anycast_device, s->why, sizeof(s->why));
+	s->anycast = anycast_new(&(struct anycast_deps){s->base, s->process, s->event_log,
+					 s->workers, s->store, s->announcements, s->shared_health},
+		*s->setup.anycast_device, s->why, sizeof(s->why));
 	*s->setup.anycast_device = -1;
 	return s->anycast != NULL;
 }

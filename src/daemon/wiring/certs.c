@@ -14,8 +14,9 @@ static bool open_certificates(struct subsystems *s)
 {
 	uint8_t secret[HANDOFF_SECRET_BYTES];
 
-	s->certificates =
-		certificates_new(s, handoff_secret(s->saved, "tickets", secret) ? secret : NULL);
+	s->certificates = certificates_new(&(struct certificates_deps){s->base, s->process,
+						   s->event_log, s->servers, s->cluster},
+		handoff_secret(s->saved, "tickets", secret) ? secret : NULL);
 	sodium_memzero(secret, sizeof(secret));
 	return s->certificates != NULL;
 }

@@ -76,7 +76,8 @@ const struct subsystem cluster_subsystem = {.open = open_cluster,
 
 static bool open_state(struct subsystems *s)
 {
-	s->state = state_open(s);
+	s->state = state_open(&(struct state_deps){
+		s->base, s->process, s->store, s->servers, s->cluster, s->overrides, s->bans});
 	if (s->state)
 		state_load(s->state);
 	return s->state != NULL;

@@ -1,12 +1,12 @@
 /* Connects the health checks and the shared results. */
-#include "control/core/subsystem.h"
 #include "control/admin/commands/commands.h"
 #include "control/backends/health/checks.h"
 #include "control/backends/health/shared_health.h"
 #include "control/core/storage/storage.h"
+#include "control/core/subsystem.h"
 #include "control/monitoring/problem_sources/sources.h"
 
-SUBSYSTEM_OPEN(shared_health);
+SUBSYSTEM_OPEN(shared_health, s->base, s->process, s->load, s->servers, s->cluster);
 SUBSYSTEM_FREE(shared_health);
 const struct subsystem shared_health_subsystem = {.open = open_shared_health,
 	.problems = problems_of_backends,

@@ -1,13 +1,17 @@
 /* Connects reload, hot upgrade and graceful stop. */
-#include "control/core/subsystem.h"
 #include "control/admin/admin.h"
 #include "control/admin/commands/commands.h"
+#include "control/core/subsystem.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/reload.h"
 #include "control/lifecycle/stop.h"
 #include "control/lifecycle/upgrade.h"
 #include "control/routing/announcements/announcements.h"
+
+#define HANDOFF_DEPS(s)                                                                            \
+	(&(struct handoff_deps){(s)->process, (s)->load, (s)->workers, (s)->servers, (s)->sampler, \
+		(s)->auto_bans, (s)->saved})
 
 static bool restore(struct subsystems *s)
 {
@@ -17,14 +21,25 @@ static bool restore(struct subsystems *s)
 		announcements_restore(
 			s->announcements, span_of(from->announcements, from->announcements_n));
 	if (s->saved)
-		handoff_restore(s);
+		handoff_restore(HANDOFF_DEPS(s));
 	return true;
 }
 
-const struct subsystem handoff_subsystem = {
-	.open = restore, .save = handoff_save, .join = handoff_update_counters};
+static void save(const struct subsystems *s, json_t *state)
+{
+	handoff_save(HANDOFF_DEPS(s), state);
+}
 
-SUBSYSTEM_OPEN(reload);
+static void join(struct subsystems *s)
+{
+	handoff_update_counters(HANDOFF_DEPS(s));
+}
+
+const struct subsystem handoff_subsystem = {.open = restore, .save = save, .join = join};
+
+SUBSYSTEM_OPEN(reload, s->base, s->process, s->load, s->snapshots, s->event_log, s->workers,
+	s->resolver, s->sockets, s->certificates, s->acme, s->access_log, s->discovery,
+	subsystems_reconfigure, s);
 SUBSYSTEM_HOOK(tick_reload, reload_tick, reload);
 
 PROBLEM_KIND(reload_refused, PROBLEM_WARNING,
@@ -46,11 +61,10 @@ const struct subsystem reload_subsystem = {.open = open_reload,
 	.commands = reload_commands,
 	.free = free_reload};
 
-static bool open_upgrade(struct subsystems *s)
-{
-	s->upgrade = upgrade_new(s, admin_is_served);
-	return s->upgrade != NULL;
-}
+SUBSYSTEM_OPEN(upgrade, s->base, s->writable_process, s->event_log, s->workers, s->store,
+	s->cluster, s->announcements, s->state, s->acme, s->mirror, s->vip, s->setup.program,
+	s->setup.argv, admin_is_served, subsystems_save, subsystems_each_socket,
+	subsystems_hand_over, s);
 
 PROBLEM_KIND(upgrade_failed, PROBLEM_WARNING,
 	"The last upgrade failed, so the node still runs the old binary.",
@@ -70,7 +84,8 @@ const struct subsystem upgrade_subsystem = {.open = open_upgrade,
 	.commands = upgrade_commands,
 	.free = free_upgrade};
 
-SUBSYSTEM_OPEN(stop);
+SUBSYSTEM_OPEN(stop, s->base, s->writable_process, s->load, s->event_log, s->workers, s->sockets,
+	s->cluster, s->discovery, s->vip, s->anycast, s->upgrade);
 
 static void tick_stop(struct subsystems *s)
 {

@@ -6,7 +6,8 @@ static bool open_shared_limits(struct subsystems *s)
 {
 	if (!s->process->config->cluster.name)
 		return true;
-	s->shared_limits = shared_limits_new(s);
+	s->shared_limits = shared_limits_new(
+		&(struct shared_limits_deps){s->base, s->process, s->load, s->cluster});
 	return s->shared_limits != NULL;
 }
 

@@ -1,9 +1,9 @@
 /* Connects the list of hosts in maintenance. */
-#include "control/core/subsystem.h"
-#include "control/admin/commands/commands.h"
 #include "control/routing/maintenance/maintenance.h"
+#include "control/admin/commands/commands.h"
+#include "control/core/subsystem.h"
 
-SUBSYSTEM_OPEN(maintenance);
+SUBSYSTEM_OPEN(maintenance, s->base, s->servers, s->cluster);
 SUBSYSTEM_PROBLEMS(report, maintenance_report_problems, maintenance);
 SUBSYSTEM_FREE(maintenance);
 const struct subsystem maintenance_subsystem = {.open = open_maintenance,

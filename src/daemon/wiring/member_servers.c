@@ -1,11 +1,13 @@
 /* Connects the servers that come from the cluster's members. */
-#include "control/core/subsystem.h"
-#include "control/backends/dns/apply.h"
 #include "control/routing/member_servers/member_servers.h"
+#include "control/backends/dns/apply.h"
+#include "control/core/subsystem.h"
 
 static bool open_member_servers(struct subsystems *s)
 {
-	s->member_servers = member_servers_new(s);
+	s->member_servers = member_servers_new(&(struct member_servers_deps){s->base, s->process,
+		s->load, s->event_log, s->workers, s->store, s->servers, s->cluster, s->overrides,
+		s->announcements, &s->checks});
 	dns_peers_apply(s, true); /* adds the saved members as seeds */
 	return s->member_servers != NULL;
 }

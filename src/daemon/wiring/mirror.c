@@ -56,7 +56,8 @@ static void write_metrics(struct metrics_writer *w)
 }
 
 SUBSYSTEM_FREE(mirror);
-SUBSYSTEM_OPEN(mirror);
+SUBSYSTEM_OPEN(mirror, s->base, s->process, s->load, s->workers, s->servers, s->cluster,
+	s->setup.why_no_mirror, s->setup.handoff != NULL, s->checks);
 const struct subsystem mirror_subsystem = {.open = open_mirror,
 	.tick = tick,
 	.problems = report,

@@ -1,6 +1,5 @@
 /* Applies a new configuration to every subsystem: prepare all that can fail, then commit or roll back. */
 #include "control/core/subsystem.h"
-#include "control/lifecycle/reload.h"
 #include "log/log.h"
 #include "runtime/load_counters.h"
 
@@ -49,9 +48,10 @@ static struct generation *new_generation(struct subsystems *s, struct config *co
 	return NULL;
 }
 
-bool reload_apply(
-	struct subsystems *s, struct config *config, bool is_check, char *why, size_t why_size)
+bool subsystems_reconfigure(
+	void *subsystems, struct config *config, bool is_check, char *why, size_t why_size)
 {
+	struct subsystems *s = subsystems;
 	struct generation *next = new_generation(s, config);
 	void *prepared[SUBSYSTEM_ROWS] = {0};
 	struct log_next *log = NULL;

@@ -13,8 +13,9 @@ static bool open_sticky_secrets(struct subsystems *s)
 {
 	uint8_t secret[HANDOFF_SECRET_BYTES];
 
-	s->sticky_secrets =
-		sticky_secrets_new(s, handoff_secret(s->saved, "sticky", secret) ? secret : NULL);
+	s->sticky_secrets = sticky_secrets_new(
+		&(struct sticky_secrets_deps){s->base, s->process, s->servers, s->cluster},
+		handoff_secret(s->saved, "sticky", secret) ? secret : NULL);
 	sodium_memzero(secret, sizeof(secret));
 	return s->sticky_secrets != NULL;
 }
@@ -28,7 +29,7 @@ SUBSYSTEM_FREE(sticky_secrets);
 const struct subsystem sticky_secrets_subsystem = {
 	.open = open_sticky_secrets, .save = save, .free = free_sticky_secrets};
 
-SUBSYSTEM_OPEN(user_files);
+SUBSYSTEM_OPEN(user_files, s->base, s->process, s->servers);
 SUBSYSTEM_HOOK(configure, user_files_refresh, user_files);
 SUBSYSTEM_PROBLEMS(report, user_files_report_problems, user_files);
 SUBSYSTEM_FREE(user_files);

@@ -1,8 +1,8 @@
 /* Connects the server table and its overrides. */
-#include "control/core/subsystem.h"
 #include "control/admin/commands/commands.h"
 #include "control/backends/servers/overrides.h"
 #include "control/backends/servers/reload.h"
+#include "control/core/subsystem.h"
 
 static bool open_servers(struct subsystems *s)
 {
@@ -50,7 +50,7 @@ const struct subsystem servers_subsystem = {.open = open_servers,
 	.commands = show_commands,
 	.free = free_servers};
 
-SUBSYSTEM_OPEN(overrides);
+SUBSYSTEM_OPEN(overrides, s->process, s->load, s->servers, s->cluster);
 SUBSYSTEM_HOOK(tick_overrides, overrides_tick, overrides);
 SUBSYSTEM_FREE(overrides);
 const struct subsystem overrides_subsystem = {.open = open_overrides,

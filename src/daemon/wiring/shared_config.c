@@ -8,7 +8,9 @@ static bool open_shared_config(struct subsystems *s)
 {
 	if (!s->process->config->cluster.name)
 		return true;
-	s->shared_config = shared_config_new(s);
+	s->shared_config = shared_config_new(&(struct shared_config_deps){s->base, s->process,
+		s->event_log, s->store, s->servers, s->cluster, s->overrides, s->failures,
+		s->certificates, s->reload, s->vip});
 	return s->shared_config != NULL;
 }
 

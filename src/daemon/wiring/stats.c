@@ -4,7 +4,7 @@
 #include "control/core/subsystem.h"
 #include "control/monitoring/stats/sampler.h"
 
-SUBSYSTEM_OPEN(sampler);
+SUBSYSTEM_OPEN(sampler, s->process, s->load, s->workers, s->servers);
 
 static void tick(struct subsystems *s)
 {

@@ -1,8 +1,8 @@
 /* Connects the detection of stalled storage. */
-#include "control/core/subsystem.h"
 #include "control/core/storage/storage.h"
+#include "control/core/subsystem.h"
 
-SUBSYSTEM_OPEN(storage);
+SUBSYSTEM_OPEN(storage, s->base, s->process, s->event_log, s->store);
 SUBSYSTEM_HOOK(tick, storage_tick, storage);
 SUBSYSTEM_PROBLEMS(report, storage_report_problems, storage);
 SUBSYSTEM_FREE(storage);

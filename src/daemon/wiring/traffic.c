@@ -1,8 +1,8 @@
 /* Connects the traffic totals. */
-#include "control/core/subsystem.h"
 #include "control/monitoring/traffic/traffic.h"
+#include "control/core/subsystem.h"
 
-SUBSYSTEM_OPEN(traffic);
+SUBSYSTEM_OPEN(traffic, s->base, s->process, s->workers, s->storage, s->cluster);
 
 static void tick(struct subsystems *s)
 {

@@ -1,8 +1,9 @@
 /* Connects the VIP election. */
-#include "control/core/subsystem.h"
+#include "control/failover/vip/vip.h"
 #include "control/admin/commands/commands.h"
 #include "control/backends/dns/apply.h"
-#include "control/failover/vip/vip.h"
+#include "control/core/subsystem.h"
+#include "control/lifecycle/state/state.h"
 
 static bool open_vip(struct subsystems *s)
 {
@@ -11,7 +12,10 @@ static bool open_vip(struct subsystems *s)
 	if (resolved.n_vips == 0)
 		return true;
 	s->vip = (s->setup.handoff ? vip_new_passive : vip_new)(
-		s, &resolved, s->why, sizeof(s->why));
+		&(struct vip_deps){s->base, s->process, s->load, s->notifier, s->event_log,
+			s->workers, s->store, s->storage, s->servers, s->cluster, s->announcements,
+			s->shared_health, s->mirror, s->state, state_save},
+		&resolved, s->why, sizeof(s->why));
 	return s->vip != NULL;
 }
 

@@ -14,7 +14,9 @@ static bool open_login(struct subsystems *s)
 	bool inherits =
 		handoff_secret(s->saved, "login", key) || handoff_secret(s->saved, "login2", key);
 
-	s->login = login_new(s, inherits ? key : NULL);
+	s->login = login_new(&(struct login_deps){s->base, s->process, s->load, s->user_files,
+				     s->setup.verifier},
+		inherits ? key : NULL);
 	sodium_memzero(key, sizeof(key));
 	return s->login != NULL;
 }

@@ -55,7 +55,7 @@ const struct subsystem workers_subsystem = {.open = open_workers,
 	.metrics = metrics_write_process,
 	.free = free_workers};
 
-SUBSYSTEM_OPEN(worker_queries);
+SUBSYSTEM_OPEN(worker_queries, s->base, s->workers);
 SUBSYSTEM_FREE(worker_queries);
 const struct subsystem worker_queries_subsystem = {
 	.open = open_worker_queries, .commands = sessions_commands, .free = free_worker_queries};

@@ -21,7 +21,7 @@ static const char *describe_peer_result(
 		if (h->peers[i].seen[s->id].entry.state != state ||
 			!shared_health_is_fresh(h, &h->peers[i]))
 			continue;
-		m = cluster_find(h->deps->cluster, h->peers[i].id);
+		m = cluster_find(h->deps.cluster, h->peers[i].id);
 		if (first)
 			more++;
 		else
@@ -62,7 +62,7 @@ static void adopt(struct shared_health *h, struct server *s, const struct health
 	h->servers[s->id].adopted = true;
 	describe_peer_result(h, s, verdict, who);
 	snprintf(why, sizeof(why), "as %s %s", who, strstr(who, " and ") ? "see it" : "sees it");
-	servers_adopt(h->deps->servers, s, verdict == HEALTH_UP, why);
+	servers_adopt(h->deps.servers, s, verdict == HEALTH_UP, why);
 }
 
 /* Returns the latest successful check among peers that report the server up. */
@@ -111,7 +111,7 @@ void shared_reach_settle(struct shared_health *h, struct server *s)
 	struct health_views v = shared_health_count(h, s);
 
 	h->servers[s->id].was_up |= v.own == HEALTH_UP;
-	servers_set_peers_up(h->deps->servers, s, v.others_up > 0);
+	servers_set_peers_up(h->deps.servers, s, v.others_up > 0);
 	if (!s->has_result)
 		adopt(h, s, &v);
 	if (!update_reachability(h, s, &v))
@@ -121,8 +121,8 @@ void shared_reach_settle(struct shared_health *h, struct server *s)
 
 void shared_reach_settle_all(struct shared_health *h)
 {
-	for (uint32_t id = 0; id < servers_ids(h->deps->servers); id++) {
-		struct server *s = h->servers[id].key ? servers_by_id(h->deps->servers, id) : NULL;
+	for (uint32_t id = 0; id < servers_ids(h->deps.servers); id++) {
+		struct server *s = h->servers[id].key ? servers_by_id(h->deps.servers, id) : NULL;
 
 		if (s)
 			shared_reach_settle(h, s);
@@ -168,7 +168,7 @@ struct shared_reach shared_health_reach(const struct shared_health *h)
 
 	for (uint32_t id = 0; h && id < h->max_servers; id++) {
 		const struct server *s =
-			h->servers[id].key ? servers_by_id(h->deps->servers, id) : NULL;
+			h->servers[id].key ? servers_by_id(h->deps.servers, id) : NULL;
 		struct health_views v;
 
 		if (!s || !s->checks_enabled || s->admin != SERVER_READY)

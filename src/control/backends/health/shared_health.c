@@ -61,8 +61,8 @@ static bool publish_page(struct shared_health *h, unsigned page, uint32_t id, ui
 {
 	struct wire_writer w = wire_write(h->buffer, buffer_bytes(h));
 
-	for (; id < end && id < servers_ids(h->deps->servers); id++) {
-		const struct server *s = servers_by_id(h->deps->servers, id);
+	for (; id < end && id < servers_ids(h->deps.servers); id++) {
+		const struct server *s = servers_by_id(h->deps.servers, id);
 		struct health_entry e;
 
 		if (!s || !s->checks_enabled || !h->servers[id].key)
@@ -95,14 +95,14 @@ static void on_heartbeat(void *arg)
 {
 	struct shared_health *h = arg;
 
-	if (h->is_body_stale && cluster_enabled(h->deps->cluster))
+	if (h->is_body_stale && cluster_enabled(h->deps.cluster))
 		h->is_body_stale = !publish_page(h, BODY_PAGE, BODY_FIRST_ID, SHARED_MAX);
 }
 
 static void on_refresh(evutil_socket_t fd, short what, void *arg)
 {
 	struct shared_health *h = arg;
-	uint32_t end = cluster_enabled(h->deps->cluster) ? servers_ids(h->deps->servers) : 0;
+	uint32_t end = cluster_enabled(h->deps.cluster) ? servers_ids(h->deps.servers) : 0;
 
 	(void)fd;
 	(void)what;
@@ -124,12 +124,12 @@ static void on_patience(evutil_socket_t fd, short what, void *arg)
 
 bool shared_health_is_fresh(const struct shared_health *h, const struct peer *p)
 {
-	return cluster_is_live(cluster_find(h->deps->cluster, p->id));
+	return cluster_is_live(cluster_find(h->deps.cluster, p->id));
 }
 
 const char *shared_health_home(const struct shared_health *h, const struct server *s)
 {
-	return server_home(h->deps->process->config, s);
+	return server_home(h->deps.process->config, s);
 }
 
 struct health_views shared_health_count(const struct shared_health *h, const struct server *s)
@@ -190,13 +190,13 @@ static struct peer *peer_of(struct shared_health *h, uint64_t id)
  * configurations list their servers in the same order. */
 static struct server *server_of_key(struct shared_health *h, uint64_t key)
 {
-	uint32_t n = servers_ids(h->deps->servers);
+	uint32_t n = servers_ids(h->deps.servers);
 
 	for (uint32_t i = 0, id = h->last_found; key && i < n; i++, id = id + 1 < n ? id + 1 : 0) {
 		if (h->servers[id].key != key)
 			continue;
 		h->last_found = id;
-		return servers_by_id(h->deps->servers, id);
+		return servers_by_id(h->deps.servers, id);
 	}
 	return NULL;
 }
@@ -259,9 +259,9 @@ static void apply_page(struct reading *r, struct span value)
 	h->readings++;
 	if (!health_page_read(value, CHECK_STATUSES, apply_entry, r))
 		return;
-	for (uint32_t id = 0; id < servers_ids(h->deps->servers); id++) {
+	for (uint32_t id = 0; id < servers_ids(h->deps.servers); id++) {
 		struct seen *seen = &r->peer->seen[id];
-		struct server *s = servers_by_id(h->deps->servers, id);
+		struct server *s = servers_by_id(h->deps.servers, id);
 
 		if (!seen->entry.server || seen->page != r->page || seen->reading == h->readings)
 			continue;
@@ -283,8 +283,8 @@ static void on_page(void *arg, uint64_t origin, unsigned page, struct span value
 
 void shared_health_connect_failed(struct shared_health *h, uint32_t id, int error)
 {
-	struct cluster *cl = h->deps->cluster;
-	const struct server *s = servers_by_id(h->deps->servers, id);
+	struct cluster *cl = h->deps.cluster;
+	const struct server *s = servers_by_id(h->deps.servers, id);
 	enum check_status status = check_status_of_errno(error);
 	struct mono now = mono_now();
 	uint8_t bytes[MESSAGE_BYTES];
@@ -313,7 +313,7 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 	s = server_of_key(h, wire_u64(&r));
 	if (r.failed || !s || !server_is_up(s) || shared_health_home(h, s))
 		return;
-	servers_peer_failed(h->deps->servers, s);
+	servers_peer_failed(h->deps.servers, s);
 	checks_burst(s);
 }
 
@@ -383,8 +383,8 @@ void shared_health_removed(struct shared_health *h, struct server *s)
 
 bool shared_health_is_settled(const struct shared_health *h)
 {
-	for (uint32_t id = 0; id < servers_ids(h->deps->servers); id++) {
-		const struct server *s = servers_by_id(h->deps->servers, id);
+	for (uint32_t id = 0; id < servers_ids(h->deps.servers); id++) {
+		const struct server *s = servers_by_id(h->deps.servers, id);
 
 		if (s && s->checks_enabled && s->admin != SERVER_MAINT && !s->has_result &&
 			!h->servers[id].adopted)
@@ -396,10 +396,10 @@ bool shared_health_is_settled(const struct shared_health *h)
 size_t shared_health_observations(const struct shared_health *h, const struct server *s,
 	struct health_observation ret[HEALTH_OBSERVATIONS_MAX])
 {
-	struct cluster *cl = h->deps->cluster;
+	struct cluster *cl = h->deps.cluster;
 	size_t members = cluster_members(cl), n = 0;
 
-	ret[n++] = (struct health_observation){.node = h->deps->process->config->node,
+	ret[n++] = (struct health_observation){.node = h->deps.process->config->node,
 		.state = local_state(s),
 		.fresh = true,
 		.status = s->last_check.status,
@@ -428,7 +428,7 @@ size_t shared_health_observations(const struct shared_health *h, const struct se
 
 static void add_all(struct shared_health *h)
 {
-	const struct servers *all = h->deps->servers;
+	const struct servers *all = h->deps.servers;
 
 	for (size_t i = 0; i < servers_backends(all); i++) {
 		const struct backend *b = servers_backend(all, i);
@@ -438,7 +438,7 @@ static void add_all(struct shared_health *h)
 	}
 }
 
-struct shared_health *shared_health_new(const struct subsystems *deps)
+struct shared_health *shared_health_new(const struct shared_health_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.member = on_member,
 		.forgotten = on_forgotten,
@@ -453,7 +453,7 @@ struct shared_health *shared_health_new(const struct subsystems *deps)
 
 	if (!h)
 		return NULL;
-	h->deps = deps;
+	h->deps = *deps;
 	h->max_servers = deps->load->max_servers;
 	h->servers = calloc(h->max_servers + 1, sizeof(*h->servers));
 	h->refresh = event_new(deps->base, -1, EV_PERSIST, on_refresh, h);

@@ -8,14 +8,22 @@
 #define CONTROL_BACKENDS_HEALTH_SHARED_HEALTH_H
 
 #include "control/backends/servers/servers.h"
+#include "control/core/process.h"
 #include "health/merge.h"
 
 #include <stdbool.h>
 
 struct shared_health;
-struct subsystems;
 
-struct shared_health *shared_health_new(const struct subsystems *deps);
+struct shared_health_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct load *load;
+	struct servers *servers;
+	struct cluster *cluster;
+};
+
+struct shared_health *shared_health_new(const struct shared_health_deps *deps);
 
 /* Accepts NULL. */
 void shared_health_free(struct shared_health *h);

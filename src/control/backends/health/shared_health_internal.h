@@ -5,7 +5,6 @@
 
 #include "control/backends/health/record_internal.h"
 #include "control/backends/health/shared_health.h"
-#include "control/core/subsystem.h"
 #include "health/reach.h"
 
 #include <event2/event.h>
@@ -36,7 +35,7 @@ struct shared_server {
 };
 
 struct shared_health {
-	const struct subsystems *deps;
+	struct shared_health_deps deps;
 	struct peer *peers;
 	size_t n_peers;
 	struct shared_server *servers; /* by id */

@@ -25,7 +25,7 @@ struct vip_check {
 };
 
 struct vip_checks {
-	const struct subsystems *deps;
+	struct vip_checks_deps deps;
 	struct vip_check *by_id[];
 };
 
@@ -33,7 +33,7 @@ static void start_step(struct vip_check *c, enum step step)
 {
 	c->step = step;
 	c->plan.source = step == FROM_VIP ? (struct source_list){&c->vip, 1} : c->own_source;
-	probe_set_mark(c->probe, &c->plan, servers_snapshot(c->all->deps->servers)->proxy_trust,
+	probe_set_mark(c->probe, &c->plan, servers_snapshot(c->all->deps.servers)->proxy_trust,
 		&c->target);
 	probe_start(c->probe, &c->plan, &c->target, c->health.timeout_ms);
 }
@@ -41,7 +41,7 @@ static void start_step(struct vip_check *c, enum step step)
 static void on_result(void *arg, const struct check_result *r)
 {
 	struct vip_check *c = arg;
-	struct servers *servers = c->all->deps->servers;
+	struct servers *servers = c->all->deps.servers;
 	struct server *s = servers_by_id(servers, c->id);
 	char ip[ADDR_TEXT_MAX], cause[CHECK_CAUSE_MAX];
 	bool passed = check_statuses[r->status].ok;
@@ -75,14 +75,14 @@ static void close_plan(struct vip_check *c)
  * server is only connected to. */
 static void open_plan(struct vip_check *c, const struct server *s)
 {
-	c->plan = *checks_plan(c->all->deps->checks, s);
+	c->plan = *checks_plan(c->all->deps.checks, s);
 	if (c->plan.tls)
 		SSL_CTX_up_ref(c->plan.tls);
 	c->health = *c->plan.health;
 	c->health.command = NULL;
 	c->plan.health = &c->health;
 	c->own_source = c->plan.source;
-	c->generation = c->all->deps->process->generation;
+	c->generation = c->all->deps.process->generation;
 	generation_add_snapshot(c->generation);
 }
 
@@ -95,7 +95,7 @@ static struct vip_check *check_of(struct vip_checks *all, uint32_t id)
 	c = calloc(1, sizeof(*c));
 	if (c)
 		*c = (struct vip_check){
-			.all = all, .id = id, .probe = probe_new(all->deps->base, on_result, c)};
+			.all = all, .id = id, .probe = probe_new(all->deps.base, on_result, c)};
 	if (c && c->probe)
 		return all->by_id[id] = c;
 	free(c);
@@ -126,13 +126,13 @@ void vip_checks_run(struct vip_checks *all, struct server *s, const struct addr 
 	c->server = s->addr;
 	c->target = probe_plan_addr(&c->plan, &s->addr, s->health_port);
 	probe_set_target(c->probe, s->initial.host.name, c->target.port != s->addr.port);
-	probe_sign_headers(c->probe, all->deps->servers);
+	probe_sign_headers(c->probe, all->deps.servers);
 	start_step(c, FROM_VIP);
 }
 
 void vip_checks_tick(struct vip_checks *all)
 {
-	for (uint32_t id = 0; id < servers_ids(all->deps->servers); id++)
+	for (uint32_t id = 0; id < servers_ids(all->deps.servers); id++)
 		if (all->by_id[id] && !probe_is_running(all->by_id[id]->probe))
 			close_plan(all->by_id[id]);
 }
@@ -142,19 +142,19 @@ const char *vip_checks_failure(const struct vip_checks *all, const struct server
 	return all->by_id[s->id]->failure;
 }
 
-struct vip_checks *vip_checks_new(const struct subsystems *deps)
+struct vip_checks *vip_checks_new(const struct vip_checks_deps *deps)
 {
 	struct vip_checks *all =
 		calloc(1, sizeof(*all) + deps->load->max_servers * sizeof(struct vip_check *));
 
 	if (all)
-		all->deps = deps;
+		all->deps = *deps;
 	return all;
 }
 
 void vip_checks_free(struct vip_checks *all)
 {
-	for (uint32_t id = 0; all && id < all->deps->load->max_servers; id++) {
+	for (uint32_t id = 0; all && id < all->deps.load->max_servers; id++) {
 		struct vip_check *c = all->by_id[id];
 
 		if (!c)

@@ -4,11 +4,19 @@
 #define CONTROL_BACKENDS_HEALTH_VIP_CHECKS_H
 
 #include "control/backends/health/checks.h"
-#include "control/core/subsystem.h"
+#include "control/core/process.h"
 
 struct vip_checks;
 
-struct vip_checks *vip_checks_new(const struct subsystems *deps);
+struct vip_checks_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct load *load;
+	struct servers *servers;
+	struct checks *checks;
+};
+
+struct vip_checks *vip_checks_new(const struct vip_checks_deps *deps);
 
 /* Accepts NULL. */
 void vip_checks_free(struct vip_checks *all);

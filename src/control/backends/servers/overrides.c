@@ -61,7 +61,7 @@ static void read_item(const struct overrides *t, struct lookup *l)
 
 	l->value[0] = '\0';
 	l->replaced = false;
-	if (!cluster_item_find(t->deps->cluster, CLUSTER_ITEM_SERVER, key, &l->item) ||
+	if (!cluster_item_find(t->deps.cluster, CLUSTER_ITEM_SERVER, key, &l->item) ||
 		l->item.value.n >= sizeof(l->value)) {
 		l->item = (struct item){.stamp = 0};
 		return;
@@ -77,7 +77,7 @@ static void read_item(const struct overrides *t, struct lookup *l)
 static bool lookup(const struct overrides *t, enum server_attr attr, const char *backend,
 	const char *name, struct lookup *ret)
 {
-	struct backend *b = servers_find_backend(t->deps->servers, backend);
+	struct backend *b = servers_find_backend(t->deps.servers, backend);
 
 	if (!server_key_format(attr, backend, name, ret->key))
 		return false;
@@ -142,7 +142,7 @@ static void overrule(struct overrides *t, struct lookup *l)
 		l->entry = NULL;
 		return;
 	}
-	if (l->value[0] && cluster_item_replace(t->deps->cluster, CLUSTER_ITEM_SERVER,
+	if (l->value[0] && cluster_item_replace(t->deps.cluster, CLUSTER_ITEM_SERVER,
 				   span_str(l->key), span_str(SERVER_REPLACED)))
 		read_item(t, l);
 	record_applied(t, l, (struct override_applied){.overruled = true});
@@ -197,9 +197,9 @@ static bool is_of_file(const struct override_entry *e)
 
 static bool has_same_file(const struct overrides *t, uint64_t node)
 {
-	const struct cluster_member *m = cluster_find(t->deps->cluster, node);
+	const struct cluster_member *m = cluster_find(t->deps.cluster, node);
 
-	return m && m->has_digest && m->config_digest == t->deps->process->config->digest;
+	return m && m->has_digest && m->config_digest == t->deps.process->config->digest;
 }
 
 /* This node may have the new file without having seen it change, if it was down or got it first.
@@ -227,9 +227,9 @@ static bool drop_superseded(struct overrides *t)
 /* Describes the item's origin for the log. */
 static const char *reason_of(const struct overrides *t, const struct lookup *l, char buf[96])
 {
-	const struct cluster_member *m = cluster_find(t->deps->cluster, l->item.node);
+	const struct cluster_member *m = cluster_find(t->deps.cluster, l->item.node);
 
-	if (l->item.node == cluster_self(t->deps->cluster))
+	if (l->item.node == cluster_self(t->deps.cluster))
 		snprintf(buf, 96, "from state.json");
 	else if (m)
 		snprintf(buf, 96, "by node %.63s", m->name);
@@ -283,7 +283,7 @@ static bool admin_of(const char *value, enum server_admin *ret)
 static void set_attribute(struct overrides *t, struct server *s, enum server_attr attr,
 	const char *value, const char *why)
 {
-	struct servers *all = t->deps->servers;
+	struct servers *all = t->deps.servers;
 	enum server_admin admin = s->runtime ? SERVER_MAINT : SERVER_READY;
 	uint32_t n = attr == ATTR_WEIGHT ? s->initial.weight : s->initial.max_connections;
 	struct addr addr = s->initial.addr;
@@ -319,7 +319,7 @@ static bool is_recorded(
 	struct item item;
 
 	return server_key_format(attr, backend, name, key) &&
-	       (override_entry_find(t, key) || cluster_item_find(t->deps->cluster,
+	       (override_entry_find(t, key) || cluster_item_find(t->deps.cluster,
 						       CLUSTER_ITEM_SERVER, span_str(key), &item));
 }
 
@@ -392,7 +392,7 @@ static void apply_attr(
 static void init_server(struct overrides *t, struct server *s, const char *why)
 {
 	if (!s->runtime)
-		servers_set_admin(t->deps->servers, s, SERVER_READY, why);
+		servers_set_admin(t->deps.servers, s, SERVER_READY, why);
 	for (unsigned a = ATTR_ADMIN; a < SERVER_ATTRS; a++)
 		apply_attr(t, a, s->backend->conf->name, s->name);
 }
@@ -403,7 +403,7 @@ static void create_server(
 	const char *backend = l->backend->conf->name;
 	struct server *added;
 
-	if (servers_add(t->deps->servers, l->backend, conf, why, &added) != SERVERS_OK) {
+	if (servers_add(t->deps.servers, l->backend, conf, why, &added) != SERVERS_OK) {
 		log_warning("state", "%s/%s cannot be added %s: too many servers", backend, l->name,
 			why);
 		return;
@@ -422,7 +422,7 @@ static void cancel_removal(struct overrides *t, struct server *s, bool of_file, 
 /* Returns false if the server still has connections; it then drains. */
 static bool remove_server(struct overrides *t, struct server *s, const char *why)
 {
-	struct servers *all = t->deps->servers;
+	struct servers *all = t->deps.servers;
 
 	servers_set_admin(all, s, SERVER_MAINT, why);
 	if (s->backend->conf->on_removed == ON_GONE_CLOSE)
@@ -532,7 +532,7 @@ static void keys_collect(const struct overrides *t, struct keys *k)
 	struct item item;
 	size_t cursor = 0;
 
-	while (cluster_item_next(t->deps->cluster, CLUSTER_ITEM_SERVER, &cursor, &item))
+	while (cluster_item_next(t->deps.cluster, CLUSTER_ITEM_SERVER, &cursor, &item))
 		keys_add(k, item.key);
 	for (size_t i = 0; i < t->n; i++)
 		if (t->entries[i].stamp == 0)
@@ -601,7 +601,7 @@ static const char *store_override(
 	if (local)
 		return override_entry_put(t, l->key, &here) ? NULL : no_memory;
 	if (!cluster_item_set(
-		    t->deps->cluster, CLUSTER_ITEM_SERVER, span_str(l->key), span_str(value)))
+		    t->deps.cluster, CLUSTER_ITEM_SERVER, span_str(l->key), span_str(value)))
 		return no_room;
 	read_item(t, l);
 	record_item(t, l);
@@ -701,12 +701,12 @@ const char *overrides_add_server(struct overrides *t, struct backend *b,
 
 	if (!lookup(t, ATTR_SERVER, b->conf->name, conf->name, &l))
 		return "Names too long.";
-	error = servers_add(t->deps->servers, b, conf, by->who, &added);
+	error = servers_add(t->deps.servers, b, conf, by->who, &added);
 	if (error != SERVERS_OK)
 		return add_error(error);
 	wrong = store_override(t, &l, server_definition_format(conf, definition), by->local);
 	if (wrong)
-		servers_del(t->deps->servers, added, "because it cannot be stored");
+		servers_del(t->deps.servers, added, "because it cannot be stored");
 	return wrong;
 }
 
@@ -736,7 +736,7 @@ const char *overrides_delete_server(
 		return "This server is a cluster member: stop the node and `forget` it.";
 	if (s->admin != SERVER_MAINT)
 		return "Only servers in maintenance mode can be deleted.";
-	if (atomic_load(&t->deps->load->active[s->id]) > 0)
+	if (atomic_load(&t->deps.load->active[s->id]) > 0)
 		return "Server still has connections attached to it, cannot remove it.";
 	snprintf(name, sizeof(name), "%s", s->name);
 	if (!lookup(t, ATTR_SERVER, s->backend->conf->name, name, &l))
@@ -744,7 +744,7 @@ const char *overrides_delete_server(
 	wrong = store_override(t, &l, by->local || l.conf ? SERVER_DELETED : "", by->local);
 	if (wrong)
 		return wrong;
-	servers_del(t->deps->servers, s, by->who);
+	servers_del(t->deps.servers, s, by->who);
 	if (by->local)
 		return NULL;
 	if (is_unset(&l))
@@ -755,14 +755,14 @@ const char *overrides_delete_server(
 
 /* --- life --- */
 
-struct overrides *overrides_new(const struct subsystems *deps)
+struct overrides *overrides_new(const struct overrides_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.item = on_item};
 	struct overrides *t = calloc(1, sizeof(*t));
 
 	if (!t)
 		return NULL;
-	t->deps = deps;
+	t->deps = *deps;
 	cluster_subscribe(deps->cluster, &hooks, t);
 	return t;
 }

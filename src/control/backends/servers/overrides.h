@@ -9,15 +9,22 @@
 
 #include "control/backends/servers/override_item.h"
 #include "control/backends/servers/servers.h"
+#include "control/core/process.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 
 struct overrides;
-struct subsystems;
+
+struct overrides_deps {
+	const struct process *process;
+	struct load *load;
+	struct servers *servers;
+	struct cluster *cluster;
+};
 
 /* Subscribes to the cluster. Applies nothing yet. */
-struct overrides *overrides_new(const struct subsystems *deps);
+struct overrides *overrides_new(const struct overrides_deps *deps);
 
 /* Accepts NULL. */
 void overrides_free(struct overrides *t);

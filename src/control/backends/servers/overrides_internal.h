@@ -3,7 +3,6 @@
 #define CONTROL_BACKENDS_SERVERS_OVERRIDES_INTERNAL_H
 
 #include "control/backends/servers/overrides.h"
-#include "control/core/subsystem.h"
 #include "textbuf/textbuf.h"
 
 /* A struct override_applied that owns its strings. */
@@ -14,7 +13,7 @@ struct override_entry {
 };
 
 struct overrides {
-	const struct subsystems *deps;
+	struct overrides_deps deps;
 	struct overrides_observer observer;
 	struct override_entry *entries; /* sorted by key */
 	size_t n, room;

@@ -1,8 +1,8 @@
 #include "control/core/storage/storage.h"
 
 #include "control/core/event_log.h"
+#include "control/core/problems/problems.h"
 #include "control/core/store/store.h"
-#include "control/core/subsystem.h"
 #include "log/log.h"
 
 #include <errno.h>
@@ -17,7 +17,7 @@ enum {
 };
 
 struct storage {
-	const struct subsystems *deps;
+	struct storage_deps deps;
 	struct list watches;
 	struct mono logged_since; /* the start of the stall that was logged; zero: none */
 
@@ -43,12 +43,12 @@ static void keep_longer(struct wait *longest, const char *path, struct mono sinc
 
 static struct wait longest_wait(const struct storage *st)
 {
-	const struct config_log *log = &st->deps->process->config->log;
+	const struct config_log *log = &st->deps.process->config->log;
 	struct wait longest = {0};
 
 	keep_longer(&longest, log->target, log_busy_since(false));
 	keep_longer(&longest, log->access, log_busy_since(true));
-	keep_longer(&longest, st->state_dir, store_busy_since(st->deps->store));
+	keep_longer(&longest, st->state_dir, store_busy_since(st->deps.store));
 	list_for_each (it, &st->watches) {
 		const struct storage_watch *w = container_of(it, struct storage_watch, _node);
 
@@ -124,11 +124,11 @@ void storage_tick(struct storage *st)
 		st->logged_since = w.since;
 		log_warning("storage", "%s has not responded for %llu s; clients are still served",
 			w.path, waited_ms(w.since) / 1000);
-		event_log_add(st->deps->event_log, "storage: %s does not respond", w.path);
+		event_log_add(st->deps.event_log, "storage: %s does not respond", w.path);
 	} else if (!is_stalled && st->logged_since.us != 0) {
 		log_notice("storage", "the storage responds again after %llu s",
 			waited_ms(st->logged_since) / 1000);
-		event_log_add(st->deps->event_log, "storage: responds again");
+		event_log_add(st->deps.event_log, "storage: responds again");
 		st->logged_since.us = 0;
 	}
 	start_test(st);
@@ -162,7 +162,7 @@ void storage_unwatch(struct storage_watch *watch)
 		list_del(&watch->_node);
 }
 
-struct storage *storage_new(const struct subsystems *deps)
+struct storage *storage_new(const struct storage_deps *deps)
 {
 	struct storage *st = calloc(1, sizeof(*st));
 
@@ -170,7 +170,7 @@ struct storage *storage_new(const struct subsystems *deps)
 		free(st);
 		return NULL;
 	}
-	st->deps = deps;
+	st->deps = *deps;
 	st->file = deps->process->config->file;
 	st->state_dir = deps->process->config->state_dir;
 	list_init(&st->watches);

@@ -5,13 +5,20 @@
 
 #include "base/list.h"
 #include "control/core/child.h"
+#include "control/core/process.h"
 #include "control/core/thread.h"
 
 struct problems;
 struct storage;
-struct subsystems;
 
-struct storage *storage_new(const struct subsystems *deps);
+struct storage_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct event_log *event_log;
+	struct store *store;
+};
+
+struct storage *storage_new(const struct storage_deps *deps);
 void storage_free(struct storage *st);
 
 /* A background job whose duration counts as waiting for storage. */

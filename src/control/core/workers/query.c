@@ -1,7 +1,6 @@
 #include "control/core/workers/query.h"
 
 #include "base/list.h"
-#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 
@@ -9,7 +8,7 @@
 #include <stdlib.h>
 
 struct worker_queries {
-	const struct subsystems *deps;
+	struct worker_queries_deps deps;
 	struct list active;
 	unsigned n;
 	uint64_t next_tag;
@@ -27,13 +26,13 @@ struct worker_query {
 	struct worker_event *replies[]; /* room for one a worker */
 };
 
-struct worker_queries *worker_queries_new(const struct subsystems *deps)
+struct worker_queries *worker_queries_new(const struct worker_queries_deps *deps)
 {
 	struct worker_queries *all = calloc(1, sizeof(*all));
 
 	if (!all)
 		return NULL;
-	all->deps = deps;
+	all->deps = *deps;
 	list_init(&all->active);
 	return all;
 }
@@ -68,19 +67,19 @@ void worker_queries_on_reply(struct worker_queries *all, struct worker_event *r)
 {
 	struct worker_query *l = find(all, r->tag);
 
-	if (!l || l->over || l->n_replies == all->deps->workers->count) {
+	if (!l || l->over || l->n_replies == all->deps.workers->count) {
 		worker_event_free(r);
 		return;
 	}
 	l->replies[l->n_replies++] = r;
-	if (l->n_replies == all->deps->workers->count)
+	if (l->n_replies == all->deps.workers->count)
 		event_active(l->timeout, EV_TIMEOUT, 0);
 }
 
 struct worker_query *worker_query_start(struct worker_queries *all, enum worker_command_kind kind,
 	uint32_t max, void (*done)(void *arg), void *arg)
 {
-	const struct subsystems *deps = all->deps;
+	const struct worker_queries_deps *deps = &all->deps;
 	struct worker_command command = {.kind = kind, .max = max, .tag = ++all->next_tag};
 	struct worker_query *l;
 
@@ -129,5 +128,5 @@ const struct worker_event *worker_query_reply(const struct worker_query *l, size
 
 size_t worker_query_missing(const struct worker_query *l)
 {
-	return l->all->deps->workers->count - l->n_replies;
+	return l->all->deps.workers->count - l->n_replies;
 }

@@ -11,9 +11,13 @@ enum { WORKER_QUERY_TIMEOUT_MS = 1000, WORKER_QUERIES_MAX = 8 };
 
 struct worker_query;
 struct worker_queries;
-struct subsystems;
 
-struct worker_queries *worker_queries_new(const struct subsystems *deps);
+struct worker_queries_deps {
+	struct event_base *base;
+	struct workers *workers;
+};
+
+struct worker_queries *worker_queries_new(const struct worker_queries_deps *deps);
 
 /* Frees the set. Each query must have been freed first. */
 void worker_queries_free(struct worker_queries *all);

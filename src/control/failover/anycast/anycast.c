@@ -6,7 +6,6 @@
 #include "control/backends/health/shared_health.h"
 #include "control/core/event_log.h"
 #include "control/core/store/store.h"
-#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "control/failover/anycast/device.h"
@@ -53,7 +52,7 @@ struct progress {
 };
 
 struct anycast {
-	const struct subsystems *deps;
+	struct anycast_deps deps;
 	int device; /* -1 after a handover */
 	unsigned ifindex;
 	struct mnl_socket *netlink;
@@ -74,7 +73,7 @@ struct anycast {
 
 static const struct config_anycast *conf_of(const struct anycast *a)
 {
-	return &a->deps->process->config->anycast;
+	return &a->deps.process->config->anycast;
 }
 
 /* --- health --- */
@@ -82,14 +81,14 @@ static const struct config_anycast *conf_of(const struct anycast *a)
 /* Counts ticks instead of time, so that a pause of the whole process is not a worker's stall. */
 static void watch_workers(struct anycast *a)
 {
-	for (size_t i = 0; i < a->deps->workers->count; i++) {
-		uint64_t progress = counters_progress(a->deps->workers->handles[i].counters);
+	for (size_t i = 0; i < a->deps.workers->count; i++) {
+		uint64_t progress = counters_progress(a->deps.workers->handles[i].counters);
 		struct progress *p = &a->workers[i];
 
 		p->idle_ticks = progress == p->last ? p->idle_ticks + 1 : 0;
 		p->last = progress;
 	}
-	workers_wake_all(a->deps->workers);
+	workers_wake_all(a->deps.workers);
 }
 
 /* Servers that are down for every node are no reason to withdraw: all nodes would do so. */
@@ -101,11 +100,11 @@ static enum anycast_state wanted_state(const struct anycast *a)
 		return ANYCAST_DRAINED;
 	if (!a->started)
 		return ANYCAST_STARTING;
-	for (size_t i = 0; i < a->deps->workers->count; i++)
+	for (size_t i = 0; i < a->deps.workers->count; i++)
 		if (a->workers[i].idle_ticks >= STALLED_TICKS)
 			return ANYCAST_STALLED;
-	if (shared_health_unreachable(a->deps->shared_health) > 0 &&
-		shared_health_reach(a->deps->shared_health).reached == 0)
+	if (shared_health_unreachable(a->deps.shared_health) > 0 &&
+		shared_health_reach(a->deps.shared_health).reached == 0)
 		return ANYCAST_NO_SERVERS;
 	return ANYCAST_ANNOUNCED;
 }
@@ -171,7 +170,7 @@ static void set_state(struct anycast *a, enum anycast_state state)
 	if (a->state == ANYCAST_ANNOUNCED || a->state == ANYCAST_FAILED)
 		a->converged_at = mono_add_ms(mono_now(), conf_of(a)->stop_delay_ms);
 	a->state = state;
-	announcements_refresh(a->deps->announcements);
+	announcements_refresh(a->deps.announcements);
 	if (state == ANYCAST_FAILED)
 		snprintf(text, sizeof(text), "%s", a->failure);
 	else if (state != ANYCAST_ANNOUNCED)
@@ -180,7 +179,7 @@ static void set_state(struct anycast *a, enum anycast_state state)
 		log_error("anycast", "%s", text);
 	else
 		log_notice("anycast", "%s", text);
-	event_log_add(a->deps->event_log, "anycast: %s", text);
+	event_log_add(a->deps.event_log, "anycast: %s", text);
 }
 
 static void update(struct anycast *a)
@@ -227,14 +226,14 @@ void anycast_set_drained(struct anycast *a, bool drained)
 	a->drained = drained;
 	update(a);
 	if (line)
-		store_write(a->deps->store, file_name, line);
+		store_write(a->deps.store, file_name, line);
 	else
 		log_error("anycast", "out of memory: the drain state is not saved");
 }
 
 int anycast_save_error(const struct anycast *a)
 {
-	return store_error(a->deps->store, file_name);
+	return store_error(a->deps.store, file_name);
 }
 
 struct anycast_status anycast_status(const struct anycast *a)
@@ -293,7 +292,7 @@ void anycast_hand_over(struct anycast *a)
 	a->device = -1;
 }
 
-struct anycast *anycast_new(const struct subsystems *deps, int device, char *why, size_t why_size)
+struct anycast *anycast_new(const struct anycast_deps *deps, int device, char *why, size_t why_size)
 {
 	struct anycast *a = calloc(1, sizeof(*a) + deps->workers->count * sizeof(a->workers[0]));
 
@@ -302,7 +301,7 @@ struct anycast *anycast_new(const struct subsystems *deps, int device, char *why
 		close(device);
 		return NULL;
 	}
-	a->deps = deps;
+	a->deps = *deps;
 	a->device = anycast_device_close_first(device, deps->process->config->limits.connections);
 	a->drained = load_drained(deps->process->config->state_dir);
 	event_assign(&a->tick, deps->base, -1, EV_PERSIST, on_tick, a);

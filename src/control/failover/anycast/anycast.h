@@ -7,6 +7,7 @@
 #define CONTROL_FAILOVER_ANYCAST_ANYCAST_H
 
 #include "config/anycast.h"
+#include "control/core/process.h"
 #include "runtime/sockets/sockets.h"
 
 enum anycast_state {
@@ -21,11 +22,21 @@ enum anycast_state {
 };
 
 struct anycast;
-struct subsystems;
+
+struct anycast_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct event_log *event_log;
+	struct workers *workers;
+	struct store *store;
+	struct announcements *announcements;
+	struct shared_health *shared_health;
+};
 
 /* Takes ownership of `device`, from anycast_device_open(), even on failure. Changes no address
  * before anycast_start(). */
-struct anycast *anycast_new(const struct subsystems *deps, int device, char *why, size_t why_size);
+struct anycast *anycast_new(
+	const struct anycast_deps *deps, int device, char *why, size_t why_size);
 
 /* Accepts NULL, as do the next three. */
 void anycast_free(struct anycast *a);

@@ -39,15 +39,15 @@ void mirror_suspend(struct mirror *m, void (*done)(void *arg), void *arg)
 struct mono mirror_suspend_due(struct mirror *m, struct mono now)
 {
 	if (m->phase == MIRROR_GATHERING) {
-		if (atomic_load(&m->deps->load->mirroring[MIRROR_PENDING]) > 0 &&
+		if (atomic_load(&m->deps.load->mirroring[MIRROR_PENDING]) > 0 &&
 			!mono_reached(now, m->gather_until))
 			return mono_add_ms(now, POLL_MS);
 		mirror_add_hurry(m, false);
 		atomic_store(&m->table->is_frozen, true);
 		m->phase = MIRROR_RELEASING;
-		m->releasing += m->deps->workers->count;
+		m->releasing += m->deps.workers->count;
 		workers_broadcast(
-			m->deps->workers, &(struct worker_command){.kind = WORKER_MIRROR_RELEASE});
+			m->deps.workers, &(struct worker_command){.kind = WORKER_MIRROR_RELEASE});
 	}
 	if (m->phase == MIRROR_RELEASING && m->releasing == 0) {
 		m->phase = MIRROR_SUSPENDED;
@@ -85,7 +85,7 @@ int mirror_save(struct mirror *m, sockets_give *give, void *arg)
 	if (m->phase != MIRROR_SUSPENDED) {
 		/* The new process inherits this node's cluster records, but has no table. */
 		if (m->table)
-			cluster_publish(m->deps->cluster, CLUSTER_RECORD_MIRROR, span_of(NULL, 0));
+			cluster_publish(m->deps.cluster, CLUSTER_RECORD_MIRROR, span_of(NULL, 0));
 		return 0;
 	}
 	fd = memfd_create("aegislb-mirror", MFD_CLOEXEC);

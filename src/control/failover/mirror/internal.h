@@ -4,7 +4,6 @@
 
 #include "control/backends/health/vip_checks.h"
 #include "control/core/process.h"
-#include "control/core/subsystem.h"
 #include "control/core/workers/workers.h"
 #include "control/failover/mirror/host.h"
 #include "control/failover/mirror/mirror.h"
@@ -23,7 +22,7 @@ enum mirror_phase {
 };
 
 struct mirror {
-	const struct subsystems *deps;
+	struct mirror_deps deps;
 	struct mirror_table *table; /* may be NULL, and then so are the next three */
 	struct replica *replica;
 	struct vip_checks *vip_checks;

@@ -39,13 +39,13 @@ static void probe(void *arg, const struct mirror_slot *s)
 
 static void send_message(void *arg, uint64_t to, struct span message)
 {
-	cluster_send(((struct mirror *)arg)->deps->cluster, to, CLUSTER_MESSAGE_MIRROR, message);
+	cluster_send(((struct mirror *)arg)->deps.cluster, to, CLUSTER_MESSAGE_MIRROR, message);
 }
 
 static enum replica_place place(void *arg, const struct mirror_slot *s)
 {
 	const struct mirror *m = arg;
-	const struct config *c = m->deps->process->config;
+	const struct config *c = m->deps.process->config;
 	struct addr front = mirror_local_addr(&s->end[MIRROR_CLIENT].tuple);
 	struct addr back = mirror_local_addr(&s->end[MIRROR_SERVER].tuple);
 
@@ -88,11 +88,10 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 /* A reload may turn mirroring on. */
 static void warn_if_unavailable(struct mirror *m)
 {
-	bool is_unavailable = !m->deps->load->mirror && mirror_is_wanted(m->deps->process->config);
+	bool is_unavailable = !m->deps.load->mirror && mirror_is_wanted(m->deps.process->config);
 
 	if (is_unavailable && !m->has_warned)
-		log_warning(
-			"mirror", "connections stay on sockets: %s", m->deps->setup.why_no_mirror);
+		log_warning("mirror", "connections stay on sockets: %s", m->deps.why_no_mirror);
 	m->has_warned = is_unavailable;
 }
 
@@ -102,7 +101,7 @@ void mirror_tick(struct mirror *m, struct mono now)
 	if (!m->table || m->phase == MIRROR_PASSIVE)
 		return;
 	mirror_table_renew(m->table, LEASE_MS);
-	m->busy_s = atomic_load(&m->deps->load->mirroring[MIRROR_BUSY]) > 0 ? m->busy_s + 1 : 0;
+	m->busy_s = atomic_load(&m->deps.load->mirroring[MIRROR_BUSY]) > 0 ? m->busy_s + 1 : 0;
 	if (mono_reached(now, mono_add_ms(m->scanned_at, SCAN_MS)))
 		mirror_scan(m, now);
 	mirror_sync_cluster(m);
@@ -115,7 +114,7 @@ void mirror_tick(struct mirror *m, struct mono now)
 
 enum mirror_offer mirror_offer_of(const struct mirror *m, uint64_t node)
 {
-	struct span value = cluster_record(m->deps->cluster, node, CLUSTER_RECORD_MIRROR);
+	struct span value = cluster_record(m->deps.cluster, node, CLUSTER_RECORD_MIRROR);
 
 	return value.n >= 2 && value.p[0] == MIRROR_MESSAGE_VERSION ? value.p[1]
 								    : MIRROR_OFFER_NONE;
@@ -138,12 +137,12 @@ static bool set_peer(struct mirror *m, const struct cluster_member *member)
 
 void mirror_sync_cluster(struct mirror *m)
 {
-	struct cluster *cl = m->deps->cluster;
+	struct cluster *cl = m->deps.cluster;
 	uint8_t value[] = {MIRROR_MESSAGE_VERSION, MIRROR_OFFER_COPIES};
 
-	if (m->deps->process->config->cluster.n_vips == 0)
+	if (m->deps.process->config->cluster.n_vips == 0)
 		return;
-	if (m->deps->process->phase != PROCESS_SERVING)
+	if (m->deps.process->phase != PROCESS_SERVING)
 		value[1] = MIRROR_OFFER_STOPPING;
 	else if (m->links.n == 0)
 		value[1] = MIRROR_OFFER_NONE;
@@ -167,7 +166,7 @@ static void on_record(void *arg, uint64_t origin, uint16_t key, struct span valu
 {
 	struct mirror *m = arg;
 	const struct cluster_member *member =
-		key == CLUSTER_RECORD_MIRROR ? cluster_find(m->deps->cluster, origin) : NULL;
+		key == CLUSTER_RECORD_MIRROR ? cluster_find(m->deps.cluster, origin) : NULL;
 
 	(void)value;
 	if (member)
@@ -201,8 +200,8 @@ static bool takes_copies(const struct mirror *m, const struct cluster_member *me
 
 bool mirror_has_heir(const struct mirror *m)
 {
-	for (size_t i = 0; m->table && i < cluster_members(m->deps->cluster); i++)
-		if (takes_copies(m, cluster_member_at(m->deps->cluster, i)))
+	for (size_t i = 0; m->table && i < cluster_members(m->deps.cluster); i++)
+		if (takes_copies(m, cluster_member_at(m->deps.cluster, i)))
 			return true;
 	return false;
 }
@@ -242,7 +241,7 @@ void mirror_set_vips(struct mirror *m, const struct addr *held, size_t n)
 			.kind = WORKER_MIRROR_RELEASE, .address = m->held[i]};
 
 		if (!addr_ip_among(&m->held[i], held, n))
-			workers_broadcast(m->deps->workers, &release);
+			workers_broadcast(m->deps.workers, &release);
 	}
 	for (size_t i = 0; i < n; i++) {
 		if (addr_ip_among(&held[i], m->held, m->n_held))
@@ -266,7 +265,7 @@ void mirror_add_hurry(struct mirror *m, bool on)
 	atomic_fetch_add(&m->table->hurry, on ? 1 : -1);
 	if (on)
 		workers_broadcast(
-			m->deps->workers, &(struct worker_command){.kind = WORKER_MIRROR_NOW});
+			m->deps.workers, &(struct worker_command){.kind = WORKER_MIRROR_NOW});
 }
 
 void mirror_set_hurry(struct mirror *m, bool on)
@@ -286,7 +285,7 @@ bool mirror_is_flushed(const struct mirror *m)
 /* A connection whose event is still in the mailbox has no record yet. */
 bool mirror_is_settled(const struct mirror *m)
 {
-	const _Atomic uint32_t *counts = m->deps->load->mirroring;
+	const _Atomic uint32_t *counts = m->deps.load->mirroring;
 
 	return atomic_load(&counts[MIRROR_PENDING]) == 0 && mirror_is_flushed(m) &&
 	       mirror_counts(m).owned >= atomic_load(&counts[MIRROR_NO_OBSTACLE]);
@@ -294,31 +293,31 @@ bool mirror_is_settled(const struct mirror *m)
 
 /* --- life --- */
 
-struct mirror *mirror_new(const struct subsystems *deps)
+struct mirror *mirror_new(const struct mirror_deps *deps)
 {
 	struct mirror *m = calloc(1, sizeof(*m));
 	struct mirror_table *t = deps->load->mirror;
-	bool is_upgrade = deps->setup.handoff != NULL;
 
 	if (!m)
 		return NULL;
-	m->deps = deps;
+	m->deps = *deps;
 	warn_if_unavailable(m);
 	if (!t)
 		return m;
 	m->replica = replica_new(t->capacity, mono_now(), &replica_hooks, m);
 	m->timer = evtimer_new(deps->base, on_timer, m);
-	m->vip_checks = vip_checks_new(deps);
+	m->vip_checks = vip_checks_new(&(struct vip_checks_deps){
+		deps->base, deps->process, deps->load, deps->servers, deps->checks});
 	if (!m->replica || !m->timer || !m->vip_checks || !mirror_watch_start(m)) {
 		mirror_free(m);
 		return NULL;
 	}
 	m->table = t;
 	m->links.handle = mirror_host_handle(deps->process->config);
-	m->phase = is_upgrade ? MIRROR_PASSIVE : MIRROR_RUNNING;
-	atomic_store(&t->is_frozen, is_upgrade);
+	m->phase = deps->is_upgrade ? MIRROR_PASSIVE : MIRROR_RUNNING;
+	atomic_store(&t->is_frozen, deps->is_upgrade);
 	cluster_subscribe(deps->cluster, &cluster_hooks, m);
-	if (!is_upgrade) {
+	if (!deps->is_upgrade) {
 		mirror_table_renew(t, LEASE_MS);
 		mirror_offer_mss(m, mono_now());
 		m->copies_until = mono_add_ms(mono_now(), COPIES_PAUSE_MS);

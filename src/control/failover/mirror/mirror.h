@@ -4,6 +4,7 @@
 #ifndef CONTROL_FAILOVER_MIRROR_MIRROR_H
 #define CONTROL_FAILOVER_MIRROR_MIRROR_H
 
+#include "control/core/process.h"
 #include "mirror/replica.h"
 #include "runtime/message.h"
 #include "runtime/sockets/inherited_sockets.h"
@@ -18,11 +19,22 @@ enum {
 struct config_vip;
 struct mirror;
 struct problems;
-struct subsystems;
 struct textbuf;
 
+struct mirror_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct load *load;
+	struct workers *workers;
+	struct servers *servers;
+	struct cluster *cluster;
+	const char *why_no_mirror; /* explains a NULL load->mirror */
+	bool is_upgrade;
+	struct checks *checks;
+};
+
 /* In a hot upgrade, no connection is mirrored or adopted before mirror_join(). */
-struct mirror *mirror_new(const struct subsystems *deps);
+struct mirror *mirror_new(const struct mirror_deps *deps);
 
 /* Detaches the programs, unless a new process uses them. Call after the workers have exited.
  * Accepts NULL. */

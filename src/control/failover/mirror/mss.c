@@ -23,7 +23,7 @@ static bool is_mirrored(const struct server *s)
 
 static uint32_t limit_of(const struct mirror *m, const struct backend *b, struct mono now)
 {
-	const struct config *c = m->deps->process->config;
+	const struct config *c = m->deps.process->config;
 	uint32_t lowest = UINT32_MAX;
 
 	for (size_t i = 0; i < b->n_servers; i++) {
@@ -46,14 +46,14 @@ static uint32_t limit_of(const struct mirror *m, const struct backend *b, struct
 /* Returns the MSS for a listener, or 0 for the kernel's choice. */
 static int offer_of(const struct mirror *m, const struct config_listener *l, struct mono now)
 {
-	bool *is_used = l->mirror ? calloc(m->deps->process->config->n_backends + 1, 1) : NULL;
+	bool *is_used = l->mirror ? calloc(m->deps.process->config->n_backends + 1, 1) : NULL;
 	uint32_t lowest = UINT32_MAX;
 
 	if (!is_used)
 		return 0;
 	mirror_flag_backends(l, is_used);
-	for (size_t i = 0; i < servers_backends(m->deps->servers); i++) {
-		const struct backend *b = servers_backend(m->deps->servers, i);
+	for (size_t i = 0; i < servers_backends(m->deps.servers); i++) {
+		const struct backend *b = servers_backend(m->deps.servers, i);
 		uint32_t limit = is_used[b->index] ? limit_of(m, b, now) : UINT32_MAX;
 
 		lowest = MIN(lowest, limit);
@@ -64,14 +64,14 @@ static int offer_of(const struct mirror *m, const struct config_listener *l, str
 
 static void apply(const struct mirror *m, uint16_t listener, int mss, uint16_t by_port[PORTS])
 {
-	const struct generation *g = m->deps->process->generation;
+	const struct generation *g = m->deps.process->generation;
 
 	for (const struct generation_socket *s = g->sockets; s < g->sockets + g->n_sockets; s++) {
 		struct addr local;
 
 		if (s->listener != listener || s->quic)
 			continue;
-		for (size_t i = 0; i < m->deps->workers->count; i++)
+		for (size_t i = 0; i < m->deps.workers->count; i++)
 			setsockopt(s->fds[i], IPPROTO_TCP, TCP_MAXSEG, &mss, sizeof(mss));
 		if (mss > 0 && stream_local(s->fds[0], &local) == 0 &&
 			(by_port[local.port] == 0 || mss < by_port[local.port]))
@@ -89,13 +89,13 @@ static uint64_t mix(uint64_t hash, uint64_t value)
 static uint64_t hash_inputs(const struct mirror *m, struct mono now)
 {
 	const struct mirror_table *t = m->table;
-	uint64_t hash = mix(m->deps->process->generation->number, now.us / 60000000);
+	uint64_t hash = mix(m->deps.process->generation->number, now.us / 60000000);
 
 	hash = mix(hash, mirror_routes_epoch(t, now));
 	for (size_t i = 0; i < sizeof(t->server_mss) / sizeof(t->server_mss[0]); i++)
 		hash = mix(hash, t->server_mss[i]);
-	for (size_t i = 0; i < servers_backends(m->deps->servers); i++) {
-		const struct backend *b = servers_backend(m->deps->servers, i);
+	for (size_t i = 0; i < servers_backends(m->deps.servers); i++) {
+		const struct backend *b = servers_backend(m->deps.servers, i);
 
 		for (size_t k = 0; k < b->n_servers; k++) {
 			uint64_t ip[2];
@@ -109,12 +109,12 @@ static uint64_t hash_inputs(const struct mirror *m, struct mono now)
 
 void mirror_offer_mss(struct mirror *m, struct mono now)
 {
-	const struct generation *g = m->deps->process->generation;
+	const struct generation *g = m->deps.process->generation;
 	uint64_t inputs = hash_inputs(m, now);
 	uint16_t *by_port;
 
 	/* A process that stops closes the generation's sockets. */
-	if (inputs == m->mss_inputs || m->deps->process->phase != PROCESS_SERVING)
+	if (inputs == m->mss_inputs || m->deps.process->phase != PROCESS_SERVING)
 		return;
 	by_port = calloc(PORTS, sizeof(*by_port));
 	if (!by_port)

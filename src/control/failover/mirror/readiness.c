@@ -19,7 +19,7 @@ enum { SCAN_PAUSE_US = 20000, HEADERS4 = 40, HEADERS6 = 60 };
 void mirror_scan(struct mirror *m, struct mono now)
 {
 	m->scanned_at = now;
-	if (!mirror_host_attach(&m->links, m->table, m->deps->process->config))
+	if (!mirror_host_attach(&m->links, m->table, m->deps.process->config))
 		return;
 	replica_recheck(m->replica);
 	mirror_sync_cluster(m);
@@ -52,8 +52,8 @@ bool mirror_watch_start(struct mirror *m)
 {
 	int fd = mirror_filters_watch();
 
-	m->scan_timer = evtimer_new(m->deps->base, on_scan_timer, m);
-	m->watch = fd < 0 ? NULL : event_new(m->deps->base, fd, EV_READ | EV_PERSIST, on_change, m);
+	m->scan_timer = evtimer_new(m->deps.base, on_scan_timer, m);
+	m->watch = fd < 0 ? NULL : event_new(m->deps.base, fd, EV_READ | EV_PERSIST, on_change, m);
 	if (fd >= 0 && !m->watch)
 		close(fd);
 	if (!m->scan_timer || !m->watch)
@@ -144,15 +144,15 @@ static enum mirror_refusal check_standby(
 /* Tests whether other balancers are known to be on the interface's network. */
 static bool is_shared(const struct mirror *m, uint32_t ifindex)
 {
-	const struct config_cluster *c = &m->deps->process->config->cluster;
+	const struct config_cluster *c = &m->deps.process->config->cluster;
 	const struct mirror_link *link = mirror_link_by_index(&m->links, ifindex);
 	struct route_get route;
 
 	for (size_t i = 0; link && i < c->n_vips; i++)
 		if (strcmp(c->vips[i].interface, link->name) == 0)
 			return true;
-	for (size_t i = 0; i < cluster_members(m->deps->cluster); i++) {
-		const struct cluster_member *peer = cluster_member_at(m->deps->cluster, i);
+	for (size_t i = 0; i < cluster_members(m->deps.cluster); i++) {
+		const struct cluster_member *peer = cluster_member_at(m->deps.cluster, i);
 
 		if (!peer->self && peer->balancer &&
 			mirror_routes_get(m->table, NULL, &peer->addr, 0, &route) &&
@@ -182,7 +182,7 @@ enum mirror_refusal mirror_check(void *arg, const struct mirror_slot *s, bool is
 		struct side side = {.local = mirror_local_addr(&s->end[i].tuple),
 			.peer = mirror_peer_addr(&s->end[i].tuple)};
 
-		side.vip = mirror_find_vip(m->deps->process->config, &side.local);
+		side.vip = mirror_find_vip(m->deps.process->config, &side.local);
 		if (!side.vip)
 			return MIRROR_REFUSAL_NONE; /* the connection is never copied */
 		refusal = is_owned ? check_owner(m, &side) : check_standby(m, &side, s->mss);

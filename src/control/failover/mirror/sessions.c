@@ -13,8 +13,8 @@ enum { BATCH = 64 };
 
 static void on_joined(struct mirror *m, const struct mirror_session *s, struct mono now)
 {
-	const struct generations *all = m->deps->process->generations;
-	const struct server *server = servers_by_id(m->deps->servers, s->server_id);
+	const struct generations *all = m->deps.process->generations;
+	const struct server *server = servers_by_id(m->deps.servers, s->server_id);
 	char name[SERVER_ADDRESS_NAME_MAX];
 	uint8_t bytes[MIRROR_DETAILS_MAX];
 	struct mirror_message message = {.id = mirror_id(s->slot), .age_ms = s->age_ms};
@@ -91,8 +91,8 @@ static void find_server(
 	const struct mirror *m, const struct mirror_details *d, struct mirror_session *s)
 {
 	char name[UINT8_MAX + 1];
-	const struct backend *b = servers_find_backend(
-		m->deps->servers, text_of(d->names[MIRROR_NAME_BACKEND], name));
+	const struct backend *b =
+		servers_find_backend(m->deps.servers, text_of(d->names[MIRROR_NAME_BACKEND], name));
 	const struct server *server =
 		b ? servers_find(b, text_of(d->names[MIRROR_NAME_SERVER], name)) : NULL;
 
@@ -102,7 +102,7 @@ static void find_server(
 
 void mirror_send_batch(struct mirror *m)
 {
-	const struct workers *workers = m->deps->workers;
+	const struct workers *workers = m->deps.workers;
 
 	if (m->batch)
 		mailbox_send(workers->handles[m->next_worker++ % workers->count].mailbox,
@@ -128,7 +128,7 @@ static struct mirror_session *next_session(struct mirror *m)
 bool mirror_adopt(void *arg, struct mirror_slot *slot, const struct mirror_message *message)
 {
 	struct mirror *m = arg;
-	const struct process *p = m->deps->process;
+	const struct process *p = m->deps.process;
 	struct mirror_session *s;
 	struct mirror_details d;
 	char client[ADDR_TEXT_MAX], name[UINT8_MAX + 1];

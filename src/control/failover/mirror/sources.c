@@ -35,7 +35,7 @@ static bool permits(const struct source_list *list, const struct addr *vip)
 /* Checks from the first held VIP that connections to the server use as their source. */
 static void check(struct mirror *m, struct server *s, enum vip_check_cause cause)
 {
-	const struct config *c = m->deps->process->config;
+	const struct config *c = m->deps.process->config;
 	const struct config_backend *b = s->backend->conf;
 
 	for (size_t i = 0; i < m->n_held && !b->tls && !addr_is_loopback(&s->addr); i++) {
@@ -50,16 +50,16 @@ static void check(struct mirror *m, struct server *s, enum vip_check_cause cause
 
 void mirror_check_servers(struct mirror *m, enum vip_check_cause cause)
 {
-	bool *is_mirrored = m->n_held ? find_mirrored_backends(m->deps->process->config) : NULL;
+	bool *is_mirrored = m->n_held ? find_mirrored_backends(m->deps.process->config) : NULL;
 
-	for (size_t i = 0; is_mirrored && i < servers_backends(m->deps->servers); i++) {
-		const struct backend *b = servers_backend(m->deps->servers, i);
+	for (size_t i = 0; is_mirrored && i < servers_backends(m->deps.servers); i++) {
+		const struct backend *b = servers_backend(m->deps.servers, i);
 
 		for (size_t k = 0; k < b->n_servers; k++) {
 			if (is_mirrored[b->index])
 				check(m, b->servers[k], cause);
 			else
-				servers_set_refuses_vip(m->deps->servers, b->servers[k], false);
+				servers_set_refuses_vip(m->deps.servers, b->servers[k], false);
 		}
 	}
 	free(is_mirrored);
@@ -67,8 +67,8 @@ void mirror_check_servers(struct mirror *m, enum vip_check_cause cause)
 
 void mirror_on_connect_failed(struct mirror *m, uint32_t server)
 {
-	struct server *s = m->n_held ? servers_by_id(m->deps->servers, server) : NULL;
-	bool *is_mirrored = s ? find_mirrored_backends(m->deps->process->config) : NULL;
+	struct server *s = m->n_held ? servers_by_id(m->deps.servers, server) : NULL;
+	bool *is_mirrored = s ? find_mirrored_backends(m->deps.process->config) : NULL;
 
 	if (is_mirrored && is_mirrored[s->backend->index] && m->phase != MIRROR_PASSIVE)
 		check(m, s, VIP_CHECK_CONNECT_FAILED);

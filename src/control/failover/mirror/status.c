@@ -32,12 +32,12 @@ static const char *const refusals[MIRROR_REFUSALS] = {
 
 static uint32_t blocked_by(const struct mirror *m, enum mirror_obstacle obstacle)
 {
-	return atomic_load(&m->deps->load->mirroring[obstacle]);
+	return atomic_load(&m->deps.load->mirroring[obstacle]);
 }
 
 bool mirror_is_in_use(const struct mirror *m)
 {
-	return m && (m->table || mirror_is_wanted(m->deps->process->config));
+	return m && (m->table || mirror_is_wanted(m->deps.process->config));
 }
 
 struct replica_counts mirror_counts(const struct mirror *m)
@@ -145,7 +145,7 @@ static void report_peers(const struct mirror *m, struct problems *list)
 {
 	struct problem p = problem_mirror_peer;
 	struct replica_counts n = mirror_counts(m);
-	struct cluster *cl = m->deps->cluster;
+	struct cluster *cl = m->deps.cluster;
 
 	p.alert_after_s = 120;
 	for (size_t i = 0; i < cluster_members(cl); i++) {
@@ -254,14 +254,14 @@ static void report_stalls(const struct mirror_table *t, struct problems *list)
 void mirror_report_problems(const struct mirror *m, struct problems *list)
 {
 	struct problem fallback = problem_mirror_fallback;
-	const struct config *c = m ? m->deps->process->config : NULL;
+	const struct config *c = m ? m->deps.process->config : NULL;
 
 	if (!c || !mirror_is_wanted(c))
 		return;
 	if (!m->table)
 		return problems_add(list, &problem_mirror_unavailable, NULL,
 			"connections are not mirrored (%u now): %s",
-			blocked_by(m, MIRROR_UNAVAILABLE), m->deps->setup.why_no_mirror);
+			blocked_by(m, MIRROR_UNAVAILABLE), m->deps.why_no_mirror);
 	if (m->table->capacity != c->limits.mirrored_connections)
 		problems_add(list, &problem_mirror_capacity, NULL,
 			"limits.mirrored_connections is still %u: restart aegislb to change it",
@@ -284,6 +284,6 @@ void mirror_report_problems(const struct mirror *m, struct problems *list)
 	}
 	if (c->cluster.n_vips > 0)
 		report_peers(m, list);
-	for (size_t i = 0; i < servers_backends(m->deps->servers); i++)
-		report_servers(m, servers_backend(m->deps->servers, i), list);
+	for (size_t i = 0; i < servers_backends(m->deps.servers); i++)
+		report_servers(m, servers_backend(m->deps.servers, i), list);
 }

@@ -7,14 +7,13 @@
 #include "control/core/process.h"
 #include "control/failover/mirror/mirror.h"
 #include "control/failover/vip/internal.h"
-#include "control/lifecycle/state/state.h"
 #include "log/log.h"
 
 #include <stdio.h>
 
 static const char *name_of(const struct vip *v, uint64_t id)
 {
-	const struct cluster_member *m = id ? cluster_find(v->deps->cluster, id) : NULL;
+	const struct cluster_member *m = id ? cluster_find(v->deps.cluster, id) : NULL;
 
 	return m ? m->name : id ? "a forgotten node" : "nobody";
 }
@@ -24,7 +23,7 @@ static const char *cause_text(const struct vip *v, enum elect_cause cause)
 {
 	if (cause == ELECT_WORKERS_STUCK && tracks_failure(&v->tracks))
 		return "a tracked command failed";
-	if (cause == ELECT_WORKERS_STUCK && cluster_connectivity(v->deps->cluster).yielded)
+	if (cause == ELECT_WORKERS_STUCK && cluster_connectivity(v->deps.cluster).yielded)
 		return "another node has this node's name";
 	return elect_cause_string(cause);
 }
@@ -43,12 +42,12 @@ static void notify(struct vip *v, const struct vip_slot *s, const char *state, c
 		{0},
 	};
 
-	notifier_add(v->deps->notifier, "vip", vars);
+	notifier_add(v->deps.notifier, "vip", vars);
 }
 
 void vip_notify_taken(struct vip *v, const struct vip_slot *s, enum elect_cause cause)
 {
-	notify(v, s, "taken", v->deps->process->config->node, cause);
+	notify(v, s, "taken", v->deps.process->config->node, cause);
 }
 
 /* Publishes VIP ownership for nodes without VIPs, as many as fit in one record. */
@@ -64,7 +63,7 @@ void vip_publish(struct vip *v)
 		if (!w.failed)
 			n = wire_written(&w);
 	}
-	cluster_publish(v->deps->cluster, CLUSTER_RECORD_VIPS, span_of(value, n));
+	cluster_publish(v->deps.cluster, CLUSTER_RECORD_VIPS, span_of(value, n));
 }
 
 static void on_hold(struct vip *v, const struct elect_event *e, struct mono now)
@@ -72,24 +71,24 @@ static void on_hold(struct vip *v, const struct elect_event *e, struct mono now)
 	struct vip_slot *s = &v->slots[e->vip];
 	bool ok;
 
-	mirror_vip_arrives(v->deps->mirror, s->conf, now);
+	mirror_vip_arrives(v->deps.mirror, s->conf, now);
 	ok = vip_address_add(v, s, now);
 	elect_held(v->elect, now, e->vip, ok);
 	if (!ok)
 		return;
 	s->taken++;
 	vip_notify_taken(v, s, e->cause);
-	if (e->node != 0 && e->node != cluster_self(v->deps->cluster)) {
+	if (e->node != 0 && e->node != cluster_self(v->deps.cluster)) {
 		const char *from = name_of(v, e->node);
 
 		log_notice("vip", "%s is taken over from %s: %s (term %llu)", s->text, from,
 			elect_cause_string(e->cause), (unsigned long long)e->term);
-		event_log_add(v->deps->event_log, "vip: %s is taken over from %s: %s", s->text,
-			from, elect_cause_string(e->cause));
+		event_log_add(v->deps.event_log, "vip: %s is taken over from %s: %s", s->text, from,
+			elect_cause_string(e->cause));
 	} else {
 		log_notice("vip", "%s is taken: %s (term %llu)", s->text,
 			elect_cause_string(ELECT_WAS_FREE), (unsigned long long)e->term);
-		event_log_add(v->deps->event_log, "vip: %s is taken: %s", s->text,
+		event_log_add(v->deps.event_log, "vip: %s is taken: %s", s->text,
 			elect_cause_string(ELECT_WAS_FREE));
 	}
 }
@@ -107,7 +106,7 @@ void vip_log_released(struct vip *v, struct vip_slot *s, uint64_t node, enum ele
 	else
 		log_warning("vip", "%s is released%s: %s", s->text, to, cause_text(v, cause));
 	event_log_add(
-		v->deps->event_log, "vip: %s is released%s: %s", s->text, to, cause_text(v, cause));
+		v->deps.event_log, "vip: %s is released%s: %s", s->text, to, cause_text(v, cause));
 }
 
 void vip_log_removed(struct vip *v, const struct vip_slot *s)
@@ -115,7 +114,7 @@ void vip_log_removed(struct vip *v, const struct vip_slot *s)
 	if (s->held)
 		notify(v, s, "dropped", NULL, ELECT_CAUSE_NONE);
 	log_notice("vip", "%s is removed by a reload", s->text);
-	event_log_add(v->deps->event_log, "vip: %s is removed by a reload", s->text);
+	event_log_add(v->deps.event_log, "vip: %s is removed by a reload", s->text);
 }
 
 /* A VIP that is lost to a fault may return at once, so its connections stay until another node owns
@@ -133,7 +132,7 @@ static void on_drop(struct vip *v, const struct elect_event *e, struct mono now)
 	struct vip_slot *s = &v->slots[e->vip];
 
 	if (ends_connections(v, s, e)) {
-		mirror_vip_leaves(v->deps->mirror, &s->conf->addr, e->node);
+		mirror_vip_leaves(v->deps.mirror, &s->conf->addr, e->node);
 		vip_release(s, now);
 	} else {
 		vip_address_drop(v, s);
@@ -145,7 +144,7 @@ static void on_drop(struct vip *v, const struct elect_event *e, struct mono now)
 static void on_owner(struct vip *v, const struct elect_event *e, struct mono now)
 {
 	struct vip_slot *s = &v->slots[e->vip];
-	uint64_t self = cluster_self(v->deps->cluster);
+	uint64_t self = cluster_self(v->deps.cluster);
 
 	s->since_wall_us = log_wall_us();
 	vip_publish(v);
@@ -159,7 +158,7 @@ static void on_owner(struct vip *v, const struct elect_event *e, struct mono now
 	log_info("vip", "%s is owned by %s (term %llu), previously by %s", s->text,
 		name_of(v, e->node), (unsigned long long)e->term, name_of(v, e->was));
 	if (e->was != self)
-		event_log_add(v->deps->event_log, "vip: %s is owned by %s, previously by %s",
+		event_log_add(v->deps.event_log, "vip: %s is owned by %s, previously by %s",
 			s->text, name_of(v, e->node), name_of(v, e->was));
 }
 
@@ -169,7 +168,7 @@ static void on_quorum(struct vip *v, const struct elect_event *e)
 		log_notice("vip", "quorum: %s", e->text);
 	else
 		log_warning("vip", "no quorum: %s; this node holds no VIP", e->text);
-	event_log_add(v->deps->event_log, "vip: %s: %s", e->ok ? "quorum" : "no quorum", e->text);
+	event_log_add(v->deps.event_log, "vip: %s: %s", e->ok ? "quorum" : "no quorum", e->text);
 }
 
 void vip_complete_moves(struct vip *v, const struct vip_slot *s, bool ok, const char *text)
@@ -196,15 +195,15 @@ static void on_voter(struct vip *v, const struct elect_event *e)
 	bool (*set)(struct cluster *, uint8_t, struct span, struct span) =
 		e->provisional ? cluster_item_suggest : cluster_item_set;
 
-	if (!set(v->deps->cluster, CLUSTER_ITEM_VOTER, e->key, e->value))
+	if (!set(v->deps.cluster, CLUSTER_ITEM_VOTER, e->key, e->value))
 		log_error("vip", "the replicated table is full, so a voter change was lost; remove "
 				 "bans (unban) to free space");
-	state_save(v->deps->state);
+	v->deps.save_state(v->deps.state);
 }
 
 void vip_execute(struct vip *v, const struct elect_event *e, struct mono now)
 {
-	struct cluster *cl = v->deps->cluster;
+	struct cluster *cl = v->deps.cluster;
 
 	switch (e->kind) {
 	case ELECT_DROP:

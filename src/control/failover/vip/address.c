@@ -468,7 +468,7 @@ static void on_added(struct vip *v, const struct vipaddr_entry *e, struct mono n
  * The wait ends before this node loses its quorum, so that the log names the real cause. */
 static void begin_outage(struct vip *v, struct vip_slot *s, struct mono now)
 {
-	uint32_t wait_ms = v->deps->process->config->cluster.silent_ms * 3 / 4;
+	uint32_t wait_ms = v->deps.process->config->cluster.silent_ms * 3 / 4;
 
 	if (s->held && s->link.lacks_carrier && vip_neighbors_share_link(v, &s->link))
 		s->carrier_due = mono_add_ms(now, wait_ms);

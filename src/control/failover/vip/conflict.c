@@ -27,7 +27,7 @@ enum {
 
 static bool has_other_peers(const struct vip *v)
 {
-	const struct cluster_member *self = cluster_member_at(v->deps->cluster, 0);
+	const struct cluster_member *self = cluster_member_at(v->deps.cluster, 0);
 	struct elect_addr own = vip_elect_addr(&self->addr);
 
 	for (size_t i = 0; i < v->n_peers; i++)
@@ -40,7 +40,7 @@ static bool has_other_peers(const struct vip *v)
  * The probes do not suffice, because a routed VIP has no ARP. */
 void vip_conflict_start(struct vip *v, struct mono now, bool is_first_start)
 {
-	const struct config_cluster *conf = &v->deps->process->config->cluster;
+	const struct config_cluster *conf = &v->deps.process->config->cluster;
 
 	v->is_first_start = is_first_start;
 	v->listen_step_at = now;
@@ -62,7 +62,7 @@ static struct mono advance_listening(struct vip *v, struct mono now)
 /* Also counts the claim of a dead member, whose address may still answer. */
 static bool is_claimed_by_member(const struct vip *v, const struct vip_slot *s)
 {
-	struct cluster *cl = v->deps->cluster;
+	struct cluster *cl = v->deps.cluster;
 	uint32_t key = elect_vip_key(s->ip.bytes, false);
 	struct elect_claim claim;
 
@@ -90,7 +90,7 @@ static bool can_probe(const struct vip_slot *s)
 /* A provider's network may answer for an address until the notify program has moved it. */
 static bool must_wait(const struct vip *v, const struct vip_slot *s)
 {
-	const struct config_cluster *conf = &v->deps->process->config->cluster;
+	const struct config_cluster *conf = &v->deps.process->config->cluster;
 	const struct vip_conflict *c = &s->conflict;
 
 	if (c->was_owned)
@@ -130,7 +130,7 @@ struct mono vip_conflict_due(struct vip *v, struct mono now)
 
 		elect_vip(v->elect, i, &status);
 		c->was_owned = c->was_owned || s->held ||
-			       (status.owner && status.owner != cluster_self(v->deps->cluster));
+			       (status.owner && status.owner != cluster_self(v->deps.cluster));
 		if (c->was_owned && !s->held) {
 			*c = (struct vip_conflict){
 				.was_owned = true, .probe_at = mono_add_ms(now, IDLE_PROBE_MS)};
@@ -186,7 +186,7 @@ void vip_conflict_report(const struct vip *v, const struct vip_slot *s, struct p
 
 	if (!has_rival(c) || !mono_reached(c->heard_at, mono_add_ms(c->since, REPORT_AFTER_MS)))
 		return;
-	if (cluster_connectivity(v->deps->cluster)
+	if (cluster_connectivity(v->deps.cluster)
 			.yielded) /* a refused clone hears the rightful owner */
 		return;
 	/* After a restart, this node does not know the MAC address of a peer that it cannot reach. */
@@ -195,11 +195,11 @@ void vip_conflict_report(const struct vip *v, const struct vip_slot *s, struct p
 		snprintf(advice, sizeof(advice),
 			"if it is another balancer of this cluster, allow UDP and TCP port %u "
 			"between them; otherwise take the address off that host",
-			v->deps->process->config->cluster.bind.port);
+			v->deps.process->config->cluster.bind.port);
 	problems_add(list, &problem_vip_conflict, s->text,
 		"another host on %s (%02x:%02x:%02x:%02x:%02x:%02x) answers for this VIP, %s %s "
 		"%s: %s",
 		s->conf->interface, c->mac[0], c->mac[1], c->mac[2], c->mac[3], c->mac[4],
-		c->mac[5], s->held ? "which" : "so", v->deps->process->config->node,
+		c->mac[5], s->held ? "which" : "so", v->deps.process->config->node,
 		s->held ? "holds" : "does not take it", advice);
 }

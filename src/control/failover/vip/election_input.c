@@ -91,7 +91,7 @@ static void on_beat(void *arg)
 	struct vip *v = arg;
 	struct mono now = mono_now();
 
-	if (!mono_reached(mono_add_ms(now, v->deps->process->config->cluster.beat_ms), v->poll_at))
+	if (!mono_reached(mono_add_ms(now, v->deps.process->config->cluster.beat_ms), v->poll_at))
 		return;
 	now = vip_enter(v);
 	vip_poll(v, now);
@@ -110,7 +110,7 @@ static const struct cluster_hooks hooks = {
 /* Loads the existing state, for which no hooks run. */
 void vip_sync(struct vip *v, struct mono now)
 {
-	struct cluster *cl = v->deps->cluster;
+	struct cluster *cl = v->deps.cluster;
 	struct item item;
 	size_t cursor = 0;
 
@@ -128,7 +128,7 @@ void vip_sync(struct vip *v, struct mono now)
 /* A peer that has never been seen is known only by its address. */
 void vip_share_voters(const struct vip *v)
 {
-	bool has_quorum_rule = v->deps->process->config->cluster.quorum != QUORUM_NONE;
+	bool has_quorum_rule = v->deps.process->config->cluster.quorum != QUORUM_NONE;
 	struct elect_voter_status voter;
 	const char *unseen = "";
 	uint64_t digest = 0;
@@ -138,11 +138,11 @@ void vip_share_voters(const struct vip *v)
 		digest += voter.id ? prng_mix(voter.id) : config_hash("peer", voter.name);
 		unseen = voter.id ? unseen : voter.name;
 	}
-	cluster_set_voters(v->deps->cluster, n, digest, unseen);
+	cluster_set_voters(v->deps.cluster, n, digest, unseen);
 }
 
 void vip_listen(struct vip *v, struct mono now)
 {
-	cluster_subscribe(v->deps->cluster, &hooks, v);
+	cluster_subscribe(v->deps.cluster, &hooks, v);
 	vip_sync(v, now);
 }

@@ -12,10 +12,10 @@ static bool works_elsewhere(const struct vip *v, int backend)
 {
 	const struct backend *b = backend == CONFIG_NO_BACKEND
 					  ? NULL
-					  : servers_backend(v->deps->servers, (size_t)backend);
+					  : servers_backend(v->deps.servers, (size_t)backend);
 
 	for (size_t i = 0; b && i < b->n_servers; i++)
-		if (shared_health_is_up_elsewhere(v->deps->shared_health, b->servers[i]))
+		if (shared_health_is_up_elsewhere(v->deps.shared_health, b->servers[i]))
 			return true;
 	return false;
 }
@@ -51,9 +51,9 @@ static uint64_t count_errors(const struct vip *v)
 {
 	uint64_t n = 0;
 
-	for (unsigned i = 0; i < servers_backends(v->deps->servers); i++)
+	for (unsigned i = 0; i < servers_backends(v->deps.servers); i++)
 		if (works_elsewhere(v, (int)i))
-			n += workers_sum_backend(v->deps->workers, i,
+			n += workers_sum_backend(v->deps.workers, i,
 				offsetof(struct counters_backend,
 					answers[COUNTERS_STATUS_CLASSES - 1]));
 	return n;
@@ -62,7 +62,7 @@ static uint64_t count_errors(const struct vip *v)
 bool vip_serves_by_forwarding(struct vip *v, bool reaches_no_server)
 {
 	int n = reaches_no_server && vip_holds_any(v)
-			? count_forwarded(v, servers_snapshot(v->deps->servers))
+			? count_forwarded(v, servers_snapshot(v->deps.servers))
 			: 0;
 	uint64_t errors = n > 0 ? count_errors(v) : 0;
 

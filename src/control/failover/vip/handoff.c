@@ -19,7 +19,7 @@ size_t vip_save(const struct vip *v, uint8_t ret[VIP_SAVE_MAX])
 		wire_put_u64(&w, v->slots[i].taken);
 		wire_put_u64(&w, v->slots[i].dropped);
 		wire_put_u64(&w, v->slots[i].moves);
-		if (notifier_pending(v->deps->notifier, v->slots[i].conf->text))
+		if (notifier_pending(v->deps.notifier, v->slots[i].conf->text))
 			pending |= UINT32_C(1) << i;
 	}
 	if (pending != 0)

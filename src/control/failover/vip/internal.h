@@ -3,7 +3,6 @@
 #define CONTROL_FAILOVER_VIP_INTERNAL_H
 
 #include "base/mono.h"
-#include "control/core/subsystem.h"
 #include "control/failover/vip/track.h"
 #include "control/failover/vip/vip.h"
 #include "elect/elect.h"
@@ -105,7 +104,7 @@ struct vip_waiter {
 enum vip_alone { VIP_NOT_ALONE, VIP_OTHER_SILENT, VIP_OTHER_LEFT };
 
 struct vip {
-	const struct subsystems *deps;
+	struct vip_deps deps;
 	struct elect *elect;
 	struct vipaddr *addrs;
 	struct vip_slot slots[VIP_SLOTS];

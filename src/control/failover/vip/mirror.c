@@ -10,8 +10,8 @@ enum {
 
 uint32_t vip_drain_ms(const struct vip *v, struct mono now)
 {
-	uint32_t open = atomic_load(&v->deps->load->connections);
-	const struct mirror *m = v->deps->mirror;
+	uint32_t open = atomic_load(&v->deps.load->connections);
+	const struct mirror *m = v->deps.mirror;
 
 	if (!v->upgraded && open == 0)
 		return 0;
@@ -34,7 +34,7 @@ static bool is_moving(const struct vip *v, size_t i)
 
 struct mono vip_mirror_due(struct vip *v, struct mono now)
 {
-	struct mirror *m = v->deps->mirror;
+	struct mirror *m = v->deps.mirror;
 	struct addr held[ELECT_VIPS_MAX];
 	bool is_leaving = vip_is_releasing(v), hurries, is_ready = true;
 	size_t n = 0;

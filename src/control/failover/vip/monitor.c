@@ -40,7 +40,7 @@ uint64_t vip_boot_us(void)
 static void watch_worker(struct vip *v, size_t i, struct mono now)
 {
 	struct vip_worker *w = &v->workers[i];
-	uint64_t progress = counters_progress(v->deps->workers->handles[i].counters);
+	uint64_t progress = counters_progress(v->deps.workers->handles[i].counters);
 	bool stuck;
 
 	if (progress != w->progress || progress == 0) { /* 0: workers start after control */
@@ -59,10 +59,10 @@ static void watch_worker(struct vip *v, size_t i, struct mono now)
 /* Every worker was woken half a second ago, so one whose loop has not advanced is stalled. */
 void vip_monitor_workers(struct vip *v, struct mono now)
 {
-	for (size_t i = 0; i < v->deps->workers->count; i++)
+	for (size_t i = 0; i < v->deps.workers->count; i++)
 		watch_worker(v, i, now);
 	vip_monitor_health(v, now);
-	workers_wake_all(v->deps->workers);
+	workers_wake_all(v->deps.workers);
 }
 
 /* --- this node's fitness --- */
@@ -87,17 +87,17 @@ static bool tracks_permit(struct vip *v, struct mono now)
 
 void vip_monitor_health(struct vip *v, struct mono now)
 {
-	bool healthy = tracks_permit(v, now) && !cluster_is_outside(v->deps->cluster);
+	bool healthy = tracks_permit(v, now) && !cluster_is_outside(v->deps.cluster);
 
-	for (size_t i = 0; i < v->deps->workers->count; i++)
+	for (size_t i = 0; i < v->deps.workers->count; i++)
 		healthy = healthy && !v->workers[i].stuck;
-	v->awaits_copies = mirror_awaits_copies(v->deps->mirror, now);
+	v->awaits_copies = mirror_awaits_copies(v->deps.mirror, now);
 	elect_set_healthy(v->elect, now, healthy && !v->awaits_copies);
 }
 
 void vip_monitor_connectivity(struct vip *v, struct mono now)
 {
-	struct gossip_self s = cluster_connectivity(v->deps->cluster);
+	struct gossip_self s = cluster_connectivity(v->deps.cluster);
 
 	elect_set_isolated(v->elect, now, s.isolated || s.unheard);
 }
@@ -107,7 +107,7 @@ void vip_monitor_connectivity(struct vip *v, struct mono now)
  * also gives 0, with which a node keeps its VIPs only until a better one can take them. */
 void vip_monitor_servers(struct vip *v, struct mono now)
 {
-	struct shared_reach r = shared_health_reach(v->deps->shared_health);
+	struct shared_reach r = shared_health_reach(v->deps.shared_health);
 	unsigned share = r.up > 0 ? ELECT_PRIORITY_FULL * r.reached / r.up : 0;
 	bool forwards = vip_serves_by_forwarding(v, r.up > 0 && r.reached == 0);
 
@@ -137,7 +137,7 @@ void vip_set_behind(struct vip *v, bool is_behind)
 		return;
 	now = vip_enter(v);
 	/* The priority would otherwise stay 0 for as long as all servers are down. */
-	if (!is_behind && shared_health_reach(v->deps->shared_health).up == 0 &&
+	if (!is_behind && shared_health_reach(v->deps.shared_health).up == 0 &&
 		!tracks_optional_failure(&v->tracks))
 		elect_set_priority(v->elect, now, ELECT_PRIORITY_FULL);
 	vip_monitor_servers(v, now);
@@ -181,7 +181,7 @@ static int look_up_gateway(const struct vip *v, struct vipaddr_ip *ret, uint32_t
  * that route is missing, as during network reconfiguration. */
 bool vip_gateway_find(struct vip *v, struct mono now)
 {
-	const struct addr *conf = &v->deps->process->config->cluster.gateway;
+	const struct addr *conf = &v->deps.process->config->cluster.gateway;
 	struct vip_gateway *g = &v->gateway;
 	struct vipaddr_ip ip;
 	uint32_t ifindex;
@@ -237,7 +237,7 @@ enum vip_alone vip_monitor_was_alone(struct vip *v)
 	char path[4096], boot[BOOT_ID_SIZE], kept[BOOT_ID_SIZE + sizeof(left_line)];
 	size_t n;
 
-	snprintf(path, sizeof(path), "%s/%s", v->deps->process->config->state_dir, alone_name);
+	snprintf(path, sizeof(path), "%s/%s", v->deps.process->config->state_dir, alone_name);
 	v->alone_kept = VIP_NOT_ALONE;
 	if (!read_boot_id(boot) || textfile_read_start(path, 0, kept, sizeof(kept)) != 0)
 		return VIP_NOT_ALONE;
@@ -275,7 +275,7 @@ static enum vip_alone look_who_is_there(const struct vip *v)
 void vip_monitor_alone(struct vip *v)
 {
 	enum vip_alone alone = look_who_is_there(v);
-	struct store *store = v->deps->store;
+	struct store *store = v->deps.store;
 	char boot[BOOT_ID_SIZE], text[BOOT_ID_SIZE + sizeof(left_line)] = "";
 
 	if (!store || (alone == v->alone_kept && store_error(store, alone_name) == 0) ||

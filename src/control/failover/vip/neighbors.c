@@ -22,7 +22,7 @@ void vip_neighbors_publish(struct vip *v)
 	for (const struct vip_slot *s = v->slots; s < v->slots + v->n_slots; s++)
 		if (s->has_link && s->link.ethernet)
 			wire_put_bytes(&w, span_of(s->link.mac, VIPADDR_MAC_BYTES));
-	cluster_publish(v->deps->cluster, CLUSTER_RECORD_MACS, span_of(value, wire_written(&w)));
+	cluster_publish(v->deps.cluster, CLUSTER_RECORD_MACS, span_of(value, wire_written(&w)));
 }
 
 static bool has_mac(const struct cluster *cl, uint64_t id, const uint8_t mac[VIPADDR_MAC_BYTES])
@@ -61,8 +61,8 @@ static bool is_on_link(
 
 bool vip_neighbors_share_link(struct vip *v, const struct vipaddr_link *link)
 {
-	for (size_t i = 1; i < cluster_members(v->deps->cluster); i++) {
-		const struct cluster_member *m = cluster_member_at(v->deps->cluster, i);
+	for (size_t i = 1; i < cluster_members(v->deps.cluster); i++) {
+		const struct cluster_member *m = cluster_member_at(v->deps.cluster, i);
 
 		if (m->balancer && cluster_is_live(m) && !is_on_link(v, m, link))
 			return false;
@@ -72,8 +72,8 @@ bool vip_neighbors_share_link(struct vip *v, const struct vipaddr_link *link)
 
 void vip_neighbors_resolve(struct vip *v, const struct vipaddr_link *link)
 {
-	for (size_t i = 1; i < cluster_members(v->deps->cluster); i++) {
-		const struct cluster_member *m = cluster_member_at(v->deps->cluster, i);
+	for (size_t i = 1; i < cluster_members(v->deps.cluster); i++) {
+		const struct cluster_member *m = cluster_member_at(v->deps.cluster, i);
 		struct vipaddr_ip ip = vip_ip_of(&m->addr);
 
 		if (m->balancer && is_on_link(v, m, link))
@@ -99,7 +99,7 @@ static void note_running(struct vip_unreached *u, uint64_t id, struct mono now)
 void vip_neighbors_heard(struct vip *v, const struct vipaddr_event *e, struct mono now)
 {
 	const struct vip_slot *s = vip_slot_of(v, &e->ip);
-	const struct cluster_member *m = s ? sender_of(v->deps->cluster, e) : NULL;
+	const struct cluster_member *m = s ? sender_of(v->deps.cluster, e) : NULL;
 	enum elect_packet kind = e->kind == VIPADDR_PROBED ? ELECT_PACKET_PROBE
 				 : e->is_gratuitous	   ? ELECT_PACKET_ANNOUNCEMENT
 							   : ELECT_PACKET_REPLY;
@@ -120,7 +120,7 @@ void vip_neighbors_report(const struct vip *v, struct problems *list)
 {
 	const struct vip_unreached *u = &v->unreached;
 	const struct cluster_member *m =
-		is_recent(u, mono_now()) ? cluster_find(v->deps->cluster, u->id) : NULL;
+		is_recent(u, mono_now()) ? cluster_find(v->deps.cluster, u->id) : NULL;
 
 	if (!m || cluster_is_live(m) ||
 		!mono_reached(u->heard_at, mono_add_ms(u->since, REPORT_AFTER_MS)))
@@ -128,5 +128,5 @@ void vip_neighbors_report(const struct vip *v, struct problems *list)
 	problems_add(list, &problem_cluster_port_blocked, m->name,
 		"runs on the VIP's network, but cluster traffic with %s does not pass: "
 		"allow UDP and TCP port %u both ways, and check the cluster's network and key",
-		v->deps->process->config->node, m->addr.port);
+		v->deps.process->config->node, m->addr.port);
 }

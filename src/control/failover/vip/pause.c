@@ -29,7 +29,7 @@ void vip_pause_ended(struct vip *v, struct mono now, uint64_t paused_us)
 		v->slots[i].paused_us = paused_us;
 		v->slots[i].resumed_at = now;
 	}
-	for (size_t i = 0; i < v->deps->workers->count; i++)
+	for (size_t i = 0; i < v->deps.workers->count; i++)
 		if (!v->workers[i].stuck)
 			v->workers[i].moved_at = now;
 	if (long_one)
@@ -40,7 +40,7 @@ void vip_pause_ended(struct vip *v, struct mono now, uint64_t paused_us)
 
 static uint64_t news_us(const struct vip *v)
 {
-	return UINT64_C(1000) * NEWS_TIMEOUTS * v->deps->process->config->cluster.silent_ms;
+	return UINT64_C(1000) * NEWS_TIMEOUTS * v->deps.process->config->cluster.silent_ms;
 }
 
 static bool has_just_resumed(const struct vip *v, const struct vip_slot *s, struct mono now)
@@ -51,7 +51,7 @@ static bool has_just_resumed(const struct vip *v, const struct vip_slot *s, stru
 static void note_loss(
 	struct vip *v, const struct vip_slot *s, uint64_t to, const char *cause, struct mono now)
 {
-	const struct cluster_member *m = cluster_find(v->deps->cluster, to);
+	const struct cluster_member *m = cluster_find(v->deps.cluster, to);
 
 	v->pause_loss_at = now;
 	snprintf(v->pause_loss, sizeof(v->pause_loss), "%s took %s %s",
@@ -69,7 +69,7 @@ void vip_pause_on_drop(struct vip *v, const struct elect_event *e, struct mono n
 	if (e->cause != ELECT_OUTBID && e->cause != ELECT_PAUSED)
 		s->paused_us = 0;
 	if (e->cause == ELECT_OUTBID && !has_missed_peer &&
-		cluster_is_live(cluster_find(v->deps->cluster, e->node)))
+		cluster_is_live(cluster_find(v->deps.cluster, e->node)))
 		note_loss(v, s, e->node, "while this machine seems to have been paused", now);
 }
 
@@ -80,7 +80,7 @@ void vip_pause_on_owner(struct vip *v, const struct elect_event *e, struct mono 
 
 	if (e->node == 0)
 		return;
-	if (e->node != cluster_self(v->deps->cluster) && has_just_resumed(v, s, now)) {
+	if (e->node != cluster_self(v->deps.cluster) && has_just_resumed(v, s, now)) {
 		snprintf(cause, sizeof(cause), "while this node was paused for %.1f s",
 			(double)s->paused_us / 1e6);
 		note_loss(v, s, e->node, cause, now);

@@ -38,7 +38,7 @@ bool vip_peers_load(struct vip *v)
 	char path[4096], line[ADDR_TEXT_MAX + 1];
 	FILE *f;
 
-	snprintf(path, sizeof(path), "%s/%s", v->deps->process->config->state_dir, file_name);
+	snprintf(path, sizeof(path), "%s/%s", v->deps.process->config->state_dir, file_name);
 	f = fopen(path, "re");
 	if (!f)
 		return false;
@@ -56,7 +56,7 @@ bool vip_peers_load(struct vip *v)
 
 void vip_peers_save(struct vip *v)
 {
-	struct store *store = v->deps->store;
+	struct store *store = v->deps.store;
 	struct elect_quorum q;
 	size_t n = 0;
 	char *text;

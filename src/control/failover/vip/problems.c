@@ -39,7 +39,7 @@ static void report_mismatch(const struct vip *v, size_t i, struct problems *list
 	const char *other;
 
 	elect_vip(v->elect, i, &status);
-	m = status.missing_on ? cluster_find(v->deps->cluster, status.missing_on) : NULL;
+	m = status.missing_on ? cluster_find(v->deps.cluster, status.missing_on) : NULL;
 	other = split_from(v, i, &status);
 	if (m)
 		problems_add(list, &problem_vip_mismatch, v->slots[i].text,
@@ -64,7 +64,7 @@ void vip_report_problems(const struct vip *v, struct problems *list)
 	vip_pause_report(v, list);
 	for (size_t i = 0; i < vip_count(v); i++) {
 		const struct vip_slot *s = &v->slots[i];
-		const char *failure = notifier_pending(v->deps->notifier, s->conf->text);
+		const char *failure = notifier_pending(v->deps.notifier, s->conf->text);
 
 		vip_conflict_report(v, s, list);
 		report_mismatch(v, i, list);

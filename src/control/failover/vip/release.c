@@ -34,8 +34,8 @@ static void ask_workers(struct vip *v, struct vip_slot *s)
 		.address = s->conf->addr,
 		.tag = elect_vip_key(s->ip.bytes, false)};
 
-	s->resetting += v->deps->workers->count;
-	workers_broadcast(v->deps->workers, &command);
+	s->resetting += v->deps.workers->count;
+	workers_broadcast(v->deps.workers, &command);
 }
 
 /* A reload may have moved or removed the slot since the workers were asked. */

@@ -62,7 +62,7 @@ static struct elect_vip describe(const struct vip *v, const struct vip_slot *s)
 		if (v->slots[i].conf->prefer)
 			policy = v->slots[i].conf;
 	}
-	e.prefer = policy->prefer ? cluster_node_id(v->deps->cluster, policy->prefer) : 0;
+	e.prefer = policy->prefer ? cluster_node_id(v->deps.cluster, policy->prefer) : 0;
 	if (policy->preempt && policy->preempt_delay_ms < ELECT_PREEMPT_OFF)
 		e.preempt_ms = (uint32_t)policy->preempt_delay_ms;
 	return e;
@@ -70,7 +70,7 @@ static struct elect_vip describe(const struct vip *v, const struct vip_slot *s)
 
 void vip_slots_configure(struct vip *v, struct mono now, struct elect_vip ret[ELECT_VIPS_MAX])
 {
-	const struct config_cluster *conf = &v->deps->process->config->cluster;
+	const struct config_cluster *conf = &v->deps.process->config->cluster;
 	struct vip_slot next[ELECT_VIPS_MAX] = {0};
 
 	for (size_t i = 0; i < conf->n_vips; i++)

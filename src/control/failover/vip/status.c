@@ -9,7 +9,7 @@
 
 void vip_quorum(const struct vip *v, struct elect_quorum *ret)
 {
-	const char *rejection = cluster_rejection_reason(v->deps->cluster);
+	const char *rejection = cluster_rejection_reason(v->deps.cluster);
 
 	elect_quorum(v->elect, ret);
 	/* The missing voter may be alive and hold the VIPs, so the usual advice to forget it is harmful. */
@@ -79,7 +79,7 @@ void vip_status(const struct vip *v, size_t i, struct vip_status *ret)
 	elect_vip(v->elect, i, &e);
 	if (!e.owner)
 		e.owner = e.answered_by;
-	owner = e.owner ? cluster_find(v->deps->cluster, e.owner) : NULL;
+	owner = e.owner ? cluster_find(v->deps.cluster, e.owner) : NULL;
 	*ret = (struct vip_status){
 		.conf = s->conf,
 		.address = s->text,

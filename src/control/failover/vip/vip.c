@@ -147,7 +147,7 @@ static void apply_tracks(struct vip *v, struct mono now)
 {
 	v->passed_before &= tracks_are_pending(&v->tracks);
 	v->is_barred = tracks_failure(&v->tracks) && !v->passed_before;
-	announcements_refresh(v->deps->announcements);
+	announcements_refresh(v->deps.announcements);
 	vip_monitor_health(v, now);
 }
 
@@ -164,7 +164,7 @@ static void on_track_changed(void *arg)
  * other node waits for the first result. */
 static void configure_tracks(struct vip *v, struct mono now)
 {
-	const struct config_cluster *conf = &v->deps->process->config->cluster;
+	const struct config_cluster *conf = &v->deps.process->config->cluster;
 
 	tracks_configure(&v->tracks, conf->tracks, conf->n_tracks, vip_holds_any(v));
 	apply_tracks(v, now);
@@ -175,12 +175,12 @@ static void configure_tracks(struct vip *v, struct mono now)
 static bool make_elect(struct vip *v, const struct config_cluster *resolved, struct mono now,
 	const struct elect_vip *vips)
 {
-	const struct config *config = v->deps->process->config;
+	const struct config *config = v->deps.process->config;
 	const struct config_cluster *conf = &config->cluster;
-	const struct cluster_member *self = cluster_member_at(v->deps->cluster, 0);
+	const struct cluster_member *self = cluster_member_at(v->deps.cluster, 0);
 	enum vip_alone alone = vip_monitor_was_alone(v);
 	struct elect_config ec = {
-		.id = cluster_self(v->deps->cluster),
+		.id = cluster_self(v->deps.cluster),
 		.name = config->node,
 		.addr = vip_elect_addr(&conf->advertise),
 		.rule = conf->quorum == QUORUM_NONE ? ELECT_NONE : ELECT_MAJORITY,
@@ -228,9 +228,9 @@ static bool open_system(struct vip *v, char *why, size_t why_size)
 
 static bool open_events(struct vip *v)
 {
-	v->timer = evtimer_new(v->deps->base, on_timer, v);
+	v->timer = evtimer_new(v->deps.base, on_timer, v);
 	v->kernel_events = event_new(
-		v->deps->base, vipaddr_fd(v->addrs), EV_READ | EV_PERSIST, on_kernel_event, v);
+		v->deps.base, vipaddr_fd(v->addrs), EV_READ | EV_PERSIST, on_kernel_event, v);
 	return v->timer && v->kernel_events && event_add(v->kernel_events, NULL) == 0;
 }
 
@@ -242,7 +242,7 @@ static uint64_t pause_limit_us(const struct config *c)
 }
 
 /* After a hot upgrade, the forwarding table still has the previous process's announcement. */
-static bool has_passed_before(const struct subsystems *deps)
+static bool has_passed_before(const struct vip_deps *deps)
 {
 	const struct forwarding_node *self = forwarding_node(
 		forwarding_of(servers_snapshot(deps->servers)), cluster_self(deps->cluster));
@@ -250,7 +250,7 @@ static bool has_passed_before(const struct subsystems *deps)
 	return self && self->reads_terms && self->barred.n == 0;
 }
 
-struct vip *vip_new_passive(const struct subsystems *deps, const struct config_cluster *resolved,
+struct vip *vip_new_passive(const struct vip_deps *deps, const struct config_cluster *resolved,
 	char *why, size_t why_size)
 {
 	struct vip *v = calloc(1, sizeof(*v));
@@ -260,7 +260,7 @@ struct vip *vip_new_passive(const struct subsystems *deps, const struct config_c
 	snprintf(why, why_size, "out of memory");
 	if (!v)
 		return NULL;
-	v->deps = deps;
+	v->deps = *deps;
 	v->tracks = (struct tracks){.base = deps->base,
 		.events = deps->event_log,
 		.changed = on_track_changed,
@@ -285,7 +285,7 @@ struct vip *vip_new_passive(const struct subsystems *deps, const struct config_c
 	return v;
 }
 
-struct vip *vip_new(const struct subsystems *deps, const struct config_cluster *resolved, char *why,
+struct vip *vip_new(const struct vip_deps *deps, const struct config_cluster *resolved, char *why,
 	size_t why_size)
 {
 	struct vip *v = vip_new_passive(deps, resolved, why, why_size);
@@ -330,7 +330,7 @@ void vip_hand_over(struct vip *v)
 		v->slots[i].held = false;
 	}
 	tracks_release(&v->tracks);
-	notifier_hand_over(v->deps->notifier);
+	notifier_hand_over(v->deps.notifier);
 	v->handed_over = true;
 	evtimer_del(v->timer);
 	vip_fail_moves(v, "an upgrade interrupted the command, try again");
@@ -406,7 +406,7 @@ enum elect_result vip_forget(struct vip *v, const char *name)
 {
 	struct mono now = vip_enter(v);
 	enum elect_result result =
-		elect_forget(v->elect, now, cluster_node_id(v->deps->cluster, name));
+		elect_forget(v->elect, now, cluster_node_id(v->deps.cluster, name));
 
 	if (result == ELECT_NO_NODE)
 		result = elect_forget_peer(v->elect, now, name);
@@ -425,7 +425,7 @@ enum elect_result vip_move(struct vip *v, size_t slot, const char *node, struct 
 			free_one = &v->waiters[i];
 	if (!free_one)
 		return ELECT_BUSY;
-	result = elect_move(v->elect, now, slot, cluster_node_id(v->deps->cluster, node));
+	result = elect_move(v->elect, now, slot, cluster_node_id(v->deps.cluster, node));
 	if (result == ELECT_STARTED)
 		*free_one = (struct vip_waiter){v->slots[slot].ip, wait.cb, wait.arg};
 	vip_done(v, now);

@@ -7,6 +7,7 @@
 #define CONTROL_FAILOVER_VIP_VIP_H
 
 #include "config/config.h"
+#include "control/core/process.h"
 #include "elect/elect.h"
 
 #include <jansson.h>
@@ -21,11 +22,28 @@ enum {
 };
 
 struct vip;
-struct subsystems;
+
+struct vip_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct load *load;
+	struct notifier *notifier;
+	struct event_log *event_log;
+	struct workers *workers;
+	struct store *store;
+	struct storage *storage;
+	struct servers *servers;
+	struct cluster *cluster;
+	struct announcements *announcements;
+	struct shared_health *shared_health;
+	struct mirror *mirror;
+	struct state *state; /* only for `save_state`, which writes the replicated items to disk */
+	void (*save_state)(struct state *state);
+};
 
 /* Removes stale addresses and joins the election. Call between state_load() and cluster_start(),
  * and only on a node with VIPs. `resolved` has the peers with their names resolved. Returns NULL on failure. */
-struct vip *vip_new(const struct subsystems *deps, const struct config_cluster *resolved, char *why,
+struct vip *vip_new(const struct vip_deps *deps, const struct config_cluster *resolved, char *why,
 	size_t why_size);
 
 enum { VIP_SAVE_MAX = ELECT_HANDOFF_MAX + 2 + 32 * ELECT_VIPS_MAX + 4 };
@@ -38,7 +56,7 @@ size_t vip_save(const struct vip *v, uint8_t ret[VIP_SAVE_MAX]);
 void vip_hand_over(struct vip *v);
 
 /* Creates a passive instance in the new process. It touches no address before vip_join(). */
-struct vip *vip_new_passive(const struct subsystems *deps, const struct config_cluster *resolved,
+struct vip *vip_new_passive(const struct vip_deps *deps, const struct config_cluster *resolved,
 	char *why, size_t why_size);
 
 /* Resumes from vip_save(), after cluster_start(). Empty or malformed state causes a normal

@@ -88,7 +88,7 @@ static bool refuse_without_history(struct command *cmd, bool is_late)
 
 static bool look_for_head(struct shared_config *sc, struct command *cmd, bool is_late)
 {
-	const struct config_cluster *conf = &sc->deps->process->config->cluster;
+	const struct config_cluster *conf = &sc->deps.process->config->cluster;
 	const char *name = find_name(sc, cmd);
 	const struct rollout_index *index = name ? rollout_history(sc->rollout, name) : NULL;
 	json_t *known;
@@ -315,12 +315,12 @@ static void warn_of_node(struct upload *u, const char *name)
 /* A node that has started alone has no records of the others, so the rollout cannot name them. */
 static void warn_of_unseen_nodes(const struct shared_config *sc, struct upload *u)
 {
-	const struct config_cluster *conf = &sc->deps->process->config->cluster;
-	struct cluster *cl = sc->deps->cluster;
+	const struct config_cluster *conf = &sc->deps.process->config->cluster;
+	struct cluster *cl = sc->deps.cluster;
 	char address[ADDR_TEXT_MAX];
 	const char *name;
 
-	for (size_t cursor = 0; sc->deps->vip && (name = vip_next_unheard(sc->deps->vip, &cursor));)
+	for (size_t cursor = 0; sc->deps.vip && (name = vip_next_unheard(sc->deps.vip, &cursor));)
 		warn_of_node(u, name);
 	for (size_t i = 0; !u->messages && cluster_members(cl) == 1 && i < conf->n_peers; i++)
 		if (conf->peers[i].family != AF_UNSPEC &&
@@ -341,8 +341,8 @@ void shared_run_start(struct command *cmd)
 		return;
 	if (!u || u->is_started)
 		return refuse_unknown(cmd);
-	if (sc->deps->process->read_only_reason)
-		return command_error(cmd, "%s", sc->deps->process->read_only_reason);
+	if (sc->deps.process->read_only_reason)
+		return command_error(cmd, "%s", sc->deps.process->read_only_reason);
 	if (key_text[0] && !parse_hex(key_text, key, sizeof(key)))
 		return command_error(
 			cmd, "Expected \"dry-run\" or a key of 64 hexadecimal digits.");

@@ -2,7 +2,7 @@
 
 #include "base/hostname.h"
 #include "control/backends/servers/servers.h"
-#include "control/core/subsystem.h"
+#include "control/lifecycle/shared_config/shared_config.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/failures/attempt.h"
 #include "control/security/certs/certificates.h"
@@ -14,13 +14,15 @@
 
 enum { TIMEOUT_MS = 3000, FOLLOW_MS = 4000 };
 
-static const struct certs *certs_of(const struct subsystems *deps, const struct host_target *t)
+static const struct certs *certs_of(
+	const struct shared_config_deps *deps, const struct host_target *t)
 {
 	return certificates_of(
 		deps->certificates, (size_t)(t->listener - deps->process->config->listeners));
 }
 
-static const struct backend *backend_of(const struct subsystems *deps, const struct host_target *t)
+static const struct backend *backend_of(
+	const struct shared_config_deps *deps, const struct host_target *t)
 {
 	return t->backend ? servers_backend(deps->servers,
 				    (size_t)(t->backend - deps->process->config->backends))
@@ -115,7 +117,7 @@ static bool has_server(const struct forwarding_pool *pool, const struct forwardi
 }
 
 /* This node's own requests do not take the balancers' way, so it compares their announcements. */
-static enum host_result test_balancers(const struct subsystems *deps,
+static enum host_result test_balancers(const struct shared_config_deps *deps,
 	const struct config_listener *l, struct mono since, char cause[HOST_CAUSE_SIZE])
 {
 	const struct forwarding *f = forwarding_of(servers_snapshot(deps->servers));
@@ -150,7 +152,7 @@ static enum host_result test_balancers(const struct subsystems *deps,
 		       : HOST_PENDING;
 }
 
-enum host_result host_test_now(const struct subsystems *deps, enum host_test test,
+enum host_result host_test_now(const struct shared_config_deps *deps, enum host_test test,
 	const struct host_target *t, struct mono since, char cause[HOST_CAUSE_SIZE])
 {
 	if (test == HOST_TEST_BALANCERS)
@@ -183,7 +185,7 @@ static const struct server *pick_server(const struct backend *b, unsigned turn)
 
 /* The health checks test the servers of a TCP listener, which a silent connection can harm. A member would
  * refuse an unsigned PROXY header, so a server that expects one is only connected to. */
-static bool plan_server_test(const struct subsystems *deps, const struct host_target *t,
+static bool plan_server_test(const struct shared_config_deps *deps, const struct host_target *t,
 	unsigned turn, struct attempt_spec *spec)
 {
 	const struct server *s = pick_server(backend_of(deps, t), turn);
@@ -208,8 +210,8 @@ static bool admits(const struct addr *client, const struct addr_prefix *allow, s
 }
 
 /* Skips a target that refuses this node's own connections on purpose, or that they would not reach. */
-static bool plan_listener_test(
-	const struct subsystems *deps, const struct host_target *t, struct attempt_spec *spec)
+static bool plan_listener_test(const struct shared_config_deps *deps, const struct host_target *t,
+	struct attempt_spec *spec)
 {
 	const struct config_listener *l = t->listener;
 	const struct config_route *r = t->route;
@@ -230,8 +232,9 @@ static bool plan_listener_test(
 	return true;
 }
 
-bool host_probe_start(const struct subsystems *deps, struct host_probe *p, enum host_test test,
-	const struct host_target *t, unsigned turn, void (*done)(void *arg), void *arg)
+bool host_probe_start(const struct shared_config_deps *deps, struct host_probe *p,
+	enum host_test test, const struct host_target *t, unsigned turn, void (*done)(void *arg),
+	void *arg)
 {
 	struct failure earlier = p->_trap.caught.count > 0 ? p->_trap.caught : p->_earlier;
 	const char *path = t->route && t->route->path && t->route->path[0] ? t->route->path : "/";
@@ -314,7 +317,7 @@ enum host_result host_probe_result(const struct host_probe *p, char cause[HOST_C
 	return HOST_FAILED;
 }
 
-void host_probe_release(const struct subsystems *deps, struct host_probe *p)
+void host_probe_release(const struct shared_config_deps *deps, struct host_probe *p)
 {
 	if (p->_has_trap)
 		failures_clear_trap(deps->failures, &p->_trap);

@@ -6,7 +6,7 @@
 #include "control/lifecycle/shared_config/host_targets.h"
 #include "control/monitoring/failures/failures.h"
 
-struct subsystems;
+struct shared_config_deps;
 
 /* In the order in which their failures explain best. Only the first two need a connection. */
 enum host_test {
@@ -25,7 +25,7 @@ enum { HOST_CAUSE_SIZE = 256 };
 /* Runs a test that needs no connection, on a target of the running configuration. Health checks count only
  * if they ended after `since`; if that is zero, the servers' state counts. Balancers get a few seconds
  * from `since` to follow a listener. Writes the cause of a failure. */
-enum host_result host_test_now(const struct subsystems *deps, enum host_test test,
+enum host_result host_test_now(const struct shared_config_deps *deps, enum host_test test,
 	const struct host_target *t, struct mono since, char cause[HOST_CAUSE_SIZE]);
 
 /* A test with a connection. A zeroed one is idle, and it must not move while it runs. */
@@ -40,12 +40,13 @@ struct host_probe {
 
 /* Starts a test on a target of the running configuration, and later calls `done` from the loop. `turn`
  * counts the failed tries before it, and selects among the servers. Returns false if the test does not apply. */
-bool host_probe_start(const struct subsystems *deps, struct host_probe *p, enum host_test test,
-	const struct host_target *t, unsigned turn, void (*done)(void *arg), void *arg);
+bool host_probe_start(const struct shared_config_deps *deps, struct host_probe *p,
+	enum host_test test, const struct host_target *t, unsigned turn, void (*done)(void *arg),
+	void *arg);
 
 /* Returns the result so far, and writes the cause of a failure. */
 enum host_result host_probe_result(const struct host_probe *p, char cause[HOST_CAUSE_SIZE]);
 
-void host_probe_release(const struct subsystems *deps, struct host_probe *p);
+void host_probe_release(const struct shared_config_deps *deps, struct host_probe *p);
 
 #endif

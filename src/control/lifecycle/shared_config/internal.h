@@ -4,7 +4,6 @@
 
 #include "control/core/command.h"
 #include "control/core/store/store.h"
-#include "control/core/subsystem.h"
 #include "control/lifecycle/reload.h"
 #include "control/lifecycle/shared_config/shared_config.h"
 #include "rollout/view.h"
@@ -15,7 +14,7 @@ struct problems;
 enum { ID_TEXT_SIZE = 2 * ROLLOUT_ID_BYTES + 1, ID_SHOWN = 8 };
 
 struct shared_config {
-	const struct subsystems *deps;
+	struct shared_config_deps deps;
 	char name[ROLLOUT_NAME_MAX + 1]; /* "": this node uses no shared configuration */
 	struct rollout *rollout;
 	struct document *document;

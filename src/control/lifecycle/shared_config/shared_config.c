@@ -55,7 +55,7 @@ static void convert_header(const struct revision_header *h, const struct revisio
 static const char *read_revision(void *arg, struct span bytes, struct rollout_header *ret)
 {
 	struct shared_config *sc = arg;
-	const struct config_cluster *conf = &sc->deps->process->config->cluster;
+	const struct config_cluster *conf = &sc->deps.process->config->cluster;
 	struct revision *r;
 	const char *error = revision_decode(bytes, &r);
 
@@ -73,7 +73,7 @@ static const char *read_revision(void *arg, struct span bytes, struct rollout_he
 
 static void read_keys(struct shared_config *sc)
 {
-	const struct config_cluster *conf = &sc->deps->process->config->cluster;
+	const struct config_cluster *conf = &sc->deps.process->config->cluster;
 	uint8_t admin[ROLLOUT_KEYS_MAX][PERMIT_PUBLIC_KEY_BYTES];
 	uint8_t secret[ROLLOUT_KEYS_MAX][ROLLOUT_KEY_BYTES];
 	size_t n_admin = 0, n_secret = 0;
@@ -131,7 +131,7 @@ static void start_job(struct shared_config *sc, struct span revision, bool is_ch
 {
 	sc->job = (struct reload_revision){
 		.revision = revision, .is_check = is_check, .done = on_job_done, .arg = sc};
-	reload_revision(sc->deps->reload, &sc->job);
+	reload_revision(sc->deps.reload, &sc->job);
 }
 
 static void check(void *arg, const struct rollout_revision *revision, bool is_watched)
@@ -152,7 +152,7 @@ static void load(void *arg, const struct rollout_revision *revision)
 		memcmp(revision->header.ref.id, sc->kept_id, ROLLOUT_ID_BYTES) == 0)
 		bytes = span_of(sc->kept, sc->kept_size);
 	else if (revision && revision->commit.kind == PERMIT_NONE)
-		overrides_set_provisional(sc->deps->overrides, true);
+		overrides_set_provisional(sc->deps.overrides, true);
 	sc->needs_baseline = false;
 	start_job(sc, bytes, false);
 }
@@ -180,7 +180,7 @@ static void forget_kept(struct shared_config *sc)
 static void keep(void *arg)
 {
 	struct shared_config *sc = arg;
-	const struct config_shared *shared = sc->deps->process->config->shared;
+	const struct config_shared *shared = sc->deps.process->config->shared;
 
 	forget_kept(sc);
 	sc->kept_size = shared->saved.n;
@@ -193,9 +193,9 @@ static void keep(void *arg)
 static void on_saved(void *arg)
 {
 	struct shared_config *sc = arg;
-	int error = store_error(sc->deps->store, history_file);
+	int error = store_error(sc->deps.store, history_file);
 
-	sc->save_error = error ? error : store_error(sc->deps->store, CONFIG_SHARED_FILE);
+	sc->save_error = error ? error : store_error(sc->deps.store, CONFIG_SHARED_FILE);
 	rollout_saved(sc->rollout, sc->save_error == 0);
 	shared_config_schedule(sc);
 }
@@ -207,21 +207,21 @@ static void save(void *arg, const struct history *history)
 	uint8_t *file = NULL, *kept = NULL;
 	size_t size = 0;
 
-	if (!sc->deps->process->read_only_reason) {
+	if (!sc->deps.process->read_only_reason) {
 		file = history_encode(history, &size);
 		kept = sc->kept ? malloc(sc->kept_size) : NULL;
 	}
 	if (!file || (sc->kept_size > 0 && !kept)) {
 		free(file);
 		free(kept);
-		sc->save_error = sc->deps->process->read_only_reason ? EBUSY : ENOMEM;
+		sc->save_error = sc->deps.process->read_only_reason ? EBUSY : ENOMEM;
 		return rollout_saved(sc->rollout, false);
 	}
-	store_write_bytes(sc->deps->store, history_file, file, size);
+	store_write_bytes(sc->deps.store, history_file, file, size);
 	if (kept)
-		store_write_bytes(sc->deps->store, CONFIG_SHARED_FILE,
+		store_write_bytes(sc->deps.store, CONFIG_SHARED_FILE,
 			memcpy(kept, sc->kept, sc->kept_size), sc->kept_size);
-	if (!store_wait(sc->deps->store, &sc->saved))
+	if (!store_wait(sc->deps.store, &sc->saved))
 		on_saved(sc);
 }
 
@@ -281,7 +281,7 @@ static void on_forgotten(void *arg, uint64_t id)
 static void on_page(void *arg, uint64_t origin, unsigned page, struct span value)
 {
 	struct shared_config *sc = arg;
-	const struct cluster_member *m = cluster_find(sc->deps->cluster, origin);
+	const struct cluster_member *m = cluster_find(sc->deps.cluster, origin);
 
 	if (!m || m->self)
 		return;
@@ -310,7 +310,7 @@ static void log_line(void *arg, enum rollout_level level, const char *text)
 		log_warning("shared", "%s", text);
 	else
 		log_notice("shared", "%s", text);
-	event_log_add(((struct shared_config *)arg)->deps->event_log, "shared: %s", text);
+	event_log_add(((struct shared_config *)arg)->deps.event_log, "shared: %s", text);
 }
 
 static bool holds_vip(const struct vip *vip)
@@ -327,8 +327,8 @@ static bool holds_vip(const struct vip *vip)
 
 static void run(struct shared_config *sc)
 {
-	const struct process *process = sc->deps->process;
-	bool is_owner = holds_vip(sc->deps->vip), is_busy;
+	const struct process *process = sc->deps.process;
+	bool is_owner = holds_vip(sc->deps.vip), is_busy;
 	struct mono now = mono_now();
 
 	shared_expire_uploads(sc, false);
@@ -339,12 +339,12 @@ static void run(struct shared_config *sc)
 	if (!is_busy) /* frees the tests of a revision that was checked and never tried */
 		watch_stop(sc->watch);
 	if (rollout_is_committed(sc->rollout))
-		overrides_set_provisional(sc->deps->overrides, false);
+		overrides_set_provisional(sc->deps.overrides, false);
 	if (!rollout_is_behind(sc->rollout))
 		sc->behind_since.us = 0;
 	else if (sc->behind_since.us == 0)
 		sc->behind_since = now;
-	vip_set_behind(sc->deps->vip,
+	vip_set_behind(sc->deps.vip,
 		sc->behind_since.us != 0 &&
 			(!is_owner || mono_reached(now,
 					      mono_add_ms(sc->behind_since, OWNER_PATIENCE_MS))));
@@ -369,7 +369,7 @@ void shared_config_schedule(struct shared_config *sc)
 void shared_config_configure(struct shared_config *sc)
 {
 	read_keys(sc);
-	if (!reload_is_for_revision(sc->deps->reload))
+	if (!reload_is_for_revision(sc->deps.reload))
 		rollout_retry(sc->rollout);
 	shared_config_schedule(sc);
 }
@@ -393,10 +393,10 @@ static struct rollout *new_rollout(struct shared_config *sc)
 		.keep = keep,
 		.save = save,
 		.log = log_line};
-	const struct config *c = sc->deps->process->config;
+	const struct config *c = sc->deps.process->config;
 	struct rollout_setup setup = {.hooks = &hooks,
 		.arg = sc,
-		.self = cluster_self(sc->deps->cluster),
+		.self = cluster_self(sc->deps.cluster),
 		.node = c->node};
 	struct rollout_header header;
 	struct textfile file = {0};
@@ -426,7 +426,7 @@ static struct rollout *new_rollout(struct shared_config *sc)
 	return rollout;
 }
 
-struct shared_config *shared_config_new(const struct subsystems *deps)
+struct shared_config *shared_config_new(const struct shared_config_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.member = on_member, .forgotten = on_forgotten};
 	static const struct document_type type = {.first_key = CLUSTER_RECORD_SHARED,
@@ -441,14 +441,14 @@ struct shared_config *shared_config_new(const struct subsystems *deps)
 
 	if (!sc)
 		return NULL;
-	sc->deps = deps;
+	sc->deps = *deps;
 	sc->is_in_use = shared != NULL;
 	snprintf(sc->name, sizeof(sc->name), "%s", shared ? shared->name : "");
 	sc->saved = (struct store_waiter){.cb = on_saved, .arg = sc};
 	list_init(&sc->uploads);
 	list_init(&sc->waiting);
 	sc->timer = evtimer_new(deps->base, on_timer, sc);
-	sc->watch = watch_new(deps, on_watch_event, sc);
+	sc->watch = watch_new(&sc->deps, on_watch_event, sc);
 	sc->rollout = new_rollout(sc);
 	if (sc->timer && sc->watch && sc->rollout)
 		sc->document = cluster_document(deps->cluster, &type, sc);
@@ -468,7 +468,7 @@ void shared_config_free(struct shared_config *sc)
 	if (!sc)
 		return;
 	shared_config_detach_commands(sc);
-	reload_cancel_revision(sc->deps->reload);
+	reload_cancel_revision(sc->deps.reload);
 	store_cancel(&sc->saved);
 	rollout_free(sc->rollout);
 	shared_expire_uploads(sc, true);

@@ -3,13 +3,27 @@
 #ifndef CONTROL_LIFECYCLE_SHARED_CONFIG_SHARED_CONFIG_H
 #define CONTROL_LIFECYCLE_SHARED_CONFIG_SHARED_CONFIG_H
 
+#include "control/core/process.h"
 #include "control/lifecycle/shared_config/host_tests.h"
 
 struct shared_config;
-struct subsystems;
+
+struct shared_config_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct event_log *event_log;
+	struct store *store;
+	struct servers *servers;
+	struct cluster *cluster;
+	struct overrides *overrides;
+	struct failures *failures;
+	struct certificates *certificates;
+	struct reload *reload;
+	struct vip *vip;
+};
 
 /* Reads the stored history. Call before cluster_start(). */
-struct shared_config *shared_config_new(const struct subsystems *deps);
+struct shared_config *shared_config_new(const struct shared_config_deps *deps);
 
 /* Accepts NULL. Call it before the reload and the store are freed. */
 void shared_config_free(struct shared_config *sc);

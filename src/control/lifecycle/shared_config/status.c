@@ -216,7 +216,7 @@ static bool has_been_behind(const struct shared_config *sc)
 static void report_node(
 	const struct shared_config *sc, const struct rollout_node *n, struct problems *list)
 {
-	const char *stored = sc->deps->process->config->shared->problem;
+	const char *stored = sc->deps.process->config->shared->problem;
 	uint32_t newest = rollout_newest(sc->rollout, sc->name).number;
 
 	if (n->is_untrusted)
@@ -274,12 +274,12 @@ void shared_report_problems(const struct shared_config *sc, struct problems *lis
 		if (n.is_live)
 			report_node(sc, &n, list);
 	report_lost_edits(sc, list);
-	if (rollout_is_unsaved(sc->rollout) && !sc->deps->process->read_only_reason)
+	if (rollout_is_unsaved(sc->rollout) && !sc->deps.process->read_only_reason)
 		problems_add(list, &problem_shared_unsaved, NULL,
 			"cannot write the revision of %s to %s: %s; after a restart, this node "
 			"depends "
 			"on its peers for it",
-			sc->name, sc->deps->process->config->state_dir, strerror(sc->save_error));
+			sc->name, sc->deps.process->config->state_dir, strerror(sc->save_error));
 	if (rollout_last_failure(sc->rollout, sc->name, &failure) &&
 		failure.result == ROLLOUT_ABANDONED)
 		problems_add(list, &problem_shared_abandoned, sc->name,
@@ -297,7 +297,7 @@ void shared_write_metrics(const struct shared_config *sc, struct metrics_writer 
 		GAUGE("shared_behind", "1 while this node does not run the newest revision."),
 		COUNTER("shared_rollbacks", "Revisions that this node tried and rolled back."),
 	};
-	const struct config_shared *shared = sc->deps->process->config->shared;
+	const struct config_shared *shared = sc->deps.process->config->shared;
 	const uint64_t values[] = {shared ? shared->header.number : 0,
 		rollout_is_behind(sc->rollout), rollout_rollbacks(sc->rollout)};
 

@@ -1,7 +1,7 @@
 #include "control/lifecycle/shared_config/watch.h"
 
-#include "control/core/subsystem.h"
 #include "control/core/timer.h"
+#include "control/lifecycle/shared_config/shared_config.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,7 +46,7 @@ struct subject {
 };
 
 struct watch {
-	const struct subsystems *deps;
+	const struct shared_config_deps *deps;
 	void (*report)(void *arg, enum watch_event event, const char *text);
 	void *arg;
 	struct event *timer;
@@ -346,7 +346,7 @@ void watch_stop(struct watch *w)
 	evtimer_del(w->timer);
 }
 
-struct watch *watch_new(const struct subsystems *deps,
+struct watch *watch_new(const struct shared_config_deps *deps,
 	void (*report)(void *arg, enum watch_event event, const char *text), void *arg)
 {
 	struct watch *w = calloc(1, sizeof(*w));

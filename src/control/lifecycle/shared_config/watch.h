@@ -15,7 +15,7 @@ enum watch_event {
 struct watch;
 
 /* `report` is called from the loop, and may stop the watch. Returns NULL if out of memory. */
-struct watch *watch_new(const struct subsystems *deps,
+struct watch *watch_new(const struct shared_config_deps *deps,
 	void (*report)(void *arg, enum watch_event event, const char *text), void *arg);
 
 /* Accepts NULL. */

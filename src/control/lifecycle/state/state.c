@@ -3,7 +3,6 @@
 #include "control/backends/servers/overrides.h"
 #include "control/cluster/cluster.h"
 #include "control/core/store/store.h"
-#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "control/lifecycle/state/file_internal.h"
 #include "control/lifecycle/state/file_v1_internal.h"
@@ -24,7 +23,7 @@ enum { SOON_MS = 50, APPENDED_MAX = 65536 };
 static const char file_name[] = "state.json";
 
 struct state {
-	const struct subsystems *deps;
+	struct state_deps deps;
 	struct event *soon;
 	struct textbuf changes; /* lines that are not given to the store yet */
 	size_t whole, appended; /* bytes in the snapshot and appended after it */
@@ -41,10 +40,10 @@ static size_t write_lines(const struct state *s, struct textbuf *e)
 	size_t cursor = 0, n = 1;
 
 	state_file_saved(e, log_wall_us() / 1000);
-	for (; cluster_item_next(s->deps->cluster, 0, &cursor, &item); n++)
+	for (; cluster_item_next(s->deps.cluster, 0, &cursor, &item); n++)
 		state_file_item(e, &item, now);
 	cursor = 0;
-	for (; overrides_next_record(s->deps->overrides, &cursor, &here); n++)
+	for (; overrides_next_record(s->deps.overrides, &cursor, &here); n++)
 		state_file_record(e, &here);
 	return n;
 }
@@ -71,14 +70,14 @@ static void rewrite(struct state *s)
 	struct textbuf head = {0}, lines = {0};
 	char *text;
 
-	state_file_head(&head, s->deps->process->config->node, write_lines(s, &lines));
+	state_file_head(&head, s->deps.process->config->node, write_lines(s, &lines));
 	s->whole = head.len + lines.len;
 	s->appended = 0;
 	s->anew = false;
 	text = text_of(&head, &lines);
 	textbuf_release(&lines);
 	if (text)
-		store_write(s->deps->store, file_name, text);
+		store_write(s->deps.store, file_name, text);
 	else
 		log_no_memory(s);
 }
@@ -92,14 +91,14 @@ static void append(struct state *s)
 	s->appended += head.len + s->changes.len;
 	text = text_of(&head, &s->changes);
 	if (text)
-		store_append(s->deps->store, file_name, text);
+		store_append(s->deps.store, file_name, text);
 	else
 		log_no_memory(s);
 }
 
 static bool needs_rewrite(const struct state *s)
 {
-	return s->anew || store_error(s->deps->store, file_name) != 0 ||
+	return s->anew || store_error(s->deps.store, file_name) != 0 ||
 	       (s->appended > s->whole && s->appended > APPENDED_MAX);
 }
 
@@ -115,7 +114,7 @@ static void flush(struct state *s)
 
 void state_save(struct state *s)
 {
-	cluster_run_hooks(s->deps->cluster); /* delivers pending changes to on_item() */
+	cluster_run_hooks(s->deps.cluster); /* delivers pending changes to on_item() */
 	flush(s);
 }
 
@@ -127,7 +126,7 @@ void state_rewrite(struct state *s)
 
 int state_error(const struct state *s)
 {
-	return store_error(s->deps->store, file_name);
+	return store_error(s->deps.store, file_name);
 }
 
 bool state_is_empty(const struct state *s)
@@ -136,8 +135,8 @@ bool state_is_empty(const struct state *s)
 	struct override_record here;
 	size_t items = 0, known = 0;
 
-	return !cluster_item_next(s->deps->cluster, 0, &items, &item) &&
-	       !overrides_next_record(s->deps->overrides, &known, &here);
+	return !cluster_item_next(s->deps.cluster, 0, &items, &item) &&
+	       !overrides_next_record(s->deps.overrides, &known, &here);
 }
 
 void state_tick(struct state *s)
@@ -191,7 +190,7 @@ static void on_override_gone(void *arg, const char *key)
 
 static bool path_of(const struct state *s, const char *name, char path[PATH_MAX])
 {
-	return snprintf(path, PATH_MAX, "%s/%s", s->deps->process->config->state_dir, name) <
+	return snprintf(path, PATH_MAX, "%s/%s", s->deps.process->config->state_dir, name) <
 	       PATH_MAX;
 }
 
@@ -240,11 +239,11 @@ static bool load_line(struct state *s, const struct state_line *l)
 		item.until = end_of_life(l);
 		if (l->timed && mono_reached(mono_now(), item.until))
 			expire_here(&item);
-		return cluster_item_load(s->deps->cluster, &item);
+		return cluster_item_load(s->deps.cluster, &item);
 	case STATE_RECORD:
-		return overrides_load_record(s->deps->overrides, &l->here);
+		return overrides_load_record(s->deps.overrides, &l->here);
 	case STATE_REMOVAL:
-		overrides_remove_record(s->deps->overrides, l->here.key);
+		overrides_remove_record(s->deps.overrides, l->here.key);
 		return true;
 	case STATE_SAVED:
 		break;
@@ -264,8 +263,8 @@ static void apply_file(struct state *s, const struct state_file *file)
 			file_name);
 	if (file->torn)
 		log_notice("state", "the last line of %s is incomplete and was skipped", file_name);
-	overrides_apply_all(s->deps->overrides);
-	bans_apply_all(s->deps->bans);
+	overrides_apply_all(s->deps.overrides);
+	bans_apply_all(s->deps.bans);
 }
 
 /* Returns an error string, or NULL on success. */
@@ -277,7 +276,7 @@ static const char *load_v1(struct state *s, FILE *f)
 	rewind(f);
 	all = json_loadf(f, JSON_REJECT_DUPLICATES, NULL);
 	if (json_integer_value(json_object_get(all, "version")) == 1)
-		wrong = state_v1_load(s->deps->servers, s->deps->overrides, all)
+		wrong = state_v1_load(s->deps.servers, s->deps.overrides, all)
 				? NULL
 				: "incomplete state file";
 	json_decref(all);
@@ -322,14 +321,14 @@ void state_load(struct state *s)
 
 /* --- life --- */
 
-struct state *state_open(const struct subsystems *deps)
+struct state *state_open(const struct state_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.item = on_item};
 	struct state *s = calloc(1, sizeof(*s));
 
 	if (!s)
 		return NULL;
-	s->deps = deps;
+	s->deps = *deps;
 	s->anew = true;
 	s->soon = evtimer_new(deps->base, on_soon, s);
 	if (!s->soon) {
@@ -348,7 +347,7 @@ void state_close(struct state *s)
 		return;
 	if (evtimer_pending(s->soon, NULL) || state_error(s))
 		state_save(s);
-	overrides_set_observer(s->deps->overrides, (struct overrides_observer){0});
+	overrides_set_observer(s->deps.overrides, (struct overrides_observer){0});
 	event_free(s->soon);
 	textbuf_release(&s->changes);
 	free(s);

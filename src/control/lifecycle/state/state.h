@@ -3,12 +3,22 @@
 #ifndef CONTROL_LIFECYCLE_STATE_STATE_H
 #define CONTROL_LIFECYCLE_STATE_STATE_H
 
+#include "control/core/process.h"
+
 #include <stdbool.h>
 
-struct subsystems;
+struct state_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct store *store;
+	struct servers *servers;
+	struct cluster *cluster;
+	struct overrides *overrides;
+	struct bans *bans;
+};
 
 /* Starts saving changes from any node, after a short delay. */
-struct state *state_open(const struct subsystems *deps);
+struct state *state_open(const struct state_deps *deps);
 
 /* Saves pending changes and frees `s`. Accepts NULL. */
 void state_close(struct state *s);

@@ -1,6 +1,5 @@
 #include "control/monitoring/access_log/access_log.h"
 
-#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/access_log/line.h"
@@ -16,7 +15,7 @@ enum {
 };
 
 struct access_log {
-	const struct subsystems *deps;
+	struct access_log_deps deps;
 	struct event *drain;
 	struct list watches;
 	unsigned n_watches;
@@ -25,14 +24,14 @@ struct access_log {
 
 static void on_drain(evutil_socket_t fd, short what, void *arg);
 
-struct access_log *access_log_new(const struct subsystems *deps)
+struct access_log *access_log_new(const struct access_log_deps *deps)
 {
 	struct access_log *a = calloc(1, sizeof(*a));
 
 	if (!a)
 		return NULL;
-	a->deps = deps;
-	a->line.deps = a->deps;
+	a->deps = *deps;
+	a->line.deps = &a->deps;
 	list_init(&a->watches);
 	a->drain = evtimer_new(deps->base, on_drain, a);
 	if (!a->drain || !access_log_schedule(a)) {
@@ -75,8 +74,8 @@ static void set_recording(struct access_log *a)
 {
 	struct worker_command command = {.kind = WORKER_TRACE, .good = a->n_watches > 0};
 
-	if (a->deps->process->phase != PROCESS_STOPPED)
-		workers_broadcast(a->deps->workers, &command);
+	if (a->deps.process->phase != PROCESS_STOPPED)
+		workers_broadcast(a->deps.workers, &command);
 }
 
 bool access_log_watch(struct access_log *a, struct access_watch *w)
@@ -123,11 +122,11 @@ static bool drain_ring(struct access_log *a, struct ring *ring, size_t most)
 /* Each ring has its share of `most`. */
 static bool drain_rings(struct access_log *a, size_t most)
 {
-	size_t n = a->deps->workers->count;
+	size_t n = a->deps.workers->count;
 	bool more = false;
 
 	for (size_t i = 0; i < n; i++)
-		more |= drain_ring(a, a->deps->workers->handles[i].access, most / n + 1);
+		more |= drain_ring(a, a->deps.workers->handles[i].access, most / n + 1);
 	log_access_flush();
 	return more;
 }
@@ -146,5 +145,5 @@ static void on_drain(evutil_socket_t fd, short what, void *arg)
 
 void access_log_drain(struct access_log *a)
 {
-	drain_rings(a, RECORDS_A_RING * a->deps->workers->count);
+	drain_rings(a, RECORDS_A_RING * a->deps.workers->count);
 }

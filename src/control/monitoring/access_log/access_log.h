@@ -4,12 +4,19 @@
 #define CONTROL_MONITORING_ACCESS_LOG_ACCESS_LOG_H
 
 #include "base/list.h"
+#include "control/core/process.h"
 #include "runtime/access_record.h"
 
 struct access_log;
-struct subsystems;
 
-struct access_log *access_log_new(const struct subsystems *deps);
+struct access_log_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct workers *workers;
+	struct servers *servers;
+};
+
+struct access_log *access_log_new(const struct access_log_deps *deps);
 
 /* Frees the log. All watches must have been removed. */
 void access_log_free(struct access_log *a);

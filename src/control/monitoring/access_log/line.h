@@ -2,14 +2,13 @@
 #ifndef CONTROL_MONITORING_ACCESS_LOG_LINE_H
 #define CONTROL_MONITORING_ACCESS_LOG_LINE_H
 
-#include "control/core/subsystem.h"
 #include "control/monitoring/access_log/access_log.h"
 #include "log/log.h"
 #include "textbuf/textbuf.h"
 
 /* Starts zeroed, except for `deps`. The owner releases `text`. */
 struct access_line {
-	const struct subsystems *deps;
+	const struct access_log_deps *deps;
 	struct textbuf text;
 	uint64_t second; /* the time cached in `time` */
 	char time[LOG_TIME_MAX];

@@ -5,14 +5,14 @@
 /* How long replication may take. Acting earlier could repeat what a peer has already sent. */
 enum { SETTLE_START_MS = 5000, SETTLE_JOIN_MS = 3000, STALL_MS = 3000 };
 
-struct alerts *alerts_new(const struct subsystems *deps)
+struct alerts *alerts_new(const struct alerts_deps *deps)
 {
 	struct alerts *a = calloc(1, sizeof(*a));
 
 	if (!a)
 		return NULL;
-	a->deps = deps;
-	helper_path(deps->setup.program, "aegislb-alert", a->program);
+	a->deps = *deps;
+	helper_path(deps->program, "aegislb-alert", a->program);
 	a->now = mono_now();
 	if (cluster_enabled(deps->cluster))
 		a->settled_at = mono_add_ms(a->now, SETTLE_START_MS);
@@ -32,7 +32,7 @@ void alerts_free(struct alerts *a)
 
 bool alerts_may_act(const struct alerts *a)
 {
-	const struct process *p = a->deps->process;
+	const struct process *p = a->deps.process;
 
 	return p->phase == PROCESS_SERVING && !p->read_only_reason &&
 	       mono_reached(a->now, a->settled_at);
@@ -42,7 +42,7 @@ bool alerts_may_act(const struct alerts *a)
  * that a flapping member cannot silence the cluster. */
 static void wait_for_replication(struct alerts *a, struct mono now)
 {
-	struct cluster *cl = a->deps->cluster;
+	struct cluster *cl = a->deps.cluster;
 	bool stalled = mono_reached(now, mono_add_ms(a->now, STALL_MS));
 	size_t n_live = 0;
 
@@ -56,7 +56,7 @@ static void wait_for_replication(struct alerts *a, struct mono now)
 
 void alerts_tick(struct alerts *a, struct mono now)
 {
-	if (a->deps->process->phase != PROCESS_SERVING || a->deps->process->read_only_reason)
+	if (a->deps.process->phase != PROCESS_SERVING || a->deps.process->read_only_reason)
 		return;
 	wait_for_replication(a, now);
 	a->now = now;

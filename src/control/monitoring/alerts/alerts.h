@@ -9,12 +9,22 @@
 #include "base/mono.h"
 #include "config/alerts.h"
 #include "control/core/problems/problems.h"
+#include "control/core/process.h"
 #include "control/monitoring/alerts/notice.h"
 
 struct alerts;
-struct subsystems;
 
-struct alerts *alerts_new(const struct subsystems *deps);
+struct alerts_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct event_log *event_log;
+	struct servers *servers;
+	struct cluster *cluster;
+	const char *program; /* the daemon, beside which its helper is installed */
+	const struct problem_source *problems;
+};
+
+struct alerts *alerts_new(const struct alerts_deps *deps);
 
 /* Aborts deliveries in progress, which stay queued. Accepts NULL. */
 void alerts_free(struct alerts *a);

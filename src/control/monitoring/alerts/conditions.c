@@ -48,7 +48,7 @@ static struct announced read_announced(const struct alerts *a, uint64_t key)
 	uint8_t buf[KEY_BYTES];
 	struct notice n;
 
-	if (!cluster_item_find(a->deps->cluster, CLUSTER_ITEM_ALERT, item_key(key, buf), &item))
+	if (!cluster_item_find(a->deps.cluster, CLUSTER_ITEM_ALERT, item_key(key, buf), &item))
 		return last;
 	last.stamp = item.stamp;
 	last.origin = item.node;
@@ -72,7 +72,7 @@ bool alerts_next_firing(const struct alerts *a, size_t *cursor, struct notice *r
 {
 	struct item item;
 
-	while (cluster_item_next(a->deps->cluster, CLUSTER_ITEM_ALERT, cursor, &item))
+	while (cluster_item_next(a->deps.cluster, CLUSTER_ITEM_ALERT, cursor, &item))
 		if (item.key.n == KEY_BYTES && item.value.n > 0 && notice_decode(item.value, ret) &&
 			ret->state == NOTICE_FIRING)
 			return true;
@@ -189,7 +189,7 @@ void conditions_unlist_all(struct alerts *a)
 static bool was_announced_here(const struct alerts *a, uint64_t key)
 {
 	const struct cluster_member *origin =
-		cluster_find(a->deps->cluster, read_announced(a, key).origin);
+		cluster_find(a->deps.cluster, read_announced(a, key).origin);
 
 	return origin && origin->self;
 }
@@ -237,12 +237,12 @@ static struct notice next_notice(struct alerts *a, const char *kind, const char 
 		.id = notice_hash(key_of(kind, subject) ^ last->stamp, notice_state_name(state)),
 		.wall_ms = log_wall_us() / 1000};
 
-	n.isolated = cluster_connectivity(a->deps->cluster).isolated;
+	n.isolated = cluster_connectivity(a->deps.cluster).isolated;
 	if (n.wall_ms <= last->notice.wall_ms)
 		n.wall_ms = last->notice.wall_ms + 1;
 	notice_copy_text(n.kind, sizeof(n.kind), span_str(kind));
 	notice_copy_text(n.subject, sizeof(n.subject), span_str(subject));
-	notice_copy_text(n.node, sizeof(n.node), span_str(a->deps->process->config->node));
+	notice_copy_text(n.node, sizeof(n.node), span_str(a->deps.process->config->node));
 	return n;
 }
 
@@ -250,7 +250,7 @@ static bool store(struct alerts *a, const struct notice *n)
 {
 	uint8_t key[KEY_BYTES], value[NOTICE_BYTES_MAX];
 
-	return cluster_item_set_until(a->deps->cluster, CLUSTER_ITEM_ALERT,
+	return cluster_item_set_until(a->deps.cluster, CLUSTER_ITEM_ALERT,
 		item_key(key_of(n->kind, n->subject), key), notice_encode(n, value),
 		n->state == NOTICE_RESOLVED ? mono_add_ms(a->now, SERIES_MS) : (struct mono){0});
 }
@@ -264,7 +264,7 @@ static void announce(
 		return;
 	outbox_add(a, n, alert);
 	log_notice("alerts", "%s: %s", notice_state_name(n->state), n->text);
-	event_log_add(a->deps->event_log, "alerts: %s: %s", notice_state_name(n->state), n->text);
+	event_log_add(a->deps.event_log, "alerts: %s: %s", notice_state_name(n->state), n->text);
 }
 
 static uint8_t one_more(uint8_t flaps)
@@ -299,7 +299,7 @@ static void fire_if_due(struct alerts *a, const struct watch *w, const struct an
 /* A node that never had the subject leaves the alert to the node that raised it. */
 static bool is_orphan(struct alerts *a, const struct watch *w, const struct announced *last)
 {
-	const struct cluster_member *origin = cluster_find(a->deps->cluster, last->origin);
+	const struct cluster_member *origin = cluster_find(a->deps.cluster, last->origin);
 
 	return (!origin || origin->self) && has_lasted(a, w->good_since, ORPHAN_MS);
 }

@@ -29,7 +29,7 @@ __attribute__((format(printf, 3, 4))) static void conclude(
 
 static const char *this_node(const struct alerts *a)
 {
-	return a->deps->process->config->node;
+	return a->deps.process->config->node;
 }
 
 static uint64_t urgent_ms(const struct alerts *a)
@@ -66,10 +66,10 @@ static const char *with_node(
 	const struct backend *b;
 
 	snprintf(buf, NOTICE_SUBJECT_SIZE, "%.*s", (int)slash, subject);
-	b = servers_find_backend(a->deps->servers, buf);
+	b = servers_find_backend(a->deps.servers, buf);
 	for (size_t i = 0; b && i < b->n_servers; i++)
 		if ((!subject[slash] || strcmp(b->servers[i]->name, subject + slash + 1) == 0) &&
-			server_home(a->deps->process->config, b->servers[i]) &&
+			server_home(a->deps.process->config, b->servers[i]) &&
 			snprintf(buf, NOTICE_SUBJECT_SIZE, "%s on %s", subject, this_node(a)) <
 				NOTICE_SUBJECT_SIZE)
 			return buf;
@@ -91,7 +91,7 @@ static void assess_backend(struct alerts *a, const char *name, struct finding *f
 {
 	char bare[NOTICE_SUBJECT_SIZE], cause[CHECK_CAUSE_MAX];
 	const struct backend *b =
-		servers_find_backend(a->deps->servers, without_node(a, name, bare));
+		servers_find_backend(a->deps.servers, without_node(a, name, bare));
 	const struct server *failed = NULL;
 	size_t n_up = 0;
 
@@ -121,7 +121,7 @@ static void assess_server(struct alerts *a, const char *subject, struct finding 
 	const struct backend *b;
 
 	without_node(a, subject, name)[slash] = '\0';
-	b = subject[slash] ? servers_find_backend(a->deps->servers, name) : NULL;
+	b = subject[slash] ? servers_find_backend(a->deps.servers, name) : NULL;
 	/* Servers that come from one host name share a name. */
 	for (size_t i = 0; b && i < b->n_servers && f->verdict != VERDICT_BAD; i++) {
 		const struct server *s = b->servers[i];
@@ -157,7 +157,7 @@ static void summarize(struct alerts *a, const char *kind, size_t n, const char *
 
 static void assess_member(struct alerts *a, const char *name, struct finding *f)
 {
-	const struct cluster_member *m = cluster_find_name(a->deps->cluster, name);
+	const struct cluster_member *m = cluster_find_name(a->deps.cluster, name);
 
 	if (!m)
 		return;
@@ -178,7 +178,7 @@ static void assess_member(struct alerts *a, const char *name, struct finding *f)
 static void assess_vip(struct alerts *a, const char *address, struct finding *f)
 {
 	struct vip_remote vips[VIP_REMOTE_MAX];
-	size_t n = vip_remote_list(a->deps->cluster, vips);
+	size_t n = vip_remote_list(a->deps.cluster, vips);
 
 	f->severity = ALERT_CRITICAL;
 	f->delay_ms = urgent_ms(a);
@@ -197,11 +197,11 @@ static void assess_vip(struct alerts *a, const char *address, struct finding *f)
 static void scan_vip_owners(struct alerts *a)
 {
 	struct vip_remote vips[VIP_REMOTE_MAX];
-	size_t n = vip_remote_list(a->deps->cluster, vips);
+	size_t n = vip_remote_list(a->deps.cluster, vips);
 
 	for (size_t i = 0; i < n; i++) {
 		const struct cluster_member *owner =
-			vips[i].owner ? cluster_find(a->deps->cluster, vips[i].owner) : NULL;
+			vips[i].owner ? cluster_find(a->deps.cluster, vips[i].owner) : NULL;
 
 		if (owner && !vips[i].status.contested && alerts_may_act(a))
 			conditions_vip_owner(a, vips[i].text, owner->name);
@@ -258,7 +258,7 @@ void detect_scan(struct alerts *a)
 	struct scan scan = {.alerts = a};
 
 	conditions_unlist_all(a);
-	problems_each(&a->deps->problems,
+	problems_each(a->deps.problems,
 		&(struct problems){.visit = on_problem, .arg = &scan, .for_alerts = true});
 	summarize(a, backend_down, scan.n[0], "backends are down");
 	summarize(a, server_down, scan.n[1], "servers are down");

@@ -5,7 +5,6 @@
 #include "base/list.h"
 #include "control/cluster/cluster.h"
 #include "control/core/helper_path.h"
-#include "control/core/subsystem.h"
 #include "control/monitoring/alerts/alerts.h"
 #include "control/monitoring/alerts/chat_api.h"
 
@@ -76,7 +75,7 @@ struct policy {
 };
 
 struct alerts {
-	const struct subsystems *deps;
+	struct alerts_deps deps;
 	char program[PATH_MAX]; /* aegislb-alert */
 	struct mono now;
 	struct mono settled_at; /* until then, the items may lag behind the peers' */

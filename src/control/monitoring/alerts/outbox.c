@@ -31,7 +31,7 @@ static bool next_entry(const struct alerts *a, size_t *cursor, struct entry *ret
 {
 	struct item item;
 
-	while (cluster_item_next(a->deps->cluster, CLUSTER_ITEM_ALERT, cursor, &item)) {
+	while (cluster_item_next(a->deps.cluster, CLUSTER_ITEM_ALERT, cursor, &item)) {
 		struct wire_reader r = wire_read(item.key);
 
 		if (item.key.n != KEY_BYTES || wire_u8(&r) != 'q' || item.value.n == 0)
@@ -68,7 +68,7 @@ void outbox_remove(struct alerts *a, uint64_t target, uint64_t id)
 	uint8_t key[KEY_BYTES];
 
 	cluster_item_set(
-		a->deps->cluster, CLUSTER_ITEM_ALERT, entry_key(target, id, key), span_of(NULL, 0));
+		a->deps.cluster, CLUSTER_ITEM_ALERT, entry_key(target, id, key), span_of(NULL, 0));
 }
 
 /* A node that loses its network sees every backend and member fail, and cannot report that. Once
@@ -81,7 +81,7 @@ static bool is_doubtful(const struct alerts *a, const struct notice *n)
 		!conditions_find(a, ALERTS_MEMBER_LOST, n->node, &lost) || lost.isolated)
 		return false;
 	if (lost.state == NOTICE_FIRING) {
-		const struct cluster_member *m = cluster_find_name(a->deps->cluster, n->node);
+		const struct cluster_member *m = cluster_find_name(a->deps.cluster, n->node);
 
 		return cluster_is_live(m);
 	}
@@ -92,7 +92,7 @@ static bool is_queued(const struct alerts *a, uint64_t target, uint64_t id)
 {
 	uint8_t key[KEY_BYTES];
 
-	return cluster_item(a->deps->cluster, CLUSTER_ITEM_ALERT, entry_key(target, id, key)).n > 0;
+	return cluster_item(a->deps.cluster, CLUSTER_ITEM_ALERT, entry_key(target, id, key)).n > 0;
 }
 
 static void count_drop(struct alerts *a, uint64_t target, const struct notice *n, const char *why)
@@ -118,7 +118,7 @@ void outbox_add(struct alerts *a, const struct notice *n, const struct notice *a
 		if (alert && is_queued(a, t->id, alert->id) && is_doubtful(a, alert))
 			outbox_remove(a, t->id, alert->id);
 		else if (t->queued < ALERTS_QUEUE_MAX &&
-			 cluster_item_suggest(a->deps->cluster, CLUSTER_ITEM_ALERT,
+			 cluster_item_suggest(a->deps.cluster, CLUSTER_ITEM_ALERT,
 				 entry_key(t->id, n->id, key), value))
 			t->queued++;
 		else

@@ -8,7 +8,7 @@ enum { FAULTS_VERSION = 1, FAULT_BYTES = 4, FAULTS_MAX = (CLUSTER_VALUE_MAX - 1)
 /* Even a withdrawn record uses one of the node's 256 keys, so an unused one is never written. */
 static void publish(struct alerts *a, uint16_t key, struct span value)
 {
-	struct cluster *cl = a->deps->cluster;
+	struct cluster *cl = a->deps.cluster;
 
 	if (value.n > 0 || cluster_record(cl, cluster_self(cl), key).n > 0)
 		cluster_publish(cl, key, value);
@@ -16,7 +16,7 @@ static void publish(struct alerts *a, uint16_t key, struct span value)
 
 static bool own_targets(const struct alerts *a, struct targets_record *ret)
 {
-	const struct config_alerts *conf = &a->deps->process->config->alerts;
+	const struct config_alerts *conf = &a->deps.process->config->alerts;
 
 	*ret = (struct targets_record){.down_for_ms = (uint32_t)conf->down_for_ms,
 		.up_for_ms = (uint32_t)conf->up_for_ms,
@@ -36,7 +36,7 @@ static bool targets_of(
 	if (m->self)
 		return own_targets(a, ret);
 	return targets_record_decode(
-		cluster_record(a->deps->cluster, m->id, CLUSTER_RECORD_ALERT_TARGETS), ret);
+		cluster_record(a->deps.cluster, m->id, CLUSTER_RECORD_ALERT_TARGETS), ret);
 }
 
 void peers_publish_targets(struct alerts *a)
@@ -69,8 +69,8 @@ void peers_read_policy(struct alerts *a)
 	struct targets_record record;
 
 	a->policy.n_targets = 0;
-	for (size_t i = 0; i < cluster_members(a->deps->cluster); i++) {
-		if (!targets_of(a, cluster_member_at(a->deps->cluster, i), &record))
+	for (size_t i = 0; i < cluster_members(a->deps.cluster); i++) {
+		if (!targets_of(a, cluster_member_at(a->deps.cluster, i), &record))
 			continue;
 		if (a->policy.n_targets == 0) {
 			a->policy.down_for_ms = record.down_for_ms;
@@ -88,8 +88,8 @@ const struct cluster_member *peers_sender(struct alerts *a, uint64_t target)
 	uint64_t best_rank = UINT64_MAX, best_id = 0;
 	struct targets_record record;
 
-	for (size_t i = 0; i < cluster_members(a->deps->cluster); i++) {
-		const struct cluster_member *m = cluster_member_at(a->deps->cluster, i);
+	for (size_t i = 0; i < cluster_members(a->deps.cluster); i++) {
+		const struct cluster_member *m = cluster_member_at(a->deps.cluster, i);
 
 		if (!cluster_is_live(m) || !targets_of(a, m, &record))
 			continue;
@@ -104,7 +104,7 @@ const struct cluster_member *peers_sender(struct alerts *a, uint64_t target)
 			}
 		}
 	}
-	return best_id ? cluster_find(a->deps->cluster, best_id) : NULL;
+	return best_id ? cluster_find(a->deps.cluster, best_id) : NULL;
 }
 
 void peers_publish_faults(struct alerts *a)
@@ -140,11 +140,11 @@ static bool reports_fault(const struct cluster *cl, uint64_t member, uint32_t fa
 
 bool peers_report_fault(struct alerts *a, uint64_t key)
 {
-	for (size_t i = 0; i < cluster_members(a->deps->cluster); i++) {
-		const struct cluster_member *m = cluster_member_at(a->deps->cluster, i);
+	for (size_t i = 0; i < cluster_members(a->deps.cluster); i++) {
+		const struct cluster_member *m = cluster_member_at(a->deps.cluster, i);
 
 		if (!m->self && cluster_is_live(m) &&
-			reports_fault(a->deps->cluster, m->id, (uint32_t)key))
+			reports_fault(a->deps.cluster, m->id, (uint32_t)key))
 			return true;
 	}
 	return false;

@@ -26,7 +26,7 @@ struct target *targets_find(const struct alerts *a, uint64_t id)
 static struct post *start_post(const struct target *t, const struct notice *notices, size_t *n,
 	post_done *done, void *arg, char why[CHAT_API_ERROR_SIZE])
 {
-	const struct subsystems *deps = t->alerts->deps;
+	const struct alerts_deps *deps = &t->alerts->deps;
 	json_t *request =
 		chat_api_request(t->conf, deps->process->config->cluster.name, notices, n);
 	const char *program = t->alerts->program;
@@ -93,7 +93,7 @@ static void on_delivered(void *arg, const json_t *response)
 	post_free(t->post);
 	t->post = NULL;
 	t->paced_to = mono_add_ms(mono_now(), r.pause_ms);
-	if (process_has_successor(a->deps->process))
+	if (process_has_successor(a->deps.process))
 		return;
 	if (r.outcome == CHAT_API_DELIVERED) {
 		for (size_t i = 0; i < t->n_batch; i++)
@@ -138,7 +138,7 @@ void targets_tick(struct alerts *a)
 	for (size_t i = 0; i < a->n_targets; i++) {
 		struct target *t = a->targets[i];
 		const struct cluster_member *sender = peers_sender(a, t->id);
-		bool was_sender = t->was_sender || !cluster_enabled(a->deps->cluster);
+		bool was_sender = t->was_sender || !cluster_enabled(a->deps.cluster);
 
 		t->was_sender = sender && sender->self;
 		if (outbox_length(a, t->id) < t->attempted)
@@ -195,7 +195,7 @@ static struct target *take_target(struct alerts *a, uint64_t id)
 
 void alerts_configure(struct alerts *a)
 {
-	const struct config_alerts *conf = &a->deps->process->config->alerts;
+	const struct config_alerts *conf = &a->deps.process->config->alerts;
 	struct target *next[CONFIG_ALERT_TARGETS_MAX];
 	size_t n = 0;
 
@@ -275,7 +275,7 @@ struct alerts_test *alerts_test_start(struct alerts *a, size_t i,
 	void (*done)(void *arg, const char *error), void *arg, char *why, size_t why_size)
 {
 	struct notice notice = {.state = NOTICE_EVENT,
-		.id = notice_hash(log_wall_us(), a->deps->process->config->node),
+		.id = notice_hash(log_wall_us(), a->deps.process->config->node),
 		.wall_ms = log_wall_us() / 1000,
 		.kind = "test",
 		.text = "this is a test message from aegislb"};
@@ -283,8 +283,7 @@ struct alerts_test *alerts_test_start(struct alerts *a, size_t i,
 	char error[CHAT_API_ERROR_SIZE] = "out of memory";
 	size_t n = 1;
 
-	notice_copy_text(
-		notice.node, sizeof(notice.node), span_str(a->deps->process->config->node));
+	notice_copy_text(notice.node, sizeof(notice.node), span_str(a->deps.process->config->node));
 	if (test) {
 		*test = (struct alerts_test){a, a->targets[i]->id, NULL, done, arg};
 		test->post = start_post(a->targets[i], &notice, &n, on_tested, test, error);

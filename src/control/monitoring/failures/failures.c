@@ -1,7 +1,6 @@
 #include "control/monitoring/failures/failures.h"
 
 #include "control/cluster/cluster.h"
-#include "control/core/subsystem.h"
 #include "control/core/thread.h"
 #include "control/core/timer.h"
 #include "control/monitoring/failures/advice.h"
@@ -42,8 +41,7 @@ struct peer {
 };
 
 struct failures {
-	const struct subsystems *deps;
-	failures_judge_cb *is_fault;
+	struct failures_deps deps;
 	struct failure_table table;
 	struct list traps;
 	struct {
@@ -78,7 +76,7 @@ static bool read_row(const struct failures *f, size_t slot, uint64_t now, struct
 {
 	if (!failure_table_row(&f->table, slot, now, ret))
 		return false;
-	ret->is_fault = f->is_fault(f->deps, ret);
+	ret->is_fault = f->deps.is_fault(f->deps.arg, ret);
 	return true;
 }
 
@@ -155,7 +153,7 @@ void failures_on_report(struct failures *f, const struct failure *all, size_t n)
 {
 	uint64_t now = now_ms();
 
-	f->table.generation = f->deps->process->generation->number;
+	f->table.generation = f->deps.process->generation->number;
 	for (size_t i = 0; i < n; i++) {
 		if (!is_trapped(f, &all[i], now) && !is_refused_test(&all[i])) {
 			struct failure_entry *e = failure_table_add(&f->table, &all[i], now);
@@ -209,7 +207,7 @@ static void send_to(struct failures *f, uint64_t to, struct header h, struct spa
 	wire_put_u16(&w, h.slot);
 	wire_put_u16(&w, h.next_slot);
 	wire_put_bytes(&w, rows);
-	cluster_send(f->deps->cluster, to, CLUSTER_MESSAGE_FAILED_REQUESTS,
+	cluster_send(f->deps.cluster, to, CLUSTER_MESSAGE_FAILED_REQUESTS,
 		span_of(bytes, wire_written(&w)));
 }
 
@@ -220,7 +218,7 @@ static void reply(struct failures *f, uint64_t to, struct header h)
 	uint64_t now = now_ms();
 	struct failure_row row;
 
-	f->table.generation = f->deps->process->generation->number;
+	f->table.generation = f->deps.process->generation->number;
 	h.type = REPLY;
 	for (h.next_slot = h.slot; h.next_slot < FAILURE_KINDS_MAX; h.next_slot++)
 		if (read_row(f, h.next_slot, now, &row) && !failure_row_write(&w, &row))
@@ -312,11 +310,11 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 /* Makes f->peers the list of the other live members. */
 static void update_peers(struct failures *f)
 {
-	size_t n = 0, n_members = cluster_members(f->deps->cluster);
+	size_t n = 0, n_members = cluster_members(f->deps.cluster);
 	struct peer *peers = calloc(n_members, sizeof(*peers));
 
 	for (size_t i = 1; peers && i < n_members; i++) {
-		const struct cluster_member *m = cluster_member_at(f->deps->cluster, i);
+		const struct cluster_member *m = cluster_member_at(f->deps.cluster, i);
 		struct peer *old = find_peer(f, m->id);
 
 		if (!cluster_is_live(m))
@@ -340,7 +338,7 @@ static void start_query(struct failures *f)
 		list_del(waiter);
 		list_add_tail(&f->waiting, waiter);
 	}
-	f->table.generation = f->deps->process->generation->number;
+	f->table.generation = f->deps.process->generation->number;
 	f->is_running = true;
 	f->query++;
 	update_peers(f);
@@ -434,13 +432,13 @@ struct failure_item *failures_list(
 	if (!items)
 		return NULL;
 	for (size_t i = 0; i < FAILURE_KINDS_MAX; i++) {
-		items[n].node = f->deps->process->config->node;
+		items[n].node = f->deps.process->config->node;
 		items[n].is_local = true;
 		n += read_row(f, i, now, &items[n].row) &&
 		     is_wanted(&items[n].row, host, or_unknown);
 	}
 	for (size_t i = 0; i < f->n_peers; i++) {
-		const struct cluster_member *m = cluster_find(f->deps->cluster, f->peers[i].id);
+		const struct cluster_member *m = cluster_find(f->deps.cluster, f->peers[i].id);
 		const struct rows *rows = &f->peers[i].known;
 
 		for (size_t k = 0; m && k < rows->n; k++) {
@@ -468,7 +466,7 @@ const struct failure_table *failures_table(const struct failures *f)
 const char *failures_missing(const struct failures *f, size_t index)
 {
 	for (size_t i = 0; i < f->n_peers; i++) {
-		const struct cluster_member *m = cluster_find(f->deps->cluster, f->peers[i].id);
+		const struct cluster_member *m = cluster_find(f->deps.cluster, f->peers[i].id);
 
 		if (f->peers[i].is_missing && cluster_is_live(m) && index-- == 0)
 			return m->name;
@@ -487,20 +485,20 @@ static void on_last_stop_read(void *arg)
 {
 	struct failures *f = arg;
 
-	f->table.generation = f->deps->process->generation->number;
+	f->table.generation = f->deps.process->generation->number;
 	last_stop_load(&f->last_stop, &f->table, now_ms());
 }
 
 /* A process that is ending leaves the file to its successor. */
 void failures_tick(struct failures *f)
 {
-	if (!f->reader.is_running && f->deps->process->phase == PROCESS_SERVING)
+	if (!f->reader.is_running && f->deps.process->phase == PROCESS_SERVING)
 		thread_job_start(&f->reader);
 }
 
 /* --- lifecycle --- */
 
-struct failures *failures_new(const struct subsystems *deps, failures_judge_cb *is_fault)
+struct failures *failures_new(const struct failures_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.message = on_message};
 	struct failures *f = calloc(1, sizeof(*f));
@@ -514,8 +512,7 @@ struct failures *failures_new(const struct subsystems *deps, failures_judge_cb *
 		free(f);
 		return NULL;
 	}
-	f->deps = deps;
-	f->is_fault = is_fault;
+	f->deps = *deps;
 	f->query = randombytes_random();
 	list_init(&f->traps);
 	list_init(&f->waiting);
@@ -532,7 +529,7 @@ void failures_free(struct failures *f)
 	if (!f)
 		return;
 	thread_job_release(&f->reader);
-	last_stop_save(&f->table, f->deps->process, now_ms());
+	last_stop_save(&f->table, f->deps.process, now_ms());
 	for (size_t i = 0; i < f->n_peers; i++) {
 		free(f->peers[i].known.all);
 		free(f->peers[i].arriving.all);

@@ -4,18 +4,24 @@
 #define CONTROL_MONITORING_FAILURES_FAILURES_H
 
 #include "base/list.h"
+#include "control/core/process.h"
 #include "control/monitoring/failures/table.h"
 #include "textbuf/textbuf.h"
 
 #include <jansson.h>
 
 struct failures;
-struct subsystems;
 
-/* Decides failure_row.is_fault for a row of this node. The statistics are in a higher layer. */
-typedef bool failures_judge_cb(const struct subsystems *deps, const struct failure_row *row);
+struct failures_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct cluster *cluster;
+	/* Decides failure_row.is_fault for a row of this node, from the statistics. */
+	bool (*is_fault)(void *arg, const struct failure_row *row);
+	void *arg;
+};
 
-struct failures *failures_new(const struct subsystems *deps, failures_judge_cb *is_fault);
+struct failures *failures_new(const struct failures_deps *deps);
 void failures_free(struct failures *f);
 
 /* Looks for the failures that the previous process has left. Call it once a second. */

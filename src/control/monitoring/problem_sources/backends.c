@@ -68,8 +68,9 @@ static const struct backend *backend_of(const struct subsystems *deps, const str
 	return NULL;
 }
 
-bool problems_failure_is_fault(const struct subsystems *deps, const struct failure_row *row)
+bool problems_failure_is_fault(void *subsystems, const struct failure_row *row)
 {
+	const struct subsystems *deps = subsystems;
 	const struct failure *f = &row->failure;
 	char unused[PROBLEM_TEXT_SIZE];
 	const struct backend *b;

@@ -20,6 +20,6 @@ bool problems_is_failing(const struct recent_counts *c, char text[PROBLEM_TEXT_S
 bool problems_is_slow(const struct recent_counts *c, char text[PROBLEM_TEXT_SIZE]);
 
 /* Tests whether failures of this node are above the threshold of `backend_errors`. */
-bool problems_failure_is_fault(const struct subsystems *deps, const struct failure_row *row);
+bool problems_failure_is_fault(void *subsystems, const struct failure_row *row);
 
 #endif

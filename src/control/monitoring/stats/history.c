@@ -1,6 +1,5 @@
 #include "control/monitoring/stats/history.h"
 
-#include "control/core/subsystem.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/recent.h"
 #include "control/monitoring/stats/sampler.h"
@@ -41,14 +40,14 @@ struct totals {
 };
 
 struct history {
-	const struct subsystems *deps;
+	const struct sampler_deps *deps;
 	struct mono last;
 	struct totals before;
 	size_t n; /* points ever recorded */
 	uint64_t points[HISTORY_POINTS][SERIES];
 };
 
-struct history *history_new(const struct subsystems *deps)
+struct history *history_new(const struct sampler_deps *deps)
 {
 	struct history *h = calloc(1, sizeof(*h));
 

@@ -9,10 +9,10 @@
 enum { HISTORY_STEP_S = 10, HISTORY_POINTS = 360 };
 
 struct history;
-struct subsystems;
+struct sampler_deps;
 
 /* Borrows `deps`. Release with free(). */
-struct history *history_new(const struct subsystems *deps);
+struct history *history_new(const struct sampler_deps *deps);
 
 /* Call once a second. */
 void history_tick(struct history *h, struct mono now);

@@ -1,7 +1,6 @@
 #include "control/monitoring/stats/recent.h"
 
 #include "base/sparse.h"
-#include "control/core/subsystem.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/sampler.h"
 
@@ -10,14 +9,14 @@
 enum { MARKS = 5, MARK_MS = 60000 };
 
 struct recent {
-	const struct subsystems *deps;
+	const struct sampler_deps *deps;
 	struct recent_counts (*backends)[MARKS]; /* by slot */
 	struct recent_counts (*servers)[MARKS];	 /* by id */
 	unsigned oldest;
 	struct mono due;
 };
 
-struct recent *recent_new(const struct subsystems *deps)
+struct recent *recent_new(const struct sampler_deps *deps)
 {
 	const struct counters *shape = deps->workers->handles[0].counters;
 	struct recent *r = calloc(1, sizeof(*r));

@@ -6,7 +6,7 @@
 #include "control/backends/servers/servers.h"
 
 struct recent;
-struct subsystems;
+struct sampler_deps;
 
 struct recent_counts {
 	uint64_t finished; /* requests or connections; for a server also failed connects */
@@ -18,7 +18,7 @@ struct recent_counts {
 };
 
 /* Borrows `deps`. */
-struct recent *recent_new(const struct subsystems *deps);
+struct recent *recent_new(const struct sampler_deps *deps);
 void recent_free(struct recent *r);
 
 /* Call once a second. */

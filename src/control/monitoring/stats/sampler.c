@@ -1,7 +1,6 @@
 #include "control/monitoring/stats/sampler.h"
 
 #include "base/sparse.h"
-#include "control/core/subsystem.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/history.h"
 #include "control/monitoring/stats/recent.h"
@@ -11,7 +10,7 @@
 
 /* owner: control */
 struct sampler {
-	const struct subsystems *deps;
+	struct sampler_deps deps;
 	struct mono last_tick;
 	uint64_t last_busy_us;
 	struct sampler_process process;
@@ -24,14 +23,14 @@ struct sampler {
 	struct history *history;
 };
 
-struct sampler *sampler_new(const struct subsystems *deps)
+struct sampler *sampler_new(const struct sampler_deps *deps)
 {
 	const struct counters *shape = deps->workers->handles[0].counters;
 	struct sampler *s = calloc(1, sizeof(*s));
 
 	if (!s)
 		return NULL;
-	s->deps = deps;
+	s->deps = *deps;
 	s->last_tick = mono_now();
 	s->process.idle_pct = 100;
 	s->listeners = sparse_new(shape->n_listeners + 1, sizeof(*s->listeners));
@@ -39,8 +38,8 @@ struct sampler *sampler_new(const struct subsystems *deps)
 	s->servers = sparse_new(shape->max_servers + 1, sizeof(*s->servers));
 	s->left = sparse_new(shape->n_backends + 1, sizeof(*s->left));
 	s->cleared = counters_new(shape->n_listeners, shape->n_backends, shape->max_servers);
-	s->recent = recent_new(s->deps);
-	s->history = history_new(s->deps);
+	s->recent = recent_new(&s->deps);
+	s->history = history_new(&s->deps);
 	if (!s->recent || !s->history || !s->listeners || !s->backends || !s->servers || !s->left ||
 		!s->cleared) {
 		sampler_free(s);
@@ -103,7 +102,7 @@ static uint64_t gauge(uint64_t up, uint64_t down)
 
 static void sample_listener(struct sampler *s, unsigned i, uint64_t elapsed_us)
 {
-	const struct subsystems *deps = s->deps;
+	const struct sampler_deps *deps = &s->deps;
 	struct sampler_listener *l = &s->listeners[deps->process->generation->listener_slots[i]];
 	uint64_t closed =
 		workers_sum_listener(deps->workers, i, offsetof(struct counters_listener, closed));
@@ -125,7 +124,7 @@ static void sample_listener(struct sampler *s, unsigned i, uint64_t elapsed_us)
 static void sample_histogram(
 	struct sampler *s, struct sampler_average *a, unsigned backend, size_t offset)
 {
-	const struct subsystems *deps = s->deps;
+	const struct sampler_deps *deps = &s->deps;
 
 	sample_average(a,
 		workers_sum_backend(deps->workers, backend,
@@ -136,7 +135,7 @@ static void sample_histogram(
 
 static void sample_backend(struct sampler *s, unsigned i, uint64_t elapsed_us)
 {
-	const struct subsystems *deps = s->deps;
+	const struct sampler_deps *deps = &s->deps;
 	struct sampler_backend *b = &s->backends[deps->process->generation->backend_slots[i]];
 	uint64_t closed =
 		workers_sum_backend(deps->workers, i, offsetof(struct counters_backend, closed));
@@ -163,7 +162,7 @@ static void sample_backend(struct sampler *s, unsigned i, uint64_t elapsed_us)
 static void sample_server(struct sampler *s, uint32_t id, uint64_t elapsed_us)
 {
 	struct sampler_server *v = &s->servers[id];
-	const struct subsystems *deps = s->deps;
+	const struct sampler_deps *deps = &s->deps;
 	uint64_t timed =
 		workers_sum_server(deps->workers, id, offsetof(struct counters_server, timed));
 
@@ -187,7 +186,7 @@ static void sample_server(struct sampler *s, uint32_t id, uint64_t elapsed_us)
 }
 
 /* Includes removed listeners, so that the counter never decreases. */
-static uint64_t sum_listeners(const struct subsystems *deps, size_t offset)
+static uint64_t sum_listeners(const struct sampler_deps *deps, size_t offset)
 {
 	uint64_t sum = 0;
 
@@ -198,7 +197,7 @@ static uint64_t sum_listeners(const struct subsystems *deps, size_t offset)
 
 static void sample_process(struct sampler *s, uint64_t elapsed_us)
 {
-	const struct subsystems *deps = s->deps;
+	const struct sampler_deps *deps = &s->deps;
 	struct sampler_process *p = &s->process;
 	uint64_t accepted, opened, secured, bytes_out, capacity = elapsed_us * deps->workers->count;
 	uint64_t busy = workers_sum(deps->workers, offsetof(struct counters, busy_us)),
@@ -225,7 +224,7 @@ static void sample_process(struct sampler *s, uint64_t elapsed_us)
 
 void sampler_tick(struct sampler *s, struct mono now)
 {
-	const struct subsystems *deps = s->deps;
+	const struct sampler_deps *deps = &s->deps;
 	uint64_t elapsed_us = mono_diff_us(s->last_tick, now);
 
 	if (elapsed_us == 0)
@@ -254,12 +253,12 @@ const struct sampler_process *sampler_process(const struct sampler *s)
 
 const struct sampler_listener *sampler_listener(const struct sampler *s, unsigned listener)
 {
-	return &s->listeners[s->deps->process->generation->listener_slots[listener]];
+	return &s->listeners[s->deps.process->generation->listener_slots[listener]];
 }
 
 const struct sampler_backend *sampler_backend(const struct sampler *s, unsigned backend)
 {
-	return &s->backends[s->deps->process->generation->backend_slots[backend]];
+	return &s->backends[s->deps.process->generation->backend_slots[backend]];
 }
 
 const struct sampler_server *sampler_server(const struct sampler *s, uint32_t id)
@@ -289,36 +288,35 @@ static uint64_t since_clear(uint64_t sum, const void *cleared, size_t offset)
 
 uint64_t sampler_count(const struct sampler *s, size_t offset)
 {
-	return since_clear(workers_sum(s->deps->workers, offset), s->cleared, offset);
+	return since_clear(workers_sum(s->deps.workers, offset), s->cleared, offset);
 }
 
 uint64_t sampler_count_listeners(const struct sampler *s, size_t offset)
 {
-	uint64_t sum = sum_listeners(s->deps, offset);
+	uint64_t sum = sum_listeners(&s->deps, offset);
 
-	for (uint32_t slot = 0; slot < s->deps->process->generation->n_listeners; slot++)
+	for (uint32_t slot = 0; slot < s->deps.process->generation->n_listeners; slot++)
 		sum = since_clear(sum, &s->cleared->listeners[slot], offset);
 	return sum;
 }
 
 uint64_t sampler_count_listener(const struct sampler *s, unsigned listener, size_t offset)
 {
-	return since_clear(workers_sum_listener(s->deps->workers, listener, offset),
-		&s->cleared->listeners[s->deps->process->generation->listener_slots[listener]],
+	return since_clear(workers_sum_listener(s->deps.workers, listener, offset),
+		&s->cleared->listeners[s->deps.process->generation->listener_slots[listener]],
 		offset);
 }
 
 uint64_t sampler_count_backend(const struct sampler *s, unsigned backend, size_t offset)
 {
-	return since_clear(workers_sum_backend(s->deps->workers, backend, offset),
-		&s->cleared->backends[s->deps->process->generation->backend_slots[backend]],
-		offset);
+	return since_clear(workers_sum_backend(s->deps.workers, backend, offset),
+		&s->cleared->backends[s->deps.process->generation->backend_slots[backend]], offset);
 }
 
 uint64_t sampler_count_server(const struct sampler *s, uint32_t id, size_t offset)
 {
 	return since_clear(
-		workers_sum_server(s->deps->workers, id, offset), &s->cleared->servers[id], offset);
+		workers_sum_server(s->deps.workers, id, offset), &s->cleared->servers[id], offset);
 }
 
 struct counters *sampler_cleared(struct sampler *s)
@@ -328,12 +326,12 @@ struct counters *sampler_cleared(struct sampler *s)
 
 struct counters_server *sampler_deleted(struct sampler *s, unsigned backend)
 {
-	return &s->left[s->deps->process->generation->backend_slots[backend]];
+	return &s->left[s->deps.process->generation->backend_slots[backend]];
 }
 
 uint64_t sampler_count_deleted(const struct sampler *s, unsigned backend, size_t offset)
 {
-	return counter_at(&s->left[s->deps->process->generation->backend_slots[backend]], offset);
+	return counter_at(&s->left[s->deps.process->generation->backend_slots[backend]], offset);
 }
 
 /* --- clear counters --- */
@@ -348,13 +346,13 @@ static void put(void *cleared, size_t offset, uint64_t sum)
 static void clear_server(struct sampler *s, uint32_t id)
 {
 	for (size_t o = 0; o < sizeof(s->cleared->servers[id]); o += sizeof(counter_t))
-		put(&s->cleared->servers[id], o, workers_sum_server(s->deps->workers, id, o));
+		put(&s->cleared->servers[id], o, workers_sum_server(s->deps.workers, id, o));
 }
 
 /* Uses the current counters as the baseline for rates and averages. */
 void sampler_server_created(struct sampler *s, const struct server *srv)
 {
-	const struct subsystems *deps = s->deps;
+	const struct sampler_deps *deps = &s->deps;
 	uint32_t id = srv->id;
 	struct sampler_server *v = &s->servers[id];
 	uint64_t timed =
@@ -384,7 +382,7 @@ void sampler_server_deleted(struct sampler *s, const struct server *srv)
 
 static void clear_peaks(struct sampler *s)
 {
-	const struct subsystems *deps = s->deps;
+	const struct sampler_deps *deps = &s->deps;
 	struct sampler_process *p = &s->process;
 
 	p->connections.max = p->sessions.max = p->secured.max = p->bytes_out.max = 0;
@@ -405,7 +403,7 @@ static void clear_peaks(struct sampler *s)
 /* Every member of these structs is a counter_t: one step each. */
 static void clear_counts(struct sampler *s)
 {
-	const struct subsystems *deps = s->deps;
+	const struct sampler_deps *deps = &s->deps;
 	struct counters *t = s->cleared;
 
 	for (size_t o = 0; o < offsetof(struct counters, n_listeners); o += sizeof(counter_t))

@@ -5,6 +5,7 @@
 
 #include "base/mono.h"
 #include "control/backends/servers/servers.h"
+#include "control/core/process.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -44,9 +45,14 @@ struct sampler_process {
 	uint64_t loop_delay_max_us; /* the longest worker loop iteration so far */
 };
 
-struct subsystems;
+struct sampler_deps {
+	const struct process *process;
+	struct load *load;
+	struct workers *workers;
+	struct servers *servers;
+};
 
-struct sampler *sampler_new(const struct subsystems *deps);
+struct sampler *sampler_new(const struct sampler_deps *deps);
 void sampler_free(struct sampler *s);
 
 /* Takes a sample. Call once a second. */

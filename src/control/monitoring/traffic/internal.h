@@ -7,6 +7,6 @@
 
 /* Sums the totals for this node and for each tier of the cluster. `tier` is this node's. */
 struct traffic_report *traffic_report_of(
-	const struct subsystems *deps, const struct traffic_totals *l, enum traffic_tier tier);
+	const struct traffic_deps *deps, const struct traffic_totals *l, enum traffic_tier tier);
 
 #endif

@@ -2,7 +2,6 @@
 #include "control/monitoring/traffic/internal.h"
 
 #include "control/cluster/cluster.h"
-#include "control/core/subsystem.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -58,8 +57,8 @@ static enum traffic_tier edge_tier(
 	return lowest;
 }
 
-static void sum_up(struct sums *sums, const struct subsystems *deps, const struct traffic_totals *l,
-	enum traffic_tier tier)
+static void sum_up(struct sums *sums, const struct traffic_deps *deps,
+	const struct traffic_totals *l, enum traffic_tier tier)
 {
 	const char *self = deps->process->config->node;
 	enum traffic_tier edge = edge_tier(deps->cluster, l, tier);
@@ -128,7 +127,7 @@ static struct traffic_report *flatten(const struct sums *sums)
 }
 
 struct traffic_report *traffic_report_of(
-	const struct subsystems *deps, const struct traffic_totals *l, enum traffic_tier tier)
+	const struct traffic_deps *deps, const struct traffic_totals *l, enum traffic_tier tier)
 {
 	struct sums sums = {0};
 	struct traffic_report *r;

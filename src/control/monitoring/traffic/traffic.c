@@ -3,7 +3,6 @@
 #include "base/sparse.h"
 #include "control/cluster/cluster.h"
 #include "control/core/storage/storage.h"
-#include "control/core/subsystem.h"
 #include "control/core/thread.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/traffic/file.h"
@@ -32,7 +31,7 @@ struct pass {
 };
 
 struct traffic {
-	const struct subsystems *deps;
+	struct traffic_deps deps;
 	char *dir;
 	struct bytes *collected; /* by backend slot */
 	struct traffic_totals totals, unsaved;
@@ -78,11 +77,11 @@ static struct bytes own_bytes(const struct workers *workers, uint32_t slot)
 /* Includes removed backends, whose connections may still be open. */
 static void collect(struct traffic *t)
 {
-	const struct generations *all = t->deps->process->generations;
+	const struct generations *all = t->deps.process->generations;
 	uint32_t today = traffic_day_of(log_wall_us());
 
 	for (uint32_t slot = 0; slot < all->backends.n; slot++) {
-		struct bytes now = own_bytes(t->deps->workers, slot), *before = &t->collected[slot];
+		struct bytes now = own_bytes(t->deps.workers, slot), *before = &t->collected[slot];
 		struct traffic_row row = {today, now.in - before->in, now.out - before->out};
 		char name[TRAFFIC_NAME_SIZE];
 		const char *service = TRAFFIC_OTHER;
@@ -140,7 +139,7 @@ static void run_update(void *arg)
 
 static void save(struct traffic *t, struct mono now)
 {
-	const struct process *process = t->deps->process;
+	const struct process *process = t->deps.process;
 	bool draining = process->phase != PROCESS_SERVING;
 
 	if (t->job.is_running)
@@ -149,7 +148,7 @@ static void save(struct traffic *t, struct mono now)
 		t->saved_at_drain = draining;
 		t->save_due = mono_add_ms(now, SAVE_MS);
 		take_unsaved(t);
-	} else if (!t->deps->workers->inherited ||
+	} else if (!t->deps.workers->inherited ||
 		   mono_reached(now, mono_add_ms(process->started, FOLLOW_MS))) {
 		return;
 	}
@@ -168,7 +167,7 @@ static bool has_member(struct cluster *cl, const struct addr_prefix *networks, s
 
 static enum traffic_tier own_tier(const struct traffic *t)
 {
-	const struct config *config = t->deps->process->config;
+	const struct config *config = t->deps.process->config;
 
 	if (config->cluster.n_vips > 0 || config->anycast.n_addresses > 0)
 		return TRAFFIC_TIER_VIP;
@@ -176,8 +175,8 @@ static enum traffic_tier own_tier(const struct traffic *t)
 		const struct config_listener *l = &config->listeners[i];
 
 		if (l->accept_cluster ||
-			has_member(t->deps->cluster, l->accept_proxy, l->n_accept_proxy) ||
-			has_member(t->deps->cluster, l->trusted_proxies, l->n_trusted_proxies))
+			has_member(t->deps.cluster, l->accept_proxy, l->n_accept_proxy) ||
+			has_member(t->deps.cluster, l->trusted_proxies, l->n_trusted_proxies))
 			return TRAFFIC_TIER_PROXIED;
 	}
 	return TRAFFIC_TIER_DIRECT;
@@ -185,7 +184,7 @@ static enum traffic_tier own_tier(const struct traffic *t)
 
 static void send_next(struct traffic *t, struct pass *p)
 {
-	struct cluster *cl = t->deps->cluster;
+	struct cluster *cl = t->deps.cluster;
 	uint8_t buf[CLUSTER_VALUE_MAX];
 	size_t n;
 
@@ -211,7 +210,7 @@ static uint64_t members_checksum(struct cluster *cl)
 
 static void share(struct traffic *t, struct mono now)
 {
-	uint64_t members = members_checksum(t->deps->cluster);
+	uint64_t members = members_checksum(t->deps.cluster);
 	uint32_t yesterday = traffic_day_of(log_wall_us() - UINT64_C(86400000000));
 
 	/* After a change of members, wait until the new sessions accept messages. */
@@ -239,7 +238,7 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 
 	if (kind != CLUSTER_MESSAGE_TRAFFIC)
 		return;
-	m = cluster_find(t->deps->cluster, from);
+	m = cluster_find(t->deps.cluster, from);
 	if (m && traffic_message_read(value, m->name, &t->totals))
 		traffic_message_read(value, m->name, &t->unsaved);
 }
@@ -250,7 +249,7 @@ void traffic_tick(struct traffic *t, struct mono now)
 {
 	collect(t);
 	save(t, now);
-	if (cluster_enabled(t->deps->cluster) && !t->deps->process->read_only_reason)
+	if (cluster_enabled(t->deps.cluster) && !t->deps.process->read_only_reason)
 		share(t, now);
 }
 
@@ -262,17 +261,17 @@ const char *traffic_error(const struct traffic *t)
 struct traffic_report *traffic_report_new(struct traffic *t)
 {
 	collect(t);
-	return traffic_report_of(t->deps, &t->totals, own_tier(t));
+	return traffic_report_of(&t->deps, &t->totals, own_tier(t));
 }
 
-struct traffic *traffic_new(const struct subsystems *deps)
+struct traffic *traffic_new(const struct traffic_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.message = on_message};
 	struct traffic *t = calloc(1, sizeof(*t));
 
 	if (!t)
 		return NULL;
-	t->deps = deps;
+	t->deps = *deps;
 	t->update.dir = t->dir = strdup(deps->process->config->state_dir);
 	t->collected =
 		sparse_new(deps->process->generations->backends.max + 1, sizeof(struct bytes));

@@ -4,14 +4,22 @@
 #define CONTROL_MONITORING_TRAFFIC_TRAFFIC_H
 
 #include "base/mono.h"
+#include "control/core/process.h"
 #include "textbuf/textbuf.h"
 
 struct traffic;
 struct traffic_report;
-struct subsystems;
+
+struct traffic_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct workers *workers;
+	struct storage *storage;
+	struct cluster *cluster;
+};
 
 /* Loads the saved totals. */
-struct traffic *traffic_new(const struct subsystems *deps);
+struct traffic *traffic_new(const struct traffic_deps *deps);
 
 /* Saves the last bytes. Call after the workers have stopped. Accepts NULL. */
 void traffic_free(struct traffic *t);

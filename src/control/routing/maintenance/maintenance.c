@@ -4,7 +4,6 @@
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
 #include "control/core/problems/problems.h"
-#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "log/log.h"
 #include "runtime/maintenance.h"
@@ -16,7 +15,7 @@
 enum { RETRY_MS = 1000 };
 
 struct maintenance {
-	const struct subsystems *deps;
+	struct maintenance_deps deps;
 	struct event *timer; /* publishes a burst of changes at once */
 	size_t n;	     /* hosts in the last publication */
 };
@@ -39,7 +38,7 @@ static bool read_host(struct span key, char ret[HOSTNAME_SIZE])
 static bool next_host(
 	const struct maintenance *m, size_t *cursor, struct item *ret, char host[HOSTNAME_SIZE])
 {
-	while (cluster_item_next(m->deps->cluster, CLUSTER_ITEM_MAINTENANCE, cursor, ret))
+	while (cluster_item_next(m->deps.cluster, CLUSTER_ITEM_MAINTENANCE, cursor, ret))
 		if (ret->value.n > 0 && read_host(ret->key, host))
 			return true;
 	return false;
@@ -65,7 +64,7 @@ static void publish(struct maintenance *m)
 		return;
 	}
 	if (n > 0 || m->n > 0)
-		servers_set_maintenance(m->deps->servers, set);
+		servers_set_maintenance(m->deps.servers, set);
 	m->n = n;
 }
 
@@ -84,23 +83,23 @@ static void on_item(void *arg, const struct item *item)
 
 	if (item->kind != CLUSTER_ITEM_MAINTENANCE || !read_host(item->key, host))
 		return;
-	if (item->node != 0 && item->node != cluster_self(m->deps->cluster))
+	if (item->node != 0 && item->node != cluster_self(m->deps.cluster))
 		log_notice("state", "host %s is set to %s by node %s", host,
 			item->value.n > 0 ? "maint" : "ready",
-			cluster_member_name(m->deps->cluster, item->node));
+			cluster_member_name(m->deps.cluster, item->node));
 	timer_add_ms(m->timer, 0);
 }
 
 bool maintenance_lists(const struct maintenance *m, const char *host)
 {
-	return cluster_item(m->deps->cluster, CLUSTER_ITEM_MAINTENANCE, span_str(host)).n > 0;
+	return cluster_item(m->deps.cluster, CLUSTER_ITEM_MAINTENANCE, span_str(host)).n > 0;
 }
 
 const char *maintenance_change(struct maintenance *m, const char *host, bool on)
 {
 	if (on && m->n >= MAINTENANCE_HOSTS_MAX && !maintenance_lists(m, host))
 		return "Limit reached: 1024 hosts are in maintenance. Use a wildcard instead.";
-	if (!cluster_item_set(m->deps->cluster, CLUSTER_ITEM_MAINTENANCE, span_str(host),
+	if (!cluster_item_set(m->deps.cluster, CLUSTER_ITEM_MAINTENANCE, span_str(host),
 		    span_str(on ? "maint" : "")))
 		return "Limit reached: the cluster cannot store more overrides and bans. Remove "
 		       "bans or server overrides first.";
@@ -113,8 +112,8 @@ const char *maintenance_ignored_by(const struct maintenance *m, unsigned *ret_co
 	const char *name = NULL;
 
 	*ret_count = 0;
-	for (size_t i = 0; i < cluster_members(m->deps->cluster); i++) {
-		const struct cluster_member *member = cluster_member_at(m->deps->cluster, i);
+	for (size_t i = 0; i < cluster_members(m->deps.cluster); i++) {
+		const struct cluster_member *member = cluster_member_at(m->deps.cluster, i);
 
 		if (!member->self && cluster_is_live(member) && member->has_digest &&
 			!(member->flags & CLUSTER_FLAG_MAINTENANCE) && (*ret_count)++ == 0)
@@ -154,14 +153,14 @@ void maintenance_report_problems(const struct maintenance *m, struct problems *l
 	}
 }
 
-struct maintenance *maintenance_new(const struct subsystems *deps)
+struct maintenance *maintenance_new(const struct maintenance_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.item = on_item};
 	struct maintenance *m = calloc(1, sizeof(*m));
 
 	if (!m)
 		return NULL;
-	m->deps = deps;
+	m->deps = *deps;
 	m->timer = evtimer_new(deps->base, on_timer, m);
 	if (!m->timer) {
 		free(m);

@@ -7,13 +7,18 @@
 
 struct maintenance;
 struct problems;
-struct subsystems;
 
 enum { MAINTENANCE_HOSTS_MAX = 1024 };
 
+struct maintenance_deps {
+	struct event_base *base;
+	struct servers *servers;
+	struct cluster *cluster;
+};
+
 /* Applies the current items, so call it after loading the saved state. Returns NULL if out of
  * memory. maintenance_free() accepts NULL. */
-struct maintenance *maintenance_new(const struct subsystems *deps);
+struct maintenance *maintenance_new(const struct maintenance_deps *deps);
 void maintenance_free(struct maintenance *m);
 
 /* Starts or ends the maintenance of a normalized host name or wildcard. Returns NULL or an error

@@ -3,9 +3,9 @@
 #include "control/backends/health/checks.h"
 #include "control/backends/health/probe.h"
 #include "control/cluster/cluster.h"
-#include "control/core/subsystem.h"
 #include "control/core/workers/workers.h"
 #include "control/routing/announcements/binds.h"
+#include "control/routing/member_servers/member_servers.h"
 #include "log/log.h"
 
 #include <stdlib.h>
@@ -16,7 +16,7 @@ enum { FAILING_MS = 5000, FAILING_CUT_OFF_MS = 20000 };
 
 /* One server of a dead member. */
 struct watch {
-	const struct subsystems *deps;
+	const struct member_servers_deps *deps;
 	struct probe *probe;
 	uint32_t id;
 	struct addr server, target;
@@ -29,13 +29,14 @@ struct watch {
 };
 
 struct lost_members {
-	const struct subsystems *deps;
+	const struct member_servers_deps *deps;
 	struct watch *by_id[];
 };
 
 /* Returns the member behind a listed server. An address that several members have, such as a VIP,
  * belongs to a dead member only if all of them are dead. */
-static const struct cluster_member *member_at(const struct subsystems *deps, const struct addr *a)
+static const struct cluster_member *member_at(
+	const struct member_servers_deps *deps, const struct addr *a)
 {
 	uint64_t dead = 0;
 
@@ -54,7 +55,7 @@ static const struct cluster_member *member_at(const struct subsystems *deps, con
 /* Returns the server's member if it is dead and its connections may be reset. `s` may be NULL. From
  * the start of a hot upgrade, the membership is out of date. */
 static const struct cluster_member *dead_member_of(
-	const struct subsystems *deps, const struct server *s)
+	const struct member_servers_deps *deps, const struct server *s)
 {
 	const struct cluster_member *m;
 
@@ -130,7 +131,7 @@ static void on_result(void *arg, const struct check_result *r)
 /* The plan of a backend without checks only connects. */
 static void start_check(struct watch *w, const struct server *s)
 {
-	const struct probe_plan *plan = checks_plan(w->deps->checks, s);
+	const struct probe_plan *plan = checks_plan(*w->deps->checks, s);
 
 	if (w->failures == 0)
 		w->failing_since = mono_now();
@@ -141,8 +142,8 @@ static void start_check(struct watch *w, const struct server *s)
 	probe_start(w->probe, plan, &w->target, plan->health->timeout_ms);
 }
 
-static struct watch *watch_new(
-	const struct subsystems *deps, const struct server *s, const struct cluster_member *dead)
+static struct watch *watch_new(const struct member_servers_deps *deps, const struct server *s,
+	const struct cluster_member *dead)
 {
 	struct watch *w = calloc(1, sizeof(*w));
 
@@ -182,7 +183,7 @@ static bool has_dead_member(struct cluster *cl)
  * over mirrored ones. */
 void lost_members_tick(struct lost_members *all)
 {
-	const struct subsystems *deps = all->deps;
+	const struct member_servers_deps *deps = all->deps;
 	bool has_dead = has_dead_member(deps->cluster);
 
 	for (uint32_t id = 0; id < servers_ids(deps->servers); id++) {
@@ -209,7 +210,7 @@ void lost_members_cancel_checks(struct lost_members *all)
 			probe_stop(all->by_id[id]->probe);
 }
 
-struct lost_members *lost_members_new(const struct subsystems *deps)
+struct lost_members *lost_members_new(const struct member_servers_deps *deps)
 {
 	struct lost_members *all =
 		calloc(1, sizeof(*all) + deps->load->max_servers * sizeof(struct watch *));

@@ -8,10 +8,10 @@
 #define CONTROL_ROUTING_MEMBER_SERVERS_LOST_MEMBERS_H
 
 struct lost_members;
-struct subsystems;
+struct member_servers_deps;
 
 /* Borrows `deps`. Returns NULL if out of memory. lost_members_free() accepts NULL. */
-struct lost_members *lost_members_new(const struct subsystems *deps);
+struct lost_members *lost_members_new(const struct member_servers_deps *deps);
 void lost_members_free(struct lost_members *all);
 
 /* Starts the checks that are due. Call once a second. */

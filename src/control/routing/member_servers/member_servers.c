@@ -8,7 +8,6 @@
 #include "control/cluster/identity.h"
 #include "control/cluster/vip_remote.h"
 #include "control/core/store/store.h"
-#include "control/core/subsystem.h"
 #include "control/routing/announcements/announcements.h"
 #include "control/routing/member_servers/proxies_internal.h"
 #include "control/routing/member_servers/roster.h"
@@ -25,7 +24,7 @@ enum { UNCONFIRMED_MS = 600000 };
 enum { DEAD_GRACE_MS = 3000, UNHEARD_GRACE_MS = 5000 };
 
 struct member_servers {
-	const struct subsystems *deps;
+	struct member_servers_deps deps;
 	struct roster roster;
 	struct proxies proxies;
 	struct lost_members *lost;
@@ -54,11 +53,11 @@ static bool would_loop(const struct config *c, size_t backend, const struct clus
 static void collect_listener(const struct member_servers *m, struct roster *next, size_t backend,
 	const struct cluster_member *node)
 {
-	const struct config *c = m->deps->process->config;
+	const struct config *c = m->deps.process->config;
 	const char *name = c->backends[backend].members;
 	struct announcements_endpoint endpoint;
 	enum announcements_lookup found =
-		announcements_find_listener(m->deps->announcements, node, name, &endpoint);
+		announcements_find_listener(m->deps.announcements, node, name, &endpoint);
 
 	if (found == ANNOUNCEMENTS_UNKNOWN)
 		roster_copy(next, &m->roster, ROSTER_LISTENER, node->name, name);
@@ -86,9 +85,9 @@ static bool is_absent(const struct member_servers *m, const struct cluster_membe
 static void collect_node(
 	const struct member_servers *m, struct roster *next, const struct cluster_member *node)
 {
-	const struct config *c = m->deps->process->config;
+	const struct config *c = m->deps.process->config;
 
-	if (cluster_is_removed(m->deps->cluster, node->id))
+	if (cluster_is_removed(m->deps.cluster, node->id))
 		return;
 	roster_add(next, ROSTER_NODE, node->name, "-", &node->addr);
 	if (!node->self && node->flags & CLUSTER_FLAG_REMOVED)
@@ -103,7 +102,7 @@ static void collect_node(
 /* Adds the sources and the receivers of PROXY headers. Former members and their VIPs are neither. */
 static void collect_proxies(const struct member_servers *m, struct roster *next)
 {
-	struct cluster *cl = m->deps->cluster;
+	struct cluster *cl = m->deps.cluster;
 	struct vip_remote vips[VIP_REMOTE_MAX];
 	size_t n_vips = 0;
 
@@ -127,8 +126,8 @@ static void collect_proxies(const struct member_servers *m, struct roster *next)
 static void collect_saved(
 	const struct member_servers *m, struct roster *next, const struct roster_entry *e)
 {
-	struct cluster *cl = m->deps->cluster;
-	struct mono grace = mono_add_ms(m->deps->process->started, UNHEARD_GRACE_MS);
+	struct cluster *cl = m->deps.cluster;
+	struct mono grace = mono_add_ms(m->deps.process->started, UNHEARD_GRACE_MS);
 
 	if (cluster_find_name(cl, e->node) || cluster_is_removed(cl, cluster_node_id(cl, e->node)))
 		return;
@@ -140,7 +139,7 @@ static void collect_saved(
 
 static struct roster collect(struct member_servers *m)
 {
-	struct cluster *cl = m->deps->cluster;
+	struct cluster *cl = m->deps.cluster;
 	struct vip_remote vips[VIP_REMOTE_MAX];
 	size_t n_vips = vip_remote_list(cl, vips), n_live = 0;
 	struct roster next = {0};
@@ -176,8 +175,8 @@ static bool update(struct member_servers *m)
 		m->roster = next;
 		m->text = text;
 	}
-	if (m->text && (changed || store_error(m->deps->store, ROSTER_FILE) != 0))
-		store_write(m->deps->store, ROSTER_FILE, strdup(m->text));
+	if (m->text && (changed || store_error(m->deps.store, ROSTER_FILE) != 0))
+		store_write(m->deps.store, ROSTER_FILE, strdup(m->text));
 	return changed;
 }
 
@@ -195,33 +194,33 @@ static void apply_backend(const struct member_servers *m, struct backend *b)
 			servers[n++] = (struct config_server){
 				.name = e->node, .addr = e->addr, .weight = 1};
 	}
-	servers_set_members(m->deps->servers, b, servers, n);
+	servers_set_members(m->deps.servers, b, servers, n);
 	for (size_t i = 0; i < b->n_servers; i++)
 		if (b->servers[i]->member)
-			servers_set_absent(m->deps->servers, b->servers[i],
+			servers_set_absent(m->deps.servers, b->servers[i],
 				roster_has(&m->roster, ROSTER_ABSENT, b->servers[i]->name));
 }
 
 static void apply(struct member_servers *m)
 {
 	proxies_apply(&m->proxies);
-	for (size_t i = 0; i < servers_backends(m->deps->servers); i++)
-		if (servers_backend(m->deps->servers, i)->conf->members)
-			apply_backend(m, servers_backend(m->deps->servers, i));
+	for (size_t i = 0; i < servers_backends(m->deps.servers); i++)
+		if (servers_backend(m->deps.servers, i)->conf->members)
+			apply_backend(m, servers_backend(m->deps.servers, i));
 }
 
 static void publish(struct member_servers *m)
 {
-	servers_begin_batch(m->deps->servers);
+	servers_begin_batch(m->deps.servers);
 	apply(m);
-	overrides_apply_all(m->deps->overrides);
-	servers_end_batch(m->deps->servers);
+	overrides_apply_all(m->deps.overrides);
+	servers_end_batch(m->deps.servers);
 }
 
 /* During an upgrade the membership is frozen. If it fails, the next call catches up. */
 void member_servers_refresh(struct member_servers *m)
 {
-	const struct process *p = m->deps->process;
+	const struct process *p = m->deps.process;
 
 	if (!p->config->cluster.name || p->phase != PROCESS_SERVING || p->read_only_reason)
 		return;
@@ -240,7 +239,7 @@ void member_servers_tick(struct member_servers *m)
 void member_servers_configure(struct member_servers *m)
 {
 	lost_members_cancel_checks(m->lost);
-	if (!m->deps->process->config->cluster.name) {
+	if (!m->deps.process->config->cluster.name) {
 		apply(m);
 		return;
 	}
@@ -252,7 +251,7 @@ void member_servers_configure(struct member_servers *m)
 
 void member_servers_report_problems(const struct member_servers *m, struct problems *list)
 {
-	if (cluster_enabled(m->deps->cluster))
+	if (cluster_enabled(m->deps.cluster))
 		proxies_report_problems(&m->proxies, list);
 }
 
@@ -262,8 +261,8 @@ size_t member_servers_add_seeds(
 	for (size_t i = 0; m && i < m->roster.n && n < max; i++) {
 		const struct roster_entry *e = &m->roster.all[i];
 		bool is_new = e->kind == ROSTER_NODE &&
-			      e->addr.family == m->deps->process->config->cluster.bind.family &&
-			      !cluster_find_name(m->deps->cluster, e->node);
+			      e->addr.family == m->deps.process->config->cluster.bind.family &&
+			      !cluster_find_name(m->deps.cluster, e->node);
 
 		for (size_t k = 0; is_new && k < n; k++)
 			is_new = !addr_eq(&addrs[k], &e->addr);
@@ -287,7 +286,7 @@ static void on_forgotten(void *arg, uint64_t id)
 	struct member_servers *m = arg;
 
 	for (size_t i = 0; i < m->roster.n; i++)
-		if (cluster_node_id(m->deps->cluster, m->roster.all[i].node) == id)
+		if (cluster_node_id(m->deps.cluster, m->roster.all[i].node) == id)
 			m->roster.all[i].addr.family = AF_UNSPEC;
 	member_servers_refresh(m);
 }
@@ -316,12 +315,12 @@ static void on_beat(void *arg)
 
 	if (!proxies_update_keys(&m->proxies))
 		return;
-	servers_begin_batch(m->deps->servers);
+	servers_begin_batch(m->deps.servers);
 	proxies_apply(&m->proxies);
-	servers_end_batch(m->deps->servers);
+	servers_end_batch(m->deps.servers);
 }
 
-struct member_servers *member_servers_new(const struct subsystems *deps)
+struct member_servers *member_servers_new(const struct member_servers_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.member = on_member,
 		.forgotten = on_forgotten,
@@ -332,18 +331,18 @@ struct member_servers *member_servers_new(const struct subsystems *deps)
 
 	if (!m)
 		return NULL;
-	m->lost = lost_members_new(deps);
+	m->deps = *deps;
+	m->lost = lost_members_new(&m->deps);
 	if (!m->lost) {
 		free(m);
 		return NULL;
 	}
-	m->deps = deps;
 	m->trusted_until = mono_add_ms(mono_now(), UNCONFIRMED_MS);
 	if (!cluster_enabled(deps->cluster))
 		return m;
 	m->roster = roster_load(deps->process->config->state_dir);
 	cluster_subscribe(deps->cluster, &hooks, m);
-	proxies_init(&m->proxies, m->deps, &m->roster);
+	proxies_init(&m->proxies, &m->deps, &m->roster);
 	publish(m);
 	proxies_announce(&m->proxies);
 	return m;

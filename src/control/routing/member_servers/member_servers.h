@@ -7,14 +7,28 @@
 #ifndef CONTROL_ROUTING_MEMBER_SERVERS_MEMBER_SERVERS_H
 #define CONTROL_ROUTING_MEMBER_SERVERS_MEMBER_SERVERS_H
 
+#include "control/core/process.h"
 #include "net/addr.h"
 
 struct member_servers;
 struct problems;
-struct subsystems;
+
+struct member_servers_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct load *load;
+	struct event_log *event_log;
+	struct workers *workers;
+	struct store *store;
+	struct servers *servers;
+	struct cluster *cluster;
+	struct overrides *overrides;
+	struct announcements *announcements;
+	struct checks *const *checks; /* opens later, before the first tick */
+};
 
 /* Loads and applies the saved addresses. Call before state_load(). Returns NULL if out of memory. */
-struct member_servers *member_servers_new(const struct subsystems *deps);
+struct member_servers *member_servers_new(const struct member_servers_deps *deps);
 
 /* Accepts NULL, as does member_servers_add_seeds(). */
 void member_servers_free(struct member_servers *m);
@@ -22,7 +36,7 @@ void member_servers_free(struct member_servers *m);
 /* Applies changes of the members and their announcements. */
 void member_servers_refresh(struct member_servers *m);
 
-/* Refreshes, and looks for lost members (health/lost_members.h). Call once a second. */
+/* Refreshes, and looks for lost members (lost_members.h). Call once a second. */
 void member_servers_tick(struct member_servers *m);
 
 /* Applies a new configuration. Call within a batch, and then apply the overrides. */

@@ -38,7 +38,8 @@ static bool is_trusted_by_address(const struct roster *r, const char *node)
 	return has_entry(r, ROSTER_BALANCER, node) && !has_entry(r, ROSTER_SIGNER, node);
 }
 
-void proxies_init(struct proxies *p, const struct subsystems *deps, const struct roster *roster)
+void proxies_init(
+	struct proxies *p, const struct member_servers_deps *deps, const struct roster *roster)
 {
 	bool follows_older_release = roster->n > 0 && !has_entry(roster, ROSTER_ADDRESS, NULL);
 

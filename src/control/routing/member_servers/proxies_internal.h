@@ -3,7 +3,6 @@
 #define CONTROL_ROUTING_MEMBER_SERVERS_PROXIES_INTERNAL_H
 
 #include "control/cluster/cluster.h"
-#include "control/core/subsystem.h"
 #include "control/routing/member_servers/member_servers.h"
 #include "control/routing/member_servers/roster.h"
 #include "gossip/gossip.h"
@@ -12,7 +11,7 @@
 enum { PROXIES_KEYS_MAX = PROXY_TRUST_KEYS_MAX / 2 };
 
 struct proxies {
-	const struct subsystems *deps;
+	const struct member_servers_deps *deps;
 	const struct roster *roster;
 	struct mono signs_from; /* when this node may announce that it signs */
 	uint32_t key_ids[PROXIES_KEYS_MAX];
@@ -27,7 +26,8 @@ struct proxies {
 };
 
 /* Borrows both arguments. The roster is the saved one, and later the current one. */
-void proxies_init(struct proxies *p, const struct subsystems *deps, const struct roster *roster);
+void proxies_init(
+	struct proxies *p, const struct member_servers_deps *deps, const struct roster *roster);
 
 /* Records that a removed member has reported that it is still running. */
 void proxies_note_running(struct proxies *p, uint64_t id);

@@ -30,9 +30,9 @@ void acme_changed(struct acme *a, unsigned changes)
 /* A node that has just started must learn what the others have before it orders. */
 static bool has_settled(struct acme *a)
 {
-	if (!cluster_enabled(a->deps->cluster))
+	if (!cluster_enabled(a->deps.cluster))
 		return true;
-	if (cluster_connectivity(a->deps->cluster).isolated && !acme_is_older(a->started, ALONE_MS))
+	if (cluster_connectivity(a->deps.cluster).isolated && !acme_is_older(a->started, ALONE_MS))
 		a->joined = mono_now();
 	if (peers_are_synced(a))
 		a->synced = mono_now();
@@ -118,7 +118,7 @@ static void apply(struct acme *a, enum acme_change change, bool (*publish)(struc
 static void on_pass(evutil_socket_t fd, short what, void *arg)
 {
 	struct acme *a = arg;
-	const struct process *p = a->deps->process;
+	const struct process *p = a->deps.process;
 	bool is_busy = false;
 
 	(void)fd;
@@ -173,23 +173,23 @@ void acme_configure(struct acme *a)
 		turn_off(a);
 		return;
 	}
-	if (cluster_enabled(a->deps->cluster) && !a->shares_keys && (!was_on || shared_keys))
+	if (cluster_enabled(a->deps.cluster) && !a->shares_keys && (!was_on || shared_keys))
 		log_warning("acme", "%s", acme_sharing(a));
 	import_apply(a);
 	acme_changed(a, CHANGED_MANIFEST | CHANGED_SERVED | (was_on ? 0 : CHANGED_STORAGE));
 	apply(a, CHANGED_SERVED, serve_certificates);
 }
 
-struct acme *acme_new(const struct subsystems *deps)
+struct acme *acme_new(const struct acme_deps *deps)
 {
 	struct acme *a = calloc(1, sizeof(*a));
 
 	if (!a)
 		return NULL;
-	a->deps = deps;
+	a->deps = *deps;
 	a->timer = evtimer_new(deps->base, on_pass, a);
 	a->wakeup = evtimer_new(deps->base, on_pass, a);
-	helper_path(deps->setup.program, "aegislb-acme", a->program);
+	helper_path(deps->program, "aegislb-acme", a->program);
 	if (!a->timer || !a->wakeup || !leftovers_init(a) || !peers_init(a)) {
 		acme_free(a);
 		return NULL;

@@ -7,15 +7,31 @@
 #define CONTROL_SECURITY_ACME_ACME_H
 
 #include "base/textfile.h"
+#include "control/core/process.h"
 #include "tls/cert.h"
 
 #define ACME_FILE "acme.jsonl" /* in state_dir */
 
 struct acme;
-struct subsystems;
+
+struct acme_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct event_log *event_log;
+	struct store *store;
+	struct cluster *cluster;
+	struct alerts *alerts;
+	struct certificates *certificates;
+	const char *program; /* the daemon, beside which its helper is installed */
+	/* These take `alerts`, which is in a higher layer (monitoring/alerts/alerts.h). */
+	void (*raise_alert)(struct alerts *a, const char *kind, const char *subject,
+		enum alert_severity severity, const char *text);
+	void (*clear_alert)(
+		struct alerts *a, const char *kind, const char *subject, const char *text);
+};
 
 /* Loads the stored certificates and publishes them, with placeholders for the missing ones. */
-struct acme *acme_new(const struct subsystems *deps);
+struct acme *acme_new(const struct acme_deps *deps);
 
 /* Running orders cancel themselves. Accepts NULL. */
 void acme_free(struct acme *a);

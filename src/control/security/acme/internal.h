@@ -8,7 +8,6 @@
 #include "base/hostname.h"
 #include "control/core/helper_path.h"
 #include "control/core/store/store.h"
-#include "control/core/subsystem.h"
 #include "control/core/thread.h"
 #include "control/security/acme/acme.h"
 #include "control/security/acme/format.h"
@@ -74,7 +73,7 @@ struct leftovers {
 };
 
 struct acme {
-	const struct subsystems *deps;
+	struct acme_deps deps;
 	struct event *timer, *wakeup;
 	unsigned changes; /* enum acme_change */
 	bool is_on;
@@ -105,7 +104,7 @@ struct acme {
 
 static inline const struct config_acme *acme_settings(const struct acme *a)
 {
-	return &a->deps->process->config->acme;
+	return &a->deps.process->config->acme;
 }
 
 /* A DNS hook may hold only one TXT value, so its orders must not overlap. */

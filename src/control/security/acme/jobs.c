@@ -143,7 +143,7 @@ static void fail(struct job *job, const char *kind, const char *message, int64_t
 		/* The event log gets the first failure that has a cause. */
 		if (!e->schedule.failing_since ||
 			strcmp(e->schedule.error, SCHEDULE_INTERRUPTED) == 0)
-			event_log_add(job->acme->deps->event_log, "ordering %s failed: %s",
+			event_log_add(job->acme->deps.event_log, "ordering %s failed: %s",
 				job->name, text);
 		schedule_fail(&e->schedule, acme_now_ms(), may_have_issued(job) ? "ca" : kind, text,
 			retry_after);
@@ -200,7 +200,7 @@ static void on_certificate(struct job *job, const json_t *event)
 	}
 	log_notice("acme", "%s: certificate issued, valid until %s", job->name,
 		log_time((uint64_t)e->cert->not_after * 1000000, until));
-	event_log_add(job->acme->deps->event_log, "certificate for %s issued", job->name);
+	event_log_add(job->acme->deps.event_log, "certificate for %s issued", job->name);
 	release_entry(job);
 }
 
@@ -344,7 +344,7 @@ static void start_helper(struct job *job)
 
 	errno = ENOMEM;
 	job->helper = job->request
-			      ? acme_helper_start(a->deps->base, a->program, job->request, &hooks)
+			      ? acme_helper_start(a->deps.base, a->program, job->request, &hooks)
 			      : NULL;
 	if (!job->helper)
 		on_not_started(job, errno);

@@ -91,10 +91,10 @@ bool leftovers_init(struct acme *a)
 {
 	struct leftovers *l = &a->leftovers;
 
-	l->dir = a->deps->process->config->state_dir;
+	l->dir = a->deps.process->config->state_dir;
 	scan(l);
 	on_scanned(l);
-	return thread_job_init(&l->job, a->deps->base, scan, on_scanned, l);
+	return thread_job_init(&l->job, a->deps.base, scan, on_scanned, l);
 }
 
 static bool has_certificates(const struct acme *a)
@@ -108,7 +108,7 @@ static bool has_certificates(const struct acme *a)
 /* With an `acme` group, a node keeps unwanted certificates for routes that may return. That needs a TLS listener. */
 static bool has_unusable_certificates(const struct acme *a)
 {
-	const struct config *c = a->deps->process->config;
+	const struct config *c = a->deps.process->config;
 
 	for (size_t i = 0; i < c->n_listeners; i++)
 		if (c->listeners[i].tls)
@@ -140,7 +140,7 @@ void leftovers_report(const struct acme *a, struct problems *list)
 		problems_add(list, &problem_certificates_unused, NULL,
 			"%s/" ACME_FILE " has private keys that this node does not use: %srun "
 			"`aegisctl purge certs`",
-			a->deps->process->config->state_dir,
+			a->deps.process->config->state_dir,
 			a->is_on ? "remove the `acme` group, reload, and " : "");
 }
 

@@ -74,7 +74,7 @@ bool peers_announce(struct acme *a)
 	struct blob b = {0};
 	bool ok;
 
-	if (!cluster_enabled(a->deps->cluster))
+	if (!cluster_enabled(a->deps.cluster))
 		return true;
 	for (const struct entry *e = a->entries; e; e = e->next)
 		n_entries++;
@@ -241,7 +241,7 @@ static bool receive_certificate(struct acme *a, const struct peer *p, struct spa
 		snprintf(e->name, sizeof(e->name), "%s", e->cert->names[0]);
 	log_notice("acme", "%s: certificate received from node %s, valid until %s", e->name,
 		p->name, log_time((uint64_t)e->cert->not_after * 1000000, until));
-	event_log_add(a->deps->event_log, "certificate for %s received from %s", e->name, p->name);
+	event_log_add(a->deps.event_log, "certificate for %s received from %s", e->name, p->name);
 	return e->wanted.n > 0 || acme_now_ms() / 1000 < e->cert->not_after;
 }
 
@@ -296,7 +296,7 @@ bool peers_init(struct acme *a)
 		.find = find_blob,
 		.fetched = on_blob};
 
-	a->document = cluster_document(a->deps->cluster, &type, a);
+	a->document = cluster_document(a->deps.cluster, &type, a);
 	return a->document != NULL;
 }
 
@@ -348,7 +348,7 @@ static void read_announcement(struct acme *a, const struct cluster_member *membe
  * protects the challenges. */
 static bool load_keys(struct acme *a)
 {
-	const struct config_tls_keys *conf = &a->deps->process->config->cluster.tls_keys;
+	const struct config_tls_keys *conf = &a->deps.process->config->cluster.tls_keys;
 	struct document_keys keys = {0};
 	bool has_changed;
 
@@ -356,7 +356,7 @@ static bool load_keys(struct acme *a)
 	for (size_t i = 0; a->shares_keys && i < conf->n && i < DOCUMENT_KEYS_MAX; i++)
 		memcpy(keys.all[keys.n++], conf->keys[i].sharing, DOCUMENT_KEY_BYTES);
 	if (a->is_on && !a->shares_keys)
-		keys.n = cluster_derive(a->deps->cluster, "acme....", keys.all, DOCUMENT_KEYS_MAX);
+		keys.n = cluster_derive(a->deps.cluster, "acme....", keys.all, DOCUMENT_KEYS_MAX);
 	has_changed = document_set_keys(a->document, &keys);
 	sodium_memzero(&keys, sizeof(keys));
 	return has_changed;
@@ -370,7 +370,7 @@ void peers_configure(struct acme *a)
 
 bool peers_update(struct acme *a)
 {
-	struct cluster *cl = a->deps->cluster;
+	struct cluster *cl = a->deps.cluster;
 	bool is_fetching = false;
 
 	load_keys(a);
@@ -439,7 +439,7 @@ static const struct offer *find_offer(const struct peer *p, struct acme_hash id)
 
 bool peers_go_first(const struct acme *a)
 {
-	uint64_t self = cluster_self(a->deps->cluster);
+	uint64_t self = cluster_self(a->deps.cluster);
 
 	for (const struct peer *p = a->peers; p; p = p->next)
 		for (size_t i = 0; responds(p) && i < p->manifest.n_offers; i++)
@@ -453,7 +453,7 @@ bool peers_go_first(const struct acme *a)
  * failure may be local. */
 struct election peers_election(const struct acme *a, const struct entry *e)
 {
-	uint64_t self = cluster_self(a->deps->cluster);
+	uint64_t self = cluster_self(a->deps.cluster);
 	struct election result = {0};
 	unsigned candidates = 1, rank = 0;
 

@@ -116,9 +116,9 @@ static void select_spares(struct selection *s, const struct config_listener *l)
 
 static const struct forwarding_overlay *overlay_of(const struct acme *a, size_t listener)
 {
-	const struct generation *g = a->deps->process->generation;
+	const struct generation *g = a->deps.process->generation;
 	const struct config_tls *tls = g->config->listeners[listener].tls;
-	const struct forwarding *f = certificates_forwarding(a->deps->certificates);
+	const struct forwarding *f = certificates_forwarding(a->deps.certificates);
 	uint16_t slot = g->listener_slots[listener];
 
 	if (!f || slot >= f->n_overlays || !a->shares_keys || !tls ||
@@ -139,12 +139,12 @@ void serve_watch_foreign(struct acme *a)
 {
 	uint64_t digest = 0;
 
-	for (size_t i = 0; i < a->deps->process->config->n_listeners; i++) {
+	for (size_t i = 0; i < a->deps.process->config->n_listeners; i++) {
 		const struct forwarding_overlay *o = overlay_of(a, i);
 
 		for (size_t k = 0; o && k < o->n_foreign; k++)
 			digest += config_hash(
-				a->deps->process->config->listeners[i].name, o->foreign[k]);
+				a->deps.process->config->listeners[i].name, o->foreign[k]);
 	}
 	if (digest != a->foreign_digest)
 		a->changes |= CHANGED_SERVED | CHANGED_MANIFEST;
@@ -193,7 +193,7 @@ static bool serve_listener(struct acme *a, size_t index, const struct config_lis
 		s.certs[s.n++] = placeholder;
 		ok = placeholder != NULL;
 	}
-	ok = ok && certificates_set_managed(a->deps->certificates, index, s.certs, s.n, why);
+	ok = ok && certificates_set_managed(a->deps.certificates, index, s.certs, s.n, why);
 	if (!ok)
 		log_error("acme", "listener %s keeps its current certificates: %s", l->name, why);
 	cert_drop(placeholder);
@@ -202,7 +202,7 @@ static bool serve_listener(struct acme *a, size_t index, const struct config_lis
 
 bool serve_certificates(struct acme *a)
 {
-	const struct config *c = a->deps->process->config;
+	const struct config *c = a->deps.process->config;
 	bool ok = true;
 
 	a->next_expiry = INT64_MAX;
@@ -225,7 +225,7 @@ bool serve_challenges(struct acme *a)
 		ok = x->cert ? challenges_add_tls(set, json_text_of(x->json, "name"), x->cert)
 			     : challenges_add_http(set, json_text_of(x->json, "token"),
 				       json_text_of(x->json, "key_authorization"));
-	ok = ok && certificates_set_challenges(a->deps->certificates, set);
+	ok = ok && certificates_set_challenges(a->deps.certificates, set);
 	challenges_drop(set);
 	return ok;
 }

@@ -2,7 +2,6 @@
 #include "control/security/acme/internal.h"
 
 #include "control/cluster/cluster.h"
-#include "control/monitoring/alerts/alerts.h"
 
 #include <stdio.h>
 
@@ -38,7 +37,7 @@ const char *acme_state_name(enum acme_state state)
 
 static const char *ordering_node(const struct acme *a, const struct entry *e)
 {
-	return e->phase == PHASE_ORDERING ? a->deps->process->config->node
+	return e->phase == PHASE_ORDERING ? a->deps.process->config->node
 					  : peers_election(a, e).ordering;
 }
 
@@ -81,14 +80,14 @@ void status_update_alerts(struct acme *a)
 			snprintf(text, sizeof(text),
 				"Ordering the certificate for %s is failing: %s", e->name,
 				e->schedule.error);
-			alerts_raise(a->deps->alerts, "renewal_failing", e->name,
+			a->deps.raise_alert(a->deps.alerts, "renewal_failing", e->name,
 				e->cert && now < e->cert->not_after ? ALERT_WARNING
 								    : ALERT_CRITICAL,
 				text);
 		} else if (e->has_alert) {
 			snprintf(text, sizeof(text), "The certificate for %s %s.", e->name,
 				e->wanted.n > 0 ? "was issued" : "is no longer needed");
-			alerts_clear(a->deps->alerts, "renewal_failing", e->name, text);
+			a->deps.clear_alert(a->deps.alerts, "renewal_failing", e->name, text);
 		}
 		e->has_alert = is_failing;
 	}
@@ -96,7 +95,7 @@ void status_update_alerts(struct acme *a)
 
 const char *acme_sharing(const struct acme *a)
 {
-	if (!a || !a->is_on || !cluster_enabled(a->deps->cluster))
+	if (!a || !a->is_on || !cluster_enabled(a->deps.cluster))
 		return NULL;
 	return a->shares_keys ? "certificates are shared with the nodes that have the same "
 				"cluster.tls_keys"

@@ -90,7 +90,7 @@ void acme_lend_file(struct acme *a, const struct acme_file *file)
 
 void storage_load(struct acme *a)
 {
-	const char *dir = a->deps->process->config->state_dir;
+	const char *dir = a->deps.process->config->state_dir;
 	char path[PATH_MAX], why[128] = "";
 	struct acme_file own = {0};
 	const struct acme_file *file = a->file ? a->file : &own;
@@ -164,13 +164,13 @@ void storage_save(struct acme *a)
 		return;
 	a->changes &= ~(unsigned)CHANGED_STORAGE;
 	a->save_again = mono_add_ms(mono_now(), RETRY_MS);
-	store_write(a->deps->store, ACME_FILE, text);
+	store_write(a->deps.store, ACME_FILE, text);
 	store_cancel(&a->saved);
 	a->saved = (struct store_waiter){.cb = on_saved, .arg = a};
-	a->is_saving = store_wait(a->deps->store, &a->saved);
+	a->is_saving = store_wait(a->deps.store, &a->saved);
 }
 
 int acme_storage_error(const struct acme *a)
 {
-	return a && a->is_on ? store_error(a->deps->store, ACME_FILE) : 0;
+	return a && a->is_on ? store_error(a->deps.store, ACME_FILE) : 0;
 }

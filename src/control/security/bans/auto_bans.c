@@ -3,7 +3,6 @@
 #include "base/wire.h"
 #include "config/middleware/settings.h"
 #include "control/cluster/cluster.h"
-#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "control/security/bans/bans.h"
 #include "control/security/bans/report.h"
@@ -30,7 +29,7 @@ struct rule {
 };
 
 struct auto_bans {
-	const struct subsystems *deps;
+	struct auto_bans_deps deps;
 	struct windows *windows; /* NULL until the first offense */
 
 	/* Derived from the configuration and the members. */
@@ -99,22 +98,22 @@ static void drop_trusted(struct auto_bans *a)
 
 static void refresh(struct auto_bans *a)
 {
-	const struct generation *g = a->deps->process->generation;
+	const struct generation *g = a->deps.process->generation;
 
 	if (!is_due(&a->refresh_at, REFRESH_MS) && a->generation == g->number)
 		return;
 	a->generation = g->number;
 	load_rules(a, g->config);
 	drop_trusted(a);
-	if (cluster_enabled(a->deps->cluster) && !a->deps->process->read_only_reason)
-		trusted_publish(a->deps->cluster);
+	if (cluster_enabled(a->deps.cluster) && !a->deps.process->read_only_reason)
+		trusted_publish(a->deps.cluster);
 }
 
 /* Returns NULL if out of memory. */
 static const struct trusted *current_trusted(struct auto_bans *a)
 {
 	if (!a->trusted)
-		a->trusted = trusted_new(a->deps->process->config, a->deps->cluster);
+		a->trusted = trusted_new(a->deps.process->config, a->deps.cluster);
 	return a->trusted;
 }
 
@@ -129,14 +128,14 @@ bool auto_bans_spares(struct auto_bans *a, const struct addr_prefix *p)
 static void on_send(evutil_socket_t fd, short what, void *arg)
 {
 	struct auto_bans *a = arg;
-	struct cluster *cl = a->deps->cluster;
+	struct cluster *cl = a->deps.cluster;
 	uint8_t buf[REPORT_BYTES];
 	struct span value = offense_report_encode(a->unsent, a->n_unsent, buf);
 
 	(void)fd;
 	(void)what;
 	a->n_unsent = 0;
-	if (!a->deps->process->read_only_reason)
+	if (!a->deps.process->read_only_reason)
 		cluster_broadcast(cl, CLUSTER_MESSAGE_OFFENSES, value);
 }
 
@@ -175,14 +174,14 @@ static uint64_t key_of(const struct auto_bans *a, uint32_t rule, const struct ad
 	addr_to_ipv6(&source->addr, ip);
 	wire_put_u32(&w, rule);
 	wire_put_bytes(&w, span_of(ip, sizeof(ip)));
-	return load_hash_text(a->deps->load, span_of(bytes, sizeof(bytes)));
+	return load_hash_text(a->deps.load, span_of(bytes, sizeof(bytes)));
 }
 
 static bool may_ban(struct auto_bans *a)
 {
 	struct mono now = mono_now();
 
-	if (a->deps->process->read_only_reason)
+	if (a->deps.process->read_only_reason)
 		return false;
 	if (mono_reached(now, a->bans_paid_until))
 		a->bans_paid_until = now;
@@ -205,7 +204,7 @@ static bool ban(struct auto_bans *a, const struct rule *rule, const struct addr_
 	snprintf(v.reason, sizeof(v.reason), BAN_AUTOMATIC "%u failure%s within %llu s",
 		rule->failures, rule->failures == 1 ? "" : "s",
 		(unsigned long long)rule->within_ms / 1000);
-	if (!may_ban(a) || !bans_set_automatic(a->deps->bans, source, &v))
+	if (!may_ban(a) || !bans_set_automatic(a->deps.bans, source, &v))
 		return false;
 	log_notice("bans", "%s is banned for %llu s: %s", ban_key_format(source, key),
 		(unsigned long long)v.for_ms / 1000, v.reason);
@@ -240,14 +239,14 @@ static void count(struct auto_bans *a, const struct client_offenses *f, bool is_
 			warn_trusted(a, &source.addr);
 		return;
 	}
-	if (bans_find(a->deps->bans, &source))
+	if (bans_find(a->deps.bans, &source))
 		return; /* the offense happened just before the ban */
 	key = key_of(a, rule->id, &source);
 	total = windows_add(a->windows, key, rule->within_ms, mono_now(),
 		(struct window_total){f->n, is_local});
 	if (total.offenses >= rule->failures && total.has_local && ban(a, rule, &source))
 		return;
-	if (is_local && cluster_enabled(a->deps->cluster))
+	if (is_local && cluster_enabled(a->deps.cluster))
 		report(a, f, total.offenses);
 }
 
@@ -299,9 +298,9 @@ static void on_item(void *arg, const struct item *item)
 		return;
 	for (size_t i = 0; a->windows && i < a->n_rules; i++)
 		windows_reset(a->windows, key_of(a, a->rules[i].id, &source));
-	found = bans_find(a->deps->bans, &source);
-	if (!found || !found->is_automatic || found->origin == cluster_self(a->deps->cluster) ||
-		!auto_bans_spares(a, &source) || bans_lift(a->deps->bans, &source))
+	found = bans_find(a->deps.bans, &source);
+	if (!found || !found->is_automatic || found->origin == cluster_self(a->deps.cluster) ||
+		!auto_bans_spares(a, &source) || bans_lift(a->deps.bans, &source))
 		return;
 	log_warning("bans",
 		"lifted the automatic ban of %s, which contains a member or a trusted proxy; add "
@@ -330,7 +329,7 @@ static void on_beat(void *arg)
 
 /* --- life --- */
 
-struct auto_bans *auto_bans_new(const struct subsystems *deps)
+struct auto_bans *auto_bans_new(const struct auto_bans_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.member = on_member,
 		.record = on_record,
@@ -341,7 +340,7 @@ struct auto_bans *auto_bans_new(const struct subsystems *deps)
 
 	if (!a)
 		return NULL;
-	a->deps = deps;
+	a->deps = *deps;
 	a->send = evtimer_new(deps->base, on_send, a);
 	if (!a->send) {
 		free(a);

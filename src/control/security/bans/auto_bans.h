@@ -3,12 +3,20 @@
 #ifndef CONTROL_SECURITY_BANS_AUTO_BANS_H
 #define CONTROL_SECURITY_BANS_AUTO_BANS_H
 
+#include "control/core/process.h"
 #include "runtime/message.h"
 
 struct auto_bans;
-struct subsystems;
 
-struct auto_bans *auto_bans_new(const struct subsystems *deps);
+struct auto_bans_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct load *load;
+	struct cluster *cluster;
+	struct bans *bans;
+};
+
+struct auto_bans *auto_bans_new(const struct auto_bans_deps *deps);
 
 /* Accepts NULL. */
 void auto_bans_free(struct auto_bans *a);

@@ -4,7 +4,6 @@
 #include "base/search.h"
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
-#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "log/log.h"
@@ -19,7 +18,7 @@ enum {
 };
 
 struct bans {
-	const struct subsystems *deps;
+	struct bans_deps deps;
 	struct ban *all; /* sorted */
 	size_t n, n_automatic, room;
 	bool changed;		/* not yet published to the workers */
@@ -82,9 +81,9 @@ static void publish(struct bans *b)
 			"out of memory: workers keep the previous ban list until the next change");
 		return;
 	}
-	servers_set_bans(b->deps->servers, set);
+	servers_set_bans(b->deps.servers, set);
 	if (b->added)
-		workers_broadcast(b->deps->workers, &command);
+		workers_broadcast(b->deps.workers, &command);
 	b->changed = b->added = false;
 }
 
@@ -135,9 +134,9 @@ static void put(struct bans *b, const struct ban *ban)
 	b->n_automatic -= old && old->is_automatic;
 	b->n_automatic += ban->is_automatic;
 	b->all[at] = *ban;
-	if (ban->origin != cluster_self(b->deps->cluster))
+	if (ban->origin != cluster_self(b->deps.cluster))
 		log_notice("bans", "%s is banned by node %s: %s", ban_key_format(&ban->prefix, key),
-			cluster_member_name(b->deps->cluster, ban->origin), ban->value.reason);
+			cluster_member_name(b->deps.cluster, ban->origin), ban->value.reason);
 }
 
 /* An expired ban keeps its timestamp; an unban has a newer one. An evicted tombstone has none. */
@@ -149,9 +148,9 @@ static void remove_ban(struct bans *b, struct ban *ban, const struct item *item)
 	ban_key_format(&ban->prefix, key);
 	if (item->node == 0 || (item->stamp == ban->stamp && item->node == ban->origin))
 		log_notice("bans", "%s is unbanned: the ban expired", key);
-	else if (item->node != cluster_self(b->deps->cluster))
+	else if (item->node != cluster_self(b->deps.cluster))
 		log_notice("bans", "%s is unbanned by node %s", key,
-			cluster_member_name(b->deps->cluster, item->node));
+			cluster_member_name(b->deps.cluster, item->node));
 	b->n_automatic -= ban->is_automatic;
 	publish_soon(b, ban);
 	memmove(ban, ban + 1, (--b->n - at) * sizeof(*ban));
@@ -179,7 +178,7 @@ static void apply_current(struct bans *b, struct span key)
 {
 	struct item item = {.key = key};
 
-	cluster_item_find(b->deps->cluster, CLUSTER_ITEM_BAN, key, &item);
+	cluster_item_find(b->deps.cluster, CLUSTER_ITEM_BAN, key, &item);
 	apply(b, &item);
 }
 
@@ -195,7 +194,7 @@ void bans_apply_all(struct bans *b)
 	struct item item;
 	size_t cursor = 0;
 
-	while (cluster_item_next(b->deps->cluster, CLUSTER_ITEM_BAN, &cursor, &item))
+	while (cluster_item_next(b->deps.cluster, CLUSTER_ITEM_BAN, &cursor, &item))
 		apply(b, &item);
 	if (b->changed)
 		publish(b);
@@ -207,7 +206,7 @@ static bool set_item(
 	struct bans *b, const struct addr_prefix *p, struct span value, uint64_t for_ms)
 {
 	struct mono until = for_ms > 0 ? mono_add_ms(mono_now(), for_ms) : (struct mono){0};
-	struct cluster *cl = b->deps->cluster;
+	struct cluster *cl = b->deps.cluster;
 	char key[BAN_KEY_MAX];
 
 	ban_key_format(p, key);
@@ -335,14 +334,14 @@ const struct ban *bans_at(const struct bans *b, size_t i)
 
 /* --- life --- */
 
-struct bans *bans_new(const struct subsystems *deps)
+struct bans *bans_new(const struct bans_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.item = on_item};
 	struct bans *b = calloc(1, sizeof(*b));
 
 	if (!b)
 		return NULL;
-	b->deps = deps;
+	b->deps = *deps;
 	b->turn = evtimer_new(deps->base, on_publish, b);
 	if (!b->turn) {
 		free(b);
@@ -376,7 +375,7 @@ static json_t *ban_json(const struct bans *b, const struct ban *ban, struct mono
 		ban->due.us ? json_string(log_time(log_wall_us() + left_us, until)) : json_null(),
 		"left_s",
 		ban->due.us ? json_integer((json_int_t)ban_remaining_s(ban, now)) : json_null(),
-		"node", cluster_member_name(b->deps->cluster, ban->origin), "reason",
+		"node", cluster_member_name(b->deps.cluster, ban->origin), "reason",
 		ban->value.reason);
 }
 

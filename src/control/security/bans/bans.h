@@ -9,9 +9,15 @@
 #include <jansson.h>
 
 struct bans;
-struct subsystems;
 
-struct bans *bans_new(const struct subsystems *deps);
+struct bans_deps {
+	struct event_base *base;
+	struct workers *workers;
+	struct servers *servers;
+	struct cluster *cluster;
+};
+
+struct bans *bans_new(const struct bans_deps *deps);
 
 /* Accepts NULL. */
 void bans_free(struct bans *b);

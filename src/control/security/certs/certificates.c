@@ -3,7 +3,6 @@
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
 #include "control/core/event_log.h"
-#include "control/core/subsystem.h"
 #include "control/core/thread.h"
 #include "control/core/timer.h"
 #include "log/log.h"
@@ -28,7 +27,7 @@ struct certs_reading {
 };
 
 struct certificates {
-	const struct subsystems *deps;
+	struct certificates_deps deps;
 	struct snapshot_tls *served; /* one reference here, one in the server table */
 	struct event *timer;
 	struct thread_job scan;
@@ -44,7 +43,7 @@ struct certificates {
 
 static struct certs *served_of(const struct certificates *all, size_t i)
 {
-	uint16_t slot = all->deps->process->generation->listener_slots[i];
+	uint16_t slot = all->deps.process->generation->listener_slots[i];
 
 	return slot < all->served->n_certs ? all->served->certs[slot] : NULL;
 }
@@ -69,7 +68,7 @@ static size_t shared_secrets(const struct certificates *all, const struct config
 	size_t n = 0;
 
 	if (!keys->path)
-		return cluster_derive(all->deps->cluster, "tickets.", ret, TICKETS_SECRETS_MAX);
+		return cluster_derive(all->deps.cluster, "tickets.", ret, TICKETS_SECRETS_MAX);
 	for (; n < keys->n && n < TICKETS_SECRETS_MAX; n++)
 		memcpy(ret[n], keys->keys[n].tickets, TICKETS_SECRET_BYTES);
 	return n;
@@ -79,7 +78,7 @@ static size_t shared_secrets(const struct certificates *all, const struct config
 static bool shared_have_changed(struct certificates *all)
 {
 	uint8_t now[TICKETS_SECRETS_MAX][TICKETS_SECRET_BYTES] = {0};
-	size_t n = shared_secrets(all, all->deps->process->config, now);
+	size_t n = shared_secrets(all, all->deps.process->config, now);
 	bool changed = n != all->n_shared || memcmp(now, all->shared, sizeof(now)) != 0;
 
 	memcpy(all->shared, now, sizeof(now));
@@ -116,7 +115,7 @@ static bool is_old(const struct tickets *t)
 static bool tickets_are_old(struct certificates *all)
 {
 	bool changed =
-		wants(all->deps->process->config, TICKETS_CLUSTER) && shared_have_changed(all);
+		wants(all->deps.process->config, TICKETS_CLUSTER) && shared_have_changed(all);
 
 	return changed || is_old(all->served->local) || is_old(all->served->cluster);
 }
@@ -133,7 +132,7 @@ static void log_messages(const struct config_listener *l, const struct textbuf *
 static void log_reloaded(struct certificates *all, const struct config_listener *l, size_t n)
 {
 	log_notice("tls", "listener %s reloaded %zu certificate%s", l->name, n, n == 1 ? "" : "s");
-	event_log_add(all->deps->event_log, "listener %s reloaded its certificates", l->name);
+	event_log_add(all->deps.event_log, "listener %s reloaded its certificates", l->name);
 }
 
 /* Warns about certificates that loaded but that clients may reject. */
@@ -213,7 +212,7 @@ static void serve(struct certificates *all, struct snapshot_tls *next)
 {
 	snapshot_tls_drop(all->served);
 	all->served = next;
-	servers_set_tls(all->deps->servers, snapshot_tls_use(next));
+	servers_set_tls(all->deps.servers, snapshot_tls_use(next));
 }
 
 /* Creates a snapshot with the current certificates and no tickets. NULL if out of memory. */
@@ -232,7 +231,7 @@ static struct snapshot_tls *begin_next(const struct certificates *all)
 /* Publishes or frees `next`, and returns whether it was published. */
 static bool end_next(struct certificates *all, struct snapshot_tls *next, bool changed)
 {
-	if (changed && make_tickets(all, all->deps->process->config, next)) {
+	if (changed && make_tickets(all, all->deps.process->config, next)) {
 		serve(all, next);
 		return true;
 	}
@@ -243,7 +242,7 @@ static bool end_next(struct certificates *all, struct snapshot_tls *next, bool c
 bool certificates_set_managed(struct certificates *all, size_t listener,
 	struct cert *const *managed, size_t n, char why[CERT_WHY_MAX])
 {
-	uint16_t slot = all->deps->process->generation->listener_slots[listener];
+	uint16_t slot = all->deps.process->generation->listener_slots[listener];
 	struct snapshot_tls *next = begin_next(all);
 	struct certs *before = served_of(all, listener);
 
@@ -328,7 +327,7 @@ static void on_scanned(void *arg)
 	for (size_t i = 0; next && i < before->n_certs && i < next->n_certs; i++)
 		if (all->readings[i].is_stale &&
 			certs_files(next->certs[i]) == certs_files(before->certs[i]))
-			changed |= renew(all, all->deps->process->generation->listeners[i],
+			changed |= renew(all, all->deps.process->generation->listeners[i],
 				&all->readings[i], &next->certs[i]);
 	if (next) /* otherwise the next scan finds the same changes */
 		end_next(all, next, changed);
@@ -387,18 +386,18 @@ void certificates_commit(struct certificates *all, struct snapshot_tls *next)
 		if (next->certs[i] &&
 			(!before || certs_files(before) != certs_files(next->certs[i])))
 			json_object_del(
-				all->failures, all->deps->process->generation->listeners[i]->name);
+				all->failures, all->deps.process->generation->listeners[i]->name);
 	}
 	serve(all, next);
 }
 
 static bool begin(struct certificates *all)
 {
-	struct snapshot_tls *first = certificates_prepare(all, all->deps->process->generation);
+	struct snapshot_tls *first = certificates_prepare(all, all->deps.process->generation);
 
 	if (!first)
 		return false;
-	all->timer = event_new(all->deps->base, -1, EV_PERSIST, on_timer, all);
+	all->timer = event_new(all->deps.base, -1, EV_PERSIST, on_timer, all);
 	if (!all->timer || timer_add_ms(all->timer, SCAN_S * 1000) < 0) {
 		snapshot_tls_drop(first);
 		return false;
@@ -407,13 +406,14 @@ static bool begin(struct certificates *all)
 	return true;
 }
 
-struct certificates *certificates_new(const struct subsystems *deps, const uint8_t *inherited)
+struct certificates *certificates_new(
+	const struct certificates_deps *deps, const uint8_t *inherited)
 {
 	struct certificates *all = calloc(1, sizeof(*all));
 
 	if (!all)
 		return NULL;
-	all->deps = deps;
+	all->deps = *deps;
 	if (inherited)
 		memcpy(all->secret, inherited, sizeof(all->secret));
 	else
@@ -458,7 +458,7 @@ const struct certs *certificates_of(const struct certificates *all, size_t liste
 
 const struct forwarding *certificates_forwarding(const struct certificates *all)
 {
-	return forwarding_of(servers_snapshot(all->deps->servers));
+	return forwarding_of(servers_snapshot(all->deps.servers));
 }
 
 const char *certificates_failure(const struct certificates *all, const char *listener)

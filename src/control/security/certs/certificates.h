@@ -4,14 +4,23 @@
 #ifndef CONTROL_SECURITY_CERTS_CERTIFICATES_H
 #define CONTROL_SECURITY_CERTS_CERTIFICATES_H
 
+#include "control/core/process.h"
 #include "runtime/snapshot.h"
 
 struct certificates;
-struct subsystems;
+
+struct certificates_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct event_log *event_log;
+	struct servers *servers;
+	struct cluster *cluster;
+};
 
 /* Publishes the certificates loaded with the configuration. `inherited` is the old process's
  * certificates_secret(), or NULL to generate one. */
-struct certificates *certificates_new(const struct subsystems *deps, const uint8_t *inherited);
+struct certificates *certificates_new(
+	const struct certificates_deps *deps, const uint8_t *inherited);
 
 /* Returns the secret for node-local session tickets, TICKETS_SECRET_BYTES long. */
 const uint8_t *certificates_secret(const struct certificates *all);

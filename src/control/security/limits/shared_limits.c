@@ -2,7 +2,6 @@
 
 #include "config/middleware/settings.h"
 #include "control/cluster/cluster.h"
-#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "ratelimit/usage.h"
 
@@ -34,7 +33,7 @@ struct limit {
 };
 
 struct shared_limits {
-	const struct subsystems *deps;
+	struct shared_limits_deps deps;
 	struct event *look;    /* every LOOK_S */
 	struct event *publish; /* runs while pages wait */
 	struct document *document;
@@ -58,7 +57,7 @@ static uint32_t id_of(const char *name)
 	return ntohl(id);
 }
 
-static const char *name_of(const struct subsystems *deps, const load_sources *table)
+static const char *name_of(const struct shared_limits_deps *deps, const load_sources *table)
 {
 	const struct load *load = deps->load;
 
@@ -85,7 +84,7 @@ static void add_limit(
 	struct shared_limits *s, load_sources *table, const struct config_rate_limit *conf)
 {
 	s->limits[s->n_limits++] = (struct limit){
-		.id = id_of(name_of(s->deps, table)),
+		.id = id_of(name_of(&s->deps, table)),
 		.table = table,
 		.rate = load_rate(conf),
 	};
@@ -94,7 +93,7 @@ static void add_limit(
 static void add_limits(struct shared_limits *s, const struct generation *g)
 {
 	const struct config *c = g->config;
-	struct load *load = s->deps->load;
+	struct load *load = s->deps.load;
 
 	for (size_t i = 0; i < c->n_listeners; i++)
 		if (is_shared(&c->listeners[i].rate_limit))
@@ -109,7 +108,7 @@ static void add_limits(struct shared_limits *s, const struct generation *g)
 /* If out of memory, no limits are shared until the next generation. */
 static void follow_generation(struct shared_limits *s)
 {
-	const struct generation *g = s->deps->process->generation;
+	const struct generation *g = s->deps.process->generation;
 
 	if (s->generation == g->number)
 		return;
@@ -211,7 +210,7 @@ static void on_publish(evutil_socket_t fd, short what, void *arg)
 void shared_limits_on_usage(struct shared_limits *s, const struct limit_usage *passed, size_t n)
 {
 	for (size_t i = 0; i < n; i++)
-		usage_add(&s->own, id_of(name_of(s->deps, passed[i].limit)), passed[i].key,
+		usage_add(&s->own, id_of(name_of(&s->deps, passed[i].limit)), passed[i].key,
 			passed[i].n);
 	if (n > 0 && !event_pending(s->publish, EV_TIMEOUT, NULL))
 		timer_add_ms(s->publish, REPORT_AFTER_MS);
@@ -223,8 +222,8 @@ static void take_key(struct shared_limits *s)
 {
 	uint8_t secret[1][CLUSTER_SECRET_BYTES];
 
-	if (cluster_derive(s->deps->cluster, "limits..", secret, 1) == 1)
-		load_set_cluster_key(s->deps->load, secret[0]);
+	if (cluster_derive(s->deps.cluster, "limits..", secret, 1) == 1)
+		load_set_cluster_key(s->deps.load, secret[0]);
 	sodium_memzero(secret, sizeof(secret));
 }
 
@@ -238,7 +237,7 @@ static void on_poll(evutil_socket_t fd, short what, void *arg)
 	usage_decay(&s->own);
 }
 
-struct shared_limits *shared_limits_new(const struct subsystems *deps)
+struct shared_limits *shared_limits_new(const struct shared_limits_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.forgotten = on_forgotten};
 	static const struct document_type type = {
@@ -247,7 +246,7 @@ struct shared_limits *shared_limits_new(const struct subsystems *deps)
 
 	if (!s)
 		return NULL;
-	s->deps = deps;
+	s->deps = *deps;
 	list_init(&s->others);
 	s->publish = event_new(deps->base, -1, 0, on_publish, s);
 	s->look = event_new(deps->base, -1, EV_PERSIST, on_poll, s);

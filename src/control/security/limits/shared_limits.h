@@ -4,13 +4,20 @@
 #ifndef CONTROL_SECURITY_LIMITS_SHARED_LIMITS_H
 #define CONTROL_SECURITY_LIMITS_SHARED_LIMITS_H
 
+#include "control/core/process.h"
 #include "runtime/message.h"
 
 struct shared_limits;
-struct subsystems;
+
+struct shared_limits_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct load *load;
+	struct cluster *cluster;
+};
 
 /* Subscribes to the cluster. Call before the workers start. */
-struct shared_limits *shared_limits_new(const struct subsystems *deps);
+struct shared_limits *shared_limits_new(const struct shared_limits_deps *deps);
 
 /* Accepts NULL. */
 void shared_limits_free(struct shared_limits *s);

@@ -4,7 +4,6 @@
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
 #include "control/core/store/store.h"
-#include "control/core/subsystem.h"
 #include "control/core/timer.h"
 #include "log/log.h"
 #include "sticky/sticky.h"
@@ -23,7 +22,7 @@ enum { LOOK_S = 2 }; /* polling interval for cluster key changes */
 _Static_assert((unsigned)CLUSTER_SECRET_BYTES == STICKY_SECRET_BYTES, "one is made of the other");
 
 struct sticky_secrets {
-	const struct subsystems *deps;
+	struct sticky_secrets_deps deps;
 	struct event *timer;
 	uint8_t secrets[STICKY_SECRETS_MAX][STICKY_SECRET_BYTES];
 	size_t n;
@@ -34,7 +33,7 @@ static bool publish(struct sticky_secrets *s)
 	struct sticky *next = sticky_new(s->secrets, s->n);
 
 	if (next)
-		servers_set_sticky(s->deps->servers, next);
+		servers_set_sticky(s->deps.servers, next);
 	return next != NULL;
 }
 
@@ -42,7 +41,7 @@ static bool publish(struct sticky_secrets *s)
 static bool derive(struct sticky_secrets *s)
 {
 	uint8_t now[STICKY_SECRETS_MAX][STICKY_SECRET_BYTES] = {0};
-	size_t n = cluster_derive(s->deps->cluster, "sticky..", now, STICKY_SECRETS_MAX);
+	size_t n = cluster_derive(s->deps.cluster, "sticky..", now, STICKY_SECRETS_MAX);
 	bool changed = n > 0 && (n != s->n || memcmp(now, s->secrets, sizeof(now)) != 0);
 
 	if (changed) {
@@ -100,24 +99,25 @@ static bool begin(struct sticky_secrets *s, const uint8_t *inherited)
 			memcpy(s->secrets[0], inherited, sizeof(s->secrets[0]));
 		else
 			randombytes_buf(s->secrets[0], sizeof(s->secrets[0]));
-		keep_secret(s->secrets[0], s->deps->process->config->state_dir, inherited);
+		keep_secret(s->secrets[0], s->deps.process->config->state_dir, inherited);
 		s->n = 1;
 	}
 	if (!publish(s))
 		return false;
-	if (!s->deps->process->config->cluster.name)
+	if (!s->deps.process->config->cluster.name)
 		return true;
-	s->timer = event_new(s->deps->base, -1, EV_PERSIST, on_timer, s);
+	s->timer = event_new(s->deps.base, -1, EV_PERSIST, on_timer, s);
 	return s->timer && timer_add_ms(s->timer, LOOK_S * 1000) == 0;
 }
 
-struct sticky_secrets *sticky_secrets_new(const struct subsystems *deps, const uint8_t *inherited)
+struct sticky_secrets *sticky_secrets_new(
+	const struct sticky_secrets_deps *deps, const uint8_t *inherited)
 {
 	struct sticky_secrets *s = calloc(1, sizeof(*s));
 
 	if (!s)
 		return NULL;
-	s->deps = deps;
+	s->deps = *deps;
 	if (begin(s, inherited))
 		return s;
 	sticky_secrets_free(s);

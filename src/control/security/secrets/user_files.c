@@ -5,7 +5,6 @@
 #include "config/users.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/problems/problems.h"
-#include "control/core/subsystem.h"
 #include "control/core/thread.h"
 #include "control/core/timer.h"
 #include "log/log.h"
@@ -24,7 +23,7 @@ struct users_reading {
 };
 
 struct user_files {
-	const struct subsystems *deps;
+	struct user_files_deps deps;
 	struct event *timer;
 	struct snapshot_auth *served; /* holds one reference; may be NULL */
 	struct mono complained;	      /* us 0: never */
@@ -114,12 +113,12 @@ static void serve(struct user_files *f, struct snapshot_auth *next)
 	}
 	snapshot_auth_drop(f->served);
 	f->served = next;
-	servers_set_auth(f->deps->servers, snapshot_auth_use(next));
+	servers_set_auth(f->deps.servers, snapshot_auth_use(next));
 }
 
 static bool refresh(struct user_files *f)
 {
-	const struct config *c = f->deps->process->config;
+	const struct config *c = f->deps.process->config;
 	struct snapshot_auth *next = snapshot_auth_new(count_files(c));
 
 	if (!next)
@@ -235,13 +234,13 @@ void user_files_report_problems(const struct user_files *f, struct problems *lis
 	}
 }
 
-struct user_files *user_files_new(const struct subsystems *deps)
+struct user_files *user_files_new(const struct user_files_deps *deps)
 {
 	struct user_files *f = calloc(1, sizeof(*f));
 
 	if (!f)
 		return NULL;
-	f->deps = deps;
+	f->deps = *deps;
 	f->timer = event_new(deps->base, -1, EV_PERSIST, on_timer, f);
 	if (thread_job_init(&f->scan, deps->base, scan_files, on_scanned, f) && refresh(f) &&
 		f->timer && timer_add_ms(f->timer, LOOK_S * 1000) == 0)

@@ -3,12 +3,19 @@
 #ifndef CONTROL_SECURITY_SECRETS_USER_FILES_H
 #define CONTROL_SECURITY_SECRETS_USER_FILES_H
 
+#include "control/core/process.h"
+
 struct config_auth;
 struct problems;
 struct user_files;
-struct subsystems;
 
-struct user_files *user_files_new(const struct subsystems *deps);
+struct user_files_deps {
+	struct event_base *base;
+	const struct process *process;
+	struct servers *servers;
+};
+
+struct user_files *user_files_new(const struct user_files_deps *deps);
 
 /* Accepts NULL. */
 void user_files_free(struct user_files *f);

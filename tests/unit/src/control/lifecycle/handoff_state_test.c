@@ -28,9 +28,9 @@ static void receive(const char *state, bool is_final)
 	lab.control.saved = json_loads(state, 0, NULL);
 	cr_assert(lab.control.saved);
 	if (is_final)
-		handoff_update_counters(&lab.control);
+		handoff_subsystem.join(&lab.control);
 	else
-		handoff_restore(&lab.control);
+		handoff_subsystem.open(&lab.control);
 	json_decref(lab.control.saved);
 	lab.control.saved = NULL;
 }

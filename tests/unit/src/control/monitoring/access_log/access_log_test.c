@@ -25,7 +25,7 @@ static struct worker_handle worker;
 static struct generations generations;
 static struct process process = {.config = &config, .generations = &generations};
 static struct workers workers = {.handles = &worker, .count = 1};
-static struct subsystems deps = {.process = &process, .workers = &workers};
+static struct access_log_deps deps = {.process = &process, .workers = &workers};
 static struct access_log *access_log;
 
 /* Whether the last worker command turned records for watchers on or off. */

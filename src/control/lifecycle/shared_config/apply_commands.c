@@ -5,6 +5,7 @@
 #include "control/cluster/cluster.h"
 #include "control/core/json.h"
 #include "control/core/process.h"
+#include "control/core/subsystem.h"
 #include "control/failover/vip/vip.h"
 
 #include <inttypes.h>
@@ -108,7 +109,16 @@ static bool look_for_head(struct shared_config *sc, struct command *cmd, bool is
 	return true;
 }
 
-void shared_run_head(struct command *cmd)
+/* Returns the subsystem, or NULL after replying that this node has no cluster. */
+static struct shared_config *shared_config_of(struct command *cmd)
+{
+	if (!cmd->deps->shared_config)
+		command_error(cmd,
+			"A shared configuration needs a cluster; run \"aegisctl cluster init\".");
+	return cmd->deps->shared_config;
+}
+
+static void run_head(struct command *cmd)
 {
 	static const struct command_wait how = {.look = look_for_head, .timeout_ms = FETCH_MS};
 	struct shared_config *sc = shared_config_of(cmd);
@@ -177,7 +187,7 @@ static bool look_for_revision(struct shared_config *sc, struct command *cmd, boo
 	return r || !e || is_late;
 }
 
-void shared_run_get(struct command *cmd)
+static void run_get(struct command *cmd)
 {
 	static const struct command_wait how = {.look = look_for_revision, .timeout_ms = FETCH_MS};
 	struct shared_config *sc = shared_config_of(cmd);
@@ -260,7 +270,7 @@ static struct upload *add_upload(struct shared_config *sc, struct command *cmd)
 	return u;
 }
 
-void shared_run_put(struct command *cmd)
+static void run_put(struct command *cmd)
 {
 	struct shared_config *sc = shared_config_of(cmd);
 	struct upload *u = sc ? find_upload(sc, cmd) : NULL;
@@ -328,7 +338,7 @@ static void warn_of_unseen_nodes(const struct shared_config *sc, struct upload *
 			warn_of_node(u, addr_format(&conf->peers[i], address));
 }
 
-void shared_run_start(struct command *cmd)
+static void run_start(struct command *cmd)
 {
 	struct shared_config *sc = shared_config_of(cmd);
 	struct upload *u = sc ? find_upload(sc, cmd) : NULL;
@@ -403,7 +413,7 @@ static void on_client_gone(struct shared_config *sc, struct command *cmd)
 	shared_config_schedule(sc);
 }
 
-void shared_run_wait(struct command *cmd)
+static void run_wait(struct command *cmd)
 {
 	static const struct command_wait how = {look_for_news, on_client_gone, POLL_MS};
 	struct shared_config *sc = shared_config_of(cmd);
@@ -421,3 +431,42 @@ void shared_run_wait(struct command *cmd)
 		return command_error(cmd, "The permit is not valid for this revision.");
 	shared_config_wait(sc, cmd, &how);
 }
+
+static void run_show(struct command *cmd)
+{
+	shared_show(cmd->deps->shared_config, cmd);
+}
+
+const struct command_def shared_config_commands[] = {
+	{.name = "show shared",
+		.usage = " [<name>]",
+		.run = run_show,
+		.help = "list the shared configurations' revisions, and the one on each node",
+		.flags = COMMAND_JSON},
+	{.name = "shared head",
+		.usage = " [<name>]",
+		.run = run_head,
+		.help = "for aegisctl apply: describe the next revision",
+		.level = LEVEL_ADMIN},
+	{.name = "shared get",
+		.usage = " <name> [<revision>]",
+		.run = run_get,
+		.help = "for aegisctl apply: print a revision in base64",
+		.level = LEVEL_ADMIN},
+	{.name = "shared put",
+		.usage = " <id> <offset> <base64>",
+		.run = run_put,
+		.help = "for aegisctl apply: upload a part of a revision",
+		.level = LEVEL_ADMIN},
+	{.name = "shared start",
+		.usage = " <id> [dry-run] [<key>]",
+		.run = run_start,
+		.help = "for aegisctl apply: propose the uploaded revision",
+		.level = LEVEL_ADMIN},
+	{.name = "shared wait",
+		.usage = " <id> [<permit>]",
+		.run = run_wait,
+		.help = "for aegisctl apply: pass a permit, and wait for progress",
+		.level = LEVEL_ADMIN},
+	{0},
+};

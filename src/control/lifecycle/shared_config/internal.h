@@ -8,9 +8,6 @@
 #include "control/lifecycle/shared_config/shared_config.h"
 #include "rollout/view.h"
 
-struct metrics_writer;
-struct problems;
-
 enum { ID_TEXT_SIZE = 2 * ROLLOUT_ID_BYTES + 1, ID_SHOWN = 8 };
 
 struct shared_config {
@@ -40,9 +37,6 @@ struct shared_config {
 	struct list waiting; /* commands that look again after each run */
 };
 
-/* Returns the subsystem of a command, or NULL after replying that this node has no cluster. */
-struct shared_config *shared_config_of(struct command *cmd);
-
 /* Calls `look` after each run, until it has replied and returns true. It must do so once `is_late`
  * is set. `gone`, which may be NULL, runs if the client disconnects before that. */
 struct command_wait {
@@ -57,20 +51,11 @@ void shared_config_resume_commands(struct shared_config *sc);
 /* Lets the waiting commands outlive the subsystem. The loop must not run again. */
 void shared_config_detach_commands(struct shared_config *sc);
 
-/* apply_commands.c: the commands behind `aegisctl apply`. */
-void shared_run_head(struct command *cmd);
-void shared_run_get(struct command *cmd);
-void shared_run_put(struct command *cmd);
-void shared_run_start(struct command *cmd);
-void shared_run_wait(struct command *cmd);
-
 /* Drops the uploads whose client has gone, or all of them. */
 void shared_expire_uploads(struct shared_config *sc, bool all);
 
 /* status.c */
 void shared_show(const struct shared_config *sc, struct command *cmd); /* `sc` may be NULL */
-void shared_report_problems(const struct shared_config *sc, struct problems *list);
-void shared_write_metrics(const struct shared_config *sc, struct metrics_writer *w);
 
 /* Iterates over the names that any node uses. Start with `previous` = "". Returns NULL at the end. */
 const char *shared_next_name(const struct shared_config *sc, const char *previous);

@@ -3,9 +3,12 @@
 #ifndef CONTROL_LIFECYCLE_SHARED_CONFIG_SHARED_CONFIG_H
 #define CONTROL_LIFECYCLE_SHARED_CONFIG_SHARED_CONFIG_H
 
+#include "control/core/command.h"
 #include "control/core/process.h"
 #include "control/lifecycle/shared_config/host_tests.h"
 
+struct metrics_writer;
+struct problems;
 struct shared_config;
 
 struct shared_config_deps {
@@ -41,5 +44,11 @@ bool shared_config_is_settled(const struct shared_config *sc);
 /* Returns whether that member lacks the newest revision of a configuration that another live member runs.
  * Accepts NULL for `sc`. */
 bool shared_config_is_behind(const struct shared_config *sc, const char *node);
+
+void shared_report_problems(const struct shared_config *sc, struct problems *list);
+void shared_write_metrics(const struct shared_config *sc, struct metrics_writer *w);
+
+/* `show shared`, and the commands behind `aegisctl apply`. */
+extern const struct command_def shared_config_commands[];
 
 #endif

@@ -392,7 +392,4 @@ struct elect_voter_status {
 /* Returns voter `i`, or false past the end. This node comes first if it is a voter. */
 bool elect_voter_at(const struct elect *e, size_t i, struct elect_voter_status *ret);
 
-/* Checks the local invariants listed in elect/private.h. For tests. */
-bool elect_is_valid(const struct elect *e);
-
 #endif

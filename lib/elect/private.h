@@ -45,7 +45,7 @@
  *    turn while a silent balancer answers for the VIP (probing.c), and the last owner's turn comes
  *    first (incumbent.c).
  *
- * Local invariants, checked by elect_is_valid():
+ * Local invariants, checked by tests/unit/lib/elect/invariants.c:
  *  - A node with a claim sees itself as the owner, has quorum, is healthy, and is synced or in
  *    the grace period after a short pause.
  *  - A VIP in PHASE_HOLDING is on the interface. Only such a VIP is offered.

@@ -120,8 +120,3 @@ bool prefixset_has(const struct prefixset *s, const uint8_t ip[16])
 	after = SEARCH_FIRST(i, s->n, is_less(wanted, s->ranges[i].first));
 	return after > 0 && !is_less(s->ranges[after - 1].last, wanted);
 }
-
-size_t prefixset_ranges(const struct prefixset *s)
-{
-	return s ? s->n : 0;
-}

@@ -24,7 +24,4 @@ void prefixset_free(struct prefixset *s); /* NULL is allowed */
 /* Returns whether any prefix contains the address. NULL is the empty set. */
 bool prefixset_has(const struct prefixset *s, const uint8_t ip[16]);
 
-/* Returns the number of merged ranges. */
-size_t prefixset_ranges(const struct prefixset *s);
-
 #endif

@@ -441,20 +441,3 @@ void sources_restore(struct sources *s, struct span saved)
 			restore_bucket(&s->sets[i], hash_tag(hash), at);
 	}
 }
-
-size_t sources_count(const struct sources *s)
-{
-	size_t live = 0;
-
-	for (size_t i = 0; i <= s->mask; i++)
-		for (int w = 0; w < WAYS; w++)
-			live += count_of(load(&s->sets[i].slots[w].word)) > 0;
-	return live;
-}
-
-uint32_t sources_open(const struct sources *s, uint64_t hash)
-{
-	struct slot *slot = find(hash_set(s, hash), hash_tag(hash));
-
-	return slot ? count_of(load(&slot->word)) : 0;
-}

@@ -72,11 +72,4 @@ uint8_t *sources_save(const struct sources *s, struct mono now, size_t *ret_n);
  * same hash key and clock. Other threads may use the table meanwhile. */
 void sources_restore(struct sources *s, struct span saved);
 
-/*
- * Return the number of sources with open connections, and one source's connections. For metrics and
- * tests: other threads may be changing the counts.
- */
-size_t sources_count(const struct sources *s);
-uint32_t sources_open(const struct sources *s, uint64_t hash);
-
 #endif

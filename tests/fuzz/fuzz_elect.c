@@ -3,6 +3,7 @@
  * type byte and a size or value byte. The state must stay valid, the output must be finite, and a
  * deadline that has run must not be requested again.
  */
+#include "../unit/lib/elect/invariants.h"
 #include "base/bug.h"
 #include "elect/elect.h"
 

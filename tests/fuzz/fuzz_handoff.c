@@ -2,6 +2,7 @@
  * Upgrade handoff data for the library that the first byte selects. Whatever is imported must leave
  * a usable instance that can be exported again.
  */
+#include "../unit/lib/elect/invariants.h"
 #include "base/bug.h"
 #include "base/wire.h"
 #include "elect/elect.h"

@@ -1,5 +1,6 @@
 #include "check.h"
 
+#include "../unit/lib/elect/invariants.h"
 #include "base/bug.h"
 #include "network.h"
 #include "node.h"

@@ -6,7 +6,7 @@ sim_sources = \
 	tests/sim/liveness.c tests/sim/main.c tests/sim/measure.c tests/sim/measure.h \
 	tests/sim/network.c tests/sim/network.h tests/sim/node.c tests/sim/node.h \
 	tests/sim/agenda.c tests/sim/agenda.h tests/sim/scenario.c tests/sim/scenario.h tests/sim/scenario_text.c \
-	tests/sim/sim.c tests/sim/sim.h tests/sim/vip.c
+	tests/sim/sim.c tests/sim/sim.h tests/sim/vip.c tests/unit/lib/elect/invariants.c
 check_PROGRAMS += tests/sim/sim
 tests_sim_sim_SOURCES = $(sim_sources)
 tests_sim_sim_LDADD = lib/libgossip.a lib/libelect.a lib/libhostmatch.a lib/libbase.a

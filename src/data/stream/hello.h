@@ -18,7 +18,6 @@ enum { POSTGRES_REQUEST_BYTES = 8 };
 
 enum {
 	HELLO_ROOM = PROXYPROTO_SIGNED_MAX + POSTGRES_REQUEST_BYTES, /* headroom for `head` */
-	HELLO_BYTES_MAX = SNI_RAW_MAX,
 };
 
 struct hello {
@@ -38,7 +37,7 @@ struct hello {
 };
 
 /* Allocates *h, or resizes it if it exists and is not queued, to hold `want` client bytes, at most
- * HELLO_BYTES_MAX. Returns false and keeps *h if out of memory. */
+ * SNI_RAW_MAX. Returns false and keeps *h if out of memory. */
 bool hello_reserve(struct buffers *b, struct hello **h, size_t want);
 
 /* Frees *h and sets it to NULL. */

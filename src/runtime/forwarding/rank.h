@@ -6,7 +6,7 @@
 #include "config/config.h"
 #include "hostmatch/announced_route.h"
 
-enum { RANK_NONE = -1, RANK_MATCH = 1, RANK_EXACT = 2, RANK_PATH_SHIFT = 2, RANK_HOST_SHIFT = 16 };
+enum { RANK_MATCH = 1, RANK_EXACT = 2, RANK_PATH_SHIFT = 2, RANK_HOST_SHIFT = 16 };
 
 /* Orders routes by host pattern, then by path, and then by the presence of a condition. The value is
  * part of the hop header. */

@@ -14,12 +14,14 @@ from harness import release
 from harness.release import SOURCE
 
 SEEDS = int(os.environ.get("AEGISLB_SEEDS", "100"))
+INVARIANTS = "tests/unit/lib/elect/invariants"  # older releases have this code in lib/elect
 PROTOTYPE = r"(?m)^([a-z][\w ]*?[ *])((?:gossip|elect)_\w+)\(\s*((?:const )?struct (?:gossip|elect) \*[^;{]*)\);"
 
 # An instance of the release has the lowest bit of its pointer set. An election follows its node's gossip.
 DISPATCH = """
 #include "elect/elect.h"
 #include "gossip/gossip.h"
+#include "invariants.h"
 #include <stdio.h>
 #include <string.h>
 #define IS_OLD(p) ((uintptr_t)(p) & 1)
@@ -62,6 +64,7 @@ def compile_with(tree, libraries, output, *arguments):
     """Compile these libraries of a source tree. The build's own archives may need a sanitizer's runtime."""
     (output.parent / "config-build.h").touch()  # the simulator uses no optional feature
     sources = [path for name in libraries for path in sorted(tree.glob(f"lib/{name}/*.c"))]
+    sources += tree.glob(f"{INVARIANTS}.c")
     run("cc", "-std=gnu17", "-D_GNU_SOURCE", f"-I{tree}/lib", f"-I{output.parent}", "-o", output, *sources, *arguments)
 
 
@@ -75,7 +78,9 @@ def simulator(request, tmp_path_factory):
     names = [line.split()[-1] for line in run("nm", "--defined-only", "--extern-only", old).splitlines()]
     run("objcopy", *(f"--redefine-sym={name}=old_{name}" for name in names), old)
 
-    headers = "".join((SOURCE / path).read_text() for path in ("lib/gossip/gossip.h", "lib/elect/elect.h"))
+    shutil.copy(SOURCE / f"{INVARIANTS}.h", folder)
+    paths = "lib/gossip/gossip.h", "lib/elect/elect.h", f"{INVARIANTS}.h"
+    headers = "".join((SOURCE / path).read_text() for path in paths)
     functions = re.findall(PROTOTYPE, headers)
     (folder / "dispatch.c").write_text(DISPATCH + "".join(wrapper(*f, f[1] in names) for f in functions))
     wrapped = ["gossip_new", "elect_new", *(name for _, name, _ in functions)]

@@ -1,3 +1,4 @@
+#include "invariants.h"
 #include "world.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,7 @@
 #include "world.h"
 
+#include "invariants.h"
+
 #include <criterion/criterion.h>
 #include <stdio.h>
 

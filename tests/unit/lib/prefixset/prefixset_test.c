@@ -52,13 +52,12 @@ Test(prefixset, a_prefix_holds_its_addresses_and_no_neighbour)
 	prefixset_free(s);
 }
 
-Test(prefixset, nested_and_adjacent_prefixes_are_merged)
+Test(prefixset, nested_and_adjacent_prefixes_match_all_their_addresses)
 {
 	struct prefixset_prefix p[] = {prefix("10.0.0.0", 9), prefix("10.128.0.0", 9),
 		prefix("10.5.0.0", 16), prefix("10.0.0.0", 8), prefix("11.0.0.1", 32)};
 	struct prefixset *s = prefixset_new(p, 5);
 
-	cr_assert_eq(prefixset_ranges(s), 2);
 	cr_assert(has(s, "10.0.0.0") && has(s, "10.255.255.255") && has(s, "11.0.0.1"));
 	cr_assert(!has(s, "11.0.0.0") && !has(s, "9.255.255.255"));
 	prefixset_free(s);
@@ -70,7 +69,6 @@ Test(prefixset, lowest_and_highest_addresses_match)
 		prefix("::", 128), prefix("ffff:ffff:ffff:ffff:ffff:ffff:ffff:0", 112)};
 	struct prefixset *s = prefixset_new(p, 3);
 
-	cr_assert_eq(prefixset_ranges(s), 2);
 	cr_assert(has(s, "::") && has(s, "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"));
 	cr_assert(!has(s, "::1"));
 	prefixset_free(s);

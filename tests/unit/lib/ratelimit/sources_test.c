@@ -22,6 +22,19 @@ static uint64_t key(uint64_t n)
 	return (n + 1) << 32;
 }
 
+/* Finds the number of a source's open connections by raising the limit until one more is admitted. */
+static uint32_t count_open(struct sources *s, uint64_t hash)
+{
+	struct sources_limit limit = {.max_connections = 1};
+	enum sources_verdict v;
+
+	while ((v = sources_enter(s, hash, at(0), &limit)) == SOURCES_TOO_MANY)
+		limit.max_connections++;
+	if (v == SOURCES_OK)
+		sources_leave(s, hash);
+	return limit.max_connections - 1;
+}
+
 Test(sources, counts_connections_per_source)
 {
 	struct sources *s = sources_new(1000);
@@ -30,8 +43,8 @@ Test(sources, counts_connections_per_source)
 		cr_assert_eq(sources_enter(s, 0x1111, at(0), &three), SOURCES_OK);
 	cr_expect_eq(sources_enter(s, 0x1111, at(0), &three), SOURCES_TOO_MANY);
 	cr_expect_eq(sources_enter(s, 0x2222, at(0), &three), SOURCES_OK);
-	cr_expect_eq(sources_open(s, 0x1111), 3);
-	cr_expect_eq(sources_count(s), 2);
+	cr_expect_eq(count_open(s, 0x1111), 3);
+	cr_expect_eq(count_open(s, 0x2222), 1);
 	sources_leave(s, 0x1111);
 	cr_expect_eq(sources_enter(s, 0x1111, at(0), &three), SOURCES_OK);
 	sources_free(s);
@@ -46,7 +59,7 @@ Test(sources, limits_the_rate_of_new_connections)
 		sources_leave(s, 1);
 	}
 	cr_expect_eq(sources_enter(s, 1, at(199999), &five_a_second), SOURCES_TOO_FAST);
-	cr_expect_eq(sources_open(s, 1), 0, "what is refused is not counted");
+	cr_expect_eq(count_open(s, 1), 0, "what is refused is not counted");
 	cr_expect_eq(sources_enter(s, 1, at(200000), &five_a_second), SOURCES_OK);
 	cr_expect_eq(sources_enter(s, 1, at(200000), &five_a_second), SOURCES_TOO_FAST);
 	sources_free(s);
@@ -78,7 +91,7 @@ Test(sources, refused_request_reports_the_wait_time)
 	cr_expect_eq(sources_take(s, 9, at(1000 + wait_us - 1), &five_a_second, &wait_us),
 		SOURCES_TOO_FAST);
 	cr_expect_eq(sources_take(s, 9, at(200000), &five_a_second, &wait_us), SOURCES_OK);
-	cr_expect_eq(sources_count(s), 0);
+	cr_expect_eq(count_open(s, 9), 0);
 	sources_free(s);
 }
 
@@ -90,7 +103,7 @@ Test(sources, open_connections_are_never_forgotten)
 		cr_assert_eq(sources_enter(s, key(k), at(0), &three), SOURCES_OK);
 	cr_expect_eq(sources_enter(s, key(7), at(0), &three), SOURCES_OK_UNTRACKED);
 	for (uint64_t k = 0; k < 7; k++)
-		cr_expect_eq(sources_open(s, key(k)), 1);
+		cr_expect_eq(count_open(s, key(k)), 1);
 	sources_leave(s, key(3));
 	cr_expect_eq(sources_enter(s, key(7), at(0), &three), SOURCES_OK);
 	sources_free(s);
@@ -131,14 +144,17 @@ Test(sources, new_source_does_not_inherit_the_bucket_of_its_slot)
 Test(sources, table_holds_the_configured_number_of_sources)
 {
 	struct sources *s = sources_new(10000);
-	int untracked = 0;
+	int tracked = 0, untracked = 0;
 	struct prng g;
 
 	prng_init(&g, 5);
 	for (int i = 0; i < 10000; i++)
 		untracked += sources_enter(s, prng_next(&g), at(0), &three) == SOURCES_OK_UNTRACKED;
 	cr_expect_leq(untracked, 100, "%d of 10000", untracked);
-	cr_expect_eq(sources_count(s), 10000 - (size_t)untracked);
+	prng_init(&g, 5);
+	for (int i = 0; i < 10000; i++)
+		tracked += count_open(s, prng_next(&g));
+	cr_expect_eq(tracked, 10000 - untracked);
 	sources_free(s);
 }
 
@@ -149,10 +165,10 @@ Test(sources, without_a_limit_all_connections_are_admitted_and_counted)
 
 	for (int i = 0; i < 1000; i++)
 		cr_assert_eq(sources_enter(s, 77, at(0), &none), SOURCES_OK);
-	cr_expect_eq(sources_open(s, 77), 1000);
+	cr_expect_eq(count_open(s, 77), 1000);
 	for (int i = 0; i < 1000; i++)
 		sources_leave(s, 77);
-	cr_expect_eq(sources_open(s, 77), 0);
+	cr_expect_eq(count_open(s, 77), 0);
 	sources_free(s);
 }
 

@@ -107,6 +107,17 @@ static bool has_lost_no_token(const struct crowd *c)
 	       sources_take(c->sources, key(0), c->start, &one_left, &wait_us) == SOURCES_OK;
 }
 
+/* Tests whether a source has at least `n` open connections. */
+static bool has_open(const struct crowd *c, uint64_t hash, uint32_t n)
+{
+	const struct sources_limit limit = {.max_connections = n};
+	enum sources_verdict v = sources_enter(c->sources, hash, c->start, &limit);
+
+	if (v == SOURCES_OK)
+		sources_leave(c->sources, hash);
+	return v == SOURCES_TOO_MANY;
+}
+
 static int count, failed;
 
 static void result(bool ok, const char *name)
@@ -119,20 +130,24 @@ int main(void)
 {
 	const struct sources_limit none = {0};
 	struct crowd c = {.sources = sources_new(3)};
+	bool is_any_open = false;
 
 	if (!c.sources)
 		return 99;
 	run(&c, come_and_go);
 	printf("# %lu connections\n", (unsigned long)c.entered);
 	result(c.entered > 0 && c.too_many_open == 0, "no source has more open than it may");
-	result(sources_count(c.sources) == 0, "all that left are gone");
+	for (uint64_t k = 0; k < KEYS; k++)
+		is_any_open |= has_open(&c, key(k), 1);
+	result(!is_any_open, "all that left are gone");
 
 	if (sources_enter(c.sources, key(0), c.start, &none) != SOURCES_OK)
 		return 99;
 	run(&c, take_tokens);
 	printf("# %lu tokens\n", (unsigned long)c.granted);
 	result(c.granted > 0 && has_lost_no_token(&c), "threads share one bucket exactly");
-	result(sources_open(c.sources, key(0)) == 1, "its connection is still counted");
+	result(has_open(&c, key(0), 1) && !has_open(&c, key(0), 2),
+		"its connection is still counted");
 	sources_free(c.sources);
 	printf("1..%d\n", count);
 	return failed > 0;

@@ -10,7 +10,8 @@ enum {
 	/* The default leaves half for socket buffers, and for the second process of a hot upgrade. */
 	DEFAULT_SHARE = 2,
 	TRIM_TIME_SHARE = 10,
-	/* The cutoff starts at 4 MiB stalled for 4 s, and ends at 64 KiB that are moving. */
+	/* At the tight mark, the cutoff is the score of 4 MiB that have been stalled for 4 s. Just
+	 * below the limit, it is that of 64 KiB on a connection that makes progress. */
 	CUTOFF_FIRST_BITS = 34,
 	CUTOFF_HALVINGS = 15,
 	STEPS_PER_HALVING = 256,
@@ -61,6 +62,8 @@ void memory_limit_trim(struct memory_limit *m)
 {
 	uint64_t now_us = mono_now().us, due_us = atomic_load(&m->next_trim_at_us), began_us;
 
+	/* A trim covers the whole process, so one worker does it. UINT64_MAX keeps the others
+	 * out. */
 	if (now_us < due_us ||
 		!atomic_compare_exchange_strong(&m->next_trim_at_us, &due_us, UINT64_MAX))
 		return;
@@ -77,6 +80,8 @@ uint64_t memory_limit_cutoff(uint64_t used, uint64_t limit)
 		return UINT64_MAX;
 	if (used >= limit)
 		return 0;
+	/* The cutoff halves at even intervals up to the limit, and falls linearly within each
+	 * interval. */
 	steps = (used - tight) * CUTOFF_HALVINGS * STEPS_PER_HALVING / (limit - tight);
 	cutoff = 1ull << (CUTOFF_FIRST_BITS - steps / STEPS_PER_HALVING);
 	return cutoff - cutoff / (2 * STEPS_PER_HALVING) * (steps % STEPS_PER_HALVING);

@@ -107,19 +107,18 @@ enum http_step http_conn_wait(struct http_conn *c, bool writes)
 	return http_conn_finish(c, END_NO_MEMORY);
 }
 
-static bool is_next_to_shed(const struct http_conn *c)
-{
-	const struct memory_watch *m = &c->loop->memory;
-	struct holding h = c->ops->weigh(c);
-
-	return h.bytes >= SMALL_BYTES && h.score >= memory_limit_cutoff(m->used, m->limit);
-}
-
 bool http_conn_lacks_memory(struct http_conn *c)
 {
 	struct memory_watch *m = &c->loop->memory;
-	bool lacks = m->is_full || (m->is_tight && c->mux && is_next_to_shed(c));
+	bool lacks = m->is_full;
 
+	/* A large HTTP/2 or HTTP/3 connection that is due to be shed must not grow by further
+	 * streams. */
+	if (!lacks && m->is_tight && c->mux) {
+		struct holding h = c->ops->weigh(c);
+
+		lacks = h.bytes >= SMALL_BYTES && h.score >= memory_limit_cutoff(m->used, m->limit);
+	}
 	m->n_refused += lacks;
 	return lacks;
 }

@@ -1,11 +1,13 @@
-/* An estimate of the memory that a connection or request holds. Estimates are made only near
- * limits.memory, and only rank the holders: the total is measured (runtime/memory_limit.h). */
+/* An estimate of the memory that a connection or request (the holder) holds. Estimates are made
+ * only near limits.memory, and only rank the holders: the total is measured
+ * (runtime/memory_limit.h). */
 #ifndef DATA_IO_HOLDING_H
 #define DATA_IO_HOLDING_H
 
 #include "base/mono.h"
 
-/* The most milliseconds without progress that count, by what the holder waits for. */
+/* What a holder waits for. The value caps the milliseconds without progress that its score counts,
+ * so that a quiet tunnel does not rank like a stalled download. */
 enum holding_state {
 	HOLDING_QUIET = 64,	/* nothing: a tunnel or an event stream without unsent data */
 	HOLDING_WAITING = 1024, /* a server's response, or a client's next request */

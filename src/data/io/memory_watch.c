@@ -16,10 +16,18 @@ void memory_watch_measure(struct loop *loop)
 	tight = memory_limit_percent(m->limit, MEMORY_TIGHT_PERCENT);
 	step = memory_watch_step(m);
 	m->is_tight = m->used >= tight;
+	/* Only shedding sets is_full, after it has failed to make room. A measurement can clear
+	 * it. */
 	m->is_full &= m->used >= memory_limit_percent(m->limit, MEMORY_FULL_PERCENT);
+	/* Shedding visits every connection, so it runs when memory becomes tight, and then once per
+	 * step of growth. If memory use has fallen, the step counts from the lower level. */
 	m->shed_at = m->is_tight ? MIN(m->shed_at, m->used + step) : 0;
 	m->wants_shed = m->is_tight && m->used >= m->shed_at;
+	/* All workers together may use half of the room below the tight mark before they measure
+	 * again. */
 	credit = MAX(m->is_tight ? 0 : (tight - m->used) / 2, step) / loop->config->workers;
 	m->credit = (int64_t)credit;
+	/* A full batch of events could allocate far more than a small credit before the next
+	 * check. */
 	poller_set_batch(loop->poller, MAX(credit / MEMORY_WATCH_EVENT_BYTES, BATCH_MIN));
 }

@@ -29,7 +29,6 @@ static struct holding weigh_stream(struct mux_stream *s)
 	return holding_of(STREAM_BYTES + queued, silent_us / 1000, HOLDING_STALLED);
 }
 
-/* The connection's own state counts like its least stalled stream. */
 struct holding mux_weigh(const struct mux *m, size_t bytes)
 {
 	uint64_t least_ms = UINT64_MAX;
@@ -43,6 +42,8 @@ struct holding mux_weigh(const struct mux *m, size_t bytes)
 		sum = holding_sum(sum, h);
 		least_ms = MIN(least_ms, holding_ms(h));
 	}
+	/* The connection's own memory serves all streams, so it is only as stalled as the most
+	 * active. */
 	return holding_sum(sum, (struct holding){bytes, bytes * least_ms});
 }
 
@@ -57,6 +58,8 @@ bool mux_shed(struct mux *m, uint64_t score)
 		sum += own;
 		highest = MAX(highest, own);
 	}
+	/* Most of the score is not in running requests, so only closing the connection would free
+	 * it. */
 	if (2 * sum < score)
 		return false;
 	list_for_each (it, &m->all) {

@@ -33,7 +33,8 @@ static size_t server_bytes(const struct http_exchange *x)
 	return bytes;
 }
 
-/* x->rest is usually a part of the configuration, but a middleware may have fetched it. */
+/* Estimates what the middleware holds. x->rest usually points into the configuration, but is
+ * counted because a middleware may have fetched it. */
 static size_t middleware_bytes(const struct http_exchange *x)
 {
 	size_t heads = x->phase == HTTP_PHASE_SUSPENDED ? HEAD_COPIES * x->bytes_in : 0;
@@ -71,10 +72,11 @@ struct holding http_weigh_exchange(const struct http_exchange *x, size_t queued)
 		bytes, ms_since(x->conn, x->active), queued > 0 ? HOLDING_STALLED : state_of(x));
 }
 
-/* Before the first request, traffic is no progress: a client could prolong its handshake. */
 struct holding http_weigh_idle(const struct http_conn *c, size_t bytes)
 {
 	bytes += sizeof(*c) + size_of(c->in);
+	/* Before the first request, the time counts from the accept. Otherwise a client could keep
+	 * its score low by sending its handshake byte by byte. */
 	if (c->requests == 0)
 		return holding_of(bytes, ms_since(c, c->started), HOLDING_STALLED);
 	return holding_of(bytes, ms_since(c, c->active), HOLDING_WAITING);

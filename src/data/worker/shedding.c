@@ -12,19 +12,24 @@
 #include <sys/param.h>
 
 enum {
-	AGAIN_MS = 250,	     /* scores rise with time, so a tight worker looks again */
-	TIME_SHARE = 20,     /* ... but for at most 1/20 of its time */
+	/* Scores rise with time, so a worker sheds again after AGAIN_MS while memory is tight. It
+	 * waits longer if shedding would otherwise take over 1/TIME_SHARE of its time. */
+	AGAIN_MS = 250,
+	TIME_SHARE = 20,
 	RECENT_PERCENT = 85, /* from here, recently used and server connections are closed too */
-	RECENT_MS = 1000,    /* a client may be about to send its next request, */
-	RECENT_UNUSED_MS = 4000, /* or its first */
-	JUMP_STEPS = 4,		 /* growth after which free memory may explain the pressure */
+	/* For this long, an idle client may be about to send its next request, or its first one. */
+	RECENT_MS = 1000,
+	RECENT_UNUSED_MS = 4000,
+	JUMP_STEPS = 4, /* growth between two calls of shed() that counts as sudden */
 	LARGE_BYTES = 256 << 10,
 };
 
-/* Each size has a reserve of its own, so that a flood of one leaves the other alone. */
+/* Small and large holders each have a reserve, within which none of them is ended. A burst of large
+ * holders therefore does not end slow handshakes. */
 enum holder_size { HOLDER_SMALL, HOLDER_LARGE, HOLDER_SIZES };
 
-/* A connection: either `http` or `stream`. */
+/* A holder is a client connection with an estimate of the memory that it holds. Either `http` or
+ * `stream` is set. */
 struct holder {
 	struct holding holding;
 	struct http_conn *http;
@@ -43,7 +48,8 @@ static enum holder_size size_of(const struct holder *h)
 	return h->holding.bytes < LARGE_BYTES ? HOLDER_SMALL : HOLDER_LARGE;
 }
 
-/* If memory is short, the holder waits for the next survey. */
+/* Adds a holder to the totals, and lists it if its score reaches the cutoff. If the list cannot
+ * grow, the holder is left for the next survey. */
 static void note(struct survey *s, struct holder h)
 {
 	s->bytes[size_of(&h)] += h.holding.bytes;
@@ -84,17 +90,6 @@ static bool is_idle(const struct http_conn *c)
 	return c->step == HTTP_STEP_HEAD && !c->exchange && !c->in;
 }
 
-static void take_survey(struct worker *w, struct survey *s)
-{
-	conn_table_each(&w->streams.conns, note_stream, s);
-	list_for_each (it, &w->http->conns) {
-		struct http_conn *c = container_of(it, struct http_conn, open);
-
-		note(s, (struct holder){weigh(c), .http = c});
-	}
-	sort_holders(s);
-}
-
 /* Tests for a slow client that only looks stalled. The kernel reports writability when a third of
  * the socket's buffer is free, which can take seconds. */
 static bool is_reading(const struct holder *h, uint64_t cutoff)
@@ -129,20 +124,6 @@ static uint64_t reserved_bytes(const struct loop *loop)
 	return loop->memory.limit / MEMORY_RESERVED_SHARE / loop->config->workers;
 }
 
-/* Lists the connections without a request. Their score is their idle time in milliseconds. */
-static void take_idle_survey(struct worker *w, struct survey *s)
-{
-	list_for_each (it, &w->http->conns) {
-		struct http_conn *c = container_of(it, struct http_conn, open);
-		struct mono since = c->requests > 0 ? c->active : c->started;
-		uint64_t idle_ms = mono_diff_us(since, loop_now(&w->loop)) / 1000;
-
-		if (is_idle(c))
-			note(s, (struct holder){{weigh(c).bytes, idle_ms}, .http = c});
-	}
-	sort_holders(s);
-}
-
 /* Closes idle client connections, oldest first, until memory is no longer tight. Lowers the estimate
  * in *used, and returns their number. */
 static size_t close_idle(struct worker *w, uint64_t *used)
@@ -151,7 +132,15 @@ static size_t close_idle(struct worker *w, uint64_t *used)
 	struct survey s = {0};
 	size_t closed = 0;
 
-	take_idle_survey(w, &s);
+	list_for_each (it, &w->http->conns) {
+		struct http_conn *c = container_of(it, struct http_conn, open);
+		struct mono since = c->requests > 0 ? c->active : c->started;
+		uint64_t idle_ms = mono_diff_us(since, loop_now(&w->loop)) / 1000;
+
+		if (is_idle(c)) /* the idle time serves as the score, so the oldest sorts first */
+			note(&s, (struct holder){{weigh(c).bytes, idle_ms}, .http = c});
+	}
+	sort_holders(&s);
 	for (size_t i = 0; i < s.n && *used >= memory_limit_percent(limit, MEMORY_TIGHT_PERCENT);
 		i++) {
 		const struct holder *h = &s.holders[i];
@@ -159,10 +148,13 @@ static size_t close_idle(struct worker *w, uint64_t *used)
 		bool is_recent =
 			h->holding.score < (c->requests > 0 ? RECENT_MS : RECENT_UNUSED_MS);
 
-		/* A close can cross a request, so busy clients pay only if they are the cause. */
+		/* A close can cross the client's next request. A recently used connection is
+		 * therefore closed only under more pressure, and only while idle connections hold
+		 * much memory. */
 		if (is_recent && (*used < memory_limit_percent(limit, RECENT_PERCENT) ||
 					 s.bytes[size_of(h)] <= reserved_bytes(&w->loop) / 2))
 			continue;
+		/* A request has just arrived, or the last response is still on its way. */
 		if (link_is_open(&c->link) &&
 			(link_has_unread(&c->link) || link_unacked(&c->link) > 0))
 			continue;
@@ -170,23 +162,35 @@ static size_t close_idle(struct worker *w, uint64_t *used)
 		http_conn_finish(c, END_LIMIT_MEMORY);
 		closed++;
 		s.bytes[size_of(h)] -= h->holding.bytes;
-		/* The other workers close about as much. */
+		/* The other workers close about as much. Without that factor, each worker would try
+		 * to free the whole excess alone. */
 		*used -= MIN(h->holding.bytes * w->loop.config->workers, *used);
 	}
 	free(s.holders);
 	return closed;
 }
 
-/* Ends idle connections, and then holders until the rest are below the cutoff, which rises with
- * each. Returns their number. */
+/* Ends client connections to free memory, and returns their number. A connection's score is the
+ * bytes that it holds times its milliseconds without progress. The cutoff is the lowest score that
+ * is ended, and depends on how near the process is to the limit. Connections are ended from the
+ * highest score down. Each one frees memory and so raises the cutoff, which spares those that no
+ * longer need to go. */
 static size_t end_holders(struct worker *w)
 {
 	struct memory_watch *m = &w->loop.memory;
 	uint64_t reserved = reserved_bytes(&w->loop), used = m->used;
+	/* Idle connections go first. They are small, so by score they would outlast waiting
+	 * requests. */
 	size_t ended = close_idle(w, &used);
 	struct survey s = {.cutoff = memory_limit_cutoff(used, m->limit)};
 
-	take_survey(w, &s);
+	conn_table_each(&w->streams.conns, note_stream, &s);
+	list_for_each (it, &w->http->conns) {
+		struct http_conn *c = container_of(it, struct http_conn, open);
+
+		note(&s, (struct holder){weigh(c), .http = c});
+	}
+	sort_holders(&s);
 	for (size_t i = 0; i < s.n && s.holders[i].holding.score >= s.cutoff; i++) {
 		const struct holder *h = &s.holders[i];
 		uint64_t freed;
@@ -200,6 +204,9 @@ static size_t end_holders(struct worker *w)
 		s.cutoff = memory_limit_cutoff(used, m->limit);
 	}
 	free(s.holders);
+	/* New clients start as small holders, and are admitted while those are within their
+	 * reserve. Otherwise a large configuration or a fragmented heap would lock all clients
+	 * out. */
 	m->is_full = s.bytes[HOLDER_SMALL] > reserved &&
 		     used >= memory_limit_percent(m->limit, MEMORY_FULL_PERCENT);
 	return ended;
@@ -209,21 +216,11 @@ static size_t end_holders(struct worker *w)
 static void release_unused(struct worker *w)
 {
 	frontend_trim(w->http);
-	buffers_trim(&w->loop.buffers); /* marks all free buffers as unused */
+	/* A trim releases only the buffers that have been free since the previous trim. */
+	buffers_trim(&w->loop.buffers);
 	buffers_trim(&w->loop.buffers);
 	memory_limit_trim(&w->loop.load->memory);
 	memory_watch_measure(&w->loop);
-}
-
-/* Tells the control thread, which wakes the other workers: they may hold more than this one. */
-static void report(struct loop *loop, size_t ended)
-{
-	struct worker_event *r = worker_event_new(WORKER_EVENT_MEMORY_TIGHT, loop->index);
-
-	if (r)
-		r->n = ended + loop->memory.n_refused;
-	loop->memory.n_refused = 0;
-	loop_send_event(loop, r);
 }
 
 static void shed(struct loop *loop)
@@ -235,6 +232,8 @@ static void shed(struct loop *loop)
 	uint64_t rest_ms;
 	size_t ended = 0;
 
+	/* When memory has just become tight, or has grown suddenly, unused pages may be the cause.
+	 * They are released first, so that no client is ended for them. */
 	if (m->used >= m->shed_at + JUMP_STEPS * memory_watch_step(m))
 		release_unused(w);
 	if (m->used >= memory_limit_percent(m->limit, RECENT_PERCENT)) {
@@ -247,8 +246,16 @@ static void shed(struct loop *loop)
 	}
 	m->shed_at = m->used + memory_watch_step(m);
 	m->wants_shed = false;
-	if (has_grown || ended > 0 || m->n_refused > 0)
-		report(loop, ended);
+	/* The control thread logs the lost clients, and wakes the other workers. An idle worker
+	 * does not measure the process, but may hold more memory than this one. */
+	if (has_grown || ended > 0 || m->n_refused > 0) {
+		struct worker_event *r = worker_event_new(WORKER_EVENT_MEMORY_TIGHT, loop->index);
+
+		if (r)
+			r->n = ended + m->n_refused;
+		m->n_refused = 0;
+		loop_send_event(loop, r);
+	}
 	rest_ms = MAX(AGAIN_MS, TIME_SHARE * mono_diff_us(began, mono_now()) / 1000);
 	loop_set_timer(
 		loop, &w->shed, m->is_tight ? mono_add_ms(loop_now(loop), rest_ms) : MONO_NEVER);

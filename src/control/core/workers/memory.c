@@ -6,7 +6,8 @@
 #include <inttypes.h>
 
 enum {
-	OVERLOAD_MS = 60000, /* an overload lasts this long after the last client that it cost */
+	OVERLOAD_MS =
+		60000, /* an overload lasts this long after the last ended or refused client */
 	NEAR_PERCENT = 90,
 };
 
@@ -18,8 +19,10 @@ void workers_on_memory_tight(struct workers *workers, const struct memory_limit 
 {
 	uint64_t limit_mib = memory_limit_bytes(memory, workers->process->config) >> 20;
 
+	/* An idle worker does not measure the process, although its connections may hold the
+	 * memory. */
 	workers_broadcast(workers, &(struct worker_command){.kind = WORKER_CHECK_MEMORY});
-	if (r->n == 0)
+	if (r->n == 0) /* no client was ended or refused */
 		return;
 	if (mono_reached(now, workers->overload_ends)) {
 		event_log_add(workers->events, "limits.memory reached: ending or refusing clients");
@@ -28,7 +31,9 @@ void workers_on_memory_tight(struct workers *workers, const struct memory_limit 
 			limit_mib, remedy);
 	}
 	workers->overload_ends = mono_add_ms(now, OVERLOAD_MS);
-	/* The event may be older than a reload that raised the limit. */
+	/* The problem names the limit that ended the clients. If the process uses under half of the
+	 * current limit, the event is from before a reload that raised it, and the old value
+	 * stays. */
 	if (workers->overload_mib == 0 || memory_limit_used(memory) >> 20 >= limit_mib / 2)
 		workers->overload_mib = limit_mib;
 }

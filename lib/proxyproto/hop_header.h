@@ -14,14 +14,14 @@ enum hop_flag {
 	HOP_NEW_CONNECTION = 2, /* the receiver has not admitted the client's connection yet */
 	HOP_OFFERS_QUIC = 4,	/* the sender's listener serves HTTP/3 */
 	HOP_LAST_RESORT = 8, /* no other node is left, so the receiver retries and reports errors */
-	HOP_HAS_TERMS = 16,  /* only for a receiver that announces that it reads them */
+	HOP_HAS_TERMS = 16,  /* struct hop_terms follows; only if the receiver announces support */
 };
 
 /* One byte that the receiver sends in the place of a response head. */
 enum hop_signal {
 	HOP_SEND_BODY = 1, /* a server is connected; the response follows */
 	HOP_DECLINED = 2,  /* the request may go to another node */
-	HOP_CLOSING = 3,   /* likewise, and a new connection may succeed */
+	HOP_CLOSING = 3,   /* declined because the connection closes; a new one may succeed */
 	HOP_COUNTED = 4,   /* the u64 id of a shared rate limit follows; precedes 2 or 3 */
 	HOP_DELIVERED = 5, /* a server got the request and failed; precedes 2 or 3; needs terms */
 };

@@ -44,7 +44,7 @@ struct http *frontend_new(
 	h->loop = loop;
 	h->proxy = proxy;
 	h->middleware_shared = middleware_shared;
-	h->forward = http_proxy_handle;
+	h->start_proxy = http_proxy_handle;
 	h->divert = hop_divert;
 	h->awaits_client = http_proxy_awaits_client;
 	h->evict = http_proxy_evict;

@@ -13,7 +13,8 @@ enum http_diversion {
 	HTTP_LOCAL,
 	HTTP_DIVERTED,	  /* the request goes to another member */
 	HTTP_UNAVAILABLE, /* its route is on members that cannot serve it */
-	HTTP_FORBIDDEN,	  /* likewise, and the local route's middleware runs before the 503 */
+	/* Guards or `forward` rule those members out. The local middleware runs before the 503. */
+	HTTP_FORBIDDEN,
 };
 
 enum { HTTP_DATE_MAX = 32 };
@@ -21,7 +22,7 @@ enum { HTTP_DATE_MAX = 32 };
 struct http {
 	struct loop *loop;
 	/* Starts the handler of a route to a backend or the status page: see proxy/proxy.h. */
-	bool (*forward)(
+	bool (*start_proxy)(
 		struct http_exchange *x, const struct config_route *route, struct span head);
 	/* Decides whether a request with this route goes to another member: see proxy/hop.h. */
 	enum http_diversion (*divert)(struct http_exchange *x, struct match_input *in, int route);

@@ -132,7 +132,7 @@ static void forward(
 		return;
 	}
 	x->assigned.backend = generation_backend_slot(http_exchange_generation(x), backend);
-	if (x->conn->http->forward(x, r, bytes)) {
+	if (x->conn->http->start_proxy(x, r, bytes)) {
 		http_head_begin(&x->head, HTTP_RESPONSE);
 		return;
 	}
@@ -287,8 +287,9 @@ struct match_input http_exchange_match_input(
 	return match_input_of(x, request, host);
 }
 
-/* Returns true if the request goes to another member, or back to the one that sent it. Removes a route
- * that must not serve the request in the place of a member's. */
+/* Returns true if the request goes to another member, or back to the one that sent it. Clears
+ * *route if an unavailable member owns the request, because the local route belongs to another
+ * application. */
 static bool leaves_node(struct http_exchange *x, struct match_input *in, int *route)
 {
 	const struct forwarding *f = forwarding_of(in->snapshot);

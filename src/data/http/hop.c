@@ -51,6 +51,7 @@ enum http_hop_result http_hop_read_header(struct http_conn *c)
 
 	if (n == 0)
 		return HTTP_HOP_MORE;
+	/* The key is checked for each request, or a pooled connection would outlive its removal. */
 	if (n < 0 || !tls_hop_has_current_key(c->link.tls))
 		return HTTP_HOP_BAD;
 	http_buffer_take(http_conn_pool(c), &c->in, (size_t)n);
@@ -63,6 +64,7 @@ enum http_hop_result http_hop_read_header(struct http_conn *c)
 	if (h->from == from && h->connection == connection && c->listener == listener &&
 		addr_eq(&c->client, &client) && addr_eq(&c->local, &local))
 		return HTTP_HOP_SAME_CLIENT;
+	/* These caches would put the previous client's address into this request's headers. */
 	c->client_text[0] = '\0';
 	c->forwarded.n_lines = 0;
 	return HTTP_HOP_NEW_CLIENT;
@@ -89,7 +91,8 @@ static uint64_t hash_text(uint64_t hash, const char *text)
 	return wire_u64(&r);
 }
 
-/* The stores too know a limit by its name, or else by its route. */
+/* Like the shared stores, this identifies a limit by its name, or by its route if it has no
+ * name. */
 uint64_t http_hop_limit_id(const struct http_exchange *x, const struct config_request_limit *limit)
 {
 	const struct config_listener *l = http_exchange_listener(x);
@@ -117,7 +120,8 @@ void http_hop_list_limits(const struct http_exchange *x, struct hop_limits *list
 	}
 }
 
-/* If memory is short, the next node counts the request again. */
+/* Tells the sender which shared rate limits have counted the request, so that the next node skips
+ * them. If memory is short, that node counts the request again. */
 static void report_limits(struct http_exchange *x)
 {
 	struct hop_limits list = {0};
@@ -140,47 +144,47 @@ void http_hop_decline(struct http_exchange *x, enum end_reason reason)
 
 	http_exchange_enter(x, HTTP_PHASE_LOCAL);
 	x->reason = (uint8_t)reason;
+	/* The unread rest of a body could not be told from the next header. */
 	x->closes |= is_draining || x->request.body.kind != HTTP_BODY_NONE;
 	if (x->chain)
 		report_limits(x);
+	/* `retries` applies to all nodes together, so the sender learns of each delivery made
+	 * here. */
 	for (unsigned i = h->terms.deliveries; h->flags & HOP_HAS_TERMS && i < x->deliveries; i++)
 		put_signal(x, HOP_DELIVERED);
 	if (put_signal(x, is_draining ? HOP_CLOSING : HOP_DECLINED))
 		x->status = 503;
 }
 
-/* Counts a client's connection once, however many of its requests are forwarded. */
-static enum end_reason admit_client(struct http_conn *c)
-{
-	enum end_reason refused;
-	uint64_t source;
-
-	if (c->hop->header.flags & HOP_NEW_CONNECTION) {
-		refused = admission_enter(c->loop, c->listener, &c->client, &source);
-		admission_leave(c->loop, source);
-		return refused;
-	}
-	if (snapshot_is_banned(loop_snapshot(c->loop), &c->client))
-		return END_BANNED;
-	return listener_allows(c->loop, c->listener, &c->client) ? END_NONE : END_SOURCE_REFUSED;
-}
-
-/* The two nodes must agree on the client, or equal guards would not be equally strong. */
 bool http_hop_admit(struct http_exchange *x)
 {
 	struct http_conn *c = x->conn;
-	enum end_reason refused;
+	enum end_reason refused = END_NONE;
 	uint8_t visitor[16];
+	uint64_t source;
 
 	x->peer_node = c->hop->header.from;
 	x->deliveries = c->hop->header.terms.deliveries;
+	/* Both nodes must derive the same client from client_address. Otherwise this node's guards
+	 * would check another address than the sender's, and could admit a client that those
+	 * refuse. */
 	addr_to_ipv6(&x->client, visitor);
 	if (c->hop->is_foreign || memcmp(visitor, c->hop->header.visitor, sizeof(visitor)) != 0) {
 		http_hop_decline(x, END_MISDIRECTED);
 		return false;
 	}
 	counter_add(&c->loop->counters->forwarded_in, 1);
-	refused = admit_client(c);
+	/* The connection limits count a client's connection only with its first forwarded request.
+	 * The count is released at once, because this node never learns when that connection
+	 * closes. */
+	if (c->hop->header.flags & HOP_NEW_CONNECTION) {
+		refused = admission_enter(c->loop, c->listener, &c->client, &source);
+		admission_leave(c->loop, source);
+	} else if (snapshot_is_banned(loop_snapshot(c->loop), &c->client)) {
+		refused = END_BANNED;
+	} else if (!listener_allows(c->loop, c->listener, &c->client)) {
+		refused = END_SOURCE_REFUSED;
+	}
 	if (refused == END_BANNED || refused == END_SOURCE_REFUSED)
 		http_exchange_refuse(x, 403, refused, NULL);
 	else if (refused != END_NONE)
@@ -188,38 +192,34 @@ bool http_hop_admit(struct http_exchange *x)
 	return refused == END_NONE;
 }
 
-/* Returns the route if it may serve the request. The sender's announcements may be older than a reload,
- * which can have removed the route that the sender chose. */
-static const struct config_route *accepting_route(
-	const struct http_exchange *x, struct span host, int route)
-{
-	const struct config_listener *l = http_exchange_listener(x);
-	struct announced_route entry;
-
-	if (route < 0 || !l->routes[route].forward)
-		return NULL;
-	entry = forwarding_own_entry(l, &l->routes[route], host);
-	return (uint32_t)forwarding_rank(&entry) >= x->conn->hop->header.terms.rank
-		       ? &l->routes[route]
-		       : NULL;
-}
-
 bool http_hop_screen(struct http_exchange *x, struct span host, int route)
 {
-	const struct config_route *r = accepting_route(x, host, route);
+	const struct config_listener *l = http_exchange_listener(x);
+	const struct config_route *r = route >= 0 ? &l->routes[route] : NULL;
 	const struct snapshot *v = loop_snapshot(x->conn->loop);
 	const struct generation *g = http_exchange_generation(x);
-	const struct snapshot_backend *b =
-		r && !r->closed && r->action == ACTION_BACKEND && !r->split
-			? &v->backends[generation_backend_slot(g, r->backend)]
-			: NULL;
-	bool has_no_server =
-		r && (r->closed || (b && (b->n_servers == 0 || b->ejection.serves_nobody)));
+	const struct snapshot_backend *b = NULL;
+	struct announced_route entry;
 
-	if (r && !(has_no_server && http_hop_may_decline(x)))
-		return false;
-	http_hop_decline(x, r ? END_NO_SERVER : END_NO_ROUTE);
-	return true;
+	/* A reload may have removed the route that the sender chose. A less specific route must not
+	 * serve the request in its place, because it can belong to another application. */
+	if (r)
+		entry = forwarding_own_entry(l, r, host);
+	if (!r || !r->forward ||
+		(uint32_t)forwarding_rank(&entry) < x->conn->hop->header.terms.rank) {
+		http_hop_decline(x, END_NO_ROUTE);
+		return true;
+	}
+	if (!r->closed && r->action == ACTION_BACKEND && !r->split)
+		b = &v->backends[generation_backend_slot(g, r->backend)];
+	/* Without a server, the request returns to the sender, unless no other node is left to
+	 * try. */
+	if ((r->closed || (b && (b->n_servers == 0 || b->ejection.serves_nobody))) &&
+		http_hop_may_decline(x)) {
+		http_hop_decline(x, END_NO_SERVER);
+		return true;
+	}
+	return false;
 }
 
 bool http_hop_ask_body(struct http_exchange *x)

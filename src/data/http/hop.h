@@ -7,7 +7,7 @@
 #include "data/http/exchange.h"
 #include "proxyproto/hop_header.h"
 
-/* The first is longer than the sender keeps an idle connection. */
+/* The idle timeout is longer than that of the sender's pool, so that the sender closes first. */
 enum { HTTP_HOP_IDLE_MS = 60000, HTTP_HOP_HANDSHAKE_MS = 10000 };
 
 struct http_hop {
@@ -21,7 +21,7 @@ enum http_hop_result { HTTP_HOP_MORE, HTTP_HOP_SAME_CLIENT, HTTP_HOP_NEW_CLIENT,
 /* Consumes the header that starts c->in, and applies it to the connection. */
 enum http_hop_result http_hop_read_header(struct http_conn *c);
 
-/* Tests for a request from another member. A subrequest is none. */
+/* Tests for a request from another member. A subrequest on its connection does not count. */
 static inline bool http_hop_is_forwarded(const struct http_exchange *x)
 {
 	return x->conn->hop && x->is_request;

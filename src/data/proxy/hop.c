@@ -62,7 +62,9 @@ static bool has_read_body(const struct http_exchange *x)
 	return x->bytes_in > http_buffer_held(x->received).n;
 }
 
-/* Every local request of a node with peers pays for this, so it avoids http_buffer_grow(). */
+/* Copies the request head to x->received, so that it can be forwarded after a failed attempt. This
+ * runs for every local request of a node with peers, so it avoids the cost of
+ * http_buffer_grow(). */
 static inline __attribute__((always_inline)) bool keep_head(
 	struct http_exchange *x, const struct match_input *in)
 {
@@ -79,6 +81,8 @@ static inline __attribute__((always_inline)) bool keep_head(
 	return true;
 }
 
+/* Creates x->hop if necessary. Returns false if out of memory, or if no further member may be
+ * tried. */
 static bool open_hop(struct http_exchange *x)
 {
 	size_t size;
@@ -98,8 +102,10 @@ static bool open_hop(struct http_exchange *x)
 
 /* --- the local attempt --- */
 
+/* Sets the failed local attempt aside, so that the exchange can carry the hop. */
 static void park(struct http_exchange *x, unsigned status, enum end_reason reason)
 {
+	/* The middleware has run here. The member must not count the same shared limits again. */
 	http_hop_list_limits(x, &x->hop->counted);
 	dispatch_dequeue(&x->proxy->dispatch);
 	http_proxy_leave(x, false);
@@ -112,7 +118,8 @@ static void park(struct http_exchange *x, unsigned status, enum end_reason reaso
 	x->request_edits = (struct http_edits){0};
 }
 
-static void unpark(struct http_exchange *x)
+/* Returns to the parked attempt after no member has served the request. */
+static enum http_proxy_state unpark(struct http_exchange *x)
 {
 	const struct parked *p = &x->hop->parked;
 
@@ -125,27 +132,30 @@ static void unpark(struct http_exchange *x)
 	x->request_edits = p->edits;
 	x->request_body = p->body;
 	x->route = p->route;
-}
-
-/* The backend counts the request as failed, although the client does not see the failure. */
-static void drop_parked(struct http_exchange *x)
-{
-	struct parked *p = &x->hop->parked;
-
-	assignment_count_end(&p->assigned, x->conn->loop, p->reason, true, x->started);
-	http_buffer_drop(pool_of(x), &p->request.to_server);
-	x->chain = p->chain;
-	x->request_edits = p->edits;
-	if (x->chain)
-		http_chain_end(x);
-	http_edits_release(&x->request_edits);
-	x->request_edits = (struct http_edits){0};
+	if (p->status != 0)
+		return http_proxy_give_up(x, p->status, p->reason, NULL);
+	/* Body bytes that went to a member are missing from the parked request. */
+	if (x->bytes_in != p->bytes_in)
+		return http_proxy_give_up(x, 503, p->reason, NULL);
+	http_exchange_enter(x, HTTP_PHASE_BACKOFF);
+	return HTTP_PROXY_NEXT;
 }
 
 void hop_release(struct http_exchange *x)
 {
-	if (x->hop->is_parked)
-		drop_parked(x);
+	struct parked *p = &x->hop->parked;
+
+	if (x->hop->is_parked) {
+		/* The backend counts the request as failed, even if a member has served it. */
+		assignment_count_end(&p->assigned, x->conn->loop, p->reason, true, x->started);
+		http_buffer_drop(pool_of(x), &p->request.to_server);
+		x->chain = p->chain;
+		x->request_edits = p->edits;
+		if (x->chain)
+			http_chain_end(x);
+		http_edits_release(&x->request_edits);
+		x->request_edits = (struct http_edits){0};
+	}
 	buffers_put(pool_of(x), x->hop, x->hop->size);
 	x->hop = NULL;
 }
@@ -171,7 +181,9 @@ void hop_note_response(struct http_exchange *x)
 {
 	if (x->proxy->is_hop)
 		counter_add(&x->conn->loop->counters->forwarded_out, 1);
-	if (x->proxy->is_hop && x->status == 429) /* the member may have refused the connection */
+	/* A 429 may come from the member's connection limits. If the connection then counted as
+	 * admitted, the client's next request would bypass them. */
+	if (x->proxy->is_hop && x->status == 429)
 		x->conn->admitted_by = 0;
 	hop_release(x);
 }
@@ -198,6 +210,7 @@ static uint64_t timeout_ms(const struct http_exchange *x)
 		return http_exchange_timeouts(x)->tunnel_ms;
 	if (x->out)
 		return http_exchange_timeouts(x)->silence_ms;
+	/* The timeout counts from x->active, which a check of the member does not advance. */
 	return mono_diff_us(x->active, x->proxy->checked_at) / 1000 +
 	       (x->status == 0 ? WAITING_TICK_MS : RUNNING_TICK_MS);
 }
@@ -221,7 +234,7 @@ static bool time_out(struct http_exchange *x)
 	bool is_connected = x->proxy->upstream && x->proxy->upstream->connected;
 	const struct link *link = is_connected ? &x->proxy->upstream->link : NULL;
 
-	if (link && x->out)
+	if (link && x->out) /* the client has stopped reading */
 		return false;
 	if (link && !is_lost(x)) {
 		x->proxy->checked_at = loop_now(x->conn->loop);
@@ -233,7 +246,8 @@ static bool time_out(struct http_exchange *x)
 	return true;
 }
 
-/* A reset tells the member at once that the client is gone. */
+/* Resets the connection of an unfinished request, so that the member learns at once that the client
+ * is gone. */
 static void release(struct http_exchange *x)
 {
 	if (x->proxy->upstream && x->phase != HTTP_PHASE_TUNNEL) {
@@ -282,8 +296,8 @@ static struct span write_header(
 	return span_of(buffer, hop_header_write(&h, buffer));
 }
 
-/* Appends the part of the body that an earlier attempt has read, and continues its flow. A body for an
- * HTTP/2 server has no chunks yet. */
+/* Appends the part of the body that an earlier attempt has read, and continues its flow. If that
+ * attempt was for an HTTP/2 server, the part has no chunk framing yet, and gets it here. */
 static bool resume_body(struct http_exchange *x, struct span read, struct http_flow flow)
 {
 	struct span trailers = http_trailers_text(&x->request_trailers);
@@ -309,7 +323,9 @@ static bool resume_body(struct http_exchange *x, struct span read, struct http_f
 	return true;
 }
 
-/* HTTP/3 waits for a pause, because Firefox can fail a request that it starts as a GOAWAY arrives. */
+/* Closes the client's connection gracefully, so that the balancer sends its next one to the right
+ * node. HTTP/3 waits for a pause, because Firefox can fail a request that it starts as a GOAWAY
+ * arrives. */
 static void retire(struct http_exchange *x)
 {
 	x->closes |= x->protocol->is_http1;
@@ -320,8 +336,9 @@ static void retire(struct http_exchange *x)
 	}
 }
 
-/* Makes the hop the exchange's handler. `before` is the earlier attempt, if there was one. */
-static bool start(struct http_exchange *x, const struct match_input *in,
+/* Makes the hop the exchange's handler, and writes the request for the chosen member. `before` is
+ * the earlier attempt, if there was one. Responds with 503 if the request cannot be written. */
+static void start(struct http_exchange *x, const struct match_input *in,
 	const struct hop_choice *choice, const struct proxy_request *before)
 {
 	const struct forwarding_choice *m = &choice->member;
@@ -329,6 +346,7 @@ static bool start(struct http_exchange *x, const struct match_input *in,
 	uint8_t buffer[HOP_HEADER_MAX];
 	struct span header;
 	struct span sent = before ? http_buffer_held(before->to_server) : span_of(NULL, 0);
+	bool ok;
 
 	x->hop->retries = choice->retries;
 	header = write_header(x, m, buffer);
@@ -337,23 +355,17 @@ static bool start(struct http_exchange *x, const struct match_input *in,
 	http_proxy_attach(x, false);
 	x->handler = &handler;
 	x->proxy->is_hop = true;
+	/* A body that is still unread can go to another node if this member declines. */
 	x->proxy->holds_body = !x->request_body.done;
 	x->proxy->binds_upstream = connection_auth_is_used(in->head, in->bytes);
 	if (choice->retires)
 		retire(x);
-	if (!head_writer_put_as_received(x, in, header))
-		return false;
-	x->proxy->head_bytes = (uint32_t)http_buffer_held(x->proxy->to_server).n;
-	return !before || !has_read_body(x) ||
-	       resume_body(
-		       x, span_of(sent.p + before->head_bytes, sent.n - before->head_bytes), flow);
-}
-
-static void start_or_fail(struct http_exchange *x, const struct match_input *in,
-	const struct hop_choice *choice, const struct proxy_request *before)
-{
-	bool ok = start(x, in, choice, before);
-
+	ok = head_writer_put_as_received(x, in, header);
+	if (ok)
+		x->proxy->head_bytes = (uint32_t)http_buffer_held(x->proxy->to_server).n;
+	if (ok && before && has_read_body(x))
+		ok = resume_body(
+			x, span_of(sent.p + before->head_bytes, sent.n - before->head_bytes), flow);
 	http_head_begin(&x->head, HTTP_RESPONSE);
 	if (!ok)
 		http_proxy_give_up(x, 503, END_NO_MEMORY, NULL);
@@ -367,6 +379,8 @@ static struct hop_choice choose(struct http_exchange *x, struct match_input *in,
 
 /* --- before the local attempt --- */
 
+/* Forwards the request if only other nodes have its route, if its cookie names a member, or if a
+ * member has a usable server and this node has none. `is_usable` describes the local route. */
 static __attribute__((noinline)) enum http_diversion divert(
 	struct http_exchange *x, struct match_input *in, int route, bool is_usable)
 {
@@ -381,10 +395,12 @@ static __attribute__((noinline)) enum http_diversion divert(
 	http_edits_release(&x->request_edits);
 	x->request_edits = (struct http_edits){0};
 	x->hop->parked.route = (int16_t)route;
-	start_or_fail(x, in, &choice, NULL);
+	start(x, in, &choice, NULL);
 	return HTTP_DIVERTED;
 }
 
+/* Tests whether another node may have a more specific route. Just after a reload the table still
+ * describes the old routes, so every route counts as contested. */
 static bool is_contested(const struct http_exchange *x, const struct match_input *in, int route)
 {
 	const struct forwarding *f = forwarding_of(in->snapshot);
@@ -419,9 +435,9 @@ enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, 
 	bool is_usable;
 	uint16_t slot;
 
-	if (x->conn->is_check)
+	if (x->conn->is_check) /* a balancer's health check asks about this node */
 		return HTTP_LOCAL;
-	if (r && r->closed) /* its container may have stopped */
+	if (r && r->closed) /* its container may have stopped here, and still run on a member */
 		return divert(x, in, route, false);
 	if (!r || r->action != ACTION_BACKEND)
 		return !r || is_contested(x, in, route) ? divert(x, in, route, true) : HTTP_LOCAL;
@@ -431,12 +447,15 @@ enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, 
 		    forwarding_route_is_usable(in->snapshot, in->generation, r);
 	if (b->conf && b->conf->sticky.cookie)
 		cookie = hop_read_cookie(in, b->conf->sticky.cookie);
-	if (cookie == HOP_COOKIE_LOCAL) /* a draining server keeps its clients */
+	/* A draining server keeps the clients that have its cookie. Other requests avoid a backend
+	 * to which a connect has just failed, or each would run the middleware on two nodes. */
+	if (cookie == HOP_COOKIE_LOCAL)
 		is_usable |= b->n_servers > 0 && !b->failing_open;
 	else if (proxy->failures_until.us > x->started.us && !r->split)
 		is_usable &= !hop_has_failed(proxy, slot);
 	if (b->ejection.state != OUTLIER_IN_SERVICE && b->conf)
 		is_usable &= stays_despite_ejection(x, b, r, cookie);
+	/* Choosing a member searches the routes of all nodes, so an ordinary request skips it. */
 	if (!is_usable || cookie == HOP_COOKIE_OTHER || is_contested(x, in, route))
 		result = divert(x, in, route, is_usable);
 	if (result == HTTP_LOCAL)
@@ -482,7 +501,6 @@ bool hop_has_stand_in(struct http_exchange *x, bool moves_pinned)
 	return choice.member.to && choice.member.is_usable && x->deliveries < choice.retries;
 }
 
-/* After a timeout, only a member that announces a usable server is worth another wait. */
 bool hop_take_over(struct http_exchange *x, unsigned status, enum end_reason reason)
 {
 	struct hop_choice choice;
@@ -491,55 +509,43 @@ bool hop_take_over(struct http_exchange *x, unsigned status, enum end_reason rea
 	if (!x->proxy->replayable || !parse_received(x, &r))
 		return false;
 	choice = choose(x, &r.in, x->route);
+	/* Announcements lag, so a member without a usable server is normally tried too. After a
+	 * timeout it is not, because the client has already waited. */
 	if (!choice.member.to || (!choice.member.is_usable && x->proxy->has_timed_out) ||
 		!open_hop(x))
 		return false;
 	if (x->proxy->has_failed_connect)
 		hop_note_failure(x->conn->http->proxy, x->assigned.backend);
+	/* The parked attempt remains as a fallback, so the member is not the last resort. */
 	choice.member.is_foreign = false;
 	park(x, status, reason);
-	start_or_fail(x, &r.in, &choice, &x->hop->parked.request);
+	start(x, &r.in, &choice, &x->hop->parked.request);
 	return true;
 }
 
-static bool try_next_member(struct http_exchange *x)
-{
-	struct proxy_request before = *x->proxy;
-	struct hop_choice choice;
-	struct received r;
-
-	if (!open_hop(x) || !parse_received(x, &r))
-		return false;
-	choice = choose(x, &r.in, x->hop->parked.route);
-	if (!choice.member.to)
-		return false;
-	start_or_fail(x, &r.in, &choice, &before);
-	http_buffer_drop(pool_of(x), &before.to_server);
-	return true;
-}
-
-static enum http_proxy_state resume_local(struct http_exchange *x)
-{
-	const struct parked *p = &x->hop->parked;
-	unsigned status = p->status == 0 && x->bytes_in != p->bytes_in ? 503 : p->status;
-
-	unpark(x);
-	if (status != 0)
-		return http_proxy_give_up(x, status, p->reason, NULL);
-	http_exchange_enter(x, HTTP_PHASE_BACKOFF);
-	return HTTP_PROXY_NEXT;
-}
-
-/* Continues a request that no server has processed. */
+/* Finds the next place for a request that a member has not served: another member, the parked local
+ * attempt, or this node's routes. */
 static enum http_proxy_state move_on(struct http_exchange *x)
 {
-	if ((x->hop->is_parked || has_read_body(x)) && try_next_member(x))
+	/* Routing again would repeat the middleware of a parked attempt, or lose body bytes. */
+	bool can_route_again = !x->hop->is_parked && !has_read_body(x);
+	struct proxy_request before = *x->proxy;
+	struct hop_choice choice = {0};
+	struct received r;
+
+	if (!can_route_again && open_hop(x) && parse_received(x, &r))
+		choice = choose(x, &r.in, x->hop->parked.route);
+	if (choice.member.to) {
+		start(x, &r.in, &choice, &before);
+		http_buffer_drop(pool_of(x), &before.to_server);
 		return HTTP_PROXY_NEXT;
+	}
 	x->peer_node = 0;
 	if (x->hop->is_parked)
-		return resume_local(x);
-	if (has_read_body(x))
+		return unpark(x);
+	if (!can_route_again)
 		return http_proxy_give_up(x, 503, END_NO_SERVER, NULL);
+	/* hop_divert() runs again, and skips the members that have been tried. */
 	http_buffer_drop(pool_of(x), &x->proxy->to_server);
 	x->handler = &http_proxy_handler;
 	http_exchange_route_again(x);
@@ -553,14 +559,18 @@ enum http_proxy_state hop_failed(struct http_exchange *x, int error)
 	bool is_declined = p->signal == HOP_DECLINED, is_closing = p->signal == HOP_CLOSING;
 	bool is_unsent = !u || !u->connected;
 	bool may_be_processed = !is_unsent && !is_declined && !is_closing;
+	/* Only this connection has failed, so a new one to the same member may work. */
 	bool is_stale = is_closing || (u && !is_declined && error != ETIMEDOUT &&
 					      error != ECONNREFUSED && (u->reused || is_unsent));
 
+	/* The member closes the connection after it has declined a request with a body. */
 	http_proxy_leave(x, is_declined && x->request.body.kind == HTTP_BODY_NONE);
 	http_head_begin(&x->head, HTTP_RESPONSE);
 	p->signal = 0;
-	x->conn->admitted_by = 0;
-	/* A member that closes an idle connection costs no retry, unless even a possible repeat is forbidden. */
+	x->conn->admitted_by = 0; /* the member may not have applied its connection limits */
+	/* The first stale connection costs no retry, because the member has probably closed it
+	 * while it was idle. That is not certain, so retries = 0 and a method that is not
+	 * idempotent forbid a repeat. */
 	x->deliveries += may_be_processed && (!is_stale || p->refusals > 0);
 	if (!p->replayable || !x->received || !x->hop || x->deliveries > x->hop->retries ||
 		(may_be_processed &&
@@ -597,13 +607,17 @@ enum http_proxy_state hop_connect(struct http_exchange *x)
 	http_exchange_enter(x, HTTP_PHASE_EXCHANGE);
 	if (!member || !member->key)
 		return hop_failed(x, EHOSTUNREACH);
+	/* In the pool, the ids of the members follow those of the servers. */
 	id = proxy->loop->counters->max_servers + (uint32_t)(member - f->nodes);
 	to.addr = member->addr;
 	to.source = (struct source_list){&f->source, 1};
+	/* After a key rotation, the pool must not return a connection that has the old key. */
 	to.tls_identity = member->key->id | 1;
 	p->sent = 0;
 	p->sent_at = x->active;
 	p->send_broken = false;
+	/* After a stale connection, the request gets a new one. A request that might not be
+	 * repeatable takes a pooled connection only after a check that it is still open. */
 	if (p->refusals == 0)
 		p->upstream = http_pool_take(proxy, id, &to,
 			!http_method_is_idempotent(x->request.method) || p->holds_body ||

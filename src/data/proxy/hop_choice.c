@@ -9,6 +9,7 @@ void hop_note_failure(struct http_proxy *proxy, uint64_t key)
 {
 	struct proxy_failure *at = proxy->failures;
 
+	/* Reuses the entry of this key, or else the one that expires first. */
 	for (struct proxy_failure *f = at; f < proxy->failures + PROXY_FAILURES_MAX; f++)
 		if (at->key != key && (f->key == key || f->until.us < at->until.us))
 			at = f;
@@ -68,6 +69,8 @@ static struct forwarding_arrival arrival_of(
 	a.sni = span_of(sni, n > 0 ? (size_t)n : 0);
 	a.peer = a.is_relayed ? c->via : c->client;
 	a.local = a.destination = c->local;
+	/* A PROXY header has replaced c->local, so only the socket shows whether the peer used a
+	 * VIP. */
 	if (a.is_relayed && own && own->node->vips.n > 0 && c->ops->socket(c, &a.local) < 0)
 		a.local = (struct addr){.family = AF_UNSPEC};
 	return a;
@@ -97,6 +100,8 @@ static const char *cookie_name(const struct match_input *in, const struct config
 		       : NULL;
 }
 
+/* Returns the lowest `retries` of the local route's backends and the member's. A member announces
+ * only whether its setting is 0, and enforces any other value itself. */
 static uint8_t retries_of(
 	const struct generation *g, const struct config_route *r, const struct forwarding_choice *m)
 {
@@ -129,6 +134,9 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	for (; r.n_excluded < n_tried && r.n_excluded < PROXY_FAILURES_MAX; r.n_excluded++)
 		excluded[r.n_excluded] = tried[r.n_excluded];
 	choice.member = forwarding_choose(f, &r);
+	/* A member to which a connect has just failed is skipped only for one with a usable server.
+	 * It still counts as a candidate, so that the other is not told that it is the last
+	 * resort. */
 	while (choice.member.n_candidates > 1 && r.n_excluded < EXCLUDED_MAX &&
 		hop_has_failed(proxy, choice.member.to->node->id)) {
 		struct forwarding_choice next;
@@ -143,6 +151,7 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	choice.retries = retries_of(in->generation, route, &choice.member);
 	if (x->deliveries > choice.retries)
 		choice.member.to = NULL;
+	/* A balancer cannot see the cookie, so a new connection would not help a sticky client. */
 	choice.retires = choice.member.to && !choice.member.is_sticky &&
 			 snapshot_is_served_elsewhere(in->snapshot, l->name, &in->host) &&
 			 forwarding_is_behind_balancer(f, &r.arrival);

@@ -1,4 +1,5 @@
-/* Describes a request to runtime/forwarding/choice.h. */
+/* Chooses the member for a request. Adds to runtime/forwarding/choice.h what only the worker knows:
+ * the client's connection, its cookies, and the connects that have just failed. */
 #ifndef DATA_PROXY_HOP_CHOICE_H
 #define DATA_PROXY_HOP_CHOICE_H
 

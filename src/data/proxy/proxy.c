@@ -106,6 +106,8 @@ static enum http_proxy_state unserved(
 {
 	if (x->deliveries > 0 && !may_resend(x, x->deliveries))
 		return give_up(x, status ? status : 502, reason, NULL);
+	/* A forwarded request is never forwarded again. It returns to its sender, which tries the
+	 * rest. */
 	if (http_hop_may_decline(x)) {
 		leave(x, false);
 		http_relay_forget_request(x);
@@ -141,7 +143,8 @@ static enum http_proxy_state server_failed(
 	x->deliveries += reason == END_SERVER_RESET;
 	retries = dispatch_can_retry(&x->proxy->dispatch, proxy_backend(x)) &&
 		  may_resend(x, x->deliveries);
-	/* Without an error, retry_on has asked the budget already. */
+	/* `error` is 0 if retry_on has discarded a response, and that has already charged the
+	 * budget. */
 	if (reason == END_SERVER_RESET && error != 0 && !http2_upstream_refused(x->proxy->upstream))
 		retries = dispatch_budget_retry(&x->proxy->dispatch, DISPATCH_CLOSED, retries);
 	if (!retries) {
@@ -379,6 +382,7 @@ static enum http_proxy_state handle_no_response(struct http_exchange *x, int err
 	bool safe = x->proxy->replayable &&
 		    (was_refused || http_method_is_idempotent(x->request.method));
 
+	/* These retries are not counted against `retries`, so they need a limit of their own. */
 	was_reused =
 		was_reused &&
 		x->proxy->refusals++ < (x->proxy->upstream->is_stream ? STREAM_REFUSALS_MAX : 1);
@@ -611,7 +615,7 @@ bool http_proxy_awaits_client(const struct http_exchange *x)
 		return true;
 	if (x->request_body.done || x->request.expects_continue)
 		return false;
-	/* A server holds the body back. */
+	/* It is the server or the member that delays the body, not the client. */
 	if (proxy_unsent(x).n > 0 || p->holds_body || p->send_broken ||
 		(x->protocol->lacks_window && x->protocol->lacks_window(x)))
 		return false;

@@ -176,7 +176,8 @@ static enum http_relay_state forward_head(
 	return state;
 }
 
-/* While all servers are down, the first response stands. */
+/* Tests whether a response may be discarded for a retry. While health checks mark all servers down,
+ * the client gets the first response. */
 static bool can_retry(const struct http_exchange *x, const struct config_backend *b)
 {
 	return x->assigned.retries < b->retries && x->proxy->replayable &&
@@ -264,6 +265,7 @@ static enum http_relay_state no_more_head(struct http_exchange *x, ssize_t n)
 	return http_relay_failed(x, n == 0 ? ECONNRESET : (int)-n, HTTP_RELAY_NO_RESPONSE);
 }
 
+/* Tests for an enum hop_signal. These are control bytes, with which no response head begins. */
 static bool begins_with_signal(const struct http_exchange *x)
 {
 	struct span in = http_buffer_held(x->proxy->upstream->in);

@@ -35,7 +35,8 @@ static bool may_evade_route(const struct own_request *own)
 	return false;
 }
 
-/* The identity of a client certificate would not reach the other node's server. */
+/* Tests whether the host asks for a client certificate. Its requests are not forwarded, because the
+ * client's identity would not reach the other node's server. */
 static bool asks_for_certificate(const struct own_request *own)
 {
 	const struct config_tls *tls = own->listener->tls;
@@ -108,6 +109,8 @@ static uint64_t mix(uint64_t x)
 	return x ^ x >> 32;
 }
 
+/* Ranks a candidate by the sticky cookie, then by a usable server, and then by a hash of the client
+ * and the node. The hash spreads the clients, and keeps each on one node (rendezvous hashing). */
 static uint64_t score_of(const struct forwarding_request *r, const struct forwarding_choice *c)
 {
 	uint8_t source[ADDR_SOURCE_BYTES] = {0};
@@ -134,7 +137,9 @@ static void add_candidate(const struct forwarding_request *r, const struct forwa
 
 		c.is_usable |= possible->flags & ANNOUNCED_USABLE;
 		c.has_no_retries |= possible->flags & ANNOUNCED_NO_RETRIES;
-		/* A route with an unknown condition can win there by its priority or its secret path. */
+		/* If a condition is unknown here, the member may choose any of these routes, by its
+		 * priority or its secret path. The rank must allow them all, or it would
+		 * decline. */
 		if (!r->own.route && forwarding_rank(possible) < c.rank)
 			c.rank = forwarding_rank(possible);
 	}
@@ -166,7 +171,7 @@ static struct forwarding_choice choose(struct forwarding_search *s)
 		if (!why && (!s->owner || forwarding_compare(offer.route, s->owner) != 0))
 			why = "another node has a more specific route";
 		why = why ? why : why_forbidden(s, l, &offer);
-		is_allowed |= !why;
+		is_allowed |= !why; /* by the configurations, even if the node is down now */
 		why = why ? why : why_unavailable(r, l->node, offer.reach);
 		if (!why)
 			add_candidate(r, l, &offer, &best);
@@ -175,10 +180,13 @@ static struct forwarding_choice choose(struct forwarding_search *s)
 	}
 	if (!s->owner || s->owner == &s->own)
 		return best;
-	/* A 503 would reveal a host that is not offered here, and turn the requests for unknown hosts into
-	 * errors while another node's route for any host is down. */
-	if ((!is_allowed && turns_away(r->own.route)) ||
-		(!r->own.route && !best.is_usable && forwarding_rank(s->owner) == 0))
+	/* No node may get the request, and this node would turn it away. The client gets that usual
+	 * response, because a 503 would reveal a host that is not offered here. */
+	if (!is_allowed && turns_away(r->own.route))
+		return (struct forwarding_choice){0};
+	/* Another node's catch-all route (rank 0) owns the request only while it is usable.
+	 * Otherwise each request for an unknown host would get 503 instead of 404. */
+	if (!r->own.route && !best.is_usable && forwarding_rank(s->owner) == 0)
 		return (struct forwarding_choice){0};
 	best.is_foreign = true;
 	best.is_forbidden = !is_allowed;
@@ -203,13 +211,14 @@ struct forwarding_choice forwarding_choose(
 		s.path = n < 0 ? s.path : span_of(normal, (size_t)n);
 	}
 	choice = choose(&s);
-	/* The guards of a path without a normal form cannot be compared. Its start still shows the owner. */
+	/* A path that cannot be normalized is not forwarded, because the nodes' guards for it
+	 * cannot be compared. If its start belongs to another node's route, no local route may
+	 * serve it either. */
 	if (n < 0)
 		return (struct forwarding_choice){.is_foreign = choice.is_foreign};
 	return choice;
 }
 
-/* A local response for any host is only a fallback. */
 bool forwarding_route_serves_host(const struct snapshot *v, const struct generation *g,
 	const struct config_route *r, struct span host)
 {
@@ -217,6 +226,8 @@ bool forwarding_route_serves_host(const struct snapshot *v, const struct generat
 	const char *pattern = forwarding_pattern(r, host);
 	uint64_t others = d ? d->hosts->tags : 0;
 
+	/* A `respond` or `redirect` route for any host is only a fallback, and serves no particular
+	 * host. */
 	if (r->closed || (r->n_names == 0 && r->action != ACTION_BACKEND) ||
 		!forwarding_route_is_usable(v, g, r))
 		return false;

@@ -4,7 +4,8 @@
 #include "runtime/forwarding/rank.h"
 #include "runtime/route.h"
 
-/* A discovered route without a backend stands for a container that is stopped or has a bad label. */
+/* Tests for a route to an application. A discovered route counts even without a backend, because it
+ * then stands for a container that is stopped or has a bad label. */
 static bool is_application(const struct announced_route *r)
 {
 	return r->flags & (ANNOUNCED_BACKEND | ANNOUNCED_DISCOVERED);
@@ -89,7 +90,8 @@ static bool is_excluded(const struct forwarding_search *s, const struct forwardi
 	return false;
 }
 
-/* Tests each route that the other node may choose, except those that this node has too. */
+/* Tests whether the other node may choose a route that admits a request which a condition on this
+ * node excludes. A route that this node has too does not count. */
 static bool may_admit_excluded(const struct forwarding_search *s,
 	const struct forwarding_listener *l, const struct route_candidates *found)
 {
@@ -116,8 +118,9 @@ static const struct announced_route *find_own(const struct forwarding_search *s,
 	return NULL;
 }
 
-/* Tests whether a failed VIP peer has this node's route with a further condition on the client. The new
- * owner's guards apply after a failover, or the clients that pass that condition would lose the site. */
+/* Tests whether a VIP peer that is down has this node's route with a further condition on the
+ * client. Such a route gives up its requests. Otherwise the clients that meet the condition would
+ * get 503 after the failover. */
 static bool has_failed_over(const struct forwarding_search *s, const struct forwarding_listener *l,
 	const struct announced_route *theirs)
 {

@@ -29,7 +29,7 @@ struct announced_route forwarding_own_entry(
 	return entry;
 }
 
-/* The priorities of discovered routes only order them among themselves. */
+/* A discovered route's priority only orders it among other discovered routes, so it counts as 0. */
 static int32_t priority_of(const struct announced_route *r)
 {
 	return r->flags & ANNOUNCED_DISCOVERED ? 0 : r->priority;
@@ -45,12 +45,14 @@ bool forwarding_yields(const struct config_listener *l, const struct config_rout
 	if (own->action != ACTION_BACKEND && !own->closed &&
 		(own->path[0] || own->exact || own->match))
 		return false;
-	/* The rank does not show how specific these are. */
+	/* A rank ignores a secret path and a condition on the URL, so it would understate this
+	 * route. */
 	if (own->private_path || (own->match && condition_tests_url(own->match)))
 		return false;
 	if (priority_of(&ours) > 0 && priority_of(&ours) > priority_of(theirs))
 		return false;
-	/* As on one node, a container needs a more specific host or a longer path than the file. */
+	/* As on one node, a container's route overrides one from the file only with a more specific
+	 * host or a longer path. An exact path or a condition is not enough. */
 	if (theirs->flags & ~ours.flags & ANNOUNCED_DISCOVERED)
 		rank |= RANK_EXACT | RANK_MATCH;
 	return forwarding_rank(theirs) > rank;

@@ -54,13 +54,14 @@ static const struct forwarding_front_route *route_for(
 	return at == HOSTMATCH_NONE ? &front->fallback : &front->routes[at];
 }
 
-/* The balancer has checked the client against the route of its SNI name, but against no other. */
 static enum forwarding_reach reach_through(const struct forwarding_front *front, struct span sni,
 	const struct forwarding_listener *to, struct span host)
 {
 	const struct forwarding_front_route *r = route_for(front, to->has_tls, host);
 	const struct forwarding_server *server = server_in(r->pool, to);
 
+	/* The balancer has applied `allow` and `deny` only for the route of the SNI name.
+	 * Forwarding to the host of another restricted route would bypass that route's lists. */
 	if (front->is_opaque || !server ||
 		(r->is_restricted && r->id != route_for(front, to->has_tls, sni)->id))
 		return FORWARDING_UNREACHABLE;
@@ -124,7 +125,6 @@ static bool shares_any_vip(const struct forwarding_listener *a, const struct for
 	return false;
 }
 
-/* If it is unknown which of a balancer's listeners the client used, each must lead there. */
 enum forwarding_reach forwarding_reach(const struct forwarding *f,
 	const struct forwarding_arrival *a, const struct forwarding_listener *to, struct span host,
 	bool is_own_route)
@@ -134,6 +134,8 @@ enum forwarding_reach forwarding_reach(const struct forwarding *f,
 
 	if (to->has_tls != a->listener->has_tls)
 		return FORWARDING_UNREACHABLE;
+	/* The client may have come through any of several balancer listeners, so each must lead to
+	 * `to`. */
 	for (const struct forwarding_front *front = f->fronts; front; front = front->next) {
 		if (!may_have_passed(front, a))
 			continue;
@@ -144,6 +146,8 @@ enum forwarding_reach forwarding_reach(const struct forwarding *f,
 	if (has_front)
 		return worst;
 	reach = reach_by_failover(a->listener, to, &a->local);
+	/* A client of the node's own address already reaches this route here, so a node that shares
+	 * a VIP exposes nothing new by serving the same route. */
 	return reach == FORWARDING_UNREACHABLE && is_own_route
 		       ? reach_by_any_vip(a->listener, to, a->local.port)
 		       : reach;

@@ -185,7 +185,7 @@ def test_rewrite_on_the_other_node_evades_no_guard(labs):
 
 
 @pytest.mark.parametrize("asks", [0, 1])
-def test_request_for_a_host_with_client_certificates_stays(labs, authority, asks):
+def test_request_is_not_forwarded_if_its_host_needs_a_client_certificate(labs, authority, asks):
     lab = labs()
     lab.nodes[asks].changes["tls"] = (f'client_hosts = ( {{ host = ["{A}"]; client_ca = "{authority.pem}"; '
                                       'client_auth = "optional"; } );')

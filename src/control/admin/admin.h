@@ -3,7 +3,7 @@
 #ifndef CONTROL_ADMIN_ADMIN_H
 #define CONTROL_ADMIN_ADMIN_H
 
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "runtime/message.h"
 
 #include <stddef.h>

@@ -3,7 +3,7 @@
 #ifndef CONTROL_WEB_ACTIONS_H
 #define CONTROL_WEB_ACTIONS_H
 
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/web/connection.h"
 
 /* Responds to /api/v1/actions and the paths below it. Returns false for any other path. */

@@ -1,6 +1,6 @@
 #include "control/web/server.h"
 
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/web/connection.h"
 #include "control/web/pages.h"
 #include "log/log.h"

@@ -1,7 +1,7 @@
 /* Connects the automatic certificates, and writes their metrics. */
 #include "control/security/acme/acme.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/monitoring/alerts/alerts.h"
 
 SUBSYSTEM_OPEN(acme, s->base, s->process, s->event_log, s->store, s->cluster, s->alerts,

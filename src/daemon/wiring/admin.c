@@ -1,7 +1,7 @@
 /* Connects the status socket. */
-#include "control/core/subsystem.h"
 #include "control/admin/admin.h"
 #include "control/admin/commands/commands.h"
+#include "control/core/subsystems.h"
 
 static bool open_admin(struct subsystems *s)
 {

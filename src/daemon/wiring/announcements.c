@@ -1,8 +1,8 @@
 /* Connects the announcements. */
-#include "control/core/subsystem.h"
+#include "control/routing/announcements/announcements.h"
+#include "control/core/subsystems.h"
 #include "control/failover/anycast/anycast.h"
 #include "control/failover/vip/vip.h"
-#include "control/routing/announcements/announcements.h"
 #include "control/routing/member_servers/member_servers.h"
 #include "control/security/certs/certificates.h"
 #include "qsbr/qsbr.h"

@@ -1,7 +1,7 @@
 /* Connects the ban list and the automatic bans. */
 #include "control/security/bans/bans.h"
 #include "control/admin/commands/commands.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/security/bans/auto_bans.h"
 
 SUBSYSTEM_OPEN(bans, s->base, s->workers, s->servers, s->cluster);

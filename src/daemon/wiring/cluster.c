@@ -7,7 +7,7 @@
 #include "control/core/metrics_writer.h"
 #include "control/core/notifier.h"
 #include "control/core/storage/storage.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/core/workers/workers.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/handoff_state.h"

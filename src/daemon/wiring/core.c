@@ -1,9 +1,9 @@
 /* Connects the event log, the notify program and the store. */
-#include "control/core/subsystem.h"
 #include "control/admin/commands/commands.h"
 #include "control/core/event_log.h"
 #include "control/core/notifier.h"
 #include "control/core/store/store.h"
+#include "control/core/subsystems.h"
 
 enum {
 	EVENTS_KEPT = 512,

@@ -3,7 +3,7 @@
 #include "control/backends/dns/apply.h"
 #include "control/cluster/cluster.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/failover/vip/vip.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/routing/member_servers/member_servers.h"

@@ -1,7 +1,7 @@
 /* Connects the list of recent failures. */
 #include "control/monitoring/failures/failures.h"
 #include "control/admin/commands/commands.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/monitoring/problem_sources/sources.h"
 
 SUBSYSTEM_OPEN(failures, s->base, s->process, s->cluster, problems_failure_is_fault, s);

@@ -3,7 +3,7 @@
 #include "control/backends/health/checks.h"
 #include "control/backends/health/shared_health.h"
 #include "control/core/storage/storage.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/monitoring/problem_sources/sources.h"
 
 SUBSYSTEM_OPEN(shared_health, s->base, s->process, s->load, s->servers, s->cluster);

@@ -1,7 +1,7 @@
 /* Reports the problems of the machine around the daemon: its user, its files and BIRD. */
 #include "config/advice.h"
 #include "control/core/storage/storage.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "daemon/daemon.h"
 #include "daemon/readable.h"
 #include "log/log.h"

@@ -1,7 +1,7 @@
 /* Connects reload, hot upgrade and graceful stop. */
 #include "control/admin/admin.h"
 #include "control/admin/commands/commands.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/reload.h"

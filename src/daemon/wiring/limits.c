@@ -1,5 +1,5 @@
 /* Connects the cluster-wide rate limits. */
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/security/limits/shared_limits.h"
 
 static bool open_shared_limits(struct subsystems *s)

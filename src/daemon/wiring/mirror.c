@@ -1,7 +1,7 @@
 /* Connects connection mirroring, and writes its metrics. */
 #include "control/failover/mirror/mirror.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "runtime/mirror/stalls.h"
 

@@ -1,6 +1,6 @@
 /* Connects outlier detection. */
-#include "control/core/subsystem.h"
 #include "control/backends/outliers/outliers.h"
+#include "control/core/subsystems.h"
 
 static bool open_outliers(struct subsystems *s)
 {

@@ -1,5 +1,5 @@
 /* Applies a new configuration to every subsystem: prepare all that can fail, then commit or roll back. */
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "log/log.h"
 #include "runtime/load_counters.h"
 

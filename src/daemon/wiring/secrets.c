@@ -1,5 +1,5 @@
 /* Connects the sticky cookie secrets and the user files. */
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/security/secrets/sticky_secrets.h"
 #include "control/security/secrets/user_files.h"

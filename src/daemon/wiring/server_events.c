@@ -4,7 +4,7 @@
 #include "control/backends/health/shared_health.h"
 #include "control/backends/outliers/outliers.h"
 #include "control/core/notifier.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/sampler.h"
 #include "control/routing/announcements/announcements.h"

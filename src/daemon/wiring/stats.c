@@ -1,7 +1,7 @@
 /* Connects the sampler of the counters. */
 #include "control/admin/commands/commands.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/monitoring/stats/sampler.h"
 
 SUBSYSTEM_OPEN(sampler, s->process, s->load, s->workers, s->servers);

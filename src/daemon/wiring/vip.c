@@ -2,7 +2,7 @@
 #include "control/failover/vip/vip.h"
 #include "control/admin/commands/commands.h"
 #include "control/backends/dns/apply.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/lifecycle/state/state.h"
 
 static bool open_vip(struct subsystems *s)

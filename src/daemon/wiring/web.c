@@ -1,5 +1,5 @@
 /* Connects the status server and its login. */
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/web/login.h"
 #include "control/web/server.h"

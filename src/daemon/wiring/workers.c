@@ -2,7 +2,7 @@
 #include "control/core/workers/workers.h"
 #include "control/admin/commands/commands.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/core/workers/query.h"
 
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #define CONTROL_ADMIN_COMMANDS_COMMANDS_H
 
 #include "control/core/command.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 
 extern const struct command_def alerts_commands[], anycast_commands[], bans_commands[],
 	certs_commands[], cli_commands[], cluster_commands[], discovery_commands[], dns_commands[],

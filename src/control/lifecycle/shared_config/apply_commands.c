@@ -5,7 +5,7 @@
 #include "control/cluster/cluster.h"
 #include "control/core/json.h"
 #include "control/core/process.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/failover/vip/vip.h"
 
 #include <inttypes.h>

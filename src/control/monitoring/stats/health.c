@@ -3,7 +3,7 @@
 
 #include "control/backends/health/shared_health.h"
 #include "control/core/json.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/monitoring/stats/outlier_report.h"
 #include "control/monitoring/stats/sampler.h"
 #include "control/monitoring/stats/status.h"

@@ -3,7 +3,7 @@
 #ifndef CONTROL_MONITORING_STATS_METRICS_H
 #define CONTROL_MONITORING_STATS_METRICS_H
 
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "textbuf/textbuf.h"
 
 /* Set `format` and zero the rest. */

@@ -3,7 +3,7 @@
 #ifndef CONTROL_MONITORING_STATS_TABLE_H
 #define CONTROL_MONITORING_STATS_TABLE_H
 
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/monitoring/stats/column.h"
 #include "net/addr.h"
 

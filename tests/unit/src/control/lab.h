@@ -7,7 +7,7 @@
 
 #include "control/backends/servers/servers.h"
 #include "control/core/event_log.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/status.h"
 

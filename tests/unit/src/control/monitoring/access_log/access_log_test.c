@@ -1,6 +1,6 @@
 #include "control/monitoring/access_log/access_log.h"
 
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "control/core/workers/workers.h"
 #include "log/log.h"
 #include "runtime/access_record.h"

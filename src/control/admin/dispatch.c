@@ -1,7 +1,7 @@
 #include "control/core/command.h"
 
 #include "base/escape.h"
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 #include "log/log.h"
 
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Runs the hooks of the subsystems in the order of their list. */
-#include "control/core/subsystem.h"
+#include "control/core/subsystems.h"
 
 #include <stddef.h>
 #include <stdio.h>

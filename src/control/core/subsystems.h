@@ -2,8 +2,8 @@
  *
  * A subsystem has a row in subsystem_list.h, and a descriptor in the file subsystem.c of its folder. That file is its
  * wiring: it may include any folder of src/control, and passes the subsystem its dependencies and callbacks. */
-#ifndef CONTROL_CORE_SUBSYSTEM_H
-#define CONTROL_CORE_SUBSYSTEM_H
+#ifndef CONTROL_CORE_SUBSYSTEMS_H
+#define CONTROL_CORE_SUBSYSTEMS_H
 
 #include "control/core/problems/problems.h"
 #include "control/core/process.h"

@@ -125,6 +125,7 @@ struct control *control_new(const struct subsystems *given, struct generation *f
 		.started_wall_us = log_wall_us()};
 	c->all = *given;
 	c->all.process = c->all.writable_process = &c->process;
+	subsystems_init(&c->all);
 	c->all.saved = load_saved(&c->all);
 	c->all.base = new_base();
 	c->mailbox =

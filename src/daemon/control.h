@@ -3,7 +3,7 @@
 #ifndef DAEMON_CONTROL_H
 #define DAEMON_CONTROL_H
 
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 struct control;
 

@@ -16,9 +16,4 @@ struct control {
 	struct mono ticked_at;
 };
 
-/* worker_events.c: mailbox callbacks that dispatch, or free, a batch of worker events. The
- * latter still counts the failures in it, unless `failures` is NULL. */
-void control_on_worker_events(struct mail *batch, void *subsystems);
-void control_drop_worker_events(struct mail *batch, void *failures);
-
 #endif

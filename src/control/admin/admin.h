@@ -5,6 +5,7 @@
 
 #include "control/core/subsystems.h"
 #include "runtime/message.h"
+#include "runtime/sockets/sockets.h"
 
 #include <stddef.h>
 

@@ -3,7 +3,7 @@
 #include "base/escape.h"
 #include "control/admin/client_internal.h"
 
-#include "control/core/command.h"
+#include "control/admin/dispatch.h"
 #include "control/core/process.h"
 #include "control/core/store/store.h"
 #include "control/core/timer.h"
@@ -219,15 +219,12 @@ static void run(struct admin_client *c, size_t n)
 		respond(c);
 }
 
-void command_resume(struct command *cmd)
+static void wake(struct command *cmd)
 {
-	struct admin_client *c = container_of(cmd, struct admin_client, command);
-
-	cmd->waiting = false;
-	schedule_step(c);
+	schedule_step(container_of(cmd, struct admin_client, command));
 }
 
-bool command_is_abandoned(struct command *cmd)
+static bool is_abandoned(struct command *cmd)
 {
 	struct admin_client *c = container_of(cmd, struct admin_client, command);
 	struct pollfd p = {.fd = bufferevent_getfd(c->bev)};
@@ -350,8 +347,12 @@ struct admin_client *admin_client_new(const struct subsystems *deps, int fd, str
 	c->arg = arg;
 	c->since = mono_now();
 	c->session = (struct command_session){.level = LEVEL_ADMIN, .timeout_s = ADMIN_TIMEOUT_S};
-	c->command =
-		(struct command){.deps = deps, .session = &c->session, .by = c->by, .out = &c->out};
+	c->command = (struct command){.deps = deps,
+		.session = &c->session,
+		.by = c->by,
+		.out = &c->out,
+		.wake = wake,
+		.is_abandoned = is_abandoned};
 	c->kept = (struct store_waiter){.cb = on_saved, .arg = c};
 	identify_peer(c, fd);
 	if (!open_events(c, fd)) {

@@ -1,7 +1,7 @@
 #include "control/cluster/vip_remote.h"
 
 #include "base/wire.h"
-#include "control/cluster/cluster.h"
+#include "elect/elect.h"
 
 #include <string.h>
 

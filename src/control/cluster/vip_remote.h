@@ -6,9 +6,20 @@
 
 #include "base/wire.h"
 #include "control/cluster/cluster.h"
-#include "control/failover/vip/vip.h"
 
 enum { VIP_REMOTE_MAX = 64, VIP_INTERFACE_SIZE = 16 };
+
+struct vip_status {
+	const struct config_vip *conf;
+	const char *address; /* without the prefix length */
+	const char *owner;   /* a node name, or NULL */
+	uint64_t term;
+	uint64_t since_wall_us; /* when the owner last changed */
+	bool mine, pinned, moving, contested;
+	uint64_t taken, dropped; /* by this node since it started */
+	uint64_t moves;		 /* owner changes seen by this node */
+	const char *warning;	 /* may be NULL */
+};
 
 struct vip_remote {
 	struct config_vip conf; /* only text, addr and interface are set */
@@ -24,8 +35,6 @@ size_t vip_remote_list(struct cluster *cl, struct vip_remote ret[VIP_REMOTE_MAX]
 /* Merges one member's VIPs into the *n in `all`. Their strings stay unset. */
 void vip_remote_add(
 	struct cluster *cl, const struct cluster_member *m, struct vip_remote *all, size_t *n);
-
-struct wire_writer;
 
 /* Encodes one entry of CLUSTER_RECORD_VIPS. */
 void vip_remote_put(struct wire_writer *w, const struct config_vip *conf, uint64_t since_wall_us);

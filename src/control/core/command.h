@@ -47,6 +47,11 @@ struct command {
 	void *state; /* passed to state_free, however the command ends */
 	void (*state_free)(void *state);
 	bool waiting;
+
+	/* Set by the client's connection. */
+	void (*wake)(struct command *cmd);
+	bool (*is_abandoned)(
+		struct command *cmd); /* the client has gone; a half-close does not count */
 };
 
 struct command_def {
@@ -70,21 +75,15 @@ enum {
 	COMMAND_JSON = 4,    /* accepts a trailing `--json`, and a `show` command also `json` */
 };
 
-/* Implements `help`. */
-void command_help(struct command *cmd);
-
-/* Looks up and runs the command. `text` is the original line, for the log. If `read_only_reason`
- * is set, it is the response to any change. */
-void command_run(struct command *cmd, struct span text, const char *read_only_reason);
-
 /* Ends the command and frees its state. */
 void command_end(struct command *cmd);
 
 /* Continues a waiting command. */
-void command_resume(struct command *cmd);
-
-/* Returns whether the client has disconnected. A half-close does not count. */
-bool command_is_abandoned(struct command *cmd);
+static inline void command_resume(struct command *cmd)
+{
+	cmd->waiting = false;
+	cmd->wake(cmd);
+}
 
 /* Write one line, with its severity if the client enabled that. */
 void command_reply(struct command *cmd, enum command_severity severity, const char *fmt, ...)

@@ -2,7 +2,6 @@
 #ifndef CONTROL_CORE_METRICS_WRITER_H
 #define CONTROL_CORE_METRICS_WRITER_H
 
-#include "control/monitoring/stats/metrics.h"
 #include "textbuf/textbuf.h"
 
 /* The response being written. */
@@ -47,13 +46,5 @@ static inline void sample(struct metrics_writer *w, const struct textbuf_family 
 {
 	textbuf_sample_u64(w->out, f, (struct textbuf_label[]){label(name, value)}, 1, v);
 }
-
-/* Each function writes one or more complete metric families. */
-void metrics_write_process(struct metrics_writer *w);
-void metrics_write_traffic(struct metrics_writer *w);
-void metrics_write_problems(struct metrics_writer *w);
-void metrics_write_workers(struct metrics_writer *w);
-void metrics_write_interfaces(struct metrics_writer *w);
-void metrics_write_cluster(struct metrics_writer *w);
 
 #endif

@@ -28,7 +28,7 @@ struct upgrade_deps {
 	/* Tests whether a process responds on a status socket. It finds a newer process when the direct
 	 * successor has died. */
 	bool (*is_served)(const char *path);
-	/* These run the hooks of the same name in all subsystems (core/subsystem.h). */
+	/* These run the hooks of the same name in all subsystems. */
 	void (*save)(void *arg, json_t *state);
 	int (*each_socket)(void *arg, sockets_give *give, void *give_arg);
 	void (*hand_over)(void *arg, sockets_is_taken *is_taken, const void *taken);

@@ -2,7 +2,7 @@
 
 #include "base/bug.h"
 #include "base/hostname.h"
-#include "control/core/command.h"
+#include "control/admin/dispatch.h"
 #include "control/core/process.h"
 #include "control/core/store/store.h"
 #include "control/lifecycle/state/state.h"

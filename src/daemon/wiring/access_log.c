@@ -1,7 +1,7 @@
 /* Connects the access log. */
 #include "control/monitoring/access_log/access_log.h"
 #include "control/admin/commands/commands.h"
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(access_log, s->base, s->process, s->workers, s->servers);
 

@@ -1,8 +1,8 @@
 /* Connects the automatic certificates, and writes their metrics. */
 #include "control/security/acme/acme.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystems.h"
 #include "control/monitoring/alerts/alerts.h"
+#include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(acme, s->base, s->process, s->event_log, s->store, s->cluster, s->alerts,
 	s->certificates, s->setup.program, alerts_raise, alerts_clear);

@@ -1,7 +1,10 @@
-/* Connects the status socket. */
+/* Connects the status socket, and the commands that belong to no other subsystem. */
 #include "control/admin/admin.h"
 #include "control/admin/commands/commands.h"
-#include "control/core/subsystems.h"
+#include "control/core/workers/memory.h"
+#include "control/monitoring/stats/metrics.h"
+#include "daemon/wiring/subsystem.h"
+#include "runtime/load_counters.h"
 
 static bool open_admin(struct subsystems *s)
 {
@@ -32,3 +35,14 @@ const struct subsystem admin_subsystem = {.open = open_admin,
 	.hand_over = hand_over,
 	.stop = close_socket,
 	.free = close_socket};
+
+static void report_memory(const struct subsystems *s, struct problems *list)
+{
+	workers_report_memory(s->workers, &s->load->memory, list);
+}
+
+const struct subsystem routes_subsystem = {.commands = routes_commands};
+const struct subsystem diagnose_subsystem = {.commands = diagnose_commands};
+const struct subsystem monitoring_subsystem = {
+	.commands = monitoring_commands, .metrics = metrics_write_problems};
+const struct subsystem usage_subsystem = {.commands = usage_commands, .problems = report_memory};

@@ -2,7 +2,7 @@
 #include "control/monitoring/alerts/alerts.h"
 #include "control/admin/commands/commands.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(alerts, s->base, s->process, s->event_log, s->servers, s->cluster, s->setup.program,
 	&s->problems);

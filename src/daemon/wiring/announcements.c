@@ -1,10 +1,10 @@
 /* Connects the announcements. */
 #include "control/routing/announcements/announcements.h"
-#include "control/core/subsystems.h"
 #include "control/failover/anycast/anycast.h"
 #include "control/failover/vip/vip.h"
 #include "control/routing/member_servers/member_servers.h"
 #include "control/security/certs/certificates.h"
+#include "daemon/wiring/subsystem.h"
 #include "qsbr/qsbr.h"
 
 static const struct certs *certs_of(void *arg, size_t listener)

@@ -2,7 +2,7 @@
 #include "control/failover/anycast/anycast.h"
 #include "control/admin/commands/commands.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 static bool open_anycast(struct subsystems *s)
 {

@@ -1,8 +1,8 @@
 /* Connects the ban list and the automatic bans. */
 #include "control/security/bans/bans.h"
 #include "control/admin/commands/commands.h"
-#include "control/core/subsystems.h"
 #include "control/security/bans/auto_bans.h"
+#include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(bans, s->base, s->workers, s->servers, s->cluster);
 SUBSYSTEM_FREE(bans);

@@ -1,10 +1,10 @@
 /* Connects the certificates and ticket keys. */
 #include "control/admin/commands/commands.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystems.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/monitoring/problem_sources/sources.h"
 #include "control/security/certs/certificates.h"
+#include "daemon/wiring/subsystem.h"
 
 #include <sodium.h>
 

@@ -1,18 +1,17 @@
 /* Connects the cluster and the file of its items. */
 #include "control/cluster/cluster.h"
 #include "control/admin/commands/commands.h"
-#include "control/backends/dns/apply.h"
 #include "control/cluster/config_agreement.h"
 #include "control/cluster/identity.h"
-#include "control/core/metrics_writer.h"
 #include "control/core/notifier.h"
 #include "control/core/storage/storage.h"
-#include "control/core/subsystems.h"
 #include "control/core/workers/workers.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/state/state.h"
 #include "control/monitoring/problem_sources/sources.h"
+#include "control/monitoring/stats/metrics.h"
+#include "daemon/wiring/subsystem.h"
 #include "paths/paths.h"
 
 #include <string.h>

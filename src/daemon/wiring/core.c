@@ -3,7 +3,7 @@
 #include "control/core/event_log.h"
 #include "control/core/notifier.h"
 #include "control/core/store/store.h"
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 enum {
 	EVENTS_KEPT = 512,

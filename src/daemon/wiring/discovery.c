@@ -1,8 +1,8 @@
 /* Connects Docker discovery. */
 #include "control/routing/discovery/discovery.h"
 #include "control/admin/commands/commands.h"
-#include "control/core/subsystems.h"
 #include "control/lifecycle/reload.h"
+#include "daemon/wiring/subsystem.h"
 
 static void on_reloaded(void *discovery, char *const *errors, size_t n_errors)
 {

@@ -3,10 +3,10 @@
 #include "control/backends/dns/apply.h"
 #include "control/cluster/cluster.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystems.h"
 #include "control/failover/vip/vip.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/routing/member_servers/member_servers.h"
+#include "daemon/wiring/subsystem.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 /* Connects the list of recent failures. */
 #include "control/monitoring/failures/failures.h"
 #include "control/admin/commands/commands.h"
-#include "control/core/subsystems.h"
 #include "control/monitoring/problem_sources/sources.h"
+#include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(failures, s->base, s->process, s->cluster, problems_failure_is_fault, s);
 SUBSYSTEM_HOOK(tick, failures_tick, failures);

@@ -3,15 +3,15 @@
 #include "control/backends/health/checks.h"
 #include "control/backends/health/shared_health.h"
 #include "control/core/storage/storage.h"
-#include "control/core/subsystems.h"
 #include "control/monitoring/problem_sources/sources.h"
+#include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(shared_health, s->base, s->process, s->load, s->servers, s->cluster);
 SUBSYSTEM_FREE(shared_health);
-const struct subsystem shared_health_subsystem = {.open = open_shared_health,
-	.problems = problems_of_backends,
-	.commands = health_commands,
-	.free = free_shared_health};
+const struct subsystem shared_health_subsystem = {
+	.open = open_shared_health, .commands = health_commands, .free = free_shared_health};
+
+const struct subsystem backend_problems_subsystem = {.problems = problems_of_backends};
 
 static bool open_checks(struct subsystems *s)
 {

@@ -1,9 +1,9 @@
 /* Reports the problems of the machine around the daemon: its user, its files and BIRD. */
 #include "config/advice.h"
 #include "control/core/storage/storage.h"
-#include "control/core/subsystems.h"
 #include "daemon/daemon.h"
 #include "daemon/readable.h"
+#include "daemon/wiring/subsystem.h"
 #include "log/log.h"
 
 #include <errno.h>

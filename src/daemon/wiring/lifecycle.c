@@ -1,13 +1,13 @@
 /* Connects reload, hot upgrade and graceful stop. */
 #include "control/admin/admin.h"
 #include "control/admin/commands/commands.h"
-#include "control/core/subsystems.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/lifecycle/reload.h"
 #include "control/lifecycle/stop.h"
 #include "control/lifecycle/upgrade.h"
 #include "control/routing/announcements/announcements.h"
+#include "daemon/wiring/subsystem.h"
 
 #define HANDOFF_DEPS(s)                                                                            \
 	(&(struct handoff_deps){(s)->process, (s)->load, (s)->workers, (s)->servers, (s)->sampler, \

@@ -1,6 +1,6 @@
 /* Connects the cluster-wide rate limits. */
-#include "control/core/subsystems.h"
 #include "control/security/limits/shared_limits.h"
+#include "daemon/wiring/subsystem.h"
 
 static bool open_shared_limits(struct subsystems *s)
 {

@@ -1,7 +1,7 @@
 /* Connects the list of hosts in maintenance. */
 #include "control/routing/maintenance/maintenance.h"
 #include "control/admin/commands/commands.h"
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(maintenance, s->base, s->servers, s->cluster);
 SUBSYSTEM_PROBLEMS(report, maintenance_report_problems, maintenance);

@@ -1,7 +1,6 @@
 /* Connects the servers that come from the cluster's members. */
 #include "control/routing/member_servers/member_servers.h"
-#include "control/backends/dns/apply.h"
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 static bool open_member_servers(struct subsystems *s)
 {

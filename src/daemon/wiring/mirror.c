@@ -1,8 +1,8 @@
 /* Connects connection mirroring, and writes its metrics. */
 #include "control/failover/mirror/mirror.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystems.h"
 #include "control/lifecycle/handoff_channel.h"
+#include "daemon/wiring/subsystem.h"
 #include "runtime/mirror/stalls.h"
 
 static void tick(struct subsystems *s)

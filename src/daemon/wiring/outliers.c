@@ -1,6 +1,6 @@
 /* Connects outlier detection. */
 #include "control/backends/outliers/outliers.h"
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 static bool open_outliers(struct subsystems *s)
 {

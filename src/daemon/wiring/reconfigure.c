@@ -1,5 +1,5 @@
 /* Applies a new configuration to every subsystem: prepare all that can fail, then commit or roll back. */
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 #include "log/log.h"
 #include "runtime/load_counters.h"
 

@@ -1,8 +1,8 @@
 /* Connects the sticky cookie secrets and the user files. */
-#include "control/core/subsystems.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/security/secrets/sticky_secrets.h"
 #include "control/security/secrets/user_files.h"
+#include "daemon/wiring/subsystem.h"
 #include "sticky/sticky.h"
 
 #include <sodium.h>

@@ -4,10 +4,10 @@
 #include "control/backends/health/shared_health.h"
 #include "control/backends/outliers/outliers.h"
 #include "control/core/notifier.h"
-#include "control/core/subsystems.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/sampler.h"
 #include "control/routing/announcements/announcements.h"
+#include "daemon/wiring/subsystem.h"
 
 static void on_server_created(void *arg, const struct server *s)
 {

@@ -2,7 +2,7 @@
 #include "control/admin/commands/commands.h"
 #include "control/backends/servers/overrides.h"
 #include "control/backends/servers/reload.h"
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 static bool open_servers(struct subsystems *s)
 {

@@ -1,7 +1,7 @@
 /* Connects the shared configurations. */
 #include "control/lifecycle/shared_config/shared_config.h"
 #include "control/core/metrics_writer.h"
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 /* A member without `shared` takes part too, because an apply can run on any node. */
 static bool open_shared_config(struct subsystems *s)

@@ -1,8 +1,8 @@
 /* Connects the sampler of the counters. */
 #include "control/admin/commands/commands.h"
-#include "control/core/metrics_writer.h"
-#include "control/core/subsystems.h"
+#include "control/monitoring/stats/metrics.h"
 #include "control/monitoring/stats/sampler.h"
+#include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(sampler, s->process, s->load, s->workers, s->servers);
 

@@ -1,6 +1,6 @@
 /* Connects the detection of stalled storage. */
 #include "control/core/storage/storage.h"
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(storage, s->base, s->process, s->event_log, s->store);
 SUBSYSTEM_HOOK(tick, storage_tick, storage);

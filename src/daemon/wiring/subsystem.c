@@ -1,19 +1,17 @@
 /* Runs the hooks of the subsystems in the order of their list. */
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
+
+#include "control/core/metrics_writer.h"
 
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 
-enum output { PROBLEMS, HELP, METRICS, OUTPUTS };
-enum { UNNUMBERED = 254, LAST = 255 };
-
-#define ROW(name, ...) {&name##_subsystem, offsetof(struct subsystems, name), {__VA_ARGS__}},
+#define ROW(name) {&name##_subsystem, offsetof(struct subsystems, name)},
 
 static const struct row {
 	const struct subsystem *hooks;
 	size_t offset;
-	uint8_t positions[OUTPUTS];
 } rows[] = {SUBSYSTEMS(ROW)};
 
 /* Returns no hooks for a closed subsystem. */
@@ -117,51 +115,28 @@ void subsystems_free(struct subsystems *s)
 		}
 }
 
-/* --- output, in the order of the list's numbers --- */
-
-/* Advances `at`, which encodes a position and a row. Returns the row, or SUBSYSTEM_ROWS at the end. */
-static size_t next_row(enum output output, unsigned *at, unsigned last_position)
-{
-	unsigned end = (last_position + 1) * SUBSYSTEM_ROWS, next = end;
-
-	for (unsigned i = 0; i < SUBSYSTEM_ROWS; i++) {
-		unsigned position = rows[i].positions[output];
-		unsigned key = (position ? position : UNNUMBERED) * SUBSYSTEM_ROWS + i;
-
-		if (key > *at && key < next)
-			next = key;
-	}
-	if (next == end)
-		return SUBSYSTEM_ROWS;
-	*at = next;
-	return next % SUBSYSTEM_ROWS;
-}
+/* --- output --- */
 
 void subsystems_problems(void *subsystems, struct problems *list)
 {
 	const struct subsystems *s = subsystems;
-	unsigned at = 0;
 
 	list->node = s->process->config->node;
-	for (size_t i; (i = next_row(PROBLEMS, &at, LAST)) < SUBSYSTEM_ROWS;)
+	for (size_t i = 0; i < SUBSYSTEM_ROWS; i++)
 		if (hooks_of(s, i)->problems)
 			rows[i].hooks->problems(s, list);
 }
 
-const struct command_def *subsystems_next_commands(unsigned *at)
+static void write_metrics(struct metrics_writer *w, size_t row)
 {
-	for (size_t i; (i = next_row(HELP, at, LAST)) < SUBSYSTEM_ROWS;)
-		if (rows[i].hooks->commands)
-			return rows[i].hooks->commands;
-	return NULL;
+	if (hooks_of(w->deps, row)->metrics)
+		rows[row].hooks->metrics(w);
 }
 
-bool subsystems_next_metrics(
-	const struct subsystems *s, struct metrics_writer *w, unsigned *at, bool with_last)
+void subsystems_init(struct subsystems *s)
 {
-	size_t i = next_row(METRICS, at, with_last ? LAST : UNNUMBERED);
-
-	if (i < SUBSYSTEM_ROWS && hooks_of(s, i)->metrics)
-		rows[i].hooks->metrics(w);
-	return i < SUBSYSTEM_ROWS;
+	for (size_t i = 0, n = 0; i < SUBSYSTEM_ROWS; i++)
+		if (rows[i].hooks->commands)
+			s->commands[n++] = rows[i].hooks->commands;
+	s->write_metrics = write_metrics;
 }

@@ -1,6 +1,6 @@
 /* Connects the traffic totals. */
 #include "control/monitoring/traffic/traffic.h"
-#include "control/core/subsystems.h"
+#include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(traffic, s->base, s->process, s->workers, s->storage, s->cluster);
 

@@ -1,9 +1,8 @@
 /* Connects the VIP election. */
 #include "control/failover/vip/vip.h"
 #include "control/admin/commands/commands.h"
-#include "control/backends/dns/apply.h"
-#include "control/core/subsystems.h"
 #include "control/lifecycle/state/state.h"
+#include "daemon/wiring/subsystem.h"
 
 static bool open_vip(struct subsystems *s)
 {

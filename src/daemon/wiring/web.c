@@ -1,8 +1,8 @@
 /* Connects the status server and its login. */
-#include "control/core/subsystems.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/web/login.h"
 #include "control/web/server.h"
+#include "daemon/wiring/subsystem.h"
 
 #include <sodium.h>
 

@@ -1,5 +1,5 @@
 /* Dispatches each worker event (runtime/message.h) to the subsystem that handles it. */
-#include "daemon/control_internal.h"
+#include "daemon/wiring/subsystem.h"
 
 #include "base/list.h"
 #include "control/backends/health/shared_health.h"
@@ -7,6 +7,7 @@
 #include "control/backends/servers/localhost.h"
 #include "control/core/workers/memory.h"
 #include "control/core/workers/query.h"
+#include "control/core/workers/workers.h"
 #include "control/failover/mirror/mirror.h"
 #include "control/failover/vip/vip.h"
 #include "control/lifecycle/reload.h"

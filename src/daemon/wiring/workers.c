@@ -1,9 +1,9 @@
 /* Connects the workers' handles and queries. */
 #include "control/core/workers/workers.h"
 #include "control/admin/commands/commands.h"
-#include "control/core/metrics_writer.h"
-#include "control/core/subsystems.h"
 #include "control/core/workers/query.h"
+#include "control/monitoring/stats/metrics.h"
+#include "daemon/wiring/subsystem.h"
 
 #include <stdlib.h>
 

@@ -2,6 +2,8 @@
 
 #include "control/admin/commands/commands.h"
 
+#include "control/admin/dispatch.h"
+
 #include <stdlib.h>
 #include <string.h>
 

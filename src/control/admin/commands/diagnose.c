@@ -10,6 +10,7 @@
 #include "control/core/workers/query.h"
 #include "control/core/workers/workers.h"
 #include "control/failover/mirror/mirror.h"
+#include "control/failover/vip/vip.h"
 #include "control/monitoring/stats/outlier_report.h"
 #include "control/monitoring/stats/responses.h"
 #include "control/monitoring/stats/sampler.h"
@@ -769,7 +770,7 @@ static void run_diagnose(struct command *cmd)
 	cmd->waiting = true;
 }
 
-static const struct command_def commands[] = {
+const struct command_def diagnose_commands[] = {
 	{.name = "diagnose",
 		.usage = " [--check] <name>[/<path>]",
 		.run = run_diagnose,
@@ -778,5 +779,3 @@ static const struct command_def commands[] = {
 		.help = "try a request, find out why clients of a name fail, and suggest fixes"},
 	{0},
 };
-
-const struct subsystem diagnose_subsystem = {.commands = commands};

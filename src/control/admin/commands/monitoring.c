@@ -1,7 +1,6 @@
 /* `show problems`, `show responses`, `show traffic`, `show history`. */
 #include "control/admin/commands/commands.h"
 
-#include "control/core/metrics_writer.h"
 #include "control/core/problems/output.h"
 #include "control/monitoring/stats/history.h"
 #include "control/monitoring/stats/responses.h"
@@ -74,7 +73,7 @@ static void run_history(struct command *cmd)
 
 static const char no_argument[] = "Expects 'json' or no argument.";
 
-static const struct command_def commands[] = {
+const struct command_def monitoring_commands[] = {
 	{.name = "show problems",
 		.run = run_problems,
 		.flags = COMMAND_JSON,
@@ -97,6 +96,3 @@ static const struct command_def commands[] = {
 		.expects = no_argument},
 	{0},
 };
-
-const struct subsystem monitoring_subsystem = {
-	.commands = commands, .metrics = metrics_write_problems};

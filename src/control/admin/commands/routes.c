@@ -213,7 +213,7 @@ static void run_explain(struct command *cmd)
 	textbuf_release(&request);
 }
 
-static const struct command_def commands[] = {
+const struct command_def routes_commands[] = {
 	{.name = "show routes",
 		.run = run_show,
 		.flags = COMMAND_JSON,
@@ -226,5 +226,3 @@ static const struct command_def commands[] = {
 			"header=NAME:VALUE"},
 	{0},
 };
-
-const struct subsystem routes_subsystem = {.commands = commands};

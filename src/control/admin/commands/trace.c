@@ -154,7 +154,7 @@ static void on_poll(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	if (!mono_reached(mono_now(), t->end) && !process_has_successor(t->cmd->deps->process) &&
-		!command_is_abandoned(t->cmd))
+		!t->cmd->is_abandoned(t->cmd))
 		return;
 	t->is_over = true;
 	command_resume(t->cmd);

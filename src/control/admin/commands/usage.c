@@ -75,17 +75,10 @@ static void run_usage(struct command *cmd)
 	cmd->state = NULL;
 }
 
-static const struct command_def commands[] = {
+const struct command_def usage_commands[] = {
 	{.name = "show usage",
 		.run = run_usage,
 		.flags = COMMAND_JSON,
 		.help = "show connection, descriptor, memory and CPU usage against the limits"},
 	{0},
 };
-
-static void report_memory(const struct subsystems *s, struct problems *list)
-{
-	workers_report_memory(s->workers, &s->load->memory, list);
-}
-
-const struct subsystem usage_subsystem = {.commands = commands, .problems = report_memory};

@@ -6,8 +6,6 @@
 #include "control/backends/servers/overrides.h"
 #include "gossip/gossip.h"
 
-struct subsystems;
-
 /* Updates the servers and Redis. Call within a batch. `overrides` is NULL at startup. */
 void dns_apply_servers(const struct resolver *r, const struct config *c, struct servers *servers,
 	struct overrides *overrides);
@@ -22,10 +20,5 @@ struct dns_peers {
 /* Recomputes the peers. Returns whether they changed. */
 bool dns_update_peers(
 	const struct resolver *r, const struct config_cluster *c, struct dns_peers *peers);
-
-/* Passes the peers to the cluster and the VIP election if they changed, or with `force`. */
-void dns_peers_apply(const struct subsystems *s, bool force);
-/* Returns the cluster's settings with the peers' names resolved. */
-struct config_cluster dns_peers_cluster(const struct subsystems *s);
 
 #endif

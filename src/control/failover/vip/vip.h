@@ -7,6 +7,7 @@
 #define CONTROL_FAILOVER_VIP_VIP_H
 
 #include "config/config.h"
+#include "control/cluster/vip_remote.h"
 #include "control/core/process.h"
 #include "elect/elect.h"
 
@@ -127,18 +128,6 @@ bool vip_is_barred(const struct vip *v);
 /* Adds the current faults to `list`. Accepts NULL for `v`. */
 struct problems;
 void vip_report_problems(const struct vip *v, struct problems *list);
-
-struct vip_status {
-	const struct config_vip *conf;
-	const char *address; /* without the prefix length */
-	const char *owner;   /* a node name, or NULL */
-	uint64_t term;
-	uint64_t since_wall_us; /* when the owner last changed */
-	bool mine, pinned, moving, contested;
-	uint64_t taken, dropped; /* by this node since it started */
-	uint64_t moves;		 /* owner changes seen by this node */
-	const char *warning;	 /* may be NULL */
-};
 
 /* Returns the number of VIPs, 0 if `v` is NULL. */
 size_t vip_count(const struct vip *v);

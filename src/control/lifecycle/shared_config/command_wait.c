@@ -16,7 +16,7 @@ static bool look_again(struct command *cmd)
 {
 	struct waiter *w = cmd->state;
 
-	if (command_is_abandoned(cmd))
+	if (cmd->is_abandoned(cmd))
 		return false;
 	w->has_replied = w->how->look(w->sc, cmd, mono_reached(mono_now(), w->deadline));
 	cmd->waiting = !w->has_replied;

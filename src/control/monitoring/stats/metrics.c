@@ -2,7 +2,6 @@
 
 #include "base/mono.h"
 #include "control/backends/servers/servers.h"
-#include "control/core/metrics_writer.h"
 #include "control/core/process.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/outlier_report.h"
@@ -524,11 +523,12 @@ bool metrics_next(const struct subsystems *deps, struct metrics_cursor *at, stru
 
 	find_again(deps, at);
 	if (at->part == 0) {
-		if (!subsystems_next_metrics(deps, &w, &at->subsystem, false))
+		deps->write_metrics(&w, at->subsystem);
+		if (++at->subsystem == SUBSYSTEM_ROWS)
 			next_part(at);
 	} else if (at->part <= SWEEPS) {
 		sweep_on(&w, &sweeps[at->part - 1], at);
-	} else if (!subsystems_next_metrics(deps, &w, &at->subsystem, true)) {
+	} else {
 		textbuf_metrics_end(out, at->format);
 		return false;
 	}

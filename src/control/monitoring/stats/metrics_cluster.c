@@ -1,5 +1,5 @@
 /* The cluster's part of the metrics. */
-#include "control/core/metrics_writer.h"
+#include "control/monitoring/stats/metrics.h"
 
 #include "control/cluster/config_agreement.h"
 #include "control/core/notifier.h"

@@ -1,5 +1,5 @@
 /* The metrics of this node itself: its process, threads and interfaces. */
-#include "control/core/metrics_writer.h"
+#include "control/monitoring/stats/metrics.h"
 
 #include "base/build.h"
 #include "config-build.h"

@@ -1,5 +1,5 @@
 /* The list of problems as metrics. */
-#include "control/core/metrics_writer.h"
+#include "control/monitoring/stats/metrics.h"
 
 #include "control/core/problems/output.h"
 

@@ -184,6 +184,7 @@ static void begin(struct lab *l)
 		.process = &l->process,
 		.writable_process = &l->process,
 		.sockets = &no_sockets};
+	subsystems_init(c);
 	c->base = event_base_new();
 	c->snapshots = qsbr_new(0, snapshot_free);
 	c->load = load_new(&(struct load_size){LAB_SLOTS, LAB_SLOTS, LAB_SLOTS, 16});

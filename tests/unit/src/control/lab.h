@@ -7,9 +7,9 @@
 
 #include "control/backends/servers/servers.h"
 #include "control/core/event_log.h"
-#include "control/core/subsystems.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/status.h"
+#include "daemon/wiring/subsystem.h"
 
 enum { LAB_WORKERS = 2, LAB_SLOTS = 8 };
 

@@ -4,39 +4,45 @@ set -u
 cd "${srcdir:-$(dirname "$0")/..}" || exit 99
 
 # The folders of src, from the top layer down. A folder may include only folders on later lines, so folders that share
-# a line do not include each other. A subfolder that is not listed belongs to its parent's layer. Each subsystem.c
-# is wiring, and belongs to the layer `control`.
+# a line do not include each other. A subfolder that is not listed belongs to its parent's layer. The folders of a group
+# of src/control stay together in one paragraph, so the groups are layers too.
 layers='
 	daemon ctl acme alert
 
-	control
 	control/web
+
 	control/admin/commands
-	control/lifecycle/shared_config
 	control/admin
+
+	control/lifecycle/shared_config
 	control/lifecycle
+	control/lifecycle/state
+
+	control/monitoring
 	control/monitoring/problem_sources
 	control/monitoring/stats control/monitoring/traffic
-	control/monitoring/access_log control/monitoring/failures
-	control/routing/discovery
-	control/security/secrets
-	control/security/acme
-	control/security/certs
-	control/monitoring/alerts
-	control/routing/member_servers
+	control/monitoring/access_log control/monitoring/failures control/monitoring/alerts
+
+	control/failover
 	control/failover/vip control/failover/anycast
 	control/failover/mirror
-	control/lifecycle/state
-	control/security/limits
-	control/security/bans control/routing/maintenance
+
+	control/security
+	control/security/acme
+	control/security/certs control/security/secrets control/security/bans control/security/limits
+
+	control/routing
+	control/routing/member_servers
+	control/routing/announcements control/routing/discovery control/routing/maintenance
+
+	control/backends
 	control/backends/outliers
-	control/backends/health
-	control/backends/dns
-	control/routing/announcements
+	control/backends/health control/backends/dns
 	control/backends/servers
+
 	control/cluster
-	control/core/workers
-	control/core/storage
+
+	control/core/workers control/core/storage
 	control/core/store
 	control/core
 	control/core/problems
@@ -58,6 +64,12 @@ layers='
 	tls log
 '
 max_files=42
+
+# The wiring, the headers that define the struct and pass it on, the commands, and the reports.
+sees_all_subsystems='daemon/|control/core/(subsystems|command|metrics_writer)\.h'
+sees_all_subsystems=$sees_all_subsystems'|control/admin/|control/.*commands\.c'
+sees_all_subsystems=$sees_all_subsystems'|control/web/(actions|pages|server|stats_page)\.|control/monitoring/problem_sources/'
+sees_all_subsystems=$sees_all_subsystems'|control/monitoring/stats/(cluster|health|info|metrics|responses|status|table)'
 
 # These folders of lib make no system calls: time, packets and randomness are passed in as arguments.
 pure='sni proxyproto hostmatch http balance health outlier overload prefixset ratelimit wheel ring textbuf gossip elect mirror traefik rollout'
@@ -98,8 +110,6 @@ with_layers() {
 		}
 		function layer(path) {
 			sub("^src/", "", path)
-			if (path ~ "^control/.*/subsystem[.]c$")
-				return "control"
 			while (sub("/[^/]*$", "", path))
 				if (path in depth)
 					return path
@@ -112,8 +122,13 @@ with_layers() {
 	rule 'every file of src except main.c is in a folder of the layer table' "$(
 		sources src | with_layers '$1 != "src/main.c" && !layer($1)'
 	)"
-	rule 'each folder of src includes only lower layers' "$(
-		includes src | with_layers '(a = layer($1)) && (b = layer($3)) && a != b && depth[a] >= depth[b]'
+	upward='(a = layer($1)) && (b = layer($3)) && a != b && depth[a] >= depth[b]'
+	rule 'each folder of src includes only lower layers' "$(includes src | with_layers "$upward")"
+	rule 'that rule finds an upward include' "$(
+		echo 'src/control/cluster/planted.c 1 control/admin/admin.h' | with_layers "$upward" | grep -q . || echo missed
+	)"
+	rule 'the folders of each group of src/control are adjacent in the layer table' "$(
+		printf '%s\n' "$layers" | grep -o 'control/[a-z_]*' | uniq | sort | uniq -d
 	)"
 	rule 'src/ctl includes only lib and itself' "$(includes src/ctl | with_layers 'layer($3) && $3 !~ /^ctl\//')"
 	rule 'src/acme includes only lib and itself' "$(includes src/acme | with_layers 'layer($3) && $3 !~ /^acme\//')"
@@ -121,6 +136,9 @@ with_layers() {
 rule 'src/control and src/data do not include each other' "$(
 	includes src/control | grep ' data/'
 	includes src/data | grep ' control/'
+)"
+rule 'only wiring, commands and reports use struct subsystems' "$(
+	sources src | grep -vE "^src/($sees_all_subsystems)" | xargs grep -lE 'struct subsystems|/subsystems?\.h"'
 )"
 rule 'only src/daemon uses struct control' "$(sources src | grep -v '^src/daemon/' | xargs grep -lw 'struct control')"
 rule 'only src/data/worker and src/daemon use struct worker' "$(

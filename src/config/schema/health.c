@@ -42,7 +42,7 @@ static void check_command(
 			r, s, "command", "a shell command that exits with 0 if the server is up");
 }
 
-/* The types of check. See "Adding a health check" in doc/architecture.md. */
+/* The types of check. See "Adding a health check" in doc/internals/extending.md. */
 static const struct health_type {
 	const char *name;
 	unsigned steps;

@@ -1,4 +1,4 @@
-/* The hooks of a middleware type (config/middleware/type.h). doc/architecture.md walks through an example.
+/* The hooks of a middleware type (config/middleware/type.h). doc/internals/extending.md has an example.
  *
  * Request hooks run in chain order. Response hooks run in reverse, and only for the middleware that
  * let the request pass. Every hook is optional, and runs in the worker. */

@@ -1,11 +1,14 @@
 """`aegisctl apply` on a healthy pair is a transaction, as clients see it. The tests share one cluster."""
 
+import contextlib
 import itertools
 import re
+import ssl
 
 import pytest
 
 from harness.lab import wait_until
+from harness.peers.threaded_server import CallbackServer, tls_context
 from harness.shared_lab import CLOSED_PORT, TLS, USERS, VIP, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
@@ -158,6 +161,42 @@ def test_intended_changes_are_not_rolled_back(pair):
                         files={"users": USERS})
     for node in pair.nodes:
         assert [node.get(name)[0] for name in ("old", "closed", "private", "moved")] == [404, 401, 403, 301]
+
+
+@contextlib.contextmanager
+def tls_servers(pair, status):
+    """Runs a server on each node that requires the node's certificate from its clients."""
+    context = tls_context(pair.folder / "site.pem", None)
+    context.verify_mode = ssl.CERT_REQUIRED
+    context.load_verify_locations(pair.folder / "site.pem")
+    with contextlib.ExitStack() as stack:
+        for node in pair.nodes:
+            stack.enter_context(
+                CallbackServer(node.machine, "127.0.0.1", CLOSED_PORT, lambda *_: (status, {}, b""), context))
+        yield
+
+
+def apply_tls_behind_a_password(pair, tls):
+    """The password hides the server from the listener test, and no health check covers it."""
+    keys = PROTECTED + 'health = "off";'
+    pair.must_apply(web(site("wiki", keys), mark=next(marks)), files={"users": USERS})
+    return pair.nodes[0].apply(web(site("wiki", keys + f"tls = {{ {tls} }};", port=CLOSED_PORT)),
+                               files={"users": USERS})
+
+
+@pytest.mark.long
+def test_a_server_certificate_that_the_workers_refuse_rolls_back(pair):
+    with tls_servers(pair, 200):
+        status, output = apply_tls_behind_a_password(pair, 'server_name = "wiki.example.org";')
+    assert status == 1 and "the TLS handshake failed: unknown CA" in output, output
+
+
+@pytest.mark.long
+def test_a_server_that_accepts_the_client_certificate_may_refuse_the_test_request(pair):
+    with tls_servers(pair, 400):
+        status, output = apply_tls_behind_a_password(
+            pair, 'verify = false; certificate = "/etc/aegislb/certs/site.pem";')
+        assert status == 0 and pair.nodes[0].get("wiki", user="alice")[0] == 400, output
 
 
 @pytest.mark.long

@@ -83,9 +83,9 @@ static bool is_public_port(const struct config *c, uint64_t port)
 bool diagnose_redirects_to_server(
 	struct command *cmd, const struct diagnosis *d, const struct trial *t)
 {
-	const struct attempt_result *a = attempt_result(t->attempt);
+	const struct probe_record *a = test_request_result(t->request);
 	const struct backend *b = diagnose_find_backend(cmd, t->route.backend);
-	struct span url = attempt_header(a, "Location:"), scheme, authority, digits, host;
+	struct span url = probe_record_header(a, "location"), scheme, authority, digits, host;
 	char address[ADDR_TEXT_MAX];
 	uint64_t port;
 
@@ -111,14 +111,14 @@ bool diagnose_redirects_to_server(
 
 void diagnose_length(struct diagnosis *d, const struct server_test *t)
 {
-	const struct attempt_result *a = detection_first(t->detection);
+	const struct probe_record *a = detection_first(t->detection);
 	const uint8_t *blank = memmem(a->reply, a->n_reply, "\r\n\r\n", 4);
 	char address[ADDR_TEXT_MAX];
 	uint64_t length;
 	size_t body;
 
-	if (a->status != 200 || !blank || attempt_header(a, "Transfer-Encoding:").n > 0 ||
-		!http_number(attempt_header(a, "Content-Length:"), &length))
+	if (a->status != 200 || !blank || probe_record_header(a, "transfer-encoding").n > 0 ||
+		!http_number(probe_record_header(a, "content-length"), &length))
 		return;
 	body = a->received - (size_t)(blank + 4 - a->reply);
 	if (body > length)

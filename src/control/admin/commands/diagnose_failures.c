@@ -49,24 +49,26 @@ static void explain(struct report *r, const struct failure *f, bool is_local, st
 
 /* --- the test requests --- */
 
-static void write_outcome(const struct attempt_result *a, struct textbuf *out)
+static void write_outcome(const struct probe_record *a, struct textbuf *out)
 {
 	if (a->status)
 		textbuf_fmt(
 			out, "%u %s in %" PRIu64 " ms", a->status, http_reason(a->status), a->ms);
 	else if (a->is_http2)
 		textbuf_str(out, "it speaks HTTP/2");
-	else if (a->stage == ATTEMPT_NOT_HTTP)
+	else if (a->stage == STAGE_NOT_HTTP)
 		textbuf_fmt(out, "TLS handshake in %" PRIu64 " ms", a->ms);
 	else if (a->error == ETIMEDOUT)
 		textbuf_fmt(out, "no %s within %" PRIu64 " s",
-			a->stage == ATTEMPT_CONNECT ? "connection" : "response",
+			a->stage == STAGE_CONNECT ? "connection" : "response",
 			(a->ms + 500) / 1000);
-	else if (a->stage == ATTEMPT_CONNECT)
+	else if (a->stage == STAGE_CONNECT)
 		textbuf_fmt(out, "cannot connect: %s", strerror(a->error));
 	else if (a->got_alert)
 		textbuf_str(out, "refused with a TLS alert");
-	else if (a->stage == ATTEMPT_HANDSHAKE)
+	else if (a->check.status == CHECK_L6CERTIFICATE)
+		textbuf_fmt(out, "the TLS handshake failed: %s", a->check.detail);
+	else if (a->stage == STAGE_HANDSHAKE)
 		textbuf_str(out, "the TLS handshake failed");
 	else
 		textbuf_str(out,
@@ -83,8 +85,8 @@ static void write_url(const struct diagnosis *d, const struct trial *t, struct t
 
 static void write_trial(const struct diagnosis *d, const struct trial *t, struct textbuf *out)
 {
-	const struct attempt_result *a = attempt_result(t->attempt);
-	struct span location = attempt_header(a, "Location:");
+	const struct probe_record *a = test_request_result(t->request);
+	struct span location = probe_record_header(a, "location");
 	const uint8_t *query = location.n ? memchr(location.p, '?', location.n) : NULL;
 	char ip[ADDR_TEXT_MAX];
 
@@ -95,7 +97,7 @@ static void write_trial(const struct diagnosis *d, const struct trial *t, struct
 	write_outcome(a, out);
 	if (t->trap.caught.count > 0)
 		textbuf_fmt(out, " (%s)", t->trap.caught.cause);
-	if (t->is_tls && a->stage > ATTEMPT_HANDSHAKE)
+	if (t->is_tls && a->stage > STAGE_HANDSHAKE)
 		textbuf_str(out, ", certificate not verified");
 	if (location.n > 0) { /* the query of a login page can hold a secret */
 		textbuf_str(out, ", to ");
@@ -108,13 +110,14 @@ static void write_trial(const struct diagnosis *d, const struct trial *t, struct
 /* A redirect that sets a cookie may end at the second request. */
 static bool redirects_to_itself(const struct diagnosis *d, const struct trial *t)
 {
-	const struct attempt_result *a = attempt_result(t->attempt);
-	struct span location = attempt_header(a, "Location:");
+	const struct probe_record *a = test_request_result(t->request);
+	struct span location = probe_record_header(a, "location");
 	struct textbuf url = {0};
 	bool is_same;
 
 	write_url(d, t, &url);
-	is_same = a->status / 100 == 3 && attempt_header(a, "Set-Cookie:").n == 0 && !url.failed &&
+	is_same = a->status / 100 == 3 && probe_record_header(a, "set-cookie").n == 0 &&
+		  !url.failed &&
 		  (span_eq(location, span_of(url.buf, url.len)) || span_eq(location, t->path));
 	textbuf_release(&url);
 	return is_same;
@@ -127,7 +130,7 @@ static struct textbuf *begin(struct diagnosis *d, const struct trial *t, bool is
 	textbuf_str(out, "the test request for ");
 	write_url(d, t, out);
 	textbuf_fmt(out, "%s%s: ", t->owner[0] ? " on " : "", t->owner);
-	write_outcome(attempt_result(t->attempt), out);
+	write_outcome(test_request_result(t->request), out);
 	return out;
 }
 
@@ -163,9 +166,9 @@ static bool has_mismatch(const struct diagnosis *d, const struct trial *t)
 /* Compares the VIP's owner with this node, whose request comes just before. */
 static void judge_owner(struct report *r, const struct trial *t)
 {
-	const struct attempt_result *a = attempt_result(t->attempt);
+	const struct probe_record *a = test_request_result(t->request);
 	bool has_local = t > r->d->trials && failure_is_same_kind(&t[-1].route, &t->route);
-	const struct attempt_result *local = has_local ? attempt_result(t[-1].attempt) : NULL;
+	const struct probe_record *local = has_local ? test_request_result(t[-1].request) : NULL;
 	bool lacks_route = a->status == 404 || a->status == 421 || a->got_alert;
 
 	if (local && local->status == a->status && local->stage == a->stage)
@@ -219,7 +222,7 @@ static void judge_response(struct report *r, const struct trial *t, unsigned sta
 
 static void judge_trial(struct report *r, const struct trial *t)
 {
-	const struct attempt_result *a = attempt_result(t->attempt);
+	const struct probe_record *a = test_request_result(t->request);
 	const struct failure *f = &t->trap.caught;
 	struct textbuf *out;
 
@@ -314,7 +317,7 @@ static bool has_same_route(const struct trial *t, const struct failure_item *ite
 static bool is_confirmed(const struct report *r, const struct failure_item *item)
 {
 	for (const struct trial *t = r->d->trials; t < r->d->trials + r->d->n_trials; t++)
-		if (has_same_route(t, item) && attempt_result(t->attempt)->status >= 500)
+		if (has_same_route(t, item) && test_request_result(t->request)->status >= 500)
 			return diagnose_is_suspect(r->cmd, item);
 	return false;
 }

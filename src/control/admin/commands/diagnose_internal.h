@@ -9,11 +9,12 @@
 #include "control/monitoring/failures/failures.h"
 #include "idna/idna.h"
 
-enum { DIAGNOSE_PATH_BYTES = 8192, TRIALS_MAX = 8, DETECTIONS_MAX = 4, TRIAL_MS = 5000 };
+enum { DIAGNOSE_PATH_BYTES = 8192, TRIALS_MAX = 8, DETECTIONS_MAX = 4 };
+enum { TRIAL_MS = 5000, DETECTION_MS = 2000 };
 
 /* A test request to one of this node's listeners. It keeps no pointer into the configuration. */
 struct trial {
-	struct attempt *attempt;
+	struct test_request *request;
 	struct failure_trap trap;
 	struct failure route; /* the listener, path and backend, as a failure would name them */
 	struct span path;

@@ -2,7 +2,6 @@
  * they or the clients fail, the servers are tested directly. */
 #include "control/admin/commands/diagnose_internal.h"
 
-#include "config/middleware/type.h"
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
 #include "control/core/process.h"
@@ -26,10 +25,10 @@ bool diagnose_covers(const struct diagnosis *d, const struct failure *f)
 
 bool trial_has_passed(const struct trial *t)
 {
-	const struct attempt_result *r = attempt_result(t->attempt);
+	const struct probe_record *r = test_request_result(t->request);
 
 	return t->trap.caught.count == 0 &&
-	       (r->stage == ATTEMPT_NOT_HTTP || (r->status != 0 && r->status < 500));
+	       (r->stage == STAGE_NOT_HTTP || (r->status != 0 && r->status < 500));
 }
 
 /* --- the servers --- */
@@ -84,7 +83,7 @@ static const struct server *suspect(const struct backend *b, const char *address
 	return found;
 }
 
-/* A member would refuse the unsigned PROXY header, and knows its own failures. */
+/* A member is not tested directly, because it knows its own failures. */
 static bool is_member(struct cluster *cluster, const struct backend *b, const struct server *s)
 {
 	for (size_t i = 0; b->conf->proxy_protocol != PROXY_OFF && i < cluster_members(cluster);
@@ -111,8 +110,14 @@ static void test_page(
 			return;
 	COPY(t->backend, f->backend);
 	t->server = s->addr;
-	t->detection = detection_start(cmd->deps->base, b->conf, &s->addr, d->normal, page,
-		l->mode == MODE_PASSTHROUGH, finish_one, cmd);
+	t->detection = detection_start(&(struct test_request_setup){.base = cmd->deps->base,
+		.servers = cmd->deps->servers,
+		.target = test_target_of_server(s, l->mode == MODE_PASSTHROUGH),
+		.host = d->normal,
+		.path = page,
+		.timeout_ms = DETECTION_MS,
+		.done = finish_one,
+		.arg = cmd});
 	d->n_tests += t->detection != NULL;
 	d->n_running += t->detection != NULL;
 }
@@ -126,10 +131,10 @@ static void test_server(struct command *cmd, struct diagnosis *d, const struct f
 static void test_lengths(struct command *cmd, struct diagnosis *d)
 {
 	for (const struct trial *t = d->trials; t < d->trials + d->n_trials; t++) {
-		const struct attempt_result *a = attempt_result(t->attempt);
+		const struct probe_record *a = test_request_result(t->request);
 
 		if (a->status == 200 && trial_has_passed(t) &&
-			attempt_header(a, "Content-Length:").n > 0 && !t->owner[0] &&
+			probe_record_header(a, "content-length").n > 0 && !t->owner[0] &&
 			!t->is_passthrough && !t->may_reach_member && !t->is_rerouted)
 			test_page(cmd, d, &t->route, t->path);
 	}
@@ -158,7 +163,7 @@ static void on_flushed(void *arg)
 
 	d->n_running = 1;
 	for (struct trial *t = d->trials; t < d->trials + d->n_trials; t++) {
-		unsigned status = attempt_result(t->attempt)->status;
+		unsigned status = test_request_result(t->request)->status;
 
 		may_be_remote |= t->trap.caught.count == 0 &&
 				 (!trial_has_passed(t) ||
@@ -195,19 +200,6 @@ static void on_trial_done(void *arg)
 		on_flushed(cmd);
 }
 
-static bool is_rerouted(const struct config_listener *l, const struct config_route *route)
-{
-	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
-	size_t n = config_middleware_chain(l, route, groups);
-
-	for (size_t i = 0; i < n; i++)
-		for (size_t k = 0; k < config_n_types; k++)
-			if (config_middleware_types[k]->reroutes &&
-				config_middleware_has(groups[i], k))
-				return true;
-	return false;
-}
-
 /* Fills in the route of t->path. Returns false if the listener would not serve it. */
 static bool find_route(
 	struct command *cmd, struct diagnosis *d, const struct config_listener *l, struct trial *t)
@@ -225,7 +217,7 @@ static bool find_route(
 		backend = route_backend(l, span_str(d->sent), &route);
 	if (l->mode == MODE_HTTP && route >= 0) {
 		COPY(t->route.path, l->routes[route].private_path ? "" : l->routes[route].path);
-		t->is_rerouted = is_rerouted(l, &l->routes[route]);
+		t->is_rerouted = test_request_is_rerouted(l, &l->routes[route]);
 		t->is_fixed = l->routes[route].action == ACTION_RESPOND;
 		backend = l->routes[route].action == ACTION_BACKEND ? l->routes[route].backend : -1;
 	}
@@ -255,19 +247,21 @@ static void start_trial(struct command *cmd, struct diagnosis *d, const struct c
 	*t = *plan;
 	if (t->path.p != d->path)
 		t->path = span_str(t->route.path);
-	t->attempt = attempt_start(cmd->deps->base,
-		&(struct attempt_spec){.to = t->to,
-			.protocol = {.tls = t->is_tls,
-				.proxy = needs_header && !t->owner[0] ? PROXY_V1 : PROXY_OFF},
-			.host = d->normal,
-			.port = t->to.port == (t->is_tls ? 443 : 80) ? 0 : t->to.port,
-			.path = t->path,
-			.may_not_be_http = t->is_passthrough,
-			.timeout_ms = TRIAL_MS},
-		on_trial_done, cmd);
-	if (!t->attempt)
+	t->request = test_request_new(&(struct test_request_setup){.base = cmd->deps->base,
+		.servers = cmd->deps->servers,
+		.target = {.addr = t->to,
+			.tls = t->is_tls,
+			.proxy = needs_header && !t->owner[0] ? PROXY_V1 : PROXY_OFF,
+			.is_passthrough = t->is_passthrough},
+		.host = d->normal,
+		.port = t->to.port == (t->is_tls ? 443 : 80) ? 0 : t->to.port,
+		.path = t->path,
+		.timeout_ms = TRIAL_MS,
+		.done = on_trial_done,
+		.arg = cmd});
+	if (!t->request)
 		return;
-	t->trap.client = attempt_source(t->attempt);
+	t->trap.client = test_request_source(t->request);
 	failures_set_trap(cmd->deps->failures, &t->trap, t->owner[0] ? NULL : l->name);
 	d->n_trials++;
 	d->n_running++;
@@ -337,7 +331,7 @@ static void try_listener(
 			d->untried[d->n_untried++] = t.route;
 		return;
 	}
-	if (!t.is_forwarded && attempt_listener_address(l, &t.to))
+	if (!t.is_forwarded && test_request_listener_address(l, &t.to))
 		start_trial(cmd, d, l, &t);
 	if (find_vip(cmd->deps->vip, l, &t))
 		start_trial(cmd, d, l, &t);
@@ -416,7 +410,7 @@ void diagnose_trials_release(struct diagnosis *d)
 	worker_query_free(d->flush);
 	for (unsigned i = 0; i < d->n_trials; i++) {
 		failures_clear_trap(d->failures, &d->trials[i].trap);
-		attempt_free(d->trials[i].attempt);
+		test_request_free(d->trials[i].request);
 	}
 	for (unsigned i = 0; i < d->n_tests; i++)
 		detection_free(d->tests[i].detection);

@@ -4,6 +4,7 @@
 #include "config/handshake.h"
 #include "control/backends/health/probe_io_internal.h"
 #include "control/core/timer.h"
+#include "net/stream.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -52,6 +53,8 @@ static void on_time(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
+	if (p->state != PROBE_NOT_BEGUN)
+		p->error = ETIMEDOUT;
 	switch (p->state) {
 	case PROBE_IDLE:
 	case PROBE_RUNNING_COMMAND: /* the child has the timer */
@@ -73,6 +76,7 @@ static void on_time(evutil_socket_t fd, short what, void *arg)
 		break;
 	case PROBE_SENDING_REQUEST:
 	case PROBE_READING_RESPONSE:
+	case PROBE_RECORDING:
 		probe_finish(p, CHECK_L7TIMEOUT);
 		break;
 	case PROBE_READING_MYSQL:
@@ -154,6 +158,11 @@ void probe_set_excuse(struct probe *p, struct child_excuse excuse)
 	p->excuse = excuse;
 }
 
+void probe_set_record(struct probe *p, struct probe_record *record)
+{
+	p->record = record;
+}
+
 bool probe_is_running(const struct probe *p)
 {
 	return p->state != PROBE_IDLE && p->state != PROBE_LINGERING;
@@ -182,10 +191,10 @@ static int begin(struct probe *p)
 	p->is_bare = probe_plan_is_bare(p->plan, &p->target, &p->addr);
 	if (p->is_bare)
 		hide_from_server(p->fd);
-	p->buf = malloc(PROBE_REQUEST_MAX);
+	p->room = p->record ? PROBE_RECORDING_ROOM : PROBE_REQUEST_MAX;
+	p->buf = malloc(p->room);
 	if (!p->buf)
 		return ENOMEM;
-	p->room = PROBE_REQUEST_MAX;
 	return -source_connect(p->fd, &p->plan->source, &p->source_turn, &p->addr);
 }
 
@@ -256,6 +265,8 @@ void probe_start(struct probe *p, const struct probe_plan *plan, const struct ad
 		p->state = PROBE_RUNNING_COMMAND;
 		return;
 	}
+	if (p->record && addr->family != AF_UNIX)
+		stream_local(p->fd, &p->record->source);
 	p->state = PROBE_CONNECTING;
 	probe_arm(p, timeout_ms < longest_ms ? timeout_ms : longest_ms);
 	wait_for(p, EV_WRITE);

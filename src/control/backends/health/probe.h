@@ -5,6 +5,7 @@
 #define CONTROL_BACKENDS_HEALTH_PROBE_H
 
 #include "control/backends/health/probe_plan.h"
+#include "control/backends/health/probe_record.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/child.h"
 
@@ -36,6 +37,9 @@ void probe_set_excuse(struct probe *p, struct child_excuse excuse);
 
 /* Sets whether the next check gets CONFIG_HANDSHAKE_MS more if it times out in the TLS handshake. */
 void probe_allow_slow_handshake(struct probe *p, bool allows);
+
+/* Makes the probe fill in `record`, which must be zeroed and serves one check. */
+void probe_set_record(struct probe *p, struct probe_record *record);
 
 /* Starts a check and later calls `done` once, from the loop. Borrows the arguments until then.
  * The probe must not be running. The plan's timeout applies if it is shorter than `timeout_ms`. */

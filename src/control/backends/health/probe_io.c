@@ -13,10 +13,11 @@ void probe_detail(struct probe *p, const char *text)
 	snprintf(p->result.detail, sizeof(p->result.detail), "%s", text);
 }
 
-static enum probe_progress progress_of_errno(enum probe_progress wanted)
+static enum probe_progress progress_of_errno(struct probe *p, enum probe_progress wanted)
 {
 	if (errno == EAGAIN || errno == EINTR)
 		return wanted;
+	p->error = errno;
 	return PROBE_RESET;
 }
 
@@ -25,6 +26,8 @@ static void take_tls_reason(struct probe *p)
 {
 	const char *reason = ERR_reason_error_string(ERR_peek_error());
 
+	p->error = EPROTO;
+	p->got_alert = ERR_GET_REASON(ERR_peek_error()) > SSL_AD_REASON_OFFSET;
 	if (p->plan->backend_tls)
 		reason = tls_strerror(tls_client_error(p->ssl));
 	probe_detail(p, reason ? reason : "unknown reason");
@@ -41,6 +44,7 @@ static enum probe_progress progress_of_ssl(struct probe *p, int ret)
 	case SSL_ERROR_ZERO_RETURN:
 		return PROBE_CLOSED;
 	case SSL_ERROR_SYSCALL:
+		p->error = errno;
 		ERR_clear_error();
 		return errno ? PROBE_RESET : PROBE_CLOSED;
 	default:
@@ -57,7 +61,7 @@ enum probe_progress probe_send(struct probe *p, const void *bytes, size_t n, siz
 	if (!p->ssl) {
 		sent = send(p->fd, bytes, n, MSG_NOSIGNAL);
 		if (sent < 0)
-			return progress_of_errno(PROBE_WANTS_WRITE);
+			return progress_of_errno(p, PROBE_WANTS_WRITE);
 		*ret_n = (size_t)sent;
 		return PROBE_MOVED;
 	}
@@ -74,7 +78,7 @@ enum probe_progress probe_recv(struct probe *p, void *bytes, size_t n, size_t *r
 	if (!p->ssl) {
 		got = recv(p->fd, bytes, n, 0);
 		if (got < 0)
-			return progress_of_errno(PROBE_WANTS_READ);
+			return progress_of_errno(p, PROBE_WANTS_READ);
 		*ret_n = (size_t)got;
 		return got > 0 ? PROBE_MOVED : PROBE_CLOSED;
 	}
@@ -83,13 +87,18 @@ enum probe_progress probe_recv(struct probe *p, void *bytes, size_t n, size_t *r
 	return ret > 0 ? PROBE_MOVED : progress_of_ssl(p, ret);
 }
 
-static enum probe_progress check_alpn(struct probe *p)
+struct span probe_alpn(const struct probe *p)
 {
 	const unsigned char *name;
 	unsigned n;
 
 	SSL_get0_alpn_selected(p->ssl, &name, &n);
-	if (!p->plan->h2c || span_eq(span_of(name, n), span_str("h2")))
+	return span_of(name, n);
+}
+
+static enum probe_progress check_alpn(struct probe *p)
+{
+	if (!p->plan->h2c || !p->plan->backend_tls || span_eq(probe_alpn(p), span_str("h2")))
 		return PROBE_MOVED;
 	p->result.status = CHECK_L6RESPONSE;
 	probe_detail(p, tls_strerror(TLS_ERROR_ALPN));

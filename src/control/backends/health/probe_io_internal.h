@@ -11,6 +11,9 @@
 
 enum { PROBE_HEAD_MAX = 16384 }; /* interim responses included */
 
+/* The buffer of a probe with a record. The path of its request may be much longer than a check's. */
+enum { PROBE_RECORDING_ROOM = 32768 };
+
 enum probe_state {
 	PROBE_IDLE,
 	PROBE_NOT_BEGUN, /* no socket; the timer delivers the stored result */
@@ -22,6 +25,7 @@ enum probe_state {
 	PROBE_READING_RESPONSE,
 	PROBE_READING_CONTENT, /* an HTTP/1 body, or the reply of a TCP or TLS check */
 	PROBE_READING_MYSQL,
+	PROBE_RECORDING,
 	PROBE_LINGERING, /* result delivered; waiting for the server to close */
 };
 
@@ -45,6 +49,7 @@ struct probe {
 	uint32_t source_turn;
 	bool is_patient;	       /* see probe_allow_slow_handshake() */
 	const struct servers *servers; /* NULL: PROXY headers are not signed */
+	struct probe_record *record;   /* NULL: the probe judges the reply */
 
 	/* The running check. */
 	const struct probe_plan *plan;
@@ -55,6 +60,10 @@ struct probe {
 	struct event io, timer;
 	struct mono started;
 	struct check_result result;
+
+	/* The record takes these at the end. */
+	int error;
+	bool got_alert;
 
 	/* Holds the request, then the response. Grows to PROBE_HEAD_MAX; freed when idle. */
 	char *buf;
@@ -75,6 +84,9 @@ enum probe_progress probe_recv(struct probe *p, void *bytes, size_t n, size_t *r
 /* Returns PROBE_MOVED when complete. PROBE_BROKEN sets result.status and result.detail. */
 enum probe_progress probe_handshake(struct probe *p);
 
+/* Returns the protocol that the server selected by ALPN, or an empty span. */
+struct span probe_alpn(const struct probe *p);
+
 /* Sends close_notify without blocking. */
 void probe_shutdown_tls(struct probe *p);
 
@@ -92,6 +104,12 @@ void probe_finish(struct probe *p, enum check_status status);
 
 /* Finishes according to whether the expected content has arrived. */
 void probe_finish_content(struct probe *p);
+
+/* Runs the step PROBE_RECORDING, which ends with CHECK_L7OK whatever the reply is. */
+enum probe_progress probe_record_read(struct probe *p);
+
+/* Completes the record from the state in which the check ended, and ends its TLS session. */
+void probe_record_end(struct probe *p);
 
 /* Sets the timer of the probe. */
 void probe_arm(struct probe *p, uint64_t ms);

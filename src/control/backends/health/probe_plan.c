@@ -34,14 +34,15 @@ bool probe_plan_is_bare(
 
 static bool set_tls_options(SSL_CTX *tls, const struct probe_plan *plan)
 {
-	static const unsigned char http1[] = "\x08http/1.1";
+	struct span alpn = span_str(plan->h2c ? "\x02h2" : "\x08http/1.1");
 	const struct span *ca = plan->health->ca_text;
 
 	/* Every check does a full handshake. A close without close_notify is not an error. */
 	SSL_CTX_set_session_cache_mode(tls, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_options(tls, SSL_OP_IGNORE_UNEXPECTED_EOF);
 	SSL_CTX_set_mode(tls, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-	if (plan->http && SSL_CTX_set_alpn_protos(tls, http1, sizeof(http1) - 1) != 0)
+	if ((plan->http || plan->h2c) &&
+		SSL_CTX_set_alpn_protos(tls, alpn.p, (unsigned)alpn.n) != 0)
 		return false;
 	if (!ca)
 		return true;
@@ -49,7 +50,7 @@ static bool set_tls_options(SSL_CTX *tls, const struct probe_plan *plan)
 	return !pem_parse_store(SSL_CTX_get_cert_store(tls), *ca);
 }
 
-static bool open_tls(struct probe_plan *plan)
+bool probe_plan_open_tls(struct probe_plan *plan)
 {
 	plan->tls = SSL_CTX_new(TLS_client_method());
 	if (plan->tls && set_tls_options(plan->tls, plan))
@@ -85,7 +86,7 @@ static SSL *backend_ssl(const struct probe_plan *plan, const char *name, const s
 	const struct config_health *h = plan->health;
 	const char *alpn = plan->h2c ? "h2" : "http/1.1";
 	SSL *ssl = tls_client_ssl(plan->backend_tls, plan->tls && h->host ? h->host : name, addr,
-		plan->http ? alpn : NULL);
+		plan->http || plan->h2c ? alpn : NULL);
 
 	if (!ssl || !plan->tls || !h->ca)
 		return ssl;
@@ -222,9 +223,9 @@ static void put_head(struct wire_writer *w, const struct probe_plan *plan,
 }
 
 size_t probe_plan_request(const struct probe_plan *plan, const struct probe_target *target,
-	const char *host, char buf[PROBE_REQUEST_MAX])
+	const char *host, char *buf, size_t size)
 {
-	struct wire_writer w = wire_write(buf, PROBE_REQUEST_MAX);
+	struct wire_writer w = wire_write(buf, size);
 
 	if (plan->http)
 		put_head(&w, plan, target, host);
@@ -287,7 +288,7 @@ bool probe_plan_open(
 			b->name, h->path);
 		return false;
 	}
-	if (has_tls && !open_tls(plan)) {
+	if (has_tls && !probe_plan_open_tls(plan)) {
 		snprintf(why, why_size, "backend %s: out of memory", b->name);
 		ERR_clear_error();
 		return false;

@@ -13,8 +13,9 @@ struct probe_plan {
 	const struct config_health *health;
 	enum config_proxy proxy;
 	struct source_list source;
-	bool http;			      /* the check has an HTTP step */
-	bool h2c;			      /* HTTP/2: with prior knowledge, or by ALPN */
+	bool http; /* the check has an HTTP step */
+	bool h2c;  /* HTTP/2: with prior knowledge, or by ALPN; without `http`, only ALPN */
+	bool may_not_be_http; /* ends after the TLS handshake, unless ALPN selects HTTP */
 	const struct tls_client *backend_tls; /* NULL: the backend has no `tls` */
 	SSL_CTX *tls;			      /* NULL: the check has no TLS step */
 	const char *name;		      /* SNI, or NULL */
@@ -30,6 +31,9 @@ struct probe_target {
 /* Initializes the plan. After a failure, closing it is optional. */
 bool probe_plan_open(
 	struct probe_plan *plan, const struct config_backend *b, char *why, size_t why_size);
+
+/* Gives a plan that was filled in by hand a TLS step of its own. Returns false if out of memory. */
+bool probe_plan_open_tls(struct probe_plan *plan);
 
 /* Returns the plan of a server's backend, which is valid until the next reload. */
 struct checks;
@@ -76,7 +80,7 @@ SSL *probe_plan_ssl(
 enum { PROBE_REQUEST_MAX = 8192 };
 size_t probe_plan_proxy_header(const struct probe_plan *plan, int fd, char buf[PROBE_REQUEST_MAX]);
 size_t probe_plan_request(const struct probe_plan *plan, const struct probe_target *target,
-	const char *host, char buf[PROBE_REQUEST_MAX]);
+	const char *host, char *buf, size_t size);
 
 bool probe_plan_expects(const struct probe_plan *plan, unsigned status);
 

@@ -81,6 +81,7 @@ void probe_refused(struct probe *p, int error)
 	if (is_path_error)
 		status = CHECK_L4REFUSED;
 	p->result.status = status;
+	p->error = error;
 	if (is_path_error || status == CHECK_SOCKET || status == CHECK_L4ERROR ||
 		status == CHECK_L4UNREACHABLE)
 		probe_detail(p, strerror(error));
@@ -93,7 +94,10 @@ void probe_finish(struct probe *p, enum check_status status)
 	p->result.status = status;
 	p->result.duration_us = mono_diff_us(p->started, mono_now());
 	result = p->result;
-	if (p->fd >= 0 && !p->is_bare && (check_statuses[status].ok || status == CHECK_L7STATUS))
+	if (p->record)
+		probe_record_end(p);
+	if (p->fd >= 0 && !p->is_bare && !p->record &&
+		(check_statuses[status].ok || status == CHECK_L7STATUS))
 		linger(p);
 	else
 		probe_stop(p);
@@ -243,14 +247,14 @@ static enum probe_progress begin_request(struct probe *p)
 		if (!p->content)
 			return out_of_memory(p);
 	}
-	if (p->plan->h2c) {
+	if (p->plan->h2c && p->plan->http) {
 		p->h2c = probe_h2c_new(
 			p->plan, &p->target, p->ssl ? "https" : "http", host, p->content);
 		if (!p->h2c)
 			return out_of_memory(p);
 	}
 	p->len = p->h2c ? probe_h2c_write(p->h2c, p->buf, p->room)
-			: probe_plan_request(p->plan, &p->target, host, p->buf);
+			: probe_plan_request(p->plan, &p->target, host, p->buf, p->room);
 	p->sent = 0;
 	p->state = PROBE_SENDING_REQUEST;
 	return PROBE_MOVED;
@@ -285,6 +289,10 @@ static enum probe_progress step_handshake(struct probe *p)
 
 	if (progress != PROBE_MOVED)
 		return not_moved(p, progress);
+	if (p->plan->may_not_be_http && probe_alpn(p).n == 0) {
+		probe_finish(p, CHECK_L6OK);
+		return PROBE_OVER;
+	}
 	return begin_request(p);
 }
 
@@ -294,6 +302,10 @@ static enum probe_progress step_send_request(struct probe *p)
 
 	if (progress != PROBE_MOVED)
 		return not_moved(p, progress);
+	if (p->record && p->len > 0) {
+		p->state = PROBE_RECORDING;
+		return PROBE_MOVED;
+	}
 	if (!p->plan->http && !p->content) {
 		probe_finish(p, p->ssl ? CHECK_L6OK : CHECK_L4OK);
 		return PROBE_OVER;
@@ -512,6 +524,8 @@ enum probe_progress probe_step(struct probe *p)
 		return step_read_content(p);
 	case PROBE_READING_MYSQL:
 		return step_read_mysql(p);
+	case PROBE_RECORDING:
+		return probe_record_read(p);
 	case PROBE_LINGERING:
 		return step_linger(p);
 	case PROBE_IDLE:

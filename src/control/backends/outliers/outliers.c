@@ -36,11 +36,11 @@ static enum outlier_result result_of(const struct check_result *r)
 									    : OUTLIER_UNTESTED;
 }
 
-static void on_tested(void *arg, const struct check_result *r)
+static void on_tested(void *arg)
 {
 	struct watched_server *s = arg;
 
-	outlier_tested(&s->state, result_of(r), mono_now());
+	outlier_tested(&s->state, result_of(&test_request_result(s->test)->check), mono_now());
 	outliers_step_soon(s->backend);
 }
 
@@ -51,7 +51,8 @@ static void test(struct outlier_group *g, struct outlier_server *state)
 	test_request_free(s->test);
 	s->test = test_request_new(&(struct test_request_setup){.base = deps_of(g)->base,
 		.servers = deps_of(g)->servers,
-		.server = s->server,
+		.kind = TEST_OUTLIER,
+		.target = test_target_of_server(s->server, false),
 		.host = s->backend->host,
 		.timeout_ms = OUTLIER_TEST_TIMEOUT_MS,
 		.done = on_tested,

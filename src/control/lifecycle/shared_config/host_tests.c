@@ -1,13 +1,14 @@
 #include "control/lifecycle/shared_config/host_tests.h"
 
 #include "base/hostname.h"
+#include "control/backends/health/test_request.h"
 #include "control/backends/servers/servers.h"
 #include "control/lifecycle/shared_config/shared_config.h"
 #include "control/monitoring/failures/advice.h"
-#include "control/monitoring/failures/attempt.h"
 #include "control/security/certs/certificates.h"
 #include "runtime/forwarding/reach.h"
 #include "tls/certs.h"
+#include "tls/client.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -183,10 +184,10 @@ static const struct server *pick_server(const struct backend *b, unsigned turn)
 	return NULL;
 }
 
-/* The health checks test the servers of a TCP listener, which a silent connection can harm. A member would
- * refuse an unsigned PROXY header, so a server that expects one is only connected to. */
+/* The health checks test the servers of a TCP listener, which a silent connection can harm. A server that
+ * expects a PROXY header is only connected to, because the test has no client to name in it. */
 static bool plan_server_test(const struct shared_config_deps *deps, const struct host_target *t,
-	unsigned turn, struct attempt_spec *spec)
+	unsigned turn, struct test_request_setup *setup)
 {
 	const struct server *s = pick_server(backend_of(deps, t), turn);
 	const struct config_backend *b = t->backend;
@@ -194,12 +195,19 @@ static bool plan_server_test(const struct shared_config_deps *deps, const struct
 	if (!s || b->members || t->listener->preserve_port ||
 		(t->listener->mode == MODE_TCP && b->health.steps != 0))
 		return false;
-	spec->to = s->addr;
-	spec->source = b->source;
-	spec->only_connects = t->listener->mode == MODE_TCP || b->proxy_protocol != PROXY_OFF;
-	spec->protocol.tls = !spec->only_connects && (spec->may_not_be_http || b->tls);
-	spec->protocol.http2 = !spec->may_not_be_http && b->protocol == PROTOCOL_H2C;
+	setup->target = test_target_of_server(s, t->listener->mode == MODE_PASSTHROUGH);
+	if (t->listener->mode == MODE_TCP || b->proxy_protocol != PROXY_OFF)
+		setup->kind = TEST_CONNECT;
 	return true;
+}
+
+/* A TLS server that expects a client certificate, or rewritten requests, may refuse the test request and
+ * still serve clients. Only a failed handshake counts against it. */
+static bool may_refuse_test(const struct host_target *t)
+{
+	const struct tls_client *tls = t->backend ? t->backend->tls : NULL;
+
+	return tls && (tls->certificate || test_request_is_rerouted(t->listener, t->route));
 }
 
 static bool admits(const struct addr *client, const struct addr_prefix *allow, size_t n_allow,
@@ -211,24 +219,26 @@ static bool admits(const struct addr *client, const struct addr_prefix *allow, s
 
 /* Skips a target that refuses this node's own connections on purpose, or that they would not reach. */
 static bool plan_listener_test(const struct shared_config_deps *deps, const struct host_target *t,
-	struct attempt_spec *spec)
+	struct test_request_setup *setup)
 {
+	struct test_target *to = &setup->target;
 	const struct config_listener *l = t->listener;
 	const struct config_route *r = t->route;
 	const struct certs *certs = certs_of(deps, t);
 	const struct mtls_policy *mtls =
-		certs ? mtls_policy_for(certs_policies(certs), span_str(spec->host)) : NULL;
+		certs ? mtls_policy_for(certs_policies(certs), span_str(setup->host)) : NULL;
 
-	if (l->mode == MODE_TCP || !attempt_listener_address(l, &spec->to) ||
+	if (l->mode == MODE_TCP || !test_request_listener_address(l, &to->addr) ||
 		(mtls && mtls->mode == CLIENT_AUTH_REQUIRED) ||
-		!admits(&spec->to, l->allow, l->n_allow, l->deny, l->n_deny))
+		!admits(&to->addr, l->allow, l->n_allow, l->deny, l->n_deny))
 		return false;
 	if (r && (r->match || r->n_alpn > 0 ||
-			 !admits(&spec->to, r->allow, r->n_allow, r->deny, r->n_deny)))
+			 !admits(&to->addr, r->allow, r->n_allow, r->deny, r->n_deny)))
 		return false;
-	spec->protocol.tls = l->tls || l->mode == MODE_PASSTHROUGH;
-	if (addr_in_any(&spec->to, l->accept_proxy, l->n_accept_proxy))
-		spec->protocol.proxy = PROXY_V1;
+	to->is_passthrough = l->mode == MODE_PASSTHROUGH;
+	to->tls = l->tls || to->is_passthrough;
+	if (addr_in_any(&to->addr, l->accept_proxy, l->n_accept_proxy))
+		to->proxy = PROXY_V1;
 	return true;
 }
 
@@ -239,51 +249,59 @@ bool host_probe_start(const struct shared_config_deps *deps, struct host_probe *
 	struct failure earlier = p->_trap.caught.count > 0 ? p->_trap.caught : p->_earlier;
 	const char *path = t->route && t->route->path && t->route->path[0] ? t->route->path : "/";
 	char host[HOSTNAME_SIZE + 16];
-	struct attempt_spec spec = {.host = host,
+	struct test_request_setup setup = {.base = deps->base,
+		.servers = deps->servers,
+		.host = host,
 		.path = span_str(t->route && t->route->private_path ? "/" : path),
-		.may_not_be_http = t->listener->mode == MODE_PASSTHROUGH,
-		.timeout_ms = TIMEOUT_MS};
+		.timeout_ms = TIMEOUT_MS,
+		.done = done,
+		.arg = arg};
 
 	if (turn == 0)
 		earlier.count = 0;
 	host_probe_release(deps, p);
 	snprintf(host, sizeof(host), "%s%s", t->host[0] == '*' || !t->host[0] ? "aegislb-test" : "",
 		t->host + (t->host[0] == '*'));
-	if (test == HOST_TEST_SERVER ? !plan_server_test(deps, t, turn, &spec)
-				     : !plan_listener_test(deps, t, &spec))
+	if (test == HOST_TEST_SERVER ? !plan_server_test(deps, t, turn, &setup)
+				     : !plan_listener_test(deps, t, &setup))
 		return false;
-	*p = (struct host_probe){._attempt = attempt_start(deps->base, &spec, done, arg),
+	*p = (struct host_probe){._request = test_request_new(&setup),
 		._earlier = earlier,
-		._to = spec.to,
+		._to = setup.target.addr,
 		._test = test,
 		._is_fixed = t->route && t->listener->mode == MODE_HTTP &&
 			     t->route->action == ACTION_RESPOND,
-		._is_passthrough = spec.may_not_be_http,
-		._only_connects = spec.only_connects};
-	p->_has_trap = p->_attempt && test == HOST_TEST_LISTENER;
+		._is_passthrough = setup.target.is_passthrough,
+		._may_refuse_test = test == HOST_TEST_SERVER && may_refuse_test(t),
+		._only_connects = setup.kind == TEST_CONNECT};
+	p->_has_trap = p->_request && test == HOST_TEST_LISTENER;
 	if (p->_has_trap) {
-		p->_trap.client = attempt_source(p->_attempt);
+		p->_trap.client = test_request_source(p->_request);
 		failures_set_trap(deps->failures, &p->_trap, t->listener->name);
 	}
-	return p->_attempt != NULL;
+	return p->_request != NULL;
 }
 
-/* A server that refuses the handshake may want the client certificate that only the workers have. One that
- * expects TLS often answers plain HTTP with 400. */
-static bool server_has_passed(const struct host_probe *p, const struct attempt_result *r)
+/* A passthrough server that refuses the handshake may want a certificate that only its clients have. A
+ * server that expects TLS often answers plain HTTP with 400. */
+static bool server_has_passed(const struct host_probe *p, const struct probe_record *r)
 {
 	if (p->_only_connects)
-		return r->stage != ATTEMPT_CONNECT;
-	if (r->got_alert || (p->_is_passthrough && r->stage > ATTEMPT_HANDSHAKE))
+		return r->stage != STAGE_CONNECT;
+	if (p->_is_passthrough && (r->got_alert || r->stage > STAGE_HANDSHAKE))
 		return true;
 	return r->is_http2 || (r->status != 0 && r->status != 400);
 }
 
-static void describe_attempt(const struct attempt_result *r, struct textbuf *out)
+static void describe_result(
+	const struct host_probe *p, const struct probe_record *r, struct textbuf *out)
 {
 	if (r->status != 0)
 		textbuf_fmt(out, "HTTP status %u", r->status);
-	else if (r->stage == ATTEMPT_HANDSHAKE && r->error != ETIMEDOUT)
+	else if (r->check.status == CHECK_L6CERTIFICATE ||
+		 (r->got_alert && p->_test == HOST_TEST_SERVER))
+		textbuf_fmt(out, "the TLS handshake failed: %s", r->check.detail);
+	else if (r->stage == STAGE_HANDSHAKE && r->error != ETIMEDOUT)
 		textbuf_str(out, "the TLS handshake failed");
 	else
 		textbuf_str(out, r->error ? strerror(r->error) : "no HTTP response");
@@ -291,23 +309,25 @@ static void describe_attempt(const struct attempt_result *r, struct textbuf *out
 
 enum host_result host_probe_result(const struct host_probe *p, char cause[HOST_CAUSE_SIZE])
 {
-	const struct attempt_result *r = p->_attempt ? attempt_result(p->_attempt) : NULL;
+	const struct probe_record *r = p->_request ? test_request_result(p->_request) : NULL;
 	const struct failure *f = p->_trap.caught.count > 0 ? &p->_trap.caught : &p->_earlier;
 	struct textbuf text = {0};
 	char addr[ADDR_TEXT_MAX];
 
 	if (!r)
-		return p->_attempt ? HOST_PENDING : HOST_UNTESTED;
+		return p->_request ? HOST_PENDING : HOST_UNTESTED;
 	if (p->_test == HOST_TEST_SERVER
 			? server_has_passed(p, r)
-			: r->stage == ATTEMPT_NOT_HTTP ||
+			: r->stage == STAGE_NOT_HTTP ||
 				  (r->status != 0 && (r->status < 500 || p->_is_fixed)))
 		return HOST_PASSED;
+	if (p->_may_refuse_test && r->stage > STAGE_HANDSHAKE && !r->got_alert)
+		return HOST_UNTESTED;
 	if (f->count > 0 && failure_blame(f) == BLAME_CLIENT) /* a limit has refused the test */
 		return HOST_UNTESTED;
 	if (p->_test == HOST_TEST_SERVER)
 		textbuf_fmt(&text, "server %s: ", addr_format(&p->_to, addr));
-	describe_attempt(r, &text);
+	describe_result(p, r, &text);
 	if (f->count > 0) {
 		textbuf_str(&text, ": ");
 		failure_describe(f, &text);
@@ -321,6 +341,6 @@ void host_probe_release(const struct shared_config_deps *deps, struct host_probe
 {
 	if (p->_has_trap)
 		failures_clear_trap(deps->failures, &p->_trap);
-	attempt_free(p->_attempt);
+	test_request_free(p->_request);
 	memset(p, 0, sizeof(*p));
 }

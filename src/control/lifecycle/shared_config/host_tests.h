@@ -30,12 +30,12 @@ enum host_result host_test_now(const struct shared_config_deps *deps, enum host_
 
 /* A test with a connection. A zeroed one is idle, and it must not move while it runs. */
 struct host_probe {
-	struct attempt *_attempt;
+	struct test_request *_request;
 	struct failure_trap _trap;
 	struct failure _earlier; /* workers report late, so the previous try often has the cause */
 	struct addr _to;
 	enum host_test _test;
-	bool _has_trap, _is_fixed, _is_passthrough, _only_connects;
+	bool _has_trap, _is_fixed, _is_passthrough, _may_refuse_test, _only_connects;
 };
 
 /* Starts a test on a target of the running configuration, and later calls `done` from the loop. `turn`

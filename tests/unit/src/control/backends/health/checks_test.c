@@ -94,7 +94,7 @@ Test(checks, host_header_defaults_to_the_server_address)
 	char text[ADDR_TEXT_MAX];
 	const struct probe_target unnamed = {0};
 	size_t n = probe_plan_request(
-		&plan, &unnamed, probe_plan_host(&plan, &unnamed, &server, text), buf);
+		&plan, &unnamed, probe_plan_host(&plan, &unnamed, &server, text), buf, sizeof(buf));
 
 	cr_assert(gt(sz, n, 0));
 	buf[n] = '\0';

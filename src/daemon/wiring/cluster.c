@@ -83,6 +83,7 @@ static bool open_state(struct subsystems *s)
 }
 
 SUBSYSTEM_HOOK(tick_state, state_tick, state);
+SUBSYSTEM_HOOK(stop_state, state_stop, state);
 SUBSYSTEM_HOOK(free_state, state_close, state);
 
 PROBLEM_KIND(state_unwritable, PROBLEM_WARNING, "`state_dir` cannot be written.",
@@ -102,5 +103,8 @@ static void report_state(const struct subsystems *s, struct problems *list)
 			dir, strerror(error), paths_write_hint(error));
 }
 
-const struct subsystem state_subsystem = {
-	.open = open_state, .tick = tick_state, .problems = report_state, .free = free_state};
+const struct subsystem state_subsystem = {.open = open_state,
+	.tick = tick_state,
+	.problems = report_state,
+	.stop = stop_state,
+	.free = free_state};

@@ -341,12 +341,16 @@ struct state *state_open(const struct state_deps *deps)
 	return s;
 }
 
+void state_stop(struct state *s)
+{
+	if (evtimer_pending(s->soon, NULL) || state_error(s))
+		state_save(s);
+}
+
 void state_close(struct state *s)
 {
 	if (!s)
 		return;
-	if (evtimer_pending(s->soon, NULL) || state_error(s))
-		state_save(s);
 	overrides_set_observer(s->deps.overrides, (struct overrides_observer){0});
 	event_free(s->soon);
 	textbuf_release(&s->changes);

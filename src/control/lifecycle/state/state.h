@@ -20,7 +20,11 @@ struct state_deps {
 /* Starts saving changes from any node, after a short delay. */
 struct state *state_open(const struct state_deps *deps);
 
-/* Saves pending changes and frees `s`. Accepts NULL. */
+/* Saves pending changes at the end. That runs the cluster's hooks, so call it before any subscriber
+ * of the cluster is freed. */
+void state_stop(struct state *s);
+
+/* Frees `s`. Accepts NULL. */
 void state_close(struct state *s);
 
 /* Loads and applies the file, including older formats. An invalid file is logged, renamed to

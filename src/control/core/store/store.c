@@ -2,6 +2,7 @@
 
 #include "control/core/store/store.h"
 
+#include "base/array.h"
 #include "base/bug.h"
 #include "base/thread_start.h"
 #include "log/log.h"
@@ -17,19 +18,18 @@
 
 /* One file's next content. owner: control */
 struct store_file {
-	char name[STORE_NAME_SIZE];
 	char *text;	/* NULL: nothing to be written */
 	size_t size;	/* of `text` if it is binary, otherwise 0 */
 	char *tail;	/* data to append, or NULL; never set together with `text` */
 	uint64_t first; /* the earliest write that this content holds */
 	int error;	/* of the last attempt; logged when it changes */
+	char name[];	/* never changes, so the writer thread may read it */
 };
 
 /* Owned by the control thread, except from submission until the writer thread replies. */
 struct job {
 	struct mail mail;
 	struct store_file *file;
-	char name[STORE_NAME_SIZE];
 	char *text;
 	size_t size;
 	bool append;
@@ -40,8 +40,9 @@ struct job {
 struct store {
 	/* owner: control */
 	struct mailbox *mailbox;
-	struct store_file files[STORE_FILES_MAX];
-	unsigned n_files, turn; /* turn: the next file to write */
+	struct store_file **files;
+	size_t n_files, files_room, turn; /* turn: the next file to write */
+	int add_error;			  /* ENOMEM once a file could not be added to `files` */
 	uint64_t writes;
 	bool busy; /* the thread has the job */
 	struct mono given_at;
@@ -135,8 +136,8 @@ static int do_job(const struct store *s, const struct job *job)
 {
 	if (job->error)
 		return job->error;
-	return job->append ? append_now(s->dir, job->name, job->text)
-			   : replace_now(s->dir, job->name, job->text,
+	return job->append ? append_now(s->dir, job->file->name, job->text)
+			   : replace_now(s->dir, job->file->name, job->text,
 				     job->size ? job->size : strlen(job->text));
 }
 
@@ -189,7 +190,6 @@ static void take(struct store *s, struct store_file *f)
 	s->job.text = f->text ? f->text : f->tail;
 	s->job.size = f->size;
 	s->job.first = f->first;
-	memcpy(s->job.name, f->name, sizeof(f->name));
 	f->text = f->tail = NULL;
 }
 
@@ -197,8 +197,8 @@ static void start_next(struct store *s)
 {
 	if (s->frozen)
 		return;
-	for (unsigned i = 0; i < s->n_files; i++) {
-		struct store_file *f = &s->files[(s->turn + i) % s->n_files];
+	for (size_t i = 0; i < s->n_files; i++) {
+		struct store_file *f = s->files[(s->turn + i) % s->n_files];
 
 		if (!is_waiting(f))
 			continue;
@@ -216,9 +216,9 @@ static uint64_t earliest(const struct store *s)
 {
 	uint64_t first = s->busy ? s->job.first : UINT64_MAX;
 
-	for (unsigned i = 0; i < s->n_files; i++)
-		if (is_waiting(&s->files[i]) && s->files[i].first < first)
-			first = s->files[i].first;
+	for (size_t i = 0; i < s->n_files; i++)
+		if (is_waiting(s->files[i]) && s->files[i]->first < first)
+			first = s->files[i]->first;
 	return first;
 }
 
@@ -271,26 +271,40 @@ static void on_written(struct mail *batch, void *arg)
 
 /* --- for control --- */
 
-static struct store_file *find(struct store *s, const char *name)
+static struct store_file *find(const struct store *s, const char *name)
 {
-	struct store_file *f;
+	for (size_t i = 0; i < s->n_files; i++)
+		if (strcmp(s->files[i]->name, name) == 0)
+			return s->files[i];
+	return NULL;
+}
 
-	for (unsigned i = 0; i < s->n_files; i++)
-		if (strcmp(s->files[i].name, name) == 0)
-			return &s->files[i];
-	BUG_ON(s->n_files == STORE_FILES_MAX || strlen(name) >= STORE_NAME_SIZE);
-	f = &s->files[s->n_files++];
-	memcpy(f->name, name, strlen(name) + 1);
+/* Counts a write, and returns its file, which is added on first use. Returns NULL if out of memory. */
+static struct store_file *begin_write(struct store *s, const char *name)
+{
+	struct store_file *f = find(s, name);
+
+	if (!f) {
+		if (!ARRAY_RESERVE(s->files, s->files_room, s->n_files + 1) ||
+			!(f = calloc(1, sizeof(*f) + strlen(name) + 1))) {
+			s->add_error = ENOMEM;
+			return NULL;
+		}
+		memcpy(f->name, name, strlen(name) + 1);
+		s->files[s->n_files++] = f;
+	}
+	s->writes++;
+	if (!is_waiting(f))
+		f->first = s->writes;
 	return f;
 }
 
 static void queue_replacement(struct store *s, const char *name, char *text, size_t size)
 {
-	struct store_file *f = find(s, name);
+	struct store_file *f = begin_write(s, name);
 
-	s->writes++;
-	if (!is_waiting(f))
-		f->first = s->writes;
+	if (!f)
+		return free(text);
 	free(f->text);
 	free(f->tail);
 	f->text = text;
@@ -326,12 +340,12 @@ static char *join(char *before, char *text)
 
 void store_append(struct store *s, const char *name, char *text)
 {
-	struct store_file *f = find(s, name);
-	char **where = f->text ? &f->text : &f->tail, *both;
+	struct store_file *f = begin_write(s, name);
+	char **where, *both;
 
-	s->writes++;
-	if (!is_waiting(f))
-		f->first = s->writes;
+	if (!f)
+		return free(text);
+	where = f->text ? &f->text : &f->tail;
 	both = join(*where, text);
 	if (both) {
 		*where = both;
@@ -345,10 +359,9 @@ void store_append(struct store *s, const char *name, char *text)
 
 int store_error(const struct store *s, const char *name)
 {
-	for (unsigned i = 0; i < s->n_files; i++)
-		if (strcmp(s->files[i].name, name) == 0)
-			return s->files[i].error;
-	return 0;
+	const struct store_file *f = find(s, name);
+
+	return f ? f->error : s->add_error;
 }
 
 bool store_wait(struct store *s, struct store_waiter *waiter)
@@ -421,8 +434,8 @@ static void write_rest(struct store *s)
 {
 	if (s->busy)
 		finish_job(s);
-	for (unsigned i = 0; i < s->n_files; i++) {
-		struct store_file *f = &s->files[i];
+	for (size_t i = 0; i < s->n_files; i++) {
+		struct store_file *f = s->files[i];
 
 		if (!is_waiting(f))
 			continue;
@@ -455,6 +468,9 @@ void store_free(struct store *s)
 		return;
 	end_thread(s);
 	write_rest(s);
+	for (size_t i = 0; i < s->n_files; i++)
+		free(s->files[i]);
+	free(s->files);
 	mailbox_free(s->mailbox, NULL, NULL);
 	pthread_cond_destroy(&s->changed);
 	pthread_mutex_destroy(&s->lock);

@@ -16,8 +16,6 @@
 struct event_base;
 struct store;
 
-enum { STORE_NAME_SIZE = 32, STORE_FILES_MAX = 16 };
-
 struct store_waiter {
 	void (*cb)(void *arg);
 	void *arg;
@@ -31,8 +29,7 @@ struct store *store_new(struct event_base *base, const char *dir);
 /* Finishes the queued writes without calling any waiter. Accepts NULL. */
 void store_free(struct store *s);
 
-/* Queues a replacement of the file. Takes ownership of `text`, a malloc'd string. A process may
- * use STORE_FILES_MAX names. */
+/* Queues a replacement of the file. Takes ownership of `text`, a malloc'd string. */
 void store_write(struct store *s, const char *name, char *text);
 
 /* Works like store_write(), for `size` bytes of any value. Such a file gets no appends. */
@@ -42,7 +39,7 @@ void store_write_bytes(struct store *s, const char *name, void *bytes, size_t si
  * and must be rewritten. */
 void store_append(struct store *s, const char *name, char *text);
 
-/* Returns the errno of the file's last completed write, or 0. */
+/* Returns the errno of the file's last completed write, ENOMEM if none could be queued, or 0. */
 int store_error(const struct store *s, const char *name);
 
 /* Calls the waiter once, from the loop, when all writes so far have finished or failed. Returns

@@ -103,6 +103,23 @@ Test(store, bytes_may_contain_zeros)
 	free(bytes);
 }
 
+Test(store, many_files_with_long_names_are_all_written)
+{
+	unsigned calls = 0;
+	struct store_waiter w = {.cb = on_saved, .arg = &calls};
+	char names[40][64];
+
+	for (int i = 0; i < 40; i++) {
+		snprintf(
+			names[i], sizeof(names[i]), "the-state-of-the-subsystem-with-number-%d", i);
+		store_write(store, names[i], strdup(names[i]));
+	}
+	cr_assert(store_wait(store, &w));
+	run_until(&calls, 1);
+	for (int i = 0; i < 40; i++)
+		expect(names[i], names[i]);
+}
+
 Test(store, last_write_wins)
 {
 	unsigned calls = 0;

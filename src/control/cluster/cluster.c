@@ -338,7 +338,7 @@ size_t cluster_derive(const struct cluster *cl, const char context[8],
 
 /* --- interface for other subsystems --- */
 
-void cluster_publish(struct cluster *cl, uint16_t key, struct span value)
+void cluster_publish(struct cluster *cl, enum cluster_record key, struct span value)
 {
 	struct gossip_time t = cluster_enter(cl);
 

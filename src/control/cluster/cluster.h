@@ -167,7 +167,7 @@ enum { CLUSTER_VALUE_MAX = 480 };
 
 /* Sets one of this node's records; an empty value withdraws it. An unchanged value sends
  * nothing. */
-void cluster_publish(struct cluster *cl, uint16_t key, struct span value);
+void cluster_publish(struct cluster *cl, enum cluster_record key, struct span value);
 
 /* Returns a member's record, or an empty span. */
 struct span cluster_record(const struct cluster *cl, uint64_t origin, uint16_t key);

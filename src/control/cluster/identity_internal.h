@@ -5,8 +5,6 @@
 #include "control/cluster/identity.h"
 #include "control/cluster/identity_file_internal.h"
 
-enum { CLUSTER_RECORD_IDENTITY = 312, CLUSTER_ITEM_REMOVED = 8 };
-
 struct cluster_identity {
 	struct identity_file file;
 	char text[IDENTITY_TEXT_SIZE]; /* as last written */

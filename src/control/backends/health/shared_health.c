@@ -12,9 +12,8 @@
 enum {
 	/* The first servers go in records, which all versions read, and the rest in the body. */
 	RECORD_ENTRIES = (CLUSTER_VALUE_MAX - HEALTH_HEADER_BYTES) / HEALTH_ENTRY_BYTES,
-	RECORDS_WRITTEN = 224,
-	BODY_PAGE = 240, /* older versions write this many records */
-	BODY_FIRST_ID = RECORDS_WRITTEN * RECORD_ENTRIES,
+	BODY_PAGE = CLUSTER_RECORD_HEALTH_KEYS,
+	BODY_FIRST_ID = CLUSTER_HEALTH_KEYS_WRITTEN * RECORD_ENTRIES,
 	SHARED_MAX = 100000,
 	REFRESH_S = 10,	  /* republishes check times when no state has changed */
 	PUBLISH_MS = 200, /* minimum gap between a server's connect failure reports */

@@ -33,6 +33,7 @@ _Static_assert(ROLLOUT_NAME_MAX + 1 == REVISION_NAME_SIZE &&
 		       (int)ROLLOUT_KNOWN_MAX == (int)REVISION_KNOWN_MAX &&
 		       (int)ROLLOUT_REVISION_MAX == (int)REVISION_BYTES_MAX,
 	"a rollout holds any revision");
+_Static_assert((int)ROLLOUT_PAGE_INDEX == (int)CLUSTER_RECORD_SHARED_KEYS, "the index is the body");
 
 /* --- revisions --- */
 
@@ -430,7 +431,7 @@ struct shared_config *shared_config_new(const struct shared_config_deps *deps)
 {
 	static const struct cluster_hooks hooks = {.member = on_member, .forgotten = on_forgotten};
 	static const struct document_type type = {.first_key = CLUSTER_RECORD_SHARED,
-		.n_records = ROLLOUT_PAGE_INDEX,
+		.n_records = CLUSTER_RECORD_SHARED_KEYS,
 		.body_key = CLUSTER_RECORD_SHARED_INDEX,
 		.message = CLUSTER_MESSAGE_SHARED,
 		.changed = on_page,

@@ -15,7 +15,7 @@ enum {
 	REPORT_AFTER_MS = 100,
 };
 
-_Static_assert(USAGE_PAGES == 9, "the protocol assigns nine record keys");
+_Static_assert((int)USAGE_PAGES == (int)CLUSTER_RECORD_LIMITS_KEYS, "each page has a record key");
 _Static_assert((unsigned)USAGE_PAGE_BYTES <= CLUSTER_VALUE_MAX, "a page fits a record");
 
 /* The usage reported by one peer. */

@@ -2,6 +2,7 @@
 
 #include "control/cluster/cluster.h"
 
+#include "base/array.h"
 #include "base/bug.h"
 #include "base/build.h"
 #include "base/sparse.h"
@@ -207,11 +208,11 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	send_packets(cl, t);
 	arm(cl);
 	cluster_run_hooks(cl);
-	for (unsigned i = 0; i < cl->n_documents; i++)
+	for (size_t i = 0; i < cl->n_documents; i++)
 		document_tick(cl->documents[i], t);
-	for (unsigned i = 0; i < cl->n_subscribers; i++)
-		if (cl->subscribers[i].hooks->beat)
-			cl->subscribers[i].hooks->beat(cl->subscribers[i].arg);
+	for (const struct cluster_subscriber *s = cl->subscribers; s; s = s->_next)
+		if (s->_hooks->beat)
+			s->_hooks->beat(s->_arg);
 }
 
 static void on_liveness(void *arg, uint64_t id, bool open)
@@ -360,9 +361,10 @@ static void flush(void *cl)
 struct document *cluster_document(struct cluster *cl, const struct document_type *type, void *arg)
 {
 	const struct document_node node = {cl->id, cl->gossip, flush, cl, randombytes_buf};
-	struct document *d = document_new(&node, cluster_now(), type, arg);
+	struct document *d = NULL;
 
-	BUG_ON(cl->n_documents == CLUSTER_SUBSCRIBERS_MAX);
+	if (ARRAY_RESERVE(cl->documents, cl->documents_room, cl->n_documents + 1))
+		d = document_new(&node, cluster_now(), type, arg);
 	if (d)
 		cl->documents[cl->n_documents++] = d;
 	return d;
@@ -417,10 +419,15 @@ void cluster_set_peers(struct cluster *cl, const struct addr *peers, size_t n)
 	cluster_done(cl, t);
 }
 
-void cluster_subscribe(struct cluster *cl, const struct cluster_hooks *hooks, void *arg)
+void cluster_subscribe(struct cluster *cl, struct cluster_subscriber *s,
+	const struct cluster_hooks *hooks, void *arg)
 {
-	BUG_ON(cl->n_subscribers == CLUSTER_SUBSCRIBERS_MAX);
-	cl->subscribers[cl->n_subscribers++] = (struct cluster_subscriber){hooks, arg};
+	struct cluster_subscriber **end = &cl->subscribers;
+
+	while (*end)
+		end = &(*end)->_next;
+	*s = (struct cluster_subscriber){hooks, arg, NULL};
+	*end = s;
 }
 
 void cluster_leave(struct cluster *cl)
@@ -705,8 +712,9 @@ void cluster_free(struct cluster *cl)
 	event_free_if(cl->backlog);
 	event_free_if(cl->second);
 	event_free_if(cl->hooks);
-	for (unsigned i = 0; i < cl->n_documents; i++)
+	for (size_t i = 0; i < cl->n_documents; i++)
 		document_free(cl->documents[i]);
+	free(cl->documents);
 	free(cl->sections.own);
 	gossip_free(cl->gossip);
 	cluster_socket_free(cl->socket);

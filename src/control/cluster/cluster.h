@@ -154,13 +154,20 @@ struct cluster_hooks {
 	void (*beat)(void *arg);
 };
 
-enum { CLUSTER_SUBSCRIBERS_MAX = 16 };
+/* One subscription. The subscriber provides the memory, so their number has no limit. */
+struct cluster_subscriber {
+	const struct cluster_hooks *_hooks;
+	void *_arg;
+	struct cluster_subscriber *_next;
+};
 
 /* Runs all pending hooks now. Do not call from a hook. */
 void cluster_run_hooks(struct cluster *cl);
 
-/* Subscribes to future changes. Borrows `hooks` until cluster_free(). */
-void cluster_subscribe(struct cluster *cl, const struct cluster_hooks *hooks, void *arg);
+/* Subscribes to future changes. Subscribers are called in the order in which they subscribed. Borrows
+ * `s` and `hooks` for as long as hooks can run or others subscribe. */
+void cluster_subscribe(struct cluster *cl, struct cluster_subscriber *s,
+	const struct cluster_hooks *hooks, void *arg);
 
 /* The largest value of a record, item or message, in bytes. */
 enum { CLUSTER_VALUE_MAX = 480 };

@@ -51,7 +51,7 @@ static bool lacks_records(const struct cluster *cl, uint64_t id, struct mono now
 
 static bool lacks_announcements(const struct cluster *cl, uint64_t id, struct mono now)
 {
-	for (unsigned i = 0; i < cl->n_documents; i++) {
+	for (size_t i = 0; i < cl->n_documents; i++) {
 		const struct document_status *s = document_status(cl->documents[i], id);
 
 		if (s && s->is_readable && !s->is_current &&

@@ -95,12 +95,11 @@ static void log_member(struct cluster *cl, const struct gossip_event *e)
 static void call_member_hooks(struct cluster *cl, uint64_t id)
 {
 	cl->digests_changed = true;
-	for (unsigned i = 0; i < cl->n_subscribers; i++) {
-		const struct cluster_subscriber *s = &cl->subscribers[i];
+	for (const struct cluster_subscriber *s = cl->subscribers; s; s = s->_next) {
 		const struct cluster_member *m = cluster_find(cl, id);
 
-		if (m && s->hooks->member)
-			s->hooks->member(s->arg, m);
+		if (m && s->_hooks->member)
+			s->_hooks->member(s->_arg, m);
 	}
 }
 
@@ -122,9 +121,9 @@ static void on_forgotten(struct cluster *cl, uint64_t id, struct span old_name)
 	if (cl->setup.events)
 		event_log_add(cl->setup.events, "cluster: %s is forgotten", name);
 	notify_member(cl, name, NULL, "forgotten");
-	for (unsigned i = 0; i < cl->n_subscribers; i++)
-		if (cl->subscribers[i].hooks->forgotten)
-			cl->subscribers[i].hooks->forgotten(cl->subscribers[i].arg, id);
+	for (const struct cluster_subscriber *s = cl->subscribers; s; s = s->_next)
+		if (s->_hooks->forgotten)
+			s->_hooks->forgotten(s->_arg, id);
 }
 
 /* --- records and items --- */
@@ -157,15 +156,13 @@ static void on_value(struct cluster *cl, struct gossip_event e)
 	cl->revision += is_record;
 	if (is_record && e.key == CLUSTER_RECORD_NODE)
 		call_member_hooks(cl, e.id);
-	for (unsigned i = 0; i < cl->n_documents; i++)
+	for (size_t i = 0; i < cl->n_documents; i++)
 		document_on_event(cl->documents[i], cluster_now(), &e);
-	for (unsigned i = 0; i < cl->n_subscribers; i++) {
-		const struct cluster_subscriber *s = &cl->subscribers[i];
-
-		if (is_record && s->hooks->record)
-			s->hooks->record(s->arg, e.id, e.key, e.value);
-		else if (!is_record && s->hooks->message)
-			s->hooks->message(s->arg, e.id, e.kind, e.value);
+	for (const struct cluster_subscriber *s = cl->subscribers; s; s = s->_next) {
+		if (is_record && s->_hooks->record)
+			s->_hooks->record(s->_arg, e.id, e.key, e.value);
+		else if (!is_record && s->_hooks->message)
+			s->_hooks->message(s->_arg, e.id, e.kind, e.value);
 	}
 }
 
@@ -176,9 +173,9 @@ static void on_item(struct cluster *cl, const struct item *item)
 
 	copy.key = keep(&v, item->key);
 	copy.value = keep(&v, item->value);
-	for (unsigned i = 0; i < cl->n_subscribers; i++)
-		if (cl->subscribers[i].hooks->item)
-			cl->subscribers[i].hooks->item(cl->subscribers[i].arg, &copy);
+	for (const struct cluster_subscriber *s = cl->subscribers; s; s = s->_next)
+		if (s->_hooks->item)
+			s->_hooks->item(s->_arg, &copy);
 }
 
 /* --- dispatch --- */

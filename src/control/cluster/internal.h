@@ -31,11 +31,6 @@ struct cluster_log_limit {
 	uint64_t suppressed;
 };
 
-struct cluster_subscriber {
-	const struct cluster_hooks *hooks;
-	void *arg;
-};
-
 /* What `leave` records, to tell a later start whether the node was added again. */
 struct cluster_marks {
 	uint64_t epoch, joined_ns;
@@ -73,9 +68,9 @@ struct cluster {
 	struct mono armed;	       /* when the timer is due, unless already reported late */
 	bool started, hooks_blocked;
 
-	struct cluster_subscriber subscribers[CLUSTER_SUBSCRIBERS_MAX];
-	struct document *documents[CLUSTER_SUBSCRIBERS_MAX];
-	unsigned n_subscribers, n_documents;
+	struct cluster_subscriber *subscribers; /* the first of a list */
+	struct document **documents;
+	size_t n_documents, documents_room;
 	struct cluster_node node; /* this node's record */
 	struct cluster_faults faults;
 	struct cluster_sections sections;

@@ -465,7 +465,7 @@ struct shared_health *shared_health_new(const struct shared_health_deps *deps)
 		return NULL;
 	}
 	add_all(h);
-	cluster_subscribe(deps->cluster, &hooks, h);
+	cluster_subscribe(deps->cluster, &h->subscriber, &hooks, h);
 	return h;
 }
 

@@ -5,6 +5,7 @@
 
 #include "control/backends/health/record_internal.h"
 #include "control/backends/health/shared_health.h"
+#include "control/cluster/cluster.h"
 #include "health/reach.h"
 
 #include <event2/event.h>
@@ -36,6 +37,7 @@ struct shared_server {
 
 struct shared_health {
 	struct shared_health_deps deps;
+	struct cluster_subscriber subscriber;
 	struct peer *peers;
 	size_t n_peers;
 	struct shared_server *servers; /* by id */

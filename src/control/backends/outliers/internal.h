@@ -3,6 +3,7 @@
 #define CONTROL_BACKENDS_OUTLIERS_INTERNAL_H
 
 #include "control/backends/outliers/outliers.h"
+#include "control/cluster/cluster.h"
 #include "outlier/outlier.h"
 
 /* It outlives its server, because the next server with that id inherits the workers' totals. */
@@ -32,6 +33,7 @@ struct watched_backend {
 
 struct outliers {
 	struct outliers_deps deps;
+	struct cluster_subscriber subscriber;
 	struct watched_server **servers;   /* by id */
 	struct watched_backend **backends; /* by slot */
 };

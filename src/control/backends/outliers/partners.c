@@ -170,5 +170,5 @@ void outliers_subscribe(struct outliers *all)
 {
 	static const struct cluster_hooks hooks = {.message = on_message};
 
-	cluster_subscribe(all->deps.cluster, &hooks, all);
+	cluster_subscribe(all->deps.cluster, &all->subscriber, &hooks, all);
 }

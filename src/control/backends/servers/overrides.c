@@ -763,7 +763,7 @@ struct overrides *overrides_new(const struct overrides_deps *deps)
 	if (!t)
 		return NULL;
 	t->deps = *deps;
-	cluster_subscribe(deps->cluster, &hooks, t);
+	cluster_subscribe(deps->cluster, &t->subscriber, &hooks, t);
 	return t;
 }
 

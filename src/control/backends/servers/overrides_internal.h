@@ -3,6 +3,7 @@
 #define CONTROL_BACKENDS_SERVERS_OVERRIDES_INTERNAL_H
 
 #include "control/backends/servers/overrides.h"
+#include "control/cluster/cluster.h"
 #include "textbuf/textbuf.h"
 
 /* A struct override_applied that owns its strings. */
@@ -14,6 +15,7 @@ struct override_entry {
 
 struct overrides {
 	struct overrides_deps deps;
+	struct cluster_subscriber subscriber;
 	struct overrides_observer observer;
 	struct override_entry *entries; /* sorted by key */
 	size_t n, room;

@@ -3,6 +3,7 @@
 #define CONTROL_FAILOVER_MIRROR_INTERNAL_H
 
 #include "control/backends/health/vip_checks.h"
+#include "control/cluster/cluster.h"
 #include "control/core/process.h"
 #include "control/core/workers/workers.h"
 #include "control/failover/mirror/host.h"
@@ -23,6 +24,7 @@ enum mirror_phase {
 
 struct mirror {
 	struct mirror_deps deps;
+	struct cluster_subscriber subscriber;
 	struct mirror_table *table; /* may be NULL, and then so are the next three */
 	struct replica *replica;
 	struct vip_checks *vip_checks;

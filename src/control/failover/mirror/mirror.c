@@ -316,7 +316,7 @@ struct mirror *mirror_new(const struct mirror_deps *deps)
 	m->links.handle = mirror_host_handle(deps->process->config);
 	m->phase = deps->is_upgrade ? MIRROR_PASSIVE : MIRROR_RUNNING;
 	atomic_store(&t->is_frozen, deps->is_upgrade);
-	cluster_subscribe(deps->cluster, &cluster_hooks, m);
+	cluster_subscribe(deps->cluster, &m->subscriber, &cluster_hooks, m);
 	if (!deps->is_upgrade) {
 		mirror_table_renew(t, LEASE_MS);
 		mirror_offer_mss(m, mono_now());

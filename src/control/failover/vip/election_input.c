@@ -143,6 +143,6 @@ void vip_share_voters(const struct vip *v)
 
 void vip_listen(struct vip *v, struct mono now)
 {
-	cluster_subscribe(v->deps.cluster, &hooks, v);
+	cluster_subscribe(v->deps.cluster, &v->subscriber, &hooks, v);
 	vip_sync(v, now);
 }

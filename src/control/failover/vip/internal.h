@@ -3,6 +3,7 @@
 #define CONTROL_FAILOVER_VIP_INTERNAL_H
 
 #include "base/mono.h"
+#include "control/cluster/cluster.h"
 #include "control/failover/vip/track.h"
 #include "control/failover/vip/vip.h"
 #include "elect/elect.h"
@@ -105,6 +106,7 @@ enum vip_alone { VIP_NOT_ALONE, VIP_OTHER_SILENT, VIP_OTHER_LEFT };
 
 struct vip {
 	struct vip_deps deps;
+	struct cluster_subscriber subscriber;
 	struct elect *elect;
 	struct vipaddr *addrs;
 	struct vip_slot slots[VIP_SLOTS];

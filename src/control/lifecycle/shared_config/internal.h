@@ -2,6 +2,7 @@
 #ifndef CONTROL_LIFECYCLE_SHARED_CONFIG_INTERNAL_H
 #define CONTROL_LIFECYCLE_SHARED_CONFIG_INTERNAL_H
 
+#include "control/cluster/cluster.h"
 #include "control/core/command.h"
 #include "control/core/store/store.h"
 #include "control/lifecycle/reload.h"
@@ -12,6 +13,7 @@ enum { ID_TEXT_SIZE = 2 * ROLLOUT_ID_BYTES + 1, ID_SHOWN = 8 };
 
 struct shared_config {
 	struct shared_config_deps deps;
+	struct cluster_subscriber subscriber;
 	char name[ROLLOUT_NAME_MAX + 1]; /* "": this node uses no shared configuration */
 	struct rollout *rollout;
 	struct document *document;

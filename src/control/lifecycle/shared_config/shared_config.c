@@ -457,7 +457,7 @@ struct shared_config *shared_config_new(const struct shared_config_deps *deps)
 		shared_config_free(sc);
 		return NULL;
 	}
-	cluster_subscribe(deps->cluster, &hooks, sc);
+	cluster_subscribe(deps->cluster, &sc->subscriber, &hooks, sc);
 	read_keys(sc);
 	if (sc->is_in_use)
 		run(sc);

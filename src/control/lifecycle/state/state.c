@@ -24,6 +24,7 @@ static const char file_name[] = "state.json";
 
 struct state {
 	struct state_deps deps;
+	struct cluster_subscriber subscriber;
 	struct event *soon;
 	struct textbuf changes; /* lines that are not given to the store yet */
 	size_t whole, appended; /* bytes in the snapshot and appended after it */
@@ -337,7 +338,7 @@ struct state *state_open(const struct state_deps *deps)
 	}
 	overrides_set_observer(deps->overrides,
 		(struct overrides_observer){on_override_changed, on_override_gone, s});
-	cluster_subscribe(deps->cluster, &hooks, s);
+	cluster_subscribe(deps->cluster, &s->subscriber, &hooks, s);
 	return s;
 }
 

@@ -42,6 +42,7 @@ struct peer {
 
 struct failures {
 	struct failures_deps deps;
+	struct cluster_subscriber subscriber;
 	struct failure_table table;
 	struct list traps;
 	struct {
@@ -520,7 +521,7 @@ struct failures *failures_new(const struct failures_deps *deps)
 	f->last_stop.state_dir = deps->process->config->state_dir;
 	read_last_stop(f);
 	on_last_stop_read(f);
-	cluster_subscribe(deps->cluster, &hooks, f);
+	cluster_subscribe(deps->cluster, &f->subscriber, &hooks, f);
 	return f;
 }
 

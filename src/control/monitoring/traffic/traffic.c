@@ -32,6 +32,7 @@ struct pass {
 
 struct traffic {
 	struct traffic_deps deps;
+	struct cluster_subscriber subscriber;
 	char *dir;
 	struct bytes *collected; /* by backend slot */
 	struct traffic_totals totals, unsaved;
@@ -288,7 +289,7 @@ struct traffic *traffic_new(const struct traffic_deps *deps)
 	t->watch.job = &t->job;
 	t->watch.path = t->dir;
 	storage_watch(deps->storage, &t->watch);
-	cluster_subscribe(deps->cluster, &hooks, t);
+	cluster_subscribe(deps->cluster, &t->subscriber, &hooks, t);
 	return t;
 }
 

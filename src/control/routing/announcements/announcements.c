@@ -450,7 +450,7 @@ struct announcements *announcements_new(const struct announcements_deps *deps)
 	}
 	if (protected_claims(s->protected)) /* saved claims must hold from the first request on */
 		publish_directory(s, &none);
-	cluster_subscribe(deps->cluster, &hooks, s);
+	cluster_subscribe(deps->cluster, &s->subscriber, &hooks, s);
 	announcements_refresh(s);
 	return s;
 }

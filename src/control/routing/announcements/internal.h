@@ -14,6 +14,7 @@ enum announcements_detail { ANNOUNCEMENTS_LISTENERS, ANNOUNCEMENTS_HOSTS, ANNOUN
 
 struct announcements {
 	struct announcements_deps deps;
+	struct cluster_subscriber subscriber;
 	struct document *document;
 	struct event *timer;
 	struct mono not_before; /* the earliest time of the next update */

@@ -16,6 +16,7 @@ enum { RETRY_MS = 1000 };
 
 struct maintenance {
 	struct maintenance_deps deps;
+	struct cluster_subscriber subscriber;
 	struct event *timer; /* publishes a burst of changes at once */
 	size_t n;	     /* hosts in the last publication */
 };
@@ -166,7 +167,7 @@ struct maintenance *maintenance_new(const struct maintenance_deps *deps)
 		free(m);
 		return NULL;
 	}
-	cluster_subscribe(deps->cluster, &hooks, m);
+	cluster_subscribe(deps->cluster, &m->subscriber, &hooks, m);
 	cluster_set_flag(deps->cluster, CLUSTER_FLAG_MAINTENANCE, true);
 	publish(m);
 	return m;

@@ -25,6 +25,7 @@ enum { DEAD_GRACE_MS = 3000, UNHEARD_GRACE_MS = 5000 };
 
 struct member_servers {
 	struct member_servers_deps deps;
+	struct cluster_subscriber subscriber;
 	struct roster roster;
 	struct proxies proxies;
 	struct lost_members *lost;
@@ -341,7 +342,7 @@ struct member_servers *member_servers_new(const struct member_servers_deps *deps
 	if (!cluster_enabled(deps->cluster))
 		return m;
 	m->roster = roster_load(deps->process->config->state_dir);
-	cluster_subscribe(deps->cluster, &hooks, m);
+	cluster_subscribe(deps->cluster, &m->subscriber, &hooks, m);
 	proxies_init(&m->proxies, &m->deps, &m->roster);
 	publish(m);
 	proxies_announce(&m->proxies);

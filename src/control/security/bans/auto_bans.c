@@ -30,6 +30,7 @@ struct rule {
 
 struct auto_bans {
 	struct auto_bans_deps deps;
+	struct cluster_subscriber subscriber;
 	struct windows *windows; /* NULL until the first offense */
 
 	/* Derived from the configuration and the members. */
@@ -346,7 +347,7 @@ struct auto_bans *auto_bans_new(const struct auto_bans_deps *deps)
 		free(a);
 		return NULL;
 	}
-	cluster_subscribe(deps->cluster, &hooks, a);
+	cluster_subscribe(deps->cluster, &a->subscriber, &hooks, a);
 	return a;
 }
 

@@ -19,6 +19,7 @@ enum {
 
 struct bans {
 	struct bans_deps deps;
+	struct cluster_subscriber subscriber;
 	struct ban *all; /* sorted */
 	size_t n, n_automatic, room;
 	bool changed;		/* not yet published to the workers */
@@ -347,7 +348,7 @@ struct bans *bans_new(const struct bans_deps *deps)
 		free(b);
 		return NULL;
 	}
-	cluster_subscribe(deps->cluster, &hooks, b);
+	cluster_subscribe(deps->cluster, &b->subscriber, &hooks, b);
 	return b;
 }
 

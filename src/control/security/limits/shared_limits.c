@@ -34,6 +34,7 @@ struct limit {
 
 struct shared_limits {
 	struct shared_limits_deps deps;
+	struct cluster_subscriber subscriber;
 	struct event *look;    /* every LOOK_S */
 	struct event *publish; /* runs while pages wait */
 	struct document *document;
@@ -258,7 +259,7 @@ struct shared_limits *shared_limits_new(const struct shared_limits_deps *deps)
 	take_key(s);
 	usage_begin(&s->own);
 	publish(s);
-	cluster_subscribe(deps->cluster, &hooks, s);
+	cluster_subscribe(deps->cluster, &s->subscriber, &hooks, s);
 	return s;
 }
 

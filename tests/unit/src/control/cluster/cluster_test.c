@@ -16,7 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { NODES = 3 };
+enum { NODES = 3, MANY = 40, UNASSIGNED_KEY = 1000, UNASSIGNED_KIND = 200 };
 
 /* Three nodes in one process, and the events that each has received. */
 struct node {
@@ -25,6 +25,7 @@ struct node {
 	struct config *config;
 	struct store *store;
 	struct cluster *cluster;
+	struct cluster_subscriber subscriber;
 	unsigned members, records, items, messages, forgotten;
 	char last[64];
 	bool inside; /* the test is inside a cluster call, so no hook may run */
@@ -84,6 +85,8 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 {
 	struct node *n = arg;
 
+	if (kind >= UNASSIGNED_KIND)
+		return;
 	n->messages++;
 	remember(n, value);
 	if (kind == 40)
@@ -156,7 +159,7 @@ static void start(struct node *n)
 	setup.store = n->store;
 	n->cluster = cluster_new(&setup);
 	cr_assert(n->cluster);
-	cluster_subscribe(n->cluster, &hooks, n);
+	cluster_subscribe(n->cluster, &n->subscriber, &hooks, n);
 	cluster_start(n->cluster);
 }
 
@@ -263,6 +266,65 @@ Test(cluster, a_record_reaches_all_others)
 	cluster_publish(n->cluster, CLUSTER_RECORD_HEALTH, span_of(NULL, 0));
 	RUN_UNTIL(nodes[1].records == 2 && nodes[2].records == 2);
 	cr_expect_str_eq(nodes[2].last, "");
+}
+
+/* One of many subsystems, on the sending and on the receiving node. */
+static struct part {
+	struct cluster_subscriber subscriber;
+	struct document_type type;
+	unsigned called_as; /* 1 for the first subscriber that got the message */
+	char body;
+} parts[MANY];
+static unsigned n_called, n_bodies;
+
+static void on_part_message(void *arg, uint64_t from, uint8_t kind, struct span value)
+{
+	(void)from;
+	(void)value;
+	if (kind == UNASSIGNED_KIND)
+		((struct part *)arg)->called_as = ++n_called;
+}
+
+static void on_part_body(void *arg, uint64_t origin, unsigned page, struct span value)
+{
+	(void)origin;
+	(void)page;
+	((struct part *)arg)->body = (char)value.p[0];
+	n_bodies++;
+}
+
+Test(cluster, many_subscribers_are_called_in_the_order_in_which_they_subscribed)
+{
+	static const struct cluster_hooks part_hooks = {.message = on_part_message};
+
+	for (unsigned i = 0; i < MANY; i++)
+		cluster_subscribe(nodes[1].cluster, &parts[i].subscriber, &part_hooks, &parts[i]);
+	join_all();
+	cluster_send(
+		nodes[0].cluster, cluster_self(nodes[1].cluster), UNASSIGNED_KIND, span_str("x"));
+	RUN_UNTIL(n_called == MANY);
+	for (unsigned i = 0; i < MANY; i++)
+		cr_expect_eq(parts[i].called_as, i + 1);
+}
+
+Test(cluster, each_of_many_documents_receives_its_own_body)
+{
+	join_all();
+	for (unsigned i = 0; i < MANY; i++) {
+		struct part *p = &parts[i];
+		char body = (char)('A' + i);
+		struct document *sender;
+
+		p->type = (struct document_type){.body_key = (uint16_t)(UNASSIGNED_KEY + i),
+			.message = (uint8_t)(UNASSIGNED_KIND + i),
+			.changed = on_part_body};
+		sender = cluster_document(nodes[0].cluster, &p->type, p);
+		cr_assert(sender && cluster_document(nodes[1].cluster, &p->type, p));
+		cr_assert(document_publish(sender, 0, span_of(&body, 1)));
+	}
+	RUN_UNTIL(n_bodies == MANY);
+	for (unsigned i = 0; i < MANY; i++)
+		cr_expect_eq(parts[i].body, (char)('A' + i));
 }
 
 Test(cluster, members_publish_their_configuration_digest)

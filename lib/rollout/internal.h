@@ -6,7 +6,8 @@
 
 enum { REJECTED_MAX = 16 };
 
-/* The pages of a node that has published any. A permit in them is trusted once it has been verified. */
+/* The pages of a node that has published any. Any member can forge them, so a permit in them is trusted
+ * only once it has been verified. */
 struct pages {
 	struct rollout_status status;
 	struct rollout_proposal proposal;
@@ -147,7 +148,8 @@ bool rollout_verify(const struct rollout *r, const struct permit *p);
 void rollout_log(struct rollout *r, enum rollout_level level, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 
-/* Packs a reason about a revision. A node without a key cannot read a secret revision, nor quote it. */
+/* Packs a reason about a revision. A reason may quote the revision, so it is encrypted if `is_secret`. A node
+ * without a key sends plain text, which is safe because it could not read the revision. */
 void rollout_pack_reason(const struct rollout *r, const struct rollout_ref *ref, bool is_secret,
 	const char *text, struct rollout_reason *ret);
 

@@ -57,7 +57,8 @@ void rollout_on_forgotten(struct rollout *r, uint64_t node)
 	free(p);
 }
 
-/* Tests whether something is there, or has been missing for less than the grace time. */
+/* Tests whether a node, or its status, is there or has been missing for less than the grace time. Without
+ * that time, a short stall would let an apply skip the node's check. `end` holds the deadline. */
 static bool within_grace(struct mono now, bool is_there, bool was_there, struct mono *end)
 {
 	if (is_there)
@@ -87,6 +88,7 @@ bool rollout_verify(const struct rollout *r, const struct permit *p)
 {
 	const struct rollout_revision *own = history_find(&r->history, p->ref.id);
 
+	/* A commit in this node's history stays valid after the admin key that signed it has been removed. */
 	return (own && permit_eq(&own->commit, p)) ||
 	       permit_verify(p, (struct permit_keys){r->admin_keys, r->n_admin_keys});
 }
@@ -147,6 +149,7 @@ void rollout_set_keys(struct rollout *r, struct permit_keys admin,
 	r->n_admin_keys = n;
 	for (size_t i = 0; i < n; i++)
 		memcpy(r->admin_keys[i], admin.all[i], PERMIT_PUBLIC_KEY_BYTES);
+	/* Whatever the old keys have accepted or rejected must be verified again. */
 	r->n_rejected = 0;
 	for (size_t i = 0; i < r->n_peers; i++) {
 		struct pages *pages = r->peers[i]->pages;
@@ -178,19 +181,8 @@ const struct permit *peer_commit(const struct peer *p, const char *name)
 	return status;
 }
 
-/* Returns a present node's proposal for `name` if it awaits checks or trials, or else NULL. */
-static const struct rollout_proposal *peer_open_proposal(const struct peer *p, const char *name)
-{
-	const struct rollout_proposal *proposal = p->pages ? &p->pages->proposal : NULL;
-
-	return proposal && p->is_present && proposal->phase >= ROLLOUT_PHASE_DRY_RUN &&
-			       proposal->phase <= ROLLOUT_PHASE_TRY &&
-			       strcmp(proposal->name, name) == 0
-		       ? proposal
-		       : NULL;
-}
-
-/* The later phase wins, then the higher number. Otherwise the first apply to be signed goes on. */
+/* Orders two concurrent applies in the same way on every node. The later phase wins, then the higher number,
+ * and then the revision that was signed first. */
 static bool has_precedence(const struct rollout_proposal *a, const struct rollout_proposal *b)
 {
 	if (a->phase != b->phase)
@@ -205,10 +197,14 @@ const struct peer *peers_best_proposer(const struct rollout *r, const char *name
 	const struct peer *best = NULL;
 
 	for (size_t i = 0; i < r->n_peers; i++) {
-		const struct rollout_proposal *p = peer_open_proposal(r->peers[i], name);
+		const struct peer *peer = r->peers[i];
+		const struct rollout_proposal *p = peer->pages ? &peer->pages->proposal : NULL;
+		bool is_open =
+			p && p->phase >= ROLLOUT_PHASE_DRY_RUN && p->phase <= ROLLOUT_PHASE_TRY;
 
-		if (p && (!best || has_precedence(p, &best->pages->proposal)))
-			best = r->peers[i];
+		if (is_open && peer->is_present && strcmp(p->name, name) == 0 &&
+			(!best || has_precedence(p, &best->pages->proposal)))
+			best = peer;
 	}
 	return best;
 }

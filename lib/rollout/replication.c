@@ -37,14 +37,6 @@ const struct rollout_revision *rollout_request(
 
 /* --- commits --- */
 
-static bool is_missing(const struct rollout *r, const struct permit *commit)
-{
-	for (size_t i = 0; i < r->n_rejected && i < REJECTED_MAX; i++)
-		if (rollout_ref_eq(&r->rejected[i], &commit->ref))
-			return false;
-	return strcmp(commit->name, r->name) == 0 && history_wants(&r->history, &commit->ref);
-}
-
 /* Returns the i-th commit that a node offers if it is genuine and missing here, or else NULL. The entries
  * of an index are verified only now, because most are already in this node's history. */
 static const struct permit *missing_commit(const struct rollout *r, const struct peer *p, size_t i)
@@ -53,8 +45,13 @@ static const struct permit *missing_commit(const struct rollout *r, const struct
 		i == 0 ? peer_commit(p, r->name) : &p->pages->index.entries[i - 1].commit;
 	uint32_t bit = 1U << i;
 
-	if (!commit || p->pages->forged_entries & bit || !is_missing(r, commit))
+	if (!commit || p->pages->forged_entries & bit || strcmp(commit->name, r->name) != 0 ||
+		!history_wants(&r->history, &commit->ref))
 		return NULL;
+	/* A revision that this node could not read would otherwise be fetched again and again. */
+	for (size_t k = 0; k < r->n_rejected && k < REJECTED_MAX; k++)
+		if (rollout_ref_eq(&r->rejected[k], &commit->ref))
+			return NULL;
 	if (i == 0 || p->pages->genuine_entries & bit)
 		return commit;
 	if (!rollout_verify(r, commit)) {
@@ -65,11 +62,13 @@ static const struct permit *missing_commit(const struct rollout *r, const struct
 	return commit;
 }
 
+/* Counts the commits that a node offers: its newest one, and then the entries of its index. */
 static size_t offers(const struct rollout *r, const struct peer *p)
 {
 	return p->pages && r->name[0] ? 1 + p->pages->index.n_entries : 0;
 }
 
+/* Adds a revision, which may be NULL, to the history if any node offers its commit permit. */
 static void adopt(struct rollout *r, struct rollout_revision *revision)
 {
 	for (size_t k = 0; revision && k < r->n_peers; k++) {
@@ -98,6 +97,7 @@ void replication_adopt(struct rollout *r)
 
 /* --- fetching --- */
 
+/* Tests whether a revision can be fetched from a node, which has committed, proposed or checked it. */
 static bool holds(const struct peer *p, const struct rollout_ref *ref)
 {
 	const struct pages *pages = p->pages;
@@ -114,7 +114,8 @@ static bool holds(const struct peer *p, const struct rollout_ref *ref)
 		       id_eq(pages->status.proposal, ref->id));
 }
 
-/* Takes the holders in turn, so that one that does not respond cannot block the others. */
+/* Returns the node with the revision whose id follows `after`, wrapping around, or 0. The nodes are tried in
+ * turn, so that one that does not respond cannot block the fetch. */
 static uint64_t next_holder(const struct rollout *r, const struct rollout_ref *ref, uint64_t after)
 {
 	uint64_t best = 0;
@@ -134,6 +135,8 @@ static bool needs_proposal(const struct rollout *r)
 	return r->trial.step == ROLLOUT_CHECKING && !r->trial.revision;
 }
 
+/* Chooses the revision to fetch: one that a command waits for, then the proposal, then the newest missing
+ * commit. Returns NULL if there is none. */
 static const struct rollout_ref *most_urgent(const struct rollout *r)
 {
 	const struct rollout_ref *best = NULL;
@@ -183,7 +186,8 @@ void replication_fetch(struct rollout *r)
 	if (f->node) {
 		struct mono progressed = r->hooks->fetch(r->arg, f->node, ref->id);
 
-		/* The start of a transfer is no progress. */
+		/* The hook also reports the start of a transfer as progress. If that counted, each change of
+		 * the source would postpone GIVE_UP_MS. */
 		if (mono_diff_us(f->started, progressed) > 0 && f->started.us != r->now.us)
 			f->progressed = progressed;
 	}

@@ -21,7 +21,8 @@ void rollout_log(struct rollout *r, enum rollout_level level, const char *fmt, .
 
 /* --- reasons --- */
 
-/* Finds the i-th key for the reasons about a revision. The one from the operator's client comes last. */
+/* Finds the i-th key for the reasons about a revision. The last one comes from the operator's client, so that
+ * an applying node without tls.key can read the other nodes' errors. */
 static bool reason_key(const struct rollout *r, const struct rollout_ref *ref, size_t i,
 	uint8_t ret[ROLLOUT_KEY_BYTES])
 {
@@ -76,6 +77,7 @@ static void publish_status(struct rollout *r)
 	const struct trial *t = &r->trial;
 	struct rollout_status s = {
 		.running = *ref_of(r->running), .step = t->step, .ticket = t->ticket};
+	/* A save that waits for its retry does not count, or a full disk would delay every apply. */
 	bool is_busy = r->job == JOB_LOAD || r->is_saving || (r->needs_save && !r->is_unsaved);
 	uint8_t buf[ROLLOUT_RECORD_MAX];
 
@@ -95,6 +97,8 @@ static void publish_status(struct rollout *r)
 	publish(r, ROLLOUT_PAGE_STATUS, rollout_status_encode(&s, buf));
 }
 
+/* Publishes the running apply, or else the last one that failed, so that `show shared` can explain it on any
+ * node. A dry run that fails is not shown as a failed apply. */
 static void publish_proposal(struct rollout *r)
 {
 	const struct transaction *t = &r->transaction;
@@ -106,11 +110,18 @@ static void publish_proposal(struct rollout *r)
 		rollout_proposal_encode(is_public ? &t->proposal : &r->last_failed, buf));
 }
 
-static void log_lost_edits(struct rollout *r, const struct rollout_index *index)
+/* Publishes the list of this node's committed revisions, and logs each edit that is newly lost. A node that
+ * only conducts an apply publishes an empty index, because the other nodes can fetch the revision only as an
+ * attachment of that page. */
+static void publish_index(struct rollout *r)
 {
 	const struct rollout_index *old = &r->self->pages->index;
+	struct rollout_index index;
+	uint8_t buf[ROLLOUT_INDEX_MAX];
 
-	for (const struct rollout_entry *e = index->entries; e < index->entries + index->n_entries;
+	r->needs_index = false;
+	history_index(&r->history, &index);
+	for (const struct rollout_entry *e = index.entries; e < index.entries + index.n_entries;
 		e++) {
 		bool is_news = e->is_reported;
 
@@ -120,35 +131,14 @@ static void log_lost_edits(struct rollout *r, const struct rollout_index *index)
 		if (is_news)
 			rollout_log(r, ROLLOUT_WARNING,
 				"revision %u of %s, applied by %s, is lost: revision %u, applied "
-				"by %s, "
-				"was made without it",
+				"by %s, was made without it",
 				e->commit.ref.number, r->name, e->author,
-				index->entries[0].commit.ref.number, index->entries[0].author);
+				index.entries[0].commit.ref.number, index.entries[0].author);
 	}
-}
-
-/* A node that only runs an apply publishes an empty index, without which nobody could fetch from it. */
-static void publish_index(struct rollout *r)
-{
-	struct rollout_index index;
-	uint8_t buf[ROLLOUT_INDEX_MAX];
-
-	r->needs_index = false;
-	history_index(&r->history, &index);
-	log_lost_edits(r, &index);
 	publish(r, ROLLOUT_PAGE_INDEX, rollout_index_encode(&index, buf));
 }
 
-/* --- saving --- */
-
-static void save(struct rollout *r)
-{
-	if (!r->needs_save || r->is_saving || !mono_reached(r->now, r->save_at))
-		return;
-	r->needs_save = false;
-	r->is_saving = true;
-	r->hooks->save(r->arg, &r->history);
-}
+/* --- running --- */
 
 void rollout_saved(struct rollout *r, bool ok)
 {
@@ -159,8 +149,6 @@ void rollout_saved(struct rollout *r, bool ok)
 	r->has_news = true;
 }
 
-/* --- running --- */
-
 bool rollout_run(struct rollout *r, struct mono now)
 {
 	unsigned passes = 0;
@@ -168,6 +156,8 @@ bool rollout_run(struct rollout *r, struct mono now)
 	r->now = now;
 	if (r->fetched && mono_reached(now, r->requested_until))
 		rollout_revision_set(&r->fetched, NULL);
+	/* The two sides of an apply communicate only through pages, even on one node. The proposal is therefore
+	 * published before trial_run() reads it, and the status before transaction_run() does. */
 	do {
 		r->has_news = false;
 		publish_proposal(r);
@@ -175,11 +165,15 @@ bool rollout_run(struct rollout *r, struct mono now)
 		replication_adopt(r);
 		trial_run(r);
 		replication_fetch(r);
-		save(r);
+		if (r->needs_save && !r->is_saving && mono_reached(now, r->save_at)) {
+			r->needs_save = false;
+			r->is_saving = true;
+			r->hooks->save(r->arg, &r->history);
+		}
 		if (r->needs_index)
 			publish_index(r);
 		publish_status(r);
-		peers_update_presence(r);
+		peers_update_presence(r); /* this node takes part only once it has a status */
 		transaction_run(r);
 	} while (r->has_news && ++passes < PASSES_MAX);
 	return r->has_news || r->transaction.revision || r->trial.step != ROLLOUT_IDLE ||

@@ -1,6 +1,6 @@
 /* Conducts an apply on the node where the operator runs it. It reads the other nodes' status records, and
- * asks the operator's client for each permit. Nothing here must survive: without a commit permit, every
- * node ends its trial by itself. */
+ * asks the operator's client for each permit. This state is never stored: if the node is lost before
+ * the commit, every other node ends its trial by itself. */
 #include "rollout/internal.h"
 
 #include <sodium/utils.h>
@@ -14,10 +14,7 @@ enum {
 	NAMES_SIZE = 512,
 };
 
-static void report(const struct rollout_client *client, enum rollout_level level, const char *fmt,
-	...) __attribute__((format(printf, 3, 4)));
-
-static void report(
+__attribute__((format(printf, 3, 4))) static void report(
 	const struct rollout_client *client, enum rollout_level level, const char *fmt, ...)
 {
 	char text[NAMES_SIZE + ROLLOUT_REASON_SIZE];
@@ -81,8 +78,8 @@ static const char *reason_of(const struct rollout *r, const struct peer *p, char
 		r, &r->transaction.proposal.ref, &p->pages->status.reason, buf);
 }
 
-/* Reports the reasons of the nodes at `step`, and names the nodes that have the same one together. This
- * node's own reason is complete, and may have several lines. */
+/* Reports the reasons of the nodes at `step`. Nodes with the same reason share one message. A status record
+ * has room for only the first line of a reason, so this node's complete text is used where it applies. */
 static void report_reasons(struct rollout *r, enum rollout_step step, enum rollout_level level)
 {
 	char reason[UINT8_MAX + 1], other[UINT8_MAX + 1];
@@ -139,7 +136,8 @@ static void finish(struct rollout *r, enum rollout_result result)
 	client.finished(client.arg, result);
 }
 
-/* Withdraws the proposal, which makes every node end its trial. */
+/* Marks the proposal as failed, which makes every node end its trial. The apply itself ends only in
+ * await_rollback(). */
 static void fail(struct rollout *r, enum rollout_result result, const char *reason)
 {
 	struct transaction *t = &r->transaction;
@@ -155,10 +153,8 @@ static void fail(struct rollout *r, enum rollout_result result, const char *reas
 		r->last_failed = t->proposal;
 }
 
-static void fail_because(struct rollout *r, enum rollout_result result, const char *fmt, ...)
-	__attribute__((format(printf, 3, 4)));
-
-static void fail_because(struct rollout *r, enum rollout_result result, const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) static void fail_because(
+	struct rollout *r, enum rollout_result result, const char *fmt, ...)
 {
 	char reason[2 * NAMES_SIZE];
 	va_list ap;
@@ -175,6 +171,7 @@ static enum rollout_result failure_result(const struct rollout *r)
 	return r->transaction.has_granted ? ROLLOUT_ROLLED_BACK : ROLLOUT_REFUSED;
 }
 
+/* Fails the apply because nodes have. The client gets all their reasons, and the proposal keeps the first. */
 static void fail_with_reasons(struct rollout *r)
 {
 	char reason[ROLLOUT_NODE_NAME_SIZE + UINT8_MAX + 3] = "", text[UINT8_MAX + 1];
@@ -195,6 +192,7 @@ static void report_unchanged(const struct rollout_client *client, enum rollout_r
 					      : "Refused.");
 }
 
+/* Waits until the nodes that had a permit have left the revision, and then reports the failure. */
 static void await_rollback(struct rollout *r)
 {
 	struct transaction *t = &r->transaction;
@@ -223,12 +221,8 @@ static void await_rollback(struct rollout *r)
 	finish(r, t->proposal.result);
 }
 
-static bool has_confirmed(const struct rollout_status *s, const struct rollout_ref *ref)
-{
-	return rollout_ref_eq(&s->commit.ref, ref) && rollout_ref_eq(&s->running, ref) &&
-	       !(s->flags & ROLLOUT_BUSY);
-}
-
+/* Waits until every node runs the committed revision and has tried to store it, and reports the result. A
+ * commit cannot be undone, so a node that does not confirm it only makes the apply incomplete. */
 static void await_commit(struct rollout *r)
 {
 	struct transaction *t = &r->transaction;
@@ -239,16 +233,19 @@ static void await_commit(struct rollout *r)
 
 	for (size_t i = 0; i < r->n_peers; i++) {
 		const struct peer *p = r->peers[i];
-		bool is_done = takes_part(r, p) && has_confirmed(&p->pages->status, ref);
+		const struct rollout_status *s = takes_part(r, p) ? &p->pages->status : NULL;
+		bool has_commit, is_done;
 
-		if (!takes_part(r, p))
+		if (!s)
 			continue;
+		has_commit = rollout_ref_eq(&s->commit.ref, ref);
+		is_done = has_commit && rollout_ref_eq(&s->running, ref) &&
+			  !(s->flags & ROLLOUT_BUSY);
 		add_name(is_done ? &done : &late, p);
-		if (is_done && p->pages->status.flags & ROLLOUT_UNSAVED)
+		if (is_done && s->flags & ROLLOUT_UNSAVED)
 			add_name(&unsaved, p);
-		may_confirm |=
-			!is_done && !(p->pages->status.flags & ROLLOUT_STUCK &&
-					    rollout_ref_eq(&p->pages->status.commit.ref, ref));
+		/* A node that has failed to load this revision is not worth waiting for. */
+		may_confirm |= !is_done && !(has_commit && s->flags & ROLLOUT_STUCK);
 	}
 	if (may_confirm && rollout_ref_eq(&newest, ref) && !mono_reached(r->now, t->deadline) &&
 		!r->is_paused)
@@ -275,19 +272,21 @@ static void await_commit(struct rollout *r)
 
 /* --- checks --- */
 
+/* Waits until every node has checked the revision, and then ends a dry run or begins the trials. */
 static void await_checks(struct rollout *r)
 {
 	struct transaction *t = &r->transaction;
 	struct names ready = nodes_at(r, ROLLOUT_READY, ROLLOUT_READY);
-	bool has_refusal = nodes_at(r, ROLLOUT_FAILED, ROLLOUT_FAILED).n > 0;
-	bool is_complete = nodes_at(r, ROLLOUT_IDLE, ROLLOUT_FAILED).n ==
-			   ready.n + nodes_at(r, ROLLOUT_FAILED, ROLLOUT_FAILED).n;
+	size_t n_refused = nodes_at(r, ROLLOUT_FAILED, ROLLOUT_FAILED).n;
+	bool is_complete = nodes_at(r, ROLLOUT_IDLE, ROLLOUT_FAILED).n == ready.n + n_refused;
 
-	if (has_refusal && t->refusal_end.us == 0)
+	/* The first refusal decides the result. The short wait lets the operator see the errors of the
+	 * other nodes too. */
+	if (n_refused > 0 && t->refusal_end.us == 0)
 		t->refusal_end = mono_add_ms(r->now, REFUSALS_MS);
-	if (has_refusal && (is_complete || mono_reached(r->now, t->refusal_end)))
+	if (n_refused > 0 && (is_complete || mono_reached(r->now, t->refusal_end)))
 		fail_with_reasons(r);
-	if (has_refusal || !is_complete)
+	if (n_refused > 0 || !is_complete)
 		return;
 	report(&t->client, ROLLOUT_INFO, "Checked on %s", ready.text);
 	report_reasons(r, ROLLOUT_READY, ROLLOUT_WARNING);
@@ -311,7 +310,8 @@ static void want(struct transaction *t, enum permit_kind kind)
 	memcpy(t->wanted.name, t->proposal.name, sizeof(t->wanted.name));
 }
 
-/* The nodes without a VIP go first. If that would be all nodes or none, one node still waits. */
+/* Asks for a try permit for some of the ready nodes. The nodes without a VIP go first, so that a revision
+ * that breaks a host everywhere never reaches the owner of a VIP. */
 static void want_next_wave(struct rollout *r)
 {
 	struct transaction *t = &r->transaction;
@@ -327,17 +327,12 @@ static void want_next_wave(struct rollout *r)
 				t->wanted.tickets[t->wanted.n_tickets++] = p->pages->status.ticket;
 		}
 	}
+	/* The first permit never covers all nodes. One keeps the old revision until the others work. */
 	if (!t->has_granted && n_ready > 1 && t->wanted.n_tickets == n_ready)
 		t->wanted.n_tickets--;
 }
 
-/* Tests whether a node has dropped out after its permit. The revision may have made it crash. */
-static bool has_dropped_out(const struct rollout *r, const struct peer *p)
-{
-	return p->granted &&
-	       (step_of(r, p) < ROLLOUT_READY || p->pages->status.ticket != p->granted);
-}
-
+/* Watches the trials, and decides which permit the client must sign next: one for more nodes, or the commit. */
 static void await_trials(struct rollout *r)
 {
 	struct transaction *t = &r->transaction;
@@ -349,11 +344,16 @@ static void await_trials(struct rollout *r)
 	for (size_t i = 0; i < r->n_peers; i++) {
 		const struct peer *p = r->peers[i];
 
-		if (has_dropped_out(r, p))
+		/* A node that drops out after its permit fails the apply, because the revision may have
+		 * made it crash. After a restart it has another ticket. */
+		if (p->granted &&
+			(step_of(r, p) < ROLLOUT_READY || p->pages->status.ticket != p->granted))
 			return fail_because(r, ROLLOUT_ROLLED_BACK, "%s: %s during its trial",
 				p->name,
 				p->is_present ? "restarted or lost contact" : "stopped responding");
+		/* The node has yet to act on its permit, and must not get a second one. */
 		is_busy |= p->granted && step_of(r, p) == ROLLOUT_READY;
+		/* The last status of a silent node may hide a failure. */
 		is_busy |= takes_part(r, p) && p->presence != ROLLOUT_LIVE;
 	}
 	t->wanted.kind = PERMIT_NONE;
@@ -370,24 +370,19 @@ const struct permit *rollout_wanted_permit(const struct rollout *r)
 	return r->transaction.wanted.kind != PERMIT_NONE ? &r->transaction.wanted : NULL;
 }
 
-static bool is_wanted(const struct transaction *t, const struct permit *permit)
-{
-	struct permit unsigned_permit = *permit;
-
-	memset(unsigned_permit.signature, 0, sizeof(unsigned_permit.signature));
-	return permit_eq(&t->wanted, &unsigned_permit);
-}
-
-/* A permit that is no longer wanted is dropped, and never leaves this node. */
 bool rollout_grant(struct rollout *r, const struct permit *permit)
 {
 	struct transaction *t = &r->transaction;
+	struct permit unsigned_permit = *permit;
 	struct names wave = {0};
 
 	if (!t->revision || !rollout_ref_eq(&permit->ref, &t->proposal.ref) ||
 		!rollout_verify(r, permit))
 		return false;
-	if (!is_wanted(t, permit) || t->is_abandoned || r->is_paused)
+	/* The apply may have moved on while the client was signing. Such a permit must not leave this node,
+	 * because a published commit permit makes every node run the revision. */
+	memset(unsigned_permit.signature, 0, sizeof(unsigned_permit.signature));
+	if (!permit_eq(&t->wanted, &unsigned_permit) || t->is_abandoned || r->is_paused)
 		return true;
 	t->wanted.kind = PERMIT_NONE;
 	t->proposal.permit = *permit;
@@ -418,13 +413,21 @@ void rollout_abandon(struct rollout *r)
 
 /* --- starting and running --- */
 
-/* Ends an open apply that cannot go on. Returns whether it did. */
-static bool fail_if_overtaken(struct rollout *r)
+void transaction_run(struct rollout *r)
 {
 	struct transaction *t = &r->transaction;
-	const struct peer *best = peers_best_proposer(r, t->proposal.name);
-	uint32_t newest = rollout_newest(r, t->proposal.name).number;
+	const struct peer *best;
+	uint32_t newest;
 
+	if (!t->revision)
+		return;
+	/* These two phases are final. Nothing below may fail an apply whose commit has been published. */
+	if (t->proposal.phase == ROLLOUT_PHASE_FAILED)
+		return await_rollback(r);
+	if (t->proposal.phase == ROLLOUT_PHASE_COMMIT)
+		return await_commit(r);
+	best = peers_best_proposer(r, t->proposal.name);
+	newest = rollout_newest(r, t->proposal.name).number;
 	if (t->is_abandoned)
 		fail_because(r, ROLLOUT_ABANDONED, "aegisctl on %s ended before the commit",
 			r->self->name);
@@ -445,21 +448,10 @@ static bool fail_if_overtaken(struct rollout *r)
 				t->has_granted ? ROLLOUT_WORKING : ROLLOUT_CHECKING)
 				.text,
 			PHASE_MS / 1000);
-	return t->proposal.phase == ROLLOUT_PHASE_FAILED;
-}
-
-void transaction_run(struct rollout *r)
-{
-	struct transaction *t = &r->transaction;
-
-	if (!t->revision)
-		return;
-	if (t->proposal.phase == ROLLOUT_PHASE_FAILED)
-		await_rollback(r);
-	else if (t->proposal.phase == ROLLOUT_PHASE_COMMIT)
-		await_commit(r);
-	else if (!fail_if_overtaken(r))
-		(t->proposal.phase == ROLLOUT_PHASE_TRY ? await_trials : await_checks)(r);
+	else if (t->proposal.phase == ROLLOUT_PHASE_TRY)
+		await_trials(r);
+	else
+		await_checks(r);
 }
 
 static void refuse(const struct rollout_client *client, enum rollout_result result, const char *why)
@@ -469,28 +461,24 @@ static void refuse(const struct rollout_client *client, enum rollout_result resu
 	client->finished(client->arg, result);
 }
 
-/* Tests whether a revision replaces the newest one that a live node has. */
-static bool has_current_parent(const struct rollout *r, const struct rollout_header *header)
-{
-	const struct rollout_index *index = rollout_history(r, header->name);
-
-	return header->ref.number > rollout_newest(r, header->name).number &&
-	       (!index || index->n_entries == 0 ||
-		       id_eq(index->entries[0].commit.ref.id, header->parent));
-}
-
 void rollout_apply(struct rollout *r, struct mono now, const struct rollout_apply *apply)
 {
 	struct transaction *t = &r->transaction;
 	struct rollout_header header;
 	const char *error = r->hooks->read(r->arg, apply->bytes, &header);
+	const struct rollout_index *index;
 
 	if (error)
 		return refuse(&apply->client, ROLLOUT_REFUSED, error);
 	if (t->revision)
 		return refuse(
 			&apply->client, ROLLOUT_CONFLICT, "another apply is running on this node");
-	if (!has_current_parent(r, &header))
+	/* The revision must be based on the newest one, or it would undo an edit that its author never saw.
+	 * The number alone does not show that, because both sides of a partition can commit the same one. */
+	index = rollout_history(r, header.name);
+	if (header.ref.number <= rollout_newest(r, header.name).number ||
+		(index && index->n_entries > 0 &&
+			!id_eq(index->entries[0].commit.ref.id, header.parent)))
 		return refuse(&apply->client, ROLLOUT_CONFLICT,
 			"another revision was committed in the meantime");
 	t->revision = rollout_revision_new(&header, apply->bytes);
@@ -505,7 +493,7 @@ void rollout_apply(struct rollout *r, struct mono now, const struct rollout_appl
 	if (apply->reason_key)
 		memcpy(t->reason_key, apply->reason_key, sizeof(t->reason_key));
 	t->deadline = mono_add_ms(now, PHASE_MS);
-	r->needs_index = true;
+	r->needs_index = true; /* see publish_index() */
 	for (size_t i = 0; i < r->n_peers; i++)
 		r->peers[i]->granted = 0;
 }

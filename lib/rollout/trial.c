@@ -51,16 +51,7 @@ static struct rollout_revision *newest_committed(const struct rollout *r)
 
 /* --- following a proposal --- */
 
-static void note_orphan(struct rollout *r, const struct peer *origin)
-{
-	struct rollout_failure *f = &r->last_orphan;
-
-	*f = (struct rollout_failure){.ref = r->trial.ref, .result = ROLLOUT_ABANDONED};
-	snprintf(f->reason, sizeof(f->reason), "lost contact with %s, which ran the apply",
-		origin ? origin->name : "a removed node");
-}
-
-/* Ends the trial, or the wait for one, unless its node still proposes the revision. */
+/* Ends the trial, or the wait for one, unless the applying node still proposes the revision. */
 static void check_origin(struct rollout *r)
 {
 	struct trial *t = &r->trial;
@@ -76,12 +67,20 @@ static void check_origin(struct rollout *r)
 		if (rollout_is_trial(t->step))
 			trial_fail(r, "%s", rollout_unpack_reason(r, &t->ref, &p->reason, reason));
 	} else if (!t->is_dry_run && t->step != ROLLOUT_FAILED) {
-		note_orphan(r, origin);
-		trial_fail(r, "%s", r->last_orphan.reason);
+		/* No node publishes a failed proposal in this case. Without a local record, `show shared`
+		 * could not explain why the apply ended. */
+		struct rollout_failure *f = &r->last_orphan;
+
+		*f = (struct rollout_failure){.ref = t->ref, .result = ROLLOUT_ABANDONED};
+		snprintf(f->reason, sizeof(f->reason), "lost contact with %s, which ran the apply",
+			origin ? origin->name : "a removed node");
+		trial_fail(r, "%s", f->reason);
 	}
 	clear_trial(r);
 }
 
+/* Begins to check the proposal of `origin`, which may be NULL. Does nothing if that proposal is committed
+ * already, or is the one that this node follows. */
 static void follow(struct rollout *r, const struct peer *origin)
 {
 	const struct rollout_proposal *p = origin ? &origin->pages->proposal : NULL;
@@ -99,6 +98,8 @@ static void follow(struct rollout *r, const struct peer *origin)
 	rollout_revision_set(&t->revision, rollout_held(r, p->ref.id));
 }
 
+/* Tests whether the applying node has published a genuine try permit with this node's ticket. The ticket is
+ * new for each check, so a permit that is replayed later starts no trial. */
 static bool is_permitted(const struct rollout *r)
 {
 	const struct pages *origin = peers_find(r, r->trial.origin)->pages;
@@ -112,6 +113,7 @@ static bool is_permitted(const struct rollout *r)
 	return false;
 }
 
+/* Starts the trial once it is permitted, or fails a proposal that can no longer succeed here. */
 static void advance(struct rollout *r)
 {
 	const struct rollout_ref *committed = ref_of(newest_committed(r));
@@ -153,6 +155,7 @@ static bool is_running(const struct rollout *r, const struct rollout_revision *r
 	return rollout_ref_eq(ref_of(r->running), ref_of(revision));
 }
 
+/* Tests whether a revision is not running, and is not waiting for a retry after it failed to load. */
 static bool may_load(
 	const struct rollout *r, const struct setback *s, const struct rollout_revision *revision)
 {
@@ -160,7 +163,8 @@ static bool may_load(
 	       (!rollout_ref_eq(&s->ref, ref_of(revision)) || mono_reached(r->now, s->retry_at));
 }
 
-/* A node that cannot load the newest revision returns from a trial to the last one that it ran. */
+/* Loads the revision that this node should run, or else checks the proposal. There is no separate rollback:
+ * once a trial has ended, the newest committed revision is again the one to run. */
 static void start_next_job(struct rollout *r)
 {
 	struct rollout_revision *newest = newest_committed(r);
@@ -173,34 +177,15 @@ static void start_next_job(struct rollout *r)
 		start_job(r, JOB_LOAD, newest, false);
 	} else if (!is_running(r, newest) && !rollout_ref_eq(ref_of(newest), ref_of(r->kept)) &&
 		   may_load(r, &r->kept_setback, r->kept)) {
+		/* The newest revision does not load here. Without this fallback, the node would keep
+		 * running the revision of a trial that has ended. */
 		start_job(r, JOB_LOAD, r->kept, false);
 	} else if (t->step == ROLLOUT_CHECKING && t->revision) {
 		start_job(r, JOB_CHECK, t->revision, true);
 	}
 }
 
-static void finish_check(struct rollout *r, const char *warning)
-{
-	struct trial *t = &r->trial;
-
-	t->step = ROLLOUT_READY;
-	t->ticket = r->hooks->random(r->arg) | 1;
-	snprintf(t->text, sizeof(t->text), "%s", warning);
-}
-
-static void finish_load(struct rollout *r, struct rollout_revision *revision)
-{
-	if (r->job_is_for_trial)
-		rollout_log(r, ROLLOUT_INFO, "trying revision %u of %s, applied by %s",
-			revision->header.ref.number, r->name, revision->header.author);
-	else if (!revision)
-		rollout_log(r, ROLLOUT_INFO, "running without a revision of %s again", r->name);
-	else if (rollout_ref_eq(ref_of(revision), ref_of(r->kept)))
-		rollout_log(r, ROLLOUT_INFO, "returned to revision %u of %s",
-			revision->header.ref.number, r->name);
-	rollout_revision_set(&r->running, revision);
-}
-
+/* Records that a committed revision failed to load, which delays the next attempt. */
 static void note_setback(
 	struct rollout *r, const struct rollout_revision *revision, const char *text)
 {
@@ -209,6 +194,7 @@ static void note_setback(
 
 	*(is_newest ? &r->head_setback : &r->kept_setback) =
 		(struct setback){*ref_of(revision), mono_add_ms(r->now, ROLLOUT_RETRY_MS)};
+	/* The load is retried every few seconds, so only a new error is logged. */
 	if (!is_newest || span_eq(span_str(r->load_error), span_of(text, (size_t)n)))
 		return;
 	snprintf(r->load_error, sizeof(r->load_error), "%.*s", n, text);
@@ -219,18 +205,33 @@ static void note_setback(
 
 void rollout_done(struct rollout *r, bool ok, const char *text)
 {
-	enum job job = r->job;
+	struct rollout_revision *revision = r->job_revision;
+	bool is_load = r->job == JOB_LOAD;
 
 	r->job = JOB_NONE;
 	r->has_news = true;
-	if (job == JOB_LOAD && ok)
-		finish_load(r, r->job_revision);
-	else if (r->job_is_for_trial && ok)
-		finish_check(r, text);
-	else if (r->job_is_for_trial)
+	/* A trial that ends during its job clears `job_is_for_trial`. The result of such a check is dropped,
+	 * but a load has changed what the node runs, and must be recorded. */
+	if (is_load && ok) {
+		if (r->job_is_for_trial)
+			rollout_log(r, ROLLOUT_INFO, "trying revision %u of %s, applied by %s",
+				revision->header.ref.number, r->name, revision->header.author);
+		else if (!revision)
+			rollout_log(
+				r, ROLLOUT_INFO, "running without a revision of %s again", r->name);
+		else if (rollout_ref_eq(ref_of(revision), ref_of(r->kept)))
+			rollout_log(r, ROLLOUT_INFO, "returned to revision %u of %s",
+				revision->header.ref.number, r->name);
+		rollout_revision_set(&r->running, revision);
+	} else if (r->job_is_for_trial && ok) {
+		r->trial.step = ROLLOUT_READY;
+		r->trial.ticket = r->hooks->random(r->arg) | 1; /* 0 means "no ticket" */
+		snprintf(r->trial.text, sizeof(r->trial.text), "%s", text);
+	} else if (r->job_is_for_trial) {
 		trial_fail(r, "%s", text);
-	else if (job == JOB_LOAD)
-		note_setback(r, r->job_revision, text);
+	} else if (is_load) {
+		note_setback(r, revision, text);
+	}
 	r->job_is_for_trial = false;
 	rollout_revision_set(&r->job_revision, NULL);
 }
@@ -242,6 +243,7 @@ void rollout_retry(struct rollout *r)
 
 /* --- watching the hosts --- */
 
+/* Starts the tests of the hosts once the revision on trial runs. A forced revision passes without them. */
 static void start_watching(struct rollout *r)
 {
 	struct trial *t = &r->trial;
@@ -292,10 +294,13 @@ void trial_run(struct rollout *r)
 {
 	struct trial *t = &r->trial;
 
+	/* The commit is looked for first. The applying node withdraws its proposal after a commit too, and
+	 * check_origin() would report that as a lost node and a rollback. */
 	if (t->step != ROLLOUT_IDLE && history_find(&r->history, t->ref.id))
 		clear_trial(r);
 	if (t->step != ROLLOUT_IDLE)
 		check_origin(r);
+	/* A node that has a permit stays with its proposal, even if another one gains precedence. */
 	if (!rollout_is_trial(t->step) && r->name[0] && !r->is_paused)
 		follow(r, peers_best_proposer(r, r->name));
 	advance(r);

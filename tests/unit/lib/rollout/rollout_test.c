@@ -54,7 +54,7 @@ Test(rollout, success_means_that_every_node_has_stored_the_revision)
 	assert_says(a, "Revision 1 of web is active on 3 nodes.");
 }
 
-Test(rollout, the_vip_owner_goes_last_and_never_gets_a_broken_revision)
+Test(rollout, the_vip_owner_tries_last_and_never_loads_a_revision_that_failed_elsewhere)
 {
 	struct sim_apply *a, *broken;
 
@@ -70,13 +70,13 @@ Test(rollout, the_vip_owner_goes_last_and_never_gets_a_broken_revision)
 	cr_assert_eq(commit(0)->ref.number, 2);
 }
 
-Test(rollout, more_nodes_than_one_permit_holds_go_in_waves)
+Test(rollout, an_apply_succeeds_with_more_nodes_than_one_permit_has_tickets)
 {
 	s = sim_new(3, PERMIT_TICKETS_MAX + 3);
 	assert_all_run(commit(5));
 }
 
-Test(rollout, one_refusal_changes_nothing_anywhere)
+Test(rollout, no_node_changes_if_one_node_refuses_the_revision)
 {
 	struct rollout_failure failure;
 	struct sim_apply *a;
@@ -107,7 +107,7 @@ Test(rollout, a_dry_run_asks_for_no_permit_and_a_forced_revision_is_not_watched)
 		ROLLOUT_ACTIVE);
 }
 
-Test(rollout, a_node_that_does_not_use_the_name_can_apply_and_read_encrypted_reasons)
+Test(rollout, a_node_that_does_not_use_the_configuration_can_apply_and_read_encrypted_reasons)
 {
 	struct sim_apply *a;
 
@@ -202,7 +202,7 @@ Test(rollout, one_of_two_simultaneous_applies_wins)
 	s = NULL;
 }
 
-Test(rollout, an_absent_node_catches_up_and_gets_the_limited_history)
+Test(rollout, a_node_that_was_down_fetches_the_ten_newest_revisions)
 {
 	const struct rollout_index *index;
 	struct sim_apply *last = NULL;
@@ -247,7 +247,7 @@ Test(rollout, a_node_that_cannot_load_the_newest_revision_is_behind_until_it_can
 	cr_assert(!rollout_is_behind(s->nodes[1].rollout));
 }
 
-Test(rollout, a_full_disk_is_reported_and_retried)
+Test(rollout, a_save_that_fails_on_a_full_disk_is_reported_and_retried)
 {
 	struct sim_apply *a;
 

@@ -94,6 +94,7 @@ static void refuse(struct reload *r, char *const *errors, size_t n)
 		"reload requested %s: refused, nothing changed; fix the errors above and reload "
 		"again",
 		r->reload_cause.origin);
+	/* Only a fault of the file is remembered. A node that is stopping or upgrading refuses any file. */
 	if (!r->reload_cause.same_file && r->deps.process->phase == PROCESS_SERVING &&
 		!r->deps.process->read_only_reason)
 		shorten_copy(r->refusal, sizeof(r->refusal), span_str(n > 0 ? errors[0] : "?"));
@@ -111,19 +112,6 @@ static void refuse_why(struct reload *r, const char *why)
 	else
 		snprintf(line, sizeof(line), "%s: %s", r->deps.process->config->file, why);
 	refuse(r, lines, 1);
-}
-
-static void report_success(struct reload *r)
-{
-	const struct config *c = r->deps.process->config;
-
-	log_notice("config", "%s reloaded, requested %s: listeners %zu, backends %zu",
-		r->reload_cause.same_file ? "discovered services" : c->file, r->reload_cause.origin,
-		c->n_listeners, c->n_backends);
-	if (!r->reload_cause.same_file)
-		r->refusal[0] = '\0';
-	event_log_add(r->deps.event_log, "reloaded, requested %s", r->reload_cause.origin);
-	complete_waiters(&r->waiting, NULL, 0);
 }
 
 const char *reload_refusal(const struct reload *r)
@@ -166,23 +154,31 @@ static void check_config(struct reload *r, const struct parse_job *b)
 
 static void apply_config(struct reload *r, struct parse_job *b)
 {
+	const struct reload_cause *cause = &r->reload_cause;
+	struct config *c = b->config;
 	char why[512];
 	bool is_applied;
 
 	if (!r->revision)
 		log_warnings(&b->report);
 	acme_lend_file(r->deps.acme, &b->acme_file);
-	is_applied = r->deps.apply(r->deps.arg, b->config, false, why, sizeof(why));
+	is_applied = r->deps.apply(r->deps.arg, c, false, why, sizeof(why));
 	acme_lend_file(r->deps.acme, NULL);
-	if (!is_applied) {
-		refuse_why(r, why);
-		return;
+	if (!is_applied)
+		return refuse_why(r, why);
+	b->config = NULL; /* the new generation owns it */
+	if (r->revision) {
+		/* A revision that fails is retried every few seconds, so its warnings are logged only now. */
+		log_warnings(&b->report);
+		return complete_revision(r, c, NULL, 0);
 	}
-	b->config = NULL;
-	if (!r->revision)
-		return report_success(r);
-	log_warnings(&b->report); /* only now, because a revision that fails is retried */
-	complete_revision(r, r->deps.process->config, NULL, 0);
+	log_notice("config", "%s reloaded, requested %s: listeners %zu, backends %zu",
+		cause->same_file ? "discovered services" : c->file, cause->origin, c->n_listeners,
+		c->n_backends);
+	if (!cause->same_file)
+		r->refusal[0] = '\0';
+	event_log_add(r->deps.event_log, "reloaded, requested %s", cause->origin);
+	complete_waiters(&r->waiting, NULL, 0);
 }
 
 static void schedule_poll(struct reload *r)
@@ -191,34 +187,31 @@ static void schedule_poll(struct reload *r)
 		timer_add_ms(r->poll_timer, POLL_MS);
 }
 
-/* Waits for workers to release the generations that recent reloads replaced. */
+/* Tests whether a valid configuration cannot take effect yet. */
 static bool must_wait(struct reload *r)
 {
-	const struct reload_deps *deps = &r->deps;
+	const struct process *process = r->deps.process;
 
-	return sockets_has(deps->sockets, SOCKET_SET_LEFT) ||
-	       (deps->process->generations->n_alive >= GENERATIONS_MAX - 1 &&
-		       r->polls++ < POLLS_MAX);
+	/* New host names are resolved first, so that their servers work from the first request. */
+	if (process->phase == PROCESS_SERVING && !mono_reached(mono_now(), r->dns_deadline) &&
+		!resolver_prefetch(r->deps.resolver, r->parse->config))
+		return true;
+	/* The workers are still closing a removed listener, whose port this configuration may need. */
+	if (sockets_has(r->deps.sockets, SOCKET_SET_LEFT))
+		return true;
+	/* With this many generations alive, the reload would be refused. The workers may be about to release
+	 * those that recent reloads replaced. */
+	return process->generations->n_alive >= GENERATIONS_MAX - 1 && r->polls++ < POLLS_MAX;
 }
 
-/* Resolves new host names first, so that their servers work from the first request. */
-static bool awaits_dns(struct reload *r)
-{
-	return r->deps.process->phase == PROCESS_SERVING &&
-	       !mono_reached(mono_now(), r->dns_deadline) &&
-	       !resolver_prefetch(r->deps.resolver, r->parse->config);
-}
-
-/* Handles the parse result. A valid configuration waits until closing listeners are closed. */
+/* Applies, checks or refuses the parsed configuration. While it must wait, on_poll() calls this again. */
 static void finish_reload(struct reload *r)
 {
 	struct parse_job *b = r->parse;
 
-	reload_tick(r);
-	if (b->config && (awaits_dns(r) || must_wait(r))) {
-		schedule_poll(r);
-		return;
-	}
+	reload_tick(r); /* frees the unused generations, so that must_wait() does not count them */
+	if (b->config && must_wait(r))
+		return schedule_poll(r);
 	r->parse = NULL;
 	r->polls = 0;
 	if (r->deps.process->phase != PROCESS_SERVING)
@@ -235,7 +228,7 @@ static void finish_reload(struct reload *r)
 		refuse(r, b->report.errors, b->report.n_errors);
 	parse_job_free(b);
 	notify_ready();
-	schedule_poll(r);
+	schedule_poll(r); /* releases the sockets of the listeners that this reload removed */
 	begin_next(r);
 }
 
@@ -247,25 +240,19 @@ static void on_read(void *arg)
 	finish_reload(r);
 }
 
-static void parse(struct parse_job *b)
-{
-	if (b->revision) {
-		b->config = config_load_revision(b->running, b->revision->revision, true, b->certs,
-			b->discovered, &b->report);
-		return;
-	}
-	b->config = b->same_file
-			    ? config_load_again(b->running, b->certs, b->discovered, &b->report)
-			    : config_load_next(b->running->file, b->running, b->certs,
-				      b->discovered, &b->report);
-}
-
 /* Runs on the thread, and reads every file that applying the configuration needs. */
 static void read_file(void *arg)
 {
 	struct parse_job *b = ((struct reload *)arg)->parse;
 
-	parse(b);
+	if (b->revision)
+		b->config = config_load_revision(b->running, b->revision->revision, true, b->certs,
+			b->discovered, &b->report);
+	else if (b->same_file)
+		b->config = config_load_again(b->running, b->certs, b->discovered, &b->report);
+	else
+		b->config = config_load_next(
+			b->running->file, b->running, b->certs, b->discovered, &b->report);
 	if (!b->config)
 		return;
 	log_check(&b->config->log, b->log_error, sizeof(b->log_error));
@@ -273,34 +260,27 @@ static void read_file(void *arg)
 		acme_read_file(b->running->state_dir, &b->acme_file);
 }
 
-/* Lets the job reuse the served certificates. Returns false if out of memory. */
-static bool take_certificates(struct parse_job *b, const struct reload_deps *deps)
-{
-	b->certs = calloc(deps->process->config->n_listeners + 1, sizeof(struct certs *));
-	if (!b->certs)
-		return false;
-	b->tls = snapshot_tls_use(certificates_served(deps->certificates));
-	for (size_t i = 0; i < deps->process->config->n_listeners; i++)
-		b->certs[i] = b->tls->certs[deps->process->generation->listener_slots[i]];
-	return true;
-}
-
 static void begin(struct reload *r)
 {
+	const struct process *process = r->deps.process;
 	const char *discovered = discovery_known(r->deps.discovery);
 	struct parse_job *b = calloc(1, sizeof(*b));
 	int error = ENOMEM;
 
 	notify_reloading();
 	r->parse = b;
-	if (b) {
-		b->running = r->deps.process->config;
+	if (b && (b->certs = calloc(process->config->n_listeners + 1, sizeof(struct certs *)))) {
+		b->running = process->config;
 		b->same_file = r->reload_cause.same_file;
 		b->revision = r->revision;
 		b->needs_acme_file = acme_needs_file(r->deps.acme);
 		b->discovered = discovered ? strdup(discovered) : NULL;
-		if (take_certificates(b, &r->deps))
-			error = thread_job_start(&r->reader);
+		/* The parser reuses the served certificates. The reference keeps them alive if they are
+		 * replaced while the thread runs. */
+		b->tls = snapshot_tls_use(certificates_served(r->deps.certificates));
+		for (size_t i = 0; i < process->config->n_listeners; i++)
+			b->certs[i] = b->tls->certs[process->generation->listener_slots[i]];
+		error = thread_job_start(&r->reader);
 	}
 	if (error == 0)
 		return;
@@ -311,6 +291,7 @@ static void begin(struct reload *r)
 	notify_ready();
 }
 
+/* Begins a waiting reload, unless one is in progress. A revision goes ahead of the other requests. */
 static void begin_next(struct reload *r)
 {
 	if (!r->parse && r->next_revision) {
@@ -331,35 +312,33 @@ static void begin_next(struct reload *r)
 	begin(r);
 }
 
+/* Begins a reload now. During a reload, which may have read the file already, all requests are merged into
+ * one more. */
 static void request(
-	struct reload *r, const struct reload_cause *reload_cause, struct reload_waiter *waiter)
+	struct reload *r, const char *origin, bool same_file, struct reload_waiter *waiter)
 {
 	bool busy = r->parse || r->revision;
-	struct reload_cause *next = busy ? &r->next_cause : &r->reload_cause;
+	struct reload_cause *cause = busy ? &r->next_cause : &r->reload_cause;
 
 	if (waiter)
 		list_add_tail(busy ? &r->next : &r->waiting, &waiter->waits);
-	/* A full reload includes the discovered services. */
-	if (!busy || !next->origin[0] || !reload_cause->same_file)
-		*next = *reload_cause;
+	/* Discovery does not replace a waiting request to read the file, which includes its services too. */
+	if (!busy || !cause->origin[0] || !same_file) {
+		snprintf(cause->origin, sizeof(cause->origin), "%s", origin);
+		cause->same_file = same_file;
+	}
 	if (!busy)
 		begin(r);
 }
 
 void reload_request(struct reload *r, const char *origin, struct reload_waiter *waiter)
 {
-	struct reload_cause reload_cause = {.same_file = false};
-
-	snprintf(reload_cause.origin, sizeof(reload_cause.origin), "%s", origin);
-	request(r, &reload_cause, waiter);
+	request(r, origin, false, waiter);
 }
 
 void reload_discovered(struct reload *r, struct reload_waiter *waiter)
 {
-	static const struct reload_cause reload_cause = {
-		.origin = "by discovery", .same_file = true};
-
-	request(r, &reload_cause, waiter);
+	request(r, "by discovery", true, waiter);
 }
 
 void reload_revision(struct reload *r, const struct reload_revision *request)
@@ -368,10 +347,10 @@ void reload_revision(struct reload *r, const struct reload_revision *request)
 	begin_next(r);
 }
 
-/* The thread may still be reading the request's bytes. */
 void reload_cancel_revision(struct reload *r)
 {
 	if (r->revision) {
+		/* The thread may still be reading the request's bytes, which the caller is about to free. */
 		thread_job_release(&r->reader);
 		r->reader = (struct thread_job){0};
 	}
@@ -385,28 +364,19 @@ bool reload_is_for_revision(const struct reload *r)
 
 /* --- freeing old generations --- */
 
-static void release_sockets(struct reload *r)
-{
-	const struct reload_deps *deps = &r->deps;
-	struct socket_set *set;
-
-	while ((set = sockets_next_to_leave(deps->sockets, mono_now())) != NULL) {
-		struct worker_command command = {
-			.kind = WORKER_RELEASE_SOCKET, .socket = set->number};
-
-		workers_broadcast(deps->workers, &command);
-	}
-}
-
 static void on_poll(evutil_socket_t fd, short what, void *arg)
 {
 	struct reload *r = arg;
+	struct socket_set *set;
 
 	(void)fd;
 	(void)what;
 	if (r->deps.process->phase != PROCESS_SERVING)
 		return;
-	release_sockets(r);
+	while ((set = sockets_next_to_leave(r->deps.sockets, mono_now())) != NULL)
+		workers_broadcast(
+			r->deps.workers, &(struct worker_command){.kind = WORKER_RELEASE_SOCKET,
+						 .socket = set->number});
 	if (sockets_has(r->deps.sockets, SOCKET_SET_RETIRED))
 		schedule_poll(r);
 	if (r->parse && !r->reader.is_running)

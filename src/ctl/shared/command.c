@@ -45,7 +45,8 @@ struct request {
 
 /* --- earlier revisions --- */
 
-/* The files of the revision will be signed again, so the daemon's word for them is not enough. */
+/* Verifies and decrypts a revision from the daemon. Its files may be signed again, so without this check the
+ * daemon could have the operator sign any content. */
 static bool open_trusted(
 	const struct request *q, const struct revision *r, struct revision_content *ret)
 {
@@ -128,10 +129,15 @@ static struct revision *sign(const struct request *q, const struct revision_cont
 	return r;
 }
 
-static void print_changes(const struct request *q, const struct revision_content *c)
+/* Signs a revision, shows how it differs from the active one, and applies it. */
+static enum session_result submit(const struct request *q, const struct revision_content *c)
 {
+	struct revision *r = sign(q, c);
 	struct textbuf text = {0};
+	enum session_result result;
 
+	if (!r)
+		return SESSION_REFUSED;
 	if (session_has_parent(&q->session) && q->content.n_files == 0)
 		textbuf_str(
 			&text, "The active revision is unknown, so all lines are shown as new.\n");
@@ -142,16 +148,6 @@ static void print_changes(const struct request *q, const struct revision_content
 				  : span_of(text.buf, text.len),
 		false);
 	textbuf_release(&text);
-}
-
-static enum session_result submit(const struct request *q, const struct revision_content *c)
-{
-	struct revision *r = sign(q, c);
-	enum session_result result;
-
-	if (!r)
-		return SESSION_REFUSED;
-	print_changes(q, c);
 	if (!r->is_encrypted)
 		session_print(
 			span_str("This revision is not encrypted, so every member can read it.\n"),
@@ -161,7 +157,8 @@ static enum session_result submit(const struct request *q, const struct revision
 	return result;
 }
 
-/* A repeated apply must not push real changes out of the history. Another key is a change. */
+/* Tests whether an apply would change nothing, and reports that. Repeated applies would otherwise push real
+ * changes out of the history. A new admin key or TLS key counts as a change, so that keys can be replaced. */
 static bool is_active_already(const struct request *q, const struct revision_content *c)
 {
 	const struct session *s = &q->session;
@@ -173,6 +170,7 @@ static bool is_active_already(const struct request *q, const struct revision_con
 		revision_open(q->active, s->keys, s->n_keys > 0, &same))
 		return false;
 	revision_content_release(&same);
+	/* The same files are applied again if a node lacks them, or to end the report of a lost edit. */
 	if (!session_is_settled(s))
 		return false;
 	printf("No changes. Revision %u of %s is active.\n", q->active->header.number,
@@ -197,7 +195,8 @@ static bool run_apply(struct request *q)
 		sources.dir = arena_printf(q->arena, "%.*s", (int)(slash + 1 - path), path);
 	if (!draft_read(q->arena, path, &file.data))
 		return false;
-	load_active(q);
+	load_active(
+		q); /* may fail: an apply must be able to replace a revision that cannot be read */
 	return draft_collect(q->arena, file, &sources, &draft) &&
 	       (is_active_already(q, &draft) || submit(q, &draft) == SESSION_DONE);
 }

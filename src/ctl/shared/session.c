@@ -94,19 +94,7 @@ static void read_id(const char *text, struct revision_id *ret)
 
 /* --- the state of a shared configuration --- */
 
-static void read_head(const json_t *head, struct revision_header *h)
-{
-	const json_t *known = json_object_get(head, "known");
-	const char *name = string_at(head, "name");
-
-	snprintf(h->name, sizeof(h->name), "%s", name && revision_is_name(name) ? name : "");
-	h->number = (uint32_t)json_integer_value(json_object_get(head, "number"));
-	read_id(string_at(head, "parent"), &h->parent);
-	for (; h->n_known < json_array_size(known) && h->n_known < REVISION_KNOWN_MAX; h->n_known++)
-		read_id(json_string_value(json_array_get(known, h->n_known)),
-			&h->known[h->n_known]);
-}
-
+/* Loads the admin key and the keys that encrypt revisions, from the paths that the daemon names. */
 static bool load_keys(struct session *s, const json_t *head, const char *key_file)
 {
 	const char *keys = string_at(head, "keys"), *tls_keys = string_at(head, "tls_keys");
@@ -118,7 +106,7 @@ static bool load_keys(struct session *s, const json_t *head, const char *key_fil
 	snprintf(path, sizeof(path), "%s/" ADMIN_KEY_FILE, s->dir);
 	if (!admin_key_load(key_file ? key_file : path, &s->admin))
 		return false;
-	/* Another user may hold an admin key, but cannot read tls.key. */
+	/* A user other than root may hold an admin key but cannot read tls.key, so no key is not an error. */
 	s->n_keys = tls_keys ? admin_load_revision_keys(tls_keys, s->keys) : 0;
 	if (s->admin.has_revision_key)
 		s->keys[s->n_keys++] = s->admin.revision_key;
@@ -127,16 +115,26 @@ static bool load_keys(struct session *s, const json_t *head, const char *key_fil
 
 bool session_open(const char *socket, const char *name, const char *key_file, struct session *ret)
 {
+	struct revision_header *h = &ret->next;
+	const json_t *known;
 	json_t *head;
 	bool ok;
 
 	*ret = (struct session){.socket = socket};
 	head = parsed(ask(ret, "shared head %s", name ? name : ""));
-	if (head)
-		read_head(head, &ret->next);
-	if (name)
-		snprintf(ret->next.name, sizeof(ret->next.name), "%s", name);
-	ok = head && load_keys(ret, head, key_file);
+	if (!head)
+		return false;
+	/* The name will be signed, so the daemon chooses it only if the operator gave none. */
+	if (!name)
+		name = string_at(head, "name");
+	snprintf(h->name, sizeof(h->name), "%s", name && revision_is_name(name) ? name : "");
+	h->number = (uint32_t)json_integer_value(json_object_get(head, "number"));
+	read_id(string_at(head, "parent"), &h->parent);
+	known = json_object_get(head, "known");
+	for (; h->n_known < json_array_size(known) && h->n_known < REVISION_KNOWN_MAX; h->n_known++)
+		read_id(json_string_value(json_array_get(known, h->n_known)),
+			&h->known[h->n_known]);
+	ok = load_keys(ret, head, key_file);
 	json_decref(head);
 	return ok;
 }
@@ -202,6 +200,7 @@ bool session_is_settled(const struct session *s)
 
 /* --- the transaction --- */
 
+/* Uploads the revision, and starts its apply. */
 static bool start(
 	const struct session *s, const struct revision *r, const char *id, bool is_dry_run)
 {
@@ -216,6 +215,8 @@ static bool start(
 			return false;
 	}
 	text[0] = '\0';
+	/* The nodes encrypt their errors about an encrypted revision. The daemon may lack tls.key, so it gets a
+	 * key that opens only those errors. */
 	if (r->is_encrypted) {
 		rollout_reason_key(s->keys[0].bytes, r->id.bytes, key);
 		sodium_bin2hex(text, sizeof(text), key, sizeof(key));
@@ -225,7 +226,8 @@ static bool start(
 
 enum { PERMIT_TEXT_SIZE = sodium_base64_ENCODED_LEN(PERMIT_SIZE_MAX, VARIANT) };
 
-/* Signs what the daemon asks for, but only about this revision. Returns the permit's kind. */
+/* Signs the permit that the daemon asks for, and returns its kind. Only the kind and the tickets come from the
+ * request, so the daemon cannot obtain a permit for another revision. */
 static enum permit_kind sign(const struct session *s, const struct revision *r,
 	const json_t *request, char ret[PERMIT_TEXT_SIZE])
 {
@@ -281,6 +283,7 @@ enum session_result session_apply(
 			may_be_committed |= sign(s, r, request, permit) == PERMIT_COMMIT;
 		json_decref(news);
 	}
+	/* Contact with the daemon is lost. A commit permit that was signed may have reached the nodes. */
 	if (!result[0])
 		fputs(may_be_committed
 				? "aegisctl: the outcome is unknown; see \"aegisctl show shared\"\n"

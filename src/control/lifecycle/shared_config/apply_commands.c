@@ -17,9 +17,9 @@ enum {
 	UPLOADS_MAX = 16,
 	CHUNK_MAX = 12000, /* bytes in one line of base64 */
 	LEASE_MS = 10000,  /* an apply is abandoned after this long without a command */
-	POLL_MS = 1000,
-	FETCH_MS =
-		8000, /* below the client's timeout; the fetch continues if the client asks again */
+	POLL_MS = 1000,	   /* then `shared wait` replies even without news */
+	/* This is below the client's timeout. The fetch continues if the client asks again. */
+	FETCH_MS = 8000,
 };
 
 /* A revision from a client, and the progress of its apply. */
@@ -57,58 +57,6 @@ static json_t *id_json(const uint8_t *id)
 	return json_string(shared_id_text(id, text));
 }
 
-/* --- reading the history --- */
-
-/* Returns the name in the first argument or the default one, or NULL after an error reply. */
-static const char *find_name(const struct shared_config *sc, struct command *cmd)
-{
-	const char *name = cmd->args[2][0] ? cmd->args[2] : sc->name,
-		   *first = shared_next_name(sc, "");
-
-	if (!name[0] && first && shared_next_name(sc, first))
-		command_error(
-			cmd, "The cluster has several shared configurations; name one of them.");
-	else if (!name[0] && !(name = first))
-		command_error(cmd,
-			"No node uses a shared configuration. Add shared = \"NAME\"; to a "
-			"node's file, and restart it.");
-	else if (!rollout_is_used(sc->rollout, name))
-		command_error(cmd, "No live node has shared = \"%s\"; see \"show shared\".", name);
-	else
-		return name;
-	return NULL;
-}
-
-static bool refuse_without_history(struct command *cmd, bool is_late)
-{
-	if (is_late)
-		command_error(cmd,
-			"The history has not arrived from the other nodes; see \"show cluster\".");
-	return is_late;
-}
-
-static bool look_for_head(struct shared_config *sc, struct command *cmd, bool is_late)
-{
-	const struct config_cluster *conf = &sc->deps.process->config->cluster;
-	const char *name = find_name(sc, cmd);
-	const struct rollout_index *index = name ? rollout_history(sc->rollout, name) : NULL;
-	json_t *known;
-
-	if (!index)
-		return !name || refuse_without_history(cmd, is_late);
-	known = json_array();
-	for (size_t i = 0; i < index->known.n; i++)
-		json_array_append_new(known, id_json(index->known.ids[i]));
-	command_json(
-		cmd, json_pack("{ss sI so so so so}", "name", name, "number",
-			     (json_int_t)rollout_newest(sc->rollout, name).number + 1, "parent",
-			     index->n_entries > 0 ? id_json(index->entries[0].commit.ref.id)
-						  : json_null(),
-			     "known", known, "keys", json_escaped(conf->keys), "tls_keys",
-			     json_escaped(conf->tls_keys.path)));
-	return true;
-}
-
 /* Returns the subsystem, or NULL after replying that this node has no cluster. */
 static struct shared_config *shared_config_of(struct command *cmd)
 {
@@ -116,84 +64,6 @@ static struct shared_config *shared_config_of(struct command *cmd)
 		command_error(cmd,
 			"A shared configuration needs a cluster; run \"aegisctl cluster init\".");
 	return cmd->deps->shared_config;
-}
-
-static void run_head(struct command *cmd)
-{
-	static const struct command_wait how = {.look = look_for_head, .timeout_ms = FETCH_MS};
-	struct shared_config *sc = shared_config_of(cmd);
-
-	if (sc)
-		shared_config_wait(sc, cmd, &how);
-}
-
-/* A number names a lost edit only if no other revision has it. */
-static const struct rollout_entry *find_entry(const struct rollout_index *index, const char *which)
-{
-	const struct rollout_entry *lost = NULL;
-	char id[ID_TEXT_SIZE], number[16];
-
-	for (size_t i = 0; i < index->n_entries; i++) {
-		const struct rollout_entry *e = &index->entries[i];
-		bool has_number;
-
-		snprintf(number, sizeof(number), "%" PRIu32, e->commit.ref.number);
-		has_number = strcmp(which, number) == 0;
-		if (!which[0] || (strlen(which) >= ID_SHOWN &&
-					 text_starts(shared_id_text(e->commit.ref.id, id), which)))
-			return e;
-		if (!e->is_lost && (has_number || (i > 0 && strcmp(which, "previous") == 0)))
-			return e;
-		if (has_number && !lost)
-			lost = e;
-	}
-	return lost;
-}
-
-static void write_base64(struct textbuf *out, struct span bytes)
-{
-	char line[sodium_base64_ENCODED_LEN(CHUNK_MAX, sodium_base64_VARIANT_ORIGINAL)];
-
-	for (size_t at = 0; at < bytes.n; at += CHUNK_MAX)
-		textbuf_fmt(out, "%s\n",
-			sodium_bin2base64(line, sizeof(line), bytes.p + at,
-				bytes.n - at < CHUNK_MAX ? bytes.n - at : CHUNK_MAX,
-				sodium_base64_VARIANT_ORIGINAL));
-}
-
-static bool look_for_revision(struct shared_config *sc, struct command *cmd, bool is_late)
-{
-	const char *name = find_name(sc, cmd), *which = cmd->args[3];
-	const struct rollout_index *index = name ? rollout_history(sc->rollout, name) : NULL;
-	const struct rollout_entry *e = index ? find_entry(index, which) : NULL;
-	const struct rollout_revision *r =
-		e ? rollout_request(sc->rollout, mono_now(), &e->commit.ref) : NULL;
-
-	if (!index)
-		return !name || refuse_without_history(cmd, is_late);
-	if (r)
-		write_base64(cmd->out, r->bytes);
-	else if (index->n_entries == 0)
-		command_error(cmd, "%s has no revision yet.", name);
-	else if (!e && strcmp(which, "previous") == 0)
-		command_error(cmd, "%s has no previous revision.", name);
-	else if (!e)
-		command_error(cmd,
-			"%s has no revision %s; \"show shared\" lists those that are kept.", name,
-			which);
-	else if (is_late)
-		command_error(cmd, "Cannot fetch revision %" PRIu32 " of %s; see \"show events\".",
-			e->commit.ref.number, name);
-	return r || !e || is_late;
-}
-
-static void run_get(struct command *cmd)
-{
-	static const struct command_wait how = {.look = look_for_revision, .timeout_ms = FETCH_MS};
-	struct shared_config *sc = shared_config_of(cmd);
-
-	if (sc)
-		shared_config_wait(sc, cmd, &how);
 }
 
 /* --- uploads --- */
@@ -211,14 +81,15 @@ static void upload_free(struct upload *u)
 	free(u);
 }
 
-void shared_expire_uploads(struct shared_config *sc, bool all)
+void shared_expire_uploads(struct shared_config *sc)
 {
 	list_for_each_safe (it, &sc->uploads) {
 		struct upload *u = container_of(it, struct upload, link);
 
-		if (!all && !mono_reached(mono_now(), u->lease_end))
+		if (!mono_reached(mono_now(), u->lease_end))
 			continue;
-		if (!all && is_running(u))
+		/* The rollout reports to the upload until the apply has ended, so a later call frees it. */
+		if (is_running(u))
 			rollout_abandon(sc->rollout);
 		else
 			upload_free(u);
@@ -293,6 +164,216 @@ static void run_put(struct command *cmd)
 		command_error(cmd, "Out of memory.");
 }
 
+/* --- waiting for the rollout --- */
+
+/* Replies to a waiting command if it can, and returns whether it did. It must reply once `is_late` is set. */
+typedef bool look_cb(struct shared_config *sc, struct command *cmd, bool is_late);
+
+struct waiter {
+	struct list link;
+	struct shared_config *sc; /* NULL once it has been freed */
+	struct command *cmd;
+	look_cb *look;
+	struct mono deadline;
+	bool is_for_apply; /* the command is `shared wait` */
+	bool has_replied;
+};
+
+static bool look_again(struct command *cmd)
+{
+	struct waiter *w = cmd->state;
+
+	if (cmd->is_abandoned(cmd))
+		return false;
+	w->has_replied = w->look(w->sc, cmd, mono_reached(mono_now(), w->deadline));
+	cmd->waiting = !w->has_replied;
+	return !w->has_replied;
+}
+
+static void waiter_free(void *state)
+{
+	struct waiter *w = state;
+
+	/* A client that disconnects during `shared wait` can sign no more permits. Its apply is rolled back at
+	 * once, without waiting for the lease to end. */
+	if (w->sc && w->is_for_apply && !w->has_replied) {
+		const struct upload *u = find_upload(w->sc, w->cmd);
+
+		if (u && is_running(u))
+			rollout_abandon(w->sc->rollout);
+		shared_config_schedule(w->sc);
+	}
+	list_del(&w->link);
+	free(w);
+}
+
+/* Calls `look` after each run of the rollout, until it has replied. */
+static void start_waiting(struct command *cmd, look_cb *look, bool is_for_apply)
+{
+	struct shared_config *sc = shared_config_of(cmd);
+	struct waiter *w;
+
+	if (!sc)
+		return;
+	w = malloc(sizeof(*w));
+	if (!w)
+		return command_error(cmd, "Out of memory.");
+	*w = (struct waiter){.sc = sc,
+		.cmd = cmd,
+		.look = look,
+		.is_for_apply = is_for_apply,
+		.deadline = mono_add_ms(mono_now(), is_for_apply ? POLL_MS : FETCH_MS)};
+	list_add_tail(&sc->waiting, &w->link);
+	cmd->state = w;
+	cmd->state_free = waiter_free;
+	cmd->more = look_again;
+	cmd->waiting = true;
+	sc->is_in_use =
+		true; /* or the rollout would not run, and the command would never time out */
+	shared_config_schedule(sc);
+}
+
+void shared_resume_commands(struct shared_config *sc)
+{
+	list_for_each (it, &sc->waiting)
+		command_resume(container_of(it, struct waiter, link)->cmd);
+}
+
+void shared_release_commands(struct shared_config *sc)
+{
+	list_for_each_safe (it, &sc->waiting) {
+		container_of(it, struct waiter, link)->sc = NULL;
+		list_del(it);
+	}
+	list_for_each_safe (it, &sc->uploads)
+		upload_free(container_of(it, struct upload, link));
+}
+
+/* --- reading the history --- */
+
+/* Returns the name in the first argument or the default one, or NULL after an error reply. */
+static const char *find_name(const struct shared_config *sc, struct command *cmd)
+{
+	const char *name = cmd->args[2][0] ? cmd->args[2] : sc->name,
+		   *first = shared_next_name(sc, "");
+
+	if (!name[0] && first && shared_next_name(sc, first))
+		command_error(
+			cmd, "The cluster has several shared configurations; name one of them.");
+	else if (!name[0] && !(name = first))
+		command_error(cmd,
+			"No node uses a shared configuration. Add shared = \"NAME\"; to a "
+			"node's file, and restart it.");
+	else if (!rollout_is_used(sc->rollout, name))
+		command_error(cmd, "No live node has shared = \"%s\"; see \"show shared\".", name);
+	else
+		return name;
+	return NULL;
+}
+
+static bool refuse_without_history(struct command *cmd, bool is_late)
+{
+	if (is_late)
+		command_error(cmd,
+			"The history has not arrived from the other nodes; see \"show cluster\".");
+	return is_late;
+}
+
+/* `shared head` replies with what aegisctl needs to sign the next revision. */
+static bool look_for_head(struct shared_config *sc, struct command *cmd, bool is_late)
+{
+	const struct config_cluster *conf = &sc->deps.process->config->cluster;
+	const char *name = find_name(sc, cmd);
+	const struct rollout_index *index = name ? rollout_history(sc->rollout, name) : NULL;
+	json_t *known;
+
+	if (!index)
+		return !name || refuse_without_history(cmd, is_late);
+	known = json_array();
+	for (size_t i = 0; i < index->known.n; i++)
+		json_array_append_new(known, id_json(index->known.ids[i]));
+	command_json(
+		cmd, json_pack("{ss sI so so so so}", "name", name, "number",
+			     (json_int_t)rollout_newest(sc->rollout, name).number + 1, "parent",
+			     index->n_entries > 0 ? id_json(index->entries[0].commit.ref.id)
+						  : json_null(),
+			     "known", known, "keys", json_escaped(conf->keys), "tls_keys",
+			     json_escaped(conf->tls_keys.path)));
+	return true;
+}
+
+static void run_head(struct command *cmd)
+{
+	start_waiting(cmd, look_for_head, false);
+}
+
+/* Finds a revision by its number, the start of its id or "previous". "" selects the newest. A lost edit can
+ * have the same number as another revision, and the number then selects the other one. */
+static const struct rollout_entry *find_entry(const struct rollout_index *index, const char *which)
+{
+	const struct rollout_entry *lost = NULL;
+	char id[ID_TEXT_SIZE], number[16];
+
+	for (size_t i = 0; i < index->n_entries; i++) {
+		const struct rollout_entry *e = &index->entries[i];
+		bool has_number;
+
+		snprintf(number, sizeof(number), "%" PRIu32, e->commit.ref.number);
+		has_number = strcmp(which, number) == 0;
+		if (!which[0] || (strlen(which) >= ID_SHOWN &&
+					 text_starts(shared_id_text(e->commit.ref.id, id), which)))
+			return e;
+		if (!e->is_lost && (has_number || (i > 0 && strcmp(which, "previous") == 0)))
+			return e;
+		if (has_number && !lost)
+			lost = e;
+	}
+	return lost;
+}
+
+static void write_base64(struct textbuf *out, struct span bytes)
+{
+	char line[sodium_base64_ENCODED_LEN(CHUNK_MAX, sodium_base64_VARIANT_ORIGINAL)];
+
+	for (size_t at = 0; at < bytes.n; at += CHUNK_MAX)
+		textbuf_fmt(out, "%s\n",
+			sodium_bin2base64(line, sizeof(line), bytes.p + at,
+				bytes.n - at < CHUNK_MAX ? bytes.n - at : CHUNK_MAX,
+				sodium_base64_VARIANT_ORIGINAL));
+}
+
+/* `shared get` replies with a revision, which this node may first have to fetch from another. */
+static bool look_for_revision(struct shared_config *sc, struct command *cmd, bool is_late)
+{
+	const char *name = find_name(sc, cmd), *which = cmd->args[3];
+	const struct rollout_index *index = name ? rollout_history(sc->rollout, name) : NULL;
+	const struct rollout_entry *e = index ? find_entry(index, which) : NULL;
+	const struct rollout_revision *r =
+		e ? rollout_request(sc->rollout, mono_now(), &e->commit.ref) : NULL;
+
+	if (!index)
+		return !name || refuse_without_history(cmd, is_late);
+	if (r)
+		write_base64(cmd->out, r->bytes);
+	else if (index->n_entries == 0)
+		command_error(cmd, "%s has no revision yet.", name);
+	else if (!e && strcmp(which, "previous") == 0)
+		command_error(cmd, "%s has no previous revision.", name);
+	else if (!e)
+		command_error(cmd,
+			"%s has no revision %s; \"show shared\" lists those that are kept.", name,
+			which);
+	else if (is_late)
+		command_error(cmd, "Cannot fetch revision %" PRIu32 " of %s; see \"show events\".",
+			e->commit.ref.number, name);
+	return r || !e || is_late;
+}
+
+static void run_get(struct command *cmd)
+{
+	start_waiting(cmd, look_for_revision, false);
+}
+
 /* --- applying a revision --- */
 
 static void on_report(void *arg, enum rollout_level level, const char *text)
@@ -322,7 +403,8 @@ static void warn_of_node(struct upload *u, const char *name)
 	on_report(u, ROLLOUT_WARNING, text);
 }
 
-/* A node that has started alone has no records of the others, so the rollout cannot name them. */
+/* Warns of nodes that will not check the revision. The rollout names only those whose records it has seen,
+ * and a node that has started alone has seen none. */
 static void warn_of_unseen_nodes(const struct shared_config *sc, struct upload *u)
 {
 	const struct config_cluster *conf = &sc->deps.process->config->cluster;
@@ -382,6 +464,7 @@ static json_t *wanted_json(const struct permit *p)
 	return json_pack("{ss so}", "kind", "try", "tickets", tickets);
 }
 
+/* `shared wait` replies as soon as the apply has messages, needs a permit or has ended. */
 static bool look_for_news(struct shared_config *sc, struct command *cmd, bool is_late)
 {
 	struct upload *u = find_upload(sc, cmd);
@@ -404,18 +487,8 @@ static bool look_for_news(struct shared_config *sc, struct command *cmd, bool is
 	return true;
 }
 
-static void on_client_gone(struct shared_config *sc, struct command *cmd)
-{
-	const struct upload *u = find_upload(sc, cmd);
-
-	if (u && is_running(u))
-		rollout_abandon(sc->rollout);
-	shared_config_schedule(sc);
-}
-
 static void run_wait(struct command *cmd)
 {
-	static const struct command_wait how = {look_for_news, on_client_gone, POLL_MS};
 	struct shared_config *sc = shared_config_of(cmd);
 	const struct upload *u = sc ? find_upload(sc, cmd) : NULL;
 	uint8_t buf[PERMIT_SIZE_MAX];
@@ -429,7 +502,7 @@ static void run_wait(struct command *cmd)
 		(!permit_decode(parse_base64(cmd->args[3], buf, sizeof(buf)), &permit) ||
 			!rollout_grant(sc->rollout, &permit)))
 		return command_error(cmd, "The permit is not valid for this revision.");
-	shared_config_wait(sc, cmd, &how);
+	start_waiting(cmd, look_for_news, true);
 }
 
 static void run_show(struct command *cmd)

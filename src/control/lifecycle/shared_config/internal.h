@@ -19,14 +19,14 @@ struct shared_config {
 	struct document *document;
 	struct watch *watch;
 	struct event *timer;
-	bool is_in_use; /* by any node so far; until then there is nothing to do */
-	bool has_peer;	/* another node's status has arrived */
+	bool is_in_use; /* a node or a command has used a shared configuration; until then nothing runs */
+	bool has_peer; /* another node's status has arrived */
 
 	struct reload_revision job;
-	bool needs_baseline;
-	char warnings[ROLLOUT_REASON_SIZE]; /* or the errors, of the last job */
+	bool needs_baseline; /* a watch may follow this check, so the hosts are tested before the trial */
+	char warnings[ROLLOUT_REASON_SIZE]; /* the last job's warnings, or its errors */
 	char read_error[160];
-	struct mono activated;	  /* the last load */
+	struct mono activated;	  /* when the last load ended */
 	struct mono behind_since; /* zero while this node is current */
 
 	uint8_t *kept; /* the saved form of the revision to start with, or NULL */
@@ -39,24 +39,19 @@ struct shared_config {
 	struct list waiting; /* commands that look again after each run */
 };
 
-/* Calls `look` after each run, until it has replied and returns true. It must do so once `is_late`
- * is set. `gone`, which may be NULL, runs if the client disconnects before that. */
-struct command_wait {
-	bool (*look)(struct shared_config *sc, struct command *cmd, bool is_late);
-	void (*gone)(struct shared_config *sc, struct command *cmd);
-	unsigned timeout_ms;
-};
-void shared_config_wait(
-	struct shared_config *sc, struct command *cmd, const struct command_wait *how);
-void shared_config_resume_commands(struct shared_config *sc);
+/* apply_commands.c */
 
-/* Lets the waiting commands outlive the subsystem. The loop must not run again. */
-void shared_config_detach_commands(struct shared_config *sc);
+/* Lets each waiting command look whether it can reply now. */
+void shared_resume_commands(struct shared_config *sc);
 
-/* Drops the uploads whose client has gone, or all of them. */
-void shared_expire_uploads(struct shared_config *sc, bool all);
+/* Drops the uploads whose client has sent no command for some time, and abandons their apply. */
+void shared_expire_uploads(struct shared_config *sc);
+
+/* Frees the uploads, and lets the waiting commands outlive the subsystem. The loop must not run again. */
+void shared_release_commands(struct shared_config *sc);
 
 /* status.c */
+
 void shared_show(const struct shared_config *sc, struct command *cmd); /* `sc` may be NULL */
 
 /* Iterates over the names that any node uses. Start with `previous` = "". Returns NULL at the end. */

@@ -19,7 +19,8 @@
 
 enum {
 	BUSY_MS = 100,
-	/* An owner that is behind keeps its VIPs this long, because it normally catches up at once. */
+	/* The owner of a VIP may lack the newest revision for this long before its priority drops. It normally
+	 * catches up at once, and the VIP would move for nothing. */
 	OWNER_PATIENCE_MS = 3000,
 };
 
@@ -90,37 +91,29 @@ static void read_keys(struct shared_config *sc)
 
 /* --- checks, loads and the watch --- */
 
-static void on_watch_event(void *arg, enum watch_event event, const char *text)
+static void on_watch_event(void *arg, enum rollout_step step, const char *text)
 {
-	static const enum rollout_step steps[] = {[WATCH_WORKING] = ROLLOUT_WORKING,
-		[WATCH_PASSED] = ROLLOUT_PASSED,
-		[WATCH_FAILED] = ROLLOUT_FAILED};
 	struct shared_config *sc = arg;
 
-	if (event == WATCH_READY)
+	if (step == ROLLOUT_READY)
 		rollout_done(sc->rollout, true, sc->warnings);
 	else
-		rollout_watched(sc->rollout, steps[event], text);
+		rollout_watched(sc->rollout, step, text);
 	shared_config_schedule(sc);
-}
-
-static void join_lines(char *const *lines, size_t n, char ret[ROLLOUT_REASON_SIZE])
-{
-	size_t used = 0;
-
-	ret[0] = '\0';
-	for (size_t i = 0; i < n && used < ROLLOUT_REASON_SIZE; i++)
-		used += (size_t)snprintf(ret + used, ROLLOUT_REASON_SIZE - used, "%s%s",
-			i > 0 ? "\n" : "", lines[i]);
 }
 
 static void on_job_done(void *arg, const struct config *config, char *const *lines, size_t n)
 {
 	struct shared_config *sc = arg;
 
-	join_lines(lines, n, sc->warnings);
+	sc->warnings[0] = '\0';
+	for (size_t i = 0, used = 0; i < n && used < sizeof(sc->warnings); i++)
+		used += (size_t)snprintf(sc->warnings + used, sizeof(sc->warnings) - used, "%s%s",
+			i > 0 ? "\n" : "", lines[i]);
 	if (config && !sc->job.is_check)
 		sc->activated = mono_now();
+	/* Before a watched trial, the check also tests which hosts work now, and ends only in
+	 * on_watch_event(). Otherwise a host that was already broken would fail the trial. */
 	if (!config || !sc->needs_baseline)
 		rollout_done(sc->rollout, config != NULL, sc->warnings);
 	else if (!watch_prepare(sc->watch, config))
@@ -143,12 +136,14 @@ static void check(void *arg, const struct rollout_revision *revision, bool is_wa
 	start_job(sc, revision->bytes, true);
 }
 
-/* The saved form of the kept revision still loads after its TLS key has been removed. */
 static void load(void *arg, const struct rollout_revision *revision)
 {
 	struct shared_config *sc = arg;
 	struct span bytes = revision ? revision->bytes : span_of(NULL, 0);
 
+	/* The kept revision is loaded from its saved form, which works even after the TLS key that encrypted
+	 * the revision has been removed. A revision without a commit is on trial, and must not discard
+	 * overrides: a rollback would then put a drained server back in service. */
 	if (revision && sc->kept &&
 		memcmp(revision->header.ref.id, sc->kept_id, ROLLOUT_ID_BYTES) == 0)
 		bytes = span_of(sc->kept, sc->kept_size);
@@ -201,13 +196,14 @@ static void on_saved(void *arg)
 	shared_config_schedule(sc);
 }
 
-/* The store is frozen during a hot upgrade, so a write must be repeated if that fails. */
 static void save(void *arg, const struct history *history)
 {
 	struct shared_config *sc = arg;
 	uint8_t *file = NULL, *kept = NULL;
 	size_t size = 0;
 
+	/* The store is frozen during a hot upgrade. The save is then reported as failed, so that the rollout
+	 * repeats it if the upgrade fails and this process continues. */
 	if (!sc->deps.process->read_only_reason) {
 		file = history_encode(history, &size);
 		kept = sc->kept ? malloc(sc->kept_size) : NULL;
@@ -288,7 +284,7 @@ static void on_page(void *arg, uint64_t origin, unsigned page, struct span value
 		return;
 	sc->is_in_use |= value.n > 0;
 	sc->has_peer |= page == ROLLOUT_PAGE_STATUS;
-	on_member(sc, m);
+	on_member(sc, m); /* the rollout ignores the pages of a node that it does not know */
 	rollout_on_page(sc->rollout, origin, page, value);
 }
 
@@ -332,7 +328,7 @@ static void run(struct shared_config *sc)
 	bool is_owner = holds_vip(sc->deps.vip), is_busy;
 	struct mono now = mono_now();
 
-	shared_expire_uploads(sc, false);
+	shared_expire_uploads(sc);
 	rollout_set_holds_vip(sc->rollout, is_owner);
 	rollout_set_paused(
 		sc->rollout, process->phase != PROCESS_SERVING || process->read_only_reason);
@@ -351,7 +347,7 @@ static void run(struct shared_config *sc)
 					      mono_add_ms(sc->behind_since, OWNER_PATIENCE_MS))));
 	if ((is_busy || !list_is_empty(&sc->waiting)) && !evtimer_pending(sc->timer, NULL))
 		timer_add_ms(sc->timer, BUSY_MS);
-	shared_config_resume_commands(sc);
+	shared_resume_commands(sc);
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *arg)
@@ -370,6 +366,8 @@ void shared_config_schedule(struct shared_config *sc)
 void shared_config_configure(struct shared_config *sc)
 {
 	read_keys(sc);
+	/* A reload of the local file may have removed the cause of a failed load. The rollout's own loads have
+	 * not, and must not cancel its delay. */
 	if (!reload_is_for_revision(sc->deps.reload))
 		rollout_retry(sc->rollout);
 	shared_config_schedule(sc);
@@ -468,11 +466,10 @@ void shared_config_free(struct shared_config *sc)
 {
 	if (!sc)
 		return;
-	shared_config_detach_commands(sc);
 	reload_cancel_revision(sc->deps.reload);
 	store_cancel(&sc->saved);
 	rollout_free(sc->rollout);
-	shared_expire_uploads(sc, true);
+	shared_release_commands(sc);
 	watch_free(sc->watch);
 	event_free_if(sc->timer);
 	forget_kept(sc);

@@ -7,20 +7,21 @@
 #include <stdlib.h>
 
 enum {
-	/* How many targets get test connections. All get the other tests. */
+	/* Only this many targets of each kind get test connections. All targets get the other tests. */
 	CHANGED_MAX = 128,
 	UNCHANGED_MAX = 16,
 	NEW_MAX = 16,
 	PARALLEL_MAX = 8,
 
 	POLL_MS = 50,
-	ROUND_MS =
-		6000, /* then a test that has not begun, or still lacks a health check, is skipped */
+	/* After this time, a round skips the tests that have not begun or still wait for a health check. */
+	ROUND_MS = 6000,
 	RETRY_MS = 500,
 	TRIES = 3,
 	WATCH_MS = 2000, /* from the activation to the second round */
 };
 
+/* The tests run in three rounds: one before the trial, and two during it. */
 enum phase { PHASE_OFF, PHASE_BEFORE, PHASE_FIRST, PHASE_SECOND };
 
 /* One test of one target. */
@@ -31,6 +32,7 @@ struct test {
 	struct mono retry_at;
 };
 
+/* The test connections of a target that has been chosen to get them. */
 struct sample {
 	struct host_probe probes[HOST_TEST_LISTENER + 1];
 	bool is_running[HOST_TEST_LISTENER + 1];
@@ -47,7 +49,7 @@ struct subject {
 
 struct watch {
 	const struct shared_config_deps *deps;
-	void (*report)(void *arg, enum watch_event event, const char *text);
+	void (*report)(void *arg, enum rollout_step step, const char *text);
 	void *arg;
 	struct event *timer;
 	enum phase phase;
@@ -72,8 +74,8 @@ struct sampling {
 	size_t n_changed, n_unchanged, n_new;
 };
 
-/* The first pass takes one subject for each distinct change, so that one mistake among many equal edits
- * gets a test too. */
+/* Decides whether a subject gets test connections. The first pass takes one subject for each distinct change.
+ * Otherwise many equal edits would use up the limit, and one mistake among them would go untested. */
 static bool deserves_sample(struct sampling *x, const struct subject *s, bool is_first_pass)
 {
 	if (s->is_new)
@@ -101,6 +103,7 @@ static bool choose_samples(struct watch *w)
 	return true;
 }
 
+/* Lists the targets of the running configuration again if it has been replaced. */
 static bool list_running(struct watch *w)
 {
 	const struct process *process = w->deps->process;
@@ -110,19 +113,6 @@ static bool list_running(struct watch *w)
 	host_targets_release(&w->running);
 	w->generation = process->generation->number;
 	return host_targets_list(process->config, &w->running);
-}
-
-static void add_subject(struct watch *w, const struct host_target *t)
-{
-	const struct host_target *old = host_targets_find(&w->running, t);
-
-	if (!old && !t->backend)
-		return;
-	w->subjects[w->n_subjects++] = (struct subject){
-		.keys = {.key = t->key, .loose_key = t->loose_key, .digest = t->digest},
-		.is_new = !old,
-		.is_changed = old && old->digest != t->digest,
-		.has_new_checks = old && old->health_digest != t->health_digest};
 }
 
 /* --- one round --- */
@@ -170,7 +160,8 @@ static enum host_result run_probe(struct watch *w, struct subject *s, enum host_
 	return result;
 }
 
-/* A route that had no backend before must still work if it gets one. */
+/* Decides from a result before the trial whether the test must pass during it. A route that responded by
+ * itself had no server to test, but it worked, so a backend that the revision gives it must work too. */
 static void note_baseline(struct subject *s, enum host_test test, const struct host_target *t,
 	enum host_result result)
 {
@@ -182,8 +173,9 @@ static void note_baseline(struct subject *s, enum host_test test, const struct h
 		      t->backend->health.steps == 0 && t->backend->n_servers == 1;
 }
 
-/* A server that has just stopped is still up, and would go down during any trial. This runs after the test
- * connections, whose failures count as checks. */
+/* Waives the health test of the targets whose last checks have failed. A server that has just stopped still
+ * counts as up, and would go down during the trial and roll back a correct revision. This runs after the test
+ * connections, because their failures count as checks. */
 static void excuse_failing_servers(struct watch *w)
 {
 	const struct mono ever = {.us = 1};
@@ -269,11 +261,11 @@ static void start_round(struct watch *w, enum phase phase, struct mono at)
 	timer_add_us(w->timer, mono_diff_us(now, at));
 }
 
-static void finish(struct watch *w, enum watch_event event, const char *text)
+static void finish(struct watch *w, enum rollout_step step, const char *text)
 {
 	w->phase = PHASE_OFF;
 	evtimer_del(w->timer);
-	w->report(w->arg, event, text);
+	w->report(w->arg, step, text);
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *arg)
@@ -293,15 +285,15 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 		for (enum host_test test = 0; test < HOST_TESTS; test++)
 			is_done &= run_test(w, s, test, now);
 	if (w->failure[0]) {
-		finish(w, WATCH_FAILED, w->failure);
+		finish(w, ROLLOUT_FAILED, w->failure);
 	} else if (is_done && w->phase == PHASE_FIRST) {
 		start_round(w, PHASE_SECOND, mono_add_ms(w->activated, WATCH_MS));
-		w->report(w->arg, WATCH_WORKING, "");
+		w->report(w->arg, ROLLOUT_WORKING, "");
 	} else if (is_done && w->phase == PHASE_BEFORE) {
 		excuse_failing_servers(w);
-		finish(w, WATCH_READY, w->warning);
+		finish(w, ROLLOUT_READY, w->warning);
 	} else if (is_done) {
-		finish(w, WATCH_PASSED, w->warning);
+		finish(w, ROLLOUT_PASSED, w->warning);
 	}
 }
 
@@ -315,8 +307,18 @@ bool watch_prepare(struct watch *w, const struct config *next)
 	if (!list_running(w) || !host_targets_list(next, &targets))
 		return false;
 	w->subjects = calloc(targets.n + 1, sizeof(*w->subjects));
-	for (size_t i = 0; w->subjects && i < targets.n; i++)
-		add_subject(w, &targets.all[i]);
+	for (size_t i = 0; w->subjects && i < targets.n; i++) {
+		const struct host_target *t = &targets.all[i],
+					 *old = host_targets_find(&w->running, t);
+
+		if (!old && !t->backend) /* a new target gets only the test of its server */
+			continue;
+		w->subjects[w->n_subjects++] = (struct subject){
+			.keys = {.key = t->key, .loose_key = t->loose_key, .digest = t->digest},
+			.is_new = !old,
+			.is_changed = old && old->digest != t->digest,
+			.has_new_checks = old && old->health_digest != t->health_digest};
+	}
 	host_targets_release(&targets);
 	if (!w->subjects || !choose_samples(w))
 		return false;
@@ -347,7 +349,7 @@ void watch_stop(struct watch *w)
 }
 
 struct watch *watch_new(const struct shared_config_deps *deps,
-	void (*report)(void *arg, enum watch_event event, const char *text), void *arg)
+	void (*report)(void *arg, enum rollout_step step, const char *text), void *arg)
 {
 	struct watch *w = calloc(1, sizeof(*w));
 

@@ -4,24 +4,23 @@
 #define CONTROL_LIFECYCLE_SHARED_CONFIG_WATCH_H
 
 #include "control/lifecycle/shared_config/host_tests.h"
-
-enum watch_event {
-	WATCH_READY,   /* the tests before the trial are done */
-	WATCH_WORKING, /* all tests have passed once with the revision */
-	WATCH_PASSED, /* and again a little later; the text may warn of new hosts that do not work */
-	WATCH_FAILED, /* the text names the host and the cause */
-};
+#include "rollout/records.h"
 
 struct watch;
 
-/* `report` is called from the loop, and may stop the watch. Returns NULL if out of memory. */
+/* Returns NULL if out of memory. `report` is called from the loop, and may stop the watch. Its steps are:
+ *
+ *   ROLLOUT_READY    The tests before the trial are done.
+ *   ROLLOUT_WORKING  All tests have passed once with the revision.
+ *   ROLLOUT_PASSED   They have passed again a little later. The text may warn of a new host that does not work.
+ *   ROLLOUT_FAILED   The text names the host and the cause. */
 struct watch *watch_new(const struct shared_config_deps *deps,
-	void (*report)(void *arg, enum watch_event event, const char *text), void *arg);
+	void (*report)(void *arg, enum rollout_step step, const char *text), void *arg);
 
 /* Accepts NULL. */
 void watch_free(struct watch *w);
 
-/* Tests the running configuration's hosts that `next` keeps, and ends with WATCH_READY. Keeps no pointer
+/* Tests the running configuration's hosts that `next` keeps, and ends with ROLLOUT_READY. Keeps no pointer
  * to `next`. Returns false if out of memory. */
 bool watch_prepare(struct watch *w, const struct config *next);
 

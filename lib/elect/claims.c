@@ -29,12 +29,6 @@ static bool is_above(const struct claim *a, uint64_t a_id, const struct claim *b
 	return a_id > b_id;
 }
 
-static struct claim own_claim(const struct vip *v)
-{
-	return (struct claim){
-		.hold = v->phase != PHASE_NONE, .term = v->term, .priority = v->priority};
-}
-
 /* Returns the live node with the best claim, excluding this node. Also updates highest_term. */
 static struct node *best_other(struct elect *e, struct vip *v)
 {
@@ -58,14 +52,14 @@ static struct node *best_other(struct elect *e, struct vip *v)
 	return best;
 }
 
-/* Returns a node, live or not, that claims a higher term. A majority granted that term, so it holds
- * even if this node cannot reach the claimant. Without majority voting a higher term proves
- * nothing, and two nodes would keep outbidding each other. */
+/* Returns a node, live or not, that claims a higher term than this node. A majority granted that
+ * term, so it holds even if this node cannot reach the claimant. Without majority voting a higher
+ * term proves nothing, and two nodes would keep outbidding each other. */
 static const struct node *superseded_by(const struct elect *e, const struct vip *v)
 {
 	size_t at = (size_t)(v - e->vips);
 
-	if (e->rule != ELECT_MAJORITY || e->quorum.voters < 3)
+	if (v->phase == PHASE_NONE || e->rule != ELECT_MAJORITY || e->quorum.voters < 3)
 		return NULL;
 	for (size_t i = 1; i < e->n_nodes; i++) {
 		const struct claim *c = &e->nodes[i].claims[at];
@@ -95,37 +89,28 @@ static void note_owner(struct vip *v, struct mono now, uint64_t owner, uint64_t 
 		v->last_owner = owner;
 }
 
-/* Determines the owner and releases this node's claim if it is outbid. A rival with a lower claim
- * has announced the VIP too, so this node announces it again when the conflict starts and when it
- * ends. */
-void elect_decide_owner(struct elect *e, struct mono now, struct vip *v, struct node **ret_best)
+const struct node *elect_decide_owner(struct elect *e, struct mono now, struct vip *v)
 {
-	struct node *self = elect_self(e), *best = best_other(e, v);
-	struct claim mine = own_claim(v);
-	const struct node *above = mine.hold ? superseded_by(e, v) : NULL;
+	const struct node *best = best_other(e, v), *above = superseded_by(e, v);
+	const struct claim mine = {.term = v->term, .priority = v->priority};
 	size_t at = (size_t)(v - e->vips);
-	bool contested;
 
-	*ret_best = best;
-	if (above && best != above && v->offer.to != above->id) {
+	if (above && above != best && above->id != v->offer.to)
 		elect_release(v, ELECT_OUTBID, above->id);
-		mine.hold = false;
-	}
-	if (mine.hold && best && is_above(&best->claims[at], best->id, &mine, self->id)) {
-		bool offered = v->offer.to == best->id;
-
-		elect_release(v, offered ? ELECT_HANDED_OVER : ELECT_OUTBID, best->id);
-		mine.hold = false;
-	}
-	contested = mine.hold && best;
-	if (mine.hold && contested != v->contested)
-		v->announce_due = true;
-	v->contested = contested;
-	if (mine.hold)
-		note_owner(v, now, self->id, v->term);
-	else
+	else if (best && is_above(&best->claims[at], best->id, &mine, elect_self(e)->id))
+		elect_release(
+			v, v->offer.to == best->id ? ELECT_HANDED_OVER : ELECT_OUTBID, best->id);
+	if (v->phase == PHASE_NONE) {
 		note_owner(v, now, best ? best->id : 0,
 			best ? best->claims[at].term : v->highest_term);
+		return best;
+	}
+	/* A rival with a lower claim has announced the VIP too, and has drawn clients to itself.
+	 * This node therefore announces it again when the conflict starts and when it ends. */
+	v->announce_due |= v->contested != (best != NULL);
+	v->contested = best != NULL;
+	note_owner(v, now, elect_self(e)->id, v->term);
+	return best;
 }
 
 void elect_vote(struct vip *v, uint64_t term, uint64_t to)

@@ -1,36 +1,34 @@
-/* Advances all state machines after an input. elect/private.h describes them. */
+/* Advances all state machines after an input. elect/private.h describes them, and
+ * doc/internals/elections.md follows a takeover through the code. */
 #include "elect/private.h"
-
-static enum elect_cause release_cause(const struct elect *e)
-{
-	if (e->paused)
-		return ELECT_PAUSED;
-	return e->healthy ? ELECT_NO_QUORUM : ELECT_WORKERS_STUCK;
-}
 
 static void decide_vip(struct elect *e, struct mono now, struct vip *v)
 {
-	struct node *best;
+	const struct node *other_owner;
 
 	if (v->add_retry_at.us != 0 && !elect_is_future(e, now, v->add_retry_at))
 		v->add_retry_at.us = 0;
-	if (!elect_may_keep(e))
-		elect_release(v, release_cause(e), 0);
+	if (!elect_may_keep(e) && e->paused)
+		elect_release(v, ELECT_PAUSED, 0);
+	else if (!elect_may_keep(e))
+		elect_release(v, e->healthy ? ELECT_NO_QUORUM : ELECT_WORKERS_STUCK, 0);
 	else if (elect_group_failed(e, v))
 		elect_release(v, ELECT_ADD_FAILED, 0);
-	elect_decide_owner(e, now, v, &best);
+	other_owner = elect_decide_owner(e, now, v);
+	/* These two can delay a campaign, so they must be up to date before one begins. */
 	elect_track_incumbent(e, now, v);
 	elect_decide_probing(e, now, v);
 	if (v->campaign.term != 0)
-		elect_decide_campaign(e, now, v, best);
-	if (v->phase == PHASE_NONE && v->campaign.term == 0 && !best)
+		elect_decide_campaign(e, now, v, other_owner);
+	if (v->phase == PHASE_NONE && v->campaign.term == 0 && !other_owner)
 		elect_consider_claim(e, now, v);
 	if (v->phase == PHASE_HOLDING)
 		elect_decide_handover(e, now, v);
 	else if (v->phase == PHASE_ADDING && e->stopping)
 		elect_release(v, ELECT_STOPPING, 0);
-	/* A VIP that was just released has no owner until another node's claim arrives. */
-	elect_decide_owner(e, now, v, &best);
+	/* The steps above may have released the VIP. This node would then deny a vote because it
+	 * still saw itself as the owner. */
+	elect_decide_owner(e, now, v);
 	elect_decide_vote(e, now, v);
 	elect_decide_move(e, now, v);
 }

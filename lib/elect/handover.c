@@ -232,11 +232,6 @@ void elect_decide_spread(struct elect *e, struct mono now)
 
 /* --- Messages --- */
 
-static bool is_valid_term(uint64_t term)
-{
-	return term > 0 && term <= ELECT_TERM_MAX;
-}
-
 /* Body: VIP key, term, flags, the sender's voter count (optional). */
 void elect_on_offer(struct elect *e, struct mono now, struct node *from, struct span value)
 {
@@ -247,7 +242,7 @@ void elect_on_offer(struct elect *e, struct mono now, struct node *from, struct 
 	unsigned voters = wire_left(&r) > 0 ? wire_u16(&r) : 0;
 	struct campaign campaign;
 
-	if (r.failed || !v || !is_valid_term(term))
+	if (r.failed || !v || term == 0 || term > ELECT_TERM_MAX)
 		return;
 	if (v->phase != PHASE_NONE && v->taken_from == from->id && v->term == term) {
 		if (v->phase == PHASE_HOLDING)
@@ -261,9 +256,8 @@ void elect_on_offer(struct elect *e, struct mono now, struct node *from, struct 
 		refuse(v, from->id, term, false, ELECT_NOT_READY);
 		return;
 	}
-	if (term <= v->highest_term) {
-		refuse(v, from->id, term, false,
-			ELECT_BUSY); /* the sender retries with a higher term */
+	if (term <= v->highest_term) { /* the sender retries with a higher term */
+		refuse(v, from->id, term, false, ELECT_BUSY);
 		return;
 	}
 	campaign = (struct campaign){.term = term,

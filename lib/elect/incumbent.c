@@ -6,10 +6,10 @@
 /* After a long gap, a kernel asks for its neighbours only once a second. */
 enum { NEIGHBOUR_RETRY_MS = 1000 };
 
-/* A node that returns from a partition learns of a later owner by its term, and may see an outdated
- * claim for a moment. */
 void elect_track_incumbent(struct elect *e, struct mono now, struct vip *v)
 {
+	/* A record keeps the term of a released claim. A node that returns from a partition thus
+	 * learns of an owner that it has never seen. */
 	for (size_t i = 1; i < e->n_nodes; i++) {
 		const struct claim *c = &e->nodes[i].claims[v - e->vips];
 
@@ -28,6 +28,7 @@ void elect_track_incumbent(struct elect *e, struct mono now, struct vip *v)
 			v->incumbent_term = v->term;
 	} else if (v->owner != 0 &&
 		   mono_reached(now, mono_add_ms(v->since, e->failure_timeout_ms))) {
+		/* The claim must have lasted, because an outdated one can appear for a moment. */
 		v->incumbent = v->owner;
 	}
 }
@@ -37,7 +38,8 @@ void elect_note_gap_end(const struct elect *e, struct mono now, struct vip *v)
 	v->gap_until = mono_add_ms(now, NEIGHBOUR_RETRY_MS + e->failure_timeout_ms);
 }
 
-/* Reaching a server counts for more than the old connections. */
+/* Returns false if `n` reaches no server while another candidate does. That outweighs the
+ * incumbent's connections. */
 static bool serves_as_well(const struct elect *e, const struct vip *v, const struct node *n)
 {
 	for (size_t i = 0; n->priority == 0 && i < e->n_nodes; i++)
@@ -51,19 +53,17 @@ bool elect_is_incumbent(const struct elect *e, const struct vip *v)
 	return v->incumbent == e->nodes[0].id && serves_as_well(e, v, &e->nodes[0]);
 }
 
-/* A restarted node has no term, and no connections. */
-static bool may_continue(const struct elect *e, const struct vip *v, const struct node *n)
-{
-	return n->member && n->state != ELECT_LEFT && !n->has_exited && !n->leaving && n->healthy &&
-	       n->claims[v - e->vips].term != 0 && serves_as_well(e, v, n);
-}
-
 struct mono elect_reserved_until(struct elect *e, const struct vip *v)
 {
 	const struct node *n = elect_find(e, v->incumbent);
 	struct mono until = v->free_since;
 
-	if (!n || n == elect_self(e) || !may_continue(e, v, n))
+	if (!n || n == elect_self(e) || !n->member || n->state == ELECT_LEFT || n->leaving)
+		return until;
+	/* A node without a term has restarted. Like one that has exited, it has no connections. */
+	if (n->has_exited || n->claims[v - e->vips].term == 0)
+		return until;
+	if (!n->healthy || !serves_as_well(e, v, n))
 		return until;
 	if (elect_is_heard(e, n) && !elect_group_failed_on(e, v, n))
 		until = mono_add_ms(until, e->failure_timeout_ms);

@@ -53,12 +53,6 @@ static bool next_record(struct elect *e, struct elect_event *ret)
 	return true;
 }
 
-/* A JOINED item written on behalf of another node is provisional. */
-static bool is_on_behalf(const struct elect *e, const struct node *n)
-{
-	return n != &e->nodes[0] && n->voter == ELECT_JOINED;
-}
-
 static bool next_item(struct elect *e, struct elect_event *ret)
 {
 	const struct node *node = NULL;
@@ -80,7 +74,9 @@ static bool next_item(struct elect *e, struct elect_event *ret)
 		.kind = ELECT_VOTER,
 		.key = span_of(e->key_out, elect_item_key(e, node, peer, e->key_out)),
 		.value = span_of(e->value_out, elect_item_value(e, node, peer, e->value_out)),
-		.provisional = peer ? peer->provisional : is_on_behalf(e, node),
+		/* A JOINED item written on behalf of another node is provisional. */
+		.provisional = peer ? peer->provisional
+				    : node != elect_self(e) && node->voter == ELECT_JOINED,
 	};
 	return true;
 }

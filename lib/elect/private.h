@@ -191,7 +191,7 @@ struct vip {
 	bool was_pinned;       /* when this node last held it */
 	struct mono gap_until; /* reserved for that node until then; 0 once it has an owner again */
 
-	/* Silent balancers, as a candidate and as an owner sees them. */
+	/* probing.c: a candidate uses the first member, and an owner the others. */
 	struct probing probing;
 	struct streak probes, rival_announcements;
 	struct mono defend_at;
@@ -307,7 +307,8 @@ static inline void elect_wake_at(struct elect *e, struct mono t)
 		e->deadline = t;
 }
 
-/* Tests whether `t` is in the future, and if so schedules an evaluation for it. */
+/* Tests whether `t` is in the future, and if so schedules an evaluation for it. Because of that
+ * side effect, its position in a condition matters. */
 static inline bool elect_is_future(struct elect *e, struct mono now, struct mono t)
 {
 	if (mono_reached(now, t))
@@ -360,7 +361,9 @@ void elect_note_gateway_response(struct elect *e, struct mono now);
 struct vip *elect_vip_by_key(struct elect *e, uint32_t key);
 bool elect_may_hold(const struct elect *e);
 bool elect_may_keep(const struct elect *e);
-void elect_decide_owner(struct elect *e, struct mono now, struct vip *v, struct node **ret_best);
+/* Updates v->owner, and releases this node's claim if another one is higher. Returns the live node
+ * with the best claim apart from this node's, or NULL. */
+const struct node *elect_decide_owner(struct elect *e, struct mono now, struct vip *v);
 void elect_vote(struct vip *v, uint64_t term, uint64_t to);
 void elect_end_campaign(struct vip *v);
 void elect_end_offer(struct vip *v);
@@ -398,7 +401,8 @@ bool elect_is_better(
 /* --- incumbent.c: the last owner --- */
 
 void elect_track_incumbent(struct elect *e, struct mono now, struct vip *v);
-/* Notes the end of a gap on this node, which the incumbent may have shared. */
+/* Notes that this node is back after a pause, a lost link or a lost quorum. The same fault may have
+ * hit the incumbent, so the VIP stays reserved for it for a while, even if it is unreachable. */
 void elect_note_gap_end(const struct elect *e, struct mono now, struct vip *v);
 /* Tests whether this node held the VIP last, and should take it again. */
 bool elect_is_incumbent(const struct elect *e, const struct vip *v);

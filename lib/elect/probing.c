@@ -6,6 +6,8 @@
  * announcement renews that time. Announcements count only where no majority decides. */
 #include "elect/private.h"
 
+#include <sys/param.h>
+
 enum {
 	PROBES = 4, /* unanswered in a row, before the VIP counts as free */
 	QUICK_PROBES_PER_HEARTBEAT = 6,
@@ -14,6 +16,8 @@ enum {
 	DEFEND_MS = 400, /* between two announcements for probes */
 };
 
+/* Tests whether a balancer counts as dead although its liveness connection has not closed. Its
+ * process may then still be running. */
 static bool is_silent(const struct node *n)
 {
 	return n->member && n->balancer && n->state == ELECT_DEAD && !n->has_exited;
@@ -26,7 +30,8 @@ static bool majority_decides(const struct elect *e)
 
 /* --- The candidate --- */
 
-/* A silent balancer may also have taken the VIP after this node released it. */
+/* Tests whether a silent balancer may hold the VIP. If the last known owner is this node or there
+ * is none, any silent balancer may have taken the VIP unnoticed. */
 static bool may_be_held(struct elect *e, const struct vip *v)
 {
 	const struct node *last = elect_find(e, v->last_owner);
@@ -39,17 +44,8 @@ static bool may_be_held(struct elect *e, const struct vip *v)
 	return false;
 }
 
-/* An owner that is known to run gets a failure timeout to answer, like any other member. */
-static uint64_t interval_us(const struct elect *e, const struct probing *p)
-{
-	uint64_t slow_ms = e->failure_timeout_ms / PROBES;
-
-	if (!p->is_announced)
-		return UINT64_C(1000) * e->heartbeat_ms / QUICK_PROBES_PER_HEARTBEAT;
-	return 1000 * (slow_ms < SLOW_PROBE_MAX_MS ? slow_ms : SLOW_PROBE_MAX_MS);
-}
-
-/* Counts probes instead of time, because a stalled process hears no reply. */
+/* Probes for a VIP without an owner until PROBES probes in a row are unanswered. A time limit would
+ * not do, because it could pass while this process is stalled and hears no reply. */
 void elect_decide_probing(struct elect *e, struct mono now, struct vip *v)
 {
 	struct probing *p = &v->probing;
@@ -61,7 +57,7 @@ void elect_decide_probing(struct elect *e, struct mono now, struct vip *v)
 	if (p->unanswered > PROBES)
 		return;
 	p->is_running = true;
-	v->free_since = now;
+	v->free_since = now; /* the candidates' turns begin when the probes end */
 	/* Silence proves nothing while this node may be cut off. */
 	if (!e->quorum_fresh || elect_is_future(e, now, p->next))
 		return;
@@ -71,7 +67,11 @@ void elect_decide_probing(struct elect *e, struct mono now, struct vip *v)
 		return;
 	}
 	p->due = true;
-	p->next.us = now.us + interval_us(e, p);
+	/* An owner that is known to run gets a failure timeout to answer, like any other member. */
+	if (p->is_announced)
+		p->next = mono_add_ms(now, MIN(e->failure_timeout_ms / PROBES, SLOW_PROBE_MAX_MS));
+	else
+		p->next.us = now.us + UINT64_C(1000) * e->heartbeat_ms / QUICK_PROBES_PER_HEARTBEAT;
 	elect_wake_at(e, p->next);
 }
 
@@ -89,6 +89,8 @@ static void note_answer(
 	struct probing *p = &v->probing;
 	struct mono next = mono_add_ms(now, e->heartbeat_ms);
 
+	/* Further replies do not extend the time. A switch that answers from its ARP cache would
+	 * otherwise prevent the failover for ever. */
 	if (is_announced || p->trusted_until.us == 0)
 		p->trusted_until = mono_add_ms(now, TRUST_MS);
 	if (mono_reached(now, p->trusted_until))
@@ -111,17 +113,11 @@ static bool extend_streak(struct streak *s, struct mono now, uint64_t ms)
 	return mono_reached(now, mono_add_ms(s->since, ms));
 }
 
-/* Ends a split brain in which only ARP works. Neither node knows the other's term, so the ids
- * decide. The wait lets the terms decide first, if the partition is healing. */
-static void note_rival(struct elect *e, struct mono now, struct vip *v, const struct node *rival)
-{
-	if (rival->id > elect_self(e)->id &&
-		extend_streak(&v->rival_announcements, now, TRUST_MS + e->failure_timeout_ms))
-		elect_release(v, ELECT_OUTBID, rival->id);
-}
-
-/* An owner that cannot serve yields to the candidate. It does so once, because the candidate may
- * reach no server either. A few probes do not suffice, because a starting node sends them too. */
+/* Responds to a probe with an announcement, which shows the candidate that this process runs.
+ *
+ * An owner that reaches no server releases the VIP instead. It does so only once, because the
+ * candidate may reach no server either. It also waits until the probes have lasted for a failure
+ * timeout, because a node that is merely starting sends a few probes too. */
 static void defend(struct elect *e, struct mono now, struct vip *v, const struct node *from)
 {
 	bool can_serve = !e->is_stranded && elect_self(e)->priority > 0;
@@ -145,7 +141,7 @@ void elect_on_link_packet(
 {
 	bool is_announced = kind == ELECT_PACKET_ANNOUNCEMENT && !majority_decides(e);
 
-	if (is_announced)
+	if (is_announced) /* only a running process announces */
 		from->has_exited = false;
 	if (kind == ELECT_PACKET_PROBE) {
 		if (v->phase == PHASE_HOLDING && e->synced && v->offer.to == 0 &&
@@ -153,7 +149,11 @@ void elect_on_link_packet(
 			defend(e, now, v, from);
 	} else if (is_silent(from) && v->phase == PHASE_NONE) {
 		note_answer(e, now, v, from, is_announced);
-	} else if (is_silent(from) && is_announced) {
-		note_rival(e, now, v, from);
+	} else if (is_silent(from) && is_announced && from->id > elect_self(e)->id) {
+		/* Both nodes hold the VIP, and only ARP works between them. Neither knows the
+		 * other's term, so the lower id yields. It waits first, so that the terms can
+		 * decide if the partition is healing. */
+		if (extend_streak(&v->rival_announcements, now, TRUST_MS + e->failure_timeout_ms))
+			elect_release(v, ELECT_OUTBID, from->id);
 	}
 }

@@ -71,16 +71,13 @@ static bool responded_within(const struct elect *e, struct mono now, uint64_t ms
 	return e->gateway_responded && mono_diff_us(e->gateway_at, now) <= ms * 1000;
 }
 
-static bool is_long_lost(const struct elect *e, struct mono now)
-{
-	return !e->other_heard &&
-	       mono_reached(now, mono_add_ms(e->other_lost, 2 * e->failure_timeout_ms));
-}
-
 /* Schedules gateway probes. They run every heartbeat once the other voter is suspected, so that a
- * response is available when it is declared dead. They start while it joins, as it may die then. */
+ * response is available when it is declared dead. They already start while a second voter is
+ * joining, because it may die before its admission is complete. */
 static void decide_gateway(struct elect *e, struct mono now)
 {
+	struct mono slower_at = mono_add_ms(e->other_lost, 2 * e->failure_timeout_ms);
+	bool is_long_lost = !e->other_heard && mono_reached(now, slower_at);
 	uint32_t every = GATEWAY_IDLE_MS;
 
 	e->quorum.gateway_silent = false;
@@ -94,7 +91,7 @@ static void decide_gateway(struct elect *e, struct mono now)
 		mono_reached(now, mono_add_ms(e->gateway_probed, GATEWAY_SILENT_MS)) &&
 		!responded_within(e, now, GATEWAY_SILENT_MS);
 	if (!e->other_alive)
-		every = is_long_lost(e, now) ? 2 * e->heartbeat_ms : e->heartbeat_ms;
+		every = is_long_lost ? 2 * e->heartbeat_ms : e->heartbeat_ms;
 	if (e->gateway_next.us > mono_add_ms(now, every).us)
 		e->gateway_next = now; /* switch to the shorter interval now */
 	if (elect_is_future(e, now, e->gateway_next))
@@ -168,20 +165,6 @@ static bool verdict(struct elect *e, bool met, const char *fmt, ...)
 	return met;
 }
 
-/* A reconnected node hears the gateway before the other voter's next heartbeat, so it waits. */
-static bool just_reconnected(struct elect *e, struct mono now)
-{
-	return !e->quorum.met &&
-	       elect_is_future(e, now, mono_add_ms(e->gateway_since, e->failure_timeout_ms));
-}
-
-/* The same for a gap that was too short to cost the quorum. */
-static bool was_cut_off(struct elect *e, struct mono now, const struct other *o)
-{
-	return e->gateway_late_at.us > e->other_lost.us && !(o->node && o->node->has_exited) &&
-	       elect_is_future(e, now, mono_add_ms(e->gateway_late_at, e->failure_timeout_ms));
-}
-
 /* Breaks the tie when the other voter is unreachable. During a short grace period without a gateway
  * response, this node keeps its VIPs but takes over none. */
 static bool gateway_quorum(struct elect *e, struct mono now, const struct other *o)
@@ -190,6 +173,8 @@ static bool gateway_quorum(struct elect *e, struct mono now, const struct other 
 	const char *is = e->isolated ? "is isolated" : "is dead";
 	const char *name = e->isolated ? "this node" : other;
 	struct mono grace = mono_add_ms(e->other_lost, GRACE_HEARTBEATS * e->heartbeat_ms);
+	struct mono settled_at = mono_add_ms(e->gateway_since, e->failure_timeout_ms);
+	bool was_late = e->gateway_late_at.us > e->other_lost.us;
 
 	if (!e->has_gateway)
 		return verdict(e, false,
@@ -197,11 +182,19 @@ static bool gateway_quorum(struct elect *e, struct mono now, const struct other 
 			"sure it is down, run `forget %s`",
 			name, is, other, other);
 	if (responded_within(e, now, 2 * e->failure_timeout_ms)) {
-		if (just_reconnected(e, now))
+		/* After an outage of this node's link, the gateway answers before the other voter's
+		 * next heartbeat arrives. Without a wait, this node would take the VIPs of a
+		 * healthy owner. */
+		if (!e->quorum.met && elect_is_future(e, now, settled_at))
 			return verdict(e, false,
 				"%s %s, and the gateway has only just become reachable", name, is);
-		e->quorum_fresh = responded_within(e, now, e->failure_timeout_ms / 2) &&
-				  !was_cut_off(e, now, o);
+		e->quorum_fresh = responded_within(e, now, e->failure_timeout_ms / 2);
+		/* A late response shows such an outage too, even if it was too short to cost the
+		 * quorum. The wait is needless if the other voter's process is known to have
+		 * exited. */
+		if (e->quorum_fresh && was_late && !(o->node && o->node->has_exited))
+			e->quorum_fresh = !elect_is_future(
+				e, now, mono_add_ms(e->gateway_late_at, e->failure_timeout_ms));
 		elect_wake_at(e, mono_add_ms((struct mono){e->gateway_at.us + 1},
 					 2 * e->failure_timeout_ms));
 		return verdict(e, true, "%s %s, the gateway answers", name, is);
@@ -260,7 +253,8 @@ static bool two_voter_quorum(struct elect *e, struct mono now, const struct othe
 	return gateway_quorum(e, now, o);
 }
 
-/* A joining node counts as seen too. If it dies now, it still becomes the other voter. */
+/* Notes contact with a joining node. If that node dies now, it still becomes the second voter, and
+ * this node would otherwise wait for a first contact that it has already had. */
 static bool sole_voter_quorum(struct elect *e)
 {
 	for (size_t i = 1; i < e->n_nodes; i++)
@@ -395,6 +389,8 @@ void elect_note_gateway_response(struct elect *e, struct mono now)
 {
 	if (!responded_within(e, now, 2 * e->failure_timeout_ms))
 		e->gateway_since = now;
+	/* The probes began with the suspicion. If the first response takes more than a heartbeat,
+	 * the fault may have been on this node's own link. */
 	if (!e->other_heard && !mono_reached(e->gateway_at, e->other_suspected) &&
 		mono_reached(now, mono_add_ms(e->other_suspected, e->heartbeat_ms)))
 		e->gateway_late_at = now;

@@ -79,46 +79,43 @@ static bool is_complete(struct elect *e, struct mono now)
 	const struct elect_quorum *q = &e->quorum;
 	struct responses t = count_responses(e);
 	bool old = !elect_is_future(e, now, mono_add_ms(e->started, e->failure_timeout_ms));
+	/* A node that has just started also waits for the voters and the newly configured peers
+	 * that it has not seen yet, because they may already hold a VIP. */
+	bool has_all = t.all && (old || (q->alive == q->voters && !e->has_unseen_peers));
 
-	/* A sole voter at a new address may be a clone. The members need this long to tell it so. */
+	/* A sole voter at a new address may be a clone of a running node. It waits, so that the
+	 * members of that node's cluster have time to contact it. */
 	if (e->has_moved && q->alive == 1 && !e->move_recorded &&
 		elect_is_future(
 			e, now, mono_add_ms(e->started, e->failure_timeout_ms + MOVED_WAIT_MS)))
 		return false;
-	/* Wait for newly configured peers too: they may already hold a VIP. */
-	if (t.all && ((q->alive == q->voters && !e->has_unseen_peers) || old))
-		return e->rule == ELECT_NONE || q->voters <= 2 || t.voters >= q->needed;
 	/* Stop waiting for unresponsive members after two failure timeouts. */
-	if (elect_is_future(e, now, mono_add_ms(e->sync_from, 2 * e->failure_timeout_ms)))
+	if (!has_all &&
+		elect_is_future(e, now, mono_add_ms(e->sync_from, 2 * e->failure_timeout_ms)))
 		return false;
 	return e->rule == ELECT_NONE || q->voters <= 2 || t.voters >= q->needed;
 }
 
-/* Skips each VIP's next election term if a voter did not respond. Before its restart, this node may
- * have handed the VIP to that voter in that term, unseen by the others. A term has one owner. */
-static void skip_uncertain_terms(struct elect *e)
-{
-	if (count_responses(e).voters >= e->quorum.voters)
-		return;
-	for (size_t i = 0; i < e->n_vips; i++)
-		if (e->vips[i].voted_term == 0)
-			elect_vote(&e->vips[i], e->vips[i].highest_term + 1, 0);
-}
-
 static void complete(struct elect *e, struct mono now)
 {
-	skip_uncertain_terms(e);
+	bool lacks_response = count_responses(e).voters < e->quorum.voters;
+
 	e->synced = true;
 	e->synced_at = now;
 	e->syncing = e->paused = e->in_grace = false;
 	e->sync_next = now; /* send the next request without delay */
 	for (size_t i = 1; i < e->n_nodes; i++)
 		e->nodes[i].request_due = false;
-	for (size_t i = 0; i < e->n_vips; i++) {
+	for (struct vip *v = e->vips; v < e->vips + e->n_vips; v++) {
+		/* A restarted node has forgotten its votes. It may have handed the VIP to a voter
+		 * that has not responded, unseen by the others. It skips the next term, because
+		 * that could otherwise get a second owner. */
+		if (lacks_response && v->voted_term == 0)
+			elect_vote(v, v->highest_term + 1, 0);
 		if (e->quorum_reported != REPORTED_NOTHING)
-			elect_note_gap_end(e, now, &e->vips[i]);
-		e->vips[i].free_since = now;
-		e->vips[i].settle_until = mono_add_ms(now, e->failure_timeout_ms);
+			elect_note_gap_end(e, now, v);
+		v->free_since = now;
+		v->settle_until = mono_add_ms(now, e->failure_timeout_ms);
 	}
 }
 

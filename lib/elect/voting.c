@@ -27,20 +27,6 @@ static bool is_majority(const struct elect *e, const struct vip *v, bool with_ou
 		       e, votes + joining_votes, v->campaign.voters > of ? v->campaign.voters : of);
 }
 
-static void send_requests(struct elect *e, struct mono now, struct vip *v)
-{
-	for (size_t i = 1; i < e->n_nodes; i++) {
-		const struct node *n = &e->nodes[i];
-
-		if (v->votes[i] == VOTE_NONE && elect_is_heard(e, n) &&
-			(elect_is_voter(n) || elect_is_joining(n)))
-			v->votes[i] = VOTE_DUE;
-	}
-	v->campaign.next = mono_add_ms(now, v->campaign.wait_ms);
-	v->campaign.wait_ms = v->campaign.wait_ms * 2 < e->heartbeat_ms ? v->campaign.wait_ms * 2
-									: e->heartbeat_ms;
-}
-
 void elect_begin_campaign(
 	struct elect *e, struct mono now, struct vip *v, const struct campaign *campaign)
 {
@@ -52,54 +38,37 @@ void elect_begin_campaign(
 	v->campaign.next = now;
 	v->campaign.end = mono_add_ms(now, CAMPAIGN_TIMEOUTS * e->failure_timeout_ms);
 	elect_vote(v, campaign->term, elect_self(e)->id);
-	if (offerer)
+	if (offerer) /* an offer includes its sender's vote */
 		v->votes[offerer - e->nodes] = VOTE_GIVEN;
 	elect_decide_campaign(e, now, v, NULL);
-}
-
-static bool is_obsolete(const struct elect *e, const struct vip *v, const struct node *owner)
-{
-	return !elect_may_hold(e) || e->stopping || elect_group_failed(e, v) ||
-	       (owner && owner->id != v->campaign.offered_by) ||
-	       v->voted_term != v->campaign.term || v->voted_for != e->nodes[0].id;
 }
 
 void elect_decide_campaign(
 	struct elect *e, struct mono now, struct vip *v, const struct node *owner)
 {
-	struct campaign campaign = v->campaign;
+	const struct campaign c = v->campaign;
+	bool may_win = elect_may_hold(e) && !e->stopping && !elect_group_failed(e, v);
+	bool is_taken = owner && owner->id != c.offered_by;
+	/* is_majority() counts this node's own vote, so that must not have gone to another node. */
+	bool has_own_vote = v->voted_term == c.term && v->voted_for == elect_self(e)->id;
 
-	if (is_obsolete(e, v, owner) || !elect_is_future(e, now, campaign.end)) {
-		elect_end_campaign(v);
+	if (!may_win || is_taken || !has_own_vote || !elect_is_future(e, now, c.end))
+		return elect_end_campaign(v);
+	if (is_majority(e, v, false))
+		return elect_claim(e, now, v, &c);
+	if (elect_is_future(e, now, c.next))
 		return;
-	}
-	if (is_majority(e, v, false)) {
-		elect_claim(e, now, v, &campaign);
-		return;
-	}
-	if (!elect_is_future(e, now, campaign.next)) {
-		send_requests(e, now, v);
-		elect_wake_at(e, v->campaign.next);
-	}
-}
-
-/* Tests whether a balancer is still starting and should be ready soon. */
-static bool is_starting(const struct elect *e, const struct node *n)
-{
-	return n->id != 0 && elect_is_heard(e, n) && n->balancer && !n->ready && !n->leaving &&
-	       (!n->has_record || n->healthy);
-}
-
-static bool awaits_better_candidate(struct elect *e, struct mono now, const struct vip *v)
-{
+	/* Ask the voters whose vote is missing. The interval doubles up to one heartbeat. */
 	for (size_t i = 1; i < e->n_nodes; i++) {
 		const struct node *n = &e->nodes[i];
 
-		if (is_starting(e, n) && elect_is_better(e, v, n, elect_self(e)) &&
-			elect_is_future(e, now, v->settle_until))
-			return true;
+		if (v->votes[i] == VOTE_NONE && elect_is_heard(e, n) &&
+			(elect_is_voter(n) || elect_is_joining(n)))
+			v->votes[i] = VOTE_DUE;
 	}
-	return false;
+	v->campaign.next = mono_add_ms(now, c.wait_ms);
+	v->campaign.wait_ms = c.wait_ms * 2 < e->heartbeat_ms ? c.wait_ms * 2 : e->heartbeat_ms;
+	elect_wake_at(e, v->campaign.next);
 }
 
 static enum elect_cause vacancy_cause(struct elect *e, const struct vip *v)
@@ -113,44 +82,48 @@ static enum elect_cause vacancy_cause(struct elect *e, const struct vip *v)
 	return n->state == ELECT_DEAD ? ELECT_OWNER_DEAD : ELECT_OWNER_RELEASED;
 }
 
-/* A joining node gets no votes from nodes that do not count it yet. Its campaign would only take
- * votes away from other candidates. */
-static bool gets_no_votes(struct elect *e)
-{
-	const struct peer *p = elect_peer_at(e, &elect_self(e)->addr);
-
-	return e->rule != ELECT_NONE && e->quorum.voters > 2 && p && p->awaited;
-}
-
-/* The best candidate goes first. The others wait according to their rank, in case the better ones
- * fail to claim. */
+/* Lets the best candidate go first, because simultaneous campaigns would split the votes. The
+ * others wait two failure timeouts for each better candidate, in case that one fails to claim. */
 static bool is_own_turn(struct elect *e, struct mono now, const struct vip *v)
 {
 	uint32_t rank = 0;
 
-	if (awaits_better_candidate(e, now, v))
-		return false;
-	if (elect_group_is_here(e, v))
-		return true;
 	for (size_t i = 1; i < e->n_nodes; i++) {
 		const struct node *n = &e->nodes[i];
+		bool is_starting = n->id != 0 && elect_is_heard(e, n) && n->balancer && !n->ready &&
+				   !n->leaving && (!n->has_record || n->healthy);
 
-		rank += elect_can_take(e, v, n) && elect_is_better(e, v, n, elect_self(e));
+		if (!elect_is_better(e, v, n, elect_self(e)))
+			continue;
+		/* When nodes start together, the first one to be ready would otherwise take all
+		 * VIPs. */
+		if (is_starting && elect_is_future(e, now, v->settle_until))
+			return false;
+		rank += elect_can_take(e, v, n);
 	}
+	/* The other nodes leave the rest of a group to the node that holds a part of it. */
+	if (elect_group_is_here(e, v))
+		return true;
 	return !elect_is_future(
 		e, now, mono_add_ms(elect_reserved_until(e, v), 2 * rank * e->failure_timeout_ms));
 }
 
-/* Starts a campaign for a VIP without an owner. */
+/* Starts a campaign for a VIP without an owner, if this node may take it now. */
 void elect_consider_claim(struct elect *e, struct mono now, struct vip *v)
 {
+	const struct peer *own_address = elect_peer_at(e, &elect_self(e)->addr);
 	struct campaign campaign = {0};
 
-	if (!elect_may_hold(e) || e->stopping || !e->quorum_fresh || gets_no_votes(e))
+	if (!elect_may_hold(e) || e->stopping || !e->quorum_fresh)
+		return;
+	/* A joining node gets no votes from nodes that do not count it yet. Its campaign would only
+	 * take votes away from other candidates. */
+	if (e->rule != ELECT_NONE && e->quorum.voters > 2 && own_address && own_address->awaited)
 		return;
 	if (v->withheld || elect_group_failed(e, v) || elect_is_future(e, now, v->retry_at) ||
 		elect_group_is_elsewhere(e, v) || elect_group_is_probed(e, v))
 		return;
+	/* The last owner does not wait for its turn, because it still has the VIP's connections. */
 	if (elect_is_incumbent(e, v))
 		campaign.pin = v->was_pinned;
 	else if (!is_own_turn(e, now, v))
@@ -210,7 +183,8 @@ static void reply(struct vip *v, enum vote_reply kind, uint64_t to, uint64_t ter
 	v->reply_term = term;
 }
 
-/* A candidate may transfer its own vote to a better candidate until it has won. */
+/* Grants each term to one node only. There is one exception: a candidate that has not won yet may
+ * pass its own vote to a better candidate, which ends its campaign. */
 static bool may_vote_for(struct elect *e, const struct vip *v, const struct node *n)
 {
 	const struct node *self = elect_self(e);
@@ -223,9 +197,7 @@ static bool may_vote_for(struct elect *e, const struct vip *v, const struct node
 	       elect_is_better(e, v, n, self);
 }
 
-/* Responds to the pending vote request. A request blocked by a live owner stays pending, because
- * news of that owner's death may be late. A request also waits for the claim of the node that got
- * the previous vote, so that two nodes do not win in quick succession. */
+/* Responds to the pending vote request, or leaves it pending. */
 void elect_decide_vote(struct elect *e, struct mono now, struct vip *v)
 {
 	struct node *n = elect_find(e, v->candidate);
@@ -238,14 +210,20 @@ void elect_decide_vote(struct elect *e, struct mono now, struct vip *v)
 		v->candidate = 0;
 		reply(v, REPLY_DENY, n->id, v->candidate_term);
 	} else if (v->granted_to != n->id && elect_is_future(e, now, v->granted_until)) {
+		/* The node that got the previous vote may have won, with its claim still in flight.
+		 * Another vote now could let two nodes win in quick succession. */
 		return;
 	} else if (v->owner != 0 && v->owner != n->id && v->owner != v->candidate_offered_by) {
+		/* The candidate may learn of the owner's death before this node does. The
+		 * request stays pending, so that the vote follows as soon as the news arrives. */
 		if (!v->candidate_denied)
 			reply(v, REPLY_DENY_OWNED, n->id, v->candidate_term);
 		v->candidate_denied = true;
 	} else {
 		elect_end_campaign(v);
 		elect_vote(v, v->candidate_term, n->id);
+		/* A campaign of this node would compete with the candidate that it has just
+		 * chosen. */
 		v->retry_at = mono_add_ms(now, GRANTED_HEARTBEATS * e->heartbeat_ms);
 		v->granted_to = n->id;
 		v->granted_until = mono_add_ms(now, CLAIMS_HEARTBEATS * e->heartbeat_ms);

@@ -21,8 +21,9 @@ static uint32_t with(uint32_t mask, uint32_t bit, bool is_set)
 	return is_set ? mask | bit : mask & ~bit;
 }
 
-/* A peer that is merely unreachable still counts. It may still be forwarding the connection, so
- * this node must not reset it. That includes a peer whose copy is from the former owner. */
+/* When the VIP leaves, a worker resets each connection that is not marked as replicated. The copy
+ * of an unreachable peer therefore still counts, because that peer may be forwarding the
+ * connection. So does a copy that a peer is presumed to have from the former owner. */
 void record_set_confirmed(struct replica *r, struct record *rec, uint32_t confirmed)
 {
 	rec->confirmed = confirmed & r->takers;
@@ -50,19 +51,6 @@ static uint32_t audience(const struct replica *r, const struct record *rec)
 	return r->hooks->place(r->arg, rec->slot) == REPLICA_LOCAL ? 0 : r->takers;
 }
 
-/* A peer that has started may take the VIP, and the owner may be unable to reach it. This node
- * therefore sends it each copy as soon as that has lost its owner. */
-static void follow_peer(struct replica *r, struct record *rec, uint32_t bit, bool has_restarted)
-{
-	if (has_restarted && (rec->role == RECORD_COPY || rec->role == RECORD_ORPHAN))
-		rec->started |= bit;
-	if (rec->role == RECORD_COPY && rec->started &&
-		((has_restarted && rec->origin == bit) || !(rec->origin & r->live))) {
-		rec->role = RECORD_ORPHAN;
-		record_set_pending(r, rec, audience(r, rec));
-	}
-}
-
 bool replica_set_peer(struct replica *r, const struct replica_peer *peer)
 {
 	int known = index_of(r, peer->id), i = known >= 0 ? known : index_of(r, 0);
@@ -85,7 +73,15 @@ bool replica_set_peer(struct replica *r, const struct replica_peer *peer)
 	list_for_each (it, &r->all) {
 		struct record *rec = container_of(it, struct record, in_all);
 
-		follow_peer(r, rec, bit, has_restarted);
+		/* A peer that has just started may take the VIP, although the owner could not send
+		 * it the record. This node therefore passes its copy on once the owner is gone. */
+		if (has_restarted && (rec->role == RECORD_COPY || rec->role == RECORD_ORPHAN))
+			rec->started |= bit;
+		if (rec->role == RECORD_COPY && rec->started &&
+			((has_restarted && rec->origin == bit) || !(rec->origin & r->live))) {
+			rec->role = RECORD_ORPHAN;
+			record_set_pending(r, rec, audience(r, rec));
+		}
 		/* The peer stays a holder: its new process may have had an update before this call. */
 		if (has_restarted || !r->peers[i].takes_copies)
 			set_copy(r, rec, bit, false);
@@ -210,7 +206,8 @@ bool replica_is_settled(const struct replica *r)
 
 /* --- receiving --- */
 
-/* Returns a slot for the update. An older connection on one of its tuples must have ended. */
+/* Returns a new slot for the update, or NULL. If an older connection has one of its tuples, that
+ * connection has ended, so its slot is removed unless a worker still manages it. */
 static struct mirror_slot *install(struct replica *r, const struct mirror_message *m)
 {
 	for (unsigned side = 0; side < MIRROR_SIDES; side++) {
@@ -345,10 +342,12 @@ void replica_on_message(struct replica *r, struct mono now, uint64_t from, struc
 	bit = UINT32_C(1) << i;
 	rec = record_find(r, m.id);
 	if (m.type == MIRROR_UPDATE) {
-		/* Its deletion may have overtaken it. If not, the sender repeats it. */
+		/* The connection's deletion may have overtaken this update, which would then leave
+		 * a copy behind. Otherwise the sender repeats the update with a higher number. */
 		if (!rec && m.seq < r->deleted_seq[i])
 			return;
-		/* A refusal would make the sender reset and log the connection. */
+		/* This node has already logged the connection. It replies with the deletion,
+		 * because a refusal would make the sender reset the connection and log it again. */
 		if (rec && rec->role == RECORD_ENDED && rec->is_over)
 			return record_set_pending(r, rec, rec->pending | bit);
 		r->outdated &= m.is_released ? UINT32_MAX : ~bit;

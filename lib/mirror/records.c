@@ -112,6 +112,7 @@ static uint8_t fins_of(const struct mirror_slot *s)
 	return (uint8_t)(a->sent_fin + a->has_closed + b->sent_fin + b->has_closed);
 }
 
+/* Records that a worker of this node manages the connection, and sends its state to the peers. */
 static void own(struct replica *r, struct mono now, struct record *rec)
 {
 	if (rec->role != RECORD_OWNED) {
@@ -137,7 +138,8 @@ bool replica_on_joined(
 	return true;
 }
 
-/* Returns the record, or removes a slot that has none. */
+/* Gives a new role to the record of a slot that a worker no longer manages. If the slot has no
+ * record, removes it and returns NULL. */
 static struct record *take_back(struct replica *r, struct mirror_slot *s, enum record_role role)
 {
 	struct record *rec = record_find(r, mirror_id(s));
@@ -148,12 +150,6 @@ static struct record *take_back(struct replica *r, struct mirror_slot *s, enum r
 	}
 	r->hooks->remove(r->arg, s);
 	return NULL;
-}
-
-static void pass_by(struct replica *r, struct mono at)
-{
-	if (at.us < r->pass_at.us)
-		r->pass_at = at;
 }
 
 void replica_on_ended(struct replica *r, struct mono now, struct mirror_slot *s)
@@ -182,24 +178,18 @@ void replica_on_released(struct replica *r, struct mono now, struct mirror_slot 
 	record_changed(r, now, rec);
 }
 
-/* A worker may be storing the route's interface, which has precedence. */
-static void default_ifindex(struct mirror_end *e, uint32_t ifindex)
-{
-	uint32_t unknown = 0;
-
-	__atomic_compare_exchange_n(
-		&e->ifindex, &unknown, ifindex, false, __ATOMIC_RELAXED, __ATOMIC_RELAXED);
-}
-
 void replica_on_taking(struct replica *r, struct mono now, const uint8_t ip[16], uint32_t ifindex)
 {
 	r->moved_at = now;
 	list_for_each (it, &r->all) {
 		struct mirror_slot *s = container_of(it, struct record, in_all)->slot;
 
+		/* The packet path ignores a slot without an interface. The VIP's interface serves
+		 * until the route is known, but must not replace one that a worker is storing. */
 		for (unsigned side = 0; s && side < MIRROR_SIDES; side++)
 			if (memcmp(s->end[side].tuple.local, ip, 16) == 0)
-				default_ifindex(&s->end[side], ifindex);
+				__atomic_compare_exchange_n(&s->end[side].ifindex, &(uint32_t){0},
+					ifindex, false, __ATOMIC_RELAXED, __ATOMIC_RELAXED);
 	}
 }
 
@@ -247,7 +237,7 @@ static bool visit_ended(struct replica *r, struct mono now, struct record *rec)
 	is_due = has_lasted(
 		now, rec->changed_at, is_reset ? reset_after_ms[rec->resets] : LINGER_MS);
 	if (is_reset && rec->resets == 0)
-		pass_by(r, mono_add_ms(now, reset_after_ms[0]));
+		r->pass_at = mono_min(r->pass_at, mono_add_ms(now, reset_after_ms[0]));
 	if (s->end[MIRROR_CLIENT].is_reused || s->end[MIRROR_SERVER].is_reused) {
 		record_remove_slot(r, rec);
 		return true;
@@ -259,74 +249,79 @@ static bool visit_ended(struct replica *r, struct mono now, struct record *rec)
 	return is_due;
 }
 
-/* Two workers must not manage one connection, or both would count and log it. The slot forwards
- * packets meanwhile. */
-static bool is_free_to_adopt(const struct replica *r, struct mono now, const struct record *rec)
+/* Keeps the record of a connection that this node must not adopt, until it expires. */
+static bool visit_standby(struct replica *r, struct mono now, struct record *rec)
 {
-	return rec->role != RECORD_COPY || !(rec->origin & r->live) ||
-	       (has_lasted(now, r->taken_at, RELEASE_WAIT_MS) &&
-		       has_lasted(now, rec->changed_at, RELEASE_WAIT_MS));
-}
-
-/* A slot without routes lets packets pass, so that this node can be a router on the way to the VIP. */
-static void forget_routes(struct mirror_slot *s)
-{
-	for (unsigned side = 0; side < MIRROR_SIDES; side++) {
-		s->end[side].hop = MIRROR_HOP_UNKNOWN;
-		s->end[side].ifindex = 0;
+	/* This node may be a router on the way to the VIP, and only a slot without routes lets
+	 * packets pass. The delay keeps what replica_on_taking() has set for a VIP that is
+	 * arriving. */
+	if (rec->role == RECORD_COPY && has_lasted(now, r->moved_at, MOVE_MS)) {
+		for (unsigned side = 0; side < MIRROR_SIDES; side++) {
+			rec->slot->end[side].hop = MIRROR_HOP_UNKNOWN;
+			rec->slot->end[side].ifindex = 0;
+		}
 	}
-}
-
-/* Repeats a withdrawal until the next update. An owner asks a peer that has refused again by itself.
- * Returns whether there was work. */
-static bool check_copy(struct replica *r, struct record *rec)
-{
+	if (has_lasted(now, rec->changed_at, REPLICA_EXPIRE_MS)) {
+		record_free(r, rec);
+		return true;
+	}
+	if (rec->role != RECORD_COPY)
+		return false;
+	/* A refused copy needs no check here, because its owner sends it again by itself. */
 	if (r->is_rechecking && rec->refusal == MIRROR_REFUSAL_NONE) {
 		rec->refusal = (uint8_t)r->hooks->check(r->arg, rec->slot, false);
 		rec->is_withdrawn = rec->refusal != MIRROR_REFUSAL_NONE;
 		r->recheck_at = mono_add_ms(r->recheck_at, RECHECK_PAUSE_MS);
 	}
+	/* A withdrawal can be lost, so it is repeated until the owner's next update arrives. */
 	if (rec->is_withdrawn)
 		record_withdraw(r, rec);
 	return r->is_rechecking || rec->is_withdrawn;
 }
 
-static bool visit_unmanaged(struct replica *r, struct mono now, struct record *rec)
+/* Adopts a connection whose address is on this node, and that no worker here manages. */
+static void adopt(struct replica *r, struct mono now, struct record *rec)
 {
 	struct mirror_slot *s = rec->slot;
-	enum replica_place place = r->hooks->place(r->arg, s);
-	struct mirror_message m;
+	struct mirror_message m = record_message(rec, now);
+	/* A live previous owner gets time to release the connection. Two workers must not manage
+	 * it, or both would count and log it. */
+	bool awaits_release = rec->role == RECORD_COPY && (rec->origin & r->live) &&
+			      !(has_lasted(now, r->taken_at, RELEASE_WAIT_MS) &&
+				      has_lasted(now, rec->changed_at, RELEASE_WAIT_MS));
 
-	if (place == REPLICA_ELSEWHERE ||
-		(place == REPLICA_LOCAL && rec->role != RECORD_RELEASED)) {
-		if (rec->role == RECORD_COPY && has_lasted(now, r->moved_at, MOVE_MS))
-			forget_routes(s);
-		if (!has_lasted(now, rec->changed_at, REPLICA_EXPIRE_MS))
-			return rec->role == RECORD_COPY && check_copy(r, rec);
-		record_free(r, rec);
-		return true;
-	}
-	m = record_message(rec, now);
-	if (is_free_to_adopt(r, now, rec) && r->hooks->adopt(r->arg, s, &m)) {
+	if (!awaits_release && r->hooks->adopt(r->arg, s, &m)) {
+		/* The peers may have the previous owner's copy. If this node loses the VIP before
+		 * they have replied, it must not reset a connection that one of them continues. */
 		if (rec->role != RECORD_RELEASED)
 			rec->presumed = r->takers;
 		own(r, now, rec);
+		/* They also need the deletion later, even if no update ever reaches them. */
 		rec->holders |= rec->pending;
 	} else if (s->end[MIRROR_CLIENT].hop == MIRROR_HOP_UNKNOWN ||
 		   s->end[MIRROR_SERVER].hop == MIRROR_HOP_UNKNOWN) {
-		r->hooks->probe(r->arg, s); /* finds the routes */
+		/* The slot forwards packets until it is adopted. A probe looks up its routes. */
+		r->hooks->probe(r->arg, s);
 	}
-	return true;
 }
 
 bool record_visit(struct replica *r, struct mono now, struct record *rec)
 {
+	enum replica_place place;
+
 	if (rec->role == RECORD_ENDED)
 		return visit_ended(r, now, rec);
-	if (rec->role != RECORD_OWNED)
-		return visit_unmanaged(r, now, rec);
-	visit_owned(r, now, rec);
-	return false;
+	if (rec->role == RECORD_OWNED) {
+		visit_owned(r, now, rec);
+		return false;
+	}
+	/* A connection without VIPs cannot move. This node adopts it only if it has released the
+	 * connection itself, as in a hot upgrade. */
+	place = r->hooks->place(r->arg, rec->slot);
+	if (place == REPLICA_ELSEWHERE || (place == REPLICA_LOCAL && rec->role != RECORD_RELEASED))
+		return visit_standby(r, now, rec);
+	adopt(r, now, rec);
+	return true;
 }
 
 struct mono replica_run(struct replica *r, struct mono now)

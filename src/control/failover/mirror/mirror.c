@@ -192,17 +192,15 @@ static const struct cluster_hooks cluster_hooks = {
 
 /* --- VIPs --- */
 
-static bool takes_copies(const struct mirror *m, const struct cluster_member *member)
-{
-	return cluster_is_live(member) && !member->self &&
-	       mirror_offer_of(m, member->id) == MIRROR_OFFER_COPIES;
-}
-
 bool mirror_has_heir(const struct mirror *m)
 {
-	for (size_t i = 0; m->table && i < cluster_members(m->deps.cluster); i++)
-		if (takes_copies(m, cluster_member_at(m->deps.cluster, i)))
+	for (size_t i = 0; m->table && i < cluster_members(m->deps.cluster); i++) {
+		const struct cluster_member *peer = cluster_member_at(m->deps.cluster, i);
+
+		if (cluster_is_live(peer) && !peer->self &&
+			mirror_offer_of(m, peer->id) == MIRROR_OFFER_COPIES)
 			return true;
+	}
 	return false;
 }
 
@@ -225,6 +223,8 @@ void mirror_vip_leaves(struct mirror *m, const struct addr *vip, uint64_t heir)
 	uint8_t ip[16];
 
 	addr_to_ipv6(vip, ip);
+	/* If the next owner is unknown, any live peer with copies may still continue the
+	 * connections. */
 	if (m->table && (heir || !mirror_has_heir(m)))
 		replica_abandon(m->replica, ip, heir);
 }
@@ -253,9 +253,11 @@ void mirror_set_vips(struct mirror *m, const struct addr *held, size_t n)
 	m->n_held = n;
 	if (!has_new || m->phase == MIRROR_PASSIVE)
 		return;
+	/* A client or server on this host would keep its cached route to the VIP's previous
+	 * owner. */
 	if (has_new_ipv6 && mirror_counts(m).copies > 0)
 		mirror_routes_flush_ipv6(m->table);
-	replica_on_taken(m->replica, mono_now());
+	replica_on_taken(m->replica, mono_now()); /* replica_run() then looks for copies to adopt */
 	mirror_check_servers(m, VIP_CHECK_TAKEOVER);
 	mirror_wake(m);
 }
@@ -282,7 +284,8 @@ bool mirror_is_flushed(const struct mirror *m)
 	return !m->table || replica_is_settled(m->replica);
 }
 
-/* A connection whose event is still in the mailbox has no record yet. */
+/* The last condition catches a connection that has been switched, but has no record yet because its
+ * worker's event is still in the mailbox. */
 bool mirror_is_settled(const struct mirror *m)
 {
 	const _Atomic uint32_t *counts = m->deps.load->mirroring;

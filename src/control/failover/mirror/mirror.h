@@ -12,9 +12,8 @@
 
 #include <jansson.h>
 
-enum {
-	MIRROR_HURRY_MS = 2000
-}; /* the longest that a planned move or an upgrade waits for switches */
+/* The longest that a planned move or an upgrade waits for switches. */
+enum { MIRROR_HURRY_MS = 2000 };
 
 struct config_vip;
 struct mirror;

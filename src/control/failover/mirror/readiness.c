@@ -162,7 +162,8 @@ static bool is_shared(const struct mirror *m, uint32_t ifindex)
 	return false;
 }
 
-/* A standby cannot notice this. It has a default route, or a container bridge with the same addresses. */
+/* Finds a peer on a network that only this node has, such as its container bridge. A standby would
+ * confirm that connection, because its default route or its own bridge also matches the address. */
 static enum mirror_refusal check_owner(const struct mirror *m, const struct side *side)
 {
 	struct route_get route;

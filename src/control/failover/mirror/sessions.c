@@ -110,21 +110,6 @@ void mirror_send_batch(struct mirror *m)
 	m->batch = NULL;
 }
 
-/* Returns room for one more session, or NULL if out of memory. */
-static struct mirror_session *next_session(struct mirror *m)
-{
-	if (m->batch && m->batch->max == BATCH)
-		mirror_send_batch(m);
-	if (!m->batch) {
-		m->batch = malloc(sizeof(*m->batch) + BATCH * sizeof(struct mirror_session));
-		if (!m->batch)
-			return NULL;
-		*m->batch = (struct worker_command){
-			.kind = WORKER_MIRROR_ADOPT, .sessions = (void *)(m->batch + 1)};
-	}
-	return &m->batch->sessions[m->batch->max++];
-}
-
 bool mirror_adopt(void *arg, struct mirror_slot *slot, const struct mirror_message *message)
 {
 	struct mirror *m = arg;
@@ -135,9 +120,16 @@ bool mirror_adopt(void *arg, struct mirror_slot *slot, const struct mirror_messa
 
 	if (m->phase != MIRROR_RUNNING || !mirror_details_decode(message->details, &d))
 		return false;
-	s = next_session(m);
-	if (!s)
-		return false;
+	if (m->batch && m->batch->max == BATCH)
+		mirror_send_batch(m);
+	if (!m->batch) {
+		m->batch = malloc(sizeof(*m->batch) + BATCH * sizeof(*s));
+		if (!m->batch)
+			return false;
+		*m->batch = (struct worker_command){
+			.kind = WORKER_MIRROR_ADOPT, .sessions = (void *)(m->batch + 1)};
+	}
+	s = &m->batch->sessions[m->batch->max++];
 	*s = (struct mirror_session){
 		.slot = slot,
 		.client = addr_from_ipv6(d.client_ip, 0),

@@ -71,6 +71,8 @@ static void on_hold(struct vip *v, const struct elect_event *e, struct mono now)
 	struct vip_slot *s = &v->slots[e->vip];
 	bool ok;
 
+	/* This must precede the address. The kernel has no socket for a mirrored connection, and
+	 * would answer its next packet with a RST. */
 	mirror_vip_arrives(v->deps.mirror, s->conf, now);
 	ok = vip_address_add(v, s, now);
 	elect_held(v->elect, now, e->vip, ok);
@@ -117,21 +119,16 @@ void vip_log_removed(struct vip *v, const struct vip_slot *s)
 	event_log_add(v->deps.event_log, "vip: %s is removed by a reload", s->text);
 }
 
-/* A VIP that is lost to a fault may return at once, so its connections stay until another node owns
- * it. An address that another program configured also serves until then. */
-static bool ends_connections(
-	const struct vip *v, const struct vip_slot *s, const struct elect_event *e)
-{
-	bool track_failed = e->cause == ELECT_WORKERS_STUCK && tracks_failure(&v->tracks);
-
-	return e->node != 0 || (!s->foreign && (e->cause == ELECT_STOPPING || track_failed));
-}
-
 static void on_drop(struct vip *v, const struct elect_event *e, struct mono now)
 {
 	struct vip_slot *s = &v->slots[e->vip];
+	bool is_planned = e->cause == ELECT_STOPPING ||
+			  (e->cause == ELECT_WORKERS_STUCK && tracks_failure(&v->tracks));
 
-	if (ends_connections(v, s, e)) {
+	/* A VIP that is lost to a fault may return at once, so its connections stay until
+	 * on_owner() sees another owner. So do those of an address that another program has
+	 * configured, because that address keeps working. */
+	if (e->node != 0 || (is_planned && !s->foreign)) {
 		mirror_vip_leaves(v->deps.mirror, &s->conf->addr, e->node);
 		vip_release(s, now);
 	} else {
@@ -149,6 +146,7 @@ static void on_owner(struct vip *v, const struct elect_event *e, struct mono now
 	s->since_wall_us = log_wall_us();
 	vip_publish(v);
 	vip_pause_on_owner(v, e, now);
+	/* The connections that on_drop() has kept can no longer continue here. */
 	if (s->has_stale && e->node != 0 && e->node != self)
 		vip_release(s, now);
 	s->moves += e->was != 0 || e->node != 0;
@@ -183,12 +181,6 @@ void vip_complete_moves(struct vip *v, const struct vip_slot *s, bool ok, const 
 	}
 }
 
-void vip_fail_moves(struct vip *v, const char *why)
-{
-	for (size_t i = 0; i < v->n_slots; i++)
-		vip_complete_moves(v, &v->slots[i], false, why);
-}
-
 /* Stores the change immediately, because `forget` replies once it is on disk. */
 static void on_voter(struct vip *v, const struct elect_event *e)
 {
@@ -199,6 +191,12 @@ static void on_voter(struct vip *v, const struct elect_event *e)
 		log_error("vip", "the replicated table is full, so a voter change was lost; remove "
 				 "bans (unban) to free space");
 	v->deps.save_state(v->deps.state);
+}
+
+static void probe(struct vip *v, const struct vip_slot *s)
+{
+	if (s->has_link)
+		vipaddr_probe(v->addrs, &s->ip, &s->link);
 }
 
 void vip_execute(struct vip *v, const struct elect_event *e, struct mono now)
@@ -226,14 +224,16 @@ void vip_execute(struct vip *v, const struct elect_event *e, struct mono now)
 		cluster_send(cl, e->node, e->message, e->value);
 		break;
 	case ELECT_PROBE_GATEWAY:
-		vip_gateway_ask(v, now);
+		elect_set_gateway(v->elect, now, vip_gateway_find(v, now));
+		if (v->gateway.known)
+			vipaddr_ask(v->addrs, &v->gateway.ip, &v->gateway.link);
 		break;
 	case ELECT_PROBE_VIPS:
-		vip_probe_addresses(v);
+		for (size_t i = 0; i < v->n_slots; i++)
+			probe(v, &v->slots[i]);
 		break;
 	case ELECT_PROBE_OWNER:
-		if (v->slots[e->vip].has_link)
-			vipaddr_probe(v->addrs, &v->slots[e->vip].ip, &v->slots[e->vip].link);
+		probe(v, &v->slots[e->vip]);
 		break;
 	case ELECT_DEFEND:
 		vip_address_announce_once(v, &v->slots[e->vip], now);

@@ -18,7 +18,7 @@ enum {
 	PUT_BACK_MS = 100, /* minimum gap between restoring a removed VIP */
 };
 
-/* After the first one. */
+/* When an announcement is repeated, counted from the first one. */
 static const uint16_t announce_after_ms[] = {50, 150, 400, 1000, 2000, 5000};
 
 /* Limits repeated log lines to one per ten seconds. */
@@ -167,38 +167,30 @@ bool vip_address_sweep(struct vip *v, char *why, size_t why_size)
 
 /* --- holding --- */
 
-/* Removes an address that failed duplicate address detection, which the kernel would never use. */
-static void clear_failed(struct vip *v, struct vip_slot *s)
-{
-	if (s->failed.prefix == 0)
-		return;
-	log_notice("vip",
-		"%s was added to %s outside aegislb and failed duplicate address detection; "
-		"removing it",
-		s->text, s->conf->interface);
-	vipaddr_delete_entry(v->addrs, &s->failed);
-	s->failed.prefix = 0;
-}
-
-/* An interface without an address needs the VIP as its source, if only for ARP requests. That ends
- * once it has one, even if that address is later removed for a while. */
-static int add_address(struct vip *v, struct vip_slot *s)
-{
-	if (s->is_source && s->has_own && vipaddr_ip_is_v4(&s->ip))
-		vipaddr_delete(v->addrs, &s->ip, s->link.ifindex);
-	s->is_source = !s->has_own;
-	return (s->is_source ? vipaddr_add_as_source : vipaddr_add)(
-		v->addrs, &s->ip, s->link.ifindex, VIP_LEASE_S);
-}
-
+/* Adds the VIP to its interface, or renews its lease. */
 static bool put(struct vip *v, struct vip_slot *s, struct mono now)
 {
 	int err;
 
 	if (s->foreign)
 		return true;
-	clear_failed(v, s);
-	err = add_address(v, s);
+	/* The kernel never uses an address that has failed duplicate address detection, and that
+	 * copy would block this one. */
+	if (s->failed.prefix != 0) {
+		log_notice("vip",
+			"%s was added to %s outside aegislb and failed duplicate address "
+			"detection; removing it",
+			s->text, s->conf->interface);
+		vipaddr_delete_entry(v->addrs, &s->failed);
+		s->failed.prefix = 0;
+	}
+	/* An interface without an address needs the VIP as its source, if only for ARP requests.
+	 * That ends once it has one, even if that address is later removed for a while. */
+	if (s->is_source && s->has_own && vipaddr_ip_is_v4(&s->ip))
+		vipaddr_delete(v->addrs, &s->ip, s->link.ifindex);
+	s->is_source = !s->has_own;
+	err = (s->is_source ? vipaddr_add_as_source : vipaddr_add)(
+		v->addrs, &s->ip, s->link.ifindex, VIP_LEASE_S);
 	if (err == 0) {
 		s->put_at = now;
 		err = set_route(v, s, s->needs_route);
@@ -228,15 +220,15 @@ bool vip_address_add(struct vip *v, struct vip_slot *s, struct mono now)
 		return false;
 	s->held = true;
 	s->has_stale = false;
+	/* An unfinished release would remove the address again. */
 	s->reset_at.us = s->delete_at.us = 0;
 	s->ready_by = mono_add_ms(now, vipaddr_ip_is_v4(&s->ip) ? 0 : READY_WITHIN_MS);
 	vip_address_announce(v, s, now);
 	return true;
 }
 
-void vip_address_resume(struct vip *v, struct vip_slot *s, struct mono now)
+void vip_address_resume(struct vip_slot *s, struct mono now)
 {
-	(void)v;
 	s->held = true;
 	s->put_at = now;
 	s->announce_step = sizeof(announce_after_ms) / sizeof(announce_after_ms[0]);
@@ -281,22 +273,18 @@ static void lose_link(struct vip *v, struct vip_slot *s, struct mono now)
 	give_up(v, s, now);
 }
 
-/* A node that cannot hold one VIP of a group must not be offered the others. */
-static void report_missing_links(struct vip *v, struct mono now)
+void vip_address_renew(struct vip *v, struct mono now)
 {
+	if (v->looks_again)
+		inspect_addresses(v);
+	/* A node that cannot hold one VIP of a group must not be offered the others. */
 	for (size_t i = 0; i < v->n_slots; i++) {
 		const struct vip_slot *s = &v->slots[i];
 
 		if (s->conf->group && !s->held && !(s->has_link && s->link.up))
 			elect_held(v->elect, now, i, false);
 	}
-}
-
-void vip_address_renew(struct vip *v, struct mono now)
-{
-	if (v->looks_again)
-		inspect_addresses(v);
-	report_missing_links(v, now);
+	/* While this node is out of sync, as after a pause, another node may own the VIPs. */
 	v->is_renewal_owed = !elect_may_renew(v->elect);
 	if (v->is_renewal_owed)
 		return;
@@ -334,13 +322,14 @@ static void announce_and_plan(struct vip *v, struct vip_slot *s, struct mono now
 	size_t n = sizeof(announce_after_ms) / sizeof(announce_after_ms[0]);
 	uint32_t wait = ANNOUNCE_FOR_EVER_MS;
 
+	/* The kernel adds the local route of an IPv6 address a moment after the address. Packets
+	 * that an earlier announcement drew here could not be delivered. */
 	if (s->announce_step == 0 && !mono_reached(now, s->ready_by) && !vipaddr_is_local(&s->ip)) {
 		s->announce_at = mono_add_ms(now, 1);
 		return;
 	}
 	vip_address_announce_once(v, s, now);
 	if (s->announce_step < n) {
-		/* Delays are relative to the first announcement. */
 		wait = announce_after_ms[s->announce_step] -
 		       (s->announce_step > 0 ? announce_after_ms[s->announce_step - 1] : 0);
 		s->announce_step++;
@@ -463,62 +452,45 @@ static void on_added(struct vip *v, const struct vipaddr_entry *e, struct mono n
 		inspect_addresses(v);
 }
 
-/* Keeps the VIP through a brief loss of carrier, if the other balancers cannot hear of a release
- * anyway. They take over after the failure timeout in either case, so waiting delays no failover.
- * The wait ends before this node loses its quorum, so that the log names the real cause. */
-static void begin_outage(struct vip *v, struct vip_slot *s, struct mono now)
-{
-	uint32_t wait_ms = v->deps.process->config->cluster.silent_ms * 3 / 4;
-
-	if (s->held && s->link.lacks_carrier && vip_neighbors_share_link(v, &s->link))
-		s->carrier_due = mono_add_ms(now, wait_ms);
-	else
-		lose_link(v, s, now);
-}
-
-static void end_outage(struct vip *v, struct vip_slot *s, struct mono now)
-{
-	vip_conflict_link_up(v, s, now);
-	if (s->held) {
-		log_notice(
-			"vip", "%s is kept: %s has its carrier again", s->text, s->conf->interface);
-		/* The switch has forgotten this port's MAC address. */
-		vip_address_announce(v, s, now);
-	}
-	elect_retry_hold(v->elect, now, (size_t)(s - v->slots));
-}
-
-/* Handles a replaced interface or a new MAC address, as after a bond failover. Neighbours still
- * have the old address cached. */
-static void change_link(struct vip *v, struct vip_slot *s, struct mono now)
-{
-	if (!s->held)
-		return;
-	log_notice(
-		"vip", "%s: %s has changed; announcing the VIP again", s->text, s->conf->interface);
-	if (put(v, s, now))
-		vip_address_announce(v, s, now);
-	else
-		give_up(v, s, now);
-}
-
-static void take_link(
+/* Applies the new state of a VIP's interface. */
+static void update_link(
 	struct vip *v, struct vip_slot *s, const struct vipaddr_link *link, struct mono now)
 {
-	struct vipaddr_link before = s->link;
-	bool was_up = s->has_link && before.up;
+	uint32_t carrier_wait_ms = v->deps.process->config->cluster.silent_ms * 3 / 4;
+	bool was_up = s->has_link && s->link.up, is_replaced = s->link.ifindex != link->ifindex;
+	bool has_new_mac = memcmp(s->link.mac, link->mac, sizeof(link->mac)) != 0;
 
 	s->has_link = true;
 	s->link = *link;
-	if (before.ifindex != link->ifindex)
+	if (is_replaced)
 		inspect_addresses(v);
-	if (was_up && !link->up)
-		begin_outage(v, s, now);
-	else if (!was_up && link->up)
-		end_outage(v, s, now);
-	else if (was_up && (before.ifindex != link->ifindex ||
-				   memcmp(before.mac, link->mac, sizeof(before.mac)) != 0))
-		change_link(v, s, now);
+	if (was_up && !link->up) {
+		/* Keep the VIP through a brief loss of carrier, if the other balancers cannot hear
+		 * of a release anyway. They take over after the failure timeout in either case, so
+		 * waiting delays no failover. The wait ends before this node loses its quorum, so
+		 * that the log names the real cause. */
+		if (s->held && link->lacks_carrier && vip_neighbors_share_link(v, link))
+			s->carrier_due = mono_add_ms(now, carrier_wait_ms);
+		else
+			lose_link(v, s, now);
+	} else if (!was_up && link->up) {
+		vip_conflict_link_up(v, s, now);
+		if (s->held) {
+			log_notice("vip", "%s is kept: %s has its carrier again", s->text,
+				s->conf->interface);
+			/* The switch has forgotten this port's MAC address. */
+			vip_address_announce(v, s, now);
+		}
+		elect_retry_hold(v->elect, now, (size_t)(s - v->slots));
+	} else if (was_up && s->held && (is_replaced || has_new_mac)) {
+		/* Neighbours still have the old MAC address cached, as after a bond failover. */
+		log_notice("vip", "%s: %s has changed; announcing the VIP again", s->text,
+			s->conf->interface);
+		if (put(v, s, now))
+			vip_address_announce(v, s, now);
+		else
+			give_up(v, s, now);
+	}
 }
 
 /* Compares kernel names, because the configured name may be an altname. */
@@ -532,7 +504,7 @@ static void on_link(struct vip *v, const struct vipaddr_link *link, bool gone, s
 
 		if (!gone && strcmp(s->link.name, link->name) == 0) {
 			has_returned |= is_same && !s->link.up && link->up;
-			take_link(v, s, link, now);
+			update_link(v, s, link, now);
 		} else if (is_same) { /* removed or renamed */
 			lose_link(v, s, now);
 			s->has_link = false;
@@ -542,7 +514,10 @@ static void on_link(struct vip *v, const struct vipaddr_link *link, bool gone, s
 		vip_neighbors_resolve(v, link);
 }
 
-/* Another host announces the VIP. Waits for its claim, and announces again if none arrives. */
+/* Handles another host's reply or announcement, for the gateway's address or for a VIP. If this
+ * node holds that VIP, the sender may be its new owner, whose claim is still in flight. An
+ * immediate announcement would draw the clients back, so this node announces only if it still holds
+ * the VIP after CONTRADICT_MS. */
 static void on_heard(struct vip *v, const struct vipaddr_event *e, struct mono now)
 {
 	struct vip_slot *s = vip_slot_of(v, &e->ip);

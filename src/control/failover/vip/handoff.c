@@ -48,7 +48,7 @@ bool vip_restore(struct vip *v, struct mono now, struct span saved)
 		s->moves = wire_u64(&r);
 		elect_vip(v->elect, i, &status);
 		if (status.mine)
-			vip_address_resume(v, s, now);
+			vip_address_resume(s, now);
 	}
 	pending = has_pending ? wire_u32(&r) : 0;
 	for (size_t i = 0; i < v->n_slots; i++)

@@ -40,9 +40,8 @@ struct vip_slot {
 	bool held;
 	bool foreign; /* another program put it on this interface; leave it alone */
 	bool others;  /* another program put it on some local interface */
-	struct vipaddr_entry
-		/* Another program's unusable copy, which blocks this node's. Its prefix is 0 if there is none. */
-		failed;
+	/* Another program's unusable copy, which blocks this node's. Its prefix is 0 if there is none. */
+	struct vipaddr_entry failed;
 	char warning[192];
 	bool has_own;	  /* the interface has had an address of its own, in this family */
 	bool is_source;	  /* the VIP was added as the interface's source address */
@@ -151,8 +150,8 @@ struct vip {
 	bool is_behind;		 /* see vip_set_behind() */
 	bool awaits_copies;	 /* the last result of mirror_awaits_copies() */
 	struct mono hurry_since; /* when a planned move began to mirror all connections, or zero */
-	struct mono
-		flush_until; /* a stop waits for the peers to get the released records, or zero */
+	/* Until then, a stop waits for the peers to get the released records. Zero: it need not. */
+	struct mono flush_until;
 
 	bool leaving, stopped;
 	struct {
@@ -210,10 +209,7 @@ void vip_publish(struct vip *v);
 /* Executes one action of lib/elect, which may queue more. */
 void vip_execute(struct vip *v, const struct elect_event *e, struct mono now);
 
-/* Reports a failure to all waiters of vip_move(). */
-void vip_fail_moves(struct vip *v, const char *why);
-
-/* Reports a result to the waiters for one VIP. */
+/* Reports a result to the callers of vip_move() that wait for this VIP. */
 void vip_complete_moves(struct vip *v, const struct vip_slot *s, bool ok, const char *text);
 
 /* Logs that a reload removed the VIP, and tells the notify program if this node held it. */
@@ -262,8 +258,12 @@ void vip_address_drop_route(struct vip *v, const struct vip_slot *s);
 bool vip_address_sweep(struct vip *v, char *why, size_t why_size);
 
 /* Adopts an address from the old process. */
-void vip_address_resume(struct vip *v, struct vip_slot *s, struct mono now);
+void vip_address_resume(struct vip_slot *s, struct mono now);
+
+/* Adds the address and starts to announce it. Logs the reason and returns false on failure. */
 bool vip_address_add(struct vip *v, struct vip_slot *s, struct mono now);
+
+/* Removes the address at once, and leaves its connections open. See also vip_release(). */
 void vip_address_drop(struct vip *v, struct vip_slot *s);
 
 /* Stops renewing and announcing the address, but leaves it on the interface. */
@@ -353,9 +353,9 @@ void vip_monitor_servers(struct vip *v, struct mono now);
 /* Save and load whether this node serves alone. A reboot invalidates the saved value. */
 void vip_monitor_alone(struct vip *v);
 enum vip_alone vip_monitor_was_alone(struct vip *v);
+
+/* Updates v->gateway, and returns whether it is known. */
 bool vip_gateway_find(struct vip *v, struct mono now);
-void vip_gateway_ask(struct vip *v, struct mono now);
-void vip_probe_addresses(struct vip *v);
 uint64_t vip_boot_us(void);
 
 #endif

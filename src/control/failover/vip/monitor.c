@@ -203,22 +203,6 @@ bool vip_gateway_find(struct vip *v, struct mono now)
 	return g->known;
 }
 
-void vip_gateway_ask(struct vip *v, struct mono now)
-{
-	bool known = vip_gateway_find(v, now);
-
-	elect_set_gateway(v->elect, now, known);
-	if (known)
-		vipaddr_ask(v->addrs, &v->gateway.ip, &v->gateway.link);
-}
-
-void vip_probe_addresses(struct vip *v)
-{
-	for (size_t i = 0; i < v->n_slots; i++)
-		if (v->slots[i].has_link)
-			vipaddr_probe(v->addrs, &v->slots[i].ip, &v->slots[i].link);
-}
-
 /* A marker file records that this node serves alone. A restarted daemon may continue, but after
  * a reboot it must wait. Line 1 is the boot ID; line 2 is "left" if the peer announced its
  * leave. */
@@ -259,7 +243,7 @@ static bool is_any_probed(const struct vip *v)
 
 /* Two nodes that stop together each see the other leave, yet neither may resume alone. A
  * stopping node therefore keeps an existing marker but writes no new one. */
-static enum vip_alone look_who_is_there(const struct vip *v)
+static enum vip_alone current_alone_state(const struct vip *v)
 {
 	bool stops = v->stopped || v->stops[0].done;
 	struct elect_quorum q;
@@ -274,7 +258,7 @@ static enum vip_alone look_who_is_there(const struct vip *v)
 
 void vip_monitor_alone(struct vip *v)
 {
-	enum vip_alone alone = look_who_is_there(v);
+	enum vip_alone alone = current_alone_state(v);
 	struct store *store = v->deps.store;
 	char boot[BOOT_ID_SIZE], text[BOOT_ID_SIZE + sizeof(left_line)] = "";
 

@@ -51,59 +51,45 @@ void vip_on_address_reset(struct vip *v, uint64_t tag, size_t n)
 	}
 }
 
-/* Resets the connections that no worker has: those in accept queues, in an old process and in other
- * programs. Returns false if there may be more. */
-static bool reset_others(struct vip_slot *s)
-{
-	int n = vipaddr_reset_connections(&s->ip, RESETS_PER_WAKEUP);
-
-	if (n < 0)
-		log_info("vip", "%s: cannot reset the connections of other processes: %s", s->text,
-			strerror(-n));
-	else
-		s->n_reset += (size_t)n;
-	return n < RESETS_PER_WAKEUP;
-}
-
-/* Returns when to call again, or zero once no connection is left. */
-static struct mono end_connections(struct vip *v, struct vip_slot *s, struct mono now)
+/* Runs the next step of a release. Returns when to call again. */
+static struct mono advance_release(struct vip *v, struct vip_slot *s, struct mono now)
 {
 	if (!mono_reached(now, s->reset_at))
 		return s->reset_at;
 	if (s->reset_at.us != 0)
 		ask_workers(v, s);
 	s->reset_at.us = 0;
-	if (mono_reached(now, s->delete_at))
-		return (struct mono){0};
-	if (s->resetting > 0)
-		return s->delete_at;
-	if (!reset_others(s))
-		return now;
-	return (struct mono){0};
-}
+	if (!mono_reached(now, s->delete_at)) {
+		int n;
 
-static void remove_address(struct vip *v, struct vip_slot *s)
-{
+		if (s->resetting > 0) /* the last worker's reply ends this wait */
+			return s->delete_at;
+		/* The connections that remain are in accept queues, in an old process or in other
+		 * programs. */
+		n = vipaddr_reset_connections(&s->ip, RESETS_PER_WAKEUP);
+		if (n < 0)
+			log_info("vip", "%s: cannot reset the connections of other processes: %s",
+				s->text, strerror(-n));
+		else
+			s->n_reset += (size_t)n;
+		if (n >= RESETS_PER_WAKEUP)
+			return now;
+	}
 	vip_address_drop(v, s);
 	ask_workers(v, s); /* for clients that connected meanwhile */
 	if (s->n_reset > 0)
 		log_notice("vip", "%s left this node: reset %zu connections that cannot follow it",
 			s->text, s->n_reset);
+	return MONO_NEVER;
 }
 
 struct mono vip_release_due(struct vip *v, struct mono now)
 {
 	struct mono next = MONO_NEVER;
 
-	for (size_t i = 0; i < VIP_SLOTS; i++) {
-		struct vip_slot *s = &v->slots[i];
-		struct mono again = s->delete_at.us != 0 ? end_connections(v, s, now) : MONO_NEVER;
-
-		if (again.us == 0)
-			remove_address(v, s);
-		else
-			next = mono_min(next, again);
-	}
+	for (struct vip_slot *s = v->slots; s < v->slots + VIP_SLOTS; s++)
+		if (s->delete_at.us != 0)
+			next = mono_min(next, advance_release(v, s, now));
 	return next;
 }
 

@@ -53,31 +53,29 @@ static void complete_stop(struct vip *v)
 	}
 }
 
-static void arm(struct vip *v, struct mono now, struct mono at)
-{
-	uint64_t us = is_stop_over(v) ? 0 : mono_diff_us(now, at);
-
-	if (at.us == v->armed.us && us > 0)
-		return;
-	v->armed = at;
-	timer_add_us(v->timer, us);
-}
-
 void vip_done(struct vip *v, struct mono now)
 {
-	struct elect_event e;
+	/* These two give input to lib/elect, so they run before its events are fetched. */
 	struct mono at = mono_min(vip_conflict_due(v, now), vip_address_await_carrier(v, now));
+	struct elect_event e;
+	uint64_t wait_us;
 
 	while (elect_next(v->elect, now, &e))
 		vip_execute(v, &e, now);
-	if (v->is_renewal_owed && elect_may_renew(v->elect)) /* the lease may be about to end */
+	/* A renewal was skipped while the node was out of sync, so the lease may be about to
+	 * end. */
+	if (v->is_renewal_owed && elect_may_renew(v->elect))
 		v->renew_at = now;
 	at = mono_min(at, elect_deadline(v->elect));
 	at = mono_min(at, vip_address_due(v, now));
 	at = mono_min(at, vip_release_due(v, now));
 	at = mono_min(at, vip_mirror_due(v, now));
 	at = mono_min(at, mono_min(v->renew_at, v->poll_at));
-	arm(v, now, at);
+	/* A stop that is over needs on_timer() at once, to run its callbacks. */
+	wait_us = is_stop_over(v) ? 0 : mono_diff_us(now, at);
+	if (at.us != v->armed.us || wait_us == 0)
+		timer_add_us(v->timer, wait_us);
+	v->armed = at;
 }
 
 void vip_poll(struct vip *v, struct mono now)
@@ -88,11 +86,18 @@ void vip_poll(struct vip *v, struct mono now)
 		vip_monitor_health(v, now);
 }
 
-/* Renews leases first, so that other work cannot make them expire. */
-static void run_due_work(struct vip *v, struct mono now)
+static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
+	struct vip *v = arg;
+	struct mono now = vip_enter(v);
+	bool over = is_stop_over(v);
+
+	(void)fd;
+	(void)what;
+	v->armed = MONO_NEVER;
 	if (mono_reached(now, v->renew_at)) {
 		v->renew_at = mono_add_ms(now, VIP_RENEW_MS);
+		/* The leases come first, so that the other work cannot make them expire. */
 		vip_address_renew(v, now);
 		vip_monitor_workers(v, now);
 		elect_set_gateway(v->elect, now, vip_gateway_find(v, now));
@@ -105,18 +110,6 @@ static void run_due_work(struct vip *v, struct mono now)
 	if (mono_reached(now, v->poll_at))
 		vip_poll(v, now);
 	elect_tick(v->elect, now);
-}
-
-static void on_timer(evutil_socket_t fd, short what, void *arg)
-{
-	struct vip *v = arg;
-	struct mono now = vip_enter(v);
-	bool over = is_stop_over(v);
-
-	(void)fd;
-	(void)what;
-	v->armed = MONO_NEVER;
-	run_due_work(v, now);
 	vip_done(v, now);
 	if (over)
 		complete_stop(v);
@@ -333,7 +326,9 @@ void vip_hand_over(struct vip *v)
 	notifier_hand_over(v->deps.notifier);
 	v->handed_over = true;
 	evtimer_del(v->timer);
-	vip_fail_moves(v, "an upgrade interrupted the command, try again");
+	for (size_t i = 0; i < v->n_slots; i++)
+		vip_complete_moves(
+			v, &v->slots[i], false, "an upgrade interrupted the command, try again");
 	complete_stop(v);
 }
 

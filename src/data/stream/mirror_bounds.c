@@ -14,10 +14,11 @@
 enum {
 	SHIFT_MIN = 15,
 	SHIFT_MAX = 22,
-	INPUT_MIN =
-		65536,	  /* the kernel's default; less would not hold the window already offered */
-	GROWTH_BYTES = 5, /* times the limit, */
-	GROWTH_DS = 10,	  /* within this time, double it */
+	/* The kernel's default. Less would not hold the window that the handshake has offered. */
+	INPUT_MIN = 65536,
+	/* L doubles if GROWTH_BYTES times L bytes pass within GROWTH_DS tenths of a second. */
+	GROWTH_BYTES = 5,
+	GROWTH_DS = 10,
 	DISTANT_US = 5000,
 };
 
@@ -25,24 +26,20 @@ static void set_limit(struct conn *c, unsigned from, unsigned shift)
 {
 	struct mono halfway = mono_add_ms(c->started, conn_config(c)->mirror_after_ms / 2);
 
-	/* mirror_step() then decides whether the backlog needs an early switch. */
+	/* Let mirror_step() decide at half of mirror_after whether the backlog needs an early
+	 * switch. */
 	if (c->mirror.bound[from].shift == 0 && c->mirror.tries == 0 && !c->mirror.slot &&
 		c->mirror.due.us > halfway.us)
 		c->mirror.due = halfway;
 	c->mirror.bound[from].shift = (uint8_t)shift;
-	c->socket_class = SOCKET_SINGLE_USE;
+	c->socket_class = SOCKET_SINGLE_USE; /* another connection must not inherit the limits */
 	repair_limit_input(conn_fd(c, from), MAX(1u << shift, INPUT_MIN));
 	repair_limit_output(conn_fd(c, !from), 1u << (shift - 1));
 }
 
-static bool is_distant(int fd)
-{
-	struct transport t;
-
-	return transport_read(fd, &t) && t.round_trip_us >= DISTANT_US;
-}
-
-/* The limit is a distant sender's window. It need not wait until it has filled all the buffers, if they are empty. */
+/* Tests whether enough data has passed since the last sample to judge the rate. The limit acts as
+ * the window of a distant sender, and slows it down. Less data therefore suffices for such a
+ * sender, if the receiver has acknowledged nearly all of it. */
 static bool has_sample(const struct conn *c, unsigned from)
 {
 	const struct mirror_bound *b = &c->mirror.bound[from];
@@ -63,7 +60,10 @@ void mirror_bound(struct conn *c, unsigned from)
 		return;
 	age_ds = (uint16_t)(conn_age_ms(c) / 100);
 	if (b->shift == 0) {
-		b->is_distant = is_distant(conn_fd(c, from));
+		struct transport t;
+
+		b->is_distant =
+			transport_read(conn_fd(c, from), &t) && t.round_trip_us >= DISTANT_US;
 		set_limit(c, from, SHIFT_MIN);
 	} else if (b->shift < SHIFT_MAX && (uint16_t)(age_ds - b->age_ds) <= GROWTH_DS) {
 		set_limit(c, from, b->shift + 1u);

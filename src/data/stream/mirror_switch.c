@@ -1,6 +1,11 @@
 /* Moves a connection from its sockets to the packet path. The sockets have acknowledged bytes that
  * only this host has, so those must be delivered first. Until the slot is joined, the switch can be
- * abandoned at any point without losing a byte. */
+ * abandoned at any point without losing a byte.
+ *
+ * The connection's timer calls step(), at the end of this file. start() enters a slot and probes
+ * both peers, advance() stops the senders and waits for the sockets to drain, and join() replaces
+ * the sockets. doc/internals/mirroring.md#the-switch describes what the eBPF programs do
+ * meanwhile. */
 #include "data/stream/mirror.h"
 
 #include "data/stream/streams.h"
@@ -62,8 +67,8 @@ void mirror_set_obstacle(struct conn *c, enum mirror_obstacle obstacle)
 
 /* --- connecting --- */
 
-/* The server's replies must follow the client's VIP. A spare socket is still bound, so it needs a
- * source even if any will do. Returns false if there is no suitable VIP. */
+/* Chooses the address from which to connect. For a client of a VIP, that must be a VIP that moves
+ * with it, or the server's packets would not follow a failover. Returns false if there is none. */
 static bool choose_source(struct conn *c, struct endpoint *to, struct addr *source)
 {
 	struct loop *loop = c->streams->loop;
@@ -78,30 +83,17 @@ static bool choose_source(struct conn *c, struct endpoint *to, struct addr *sour
 			return false;
 		*source = vip->addr;
 	}
+	/* A reused socket is still bound to its last source, so even "any address" must be set. */
 	if (vip || !has_sources)
 		to->source = (struct source_list){source, 1};
 	return true;
-}
-
-/* The server must announce an MSS that fits what the client was offered, and be told one that fits the
- * client. A socket with the latter would hide the announcement, so the egress program lowers it. */
-static void match_client(struct endpoint *to, const struct repair_info *client, bool is_legacy)
-{
-	uint32_t removed = (client->has_timestamps ? 0 : MIRROR_SYN_NO_TIMESTAMPS) |
-			   (client->has_sack ? 0 : MIRROR_SYN_NO_SACK);
-
-	to->mss = is_legacy ? client->mss : client->offered_mss;
-	if (client->mss < to->mss)
-		to->syn_priority =
-			MIRROR_SYN_MSS_PRIORITY | MAX(client->mss, MSS_MIN) << 8 | removed;
-	else if (removed)
-		to->syn_priority = MIRROR_SYN_PRIORITY | removed;
 }
 
 static enum mirror_obstacle prepare(struct conn *c, struct endpoint *to, struct addr *source)
 {
 	struct hello *h = c->hello;
 	struct repair_info client;
+	uint32_t removed;
 
 	if (!table_of(c))
 		return MIRROR_UNAVAILABLE;
@@ -115,7 +107,19 @@ static enum mirror_obstacle prepare(struct conn *c, struct endpoint *to, struct 
 		return MIRROR_PATH;
 	if (!choose_source(c, to, source))
 		return MIRROR_NO_VIP;
-	match_client(to, &client, table_of(c)->is_legacy);
+	/* After the switch, segments and their options pass unchanged. The SYN to the server must
+	 * therefore have no option that the client lacks, and at most the client's MSS. The
+	 * socket's priority asks the egress program to change the SYN. Setting the client's MSS on
+	 * the socket would hide whether the server accepts the larger segments that the client may
+	 * send. */
+	removed = (client.has_timestamps ? 0 : MIRROR_SYN_NO_TIMESTAMPS) |
+		  (client.has_sack ? 0 : MIRROR_SYN_NO_SACK);
+	to->mss = table_of(c)->is_legacy ? client.mss : client.offered_mss;
+	if (client.mss < to->mss)
+		to->syn_priority =
+			MIRROR_SYN_MSS_PRIORITY | MAX(client.mss, MSS_MIN) << 8 | removed;
+	else if (removed)
+		to->syn_priority = MIRROR_SYN_PRIORITY | removed;
 	return MIRROR_PENDING;
 }
 
@@ -145,19 +149,6 @@ void mirror_schedule(struct conn *c)
 			c->started, table_of(c)->hurry > 0 ? 0 : conn_config(c)->mirror_after_ms);
 }
 
-static void step(struct conn *c);
-
-bool mirror_hurry(struct conn *c, void *unused)
-{
-	(void)unused;
-	if (c->step != STEP_PUMP || c->mirror.due.us == 0)
-		return true;
-	mirror_set_obstacle(c, MIRROR_PENDING);
-	step(c);
-	conn_arm_timer(c);
-	return true;
-}
-
 /* --- giving up --- */
 
 static void set_hold(struct conn *c, unsigned side, enum mirror_hold hold)
@@ -170,6 +161,7 @@ void mirror_cancel(struct conn *c)
 	for (unsigned side = 0; side < SIDES; side++) {
 		if (c->mirror.slot->end[side].hold == MIRROR_OPEN)
 			continue;
+		/* The sender has seen a zero window, and would wait for its own probe timer. */
 		set_hold(c, side, MIRROR_REOPENING);
 		repair_probe(conn_fd(c, side));
 	}
@@ -177,6 +169,7 @@ void mirror_cancel(struct conn *c)
 	c->mirror.slot = NULL;
 }
 
+/* Leaves the connection on its sockets, and schedules another attempt if that can succeed. */
 static void give_up(struct conn *c, enum mirror_obstacle obstacle)
 {
 	if (c->mirror.slot)
@@ -187,6 +180,7 @@ static void give_up(struct conn *c, enum mirror_obstacle obstacle)
 	c->mirror.tries = c->mirror.tries < UINT8_MAX ? c->mirror.tries + 1 : RETRY_DOUBLINGS;
 	if (obstacle == MIRROR_HALF_CLOSED || obstacle == MIRROR_OPTIONS)
 		c->mirror.due.us = 0;
+	/* A busy connection keeps its buffer limits, so that the next attempt has less to drain. */
 	if (obstacle != MIRROR_BUSY)
 		mirror_unbound(c);
 }
@@ -199,9 +193,10 @@ static bool is_closing(const struct conn *c)
 	       b->discards;
 }
 
-/* A socket that has sent its FIN sends no probe, so a held sender is released before that. */
 void mirror_on_event(struct conn *c)
 {
+	/* Give up before the tunnel passes a FIN on. A socket that has sent its FIN sends no probe,
+	 * so it could not tell a held sender that the window is open again. */
 	if (is_closing(c))
 		give_up(c, MIRROR_HALF_CLOSED);
 	else if (c->mirror.slot &&
@@ -211,46 +206,40 @@ void mirror_on_event(struct conn *c)
 
 /* --- the switch --- */
 
-/* Tests whether the server accepts the segments that the client may send. Older programs hide
- * whether it accepts more than the client has announced. */
-static bool server_fits(struct conn *c, const struct mirror_slot *s,
-	const struct repair_info info[SIDES], uint32_t announced)
-{
-	const struct mirror_tuple *tuple = &s->end[SERVER].tuple;
-	struct addr server = mirror_peer_addr(tuple);
-	uint32_t headers = mirror_ip_bytes(tuple) + sizeof(((union mirror_l4 *)0)->tcp);
-	uint32_t needed = table_of(c)->is_legacy ? MIN(info[CLIENT].mss, s->mss) : s->mss;
-
-	return info[SERVER].mtu >= needed + headers &&
-	       mirror_mss_fits(table_of(c), &server, announced, MIN(needed, MSS_MAX),
-		       loop_now(c->streams->loop));
-}
-
+/* Fills a slot from the two sockets, and tests whether the packet path can join them. */
 static enum mirror_obstacle describe(struct conn *c, struct mirror_slot *ret)
 {
+	struct mono now = loop_now(c->streams->loop);
 	struct repair_info info[SIDES];
-	uint32_t mss[SIDES], window[SIDES];
+	uint32_t mss[SIDES], window[SIDES], needed_mss, headers;
+	struct addr peer[SIDES], local;
 
 	for (unsigned side = 0; side < SIDES; side++) {
 		int fd = conn_fd(c, side);
-		struct addr peer, local;
 
 		if (!repair_read(fd, &info[side]) || !info[side].is_established ||
-			stream_peer(fd, &peer) < 0 || stream_local(fd, &local) < 0)
+			stream_peer(fd, &peer[side]) < 0 || stream_local(fd, &local) < 0)
 			return MIRROR_HALF_CLOSED;
 		if (!repair_read_limits(fd, &mss[side], &window[side]))
 			return MIRROR_UNAVAILABLE;
-		if (mirror_stalls_has(table_of(c), &peer, loop_now(c->streams->loop)))
+		if (mirror_stalls_has(table_of(c), &peer[side], now))
 			return MIRROR_STALLED;
-		ret->end[side] = (struct mirror_end){.tuple = mirror_tuple_of(&peer, &local),
+		ret->end[side] = (struct mirror_end){.tuple = mirror_tuple_of(&peer[side], &local),
 			.peer_scale = info[side].peer_scale,
 			.local_scale = info[side].local_scale};
 	}
 	ret->has_timestamps = info[CLIENT].has_timestamps;
 	ret->mss = (uint16_t)info[CLIENT].offered_mss;
+	/* The server and its route must accept the segments that the client may send. With older
+	 * programs, the socket hides whether the server accepts more than the client's own MSS. */
+	needed_mss = table_of(c)->is_legacy ? MIN(info[CLIENT].mss, ret->mss) : ret->mss;
+	headers = mirror_ip_bytes(&ret->end[SERVER].tuple) + sizeof(((union mirror_l4 *)0)->tcp);
 	if (info[SERVER].has_timestamps != ret->has_timestamps ||
-		!server_fits(c, ret, info, mss[SERVER]))
+		info[SERVER].mtu < needed_mss + headers ||
+		!mirror_mss_fits(
+			table_of(c), &peer[SERVER], mss[SERVER], MIN(needed_mss, MSS_MAX), now))
 		return MIRROR_OPTIONS;
+	/* The packet path rounds each window down to the scale of the other side. */
 	for (unsigned side = 0; side < SIDES; side++)
 		if (info[side].peer_scale < info[!side].local_scale &&
 			window[side] >> info[!side].local_scale < WINDOW_UNITS_MIN)
@@ -258,23 +247,21 @@ static enum mirror_obstacle describe(struct conn *c, struct mirror_slot *ret)
 	return MIRROR_PENDING;
 }
 
-/* A peer on this node gains from the packet path only if the VIP can move away from it. */
-static bool can_outlive_vip(const struct conn *c, const struct mirror_tuple *tuple)
-{
-	const struct config *config = c->streams->loop->config;
-	struct addr local = mirror_local_addr(tuple), peer = mirror_peer_addr(tuple);
-
-	return mirror_find_vip(config, &local) && !mirror_find_vip(config, &peer);
-}
-
 static enum mirror_obstacle find_route(struct conn *c, struct mirror_end *e)
 {
+	const struct config *config = c->streams->loop->config;
 	enum mirror_obstacle obstacle = mirror_routes_update(table_of(c), e);
 
 	if (obstacle != MIRROR_NO_OBSTACLE)
 		return obstacle;
-	if (e->hop == MIRROR_HOP_LOCAL && !can_outlive_vip(c, &e->tuple))
-		return MIRROR_PATH;
+	if (e->hop == MIRROR_HOP_LOCAL) {
+		struct addr local = mirror_local_addr(&e->tuple),
+			    peer = mirror_peer_addr(&e->tuple);
+
+		/* A peer on this node gains from the packet path only if the VIP can move away. */
+		if (!mirror_find_vip(config, &local) || mirror_find_vip(config, &peer))
+			return MIRROR_PATH;
+	}
 	if (!mirror_egress_runs(table_of(c), e->ifindex) ||
 		(e->hop == MIRROR_HOP_LOCAL && !mirror_egress_runs(table_of(c), MIRROR_LOOPBACK)))
 		return MIRROR_FILTER;
@@ -288,17 +275,7 @@ static bool probe(struct conn *c, unsigned side)
 	return repair_probe(conn_fd(c, side));
 }
 
-/* A probe would carry the socket's delayed acknowledgment, and the peer discards probes. A sender that
- * thus misses the D-SACK for its tail loss probe believes in a loss, and ends its slow start. */
-static void acknowledge(struct conn *c, unsigned side)
-{
-	set_hold(c, side, MIRROR_REOPENING);
-	repair_probe(conn_fd(c, side));
-	set_hold(c, side, MIRROR_OPEN);
-}
-
-/* Enters the tuples, and probes both peers to prove the path and to learn their timestamps. The egress
- * program runs, so if it misses the probe, the packet had another tuple by then. */
+/* Enters the slot, and probes both peers to prove the path and to learn their timestamps. */
 static enum mirror_obstacle start(struct conn *c)
 {
 	struct mirror_slot slot = {.state = MIRROR_SWITCHING};
@@ -315,10 +292,18 @@ static enum mirror_obstacle start(struct conn *c)
 	for (unsigned side = 0; side < SIDES; side++) {
 		const struct mirror_end *e = &c->mirror.slot->end[side];
 
-		if (c->side[side].bytes >= MIRROR_BOUND_MIN)
-			acknowledge(c, side);
+		/* Send a delayed acknowledgment first, as a window update. The probe would
+		 * otherwise carry it, and the peer discards probes. A sender that thus misses the
+		 * D-SACK for its tail loss probe assumes a loss, and ends its slow start. */
+		if (c->side[side].bytes >= MIRROR_BOUND_MIN) {
+			set_hold(c, side, MIRROR_REOPENING);
+			repair_probe(conn_fd(c, side));
+			set_hold(c, side, MIRROR_OPEN);
+		}
 		if (!probe(c, side))
 			return MIRROR_UNAVAILABLE;
+		/* With link_fd, find_route() has shown that the egress program runs. If the program
+		 * has missed the probe, NAT must have changed the packet's addresses or ports. */
 		if (!e->own_seen)
 			return table_of(c)->link_fd >= 0 ? MIRROR_NAT : MIRROR_PATH;
 		if (!mirror_routes_ignore_mark(table_of(c), e))
@@ -327,15 +312,16 @@ static enum mirror_obstacle start(struct conn *c)
 	return MIRROR_PENDING;
 }
 
-/* Only a router fragments packets. */
+/* Tests for a peer that omits the DF flag and is behind a router, which may then fragment its
+ * packets. The packet path cannot forward fragments. */
 static bool may_send_fragments(const struct mirror_end *e)
 {
 	return e->is_heard & MIRROR_HEARD_WITHOUT_DF && e->hop != MIRROR_HOP_DIRECT &&
 	       e->hop != MIRROR_HOP_LOCAL;
 }
 
-/* Explains a switch that has waited in vain. A socket may have received what the ingress program
- * has missed. */
+/* Explains a switch that has timed out. If a socket has received a packet that the ingress program
+ * has not seen, the filter is at fault and not the peer. */
 static enum mirror_obstacle cause_of_silence(const struct conn *c, uint32_t waited_ms)
 {
 	for (unsigned side = 0; side < SIDES; side++) {
@@ -355,39 +341,33 @@ static uint64_t backlog(const struct conn *c, unsigned side)
 	       stream_unacked(conn_fd(c, !side));
 }
 
-/* Returns whether the sealed sockets are drained and the slot has their numbers. Data that arrives
- * after this check is never acknowledged, so its sender repeats it on the packet path. */
-static bool calibrate(struct conn *c)
-{
-	const uint64_t bytes[SIDES] = {c->side[CLIENT].bytes, c->side[SERVER].bytes};
-
-	if (!probe(c, CLIENT) || !probe(c, SERVER))
-		return false;
-	if (!mirror_calibrate(c->mirror.slot, bytes))
-		return false;
-	for (unsigned side = 0; side < SIDES; side++) {
-		struct repair_info info;
-
-		if (backlog(c, side) > 0 || !repair_read(conn_fd(c, side), &info) ||
-			!info.is_established)
-			return false;
-	}
-	return true;
-}
-
-/* The sockets close with a RST, which ends their connection tracking entries. Without a FIN before
- * it, the client's next SYN from that port would revive the entry's SYN proxy state. The egress
- * program turns these packets into window updates. */
+/* Replaces the drained sockets with the packet path. Returns false if they must continue for
+ * now. */
 static bool join(struct conn *c)
 {
+	/* The control thread must learn of each joined slot, because only it removes one. The event
+	 * is therefore allocated while the switch can still be abandoned. */
 	struct worker_event *event = mirrored_event(c->streams->loop, WORKER_EVENT_MIRROR_JOINED);
+	const uint64_t bytes[SIDES] = {c->side[CLIENT].bytes, c->side[SERVER].bytes};
 	enum mirror_hold before[SIDES];
+	struct repair_info info;
+	bool is_ready;
 
+	/* The packets of a sealed socket are dropped. Data that arrives from here on is therefore
+	 * never acknowledged, and its sender repeats it on the packet path. */
 	for (unsigned side = 0; side < SIDES; side++) {
 		before[side] = c->mirror.slot->end[side].hold;
 		set_hold(c, side, MIRROR_SEALED);
 	}
-	if (!event || !calibrate(c)) {
+	/* The probes show the sockets' sequence numbers as they are on the wire. Behind a SYN
+	 * proxy, the numbers that a socket reports are different. */
+	is_ready = event && probe(c, CLIENT) && probe(c, SERVER) &&
+		   mirror_calibrate(c->mirror.slot, bytes);
+	/* A socket may have acknowledged more data, or a FIN, just before it was sealed. */
+	for (unsigned side = 0; side < SIDES && is_ready; side++)
+		is_ready = backlog(c, side) == 0 && repair_read(conn_fd(c, side), &info) &&
+			   info.is_established;
+	if (!is_ready) {
 		for (unsigned side = 0; side < SIDES; side++)
 			set_hold(c, side, before[side]);
 		worker_event_free(event);
@@ -395,6 +375,9 @@ static bool join(struct conn *c)
 	}
 	mirror_set_state(c->mirror.slot, MIRROR_JOINED);
 	c->mirror.is_bounded = false;
+	/* The sockets close with a RST, which ends their connection tracking entries. Without a FIN
+	 * before it, the client's next SYN from that port would revive the entry's SYN proxy state.
+	 * The egress program turns these packets into window updates, which restart the senders. */
 	stream_end(conn_fd(c, CLIENT));
 	for (unsigned side = 0; side < SIDES; side++)
 		stream_reset(conn_take_fd(c, side));
@@ -402,9 +385,10 @@ static bool join(struct conn *c)
 	return true;
 }
 
-/* Holds one sender at a time, because a long hold of both would stall a light direction behind a
- * slow one. A direction may drain only while the other flows, so the order alternates. Returns
- * whether the wait is unlimited: a sender whose receiver is slow would have to wait anyway. */
+/* Stops the senders with a zero window, so that the sockets can drain. `left` is each side's
+ * backlog. The second sender is held only once the first direction has drained, or a slow receiver
+ * would stall both directions. Returns true while only one is held and draining. That wait needs no
+ * limit, because a sender whose receiver is slow has to wait anyway. */
 static bool hold_senders(struct conn *c, const uint64_t left[SIDES])
 {
 	const struct mirror_end *end = c->mirror.slot->end;
@@ -412,6 +396,7 @@ static bool hold_senders(struct conn *c, const uint64_t left[SIDES])
 
 	if (end[CLIENT].hold == MIRROR_OPEN && end[SERVER].hold == MIRROR_OPEN) {
 		first = left[SERVER] > left[CLIENT];
+		/* A direction may drain only while the other flows, so the attempts alternate. */
 		if (left[!first] > 0 && c->mirror.tries % 2 == 1)
 			first = !first;
 		set_hold(c, first, MIRROR_HELD);
@@ -424,21 +409,16 @@ static bool hold_senders(struct conn *c, const uint64_t left[SIDES])
 	return left[first] > 0;
 }
 
-/* The last acknowledgment causes no event, and the line is idle until the worker has noticed it. */
-static uint32_t pause_ms(uint32_t waited_ms)
-{
-	return LOOK_MIN_MS + MIN(waited_ms / (waited_ms < ROUND_TRIPS_MS ? 32 : 4), LOOK_MAX_MS);
-}
-
-/* No sender is held until both peers have been heard through the packet path. */
+/* Continues a switch that has its slot. */
 static void advance(struct conn *c)
 {
 	const struct mirror_end *end = c->mirror.slot->end;
 	const uint64_t left[SIDES] = {backlog(c, CLIENT), backlog(c, SERVER)};
 	bool is_drained = left[CLIENT] + left[SERVER] == 0;
+	/* No sender is held until both peers have been heard through the packet path. */
 	bool is_proven = end[CLIENT].is_heard && end[SERVER].is_heard;
 	bool may_wait = is_proven && !is_drained && hold_senders(c, left);
-	uint32_t waited = (uint32_t)conn_age_ms(c) - c->mirror.since_ms;
+	uint32_t waited = (uint32_t)conn_age_ms(c) - c->mirror.since_ms, quiet;
 
 	if (may_send_fragments(&end[CLIENT]) || may_send_fragments(&end[SERVER]))
 		return give_up(c, MIRROR_FRAGMENTS);
@@ -446,12 +426,18 @@ static void advance(struct conn *c)
 		return;
 	if (waited >= PATIENCE_MS)
 		return give_up(c, cause_of_silence(c, waited));
+	/* The receiver has stopped reading. The switch continues, but no longer counts as pending,
+	 * so that a planned move does not wait for it. */
 	if (may_wait && conn_idle_ms(c) >= PATIENCE_MS)
 		mirror_set_obstacle(c, MIRROR_BUSY);
 	for (unsigned side = 0; side < SIDES && waited >= REPROBE_MS; side++)
 		if (is_drained || !end[side].is_heard)
 			probe(c, side);
-	look_in(c, pause_ms(may_wait ? conn_idle_ms(c) : waited));
+	/* The acknowledgment that ends the backlog causes no event, and the connection is idle
+	 * until the worker notices it. The worker therefore looks often while data may be in
+	 * flight. */
+	quiet = may_wait ? (uint32_t)conn_idle_ms(c) : waited;
+	look_in(c, LOOK_MIN_MS + MIN(quiet / (quiet < ROUND_TRIPS_MS ? 32 : 4), LOOK_MAX_MS));
 }
 
 static void step(struct conn *c)
@@ -461,9 +447,11 @@ static void step(struct conn *c)
 
 	if (is_closing(c))
 		return give_up(c, MIRROR_HALF_CLOSED);
-	if (table->is_frozen)
+	if (table->is_frozen) /* a hot upgrade is passing the mirrored connections on */
 		return give_up(c, MIRROR_BUSY);
-	/* Until the server responds, another one could still take the connection. */
+	/* Until the server responds, the worker keeps the client's first bytes for a retry on
+	 * another server. A switch rules that retry out, so it waits, except for a planned move or
+	 * upgrade. */
 	if (c->hello && table->hurry == 0)
 		return look_in(c, MAX(LOOK_MIN_MS, MIN(conn_age_ms(c), LOOK_MAX_MS)));
 	if (c->hello)
@@ -490,7 +478,8 @@ static bool backlog_lasts(const struct conn *c, uint64_t ms)
 	return false;
 }
 
-/* The switch of a connection with a slow receiver begins early, so that it ends in time. */
+/* The timer of a connection with bounded buffers first fires at half of mirror_after. If its
+ * backlog would last beyond mirror_after, the switch begins at once, so that it ends in time. */
 void mirror_step(struct conn *c)
 {
 	uint64_t age = conn_age_ms(c), after = conn_config(c)->mirror_after_ms;
@@ -500,4 +489,15 @@ void mirror_step(struct conn *c)
 		look_in(c, after - age);
 	else
 		step(c);
+}
+
+bool mirror_hurry(struct conn *c, void *unused)
+{
+	(void)unused;
+	if (c->step != STEP_PUMP || c->mirror.due.us == 0)
+		return true;
+	mirror_set_obstacle(c, MIRROR_PENDING);
+	step(c);
+	conn_arm_timer(c);
+	return true;
 }

@@ -56,39 +56,6 @@ static const struct stream_keepalive *keepalive_of(const struct conn *c, unsigne
 	return k ? k : &stream_keepalive_default;
 }
 
-static bool has_unacked(const struct mirror_slot *s, unsigned side)
-{
-	const struct mirror_end *e = &s->end[side], *other = &s->end[!side];
-
-	return other->repeats > 0 && mirror_forwarded_end(other) != mirror_last_ack(e);
-}
-
-/* As on a socket, keepalive does not apply while data is being retransmitted. */
-static bool is_keepalive_due(struct conn *c, unsigned side, bool is_heard)
-{
-	const struct stream_keepalive *k = keepalive_of(c, side);
-	struct mirror_watch *w = &c->mirror.watch[side];
-	uint32_t age = (uint32_t)conn_age_ms(c);
-
-	if (is_heard) {
-		w->heard_ms = age;
-		w->probes = 0;
-	}
-	if (has_unacked(c->mirror.slot, side) && age - w->heard_ms < RETRANSMIT_MS)
-		return false;
-	return k->idle_ms != 0 && age - w->heard_ms >= k->idle_ms + w->probes * k->interval_ms;
-}
-
-/* Tests whether the slot lacks the peer's current acknowledgment. After a takeover, that counts only
- * once the other peer has answered, and a peer ignores probes that come too soon after its last answer. */
-static bool is_behind(const struct conn *c, unsigned side)
-{
-	const struct mirror_end *e = &c->mirror.slot->end[side];
-
-	return !table_of(c)->is_legacy && MIRROR_LOAD(e->peer_ack) != mirror_last_ack(e) &&
-	       (uint32_t)conn_age_ms(c) - c->mirror.watch[side].heard_ms < CATCH_UP_MS;
-}
-
 /* Tests whether packets for the peer of `side` keep failing, though sockets would deliver them. */
 static bool has_stalled(struct conn *c, unsigned side, bool is_heard, enum mirror_drop dropped)
 {
@@ -131,6 +98,37 @@ static void report_stall(struct conn *c, unsigned side, enum mirror_drop dropped
 	mirror_stalls_add(table_of(c), &peer, cause, loop_now(c->streams->loop));
 }
 
+/* Sets *probes if the peer is due for a keepalive probe. Returns false if it has missed too
+ * many. */
+static bool keep_alive(struct conn *c, unsigned side, bool is_heard, bool *probes)
+{
+	const struct mirror_end *e = &c->mirror.slot->end[side],
+				*other = &c->mirror.slot->end[!side];
+	const struct stream_keepalive *k = keepalive_of(c, side);
+	struct mirror_watch *w = &c->mirror.watch[side];
+	uint32_t age = (uint32_t)conn_age_ms(c), silent_ms;
+
+	if (is_heard) {
+		w->heard_ms = age;
+		w->probes = 0;
+	}
+	silent_ms = age - w->heard_ms;
+	/* After a takeover, the slot accepts a peer's acknowledgment only once the other peer has
+	 * answered too. A peer also ignores a probe that comes too soon after its last answer. The
+	 * probe is therefore repeated until the slot has caught up. */
+	if (!is_heard && !table_of(c)->is_legacy && silent_ms < CATCH_UP_MS &&
+		MIRROR_LOAD(e->peer_ack) != mirror_last_ack(e))
+		*probes = true;
+	/* As on a socket, keepalive does not apply while data is being retransmitted. */
+	if (other->repeats > 0 && mirror_forwarded_end(other) != mirror_last_ack(e) &&
+		silent_ms < RETRANSMIT_MS)
+		return true;
+	if (k->idle_ms == 0 || silent_ms < k->idle_ms + w->probes * k->interval_ms)
+		return true;
+	*probes = true;
+	return w->probes++ < k->count;
+}
+
 static enum end_reason watch_side(struct conn *c, unsigned side, bool *probes)
 {
 	struct mirror_slot *s = c->mirror.slot;
@@ -149,12 +147,8 @@ static enum end_reason watch_side(struct conn *c, unsigned side, bool *probes)
 		report_stall(c, side, dropped);
 		return END_MIRROR_STALLED;
 	}
-	if (is_keepalive_due(c, side, is_heard)) {
-		if (c->mirror.watch[side].probes++ >= keepalive_of(c, side)->count)
-			return side == CLIENT ? END_CLIENT_RESET : END_SERVER_RESET;
-		*probes = true;
-	}
-	*probes = *probes || (!is_heard && is_behind(c, side));
+	if (!keep_alive(c, side, is_heard, probes))
+		return side == CLIENT ? END_CLIENT_RESET : END_SERVER_RESET;
 	return END_NONE;
 }
 
@@ -164,6 +158,8 @@ enum end_reason mirror_watch(struct conn *c, bool *ret_probed)
 	uint32_t epoch = epoch_of(c);
 	bool is_suspect = end[CLIENT].is_suspect || end[SERVER].is_suspect;
 
+	/* A RST or SYN may be forged. A peer that has really closed answers a probe with an exact
+	 * RST. */
 	if (is_suspect)
 		end[CLIENT].is_suspect = end[SERVER].is_suspect = 0;
 	for (unsigned side = 0; side < SIDES; side++)

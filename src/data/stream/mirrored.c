@@ -102,15 +102,6 @@ void mirrored_count(struct conn *c)
 	}
 }
 
-static enum end_reason reason_of(const struct mirror_slot *s)
-{
-	const struct mirror_end *client = &s->end[CLIENT], *server = &s->end[SERVER];
-
-	if (mirror_is_closed(s))
-		return MIRROR_LOAD(client->has_closed) == 1 ? END_CLIENT_CLOSED : END_SERVER_CLOSED;
-	return server->sent_rst == 1 || !client->sent_rst ? END_SERVER_RESET : END_CLIENT_RESET;
-}
-
 /* Forgets the connection without logging it. */
 static void release(struct conn *c)
 {
@@ -127,13 +118,22 @@ static void release(struct conn *c)
 /* Finishes the connection if the peers have ended it, here or on another owner. */
 static bool has_finished(struct conn *c)
 {
-	if (mirror_state_of(c->mirror.slot) == MIRROR_ENDED) {
+	const struct mirror_slot *s = c->mirror.slot;
+	bool was_client_first;
+
+	if (mirror_state_of(s) == MIRROR_ENDED) { /* the other owner has logged it */
 		release(c);
 		return true;
 	}
-	if (!mirror_is_over(c->mirror.slot))
+	if (!mirror_is_over(s))
 		return false;
-	conn_finish(c, reason_of(c->mirror.slot));
+	if (mirror_is_closed(s)) {
+		was_client_first = MIRROR_LOAD(s->end[CLIENT].has_closed) == 1;
+		conn_finish(c, was_client_first ? END_CLIENT_CLOSED : END_SERVER_CLOSED);
+	} else {
+		was_client_first = s->end[SERVER].sent_rst != 1 && s->end[CLIENT].sent_rst;
+		conn_finish(c, was_client_first ? END_CLIENT_RESET : END_SERVER_RESET);
+	}
 	return true;
 }
 
@@ -170,7 +170,8 @@ void mirrored_end(struct conn *c)
 
 /* --- changing the owner --- */
 
-/* A peer's copy is useless once a reload has removed either VIP, and its confirmation may come late. */
+/* Tests whether another node can continue the connection. is_replicated alone does not show that,
+ * because a peer's confirmation may arrive after a reload has removed one of the two VIPs. */
 static bool can_move(const struct conn *c)
 {
 	for (unsigned side = 0; side < SIDES; side++) {
@@ -180,13 +181,6 @@ static bool can_move(const struct conn *c)
 			return false;
 	}
 	return MIRROR_LOAD(c->mirror.slot->is_replicated);
-}
-
-static bool follows(const struct conn *c, const struct addr *vip)
-{
-	struct addr local = conn_local(c);
-
-	return addr_ip_eq(&local, vip) && can_move(c);
 }
 
 bool mirrored_loses_source(const struct conn *c, const struct addr *vip)
@@ -199,15 +193,20 @@ bool mirrored_loses_source(const struct conn *c, const struct addr *vip)
 bool mirrored_release(struct conn *c, void *address)
 {
 	const struct addr *vip = address;
+	struct addr local;
 
-	if (c->step != STEP_MIRRORED || (vip->family != AF_UNSPEC && !follows(c, vip)) ||
-		has_finished(c))
+	if (c->step != STEP_MIRRORED)
 		return true;
-	release(c);
+	local = conn_local(c);
+	if (vip->family != AF_UNSPEC && !(addr_ip_eq(&local, vip) && can_move(c)))
+		return true;
+	if (!has_finished(c))
+		release(c);
 	return true;
 }
 
-/* No limit applies, because the connection exists already. */
+/* Counts an adopted connection like a new one, but applies no connection limit: it exists
+ * already. */
 static void count_adopted(struct conn *c, const struct mirror_session *s)
 {
 	struct loop *loop = c->streams->loop;
@@ -228,11 +227,12 @@ static void count_adopted(struct conn *c, const struct mirror_session *s)
 	counter_add(&loop->counters->servers[s->server_id].opened, 1);
 }
 
-/* The monotonic clock starts at boot, which may be later than the connection's start. */
 static void restore(struct conn *c, const struct mirror_session *s)
 {
 	uint64_t uptime_ms = c->started.us / 1000;
 
+	/* The monotonic clock starts at boot, so `started` cannot express a connection that is
+	 * older. earlier_s keeps the rest of its age. */
 	c->mirror.earlier_s =
 		s->age_ms > uptime_ms ? (uint32_t)((s->age_ms - uptime_ms + 999) / 1000) : 0;
 	c->started.us -= (s->age_ms - MIN(s->age_ms, (uint64_t)c->mirror.earlier_s * 1000)) * 1000;
@@ -261,6 +261,8 @@ static void find_route(struct conn *c)
 	c->opaque = c->opaque || name_pair_sni(c->names).n == 0;
 }
 
+/* Returns a session that the worker cannot adopt to the control thread, which tries again later. If
+ * this node has no listener for it, the connection is reset instead. */
 static void refuse_session(struct loop *loop, const struct mirror_session *session)
 {
 	bool ends = session->listener == UINT16_MAX;
@@ -276,7 +278,6 @@ static void refuse_session(struct loop *loop, const struct mirror_session *sessi
 	loop_send_event(loop, event);
 }
 
-/* The probes find the routes, and make both peers repeat their last acknowledgment. */
 void mirrored_adopt(struct streams *streams, const struct mirror_session *session)
 {
 	struct loop *loop = streams->loop;
@@ -291,6 +292,8 @@ void mirrored_adopt(struct streams *streams, const struct mirror_session *sessio
 	count_adopted(c, session);
 	find_route(c);
 	enter(c);
+	/* The numbers in a standby's copy may be old. A probe makes both peers repeat their last
+	 * acknowledgment, which updates the slot. */
 	probe(c);
 	if (snapshot_is_banned(snapshot, &c->client))
 		conn_finish(c, END_BANNED);

@@ -105,7 +105,7 @@ Test(claims, restarted_node_claims_no_owned_vip)
 	cr_expect_eq(w.nodes[owner].drops[0], 0);
 }
 
-Test(claims, quickly_restarted_owner_does_not_lose_the_vip_twice)
+Test(claims, vip_has_one_owner_after_its_owner_restarts_unnoticed)
 {
 	size_t owner = boot(3);
 
@@ -291,7 +291,7 @@ Test(claims, paused_node_releases_all_vips_and_syncs_before_claiming)
 	cr_expect_eq(w.nodes[(size_t)world_owner(&w, 0)].drops[0], 0);
 }
 
-Test(claims, unnoticed_pause_returns_the_vip_to_its_owner)
+Test(claims, vip_has_one_owner_after_a_long_pause_that_no_peer_noticed)
 {
 	size_t owner = boot(3);
 

@@ -115,7 +115,7 @@ Test(group, a_node_that_loses_one_vip_gives_up_all)
 	cr_expect_eq(group_owner(), 1 - owner);
 }
 
-Test(group, returns_to_the_preferred_node_and_spreads_as_one)
+Test(group, group_returns_to_its_preferred_node_and_spreading_does_not_split_it)
 {
 	make(3, 5);
 	w.spread = true;
@@ -152,7 +152,7 @@ Test(group, node_without_groups_causes_no_split_brain_or_endless_moves)
 		cr_expect_geq(world_owner(&w, v), 0);
 }
 
-Test(group, a_reload_gathers_a_new_group)
+Test(group, vips_that_a_reload_puts_into_a_group_move_to_one_node)
 {
 	world_make(&w, 3);
 	w.n_vips = GROUPED;

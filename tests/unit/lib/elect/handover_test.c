@@ -176,7 +176,7 @@ Test(handover, preempt_delay_restarts_when_servers_become_reachable)
 	cr_expect_eq(world_owner(&w, 0), 1);
 }
 
-Test(handover, a_stop_hands_over_within_the_call)
+Test(handover, stopping_owner_hands_over_without_waiting_for_a_timer)
 {
 	size_t owner = boot(3, NOBODY);
 
@@ -214,7 +214,7 @@ Test(handover, lost_messages_are_sent_again)
 	}
 }
 
-Test(handover, claims_record_completes_a_handover_without_accept)
+Test(handover, claims_record_completes_a_handover_if_the_accept_is_lost)
 {
 	size_t owner = boot(3, NOBODY);
 

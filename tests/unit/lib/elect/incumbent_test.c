@@ -29,7 +29,7 @@ static void stop_world(void)
 
 TestSuite(incumbent, .init = begin_gap, .fini = stop_world);
 
-Test(incumbent, continues_even_if_it_reconnects_last)
+Test(incumbent, last_owner_regains_the_vip_even_if_it_reconnects_last)
 {
 	unsigned drops = w.nodes[1].drops[0];
 
@@ -42,14 +42,14 @@ Test(incumbent, continues_even_if_it_reconnects_last)
 	cr_expect_eq(w.nodes[1].drops[0], drops);
 }
 
-Test(incumbent, is_replaced_if_it_does_not_return)
+Test(incumbent, last_owner_is_replaced_if_it_does_not_return)
 {
 	world_heal(&w, 1, 2);
 	world_run(&w, RESERVED_MS + FAILURE_TIMEOUT_MS);
 	cr_expect_eq(world_owner(&w, 0), 1);
 }
 
-Test(incumbent, ranks_below_a_node_that_reaches_servers)
+Test(incumbent, last_owner_without_servers_ranks_below_a_node_that_reaches_some)
 {
 	elect_set_priority(w.nodes[0].e, w.now, 0);
 	world_drain(&w);
@@ -59,7 +59,7 @@ Test(incumbent, ranks_below_a_node_that_reaches_servers)
 	cr_expect_eq(world_owner(&w, 0), 1);
 }
 
-Test(incumbent, failure_soon_after_the_gap_is_not_waited_for)
+Test(incumbent, failover_is_not_delayed_if_the_owner_fails_soon_after_a_gap)
 {
 	for (size_t i = 0; i < 3; i++)
 		world_heal(&w, i, (i + 1) % 3);

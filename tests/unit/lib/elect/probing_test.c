@@ -32,7 +32,7 @@ static void hang(size_t node)
 
 TestSuite(probing, .fini = stop_world);
 
-Test(probing, takeover_waits_until_the_replies_end)
+Test(probing, takeover_waits_until_the_silent_owner_stops_answering_probes)
 {
 	struct elect_vip_status status;
 
@@ -47,7 +47,7 @@ Test(probing, takeover_waits_until_the_replies_end)
 	cr_expect_gt(world_owner(&w, 0), 0);
 }
 
-Test(probing, replies_count_for_about_one_lease)
+Test(probing, arp_replies_delay_a_takeover_for_about_one_lease_at_most)
 {
 	boot(2);
 	hang(0);
@@ -64,7 +64,7 @@ Test(probing, exited_owner_is_not_probed)
 	cr_expect(w.nodes[1].has[0]);
 }
 
-Test(probing, running_owner_of_a_pair_keeps_its_vip)
+Test(probing, owner_of_a_pair_keeps_its_vip_if_only_arp_reaches_its_peer)
 {
 	boot(2);
 	world_part(&w, 0, 1);
@@ -73,7 +73,7 @@ Test(probing, running_owner_of_a_pair_keeps_its_vip)
 	cr_expect_eq(w.nodes[0].drops[0] + w.nodes[1].drops[0], 0);
 }
 
-Test(probing, owner_without_servers_yields_once)
+Test(probing, owner_without_servers_yields_only_once_to_a_peer_without_servers)
 {
 	boot(2);
 	elect_set_stranded(w.nodes[0].e, true);

@@ -39,7 +39,7 @@ Test(quorum, single_node_owns_its_vip_at_once)
 	check_text(0, "the only voter");
 }
 
-Test(quorum, two_voters_are_awaited_at_boot)
+Test(quorum, starting_node_of_a_pair_claims_nothing_until_it_has_seen_its_peer)
 {
 	world_make(&w, 2);
 	w.has_gateway = true;
@@ -56,7 +56,7 @@ Test(quorum, two_voters_are_awaited_at_boot)
 }
 
 /* The other voter may be partitioned from this node and hold the VIP. */
-Test(quorum, voter_known_only_by_gossip_is_still_awaited_when_dead)
+Test(quorum, node_does_not_serve_alone_if_it_knew_its_dead_peer_only_by_gossip)
 {
 	world_make(&w, 2);
 	w.has_gateway = true;

@@ -358,7 +358,7 @@ Test(replica, two_owners_keep_their_connections_until_one_releases)
 	cr_expect_eq(a->used + b->used + c->used, 0);
 }
 
-Test(replica, a_stale_owner_learns_that_the_peers_ended_a_connection)
+Test(replica, second_owner_learns_that_client_and_server_have_closed_a_connection)
 {
 	join_all(a, 1);
 	run_ms(20);
@@ -397,7 +397,7 @@ Test(replica, an_adopted_connection_is_not_reset_while_a_silent_peer_may_have_a_
 		"a refusal ends the doubt");
 }
 
-Test(replica, a_full_standby_refuses_and_is_asked_again)
+Test(replica, standby_with_a_full_table_refuses_copies_and_is_asked_again)
 {
 	set_cut(c, true);
 	b->capacity = 6;

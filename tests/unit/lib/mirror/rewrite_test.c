@@ -182,7 +182,7 @@ Test(mirror_rewrite, counts_acknowledged_bytes_once, .init = join)
 	cr_assert_eq(mirror_bytes(&slot, SERVER), (1ull << 33) + 1000);
 }
 
-Test(mirror_rewrite, catches_up_on_a_stale_standby, .init = join)
+Test(mirror_rewrite, byte_count_of_an_old_copy_catches_up_with_the_peers, .init = join)
 {
 	receive(SERVER, at(SERVER, 0xa0000000, 0, ACK, 0));
 	receive(CLIENT, at(CLIENT, 0, 0xa0000000, ACK, 0));
@@ -202,7 +202,7 @@ Test(mirror_rewrite, ends_when_both_fins_are_acknowledged, .init = join)
 	cr_assert_eq(mirror_bytes(&slot, SERVER), (1ull << 33) + 5);
 }
 
-Test(mirror_rewrite, survives_a_reset_or_fin_with_a_wrong_number, .init = join)
+Test(mirror_rewrite, rst_or_fin_with_a_wrong_sequence_number_does_not_end_the_slot, .init = join)
 {
 	for (unsigned side = 0; side < MIRROR_SIDES; side++) {
 		receive(side, at(side, 77, 0, ACK | FIN, 0));
@@ -298,7 +298,8 @@ Test(mirror_rewrite, reports_no_mtu_below_the_minimum, .init = join)
 		mirror_be32(packet.l4.icmp.mtu), MIRROR_MTU_MIN - 20, "IPv4 headers are shorter");
 }
 
-Test(mirror_rewrite, calibrates_by_the_probe_and_not_by_a_later_ack, .init = seal)
+Test(mirror_rewrite, switch_takes_sequence_numbers_from_the_window_probe_and_not_from_an_ack,
+	.init = seal)
 {
 	emit(CLIENT, (struct segment){.seq = socket_next[CLIENT], .ack = peer_next[CLIENT]});
 	cr_assert(mirror_calibrate(&slot, (uint64_t[]){0, 0}));
@@ -317,7 +318,7 @@ Test(mirror_rewrite, holds_a_sender_with_a_zero_window, .init = seal)
 	cr_assert(seq() == 42 && mirror_be16(packet.l4.tcp.window) == 500);
 }
 
-Test(mirror_rewrite, keeps_a_usable_window_open, .init = join)
+Test(mirror_rewrite, usable_window_is_not_rounded_down_to_zero, .init = join)
 {
 	struct segment s = at(CLIENT, 0, 0, ACK, 0);
 
@@ -439,7 +440,7 @@ static uint32_t adapted_mss(uint8_t flags, uint32_t priority, uint32_t offer)
 	return mirror_option_get(&packet, 20) & 0xffff;
 }
 
-Test(mirror_rewrite, only_lowers_the_mss)
+Test(mirror_rewrite, mss_in_a_syn_or_syn_ack_is_lowered_but_never_raised)
 {
 	cr_assert_eq(adapted_mss(SYN, MIRROR_SYN_MSS_PRIORITY | 1300 << 8, 0), 1300);
 	cr_assert_eq(adapted_mss(SYN, MIRROR_SYN_MSS_PRIORITY | 9000 << 8, 0), 1460);

@@ -605,3 +605,26 @@ Test(state, override_replaced_by_an_equal_configuration_ends)
 	lab_restart(&lab);
 	cr_assert_eq(lab_server(&lab, "aegis", "b")->weight, 5);
 }
+
+static void count_item(void *count, const struct item *item)
+{
+	(void)item;
+	cr_assert(lab.control.maintenance, "a subscriber that comes after `state` has been freed");
+	++*(unsigned *)count;
+}
+
+Test(state, last_save_runs_the_pending_hooks_before_any_subscriber_is_freed)
+{
+	static const struct cluster_hooks hooks = {.item = count_item};
+	struct cluster *cl = lab.control.cluster;
+	struct cluster_subscriber subscriber;
+	unsigned count = 0;
+
+	cluster_run_hooks(cl);
+	cluster_subscribe(cl, &subscriber, &hooks, &count);
+	cluster_item_set(cl, CLUSTER_ITEM_ALERT, span_str("first"), span_str("x"));
+	cluster_run_hooks(cl); /* schedules a save */
+	cluster_item_set(cl, CLUSTER_ITEM_ALERT, span_str("second"), span_str("x"));
+	lab_restart(&lab);
+	cr_expect_eq(count, 2);
+}

@@ -2,15 +2,16 @@
 
 import socketserver
 import ssl
+import time
 
 import pytest
 
 from harness.cases.faults import TRUSTING
-from harness.labs.diagnosis_lab import H2C, PLAIN, TLS, DiagnosisLab, Http2Only
+from harness.labs.diagnosis_lab import H2C, PLAIN, TLS, TLS_PROXY, DiagnosisLab, Http2Only
 from harness.labs.endpoints import loopback_namespace
 from harness.peers.threaded_server import ThreadedServer, tls_context
 
-NEEDS_CERTIFICATE, NEEDS_CERTIFICATE_AND_H2, NEEDS_NAME = range(9100, 9103)
+NEEDS_CERTIFICATE, NEEDS_CERTIFICATE_AND_H2, NEEDS_NAME, SLOW_STATUS = range(9100, 9104)
 WITH_CERTIFICATE = TRUSTING.replace("};", 'certificate = "$pki/alice.pem"; };')
 
 
@@ -18,6 +19,14 @@ class ShortLength(socketserver.BaseRequestHandler):
     def handle(self):
         self.request.recv(65536)
         self.request.sendall(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\nokay")
+
+
+class SlowStatusLine(socketserver.BaseRequestHandler):
+    def handle(self):
+        self.request.recv(65536)
+        self.request.sendall(b"HTTP/1.1 200 OK")
+        time.sleep(0.6)
+        self.request.sendall(b"\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
 
 
 def refuse_other_names(sock, name, context):
@@ -34,7 +43,7 @@ def lab(tmp_path_factory):
         http2.set_alpn_protocols(["h2"])
         named.sni_callback = refuse_other_names
         for port, handler, tls in ((NEEDS_CERTIFICATE, ShortLength, http1), (NEEDS_NAME, ShortLength, named),
-                                   (NEEDS_CERTIFICATE_AND_H2, Http2Only, http2)):
+                                   (NEEDS_CERTIFICATE_AND_H2, Http2Only, http2), (SLOW_STATUS, SlowStatusLine, None)):
             made.others.append(ThreadedServer(("127.0.0.1", port), handler, tls))
         yield made
         made.release()
@@ -52,7 +61,19 @@ def test_a_server_that_needs_a_tls_setting_is_reached(lab, server, backend):
 
 def test_a_certificate_that_the_workers_refuse_is_refused(lab):
     lab.configure(server=TLS, backend=TRUSTING.replace("ca.crt", "other.crt"))
-    assert "directly: the TLS handshake failed: the certificate's issuer is an unknown CA" in lab.diagnose()
+    report = lab.diagnose()
+    assert "directly: the TLS handshake failed: the certificate's issuer is an unknown CA" in report
+    assert "no problem found" not in report
+
+
+def test_a_missing_proxy_header_is_found_despite_a_refused_certificate(lab):
+    lab.configure(server=TLS_PROXY, backend=TRUSTING.replace("ca.crt", "other.crt"))
+    assert "requires a PROXY header" in lab.diagnose()
+
+
+def test_a_status_line_that_arrives_in_pieces_is_read(lab):
+    lab.configure(server=SLOW_STATUS)
+    assert "directly: 200 OK" in lab.diagnose("", "--check")
 
 
 def test_other_protocols_are_tried_with_the_client_certificate(lab):

@@ -265,12 +265,12 @@ static void judge_server(struct report *r, unsigned i)
 {
 	const struct server_test *t = &r->d->tests[i];
 	struct textbuf text = {0};
+	bool is_mismatch = detection_explain(t->detection, &text);
 
-	if (detection_explain(t->detection, &text)) {
-		if (!r->is_explained[i])
-			textbuf_fmt(remark(r->d), "%.*s\n", (int)text.len, text.buf);
+	if (is_mismatch && !r->is_explained[i])
+		textbuf_fmt(remark(r->d), "%.*s\n", (int)text.len, text.buf);
+	if (is_mismatch || detection_first(t->detection)->check.status == CHECK_L6CERTIFICATE)
 		r->d->n_faults += !serves_clients(r->cmd, t->backend);
-	}
 	textbuf_release(&text);
 	diagnose_length(r->d, t);
 }

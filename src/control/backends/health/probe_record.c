@@ -21,20 +21,28 @@ static struct span parse(const struct probe_record *r, struct http_head *head)
 	return bytes;
 }
 
+/* Tests whether the reply is empty, or an incomplete status line, whose status cannot be read yet. */
+static bool is_starting(const struct probe_record *r)
+{
+	return memcmp(r->reply, "HTTP/", r->n_reply < 5 ? r->n_reply : 5) == 0 &&
+	       !memchr(r->reply, '\n', r->n_reply);
+}
+
 enum probe_progress probe_record_read(struct probe *p)
 {
 	struct probe_record *r = p->record;
 	size_t n = 0, room = sizeof(r->reply) - r->n_reply;
+	bool was_starting = is_starting(r);
 	enum probe_progress progress = probe_recv(p, p->buf, p->room, &n);
 
 	if (progress == PROBE_WANTS_READ || progress == PROBE_WANTS_WRITE)
 		return progress;
-	if (n > 0 && r->received == 0) {
+	if (n > 0 && r->received == 0)
 		r->ms = mono_diff_us(p->started, mono_now()) / 1000;
-		probe_arm(p, BODY_MS);
-	}
 	memcpy(r->reply + r->n_reply, p->buf, n < room ? n : room);
 	r->n_reply += n < room ? n : room;
+	if (was_starting && !is_starting(r))
+		probe_arm(p, BODY_MS);
 	r->received += n;
 	r->is_http2 =
 		r->n_reply >= 9 && r->reply[0] == 0 && memcmp(r->reply + 3, "\4\0\0\0\0\0", 6) == 0;

@@ -39,6 +39,9 @@ static bool works(const struct detection *d, enum variant v)
 
 	if (!r)
 		return false;
+	/* A server sends its certificate only after it has accepted the PROXY header and ALPN. */
+	if (v != CONFIGURED && r->check.status == CHECK_L6CERTIFICATE)
+		return true;
 	if (p.is_passthrough && p.tls)
 		return r->stage > STAGE_HANDSHAKE || r->got_alert;
 	return p.http2 ? r->is_http2 : r->status != 0 && r->status != 400 && r->status != 505;

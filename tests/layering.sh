@@ -4,8 +4,8 @@ set -u
 cd "${srcdir:-$(dirname "$0")/..}" || exit 99
 
 # The folders of src, from the top layer down. A folder may include only folders on later lines, so folders that share
-# a line do not include each other. A subfolder that is not listed belongs to its parent's layer. The folders of a group
-# of src/control stay together in one paragraph, so the groups are layers too.
+# a line do not include each other. Each folder of src/control is listed, in the paragraph of its group, so the groups
+# are layers too. Elsewhere, a subfolder that is not listed belongs to its parent's layer.
 layers='
 	daemon ctl acme alert
 
@@ -18,24 +18,19 @@ layers='
 	control/lifecycle
 	control/lifecycle/state
 
-	control/monitoring
 	control/monitoring/problem_sources
 	control/monitoring/stats control/monitoring/traffic
 	control/monitoring/access_log control/monitoring/failures control/monitoring/alerts
 
-	control/failover
 	control/failover/vip control/failover/anycast
 	control/failover/mirror
 
-	control/security
 	control/security/acme
 	control/security/certs control/security/secrets control/security/bans control/security/limits
 
-	control/routing
 	control/routing/member_servers
 	control/routing/announcements control/routing/discovery control/routing/maintenance
 
-	control/backends
 	control/backends/outliers
 	control/backends/health control/backends/dns
 	control/backends/servers
@@ -95,7 +90,7 @@ sources() { find "$@" -name '*.[ch]' ! -name '*.gen.c' | sort; }
 
 # includes FOLDER...: prints "FILE LINE HEADER" for each include of a project header.
 includes() {
-	sources "$@" | xargs grep -Hn '^#[[:space:]]*include[[:space:]]*"' |
+	sources "$@" | xargs grep -Hn '^[[:space:]]*#[[:space:]]*include[[:space:]]*"' |
 		sed 's/^\([^:]*\):\([0-9]*\):[^"]*"\([^"]*\)".*/\1 \2 \3/' | grep -v ' config-build.h$'
 }
 
@@ -120,9 +115,11 @@ with_layers() {
 # shellcheck disable=SC2016 # awk programs
 {
 	rule 'every file of src except main.c is in a folder of the layer table' "$(
-		sources src | with_layers '$1 != "src/main.c" && !layer($1)'
+		sources src | with_layers '$1 != "src/main.c" && (!layer($1) || /^src.control/ && $1 !~ layer($1) "/[^/]*$") {
+			print $1 ": add its folder to the table in tests/layering.sh" }'
 	)"
-	upward='(a = layer($1)) && (b = layer($3)) && a != b && depth[a] >= depth[b]'
+	upward='(a = layer($1)) && (b = layer($3)) && a != b && depth[a] >= depth[b] {
+		print $1 ":" $2 ": " $3 " is in " b ", which is not below " a ": move the code, or pass a callback" }'
 	rule 'each folder of src includes only lower layers' "$(includes src | with_layers "$upward")"
 	rule 'that rule finds an upward include' "$(
 		echo 'src/control/cluster/planted.c 1 control/admin/admin.h' | with_layers "$upward" | grep -q . || echo missed
@@ -130,15 +127,19 @@ with_layers() {
 	rule 'the folders of each group of src/control are adjacent in the layer table' "$(
 		printf '%s\n' "$layers" | grep -o 'control/[a-z_]*' | uniq | sort | uniq -d
 	)"
-	rule 'src/ctl includes only lib and itself' "$(includes src/ctl | with_layers 'layer($3) && $3 !~ /^ctl\//')"
-	rule 'src/acme includes only lib and itself' "$(includes src/acme | with_layers 'layer($3) && $3 !~ /^acme\//')"
+	for name in ctl acme alert; do
+		rule "src/$name includes only lib and itself" "$(
+			includes "src/$name" | with_layers 'layer($3) && layer($3) != layer($1)'
+		)"
+	done
 }
 rule 'src/control and src/data do not include each other' "$(
 	includes src/control | grep ' data/'
 	includes src/data | grep ' control/'
 )"
 rule 'only wiring, commands and reports use struct subsystems' "$(
-	sources src | grep -vE "^src/($sees_all_subsystems)" | xargs grep -lE 'struct subsystems|/subsystems?\.h"'
+	sources src | grep -vE "^src/($sees_all_subsystems)" | xargs grep -lE 'struct subsystems|/subsystems?\.h"' |
+		sed 's/$/: use a struct NAME_deps, or add a report to sees_all_subsystems/'
 )"
 rule 'only src/daemon uses struct control' "$(sources src | grep -v '^src/daemon/' | xargs grep -lw 'struct control')"
 rule 'only src/data/worker and src/daemon use struct worker' "$(
@@ -163,6 +164,11 @@ rule 'every include path starts at lib or src' "$(
 	includes lib src | while read -r file line header; do
 		[ -f "lib/$header" ] || [ -f "src/$header" ] || echo "$file $line $header"
 	done
+)"
+rule 'project headers are included with quotes, and without ".."' "$(
+	includes lib src | grep -F '../'
+	sources lib src | xargs sed -n 's/^[[:space:]]*#[[:space:]]*include[[:space:]]*<\(.*\)>.*/\1/p' | sort -u |
+		while read -r header; do [ ! -f "lib/$header" ] && [ ! -f "src/$header" ] || echo "<$header>"; done
 )"
 rule 'no file is named utils, common, helpers or misc' "$(
 	sources lib src tests | grep -E '/(utils?|common|helpers?|misc)\.[ch]$'

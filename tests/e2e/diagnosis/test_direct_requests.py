@@ -61,9 +61,9 @@ def test_a_server_that_needs_a_tls_setting_is_reached(lab, server, backend):
 
 def test_a_certificate_that_the_workers_refuse_is_refused(lab):
     lab.configure(server=TLS, backend=TRUSTING.replace("ca.crt", "other.crt"))
-    report = lab.diagnose()
+    report = lab.diagnose("", "--check")
     assert "directly: the TLS handshake failed: the certificate's issuer is an unknown CA" in report
-    assert "no problem found" not in report
+    assert "this node refuses the server's certificate" in report and "no problem found" not in report
 
 
 def test_a_missing_proxy_header_is_found_despite_a_refused_certificate(lab):

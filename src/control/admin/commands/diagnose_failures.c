@@ -264,13 +264,20 @@ static bool serves_clients(struct command *cmd, const char *backend)
 static void judge_server(struct report *r, unsigned i)
 {
 	const struct server_test *t = &r->d->tests[i];
+	const struct check_result *first = &detection_first(t->detection)->check;
 	struct textbuf text = {0};
-	bool is_mismatch = detection_explain(t->detection, &text);
 
-	if (is_mismatch && !r->is_explained[i])
-		textbuf_fmt(remark(r->d), "%.*s\n", (int)text.len, text.buf);
-	if (is_mismatch || detection_first(t->detection)->check.status == CHECK_L6CERTIFICATE)
+	if (detection_explain(t->detection, &text)) {
+		if (!r->is_explained[i])
+			textbuf_fmt(remark(r->d), "%.*s\n", (int)text.len, text.buf);
 		r->d->n_faults += !serves_clients(r->cmd, t->backend);
+	} else if (first->status == CHECK_L6CERTIFICATE && r->d->n_faults == 0) {
+		/* Without a check or a client that has failed, nothing else reports this. */
+		textbuf_fmt(finding(r->d),
+			"%s: this node refuses the server's certificate: %s; replace it, or "
+			"correct the backend's tls.ca or tls.server_name\n",
+			t->backend, first->detail);
+	}
 	textbuf_release(&text);
 	diagnose_length(r->d, t);
 }

@@ -166,10 +166,10 @@ def test_intended_changes_are_not_rolled_back(pair):
 
 
 @contextlib.contextmanager
-def tls_servers(pair, status):
-    """Runs a server on each node that requires the node's certificate from its clients."""
+def tls_servers(pair, status, verify=ssl.CERT_REQUIRED):
+    """Runs a server on each node. By default, it requires the node's certificate from its clients."""
     context = tls_context(pair.folder / "site.pem", None)
-    context.verify_mode = ssl.CERT_REQUIRED
+    context.verify_mode = verify
     context.load_verify_locations(pair.folder / "site.pem")
     with contextlib.ExitStack() as stack:
         for node in pair.nodes:
@@ -178,9 +178,9 @@ def tls_servers(pair, status):
         yield
 
 
-def apply_tls_behind_a_password(pair, tls):
+def apply_tls_behind_a_password(pair, tls, more=""):
     """The password hides the server from the listener test, and no health check covers it."""
-    keys = PROTECTED + 'health = "off";'
+    keys = PROTECTED + 'health = "off";' + more
     pair.must_apply(web(site("wiki", keys), mark=next(marks)), files={"users": USERS})
     return pair.nodes[0].apply(web(site("wiki", keys + f"tls = {{ {tls} }};", port=CLOSED_PORT)),
                                files={"users": USERS})
@@ -199,6 +199,13 @@ def test_a_server_that_accepts_the_client_certificate_may_refuse_the_test_reques
         status, output = apply_tls_behind_a_password(
             pair, 'verify = false; certificate = "/etc/aegislb/certs/site.pem";')
         assert status == 0 and pair.nodes[0].get("wiki", user="alice")[0] == 400, output
+
+
+@pytest.mark.long
+def test_a_rewrite_does_not_excuse_a_tls_server_that_refuses_requests(pair):
+    with tls_servers(pair, 400, ssl.CERT_NONE):
+        status, output = apply_tls_behind_a_password(pair, "verify = false;", 'rewrite = { add_prefix = "/wiki"; };')
+    assert status == 1 and "HTTP status 400" in output, output
 
 
 @pytest.mark.long

@@ -201,13 +201,14 @@ static bool plan_server_test(const struct shared_config_deps *deps, const struct
 	return true;
 }
 
-/* A TLS server that expects a client certificate, or rewritten requests, may refuse the test request and
- * still serve clients. Only a failed handshake counts against it. */
+/* A TLS server that expects a client certificate, or its own name with rewritten requests, may refuse the
+ * test request and still serve clients. Only a failed handshake counts against it. */
 static bool may_refuse_test(const struct host_target *t)
 {
 	const struct tls_client *tls = t->backend ? t->backend->tls : NULL;
 
-	return tls && (tls->certificate || test_request_is_rerouted(t->listener, t->route));
+	return tls && (tls->certificate || (tls->server_name && test_request_is_rerouted(
+									t->listener, t->route)));
 }
 
 static bool admits(const struct addr *client, const struct addr_prefix *allow, size_t n_allow,

@@ -59,7 +59,12 @@ struct revision_file {
 	struct span data; /* followed by a NUL */
 };
 
-/* files[0] is the configuration. The others are the users files and error pages that it names. */
+/* Starts a line of files[0] that gives the origin of the next one: its number, a space, and the path of
+ * an included file or nothing. */
+#define REVISION_ORIGIN_MARK "#@origin-1 "
+
+/* files[0] is the configuration. The others are the users files and error pages that it names, and
+ * files that only aegisctl reads. */
 struct revision_content {
 	struct revision_file *files;
 	size_t n_files;

@@ -45,6 +45,12 @@ static const char *value_of(
 	}
 }
 
+const char *config_value_of(
+	const struct config_key *k, const void *group, char buf[CONFIG_SHOW_MAX])
+{
+	return value_of(k, group, buf);
+}
+
 /* --- reload --- */
 
 /* `at` is the key's setting, or the nearest enclosing one that the file has. Returns false after an

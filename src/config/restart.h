@@ -4,9 +4,13 @@
 #define CONFIG_RESTART_H
 
 #include "config/config.h"
-#include "config/reader/reader.h"
+#include "config/reader/keys.h"
 
 #include <jansson.h>
+
+/* Returns the value in `group` of a key with an `applied_by` flag, or NULL if it is not set. */
+const char *config_value_of(
+	const struct config_key *k, const void *group, char buf[CONFIG_SHOW_MAX]);
 
 /* Reports each setting that differs between r->config and r->running and cannot be reloaded. */
 void config_check_reload(struct config_reader *r, const config_setting_t *root);

@@ -58,9 +58,10 @@ static const struct entry {
 	{MORE, "set host HOST state STATE", "the same as `maint` or `ready`", "a.test state maint"},
 
 	{GROUP, "Configuration and certificates", "", ""},
-	{MAIN, "apply NAME FILE", "activate a shared file on all its nodes", NULL},
+	{MAIN, "apply [NAME] FILE", "activate a shared file on all its nodes", NULL},
 	{MAIN, "edit [NAME]", "edit a shared configuration and apply it", NULL},
-	{MAIN, "rollback NAME [REVISION]", "apply an earlier revision", NULL},
+	{MAIN, "rollback [NAME] [REVISION]", "apply an earlier revision", NULL},
+	{MORE, "export [NAME [REVISION]]", "print a revision as it was written", NULL},
 	{MAIN, "show shared [NAME]", "list the revisions and the one on each node", "--json"},
 	{MORE, "shared head|get|put|start|wait", "the socket commands that `apply` sends", NULL},
 	{MAIN, "reload", "load the configuration file again", ""},

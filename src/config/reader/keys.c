@@ -81,19 +81,27 @@ bool config_refuse_discovered(struct config_reader *r, const config_setting_t *s
 	return r->is_discovery;
 }
 
+static const char *beside(struct arena *a, const char *file, const char *path)
+{
+	const char *slash = strrchr(file, '/');
+
+	return path[0] != '/' && slash ? arena_printf(a, "%.*s/%s", (int)(slash - file), file, path)
+				       : path;
+}
+
 const char *config_resolve_path(
 	struct config_reader *r, const config_setting_t *s, const char *path)
 {
 	struct arena *a = r->arena;
-	const char *file = config_is_shared(r, s) ? config_text_place(r->text, 0).file
-						  : config_place_of(r, s).file;
-	const char *slash = strrchr(file, '/');
+	const char *file = config_place_of(r, s).file;
 
 	BUG_ON(r->is_discovery);
 	while (strncmp(path, "./", 2) == 0 && path[2] != '/')
 		path += 2;
-	if (path[0] != '/' && slash)
-		path = arena_printf(a, "%.*s/%s", (int)(slash - file), file, path);
+	path = beside(a, file, path);
+	/* A shared file counts as lying beside the node's own file. */
+	if (config_is_shared(r, s))
+		path = beside(a, config_text_place(r->text, 0).file, path);
 	return config_note(r, s)->path = absolute_path(a, path);
 }
 

@@ -225,15 +225,20 @@ static bool merge_repeated_keys(
 
 bool config_parse(const struct config_text *text, config_t *parsed, struct config_errors *errors)
 {
+	config_setting_t *shared;
+
 	if (!has_memory_to_parse(text)) {
 		config_errors_out_of_memory(errors);
 		return false;
 	}
 	config_init(parsed);
-	if (config_read_string(parsed, config_text_string(text)) == CONFIG_TRUE)
-		return merge_repeated_keys(text, config_root_setting(parsed), errors);
-	refuse(text, parsed, errors);
-	return false;
+	if (config_read_string(parsed, config_text_string(text)) != CONFIG_TRUE) {
+		refuse(text, parsed, errors);
+		return false;
+	}
+	shared = config_member(config_root_setting(parsed), CONFIG_SHARED_GROUP);
+	return merge_repeated_keys(text, config_root_setting(parsed), errors) &&
+	       (!shared || merge_repeated_keys(text, shared, errors));
 }
 
 void config_parsed_release(config_t *parsed)

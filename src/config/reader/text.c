@@ -51,6 +51,7 @@ struct reading {
 	struct span bytes; /* its contents, if the caller has them */
 	struct config_text *base;
 	const struct revision_content *shared;
+	const char *main_name; /* the first file's name in the text's arena */
 	bool expands;
 	struct config_scanner scanner;
 	struct frame frames[CONFIG_INCLUDES_MAX + 1];
@@ -218,6 +219,21 @@ static void read_directive(struct reading *r, const char *p)
 
 /* --- lines --- */
 
+/* aegisctl has put the included files into a shared file. Messages name the place that its author knows. */
+static void read_origin(struct reading *r, const char *p)
+{
+	struct frame *f = &r->frames[0];
+	size_t n = strlen(r->shared->files[0].path);
+	const char *suffix = strlen(r->main_name) > n ? r->main_name + n : "";
+	char *file;
+	unsigned long line = strtoul(p, &file, 10);
+
+	if (line == 0 || line > CONFIG_TEXT_MAX || *file++ != ' ')
+		return;
+	f->line = (unsigned)line - 1;
+	f->name = *file ? arena_printf(r->text->arena, "%s%s", file, suffix) : r->main_name;
+}
+
 static void scan_line(struct reading *r, const char *line)
 {
 	static const char word[] = "@include";
@@ -226,7 +242,9 @@ static void scan_line(struct reading *r, const char *line)
 
 	config_scan_line(&r->scanner, here(r), directive ? "" : line);
 	if (directive && r->shared)
-		stop(r, "@include: a shared configuration is one file; paste the other file here");
+		stop(r, "@include: the revision lacks the file; apply it with a newer aegisctl");
+	else if (r->shared && !r->scanner.in_comment && text_starts(line, REVISION_ORIGIN_MARK))
+		read_origin(r, line + strlen(REVISION_ORIGIN_MARK));
 	else if (directive)
 		read_directive(r, start + strlen(word));
 }
@@ -306,7 +324,7 @@ static void read_all(void *arg)
 	struct frame *first = &r->frames[r->depth++];
 	const char *why = NULL;
 
-	first->name = t->file = arena_strdup(t->arena, r->file);
+	r->main_name = first->name = t->file = arena_strdup(t->arena, r->file);
 	if (r->base)
 		continue_base(t, r->base);
 	if (r->shared) {

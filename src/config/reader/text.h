@@ -36,7 +36,8 @@ struct config_text *config_text_include(
 	struct config_text *base, const char *file, struct config_errors *errors);
 
 /* Likewise for the first file of a revision, which messages call `name`. Copies the revision's other
- * files as attachments. A shared file cannot use @include. */
+ * files as attachments. `name` starts with the file's path, and the rest of it also follows the name
+ * of each included file. */
 struct config_text *config_text_add_shared(struct config_text *base, const char *name,
 	const struct revision_content *content, struct config_errors *errors);
 

@@ -1,7 +1,5 @@
 #include "config/shared/merge.h"
 
-#include "config/load.h"
-
 #include <string.h>
 
 static config_setting_t *child(const config_setting_t *s, int i)
@@ -29,28 +27,7 @@ static void move_child(config_setting_t *from, int i, config_setting_t *to)
 	empty->parent = from;
 }
 
-/* --- what a shared file may hold --- */
-
-static void refuse_local_keys(struct config_reader *r, const config_setting_t *group,
-	const struct config_key *keys, const char *prefix)
-{
-	for (const struct config_key *k = keys; k->name; k++) {
-		const config_setting_t *s = config_member(group, k->name);
-
-		if (s && k->applied_by != CONFIG_BY_RELOAD)
-			config_errors_add(r->errors, CONFIG_ERROR, config_place_of(r, s),
-				"%s%s: cannot be in a shared file; set it in each node's own file",
-				prefix, k->name);
-		else if (s && k->keys)
-			refuse_local_keys(
-				r, s, k->keys, arena_printf(r->scratch, "%s%s.", prefix, k->name));
-	}
-}
-
-/* --- merging --- */
-
-/* The order of a group's keys does not matter. */
-static bool are_equal(const config_setting_t *a, const config_setting_t *b)
+bool config_settings_are_equal(const config_setting_t *a, const config_setting_t *b)
 {
 	if (!b || config_setting_type(a) != config_setting_type(b) ||
 		config_setting_length(a) != config_setting_length(b))
@@ -58,7 +35,8 @@ static bool are_equal(const config_setting_t *a, const config_setting_t *b)
 	for (int i = 0; i < config_setting_length(a); i++) {
 		const char *key = config_setting_name(child(a, i));
 
-		if (!are_equal(child(a, i), key ? config_member(b, key) : child(b, i)))
+		if (!config_settings_are_equal(
+			    child(a, i), key ? config_member(b, key) : child(b, i)))
 			return false;
 	}
 	return text_eq(config_setting_get_string(a), config_setting_get_string(b)) &&
@@ -73,8 +51,8 @@ static config_setting_t *find_entry(const config_setting_t *list, int n, const c
 	const config_setting_t *name = config_member(e, "name");
 
 	for (int i = 0; i < n; i++)
-		if (name ? are_equal(name, config_member(child(list, i), "name"))
-			 : are_equal(e, child(list, i)))
+		if (name ? config_settings_are_equal(name, config_member(child(list, i), "name"))
+			 : config_settings_are_equal(e, child(list, i)))
 			return child(list, i);
 	return NULL;
 }
@@ -91,7 +69,7 @@ static void merge_list(struct config_reader *r, config_setting_t *local, config_
 
 		if (!same)
 			move_child(local, i, shared);
-		else if (!are_equal(entry, same))
+		else if (!config_settings_are_equal(entry, same))
 			merge_group(r, entry, same);
 		else
 			config_warning(r, entry,
@@ -116,7 +94,7 @@ static void merge_setting(
 	else if (config_setting_is_list(local) && config_setting_is_list(shared) &&
 		 is_one_of(key, joined) && !is_chain)
 		merge_list(r, local, shared);
-	else if (!are_equal(local, shared))
+	else if (!config_settings_are_equal(local, shared))
 		config_error(r, local,
 			"the shared file sets another value at %s:%u; set it in only one of them",
 			other.file, other.line);
@@ -142,9 +120,7 @@ bool config_shared_merge(struct config_reader *r, config_setting_t *root)
 {
 	config_setting_t *shared = config_member(root, CONFIG_SHARED_GROUP);
 
-	refuse_local_keys(r, shared, config_keys, "");
-	if (r->errors->n_errors == 0)
-		merge_group(r, root, shared);
+	merge_group(r, root, shared);
 	if (r->errors->n_errors > 0)
 		return false;
 	for (int i = config_setting_length(root); i-- > 0;)

@@ -9,6 +9,9 @@
  * an error, and the tree may then only be freed. */
 bool config_shared_merge(struct config_reader *r, config_setting_t *root);
 
+/* Compares two values, whatever the order of a group's keys. `b` may be NULL. */
+bool config_settings_are_equal(const config_setting_t *a, const config_setting_t *b);
+
 /* Removes the top-level settings that may refer to those of a shared file. */
 void config_shared_keep_node_settings(config_setting_t *root);
 

@@ -4,6 +4,7 @@
 
 #include "config/advice.h"
 #include "config/reader/parse.h"
+#include "config/shared/local_keys.h"
 #include "config/shared/merge.h"
 #include "seal/ring.h"
 
@@ -246,6 +247,15 @@ static void describe(struct config_reader *r, const struct config_shared_source 
 	r->config->shared = shared;
 }
 
+/* A node must still load a revision that it has accepted after its own file has changed. */
+static bool is_new(const struct config_reader *r, const struct config_shared_source *s)
+{
+	const struct config_shared *running = r->running ? r->running->shared : NULL;
+
+	return s->from == REVISION_FROM_CALLER && running &&
+	       s->revision->header.number > running->header.number;
+}
+
 static bool merge(struct config_reader *r, struct config_shared_source *s, config_t *parsed)
 {
 	const char *name = s->content.files[0].path;
@@ -257,6 +267,7 @@ static bool merge(struct config_reader *r, struct config_shared_source *s, confi
 			s->revision->header.number);
 	return parse_again(r, s, config_text_add_shared(*s->text, name, &s->content, r->errors),
 		       parsed) &&
+	       config_shared_drop_local_keys(r, config_root_setting(parsed), is_new(r, s)) &&
 	       config_shared_merge(r, config_root_setting(parsed));
 }
 

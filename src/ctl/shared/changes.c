@@ -6,6 +6,7 @@
 #include "ctl/shared/diff.h"
 #include "ctl/shared/draft.h"
 #include "ctl/shared/mask.h"
+#include "ctl/shared/written.h"
 
 #include <stdlib.h>
 
@@ -77,21 +78,30 @@ void changes_describe(
 	const struct revision_content *old, const struct revision_content *new, struct textbuf *out)
 {
 	const struct revision_file none = {"/dev/null", span_str("")};
+	struct revision_file first = old->n_files > 0 ? written_main(old) : none;
+	struct revision_file second = written_main(new);
 
-	describe_configuration(old->n_files > 0 ? old->files : &none, new->files, out);
+	describe_configuration(&first, &second, out);
 	for (size_t i = 1; i < new->n_files; i++) {
 		const struct revision_file *f = &new->files[i];
 		const struct revision_file *before = revision_find_file(old, f->path);
+		const char *path = written_path(new, i);
 
-		if (before && span_eq(before->data, f->data))
+		if (!path || (before && span_eq(before->data, f->data)))
 			continue;
+		if (written_is_text(f)) {
+			describe_configuration(
+				before ? &(struct revision_file){path, before->data} : &none,
+				&(struct revision_file){path, f->data}, out);
+			continue;
+		}
 		textbuf_fmt(out, "%s %s\n", before ? "Changed file" : "New file", f->path);
 		if (draft_is_users_file(new->files[0].data, f->path))
 			describe_users(before ? before->data : none.data, f->data, out);
 	}
 	for (size_t i = 1; i < old->n_files; i++)
-		if (!revision_find_file(new, old->files[i].path))
-			textbuf_fmt(out, "Removed file %s\n", old->files[i].path);
+		if (written_path(old, i) && !revision_find_file(new, old->files[i].path))
+			textbuf_fmt(out, "Removed file %s\n", written_path(old, i));
 }
 
 bool changes_are_none(const struct revision_content *old, const struct revision_content *new)

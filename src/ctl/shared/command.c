@@ -7,7 +7,9 @@
 #include "ctl/shared/draft.h"
 #include "ctl/shared/editor.h"
 #include "ctl/shared/session.h"
+#include "ctl/shared/written.h"
 
+#include <errno.h>
 #include <getopt.h>
 #include <pwd.h>
 #include <sodium.h>
@@ -18,25 +20,31 @@
 #include <unistd.h>
 
 static const char usage[] =
-	"usage: aegisctl apply [OPTION]... NAME FILE\n"
+	"usage: aegisctl apply [OPTION]... [NAME] FILE\n"
 	"       aegisctl edit [OPTION]... [NAME [FILE]]\n"
-	"       aegisctl rollback [OPTION]... NAME [REVISION]\n"
+	"       aegisctl rollback [OPTION]... [NAME] [REVISION]\n"
+	"       aegisctl export [--file FILE] [NAME] [REVISION]\n"
 	"\n"
 	"apply checks FILE on every node whose configuration says shared = \"NAME\", and then\n"
-	"activates it. The users files and error pages that FILE names go with it.\n"
+	"activates it. Its included files, users files and error pages go with it.\n"
 	"edit opens the active revision, or one FILE of it, in $EDITOR and applies the result.\n"
 	"rollback applies an earlier revision from `show shared`; by default the previous one.\n"
+	"export prints a revision, or one FILE of it, as it was written. It needs no admin key.\n"
+	"NAME defaults to this node's.\n"
 	"\n"
 	"  --key FILE     sign with this key (default: admin.key beside the cluster key)\n"
 	"  --dry-run      only print the changes and check them on every node\n"
+	"  --yes          do not ask before a host goes or loses a guard\n"
 	"  --force        keep the revision even if a host stops working\n"
+	"  --sign-again   make a revision even if nothing changes, to replace an admin key\n"
 	"  --unencrypted  let nodes without tls.key, and so every member, read the revision\n"
 	"\n"
-	"example: aegisctl apply web web.conf\n";
+	"example: aegisctl apply web.conf\n";
 
 struct request {
 	const char *key_file, *argument; /* the word after NAME; each may be NULL */
-	bool is_dry_run, is_forced, is_unencrypted;
+	const char *exported_file;	 /* may be NULL */
+	bool is_dry_run, is_forced, is_unencrypted, is_confirmed, signs_again;
 	struct arena *arena;
 	struct session session;
 	struct revision *active;	 /* NULL: there is none, or it is not available */
@@ -158,14 +166,14 @@ static enum session_result submit(const struct request *q, const struct revision
 }
 
 /* Tests whether an apply would change nothing, and reports that. Repeated applies would otherwise push real
- * changes out of the history. A new admin key or TLS key counts as a change, so that keys can be replaced. */
+ * changes out of the history. A new TLS key counts as a change, so that keys can be replaced. So does a
+ * signer that this node no longer lists, because load_active() then leaves the content empty. */
 static bool is_active_already(const struct request *q, const struct revision_content *c)
 {
 	const struct session *s = &q->session;
 	struct revision_content same;
 
-	if (q->is_dry_run || !changes_are_none(&q->content, c) ||
-		!admin_public_is_in(&q->active->signer, &s->admin.public, 1) ||
+	if (q->is_dry_run || q->signs_again || !changes_are_none(&q->content, c) ||
 		q->active->is_encrypted != wants_encryption(q, c) ||
 		revision_open(q->active, s->keys, s->n_keys > 0, &same))
 		return false;
@@ -175,6 +183,9 @@ static bool is_active_already(const struct request *q, const struct revision_con
 		return false;
 	printf("No changes. Revision %u of %s is active.\n", q->active->header.number,
 		s->next.name);
+	if (!admin_public_is_in(&q->active->signer, &s->admin.public, 1))
+		puts("Another admin key signed it. Before you remove that key, apply with "
+		     "--sign-again.");
 	return true;
 }
 
@@ -228,9 +239,14 @@ static enum session_result submit_edit(
 		.base = active,
 		.base_time_ms = q->active ? q->active->header.time_ms : 0};
 	struct revision_file file = {edited->path, text};
+	bool is_other = edited != active->files && q->active;
 	struct revision_content draft = {.n_files = active->n_files};
 
-	if (q->argument && edited != active->files) {
+	if (is_other && written_is_text(edited)) {
+		sources.edited = (struct revision_file){q->argument, text};
+		if (!draft_collect(q->arena, written_main(active), &sources, &draft))
+			return SESSION_REFUSED;
+	} else if (is_other) {
 		draft.files = arena_array(q->arena, draft.n_files, sizeof(*draft.files));
 		memcpy(draft.files, active->files, draft.n_files * sizeof(*draft.files));
 		draft.files[edited - active->files] = file;
@@ -239,31 +255,53 @@ static enum session_result submit_edit(
 	} else if (!draft_collect(q->arena, file, &sources, &draft)) {
 		return SESSION_REFUSED;
 	}
-	if (!changes_are_none(active, &draft))
+	if (q->signs_again || !changes_are_none(active, &draft))
 		return submit(q, &draft);
 	puts("No changes.");
 	return SESSION_DONE;
 }
 
-/* Returns NULL after listing the files if the active revision has none of the requested name. */
+static void list_files(const struct request *q, const struct revision_content *c)
+{
+	for (size_t i = 1; i < c->n_files; i++)
+		if (written_path(c, i))
+			session_print(
+				span_str(arena_printf(q->arena, "  %s\n", written_path(c, i))),
+				true);
+}
+
+/* Finds a file by its path, or the main file for NULL. Returns NULL after listing the files. */
+static const struct revision_file *find_file(
+	const struct request *q, const struct revision_content *c, const char *path)
+{
+	const struct revision_file *file = path ? written_find(c, path) : c->files;
+
+	if (!file && c->n_files > 0 && text_eq(c->files[0].path, path))
+		file = c->files;
+	if (file)
+		return file;
+	fprintf(stderr, "aegisctl: the revision has no file %s; it has:\n", path);
+	if (c->n_files > 0)
+		session_print(span_str(arena_printf(q->arena, "  %s\n", c->files[0].path)), true);
+	list_files(q, c);
+	return NULL;
+}
+
+static struct span text_of(const struct revision_content *c, const struct revision_file *file)
+{
+	return file == c->files ? written_main(c).data : file->data;
+}
+
 static const struct revision_file *file_to_edit(const struct request *q)
 {
-	const struct revision_content *c = &q->content;
 	struct revision_file *first;
 
-	for (size_t i = 0; i < c->n_files; i++)
-		if (!q->argument || strcmp(c->files[i].path, q->argument) == 0)
-			return &c->files[i];
-	if (!q->argument) {
-		first = arena_alloc(q->arena, sizeof(*first));
-		*first = (struct revision_file){
-			arena_printf(q->arena, "%s.conf", q->session.next.name), span_str("")};
-		return first;
-	}
-	fprintf(stderr, "aegisctl: the active revision has no file %s; it has:\n", q->argument);
-	for (size_t i = 0; i < c->n_files; i++)
-		session_print(span_str(arena_printf(q->arena, "  %s\n", c->files[i].path)), true);
-	return NULL;
+	if (q->active || q->argument)
+		return find_file(q, &q->content, q->argument);
+	first = arena_alloc(q->arena, sizeof(*first));
+	*first = (struct revision_file){
+		arena_printf(q->arena, "%s.conf", q->session.next.name), span_str("")};
+	return first;
 }
 
 static bool run_edit(struct request *q)
@@ -271,30 +309,76 @@ static bool run_edit(struct request *q)
 	const struct revision_file *file = load_active(q) ? file_to_edit(q) : NULL;
 	enum session_result result;
 	char path[PATH_MAX];
-	struct span text;
+	struct span before = file ? text_of(&q->content, file) : span_str(""), text;
 
-	if (!file || !editor_create(file->path, file->data, path))
+	if (!file || !editor_create(q->argument ? q->argument : file->path, before, path))
 		return false;
 	q->is_unencrypted |= was_unencrypted(q, q->active, &q->content);
 	do {
 		bool is_edited = editor_run(path);
 
-		text = file->data;
+		text = before;
 		result = draft_read(q->arena, path, &text) && is_edited ? submit_edit(q, file, text)
 									: SESSION_FAILED;
 	} while (result == SESSION_REFUSED && editor_asks_again());
-	if ((result == SESSION_DONE && !q->is_dry_run) || span_eq(text, file->data))
+	if ((result == SESSION_DONE && !q->is_dry_run) || span_eq(text, before))
 		editor_remove(path);
 	else
 		fprintf(stderr, "aegisctl: your edit is kept in %s\n", path);
 	return result == SESSION_DONE;
 }
 
+static bool print_file(struct span text)
+{
+	if (isatty(STDOUT_FILENO))
+		session_print(text, false);
+	else
+		fwrite(text.p, 1, text.n, stdout);
+	if (fflush(stdout) == 0 && !ferror(stdout))
+		return true;
+	fprintf(stderr, "aegisctl: cannot write to standard output: %s\n", strerror(errno));
+	return false;
+}
+
+/* A revision whose signer has been removed is printed too, because nothing signs it unseen. */
+static bool run_export(struct request *q)
+{
+	const struct session *s = &q->session;
+	const struct revision_file *file;
+	const char *error;
+
+	q->active = session_fetch(s, q->argument ? q->argument : "");
+	if (!q->active)
+		return false;
+	error = revision_open(q->active, s->keys, s->n_keys, &q->content);
+	if (error) {
+		fprintf(stderr, "aegisctl: revision %u of %s %s%s\n", q->active->header.number,
+			s->next.name, error,
+			error == revision_no_key
+				? "; run this as root on a node that has its tls.key"
+				: "");
+		return false;
+	}
+	if (admin_keys_exclude(s->dir, &q->active->signer))
+		fputs("warning: the revision is signed with a key that is not in "
+		      "cluster.admin_keys\n",
+			stderr);
+	file = find_file(q, &q->content, q->exported_file);
+	if (!file || !print_file(text_of(&q->content, file)))
+		return false;
+	if (!q->exported_file && q->content.n_files > 1 && written_path(&q->content, 1)) {
+		fputs("The revision also has these files, which --file FILE prints:\n", stderr);
+		list_files(q, &q->content);
+	}
+	return true;
+}
+
 static const struct form {
 	const char *word;
-	int min_arguments;
 	bool (*run)(struct request *q);
-} forms[] = {{"apply", 2, run_apply}, {"edit", 0, run_edit}, {"rollback", 1, run_rollback}, {0}};
+	bool takes_revision;
+} forms[] = {{"apply", run_apply, false}, {"edit", run_edit, false},
+	{"rollback", run_rollback, true}, {"export", run_export, true}, {0}};
 
 static const struct form *form_of(const char *word)
 {
@@ -315,14 +399,19 @@ static int read_options(char *const *words, int n, struct request *q)
 {
 	static const struct option options[] = {{"key", required_argument, NULL, 'k'},
 		{"dry-run", no_argument, NULL, 'n'}, {"force", no_argument, NULL, 'f'},
-		{"unencrypted", no_argument, NULL, 'u'}, {"help", no_argument, NULL, 'h'}, {0}};
+		{"f", no_argument, NULL,
+			'f'}, /* scripts may have it as the short form of --force */
+		{"unencrypted", no_argument, NULL, 'u'}, {"yes", no_argument, NULL, 'y'},
+		{"sign-again", no_argument, NULL, 's'}, {"file", required_argument, NULL, 'F'},
+		{"help", no_argument, NULL, 'h'}, {0}};
+	bool is_export = strcmp(words[0], "export") == 0;
 	int option;
 
 	optind = opterr = 0;
 	while ((option = getopt_long(n, words, "h", options, NULL)) != -1) {
 		if (option == 'h')
 			return fputs(usage, stdout) < 0;
-		if (option == '?') {
+		if (option == '?' || (option != 'k' && (option == 'F') != is_export)) {
 			fprintf(stderr,
 				"aegisctl: unknown option or missing value; see \"aegisctl %s "
 				"--help\"\n",
@@ -331,11 +420,31 @@ static int read_options(char *const *words, int n, struct request *q)
 		}
 		if (option == 'k')
 			q->key_file = optarg;
+		if (option == 'F')
+			q->exported_file = optarg;
+		q->is_confirmed |= option == 'y';
+		q->signs_again |= option == 's';
 		q->is_dry_run |= option == 'n';
 		q->is_forced |= option == 'f';
 		q->is_unencrypted |= option == 'u';
 	}
 	return -1;
+}
+
+/* Tests whether the only argument is a revision. A shared configuration of that name comes first. */
+static bool is_revision(const char *socket, const char *word)
+{
+	enum { ID_DIGITS_MIN = 8 };
+	const char *digits = strlen(word) < ID_DIGITS_MIN ? "0123456789" : "0123456789abcdef";
+
+	return (text_eq(word, "previous") || (word[0] && !word[strspn(word, digits)])) &&
+	       !session_name_exists(socket, word);
+}
+
+/* Tests whether the only argument of `apply` is a NAME whose FILE was forgotten. */
+static bool lacks_file(const char *word)
+{
+	return revision_is_name(word) && !strchr(word, '.') && access(word, F_OK) < 0;
 }
 
 int shared_command(const char *socket, char *const *words, int n)
@@ -347,21 +456,30 @@ int shared_command(const char *socket, char *const *words, int n)
 
 	if (status >= 0)
 		return status;
-	if (n - optind < form->min_arguments || n - optind > 2) {
+	if (n - optind > 2 ||
+		(form->run == run_apply &&
+			(optind == n || (optind + 1 == n && lacks_file(words[optind]))))) {
 		fputs(usage, stderr);
 		return EX_USAGE;
 	}
 	name = optind < n ? words[optind] : NULL;
 	q.argument = optind + 1 < n ? words[optind + 1] : NULL;
+	if (name && !q.argument &&
+		(form->run == run_apply || (form->takes_revision && is_revision(socket, name)))) {
+		q.argument = name;
+		name = NULL;
+	}
 	if ((name && !revision_is_name(name)) ||
-		(form->run == run_rollback && q.argument && !revision_is_name(q.argument))) {
+		(form->takes_revision && q.argument && !revision_is_name(q.argument))) {
 		fputs("aegisctl: NAME is the value of `shared` in the nodes' files, such as web; "
 		      "REVISION is a number or an id from \"aegisctl show shared\"\n",
 			stderr);
 		return EX_USAGE;
 	}
 	q.arena = arena_new();
-	status = sodium_init() >= 0 && session_open(socket, name, q.key_file, &q.session) &&
+	status = sodium_init() >= 0 &&
+				 (form->run == run_export ? session_open_to_read : session_open)(
+					 socket, name, q.key_file, &q.session) &&
 				 form->run(&q)
 			 ? EXIT_SUCCESS
 			 : EXIT_FAILURE;

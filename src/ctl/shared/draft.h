@@ -5,18 +5,21 @@
 #include "base/arena.h"
 #include "revision/revision.h"
 
-/* Where the users files and error pages come from. */
+/* Where the included files, users files and error pages come from. */
 struct draft_sources {
-	const char *dir;		     /* for relative paths; "" or with a final slash */
-	const struct revision_content *base; /* supplies the files that are missing here */
+	const char *dir; /* for relative paths; "" or with a final slash */
+	const struct revision_content
+		*base; /* supplies the files that are missing here; may be NULL */
 	/* If not 0, `base` wins over a relative path and over a file that is older than this time. */
 	uint64_t base_time_ms;
+	struct revision_file edited; /* replaces the file with this path, unless that is NULL */
 };
 
 /* Reads a file of a draft into the arena. `path` may be "-" or a pipe. */
 bool draft_read(struct arena *a, const char *path, struct span *ret);
 
-/* Collects a configuration and the files that it names, in the arena. Do not release the result. */
+/* Collects a configuration and the files that it includes or names, in the arena. files[0] of the result
+ * has the included text too; see written.h. Do not release the result. */
 bool draft_collect(struct arena *a, struct revision_file configuration,
 	const struct draft_sources *sources, struct revision_content *ret);
 

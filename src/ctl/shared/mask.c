@@ -7,9 +7,14 @@
 
 #include <stdlib.h>
 
-/* These rules hide at least what --print-config hides. A value whose name follows it is unknown. */
-static bool is_secret(const struct conf_token *t)
+/* These rules hide at least what --print-config hides. A value whose name follows it is unknown. So is
+ * the key or the section of a value at the top of an included file. */
+static bool is_secret(const struct conf_token *t, bool is_comment)
 {
+	if (t->key.n == 0)
+		return t->kind == CONF_STRING && !is_comment;
+	if (t->section.n == 0 && conf_is_one_of(t->key, " url body "))
+		return !is_comment;
 	if (conf_is_one_of(t->key, " value template prefix regex replacement "))
 		return t->name.n > 0 ? redact_is_secret_name(t->name)
 				     : conf_is_one_of(t->key, " value template ");
@@ -39,12 +44,16 @@ static void mask(struct span text, bool is_comment, struct textbuf *out)
 {
 	struct conf_tokens tokens = {.rest = text};
 	const uint8_t *done = text.p;
+	bool follows_include = false;
 	struct conf_token t;
 
 	while (conf_next_token(&tokens, &t)) {
 		bool is_value = t.kind == CONF_STRING || t.kind == CONF_WORD;
 		const uint8_t *colon = memchr(t.text.p, ':', t.text.n);
+		bool is_included = follows_include;
 
+		follows_include = t.kind == CONF_WORD && span_eq(t.text, span_str("include")) &&
+				  t.text.p > text.p && t.text.p[-1] == '@';
 		textbuf_span(out, span_of(done, (size_t)(t.text.p - done)));
 		done = span_end(t.text);
 		if (t.kind == CONF_COMMENT && !is_comment) {
@@ -53,7 +62,7 @@ static void mask(struct span text, bool is_comment, struct textbuf *out)
 			/* The tokens of a comment within a comment, as in "## password = ...". */
 			tokens.rest = span_of(t.text.p, (size_t)(span_end(text) - t.text.p));
 			done = t.text.p;
-		} else if (is_value && is_secret(&t)) {
+		} else if (is_value && !is_included && is_secret(&t, is_comment)) {
 			if (colon && conf_is_one_of(t.key, " entries "))
 				textbuf_span(
 					out, span_of(t.text.p, (size_t)(colon + 1 - t.text.p)));

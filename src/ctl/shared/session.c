@@ -13,6 +13,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define VARIANT sodium_base64_VARIANT_ORIGINAL
 
@@ -95,7 +96,7 @@ static void read_id(const char *text, struct revision_id *ret)
 /* --- the state of a shared configuration --- */
 
 /* Loads the admin key and the keys that encrypt revisions, from the paths that the daemon names. */
-static bool load_keys(struct session *s, const json_t *head, const char *key_file)
+static bool load_keys(struct session *s, const json_t *head, const char *key_file, bool signs)
 {
 	const char *keys = string_at(head, "keys"), *tls_keys = string_at(head, "tls_keys");
 	const char *slash = keys ? strrchr(keys, '/') : NULL;
@@ -104,16 +105,19 @@ static bool load_keys(struct session *s, const json_t *head, const char *key_fil
 	snprintf(s->dir, sizeof(s->dir), "%.*s", slash ? (int)(slash - keys) : PATH_MAX - 1,
 		slash ? keys : PATHS_CLUSTER_DIR);
 	snprintf(path, sizeof(path), "%s/" ADMIN_KEY_FILE, s->dir);
-	if (!admin_key_load(key_file ? key_file : path, &s->admin))
+	if ((signs || key_file) && !admin_key_load(key_file ? key_file : path, &s->admin))
 		return false;
 	/* A user other than root may hold an admin key but cannot read tls.key, so no key is not an error. */
 	s->n_keys = tls_keys ? admin_load_revision_keys(tls_keys, s->keys) : 0;
+	if (!signs && !key_file && s->n_keys == 0 && access(path, R_OK) == 0)
+		admin_key_load(path, &s->admin);
 	if (s->admin.has_revision_key)
 		s->keys[s->n_keys++] = s->admin.revision_key;
 	return true;
 }
 
-bool session_open(const char *socket, const char *name, const char *key_file, struct session *ret)
+static bool open_session(
+	const char *socket, const char *name, const char *key_file, bool signs, struct session *ret)
 {
 	struct revision_header *h = &ret->next;
 	const json_t *known;
@@ -134,9 +138,32 @@ bool session_open(const char *socket, const char *name, const char *key_file, st
 	for (; h->n_known < json_array_size(known) && h->n_known < REVISION_KNOWN_MAX; h->n_known++)
 		read_id(json_string_value(json_array_get(known, h->n_known)),
 			&h->known[h->n_known]);
-	ok = load_keys(ret, head, key_file);
+	ok = load_keys(ret, head, key_file, signs);
 	json_decref(head);
 	return ok;
+}
+
+bool session_open(const char *socket, const char *name, const char *key_file, struct session *ret)
+{
+	return open_session(socket, name, key_file, true, ret);
+}
+
+bool session_open_to_read(
+	const char *socket, const char *name, const char *key_file, struct session *ret)
+{
+	return open_session(socket, name, key_file, false, ret);
+}
+
+bool session_name_exists(const char *socket, const char *name)
+{
+	json_t *all = parsed(ask(&(struct session){.socket = socket}, "show shared json"));
+	const json_t *entries = json_object_get(all, "shared");
+	bool exists = false;
+
+	for (size_t i = 0; i < json_array_size(entries); i++)
+		exists |= text_eq(string_at(json_array_get(entries, i), "name"), name);
+	json_decref(all);
+	return exists;
 }
 
 bool session_has_parent(const struct session *s)

@@ -20,6 +20,13 @@ struct session {
  * for the defaults. The caller wipes the result. */
 bool session_open(const char *socket, const char *name, const char *key_file, struct session *ret);
 
+/* Works like session_open(), but needs no admin key. The session cannot apply. */
+bool session_open_to_read(
+	const char *socket, const char *name, const char *key_file, struct session *ret);
+
+/* Returns whether the cluster has a shared configuration of this name. */
+bool session_name_exists(const char *socket, const char *name);
+
 /* Returns whether the shared configuration has a revision. */
 bool session_has_parent(const struct session *s);
 

@@ -95,8 +95,15 @@ def test_a_file_that_one_node_lacks_changes_nothing(pair):
 
 @pytest.mark.parametrize("line", ['cluster = { peers = ["10.10.10.77"]; };', 'user = "root";', 'state_dir = "/tmp";',
                                   'shared = "other";'], ids=lambda line: line.split()[0])
-def test_a_revision_cannot_set_local_keys(pair, line):
-    expect_refusal(pair, line + "\n" + web(), rf"site\.conf[^:\n]*:1: .*{line.split()[0]}")
+def test_a_revision_cannot_change_local_keys(pair, line):
+    expect_refusal(pair, line + "\n" + web(), rf"lb-02: site\.conf[^:\n]*:1: .*{line.split()[0]}")
+
+
+def test_the_file_of_a_single_machine_is_applied_as_it_is(pair):
+    text = 'user = "aegislb"; group = "aegislb";\n@include "/etc/aegislb/cluster.conf"\n@include "web.inc"\n'
+    pair.must_apply(text, files={"web.inc": web(mark="whole file")})
+    assert pair.mark() == "whole file"
+    assert pair.nodes[1].output("aegisctl export 2>/dev/null") == text
 
 
 def test_a_private_key_does_not_travel(pair):

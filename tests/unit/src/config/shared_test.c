@@ -174,12 +174,18 @@ Test(shared, errors_name_the_file_and_line)
 		{"", WEB "}; user = \"root\"; a = {", "web.conf:3: found \"}\" without"},
 		{"", WEB "listeners = ();", "web.conf:3: listeners: set twice"},
 		{"", "@include \"cluster.conf\"\n",
-			"web.conf:1: @include: a shared configuration is one file"},
-		{"", WEB "cluster = {};", "web.conf:3: cluster: cannot be in a shared file"},
-		{"", "user = \"root\";", "web.conf:1: user: cannot be"},
-		{"", "state_dir = \"state\";", "web.conf:1: state_dir: cannot be"},
-		{"", "shared = \"web\";", "web.conf:1: shared: cannot be"},
-		{"", "status = { socket = \"/x\"; };", "web.conf:1: status.socket: cannot be"},
+			"web.conf:1: @include: the revision lacks the file"},
+		{"", WEB "#@origin-1 7 d/a.conf\nlog = { levl = 1; };",
+			"d/a.conf:7: log.levl: unknown"},
+		{"", "log = {};\n#@origin-1 7 a.conf\nlog = {};",
+			"a.conf:7: log: already set at web.conf:1"},
+		{"", WEB "cluster = { peers = [\"::1\"]; };", "web.conf:3: cluster.peers: differs"},
+		{"", "cluster = 5;", "web.conf:1: cluster: differs"},
+		{"", "anycast = { interface = \"lo\"; };", "web.conf:1: anycast: differs"},
+		{"", "user = \"nobody\";", "web.conf:1: user: differs"},
+		{"", "state_dir = \"other\";", "web.conf:1: state_dir: differs"},
+		{"", "shared = \"other\";", "web.conf:1: shared: differs"},
+		{"", "status = { socket = \"/x\"; };", "web.conf:1: status.socket: differs"},
 		{"log = { level = \"info\"; };", WEB "log = { level = \"debug\"; };",
 			"t.conf:2: log.level: the shared file sets another value at web.conf:3;"},
 		{"listeners = ( { name = \"l\"; allow = [\"::/0\"]; } );",
@@ -308,6 +314,24 @@ Test(shared, start_leaves_out_a_stored_revision_that_does_not_load)
 	case_file("t.conf", LOCAL "log = 5;");
 	start(config_load_for_start);
 	expect_error("t.conf:2: log: ");
+}
+
+Test(shared, local_keys_that_equal_the_nodes_own_are_accepted)
+{
+	cr_expect(
+		load(LOCAL, WEB LOCAL "workers = 0; status = { socket_mode = \"660\"; };\n"
+				      "limits = { mirrored_connections = 32768; };\n"
+				      "cluster = { bind = \"127.0.0.1:7946\"; forward = true; };"),
+		"%s", error());
+}
+
+Test(shared, stored_revision_loads_after_a_local_key_has_changed)
+{
+	store(make("web", WEB "workers = 3;"));
+	case_file("t.conf", LOCAL "workers = 2;");
+	cr_assert(start(config_load), "%s", error());
+	cr_expect_eq(loaded->workers, 2);
+	cr_expect_eq(loaded->n_listeners, 1);
 }
 
 Test(shared, local_file_may_refer_to_a_revision_that_is_still_missing)

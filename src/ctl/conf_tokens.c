@@ -68,6 +68,22 @@ static struct span take_word(struct conf_tokens *t)
 	return take(t, n);
 }
 
+/* Takes ${NAME:-default} as a whole, because a default such as a URL may look like a comment. */
+static struct span take_default(struct conf_tokens *t)
+{
+	size_t n = strlen("${");
+
+	if (!starts_with(t->rest, "${"))
+		return take(t, 0);
+	while (n < t->rest.n && is_word_byte(t->rest.p[n]))
+		n++;
+	if (!starts_with(from(t->rest, n), ":-"))
+		return take(t, 0);
+	while (n < t->rest.n && !strchr("}$\n", t->rest.p[n]))
+		n++;
+	return take(t, starts_with(from(t->rest, n), "}") ? n + 1 : 0);
+}
+
 /* A list keeps the key and the section of its setting. */
 static void open_bracket(struct conf_tokens *t, bool is_group)
 {
@@ -106,6 +122,8 @@ bool conf_next_token(struct conf_tokens *t, struct conf_token *ret)
 		}
 		if (c == '#' || starts_with(t->rest, "//") || starts_with(t->rest, "/*"))
 			return found(t, CONF_COMMENT, take_comment(t), ret);
+		if (c == '$' && (word = take_default(t)).n > 0)
+			return found(t, CONF_WORD, word, ret);
 		if (c == '"')
 			return found(t, CONF_STRING, take_string(t), ret);
 		if (is_word_byte(c)) {

@@ -1,5 +1,5 @@
-/* ctl/cluster/token: an accepted token survives encoding, and its addresses cannot break out of
- * their quotes in cluster.conf. The input is tried as a token, and as fields separated by NULs, which
+/* ctl/cluster/token: an accepted token survives encoding, and its addresses and name cannot break out of
+ * their quotes in a configuration file. The input is tried as a token, and as fields separated by NULs, which
  * get past the checksum. */
 #include "base/bug.h"
 #include "ctl/cluster/token.h"
@@ -19,6 +19,7 @@ static void check(const char *text)
 		return;
 	BUG_ON(strpbrk(t.fields[TOKEN_PEERS], "\"\\\n$") ||
 		strpbrk(t.fields[TOKEN_VIPS], "\"\\\n$") ||
+		strpbrk(t.fields[TOKEN_SHARED], "\"\\\n$") ||
 		strpbrk(t.fields[TOKEN_PROFILE], "\"\\\n$"));
 	BUG_ON(token_decode(token_encode(&t, encoded), &again));
 	for (int i = 0; i < TOKEN_FIELDS; i++)

@@ -3,9 +3,12 @@
 #include "base/textfile.h"
 #include "ctl/cluster/admin_keys.h"
 #include "ctl/cluster/files.h"
+#include "ctl/cluster/own_file.h"
 #include "ctl/cluster/probe.h"
+#include "ctl/cluster/sharing.h"
 #include "net/local_addr.h"
 #include "paths/paths.h"
+#include "revision/revision.h"
 #include "vipaddr/vipaddr.h"
 
 #include <getopt.h>
@@ -18,23 +21,30 @@
 #include <unistd.h>
 
 static const char usage[] =
-	"usage: aegisctl cluster init [--vip ADDRESS/BITS]... [--role ROLE] [--address IP] [--dir "
-	"DIR]\n"
-	"       aegisctl cluster join [--dir DIR] [--no-check] TOKEN\n"
-	"       aegisctl cluster token [--vip ADDRESS/BITS]... [--address IP] [--dir DIR]\n"
+	"usage: aegisctl cluster init [--vip ADDRESS/BITS]... [--shared NAME] [OPTION]...\n"
+	"       aegisctl cluster join [--no-check] [OPTION]... TOKEN\n"
+	"       aegisctl cluster token [--admin] [--shared NAME] [OPTION]...\n"
 	"       aegisctl cluster admin-key [--dir DIR] new | list | add KEY | remove KEY\n"
 	"\n"
-	"init writes cluster.conf and new keys to DIR (" PATHS_CLUSTER_DIR
-	"), and prints a join token for each role.\n"
+	"init writes cluster.conf and new keys to DIR, and prints a join token for each role.\n"
+	"With --shared, it also makes this machine's configuration the first revision of NAME,\n"
+	"and prints one token, which has that name and the admin key.\n"
 	"join writes the same on another machine; - reads the token from standard input.\n"
 	"It first tries the token on the cluster, unless --no-check is given.\n"
-	"token prints the tokens again. A token is a secret.\n"
-	"admin.key signs shared configurations, and init writes the first one. admin-key new "
-	"writes\n"
-	"one on this machine; add and remove change which keys this node accepts.\n"
-	"ROLE is this machine's: balancer, backend or both (the default).\n"
-	"IP is the address at which other nodes reach this machine (default: cluster.advertise,\n"
-	"or from the routing table).\n";
+	"token prints the tokens again. A token is a secret. With --admin, its node can also\n"
+	"run apply. With --shared, its node uses that shared configuration.\n"
+	"admin.key signs shared configurations, and init writes the first one. admin-key new\n"
+	"writes one on this machine; add and remove change which keys this node accepts.\n"
+	"\n"
+	"  --role ROLE   balancer, backend or both: this machine's for init (default: both),\n"
+	"                or the new node's for token --admin or --shared\n"
+	"  --vip ADDRESS/BITS  a virtual IP; token uses it in place of this node's\n"
+	"  --address IP  where other nodes reach this machine (default: cluster.advertise,\n"
+	"                or from the routing table)\n"
+	"  --dir DIR     for the cluster's settings and keys (default: " PATHS_CLUSTER_DIR ")\n"
+	"  -f FILE       this machine's configuration file (default: DIR.conf)\n"
+	"\n"
+	"example: aegisctl cluster init --vip 10.10.10.100/24 --shared web\n";
 
 static const struct role {
 	const char *name, *label;
@@ -45,13 +55,13 @@ static const struct role {
 	{"backend", "A backend node, which terminates TLS and holds no VIP", false, true},
 };
 
-enum { ROLES = sizeof(roles) / sizeof(roles[0]) };
+enum { BOTH, BALANCER, BACKEND, ROLES };
 
 struct request {
-	const char *dir, *address;
+	const char *dir, *address, *file;
 	const struct role *role; /* NULL: not given */
-	bool skips_check;
-	struct token options; /* has the VIPs */
+	bool skips_check, is_admin;
+	struct token options; /* has the VIPs and the name */
 };
 
 static int refuse(int status, const char *message)
@@ -159,28 +169,56 @@ static bool check_vips(const struct request *q)
 	return true;
 }
 
-/* Skips the roles whose VIPs or keys this machine does not have. */
-static void print_tokens(const struct token *all)
+/* Returns whether the token has the VIPs and keys that the role needs. */
+static bool can_offer(const struct token *all, const struct role *r)
 {
+	return !r->has_tls_keys ||
+	       (all->fields[TOKEN_TLS_KEYS][0] && (!r->has_vips || all->fields[TOKEN_VIPS][0]));
+}
+
+static const struct role *role_of(const struct token *own)
+{
+	return !own->fields[TOKEN_TLS_KEYS][0]
+		       ? &roles[BALANCER]
+		       : &roles[own->fields[TOKEN_VIPS][0] ? BOTH : BACKEND];
+}
+
+static void print_join(const struct token *all, const struct role *r)
+{
+	struct token t = for_role(all, r);
 	char text[TOKEN_TEXT_SIZE];
 
+	printf("aegisctl cluster join %s  # %s\n", token_encode(&t, text), r->name);
+}
+
+static void print_tokens(const struct token *all)
+{
 	printf("To add a node, run the command for its role there. It will contact %s.\n"
 	       "A token is a secret: it contains keys that give full control of the cluster.\n",
 		all->fields[TOKEN_PEERS]);
 	for (const struct role *r = roles; r < roles + ROLES; r++) {
-		struct token t = for_role(all, r);
-
-		if (!r->has_tls_keys ||
-			(t.fields[TOKEN_TLS_KEYS][0] && (!r->has_vips || t.fields[TOKEN_VIPS][0])))
-			printf("\n%s%s:\naegisctl cluster join %s  # %s\n", r->label,
-				r->has_vips && !t.fields[TOKEN_VIPS][0]
-					? " (without VIPs; see --vip)"
-					: "",
-				token_encode(&t, text), r->name);
+		if (!can_offer(all, r))
+			continue;
+		printf("\n%s%s:\n", r->label,
+			r->has_vips && !all->fields[TOKEN_VIPS][0] ? " (without VIPs; see --vip)"
+								   : "");
+		print_join(all, r);
 	}
 	if (!all->fields[TOKEN_TLS_KEYS][0])
 		puts("\nThis machine has no tls.key. For the token of a node that terminates TLS,\n"
 		     "run this command on a backend node.");
+}
+
+/* Prints one token, and says what it grants. */
+static void print_token(const struct token *all, const struct role *r)
+{
+	print_join(all, r);
+	puts("\nThe token is a secret: it contains the cluster's keys.");
+	if (all->fields[TOKEN_SHARED][0])
+		printf("Its node uses the shared configuration \"%s\".\n",
+			all->fields[TOKEN_SHARED]);
+	if (all->fields[TOKEN_ADMIN_KEY][0])
+		puts("It also contains the admin key, so its node can apply changes to all nodes.");
 }
 
 static bool install(const char *dir, const struct token *t)
@@ -207,21 +245,47 @@ static void generate_cluster_keys(char text[TOKEN_FIELD_SIZE])
 	sprintf(text + strlen(text), "# cluster %016" PRIx64 "\n", id);
 }
 
-/* Writes admin.key, and adds its public half to the tokens. */
-static bool create_admin_key(const char *dir, struct token *all)
+/* Fills the token with the keys of a new cluster, including both halves of its admin key. */
+static void generate_keys(struct token *all)
 {
 	char why[256];
-	struct seal_ring *tls_keys =
-		seal_ring_parse(span_str(all->fields[TOKEN_TLS_KEYS]), "", why, sizeof(why));
+	struct seal_ring *tls_keys;
 	struct admin_key key;
-	bool ok;
 
+	generate_cluster_keys(all->fields[TOKEN_KEYS]);
+	seal_ring_generate(all->fields[TOKEN_TLS_KEYS]);
+	tls_keys = seal_ring_parse(span_str(all->fields[TOKEN_TLS_KEYS]), "", why, sizeof(why));
 	admin_key_generate_for(tls_keys, &key);
 	seal_ring_free(tls_keys);
-	ok = admin_list_put(all, &(struct admin_list){.keys = {key.public}, .n = 1}) &&
-	     cluster_files_write_admin_key(dir, &key);
+	admin_list_put(all, &(struct admin_list){.keys = {key.public}, .n = 1});
+	admin_key_format(&key, all->fields[TOKEN_ADMIN_KEY]);
 	sodium_memzero(&key, sizeof(key));
-	return ok;
+}
+
+static int run_init_shared(const struct request *q)
+{
+	struct token all = q->options;
+	const struct role *role;
+
+	if (!check_vips(q) || !add_own_address(q, &all))
+		return EXIT_FAILURE;
+	generate_keys(&all);
+	role = q->role ? q->role : role_of(&all);
+	if (!role->has_vips)
+		all.fields[TOKEN_VIPS][0] = '\0';
+	if (!sharing_begin(q->file, q->dir, role->has_tls_keys, &all))
+		return EXIT_FAILURE;
+	printf("\nNext, restart aegislb on this machine: systemctl restart aegislb\n"
+	       "Then run this command on the other machine. Allow UDP and TCP port %d between the "
+	       "two.\n\n",
+		TOKEN_PORT);
+	print_token(&all, role);
+	if (!role->has_tls_keys && all.fields[TOKEN_TLS_KEYS][0]) {
+		puts("\nThis machine does not keep tls.key, so save the backend nodes' token now:");
+		all.fields[TOKEN_SHARED][0] = all.fields[TOKEN_ADMIN_KEY][0] = '\0';
+		print_join(&all, &roles[BACKEND]);
+	}
+	return EXIT_SUCCESS;
 }
 
 static int run_init(const struct request *q)
@@ -239,16 +303,12 @@ static int run_init(const struct request *q)
 	}
 	if (!check_vips(q) || !add_own_address(q, &all))
 		return EXIT_FAILURE;
-	generate_cluster_keys(all.fields[TOKEN_KEYS]);
-	seal_ring_generate(all.fields[TOKEN_TLS_KEYS]);
-	if (!create_admin_key(q->dir, &all))
-		return EXIT_FAILURE;
+	generate_keys(&all);
 	own = for_role(&all, q->role ? q->role : roles);
-	snprintf(path, sizeof(path), "%s/" ADMIN_KEY_FILE, q->dir);
-	if (!install(q->dir, &own)) {
-		unlink(path);
+	if (!install(q->dir, &own))
 		return EXIT_FAILURE;
-	}
+	all.fields[TOKEN_ADMIN_KEY][0] = '\0';
+	snprintf(path, sizeof(path), "%s/" ADMIN_KEY_FILE, q->dir);
 	printf("\n\"aegisctl apply\" signs with %s. Keep a copy of it.\n", path);
 	puts(own.fields[TOKEN_TLS_KEYS][0] ? ""
 					   : "\nThis machine does not keep tls.key, so save the "
@@ -257,19 +317,62 @@ static int run_init(const struct request *q)
 	return EXIT_SUCCESS;
 }
 
+/* Prints the one token that --admin or --shared asks for. `own` is this node's role. */
+static int offer_token(const struct request *q, struct token *all, const struct role *own)
+{
+	const struct role *role = q->role			     ? q->role
+				  : q->options.fields[TOKEN_VIPS][0] ? role_of(all)
+								     : own;
+
+	if (!can_offer(all, role))
+		return refuse(EXIT_FAILURE, all->fields[TOKEN_TLS_KEYS][0]
+						    ? "this machine has no VIPs; add --vip"
+						    : "this machine has no tls.key; run this "
+						      "command on a node that terminates TLS");
+	if (q->is_admin && !cluster_files_read_admin_key(q->dir, all))
+		return EXIT_FAILURE;
+	memcpy(all->fields[TOKEN_SHARED], q->options.fields[TOKEN_SHARED], TOKEN_FIELD_SIZE);
+	/* A node of another role needs other settings. */
+	if (q->is_admin && !all->fields[TOKEN_SHARED][0] && role == own)
+		own_file_shared_name(q->file, all->fields[TOKEN_SHARED]);
+	printf("Run this command on the new node. It will contact %s.\n\n",
+		all->fields[TOKEN_PEERS]);
+	print_token(all, role);
+	return EXIT_SUCCESS;
+}
+
 static int run_token(const struct request *q)
 {
 	char advertise[CLUSTER_SETTING_SIZE];
 	struct token all = {0};
+	const struct role *own;
 
 	if (!check_vips(q) || !cluster_files_read(q->dir, &all, advertise))
 		return EXIT_FAILURE;
+	own = role_of(&all);
 	if (q->options.fields[TOKEN_VIPS][0])
 		memcpy(all.fields[TOKEN_VIPS], q->options.fields[TOKEN_VIPS], TOKEN_FIELD_SIZE);
 	if (advertise[0] && !q->address ? !add_advertised_address(advertise, &all)
 					: !add_own_address(q, &all))
 		return EXIT_FAILURE;
+	if (q->is_admin || q->options.fields[TOKEN_SHARED][0])
+		return offer_token(q, &all, own);
 	print_tokens(&all);
+	return EXIT_SUCCESS;
+}
+
+static int join_shared(const struct request *q, const struct token *t, const char *finding)
+{
+	if (!cluster_files_write(q->dir, t))
+		return EXIT_FAILURE;
+	cluster_files_touch(q->dir);
+	printf("The cluster's settings and keys are in %s.%s\n", q->dir,
+		t->fields[TOKEN_ADMIN_KEY][0] ? " With its admin key, this node can apply changes."
+					      : "");
+	if (!own_file_use_shared(q->file, q->dir, t->fields[TOKEN_SHARED]))
+		return EXIT_FAILURE;
+	printf("\n%s%sNext, restart aegislb on this machine: systemctl restart aegislb\n", finding,
+		finding[0] ? "\n" : "");
 	return EXIT_SUCCESS;
 }
 
@@ -289,6 +392,8 @@ static int run_join(const struct request *q, const char *text)
 		return refuse(EXIT_FAILURE, error);
 	if (!q->skips_check && !cluster_probe(&t, finding))
 		return refuse(EXIT_FAILURE, finding);
+	if (t.fields[TOKEN_SHARED][0])
+		return join_shared(q, &t, finding);
 	if (!install(q->dir, &t))
 		return EXIT_FAILURE;
 	cluster_files_touch(q->dir);
@@ -316,6 +421,18 @@ static const char *read_option(struct request *q, int option)
 		q->address = optarg;
 		return token_is_address(TOKEN_PEERS, optarg) ? NULL
 							     : "--address expects an IP address";
+	case 's':
+		if (!revision_is_name(optarg))
+			return "--shared expects a name such as web: up to 32 letters, digits, "
+			       "'-', '_' and '.'";
+		snprintf(q->options.fields[TOKEN_SHARED], TOKEN_FIELD_SIZE, "%s", optarg);
+		return NULL;
+	case 'A':
+		q->is_admin = true;
+		return NULL;
+	case 'f':
+		q->file = optarg;
+		return optarg[0] && strlen(optarg) < PATH_MAX / 2 ? NULL : "-f expects a file";
 	case 'n':
 		q->skips_check = true;
 		return NULL;
@@ -333,13 +450,16 @@ int cluster_command(char *const *words, int n)
 	static const struct option options[] = {{"vip", required_argument, NULL, 'v'},
 		{"role", required_argument, NULL, 'r'}, {"address", required_argument, NULL, 'a'},
 		{"dir", required_argument, NULL, 'd'}, {"no-check", no_argument, NULL, 'n'},
-		{"help", no_argument, NULL, 'h'}, {0}};
+		{"shared", required_argument, NULL, 's'}, {"admin", no_argument, NULL, 'A'},
+		{"file", required_argument, NULL, 'f'}, {"help", no_argument, NULL, 'h'}, {0}};
 	struct request q = {.dir = PATHS_CLUSTER_DIR};
 	const char *verb, *error;
+	bool has_token_options;
+	char file[PATH_MAX];
 	int option;
 
 	optind = opterr = 0;
-	while ((option = getopt_long(n, words, "h", options, NULL)) != -1) {
+	while ((option = getopt_long(n, words, "hf:", options, NULL)) != -1) {
 		if (option == 'h')
 			return fputs(usage, stdout) < 0;
 		if ((error = read_option(&q, option)))
@@ -348,15 +468,18 @@ int cluster_command(char *const *words, int n)
 	if (sodium_init() < 0)
 		return refuse(EXIT_FAILURE, "cannot initialise libsodium");
 	verb = optind < n ? words[optind] : "";
-	if (strcmp(verb, "init") == 0 && optind + 1 == n)
-		return run_init(&q);
-	if (strcmp(verb, "token") == 0 && optind + 1 == n && !q.role)
+	has_token_options = q.role || q.address || q.is_admin || q.options.fields[TOKEN_VIPS][0] ||
+			    q.options.fields[TOKEN_SHARED][0];
+	if (!q.file)
+		q.file = own_file_default(q.dir, file);
+	if (strcmp(verb, "init") == 0 && optind + 1 == n && !q.is_admin)
+		return q.options.fields[TOKEN_SHARED][0] ? run_init_shared(&q) : run_init(&q);
+	if (strcmp(verb, "token") == 0 && optind + 1 == n &&
+		(!q.role || q.is_admin || q.options.fields[TOKEN_SHARED][0]))
 		return run_token(&q);
-	if (strcmp(verb, "join") == 0 && optind + 2 == n && !q.role && !q.address &&
-		!q.options.fields[TOKEN_VIPS][0])
+	if (strcmp(verb, "join") == 0 && optind + 2 == n && !has_token_options)
 		return run_join(&q, words[optind + 1]);
-	if (strcmp(verb, "admin-key") == 0 && optind + 3 >= n && !q.role && !q.address &&
-		!q.options.fields[TOKEN_VIPS][0])
+	if (strcmp(verb, "admin-key") == 0 && optind + 3 >= n && !has_token_options)
 		return admin_keys_command(q.dir, optind + 1 < n ? words[optind + 1] : "list",
 			optind + 2 < n ? words[optind + 2] : NULL);
 	fputs(usage, stderr);

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <pwd.h>
 #include <sodium.h>
@@ -12,9 +13,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { KEY_FILE, TLS_KEY_FILE, CONF_FILE, FILES, CONF_SIZE = 8 * TOKEN_FIELD_SIZE };
+enum { KEY_FILE, TLS_KEY_FILE, CONF_FILE, ADMIN_FILE, FILES, CONF_SIZE = 8 * TOKEN_FIELD_SIZE };
 
-static const char *const names[FILES] = {"cluster.key", "tls.key", "cluster.conf"};
+static const char *const names[FILES] = {"cluster.key", "tls.key", "cluster.conf", ADMIN_KEY_FILE};
 
 static const char *path_of(const char *dir, int file, char buf[PATH_MAX])
 {
@@ -22,7 +23,7 @@ static const char *path_of(const char *dir, int file, char buf[PATH_MAX])
 	return buf;
 }
 
-static bool fail(const char *verb, const char *path, int error)
+bool cluster_files_fail(const char *verb, const char *path, int error)
 {
 	fprintf(stderr, "aegisctl: cannot %s %s: %s%s\n", verb, path,
 		textfile_error(error, "it is too large"),
@@ -116,7 +117,7 @@ bool cluster_files_read(
 			TEXTFILE_NORMALIZE * (i != CONF_FILE), &f);
 
 		if (error && (i != TLS_KEY_FILE || error != ENOENT))
-			return fail("read", path, error);
+			return cluster_files_fail("read", path, error);
 		if (i == CONF_FILE)
 			break;
 		snprintf(ret->fields[TOKEN_KEYS + i], TOKEN_FIELD_SIZE, "%s", error ? "" : f.text);
@@ -135,25 +136,72 @@ bool cluster_files_read(
 			"profile. Repeat other edits on the new node, except bind and advertise.\n",
 			path);
 	textfile_release(&f);
-	return admin_list_put(ret, &admins) || fail("read", path_of(dir, KEY_FILE, path), EFBIG);
+	return admin_list_put(ret, &admins) ||
+	       cluster_files_fail("read", path_of(dir, KEY_FILE, path), EFBIG);
+}
+
+bool cluster_files_read_admin_key(const char *dir, struct token *t)
+{
+	char path[PATH_MAX];
+	struct admin_key key;
+	bool is_trusted;
+
+	if (!admin_key_load(path_of(dir, ADMIN_FILE, path), &key))
+		return false;
+	is_trusted = !admin_keys_exclude(dir, &key.public);
+	if (is_trusted)
+		admin_key_format(&key, t->fields[TOKEN_ADMIN_KEY]);
+	else
+		fprintf(stderr,
+			"aegisctl: the key in %s is not in cluster.admin_keys; see \"aegisctl "
+			"cluster admin-key list\"\n",
+			path);
+	sodium_memzero(&key, sizeof(key));
+	return is_trusted;
 }
 
 /* --- writing --- */
 
-enum access { FOR_ALL, FOR_DAEMON, FOR_CALLER };
-
 /* Only its owner may read a key file, and the daemon reads it again after it has dropped root. */
-static bool set_access(int fd, enum access access)
+static struct file_access access_of(int file)
 {
 	const struct passwd *user =
-		access == FOR_DAEMON && geteuid() == 0 ? getpwnam("aegislb") : NULL;
+		file == KEY_FILE || file == TLS_KEY_FILE ? getpwnam("aegislb") : NULL;
 
-	return fchmod(fd, access == FOR_ALL ? 0644 : 0600) == 0 &&
-	       (!user || fchown(fd, user->pw_uid, user->pw_gid) == 0);
+	return (struct file_access){file == CONF_FILE ? 0644 : 0600,
+		user ? user->pw_uid : (uid_t)-1, user ? user->pw_gid : (gid_t)-1};
+}
+
+static bool set_access(int fd, struct file_access access)
+{
+	return fchmod(fd, access.mode) == 0 &&
+	       (geteuid() != 0 || fchown(fd, access.owner, access.group) == 0);
+}
+
+static bool write_all(int fd, struct span data)
+{
+	for (ssize_t n; data.n > 0; data = span_of(data.p + n, data.n - (size_t)n))
+		if ((n = write(fd, data.p, data.n)) < 0)
+			return false;
+	return true;
+}
+
+/* Without this, a power failure could keep a later file and lose one that it depends on. */
+static void sync_name(const char *path)
+{
+	char copy[PATH_MAX];
+	int fd;
+
+	snprintf(copy, sizeof(copy), "%s", path);
+	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd < 0)
+		return;
+	fsync(fd);
+	close(fd);
 }
 
 /* link() makes the complete file appear, and fails if the name is taken. */
-static bool create(const char *path, const char *text, enum access access)
+bool cluster_files_create(const char *path, struct span data, struct file_access access)
 {
 	char temporary[PATH_MAX + 8];
 	int fd, error = 0;
@@ -161,13 +209,14 @@ static bool create(const char *path, const char *text, enum access access)
 	snprintf(temporary, sizeof(temporary), "%s.XXXXXX", path);
 	fd = mkstemp(temporary);
 	if (fd < 0)
-		return fail("write", path, errno);
-	if (!set_access(fd, access) || dprintf(fd, "%s", text) < 0 || fsync(fd) < 0 ||
+		return cluster_files_fail("write", path, errno);
+	if (!set_access(fd, access) || !write_all(fd, data) || fsync(fd) < 0 ||
 		link(temporary, path) < 0)
 		error = errno;
 	close(fd);
 	unlink(temporary);
-	return error == 0 || fail("write", path, error);
+	sync_name(path);
+	return error == 0 || cluster_files_fail("write", path, error);
 }
 
 /* Returns false if the file exists with other contents. */
@@ -180,7 +229,7 @@ static bool check_existing(const char *path, const char *text, bool *ret_is_miss
 	textfile_release(&f);
 	*ret_is_missing = error == ENOENT;
 	if (error)
-		return error == ENOENT || fail("read", path, error);
+		return error == ENOENT || cluster_files_fail("read", path, error);
 	if (!is_same)
 		fprintf(stderr,
 			"aegisctl: %s already exists with other contents, so nothing was written. "
@@ -192,14 +241,14 @@ static bool check_existing(const char *path, const char *text, bool *ret_is_miss
 static bool make_dir(const char *dir)
 {
 	return (mkdir(dir, 0755) == 0 ? chmod(dir, 0755) == 0 : errno == EEXIST) ||
-	       fail("create", dir, errno);
+	       cluster_files_fail("create", dir, errno);
 }
 
 static bool write_files(const char *dir, const struct token *t, const struct admin_list *admins)
 {
 	char conf[CONF_SIZE], path[PATH_MAX];
-	const char *texts[FILES] = {
-		t->fields[TOKEN_KEYS], t->fields[TOKEN_TLS_KEYS], conf_text(t, admins, conf)};
+	const char *texts[FILES] = {t->fields[TOKEN_KEYS], t->fields[TOKEN_TLS_KEYS],
+		conf_text(t, admins, conf), t->fields[TOKEN_ADMIN_KEY]};
 	bool is_missing[FILES] = {false};
 
 	for (int i = 0; i < FILES; i++)
@@ -208,8 +257,8 @@ static bool write_files(const char *dir, const struct token *t, const struct adm
 	if (!make_dir(dir))
 		return false;
 	for (int i = 0; i < FILES; i++) {
-		if (!is_missing[i] || create(path_of(dir, i, path), texts[i],
-					      i == CONF_FILE ? FOR_ALL : FOR_DAEMON))
+		if (!is_missing[i] || cluster_files_create(path_of(dir, i, path),
+					      span_str(texts[i]), access_of(i)))
 			continue;
 		while (i-- > 0)
 			if (is_missing[i])
@@ -236,7 +285,7 @@ bool cluster_files_write_admin_key(const char *dir, const struct admin_key *key)
 	snprintf(path, sizeof(path), "%s/" ADMIN_KEY_FILE, dir);
 	admin_key_format(key, text);
 	ok = check_existing(path, text, &is_missing) && make_dir(dir) &&
-	     create(path, text, FOR_CALLER);
+	     cluster_files_create(path, span_str(text), access_of(ADMIN_FILE));
 	sodium_memzero(text, sizeof(text));
 	return ok;
 }
@@ -248,11 +297,11 @@ bool cluster_files_replace(const char *path, const char *text, const struct stat
 	int fd, error = 0;
 
 	if (!realpath(path, real))
-		return fail("write", path, errno);
+		return cluster_files_fail("write", path, errno);
 	snprintf(temporary, sizeof(temporary), "%s.XXXXXX", real);
 	fd = mkstemp(temporary);
 	if (fd < 0)
-		return fail("write", path, errno);
+		return cluster_files_fail("write", path, errno);
 	if (dprintf(fd, "%s", text) < 0 || fchmod(fd, old->st_mode & 0777) < 0 ||
 		(geteuid() == 0 && fchown(fd, old->st_uid, old->st_gid) < 0) ||
 		futimens(fd, (struct timespec[]){old->st_atim, old->st_mtim}) < 0 ||
@@ -261,7 +310,8 @@ bool cluster_files_replace(const char *path, const char *text, const struct stat
 	close(fd);
 	if (error)
 		unlink(temporary);
-	return error == 0 || fail("write", path, error);
+	sync_name(real);
+	return error == 0 || cluster_files_fail("write", path, error);
 }
 
 void cluster_files_touch(const char *dir)
@@ -269,5 +319,5 @@ void cluster_files_touch(const char *dir)
 	char path[PATH_MAX];
 
 	if (utimensat(AT_FDCWD, path_of(dir, CONF_FILE, path), NULL, 0) < 0)
-		fail("update the time of", path, errno);
+		cluster_files_fail("update the time of", path, errno);
 }

@@ -7,6 +7,18 @@
 
 #include <sys/stat.h>
 
+struct file_access {
+	mode_t mode;
+	uid_t owner; /* Only root sets these two. -1 stands for the caller's. */
+	gid_t group;
+};
+
+/* Prints "cannot VERB PATH" with the errno `error`. Returns false. */
+bool cluster_files_fail(const char *verb, const char *path, int error);
+
+/* Creates a complete file atomically. Fails if it exists. */
+bool cluster_files_create(const char *path, struct span data, struct file_access access);
+
 /* Writes the files for a token, and the directory if it is missing. Never changes an existing file:
  * one with other contents is an error. Leaves no new file behind after an error. */
 bool cluster_files_write(const char *dir, const struct token *t);
@@ -26,6 +38,9 @@ enum { CLUSTER_SETTING_SIZE = 64 };
  * token cannot carry. */
 bool cluster_files_read(
 	const char *dir, struct token *ret, char ret_advertise[CLUSTER_SETTING_SIZE]);
+
+/* Puts admin.key into the token. Fails if the cluster does not trust that key. */
+bool cluster_files_read_admin_key(const char *dir, struct token *t);
 
 /* Appends an address to TOKEN_PEERS or TOKEN_VIPS, unless it is there. */
 void cluster_files_add_address(struct token *t, enum token_field field, const char *address);

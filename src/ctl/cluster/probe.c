@@ -16,7 +16,7 @@
 enum { PEERS_MAX = 8, TIMEOUT_MS = 3000, RESEND_MS = 200 };
 
 /* Ordered from the least to the most conclusive about the token. */
-enum finding { NO_RESPONSE, CONNECTED, RUNS, OTHER_KEY, ACCEPTS };
+enum finding { NO_RESPONSE, PORT_CLOSED, CONNECTED, RUNS, OTHER_KEY, ACCEPTS };
 
 struct peer {
 	struct addr addr;
@@ -131,6 +131,8 @@ static void read_tcp(struct peer *peer)
 	}
 	if (n == 0 || (n < 0 && errno == ECONNRESET))
 		note(peer, RUNS);
+	else if (n < 0 && errno == ECONNREFUSED)
+		note(peer, PORT_CLOSED);
 	close_socket(&peer->tcp);
 }
 
@@ -161,7 +163,7 @@ static bool wait_for_input(struct probe *p)
 	return true;
 }
 
-static bool report(const struct peer *best, const char *peers, char text[PROBE_TEXT_SIZE])
+static bool report(const struct peer *best, const struct token *t, char text[PROBE_TEXT_SIZE])
 {
 	char ip[ADDR_TEXT_MAX];
 
@@ -188,12 +190,17 @@ static bool report(const struct peer *best, const char *peers, char text[PROBE_T
 			"with "
 			"\"aegisctl cluster token\" on a member.",
 			ip);
+	/* `init --shared` prints its token before the first node's restart, so this is no fault. */
+	else if (best->finding == PORT_CLOSED && t->fields[TOKEN_SHARED][0])
+		snprintf(text, PROBE_TEXT_SIZE,
+			"Restart aegislb on %s first, so that it opens the cluster's port %d.", ip,
+			TOKEN_PORT);
 	else
 		snprintf(text, PROBE_TEXT_SIZE,
 			"The token is unchecked: no node is reachable at %.200s, port %d. This "
 			"machine "
 			"joins once one is.",
-			peers, TOKEN_PORT);
+			t->fields[TOKEN_PEERS], TOKEN_PORT);
 	return best->finding == ACCEPTS || best->finding < RUNS;
 }
 
@@ -220,5 +227,5 @@ bool cluster_probe(const struct token *t, char text[PROBE_TEXT_SIZE])
 		close_socket(&peer->tcp);
 	}
 	seal_ring_free(p.ring);
-	return report(best, t->fields[TOKEN_PEERS], text);
+	return report(best, t, text);
 }

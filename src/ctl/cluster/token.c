@@ -2,6 +2,7 @@
 
 #include "base/wire.h"
 #include "net/addr.h"
+#include "revision/revision.h"
 
 #include <ctype.h>
 #include <sodium.h>
@@ -9,7 +10,9 @@
 #include <stdlib.h>
 
 #define NAME "aegislb"
-#define PREFIX NAME "1-"
+#define PREFIX_1 NAME "1-"
+#define PREFIX_2 NAME "2-"
+#define PREFIX_LENGTH (sizeof(PREFIX_1) - 1)
 #define BLANKS " \t\r\n"
 #define VARIANT sodium_base64_VARIANT_URLSAFE_NO_PADDING
 
@@ -43,15 +46,26 @@ const char *token_encode(const struct token *t, char buf[TOKEN_TEXT_SIZE])
 {
 	uint8_t bytes[BYTES_MAX], hash[crypto_generichash_BYTES_MIN];
 	struct wire_writer w = wire_write(bytes, sizeof(bytes));
+	bool is_format_2 = t->fields[TOKEN_SHARED][0] || t->fields[TOKEN_ADMIN_KEY][0];
+	int n = is_format_2 ? TOKEN_FIELDS : TOKEN_SHARED - !t->fields[TOKEN_PROFILE][0];
 
-	for (int i = 0; i < TOKEN_FIELDS - !t->fields[TOKEN_PROFILE][0]; i++) {
+	for (int i = 0; i < n; i++) {
 		wire_put_u16(&w, (uint16_t)strlen(t->fields[i]));
 		wire_put_bytes(&w, span_str(t->fields[i]));
 	}
 	wire_put_bytes(&w, check_of(bytes, wire_written(&w), hash));
-	sodium_bin2base64(stpcpy(buf, PREFIX), TOKEN_TEXT_SIZE - strlen(PREFIX), bytes,
-		wire_written(&w), VARIANT);
+	sodium_bin2base64(stpcpy(buf, is_format_2 ? PREFIX_2 : PREFIX_1),
+		TOKEN_TEXT_SIZE - PREFIX_LENGTH, bytes, wire_written(&w), VARIANT);
 	return buf;
+}
+
+static bool is_admin_key(const char *text)
+{
+	struct admin_key key;
+	bool is_valid = !admin_key_parse(span_str(text), &key);
+
+	sodium_memzero(&key, sizeof(key));
+	return is_valid;
 }
 
 static bool is_valid_field(enum token_field field, const char *text)
@@ -63,7 +77,11 @@ static bool is_valid_field(enum token_field field, const char *text)
 	if (field == TOKEN_PROFILE)
 		return strlen(text) < 16 && !text[strspn(text, "abcdefghijklmnopqrstuvwxyz")];
 	if (!text[0])
-		return field == TOKEN_VIPS || field == TOKEN_TLS_KEYS;
+		return field != TOKEN_PEERS && field != TOKEN_KEYS;
+	if (field == TOKEN_SHARED)
+		return revision_is_name(text);
+	if (field == TOKEN_ADMIN_KEY)
+		return is_admin_key(text);
 	if (field == TOKEN_KEYS || field == TOKEN_TLS_KEYS) {
 		ring = seal_ring_parse(span_str(text), "", copy, sizeof(copy));
 		is_valid = ring != NULL;
@@ -80,17 +98,22 @@ static bool is_valid_field(enum token_field field, const char *text)
 const char *token_decode(const char *text, struct token *ret)
 {
 	static const char damaged[] = "the token is incomplete or mistyped; copy all of it again";
+	static const char newer[] =
+		"the token is mistyped, or needs a newer aegislb on this machine";
 	uint8_t bytes[BYTES_MAX], hash[crypto_generichash_BYTES_MIN];
 	struct wire_reader r;
+	bool is_format_2;
 	size_t n;
 
 	text += strspn(text, BLANKS);
-	if (strncmp(text, PREFIX, strlen(PREFIX)) != 0)
+	is_format_2 = text_starts(text, PREFIX_2);
+	if (!is_format_2 && !text_starts(text, PREFIX_1))
 		return strncmp(text, NAME, strlen(NAME)) == 0 &&
 				       strspn(text + strlen(NAME), "23456789") > 0
-			       ? "the token is mistyped, or needs a newer aegislb on this machine"
-			       : "this is not a whole token, which starts with " PREFIX;
-	text += strlen(PREFIX);
+			       ? newer
+			       : "this is not a whole token, which starts with " PREFIX_1
+				 " or " PREFIX_2;
+	text += PREFIX_LENGTH;
 	if (sodium_base642bin(bytes, sizeof(bytes), text, strlen(text), BLANKS, &n, NULL, VARIANT) <
 			0 ||
 		n < CHECK_BYTES)
@@ -100,29 +123,38 @@ const char *token_decode(const char *text, struct token *ret)
 		return damaged;
 	r = wire_read(span_of(bytes, n));
 	for (int i = 0; i < TOKEN_FIELDS; i++) {
-		struct span field =
-			wire_bytes(&r, i == TOKEN_PROFILE && wire_left(&r) == 0 ? 0 : wire_u16(&r));
+		bool is_absent = !is_format_2 &&
+				 (i > TOKEN_PROFILE || (i == TOKEN_PROFILE && wire_left(&r) == 0));
+		struct span field = wire_bytes(&r, is_absent ? 0 : wire_u16(&r));
 
 		if (r.failed || field.n >= TOKEN_FIELD_SIZE)
-			return damaged;
+			return newer; /* the checksum is right, but the layout is unknown */
 		snprintf(ret->fields[i], TOKEN_FIELD_SIZE, "%.*s", (int)field.n,
 			(const char *)field.p);
 		if (!is_valid_field(i, ret->fields[i]))
 			return "the token has an invalid address or key; make a new one with "
 			       "\"aegisctl cluster token\"";
 	}
-	return wire_left(&r) > 0 ? damaged : NULL;
+	return wire_left(&r) > 0 ? newer : NULL;
+}
+
+static const char *find_prefix(const char *text)
+{
+	while ((text = strstr(text, NAME)) && !text_starts(text, PREFIX_1) &&
+		!text_starts(text, PREFIX_2))
+		text++;
+	return text;
 }
 
 const char *token_decode_pasted(const char *text, struct token *ret)
 {
-	const char *start = strstr(text, PREFIX), *error;
+	const char *start = find_prefix(text), *error;
 	char words[TOKEN_TEXT_SIZE], *blank;
 	size_t n = 0;
 
 	if (!start)
 		return token_decode(text, ret);
-	if (strstr(start + 1, PREFIX))
+	if (find_prefix(start + 1))
 		return "found more than one token; give only the one for this machine's role";
 	/* A wrapped token may have a backslash, or the ">" of a quotation, between its parts. */
 	for (; *start && *start != '#' && n + 1 < sizeof(words); start++)

@@ -2,7 +2,10 @@
  * keys, and is not encrypted.
  *
  * Format 1 is "aegislb1-" and then, in unpadded URL-safe base64, the fields below, each after its
- * 16-bit length, and the first 4 bytes of their BLAKE2b-128 hash. An empty profile is left out.
+ * 16-bit length, and the first 4 bytes of their BLAKE2b-128 hash. It ends with TOKEN_PROFILE,
+ * which is left out if it is empty. Format 2 is "aegislb2-" and all fields. Only a token with a name or
+ * an admin key has that format, so that earlier releases accept the others.
+ *
  * Call sodium_init() first. */
 #ifndef CTL_CLUSTER_TOKEN_H
 #define CTL_CLUSTER_TOKEN_H
@@ -10,15 +13,17 @@
 #include "seal/ring.h"
 
 enum token_field {
-	TOKEN_PEERS,	/* IP addresses, separated by spaces */
-	TOKEN_VIPS,	/* likewise, with prefix lengths; "" for a backend node */
-	TOKEN_KEYS,	/* the text of cluster.key, and the admin keys: admin_list.h */
-	TOKEN_TLS_KEYS, /* the text of tls.key; "" for a balancer */
-	TOKEN_PROFILE,	/* cluster.profile, or "" */
+	TOKEN_PEERS,	 /* IP addresses, separated by spaces */
+	TOKEN_VIPS,	 /* likewise, with prefix lengths; "" for a backend node */
+	TOKEN_KEYS,	 /* the text of cluster.key, and the admin keys: admin_list.h */
+	TOKEN_TLS_KEYS,	 /* the text of tls.key; "" for a balancer */
+	TOKEN_PROFILE,	 /* cluster.profile, or "" */
+	TOKEN_SHARED,	 /* the name of the node's shared configuration, or "" */
+	TOKEN_ADMIN_KEY, /* the text of admin.key, or "" */
 	TOKEN_FIELDS
 };
 
-enum { TOKEN_FIELD_SIZE = SEAL_FILE_MAX + 1, TOKEN_TEXT_SIZE = 7 * TOKEN_FIELD_SIZE };
+enum { TOKEN_FIELD_SIZE = SEAL_FILE_MAX + 1, TOKEN_TEXT_SIZE = 10 * TOKEN_FIELD_SIZE };
 
 enum { TOKEN_PORT = 7946 }; /* of every peer */
 

@@ -2,64 +2,23 @@
 
 #include "ctl/import/verify.h"
 
-#include "base/spawn.h"
+#include "ctl/checker.h"
 
 #include <errno.h>
-#include <libgen.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #define INPUT "/dev/stdin"
 
 static const struct import_place result = {"result", 0};
 
-/* Returns the daemon that was built or installed with this program, or NULL. */
-static char *find_daemon(struct import *im)
-{
-	static const char *const names[] = {"aegislb", "../sbin/aegislb"};
-	char self[PATH_MAX] = "";
-	const char *folder =
-		readlink("/proc/self/exe", self, sizeof(self) - 1) > 0 ? dirname(self) : NULL;
-
-	for (size_t i = 0; folder && i < sizeof(names) / sizeof(names[0]); i++) {
-		char *path = arena_printf(im->arena, "%s/%s", folder, names[i]);
-
-		if (access(path, X_OK) == 0)
-			return path;
-	}
-	return NULL;
-}
-
-/* The daemon reads only regular files, so a pipe would not do. */
-static FILE *memory_file(void)
-{
-	int fd = memfd_create("import", MFD_CLOEXEC);
-	FILE *file = fd < 0 ? NULL : fdopen(fd, "w+");
-
-	if (fd >= 0 && !file)
-		close(fd);
-	return file;
-}
-
 /* Returns the wait status of the check, or -1 if it could not run. */
 static int run_check(struct import *im, FILE *conf, FILE *messages)
 {
-	char *argv[] = {find_daemon(im), (char[]){"-c"}, (char[]){"-f"}, (char[]){INPUT}, NULL};
-	int status = -1;
-	pid_t pid;
-
 	conf_print(im->conf, conf);
-	if (!argv[0] || fflush(conf) != 0 ||
-		spawn_program(argv, environ, (int[]){fileno(conf), -1, fileno(messages)}, &pid) !=
-			0)
+	if (fflush(conf) != 0)
 		return -1;
-	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		continue;
-	return status;
+	return checker_run("-c", INPUT, (int[]){fileno(conf), -1, fileno(messages)});
 }
 
 /* Omits the warning's line number, because the comments about the differences will shift the output. */
@@ -104,7 +63,7 @@ static size_t report_errors(struct import *im, FILE *messages)
 
 void import_verify(struct import *im)
 {
-	FILE *conf = memory_file(), *messages = memory_file();
+	FILE *conf = checker_file(), *messages = checker_file();
 	int status = conf && messages ? run_check(im, conf, messages) : -1;
 
 	if (status < 0)

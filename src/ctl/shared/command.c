@@ -11,12 +11,10 @@
 
 #include <errno.h>
 #include <getopt.h>
-#include <pwd.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sysexits.h>
-#include <time.h>
 #include <unistd.h>
 
 static const char usage[] =
@@ -98,34 +96,16 @@ static bool was_unencrypted(
 
 /* --- a new revision --- */
 
-static void write_author(char ret[REVISION_AUTHOR_SIZE])
-{
-	const struct passwd *account = getpwuid(geteuid());
-	const char *user = geteuid() == 0 ? getenv("SUDO_USER") : NULL;
-	char host[256] = "";
-
-	gethostname(host, sizeof(host) - 1);
-	if (!user || !user[0])
-		user = account ? account->pw_name : "unknown";
-	snprintf(ret, REVISION_AUTHOR_SIZE, "%.23s@%.40s", user, host);
-	for (char *p = ret; *p; p++)
-		if (*p <= ' ' || *p > '~')
-			*p = '?';
-}
-
 static struct revision *sign(const struct request *q, const struct revision_content *c)
 {
 	const struct session *s = &q->session;
 	struct revision_header header = s->next;
 	bool encrypts = wants_encryption(q, c);
 	struct revision *r = NULL;
-	struct timespec now;
 	const char *error;
 
-	clock_gettime(CLOCK_REALTIME, &now);
-	header.time_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 	header.is_forced = q->is_forced;
-	write_author(header.author);
+	draft_stamp(&header);
 	if (encrypts && s->n_keys == 0)
 		error = "is for nodes that terminate TLS, and this machine has no tls.key to "
 			"encrypt it; use such a node, or --unencrypted if every member may read it";

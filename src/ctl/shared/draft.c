@@ -12,9 +12,11 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <glob.h>
+#include <pwd.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 #define TOO_LARGE "it is larger than the limit of 4 MiB"
@@ -310,6 +312,8 @@ static bool include_file(struct collection *c, const struct text *from, const ch
 		why = textfile_error(error, TOO_LARGE);
 	if (why)
 		return refuse(from, "@include: cannot read \"%s\": %s", full_path(c, path), why);
+	if (c->from->filter && c->tokens.depth == 0)
+		t.data = c->from->filter(c->from->arg, t.data);
 	joined_mark(&c->joined, path, 1);
 	return add_file(c, from,
 		       (struct revision_file){
@@ -511,6 +515,32 @@ bool draft_collect(struct arena *a, struct revision_file configuration,
 		fprintf(stderr, "aegisctl: %s has no settings\n", t.path);
 	textbuf_release(&c.joined);
 	return ok && c.has_settings;
+}
+
+/* --- its header --- */
+
+static void write_author(char ret[REVISION_AUTHOR_SIZE])
+{
+	const struct passwd *account = getpwuid(geteuid());
+	const char *user = geteuid() == 0 ? getenv("SUDO_USER") : NULL;
+	char host[256] = "";
+
+	gethostname(host, sizeof(host) - 1);
+	if (!user || !user[0])
+		user = account ? account->pw_name : "unknown";
+	snprintf(ret, REVISION_AUTHOR_SIZE, "%.23s@%.40s", user, host);
+	for (char *p = ret; *p; p++)
+		if (*p <= ' ' || *p > '~')
+			*p = '?';
+}
+
+void draft_stamp(struct revision_header *header)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	header->time_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+	write_author(header->author);
 }
 
 /* --- who may read it --- */

@@ -13,6 +13,9 @@ struct draft_sources {
 	/* If not 0, `base` wins over a relative path and over a file that is older than this time. */
 	uint64_t base_time_ms;
 	struct revision_file edited; /* replaces the file with this path, unless that is NULL */
+	/* If set, returns the text to use for a file that is included at the top level. */
+	struct span (*filter)(void *arg, struct span text);
+	void *arg;
 };
 
 /* Reads a file of a draft into the arena. `path` may be "-" or a pipe. */
@@ -28,6 +31,9 @@ bool draft_check_file(const struct revision_file *file);
 
 /* Returns whether the configuration names this path as a users file. */
 bool draft_is_users_file(struct span configuration, const char *path);
+
+/* Sets the time to now, and the author to the calling user and this machine. */
+void draft_stamp(struct revision_header *header);
 
 enum draft_audience {
 	DRAFT_FOR_ANY_NODE,

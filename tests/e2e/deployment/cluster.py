@@ -18,7 +18,8 @@ from harness.labs.acme_lab import Cloudflare, Pebble
 from harness.labs.installed_lab import join_tokens
 
 ADDRESSES = {"client": 50, "gateway": 1, "lb-01": 10, "lb-02": 11, "aegis-01": 103, "aegis-02": 104,
-             "lb-03": 12, "aegis-03": 105, "lb-20": 20, "lb-21": 21, "lb-22": 22, "lb-23": 23, "lb-24": 24}
+             "lb-03": 12, "aegis-03": 105, "lb-20": 20, "lb-21": 21, "lb-22": 22, "lb-23": 23, "lb-24": 24,
+             "lb-25": 25, "lb-26": 26}
 GATEWAY, VIP = "10.10.10.1", "10.10.10.100"
 VPN_CLIENT, PUBLIC_CLIENT = "100.64.0.50", "198.51.100.50"
 ENGINES = {"aegis-01": "docker", "aegis-02": "podman"}

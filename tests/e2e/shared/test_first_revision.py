@@ -1,0 +1,258 @@
+"""`cluster init --shared` and `join` make a pair of a working machine, with one command and one restart on each."""
+
+import re
+import shutil
+import ssl
+import subprocess
+
+import pytest
+
+from harness import release
+from harness.lab import wait_until
+from harness.labs.installed_lab import TOP, installed_machines, join_tokens
+from harness.shared_lab import USERS, VIP, Cluster, Node, site
+
+pytestmark = pytest.mark.real_root
+
+CONF, INIT = "/etc/aegislb.conf", f"aegisctl cluster init --vip {VIP}/24 --shared web"
+PACKAGE_FILE = (TOP / "contrib/debian/aegislb.conf").read_text()
+SMALL = """user = "aegislb";
+listeners = ( { name = "a"; mode = "http"; bind = "*:80"; routes = ( { respond = { body = "a"; }; } ); } );
+"""
+WORKING = f"""# The sites of example.org
+user : "aegislb"; acme = {{ directory = "internal"; }};
+# Two are enough.
+workers = 2;
+status = {{ socket_mode = "0600"; http = {{ bind = ["127.0.0.1:8081"]; }}; }};
+sites = ( {site("www")} );  # the home page
+@include "aegislb/conf.d/*.conf"
+"""
+SNAPSHOT = "find /etc/aegislb* /etc/.aegislb* /var/lib/aegislb -type f -exec md5sum {} + 2>/dev/null | sort"
+
+
+def only_token(output):
+    (token,) = re.findall(r"aegisctl cluster join (\S+)", output)
+    return token
+
+
+def certificate(cluster, node):
+    with cluster.connect("www", node.address) as connection:
+        return connection.getpeercert(True)
+
+
+def serves(cluster, expected, *arguments, **options):
+    try:
+        return cluster.get(*arguments, **options) == expected
+    except OSError:
+        return False
+
+
+def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
+    with Cluster(tmp_path, 2) as cluster:
+        first, second = cluster.nodes = [Node(cluster, "lb-01"), Node(cluster, "lb-02")]
+        for node in cluster.nodes:
+            cluster.enter_context(node.listen())
+            node.shared = "web"
+        first.output("mkdir /etc/aegislb/conf.d; cat >/etc/aegislb/conf.d/users", USERS)
+        first.output("cat >/etc/aegislb/conf.d/wiki.conf",
+                     'node = "lb-01";\nsites = ( ' + site("wiki", 'auth = { users = "users"; };') + " );\n")
+        first.output(f"cat >{CONF}", WORKING)
+        first.start()
+        root = wait_until(lambda: re.search("(?s)-----BEGIN.*", first.run("aegisctl show ca").stdout), 30, "a root")[0]
+        cluster.context = ssl.create_default_context(cadata=root)
+        for name in ("www", "wiki"):
+            wait_until(lambda: serves(cluster, (200, "lb-01"), name, address=first.address, user="alice"), 30, name)
+        issued = certificate(cluster, first)
+
+        output = first.output(INIT)
+        assert f"{CONF}.before-shared" in output and "admin key" in output and "@include" not in output
+        assert first.path(f"{CONF}.before-shared").read_text() == WORKING
+        own = first.path(CONF).read_text()
+        assert all(line in own for line in ("# Two are enough.\nworkers = 2;", "socket_mode", 'node = "lb-01"'))
+        assert "sites" not in own and "8081" not in own
+        second.output(f"cat >{CONF}", PACKAGE_FILE)
+        output = second.output(f"aegisctl cluster join {only_token(output)}")
+        assert f"Restart aegislb on {first.address} first" in output
+        assert "unchecked" not in output and "@include" not in output
+
+        first.stop()
+        first.start()
+        assert first.get("www") == (200, "lb-01") and first.get("wiki")[0] == 401
+        assert cluster.owner() is first
+        second.start()
+        assert cluster.settle() == 1
+        wait_until(lambda: serves(cluster, (200, "lb-02"), "wiki", address=second.address, user="alice"), 30, "lb-02")
+        wait_until(lambda: serves(cluster, (200, "lb-02"), "www", address=second.address), 30, "lb-02")
+        assert certificate(cluster, first) == certificate(cluster, second) == issued
+        wait_until(lambda: first.problems() == second.problems() == {}, 30, "no problems")
+        assert second.output("ps -o user= -C aegislb").split() == ["aegislb"]
+
+        first.stop()
+        exported = second.output("aegisctl export")
+        assert "# The sites of example.org" in exported and "# the home page" in exported
+        assert not re.search("workers|user |socket_mode", exported)
+        second.output("EDITOR='sed -i s/www/home/' aegisctl edit")
+        assert second.output("aegisctl export | tee /run/web.conf") == exported.replace("www", "home")
+        second.output("sed -i s/home.example/www.example/ /run/web.conf; aegisctl apply /run/web.conf")
+        assert second.own()["number"] == 3
+
+
+@pytest.fixture(scope="module")
+def booted(tmp_path_factory):
+    with installed_machines(tmp_path_factory.mktemp("machines"), {"lb-01": 10, "lb-02": 11}) as machines:
+        yield machines
+
+
+class Shell:
+    """A machine without a daemon, whose files are those of a new installation."""
+
+    def __init__(self, machines, name):
+        self.machines, self.name = machines, name
+        self("rm -rf /etc/aegislb* /etc/default/aegislb /var/lib/aegislb /run/site; "
+             "systemd-tmpfiles --create /run/aegislb.tmpfiles")
+
+    def __call__(self, script, stdin=""):
+        return self.machines.output(self.name, script, stdin)
+
+    def write(self, path, text):
+        self(f"mkdir -p $(dirname {path}); cat >{path}", text)
+
+    def refused(self, script):
+        """Returns the output of a command that must fail and change no file."""
+        before, result = self(SNAPSHOT), self.machines.run(self.name, script)
+        assert result.returncode == 1 and self(SNAPSHOT) == before
+        return result.stdout
+
+    def is_shared(self, file=CONF):
+        return 'revision 1 of the shared configuration "web"' in self(f"aegislb -c -f {file}")
+
+
+@pytest.fixture
+def first(booted):
+    return Shell(booted, "lb-01")
+
+
+@pytest.fixture
+def second(booted):
+    return Shell(booted, "lb-02")
+
+
+def test_init_names_what_a_revision_cannot_carry(first):
+    first("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a.example.org "
+          "-addext subjectAltName=DNS:a.example.org -keyout - >/etc/aegislb/certs/a.pem")
+    first.write("/etc/default/aegislb", '# The application\nAPP="127.0.0.1:3000"\nCPUS=2\n')
+    first.write("/etc/aegislb/tls.conf", 'tls = { certificates = ["certs"]; };')
+    first.write(CONF, """user = "aegislb"; workers = ${CPUS};
+        log = { target = ${TARGET:-/var/log//aegislb/main.log}; };
+        limits = { mirrored_connections = 10; };
+        discovery = { docker = { socket = "/run/site/docker.sock"; entrypoint = "https"; }; };
+        sites = ( { host = "a.example.org"; servers = [${APP}]; } );
+        listeners = ( { name = "https"; bind = ["10.10.10.10:443"];
+            @include "aegislb/tls.conf"
+        } );""")
+    output = first(INIT)
+    for need in ("Copy /etc/aegislb/certs ", "variable APP", "/run/site/docker.sock", "127.0.0.1:3000", '"*:443"'):
+        assert need in output
+    assert "CPUS" not in output and "mirrored_connections" in first(f"cat {CONF}")
+
+
+def test_a_linked_file_in_another_place_keeps_its_link_mode_and_user(first):
+    local = 'user = "nobody"; state_dir = "state"; status = { socket = "run/lb.sock"; };'
+    first.write("/run/site/real/lb.conf", SMALL.replace('user = "aegislb";', local))
+    first("cd /run/site; chmod 640 real/lb.conf; ln -s real/lb.conf lb.conf; " + INIT + " -f lb.conf --dir keys")
+    assert first.is_shared("/run/site/lb.conf")
+    assert first("cd /run/site; stat -c '%U %a' lb.conf real/lb.conf lb.conf.before-shared state state/* keys/*.key"
+                 ).splitlines() == ["root 777", "root 640", "root 640", "nobody 750", "nobody 600", "nobody 600",
+                                    "root 600", "nobody 600", "nobody 600"]
+
+
+def test_a_daemon_without_user_stays_root(first):
+    first.write(CONF, SMALL.replace('user = "aegislb";', ""))
+    first(INIT)
+    assert "user =" not in first(f"aegislb -f {CONF} --print-config")
+
+
+@pytest.mark.parametrize("text, reason", [
+    (SMALL + "wrokers = 1;", "wrokers"),
+    ('shared = "web";\n' + SMALL, "already has shared"),
+    (SMALL + 'cluster = { keys = "/run/site/key"; };', "already makes this machine a member"),
+    (SMALL.replace("respond", 'auth = { users = ${USERS:-/run/site/users}; }; respond'), "without variables"),
+    (SMALL + '@include "/run/site/state.conf"', "state_dir would change"),
+], ids=["typo", "shared", "member", "variable", "meaning"])
+def test_an_error_changes_nothing(first, text, reason):
+    first.write("/run/site/users", USERS)
+    first.write("/run/site/state.conf", 'state_dir = "../../var/lib/aegislb";')
+    first("umask 077; aegislb --genkey >/run/site/key; echo old >/var/lib/aegislb/shared.history")
+    first.write(CONF, text)
+    output = first.refused(INIT)
+    assert reason in output and "Nothing changed." in output
+
+
+def test_init_can_be_repeated_after_a_crash_at_any_step(first):
+    if not shutil.which("strace"):
+        pytest.skip("strace is not installed")
+    for step in range(1, 30):
+        first("rm -f /etc/aegislb/*.* /etc/aegislb.conf* /var/lib/aegislb/*")
+        first.write(CONF, SMALL)
+        crash = f"strace -o /dev/null -e inject=link,linkat:signal=KILL:when={step}"
+        if first.machines.run("lb-01", f"{crash} {INIT}").returncode == 0:
+            break
+        assert first(f"cat {CONF}") == SMALL
+        only_token(first(INIT))
+        assert first.is_shared() and "pending\n" not in first("ls /etc/aegislb")
+    assert 8 < step < 29
+    assert "cluster token --admin" in first.refused(INIT)
+
+
+def test_init_keeps_the_keys_of_a_plain_init_and_sets_old_revisions_aside(first):
+    first.write(CONF, SMALL)
+    first(f"aegisctl cluster init --vip {VIP}/24; echo old >/var/lib/aegislb/shared.history")
+    keys = first("cat /etc/aegislb/*.key")
+    assert "/var/lib/aegislb/shared.history.before-shared" in first(INIT)
+    assert first.is_shared() and first("cat /etc/aegislb/*.key") == keys
+
+
+def test_only_an_admin_token_lets_its_node_apply(first, second):
+    first.write(CONF, SMALL)
+    token = only_token(first(INIT))
+    assert only_token(first("aegisctl cluster token --admin")) == token
+    plain = join_tokens(first("aegisctl cluster token"))
+    assert len(plain) == 3 and all(text.startswith("aegislb1-") for text in plain.values())
+    second(f"aegisctl cluster join {plain['both']}; test ! -e {CONF}")
+    second(f"aegisctl cluster join {only_token(first('aegisctl cluster token --shared apps'))}")
+    assert 'shared = "apps";' in second(f"cat {CONF}")
+    assert "admin.key" in second.refused("aegisctl cluster token --admin")
+    second(f"aegisctl cluster join {token}")
+    assert second("stat -c '%U %a' /etc/aegislb/admin.key") == "root 600\n"
+    second.write(CONF, SMALL)
+    assert "another cluster" in second.refused(INIT)
+
+
+def test_join_changes_no_line_of_an_edited_file(first, second):
+    first.write(CONF, SMALL)
+    token = only_token(first(INIT))
+    second.write(CONF, PACKAGE_FILE + "# mine\n")
+    advice = re.search(r'(?m)^shared = "web";\n.*\n', second(f"aegisctl cluster join {token}"))[0]
+    assert second(f"cat {CONF}") == PACKAGE_FILE + "# mine\n"
+    second(f"cat >>{CONF}; aegislb -c -f {CONF}", advice)
+    assert "already loads" in second(f"aegisctl cluster join {token}")
+
+
+def test_join_replaces_the_file_of_each_released_package(first, second):
+    first.write(CONF, SMALL)
+    token = only_token(first(INIT))
+    for commit in release.COMMITS:
+        shown = subprocess.run([*release.GIT, "show", f"{commit}:contrib/debian/aegislb.conf"], capture_output=True,
+                               text=True)
+        second.write(CONF, shown.stdout or PACKAGE_FILE)
+        assert "now loads" in second(f"aegisctl cluster join {token}")
+
+
+def test_a_released_aegisctl_asks_for_an_upgrade_only_for_the_new_token(first, tmp_path):
+    first.write(CONF, SMALL)
+    new, plain = only_token(first(INIT)), join_tokens(first("aegisctl cluster token"))["both"]
+    released = release.built_tree(release.LATEST) / "aegisctl"
+    join = [released, "cluster", "join", "--no-check", "--dir", tmp_path / "keys"]
+    refused = subprocess.run([*join, new], capture_output=True, text=True)
+    assert refused.returncode == 1 and "needs a newer aegislb" in refused.stderr and not (tmp_path / "keys").exists()
+    subprocess.run([*join, plain], check=True)

@@ -1,0 +1,81 @@
+#include "ctl/cluster/token.h"
+
+#include "revision/admin_key.h"
+
+#include <criterion/criterion.h>
+#include <sodium.h>
+#include <stdio.h>
+
+static struct token t, decoded;
+static char text[TOKEN_TEXT_SIZE];
+
+static void make_plain_token(void)
+{
+	cr_assert(sodium_init() >= 0);
+	snprintf(t.fields[TOKEN_PEERS], TOKEN_FIELD_SIZE, "10.0.0.1");
+	seal_ring_generate(t.fields[TOKEN_KEYS]);
+}
+
+TestSuite(token, .init = make_plain_token);
+
+static void expect_round_trip(const char *prefix)
+{
+	memset(&decoded, 'x', sizeof(decoded));
+	cr_expect(text_starts(token_encode(&t, text), prefix));
+	cr_assert_null(token_decode(text, &decoded));
+	for (int i = 0; i < TOKEN_FIELDS; i++)
+		cr_expect_str_eq(decoded.fields[i], t.fields[i]);
+}
+
+Test(token, has_the_first_format_without_a_name_or_an_admin_key)
+{
+	expect_round_trip("aegislb1-");
+	snprintf(t.fields[TOKEN_PROFILE], TOKEN_FIELD_SIZE, "slow");
+	expect_round_trip("aegislb1-");
+}
+
+Test(token, carries_a_name_and_an_admin_key_in_the_second_format)
+{
+	struct admin_key key;
+
+	admin_key_generate(&key);
+	admin_key_format(&key, t.fields[TOKEN_ADMIN_KEY]);
+	expect_round_trip("aegislb2-");
+	snprintf(t.fields[TOKEN_SHARED], TOKEN_FIELD_SIZE, "web");
+	expect_round_trip("aegislb2-");
+	t.fields[TOKEN_ADMIN_KEY][0] = '\0';
+	expect_round_trip("aegislb2-");
+}
+
+Test(token, is_refused_with_the_prefix_of_another_format)
+{
+	token_encode(&t, text);
+	text[strlen("aegislb")] = '2';
+	cr_expect_not_null(token_decode(text, &decoded));
+	snprintf(t.fields[TOKEN_SHARED], TOKEN_FIELD_SIZE, "web");
+	token_encode(&t, text);
+	text[strlen("aegislb")] = '1';
+	cr_expect_not_null(token_decode(text, &decoded));
+	text[strlen("aegislb")] = '3';
+	cr_expect_not_null(strstr(token_decode(text, &decoded), "newer"));
+}
+
+Test(token, is_refused_with_an_invalid_name_or_admin_key)
+{
+	snprintf(t.fields[TOKEN_SHARED], TOKEN_FIELD_SIZE, "a\"; user = \"root");
+	cr_expect_not_null(token_decode(token_encode(&t, text), &decoded));
+	t.fields[TOKEN_SHARED][0] = '\0';
+	snprintf(t.fields[TOKEN_ADMIN_KEY], TOKEN_FIELD_SIZE, "admin-secret-1 short");
+	cr_expect_not_null(token_decode(token_encode(&t, text), &decoded));
+}
+
+Test(token, is_found_in_pasted_output)
+{
+	static char pasted[2 * TOKEN_TEXT_SIZE];
+
+	snprintf(t.fields[TOKEN_SHARED], TOKEN_FIELD_SIZE, "web");
+	snprintf(pasted, sizeof(pasted), "restart aegislb\n$ aegisctl cluster join %s  # both\n",
+		token_encode(&t, text));
+	cr_assert_null(token_decode_pasted(pasted, &decoded));
+	cr_expect_str_eq(decoded.fields[TOKEN_SHARED], "web");
+}

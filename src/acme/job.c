@@ -129,10 +129,10 @@ static bool add_name(struct job *job, const char *name, struct failure *f)
 	char normal[HOSTNAME_SIZE];
 
 	if (hostname_normalize(span_str(base), normal) < 0 || strcmp(normal, base) != 0 ||
-		hostname_is_address(span_str(normal)))
+		(job->kind == JOB_ORDER && hostname_is_address(span_str(normal))))
 		return fail(f, FAILURE_CONFIG,
 			"names: found \"%s\", expected a lower-case DNS name", name);
-	if (base != name && !job_uses(job, "dns-01"))
+	if (base != name && job->kind == JOB_ORDER && !job_uses(job, "dns-01"))
 		return fail(f, FAILURE_CONFIG, "the wildcard %s needs the dns-01 challenge", name);
 	for (size_t i = 0; i < job->n_names; i++) {
 		if (strcmp(job->names[i], name) == 0)
@@ -186,9 +186,19 @@ static bool read_eab(const json_t *eab, struct job *job, struct failure *f)
 	return read_secret(eab, "hmac_key", &job->eab_key, f);
 }
 
-static bool read_order(const json_t *json, struct job *job, struct failure *f)
+static bool read_key_type(const json_t *json, struct job *job, struct failure *f)
 {
 	job->key_type = "ec256";
+	if (!read_string(json, "key_type", &job->key_type, f))
+		return false;
+	return pki_is_key_type(job->key_type) ||
+	       fail(f, FAILURE_CONFIG,
+		       "key_type: found \"%s\", expected ec256, ec384, rsa2048, rsa3072 or rsa4096",
+		       job->key_type);
+}
+
+static bool read_order(const json_t *json, struct job *job, struct failure *f)
+{
 	job->challenge = member_or(json, "challenge", "");
 	job->agree_tos = json_is_true(json_object_get(json, "agree_tos"));
 	if (!job_uses(job, "dns-01") && !job_uses(job, "http-01") && !job_uses(job, "tls-alpn-01"))
@@ -199,15 +209,9 @@ static bool read_order(const json_t *json, struct job *job, struct failure *f)
 		!read_string(json, "email", &job->email, f) ||
 		!read_string(json, "account_key", &job->account_key, f) ||
 		!read_string(json, "account_url", &job->account_url, f) ||
-		!read_string(json, "profile", &job->profile, f) ||
-		!read_string(json, "key_type", &job->key_type, f) ||
+		!read_string(json, "profile", &job->profile, f) || !read_key_type(json, job, f) ||
 		!read_eab(json_object_get(json, "eab"), job, f))
 		return false;
-	if (!pki_is_key_type(job->key_type))
-		return fail(f, FAILURE_CONFIG,
-			"key_type: found \"%s\", expected ec256, ec384, rsa2048, rsa3072 or "
-			"rsa4096",
-			job->key_type);
 	return !job_uses(job, "dns-01") || read_dns(json_object_get(json, "dns"), &job->dns, f);
 }
 
@@ -215,7 +219,7 @@ bool job_parse(const json_t *json, struct job *job, struct failure *f)
 {
 	json_int_t version = json_integer_value(json_object_get(json, "version"));
 
-	*job = (struct job){.is_order = member_is(json, "job", "order"), .timeout = 900};
+	*job = (struct job){.kind = JOB_RENEWAL_INFO, .timeout = 900};
 	if (version != JOB_VERSION)
 		return fail(f, FAILURE_CONFIG,
 			"version: found %lld, expected %d (aegislb and aegislb-acme must be of the "
@@ -226,19 +230,28 @@ bool job_parse(const json_t *json, struct job *job, struct failure *f)
 		!read_string(json, "certificate", &job->certificate, f) ||
 		!read_seconds(json, "timeout", &job->timeout, f))
 		return false;
+	if (member_is(json, "job", "issue")) {
+		job->kind = JOB_ISSUE;
+		job->roots = json_object_get(json, "roots");
+		return read_names(json_object_get(json, "names"), job, f) &&
+		       read_key_type(json, job, f);
+	}
 	if (!is_https(job->directory))
 		return fail(f, FAILURE_CONFIG, "directory: expected an https URL");
-	if (job->is_order)
+	if (member_is(json, "job", "order")) {
+		job->kind = JOB_ORDER;
 		return read_order(json, job, f);
+	}
 	if (!member_is(json, "job", "renewal_info"))
-		return fail(f, FAILURE_CONFIG, "job: found \"%s\", expected order or renewal_info",
+		return fail(f, FAILURE_CONFIG,
+			"job: found \"%s\", expected order, renewal_info or issue",
 			member_or(json, "job", ""));
 	return job->certificate || fail(f, FAILURE_CONFIG, "certificate is missing");
 }
 
 bool job_uses(const struct job *job, const char *challenge)
 {
-	return strcmp(job->challenge, challenge) == 0;
+	return text_eq(job->challenge, challenge);
 }
 
 char *job_read_secret(const struct job_secret *secret, const char *what, struct failure *f)

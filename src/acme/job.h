@@ -22,8 +22,11 @@ struct job_dns {
 	unsigned propagation_timeout, propagation_delay;
 };
 
+enum job_kind { JOB_ORDER, JOB_RENEWAL_INFO, JOB_ISSUE };
+
 struct job {
-	bool is_order; /* otherwise it asks for renewal information */
+	enum job_kind kind;
+	const json_t *roots; /* of the internal CA, as PEM strings; NULL or empty: none yet */
 	const char *directory, *ca_file, *certificate;
 	unsigned timeout;
 

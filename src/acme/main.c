@@ -1,4 +1,5 @@
 /* aegislb-acme runs one ACME job for the daemon. See doc/internals/acme-helper.md. */
+#include "acme/internal_ca.h"
 #include "acme/order.h"
 #include "acme/renewal.h"
 #include "config-build.h"
@@ -35,14 +36,14 @@ static int report(const struct channel *ch, json_t *result)
 static int run(struct channel *ch, const struct job *job)
 {
 	struct ca ca = {.ch = ch, .job = job, .http = http_new(ch)};
-	bool uses_dns = job->is_order && job_uses(job, "dns-01");
+	bool uses_dns = job_uses(job, "dns-01");
 	struct records *records = uses_dns ? records_new(ch, ca.http, job) : NULL;
 	json_t *result = NULL;
 	int status;
 
-	channel_set_timeout(ch, job->timeout);
 	if ((records || !uses_dns) && ca_open(&ca))
-		result = job->is_order ? order_certificate(&ca, records) : renewal_fetch(&ca);
+		result = job->kind == JOB_ORDER ? order_certificate(&ca, records)
+						: renewal_fetch(&ca);
 	status = report(ch, result);
 	if (records) {
 		channel_begin_cleanup(ch);
@@ -77,6 +78,9 @@ int main(int argc, char **argv)
 		json = channel_read(&ch);
 	if (!json || !job_parse(json, &job, &ch.failure))
 		return report(&ch, NULL);
+	channel_set_timeout(&ch, job.timeout);
+	if (job.kind == JOB_ISSUE)
+		return report(&ch, internal_ca_issue(&ch, &job));
 	if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) {
 		fail(&ch.failure, FAILURE_INTERNAL, "cannot initialize libcurl");
 		return report(&ch, NULL);

@@ -1,6 +1,7 @@
 #include "acme/pki.h"
 
 #include "acme/text.h"
+#include "net/addr.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -62,8 +63,7 @@ EVP_PKEY *pki_parse_key(const char *pem)
 	return key;
 }
 
-/* Frees a memory BIO, and returns its content if `ok`. */
-static char *take_text(BIO *out, bool ok)
+char *pki_take_text(BIO *out, bool ok)
 {
 	char *data, *text = NULL;
 	long size = BIO_get_mem_data(out, &data);
@@ -78,24 +78,32 @@ char *pki_key_pem(const EVP_PKEY *key)
 {
 	BIO *out = must(BIO_new(BIO_s_mem()));
 
-	return must(take_text(out, PEM_write_bio_PrivateKey(out, key, NULL, NULL, 0, NULL, NULL)));
+	return must(
+		pki_take_text(out, PEM_write_bio_PrivateKey(out, key, NULL, NULL, 0, NULL, NULL)));
 }
 
-static X509_EXTENSION *alternative_names(const char *const *names, size_t n, bool critical)
+static bool is_address(const char *name)
+{
+	struct addr ip;
+
+	return addr_parse_ip(name, &ip);
+}
+
+X509_EXTENSION *pki_alternative_names(const char *const *names, size_t n, bool critical)
 {
 	GENERAL_NAMES *list = must(GENERAL_NAMES_new());
 	X509_EXTENSION *extension;
 
 	for (size_t i = 0; i < n; i++)
 		sk_GENERAL_NAME_push(
-			list, must(a2i_GENERAL_NAME(NULL, NULL, NULL, GEN_DNS, names[i], 0)));
+			list, must(a2i_GENERAL_NAME(NULL, NULL, NULL,
+				      is_address(names[i]) ? GEN_IPADD : GEN_DNS, names[i], 0)));
 	extension = X509V3_EXT_i2d(NID_subject_alt_name, critical, list);
 	GENERAL_NAMES_free(list);
 	return must(extension);
 }
 
-/* Returns an empty subject if `name` is NULL or cannot be a common name. */
-static X509_NAME *subject_of(const char *name)
+X509_NAME *pki_subject(const char *name)
 {
 	X509_NAME *subject = must(X509_NAME_new());
 
@@ -118,9 +126,9 @@ char *pki_request(EVP_PKEY *key, const char *const *names, size_t n)
 	/* Some CAs require a common name. It is the first name that fits. */
 	for (size_t i = 0; i < n && !common; i++)
 		common = strlen(names[i]) <= COMMON_NAME_MAX ? names[i] : NULL;
-	subject = subject_of(common);
-	if (sk_X509_EXTENSION_push(
-		    extensions, alternative_names(names, n, X509_NAME_entry_count(subject) == 0)) &&
+	subject = pki_subject(common);
+	if (sk_X509_EXTENSION_push(extensions,
+		    pki_alternative_names(names, n, X509_NAME_entry_count(subject) == 0)) &&
 		X509_REQ_set_subject_name(request, subject) &&
 		X509_REQ_add_extensions(request, extensions) && X509_REQ_set_pubkey(request, key) &&
 		X509_REQ_sign(request, key, EVP_sha256()))
@@ -151,11 +159,11 @@ static X509_EXTENSION *acme_identifier(const char *key_authorization)
 
 char *pki_challenge_certificate(EVP_PKEY *key, const char *name, const char *key_authorization)
 {
-	X509_EXTENSION *names = alternative_names(&name, 1, false);
+	X509_EXTENSION *names = pki_alternative_names(&name, 1, false);
 	X509_EXTENSION *identifier = acme_identifier(key_authorization);
 	BIO *out = must(BIO_new(BIO_s_mem()));
 	X509 *cert = must(X509_new());
-	X509_NAME *subject = subject_of("ACME challenge");
+	X509_NAME *subject = pki_subject("ACME challenge");
 	bool ok = X509_set_version(cert, X509_VERSION_3) &&
 		  ASN1_INTEGER_set(X509_get_serialNumber(cert), 1) &&
 		  X509_set_subject_name(cert, subject) && X509_set_issuer_name(cert, subject) &&
@@ -169,10 +177,10 @@ char *pki_challenge_certificate(EVP_PKEY *key, const char *name, const char *key
 	X509_EXTENSION_free(names);
 	X509_EXTENSION_free(identifier);
 	X509_free(cert);
-	return take_text(out, ok);
+	return pki_take_text(out, ok);
 }
 
-static X509 *parse_leaf(const char *pem)
+X509 *pki_parse_certificate(const char *pem)
 {
 	BIO *in = must(BIO_new_mem_buf(pem, -1));
 	X509 *leaf = PEM_read_bio_X509(in, NULL, NULL, no_password);
@@ -183,7 +191,7 @@ static X509 *parse_leaf(const char *pem)
 
 char *pki_renewal_id(const char *pem)
 {
-	X509 *leaf = parse_leaf(pem);
+	X509 *leaf = pki_parse_certificate(pem);
 	const ASN1_OCTET_STRING *authority = leaf ? X509_get0_authority_key_id(leaf) : NULL;
 	uint8_t *der = NULL;
 	int size = authority ? i2d_ASN1_INTEGER(X509_get0_serialNumber(leaf), &der) : 0;
@@ -217,7 +225,7 @@ static char *clean_chain(const char *pem)
 	ok = ok && ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
 	ERR_clear_error();
 	BIO_free(in);
-	return take_text(out, ok && BIO_pending(out) > 0);
+	return pki_take_text(out, ok && BIO_pending(out) > 0);
 }
 
 static bool unix_time(const ASN1_TIME *time, json_int_t *ret)
@@ -237,7 +245,8 @@ static bool check_leaf(
 		return fail(f, FAILURE_CA, "the CA issued a certificate for another key");
 	for (size_t i = 0; i < n; i++) {
 		if (X509_check_host(leaf, names[i], 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) !=
-			1)
+				1 &&
+			X509_check_ip_asc(leaf, names[i], 0) != 1)
 			return fail(
 				f, FAILURE_CA, "the CA issued a certificate without %s", names[i]);
 	}
@@ -249,7 +258,7 @@ json_t *pki_certificate_event(
 {
 	AUTO_STRING chain = strlen(pem) <= CHAIN_MAX ? clean_chain(pem) : NULL;
 	AUTO_STRING key_pem = pki_key_pem(key);
-	X509 *leaf = chain ? parse_leaf(chain) : NULL;
+	X509 *leaf = chain ? pki_parse_certificate(chain) : NULL;
 	json_int_t not_before, not_after;
 	json_t *event = NULL;
 

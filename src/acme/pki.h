@@ -6,6 +6,7 @@
 #include "acme/failure.h"
 
 #include <openssl/evp.h>
+#include <openssl/x509.h>
 
 #define AUTO_KEY __attribute__((cleanup(pki_free_key))) EVP_PKEY *
 
@@ -20,6 +21,18 @@ EVP_PKEY *pki_new_key(const char *type);
 EVP_PKEY *pki_parse_key(const char *pem);
 
 char *pki_key_pem(const EVP_PKEY *key);
+
+/* Parses the first certificate in `pem`. Returns NULL on an error. */
+X509 *pki_parse_certificate(const char *pem);
+
+/* Frees a memory BIO. Returns its content if `ok`, and otherwise NULL. */
+char *pki_take_text(BIO *out, bool ok);
+
+/* Returns a subject with this common name. It is empty if `name` is NULL or too long. */
+X509_NAME *pki_subject(const char *name);
+
+/* Returns the extension with these DNS names and IP addresses. */
+X509_EXTENSION *pki_alternative_names(const char *const *names, size_t n, bool critical);
 
 /* Returns a signing request for valid DNS names, as DER in base64url, or NULL. */
 char *pki_request(EVP_PKEY *key, const char *const *names, size_t n);

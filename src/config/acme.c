@@ -4,9 +4,10 @@
 #include "base/hostname.h"
 #include "config/config.h"
 #include "config/reader/keys.h"
-#include "config/schema/acme.h"
+#include "net/addr.h"
 #include "tls/certs.h"
 
+#include <openssl/x509v3.h>
 #include <string.h>
 
 struct plan {
@@ -19,7 +20,84 @@ struct plan {
 	size_t index;
 	const struct config_listener *listener;
 	const config_setting_t *setting;
+	struct config_cert_names addresses;
 };
+
+/* --- the issuer of a name --- */
+
+static bool is_address(const char *name)
+{
+	return hostname_is_address(span_str(name));
+}
+
+/* These are the networks of RFC 1918 and RFC 6598, loopback and link-local. */
+static bool is_private_address(const char *name)
+{
+	struct addr a;
+
+	if (!addr_parse_ip(name, &a))
+		return false;
+	return a.ip[0] == 10 || a.ip[0] == 127 || (a.ip[0] == 172 && a.ip[1] >> 4 == 1) ||
+	       (a.ip[0] == 192 && a.ip[1] == 168) || (a.ip[0] == 100 && a.ip[1] >> 6 == 1) ||
+	       (a.ip[0] == 169 && a.ip[1] == 254);
+}
+
+bool config_acme_is_private(const char *name)
+{
+	static const char *const domains[] = {".local", ".localdomain", ".localhost", ".lan",
+		".home", ".home.arpa", ".internal", ".intranet", ".corp", ".private", ".test"};
+	size_t n = strlen(name);
+
+	for (size_t i = 0; i < sizeof(domains) / sizeof(domains[0]); i++)
+		if (n > strlen(domains[i]) && text_eq(name + n - strlen(domains[i]), domains[i]))
+			return true;
+	return !strchr(name, '.') || is_private_address(name);
+}
+
+static bool is_public_ca(const char *directory)
+{
+	static const char *const domains[] = {".letsencrypt.org/", ".zerossl.com/", ".pki.goog/",
+		".ssl.com/", ".buypass.com/", ".actalis.com/"};
+
+	for (size_t i = 0; i < sizeof(domains) / sizeof(domains[0]); i++)
+		if (strstr(directory, domains[i]))
+			return true;
+	return false;
+}
+
+/* Any other ACME server may be a private CA whose root the clients trust. It keeps all the names
+ * that can be ordered, which excludes addresses and names without a dot. */
+static bool is_internal(const struct plan *p, const char *name)
+{
+	const char *directory = p->r->config->acme.directory;
+
+	if (text_eq(directory, CONFIG_ACME_INTERNAL))
+		return true;
+	return config_acme_is_private(name) &&
+	       (is_public_ca(directory) || is_address(name) || !strchr(name, '.'));
+}
+
+/* Returns why a name cannot get a certificate, or NULL. */
+static const char *why_not(const struct plan *p, const char *name)
+{
+	const char *host = name[0] == '*' && name[1] == '.' ? name + 2 : name;
+	bool internal = is_internal(p, name);
+	struct addr ip;
+
+	if (name[0] == '*' && !internal && p->r->config->acme.challenge != ACME_DNS_01)
+		return "a wildcard needs acme.challenge = \"dns-01\"";
+	if (is_address(host) && !internal)
+		return "certificates for public IP addresses are not supported";
+	if (host != name && !strchr(host, '.'))
+		return "clients reject a wildcard directly below a top-level domain";
+	if ((is_address(host) && !addr_parse_ip(name, &ip)) ||
+		strpbrk(host, internal ? "*:" : "*:_") || host[0] == '-' || strstr(host, ".-") ||
+		strstr(host, "-."))
+		return "a certificate cannot have this name";
+	return NULL;
+}
+
+/* --- the plan --- */
 
 static const config_setting_t *listener_key(const struct plan *p)
 {
@@ -36,22 +114,32 @@ static const config_setting_t *route_setting(const struct plan *p, size_t i)
 		       : NULL;
 }
 
-static const char *why_not(const struct plan *p, const char *name)
-{
-	if (name[0] == '*' && p->r->config->acme.challenge != ACME_DNS_01)
-		return "a wildcard needs acme.challenge = \"dns-01\"";
-	return config_acme_why_not(name);
-}
-
 static bool is_requested(const struct plan *p, const char *name)
 {
 	return config_index_find(&p->names, p->index, span_str(name)) != CONFIG_INDEX_NONE;
+}
+
+/* A client that connects to an address gets the default certificate. If that is a file with one of
+ * the listener's addresses, an internal certificate would hide it. */
+static bool has_file_for_address(const struct config_listener *l)
+{
+	const struct cert *cert =
+		certs_count(l->tls->certs) > 0 ? certs_at(l->tls->certs, 0) : NULL;
+
+	for (size_t i = 0; cert && i < l->n_routes; i++)
+		for (size_t k = 0; k < l->routes[i].n_names; k++)
+			if (is_address(l->routes[i].names[k]) && cert_open(cert) &&
+				X509_check_ip_asc(cert->leaf, l->routes[i].names[k], 0) == 1)
+				return true;
+	return false;
 }
 
 static bool is_covered(const struct plan *p, const char *name)
 {
 	const char *dot = strchr(name, '.');
 
+	if (is_address(name))
+		return is_requested(p, name) || has_file_for_address(p->listener);
 	return certs_cover(p->listener->tls->certs, span_str(name)) || is_requested(p, name) ||
 	       (dot && is_requested(p, arena_printf(p->r->scratch, "*%s", dot)));
 }
@@ -69,18 +157,33 @@ static void add(struct plan *p, const config_setting_t *at, struct config_cert_n
 		p->is_full = true;
 		return;
 	}
-	p->requests[p->n++] = (struct config_acme_request){names, p->index};
-	for (size_t i = 0; i < names.n; i++) {
+	p->requests[p->n++] =
+		(struct config_acme_request){names, p->index, is_internal(p, names.names[0])};
+	for (size_t i = 0; i < names.n; i++)
 		config_index_add(&p->names, p->index, span_str(names.names[i]), 0);
-		if (config_acme_is_private(names.names[i]) &&
-			config_acme_is_public(&p->r->config->acme))
-			config_warning(p->r, at ? at : listener_key(p),
-				"the order for \"%s\" will fail: " CONFIG_ACME_PRIVATE_ADVICE,
-				names.names[i]);
-	}
 }
 
-static void add_list(struct plan *p, const config_setting_t *at, struct config_cert_names list)
+static void add_address(struct plan *p, const config_setting_t *at, const char *address)
+{
+	if (is_requested(p, address))
+		return;
+	if (p->addresses.n == CONFIG_ACME_NAMES_MAX) {
+		config_warning(p->r, at ? at : listener_key(p),
+			"no certificate is issued for \"%s\": the limit is %d addresses per "
+			"listener",
+			address, CONFIG_ACME_NAMES_MAX);
+		return;
+	}
+	if (!p->addresses.names)
+		p->addresses.names = arena_array(
+			p->r->arena, CONFIG_ACME_NAMES_MAX, sizeof(*p->addresses.names));
+	p->addresses.names[p->addresses.n++] = address;
+	config_index_add(&p->names, p->index, span_str(address), 0);
+}
+
+/* Adds the names of a list that belong to one of the two issuers. */
+static void add_part(
+	struct plan *p, const config_setting_t *at, struct config_cert_names list, bool internal)
 {
 	const char **usable = arena_array(p->r->arena, list.n, sizeof(*usable));
 	bool is_new = false;
@@ -89,13 +192,17 @@ static void add_list(struct plan *p, const config_setting_t *at, struct config_c
 	for (size_t i = 0; i < list.n; i++) {
 		const char *name = list.names[i], *why = why_not(p, name);
 
+		if (is_internal(p, name) != internal)
+			continue;
 		if (why) {
 			(at ? config_error : config_warning)(p->r, at ? at : listener_key(p),
 				"cannot order \"%s\": %s", name, why);
-			continue;
+		} else if (is_address(name)) {
+			add_address(p, at, name);
+		} else {
+			usable[n++] = name;
+			is_new |= !is_requested(p, name);
 		}
-		usable[n++] = name;
-		is_new |= !is_requested(p, name);
 	}
 	if (is_new)
 		add(p, at, (struct config_cert_names){usable, n});
@@ -103,8 +210,10 @@ static void add_list(struct plan *p, const config_setting_t *at, struct config_c
 
 static void add_lists(struct plan *p, const config_setting_t *at, const struct config_acme_use *use)
 {
-	for (size_t i = 0; i < use->n_lists; i++)
-		add_list(p, at, use->lists[i]);
+	for (size_t i = 0; i < use->n_lists; i++) {
+		add_part(p, at, use->lists[i], false);
+		add_part(p, at, use->lists[i], true);
+	}
 }
 
 static void add_hosts(struct plan *p, size_t index, bool wildcards)
@@ -117,7 +226,11 @@ static void add_hosts(struct plan *p, size_t index, bool wildcards)
 	for (size_t i = 0; mode == ACME_HOSTS && i < route->n_names; i++) {
 		const char *name = route->names[i];
 
-		if ((name[0] == '*') == wildcards && !why_not(p, name) && !is_covered(p, name))
+		if ((name[0] == '*') != wildcards || why_not(p, name) || is_covered(p, name))
+			continue;
+		if (is_address(name))
+			add_address(p, at, name);
+		else
 			add(p, at, (struct config_cert_names){&route->names[i], 1});
 	}
 }
@@ -130,7 +243,7 @@ static void warn_uncovered(struct plan *p, size_t index)
 	for (size_t i = 0; i < route->n_names && route->acme.mode != ACME_OFF; i++) {
 		const char *name = route->names[i], *why = why_not(p, name);
 
-		if (!hostname_is_address(span_str(name)) && !is_covered(p, name))
+		if (!is_address(name) && !is_covered(p, name))
 			config_warning(p->r, at ? at : listener_key(p),
 				"no certificate of this listener covers \"%s\", so clients will "
 				"see a name mismatch; %s",
@@ -143,6 +256,7 @@ static void plan_listener(struct plan *p)
 {
 	const struct config_listener *l = p->listener;
 
+	p->addresses = (struct config_cert_names){0};
 	add_lists(p, listener_key(p), &l->tls->acme);
 	for (size_t i = 0; i < l->n_routes; i++)
 		add_lists(p, config_member(route_setting(p, i), "acme"), &l->routes[i].acme);
@@ -150,6 +264,8 @@ static void plan_listener(struct plan *p)
 		add_hosts(p, i, true);
 	for (size_t i = 0; i < l->n_routes; i++)
 		add_hosts(p, i, false);
+	if (p->addresses.n > 0)
+		add(p, NULL, p->addresses);
 	for (size_t i = 0; i < l->n_routes && !p->is_full; i++)
 		warn_uncovered(p, i);
 }
@@ -181,7 +297,9 @@ void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 		} else if (!c->acme.directory) {
 			config_error(r, listener_key(&p),
 				"needs a top-level group such as acme = { email = "
-				"\"ops@example.org\"; agree_tos = true; };");
+				"\"ops@example.org\"; agree_tos = true; }; or, without a public "
+				"name, "
+				"acme = { directory = \"internal\"; };");
 		} else {
 			first = first ? first : listener_key(&p);
 			plan_listener(&p);
@@ -193,7 +311,8 @@ void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 		config_warning(r, first,
 			"orders nothing: no route has a host that needs a certificate; list the "
 			"names, as in acme = [\"example.org\"]");
-	if (first && c->acme.challenge == ACME_HTTP_01 && !config_has_listener(c, MODE_HTTP))
+	if (first && c->acme.challenge == ACME_HTTP_01 && !config_has_listener(c, MODE_HTTP) &&
+		!text_eq(c->acme.directory, CONFIG_ACME_INTERNAL))
 		config_error(r, first,
 			"the challenge \"http-01\" needs a listener with mode = \"http\"; add one, "
 			"or change acme.challenge");

@@ -13,7 +13,11 @@
  *
  * A discovered router sets the same key in its `when` group: Traefik's `certresolver` becomes
  * `acme = true`, and each entry of `tls.domains` becomes an inner list. Names that cannot be
- * ordered, such as a wildcard without DNS-01, are then skipped with a warning. */
+ * ordered, such as a wildcard without DNS-01, are then skipped with a warning.
+ *
+ * The name alone decides between the ACME server and the internal CA. A list with both kinds of
+ * names becomes two certificates. All IP addresses of a listener share one certificate, because
+ * their clients send no SNI name to choose by. */
 #ifndef CONFIG_ACME_H
 #define CONFIG_ACME_H
 
@@ -50,11 +54,14 @@ struct config_acme_eab {
 /* A certificate that a listener needs. Several listeners may ask for the same names. */
 struct config_acme_request {
 	struct config_cert_names names;
-	size_t listener; /* index into config.listeners */
+	size_t listener;  /* index into config.listeners */
+	bool is_internal; /* from the internal CA */
 };
 
+#define CONFIG_ACME_INTERNAL "internal"
+
 struct config_acme {
-	const char *directory;		  /* URL; NULL: ACME is off */
+	const char *directory;		  /* a URL or CONFIG_ACME_INTERNAL; NULL: ACME is off */
 	const char *email, *ca, *profile; /* each may be NULL */
 	bool agree_tos;
 	enum config_acme_challenge challenge;
@@ -81,6 +88,10 @@ struct config_tls_keys {
 /* Return the word that the configuration file uses. */
 const char *config_acme_challenge_name(enum config_acme_challenge challenge);
 const char *config_acme_key_type_name(enum config_acme_key_type type);
+
+/* Returns whether a normalized name has no dot, is under a domain for private networks, or is a
+ * private IPv4 address. No public CA issues a certificate for it. */
+bool config_acme_is_private(const char *name);
 
 struct config_reader;
 

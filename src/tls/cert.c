@@ -6,6 +6,7 @@
 #include "tls/cert_paths.h"
 #include "tls/pem.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <limits.h>
 #include <openssl/err.h>
@@ -238,6 +239,18 @@ static void add_name(struct cert *c, const ASN1_STRING *s)
 		c->names[c->n_names++] = name;
 }
 
+static void add_address(struct cert *c, const ASN1_STRING *s)
+{
+	char text[INET_ADDRSTRLEN];
+
+	if (ASN1_STRING_length(s) != sizeof(struct in_addr) ||
+		!inet_ntop(AF_INET, ASN1_STRING_get0_data(s), text, sizeof(text)) ||
+		!(c->names[c->n_names] = strdup(text)))
+		return;
+	c->n_names++;
+	c->has_addresses = true;
+}
+
 static const ASN1_STRING *common_name(const X509_NAME *name)
 {
 	int at = X509_NAME_get_index_by_NID(name, NID_commonName, -1);
@@ -260,6 +273,8 @@ static bool read_names(struct cert *c, char why[CERT_WHY_MAX])
 
 		if (name->type == GEN_DNS)
 			add_name(c, name->d.dNSName);
+		else if (name->type == GEN_IPADD && c->origin == CERT_ACME)
+			add_address(c, name->d.iPAddress);
 	}
 	if (c->names && !all && common)
 		add_name(c, common);

@@ -40,6 +40,7 @@ struct cert {
 	char key_type[32];   /* "RSA 2048", "ECDSA P-256" */
 	char **names;	     /* normalized DNS names; a wildcard of one label is "*.x" */
 	size_t n_names;
+	bool has_addresses;	       /* `names` also has IPv4 addresses; only with CERT_ACME */
 	char *subject, *issuer;	       /* escaped common name, or else the full name */
 	int64_t not_before, not_after; /* seconds since 1970, UTC */
 	uint8_t *ocsp;		       /* DER; NULL: none */

@@ -38,6 +38,7 @@ struct certs {
 	struct cert **list; /* the loaded certificates, in file order */
 	size_t n_list;
 	struct choice fallback; /* for unknown names */
+	struct choice unnamed;	/* for clients without SNI */
 	SSL_CTX *first; /* has the certificates of `fallback`; every connection starts with it */
 	SSL_CTX *empty; /* has no certificate; a connection for another name adds its own */
 	struct name *names; /* sorted by text */
@@ -117,6 +118,8 @@ const struct cert *certs_for(const struct certs *c, struct span name, enum cert_
 {
 	const struct name *found = best(c, name);
 
+	if (name.n == 0)
+		return c->unnamed.cert[kind];
 	return (found ? &found->choice : &c->fallback)->cert[kind];
 }
 
@@ -143,6 +146,8 @@ static const struct choice *choice_for(const struct certs *c, const char *asked)
 	int n = asked ? hostname_normalize(span_str(asked), normal) : 0;
 	const struct name *found = n > 0 ? best(c, span_of(normal, (size_t)n)) : NULL;
 
+	if (!asked)
+		return &c->unnamed;
 	return found ? &found->choice : &c->fallback;
 }
 
@@ -206,10 +211,8 @@ static int on_name(SSL *ssl, int *alert, void *arg)
 		*alert = SSL_AD_UNRECOGNIZED_NAME;
 		return SSL_TLSEXT_ERR_ALERT_FATAL;
 	}
-	if (!asked)
-		return SSL_TLSEXT_ERR_NOACK;
 	if (memcmp(x, &certs->fallback, sizeof(*x)) == 0 || use_choice(ssl, certs, x))
-		return SSL_TLSEXT_ERR_OK;
+		return asked ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 	*alert = SSL_AD_INTERNAL_ERROR;
 	return SSL_TLSEXT_ERR_ALERT_FATAL;
 }
@@ -472,6 +475,18 @@ static void build_fallback(struct certs *c)
 			offer(&c->fallback, c->list[i]);
 }
 
+/* A client that connects to an IP address sends no SNI name. */
+static void build_unnamed(struct certs *c)
+{
+	for (size_t i = 0; i < c->n_list; i++) {
+		if (c->list[i]->has_addresses) {
+			offer(&c->unnamed, c->list[i]);
+			return;
+		}
+	}
+	c->unnamed = c->fallback;
+}
+
 static bool build(struct certs *c, char why[CERT_WHY_MAX])
 {
 	size_t n = count_names(c);
@@ -488,6 +503,7 @@ static bool build(struct certs *c, char why[CERT_WHY_MAX])
 	build_names(c, offers, n);
 	free(offers);
 	build_fallback(c);
+	build_unnamed(c);
 	if (!open_contexts(c, why) || !check_profiles(c, why))
 		return false;
 	why[0] = '\0';
@@ -616,6 +632,22 @@ struct certs *certs_extend_like(struct certs *base, const struct certs *previous
 	char why[CERT_WHY_MAX];
 
 	return certs_extend(base, previous->list + n_files, previous->n_list - n_files, why);
+}
+
+struct certs *certs_append(struct certs *c, const struct cert *const *more, size_t n_more)
+{
+	size_t n_files = base_of(c)->n_list, n = c->n_list - n_files;
+	struct cert **all = calloc(n + n_more + 1, sizeof(*all));
+	char why[CERT_WHY_MAX];
+	struct certs *extended;
+
+	if (!all)
+		return NULL;
+	memcpy(all, c->list + n_files, n * sizeof(*all));
+	memcpy(all + n, more, n_more * sizeof(*all));
+	extended = certs_extend(c, all, n + n_more, why);
+	free(all);
+	return extended;
 }
 
 bool certs_use_acme(const struct certs *c)

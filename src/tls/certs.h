@@ -2,7 +2,8 @@
  * the OpenSSL contexts.
  *
  * An exact name wins over a wildcard, which covers one label (RFC 6125 6.4.3). Any other name
- * gets the first certificate. A name can have both an RSA and an ECDSA certificate.
+ * gets the first certificate. So does a client without SNI, unless a managed certificate has IP
+ * addresses. A name can have both an RSA and an ECDSA certificate.
  *
  * A set is immutable and reference-counted. Configurations and snapshots hold references, and
  * workers borrow the set from their snapshot. */
@@ -43,6 +44,9 @@ struct certs *certs_extend(
 
 /* Returns `base` extended with the managed certificates of `previous`, or NULL if out of memory. */
 struct certs *certs_extend_like(struct certs *base, const struct certs *previous);
+
+/* Returns `c` with further managed certificates, or NULL if that fails. */
+struct certs *certs_append(struct certs *c, const struct cert *const *more, size_t n_more);
 
 /* Returns the set without its managed certificates. The result is borrowed from `c`. */
 struct certs *certs_files(struct certs *c);

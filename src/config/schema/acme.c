@@ -18,6 +18,7 @@ enum { URL_MAX = 1024, WORD_MAX = 255, RESOLVERS_MAX = 8, PROPAGATION_MAX_MS = 1
 
 #define PRODUCTION "https://acme-v02.api.letsencrypt.org/directory"
 #define STAGING "https://acme-staging-v02.api.letsencrypt.org/directory"
+#define TOS_EXPECTED "true, to accept the certificate authority's terms of service"
 #define NAMES_EXPECTED "true, or a list of names such as [\"example.org\", \"*.example.org\"]"
 
 static const struct config_word challenge_words[] = {
@@ -59,37 +60,6 @@ static bool is_same_file(const struct config_reader *r)
 }
 
 /* --- names --- */
-
-const char *config_acme_why_not(const char *name)
-{
-	const char *host = name[0] == '*' && name[1] == '.' ? name + 2 : name;
-
-	if (hostname_is_address(span_str(host)) || strchr(host, ':'))
-		return "certificates for IP addresses are not supported";
-	if (!strchr(host, '.'))
-		return "a certificate needs a name with a dot";
-	if (strpbrk(host, "_*") || host[0] == '-' || strstr(host, ".-") || strstr(host, "-."))
-		return "a certificate cannot have this name";
-	return NULL;
-}
-
-bool config_acme_is_private(const char *name)
-{
-	static const char *const domains[] = {".local", ".localdomain", ".localhost", ".lan",
-		".home", ".home.arpa", ".internal", ".intranet", ".corp", ".private"};
-	size_t n = strlen(name);
-
-	for (size_t i = 0; i < sizeof(domains) / sizeof(domains[0]); i++)
-		if (n > strlen(domains[i]) && text_eq(name + n - strlen(domains[i]), domains[i]))
-			return true;
-	return false;
-}
-
-bool config_acme_is_public(const struct config_acme *acme)
-{
-	return strstr(acme->directory, ".letsencrypt.org/") ||
-	       strstr(acme->directory, ".zerossl.com/") || strstr(acme->directory, ".pki.goog/");
-}
 
 static const char *read_name(struct config_reader *r, const config_setting_t *s)
 {
@@ -188,13 +158,16 @@ static bool is_email(const char *text)
 
 static void read_directory(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	static const char expected[] = "\"production\", \"staging\" or an https:// URL";
+	static const char expected[] =
+		"\"production\", \"staging\", \"internal\" or an https:// URL";
 	const char *text = config_read_text(r, s, URL_MAX, expected);
 
 	if (!text || strcasecmp(text, "production") == 0)
 		return;
 	if (strcasecmp(text, "staging") == 0)
 		*(const char **)to = STAGING;
+	else if (strcasecmp(text, CONFIG_ACME_INTERNAL) == 0)
+		*(const char **)to = CONFIG_ACME_INTERNAL;
 	else if (is_word(text) && strncmp(text, "https://", 8) == 0 && text[8] && text[8] != '/')
 		*(const char **)to = text;
 	else
@@ -302,8 +275,7 @@ static const struct config_key eab_keys[] = {
 static const struct config_key acme_keys[] = {
 	CONFIG_KEY_TEXT("email", config_acme, email, WORD_MAX, is_email,
 		"one address such as \"ops@example.org\""),
-	CONFIG_KEY("agree_tos", CONFIG_FLAG, config_acme, agree_tos, .required = true,
-		.expected = "true, to accept the certificate authority's terms of service"),
+	CONFIG_KEY("agree_tos", CONFIG_FLAG, config_acme, agree_tos, .expected = TOS_EXPECTED),
 	CONFIG_KEY_OWN(
 		"directory", config_acme, directory, read_directory, .print = config_show_string),
 	CONFIG_KEY_OWN("ca", config_acme, ca, read_file),
@@ -335,6 +307,16 @@ static void check_provider(
 				"needs provider = \"%s\"", is_exec ? "cloudflare" : "exec");
 }
 
+static void warn_unused_by_internal_ca(struct config_reader *r, const config_setting_t *s)
+{
+	static const char *const keys[] = {"ca", "challenge", "dns", "eab", "profile"};
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		if (config_setting_get_member(s, keys[i]))
+			config_warning(r, config_setting_get_member(s, keys[i]),
+				"has no effect with directory = \"" CONFIG_ACME_INTERNAL "\"");
+}
+
 void config_read_acme(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const config_setting_t *dns = config_setting_get_member(s, "dns");
@@ -347,7 +329,13 @@ void config_read_acme(struct config_reader *r, const config_setting_t *s, void *
 	config_read_group(r, s, acme_keys, acme);
 	if (r->errors->n_errors > errors)
 		return;
-	if (!acme->agree_tos)
+	if (text_eq(acme->directory, CONFIG_ACME_INTERNAL)) {
+		warn_unused_by_internal_ca(r, s);
+		return;
+	}
+	if (!config_setting_get_member(s, "agree_tos"))
+		config_error_missing(r, s, "agree_tos", TOS_EXPECTED);
+	else if (!acme->agree_tos)
 		config_error_found(r, config_setting_get_member(s, "agree_tos"),
 			"true: the certificate authority requires agreement to its terms of "
 			"service");

@@ -788,7 +788,13 @@ def test_account_and_certificate_from_traefik_are_used(labs, tmp_path):
     ("acme = { agree_tos = false; };", "acme = true;", "a.example", 78, "acme.agree_tos: found false; expected true"),
     ("ACME", 'acme = ["*.a.example"];', "a.example", 78, 'cannot order "*.a.example": a wildcard needs'),
     ("ACME", 'acme = ["a b"];', "a.example", 78, "expected a DNS name"),
-    ("ACME", 'acme = ["192.0.2.1"];', "a.example", 78, "IP addresses are not supported"),
+    ("ACME", 'acme = ["192.0.2.1"];', "a.example", 78, "public IP addresses are not supported"),
+    ("ACME", 'acme = ["nas.local", "a.example", "10.0.0.1", "*.nas.lan"];', "nas.local", 0, ""),
+    ("ACME", 'acme = ["*.lan"];', "a.example", 78, "a wildcard directly below a top-level domain"),
+    ("acme = { };", "acme = true;", "a.example", 78, "acme.agree_tos: missing"),
+    ('acme = { directory = "Internal"; };', 'acme = ["*.a.example", "192.0.2.1"];', "www.a.example", 0, ""),
+    ('acme = { directory = "internal"; };', 'acme = ["10.1"];', "a.example", 78, "cannot have this name"),
+    ('acme = { directory = "internal"; profile = "x"; };', "acme = true;", "a.example", 0, "profile: has no effect"),
     ("ACME", "acme = true;", "*.a.example", 0, "so clients will see a name mismatch; a wildcard needs"),
     ("ACME", 'acme = "b.example";', "a.example", 0, "add the name to tls.acme"),
     ("ACME", 'acme = ["Bücher.example."];', "bücher.example", 0, ""),
@@ -797,7 +803,7 @@ def test_account_and_certificate_from_traefik_are_used(labs, tmp_path):
     ('acme = { agree_tos = true; import = "one.key"; };', "acme = true;", "a.example", 78, "invalid JSON at line 1"),
     ('ACME cluster = { name = "c"; bind = "127.0.0.1:7946"; keys = "one.key"; tls_keys = "one.key"; };', "acme = true;",
      "a.example", 78, "it has a key of cluster.keys"),
-], ids=range(12))
+], ids=range(18))
 def test_configuration_mistakes_are_explained(tmp_path, top, tls, host, status, message):
     (tmp_path / "one.key").write_text(genkey())
     (tmp_path / "one.key").chmod(0o600)

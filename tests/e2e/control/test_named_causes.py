@@ -107,9 +107,9 @@ def test_one_mistake_gives_one_error(tmp_path, text, error):
     assert status == 78 and len(lines) == 1 and error in lines[0], lines
 
 
-def test_a_private_name_with_a_public_ca_is_a_warning(tmp_path):
+def test_a_private_name_with_a_public_ca_needs_no_warning(tmp_path):
     status, lines = check(tmp_path, site_with('servers = ["127.0.0.1:1"];').replace("example.org", "nas.local"))
-    assert status == 0 and any('the order for "nas.local" will fail: a public CA' in line for line in lines)
+    assert status == 0 and not any("nas.local" in line for line in lines)
 
 
 # --- the start ---

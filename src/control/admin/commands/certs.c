@@ -5,10 +5,12 @@
 #include "control/admin/commands/certs_acme.h"
 #include "control/core/json.h"
 #include "control/core/process.h"
+#include "control/core/timer.h"
 #include "control/security/certs/certificates.h"
 #include "log/log.h"
 
 #include <errno.h>
+#include <event2/event.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -130,6 +132,74 @@ static void run_certs(struct command *cmd)
 	if (acme_storage_error(acme))
 		textbuf_fmt(cmd->out, "ACME: cannot save certificates in %s: %s\n",
 			cmd->deps->process->config->state_dir, strerror(acme_storage_error(acme)));
+}
+
+/* `show ca` waits for a root that is on its way, so that a script can run it right after a start.
+ * It must respond within the 10 s that aegisctl waits. */
+enum { ROOT_POLL_MS = 100, ROOT_POLLS_MAX = 80 };
+
+struct root_wait {
+	struct event *timer;
+	unsigned polls;
+};
+
+static void write_root(struct command *cmd, const struct cert *root)
+{
+	char *pem = cert_pem(root, false);
+
+	if (!pem)
+		command_error(cmd, "Out of memory.");
+	else if (cmd->json)
+		command_json(cmd, json_pack("{s:s,s:s}", "subject", root->subject, "pem", pem));
+	else
+		textbuf_str(cmd->out, pem);
+	free(pem);
+}
+
+static bool respond_ca(struct command *cmd)
+{
+	const struct acme *acme = cmd->deps->acme;
+	struct root_wait *w = cmd->state;
+
+	if (acme_root(acme)) {
+		write_root(cmd, acme_root(acme));
+	} else if (!acme_awaits_root(acme)) {
+		command_error(cmd, "This node has no root of the internal CA. A node that "
+				   "terminates TLS gets it "
+				   "with the first internal certificate; see acme.directory.");
+	} else if (w->polls++ == ROOT_POLLS_MAX || timer_add_ms(w->timer, ROOT_POLL_MS) < 0) {
+		command_error(cmd, "The internal CA has no root yet. \"show certs\" has the state "
+				   "of its first certificate.");
+	} else {
+		cmd->waiting = true;
+	}
+	return cmd->waiting;
+}
+
+static void on_root_poll(evutil_socket_t fd, short what, void *arg)
+{
+	(void)fd;
+	(void)what;
+	command_resume(arg);
+}
+
+static void free_root_wait(void *state)
+{
+	event_free_if(((struct root_wait *)state)->timer);
+	free(state);
+}
+
+static void run_ca(struct command *cmd)
+{
+	struct root_wait *w = calloc(1, sizeof(*w));
+
+	if (!w || !(w->timer = evtimer_new(cmd->deps->base, on_root_poll, cmd))) {
+		free(w);
+		return command_error(cmd, "Out of memory.");
+	}
+	cmd->state = w;
+	cmd->state_free = free_root_wait;
+	cmd->more = respond_ca;
 }
 
 static void renew_one(struct command *cmd, size_t i)
@@ -259,6 +329,10 @@ const struct command_def certs_commands[] = {
 		.run = run_certs,
 		.flags = COMMAND_JSON,
 		.help = "list certificates with names, issuer, expiry and key type"},
+	{.name = "show ca",
+		.run = run_ca,
+		.flags = COMMAND_JSON,
+		.help = "print the root certificate of the internal CA"},
 	{.name = "renew",
 		.usage = " <name>",
 		.run = run_renew,

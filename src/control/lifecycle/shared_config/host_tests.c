@@ -37,7 +37,7 @@ static bool takes_clients(const struct server *s)
 
 /* --- tests without a connection --- */
 
-/* The placeholder that ACME serves before its first order does not count. */
+/* Clients reject an expired certificate, and the placeholder that ACME serves before its first order. */
 static enum host_result test_certificate(
 	const struct certs *certs, const char *host, char cause[HOST_CAUSE_SIZE])
 {
@@ -47,7 +47,7 @@ static enum host_result test_certificate(
 		kind++) {
 		const struct cert *c = certs_for(certs, span_str(host), kind);
 
-		if (c && c->origin != CERT_PLACEHOLDER)
+		if (c && c->origin != CERT_PLACEHOLDER && c->not_after > time(NULL))
 			return HOST_PASSED;
 	}
 	snprintf(cause, HOST_CAUSE_SIZE, "no certificate covers it");

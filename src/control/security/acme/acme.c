@@ -16,6 +16,9 @@ enum {
 	PATIENCE_MS = 20 * 60 * 1000,
 	/* Without a stored backoff, a restart loop could use up the CA's rate limit. */
 	UNSAVED_MS = 10 * 60 * 1000,
+	/* Nodes that cannot exchange their roots would otherwise replace each other's certificates in a loop. */
+	REISSUE_MS = 2000,
+	ROOT_PATIENCE_MS = 10000,
 };
 
 void acme_changed(struct acme *a, unsigned changes)
@@ -52,7 +55,13 @@ static void set_phase(struct acme *a, struct entry *e, enum acme_phase phase)
 
 static bool is_due(const struct acme *a, const struct entry *e, int64_t now)
 {
-	return now >= schedule_next_order(&e->schedule, entry_validity(e)) &&
+	struct schedule_validity validity = entry_validity(e);
+
+	/* A certificate that is not valid under every root counts as missing. */
+	if (e->is_internal && e->cert && !roots_vouch_for(a, e->cert) &&
+		llabs(acme_now_ms() - e->issued_ms) > REISSUE_MS)
+		validity = (struct schedule_validity){0};
+	return now >= schedule_next_order(&e->schedule, validity) &&
 	       (a->has_saved || e->schedule.is_forced || acme_is_older(a->started, UNSAVED_MS));
 }
 
@@ -72,14 +81,24 @@ static bool should_order(const struct acme *a, struct entry *e)
 	return e->phase == PHASE_CLAIMED || (peers.is_our_turn && !peers.is_claimed);
 }
 
+/* Returns whether to wait until no peer orders any certificate. Two orders at once would create two
+ * roots for the internal CA, or overwrite each other's value in a DNS hook. */
+static bool must_order_alone(const struct acme *a, const struct entry *e)
+{
+	if (e->is_internal)
+		return a->roots.n == 0 && !acme_is_older(e->waiting_since, ROOT_PATIENCE_MS);
+	return acme_uses_hook(a) && !acme_is_older(e->waiting_since, PATIENCE_MS);
+}
+
 /* Returns whether the entry is waiting for its claim to be seen. */
 static bool advance(struct acme *a, struct entry *e, int64_t now)
 {
 	if (!is_due(a, e, now)) {
 		e->waiting_since = (struct mono){0};
 		set_phase(a, e, PHASE_IDLE);
-		if (e->cert && now >= e->schedule.ask_at && now < e->cert->not_after &&
-			jobs_have_room(a) && peers_election(a, e).is_our_turn)
+		if (e->cert && !e->is_internal && now >= e->schedule.ask_at &&
+			now < e->cert->not_after && jobs_have_room(a, e) &&
+			peers_election(a, e).is_our_turn)
 			job_ask_renewal_info(a, e);
 		return false;
 	}
@@ -88,9 +107,9 @@ static bool advance(struct acme *a, struct entry *e, int64_t now)
 		return false;
 	if (a->shares_keys && !acme_is_older(e->claimed, CLAIM_MS))
 		return true;
-	if (acme_uses_hook(a) && peers_go_first(a) && !acme_is_older(e->waiting_since, PATIENCE_MS))
+	if (must_order_alone(a, e) && peers_go_first(a))
 		return false;
-	if (jobs_have_room(a))
+	if (jobs_have_room(a, e))
 		job_order(a, e);
 	return false;
 }
@@ -149,6 +168,7 @@ static void turn_off(struct acme *a)
 {
 	jobs_cancel(a);
 	status_update_alerts(a);
+	entries_sweep(a);
 	serve_challenges(a);
 	storage_save(a);
 	event_del(a->timer);
@@ -176,6 +196,7 @@ void acme_configure(struct acme *a)
 	if (cluster_enabled(a->deps.cluster) && !a->shares_keys && (!was_on || shared_keys))
 		log_warning("acme", "%s", acme_sharing(a));
 	import_apply(a);
+	import_replaced_files(a);
 	acme_changed(a, CHANGED_MANIFEST | CHANGED_SERVED | (was_on ? 0 : CHANGED_STORAGE));
 	apply(a, CHANGED_SERVED, serve_certificates);
 }

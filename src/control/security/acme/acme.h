@@ -69,6 +69,7 @@ struct acme_status {
 	const char *const *names; /* at least one */
 	size_t n_names;
 	enum acme_state state;
+	bool is_internal;	 /* from the internal CA */
 	const struct cert *cert; /* NULL: not issued yet */
 	int64_t next_order;	 /* the next renewal or retry; the present if it is due */
 	bool by_ari;		 /* the CA suggested the renewal time */
@@ -90,6 +91,12 @@ bool acme_is_for_listener(const struct acme *a, size_t i, size_t listener);
 bool acme_covers(const struct acme *a, size_t i, const char *name);
 
 const char *acme_state_name(enum acme_state state);
+
+/* Returns the root of the internal CA, or NULL. It includes the private key. */
+const struct cert *acme_root(const struct acme *a);
+
+/* Returns whether the node is about to create that root, or to fetch it from a peer. */
+bool acme_awaits_root(const struct acme *a);
 
 /* Returns the errno of the last attempt to save the certificates, or 0. */
 int acme_storage_error(const struct acme *a);

@@ -4,7 +4,6 @@
 #include "control/security/acme/advice.h"
 
 #include "config/advice.h"
-#include "config/schema/acme.h"
 #include "net/local_addr.h"
 
 #include <stdio.h>
@@ -92,10 +91,14 @@ bool acme_advise(const struct config *c, const struct acme_status *s, char ret[A
 	const char *name = NULL, *detail = validation_detail(s, &name);
 
 	for (size_t i = 0; i < s->n_names; i++) {
-		if (!config_acme_is_private(s->names[i]) ||
-			!(config_acme_is_public(&c->acme) || mentions(s->error, rejections)))
+		if (!config_acme_is_private(s->names[i]) || !mentions(s->error, rejections))
 			continue;
-		snprintf(ret, ACME_ADVICE_SIZE, "%s: " CONFIG_ACME_PRIVATE_ADVICE, s->names[i]);
+		snprintf(ret, ACME_ADVICE_SIZE,
+			"%s: a public CA issues no certificate for a private name; use a name in a "
+			"domain "
+			"that you own, a certificate file in tls.certificates, or directory = "
+			"\"internal\"",
+			s->names[i]);
 		return true;
 	}
 	return detail && c->acme.challenge != ACME_DNS_01 &&

@@ -1,5 +1,6 @@
 /* The table of certificates and accounts. */
 #include "control/security/acme/internal.h"
+#include "control/security/certs/certificates.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -63,6 +64,8 @@ bool entry_load(struct acme *a, struct entry *e, struct span blob, char why[CERT
 	json_t *json = json_loadb((const char *)blob.p, blob.n, 0, NULL);
 	struct cert *cert = cert_of(e, json, why);
 	int64_t issued_ms = format_number(json, "issued_ms");
+	bool is_internal = json_is_true(json_object_get(json, "internal"));
+	bool is_from_file = json_is_true(json_object_get(json, "from_file"));
 
 	json_decref(json);
 	if (!cert)
@@ -75,6 +78,8 @@ bool entry_load(struct acme *a, struct entry *e, struct span blob, char why[CERT
 	cert_drop(e->cert);
 	e->cert = cert;
 	e->issued_ms = issued_ms;
+	e->is_internal = is_internal;
+	e->is_from_file = is_from_file;
 	e->schedule = (struct schedule){0};
 	e->waiting_since = (struct mono){0};
 	acme_changed(a, CHANGED_ENTRY | CHANGED_SERVED);
@@ -88,8 +93,10 @@ bool entry_set_pem(
 	bool ok;
 
 	snprintf(why, CERT_WHY_MAX, "out of memory");
-	ok = blob_set_json(&b, json_pack("{s:s,s:s,s:I,s:s}", "certificate", e->id_text, "name",
-				       e->name, "issued_ms", (json_int_t)issued_ms, "pem", pem)) &&
+	ok = blob_set_json(&b, json_pack("{s:s,s:s,s:I,s:s,s:o*,s:o*}", "certificate", e->id_text,
+				       "name", e->name, "issued_ms", (json_int_t)issued_ms, "pem",
+				       pem, "internal", e->is_internal ? json_true() : NULL,
+				       "from_file", e->is_from_file ? json_true() : NULL)) &&
 	     entry_load(a, e, span_of(b.text, b.size), why);
 	blob_clear(&b);
 	return ok;
@@ -115,8 +122,9 @@ static void hash_line(crypto_generichash_state *state, const char *text)
 }
 
 /* Any setting that changes the certificate gives a new id, and so a new order. */
-static struct acme_hash id_of(const struct config_acme *conf, struct config_cert_names names)
+static struct acme_hash id_of(const struct config_acme *conf, const struct config_acme_request *r)
 {
+	const struct config_cert_names names = r->names;
 	const char *sorted[CONFIG_ACME_NAMES_MAX];
 	crypto_generichash_state state;
 	struct acme_hash id;
@@ -124,8 +132,8 @@ static struct acme_hash id_of(const struct config_acme *conf, struct config_cert
 	memcpy(sorted, names.names, names.n * sizeof(*sorted));
 	qsort(sorted, names.n, sizeof(*sorted), by_text);
 	crypto_generichash_init(&state, NULL, 0, sizeof(id.bytes));
-	hash_line(&state, conf->directory);
-	hash_line(&state, conf->profile ? conf->profile : "");
+	hash_line(&state, r->is_internal ? CONFIG_ACME_INTERNAL : conf->directory);
+	hash_line(&state, conf->profile && !r->is_internal ? conf->profile : "");
 	hash_line(&state, config_acme_key_type_name(conf->key_type));
 	for (size_t i = 0; i < names.n; i++)
 		hash_line(&state, sorted[i]);
@@ -144,7 +152,7 @@ void entries_configure(struct acme *a)
 	a->n_wanted = 0;
 	for (size_t i = 0; i < conf->n_requests; i++) {
 		const struct config_acme_request *r = &conf->requests[i];
-		struct entry *e = entry_get(a, id_of(conf, r->names));
+		struct entry *e = entry_get(a, id_of(conf, r));
 
 		if (!e) {
 			log_error("acme", "%s: out of memory; reload to try again",
@@ -154,6 +162,7 @@ void entries_configure(struct acme *a)
 		if (e->wanted.n == 0)
 			a->wanted[a->n_wanted++] = e;
 		e->wanted = r->names;
+		e->is_internal = r->is_internal;
 		e->listeners[r->listener / 64] |= UINT64_C(1) << r->listener % 64;
 		snprintf(e->name, sizeof(e->name), "%s", r->names.names[0]);
 	}
@@ -172,8 +181,22 @@ static void remove_entry(struct entry **at)
 	free(e);
 }
 
-static bool is_useful(const struct entry *e, int64_t now)
+static bool is_served(const struct acme *a, const struct cert *cert)
 {
+	for (size_t i = 0; i < a->deps.process->config->n_listeners; i++) {
+		const struct certs *certs = certificates_of(a->deps.certificates, i);
+
+		for (size_t k = 0; certs && k < certs_count(certs); k++)
+			if (certs_at(certs, k) == cert)
+				return true;
+	}
+	return false;
+}
+
+static bool is_useful(const struct acme *a, const struct entry *e, int64_t now)
+{
+	if (e->is_from_file)
+		return a->is_on && ((a->changes & CHANGED_SERVED) || is_served(a, e->cert));
 	return (e->cert && now < e->cert->not_after) || now < e->schedule.hold_until ||
 	       now < e->schedule.retry_at + BACKOFF_KEPT_S;
 }
@@ -197,7 +220,8 @@ void entries_sweep(struct acme *a)
 	for (struct entry **at = &a->entries; *at;) {
 		const struct entry *e = *at;
 
-		if (e->wanted.n > 0 || e->job || (is_useful(e, now) && unwanted <= UNWANTED_MAX)) {
+		if (e->wanted.n > 0 || e->job ||
+			(is_useful(a, e, now) && unwanted <= UNWANTED_MAX)) {
 			at = &(*at)->next;
 			continue;
 		}
@@ -274,4 +298,5 @@ void entries_free(struct acme *a)
 		json_decref(x->json);
 		free(x);
 	}
+	roots_free(a);
 }

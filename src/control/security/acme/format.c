@@ -7,7 +7,7 @@
 
 /* --- hashes and blobs --- */
 
-static struct acme_hash acme_hash_of(struct span bytes)
+struct acme_hash acme_hash_of(struct span bytes)
 {
 	struct acme_hash hash;
 
@@ -153,9 +153,10 @@ json_t *manifest_json(const struct manifest *m)
 
 	for (size_t i = 0; offers && i < m->n_offers; i++)
 		offers = append(offers, offer_json(&m->offers[i]));
-	return json_pack("{s:o,s:o,s:I,s:o,s:o}", "certificates", offers, "account",
+	return json_pack("{s:o,s:o,s:I,s:o,s:o,s:o}", "certificates", offers, "account",
 		hash_json(m->account), "account_ms", (json_int_t)m->account_ms, "challenges",
-		hash_list_json(&m->challenges), "serving", hash_list_json(&m->serving));
+		hash_list_json(&m->challenges), "serving", hash_list_json(&m->serving), "roots",
+		hash_list_json(&m->roots));
 }
 
 /* Allocates one element for each of the array's. */
@@ -192,13 +193,15 @@ bool manifest_parse(struct span text, struct manifest *ret)
 {
 	json_t *json = text.n > 0 ? json_loadb((const char *)text.p, text.n, 0, NULL) : NULL;
 	const json_t *offers = json_object_get(json, "certificates");
+	const json_t *roots = json_object_get(json, "roots"); /* absent before 0.4.0 */
 	bool ok;
 
 	*ret = (struct manifest){.account_ms = format_number(json, "account_ms")};
 	ret->offers = elements_for(offers, sizeof(*ret->offers), &ret->n_offers);
 	ok = ret->offers && acme_hash_read(json_object_get(json, "account"), &ret->account) &&
 	     read_hash_list(json_object_get(json, "challenges"), &ret->challenges) &&
-	     read_hash_list(json_object_get(json, "serving"), &ret->serving);
+	     read_hash_list(json_object_get(json, "serving"), &ret->serving) &&
+	     (!roots || read_hash_list(roots, &ret->roots));
 	for (size_t i = 0; ok && i < ret->n_offers; i++)
 		ok = read_offer(json_array_get(offers, i), &ret->offers[i]);
 	json_decref(json);
@@ -212,5 +215,6 @@ void manifest_release(struct manifest *m)
 	free(m->offers);
 	free(m->challenges.all);
 	free(m->serving.all);
+	free(m->roots.all);
 	*m = (struct manifest){0};
 }

@@ -17,6 +17,7 @@ struct acme_hash {
 
 enum { ACME_HASH_TEXT = 33, MANIFEST_ITEMS_MAX = 2048 };
 
+struct acme_hash acme_hash_of(struct span bytes);
 const char *acme_hash_text(struct acme_hash hash, char buf[ACME_HASH_TEXT]);
 bool acme_hash_read(const json_t *string, struct acme_hash *ret);
 
@@ -78,6 +79,7 @@ struct manifest {
 	int64_t account_ms;
 	struct hash_list challenges; /* of its own orders */
 	struct hash_list serving;    /* of other nodes' orders */
+	struct hash_list roots;	     /* of the internal CA */
 };
 
 json_t *manifest_json(const struct manifest *m);

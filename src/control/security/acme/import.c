@@ -1,8 +1,11 @@
-/* Takes over the account and the certificates of Traefik's acme.json. */
+/* Takes over certificates that this node did not order: those of Traefik's acme.json with its
+ * account, and those of files that a reload has replaced by orders. */
 #include "control/security/acme/internal.h"
+#include "control/security/certs/certificates.h"
 #include "tls/traefik_store.h"
 
 #include <sodium.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -53,7 +56,7 @@ void import_apply(struct acme *a)
 {
 	const struct config_acme *conf = acme_settings(a);
 
-	if (!conf->imported)
+	if (!conf->imported || text_eq(conf->directory, CONFIG_ACME_INTERNAL))
 		return;
 	for (size_t i = 0; i < conf->imported->n_resolvers && !account_current(a); i++) {
 		const struct traefik_resolver *r = &conf->imported->resolvers[i];
@@ -73,6 +76,41 @@ void import_apply(struct acme *a)
 				conf->imported->path);
 	}
 	for (size_t i = 0; i < a->n_wanted; i++)
-		if (!a->wanted[i]->cert)
+		if (!a->wanted[i]->cert && !a->wanted[i]->is_internal)
 			import_certificate(a, a->wanted[i]);
+}
+
+static void import_file(struct acme *a, const struct cert *cert)
+{
+	char *pem = cert_pem(cert, true), why[CERT_WHY_MAX] = "out of memory";
+	struct entry *e = pem ? entry_get(a, acme_hash_of(span_str(pem))) : NULL;
+
+	if (e) {
+		e->is_from_file = true;
+		snprintf(e->name, sizeof(e->name), "%s", cert->names[0]);
+	}
+	if (!e || !entry_set_pem(a, e, pem, cert->not_before * 1000, why))
+		log_warning("acme", "cannot keep %s until its replacement is issued: %s",
+			cert->path, why);
+	if (pem)
+		sodium_memzero(pem, strlen(pem));
+	free(pem);
+}
+
+/* certificates_prepare() has put them behind the listener's own files. They are stored, because the
+ * node may restart before the order succeeds. */
+void import_replaced_files(struct acme *a)
+{
+	const struct config *c = a->deps.process->config;
+
+	for (size_t i = 0; i < c->n_listeners; i++) {
+		const struct certs *certs = certificates_of(a->deps.certificates, i);
+
+		if (!certs)
+			continue;
+		for (size_t k = certs_count(c->listeners[i].tls->certs); k < certs_count(certs);
+			k++)
+			if (certs_at(certs, k)->origin == CERT_FILE)
+				import_file(a, certs_at(certs, k));
+	}
 }

@@ -13,7 +13,12 @@
 #include "control/security/acme/format.h"
 #include "log/log.h"
 
-enum { ACME_JOBS_MAX = 4, ACME_LISTENERS_MAX = 256 };
+enum {
+	ACME_ORDERS_MAX = 4,
+	ACME_JOBS_MAX = ACME_ORDERS_MAX + 1, /* the internal CA never waits for a slow order */
+	ACME_LISTENERS_MAX = 256,
+	ACME_ROOTS_MAX = 8,
+};
 
 /* A set of names at one CA, with its certificate. An entry that the configuration no longer wants
  * is kept until it expires, because a discovered route may come back. */
@@ -34,6 +39,26 @@ struct entry {
 	struct job *job;
 	const char *unserved; /* the first wanted name that gets the placeholder, or NULL */
 	bool has_alert;
+	bool is_internal;
+	/* The certificate is from a file that a reload replaced by an order. It is never wanted, and
+	 * is deleted as soon as no listener serves it. */
+	bool is_from_file;
+};
+
+/* A root of the internal CA. */
+struct root {
+	struct blob blob;
+	struct cert *cert; /* with its key */
+	int64_t created_ms;
+	bool is_replacement; /* for a root that was lost */
+};
+
+/* A cluster has several roots only if nodes created one each before they met. */
+struct roots {
+	struct root all[ACME_ROOTS_MAX]; /* the oldest first, which is the one that signs */
+	size_t n;
+	bool may_be_lost;   /* the stored file was damaged, or has certificates without a root */
+	struct mono merged; /* when another node's root arrived beside this node's; 0: never */
 };
 
 struct account {
@@ -85,6 +110,7 @@ struct acme {
 	struct entry *wanted[CONFIG_ACME_CERTIFICATES_MAX];
 	size_t n_wanted;
 	struct account *accounts;
+	struct roots roots;
 	struct challenge *challenges;
 	struct job *jobs[ACME_JOBS_MAX];
 	int64_t next_expiry;	 /* of a certificate that is being served; Unix seconds */
@@ -169,6 +195,27 @@ void status_update_alerts(struct acme *a);
 /* import.c: takes what is missing from acme.import. */
 void import_apply(struct acme *a);
 
+/* import.c: stores the certificates of the files that the last reload replaced by orders. */
+void import_replaced_files(struct acme *a);
+
+/* --- roots.c --- */
+
+/* Adds the root in a blob, unless it is known. Returns false if it is invalid, or younger than a
+ * full set of roots. */
+bool root_load(struct acme *a, struct span blob);
+
+/* Adds a root that this node has just created, or has received from `node`. */
+bool root_create(struct acme *a, const char *pem);
+bool root_receive(struct acme *a, struct span blob, const char *node);
+
+const struct root *root_find(const struct acme *a, struct acme_hash hash);
+
+/* Returns whether a client that trusts any one of the roots accepts the certificate. */
+bool roots_vouch_for(const struct acme *a, const struct cert *cert);
+
+void roots_report(const struct acme *a, struct problems *list);
+void roots_free(struct acme *a);
+
 /* leftovers.c: notice and report private keys that the configuration has no use for. */
 bool leftovers_init(struct acme *a);
 void leftovers_configure(struct acme *a, bool was_on);
@@ -199,8 +246,8 @@ void challenges_remove(
 
 /* --- jobs.c --- */
 
-/* Returns whether a job can start now. */
-bool jobs_have_room(const struct acme *a);
+/* Returns whether a job for this entry can start now. */
+bool jobs_have_room(const struct acme *a, const struct entry *e);
 
 void job_order(struct acme *a, struct entry *e);
 void job_ask_renewal_info(struct acme *a, struct entry *e);
@@ -234,6 +281,9 @@ const char *peers_lacking(const struct acme *a, struct acme_hash challenge);
 
 /* Returns whether a peer is ordering any certificate, or is about to and has the lower id. */
 bool peers_go_first(const struct acme *a);
+
+/* Returns the name of a live peer that uses ACME but shares no keys with this node, or NULL. */
+const char *peers_not_sharing(const struct acme *a);
 
 /* The live peers' activity on one entry. */
 struct election {

@@ -23,7 +23,7 @@ enum job_wait {
 struct job {
 	struct acme *acme;
 	struct entry *entry; /* NULL once the result is known */
-	bool is_order;
+	bool is_order, is_internal;
 	char name[HOSTNAME_SIZE], step[32];
 	json_t *request;
 	struct acme_hash cert; /* the entry's certificate at the start */
@@ -73,6 +73,25 @@ static json_t *order_json(const struct acme *a, const struct entry *e)
 		conf->eab.key_id ? json_pack("{s:s,s:s}", "key_id", conf->eab.key_id,
 					   "hmac_key_file", conf->eab.hmac_key_file)
 				 : json_null());
+}
+
+static json_t *issue_json(const struct acme *a, const struct entry *e)
+{
+	json_t *roots = json_array();
+
+	for (size_t i = 0; roots && i < a->roots.n; i++) {
+		const struct blob *b = &a->roots.all[i].blob;
+		json_auto_t *root = json_loadb(b->text, b->size, 0, NULL);
+
+		/* The helper would take an empty list as the request for a new root. */
+		if (json_array_append(roots, json_object_get(root, "key")) != 0) {
+			json_decref(roots);
+			return NULL;
+		}
+	}
+	return json_pack("{s:i,s:s,s:o,s:s,s:o}", "version", 1, "job", "issue", "names",
+		strings_json(e->wanted.names, e->wanted.n), "key_type",
+		config_acme_key_type_name(acme_settings(a)->key_type), "roots", roots);
 }
 
 /* An imported certificate may serve several entries, and the CA lets only one order replace it. */
@@ -165,7 +184,8 @@ static void on_error(struct job *job, const json_t *event)
 	if (job->is_order && retry_after > 0 &&
 		(strcmp(step, "directory") == 0 || strcmp(step, "account") == 0))
 		for (size_t i = 0; i < a->n_wanted; i++)
-			schedule_hold(&a->wanted[i]->schedule, acme_now_ms(), retry_after);
+			if (!a->wanted[i]->is_internal)
+				schedule_hold(&a->wanted[i]->schedule, acme_now_ms(), retry_after);
 	fail(job, json_text_of(event, "kind"), json_text_of(event, "message"), retry_after);
 }
 
@@ -239,6 +259,20 @@ static void on_account(struct job *job, const json_t *event)
 		abort_job(job, "cannot store the account");
 }
 
+/* A peer's root may have arrived since the job began. The next attempt then signs with that one. */
+static void on_root(struct job *job, const json_t *event)
+{
+	if (job->acme->roots.n > 0) {
+		job->entry->schedule = (struct schedule){.updated_ms = acme_now_ms()};
+		release_entry(job);
+		acme_helper_cancel(job->helper);
+	} else if (root_create(job->acme, json_text_of(event, "pem"))) {
+		wait_for(job, WAIT_ACCOUNT_SAVED);
+	} else {
+		abort_job(job, "cannot store the root");
+	}
+}
+
 static void on_challenge(struct job *job, const json_t *event)
 {
 	const char *type = json_text_of(event, "type");
@@ -278,6 +312,7 @@ static void on_event(void *arg, const json_t *event)
 	} handlers[] = {
 		{"step", on_step},
 		{"account", on_account},
+		{"root", on_root},
 		{"challenge", on_challenge},
 		{"certificate", on_certificate},
 		{"renewal_info", on_renewal_info},
@@ -350,17 +385,19 @@ static void start_helper(struct job *job)
 		on_not_started(job, errno);
 }
 
-/* Orders run one at a time until there is an account, so that they do not create several. */
-bool jobs_have_room(const struct acme *a)
+/* Orders run one at a time until there is an account, so that they do not create several. The
+ * same holds for the root of the internal CA, whose jobs are too short to need more than one slot. */
+bool jobs_have_room(const struct acme *a, const struct entry *e)
 {
 	const struct account *account = account_current(a);
 	size_t n = 0;
 
 	for (size_t i = 0; i < ACME_JOBS_MAX; i++)
-		n += a->jobs[i] != NULL;
-	if (!account || !json_text_of(account->json, "url")[0] || acme_uses_hook(a))
+		n += a->jobs[i] && a->jobs[i]->is_internal == e->is_internal;
+	if (e->is_internal || !account || !json_text_of(account->json, "url")[0] ||
+		acme_uses_hook(a))
 		return n == 0;
-	return n < ACME_JOBS_MAX;
+	return n < ACME_ORDERS_MAX;
 }
 
 static struct job *new_job(struct acme *a, struct entry *e, bool is_order)
@@ -376,8 +413,9 @@ static struct job *new_job(struct acme *a, struct entry *e, bool is_order)
 	*job = (struct job){.acme = a,
 		.entry = e,
 		.is_order = is_order,
+		.is_internal = e->is_internal,
 		.step = "start",
-		.request = request_json(a, e, is_order),
+		.request = e->is_internal ? issue_json(a, e) : request_json(a, e, is_order),
 		.cert = e->blob.hash};
 	memcpy(job->name, e->name, sizeof(job->name));
 	return e->job = a->jobs[slot] = job;
@@ -393,7 +431,8 @@ void job_order(struct acme *a, struct entry *e)
 	if (e->schedule.is_running)
 		log_warning("acme", "%s: the previous order was interrupted", e->name);
 	log_info("acme", "%s: ordering a certificate from %s", e->name,
-		redact(acme_settings(a)->directory, shown, sizeof(shown)));
+		e->is_internal ? "the internal CA"
+			       : redact(acme_settings(a)->directory, shown, sizeof(shown)));
 	e->phase = PHASE_ORDERING;
 	schedule_start(&e->schedule, acme_now_ms());
 	wait_for(job, WAIT_ATTEMPT_SAVED);

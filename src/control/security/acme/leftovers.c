@@ -102,7 +102,7 @@ static bool has_certificates(const struct acme *a)
 	for (const struct entry *e = a->entries; e; e = e->next)
 		if (e->cert)
 			return true;
-	return false;
+	return a->roots.n > 0;
 }
 
 /* With an `acme` group, a node keeps unwanted certificates for routes that may return. That needs a TLS listener. */

@@ -1,7 +1,7 @@
 /* Exchanges state with the other nodes that use ACME (doc/internals/certificates.md).
  *
  * Each node publishes its manifest as the body of a secret document (gossip/document.h). The
- * certificates, account and challenges are attachments, which its peers fetch if they lack them. */
+ * certificates, roots, account and challenges are attachments, which its peers fetch if they lack them. */
 #include "control/cluster/cluster.h"
 #include "control/core/event_log.h"
 #include "control/security/acme/internal.h"
@@ -21,7 +21,7 @@ _Static_assert((int)DOCUMENT_KEY_BYTES == (int)CONFIG_TLS_KEY_BYTES &&
 		       (int)DOCUMENT_KEY_BYTES == (int)CLUSTER_SECRET_BYTES,
 	"one size of key");
 
-enum blob_kind { BLOB_CHALLENGE, BLOB_ACCOUNT, BLOB_CERTIFICATE };
+enum blob_kind { BLOB_CHALLENGE, BLOB_ROOT, BLOB_ACCOUNT, BLOB_CERTIFICATE };
 
 struct peer {
 	struct peer *next;
@@ -61,6 +61,8 @@ static void add_offers(const struct acme *a, struct manifest *m)
 			.is_wanted = e->wanted.n > 0,
 			.phase = e->phase,
 			.schedule = e->schedule};
+	for (size_t i = 0; i < a->roots.n; i++)
+		m->roots.all[m->roots.n++] = a->roots.all[i].blob.hash;
 	if (account) {
 		m->account = account->blob.hash;
 		m->account_ms = format_number(account->json, "updated_ms");
@@ -83,7 +85,8 @@ bool peers_announce(struct acme *a)
 	m.offers = calloc(n_entries, sizeof(*m.offers));
 	m.challenges.all = calloc(n_challenges, sizeof(struct acme_hash));
 	m.serving.all = calloc(n_challenges, sizeof(struct acme_hash));
-	ok = m.offers && m.challenges.all && m.serving.all;
+	m.roots.all = calloc(ACME_ROOTS_MAX, sizeof(struct acme_hash));
+	ok = m.offers && m.challenges.all && m.serving.all && m.roots.all;
 	for (const struct challenge *x = a->challenges; ok && x; x = x->next) {
 		struct hash_list *list = x->job ? &m.challenges : &m.serving;
 
@@ -113,8 +116,11 @@ static struct span find_blob(void *arg, const uint8_t *hash)
 	for (const struct challenge *x = a->challenges; x && !b; x = x->next)
 		if (has_hash(&x->blob, hash))
 			b = &x->blob;
+	for (size_t i = 0; a->shares_keys && i < a->roots.n && !b; i++)
+		if (has_hash(&a->roots.all[i].blob, hash))
+			b = &a->roots.all[i].blob;
 	for (const struct entry *e = a->entries; a->shares_keys && e && !b; e = e->next)
-		if (has_hash(&e->blob, hash))
+		if (!e->is_from_file && has_hash(&e->blob, hash))
 			b = &e->blob;
 	return b ? span_of(b->text, b->size) : span_of(NULL, 0);
 }
@@ -173,6 +179,13 @@ static struct acme_hash next_blob(const struct acme *a, struct peer *p)
 		if (acme_hash_is_set(hash) && !challenge_find(a, hash))
 			return hash;
 	}
+	p->kind = BLOB_ROOT;
+	for (p->index = 0; p->index < m->roots.n; p->index++) {
+		struct acme_hash hash = m->roots.all[p->index];
+
+		if (acme_hash_is_set(hash) && !root_find(a, hash))
+			return hash;
+	}
 	p->kind = BLOB_ACCOUNT;
 	if (wants_account(a, m))
 		return m->account;
@@ -190,7 +203,7 @@ static void parse_manifest(struct acme *a, struct peer *p)
 	if (!manifest_parse(document_page(a->document, p->id, MANIFEST_PAGE), &p->manifest))
 		log_warning("acme", "cannot read the certificate list of node %s", p->name);
 	if (!a->shares_keys) {
-		p->manifest.n_offers = 0;
+		p->manifest.n_offers = p->manifest.roots.n = 0;
 		p->manifest.account = (struct acme_hash){0};
 	}
 	challenges_remove(a, NULL, p->id, &p->manifest.challenges);
@@ -224,6 +237,24 @@ static bool receive_account(struct acme *a, const struct peer *p, struct span te
 	return fits && (!wants_account(a, &p->manifest) || account_load(a, text));
 }
 
+/* After two CAs have met, a peer's certificate may be newer and yet valid only under the peer's
+ * root. The clients that trust this node's root would reject it, and a new one is due anyway. */
+static bool lacks_a_root(const struct acme *a, const struct entry *e, struct span text)
+{
+	json_auto_t *json = NULL;
+	char why[CERT_WHY_MAX];
+	struct cert *cert;
+	bool is_lacking;
+
+	if (!e->is_internal || !e->cert)
+		return false;
+	json = json_loadb((const char *)text.p, text.n, 0, NULL);
+	cert = cert_parse("offered", json_text_of(json, "pem"), why);
+	is_lacking = cert && !roots_vouch_for(a, cert);
+	cert_drop(cert);
+	return is_lacking;
+}
+
 static bool receive_certificate(struct acme *a, const struct peer *p, struct span text)
 {
 	const struct offer *o = &p->manifest.offers[p->index];
@@ -232,6 +263,8 @@ static bool receive_certificate(struct acme *a, const struct peer *p, struct spa
 
 	if (!e)
 		return true;
+	if (lacks_a_root(a, e, text))
+		return false;
 	if (!entry_load(a, e, text, why)) {
 		log_warning("acme", "%s: cannot use the certificate of node %s: %s", e->name,
 			p->name, why);
@@ -258,6 +291,10 @@ static void on_blob(void *arg, uint64_t origin, struct span text)
 	case BLOB_CHALLENGE:
 		if (!challenge_add(a, text, NULL, p->id))
 			p->manifest.challenges.all[p->index] = (struct acme_hash){0};
+		break;
+	case BLOB_ROOT:
+		if (!root_receive(a, text, p->name))
+			p->manifest.roots.all[p->index] = (struct acme_hash){0};
 		break;
 	case BLOB_ACCOUNT:
 		if (!receive_account(a, p, text))
@@ -425,6 +462,14 @@ const char *peers_lacking(const struct acme *a, struct acme_hash challenge)
 	for (const struct peer *p = a->peers; p; p = p->next)
 		if (p->is_live && !hash_list_has(&p->manifest.serving, challenge) &&
 			!hash_list_has(&p->manifest.challenges, challenge))
+			return p->name;
+	return NULL;
+}
+
+const char *peers_not_sharing(const struct acme *a)
+{
+	for (const struct peer *p = a->peers; p; p = p->next)
+		if (!acme_is_older(p->seen, STALLED_MS) && (p->is_foreign || !a->shares_keys))
 			return p->name;
 	return NULL;
 }

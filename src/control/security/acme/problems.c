@@ -47,8 +47,10 @@ void acme_report_problems(const struct acme *a, struct problems *list)
 		if (s.error)
 			report_error(a, &s, list);
 	}
-	if (a)
+	if (a) {
+		roots_report(a, list);
 		leftovers_report(a, list);
+	}
 	if (acme_storage_error(a))
 		problems_add(list, &problem_certificates_unsaved, NULL,
 			"certificates cannot be saved: %s", strerror(acme_storage_error(a)));

@@ -22,6 +22,7 @@ struct selection {
 	size_t n;
 	struct cert *spare[SELECTED_MAX]; /* valid, and from before a change of names or settings */
 	size_t n_spare;
+	size_t n_not_internal; /* the spares after these are from the internal CA */
 	const char *missing[CERT_NAMES_MAX];
 	size_t n_missing;
 };
@@ -32,16 +33,24 @@ static void add_spare(struct selection *s, struct cert *cert)
 		s->spare[s->n_spare++] = cert;
 }
 
+static void list_other_entries(struct selection *s, bool internal)
+{
+	for (const struct entry *e = s->acme->entries; e; e = e->next)
+		if (!(e->listeners[s->listener / 64] >> s->listener % 64 & 1) &&
+			e->is_internal == internal)
+			add_spare(s, e->cert);
+}
+
 static void list_spares(struct selection *s)
 {
 	const struct traefik_store *imported = acme_settings(s->acme)->imported;
 
-	for (const struct entry *e = s->acme->entries; e; e = e->next)
-		if (!(e->listeners[s->listener / 64] >> s->listener % 64 & 1))
-			add_spare(s, e->cert);
+	list_other_entries(s, false);
 	for (size_t i = 0; imported && i < imported->n_resolvers; i++)
 		for (size_t k = 0; k < imported->resolvers[i].n_certs; k++)
 			add_spare(s, imported->resolvers[i].certs[k]);
+	s->n_not_internal = s->n_spare;
+	list_other_entries(s, true);
 }
 
 static bool is_covered(const struct selection *s, const char *name)
@@ -52,15 +61,35 @@ static bool is_covered(const struct selection *s, const char *name)
 	return certs_cover(s->files, span_str(name));
 }
 
-/* Selects the spare certificate for `name` that expires last, if the name has none yet. */
-static void cover_name(struct selection *s, const char *name)
+/* Returns the spare for `name` that expires last among those from `first` to before `end`, or NULL. */
+static struct cert *best_spare(
+	const struct selection *s, const char *name, size_t first, size_t end)
 {
 	struct cert *best = NULL;
 
-	for (size_t i = 0; i < s->n_spare; i++)
+	for (size_t i = first; i < end; i++)
 		if ((!best || s->spare[i]->not_after > best->not_after) &&
 			cert_covers(s->spare[i], name))
 			best = s->spare[i];
+	return best;
+}
+
+static bool was_issued_by_acme(const struct acme *a, const char *name)
+{
+	for (size_t i = 0; i < a->n_wanted; i++)
+		if (!a->wanted[i]->is_internal && a->wanted[i]->cert && acme_covers(a, i, name))
+			return true;
+	return false;
+}
+
+/* Selects a spare certificate for `name`, if the name has none yet. An internal one serves only
+ * until the first order succeeds, and never stands in for a failed renewal. */
+static void cover_name(struct selection *s, const char *name)
+{
+	struct cert *best = best_spare(s, name, 0, s->n_not_internal);
+
+	if (!best && s->n_spare > s->n_not_internal && !was_issued_by_acme(s->acme, name))
+		best = best_spare(s, name, s->n_not_internal, s->n_spare);
 	if (best && s->n < SELECTED_MAX && !is_covered(s, name))
 		s->certs[s->n++] = best;
 }
@@ -87,12 +116,13 @@ static const struct entry *waiting_entry(const struct selection *s, size_t i)
 }
 
 /* An imported certificate may have other entries' names too, and must not hide their renewals. */
-static void select_issued(struct selection *s, bool with_other_names)
+static void select_issued(struct selection *s, bool internal, bool with_other_names)
 {
 	for (size_t i = 0; i < s->acme->n_wanted; i++) {
 		const struct entry *e = s->acme->wanted[i];
 
 		if (acme_is_for_listener(s->acme, i, s->listener) && !waiting_entry(s, i) &&
+			e->is_internal == internal &&
 			(e->cert->n_names > e->wanted.n) == with_other_names)
 			s->certs[s->n++] = e->cert;
 	}
@@ -178,8 +208,10 @@ static bool serve_listener(struct acme *a, size_t index, const struct config_lis
 	char why[CERT_WHY_MAX] = "out of memory";
 	bool ok = true;
 
-	select_issued(&s, false);
-	select_issued(&s, true);
+	/* The first certificate is the default, which any scanner gets, so private names come last. */
+	select_issued(&s, false, false);
+	select_issued(&s, false, true);
+	select_issued(&s, true, false);
 	select_spares(&s, l);
 	select_foreign(&s);
 	for (size_t i = 0; i < s.n; i++)

@@ -51,6 +51,7 @@ void acme_status(const struct acme *a, size_t i, struct acme_status *ret)
 		.names = e->wanted.names,
 		.n_names = e->wanted.n,
 		.state = e->cert && now < e->cert->not_after ? ACME_VALID : ACME_PENDING,
+		.is_internal = e->is_internal,
 		.cert = e->cert,
 		.next_order = next > now ? next : now,
 		.by_ari = s->renew_at != 0,

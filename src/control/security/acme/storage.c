@@ -22,7 +22,7 @@ static bool load_line(struct acme *a, struct span line)
 	bool ok = json_is_object(json);
 
 	if (json_object_get(json, "account")) {
-		ok = account_load(a, line);
+		ok = json_object_get(json, "internal") ? root_load(a, line) : account_load(a, line);
 	} else if (json_object_get(json, "certificate")) {
 		ok = acme_hash_read(json_object_get(json, "certificate"), &id) &&
 		     (e = entry_get(a, id)) && entry_load(a, e, line, why);
@@ -106,6 +106,9 @@ void storage_load(struct acme *a)
 	snprintf(path, sizeof(path), "%s/" ACME_FILE, dir);
 	if (why[0])
 		keep_copy(path, why);
+	a->roots.may_be_lost = why[0];
+	for (const struct entry *e = a->entries; e; e = e->next)
+		a->roots.may_be_lost |= e->is_internal;
 }
 
 /* --- writing --- */
@@ -127,6 +130,8 @@ static char *file_text(const struct acme *a)
 	bool ok = true;
 
 	textbuf_fmt(&out, "{\"version\":%d}\n", VERSION);
+	for (size_t i = 0; i < a->roots.n; i++)
+		write_blob(&out, &a->roots.all[i].blob);
 	for (const struct account *x = a->accounts; x; x = x->next)
 		write_blob(&out, &x->blob);
 	for (const struct entry *e = a->entries; e && ok; e = e->next) {

@@ -166,6 +166,57 @@ static struct certs *keep_managed(struct certs *files, const struct certs *serve
 					       : certs_use(files);
 }
 
+/* Returns whether a listener orders a certificate for a name of `cert` that none of its files has. */
+static bool awaits_order(
+	const struct config *c, const struct config_listener *l, const struct cert *cert)
+{
+	for (size_t i = 0; i < cert->n_names; i++) {
+		const char *name = cert->names[i];
+
+		if (certs_cover(l->tls->certs, span_str(name)))
+			continue;
+		for (size_t k = 0; k < c->acme.n_requests; k++) {
+			const struct config_acme_request *r = &c->acme.requests[k];
+
+			for (size_t n = 0; &c->listeners[r->listener] == l && n < r->names.n; n++)
+				if (cert_name_covers(name, r->names.names[n]) ||
+					cert_name_covers(r->names.names[n], name))
+					return true;
+		}
+	}
+	return false;
+}
+
+/* Returns the certificates of the listener in `slot` after a reload, or NULL if out of memory. If
+ * the reload replaces a file by an order, the file's certificate stays as a managed one, or clients
+ * would get the placeholder until the order ends. That includes the files of a renamed listener. */
+static struct certs *reloaded_certs(
+	const struct snapshot_tls *served, const struct generation *g, size_t slot)
+{
+	const struct config_listener *l = g->listeners[slot];
+	struct certs *certs = keep_managed(
+		l->tls->certs, served && slot < served->n_certs ? served->certs[slot] : NULL);
+	const struct cert *kept[CONFIG_ACME_CERTIFICATES_MAX];
+	struct certs *extended;
+	size_t n = 0;
+
+	for (size_t i = 0; certs && served && certs_use_acme(certs) && i < served->n_certs; i++) {
+		bool is_removed = i >= g->n_listeners || !g->listeners[i];
+		const struct certs *files = certs_files(served->certs[i]);
+
+		for (size_t k = 0; files && (i == slot || is_removed) && k < certs_count(files);
+			k++)
+			if (n < CONFIG_ACME_CERTIFICATES_MAX &&
+				awaits_order(g->config, l, certs_at(files, k)))
+				kept[n++] = certs_at(files, k);
+	}
+	if (n == 0)
+		return certs;
+	extended = certs_append(certs, kept, n);
+	certs_drop(certs);
+	return extended;
+}
+
 /* Records the listener's problem. An error that blocks all its files precedes those of one file. */
 static void set_failure(struct certificates *all, const char *name, const struct certs_reading *r)
 {
@@ -366,8 +417,7 @@ struct snapshot_tls *certificates_prepare(struct certificates *all, const struct
 	for (size_t i = 0; ok && i < g->n_listeners; i++) {
 		if (!g->listeners[i] || !g->listeners[i]->tls)
 			continue;
-		next->certs[i] = keep_managed(g->listeners[i]->tls->certs,
-			served && i < served->n_certs ? served->certs[i] : NULL);
+		next->certs[i] = reloaded_certs(served, g, i);
 		ok = next->certs[i] != NULL;
 	}
 	if (ok && served)

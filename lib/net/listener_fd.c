@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <unistd.h>
 
-/* Configures, binds and listens. Returns the option or call that failed, or NULL. */
+/* Configures and binds. Returns the option or call that failed, or NULL. */
 static const char *set_up(int fd, const struct addr *addr, bool first)
 {
 	struct sockaddr_storage sa;
@@ -39,15 +39,23 @@ static const char *set_up(int fd, const struct addr *addr, bool first)
 		return "bind";
 	if (first && !sockopt_set(fd, SOL_SOCKET, SO_REUSEPORT, 1))
 		return "SO_REUSEPORT";
-	return listen(fd, LISTENER_FD_BACKLOG) == 0 ? NULL : "listen";
+	return NULL;
 }
 
-/* Returns the listening socket, or -1. */
-static int open_one(const struct addr *addr, bool first, struct listener_fd_error *ret_error)
+bool listener_fd_listen(int fd)
+{
+	return listen(fd, LISTENER_FD_BACKLOG) == 0;
+}
+
+/* Returns the socket, or -1. */
+static int open_one(
+	const struct addr *addr, bool first, bool is_beside, struct listener_fd_error *ret_error)
 {
 	int fd = socket(addr->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	const char *failed = fd < 0 ? "socket" : set_up(fd, addr, first);
+	const char *failed = fd < 0 ? "socket" : set_up(fd, addr, first && !is_beside);
 
+	if (!failed && !is_beside && !listener_fd_listen(fd))
+		failed = "listen";
 	if (!failed)
 		return fd;
 	*ret_error = (struct listener_fd_error){failed, errno};
@@ -66,15 +74,15 @@ static bool has_ipv6(void)
 	return true;
 }
 
-bool listener_fd_open(
-	const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error)
+static bool open_all(const struct addr *addr, bool is_beside, int *fds, size_t n,
+	struct listener_fd_error *ret_error)
 {
 	struct addr a = *addr;
 
 	if (a.family == AF_INET6 && addr_is_any(&a) && !has_ipv6())
 		a = (struct addr){.family = AF_INET, .port = addr->port};
 	for (size_t i = 0; i < n; i++) {
-		fds[i] = open_one(&a, i == 0, ret_error);
+		fds[i] = open_one(&a, i == 0, is_beside, ret_error);
 		if (fds[i] < 0) {
 			while (i > 0)
 				close(fds[--i]);
@@ -82,6 +90,18 @@ bool listener_fd_open(
 		}
 	}
 	return true;
+}
+
+bool listener_fd_open(
+	const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error)
+{
+	return open_all(addr, false, fds, n, ret_error);
+}
+
+bool listener_fd_open_beside(
+	const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error)
+{
+	return open_all(addr, true, fds, n, ret_error);
 }
 
 /* Attaches a filter that drops new connections (SYN without ACK). Offset 13 is the TCP flags. */
@@ -99,16 +119,29 @@ static bool drop_syns(int fd)
 	return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)) == 0;
 }
 
-/* Recent kernels require CAP_NET_ADMIN for a filter on a TCP socket. Without it, the socket is bound to an
- * interface that does not exist, so no SYN matches it. Handshakes in progress keep their own interface. */
+/* Binds the socket to an interface that does not exist, so no SYN matches it. Handshakes in progress keep
+ * their own interface. */
+static bool hide(int fd)
+{
+	return sockopt_set(fd, SOL_SOCKET, SO_BINDTOIFINDEX, INT_MAX);
+}
+
+/* Recent kernels require CAP_NET_ADMIN for a filter on a TCP socket. */
 enum listener_fd_retirement listener_fd_retire(int fd)
 {
 	if (!sockopt_set(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, 0))
 		return LISTENER_FD_FAILED;
 	if (drop_syns(fd))
 		return LISTENER_FD_DROPS;
-	return sockopt_set(fd, SOL_SOCKET, SO_BINDTOIFINDEX, INT_MAX) ? LISTENER_FD_REFUSES
-								      : LISTENER_FD_FAILED;
+	return hide(fd) ? LISTENER_FD_REFUSES : LISTENER_FD_FAILED;
+}
+
+/* The kernel prefers a specific address to a wildcard, and applies a filter only after that choice. */
+enum listener_fd_retirement listener_fd_give_way(int fd)
+{
+	return sockopt_set(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, 0) && hide(fd)
+		       ? LISTENER_FD_REFUSES
+		       : listener_fd_retire(fd);
 }
 
 bool listener_fd_revive(int fd)

@@ -34,6 +34,14 @@ struct listener_fd_error {
 bool listener_fd_open(
 	const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error);
 
+/* Does the same for an address that overlaps one of the caller's own (overlap.h), but does not listen yet.
+ * A listening socket would take clients from the other one, and reset them if it were closed unused. */
+bool listener_fd_open_beside(
+	const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error);
+
+/* Makes such a socket listen. Returns false and sets errno on failure. */
+bool listener_fd_listen(int fd);
+
 /* Returns what to append to a bind error: the holder of a port that is in use, the remedies for a
  * privileged port, or else "". */
 const char *listener_fd_advice(
@@ -41,13 +49,16 @@ const char *listener_fd_advice(
 
 enum listener_fd_retirement {
 	LISTENER_FD_DROPS,   /* new SYNs are dropped, and clients retry after a second */
-	LISTENER_FD_REFUSES, /* new SYNs are refused as after a close; this cannot be undone */
+	LISTENER_FD_REFUSES, /* new SYNs are treated as after a close; this cannot be undone */
 	LISTENER_FD_FAILED,  /* errno says why; the close may reset clients */
 };
 
 /* Stops new connections before a close. Handshakes in progress complete, and can be accepted without
  * waiting for data. handshakes.h tells when none is left. Call it once. */
 enum listener_fd_retirement listener_fd_retire(int fd);
+
+/* Does the same for a socket whose new connections should go to an overlapping one without delay. */
+enum listener_fd_retirement listener_fd_give_way(int fd);
 
 /* Undoes LISTENER_FD_DROPS. Returns false and sets errno on failure. */
 bool listener_fd_revive(int fd);

@@ -19,19 +19,21 @@ enum { DESCRIPTORS_MAX = 256 };
 
 struct search {
 	const struct addr *addr;
+	overlap_is_own *is_own; /* may be NULL */
+	const void *arg;
 	uint64_t inode, cgroup; /* of the socket; 0: unknown */
 	unsigned uid;
 };
 
 static void on_socket(const struct inet_diag_msg *socket, size_t n, void *arg)
 {
-	struct addr bound = {.family = socket->idiag_family};
+	struct addr bound = {.family = socket->idiag_family, .port = ntohs(socket->id.idiag_sport)};
 	const struct rtattr *a = (const void *)(socket + 1);
 	ssize_t left = (ssize_t)(n - sizeof(*socket));
 	struct search *s = arg;
 
 	memcpy(bound.ip, socket->id.idiag_src, bound.family == AF_INET ? 4 : sizeof(bound.ip));
-	if (s->inode || ntohs(socket->id.idiag_sport) != s->addr->port ||
+	if (s->inode || bound.port != s->addr->port || (s->is_own && s->is_own(s->arg, &bound)) ||
 		!(addr_is_any(&bound) || addr_is_any(s->addr) || addr_ip_eq(&bound, s->addr)))
 		return;
 	s->inode = socket->idiag_inode;
@@ -85,9 +87,10 @@ static void try_each(const char *pattern, void (*name)(const char *, const struc
 	globfree(&paths);
 }
 
-const char *port_holder(const struct addr *addr, bool udp, char buf[PORT_HOLDER_MAX])
+const char *port_holder_except(const struct addr *addr, bool udp, overlap_is_own *is_own,
+	const void *arg, char buf[PORT_HOLDER_MAX])
 {
-	struct search s = {.addr = addr};
+	struct search s = {.addr = addr, .is_own = is_own, .arg = arg};
 
 	buf[0] = '\0';
 	sock_diag_each(udp ? IPPROTO_UDP : IPPROTO_TCP, udp ? UINT32_MAX : 1u << TCP_LISTEN,
@@ -99,4 +102,9 @@ const char *port_holder(const struct addr *addr, bool udp, char buf[PORT_HOLDER_
 	if (!buf[0])
 		snprintf(buf, PORT_HOLDER_MAX, " (held by a process of user id %u)", s.uid);
 	return buf;
+}
+
+const char *port_holder(const struct addr *addr, bool udp, char buf[PORT_HOLDER_MAX])
+{
+	return port_holder_except(addr, udp, NULL, NULL, buf);
 }

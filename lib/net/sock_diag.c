@@ -49,14 +49,16 @@ static int dump(int fd, struct query *q, uint8_t family, sock_diag_fn *fn, void 
 	return more;
 }
 
-int sock_diag_each(int protocol, uint32_t states, sock_diag_fn *fn, void *arg)
+int sock_diag_each_at(int protocol, uint32_t states, uint16_t port, sock_diag_fn *fn, void *arg)
 {
 	const struct timeval timeout = {.tv_sec = RESPONSE_S};
 	struct query q = {
 		.header = {.nlmsg_len = sizeof(q),
 			.nlmsg_type = SOCK_DIAG_BY_FAMILY,
 			.nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
-		.request = {.sdiag_protocol = (uint8_t)protocol, .idiag_states = states},
+		.request = {.sdiag_protocol = (uint8_t)protocol,
+			.idiag_states = states,
+			.id.idiag_sport = htons(port)},
 	};
 	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG), err;
 
@@ -69,6 +71,11 @@ int sock_diag_each(int protocol, uint32_t states, sock_diag_fn *fn, void *arg)
 		err = dump(fd, &q, AF_INET6, fn, arg);
 	close(fd);
 	return err;
+}
+
+int sock_diag_each(int protocol, uint32_t states, sock_diag_fn *fn, void *arg)
+{
+	return sock_diag_each_at(protocol, states, 0, fn, arg);
 }
 
 /* The kernel returns the listener if no connection matches. */

@@ -15,6 +15,9 @@ typedef void sock_diag_fn(const struct inet_diag_msg *socket, size_t n, void *ar
  * Returns 0 or a negative errno. */
 int sock_diag_each(int protocol, uint32_t states, sock_diag_fn *fn, void *arg);
 
+/* Does the same for the sockets with this local port. */
+int sock_diag_each_at(int protocol, uint32_t states, uint16_t port, sock_diag_fn *fn, void *arg);
+
 /* Tests whether a TCP socket of this host has these two ends. */
 bool sock_diag_has_connection(const struct addr *local, const struct addr *peer);
 

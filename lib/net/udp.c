@@ -82,15 +82,16 @@ static int open_bound(const struct addr *addr, bool shared, struct listener_fd_e
 	return -1;
 }
 
-/* The first bind is exclusive, so that it fails if another program has the port. */
-bool udp_listen(const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error)
+/* Without `is_beside`, the first bind is exclusive, so that it fails if another program has the port. */
+static bool open_all(const struct addr *addr, bool is_beside, int *fds, size_t n,
+	struct listener_fd_error *ret_error)
 {
 	struct addr a = *addr;
-	int probe = open_bound(&a, false, ret_error);
+	int probe = open_bound(&a, is_beside, ret_error);
 
 	if (probe < 0 && ret_error->number == EAFNOSUPPORT && addr_is_any(&a)) {
 		a = (struct addr){.family = AF_INET, .port = addr->port};
-		probe = open_bound(&a, false, ret_error);
+		probe = open_bound(&a, is_beside, ret_error);
 	}
 	if (probe < 0)
 		return false;
@@ -104,6 +105,28 @@ bool udp_listen(const struct addr *addr, int *fds, size_t n, struct listener_fd_
 		}
 	}
 	return true;
+}
+
+bool udp_listen(const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error)
+{
+	return open_all(addr, false, fds, n, ret_error);
+}
+
+bool udp_listen_beside(
+	const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error)
+{
+	return open_all(addr, true, fds, n, ret_error);
+}
+
+/* A connected socket receives only from its peer, so this connects the socket to itself. That fails only for
+ * an address that is not local, which gets no datagrams. */
+void udp_give_way(int fd)
+{
+	struct sockaddr_storage self;
+	socklen_t len = sizeof(self);
+
+	if (getsockname(fd, (struct sockaddr *)&self, &len) == 0)
+		(void)!connect(fd, (struct sockaddr *)&self, len);
 }
 
 struct udp_reader {

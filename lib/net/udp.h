@@ -16,6 +16,14 @@ enum {
 /* Opens n sockets on `addr`, as listener_fd_open() does for TCP. They never fragment. */
 bool udp_listen(const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error);
 
+/* Does the same for an address that overlaps one of the caller's own (overlap.h). */
+bool udp_listen_beside(
+	const struct addr *addr, int *fds, size_t n, struct listener_fd_error *ret_error);
+
+/* Leaves the datagrams of such a socket to an overlapping one, even while another process has it open. It
+ * can still send. */
+void udp_give_way(int fd);
+
 /* Opens an unbound socket, which fragments if it must. Returns -errno on failure. */
 int udp_open(int family);
 

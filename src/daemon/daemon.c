@@ -394,8 +394,10 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 	if (!sockets_prepare(&d->sockets, d->first, d->why, sizeof(d->why)) ||
 		!cluster_ports_open(c, d->sockets.inherit, &d->ports, d->why, sizeof(d->why)) ||
 		!anycast_device_open(&c->anycast, d->sockets.inherit, &d->anycast_device, d->why,
-			sizeof(d->why)) ||
-		!privilege_drop(c, d->load->mirror != NULL, d->why, sizeof(d->why)))
+			sizeof(d->why)))
+		return false;
+	sockets_set_owner(&d->sockets, privilege_next_user(c));
+	if (!privilege_drop(c, d->load->mirror != NULL, d->why, sizeof(d->why)))
 		return false;
 	readable_check(c, &(struct readable_visitor){.visit = warn_unreadable});
 	err = log_start();

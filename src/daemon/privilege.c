@@ -89,6 +89,13 @@ void privilege_give_log(const struct config *c, const char *path)
 			c->user ? c->user : "root", strerror(errno));
 }
 
+uid_t privilege_next_user(const struct config *c)
+{
+	struct identity id = configured(c);
+
+	return is_other(&id) ? id.uid : (uid_t)-1;
+}
+
 void privilege_give_state(const struct config *c)
 {
 	struct identity id = configured(c);

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/types.h>
 
 /* Creates `dir`, whose parent must exist, and changes its owner if permitted. Returns false if
  * it does not exist afterwards. */
@@ -19,6 +20,9 @@ void privilege_give_log(const struct config *c, const char *path);
 /* Gives the user the files that a run as root left in state_dir, if the user owns that
  * directory. */
 void privilege_give_state(const struct config *c);
+
+/* Returns the user that privilege_drop() switches to, or -1 if the user stays the same. */
+uid_t privilege_next_user(const struct config *c);
 
 /* Forbids core dumps and tracing, before any key is read. A change of user has that effect too, but
  * the exec() of a hot upgrade ends it. privilege_drop() allows them again if no user or group is set. */

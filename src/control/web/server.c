@@ -5,13 +5,19 @@
 #include "control/web/pages.h"
 #include "log/log.h"
 #include "net/listener_fd.h"
+#include "net/overlap.h"
+#include "net/stream.h"
 
+#include <errno.h>
 #include <event2/listener.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-enum { WEB_CONNECTIONS_MAX = 128 };
+enum {
+	WEB_CONNECTIONS_MAX = 128,
+	RETIRE_MS = 1500, /* how long a replaced address waits for handshakes in progress */
+};
 
 #define DASHBOARD_OFF                                                                              \
 	"the dashboard and /metrics are off: to turn them on, set status = { http = { bind = "     \
@@ -19,8 +25,17 @@ enum { WEB_CONNECTIONS_MAX = 128 };
 
 struct web_bind {
 	struct addr addr;
+	struct addr bound; /* differs for a wildcard on a machine without IPv6 */
 	struct evconnlistener *listener;
-	bool stays; /* in both the current and the next configuration */
+	bool stays;	/* in both the current and the next configuration */
+	bool is_beside; /* it overlaps an older address, and does not listen before the commit */
+};
+
+/* An address that an overlapping one has replaced. */
+struct web_retired {
+	struct web_bind bind;
+	struct mono until;
+	struct web_retired *next;
 };
 
 struct web_server {
@@ -28,6 +43,7 @@ struct web_server {
 	struct web_connections connections;
 	struct web_bind *binds;
 	size_t n_binds;
+	struct web_retired *retired;
 	bool paused; /* out of descriptors; resumes in a second */
 };
 
@@ -77,20 +93,69 @@ static void set_accepting(struct web_server *h, bool on)
 
 static void on_accept_error(struct evconnlistener *listener, void *arg)
 {
-	(void)listener;
+	evconnlistener_disable(listener); /* it may be a retired one */
 	set_accepting(arg, false);
+}
+
+/* Closes the retired addresses whose time is up, or with `all` every one. */
+static void close_retired(struct web_server *h, bool all)
+{
+	for (struct web_retired **at = &h->retired, *r; (r = *at) != NULL;) {
+		if (!all && !mono_reached(mono_now(), r->until)) {
+			at = &r->next;
+			continue;
+		}
+		*at = r->next;
+		evconnlistener_free(r->bind.listener);
+		free(r);
+	}
 }
 
 void web_server_tick(struct web_server *h)
 {
-	if (h && h->paused)
+	if (!h)
+		return;
+	if (h->paused)
 		set_accepting(h, true);
+	close_retired(h, false);
+}
+
+/* --- opening an address --- */
+
+/* Tests whether `matches` holds for the address of one of the server's sockets. */
+static bool has_socket(const struct web_server *h,
+	bool (*matches)(const struct addr *, const struct addr *), const struct addr *addr)
+{
+	for (size_t i = 0; i < h->n_binds; i++)
+		if (matches(&h->binds[i].bound, addr))
+			return true;
+	for (const struct web_retired *r = h->retired; r; r = r->next)
+		if (matches(&r->bind.bound, addr))
+			return true;
+	return false;
+}
+
+static bool is_own(const void *server, const struct addr *bound)
+{
+	return has_socket(server, addr_eq, bound);
+}
+
+static bool bind_socket(
+	struct web_server *h, struct web_bind *b, int *fd, struct listener_fd_error *ret_error)
+{
+	b->is_beside = has_socket(h, overlap_exists, &b->addr);
+	if (!b->is_beside)
+		return listener_fd_open(&b->addr, fd, 1, ret_error);
+	*ret_error = (struct listener_fd_error){"bind", EADDRINUSE};
+	return !overlap_has_foreign(&b->addr, false, is_own, h) &&
+	       listener_fd_open_beside(&b->addr, fd, 1, ret_error);
 }
 
 /* NULL: `why` names the address. */
 static struct evconnlistener *listen_on(
-	struct web_server *h, const struct addr *addr, char *why, size_t why_size)
+	struct web_server *h, struct web_bind *b, char *why, size_t why_size)
 {
+	const struct addr *addr = &b->addr;
 	struct listener_fd_error error;
 	struct evconnlistener *listener;
 	char text[ADDR_TEXT_MAX], name[INHERIT_NAME_MAX], holder[PORT_HOLDER_MAX];
@@ -98,12 +163,15 @@ static struct evconnlistener *listen_on(
 
 	inherit_name("status-http", addr, name);
 	if (!inherit_take(h->deps->sockets->inherit, name, &fd, 1) &&
-		!listener_fd_open(addr, &fd, 1, &error)) {
+		!bind_socket(h, b, &fd, &error)) {
 		snprintf(why, why_size, "status.http cannot listen on %s: %s: %s%s",
 			addr_format(addr, text), error.what, strerror(error.number),
-			listener_fd_advice(addr, false, error.number, holder));
+			error.number == EADDRINUSE
+				? port_holder_except(addr, false, is_own, h, holder)
+				: listener_fd_advice(addr, false, error.number, holder));
 		return NULL;
 	}
+	stream_local(fd, &b->bound);
 	listener = evconnlistener_new(
 		h->deps->base, on_accept, h, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 0, fd);
 	if (!listener) {
@@ -136,6 +204,7 @@ void web_server_hand_over(struct web_server *h)
 	for (size_t i = 0; i < h->n_binds; i++)
 		evconnlistener_free(h->binds[i].listener);
 	h->n_binds = 0;
+	close_retired(h, true);
 }
 
 /* --- a reload --- */
@@ -178,7 +247,9 @@ struct web_server_next *web_server_prepare(
 		const struct web_bind *now = find_bind(h, &b.addr);
 
 		b.stays = now != NULL;
-		b.listener = now ? now->listener : listen_on(h, &b.addr, why, why_size);
+		if (now)
+			b.bound = now->bound;
+		b.listener = now ? now->listener : listen_on(h, &b, why, why_size);
 		if (!b.listener) {
 			web_server_roll_back(next);
 			return NULL;
@@ -191,6 +262,32 @@ struct web_server_next *web_server_prepare(
 	return NULL;
 }
 
+static void start_listening(const struct web_bind *b)
+{
+	char text[ADDR_TEXT_MAX];
+
+	addr_format(&b->addr, text);
+	if (!listener_fd_listen(evconnlistener_get_fd(b->listener)))
+		log_error("status", "status.http cannot listen on %s: %s", text, strerror(errno));
+}
+
+/* Closes a removed address. One that `next` overlaps stays open for a moment, because closing it would reset
+ * the clients that are connecting. */
+static void remove_bind(
+	struct web_server *h, const struct web_bind *b, const struct web_server_next *next)
+{
+	struct web_retired *r = NULL;
+
+	for (size_t i = 0; !r && i < next->n_binds; i++)
+		if (overlap_exists(&next->binds[i].addr, &b->addr))
+			r = malloc(sizeof(*r));
+	if (!r)
+		return evconnlistener_free(b->listener);
+	listener_fd_give_way(evconnlistener_get_fd(b->listener));
+	*r = (struct web_retired){*b, mono_add_ms(mono_now(), RETIRE_MS), h->retired};
+	h->retired = r;
+}
+
 void web_server_commit(struct web_server *h, struct web_server_next *next)
 {
 	if (h->n_binds > 0 && next->n_binds == 0)
@@ -200,10 +297,12 @@ void web_server_commit(struct web_server *h, struct web_server_next *next)
 
 		if (now)
 			now->stays = true;
+		else if (next->binds[i].is_beside)
+			start_listening(&next->binds[i]);
 	}
 	for (size_t i = 0; h->binds && i < h->n_binds; i++)
 		if (!h->binds[i].stays)
-			evconnlistener_free(h->binds[i].listener);
+			remove_bind(h, &h->binds[i], next);
 	free(h->binds);
 	h->binds = next->binds;
 	h->n_binds = next->n_binds;
@@ -245,6 +344,7 @@ void web_server_free(struct web_server *h)
 		return;
 	for (size_t i = 0; i < h->n_binds; i++)
 		evconnlistener_free(h->binds[i].listener);
+	close_retired(h, true);
 	web_connections_release(&h->connections);
 	free(h->binds);
 	free(h);

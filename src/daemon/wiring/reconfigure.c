@@ -60,13 +60,13 @@ bool subsystems_reconfigure(
 		snprintf(s->why, sizeof(s->why), "out of memory");
 	if (next && load_prepare(s->load, next) && subsystems_prepare(s, next, prepared))
 		log = log_prepare(&config->log, s->why, sizeof(s->why));
-	if (!log || is_check) {
+	if (!log || is_check || !sockets_listen(s->sockets, s->why, sizeof(s->why))) {
 		snprintf(why, why_size, "%s", s->why);
 		log_roll_back(log);
 		subsystems_abort(s, prepared);
 		generation_free(next);
 		load_sweep(s->load, s->process->generations);
-		return log != NULL;
+		return log && is_check;
 	}
 	log_commit(log);
 	next->owned = config;

@@ -171,6 +171,18 @@ static void handle_initial(struct http3_server *server, const struct quic_datagr
 		http3_accept(server, d, &header, token_error == 0 ? &original : NULL);
 }
 
+/* Moves a connection to the socket that has replaced its own, if there is one. Returns its socket. */
+static struct quic_socket *follow_socket(struct http3 *h3)
+{
+	if (!h3->paths[0].socket)
+		return h3->socket;
+	h3->socket = quic_socket_for(&h3->paths[0]);
+	for (size_t i = 0; i < HTTP3_PATHS; i++)
+		if (h3->paths[i].socket)
+			h3->paths[i].socket = h3->socket;
+	return h3->socket;
+}
+
 static bool on_deliver(struct quic_handler *handler, const struct quic_datagram *d)
 {
 	struct loop *loop = server_of(handler)->http->loop;
@@ -187,7 +199,7 @@ static bool on_deliver(struct quic_handler *handler, const struct quic_datagram 
 	if (!owner)
 		return false;
 	h3 = container_of(owner, struct http3, ids);
-	if (h3->socket == d->path.socket)
+	if (h3->socket == d->path.socket || follow_socket(h3) == d->path.socket)
 		http3_receive(h3, d);
 	return true;
 }
@@ -212,7 +224,8 @@ static void on_socket_closed(struct quic_handler *handler, struct quic_socket *s
 	list_for_each_safe (it, &server_of(handler)->http->conns) {
 		struct http_conn *c = container_of(it, struct http_conn, open);
 
-		if (http_conn_is_http3(c) && container_of(c, struct http3, conn)->socket == socket)
+		if (http_conn_is_http3(c) &&
+			follow_socket(container_of(c, struct http3, conn)) == socket)
 			http_conn_finish(c, c->loop->draining ? END_STOPPING : END_SERVER_SHUTDOWN);
 	}
 }

@@ -1,5 +1,6 @@
 #include "data/quic/internal.h"
 
+#include "net/overlap.h"
 #include "net/stream.h"
 #include "net/udp.h"
 #include "runtime/sockets/quic_shared.h"
@@ -62,6 +63,29 @@ static struct quic_socket *find(struct quic_endpoint *e, uint32_t number)
 	return NULL;
 }
 
+struct quic_socket *quic_socket_at(struct quic_endpoint *e, const struct addr *local)
+{
+	list_for_each (it, &e->sockets) {
+		struct quic_socket *s = container_of(it, struct quic_socket, in_all);
+
+		if (s->generation == loop_newest(e->loop)->number &&
+			overlap_covers(&s->bound, local))
+			return s;
+	}
+	return NULL;
+}
+
+struct quic_socket *quic_socket_for(const struct quic_path *path)
+{
+	struct quic_socket *own = path->socket, *next;
+	struct quic_endpoint *e = own->endpoint;
+
+	if (own->generation == loop_newest(e->loop)->number || e->closed)
+		return own;
+	next = quic_socket_at(e, quic_path_local(path));
+	return next && next->listener.slot == own->listener.slot ? next : own;
+}
+
 static void socket_free(struct quic_socket *s)
 {
 	struct loop *loop = s->endpoint->loop;
@@ -116,6 +140,7 @@ bool quic_endpoint_follow(struct quic_endpoint *e, const struct generation_socke
 		s = add(e, socket);
 	if (!s)
 		return e->handed_over;
+	s->generation = loop_newest(e->loop)->number;
 	if (s->listener.slot != socket->listener)
 		end_connections(s);
 	s->listener.slot = socket->listener;
@@ -140,6 +165,7 @@ void quic_endpoint_remove(struct quic_endpoint *e, uint32_t number, bool handed_
 
 void quic_endpoint_close(struct quic_endpoint *e)
 {
+	e->closed = true;
 	list_for_each (it, &e->sockets) {
 		struct quic_socket *s = container_of(it, struct quic_socket, in_all);
 
@@ -148,7 +174,6 @@ void quic_endpoint_close(struct quic_endpoint *e)
 		close(s->watch.fd);
 		s->watch.fd = -1;
 	}
-	e->closed = true;
 }
 
 void quic_endpoint_release(struct quic_endpoint *e)

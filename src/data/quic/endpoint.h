@@ -19,7 +19,8 @@ struct quic_socket {
 	struct list in_all;
 	struct watch watch;
 	struct addr bound;
-	uint32_t number; /* identifies the address: runtime/sockets/sockets.h */
+	uint32_t number;     /* identifies the address: runtime/sockets/sockets.h */
+	uint32_t generation; /* the number of the last one that has the socket */
 };
 
 /* How a datagram arrived, and how to reply. Keep a copy of the latest one for each client address
@@ -54,7 +55,7 @@ struct quic_handler {
 	bool (*accept)(struct quic_handler *h, const struct quic_datagram *d);
 	/* Optional. Called after each batch, while the batch's bytes are still valid. */
 	void (*flush)(struct quic_handler *h);
-	/* Must end the connections that use the socket. Sending still works. */
+	/* Must end the connections that use the socket, or move them to quic_socket_for(). Sending still works. */
 	void (*on_socket_closed)(struct quic_handler *h, struct quic_socket *socket);
 };
 
@@ -80,6 +81,10 @@ void quic_endpoint_release(struct quic_endpoint *e);
 
 /* Adds or updates a socket of the newest generation. Returns false if resources are short. */
 bool quic_endpoint_follow(struct quic_endpoint *e, const struct generation_socket *socket);
+
+/* Returns the socket that serves a path. That is the path's own, unless a reload has replaced it by another
+ * address of the same listener that covers the path's. */
+struct quic_socket *quic_socket_for(const struct quic_path *path);
 
 /* Closes the socket with this number, if any. With `handed_over`, only stops reading it. */
 void quic_endpoint_remove(struct quic_endpoint *e, uint32_t number, bool handed_over);

@@ -60,8 +60,10 @@ static bool send_to_owner(struct quic_endpoint *e, const struct quic_datagram *d
 static void dispatch(struct quic_datagram *d)
 {
 	struct quic_endpoint *e = d->path.socket->endpoint;
-	struct quic_handler *h = quic_handler_of(d->path.socket);
+	struct quic_handler *h;
 
+	d->path.socket = quic_socket_for(&d->path);
+	h = quic_handler_of(d->path.socket);
 	d->path.heard = loop_now(e->loop);
 	if (!h || !quic_packet_parse(d->bytes, &d->packet) || h->deliver(h, d))
 		return;
@@ -150,27 +152,35 @@ void quic_on_readable(struct watch *watch, unsigned edges)
 				.path = {.socket = s, .client = m->from, .local = m->to},
 				.bytes = udp_next(&m->bytes, m->segment)});
 	}
-	if (n > 0)
-		flush(quic_handler_of(s));
+	if (n > 0) {
+		flush(s->endpoint->passthrough);
+		flush(s->endpoint->termination);
+	}
+}
+
+static struct quic_socket *find_bound(struct quic_endpoint *e, const struct addr *bound)
+{
+	list_for_each (it, &e->sockets)
+		if (addr_eq(&container_of(it, struct quic_socket, in_all)->bound, bound))
+			return container_of(it, struct quic_socket, in_all);
+	return NULL;
 }
 
 static void receive_from_inbox(struct quic_endpoint *e, struct span bytes)
 {
+	struct quic_datagram d;
 	struct inbox_header h;
 
 	if (bytes.n <= sizeof(h))
 		return;
 	memcpy(&h, bytes.p, sizeof(h));
-	list_for_each (it, &e->sockets) {
-		struct quic_socket *s = container_of(it, struct quic_socket, in_all);
-
-		if (addr_eq(&s->bound, &h.bound)) {
-			dispatch(&(struct quic_datagram){
-				.path = {s, h.client, h.local, h.via, h.via_local, h.server, {0}},
-				.bytes = span_of(bytes.p + sizeof(h), bytes.n - sizeof(h))});
-			return;
-		}
-	}
+	d = (struct quic_datagram){.path = {find_bound(e, &h.bound), h.client, h.local, h.via,
+					   h.via_local, h.server, {0}},
+		.bytes = span_of(bytes.p + sizeof(h), bytes.n - sizeof(h))};
+	if (!d.path.socket) /* a reload has changed the sender's bind, or this worker's */
+		d.path.socket = quic_socket_at(e, quic_path_local(&d.path));
+	if (d.path.socket)
+		dispatch(&d);
 }
 
 void quic_on_inbox(struct watch *watch, unsigned edges)

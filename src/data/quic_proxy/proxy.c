@@ -144,6 +144,8 @@ static void each_flow(struct quic_proxy *p, enum flow_state last,
 
 static void free_on_socket(struct flow *f, const void *socket)
 {
+	if (socket)
+		f->path.socket = quic_socket_for(&f->path);
 	if (!socket || f->path.socket == socket)
 		flow_free(f, END_SERVER_SHUTDOWN);
 }

@@ -3,6 +3,7 @@
 #include "log/log.h"
 #include "net/handshakes.h"
 #include "net/listener_fd.h"
+#include "net/overlap.h"
 #include "net/stream.h"
 #include "net/udp.h"
 #include "runtime/sockets/quic_shared.h"
@@ -13,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 void sockets_init(struct sockets *s, size_t n_workers)
@@ -33,8 +35,12 @@ static const char *name_of(const struct socket_set *set, char buf[INHERIT_NAME_M
 
 static void close_set(struct sockets *s, struct socket_set *set)
 {
-	for (size_t i = 0; i < s->n_workers; i++)
+	for (size_t i = 0; i < s->n_workers; i++) {
+		/* After a hot upgrade, the old process may keep the socket open, and does not read it. */
+		if (set->udp && set->is_replaced)
+			udp_give_way(set->fds[i]);
 		close(set->fds[i]);
+	}
 	list_del(&set->in_all);
 	free(set);
 }
@@ -72,31 +78,68 @@ struct bind_request {
 	size_t why_size;
 };
 
-/* Tests whether two addresses conflict: a port cannot be bound to both the wildcard and a specific
- * address. */
-static bool overlaps(const struct addr *a, const struct addr *b)
-{
-	return a->port == b->port && addr_is_any(a) != addr_is_any(b);
-}
-
-/* Finds an overlapping address that this process serves or has inherited in an upgrade. */
-static bool find_overlap(const struct sockets *s, const struct addr *wanted, struct addr *ret)
+/* Finds a set of the running configuration, or a retired one, that overlaps the address. */
+static const struct socket_set *find_overlap(
+	const struct sockets *s, const struct addr *addr, bool udp)
 {
 	list_for_each (it, &s->all) {
-		*ret = set_of(it)->addr;
-		if (set_of(it)->state != SOCKET_SET_NEW && overlaps(ret, wanted))
+		const struct socket_set *set = set_of(it);
+
+		if (set->udp == udp && set->state != SOCKET_SET_NEW &&
+			overlap_exists(&set->addr, addr))
+			return set;
+	}
+	return NULL;
+}
+
+static bool is_own(const void *sockets, const struct addr *bound)
+{
+	const struct sockets *s = sockets;
+	struct addr own;
+
+	list_for_each (it, &s->all)
+		if (set_of(it)->addr.port == bound->port &&
+			stream_local(set_of(it)->fds[0], &own) == 0 && addr_eq(&own, bound))
 			return true;
+	return false;
+}
+
+static bool bind_set(struct sockets *s, struct socket_set *set, struct listener_fd_error *ret_error)
+{
+	if (!find_overlap(s, &set->addr, set->udp))
+		return (set->udp ? udp_listen : listener_fd_open)(
+			&set->addr, set->fds, s->n_workers, ret_error);
+	if (overlap_has_foreign(&set->addr, set->udp, is_own, s)) {
+		*ret_error = (struct listener_fd_error){set->udp ? "UDP bind" : "bind", EADDRINUSE};
+		return false;
+	}
+	set->is_beside = true;
+	return (set->udp ? udp_listen_beside : listener_fd_open_beside)(
+		&set->addr, set->fds, s->n_workers, ret_error);
+}
+
+/* Finds an overlapping address that this process cannot replace. One from an upgrade is still served by the
+ * old process. One that belongs to another user was opened by an earlier release, or without CAP_CHOWN. */
+static const char *find_obstacle(
+	const struct sockets *s, const struct bind_request *at, struct addr *ret)
+{
+	const struct socket_set *set = find_overlap(s, &at->bind->addr, at->udp);
+	struct stat st;
+
+	if (set && fstat(set->fds[0], &st) == 0 && st.st_uid != geteuid()) {
+		*ret = set->addr;
+		return "restart aegislb";
 	}
 	if (!s->inherit)
-		return false;
+		return NULL;
 	list_for_each (it, &s->inherit->all) {
 		const struct inherit_entry *e = container_of(it, struct inherit_entry, in_all);
 
 		if (strncmp(e->name, "listener ", 9) == 0 && stream_local(e->fds[0], ret) == 0 &&
-			overlaps(ret, wanted))
-			return true;
+			!addr_eq(ret, &at->bind->addr) && overlap_exists(ret, &at->bind->addr))
+			return "restart aegislb, or reload before the upgrade";
 	}
-	return false;
+	return NULL;
 }
 
 /* Replaces "Address already in use" if aegislb itself has the port, so that operators do not look
@@ -105,8 +148,9 @@ static void explain_overlap(const struct sockets *s, const struct bind_request *
 {
 	char text[ADDR_TEXT_MAX];
 	struct addr own;
+	const char *remedy = find_obstacle(s, at, &own);
 
-	if (!find_overlap(s, &at->bind->addr, &own))
+	if (!remedy)
 		return;
 	if (addr_is_any(&own))
 		snprintf(text, sizeof(text), "*:%u", own.port);
@@ -114,8 +158,8 @@ static void explain_overlap(const struct sockets *s, const struct bind_request *
 		addr_format(&own, text);
 	snprintf(at->why, at->why_size,
 		"listener %s cannot listen on %s: aegislb itself has %s, which overlaps it; to "
-		"replace that address, restart aegislb",
-		at->listener, at->bind->text, text);
+		"replace that address, %s",
+		at->listener, at->bind->text, text, remedy);
 }
 
 static struct socket_set *open_set(struct sockets *s, const struct bind_request *at)
@@ -130,11 +174,12 @@ static struct socket_set *open_set(struct sockets *s, const struct bind_request 
 	}
 	*set = (struct socket_set){.addr = at->bind->addr, .udp = at->udp, .number = ++s->number};
 	if (!inherit_take(s->inherit, name_of(set, name), set->fds, s->n_workers) &&
-		!(at->udp ? udp_listen : listener_fd_open)(
-			&at->bind->addr, set->fds, s->n_workers, &error)) {
+		!bind_set(s, set, &error)) {
 		snprintf(at->why, at->why_size, "listener %s cannot listen on %s: %s: %s%s",
 			at->listener, at->bind->text, error.what, strerror(error.number),
-			listener_fd_advice(&at->bind->addr, at->udp, error.number, holder));
+			error.number == EADDRINUSE
+				? port_holder_except(&set->addr, at->udp, is_own, s, holder)
+				: listener_fd_advice(&set->addr, at->udp, error.number, holder));
 		if (error.number == EADDRINUSE)
 			explain_overlap(s, at);
 		free(set);
@@ -218,6 +263,35 @@ bool sockets_prepare(struct sockets *s, struct generation *g, char *why, size_t 
 	return true;
 }
 
+bool sockets_listen(struct sockets *s, char *why, size_t why_size)
+{
+	char text[ADDR_TEXT_MAX];
+
+	list_for_each (it, &s->all) {
+		const struct socket_set *set = set_of(it);
+
+		if (set->state != SOCKET_SET_NEW || !set->is_beside || set->udp)
+			continue;
+		for (size_t i = 0; i < s->n_workers; i++)
+			if (!listener_fd_listen(set->fds[i])) {
+				const char *cause = strerror(errno);
+
+				snprintf(why, why_size, "cannot listen on %s: %s",
+					addr_format(&set->addr, text), cause);
+				return false;
+			}
+	}
+	return true;
+}
+
+/* A failure has no effect until a reload needs an overlapping address, and explain_overlap() then reports it. */
+void sockets_set_owner(struct sockets *s, uid_t uid)
+{
+	list_for_each (it, &s->all)
+		for (size_t i = 0; i < s->n_workers; i++)
+			(void)!fchown(set_of(it)->fds[i], uid, (gid_t)-1);
+}
+
 void sockets_roll_back(struct sockets *s)
 {
 	list_for_each_safe (it, &s->all)
@@ -248,7 +322,8 @@ static void retire(struct sockets *s, struct socket_set *set)
 	int error = 0;
 
 	for (size_t i = 0; !set->udp && i < s->n_workers; i++) {
-		enum listener_fd_retirement result = listener_fd_retire(set->fds[i]);
+		enum listener_fd_retirement result =
+			(set->is_replaced ? listener_fd_give_way : listener_fd_retire)(set->fds[i]);
 
 		if (result == LISTENER_FD_FAILED)
 			error = errno;
@@ -281,12 +356,23 @@ static void set_options(struct sockets *s, struct socket_set *set, const struct 
 	}
 }
 
+static bool has_replacement(
+	struct sockets *s, const struct socket_set *old, const struct generation *g)
+{
+	list_for_each (it, &s->all)
+		if (set_of(it)->udp == old->udp && overlap_exists(&set_of(it)->addr, &old->addr) &&
+			listener_of(set_of(it), g))
+			return true;
+	return false;
+}
+
 void sockets_commit(struct sockets *s, const struct generation *g, uint64_t ms)
 {
 	list_for_each (it, &s->all) {
 		struct socket_set *set = set_of(it);
 		const struct config_listener *l = listener_of(set, g);
 
+		set->is_replaced = !l && has_replacement(s, set, g);
 		if (l && set->udp) {
 			set->state = SOCKET_SET_SERVING;
 		} else if (l) {
@@ -297,6 +383,9 @@ void sockets_commit(struct sockets *s, const struct generation *g, uint64_t ms)
 		} else if (set->state == SOCKET_SET_SERVING) {
 			retire(s, set);
 			set->until = mono_add_ms(mono_now(), ms);
+		} else if (set->state == SOCKET_SET_RETIRED && set->is_replaced) {
+			retire(s,
+				set); /* it would drop the SYNs that are meant for its replacement */
 		}
 	}
 }

@@ -1,6 +1,7 @@
 /* The listening sockets: one set per address and protocol, with one socket per worker. Reloads
  * keep them open, because closing resets the backlog. A removed address is retired, released by
- * the workers, and then closed. Control thread only. */
+ * the workers, and then closed. If a wildcard replaces a specific address or the reverse, both are
+ * open until then. Control thread only. */
 #ifndef RUNTIME_SOCKETS_SOCKETS_H
 #define RUNTIME_SOCKETS_SOCKETS_H
 
@@ -12,6 +13,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/types.h>
 
 enum socket_set_state {
 	SOCKET_SET_NEW, /* opened for a generation in preparation */
@@ -25,6 +27,8 @@ struct socket_set {
 	struct addr addr;
 	bool udp;
 	enum socket_set_state state;
+	bool is_beside;	   /* while NEW: it overlaps an older set, and does not listen yet */
+	bool is_replaced;  /* once RETIRED: an overlapping set serves its clients */
 	bool must_close;   /* once RETIRED: it cannot serve again */
 	uint32_t number;   /* identifies the set in worker commands */
 	size_t gave_up;	   /* workers that have released it */
@@ -53,6 +57,14 @@ void sockets_release(struct sockets *s);
 
 /* Finds or opens a generation's sockets. On failure, closes the new ones and fills `why`. */
 bool sockets_prepare(struct sockets *s, struct generation *g, char *why, size_t why_size);
+
+/* Lets the prepared sets that overlap older ones take clients. Call it as the last step of a reload that can
+ * fail, and before the workers get the generation. On failure, fills `why`. */
+bool sockets_listen(struct sockets *s, char *why, size_t why_size);
+
+/* Gives all sockets to the user that the process is about to become. That user could otherwise not bind
+ * an overlapping address. */
+void sockets_set_owner(struct sockets *s, uid_t uid);
 
 /* Undoes sockets_prepare(). */
 void sockets_roll_back(struct sockets *s);

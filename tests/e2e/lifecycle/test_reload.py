@@ -369,15 +369,14 @@ def test_an_address_in_use_is_refused_and_named(node):
     node.connect().close()
 
 
-def test_who_moves_from_all_addresses_to_one_is_told_to_restart(node):
+def test_an_upgrade_that_moves_from_all_addresses_to_one_is_told_to_reload_first(node):
     text = node.conf.read_text()
     node.conf.write_text(text.replace(f"127.0.0.1:{node.port}", f"*:{node.extra_port}"))
     assert node.ctl("reload").returncode == 0
     node.conf.write_text(text.replace(f"127.0.0.1:{node.port}", f"127.0.0.1:{node.extra_port}"))
-    for command in "reload", "upgrade":
-        result = node.ctl(command)
-        assert re.search(rf"itself has \*:{node.extra_port}, which overlaps it; to replace that address, restart aegislb",
-                         result.stdout + result.stderr)
+    result = node.ctl("upgrade")
+    assert re.search(rf"itself has \*:{node.extra_port}, which overlaps it; .* or reload before the upgrade",
+                     result.stdout + result.stderr)
 
 
 def test_what_was_set_at_run_time_holds_unless_the_file_says_anew(node):

@@ -243,6 +243,27 @@ static void read_docker(struct config_reader *r, const config_setting_t *s, void
 		.socket = in->socket, .entrypoint = names, .docker = docker};
 }
 
+static bool entrypoint_eq(const struct config_entrypoint *a, const struct config_entrypoint *b)
+{
+	return text_eq(a->name, b->name) && a->mode == b->mode && a->tls == b->tls &&
+	       a->acme == b->acme && a->is_named_only == b->is_named_only;
+}
+
+bool config_docker_eq(const struct config_docker *a, const struct config_docker *b)
+{
+	if (a->n_entrypoints != b->n_entrypoints)
+		return false;
+	for (size_t i = 0; i < a->n_entrypoints; i++)
+		if (!entrypoint_eq(&a->entrypoints[i], &b->entrypoints[i]))
+			return false;
+	return text_eq(a->network, b->network) && text_eq(a->default_rule, b->default_rule) &&
+	       text_eq(a->insecure_transports, b->insecure_transports) &&
+	       text_eq(a->tls_options, b->tls_options) && text_eq(a->middleware, b->middleware) &&
+	       a->exposed_by_default == b->exposed_by_default &&
+	       a->has_entrypoint_tls == b->has_entrypoint_tls &&
+	       a->entrypoint_tls == b->entrypoint_tls;
+}
+
 bool config_is_entrypoint(const struct config *c, const char *name)
 {
 	for (size_t i = 0; i < c->discovery.docker->n_entrypoints; i++)

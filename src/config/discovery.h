@@ -47,6 +47,9 @@ bool config_docker_address(const char *socket, struct addr *ret);
 /* Tests whether `insecure_transports`, `tls_options` or `middleware` contains a name. */
 bool config_docker_lists(const char *names, const char *name);
 
+/* Tests whether the same labels give the same routes under both settings. */
+bool config_docker_eq(const struct config_docker *a, const struct config_docker *b);
+
 bool config_is_entrypoint(const struct config *c, const char *name);
 
 /* Adds a placeholder to the parsed file for each discovered backend that it refers to. */

@@ -2,6 +2,7 @@
 
 #include "base/prng.h"
 #include "config/middleware/settings.h"
+#include "runtime/route.h"
 #include "tls/client.h"
 
 #include <sodium.h>
@@ -102,18 +103,22 @@ struct listing {
 static void set_keys(struct host_target *t, size_t share)
 {
 	const struct config_listener *l = t->listener;
+	struct host_keys *k = &t->keys;
 
-	add_text(&t->loose_key, t->host[0] ? t->host : l->name);
-	add_number(&t->loose_key, l->tls || l->mode == MODE_PASSTHROUGH);
+	add_text(&k->host, t->host);
+	k->place = k->host;
 	if (t->route) {
-		add_text(&t->loose_key, t->route->path);
-		add_text(&t->loose_key, t->route->selector);
-		add_text(&t->loose_key, t->route->n_alpn > 0 ? t->route->alpn[0] : NULL);
-		add_number(&t->loose_key, t->route->exact);
+		add_text(&k->place, t->route->path);
+		add_text(&k->place, t->route->selector);
+		add_text(&k->place, t->route->n_alpn > 0 ? t->route->alpn[0] : NULL);
+		add_number(&k->place, t->route->exact);
 	}
-	t->key = t->loose_key;
-	add_text(&t->key, l->name);
-	add_number(&t->key, share);
+	k->loose = k->place;
+	add_text(&k->loose, t->host[0] ? "" : l->name);
+	add_number(&k->loose, l->tls || l->mode == MODE_PASSTHROUGH);
+	k->exact = k->loose;
+	add_text(&k->exact, l->name);
+	add_number(&k->exact, share);
 }
 
 static bool add(struct listing *x, struct host_target t, int backend, size_t share)
@@ -129,6 +134,8 @@ static bool add(struct listing *x, struct host_target t, int backend, size_t sha
 		x->room = 2 * x->room + 16;
 	}
 	set_keys(&t, share);
+	t.is_discovered =
+		t.route && route_is_discovered(t.listener, (int)(t.route - t.listener->routes));
 	add_number(&t.digest, t.listener->mode);
 	for (size_t i = 0; i < t.listener->n_binds; i++)
 		add_text(&t.digest, t.listener->binds[i].text);
@@ -169,11 +176,18 @@ static bool add_listener(struct listing *x, const struct config_listener *l)
 	       add(x, (struct host_target){.listener = l, .host = ""}, l->default_backend, 0);
 }
 
+static int compare_keys(const struct host_keys *x, const struct host_keys *y)
+{
+	if (x->host != y->host)
+		return x->host > y->host ? 1 : -1;
+	return (x->loose > y->loose) - (x->loose < y->loose);
+}
+
 static int compare(const void *a, const void *b)
 {
 	const struct host_target *x = a, *y = b;
 
-	return (x->loose_key > y->loose_key) - (x->loose_key < y->loose_key);
+	return compare_keys(&x->keys, &y->keys);
 }
 
 bool host_targets_list(const struct config *c, struct host_targets *ret)
@@ -181,7 +195,7 @@ bool host_targets_list(const struct config *c, struct host_targets *ret)
 	struct listing x = {ret, c, calloc(c->n_backends + 1, sizeof(uint64_t)), 0};
 	bool ok = x.health_digests != NULL;
 
-	*ret = (struct host_targets){0};
+	*ret = (struct host_targets){.config = c};
 	for (size_t i = 0; ok && i < c->n_backends; i++)
 		x.health_digests[i] = health_digest(&c->backends[i]);
 	for (size_t i = 0; ok && i < c->n_listeners; i++)
@@ -200,19 +214,45 @@ void host_targets_release(struct host_targets *t)
 	*t = (struct host_targets){0};
 }
 
-const struct host_target *host_targets_find(
-	const struct host_targets *t, const struct host_target *other)
+/* Returns the index of the first target that does not sort before the keys. */
+static size_t lower_bound(const struct host_targets *t, const struct host_keys *keys)
 {
-	const struct host_target *first =
-		t->n > 0 ? bsearch(other, t->all, t->n, sizeof(*t->all), compare) : NULL;
+	size_t low = 0, high = t->n;
 
-	while (first && first > t->all && compare(first - 1, other) == 0)
-		first--;
-	for (const struct host_target *at = first;
-		at && at < t->all + t->n && compare(at, other) == 0; at++)
-		if (at->key == other->key)
-			return at;
-	return first;
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+
+		if (compare_keys(&t->all[middle].keys, keys) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+const struct host_target *host_targets_find(
+	const struct host_targets *t, const struct host_keys *keys)
+{
+	size_t first = lower_bound(t, keys), i = first;
+
+	for (; i < t->n && compare_keys(&t->all[i].keys, keys) == 0; i++)
+		if (t->all[i].keys.exact == keys->exact)
+			return &t->all[i];
+	return i > first ? &t->all[first] : NULL;
+}
+
+const struct host_target *host_targets_of(
+	const struct host_targets *t, const char *host, size_t *ret_n)
+{
+	struct host_keys keys = {0};
+	size_t first, end;
+
+	add_text(&keys.host, host);
+	first = end = lower_bound(t, &keys);
+	while (end < t->n && t->all[end].keys.host == keys.host)
+		end++;
+	*ret_n = end - first;
+	return end > first ? &t->all[first] : NULL;
 }
 
 const char *host_target_name(const struct host_target *t, char *buf, size_t size)

@@ -1,12 +1,14 @@
 #include "control/lifecycle/shared_config/host_tests.h"
 
 #include "base/hostname.h"
+#include "config/discovery.h"
 #include "control/backends/health/test_request.h"
 #include "control/backends/servers/servers.h"
 #include "control/lifecycle/shared_config/shared_config.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/security/certs/certificates.h"
 #include "runtime/forwarding/reach.h"
+#include "runtime/route.h"
 #include "tls/certs.h"
 #include "tls/client.h"
 
@@ -35,7 +37,52 @@ static bool takes_clients(const struct server *s)
 	return s->admin == SERVER_READY && s->weight > 0 && !s->leaving;
 }
 
+enum { TEST_HOST_SIZE = HOSTNAME_SIZE + 16 };
+
+/* Returns a name that the target's host or wildcard matches. */
+static const char *test_host(const struct host_target *t, char buf[TEST_HOST_SIZE])
+{
+	snprintf(buf, TEST_HOST_SIZE, "%s%s",
+		t->host[0] == '*' || !t->host[0] ? "aegislb-test" : "",
+		t->host + (t->host[0] == '*'));
+	return buf;
+}
+
+static const char *test_path(const struct host_target *t)
+{
+	return t->route && t->route->path && t->route->path[0] ? t->route->path : "/";
+}
+
 /* --- tests without a connection --- */
+
+/* Returns the route that gets the target's requests. A route with a higher precedence can hide its own. */
+static const struct config_route *effective_route(const struct host_target *t)
+{
+	const struct http_request request = {
+		.method_text = span_str("GET"), .path = span_str(test_path(t))};
+	char host[TEST_HOST_SIZE];
+	struct match_input in = {.host = span_str(test_host(t, host)), .request = &request};
+	size_t skip;
+	int found;
+
+	if (t->listener->mode != MODE_HTTP || t->route->match || t->route->closed)
+		return t->route;
+	found = route_find(t->listener, &in, &skip);
+	return found >= 0 ? &t->listener->routes[found] : t->route;
+}
+
+/* A closed route responds with a fixed status, which the listener test would accept. */
+static enum host_result test_route(const struct host_target *t, char cause[HOST_CAUSE_SIZE])
+{
+	const struct config_route *r = t->route ? effective_route(t) : NULL;
+
+	if (!r || !r->closed)
+		return HOST_PASSED;
+	if (text_eq(r->closed, CONFIG_CONTAINER_STOPPED))
+		return HOST_UNTESTED;
+	snprintf(cause, HOST_CAUSE_SIZE, "its route is closed: %.220s", r->closed);
+	return HOST_FAILED;
+}
 
 /* Clients reject an expired certificate, and the placeholder that ACME serves before its first order. */
 static enum host_result test_certificate(
@@ -156,6 +203,8 @@ static enum host_result test_balancers(const struct shared_config_deps *deps,
 enum host_result host_test_now(const struct shared_config_deps *deps, enum host_test test,
 	const struct host_target *t, struct mono since, char cause[HOST_CAUSE_SIZE])
 {
+	if (test == HOST_TEST_ROUTE)
+		return test_route(t, cause);
 	if (test == HOST_TEST_BALANCERS)
 		return test_balancers(deps, t->listener, since, cause);
 	return test == HOST_TEST_CERTIFICATE ? test_certificate(certs_of(deps, t), t->host, cause)
@@ -233,7 +282,7 @@ static bool plan_listener_test(const struct shared_config_deps *deps, const stru
 		(mtls && mtls->mode == CLIENT_AUTH_REQUIRED) ||
 		!admits(&to->addr, l->allow, l->n_allow, l->deny, l->n_deny))
 		return false;
-	if (r && (r->match || r->n_alpn > 0 ||
+	if (r && (r->closed || r->match || r->n_alpn > 0 ||
 			 !admits(&to->addr, r->allow, r->n_allow, r->deny, r->n_deny)))
 		return false;
 	to->is_passthrough = l->mode == MODE_PASSTHROUGH;
@@ -248,12 +297,11 @@ bool host_probe_start(const struct shared_config_deps *deps, struct host_probe *
 	void *arg)
 {
 	struct failure earlier = p->_trap.caught.count > 0 ? p->_trap.caught : p->_earlier;
-	const char *path = t->route && t->route->path && t->route->path[0] ? t->route->path : "/";
-	char host[HOSTNAME_SIZE + 16];
+	char host[TEST_HOST_SIZE];
 	struct test_request_setup setup = {.base = deps->base,
 		.servers = deps->servers,
-		.host = host,
-		.path = span_str(t->route && t->route->private_path ? "/" : path),
+		.host = test_host(t, host),
+		.path = span_str(t->route && t->route->private_path ? "/" : test_path(t)),
 		.timeout_ms = TIMEOUT_MS,
 		.done = done,
 		.arg = arg};
@@ -261,8 +309,6 @@ bool host_probe_start(const struct shared_config_deps *deps, struct host_probe *
 	if (turn == 0)
 		earlier.count = 0;
 	host_probe_release(deps, p);
-	snprintf(host, sizeof(host), "%s%s", t->host[0] == '*' || !t->host[0] ? "aegislb-test" : "",
-		t->host + (t->host[0] == '*'));
 	if (test == HOST_TEST_SERVER ? !plan_server_test(deps, t, turn, &setup)
 				     : !plan_listener_test(deps, t, &setup))
 		return false;

@@ -12,6 +12,7 @@ struct shared_config_deps;
 enum host_test {
 	HOST_TEST_SERVER,   /* a server responds directly, so that a password does not hide it */
 	HOST_TEST_LISTENER, /* a request through this node's listener gets a status below 500 */
+	HOST_TEST_ROUTE,    /* a route takes the request, and is not closed */
 	HOST_TEST_CERTIFICATE,
 	HOST_TEST_HEALTH,
 	HOST_TEST_BALANCERS, /* the cluster's balancers can pass clients to the listener */

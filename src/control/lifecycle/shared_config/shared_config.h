@@ -23,6 +23,7 @@ struct shared_config_deps {
 	struct certificates *certificates;
 	struct reload *reload;
 	struct vip *vip;
+	const struct discovery *discovery;
 };
 
 /* Reads the stored history. Call before cluster_start(). */

@@ -1,7 +1,9 @@
 #include "control/lifecycle/shared_config/watch.h"
 
 #include "control/core/timer.h"
+#include "control/lifecycle/shared_config/host_pairs.h"
 #include "control/lifecycle/shared_config/shared_config.h"
+#include "control/routing/discovery/discovery.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,13 +18,14 @@ enum {
 	POLL_MS = 50,
 	/* After this time, a round skips the tests that have not begun or still wait for a health check. */
 	ROUND_MS = 6000,
+	DISCOVERY_MS = 6000, /* the longest wait for the container routes that suit the revision */
 	RETRY_MS = 500,
 	TRIES = 3,
 	WATCH_MS = 2000, /* from the activation to the second round */
 };
 
 /* The tests run in three rounds: one before the trial, and two during it. */
-enum phase { PHASE_OFF, PHASE_BEFORE, PHASE_FIRST, PHASE_SECOND };
+enum phase { PHASE_OFF, PHASE_BEFORE, PHASE_DISCOVERY, PHASE_FIRST, PHASE_SECOND };
 
 /* One test of one target. */
 struct test {
@@ -38,12 +41,11 @@ struct sample {
 	bool is_running[HOST_TEST_LISTENER + 1];
 };
 
-/* A target of the proposed configuration. */
+/* The tests of one pair. */
 struct subject {
-	struct host_target keys; /* without its pointers */
-	struct sample *sample;	 /* NULL: it gets no test connections */
+	const struct host_pair *pair;
+	struct sample *sample; /* NULL: it gets no test connections */
 	struct test tests[HOST_TESTS];
-	bool is_new, is_changed, has_new_checks;
 	bool is_down; /* its server did not respond before the trial */
 };
 
@@ -53,6 +55,7 @@ struct watch {
 	void *arg;
 	struct event *timer;
 	enum phase phase;
+	struct host_pairs pairs;
 	struct subject *subjects;
 	size_t n_subjects;
 	struct host_targets running; /* of the configuration with the number `generation` */
@@ -78,16 +81,16 @@ struct sampling {
  * Otherwise many equal edits would use up the limit, and one mistake among them would go untested. */
 static bool deserves_sample(struct sampling *x, const struct subject *s, bool is_first_pass)
 {
-	if (s->is_new)
+	if (s->pair->is_new)
 		return !is_first_pass && x->n_new++ < NEW_MAX;
-	if (!s->is_changed)
+	if (!s->pair->is_changed)
 		return !is_first_pass && x->n_unchanged++ < UNCHANGED_MAX;
 	for (size_t i = 0; is_first_pass && i < x->n_changed; i++)
-		if (x->changes[i] == s->keys.digest)
+		if (x->changes[i] == s->pair->digest)
 			return false;
 	if (x->n_changed >= (is_first_pass ? CHANGED_MAX : UNCHANGED_MAX))
 		return false;
-	x->changes[x->n_changed++] = s->keys.digest;
+	x->changes[x->n_changed++] = s->pair->digest;
 	return true;
 }
 
@@ -126,10 +129,10 @@ static bool applies(const struct watch *w, const struct subject *s, enum host_te
 {
 	if (connects(test) && !s->sample)
 		return false;
-	if (s->is_new)
+	if (s->pair->is_new)
 		return w->phase == PHASE_SECOND && test == HOST_TEST_SERVER;
 	if (w->phase == PHASE_BEFORE)
-		return test != HOST_TEST_SERVER || s->is_changed;
+		return test != HOST_TEST_SERVER || s->pair->is_changed;
 	return s->tests[test].is_required && !s->is_down;
 }
 
@@ -166,7 +169,8 @@ static void note_baseline(struct subject *s, enum host_test test, const struct h
 	enum host_result result)
 {
 	bool is_about_backend = test == HOST_TEST_SERVER || test == HOST_TEST_HEALTH;
-	bool had_content = t->route && !t->backend && !config_route_refuses(t->route);
+	bool had_content =
+		t->route && !t->route->closed && !t->backend && !config_route_refuses(t->route);
 
 	s->tests[test].is_required = result == HOST_PASSED || (is_about_backend && had_content);
 	s->is_down |= test == HOST_TEST_SERVER && result == HOST_FAILED &&
@@ -182,34 +186,62 @@ static void excuse_failing_servers(struct watch *w)
 	char cause[HOST_CAUSE_SIZE];
 
 	for (struct subject *s = w->subjects; s < w->subjects + w->n_subjects; s++) {
-		const struct host_target *t = host_targets_find(&w->running, &s->keys);
+		struct host_target t;
 
-		if (t && host_test_now(w->deps, HOST_TEST_HEALTH, t, ever, cause) == HOST_FAILED)
+		if (!s->pair->is_new && host_pair_find(s->pair, &w->running, false, &t) &&
+			host_test_now(w->deps, HOST_TEST_HEALTH, &t, ever, cause) == HOST_FAILED)
 			s->tests[HOST_TEST_HEALTH].is_required = false;
 	}
 }
 
+/* Records a result from during the trial. A container that has stopped by itself is not the revision's fault. */
 static void note_result(struct watch *w, struct subject *s, enum host_test test,
-	const struct host_target *t, enum host_result result, const char *cause)
+	enum host_result result, const char *cause)
 {
+	const struct host_pair *p = s->pair;
 	struct test *x = &s->tests[test];
-	char name[HOST_CAUSE_SIZE];
 
-	x->is_done = true;
-	if (w->phase == PHASE_BEFORE)
-		return note_baseline(s, test, t, result);
-	if (result != HOST_FAILED) {
+	if (result != HOST_FAILED ||
+		(p->container && discovery_is_down(w->deps->discovery, p->container))) {
 		x->failures = 0;
-	} else if (s->is_new) {
+	} else if (p->is_new) {
 		snprintf(w->warning, sizeof(w->warning), "%s is new and does not work yet: %s",
-			host_target_name(t, name, sizeof(name)), cause);
+			p->name, cause);
 	} else if (++x->failures < TRIES) {
 		x->is_done = false;
 		x->retry_at = mono_add_ms(mono_now(), RETRY_MS);
 	} else if (!w->failure[0]) {
-		snprintf(w->failure, sizeof(w->failure), "%s stopped working: %s",
-			host_target_name(t, name, sizeof(name)), cause);
+		snprintf(w->failure, sizeof(w->failure), "%s stopped working: %s", p->name, cause);
 	}
+}
+
+/* Handles a test whose target the running configuration lacks. Only a container's route can be lost by mistake.
+ * Any other has been removed by a reload of the node's own file. */
+static enum host_result test_missing(
+	struct watch *w, struct subject *s, enum host_test test, char cause[HOST_CAUSE_SIZE])
+{
+	if (connects(test) && s->sample->is_running[test]) {
+		host_probe_release(w->deps, &s->sample->probes[test]);
+		s->sample->is_running[test] = false;
+		w->n_running--;
+	}
+	if (test != HOST_TEST_ROUTE || !s->pair->is_discovered || s->pair->may_vanish)
+		return HOST_UNTESTED;
+	snprintf(cause, HOST_CAUSE_SIZE,
+		"the labels of container %.64s no longer give it a route; do they name a listener "
+		"that has changed?",
+		s->pair->container ? s->pair->container : "?");
+	return HOST_FAILED;
+}
+
+/* Returns the time from which results count. Unchanged health checks need not run again. */
+static struct mono counts_since(const struct watch *w, const struct subject *s, enum host_test test,
+	const struct host_target *t)
+{
+	if (w->phase == PHASE_BEFORE ||
+		(test == HOST_TEST_HEALTH && t->health_digest == s->pair->old_health_digest))
+		return (struct mono){0};
+	return w->activated;
 }
 
 /* Returns whether the test is done for this round. A test that has failed is repeated even after the round's
@@ -219,33 +251,31 @@ static bool run_test(struct watch *w, struct subject *s, enum host_test test, st
 	struct test *x = &s->tests[test];
 	bool has_time =
 		x->failures > 0 || !mono_reached(now, mono_add_ms(w->round_start, ROUND_MS));
-	bool awaits_change =
-		w->phase != PHASE_BEFORE && (test != HOST_TEST_HEALTH || s->has_new_checks);
-	struct mono since = awaits_change ? w->activated : (struct mono){0};
 	char cause[HOST_CAUSE_SIZE] = "";
-	const struct host_target *t;
 	enum host_result result;
+	struct host_target t;
+	bool exists;
 
 	if (x->is_done || !applies(w, s, test))
 		return true;
 	if (!mono_reached(now, x->retry_at))
 		return false;
-	t = host_targets_find(&w->running, &s->keys);
-	if (!t) { /* a reload or discovery has removed it */
-		if (connects(test) && s->sample->is_running[test]) {
-			host_probe_release(w->deps, &s->sample->probes[test]);
-			s->sample->is_running[test] = false;
-			w->n_running--;
-		}
-		return x->is_done = true;
-	}
-	if (connects(test))
-		result = run_probe(w, s, test, t, has_time, cause);
-	else if ((result = host_test_now(w->deps, test, t, since, cause)) == HOST_PENDING &&
+	exists = host_pair_find(s->pair, &w->running, w->phase != PHASE_BEFORE, &t);
+	if (!exists)
+		result = test_missing(w, s, test, cause);
+	else if (connects(test))
+		result = run_probe(w, s, test, &t, has_time, cause);
+	else if ((result = host_test_now(w->deps, test, &t, counts_since(w, s, test, &t), cause)) ==
+			 HOST_PENDING &&
 		 !has_time)
 		result = HOST_UNTESTED;
-	if (result != HOST_PENDING)
-		note_result(w, s, test, t, result, cause);
+	if (result == HOST_PENDING)
+		return false;
+	x->is_done = true;
+	if (w->phase != PHASE_BEFORE)
+		note_result(w, s, test, result, cause);
+	else if (exists)
+		note_baseline(s, test, &t, result);
 	return x->is_done;
 }
 
@@ -279,6 +309,14 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	if (w->phase == PHASE_OFF)
 		return;
 	timer_add_ms(w->timer, POLL_MS);
+	if (w->phase == PHASE_DISCOVERY) {
+		/* Otherwise the first round would test the old container routes, and let the VIP's owner follow. */
+		if (!discovery_is_settled(w->deps->discovery) &&
+			!mono_reached(now, mono_add_ms(w->activated, DISCOVERY_MS)))
+			return;
+		w->phase = PHASE_FIRST;
+		w->round_start = now;
+	}
 	if (!list_running(w))
 		return;
 	for (struct subject *s = w->subjects; s < w->subjects + w->n_subjects; s++)
@@ -301,25 +339,12 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 
 bool watch_prepare(struct watch *w, const struct config *next)
 {
-	struct host_targets targets = {0};
-
 	watch_stop(w);
-	if (!list_running(w) || !host_targets_list(next, &targets))
+	if (!list_running(w) || !host_pairs_list(&w->running, next, &w->pairs))
 		return false;
-	w->subjects = calloc(targets.n + 1, sizeof(*w->subjects));
-	for (size_t i = 0; w->subjects && i < targets.n; i++) {
-		const struct host_target *t = &targets.all[i],
-					 *old = host_targets_find(&w->running, t);
-
-		if (!old && !t->backend) /* a new target gets only the test of its server */
-			continue;
-		w->subjects[w->n_subjects++] = (struct subject){
-			.keys = {.key = t->key, .loose_key = t->loose_key, .digest = t->digest},
-			.is_new = !old,
-			.is_changed = old && old->digest != t->digest,
-			.has_new_checks = old && old->health_digest != t->health_digest};
-	}
-	host_targets_release(&targets);
+	w->subjects = calloc(w->pairs.n + 1, sizeof(*w->subjects));
+	for (size_t i = 0; w->subjects && i < w->pairs.n; i++)
+		w->subjects[w->n_subjects++].pair = &w->pairs.all[i];
 	if (!w->subjects || !choose_samples(w))
 		return false;
 	start_round(w, PHASE_BEFORE, mono_now());
@@ -329,7 +354,7 @@ bool watch_prepare(struct watch *w, const struct config *next)
 void watch_start(struct watch *w, struct mono activated)
 {
 	w->activated = activated;
-	start_round(w, PHASE_FIRST, mono_add_ms(activated, POLL_MS));
+	start_round(w, PHASE_DISCOVERY, mono_add_ms(activated, POLL_MS));
 }
 
 void watch_stop(struct watch *w)
@@ -340,6 +365,7 @@ void watch_stop(struct watch *w)
 		free(s->sample);
 	}
 	free(w->subjects);
+	host_pairs_release(&w->pairs);
 	host_targets_release(&w->running);
 	w->subjects = NULL;
 	w->n_subjects = w->n_running = 0;

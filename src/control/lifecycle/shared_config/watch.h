@@ -20,7 +20,7 @@ struct watch *watch_new(const struct shared_config_deps *deps,
 /* Accepts NULL. */
 void watch_free(struct watch *w);
 
-/* Tests the running configuration's hosts that `next` keeps, and ends with ROLLOUT_READY. Keeps no pointer
+/* Tests the running configuration's hosts that `next` should keep, and ends with ROLLOUT_READY. Keeps no pointer
  * to `next`. Returns false if out of memory. */
 bool watch_prepare(struct watch *w, const struct config *next);
 

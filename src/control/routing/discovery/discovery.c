@@ -3,6 +3,7 @@
 #include "base/bug.h"
 #include "base/mono.h"
 #include "config/discovery.h"
+#include "control/core/json.h"
 #include "control/core/store/store.h"
 #include "control/core/thread.h"
 #include "control/core/timer.h"
@@ -431,6 +432,37 @@ const char *discovery_known(const struct discovery *d)
 	return d && d->known ? d->known->text : NULL;
 }
 
+static bool has_new_settings(const struct discovery *d)
+{
+	return d->known && !config_docker_eq(&d->known->settings, d->config->discovery.docker);
+}
+
+bool discovery_is_settled(const struct discovery *d)
+{
+	if (!d || !d->socket || d->why[0] || d->refused)
+		return true;
+	return d->known && !has_new_settings(d) && !needs_reload(d);
+}
+
+bool discovery_is_down(const struct discovery *d, const char *container)
+{
+	const char *id;
+	json_t *member;
+
+	if (!d || !d->known)
+		return false;
+	for (size_t i = 0; i < d->known->n_servers; i++)
+		if (d->known->servers[i].disabled && text_eq(d->known->servers[i].name, container))
+			return true;
+	json_object_foreach(d->known->members, id, member)
+	{
+		if (text_eq(json_text_of(member, "name"), container) &&
+			!json_text_of(member, "why")[0])
+			return false;
+	}
+	return true;
+}
+
 /* --- status output --- */
 
 void discovery_show(const struct discovery *d, struct textbuf *out)
@@ -524,7 +556,10 @@ void discovery_configure(struct discovery *d, const struct config *config)
 		json_object_clear(d->ends);
 	if (d->reloading && !d->has_disabled)
 		d->reloaded_at = mono_now();
-	if (d->socket && !(d->has_disabled && evtimer_pending(d->timer, NULL)))
+	/* The routes of a renamed listener, for example, are missing until the next list. */
+	if (has_new_settings(d))
+		timer_add_ms(d->timer, 0);
+	else if (d->socket && !(d->has_disabled && evtimer_pending(d->timer, NULL)))
 		timer_add_ms(d->timer, d->events ? calm_ms(d) : 0);
 }
 

@@ -39,6 +39,14 @@ void discovery_stop(struct discovery *d);
 /* Returns the discovered services as text for config_load_next(), or NULL before Docker's first response. */
 const char *discovery_known(const struct discovery *d);
 
+/* Returns false while the running configuration still has the routes that were made for other settings or
+ * containers, and the engine is about to correct that. Accepts NULL. */
+bool discovery_is_settled(const struct discovery *d);
+
+/* Tests whether the container with this name is known to be stopped, unhealthy, removed or no longer enabled.
+ * Accepts NULL for `d`. */
+bool discovery_is_down(const struct discovery *d, const char *container);
+
 /* Writes `show discovery`: the connection state, the routes served, and the labels skipped with the reason. */
 void discovery_show(const struct discovery *d, struct textbuf *out);
 /* Returns the same as JSON, or NULL if out of memory. */

@@ -10,6 +10,8 @@ completion_DATA = contrib/completion/aegislb contrib/completion/aegisctl
 needrestartdir = $(sysconfdir)/needrestart/restart.d
 needrestart_SCRIPTS = contrib/needrestart/aegislb.service
 
+pkgdata_SCRIPTS = contrib/acme/acme-sh-hook
+
 notifydir = $(pkgdatadir)/notify
 notify_SCRIPTS = contrib/notify/notify-cloudflare contrib/notify/notify-hetzner
 notify_DATA = contrib/notify/provider_api.py

@@ -63,8 +63,11 @@ struct revision_file {
  * an included file or nothing. */
 #define REVISION_ORIGIN_MARK "#@origin-1 "
 
+/* Precedes the path of an included file as it was written. By itself, it is the path of the main file. */
+#define REVISION_WRITTEN_PREFIX "@written:"
+
 /* files[0] is the configuration. The others are the users files and error pages that it names, and
- * files that only aegisctl reads. */
+ * files that are no part of the settings. */
 struct revision_content {
 	struct revision_file *files;
 	size_t n_files;

@@ -40,6 +40,9 @@ bool rollout_is_behind(const struct rollout *r);
 /* Returns false while this node runs or loads a revision that it has not yet kept as committed. */
 bool rollout_is_committed(const struct rollout *r);
 
+/* Returns whether the node whose proposal this node follows runs the same revision of the same configuration. */
+bool rollout_proposer_runs_the_same(const struct rollout *r);
+
 /* Returns whether the last write to the disk failed. */
 bool rollout_is_unsaved(const struct rollout *r);
 

@@ -16,7 +16,8 @@ struct config_shared {
 	struct revision_header header; /* zero without a revision, like the id */
 	struct revision_id id;
 	bool is_encrypted;
-	const char *problem; /* why the start left out the stored revision, or NULL */
+	const char *problem;   /* why the start left out the stored revision, or NULL */
+	const char *unapplied; /* a file that was edited after the apply, or NULL */
 	bool is_waiting; /* the local file needs a revision, so only the node's own settings apply */
 };
 

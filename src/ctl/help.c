@@ -64,6 +64,7 @@ static const struct entry {
 	{MORE, "export [NAME [REVISION]]", "print a revision as it was written", NULL},
 	{MAIN, "show shared [NAME]", "list the revisions and the one on each node", "--json"},
 	{MORE, "shared head|get|put|start|wait", "the socket commands that `apply` sends", NULL},
+	{MORE, "shared changed [none|PATH]", "the socket command that `reload` sends", NULL},
 	{MAIN, "reload", "load the configuration file again", ""},
 	{MAIN, "upgrade", "switch to the new program without downtime", ""},
 	{MAIN, "import FORMAT FILE…", "convert haproxy, traefik or keepalived files", NULL},

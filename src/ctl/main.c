@@ -10,6 +10,7 @@
 #include "ctl/help.h"
 #include "ctl/import/command.h"
 #include "ctl/shared/command.h"
+#include "ctl/shared/unapplied.h"
 #include "ctl/status.h"
 #include "ctl/status_data.h"
 #include "ctl/terminal.h"
@@ -233,6 +234,8 @@ static int run_raw(const struct call *c)
 		return EX_USAGE;
 	}
 	status = c->json ? pass_on_json(c->socket, line) : pass_on(c->socket, line);
+	if (status == EXIT_SUCCESS && strcmp(line, "reload") == 0)
+		unapplied_warn(c->socket);
 	free(line);
 	return status;
 }

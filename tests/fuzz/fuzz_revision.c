@@ -3,6 +3,7 @@
 #include "base/bug.h"
 #include "base/wire.h"
 #include "revision/revision.h"
+#include "revision/sources.h"
 
 #include <sodium.h>
 #include <stdlib.h>
@@ -62,6 +63,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	static const uint8_t seed[crypto_sign_SEEDBYTES];
 	struct span input = span_of(data, size < INPUT_MAX ? size : INPUT_MAX);
 	char *text = calloc(1, size + 1);
+	struct sources_line line;
 	struct admin_key parsed;
 	struct revision *r;
 
@@ -75,6 +77,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_signed(span_of(header, sizeof(header)), input);
 	admin_key_parse(input, &parsed);
 	admin_public_parse(text, &parsed.public);
+	while (sources_next(&input, &line))
+		BUG_ON(strchr(line.value, '\n'));
 	free(text);
 	return 0;
 }

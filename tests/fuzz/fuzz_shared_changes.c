@@ -7,6 +7,7 @@
 #include "ctl/shared/changes.h"
 #include "ctl/shared/diff.h"
 #include "ctl/shared/draft.h"
+#include "ctl/shared/joined.h"
 #include "ctl/shared/mask.h"
 
 #include <sodium.h>
@@ -23,6 +24,16 @@ static size_t count_lines(struct span text)
 	return n;
 }
 
+static void check_joining(struct span text)
+{
+	struct textbuf copy = {0}, joined = {0};
+
+	textbuf_terminated(&copy, text);
+	joined_finish(span_of(copy.buf, copy.len), &joined);
+	textbuf_release(&copy);
+	textbuf_release(&joined);
+}
+
 static void check_text(struct span text)
 {
 	struct textbuf masked = {0};
@@ -32,6 +43,7 @@ static void check_text(struct span text)
 	BUG_ON(count_lines(span_of(masked.buf, masked.len)) != count_lines(text));
 	textbuf_release(&masked);
 	draft_audience(text);
+	check_joining(text);
 	admin_list_read(text, &list);
 	BUG_ON(list.setting.p &&
 		(list.setting.p < text.p || span_end(list.setting) > span_end(text)));

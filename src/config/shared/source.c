@@ -6,6 +6,7 @@
 #include "config/reader/parse.h"
 #include "config/shared/local_keys.h"
 #include "config/shared/merge.h"
+#include "revision/sources.h"
 #include "seal/ring.h"
 
 #include <errno.h>
@@ -193,7 +194,8 @@ static const char *verify(
 			"is signed with %s, which is not in cluster.admin_keys; %s", signer,
 			s->from == REVISION_FROM_CALLER
 				? "add it with \"aegisctl cluster admin-key add\" and reload"
-				: "before you remove that key, apply again with another one");
+				: "before you remove that key, apply again with another one "
+				  "(--sign-again)");
 	return open_revision(s, trust->tls_keys.path, arena_alloc(r->scratch, WHY_SIZE));
 }
 
@@ -232,6 +234,23 @@ static bool fetch(
 	return !error;
 }
 
+/* A load for discovered services reads no file again. A new revision's check leaves the warning to the next reload. */
+static const char *find_unapplied(struct config_reader *r, const struct config_shared_source *s)
+{
+	const char *known = r->certs && r->running->shared ? r->running->shared->unapplied : NULL;
+	char path[SOURCES_PATH_SIZE];
+
+	if (r->certs)
+		return known ? arena_strdup(r->arena, known) : NULL;
+	if (!sources_find_changed(s->revision, &s->content, path))
+		return NULL;
+	if (s->from != REVISION_FROM_CALLER)
+		config_errors_add(r->errors, CONFIG_WARNING,
+			(struct config_place){.file = r->config->file}, "%s " SOURCES_CHANGED_TEXT,
+			path);
+	return arena_strdup(r->arena, path);
+}
+
 static void describe(struct config_reader *r, const struct config_shared_source *s)
 {
 	struct config_shared *shared = arena_alloc(r->arena, sizeof(*shared));
@@ -240,7 +259,8 @@ static void describe(struct config_reader *r, const struct config_shared_source 
 	*shared = (struct config_shared){.name = r->config->shared->name,
 		.header = rev->header,
 		.id = rev->id,
-		.is_encrypted = rev->is_encrypted};
+		.is_encrypted = rev->is_encrypted,
+		.unapplied = find_unapplied(r, s)};
 	shared->saved =
 		revision_save(rev, &s->content, arena_alloc(r->arena, revision_saved_size(rev)));
 	shared->bytes = span_of(span_end(shared->saved) - rev->bytes.n, rev->bytes.n);

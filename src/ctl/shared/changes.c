@@ -7,6 +7,7 @@
 #include "ctl/shared/draft.h"
 #include "ctl/shared/mask.h"
 #include "ctl/shared/written.h"
+#include "revision/sources.h"
 
 #include <stdlib.h>
 
@@ -106,9 +107,9 @@ void changes_describe(
 
 bool changes_are_none(const struct revision_content *old, const struct revision_content *new)
 {
-	if (old->n_files != new->n_files)
+	if (sources_count_others(old) != sources_count_others(new))
 		return false;
-	for (size_t i = 0; i < new->n_files; i++)
+	for (size_t i = 0; i < sources_count_others(new); i++)
 		if (!span_eq(old->files[i].data, new->files[i].data) ||
 			(i > 0 && strcmp(old->files[i].path, new->files[i].path) != 0))
 			return false;

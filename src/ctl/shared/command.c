@@ -7,7 +7,9 @@
 #include "ctl/shared/draft.h"
 #include "ctl/shared/editor.h"
 #include "ctl/shared/session.h"
+#include "ctl/shared/unapplied.h"
 #include "ctl/shared/written.h"
+#include "revision/sources.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -117,15 +119,10 @@ static struct revision *sign(const struct request *q, const struct revision_cont
 	return r;
 }
 
-/* Signs a revision, shows how it differs from the active one, and applies it. */
-static enum session_result submit(const struct request *q, const struct revision_content *c)
+static void show_changes(const struct request *q, const struct revision_content *c)
 {
-	struct revision *r = sign(q, c);
 	struct textbuf text = {0};
-	enum session_result result;
 
-	if (!r)
-		return SESSION_REFUSED;
 	if (session_has_parent(&q->session) && q->content.n_files == 0)
 		textbuf_str(
 			&text, "The active revision is unknown, so all lines are shown as new.\n");
@@ -136,11 +133,61 @@ static enum session_result submit(const struct request *q, const struct revision
 				  : span_of(text.buf, text.len),
 		false);
 	textbuf_release(&text);
-	if (!r->is_encrypted)
+	if (!wants_encryption(q, c))
 		session_print(
 			span_str("This revision is not encrypted, so every member can read it.\n"),
 			false);
-	result = session_apply(&q->session, r, q->is_dry_run);
+}
+
+/* A background job would be stopped when it reads the terminal. */
+static bool can_ask(void)
+{
+	pid_t foreground = tcgetpgrp(STDIN_FILENO);
+
+	return isatty(STDIN_FILENO) && isatty(STDERR_FILENO) &&
+	       (foreground < 0 || foreground == getpgrp());
+}
+
+static bool is_agreed(void)
+{
+	char *line = NULL;
+	size_t size = 0;
+	bool is_yes;
+
+	fputs("Apply anyway? [y/N] ", stderr);
+	clearerr(stdin);
+	is_yes = getline(&line, &size, stdin) > 0 && (line[0] == 'y' || line[0] == 'Y');
+	free(line);
+	if (!is_yes)
+		fputs("Nothing changed.\n", stderr);
+	return is_yes;
+}
+
+/* Signs a revision, shows how it differs from the active one, and applies it. The question follows a dry run,
+ * so no apply is open while it waits. The daemon then refuses the revision if another has replaced its parent. */
+static enum session_result submit(const struct request *q, const struct revision_content *draft)
+{
+	struct revision_content c = unapplied_record(q->arena, draft, q->active, &q->content);
+	enum session_mode mode = q->is_dry_run			 ? SESSION_DRY_RUN
+				 : q->is_confirmed || !can_ask() ? SESSION_APPLY
+								 : SESSION_PREVIEW;
+	struct revision *r = sign(q, &c);
+	enum session_result result;
+
+	if (!r)
+		return SESSION_REFUSED;
+	show_changes(q, &c);
+	result = session_apply(&q->session, r, mode);
+	revision_free(r);
+	if (mode != SESSION_PREVIEW || (result != SESSION_DONE && result != SESSION_HAS_LOSSES))
+		return result;
+	if (result == SESSION_HAS_LOSSES && !is_agreed())
+		return SESSION_FAILED;
+	/* The nodes remember the preview by its id, and would not check the same revision again. */
+	r = sign(q, &c);
+	result = r ? session_apply(&q->session, r,
+			     result == SESSION_DONE ? SESSION_APPLY : SESSION_CONFIRMED)
+		   : SESSION_REFUSED;
 	revision_free(r);
 	return result;
 }
@@ -203,7 +250,8 @@ static bool run_rollback(struct request *q)
 		q->session.next.restores = r->header.number;
 		q->is_unencrypted |= was_unencrypted(q, r, &content);
 		load_active(q);
-		ok = submit(q, &content) == SESSION_DONE;
+		ok = submit(q, &(struct revision_content){.files = content.files,
+				       .n_files = sources_count_others(&content)}) == SESSION_DONE;
 		revision_content_release(&content);
 	}
 	revision_free(r);
@@ -220,7 +268,7 @@ static enum session_result submit_edit(
 		.base_time_ms = q->active ? q->active->header.time_ms : 0};
 	struct revision_file file = {edited->path, text};
 	bool is_other = edited != active->files && q->active;
-	struct revision_content draft = {.n_files = active->n_files};
+	struct revision_content draft = {.n_files = sources_count_others(active)};
 
 	if (is_other && written_is_text(edited)) {
 		sources.edited = (struct revision_file){q->argument, text};

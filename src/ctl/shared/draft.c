@@ -4,14 +4,13 @@
 
 #include "base/escape.h"
 #include "base/textfile.h"
-#include "ctl/conf_tokens.h"
+#include "ctl/shared/collection.h"
 #include "ctl/shared/joined.h"
 #include "ctl/shared/written.h"
+#include "revision/sources.h"
 
 #include <ctype.h>
 #include <errno.h>
-#include <fnmatch.h>
-#include <glob.h>
 #include <pwd.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -19,13 +18,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#define TOO_LARGE "it is larger than the limit of 4 MiB"
-#define BLANKS " \t\r"
 #define UTF8_BOM "\xef\xbb\xbf"
 
-enum { INCLUDES_DEPTH_MAX = 10 };
-
-static int read_into(struct arena *a, const char *path, unsigned flags, struct span *ret)
+int collection_read(struct arena *a, const char *path, unsigned flags, struct span *ret)
 {
 	struct textfile file;
 	int error = textfile_read(path, REVISION_CONTENT_MAX, flags, &file);
@@ -39,7 +34,7 @@ static int read_into(struct arena *a, const char *path, unsigned flags, struct s
 
 bool draft_read(struct arena *a, const char *path, struct span *ret)
 {
-	int error = read_into(a, path, TEXTFILE_STREAM, ret);
+	int error = collection_read(a, path, TEXTFILE_STREAM, ret);
 
 	if (error)
 		fprintf(stderr, "aegisctl: cannot read %s: %s\n", path,
@@ -107,26 +102,7 @@ bool draft_is_users_file(struct span configuration, const char *path)
 
 /* --- collecting the files --- */
 
-struct collection {
-	struct arena *arena;
-	const struct draft_sources *from;
-	struct revision_content *content;
-	struct conf_tokens tokens; /* continues through the included files */
-	struct textbuf joined;
-	bool has_includes, has_settings;
-};
-
-/* A configuration file that is being read. */
-struct text {
-	const struct text *includer; /* NULL for the main file */
-	unsigned depth;
-	const char *path; /* relative to the main file's directory, or absolute */
-	struct span data;
-	const uint8_t *copied; /* the end of what the joined text has */
-	const uint8_t *at;     /* the token that is being handled */
-};
-
-static unsigned line_of(const struct text *t)
+unsigned collection_line(const struct text *t)
 {
 	unsigned line = 1;
 
@@ -135,7 +111,7 @@ static unsigned line_of(const struct text *t)
 	return line;
 }
 
-__attribute__((format(printf, 2, 3))) static bool refuse(const struct text *t, const char *fmt, ...)
+bool collection_refuse(const struct text *t, const char *fmt, ...)
 {
 	char message[2 * REVISION_PATH_MAX], shown[4 * REVISION_PATH_MAX];
 	va_list ap;
@@ -144,19 +120,18 @@ __attribute__((format(printf, 2, 3))) static bool refuse(const struct text *t, c
 	vsnprintf(message, sizeof(message), fmt, ap);
 	va_end(ap);
 	escape_copy(shown, sizeof(shown), message);
-	fprintf(stderr, "aegisctl: %s:%u: %s\n", t->path, line_of(t), shown);
+	fprintf(stderr, "aegisctl: %s:%u: %s\n", t->path, collection_line(t), shown);
 	return false;
 }
 
-/* Returns the length of the directory that a path in this file is relative to. */
-static int directory_for(const struct text *t, const char *path)
+int collection_directory(const struct text *t, const char *path)
 {
 	const char *slash = strrchr(t->path, '/');
 
 	return slash && path[0] != '/' ? (int)(slash + 1 - t->path) : 0;
 }
 
-static const char *full_path(const struct collection *c, const char *path)
+const char *collection_full_path(const struct collection *c, const char *path)
 {
 	return arena_printf(c->arena, "%s%s", path[0] == '/' ? "" : c->from->dir, path);
 }
@@ -170,12 +145,11 @@ static bool is_newer(const char *path, uint64_t time_ms)
 		       time_ms;
 }
 
-/* Reads a file from this machine or from the base. Returns an errno. */
-static int load(const struct collection *c, const char *path, struct span *ret)
+int collection_load(const struct collection *c, const char *path, struct span *ret)
 {
 	const struct draft_sources *from = c->from;
 	const struct revision_file *kept = from->base ? written_find(from->base, path) : NULL;
-	const char *full = full_path(c, path);
+	const char *full = collection_full_path(c, path);
 	bool is_edit = kept && from->base_time_ms > 0;
 	int error;
 
@@ -183,7 +157,7 @@ static int load(const struct collection *c, const char *path, struct span *ret)
 		*ret = from->edited.data;
 		return 0;
 	}
-	error = is_edit && path[0] != '/' ? ENOENT : read_into(c->arena, full, 0, ret);
+	error = is_edit && path[0] != '/' ? ENOENT : collection_read(c->arena, full, 0, ret);
 	if (!kept || (!error && (!is_edit || is_newer(full, from->base_time_ms))))
 		return error;
 	if (!is_edit && error != ENOENT)
@@ -200,17 +174,17 @@ static int load(const struct collection *c, const char *path, struct span *ret)
 	return 0;
 }
 
-static bool add_file(struct collection *c, const struct text *t, struct revision_file file)
+bool collection_add(struct collection *c, const struct text *t, struct revision_file file)
 {
 	if (revision_find_file(c->content, file.path))
 		return true;
 	if (c->content->n_files == REVISION_FILES_MAX)
-		return refuse(t, "a revision can have at most 2048 files");
+		return collection_refuse(t, "a revision can have at most 2048 files");
 	c->content->files[c->content->n_files++] = file;
 	return true;
 }
 
-static void copy_up_to(struct collection *c, struct text *t, const uint8_t *end)
+void collection_copy_up_to(struct collection *c, struct text *t, const uint8_t *end)
 {
 	textbuf_span(&c->joined, span_of(t->copied, (size_t)(end - t->copied)));
 	t->copied = end;
@@ -226,23 +200,19 @@ static bool add_named(struct collection *c, struct text *t, struct span string)
 	/* The nodes report a path that is not in the revision. */
 	if (!path_of(string, path))
 		return true;
-	file.path = arena_printf(c->arena, "%.*s%s", directory_for(t, path), t->path, path);
+	file.path = arena_printf(c->arena, "%.*s%s", collection_directory(t, path), t->path, path);
 	/* Two included files may give one name to different files, so the joined text has the directory too. */
-	copy_up_to(c, t, string.p);
-	for (int i = 0; i < directory_for(t, path); i++)
+	collection_copy_up_to(c, t, string.p);
+	for (int i = 0; i < collection_directory(t, path); i++)
 		textbuf_fmt(&c->joined, strchr("\"\\$", t->path[i]) ? "\\x%02x" : "%c", t->path[i]);
 	if (revision_find_file(c->content, file.path))
 		return true;
-	error = load(c, file.path, &file.data);
+	error = collection_load(c, file.path, &file.data);
 	if (error)
-		return refuse(t, "cannot read %s: %s", full_path(c, file.path),
-			textfile_error(error, TOO_LARGE));
-	return draft_check_file(&file) && add_file(c, t, file);
+		return collection_refuse(t, "cannot read %s: %s",
+			collection_full_path(c, file.path), textfile_error(error, TOO_LARGE));
+	return draft_check_file(&file) && collection_add(c, t, file);
 }
-
-/* --- @include --- */
-
-static bool read_text(struct collection *c, struct text *t);
 
 /* The daemon also accepts a file whose lines all end in a bare CR. */
 static struct span with_line_feeds(struct arena *a, struct span text)
@@ -255,200 +225,13 @@ static struct span with_line_feeds(struct arena *a, struct span text)
 	return span_of(copy, text.n);
 }
 
-static bool is_being_read(const struct collection *c, const struct text *t, const char *path)
-{
-	struct stat file, other;
-	bool exists = stat(full_path(c, path), &file) == 0;
-
-	for (; t; t = t->includer)
-		if (text_eq(t->path, path) ||
-			(exists && stat(full_path(c, t->path), &other) == 0 &&
-				file.st_dev == other.st_dev && file.st_ino == other.st_ino))
-			return true;
-	return false;
-}
-
-/* Recognizes the file that `cluster init` and `join` write. It differs between the nodes, and each node
- * loads its own. */
-static bool is_cluster_conf(const struct collection *c, const char *path)
-{
-	const char *slash = strrchr(path, '/');
-	struct conf_tokens tokens = {0};
-	bool has_cluster = false;
-	struct conf_token t;
-
-	if (!text_eq(slash ? slash + 1 : path, "cluster.conf") ||
-		(c->from->base && written_find(c->from->base, path)))
-		return false;
-	if (read_into(c->arena, full_path(c, path), 0, &tokens.rest) != 0)
-		return true;
-	while (conf_next_token(&tokens, &t)) {
-		if (t.kind != CONF_KEY || tokens.depth > 0)
-			continue;
-		if (!conf_is_one_of(t.key, " cluster node user group state_dir workers shared "))
-			return false;
-		has_cluster |= conf_is_one_of(t.key, " cluster ");
-	}
-	return has_cluster;
-}
-
-static bool include_file(struct collection *c, const struct text *from, const char *path)
-{
-	struct text t = {.includer = from, .depth = from->depth + 1, .path = path};
-	const char *why = NULL;
-	int error;
-
-	if (is_cluster_conf(c, path))
-		return true;
-	if (strchr(path, '\n'))
-		why = "its name has a line break";
-	else if (t.depth > INCLUDES_DEPTH_MAX)
-		why = "includes are nested more than 10 deep";
-	else if (is_being_read(c, from, path))
-		why = "it includes itself";
-	else if (c->joined.len > REVISION_CONTENT_MAX)
-		why = "the files together are larger than the limit of 4 MiB";
-	else if ((error = load(c, path, &t.data)))
-		why = textfile_error(error, TOO_LARGE);
-	if (why)
-		return refuse(from, "@include: cannot read \"%s\": %s", full_path(c, path), why);
-	if (c->from->filter && c->tokens.depth == 0)
-		t.data = c->from->filter(c->from->arg, t.data);
-	joined_mark(&c->joined, path, 1);
-	return add_file(c, from,
-		       (struct revision_file){
-			       arena_printf(c->arena, WRITTEN_PREFIX "%s", path), t.data}) &&
-	       read_text(c, &t);
-}
-
-/* Escapes the first `literal` bytes of a pattern. */
-static const char *quoted_pattern(struct arena *a, const char *name, size_t literal)
-{
-	char *pattern = arena_alloc(a, strlen(name) + literal + 1), *out = pattern;
-
-	for (size_t i = 0; name[i]; i++) {
-		if (i < literal && strchr("*?[\\", name[i]))
-			*out++ = '\\';
-		*out++ = name[i];
-	}
-	return pattern;
-}
-
-struct matches {
-	const char *paths[REVISION_FILES_MAX];
-	size_t n;
-};
-
-/* A pattern skips directories, editor backups and the files that include it. */
-static void add_match(
-	const struct collection *c, const struct text *t, const char *path, struct matches *m)
-{
-	if (m->n < REVISION_FILES_MAX && !strchr("~/", path[strlen(path) - 1]) &&
-		!is_being_read(c, t, path))
-		m->paths[m->n++] = arena_strdup(c->arena, path);
-}
-
-static int compare_paths(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-static void match_in_base(
-	const struct collection *c, const struct text *t, const char *pattern, struct matches *m)
-{
-	const struct revision_content *base = c->from->base;
-
-	for (size_t i = 1; base && i < base->n_files; i++)
-		if (written_is_text(&base->files[i]) && written_path(base, i) &&
-			fnmatch(pattern, written_path(base, i), FNM_PATHNAME | FNM_PERIOD) == 0)
-			add_match(c, t, written_path(base, i), m);
-	qsort(m->paths, m->n, sizeof(*m->paths), compare_paths);
-}
-
-/* Includes the matches on this machine. If there are none, the files are lost or on another machine, and
- * those of the base stay. Otherwise an apply of an exported file would remove their sites. */
-static bool include_pattern(
-	struct collection *c, const struct text *t, const char *name, size_t literal)
-{
-	const char *full = full_path(c, name), *pattern = quoted_pattern(c->arena, name, literal);
-	struct matches *m = arena_alloc(c->arena, sizeof(*m));
-	size_t skipped = strlen(full) - strlen(name);
-	bool is_edit = c->from->base_time_ms > 0;
-	glob_t found = {0};
-	int result = 0;
-
-	if (is_edit)
-		match_in_base(c, t, pattern, m);
-	if (m->n == 0)
-		result = glob(quoted_pattern(c->arena, full, skipped + literal),
-			GLOB_ERR | GLOB_MARK, NULL, &found);
-	for (size_t i = 0; result == 0 && i < found.gl_pathc; i++)
-		add_match(c, t, found.gl_pathv[i] + skipped, m);
-	globfree(&found);
-	if (m->n == 0)
-		match_in_base(c, t, pattern, m);
-	/* The directory of a pattern that matched nothing may be lost with the rest. */
-	if (m->n == 0 && result != 0 && result != GLOB_NOMATCH &&
-		!(c->from->base && c->from->base->n_files > 0 &&
-			span_eq(written_main(c->from->base).data, c->content->files[0].data) &&
-			errno != EACCES))
-		return refuse(t,
-			"@include: cannot read \"%s\": its directory is missing or unreadable",
-			full);
-	for (size_t i = 0; i < m->n; i++)
-		if (!include_file(c, t, m->paths[i]))
-			return false;
-	return true;
-}
-
-/* Returns the start of the line if the token is the word of an @include directive, and else NULL. */
-static const uint8_t *directive_at(const struct text *t, const struct conf_token *token)
-{
-	const uint8_t *p = token->text.p;
-
-	if (token->kind != CONF_WORD || !span_eq(token->text, span_str("include")) ||
-		p == t->data.p || *--p != '@')
-		return NULL;
-	while (p > t->data.p && strchr(BLANKS, p[-1]))
-		p--;
-	return p == t->data.p || p[-1] == '\n' ? p : NULL;
-}
-
-/* Replaces the directive on the line that starts at `line` with its files. */
-static bool include(struct collection *c, struct text *t, const uint8_t *line)
-{
-	const char *p = (const char *)c->tokens.rest.p, *quote = p + strspn(p, BLANKS);
-	const char *end = *quote == '"' ? quote + 1 + strcspn(quote + 1, "\"\n") : "";
-	const char *rest = *end == '"' ? end + 1 + strspn(end + 1, BLANKS ";") : NULL, *name;
-	int directory;
-	bool ok;
-
-	if (!rest || end == quote + 1 || !(strchr("\n#", *rest) || text_starts(rest, "//")))
-		return refuse(t,
-			"@include: expected one file in quotes and nothing after it, as in "
-			"@include \"FILE\"");
-	directory = directory_for(t, quote + 1);
-	name = arena_printf(
-		c->arena, "%.*s%.*s", directory, t->path, (int)(end - quote - 1), quote + 1);
-	copy_up_to(c, t, line);
-	c->has_includes = true;
-	ok = strpbrk(name + directory, "*?[") && access(full_path(c, name), F_OK) < 0
-		     ? include_pattern(c, t, name, (size_t)directory)
-		     : include_file(c, t, name);
-	joined_mark(&c->joined, t->includer ? t->path : "", line_of(t));
-	t->copied = (const uint8_t *)rest + strcspn(rest, "\n");
-	c->tokens.rest = span_of(t->copied, (size_t)(span_end(t->data) - t->copied));
-	return ok;
-}
-
 static bool is_open_comment(const struct text *t, const struct conf_token *token)
 {
 	return token->kind == CONF_COMMENT && span_end(token->text) == span_end(t->data) &&
 	       token->text.p[-1] == '*';
 }
 
-/* Adds a configuration file to the joined text, and collects the files that it names. */
-static bool read_text(struct collection *c, struct text *t)
+bool collection_read_text(struct collection *c, struct text *t)
 {
 	bool ok = draft_check_file(&(struct revision_file){t->path, t->data});
 	struct conf_token token;
@@ -463,18 +246,18 @@ static bool read_text(struct collection *c, struct text *t)
 	t->copied = t->data.p;
 	c->tokens.rest = t->data;
 	while (ok && conf_next_token(&c->tokens, &token)) {
-		const uint8_t *directive = directive_at(t, &token);
+		const uint8_t *directive = includes_find_directive(t, &token);
 
 		t->at = token.text.p;
 		c->has_settings |= token.kind != CONF_COMMENT && !directive;
 		if (directive)
-			ok = include(c, t, directive);
+			ok = includes_expand(c, t, directive);
 		else if (names_users(&token) || names_page(&token))
 			ok = add_named(c, t, token.text);
 		else if (t->includer && is_open_comment(t, &token))
-			ok = refuse(t, "the comment is never closed; expected \"*/\"");
+			ok = collection_refuse(t, "the comment is never closed; expected \"*/\"");
 	}
-	copy_up_to(c, t, span_end(t->data));
+	collection_copy_up_to(c, t, span_end(t->data));
 	return ok;
 }
 
@@ -483,13 +266,14 @@ static bool use_joined_text(struct collection *c, const struct text *main_text)
 {
 	struct revision_file *first = c->content->files;
 	struct textbuf text = {0};
-	bool ok = add_file(c, main_text, (struct revision_file){WRITTEN_PREFIX, first->data});
+	bool ok = collection_add(
+		c, main_text, (struct revision_file){REVISION_WRITTEN_PREFIX, first->data});
 
 	textbuf_terminated(&c->joined, span_str(""));
 	if (!c->joined.failed)
 		joined_finish(span_of(c->joined.buf, c->joined.len), &text);
 	if (c->joined.failed || text.failed)
-		ok = refuse(main_text, "out of memory");
+		ok = collection_refuse(main_text, "out of memory");
 	else
 		first->data = span_str(arena_strdup(c->arena, text.buf));
 	textbuf_release(&text);
@@ -500,7 +284,7 @@ bool draft_collect(struct arena *a, struct revision_file configuration,
 	const struct draft_sources *sources, struct revision_content *ret)
 {
 	const char *slash = strrchr(configuration.path, '/');
-	struct collection c = {.arena = a, .from = sources, .content = ret};
+	struct collection c = {.arena = a, .from = sources, .content = ret, .sources = ""};
 	struct text t = {
 		.path = slash ? slash + 1 : configuration.path, .data = configuration.data};
 	bool ok;
@@ -510,7 +294,11 @@ bool draft_collect(struct arena *a, struct revision_file configuration,
 	ret->files[0] = (struct revision_file){t.path, with_line_feeds(a, t.data)};
 	textbuf_str(&c.joined, "# aegisctl has joined this text from several files.\n");
 	joined_mark(&c.joined, "", 1);
-	ok = read_text(&c, &t) && (!c.has_includes || use_joined_text(&c, &t));
+	collection_note_source(&c, SOURCES_MAIN, t.path, 0);
+	ok = collection_read_text(&c, &t) && (!c.has_includes || use_joined_text(&c, &t));
+	if (ok && sources->base_time_ms == 0 && ret->n_files < REVISION_FILES_MAX)
+		ret->files[ret->n_files++] =
+			(struct revision_file){SOURCES_FILE, span_str(c.sources)};
 	if (ok && !c.has_settings)
 		fprintf(stderr, "aegisctl: %s has no settings\n", t.path);
 	textbuf_release(&c.joined);

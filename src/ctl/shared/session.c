@@ -45,7 +45,7 @@ __attribute__((format(printf, 2, 3))) static char *ask(
 	status = client_run(s->socket, command, &response);
 	if (status == CLIENT_OK)
 		return response;
-	if (status == CLIENT_REFUSED) {
+	if (status == CLIENT_REFUSED && !s->is_quiet) {
 		fputs("aegisctl: ", stderr);
 		session_print(
 			span_str(text_starts(response, "Unknown command")
@@ -116,15 +116,13 @@ static bool load_keys(struct session *s, const json_t *head, const char *key_fil
 	return true;
 }
 
-static bool open_session(
-	const char *socket, const char *name, const char *key_file, bool signs, struct session *ret)
+static bool open_session(const char *name, const char *key_file, bool signs, struct session *ret)
 {
 	struct revision_header *h = &ret->next;
 	const json_t *known;
 	json_t *head;
 	bool ok;
 
-	*ret = (struct session){.socket = socket};
 	head = parsed(ask(ret, "shared head %s", name ? name : ""));
 	if (!head)
 		return false;
@@ -145,13 +143,21 @@ static bool open_session(
 
 bool session_open(const char *socket, const char *name, const char *key_file, struct session *ret)
 {
-	return open_session(socket, name, key_file, true, ret);
+	*ret = (struct session){.socket = socket};
+	return open_session(name, key_file, true, ret);
 }
 
 bool session_open_to_read(
 	const char *socket, const char *name, const char *key_file, struct session *ret)
 {
-	return open_session(socket, name, key_file, false, ret);
+	*ret = (struct session){.socket = socket};
+	return open_session(name, key_file, false, ret);
+}
+
+bool session_open_quietly(const char *socket, const char *name, struct session *ret)
+{
+	*ret = (struct session){.socket = socket, .is_quiet = true};
+	return open_session(name, NULL, false, ret);
 }
 
 bool session_name_exists(const char *socket, const char *name)
@@ -196,7 +202,7 @@ struct revision *session_fetch(const struct session *s, const char *which)
 		error = "belongs to another shared configuration";
 		revision_free(r);
 	}
-	if (text && error)
+	if (text && error && !s->is_quiet)
 		fprintf(stderr, "aegisctl: the revision from the daemon %s\n", error);
 	free(text);
 	free(bytes);
@@ -277,23 +283,39 @@ static enum permit_kind sign(const struct session *s, const struct revision *r,
 	return p.kind;
 }
 
-static void print_messages(const json_t *messages)
+static void print_message(const json_t *m)
 {
+	const char *level = string_at(m, "level"), *text = string_at(m, "text");
+	bool is_error = !text_eq(level, "info");
+
+	if (text_eq(level, "warning"))
+		fputs("warning: ", stderr);
+	session_print(span_str(text ? text : ""), is_error);
+	session_print(span_str("\n"), is_error);
+}
+
+/* Prints the messages that belong to this mode. Returns the number of those about a loss. */
+static size_t print_messages(const json_t *messages, enum session_mode mode)
+{
+	size_t n_losses = 0;
+
 	for (size_t i = 0; i < json_array_size(messages); i++) {
 		const json_t *m = json_array_get(messages, i);
-		const char *level = string_at(m, "level"), *text = string_at(m, "text");
-		bool is_error = !text_eq(level, "info");
+		bool is_loss = json_is_true(json_object_get(m, "loss"));
 
-		if (text_eq(level, "warning"))
-			fputs("warning: ", stderr);
-		session_print(span_str(text ? text : ""), is_error);
-		session_print(span_str("\n"), is_error);
+		n_losses += is_loss;
+		if (is_loss ? mode != SESSION_CONFIRMED
+			    : mode != SESSION_PREVIEW || text_eq(string_at(m, "level"), "error"))
+			print_message(m);
 	}
+	return n_losses;
 }
 
 enum session_result session_apply(
-	const struct session *s, const struct revision *r, bool is_dry_run)
+	const struct session *s, const struct revision *r, enum session_mode mode)
 {
+	bool is_dry_run = mode == SESSION_DRY_RUN || mode == SESSION_PREVIEW;
+	size_t n_losses = 0;
 	char id[ID_TEXT_SIZE], permit[PERMIT_TEXT_SIZE] = "", result[16] = "";
 	bool is_started = start(s, r, id_text(&r->id, id), is_dry_run), may_be_committed = false;
 	json_t *news;
@@ -302,7 +324,7 @@ enum session_result session_apply(
 		(news = parsed(ask(s, "shared wait %s %s", id, permit)))) {
 		const json_t *request = json_object_get(news, "sign");
 
-		print_messages(json_object_get(news, "messages"));
+		n_losses += print_messages(json_object_get(news, "messages"), mode);
 		permit[0] = '\0';
 		if (string_at(news, "result"))
 			snprintf(result, sizeof(result), "%s", string_at(news, "result"));
@@ -319,7 +341,7 @@ enum session_result session_apply(
 				     : "Nothing changed.\n",
 			stderr);
 	if (strcmp(result, is_dry_run ? "valid" : "active") == 0)
-		return SESSION_DONE;
+		return mode == SESSION_PREVIEW && n_losses > 0 ? SESSION_HAS_LOSSES : SESSION_DONE;
 	return text_eq(result, "refused") || text_eq(result, "rolled_back") ? SESSION_REFUSED
 									    : SESSION_FAILED;
 }

@@ -14,6 +14,7 @@ struct session {
 	struct admin_key admin;
 	struct revision_key keys[SEAL_KEYS_MAX + 1]; /* the first one encrypts */
 	size_t n_keys;
+	bool is_quiet; /* the daemon's refusals are not printed */
 };
 
 /* Asks the daemon about a shared configuration, and loads the keys. `name` and `key_file` may be NULL
@@ -23,6 +24,9 @@ bool session_open(const char *socket, const char *name, const char *key_file, st
 /* Works like session_open(), but needs no admin key. The session cannot apply. */
 bool session_open_to_read(
 	const char *socket, const char *name, const char *key_file, struct session *ret);
+
+/* Likewise, for a quiet session. */
+bool session_open_quietly(const char *socket, const char *name, struct session *ret);
 
 /* Returns whether the cluster has a shared configuration of this name. */
 bool session_name_exists(const char *socket, const char *name);
@@ -37,11 +41,20 @@ struct revision *session_fetch(const struct session *s, const char *which);
 /* Returns whether every live node runs the active revision, and no edit is reported as lost. */
 bool session_is_settled(const struct session *s);
 
-enum session_result { SESSION_DONE, SESSION_REFUSED, SESSION_FAILED };
+/* A loss is a host that goes or loses a guard. */
+enum session_mode {
+	SESSION_APPLY,
+	SESSION_DRY_RUN,
+	SESSION_PREVIEW,   /* a dry run that prints only errors and losses */
+	SESSION_CONFIRMED, /* an apply that does not repeat the losses of its preview */
+};
+
+/* Only a valid preview ends with SESSION_HAS_LOSSES. */
+enum session_result { SESSION_DONE, SESSION_REFUSED, SESSION_FAILED, SESSION_HAS_LOSSES };
 
 /* Runs the transaction to its end, signs the permits that it needs, and prints its progress. */
 enum session_result session_apply(
-	const struct session *s, const struct revision *r, bool is_dry_run);
+	const struct session *s, const struct revision *r, enum session_mode mode);
 
 /* Prints text from other machines with its control characters escaped. */
 void session_print(struct span text, bool is_error);

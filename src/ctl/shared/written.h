@@ -5,13 +5,11 @@
 
 #include "revision/revision.h"
 
-/* Precedes the path of an included file. By itself, it is the path of the main file. */
-#define WRITTEN_PREFIX "@written:"
-
 /* Returns the main file. `c` must have files. */
 struct revision_file written_main(const struct revision_content *c);
 
-/* Returns the path by which the author knows file i, or NULL for the main file in either form. */
+/* Returns the path by which the author knows file i, or NULL for the main file in either form
+ * and for the record of sources. */
 const char *written_path(const struct revision_content *c, size_t i);
 
 /* Tests whether a file is the main file or an included one. */

@@ -7,8 +7,10 @@ import subprocess
 
 import pytest
 
+from harness import release
 from harness.actors import AEGISCTL, AEGISLB
 from harness.apply_lab import HASH, SITE, start_operator
+from harness.lab import wait_until
 
 MAIN = """workers = 1;
 @include "%s/cluster.conf"
@@ -71,6 +73,15 @@ def test_included_files_are_part_of_the_revision_and_errors_name_them(operator):
         "edit", "--force", "web", "more.conf", editor="sed -i s/82/83/")
     assert "warning" not in operator.run("edit", "--force", editor="sed -i s/info/notice/")
     assert export(operator) == text.replace("info", "notice") and ":83" in export(operator, "--file", "more.conf")
+
+
+def test_the_last_release_loads_a_revision_with_included_files(operator):
+    daemon = release.built_tree(release.LATEST) / "aegislb"
+    write(operator, FILES)
+    operator.apply((MAIN % operator.node.etc).replace("workers = 1;", ""))
+    wait_until((operator.node.state / "shared.revision").exists, 60, "the stored revision")
+    printed = subprocess.check_output([daemon, "-f", operator.node.conf, "--print-config"], text=True)
+    assert all(word in printed for word in ("b.example", "c.example", "127.0.0.1:82", "routes/users"))
 
 
 def test_a_local_key_is_accepted_only_with_the_nodes_own_value(operator):

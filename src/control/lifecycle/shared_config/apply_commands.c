@@ -29,7 +29,8 @@ struct upload {
 	struct textbuf bytes;
 	struct mono lease_end;
 	bool is_started;
-	json_t *messages; /* those that the client has not yet received */
+	json_t *messages;	/* those that the client has not yet received */
+	char known_losses[256]; /* the summary of those that this node has reported */
 	enum rollout_result result;
 };
 
@@ -110,6 +111,17 @@ static struct upload *find_upload(struct shared_config *sc, const struct command
 			continue;
 		u->lease_end = mono_add_ms(mono_now(), LEASE_MS);
 		return u;
+	}
+	return NULL;
+}
+
+struct upload *shared_find_apply(struct shared_config *sc, const uint8_t *id)
+{
+	list_for_each (it, &sc->uploads) {
+		struct upload *u = container_of(it, struct upload, link);
+
+		if (is_running(u) && memcmp(u->id, id, sizeof(u->id)) == 0)
+			return u;
 	}
 	return NULL;
 }
@@ -376,15 +388,34 @@ static void run_get(struct command *cmd)
 
 /* --- applying a revision --- */
 
-static void on_report(void *arg, enum rollout_level level, const char *text)
+static void add_message(struct upload *u, enum rollout_level level, const char *text, bool is_loss)
 {
 	static const char *const levels[] = {"info", "warning", "error"};
-	struct upload *u = arg;
 
 	if (!u->messages)
 		u->messages = json_array();
-	json_array_append_new(u->messages,
-		json_pack("{ss so}", "level", levels[level], "text", json_escaped(text)));
+	json_array_append_new(
+		u->messages, json_pack("{ss so so*}", "level", levels[level], "text",
+				     json_escaped(text), "loss", is_loss ? json_true() : NULL));
+}
+
+void shared_upload_add_loss(struct upload *u, const char *text)
+{
+	add_message(u, ROLLOUT_WARNING, text, true);
+}
+
+void shared_upload_skip_summary(struct upload *u, const char *summary)
+{
+	snprintf(u->known_losses, sizeof(u->known_losses), "%s", summary);
+}
+
+static void on_report(void *arg, enum rollout_level level, const char *text)
+{
+	const char *summary = level == ROLLOUT_WARNING ? strstr(text, ": " SHARED_LOSS_MARK) : NULL;
+	struct upload *u = arg;
+
+	if (!summary || !text_eq(summary + 2, u->known_losses))
+		add_message(u, level, text, summary != NULL);
 }
 
 static void on_finished(void *arg, enum rollout_result result)
@@ -510,6 +541,11 @@ static void run_show(struct command *cmd)
 	shared_show(cmd->deps->shared_config, cmd);
 }
 
+static void run_changed(struct command *cmd)
+{
+	shared_note_unapplied(cmd->deps->shared_config, cmd);
+}
+
 const struct command_def shared_config_commands[] = {
 	{.name = "show shared",
 		.usage = " [<name>]",
@@ -540,6 +576,11 @@ const struct command_def shared_config_commands[] = {
 		.usage = " <id> [<permit>]",
 		.run = run_wait,
 		.help = "for aegisctl apply: pass a permit, and wait for progress",
+		.level = LEVEL_ADMIN},
+	{.name = "shared changed",
+		.usage = " [none|<path>]",
+		.run = run_changed,
+		.help = "for aegisctl reload: list an edited file as a problem",
 		.level = LEVEL_ADMIN},
 	{0},
 };

@@ -35,6 +35,9 @@ struct shared_config {
 	struct store_waiter saved;
 	int save_error;
 
+	char unapplied[512]; /* an edited file that aegisctl has reported, or "" */
+	uint8_t unapplied_id[ROLLOUT_ID_BYTES]; /* of the revision that it differs from */
+
 	struct list uploads; /* of apply_commands.c */
 	struct list waiting; /* commands that look again after each run */
 };
@@ -49,6 +52,26 @@ void shared_expire_uploads(struct shared_config *sc);
 
 /* Frees the uploads, and lets the waiting commands outlive the subsystem. The loop must not run again. */
 void shared_release_commands(struct shared_config *sc);
+
+/* Returns the apply of this revision if it runs on this node, and else NULL. */
+struct upload *shared_find_apply(struct shared_config *sc, const uint8_t *id);
+
+/* Give the client of an apply one loss, and keep it from getting the same ones in another node's summary. */
+void shared_upload_add_loss(struct upload *u, const char *text);
+void shared_upload_skip_summary(struct upload *u, const char *summary);
+
+/* loss_report.c */
+
+/* Starts the summary of the losses in a node's status. */
+#define SHARED_LOSS_MARK "with this revision, "
+
+/* Reports the hosts that a checked revision removes or protects less. It may add a line to sc->warnings. */
+void shared_report_losses(struct shared_config *sc, const struct config *next);
+
+/* unapplied.c */
+
+void shared_report_unapplied(const struct shared_config *sc, struct problems *list);
+void shared_note_unapplied(struct shared_config *sc, struct command *cmd); /* `sc` may be NULL */
 
 /* status.c */
 

@@ -110,6 +110,8 @@ static void on_job_done(void *arg, const struct config *config, char *const *lin
 	for (size_t i = 0, used = 0; i < n && used < sizeof(sc->warnings); i++)
 		used += (size_t)snprintf(sc->warnings + used, sizeof(sc->warnings) - used, "%s%s",
 			i > 0 ? "\n" : "", lines[i]);
+	if (config && sc->job.is_check)
+		shared_report_losses(sc, config);
 	if (config && !sc->job.is_check)
 		sc->activated = mono_now();
 	/* Before a watched trial, the check also tests which hosts work now, and ends only in

@@ -274,6 +274,7 @@ void shared_report_problems(const struct shared_config *sc, struct problems *lis
 		if (n.is_live)
 			report_node(sc, &n, list);
 	report_lost_edits(sc, list);
+	shared_report_unapplied(sc, list);
 	if (rollout_is_unsaved(sc->rollout) && !sc->deps.process->read_only_reason)
 		problems_add(list, &problem_shared_unsaved, NULL,
 			"cannot write the revision of %s to %s: %s; after a restart, this node "

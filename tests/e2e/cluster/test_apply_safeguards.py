@@ -1,0 +1,129 @@
+"""A change of meaning does not pass without a word: a lost host or guard, and an edit that needs `apply`."""
+
+import contextlib
+import os
+import pty
+import re
+import select
+import signal
+import subprocess
+import time
+
+import pytest
+
+from harness.actors import AEGISCTL
+from harness.apply_lab import HASH, SITE, start_operator
+from harness.lab import SLOW, wait_until
+
+GUARDED = SITE % ("one", "users")
+OPEN = GUARDED.replace('auth = { users = "users"; };', "")
+QUESTION = "Apply anyway? [y/N] "
+LOSS = "warning: a.example loses authentication"
+
+
+@pytest.fixture
+def operator(towns):
+    return start_operator(towns)
+
+
+class Terminal(contextlib.AbstractContextManager):
+    def __init__(self, operator, *words, editor="false"):
+        self.master, slave = pty.openpty()
+        self.output = ""
+        self.popen = subprocess.Popen([AEGISCTL, "-s", operator.node.socket, *map(str, words), "--force"],
+                                      stdin=slave, stdout=slave, stderr=slave,
+                                      env={**os.environ, "EDITOR": editor, "TMPDIR": str(operator.folder)})
+        os.close(slave)
+
+    def __exit__(self, *_):
+        self.popen.kill()
+        self.popen.wait()
+        os.close(self.master)
+
+    def asks(self):
+        """Reads up to the question, or to the end."""
+        with contextlib.suppress(OSError):
+            while not self.output.endswith(QUESTION):
+                assert select.select([self.master], [], [], 60 * SLOW)[0], self.output
+                self.output += os.read(self.master, 4096).decode()
+        return self.output.endswith(QUESTION)
+
+    def answer(self, line):
+        os.write(self.master, line.encode())
+        self.output += "\n"
+        assert not self.asks()
+        return self.popen.wait()
+
+
+def test_a_script_is_warned_and_a_terminal_is_asked(operator):
+    file = operator.folder / "web.conf"
+    operator.apply(GUARDED)
+    file.write_text(OPEN)
+    for refusal in ("\n", "\x04"):
+        with Terminal(operator, "apply", file) as terminal:
+            assert terminal.asks() and LOSS in terminal.output and terminal.answer(refusal) == 1
+    assert operator.numbers() == [1] and not operator.show().get("last_failure")
+    with Terminal(operator, "apply", file) as terminal:
+        assert terminal.asks() and terminal.answer("y\n") == 0 and terminal.output.count(LOSS) == 1
+
+    with Terminal(operator, "rollback") as terminal:  # this adds the password
+        assert not terminal.asks() and terminal.popen.wait() == 0 and terminal.output.count("Checked on") == 1
+    for words in (["rollback"], ["edit"]):
+        with Terminal(operator, *words, editor="sed -i s/a.example/b.example/") as terminal:
+            assert terminal.asks() and terminal.answer("n\n") == 1
+    assert "a.example is removed" in terminal.output and "your edit is kept" in terminal.output
+    with Terminal(operator, "rollback", "--yes") as terminal:
+        assert not terminal.asks() and terminal.popen.wait() == 0 and LOSS in terminal.output
+
+    file.write_text(OPEN.replace("a.example", "b.example"))
+    script = subprocess.run([AEGISCTL, "-s", operator.node.socket, "apply", "--force", file], input="",
+                            capture_output=True, text=True)
+    assert script.returncode == 0 and "warning: a.example is removed\n" in script.stderr
+
+
+def test_a_slow_answer_counts_but_overwrites_no_other_revision(operator):
+    operator.apply(GUARDED)
+    file = operator.folder / "open.conf"
+    file.write_text(OPEN)
+    with Terminal(operator, "apply", file) as terminal:
+        assert terminal.asks()
+        operator.apply(GUARDED.replace("one", "two"))
+        assert terminal.answer("y\n") == 1 and "committed in the meantime" in terminal.output
+    with Terminal(operator, "apply", file) as terminal:
+        assert terminal.asks()
+        time.sleep(11)  # the daemon abandons an apply whose client is silent for 10 s
+        assert terminal.answer("y\n") == 0
+    assert operator.numbers() == [3, 2, 1]
+
+
+def unapplied(operator):
+    return re.findall(r"(\S+) has changed, but", operator.run("show", "problems"))
+
+
+def test_a_reload_names_the_edited_file_that_needs_an_apply(operator):
+    folder, text = operator.folder, GUARDED + '@include "more/*.conf"\n'
+    text = text.replace("auth =", 'error_pages = ( { statuses = [401]; file = "page"; } ); auth =')
+    (folder / "more").mkdir()
+    (folder / "more/a.conf").write_text("log = {};\n")
+    (folder / "page").write_text("Staff only")
+    operator.write_users("ann", "bob")
+    operator.apply(text)
+    (folder / "users").touch()
+    assert "apply" not in operator.run("reload") and not unapplied(operator)
+
+    for name in ("page", "more/a.conf", "more/new.conf", "web.conf"):
+        file = folder / name
+        before = file.exists() and file.read_text()
+        file.write_text("# edited\n")
+        assert f"warning: {file} has changed" in operator.run("reload") and unapplied(operator) == [str(file)]
+        file.write_text(before) if before else file.unlink()
+        assert "apply" not in operator.run("reload") and not unapplied(operator)
+
+    (folder / "users").write_text(f"ann:{HASH}\n")
+    operator.node.popen.send_signal(signal.SIGHUP)
+    wait_until(lambda: unapplied(operator) == [str(folder / "users")], 30, "the problem after SIGHUP")
+    operator.run("edit", "--force", editor="sed -i s/one/two/")
+    assert unapplied(operator) == [str(folder / "users")]
+    assert "- user bob" in operator.apply(text) and not unapplied(operator)
+    operator.run("rollback", "--force", 1)
+    assert "apply" not in operator.run("reload") and not unapplied(operator)

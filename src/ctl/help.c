@@ -70,6 +70,7 @@ static const struct entry {
 	{MAIN, "import FORMAT FILE…", "convert haproxy, traefik or keepalived files", NULL},
 	{MAIN, "show certs", "list certificates with their names and expiry", "--json"},
 	{MORE, "renew NAME", "order an automatic certificate again", "a.example"},
+	{MORE, "show ca", "print the root certificate of the internal CA", "--json"},
 	{MORE, "purge certs", "delete the keys of a node without ACME", ""},
 	{MORE, "show tickets", "show the rotation of TLS session ticket keys", "--json"},
 

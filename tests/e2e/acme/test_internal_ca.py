@@ -153,8 +153,8 @@ def test_nodes_that_start_together_create_one_root(labs):
         assert not any(has_private_key(path) for path in (balancer.folder / "state").iterdir())
 
 
-def test_clients_of_both_roots_go_on_when_two_machines_become_a_cluster(labs):
-    lab = labs()
+def create_separate_roots(lab):
+    """Runs each node without a cluster, and stops it. Returns their roots."""
     for node in lab.nodes:
         node.template = node.template.replace(CLUSTER, "")
         node.start().wait_state("valid")
@@ -163,6 +163,12 @@ def test_clients_of_both_roots_go_on_when_two_machines_become_a_cluster(labs):
     for node in lab.nodes:
         node.end()
         node.template += CLUSTER
+    return roots
+
+
+def test_clients_of_both_roots_go_on_when_two_machines_become_a_cluster(labs):
+    lab = labs()
+    roots = create_separate_roots(lab)
     first, second = lab.nodes
     first.start()
     with handshakes(lambda: first.served(trust=trust(roots[0]))):
@@ -280,34 +286,48 @@ def test_pair_moves_from_files_to_the_internal_ca_to_pebble_with_one_apply_each(
 
 # --- real clients ---
 
-@pytest.mark.long
-def test_curl_and_browsers_accept_both_nodes_after_trusting_one_root(labs, tmp_path):
-    if not (shutil.which("firefox-esr") and shutil.which("chromium")):
-        pytest.skip("firefox-esr or chromium is not installed")
-    hosts = [HOST, "10.10.10.103", "10.10.10.104"]
-    lab = labs(hosts=hosts).start()
-    issued = lab.wait_shared()
-    (root := tmp_path / "root.pem").write_text(root_of(lab.nodes[0]))
-
-    def visit(round_, node):
-        urls = [f"https://{HOST}/", f"https://{node.address}/"]
-        done = subprocess.run(["curl", "-fsS", "--noproxy", "*", "--cacert", root, "-w", "\n", "--resolve",
-                               f"{HOST}:443:{node.address}", *urls], capture_output=True, text=True, timeout=60 * SLOW)
-        assert done.stdout.split() == [node.name] * 2, done.stderr
-        folder = tmp_path / f"{round_}-{node.name}"
-        with chromium(folder, root, f"--host-resolver-rules=MAP {HOST} {node.address}") as browser:
-            load(browser, urls, node)
-        with firefox(folder / "firefox", root, preferences={"network.dns.forceResolve": node.address}) as browser:
-            load(browser, urls, node)
-
-    def load(browser, urls, node):
+def visit_with_real_clients(node, root, folder):
+    """curl, Chromium and Firefox trust only `root`, and load the node by name and by address."""
+    def load(browser):
         for url in urls:
             browser.get(url)
             assert browser.execute_script("return document.body.textContent") == node.name
 
-    for node in lab.nodes:
-        visit("first", node)
-    lab.nodes[1].ask(f"renew {HOST}")
-    lab.wait_shared(other_than=issued)
-    for node in lab.nodes:
-        visit("renewed", node)
+    urls = [f"https://{HOST}/", f"https://{node.address}/"]
+    folder.mkdir()
+    (file := folder / "root.pem").write_text(root)
+    done = subprocess.run(["curl", "-fsS", "--noproxy", "*", "--cacert", file, "-w", "\n", "--resolve",
+                           f"{HOST}:443:{node.address}", *urls], capture_output=True, text=True, timeout=60 * SLOW)
+    assert done.stdout.split() == [node.name] * 2, done.stderr
+    with chromium(folder, file, f"--host-resolver-rules=MAP {HOST} {node.address}") as browser:
+        load(browser)
+    with firefox(folder / "firefox", file, preferences={"network.dns.forceResolve": node.address}) as browser:
+        load(browser)
+
+
+@pytest.fixture
+def browser_lab(labs):
+    if not (shutil.which("firefox-esr") and shutil.which("chromium")):
+        pytest.skip("firefox-esr or chromium is not installed")
+    return labs(hosts=[HOST, "10.10.10.103", "10.10.10.104"])
+
+
+@pytest.mark.long
+def test_real_clients_accept_both_nodes_after_trusting_one_root(browser_lab, tmp_path):
+    issued = browser_lab.start().wait_shared()
+    root = root_of(browser_lab.nodes[0])
+    for node in browser_lab.nodes:
+        visit_with_real_clients(node, root, tmp_path / f"first-{node.name}")
+    browser_lab.nodes[1].ask(f"renew {HOST}")
+    browser_lab.wait_shared(other_than=issued)
+    for node in browser_lab.nodes:
+        visit_with_real_clients(node, root, tmp_path / f"renewed-{node.name}")
+
+
+@pytest.mark.long
+def test_real_clients_accept_a_cross_signed_chain_under_either_root(browser_lab, tmp_path):
+    roots = create_separate_roots(browser_lab)
+    node = browser_lab.start().nodes[0]
+    wait_until(lambda: all(accepts(node, roots[1], name) for name in (HOST, node.address)), 60, "new certificates")
+    for number, root in enumerate(roots):
+        visit_with_real_clients(node, root, tmp_path / f"root-{number}")

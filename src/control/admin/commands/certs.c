@@ -263,7 +263,7 @@ static bool respond_purge(struct command *cmd)
 	else
 		command_reply(cmd, SEVERITY_INFO,
 			"Deleted the automatic certificates, their keys and the ACME account from "
-			"%s.",
+			"%s. That includes the root of the internal CA, if this node had it.",
 			dir);
 	return false;
 }

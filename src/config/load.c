@@ -397,6 +397,8 @@ static void read_config(void *arg)
 	set_user_defaults(r->config, &l->parsed);
 	if (!r->config->shared || config_shared_add_revision(r, &l->shared, &l->parsed))
 		read_parsed(r, &l->parsed);
+	if (r->errors->n_errors == 0)
+		config_shared_find_losses(r, &l->shared);
 }
 
 /* What to load. Of `reader`, set only the members that describe the running node, or the output. */

@@ -9,6 +9,8 @@
 /* The file in state_dir from which a start loads the revision. It holds config_shared.saved. */
 #define CONFIG_SHARED_FILE "shared.revision"
 
+struct loss;
+
 struct config_shared {
 	const char *name;
 	struct span saved;	       /* the loaded revision, from revision_save(); empty: none */
@@ -18,6 +20,8 @@ struct config_shared {
 	bool is_encrypted;
 	const char *problem;   /* why the start left out the stored revision, or NULL */
 	const char *unapplied; /* a file that was edited after the apply, or NULL */
+	const struct loss
+		*losses; /* of a new revision, compared with the running one: protection/losses.h */
 	bool is_waiting; /* the local file needs a revision, so only the node's own settings apply */
 };
 

@@ -6,7 +6,7 @@
 #include "config/protection/table.h"
 #include "config/reader/index.h"
 
-/* Hosts times the paths of wildcard routes can be millions, and the caller's thread must stay responsive. */
+/* Hosts times the paths of wildcard routes can be millions, which would delay the apply for seconds. */
 enum { INHERITED_PATHS_MAX = 50000 };
 
 struct listed {
@@ -37,9 +37,8 @@ struct host {
 
 struct comparison {
 	struct arena *arena;
-	const struct config *configs[2];
-	losses_cb *report;
-	void *arg;
+	struct arena *results;
+	const struct loss *losses, **last_loss;
 
 	struct side old, next;
 	struct listed *listing; /* whose table is being filled */
@@ -206,9 +205,14 @@ static const char *sentence(struct comparison *c, const struct listed *l, const 
 
 static void report_once(struct comparison *c, const char *text)
 {
-	if (config_index_add(&c->index, SCOPE_REPORTS, span_str(text), (uintptr_t)text) ==
+	struct loss *loss;
+
+	if (config_index_add(&c->index, SCOPE_REPORTS, span_str(text), (uintptr_t)text) !=
 		(uintptr_t)text)
-		c->report(c->arg, text);
+		return;
+	*c->last_loss = loss = arena_alloc(c->results, sizeof(*loss));
+	c->last_loss = &loss->next;
+	loss->text = arena_strdup(c->results, text);
 }
 
 /* --- hosts that go --- */
@@ -444,14 +448,8 @@ static void compare_around(struct comparison *c, const struct host *h, const str
 			c, (struct sample){h, arena_printf(c->arena, "%s~", p->path), p->path, 0});
 }
 
-static void compare(void *arg)
+static void compare_hosts(struct comparison *c)
 {
-	struct comparison *c = arg;
-
-	c->old = list_side(c, c->configs[0]);
-	c->next = list_side(c, c->configs[1]);
-	pair_listeners(c);
-	find_gone_hosts(c);
 	for (const struct host *h = c->hosts, *cover; h; h = h->next) {
 		compare_around(c, h, &(struct sample_path){.path = ""});
 		for (const struct sample_path *p = h->paths; p; p = p->next)
@@ -463,15 +461,17 @@ static void compare(void *arg)
 	}
 }
 
-bool losses_find(const struct config *old, const struct config *next, losses_cb *report, void *arg)
+const struct loss *losses_find(const struct config *old, const struct config *next,
+	struct arena *arena, struct arena *scratch)
 {
-	struct comparison c = {
-		.arena = arena_try_new(), .configs = {old, next}, .report = report, .arg = arg};
-	bool ok;
+	struct comparison c = {.arena = scratch, .results = arena, .index.arena = scratch};
 
-	c.index.arena = c.arena;
 	c.last_host = &c.hosts;
-	ok = c.arena && arena_try(c.arena, compare, &c);
-	arena_free(c.arena);
-	return ok;
+	c.last_loss = &c.losses;
+	c.old = list_side(&c, old);
+	c.next = list_side(&c, next);
+	pair_listeners(&c);
+	find_gone_hosts(&c);
+	compare_hosts(&c);
+	return c.losses;
 }

@@ -5,10 +5,14 @@
 
 #include "config/config.h"
 
-/* Gets a sentence such as "example.org/admin loses authentication". It is valid only during the call. */
-typedef void losses_cb(void *arg, const char *text);
+/* A sentence such as "example.org/admin loses authentication". */
+struct loss {
+	const struct loss *next;
+	const char *text;
+};
 
-/* Reports each loss once. Returns false if out of memory. */
-bool losses_find(const struct config *old, const struct config *next, losses_cb *report, void *arg);
+/* Lists each loss once, in `arena`. It can take a large part of a second, so the control thread must not call it. */
+const struct loss *losses_find(const struct config *old, const struct config *next,
+	struct arena *arena, struct arena *scratch);
 
 #endif

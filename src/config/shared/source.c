@@ -3,6 +3,7 @@
 #include "config/shared/source.h"
 
 #include "config/advice.h"
+#include "config/protection/losses.h"
 #include "config/reader/parse.h"
 #include "config/shared/local_keys.h"
 #include "config/shared/merge.h"
@@ -308,6 +309,18 @@ bool config_shared_add_revision(
 		config_setting_set_string(user, r->config->user);
 	}
 	return true;
+}
+
+void config_shared_find_losses(struct config_reader *r, const struct config_shared_source *s)
+{
+	struct config_shared *shared;
+
+	if (!s->revision || !is_new(r, s))
+		return;
+	shared = arena_alloc(r->arena, sizeof(*shared));
+	*shared = *r->config->shared;
+	shared->losses = losses_find(r->running, r->config, r->arena, r->scratch);
+	r->config->shared = shared;
 }
 
 void config_shared_source_release(struct config_shared_source *s)

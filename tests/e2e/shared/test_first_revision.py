@@ -87,6 +87,10 @@ def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
         wait_until(lambda: first.problems() == second.problems() == {}, 30, "no problems")
         assert second.output("ps -o user= -C aegislb").split() == ["aegislb"]
 
+        # An edit of the single machine's users file used to take effect by itself.
+        assert "conf.d/users has changed" in first.output(": >/etc/aegislb/conf.d/users; aegisctl reload")
+        assert "shared_unapplied" in first.problems()
+
         first.stop()
         exported = second.output("aegisctl export")
         assert "# The sites of example.org" in exported and "# the home page" in exported

@@ -4,7 +4,6 @@
 
 #include "config/protection/losses.h"
 #include "config/shared.h"
-#include "control/core/process.h"
 
 #include <stdio.h>
 
@@ -16,9 +15,8 @@ struct report {
 	size_t n, n_in_summary;
 };
 
-static void on_loss(void *arg, const char *text)
+static void add_loss(struct report *r, const char *text)
 {
-	struct report *r = arg;
 	size_t used = strlen(r->summary);
 
 	if (r->n == r->n_in_summary && (r->n == 0 || used + strlen(text) < SUMMARY_MAX)) {
@@ -36,8 +34,8 @@ void shared_report_losses(struct shared_config *sc, const struct config *next)
 		.summary = SHARED_LOSS_MARK};
 	char text[sizeof(sc->warnings)];
 
-	if (!losses_find(sc->deps.process->config, next, on_loss, &r))
-		on_loss(&r, "any host may lose a guard (out of memory)");
+	for (const struct loss *l = next->shared->losses; l; l = l->next)
+		add_loss(&r, l->text);
 	if (r.n > r.n_in_summary)
 		snprintf(r.summary + strlen(r.summary), sizeof(r.summary) - strlen(r.summary),
 			", and %zu more", r.n - r.n_in_summary);

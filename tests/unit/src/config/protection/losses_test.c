@@ -26,17 +26,14 @@
 
 TestSuite(losses, .init = case_enter, .fini = case_leave);
 
-static void append(void *out, const char *text)
-{
-	textbuf_fmt(out, "%s;", text);
-}
-
 static void expect(const char *before, const char *after, const char *expected)
 {
 	struct config *old = case_load(before), *next = case_load(after);
 	struct textbuf out = {0};
 
-	cr_assert(losses_find(old, next, append, &out));
+	for (const struct loss *l = losses_find(old, next, next->arena, next->arena); l;
+		l = l->next)
+		textbuf_fmt(&out, "%s;", l->text);
 	textbuf_terminated(&out, span_str(""));
 	cr_expect_str_eq(out.buf, expected, "%s\n%s\ngot: %s", before, after, out.buf);
 	textbuf_release(&out);

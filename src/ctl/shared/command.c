@@ -394,7 +394,8 @@ static bool run_export(struct request *q)
 	file = find_file(q, &q->content, q->exported_file);
 	if (!file || !print_file(text_of(&q->content, file)))
 		return false;
-	if (!q->exported_file && q->content.n_files > 1 && written_path(&q->content, 1)) {
+	if (!q->exported_file && isatty(STDERR_FILENO) && q->content.n_files > 1 &&
+		written_path(&q->content, 1)) {
 		fputs("The revision also has these files, which --file FILE prints:\n", stderr);
 		list_files(q, &q->content);
 	}

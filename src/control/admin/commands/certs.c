@@ -163,6 +163,8 @@ static bool respond_ca(struct command *cmd)
 
 	if (acme_root(acme)) {
 		write_root(cmd, acme_root(acme));
+	} else if (!acme_awaits_root(acme) && cmd->json) {
+		command_json(cmd, json_pack("{s:n,s:n}", "subject", "pem"));
 	} else if (!acme_awaits_root(acme)) {
 		command_error(cmd, "This node has no root of the internal CA. A node that "
 				   "terminates TLS gets it "

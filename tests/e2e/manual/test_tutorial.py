@@ -3,8 +3,7 @@
 The paragraph before each `sh` or `conf` block names its machines in bold: **On lb-01 and lb-02**. For a `conf` block it
 also names the file. A `text` block directly after a command is its output. The command is repeated until it matches.
 Each `##` heading starts a stage, and a machine boots when a step first needs it.
-In `cluster join TOKEN`, the token is that of the role which the paragraph names, as in: ends with `# backend`. It comes
-from lb-01, or from the node that the paragraph names, as in: `aegisctl cluster token` on app-01.
+In `cluster join TOKEN`, the token is the one that an earlier step printed last.
 """
 
 import re
@@ -22,9 +21,7 @@ STEP = re.compile(r"((?:^.+\n)+)\n```(sh|conf)\n([^`]*)```\n(?:\n```text\n([^`]*
 def follow(machines, paragraph, kind, body, output):
     names = re.search(r"\*\*[Oo]n\s+(?:the\s+)?([^*]+)\*\*", paragraph)[1]
     if "join TOKEN" in body:
-        role = re.search(r"ends\s+with\s+`# (\w+)`", paragraph)[1]
-        source = (re.search(r"cluster token`\s+on\s+([\w-]+)", paragraph) or [None, "lb-01"])[1]
-        body = body.replace("TOKEN", join_tokens(machines.output(source, "aegisctl cluster token"))[role])
+        body = body.replace("TOKEN", machines.token)
     for name in NODES:
         if f"root@{machines.address(name)} " in body and name not in machines.nodes:
             machines.boot(name)
@@ -34,7 +31,10 @@ def follow(machines, paragraph, kind, body, output):
         elif output:
             wait_until(lambda: machines.run(name, body).stdout.split() == output.split(), 40, f"{output!r} on {name}")
         else:
-            machines.output(name, body)
+            printed = machines.output(name, body)
+            assert not re.search("warning|unchecked|@include", printed)
+            if tokens := join_tokens(printed):
+                (machines.token,) = tokens.values()
 
 
 def follow_stage(machines, title):

@@ -4,11 +4,13 @@ import re
 import shutil
 import ssl
 import subprocess
+from pathlib import Path
 
 import pytest
 
 from harness import release
 from harness.lab import wait_until
+from harness.labs.acme_lab import Pebble
 from harness.labs.installed_lab import TOP, installed_machines, join_tokens
 from harness.shared_lab import USERS, VIP, Cluster, Node, site
 
@@ -26,6 +28,7 @@ workers = 2;
 status = {{ socket_mode = "0600"; http = {{ bind = ["127.0.0.1:8081"]; }}; }};
 sites = ( {site("www")} );  # the home page
 @include "aegislb/conf.d/*.conf"
+@include "aegislb/empty.d/*.conf"
 """
 SNAPSHOT = "find /etc/aegislb* /etc/.aegislb* /var/lib/aegislb -type f -exec md5sum {} + 2>/dev/null | sort"
 
@@ -47,13 +50,22 @@ def serves(cluster, expected, *arguments, **options):
         return False
 
 
+def await_no_problems(cluster):
+    """The machines have a low limit of file descriptors, which is no subject here."""
+    def is_healthy():
+        problems = [text for node in cluster.nodes for text in node.problems().values() if "descriptors" not in text]
+        print("problems:", problems)
+        return not problems
+    wait_until(is_healthy, 30, "no problems")
+
+
 def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
     with Cluster(tmp_path, 2) as cluster:
         first, second = cluster.nodes = [Node(cluster, "lb-01"), Node(cluster, "lb-02")]
         for node in cluster.nodes:
             cluster.enter_context(node.listen())
             node.shared = "web"
-        first.output("mkdir /etc/aegislb/conf.d; cat >/etc/aegislb/conf.d/users", USERS)
+        first.output("mkdir /etc/aegislb/conf.d /etc/aegislb/empty.d; cat >/etc/aegislb/conf.d/users", USERS)
         first.output("cat >/etc/aegislb/conf.d/wiki.conf",
                      'node = "lb-01";\nsites = ( ' + site("wiki", 'auth = { users = "users"; };') + " );\n")
         first.output(f"cat >{CONF}", WORKING)
@@ -84,7 +96,7 @@ def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
         wait_until(lambda: serves(cluster, (200, "lb-02"), "wiki", address=second.address, user="alice"), 30, "lb-02")
         wait_until(lambda: serves(cluster, (200, "lb-02"), "www", address=second.address), 30, "lb-02")
         assert certificate(cluster, first) == certificate(cluster, second) == issued
-        wait_until(lambda: first.problems() == second.problems() == {}, 30, "no problems")
+        await_no_problems(cluster)
         assert second.output("ps -o user= -C aegislb").split() == ["aegislb"]
 
         # An edit of the single machine's users file used to take effect by itself.
@@ -99,6 +111,31 @@ def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
         assert second.output("aegisctl export | tee /run/web.conf") == exported.replace("www", "home")
         second.output("sed -i s/home.example/www.example/ /run/web.conf; aegisctl apply /run/web.conf")
         assert second.own()["number"] == 3
+
+
+def test_an_ordered_certificate_stays_in_use_and_reaches_the_second_machine(tmp_path):
+    with Cluster(tmp_path, 2) as cluster:
+        first, second = cluster.nodes = [Node(cluster, "lb-01"), Node(cluster, "lb-02")]
+        ca = Pebble(cluster.machines.network.machines["gateway"], "10.10.10.1", tmp_path / "ca", first.address)
+        cluster.callback(ca.end)
+        cluster.context = ssl.create_default_context(cafile=ca.root())
+        first.output("cat >>/etc/ssl/certs/ca-certificates.crt", Path(ca.ca_file).read_text())
+        first.output(f"cat >{CONF}", f"""user = "aegislb";
+            acme = {{ email = "ops@example.org"; agree_tos = true; directory = "{ca.directory}"; }};
+            sites = ( {{ host = "www.example.org"; respond = {{ body = "www"; }}; }} );""")
+        first.start()
+        wait_until(lambda: serves(cluster, (200, "www"), "www", address=first.address), 60, "the certificate")
+        issued = certificate(cluster, first)
+        first.stop()
+
+        token = only_token(first.output(INIT))
+        first.start()
+        assert certificate(cluster, first) == issued
+        assert "accepts the token" in second.output(f"aegisctl cluster join {token}")
+        second.start()
+        wait_until(lambda: serves(cluster, (200, "www"), "www", address=second.address), 30, "the second machine")
+        assert certificate(cluster, second) == issued and ca.orders() == 1
+        await_no_problems(cluster)
 
 
 @pytest.fixture(scope="module")

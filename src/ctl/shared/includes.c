@@ -145,6 +145,14 @@ static void match_in_base(
 	qsort(m->paths, m->n, sizeof(*m->paths), compare_paths);
 }
 
+static bool base_has_pattern(const struct revision_content *base, const char *pattern)
+{
+	for (const struct revision_file *f = base->files; f < base->files + base->n_files; f++)
+		if (written_is_text(f) && memmem(f->data.p, f->data.n, pattern, strlen(pattern)))
+			return true;
+	return false;
+}
+
 /* Includes the matches on this machine. If there are none, the files are lost or on another machine, and
  * those of the base stay. Otherwise an apply of an exported file would remove their sites. */
 static bool include_pattern(
@@ -171,8 +179,7 @@ static bool include_pattern(
 		match_in_base(c, t, pattern, m);
 	/* The directory of a pattern that matched nothing may be lost with the rest. */
 	if (m->n == 0 && result != 0 && result != GLOB_NOMATCH &&
-		!(c->from->base && c->from->base->n_files > 0 &&
-			span_eq(written_main(c->from->base).data, c->content->files[0].data) &&
+		!(c->from->base && base_has_pattern(c->from->base, name + literal) &&
 			errno != EACCES))
 		return collection_refuse(t,
 			"@include: cannot read \"%s\": its directory is missing or unreadable",

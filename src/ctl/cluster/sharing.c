@@ -12,6 +12,7 @@
 #include "ctl/cluster/own_file.h"
 #include "ctl/cluster/split.h"
 #include "ctl/shared/draft.h"
+#include "ctl/shared/unapplied.h"
 #include "ctl/shared/written.h"
 #include "paths/paths.h"
 
@@ -191,8 +192,10 @@ static bool make_content(struct sharing *s)
 	struct revision_file file = {arena_printf(s->arena, "%s.conf", s->name),
 		shared_part(s, span_of(s->old.text, s->old.size))};
 
-	return draft_collect(s->arena, file, &sources, &s->content) &&
-	       (!s->local.failed || cluster_files_fail("read", s->file, ENOMEM));
+	if (!draft_collect(s->arena, file, &sources, &s->content))
+		return false;
+	s->content = unapplied_record(s->arena, &s->content, NULL, &(struct revision_content){0});
+	return !s->local.failed || cluster_files_fail("read", s->file, ENOMEM);
 }
 
 /* --- the cluster's files --- */

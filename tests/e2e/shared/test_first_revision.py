@@ -98,6 +98,7 @@ def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
         assert certificate(cluster, first) == certificate(cluster, second) == issued
         await_no_problems(cluster)
         assert second.output("ps -o user= -C aegislb").split() == ["aegislb"]
+        assert "users has changed" in first.output("echo >/etc/aegislb/conf.d/users; aegisctl reload")
 
         # An edit of the single machine's users file used to take effect by itself.
         assert "conf.d/users has changed" in first.output(": >/etc/aegislb/conf.d/users; aegisctl reload")

@@ -67,7 +67,7 @@ def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
             node.shared = "web"
         first.output("mkdir /etc/aegislb/conf.d /etc/aegislb/empty.d; cat >/etc/aegislb/conf.d/users", USERS)
         first.output("cat >/etc/aegislb/conf.d/wiki.conf",
-                     'node = "lb-01";\nsites = ( ' + site("wiki", 'auth = { users = "users"; };') + " );\n")
+                     'group = "aegislb";\nsites = ( ' + site("wiki", 'auth = { users = "users"; };') + " );\n")
         first.output(f"cat >{CONF}", WORKING)
         first.start()
         root = wait_until(lambda: re.search("(?s)-----BEGIN.*", first.run("aegisctl show ca").stdout), 30, "a root")[0]
@@ -80,7 +80,7 @@ def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
         assert f"{CONF}.before-shared" in output and "admin key" in output and "@include" not in output
         assert first.path(f"{CONF}.before-shared").read_text() == WORKING
         own = first.path(CONF).read_text()
-        assert all(line in own for line in ("# Two are enough.\nworkers = 2;", "socket_mode", 'node = "lb-01"'))
+        assert all(line in own for line in ("# Two are enough.\nworkers = 2;", "socket_mode", 'group = "aegislb"'))
         assert "sites" not in own and "8081" not in own
         second.output(f"cat >{CONF}", PACKAGE_FILE)
         output = second.output(f"aegisctl cluster join {only_token(output)}")
@@ -98,20 +98,23 @@ def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
         assert certificate(cluster, first) == certificate(cluster, second) == issued
         await_no_problems(cluster)
         assert second.output("ps -o user= -C aegislb").split() == ["aegislb"]
-        assert "users has changed" in first.output("echo >/etc/aegislb/conf.d/users; aegisctl reload")
+        first.output("sed -i s/alice/bob/ /etc/aegislb/conf.d/users")
+        assert "users has changed" in first.output("aegisctl reload")
+        first.output("cd /etc && aegisctl export | aegisctl apply -")
+        assert second.get("wiki", user="alice")[0] == 401 and second.get("wiki", user="bob")[0] == 200
 
         # An edit of the single machine's users file used to take effect by itself.
         assert "conf.d/users has changed" in first.output(": >/etc/aegislb/conf.d/users; aegisctl reload")
         assert "shared_unapplied" in first.problems()
 
         first.stop()
-        exported = second.output("aegisctl export")
+        exported = second.output("aegisctl export 2>/dev/null")
         assert "# The sites of example.org" in exported and "# the home page" in exported
         assert not re.search("workers|user |socket_mode", exported)
         second.output("EDITOR='sed -i s/www/home/' aegisctl edit")
-        assert second.output("aegisctl export | tee /run/web.conf") == exported.replace("www", "home")
+        assert second.output("aegisctl export 2>/dev/null | tee /run/web.conf") == exported.replace("www", "home")
         second.output("sed -i s/home.example/www.example/ /run/web.conf; aegisctl apply /run/web.conf")
-        assert second.own()["number"] == 3
+        assert second.own()["number"] == 4
 
 
 def test_an_ordered_certificate_stays_in_use_and_reaches_the_second_machine(tmp_path):

@@ -155,8 +155,8 @@ static bool run_remove(struct conf *c, const struct admin_public *key)
 	c->list.n = kept;
 	if (!write_conf(c))
 		return false;
-	puts("The reload fails if this key signed the active revision. In that case, apply\n"
-	     "again with another key before the node restarts.");
+	puts("The reload fails if this key signed the active revision. In that case, run\n"
+	     "\"aegisctl apply --sign-again FILE\" with another key before the node restarts.");
 	return true;
 }
 

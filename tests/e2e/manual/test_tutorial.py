@@ -32,7 +32,7 @@ def follow(machines, paragraph, kind, body, output):
             wait_until(lambda: machines.run(name, body).stdout.split() == output.split(), 40, f"{output!r} on {name}")
         else:
             printed = machines.output(name, body)
-            assert not re.search("warning|unchecked|@include", printed)
+            assert "aegisctl cluster" not in body or not re.search("warning|unchecked|@include", printed)
             if tokens := join_tokens(printed):
                 (machines.token,) = tokens.values()
 

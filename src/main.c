@@ -194,6 +194,21 @@ static void hold_signals(void)
 	sigprocmask(SIG_BLOCK, &set, NULL);
 }
 
+/* Replaces a configuration whose log cannot be opened, if the stored revision is the cause. */
+static struct config *check_revision(struct config *c, struct config_report *report)
+{
+	struct config *without;
+	char why[512];
+
+	if (!c || !c->shared || c->shared->bytes.n == 0 || log_check(&c->log, why, sizeof(why)))
+		return c;
+	without = config_load_without_revision(c->file, why, report);
+	if (!without)
+		return c;
+	config_free(c);
+	return without;
+}
+
 static int serve(const struct call *call)
 {
 	struct config_report report = {0};
@@ -207,6 +222,8 @@ static int serve(const struct call *call)
 	privilege_forbid_dumps();
 	handoff_channel_open(&channel);
 	c = load(call->file, channel.fd < 0, &report);
+	if (channel.fd < 0)
+		c = check_revision(c, &report);
 	/* The file's own socket is unknown, but a service normally has the default one. */
 	if (!c && report.n_errors > 0 && channel.fd < 0 && getenv("NOTIFY_SOCKET"))
 		start_failure_report(PATHS_SYSTEM_SOCKET, report.errors[0]);

@@ -38,13 +38,15 @@ static uint64_t rendezvous(const struct vip *v, const struct node *n)
 	return x ^ x >> 31;
 }
 
-/* Ranks candidates: reaching any server first, then `prefer`, then priority. Rendezvous hashing
- * breaks ties and spreads several VIPs over the nodes. */
+/* Ranks candidates: not being behind first, then reaching any server, `prefer` and priority.
+ * Rendezvous hashing breaks ties and spreads several VIPs over the nodes. */
 bool elect_is_better(
 	const struct elect *e, const struct vip *v, const struct node *a, const struct node *b)
 {
 	bool a_preferred = v->c.prefer == a->id, b_preferred = v->c.prefer == b->id;
 
+	if (a->is_behind != b->is_behind)
+		return b->is_behind;
 	if ((a->priority > 0) != (b->priority > 0))
 		return a->priority > 0;
 	if (a_preferred != b_preferred)

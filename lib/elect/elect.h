@@ -213,6 +213,10 @@ void elect_set_isolated(struct elect *e, struct mono now, bool isolated);
 /* Sets the share of servers that this node reaches, from 0 to ELECT_PRIORITY_FULL (default). */
 void elect_set_priority(struct elect *e, struct mono now, uint16_t priority);
 
+/* Sets whether another balancer has a better configuration. This node then ranks below all nodes that are not
+ * behind, even if they reach no server. Set the priority to 0 as well, which earlier releases understand. */
+void elect_set_behind(struct elect *e, struct mono now, bool is_behind);
+
 /* Reports a process pause longer than the VIP lease. The node releases all VIPs and syncs before it
  * claims again. Call this before delivering any queued input. */
 void elect_long_pause(struct elect *e, struct mono now);

@@ -100,19 +100,20 @@ static bool has_lasted(struct elect *e, struct mono now, struct mono since, uint
 }
 
 /* Returns the best target. During a stop, any ready node that has not been tried qualifies.
- * Otherwise the target must be known to reach servers. */
+ * Otherwise the target must be known to reach servers, or be current while this node is behind. */
 static struct node *find_best(struct elect *e, struct mono now, struct vip *v, bool stopping)
 {
 	struct node *best = NULL;
 
 	for (size_t i = 1; i < e->n_nodes; i++) {
 		struct node *n = &e->nodes[i];
+		bool is_more_current = elect_self(e)->is_behind && !n->is_behind;
 
 		if (!elect_can_take(e, v, n))
 			continue;
 		if (stopping && v->tried[i])
 			continue;
-		if (!stopping &&
+		if (!stopping && !is_more_current &&
 			(n->priority == 0 || !has_lasted(e, now, n->ready_since, WARMUP_MS)))
 			continue;
 		if (!best || elect_is_better(e, v, n, best))

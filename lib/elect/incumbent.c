@@ -38,12 +38,13 @@ void elect_note_gap_end(const struct elect *e, struct mono now, struct vip *v)
 	v->gap_until = mono_add_ms(now, NEIGHBOUR_RETRY_MS + e->failure_timeout_ms);
 }
 
-/* Returns false if `n` reaches no server while another candidate does. That outweighs the
- * incumbent's connections. */
+/* Returns false if `n` reaches no server or is behind, unlike another candidate. That outweighs
+ * the incumbent's connections. */
 static bool serves_as_well(const struct elect *e, const struct vip *v, const struct node *n)
 {
 	for (size_t i = 0; n->priority == 0 && i < e->n_nodes; i++)
-		if (e->nodes[i].priority > 0 && (i == 0 || elect_can_take(e, v, &e->nodes[i])))
+		if ((e->nodes[i].priority > 0 || (n->is_behind && !e->nodes[i].is_behind)) &&
+			(i == 0 || elect_can_take(e, v, &e->nodes[i])))
 			return false;
 	return true;
 }

@@ -152,6 +152,14 @@ void elect_set_priority(struct elect *e, struct mono now, uint16_t priority)
 	elect_decide(e, now);
 }
 
+void elect_set_behind(struct elect *e, struct mono now, bool is_behind)
+{
+	if (is_behind == elect_self(e)->is_behind)
+		return;
+	elect_self(e)->is_behind = is_behind;
+	elect_decide(e, now);
+}
+
 void elect_short_pause(struct elect *e, struct mono now)
 {
 	if (e->synced) {

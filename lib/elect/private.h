@@ -92,6 +92,7 @@ struct node {
 
 	/* From its CLAIMS record. */
 	bool has_record, ready, leaving, healthy;
+	bool is_behind; /* see elect_set_behind() */
 	uint32_t run, seq;
 	uint16_t priority;
 	struct claim claims[ELECT_VIPS_MAX]; /* indexed like elect.vips */

@@ -8,6 +8,7 @@ enum {
 	FLAG_READY = 1, /* in sync, quorate, healthy and not stopping */
 	FLAG_LEAVING = 2,
 	FLAG_HEALTHY = 4,
+	FLAG_BEHIND = 8,
 	CLAIM_HOLD = 1,
 	CLAIM_PINNED = 2,
 	CLAIM_ADD_FAILED = 4,
@@ -18,7 +19,8 @@ static uint8_t record_flags(const struct elect *e)
 	bool ready = elect_may_hold(e) && !e->stopping;
 
 	return (uint8_t)((ready ? FLAG_READY : 0) | (e->stopping ? FLAG_LEAVING : 0) |
-			 (e->healthy ? FLAG_HEALTHY : 0));
+			 (e->healthy ? FLAG_HEALTHY : 0) |
+			 (e->nodes[0].is_behind ? FLAG_BEHIND : 0));
 }
 
 static uint8_t claim_flags(const struct vip *v)
@@ -54,6 +56,7 @@ size_t elect_encode_record(struct elect *e, uint8_t *out)
 void elect_drop_record(struct node *n)
 {
 	n->has_record = n->ready = n->leaving = n->healthy = n->was_ready = n->reached = false;
+	n->is_behind = false;
 	n->priority = ELECT_PRIORITY_FULL;
 	memset(n->claims, 0, sizeof(n->claims));
 }
@@ -95,6 +98,7 @@ bool elect_decode_record(struct elect *e, struct node *n, struct wire_reader *r)
 	n->ready = flags & FLAG_READY;
 	n->leaving = flags & FLAG_LEAVING;
 	n->healthy = flags & FLAG_HEALTHY;
+	n->is_behind = flags & FLAG_BEHIND;
 	decode_claims(e, n, r, count);
 	return true;
 }

@@ -23,11 +23,13 @@ struct peer {
 	uint64_t id;
 	char name[ROLLOUT_NODE_NAME_SIZE];
 	enum rollout_presence presence;
+	enum rollout_role role;
 	struct pages *pages;	      /* NULL: none so far */
 	struct mono grace_end;	      /* for a silent node; zero while it is live */
 	struct mono status_grace_end; /* likewise, for one without a status */
 	bool is_present;	      /* it is live or within its grace time */
 	bool takes_part;	      /* it is present, and so is its status */
+	struct mono behind_since;     /* zero unless it is live and behind */
 
 	/* Its part in this node's apply. */
 	uint64_t granted; /* the ticket in a published permit, or 0 */
@@ -77,7 +79,7 @@ struct rollout {
 	void *arg;
 	char name[ROLLOUT_NAME_MAX + 1]; /* "": this node uses no shared configuration */
 	struct mono now;
-	bool holds_vip, is_paused;
+	bool holds_vip, is_paused, has_no_listener;
 	bool has_news; /* a hook has reported a result during this run */
 
 	uint8_t admin_keys[ROLLOUT_KEYS_MAX][PERMIT_PUBLIC_KEY_BYTES];
@@ -100,6 +102,8 @@ struct rollout {
 	struct setback head_setback, kept_setback;
 	char load_error[ROLLOUT_REASON_SIZE];
 	bool load_error_is_secret;
+	struct rollout_gaps gaps;
+	char first_gap[UINT8_MAX + 1];
 
 	bool needs_index, needs_save, is_saving, is_unsaved;
 	struct mono save_at;
@@ -163,6 +167,16 @@ struct rollout_revision *rollout_held(const struct rollout *r, const uint8_t *id
 /* replication.c: adds the commits whose revisions are here, and fetches the most urgent missing one. */
 void replication_adopt(struct rollout *r);
 void replication_fetch(struct rollout *r);
+
+/* standing.c: returns a node's status, or NULL if it uses no shared configuration. */
+const struct rollout_status *peer_status(const struct peer *p);
+
+/* Returns the node that announces the newest revision, if no admin key of this node has signed that one. */
+const struct peer *standing_untrusted_source(const struct rollout *r);
+enum rollout_state standing_state(const struct rollout *r, const struct rollout_status *s);
+
+/* Records since when each node has been behind. */
+void standing_run(struct rollout *r);
 
 /* trial.c: follows the proposals, and starts checks and loads. */
 void trial_run(struct rollout *r);

@@ -42,6 +42,14 @@ void rollout_on_member(
 		p->presence = presence;
 }
 
+void rollout_set_role(struct rollout *r, uint64_t node, enum rollout_role role)
+{
+	struct peer *p = peers_find(r, node);
+
+	if (p)
+		p->role = role;
+}
+
 void rollout_on_forgotten(struct rollout *r, uint64_t node)
 {
 	struct peer *p = peers_find(r, node);

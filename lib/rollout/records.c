@@ -46,6 +46,8 @@ struct span rollout_status_encode(const struct rollout_status *s, uint8_t buf[RO
 	wire_put_bytes(&w, span_of(s->proposal, sizeof(s->proposal)));
 	wire_put_u64(&w, s->ticket);
 	rollout_reason_put(&w, &s->reason);
+	wire_put_u16(&w, s->gaps.ports);
+	wire_put_u16(&w, s->gaps.others);
 	return finish(&w);
 }
 
@@ -68,6 +70,10 @@ bool rollout_status_decode(struct span value, struct rollout_status *ret)
 	wire_copy(&r, s.proposal, sizeof(s.proposal));
 	s.ticket = wire_u64(&r);
 	rollout_reason_read(&r, &s.reason);
+	if (wire_left(&r) >= 4) { /* earlier releases end the record here */
+		s.gaps.ports = wire_u16(&r);
+		s.gaps.others = wire_u16(&r);
+	}
 	r.failed |= !s.name[0];
 	if (r.failed)
 		memset(&s, 0, sizeof(s));

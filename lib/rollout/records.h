@@ -54,7 +54,20 @@ enum {
 	ROLLOUT_BUSY = 2,    /* the node is loading or saving a revision */
 	ROLLOUT_UNSAVED = 4, /* the last write failed */
 	ROLLOUT_STUCK = 8,   /* the node cannot load the revision that it should run */
+	ROLLOUT_NO_LISTENER = 16,
+	ROLLOUT_UNTRUSTING = 32, /* none of its admin keys has signed the newest revision */
 };
+
+/* Counts the parts of the running revision that do not work on a node. */
+struct rollout_gaps {
+	uint16_t ports;	 /* closed TCP ports of listeners */
+	uint16_t others; /* other closed ports, and hosts without a certificate */
+};
+
+static inline bool rollout_has_gaps(const struct rollout_gaps *g)
+{
+	return g->ports > 0 || g->others > 0;
+}
 
 /* Returns a result's name in JSON, such as "rolled_back". */
 const char *rollout_result_name(enum rollout_result result);
@@ -73,8 +86,10 @@ struct rollout_status {
 	enum rollout_step step;
 	uint8_t proposal[ROLLOUT_ID_BYTES]; /* the revision that `step` is about */
 	uint64_t ticket;
-	/* The cause of ROLLOUT_FAILED, a warning after a check or trial, or else why it is stuck. */
+	/* The cause of ROLLOUT_FAILED, a warning after a check or trial, or else why it is behind, or its
+	 * first gap. */
 	struct rollout_reason reason;
+	struct rollout_gaps gaps;
 };
 
 /* The apply that runs on a node, or its last one if that failed. */

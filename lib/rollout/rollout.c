@@ -71,12 +71,38 @@ static void publish(struct rollout *r, enum rollout_page page, struct span value
 	r->hooks->publish(r->arg, page, value);
 }
 
+/* Gives the status the reason why this node is behind, or else its first gap. */
+static void pack_idle_reason(const struct rollout *r, struct rollout_status *s)
+{
+	const struct peer *source = standing_untrusted_source(r);
+	char text[3 * ROLLOUT_NODE_NAME_SIZE];
+
+	/* The key is not quoted, because any member could announce one of its own. */
+	if (source) {
+		snprintf(text, sizeof(text),
+			"no key in its cluster.admin_keys has signed it; take the key from "
+			"\"aegisctl cluster admin-key list\" on %s, then run \"aegisctl cluster "
+			"admin-key add KEY\" and \"aegisctl reload\" on %s",
+			source->name, r->self->name);
+		s->flags |= ROLLOUT_UNTRUSTING;
+		rollout_pack_reason(r, &s->commit.ref, false, text, &s->reason);
+	} else if (r->load_error[0]) {
+		rollout_pack_reason(
+			r, &s->commit.ref, r->load_error_is_secret, r->load_error, &s->reason);
+	} else if (!rollout_is_behind(r)) {
+		rollout_pack_reason(r, &s->commit.ref,
+			r->running && r->running->header.is_encrypted, r->first_gap, &s->reason);
+	}
+}
+
 static void publish_status(struct rollout *r)
 {
 	const struct rollout_revision *head = history_head(&r->history);
 	const struct trial *t = &r->trial;
-	struct rollout_status s = {
-		.running = *ref_of(r->running), .step = t->step, .ticket = t->ticket};
+	struct rollout_status s = {.running = *ref_of(r->running),
+		.step = t->step,
+		.ticket = t->ticket,
+		.gaps = r->gaps};
 	/* A save that waits for its retry does not count, or a full disk would delay every apply. */
 	bool is_busy = r->job == JOB_LOAD || r->is_saving || (r->needs_save && !r->is_unsaved);
 	uint8_t buf[ROLLOUT_RECORD_MAX];
@@ -87,13 +113,13 @@ static void publish_status(struct rollout *r)
 		s.commit = head->commit;
 	s.flags = (uint8_t)(ROLLOUT_HOLDS_VIP * r->holds_vip | ROLLOUT_BUSY * is_busy |
 			    ROLLOUT_UNSAVED * r->is_unsaved |
-			    ROLLOUT_STUCK * (r->load_error[0] != 0));
+			    ROLLOUT_STUCK * (r->load_error[0] != 0) |
+			    ROLLOUT_NO_LISTENER * r->has_no_listener);
 	if (t->step != ROLLOUT_IDLE)
 		rollout_pack_reason(r, &t->ref, t->revision && t->revision->header.is_encrypted,
 			t->text, &s.reason);
 	else
-		rollout_pack_reason(
-			r, ref_of(head), r->load_error_is_secret, r->load_error, &s.reason);
+		pack_idle_reason(r, &s);
 	publish(r, ROLLOUT_PAGE_STATUS, rollout_status_encode(&s, buf));
 }
 
@@ -176,6 +202,7 @@ bool rollout_run(struct rollout *r, struct mono now)
 		peers_update_presence(r); /* this node takes part only once it has a status */
 		transaction_run(r);
 	} while (r->has_news && ++passes < PASSES_MAX);
+	standing_run(r);
 	return r->has_news || r->transaction.revision || r->trial.step != ROLLOUT_IDLE ||
 	       r->job != JOB_NONE || r->fetch.ref.number > 0;
 }
@@ -183,6 +210,17 @@ bool rollout_run(struct rollout *r, struct mono now)
 void rollout_set_holds_vip(struct rollout *r, bool holds)
 {
 	r->holds_vip = holds;
+}
+
+void rollout_set_has_listener(struct rollout *r, bool has_listener)
+{
+	r->has_no_listener = !has_listener;
+}
+
+void rollout_set_gaps(struct rollout *r, struct rollout_gaps gaps, const char *text)
+{
+	r->gaps = gaps;
+	snprintf(r->first_gap, sizeof(r->first_gap), "%s", text);
 }
 
 void rollout_set_paused(struct rollout *r, bool paused)

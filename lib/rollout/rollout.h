@@ -68,6 +68,10 @@ bool rollout_run(struct rollout *r, struct mono now);
 void rollout_set_keys(struct rollout *r, struct permit_keys admin,
 	const uint8_t (*secret)[ROLLOUT_KEY_BYTES], size_t n_secret);
 void rollout_set_holds_vip(struct rollout *r, bool holds);
+void rollout_set_has_listener(struct rollout *r, bool has_listener);
+
+/* Reports what does not work of the running revision. `text` describes the first gap, and is copied. */
+void rollout_set_gaps(struct rollout *r, struct rollout_gaps gaps, const char *text);
 
 /* While the node stops or upgrades, it starts no work and its own apply ends. */
 void rollout_set_paused(struct rollout *r, bool paused);
@@ -90,6 +94,15 @@ enum rollout_presence { ROLLOUT_LIVE, ROLLOUT_SILENT, ROLLOUT_GONE };
 void rollout_on_member(
 	struct rollout *r, uint64_t node, const char *name, enum rollout_presence presence);
 void rollout_on_forgotten(struct rollout *r, uint64_t node);
+
+enum rollout_role {
+	ROLLOUT_ROLE_NO_VIP,
+	ROLLOUT_ROLE_BALANCER,
+	ROLLOUT_ROLE_OWN_FILE, /* a balancer that is known to have no `shared` */
+};
+
+/* Sets the role of this node, or of one that rollout_on_member() has reported. */
+void rollout_set_role(struct rollout *r, uint64_t node, enum rollout_role role);
 
 /* Takes a page of a node that rollout_on_member() has reported. */
 void rollout_on_page(struct rollout *r, uint64_t node, enum rollout_page page, struct span value);

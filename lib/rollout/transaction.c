@@ -123,6 +123,35 @@ static void report_absent(struct rollout *r)
 						  : "A node catches up when it returns.");
 }
 
+/* A balancer that takes no part in the apply still holds the VIPs after a failover. */
+static void report_outsiders(struct rollout *r)
+{
+	const char *name = r->transaction.proposal.name;
+	struct rollout_outsider o;
+
+	for (size_t cursor = 0; rollout_next_outsider(r, name, &cursor, &o);)
+		report(&r->transaction.client, ROLLOUT_WARNING,
+			"%s: this balancer does not get the revision, but may hold a VIP. Set "
+			"shared = \"%s\"; in its file, and restart it.",
+			o.node, name);
+}
+
+static void report_gaps(struct rollout *r)
+{
+	char text[UINT8_MAX + 1];
+
+	for (size_t i = 0; i < r->n_peers; i++) {
+		const struct peer *p = r->peers[i];
+		const struct rollout_status *s = takes_part(r, p) ? &p->pages->status : NULL;
+
+		if (s && rollout_has_gaps(&s->gaps) && s->step == ROLLOUT_IDLE &&
+			rollout_ref_eq(&s->running, &r->transaction.proposal.ref))
+			report(&r->transaction.client, ROLLOUT_WARNING,
+				"%s: serves only a part of the revision: %s", p->name,
+				reason_of(r, p, text));
+	}
+}
+
 /* --- ending --- */
 
 static void finish(struct rollout *r, enum rollout_result result)
@@ -250,6 +279,7 @@ static void await_commit(struct rollout *r)
 	if (may_confirm && rollout_ref_eq(&newest, ref) && !mono_reached(r->now, t->deadline) &&
 		!r->is_paused)
 		return;
+	report_gaps(r);
 	if (unsaved.n > 0)
 		report(&t->client, ROLLOUT_WARNING,
 			"%s: cannot write to the state directory, so a restart depends on a peer",
@@ -291,6 +321,7 @@ static void await_checks(struct rollout *r)
 	report(&t->client, ROLLOUT_INFO, "Checked on %s", ready.text);
 	report_reasons(r, ROLLOUT_READY, ROLLOUT_WARNING);
 	report_absent(r);
+	report_outsiders(r);
 	if (t->is_dry_run) {
 		report(&t->client, ROLLOUT_INFO,
 			"Revision %u of %s is valid on %zu node%s. Nothing changed.",

@@ -56,39 +56,25 @@ const struct rollout_index *rollout_history(const struct rollout *r, const char 
 	return best;
 }
 
-static enum rollout_state state_of(const struct rollout *r, const struct rollout_status *s)
-{
-	struct rollout_ref newest = rollout_newest(r, s->name);
-
-	if (r->n_admin_keys == 0 && rollout_ref_compare(&s->commit.ref, &newest) > 0)
-		newest = s->commit.ref;
-	if (rollout_is_trial(s->step) && id_eq(s->running.id, s->proposal) &&
-		!rollout_ref_eq(&s->running, &newest))
-		return ROLLOUT_STATE_TRYING;
-	if (!rollout_ref_eq(&s->running, &newest))
-		return ROLLOUT_STATE_BEHIND;
-	if (s->step >= ROLLOUT_CHECKING && s->step <= ROLLOUT_TRYING &&
-		!id_eq(s->proposal, newest.id))
-		return ROLLOUT_STATE_CHECKING;
-	return newest.number > 0 ? ROLLOUT_STATE_CURRENT : ROLLOUT_STATE_EMPTY;
-}
-
 bool rollout_next_node(const struct rollout *r, size_t *cursor, struct rollout_node *ret)
 {
 	while (*cursor < r->n_peers) {
 		const struct peer *p = r->peers[(*cursor)++];
-		const struct rollout_status *s = p->pages ? &p->pages->status : NULL;
+		const struct rollout_status *s = peer_status(p);
 
-		if (!s || !s->name[0] || (p->is_present && !p->takes_part))
+		if (!s)
 			continue;
 		*ret = (struct rollout_node){.node = p->name,
 			.name = s->name,
 			.is_self = p == r->self,
 			.is_live = p->presence == ROLLOUT_LIVE,
 			.is_untrusted = s->commit.kind != PERMIT_NONE && !p->pages->trusts_commit,
-			.state = state_of(r, s),
-			.running = s->running};
-		if (p == r->self)
+			.is_stuck = s->flags & (ROLLOUT_STUCK | ROLLOUT_UNTRUSTING),
+			.state = standing_state(r, s),
+			.behind_since = p->behind_since,
+			.running = s->running,
+			.gaps = s->gaps};
+		if (p == r->self && r->load_error[0] && !(s->flags & ROLLOUT_UNTRUSTING))
 			shorten_copy(ret->reason, sizeof(ret->reason), span_str(r->load_error));
 		else if (s->step == ROLLOUT_IDLE)
 			rollout_unpack_reason(r, &s->commit.ref, &s->reason, ret->reason);

@@ -16,9 +16,12 @@ struct rollout_node {
 	const char *node, *name;
 	bool is_self, is_live;
 	bool is_untrusted; /* no admin key of this node signed its commit permit */
+	bool is_stuck;	   /* it cannot load or verify the revision that it should run */
 	enum rollout_state state;
+	struct mono behind_since; /* zero unless it is live and behind */
 	struct rollout_ref running;
-	char reason[UINT8_MAX + 1]; /* why it is stuck, or "" */
+	struct rollout_gaps gaps;
+	char reason[UINT8_MAX + 1]; /* why it is stuck, or else its first gap, or "" */
 };
 
 /* Iterates over the nodes that use any shared configuration, by node name. Start with *cursor = 0. */
@@ -27,6 +30,24 @@ bool rollout_next_node(const struct rollout *r, size_t *cursor, struct rollout_n
 /* Returns the newest committed revision of `name` that any node has announced. Its number is 0 if there is
  * none. */
 struct rollout_ref rollout_newest(const struct rollout *r, const char *name);
+
+/* Like rollout_newest(), but also believes what this node cannot verify. Any member can forge the result. */
+struct rollout_ref rollout_announced(const struct rollout *r, const char *name);
+
+/* Returns whether a node, which may be this one, should leave the VIPs to another live balancer. Unlike the
+ * other summaries, this one includes the pages that have arrived since the last run. */
+bool rollout_is_outranked(const struct rollout *r, uint64_t node);
+
+/* A live balancer that does not use the configuration of another one. */
+struct rollout_outsider {
+	const char *node, *own_name; /* "": it has no `shared` */
+	const char *user, *name;     /* the other balancer, and its configuration */
+};
+
+/* Iterates over the outsiders of `name` or, if that is NULL, of any configuration that has a revision. Start with
+ * *cursor = 0. */
+bool rollout_next_outsider(
+	const struct rollout *r, const char *name, size_t *cursor, struct rollout_outsider *ret);
 
 /* Returns the most recent history of `name` among the live nodes, or NULL while none has arrived. */
 const struct rollout_index *rollout_history(const struct rollout *r, const char *name);

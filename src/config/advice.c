@@ -313,6 +313,12 @@ static bool has_name_below(const struct certs *certs, const char *domain)
 	return false;
 }
 
+bool config_lacks_certificate(const struct certs *certs, const char *host)
+{
+	return !hostname_is_address(span_str(host)) && !certs_cover(certs, span_str(host)) &&
+	       !(host[0] == '*' && has_name_below(certs, host + 1));
+}
+
 void config_advise_names(struct config_reader *r, const config_setting_t *s,
 	const struct certs *certs, const struct config_route *route)
 {
@@ -321,8 +327,7 @@ void config_advise_names(struct config_reader *r, const config_setting_t *s,
 	for (size_t i = 0; i < route->n_names; i++) {
 		const char *name = route->names[i];
 
-		if (!hostname_is_address(span_str(name)) && !certs_cover(certs, span_str(name)) &&
-			!(name[0] == '*' && has_name_below(certs, name + 1)))
+		if (config_lacks_certificate(certs, name))
 			config_warning(r, element(s, "host", i),
 				"no certificate of this listener covers \"%s\", so clients will "
 				"see a name mismatch; add one to tls.certificates",

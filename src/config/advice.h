@@ -15,6 +15,9 @@ struct config_use {
 void config_advise(
 	struct config_reader *r, const config_setting_t *root, struct config_use *const *uses);
 
+/* Tests whether a route's host needs a certificate, and none of these covers it. */
+bool config_lacks_certificate(const struct certs *certs, const char *host);
+
 /* Warns about each host of the route at `s` that no certificate covers. */
 void config_advise_names(struct config_reader *r, const config_setting_t *s,
 	const struct certs *certs, const struct config_route *route);

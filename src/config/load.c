@@ -407,7 +407,8 @@ struct request {
 	struct config_text *text; /* the local text; NULL: read the file */
 	struct config_reader reader;
 	struct config_shared_source shared;
-	bool lacks_revision; /* a result: the file has `shared`, and there was no revision */
+	bool has_shared;     /* a result: the file has `shared` */
+	bool lacks_revision; /* a result: it has, and there was no revision */
 };
 
 static struct config *load(struct request *q, struct config_report *report)
@@ -425,7 +426,8 @@ static struct config *load(struct request *q, struct config_report *report)
 		config_errors_out_of_memory(&errors);
 	else if (l.text)
 		config_try(&r, read_config, &l);
-	q->lacks_revision = r.config && r.config->shared && !l.shared.revision;
+	q->has_shared = r.config && r.config->shared;
+	q->lacks_revision = q->has_shared && !l.shared.revision;
 	config_shared_source_release(&l.shared);
 	config_parsed_release(&l.parsed);
 	arena_free(r.scratch);
@@ -525,21 +527,41 @@ struct config *config_load(const char *file, struct config_report *report)
 	return config_load_next(file, NULL, NULL, NULL, report);
 }
 
-struct config *config_load_for_start(const char *file, struct config_report *report)
+/* With `may_wait`, the local file may refer to settings of the revision. */
+static struct config *load_without_revision(
+	const char *file, const char *problem, bool may_wait, struct config_report *report)
 {
-	struct request q = {.file = file, .shared.from = REVISION_FROM_RUNNING};
-	struct config *c = config_load(file, report);
+	struct request q = {
+		.file = file, .shared = {.from = REVISION_FROM_RUNNING, .problem = problem}};
 	struct config_report next;
+	struct config *c = may_wait ? load_or_wait(&q, &next) : load(&q, &next);
 
-	if (c || !config_errors_are_in_revision(report))
-		return c;
-	q.shared.problem = report->errors[0];
-	c = load_or_wait(&q, &next);
 	if (c)
 		config_report_forgive(report, &next, "starting without the stored revision");
 	else
 		config_report_release(&next);
 	return c;
+}
+
+struct config *config_load_without_revision(
+	const char *file, const char *problem, struct config_report *report)
+{
+	return load_without_revision(file, problem, true, report);
+}
+
+struct config *config_load_for_start(const char *file, struct config_report *report)
+{
+	struct request q = {.file = file, .shared.from = REVISION_FROM_STATE_DIR};
+	struct config *c = load_or_wait(&q, report);
+	const char *problem;
+
+	if (c || !q.has_shared || report->n_errors == 0)
+		return c;
+	/* An error in the local file is the revision's fault only if that file is valid alone. Otherwise a
+	 * misspelt backend would start a node that serves nothing. */
+	problem = config_error_in_revision(report);
+	return load_without_revision(
+		file, problem ? problem : report->errors[0], problem != NULL, report);
 }
 
 bool config_print(const struct config *c, FILE *out)

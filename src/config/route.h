@@ -76,6 +76,7 @@ struct config_route {
 	struct config_balance balance;
 	int line;
 	const char *of_file; /* follows `line` in messages: config_of_file() */
+	bool is_shared;	     /* it comes from a revision of a shared configuration */
 	/* mode = "http" */
 	enum config_action action;
 	const char *path; /* normalised (lib/http/path.h); "": any */

@@ -32,8 +32,13 @@ struct config *config_load_revision(const struct config *running, struct span re
 	bool same_file, struct certs *const *served, const char *discovered,
 	struct config_report *report);
 
-/* Loads `file` for a start like config_load(). If only the stored revision has errors, they become
- * warnings and the node starts without it, so that it can receive another one. */
+/* Loads `file` for a start like config_load(). If the errors come from the stored revision, they
+ * become warnings and the node starts without it, so that it can receive another one. */
 struct config *config_load_for_start(const char *file, struct config_report *report);
+
+/* Loads `file` for a start without the stored revision, which loads but cannot run because of `problem`. Returns
+ * NULL if that fails too. Otherwise it replaces the report. */
+struct config *config_load_without_revision(
+	const char *file, const char *problem, struct config_report *report);
 
 #endif

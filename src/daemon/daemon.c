@@ -6,6 +6,7 @@
 
 #include "base/build.h"
 #include "base/code_lock.h"
+#include "config/shared.h"
 #include "control/admin/admin.h"
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
@@ -360,6 +361,14 @@ static void warn_unreadable(void *arg, const char *path, int error)
 		path);
 }
 
+/* From here on, a port that cannot be opened makes a reload fail. */
+static void end_port_gaps(struct port_gaps *gaps)
+{
+	gaps->accepts_new = false;
+	for (size_t i = 0; i < gaps->n; i++)
+		log_error("start", "%s; starting without that port", gaps->all[i].why);
+}
+
 static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 {
 	const struct config *c = d->config;
@@ -390,6 +399,8 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 	if (!receive(d) || !make_shared(d))
 		return false;
 	d->sockets.inherit = &d->call->handoff_channel->inherited;
+	/* A failed upgrade costs nothing, because the old process continues. */
+	d->sockets.gaps.accepts_new = c->shared && c->shared->bytes.n > 0 && !is_upgrade(d);
 	open_mirror(d);
 	if (!sockets_prepare(&d->sockets, d->first, d->why, sizeof(d->why)) ||
 		!cluster_ports_open(c, d->sockets.inherit, &d->ports, d->why, sizeof(d->why)) ||
@@ -406,6 +417,7 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 	sockets_commit(&d->sockets, d->first, 0);
 	if (!make_control(d))
 		return false;
+	end_port_gaps(&d->sockets.gaps);
 	if (!is_upgrade(d)) {
 		control_await_health(d->control);
 		return start_workers(d);

@@ -86,7 +86,13 @@ static const char *expand(struct config_scanner *s, const char *p)
 		s->stopped = true;
 		return v.end;
 	}
-	if (!v.value.p)
+	if (!v.value.p && s->is_shared)
+		config_errors_add(s->errors, CONFIG_ERROR, s->at,
+			"%s: environment variable %s is not set; set it in /etc/default/aegislb "
+			"and "
+			"restart aegislb there first, or write ${%s:-default}",
+			s->key, v.name, v.name);
+	else if (!v.value.p)
 		config_errors_add(s->errors, CONFIG_ERROR, s->at,
 			"%s: environment variable %s is not set; set it, or write ${%s:-default}",
 			s->key, v.name, v.name);

@@ -54,6 +54,7 @@ struct config_scanner {
 	struct config_errors *errors;
 	struct config_index top_keys;
 	bool expands;	 /* environment variables are allowed */
+	bool is_shared;	 /* the text is a revision of a shared configuration */
 	bool in_comment; /* inside a block comment */
 	bool stopped;	 /* after an error that makes further lines meaningless */
 

@@ -333,6 +333,7 @@ static void read_all(void *arg)
 	}
 	t->code.joined.arena = t->arena;
 	r->scanner = (struct config_scanner){.code = &t->code,
+		.is_shared = r->shared != NULL,
 		.errors = r->errors,
 		.top_keys.arena = t->arena,
 		.expands = r->expands};

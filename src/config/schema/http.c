@@ -304,6 +304,7 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 			.tunnel_ms = CONFIG_UNSET},
 		.line = (int)config_place_of(r, s).line,
 		.of_file = config_of_file(r, s),
+		.is_shared = config_is_shared(r, s),
 	};
 	config_read_group(r, s, config_with_middleware_keys(route_keys, OWNER_ROUTE, keys), route);
 	has_action = check_action(r, s);

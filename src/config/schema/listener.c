@@ -256,6 +256,7 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 	route->backend = CONFIG_NO_BACKEND;
 	route->line = (int)config_place_of(r, s).line;
 	route->of_file = config_of_file(r, s);
+	route->is_shared = config_is_shared(r, s);
 	read_stream_group(r, s, route_keys, route);
 }
 

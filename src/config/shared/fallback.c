@@ -35,12 +35,12 @@ static bool is_in_revision(const char *error)
 	return end && ((mark && mark < end) || text_starts(end + 2, CONFIG_SHARED_REVISION_ERROR));
 }
 
-bool config_errors_are_in_revision(const struct config_report *report)
+const char *config_error_in_revision(const struct config_report *report)
 {
 	for (size_t i = 0; i < report->n_errors && i < CONFIG_MESSAGES_MAX; i++)
-		if (!is_in_revision(report->errors[i]))
-			return false;
-	return report->n_errors > 0;
+		if (is_in_revision(report->errors[i]))
+			return report->errors[i];
+	return NULL;
 }
 
 void config_report_forgive(

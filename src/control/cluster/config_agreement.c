@@ -16,7 +16,7 @@ struct group {
 	uint64_t key;	 /* see key_of() */
 	uint64_t digest; /* of the first member */
 	bool has_sections;
-	struct span sections; /* empty until the list arrives */
+	struct textbuf sections; /* empty until the list arrives */
 	unsigned n;
 	const char *names[NAMES_MAX];
 };
@@ -135,9 +135,16 @@ static void name_section(void *arg, struct span name, const bool is_in[2])
 /* Any member of a group can supply its list. */
 static void find_sections(struct cluster *cl, struct group *g)
 {
-	for (size_t i = 0; g->has_sections && g->sections.n == 0 && i < cl->n_entries; i++)
-		if (cl->entries[i].node.sections_digest == g->key)
-			g->sections = cluster_sections_of(cl, cl->entries[i].m.id, g->key);
+	for (size_t i = 0; g->has_sections && g->sections.len == 0 && i < cl->n_entries; i++)
+		if (cl->entries[i].node.sections_digest == g->key &&
+			cluster_sections_of(cl, cl->entries[i].m.id, g->key, &g->sections) ==
+				SECTIONS_UNREADABLE)
+			g->has_sections = false;
+}
+
+static struct span sections_of(const struct group *g)
+{
+	return span_of(g->sections.buf, g->sections.len);
 }
 
 /* Returns false if a list has not arrived. */
@@ -148,16 +155,18 @@ static bool name_sections(struct cluster *cl, struct group *groups, unsigned n, 
 
 	for (unsigned i = 0; i < n; i++) {
 		find_sections(cl, &groups[i]);
-		if (groups[i].sections.n == 0) {
+		if (groups[i].sections.len == 0) {
 			is_complete &= !groups[i].has_sections;
 			continue;
 		}
 		d.pair[d.pair[0] != NULL] = &groups[i];
 		if (d.pair[1])
 			config_sections_compare(
-				d.pair[0]->sections, d.pair[1]->sections, name_section, &d);
+				sections_of(d.pair[0]), sections_of(d.pair[1]), name_section, &d);
 	}
 	fputs(d.has_more ? " and more" : "", out);
+	for (unsigned i = 0; i < n; i++)
+		textbuf_release(&groups[i].sections);
 	return is_complete;
 }
 
@@ -183,7 +192,9 @@ void cluster_agreement(struct cluster *cl, enum cluster_role role, struct cluste
 			g->digest = e->m.config_digest;
 		if (g->n < NAMES_MAX)
 			g->names[g->n] = e->m.name;
-		g->has_sections |= e->node.sections_digest != 0 && e->node.shared == 0;
+		g->has_sections |=
+			e->node.sections_digest != 0 &&
+			(e->node.shared == 0 || e->node.flags & CLUSTER_FLAG_SHARED_SECTIONS);
 		g->n++;
 	}
 	ret->may_differ = role == CLUSTER_ROLE_BACKEND && n > 1 && is_routed_by_host(cl);

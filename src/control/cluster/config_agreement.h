@@ -21,6 +21,9 @@ enum cluster_role {
 /* Publishes the digests of this node's configuration. */
 void cluster_set_config(struct cluster *cl, const struct config *c);
 
+/* Tests whether a member is known to have no `shared` key. */
+bool cluster_lacks_shared(struct cluster *cl, uint64_t id);
+
 /* Returns the role's plural name, such as "balancers". */
 const char *cluster_role_name(enum cluster_role role);
 

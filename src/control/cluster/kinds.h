@@ -90,6 +90,8 @@ enum cluster_flag {
 	CLUSTER_FLAG_SIGNS_PROXY = 1,  /* every PROXY header that it sends to a member is signed */
 	CLUSTER_FLAG_REMOVED = 2,      /* the node left by the `leave` command, not by a stop */
 	CLUSTER_FLAG_MAINTENANCE = 64, /* the node applies CLUSTER_ITEM_MAINTENANCE */
+	CLUSTER_FLAG_SHARED_SECTIONS =
+		128, /* the node offers its sections although it has `shared` */
 };
 
 /* The share of the item table that bans may use, for the whole cluster. */

@@ -1,6 +1,7 @@
 /* Caches the members for other subsystems: this node first, then the others by name. */
 #include "control/cluster/internal.h"
 
+#include "control/cluster/config_agreement.h"
 #include "log/log.h"
 
 #include <stdlib.h>
@@ -157,6 +158,13 @@ const struct cluster_member *cluster_find(struct cluster *cl, uint64_t id)
 	const struct cluster_entry *e = find_entry(cl, id);
 
 	return e ? &e->m : NULL;
+}
+
+bool cluster_lacks_shared(struct cluster *cl, uint64_t id)
+{
+	const struct cluster_entry *e = find_entry(cl, id);
+
+	return e && e->node.has_digest && e->node.shared == 0;
 }
 
 const char *cluster_member_name(struct cluster *cl, uint64_t id)

@@ -29,6 +29,8 @@ enum {
 	ORIGIN_MAX = 128,
 };
 
+static const char by_discovery[] = "by discovery";
+
 /* A reload request and its origin. */
 struct reload_cause {
 	char origin[ORIGIN_MAX]; /* for the log; "" if no reload is requested */
@@ -173,8 +175,8 @@ static void apply_config(struct reload *r, struct parse_job *b)
 		return complete_revision(r, c, NULL, 0);
 	}
 	log_notice("config", "%s reloaded, requested %s: listeners %zu, backends %zu",
-		cause->same_file ? "discovered services" : c->file, cause->origin, c->n_listeners,
-		c->n_backends);
+		text_eq(cause->origin, by_discovery) ? "discovered services" : c->file,
+		cause->origin, c->n_listeners, c->n_backends);
 	if (!cause->same_file)
 		r->refusal[0] = '\0';
 	event_log_add(r->deps.event_log, "reloaded, requested %s", cause->origin);
@@ -338,7 +340,12 @@ void reload_request(struct reload *r, const char *origin, struct reload_waiter *
 
 void reload_discovered(struct reload *r, struct reload_waiter *waiter)
 {
-	request(r, "by discovery", true, waiter);
+	request(r, by_discovery, true, waiter);
+}
+
+void reload_again(struct reload *r, const char *origin)
+{
+	request(r, origin, true, NULL);
 }
 
 void reload_revision(struct reload *r, const struct reload_revision *request)

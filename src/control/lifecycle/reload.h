@@ -46,6 +46,9 @@ void reload_request(struct reload *r, const char *origin, struct reload_waiter *
  * be half edited. */
 void reload_discovered(struct reload *r, struct reload_waiter *waiter);
 
+/* Requests a reload of the last loaded text, which opens the ports that the start has left out. */
+void reload_again(struct reload *r, const char *origin);
+
 /* Loads or checks a revision of the shared configuration, with the last loaded text of the local file. */
 struct reload_revision {
 	struct span revision; /* see config_load_revision() */

@@ -250,6 +250,9 @@ struct web_server_next *web_server_prepare(
 		if (now)
 			b.bound = now->bound;
 		b.listener = now ? now->listener : listen_on(h, &b, why, why_size);
+		if (!b.listener &&
+			port_gaps_leave_out(&h->deps->sockets->gaps, &b.addr, PORT_STATUS, why))
+			continue;
 		if (!b.listener) {
 			web_server_roll_back(next);
 			return NULL;
@@ -330,7 +333,7 @@ struct web_server *web_server_new(struct subsystems *deps, char *why, size_t why
 	if (first) {
 		web_server_commit(h, first);
 		/* The package's file has both, and a shorter file may have replaced it. */
-		if (h->n_binds == 0 && deps->process->config->user)
+		if (deps->process->config->status.n_http_binds == 0 && deps->process->config->user)
 			log_notice("status", DASHBOARD_OFF);
 		return h;
 	}

@@ -55,6 +55,7 @@ void sockets_release(struct sockets *s)
 {
 	if (s->all.next)
 		sockets_close_all(s);
+	port_gaps_release(&s->gaps);
 	quic_shared_free(s->quic);
 	s->quic = NULL;
 }
@@ -205,7 +206,8 @@ static bool prepare_port(
 	if (!set)
 		set = open_set(s, at);
 	if (!set)
-		return false;
+		return port_gaps_leave_out(
+			&s->gaps, &at->bind->addr, at->udp ? PORT_QUIC : PORT_TCP, at->why);
 	g->sockets[g->n_sockets++] = (struct generation_socket){
 		set->number, g->listener_slots[listener], set->fds, at->udp ? s->quic : NULL};
 	return true;
@@ -252,6 +254,7 @@ bool sockets_prepare(struct sockets *s, struct generation *g, char *why, size_t 
 	struct bind_request at = {.why = why, .why_size = why_size};
 
 	snprintf(why, why_size, "out of memory");
+	port_gaps_prepare(&s->gaps);
 	g->sockets = calloc(count_ports(g->config) + 1, sizeof(*g->sockets));
 	if (!g->sockets)
 		return false;
@@ -368,6 +371,7 @@ static bool has_replacement(
 
 void sockets_commit(struct sockets *s, const struct generation *g, uint64_t ms)
 {
+	port_gaps_commit(&s->gaps);
 	list_for_each (it, &s->all) {
 		struct socket_set *set = set_of(it);
 		const struct config_listener *l = listener_of(set, g);

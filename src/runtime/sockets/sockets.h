@@ -10,6 +10,7 @@
 #include "net/addr.h"
 #include "runtime/generation.h"
 #include "runtime/sockets/inherited_sockets.h"
+#include "runtime/sockets/port_gaps.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -42,6 +43,7 @@ struct sockets {
 	uint32_t number;
 	struct quic_shared *quic; /* NULL until the first UDP socket */
 	struct inherit *inherit;  /* sockets from an upgrade, or NULL */
+	struct port_gaps gaps;
 };
 
 /* Tests whether every client of the listener sends first, so that accept can wait for its data. */

@@ -114,6 +114,7 @@ void vip_monitor_servers(struct vip *v, struct mono now)
 	elect_set_stranded(v->elect, r.checked > 0 && r.up == 0);
 	if (forwards) /* the delay below then bridges a brief gap, such as a peer's reload */
 		v->all_down_at = now;
+	elect_set_behind(v->elect, now, v->is_behind);
 	if (v->is_behind || tracks_optional_failure(&v->tracks))
 		elect_set_priority(v->elect, now, 0);
 	else if (r.checked == 0)

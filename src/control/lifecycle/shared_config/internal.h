@@ -26,8 +26,9 @@ struct shared_config {
 	bool needs_baseline; /* a watch may follow this check, so the hosts are tested before the trial */
 	char warnings[ROLLOUT_REASON_SIZE]; /* the last job's warnings, or its errors */
 	char read_error[160];
-	struct mono activated;	  /* when the last load ended */
-	struct mono behind_since; /* zero while this node is current */
+	struct mono activated;	     /* when the last load ended */
+	struct mono outranked_since; /* zero unless this node should leave the VIPs to another */
+	struct mono count_gaps_at, open_ports_at;
 
 	uint8_t *kept; /* the saved form of the revision to start with, or NULL */
 	size_t kept_size;
@@ -72,6 +73,15 @@ void shared_report_losses(struct shared_config *sc, const struct config *next);
 
 void shared_report_unapplied(const struct shared_config *sc, struct problems *list);
 void shared_note_unapplied(struct shared_config *sc, struct command *cmd); /* `sc` may be NULL */
+
+/* gaps.c */
+
+/* Tells the rollout what does not work of the running revision, and opens the ports that have become free. */
+void shared_follow_gaps(struct shared_config *sc, struct mono now);
+
+/* Writes a line for each setting that this node accepts, but that takes effect only after a restart. */
+void shared_warn_of_restart(
+	const struct shared_config *sc, const struct config *next, struct textbuf *out);
 
 /* status.c */
 

@@ -4,6 +4,7 @@
 #include "config/shared.h"
 #include "control/backends/servers/overrides.h"
 #include "control/cluster/cluster.h"
+#include "control/cluster/config_agreement.h"
 #include "control/core/event_log.h"
 #include "control/core/process.h"
 #include "control/core/timer.h"
@@ -19,7 +20,7 @@
 
 enum {
 	BUSY_MS = 100,
-	/* The owner of a VIP may lack the newest revision for this long before its priority drops. It normally
+	/* The owner of a VIP may be outranked for this long before its priority drops. It normally
 	 * catches up at once, and the VIP would move for nothing. */
 	OWNER_PATIENCE_MS = 3000,
 };
@@ -105,11 +106,16 @@ static void on_watch_event(void *arg, enum rollout_step step, const char *text)
 static void on_job_done(void *arg, const struct config *config, char *const *lines, size_t n)
 {
 	struct shared_config *sc = arg;
+	struct textbuf text = {0};
 
-	sc->warnings[0] = '\0';
-	for (size_t i = 0, used = 0; i < n && used < sizeof(sc->warnings); i++)
-		used += (size_t)snprintf(sc->warnings + used, sizeof(sc->warnings) - used, "%s%s",
-			i > 0 ? "\n" : "", lines[i]);
+	/* These come first, because only the first line reaches an apply on another node. */
+	if (config)
+		shared_warn_of_restart(sc, config, &text);
+	for (size_t i = 0; i < n; i++)
+		textbuf_fmt(&text, "%s\n", lines[i]);
+	snprintf(sc->warnings, sizeof(sc->warnings), "%.*s", text.len > 0 ? (int)text.len - 1 : 0,
+		text.len > 0 ? text.buf : "");
+	textbuf_release(&text);
 	if (config && sc->job.is_check)
 		shared_report_losses(sc, config);
 	if (config && !sc->job.is_check)
@@ -224,6 +230,43 @@ static void save(void *arg, const struct history *history)
 		on_saved(sc);
 }
 
+/* --- the VIPs --- */
+
+static bool holds_vip(const struct vip *vip)
+{
+	for (size_t i = 0; i < vip_count(vip); i++) {
+		struct vip_status status;
+
+		vip_status(vip, i, &status);
+		if (status.mine)
+			return true;
+	}
+	return false;
+}
+
+static void set_role(struct shared_config *sc, const struct cluster_member *m)
+{
+	rollout_set_role(sc->rollout, m->id,
+		!m->balancer					? ROLLOUT_ROLE_NO_VIP
+		: cluster_lacks_shared(sc->deps.cluster, m->id) ? ROLLOUT_ROLE_OWN_FILE
+								: ROLLOUT_ROLE_BALANCER);
+}
+
+/* Tells the election whether another balancer has a better configuration. */
+static void rank(struct shared_config *sc, struct mono now)
+{
+	struct mono *since = &sc->outranked_since;
+
+	if (!rollout_is_outranked(sc->rollout, cluster_self(sc->deps.cluster)))
+		since->us = 0;
+	else if (since->us == 0)
+		*since = now;
+	vip_set_behind(sc->deps.vip,
+		since->us != 0 &&
+			(!holds_vip(sc->deps.vip) ||
+				mono_reached(now, mono_add_ms(*since, OWNER_PATIENCE_MS))));
+}
+
 /* --- the cluster --- */
 
 static void publish(void *arg, enum rollout_page page, struct span value)
@@ -266,6 +309,7 @@ static void on_member(void *arg, const struct cluster_member *m)
 		cluster_is_live(m)	   ? ROLLOUT_LIVE
 		: m->state == CLUSTER_LEFT ? ROLLOUT_GONE
 					   : ROLLOUT_SILENT);
+	set_role(sc, m);
 	shared_config_schedule(sc);
 }
 
@@ -288,6 +332,10 @@ static void on_page(void *arg, uint64_t origin, unsigned page, struct span value
 	sc->has_peer |= page == ROLLOUT_PAGE_STATUS;
 	on_member(sc, m); /* the rollout ignores the pages of a node that it does not know */
 	rollout_on_page(sc->rollout, origin, page, value);
+	/* The election acts on each record at once. A node that has just returned could take a VIP before the
+	 * next run showed that it is behind. */
+	if (page == ROLLOUT_PAGE_STATUS && sc->outranked_since.us == 0)
+		rank(sc, mono_now());
 }
 
 /* --- running --- */
@@ -312,26 +360,17 @@ static void log_line(void *arg, enum rollout_level level, const char *text)
 	event_log_add(((struct shared_config *)arg)->deps.event_log, "shared: %s", text);
 }
 
-static bool holds_vip(const struct vip *vip)
-{
-	for (size_t i = 0; i < vip_count(vip); i++) {
-		struct vip_status status;
-
-		vip_status(vip, i, &status);
-		if (status.mine)
-			return true;
-	}
-	return false;
-}
-
 static void run(struct shared_config *sc)
 {
 	const struct process *process = sc->deps.process;
-	bool is_owner = holds_vip(sc->deps.vip), is_busy;
 	struct mono now = mono_now();
+	bool is_busy;
 
 	shared_expire_uploads(sc);
-	rollout_set_holds_vip(sc->rollout, is_owner);
+	for (size_t i = 0; i < cluster_members(sc->deps.cluster); i++)
+		set_role(sc, cluster_member_at(sc->deps.cluster, i));
+	shared_follow_gaps(sc, now);
+	rollout_set_holds_vip(sc->rollout, holds_vip(sc->deps.vip));
 	rollout_set_paused(
 		sc->rollout, process->phase != PROCESS_SERVING || process->read_only_reason);
 	is_busy = rollout_run(sc->rollout, now);
@@ -339,14 +378,7 @@ static void run(struct shared_config *sc)
 		watch_stop(sc->watch);
 	if (rollout_is_committed(sc->rollout))
 		overrides_set_provisional(sc->deps.overrides, false);
-	if (!rollout_is_behind(sc->rollout))
-		sc->behind_since.us = 0;
-	else if (sc->behind_since.us == 0)
-		sc->behind_since = now;
-	vip_set_behind(sc->deps.vip,
-		sc->behind_since.us != 0 &&
-			(!is_owner || mono_reached(now,
-					      mono_add_ms(sc->behind_since, OWNER_PATIENCE_MS))));
+	rank(sc, now);
 	if ((is_busy || !list_is_empty(&sc->waiting)) && !evtimer_pending(sc->timer, NULL))
 		timer_add_ms(sc->timer, BUSY_MS);
 	shared_resume_commands(sc);
@@ -368,6 +400,7 @@ void shared_config_schedule(struct shared_config *sc)
 void shared_config_configure(struct shared_config *sc)
 {
 	read_keys(sc);
+	sc->count_gaps_at.us = 0;
 	/* A reload of the local file may have removed the cause of a failed load. The rollout's own loads have
 	 * not, and must not cancel its delay. */
 	if (!reload_is_for_revision(sc->deps.reload))

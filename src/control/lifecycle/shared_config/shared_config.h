@@ -24,6 +24,9 @@ struct shared_config_deps {
 	struct reload *reload;
 	struct vip *vip;
 	const struct discovery *discovery;
+	struct sockets *sockets;
+	const struct load *load;
+	const char *why_no_mirror; /* explains a NULL load->mirror */
 };
 
 /* Reads the stored history. Call before cluster_start(). */
@@ -42,7 +45,7 @@ void shared_config_schedule(struct shared_config *sc);
  * Accepts NULL. */
 bool shared_config_is_settled(const struct shared_config *sc);
 
-/* Returns whether that member lacks the newest revision of a configuration that another live member runs.
+/* Returns whether that balancer must leave the VIPs to one with a better configuration.
  * Accepts NULL for `sc`. */
 bool shared_config_is_behind(const struct shared_config *sc, const char *node);
 

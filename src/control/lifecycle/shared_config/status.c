@@ -9,6 +9,7 @@
 
 #include <inttypes.h>
 #include <sodium.h>
+#include <stdio.h>
 
 enum { CATCH_UP_MS = 3000 }; /* a node that is behind for less than this has no problem */
 
@@ -41,16 +42,9 @@ const char *shared_next_name(const struct shared_config *sc, const char *previou
 
 bool shared_config_is_behind(const struct shared_config *sc, const char *node)
 {
-	struct rollout_node n, other;
+	const struct cluster_member *m = sc ? cluster_find_name(sc->deps.cluster, node) : NULL;
 
-	for (size_t i = 0; sc && rollout_next_node(sc->rollout, &i, &n);) {
-		if (strcmp(n.node, node) != 0 || !n.is_live || n.state != ROLLOUT_STATE_BEHIND)
-			continue;
-		for (size_t k = 0; next_user(sc, n.name, &k, &other);)
-			if (other.is_live && other.state != ROLLOUT_STATE_BEHIND)
-				return true;
-	}
-	return false;
+	return m && rollout_is_outranked(sc->rollout, m->id);
 }
 
 static const char *entry_state(const struct rollout_index *index, size_t i)
@@ -191,8 +185,15 @@ PROBLEM_KIND(shared_empty, PROBLEM_WARNING,
 	"The node has `shared`, but no revision of that name has been applied or has reached it.",
 	"Run `aegisctl apply`. If a revision exists, check `show cluster`.", .affects = "*");
 PROBLEM_KIND(shared_behind, PROBLEM_WARNING,
-	"A node does not run the newest revision, because it cannot load or fetch it.",
+	"A node does not run the newest revision, because it cannot verify, load or fetch it.",
 	"Fix the cause on that node, or apply a revision that it can load.", .affects = "*");
+PROBLEM_KIND(shared_incomplete, PROBLEM_WARNING,
+	"A node runs a revision without one of its ports, or has no certificate for one of its "
+	"hosts.",
+	"Free the port, or install the certificate on that node.");
+PROBLEM_KIND(shared_not_used, PROBLEM_WARNING,
+	"A balancer does not use the shared configuration that another balancer runs.",
+	"Give all balancers the same `shared`, and restart the changed one.", .alert_after_s = 120);
 PROBLEM_KIND(shared_edit_lost, PROBLEM_WARNING,
 	"Two revisions were applied without knowledge of each other, and one has replaced the "
 	"other.",
@@ -207,38 +208,78 @@ PROBLEM_KIND(shared_unsaved, PROBLEM_WARNING,
 PROBLEM_KIND(shared_abandoned, PROBLEM_NOTICE,
 	"The last apply was interrupted, so its changes are not active.", "Run it again.");
 
-static bool has_been_behind(const struct shared_config *sc)
+static void report_behind(
+	const struct shared_config *sc, const struct rollout_node *n, struct problems *list)
 {
-	return sc->behind_since.us != 0 &&
-	       mono_reached(mono_now(), mono_add_ms(sc->behind_since, CATCH_UP_MS));
+	uint32_t newest = rollout_announced(sc->rollout, n->name).number;
+
+	if (n->is_stuck && n->reason[0])
+		problems_add(list, &problem_shared_behind, n->node,
+			"cannot load revision %" PRIu32 " of %s: %s", newest, n->name, n->reason);
+	else if (n->behind_since.us != 0 &&
+		 mono_reached(mono_now(), mono_add_ms(n->behind_since, CATCH_UP_MS)))
+		problems_add(list, &problem_shared_behind, n->node,
+			"does not run revision %" PRIu32
+			" of %s, which it has not yet received or accepted; see \"show shared\", "
+			"and compare \"aegisctl cluster admin-key list\" on the nodes",
+			newest, n->name);
+}
+
+/* A node's status has no room for the description while it takes part in an apply. */
+static void report_gaps(const struct rollout_node *n, struct problems *list)
+{
+	unsigned more = (unsigned)n->gaps.ports + n->gaps.others - 1;
+	char count[32] = "";
+
+	if (more > 0)
+		snprintf(count, sizeof(count), " (and %u more)", more);
+	problems_add(list, &problem_shared_incomplete, n->node,
+		"serves only a part of revision %" PRIu32 " of %s: %s%s", n->running.number,
+		n->name, n->reason[0] ? n->reason : "a port or a certificate is missing", count);
+}
+
+static void report_empty(const struct shared_config *sc, struct problems *list)
+{
+	const char *stored = sc->deps.process->config->shared->problem;
+
+	if (stored)
+		problems_add(list, &problem_shared_empty, sc->name,
+			"the stored revision does not load: %s; run \"aegisctl apply %s FILE\"",
+			stored, sc->name);
+	else
+		problems_add(list, &problem_shared_empty, sc->name,
+			"this node has no revision yet; run \"aegisctl apply %s FILE\"", sc->name);
 }
 
 static void report_node(
 	const struct shared_config *sc, const struct rollout_node *n, struct problems *list)
 {
-	const char *stored = sc->deps.process->config->shared->problem;
-	uint32_t newest = rollout_newest(sc->rollout, sc->name).number;
-
-	if (n->is_untrusted)
+	if (n->is_untrusted && strcmp(n->name, sc->name) == 0)
 		problems_add(list, &problem_shared_untrusted, n->node,
 			"it has a revision of %s that no key in this node's cluster.admin_keys has "
 			"signed; compare \"aegisctl cluster admin-key list\" on both nodes",
 			sc->name);
-	else if (n->state == ROLLOUT_STATE_BEHIND && n->reason[0])
-		problems_add(list, &problem_shared_behind, n->node,
-			"cannot load revision %" PRIu32 " of %s: %s", newest, sc->name, n->reason);
-	else if (n->is_self && has_been_behind(sc))
-		problems_add(list, &problem_shared_behind, n->node,
-			"does not run revision %" PRIu32
-			" of %s, which it has not yet received; see \"show shared\"",
-			newest, sc->name);
-	else if (n->is_self && n->state == ROLLOUT_STATE_EMPTY && stored)
-		problems_add(list, &problem_shared_empty, sc->name,
-			"the stored revision does not load: %s; run \"aegisctl apply %s FILE\"",
-			stored, sc->name);
-	else if (n->is_self && n->state == ROLLOUT_STATE_EMPTY)
-		problems_add(list, &problem_shared_empty, sc->name,
-			"this node has no revision yet; run \"aegisctl apply %s FILE\"", sc->name);
+	if (n->state == ROLLOUT_STATE_BEHIND)
+		report_behind(sc, n, list);
+	else if (n->state == ROLLOUT_STATE_EMPTY && n->is_self)
+		report_empty(sc, list);
+	else if (n->state != ROLLOUT_STATE_TRYING && rollout_has_gaps(&n->gaps))
+		report_gaps(n, list);
+}
+
+static void report_outsiders(const struct shared_config *sc, struct problems *list)
+{
+	struct rollout_outsider o;
+
+	for (size_t cursor = 0;
+		sc->is_in_use && rollout_next_outsider(sc->rollout, NULL, &cursor, &o);)
+		problems_add(list, &problem_shared_not_used, o.node,
+			"this balancer uses %s%s, but %s has shared = \"%s\", so a failover "
+			"changes "
+			"what clients get; give both the same `shared` line, and restart the "
+			"changed one",
+			o.own_name[0] ? "the configuration " : "only its own file", o.own_name,
+			o.user, o.name);
 }
 
 static void report_lost_edits(const struct shared_config *sc, struct problems *list)
@@ -268,11 +309,12 @@ void shared_report_problems(const struct shared_config *sc, struct problems *lis
 	struct rollout_failure failure;
 	struct rollout_node n;
 
-	if (!sc->name[0])
-		return;
-	for (size_t cursor = 0; next_user(sc, sc->name, &cursor, &n);)
+	for (size_t cursor = 0; rollout_next_node(sc->rollout, &cursor, &n);)
 		if (n.is_live)
 			report_node(sc, &n, list);
+	report_outsiders(sc, list);
+	if (!sc->name[0])
+		return;
 	report_lost_edits(sc, list);
 	shared_report_unapplied(sc, list);
 	if (rollout_is_unsaved(sc->rollout) && !sc->deps.process->read_only_reason)
@@ -290,6 +332,16 @@ void shared_report_problems(const struct shared_config *sc, struct problems *lis
 
 /* --- metrics --- */
 
+static bool is_behind(const struct shared_config *sc)
+{
+	struct rollout_node n;
+
+	for (size_t cursor = 0; next_user(sc, sc->name, &cursor, &n);)
+		if (n.is_self && n.state == ROLLOUT_STATE_BEHIND)
+			return true;
+	return rollout_is_behind(sc->rollout);
+}
+
 void shared_write_metrics(const struct shared_config *sc, struct metrics_writer *w)
 {
 	static const struct textbuf_family families[] = {
@@ -299,8 +351,8 @@ void shared_write_metrics(const struct shared_config *sc, struct metrics_writer 
 		COUNTER("shared_rollbacks", "Revisions that this node tried and rolled back."),
 	};
 	const struct config_shared *shared = sc->deps.process->config->shared;
-	const uint64_t values[] = {shared ? shared->header.number : 0,
-		rollout_is_behind(sc->rollout), rollout_rollbacks(sc->rollout)};
+	const uint64_t values[] = {
+		shared ? shared->header.number : 0, is_behind(sc), rollout_rollbacks(sc->rollout)};
 
 	for (size_t i = 0; shared && i < sizeof(values) / sizeof(values[0]); i++) {
 		family(w, &families[i]);

@@ -32,13 +32,13 @@ VIPS, OTHER_VIP = ("10.10.10.100", "10.10.10.101"), "10.10.10.120"
 BANNABLE = [f"10.10.10.{number}" for number in range(200, 206)]  # more addresses of the client
 
 
-def write_certificate(path):
+def write_certificate(path, host="*.example.org"):
     """It is valid at every time to which a clock jumps. Returns its PEM text."""
     key, now = ec.generate_private_key(ec.SECP256R1()), datetime.datetime.now(datetime.timezone.utc)
     name, years = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "lab")]), datetime.timedelta(days=3000)
     builder = x509.CertificateBuilder(name, name, key.public_key(), 1).not_valid_before(now - years)
     builder = builder.not_valid_after(now + years).add_extension(
-        x509.SubjectAlternativeName([x509.DNSName("*.example.org")]), False)
+        x509.SubjectAlternativeName([x509.DNSName(host)]), False)
     pem = builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
     path.write_bytes(pem + key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8,
                                              serialization.NoEncryption()))

@@ -133,6 +133,23 @@ Test(handover, owner_that_reaches_no_server_hands_over_even_without_preemption)
 	cr_expect_neq(world_owner(&w, 0), 1);
 }
 
+Test(handover, an_owner_that_is_behind_hands_over_even_to_a_node_that_reaches_no_server)
+{
+	size_t owner = boot(2, NOBODY);
+
+	world_run(&w, 6000);
+	elect_set_priority(w.nodes[!owner].e, w.now, 0);
+	world_drain(&w);
+	world_run(&w, 100);
+	elect_set_behind(w.nodes[owner].e, w.now, true);
+	elect_set_priority(w.nodes[owner].e, w.now, 0);
+	world_drain(&w);
+	for (int i = 0; i < 10; i++) {
+		world_run(&w, 1000);
+		cr_expect_eq(world_owner(&w, 0), (int)!owner);
+	}
+}
+
 static void reach(size_t node, uint16_t priority)
 {
 	elect_set_priority(w.nodes[node].e, w.now, priority);

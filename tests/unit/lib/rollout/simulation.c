@@ -146,11 +146,21 @@ static const char *node_name(int node)
 	return name;
 }
 
+void sim_set_keys(struct sim *s, int node)
+{
+	static const uint8_t secret[1][ROLLOUT_KEY_BYTES] = {{1}};
+	static const uint8_t other[1][PERMIT_PUBLIC_KEY_BYTES] = {{2}};
+	struct sim_node *n = &s->nodes[node];
+
+	rollout_set_keys(n->rollout,
+		(struct permit_keys){n->lacks_admin_key ? other : s->public_key, 1}, secret,
+		n->name != NULL);
+}
+
 void sim_start(struct sim *s, int node)
 {
 	static const struct rollout_hooks hooks = {read_revision, random_ticket, publish, fetch,
 		check, load, watch, keep, save, log_line};
-	static const uint8_t secret[1][ROLLOUT_KEY_BYTES] = {{1}};
 	struct sim_node *n = &s->nodes[node];
 	struct rollout_header header;
 	struct rollout_setup setup = {.hooks = &hooks,
@@ -174,8 +184,7 @@ void sim_start(struct sim *s, int node)
 	memset(n->sees_live, 0, sizeof(n->sees_live));
 	n->rollout = rollout_new(&setup);
 	cr_assert(n->rollout);
-	rollout_set_keys(
-		n->rollout, (struct permit_keys){s->public_key, 1}, secret, n->name != NULL);
+	sim_set_keys(s, node);
 }
 
 void sim_crash(struct sim *s, int node)
@@ -337,6 +346,11 @@ static void step(struct sim *s)
 			if (from != n)
 				receive(n, from);
 		finish_work(n);
+		for (int i = 0; i < s->n_nodes; i++)
+			rollout_set_role(n->rollout, sim_id(i),
+				s->nodes[i].name ? ROLLOUT_ROLE_BALANCER : ROLLOUT_ROLE_OWN_FILE);
+		rollout_set_has_listener(n->rollout, n->running != NULL);
+		rollout_set_gaps(n->rollout, n->gaps, rollout_has_gaps(&n->gaps) ? "a gap" : "");
 		rollout_set_holds_vip(n->rollout, n->holds_vip);
 		rollout_run(n->rollout, (struct mono){s->now_ms * 1000});
 	}

@@ -47,6 +47,8 @@ struct sim_node {
 	int side;		 /* nodes reach those on the same side */
 	bool holds_vip, is_disk_full;
 	const struct sim_apply *cannot_load;
+	bool lacks_admin_key; /* it trusts another key instead */
+	struct rollout_gaps gaps;
 
 	struct sim_page pages[SIM_PAGES];
 	uint64_t seen[SIM_NODES_MAX][SIM_PAGES];
@@ -76,6 +78,7 @@ struct sim *sim_new(uint64_t seed, int n);
 void sim_free(struct sim *s);
 
 void sim_start(struct sim *s, int node);
+void sim_set_keys(struct sim *s, int node); /* after a change of `lacks_admin_key` */
 void sim_crash(struct sim *s, int node);
 void sim_run(struct sim *s, unsigned ms);
 

@@ -334,6 +334,14 @@ Test(shared, stored_revision_loads_after_a_local_key_has_changed)
 	cr_expect_eq(loaded->n_listeners, 1);
 }
 
+Test(shared, start_leaves_out_a_stored_revision_that_conflicts_with_a_valid_local_file)
+{
+	store(make("web", WEB "log = { level = \"debug\"; };"));
+	case_file("t.conf", LOCAL "log = { level = \"error\"; };");
+	cr_assert(start(config_load_for_start));
+	cr_expect(strstr(loaded->shared->problem, "the shared file sets another value"));
+}
+
 Test(shared, local_file_may_refer_to_a_revision_that_is_still_missing)
 {
 	static const char *const locals[] = {LOCAL

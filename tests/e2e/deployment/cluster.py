@@ -19,7 +19,7 @@ from harness.labs.installed_lab import join_tokens
 
 ADDRESSES = {"client": 50, "gateway": 1, "lb-01": 10, "lb-02": 11, "aegis-01": 103, "aegis-02": 104,
              "lb-03": 12, "aegis-03": 105, "lb-20": 20, "lb-21": 21, "lb-22": 22, "lb-23": 23, "lb-24": 24,
-             "lb-25": 25, "lb-26": 26}
+             "lb-25": 25, "lb-26": 26, "lb-27": 27}
 GATEWAY, VIP = "10.10.10.1", "10.10.10.100"
 VPN_CLIENT, PUBLIC_CLIENT = "100.64.0.50", "198.51.100.50"
 ENGINES = {"aegis-01": "docker", "aegis-02": "podman"}
@@ -56,6 +56,8 @@ class Deployment(contextlib.ExitStack):
         self.package, self.next_package = packages / "current.deb", packages / "next.deb"
         self.package.write_bytes(image.build_package(self.base, self.folder / "build").read_bytes())
         image.next_version(self.package, packages / "next")
+        self.acme_sh = packages / "acme.sh.deb"
+        self.acme_sh.write_bytes(image.optional_package(self.base, "acme.sh", self.folder / "download").read_bytes())
 
         self.network = self.enter_context(lab.Network(ADDRESSES))
         self.put_client_behind_gateway()

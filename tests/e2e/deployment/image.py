@@ -53,6 +53,18 @@ def build_package(base, folder):
     return next((folder / "changes/srv").glob("aegislb_*.deb"))
 
 
+def optional_package(base, name, folder):
+    """Returns a package of Debian that the base system lacks. The first call downloads it into the cache."""
+    package = CACHE / "packages" / f"{SUITE}-{name}.deb"
+    if not package.exists():
+        chroot(folder / "root", f"cd /srv && apt-get -q update && apt-get -q download {name}",
+               mounts=overlay_mount(base, folder))
+        package.parent.mkdir(exist_ok=True)
+        shutil.copy(next((folder / "changes/srv").glob("*.deb")), package.with_suffix(".partial"))
+        package.with_suffix(".partial").rename(package)
+    return package
+
+
 def next_version(package, folder):
     """Returns the same package with a higher version, which dpkg installs as an upgrade."""
     run("dpkg-deb", "--raw-extract", package, folder)

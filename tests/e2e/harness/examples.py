@@ -59,6 +59,7 @@ def install(text, root, samples):
     create_files(root, text, samples)
     text = SYSTEM_PATH.sub(rf'"{root}/\1"', text)
     text = text.replace('"/usr/share/aegislb/notify/', f'"{TOP}/contrib/notify/')
+    text = text.replace('"/usr/share/aegislb/acme-sh-hook', f'"{TOP}/contrib/acme/acme-sh-hook')
     text = re.sub(r'\buser *= "aegislb"', f'user = "{pwd.getpwuid(os.getuid()).pw_name}"', text)
     text = re.sub(r'\bgroup *= "aegislb"', f'group = "{grp.getgrgid(os.getgid()).gr_name}"', text)
     (root / "example.conf").write_text(text, errors="surrogateescape")

@@ -1,7 +1,10 @@
 """A node that is not current leaves the virtual IP (VIP) to one that is, and every node names it."""
 
+import shutil
+
 import pytest
 
+from harness import release
 from harness.faults.rig import write_certificate
 from harness.lab import wait_until
 from harness.shared_lab import TLS, USERS, VIP, Cluster, site, web
@@ -182,15 +185,19 @@ def test_a_balancer_that_does_not_use_the_configuration_yields_and_is_named(clus
     assert "warning: lb-02: " in cluster.must_apply(web(mark="new"), "--force")
 
 
+def restart_with_variable(node):
+    node.stop()
+    node.output("WIKI_SERVER=127.0.0.1:8080 service start")
+    node.is_up = wait_until(node.responds, 60, f"the status socket of {node}")
+
+
 def test_apply_says_which_nodes_need_a_restart(cluster):
     first, second = cluster.start(2)
     secret = web('{ host = "wiki.example.org"; servers = ["${WIKI_SERVER}"]; }')
     status, output = first.apply(secret)
     assert status == 1 and "lb-01, lb-02: " in output and "WIKI_SERVER" in output and "restart" in output, output
     for node in (first, second):
-        node.stop()
-        node.output("WIKI_SERVER=127.0.0.1:8080 service start")
-        node.is_up = wait_until(node.responds, 60, f"the status socket of {node}")
+        restart_with_variable(node)
     cluster.await_members()
     assert "restart" not in cluster.must_apply(secret, "--force")
 
@@ -198,7 +205,42 @@ def test_apply_says_which_nodes_need_a_restart(cluster):
     output = cluster.must_apply(secret.replace(TLS + "  }", TLS + " }, " + mirrored), "--force")
     assert any("lb-01, lb-02: " in line and "mirror" in line and "restart" in line for line in output.splitlines())
 
+    assert "only at startup" in second.problems()["mirror_unavailable"]
+    restart_with_variable(second)
+    assert "only at startup" not in second.problems().get("mirror_unavailable", "")
+
     # Without the variable, the stored revision does not load.
     restart(second)
     await_listed(cluster, "shared_behind", second, "WIKI_SERVER", "restart")
     await_owner(cluster, first)
+
+
+@pytest.mark.long
+def test_a_released_node_takes_the_vip_from_an_incomplete_node_and_is_listed_when_it_is_behind(cluster):
+    tree = release.built_tree(release.LATEST)
+    first, old = cluster.start(2)
+    old.stop()
+    old.path("/run/old").mkdir()
+    shutil.copy(tree / "aegislb", old.path("/run/old"))
+
+    def start_released():
+        old.output("PATH=/run/old:$PATH service start")
+        old.is_up = wait_until(old.responds, 60, "the status socket of the released node")
+        cluster.await_members()
+    start_released()
+    cluster.must_apply(web(mark="new", listeners=SECOND_LISTENER), "--force")
+    first.stop()
+    with first.listen(8443, "0.0.0.0"):
+        first.start()
+        cluster.await_members()
+        old.stop()
+        await_owner(cluster, first)
+        start_released()
+        await_owner(cluster, old)
+    await_no_problem(cluster)
+
+    old.stop()
+    first.output("rm /etc/aegislb/admin.key; aegisctl cluster admin-key new && aegisctl reload")
+    cluster.must_apply(web(mark="newer"), "--force")
+    start_released()
+    wait_until(lambda: "admin-key" in first.problems().get("shared_behind", ""), 30, "the report on lb-01")

@@ -30,6 +30,14 @@ def status(trust, address, headers={}):
             return connection.getresponse().status
 
 
+def problems(machine):
+    """A container may have a low limit of file descriptors, or too little CPU time."""
+    found = [problem for problem in machine.show("problems")["problems"]
+             if not problem["kind"].endswith(("descriptors_low", "_slow"))]
+    print(machine.name, "has the problems", found)
+    return found
+
+
 @contextlib.contextmanager
 def statuses_of_the_vip(trust):
     seen, done = [], threading.Event()
@@ -63,8 +71,7 @@ def test_the_second_machine_adds_a_password_while_the_first_is_off(started):
         second.run("systemctl restart aegislb")
         wait_until(lambda: status(trust, second.address) == status(trust, VIP) == 200, 30, "both nodes and the VIP")
         assert first.has_address(VIP)
-        wait_until(lambda: not first.show("problems")["problems"] + second.show("problems")["problems"], 30,
-                   "a pair without problems")
+        wait_until(lambda: not problems(first) + problems(second), 30, "a pair without problems")
 
         first.set_link("down")
         first.power_off()

@@ -85,7 +85,7 @@ static const struct entry {
 	{GROUP, "Cluster", "", ""},
 	{MAIN, "cluster init [--vip ADDRESS]", "create a cluster and print its join tokens", NULL},
 	{MAIN, "cluster join TOKEN", "write a cluster's settings and keys here", NULL},
-	{MORE, "cluster token", "print the join tokens again", NULL},
+	{MORE, "cluster token [--admin]", "print the join tokens again", NULL},
 	{MORE, "cluster admin-key [new|list]", "make or list the keys that sign for `apply`", NULL},
 	{MORE, "cluster admin-key add KEY", "accept revisions that this key signs", NULL},
 	{MORE, "cluster admin-key remove KEY", "stop accepting them", NULL},

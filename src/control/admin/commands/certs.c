@@ -134,8 +134,8 @@ static void run_certs(struct command *cmd)
 			cmd->deps->process->config->state_dir, strerror(acme_storage_error(acme)));
 }
 
-/* `show ca` waits for a root that is on its way, so that a script can run it right after a start.
- * It must respond within the 10 s that aegisctl waits. */
+/* `show ca` waits for the root and the certificates that are on their way, so that a script can use
+ * both right after a start. It must respond within the 10 s that aegisctl waits. */
 enum { ROOT_POLL_MS = 100, ROOT_POLLS_MAX = 80 };
 
 struct root_wait {
@@ -161,21 +161,22 @@ static bool respond_ca(struct command *cmd)
 	const struct acme *acme = cmd->deps->acme;
 	struct root_wait *w = cmd->state;
 
-	if (acme_root(acme)) {
+	cmd->waiting = acme_awaits_internal_ca(acme) && w->polls++ < ROOT_POLLS_MAX &&
+		       timer_add_ms(w->timer, ROOT_POLL_MS) >= 0;
+	if (cmd->waiting)
+		return true;
+	if (acme_root(acme))
 		write_root(cmd, acme_root(acme));
-	} else if (!acme_awaits_root(acme) && cmd->json) {
+	else if (cmd->json)
 		command_json(cmd, json_pack("{s:n,s:n}", "subject", "pem"));
-	} else if (!acme_awaits_root(acme)) {
+	else if (acme_awaits_internal_ca(acme))
+		command_error(cmd, "The internal CA has no root yet. \"show certs\" has the state "
+				   "of its first certificate.");
+	else
 		command_error(cmd, "This node has no root of the internal CA. A node that "
 				   "terminates TLS gets it "
 				   "with the first internal certificate; see acme.directory.");
-	} else if (w->polls++ == ROOT_POLLS_MAX || timer_add_ms(w->timer, ROOT_POLL_MS) < 0) {
-		command_error(cmd, "The internal CA has no root yet. \"show certs\" has the state "
-				   "of its first certificate.");
-	} else {
-		cmd->waiting = true;
-	}
-	return cmd->waiting;
+	return false;
 }
 
 static void on_root_poll(evutil_socket_t fd, short what, void *arg)

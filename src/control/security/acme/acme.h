@@ -95,8 +95,8 @@ const char *acme_state_name(enum acme_state state);
 /* Returns the root of the internal CA, or NULL. It includes the private key. */
 const struct cert *acme_root(const struct acme *a);
 
-/* Returns whether the node is about to create that root, or to fetch it from a peer. */
-bool acme_awaits_root(const struct acme *a);
+/* Returns whether a certificate of the internal CA has yet to be issued or fetched. */
+bool acme_awaits_internal_ca(const struct acme *a);
 
 /* Returns the errno of the last attempt to save the certificates, or 0. */
 int acme_storage_error(const struct acme *a);

@@ -162,9 +162,9 @@ static bool is_needed(const struct acme *a, bool first_time)
 	return false;
 }
 
-bool acme_awaits_root(const struct acme *a)
+bool acme_awaits_internal_ca(const struct acme *a)
 {
-	return a->roots.n == 0 && is_needed(a, true);
+	return is_needed(a, true);
 }
 
 PROBLEM_KIND(ca_lost, PROBLEM_WARNING,

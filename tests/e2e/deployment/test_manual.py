@@ -16,7 +16,8 @@ VIP = "10.10.10.200"
 BLOCKS = [(language, text) for page in sorted(image.SOURCE.glob("doc/*.md"))
           for language, text in re.findall(r"^```(\w+)\n(.*?)^```", page.read_text(), re.M | re.S)]
 # The strings that identify the examples that the tests below run.
-TESTED = ("track ", '"/etc/aegislb/notify"', "notify-hetzner", "/etc/aegislb/dns-hook", "pg_isready", "redis-cli")
+TESTED = ("track ", '"/etc/aegislb/notify"', "notify-hetzner", "/etc/aegislb/dns-hook", "acme-sh-hook", "pg_isready",
+          "redis-cli")
 
 
 def block(language, word):

@@ -1,4 +1,4 @@
-"""Follows doc/tutorial.md on machines that have their own network, host name, processes, /etc, /run and /var.
+"""Follows doc/tutorial.md on machines that have their own network, host name, processes and files.
 
 The paragraph before each `sh` or `conf` block names its machines in bold: **On lb-01 and lb-02**. For a `conf` block it
 also names the file. A `text` block directly after a command is its output. The command is repeated until it matches.
@@ -68,6 +68,8 @@ def test_each_stage_of_the_tutorial_ends_with_a_working_site(machines):
 
     steps += follow_stage(machines, "Two machines")
     assert list(machines.nodes) == ["lb-01", "lb-02"]
+    machines.output("lb-02", f"touch /root/{machines.folder.name}")
+    machines.output("client", f"test ! -e /root/{machines.folder.name}")
     assert machines.run("lb-01", "aegisctl").returncode == 1
     wait_until(lambda: "10.10.10.100" not in machines.run("lb-01", "ip address").stdout, what="the old lease to expire")
     machines.run("lb-01", "systemctl restart aegislb").check_returncode()

@@ -1,5 +1,5 @@
-"""Machines that look as if the package were installed, each with its own network, host name, processes, /etc, /run
-and /var. They run neither sshd nor systemd, so small scripts replace ssh and systemctl."""
+"""Machines that look as if the package were installed, each with its own network, host name, processes, /etc, /root,
+/run and /var. They run neither sshd nor systemd, so small scripts replace ssh and systemctl."""
 
 import contextlib
 import json
@@ -19,8 +19,11 @@ BOOT = """
 mount -n -t tmpfs -o mode=755 tmpfs /run
 mkdir /run/etc /run/work /run/bin
 mount -n -t overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/work overlay /etc
+mkdir /run/root /run/root.work
+chmod --reference=/root /run/root
 cp "$2/aegislb.sysusers" "$2/aegislb.tmpfiles" /run
 mount -n --bind "$SITE/bin" /run/bin
+mount -n -t overlay -o lowerdir=/root,upperdir=/run/root,workdir=/run/root.work overlay /root
 mount -n -t tmpfs -o mode=755 tmpfs /var
 rm -rf /etc/aegislb /etc/aegislb.conf
 hostname "$1"

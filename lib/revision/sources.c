@@ -130,25 +130,38 @@ static bool has_new_match(const struct search *s, const char *pattern)
 	return is_new;
 }
 
-bool sources_find_changed(const struct revision *r, const struct revision_content *c,
-	char ret_path[SOURCES_PATH_SIZE])
+static bool find_changed(const struct revision *r, const struct revision_content *c,
+	char ret_path[SOURCES_PATH_SIZE], char ret_main[SOURCES_PATH_SIZE])
 {
-	struct search s = {c, sources_since_ms(r, c), "", ret_path};
+	struct search s = {c, sources_since_ms(r, c), ret_main, ret_path};
 	struct span record = sources_record(c);
-	struct sources_line line, main_line;
+	struct sources_line line;
 
-	/* Absolute paths need no record, so they count in a revision from an earlier release too. */
-	if (has_changed_file(&s))
-		return true;
+	ret_main[0] = '\0';
 	while (sources_next(&record, &line)) {
-		if (line.kind == SOURCES_MAIN) {
-			main_line = line;
-			s.main = main_line.value;
-		}
+		if (line.kind == SOURCES_MAIN)
+			memcpy(ret_main, line.value, strlen(line.value) + 1);
 		if (line.kind == SOURCES_MAIN
 				? has_changed_file(&s)
 				: line.kind == SOURCES_PATTERN && has_new_match(&s, line.value))
 			return true;
 	}
-	return false;
+	/* Absolute paths need no record, so they count in a revision from an earlier release too. */
+	return !ret_main[0] && has_changed_file(&s);
+}
+
+bool sources_find_changed(const struct revision *r, const struct revision_content *c,
+	char ret_path[SOURCES_PATH_SIZE])
+{
+	char main_path[SOURCES_PATH_SIZE];
+
+	return find_changed(r, c, ret_path, main_path);
+}
+
+bool sources_find_changed_main(
+	const struct revision *r, const struct revision_content *c, char ret[SOURCES_PATH_SIZE])
+{
+	char path[SOURCES_PATH_SIZE];
+
+	return find_changed(r, c, path, ret);
 }

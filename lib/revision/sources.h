@@ -34,8 +34,13 @@ uint64_t sources_since_ms(const struct revision *r, const struct revision_conten
 bool sources_find_changed(const struct revision *r, const struct revision_content *c,
 	char ret_path[SOURCES_PATH_SIZE]);
 
+/* Does the same, but gives the path of the applied file that the change belongs to. That is a directory with
+ * a final slash if the main file had no path, and empty if the revision has no record. */
+bool sources_find_changed_main(
+	const struct revision *r, const struct revision_content *c, char ret[SOURCES_PATH_SIZE]);
+
 #define SOURCES_CHANGED_TEXT                                                                       \
 	"has changed, but a reload keeps the copy in the shared configuration; run \"aegisctl "    \
-	"apply\""
+	"apply --edited\""
 
 #endif

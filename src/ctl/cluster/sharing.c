@@ -188,7 +188,8 @@ static struct span shared_part(void *arg, struct span text)
 
 static bool make_content(struct sharing *s)
 {
-	struct draft_sources sources = {.dir = s->folder, .filter = shared_part, .arg = s};
+	struct draft_sources sources = {
+		.dir = s->folder, .is_main_unsaved = true, .filter = shared_part, .arg = s};
 	struct revision_file file = {arena_printf(s->arena, "%s.conf", s->name),
 		shared_part(s, span_of(s->old.text, s->old.size))};
 

@@ -21,12 +21,14 @@
 
 static const char usage[] =
 	"usage: aegisctl apply [OPTION]... [NAME] FILE\n"
+	"       aegisctl apply --edited [OPTION]... [NAME]\n"
 	"       aegisctl edit [OPTION]... [NAME [FILE]]\n"
 	"       aegisctl rollback [OPTION]... [NAME] [REVISION]\n"
 	"       aegisctl export [--file FILE] [NAME] [REVISION]\n"
 	"\n"
 	"apply checks FILE on every node whose configuration says shared = \"NAME\", and then\n"
 	"activates it. Its included files, users files and error pages go with it.\n"
+	"With --edited, it changes only the files that were edited here since the last apply.\n"
 	"edit opens the active revision, or one FILE of it, in $EDITOR and applies the result.\n"
 	"rollback applies an earlier revision from `show shared`; by default the previous one.\n"
 	"export prints a revision, or one FILE of it, as it was written. It needs no admin key.\n"
@@ -44,7 +46,7 @@ static const char usage[] =
 struct request {
 	const char *key_file, *argument; /* the word after NAME; each may be NULL */
 	const char *exported_file;	 /* may be NULL */
-	bool is_dry_run, is_forced, is_unencrypted, is_confirmed, signs_again;
+	bool is_dry_run, is_forced, is_unencrypted, is_confirmed, signs_again, takes_edited;
 	struct arena *arena;
 	struct session session;
 	struct revision *active;	 /* NULL: there is none, or it is not available */
@@ -239,6 +241,38 @@ static bool run_apply(struct request *q)
 	       (is_active_already(q, &draft) || submit(q, &draft) == SESSION_DONE);
 }
 
+/* The other files on this machine may be older than the revision's copies, and would undo later changes. */
+static bool run_apply_edited(struct request *q)
+{
+	struct draft_sources sources = {.dir = "", .base = &q->content};
+	char path[SOURCES_PATH_SIZE];
+	struct revision_content draft;
+	struct revision_file file;
+	const char *slash;
+
+	if (!load_active(q))
+		return false;
+	if (!q->active || !sources_find_changed_main(q->active, &q->content, path)) {
+		puts("No changes. No file of the active revision was edited on this machine.");
+		return true;
+	}
+	q->is_unencrypted |= was_unencrypted(q, q->active, &q->content);
+	file = written_main(&q->content);
+	slash = strrchr(path, '/');
+	if (slash) {
+		sources.dir = arena_printf(q->arena, "%.*s", (int)(slash + 1 - path), path);
+		sources.since_ms = sources_since_ms(q->active, &q->content);
+		sources.is_main_unsaved = !slash[1];
+		file.path = slash[1] ? slash + 1 : file.path;
+	} else {
+		sources.base_time_ms = sources_since_ms(q->active, &q->content);
+	}
+	if (slash && draft_is_newer(path, sources.since_ms) &&
+		!draft_read(q->arena, path, &file.data))
+		return false;
+	return draft_collect(q->arena, file, &sources, &draft) && submit(q, &draft) == SESSION_DONE;
+}
+
 static bool run_rollback(struct request *q)
 {
 	struct revision *r = session_fetch(&q->session, q->argument ? q->argument : "previous");
@@ -409,6 +443,8 @@ static const struct form {
 } forms[] = {{"apply", run_apply, false}, {"edit", run_edit, false},
 	{"rollback", run_rollback, true}, {"export", run_export, true}, {0}};
 
+static const struct form apply_edited = {"apply", run_apply_edited, false};
+
 static const struct form *form_of(const char *word)
 {
 	const struct form *f = forms;
@@ -432,7 +468,7 @@ static int read_options(char *const *words, int n, struct request *q)
 			'f'}, /* scripts may have it as the short form of --force */
 		{"unencrypted", no_argument, NULL, 'u'}, {"yes", no_argument, NULL, 'y'},
 		{"sign-again", no_argument, NULL, 's'}, {"file", required_argument, NULL, 'F'},
-		{"help", no_argument, NULL, 'h'}, {0}};
+		{"edited", no_argument, NULL, 'e'}, {"help", no_argument, NULL, 'h'}, {0}};
 	bool is_export = strcmp(words[0], "export") == 0;
 	int option;
 
@@ -440,7 +476,8 @@ static int read_options(char *const *words, int n, struct request *q)
 	while ((option = getopt_long(n, words, "h", options, NULL)) != -1) {
 		if (option == 'h')
 			return fputs(usage, stdout) < 0;
-		if (option == '?' || (option != 'k' && (option == 'F') != is_export)) {
+		if (option == '?' || (option == 'e' && !text_eq(words[0], "apply")) ||
+			(option != 'k' && (option == 'F') != is_export)) {
 			fprintf(stderr,
 				"aegisctl: unknown option or missing value; see \"aegisctl %s "
 				"--help\"\n",
@@ -451,6 +488,7 @@ static int read_options(char *const *words, int n, struct request *q)
 			q->key_file = optarg;
 		if (option == 'F')
 			q->exported_file = optarg;
+		q->takes_edited |= option == 'e';
 		q->is_confirmed |= option == 'y';
 		q->signs_again |= option == 's';
 		q->is_dry_run |= option == 'n';
@@ -485,7 +523,9 @@ int shared_command(const char *socket, char *const *words, int n)
 
 	if (status >= 0)
 		return status;
-	if (n - optind > 2 ||
+	if (q.takes_edited)
+		form = &apply_edited;
+	if (n - optind > (q.takes_edited ? 1 : 2) ||
 		(form->run == run_apply &&
 			(optind == n || (optind + 1 == n && lacks_file(words[optind]))))) {
 		fputs(usage, stderr);

@@ -136,11 +136,11 @@ const char *collection_full_path(const struct collection *c, const char *path)
 	return arena_printf(c->arena, "%s%s", path[0] == '/' ? "" : c->from->dir, path);
 }
 
-static bool is_newer(const char *path, uint64_t time_ms)
+bool draft_is_newer(const char *path, uint64_t time_ms)
 {
 	struct stat st;
 
-	return stat(path, &st) == 0 &&
+	return stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
 	       (uint64_t)st.st_mtim.tv_sec * 1000 + (uint64_t)st.st_mtim.tv_nsec / 1000000 >
 		       time_ms;
 }
@@ -157,8 +157,12 @@ int collection_load(const struct collection *c, const char *path, struct span *r
 		*ret = from->edited.data;
 		return 0;
 	}
+	if (kept && from->since_ms > 0 && !draft_is_newer(full, from->since_ms)) {
+		*ret = kept->data;
+		return 0;
+	}
 	error = is_edit && path[0] != '/' ? ENOENT : collection_read(c->arena, full, 0, ret);
-	if (!kept || (!error && (!is_edit || is_newer(full, from->base_time_ms))))
+	if (!kept || (!error && (!is_edit || draft_is_newer(full, from->base_time_ms))))
 		return error;
 	if (!is_edit && error != ENOENT)
 		return error;
@@ -294,7 +298,7 @@ bool draft_collect(struct arena *a, struct revision_file configuration,
 	ret->files[0] = (struct revision_file){t.path, with_line_feeds(a, t.data)};
 	textbuf_str(&c.joined, "# aegisctl has joined this text from several files.\n");
 	joined_mark(&c.joined, "", 1);
-	collection_note_source(&c, SOURCES_MAIN, t.path, 0);
+	collection_note_source(&c, SOURCES_MAIN, sources->is_main_unsaved ? "" : t.path, 0);
 	ok = collection_read_text(&c, &t) && (!c.has_includes || use_joined_text(&c, &t));
 	if (ok && sources->base_time_ms == 0 && ret->n_files < REVISION_FILES_MAX)
 		ret->files[ret->n_files++] =

@@ -12,6 +12,9 @@ struct draft_sources {
 		*base; /* supplies the files that are missing here; may be NULL */
 	/* If not 0, `base` wins over a relative path and over a file that is older than this time. */
 	uint64_t base_time_ms;
+	/* If not 0, only the files that were changed after this time replace those of `base`, or join them. */
+	uint64_t since_ms;
+	bool is_main_unsaved; /* the main file is not in `dir`, even if a file there has its name */
 	struct revision_file edited; /* replaces the file with this path, unless that is NULL */
 	/* If set, returns the text to use for a file that is included at the top level. */
 	struct span (*filter)(void *arg, struct span text);
@@ -20,6 +23,9 @@ struct draft_sources {
 
 /* Reads a file of a draft into the arena. `path` may be "-" or a pipe. */
 bool draft_read(struct arena *a, const char *path, struct span *ret);
+
+/* Tests whether a regular file was changed after a time, in milliseconds since 1970. */
+bool draft_is_newer(const char *path, uint64_t time_ms);
 
 /* Collects a configuration and the files that it includes or names, in the arena. files[0] of the result
  * has the included text too; see written.h. Do not release the result. */

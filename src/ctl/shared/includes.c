@@ -142,7 +142,12 @@ static void match_in_base(
 		if (written_is_text(&base->files[i]) && written_path(base, i) &&
 			fnmatch(pattern, written_path(base, i), FNM_PATHNAME | FNM_PERIOD) == 0)
 			add_match(c, t, written_path(base, i), m);
-	qsort(m->paths, m->n, sizeof(*m->paths), compare_paths);
+}
+
+static bool is_new_file(const struct collection *c, const char *path)
+{
+	return !written_find(c->from->base, path) &&
+	       draft_is_newer(collection_full_path(c, path), c->from->since_ms);
 }
 
 static bool base_has_pattern(const struct revision_content *base, const char *pattern)
@@ -163,6 +168,7 @@ static bool include_pattern(
 	struct matches *m = arena_alloc(c->arena, sizeof(*m));
 	size_t skipped = strlen(full) - strlen(name);
 	bool is_edit = c->from->base_time_ms > 0;
+	bool only_adds = c->from->since_ms > 0 && base_has_pattern(c->from->base, name + literal);
 	glob_t found = {0};
 	int result = 0;
 
@@ -173,10 +179,12 @@ static bool include_pattern(
 		result = glob(quoted_pattern(c->arena, full, skipped + literal),
 			GLOB_ERR | GLOB_MARK, NULL, &found);
 	for (size_t i = 0; result == 0 && i < found.gl_pathc; i++)
-		add_match(c, t, found.gl_pathv[i] + skipped, m);
+		if (!only_adds || is_new_file(c, found.gl_pathv[i] + skipped))
+			add_match(c, t, found.gl_pathv[i] + skipped, m);
 	globfree(&found);
-	if (m->n == 0)
+	if (m->n == 0 || only_adds)
 		match_in_base(c, t, pattern, m);
+	qsort(m->paths, m->n, sizeof(*m->paths), compare_paths);
 	/* The directory of a pattern that matched nothing may be lost with the rest. */
 	if (m->n == 0 && result != 0 && result != GLOB_NOMATCH &&
 		!(c->from->base && base_has_pattern(c->from->base, name + literal) &&

@@ -127,3 +127,24 @@ def test_a_reload_names_the_edited_file_that_needs_an_apply(operator):
     assert "- user bob" in operator.apply(text) and not unapplied(operator)
     operator.run("rollback", "--force", 1)
     assert "apply" not in operator.run("reload") and not unapplied(operator)
+
+
+def test_apply_edited_takes_the_edited_files_and_keeps_later_changes_of_the_others(operator):
+    folder = operator.folder
+    (folder / "more").mkdir()
+    (folder / "more/a.conf").write_text("# one\n")
+    operator.apply(GUARDED + '@include "more/*.conf"\n')
+    assert "No changes" in operator.run("apply", "--edited")
+    for words in ([], ["web", "more/a.conf"]):
+        operator.run("edit", "--force", *words, editor="sed -i s/one/two/")
+    operator.write_users("bob")
+    (folder / "more/new.conf").write_text("# new\n")
+    assert 'run "aegisctl apply --edited"' in operator.run("reload")
+    assert "+ user bob" in operator.run("apply", "--edited", "--force") and not unapplied(operator)
+    assert '"two"' in operator.run("export")
+    assert [operator.run("export", "--file", f"more/{name}.conf") for name in ("a", "new")] == ["# two\n", "# new\n"]
+
+    (folder / "web.conf").write_text(GUARDED)
+    operator.run("apply", "--edited", "--force", "web")
+    assert operator.run("export") == GUARDED
+    operator.run("apply", "--edited", "web", folder / "web.conf", status=64)

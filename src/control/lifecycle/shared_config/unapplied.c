@@ -13,7 +13,7 @@
 PROBLEM_KIND(shared_unapplied, PROBLEM_WARNING,
 	"A start or a reload found that a file of the shared configuration was edited after the "
 	"last apply. The edit has no effect.",
-	"Run `aegisctl apply`. To drop the edit, restore or delete the file, and reload.");
+	"Run `aegisctl apply --edited`. To drop the edit, restore or delete the file, and reload.");
 
 void shared_report_unapplied(const struct shared_config *sc, struct problems *list)
 {

@@ -3,7 +3,9 @@
 #include "ctl/cluster/admin_keys.h"
 
 #include "base/textfile.h"
+#include "ctl/cluster/effective.h"
 #include "ctl/cluster/files.h"
+#include "ctl/cluster/own_file.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -141,8 +143,40 @@ static bool run_add(struct conf *c, const struct admin_public *key)
 	return write_conf(c);
 }
 
-static bool run_remove(struct conf *c, const struct admin_public *key)
+/* Finds the key that signed the revision which the node loads at its next start. */
+static bool find_stored_signer(const char *file, struct admin_public *ret)
 {
+	const char *slash = strrchr(file, '/'), *state_dir;
+	char name[REVISION_NAME_SIZE];
+	struct textfile stored = {0};
+	struct effective settings;
+	struct revision *r = NULL;
+	struct arena *a;
+	bool is_found;
+
+	if (!own_file_shared_name(file, name))
+		return false;
+	a = arena_new();
+	effective_use_environment(slash ? arena_printf(a, "%.*s", (int)(slash - file), file) : ".");
+	state_dir =
+		effective_load(a, file, &settings) ? effective_find(&settings, "state_dir") : NULL;
+	is_found = state_dir &&
+		   textfile_read(arena_printf(a, "%s/shared.revision", state_dir),
+			   REVISION_SAVED_MAX, 0, &stored) == 0 &&
+		   !revision_decode_saved(span_of(stored.text, stored.size), &r) &&
+		   text_eq(r->header.name, name);
+	if (is_found)
+		*ret = r->signer;
+	revision_free(r);
+	textfile_release(&stored);
+	arena_free(a);
+	return is_found;
+}
+
+static bool run_remove(struct conf *c, const char *file, const struct admin_public *key)
+{
+	struct admin_public signer;
+	bool knows_signer;
 	size_t kept = 0;
 
 	for (size_t i = 0; i < c->list.n; i++)
@@ -152,11 +186,23 @@ static bool run_remove(struct conf *c, const struct admin_public *key)
 		fprintf(stderr, "aegisctl: %s does not have this key\n", c->path);
 		return false;
 	}
+	knows_signer = find_stored_signer(file, &signer);
+	if (knows_signer && admin_public_is_in(key, &signer, 1)) {
+		fputs("aegisctl: this key signed the revision that this node runs, so the node "
+		      "would lose its sites at its next start. Nothing changed.\n"
+		      "On a machine with another admin key, run\n"
+		      "  aegisctl apply --sign-again\n"
+		      "and then repeat this command.\n",
+			stderr);
+		return false;
+	}
 	c->list.n = kept;
 	if (!write_conf(c))
 		return false;
-	puts("The reload fails if this key signed the active revision. In that case, run\n"
-	     "\"aegisctl apply --sign-again FILE\" with another key before the node restarts.");
+	if (!knows_signer)
+		puts("The reload fails if this key signed the active revision. In that case, run\n"
+		     "\"aegisctl apply --sign-again FILE\" with another key before the node "
+		     "restarts.");
 	return true;
 }
 
@@ -206,7 +252,7 @@ static void run_list(const struct conf *c, const char *dir)
 	sodium_memzero(&own, sizeof(own));
 }
 
-int admin_keys_command(const char *dir, const char *verb, const char *key)
+int admin_keys_command(const char *dir, const char *file, const char *verb, const char *key)
 {
 	bool is_new = strcmp(verb, "new") == 0, is_add = strcmp(verb, "add") == 0, ok = true;
 	bool needs_key = is_add || strcmp(verb, "remove") == 0;
@@ -237,7 +283,7 @@ int admin_keys_command(const char *dir, const char *verb, const char *key)
 				: "");
 		ok = false;
 	} else if (needs_key) {
-		ok = is_add ? run_add(&conf, &public) : run_remove(&conf, &public);
+		ok = is_add ? run_add(&conf, &public) : run_remove(&conf, file, &public);
 	} else if (is_new) {
 		ok = run_new(&conf, dir);
 	} else {

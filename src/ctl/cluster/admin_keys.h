@@ -7,8 +7,9 @@
 
 #define ADMIN_KEY_FILE "admin.key"
 
-/* Runs `aegisctl cluster admin-key VERB [KEY]`. `key` may be NULL. Returns the exit status. */
-int admin_keys_command(const char *dir, const char *verb, const char *key);
+/* Runs `aegisctl cluster admin-key VERB [KEY]`. `file` is the node's own file, and `key` may be NULL.
+ * Returns the exit status. */
+int admin_keys_command(const char *dir, const char *file, const char *verb, const char *key);
 
 /* Generates a key that can encrypt for the active key of `tls_keys`, which may be NULL. */
 void admin_key_generate_for(const struct seal_ring *tls_keys, struct admin_key *ret);

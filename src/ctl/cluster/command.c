@@ -480,7 +480,8 @@ int cluster_command(char *const *words, int n)
 	if (strcmp(verb, "join") == 0 && optind + 2 == n && !has_token_options)
 		return run_join(&q, words[optind + 1]);
 	if (strcmp(verb, "admin-key") == 0 && optind + 3 >= n && !has_token_options)
-		return admin_keys_command(q.dir, optind + 1 < n ? words[optind + 1] : "list",
+		return admin_keys_command(q.dir, q.file,
+			optind + 1 < n ? words[optind + 1] : "list",
 			optind + 2 < n ? words[optind + 2] : NULL);
 	fputs(usage, stderr);
 	return EX_USAGE;

@@ -22,6 +22,7 @@
 static const char usage[] =
 	"usage: aegisctl apply [OPTION]... [NAME] FILE\n"
 	"       aegisctl apply --edited [OPTION]... [NAME]\n"
+	"       aegisctl apply --sign-again [OPTION]...\n"
 	"       aegisctl edit [OPTION]... [NAME [FILE]]\n"
 	"       aegisctl rollback [OPTION]... [NAME] [REVISION]\n"
 	"       aegisctl export [--file FILE] [NAME] [REVISION]\n"
@@ -219,6 +220,20 @@ static bool is_active_already(const struct request *q, const struct revision_con
 }
 
 /* --- the commands --- */
+
+/* Signs the files of the active revision again, and reads none from this machine. */
+static bool run_sign_again(struct request *q)
+{
+	if (!load_active(q))
+		return false;
+	if (!q->active) {
+		fprintf(stderr, "aegisctl: %s has no revision yet\n", q->session.next.name);
+		return false;
+	}
+	q->is_unencrypted |= was_unencrypted(q, q->active, &q->content);
+	return submit(q, &(struct revision_content){.files = q->content.files,
+				 .n_files = sources_count_others(&q->content)}) == SESSION_DONE;
+}
 
 static bool run_apply(struct request *q)
 {
@@ -444,6 +459,7 @@ static const struct form {
 	{"rollback", run_rollback, true}, {"export", run_export, true}, {0}};
 
 static const struct form apply_edited = {"apply", run_apply_edited, false};
+static const struct form sign_again = {"apply", run_sign_again, false};
 
 static const struct form *form_of(const char *word)
 {
@@ -525,6 +541,8 @@ int shared_command(const char *socket, char *const *words, int n)
 		return status;
 	if (q.takes_edited)
 		form = &apply_edited;
+	else if (q.signs_again && form->run == run_apply && optind == n)
+		form = &sign_again;
 	if (n - optind > (q.takes_edited ? 1 : 2) ||
 		(form->run == run_apply &&
 			(optind == n || (optind + 1 == n && lacks_file(words[optind]))))) {

@@ -118,6 +118,10 @@ def test_the_name_defaults_to_the_nodes_own(operator):
         assert f"Restoring revision {number} of web" in operator.run("rollback", "--force", *words)
 
 
+def trusted(operator):
+    return (operator.node.etc / "cluster.conf").read_text()
+
+
 def test_a_second_admin_key_makes_a_revision_only_to_replace_the_first(operator):
     etc, text = operator.node.etc, SITE % ("one", "users")
     operator.apply(text)
@@ -127,11 +131,19 @@ def test_a_second_admin_key_makes_a_revision_only_to_replace_the_first(operator)
     operator.run("reload")
     operator.settle()
     assert re.match("No changes.*\n.*--sign-again", operator.apply(text))
-    assert "Revision 2 of web is active" in operator.apply(text, "--sign-again")
+    remove, before = ["cluster", "admin-key", "remove", "--dir", etc, "-f", operator.node.conf], trusted(operator)
+    assert "apply --sign-again" in operator.run(*remove, first, status=1) and trusted(operator) == before
+    assert "Revision 2 of web is active" in operator.run("apply", "--sign-again", "--force")
+    operator.settle()
+    operator.run(*remove, first)
+    operator.run("reload")
+    operator.run("cluster", "admin-key", "add", first, "--dir", etc)
+    operator.run("reload")
+    operator.settle()
     operator.apply(text, "--sign-again", "--key", operator.folder / "first.key")
     operator.settle()
 
-    operator.run("cluster", "admin-key", "remove", first, "--dir", etc)
+    operator.run("cluster", "admin-key", "remove", first, "--dir", etc)  # this does not find the node's own file
     assert "apply again with another one" in operator.run("reload", status=1)
     assert "Revision 4 of web is active" in operator.apply(text)
     operator.run("reload")

@@ -96,6 +96,16 @@ bool admin_keys_exclude(const char *dir, const struct admin_public *key)
 	return conf.list.n > 0 && !admin_public_is_in(key, conf.list.keys, conf.list.n);
 }
 
+bool admin_keys_vouch_for(const char *dir, const struct admin_public *key)
+{
+	struct conf conf = {0};
+	bool is_own = read_conf(dir, &conf) == 0 &&
+		      (conf.file.stat.st_uid == 0 || conf.file.stat.st_uid == geteuid());
+
+	textfile_release(&conf.file);
+	return is_own && admin_public_is_in(key, conf.list.keys, conf.list.n);
+}
+
 static bool write_conf(const struct conf *c)
 {
 	char setting[ADMIN_LIST_TEXT_SIZE], *text = NULL;

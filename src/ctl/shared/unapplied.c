@@ -92,8 +92,10 @@ static char *tell(const char *socket, const char *word)
 	return NULL;
 }
 
+/* The daemon names the directory of the admin keys, and could offer a revision and keys of its own. It is told
+ * the result only if it cannot have done so, or it could learn about files that only root may read. */
 static void check_files(
-	const char *socket, const struct revision *r, const struct revision_content *c)
+	const struct session *s, const struct revision *r, const struct revision_content *c)
 {
 	char path[SOURCES_PATH_SIZE], hex[2 * SOURCES_PATH_SIZE] = "none";
 
@@ -103,7 +105,8 @@ static void check_files(
 		fputs(" " SOURCES_CHANGED_TEXT "\n", stderr);
 		sodium_bin2hex(hex, sizeof(hex), (const uint8_t *)path, strlen(path));
 	}
-	free(tell(socket, hex));
+	if (admin_keys_vouch_for(s->dir, &r->signer))
+		free(tell(s->socket, hex));
 }
 
 void unapplied_warn(const char *socket)
@@ -115,10 +118,9 @@ void unapplied_warn(const char *socket)
 
 	if (name && sodium_init() >= 0 && session_open_quietly(socket, name, &s))
 		r = session_fetch(&s, "");
-	/* The daemon must not choose the files that root reads, so the paths come from a verified revision. */
 	if (r && !admin_keys_exclude(s.dir, &r->signer) &&
 		!revision_open(r, s.keys, s.n_keys, &content)) {
-		check_files(socket, r, &content);
+		check_files(&s, r, &content);
 		revision_content_release(&content);
 	}
 	sodium_memzero(&s, sizeof(s));

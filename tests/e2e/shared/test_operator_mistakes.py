@@ -41,3 +41,11 @@ def test_a_reload_reports_a_users_file_that_the_daemon_cannot_see(pair):
     assert "aegisctl apply" in first.problems()["shared_unapplied"]
     first.output("aegisctl apply --force /run/site/site.conf")
     assert "shared_unapplied" not in first.problems() and first.get("wiki", user="bob")[0] == 401
+
+
+def test_root_reveals_no_file_for_a_revision_whose_keys_the_daemon_can_choose(pair):
+    first = pair.nodes[0]
+    pair.must_apply(web(site("wiki", PROTECTED)), "--force", files={"users": USERS})
+    first.output("chmod 700 /run/site; echo '# new' >>/run/site/users; chown aegislb /etc/aegislb/cluster.conf")
+    output = first.output("aegisctl reload; chown root /etc/aegislb/cluster.conf")
+    assert "warning: /run/site/users has changed" in output and "shared_unapplied" not in first.problems()

@@ -86,12 +86,30 @@ static void add_variables(struct textbuf *list, const struct effective *e, struc
 	}
 }
 
-static void add_own_bind(struct textbuf *list, const struct effective_setting *s)
+static bool is_vip(const struct effective *e, const struct addr *a)
+{
+	char ip[ADDR_TEXT_MAX];
+	size_t n = strlen(addr_format_ip(a, ip));
+
+	for (const struct effective_setting *s = e->all; s < e->all + e->n; s++)
+		if (text_starts(s->path, "cluster.vips") && text_starts(s->value, ip) &&
+			s->value[n] == '/')
+			return true;
+	return false;
+}
+
+/* Only a listener is meant for everyone, so the status server must not be opened on every address. */
+static void add_own_bind(
+	struct textbuf *list, const struct effective *e, const struct effective_setting *s)
 {
 	struct addr a;
 
-	if (has_key(s, " bind ") && addr_parse(s->value, false, &a) && !addr_is_any(&a) &&
-		!addr_is_loopback(&a) && addr_is_local(&a))
+	if (!has_key(s, " bind ") || !addr_parse(s->value, false, &a) || addr_is_any(&a) ||
+		addr_is_loopback(&a) || !addr_is_local(&a) || is_vip(e, &a))
+		return;
+	if (text_starts(s->path, "status."))
+		add(list, "%s is %s; move it to each node's own file.", s->path, s->value);
+	else
 		add(list, "%s is %s; write \"*:%u\" to accept clients on every address.", s->path,
 			s->value, a.port);
 }
@@ -111,7 +129,7 @@ void needs_print(const struct effective *e, struct span shared)
 		if (text_starts(s->path, "cluster.") || text_starts(s->path, "anycast."))
 			continue;
 		add_setting(&needs, s);
-		add_own_bind(&binds, s);
+		add_own_bind(&binds, e, s);
 	}
 	add_variables(&needs, e, shared);
 	print_list(

@@ -99,8 +99,7 @@ def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
         await_no_problems(cluster)
         assert second.output("ps -o user= -C aegislb").split() == ["aegislb"]
         first.output("sed -i s/alice/bob/ /etc/aegislb/conf.d/users")
-        assert "users has changed" in first.output("aegisctl reload")
-        first.output("cd /etc && aegisctl export | aegisctl apply -")
+        first.output(re.search('users has changed.*run "(.*)"', first.output("aegisctl reload"))[1])
         assert second.get("wiki", user="alice")[0] == 401 and second.get("wiki", user="bob")[0] == 200
 
         # An edit of the single machine's users file used to take effect by itself.
@@ -140,6 +139,34 @@ def test_an_ordered_certificate_stays_in_use_and_reaches_the_second_machine(tmp_
         wait_until(lambda: serves(cluster, (200, "www"), "www", address=second.address), 30, "the second machine")
         assert certificate(cluster, second) == issued and ca.orders() == 1
         await_no_problems(cluster)
+
+
+def test_the_advice_for_a_bind_on_the_own_address_leads_to_a_working_vip(tmp_path):
+    with Cluster(tmp_path, 2) as cluster:
+        first, second = cluster.nodes = [Node(cluster, "lb-01"), Node(cluster, "lb-02")]
+        first.shared = second.shared = "aegislb"
+
+        def answers(address):
+            return cluster.machines.run("client", f"curl -sm 2 http://{address}/").stdout == "a"
+
+        first.output(f"cat >{CONF}", SMALL.replace("*", first.address))
+        output = first.output(INIT.replace("web", "aegislb"))
+        assert '"*:80"' in output
+        first.start()
+        assert answers(first.address)
+        second.output(f"aegisctl cluster join {only_token(output)}")
+        second.start()
+        wait_until(lambda: len(first.live_members()) == 2 and second.view()["revisions"], 30, "the second machine")
+        assert answers(first.address)
+        first.output(f"EDITOR='sed -i s/{first.address}/*/' aegisctl edit")
+        assert cluster.settle("aegislb") == 2
+        assert answers(first.address) and answers(second.address)
+        wait_until(lambda: answers(VIP), 30, "the VIP")
+
+        # The node's own file has the name that the revision's main file got, but it is not its source.
+        assert "has changed" not in first.output(f"echo '# mine' >>{CONF}; aegisctl reload")
+        first.stop()
+        wait_until(lambda: second.holds_vip() and answers(VIP), 30, "the VIP on the second machine")
 
 
 @pytest.fixture(scope="module")
@@ -199,6 +226,13 @@ def test_init_names_what_a_revision_cannot_carry(first):
     for need in ("Copy /etc/aegislb/certs ", "variable APP", "/run/site/docker.sock", "127.0.0.1:3000", '"*:443"'):
         assert need in output
     assert "CPUS" not in output and "mirrored_connections" in first(f"cat {CONF}")
+
+
+def test_init_does_not_advise_to_widen_a_bind_on_the_vip_or_of_the_status_server(first):
+    first.write(CONF, SMALL.replace("*", VIP) + 'status = { http = { bind = ["10.10.10.10:8081"]; }; };')
+    output = first(f"ip address add {VIP}/24 dev lo; trap 'ip address del {VIP}/24 dev lo' EXIT; "
+                   f"{INIT} --address 10.10.10.10".replace("/24 dev", "/32 dev"))
+    assert '"*:' not in output and "status.http.bind[0] is 10.10.10.10:8081; move it to each node's own file" in output
 
 
 def test_a_linked_file_in_another_place_keeps_its_link_mode_and_user(first):

@@ -234,7 +234,7 @@ static bool reuse_keys(const struct sharing *s, struct token *all)
 		return true;
 	*earlier = (struct token){0};
 	if (!exists(in_dir(s, ADMIN_KEY_FILE)) || !cluster_files_read(s->dir, earlier, advertise) ||
-		!text_eq(earlier->fields[TOKEN_PEERS], all->fields[TOKEN_PEERS])) {
+		strcmp(earlier->fields[TOKEN_PEERS], all->fields[TOKEN_PEERS]) != 0) {
 		fprintf(stderr,
 			"aegisctl: %s has the files of another cluster. To make a new one, move "
 			"cluster.conf and the "

@@ -351,8 +351,11 @@ static void list_files(const struct request *q, const struct revision_content *c
 static const struct revision_file *find_file(
 	const struct request *q, const struct revision_content *c, const char *path)
 {
-	const struct revision_file *file = path ? written_find(c, path) : c->files;
+	const struct revision_file *file;
 
+	if (!path)
+		return c->files;
+	file = written_find(c, path);
 	if (!file && c->n_files > 0 && text_eq(c->files[0].path, path))
 		file = c->files;
 	if (file)

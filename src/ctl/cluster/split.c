@@ -127,7 +127,12 @@ static enum locality locality_of(const struct setting *s)
 		n_local += conf_is_one_of(member.key, local_members(s));
 		p = span_end(member.whole);
 	}
-	return n_local == 0 ? NONE_LOCAL : n_local < n ? SOME_LOCAL : ALL_LOCAL;
+	if (n_local == 0)
+		return NONE_LOCAL;
+	/* An included file may add members that the other nodes need too. */
+	return n_local < n || memmem(s->body.p, s->body.n, "@include", strlen("@include"))
+		       ? SOME_LOCAL
+		       : ALL_LOCAL;
 }
 
 static void put_lines(struct textbuf *out, struct span lines)

@@ -245,6 +245,14 @@ def test_a_linked_file_in_another_place_keeps_its_link_mode_and_user(first):
                                     "root 600", "nobody 600", "nobody 600"]
 
 
+def test_a_file_that_is_included_beside_a_local_key_is_shared(first):
+    first.write("/etc/aegislb/limits.conf", "connections = 500;")
+    first.write(CONF, SMALL + 'limits = {\nmirrored_connections = 10;\n@include "aegislb/limits.conf"\n};\n')
+    assert "aegisctl edit web aegislb/limits.conf" in first(INIT)
+    own = first(f"cat {CONF}")
+    assert "mirrored_connections" in own and "limits.conf" not in own
+
+
 def test_a_daemon_without_user_stays_root(first):
     first.write(CONF, SMALL.replace('user = "aegislb";', ""))
     first(INIT)

@@ -99,7 +99,7 @@ struct standing {
 	const char *name;	/* "": it has no `shared` */
 	struct rollout_ref ref; /* the committed revision that it runs */
 	struct rollout_gaps gaps;
-	bool is_trying, serves_nothing;
+	bool omits_gaps, is_trying, serves_nothing;
 };
 
 /* Returns false for a node that is no live balancer, or whose status has not arrived. */
@@ -117,6 +117,7 @@ static bool find_standing(const struct rollout *r, const struct peer *p, struct 
 	ret->name = s->name;
 	ret->ref = *committed_of(s, &newest);
 	ret->gaps = s->gaps;
+	ret->omits_gaps = s->omits_gaps;
 	ret->is_trying = !rollout_ref_eq(&ret->ref, &s->running);
 	ret->serves_nothing = s->flags & ROLLOUT_NO_LISTENER;
 	return true;
@@ -139,8 +140,9 @@ static bool outranks(const struct standing *a, const struct standing *b)
 		return a->gaps.ports < b->gaps.ports;
 	if (!rollout_ref_eq(&a->ref, &b->ref))
 		return rollout_ref_compare(&a->ref, &b->ref) > 0;
-	/* During an apply, the two may count the gaps of different revisions. */
-	return a->is_trying == b->is_trying && a->gaps.others < b->gaps.others;
+	/* During an apply, the two may count the gaps of different revisions. An earlier release has all its
+	 * ports, but may lack the same certificates without saying so. */
+	return a->is_trying == b->is_trying && !a->omits_gaps && a->gaps.others < b->gaps.others;
 }
 
 bool rollout_is_outranked(const struct rollout *r, uint64_t node)

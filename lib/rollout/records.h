@@ -51,7 +51,7 @@ enum rollout_result {
 
 enum {
 	ROLLOUT_HOLDS_VIP = 1,
-	ROLLOUT_BUSY = 2,    /* the node is loading or saving a revision */
+	ROLLOUT_BUSY = 2,    /* the node is loading or saving a revision, or is about to */
 	ROLLOUT_UNSAVED = 4, /* the last write failed */
 	ROLLOUT_STUCK = 8,   /* the node cannot load the revision that it should run */
 	ROLLOUT_NO_LISTENER = 16,

@@ -107,6 +107,8 @@ static void publish_status(struct rollout *r)
 	bool is_busy = r->job == JOB_LOAD || r->is_saving || (r->needs_save && !r->is_unsaved);
 	uint8_t buf[ROLLOUT_RECORD_MAX];
 
+	/* A paused node cannot return from a trial. The others would take its revision for a committed one. */
+	is_busy |= r->is_paused && !rollout_is_committed(r);
 	memcpy(s.name, r->name, sizeof(s.name));
 	memcpy(s.proposal, t->ref.id, sizeof(s.proposal));
 	if (head)

@@ -157,3 +157,20 @@ Test(standing, an_earlier_release_does_not_outrank_a_node_that_lacks_a_certifica
 	cr_assert(yields(s, 0));
 	sim_free(s);
 }
+
+Test(standing, a_trial_that_an_upgrade_has_interrupted_does_not_make_the_owner_yield)
+{
+	struct sim *s = sim_new(1, 2);
+	const struct sim_apply *a;
+
+	s->nodes[0].holds_vip = true;
+	commit(s);
+	a = sim_apply(s, 0, (struct sim_content){.breaks_on = 1});
+	while (s->nodes[1].running != a)
+		sim_run(s, SIM_STEP_MS);
+	rollout_set_paused(s->nodes[1].rollout, true);
+	sim_run(s, 20000);
+	cr_assert(s->nodes[1].running == a && s->nodes[0].running != a && !a->has_commit);
+	cr_assert(!yields(s, 0));
+	sim_free(s);
+}

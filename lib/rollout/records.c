@@ -29,6 +29,14 @@ static unsigned read_enum(struct wire_reader *r, unsigned max)
 
 /* --- status --- */
 
+uint8_t rollout_warnings_in(const char *text)
+{
+	return (strstr(text, "`mirror` does not take effect") ? ROLLOUT_WARNS_OF_MIRROR : 0) |
+	       (strstr(text, "no certificate of this listener covers")
+			       ? ROLLOUT_WARNS_OF_CERTIFICATE
+			       : 0);
+}
+
 /* The commit permit goes without its name, to leave room for the reason. */
 struct span rollout_status_encode(const struct rollout_status *s, uint8_t buf[ROLLOUT_RECORD_MAX])
 {

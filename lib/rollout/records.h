@@ -56,7 +56,14 @@ enum {
 	ROLLOUT_STUCK = 8,   /* the node cannot load the revision that it should run */
 	ROLLOUT_NO_LISTENER = 16,
 	ROLLOUT_UNTRUSTING = 32, /* none of its admin keys has signed the newest revision */
+	/* The check has given this warning, for which the reason may have no room. */
+	ROLLOUT_WARNS_OF_MIRROR = 64,
+	ROLLOUT_WARNS_OF_CERTIFICATE = 128,
+	ROLLOUT_WARNINGS = ROLLOUT_WARNS_OF_MIRROR | ROLLOUT_WARNS_OF_CERTIFICATE,
 };
+
+/* Returns the flags of the warnings that `text` contains. */
+uint8_t rollout_warnings_in(const char *text);
 
 /* Counts the parts of the running revision that do not work on a node. */
 struct rollout_gaps {

@@ -117,6 +117,8 @@ static void publish_status(struct rollout *r)
 			    ROLLOUT_UNSAVED * r->is_unsaved |
 			    ROLLOUT_STUCK * (r->load_error[0] != 0) |
 			    ROLLOUT_NO_LISTENER * r->has_no_listener);
+	if (t->step == ROLLOUT_READY)
+		s.flags |= rollout_warnings_in(t->text);
 	if (t->step != ROLLOUT_IDLE)
 		rollout_pack_reason(r, &t->ref, t->revision && t->revision->header.is_encrypted,
 			t->text, &s.reason);

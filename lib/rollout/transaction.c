@@ -78,6 +78,26 @@ static const char *reason_of(const struct rollout *r, const struct peer *p, char
 		r, &r->transaction.proposal.ref, &p->pages->status.reason, buf);
 }
 
+static unsigned warnings_of(const struct peer *p)
+{
+	return p->pages->status.flags & ROLLOUT_WARNINGS;
+}
+
+/* Reports the warnings that have arrived only as flags. */
+static void report_flags(struct rollout *r, const char *nodes, unsigned flags)
+{
+	if (flags & ROLLOUT_WARNS_OF_MIRROR)
+		report(&r->transaction.client, ROLLOUT_WARNING,
+			"%s: `mirror` does not take effect yet: restart aegislb after this apply, "
+			"on one node at a time",
+			nodes);
+	if (flags & ROLLOUT_WARNS_OF_CERTIFICATE)
+		report(&r->transaction.client, ROLLOUT_WARNING,
+			"%s: no certificate covers one of the hosts; "
+			"\"aegisctl apply --dry-run\" there names it",
+			nodes);
+}
+
 /* Reports the reasons of the nodes at `step`. Nodes with the same reason share one message. A status record
  * has room for only the first line of a reason, so this node's complete text is used where it applies. */
 static void report_reasons(struct rollout *r, enum rollout_step step, enum rollout_level level)
@@ -87,11 +107,13 @@ static void report_reasons(struct rollout *r, enum rollout_step step, enum rollo
 	for (size_t i = 0; i < r->n_peers; i++) {
 		const char *line = reason;
 		struct names names = {0};
+		unsigned unsaid;
 		bool is_first =
 			step_of(r, r->peers[i]) == step && reason_of(r, r->peers[i], reason)[0];
 
 		for (size_t k = 0; is_first && k < r->n_peers; k++) {
 			if (step_of(r, r->peers[k]) != step ||
+				warnings_of(r->peers[k]) != warnings_of(r->peers[i]) ||
 				strcmp(reason_of(r, r->peers[k], other), reason) != 0)
 				continue;
 			is_first = k >= i;
@@ -99,9 +121,12 @@ static void report_reasons(struct rollout *r, enum rollout_step step, enum rollo
 			if (r->peers[k] == r->self)
 				line = r->trial.text;
 		}
-		for (size_t n; is_first && (n = strcspn(line, "\n")) > 0;
-			line += n + (line[n] != 0))
+		if (!is_first)
+			continue;
+		unsaid = warnings_of(r->peers[i]) & ~(unsigned)rollout_warnings_in(line);
+		for (size_t n; (n = strcspn(line, "\n")) > 0; line += n + (line[n] != 0))
 			report(&r->transaction.client, level, "%s: %.*s", names.text, (int)n, line);
+		report_flags(r, names.text, unsaid);
 	}
 }
 

@@ -97,12 +97,14 @@ bool rollout_is_committed(const struct rollout *r)
 	return r->job != JOB_LOAD && rollout_ref_eq(ref_of(r->running), ref_of(r->kept));
 }
 
-bool rollout_proposer_runs_the_same(const struct rollout *r)
+uint64_t rollout_proposer_of_same_revision(const struct rollout *r)
 {
 	const struct peer *p = peers_find(r, r->trial.origin);
 
 	return p && peer_uses(p, r->name) &&
-	       rollout_ref_eq(&p->pages->status.running, ref_of(r->running));
+			       rollout_ref_eq(&p->pages->status.running, ref_of(r->running))
+		       ? p->id
+		       : 0;
 }
 
 bool rollout_is_unsaved(const struct rollout *r)

@@ -61,8 +61,8 @@ bool rollout_is_behind(const struct rollout *r);
 /* Returns false while this node runs or loads a revision that it has not yet kept as committed. */
 bool rollout_is_committed(const struct rollout *r);
 
-/* Returns whether the node whose proposal this node follows runs the same revision of the same configuration. */
-bool rollout_proposer_runs_the_same(const struct rollout *r);
+/* Returns the node whose proposal this node follows if both run the same revision, and else 0. */
+uint64_t rollout_proposer_of_same_revision(const struct rollout *r);
 
 /* Returns whether the last write to the disk failed. */
 bool rollout_is_unsaved(const struct rollout *r);

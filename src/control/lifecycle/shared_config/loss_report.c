@@ -4,6 +4,7 @@
 
 #include "config/protection/losses.h"
 #include "config/shared.h"
+#include "control/cluster/cluster.h"
 
 #include <stdio.h>
 
@@ -28,6 +29,15 @@ static void add_loss(struct report *r, const char *text)
 		shared_upload_add_loss(r->upload, text);
 }
 
+/* Tests whether the applying node runs the same configuration, including what the nodes' own files add. */
+static bool proposer_finds_the_same(const struct shared_config *sc)
+{
+	const struct cluster_member *m =
+		cluster_find(sc->deps.cluster, rollout_proposer_of_same_revision(sc->rollout));
+
+	return m && m->config_digest == cluster_member_at(sc->deps.cluster, 0)->config_digest;
+}
+
 void shared_report_losses(struct shared_config *sc, const struct config *next)
 {
 	struct report r = {.upload = shared_find_apply(sc, next->shared->id.bytes),
@@ -46,7 +56,7 @@ void shared_report_losses(struct shared_config *sc, const struct config *next)
 	if (r.upload)
 		return shared_upload_skip_summary(r.upload, r.summary);
 	/* The summary displaces this node's first warning, so it gives way if the applying node has found the same. */
-	if (r.n == 0 || (sc->warnings[0] && rollout_proposer_runs_the_same(sc->rollout)))
+	if (r.n == 0 || (sc->warnings[0] && proposer_finds_the_same(sc)))
 		return;
 	memcpy(text, sc->warnings, sizeof(text));
 	snprintf(sc->warnings, sizeof(sc->warnings), "%s%s%.*s", r.summary, text[0] ? "\n" : "",

@@ -108,7 +108,7 @@ static void on_job_done(void *arg, const struct config *config, char *const *lin
 	struct shared_config *sc = arg;
 	struct textbuf text = {0};
 
-	/* These come first, because only the first line reaches an apply on another node. */
+	/* This comes first, because only the first line reaches an apply on another node in full. */
 	if (config)
 		shared_warn_of_restart(sc, config, &text);
 	for (size_t i = 0; i < n; i++)

@@ -11,7 +11,7 @@
 
 #include <stdio.h>
 
-enum { COUNT_MS = 1000 };
+enum { TRY_PORTS_MS = 1000 };
 
 /* --- counting --- */
 
@@ -62,12 +62,19 @@ static void count_certificates(const struct shared_config *sc, size_t listener, 
 	}
 }
 
+/* Visits every host, and so counts again only after a reload or a change of certificates. */
 static void count_gaps(struct shared_config *sc)
 {
 	const struct port_gaps *ports = &sc->deps.sockets->gaps;
 	const struct config *c = sc->deps.process->config;
+	struct snapshot_tls *tls = certificates_served(sc->deps.certificates);
 	struct count count = {0};
 
+	if (sc->has_counted_gaps && sc->counted_tls == tls)
+		return;
+	snapshot_tls_drop(sc->counted_tls);
+	sc->counted_tls = snapshot_tls_use(tls);
+	sc->has_counted_gaps = true;
 	for (size_t i = 0; i < ports->n; i++)
 		add(ports->all[i].use == PORT_TCP ? &count.gaps.ports : &count.gaps.others);
 	if (ports->n > 0)
@@ -83,15 +90,16 @@ void shared_follow_gaps(struct shared_config *sc, struct mono now)
 {
 	const struct process *process = sc->deps.process;
 
-	if (!sc->name[0] || !mono_reached(now, sc->count_gaps_at))
+	if (!sc->name[0])
 		return;
-	sc->count_gaps_at = mono_add_ms(now, COUNT_MS);
 	count_gaps(sc);
 	if (process->phase != PROCESS_SERVING || process->read_only_reason ||
-		!mono_reached(now, sc->open_ports_at) ||
-		!port_gaps_can_fill(&sc->deps.sockets->gaps))
+		!mono_reached(now, sc->try_ports_at))
 		return;
-	sc->open_ports_at = mono_add_ms(now, ROLLOUT_RETRY_MS);
+	sc->try_ports_at = mono_add_ms(now, TRY_PORTS_MS);
+	if (!port_gaps_can_fill(&sc->deps.sockets->gaps))
+		return;
+	sc->try_ports_at = mono_add_ms(now, ROLLOUT_RETRY_MS);
 	reload_again(sc->deps.reload, "to open a port that has become free");
 }
 

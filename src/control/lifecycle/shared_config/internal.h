@@ -28,7 +28,10 @@ struct shared_config {
 	char read_error[160];
 	struct mono activated;	     /* when the last load ended */
 	struct mono outranked_since; /* zero unless this node should leave the VIPs to another */
-	struct mono count_gaps_at, open_ports_at;
+	struct mono try_ports_at;
+	bool has_counted_gaps; /* of the running configuration, with `counted_tls` */
+	struct snapshot_tls
+		*counted_tls; /* holds a reference, so that no other set gets its address */
 
 	uint8_t *kept; /* the saved form of the revision to start with, or NULL */
 	size_t kept_size;

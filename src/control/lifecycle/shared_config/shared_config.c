@@ -11,6 +11,7 @@
 #include "control/failover/vip/vip.h"
 #include "control/lifecycle/shared_config/watch.h"
 #include "log/log.h"
+#include "runtime/snapshot.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -400,7 +401,7 @@ void shared_config_schedule(struct shared_config *sc)
 void shared_config_configure(struct shared_config *sc)
 {
 	read_keys(sc);
-	sc->count_gaps_at.us = 0;
+	sc->has_counted_gaps = false;
 	/* A reload of the local file may have removed the cause of a failed load. The rollout's own loads have
 	 * not, and must not cancel its delay. */
 	if (!reload_is_for_revision(sc->deps.reload))
@@ -507,6 +508,7 @@ void shared_config_free(struct shared_config *sc)
 	shared_release_commands(sc);
 	watch_free(sc->watch);
 	event_free_if(sc->timer);
+	snapshot_tls_drop(sc->counted_tls);
 	forget_kept(sc);
 	free(sc);
 }

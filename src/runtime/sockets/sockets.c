@@ -388,8 +388,8 @@ void sockets_commit(struct sockets *s, const struct generation *g, uint64_t ms)
 			retire(s, set);
 			set->until = mono_add_ms(mono_now(), ms);
 		} else if (set->state == SOCKET_SET_RETIRED && set->is_replaced) {
-			retire(s,
-				set); /* it would drop the SYNs that are meant for its replacement */
+			/* Its filter would drop the SYNs that are meant for its replacement. */
+			retire(s, set);
 		}
 	}
 }

@@ -9,25 +9,36 @@
 
 void port_gaps_prepare(struct port_gaps *g)
 {
-	for (size_t i = 0; i < g->n; i++)
+	for (size_t i = 0; i < g->n + g->n_former; i++)
 		g->all[i].is_left_out = false;
 }
 
 void port_gaps_commit(struct port_gaps *g)
 {
-	size_t n = 0;
+	size_t total = g->n + g->n_former;
 
-	for (size_t i = 0; i < g->n; i++)
-		if (g->all[i].is_left_out)
-			g->all[n++] = g->all[i];
-	g->n = n;
+	g->n = 0;
+	for (size_t i = 0; i < total; i++) {
+		struct port_gap gap = g->all[i];
+
+		if (gap.is_left_out) {
+			g->all[i] = g->all[g->n];
+			g->all[g->n++] = gap;
+		}
+	}
+	g->n_former = total - g->n;
+}
+
+void port_gaps_settle(struct port_gaps *g)
+{
+	g->n_former = 0;
 }
 
 static struct port_gap *find_or_add(struct port_gaps *g, const struct addr *addr, enum port_use use)
 {
 	struct port_gap *all;
 
-	for (size_t i = 0; i < g->n; i++)
+	for (size_t i = 0; i < g->n + g->n_former; i++)
 		if (g->all[i].use == use && addr_eq(&g->all[i].addr, addr))
 			return &g->all[i];
 	all = g->accepts_new ? realloc(g->all, (g->n + 1) * sizeof(*all)) : NULL;

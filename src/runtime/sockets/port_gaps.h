@@ -22,12 +22,16 @@ struct port_gap {
 struct port_gaps {
 	struct port_gap *all;
 	size_t n;
+	size_t n_former; /* follow in `all`: gaps of earlier configurations, which a rollback may need */
 	bool accepts_new; /* only during the start */
 };
 
 /* Call these before a configuration opens its ports, and when it has taken effect. */
 void port_gaps_prepare(struct port_gaps *g);
 void port_gaps_commit(struct port_gaps *g);
+
+/* Forgets the former gaps. Call it when no rollback can follow. */
+void port_gaps_settle(struct port_gaps *g);
 
 /* Returns whether the configuration may go without a port that failed to open, and if so copies `why`. */
 bool port_gaps_leave_out(

@@ -7,7 +7,7 @@ import pytest
 from harness import release
 from harness.faults.rig import write_certificate
 from harness.lab import wait_until
-from harness.shared_lab import TLS, USERS, VIP, Cluster, site, web
+from harness.shared_lab import CLOSED_PORT, TLS, USERS, VIP, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
 PROTECTED = site("www", 'auth = { users = "users"; realm = "Staff"; };')
@@ -109,6 +109,23 @@ def test_a_node_starts_without_the_ports_that_are_in_use_and_opens_them_later(cl
         await_owner(cluster, first)
     await_no_problem(cluster)
     assert {":8443", ":8081"} <= {word[-5:] for word in second.output("ss -Hltn").split()}
+
+
+def test_a_node_returns_from_a_trial_to_the_revision_whose_port_is_in_use(cluster):
+    first, second = cluster.start(2)
+    cluster.must_apply(web(listeners=SECOND_LISTENER), "--force")
+    second.stop()
+    with second.listen(8443, "0.0.0.0"):
+        second.start()
+        await_listed(cluster, "shared_incomplete", second, "8443")
+        status, output = first.apply(web(site("www", port=CLOSED_PORT), mark="broken"))
+        assert status == 1 and "stopped working" in output, output
+        assert second.own()["state"] == "current", output
+
+        cluster.must_apply(web(mark="new"), "--force")
+        await_no_problem(cluster)
+        status, output = first.apply(web(listeners=SECOND_LISTENER), "--force")
+        assert status == 1 and "8443" in output, output
 
 
 def test_a_node_starts_without_a_stored_revision_whose_log_it_cannot_open(cluster):

@@ -12,6 +12,7 @@
 #include "control/lifecycle/shared_config/watch.h"
 #include "log/log.h"
 #include "runtime/snapshot.h"
+#include "runtime/sockets/sockets.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -377,8 +378,10 @@ static void run(struct shared_config *sc)
 	is_busy = rollout_run(sc->rollout, now);
 	if (!is_busy) /* frees the tests of a revision that was checked and never tried */
 		watch_stop(sc->watch);
-	if (rollout_is_committed(sc->rollout))
+	if (rollout_is_committed(sc->rollout)) {
 		overrides_set_provisional(sc->deps.overrides, false);
+		port_gaps_settle(&sc->deps.sockets->gaps);
+	}
 	rank(sc, now);
 	if ((is_busy || !list_is_empty(&sc->waiting)) && !evtimer_pending(sc->timer, NULL))
 		timer_add_ms(sc->timer, BUSY_MS);

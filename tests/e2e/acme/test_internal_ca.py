@@ -220,6 +220,16 @@ def test_lost_root_is_reported_before_and_after_its_replacement(labs):
     assert root_of(node.start()) != root and "the internal CA has a new root" in node.ask("show problems")
 
 
+def test_damage_from_before_the_first_use_is_no_lost_root(labs):
+    lab = labs(backends=1)
+    node, = lab.nodes
+    node.start(group=lab.public).wait_state("valid")
+    node.end()
+    node.store.write_text(node.store.read_text() + "damage\n")
+    node.start().reload(group=INTERNAL)
+    assert root_of(node) and not problems(node)
+
+
 def test_nodes_without_tls_keys_report_their_separate_roots(labs):
     lab = labs(shared=False).start()
     for node in lab.nodes:

@@ -106,7 +106,8 @@ void storage_load(struct acme *a)
 	snprintf(path, sizeof(path), "%s/" ACME_FILE, dir);
 	if (why[0])
 		keep_copy(path, why);
-	a->roots.may_be_lost = why[0];
+	for (size_t i = 0; i < acme_settings(a)->n_requests; i++)
+		a->roots.may_be_lost |= why[0] && acme_settings(a)->requests[i].is_internal;
 	for (const struct entry *e = a->entries; e; e = e->next)
 		a->roots.may_be_lost |= e->is_internal;
 }

@@ -84,7 +84,7 @@ def test_a_wildcard_and_its_apex_are_issued_once_the_credentials_are_set(site, e
     balancer.ask("renew example.org")
     wait_until(ca.issued, 90, "the certificate")
     assert [name for name, _ in api.added] == [NAME, NAME]
-    wait_until(lambda: not api.records and not os.listdir(environment["TMPDIR"]), what="the cleanup")
+    wait_until(lambda: not api.records and not os.listdir(environment["TMPDIR"]), 60, "the cleanup")
 
 
 @needs_acme_sh
@@ -105,10 +105,11 @@ def test_a_credential_reaches_no_file_and_no_command_line(site, environment, tmp
     ("", "ACME_SH_PROVIDER is not set"),
     ("ACME_SH_PROVIDER=nowhere", "acme.sh has no provider dns_nowhere"),
     ("ACME_SH_PROVIDER=../acme", "ACME_SH_PROVIDER is not a name"),
-    ("ACME_SH_PROVIDER=pdns", "(not set: PDNS_Url, PDNS_ServerId, PDNS_Token, PDNS_Ttl)"),
+    ("ACME_SH_PROVIDER=pdns", "(not set: PDNS_Url, PDNS_ServerId, PDNS_Token)"),
+    ("ACME_SH_PROVIDER='nowhere'\r\n", "acme.sh has no provider dns_nowhere"),
     ("ACME_SH_PROVIDER=acmedns\nACMEDNS_BASE_URL=http://127.0.0.1:8081", "needs ACMEDNS_USERNAME"),
     (SETTINGS, "Failed to connect"),
-], ids=["no_provider", "unknown_provider", "path", "no_credentials", "no_account", "no_server"])
+], ids=["no_provider", "unknown_provider", "path", "no_credentials", "crlf", "no_account", "no_server"])
 def test_a_mistake_gets_a_clear_message(site, environment, settings, message):
     Path(environment["ACME_SH_CONF"]).write_text(settings)
     status, output = hook(site, environment, "present")

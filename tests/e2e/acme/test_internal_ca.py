@@ -17,6 +17,7 @@ from deployment.firefox import firefox
 from deployment.visitor import chromium
 from harness import release
 from harness.actors import AEGISCTL, AEGISLB
+from harness.clock import Clock, needs_faketime
 from harness.faults.rig import write_certificate
 from harness.lab import SLOW, inside, wait_until
 from harness.labs.acme_cluster import CA_ADDRESS, CLUSTER, AcmeCluster, has_private_key
@@ -235,6 +236,43 @@ def test_nodes_without_tls_keys_report_their_separate_roots(labs):
     for node in lab.nodes:
         wait_until(lambda: "ca_not_shared" in problems(node), 30, "the problem")
     assert len({root_of(node) for node in lab.nodes}) == 2
+
+
+# --- wrong clocks ---
+
+def start_ahead(node):
+    clock = Clock(node.folder)
+    clock.set("+400d")
+    return node.start(prefix=clock.prefix())
+
+
+@needs_faketime
+def test_node_recovers_from_a_clock_that_was_ahead(labs):
+    node, = labs(backends=1).nodes
+    start_ahead(node).wait_state("valid")
+    root = root_of(node)
+    assert not accepts(node, root)
+    node.end()
+    node.start()
+    wait_until(lambda: accepts(node, root), 30, "a certificate with valid dates")
+    cert, = node.certs()
+    assert cert["acme"]["next_renewal"] < cert["not_after"]
+
+
+@needs_faketime
+def test_wrong_clock_of_one_node_does_not_spoil_its_peer(labs):
+    lab = labs().start()
+    good, wrong = lab.nodes
+    issued, root = lab.wait_shared(), root_of(good)
+    with handshakes(lambda: good.served(trust=trust(root))):
+        wrong.end()
+        start_ahead(wrong)
+        wait_until(lambda: "ca_clocks_differ" in problems(good), 60, "the problem")
+        wrong.end()
+        wrong.start()
+        wait_until(lambda: accepts(wrong, root), 30, "the recovery")
+        wait_until(lambda: not problems(good), 30, "the problem to end")
+    assert good.served() == issued
 
 
 # --- changing the issuer ---

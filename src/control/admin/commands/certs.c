@@ -172,6 +172,12 @@ static bool respond_ca(struct command *cmd)
 	else if (acme_awaits_internal_ca(acme))
 		command_error(cmd, "The internal CA has no root yet. \"show certs\" has the state "
 				   "of its first certificate.");
+	else if (!cmd->deps->process->config->acme.directory)
+		command_error(cmd,
+			"This node has no `acme` group, so it has not loaded a root of the "
+			"internal CA. Ask a node that uses it. Any root from earlier is still in "
+			"%s/" ACME_FILE ".",
+			cmd->deps->process->config->state_dir);
 	else
 		command_error(cmd, "This node has no root of the internal CA. A node that "
 				   "terminates TLS gets it "

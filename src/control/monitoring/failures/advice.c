@@ -14,7 +14,7 @@ struct advice {
 	}
 #define TRUST_FIX                                                                                  \
 	"check that clients trust the certificate; `diagnose <host>` checks its names, dates and " \
-	"chain"
+	"chain, and `show ca` prints the root of an internal one"
 #define LEFT_HANDSHAKE                                                                             \
 	{                                                                                          \
 		BLAME_CLIENT, NULL, "the client left during the TLS handshake", TRUST_FIX          \

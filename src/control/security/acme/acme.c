@@ -18,7 +18,8 @@ enum {
 	UNSAVED_MS = 10 * 60 * 1000,
 	/* Nodes that cannot exchange their roots would otherwise replace each other's certificates in a loop. */
 	REISSUE_MS = 2000,
-	ROOT_PATIENCE_MS = 10000,
+	/* The internal CA has no rate limit, and a peer with another clock may see nothing due. */
+	INTERNAL_PATIENCE_MS = 10000,
 };
 
 void acme_changed(struct acme *a, unsigned changes)
@@ -57,9 +58,9 @@ static bool is_due(const struct acme *a, const struct entry *e, int64_t now)
 {
 	struct schedule_validity validity = entry_validity(e);
 
-	/* A certificate that is not valid under every root counts as missing. */
+	/* A certificate counts as missing if it lacks a root, or if the clock was wrong at its issue. */
 	if (e->is_internal && e->cert && !roots_vouch_for(a, e->cert) &&
-		llabs(acme_now_ms() - e->issued_ms) > REISSUE_MS)
+		acme_is_older(e->loaded, REISSUE_MS))
 		validity = (struct schedule_validity){0};
 	return now >= schedule_next_order(&e->schedule, validity) &&
 	       (a->has_saved || e->schedule.is_forced || acme_is_older(a->started, UNSAVED_MS));
@@ -68,13 +69,14 @@ static bool is_due(const struct acme *a, const struct entry *e, int64_t now)
 /* Returns whether this node should order a certificate that is due. */
 static bool should_order(const struct acme *a, struct entry *e)
 {
+	uint64_t patience_ms = e->is_internal ? INTERNAL_PATIENCE_MS : PATIENCE_MS;
 	struct election peers = peers_election(a, e);
 
 	if (!e->waiting_since.us)
 		e->waiting_since = mono_now();
-	if (acme_is_older(e->waiting_since, PATIENCE_MS) && !peers.ordering && !peers.is_outranked)
+	if (acme_is_older(e->waiting_since, patience_ms) && !peers.ordering && !peers.is_outranked)
 		return true;
-	if (acme_is_older(e->waiting_since, 2 * PATIENCE_MS))
+	if (acme_is_older(e->waiting_since, 2 * patience_ms))
 		return true;
 	if (peers.ordering || peers.is_outranked)
 		return false;
@@ -86,13 +88,17 @@ static bool should_order(const struct acme *a, struct entry *e)
 static bool must_order_alone(const struct acme *a, const struct entry *e)
 {
 	if (e->is_internal)
-		return a->roots.n == 0 && !acme_is_older(e->waiting_since, ROOT_PATIENCE_MS);
+		return a->roots.n == 0 && !acme_is_older(e->waiting_since, INTERNAL_PATIENCE_MS);
 	return acme_uses_hook(a) && !acme_is_older(e->waiting_since, PATIENCE_MS);
 }
 
 /* Returns whether the entry is waiting for its claim to be seen. */
 static bool advance(struct acme *a, struct entry *e, int64_t now)
 {
+	if (schedule_is_from_future(&e->schedule, now * 1000)) {
+		e->schedule = (struct schedule){.is_forced = e->schedule.is_forced};
+		acme_changed(a, CHANGED_ENTRY);
+	}
 	if (!is_due(a, e, now)) {
 		e->waiting_since = (struct mono){0};
 		set_phase(a, e, PHASE_IDLE);

@@ -78,6 +78,7 @@ bool entry_load(struct acme *a, struct entry *e, struct span blob, char why[CERT
 	cert_drop(e->cert);
 	e->cert = cert;
 	e->issued_ms = issued_ms;
+	e->loaded = mono_now();
 	e->is_internal = is_internal;
 	e->is_from_file = is_from_file;
 	e->schedule = (struct schedule){0};
@@ -104,10 +105,13 @@ bool entry_set_pem(
 
 struct schedule_validity entry_validity(const struct entry *e)
 {
+	/* A stamp from a clock that was ahead would put off the renewal beyond the expiry. */
+	int64_t loaded_ms = acme_now_ms() - (int64_t)(mono_diff_us(mono_now(), e->loaded) / 1000);
+
 	if (!e->cert)
 		return (struct schedule_validity){0};
-	return (struct schedule_validity){
-		e->cert->not_before, e->cert->not_after, e->issued_ms / 1000};
+	return (struct schedule_validity){e->cert->not_before, e->cert->not_after,
+		(e->issued_ms < loaded_ms ? e->issued_ms : loaded_ms) / 1000};
 }
 
 static int by_text(const void *a, const void *b)

@@ -31,7 +31,8 @@ struct entry {
 	uint64_t listeners[ACME_LISTENERS_MAX / 64];
 	struct cert *cert; /* NULL: none yet */
 	struct blob blob;
-	int64_t issued_ms; /* grows with each renewal */
+	int64_t issued_ms;  /* grows with each renewal, so it may be in the future */
+	struct mono loaded; /* when this node got the certificate */
 	struct schedule schedule;
 	enum acme_phase phase;
 	struct mono claimed;	   /* when PHASE_CLAIMED began */
@@ -210,8 +211,15 @@ bool root_receive(struct acme *a, struct span blob, const char *node);
 
 const struct root *root_find(const struct acme *a, struct acme_hash hash);
 
-/* Returns whether a client that trusts any one of the roots accepts the certificate. */
+/* Returns whether a client that trusts any one of the roots accepts an internal certificate now. */
 bool roots_vouch_for(const struct acme *a, const struct cert *cert);
+
+static inline bool acme_is_in_date(const struct cert *cert)
+{
+	int64_t now = acme_now_ms() / 1000;
+
+	return cert->not_before <= now && now < cert->not_after;
+}
 
 void roots_report(const struct acme *a, struct problems *list);
 void roots_free(struct acme *a);
@@ -284,6 +292,9 @@ bool peers_go_first(const struct acme *a);
 
 /* Returns the name of a live peer that uses ACME but shares no keys with this node, or NULL. */
 const char *peers_not_sharing(const struct acme *a);
+
+/* Returns the name of a live peer that has an internal certificate that is not valid yet, or NULL. */
+const char *peers_with_other_clock(const struct acme *a);
 
 /* The live peers' activity on one entry. */
 struct election {

@@ -139,7 +139,8 @@ void leftovers_report(const struct acme *a, struct problems *list)
 	if (a->is_on ? has_unusable_certificates(a) : a->leftovers.are_present)
 		problems_add(list, &problem_certificates_unused, NULL,
 			"%s/" ACME_FILE " has private keys that this node does not use: %srun "
-			"`aegisctl purge certs`",
+			"`aegisctl purge certs`, unless you may need them again or they include "
+			"the only copy of the internal CA's root",
 			a->deps.process->config->state_dir,
 			a->is_on ? "remove the `acme` group, reload, and " : "");
 }

@@ -31,8 +31,9 @@ struct peer {
 	bool is_foreign;  /* its announcement does not decrypt */
 	struct mono seen; /* when the member was last alive */
 	struct manifest manifest;
-	bool is_parsed; /* `manifest` matches the peer's body */
-	bool is_merged; /* nothing in the manifest is newer than this node's state */
+	bool is_parsed;	     /* `manifest` matches the peer's body */
+	int64_t early_until; /* its manifest has an internal certificate that is not valid before then */
+	bool is_merged;	     /* nothing in the manifest is newer than this node's state */
 
 	enum blob_kind kind; /* of the attachment being fetched */
 	size_t index;	     /* in the manifest's list of that kind */
@@ -151,6 +152,9 @@ static bool wants_offer(const struct acme *a, const struct offer *o)
 
 	if (!e)
 		return is_shared && entries_have_room(a);
+	/* After a wrong clock is corrected, the peer's certificate has the older stamp but valid dates. */
+	if (e->is_internal && e->wanted.n > 0 && e->cert && !acme_is_in_date(e->cert))
+		return acme_hash_is_set(o->cert) && !acme_hash_eq(o->cert, e->blob.hash);
 	return (e->wanted.n > 0 || is_shared) &&
 	       is_newer(o->issued_ms, o->cert, e->issued_ms, e->blob.hash);
 }
@@ -200,6 +204,7 @@ static void parse_manifest(struct acme *a, struct peer *p)
 {
 	manifest_release(&p->manifest);
 	p->is_parsed = true;
+	p->early_until = 0;
 	if (!manifest_parse(document_page(a->document, p->id, MANIFEST_PAGE), &p->manifest))
 		log_warning("acme", "cannot read the certificate list of node %s", p->name);
 	if (!a->shares_keys) {
@@ -237,25 +242,27 @@ static bool receive_account(struct acme *a, const struct peer *p, struct span te
 	return fits && (!wants_account(a, &p->manifest) || account_load(a, text));
 }
 
-/* After two CAs have met, a peer's certificate may be newer and yet valid only under the peer's
- * root. The clients that trust this node's root would reject it, and a new one is due anyway. */
-static bool lacks_a_root(const struct acme *a, const struct entry *e, struct span text)
+/* A peer's internal certificate may be newer and yet worse: it may be valid only under the peer's
+ * root, or by the peer's clock. It then does not replace the one that this node has. */
+static bool is_worse(const struct acme *a, struct peer *p, const struct entry *e, struct span text)
 {
 	json_auto_t *json = NULL;
 	char why[CERT_WHY_MAX];
 	struct cert *cert;
-	bool is_lacking;
+	bool is_invalid;
 
 	if (!e->is_internal || !e->cert)
 		return false;
 	json = json_loadb((const char *)text.p, text.n, 0, NULL);
 	cert = cert_parse("offered", json_text_of(json, "pem"), why);
-	is_lacking = cert && !roots_vouch_for(a, cert);
+	is_invalid = cert && !roots_vouch_for(a, cert);
+	if (cert && acme_now_ms() / 1000 < cert->not_before)
+		p->early_until = cert->not_before;
 	cert_drop(cert);
-	return is_lacking;
+	return is_invalid;
 }
 
-static bool receive_certificate(struct acme *a, const struct peer *p, struct span text)
+static bool receive_certificate(struct acme *a, struct peer *p, struct span text)
 {
 	const struct offer *o = &p->manifest.offers[p->index];
 	struct entry *e = wants_offer(a, o) ? entry_get(a, o->id) : NULL;
@@ -263,7 +270,7 @@ static bool receive_certificate(struct acme *a, const struct peer *p, struct spa
 
 	if (!e)
 		return true;
-	if (lacks_a_root(a, e, text))
+	if (is_worse(a, p, e, text))
 		return false;
 	if (!entry_load(a, e, text, why)) {
 		log_warning("acme", "%s: cannot use the certificate of node %s: %s", e->name,
@@ -470,6 +477,14 @@ const char *peers_not_sharing(const struct acme *a)
 {
 	for (const struct peer *p = a->peers; p; p = p->next)
 		if (!acme_is_older(p->seen, STALLED_MS) && (p->is_foreign || !a->shares_keys))
+			return p->name;
+	return NULL;
+}
+
+const char *peers_with_other_clock(const struct acme *a)
+{
+	for (const struct peer *p = a->peers; p; p = p->next)
+		if (p->is_live && acme_now_ms() / 1000 < p->early_until)
 			return p->name;
 	return NULL;
 }

@@ -136,7 +136,7 @@ bool roots_vouch_for(const struct acme *a, const struct cert *cert)
 		if (!is_found)
 			return false;
 	}
-	return true;
+	return acme_is_in_date(cert);
 }
 
 void roots_free(struct acme *a)
@@ -150,7 +150,7 @@ void roots_free(struct acme *a)
 
 const struct cert *acme_root(const struct acme *a)
 {
-	return a->is_on && a->roots.n > 0 ? a->roots.all[0].cert : NULL;
+	return a->roots.n > 0 ? a->roots.all[0].cert : NULL;
 }
 
 /* Returns whether the configuration needs the internal CA, or with `first_time` one more certificate from it. */
@@ -179,6 +179,11 @@ PROBLEM_KIND(ca_not_shared, PROBLEM_WARNING,
 	"Nodes cannot share the root of the internal CA, so clients must trust one root per node.",
 	"Give the nodes the same `cluster.tls_keys`.");
 
+PROBLEM_KIND(ca_clocks_differ, PROBLEM_WARNING,
+	"A peer's internal certificate is not valid yet by this node's clock, so one of the two "
+	"issues invalid ones.",
+	"Correct the clock.");
+
 void roots_report(const struct acme *a, struct problems *list)
 {
 	const struct root *first = &a->roots.all[0];
@@ -203,6 +208,12 @@ void roots_report(const struct acme *a, struct problems *list)
 			"prints "
 			"\"%s\" on all of them, and clients may keep trusting any",
 			a->roots.n, first->cert->subject);
+	if (peers_with_other_clock(a))
+		problems_add(list, &problem_ca_clocks_differ, NULL,
+			"a certificate of %s is not valid yet by this node's clock, so clients "
+			"reject those of "
+			"one node: compare `date` on both",
+			peers_with_other_clock(a));
 	if (peers_not_sharing(a))
 		problems_add(list, &problem_ca_not_shared, NULL,
 			"%s cannot get the root of this node's internal CA, so clients need one "

@@ -112,13 +112,19 @@ void schedule_force(struct schedule *s, int64_t now_ms)
 	s->retry_at = 0;
 }
 
+bool schedule_is_from_future(const struct schedule *s, int64_t now_ms)
+{
+	return s->updated_ms / 1000 > now_ms / 1000 + 24 * HOUR;
+}
+
 /* Two nodes may change a schedule at once, as when one gets `renew` while the other asks for the
  * renewal window. The later change wins, but must not undo a request or a Retry-After. */
 bool schedule_merge(struct schedule *s, const struct schedule *other, int64_t now_ms)
 {
 	const bool is_forced = s->is_forced || other->is_forced;
-	const int64_t hold_until = max(s->hold_until, other->hold_until);
-	const bool is_newer = other->updated_ms > s->updated_ms;
+	const bool has_times = !schedule_is_from_future(other, now_ms);
+	const int64_t hold_until = max(s->hold_until, has_times ? other->hold_until : 0);
+	const bool is_newer = has_times && other->updated_ms > s->updated_ms;
 
 	if (is_newer)
 		*s = *other;

@@ -48,6 +48,10 @@ void schedule_hold(struct schedule *s, int64_t now_ms, int64_t seconds);
 
 void schedule_force(struct schedule *s, int64_t now_ms);
 
+/* Returns whether a clock that was more than a day ahead has set the times. Its backoff could outlast
+ * the certificate. */
+bool schedule_is_from_future(const struct schedule *s, int64_t now_ms);
+
 /* Merges another node's schedule for the same certificate. Returns whether `s` changed. */
 bool schedule_merge(struct schedule *s, const struct schedule *other, int64_t now_ms);
 

@@ -3,6 +3,7 @@
 #include "ctl/shared/changes.h"
 
 #include "base/textfile.h"
+#include "ctl/conf_tokens.h"
 #include "ctl/shared/diff.h"
 #include "ctl/shared/draft.h"
 #include "ctl/shared/mask.h"
@@ -75,6 +76,19 @@ static void describe_users(struct span old, struct span new, struct textbuf *out
 	free(after);
 }
 
+/* A file is not collected if the key that names it is mistyped. The nodes then report that key. */
+static bool is_still_named(struct span configuration, const char *path)
+{
+	struct conf_tokens tokens = {.rest = configuration};
+	struct conf_token t;
+
+	while (conf_next_token(&tokens, &t))
+		if (t.kind == CONF_STRING && span_eq(t.text, span_str(path)) &&
+			(strchr(path, '/') || conf_is_one_of(t.key, " users file ")))
+			return true;
+	return false;
+}
+
 void changes_describe(
 	const struct revision_content *old, const struct revision_content *new, struct textbuf *out)
 {
@@ -101,7 +115,8 @@ void changes_describe(
 			describe_users(before ? before->data : none.data, f->data, out);
 	}
 	for (size_t i = 1; i < old->n_files; i++)
-		if (written_path(old, i) && !revision_find_file(new, old->files[i].path))
+		if (written_path(old, i) && !revision_find_file(new, old->files[i].path) &&
+			!is_still_named(new->files[0].data, old->files[i].path))
 			textbuf_fmt(out, "Removed file %s\n", written_path(old, i));
 }
 

@@ -3,10 +3,12 @@
 #include "ctl/shared/command.h"
 
 #include "ctl/cluster/admin_keys.h"
+#include "ctl/cluster/own_file.h"
 #include "ctl/shared/changes.h"
 #include "ctl/shared/draft.h"
 #include "ctl/shared/editor.h"
 #include "ctl/shared/session.h"
+#include "ctl/shared/stale.h"
 #include "ctl/shared/unapplied.h"
 #include "ctl/shared/written.h"
 #include "revision/sources.h"
@@ -16,6 +18,7 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -37,7 +40,7 @@ static const char usage[] =
 	"\n"
 	"  --key FILE     sign with this key (default: admin.key beside the cluster key)\n"
 	"  --dry-run      only print the changes and check them on every node\n"
-	"  --yes          do not ask before a host goes or loses a guard\n"
+	"  --yes          do not ask before a host goes, a guard is lost or a change is undone\n"
 	"  --force        keep the revision even if a host stops working\n"
 	"  --sign-again   make a revision even if nothing changes, to replace an admin key\n"
 	"  --unencrypted  let nodes without tls.key, and so every member, read the revision\n"
@@ -47,6 +50,7 @@ static const char usage[] =
 struct request {
 	const char *key_file, *argument; /* the word after NAME; each may be NULL */
 	const char *exported_file;	 /* may be NULL */
+	const char *dir;		 /* of the files that were read on this machine, or NULL */
 	bool is_dry_run, is_forced, is_unencrypted, is_confirmed, signs_again, takes_edited;
 	struct arena *arena;
 	struct session session;
@@ -176,15 +180,17 @@ static enum session_result submit(const struct request *q, const struct revision
 								 : SESSION_PREVIEW;
 	struct revision *r = sign(q, &c);
 	enum session_result result;
+	bool is_stale;
 
 	if (!r)
 		return SESSION_REFUSED;
 	show_changes(q, &c);
+	is_stale = q->dir && stale_warn(q->arena, &q->session, &q->content, &c, q->dir);
 	result = session_apply(&q->session, r, mode);
 	revision_free(r);
 	if (mode != SESSION_PREVIEW || (result != SESSION_DONE && result != SESSION_HAS_LOSSES))
 		return result;
-	if (result == SESSION_HAS_LOSSES && !is_agreed())
+	if ((result == SESSION_HAS_LOSSES || is_stale) && !is_agreed())
 		return SESSION_FAILED;
 	/* The nodes remember the preview by its id, and would not check the same revision again. */
 	r = sign(q, &c);
@@ -235,6 +241,33 @@ static bool run_sign_again(struct request *q)
 				 .n_files = sources_count_others(&q->content)}) == SESSION_DONE;
 }
 
+/* Collects the files of an apply. A node's own file would pass every check, and remove all sites. */
+static bool collect(struct request *q, struct revision_file file,
+	const struct draft_sources *sources, struct revision_content *ret)
+{
+	q->dir = sources->dir;
+	if (!draft_collect(q->arena, file, sources, ret))
+		return false;
+	if (!draft_is_own_file(ret->files[0].data))
+		return true;
+	fprintf(stderr,
+		"aegisctl: %s%s has `shared` and nothing to serve, so it is a node's own file. To "
+		"load it, run \"systemctl reload aegislb\". To change the shared configuration, "
+		"run \"aegisctl edit\".\n",
+		sources->dir, file.path);
+	return false;
+}
+
+/* The operator later removes the shared settings from that file, which is no edit to be applied. */
+static bool is_this_nodes_file(const struct request *q, const char *path)
+{
+	char own[PATH_MAX], name[REVISION_NAME_SIZE];
+	struct stat a, b;
+
+	return stat(own_file_default(q->session.dir, own), &a) == 0 && stat(path, &b) == 0 &&
+	       a.st_dev == b.st_dev && a.st_ino == b.st_ino && own_file_shared_name(own, name);
+}
+
 static bool run_apply(struct request *q)
 {
 	const char *path = q->argument, *slash = strrchr(path, '/');
@@ -250,9 +283,10 @@ static bool run_apply(struct request *q)
 		sources.dir = arena_printf(q->arena, "%.*s", (int)(slash + 1 - path), path);
 	if (!draft_read(q->arena, path, &file.data))
 		return false;
+	sources.is_main_unsaved = is_this_nodes_file(q, path);
 	load_active(
 		q); /* may fail: an apply must be able to replace a revision that cannot be read */
-	return draft_collect(q->arena, file, &sources, &draft) &&
+	return collect(q, file, &sources, &draft) &&
 	       (is_active_already(q, &draft) || submit(q, &draft) == SESSION_DONE);
 }
 
@@ -285,7 +319,7 @@ static bool run_apply_edited(struct request *q)
 	if (slash && draft_is_newer(path, sources.since_ms) &&
 		!draft_read(q->arena, path, &file.data))
 		return false;
-	return draft_collect(q->arena, file, &sources, &draft) && submit(q, &draft) == SESSION_DONE;
+	return collect(q, file, &sources, &draft) && submit(q, &draft) == SESSION_DONE;
 }
 
 static bool run_rollback(struct request *q)
@@ -394,6 +428,7 @@ static bool run_edit(struct request *q)
 	if (!file || !editor_create(q->argument ? q->argument : file->path, before, path))
 		return false;
 	q->is_unencrypted |= was_unencrypted(q, q->active, &q->content);
+	q->dir = q->argument ? NULL : "";
 	do {
 		bool is_edited = editor_run(path);
 
@@ -533,6 +568,18 @@ static bool lacks_file(const char *word)
 	return revision_is_name(word) && !strchr(word, '.') && access(word, F_OK) < 0;
 }
 
+/* The only argument of `edit` is no NAME, so it may be a FILE. */
+static void suggest_file(const char *socket, const char *word)
+{
+	struct session s;
+
+	if (sodium_init() >= 0 && access(socket, W_OK) == 0 &&
+		session_open_quietly(socket, NULL, &s) && !text_eq(s.next.name, word))
+		fprintf(stderr, "If %s is a file, run \"aegisctl edit %s %s\".\n", word,
+			s.next.name, word);
+	sodium_memzero(&s, sizeof(s));
+}
+
 int shared_command(const char *socket, char *const *words, int n)
 {
 	const struct form *form = form_of(words[0]);
@@ -564,6 +611,8 @@ int shared_command(const char *socket, char *const *words, int n)
 		fputs("aegisctl: NAME is the value of `shared` in the nodes' files, such as web; "
 		      "REVISION is a number or an id from \"aegisctl show shared\"\n",
 			stderr);
+		if (form->run == run_edit && name && !q.argument)
+			suggest_file(socket, name);
 		return EX_USAGE;
 	}
 	q.arena = arena_new();
@@ -573,6 +622,8 @@ int shared_command(const char *socket, char *const *words, int n)
 				 form->run(&q)
 			 ? EXIT_SUCCESS
 			 : EXIT_FAILURE;
+	if (form->run == run_edit && name && !q.argument && !q.session.next.name[0])
+		suggest_file(socket, name);
 	revision_free(q.active);
 	revision_content_release(&q.content);
 	sodium_memzero(&q.session, sizeof(q.session));

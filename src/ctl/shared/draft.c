@@ -100,6 +100,23 @@ bool draft_is_users_file(struct span configuration, const char *path)
 	return false;
 }
 
+bool draft_is_own_file(struct span configuration)
+{
+	struct conf_tokens tokens = {.rest = configuration};
+	bool has_shared = false;
+	struct conf_token t;
+
+	while (conf_next_token(&tokens, &t)) {
+		if (t.kind != CONF_KEY)
+			continue;
+		if (tokens.depth == 0)
+			has_shared |= conf_is_one_of(t.key, " shared ");
+		else if (conf_is_one_of(tokens.levels[0].key, " sites listeners routes discovery "))
+			return false;
+	}
+	return has_shared;
+}
+
 /* --- collecting the files --- */
 
 unsigned collection_line(const struct text *t)

@@ -38,6 +38,9 @@ bool draft_check_file(const struct revision_file *file);
 /* Returns whether the configuration names this path as a users file. */
 bool draft_is_users_file(struct span configuration, const char *path);
 
+/* Returns whether the configuration has `shared`, and no site, listener or discovery. */
+bool draft_is_own_file(struct span configuration);
+
 /* Sets the time to now, and the author to the calling user and this machine. */
 void draft_stamp(struct revision_header *header);
 

@@ -5,6 +5,7 @@
 #include "base/escape.h"
 #include "ctl/client.h"
 #include "ctl/cluster/admin_keys.h"
+#include "ctl/cluster/own_file.h"
 #include "paths/paths.h"
 #include "rollout/reason.h"
 
@@ -31,6 +32,20 @@ void session_print(struct span text, bool is_error)
 	fflush(stdout);
 }
 
+/* Returns the text to print for a refusal. The daemon does not know that its file has changed. */
+static const char *explained(const char *response)
+{
+	char file[PATH_MAX], name[REVISION_NAME_SIZE];
+
+	if (text_starts(response, "Unknown command"))
+		return "the running daemon is older than aegisctl; upgrade it\n";
+	if (text_starts(response, "A shared configuration needs a cluster") &&
+		own_file_shared_name(own_file_default(PATHS_CLUSTER_DIR, file), name))
+		return "the running daemon is in no cluster yet; restart it: systemctl restart "
+		       "aegislb\n";
+	return response;
+}
+
 /* Returns the response, which the caller frees, or NULL after printing the error. */
 __attribute__((format(printf, 2, 3))) static char *ask(
 	const struct session *s, const char *fmt, ...)
@@ -47,11 +62,7 @@ __attribute__((format(printf, 2, 3))) static char *ask(
 		return response;
 	if (status == CLIENT_REFUSED && !s->is_quiet) {
 		fputs("aegisctl: ", stderr);
-		session_print(
-			span_str(text_starts(response, "Unknown command")
-					 ? "the running daemon is older than aegisctl; upgrade it\n"
-					 : response),
-			true);
+		session_print(span_str(explained(response)), true);
 	}
 	free(response);
 	return NULL;

@@ -148,3 +148,39 @@ def test_apply_edited_takes_the_edited_files_and_keeps_later_changes_of_the_othe
     operator.run("apply", "--edited", "--force", "web")
     assert operator.run("export") == GUARDED
     operator.run("apply", "--edited", "web", folder / "web.conf", status=64)
+
+
+def test_an_outdated_file_undoes_no_later_change_without_a_warning(operator):
+    folder, text = operator.folder, GUARDED + '@include "more.conf"\n'
+    text = text.replace("auth =", 'error_pages = ( { statuses = [401]; file = "page"; } ); auth =')
+    for name in ("page", "more.conf"):
+        (folder / name).write_text("# bob\n")
+    operator.write_users("ann", "bob")
+    operator.apply(text)
+    for name in ("users", "page", "more.conf"):
+        operator.run("edit", "--force", "web", name, editor="sed -i s/bob/eve/")
+    with Terminal(operator, "apply", folder / "web.conf") as terminal:
+        assert terminal.asks() and terminal.answer("n\n") == 1
+    assert all(f"warning: {folder / name} is older" in terminal.output for name in ("users", "page", "more.conf"))
+
+    operator.write_users("ann", "bob", "cy")
+    with Terminal(operator, "apply", "--edited") as terminal:
+        assert terminal.asks() and "users brings back a user" in terminal.output and terminal.answer("n\n") == 1
+    assert "brings back a user" in operator.apply(text) and operator.numbers()[0] == 5
+
+    # A later revision that leaves a file alone does not make its edit outdated.
+    operator.write_users("ann", "di")
+    operator.run("edit", "--force", editor="sed -i s/one/two/")
+    with Terminal(operator, "apply", folder / "web.conf") as terminal:
+        assert not terminal.asks() and terminal.popen.wait() == 0 and "active copy" not in terminal.output
+
+
+def test_a_mistaken_command_gets_the_right_advice(operator):
+    operator.apply(GUARDED)
+    assert "is a node's own file" in operator.run("apply", operator.node.conf, status=1)
+    assert "aegisctl edit web users" in operator.run("edit", "users", status=1)
+    assert "aegisctl edit web /etc/users" in operator.run("edit", "/etc/users", status=64)
+    assert "Removed file" not in operator.run("edit", editor="sed -i s/auth/atuh/", status=1)
+    (operator.folder / "web.conf").write_text('shared = "web"; listeners = ();')
+    assert "is a node's own file" in operator.run("apply", "--edited", status=1)
+    assert operator.numbers() == [1]

@@ -1,6 +1,7 @@
 #include "config/advice.h"
 
 #include "base/redact.h"
+#include "base/textfile.h"
 #include "config/middleware/group.h"
 #include "config/reader/keys.h"
 #include "http/authority.h"
@@ -137,12 +138,44 @@ bool config_find_cluster_dir(const char *file, char *ret)
 	       has_cluster_files(span_str(PATHS_CLUSTER_DIR), "", ret);
 }
 
+/* Tests whether the file now has a line that loads cluster.conf. The running daemon may have an older text. */
+static bool loads_cluster(const char *file)
+{
+	enum { SIZE_MAX_READ = 4 << 20 };
+	bool is_found = false;
+	struct textfile f;
+	char *rest;
+
+	if (textfile_read(file, SIZE_MAX_READ, TEXTFILE_NORMALIZE, &f) != 0)
+		return false;
+	rest = f.text;
+	while (rest && !is_found) {
+		const char *line;
+
+		if (text_starts(rest, "/*"))
+			rest = strstr(rest, "*/");
+		line = strsep(&rest, "\n");
+		is_found =
+			line &&
+			(text_starts(line, "shared =") ||
+				(text_starts(line, "@include") && strstr(line, "cluster.conf\"")));
+	}
+	textfile_release(&f);
+	return is_found;
+}
+
 const char *config_forgotten_cluster(const struct config *c, char buf[CONFIG_ADVICE_SIZE])
 {
 	char dir[PATH_MAX];
 
 	if (c->cluster.name || !config_find_cluster_dir(c->file, dir))
 		return NULL;
+	if (loads_cluster(c->file)) {
+		snprintf(buf, CONFIG_ADVICE_SIZE,
+			"this node is in no cluster until it restarts: run systemctl restart "
+			"aegislb");
+		return buf;
+	}
 	snprintf(buf, CONFIG_ADVICE_SIZE,
 		"this node is in no cluster, because cluster.conf is not included: add @include "
 		"\"%.800s/cluster.conf\" and restart, or delete that file",

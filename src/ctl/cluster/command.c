@@ -293,15 +293,7 @@ static int run_init(const struct request *q)
 	struct token all = q->options, own;
 	char path[PATH_MAX];
 
-	snprintf(path, sizeof(path), "%s/cluster.key", q->dir);
-	if (access(path, F_OK) == 0) {
-		fprintf(stderr,
-			"aegisctl: %s already exists, so nothing was written. \"aegisctl cluster "
-			"token\" prints its cluster's tokens.\n",
-			path);
-		return EXIT_FAILURE;
-	}
-	if (!check_vips(q) || !add_own_address(q, &all))
+	if (!cluster_files_are_absent(q->dir) || !check_vips(q) || !add_own_address(q, &all))
 		return EXIT_FAILURE;
 	generate_keys(&all);
 	own = for_role(&all, q->role ? q->role : roles);
@@ -323,6 +315,7 @@ static int offer_token(const struct request *q, struct token *all, const struct 
 	const struct role *role = q->role			     ? q->role
 				  : q->options.fields[TOKEN_VIPS][0] ? role_of(all)
 								     : own;
+	char name[REVISION_NAME_SIZE];
 
 	if (!can_offer(all, role))
 		return refuse(EXIT_FAILURE, all->fields[TOKEN_TLS_KEYS][0]
@@ -338,6 +331,9 @@ static int offer_token(const struct request *q, struct token *all, const struct 
 	printf("Run this command on the new node. It will contact %s.\n\n",
 		all->fields[TOKEN_PEERS]);
 	print_token(all, role);
+	if (all->fields[TOKEN_SHARED][0] && role == own && own_file_shared_name(q->file, name) &&
+		strcmp(name, all->fields[TOKEN_SHARED]) != 0)
+		printf("Check that name: this node has the same role, but uses \"%s\".\n", name);
 	return EXIT_SUCCESS;
 }
 

@@ -116,6 +116,13 @@ bool cluster_files_read(
 		int error = textfile_read(path_of(dir, i, path), SEAL_FILE_MAX,
 			TEXTFILE_NORMALIZE * (i != CONF_FILE), &f);
 
+		if (error == ENOENT && i == KEY_FILE) {
+			cluster_files_fail("read", path, error);
+			fputs("Run this command on a node of the cluster, or create one with "
+			      "\"aegisctl cluster init --vip ADDRESS/BITS --shared web\".\n",
+				stderr);
+			return false;
+		}
 		if (error && (i != TLS_KEY_FILE || error != ENOENT))
 			return cluster_files_fail("read", path, error);
 		if (i == CONF_FILE)
@@ -238,6 +245,22 @@ static bool check_existing(const char *path, const char *text, bool *ret_is_miss
 	return is_same;
 }
 
+bool cluster_files_are_absent(const char *dir)
+{
+	char path[PATH_MAX];
+
+	if (access(path_of(dir, KEY_FILE, path), F_OK) < 0)
+		return true;
+	fprintf(stderr,
+		"aegisctl: %s already exists, so nothing was written. \"aegisctl cluster token\" "
+		"prints its cluster's tokens. To make a new cluster, move these files away:\n",
+		path);
+	for (int i = 0; i < FILES; i++)
+		if (access(path_of(dir, i, path), F_OK) == 0)
+			fprintf(stderr, "  %s\n", path);
+	return false;
+}
+
 static bool make_dir(const char *dir)
 {
 	return (mkdir(dir, 0755) == 0 ? chmod(dir, 0755) == 0 : errno == EEXIST) ||
@@ -249,12 +272,12 @@ static bool write_files(const char *dir, const struct token *t, const struct adm
 	char conf[CONF_SIZE], path[PATH_MAX];
 	const char *texts[FILES] = {t->fields[TOKEN_KEYS], t->fields[TOKEN_TLS_KEYS],
 		conf_text(t, admins, conf), t->fields[TOKEN_ADMIN_KEY]};
-	bool is_missing[FILES] = {false};
+	bool is_missing[FILES] = {false}, is_free = true;
 
 	for (int i = 0; i < FILES; i++)
 		if (texts[i][0] && !check_existing(path_of(dir, i, path), texts[i], &is_missing[i]))
-			return false;
-	if (!make_dir(dir))
+			is_free = false;
+	if (!is_free || !make_dir(dir))
 		return false;
 	for (int i = 0; i < FILES; i++) {
 		if (!is_missing[i] || cluster_files_create(path_of(dir, i, path),

@@ -19,6 +19,9 @@ bool cluster_files_fail(const char *verb, const char *path, int error);
 /* Creates a complete file atomically. Fails if it exists. */
 bool cluster_files_create(const char *path, struct span data, struct file_access access);
 
+/* Returns false if the directory has a cluster key, and then lists all the files that it has. */
+bool cluster_files_are_absent(const char *dir);
+
 /* Writes the files for a token, and the directory if it is missing. Never changes an existing file:
  * one with other contents is an error. Leaves no new file behind after an error. */
 bool cluster_files_write(const char *dir, const struct token *t);

@@ -135,8 +135,13 @@ static void advise(const char *file, const struct textfile *f, const char *dir, 
 	else
 		put_settings(&lines, dir, name);
 	printf("\n%s is not the package's file, so it stays as it is. %s\n\n%.*s\n"
-	       "Remove the sites and other settings that the shared configuration also has.\n",
-		file, current[0] ? "Change its `shared` to:" : "Add this to it:", (int)lines.len,
+	       "Without that `shared` line, this node serves none of the cluster's sites.\n"
+	       "Delete the file's other settings, except those of this node, such as `user` and "
+	       "`group`.\n"
+	       "If a site or a listener stays, such as the package's \"welcome\", the nodes warn "
+	       "that they differ.\n",
+		file,
+		current[0] ? "Change its `shared` to:" : "Add all of this to it:", (int)lines.len,
 		lines.buf ? lines.buf : "");
 	textbuf_release(&lines);
 }

@@ -14,6 +14,7 @@
 #include "ctl/shared/draft.h"
 #include "ctl/shared/unapplied.h"
 #include "ctl/shared/written.h"
+#include "net/local_addr.h"
 #include "paths/paths.h"
 
 #include <errno.h>
@@ -45,6 +46,7 @@ struct sharing {
 	struct textbuf local;	   /* the settings that stay in the node's own file */
 	struct revision_content content;
 	const struct change *changes; /* the latest first */
+	bool replaces_conf; /* the cluster.conf of an earlier `init` has other addresses */
 };
 
 static bool exists(const char *path)
@@ -109,6 +111,16 @@ static const char *unused_name(const struct sharing *s, const char *path)
 	for (unsigned i = 2; exists(name); i++)
 		name = arena_printf(s->arena, "%s.%u", first, i);
 	return name;
+}
+
+static bool set_aside(struct sharing *s, const char *path)
+{
+	const char *aside = unused_name(s, path);
+
+	if (rename(path, aside) < 0)
+		return errno == ENOENT || cluster_files_fail("rename", path, errno);
+	record(s, aside, path);
+	return true;
 }
 
 /* --- the working configuration --- */
@@ -221,10 +233,11 @@ static bool read_pending(const struct sharing *s, struct token *ret)
 
 /* Keeps the keys of an `init` that was interrupted, or that lacked --shared. A cluster.conf from `join`
  * names another machine. */
-static bool reuse_keys(const struct sharing *s, struct token *all)
+static bool reuse_keys(struct sharing *s, struct token *all)
 {
 	struct token *earlier = arena_alloc(s->arena, sizeof(*earlier));
 	char advertise[CLUSTER_SETTING_SIZE];
+	struct addr peer;
 
 	if (read_pending(s, earlier)) {
 		take_keys(all, earlier);
@@ -234,7 +247,7 @@ static bool reuse_keys(const struct sharing *s, struct token *all)
 		return true;
 	*earlier = (struct token){0};
 	if (!exists(in_dir(s, ADMIN_KEY_FILE)) || !cluster_files_read(s->dir, earlier, advertise) ||
-		strcmp(earlier->fields[TOKEN_PEERS], all->fields[TOKEN_PEERS]) != 0) {
+		!addr_parse_ip(earlier->fields[TOKEN_PEERS], &peer) || !addr_is_local(&peer)) {
 		fprintf(stderr,
 			"aegisctl: %s has the files of another cluster. To make a new one, move "
 			"cluster.conf and the "
@@ -244,6 +257,11 @@ static bool reuse_keys(const struct sharing *s, struct token *all)
 	}
 	if (!cluster_files_read_admin_key(s->dir, earlier))
 		return false;
+	/* A forgotten --vip must not drop the earlier VIPs. */
+	s->replaces_conf =
+		(all->fields[TOKEN_VIPS][0] || !earlier->fields[TOKEN_VIPS][0]) &&
+		(strcmp(earlier->fields[TOKEN_VIPS], all->fields[TOKEN_VIPS]) != 0 ||
+			strcmp(earlier->fields[TOKEN_PEERS], all->fields[TOKEN_PEERS]) != 0);
 	take_keys(all, earlier);
 	return true;
 }
@@ -261,6 +279,8 @@ static bool write_cluster_files(struct sharing *s, const struct token *all, cons
 			!create(s, pending,
 				span_str(token_encode(all, arena_alloc(s->arena, TOKEN_TEXT_SIZE))),
 				(struct file_access){0600, (uid_t)-1, (gid_t)-1})))
+		return false;
+	if (s->replaces_conf && !set_aside(s, in_dir(s, "cluster.conf")))
 		return false;
 	for (int i = 0; i < FILES; i++)
 		is_new[i] = !exists(in_dir(s, names[i]));
@@ -281,13 +301,8 @@ static bool write_cluster_files(struct sharing *s, const struct token *all, cons
 static bool store(struct sharing *s, const char *name, struct span data)
 {
 	const char *path = arena_printf(s->arena, "%s/%s", s->state_dir, name);
-	const char *aside = unused_name(s, path);
 
-	if (rename(path, aside) == 0)
-		record(s, aside, path);
-	else if (errno != ENOENT)
-		return cluster_files_fail("rename", path, errno);
-	return create(s, path, data, s->daemon);
+	return set_aside(s, path) && create(s, path, data, s->daemon);
 }
 
 static bool store_revision(struct sharing *s, const struct token *own)

@@ -52,14 +52,32 @@ static const uint8_t *comments_above(struct span text, const uint8_t *floor, con
 	return start == text.p ? line : start;
 }
 
+/* Returns the place after the semicolon or comma that follows `end`, or `end` if there is none. Line breaks and
+ * comments may come first. */
+static const uint8_t *after_terminator(const uint8_t *end, const uint8_t *limit)
+{
+	struct conf_tokens tokens = {.rest = between(end, limit)};
+	struct conf_token t;
+
+	do {
+		const uint8_t *p = tokens.rest.p;
+
+		while (p < limit && (is_blank(*p) || *p == '\n'))
+			p++;
+		if (p < limit && (*p == ';' || *p == ','))
+			return p + 1;
+		if (p == limit || (*p != '#' && *p != '/'))
+			break;
+	} while (conf_next_token(&tokens, &t) && t.kind == CONF_COMMENT);
+	return end;
+}
+
 /* Extends a setting to its semicolon, and to whole lines if no other setting shares them. */
 static struct span extend(struct span text, const uint8_t *floor, struct span setting)
 {
 	const uint8_t *start = setting.p, *limit = span_end(text), *feed;
-	const uint8_t *end = skip_blanks(span_end(setting), limit);
+	const uint8_t *end = skip_blanks(after_terminator(span_end(setting), limit), limit);
 
-	if (end < limit && (*end == ';' || *end == ','))
-		end = skip_blanks(end + 1, limit);
 	while (start > floor && is_blank(start[-1]))
 		start--;
 	if ((start > text.p && start[-1] != '\n') ||

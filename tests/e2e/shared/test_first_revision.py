@@ -76,12 +76,15 @@ def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
             wait_until(lambda: serves(cluster, (200, "lb-01"), name, address=first.address, user="alice"), 30, name)
         issued = certificate(cluster, first)
 
+        assert "init --vip ADDRESS/BITS --shared web" in first.run("aegisctl export").stdout
         output = first.output(INIT)
         assert f"{CONF}.before-shared" in output and "admin key" in output and "@include" not in output
         assert first.path(f"{CONF}.before-shared").read_text() == WORKING
         own = first.path(CONF).read_text()
         assert all(line in own for line in ("# Two are enough.\nworkers = 2;", "socket_mode", 'group = "aegislb"'))
         assert "sites" not in own and "8081" not in own
+        assert "systemctl restart aegislb" in first.run("aegisctl export").stdout
+        wait_until(lambda: "no cluster until it restarts" in str(first.problems()), 30, "the advice to restart")
         second.output(f"cat >{CONF}", PACKAGE_FILE)
         output = second.output(f"aegisctl cluster join {only_token(output)}")
         assert f"Restart aegislb on {first.address} first" in output
@@ -114,6 +117,10 @@ def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
         assert second.output("aegisctl export 2>/dev/null | tee /run/web.conf") == exported.replace("www", "home")
         second.output("sed -i s/home.example/www.example/ /run/web.conf; aegisctl apply /run/web.conf")
         assert second.own()["number"] == 4
+
+        # The node's own file may be applied while it is complete, and be shortened afterwards.
+        second.output(f"cp {CONF} /run/own; echo '{SMALL.splitlines()[1]}' >>{CONF}; aegisctl apply --force {CONF}")
+        assert f"{CONF} has changed" not in second.output(f"cat /run/own >{CONF}; aegisctl reload")
 
 
 def test_an_ordered_certificate_stays_in_use_and_reaches_the_second_machine(tmp_path):
@@ -299,6 +306,31 @@ def test_init_keeps_the_keys_of_a_plain_init_and_sets_old_revisions_aside(first)
     assert first.is_shared() and first("cat /etc/aegislb/*.key") == keys
 
 
+def test_init_keeps_the_keys_of_an_init_that_had_no_vip(first):
+    first.write(CONF, SMALL)
+    assert "cluster init --vip" in first.refused("aegisctl cluster token --admin")
+    first("aegisctl cluster init")
+    keys = first("cat /etc/aegislb/*.key")
+    assert "cluster.conf.before-shared" in first(INIT)
+    assert first.is_shared() and first("cat /etc/aegislb/*.key") == keys and VIP in first("cat /etc/aegislb/*.conf")
+    assert 'but uses "web"' in first("aegisctl cluster token --admin --shared wbe")
+    assert "but uses" not in first("aegisctl cluster token --admin --shared web")
+
+
+def test_a_refusal_lists_all_files_that_are_in_the_way(first, second):
+    first.write(CONF, SMALL)
+    second("aegisctl cluster init")
+    for command in (f"aegisctl cluster join {only_token(first(INIT))}", "aegisctl cluster init"):
+        output = second.refused(command)
+        assert all(f"/etc/aegislb/{name}" in output for name in ("cluster.conf", "cluster.key", "tls.key", "admin.key"))
+
+
+def test_the_semicolon_of_a_local_key_may_follow_a_line_break_or_a_comment(first):
+    first.write(CONF, SMALL + 'workers = 2\n;\nnode = "a" /* b; */ ; group = "aegislb" # c\n ;\n')
+    first(INIT)
+    assert first.is_shared() and "workers = 2" in first(f"cat {CONF}")
+
+
 def test_only_an_admin_token_lets_its_node_apply(first, second):
     first.write(CONF, SMALL)
     token = only_token(first(INIT))
@@ -319,7 +351,9 @@ def test_join_changes_no_line_of_an_edited_file(first, second):
     first.write(CONF, SMALL)
     token = only_token(first(INIT))
     second.write(CONF, PACKAGE_FILE + "# mine\n")
-    advice = re.search(r'(?m)^shared = "web";\n.*\n', second(f"aegisctl cluster join {token}"))[0]
+    output = second(f"aegisctl cluster join {token}")
+    advice = re.search(r'(?m)^shared = "web";\n.*\n', output)[0]
+    assert "Delete the file's other settings" in output and '"welcome"' in output
     assert second(f"cat {CONF}") == PACKAGE_FILE + "# mine\n"
     second(f"cat >>{CONF}; aegislb -c -f {CONF}", advice)
     assert "already loads" in second(f"aegisctl cluster join {token}")

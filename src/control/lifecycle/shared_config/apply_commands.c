@@ -62,8 +62,8 @@ static json_t *id_json(const uint8_t *id)
 static struct shared_config *shared_config_of(struct command *cmd)
 {
 	if (!cmd->deps->shared_config)
-		command_error(cmd,
-			"A shared configuration needs a cluster; run \"aegisctl cluster init\".");
+		command_error(cmd, "A shared configuration needs a cluster; run \"aegisctl cluster "
+				   "init --vip ADDRESS/BITS --shared web\", and restart aegislb.");
 	return cmd->deps->shared_config;
 }
 

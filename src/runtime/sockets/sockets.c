@@ -93,16 +93,25 @@ static const struct socket_set *find_overlap(
 	return NULL;
 }
 
-static bool is_own(const void *sockets, const struct addr *bound)
+static bool has_socket(const struct sockets *s, const struct addr *bound, bool udp)
 {
-	const struct sockets *s = sockets;
 	struct addr own;
 
 	list_for_each (it, &s->all)
-		if (set_of(it)->addr.port == bound->port &&
+		if (set_of(it)->udp == udp && set_of(it)->addr.port == bound->port &&
 			stream_local(set_of(it)->fds[0], &own) == 0 && addr_eq(&own, bound))
 			return true;
 	return false;
+}
+
+static bool is_own_tcp(const void *sockets, const struct addr *bound)
+{
+	return has_socket(sockets, bound, false);
+}
+
+static bool is_own_udp(const void *sockets, const struct addr *bound)
+{
+	return has_socket(sockets, bound, true);
 }
 
 static bool bind_set(struct sockets *s, struct socket_set *set, struct listener_fd_error *ret_error)
@@ -110,7 +119,7 @@ static bool bind_set(struct sockets *s, struct socket_set *set, struct listener_
 	if (!find_overlap(s, &set->addr, set->udp))
 		return (set->udp ? udp_listen : listener_fd_open)(
 			&set->addr, set->fds, s->n_workers, ret_error);
-	if (overlap_has_foreign(&set->addr, set->udp, is_own, s)) {
+	if (overlap_has_foreign(&set->addr, set->udp, set->udp ? is_own_udp : is_own_tcp, s)) {
 		*ret_error = (struct listener_fd_error){set->udp ? "UDP bind" : "bind", EADDRINUSE};
 		return false;
 	}
@@ -179,7 +188,8 @@ static struct socket_set *open_set(struct sockets *s, const struct bind_request 
 		snprintf(at->why, at->why_size, "listener %s cannot listen on %s: %s: %s%s",
 			at->listener, at->bind->text, error.what, strerror(error.number),
 			error.number == EADDRINUSE
-				? port_holder_except(&set->addr, at->udp, is_own, s, holder)
+				? port_holder_except(&set->addr, at->udp,
+					  at->udp ? is_own_udp : is_own_tcp, s, holder)
 				: listener_fd_advice(&set->addr, at->udp, error.number, holder));
 		if (error.number == EADDRINUSE)
 			explain_overlap(s, at);

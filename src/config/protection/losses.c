@@ -128,13 +128,12 @@ static void add_default_backend(struct comparison *c, const struct config_listen
 
 static struct side list_side(struct comparison *c, const struct config *config)
 {
-	struct side s = {
-		arena_array(c->arena, config->n_listeners, sizeof(*s.all)), config->n_listeners};
+	struct listed *all = arena_array(c->arena, config->n_listeners, sizeof(*all));
 
-	for (size_t i = 0; i < s.n; i++) {
+	for (size_t i = 0; i < config->n_listeners; i++) {
 		const struct config_listener *l = &config->listeners[i];
 
-		c->listing = &s.all[i];
+		c->listing = &all[i];
 		*c->listing = (struct listed){
 			.config = config, .listener = l, .table = route_table_empty(c->arena)};
 		route_listing_run(&(struct route_listing){
@@ -142,7 +141,7 @@ static struct side list_side(struct comparison *c, const struct config *config)
 		if (l->default_backend >= 0)
 			add_default_backend(c, l);
 	}
-	return s;
+	return (struct side){all, config->n_listeners};
 }
 
 /* Clients know a listener by its address. Its name comes second, and its port third. */

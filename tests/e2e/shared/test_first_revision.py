@@ -288,7 +288,8 @@ def test_init_can_be_repeated_after_a_crash_at_any_step(first):
     for step in range(1, 30):
         first("rm -f /etc/aegislb/*.* /etc/aegislb.conf* /var/lib/aegislb/*")
         first.write(CONF, SMALL)
-        crash = f"strace -o /dev/null -e inject=link,linkat:signal=KILL:when={step}"
+        # LeakSanitizer cannot run under strace, and would fail the run that strace lets finish.
+        crash = f"LSAN_OPTIONS=detect_leaks=0 strace -o /dev/null -e inject=link,linkat:signal=KILL:when={step}"
         if first.machines.run("lb-01", f"{crash} {INIT}").returncode == 0:
             break
         assert first(f"cat {CONF}") == SMALL

@@ -73,12 +73,12 @@ static char *run(struct arena *a, const char *option, const char *file)
 	int status = out && messages
 			     ? checker_run(option, file, (int[]){-1, fileno(out), fileno(messages)})
 			     : -1;
-	char *text = status == 0 ? read_back(a, out) : NULL;
+	char *text = out && status == 0 ? read_back(a, out) : NULL;
 
 	if (status < 0)
 		fputs("aegisctl: cannot run aegislb, which must be installed with aegisctl\n",
 			stderr);
-	else if (status != 0)
+	else if (messages && status != 0)
 		fputs(read_back(a, messages), stderr);
 	if (out)
 		fclose(out);

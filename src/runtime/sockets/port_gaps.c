@@ -63,8 +63,8 @@ bool port_gaps_leave_out(
 
 bool port_gaps_can_fill(const struct port_gaps *g)
 {
-	struct listener_fd_error error;
-	int fd;
+	struct listener_fd_error error = {0};
+	int fd = -1;
 
 	for (size_t i = 0; i < g->n; i++) {
 		if ((g->all[i].use == PORT_QUIC ? udp_listen : listener_fd_open)(

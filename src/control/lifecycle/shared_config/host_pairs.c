@@ -261,7 +261,7 @@ bool host_pairs_list(
 
 void host_pairs_release(struct host_pairs *pairs)
 {
-	for (size_t i = 0; i < pairs->n; i++) {
+	for (size_t i = 0; pairs->all && i < pairs->n; i++) {
 		free(pairs->all[i].host);
 		free(pairs->all[i].name);
 		free(pairs->all[i].container);

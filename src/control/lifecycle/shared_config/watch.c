@@ -343,9 +343,11 @@ bool watch_prepare(struct watch *w, const struct config *next)
 	if (!list_running(w) || !host_pairs_list(&w->running, next, &w->pairs))
 		return false;
 	w->subjects = calloc(w->pairs.n + 1, sizeof(*w->subjects));
-	for (size_t i = 0; w->subjects && i < w->pairs.n; i++)
-		w->subjects[w->n_subjects++].pair = &w->pairs.all[i];
-	if (!w->subjects || !choose_samples(w))
+	if (!w->subjects)
+		return false;
+	for (w->n_subjects = 0; w->n_subjects < w->pairs.n; w->n_subjects++)
+		w->subjects[w->n_subjects].pair = &w->pairs.all[w->n_subjects];
+	if (!choose_samples(w))
 		return false;
 	start_round(w, PHASE_BEFORE, mono_now());
 	return true;

@@ -22,6 +22,10 @@ AC_REQUIRE_AUX_FILE([tap-driver.sh])
 AC_PATH_PROG([PYTHON3], [python3], [python3], [/usr/bin:$PATH])
 PKG_PROG_PKG_CONFIG
 
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[_Static_assert(sizeof(void *) == 8, "64 bits");]])], [],
+	[AC_MSG_ERROR([aegislb needs a 64-bit target, such as amd64 or arm64, but $CC builds 32-bit programs])])
+AC_CHECK_FUNCS([posix_spawn_file_actions_addclosefrom_np])
+
 AC_DEFUN([AEGIS_REQUIRE], [dnl NAME, pkg-config module, Debian package
 	PKG_CHECK_MODULES([$1], [$2], [],
 		[AC_MSG_ERROR([$2 is missing; on Debian or Ubuntu: apt-get install $3])])

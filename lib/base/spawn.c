@@ -2,11 +2,36 @@
 
 #include "base/spawn.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
+#include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+int spawn_close_from(posix_spawn_file_actions_t *files, int first)
+{
+#ifdef HAVE_POSIX_SPAWN_FILE_ACTIONS_ADDCLOSEFROM_NP
+	return posix_spawn_file_actions_addclosefrom_np(files, first);
+#else
+	/* For musl. A descriptor that another thread opens after this is closed by O_CLOEXEC. */
+	DIR *dir = opendir("/proc/thread-self/fd");
+	const struct dirent *entry;
+	int error = 0;
+
+	if (!dir)
+		return errno;
+	while (!error && (entry = readdir(dir)) != NULL) {
+		int fd = (int)strtol(entry->d_name, NULL, 10);
+
+		if (fd >= first)
+			error = posix_spawn_file_actions_addclose(files, fd);
+	}
+	closedir(dir);
+	return error;
+#endif
+}
 
 int spawn_program(char *const argv[], char *const env[], const int streams[3], pid_t *ret_pid)
 {
@@ -23,7 +48,7 @@ int spawn_program(char *const argv[], char *const env[], const int streams[3], p
 					 : posix_spawn_file_actions_addopen(
 						   &files, fd, "/dev/null", O_RDWR, 0);
 	if (!error)
-		error = posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+		error = spawn_close_from(&files, STDERR_FILENO + 1);
 	posix_spawnattr_init(&attr);
 	posix_spawnattr_setflags(
 		&attr, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);

@@ -510,13 +510,14 @@ static int spawn(struct upgrade *u, char **env)
 	posix_spawn_file_actions_init(&files);
 	posix_spawn_file_actions_adddup2(&files, u->childs_end, HANDOFF_FD);
 	/* While exec waits for storage, these copies would keep the clients' connections open. */
-	posix_spawn_file_actions_addclosefrom_np(&files, HANDOFF_FD + 1);
+	err = spawn_close_from(&files, HANDOFF_FD + 1);
 	posix_spawnattr_init(&attr);
 	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
 	posix_spawnattr_setsigmask(&attr, &none);
 	posix_spawnattr_setsigdefault(&attr, &all);
 	raise_ambient_capabilities();
-	err = posix_spawn(&u->spawned, u->deps.program, &files, &attr, u->deps.argv, env);
+	if (!err)
+		err = posix_spawn(&u->spawned, u->deps.program, &files, &attr, u->deps.argv, env);
 	posix_spawnattr_destroy(&attr);
 	posix_spawn_file_actions_destroy(&files);
 	return err;

@@ -53,6 +53,9 @@ const char *import_decode(
 /* Returns a path that is relative to the directory of the file `from`, as seen from here. */
 const char *import_path(struct import *im, const char *from, const char *path);
 
+/* Returns the part of a path after its last slash. */
+const char *import_basename(const char *path);
+
 /* Returns `text` as a valid name for a listener, backend or server. Different texts can collide. */
 const char *import_name(struct import *im, const char *text);
 

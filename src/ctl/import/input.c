@@ -62,6 +62,13 @@ const char *import_path(struct import *im, const char *from, const char *path)
 	return arena_printf(im->arena, "%.*s/%s", (int)(slash - from), from, path);
 }
 
+const char *import_basename(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+
+	return slash ? slash + 1 : path;
+}
+
 const char *import_name(struct import *im, const char *text)
 {
 	char *name = arena_printf(im->arena, "%.*s", NAME_MAX_BYTES, *text ? text : "_");

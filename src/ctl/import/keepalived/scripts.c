@@ -28,9 +28,10 @@ static bool concerns_only_haproxy(struct keepalived *k, const char *command)
 	char *state, *words = arena_strdup(k->im->arena, command);
 
 	for (char *w = strtok_r(words, " \t", &state); w; w = strtok_r(NULL, " \t", &state))
-		if (!ka_among(basename(w), " haproxy haproxy.service killall pkill pgrep pidof "
-					   "systemctl service -0 -x -q "
-					   "--quiet is-active status start stop restart reload "))
+		if (!ka_among(import_basename(w),
+			    " haproxy haproxy.service killall pkill pgrep pidof "
+			    "systemctl service -0 -x -q "
+			    "--quiet is-active status start stop restart reload "))
 			return false;
 	return strstr(command, "haproxy");
 }
@@ -154,7 +155,7 @@ static const char *without_signal(struct keepalived *k, node *script, const char
 	int end = 0;
 
 	if (sscanf(command, "%63s -0 %63s %n", program, name, &end) != 2 || command[end] ||
-		!ka_among(basename(program), " killall pkill ") || !is_plain(name)) {
+		!ka_among(import_basename(program), " killall pkill ") || !is_plain(name)) {
 		if (strstr(command, "kill") && strstr(command, " -0 "))
 			ka_report(k, IMPORT_DIFFERS, script,
 				"a signal needs root, so this check would always fail");
@@ -247,7 +248,8 @@ static const char *notify_call(struct keepalived *k, node *n, const char *argume
 
 	if (sscanf(command, "%63s", program) != 1 || is_replaced(k, n, command))
 		return "";
-	if (ka_among(basename(program), " systemctl service sudo ip iptables nft kill killall ") ||
+	if (ka_among(import_basename(program),
+		    " systemctl service sudo ip iptables nft kill killall ") ||
 		strstr(program, "/init.d/") || strpbrk(command, "#;&|()<>`") || n->n > 2) {
 		ka_report(k, IMPORT_DIFFERS, n,
 			"left out: expected a script that needs no root, without a user or shell "

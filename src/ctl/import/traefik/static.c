@@ -199,12 +199,12 @@ static bool reads_static_file(const struct node *provider)
 {
 	const struct node *directory = node_find(provider, "directory");
 	const struct node *file = node_find(provider, "filename");
-	const char *name = file ? basename(file->text) : "";
+	const char *name = file ? import_basename(file->text) : "";
 
 	if (directory)
 		return text_eq(directory->text, "/etc/traefik") ||
 		       text_eq(directory->text, "/etc/traefik/");
-	return text_eq(name, basename(provider->at.file)) ||
+	return text_eq(name, import_basename(provider->at.file)) ||
 	       strncmp(name, "traefik.", strlen("traefik.")) == 0;
 }
 

@@ -129,6 +129,7 @@ struct config_listener {
 	int non_tls_backend; /* likewise, for passthrough clients that do not start TLS */
 	int source_backend;  /* passthrough: see CONFIG_SOURCE_NONE */
 	bool quic;	     /* also listen on UDP */
+	bool lacks_http3;    /* `quic` was set, but config_outdated_gnutls() has turned it off */
 	bool preserve_port;  /* connect to servers on the port that the client used */
 	bool mirror;	     /* move connections to the packet path after mirror_after_ms */
 	uint64_t mirror_after_ms;

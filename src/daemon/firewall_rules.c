@@ -139,7 +139,7 @@ static struct firewall_networks clients_of(struct builder *b, const struct confi
 static void add_listener(struct builder *b, const struct config_listener *l)
 {
 	struct firewall_rule rule = {.comment = arena_printf(b->arena, "listener %s", l->name),
-		.protocols = l->quic ? FIREWALL_BOTH : FIREWALL_TCP,
+		.protocols = l->quic || l->lacks_http3 ? FIREWALL_BOTH : FIREWALL_TCP,
 		.from = clients_of(b, l)};
 
 	for (size_t i = 0; i < l->n_binds; i++) {

@@ -1,6 +1,7 @@
 #include "config-build.h"
 
 #include "base/build.h"
+#include "config/quic.h"
 #include "daemon/version.h"
 
 #include <event2/event.h>
@@ -12,7 +13,7 @@
 #include <sodium.h>
 
 #ifdef HAVE_HTTP3
-#define HTTP3 "yes"
+#define HTTP3 (config_outdated_gnutls() ? "no" : "yes")
 #else
 #define HTTP3 "no"
 #endif
@@ -24,6 +25,8 @@
 
 void version_print(FILE *out)
 {
+	const char *outdated = config_outdated_gnutls();
+
 	fprintf(out, "aegislb %s\n", build_version);
 	fprintf(out, "features: HTTP/3 %s, connection mirroring %s\n", HTTP3, MIRROR);
 	fprintf(out, "libevent %s\n", event_get_version());
@@ -34,4 +37,6 @@ void version_print(FILE *out)
 	fprintf(out, "jansson %s\n", jansson_version_str());
 	fprintf(out, "libnghttp2 %s\n", nghttp2_version(0)->version_str);
 	fprintf(out, "libidn2 %s\n", idn2_check_version(NULL));
+	if (outdated)
+		fprintf(out, CONFIG_OUTDATED_GNUTLS ".\n", outdated);
 }

@@ -27,7 +27,7 @@ def slow_response(started):
 def test_package_runs_unprivileged_and_has_http3(deployment):
     for machine in deployment.machines:
         assert machine.run(f"ps -o user= {machine.main_pid()}").strip() == "aegislb"
-    assert "libngtcp2" in deployment.nodes[0].run("ldd /usr/sbin/aegislb")
+    assert "HTTP/3 yes" in deployment.nodes[0].run("aegislb --version")
 
 
 def test_one_order_per_certificate_serves_both_nodes(deployment):

@@ -1,6 +1,7 @@
 #include "control/monitoring/problem_sources/sources.h"
 
 #include "config/advice.h"
+#include "config/quic.h"
 #include "control/security/acme/acme.h"
 #include "control/security/certs/certificates.h"
 #include "log/log.h"
@@ -42,6 +43,10 @@ PROBLEM_KIND(address_missing, PROBLEM_NOTICE, "A `bind` address is not local.",
 	"Correct it, or add the address.", .affects = "*", .is_cause = true);
 PROBLEM_KIND(certificate_unloadable, PROBLEM_WARNING,
 	"A changed certificate or CA file does not load.", "Correct the file.");
+/* A notice, because every client is still served. */
+PROBLEM_KIND(http3_unavailable, PROBLEM_NOTICE,
+	"A listener has `quic`, but the system's GnuTLS is too old for HTTP/3.",
+	"Upgrade the system, or remove `quic`.");
 
 static void check_client_auth(const struct mtls_policies *all, json_t *seen, struct problems *list)
 {
@@ -69,6 +74,9 @@ void problems_of_listeners(const struct subsystems *deps, struct problems *list)
 					"no local interface has the address of %s, so clients "
 					"cannot reach it: correct `bind`, or add the address",
 					l->binds[k].text);
+		if (l->lacks_http3)
+			problems_add(list, &problem_http3_unavailable, l->name,
+				CONFIG_OUTDATED_GNUTLS, config_outdated_gnutls());
 		problems_of_refusals(deps, l, list);
 		if (!certs)
 			continue;

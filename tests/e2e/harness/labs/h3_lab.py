@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import functools
 import os
 import pathlib
 import shlex
@@ -16,8 +17,9 @@ from harness.labs.endpoints import HOST, Endpoint, Testbed
 NO_ERROR, EXCESSIVE_LOAD, CONNECTION_REFUSED, TLS_ALERT = 0x100, 0x107, 0x2, 0x100
 
 
+@functools.cache
 def is_built_in():
-    return b"libngtcp2.so" in pathlib.Path(actors.AEGISLB).read_bytes()
+    return b"HTTP/3 yes" in subprocess.check_output([actors.AEGISLB, "--version"])
 
 
 def compile_client(folder, source=pathlib.Path(__file__).with_name("h3client.c")):

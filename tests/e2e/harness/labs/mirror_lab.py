@@ -16,7 +16,6 @@ import glob
 import os
 import re
 import select
-import shutil
 import signal
 import socket
 import struct
@@ -76,7 +75,7 @@ def libbpf():
         fd = library.bpf_map_create(9, None, 4, 4, 1, None)  # BPF_MAP_TYPE_LRU_HASH needs CAP_BPF
         if fd >= 0:
             os.close(fd)
-            return library if b"libbpf.so" in Path(shutil.which(AEGISLB)).read_bytes() else None
+            return library if b"mirroring yes" in subprocess.check_output([AEGISLB, "--version"]) else None
     return None
 
 

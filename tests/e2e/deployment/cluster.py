@@ -19,7 +19,7 @@ from harness.labs.installed_lab import join_tokens
 
 ADDRESSES = {"client": 50, "gateway": 1, "lb-01": 10, "lb-02": 11, "aegis-01": 103, "aegis-02": 104,
              "lb-03": 12, "aegis-03": 105, "lb-20": 20, "lb-21": 21, "lb-22": 22, "lb-23": 23, "lb-24": 24,
-             "lb-25": 25, "lb-26": 26, "lb-27": 27}
+             "lb-25": 25, "lb-26": 26, "lb-27": 27, "lb-28": 28, "lb-29": 29, "lb-30": 30, "lb-31": 31}
 GATEWAY, VIP = "10.10.10.1", "10.10.10.100"
 VPN_CLIENT, PUBLIC_CLIENT = "100.64.0.50", "198.51.100.50"
 ENGINES = {"aegis-01": "docker", "aegis-02": "podman"}
@@ -54,7 +54,7 @@ class Deployment(contextlib.ExitStack):
         self.base, packages = image.base_system(), self.folder / "packages"
         packages.mkdir()
         self.package, self.next_package = packages / "current.deb", packages / "next.deb"
-        self.package.write_bytes(image.build_package(self.base, self.folder / "build").read_bytes())
+        self.package.write_bytes(image.build_package(self.folder / "build").read_bytes())
         image.next_version(self.package, packages / "next")
         self.acme_sh = packages / "acme.sh.deb"
         self.acme_sh.write_bytes(image.optional_package(self.base, "acme.sh", self.folder / "download").read_bytes())
@@ -88,10 +88,11 @@ class Deployment(contextlib.ExitStack):
             Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
 
     @contextlib.contextmanager
-    def fresh_machines(self, *names, can_stall=False):
+    def fresh_machines(self, *names, can_stall=False, base=None, package=None):
         """Boots machines that have an entry in ADDRESSES, and installs the package. Keeps their journals at the end."""
         shared = [self.package.parent, *services.shared_folders()]
-        machines = [Machine(name, self.network, self.base, self.folder / name, shared, can_stall) for name in names]
+        machines = [Machine(name, self.network, base or self.base, self.folder / name, shared, can_stall)
+                    for name in names]
         with contextlib.ExitStack() as stack:
             for machine in machines:
                 stack.callback(self.running.remove, machine)
@@ -99,16 +100,16 @@ class Deployment(contextlib.ExitStack):
                 stack.callback(self.save_journal, machine)
                 self.running.append(machine)
                 machine.power_on()
-            on_each(machines, self.install)
+            on_each(machines, lambda machine: self.install(machine, package or self.package))
             yield machines
 
-    def install(self, machine):
+    def install(self, machine, package):
         machine.await_boot()
         machine.write("/etc/hostname", f"{machine.name}\n")
         machine.write("/etc/hosts", f"127.0.0.1 localhost\n{machine.address} {machine.name}\n")
         machine.write("/etc/resolv.conf", f"nameserver {GATEWAY}\n")
         machine.write("/usr/local/share/ca-certificates/pebble.crt", Path(self.ca.ca_file).read_text())
-        machine.run(f"hostname {machine.name} && update-ca-certificates && dpkg --install {self.package}")
+        machine.run(f"hostname {machine.name} && apt-get -q -y install {package} && update-ca-certificates")
 
     def configuration(self, machine):
         """Returns the machine's example file, changed only in URLs and paths."""

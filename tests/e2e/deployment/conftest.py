@@ -1,10 +1,12 @@
 """One deployment and one browser session serve all tests of this folder."""
 
 import os
+import shutil
 from pathlib import Path
 
 import pytest
 
+from deployment import image
 from deployment.cluster import Deployment
 from deployment.visitor import Visitor, chromium
 
@@ -25,6 +27,12 @@ def deployment(started):
     """Every test starts with a healthy cluster, and must repair what it breaks."""
     started.settle()
     return started
+
+
+@pytest.fixture(scope="session")
+def released_package(started, tmp_path_factory):
+    """The package of the latest release, where the machines can read it."""
+    return shutil.copy(image.released_package(started.base, tmp_path_factory.mktemp("release")), started.package.parent)
 
 
 @pytest.fixture(scope="session")

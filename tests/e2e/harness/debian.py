@@ -48,7 +48,7 @@ def chroot(root, script, mounts="", env=None):
     run("unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", setup, root, script, env=variables)
 
 
-def debootstrap(root):
+def debootstrap(root, suite=SUITE):
     require("debootstrap")
     run("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "debootstrap", "--variant=minbase",
-        SUITE, root, *filter(None, [debian_mirror()]))
+        suite, root, *filter(None, [debian_mirror()]))

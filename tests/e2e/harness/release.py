@@ -39,6 +39,15 @@ def is_complete(cache):
     return (cache / "complete").exists() and (cache / "complete").read_text() == library_versions()
 
 
+def require_commit(commit):
+    """Skip the test unless this release can be built."""
+    for tool in ("git", "autoreconf"):
+        if not shutil.which(tool):
+            pytest.skip(f"building release {commit} needs {tool}")
+    if subprocess.run([*GIT, "cat-file", "-e", f"{commit}^{{commit}}"], capture_output=True).returncode != 0:
+        pytest.skip(f"release {commit} is not in the git history (tarball or shallow clone)")
+
+
 def built_tree(commit=FIRST):
     """Return the directory with the release's sources and programs, or skip the test if there can be none."""
     if commit not in SELECTED:
@@ -46,11 +55,7 @@ def built_tree(commit=FIRST):
     cache = CACHE / f"release-{commit}"
     if is_complete(cache):
         return cache / "tree"
-    for tool in ("git", "autoreconf"):
-        if not shutil.which(tool):
-            pytest.skip(f"building release {commit} needs {tool}")
-    if subprocess.run([*GIT, "cat-file", "-e", f"{commit}^{{commit}}"], capture_output=True).returncode != 0:
-        pytest.skip(f"release {commit} is not in the git history (tarball or shallow clone)")
+    require_commit(commit)
     cache.mkdir(parents=True, exist_ok=True)
     with open(cache / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # other pytest processes wait for the first one's build

@@ -33,7 +33,8 @@ include tests/bench/local.mk
 check-programs: $(check_PROGRAMS)
 .PHONY: check-programs
 
-dist_check_SCRIPTS += tests/layering.sh tests/install.sh tests/oldest.sh
+dist_check_SCRIPTS += tests/layering.sh tests/install.sh tests/oldest.sh tests/ubuntu.sh
+EXTRA_DIST += tests/ubuntu-versions.txt
 
 # LINTERS selects some of the linters.
 lint:

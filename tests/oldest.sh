@@ -2,7 +2,7 @@
 # Usage: sh tests/oldest.sh [FOLDER]
 # Builds the programs for the oldest supported system, Ubuntu 22.04, and prints TAP. It uses gcc 11, glibc 2.34, the
 # headers of Linux 5.14 and the oldest libraries that configure accepts, as far as conda-forge has them.
-# It also compiles the TLS code against the newest OpenSSL.
+# It also compiles the TLS code against the newest OpenSSL and the sources against musl, and tries a 32-bit target.
 # FOLDER keeps the packages and the build for the next run.
 set -u
 top=$(cd "$(dirname "$0")/.." && pwd) || exit 99
@@ -22,6 +22,7 @@ skip() {
 }
 
 command -v micromamba >/dev/null || skip 'the build for the oldest system needs micromamba'
+command -v musl-gcc >/dev/null || skip 'the build for the oldest system needs musl-tools'
 [ "$(uname -m)" = x86_64 ] || skip 'the build for the oldest system needs x86_64'
 
 if [ $# -gt 0 ]; then
@@ -109,10 +110,44 @@ suits_openssl_4() {
 		-isystem "$work/openssl4/include" -I"$work/build" -Ilib -Isrc
 }
 
+# musl's headers come first, and this system's supply the other libraries. Those are built for glibc, so nothing is linked.
+suits_musl() {
+	mkdir -p "$work/musl/sys" && cd "$top" || return
+	grep -v ADDCLOSEFROM "$work/build/config-build.h" >"$work/musl/config-build.h"
+	printf '#define %s\n' __THROW '__nonnull(x)' __BEGIN_DECLS __END_DECLS >"$work/musl/sys/cdefs.h"
+	{ echo '#include <sys/cdefs.h>' && cat /usr/include/crypt.h; } >"$work/musl/crypt.h"
+	find src lib -name '*.c' ! -name '*.bpf.c' -print0 | xargs -0 -n 50 -P "$(nproc)" musl-gcc -std=gnu17 -fsyntax-only -Werror \
+		-isystem "$work/musl" -idirafter /usr/include -idirafter /usr/include/x86_64-linux-gnu -Ilib -Isrc -DPKGLIBEXECDIR='""'
+}
+
+# The child lists its descriptors. ls itself opens number 3.
+spawns_with_musl() {
+	musl-gcc -o "$work/musl/spawn" -I"$work/musl" -I"$top/lib" "$top/lib/base/spawn.c" -x c - <<-'END' || return
+		#include "base/spawn.h"
+		int main(void)
+		{
+			char *argv[] = {"/bin/ls", "-m", "/proc/self/fd", 0};
+			return spawn_program(argv, argv + 3, (int[]){-1, 1, 2}, &(pid_t){0});
+		}
+	END
+	[ "$("$work/musl/spawn" 5</dev/null 8</dev/null)" = '0, 1, 2, 3' ]
+}
+
+# These flags avoid the need for a 32-bit C library.
+refuses_32_bits() {
+	mkdir -p "$work/i686" && cd "$work/i686" &&
+		! "$top/configure" --build=x86_64-linux-gnu --host=i686-linux-gnu CC='gcc -m32 -nostdlib' \
+			CPPFLAGS='-nostdinc -isystem /usr/include/x86_64-linux-musl' LDFLAGS=-Wl,--unresolved-symbols=ignore-all 2>errors &&
+		grep 'needs a 64-bit target' errors
+}
+
 step 'the old compiler and libraries install' install_packages
 step 'configure accepts them' configure
 step 'the programs compile and link without warnings' build
 step 'the programs call nothing newer than jansson 2.13' avoids_new_jansson
 step 'the daemon runs with the old libraries' runs
 step 'the sources also compile with OpenSSL 4 without warnings' suits_openssl_4
+step 'the sources compile with musl' suits_musl
+step 'with musl, a child inherits only its standard streams' spawns_with_musl
+step 'configure refuses a 32-bit target' refuses_32_bits
 echo "1..$count"

@@ -67,7 +67,7 @@ programs_load() {
 			! grep -v 'libcurl.*no version information' "$program.libraries" | grep -E 'not found|undefined|no version' || return
 	done
 	"$folder/aegislb" --version | grep -F "OpenSSL $(rows | sed -n 's/.* openssl=\([0-9.]*\).*/\1/p') " &&
-		"$folder/aegislb" -c -f "$work/package/etc/aegislb.conf"
+		"$folder/aegislb" -c -f "$top/etc/passthrough.conf"
 }
 
 rm -rf "$work/package" && dpkg-deb --extract "$package" "$work/package" || exit 99

@@ -61,33 +61,30 @@ def test_reload(deployment, visitor):
         on_each(deployment.machines, lambda machine: machine.run("systemctl reload aegislb"))
 
 
-def upgrade_all(deployment, visitor, package):
+def install_on_all(deployment, visitor, package):
     issued = deployment.ca.issued()
     with uninterrupted(deployment, visitor):
         for machine in deployment.machines:
             old = machine.main_pid()
-            assert "failed" not in machine.run(f"dpkg --install {package}")
+            assert "failed" not in machine.run(f"apt-get -q -y install --allow-downgrades {package}")
             assert machine.main_pid() not in (0, old)
             assert machine.run("systemctl show --property NRestarts --value aegislb").strip() == "0"
     assert deployment.ca.issued() == issued
 
 
-def test_upgrade_from_the_latest_release(deployment, visitor, released_package):
+def test_downgrade_to_the_latest_release_and_upgrade_from_it(deployment, visitor, released_package):
     def versions():
         return {member["version"] for member in deployment.balancers[0].show("cluster")["members"]}
 
     current = versions()
-    for machine in deployment.machines:
-        machine.run(f"systemctl stop aegislb && dpkg --install {released_package}")
-        deployment.settle()
-    deployment.await_service()
-    assert versions().isdisjoint(current)
-    upgrade_all(deployment, visitor, deployment.package)
+    install_on_all(deployment, visitor, released_package)
+    wait_until(lambda: versions().isdisjoint(current), 30, "the released version on all members")
+    install_on_all(deployment, visitor, deployment.package)
     wait_until(lambda: versions() == current, 30, "the new version on all members")
 
 
 def test_package_upgrade(deployment, visitor):
-    upgrade_all(deployment, visitor, deployment.next_package)
+    install_on_all(deployment, visitor, deployment.next_package)
 
 
 def test_restart_of_the_standby(deployment, visitor):

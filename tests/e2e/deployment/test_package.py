@@ -153,7 +153,7 @@ def test_a_pair_of_the_latest_release_is_upgraded_under_traffic(started, client,
         with mirrored_connection(owner):
             with repeating(request):
                 for machine in (standby, owner):
-                    machine.run(f"apt-get -q -y -o Dpkg::Options::=--force-confold install {started.package}")
+                    machine.run(f"apt-get -q -y install {started.package}")
                     assert machine.run("aegisctl show version") == client.run("aegisctl show version") != old
             owner.write("/root/web.conf", configuration.replace("hello", "changed"))
             owner.run("aegisctl apply web /root/web.conf")

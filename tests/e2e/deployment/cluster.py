@@ -9,6 +9,7 @@ import concurrent.futures
 import contextlib
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 from deployment import image, services
 from deployment.machine import Machine
@@ -76,6 +77,10 @@ class Deployment(contextlib.ExitStack):
         on_each(self.machines, self.configure)
         self.await_certificates()
         self.settle()
+
+    def online(self):
+        """Returns a context in which the test has the host's network, and so reaches apt's mirror."""
+        return lab.inside(SimpleNamespace(fd=self.network.home))
 
     def put_client_behind_gateway(self):
         gateway = self.network.machines["gateway"]

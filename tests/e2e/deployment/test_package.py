@@ -20,7 +20,7 @@ SHARED = f"""listeners = (
     {{ name = "web"; mode = "http"; bind = ["*:443"]; quic = true;
       tls = {{ certificates = ["/etc/aegislb/site.pem"]; }};
       routes = ( {{ respond = {{ body = "hello"; }}; }} ); }},
-    {{ name = "echo"; mode = "tcp"; bind = ["*:7007"]; mirror = true; backend = "echo"; }} );
+    {{ name = "echo"; mode = "tcp"; bind = ["*:7007"]; mirror = true; default_backend = "echo"; }} );
 backends = ( {{ name = "echo"; proxy_protocol = "off"; health = {{ type = "tcp"; }}; servers = ["{GATEWAY}:PORT"]; }} );
 """
 

@@ -39,8 +39,9 @@ def test_no_new_connection_fails_of_64_at_a_time(site):
         for _ in range(12):
             started = time.monotonic()
             try:
-                done.append((started, site.get().split()[0]))
-            except (OSError, IndexError):
+                done.append((started, site.get(timeout=60).split()[0]))
+            except (OSError, IndexError) as error:
+                print(repr(error))
                 failed_since.append(started)
 
     threads = [threading.Thread(target=client) for _ in range(64)]

@@ -441,9 +441,9 @@ def test_who_is_back_while_one_still_doubts_it_is_told_as_alive(towns):
 
 
 def slow_program(town):
-    """A program for `notify` that takes a while; it writes what it was told to the file told(node)."""
+    """A program for `notify` that takes a while, and waits while the file `hold` exists. told(node) returns its events."""
     program = town.folder / "notify"
-    program.write_text("#!/bin/sh\nsleep 0.2\n"
+    program.write_text(f"#!/bin/sh\nwhile sleep 0.2 && [ -e {town.folder}/hold ]; do :; done\n"
                        f"echo $AEGISLB_EVENT $AEGISLB_SERVER $AEGISLB_STATE >> {town.folder}/told-$AEGISLB_NODE\n")
     program.chmod(0o755)
     return f'notify = "{program}";'
@@ -456,10 +456,15 @@ def told(node):
 def test_a_program_is_told_of_the_end_too(town):
     town.start("lb-01", "lb-02", cluster_more=slow_program(town))
     owner = town.wait_owner()
+    (town.folder / "hold").touch()
     for state in ("drain", "ready", "drain"):
         owner.ask(f"set server aegis/aegis-01 state {state} local")
-    owner.end()
-    assert "vip dropped\n" in told(owner) and told(owner).endswith("server aegis-01 READY\nserver aegis-01 DRAIN\n")
+    owner.send(signal.SIGTERM)
+    wait_until(lambda: owner.name not in town.owners(), what="the VIP to be dropped")
+    (town.folder / "hold").unlink()
+    assert owner.exit_status() == 0
+    assert re.findall(r"server aegis-01 (DRAIN|READY)", told(owner)) == ["DRAIN", "READY", "DRAIN"]
+    assert "vip dropped\n" in told(owner).partition("READY")[0], "VIP events go first"
 
 
 def test_what_waits_for_a_program_is_told_after_an_upgrade(town):

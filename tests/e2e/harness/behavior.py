@@ -151,10 +151,19 @@ class Run:
         self.results[f"{phase}: {method} {url} on {listener['name'][1:-1]}"] = result
         return result
 
+    def command(self, command):
+        """A check waits until the node reports no late heartbeats, which a busy test machine causes at any time."""
+        def run():
+            done = subprocess.run([*self.ctl, *command.split()], capture_output=True, text=True, timeout=TIMEOUT)
+            return None if "--check" in command and "sends heartbeats late" in done.stdout else done
+        return wait_until(run, 30, "heartbeats to be on time")
+
     def commands(self, phase, *commands):
         for command in commands:
-            done = subprocess.run([*self.ctl, *command.split()], capture_output=True, timeout=TIMEOUT)
+            done = self.command(command)
             self.results[f"{phase}: {command}"] = f"exit {done.returncode}"
+            if done.returncode and phase != "many failures":
+                print(f"{phase}: {self.ctl[0]} {command}:\n{done.stdout}{done.stderr}")
 
     def play(self, conf, urls):
         served = [(listener, url) for listener in conf["listeners"] for url in urls for method in ("GET", "POST")

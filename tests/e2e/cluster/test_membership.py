@@ -98,7 +98,7 @@ def test_what_show_cluster_says_has_the_shape_that_tools_read(town):
 
 
 def test_who_is_killed_is_dead_soon_and_alive_when_it_is_back(town):
-    town.start(http=HTTP)
+    town.start(http=HTTP, profile="slow")
     wait_until(lambda: metric(town.nodes["lb-01"], 'aegislb_cluster_lifelines{state="open"}') == 2, what="lifelines")
     town.nodes["lb-02"].kill()
     town.wait_state("lb-02", "dead")
@@ -108,7 +108,7 @@ def test_who_is_killed_is_dead_soon_and_alive_when_it_is_back(town):
 
 
 def test_who_is_stopped_has_left_and_comes_back(town):
-    town.start()
+    town.start(profile="slow")
     town.nodes["lb-02"].end()
     town.wait_state("lb-02", "left")
     assert not log_of(town.nodes["lb-01"], "lb-02.*is dead")

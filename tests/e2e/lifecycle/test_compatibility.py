@@ -355,6 +355,7 @@ def test_mixed_cluster_enforces_and_lifts_bans_in_both_directions(mixed):
         wait_until(lambda: not bans(receiver) and is_served(receiver), what=f"{receiver.name} to lift the ban")
 
 
+@pytest.mark.exclusive  # under TSan on a busy machine, this many servers stall a node beyond its socket timeout
 def test_mixed_cluster_shares_health_results_in_both_directions(towns, commit, released, monkeypatch):
     """The checked servers are in the first two records, in the last record and in the document's body."""
     def backend(name, count, check):

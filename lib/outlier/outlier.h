@@ -199,7 +199,7 @@ struct outlier_reply outlier_respond(
 /* Records the partner's reply. */
 void outlier_replied(struct outlier_group *g, const struct outlier_reply *r, struct mono now);
 
-/* Tests whether the partner has been of no use for a while, so that another node should be tried. */
+/* Tests whether to try another node: the partner has lost its servers, or has not helped for a while. */
 bool outlier_needs_other_partner(const struct outlier_group *g);
 
 /* Forgets the partner's replies and its lease. Call it when the partner changes. */

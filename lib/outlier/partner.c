@@ -104,8 +104,10 @@ void outlier_replied(struct outlier_group *g, const struct outlier_reply *r, str
 
 bool outlier_needs_other_partner(const struct outlier_group *g)
 {
-	return !has_lease(g) &&
-	       mono_diff_us(g->partner.helped_at, g->partner.asked_at) / 1000 >= USELESS_MS;
+	/* The reply of a partner whose servers are down can arrive before its announcement. */
+	if (has_lease(g))
+		return g->partner.summary.in_service == 0;
+	return mono_diff_us(g->partner.helped_at, g->partner.asked_at) / 1000 >= USELESS_MS;
 }
 
 void outlier_forget_partner(struct outlier_group *g)

@@ -9,6 +9,7 @@
 #include "textbuf/textbuf.h"
 #include "tls/client.h"
 
+#include <openssl/err.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -114,6 +115,18 @@ static void plan_headers(struct test_request *t, const struct test_request_setup
 	t->health.n_headers = n;
 }
 
+/* A listener of aegislb accepts these groups. The system's default can be P-384, which costs so much more
+ * that the test requests of an apply delay heartbeats. A system that lacks one of them keeps its default. */
+static bool plan_tls(struct test_request *t, const struct test_target *to)
+{
+	if (!probe_plan_open_tls(&t->plan))
+		return false;
+	if (!to->backend && !to->is_passthrough &&
+		SSL_CTX_set1_groups_list(t->plan.tls, "X25519:P-256:P-384") != 1)
+		ERR_clear_error();
+	return true;
+}
+
 /* Describes the request as the settings of a health check. Returns false if out of memory. */
 static bool plan_request(struct test_request *t, const struct test_request_setup *setup)
 {
@@ -152,8 +165,7 @@ static bool plan_request(struct test_request *t, const struct test_request_setup
 		t->tls.server_name = to->sni;
 		t->plan.backend_tls = &t->tls;
 	}
-	return !t->path.failed &&
-	       (!to->tls || t->plan.backend_tls || probe_plan_open_tls(&t->plan));
+	return !t->path.failed && (!to->tls || t->plan.backend_tls || plan_tls(t, to));
 }
 
 static void drop_generation(struct test_request *t)

@@ -172,6 +172,9 @@ def test_a_drain_survives_every_restart_and_an_upgrade(town):
 
 def test_saved_members_apply_at_once_and_replace_a_dead_peer(town):
     only_peer, balancer, node, other = town.nodes.values()
+    for member, line in (balancer, "listener aegis-01 "), (balancer, "listener aegis-02 "), (node, "balancer lb-02 "):
+        file = member.folder / "state/members"  # written in the background
+        wait_until(lambda: file.exists() and line in file.read_text(), what=f"{member.name} to save its members")
     for member in (only_peer, balancer, node, other):
         member.kill()
     balancer.start()

@@ -7,6 +7,7 @@ The test runs on the client. The CA and the DNS server run on the gateway. The o
 
 import concurrent.futures
 import contextlib
+import shutil
 import subprocess
 from pathlib import Path
 from types import SimpleNamespace
@@ -100,6 +101,8 @@ class Deployment(contextlib.ExitStack):
                     for name in names]
         with contextlib.ExitStack() as stack:
             for machine in machines:
+                if machine.folder.exists():  # an earlier test has used the name
+                    shutil.rmtree(machine.folder)
                 stack.callback(self.running.remove, machine)
                 stack.callback(machine.power_off)
                 stack.callback(self.save_journal, machine)

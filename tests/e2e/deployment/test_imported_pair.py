@@ -1,6 +1,5 @@
 """An HAProxy and keepalived pair is imported into one file, which runs from the package on both machines."""
 
-import shutil
 import subprocess
 
 import pytest
@@ -42,8 +41,6 @@ def pair(started):
         yield machines
         for machine in machines:
             machine.run("systemctl stop aegislb")
-    for machine in machines:
-        shutil.rmtree(machine.folder)
 
 
 def test_imported_pair_fails_over(pair):

@@ -3,7 +3,6 @@
 import concurrent.futures
 import contextlib
 import http.client
-import shutil
 import socket
 import time
 from types import SimpleNamespace
@@ -62,8 +61,6 @@ def cluster(started, authority):
         yield SimpleNamespace(machines=machines, trust=authority.trust)
         for machine in machines:
             machine.run("systemctl stop aegislb")
-    for machine in machines:
-        shutil.rmtree(machine.folder)
 
 
 def connect(cluster):

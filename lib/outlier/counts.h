@@ -5,38 +5,29 @@
 
 #include <stdbool.h>
 
-/* A request is late once the server has had it for this long without beginning its response. */
-enum { OUTLIER_LATE_MS = 500 };
-
-/* Reads are GET, HEAD and OPTIONS. Many applications take much longer for writes. */
-enum outlier_class { OUTLIER_READ, OUTLIER_WRITE, OUTLIER_CLASSES };
+/* A request is late, and then overdue, once the server has had it for this long without beginning its
+ * response. A server's overdue requests are compared with its siblings' late ones, so that a server
+ * that is only a little slower stays in service. */
+enum { OUTLIER_LATE_MS = 500, OUTLIER_OVERDUE_MS = 1000 };
 
 enum outlier_count {
-	/* These four have one entry for each class. */
+	/* These are part of the cluster protocol, in this order. */
 	OUTLIER_SERVED, /* responses that are no failure */
-	OUTLIER_SERVED_LATE = OUTLIER_SERVED + OUTLIER_CLASSES,
-	OUTLIER_SERVED_LATE_US = OUTLIER_SERVED_LATE + OUTLIER_CLASSES,
-	OUTLIER_WAITING = OUTLIER_SERVED_LATE_US + OUTLIER_CLASSES, /* gauge: late requests */
-
-	OUTLIER_UPLOADING = OUTLIER_WAITING + OUTLIER_CLASSES, /* gauge: slow uploads in progress */
-	OUTLIER_SERVED_US,
-	OUTLIER_BYTES,	/* sent to clients */
-	OUTLIER_LATE,	/* requests that became late */
+	OUTLIER_SERVED_LATE,
 	OUTLIER_FAILED, /* error responses, invalid responses, resets and timeouts */
-	OUTLIER_FAILED_READS,
-	/* Failed and abandoned writes whose server round robin has chosen. */
-	OUTLIER_BAD_ROTATED,
-	OUTLIER_REFUSED,   /* the failures that suggest overload: 503, 504 and timeouts */
+	OUTLIER_LATE,
+	OUTLIER_OVERDUE,
 	OUTLIER_ABANDONED, /* late requests whose client left */
-	/* A read that failed or was late here was repeated on a sibling. The sibling served it well,
-	 * which confirms the fault, or did no better. */
-	OUTLIER_CONFIRMED,
-	OUTLIER_REFUTED,
+	OUTLIER_SHARED_COUNTS,
+
+	/* A request is free if neither a cookie nor `source` has chosen its server. */
+	OUTLIER_FREE_FAILED = OUTLIER_SHARED_COUNTS,
+	OUTLIER_FREE_OVERDUE,
+	OUTLIER_WAITING,   /* gauge: late requests */
+	OUTLIER_UPLOADING, /* gauge: slow uploads that make progress */
+	OUTLIER_BYTES,	   /* sent to clients */
 	OUTLIER_COUNTS
 };
-
-/* The ways in which requests go wrong. Losses are abandoned and refused requests. */
-enum outlier_symptom { OUTLIER_FAILURES, OUTLIER_DELAYS, OUTLIER_LOSSES, OUTLIER_SYMPTOMS };
 
 /* Tests for an error response. Any client can get 501 or 505 with an unknown method or version. */
 static inline bool outlier_is_failure(unsigned status)

@@ -3,8 +3,11 @@
 #include <string.h>
 
 enum { VERSION = 1 };
-enum { WANTS_LEASE = 1, WANTS_TEST = 2 };
-enum { GRANTS_LEASE = 1, IS_BROKEN = 2, HAS_SAMPLE = 4, HAS_QUEUE = 8 };
+enum { WANTS_LEASE = 1, WANTS_TEST = 2, IS_CONFIRMED = 4 };
+enum { GRANTS_LEASE = 1, IS_BROKEN = 2, HAS_TOTALS = 16 };
+
+/* Only 0.4.0 uses these bytes of a reply, and the flags 4 and 8. It takes zeros for no statistics. */
+static const uint8_t unused[7];
 
 static void put_name(struct wire_writer *w, const char *name)
 {
@@ -27,7 +30,8 @@ static void read_name(struct wire_reader *r, char *ret, size_t size)
 void outlier_query_write(struct wire_writer *w, const struct outlier_query *q)
 {
 	wire_put_u8(w, VERSION);
-	wire_put_u8(w, (q->wants_lease ? WANTS_LEASE : 0) | (q->wants_test ? WANTS_TEST : 0));
+	wire_put_u8(w, (q->wants_lease ? WANTS_LEASE : 0) | (q->wants_test ? WANTS_TEST : 0) |
+			       (q->is_confirmed ? IS_CONFIRMED : 0));
 	wire_put_u64(w, q->stamp);
 	wire_put_u16(w, q->backend);
 	wire_put_u32(w, q->max_age_ms);
@@ -44,6 +48,7 @@ bool outlier_query_read(struct span message, struct outlier_query *ret)
 
 	ret->wants_lease = flags & WANTS_LEASE;
 	ret->wants_test = flags & WANTS_TEST;
+	ret->is_confirmed = flags & IS_CONFIRMED;
 	ret->stamp = wire_u64(&r);
 	ret->backend = wire_u16(&r);
 	ret->max_age_ms = wire_u32(&r);
@@ -56,9 +61,8 @@ bool outlier_query_read(struct span message, struct outlier_query *ret)
 
 void outlier_reply_write(struct wire_writer *w, const struct outlier_reply *r)
 {
-	const struct outlier_summary *s = &r->summary;
-	unsigned flags = (r->grants_lease ? GRANTS_LEASE : 0) | (s->is_broken ? IS_BROKEN : 0) |
-			 (s->has_sample ? HAS_SAMPLE : 0) | (s->has_queue ? HAS_QUEUE : 0);
+	unsigned flags = (r->grants_lease ? GRANTS_LEASE : 0) | (r->is_broken ? IS_BROKEN : 0) |
+			 (r->has_totals ? HAS_TOTALS : 0);
 
 	wire_put_u8(w, VERSION);
 	wire_put_u8(w, (uint8_t)flags);
@@ -67,29 +71,28 @@ void outlier_reply_write(struct wire_writer *w, const struct outlier_reply *r)
 	wire_put_u8(w, (uint8_t)r->result);
 	wire_put_u32(w, r->age_ms);
 	wire_put_u32(w, r->took_ms);
-	wire_put_u16(w, s->in_service);
-	wire_put_bytes(w, span_of(s->percent, sizeof(s->percent)));
-	wire_put_u32(w, s->latency_ms);
+	wire_put_u16(w, r->in_service);
+	wire_put_bytes(w, span_of(unused, sizeof(unused)));
+	for (size_t i = 0; r->has_totals && i < OUTLIER_SHARED_COUNTS; i++)
+		wire_put_u32(w, r->totals[i]);
 }
 
 bool outlier_reply_read(struct span message, struct outlier_reply *ret)
 {
 	struct wire_reader r = wire_read(message);
 	unsigned version = wire_u8(&r), flags = wire_u8(&r);
-	struct outlier_summary *s = &ret->summary;
 
 	ret->grants_lease = flags & GRANTS_LEASE;
-	s->is_broken = flags & IS_BROKEN;
-	s->has_sample = flags & HAS_SAMPLE;
-	s->has_queue = flags & HAS_QUEUE;
+	ret->is_broken = flags & IS_BROKEN;
+	ret->has_totals = flags & HAS_TOTALS;
 	ret->stamp = wire_u64(&r);
 	ret->backend = wire_u16(&r);
 	ret->result = wire_u8(&r);
 	ret->age_ms = wire_u32(&r);
 	ret->took_ms = wire_u32(&r);
-	s->in_service = wire_u16(&r);
-	for (size_t i = 0; i < OUTLIER_SYMPTOMS; i++)
-		s->percent[i] = wire_u8(&r);
-	s->latency_ms = wire_u32(&r);
+	ret->in_service = wire_u16(&r);
+	wire_bytes(&r, sizeof(unused));
+	for (size_t i = 0; i < OUTLIER_SHARED_COUNTS; i++)
+		ret->totals[i] = ret->has_totals ? wire_u32(&r) : 0;
 	return version == VERSION && !r.failed && ret->result <= OUTLIER_TEST_TIMED_OUT;
 }

@@ -20,20 +20,11 @@ enum outlier_result {
 	OUTLIER_TEST_TIMED_OUT,
 };
 
-/* How the servers that are in service cope with their recent requests. */
-struct outlier_summary {
-	uint16_t in_service;
-	bool is_broken;	 /* each of them fails or ignores both clients and test requests */
-	bool has_sample; /* there were enough requests for the percentages */
-	bool has_queue;
-	uint8_t percent[OUTLIER_SYMPTOMS];
-	uint32_t latency_ms; /* the mean time to a response */
-};
-
 struct outlier_query {
 	uint64_t stamp; /* the sender's clock, which the reply repeats */
 	bool wants_lease;
 	bool wants_test;
+	bool is_confirmed;   /* the lease is for a server that fails or ignores test requests */
 	uint32_t max_age_ms; /* a test that began this recently will do */
 	/* The caller sets the other members. */
 	uint16_t backend; /* the reply repeats it */
@@ -49,7 +40,10 @@ struct outlier_reply {
 	bool grants_lease;
 	enum outlier_result result; /* of the last test */
 	uint32_t age_ms, took_ms;   /* both from the start of that test */
-	struct outlier_summary summary;
+	uint16_t in_service;
+	bool is_broken;				/* none of those servers works */
+	bool has_totals;			/* 0.4.0 sends none */
+	uint32_t totals[OUTLIER_SHARED_COUNTS]; /* of the servers in service; they wrap around */
 };
 
 void outlier_query_write(struct wire_writer *w, const struct outlier_query *q);

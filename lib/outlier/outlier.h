@@ -1,6 +1,6 @@
-/* Outlier detection: decides which servers of a backend to eject, and when they return
- * (doc/internals/outlier-detection.md). Counts of real requests only raise a suspicion. An ejection
- * needs a comparison with a sibling, which may be the same application on another node.
+/* Outlier detection: decides which servers of a backend get no new free requests, when their bound
+ * clients move too, and when they return (doc/internals/outlier-detection.md). It has no way to touch
+ * a running request.
  *
  * There is no I/O, clock or allocation here. The caller zeroes the structs and keeps the inputs
  * current. It calls outlier_step() when that is due, and within OUTLIER_STEP_MS of a bad request or
@@ -11,101 +11,70 @@
 #include "outlier/message.h"
 #include "outlier/status.h"
 
-enum { OUTLIER_STEP_MS = 50, OUTLIER_TEST_TIMEOUT_MS = 15000, OUTLIER_CLIENTS = 8 };
+/* A test request waits for long, because only its response shows that a blocked server is working
+ * through the requests of clients that have left. */
+enum { OUTLIER_STEP_MS = 50, OUTLIER_TEST_TIMEOUT_MS = 60000 };
 
-/* A weighted mean in which old requests fade. */
-struct outlier_window {
-	double sum, weight;
-};
+enum outlier_symptom { OUTLIER_FAILURES, OUTLIER_DELAYS, OUTLIER_SYMPTOMS };
 
 struct outlier_test {
 	enum outlier_result result;
 	struct mono started;
 	uint64_t took_ms;
+	bool is_remote; /* the partner ran it */
 };
 
-/* How long the application normally takes, by class of request. */
-struct outlier_norm {
-	struct outlier_window late[OUTLIER_CLASSES], late_ms[OUTLIER_CLASSES];
+struct outlier_sample {
+	uint64_t bad, good;
 };
 
-/* A server's record for one symptom. */
-struct outlier_trend {
-	struct outlier_window recent, usual;
-	double score; /* the natural log of the odds that it does worse than its siblings */
-	uint64_t clients[OUTLIER_CLIENTS]; /* the last ones affected; 0: none */
-	unsigned next_client;
+/* The requests since a server began to do much worse than its siblings, by one symptom. */
+struct outlier_run {
+	struct mono since, last_at; /* of the bad requests; zero: there is no run */
+	struct outlier_sample own, siblings;
+	uint64_t free; /* of own.bad */
+	uint64_t in_a_row;
+	uint64_t shifted; /* the value of `free` at the last shift of the rotation */
+	unsigned shifts;
 };
 
-/* What a server's clients have seen. */
-struct outlier_traffic {
-	uint64_t seen[OUTLIER_COUNTS], added[OUTLIER_COUNTS]; /* up to this step, and in it */
-	struct outlier_trend trends[OUTLIER_SYMPTOMS];
-	struct outlier_window latency_ms, failed_reads;
-	struct mono served_at, streamed_at;
-	/* Since the last good response: when a request first became late, and two counts. */
-	struct mono quiet_since;
-	uint64_t failed, abandoned;
-	bool began_with_write;
-	uint64_t bad_writes; /* in a row, all placed by round robin */
-	struct mono failed_at, late_at;
-};
-
-/* A series of test requests to a server that is in service. */
-struct outlier_suspicion {
+/* A period in which requests wait and none gets a response. */
+struct outlier_wait {
 	struct mono since; /* zero: none */
-	struct mono behind_since;
-	struct mono round_since;    /* when the suspect and the witness were last asked together */
-	struct mono contrast_since; /* the witness has been much faster since then */
-	unsigned rounds;	    /* that the suspect failed and the witness passed */
-	unsigned slow_tests;
-	uint64_t slowest_ms; /* of its test requests */
-	uint64_t prompt, late, abandoned;
-	bool has_late[OUTLIER_CLASSES], began_with_write;
-	struct outlier_norm norm; /* from before the suspicion */
-};
-
-/* The repetition of some failed or late reads on a sibling. */
-struct outlier_comparison {
-	struct mono since; /* zero: none */
-	enum outlier_symptom symptom;
-	uint64_t confirmed;
-	uint64_t served_by_siblings; /* local ones, in the meantime */
-	struct mono allowed_at, not_before;
-	unsigned refutations;
-	unsigned shifts; /* of the rotation */
-	uint64_t bad_at_shift;
+	struct mono active_at;
+	uint64_t abandoned;
+	bool has_lost; /* a request has failed or was abandoned */
 };
 
 struct outlier_ejection {
-	bool is_tested; /* test requests show the fault, so they also show its end */
-	bool has_moved_all;
-	bool had_few_clients, affects_many;
-	uint64_t prompt_ms; /* a test request that takes longer does not pass */
-	struct mono resumed_at, behind_since, hold_until, stage_since, strained_since;
-	uint64_t served, failed; /* in this stage of the return */
-	struct mono measured_at;
-	uint32_t measured_ms; /* the siblings' latency then */
-	bool is_rising;
-	uint64_t abandoned_before; /* the total before the fault */
-	double failure_rate;
-	struct outlier_summary before; /* the siblings at the ejection */
+	struct mono resumed_at, hold_until, stage_since;
+	struct outlier_sample fault;		  /* the server's requests that led to it */
+	uint64_t siblings[OUTLIER_SHARED_COUNTS]; /* their recent requests */
+	uint64_t trial[OUTLIER_COUNTS];
+	bool was_dead;
 };
 
 struct outlier_server {
 	uint64_t counts[OUTLIER_COUNTS]; /* input: totals of all workers */
 	struct outlier_status status;	 /* output */
-	uint32_t trial_ms; /* output: the wait before a late trial request is repeated; 0: unset */
-	bool compares_pinned; /* output: the reads of pinned clients may be repeated too */
-	/* private */
-	struct outlier_traffic traffic;
-	struct outlier_suspicion suspicion;
-	struct outlier_comparison comparison;
+	bool is_confirmed; /* output: it fails or ignores test requests that a sibling passes */
+	/* private, for traffic.c */
+	uint64_t seen[OUTLIER_COUNTS], added[OUTLIER_COUNTS]; /* up to this step, and in it */
+	struct outlier_run runs[OUTLIER_SYMPTOMS];
+	struct mono served_at;
+	struct mono failing_since;   /* nothing but failures since then; zero: none */
+	struct outlier_wait silence; /* any response ends it */
+	struct outlier_wait stuck;   /* only the response to a late request ends it */
+	/* private, for tests.c */
+	struct outlier_test test;  /* the last one that ended */
+	struct mono testing_since; /* zero: no test is running */
+	unsigned tests_failed;	   /* since `failing_since` */
+	struct mono dead_since;	   /* it has served nobody for long enough; zero: it has not */
+	uint64_t witness_ms;	   /* what the sibling's test took */
+	bool has_refuge;	   /* a sibling that would get its clients has just passed a test */
+	/* private, for ejection.c */
 	struct outlier_ejection ejection;
-	struct outlier_test test;	     /* the last one that ended */
-	struct mono testing_since;	     /* zero: no test is running */
-	unsigned tests_passed, tests_failed; /* in a row */
-	struct mono cleared_at, returned_at, immune_until;
+	struct mono returned_at;
 	unsigned strikes; /* recent ejections, which lengthen the next */
 };
 
@@ -117,11 +86,6 @@ struct outlier_hooks {
 	void (*test)(struct outlier_group *g, struct outlier_server *s);
 	/* Applies s->status. `event` continues a log line after the server's name, or is NULL. */
 	void (*changed)(struct outlier_group *g, struct outlier_server *s, const char *event);
-	/* Moves the reads that have waited at the server for at most `max_age_ms` to a sibling. */
-	void (*move)(struct outlier_group *g, struct outlier_server *s, uint32_t max_age_ms);
-	/* Sets how many reads with this symptom each worker may repeat on a sibling. */
-	void (*compare)(struct outlier_group *g, struct outlier_server *s,
-		enum outlier_symptom symptom, unsigned n);
 	/* Advances the round robin by one server. */
 	void (*shift)(struct outlier_group *g);
 	/* Completes the query, and sends it to the partner. */
@@ -132,9 +96,10 @@ struct outlier_hooks {
 struct outlier_partner {
 	struct mono asked_at, heard_at, helped_at;
 	struct mono test_after; /* this step needs a test that began since then; zero: none */
-	bool wants_lease, wants_summary;
+	bool wants_lease, wants_totals, is_confirmed;
 	struct outlier_test test;
-	struct outlier_summary summary;
+	struct outlier_reply reply;	       /* the last one */
+	uint64_t added[OUTLIER_SHARED_COUNTS]; /* to its totals since the last step */
 	struct mono lease_until; /* the partner keeps its servers in service until then */
 	struct mono replaced_at; /* when it replaced a partner whose lease was still running */
 	uint64_t promised_to;	 /* the node that has this node's lease */
@@ -148,30 +113,21 @@ struct outlier_group {
 	struct outlier_server **servers;
 	size_t n;
 	bool may_test, may_eject;
+	bool binds; /* a cookie or `source` binds clients to servers */
 	bool has_partner;
-	bool has_queue;	      /* clients wait for a connection slot */
-	uint64_t queue_drops; /* the total of clients that got none */
+	bool spreads;	      /* a balancer sends clients to this node and the partner alike */
+	uint64_t queue_drops; /* the total of clients that got no connection slot */
+	/* output */
+	size_t n_tested; /* servers with a running or failed test */
 	/* private */
 	struct mono now, due;
-	struct outlier_norm norm;
-	bool is_concurrent; /* a server has passed a test while other requests were late */
-	uint64_t test_ms;   /* what a test request takes on an idle server; 0: unknown */
-	double stall_ms;    /* the longest stall that seems normal for the application */
-	double stalls;	    /* how many there were */
-	struct mono stalled_at;
-	struct mono moved_at; /* when the oldest of a few waiting reads last moved */
-	struct mono shifted_in_vain_at;
-	double doubt; /* further rounds of tests, because they sometimes fail by chance */
-	struct mono short_since; /* the servers in service also have the load of an ejected one */
-	uint32_t latency_before_ms;
-	struct mono backlog_until; /* their delays may stem from that load */
+	struct mono troubled_at;  /* the last failed request or confirmed fault */
+	struct mono paused_until; /* after an ejection that did not help */
 	uint64_t seen_queue_drops;
-	struct outlier_window dropped;
-	/* Sums over the servers that are in service. */
-	struct outlier_window recent[OUTLIER_SYMPTOMS], usual[OUTLIER_SYMPTOMS], latency_ms;
-	struct outlier_summary summary;
-	uint64_t served; /* in this step */
-	size_t n_suspects;
+	/* These describe the servers that are in service. */
+	size_t in_service, working;
+	uint64_t added[OUTLIER_SHARED_COUNTS];
+	uint32_t totals[OUTLIER_SHARED_COUNTS];
 	struct outlier_server *witness; /* the local sibling that gets the same test requests */
 	struct outlier_partner partner;
 };
@@ -179,18 +135,15 @@ struct outlier_group {
 /* Reads the inputs and acts through the hooks. Returns when the next step is due, or MONO_NEVER. */
 struct mono outlier_step(struct outlier_group *g, struct mono now);
 
-/* Names the client of a failed or late request, by a nonzero hash. A sample of them is enough. */
-void outlier_note_client(struct outlier_server *s, enum outlier_symptom symptom, uint64_t client);
-
 /* Records the end of a test request. */
 void outlier_tested(struct outlier_server *s, enum outlier_result result, struct mono now);
 
 /* Forgets all but the totals of a server that leaves the group. Calls no hook. The caller cancels the
- * server's test and comparisons. */
+ * server's test. */
 void outlier_forget(struct outlier_group *g, struct outlier_server *s);
 
-/* Continues an ejection of an earlier process, from s->status. `is_tested` is from s->ejection. */
-void outlier_resume(struct outlier_server *s, bool is_tested, struct mono now);
+/* Continues an ejection of an earlier process, from s->status and its former s->is_confirmed. */
+void outlier_resume(struct outlier_server *s, bool is_confirmed, struct mono now);
 
 /* Responds to another node's query. Call it right after outlier_step(). */
 struct outlier_reply outlier_respond(
@@ -199,7 +152,7 @@ struct outlier_reply outlier_respond(
 /* Records the partner's reply. */
 void outlier_replied(struct outlier_group *g, const struct outlier_reply *r, struct mono now);
 
-/* Tests whether to try another node: the partner has lost its servers, or has not helped for a while. */
+/* Tests whether to try another node: the partner has no working server, or has not helped for a while. */
 bool outlier_needs_other_partner(const struct outlier_group *g);
 
 /* Forgets the partner's replies and its lease. Call it when the partner changes. */

@@ -19,15 +19,18 @@ enum { OUTLIER_EVIDENCE_MAX = 160 };
 
 struct outlier_status {
 	enum outlier_state state;
-	enum outlier_cause cause; /* of the current or last ejection */
-	bool serves_nobody;	  /* it is ejected, and pinned clients move too */
+	enum outlier_cause cause; /* of the ejection or of `is_degraded` */
+	bool serves_nobody;	  /* it is ejected, and bound clients move too */
 	bool is_hung;		  /* it responds to nothing, but stays in service */
-	uint8_t share;		  /* while it returns: the percentage of its normal traffic */
-	bool admits_writes;	  /* while it returns: that share is not limited to reads */
-	struct mono since;	  /* when it left service or was found hung */
+	bool is_degraded;	  /* some requests keep going wrong, but it stays in service */
+	bool has_sibling;
+	uint8_t share;	   /* while it returns: the percentage of its normal traffic */
+	struct mono since; /* when it left service or was found hung */
 	uint64_t ejections[OUTLIER_CAUSES];
-	/* Explains the current ejection or `is_hung`, for the operator. Has no text from a client. */
+	/* For the operator: what the node has observed, and why clients still reach the server. The
+	 * latter is a static string, or NULL if none do. Neither has text from a client. */
 	char evidence[OUTLIER_EVIDENCE_MAX];
+	const char *why_clients_stay;
 };
 
 static inline const char *outlier_cause_name(enum outlier_cause cause)

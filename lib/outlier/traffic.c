@@ -1,274 +1,197 @@
-/* Turns the workers' totals into rates and scores. Windows hold a number of requests instead of a
- * period, so that they suit one visitor as well as thousands. */
+/* Turns the workers' totals into each server's record. The order of the requests within a step is
+ * unknown, so a step with good and bad ones counts as one that ends with a single bad request. */
 #include "outlier/internal.h"
 
 #include <string.h>
 
-/* Sizes in requests. */
-enum { RECENT = 16, USUAL = 512, NORM = 256, SAMPLE = 6, ASSUMED_GOOD = 100 };
+enum {
+	RUN = 20,	    /* bad requests that are no accident, even among good ones */
+	GOOD_PER_BAD = 100, /* more than this ends a run */
+	RUN_GAP_MS = 60000,
+	STUCK_GAP_MS = 30000,
+	TROUBLE_MS = ERRORS_MS + 5000, /* for how long tests follow the last failed request */
+	SHIFT_EVERY = IN_A_ROW / 2,
+};
 
-/* How long it takes for most of a value to fade. */
-enum { RECENT_MS = 60000, SCORE_MS = 300000, LEARNED_MS = 24 * 3600 * 1000 };
+/* --- failures and silence --- */
 
-enum { TRIAL_MIN_MS = 1000, TRIAL_MAX_MS = 3000, TRIAL_FACTOR = 8 };
-enum { STUCK_MS = 1500, BODY_MS = 1000, STREAM_GAP_MS = 2000 };
-
-static double fading(uint64_t elapsed_ms, double life_ms)
+void outlier_note_success(struct outlier_server *s)
 {
-	return life_ms / (life_ms + (double)elapsed_ms);
+	s->failing_since = s->dead_since = (struct mono){0};
+	s->silence = (struct outlier_wait){0};
+	s->tests_failed = 0;
+	s->is_confirmed = false;
 }
 
-static void scale(struct outlier_window *w, double factor)
+static void update_wait(
+	const struct outlier_group *g, const struct outlier_server *s, struct outlier_wait *w)
 {
-	w->sum *= factor;
-	w->weight *= factor;
+	bool has_lost = s->added[OUTLIER_ABANDONED] > 0 ||
+			(w->since.us != 0 && s->added[OUTLIER_FAILED] > 0);
+
+	if (s->counts[OUTLIER_WAITING] > 0 || has_lost) {
+		w->since = w->since.us ? w->since : g->now;
+		w->active_at = g->now;
+		w->abandoned += s->added[OUTLIER_ABANDONED];
+		w->has_lost |= has_lost;
+	} else if (!w->has_lost && s->testing_since.us == 0) {
+		*w = (struct outlier_wait){0};
+	}
 }
 
-static void merge(struct outlier_window *w, struct outlier_window more)
+static void absorb(struct outlier_group *g, struct outlier_server *s)
 {
-	w->sum += more.sum;
-	w->weight += more.weight;
+	for (size_t i = 0; i < OUTLIER_COUNTS; i++)
+		s->added[i] = s->counts[i] - s->seen[i];
+	memcpy(s->seen, s->counts, sizeof(s->seen));
+	if (s->added[OUTLIER_SERVED] > 0) {
+		s->served_at = g->now;
+		outlier_note_success(s);
+	}
+	if (s->added[OUTLIER_FAILED] > 0) {
+		s->failing_since = s->failing_since.us ? s->failing_since : g->now;
+		g->troubled_at = g->now;
+	}
+	/* A server with one worker answers nobody else during a download or an upload. Without test
+	 * requests, nothing would end the silence of a server whose clients have left. */
+	if (s->added[OUTLIER_BYTES] > 0 || s->counts[OUTLIER_UPLOADING] > 0 ||
+		(!g->may_test && !is_within(g, s->silence.active_at, SILENCE_MS)))
+		s->silence = (struct outlier_wait){0};
+	if (s->added[OUTLIER_SERVED_LATE] > 0 || !is_within(g, s->stuck.active_at, STUCK_GAP_MS))
+		s->stuck = (struct outlier_wait){0};
+	update_wait(g, s, &s->silence);
+	update_wait(g, s, &s->stuck);
+	if (s->failing_since.us || s->silence.since.us || s->stuck.since.us)
+		step_within(g, WATCH_MS);
 }
 
-static struct outlier_window without(struct outlier_window all, struct outlier_window part)
-{
-	return (struct outlier_window){
-		all.sum > part.sum ? all.sum - part.sum : 0, all.weight - part.weight};
-}
-
-static void add(struct outlier_window *w, uint64_t sum, uint64_t n, double size)
-{
-	merge(w, (struct outlier_window){(double)sum, (double)n});
-	if (w->weight > size)
-		scale(w, size / w->weight);
-}
+/* --- runs --- */
 
 /* A worker may count between the reads of two totals, so a part can exceed its whole for one step. */
-uint64_t outlier_prompt(const struct outlier_server *s)
+static uint64_t count_good(const uint64_t *counts, enum outlier_symptom symptom)
 {
-	uint64_t served = both(s->traffic.added, OUTLIER_SERVED);
+	uint64_t served = counts[OUTLIER_SERVED];
 
-	return served - at_most(both(s->traffic.added, OUTLIER_SERVED_LATE), served);
+	return symptom == OUTLIER_DELAYS ? served - at_most(counts[OUTLIER_SERVED_LATE], served)
+					 : served;
 }
 
-static uint64_t count_bad(const struct outlier_server *s, enum outlier_symptom symptom)
+struct outlier_sample outlier_own_sample(const uint64_t *counts, enum outlier_symptom symptom)
 {
-	const uint64_t *added = s->traffic.added;
-
-	if (symptom == OUTLIER_LOSSES)
-		return added[OUTLIER_ABANDONED] + added[OUTLIER_REFUSED];
-	return added[symptom == OUTLIER_FAILURES ? OUTLIER_FAILED : OUTLIER_LATE];
+	return (struct outlier_sample){
+		counts[symptom == OUTLIER_DELAYS ? OUTLIER_FREE_OVERDUE : OUTLIER_FREE_FAILED],
+		count_good(counts, symptom)};
 }
 
-static uint64_t count_good(const struct outlier_server *s, enum outlier_symptom symptom)
+struct outlier_sample outlier_siblings_sample(const uint64_t *counts, enum outlier_symptom symptom)
 {
-	return symptom == OUTLIER_DELAYS ? outlier_prompt(s)
-					 : both(s->traffic.added, OUTLIER_SERVED);
+	return (struct outlier_sample){
+		counts[symptom == OUTLIER_DELAYS ? OUTLIER_LATE : OUTLIER_FAILED],
+		count_good(counts, symptom)};
 }
 
-/* The order of the requests within a step is unknown. One bad request counts as the last, because a
- * bad request is what starts the steps after a healthy period. */
-static void note_times(
-	const struct outlier_group *g, struct outlier_traffic *t, uint64_t elapsed_ms)
+void outlier_add_siblings(struct outlier_group *g, const struct outlier_server *s,
+	uint64_t sum[OUTLIER_SHARED_COUNTS])
 {
-	t->failed += t->added[OUTLIER_FAILED];
-	t->abandoned += t->added[OUTLIER_ABANDONED];
-	if (both(t->added, OUTLIER_SERVED) > 0) {
-		t->served_at = g->now;
-		t->quiet_since = (struct mono){0};
-		t->failed = t->added[OUTLIER_FAILED] > 0;
-		t->abandoned = 0;
+	bool is_alone = g->in_service == (size_t)is_in_service(s);
+
+	g->partner.wants_totals |= is_alone && g->spreads && g->may_eject;
+	for (size_t i = 0; i < OUTLIER_SHARED_COUNTS; i++)
+		if (is_alone)
+			sum[i] += g->spreads ? g->partner.added[i] : 0;
+		else
+			sum[i] += g->added[i] -
+				  (is_in_service(s) ? at_most(s->added[i], g->added[i]) : 0);
+}
+
+static void extend_run(struct outlier_group *g, struct outlier_server *s,
+	enum outlier_symptom symptom, uint64_t bad)
+{
+	struct outlier_sample free = outlier_own_sample(s->added, symptom), siblings;
+	struct outlier_run *r = &s->runs[symptom];
+	uint64_t added[OUTLIER_SHARED_COUNTS] = {0};
+
+	outlier_add_siblings(g, s, added);
+	siblings = outlier_siblings_sample(added, symptom);
+	r->own = (struct outlier_sample){r->own.bad + bad, r->own.good + free.good};
+	r->siblings = (struct outlier_sample){
+		r->siblings.bad + siblings.bad, r->siblings.good + siblings.good};
+	r->free += free.bad;
+	/* One bound client can provoke any number of failures, but no silence. */
+	if (symptom == OUTLIER_FAILURES)
+		r->in_a_row = free.good > 0 ? 0 : r->in_a_row + free.bad;
+	else
+		r->in_a_row = has_lasted(g, s->silence.since, 1) ? r->in_a_row + bad : 0;
+}
+
+static void update_run(
+	struct outlier_group *g, struct outlier_server *s, enum outlier_symptom symptom)
+{
+	uint64_t bad = s->added[symptom == OUTLIER_DELAYS ? OUTLIER_OVERDUE : OUTLIER_FAILED];
+	struct outlier_run *r = &s->runs[symptom];
+
+	if (r->since.us != 0)
+		extend_run(g, s, symptom, bad);
+	if (!is_worse(r->own, r->siblings) || r->own.good > GOOD_PER_BAD * r->own.bad ||
+		!is_within(g, r->last_at, RUN_GAP_MS))
+		*r = (struct outlier_run){0};
+	if (bad > 0 && r->since.us == 0) {
+		uint64_t free = outlier_own_sample(s->added, symptom).bad > 0;
+
+		*r = (struct outlier_run){
+			.since = g->now, .own.bad = 1, .free = free, .in_a_row = 1};
 	}
-	t->bad_writes = t->added[OUTLIER_SERVED + OUTLIER_WRITE] > 0
-				? 0
-				: t->bad_writes + t->added[OUTLIER_BAD_ROTATED];
-	if (t->added[OUTLIER_FAILED] > 0)
-		t->failed_at = g->now;
-	if (t->added[OUTLIER_LATE] > 0) {
-		t->late_at = g->now;
-		if (t->quiet_since.us == 0 || is_within(g, t->quiet_since, OUTLIER_LATE_MS / 2))
-			t->began_with_write = t->seen[OUTLIER_WAITING + OUTLIER_WRITE] > 0;
-		t->quiet_since = t->quiet_since.us ? t->quiet_since : g->now;
-	}
-	if (t->added[OUTLIER_BYTES] > 0 && elapsed_ms < BODY_MS &&
-		!is_within(g, t->served_at, OUTLIER_LATE_MS) &&
-		!is_within(g, t->failed_at, BODY_MS))
-		t->streamed_at = g->now;
-}
-
-static void absorb(const struct outlier_group *g, struct outlier_server *s, uint64_t elapsed_ms)
-{
-	struct outlier_traffic *t = &s->traffic;
-
-	for (size_t i = 0; i < OUTLIER_COUNTS; i++)
-		t->added[i] = s->counts[i] - t->seen[i];
-	memcpy(t->seen, s->counts, sizeof(t->seen));
-	note_times(g, t, elapsed_ms);
-	add(&t->failed_reads, t->added[OUTLIER_FAILED_READS],
-		t->added[OUTLIER_FAILED_READS] + t->added[OUTLIER_SERVED + OUTLIER_READ],
-		2 * RECENT);
-	add(&t->latency_ms, t->added[OUTLIER_SERVED_US] / 1000, both(t->added, OUTLIER_SERVED),
-		RECENT);
-	for (enum outlier_symptom i = 0; i < OUTLIER_SYMPTOMS; i++) {
-		uint64_t bad = count_bad(s, i), all = bad + count_good(s, i);
-
-		t->trends[i].score *= fading(elapsed_ms, SCORE_MS);
-		scale(&t->trends[i].recent, fading(elapsed_ms, RECENT_MS));
-		add(&t->trends[i].recent, bad, all, RECENT);
-		add(&t->trends[i].usual, bad, all, USUAL);
+	r->last_at = bad > 0 ? g->now : r->last_at;
+	if (r->since.us != 0)
+		step_within(g, WATCH_MS);
+	/* A client that alternates good and bad requests sends all bad ones to one of two servers.
+	 * After a shift they reach the sibling, which ends the run. */
+	if (r->free >= r->shifted + SHIFT_EVERY) {
+		r->shifted = r->free;
+		if (r->shifts++ < RUN / SHIFT_EVERY && g->may_eject && g->in_service > 1)
+			g->hooks->shift(g);
 	}
 }
 
-static void add_to_norm(
-	struct outlier_group *g, const struct outlier_traffic *t, enum outlier_class kind)
+bool outlier_run_is_conclusive(const struct outlier_run *r, enum outlier_symptom symptom)
 {
-	uint64_t late = t->added[OUTLIER_SERVED_LATE + kind];
+	struct outlier_sample free = {r->free, r->own.good};
+	uint64_t of_siblings = r->siblings.bad + r->siblings.good;
+	bool has_outlasted_shift = r->shifts > 1;
 
-	add(&g->norm.late[kind], late, t->added[OUTLIER_SERVED + kind], NORM);
-	add(&g->norm.late_ms[kind], t->added[OUTLIER_SERVED_LATE_US + kind] / 1000, late, NORM);
+	if (r->in_a_row >= IN_A_ROW && of_siblings >= IN_A_ROW &&
+		(symptom == OUTLIER_DELAYS || has_outlasted_shift))
+		return true;
+	/* The siblings must have had enough requests to show as many bad ones, whatever their weights. */
+	return r->free >= RUN && has_outlasted_shift && is_worse(free, r->siblings) &&
+	       rate_of(free) * (double)of_siblings >= RUN;
 }
 
-static void add_to_group(struct outlier_group *g, const struct outlier_traffic *t)
+void outlier_traffic_update(struct outlier_group *g)
 {
-	for (size_t i = 0; i < OUTLIER_SYMPTOMS; i++) {
-		merge(&g->recent[i], t->trends[i].recent);
-		merge(&g->usual[i], t->trends[i].usual);
-	}
-	merge(&g->latency_ms, t->latency_ms);
-	add_to_norm(g, t, OUTLIER_READ);
-	add_to_norm(g, t, OUTLIER_WRITE);
-}
-
-#define LN_2 0.693
-
-/* Returns the natural log of a number from 1 on, within 0.03. */
-static double ln(double x)
-{
-	int halvings = 63 - __builtin_clzll((uint64_t)x | 1);
-
-	x /= (double)(UINT64_C(1) << halvings);
-	return halvings * LN_2 + 2 * (x - 1) / (x + 1);
-}
-
-/* Updates a CUSUM (Page 1954). It weighs "bad as often as the siblings" against "bad for half of the
- * requests that they serve well". Without local siblings, the server's own past stands in for them. */
-static void update_score(
-	const struct outlier_group *g, struct outlier_server *s, enum outlier_symptom symptom)
-{
-	struct outlier_trend *t = &s->traffic.trends[symptom];
-	struct outlier_window usual = without(g->usual[symptom], t->usual);
-	double recent = mean_of(without(g->recent[symptom], t->recent));
-	double rate = usual.weight >= 1 ? mean_of(usual)
-					: t->usual.sum / (t->usual.weight + ASSUMED_GOOD);
-	double bad = (double)count_bad(s, symptom), each;
-
-	rate = recent > rate ? recent : rate;
-	rate = rate > 0.01 ? rate : 0.01;
-	each = ln((1 + rate) / (2 * rate));
-	t->score += bad * each - (double)count_good(s, symptom) * LN_2;
-	if (t->score <= 0) {
-		t->score = bad > 0 ? each : 0;
-		memset(t->clients, 0, sizeof(t->clients));
-	}
-	t->score = t->score < SCORE_MAX ? t->score : SCORE_MAX;
-}
-
-static struct outlier_summary summarize(
-	const struct outlier_group *g, const struct outlier_traffic *except)
-{
-	struct outlier_summary sum = g->summary;
-
-	for (size_t i = 0; i < OUTLIER_SYMPTOMS; i++) {
-		struct outlier_window w = without(g->recent[i], except->trends[i].recent);
-		double rate = mean_of(w) + (i == OUTLIER_LOSSES ? mean_of(g->dropped) : 0);
-
-		sum.percent[i] = (uint8_t)at_most((uint64_t)(100 * rate + 0.5), 100);
-		if (i == OUTLIER_DELAYS)
-			sum.has_sample = w.weight >= SAMPLE;
-	}
-	sum.latency_ms = (uint32_t)mean_of(without(g->latency_ms, except->latency_ms));
-	sum.has_queue = g->has_queue;
-	return sum;
-}
-
-void outlier_traffic_update(struct outlier_group *g, uint64_t elapsed_ms)
-{
-	static const struct outlier_traffic none;
-	uint64_t drops = g->queue_drops - g->seen_queue_drops, served = 0;
-
-	memset(g->recent, 0, sizeof(g->recent));
-	memset(g->usual, 0, sizeof(g->usual));
-	g->latency_ms = (struct outlier_window){0};
-	g->summary.in_service = 0;
-	g->stall_ms *= fading(elapsed_ms, LEARNED_MS);
-	g->stalls *= fading(elapsed_ms, LEARNED_MS);
-	g->doubt *= fading(elapsed_ms, LEARNED_MS);
-	for (size_t i = 0; i < g->n; i++) {
-		absorb(g, g->servers[i], elapsed_ms);
-		if (g->servers[i]->status.state != OUTLIER_IN_SERVICE) {
-			/* A long write that its client sat out may be all that was wrong. */
-			if (g->servers[i]->ejection.had_few_clients)
-				add_to_norm(g, &g->servers[i]->traffic, OUTLIER_WRITE);
-			continue;
-		}
-		add_to_group(g, &g->servers[i]->traffic);
-		served += both(g->servers[i]->traffic.added, OUTLIER_SERVED);
-		g->summary.in_service++;
-	}
-	g->served = served;
+	memset(g->added, 0, sizeof(g->added));
+	g->added[OUTLIER_ABANDONED] = g->queue_drops - g->seen_queue_drops;
 	g->seen_queue_drops = g->queue_drops;
-	add(&g->dropped, drops, drops + served, 4 * RECENT);
-	for (size_t i = 0; i < g->n; i++)
-		for (enum outlier_symptom k = 0; k < OUTLIER_SYMPTOMS; k++)
-			if (g->servers[i]->status.state == OUTLIER_IN_SERVICE)
-				update_score(g, g->servers[i], k);
-	g->summary = summarize(g, &none);
-}
+	g->in_service = 0;
+	for (size_t i = 0; i < g->n; i++) {
+		struct outlier_server *s = g->servers[i];
 
-struct outlier_summary outlier_siblings(struct outlier_group *g, const struct outlier_server *s)
-{
-	struct outlier_summary local = g->summary;
-
-	if (s->status.state == OUTLIER_IN_SERVICE) {
-		local = summarize(g, &s->traffic);
-		local.in_service--;
+		absorb(g, s);
+		g->in_service += is_in_service(s);
+		for (size_t k = 0; is_in_service(s) && k < OUTLIER_SHARED_COUNTS; k++)
+			g->added[k] += s->added[k];
 	}
-	return local.in_service > 0 ? local : outlier_partner_summary(g);
-}
+	for (size_t k = 0; k < OUTLIER_SHARED_COUNTS; k++)
+		g->totals[k] += (uint32_t)g->added[k];
+	for (size_t i = 0; i < g->n; i++) {
+		struct outlier_server *s = g->servers[i];
 
-bool outlier_has_prompt_siblings(const struct outlier_group *g, const struct outlier_server *s)
-{
-	struct outlier_window w =
-		without(g->usual[OUTLIER_DELAYS], s->traffic.trends[OUTLIER_DELAYS].usual);
-
-	return w.weight >= CROWD && mean_of(w) < 0.02;
-}
-
-bool outlier_is_stuck(const struct outlier_group *g, const struct outlier_server *s)
-{
-	for (size_t i = 0; i < OUTLIER_CLASSES; i++)
-		if (s->counts[OUTLIER_WAITING + i] < CROWD || g->norm.late[i].weight < RECENT ||
-			mean_of(g->norm.late[i]) > 0.02)
-			return false;
-	return both(s->counts, OUTLIER_WAITING) >= 4 * CROWD &&
-	       !is_within(g, s->traffic.served_at, STUCK_MS);
-}
-
-void outlier_time_trials(struct outlier_group *g, struct outlier_server *s)
-{
-	uint64_t ms = TRIAL_FACTOR * (uint64_t)outlier_siblings(g, s).latency_ms;
-
-	s->trial_ms = (uint32_t)at_most(at_least(ms, TRIAL_MIN_MS), TRIAL_MAX_MS);
-}
-
-bool outlier_is_streaming(const struct outlier_group *g, const struct outlier_server *s)
-{
-	return is_within(g, s->traffic.streamed_at, STREAM_GAP_MS);
-}
-
-void outlier_note_client(struct outlier_server *s, enum outlier_symptom symptom, uint64_t client)
-{
-	struct outlier_trend *t = &s->traffic.trends[symptom];
-
-	t->clients[t->next_client++ % OUTLIER_CLIENTS] = client;
+		/* Otherwise a test request that fails everywhere would be repeated for ever. */
+		if (!s->is_confirmed && !is_within(g, g->troubled_at, TROUBLE_MS)) {
+			s->failing_since = (struct mono){0};
+			s->tests_failed = 0;
+		}
+		for (enum outlier_symptom k = 0; is_in_service(s) && k < OUTLIER_SYMPTOMS; k++)
+			update_run(g, s, k);
+	}
 }

@@ -27,11 +27,19 @@ static const char *occasion(
 					       : "because this node has no usable server";
 }
 
-static bool is_ejected(const struct snapshot *v, const struct config_route *r)
+/* Tests whether an ejection takes a typical client to another node. */
+static bool is_ejected(const struct forwarding *f, const struct forwarding_request *request)
 {
-	return r && r->action == ACTION_BACKEND && !r->closed && !r->split &&
-	       v->backends[generation_backend_slot(v->generation, r->backend)].ejection.state ==
-		       OUTLIER_EJECTED;
+	const struct snapshot *v = request->own.snapshot;
+	const struct config_route *r = request->own.route;
+	const struct snapshot_ejection *e;
+
+	if (!r || r->action != ACTION_BACKEND || r->closed || r->split)
+		return false;
+	e = &v->backends[generation_backend_slot(v->generation, r->backend)].ejection;
+	return e->serves_nobody ||
+	       (e->state == OUTLIER_EJECTED &&
+		       forwarding_is_spread(f, request->arrival.listener, request->arrival.sni));
 }
 
 struct forwarding_outlook explain_forwarding(const struct snapshot *v,
@@ -53,11 +61,11 @@ struct forwarding_outlook explain_forwarding(const struct snapshot *v,
 	r.arrival = forwarding_typical_arrival(f, own, l->tls ? in.host : span_str(""));
 	choice = forwarding_choose(f, &r);
 	is_usable = r.own.route && forwarding_route_is_usable(v, v->generation, r.own.route) &&
-		    !is_ejected(v, r.own.route);
+		    !is_ejected(f, &r);
 	is_now = choice.to && (choice.is_foreign || (choice.is_usable && !is_usable));
 	if (out && choice.to)
 		fprintf(out, "  forward  to %s (%s), %s%s\n", choice.to->node->name,
-			choice.to->name, occasion(&choice, is_usable, is_ejected(v, r.own.route)),
+			choice.to->name, occasion(&choice, is_usable, is_ejected(f, &r)),
 			choice.is_usable ? "" : "; it has no usable server");
 	else if (out && choice.is_foreign)
 		fprintf(out,

@@ -1,6 +1,6 @@
-/* Remembers which limits have recently made a client wait or refused one, so that any worker can end
- * the stalled requests that occupy them. A note can displace that of another limit, which the next
- * waiting client repeats. Any thread. */
+/* Remembers which limits have recently kept a client out, so that any worker can end the stalled
+ * requests that occupy them. A note can displace that of another limit, which the next client repeats.
+ * Any thread. */
 #ifndef RUNTIME_CONTENTION_H
 #define RUNTIME_CONTENTION_H
 
@@ -25,7 +25,8 @@ static inline uint64_t contention_server_key(uint32_t id)
 
 /* Starts zeroed. */
 struct contention {
-	_Atomic uint64_t _notes[CONTENTION_NOTES]; /* 32 bits of the key's hash, then the second */
+	_Atomic uint64_t
+		_notes[CONTENTION_NOTES]; /* 24 bits of the key's hash, 8 of demand, the second */
 };
 
 /* Notes that the limit keeps a client out. */
@@ -34,5 +35,13 @@ void contention_note(struct contention *c, uint64_t key, struct mono now);
 /* Tests for a note within this time, which is rounded up to the next second. */
 bool contention_is_recent(
 	const struct contention *c, uint64_t key, struct mono now, uint64_t within_ms);
+
+/* Notes that one more client needs a slot of the limit. */
+void contention_add_demand(struct contention *c, uint64_t key, struct mono now, uint64_t within_ms);
+
+/* Takes the recent demand of one client, so that it costs only one stalled request. Returns false if
+ * there is none. */
+bool contention_take_demand(
+	struct contention *c, uint64_t key, struct mono now, uint64_t within_ms);
 
 #endif

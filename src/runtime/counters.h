@@ -190,15 +190,10 @@ struct counters_server {
 	counter_t abandoned; /* HTTP requests whose clients left while the response was late */
 };
 
-/* What a worker and outlier detection tell each other about a server. A hot upgrade resets it. */
+/* What a worker counts about a server for outlier detection. A hot upgrade resets it. */
 struct counters_outcomes {
 	counter_t counts[OUTLIER_COUNTS];
 	struct mono next_alert; /* private to the worker */
-	/* The control thread sets these: how many bad requests may be repeated on a sibling, and how
-	 * long such a request waits first. */
-	counter_t comparisons[OUTLIER_SYMPTOMS];
-	counter_t trial_ms;
-	counter_t compares_pinned; /* 1: the requests of pinned clients too */
 };
 
 /* The counters of one worker. The daemon owns them. */

@@ -48,6 +48,8 @@ struct load {
 	struct mirror_table *mirror; /* set before the workers start; NULL: nothing is mirrored */
 	struct memory_limit memory;
 	alignas(64) struct contention contention;
+	struct contention
+		stalls; /* the backends and servers at which a stalled request has a slot */
 	/* Established connections of mirroring listeners, by obstacle. MIRROR_NO_OBSTACLE counts
 	 * the mirrored ones. */
 	alignas(64) _Atomic uint32_t mirroring[MIRROR_OBSTACLES];

@@ -19,7 +19,6 @@
 enum worker_command_kind {
 	WORKER_CLOSE_SERVER,  /* end every connection to `server` with `reason` */
 	WORKER_REDISPATCH,    /* move passthrough connections that `server` has not responded to */
-	WORKER_MOVE_REQUESTS, /* move the reads that have waited at `server` for at most `max` ms */
 	WORKER_CLOSE_BANNED,  /* end every connection whose client the newest snapshot bans */
 	WORKER_CLOSE_SESSION, /* end the connection numbered `session` */
 	/* Reset every connection to the local IP `address`, and reply. Mirrored connections whose
@@ -99,10 +98,7 @@ struct client_offenses {
 
 /* A request that went wrong at a server, for outlier detection. */
 struct symptom_report {
-	enum outlier_symptom symptom;
-	uint64_t client; /* load_hash_source(); 0: the client is no fair sample */
-	char host
-		[OUTLIER_HOST_SIZE]; /* the Host header that the server got; "" if it is too long */
+	char host[OUTLIER_HOST_SIZE]; /* the Host that the server got; "" if it is too long */
 };
 
 enum worker_event_kind {

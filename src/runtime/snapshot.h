@@ -19,14 +19,13 @@
 struct snapshot_ejection {
 	uint8_t state; /* enum outlier_state */
 	uint8_t share;
-	bool serves_nobody, admits_writes, is_for_delays;
+	bool serves_nobody;
 };
 
-/* Tests whether a request is a trial request for a returning server, given a random number. */
-static inline bool snapshot_admits_trial(
-	const struct snapshot_ejection *e, bool is_read, uint64_t random)
+/* Tests whether a free request is a trial request for a returning server, given a random number. */
+static inline bool snapshot_admits_trial(const struct snapshot_ejection *e, uint64_t random)
 {
-	return (is_read || e->admits_writes) && random % 100 < e->share;
+	return random % 100 < e->share;
 }
 
 struct snapshot_server {
@@ -63,6 +62,13 @@ struct snapshot_backend {
 	/* The servers of `plan` that are in that state, for HTTP requests. NULL: none is ejected. */
 	struct balance_plan *best_plan;
 };
+
+/* Tests whether the clients that are bound to a server go to another server of this node. */
+static inline bool snapshot_moves_bound_clients(
+	const struct snapshot_backend *b, const struct snapshot_server *s)
+{
+	return s->ejection.serves_nobody && b->ejection.state == OUTLIER_IN_SERVICE;
+}
 
 struct snapshot_bans {
 	unsigned users;

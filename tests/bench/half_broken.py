@@ -39,10 +39,13 @@ class Row:
     def has(self, product: str, is_tuned: bool) -> bool:
         return self.layout == "single" or not is_tuned and (product == "aegislb" or self.layout == "leastconn")
 
-    def goal_percent(self) -> int:
+    def goal_percent(self) -> int | None:
+        """Clients that are bound to their server have no goal, because they stay for 15 or 60 s."""
         if self.fault == "page":
             return 0
-        return 3 if self.layout in CLUSTERS else 1
+        if self.layout in CLUSTERS:
+            return 6 if self.layout == "tiers" else None
+        return 1 if self.fault.startswith("500") else 2
 
 
 ROWS = [*(Row("single", fault) for fault in FAULTS), Row("leastconn", "500"),
@@ -131,7 +134,9 @@ def measure_all(cells: list[Cell], programs: dict[str, str], options: argparse.N
 def verdict(row: Row, result: Result | None) -> str:
     if not result or result.flaw:
         return "not judged"
-    return "met" if result.failed_percent <= row.goal_percent() else "MISSED"
+    if (goal := row.goal_percent()) is None:
+        return "none"
+    return f"{goal}, " + ("met" if result.failed_percent <= goal else "MISSED")
 
 
 def report(results: dict[Cell, Result], products: list[str]) -> bool:
@@ -142,13 +147,14 @@ def report(results: dict[Cell, Result], products: list[str]) -> bool:
     for row, text in verdicts.items():
         figures = [" -> ".join(str(result) for cell, result in results.items()
                                if (cell.row, cell.product) == (row, product)) for product in products]
-        print(f"| {row} |", " | ".join(figures), f"| {row.goal_percent()}, {text} |")
+        print(f"| {row} |", " | ".join(figures), f"| {text} |")
     repeats = {cell: result.repeated_posts for cell, result in results.items() if result.repeated_posts}
     print("\nPOSTs delivered twice:", ", ".join(f"{count} in {cell}" for cell, count in repeats.items()) or "none")
     flaws = {cell: result.flaw for cell, result in results.items() if result.flaw}
     for cell, flaw in flaws.items():
         print(f"? {cell}: {flaw}")
-    return not (flaws or "MISSED" in verdicts.values() or any(cell.product == "aegislb" for cell in repeats))
+    has_missed = any("MISSED" in text for text in verdicts.values())
+    return not (flaws or has_missed or any(cell.product == "aegislb" for cell in repeats))
 
 
 def find_programs(products: list[str], aegislb: str) -> dict[str, str]:

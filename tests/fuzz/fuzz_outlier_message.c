@@ -4,13 +4,18 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+enum { UNUSED_AT = 23, UNUSED_BYTES = 7 }; /* in a reply */
+
 /* The second byte has the flags, of which a reader drops the unknown ones. */
-static void check_equal(const struct wire_writer *w, const uint8_t *data, size_t size)
+static void check_equal(
+	const struct wire_writer *w, const uint8_t *data, size_t size, bool is_reply)
 {
 	size_t n = wire_written(w);
 
 	BUG_ON(w->failed || n > size || w->start[1] & ~data[1]);
-	BUG_ON(!span_eq(span_of(w->start + 2, n - 2), span_of(data + 2, n - 2)));
+	for (size_t i = 2; i < n; i++)
+		BUG_ON(w->start[i] !=
+			(is_reply && i >= UNUSED_AT && i < UNUSED_AT + UNUSED_BYTES ? 0 : data[i]));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -24,12 +29,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		BUG_ON(strpbrk(query.host, " \r\n") != NULL);
 		w = wire_write(again, sizeof(again));
 		outlier_query_write(&w, &query);
-		check_equal(&w, data, size);
+		check_equal(&w, data, size, false);
 	}
 	if (outlier_reply_read(span_of(data, size), &reply)) {
 		w = wire_write(again, sizeof(again));
 		outlier_reply_write(&w, &reply);
-		check_equal(&w, data, size);
+		check_equal(&w, data, size, true);
 	}
 	return 0;
 }

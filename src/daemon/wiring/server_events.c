@@ -74,15 +74,6 @@ static void on_server_close(void *arg, uint32_t server, enum servers_close what)
 	workers_broadcast(all->workers, &command);
 }
 
-/* A server that reports itself unready, or has closed its port, may still finish its requests. */
-static bool is_unresponsive(const struct server *s)
-{
-	enum check_status last = s->last_check.status;
-
-	return !server_is_up(s) && (last == CHECK_L4TIMEOUT || last == CHECK_L4UNREACHABLE ||
-					   last == CHECK_L6TIMEOUT || last == CHECK_L7TIMEOUT);
-}
-
 static void on_server_state(void *arg, struct server *s, const char *state, const char *cause)
 {
 	const struct subsystems *all = arg;
@@ -94,10 +85,6 @@ static void on_server_state(void *arg, struct server *s, const char *state, cons
 		{0},
 	};
 
-	if (is_unresponsive(s))
-		workers_broadcast(all->workers,
-			&(struct worker_command){
-				.kind = WORKER_MOVE_REQUESTS, .server = s->id, .max = UINT32_MAX});
 	if (!all->was_replaced) /* otherwise the new process notifies */
 		notifier_add(all->notifier, "server", vars);
 }

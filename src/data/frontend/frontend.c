@@ -54,13 +54,13 @@ struct http *frontend_new(
 	return h;
 }
 
-/* Tests whether an exchange survives the loss of a server. One that is still connecting to it is redispatched. */
+/* Tests whether an exchange survives the loss of a server, because it is redispatched. */
 static bool survives_server(struct http_exchange *x, const void *command)
 {
 	const struct worker_command *o = command;
 
 	return !x->assigned.holds_slot || x->assigned.server_id != o->server ||
-	       http_proxy_lose_server(x);
+	       http_proxy_lose_server(x, o->reason == END_SERVER_RESET);
 }
 
 void frontend_close(struct http *h, const struct worker_command *o)
@@ -76,25 +76,6 @@ void frontend_close(struct http *h, const struct worker_command *o)
 			c->ops->filter(c, survives_server, o, o->reason);
 		else if (http_conn_matches(c, o))
 			http_conn_finish(c, o->reason);
-	}
-}
-
-static bool move_request(struct http_exchange *x, const void *command)
-{
-	const struct worker_command *o = command;
-
-	if (x->assigned.holds_slot && x->assigned.server_id == o->server &&
-		mono_diff_us(x->active, loop_now(x->conn->loop)) / 1000 <= o->max)
-		http_proxy_move(x);
-	return true;
-}
-
-void frontend_move_requests(struct http *h, const struct worker_command *o)
-{
-	list_for_each_safe (it, &h->conns) {
-		struct http_conn *c = container_of(it, struct http_conn, open);
-
-		c->ops->filter(c, move_request, o, END_NONE);
 	}
 }
 

@@ -38,8 +38,6 @@ void frontend_drain(struct http *h, bool idle_may_stay);
 /* Closes the connections and streams that a command selects. */
 void frontend_close(struct http *h, const struct worker_command *o);
 
-/* Executes WORKER_MOVE_REQUESTS. */
-void frontend_move_requests(struct http *h, const struct worker_command *o);
 bool http_conn_matches(const struct http_conn *c, const struct worker_command *o);
 
 /* Describes a connection for `show sess`. */

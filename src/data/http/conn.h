@@ -175,7 +175,7 @@ bool http_conn_is_reading(struct http_conn *c, uint64_t within_ms);
 
 enum {
 	HTTP_STALL_MS = 30000,	   /* how long a client may stall while other clients wait */
-	HTTP_CONTENTION_MS = 2000, /* how long a refused client counts as waiting */
+	HTTP_CONTENTION_MS = 2000, /* how long a refused client counts as needing a slot */
 };
 
 /* Tests whether, within this time, another client has needed this connection's slot or descriptor. */

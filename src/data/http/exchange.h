@@ -61,8 +61,8 @@ struct http_handler {
 	/* Handles that timeout. Returns false to abort the exchange as silent for too long. */
 	bool (*time_out)(struct http_exchange *x);
 	void (*release)(struct http_exchange *x);
-	/* Runs at x->review_at, and must change that. Returns true if the exchange must be driven. */
-	bool (*review)(struct http_exchange *x);
+	/* Runs at x->review_at, and must change that. It must not end the exchange. */
+	void (*review)(struct http_exchange *x);
 };
 
 struct http_exchange {
@@ -130,13 +130,10 @@ struct http_exchange {
 	bool is_unavailable; /* only members that cannot serve the request have its route */
 	uint8_t deliveries;  /* how often a server of any node has got the request and failed */
 
-	/* Private to proxy/; see outcome.h. It outlasts the proxy's state when a request is forwarded. */
+	/* Private to proxy/; see outcome.h. */
 	struct {
-		uint8_t gauge;	    /* the enum outlier_count that includes the request; 0: none */
-		bool is_trial;	    /* the next response is compared with that of `tried_server` */
-		bool is_comparison; /* that server is only a suspect */
-		uint32_t tried_server;
-		uint32_t waited_ms; /* there; 0: it failed */
+		uint8_t gauge; /* the enum outlier_count that includes the request; 0: none */
+		bool is_overdue;
 	} outcome;
 
 	struct http_log_text log;

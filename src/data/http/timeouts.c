@@ -103,19 +103,19 @@ static void time_out(struct http_exchange *x)
 	x->protocol->drive(x);
 }
 
-/* Tests whether another client needs something that the exchange holds. */
-static bool is_contended(struct http_exchange *x)
+/* Offers the exchange's slot at its server, and tests whether a client has claimed one. */
+static bool is_slot_claimed(const struct assignment *a, struct loop *loop)
 {
-	const struct assignment *a = &x->assigned;
-	struct loop *loop = x->conn->loop;
+	const uint64_t keys[] = {
+		contention_server_key(a->server_id), contention_backend_key(a->backend)};
 
-	if (a->holds_slot &&
-		(loop_is_contended(loop, contention_backend_key(a->backend), HTTP_CONTENTION_MS) ||
-			loop_is_contended(
-				loop, contention_server_key(a->server_id), HTTP_CONTENTION_MS)))
-		return true;
-	return http_conn_is_contended(x->conn, HTTP_CONTENTION_MS) ||
-	       (x->chain && http_chain_is_contended(x));
+	for (size_t i = 0; i < 2; i++) {
+		if (contention_take_demand(
+			    &loop->load->contention, keys[i], loop_now(loop), HTTP_CONTENTION_MS))
+			return true;
+		contention_note(&loop->load->stalls, keys[i], loop_now(loop));
+	}
+	return false;
 }
 
 /* Decides whether a silent exchange must make room for other clients, and plans the next check. */
@@ -130,10 +130,12 @@ static bool check_stall(struct http_exchange *x, struct mono now)
 		return false;
 	}
 	x->next_stall_check = mono_add_ms(now, STALL_CHECK_MS);
-	if (!is_contended(x))
-		return false;
 	/* Only the kernel sees a slow client drain a full socket. */
-	return !link->blocked || transport_silent_ms(link->watch.fd) >= HTTP_STALL_MS;
+	if (link->blocked && transport_silent_ms(link->watch.fd) < HTTP_STALL_MS)
+		return false;
+	return (x->assigned.holds_slot && is_slot_claimed(&x->assigned, x->conn->loop)) ||
+	       http_conn_is_contended(x->conn, HTTP_CONTENTION_MS) ||
+	       (x->chain && http_chain_is_contended(x));
 }
 
 static void evict(struct http_exchange *x)
@@ -159,11 +161,10 @@ void http_exchange_on_timer(struct timer *t)
 	if (mono_reached(now, phase_deadline(x)) && client_is_reading(x))
 		x->active = now;
 	if (mono_reached(now, phase_deadline(x)))
-		time_out(x);
-	else if (mono_reached(now, stall_deadline(x)) && check_stall(x, now))
-		evict(x);
-	else if (mono_reached(now, x->review_at) && x->handler->review(x))
-		x->protocol->drive(x);
-	else
-		http_exchange_arm_timer(x);
+		return time_out(x);
+	if (mono_reached(now, stall_deadline(x)) && check_stall(x, now))
+		return evict(x);
+	if (mono_reached(now, x->review_at))
+		x->handler->review(x);
+	http_exchange_arm_timer(x);
 }

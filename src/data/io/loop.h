@@ -111,7 +111,7 @@ static inline void loop_stop_timer(struct loop *loop, struct timer *t)
 	timer_stop(&loop->timers, t);
 }
 
-/* Notes that a limit makes a client wait, or refuses it. */
+/* Notes that a limit other than max_connections keeps a client out. */
 static inline void loop_note_contention(struct loop *loop, uint64_t key)
 {
 	contention_note(&loop->load->contention, key, loop_now(loop));

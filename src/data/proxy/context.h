@@ -68,6 +68,7 @@ struct proxy_request {
 	bool renews_cookie;	 /* the sticky cookie must be renewed */
 	bool has_foreign_cookie; /* the sticky cookie does not name this node */
 	bool has_failed_connect, has_timed_out;
+	bool has_claimed_slot; /* it waits beyond the queue timeout, for a stalled request to go */
 	/* For a request that goes to another member: hop.h */
 	bool is_hop;
 	bool holds_body;     /* until the member asks for it */

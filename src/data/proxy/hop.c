@@ -8,7 +8,6 @@
 #include "data/proxy/connection_auth.h"
 #include "data/proxy/head_writer.h"
 #include "data/proxy/hop_choice.h"
-#include "data/proxy/outcome.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/proxy_internal.h"
 #include "net/stream.h"
@@ -418,11 +417,10 @@ static __attribute__((noinline)) bool stays_despite_ejection(struct http_exchang
 
 	if (r->split || algo == BALANCE_FIRST)
 		return true;
-	if (!b->ejection.serves_nobody && (cookie == HOP_COOKIE_LOCAL || algo == BALANCE_SOURCE ||
-						  hop_is_pinned_by_balancer(x)))
-		return true;
-	return snapshot_admits_trial(
-		&b->ejection, outcome_is_read(&x->request), prng_mix(x->conn->sequence));
+	if (b->ejection.serves_nobody)
+		return false;
+	return cookie == HOP_COOKIE_LOCAL || algo == BALANCE_SOURCE || !hop_is_spread(x) ||
+	       snapshot_admits_trial(&b->ejection, prng_mix(x->conn->sequence));
 }
 
 enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, int route)
@@ -488,17 +486,6 @@ static bool parse_received(struct http_exchange *x, struct received *r)
 	r->in.bytes = bytes;
 	r->in.listener = http_exchange_listener(x);
 	return true;
-}
-
-bool hop_has_stand_in(struct http_exchange *x, bool moves_pinned)
-{
-	struct hop_choice choice;
-	struct received r;
-
-	if (x->hop || (!moves_pinned && hop_is_pinned_by_balancer(x)) || !parse_received(x, &r))
-		return false;
-	choice = choose(x, &r.in, x->route);
-	return choice.member.to && choice.member.is_usable && x->deliveries < choice.retries;
 }
 
 bool hop_take_over(struct http_exchange *x, unsigned status, enum end_reason reason)

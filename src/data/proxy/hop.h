@@ -10,10 +10,6 @@ struct match_input;
 /* Implements http->divert. If the request stays here, keeps its head for hop_take_over(). */
 enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, int route);
 
-/* Tests whether a member with a usable server could take a request that a local server has. Without
- * `moves_pinned`, none can if a balancer has pinned the client to this node. Requires x->received. */
-bool hop_has_stand_in(struct http_exchange *x, bool moves_pinned);
-
 /* Forwards a request after this node's servers have failed it, and returns whether it did. If no
  * member serves it, the client gets `status`, or with 0 the local retries continue. */
 bool hop_take_over(struct http_exchange *x, unsigned status, enum end_reason reason);

@@ -76,7 +76,7 @@ static struct forwarding_arrival arrival_of(
 	return a;
 }
 
-bool hop_is_pinned_by_balancer(struct http_exchange *x)
+bool hop_is_spread(struct http_exchange *x)
 {
 	const struct forwarding *f = forwarding_of(loop_snapshot(x->conn->loop));
 	const struct forwarding_listener *own =
@@ -88,7 +88,7 @@ bool hop_is_pinned_by_balancer(struct http_exchange *x)
 		return false;
 	arrival = arrival_of(x->conn, own, sni);
 	return forwarding_is_behind_balancer(f, &arrival) &&
-	       forwarding_is_pinned(f, own, arrival.sni);
+	       forwarding_is_spread(f, own, arrival.sni);
 }
 
 static const char *cookie_name(const struct match_input *in, const struct config_route *r)

@@ -26,7 +26,8 @@ enum hop_cookie hop_read_cookie(const struct match_input *in, const char *name);
 void hop_note_failure(struct http_proxy *proxy, uint64_t key);
 bool hop_has_failed(struct http_proxy *proxy, uint64_t key);
 
-/* Tests whether the client came through a balancer that always sends it to this node. */
-bool hop_is_pinned_by_balancer(struct http_exchange *x);
+/* Tests whether the client came through a balancer that might as well have chosen another node. Any
+ * other client, such as that of a VIP, is bound to this node. */
+bool hop_is_spread(struct http_exchange *x);
 
 #endif

@@ -171,22 +171,6 @@ static enum http_proxy_state connect_failed(struct http_exchange *x, int error)
 	return server_failed(x, error, dispatch_failure_reason(error));
 }
 
-/* Takes a request to a sibling of its server, on this node or another. Requires outcome_may_move(). */
-static enum http_proxy_state move(struct http_exchange *x)
-{
-	const struct snapshot_backend *b =
-		&loop_snapshot(x->conn->loop)->backends[x->assigned.backend];
-	struct dispatch *d = &x->proxy->dispatch;
-
-	http_head_begin(&x->head, HTTP_RESPONSE);
-	x->deliveries += x->proxy->upstream->connected;
-	dispatch_fail(d, 0);
-	if (!balancer_has_sibling(b, &d->choice, x->assigned.server_id))
-		return unserved(x, 503, END_NO_SERVER);
-	x->assigned.retries++;
-	return choose_again(x);
-}
-
 /* --- connecting --- */
 
 /* Tests whether other clients may use the server connection. A connection that sent a PROXY header
@@ -308,6 +292,8 @@ static enum http_proxy_state wait_in_queue(struct http_exchange *x)
 	}
 	if (x->protocol->is_gone(x))
 		dispatch_note_close(&x->proxy->dispatch);
+	if (!x->proxy->dispatch.is_queued)
+		x->review_at = mono_add_ms(x->active, HTTP_STALL_MS);
 	if (dispatch_enqueue(&x->proxy->dispatch, proxy_backend(x), &x->client))
 		return HTTP_PROXY_WAIT;
 	return give_up(x, 503, END_QUEUE_FULL, NULL);
@@ -320,6 +306,7 @@ static enum http_proxy_state attempt(struct http_exchange *x)
 	if (!dispatch_commit(&x->proxy->dispatch, error))
 		return wait_in_queue(x);
 	http_exchange_enter(x, HTTP_PHASE_EXCHANGE);
+	x->proxy->has_claimed_slot = false;
 	if (error != 0)
 		return connect_failed(x, error);
 	outcome_begin(x);
@@ -443,8 +430,6 @@ static enum http_proxy_state exchange(struct http_exchange *x)
 					: handle_no_response(x, x->proxy->error);
 	case HTTP_RELAY_RETRY:
 		return server_failed(x, 0, END_SERVER_RESET);
-	case HTTP_RELAY_MOVE:
-		return move(x);
 	case HTTP_RELAY_CLIENT_GONE:
 		x->reason = x->proxy->error ? END_CLIENT_RESET : END_CLIENT_CLOSED;
 		return HTTP_PROXY_ENDED;
@@ -520,32 +505,46 @@ bool http_proxy_has_server(const struct http_exchange *x)
 	return x->proxy && x->proxy->upstream;
 }
 
-bool http_proxy_lose_server(struct http_exchange *x)
+bool http_proxy_lose_server(struct http_exchange *x, bool is_dead)
 {
-	if (x->phase != HTTP_PHASE_EXCHANGE || x->proxy->upstream->connected)
+	const struct proxy_request *p = x->proxy;
+
+	if (x->phase != HTTP_PHASE_EXCHANGE)
 		return false;
-	dispatch_fail(&x->proxy->dispatch, ECONNRESET);
-	choose_again(x);
+	if (!p->upstream->connected) {
+		dispatch_fail(&x->proxy->dispatch, ECONNRESET);
+		choose_again(x);
+	} else if (is_dead && x->status == 0 && p->replayable && p->interim_bytes == 0 &&
+		   !p->binds_upstream && only_reads(x) && can_be_sent_twice(x)) {
+		http_head_begin(&x->head, HTTP_RESPONSE);
+		server_failed(x, 0, END_SERVER_RESET);
+	} else {
+		return false;
+	}
 	x->protocol->wake(x);
 	return true;
-}
-
-void http_proxy_move(struct http_exchange *x)
-{
-	if (x->phase != HTTP_PHASE_EXCHANGE || x->status != 0 || !outcome_may_move(x))
-		return;
-	move(x);
-	x->protocol->wake(x);
 }
 
 /* --- timeouts --- */
 
-static bool review(struct http_exchange *x)
+/* A queue timeout may be long or off, so a request also claims a slot once it has waited for as long as
+ * a client may stall. */
+static void review(struct http_exchange *x)
 {
-	if (!outcome_review(x))
-		return false;
-	move(x);
-	return true;
+	if (x->phase == HTTP_PHASE_EXCHANGE)
+		return outcome_review(x);
+	x->review_at = MONO_NEVER;
+	if (!x->proxy->dispatch.is_queued)
+		return;
+	x->proxy->has_claimed_slot |= dispatch_claim_slot(&x->proxy->dispatch);
+	x->review_at = mono_add_ms(loop_now(x->conn->loop), DISPATCH_CLAIM_MS);
+}
+
+static uint64_t queue_timeout_ms(const struct http_exchange *x)
+{
+	uint64_t ms = dispatch_queue_ms(proxy_backend(x), http_exchange_timeouts(x)->connect_ms);
+
+	return ms > 0 && x->proxy->has_claimed_slot ? ms + DISPATCH_CLAIM_MS : ms;
 }
 
 /* Tests whether the client has sent the whole request, or waits for 100 Continue. */
@@ -565,7 +564,7 @@ static uint64_t timeout_ms(const struct http_exchange *x)
 	if (x->phase == HTTP_PHASE_BACKOFF)
 		return dispatch_backoff_ms(t->connect_ms);
 	if (x->proxy->dispatch.is_queued)
-		return dispatch_queue_ms(proxy_backend(x), t->connect_ms);
+		return queue_timeout_ms(x);
 	if (x->phase == HTTP_PHASE_CHOOSE || !x->proxy->upstream->connected)
 		return x->phase != HTTP_PHASE_CHOOSE && x->proxy->has_slow_handshake
 			       ? CONFIG_HANDSHAKE_MS
@@ -589,7 +588,10 @@ static bool time_out(struct http_exchange *x)
 
 	if (x->phase == HTTP_PHASE_TUNNEL)
 		return false;
-	if (x->phase == HTTP_PHASE_CHOOSE) {
+	if (p->dispatch.is_queued && !p->has_claimed_slot && dispatch_claim_slot(&p->dispatch)) {
+		p->has_claimed_slot = true;
+		x->review_at = MONO_NEVER;
+	} else if (x->phase == HTTP_PHASE_CHOOSE) {
 		give_up(x, 503, dispatch_time_out(&p->dispatch), NULL);
 	} else if (x->phase == HTTP_PHASE_BACKOFF) {
 		balancer_forget_tries(&p->dispatch.choice);
@@ -684,8 +686,7 @@ bool http_proxy_begin(struct http_exchange *x, struct span bytes)
 {
 	bool ok = attach(x, bytes, proxy_uses_http2(x, proxy_backend(x), bytes));
 
-	x->proxy->dispatch.choice.client =
-		outcome_is_read(&x->request) ? BALANCER_READ : BALANCER_WRITE;
+	x->proxy->dispatch.choice.is_request = true;
 	http_account_backend_opened(x);
 	http_sticky_read(x, bytes);
 	connection_auth_request(x, bytes);

@@ -28,13 +28,9 @@ bool http_proxy_has_server(const struct http_exchange *x);
 /* Advances the exchange until it must wait or has ended. */
 enum http_proxy_state http_proxy_run(struct http_exchange *x);
 
-/* Redispatches a request that is still connecting, and returns whether it did. May free the
- * exchange. */
-bool http_proxy_lose_server(struct http_exchange *x);
-
-/* Moves a request that waits for its response to a sibling of its server, if that is safe. May free
- * the exchange. */
-void http_proxy_move(struct http_exchange *x);
+/* Redispatches a request that is still connecting, and returns whether it did. If the server's machine
+ * `is_dead`, a waiting GET is retried too, as after a closed connection. May free the exchange. */
+bool http_proxy_lose_server(struct http_exchange *x, bool is_dead);
 
 /* Tests whether the client must send more of its body, or read, before the exchange can continue.
  * Streams that pause by design do not count. Requires HTTP_PHASE_EXCHANGE. */

@@ -11,7 +11,6 @@ enum http_relay_state {
 	HTTP_RELAY_DONE,	/* the response is delivered and the upload has ended */
 	HTTP_RELAY_NO_RESPONSE, /* the server failed with x->proxy->error before responding */
 	HTTP_RELAY_RETRY,	/* the status is in retry_on, and the request can be sent again */
-	HTTP_RELAY_MOVE,	/* outlier detection gives the request to a sibling */
 	HTTP_RELAY_CLIENT_GONE, /* x->proxy->error is the errno, or 0 for a close */
 	HTTP_RELAY_CLIENT_BAD,	/* invalid request body */
 	HTTP_RELAY_TOO_LARGE,	/* the request's body is larger than the route allows */

@@ -236,8 +236,8 @@ static enum http_relay_state take_head(struct http_exchange *x)
 		(x->asks_tunnel && !is_valid_tunnel_response(x, bytes, &reply)))
 		return HTTP_RELAY_SERVER_BAD;
 	interim = http_reply_is_interim(&reply);
-	if (!interim && outcome_response(x, reply.status))
-		return HTTP_RELAY_MOVE;
+	if (!interim)
+		outcome_response(x, reply.status);
 	if (is_retried(x, reply.status)) {
 		http_head_begin(&x->head, HTTP_RESPONSE);
 		return HTTP_RELAY_RETRY;

@@ -136,8 +136,6 @@ void http_sticky_put(struct wire_writer *w, struct http_exchange *x)
 
 	if (x->proxy->to_status_page || !sticky_of(x)->cookie || !secrets)
 		return;
-	if (x->outcome.is_comparison && x->proxy->dispatch.choice.has_preferred)
-		return; /* the client stays with its server */
 	server = assignment_server(&x->assigned, x->conn->loop);
 	if (!server || (x->proxy->dispatch.choice.has_preferred &&
 			       x->proxy->dispatch.choice.preferred == server->name_hash &&

@@ -148,7 +148,8 @@ static int find_preferred(const struct snapshot_backend *b, const struct balance
 {
 	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
 		if (b->servers[i].name_hash == ch->preferred)
-			return is_ruled_out(b, ch, i) || b->servers[i].ejection.serves_nobody
+			return is_ruled_out(b, ch, i) ||
+					       snapshot_moves_bound_clients(b, &b->servers[i])
 				       ? BALANCE_NONE
 				       : (int)i;
 	return BALANCE_NONE;
@@ -181,38 +182,33 @@ static __attribute__((noinline)) int pick_despite_ejections(struct loop *loop,
 	struct balance_draw trial = *draw;
 	int i;
 
-	if (ch->client == BALANCER_CONNECTION || algo == BALANCE_FIRST)
+	if (!ch->is_request || algo == BALANCE_FIRST)
 		return pick(b, ch, draw);
 	if (algo == BALANCE_SOURCE) {
 		i = pick(b, ch, draw);
-		if (i < 0 || !b->servers[i].ejection.serves_nobody)
+		if (i < 0 || !snapshot_moves_bound_clients(b, &b->servers[i]))
 			return i;
 	} else {
 		trial.ticket = prng_next(&loop->prng);
 		i = balance_pick_by(b->plan, BALANCE_ROUNDROBIN, &trial);
 	}
-	if (i >= 0 && ch->n_tried == 0 &&
-		snapshot_admits_trial(&b->servers[i].ejection, ch->client == BALANCER_READ,
-			prng_next(&loop->prng)))
+	/* A client whose cookie names a server that serves nobody needs one that works. */
+	if (i >= 0 && ch->n_tried == 0 && !ch->has_preferred &&
+		snapshot_admits_trial(&b->servers[i].ejection, prng_next(&loop->prng)))
 		return i;
 	i = balance_pick_by(b->best_plan, algo, draw);
 	if (i != BALANCE_NONE)
 		return i;
-	/* A second attempt at the others is better than a wait at a hung server. */
+	/* A second attempt at the others is better than one at a server that serves nobody. */
 	i = pick(b, ch, draw);
-	return i >= 0 && b->servers[i].ejection.serves_nobody &&
-			       b->servers[i].ejection.is_for_delays
-		       ? BALANCE_NONE
-		       : i;
+	return i >= 0 && b->servers[i].ejection.serves_nobody ? BALANCE_NONE : i;
 }
 
 static inline bool take_slot(struct loop *loop, const struct snapshot_backend *b, uint16_t backend,
 	int i, struct selected_server *ret)
 {
-	if (!load_enter_server(loop->load, b->servers[i].id, b->servers[i].max_connections)) {
-		loop_note_contention(loop, contention_server_key(b->servers[i].id));
+	if (!load_enter_server(loop->load, b->servers[i].id, b->servers[i].max_connections))
 		return false;
-	}
 	fair_queue_taken(loop->load->slots, backend, loop->index, loop_now(loop));
 	*ret = (struct selected_server){b->servers[i].id, (uint16_t)i};
 	return true;
@@ -248,29 +244,14 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 		if (take_slot(loop, b, backend, i, ret))
 			return UPSTREAM_CHOSEN;
 	}
-	loop_note_contention(loop, contention_backend_key(backend));
 	return UPSTREAM_FULL;
 }
 
-bool balancer_pins(const struct snapshot_backend *b, const struct balancer_state *ch,
+bool balancer_binds(const struct snapshot_backend *b, const struct balancer_state *ch,
 	const struct snapshot_server *s)
 {
 	return (ch->has_preferred && ch->preferred == s->name_hash) ||
 	       balancer_algo(b, ch->balance) == BALANCE_SOURCE;
-}
-
-bool balancer_has_sibling(
-	const struct snapshot_backend *b, const struct balancer_state *ch, uint32_t server)
-{
-	for (size_t i = 0; !b->failing_open && i < b->backups_begin; i++) {
-		bool is_tried = b->servers[i].id == server;
-
-		for (unsigned t = 0; t < ch->n_tried; t++)
-			is_tried |= ch->tried_ids[t] == b->servers[i].id;
-		if (!is_tried && b->servers[i].ejection.state == OUTLIER_IN_SERVICE)
-			return true;
-	}
-	return false;
 }
 
 bool balancer_is_exhausted(struct loop *loop, uint16_t backend, struct balancer_state *ch)

@@ -30,9 +30,6 @@ struct balancer_host {
 	_Atomic uint64_t *cursor; /* NULL: no node announces that it can serve the name */
 };
 
-/* Ejections apply only to HTTP requests. A read can be repeated. */
-enum balancer_client { BALANCER_CONNECTION, BALANCER_READ, BALANCER_WRITE };
-
 /* State kept between attempts. Starts zeroed. */
 struct balancer_state {
 	uint64_t ticket;	  /* the round-robin position */
@@ -40,7 +37,7 @@ struct balancer_state {
 	uint32_t tried_ids[BALANCER_TRIES_MAX];
 	uint16_t tried[BALANCER_TRIES_MAX]; /* indexes into the backend's servers */
 	uint8_t n_tried;
-	uint8_t client; /* enum balancer_client */
+	bool is_request; /* ejections apply only to HTTP requests */
 	bool has_ticket;
 	bool has_preferred;
 	struct config_balance balance; /* the route's algorithm */
@@ -66,12 +63,8 @@ static inline enum balance_algo balancer_algo(
 }
 
 /* Tests whether a cookie or the client's address binds it to its server. */
-bool balancer_pins(const struct snapshot_backend *b, const struct balancer_state *ch,
+bool balancer_binds(const struct snapshot_backend *b, const struct balancer_state *ch,
 	const struct snapshot_server *s);
-
-/* Tests for a server other than `server` that is up and in service, and has not failed this client. */
-bool balancer_has_sibling(
-	const struct snapshot_backend *b, const struct balancer_state *ch, uint32_t server);
 
 struct selected_server {
 	uint32_t server;       /* the server's id */

@@ -30,6 +30,44 @@ void dispatcher_release(struct dispatcher *dispatcher)
 	free(dispatcher->queues);
 }
 
+/* --- the slots of stalled requests --- */
+
+/* Returns the only server that the client can use, or NULL. */
+static const struct snapshot_server *find_only_server(const struct dispatch *d)
+{
+	const struct snapshot *v = loop_snapshot(d->dispatcher->loop);
+	const struct snapshot_backend *b = &v->backends[d->assigned->backend];
+	const struct balancer_state *ch = &d->choice;
+
+	if (ch->excluded && ch->host->only >= 0 && ch->host->snapshot_number == v->number)
+		return &b->servers[ch->host->only];
+	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
+		if (b->servers[i].name_hash == ch->preferred &&
+			!snapshot_moves_bound_clients(b, &b->servers[i]))
+			return &b->servers[i];
+	return NULL;
+}
+
+static uint64_t contention_key(const struct dispatch *d)
+{
+	const struct snapshot_server *only = find_only_server(d);
+
+	return only ? contention_server_key(only->id)
+		    : contention_backend_key(d->assigned->backend);
+}
+
+bool dispatch_claim_slot(struct dispatch *d)
+{
+	struct loop *loop = d->dispatcher->loop;
+	uint64_t key = contention_key(d);
+
+	if (d->lacks_resources ||
+		!contention_is_recent(&loop->load->stalls, key, loop_now(loop), DISPATCH_CLAIM_MS))
+		return false;
+	contention_add_demand(&loop->load->contention, key, loop_now(loop), DISPATCH_CLAIM_MS);
+	return true;
+}
+
 /* --- the queue --- */
 
 static struct dispatch_queue *queue_of(const struct dispatch *d)
@@ -67,9 +105,11 @@ bool dispatch_enqueue(
 	}
 	key = load_hash_source(loop->load, client) + slot;
 	/* queue.length limits the wait for servers. It does not apply to a shortage on this node. */
-	if (!take_entry(
-		    loop, slot, d->lacks_resources ? CONFIG_QUEUE_ANY : backend->queue.length, key))
+	if (!take_entry(loop, slot, d->lacks_resources ? CONFIG_QUEUE_ANY : backend->queue.length,
+		    key)) {
+		dispatch_claim_slot(d);
 		return false;
+	}
 	if (!backlog_add(&q->waiting, d->dispatcher->index, &d->waiting, key, loop_now(loop))) {
 		load_leave_queue(loop->load, slot);
 		return false;
@@ -149,6 +189,7 @@ void dispatch_dequeue(struct dispatch *d)
 
 enum end_reason dispatch_time_out(struct dispatch *d)
 {
+	dispatch_claim_slot(d);
 	dequeue(d, BACKLOG_TIMED_OUT);
 	return d->lacks_resources ? END_NO_DESCRIPTORS : END_SERVERS_FULL;
 }
@@ -224,17 +265,9 @@ static inline bool is_other_workers_turn(const struct dispatch *d)
 /* Returns load_server_queue() of the only server that the client can use, or 0. */
 static uint32_t find_server_queue(const struct dispatch *d)
 {
-	struct loop *loop = d->dispatcher->loop;
-	const struct snapshot_backend *b = &loop_snapshot(loop)->backends[d->assigned->backend];
-	const struct balancer_state *ch = &d->choice;
+	const struct snapshot_server *only = find_only_server(d);
 
-	if (ch->excluded && ch->host->only >= 0)
-		return load_server_queue(loop->load, b->servers[ch->host->only].id);
-	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
-		if (b->servers[i].name_hash == ch->preferred &&
-			!b->servers[i].ejection.serves_nobody)
-			return load_server_queue(loop->load, b->servers[i].id);
-	return 0;
+	return only ? load_server_queue(d->dispatcher->loop->load, only->id) : 0;
 }
 
 /* Keeps the worker's turn for a client that found no slot, however slow the servers are. A client that

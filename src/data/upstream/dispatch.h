@@ -12,6 +12,8 @@
 #include "overload/backlog.h"
 #include "overload/retry_budget.h"
 
+enum { DISPATCH_CLAIM_MS = 2000 };
+
 /* The queues of one worker. */
 struct dispatcher {
 	struct loop *loop;
@@ -64,6 +66,11 @@ void dispatch_note_close(struct dispatch *d);
 
 /* Removes a client that no longer waits from the queue, if it is queued. */
 void dispatch_dequeue(struct dispatch *d);
+
+/* Asks for the slot of a stalled request, if a server that the queued client can use has one. Returns
+ * whether it did. The slot is free within DISPATCH_CLAIM_MS. A refused client asks by itself, for the
+ * sake of the next one. */
+bool dispatch_claim_slot(struct dispatch *d);
 
 /* Removes the client from the queue after its timeout. Returns the end reason. */
 enum end_reason dispatch_time_out(struct dispatch *d);

@@ -224,9 +224,6 @@ static void execute(struct worker *w, struct worker_command *o)
 	case WORKER_REDISPATCH:
 		conn_table_each(&w->streams.conns, redispatch_one, o);
 		return;
-	case WORKER_MOVE_REQUESTS:
-		frontend_move_requests(w->http, o);
-		return;
 	case WORKER_ADOPT_MEMBER:
 		frontend_accept_member(w->http, (int)o->socket, &o->address);
 		return;

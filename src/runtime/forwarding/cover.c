@@ -102,10 +102,10 @@ bool forwarding_steps_aside(const struct snapshot *v, const struct config_listen
 	/* A returning server needs clients for its trial. The node forwards the others. */
 	if (e->state != OUTLIER_EJECTED || !forwarding_stand_in(v, l, r, pattern, 0))
 		return false;
-	/* The announcement would also move the clients that a balancer pins. A wildcard may include a
+	/* The announcement would also move the clients that a balancer binds. A wildcard may include a
 	 * name with such clients, so its requests are only forwarded. */
 	return e->serves_nobody ||
 	       (pattern[0] && pattern[0] != '*' &&
-		       !forwarding_is_pinned(
+		       forwarding_is_spread(
 			       f, forwarding_own_listener(f, l->name), span_str(pattern)));
 }

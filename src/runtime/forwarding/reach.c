@@ -76,16 +76,21 @@ bool forwarding_is_behind_balancer(const struct forwarding *f, const struct forw
 	return false;
 }
 
-bool forwarding_is_pinned(
+bool forwarding_is_spread(
 	const struct forwarding *f, const struct forwarding_listener *own, struct span name)
 {
+	bool has_balancer = false;
+
 	for (const struct forwarding_front *front = f->fronts; front; front = front->next) {
 		const struct forwarding_front_route *r = route_for(front, own->has_tls, name);
 
-		if (front->node->is_live && !r->spreads && server_in(r->pool, own))
-			return true;
+		if (!front->node->is_live || !server_in(r->pool, own))
+			continue;
+		if (!r->spreads)
+			return false;
+		has_balancer = true;
 	}
-	return false;
+	return has_balancer;
 }
 
 /* --- after a failover --- */

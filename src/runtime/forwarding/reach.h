@@ -21,9 +21,9 @@ const struct forwarding_listener *forwarding_own_listener(
 /* Tests whether the connection came through a balancer of the cluster. */
 bool forwarding_is_behind_balancer(const struct forwarding *f, const struct forwarding_arrival *a);
 
-/* Tests whether a balancer keeps the clients of an SNI name on one listener, as balance = "source"
- * does. That is assumed of a balancer that does not announce its algorithm. */
-bool forwarding_is_pinned(
+/* Tests whether balancers send the clients of an SNI name to a listener, and none keeps them there as
+ * balance = "source" does. That is assumed of a balancer that does not announce its algorithm. */
+bool forwarding_is_spread(
 	const struct forwarding *f, const struct forwarding_listener *own, struct span name);
 
 /* In rising order. A node that is only out of use still owns its routes. */

@@ -8,9 +8,9 @@ import time
 import pytest
 
 from harness import release
-from harness.lab import wait_until
+from harness.lab import SLOW, wait_until
 from harness.labs.forward_lab import A, B, applications, forward_labs, route
-from harness.peers.moody_server import Mood, traffic
+from harness.peers.moody_server import PATIENCE_S, Mood, traffic
 
 
 @pytest.fixture
@@ -30,11 +30,11 @@ def labs(towns, authority):
 
 
 def await_log(node, pattern):
-    wait_until(lambda: re.search(pattern, node.log()), 60, pattern)
+    wait_until(lambda: re.search(pattern, node.log()), 100, pattern)
 
 
 def visitors(lab, **options):
-    return traffic(lambda n: lab.get(A, f"/page?{n}", **options).result, 0.15)
+    return traffic(lambda n: lab.get(A, f"/page?{n}", timeout=PATIENCE_S, **options).result, 0.15)
 
 
 def warm_up(lab):
@@ -42,14 +42,18 @@ def warm_up(lab):
         lab.get()
 
 
-@pytest.mark.parametrize("layout", ["pair", "tiers"])
-@pytest.mark.parametrize("fault", ["errors", "hang", "slow"])
+@pytest.mark.parametrize("layout, fault", [("tiers", "errors"), ("tiers", "hang"), ("tiers", "slow"),
+                                           ("pair", "errors"), ("pair", "hang")])
 def test_node_steps_aside_and_returns(labs, layout, fault):
     lab = labs(layout).start()
     bad, good = lab.nodes
     warm_up(lab)
     bad.mood.fault = fault
+    began = time.monotonic()
     with visitors(lab):
+        if layout == "pair":
+            wait_until(lambda: good.mood.tests or good.mood.requests, 100, "a request at the standby")
+            assert time.monotonic() - began >= (15 if fault == "errors" else 60)
         await_log(bad, "a/local is ejected")
     lab.await_serving(A, good)
     lab.await_serving(B, bad, good)
@@ -58,7 +62,7 @@ def test_node_steps_aside_and_returns(labs, layout, fault):
     forwarded = lab.metric(bad, "aegislb_forward_sent_total") - forwarded
     assert forwarded == (6 if layout == "pair" else 0)
     bad.mood.fault = None
-    with visitors(lab) as results:
+    with traffic(lambda n: lab.get().result, 0.15) as results:
         await_log(bad, "a/local is back in service")
     assert set(results) <= {bad.name, good.name}
     lab.await_serving(A, bad, good)
@@ -66,21 +70,33 @@ def test_node_steps_aside_and_returns(labs, layout, fault):
 
 
 @pytest.mark.parametrize("version", [1, 2])
-def test_waiting_request_of_a_single_visitor_is_forwarded(labs, version):
+def test_open_connection_is_forwarded_from_an_ejected_server(labs, version):
     lab = labs("tiers").start()
     bad, good = lab.nodes
     with lab.connect_to(bad, version=version) as connection:
-        bad.mood.fault = "hang"
+        bad.mood.fault = "errors"
+        assert connection.ask("/page").result == 500
+        await_log(bad, "a/local is ejected")
         assert connection.ask("/page").result == good.name
 
 
 def test_errors_behind_a_working_start_page_are_found(labs):
-    lab = labs("pair").start()
+    lab = labs("tiers").start()
     bad, good = lab.nodes
     bad.mood.spared, bad.mood.fault = ("/",), "errors"
     with visitors(lab):
-        await_log(bad, "a/local is ejected.*a sibling served the same requests")
-    assert {lab.get(A, "/page").result for _ in range(6)} == {good.name}
+        await_log(bad, "a/local is ejected: .* requests failed, against 0 of")
+    assert "is ejected" not in good.log()
+
+
+def test_client_of_a_nodes_own_address_is_bound_to_it(labs):
+    lab = labs("tiers").start()
+    bad, good = lab.nodes
+    warm_up(lab)
+    bad.mood.fault = "slow"
+    with visitors(lab):
+        await_log(bad, "a/local is ejected")
+        assert {lab.get(address=bad.address).result for _ in range(3)} == {bad.name}
 
 
 def test_two_nodes_never_both_step_aside(labs):
@@ -125,25 +141,26 @@ def test_ejection_survives_the_drain_of_one_of_two_siblings(labs):
         time.sleep(0.5)
 
 
-def test_ejection_survives_a_hot_upgrade(labs):
-    lab = labs("pair").start()
+@pytest.mark.parametrize("layout", ["pair", "tiers"])
+def test_ejection_survives_a_hot_upgrade(labs, layout):
+    lab = labs(layout).start()
     bad, good = lab.nodes
     bad.mood.fault = "errors"
     with visitors(lab):
         await_log(bad, "a/local is ejected")
     pid = int(re.search(r"Process (\d+) has taken over", bad.ask("upgrade", 60))[1])
     try:
-        with visitors(lab, body=b"x") as results:
+        with traffic(lambda n: lab.get(body=b"x").result, 0.15) as results:
             time.sleep(4)  # longer than the old process's lease
         assert set(results) == {good.name}
         bad.mood.fault = None
-        await_log(bad, "a/local is back in service: it passed its trial")
+        await_log(bad, "a/local is back in service: it (passed its trial|responds again)")
     finally:
         os.kill(pid, signal.SIGKILL)
 
 
 @pytest.mark.parametrize("pin", ["source", "cookie"])
-def test_pinned_client_leaves_its_node_only_if_that_serves_nobody(labs, pin):
+def test_bound_client_leaves_its_node_only_if_that_serves_nobody(labs, pin):
     lab = labs("tiers", 'sticky = { cookie = "sid"; };' if pin == "cookie" else "")
     if pin == "source":
         lab.balancer.changes["listener"] = f'routes = ( {{ sni = ["{A}"]; backend = "nodes"; balance = "source"; }} );'
@@ -151,16 +168,15 @@ def test_pinned_client_leaves_its_node_only_if_that_serves_nobody(labs, pin):
     reply = lab.get()
     headers = [("Cookie", reply.headers.get("set-cookie", "a=b").split(";")[0])]
     own, other = sorted(lab.nodes, key=lambda node: node.name != reply.result)
-    own.mood.fault = "slow"
-    with visitors(lab, headers=headers) as results:
-        await_log(own, "a/local is ejected")
-        assert lab.settle().get(headers=headers).result == own.name
-    assert set(results) == {own.name}
-    own.mood.fault = "hang"
-    assert lab.get(headers=headers).result == lab.get(body=b"x", headers=headers).result == other.name
+    own.mood.fault = "errors"
+    began = time.monotonic()
+    wait_until(lambda: time.sleep(0.2) or lab.get(headers=headers).result != 500, 60, "the move")
+    assert time.monotonic() - began >= 15
+    assert lab.get(body=b"x", headers=headers).result == other.name
 
 
-@pytest.mark.parametrize("peer", ["released", "guarded", "not_forwarding"])
+@pytest.mark.parametrize("peer", ["released", *(pytest.param(name, marks=pytest.mark.long)
+                                                for name in ("guarded", "not_forwarding"))])
 def test_node_without_an_equal_partner_keeps_serving(labs, peer):
     lab = labs("pair", quic="")
     owner, standby = lab.nodes
@@ -170,7 +186,7 @@ def test_node_without_an_equal_partner_keeps_serving(labs, peer):
         owner.changes["routes"] = route(A, 'allow = ["10.0.0.0/8"];' if peer == "guarded" else "forward = false;")
     lab.start()
     owner.mood.fault = "hang"
-    with traffic(lambda n: lab.get().result, 1) as results:
+    with traffic(lambda n: lab.get(timeout=120 * SLOW).result, 1) as results:
         await_log(owner, "a/local is hung")
         wait_until(lambda: "a server is hung" in standby.ask("show services"), 30, "the announcement")
         owner.mood.fault = None
@@ -183,4 +199,4 @@ def test_long_polls_stay_on_their_node(labs):
     warm_up(lab)
     with traffic(lambda n: lab.get(A, "/poll?sleep=5").result, 0.2) as results:
         time.sleep(5)
-    assert set(results) == {owner.name} and not standby.mood.requests
+    assert set(results) == {owner.name} and not standby.mood.requests and not owner.mood.tests + standby.mood.tests

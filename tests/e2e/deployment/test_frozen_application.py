@@ -19,6 +19,12 @@ def frozen(node, service):
         node.run(f"systemctl kill --signal CONT {service}")
 
 
+def reload(notebook):
+    with contextlib.suppress(pytest.importorskip("selenium.common.exceptions").TimeoutException):
+        notebook.driver.refresh()
+        return True
+
+
 def serving_node(notebook):
     """Streamlit sends the title over its WebSocket, so the title shows that the session works."""
     notebook.await_text("Notebook on aegis-")
@@ -44,11 +50,13 @@ def test_single_browser_leaves_a_frozen_application_and_the_node_returns(deploym
         other = next(machine for machine in deployment.nodes if machine is not node)
         with frozen(node, "streamlit"):
             began = time.monotonic()
-            notebook.driver.refresh()  # the visitor reloads only once
+            notebook.driver.set_page_load_timeout(10)
+            wait_until(lambda: reload(notebook), 120, "a reload that works")
             assert serving_node(notebook) is other
             waited = time.monotonic() - began
             deployment.record("frozen application: browser waited", waited)
-            assert_within(waited, 15 * SLOW, "seconds until the notebook worked again")
+            assert waited >= 60  # `source` binds the visitor
+            assert_within(waited, 60 + 25 * SLOW, "seconds until the notebook worked again")
             notebook.use()
             notebook.screenshot("frozen_application")
             assert "notebooks/local is ejected: " in node.journal(recent)

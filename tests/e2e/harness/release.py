@@ -28,6 +28,11 @@ SELECTED = [LATEST] if os.environ.get("AEGISLB_LATEST_RELEASE_ONLY") else COMMIT
 CACHE = Path(os.environ.get("AEGISLB_RELEASES") or debian.CACHE).resolve()
 
 
+def news():
+    """Return what NEWS says about the versions after LATEST, as one line."""
+    return " ".join((SOURCE / "NEWS").read_text().partition("\n0.3.0\n=")[0].split())
+
+
 @functools.cache
 def library_versions():
     """A cached build is outdated once an optional library is installed, or the distribution is upgraded."""

@@ -12,13 +12,12 @@ import pytest
 from harness import examples, release
 from harness.actors import AEGISCTL, AEGISLB
 from harness.behavior import BehaviorLab
-from harness.reference import TOP
 
 PARTS = 4
 
 
 class Intended(NamedTuple):
-    news: str  # words from the newest section of NEWS
+    news: str  # words from NEWS
     difference: str  # a pattern for "STEP: OLD -> NEW"
     routes: str  # of a configuration that shows it
 
@@ -39,12 +38,10 @@ INTENDED = {
         f"""{{ {APP} }}, {{ {APP} path = "/upload"; max_body = 1; }},
             {{ {APP} path = "/files"; rewrite = {{ strip_prefix = "/files"; add_prefix = "/upload"; }}; }}"""),
 }
-# Outlier detection may repeat a failed GET on a sibling. Which one depends on timing.
-REPEATED = r"many failures, \d: GET .*: 503 \S+ (\S+) -> 503 \S+ \1"
 
 
 def unintended(differences):
-    patterns = [REPEATED, *(intended.difference for intended in INTENDED.values())]
+    patterns = [intended.difference for intended in INTENDED.values()]
     return sorted(line for line in differences if not any(re.fullmatch(pattern, line) for pattern in patterns))
 
 
@@ -89,5 +86,4 @@ def test_an_intended_difference_occurs(tmp_path, name):
 
 
 def test_news_lists_the_intended_differences():
-    newest = " ".join(re.split(r"(?m)^=+$", (TOP / "NEWS").read_text())[1].split())
-    assert [intended.news for intended in INTENDED.values() if intended.news not in newest] == []
+    assert [intended.news for intended in INTENDED.values() if intended.news not in release.news()] == []

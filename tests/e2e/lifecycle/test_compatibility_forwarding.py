@@ -3,13 +3,10 @@
 test_compatibility_behavior.py compares single nodes. After a release, move the new results from INTENDED to RELEASED.
 """
 
-import re
-
 import pytest
 
 from harness import release
 from harness.labs.forward_lab import A, B, Handler, applications, forward_labs, routes
-from harness.reference import TOP
 
 POSTS, API = 'match = { method = "POST"; };', 'path = "/api";'
 UP, STOPPED, DRAINED = (f'backend = "{name}";' for name in "abc")
@@ -20,7 +17,7 @@ HOSTS = {
     "own-condition": ([POSTS + UP], [UP]), "their-condition": ([UP], [API + POSTS + UP]),
     "guard": ([UP + "max_body = 9;"], [API + UP]),
 }
-# A step, its result in the release and in this version, and words from the newest section of NEWS
+# A step, its result in the release and in this version, and words from NEWS
 INTENDED = {
     "GET own-condition": ("lb-02", 404, "A request that a `match` condition excludes is not forwarded"),
     "POST their-condition": ("lb-01", "lb-02", "more specific route also wins if it has `match`"),
@@ -74,5 +71,4 @@ def test_a_pair_forwards_as_the_release_does(towns, authority, version):
 
 
 def test_news_lists_the_intended_differences():
-    newest = " ".join(re.split(r"(?m)^=+$", (TOP / "NEWS").read_text())[1].split())
-    assert [news for _, _, news in INTENDED.values() if news not in newest] == []
+    assert [news for _, _, news in INTENDED.values() if news not in release.news()] == []

@@ -5,6 +5,7 @@ import json
 import re
 import socket
 import threading
+import time
 
 import pytest
 
@@ -128,7 +129,7 @@ def test_a_hung_server_without_sibling_and_its_abandoned_requests(shop):
     visit_until(lambda: metric("sessions_total") > 5, "healthy requests")
     shop.running.clear()
     with send(), send(), send():
-        wait_until(lambda: metric("hung"), 60, "the hang")
+        wait_until(lambda: metric("hung"), 100, "the hang")
     wait_until(lambda: metric("abandoned_total") == 3, 20, "the abandoned requests")
     assert health(node)["abandoned"] == 3 and node.stat("a", "eresp", "shop") == "0"
     assert re.search(r"ABANDONED\nshop .* ms +3\n  a .* ms +3\n", ctl(node).stdout)
@@ -144,8 +145,10 @@ def test_the_dashboard_shows_a_silent_server(shop, tmp_path, servers, state, ton
     shop.start(*servers)
     visit_until(lambda: metric("sessions_total") > 5, "healthy requests")
     shop.running.clear()
-    with send(), send(), dashboard_lab.chromium(tmp_path) as browser:
-        wait_until(lambda: metric(state), 60, state)
+    with send(), send():
+        time.sleep(2)
+    wait_until(lambda: metric(state), 100, state)
+    with dashboard_lab.chromium(tmp_path) as browser:
         browser.open()
         browser.wait(f'.edge-{tone}[data-key="backend shop"]', f"a {state}")
         browser.wait(f'.edge-{tone}[data-key="host shop.test"]', f"1 server {state}")

@@ -1,4 +1,4 @@
-"""A client that has stalled for 30 s loses its request, but only while other clients wait for what it holds."""
+"""A client that has stalled for 30 s loses its request, but only if another client is kept from what it holds."""
 
 import contextlib
 import select

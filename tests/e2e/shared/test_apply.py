@@ -155,9 +155,7 @@ def test_other_mistakes_that_break_a_host_do_not_last(pair, mistake):
     status, output = pair.nodes[0].apply(resolver + BROKEN[mistake])
     assert status == 1 and "www.example.org stopped working" in output, output
     assert state(pair) == before
-    assert [node.get("www")[0] for node in pair.nodes] == [200, 200]
-    # If the trial has ejected a node's server, the other node responds until that server is readmitted.
-    wait_until(lambda: all(node.get("www") == (200, node.name) for node in pair.nodes), 60, "each node's own server")
+    assert [node.get("www") for node in pair.nodes] == [(200, node.name) for node in pair.nodes]
 
 
 @pytest.mark.long

@@ -12,7 +12,7 @@ import pytest
 
 from harness.lab import BALANCER, SLOW, wait_until
 from harness.labs import middleware_lab
-from harness.peers.moody_server import Mood, traffic
+from harness.peers.moody_server import PATIENCE_S, Mood, traffic
 from harness.peers.threaded_server import ThreadedServer
 
 COOKIE = 'sticky = { cookie = "sid"; };'
@@ -60,7 +60,7 @@ def together(*calls):
 
 def eject(site, mood, fault="errors"):
     mood.fault = fault
-    with traffic(lambda n: ask(f"/page?{n}")):
+    with traffic(lambda n: ask(f"/page?{n}", timeout=PATIENCE_S)):
         site.balancer.wait_log(f"app/{mood.name} is ejected", 30)
 
 
@@ -73,7 +73,10 @@ def test_server_is_ejected_and_returns(site, start, fault, spared):
     warm_up()
     a.spared = spared
     eject(site, a, fault)
-    assert {ask() for _ in range(10)} == {"b"}
+    # A fault that spares the test request costs some trial requests.
+    with traffic(lambda n: ask(timeout=PATIENCE_S), 0.05) as results:
+        wait_until(lambda: len(results) >= 40, 30, "the requests")
+    assert results.count("b") >= len(results) * (0.75 if spared or fault == "slow" else 1)
     assert site.balancer.stat("a", "status", "app") == "UP"
     a.fault = None
     with traffic(lambda n: ask()) as results:
@@ -92,40 +95,35 @@ def test_one_error_of_a_single_visitor_is_enough(site, start):
         ("GET", "/", "app.test", False)}
 
 
-def test_waiting_get_of_a_single_visitor_moves(start):
+def test_one_visitor_that_gives_up_is_enough(site, start):
     a, b = start()
     a.fault = "hang"
-    assert ask() == "b"
-    assert a.requests == b.requests
+    with pytest.raises(TimeoutError):
+        ask(timeout=PATIENCE_S)
+    site.balancer.wait_log("app/a is ejected: no response for", 30)
+    assert not b.requests and {ask() for _ in range(4)} == {"b"}
 
 
-@pytest.mark.parametrize("keys, body", [("", b"x"), ("retries = 0;", None)], ids=["post", "no_retries"])
-def test_request_that_must_not_be_repeated_stays(site, start, keys, body):
-    a, b = start(keys=keys)
+@pytest.mark.parametrize("body", [None, b"x"], ids=["get", "post"])
+def test_waiting_requests_stay_while_new_ones_avoid_their_server(site, start, body):
+    a, b = start()
     warm_up()
     a.fault = "hang"
     with traffic(lambda n: ask(f"/once?{n}", body)) as results:
-        site.balancer.wait_log("app/a serves nobody", 30)
+        site.balancer.wait_log("app/a is ejected: no response for", 30)
+        assert {ask() for _ in range(4)} == {"b"}
         a.fault = None
-    assert set(results) == {"a", "b"}
+    assert set(results) == {"a", "b"} and not a.tests + b.tests
     assert len([path for _, path in a.requests + b.requests if "once" in path]) == len(results)
 
 
-@pytest.mark.parametrize("fault, keys, body", [("errors", "", b"x"), ("errors", COOKIE, None), ("hang", "", None),
-                                               ("hang", COOKIE, None)])
-def test_single_visitor_reveals_a_fault_behind_a_working_start_page(site, start, fault, keys, body):
-    (a, _), jar = start(keys=keys), {}
-    warm_up()
-    assert ask(jar=jar) == "a"
-    a.spared, a.fault = ("/",), fault
-
-    def visit():
-        with contextlib.suppress(TimeoutError):
-            ask(body=body, jar=jar, timeout=5)
-        return "app/a is ejected" in site.balancer.log()
-
-    wait_until(visit, 90, "the ejection")
-    assert {ask(body=body, jar=jar) for _ in range(4)} == {"b"}
+@pytest.mark.parametrize("fault, spared", [("errors", ("/",)), ("errors", ("/", "/asset")), ("hang", ("/", "/asset"))])
+def test_single_visitor_reveals_a_fault_behind_a_working_start_page(site, start, fault, spared):
+    a, _ = start()
+    a.spared, a.fault = spared, fault
+    with traffic(lambda n: ask("/api" if n % 3 == 0 else "/asset", timeout=PATIENCE_S), 0.05):
+        site.balancer.wait_log("app/a is ejected", 60)
+    assert "app/b is ejected" not in site.balancer.log()
 
 
 def test_server_that_closes_connections_is_ejected(site, start):
@@ -140,36 +138,42 @@ def test_leastconn_avoids_a_server_that_fails_at_once(site, start):
     assert set(together(*[lambda: ask("/page?sleep=0.3", b"x")] * 12)) == {"b", "c"}
 
 
-def test_failed_trial_requests_are_repeated(site, start):
-    a, _ = start()
+def test_failed_trial_request_continues_the_ejection(site, start):
+    a, b = start()
     a.spared = ("/",)
     eject(site, a)
-    a.requests.clear()
+    a.requests.clear(), b.requests.clear()
     with traffic(lambda n: ask(), 0.03) as results:
         wait_until(lambda: len(a.requests) >= 2, 60, "two trial requests")
-    assert set(results) == {"b"}
+    assert collections.Counter(results) == {500: len(a.requests), "b": len(b.requests)}
+    assert "back in service" not in site.balancer.log()
 
 
-def test_retry_avoids_a_hung_server(site, start):
+def test_retry_avoids_a_server_that_serves_nobody(site, start):
     a, _ = start(keys="retry_on = [503];")
-    eject(site, a, "hang")
-    site.balancer.wait_log("app/a serves nobody", 30)
+    eject(site, a)
+    site.balancer.wait_log("app/a serves nobody", 40)
     assert ask("/page?status=503") == 503
 
 
-def test_at_most_half_are_ejected_and_never_the_last(site, start):
+def test_at_most_half_are_ejected_while_they_pass_test_requests(site, start):
     *broken, _ = start("abc")
     for mood in broken:
-        mood.fault = "errors"
-    with traffic(lambda n: ask()):
-        site.balancer.wait_log("serves nobody", 30)
-        wait_until(lambda: all(len(mood.tests) >= 6 for mood in broken), 30, "two examinations")
-    assert site.balancer.log().count("is ejected") == 1
+        mood.spared, mood.fault = ("/",), "errors"
+        with traffic(lambda n: ask(), 0.02):
+            wait_until(lambda: sum(path == "/page" for _, path in mood.requests) > 60 or
+                       f"{mood.name} is ejected" in site.balancer.log(), 30, "the failures")
+    assert site.balancer.ask("show health").count("ejected since") <= 1
+    assert "is ejected" in site.balancer.log()
+
+
+def test_last_working_server_stays_and_an_ejection_ends_without_it(site, start):
+    *broken, _ = start("abc")
     for mood in broken:
-        if f"{mood.name} is ejected" not in site.balancer.log():
-            site.balancer.ask(f"set server app/{mood.name} state maint")
+        eject(site, mood)
+    assert {ask() for _ in range(4)} == {"c"}
     site.balancer.ask("set server app/c state maint")
-    site.balancer.wait_log("is back in service: too few other servers are left")
+    wait_until(lambda: site.balancer.log().count("is back in service") == 2, 30, "both returns")
 
 
 def test_ejection_survives_a_reload_until_detection_is_turned_off(site, start):
@@ -193,30 +197,65 @@ def test_backend_is_removed_while_its_server_is_ejected(site, start):
     assert {ask() for _ in range(4)} == {"a", "b"}
 
 
-# --- pinned clients, "first" and backups ---
+# --- bound clients, "first" and backups ---
+
+def bind(moods, jar):
+    """Returns the client's server, and then the others."""
+    name = ask(jar=jar)
+    return sorted(moods, key=lambda mood: mood.name != name)
+
 
 @pytest.mark.parametrize("keys", [COOKIE, SOURCE], ids=["cookie", "source"])
-def test_pinned_client_moves_only_if_its_server_serves_nobody(site, start, keys):
-    moods, jar = start(keys=keys), {}
-    warm_up()
-    name = ask(jar=jar)
-    own, other = sorted(moods, key=lambda mood: mood.name != name)
-    own.fault = "slow"
-    with traffic(lambda n: ask(jar=jar)) as results:
-        site.balancer.wait_log(f"app/{name} is ejected", 30)
-        assert ask(jar=jar) == name
-    assert set(results) == {name}
+def test_bound_client_moves_after_15_s_of_errors_to_a_sibling_that_works(site, start, keys):
+    jar = {}
+    own, also_broken, good = bind(start("abc", keys), jar)
+    own.fault = also_broken.fault = "errors"
+    began = time.monotonic()
+    wait_until(lambda: ask(jar=dict(jar)) != 500, 60, "the move")
+    assert time.monotonic() - began >= 15
+    assert ask(body=b"x", jar=jar) == good.name
+    assert f"app/{own.name} serves nobody" in site.balancer.log()
+
+
+@pytest.mark.parametrize("keys", [COOKIE, pytest.param(SOURCE, marks=pytest.mark.long)], ids=["cookie", "source"])
+def test_bound_client_moves_after_60_s_of_silence_and_its_request_stays(site, start, keys):
+    jar = {}
+    own, other = bind(start(keys=keys), jar)
     own.fault = "hang"
-    assert ask(jar=jar) == ask(body=b"x", jar=jar) == other.name
+    began = time.monotonic()
+
+    def watch():
+        try:
+            wait_until(lambda: own.tests or other.tests, 90, "a test request")
+            assert time.monotonic() - began >= 60
+            site.balancer.wait_log(f"app/{own.name} serves nobody", 30)
+            return ask(jar=dict(jar))
+        finally:
+            own.fault = None
+
+    assert together(lambda: ask("/report", jar=dict(jar), timeout=120 * SLOW), watch) == [own.name, other.name]
+    assert ("GET", "/report") not in other.requests
+
+
+def test_bound_client_stays_while_no_sibling_works(site, start):
+    jar = {}
+    own, other = bind(start(keys=COOKIE), jar)
+    own.fault = other.fault = "errors"
+    with traffic(lambda n: ask(jar=jar), 0.5):
+        wait_until(lambda: "no sibling passes a test request: `aegisctl maint app/" in
+                   site.balancer.ask("show problems"), 60, "the problem")
+    own.fault = None
+    assert ask(jar=jar) == own.name and not other.requests
 
 
 @pytest.mark.parametrize("options", [dict(names="a"), dict(backups="b"), dict(keys='balance = "first";')],
                          ids=["alone", "backup", "first"])
+@pytest.mark.long
 def test_hung_server_without_a_sibling_is_only_reported(site, start, options):
     a, *others = start(**options)
     a.fault = "hang"
-    with traffic(lambda n: ask(), 1) as results:
-        site.balancer.wait_log("app/a is hung: no response for", 40)
+    with traffic(lambda n: ask(timeout=120 * SLOW), 1) as results:
+        site.balancer.wait_log("app/a is hung: no response for", 90)
         a.fault = None
     site.balancer.wait_log("app/a is no longer hung")
     assert set(results) == {"a"} and not any(mood.tests for mood in others)
@@ -244,34 +283,17 @@ def test_busy_server_is_not_ejected(site, start, workers, work):
     with traffic(lambda n: ask(), 1) as results:
         assert work() in ("a", "b")
     assert len(a.requests + b.requests) == before + len(results) + 1
-    assert "ejected" not in site.balancer.log() and set(results) == {"a", "b"}
+    assert "ejected" not in site.balancer.log() and set(results) == {"a", "b"} and not a.tests + b.tests
 
 
-def test_slow_page_that_blocks_its_server_is_repeated_only_once(site, start):
-    a, b = start(workers=1)
-    warm_up()
-    ask("/export?sleep=7")
-    site.balancer.wait_log("is back in service", 60)
-    ask("/again?sleep=7")
-    assert site.balancer.log().count("is ejected") == 1
-    assert (a.requests + b.requests).count(("GET", "/again?sleep=7")) == 1
-
-
-def test_pinned_client_that_provokes_errors_keeps_its_server(site, start):
-    (_, b), jar = start(keys=COOKIE), {}
-    assert ask(jar=jar) == "a"
-    wait_until(lambda: ask("/page?status=500", jar=jar) == 500 and b.requests, 60, "a comparison")
-    assert ask(jar=jar) == "a" and "ejected" not in site.balancer.log()
-
-
-def test_failing_page_of_one_pinned_client_does_not_move_another(site, start):
-    (a, _), jar = start(keys=COOKIE), {}
-    assert ask(jar=jar) == "a"
-    a.spared, a.fault = ("/", "/page"), "errors"
-    with traffic(lambda n: ask("/broken", jar=dict(jar))):
-        site.balancer.wait_log("app/a is ejected", 30)
-        time.sleep(2)
-        assert ask(jar=jar) == "a"
+@pytest.mark.parametrize("keys", [COOKIE, SOURCE], ids=["cookie", "source"])
+def test_bound_client_that_provokes_errors_keeps_its_server(site, start, keys):
+    jar = {}
+    own, other = bind(start(keys=keys), jar)
+    with traffic(lambda n: ask("/page?status=500", jar=jar)):
+        wait_until(lambda: "they are bound to it" in site.balancer.ask("show problems"), 60, "the problem")
+        time.sleep(3)
+    assert ask(jar=jar) == own.name and not other.requests and "ejected" not in site.balancer.log()
 
 
 def test_long_polls_are_not_repeated_beside_a_failing_page(start):
@@ -282,13 +304,13 @@ def test_long_polls_are_not_repeated_beside_a_failing_page(start):
     assert len(polls) == len(set(polls)) > 0
 
 
-def test_language_model_is_not_ejected(site, start):
-    start(workers=1)
+def test_language_model_gets_no_test_request(start):
+    a, b = start(workers=1)
     ask("/v1/models"), ask("/v1/models")
     with traffic(lambda n: ask("/v1/models"), 1):
         ask("/v1/chat?sleep=6", b"prompt")
         ask("/v1/chat?sleep=8", b"prompt")
-    assert "ejected" not in site.balancer.log()
+    assert not a.tests + b.tests
 
 
 @pytest.mark.parametrize("body", [None, b"x"], ids=["get", "post"])
@@ -299,7 +321,7 @@ def test_errors_that_the_request_causes_eject_nothing(site, start, body, period)
         assert ask(f"/page?status={200 if n % period else 500}", body) in (("a", "b") if n % period else (500,))
         time.sleep(0.01)
     assert "ejected" not in site.balancer.log()
-    assert len(a.requests + b.requests) <= (300 if body else 320)
+    assert len(a.requests + b.requests) == 300
 
 
 @pytest.mark.parametrize("fault", ["errors", "hang"])
@@ -315,19 +337,20 @@ def test_fault_of_all_servers_ejects_nothing(site, start, fault):
 
 # --- a failed check ---
 
-def test_waiting_get_moves_when_the_check_times_out(site, start):
+def test_waiting_get_stays_when_the_check_times_out(site, start):
     a, b = start(keys=QUICK_CHECK + "outlier_detection = false;", backups="b")
     wait_until(lambda: site.balancer.stat("a", "check_status", "app") == "L7OK", what="the first check")
     a.fault = "hang"
 
     def get_then_resume():
         try:
-            return ask()
+            site.balancer.wait_log("app/a is DOWN", 30)
+            return ask("/new")
         finally:
             a.fault = None
 
-    assert together(get_then_resume, lambda: ask(body=b"x")) == ["b", "a"]
-    assert not a.tests + b.tests
+    assert together(ask, get_then_resume) == ["a", "b"]
+    assert ("GET", "/page") not in b.requests and not a.tests + b.tests
 
 
 def test_unready_server_finishes_its_requests(site, start):

@@ -9,6 +9,8 @@
 
 enum { FAULT_SEEDS = 10, DAY_S = 86400 };
 
+static const char *const fault_names[] = {"", "errors", "a hang", "slowness", "low capacity"};
+
 struct tap {
 	unsigned count, failed;
 };
@@ -47,34 +49,31 @@ static void test_healthy(struct tap *t, uint64_t first, uint64_t n, double hours
 
 		sc.is_verbose = n == 1;
 		r = model_run(&sc);
-		if (r.ejections + r.lost > 0)
+		if (r.moves + r.lost > 0)
 			printf("# seed %" PRIu64 ": %" PRIu64 " ejections, %" PRIu64
 			       " lost; %u servers with %u workers, %.2f requests/s\n",
 				seed, r.ejections, r.lost, sc.n_servers, sc.n_workers, sc.rate);
 		affected += r.ejections > 0;
 		sum = (struct results){sum.requests + r.requests, sum.lost + r.lost,
 			sum.ejections + r.ejections, .hangs = sum.hangs + r.hangs,
-			.repeats = sum.repeats + r.repeats, .tests = sum.tests + r.tests};
+			.moves = sum.moves + r.moves, .tests = sum.tests + r.tests};
 		server_days += sc.n_servers * sc.duration_s / DAY_S;
 	}
 	begin_line(t, sum.lost == 0 && sum.requests > 0);
 	printf("%" PRIu64 " healthy workloads lose %" PRIu64 " of %" PRIu64 " requests\n", n,
 		sum.lost, sum.requests);
-	/* Most ejections come early, before the application's stalls are known. A shorter run than a
-	 * day therefore gets the allowance of a whole day. */
-	begin_line(t, (double)sum.ejections < server_days * fmax(24 / hours, 1));
-	printf("%" PRIu64 " ejections in %u workloads: %.3f per server and day\n", sum.ejections,
+	begin_line(t, sum.moves == 0);
+	printf("they move bound clients %" PRIu64 " times\n", sum.moves);
+	printf("# %" PRIu64 " ejections in %u workloads: %.3f per server and day\n", sum.ejections,
 		affected, (double)sum.ejections / server_days);
-	printf("# %" PRIu64 " test requests, %" PRIu64 " repeated reads, %" PRIu64
-	       " reports of a hang\n",
-		sum.tests, sum.repeats, sum.hangs);
+	printf("# %" PRIu64 " test requests, %" PRIu64 " reports of a hang\n", sum.tests,
+		sum.hangs);
 }
 
 /* Checks the worst share of lost requests, and that exactly the faulty servers leave and return. */
 static void test_fault(struct tap *t, struct scenario sc, const char *variant, double max_percent)
 {
 	static const char *const layouts[] = {"one node", "two tiers", "a pair"};
-	static const char *const faults[] = {"", "errors", "a hang", "slowness", "low capacity"};
 	double worst = 0;
 	bool ok = true;
 
@@ -90,48 +89,66 @@ static void test_fault(struct tap *t, struct scenario sc, const char *variant, d
 		}
 	}
 	begin_line(t, ok);
-	printf("%s in %s%s: at most %.1f %% lost\n", faults[sc.fault], layouts[sc.layout], variant,
-		worst);
+	printf("%s in %s%s: at most %.1f %% lost\n", fault_names[sc.fault], layouts[sc.layout],
+		variant, worst);
 }
 
 static void test_variants(struct tap *t, struct scenario base)
 {
-	double target = base.layout == ONE_NODE ? 1 : 3;
+	double target = base.layout == TWO_TIERS ? 6 : base.fault == FAULT_ERRORS ? 1 : 2;
 	struct scenario sc = base;
 
 	test_fault(t, sc, "", target);
 	sc.spares_tests = true;
-	test_fault(t, sc, ", unseen by test requests",
-		sc.layout == ONE_NODE || sc.fault <= FAULT_HANG ? target : 15);
-	sc = base;
-	sc.pages[0].is_write = true;
-	test_fault(t, sc, ", with only writes", 6 * target);
+	test_fault(t, sc, ", unseen by test requests", target);
 	sc = base;
 	sc.rate = 0.3;
 	sc.fault_until_s = 600;
 	sc.duration_s = 700;
-	test_fault(t, sc, ", with one visitor", 2);
-	if (base.layout == PAIR)
-		return;
+	test_fault(t, sc, ", with one visitor", 3);
 	sc = base;
 	sc.n_servers = 4;
 	sc.n_faulty = 2;
 	test_fault(t, sc, ", on two of four servers", 3 * target);
+	sc.n_faulty = 3;
+	if (sc.fault <= FAULT_HANG)
+		test_fault(t, sc, ", on three of four servers", 25);
+}
+
+/* The clients of a pair move once, and only if their server serves nobody. */
+static void test_pair(struct tap *t, enum fault fault, bool spares_tests)
+{
+	struct scenario sc = faulty_scenario(1, PAIR, fault);
+	bool serves_nobody = fault <= FAULT_HANG && !spares_tests;
+	double lost_s = fault == FAULT_ERRORS ? 17 : 62;
+	struct results r;
+
+	sc.spares_tests = spares_tests;
+	sc.rate = 5;
+	sc.fault_until_s = 200;
+	sc.duration_s = 300;
+	r = model_run(&sc);
+	begin_line(t, r.moves == serves_nobody && r.ejections == r.moves && r.out_at_end == 0 &&
+			      (!serves_nobody || (double)r.lost < 1.2 * lost_s * sc.rate));
+	printf("%s in a pair%s: clients move %" PRIu64 " times\n", fault_names[fault],
+		spares_tests ? ", unseen by test requests" : "", r.moves);
 }
 
 /* Three servers cannot carry this load, and would lose nearly all requests. */
 static void test_overload(struct tap *t)
 {
 	struct scenario sc = faulty_scenario(0, ONE_NODE, FAULT_HANG);
+	struct results r;
 
 	sc.rate = 560;
 	sc.fault_until_s = 13;
 	sc.duration_s = 60;
 	test_fault(t, sc, ", briefly and near capacity", 0);
-	sc.fault_until_s = 300;
-	sc.duration_s = 320;
+	sc.fault_until_s = sc.duration_s = 300;
 	sc.fault = FAULT_ERRORS;
-	test_fault(t, sc, ", near capacity", 33);
+	r = model_run(&sc);
+	begin_line(t, 100 * r.lost < 35 * r.requests);
+	printf("errors near capacity: %" PRIu64 " %% lost\n", 100 * r.lost / r.requests);
 }
 
 static void test_provoker(struct tap *t)
@@ -146,13 +163,14 @@ static void test_provoker(struct tap *t)
 	printf("random errors do not confirm those that a client provokes\n");
 }
 
-/* The model checks the limit of half the servers. */
+/* The model checks the guarantees. */
 static void test_random_faults(struct tap *t)
 {
-	uint64_t ejections = 0;
+	uint64_t ejections = 0, moves = 0;
 
 	for (uint64_t seed = 0; seed < 200; seed++) {
 		struct scenario sc = healthy_scenario(seed, 200);
+		struct results r;
 
 		sc.fault = FAULT_ERRORS + seed % 4;
 		sc.n_faulty = 1 + (unsigned)(seed / 4 % sc.n_servers);
@@ -161,10 +179,13 @@ static void test_random_faults(struct tap *t)
 		sc.timeout_s = 10;
 		sc.fault_from_s = 30;
 		sc.fault_until_s = 150;
-		ejections += model_run(&sc).ejections;
+		r = model_run(&sc);
+		ejections += r.ejections;
+		moves += r.moves;
 	}
-	begin_line(t, ejections > 100);
-	printf("half of the servers stay in service through %" PRIu64 " ejections\n", ejections);
+	begin_line(t, ejections > 100 && moves > 20);
+	printf("the guarantees hold through %" PRIu64 " ejections and %" PRIu64 " moves\n",
+		ejections, moves);
 }
 
 int main(int argc, char **argv)
@@ -175,9 +196,12 @@ int main(int argc, char **argv)
 		test_healthy(&t, strtoull(argv[2], NULL, 10), strtoull(argv[3], NULL, 10),
 			strtod(argv[4], NULL));
 	} else if (argc == 1) {
-		for (enum layout layout = ONE_NODE; layout <= PAIR; layout++)
-			for (enum fault fault = FAULT_ERRORS; fault <= FAULT_CAPACITY; fault++)
-				test_variants(&t, faulty_scenario(0, layout, fault));
+		for (enum fault fault = FAULT_ERRORS; fault <= FAULT_CAPACITY; fault++) {
+			test_variants(&t, faulty_scenario(0, ONE_NODE, fault));
+			test_variants(&t, faulty_scenario(0, TWO_TIERS, fault));
+			test_pair(&t, fault, false);
+			test_pair(&t, fault, true);
+		}
 		test_overload(&t);
 		test_provoker(&t);
 		test_random_faults(&t);

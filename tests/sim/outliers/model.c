@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { ATTEMPTS_MAX = 16384, MESSAGES_MAX = 256, PROVOKER = 1000000 };
+enum { ATTEMPTS_MAX = 16384, MESSAGES_MAX = 256 };
 enum { ARRIVAL, PROVOCATION, ATTEMPT, STEP, QUERY, REPLY };
 
 /* A request at one server. A server finishes its work even if the request has left. */
@@ -17,18 +17,17 @@ struct attempt {
 	uint32_t version; /* odd while in use */
 	const struct page *page;
 	double work_s;
-	uint64_t client, arrived, deadline, sent, done, review;
-	unsigned server, moves;
-	bool is_test, is_late, has_fault, fails;
-	bool is_trial;
-	unsigned tried;
-	uint64_t waited;
+	uint64_t arrived, deadline, sent, done, review;
+	unsigned server;
+	bool is_test, is_bound, is_late, has_fault, fails;
 };
 
 struct server {
 	struct outlier_server state;
-	uint64_t free_at[WORKERS_MAX], next_alert;
-	unsigned comparisons[OUTLIER_SYMPTOMS];
+	uint64_t free_at[WORKERS_MAX];
+	uint64_t served_at, answered_at,
+		failed_at; /* as the node sees them, test requests included */
+	bool has_moved_clients;
 };
 
 struct node {
@@ -44,6 +43,7 @@ struct model {
 	struct results results;
 	struct agenda agenda;
 	uint64_t now, ticket;
+	bool may_test; /* a request has failed or was abandoned, or a server was silent for a minute */
 	struct prng load, chance; /* the load is the same with and without detection */
 	struct server servers[SERVERS_MAX];
 	struct node nodes[SERVERS_MAX];
@@ -147,7 +147,7 @@ static void send_to(struct model *m, struct attempt request, unsigned server)
 
 static void end(struct model *m, struct attempt *a)
 {
-	m->servers[a->server].state.counts[OUTLIER_WAITING + a->page->is_write] -= a->is_late;
+	m->servers[a->server].state.counts[OUTLIER_WAITING] -= a->is_late;
 	a->version++;
 	m->unused[m->n_unused++] = (uint32_t)(a - m->attempts);
 }
@@ -161,127 +161,83 @@ static void finish(struct model *m, struct attempt *a, bool is_lost)
 	end(m, a);
 }
 
-/* Returns the next server in service, or `except` if there is no other. */
-static unsigned pick(struct model *m, unsigned except)
+/* In a pair, all clients are bound to the first server. */
+static unsigned pick(struct model *m)
 {
-	for (unsigned n = 0; n < m->sc->n_servers; n++) {
-		unsigned i = m->sc->layout == PAIR ? n : (unsigned)(m->ticket++ % m->sc->n_servers);
+	unsigned trial = (unsigned)prng_below(&m->chance, m->sc->n_servers);
 
-		if (i != except && m->servers[i].state.status.state == OUTLIER_IN_SERVICE)
+	if (m->sc->layout == PAIR)
+		return m->servers[0].state.status.serves_nobody;
+	if (prng_below(&m->chance, 100) < m->servers[trial].state.status.share)
+		return trial;
+	for (unsigned n = 0; n < m->sc->n_servers; n++) {
+		unsigned i = (unsigned)(m->ticket++ % m->sc->n_servers);
+
+		if (m->servers[i].state.status.state == OUTLIER_IN_SERVICE)
 			return i;
 	}
-	return except;
+	return trial;
 }
 
-static bool move_attempt(struct model *m, struct attempt *a)
+static void count_bad(struct model *m, const struct attempt *a, enum outlier_count what)
 {
-	unsigned to = a->page->is_write || a->moves == 2 ? a->server : pick(m, a->server);
+	uint64_t *counts = m->servers[a->server].state.counts;
 
-	if (to == a->server)
-		return false;
-	a->moves++;
-	m->results.repeats++;
-	end(m, a);
-	send_to(m, *a, to);
-	return true;
-}
-
-static bool begin_trial(struct model *m, struct attempt *a, enum outlier_symptom symptom)
-{
-	struct server *s = &m->servers[a->server];
-	bool is_ejected = s->state.status.state != OUTLIER_IN_SERVICE &&
-			  (symptom == OUTLIER_FAILURES || s->state.status.cause != OUTLIER_ERRORS);
-
-	if (a->moves > 0 || (!is_ejected && s->comparisons[symptom] == 0))
-		return false;
-	a->is_trial = true;
-	a->tried = a->server;
-	a->waited = symptom == OUTLIER_DELAYS ? m->now - a->sent : 0;
-	if (!move_attempt(m, a))
-		return a->is_trial = false;
-	s->comparisons[symptom] -= !is_ejected;
-	return true;
-}
-
-static void end_trial(struct model *m, struct attempt *a, enum outlier_count result)
-{
-	m->servers[a->tried].state.counts[result] += a->is_trial;
-	a->is_trial = false;
-}
-
-static void count_bad(struct model *m, const struct attempt *a, enum outlier_count what,
-	enum outlier_symptom symptom)
-{
-	struct server *s = &m->servers[a->server];
-
-	s->state.counts[what]++;
-	s->state.counts[OUTLIER_BAD_ROTATED] +=
-		a->page->is_write && symptom != OUTLIER_DELAYS && a->client != PROVOKER;
+	counts[what]++;
+	counts[OUTLIER_FREE_FAILED] += what == OUTLIER_FAILED && !a->is_bound;
+	counts[OUTLIER_FREE_OVERDUE] += what == OUTLIER_OVERDUE && !a->is_bound;
+	m->may_test |= what == OUTLIER_FAILED || what == OUTLIER_ABANDONED;
 	step_soon(node_of(m, a->server));
-	if (m->now < s->next_alert)
-		return;
-	s->next_alert = m->now + 50000;
-	outlier_note_client(&s->state, symptom, a->client);
 }
 
 static void on_response(struct model *m, struct attempt *a)
 {
-	uint64_t *counts = m->servers[a->server].state.counts, took = m->now - a->sent;
+	uint64_t *counts = m->servers[a->server].state.counts;
 
-	end_trial(m, a, a->fails ? OUTLIER_REFUTED : OUTLIER_CONFIRMED);
-	if (a->fails) {
-		counts[OUTLIER_FAILED_READS] += !a->page->is_write;
-		count_bad(m, a, OUTLIER_FAILED, OUTLIER_FAILURES);
-		if (!begin_trial(m, a, OUTLIER_FAILURES))
-			finish(m, a, a->has_fault);
-		return;
-	}
-	counts[OUTLIER_SERVED + a->page->is_write]++;
-	counts[OUTLIER_SERVED_US] += took;
-	counts[OUTLIER_SERVED_LATE + a->page->is_write] += a->is_late;
-	counts[OUTLIER_SERVED_LATE_US + a->page->is_write] += a->is_late ? took : 0;
-	finish(m, a, false);
+	counts[OUTLIER_BYTES]++;
+	counts[OUTLIER_SERVED] += !a->fails;
+	counts[OUTLIER_SERVED_LATE] += !a->fails && a->is_late;
+	if (a->fails)
+		count_bad(m, a, OUTLIER_FAILED);
+	finish(m, a, a->has_fault);
 }
 
 static void on_attempt(struct model *m, struct attempt *a)
 {
-	struct outlier_server *s = &m->servers[a->server].state;
+	struct server *s = &m->servers[a->server];
 	enum outlier_result result = a->fails ? OUTLIER_TEST_FAILED : OUTLIER_TEST_PASSED;
 
+	if (m->now >= a->done) {
+		s->answered_at = m->now;
+		*(a->fails ? &s->failed_at : &s->served_at) = m->now;
+	}
 	if (a->is_test) {
-		outlier_tested(s, m->now < a->done ? OUTLIER_TEST_TIMED_OUT : result,
+		outlier_tested(&s->state, m->now < a->done ? OUTLIER_TEST_TIMED_OUT : result,
 			(struct mono){m->now});
 		step_soon(node_of(m, a->server));
 		return end(m, a);
 	}
-	if (a->waited > 0 && 4 * (m->now - a->sent) > a->waited)
-		end_trial(m, a, OUTLIER_REFUTED);
 	if (m->now >= a->done)
 		return on_response(m, a);
 	if (m->now >= a->deadline) {
 		if (a->is_late)
-			count_bad(m, a, OUTLIER_ABANDONED, OUTLIER_LOSSES);
+			count_bad(m, a, OUTLIER_ABANDONED);
 		return finish(m, a, true);
 	}
-	a->review = UINT64_MAX;
-	if (!a->is_late) {
-		a->is_late = true;
-		s->counts[OUTLIER_WAITING + a->page->is_write]++;
-		count_bad(m, a, OUTLIER_LATE, OUTLIER_DELAYS);
-		a->review = a->sent + 1000 * (uint64_t)(s->trial_ms ? s->trial_ms : 1000);
-	} else if (begin_trial(m, a, OUTLIER_DELAYS)) {
-		return;
-	}
+	count_bad(m, a, a->is_late ? OUTLIER_OVERDUE : OUTLIER_LATE);
+	s->state.counts[OUTLIER_WAITING] += !a->is_late;
+	a->review = a->is_late ? UINT64_MAX : a->sent + OUTLIER_OVERDUE_MS * 1000;
+	a->is_late = true;
 	await(m, a);
 }
 
 /* --- clients --- */
 
-static struct attempt new_request(struct model *m, const struct page *page, uint64_t client)
+static struct attempt new_request(struct model *m, const struct page *page, bool is_bound)
 {
 	return (struct attempt){.page = page,
 		.work_s = draw_work_s(page, &m->load),
-		.client = client,
+		.is_bound = is_bound,
 		.arrived = m->now,
 		.deadline = m->now + us(m->sc->timeout_s)};
 }
@@ -289,29 +245,18 @@ static struct attempt new_request(struct model *m, const struct page *page, uint
 static void on_arrival(struct model *m)
 {
 	const struct scenario *sc = m->sc;
-	uint64_t client = 1 + prng_below(&m->load, sc->n_clients);
 
-	for (uint64_t n = 1 + prng_below(&m->load, sc->burst); n > 0; n--) {
-		struct attempt a = new_request(m, draw_page(sc, &m->load), client);
-		unsigned i =
-			sc->layout == PAIR ? 0 : (unsigned)prng_below(&m->chance, sc->n_servers);
-		const struct outlier_status *s = &m->servers[i].state.status;
-		bool is_trial = (!a.page->is_write || s->admits_writes) &&
-				prng_below(&m->chance, 100) < s->share;
-
-		send_to(m, a, is_trial ? i : pick(m, SERVERS_MAX));
-	}
+	for (uint64_t n = 1 + prng_below(&m->load, sc->burst); n > 0; n--)
+		send_to(m, new_request(m, draw_page(sc, &m->load), false), pick(m));
 	plan(m, m->now + us(-log(draw_uniform(&m->load, 0, 1)) * (sc->burst + 1) / 2 / sc->rate),
 		ARRIVAL, 0, 0, 0);
 }
 
-/* The client alternates between reads and writes every ten minutes. */
 static void on_provocation(struct model *m)
 {
-	static const struct page bad[] = {{.median_s = 0.001, .failure_rate = 1},
-		{.median_s = 0.001, .failure_rate = 1, .is_write = true}};
+	static const struct page bad = {.median_s = 0.001, .failure_rate = 1};
 
-	send_to(m, new_request(m, &bad[m->now / us(600) % 2], PROVOKER), 0);
+	send_to(m, new_request(m, &bad, true), 0);
 	plan(m, m->now + us(0.2), PROVOCATION, 0, 0, 0);
 }
 
@@ -331,6 +276,8 @@ static void test(struct outlier_group *g, struct outlier_server *s)
 {
 	struct model *m = model_of(g);
 
+	m->may_test |= m->now >= m->servers[index_of(m, s)].answered_at + us(60);
+	BUG_ON(!m->may_test);
 	m->results.tests++;
 	send_to(m,
 		(struct attempt){.page = m->sc->pages,
@@ -340,36 +287,37 @@ static void test(struct outlier_group *g, struct outlier_server *s)
 		index_of(m, s));
 }
 
-static void changed(struct outlier_group *g, struct outlier_server *s, const char *event)
+/* Checks the guarantee for bound clients, at the moment when they move. */
+static void check_move(struct model *m, const struct server *s)
 {
+	bool only_fails = m->now >= s->served_at + us(15) && s->failed_at > s->served_at;
+	bool has_sibling = false;
+
+	BUG_ON(!only_fails && m->now < s->answered_at + us(60));
+	for (const struct server *other = m->servers; other < m->servers + m->sc->n_servers;
+		other++)
+		has_sibling |= other != s && m->now < other->served_at + us(6);
+	BUG_ON(!has_sibling);
+	m->results.moves++;
+}
+
+static void changed(struct outlier_group *g, struct outlier_server *state, const char *event)
+{
+	struct server *s = container_of(state, struct server, state);
 	struct model *m = model_of(g);
 	unsigned out = 0;
 
+	if (m->sc->is_verbose)
+		printf("# %9.2f s: server %u %s (share %u)\n", (double)m->now / 1e6,
+			index_of(m, state), event ? event : "changes", state->status.share);
 	for (unsigned i = 0; i < m->sc->n_servers; i++)
 		out += m->servers[i].state.status.state != OUTLIER_IN_SERVICE;
-	BUG_ON(2 * out > m->sc->n_servers);
+	BUG_ON(out == m->sc->n_servers);
 	m->results.out_at_end = out;
-	m->results.hangs += s->status.is_hung;
-	if (m->sc->is_verbose)
-		printf("# %9.2f s: server %u %s (share %u)\n", (double)m->now / 1e6, index_of(m, s),
-			event ? event : "changes", s->status.share);
-}
-
-static void move(struct outlier_group *g, struct outlier_server *s, uint32_t max_age_ms)
-{
-	struct model *m = model_of(g);
-
-	for (struct attempt *a = m->attempts; a < m->attempts + m->n_attempts; a++)
-		if (a->version % 2 && !a->is_test && a->server == index_of(m, s) &&
-			(m->now - a->sent) / 1000 <= max_age_ms)
-			move_attempt(m, a);
-}
-
-static void compare(
-	struct outlier_group *g, struct outlier_server *s, enum outlier_symptom symptom, unsigned n)
-{
-	(void)g;
-	container_of(s, struct server, state)->comparisons[symptom] = n;
+	m->results.hangs += state->status.is_hung;
+	if (state->status.serves_nobody && !s->has_moved_clients)
+		check_move(m, s);
+	s->has_moved_clients = state->status.serves_nobody;
 }
 
 static void shift(struct outlier_group *g)
@@ -434,7 +382,7 @@ static void handle(struct model *m, const struct event *e)
 
 static void add_server(struct model *m, unsigned i)
 {
-	static const struct outlier_hooks hooks = {test, changed, move, compare, shift, ask};
+	static const struct outlier_hooks hooks = {test, changed, shift, ask};
 	struct node *n = node_of(m, i);
 
 	n->model = m;
@@ -442,7 +390,8 @@ static void add_server(struct model *m, unsigned i)
 	n->partner = (i + 1) % m->sc->n_servers;
 	n->servers[n->group.n] = &m->servers[i].state;
 	n->group = (struct outlier_group){&hooks, n->servers, n->group.n + 1, .may_test = true,
-		.may_eject = true, .has_partner = m->sc->layout != ONE_NODE};
+		.may_eject = true, .has_partner = m->sc->layout != ONE_NODE,
+		.spreads = m->sc->layout == TWO_TIERS};
 }
 
 struct results model_run(const struct scenario *sc)

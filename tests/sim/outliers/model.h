@@ -19,7 +19,6 @@ struct page {
 	double sigma; /* of a log-normal distribution */
 	double alpha; /* of a Pareto distribution, which replaces it; 0: none */
 	double failure_rate;
-	bool is_write;
 	bool is_poll; /* it occupies no worker */
 };
 
@@ -30,10 +29,9 @@ struct scenario {
 	double slowness[SERVERS_MAX];
 	struct page pages[PAGES_MAX]; /* the first is also the test request */
 	unsigned n_pages;
-	double rate;	/* requests per second */
-	unsigned burst; /* up to this many requests arrive together */
-	unsigned n_clients;
-	bool has_provoker; /* a client that is pinned to one server sends only bad requests */
+	double rate;	   /* requests per second */
+	unsigned burst;	   /* up to this many requests arrive together */
+	bool has_provoker; /* a client that is bound to one server sends only bad requests */
 	double timeout_s, duration_s;
 	double message_loss;
 	enum fault fault;
@@ -46,11 +44,12 @@ struct scenario {
 struct results {
 	uint64_t requests,
 		lost; /* in the fault, if there is one; a page's own errors are no loss */
-	uint64_t ejections, healthy_ejections, hangs, repeats, tests;
+	uint64_t ejections, healthy_ejections, hangs, tests;
+	uint64_t moves; /* of a server's bound clients */
 	unsigned out_at_end;
 };
 
-/* Aborts if more than half of the servers are ever out of service. */
+/* Aborts if a test request or a move of bound clients breaks a guarantee, or if no server is left. */
 struct results model_run(const struct scenario *sc);
 
 /* workload.c */

@@ -54,11 +54,11 @@ static void add_pages(struct scenario *sc, struct prng *g)
 
 	add_page(sc, g, 0.002, 0.2);
 	for (uint64_t n = 1 + prng_below(g, 5); n > 0; n--)
-		add_page(sc, g, 0.002, 0.5)->is_write = prng_below(g, 3) == 0;
+		add_page(sc, g, 0.002, 0.5);
 	if (prng_below(g, 4) == 0)
 		add_page(sc, g, 5, 25)->is_poll = true;
 	if (prng_below(g, 8) == 0) /* a language model */
-		add_page(sc, g, 2, 15)->is_write = true;
+		add_page(sc, g, 2, 15);
 	if (prng_below(g, 4) == 0)
 		add_page(sc, g, 0.002, 0.2)->failure_rate = 1;
 	for (unsigned i = 0; i < sc->n_pages; i++)
@@ -91,7 +91,6 @@ struct scenario healthy_scenario(uint64_t seed, double duration_s)
 	sc.rate = draw_magnitude(&g, 0.05, RATE_MAX);
 	sc.rate = fmin(sc.rate, capacity * draw_uniform(&g, 0.1, 0.8));
 	sc.burst = prng_below(&g, 2) ? 1 : 20;
-	sc.n_clients = prng_below(&g, 3) ? 1000 : 1;
 	sc.has_provoker = prng_below(&g, 8) == 0;
 	return sc;
 }
@@ -104,11 +103,10 @@ struct scenario faulty_scenario(uint64_t seed, enum layout layout, enum fault fa
 		.n_servers = layout == ONE_NODE ? 4 : 2,
 		.n_workers = 8,
 		.slowness = {1, 1, 1, 1, 1, 1, 1, 1},
-		.pages = {{0.8, 0.05}, {0.2, 0.05, .is_write = true}},
-		.n_pages = 2,
+		.pages = {{1, 0.05}},
+		.n_pages = 1,
 		.rate = 100,
 		.burst = 1,
-		.n_clients = 1,
 		.timeout_s = 5,
 		.duration_s = 160,
 		.fault = fault,

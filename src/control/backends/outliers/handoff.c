@@ -20,7 +20,7 @@ static json_t *save_server(const struct outliers *all, const struct server *s)
 		(json_int_t)o->ejections[OUTLIER_ERRORS], (json_int_t)o->ejections[OUTLIER_SILENT],
 		(json_int_t)o->ejections[OUTLIER_SLOW], "ejected", o->state != OUTLIER_IN_SERVICE,
 		"cause", (int)o->cause, "serves_nobody", o->serves_nobody, "tested",
-		w && w->state.ejection.is_tested, "since_us", (json_int_t)o->since.us, "evidence",
+		w && w->state.is_confirmed, "since_us", (json_int_t)o->since.us, "evidence",
 		o->evidence, "host", b ? b->host : "");
 }
 

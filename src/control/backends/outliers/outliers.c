@@ -61,42 +61,16 @@ static void test(struct outlier_group *g, struct outlier_server *state)
 		outlier_tested(state, OUTLIER_UNTESTED, mono_now());
 }
 
-static void compare(struct outlier_group *g, struct outlier_server *state,
-	enum outlier_symptom symptom, unsigned n)
-{
-	const struct workers *workers = deps_of(g)->workers;
-
-	for (size_t i = 0; i < workers->count; i++) {
-		struct counters_outcomes *o =
-			&workers->handles[i].counters->outcomes[watched(state)->server->id];
-
-		atomic_store_explicit(&o->trial_ms, state->trial_ms, memory_order_relaxed);
-		atomic_store_explicit(
-			&o->compares_pinned, state->compares_pinned, memory_order_relaxed);
-		atomic_store_explicit(&o->comparisons[symptom], n, memory_order_relaxed);
-	}
-}
-
 static void changed(struct outlier_group *g, struct outlier_server *state, const char *event)
 {
 	struct server *s = watched(state)->server;
 	const char *backend = s->backend->conf->name;
 
-	if (state->status.state == OUTLIER_RETURNING)
-		compare(g, state, OUTLIER_DELAYS, 0); /* renews the timeout of trial requests */
 	servers_set_outlier(deps_of(g)->servers, s, &state->status);
 	if (!event)
 		return;
 	log_notice("health", "%s/%s %s", backend, s->name, event);
 	event_log_add(deps_of(g)->events, "%s/%s %s", backend, s->name, event);
-}
-
-static void move(struct outlier_group *g, struct outlier_server *state, uint32_t max_age_ms)
-{
-	workers_broadcast(
-		deps_of(g)->workers, &(struct worker_command){.kind = WORKER_MOVE_REQUESTS,
-					     .server = watched(state)->server->id,
-					     .max = max_age_ms});
 }
 
 static void shift(struct outlier_group *g)
@@ -106,8 +80,7 @@ static void shift(struct outlier_group *g)
 	atomic_fetch_add_explicit(&deps_of(g)->load->tickets[slot].next, 1, memory_order_relaxed);
 }
 
-static const struct outlier_hooks hooks = {
-	test, changed, move, compare, shift, outliers_ask_partner};
+static const struct outlier_hooks hooks = {test, changed, shift, outliers_ask_partner};
 
 /* --- the members of a group --- */
 
@@ -133,11 +106,10 @@ static void leave_group(struct watched_server *s, const char *event)
 
 	test_request_free(s->test);
 	s->test = NULL;
-	compare(g, &s->state, OUTLIER_FAILURES, 0);
-	compare(g, &s->state, OUTLIER_DELAYS, 0);
 	outlier_forget(g, &s->state);
 	if (event && (was_ejected || s->server->outlier.is_hung))
 		changed(g, &s->state, was_ejected ? event : NULL);
+	s->server->outlier.is_degraded = false;
 	s->server = NULL;
 }
 
@@ -221,6 +193,12 @@ static const struct backend *backend_at(const struct outliers *all, uint16_t slo
 	return conf ? servers_find_backend(all->deps.servers, conf->name) : NULL;
 }
 
+static bool binds_clients(const struct snapshot_backend *b)
+{
+	return b->conf->sticky.cookie || b->conf->balance == BALANCE_SOURCE ||
+	       b->route_algos & 1u << BALANCE_SOURCE;
+}
+
 bool outliers_step(struct watched_backend *w)
 {
 	const struct outliers_deps *deps = &w->all->deps;
@@ -236,7 +214,7 @@ bool outliers_step(struct watched_backend *w)
 	}
 	g->may_test = w->backend->conf->outlier_detection;
 	g->may_eject = g->may_test && w->backend->conf->balance != BALANCE_FIRST;
-	g->has_queue = atomic_load_explicit(&deps->load->queued[w->slot], memory_order_relaxed) > 0;
+	g->binds = binds_clients(&servers_snapshot(deps->servers)->backends[w->slot]);
 	g->queue_drops = 0;
 	for (size_t i = 0; i < deps->workers->count; i++) {
 		const struct counters_backend *c =
@@ -248,9 +226,9 @@ bool outliers_step(struct watched_backend *w)
 	step_at(w, outlier_step(g, w->stepped_at));
 	if (!mono_reached(w->stepped_at, mono_add_ms(w->alerted_at, AFTER_ALERT_MS)))
 		outliers_step_soon(w);
+	/* The reports change without the `changed` hook, because workers do not need them. */
 	for (size_t i = 0; i < g->n; i++)
-		if (g->servers[i]->status.is_hung) /* its evidence grows */
-			watched(g->servers[i])->server->outlier = g->servers[i]->status;
+		watched(g->servers[i])->server->outlier = g->servers[i]->status;
 	return true;
 }
 
@@ -292,10 +270,8 @@ void outliers_on_symptom(struct outliers *all, uint32_t server, const struct sym
 	if (!w)
 		return;
 	/* A suspect and its witness must get the same request. */
-	if (w->group.n_suspects == 0)
+	if (w->group.n_tested == 0)
 		memcpy(w->host, report->host, sizeof(w->host));
-	if (all->servers[server] && report->client != 0)
-		outlier_note_client(&all->servers[server]->state, report->symptom, report->client);
 	w->alerted_at = mono_now();
 	outliers_step_soon(w);
 }

@@ -7,6 +7,7 @@
 #include "control/backends/outliers/internal.h"
 #include "control/cluster/cluster.h"
 #include "runtime/forwarding/cover.h"
+#include "runtime/forwarding/reach.h"
 
 #include <stdio.h>
 
@@ -39,6 +40,15 @@ static bool has_one_backend(const struct config_route *r)
 	return r->action == ACTION_BACKEND && !r->closed && !r->split && r->backend >= 0;
 }
 
+static bool is_spread(
+	const struct snapshot *v, const struct config_listener *l, const char *pattern)
+{
+	const struct forwarding *f = forwarding_of(v);
+
+	return forwarding_is_spread(
+		f, forwarding_own_listener(f, l->name), span_str(pattern + (pattern[0] == '*')));
+}
+
 /* Looks for the first stand-in for one route, in the circular order of node ids from `from` on. */
 static bool find_for_route(
 	struct watched_backend *w, const struct config_listener *l, size_t route, uint64_t from)
@@ -53,6 +63,7 @@ static bool find_for_route(
 		if (!to)
 			continue;
 		w->partner = to->node->id;
+		w->group.spreads = is_spread(v, l, pattern);
 		w->route = route_digest(to->name, l, route);
 		snprintf(w->pattern, sizeof(w->pattern), "%s", pattern);
 		return true;
@@ -81,6 +92,7 @@ void outliers_find_partner(struct watched_backend *w)
 		return;
 	w->snapshot_number = v->number;
 	w->partner = 0;
+	w->group.spreads = false;
 	if (f && f->has_peers)
 		find_from(w, v->config, before ? before + wants_other : f->self);
 	if (w->partner != before || wants_other)
@@ -141,7 +153,7 @@ static void respond(struct outliers *all, uint64_t from, const struct outlier_qu
 	w = outliers_watch(all, b);
 	if (!w || !outliers_step(w))
 		return;
-	if (w->group.n_suspects == 0)
+	if (w->group.n_tested == 0)
 		memcpy(w->host, q->host, sizeof(w->host));
 	reply = outlier_respond(&w->group, from, q);
 	outlier_reply_write(&out, &reply);

@@ -103,9 +103,7 @@ static struct snapshot_server server_entry(const struct backend *b, const struct
 		.name_hash = server_name_hash(b, server_address_name(s, name)),
 		.ejection = {.state = (uint8_t)s->outlier.state,
 			.share = s->outlier.share,
-			.serves_nobody = s->outlier.serves_nobody,
-			.admits_writes = s->outlier.admits_writes,
-			.is_for_delays = s->outlier.cause != OUTLIER_ERRORS},
+			.serves_nobody = s->outlier.serves_nobody},
 	};
 
 	snprintf(v.name, sizeof(v.name), "%s", s->name);

@@ -108,12 +108,16 @@ bool problems_is_slow(const struct recent_counts *c, char text[PROBLEM_TEXT_SIZE
 	return true;
 }
 
-PROBLEM_KIND(server_errors, PROBLEM_WARNING, "Like `backend_errors`, for one server.",
+PROBLEM_KIND(server_errors, PROBLEM_WARNING,
+	"Like `backend_errors`, for one server. Or some of its requests [keep "
+	"failing](reference/backends.md#outlier-detection).",
 	"Check the service's log.", .no_alert = true);
 PROBLEM_KIND(backend_errors, PROBLEM_CRITICAL,
 	"More than 10 % of the backend's sessions failed in the last 5 minutes, and at least 5.",
 	"Check the service's log.", .no_alert = true);
-PROBLEM_KIND(server_slow, PROBLEM_WARNING, "Like `backend_slow`, for one server.",
+PROBLEM_KIND(server_slow, PROBLEM_WARNING,
+	"Like `backend_slow`, for one server. Or some of its requests [get no "
+	"response](reference/backends.md#outlier-detection).",
 	"Check the service's load.", .no_alert = true);
 PROBLEM_KIND(backend_slow, PROBLEM_WARNING,
 	"The p95 time to first byte of at least 20 recent HTTP responses is above 500 ms.",
@@ -141,11 +145,28 @@ PROBLEM_KIND(backend_empty, PROBLEM_NOTICE, "A backend has no servers.", "Add on
 PROBLEM_KIND(checks_blocked, PROBLEM_WARNING, "This node cannot start health checks.",
 	"Check `LimitNOFILE=`, local ports and the firewall.");
 
+enum { MOVE_ADVICE_SIZE = 480 };
+
+/* Explains why outlier detection leaves clients on a faulty server, and how to move them. */
+static const char *advise_on_moving(
+	const struct pass *p, const struct server *s, const char *name, char ret[MOVE_ADVICE_SIZE])
+{
+	ret[0] = '\0';
+	if (s->outlier.why_clients_stay && (s->outlier.has_sibling || s->backend->n_servers > 1))
+		snprintf(ret, MOVE_ADVICE_SIZE,
+			"; clients stay because %s: `aegisctl maint %.300s%s` moves them",
+			s->outlier.why_clients_stay, name,
+			server_home(p->deps->process->config, s) ? " local" : "");
+	return ret;
+}
+
 static void check_responses(
 	const struct pass *p, const struct backend *b, const struct server *s, const char *name)
 {
 	const struct recent *recent = sampler_recent(p->deps->sampler);
-	char text[PROBLEM_TEXT_SIZE];
+	bool keeps_failing = s && s->outlier.is_degraded && s->outlier.cause == OUTLIER_ERRORS;
+	bool is_stuck = s && s->outlier.is_degraded && !keeps_failing;
+	char text[PROBLEM_TEXT_SIZE], move[MOVE_ADVICE_SIZE];
 	struct recent_counts c;
 
 	if (p->list->for_alerts)
@@ -154,10 +175,18 @@ static void check_responses(
 		recent_server(recent, s, &c);
 	else
 		recent_backend(recent, b, &c);
-	if ((s || b->down_since.us == 0) && problems_is_failing(&c, text))
+	if (keeps_failing)
+		problems_add(p->list, &problem_server_errors, name, "%s: check the service's log%s",
+			problems_is_failing(&c, text) ? text : s->outlier.evidence,
+			advise_on_moving(p, s, name, move));
+	else if ((s || b->down_since.us == 0) && problems_is_failing(&c, text))
 		problems_add(p->list, s ? &problem_server_errors : &problem_backend_errors, name,
 			"%s: check the service's log", text);
-	if (problems_is_slow(&c, text))
+	if (is_stuck)
+		problems_add(p->list, &problem_server_slow, name,
+			"%s: check the service's log and load%s", s->outlier.evidence,
+			advise_on_moving(p, s, name, move));
+	else if (problems_is_slow(&c, text))
 		problems_add(p->list, s ? &problem_server_slow : &problem_backend_slow, name,
 			"%s: check the service's load", text);
 }
@@ -381,11 +410,13 @@ static void report_outlier(const struct pass *p, const struct server *s, const c
 	bool is_hung = outlier_report_is_hung(s);
 	/* An alert's subject already names the node. */
 	const char *home = p->list->for_alerts ? NULL : server_home(p->deps->process->config, s);
+	char move[MOVE_ADVICE_SIZE];
 
 	problems_add(p->list, is_hung ? &problem_server_hung : &problem_server_ejected, name,
-		"%s%s%s: %s; %s", is_hung ? "hung" : "ejected", home ? " on " : "",
+		"%s%s%s: %s; %s%s", is_hung ? "hung" : "ejected", home ? " on " : "",
 		home ? home : "", s->outlier.evidence,
-		remedies[is_hung ? OUTLIER_SILENT : s->outlier.cause]);
+		remedies[is_hung ? OUTLIER_SILENT : s->outlier.cause],
+		advise_on_moving(p, s, name, move));
 }
 
 static void check_server(struct pass *p, const struct server *s)

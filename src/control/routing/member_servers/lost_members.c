@@ -104,9 +104,6 @@ static void reset_connections(struct watch *w, struct server *s, const struct cl
 	w->has_reset = true;
 	if (s->checks_enabled)
 		servers_force_health(w->deps->servers, s, false, "by the cluster");
-	workers_broadcast(w->deps->workers,
-		&(struct worker_command){
-			.kind = WORKER_MOVE_REQUESTS, .server = s->id, .max = UINT32_MAX});
 	workers_broadcast(w->deps->workers, &command);
 }
 

@@ -139,9 +139,10 @@ def half_break_the_application(r, host):
     with r.occupying(host):
         with r.rig.ledger.during(bounds.ERRORS if fault == "fails" else bounds.DELAYS):
             host.application.spoil(fault)
-        r.check()
-        yield
-        host.application.repair(fault)
+        with r.rig.ledger.during(bounds.TRIALS) if fault == "is_slow" else contextlib.nullcontext():
+            r.check()
+            yield
+            host.application.repair(fault)
     r.afterwards.append(lambda: checks.ejection_ends(r.rig, host))
 
 

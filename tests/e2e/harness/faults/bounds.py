@@ -58,12 +58,14 @@ NODE_CRASH = Bound("crash of a backend node", 0.1)
 NODE_LOST = Bound("lost backend node", 0.3 + 1)
 NODE_HANG = Bound("hung backend node", SILENCE_S + 3)
 
-# Applications: "What ejects a server" in doc/reference/backends.md
+# Applications: "Outlier detection" in doc/reference/backends.md
 APPLICATION_CRASH = Bound("crash of an application", 0, cannot_be_repeated)
 # Until the balancers know, its node may forward to a node that it cannot reach, and wait for the connect timeout.
 CRASH_BEHIND_CUT = Bound("crash of an application while backend nodes are cut off", 0.1, is_delay)
 ERRORS = Bound("failing application", 3)  # three test requests
-DELAYS = Bound("hung or slow application", 0.5 + 4 + 1)  # a late request, the allowed delay, and a test request
+DELAYS = Bound("hung or slow application", 1 + 3)  # twenty overdue requests
+# Delay alone causes no test request, so only clients' requests can show that a server is no longer slow.
+TRIALS = Bound("trial requests of a slow application", 0, is_delay)
 
 # A stall of the machine can look like a hung daemon, if it comes close to the failure timeout.
 STALL_S = 0.3

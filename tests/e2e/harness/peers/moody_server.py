@@ -7,6 +7,10 @@ import threading
 import time
 import urllib.parse
 
+from harness.lab import SLOW
+
+PATIENCE_S = 2 + SLOW  # of a client that gives up on a hung server, but waits for a slow one
+
 
 class Mood:
     """The state of one server. `fault` is None, "errors", "hang", "slow" or "close", and spares the paths in `spared`.
@@ -33,7 +37,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         else:
             mood.requests.append((self.command, self.path))
         fault = None if url.path in mood.spared else mood.fault
-        deadline = time.monotonic() + 120
+        deadline = time.monotonic() + 240
         while fault == mood.fault == "hang" and time.monotonic() < deadline:
             time.sleep(0.1)
         with mood.workers:

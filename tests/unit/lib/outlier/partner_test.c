@@ -67,7 +67,8 @@ static void eject(size_t siblings)
 		.n = 1,
 		.may_test = true,
 		.may_eject = true,
-		.has_partner = true};
+		.has_partner = true,
+		.spreads = true};
 	n_siblings = siblings;
 	has_server[0] = has_server[1] = true;
 	server.status.cause = OUTLIER_ERRORS;

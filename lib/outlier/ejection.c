@@ -190,12 +190,16 @@ static void update_bound_clients(struct outlier_group *g, struct outlier_server 
 {
 	bool serves_nobody = s->dead_since.us != 0 && s->is_confirmed &&
 			     (s->status.serves_nobody || s->has_refuge);
+	bool is_new = serves_nobody && !s->status.serves_nobody;
+	uint64_t refuge = s->has_refuge ? g->partner_id : s->status.refuge;
 
 	s->ejection.was_dead |= s->dead_since.us != 0;
-	if (serves_nobody == s->status.serves_nobody)
+	if (serves_nobody == s->status.serves_nobody &&
+		(!serves_nobody || refuge == s->status.refuge))
 		return;
 	s->status.serves_nobody = serves_nobody;
-	g->hooks->changed(g, s, serves_nobody ? "serves nobody: pinned clients move too" : NULL);
+	s->status.refuge = refuge;
+	g->hooks->changed(g, s, is_new ? "serves nobody: pinned clients move too" : NULL);
 }
 
 /* --- the trial --- */
@@ -215,9 +219,13 @@ static void run_trial(struct outlier_group *g, struct outlier_server *s)
 
 	for (size_t i = 0; i < OUTLIER_COUNTS; i++)
 		e->trial[i] += s->added[i];
-	for (enum outlier_symptom i = 0; i < OUTLIER_SYMPTOMS; i++)
-		has_failed |= is_worse(
-			outlier_own_sample(e->trial, i), outlier_siblings_sample(e->siblings, i));
+	for (enum outlier_symptom i = 0; i < OUTLIER_SYMPTOMS; i++) {
+		struct outlier_sample own = outlier_own_sample(e->trial, i);
+
+		/* One bad request among good ones may be the application's normal rate. */
+		has_failed |= (own.bad > 1 || own.good == 0) &&
+			      is_worse(own, outlier_siblings_sample(e->siblings, i));
+	}
 	if (has_failed) {
 		hold(g, s);
 		g->hooks->changed(g, s, NULL);

@@ -8,10 +8,11 @@
 enum { ERRORS_MS = 15000, SILENCE_MS = 60000 };
 
 enum {
-	FACTOR = 4,	/* an outlier does this many times worse than its siblings */
-	IN_A_ROW = 8,	/* so many bad requests without a good one are no accident */
-	TESTS = 3,	/* nor are so many failed tests */
-	WATCH_MS = 250, /* between steps while only time has to pass */
+	FACTOR = 4,	    /* an outlier does this many times worse than its siblings */
+	GOOD_PER_BAD = 100, /* and has no more good requests than this */
+	IN_A_ROW = 8,	    /* so many bad requests without a good one are no accident */
+	TESTS = 3,	    /* nor are so many failed tests */
+	WATCH_MS = 250,	    /* between steps while only time has to pass */
 	CLOSE_WATCH_MS = 100,
 };
 
@@ -98,8 +99,9 @@ static inline double rate_of(struct outlier_sample s)
 /* The second condition finds servers that fail together, and so spoil each other's comparison. */
 static inline bool is_worse(struct outlier_sample own, struct outlier_sample siblings)
 {
-	return own.bad > 0 && (rate_of(own) >= FACTOR * rate_of(siblings) ||
-				      rate_of(own) >= rate_of(siblings) + 0.5);
+	return own.bad > 0 && own.good <= GOOD_PER_BAD * own.bad &&
+	       (rate_of(own) >= FACTOR * rate_of(siblings) ||
+		       rate_of(own) >= rate_of(siblings) + 0.5);
 }
 
 /* Tests whether a run is long enough for an ejection. */

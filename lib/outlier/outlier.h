@@ -115,6 +115,7 @@ struct outlier_group {
 	bool may_test, may_eject;
 	bool binds; /* a cookie or `source` binds clients to servers */
 	bool has_partner;
+	uint64_t partner_id;
 	bool spreads;	      /* a balancer sends clients to this node and the partner alike */
 	uint64_t queue_drops; /* the total of clients that got no connection slot */
 	/* output */

@@ -24,6 +24,7 @@ struct outlier_status {
 	bool is_hung;		  /* it responds to nothing, but stays in service */
 	bool is_degraded;	  /* some requests keep going wrong, but it stays in service */
 	bool has_sibling;
+	uint64_t refuge;   /* with `serves_nobody`: the node that has passed a test, or 0 */
 	uint8_t share;	   /* while it returns: the percentage of its normal traffic */
 	struct mono since; /* when it left service or was found hung */
 	uint64_t ejections[OUTLIER_CAUSES];

@@ -5,7 +5,7 @@
 enum {
 	TESTED_MAX = 32, /* limits the sockets that tests use when a whole backend fails */
 	FIRST_TEST_MS = 250,
-	RETEST_MS = 4000, /* after a test that passed */
+	RETEST_MS = 4000,
 	FAILED_RETEST_MS = 1000,
 	WITNESS_GAP_MS = 10000, /* once an ejection has done all that it can */
 	RECENT_MS = 5000,
@@ -96,11 +96,14 @@ static bool needs_test(const struct outlier_group *g, const struct outlier_serve
 		       has_lasted(g, s->failing_since, FIRST_TEST_MS));
 }
 
-static uint64_t gap_ms(const struct outlier_server *s)
+/* Tests are frequent only while their result can soon decide something. */
+static uint64_t gap_ms(const struct outlier_group *g, const struct outlier_server *s)
 {
-	if (s->is_confirmed || s->tests_failed > TESTS)
+	if (s->is_confirmed)
 		return FAILED_RETEST_MS;
-	return s->tests_failed > 0 ? OUTLIER_STEP_MS : RETEST_MS;
+	if (s->tests_failed == 0 || has_lasted(g, s->failing_since, ERRORS_MS + RETEST_MS))
+		return RETEST_MS;
+	return s->tests_failed > TESTS ? FAILED_RETEST_MS : OUTLIER_STEP_MS;
 }
 
 /* Returns for how long a silent server has had a test request. */
@@ -161,7 +164,7 @@ void outlier_tests_step(struct outlier_group *g, struct outlier_server *s)
 	}
 	if (needs_test(g, s) &&
 		(g->n_tested < TESTED_MAX || s->tests_failed > 0 || s->is_confirmed))
-		outlier_test_after(g, s, ms_before(g->now, gap_ms(s)));
+		outlier_test_after(g, s, ms_before(g->now, gap_ms(g, s)));
 	if (!is_dead(g, s) && !(s->is_confirmed && s->status.serves_nobody))
 		s->dead_since = (struct mono){0};
 	else if (s->dead_since.us == 0 && is_dead(g, s))

@@ -5,11 +5,9 @@
 #include <string.h>
 
 enum {
-	RUN = 20,	    /* bad requests that are no accident, even among good ones */
-	GOOD_PER_BAD = 100, /* more than this ends a run */
-	RUN_GAP_MS = 60000,
+	RUN = 20,	   /* bad requests that are no accident, even among good ones */
+	FORGET_MS = 60000, /* after the last bad request */
 	STUCK_GAP_MS = 30000,
-	TROUBLE_MS = ERRORS_MS + 5000, /* for how long tests follow the last failed request */
 	SHIFT_EVERY = IN_A_ROW / 2,
 };
 
@@ -132,8 +130,7 @@ static void update_run(
 
 	if (r->since.us != 0)
 		extend_run(g, s, symptom, bad);
-	if (!is_worse(r->own, r->siblings) || r->own.good > GOOD_PER_BAD * r->own.bad ||
-		!is_within(g, r->last_at, RUN_GAP_MS))
+	if (!is_worse(r->own, r->siblings) || !is_within(g, r->last_at, FORGET_MS))
 		*r = (struct outlier_run){0};
 	if (bad > 0 && r->since.us == 0) {
 		uint64_t free = outlier_own_sample(s->added, symptom).bad > 0;
@@ -187,7 +184,7 @@ void outlier_traffic_update(struct outlier_group *g)
 		struct outlier_server *s = g->servers[i];
 
 		/* Otherwise a test request that fails everywhere would be repeated for ever. */
-		if (!s->is_confirmed && !is_within(g, g->troubled_at, TROUBLE_MS)) {
+		if (!s->is_confirmed && !is_within(g, g->troubled_at, FORGET_MS)) {
 			s->failing_since = (struct mono){0};
 			s->tests_failed = 0;
 		}

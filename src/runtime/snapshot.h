@@ -20,6 +20,7 @@ struct snapshot_ejection {
 	uint8_t state; /* enum outlier_state */
 	uint8_t share;
 	bool serves_nobody;
+	uint64_t refuge;
 };
 
 /* Tests whether a free request is a trial request for a returning server, given a random number. */
@@ -68,6 +69,16 @@ static inline bool snapshot_moves_bound_clients(
 	const struct snapshot_backend *b, const struct snapshot_server *s)
 {
 	return s->ejection.serves_nobody && b->ejection.state == OUTLIER_IN_SERVICE;
+}
+
+/* Tests whether a sticky cookie names a server that still serves, although all active ones may not. That
+ * can be a draining server or a backup. */
+static inline bool snapshot_keeps_cookie(const struct snapshot_backend *b, uint64_t name_hash)
+{
+	for (size_t i = 0; i < b->n_servers; i++)
+		if (b->servers[i].name_hash == name_hash)
+			return !b->servers[i].ejection.serves_nobody;
+	return false;
 }
 
 struct snapshot_bans {

@@ -214,8 +214,7 @@ bool http_hop_screen(struct http_exchange *x, struct span host, int route)
 		b = &v->backends[generation_backend_slot(g, r->backend)];
 	/* Without a server, the request returns to the sender, unless no other node is left to
 	 * try. */
-	if ((r->closed || (b && (b->n_servers == 0 || b->ejection.serves_nobody))) &&
-		http_hop_may_decline(x)) {
+	if ((r->closed || (b && b->n_servers == 0)) && http_hop_may_decline(x)) {
 		http_hop_decline(x, END_NO_SERVER);
 		return true;
 	}

@@ -411,14 +411,15 @@ static bool is_contested(const struct http_exchange *x, const struct match_input
 /* Tests whether a request stays with this node's servers although all of them are ejected. Trial
  * requests are drawn by connection, so that a browser does not alternate between two nodes. */
 static __attribute__((noinline)) bool stays_despite_ejection(struct http_exchange *x,
-	const struct snapshot_backend *b, const struct config_route *r, enum hop_cookie cookie)
+	const struct match_input *in, const struct snapshot_backend *b,
+	const struct config_route *r, enum hop_cookie cookie)
 {
 	enum balance_algo algo = balancer_algo(b, r->balance);
 
 	if (r->split || algo == BALANCE_FIRST)
 		return true;
 	if (b->ejection.serves_nobody)
-		return false;
+		return cookie == HOP_COOKIE_LOCAL && hop_keeps_cookie(in, b);
 	return cookie == HOP_COOKIE_LOCAL || algo == BALANCE_SOURCE || !hop_is_spread(x) ||
 	       snapshot_admits_trial(&b->ejection, prng_mix(x->conn->sequence));
 }
@@ -452,7 +453,7 @@ enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, 
 	else if (proxy->failures_until.us > x->started.us && !r->split)
 		is_usable &= !hop_has_failed(proxy, slot);
 	if (b->ejection.state != OUTLIER_IN_SERVICE && b->conf)
-		is_usable &= stays_despite_ejection(x, b, r, cookie);
+		is_usable &= stays_despite_ejection(x, in, b, r, cookie);
 	/* Choosing a member searches the routes of all nodes, so an ordinary request skips it. */
 	if (!is_usable || cookie == HOP_COOKIE_OTHER || is_contested(x, in, route))
 		result = divert(x, in, route, is_usable);

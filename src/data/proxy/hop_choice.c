@@ -58,6 +58,18 @@ enum hop_cookie hop_read_cookie(const struct match_input *in, const char *name)
 	return HOP_COOKIE_LOCAL;
 }
 
+bool hop_keeps_cookie(const struct match_input *in, const struct snapshot_backend *b)
+{
+	struct span all[FORWARDING_COOKIES_MAX];
+	size_t n = list_cookies(in, b->conf->sticky.cookie, all);
+	struct sticky_contents place;
+
+	for (size_t i = 0; in->snapshot->sticky && i < n; i++)
+		if (sticky_open(in->snapshot->sticky, span_str(b->conf->name), all[i], &place))
+			return snapshot_keeps_cookie(b, place.server);
+	return false;
+}
+
 static struct forwarding_arrival arrival_of(
 	struct http_conn *c, const struct forwarding_listener *own, char sni[HOSTNAME_SIZE])
 {

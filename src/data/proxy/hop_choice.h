@@ -22,6 +22,9 @@ enum hop_cookie { HOP_COOKIE_NONE, HOP_COOKIE_LOCAL, HOP_COOKIE_OTHER };
 /* Tests whether the request has a sticky cookie of this name, and whether that names another node. */
 enum hop_cookie hop_read_cookie(const struct match_input *in, const char *name);
 
+/* Tests whether the request's sticky cookie names a server of the backend that still serves. */
+bool hop_keeps_cookie(const struct match_input *in, const struct snapshot_backend *b);
+
 /* Remember for a second that a connect has failed. The key is a backend slot or a node id. */
 void hop_note_failure(struct http_proxy *proxy, uint64_t key);
 bool hop_has_failed(struct http_proxy *proxy, uint64_t key);

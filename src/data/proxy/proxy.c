@@ -315,8 +315,21 @@ static enum http_proxy_state attempt(struct http_exchange *x)
 	return HTTP_PROXY_NEXT;
 }
 
+/* Tests whether a forwarded request would only reach a server that serves nobody. */
+static bool has_only_dead_servers(const struct http_exchange *x)
+{
+	const struct snapshot_backend *b =
+		&loop_snapshot(x->conn->loop)->backends[x->assigned.backend];
+	const struct balancer_state *ch = &x->proxy->dispatch.choice;
+
+	return b->ejection.serves_nobody &&
+	       !(ch->has_preferred && snapshot_keeps_cookie(b, ch->preferred));
+}
+
 static enum http_proxy_state choose(struct http_exchange *x)
 {
+	if (http_hop_may_decline(x) && !x->proxy->dispatch.is_queued && has_only_dead_servers(x))
+		return unserved(x, 503, END_NO_SERVER);
 	switch (dispatch_select(&x->proxy->dispatch, &x->client)) {
 	case UPSTREAM_CHOSEN:
 		return attempt(x);

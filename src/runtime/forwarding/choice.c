@@ -109,8 +109,20 @@ static uint64_t mix(uint64_t x)
 	return x ^ x >> 32;
 }
 
-/* Ranks a candidate by the sticky cookie, then by a usable server, and then by a hash of the client
- * and the node. The hash spreads the clients, and keeps each on one node (rendezvous hashing). */
+/* Returns the node that outlier detection has tested for the clients of the request's backend, or 0. */
+static uint64_t refuge_of(const struct own_request *own)
+{
+	const struct snapshot *v = own->snapshot;
+	const struct config_route *r = own->route;
+	const struct generation *g = own->in->generation ? own->in->generation : v->generation;
+
+	return r && r->action == ACTION_BACKEND && !r->closed && !r->split
+		       ? v->backends[generation_backend_slot(g, r->backend)].ejection.refuge
+		       : 0;
+}
+
+/* Ranks a candidate by the sticky cookie, a usable server, a passed test, and then by a hash of the
+ * client and the node. The hash spreads the clients, and keeps each on one node (rendezvous hashing). */
 static uint64_t score_of(const struct forwarding_request *r, const struct forwarding_choice *c)
 {
 	uint8_t source[ADDR_SOURCE_BYTES] = {0};
@@ -121,7 +133,8 @@ static uint64_t score_of(const struct forwarding_request *r, const struct forwar
 	for (size_t i = 0; i < sizeof(source); i++)
 		client = client * 257 + source[i];
 	return (uint64_t)c->is_sticky << 63 | (uint64_t)c->is_usable << 62 |
-	       mix(client ^ c->to->node->id) >> 2;
+	       (uint64_t)(c->to->node->id == refuge_of(&r->own)) << 61 |
+	       mix(client ^ c->to->node->id) >> 3;
 }
 
 static void add_candidate(const struct forwarding_request *r, const struct forwarding_listener *l,

@@ -92,6 +92,7 @@ bool forwarding_steps_aside(const struct snapshot *v, const struct config_listen
 	const struct config_route *r, const char *pattern)
 {
 	const struct forwarding *f = forwarding_of(v);
+	const struct forwarding_listener *first;
 	const struct snapshot_ejection *e;
 
 	/* After a failed publish, the snapshot can be older than the route. */
@@ -100,12 +101,15 @@ bool forwarding_steps_aside(const struct snapshot *v, const struct config_listen
 		return false;
 	e = &v->backends[generation_backend_slot(v->generation, r->backend)].ejection;
 	/* A returning server needs clients for its trial. The node forwards the others. */
-	if (e->state != OUTLIER_EJECTED || !forwarding_stand_in(v, l, r, pattern, 0))
+	first = e->state == OUTLIER_EJECTED ? forwarding_stand_in(v, l, r, pattern, 0) : NULL;
+	if (!first)
 		return false;
-	/* The announcement would also move the clients that a balancer binds. A wildcard may include a
-	 * name with such clients, so its requests are only forwarded. */
-	return e->serves_nobody ||
-	       (pattern[0] && pattern[0] != '*' &&
-		       forwarding_is_spread(
-			       f, forwarding_own_listener(f, l->name), span_str(pattern)));
+	/* The announcement would also move the clients that a balancer binds, and to any node. They
+	 * are forwarded instead, unless the tested node is the only one. A wildcard may include a name
+	 * with such clients. */
+	if (e->serves_nobody &&
+		forwarding_stand_in(v, l, r, pattern, first->node->id + 1)->node == first->node)
+		return true;
+	return pattern[0] && pattern[0] != '*' &&
+	       forwarding_is_spread(f, forwarding_own_listener(f, l->name), span_str(pattern));
 }

@@ -9,7 +9,7 @@ import pytest
 
 from harness import release
 from harness.lab import SLOW, wait_until
-from harness.labs.forward_lab import A, B, applications, forward_labs, route
+from harness.labs.forward_lab import A, B, C, PORTS, applications, forward_labs, route
 from harness.peers.moody_server import PATIENCE_S, Mood, traffic
 
 
@@ -173,6 +173,38 @@ def test_bound_client_leaves_its_node_only_if_that_serves_nobody(labs, pin):
     wait_until(lambda: time.sleep(0.2) or lab.get(headers=headers).result != 500, 60, "the move")
     assert time.monotonic() - began >= 15
     assert lab.get(body=b"x", headers=headers).result == other.name
+
+
+@pytest.mark.parametrize("layout", ["pair", "tiers"])
+def test_client_of_a_drained_server_stays_when_the_active_one_serves_nobody(labs, layout):
+    lab = labs(layout, 'sticky = { cookie = "sid"; };')
+    own, other = lab.nodes
+    own.changes["applications"] = own.changes["applications"].replace(
+        "servers = (", f'servers = ( {{ name = "blue"; address = "127.0.0.1:{PORTS[C]}"; }}, ', 1)
+    lab.start()
+    reply = wait_until(lambda: (reply := lab.get()).seen.get("port") == PORTS[C] and reply, 30, "a client of blue")
+    headers = [("Cookie", reply.headers["set-cookie"].split(";")[0])]
+    own.ask("set server a/blue state drain local")
+    own.mood.fault = "errors"
+    with visitors(lab):
+        await_log(own, "a/local serves nobody")
+    lab.await_serving(A, other)
+    assert lab.get().result == other.name
+    assert {lab.get(headers=headers).seen.get("port") for _ in range(4)} == {PORTS[C]}
+
+
+@pytest.mark.parametrize("broken", [1, 2])
+def test_bound_clients_move_only_to_the_node_that_has_passed_a_test(labs, broken):
+    """The other broken node has no clients, so nothing but a test request shows its fault."""
+    lab = labs("tiers", nodes=3)
+    lab.balancer.changes["listener"] = f'routes = ( {{ sni = ["{A}"]; backend = "nodes"; balance = "source"; }} );'
+    name = lab.start().get().result
+    nodes = sorted(lab.nodes, key=lambda node: node.name != name)
+    nodes[0].mood.fault = nodes[broken].mood.fault = "errors"
+    with visitors(lab):
+        await_log(nodes[0], "a/local serves nobody")
+    assert {lab.settle().get().result for _ in range(3)} == {nodes[3 - broken].name}
+    assert not nodes[broken].mood.requests
 
 
 @pytest.mark.parametrize("peer", ["released", *(pytest.param(name, marks=pytest.mark.long)

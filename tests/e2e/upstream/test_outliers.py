@@ -237,6 +237,14 @@ def test_bound_client_moves_after_60_s_of_silence_and_its_request_stays(site, st
     assert ("GET", "/report") not in other.requests
 
 
+@pytest.mark.long
+def test_bound_client_leaves_a_server_that_takes_long_to_fail(site, start):
+    jar = {}
+    own, other = bind(start(keys=COOKIE), jar)
+    own.fault = "slow_errors"
+    wait_until(lambda: ask(jar=jar) == other.name, 200, "the move")
+
+
 def test_bound_client_stays_while_no_sibling_works(site, start):
     jar = {}
     own, other = bind(start(keys=COOKIE), jar)

@@ -151,6 +151,19 @@ static void test_overload(struct tap *t)
 	printf("errors near capacity: %" PRIu64 " %% lost\n", 100 * r.lost / r.requests);
 }
 
+static void test_background_errors(struct tap *t)
+{
+	struct scenario sc = faulty_scenario(0, ONE_NODE, FAULT_ERRORS);
+
+	sc.n_servers = 2;
+	sc.n_workers = 64;
+	sc.rate = 1000;
+	sc.pages[0].failure_rate = 0.005;
+	sc.fault_until_s = 13;
+	sc.duration_s = 60;
+	test_fault(t, sc, ", briefly and among random errors", 5);
+}
+
 static void test_provoker(struct tap *t)
 {
 	struct scenario sc = faulty_scenario(1, ONE_NODE, NO_FAULT);
@@ -203,6 +216,7 @@ int main(int argc, char **argv)
 			test_pair(&t, fault, true);
 		}
 		test_overload(&t);
+		test_background_errors(&t);
 		test_provoker(&t);
 		test_random_faults(&t);
 		test_healthy(&t, 1, 200, 0.25);

@@ -98,6 +98,7 @@ void outliers_find_partner(struct watched_backend *w)
 	if (w->partner != before || wants_other)
 		outlier_forget_partner(&w->group);
 	w->group.has_partner = w->partner != 0;
+	w->group.partner_id = w->partner;
 }
 
 void outliers_ask_partner(struct outlier_group *g, struct outlier_query *q)

@@ -103,7 +103,8 @@ static struct snapshot_server server_entry(const struct backend *b, const struct
 		.name_hash = server_name_hash(b, server_address_name(s, name)),
 		.ejection = {.state = (uint8_t)s->outlier.state,
 			.share = s->outlier.share,
-			.serves_nobody = s->outlier.serves_nobody},
+			.serves_nobody = s->outlier.serves_nobody,
+			.refuge = s->outlier.serves_nobody ? s->outlier.refuge : 0},
 	};
 
 	snprintf(v.name, sizeof(v.name), "%s", s->name);

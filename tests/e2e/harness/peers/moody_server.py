@@ -13,7 +13,8 @@ PATIENCE_S = 2 + SLOW  # of a client that gives up on a hung server, but waits f
 
 
 class Mood:
-    """The state of one server. `fault` is None, "errors", "hang", "slow" or "close", and spares the paths in `spared`.
+    """The state of one server. `fault` is None, "errors", "hang", "slow", "slow_errors" or "close", and spares
+    the paths in `spared`.
 
     On any server, the query `status=N` sets the status, `sleep=S` delays the response, and `stream=S` its body.
     """
@@ -42,11 +43,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
             time.sleep(0.1)
         with mood.workers:
             self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            time.sleep(float(query.get("sleep", 1.5 if fault == "slow" else 0)))
+            time.sleep(float(query.get("sleep", dict(slow=1.5, slow_errors=25).get(fault, 0))))
             if fault == "close":
                 self.close_connection = True
             else:
-                self.respond(500 if fault == "errors" else int(query.get("status", 200)), int(query.get("stream", 0)))
+                status = 500 if fault in ("errors", "slow_errors") else int(query.get("status", 200))
+                self.respond(status, int(query.get("stream", 0)))
 
     def respond(self, status, seconds):
         content = json.dumps(dict(node=self.mood.name)).encode() if status == 200 else b"failed"

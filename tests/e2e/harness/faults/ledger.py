@@ -51,7 +51,8 @@ class Ledger:
 
     def quiet_at(self):
         """Returns when the bounds of all events will have run out, unless the machine stalls."""
-        return max((window.end + window.bound.seconds + ALLOWANCE_S for window in self.windows), default=0)
+        return max((window.end + window.bound.seconds + ALLOWANCE_S for window in self.windows
+                    if window.bound is not bounds.TRIALS), default=0)
 
     def stalls(self):
         """Returns the long stalls of a CPU, and the daemons' silences that a witness has shared for the most part."""

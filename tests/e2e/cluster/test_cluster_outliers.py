@@ -55,12 +55,13 @@ def test_node_steps_aside_and_returns(labs, layout, fault):
             wait_until(lambda: good.mood.tests or good.mood.requests, 100, "a request at the standby")
             assert time.monotonic() - began >= (15 if fault == "errors" else 60)
         await_log(bad, "a/local is ejected")
-    lab.await_serving(A, good)
-    lab.await_serving(B, bad, good)
-    forwarded = lab.metric(bad, "aegislb_forward_sent_total")
-    assert {lab.get(body=b"x").result for _ in range(6)} == {good.name}
-    forwarded = lab.metric(bad, "aegislb_forward_sent_total") - forwarded
-    assert forwarded == (6 if layout == "pair" else 0)
+    if fault != "slow":  # a slow server soon gets trial requests, for which the node announces it again
+        lab.await_serving(A, good)
+        lab.await_serving(B, bad, good)
+        forwarded = lab.metric(bad, "aegislb_forward_sent_total")
+        assert {lab.get(body=b"x").result for _ in range(6)} == {good.name}
+        forwarded = lab.metric(bad, "aegislb_forward_sent_total") - forwarded
+        assert forwarded == (6 if layout == "pair" else 0)
     bad.mood.fault = None
     with traffic(lambda n: lab.get().result, 0.15) as results:
         await_log(bad, "a/local is back in service")

@@ -108,7 +108,11 @@ FPM = """
 error_log = @DIR@/output.log
 [app]
 listen = 127.0.0.2:@PORT@
-pm = ondemand
+; With ondemand, a request can wait in the backlog until the next one arrives (PHP bug 69724).
+pm = dynamic
+pm.start_servers = 8
+pm.min_spare_servers = 8
+pm.max_spare_servers = 16
 pm.max_children = 100
 php_admin_flag[display_errors] = off
 """

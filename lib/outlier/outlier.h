@@ -38,11 +38,11 @@ struct outlier_run {
 	unsigned shifts;
 };
 
-/* A period in which requests wait and none gets a response. */
+/* A period in which late requests get no response. */
 struct outlier_wait {
 	struct mono since; /* zero: none */
 	struct mono active_at;
-	uint64_t abandoned;
+	uint64_t abandoned, answered;
 	bool has_lost; /* a request has failed or was abandoned */
 };
 
@@ -64,7 +64,8 @@ struct outlier_server {
 	struct mono served_at;
 	struct mono failing_since;   /* nothing but failures since then; zero: none */
 	struct outlier_wait silence; /* any response ends it */
-	struct outlier_wait stuck;   /* only the response to a late request ends it */
+	struct outlier_wait
+		stuck; /* it ends when clearly more late requests are answered than not */
 	/* private, for tests.c */
 	struct outlier_test test;  /* the last one that ended */
 	struct mono testing_since; /* zero: no test is running */

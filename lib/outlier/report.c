@@ -59,6 +59,7 @@ static void report_hang(struct outlier_group *g, struct outlier_server *s)
 static bool describe_degradation(const struct outlier_group *g, struct outlier_server *s)
 {
 	const struct outlier_run *r = &s->runs[OUTLIER_FAILURES];
+	uint64_t unanswered = s->counts[OUTLIER_WAITING] + s->stuck.abandoned;
 
 	if (r->own.bad >= BAD_MIN && mono_reached(r->last_at, mono_add_ms(r->since, ERRORS_MS))) {
 		s->status.cause = OUTLIER_ERRORS;
@@ -67,11 +68,11 @@ static bool describe_degradation(const struct outlier_group *g, struct outlier_s
 			r->own.bad, r->own.bad + r->own.good, ms_since(g, r->since) / 1000);
 		return true;
 	}
-	if (s->counts[OUTLIER_WAITING] + s->stuck.abandoned < BAD_MIN ||
+	if (unanswered < BAD_MIN || unanswered <= s->stuck.answered ||
 		!has_lasted(g, s->stuck.since, STUCK_MS))
 		return false;
 	s->status.cause = OUTLIER_SLOW;
-	describe_wait(g, s, &s->stuck, "no response to any late request");
+	describe_wait(g, s, &s->stuck, "no response to most late requests");
 	return true;
 }
 

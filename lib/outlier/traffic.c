@@ -55,7 +55,9 @@ static void absorb(struct outlier_group *g, struct outlier_server *s)
 	if (s->added[OUTLIER_BYTES] > 0 || s->counts[OUTLIER_UPLOADING] > 0 ||
 		(!g->may_test && !is_within(g, s->silence.active_at, SILENCE_MS)))
 		s->silence = (struct outlier_wait){0};
-	if (s->added[OUTLIER_SERVED_LATE] > 0 || !is_within(g, s->stuck.active_at, STUCK_GAP_MS))
+	s->stuck.answered += s->added[OUTLIER_SERVED_LATE];
+	if (s->stuck.answered >= s->counts[OUTLIER_WAITING] + s->stuck.abandoned + IN_A_ROW ||
+		!is_within(g, s->stuck.active_at, STUCK_GAP_MS))
 		s->stuck = (struct outlier_wait){0};
 	update_wait(g, s, &s->silence);
 	update_wait(g, s, &s->stuck);

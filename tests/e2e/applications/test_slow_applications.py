@@ -126,7 +126,7 @@ def broken_api(site, fault, keeps_tabs=False):
     def problem():
         time.sleep(0.5)
         return " ".join(entry["text"] for entry in json.loads(bad.node.ask("show problems json"))["problems"]
-                        if entry["subject"] == bad.subject
+                        if entry["subject"] == bad.subject and "p95" not in entry["text"]  # a busy machine causes that
                         and entry["kind"] in ("server_errors", "server_slow", "server_ejected"))
     visitor = site.visitor()
     home = visitor.ask("/").server

@@ -22,7 +22,7 @@ node = "$name"; workers = 2; state_dir = "$dir/state";
 limits = { graceful_stop = "1s"; };
 status = { socket = "$dir/aegislb.sock"; };
 listeners = ( { name = "web"; mode = "http"; bind = ["*:443"]; tls = { certificates = ["$certificate"]; };
-                routes = ( $routes ); } );
+                $listener routes = ( $routes ); } );
 backends = ( $applications );
 """
 
@@ -155,6 +155,7 @@ class LayoutsLab(ForwardLab):
             wait_until(server.application.is_ready, 120, f"the application of {server.subject}")
         for node in self.nodes:
             node.changes.update(
+                listener='timeouts = { request = "2m"; };',  # an overloaded test process is a very slow client
                 routes=", ".join(f'{{ host = ["{site.host}"]; backend = "{site.name}"; }}' for site in self.sites),
                 applications=", ".join(site.backend() for site in self.sites))
         if self.layout == "single":

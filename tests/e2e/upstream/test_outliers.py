@@ -256,6 +256,15 @@ def test_bound_client_stays_while_no_sibling_works(site, start):
     assert ask(jar=jar) == own.name and not other.requests
 
 
+def test_no_command_is_advised_that_would_leave_no_server(site, start):
+    a, _ = start()
+    site.balancer.ask("set server app/b state maint")
+    a.spared, a.fault = ("/",), "errors"
+    with traffic(lambda n: ask("/" if n % 20 else "/api")):
+        wait_until(lambda: "requests failed in the last" in site.balancer.ask("show problems"), 60, "the problem")
+    assert "aegisctl maint" not in site.balancer.ask("show problems")
+
+
 @pytest.mark.parametrize("options", [dict(names="a"), dict(backups="b"), dict(keys='balance = "first";')],
                          ids=["alone", "backup", "first"])
 @pytest.mark.long

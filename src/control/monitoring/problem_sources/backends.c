@@ -151,8 +151,10 @@ enum { MOVE_ADVICE_SIZE = 480 };
 static const char *advise_on_moving(
 	const struct pass *p, const struct server *s, const char *name, char ret[MOVE_ADVICE_SIZE])
 {
+	size_t usable = backend_usable(s->backend, false) + backend_usable(s->backend, true);
+
 	ret[0] = '\0';
-	if (s->outlier.why_clients_stay && (s->outlier.has_sibling || s->backend->n_servers > 1))
+	if (s->outlier.why_clients_stay && (s->outlier.has_sibling || usable > 1))
 		snprintf(ret, MOVE_ADVICE_SIZE,
 			"; clients stay because %s: `aegisctl maint %.300s%s` moves them",
 			s->outlier.why_clients_stay, name,

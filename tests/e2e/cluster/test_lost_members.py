@@ -38,11 +38,13 @@ listeners = ( { name = "tcp"; mode = "tcp"; bind = "*:7000"; default_backend = "
               { name = "kept"; mode = "tcp"; bind = "*:7003"; default_backend = "kept"; },
               { name = "other"; mode = "tcp"; bind = "*:7004"; default_backend = "other"; },
               { name = "pass"; mode = "passthrough"; bind = "*:443"; default_backend = "members"; },
+              { name = "spare"; mode = "http"; bind = "*:81"; routes = ( { backend = "spare"; } ); },
               { name = "http"; mode = "http"; bind = "*:80"; routes = ( { backend = "members"; } ); } );
 backends = ( { name = "members"; members = "web"; $health },
              { name = "listed"; servers = ["10.10.10.103:9100"]; $health },
              { name = "unchecked"; members = "web"; health = { type = "none"; }; },
              { name = "kept"; members = "web"; on_down = "keep"; $health },
+             { name = "spare"; balance = "first"; servers = ["10.10.10.103:9100", "10.10.10.104:9000"]; $health },
              { name = "other"; servers = ["10.10.10.103:9000"]; $health } );
 """
 PORTS = dict(tcp=7000, listed=7001, unchecked=7002, kept=7003, other=7004, passthrough=443, http=80)
@@ -55,6 +57,9 @@ class Responder(socketserver.BaseRequestHandler):
     def handle(self):
         with contextlib.suppress(OSError):
             while data := self.request.recv(65536):
+                if b" /wait " in data:
+                    self.server.waiting.append(data)
+                    continue
                 self.request.sendall(b"HTTP/1.1 101 OK\r\n" + UPGRADE if data.startswith(b"GET") else b"!")
 
 
@@ -68,7 +73,10 @@ class Tiers:
         self.balancer = Member(town, "lb-01", BALANCER, health=health)
         self.node = Member(town, "aegis-01", NODE, listener="web")
         self.third = Member(town, "aegis-02", NODE, listener="idle")
-        stack.callback(ThreadedServer(("0.0.0.0", 9000), Responder, machine=town.machine("aegis-01")).end)
+        self.waiting = {name: [] for name in ("aegis-01", "aegis-02")}
+        for name, waiting in self.waiting.items():
+            stack.callback(ThreadedServer(("0.0.0.0", 9000), Responder, machine=town.machine(name),
+                                          waiting=waiting).end)
         for member in self.node, self.third, self.balancer:
             member.start()
             stack.callback(member.kill)
@@ -137,6 +145,18 @@ def test_both_conditions_are_needed(tiers, first, second):
     t.assert_unharmed()
     getattr(t, second)()
     t.await_resets()
+
+
+def test_waiting_get_is_retried_and_a_post_is_not(tiers):
+    t = tiers()
+    get, post = (t.stack.enter_context(socket.create_connection((t.balancer.address, 81), 60 * SLOW)) for _ in "12")
+    get.sendall(b"GET /wait HTTP/1.1\r\nHost: a\r\n\r\n")
+    post.sendall(b"POST /wait HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n")
+    wait_until(lambda: len(t.waiting["aegis-01"]) == 2, 30, "both requests")
+    t.town.weather.pull(t.node.name)
+    wait_until(lambda: t.waiting["aegis-02"], 60, "the retry")
+    wait_until(lambda: select.select([post], [], [], 0)[0], 30, "the end of the POST")
+    assert [request.split()[0] for request in t.waiting["aegis-02"]] == [b"GET"]
 
 
 def test_a_paused_daemon_keeps_its_connections(tiers):

@@ -236,7 +236,7 @@ static void run_timers(struct worker *w)
 	timers_run(&w->loop.timers, loop_now(&w->loop));
 }
 
-static void iterate(struct worker *w)
+void worker_iterate(struct worker *w)
 {
 	poll_events(w, wait_ms(w));
 	run_timers(w);
@@ -257,6 +257,7 @@ static void iterate(struct worker *w)
 	count_iteration(w);
 	clear_caches(&w->loop);
 	pins_sweep(&w->loop.pins);
+	qsbr_quiescent(w->loop.snapshots, w->loop.index);
 }
 
 void *worker_run(void *arg)
@@ -264,10 +265,8 @@ void *worker_run(void *arg)
 	struct worker *w = arg;
 
 	qsbr_online(w->loop.snapshots, w->loop.index);
-	while (!w->stopping) {
-		iterate(w);
-		qsbr_quiescent(w->loop.snapshots, w->loop.index);
-	}
+	while (!w->stopping)
+		worker_iterate(w);
 	qsbr_offline(w->loop.snapshots, w->loop.index);
 	return NULL;
 }

@@ -28,6 +28,10 @@ struct worker *worker_new(const struct worker_setup *setup);
 /* Returns the mailbox for worker commands. Any thread may send to it. */
 struct mailbox *worker_mailbox(struct worker *w);
 
+/* Runs one iteration of the loop, including the wait for events. The worker must be an online reader
+ * of `snapshots`. */
+void worker_iterate(struct worker *w);
+
 /* The thread's start function. Returns NULL after WORKER_STOP. */
 void *worker_run(void *w);
 void worker_free(struct worker *w);

@@ -6,6 +6,7 @@
 
 #include "base/build.h"
 #include "base/code_lock.h"
+#include "base/thread_start.h"
 #include "config/shared.h"
 #include "control/admin/admin.h"
 #include "control/backends/servers/servers.h"
@@ -187,7 +188,7 @@ static bool make_counters(struct daemon *d)
 static int start_worker(struct daemon_worker *w, size_t i)
 {
 	char name[32];
-	int err = pthread_create(&w->thread, NULL, worker_run, w->worker);
+	int err = thread_start(&w->thread, worker_run, w->worker);
 
 	w->running = err == 0;
 	snprintf(name, sizeof(name), "worker %zu", i);
@@ -198,7 +199,7 @@ static int start_worker(struct daemon_worker *w, size_t i)
 
 static int start_verifier(struct daemon *d)
 {
-	int err = pthread_create(&d->verifier_thread, NULL, verifier_run, d->verifier);
+	int err = thread_start(&d->verifier_thread, verifier_run, d->verifier);
 
 	d->verifying = err == 0;
 	if (d->verifying)
@@ -206,19 +207,14 @@ static int start_verifier(struct daemon *d)
 	return err;
 }
 
-/* The control thread handles all signals, so a worker's thread starts with them blocked. */
 static bool start_workers(struct daemon *d)
 {
-	sigset_t all, before;
 	int err = 0;
 
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
 	for (size_t i = 0; i < d->n_workers && err == 0; i++)
 		err = start_worker(&d->workers[i], i);
 	if (err == 0)
 		err = start_verifier(d);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	return err == 0 || thread_failed(d, err);
 }
 

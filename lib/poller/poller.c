@@ -28,7 +28,10 @@ struct poller {
 	uint64_t *priority; /* epoll keys of the priority watches */
 	size_t n_priority, priority_size;
 	uint32_t last;	  /* the latest registration number */
-	bool is_in_batch; /* poller_run() is dispatching a batch of events */
+	bool is_in_batch; /* `events` has entries whose callbacks have not run */
+	bool is_full;
+	int n_events;
+	struct epoll_event events[BATCH];
 };
 
 /* Returns the epoll key, which identifies a descriptor and one registration of it. */
@@ -92,29 +95,37 @@ static void dispatch_all_priority(const struct poller *p)
 			dispatch(p, p->priority[i], POLLER_READ);
 }
 
+unsigned poller_wait(struct poller *p, int timeout_ms)
+{
+	int n = epoll_wait(p->fd, p->events, p->batch, timeout_ms);
+
+	p->is_in_batch = true;
+	p->is_full = n == p->batch;
+	p->n_events = n > 0 ? n : 0;
+	return (unsigned)p->n_events;
+}
+
 /*
  * Priority watches run last, because a new connection may reuse a descriptor closed in this batch.
  * After a full batch all of them run: epoll rotates through the ready sockets, so under load a
  * listener's own event would come only once in many batches.
  */
-unsigned poller_run(struct poller *p, int timeout_ms)
+void poller_run(struct poller *p)
 {
-	struct epoll_event events[BATCH];
-	int batch = p->batch, n = epoll_wait(p->fd, events, batch, timeout_ms), priority = 0;
+	struct epoll_event *events = p->events;
+	int priority = 0;
 
-	p->is_in_batch = true;
-	for (int i = 0; i < n; i++)
+	for (int i = 0; i < p->n_events; i++)
 		if (is_priority(p, &events[i]))
 			events[priority++] = events[i];
 		else
 			dispatch(p, events[i].data.u64, edges_of(events[i].events));
 	p->is_in_batch = false;
-	if (n == batch)
+	if (p->is_full)
 		dispatch_all_priority(p);
 	else
 		for (int i = 0; i < priority; i++)
 			dispatch(p, events[i].data.u64, POLLER_READ);
-	return n > 0 ? (unsigned)n : 0;
 }
 
 void poller_set_counter(struct poller *p, _Atomic uint64_t *counter)

@@ -1,8 +1,10 @@
 /*
  * An edge-triggered epoll loop for one thread:
  *
- *         while (!stopping)
- *                 poller_run(p, ms);
+ *         while (!stopping) {
+ *                 poller_wait(p, ms);
+ *                 poller_run(p);
+ *         }
  *
  * Compared with libevent, it saves one system call per socket (close() removes the registration),
  * uses a twentieth of the memory, and tells a reset from data (doc/internals/decisions/007).
@@ -39,13 +41,17 @@ struct poller;
 struct poller *poller_new(void);
 void poller_free(struct poller *p); /* also forgets all watches; NULL is allowed */
 
-/* Waits for events (timeout -1: forever, 0: not at all) and runs their callbacks. Returns their number. */
-unsigned poller_run(struct poller *p, int timeout_ms);
+/* Waits for a batch of events (timeout -1: forever, 0: not at all), and returns their number.
+ * poller_run() must follow. Until then, the caller may do whatever a callback may. */
+unsigned poller_wait(struct poller *p, int timeout_ms);
+
+/* Runs the callbacks of the batch. */
+void poller_run(struct poller *p);
 
 /* Makes the poller increment *counter after each callback. Other threads may only read it. */
 void poller_set_counter(struct poller *p, _Atomic uint64_t *counter);
 
-/* Limits the events of one poller_run() to `max`, which must not be 0. At most 256 are taken anyway. */
+/* Limits the events of one batch to `max`, which must not be 0. At most 256 are taken anyway. */
 void poller_set_batch(struct poller *p, uint64_t max);
 
 /*

@@ -415,7 +415,6 @@ static void renew(struct http_exchange *x)
 {
 	struct loop *loop = x->conn->loop;
 
-	loop_snapshot(loop);
 	if (!generation_listener(loop_newest(loop), x->conn->listener)) {
 		x->closes = true; /* a reload removed the listener */
 		return;

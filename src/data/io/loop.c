@@ -49,15 +49,22 @@ bool errno_is_shortage(int error)
 	return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;
 }
 
-void loop_load_snapshot(struct loop *loop)
+bool loop_refresh_snapshot(struct loop *loop)
+{
+	const struct snapshot *latest = qsbr_read(loop->snapshots);
+
+	if (latest->generation != loop_newest(loop))
+		return false;
+	loop->snapshot = latest;
+	return true;
+}
+
+void loop_adopt_generation(struct loop *loop)
 {
 	loop->snapshot = qsbr_read(loop->snapshots);
-	if (loop->snapshot->generation == loop_newest(loop))
-		return;
 	pins_load(&loop->pins, loop->snapshot->generation);
 	take_config(loop, loop->snapshot->config);
 	samples_renew(loop); /* so that the effect of a reload shows at once */
-	loop->on_generation(loop);
 }
 
 /* Sets the descriptor numbers at which the reserve begins. The kernel allocates the lowest free
@@ -82,6 +89,7 @@ bool loop_init(struct loop *loop)
 	const struct snapshot *first = qsbr_read(loop->snapshots);
 	uint64_t seed;
 
+	loop->snapshot = first;
 	pins_begin(&loop->pins, first->generation);
 	take_config(loop, first->config);
 	randombytes_buf(&seed, sizeof(seed));

@@ -29,13 +29,12 @@ struct loop {
 	struct counters *counters;
 	struct ring *access;
 	struct mailbox *control;
-	void (*on_generation)(struct loop *loop);	   /* a new configuration was loaded */
 	void (*on_shortage)(struct loop *loop, int error); /* descriptors or memory ran out */
 	struct timer tick;				   /* see loop_want_tick() */
 
 	struct poller *poller;
 	const struct config *config;	 /* of the newest generation */
-	const struct snapshot *snapshot; /* cached for one iteration: use loop_snapshot() */
+	const struct snapshot *snapshot; /* of that generation; NULL between iterations */
 	struct mono now;		 /* cached for one iteration: use loop_now() */
 	bool now_is_known;
 	bool is_traced;
@@ -75,14 +74,16 @@ static inline struct mono loop_now(struct loop *loop)
 	return loop->now;
 }
 
-/* The slow path of loop_snapshot(). */
-void loop_load_snapshot(struct loop *loop);
+/* Takes the latest snapshot, unless a reload has given it a new generation. Returns whether it did. */
+bool loop_refresh_snapshot(struct loop *loop);
 
-/* Returns the snapshot, which is valid until the iteration ends. May load a new generation. */
-static inline const struct snapshot *loop_snapshot(struct loop *loop)
+/* Takes the latest snapshot with its new generation, after loop_refresh_snapshot() has failed. No
+ * handler may be running. */
+void loop_adopt_generation(struct loop *loop);
+
+/* Returns the snapshot, which is valid until the iteration ends. */
+static inline const struct snapshot *loop_snapshot(const struct loop *loop)
 {
-	if (!loop->snapshot)
-		loop_load_snapshot(loop);
 	return loop->snapshot;
 }
 

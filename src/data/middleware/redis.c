@@ -551,9 +551,6 @@ static void apply_config(struct redis *r)
 {
 	const struct config *before = r->config;
 
-	/* Loading the snapshot may replace the configuration, so it must happen first. */
-	if (r->loop->config->redis.host.lookup)
-		loop_snapshot(r->loop);
 	r->config = r->loop->config;
 	if (before && (before == r->config || is_same(before, r->config)) && !has_moved(r))
 		return;

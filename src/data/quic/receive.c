@@ -141,7 +141,6 @@ void quic_on_readable(struct watch *watch, unsigned edges)
 	int n;
 
 	(void)edges;
-	loop_snapshot(s->endpoint->loop); /* brings s->listener up to date */
 	n = udp_read(s->endpoint->reader, watch->fd, messages);
 	for (int i = 0; i < n; i++) {
 		struct udp_message *m = &messages[i];
@@ -190,7 +189,6 @@ void quic_on_inbox(struct watch *watch, unsigned edges)
 	int n;
 
 	(void)edges;
-	loop_snapshot(e->loop);
 	n = udp_read(e->reader, watch->fd, messages);
 	for (int i = 0; i < n; i++)
 		receive_from_inbox(e, messages[i].bytes);

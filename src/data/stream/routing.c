@@ -25,7 +25,6 @@ enum end_reason route_conn(struct conn *c, uint16_t *ret_backend)
 	const struct config_listener *l;
 	int route, backend;
 
-	loop_snapshot(loop);
 	if (generation_listener(loop_newest(loop), c->listener))
 		pins_renew(&loop->pins, &c->pin);
 	l = conn_config(c);

@@ -153,7 +153,6 @@ static void release_socket(struct worker *w, uint32_t socket)
 {
 	struct worker_event *r = worker_event_new(WORKER_EVENT_SOCKET_RELEASED, w->loop.index);
 
-	loop_snapshot(&w->loop);
 	listeners_remove(w, socket);
 	if (r)
 		r->socket = socket;
@@ -182,11 +181,8 @@ static void execute(struct worker *w, struct worker_command *o)
 		list_errors(w, o);
 		return;
 	case WORKER_STOP_ACCEPTING:
-		if (!w->loop.draining) {
-			/* Also serve the backlog of a listener that a reload has just added. */
-			loop_snapshot(&w->loop);
+		if (!w->loop.draining)
 			listeners_accept_waiting(w);
-		}
 		stop_accepting(w, o->good);
 		return;
 	case WORKER_RELEASE_SOCKET:
@@ -248,7 +244,9 @@ void worker_execute_commands(struct mail *batch, void *arg)
 {
 	struct worker *w = arg;
 
-	w->loop.snapshot = NULL; /* a command may depend on a newer snapshot */
+	/* A command may depend on the latest snapshot, so it waits until a reload is adopted. */
+	if (!loop_refresh_snapshot(&w->loop))
+		return mailbox_put_back(w->mailbox, batch);
 	for (struct mail *m = batch, *next; m; m = next) {
 		struct worker_command *o = container_of(m, struct worker_command, mail);
 

@@ -96,7 +96,6 @@ bool worker_reload_step(struct worker *w)
 	struct mono began = mono_now();
 	bool more;
 
-	loop_snapshot(&w->loop);
 	if (w->renews_quic)
 		quic_proxy_reload(&w->quic_proxy);
 	w->renews_quic = false;

@@ -52,10 +52,12 @@ static void update_listeners_later(struct worker *w)
 	loop_want_tick(&w->loop);
 }
 
-static void on_generation(struct loop *loop)
+/* Adopts a new configuration. This can close connections, so no handler may be running. */
+static void adopt_generation(struct worker *w)
 {
-	struct worker *w = container_of(loop, struct worker, loop);
+	struct loop *loop = &w->loop;
 
+	loop_adopt_generation(loop);
 	worker_reload_begin(w);
 	w->renews = true;
 	loop->memory.credit = 0; /* the limit may have changed */
@@ -125,7 +127,6 @@ static bool init_loop(struct loop *loop, const struct worker_setup *setup)
 	loop->counters = setup->counters;
 	loop->access = setup->access;
 	loop->control = setup->control;
-	loop->on_generation = on_generation;
 	loop->on_shortage = on_shortage;
 	timer_init(&loop->tick, on_tick);
 	return loop_init(loop);
@@ -175,6 +176,7 @@ void worker_free(struct worker *w)
 {
 	if (!w)
 		return;
+	w->loop.snapshot = qsbr_read(w->loop.snapshots); /* for the connections that end now */
 	quic_proxy_release(&w->quic_proxy);
 	streams_release(&w->streams);
 	frontend_free(w->http);
@@ -214,15 +216,22 @@ static bool has_scheduled(const struct worker *w)
  * have been slow. */
 static int wait_ms(const struct worker *w)
 {
-	if (has_scheduled(w))
+	const struct snapshot *latest = qsbr_read(w->loop.snapshots);
+
+	/* The previous iteration may have consumed the wake-up for a reload. */
+	if (has_scheduled(w) || latest->generation != loop_newest(&w->loop))
 		return 0;
 	return http3_server_wait_ms(w->http3, timers_wait_ms(&w->loop.timers, mono_now()));
 }
 
+/* The snapshot is taken after the wait, so that it is at least as new as the events. */
 static inline void poll_events(struct worker *w, int timeout_ms)
 {
-	uint64_t events = poller_run(w->loop.poller, timeout_ms);
+	uint64_t events = poller_wait(w->loop.poller, timeout_ms);
 
+	if (!loop_refresh_snapshot(&w->loop))
+		adopt_generation(w);
+	poller_run(w->loop.poller);
 	w->loop.memory.credit -= (int64_t)(events * MEMORY_WATCH_EVENT_BYTES);
 }
 
@@ -247,7 +256,6 @@ void worker_iterate(struct worker *w)
 		(w->listeners.paused || w->dispatcher.n_waiting > 0))
 		use_room(w);
 	w->loop.some_ended = false;
-	loop_snapshot(&w->loop); /* loads a new generation even if no event used it */
 	middleware_set_flush(w->middleware);
 	if (w->renews)
 		w->renews = worker_reload_step(w);

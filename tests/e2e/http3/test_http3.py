@@ -18,12 +18,13 @@ from harness.labs import h3_lab, quic_lab
 from harness.labs.endpoints import HOST, Daemon, Testbed, loopback_namespace
 from harness.labs.h3_lab import CONNECTION_REFUSED, EXCESSIVE_LOAD, NO_ERROR, TLS_ALERT, Http3Testbed, pattern
 from harness.labs.mtls_lab import Ca
-from harness.processes import is_running
+from harness.processes import held, is_running, worker_threads
 
 BACKENDS = ",".join(f"""{{ name = "{name}"; proxy_protocol = "off"; health = {{ type = "none"; }};
     {'protocol = "h2c";' if name == "h2c" else ""} servers = ({{ name = "one"; address = "ADDRESS:{port}"; }}); }}"""
                     for name, port in Testbed.SERVER_PORTS.items())
 BAD_CERTIFICATE, CERTIFICATE_REQUIRED = 42, 116
+REQUEST_CANCELLED = 0x10c
 GLOBALS = 'workers = 1; limits = { graceful_stop = "1s"; };'
 
 
@@ -323,6 +324,19 @@ def test_reload_that_removes_the_listener_closes_its_connections(start):
     reload(bed, config().replace('"web"', '"other"').replace(":8443", ":8444"))
     assert refusal(bed, client) == NO_ERROR
     assert bed.fetch(bed.connect_http3(8444), "/local").status == 200
+
+
+def test_reload_that_renames_a_busy_listener(start):
+    """The worker finds the new configuration together with an event of a request, whose connection it must close."""
+    bed = start()
+    client = bed.connect_http3()
+    client.request("/")
+    server = bed.server_with_request()
+    with held(worker_threads(bed.balancer)[0]):
+        server.close()
+        reload(bed, config().replace('"web"', '"other"'))
+    assert refusal(bed, client) == REQUEST_CANCELLED
+    assert bed.fetch(bed.connect_http3(), "/local").status == 200
 
 
 def test_upgrade_lets_a_download_finish(start):

@@ -93,7 +93,8 @@ static void tear_down(void)
 
 static void turn(void)
 {
-	poller_run(poller, 0);
+	poller_wait(poller, 0);
+	poller_run(poller);
 }
 
 static unsigned edges_of(struct end *e)

@@ -76,7 +76,7 @@ struct http_exchange {
 	struct span rest;	     /* sent after `out`; borrowed from the configuration */
 	const char *why;	     /* the static text of http_exchange_refuse(); may be NULL */
 	uint64_t bytes_in, bytes_out;
-	uint32_t connect_us, first_byte_us; /* since `started` */
+	uint32_t connect_us, first_byte_us; /* since `started`; 0: no server has got that far */
 	struct assignment assigned;
 	uint16_t listener; /* the slot; the connection's, except after http_offload_enter() */
 	int16_t route;	   /* in its generation */

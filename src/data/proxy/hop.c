@@ -33,6 +33,7 @@ struct parked {
 	struct assignment assigned;
 	struct http_chain_run *chain;
 	struct http_edits edits;
+	struct span server_host; /* points into the chain */
 	struct http_flow body;
 	uint64_t bytes_in;
 	int16_t route;
@@ -110,10 +111,11 @@ static void park(struct http_exchange *x, unsigned status, enum end_reason reaso
 	http_proxy_leave(x, false);
 	x->hop->is_parked = true;
 	x->hop->parked = (struct parked){*x->proxy, x->assigned, x->chain, x->request_edits,
-		x->request_body, x->bytes_in, x->route, status, reason};
+		x->server_host, x->request_body, x->bytes_in, x->route, status, reason};
 	x->proxy->to_server = NULL;
 	x->assigned = ASSIGNMENT_NONE;
 	x->chain = NULL;
+	x->server_host = span_of(NULL, 0);
 	x->request_edits = (struct http_edits){0};
 }
 
@@ -129,6 +131,7 @@ static enum http_proxy_state unpark(struct http_exchange *x)
 	x->assigned = p->assigned;
 	x->chain = p->chain;
 	x->request_edits = p->edits;
+	x->server_host = p->server_host;
 	x->request_body = p->body;
 	x->route = p->route;
 	if (p->status != 0)

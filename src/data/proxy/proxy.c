@@ -48,6 +48,11 @@ static void leave(struct http_exchange *x, bool keep)
 	else if (u)
 		http_pool_close(u);
 	x->proxy->upstream = NULL;
+	/* An HTTP/2 server's trailers and reset can arrive before its response is discarded. */
+	if (x->first_byte_us == 0) {
+		http_trailers_drop(&x->conn->loop->buffers, &x->response_trailers);
+		x->reset_code = 0;
+	}
 	outcome_end(x);
 	assignment_release(&x->assigned, x->conn->loop);
 }
@@ -249,7 +254,7 @@ static int begin_connect(struct http_exchange *x)
 	int error;
 
 	p->sent = 0;
-	p->send_broken = p->has_slow_handshake = false;
+	p->send_broken = p->has_slow_handshake = p->acknowledged = false;
 	drop_proxy_header(x);
 	if (to.tls && to.tls->follows_host)
 		server_name_follow_host(x, &to);

@@ -6,19 +6,27 @@
 #include "http/bytes.h"
 
 #include <stdalign.h>
+#include <stdlib.h>
 
 /* A step of another route, which runs after the request's own chain. Lives in a pooled buffer. */
 struct borrowed_step {
 	struct borrowed_step *next;
-	const struct http_chain_step *step;
+	struct http_chain_step step;
 	size_t size;
 	int route;
 	alignas(max_align_t) uint8_t state[];
 };
 
+/* A request's own copy of its chain, without the settings. */
+struct detached_chain {
+	struct http_chain chain;
+	struct http_chain_step steps[];
+};
+
 /* One request's progress through a chain. Lives in a pooled buffer. */
 struct http_chain_run {
 	const struct http_chain *chain;
+	struct detached_chain *detached; /* holds `chain` after http_chain_detach() */
 	struct borrowed_step *borrowed;
 	size_t n_steps; /* including the borrowed ones */
 	size_t size;	/* of the pooled buffer that holds this struct */
@@ -66,7 +74,7 @@ static const struct http_chain_step *step_at(const struct http_chain_run *run, s
 {
 	const struct borrowed_step *b = borrowed_at(run, i);
 
-	return b ? b->step : &run->chain->steps[i];
+	return b ? &b->step : &run->chain->steps[i];
 }
 
 static const struct middleware_hooks *hooks_at(const struct http_exchange *x, size_t i)
@@ -327,7 +335,7 @@ bool middleware_borrow_limits(struct http_exchange *x, int route)
 		*last = buffers_get(http_conn_pool(x->conn), need, &size);
 		if (!*last)
 			return false;
-		**last = (struct borrowed_step){.step = step, .size = size, .route = route};
+		**last = (struct borrowed_step){.step = *step, .size = size, .route = route};
 		memset((*last)->state, 0, step->hooks->state_size);
 		x->chain->n_steps++;
 	}
@@ -413,16 +421,32 @@ bool http_chain_filter_response(struct http_exchange *x, struct http_response *r
 
 /* --- reloads and release --- */
 
-bool http_chain_rebind(struct http_exchange *x, const struct http_chain *chain)
+static struct http_chain_step without_settings(struct http_chain_step step)
 {
-	if (!x->chain)
+	step.group = NULL;
+	step.settings = NULL;
+	return step;
+}
+
+bool http_chain_detach(struct http_exchange *x)
+{
+	struct http_chain_run *run = x->chain;
+	const struct http_chain *chain = run->chain;
+	struct detached_chain *copy;
+
+	if (run->detached)
 		return true;
-	if (x->chain->borrowed || chain->n_steps != x->chain->chain->n_steps)
+	copy = malloc(sizeof(*copy) + chain->n_steps * sizeof(copy->steps[0]));
+	if (!copy)
 		return false;
+	copy->chain = *chain;
+	copy->chain.steps = copy->steps;
 	for (size_t i = 0; i < chain->n_steps; i++)
-		if (chain->steps[i].hooks != hooks_at(x, i))
-			return false;
-	x->chain->chain = chain;
+		copy->steps[i] = without_settings(chain->steps[i]);
+	for (struct borrowed_step *b = run->borrowed; b; b = b->next)
+		b->step = without_settings(b->step);
+	run->detached = copy;
+	run->chain = &copy->chain;
 	return true;
 }
 
@@ -448,6 +472,7 @@ void http_chain_end(struct http_exchange *x)
 	http_buffer_drop(http_conn_pool(x->conn), &run->path);
 	http_buffer_drop(http_conn_pool(x->conn), &run->first_path);
 	http_buffer_drop(http_conn_pool(x->conn), &run->host);
+	free(run->detached);
 	buffers_put(http_conn_pool(x->conn), run, run->size);
 	x->chain = NULL;
 }

@@ -38,10 +38,6 @@ static inline const struct http_chain *http_chain_of(
 enum middleware_result http_chain_start(
 	struct http_exchange *x, const struct http_chain *chain, struct span head);
 
-/* Moves a forwarded request to its route's chain in a new generation. Returns false, and changes
- * nothing, if the two chains differ in their types or order, or if the request has borrowed limits. */
-bool http_chain_rebind(struct http_exchange *x, const struct http_chain *chain);
-
 /* The remaining functions require x->chain. */
 
 /* Continues with the suspended middleware. *ret_head is the saved request head, which is valid
@@ -63,6 +59,10 @@ bool http_chain_is_contended(struct http_exchange *x);
 
 /* Runs the response hooks. Returns false if one of them replaced the response. */
 bool http_chain_filter_response(struct http_exchange *x, struct http_response *response);
+
+/* Drops all references to the configuration, once the response hooks have run. The middleware keeps its
+ * state. Returns false, and changes nothing, if memory is short. */
+bool http_chain_detach(struct http_exchange *x);
 
 /* Cancels the request if it is suspended, and releases all middleware state. */
 void http_chain_end(struct http_exchange *x);

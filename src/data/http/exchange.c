@@ -251,7 +251,7 @@ static bool differs_from_sni(const struct http_exchange *x, struct span host)
  * HTTP/2 or HTTP/3 client with a certificate for the host may be a browser that coalesces. */
 static bool has_fixed_sni(const struct http_exchange *x, struct span host)
 {
-	return http_origin_is_trusted(x->conn) &&
+	return http_origin_is_trusted(x) &&
 	       (x->protocol->is_http1 || !tls_covers_name(x->conn->link.tls, host));
 }
 
@@ -323,7 +323,7 @@ static bool admit_visitor(struct http_exchange *x, struct span bytes)
 {
 	const char *header = http_exchange_listener(x)->client_address_header;
 
-	if (!header || !http_origin_is_trusted(x->conn))
+	if (!header || !http_origin_is_trusted(x))
 		return true;
 	x->client = http_origin_client(x, bytes, header);
 	return !snapshot_is_banned(loop_snapshot(x->conn->loop), &x->client);

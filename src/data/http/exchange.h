@@ -78,9 +78,9 @@ struct http_exchange {
 	uint64_t bytes_in, bytes_out;
 	uint32_t connect_us, first_byte_us; /* since `started`; 0: no server has got that far */
 	struct assignment assigned;
-	uint16_t listener; /* the slot; the connection's, except after http_offload_enter() */
-	int16_t route;	   /* in its generation */
-	pin_t pin;
+	uint16_t listener;  /* the slot; the connection's, except after http_offload_enter() */
+	int16_t route;	    /* in its generation */
+	pin_t pin;	    /* its generation has both listeners; see reload.h */
 	uint16_t status;    /* 0: no response yet */
 	uint8_t reason;	    /* enum end_reason */
 	bool has_expect;    /* the head has Expect: 100-continue, even without a body */

@@ -109,7 +109,7 @@ uint64_t http_hop_limit_id(const struct http_exchange *x, const struct config_re
 void http_hop_list_limits(const struct http_exchange *x, struct hop_limits *list)
 {
 	const struct http_chain *chain =
-		http_chain_of(http_exchange_generation(x), x->conn->listener, x->route);
+		http_chain_of(http_exchange_generation(x), x->listener, x->route);
 
 	for (size_t i = 0; i < chain->n_steps; i++) {
 		const struct http_chain_step *step = &chain->steps[i];

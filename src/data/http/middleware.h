@@ -24,8 +24,8 @@ enum middleware_result {
 /* The argument of the per-request hooks. */
 struct middleware_call {
 	struct http_exchange *x;
-	/* The settings, valid until the hook returns or a suspended request resumes. After that a
-	 * reload may replace them, so the state must not point into them. */
+	/* The settings, valid until the response hooks have run. A long response can outlive them, so
+	 * accepts_body, is_contended, on_end and a body filter must use only the state. */
 	union {
 		const void *settings; /* the type's own struct, if it has a settings_size */
 		const struct config_middleware *group; /* otherwise */

@@ -26,7 +26,7 @@ bool http_offload_enter(
 	const struct generation *g = http_exchange_generation(x);
 	struct addr local;
 
-	if (http_exchange_listener(x)->tls || x->conn->hop || !http_origin_is_trusted(x->conn) ||
+	if (http_exchange_listener(x)->tls || x->conn->hop || !http_origin_is_trusted(x) ||
 		!text_eq(to->scheme, "https") || to->path ||
 		(to->host && !http_same(x->request.authority, span_str(to->host))) ||
 		!http_origin_is_secure(x, bytes) || !link_local(&x->conn->link, &local))

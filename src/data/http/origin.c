@@ -8,9 +8,11 @@ static bool is_trusted(const struct config_listener *l, const struct addr *a)
 	return l->n_trusted_proxies > 0 && addr_in_any(a, l->trusted_proxies, l->n_trusted_proxies);
 }
 
-bool http_origin_is_trusted(const struct http_conn *c)
+bool http_origin_is_trusted(const struct http_exchange *x)
 {
-	return is_trusted(http_conn_listener(c), &c->client);
+	const struct http_conn *c = x->conn;
+
+	return is_trusted(http_exchange_generation(x)->listeners[c->listener], &c->client);
 }
 
 static struct addr local_address(struct http_conn *c)
@@ -82,7 +84,7 @@ struct http_origin http_origin_of(struct http_exchange *x, struct span bytes)
 	o.url_port = o.authority.n == 0 ? o.port : o.is_https ? 443 : 80;
 	if (x->request.host.port != 0)
 		o.url_port = x->request.host.port;
-	if (http_origin_is_trusted(x->conn))
+	if (http_origin_is_trusted(x))
 		apply_report(&o, x, bytes);
 	return o;
 }
@@ -126,5 +128,5 @@ struct addr http_origin_client(const struct http_exchange *x, struct span bytes,
 bool http_origin_is_secure(struct http_exchange *x, struct span bytes)
 {
 	return http_conn_is_secure(x->conn) ||
-	       (http_origin_is_trusted(x->conn) && http_origin_of(x, bytes).is_https);
+	       (http_origin_is_trusted(x) && http_origin_of(x, bytes).is_https);
 }

@@ -144,8 +144,7 @@ static void describe_connection(struct sample *s, struct http_exchange *x)
 	s->peer = x->conn->client;
 	s->port = x->request.host.port;
 	s->generation = g->number;
-	s->is_https =
-		http_conn_is_secure(x->conn) || (says_https && http_origin_is_trusted(x->conn));
+	s->is_https = http_conn_is_secure(x->conn) || (says_https && http_origin_is_trusted(x));
 	s->claims_https = !s->is_https && x->claims_https;
 }
 

@@ -53,7 +53,7 @@ static bool is_replaced(const struct http_exchange *x, struct span name)
 	if (id == HTTP_X_REAL_IP && http_exchange_listener(x)->client_address_header)
 		return true;
 	return (id == HTTP_X_REQUEST_ID || http_field_is_forwarding(name)) &&
-	       !http_origin_is_trusted(x->conn);
+	       !http_origin_is_trusted(x);
 }
 
 /* Returns the header value that a limit counts, and drops all other lines of that header. Otherwise

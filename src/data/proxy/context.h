@@ -54,6 +54,7 @@ struct proxy_request {
 	uint8_t refusals;      /* attempts lost to a stale connection or a refused HTTP/2 stream */
 	bool to_status_page;   /* one attempt at this node's status listener, without a backend */
 	bool has_proxy_header; /* to_server starts with a PROXY header */
+	bool uses_pool;	       /* by the settings with which the connection was opened */
 	bool binds_upstream;   /* the server connection is authenticated as this client */
 	bool replayable;       /* the request can be sent to another server */
 	bool send_broken;      /* the server accepts no more data */

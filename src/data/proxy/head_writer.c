@@ -193,7 +193,7 @@ static bool is_x_forwarded(struct span name)
 
 bool head_writer_keeps_trailer(const struct http_exchange *x, struct span name)
 {
-	if (is_x_forwarded(name) && !http_origin_is_trusted(x->conn))
+	if (is_x_forwarded(name) && !http_origin_is_trusted(x))
 		return false;
 	return !http_edits_has(&x->request_edits, HTTP_EDIT_REMOVE | HTTP_EDIT_DROP, name);
 }
@@ -435,7 +435,7 @@ bool head_writer_put_request(struct http_exchange *x, struct span bytes)
 		.x = x,
 		.bytes = bytes,
 		.passes = passes,
-		.trusted = !passes && http_origin_is_trusted(x->conn),
+		.trusted = !passes && http_origin_is_trusted(x),
 		.omitted = omitted_headers(x),
 	};
 	/* The authority is repeated in two more fields. */

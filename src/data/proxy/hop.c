@@ -356,7 +356,7 @@ static void start(struct http_exchange *x, const struct match_input *in,
 	x->route = ROUTE_NONE;
 	http_proxy_attach(x, false);
 	x->handler = &handler;
-	x->proxy->is_hop = true;
+	x->proxy->is_hop = x->proxy->uses_pool = true;
 	/* A body that is still unread can go to another node if this member declines. */
 	x->proxy->holds_body = !x->request_body.done;
 	x->proxy->binds_upstream = connection_auth_is_used(in->head, in->bytes);
@@ -408,7 +408,7 @@ static bool is_contested(const struct http_exchange *x, const struct match_input
 	const struct forwarding *f = forwarding_of(in->snapshot);
 
 	return f->generation != in->generation->number ||
-	       f->overlays[x->conn->listener].is_contested[route];
+	       f->overlays[x->listener].is_contested[route];
 }
 
 /* Tests whether a request stays with this node's servers although all of them are ejected. Trial

@@ -185,13 +185,6 @@ static bool may_share(const struct http_exchange *x)
 	return proxy_backend(x)->proxy_protocol == PROXY_OFF;
 }
 
-static bool may_reuse(const struct http_exchange *x)
-{
-	if (!assignment_has_backend(&x->assigned))
-		return x->proxy->is_hop;
-	return may_share(x) && proxy_backend(x)->reuse != REUSE_NEVER;
-}
-
 static struct span proxy_header(struct http_exchange *x, uint8_t header[PROXYPROTO_WRITE_MAX])
 {
 	struct http_conn *c = x->conn;
@@ -255,11 +248,12 @@ static int begin_connect(struct http_exchange *x)
 
 	p->sent = 0;
 	p->send_broken = p->has_slow_handshake = p->acknowledged = false;
+	p->uses_pool = may_share(x) && proxy_backend(x)->reuse != REUSE_NEVER;
 	drop_proxy_header(x);
 	if (to.tls && to.tls->follows_host)
 		server_name_follow_host(x, &to);
 	/* A request that failed on a pooled connection is sent on a new one. */
-	if (may_reuse(x) && !p->is_http2 && p->refusals == 0)
+	if (p->uses_pool && !p->is_http2 && p->refusals == 0)
 		p->upstream = http_pool_take(
 			proxy_of(x), x->assigned.server_id, &to, !can_be_sent_twice(x), x);
 	if (p->upstream)
@@ -430,7 +424,7 @@ static enum http_proxy_state finish(struct http_exchange *x)
 
 	if (!whole)
 		x->closes = true;
-	leave(x, whole && x->proxy->response_keeps_alive && may_reuse(x));
+	leave(x, whole && x->proxy->response_keeps_alive && x->proxy->uses_pool);
 	return HTTP_PROXY_DONE;
 }
 

@@ -1,12 +1,10 @@
 #include "data/worker/reload.h"
 
-#include "data/http/chain.h"
 #include "data/http/conn.h"
-#include "data/http/exchange.h"
+#include "data/http/reload.h"
 #include "data/io/tls.h"
 #include "data/stream/routing.h"
 #include "data/worker/internal.h"
-#include "runtime/route.h"
 
 enum { STEP_US = 500 };
 
@@ -20,34 +18,10 @@ static bool renew_one(struct conn *c, void *arg)
 	return true;
 }
 
-/* Moves a request to the new configuration where possible. Returns false if it must end. */
 static bool renew_exchange(struct http_exchange *x, const void *arg)
 {
-	struct loop *loop = x->conn->loop;
-	const struct generation *g = loop_newest(loop);
-	const struct config_listener *l = generation_listener(g, x->conn->listener);
-	const struct config_backend *backend;
-	int route;
-
 	(void)arg;
-	if (l && x->peer_node && !x->conn->hop && x->status != 0) /* another member serves it */
-		pins_renew(&loop->pins, &x->pin);
-	if (x->pin == loop->pins.newest || x->route < 0 || x->assigned.backend == UINT16_MAX ||
-		(x->phase != HTTP_PHASE_EXCHANGE && x->phase != HTTP_PHASE_TUNNEL))
-		return true;
-	route = route_successor(
-		g, l, &http_exchange_listener(x)->routes[x->route], x->assigned.backend);
-	if (route == ROUTE_EDITED)
-		return true; /* finish on the old route */
-	if (route >= 0) {
-		if (!http_chain_rebind(x, http_chain_of(g, x->conn->listener, route)))
-			return true; /* finish with the old middleware */
-		x->route = (int16_t)route;
-		pins_renew(&loop->pins, &x->pin);
-		return true;
-	}
-	backend = http_exchange_generation(x)->backends[x->assigned.backend];
-	return backend->on_removed != ON_GONE_CLOSE;
+	return http_reload_exchange(x);
 }
 
 static void renew_http_conn(struct http_conn *c)

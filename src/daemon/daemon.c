@@ -62,9 +62,11 @@ struct daemon_worker {
 
 /* owner: the main thread, which becomes the control thread after startup. */
 struct daemon {
-	const struct config *config; /* the configuration at startup */
-	struct generations generations;
+	/* A reload frees these two, so they are valid only until the control loop first runs. */
+	struct config *config;
 	struct generation *first;
+
+	struct generations generations;
 	struct load *load;
 	struct qsbr *snapshots;
 	struct verifier *verifier;
@@ -283,8 +285,7 @@ static bool make_first(struct daemon *d)
 	d->load = load_new(&size);
 	if (!d->first)
 		return false;
-	/* Never released: the control subsystems keep pointers into it. */
-	generation_add_snapshot(d->first);
+	d->first->owned = d->config;
 	return (d->load && load_prepare(d->load, d->first)) || out_of_memory(d);
 }
 
@@ -444,6 +445,8 @@ static void tear_down(struct daemon *d)
 	}
 	verifier_free(d->verifier);
 	qsbr_free(d->snapshots);
+	if (!d->first)
+		config_free(d->config);
 	generations_release(&d->generations);
 	if (d->load)
 		mirror_table_close(d->load->mirror);
@@ -466,17 +469,20 @@ int daemon_run(struct config *config, const struct daemon_call *call, char *cons
 {
 	struct daemon d = {
 		.config = config, .call = call, .ports = CLUSTER_PORTS_NONE, .anycast_device = -1};
+	char status_socket[PATH_MAX];
 	int status = EX_OSERR;
 
+	snprintf(status_socket, sizeof(status_socket), "%s", config->status.socket);
 	init_supervise_if_first();
 	if (start(&d, warnings, n_warnings)) {
+		const struct config *c = d.control->process.config;
+
 		log_notice("start",
 			"aegislb %s serves as %s: listeners %zu, backends %zu, workers %zu",
-			build_version, config->node, config->n_listeners, config->n_backends,
-			d.n_workers);
+			build_version, c->node, c->n_listeners, c->n_backends, d.n_workers);
 		handoff_channel_release(call->handoff_channel);
 		d.sockets.inherit = NULL;
-		start_failure_clear(config->status.socket);
+		start_failure_clear(status_socket);
 		notify_ready();
 		control_run(d.control);
 		log_notice("stop", "stopped");
@@ -488,8 +494,7 @@ int daemon_run(struct config *config, const struct daemon_call *call, char *cons
 	}
 	tear_down(&d);
 	if (status != 0) /* needs the status socket to be closed */
-		start_failure_report(config->status.socket, d.why);
+		start_failure_report(status_socket, d.why);
 	log_close();
-	config_free(config);
 	return status;
 }

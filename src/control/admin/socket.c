@@ -108,7 +108,7 @@ int admin_socket_open(
 		refuse(why, why_size, path, error_text(error));
 		return error == ENOENT ? ADMIN_SOCKET_NO_DIRECTORY : ADMIN_SOCKET_REFUSED;
 	}
-	s->path = path;
+	snprintf(s->path, sizeof(s->path), "%s", path);
 	s->device = st.st_dev;
 	s->inode = st.st_ino;
 	return ADMIN_SOCKET_OK;
@@ -123,7 +123,8 @@ int admin_socket_adopt(struct admin_socket *s, const char *path, int fd, char *w
 		close(fd);
 		return ADMIN_SOCKET_REFUSED;
 	}
-	*s = (struct admin_socket){.fd = fd, .path = path, .device = st.st_dev, .inode = st.st_ino};
+	*s = (struct admin_socket){.fd = fd, .device = st.st_dev, .inode = st.st_ino};
+	snprintf(s->path, sizeof(s->path), "%s", path);
 	return ADMIN_SOCKET_OK;
 }
 

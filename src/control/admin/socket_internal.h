@@ -6,10 +6,11 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
+#include <sys/un.h>
 
 struct admin_socket {
 	int fd;
-	const char *path;
+	char path[sizeof(((struct sockaddr_un *)0)->sun_path)];
 	dev_t device; /* with `inode`, identifies the file */
 	ino_t inode;
 };
@@ -20,7 +21,7 @@ enum admin_socket_status {
 	ADMIN_SOCKET_REFUSED = -2,
 };
 
-/* Listens on `path`, which is borrowed. Replaces only a stale socket. Returns an enum
+/* Listens on `path`. Replaces only a stale socket. Returns an enum
  * admin_socket_status. */
 int admin_socket_open(
 	struct admin_socket *s, const char *path, unsigned mode, char *why, size_t why_size);

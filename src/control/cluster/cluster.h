@@ -47,7 +47,7 @@ void cluster_ports_close(struct cluster_ports *ports);
 
 struct cluster_setup {
 	struct event_base *base;
-	const struct config *config;
+	const struct config *config; /* borrowed until cluster_set_config() */
 	struct store *store;
 	struct cluster_ports ports; /* cluster_new() takes ownership, even if it fails */
 	struct event_log *events;   /* may be NULL */

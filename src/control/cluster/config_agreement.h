@@ -18,7 +18,7 @@ enum cluster_role {
 	CLUSTER_ROLES
 };
 
-/* Publishes the digests of this node's configuration. */
+/* Borrows this node's configuration until the next call, and publishes its digests. */
 void cluster_set_config(struct cluster *cl, const struct config *c);
 
 /* Tests whether a member is known to have no `shared` key. */

@@ -2,6 +2,8 @@
 #include "control/cluster/epoch_internal.h"
 #include "control/cluster/internal.h"
 
+#include <stdio.h>
+
 static void run(void *arg)
 {
 	struct cluster *cl = arg;
@@ -11,8 +13,8 @@ static void run(void *arg)
 	cluster_keys_read(cl->keys);
 	if (!f->reads_marks)
 		return;
-	f->read.epoch = cluster_epoch_read(cl->setup.config->state_dir, &is_damaged);
-	f->read.joined_ns = cluster_identity_joined_ns(cl->conf->keys);
+	f->read.epoch = cluster_epoch_read(f->state_dir, &is_damaged);
+	f->read.joined_ns = cluster_identity_joined_ns(f->keys);
 }
 
 static void start(struct cluster *cl);
@@ -57,8 +59,12 @@ static void start(struct cluster *cl)
 
 bool cluster_files_open(struct cluster *cl)
 {
-	list_init(&cl->files.waiting);
-	return thread_job_init(&cl->files.job, cl->setup.base, run, on_read, cl);
+	struct cluster_files *f = &cl->files;
+
+	snprintf(f->keys, sizeof(f->keys), "%s", cl->conf->keys);
+	snprintf(f->state_dir, sizeof(f->state_dir), "%s", cl->setup.config->state_dir);
+	list_init(&f->waiting);
+	return thread_job_init(&f->job, cl->setup.base, run, on_read, cl);
 }
 
 void cluster_files_poll(struct cluster *cl)

@@ -16,6 +16,8 @@
 #include "log/log.h"
 #include "seal/seal.h"
 
+#include <limits.h>
+
 /* A cached copy of a member, with its own strings. */
 struct cluster_entry {
 	struct cluster_member m;
@@ -42,6 +44,9 @@ struct cluster_files {
 	struct list waiting;
 	bool is_requested;	    /* another read must follow the running one */
 	struct cluster_marks marks; /* as of the last read that had a waiter */
+
+	/* Copies, because a reload may free the configuration while the thread runs. */
+	char keys[PATH_MAX], state_dir[PATH_MAX];
 
 	/* owner: the thread, while it runs */
 	bool reads_marks;

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 struct cluster_keys {
-	const char *path;
+	char *path;
 	struct seal_ring *file;	      /* last valid file contents */
 	struct seal_ring *ring;	      /* keys in use */
 	bool settled;		      /* `ring` matches `file` */
@@ -256,10 +256,11 @@ struct cluster_keys *cluster_keys_new(const char *path, struct seal_ring *ring)
 
 	if (!k)
 		return NULL;
-	k->path = path;
+	k->path = strdup(path);
 	k->file = k->ring = ring;
-	k->file = next_ring(k, NULL, 0); /* without members, this is a copy */
+	k->file = k->path ? next_ring(k, NULL, 0) : NULL; /* without members, this is a copy */
 	if (!k->file) {
+		free(k->path);
 		free(k);
 		return NULL;
 	}
@@ -274,6 +275,7 @@ void cluster_keys_free(struct cluster_keys *k)
 	seal_ring_free(k->file);
 	seal_ring_free(k->ring);
 	seal_ring_free(k->read);
+	free(k->path);
 	free(k);
 }
 

@@ -17,7 +17,7 @@ struct cluster_keys_member {
 	const struct cluster_node *node; /* NULL until the member publishes its keys */
 };
 
-/* Borrows `path`. Takes ownership of `ring` on success. */
+/* Takes ownership of `ring` on success. */
 struct cluster_keys *cluster_keys_new(const char *path, struct seal_ring *ring);
 
 /* Accepts NULL. */

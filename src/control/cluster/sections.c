@@ -68,6 +68,8 @@ static void set_key(struct cluster_sections *s, const struct config *c)
 
 void cluster_set_config(struct cluster *cl, const struct config *c)
 {
+	cl->setup.config = c;
+	cl->conf = &c->cluster;
 	keep_list(&cl->sections, c->sections);
 	set_key(&cl->sections, c);
 	if (c->shared && (cl->sections.has_key || !cl->sections.is_secret))

@@ -33,7 +33,8 @@ struct change {
 
 struct notifier {
 	struct event_base *base;
-	const char *program, *node_name, *cluster;
+	char *node_name, *cluster;
+	const char *program;
 	const char *command; /* if set, `program` is only its name in messages */
 	struct list vips;    /* queued VIP events, which take priority */
 	struct list failed;  /* `taken` events that wait for a retry */
@@ -383,16 +384,18 @@ struct notifier *notifier_new(
 	*n = (struct notifier){
 		.base = base,
 		.program = program,
-		.node_name = node,
-		.cluster = cluster,
+		.node_name = strdup(node),
+		.cluster = strdup(cluster),
 	};
 	list_init(&n->vips);
 	list_init(&n->failed);
 	list_init(&n->waiting);
 	n->retry = evtimer_new(base, on_retry, n);
-	if (n->retry && child_init(&n->child, base, &options) == 0)
+	if (n->node_name && n->cluster && n->retry && child_init(&n->child, base, &options) == 0)
 		return n;
 	event_free_if(n->retry);
+	free(n->node_name);
+	free(n->cluster);
 	free(n);
 	return NULL;
 }
@@ -422,5 +425,7 @@ void notifier_free(struct notifier *n)
 	change_free(n->running);
 	child_release(&n->child);
 	event_free(n->retry);
+	free(n->node_name);
+	free(n->cluster);
 	free(n);
 }

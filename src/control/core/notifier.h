@@ -23,7 +23,7 @@ struct notifier_var {
 	const char *name, *value;
 };
 
-/* Borrows the strings. `program` may be NULL. */
+/* Borrows `program`, which may be NULL. */
 struct notifier *notifier_new(
 	struct event_base *base, const char *program, const char *node, const char *cluster);
 

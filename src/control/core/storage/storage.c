@@ -9,6 +9,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 enum {
@@ -24,8 +25,8 @@ struct storage {
 	/* The test touches the configuration file and state_dir. */
 	struct thread_job test;
 	struct storage_watch test_watch;
-	const char *file, *state_dir; /* of the first configuration, which is never freed */
-	int tested_error;	      /* owner: the thread, while it runs */
+	char *file, *state_dir;
+	int tested_error; /* owner: the thread, while it runs */
 	int state_dir_error;
 };
 
@@ -171,8 +172,12 @@ struct storage *storage_new(const struct storage_deps *deps)
 		return NULL;
 	}
 	st->deps = *deps;
-	st->file = deps->process->config->file;
-	st->state_dir = deps->process->config->state_dir;
+	st->file = strdup(deps->process->config->file);
+	st->state_dir = strdup(deps->process->config->state_dir);
+	if (!st->file || !st->state_dir) {
+		storage_free(st);
+		return NULL;
+	}
 	list_init(&st->watches);
 	st->test_watch.job = &st->test;
 	storage_watch(st, &st->test_watch);
@@ -184,5 +189,7 @@ struct storage *storage_new(const struct storage_deps *deps)
 void storage_free(struct storage *st)
 {
 	thread_job_release(&st->test);
+	free(st->file);
+	free(st->state_dir);
 	free(st);
 }

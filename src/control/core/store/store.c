@@ -50,7 +50,7 @@ struct store {
 	struct list waiters;
 	pthread_t thread;
 
-	const char *dir; /* never changes */
+	char dir[PATH_MAX]; /* never changes */
 	struct job job;
 
 	/* under the lock */
@@ -406,7 +406,7 @@ struct store *store_new(struct event_base *base, const char *dir)
 
 	if (!s)
 		return NULL;
-	s->dir = dir;
+	snprintf(s->dir, sizeof(s->dir), "%s", dir);
 	list_init(&s->waiters);
 	pthread_mutex_init(&s->lock, NULL);
 	pthread_cond_init(&s->changed, NULL);

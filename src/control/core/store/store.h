@@ -23,7 +23,7 @@ struct store_waiter {
 	uint64_t _until;
 };
 
-/* Borrows `dir`. Also returns NULL if the thread cannot start. */
+/* Also returns NULL if the thread cannot start. */
 struct store *store_new(struct event_base *base, const char *dir);
 
 /* Finishes the queued writes without calling any waiter. Accepts NULL. */

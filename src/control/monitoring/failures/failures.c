@@ -521,7 +521,7 @@ struct failures *failures_new(const struct failures_deps *deps)
 	list_init(&f->traps);
 	list_init(&f->waiting);
 	list_init(&f->waiting_for_next);
-	f->last_stop.state_dir = deps->process->config->state_dir;
+	last_stop_init(&f->last_stop, deps->process->config->state_dir);
 	read_last_stop(f);
 	on_last_stop_read(f);
 	cluster_subscribe(deps->cluster, &f->subscriber, &hooks, f);

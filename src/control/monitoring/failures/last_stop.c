@@ -52,13 +52,17 @@ static void add_rows(struct failure_table *t, struct span bytes, uint64_t now_ms
 	}
 }
 
+void last_stop_init(struct last_stop *l, const char *state_dir)
+{
+	snprintf(l->path, sizeof(l->path), "%s/" NAME, state_dir);
+}
+
 void last_stop_read(struct last_stop *l)
 {
-	char path[PATH_MAX], text[2 * BYTES_MAX + 1];
+	char text[2 * BYTES_MAX + 1];
 
-	snprintf(path, sizeof(path), "%s/" NAME, l->state_dir);
-	if (textfile_read_start(path, TEXTFILE_NO_LINK, text, sizeof(text)) != 0 ||
-		unlink(path) < 0 ||
+	if (textfile_read_start(l->path, TEXTFILE_NO_LINK, text, sizeof(text)) != 0 ||
+		unlink(l->path) < 0 ||
 		sodium_hex2bin(l->bytes, sizeof(l->bytes), text, strlen(text), NULL, &l->n, NULL) !=
 			0)
 		l->n = 0;

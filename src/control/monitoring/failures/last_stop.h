@@ -7,16 +7,20 @@
 #include "control/core/process.h"
 #include "control/monitoring/failures/table.h"
 
+#include <limits.h>
+
 /* Writes the file at exit, if there were such requests. Errors are ignored. */
 void last_stop_save(const struct failure_table *t, const struct process *process, uint64_t now_ms);
 
 enum { LAST_STOP_BYTES_MAX = 8192 };
 
 struct last_stop {
-	const char *state_dir;
+	char path[PATH_MAX];
 	uint8_t bytes[LAST_STOP_BYTES_MAX];
 	size_t n; /* 0: there was no file */
 };
+
+void last_stop_init(struct last_stop *l, const char *state_dir);
 
 /* Reads the file and removes it. Poll it, because the old process of an upgrade exits at any time.
  * Any thread. */

@@ -13,6 +13,8 @@
 #include "control/security/acme/format.h"
 #include "log/log.h"
 
+#include <limits.h>
+
 enum {
 	ACME_ORDERS_MAX = 4,
 	ACME_JOBS_MAX = ACME_ORDERS_MAX + 1, /* the internal CA never waits for a slow order */
@@ -88,7 +90,7 @@ enum acme_change {
 /* The thread that looks for unused private keys in state_dir, or deletes them (leftovers.c). */
 struct leftovers {
 	struct thread_job job;
-	const char *dir;
+	char dir[PATH_MAX];
 	bool are_present;
 	struct acme_purge *purge; /* the request that is waiting or running, or NULL */
 	bool is_purge_due;

@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -91,7 +92,7 @@ bool leftovers_init(struct acme *a)
 {
 	struct leftovers *l = &a->leftovers;
 
-	l->dir = a->deps.process->config->state_dir;
+	snprintf(l->dir, sizeof(l->dir), "%s", a->deps.process->config->state_dir);
 	scan(l);
 	on_scanned(l);
 	return thread_job_init(&l->job, a->deps.base, scan, on_scanned, l);

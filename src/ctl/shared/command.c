@@ -7,6 +7,7 @@
 #include "ctl/shared/changes.h"
 #include "ctl/shared/draft.h"
 #include "ctl/shared/editor.h"
+#include "ctl/shared/question.h"
 #include "ctl/shared/session.h"
 #include "ctl/shared/stale.h"
 #include "ctl/shared/unapplied.h"
@@ -146,38 +147,14 @@ static void show_changes(const struct request *q, const struct revision_content 
 			false);
 }
 
-/* A background job would be stopped when it reads the terminal. */
-static bool can_ask(void)
-{
-	pid_t foreground = tcgetpgrp(STDIN_FILENO);
-
-	return isatty(STDIN_FILENO) && isatty(STDERR_FILENO) &&
-	       (foreground < 0 || foreground == getpgrp());
-}
-
-static bool is_agreed(void)
-{
-	char *line = NULL;
-	size_t size = 0;
-	bool is_yes;
-
-	fputs("Apply anyway? [y/N] ", stderr);
-	clearerr(stdin);
-	is_yes = getline(&line, &size, stdin) > 0 && (line[0] == 'y' || line[0] == 'Y');
-	free(line);
-	if (!is_yes)
-		fputs("Nothing changed.\n", stderr);
-	return is_yes;
-}
-
 /* Signs a revision, shows how it differs from the active one, and applies it. The question follows a dry run,
  * so no apply is open while it waits. The daemon then refuses the revision if another has replaced its parent. */
 static enum session_result submit(const struct request *q, const struct revision_content *draft)
 {
 	struct revision_content c = unapplied_record(q->arena, draft, q->active, &q->content);
-	enum session_mode mode = q->is_dry_run			 ? SESSION_DRY_RUN
-				 : q->is_confirmed || !can_ask() ? SESSION_APPLY
-								 : SESSION_PREVIEW;
+	enum session_mode mode = q->is_dry_run				  ? SESSION_DRY_RUN
+				 : q->is_confirmed || !question_can_ask() ? SESSION_APPLY
+									  : SESSION_PREVIEW;
 	struct revision *r = sign(q, &c);
 	enum session_result result;
 	bool is_stale;
@@ -190,7 +167,7 @@ static enum session_result submit(const struct request *q, const struct revision
 	revision_free(r);
 	if (mode != SESSION_PREVIEW || (result != SESSION_DONE && result != SESSION_HAS_LOSSES))
 		return result;
-	if ((result == SESSION_HAS_LOSSES || is_stale) && !is_agreed())
+	if ((result == SESSION_HAS_LOSSES || is_stale) && !question_is_agreed())
 		return SESSION_FAILED;
 	/* The nodes remember the preview by its id, and would not check the same revision again. */
 	r = sign(q, &c);

@@ -96,6 +96,20 @@ def test_a_slow_answer_counts_but_overwrites_no_other_revision(operator):
     assert operator.numbers() == [3, 2, 1]
 
 
+def test_the_question_continues_only_without_any_input(operator):
+    operator.apply(GUARDED)
+    file = operator.folder / "open.conf"
+    file.write_text(OPEN)
+    with Terminal(operator, "apply", file) as hesitant:
+        assert hesitant.asks()
+        os.write(hesitant.master, b"n")
+        with Terminal(operator, "apply", file) as script:
+            assert script.asks() and script.answer("") == 0
+        assert "will continue after 20 s without any input" in script.output
+        assert hesitant.answer("") == 1 and "The answer is unfinished" in hesitant.output
+    assert operator.numbers() == [2, 1]
+
+
 def unapplied(operator):
     return re.findall(r"(\S+) has changed, but", operator.run("show", "problems"))
 

@@ -45,25 +45,34 @@ def successors(nodes):
         wait_until(lambda: not any(is_running(pid) for pid in pids), 30, "the processes to end")
 
 
+PTRACE_SYSCALL = 24
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 WALL = 0x40000000
 
 
 @contextlib.contextmanager
-def held(thread):
-    """One thread of another process does not run in this block."""
+def held(thread, at_next_call=False):
+    """One thread of another process does not run in this block.
+
+    The stop interrupts an idle worker's wait. With `at_next_call`, the worker stops as it begins to wait again.
+    """
     def ptrace(request):
         if libc.ptrace(request, thread, None, None) < 0:
             raise OSError(ctypes.get_errno(), "ptrace")
 
     libc.ptrace.argtypes = [ctypes.c_long, ctypes.c_long, ctypes.c_void_p, ctypes.c_void_p]
     libc.ptrace.restype = ctypes.c_long
+    if at_next_call:
+        wait_until(lambda: ") S " in Path(f"/proc/{thread}/stat").read_text(), what="the thread to wait")
     try:
         ptrace(PTRACE_SEIZE)
     except PermissionError:
         pytest.skip("ptrace is not allowed here")
     ptrace(PTRACE_INTERRUPT)
     os.waitpid(thread, WALL)
+    if at_next_call:
+        ptrace(PTRACE_SYSCALL)
+        os.waitpid(thread, WALL)
     try:
         yield
     finally:

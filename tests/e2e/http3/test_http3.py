@@ -332,7 +332,7 @@ def test_reload_that_renames_a_busy_listener(start):
     client = bed.connect_http3()
     client.request("/")
     server = bed.server_with_request()
-    with held(worker_threads(bed.balancer)[0]):
+    with held(worker_threads(bed.balancer)[0], at_next_call=True):
         server.close()
         reload(bed, config().replace('"web"', '"other"'))
     assert refusal(bed, client) == REQUEST_CANCELLED

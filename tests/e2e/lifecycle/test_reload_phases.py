@@ -8,8 +8,8 @@ from h2.settings import SettingCodes
 
 from harness.lab import SANITIZED
 from harness.labs import h3_lab
-from harness.labs.endpoints import HOST
-from harness.labs.phases_lab import LATE, WAYS, PhasesLab
+from harness.labs.endpoints import HOST, Testbed, loopback_namespace
+from harness.phases_lab import LATE, WAYS, PhasesLab
 
 
 def upload(client, length, last=False):
@@ -180,6 +180,30 @@ def test_a_request_begins_when_its_head_is_complete(towns, authority, way):
         client.send_head("pp HTTP/1.1", [("host", HOST)])
         lab.complete(client, lab.serving("/app"))
         assert client.headers["x-edition"] == str(lab.edition)
+
+
+@pytest.mark.parametrize("has_begun", [False, True], ids=["waiting", "relayed"])
+def test_a_trusted_proxys_request_keeps_its_listener(authority, tmp_path, has_begun):
+    """Port 80 has the same route as the listener that serves the request, but at a position that the latter lacks."""
+    config = f"""backends = ( {{ name = "app"; health = "off"; servers = ["ADDRESS:9001"]; }} );
+        listeners = ( {{ name = "http"; mode = "http"; bind = ["*:80"]; trusted_proxies = ["ADDRESS"]; routes = (
+                         {{ host = "{HOST}"; redirect = {{ scheme = "https"; }}; }}, {{ backend = "app"; }} ); }},
+                      {{ name = "https"; mode = "http"; bind = ["*:443"]; tls = {{ certificates = ["CERTIFICATE"]; }};
+                         routes = ( {{ backend = "app"; }} ); }} );"""
+    with loopback_namespace() as namespace, Testbed(namespace, authority, tmp_path, config) as bed:
+        client = bed.connect("http", 80)
+        client.request("/", headers=[("x-forwarded-proto", "https")])
+        server = bed.server_with_request()
+        if has_begun:
+            server.respond(200, 2)
+            bed.until(lambda: client.status, "the head")
+        for _ in range(2):
+            bed.balancer.ask("reload; show sess; show sess")
+        if not has_begun:
+            server.respond(200, 2)
+        server.send_body(b"ok")
+        bed.until(lambda: client.body == b"ok", "the response")
+        assert "listener=https " in bed.until(bed.balancer.access_log, "the access log")[0]
 
 
 def test_unread_error_of_a_request_that_failed_on_both_nodes(towns, authority):

@@ -119,12 +119,10 @@ static int normalize_file(struct textfile *f)
 	return 0;
 }
 
-int textfile_read(const char *path, size_t max, unsigned flags, struct textfile *ret)
+int textfile_read_opened(int fd, size_t max, unsigned flags, struct textfile *ret)
 {
-	bool is_stream = flags & TEXTFILE_STREAM, is_stdin = is_stream && strcmp(path, "-") == 0;
-	/* O_NONBLOCK keeps open() from hanging on a FIFO. */
-	int mode = O_RDONLY | O_CLOEXEC | O_NOCTTY | (is_stream ? 0 : O_NONBLOCK);
-	int fd = is_stdin ? STDIN_FILENO : open(path, mode), error;
+	bool is_stream = flags & TEXTFILE_STREAM;
+	int error;
 
 	*ret = (struct textfile){0};
 	if (fd < 0 || fstat(fd, &ret->stat) < 0)
@@ -133,12 +131,23 @@ int textfile_read(const char *path, size_t max, unsigned flags, struct textfile 
 		error = EINVAL;
 	else
 		error = read_to_end(fd, max, ret);
-	if (fd >= 0 && !is_stdin)
-		close(fd);
 	if (!error && (flags & TEXTFILE_NORMALIZE))
 		error = normalize_file(ret);
 	if (error)
 		textfile_release(ret);
+	return error;
+}
+
+int textfile_read(const char *path, size_t max, unsigned flags, struct textfile *ret)
+{
+	bool is_stream = flags & TEXTFILE_STREAM, is_stdin = is_stream && strcmp(path, "-") == 0;
+	/* O_NONBLOCK keeps open() from hanging on a FIFO. */
+	int mode = O_RDONLY | O_CLOEXEC | O_NOCTTY | (is_stream ? 0 : O_NONBLOCK);
+	int fd = is_stdin ? STDIN_FILENO : open(path, mode);
+	int error = textfile_read_opened(fd, max, flags, ret);
+
+	if (fd >= 0 && !is_stdin)
+		close(fd);
 	return error;
 }
 

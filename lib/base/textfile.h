@@ -23,6 +23,9 @@ struct textfile {
  * EINVAL if it is not a regular file. Leaves no other copy of the contents in memory. */
 int textfile_read(const char *path, size_t max, unsigned flags, struct textfile *ret);
 
+/* Does the same with the result of an open(), which the caller closes. For -1, it returns errno. */
+int textfile_read_opened(int fd, size_t max, unsigned flags, struct textfile *ret);
+
 /* Reads the start of a file into a string, such as a value in /proc or a marker in the state directory.
  * Takes only TEXTFILE_NO_LINK. Returns 0 or an errno. The string is empty after a failure. */
 int textfile_read_start(const char *path, unsigned flags, char *buf, size_t size);

@@ -71,7 +71,7 @@ struct firewall_networks firewall_admin(const struct config *c)
 static void append_learned(struct builder *b, struct firewall_networks *set, enum roster_kind kind)
 {
 	enum { SET_MAX = 2048 }; /* the unprivileged daemon writes the file */
-	struct roster roster = roster_load(b->config->state_dir);
+	struct roster roster = roster_load(b->config->state_dir, b->config->user);
 
 	for (size_t i = 0; i < roster.n && set->n < SET_MAX; i++)
 		if (roster.all[i].kind == kind)

@@ -3,6 +3,7 @@
 #include "daemon/privilege.h"
 
 #include "log/log.h"
+#include "paths/guarded.h"
 
 #include <cap-ng.h>
 #include <dirent.h>
@@ -47,15 +48,9 @@ bool privilege_make_dir(const struct config *c, const char *dir)
 	struct identity id = configured(c);
 	struct stat st;
 
-	if (mkdir(dir, 0750) < 0) {
-		if (errno != EEXIST)
-			return false;
-		return stat(dir, &st) == 0 && S_ISDIR(st.st_mode);
-	}
-	/* After EPERM the directory keeps its owner; a later write reports any problem. */
-	if (id.uid != getuid() && chown(dir, id.uid, id.gid) < 0)
-		return errno == EPERM;
-	return true;
+	/* The directory may keep its owner; a later write reports any problem. */
+	return guarded_make_dir(dir, 0750, id.uid, id.gid) ||
+	       (stat(dir, &st) == 0 && S_ISDIR(st.st_mode));
 }
 
 static bool is_other(const struct identity *id)
@@ -82,11 +77,16 @@ static bool give(const struct identity *id, int dir, const char *name)
 void privilege_give_log(const struct config *c, const char *path)
 {
 	struct identity id = configured(c);
+	const char *slash = strrchr(path, '/');
+	int dir = slash && is_other(&id) ? guarded_open_parent(path, id.uid) : -1;
 
+	if (dir < 0)
+		return;
 	id.gid = (gid_t)-1; /* keep the log readers' group */
-	if (strchr(path, '/') && is_other(&id) && !give(&id, AT_FDCWD, path))
+	if (!give(&id, dir, slash + 1))
 		log_warning("log", "cannot chown %s to user %s: %s; reopening it will fail", path,
 			c->user ? c->user : "root", strerror(errno));
+	close(dir);
 }
 
 uid_t privilege_next_user(const struct config *c)

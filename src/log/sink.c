@@ -1,6 +1,8 @@
 #define _GNU_SOURCE /* memrchr */
 #include "log/sink.h"
 
+#include "paths/guarded.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -9,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/fsuid.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -17,71 +18,13 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Finds the first directory in `path` that root does not own, and the remaining path. */
-static bool find_others_dir(const char *path, struct stat *ret_dir, const char **ret_rest)
-{
-	char dir[PATH_MAX];
-
-	for (const char *end = strchr(path, '/'); end; end = strchr(end + 1, '/')) {
-		snprintf(dir, sizeof(dir), "%.*s/", (int)(end - path), path);
-		if (stat(dir, ret_dir) < 0 || ret_dir->st_uid == 0)
-			continue;
-		*ret_rest = end + 1;
-		return true;
-	}
-	return false;
-}
-
-static int open_as(const struct stat *owner, const char *path, int flags)
-{
-	int gid = setfsgid(owner->st_gid), uid = setfsuid(owner->st_uid);
-	int fd = open(path, flags, 0640), err = errno;
-
-	setfsuid((uid_t)uid);
-	setfsgid((gid_t)gid);
-	errno = err;
-	return fd;
-}
-
-/* Opens an existing regular file, unless it is a symbolic link or has other hard links. */
-static int open_own(const char *path, int flags)
-{
-	int fd = open(path, (flags & ~O_CREAT) | O_NOFOLLOW | O_NONBLOCK);
-	struct stat st;
-
-	if (fd < 0 || (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1))
-		return fd;
-	close(fd);
-	errno = EACCES;
-	return -1;
-}
-
-/*
- * Opens a log file. In another user's directory, root opens it with that user's permissions,
- * because the user could plant a link to a file that only root may write. The exception is a
- * regular file left there by an earlier run as root.
- */
-static int open_safely(const char *path, int flags)
-{
-	struct stat owner;
-	const char *rest;
-	int fd;
-
-	if (geteuid() != 0 || !find_others_dir(path, &owner, &rest))
-		return open(path, flags, 0640);
-	fd = open_as(&owner, path, flags);
-	if (fd < 0 && errno == EACCES && !strchr(rest, '/'))
-		fd = open_own(path, flags);
-	return fd;
-}
-
 /* Opens the file for appending. A FIFO is opened read-write, or open() would wait for a reader. */
 static int open_file(const char *path, int create)
 {
 	struct stat there;
 	int mode = stat(path, &there) == 0 && S_ISFIFO(there.st_mode) ? O_RDWR : O_WRONLY;
 
-	return open_safely(path, mode | create | O_APPEND | O_CLOEXEC | O_NOCTTY);
+	return guarded_open(path, mode | create | O_APPEND | O_CLOEXEC | O_NOCTTY, (uid_t)-1);
 }
 
 /* Returns whether the file ends in a partial line, as after a full disk or a power failure. */
@@ -93,7 +36,7 @@ static bool ends_torn(const char *path, int fd)
 
 	if (fstat(fd, &file) < 0 || !S_ISREG(file.st_mode) || file.st_size == 0)
 		return false;
-	from = open_safely(path, O_RDONLY | O_CLOEXEC);
+	from = guarded_open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK, (uid_t)-1);
 	if (from < 0)
 		return false;
 	if (pread(from, &last, 1, file.st_size - 1) != 1)

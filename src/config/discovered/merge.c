@@ -4,7 +4,9 @@
 #include "config/reader/parse.h"
 #include "config/schema/backend.h"
 #include "config/schema/hosts.h"
+#include "paths/guarded.h"
 
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -53,7 +55,7 @@ static void add(void *arg)
 }
 
 /* Returns NULL if the file does not parse. The errors are discarded: they quote the file, which
- * could be a link to a secret. */
+ * may hold secrets. */
 static struct config_text *read_known(
 	struct config_reader *r, const char *path, const char *bytes, config_t *parsed)
 {
@@ -90,6 +92,27 @@ static void ignore_file(struct config_reader *r, const char *path, const char *w
 		"%s; ignored until Docker responds", why);
 }
 
+/* Returns NULL if there is no usable text. */
+static struct config_text *load_known(struct config_reader *r, const char *path, config_t *parsed)
+{
+	struct config_text *text = NULL;
+	struct textfile file = {0};
+	int error = r->discovered
+			    ? 0
+			    : guarded_read_state(path, r->config->user, CONFIG_TEXT_MAX, &file);
+
+	if (r->discovered || (!error && strlen(file.text) == file.size))
+		text = read_known(r, path, r->discovered ? r->discovered : file.text, parsed);
+	textfile_release(&file);
+	if (error == ENOMEM)
+		config_errors_out_of_memory(r->errors);
+	else if (error == EACCES && geteuid() == 0)
+		ignore_file(r, path, "cannot be read by the daemon's user");
+	else if (!text && (!error || error == EINVAL || error == EFBIG))
+		ignore_file(r, path, "is damaged");
+	return text;
+}
+
 void config_add_discovered(struct config_reader *r, const config_setting_t *root)
 {
 	struct config *c = r->config;
@@ -102,14 +125,10 @@ void config_add_discovered(struct config_reader *r, const config_setting_t *root
 	c->discovery.known = "";
 	discovered_clear_placeholders(c);
 	path = arena_printf(c->arena, "%s/%s", c->state_dir, CONFIG_DISCOVERED_FILE);
-	if (!r->discovered && access(path, R_OK) < 0)
-		return;
-	text = read_known(r, path, r->discovered, &known);
-	if (!text) {
-		ignore_file(r, path, "is damaged");
-	} else if (!is_for(config_root_setting(&known), c->discovery.entrypoint)) {
+	text = load_known(r, path, &known);
+	if (text && !is_for(config_root_setting(&known), c->discovery.entrypoint)) {
 		ignore_file(r, path, "was written for another entrypoint");
-	} else {
+	} else if (text) {
 		struct adding a = {.own = *r,
 			.root = root,
 			.known = config_root_setting(&known),

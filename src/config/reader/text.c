@@ -245,6 +245,8 @@ static void scan_line(struct reading *r, const char *line)
 		stop(r, "@include: the revision lacks the file; apply it with a newer aegisctl");
 	else if (r->shared && !r->scanner.in_comment && text_starts(line, REVISION_ORIGIN_MARK))
 		read_origin(r, line + strlen(REVISION_ORIGIN_MARK));
+	else if (directive && !r->expands)
+		stop(r, "@include: generated text cannot include a file");
 	else if (directive)
 		read_directive(r, start + strlen(word));
 }
@@ -385,7 +387,7 @@ struct config_text *config_text_read(const char *file, struct config_errors *err
 struct config_text *config_text_make(
 	const char *file, const char *bytes, struct config_errors *errors)
 {
-	struct reading r = {.file = file, .bytes = span_of(bytes, bytes ? strlen(bytes) : 0)};
+	struct reading r = {.file = file, .bytes = span_str(bytes)};
 
 	return read_text(r, errors);
 }

@@ -26,8 +26,8 @@ struct revision_file;
  * Returns a reference, or NULL after adding to `errors`. */
 struct config_text *config_text_read(const char *file, struct config_errors *errors);
 
-/* Reads generated text, which has no access to the environment. `bytes` are the contents of `file`,
- * or NULL to read them from it. */
+/* Reads generated text, which has no access to the environment or to other files. `bytes` are the
+ * contents of `file`. */
 struct config_text *config_text_make(
 	const char *file, const char *bytes, struct config_errors *errors);
 

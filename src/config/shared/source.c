@@ -7,6 +7,7 @@
 #include "config/reader/parse.h"
 #include "config/shared/local_keys.h"
 #include "config/shared/merge.h"
+#include "paths/guarded.h"
 #include "revision/sources.h"
 #include "seal/ring.h"
 
@@ -138,7 +139,8 @@ static bool read_trust(struct config_reader *r, const config_t *parsed, struct c
 	static const struct config_key admin_keys = CONFIG_KEY_ADMIN_KEYS;
 	const config_setting_t *s;
 
-	*ret = (struct config){.state_dir = r->config->state_dir};
+	*ret = (struct config){.state_dir = r->config->state_dir, .user = r->config->user};
+	config_lookup_string(parsed, "user", &ret->user);
 	if ((s = config_lookup(parsed, "state_dir")))
 		config_read_path(r, s, PATH_MAX - 1, "a directory", &ret->state_dir);
 	if ((s = config_lookup(parsed, "cluster.tls_keys")))
@@ -210,7 +212,7 @@ static bool fetch(
 
 	if (s->from == REVISION_FROM_STATE_DIR) {
 		at.file = arena_printf(r->scratch, "%s/" CONFIG_SHARED_FILE, trust->state_dir);
-		failure = textfile_read(at.file, REVISION_SAVED_MAX, 0, &s->stored);
+		failure = guarded_read_state(at.file, trust->user, REVISION_SAVED_MAX, &s->stored);
 		s->bytes = span_of(s->stored.text, s->stored.size);
 	}
 	if (failure == ENOENT || (s->from != REVISION_FROM_STATE_DIR && s->bytes.n == 0))

@@ -15,7 +15,9 @@
 #include "ctl/shared/unapplied.h"
 #include "ctl/shared/written.h"
 #include "net/local_addr.h"
+#include "paths/guarded.h"
 #include "paths/paths.h"
+#include "paths/rights.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -34,6 +36,7 @@ struct change {
 	const struct change *previous;
 	const char *path;  /* a file or directory that did not exist */
 	const char *moved; /* if not NULL, the file was renamed from here */
+	bool is_by_daemon; /* it was made with the permissions of the daemon's user */
 };
 
 struct sharing {
@@ -47,6 +50,7 @@ struct sharing {
 	struct revision_content content;
 	const struct change *changes; /* the latest first */
 	bool replaces_conf; /* the cluster.conf of an earlier `init` has other addresses */
+	bool acts_as_daemon;
 };
 
 static bool exists(const char *path)
@@ -67,15 +71,26 @@ static void record(struct sharing *s, const char *path, const char *moved)
 {
 	struct change *c = arena_alloc(s->arena, sizeof(*c));
 
-	*c = (struct change){s->changes, path, moved};
+	*c = (struct change){s->changes, path, moved, s->acts_as_daemon};
 	s->changes = c;
+}
+
+static void undo_change(const struct change *c)
+{
+	if ((c->moved ? rename(c->path, c->moved) : remove(c->path)) < 0 && errno != ENOENT)
+		cluster_files_fail(c->moved ? "rename" : "remove", c->path, errno);
 }
 
 static void undo(const struct sharing *s)
 {
-	for (const struct change *c = s->changes; c; c = c->previous)
-		if ((c->moved ? rename(c->path, c->moved) : remove(c->path)) < 0 && errno != ENOENT)
-			cluster_files_fail(c->moved ? "rename" : "remove", c->path, errno);
+	struct rights before;
+
+	for (const struct change *c = s->changes; c; c = c->previous) {
+		if (!c->is_by_daemon || rights_assume(s->daemon.owner, s->daemon.group, &before))
+			undo_change(c);
+		if (c->is_by_daemon)
+			rights_restore(&before);
+	}
 }
 
 static bool create(struct sharing *s, const char *path, struct span data, struct file_access access)
@@ -98,10 +113,10 @@ static bool make_dir(struct sharing *s, const char *path, struct file_access acc
 		return true;
 	if (paths_is_user_default(path)
 			? !paths_create_user_dir(path)
-			: mkdir(path, access.mode) < 0 || chmod(path, access.mode) < 0)
+			: !guarded_make_dir(path, access.mode, access.owner, access.group))
 		return cluster_files_fail("create", path, errno);
 	record(s, path, NULL);
-	return give(path, access);
+	return true;
 }
 
 static const char *unused_name(const struct sharing *s, const char *path)
@@ -274,7 +289,7 @@ static bool write_cluster_files(struct sharing *s, const struct token *all, cons
 	const char *pending = in_dir(s, PENDING_FILE);
 	bool is_new[FILES];
 
-	if (!make_dir(s, s->dir, (struct file_access){0755, (uid_t)-1, (gid_t)-1}) ||
+	if (!make_dir(s, s->dir, (struct file_access){0755, geteuid(), (gid_t)-1}) ||
 		(!exists(pending) &&
 			!create(s, pending,
 				span_str(token_encode(all, arena_alloc(s->arena, TOKEN_TEXT_SIZE))),
@@ -301,8 +316,19 @@ static bool write_cluster_files(struct sharing *s, const struct token *all, cons
 static bool store(struct sharing *s, const char *name, struct span data)
 {
 	const char *path = arena_printf(s->arena, "%s/%s", s->state_dir, name);
+	struct rights before;
+	bool ok;
 
-	return set_aside(s, path) && create(s, path, data, s->daemon);
+	if (geteuid() != 0 || s->daemon.owner == 0 || guarded_is_protected(s->state_dir, 0))
+		return set_aside(s, path) && create(s, path, data, s->daemon);
+	/* The daemon's user may be able to replace the directory with a link. */
+	s->acts_as_daemon = true;
+	ok = rights_assume(s->daemon.owner, s->daemon.group, &before)
+		     ? set_aside(s, path) && create(s, path, data, s->daemon)
+		     : cluster_files_fail("write", path, EPERM);
+	rights_restore(&before);
+	s->acts_as_daemon = false;
+	return ok;
 }
 
 static bool store_revision(struct sharing *s, const struct token *own)

@@ -341,7 +341,7 @@ struct member_servers *member_servers_new(const struct member_servers_deps *deps
 	m->trusted_until = mono_add_ms(mono_now(), UNCONFIRMED_MS);
 	if (!cluster_enabled(deps->cluster))
 		return m;
-	m->roster = roster_load(deps->process->config->state_dir);
+	m->roster = roster_load(deps->process->config->state_dir, deps->process->config->user);
 	cluster_subscribe(deps->cluster, &m->subscriber, &hooks, m);
 	proxies_init(&m->proxies, &m->deps, &m->roster);
 	publish(m);

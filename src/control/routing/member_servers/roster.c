@@ -1,7 +1,7 @@
 #include "control/routing/member_servers/roster.h"
 
-#include "base/textfile.h"
 #include "config/value.h"
+#include "paths/guarded.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -80,14 +80,14 @@ void roster_parse(struct roster *r, char *text)
 	}
 }
 
-struct roster roster_load(const char *state_dir)
+struct roster roster_load(const char *state_dir, const char *user)
 {
 	struct roster r = {0};
 	char path[PATH_MAX];
 	struct textfile f;
 
 	snprintf(path, sizeof(path), "%s/" ROSTER_FILE, state_dir);
-	if (textfile_read(path, FILE_MAX, 0, &f) == 0)
+	if (guarded_read_state(path, user, FILE_MAX, &f) == 0)
 		roster_parse(&r, f.text);
 	textfile_release(&f);
 	return r;

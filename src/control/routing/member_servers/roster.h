@@ -55,6 +55,6 @@ char *roster_format(const struct roster *r);
 void roster_parse(struct roster *r, char *text);
 
 /* Reads the file. A missing one gives an empty roster. */
-struct roster roster_load(const char *state_dir);
+struct roster roster_load(const char *state_dir, const char *user);
 
 #endif

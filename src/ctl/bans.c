@@ -1,5 +1,6 @@
 #include "ctl/bans.h"
 
+#include "base/escape.h"
 #include "base/textfile.h"
 #include "ctl/ban_list.h"
 #include "ctl/client.h"
@@ -38,10 +39,19 @@ static char *request(const char *socket, const char *command)
 
 /* --- export --- */
 
+static const char *escaped_member(const json_t *ban, const char *key, char *buf, size_t size)
+{
+	const char *text = json_string_value(json_object_get(ban, key));
+
+	escape_copy(buf, size, text ? text : "");
+	return text ? buf : NULL;
+}
+
 static void print_ban(const json_t *ban)
 {
-	const char *address = json_string_value(json_object_get(ban, "address"));
-	const char *reason = json_string_value(json_object_get(ban, "reason"));
+	char address_buf[64], reason_buf[REASON_MAX + 1];
+	const char *address = escaped_member(ban, "address", address_buf, sizeof(address_buf));
+	const char *reason = escaped_member(ban, "reason", reason_buf, sizeof(reason_buf));
 	const json_t *left = json_object_get(ban, "left_s");
 	char head[128], line[sizeof(head) + REASON_MAX + 1];
 	struct ban_line parsed;

@@ -131,6 +131,20 @@ struct answer {
 	size_t printed; /* bytes printed so far */
 };
 
+/* The daemon escapes control characters, but a compromised one must not control root's terminal either. */
+static void replace_controls(char *text, size_t from, size_t to)
+{
+	for (size_t i = from; i < to; i++) {
+		uint8_t c = (uint8_t)text[i];
+		bool is_c1 = i > 0 && (uint8_t)text[i - 1] == 0xc2 && c >= 0x80 && c < 0xa0;
+
+		if ((c < ' ' && c != '\n' && c != '\t') || c == 0x7f)
+			text[i] = '?';
+		else if (is_c1)
+			text[i] = (char)0xbf; /* completes an inverted question mark */
+	}
+}
+
 /* Like recv(), but grows the buffer. */
 static ssize_t receive(int fd, struct answer *a)
 {
@@ -141,7 +155,10 @@ static ssize_t receive(int fd, struct answer *a)
 	do
 		got = recv(fd, a->text + a->n, a->room - a->n - 1, 0);
 	while (got < 0 && errno == EINTR);
-	a->n += got > 0 ? (size_t)got : 0;
+	if (got > 0) {
+		replace_controls(a->text, a->n, a->n + (size_t)got);
+		a->n += (size_t)got;
+	}
 	a->text[a->n] = '\0';
 	return got;
 }

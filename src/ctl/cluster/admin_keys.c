@@ -6,6 +6,7 @@
 #include "ctl/cluster/effective.h"
 #include "ctl/cluster/files.h"
 #include "ctl/cluster/own_file.h"
+#include "paths/guarded.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -96,16 +97,6 @@ bool admin_keys_exclude(const char *dir, const struct admin_public *key)
 	return conf.list.n > 0 && !admin_public_is_in(key, conf.list.keys, conf.list.n);
 }
 
-bool admin_keys_vouch_for(const char *dir, const struct admin_public *key)
-{
-	struct conf conf = {0};
-	bool is_own = read_conf(dir, &conf) == 0 &&
-		      (conf.file.stat.st_uid == 0 || conf.file.stat.st_uid == geteuid());
-
-	textfile_release(&conf.file);
-	return is_own && admin_public_is_in(key, conf.list.keys, conf.list.n);
-}
-
 static bool write_conf(const struct conf *c)
 {
 	char setting[ADMIN_LIST_TEXT_SIZE], *text = NULL;
@@ -171,8 +162,8 @@ static bool find_stored_signer(const char *file, struct admin_public *ret)
 	state_dir =
 		effective_load(a, file, &settings) ? effective_find(&settings, "state_dir") : NULL;
 	is_found = state_dir &&
-		   textfile_read(arena_printf(a, "%s/shared.revision", state_dir),
-			   REVISION_SAVED_MAX, 0, &stored) == 0 &&
+		   guarded_read_state(arena_printf(a, "%s/shared.revision", state_dir),
+			   effective_find(&settings, "user"), REVISION_SAVED_MAX, &stored) == 0 &&
 		   !revision_decode_saved(span_of(stored.text, stored.size), &r) &&
 		   text_eq(r->header.name, name);
 	if (is_found)
@@ -202,7 +193,7 @@ static bool run_remove(struct conf *c, const char *file, const struct admin_publ
 		      "would lose its sites at its next start. Nothing changed.\n"
 		      "On a machine with another admin key, run\n"
 		      "  aegisctl apply --sign-again\n"
-		      "and then repeat this command.\n",
+		      "and then repeat this command. Until then, the key stays valid.\n",
 			stderr);
 		return false;
 	}

@@ -23,7 +23,4 @@ size_t admin_load_revision_keys(const char *path, struct revision_key ret[SEAL_K
 /* Returns whether DIR/cluster.conf lists admin keys, but not this one. */
 bool admin_keys_exclude(const char *dir, const struct admin_public *key);
 
-/* Returns whether DIR/cluster.conf lists this key, and belongs to root or to the caller. */
-bool admin_keys_vouch_for(const char *dir, const struct admin_public *key);
-
 #endif

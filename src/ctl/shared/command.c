@@ -2,7 +2,6 @@
 
 #include "ctl/shared/command.h"
 
-#include "ctl/cluster/admin_keys.h"
 #include "ctl/cluster/own_file.h"
 #include "ctl/shared/changes.h"
 #include "ctl/shared/draft.h"
@@ -67,10 +66,13 @@ static bool open_trusted(
 	const struct request *q, const struct revision *r, struct revision_content *ret)
 {
 	const struct session *s = &q->session;
-	const char *error = "is signed with a key that is not in cluster.admin_keys";
+	const char *error =
+		s->trust.admins.n > 0
+			? "is signed with a key that is not in cluster.admin_keys"
+			: "is signed with another key, and no cluster.admin_keys was found; list "
+			  "that key in a cluster.conf beside the cluster key";
 
-	if (admin_public_is_in(&r->signer, &s->admin.public, 1) ||
-		!admin_keys_exclude(s->dir, &r->signer))
+	if (session_trusts(s, r))
 		error = revision_open(r, s->keys, s->n_keys, ret);
 	if (error)
 		fprintf(stderr, "aegisctl: revision %u of %s %s%s\n", r->header.number,
@@ -179,14 +181,17 @@ static enum session_result submit(const struct request *q, const struct revision
 }
 
 /* Tests whether an apply would change nothing, and reports that. Repeated applies would otherwise push real
- * changes out of the history. A new TLS key counts as a change, so that keys can be replaced. So does a
- * signer that this node no longer lists, because load_active() then leaves the content empty. */
+ * changes out of the history. A new TLS key counts as a change, so that keys can be replaced. So does an
+ * admin key that was added after the signer's. An earlier one does not, or two machines would take turns. If this
+ * node no longer lists the signer, load_active() leaves the content empty. */
 static bool is_active_already(const struct request *q, const struct revision_content *c)
 {
 	const struct session *s = &q->session;
 	struct revision_content same;
 
 	if (q->is_dry_run || q->signs_again || !changes_are_none(&q->content, c) ||
+		trust_position(&s->trust, &s->admin.public) >
+			trust_position(&s->trust, &q->active->signer) ||
 		q->active->is_encrypted != wants_encryption(q, c) ||
 		revision_open(q->active, s->keys, s->n_keys > 0, &same))
 		return false;
@@ -213,6 +218,8 @@ static bool run_sign_again(struct request *q)
 		fprintf(stderr, "aegisctl: %s has no revision yet\n", q->session.next.name);
 		return false;
 	}
+	printf("Signing revision %u of %s again.\n", q->active->header.number,
+		q->active->header.name);
 	q->is_unencrypted |= was_unencrypted(q, q->active, &q->content);
 	return submit(q, &(struct revision_content){.files = q->content.files,
 				 .n_files = sources_count_others(&q->content)}) == SESSION_DONE;
@@ -241,7 +248,7 @@ static bool is_this_nodes_file(const struct request *q, const char *path)
 	char own[PATH_MAX], name[REVISION_NAME_SIZE];
 	struct stat a, b;
 
-	return stat(own_file_default(q->session.dir, own), &a) == 0 && stat(path, &b) == 0 &&
+	return stat(own_file_default(q->session.trust.dir, own), &a) == 0 && stat(path, &b) == 0 &&
 	       a.st_dev == b.st_dev && a.st_ino == b.st_ino && own_file_shared_name(own, name);
 }
 
@@ -451,7 +458,7 @@ static bool run_export(struct request *q)
 				: "");
 		return false;
 	}
-	if (admin_keys_exclude(s->dir, &q->active->signer))
+	if (s->trust.admins.n > 0 && trust_position(&s->trust, &q->active->signer) == 0)
 		fputs("warning: the revision is signed with a key that is not in "
 		      "cluster.admin_keys\n",
 			stderr);

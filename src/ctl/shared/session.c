@@ -14,6 +14,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 #define VARIANT sodium_base64_VARIANT_ORIGINAL
@@ -106,25 +107,38 @@ static void read_id(const char *text, struct revision_id *ret)
 
 /* --- the state of a shared configuration --- */
 
-/* Loads the admin key and the keys that encrypt revisions, from the paths that the daemon names. */
+/* Loads the admin key and the keys that encrypt revisions. */
 static bool load_keys(struct session *s, const json_t *head, const char *key_file, bool signs)
 {
-	const char *keys = string_at(head, "keys"), *tls_keys = string_at(head, "tls_keys");
-	const char *slash = keys ? strrchr(keys, '/') : NULL;
+	struct trust_request request = {s->socket, key_file, string_at(head, "keys"),
+		string_at(head, "tls_keys"), s->is_quiet};
+	const char *tls_keys = s->trust.tls_keys;
 	char path[PATH_MAX + 16];
 
-	snprintf(s->dir, sizeof(s->dir), "%.*s", slash ? (int)(slash - keys) : PATH_MAX - 1,
-		slash ? keys : PATHS_CLUSTER_DIR);
-	snprintf(path, sizeof(path), "%s/" ADMIN_KEY_FILE, s->dir);
+	trust_find(&request, &s->trust);
+	snprintf(path, sizeof(path), "%s/" ADMIN_KEY_FILE, s->trust.dir);
 	if ((signs || key_file) && !admin_key_load(key_file ? key_file : path, &s->admin))
 		return false;
 	/* A user other than root may hold an admin key but cannot read tls.key, so no key is not an error. */
-	s->n_keys = tls_keys ? admin_load_revision_keys(tls_keys, s->keys) : 0;
-	if (!signs && !key_file && s->n_keys == 0 && access(path, R_OK) == 0)
+	s->n_keys = tls_keys[0] ? admin_load_revision_keys(tls_keys, s->keys) : 0;
+	if (!signs && !key_file && (s->n_keys == 0 || s->trust.admins.n == 0) &&
+		access(path, R_OK) == 0)
 		admin_key_load(path, &s->admin);
 	if (s->admin.has_revision_key)
 		s->keys[s->n_keys++] = s->admin.revision_key;
 	return true;
+}
+
+/* No revision could follow one with the highest number. A limit that grows with time always leaves room. */
+static bool check_number(uint32_t number)
+{
+	enum { ALWAYS_VALID = 1 << 24 };
+
+	if (number <= (uint64_t)time(NULL) + ALWAYS_VALID)
+		return true;
+	fprintf(stderr, "aegisctl: the daemon asks for revision number %u, which is too high\n",
+		number);
+	return false;
 }
 
 static bool open_session(const char *name, const char *key_file, bool signs, struct session *ret)
@@ -147,13 +161,19 @@ static bool open_session(const char *name, const char *key_file, bool signs, str
 	for (; h->n_known < json_array_size(known) && h->n_known < REVISION_KNOWN_MAX; h->n_known++)
 		read_id(json_string_value(json_array_get(known, h->n_known)),
 			&h->known[h->n_known]);
-	ok = load_keys(ret, head, key_file, signs);
+	ok = (!signs || check_number(h->number)) && load_keys(ret, head, key_file, signs);
 	json_decref(head);
 	return ok;
 }
 
 bool session_open(const char *socket, const char *name, const char *key_file, struct session *ret)
 {
+	char file[PATH_MAX], own[REVISION_NAME_SIZE];
+
+	/* The daemon could have a file signed for the nodes of another name. */
+	if (!name && text_eq(socket, PATHS_SYSTEM_SOCKET) &&
+		own_file_shared_name(own_file_default(PATHS_CLUSTER_DIR, file), own))
+		name = own;
 	*ret = (struct session){.socket = socket};
 	return open_session(name, key_file, true, ret);
 }
@@ -183,6 +203,12 @@ bool session_name_exists(const char *socket, const char *name)
 	return exists;
 }
 
+bool session_trusts(const struct session *s, const struct revision *r)
+{
+	return admin_public_is_in(&r->signer, &s->admin.public, 1) ||
+	       trust_position(&s->trust, &r->signer) > 0;
+}
+
 bool session_has_parent(const struct session *s)
 {
 	return !sodium_is_zero(s->next.parent.bytes, REVISION_ID_BYTES);
@@ -200,6 +226,16 @@ static const char *decode_lines(char *text, uint8_t *bytes, struct revision **re
 	return revision_decode(span_of(bytes, size), ret);
 }
 
+static bool is_selected(const struct revision *r, const char *which)
+{
+	enum { ID_DIGITS_MIN = 8 };
+	char id[ID_TEXT_SIZE], number[16];
+
+	snprintf(number, sizeof(number), "%u", r->header.number);
+	return !which[0] || text_eq(which, "previous") || text_eq(which, number) ||
+	       (strlen(which) >= ID_DIGITS_MIN && text_starts(id_text(&r->id, id), which));
+}
+
 struct revision *session_fetch(const struct session *s, const char *which)
 {
 	char id[ID_TEXT_SIZE];
@@ -211,6 +247,9 @@ struct revision *session_fetch(const struct session *s, const char *which)
 
 	if (!error && strcmp(r->header.name, s->next.name) != 0) {
 		error = "belongs to another shared configuration";
+		revision_free(r);
+	} else if (!error && !is_selected(r, which ? which : id)) {
+		error = "is not the requested one";
 		revision_free(r);
 	}
 	if (text && error && !s->is_quiet)

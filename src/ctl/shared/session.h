@@ -2,15 +2,14 @@
 #ifndef CTL_SHARED_SESSION_H
 #define CTL_SHARED_SESSION_H
 
+#include "ctl/shared/trust.h"
 #include "revision/revision.h"
 #include "seal/ring.h"
-
-#include <linux/limits.h>
 
 struct session {
 	const char *socket;
 	struct revision_header next; /* the name, number and history of a new revision */
-	char dir[PATH_MAX];	     /* of the cluster's files on this machine */
+	struct trust trust;
 	struct admin_key admin;
 	struct revision_key keys[SEAL_KEYS_MAX + 1]; /* the first one encrypts */
 	size_t n_keys;
@@ -30,6 +29,9 @@ bool session_open_quietly(const char *socket, const char *name, struct session *
 
 /* Returns whether the cluster has a shared configuration of this name. */
 bool session_name_exists(const char *socket, const char *name);
+
+/* Returns whether the session's own key or one of this node's admin keys has signed the revision. */
+bool session_trusts(const struct session *s, const struct revision *r);
 
 /* Returns whether the shared configuration has a revision. */
 bool session_has_parent(const struct session *s);

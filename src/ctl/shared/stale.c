@@ -29,7 +29,8 @@ static void load_past(const struct session *s, struct past *ret)
 			&quiet, sodium_bin2hex(hex, sizeof(hex), id.bytes, sizeof(id.bytes)));
 
 		id = (struct revision_id){0};
-		if (r && !revision_open(r, s->keys, s->n_keys, &ret->contents[ret->n])) {
+		if (r && session_trusts(s, r) &&
+			!revision_open(r, s->keys, s->n_keys, &ret->contents[ret->n])) {
 			ret->times_ms[ret->n++] = r->header.time_ms;
 			id = r->header.parent;
 		}

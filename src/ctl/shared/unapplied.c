@@ -3,7 +3,6 @@
 #include "ctl/shared/unapplied.h"
 
 #include "ctl/client.h"
-#include "ctl/cluster/admin_keys.h"
 #include "ctl/shared/session.h"
 #include "revision/sources.h"
 
@@ -92,8 +91,7 @@ static char *tell(const char *socket, const char *word)
 	return NULL;
 }
 
-/* The daemon names the directory of the admin keys, and could offer a revision and keys of its own. It is told
- * the result only if it cannot have done so, or it could learn about files that only root may read. */
+/* The result concerns files that only root may read, so the daemon gets it only for a listed signer. */
 static void check_files(
 	const struct session *s, const struct revision *r, const struct revision_content *c)
 {
@@ -105,7 +103,7 @@ static void check_files(
 		fputs(" " SOURCES_CHANGED_TEXT "\n", stderr);
 		sodium_bin2hex(hex, sizeof(hex), (const uint8_t *)path, strlen(path));
 	}
-	if (admin_keys_vouch_for(s->dir, &r->signer))
+	if (trust_position(&s->trust, &r->signer) > 0)
 		free(tell(s->socket, hex));
 }
 
@@ -118,8 +116,7 @@ void unapplied_warn(const char *socket)
 
 	if (name && sodium_init() >= 0 && session_open_quietly(socket, name, &s))
 		r = session_fetch(&s, "");
-	if (r && !admin_keys_exclude(s.dir, &r->signer) &&
-		!revision_open(r, s.keys, s.n_keys, &content)) {
+	if (r && session_trusts(&s, r) && !revision_open(r, s.keys, s.n_keys, &content)) {
 		check_files(&s, r, &content);
 		revision_content_release(&content);
 	}

@@ -122,15 +122,34 @@ def trusted(operator):
     return (operator.node.etc / "cluster.conf").read_text()
 
 
-def test_a_second_admin_key_makes_a_revision_only_to_replace_the_first(operator):
-    etc, text = operator.node.etc, SITE % ("one", "users")
+def add_second_key(operator, text):
+    """Applies the text with the first key, and returns that key's public half."""
+    etc = operator.node.etc
     operator.apply(text)
     first = operator.run("cluster", "admin-key", "list", "--dir", etc).split()[0]
     (etc / "admin.key").rename(operator.folder / "first.key")
     operator.run("cluster", "admin-key", "new", "--dir", etc)
     operator.run("reload")
     operator.settle()
-    assert re.match("No changes.*\n.*--sign-again", operator.apply(text))
+    return first
+
+
+def test_an_unchanged_apply_with_a_new_admin_key_lets_the_old_one_be_revoked(operator):
+    text, old = SITE % ("one", "users"), ["--key", operator.folder / "first.key"]
+    first = add_second_key(operator, text)
+    assert "Revision 2 of web is active" in operator.apply(text)
+    operator.settle()
+    assert re.match("No changes.*\n.*--sign-again", operator.apply(text, *old))
+    assert operator.apply(text) == "No changes. Revision 2 of web is active.\n"
+    operator.run("cluster", "admin-key", "remove", first, "--dir", operator.node.etc, "-f", operator.node.conf)
+    operator.run("reload")
+    assert "admin_keys" in operator.apply(SITE % ("two", "users"), *old, status=1)
+    assert operator.numbers() == [2, 1]
+
+
+def test_the_key_of_the_stored_revision_is_removed_only_after_signing_again(operator):
+    etc, text = operator.node.etc, SITE % ("one", "users")
+    first = add_second_key(operator, text)
     remove, before = ["cluster", "admin-key", "remove", "--dir", etc, "-f", operator.node.conf], trusted(operator)
     assert "apply --sign-again" in operator.run(*remove, first, status=1) and trusted(operator) == before
     assert "Revision 2 of web is active" in operator.run("apply", "--sign-again", "--force")

@@ -1,0 +1,133 @@
+"""Root runs aegisctl on an installed machine whose status socket is a mock that gives false responses."""
+
+import base64
+import hashlib
+import json
+import socket
+import socketserver
+
+import pytest
+
+from harness.labs.installed_lab import TOP
+from harness.peers.threaded_server import ThreadedServer
+from harness.shared_lab import Cluster, Node
+
+pytestmark = pytest.mark.real_root
+
+TCP = """listeners = ( { name = "in"; mode = "tcp"; bind = 80; default_backend = "a"; } );
+backends = ( { name = "a"; servers = ["127.0.0.1:81"]; } );
+"""
+SIGNING = ["aegisctl rollback", "EDITOR='sed -i s/81/82/' aegisctl edit", "aegisctl apply --sign-again"]
+PLANTED = "/var/lib/aegislb/keys"
+SAVED_HEAD = 36  # bytes before the revision in shared.revision
+
+
+class Command(socketserver.StreamRequestHandler):
+    def handle(self):
+        command, mock = self.rfile.readline().decode().split(";", 1)[1], self.server
+        if command.startswith("shared put"):
+            mock.signed.append(base64.b64decode(command.split()[-1]))
+        response = (json.dumps(mock.head) if command.startswith("shared head")
+                    else base64.b64encode(mock.revision).decode() if command.startswith("shared get") else mock.other)
+        self.wfile.write(f"\n{response}\n\n".encode())
+
+
+class MockDaemon(ThreadedServer):
+    address_family = socket.AF_UNIX
+
+    def offer(self, state_dir):
+        self.revision = self.node.path(f"{state_dir}/shared.revision").read_bytes()[SAVED_HEAD:]
+        self.head["parent"] = hashlib.blake2b(self.revision, digest_size=16).hexdigest()
+
+    def gets_signature(self, command):
+        self.signed.clear()
+        self.output = self.node.run(command).stdout
+        return bool(self.signed)
+
+
+@pytest.fixture
+def mock(tmp_path):
+    """Offers the revision of another cluster, whose files are in /run/other."""
+    with Cluster(tmp_path, 1) as cluster:
+        node = Node(cluster, "lb-01")
+        for folder, state in (("/run/other", "/run/state"), ("/etc/aegislb", "/var/lib/aegislb")):
+            node.output(f"cat >{folder}.conf; aegisctl cluster init --shared web --role balancer --dir {folder}",
+                        f'user = "aegislb"; state_dir = "{state}";\n{TCP}')
+        with MockDaemon(str(node.path("/run/aegislb/aegislb.sock")), Command, node=node, signed=[], other="[3]: No.",
+                        head={"name": "web", "number": 2, "keys": "/etc/aegislb/cluster.key"}) as made:
+            made.offer("/run/state")
+            yield made
+
+
+@pytest.mark.parametrize("setup", [
+    f"chown aegislb {PLANTED}",
+    f"cp /run/other/cluster.conf {PLANTED}",
+    f"rm -r {PLANTED}; ln -s /run/other {PLANTED}",
+], ids=["no list", "its own list", "a link to a directory"])
+def test_a_key_directory_of_the_daemon_gets_no_foreign_revision_signed(mock, setup):
+    mock.node.output(f"mkdir {PLANTED}; ln -s /etc/aegislb/admin.key {PLANTED}; {setup}")
+    mock.head["keys"] = f"{PLANTED}/cluster.key"
+    for command in [*SIGNING, "aegisctl rollback --key /etc/aegislb/admin.key"]:
+        assert not mock.gets_signature(command) and "not in cluster.admin_keys" in mock.output
+    mock.offer("/var/lib/aegislb")
+    assert all(map(mock.gets_signature, SIGNING))
+
+
+def test_without_cluster_conf_only_the_nodes_own_file_can_list_a_signer(mock):
+    mock.node.output("rm /etc/aegislb/cluster.conf")
+    assert not any(map(mock.gets_signature, SIGNING)) and "no cluster.admin_keys was found" in mock.output
+    mock.node.output("cp /run/other/cluster.conf /etc/aegislb.conf")
+    assert all(map(mock.gets_signature, SIGNING))
+    mock.node.output("chown aegislb /etc/aegislb.conf")
+    assert not any(map(mock.gets_signature, SIGNING))
+
+
+def test_an_operators_key_directory_may_be_anywhere(mock):
+    mock.head["keys"] = "/run/other/cluster.key"
+    assert mock.gets_signature("aegisctl rollback")
+    mock.node.output("chown -R 4321 /run/other; chmod -R a+rwX /run/aegislb")
+    for command in ("SUDO_UID=4321 aegisctl rollback", "aegisctl rollback --key /run/other/admin.key",
+                    "setpriv --reuid 4321 --regid 4321 --clear-groups aegisctl -s /run/aegislb/aegislb.sock rollback"):
+        assert mock.gets_signature(command) and "warning" not in mock.output
+
+
+def test_the_daemon_cannot_choose_the_key_that_encrypts(mock):
+    apply = "echo 'sites = ();' | aegisctl apply -"
+    mock.node.output("rm /etc/aegislb/admin.key; aegisctl cluster admin-key new;"
+                     "for f in /var/lib/aegislb/tls.key /etc/aegislb/web.key; do cp -p /run/other/cluster.key $f; done")
+    for path in ("/etc/aegislb/cluster.key", "/var/lib/aegislb/tls.key", "/etc/aegislb/web.key"):
+        mock.head["tls_keys"] = path
+        assert not mock.gets_signature(apply) and "no tls.key to encrypt" in mock.output
+    mock.node.output("""sed -i 's/^cluster = {/& tls_keys = "web.key";/' /etc/aegislb/cluster.conf""")
+    assert mock.gets_signature(apply)
+
+
+def test_the_daemon_cannot_swap_a_requested_revision(mock):
+    mock.offer("/var/lib/aegislb")
+    assert mock.gets_signature("aegisctl rollback web 1")
+    assert not mock.gets_signature("aegisctl rollback web 7") and "not the requested one" in mock.output
+
+
+def test_the_daemon_cannot_choose_another_name(mock):
+    mock.head["name"] = "front"
+    assert mock.gets_signature("aegisctl apply /run/other.conf.before-shared") and b"front" not in mock.signed[0]
+
+
+def test_the_daemon_cannot_use_up_the_revision_numbers(mock):
+    mock.head["number"] = 2 ** 32 - 1
+    assert not mock.gets_signature("aegisctl apply /run/other.conf.before-shared") and "too high" in mock.output
+
+
+def test_responses_do_not_control_the_terminal(mock):
+    text = "a\x1b[2J\x9b2Jé"
+    for command, mock.other in (("show version", text), ("reload", f"[3]: {text}"),
+                                ("bans export", json.dumps([{"address": text, "reason": text}]))):
+        output = mock.node.run(f"aegisctl {command}").stdout
+        assert "2Jé" in output and not {"\x1b", "\x9b"} & set(output)
+
+
+def test_completion_offers_no_shell_syntax(mock):
+    mock.other = "docker:app,web-1.a_b,\napp,$(true),\napp,a;true,"
+    script = (TOP / "contrib/completion/aegisctl").read_text().replace("timeout 2", "timeout 50")
+    script += 'COMP_WORDS=(aegisctl drain ""); COMP_CWORD=2; _aegisctl aegisctl "" drain; echo "${COMPREPLY[@]}"'
+    assert mock.node.output("bash", script) == "docker:app/web-1.a_b\n"

@@ -1,10 +1,6 @@
-# Fuzz targets: tests/fuzz/fuzz_NAME.c holds LLVMFuzzerTestOneInput, which asserts properties with BUG_ON, and
-# tests/fuzz/corpus/NAME/ the inputs worth keeping. `make check` replays the corpora with an ordinary main; configured
-# with `CC=clang --enable-fuzz --enable-sanitize=address,undefined`, `make fuzz FUZZ_SECONDS=600` looks for new ones.
-#
-# list-sources finds the targets.
+# The fuzz targets: see README. list-sources finds them.
 
-fuzz_targets =
+fuzz_targets = tests/fuzz/fuzz_worker
 if FUZZ
 FUZZ_MAIN =
 FUZZ_LINK = $(AM_LDFLAGS) -fsanitize=fuzzer
@@ -14,7 +10,11 @@ FUZZ_LINK = $(AM_LDFLAGS)
 TESTS += $(fuzz_targets)
 endif
 check_PROGRAMS += $(fuzz_targets)
-EXTRA_DIST += tests/fuzz/replay.c tests/fuzz/run.sh tests/fuzz/corpus
+EXTRA_DIST += tests/fuzz/README tests/fuzz/replay.c tests/fuzz/run.sh tests/fuzz/corpus
+
+tests_fuzz_fuzz_worker_SOURCES = tests/fuzz/fuzz_worker.c $(fuzz_worker_parts) $(FUZZ_MAIN)
+tests_fuzz_fuzz_worker_LDFLAGS = $(FUZZ_LINK) $(fuzz_worker_wraps)
+tests_fuzz_fuzz_worker_LDADD = $(ALL_ARCHIVES)
 
 # Mutates real cluster traffic. It needs no fuzzer, so every build has it.
 TESTS += tests/fuzz/mutate_cluster

@@ -32,6 +32,9 @@ struct config_health_header {
 	const char *name, *value;
 };
 
+/* The Host header of an HTTP check whose health.host is not a name. */
+enum config_health_host { HEALTH_HOST_DEFAULT, HEALTH_HOST_SERVER, HEALTH_HOST_NONE };
+
 struct config_health {
 	const char *type;
 	unsigned steps;	     /* HEALTH_STEP_* bits; 0: the servers are not checked */
@@ -53,6 +56,7 @@ struct config_health {
 	unsigned fall, rise;
 	uint16_t port; /* 0: the server's own */
 	enum config_health_proxy proxy_protocol;
+	enum config_health_host host_rule;
 };
 
 /* A command that must succeed for this node to hold VIPs. */

@@ -51,11 +51,16 @@ static void add_listener(const char **hosts, const struct config_listener *l)
 		}
 }
 
+static bool sets_host(const struct config_health *h)
+{
+	return h->host || h->host_rule != HEALTH_HOST_DEFAULT;
+}
+
 static bool lacks_name(const struct config_backend *b)
 {
 	const struct config_health *h = &b->health;
 
-	return b->tls && b->tls->follows_host && !h->host && !h->site_host && !h->port &&
+	return b->tls && b->tls->follows_host && !sets_host(h) && !h->site_host && !h->port &&
 	       (h->steps & (HEALTH_STEP_TLS | HEALTH_STEP_HTTP));
 }
 
@@ -70,7 +75,7 @@ void config_find_site_hosts(struct config_reader *r, const config_setting_t *roo
 		add_listener(hosts, &c->listeners[i]);
 	for (size_t i = 0; i < c->n_backends; i++) {
 		all[i] = c->backends[i];
-		if (hosts[i] != several && !all[i].health.host)
+		if (hosts[i] != several && !sets_host(&all[i].health))
 			all[i].health.site_host = hosts[i];
 		if (lacks_name(&all[i]))
 			config_warning(r, config_member(config_element(list, i), "health"),

@@ -108,7 +108,7 @@ static void read_health_path(struct config_reader *r, const config_setting_t *s,
 }
 
 /* The name is used for the Host header and for SNI. */
-static void read_health_host(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_host_name(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const char *text = config_read_text(r, s, 1024, HEALTH_HOST_EXPECTED);
 	char ascii[IDNA_SIZE], normal[HOSTNAME_SIZE];
@@ -128,7 +128,18 @@ static void read_health_host(struct config_reader *r, const config_setting_t *s,
 	}
 }
 
-/* Returns why no certificate can be loaded from the file, or NULL. */
+static void read_health_host(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	struct config_health *h = to;
+
+	if (config_setting_type(s) == CONFIG_TYPE_BOOL && !config_setting_get_bool(s))
+		h->host_rule = HEALTH_HOST_NONE;
+	else if (text_eq(config_setting_get_string(s), "{server}"))
+		h->host_rule = HEALTH_HOST_SERVER;
+	else
+		read_host_name(r, s, &h->host);
+}
+
 /* Returns why the file has no certificates, or NULL after copying it into the configuration. */
 static const char *load_ca(struct config_reader *r, const char *file, struct span *ret_text)
 {
@@ -304,7 +315,7 @@ static const struct config_word proxy_words[] = {
 static const struct config_key health_keys[] = {
 	{.name = "type", .type = CONFIG_OWN, .read = read_type, .print = show_type},
 	CONFIG_KEY_OWN("path", config_health, path, read_health_path, .print = config_show_string),
-	CONFIG_KEY_OWN("host", config_health, host, read_health_host),
+	{.name = "host", .type = CONFIG_OWN, .read = read_health_host},
 	CONFIG_KEY_OWN("ca", config_health, ca, read_health_ca),
 	{.name = "expect",
 		.type = CONFIG_LIST,

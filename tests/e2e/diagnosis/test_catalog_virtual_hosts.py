@@ -1,10 +1,13 @@
 """The Host header of an HTTP check that has no health.host."""
 
 import contextlib
+import json
+import subprocess
 
 import pytest
 
 from harness import lab
+from harness.actors import AEGISCTL
 from harness.labs.endpoints import Testbed, loopback_namespace
 from harness.peers import packaged_servers
 from harness.peers.threaded_server import CallbackServer, tls_context
@@ -53,6 +56,13 @@ class VirtualHosts(CallbackServer):
         lab.wait_until(lambda: len(self.hosts) >= n, what="checks")
         return self.hosts[:n]
 
+    def await_checks(self):
+        self.first(len(self.hosts) + 6)
+
+
+def notices(balancer):
+    return [p for p in json.loads(balancer.ask("show problems json"))["problems"] if p["kind"] == "check_host_unclear"]
+
 
 @pytest.mark.parametrize("listen, backend", [("", ""), ("http2", 'protocol = "h2c";')], ids=["http1", "http2"])
 def test_nginx_with_virtual_hosts_is_up(namespace, start, tmp_path, listen, backend):
@@ -62,11 +72,26 @@ def test_nginx_with_virtual_hosts_is_up(namespace, start, tmp_path, listen, back
         lab.wait_until(lambda: balancer.stat(ADDRESS, "check_status") == "L7OK", what="a passed check")
 
 
+@pytest.mark.parametrize("listen, backend", [("", ""), ("http2", 'protocol = "h2c";')], ids=["http1", "http2"])
+def test_a_page_of_the_default_host_is_reported_and_must_stay(namespace, start, tmp_path, listen, backend):
+    (tmp_path / "ready").write_text("ready")
+    (tmp_path / "nginx.conf").write_text(NGINX.replace("@", listen).replace("return 404", f"root {tmp_path}"))
+    with packaged_servers.server(namespace, tmp_path, 9010, "nginx", "-p", tmp_path, "-c", "nginx.conf"):
+        balancer = start(health='path = "/ready";', backend=backend)
+        notice, = lab.wait_until(lambda: notices(balancer), what="the notice")
+        assert notice["severity"] == "notice" and 'health.host to "site.test" or "{server}"' in str(notice)
+        assert balancer.stat(ADDRESS, "chkdown") == "0"
+        (tmp_path / "ready").unlink()
+        balancer.wait_status(ADDRESS, "DOWN")
+
+
 HOSTS = {
     "www": (['host = ["site.test", "www.site.test"];'], "", "site.test"),
     "paths": ([SITE, SITE + 'path = "/api";'], "", "site.test"),
     "rewritten": ([SITE + 'rewrite = { host = "inner.test:81"; };'], "", "inner.test:81"),
     "explicit": ([SITE], 'host = "check.test";', "check.test"),
+    "server": ([SITE], 'host = "{server}";', ADDRESS),
+    "none": ([SITE], "host = false;", None),
     "two-sites": ([SITE, 'host = "other.test";'], "", ADDRESS),
     "wildcard": (['host = "*.site.test";'], "", ADDRESS),
     "any-host": ([SITE, ""], "", ADDRESS),
@@ -77,7 +102,7 @@ HOSTS = {
 def test_host_of_the_check(start, routes, health, host):
     with VirtualHosts({}) as server:
         start(routes, health)
-        assert server.first(2) == [host, host]
+        assert server.first(4) == [host, host if health else ADDRESS] * 2
 
 
 def test_server_that_passes_only_by_address_stays_up(start):
@@ -91,12 +116,36 @@ def test_server_that_passes_only_by_address_stays_up(start):
         balancer.wait_status(ADDRESS, "UP")
 
 
+def test_a_site_that_serves_every_path_does_not_hide_the_default_host(start):
+    with VirtualHosts({ADDRESS: 503}) as server:
+        balancer = start(health='path = "/ready"; rise = 1;')
+        balancer.wait_status(ADDRESS, "DOWN")
+        assert notices(balancer)
+        server.statuses.clear()
+        balancer.wait_status(ADDRESS, "UP")
+        assert not notices(balancer)
+        server.statuses[ADDRESS] = 503
+        server.await_checks()
+        assert balancer.stat(ADDRESS, "status") == "DOWN" and balancer.stat(ADDRESS, "chkdown") == "2"
+
+
+@pytest.mark.parametrize("at_first", [200, 400])
+def test_server_that_passes_only_with_the_host_of_the_site_stays_up(start, at_first):
+    with VirtualHosts({ADDRESS: at_first}) as server:
+        balancer = start()
+        server.await_checks()
+        server.statuses[ADDRESS] = 400
+        server.await_checks()
+        assert server.hosts[-3:] == ["site.test"] * 3
+        assert balancer.stat(ADDRESS, "chkdown") == "0" and not notices(balancer)
+
+
 def test_default_host_does_not_hide_a_site_that_has_worked(start):
     with VirtualHosts({"site.test": 502}) as server:
         balancer = start()
         assert server.first(4) == ["site.test", ADDRESS] * 2
         server.statuses.clear()
-        lab.wait_until(lambda: server.hosts[-2:] == ["site.test"] * 2, what="a passed check of the site")
+        server.await_checks()
         server.statuses["site.test"] = 502
         balancer.wait_status(ADDRESS, "DOWN")
 
@@ -108,3 +157,29 @@ def test_host_of_the_site_is_not_sent_as_sni(start, authority):
     with VirtualHosts({}, context) as server:
         start(backend="tls = { verify = false; };")
         assert server.first(1) == ["site.test"] and names == {None}
+
+
+IMPORTS = {"haproxy": (None, f"""frontend web
+    mode http
+    bind 127.0.0.1:8001
+    use_backend app if {{ hdr(host) -i site.test }}
+backend app
+    mode http
+    option httpchk GET /ready
+    server a {ADDRESS} check inter 100
+"""), "traefik": (ADDRESS, f"""entryPoints: {{web: {{address: "127.0.0.1:8001"}}}}
+providers: {{file: {{filename: stdin}}}}
+http:
+  routers: {{app: {{rule: "Host(`site.test`)", service: app}}}}
+  services:
+    app: {{loadBalancer: {{healthCheck: {{path: /ready, interval: 100ms}}, servers: [{{url: "http://{ADDRESS}"}}]}}}}
+""")}
+
+
+@pytest.mark.parametrize("original", IMPORTS)
+def test_an_import_sends_the_host_that_the_original_sends(namespace, authority, tmp_path, original):
+    host, text = IMPORTS[original]
+    imported = subprocess.check_output([AEGISCTL, "import", original, "-"], input=text, text=True)
+    with VirtualHosts({}) as server, Testbed(namespace, authority, tmp_path / "bed",
+                                             imported[imported.index("listeners ="):]):
+        assert server.first(3) == [host] * 3

@@ -40,16 +40,20 @@ enum probe_progress {
 	PROBE_OVER,   /* the result was delivered or the connection closed */
 };
 
-/* Which Host header passes the check: probe_host.c */
+/* The latest request with one Host header. */
+struct probe_outcome {
+	struct check_result result;
+	struct probe_page page;
+	bool has_passed; /* this request or an earlier one */
+};
+
+/* Which Host headers the check sends: probe_host.c */
 struct probe_host {
-	enum {
-		PROBE_HOST_UNKNOWN,
-		PROBE_HOST_TRYING_SERVER,
-		PROBE_HOST_SERVER, /* the server's name or address */
-		PROBE_HOST_SITE,
-	} state;
-	uint32_t subject; /* a hash of the address, host and path to which `state` applies */
-	struct check_result of_site;
+	uint32_t subject; /* a hash of the address, host and path to which the rest applies */
+	enum { PROBE_HOST_BOTH, PROBE_HOST_SITE, PROBE_HOST_SERVER } next;
+	struct probe_outcome site, server;
+	bool is_second;	    /* the running check has already tried the other Host */
+	bool has_two_pages; /* when both last passed in one check */
 };
 
 struct probe {
@@ -74,6 +78,7 @@ struct probe {
 	struct mono started;
 	uint64_t timeout_ms;
 	struct check_result result;
+	struct probe_page page;
 
 	/* The record takes these at the end. */
 	int error;
@@ -128,8 +133,8 @@ void probe_record_end(struct probe *p);
 /* Selects the Host header for the first attempt of a check. */
 void probe_host_begin(struct probe *p);
 
-/* Learns from p->result. Returns true if the check needs a second attempt, with the other Host. If that
- * fails too, restores the first result. */
+/* Learns from p->result. Returns true if the check needs a second attempt, with the other Host. Otherwise
+ * sets p->result to the result of the whole check. */
 bool probe_host_wants_retry(struct probe *p);
 
 /* Starts an attempt of the check, and closes the previous one. */

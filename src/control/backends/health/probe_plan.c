@@ -168,6 +168,12 @@ size_t probe_plan_proxy_header(const struct probe_plan *plan, int fd, char buf[P
 	return 0;
 }
 
+/* HTTP/2 needs an authority. */
+static bool omits_host(const struct probe_plan *plan)
+{
+	return plan->health->host_rule == HEALTH_HOST_NONE && !plan->h2c;
+}
+
 const char *probe_plan_host(const struct probe_plan *plan, const struct probe_target *target,
 	const struct addr *addr, char buf[ADDR_TEXT_MAX])
 {
@@ -175,9 +181,11 @@ const char *probe_plan_host(const struct probe_plan *plan, const struct probe_ta
 
 	if (plan->health->host)
 		return plan->health->host;
+	if (omits_host(plan))
+		return "";
 	if (plan->health->site_host && (target->gets_site_host || follows_host(plan)))
 		return plan->health->site_host;
-	if (tls_name && !is_ip(tls_name))
+	if (tls_name && !is_ip(tls_name) && plan->health->host_rule == HEALTH_HOST_DEFAULT)
 		return tls_name;
 	if (target->name[0])
 		return target->name;
@@ -227,8 +235,11 @@ static void put_head(struct wire_writer *w, const struct probe_plan *plan,
 	struct probe_headers headers;
 
 	probe_plan_headers(plan, target, &headers);
-	put_all(w, (const char *[]){probe_plan_method(plan), " ", plan->health->path,
-			   " HTTP/1.1\r\nHost: ", host, "\r\n", NULL});
+	put_all(w, (const char *[]){probe_plan_method(plan), " ", plan->health->path, NULL});
+	if (omits_host(plan))
+		wire_put_bytes(w, span_str(" HTTP/1.0\r\n"));
+	else
+		put_all(w, (const char *[]){" HTTP/1.1\r\nHost: ", host, "\r\n", NULL});
 	for (size_t i = 0; i < headers.n; i++)
 		put_all(w, (const char *[]){
 				   headers.all[i].name, ": ", headers.all[i].value, "\r\n", NULL});
@@ -345,10 +356,10 @@ bool probe_plan_eq(const struct probe_plan *a, const struct probe_plan *b)
 	       x->proxy_protocol == y->proxy_protocol && text_eq(x->user, y->user) &&
 	       text_eq(x->command, y->command) && text_eq(x->path, y->path) &&
 	       text_eq(x->host, y->host) && text_eq(x->site_host, y->site_host) &&
-	       text_eq(x->ca, y->ca) && expect_eq(x, y) && x->interval_ms == y->interval_ms &&
-	       x->timeout_ms == y->timeout_ms && x->port == y->port && content_eq(x, y) &&
-	       a->h2c == b->h2c && tls_identity(a) == tls_identity(b) &&
-	       source_list_eq(&a->source, &b->source);
+	       x->host_rule == y->host_rule && text_eq(x->ca, y->ca) && expect_eq(x, y) &&
+	       x->interval_ms == y->interval_ms && x->timeout_ms == y->timeout_ms &&
+	       x->port == y->port && content_eq(x, y) && a->h2c == b->h2c &&
+	       tls_identity(a) == tls_identity(b) && source_list_eq(&a->source, &b->source);
 }
 
 void probe_plan_close(struct probe_plan *plan)

@@ -60,7 +60,7 @@ bool probe_plan_uses_tls(const struct probe_plan *plan, const struct probe_targe
 bool probe_plan_is_bare(
 	const struct probe_plan *plan, const struct probe_target *target, const struct addr *addr);
 
-/* Returns the Host header, which may be stored in `buf`. */
+/* Returns the Host header, which may be stored in `buf`, or "" if there is none. */
 const char *probe_plan_host(const struct probe_plan *plan, const struct probe_target *target,
 	const struct addr *addr, char buf[ADDR_TEXT_MAX]);
 const char *probe_plan_method(const struct probe_plan *plan);

@@ -93,8 +93,11 @@ void probe_finish(struct probe *p, enum check_status status)
 
 	p->result.status = status;
 	p->result.duration_us = mono_diff_us(p->started, mono_now());
-	if (probe_host_wants_retry(p))
+	if (probe_host_wants_retry(p)) {
+		if (status == CHECK_L7OK || status == CHECK_L7STATUS)
+			probe_shutdown_tls(p);
 		return probe_attempt(p);
+	}
 	result = p->result;
 	if (p->record)
 		probe_record_end(p);
@@ -395,6 +398,9 @@ static enum probe_progress parse_response(struct probe *p)
 
 	switch (parse_final_head(&head, &bytes)) {
 	case HTTP_HEAD_DONE:
+		for (const struct http_field *f = head.fields; f < head.fields + head.n_fields; f++)
+			probe_page_add_header(
+				&p->page, http_part(bytes, f->name), http_part(bytes, f->value));
 		if (p->content && probe_plan_expects(p->plan, head.status))
 			return begin_body(p, &head, bytes);
 		return finish_with_code(p, head.status);
@@ -423,6 +429,7 @@ static enum probe_progress parse_h2c(struct probe *p, size_t n)
 		send_h2c(p);
 		return PROBE_MOVED;
 	case PROBE_H2C_DONE:
+		p->page = probe_h2c_page(p->h2c);
 		return finish_with_code(p, code);
 	case PROBE_H2C_BAD:
 		finish_with_detail(p, CHECK_L7MALFORMED, why);

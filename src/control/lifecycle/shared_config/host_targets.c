@@ -47,6 +47,7 @@ static uint64_t health_digest(const struct config_backend *b)
 
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		add_text(&digest, texts[i]);
+	add_number(&digest, h->host_rule);
 	add_bytes(&digest, h->send);
 	add_bytes(&digest, h->contains);
 	add_bytes(&digest, span_of(h->expect, h->n_expect * sizeof(*h->expect)));

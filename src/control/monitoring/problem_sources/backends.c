@@ -142,6 +142,10 @@ PROBLEM_KIND(backend_down, PROBLEM_CRITICAL, "The backend has servers, but none 
 	"Start a server, or set one to `ready`.", .alert = "backend_down");
 PROBLEM_KIND(backend_empty, PROBLEM_NOTICE, "A backend has no servers.", "Add one.",
 	.alert = "backend_down", .is_cause = true);
+PROBLEM_KIND(check_host_unclear, PROBLEM_NOTICE,
+	"An HTTP check gets [different pages](reference/backends.md#the-host-header-of-a-check) "
+	"for the site's host and the server's own.",
+	"Set `health.host`.");
 PROBLEM_KIND(checks_blocked, PROBLEM_WARNING, "This node cannot start health checks.",
 	"Check `LimitNOFILE=`, local ports and the firewall.");
 
@@ -447,6 +451,20 @@ static void check_server(struct pass *p, const struct server *s)
 		check_responses(p, s->backend, s, name);
 }
 
+static void report_unclear_host(const struct pass *p, const struct backend *b)
+{
+	const char *site = b->conf->health.site_host;
+
+	for (size_t i = 0; site && i < b->n_servers; i++)
+		if (b->servers[i]->last_check.hosts_differ &&
+			b->conf->health.steps & HEALTH_STEP_HTTP)
+			return problems_add(p->list, &problem_check_host_unclear, b->conf->name,
+				"the check gets different pages from the site and from the default "
+				"virtual host of %s, and both must pass: to choose one, set "
+				"health.host to \"%.*s\" or \"{server}\"",
+				b->servers[i]->name, (int)strcspn(site, ":"), site);
+}
+
 /* Returns the node that now gets the requests of a backend's first HTTP route, or NULL. */
 static const char *forwarded_to(const struct snapshot *v, const struct backend *b)
 {
@@ -504,6 +522,7 @@ void problems_of_backends(const struct subsystems *deps, struct problems *list)
 		else if (backend_usable(b, false) + backend_usable(b, true) == 0)
 			report_unusable(&p, b);
 		check_responses(&p, b, NULL, name);
+		report_unclear_host(&p, b);
 		for (size_t k = 0; k < b->n_servers; k++)
 			check_server(&p, b->servers[k]);
 	}

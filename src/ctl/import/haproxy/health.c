@@ -470,6 +470,10 @@ void hap_health(struct haproxy *h, const struct hap_section *s, const struct hap
 		conf_int(health, "port", hap_number(h, server, port, 1, 65535));
 	set_protocol(&c, option);
 	set_transport(&c, http);
+	if (c.needs_host && !conf_find(health, "host"))
+		conf_string(health, "host", "{server}");
+	else if (http && !conf_find(health, "host"))
+		conf_bool(health, "host", false);
 	interval = interval < 10 ? 10 : interval;
 	conf_duration(health, "interval", interval);
 	if (timeout || interval != 2000)

@@ -217,6 +217,13 @@ static void apply_transport(
 			x->response_ms > DAY_MS ? 0 : (uint64_t)x->response_ms);
 }
 
+/* Traefik's HTTP check never sends a router's host. */
+static void set_check_host(struct conf *health)
+{
+	if (health && conf_find(health, "path") && !conf_find(health, "host"))
+		conf_string(health, "host", "{server}");
+}
+
 static void translate_balancer(
 	struct traefik *t, struct section *s, const struct service *service, struct conf *action)
 {
@@ -247,6 +254,7 @@ static void translate_balancer(
 	check_protocol(&b, x);
 	apply_transport(&b, x, keys, action);
 	section_merge(backend, keys);
+	set_check_host(conf_find(backend, "health"));
 	if (b.is_tcp &&
 		!conf_find(backend, "health")) /* some servers count a check as a failed login */
 		conf_string(conf_group(backend, "health"), "type", "none");

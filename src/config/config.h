@@ -6,6 +6,7 @@
 
 #include "balance/balance.h"
 #include "base/arena.h"
+#include "base/redact.h"
 #include "config/acme.h"
 #include "config/alerts.h"
 #include "config/anycast.h"
@@ -297,7 +298,8 @@ struct config {
 	struct tls_client *tls_clients;	      /* a list of all client TLS contexts */
 	const char **identity_headers; /* carry certificate subjects; removed on every listener */
 	size_t n_identity_headers;
-	uint64_t digest;      /* compared between nodes: config/digest.h */
+	struct redact_secrets secrets; /* to mask in what is quoted from a response */
+	uint64_t digest;	       /* compared between nodes: config/digest.h */
 	struct span sections; /* by which nodes name their differences: config/sections.h */
 };
 

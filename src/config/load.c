@@ -20,6 +20,7 @@
 #include "config/schema/dns.h"
 #include "config/schema/groups.h"
 #include "config/schema/listener.h"
+#include "config/secrets.h"
 #include "config/sections.h"
 #include "config/shared/fallback.h"
 #include "config/shared/source.h"
@@ -374,6 +375,8 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 		config_prepare_protection(r, root);
 	if (r->errors->n_errors == 0)
 		config_acme_plan(r, root);
+	if (r->errors->n_errors == 0)
+		config_collect_secrets(r, root);
 	if (r->print_to && r->errors->n_errors == 0)
 		config_print_tree(r, root, r->print_to);
 }

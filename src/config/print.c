@@ -126,9 +126,13 @@ void config_add_defaults(struct config_reader *r, const config_setting_t *group,
 /* Tests whether a setting is the value of one of the keys, which are between spaces. */
 static bool is_under(struct config_reader *r, const config_setting_t *s, const char *keys)
 {
+	const char *name;
+
 	while (s && !config_setting_name(s))
 		s = config_setting_parent(s);
-	return s && strstr(keys, arena_printf(r->scratch, " %s ", config_setting_name(s))) != NULL;
+	name = s ? config_setting_name(s) : NULL;
+	/* Every load asks this of every string, so the first search avoids the allocation. */
+	return name && strstr(keys, name) && strstr(keys, arena_printf(r->scratch, " %s ", name));
 }
 
 static bool has_scheme(const char *text, const char *scheme)
@@ -268,6 +272,17 @@ static const bool *hidden_bytes(
 	for (const char *p = text; (p = strchr(p, '?')) != NULL; p++)
 		hide_query(p, hidden + (p - text));
 	return hidden;
+}
+
+const bool *config_secret_bytes(struct config_reader *r, const config_setting_t *s)
+{
+	const char *text = config_setting_get_string(s);
+
+	if (strstr(text, "://"))
+		return hidden_bytes(r, s, text);
+	if (is_secret(r, s, text))
+		return memset(arena_alloc(r->scratch, strlen(text) + 1), true, strlen(text));
+	return strchr(text, '?') ? hidden_bytes(r, s, text) : NULL;
 }
 
 /* --- masks in a file that is being loaded --- */

@@ -16,4 +16,8 @@ void config_print_tree(struct config_reader *r, const config_setting_t *root, FI
  * work as a publicly known secret. */
 void config_refuse_masks(struct config_reader *r, const config_setting_t *s);
 
+/* Returns a flag for each byte of a string setting that is part of a credential, in r->scratch. Returns
+ * NULL if it can have none. */
+const bool *config_secret_bytes(struct config_reader *r, const config_setting_t *s);
+
 #endif

@@ -164,6 +164,35 @@ def test_secrets_are_not_kept_and_no_request_is_replayed(lab):
     assert set(lab.own_requests()) == {("GET", "/", "--")}
 
 
+SENDS_KEY = 'headers = { request_set = ( { name = "X-Api-Key"; value = "my.s3cret"; } ); };'
+QUOTES = {
+    "redirect": (f"return 302 http://u:s3cret@b.test/{'s3cret' * 5}#s3cret;", ", to http://***@b.test/***\n"),
+    "key-in-redirect": ("return 302 http://b.test/$http_x_api_key;", "Location: http://b.test/***"),
+    "error-page": (f'return 400 "bad $http_x_api_key, see http://u:s3cret@b.test/?s3cret or {"s3cret" * 5}";',
+                   '("bad ***, see http://***@b.test/?*** or ***")'),
+    "link": ("""return 200 '<script src="http://HOST/$http_x_api_key"></script>';""", "refers to http://HOST/***"),
+    "header": ("add_header Access-Control-Allow-Origin $http_x_api_key;" + OK, "Access-Control-Allow-Origin: ***"),
+}
+
+
+@pytest.mark.parametrize("rules, quote", QUOTES.values(), ids=QUOTES)
+def test_quotes_from_a_response_are_masked(lab, rules, quote):
+    lab.nginx(rules)
+    lab.configure(site=SENDS_KEY)
+    lab.visit("/", "--no-location", "-H", "Origin: https://b.test")
+    report = lab.diagnose()
+    assert "s3cret" not in report and lab.fill(quote) in report
+
+
+def test_the_problem_of_a_redirect_loop_is_masked(lab):
+    lab.nginx("return 302 /$http_x_api_key;")
+    lab.configure(site=SENDS_KEY)
+    for source in VISITOR, SECOND:
+        lab.visit(source=source)
+    problem = str(lab.await_problem("host_broken", "critical"))
+    assert "s3cret" not in problem + lab.diagnose() + lab.balancer.log() and "/***" in problem
+
+
 def test_a_guarded_path_is_not_requested_directly(lab):
     lab.nginx("return 400;")
     lab.configure(site=AUTH)

@@ -55,12 +55,12 @@ static void write_url(const struct diagnosis *d, const struct trial *t, struct t
 	textbuf_log_word(out, t->path);
 }
 
-static void write_trial(const struct diagnosis *d, const struct trial *t, struct textbuf *out)
+static void write_trial(struct command *cmd, const struct diagnosis *d, const struct trial *t)
 {
 	const struct probe_record *a = test_request_result(t->request);
 	struct span location = probe_record_header(a, "location");
-	const uint8_t *query = location.n ? memchr(location.p, '?', location.n) : NULL;
-	char ip[ADDR_TEXT_MAX];
+	struct textbuf *out = cmd->out;
+	char ip[ADDR_TEXT_MAX], shown[URL_TARGET_SIZE];
 
 	textbuf_str(out, "tried ");
 	write_url(d, t, out);
@@ -71,10 +71,10 @@ static void write_trial(const struct diagnosis *d, const struct trial *t, struct
 		textbuf_fmt(out, " (%s)", t->trap.caught.cause);
 	if (t->is_tls && a->stage > STAGE_HANDSHAKE)
 		textbuf_str(out, ", certificate not verified");
-	if (location.n > 0) { /* the query of a login page can hold a secret */
+	if (location.n > 0) {
+		redact_quote(&cmd->deps->process->config->secrets, location, shown, sizeof(shown));
 		textbuf_str(out, ", to ");
-		textbuf_log_word(
-			out, query ? span_of(location.p, (size_t)(query - location.p)) : location);
+		textbuf_log_word(out, span_of(shown, strcspn(shown, "?#;")));
 	}
 	textbuf_char(out, '\n');
 }
@@ -375,7 +375,7 @@ void diagnose_failures(struct command *cmd, struct diagnosis *d)
 	if (!d->check)
 		diagnose_write_exchanges(cmd, d);
 	for (unsigned i = 0; i < d->n_trials; i++)
-		write_trial(d, &d->trials[i], cmd->out);
+		write_trial(cmd, d, &d->trials[i]);
 	for (unsigned i = 0; i < d->n_tests; i++) {
 		textbuf_fmt(cmd->out,
 			"tried server %s directly: ", addr_format(&d->tests[i].server, address));

@@ -182,12 +182,31 @@ static void start_next_test(struct exchanges *e, bool only_known)
 		start_test(e, site, suspicion_of(e, site));
 }
 
+/* The worker has removed what looks like a secret from the URLs. The site's own name is public. */
+static void mask_sample(const struct redact_secrets *secrets, struct sample *s)
+{
+	char *own_host = s->leaves_host ? NULL : strstr(s->location, s->host);
+
+	redact_known(secrets, own_host ? own_host + strlen(s->host) : s->location);
+	redact_known(secrets, s->path);
+	if (s->has_wrong_type)
+		redact_quote(secrets, span_str(s->content_type), s->content_type,
+			sizeof(s->content_type));
+	if (s->allow_origin[0] && !text_eq(s->allow_origin, s->origin))
+		redact_quote(secrets, span_str(s->allow_origin), s->allow_origin,
+			sizeof(s->allow_origin));
+}
+
 void exchanges_on_samples(struct exchanges *e, const struct sample *all, size_t n)
 {
 	uint64_t now = now_ms();
 
-	for (size_t i = 0; i < n; i++)
-		exchange_table_add(&e->table, &all[i], now);
+	for (size_t i = 0; i < n; i++) {
+		struct sample s = all[i];
+
+		mask_sample(&e->deps.process->config->secrets, &s);
+		exchange_table_add(&e->table, &s, now);
+	}
 	start_next_test(e, true); /* invented names must not cause more than one test a second */
 }
 

@@ -202,7 +202,7 @@ static struct span greeting_of(const struct probe_record *r)
 
 	if (!r || r->status != 0 || (r->n_reply >= 5 && memcmp(r->reply, "HTTP/", 5) == 0))
 		return span_of(NULL, 0);
-	while (n < r->n_reply && n < GREETING_SHOWN && r->reply[n] >= ' ' && r->reply[n] <= '~')
+	while (n < r->n_reply && r->reply[n] >= ' ' && r->reply[n] <= '~')
 		n++;
 	return span_of(r->reply, n >= 3 ? n : 0);
 }
@@ -222,7 +222,7 @@ bool detection_explain(const struct detection *d, struct textbuf *out)
 {
 	const struct probe_record *tls = result_of(d, OTHER_TLS);
 	struct span greeting = greeting_of(d->setup.target.tls ? tls : detection_first(d));
-	char text[ADDR_TEXT_MAX];
+	char text[ADDR_TEXT_MAX], shown[GREETING_SHOWN + 1];
 	const char *server = addr_format(&d->setup.target.addr, text);
 
 	if (!d->has_others)
@@ -243,9 +243,11 @@ bool detection_explain(const struct detection *d, struct textbuf *out)
 			server, d->name);
 	else if (greeting.n > 0)
 		textbuf_fmt(out,
-			"%s does not speak HTTP, it sent \"%.*s\": correct the port in servers, or "
+			"%s does not speak HTTP, it sent \"%s\": correct the port in servers, or "
 			"in the container's label",
-			server, (int)greeting.n, (const char *)greeting.p);
+			server,
+			redact_quote(
+				&d->generation->config->secrets, greeting, shown, sizeof(shown)));
 	else
 		return false;
 	return true;

@@ -270,8 +270,11 @@ static void write_server_path(const struct change_subject *s, struct textbuf *ou
 	struct url url;
 
 	direct_request_init(&r, s->page, &s->target, false, OMIT_NOTHING);
-	if (url_of_request(false, span_str("a"), span_str(r.path), &url))
-		textbuf_str(out, url_redacted_path(&url, text, sizeof(text)));
+	if (!url_of_request(false, span_str("a"), span_str(r.path), &url))
+		return;
+	url_redacted_path(&url, text, sizeof(text));
+	redact_known(page_secrets(s->page), text);
+	textbuf_str(out, text);
 }
 
 void change_expand(const char *text, const struct change_subject *s, struct textbuf *out)

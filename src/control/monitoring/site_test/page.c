@@ -155,11 +155,27 @@ void page_write_public_url(const struct page *p, struct textbuf *out)
 	textbuf_fmt(out, "%s%s", url_origin(&p->url, origin), p->prefix);
 }
 
-void page_write_url(const struct url *url, struct textbuf *out)
+const struct redact_secrets *page_secrets(const struct page *p)
+{
+	return &servers_snapshot(p->servers)->config->secrets;
+}
+
+const char *page_quote_url(const struct page *p, const struct url *url, char *buf, size_t size)
+{
+	char origin[URL_ORIGIN_SIZE], text[URL_ORIGIN_SIZE + URL_TARGET_SIZE];
+	size_t n_public = text_eq(url->host, p->url.host) ? strlen(url_origin(url, origin)) : 0;
+
+	url_redacted(url, text, sizeof(text));
+	redact_known(page_secrets(p), text + n_public);
+	snprintf(buf, size, "%.*s", (int)size - 1, text);
+	return buf;
+}
+
+void page_write_url(const struct page *p, const struct url *url, struct textbuf *out)
 {
 	char text[URL_SHOWN];
 
-	textbuf_str(out, url_redacted(url, text, sizeof(text)));
+	textbuf_str(out, page_quote_url(p, url, text, sizeof(text)));
 }
 
 void route_write_name(const struct config_route *r, struct textbuf *out)

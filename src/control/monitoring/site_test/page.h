@@ -50,6 +50,12 @@ void page_write_public_url(const struct page *p, struct textbuf *out);
 void route_write_name(const struct config_route *r, struct textbuf *out);
 
 /* Appends a URL without its secrets. */
-void page_write_url(const struct url *url, struct textbuf *out);
+void page_write_url(const struct page *p, const struct url *url, struct textbuf *out);
+
+/* Does the same in a buffer, and returns it. */
+const char *page_quote_url(const struct page *p, const struct url *url, char *buf, size_t size);
+
+/* Returns the configured secrets, which are valid until the next reload. */
+const struct redact_secrets *page_secrets(const struct page *p);
 
 #endif

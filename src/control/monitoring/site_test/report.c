@@ -15,7 +15,7 @@ static void write_response(const struct page *p, const struct probe_record *r, s
 	probe_record_describe(r, out);
 	if (symptom_redirect_target(p, r, &to)) {
 		textbuf_str(out, ", to ");
-		page_write_url(&to, out);
+		page_write_url(p, &to, out);
 	}
 	textbuf_char(out, '\n');
 }
@@ -25,7 +25,7 @@ static void write_direct(struct site_test *t, const struct page *p)
 	char address[ADDR_TEXT_MAX];
 
 	textbuf_str(&t->result.tried, t->setup.is_websocket ? "tried a WebSocket for " : "tried ");
-	page_write_url(&p->url, &t->result.tried);
+	page_write_url(p, &p->url, &t->result.tried);
 	textbuf_fmt(
 		&t->result.tried, " at server %s", addr_format(&t->subject.target.addr, address));
 }
@@ -38,7 +38,7 @@ void site_report_visit(struct site_test *t, const struct visit *v)
 		write_direct(t, &v->page);
 	} else {
 		textbuf_str(&t->result.tried, "followed to ");
-		page_write_url(&v->page.url, &t->result.tried);
+		page_write_url(&v->page, &v->page.url, &t->result.tried);
 	}
 	write_response(&v->page, v->response, &t->result.tried);
 }
@@ -72,14 +72,14 @@ static void write_loop(const struct site_test *t, struct textbuf *out)
 	const struct visit *end = end_of_round(t);
 
 	textbuf_str(out, "a redirect loop: ");
-	page_write_url(&t->loop->page.url, out);
+	page_write_url(&t->loop->page, &t->loop->page.url, out);
 	if (end == t->loop + 1)
 		return textbuf_str(out, " redirects to itself");
 	for (const struct visit *v = t->loop + 1; v <= end; v++) {
 		textbuf_str(out, " -> ");
 		if (v == t->loop + LOOP_SHOWN)
 			return textbuf_str(out, "...");
-		page_write_url(v < end ? &v->page.url : &t->loop->page.url, out);
+		page_write_url(&t->loop->page, v < end ? &v->page.url : &t->loop->page.url, out);
 	}
 }
 
@@ -90,7 +90,7 @@ static void write_symptom(const struct site_test *t, struct textbuf *out)
 
 	textbuf_str(
 		out, t->setup.is_websocket ? "the test WebSocket for " : "the test request for ");
-	page_write_url(&t->culprit->page.url, out);
+	page_write_url(&t->culprit->page, &t->culprit->page.url, out);
 	textbuf_fmt(out, ": %u %s", status, http_reason(status));
 	if (s->kind == SYMPTOM_BLOCKED)
 		textbuf_str(out, ", after a redirect");
@@ -167,7 +167,7 @@ void site_report_end(struct site_test *t)
 		r->status = t->culprit->response->status;
 		r->is_direct = t->culprit->is_direct;
 		r->has_other_host = r->is_cured && t->change && text_eq(t->change->name, "Host");
-		r->mentions_host = strcasestr(t->subject.symptom.detail, "host") != NULL;
+		r->mentions_host = t->subject.symptom.mentions_host;
 		(t->loop ? write_loop : write_symptom)(t, &r->what);
 		if (t->loop && t->subject.symptom.kind == SYMPTOM_COOKIE)
 			textbuf_fmt(&r->what, ", and sets a cookie with a wrong %s attribute",

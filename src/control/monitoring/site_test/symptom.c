@@ -1,3 +1,5 @@
+#include "config-build.h"
+
 #include "control/monitoring/site_test/symptom.h"
 
 #include "config/acme.h"
@@ -75,7 +77,7 @@ enum symptom_kind symptom_of_url(const struct page *p, const struct url *url)
 static bool check_url(const struct page *p, const struct url *url, struct symptom *s)
 {
 	s->kind = symptom_of_url(p, url);
-	url_redacted(url, s->detail, sizeof(s->detail));
+	page_quote_url(p, url, s->detail, sizeof(s->detail));
 	return s->kind != SYMPTOM_NONE;
 }
 
@@ -177,6 +179,16 @@ static bool is_default_site(const struct page *p, const struct probe_record *r, 
 	       strstr(title, "Default Page: It works") || text_eq(title, "IIS Windows Server");
 }
 
+static void summarize(const struct page *p, const struct probe_record *r, struct symptom *s)
+{
+	char text[REDACT_QUOTE_MAX];
+
+	html_summary(probe_record_body(r), text, sizeof(text));
+	redact_quote(page_secrets(p), span_str(text), s->detail, SUMMARY_SIZE);
+	text[SUMMARY_SIZE - 1] = '\0';
+	s->mentions_host = strcasestr(text, "host") != NULL;
+}
+
 struct symptom symptom_of(const struct page *p, const struct probe_record *r, bool is_websocket)
 {
 	struct symptom s = {0};
@@ -184,7 +196,7 @@ struct symptom symptom_of(const struct page *p, const struct probe_record *r, bo
 
 	if (!p->backend || r->status == 0)
 		return s;
-	html_summary(probe_record_body(r), s.detail, SUMMARY_SIZE);
+	summarize(p, r, &s);
 	if (is_websocket)
 		s.kind = r->status == 101 ? SYMPTOM_NONE : SYMPTOM_NO_WEBSOCKET;
 	else if (status_is_refusal(r->status))

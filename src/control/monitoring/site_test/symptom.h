@@ -25,8 +25,10 @@ enum symptom_kind {
 
 struct symptom {
 	enum symptom_kind kind;
-	bool is_redirect; /* `detail` is from Location */
-	char detail[160]; /* the URL, the cookie's attribute or the text of the page; printable */
+	bool is_redirect;   /* `detail` is from Location */
+	bool mentions_host; /* the text of the page has that word */
+	char detail
+		[160]; /* the URL, the cookie's attribute or the text of the page; printable and masked */
 };
 
 struct symptom symptom_of(const struct page *p, const struct probe_record *r, bool is_websocket);

@@ -1,5 +1,7 @@
 #include "base/redact.h"
 
+#include "base/arena.h"
+
 #include <criterion/criterion.h>
 
 Test(redact, credentials_are_hidden)
@@ -46,4 +48,34 @@ Test(redact, truncation_reveals_nothing)
 		cr_assert_eq(strlen(redact(url, out, size)), size - 1);
 		cr_assert_eq(strncmp(out, hidden, size - 1), 0);
 	}
+}
+
+Test(redact, quotes_hide_known_and_likely_secrets)
+{
+	static const char *const known[] = {"correct horse/battery", "1234", "on"};
+	static const char *const cases[][2] = {
+		{"", ""},
+		{"Error: who? Ask a@b.test on #help", "Error: who? Ask a@b.test on #help"},
+		{"got correct horse/battery and 1234.", "got *** and ***."},
+		{"/CORRECT+horse%2Fbattery/%", "/***/%"},
+		{"cut at correct ho", "cut at ***"},
+		{"//u:p/w?@a.test/x;id=1 and https://t@b.test/#x",
+			"//***@a.test/x;*** and https://***@b.test/#***"},
+		{"http://aaaaaaaaaaaaaaaaaaaaaaaa.test/aaaaaaaaaaaaaaaaaaaaaaaa",
+			"http://aaaaaaaaaaaaaaaaaaaaaaaa.test/***"},
+		{"{\"error\":1,\"token\":\"x\"}", "{\"error\":1,\"token\":***"},
+		{"refused Bearer x", "refused Bearer ***"},
+	};
+	struct redact_secrets secrets = {0};
+	struct arena *a = arena_try_new();
+	char out[80];
+
+	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+		redact_secrets_add(&secrets, a, span_str(known[i]));
+	redact_secrets_sort(&secrets);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+		cr_expect_str_eq(redact_quote(&secrets, span_str(cases[i][0]), out, sizeof(out)),
+			cases[i][1]);
+	cr_expect_str_eq(redact_quote(&secrets, span_str("a correct horse"), out, 7), "a ***");
+	arena_free(a);
 }

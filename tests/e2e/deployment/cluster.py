@@ -95,7 +95,10 @@ class Deployment(contextlib.ExitStack):
 
     @contextlib.contextmanager
     def fresh_machines(self, *names, can_stall=False, base=None, package=None):
-        """Boots machines that have an entry in ADDRESSES, and installs the package. Keeps their journals at the end."""
+        """Boots machines that have an entry in ADDRESSES, and installs the package. Keeps their journals at the end.
+
+        Another `base` lacks the package's dependencies, so they are downloaded first.
+        """
         shared = [self.package.parent, *services.shared_folders()]
         machines = [Machine(name, self.network, base or self.base, self.folder / name, shared, can_stall)
                     for name in names]
@@ -103,6 +106,9 @@ class Deployment(contextlib.ExitStack):
             for machine in machines:
                 if machine.folder.exists():  # an earlier test has used the name
                     shutil.rmtree(machine.folder)
+                if base:
+                    with self.online():
+                        image.download_dependencies(base, machine.folder, package or self.package)
                 stack.callback(self.running.remove, machine)
                 stack.callback(machine.power_off)
                 stack.callback(self.save_journal, machine)

@@ -128,7 +128,6 @@ def test_new_debian_12_and_13_systems(started, client, configuration):
         for name, suite in (("lb-28", "bookworm"), ("lb-29", "trixie")):
             with started.online():
                 base = image.new_system(suite)
-                image.download_dependencies(base, started.folder / name, started.package)
             pair += stack.enter_context(started.fresh_machines(name, base=base))
             assert suite in pair[-1].run("cat /etc/os-release") and "backports" not in pair[-1].run("apt-cache policy")
             assert pair[-1].run("systemctl is-active aegislb && systemctl is-enabled aegislb") == "active\nenabled\n"

@@ -37,8 +37,8 @@ struct certs {
 	struct mtls_policies policies;
 	struct cert **list; /* the loaded certificates, in file order */
 	size_t n_list;
-	struct choice fallback; /* for unknown names */
-	struct choice unnamed;	/* for clients without SNI */
+	struct choice fallback;	 /* for unknown names */
+	struct choice addresses; /* the managed certificate with IP addresses, or else `fallback` */
 	SSL_CTX *first; /* has the certificates of `fallback`; every connection starts with it */
 	SSL_CTX *empty; /* has no certificate; a connection for another name adds its own */
 	struct name *names; /* sorted by text */
@@ -118,9 +118,31 @@ const struct cert *certs_for(const struct certs *c, struct span name, enum cert_
 {
 	const struct name *found = best(c, name);
 
-	if (name.n == 0)
-		return c->unnamed.cert[kind];
 	return (found ? &found->choice : &c->fallback)->cert[kind];
+}
+
+/* A client that connects to an IP address sends no SNI name, but neither do some that want the default
+ * file. Without a file, the address does not matter, since NAT may have changed it. */
+static const struct choice *choice_without_name(const struct certs_now *now)
+{
+	const struct certs *c = now->certs;
+	char ip[ADDR_TEXT_MAX];
+
+	if (!certs_need_address(c) || (now->local.family == AF_INET &&
+					      find(c, span_str(addr_format_ip(&now->local, ip)))))
+		return &c->addresses;
+	return &c->fallback;
+}
+
+bool certs_need_address(const struct certs *c)
+{
+	return memcmp(&c->addresses, &c->fallback, sizeof(c->fallback)) != 0 &&
+	       c->list[0]->origin == CERT_FILE;
+}
+
+const struct cert *certs_without_name(const struct certs_now *now, enum cert_kind kind)
+{
+	return choice_without_name(now)->cert[kind];
 }
 
 /* --- OpenSSL handshake callbacks --- */
@@ -140,14 +162,15 @@ static struct certs_now *now_of(SSL *ssl)
 }
 
 /* Returns the certificates for an SNI name. Unknown names get the default ones (RFC 6066 3). */
-static const struct choice *choice_for(const struct certs *c, const char *asked)
+static const struct choice *choice_for(const struct certs_now *now, const char *asked)
 {
+	const struct certs *c = now->certs;
 	char normal[HOSTNAME_SIZE];
 	int n = asked ? hostname_normalize(span_str(asked), normal) : 0;
 	const struct name *found = n > 0 ? best(c, span_of(normal, (size_t)n)) : NULL;
 
 	if (!asked)
-		return &c->unnamed;
+		return choice_without_name(now);
 	return found ? &found->choice : &c->fallback;
 }
 
@@ -202,7 +225,7 @@ static int on_name(SSL *ssl, int *alert, void *arg)
 {
 	const char *asked = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
 	const struct certs *certs = now_of(ssl)->certs;
-	const struct choice *x = choice_for(certs, asked);
+	const struct choice *x = choice_for(now_of(ssl), asked);
 
 	(void)arg;
 	if ((certs_refuse_name(certs, span_str(asked ? asked : "")) ||
@@ -237,7 +260,7 @@ static int on_alpn(SSL *ssl, const unsigned char **ret, unsigned char *ret_n,
 static int on_status(SSL *ssl, void *arg)
 {
 	const char *asked = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
-	const struct choice *x = choice_for(now_of(ssl)->certs, asked);
+	const struct choice *x = choice_for(now_of(ssl), asked);
 	X509 *leaf = SSL_get_certificate(ssl);
 	uint8_t *copy;
 
@@ -475,16 +498,15 @@ static void build_fallback(struct certs *c)
 			offer(&c->fallback, c->list[i]);
 }
 
-/* A client that connects to an IP address sends no SNI name. */
-static void build_unnamed(struct certs *c)
+static void build_addresses(struct certs *c)
 {
 	for (size_t i = 0; i < c->n_list; i++) {
 		if (c->list[i]->has_addresses) {
-			offer(&c->unnamed, c->list[i]);
+			offer(&c->addresses, c->list[i]);
 			return;
 		}
 	}
-	c->unnamed = c->fallback;
+	c->addresses = c->fallback;
 }
 
 static bool build(struct certs *c, char why[CERT_WHY_MAX])
@@ -503,7 +525,7 @@ static bool build(struct certs *c, char why[CERT_WHY_MAX])
 	build_names(c, offers, n);
 	free(offers);
 	build_fallback(c);
-	build_unnamed(c);
+	build_addresses(c);
 	if (!open_contexts(c, why) || !check_profiles(c, why))
 		return false;
 	why[0] = '\0';

@@ -2,8 +2,8 @@
  * the OpenSSL contexts.
  *
  * An exact name wins over a wildcard, which covers one label (RFC 6125 6.4.3). Any other name
- * gets the first certificate. So does a client without SNI, unless a managed certificate has IP
- * addresses. A name can have both an RSA and an ECDSA certificate.
+ * gets the first certificate. So does a client without SNI, unless a managed certificate has the
+ * address that it connected to. A name can have both an RSA and an ECDSA certificate.
  *
  * A set is immutable and reference-counted. Configurations and snapshots hold references, and
  * workers borrow the set from their snapshot. */
@@ -12,6 +12,7 @@
 
 #include "base/hostname.h"
 #include "base/span.h"
+#include "net/addr.h"
 #include "tls/cert.h"
 #include "tls/challenges.h"
 #include "tls/mtls_policy.h"
@@ -84,7 +85,14 @@ struct certs_now {
 	const struct challenges *challenges; /* NULL: none */
 	/* A name -> 1 if it belongs to other nodes, none of which can serve it. May be NULL. */
 	const struct hostmatch *is_down;
+	struct addr local; /* the address that the client connected to; AF_UNSPEC: unknown */
 };
+
+/* Tests whether the certificate for a client without SNI depends on certs_now.local. */
+bool certs_need_address(const struct certs *c);
+
+/* Returns the certificate of that kind for a client without SNI, or NULL. */
+const struct cert *certs_without_name(const struct certs_now *now, enum cert_kind kind);
 
 /* Tests whether a name is in now->is_down and has no certificate here. Its clients get an alert, and not
  * the certificate of another site. */

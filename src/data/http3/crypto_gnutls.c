@@ -5,6 +5,7 @@
 #include "data/http3/crypto.h"
 
 #include "base/hostname.h"
+#include "net/addr.h"
 
 #include <gnutls/abstract.h>
 #include <ngtcp2/ngtcp2_crypto.h>
@@ -283,6 +284,8 @@ static bool enable_tickets(gnutls_session_t session)
 
 static int on_hello(gnutls_session_t session)
 {
+	const struct addr local =
+		addr_from_sockaddr(ngtcp2_conn_get_path(handshake_of(session)->quic)->local.addr);
 	char name[HOSTNAME_SIZE + 2];
 	size_t n = sizeof(name);
 	gnutls_datum_t alpn;
@@ -295,6 +298,7 @@ static int on_hello(gnutls_session_t session)
 		n = 0;
 	if (tls_quic_refuses(handshake_of(session)->tls, span_of(name, n)))
 		return GNUTLS_E_UNRECOGNIZED_NAME;
+	tls_set_local(handshake_of(session)->tls, &local);
 	if (!tls_quic_hello(handshake_of(session)->tls, span_of(name, n), &requests))
 		return GNUTLS_E_MEMORY_ERROR;
 	gnutls_certificate_server_set_request(

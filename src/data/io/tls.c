@@ -264,6 +264,8 @@ struct tls *tls_new(struct loop *loop, const struct tls_listener *at, int fd, st
 		.fd = fd};
 	t->pin = pins_add(&loop->pins, at->pin);
 	load_certificates(t);
+	if (certs_need_address(t->now.certs))
+		stream_local(fd, &t->now.local);
 	t->first = first.n > 0 ? malloc(first.n) : NULL;
 	if ((first.n > 0 && !t->first) || !make_ssl(t)) {
 		tls_free(t);
@@ -273,6 +275,12 @@ struct tls *tls_new(struct loop *loop, const struct tls_listener *at, int fd, st
 		memcpy(t->first, first.p, first.n);
 	t->n_first = first.n;
 	return t;
+}
+
+void tls_set_local(struct tls *t, const struct addr *local)
+{
+	if (local->family != AF_UNSPEC)
+		t->now.local = *local;
 }
 
 /* Tests whether an SSL object can be reused: it ended cleanly, with no partial read or write. OpenSSL

@@ -33,6 +33,11 @@ struct tls_listener {
  * Returns NULL if out of memory. */
 struct tls *tls_new(struct loop *loop, const struct tls_listener *at, int fd, struct span first);
 
+/* Sets the address that the client connected to, if that is not the socket's. It selects the certificate
+ * for a client without SNI, also with QUIC. Ignores AF_UNSPEC. */
+struct addr;
+void tls_set_local(struct tls *t, const struct addr *local);
+
 /* Frees the TLS state or keeps it for reuse. Accepts NULL. */
 void tls_free(struct tls *t);
 

@@ -75,7 +75,10 @@ bool tls_quic_hello(struct tls *t, struct span name, bool *ret_requests_certific
 
 const struct cert *tls_quic_certificate(struct tls *t, enum cert_kind kind)
 {
-	const struct cert *cert = certs_for(tls_current_certs(t), span_str(quic_of(t)->name), kind);
+	const struct certs_now now = {.certs = tls_current_certs(t), .local = t->now.local};
+	struct span name = span_str(quic_of(t)->name);
+	const struct cert *cert =
+		name.n > 0 ? certs_for(now.certs, name, kind) : certs_without_name(&now, kind);
 
 	return cert && cert_open(cert) ? cert : NULL;
 }

@@ -182,7 +182,27 @@ def test_clients_of_both_roots_go_on_when_two_machines_become_a_cluster(labs):
     assert accepts(second.start(), roots[1]) and root_of(second) == roots[0]
 
 
-def test_root_survives_a_lost_node_a_restore_and_an_older_release(labs, tmp_path):
+@pytest.mark.parametrize("is_released_first", [True, False], ids=["upgrade", "rollback"])
+def test_the_root_is_shared_with_the_latest_release_and_read_from_its_file(labs, is_released_first):
+    programs = [str(release.built_tree(release.LATEST) / "aegislb"), AEGISLB][::1 if is_released_first else -1]
+    first, second = labs().nodes
+    first.program, second.program = programs
+    first.start().wait_state("valid")
+    root = root_of(first)
+    second.start().wait_state("valid")
+    assert root_of(second) == root
+    for node in first, second:
+        node.end()
+    # Alone, each node needs the root's key from its file for a new name.
+    for node, program in zip((second, first), programs):
+        node.program = program
+        node.start(hosts='"new.example.org"')
+        wait_until(lambda: accepts(node, root, "new.example.org"), 60, f"a new certificate on {node.name}")
+        node.end()
+
+
+@pytest.mark.parametrize("commit", [release.FOURTH, release.LATEST])
+def test_root_survives_a_lost_node_a_restore_and_an_older_release(labs, tmp_path, commit):
     lab = labs().start()
     first, second = lab.nodes
     lab.wait_shared()
@@ -197,7 +217,7 @@ def test_root_survives_a_lost_node_a_restore_and_an_older_release(labs, tmp_path
         node.end()
         node.store.unlink()
     shutil.copy(backup, first.store)
-    first.program = str(release.built_tree(release.LATEST) / "aegislb")
+    first.program = str(release.built_tree(commit) / "aegislb")
     first.start(group=lab.public)
     wait_until(lambda: first.store.read_text() != Path(backup).read_text(), 30, "the older release to save its file")
     first.end()

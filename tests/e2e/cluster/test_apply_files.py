@@ -75,8 +75,8 @@ def test_included_files_are_part_of_the_revision_and_errors_name_them(operator):
     assert export(operator) == text.replace("info", "notice") and ":83" in export(operator, "--file", "more.conf")
 
 
-def test_the_last_release_loads_a_revision_with_included_files(operator):
-    daemon = release.built_tree(release.LATEST) / "aegislb"
+def test_a_release_without_includes_loads_a_revision_with_included_files(operator):
+    daemon = release.built_tree(release.FOURTH) / "aegislb"
     write(operator, FILES)
     operator.apply((MAIN % operator.node.etc).replace("workers = 1;", ""))
     wait_until((operator.node.state / "shared.revision").exists, 60, "the stored revision")

@@ -81,6 +81,19 @@ def test_open_connection_is_forwarded_from_an_ejected_server(labs, version):
         assert connection.ask("/page").result == good.name
 
 
+@pytest.mark.parametrize("released", [0, 1], ids=["failing", "partner"])
+def test_the_outlier_record_is_exchanged_with_the_latest_release(labs, released):
+    """A node steps aside only if its partner has read the suspicion, and has reported a passed test."""
+    lab = labs("tiers")
+    bad, good = lab.nodes
+    lab.nodes[released].program = str(release.built_tree(release.LATEST) / "aegislb")
+    with lab.start().connect_to(bad) as connection:
+        bad.mood.fault = "errors"
+        assert connection.ask("/page").result == 500
+        await_log(bad, "a/local is ejected")
+        assert good.mood.tests and connection.ask("/page").result == good.name
+
+
 def test_errors_behind_a_working_start_page_are_found(labs):
     lab = labs("tiers").start()
     bad, good = lab.nodes
@@ -214,7 +227,7 @@ def test_node_without_an_equal_partner_keeps_serving(labs, peer):
     lab = labs("pair", quic="")
     owner, standby = lab.nodes
     if peer == "released":
-        standby.program = str(release.built_tree(release.LATEST) / "aegislb")
+        standby.program = str(release.built_tree(release.FOURTH) / "aegislb")
     else:
         owner.changes["routes"] = route(A, 'allow = ["10.0.0.0/8"];' if peer == "guarded" else "forward = false;")
     lab.start()

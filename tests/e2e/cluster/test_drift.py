@@ -72,12 +72,13 @@ def test_the_warning_names_the_sections_and_ignores_their_order(town):
     wait_until(first.holds, 60, "the preferred node to take the VIP back")
 
 
-def test_new_defaults_do_not_change_the_digest(town):
+@pytest.mark.parametrize("commit", [release.FOURTH, release.LATEST])
+def test_new_defaults_do_not_change_the_digest(town, commit):
     new, old, _ = town.nodes.values()
     for node in (new, old):
         write(node, shop=OPEN)
     new.start()
-    release.start(old, release.built_tree(release.LATEST) / "aegislb")
+    release.start(old, release.built_tree(commit) / "aegislb")
     town.wait_together(new.name, old.name)
     for node in (new, old):
         await_digests(node)

@@ -51,7 +51,7 @@ def test_replica_gets_no_requests_until_it_may_take_the_vip(labs, tmp_path, send
     lab = labs(quic="")
     owner, replica = lab.nodes
     if sender == "released":
-        owner.program = str(release.built_tree(release.LATEST) / "aegislb")
+        owner.program = str(release.built_tree(release.FOURTH) / "aegislb")
     replica.changes["cluster"] = f"""track = ( {{ name = "optional"; command = "false"; required = false; }},
         {{ name = "primary"; command = "test -e {tmp_path}/primary"; interval = "200ms"; timeout = "20s"; }} );"""
     drain(lab.start(), owner)
@@ -188,7 +188,7 @@ def test_forward_false_keeps_a_route_on_its_node(labs, sender):
     owner, standby = lab.nodes
     off = "forward = false;"
     if sender == "released":
-        owner.program = str(release.built_tree(release.LATEST) / "aegislb")
+        owner.program = str(release.built_tree(release.FOURTH) / "aegislb")
     start_with(lab, [A], [route(A, off), route(B, off), C])
     drain(lab, owner)
     assert [lab.get(host).result for host in (A, B, C)] == [503, 404 if sender == "current" else 503, standby.name]
@@ -211,9 +211,10 @@ def test_forward_false_on_a_part_of_a_host_is_a_problem(labs):
 
 
 @pytest.mark.parametrize("old", [0, 1])
-def test_forwarding_works_with_the_latest_release(labs, old):
+@pytest.mark.parametrize("commit", [release.FOURTH, release.LATEST])
+def test_forwarding_works_with_a_released_node(labs, old, commit):
     lab = labs(quic="", routes=routes(route(A, 'match = { method = "POST"; };')))
-    lab.nodes[old].program = str(release.built_tree(release.LATEST) / "aegislb")
+    lab.nodes[old].program = str(release.built_tree(commit) / "aegislb")
     drain(lab.start(), lab.nodes[0])
     assert lab.get(body=b"x").result == "lb-02"
 

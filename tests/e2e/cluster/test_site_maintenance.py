@@ -114,7 +114,7 @@ def test_maintenance_survives_reload_upgrade_and_restart(labs):
         subprocess.run(["kill", f"-{signal.SIGKILL}", str(pid)], check=True)
 
 
-@pytest.mark.parametrize("balancer", ["proxy protocol", "plain", "released"])
+@pytest.mark.parametrize("balancer", ["proxy protocol", "plain", release.FOURTH, release.LATEST])
 def test_two_tiers_keep_their_other_hosts(labs, balancer):
     """The balancer's health check asks for the host that is in maintenance."""
     lab = labs("tiers", routes=routes(A, B, route("*.rbnk.uk", to=C)))
@@ -124,8 +124,8 @@ def test_two_tiers_keep_their_other_hosts(labs, balancer):
         lab.balancer.template = lab.balancer.template.replace('proxy_protocol = "v2";', "")
         for member in lab.members:
             member.changes.update(proxies="", quic="")
-    if balancer == "released":
-        lab.balancer.program = str(release.built_tree(release.LATEST) / "aegislb")
+    if balancer in release.COMMITS:
+        lab.balancer.program = str(release.built_tree(balancer) / "aegislb")
     marks = {"0" * 32}
 
     class Logs(Handler):
@@ -144,7 +144,7 @@ def test_two_tiers_keep_their_other_hosts(labs, balancer):
     assert not problems(lab.balancer, "server_down")
     assert all(shows_page(lab) for _ in range(4)) and lab.get(B).status == 200
     assert all(shows_page(lab, headers=[("Aegislb-Check", mark)]) for mark in marks), "valid for the check alone"
-    assert balancer == "released" or shows_page(lab, headers=[("User-Agent", "aegislb/1")])
+    assert balancer == release.FOURTH or shows_page(lab, headers=[("User-Agent", "aegislb/1")])
 
     for node in lab.nodes:
         lab.stop_application(node, B)

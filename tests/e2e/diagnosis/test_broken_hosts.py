@@ -223,14 +223,16 @@ class RejectsHost(Handler):
         self.request.sendall(b"HTTP/1.1 %d -\r\nContent-Length: 0\r\nConnection: close\r\n\r\n" % status)
 
 
-@pytest.mark.parametrize("layout", ["pair", "tiers"])
-def test_every_node_lists_a_broken_host(towns, authority, layout):
+@pytest.mark.parametrize("layout, released", [("pair", None), ("tiers", None), ("pair", "lb-01"), ("pair", "lb-02")])
+def test_every_node_lists_a_broken_host(towns, authority, layout, released):
     def listed(node):
         return [(p["subject"], p["severity"]) for p in json.loads(node.ask("show problems json"))["problems"]
                 if p["kind"] == "host_broken"]
 
     with forward_labs(towns, authority) as make:
         lab = make(layout)
+        if released:
+            lab.town.nodes[released].program = str(release.built_tree(release.LATEST) / "aegislb")
         for node in lab.nodes:
             lab.start_application(node, A, RejectsHost)
         lab.start()
@@ -244,11 +246,11 @@ def test_every_node_lists_a_broken_host(towns, authority, layout):
         wait_until(lambda: not any(map(listed, lab.members)), 60, "the problem to end")
 
 
-def test_a_member_of_the_latest_release_works_beside_a_broken_host(towns, authority):
+def test_a_member_without_the_record_works_beside_a_broken_host(towns, authority):
     with forward_labs(towns, authority) as make:
         lab = make("pair", quic="", routes=routes(A, route(B, 'allow = ["10.10.10.99"];')))
         new, old = lab.nodes
-        old.program = str(release.built_tree(release.LATEST) / "aegislb")
+        old.program = str(release.built_tree(release.FOURTH) / "aegislb")
         lab.start_application(new, A, RejectsHost)
         lab.start()
         assert {lab.get(A).status for _ in range(6)} == {400}

@@ -17,11 +17,10 @@ import pytest
 
 from harness import debian
 
-FIRST, SECOND, THIRD, LATEST = "66b89ab", "da963d65", "1dbed60f", "f4ba2497"
+FIRST, SECOND, THIRD, FOURTH, LATEST = "66b89ab", "da963d65", "1dbed60f", "f4ba2497", "00a9fc0b"
 HELPERS = ["aegislb-acme", "aegislb-alert"]
-PROGRAMS = {FIRST: ["aegislb", "aegisctl"], SECOND: ["aegislb", "aegisctl", *HELPERS],
-            THIRD: ["aegislb", "aegisctl", *HELPERS], LATEST: ["aegislb", "aegisctl", *HELPERS]}
-COMMITS = list(PROGRAMS)
+COMMITS = [FIRST, SECOND, THIRD, FOURTH, LATEST]
+PROGRAMS = {commit: ["aegislb", "aegisctl", *([] if commit == FIRST else HELPERS)] for commit in COMMITS}
 SOURCE = Path(__file__).resolve().parents[3]
 GIT = ["git", "--git-dir", str(SOURCE / ".git")]  # a tarball may be unpacked inside some other repository
 SELECTED = [LATEST] if os.environ.get("AEGISLB_LATEST_RELEASE_ONLY") else COMMITS
@@ -30,7 +29,7 @@ CACHE = Path(os.environ.get("AEGISLB_RELEASES") or debian.CACHE).resolve()
 
 def news():
     """Return what NEWS says about the versions after LATEST, as one line."""
-    return " ".join((SOURCE / "NEWS").read_text().partition("\n0.3.0\n=")[0].split())
+    return " ".join((SOURCE / "NEWS").read_text().partition("\n0.4.0\n=")[0].split())
 
 
 @functools.cache

@@ -16,6 +16,7 @@ import threading
 import time
 from pathlib import Path
 
+from harness import release
 from harness.faults.rig import write_certificate
 from harness.lab import DIE_WITH_PARENT, SLOW, inside, wait_until
 from harness.labs.installed_lab import installed_machines, join_tokens
@@ -352,3 +353,21 @@ class Cluster(contextlib.ExitStack):
                 done.set()
                 thread.join()
         assert set(results) == {200}, [(i, result) for i, result in enumerate(results) if result != 200]
+
+
+class MixedCluster(Cluster):
+    """Each machine has its own programs, in a folder with its name."""
+
+    def __enter__(self):
+        super().__enter__()
+        for name in ("aegislb", "aegisctl"):
+            (self.folder / "bin" / name).write_text(f'#!/bin/sh\nexec "/run/bin/$(uname -n)/{name}" "$@"\n')
+        return self
+
+    def install(self, name, tree):
+        folder = self.folder / "bin" / name
+        folder.mkdir(exist_ok=True)
+        release.install(tree, folder)
+        shutil.copy(tree / "aegisctl", folder)
+        for path in (folder, *folder.iterdir()):
+            path.chmod(0o755)

@@ -22,22 +22,7 @@ class Intended(NamedTuple):
     routes: str  # of a configuration that shows it
 
 
-APP = 'host = "example.org"; servers = ["127.0.0.1:8080"];'
-INTENDED = {
-    "few failures": Intended(
-        "counts failed requests as a fault only above the threshold of `backend_errors`",
-        r"few failures: diagnose --check \S+: exit 2 -> exit 0", f"{{ {APP} }}"),
-    "fixed rewrite": Intended(
-        "A rewrite to a fixed path is served again",
-        r"healthy: \w+ example.org/health on \S+: 403 - -> 200 \S+ /actuator/health",
-        f"""{{ {APP} }}, {{ {APP} path = "/actuator"; allow = ["192.0.2.0/24"]; }},
-            {{ {APP} path = "/health"; exact = true; rewrite = {{ path = "/actuator/health"; }}; }}"""),
-    "rewrite to a limit": Intended(
-        "gets those limits instead of 403",
-        r"healthy: (GET example.org/files on \S+: 403 - -> 200 .*|POST example.org/files on \S+: 403 - -> 413 -)",
-        f"""{{ {APP} }}, {{ {APP} path = "/upload"; max_body = 1; }},
-            {{ {APP} path = "/files"; rewrite = {{ strip_prefix = "/files"; add_prefix = "/upload"; }}; }}"""),
-}
+INTENDED: dict[str, Intended] = {}
 
 
 def unintended(differences):
@@ -83,7 +68,4 @@ def test_an_intended_difference_occurs(tmp_path, name):
     text = f'listeners = ({{ mode = "http"; bind = 80; routes = ({INTENDED[name].routes}); }});'
     [(_, _, found)] = compare(tmp_path, [[text]])
     assert any(re.fullmatch(INTENDED[name].difference, line) for line in found) and not unintended(found), found
-
-
-def test_news_lists_the_intended_differences():
-    assert [intended.news for intended in INTENDED.values() if intended.news not in release.news()] == []
+    assert INTENDED[name].news in release.news()

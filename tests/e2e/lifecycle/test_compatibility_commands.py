@@ -126,6 +126,8 @@ shared start {"0" * 32}
 shared wait {"0" * 32}""".splitlines()
 LATER_READS = ["show failures aegisagent.ai", "show shared web"]
 LATER_LAST_CHANGES = ["rejoin"]
+# The changes that 00a9fc0b introduced.
+LATEST_CHANGES = ["shared changed", "shared changed none"]
 OLD_DAEMON = "aegisctl: the running daemon is older than aegisctl and has no JSON form of this command; upgrade it"
 # These outputs are updated on a timer. The patterns show that this has happened.
 SETTLED = {"show traffic": "echo", "show responses": "first byte", "show services": "not serving",
@@ -143,7 +145,7 @@ CORRECTED = {release.THIRD: {
     "show sess": r'name="-"',  # an absent value is null
     "show errors": r'name="-"',
     "diagnose": r"run `diagnose \S+` there",  # not advised if the node is this one
-}, release.LATEST: {
+}, release.FOURTH: {
     "": r"non_tls_backend takes such clients",  # in any command; this advice did not say whom it admits
 }}
 
@@ -186,7 +188,8 @@ def script_of(commit, commands):
     shows = [name for name in commands if name.startswith("show ") and name != "show trace"]
     if commit == release.THIRD:
         return CHANGES, shows + READS, LAST_CHANGES
-    return LATER_CHANGES + CHANGES, shows + LATER_READS + READS, LAST_CHANGES + LATER_LAST_CHANGES
+    changes = LATER_CHANGES + CHANGES + ([] if commit == release.FOURTH else LATEST_CHANGES)
+    return changes, shows + LATER_READS + READS, LAST_CHANGES + LATER_LAST_CHANGES
 
 
 def run_script(node, clients, changes, reads, last_changes):
@@ -224,7 +227,7 @@ def run_script(node, clients, changes, reads, last_changes):
     return outputs
 
 
-@pytest.fixture(scope="module", params=[release.THIRD, release.LATEST])
+@pytest.fixture(scope="module", params=[release.THIRD, release.FOURTH, release.LATEST])
 def commit(request):
     return request.param
 

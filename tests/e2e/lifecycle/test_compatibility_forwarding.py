@@ -1,6 +1,6 @@
-"""A pair of the latest release and a pair of this version forward the same requests, except as NEWS says.
+"""A pair of the latest release and a pair of this version forward the same requests.
 
-test_compatibility_behavior.py compares single nodes. After a release, move the new results from INTENDED to RELEASED.
+test_compatibility_behavior.py compares single nodes.
 """
 
 import pytest
@@ -17,21 +17,13 @@ HOSTS = {
     "own-condition": ([POSTS + UP], [UP]), "their-condition": ([UP], [API + POSTS + UP]),
     "guard": ([UP + "max_body = 9;"], [API + UP]),
 }
-# A step, its result in the release and in this version, and words from NEWS
-INTENDED = {
-    "GET own-condition": ("lb-02", 404, "A request that a `match` condition excludes is not forwarded"),
-    "POST their-condition": ("lb-01", "lb-02", "more specific route also wins if it has `match`"),
-    "GET guard": ("lb-01", 503, "gets 503 if no node may serve the most specific route"),
-    "POST guard": ("lb-01", 503, "gets 503 if no node may serve the most specific route"),
-    "dying application": ("lb-02", 502, "`retries` limits the repeats on all nodes together"),
-    "replica": ("lb-02", 503, "A node whose required tracked command fails"),
-}
 RELEASED = {
     "GET healthy": "lb-01", "POST healthy": "lb-01", "GET down": 503, "POST down": 503, "GET equal-condition": 404,
     "POST own-condition": "lb-01", "GET their-condition": "lb-01", "POST equal-condition": "lb-02",
     **{f"{method} {name}": "lb-02" for method in ("GET", "POST")
        for name in ("stopped", "drained", "standby", "paths")},
-    **{step: old for step, (old, _, _) in INTENDED.items()},
+    "GET own-condition": 404, "POST their-condition": "lb-02", "GET guard": 503, "POST guard": 503,
+    "dying application": 502, "replica": 503,
 }
 
 
@@ -64,11 +56,6 @@ def observe(lab):
 def test_a_pair_forwards_as_the_release_does(towns, authority, version):
     with forward_labs(towns, authority) as make:
         lab = make(quic="", applications=applications('health = { type = "none"; }; retries = 0;'))
-        changes = {step: new for step, (_, new, _) in INTENDED.items() if version == "current"}
         for node in lab.nodes if version == "released" else ():
             node.program = str(release.built_tree(release.LATEST) / "aegislb")
-        assert observe(lab) == RELEASED | changes
-
-
-def test_news_lists_the_intended_differences():
-    assert [news for _, _, news in INTENDED.values() if news not in release.news()] == []
+        assert observe(lab) == RELEASED

@@ -17,13 +17,13 @@ from harness.lab import SLOW, inside
 from harness.labs.forward_lab import A, B, CLIENT, forward_labs, route, routes
 from harness.labs.identity_lab import await_responders, machines, until
 from harness.processes import runs_program
-from harness.shared_lab import CLOSED_PORT, USERS, Cluster, site, web
+from harness.shared_lab import CLOSED_PORT, USERS, MixedCluster, site, web
 from harness.town import genkey
 
 BAN, VISITOR = "192.0.2.1/32", "198.51.100.7"
 
 
-@pytest.fixture(params=[release.LATEST])
+@pytest.fixture(params=[release.FOURTH, release.LATEST])
 def released(request):
     return release.built_tree(request.param)
 
@@ -165,24 +165,6 @@ def test_hop_header_is_read_by_the_other_version(mixed_lab):
 
 
 # --- admin.key and shared revisions ---
-
-class MixedCluster(Cluster):
-    """Each machine has its own programs, in a folder with its name."""
-
-    def __enter__(self):
-        super().__enter__()
-        for name in ("aegislb", "aegisctl"):
-            (self.folder / "bin" / name).write_text(f'#!/bin/sh\nexec "/run/bin/$(uname -n)/{name}" "$@"\n')
-        return self
-
-    def install(self, name, tree):
-        folder = self.folder / "bin" / name
-        folder.mkdir(exist_ok=True)
-        release.install(tree, folder)
-        shutil.copy(tree / "aegisctl", folder)
-        for path in (folder, *folder.iterdir()):
-            path.chmod(0o755)
-
 
 def await_history(node, *restores):
     """Wait for the history, and return it. Each argument is the number that a revision restores, the oldest first."""

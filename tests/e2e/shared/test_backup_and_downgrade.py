@@ -17,6 +17,7 @@ STAND_INS = """
 systemctl() { [ "$1" = start ] || service stop TERM; [ "$1" = stop ] || service start; }
 apt() { install /run/package/aegis* /run/bin; sh /run/package/postinst configure newer; }
 """
+NEW_SETTING = "health = { host = false; };"  # the latest release rejects it
 
 
 def commands(page, heading):
@@ -104,13 +105,13 @@ def test_a_downgrade_keeps_the_revision_and_the_connections(pair):
     first, second = pair.nodes
     for node in pair.nodes:
         unpack(node, release.built_tree(release.LATEST))
-    edit(first, "s/servers =/outlier_detection = false; &/")
+    edit(first, f"s/servers =/{NEW_SETTING} &/")
     pair.settle()
     with pair.traffic(VIP, second.address):
         current = second.ask("show version").strip()
         assert downgrade(second) == current
-        assert "outlier_detection: unknown key" in second.run("aegislb -c -f /etc/aegislb.conf").stdout
-        edit(second, "s/outlier_detection = false;//")
+        assert "health.host: found" in second.run("aegislb -c -f /etc/aegislb.conf").stdout
+        edit(second, f"s/{NEW_SETTING}//")
         pair.settle()
         second.output("aegisctl upgrade")
         assert downgrade(first) == second.ask("show version").strip() != current
@@ -123,7 +124,7 @@ def test_a_downgrade_keeps_the_revision_and_the_connections(pair):
 def test_a_downgraded_node_that_rejects_its_revision_loads_a_corrected_one(pair):
     first, second = pair.nodes
     unpack(second, release.built_tree(release.LATEST))
-    edit(first, "s/servers =/forward = false; &/")
+    edit(first, f"s/servers =/{NEW_SETTING} &/")
     pair.settle()
     downgrade(second)
     second.stop()
@@ -131,7 +132,7 @@ def test_a_downgraded_node_that_rejects_its_revision_loads_a_corrected_one(pair)
     pair.await_members()
     wait_until(lambda: "shared_behind" in second.problems(), 60, "the problem")
     assert second.mark() is None
-    edit(second, "s/forward = false;//")
+    edit(second, f"s/{NEW_SETTING}//")
     await_site(second, "base")
 
 

@@ -234,7 +234,7 @@ def test_apply_says_which_nodes_need_a_restart(cluster):
 
 @pytest.mark.long
 def test_a_released_node_takes_the_vip_from_an_incomplete_node_and_is_listed_when_it_is_behind(cluster):
-    tree = release.built_tree(release.LATEST)
+    tree = release.built_tree(release.FOURTH)
     first, old = cluster.start(2)
     old.stop()
     old.path("/run/old").mkdir()

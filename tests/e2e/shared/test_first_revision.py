@@ -373,7 +373,7 @@ def test_join_replaces_the_file_of_each_released_package(first, second):
 def test_a_released_aegisctl_asks_for_an_upgrade_only_for_the_new_token(first, tmp_path):
     first.write(CONF, SMALL)
     new, plain = only_token(first(INIT)), join_tokens(first("aegisctl cluster token"))["both"]
-    released = release.built_tree(release.LATEST) / "aegisctl"
+    released = release.built_tree(release.FOURTH) / "aegisctl"
     join = [released, "cluster", "join", "--no-check", "--dir", tmp_path / "keys"]
     refused = subprocess.run([*join, new], capture_output=True, text=True)
     assert refused.returncode == 1 and "needs a newer aegislb" in refused.stderr and not (tmp_path / "keys").exists()

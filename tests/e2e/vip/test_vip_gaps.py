@@ -6,11 +6,14 @@ import socket
 import struct
 import threading
 import time
+from unittest import mock
 
 import pytest
 
+from harness import release
 from harness.lab import SLOW, assert_within, inside, ip, wait_until
 from harness.labs.network_lab import await_problem, nft, problems
+from harness.processes import runs_program
 from harness.town import GATEWAY, VIP, VIP6
 from harness.wire import client_hello
 
@@ -164,6 +167,22 @@ def test_a_pair_with_a_blocked_port_has_one_holder_and_still_fails_over(cluster,
     assert c.town.wait_owner(vip) is c.standby
     nft(c.town.machine(getattr(c, blocked_on).name), "delete table inet blocked")
     wait_until(lambda: not any(problems(node, "cluster_port_blocked") for node in c.town.running()), what="its end")
+
+
+@pytest.mark.parametrize("released", ["lb-01", "lb-02"], ids=["standby", "owner"])
+def test_mac_addresses_are_exchanged_with_the_latest_release(cluster, released):
+    """Only the announced MAC address tells the peer from any other host."""
+    program = release.built_tree(release.LATEST) / "aegislb"
+
+    def use_release(town):
+        node = town.nodes[released]
+        node.start = mock.patch("harness.town.AEGISLB", str(program))(node.start)
+    c = cluster(prepare=use_release)
+    assert [node.name for node in c.town.running() if runs_program(node, program)] == [released]
+    c.block_port(c.owner)
+    await_problem(c.standby, "cluster_port_blocked", "^lb-02: ", "port 7946")
+    await_problem(c.owner, "cluster_port_blocked", "^lb-01: ", "port 7946")
+    c.check_session()
 
 
 def test_a_standby_that_restarts_behind_a_blocked_port_names_the_port(cluster):

@@ -52,9 +52,9 @@ struct proxy_request {
 	int error;			/* a positive errno */
 	uint32_t interim_bytes;		/* total of the 1xx heads */
 	uint8_t refusals;      /* attempts lost to a stale connection or a refused HTTP/2 stream */
+	uint8_t reuse;	       /* enum config_reuse, of this attempt's connection */
 	bool to_status_page;   /* one attempt at this node's status listener, without a backend */
 	bool has_proxy_header; /* to_server starts with a PROXY header */
-	bool uses_pool;	       /* by the settings with which the connection was opened */
 	bool binds_upstream;   /* the server connection is authenticated as this client */
 	bool replayable;       /* the request can be sent to another server */
 	bool send_broken;      /* the server accepts no more data */

@@ -356,7 +356,8 @@ static void start(struct http_exchange *x, const struct match_input *in,
 	x->route = ROUTE_NONE;
 	http_proxy_attach(x, false);
 	x->handler = &handler;
-	x->proxy->is_hop = x->proxy->uses_pool = true;
+	x->proxy->is_hop = true;
+	x->proxy->reuse = REUSE_ALWAYS;
 	/* A body that is still unread can go to another node if this member declines. */
 	x->proxy->holds_body = !x->request_body.done;
 	x->proxy->binds_upstream = connection_auth_is_used(in->head, in->bytes);

@@ -199,11 +199,10 @@ static struct http2_upstream *find_conn(
 struct http_upstream *http2_upstream_join(struct http_proxy *proxy, uint32_t server,
 	const struct endpoint *to, struct span first, struct http_exchange *x, int *ret_error)
 {
-	const struct config_backend *conf = proxy_backend(x);
-	struct list *candidates = conf->reuse == REUSE_CLIENT
+	struct list *candidates = x->proxy->reuse == REUSE_CLIENT
 					  ? &x->conn->h2c_upstreams
 					  : list_lazy_init(&proxy->pool.servers[server].all);
-	bool exclusive = first.n > 0 || conf->reuse == REUSE_NEVER;
+	bool exclusive = x->proxy->reuse == REUSE_NEVER;
 	struct http2_upstream *s = exclusive ? NULL : find_conn(candidates, server, to);
 	struct http2_upstream_stream *st;
 

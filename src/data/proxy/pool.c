@@ -106,7 +106,7 @@ static bool is_expired(const struct http_upstream *u)
 static inline struct list *idle_list(struct http_proxy *proxy, uint32_t server,
 	const struct endpoint *to, const struct http_exchange *x)
 {
-	if (!x->proxy->is_hop && proxy_backend(x)->reuse == REUSE_CLIENT)
+	if (x->proxy->reuse == REUSE_CLIENT)
 		return &x->conn->idle_upstreams;
 	if (to->follows_host)
 		return list_lazy_init(
@@ -217,7 +217,7 @@ static bool may_close_soon(const struct http_upstream *u, const struct http_exch
 {
 	return mono_reached(loop_now(u->proxy->loop), mono_add_ms(u->idle_since, SURE_IDLE_MS)) &&
 	       u->keep_alive_ms == HTTP_KEEP_ALIVE_UNLIMITED && !u->owner && !x->proxy->is_hop &&
-	       proxy_backend(x)->reuse != REUSE_CLIENT;
+	       x->proxy->reuse != REUSE_CLIENT;
 }
 
 /* Closes pooled connections that have expired, or whose server has changed its address. */

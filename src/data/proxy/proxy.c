@@ -178,11 +178,18 @@ static enum http_proxy_state connect_failed(struct http_exchange *x, int error)
 
 /* --- connecting --- */
 
+/* Returns the current settings of the backend that has just supplied a server. A connection follows these,
+ * like its address and TLS, even if the request began under an earlier configuration. */
+static const struct config_backend *current_backend(const struct http_exchange *x)
+{
+	return loop_snapshot(x->conn->loop)->backends[x->assigned.backend].conf;
+}
+
 /* Tests whether other clients may use the server connection. A connection that sent a PROXY header
  * belongs to one client. */
 static bool may_share(const struct http_exchange *x)
 {
-	return proxy_backend(x)->proxy_protocol == PROXY_OFF;
+	return current_backend(x)->proxy_protocol == PROXY_OFF;
 }
 
 static struct span proxy_header(struct http_exchange *x, uint8_t header[PROXYPROTO_WRITE_MAX])
@@ -194,7 +201,7 @@ static struct span proxy_header(struct http_exchange *x, uint8_t header[PROXYPRO
 		return span_of(NULL, 0);
 	if (c->local.family == AF_UNSPEC)
 		link_local(&c->link, &c->local);
-	return span_of(header, proxy_header_write(header, proxy_backend(x)->proxy_protocol,
+	return span_of(header, proxy_header_write(header, current_backend(x)->proxy_protocol,
 				       &c->client, &c->local, &tlvs));
 }
 
@@ -248,12 +255,12 @@ static int begin_connect(struct http_exchange *x)
 
 	p->sent = 0;
 	p->send_broken = p->has_slow_handshake = p->acknowledged = false;
-	p->uses_pool = may_share(x) && proxy_backend(x)->reuse != REUSE_NEVER;
+	p->reuse = may_share(x) ? current_backend(x)->reuse : REUSE_NEVER;
 	drop_proxy_header(x);
 	if (to.tls && to.tls->follows_host)
 		server_name_follow_host(x, &to);
 	/* A request that failed on a pooled connection is sent on a new one. */
-	if (p->uses_pool && !p->is_http2 && p->refusals == 0)
+	if (p->reuse != REUSE_NEVER && !p->is_http2 && p->refusals == 0)
 		p->upstream = http_pool_take(
 			proxy_of(x), x->assigned.server_id, &to, !can_be_sent_twice(x), x);
 	if (p->upstream)
@@ -424,7 +431,7 @@ static enum http_proxy_state finish(struct http_exchange *x)
 
 	if (!whole)
 		x->closes = true;
-	leave(x, whole && x->proxy->response_keeps_alive && x->proxy->uses_pool);
+	leave(x, whole && x->proxy->response_keeps_alive && x->proxy->reuse != REUSE_NEVER);
 	return HTTP_PROXY_DONE;
 }
 
@@ -677,6 +684,7 @@ void http_proxy_attach(struct http_exchange *x, bool is_h2c)
 		.dispatch = {.dispatcher = proxy_of(x)->dispatcher,
 			.assigned = &x->assigned,
 			.resume = on_resume},
+		.reuse = REUSE_NEVER,
 		.replayable = true,
 	};
 	set_protocol(x, is_h2c);

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 enum {
-	GENERATIONS_MAX = 64, /* alive at the same time */
+	GENERATIONS_MAX = 255, /* alive at the same time; a pin is one byte */
 	GENERATION_NO_BACKEND = UINT16_MAX,
 };
 

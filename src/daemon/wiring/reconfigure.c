@@ -43,9 +43,8 @@ static struct generation *new_generation(struct subsystems *s, struct config *co
 		return generation_new(s->process->generations, config, s->why, sizeof(s->why));
 	snprintf(s->why, sizeof(s->why),
 		"%u earlier configurations are still in use by connections of removed "
-		"listeners or routes: close them (see \"show sess\") or wait; requests that await "
-		"their "
-		"response count too",
+		"listeners or routes: close them (see \"show sess\") or wait; "
+		"an unanswered request also keeps its configuration",
 		s->process->generations->n_alive);
 	return NULL;
 }

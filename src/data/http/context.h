@@ -37,6 +37,7 @@ struct http {
 	struct list free;		/* unused connection structs */
 	uint32_t open;
 	uint32_t renew_left; /* connections not yet visited since a reload */
+	bool wants_renewal;  /* see http_reload_note_response() */
 	bool idle_may_stay;  /* while draining, idle clients may send one more request */
 	uint64_t date_second;
 	char date[HTTP_DATE_MAX];

@@ -6,11 +6,16 @@
 #ifndef DATA_HTTP_RELOAD_H
 #define DATA_HTTP_RELOAD_H
 
-#include <stdbool.h>
-
-struct http_exchange;
+#include "data/http/exchange.h"
 
 /* Applies the newest configuration to a request. Returns false if on_removed ends it. */
 bool http_reload_exchange(struct http_exchange *x);
+
+/* Asks for another pass over the connections if a response begins after a reload. */
+static inline void http_reload_note_response(const struct http_exchange *x)
+{
+	if (x->pin != x->conn->loop->pins.newest)
+		x->conn->http->wants_renewal = true;
+}
 
 #endif

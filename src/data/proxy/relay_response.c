@@ -1,6 +1,7 @@
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/hop.h"
+#include "data/http/reload.h"
 #include "data/http/sample.h"
 #include "data/proxy/connection_auth.h"
 #include "data/proxy/head_writer.h"
@@ -264,6 +265,7 @@ static enum http_relay_state take_head(struct http_exchange *x)
 	x->status = reply.status;
 	x->proxy->holds_body = false;
 	http_account_first_byte(x);
+	http_reload_note_response(x);
 	if (x->hop)
 		hop_note_response(x);
 	if (x->received)

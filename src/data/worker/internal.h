@@ -27,6 +27,7 @@ struct worker {
 	struct mailbox *mailbox;
 	struct watch mail;
 	struct timer trim;    /* returns unused buffers to the system */
+	struct timer renewal; /* starts another pass for responses that began after a reload */
 	struct timer shed;    /* set while memory is tight */
 	bool stopping;	      /* leave the loop */
 	bool drained;	      /* WORKER_EVENT_DRAINED was sent */

@@ -62,7 +62,8 @@ void worker_reload_begin(struct worker *w)
 {
 	conn_table_walk_begin(&w->streams.conns);
 	w->http->renew_left = w->http->open;
-	w->renews_quic = true;
+	w->http->wants_renewal = false;
+	w->renews = w->renews_quic = true;
 }
 
 bool worker_reload_step(struct worker *w)

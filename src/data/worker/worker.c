@@ -9,7 +9,8 @@
 #include <sys/resource.h>
 
 enum {
-	TRIM_MS = 100, /* interval between releases of unused buffers */
+	TRIM_MS = 100,	   /* interval between releases of unused buffers */
+	RENEWAL_MS = 1000, /* a response that lasts this long may be a stream */
 	PIPES_MAX = 256,
 	PIPES_SHARE = 16, /* cached pipes use at most 1/16 of the descriptors */
 };
@@ -23,6 +24,17 @@ static void trim_later(struct worker *w)
 static void on_trim(struct timer *t)
 {
 	buffers_trim(&container_of(t, struct worker, trim)->loop.buffers);
+}
+
+static void renew_later(struct worker *w)
+{
+	if (w->http->wants_renewal && !timer_is_set(&w->renewal))
+		loop_set_timer(&w->loop, &w->renewal, mono_add_ms(loop_now(&w->loop), RENEWAL_MS));
+}
+
+static void on_renewal(struct timer *t)
+{
+	worker_reload_begin(container_of(t, struct worker, renewal));
 }
 
 static void use_room(struct worker *w)
@@ -59,7 +71,6 @@ static void adopt_generation(struct worker *w)
 
 	loop_adopt_generation(loop);
 	worker_reload_begin(w);
-	w->renews = true;
 	loop->memory.credit = 0; /* the limit may have changed */
 	loop->memory.shed_at = 0;
 	loop->memory.is_full = false;
@@ -135,6 +146,7 @@ static bool init_loop(struct loop *loop, const struct worker_setup *setup)
 static bool init(struct worker *w, const struct worker_setup *setup)
 {
 	timer_init(&w->trim, on_trim);
+	timer_init(&w->renewal, on_renewal);
 	shedding_init(w);
 	if (!init_loop(&w->loop, setup))
 		return false;
@@ -261,6 +273,7 @@ void worker_iterate(struct worker *w)
 		w->renews = worker_reload_step(w);
 	memory_watch_check(&w->loop.memory, &w->loop, 0);
 	worker_report_drained(w);
+	renew_later(w);
 	trim_later(w);
 	count_iteration(w);
 	clear_caches(&w->loop);

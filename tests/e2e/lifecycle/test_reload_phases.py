@@ -206,6 +206,32 @@ def test_a_trusted_proxys_request_keeps_its_listener(authority, tmp_path, has_be
         assert "listener=https " in bed.until(bed.balancer.access_log, "the access log")[0]
 
 
+PLAIN = """backends = ( { name = "app"; health = "off"; servers = ["ADDRESS:9001"]; } );
+    listeners = ( { name = "http"; mode = "http"; bind = ["*:80"]; routes = ( { backend = "app"; } ); } );"""
+
+
+def test_long_polls_allow_reloads_and_let_go_when_they_become_streams(authority, tmp_path):
+    with loopback_namespace() as namespace, Testbed(namespace, authority, tmp_path, PLAIN) as bed:
+        for _ in range(100):
+            bed.connect("http", 80).request("/")
+            bed.server_with_request().next_message()
+            assert bed.balancer.ask("reload").strip() == ""
+        for server in bed.servers:
+            server.send_head("HTTP/1.1 200 OK", [("content-type", "text/event-stream")])
+        bed.until(lambda: "\nconfigurations: 1\n" in bed.balancer.ask("show activity"), "one configuration")
+        bed.until(lambda: all(client.status == 200 and not client.eof for client in bed.clients), "the streams")
+
+
+def test_a_retry_connects_as_the_current_servers_expect(authority, tmp_path):
+    with loopback_namespace() as namespace, Testbed(namespace, authority, tmp_path, PLAIN) as bed:
+        bed.connect("http", 80).request("/")
+        server, conf = bed.server_with_request(), bed.balancer.conf
+        conf.write_text(conf.read_text().replace('health = "off";', 'health = "off"; proxy_protocol = "v1";'))
+        assert bed.balancer.ask("reload").strip() == ""
+        server.close()
+        assert bed.server_with_request().headers[":path"] == "TCP4"  # the second word of the PROXY line
+
+
 def test_unread_error_of_a_request_that_failed_on_both_nodes(towns, authority):
     """The request holds the middleware of its local attempt until the client has read the error."""
     with PhasesLab(towns, authority, "forwarded") as lab:
@@ -233,7 +259,7 @@ def test_unread_error_of_a_request_that_failed_on_both_nodes(towns, authority):
 
 @pytest.mark.parametrize("way", ["http1", "trusted_proxy", "forwarded"])
 def test_websockets_and_event_streams_survive_200_reloads(towns, authority, way):
-    """Some begin under each of the first 70 configurations, of which only 63 could be alive together."""
+    """One begins under each of the first 70 configurations."""
     with PhasesLab(towns, authority, way) as lab:
         lab.start()
         running = []

@@ -82,6 +82,7 @@ def localize(text, pem):
         if group.pop("members", None):
             group["servers"] = ['"first"', '"second"']
         if "servers" in group:
+            group["outlier_detection"] = "false"  # with it, timing decides which server follows a failure
             group["servers"] = [server | {"address": local(server["address"])} if isinstance(server, dict)
                                 else local(server) for server in as_list(group["servers"])]
         if "url" in group:

@@ -147,6 +147,7 @@ enum http_step handshake_tls(struct http_conn *c)
 
 		if (!link_secure(&c->link, c->loop, &at, first))
 			return http_conn_finish(c, END_NO_MEMORY);
+		tls_set_local(c->link.tls, &c->local);
 		http_buffer_drop(http_conn_pool(c), &c->in);
 	}
 	switch (link_handshake(&c->link, &reason)) {

@@ -16,6 +16,8 @@ static bool start(struct conn *c)
 		loop, &at, conn_fd(c, CLIENT), span_of(hello_bytes(c->hello), c->hello->len));
 	if (!client->tls)
 		return false;
+	if (c->hello->has_local)
+		tls_set_local(client->tls, &c->hello->local);
 	tls_readable(client->tls, client->ended || client->failed);
 	c->hello->len = c->hello->raw_len = 0;
 	c->opaque = true;

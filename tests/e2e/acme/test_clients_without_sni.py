@@ -58,3 +58,9 @@ def test_the_file_is_presented_at_other_addresses_over_http3(start, tmp_path):
 def test_without_a_file_the_address_works_behind_nat(start):
     start(has_file=False)
     assert names(OTHER) == [LISTED]
+
+
+def test_a_proxy_header_names_the_address(start):
+    start('accept_proxy = ["127.0.0.9"];')
+    for arrives_at, connected_to, name in (OTHER, LISTED, LISTED), (LISTED, OTHER, "a.test"):
+        assert names(arrives_at, "127.0.0.9", f"PROXY TCP4 192.0.2.1 {connected_to} 1 443\r\n") == [name]

@@ -41,6 +41,17 @@ static bool is_exposed(const struct stat *dir)
 	return dir->st_uid != 0 || (dir->st_mode & (S_IWGRP | S_IWOTH));
 }
 
+/* With protected_hardlinks, a user can link only a file that it can already read and write. */
+static bool may_be_planted_hard_link(const struct stat *dir, const struct stat *entry)
+{
+	char value[4];
+
+	if (S_ISDIR(entry->st_mode) || entry->st_nlink <= 1)
+		return false;
+	textfile_read_start("/proc/sys/fs/protected_hardlinks", 0, value, sizeof(value));
+	return dir->st_uid != 0 || value[0] != '1';
+}
+
 static bool stop_at_planted_link(void *arg, const struct stat *dir, const struct stat *entry)
 {
 	struct finding *f = arg;
@@ -53,7 +64,7 @@ static bool stop_at_planted_link(void *arg, const struct stat *dir, const struct
 	if (S_ISLNK(entry->st_mode) && entry->st_uid != 0)
 		f->other = entry->st_uid;
 	f->has_link = S_ISLNK(entry->st_mode) ? dir->st_uid != 0 || entry->st_uid != 0
-					      : entry->st_nlink > 1;
+					      : may_be_planted_hard_link(dir, entry);
 	return !f->has_link;
 }
 
@@ -79,7 +90,7 @@ static int open_unlinked(int dir, const struct stat *owner, const char *name, in
 		fd = open_as(owner->st_uid, owner->st_gid, dir, name, flags | O_NOFOLLOW);
 	if (fd < 0)
 		fd = openat(dir, name, flags | O_NOFOLLOW, FILE_MODE);
-	if (fd >= 0 && (fstat(fd, &st) < 0 || (!S_ISDIR(st.st_mode) && st.st_nlink > 1)))
+	if (fd >= 0 && (fstat(fd, &st) < 0 || may_be_planted_hard_link(owner, &st)))
 		return refuse(fd);
 	return fd;
 }
@@ -171,6 +182,7 @@ bool guarded_make_dir(const char *path, mode_t mode, uid_t user, gid_t group)
 
 struct protection {
 	uid_t trusted;
+	uid_t suspect;	   /* if not 0, every other user is trusted */
 	bool is_last_open; /* others can write the last entry */
 };
 
@@ -181,12 +193,25 @@ static bool is_from_sudo(const char *variable, unsigned long id)
 	return value && strtoul(value, NULL, 10) == id;
 }
 
-static bool is_open_to_others(const struct stat *st)
+static bool is_trusted_user(const struct protection *p, uid_t uid)
 {
-	bool is_own_group =
-		st->st_gid == 0 || st->st_gid == getegid() || is_from_sudo("SUDO_GID", st->st_gid);
+	if (p->suspect != 0)
+		return uid != p->suspect;
+	return uid == 0 || uid == geteuid() || uid == p->trusted || is_from_sudo("SUDO_UID", uid);
+}
 
-	return !S_ISLNK(st->st_mode) && (st->st_mode & (S_IWOTH | (is_own_group ? 0 : S_IWGRP)));
+static bool is_trusted_group(const struct protection *p, gid_t gid)
+{
+	if (p->suspect != 0)
+		return !rights_may_have_group(p->suspect, gid);
+	return gid == 0 || gid == getegid() || is_from_sudo("SUDO_GID", gid);
+}
+
+static bool is_open_to_others(const struct protection *p, const struct stat *st)
+{
+	return !S_ISLNK(st->st_mode) &&
+	       ((st->st_mode & S_IWOTH) ||
+		       ((st->st_mode & S_IWGRP) && !is_trusted_group(p, st->st_gid)));
 }
 
 /* Links there lead wherever a process wants. */
@@ -203,19 +228,28 @@ static bool stop_at_other_user(void *arg, const struct stat *dir, const struct s
 	struct protection *p = arg;
 
 	if (!entry || is_in_proc(dir) ||
-		(is_open_to_others(dir) && !((dir->st_mode & S_ISVTX) && S_ISDIR(entry->st_mode))))
+		(is_open_to_others(p, dir) &&
+			!((dir->st_mode & S_ISVTX) && S_ISDIR(entry->st_mode))))
 		return false;
-	p->is_last_open = is_open_to_others(entry);
-	return entry->st_uid == 0 || entry->st_uid == geteuid() || entry->st_uid == p->trusted ||
-	       is_from_sudo("SUDO_UID", entry->st_uid);
+	p->is_last_open = is_open_to_others(p, entry);
+	return is_trusted_user(p, entry->st_uid);
 }
 
-bool guarded_is_protected(const char *path, uid_t trusted)
+static bool is_protected(const char *path, struct protection p)
 {
-	struct protection p = {.trusted = trusted};
 	char name[NAME_MAX + 1];
 	int dir = path[0] == '/' ? paths_walk(path, stop_at_other_user, &p, name) : -1;
 
 	close_quietly(dir);
 	return dir >= 0 && !p.is_last_open;
+}
+
+bool guarded_is_protected(const char *path, uid_t trusted)
+{
+	return is_protected(path, (struct protection){.trusted = trusted});
+}
+
+bool guarded_is_protected_from(const char *path, uid_t user)
+{
+	return is_protected(path, (struct protection){.suspect = user});
 }

@@ -27,4 +27,7 @@ bool guarded_make_dir(const char *path, mode_t mode, uid_t user, gid_t group);
  * can change it or where it leads. */
 bool guarded_is_protected(const char *path, uid_t trusted);
 
+/* Does the same, but trusts everyone except `user` and its groups. For root, it trusts nobody more. */
+bool guarded_is_protected_from(const char *path, uid_t user);
+
 #endif

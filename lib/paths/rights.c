@@ -26,6 +26,22 @@ uid_t rights_find_user(const char *name)
 	return user ? user->pw_uid : (uid_t)-1;
 }
 
+bool rights_may_have_group(uid_t uid, gid_t gid)
+{
+	struct passwd entry, *user = NULL;
+	gid_t groups[RIGHTS_GROUPS_MAX];
+	int n = RIGHTS_GROUPS_MAX;
+	char buf[ACCOUNT_SIZE];
+
+	getpwuid_r(uid, &entry, buf, sizeof(buf), &user);
+	if (!user || getgrouplist(user->pw_name, user->pw_gid, groups, &n) < 0)
+		return true;
+	for (int i = 0; i < n; i++)
+		if (groups[i] == gid)
+			return true;
+	return false;
+}
+
 bool rights_assume(uid_t uid, gid_t gid, struct rights *ret_before)
 {
 	struct passwd entry, *user = NULL;

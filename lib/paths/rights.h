@@ -15,6 +15,9 @@ struct rights {
 /* Returns the ID of a user, or -1 for NULL or an unknown name. */
 uid_t rights_find_user(const char *name);
 
+/* Returns whether the user is a member of the group, or its groups are unknown. */
+bool rights_may_have_group(uid_t uid, gid_t gid);
+
 /* Takes on the user and its groups. `gid` is the group of new files, or -1 for the user's own. Returns
  * false if the process may not switch users. Call rights_restore() in either case. */
 bool rights_assume(uid_t uid, gid_t gid, struct rights *ret_before);

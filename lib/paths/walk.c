@@ -34,8 +34,11 @@ static int open_entry(int dir, const char *name)
 {
 	struct statfs fs;
 	bool is_proc = fstatfs(dir, &fs) == 0 && fs.f_type == PROC_SUPER_MAGIC;
+	int flags = LOOK | (is_proc ? 0 : O_NOFOLLOW);
+	/* O_PATH triggers an automount only together with O_DIRECTORY. */
+	int fd = openat(dir, name, flags | O_DIRECTORY);
 
-	return openat(dir, name, LOOK | (is_proc ? 0 : O_NOFOLLOW));
+	return fd < 0 && errno == ENOTDIR ? openat(dir, name, flags) : fd;
 }
 
 /* The functions below return 0 or an errno. */

@@ -101,3 +101,21 @@ def test_a_log_behind_a_link_keeps_its_owner(node):
     configure(node, f'log = {{ access = "{STATE}/link/other.log"; }};')
     node.output(f"install -m 666 /dev/null /run/other.log; ln -s /run {STATE}/link; {START}")
     assert node.path("/run/other.log").stat().st_uid == 0
+
+
+UBUNTU = "chgrp adm /var/log; chmod 775 /var/log"
+
+
+@pytest.mark.parametrize("setup, log", [
+    (UBUNTU, "/var/log/lb.log"),
+    (f"{UBUNTU}; touch /var/log/lb.log; ln /var/log/lb.log /var/shipped", "/var/log/lb.log"),
+    (f"{UBUNTU}; mv /var/log/aegislb /run/logs; ln -s /run/logs /var/log/aegislb", "/var/log/aegislb/lb.log"),
+    ("ln -s ../run /var/run; mkfifo /run/aegislb/log", "/var/run/aegislb/log"),
+    (f"mv {STATE} /run/state; ln -s /run/state {STATE}", "/dev/stdout"),
+], ids=["group's directory", "hard link", "another mount", "FIFO", "standard output"])
+def test_roots_own_links_keep_working(node, setup, log):
+    if "shipped" in setup and node.output("cat /proc/sys/fs/protected_hardlinks") != "1\n":
+        pytest.skip("any user can make a hard link here")
+    configure(node, f'log = {{ access = "{log}"; }};')
+    node.output(f"{setup}; {DAEMON} -c; {START}")
+    assert "cannot" not in node.log()

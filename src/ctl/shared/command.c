@@ -182,22 +182,20 @@ static enum session_result submit(const struct request *q, const struct revision
 
 /* Tests whether an apply would change nothing, and reports that. Repeated applies would otherwise push real
  * changes out of the history. A new TLS key counts as a change, so that keys can be replaced. So does an
- * admin key that was added after the signer's. An earlier one does not, or two machines would take turns. If this
- * node no longer lists the signer, load_active() leaves the content empty. */
+ * admin key that has not signed yet. Any other does not, or two machines would take turns. If this node no longer
+ * lists the signer, load_active() leaves the content empty. */
 static bool is_active_already(const struct request *q, const struct revision_content *c)
 {
 	const struct session *s = &q->session;
 	struct revision_content same;
 
 	if (q->is_dry_run || q->signs_again || !changes_are_none(&q->content, c) ||
-		trust_position(&s->trust, &s->admin.public) >
-			trust_position(&s->trust, &q->active->signer) ||
 		q->active->is_encrypted != wants_encryption(q, c) ||
 		revision_open(q->active, s->keys, s->n_keys > 0, &same))
 		return false;
 	revision_content_release(&same);
 	/* The same files are applied again if a node lacks them, or to end the report of a lost edit. */
-	if (!session_is_settled(s))
+	if (!session_is_settled(s) || !session_key_has_signed(s, q->active))
 		return false;
 	printf("No changes. Revision %u of %s is active.\n", q->active->header.number,
 		s->next.name);
@@ -458,7 +456,7 @@ static bool run_export(struct request *q)
 				: "");
 		return false;
 	}
-	if (s->trust.admins.n > 0 && trust_position(&s->trust, &q->active->signer) == 0)
+	if (s->trust.admins.n > 0 && !trust_lists(&s->trust, &q->active->signer))
 		fputs("warning: the revision is signed with a key that is not in "
 		      "cluster.admin_keys\n",
 			stderr);

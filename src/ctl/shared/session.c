@@ -8,6 +8,7 @@
 #include "ctl/cluster/own_file.h"
 #include "paths/paths.h"
 #include "rollout/reason.h"
+#include "rollout/records.h"
 
 #include <jansson.h>
 #include <sodium.h>
@@ -170,12 +171,19 @@ bool session_open(const char *socket, const char *name, const char *key_file, st
 {
 	char file[PATH_MAX], own[REVISION_NAME_SIZE];
 
-	/* The daemon could have a file signed for the nodes of another name. */
-	if (!name && text_eq(socket, PATHS_SYSTEM_SOCKET) &&
-		own_file_shared_name(own_file_default(PATHS_CLUSTER_DIR, file), own))
-		name = own;
 	*ret = (struct session){.socket = socket};
-	return open_session(name, key_file, true, ret);
+	if (!open_session(name, key_file, true, ret))
+		return false;
+	/* The daemon could have a file signed for the nodes of another name. So could an unused file. */
+	if (name || !text_eq(socket, PATHS_SYSTEM_SOCKET) ||
+		!own_file_shared_name(own_file_default(PATHS_CLUSTER_DIR, file), own) ||
+		text_eq(own, ret->next.name))
+		return true;
+	fprintf(stderr,
+		"aegisctl: the daemon uses the shared configuration %s, but %s has %s; give the "
+		"NAME\n",
+		ret->next.name, file, own);
+	return false;
 }
 
 bool session_open_to_read(
@@ -206,7 +214,7 @@ bool session_name_exists(const char *socket, const char *name)
 bool session_trusts(const struct session *s, const struct revision *r)
 {
 	return admin_public_is_in(&r->signer, &s->admin.public, 1) ||
-	       trust_position(&s->trust, &r->signer) > 0;
+	       trust_lists(&s->trust, &r->signer);
 }
 
 bool session_has_parent(const struct session *s)
@@ -257,6 +265,25 @@ struct revision *session_fetch(const struct session *s, const char *which)
 	free(text);
 	free(bytes);
 	return error ? NULL : r;
+}
+
+bool session_key_has_signed(const struct session *s, const struct revision *newest)
+{
+	const struct session quiet = {.socket = s->socket, .next = s->next, .is_quiet = true};
+	bool has_signed = admin_public_is_in(&newest->signer, &s->admin.public, 1);
+	struct revision_id id = newest->header.parent;
+	char text[ID_TEXT_SIZE];
+
+	for (size_t n = 1; !has_signed && n < ROLLOUT_KEPT_MAX; n++) {
+		struct revision *r = session_fetch(&quiet, id_text(&id, text));
+
+		if (!r)
+			break;
+		has_signed = admin_public_is_in(&r->signer, &s->admin.public, 1);
+		id = r->header.parent;
+		revision_free(r);
+	}
+	return has_signed;
 }
 
 bool session_is_settled(const struct session *s)

@@ -33,6 +33,9 @@ bool session_name_exists(const char *socket, const char *name);
 /* Returns whether the session's own key or one of this node's admin keys has signed the revision. */
 bool session_trusts(const struct session *s, const struct revision *r);
 
+/* Returns whether the session's own key has signed this revision, or an ancestor that the nodes still keep. */
+bool session_key_has_signed(const struct session *s, const struct revision *newest);
+
 /* Returns whether the shared configuration has a revision. */
 bool session_has_parent(const struct session *s);
 

@@ -5,10 +5,12 @@
 #include "base/escape.h"
 #include "ctl/cluster/admin_keys.h"
 #include "ctl/cluster/own_file.h"
-#include "ctl/conf_tokens.h"
+#include "ctl/shared/key_settings.h"
 #include "paths/guarded.h"
 #include "paths/paths.h"
+#include "paths/rights.h"
 
+#include <glob.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,68 +56,121 @@ static bool is_same_file(const char *a, const char *b)
 	return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
-static bool accepts(const struct trust_request *q, const char *path)
+/* This suffices only for a path that the daemon did not choose, or it could name an accomplice's. */
+static bool is_protected_from_daemon(const struct trust_request *q, const char *path)
 {
-	if (is_protected(q, path))
+	uid_t service = rights_find_user("aegislb");
+	struct stat st;
+
+	return lstat(q->socket, &st) == 0 && S_ISSOCK(st.st_mode) &&
+	       (st.st_uid == 0 || guarded_is_protected_from(path, st.st_uid)) &&
+	       guarded_is_protected_from(path, service != (uid_t)-1 ? service : st.st_uid);
+}
+
+struct search {
+	const struct trust_request *request;
+	bool is_system; /* it began in the default directory, not in one that the daemon named */
+	char ignored[PATH_MAX]; /* the first path that was refused */
+	struct key_settings found;
+};
+
+static bool accepts(void *arg, const char *path)
+{
+	struct search *s = arg;
+
+	if (is_protected(s->request, path) ||
+		(s->is_system && is_protected_from_daemon(s->request, path)))
 		return true;
-	if (access(path, F_OK) == 0)
-		warn_ignored(q, path, "another user can change it or a directory above it");
+	if (!s->ignored[0] && access(path, F_OK) == 0)
+		snprintf(s->ignored, sizeof(s->ignored), "%s", path);
 	return false;
 }
 
-/* Takes the file's cluster.tls_keys if the daemon uses that one. */
-static void find_tls_keys(
-	const struct trust_request *q, const char *file, struct span text, struct trust *t)
+static bool is_same_list(const struct admin_list *a, const struct admin_list *b)
 {
-	struct conf_tokens tokens = {.rest = text};
-	char buf[PATH_MAX], path[PATH_MAX];
-	struct conf_token token;
-
-	while (q->tls_keys && conf_next_token(&tokens, &token))
-		if (token.kind == CONF_STRING && conf_is_one_of(token.key, " tls_keys ") &&
-			snprintf(path, sizeof(path), "%s/%.*s",
-				token.text.p[0] == '/' ? "" : dir_of(file, buf), (int)token.text.n,
-				(const char *)token.text.p) < PATH_MAX &&
-			is_same_file(path, q->tls_keys))
-			memcpy(t->tls_keys, path, strlen(path) + 1);
+	return a->n == b->n && memcmp(a->keys, b->keys, a->n * sizeof(*a->keys)) == 0;
 }
 
-/* Returns whether the file lists admin keys. */
-static bool read_file(const struct trust_request *q, const char *path, struct trust *t)
+/* The node's own file may have any name. If the lists differ, one may be a copy that has a removed key. */
+static void read_other_files(struct search *s, const char *dir)
 {
-	struct textfile f;
+	struct key_settings first = {0};
+	char pattern[PATH_MAX + 16];
+	glob_t files = {0};
+	bool agree;
 
-	if (!accepts(q, path) ||
-		textfile_read(path, REVISION_CONTENT_MAX, TEXTFILE_NORMALIZE, &f) != 0)
-		return false;
-	admin_list_read(span_of(f.text, f.size), &t->admins);
-	t->admins.setting = (struct span){0};
-	find_tls_keys(q, path, span_of(f.text, f.size), t);
-	textfile_release(&f);
-	return t->admins.n > 0;
+	snprintf(pattern, sizeof(pattern), "%s/*.conf", dir);
+	agree = glob(pattern, 0, NULL, &files) == 0;
+	for (size_t i = 0; agree && i < files.gl_pathc; i++) {
+		struct key_settings next = {0};
+
+		if (!key_settings_read(files.gl_pathv[i], accepts, s, &next))
+			continue;
+		if (first.admins.n == 0)
+			first = next;
+		agree = is_same_list(&first.admins, &next.admins);
+	}
+	globfree(&files);
+	if (agree && first.admins.n > 0)
+		s->found = first;
 }
 
 /* As in the daemon, a cluster group in the node's own file takes precedence. */
-static bool read_settings(const struct trust_request *q, const char *dir, struct trust *t)
+static void read_settings(struct search *s, const char *dir)
 {
-	char own[PATH_MAX], conf[PATH_MAX + 16];
+	char own[PATH_MAX], conf[PATH_MAX + 16], key[PATH_MAX + 16];
 
 	snprintf(conf, sizeof(conf), "%s/cluster.conf", dir);
-	return read_file(q, own_file_default(dir, own), t) || read_file(q, conf, t);
+	snprintf(key, sizeof(key), "%s/" ADMIN_KEY_FILE, dir);
+	if (!key_settings_read(own_file_default(dir, own), accepts, s, &s->found) &&
+		!key_settings_read(conf, accepts, s, &s->found) && !s->ignored[0] &&
+		(s->is_system || access(key, F_OK) == 0))
+		read_other_files(s, dir);
+}
+
+/* Chooses the key directory, and returns the search whose settings count. */
+static const struct search *choose(
+	struct search *system, struct search *named, char ret_dir[PATH_MAX])
+{
+	const struct trust_request *q = system->request;
+	char buf[PATH_MAX], configured_buf[PATH_MAX];
+	const char *dir = q->keys ? dir_of(q->keys, buf) : PATHS_CLUSTER_DIR;
+	const char *configured = dir_of(system->found.keys, configured_buf);
+
+	if (!q->keys || is_same_file(dir, PATHS_CLUSTER_DIR)) {
+		dir = PATHS_CLUSTER_DIR;
+	} else if (accepts(named, dir)) {
+		read_settings(named, dir);
+	} else if (is_same_file(dir, configured) && accepts(system, configured)) {
+		dir = configured;
+		named->ignored[0] = '\0';
+	} else {
+		dir = PATHS_CLUSTER_DIR;
+	}
+	snprintf(ret_dir, PATH_MAX, "%s", dir);
+	return named->found.admins.n > 0 ? named : system;
 }
 
 void trust_find(const struct trust_request *q, struct trust *ret)
 {
+	struct search system = {.request = q, .is_system = true}, named = {.request = q};
+	const struct search *chosen;
+	const char *ignored;
 	char buf[PATH_MAX];
-	const char *dir = q->keys ? dir_of(q->keys, buf) : NULL;
-	bool is_default = !dir || is_same_file(dir, PATHS_CLUSTER_DIR) || !accepts(q, dir);
 
 	*ret = (struct trust){0};
-	snprintf(ret->dir, sizeof(ret->dir), "%s", is_default ? PATHS_CLUSTER_DIR : dir);
-	if (!read_settings(q, ret->dir, ret) && !is_default)
-		read_settings(q, PATHS_CLUSTER_DIR, ret);
-	if (!q->tls_keys || ret->tls_keys[0])
+	read_settings(&system, PATHS_CLUSTER_DIR);
+	chosen = choose(&system, &named, ret->dir);
+	ret->admins = chosen->found.admins;
+	ignored = named.ignored[0] ? named.ignored : chosen->ignored;
+	if (ignored[0])
+		warn_ignored(q, ignored, "another user can change it or a directory above it");
+	if (!q->tls_keys)
 		return;
+	if (is_same_file(chosen->found.tls_keys, q->tls_keys)) {
+		memcpy(ret->tls_keys, chosen->found.tls_keys, sizeof(ret->tls_keys));
+		return;
+	}
 	/* A balancer could otherwise have a revision encrypted with a key that it has, such as cluster.key. */
 	if (is_own_daemon(q) ||
 		(text_ends(q->tls_keys, "/tls.key") && is_protected(q, dir_of(q->tls_keys, buf))))
@@ -124,10 +179,7 @@ void trust_find(const struct trust_request *q, struct trust *ret)
 		warn_ignored(q, q->tls_keys, "cluster.conf does not name it as tls_keys");
 }
 
-size_t trust_position(const struct trust *t, const struct admin_public *key)
+bool trust_lists(const struct trust *t, const struct admin_public *key)
 {
-	for (size_t i = 0; i < t->admins.n; i++)
-		if (admin_public_is_in(key, &t->admins.keys[i], 1))
-			return i + 1;
-	return 0;
+	return admin_public_is_in(key, t->admins.keys, t->admins.n);
 }

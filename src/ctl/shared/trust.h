@@ -23,7 +23,7 @@ struct trust {
 /* Falls back to the default directory if the daemon's cannot be trusted. */
 void trust_find(const struct trust_request *q, struct trust *ret);
 
-/* Returns the position of a key in cluster.admin_keys, from 1, or 0 if it is not listed. */
-size_t trust_position(const struct trust *t, const struct admin_public *key);
+/* Returns whether cluster.admin_keys has the key. */
+bool trust_lists(const struct trust *t, const struct admin_public *key);
 
 #endif

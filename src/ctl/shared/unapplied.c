@@ -103,7 +103,7 @@ static void check_files(
 		fputs(" " SOURCES_CHANGED_TEXT "\n", stderr);
 		sodium_bin2hex(hex, sizeof(hex), (const uint8_t *)path, strlen(path));
 	}
-	if (trust_position(&s->trust, &r->signer) > 0)
+	if (trust_lists(&s->trust, &r->signer))
 		free(tell(s->socket, hex));
 }
 

@@ -134,9 +134,11 @@ def add_second_key(operator, text):
     return first
 
 
-def test_an_unchanged_apply_with_a_new_admin_key_lets_the_old_one_be_revoked(operator):
+@pytest.mark.parametrize("order", [r"\1, \2", r"\2, \1"], ids=["listed last", "listed first"])
+def test_an_unchanged_apply_with_a_new_admin_key_lets_the_old_one_be_revoked(operator, order):
     text, old = SITE % ("one", "users"), ["--key", operator.folder / "first.key"]
     first = add_second_key(operator, text)
+    (operator.node.etc / "cluster.conf").write_text(re.sub('("admin1-.*"), ("admin1-.*")', order, trusted(operator)))
     assert "Revision 2 of web is active" in operator.apply(text)
     operator.settle()
     assert re.match("No changes.*\n.*--sign-again", operator.apply(text, *old))
@@ -145,6 +147,15 @@ def test_an_unchanged_apply_with_a_new_admin_key_lets_the_old_one_be_revoked(ope
     operator.run("reload")
     assert "admin_keys" in operator.apply(SITE % ("two", "users"), *old, status=1)
     assert operator.numbers() == [2, 1]
+
+
+def test_rollback_undoes_a_change_that_was_applied_with_both_admin_keys(operator):
+    add_second_key(operator, SITE % ("one", "users"))
+    for body, options in (("two", []), ("three", ["--key", operator.folder / "first.key"]), ("three", [])):
+        operator.apply(SITE % (body, "users"), *options)
+        operator.settle()
+    operator.run("rollback", "--force")
+    assert '"two"' in export(operator)
 
 
 def test_the_key_of_the_stored_revision_is_removed_only_after_signing_again(operator):

@@ -91,6 +91,40 @@ def test_an_operators_key_directory_may_be_anywhere(mock):
         assert mock.gets_signature(command) and "warning" not in mock.output
 
 
+@pytest.mark.parametrize("setup, is_found", [
+    ("""echo '@include "lb/list.conf"' >>aegislb.conf""", True),
+    ("""echo '@include "lb/*.conf"' >>aegislb.conf; echo '@include "*.conf"' >lb/all.conf""", True),
+    ("""grep admin_keys lb/list.conf >lb/k; printf 'cluster = {\\n@include "lb/k"\\n};' >>aegislb.conf""", True),
+    ("cp lb/list.conf aegislb/main.conf", True),
+    ("cp lb/list.conf aegislb/a.conf; cp lb/former aegislb/b.conf", False),
+    ("""printf '/*\\n@include "lb/list.conf"\\n*/' >>aegislb.conf""", False),
+    ("""echo '@include "lb/list.conf"' >>aegislb.conf; chown aegislb lb""", False),
+], ids=["include", "pattern", "inside the group", "another name", "two lists", "comment", "daemon's directory"])
+def test_a_second_signer_is_found_in_the_nodes_files(mock, setup, is_found):
+    mock.node.output("cd /etc; mkdir lb; mv aegislb/cluster.conf lb/former; cp /run/other/cluster.conf lb/list.conf;"
+                     + setup)
+    assert mock.gets_signature("aegisctl rollback") == is_found
+
+
+def test_an_included_file_can_name_the_key_that_encrypts(mock):
+    mock.head["tls_keys"] = "/run/other/web.key"
+    mock.node.output("cd /run/other; cp -p cluster.key web.key;"
+                     """sed -i 's/^cluster = {/& tls_keys = "web.key";/' cluster.conf;"""
+                     """echo '@include "/run/other/cluster.conf"' >/etc/aegislb.conf;"""
+                     "rm /etc/aegislb/admin.key; aegisctl cluster admin-key new")
+    assert mock.gets_signature("echo 'sites = ();' | aegisctl apply -") and "ignoring" not in mock.output
+
+
+def test_a_key_directory_that_the_system_file_names_may_belong_to_an_operator(mock):
+    mock.head["keys"] = "/run/other/cluster.key"
+    mock.node.output("rm /etc/aegislb/admin.key; chown -R 4321:4321 /run/other /etc/aegislb.conf; chmod g+w /run/other")
+    assert not mock.gets_signature("aegisctl rollback")
+    mock.node.output("""echo '@include "/run/other/cluster.conf"' >/etc/aegislb.conf""")
+    assert mock.gets_signature("aegisctl rollback") and "warning" not in mock.output
+    assert not mock.gets_signature("chgrp aegislb /run/other; aegisctl rollback")
+    assert not mock.gets_signature("chgrp 0 /run/other; chown 4321 /run/aegislb/aegislb.sock; aegisctl rollback")
+
+
 def test_the_daemon_cannot_choose_the_key_that_encrypts(mock):
     apply = "echo 'sites = ();' | aegisctl apply -"
     mock.node.output("rm /etc/aegislb/admin.key; aegisctl cluster admin-key new;"
@@ -110,7 +144,8 @@ def test_the_daemon_cannot_swap_a_requested_revision(mock):
 
 def test_the_daemon_cannot_choose_another_name(mock):
     mock.head["name"] = "front"
-    assert mock.gets_signature("aegisctl apply /run/other.conf.before-shared") and b"front" not in mock.signed[0]
+    assert not mock.gets_signature("aegisctl apply /run/other.conf.before-shared") and "give the NAME" in mock.output
+    assert mock.gets_signature("aegisctl apply web /run/other.conf.before-shared") and b"front" not in mock.signed[0]
 
 
 def test_the_daemon_cannot_use_up_the_revision_numbers(mock):

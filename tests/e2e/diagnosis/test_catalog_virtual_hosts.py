@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import socket
 import subprocess
 
 import pytest
@@ -30,27 +31,29 @@ def namespace():
 
 @pytest.fixture
 def start(namespace, authority, tmp_path):
-    def start(routes=(SITE,), health="", backend=""):
+    def start(routes=(SITE,), health="", backend="", interval="50ms"):
         routes = ",".join(f'{{ {route} backend = "aegis"; }}' for route in routes)
         return stack.enter_context(Testbed(namespace, authority, tmp_path / "bed", f"""
             listeners = ({{ mode = "http"; bind = "127.0.0.1:8001"; routes = ({routes}); }});
             backends = ({{ name = "aegis"; servers = ["{ADDRESS}"]; {backend}
-                health = {{ type = "http"; interval = "50ms"; timeout = "30s"; fall = 1; {health} }}; }});""")).balancer
+                health = {{ type = "http"; interval = "{interval}"; timeout = "30s"; fall = 1;
+                    {health} }}; }});""")).balancer
 
     with contextlib.ExitStack() as stack:
         yield start
 
 
 class VirtualHosts(CallbackServer):
-    """Responds with the status that `statuses` has for the Host header, or with 200."""
+    """Responds with the status that `statuses` has for the Host and path, or for the Host, or with 200."""
 
     def __init__(self, statuses, tls=None):
         self.statuses, self.hosts = statuses, []
         super().__init__(None, "127.0.0.1", 9010, self.record, tls)
 
     def record(self, method, target, headers, body):
-        self.hosts.append(headers["Host"])
-        return self.statuses.get(headers["Host"], 200), {}, b""
+        host = headers["Host"]
+        self.hosts.append(host)
+        return self.statuses.get((host, target), self.statuses.get(host, 200)), {}, b""
 
     def first(self, n):
         lab.wait_until(lambda: len(self.hosts) >= n, what="checks")
@@ -101,7 +104,7 @@ HOSTS = {
 @pytest.mark.parametrize("routes, health, host", HOSTS.values(), ids=HOSTS)
 def test_host_of_the_check(start, routes, health, host):
     with VirtualHosts({}) as server:
-        start(routes, health)
+        start(routes, 'path = "/ready";' + health)
         assert server.first(4) == [host, host if health else ADDRESS] * 2
 
 
@@ -132,12 +135,81 @@ def test_a_site_that_serves_every_path_does_not_hide_the_default_host(start):
 @pytest.mark.parametrize("at_first", [200, 400])
 def test_server_that_passes_only_with_the_host_of_the_site_stays_up(start, at_first):
     with VirtualHosts({ADDRESS: at_first}) as server:
-        balancer = start()
+        balancer = start(health='path = "/ready";')
         server.await_checks()
         server.statuses[ADDRESS] = 400
         server.await_checks()
         assert server.hosts[-3:] == ["site.test"] * 3
         assert balancer.stat(ADDRESS, "chkdown") == "0" and not notices(balancer)
+
+
+@pytest.mark.parametrize("listen, backend, path, other_paths", [
+    ("", "", "/ready", "return 404"), ("http2", 'protocol = "h2c";', "/ready", "return 404"),
+    ("", "", "/ready", "return 302 /login"), ("", "", "/ready", "default_type text/html; return 200"),
+    ("", "", "/", "return 200")], ids=["http1", "http2", "login", "single-page", "start-page"])
+def test_a_page_of_the_site_outweighs_a_503_for_unknown_hosts(namespace, start, tmp_path, listen, backend, path,
+                                                              other_paths):
+    site = f"location = {path} {{ return 200; }} location / {{ {other_paths}; }}"
+    (tmp_path / "nginx.conf").write_text(NGINX.replace("@", listen).replace("404", "503").replace("return 200;", site))
+    with packaged_servers.server(namespace, tmp_path, 9010, "nginx", "-p", tmp_path, "-c", "nginx.conf"):
+        balancer = start(health=f'path = "{path}";', backend=backend)
+        lab.wait_until(lambda: notices(balancer), what="the notice")
+        assert balancer.stat(ADDRESS, "check_status") == "L7OK" and balancer.stat(ADDRESS, "chkdown") == "0"
+
+
+@pytest.mark.parametrize("at_first", [200, 204], ids=["alike", "different"])
+def test_another_application_on_the_default_host_may_fail(start, at_first):
+    with VirtualHosts({ADDRESS: at_first, "site.test": 404, ("site.test", "/ready"): 200}) as server:
+        balancer = start(health='path = "/ready";')
+        server.await_checks()
+        server.statuses[ADDRESS] = 502
+        server.await_checks()
+        assert balancer.stat(ADDRESS, "chkdown") == "0" and notices(balancer)
+        server.statuses["site.test", "/ready"] = 503
+        balancer.wait_status(ADDRESS, "DOWN")
+
+
+@pytest.mark.parametrize("default", [204, 503])
+def test_every_check_requests_a_page_that_only_the_site_has(start, default):
+    """A check of the default host in between would delay the detection of a failure."""
+    with VirtualHosts({ADDRESS: default, "site.test": 404, ("site.test", "/ready"): 200}) as server:
+        start(health='path = "/ready";')
+        assert server.first(8)[2:] == ["site.test"] * 6
+
+
+def test_a_check_of_the_start_page_keeps_the_host_of_the_site(start):
+    with VirtualHosts({}) as server:
+        start()
+        assert server.first(6)[2:] == ["site.test"] * 4
+
+
+def test_a_brief_404_does_not_end_the_checks_of_a_default_host_that_has_failed(start):
+    with VirtualHosts({ADDRESS: 503}) as server:
+        balancer = start(health='path = "/ready";')
+        for status, state in (503, "DOWN"), (404, "UP"), (503, "DOWN"):
+            server.statuses[ADDRESS] = status
+            balancer.wait_status(ADDRESS, state)
+
+
+def test_a_server_returns_when_its_site_gains_the_page(start):
+    with VirtualHosts({ADDRESS: 503}) as server:
+        balancer = start(health='path = "/ready";')
+        balancer.wait_status(ADDRESS, "DOWN")
+        server.statuses["site.test", "/ready"] = 204
+        balancer.wait_status(ADDRESS, "UP")
+
+
+def test_a_server_that_listens_anew_for_each_request_passes(start):
+    """A loop around `nc -l` refuses a second connection that follows at once."""
+    with socket.create_server(("127.0.0.1", 9010)) as listener:
+        listener.settimeout(30 * lab.SLOW)
+        balancer = start(interval="1h")
+        connection, _ = listener.accept()
+    with connection:
+        connection.recv(4096)
+        connection.sendall(b"HTTP/1.0 200 OK\r\n\r\n")
+    lab.wait_until(lambda: "INI" not in balancer.stat(ADDRESS, "check_status"), what="the first check")
+    assert balancer.stat(ADDRESS, "check_status") == "L7OK"
 
 
 def test_default_host_does_not_hide_a_site_that_has_worked(start):

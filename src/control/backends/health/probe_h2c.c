@@ -123,7 +123,7 @@ static bool submit_request(struct probe_h2c *h, const struct probe_target *targe
 		field(":method", probe_plan_method(h->plan)),
 		field(":scheme", scheme),
 		field(":authority", host),
-		field(":path", h->plan->health->path),
+		field(":path", probe_plan_path(h->plan, target)),
 	};
 	struct probe_headers headers;
 

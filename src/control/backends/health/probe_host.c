@@ -1,6 +1,6 @@
 /* Chooses the Host header of an HTTP check without health.host. The check's page may be on the site's
- * virtual host, or on the default one, which gets the server's own name or address. The first check
- * sends both, and so does one after a failure. Later ones take turns among those that pass. */
+ * virtual host, or on the default one, which gets the server's own name or address. A site that has
+ * the page decides alone. A site that serves every path proves little, so both must then pass. */
 #include "control/backends/health/probe_io_internal.h"
 
 #include "base/fnv.h"
@@ -28,7 +28,7 @@ void probe_host_begin(struct probe *p)
 
 	if (subject != p->host.subject)
 		p->host = (struct probe_host){.subject = subject};
-	p->host.is_second = false;
+	p->host.is_second = p->target.gets_missing_path = false;
 	p->target.gets_site_host = has_choice(p) && p->host.next != PROBE_HOST_SERVER;
 }
 
@@ -37,13 +37,17 @@ static bool passes(const struct probe_outcome *o)
 	return check_statuses[o->result.status].ok;
 }
 
+static bool is_same_kind(const struct probe_outcome *a, const struct probe_outcome *b)
+{
+	return a->result.code == b->result.code && a->page.type == b->page.type;
+}
+
 /* One page may vary a little, as when it has the time or the Host in it. */
 static bool pages_differ(const struct probe_host *h)
 {
-	const struct probe_page *a = &h->site.page, *b = &h->server.page;
+	uint64_t a = h->site.page.length, b = h->server.page.length;
 
-	return h->site.result.code != h->server.result.code || a->type != b->type ||
-	       a->length < b->length - b->length / 4 || b->length < a->length - a->length / 4;
+	return !is_same_kind(&h->site, &h->server) || a < b - b / 4 || b < a - a / 4;
 }
 
 static bool server_hangs(const struct probe_host *h)
@@ -51,48 +55,109 @@ static bool server_hangs(const struct probe_host *h)
 	return h->server.has_passed && h->server.result.status == CHECK_L7TIMEOUT;
 }
 
-/* Tests whether a request fails the check, whatever the other Host gets. Other failures only show that
- * the page is not served under that Host. */
-static bool is_fatal(const struct probe_host *h, const struct probe_outcome *o)
+/* Other failures of the server's own Host only show that the page is not served under it. */
+static bool server_fails(const struct probe_host *h)
 {
-	if (passes(o))
-		return false;
-	if (o == &h->site)
-		return o->has_passed;
-	return o->result.code >= 500 || h->has_two_pages || server_hangs(h);
+	return !passes(&h->server) &&
+	       (h->server.result.code >= 500 || h->has_two_pages || server_hangs(h));
 }
 
-static void plan_after_pass(struct probe_host *h)
+static bool hosts_differ(const struct probe_host *h)
 {
-	if (!passes(&h->site)) /* with a 5xx, the site may still be starting */
-		h->next = h->site.result.code >= 500 ? PROBE_HOST_BOTH : PROBE_HOST_SERVER;
-	else if (!passes(&h->server))
-		h->next = PROBE_HOST_SITE;
-	else if (pages_differ(h) != h->has_two_pages)
-		h->next = PROBE_HOST_BOTH;
-	else
-		h->next = h->next == PROBE_HOST_SITE ? PROBE_HOST_SERVER : PROBE_HOST_SITE;
+	return h->has_two_pages || (passes(&h->site) && server_fails(h));
 }
 
-static struct check_result conclude(struct probe_host *h, const struct probe_outcome *last)
-{
-	const struct probe_outcome *decisive = last;
-	struct check_result result;
+/* --- the requests of one check --- */
 
-	if (!passes(last) && !is_fatal(h, last))
-		decisive = passes(&h->server) ? &h->server : &h->site;
+static bool needs_other_host(const struct probe_host *h, const struct probe_outcome *first)
+{
+	if (passes(first))
+		return h->next == PROBE_HOST_BOTH;
+	if (first == &h->site)
+		return !first->has_passed;
+	return passes(&h->site) ? !server_hangs(h) : !server_fails(h);
+}
+
+/* Every site has this page. */
+static bool checks_start_page(const struct probe *p)
+{
+	return text_eq(p->plan->health->path, "/");
+}
+
+static bool needs_missing_path(const struct probe *p)
+{
+	const struct probe_host *h = &p->host;
+
+	return h->is_second && passes(&h->site) && hosts_differ(h) && !h->has_tried_missing_path &&
+	       !checks_start_page(p);
+}
+
+static void record_missing_path(struct probe *p)
+{
+	const struct probe_outcome missing = {.result = p->result, .page = p->page};
+	struct probe_host *h = &p->host;
+
+	h->has_tried_missing_path = true;
+	if (p->state >= PROBE_SENDING_REQUEST && p->result.status != CHECK_L7TIMEOUT)
+		h->serves_every_path = passes(&missing) && is_same_kind(&missing, &h->site);
+}
+
+static void record_page(struct probe *p, struct probe_outcome *o)
+{
+	struct probe_host *h = &p->host;
+
+	o->result = p->result;
+	o->page = p->page;
+	o->has_passed |= passes(o);
 	if (h->is_second && passes(&h->site) && passes(&h->server))
 		h->has_two_pages = pages_differ(h);
-	if (passes(decisive))
-		plan_after_pass(h);
-	else /* two timeouts in each check would delay the detection of a hang */
-		h->next = last == &h->server && server_hangs(h) && !h->site.has_passed
-				  ? PROBE_HOST_SERVER
-				  : PROBE_HOST_BOTH;
-	result = decisive->result;
-	result.hosts_differ =
-		h->has_two_pages || (h->is_second && passes(&h->site) && !passes(decisive));
-	return result;
+}
+
+/* --- the result, and the next check --- */
+
+static const struct probe_outcome *decisive_of_both(const struct probe_host *h)
+{
+	if (passes(&h->site))
+		return h->serves_every_path && server_fails(h) ? &h->server : &h->site;
+	return !h->site.has_passed && (passes(&h->server) || server_fails(h)) ? &h->server
+									      : &h->site;
+}
+
+/* Taking turns delays the detection of a failure, so only Hosts with the same page do it. */
+static enum probe_host_turn turn_after_pass(const struct probe *p)
+{
+	const struct probe_host *h = &p->host;
+
+	if (!passes(&h->site)) /* with a 5xx, the site may still be starting */
+		return h->site.result.code >= 500 ? PROBE_HOST_BOTH : PROBE_HOST_SERVER;
+	if (h->serves_every_path && (h->has_two_pages || !passes(&h->server)))
+		return PROBE_HOST_BOTH;
+	if (h->has_two_pages)
+		return PROBE_HOST_SITE;
+	if (!passes(&h->server)) /* a brief 5xx must not leave a lasting notice */
+		return h->server.has_passed && h->server.result.code >= 500 ? PROBE_HOST_BOTH
+									    : PROBE_HOST_SITE;
+	if (checks_start_page(p))
+		return PROBE_HOST_SITE;
+	if (pages_differ(h))
+		return PROBE_HOST_BOTH;
+	return h->next == PROBE_HOST_SITE ? PROBE_HOST_SERVER : PROBE_HOST_SITE;
+}
+
+static void conclude(struct probe *p, const struct probe_outcome *decisive)
+{
+	struct probe_host *h = &p->host;
+
+	p->result = decisive->result;
+	p->result.hosts_differ =
+		h->is_second || passes(decisive) ? hosts_differ(h) : h->has_two_pages;
+	if (passes(decisive)) {
+		h->next = turn_after_pass(p);
+		return;
+	}
+	/* Two timeouts in each check would delay the detection of a hang. */
+	h->next = server_hangs(h) && !h->site.has_passed ? PROBE_HOST_SERVER : PROBE_HOST_BOTH;
+	h->has_tried_missing_path = false;
 }
 
 bool probe_host_wants_retry(struct probe *p)
@@ -100,18 +165,24 @@ bool probe_host_wants_retry(struct probe *p)
 	struct probe_host *h = &p->host;
 	struct probe_outcome *o = p->target.gets_site_host ? &h->site : &h->server;
 
-	if (!has_choice(p) || p->state < PROBE_SENDING_REQUEST) {
+	if (!has_choice(p) || (!h->is_second && p->state < PROBE_SENDING_REQUEST)) {
 		h->next = PROBE_HOST_BOTH;
+		h->has_tried_missing_path = false;
 		return false;
 	}
-	o->result = p->result;
-	o->page = p->page;
-	o->has_passed |= passes(o);
-	if (h->is_second || is_fatal(h, o) || (passes(o) && h->next != PROBE_HOST_BOTH)) {
-		p->result = conclude(h, o);
-		return false;
+	if (p->target.gets_missing_path)
+		record_missing_path(p);
+	else
+		record_page(p, o);
+	if (!h->is_second && needs_other_host(h, o)) {
+		h->is_second = true;
+		p->target.gets_site_host = !p->target.gets_site_host;
+		return true;
 	}
-	h->is_second = true;
-	p->target.gets_site_host = !p->target.gets_site_host;
-	return true;
+	if (needs_missing_path(p)) {
+		p->target.gets_site_host = p->target.gets_missing_path = true;
+		return true;
+	}
+	conclude(p, h->is_second ? decisive_of_both(h) : o);
+	return false;
 }

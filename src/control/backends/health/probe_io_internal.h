@@ -47,13 +47,17 @@ struct probe_outcome {
 	bool has_passed; /* this request or an earlier one */
 };
 
+enum probe_host_turn { PROBE_HOST_BOTH, PROBE_HOST_SITE, PROBE_HOST_SERVER };
+
 /* Which Host headers the check sends: probe_host.c */
 struct probe_host {
 	uint32_t subject; /* a hash of the address, host and path to which the rest applies */
-	enum { PROBE_HOST_BOTH, PROBE_HOST_SITE, PROBE_HOST_SERVER } next;
+	enum probe_host_turn next;
 	struct probe_outcome site, server;
-	bool is_second;	    /* the running check has already tried the other Host */
-	bool has_two_pages; /* when both last passed in one check */
+	bool is_second;		     /* the running check has already tried the other Host */
+	bool has_two_pages;	     /* when both last passed in one check */
+	bool has_tried_missing_path; /* since the last failed check */
+	bool serves_every_path;	     /* the site responded to that path as to the check's */
 };
 
 struct probe {
@@ -133,7 +137,7 @@ void probe_record_end(struct probe *p);
 /* Selects the Host header for the first attempt of a check. */
 void probe_host_begin(struct probe *p);
 
-/* Learns from p->result. Returns true if the check needs a second attempt, with the other Host. Otherwise
+/* Learns from p->result. Returns true if the check needs another attempt, with the new p->target. Otherwise
  * sets p->result to the result of the whole check. */
 bool probe_host_wants_retry(struct probe *p);
 

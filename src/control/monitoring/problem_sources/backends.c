@@ -460,7 +460,7 @@ static void report_unclear_host(const struct pass *p, const struct backend *b)
 			b->conf->health.steps & HEALTH_STEP_HTTP)
 			return problems_add(p->list, &problem_check_host_unclear, b->conf->name,
 				"the check gets different pages from the site and from the default "
-				"virtual host of %s, and both must pass: to choose one, set "
+				"virtual host of %s: to choose one, set "
 				"health.host to \"%.*s\" or \"{server}\"",
 				b->servers[i]->name, (int)strcspn(site, ":"), site);
 }

@@ -12,7 +12,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { ITERATIONS_MAX = 20000, WAKEUPS_MAX = 16, DESCRIPTORS = 1024, CLEANUP_MS = 15000 };
+enum { ITERATIONS_MAX = 20000, WAKEUPS_MAX = 16, DESCRIPTORS = 1024, CLEANUP_S = 15 };
 
 static struct script script;
 static size_t next_step;
@@ -147,13 +147,27 @@ static void start(void)
 	next_step = has_load;
 }
 
+static void reload_twice(void)
+{
+	for (int i = 0; i < 2; i++) {
+		node_reload_quickly();
+		settle();
+	}
+}
+
 static void stop(void)
 {
-	oracle_trace("all peers leave");
 	machine.interrupt_in = machine.shortage_in = 0;
+	/* Every state that an input reaches must survive reloads, and coverage cannot lead there. */
+	reload_twice();
+	servers_begin_responses();
+	settle();
+	reload_twice();
+	oracle_trace("all peers leave");
 	servers_refuse();
 	peers_reset();
-	pass_time(CLEANUP_MS);
+	for (int i = 0; i < CLEANUP_S; i++) /* one long wait would skip the times of retries */
+		pass_time(1000);
 	node_check_idle();
 	node_stop();
 	streams_stop();

@@ -38,7 +38,7 @@ static const struct method {
 	{"GET", FRAMING_NONE, true},
 };
 
-enum { HEADER_PASSWORD = 1, HEADER_OFFICE, HEADER_COOKIE, HEADER_LARGE, HEADER_MANY };
+enum { HEADER_PASSWORD = 1, HEADER_OFFICE, HEADER_COOKIE, HEADER_LARGE, HEADER_MANY, HEADER_HTTPS };
 
 static const char *const headers[] = {
 	"",
@@ -47,7 +47,7 @@ static const char *const headers[] = {
 	[HEADER_COOKIE] = "cookie: a=1\r\n",
 	[HEADER_LARGE] = "",
 	[HEADER_MANY] = "",
-	"x-forwarded-proto: https\r\n",
+	[HEADER_HTTPS] = "x-forwarded-proto: https\r\n",
 	"accept-encoding: gzip\r\n",
 	"authorization: Basic dXNlcjp3cm9uZw==\r\n",
 	"authorization: NTLM TlRMTVNTUAAB\r\n",
@@ -192,6 +192,8 @@ void clients_request(struct args *a)
 	h.lines = evbuffer_new();
 	take_header(a, s, h.lines);
 	take_header(a, s, h.lines);
+	if (p->host == HOST_PROXY && evbuffer_get_length(h.lines) == 0) /* its ordinary request */
+		evbuffer_add_printf(h.lines, "%s", headers[HEADER_HTTPS]);
 	h.host = ARGS_PICK(a, hosts);
 	s->out->is_private = take_path(a, path) && h.host[0] == 'a';
 	hop_flags = args_take(a, 16);

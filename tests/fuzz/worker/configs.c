@@ -105,14 +105,14 @@ static const struct {
 } layouts[] = {
 	{"web", SITE, NO_LISTENER, NULL},
 	{"web", SITE, SITE, NULL},
-	{"web", REDIRECT, MORE_SITES, NULL},
+	{"web", REDIRECT, SITE, NULL},
 	{"web", MORE_SITES, NO_LISTENER, NULL},
 	{"web", SITE, NO_LISTENER,
 		"routes = ( { sni = 'a.test'; backend = 'direct'; } ); non_tls_backend = "
 		"'direct';"},
 	{"web", NO_LISTENER, NO_LISTENER, "mode = 'tcp'; default_backend = 'direct';"},
 	{"renamed", SITE, NO_LISTENER, NULL},
-	{"renamed", REDIRECT, SITE, NULL},
+	{"renamed", REDIRECT, MORE_SITES, NULL},
 	{"renamed", NO_LISTENER, NO_LISTENER,
 		"mode = 'tcp'; default_backend = 'direct';"
 		" tls = { certificates = 'site.pem'; alpn = ['h2']; };"},
@@ -137,13 +137,10 @@ static void put_routes(struct evbuffer *b, const struct variant *v, enum routes 
 	const char *backend = backends[v->backend].name;
 	const char *inner = v->middleware ? "middleware = 'inner';" : "";
 
-	if (routes == REDIRECT) {
-		evbuffer_add_printf(b,
-			"{ redirect = { scheme = 'https'; }; },\n"
-			"{ host = 'c.test'; backend = '%s'; }\n",
-			backend);
-		return;
-	}
+	if (routes == REDIRECT) /* only the office may use the site without TLS */
+		evbuffer_add_printf(b, "{ redirect = { scheme = 'https'; }; },\n"
+				       "{ redirect = { scheme = 'https'; }; priority = 1;"
+				       " match = { not = { client = '127.0.0.11'; }; }; },\n");
 	if (routes == MORE_SITES)
 		evbuffer_add_printf(b,
 			"{ host = 'b.test'; split = ( { backend = '%s'; }, { backend = 'pages'; } "

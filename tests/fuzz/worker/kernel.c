@@ -148,7 +148,7 @@ unsigned kernel_connections(void)
 	unsigned n = 0;
 
 	for (size_t i = 0; i < k.n_tcps; i++)
-		n += k.tcps[i].fd != 0;
+		n += k.tcps[i].fd && !(k.tcps[i].peer_has_ended && k.tcps[i].worker_has_ended);
 	return n;
 }
 

@@ -45,6 +45,8 @@ void tcp_reset(struct tcp *t);
 uint64_t kernel_sleep_ms(void);
 
 unsigned kernel_descriptors(void);
-unsigned kernel_connections(void); /* that the worker has not closed */
+
+/* Omits sockets on which both sides have sent a FIN, because the worker keeps those as spares. */
+unsigned kernel_connections(void);
 
 #endif

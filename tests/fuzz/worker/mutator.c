@@ -40,7 +40,7 @@ static void insert(struct script *s, size_t at, struct step step)
 static void mutate(struct script *s, struct prng *r)
 {
 	size_t at = prng_below(r, s->n), behind = 1 + prng_below(r, s->n),
-	       choice = prng_below(r, 16);
+	       choice = prng_below(r, 18);
 
 	if (choice < 6)
 		change_argument(&s->steps[choice == 0 ? 0 : at], r);
@@ -50,6 +50,8 @@ static void mutate(struct script *s, struct prng *r)
 		insert(s, behind, s->steps[at]);
 	else if (choice < 14)
 		s->steps[at].holds_worker ^= true;
+	else if (choice < 15)
+		s->n = behind;
 	else if (at > 0)
 		memmove(&s->steps[at], &s->steps[at + 1], (--s->n - at) * sizeof(s->steps[0]));
 }

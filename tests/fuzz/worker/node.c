@@ -154,6 +154,21 @@ void node_reload(struct args *a)
 		}
 }
 
+void node_reload_quickly(void)
+{
+	struct generation *last = n.current;
+	char why[256];
+
+	if (n.is_draining)
+		return;
+	n.current = generation_new(&n.generations, last->config, why, sizeof(why));
+	BUG_ON(!n.current);
+	n.current->owned = last->owned;
+	last->owned = NULL;
+	open_sockets(n.current);
+	publish();
+}
+
 /* --- states and commands --- */
 
 void node_set_health(struct args *a)
@@ -277,30 +292,16 @@ static void check_counters(void)
 	}
 }
 
-/* Publishes one more generation, because the newest one would hide a leaked pin. */
-static void check_pins(void)
-{
-	struct generation *last = n.current;
-	char why[256];
-
-	n.current = generation_new(&n.generations, last->config, why, sizeof(why));
-	BUG_ON(!n.current);
-	n.current->owned = last->owned;
-	last->owned = NULL;
-	open_sockets(n.current);
-	n.states = (struct states){0};
-	publish();
-	node_iterate();
-	node_iterate();
-	oracle_check_zero("pinned generations", n.generations.n_alive - 1);
-}
-
 void node_check_idle(void)
 {
 	check_counters();
 	oracle_check_zero("open connections", kernel_connections());
-	if (!n.is_draining) /* the listeners of a draining worker keep their pins */
-		check_pins();
+	if (n.is_draining) /* its listeners keep their pins */
+		return;
+	node_reload_quickly(); /* the newest generation would hide a leaked pin */
+	node_iterate();
+	node_iterate();
+	oracle_check_zero("pinned generations", n.generations.n_alive - 1);
 }
 
 void node_stop(void)

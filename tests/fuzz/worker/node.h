@@ -19,6 +19,9 @@ void node_command(struct args *a);
 void node_set_maintenance(struct args *a);
 void node_set_verifier(struct args *a);
 
+/* Publishes a new generation of the same parsed configuration. No node_reload() may follow. */
+void node_reload_quickly(void);
+
 /* Hands over a member's connection. */
 void node_adopt(const struct tcp *t);
 

@@ -10,7 +10,7 @@
 #include <strings.h>
 
 static struct {
-	struct message messages[SCRIPT_STEPS_MAX];
+	struct message messages[2 * SCRIPT_STEPS_MAX];
 	struct variant loads[SCRIPT_STEPS_MAX + 1];
 	unsigned n_messages, n_loads, adopted_load;
 	bool is_traced;
@@ -191,12 +191,15 @@ static bool passes(const struct arrival *a, enum guard guard)
 	}
 }
 
-/* A member applies its own guards, so it counts as the application only if it has none. */
+/* A member applies its own guards. It counts as the application if it has this node's routes without any. */
 static bool is_application(const struct addr *server)
 {
-	if (server->port == PORT_CLUSTER)
-		return server->ip[3] == HOST_OLD_MEMBER && o.loads[0].guard == GUARD_NONE;
-	return server->port >= PORT_APP && server->port < PORT_LOGIN;
+	if (server->port != PORT_CLUSTER)
+		return server->port >= PORT_APP && server->port < PORT_LOGIN;
+	for (unsigned i = 1; i < o.n_loads; i++)
+		if (o.loads[i].layout != o.loads[0].layout)
+			return false;
+	return server->ip[3] == HOST_OLD_MEMBER && o.loads[0].guard == GUARD_NONE;
 }
 
 void oracle_check_guards(const struct arrival *a, const struct addr *server)

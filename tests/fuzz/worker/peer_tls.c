@@ -39,10 +39,12 @@ static int accept_any_cb(X509_STORE_CTX *store, void *arg)
 
 static SSL_CTX *new_context(void)
 {
+	int group = NID_X25519; /* the system's default can be many times slower */
 	SSL_CTX *c = SSL_CTX_new(TLS_method());
 
 	SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_num_tickets(c, 0);
+	SSL_CTX_set1_groups(c, &group, 1);
 	SSL_CTX_set_mode(c, SSL_MODE_NO_AUTO_CHAIN);
 	SSL_CTX_set_ciphersuites(c, "TLS_AES_128_GCM_SHA256");
 	SSL_CTX_set_cert_verify_callback(c, accept_any_cb, NULL);

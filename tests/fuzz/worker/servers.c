@@ -211,6 +211,13 @@ void servers_respond(struct args *a)
 	evbuffer_free(h.lines);
 }
 
+void servers_begin_responses(void)
+{
+	for (int i = 0; i < SCRIPT_STEPS_MAX && streams_pick_unanswered(&(struct args){0}); i++)
+		servers_respond(
+			&(struct args){.values = {0, 0, 0, 0, 0, 2}}); /* half of the body */
+}
+
 /* Sends a member's signal in the place of a response. */
 void servers_signal(struct args *a)
 {

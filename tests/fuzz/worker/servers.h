@@ -7,6 +7,9 @@
 void servers_start(void);
 void servers_on_connect(struct tcp *t);
 
+/* Begins a response to each waiting request, and leaves it unfinished. */
+void servers_begin_responses(void);
+
 /* Makes every further connect fail. */
 void servers_refuse(void);
 

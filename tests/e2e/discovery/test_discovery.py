@@ -1,7 +1,9 @@
 """Services that announce themselves: containers that come and go, told of by a Docker Engine of the test's own."""
 
+import contextlib
 import json
 import re
+import socket
 import threading
 import time
 
@@ -237,6 +239,29 @@ def test_state_dir_is_not_needed(node, docker):
     assert node.ctl("reload").returncode == 0 and node.get("a.example") == "web"
     docker.go("web")
     node.wait("a.example", 404)
+
+
+def test_container_changes_that_cannot_be_applied_are_a_problem(node, docker):
+    """Each unanswered request holds a configuration, until the limit refuses the next one."""
+    with contextlib.ExitStack() as stack:
+        server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        server.settimeout(60)
+        docker.come("slow", server.getsockname()[1], http__routers__r__rule="Host(`slow.example`)")
+        node.begin()
+        wait_until(lambda: "docker:slow" in node.ctl("show", "stat").stdout, what="the first container")
+        for number in range(254):
+            client = stack.enter_context(socket.create_connection(("127.0.0.1", node.port)))
+            client.sendall(b"GET / HTTP/1.1\r\nHost: slow.example\r\nUser-Agent: visitor\r\n\r\n")
+            received = b""
+            while b"visitor" not in received:
+                with contextlib.suppress(ConnectionResetError):  # a health check
+                    received = stack.enter_context(server.accept()[0]).recv(4096)
+            assert (node.ctl("reload").returncode == 0) == (number < 253)
+        docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
+        wait_until(lambda: node.problems("discovery_failed"), what="the problem")
+    wait_until(lambda: node.ctl("reload").returncode == 0, what="the requests to end")
+    node.wait("a.example", "web")
+    assert not node.problems("discovery_failed")
 
 
 def test_reloads_and_an_upgrade_fail_no_request_to_a_container(node, docker):

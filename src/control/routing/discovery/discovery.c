@@ -82,6 +82,7 @@ struct discovery {
 	bool has_disabled; /* servers were disabled after the last list */
 	bool reloading;
 	bool refused;
+	bool is_unapplied; /* like `refused`, but until a reload succeeds */
 	struct mono reloaded_at;
 };
 
@@ -108,7 +109,7 @@ void discovery_reload_done(struct discovery *d, bool ok)
 		d->reloaded_at = mono_now();
 	if (d->dirty)
 		event_active(d->apply, 0, 0);
-	d->refused = !ok;
+	d->refused = d->is_unapplied = !ok;
 	if (d->refused)
 		timer_add_ms(d->timer, d->has_disabled ? PAUSE_MS : REFUSED_MS);
 }
@@ -511,9 +512,9 @@ json_t *discovery_json(const struct discovery *d)
 }
 
 PROBLEM_KIND(discovery_failed, PROBLEM_WARNING,
-	"The container engine is unreachable or refuses a request. Critical before the first "
-	"container list.",
-	"Check the engine, and access to its socket.");
+	"The container engine is unreachable or refuses a request, or the reload for its changes "
+	"was refused. Critical before the first container list.",
+	"Check the engine, access to its socket, and the log.");
 
 void discovery_report_problems(
 	const struct discovery *d, const struct servers *servers, struct problems *list)
@@ -534,6 +535,10 @@ void discovery_report_problems(
 				  "unless the engine is rootless"
 				: "check the engine, any socket proxy, and "
 				  "discovery.docker.socket");
+	else if (d->known && d->is_unapplied && needs_reload(d))
+		problems_add(list, &problem_discovery_failed, NULL,
+			"container changes are not applied, because their reload was refused; "
+			"\"aegisctl show events\" has the cause");
 	else if (d->known && d->known->is_uninspected)
 		problems_add(list, &problem_discovery_failed, NULL,
 			"the health and network mode of Podman's containers are unknown; allow GET "
@@ -558,6 +563,7 @@ void discovery_configure(struct discovery *d, const struct config *config)
 	const char *socket = config->discovery.socket;
 
 	d->config = config;
+	d->is_unapplied = false;
 
 	if (!socket || !d->socket || strcmp(socket, d->socket) != 0) {
 		cancel_requests(d);

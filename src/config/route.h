@@ -83,6 +83,11 @@ struct config_route {
 	bool exact;	  /* the path is not a prefix */
 	bool all_endings; /* "/admin" also matches "/adminer" */
 	bool forward;	  /* its requests may go to and come from other nodes */
+	bool any_case;	  /* the path also matches in other letter cases */
+	bool is_public;	  /* being open is intended */
+	unsigned nesting; /* for an entry of `paths`, its distance from its site's route; else 0 */
+	const char **nodes; /* the only nodes that use its servers; none: every node */
+	size_t n_nodes;
 	int32_t priority; /* the highest wins, before host and path are compared */
 	const struct config_condition *match; /* NULL: none */
 	const char *match_text;
@@ -117,6 +122,12 @@ struct config_host {
 static inline bool config_route_refuses(const struct config_route *r)
 {
 	return r->action == ACTION_RESPOND && r->respond.status >= 400;
+}
+
+/* Returns the route that has `r` in its `paths`, or else `r`. */
+static inline const struct config_route *config_route_site(const struct config_route *r)
+{
+	return r - r->nesting;
 }
 
 static inline size_t config_route_n_backends(const struct config_route *r)

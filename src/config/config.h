@@ -104,6 +104,7 @@ struct config_listener {
 	bool accept_cluster;			/* accept_proxy also has the cluster's balancers */
 	const struct addr_prefix *allow, *deny; /* client networks; an empty `allow` allows all */
 	size_t n_allow, n_deny;
+	const struct addr_set *allow_set, *deny_set; /* the same networks, for lookups */
 	uint64_t allow_digest, deny_digest;
 	const struct config_protection *protection; /* config/protection/prepare.h */
 	const struct addr_prefix *trusted_proxies;  /* their forwarding headers are kept */
@@ -174,6 +175,7 @@ enum config_backups { BACKUPS_ALL, BACKUPS_FIRST };
 
 struct config_backend {
 	const char *name;
+	bool has_default_name; /* it was made from the `servers` of a route or listener */
 	enum balance_algo balance;
 	enum config_backups backups;
 	enum config_proxy proxy_protocol;

@@ -102,6 +102,7 @@ struct config_route {
 	struct config_respond respond;
 	const struct addr_prefix *allow, *deny; /* stream routes only; HTTP uses middleware */
 	size_t n_allow, n_deny;
+	const struct addr_set *allow_set, *deny_set; /* the same networks, for lookups */
 	struct config_listener_timeouts timeouts;   /* the listener's, with the route's overrides */
 	const struct config_middleware *middleware; /* NULL: none */
 	const char *closed; /* why a discovered route refuses its clients; may be NULL */

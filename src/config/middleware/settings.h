@@ -103,6 +103,7 @@ struct config_middleware {
 	/* The settings of the types that other code reads too. */
 	const struct addr_prefix *allow, *deny; /* client networks; a client must pass both lists */
 	size_t n_allow, n_deny;
+	const struct addr_set *allow_set, *deny_set; /* the same networks, for lookups */
 	struct config_headers headers;
 	struct config_auth auth;
 	struct config_compress compress;

@@ -89,18 +89,33 @@ static void merge(struct prefixset *s)
 		s->n = kept + 1;
 }
 
+size_t prefixset_size(size_t n)
+{
+	return sizeof(struct prefixset) + n * sizeof(struct range);
+}
+
+void prefixset_add(struct prefixset *s, struct prefixset_prefix p)
+{
+	s->ranges[s->n++] = range_of(&p);
+}
+
+void prefixset_finish(struct prefixset *s)
+{
+	if (s->n > 1)
+		qsort(s->ranges, s->n, sizeof(s->ranges[0]), compare);
+	merge(s);
+}
+
 struct prefixset *prefixset_new(const struct prefixset_prefix *prefixes, size_t n)
 {
-	struct prefixset *s = malloc(sizeof(*s) + n * sizeof(s->ranges[0]));
+	struct prefixset *s = malloc(prefixset_size(n));
 
 	if (!s)
 		return NULL;
-	s->n = n;
+	s->n = 0;
 	for (size_t i = 0; i < n; i++)
-		s->ranges[i] = range_of(&prefixes[i]);
-	if (n > 1)
-		qsort(s->ranges, n, sizeof(s->ranges[0]), compare);
-	merge(s);
+		prefixset_add(s, prefixes[i]);
+	prefixset_finish(s);
 	return s;
 }
 
@@ -109,14 +124,34 @@ void prefixset_free(struct prefixset *s)
 	free(s);
 }
 
+/* Returns whether a range starts at or before `from`, and ends at or after `to`. */
+static inline bool spans(const struct prefixset *s, struct number from, struct number to)
+{
+	size_t next = SEARCH_FIRST(i, s->n, is_less(from, s->ranges[i].first));
+
+	return next > 0 && !is_less(s->ranges[next - 1].last, to);
+}
+
 bool prefixset_has(const struct prefixset *s, const uint8_t ip[16])
 {
 	struct number wanted;
-	size_t after;
 
 	if (!s || s->n == 0)
 		return false;
 	wanted = number_of(ip);
-	after = SEARCH_FIRST(i, s->n, is_less(wanted, s->ranges[i].first));
-	return after > 0 && !is_less(s->ranges[after - 1].last, wanted);
+	return spans(s, wanted, wanted);
+}
+
+bool prefixset_overlaps(const struct prefixset *s, struct prefixset_prefix p)
+{
+	struct range r = range_of(&p);
+
+	return s && spans(s, r.last, r.first);
+}
+
+bool prefixset_covers(const struct prefixset *s, struct prefixset_prefix p)
+{
+	struct range r = range_of(&p);
+
+	return s && spans(s, r.first, r.last);
 }

@@ -1,8 +1,8 @@
 # The benchmark. Nothing of it is built or run by `make` or `make check`.
 bench_programs = tests/bench/load tests/bench/sink tests/bench/floor tests/bench/ask tests/bench/answer
 cluster_programs = tests/bench/forge tests/bench/load tests/bench/sink tests/e2e/knock
-EXTRA_PROGRAMS += $(bench_programs) tests/bench/forge tests/bench/line
-CLEANFILES += $(bench_programs) tests/bench/forge tests/bench/line bench-kept.json bench-report.md
+EXTRA_PROGRAMS += $(bench_programs) tests/bench/forge tests/bench/line tests/bench/networks
+CLEANFILES += $(bench_programs) tests/bench/forge tests/bench/line tests/bench/networks bench-kept.json bench-report.md
 
 bench_talk = tests/bench/exchange.c tests/bench/exchange.h tests/bench/hello.c tests/bench/hello.h
 tests_bench_load_SOURCES = tests/bench/load.c $(bench_talk)
@@ -17,6 +17,8 @@ tests_bench_answer_SOURCES = tests/bench/answer.c tests/bench/web.c tests/bench/
 tests_bench_answer_CFLAGS = $(AM_CFLAGS) $(OPENSSL_CFLAGS)
 tests_bench_answer_LDADD = $(OPENSSL_LIBS)
 tests_bench_line_SOURCES = tests/bench/line.c
+tests_bench_networks_SOURCES = tests/bench/networks.c
+tests_bench_networks_LDADD = $(ALL_ARCHIVES)
 tests_bench_forge_SOURCES = tests/bench/forge.c
 tests_bench_forge_LDADD = lib/libbase.a
 
@@ -54,7 +56,10 @@ bench-mirror-speed: all tests/bench/line
 # Failed requests while a server is half broken, beside HAProxy, nginx and Caddy
 bench-half-broken: all
 	$(PYTHON3) -B $(srcdir)/tests/bench/half_broken.py --aegislb '$(abs_builddir)/aegislb' $(BENCH)
-.PHONY: bench bench-report bench-quick bench-instructions bench-cluster bench-mirror bench-mirror-speed bench-distance bench-half-broken
+# Lookups in long `allow` and `deny` lists
+bench-networks: tests/bench/networks
+	tests/bench/networks
+.PHONY: bench bench-networks bench-report bench-quick bench-instructions bench-cluster bench-mirror bench-mirror-speed bench-distance bench-half-broken
 
 EXTRA_DIST += tests/bench/README tests/bench/bench.py tests/bench/cluster.py tests/bench/cluster_table.py tests/bench/growth.py tests/bench/measure.py tests/bench/peers.py \
 	tests/bench/features.py tests/bench/instructions.py tests/bench/process.py tests/bench/report.py tests/bench/rivals.py tests/bench/watch.py tests/bench/workloads.py \

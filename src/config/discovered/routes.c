@@ -153,6 +153,7 @@ static bool add_stream_route(struct adding *a, struct config_route *route)
 	if (route->middleware) {
 		route->allow = route->middleware->allow;
 		route->n_allow = route->middleware->n_allow;
+		route->allow_set = route->middleware->allow_set;
 		route->middleware = NULL;
 	}
 	if (is_plain && route->n_allow > 0 && l->n_allow > 0)
@@ -168,6 +169,7 @@ static bool add_stream_route(struct adding *a, struct config_route *route)
 		if (l->n_allow == 0) {
 			l->allow = route->allow;
 			l->n_allow = route->n_allow;
+			l->allow_set = route->allow_set;
 		}
 	}
 	return (name.n > 0 ? hostmatch_add(l->match, name, index, &other)

@@ -112,13 +112,16 @@ void config_explain(const struct config_explanation *out, const char *format, ..
 void config_explain_networks(const struct config_explanation *out, const char *label,
 	const struct addr_prefix *all, size_t n)
 {
+	enum { SHOWN_MAX = 32 };
 	char text[ADDR_TEXT_MAX];
 
 	if (n > 0)
 		fprintf(out->file, "  %-8s ", label);
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n && i < SHOWN_MAX; i++)
 		fprintf(out->file, "%s/%u%s", addr_format_ip(&all[i].addr, text),
 			(unsigned)all[i].bits, i + 1 < n ? ", " : "\n");
+	if (n > SHOWN_MAX)
+		fprintf(out->file, "and %zu more\n", n - SHOWN_MAX);
 }
 
 void config_explain_statuses(FILE *file, const struct config_status_range *all, size_t n)

@@ -85,7 +85,7 @@ uint64_t config_digest_header(const char *purpose, const char *name); /* `name` 
 void config_explain(const struct config_explanation *out, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
 
-/* Prints a label and networks on one line, or nothing if n is 0. */
+/* Prints a label and the first networks on one line, or nothing if n is 0. */
 void config_explain_networks(const struct config_explanation *out, const char *label,
 	const struct addr_prefix *all, size_t n);
 

@@ -410,6 +410,11 @@ static void read_list(
 	memcpy((char *)to + k->count_offset, &n, sizeof(n));
 	for (size_t i = 0; i < n; i++)
 		k->read(r, config_element(s, i), elements + i * k->size);
+	if (k->index) {
+		const void *index = k->index(r->arena, elements, n);
+
+		memcpy((char *)to + k->index_offset, &index, sizeof(index));
+	}
 }
 
 /* Returns the `mode` of an enclosing group, or NULL. */

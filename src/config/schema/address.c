@@ -1,5 +1,6 @@
 #include "config/schema/address.h"
 
+#include "config/routing/addr_set.h"
 #include "config/schema/dns.h"
 #include "config/schema/transport.h"
 
@@ -261,6 +262,11 @@ void config_read_prefix(struct config_reader *r, const config_setting_t *s, void
 		memcpy(to, &p, sizeof(p));
 	else
 		config_error_why(r, s, why_no_prefix(text), PREFIX_EXPECTED);
+}
+
+const void *config_index_networks(struct arena *a, const void *networks, size_t n)
+{
+	return addr_set_new(a, networks, n);
 }
 
 static bool is_cluster_word(const config_setting_t *s)

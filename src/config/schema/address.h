@@ -46,6 +46,18 @@ enum { CONFIG_PREFIXES_MAX = 1024 };
 		CONFIG_ELEMENTS(struct_type, array, n_##array), __VA_ARGS__                        \
 	}
 
+/* Likewise for `allow` and `deny`, which may list a country. The member ARRAY_set gets a struct addr_set. */
+enum { CONFIG_ACCESS_LIST_MAX = 200000 };
+const void *config_index_networks(struct arena *a, const void *networks, size_t n);
+#define CONFIG_KEY_ACCESS_LIST(key, struct_type, array, example, ...)                              \
+	{                                                                                          \
+		.name = key, .type = CONFIG_LIST, .read = config_read_prefix,                      \
+		.max = CONFIG_ACCESS_LIST_MAX, .index = config_index_networks,                     \
+		.index_offset = offsetof(struct struct_type, array##_set),                         \
+		.expected = "a list of networks such as [\"" example "\"]",                        \
+		CONFIG_ELEMENTS(struct_type, array, n_##array), __VA_ARGS__                        \
+	}
+
 /* Reads a list of networks and the word "cluster" into a struct config_listener. */
 void config_read_accept_proxy(struct config_reader *r, const config_setting_t *s, void *to);
 

@@ -41,8 +41,9 @@ extern const struct config_word config_modes[];
 			CONFIG_ELEMENTS(config_listener, binds, n_binds)},                         \
 		CONFIG_KEY_OWN(                                                                    \
 			"tcp_keepalive", config_listener, tcp_keepalive, config_read_keepalive),   \
-		CONFIG_KEY_NETWORKS("allow", config_listener, allow, "100.64.0.0/10", .min = 1),   \
-		CONFIG_KEY_NETWORKS("deny", config_listener, deny, "192.0.2.0/24"),                \
+		CONFIG_KEY_ACCESS_LIST(                                                            \
+			"allow", config_listener, allow, "100.64.0.0/10", .min = 1),               \
+		CONFIG_KEY_ACCESS_LIST("deny", config_listener, deny, "192.0.2.0/24"),             \
 	{                                                                                          \
 		.name = "accept_proxy", .type = CONFIG_OWN, .read = config_read_accept_proxy       \
 	}

@@ -1,6 +1,7 @@
 #include "data/http/exchange.h"
 
 #include "base/asan.h"
+#include "config/routing/addr_set.h"
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/client_cert.h"
@@ -334,7 +335,7 @@ static bool is_denied(const struct http_exchange *x)
 {
 	const struct config_listener *l = http_exchange_listener(x);
 
-	return l->n_deny > 0 && addr_in_any(&x->client, l->deny, l->n_deny);
+	return l->n_deny > 0 && addr_set_has(l->deny_set, &x->client);
 }
 
 /* Applies the guards of the listener to which a request has moved. Returns false after refusing it. */

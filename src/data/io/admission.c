@@ -1,5 +1,6 @@
 #include "data/io/admission.h"
 
+#include "config/routing/addr_set.h"
 #include "data/io/records.h"
 #include "net/stream.h"
 
@@ -81,8 +82,8 @@ bool listener_allows(const struct loop *loop, uint16_t listener, const struct ad
 
 	if (!l)
 		l = last_config(loop, listener);
-	return l && (l->n_deny == 0 || !addr_in_any(client, l->deny, l->n_deny)) &&
-	       (l->n_allow == 0 || addr_in_any(client, l->allow, l->n_allow));
+	return l && (l->n_deny == 0 || !addr_set_has(l->deny_set, client)) &&
+	       (l->n_allow == 0 || addr_set_has(l->allow_set, client));
 }
 
 enum end_reason admission_enter(

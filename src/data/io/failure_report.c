@@ -2,6 +2,7 @@
 
 #include "config/middleware/settings.h"
 #include "config/reader/units.h"
+#include "config/routing/addr_set.h"
 #include "data/io/loop.h"
 #include "runtime/failure.h"
 #include "runtime/route.h"
@@ -91,11 +92,11 @@ static const char *list_that_refuses(const struct failure_facts *facts)
 	const struct config_listener *l = facts->listener;
 	const struct config_route *r = facts->route;
 	size_t n = r && l->mode == MODE_HTTP ? config_middleware_chain(l, r, groups) : 0;
-	bool is_denied = addr_in_any(facts->client, l->deny, l->n_deny) ||
-			 (r && addr_in_any(facts->client, r->deny, r->n_deny));
+	bool is_denied = addr_set_has(l->deny_set, facts->client) ||
+			 (r && addr_set_has(r->deny_set, facts->client));
 
 	for (size_t i = 0; i < n; i++)
-		is_denied |= addr_in_any(facts->client, groups[i]->deny, groups[i]->n_deny);
+		is_denied |= addr_set_has(groups[i]->deny_set, facts->client);
 	return is_denied ? "deny" : "allow";
 }
 

@@ -1,4 +1,5 @@
 /* Responds with 403 to clients that the allow and deny lists exclude. */
+#include "config/routing/addr_set.h"
 #include "data/http/middleware.h"
 
 static enum middleware_result admit_if(struct http_exchange *x, bool is_allowed)
@@ -11,14 +12,12 @@ static enum middleware_result admit_if(struct http_exchange *x, bool is_allowed)
 
 static enum middleware_result allow(const struct middleware_call *call)
 {
-	return admit_if(
-		call->x, addr_in_any(&call->x->client, call->group->allow, call->group->n_allow));
+	return admit_if(call->x, addr_set_has(call->group->allow_set, &call->x->client));
 }
 
 static enum middleware_result deny(const struct middleware_call *call)
 {
-	return admit_if(
-		call->x, !addr_in_any(&call->x->client, call->group->deny, call->group->n_deny));
+	return admit_if(call->x, !addr_set_has(call->group->deny_set, &call->x->client));
 }
 
 const struct middleware_hooks allow_hooks = {.on_request = allow};

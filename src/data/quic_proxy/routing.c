@@ -1,6 +1,7 @@
 /* Finds a flow's server: by server name for a new connection, by connection ID for a known one. */
 #include "data/quic_proxy/internal.h"
 
+#include "config/routing/addr_set.h"
 #include "data/quic_proxy/directory.h"
 #include "data/upstream/balancer.h"
 #include "runtime/route.h"
@@ -100,8 +101,8 @@ static bool route_allows(const struct config_listener *l, int route, const struc
 {
 	const struct config_route *r = route == ROUTE_NONE ? NULL : &l->routes[route];
 
-	return !r || (!addr_in_any(client, r->deny, r->n_deny) &&
-			     (r->n_allow == 0 || addr_in_any(client, r->allow, r->n_allow)));
+	return !r || (!addr_set_has(r->deny_set, client) &&
+			     (r->n_allow == 0 || addr_set_has(r->allow_set, client)));
 }
 
 static int route_names(const struct flow *f, const struct config_listener *l, int *ret_route)

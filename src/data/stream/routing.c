@@ -1,5 +1,6 @@
 #include "data/stream/routing.h"
 
+#include "config/routing/addr_set.h"
 #include "data/stream/streams.h"
 #include "runtime/route.h"
 
@@ -15,8 +16,8 @@ static int find_backend(const struct conn *c, const struct config_listener *l, i
 
 static bool route_allows(const struct config_route *r, const struct addr *client)
 {
-	return (r->n_deny == 0 || !addr_in_any(client, r->deny, r->n_deny)) &&
-	       (r->n_allow == 0 || addr_in_any(client, r->allow, r->n_allow));
+	return (r->n_deny == 0 || !addr_set_has(r->deny_set, client)) &&
+	       (r->n_allow == 0 || addr_set_has(r->allow_set, client));
 }
 
 enum end_reason route_conn(struct conn *c, uint16_t *ret_backend)

@@ -5,6 +5,7 @@
 #include "config/protection/listing.h"
 #include "config/protection/table.h"
 #include "config/reader/index.h"
+#include "config/routing/addr_set.h"
 
 /* Hosts times the paths of wildcard routes can be millions, which would delay the apply for seconds. */
 enum { INHERITED_PATHS_MAX = 50000 };
@@ -321,12 +322,10 @@ static bool have_one_backend(const struct outcome *a, const struct outcome *b)
 	return text_eq(x->name, y->name);
 }
 
-static bool restricts(const struct addr_prefix *allow, size_t n)
+static bool restricts(const struct addr_set *allow, size_t n)
 {
-	for (size_t i = 0; i < n; i++)
-		if (allow[i].bits == 0)
-			return false;
-	return n > 0;
+	return n > 0 && !addr_set_covers(allow, &(struct addr_prefix){.addr.family = AF_INET}) &&
+	       !addr_set_covers(allow, &(struct addr_prefix){.addr.family = AF_INET6});
 }
 
 /* An allow list with 0.0.0.0/0 or ::/0 is no guard. */
@@ -336,9 +335,10 @@ static bool restricts_addresses(const struct outcome *o)
 	const struct config_listener *l = o->at->listener;
 
 	for (size_t i = config_middleware_chain(l, o->route, chain); i-- > 0;)
-		if (restricts(chain[i]->allow, chain[i]->n_allow))
+		if (restricts(chain[i]->allow_set, chain[i]->n_allow))
 			return true;
-	return restricts(l->allow, l->n_allow) || restricts(o->route->allow, o->route->n_allow);
+	return restricts(l->allow_set, l->n_allow) ||
+	       restricts(o->route->allow_set, o->route->n_allow);
 }
 
 /* Counts the guards with the name of `guard`, so both kinds of authentication are one. Sets *ret_is_kept if one

@@ -2,6 +2,7 @@
 
 #include "base/hostname.h"
 #include "config/discovery.h"
+#include "config/routing/addr_set.h"
 #include "control/backends/health/test_request.h"
 #include "control/backends/servers/servers.h"
 #include "control/lifecycle/shared_config/shared_config.h"
@@ -260,11 +261,10 @@ static bool may_refuse_test(const struct host_target *t)
 									t->listener, t->route)));
 }
 
-static bool admits(const struct addr *client, const struct addr_prefix *allow, size_t n_allow,
-	const struct addr_prefix *deny, size_t n_deny)
+static bool admits(
+	const struct addr *client, const struct addr_set *allow, const struct addr_set *deny)
 {
-	return (n_allow == 0 || addr_in_any(client, allow, n_allow)) &&
-	       !addr_in_any(client, deny, n_deny);
+	return (!allow || addr_set_has(allow, client)) && !addr_set_has(deny, client);
 }
 
 /* Skips a target that refuses this node's own connections on purpose, or that they would not reach. */
@@ -280,10 +280,10 @@ static bool plan_listener_test(const struct shared_config_deps *deps, const stru
 
 	if (l->mode == MODE_TCP || !test_request_listener_address(l, &to->addr) ||
 		(mtls && mtls->mode == CLIENT_AUTH_REQUIRED) ||
-		!admits(&to->addr, l->allow, l->n_allow, l->deny, l->n_deny))
+		!admits(&to->addr, l->allow_set, l->deny_set))
 		return false;
 	if (r && (r->closed || r->match || r->n_alpn > 0 ||
-			 !admits(&to->addr, r->allow, r->n_allow, r->deny, r->n_deny)))
+			 !admits(&to->addr, r->allow_set, r->deny_set)))
 		return false;
 	to->is_passthrough = l->mode == MODE_PASSTHROUGH;
 	to->tls = l->tls || to->is_passthrough;

@@ -18,8 +18,7 @@ bool claimed_host(const struct config_listener *l, const struct match_input *in)
 	       claims_cover(members_of(in->snapshot), in->host);
 }
 
-/* Tests whether the route redirects every request to HTTPS, so that none reaches its container. */
-static bool only_redirects(const struct config_listener *l, const struct config_route *route)
+bool claimed_only_redirects(const struct config_listener *l, const struct config_route *route)
 {
 	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
 	size_t n =
@@ -80,7 +79,7 @@ static bool find(const struct subject *s, const struct snapshot *v, const struct
 {
 	return (find_in(s->listener->protection->claims, s, NULL, ret) ||
 		       find_in(members, s, v, ret)) &&
-	       !only_redirects(s->listener, s->route);
+	       !claimed_only_redirects(s->listener, s->route);
 }
 
 bool claimed_request(const struct config_listener *l, const struct config_route *route,

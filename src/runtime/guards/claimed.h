@@ -8,6 +8,9 @@
 /* Tests quickly whether any request for in->host may be protected from discovered routes. */
 bool claimed_host(const struct config_listener *l, const struct match_input *in);
 
+/* Tests whether the route redirects every request to HTTPS, so that none reaches its container. */
+bool claimed_only_redirects(const struct config_listener *l, const struct config_route *route);
+
 /* Tests whether a discovered route must not take the request, for one reading of its path. */
 bool claimed_request(const struct config_listener *l, const struct config_route *route,
 	struct match_input *in, struct span path);

@@ -117,7 +117,7 @@ int http_path_normalize(struct span path, uint8_t *out)
 }
 
 /* Consumes `prefix` from the path, skipping ";parameters" that the prefix does not have. */
-static bool take_prefix(struct span *path, struct span prefix)
+static bool take_prefix(struct span *path, struct span prefix, bool any_case)
 {
 	const uint8_t *p = path->p, *end = p + path->n;
 
@@ -125,28 +125,41 @@ static bool take_prefix(struct span *path, struct span prefix)
 		if (p < end && *p == ';' && prefix.p[i] != ';')
 			while (p < end && *p != '/')
 				p++;
-		if (p == end || *p++ != prefix.p[i])
+		if (p == end ||
+			(*p != prefix.p[i] &&
+				!(any_case && http_same(span_of(p, 1), span_of(prefix.p + i, 1)))))
 			return false;
+		p++;
 	}
 	*path = span_of(p, (size_t)(end - p));
 	return true;
 }
 
+bool http_path_matches(struct span path, struct http_path_rule rule)
+{
+	struct span prefix = rule.exact && rule.path.n == 0 ? span_str("/") : rule.path;
+
+	if (prefix.n == 0)
+		return true;
+	if (!take_prefix(&path, prefix, rule.any_case))
+		return false;
+	if (rule.exact)
+		return path.n == 0 || (path.p[0] == ';' && !memchr(path.p, '/', path.n));
+	return rule.all_endings || path.n == 0 || prefix.p[prefix.n - 1] == '/' ||
+	       path.p[0] == '/' || path.p[0] == ';';
+}
+
 bool http_path_begins(struct span path, struct span prefix)
 {
-	return take_prefix(&path, prefix);
+	return http_path_matches(path, (struct http_path_rule){prefix, .all_endings = true});
 }
 
 bool http_path_is(struct span path, struct span whole)
 {
-	return take_prefix(&path, whole) &&
-	       (path.n == 0 || (path.p[0] == ';' && !memchr(path.p, '/', path.n)));
+	return http_path_matches(path, (struct http_path_rule){whole, .exact = true});
 }
 
 bool http_path_is_under(struct span path, struct span prefix)
 {
-	if (prefix.n == 0)
-		return true;
-	return take_prefix(&path, prefix) && (path.n == 0 || prefix.p[prefix.n - 1] == '/' ||
-						     path.p[0] == '/' || path.p[0] == ';');
+	return http_path_matches(path, (struct http_path_rule){.path = prefix});
 }

@@ -40,4 +40,13 @@ bool http_path_is(struct span path, struct span whole);
 bool http_path_is_under(struct span path, struct span prefix);
 bool http_path_begins(struct span path, struct span prefix);
 
+/* A route's normalized path, in which "" stands for the root. */
+struct http_path_rule {
+	struct span path;
+	bool exact, all_endings;
+	bool any_case; /* of ASCII letters */
+};
+
+bool http_path_matches(struct span path, struct http_path_rule rule);
+
 #endif

@@ -16,6 +16,7 @@ struct config_rate_limit {
 	uint64_t per_ms;
 	uint32_t burst;
 	enum config_limit_store store;
+	bool is_inherited; /* a copy for an entry of `paths`, which uses the original's counters */
 };
 
 /* A header to set, or to remove if value is NULL. */

@@ -402,6 +402,10 @@ static void print_list(struct config_reader *r, const config_setting_t *list, in
 
 		if (!is_flat && config_setting_source_line(s) == 0)
 			continue; /* the placeholder of a discovered backend */
+		if (config_note(r, s)->is_dropped)
+			continue;
+		if (config_note(r, s)->expansion)
+			s = config_note(r, s)->expansion;
 		fprintf(out, "%*s", is_flat ? i > 0 : indent + 4, "");
 		print_value(r, s, indent + 4, out);
 		fprintf(out, "%s%s", i + 1 < n ? "," : "", is_flat ? "" : "\n");

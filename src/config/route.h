@@ -75,6 +75,7 @@ struct config_route {
 	int backend; /* index into config.backends, or CONFIG_NO_BACKEND */
 	struct config_balance balance;
 	int line;
+	const char *file;    /* of an HTTP route that is not discovered */
 	const char *of_file; /* follows `line` in messages: config_of_file() */
 	bool is_shared;	     /* it comes from a revision of a shared configuration */
 	/* mode = "http" */
@@ -129,6 +130,13 @@ static inline bool config_route_refuses(const struct config_route *r)
 static inline const struct config_route *config_route_site(const struct config_route *r)
 {
 	return r - r->nesting;
+}
+
+/* Returns the route that identifies the counters of one of r's unnamed limits. */
+static inline const struct config_route *config_route_counting(
+	const struct config_route *r, const struct config_rate_limit *limit)
+{
+	return limit->is_inherited ? config_route_site(r) : r;
 }
 
 static inline size_t config_route_n_backends(const struct config_route *r)

@@ -4,6 +4,7 @@
 #include "config/reader/tree.h"
 #include "config/reader/units.h"
 #include "config/schema/backend.h"
+#include "config/sites/paths.h"
 #include "config/sites/sites.h"
 
 #include <ctype.h>
@@ -149,17 +150,24 @@ static void expand_backend(struct config_reader *r, const config_setting_t *list
 static void expand_listener(struct config_reader *r, config_setting_t *listener)
 {
 	config_setting_t *servers = config_member(listener, "servers"), *route;
+	bool is_http = strcasecmp(tree_first(r, config_member(listener, "mode")), "http") == 0;
 
 	if (!config_setting_is_group(listener))
 		return;
 	tree_set_default(r, listener, "name", listener_name(r, listener));
-	if (strcasecmp(tree_first(r, config_member(listener, "mode")), "http") != 0)
+	if (!is_http)
 		expand_backend(r, listener, listener, "default_backend");
 	else if (servers && (route = tree_append(r, listener, "routes", listener)) != NULL)
 		tree_move(r, servers, route);
+	if (is_http)
+		config_expand_paths(r, config_member(listener, "routes"));
 	for (unsigned i = 0; (route = tree_element(config_member(listener, "routes"), i)) != NULL;
-		i++)
+		i++) {
+		if (config_site_of(route))
+			config_paths_complete_action(
+				r, route, hash_text(backend_name(r, listener, route), 0));
 		expand_backend(r, listener, route, "backend");
+	}
 }
 
 void config_expand_short_forms(struct config_reader *r, config_setting_t *root)

@@ -71,7 +71,8 @@ static void take_route_limit(
 {
 	struct arena *a = b->g->arena;
 
-	if (r->middleware && r->middleware->limit.rate.count > 0)
+	if (r->middleware && r->middleware->limit.rate.count > 0 &&
+		!r->middleware->limit.rate.is_inherited)
 		take_limit(b, r->middleware,
 			arena_printf(a, "%s\n%s\n%s", l->name, r->n_names > 0 ? r->names[0] : "",
 				r->path ? r->path : ""),

@@ -58,12 +58,10 @@ int route_backend(const struct config_listener *listener, struct span name, int 
 
 static inline bool has_path(const struct config_route *route, struct span path)
 {
-	struct span prefix = span_str(route->path);
-
-	if (route->exact)
-		return http_path_is(path, prefix.n > 0 ? prefix : span_str("/"));
-	return route->all_endings ? http_path_begins(path, prefix)
-				  : http_path_is_under(path, prefix);
+	if (!route->path[0] && !route->exact)
+		return true;
+	return http_path_matches(path, (struct http_path_rule){span_str(route->path), route->exact,
+					       route->all_endings, route->any_case});
 }
 
 bool route_has_path(const struct config_route *route, struct span path)

@@ -116,8 +116,7 @@ struct config_middleware *config_middleware_new(struct config_reader *r)
 	return m;
 }
 
-/* Returns the struct that the type's key fills. */
-static void *add_settings(
+void *config_middleware_add_settings(
 	struct arena *arena, struct config_middleware *m, const struct config_middleware_type *t)
 {
 	struct config_own_settings *own;
@@ -147,7 +146,7 @@ static void read_key(struct config_reader *r, const config_setting_t *s, void *t
 
 		if (!text_eq(t->key.name, config_setting_name(s)))
 			continue;
-		config_read_key(r, s, &t->key, add_settings(r->arena, m, t));
+		config_read_key(r, s, &t->key, config_middleware_add_settings(r->arena, m, t));
 		m->has_key[i] = !t->key.can_be_off || config_boolean(s) != 0;
 		m->is_guard |= t->guard != GUARD_NONE && config_middleware_has(m, i);
 		m->protects |= t->guard == GUARD_ACCESS && config_middleware_has(m, i);
@@ -208,6 +207,7 @@ static void read_named(struct config_reader *r, const config_setting_t *s, void 
 	struct named *named = to;
 
 	named->middleware = m;
+	m->place = config_place_of(r, s);
 	config_read_group(r, s, config_with_middleware_keys(named_keys, OWNER_NAMED, keys), named);
 	if (named->name && find_named(r->config, named->name))
 		config_error_why(r, config_setting_get_member(s, "name"),

@@ -51,4 +51,8 @@ void config_read_pattern(struct config_reader *r, const config_setting_t *s, voi
 /* Reads a name and a fixed value into a struct config_header. */
 void config_read_fixed_header(struct config_reader *r, const config_setting_t *s, void *to);
 
+/* Returns the struct that the type's key fills, and adds it to `m` if the type has its own. */
+void *config_middleware_add_settings(
+	struct arena *arena, struct config_middleware *m, const struct config_middleware_type *t);
+
 #endif

@@ -3,6 +3,7 @@
 #define CONFIG_MIDDLEWARE_SETTINGS_H
 
 #include "config/config.h"
+#include "config/reader/errors.h"
 #include "http/template.h"
 #include "regex/regex.h"
 
@@ -91,7 +92,9 @@ struct config_challenge {
 struct config_middleware {
 	struct config_middleware *next; /* in config.middleware */
 	const char *name;		/* NULL: part of a route or listener */
-	/* The named groups that run before this one, with nested lists expanded. */
+	struct config_place place;	/* of a named group that is not discovered */
+	/* The groups that run before this one, with nested lists expanded. They are named, except for those
+	 * that config/sites/inherit.c adds. */
 	const struct config_middleware **uses;
 	size_t n_uses;
 	bool protects; /* this group or one that it uses restricts access */
@@ -135,6 +138,14 @@ bool config_is_credential_header(const char *name);
 
 /* Tests whether the group's authentication sets this header, so that the client's is removed. */
 bool config_is_identity_header(const struct config_middleware *m, const char *name);
+
+/* Returns the next of those headers, or NULL. *at starts as 0. */
+const char *config_next_identity_header(const struct config_middleware *m, size_t *at);
+
+static inline bool config_has_login(const struct config_middleware *m)
+{
+	return m->auth.users || m->forward_auth.url;
+}
 
 static inline bool config_rewrites_path(const struct config_rewrite *r)
 {

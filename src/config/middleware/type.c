@@ -53,6 +53,20 @@ bool config_is_identity_header(const struct config_middleware *m, const char *na
 	return false;
 }
 
+const char *config_next_identity_header(const struct config_middleware *m, size_t *at)
+{
+	const struct config_strings *copied = &m->forward_auth.copy_headers;
+
+	while (*at <= copied->n) {
+		const char *name = *at < copied->n ? copied->items[*at] : m->auth.user_header;
+
+		++*at;
+		if (name && !config_is_credential_header(name))
+			return name;
+	}
+	return NULL;
+}
+
 size_t config_middleware_waits_for(
 	size_t type, const struct config_middleware *const *chain, size_t at, size_t n)
 {

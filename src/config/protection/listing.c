@@ -19,7 +19,7 @@ struct announced_route route_listing_entry(const struct config_listener *l, size
 		flags |= ANNOUNCED_PRIVATE_PATH | ANNOUNCED_PRIVATE_CONDITION;
 		condition = (condition + r->private_path) | 1;
 	} else {
-		flags |= (r->exact ? ANNOUNCED_EXACT : 0) |
+		flags |= (r->exact ? ANNOUNCED_EXACT : 0) | (r->any_case ? ANNOUNCED_ANY_CASE : 0) |
 			 (r->all_endings ? ANNOUNCED_ALL_ENDINGS : 0);
 	}
 	return (struct announced_route){.pattern = "",
@@ -60,12 +60,17 @@ static void list_route(const struct route_listing *to, size_t route)
 void route_listing_run(const struct route_listing *listing)
 {
 	const struct mtls_policies *p = listing->certs ? certs_policies(listing->certs) : NULL;
+	const struct config_listener *l = listing->listener;
 	size_t n_policies = p ? p->n : 0;
 
 	list_host_guards(listing, "", n_policies > 0 ? &p->all[0] : NULL);
 	for (size_t i = 1; i < n_policies; i++)
 		for (size_t k = 0; k < p->conf[i].n_hosts; k++)
 			list_host_guards(listing, p->conf[i].hosts[k], &p->all[i]);
-	for (size_t i = 0; i < listing->listener->n_routes; i++)
-		list_route(listing, i);
+	/* The position decides a tie, so a site follows its entries. */
+	for (size_t i = 0, site = 0; site < l->n_routes; site = i) {
+		while (++i < l->n_routes && l->routes[i].nesting > 0)
+			list_route(listing, i);
+		list_route(listing, site);
+	}
 }

@@ -31,6 +31,11 @@ static void strip(struct reach *reach, const struct config_rewrite *w)
 		set_reach(reach, "", false, false);
 }
 
+static const char *rooted(struct arena *arena, const char *path)
+{
+	return path[0] == '/' ? path : arena_printf(arena, "/%s", path);
+}
+
 /* Joins two paths with one slash, as `add_prefix` does. */
 static const char *prepend(struct arena *arena, const char *prefix, const char *path)
 {
@@ -93,8 +98,7 @@ static void rewrite_literal(
 		path = w->path ? w->path : sub->replacement;
 		reach->is_fixed = true;
 	} else if (sub->pattern) {
-		path = replaced(arena, path[0] == '/' ? path : arena_printf(arena, "/%s", path),
-			sub->pattern, sub->replacement);
+		path = replaced(arena, rooted(arena, path), sub->pattern, sub->replacement);
 	}
 	reach->literal = !path[0] || path[0] == '/' ? path : arena_printf(arena, "/%s", path);
 }
@@ -133,6 +137,44 @@ static struct reach reach_of(struct arena *arena, const struct config_listener *
 	return reach;
 }
 
+const char *rewrites_apply(struct arena *arena, const struct config_listener *l,
+	const struct config_route *route, const char *path, unsigned *ret_missed)
+{
+	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
+	size_t n = config_middleware_chain(l, route, groups);
+
+	*ret_missed = 0;
+	for (size_t i = 0; i < n; i++) {
+		const struct config_rewrite *w = &groups[i]->rewrite;
+
+		path = w->path ? w->path : stripped(arena, path, w);
+		if (w->substitution.pattern) {
+			const char *before = rooted(arena, path);
+
+			path = replaced(arena, before, w->substitution.pattern,
+				w->substitution.replacement);
+			*ret_missed = path == before ? *ret_missed + 1 : 0;
+		}
+		path = path[0] ? rooted(arena, path) : path;
+		if (w->add_prefix)
+			path = path[0] ? prepend(arena, w->add_prefix, path) : w->add_prefix;
+	}
+	return rooted(arena, path);
+}
+
+/* Returns the prefix by which an expression replaces the route's path, or NULL if it does more. */
+static const char *moved_by_regex(struct arena *arena, const struct config_route *route)
+{
+	static const struct config_listener plain;
+	const char *rest = route->exact ? "" : "/~0/a.b";
+	const char *path = route->exact ? route->path : prepend(arena, route->path, rest);
+	const char *result = rewrites_apply(arena, &plain, route, path, &(unsigned){0});
+
+	if (text_eq(result, path) || !text_ends(result, rest))
+		return NULL;
+	return arena_printf(arena, "%.*s", (int)(strlen(result) - strlen(rest)), result);
+}
+
 /* Fills in the route's reach, and its `unmatched` list with one entry per `regex`. */
 static void list_reaches(struct arena *arena, const struct config_listener *l,
 	const struct config_route *route, struct reach *reach)
@@ -140,6 +182,11 @@ static void list_reaches(struct arena *arena, const struct config_listener *l,
 	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
 
 	*reach = reach_of(arena, l, route, NULL);
+	reach->moved_to = reach->is_moved ? reach->start : NULL;
+	/* Outside `paths`, this would refuse requests that released versions serve. */
+	if (route->nesting > 0 && route->path[0] && reach->is_rewritten && !reach->is_moved &&
+		!reach->is_whole)
+		reach->moved_to = moved_by_regex(arena, route);
 	for (size_t i = config_middleware_chain(l, route, groups); i-- > 0;) {
 		struct reach *unmatched;
 
@@ -207,9 +254,9 @@ bool rewrites_describe(
 	ret->route = route;
 	ret->carrier = carrier;
 	ret->host = host;
-	ret->is_moved = carrier && reach_at(w, carrier)->is_moved;
+	ret->is_moved = carrier && reach_at(w, carrier)->moved_to;
 	snprintf(ret->path, sizeof(ret->path), "%s%s",
-		ret->is_moved ? reach_at(w, carrier)->start : "",
+		ret->is_moved ? reach_at(w, carrier)->moved_to : "",
 		route->path + (ret->is_moved ? strlen(carrier->path) : 0));
 	if (strcmp(ret->path, "/") == 0)
 		ret->path[0] = '\0';

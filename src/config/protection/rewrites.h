@@ -15,6 +15,8 @@ struct reach {
 	bool is_whole;	   /* the client cannot add to it */
 	bool is_rewritten;
 	bool is_moved; /* the rewrite only replaces the route's `path` with `start` */
+	const char
+		*moved_to; /* where the route's guards apply on the servers; NULL: at its `path` */
 	const struct config_middleware *last; /* the last group that rewrites the path, or NULL */
 	const char *literal; /* the result to which the client has contributed nothing */
 	bool is_fixed;	     /* the rewrite is meant to have no other result */
@@ -57,6 +59,11 @@ struct rewrites {
  * server_sets_new(). */
 const struct rewrites *rewrites_new(struct config_reader *r, const struct config_listener *l,
 	const struct server_set **servers);
+
+/* Returns the path that a route's servers get for a plain path, in `arena`. Sets *ret_missed as
+ * rewritten_evades_guard() needs it. */
+const char *rewrites_apply(struct arena *arena, const struct config_listener *l,
+	const struct config_route *route, const char *path, unsigned *ret_missed);
 
 /* Describes what a route guards for requests to a host. Returns false if it guards nothing. */
 bool rewrites_describe(

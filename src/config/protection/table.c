@@ -15,6 +15,7 @@ struct host {
 	struct entry *routes;
 	const struct entry *guards;
 	size_t number;
+	bool has_any_case;
 };
 
 struct route_table {
@@ -74,6 +75,7 @@ static void index_route(struct route_table *t, struct host *h, struct entry *e)
 	}
 	e->next_of_host = h->routes;
 	h->routes = e;
+	h->has_any_case |= e->route.flags & ANNOUNCED_ANY_CASE;
 	t->path_lengths[path.n / 64] |= UINT64_C(1) << path.n % 64;
 }
 
@@ -193,12 +195,9 @@ static bool discovered_wins(struct hit own, struct hit found)
 
 static bool has_path(const struct announced_route *r, struct span path)
 {
-	struct span prefix = span_str(r->path);
-
-	if (r->flags & ANNOUNCED_EXACT)
-		return http_path_is(path, prefix.n > 0 ? prefix : span_str("/"));
-	return r->flags & ANNOUNCED_ALL_ENDINGS ? http_path_begins(path, prefix)
-						: http_path_is_under(path, prefix);
+	return http_path_matches(
+		path, (struct http_path_rule){span_str(r->path), r->flags & ANNOUNCED_EXACT,
+			      r->flags & ANNOUNCED_ALL_ENDINGS, r->flags & ANNOUNCED_ANY_CASE});
 }
 
 static void consider(struct search *s, struct hit h)
@@ -221,13 +220,13 @@ static void consider(struct search *s, struct hit h)
 		s->is_complete = false;
 }
 
-/* A route's path also matches with ";parameters" in between, so those paths need a scan. */
+/* A route's path also matches with ";parameters" in between, or in other cases. Both need a scan. */
 static void search_host(
 	const struct route_table *t, const struct host *h, size_t depth, struct search *s)
 {
 	struct span path = s->query->path;
 
-	if (path.n > 0 && memchr(path.p, ';', path.n)) {
+	if (h->has_any_case || (path.n > 0 && memchr(path.p, ';', path.n))) {
 		for (const struct entry *e = h->routes; e; e = e->next_of_host)
 			consider(s, (struct hit){e, depth});
 		return;

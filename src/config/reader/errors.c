@@ -119,6 +119,26 @@ static void note_omitted(struct config_errors *e)
 			text);
 }
 
+/* The copies of an inherited setting repeat the messages about it. */
+static void drop_repeats(struct config_errors *e)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < e->n_messages; i++) {
+		struct config_message m = e->messages[i];
+		bool is_repeat = false;
+
+		for (size_t k = n; k-- > 0 && e->messages[k].order == m.order && !is_repeat;)
+			is_repeat = e->messages[k].severity == m.severity &&
+				    strcmp(e->messages[k].text, m.text) == 0;
+		if (is_repeat)
+			free(m.text);
+		else
+			e->messages[n++] = m;
+	}
+	e->n_messages = n;
+}
+
 void config_errors_report(struct config_errors *e, struct config_report *ret)
 {
 	char **errors = calloc(e->n_messages + 1, sizeof(char *));
@@ -127,6 +147,7 @@ void config_errors_report(struct config_errors *e, struct config_report *ret)
 	if (e->n_messages > 1)
 		qsort(e->messages, e->n_messages, sizeof(*e->messages), by_order);
 	note_omitted(e);
+	drop_repeats(e);
 	*ret = (struct config_report){.errors = errors, .warnings = warnings};
 	for (size_t i = 0; i < e->n_messages; i++) {
 		if (!errors || !warnings)

@@ -494,6 +494,21 @@ void config_read_key(
 	}
 }
 
+void config_copy_key(const struct config_key *k, void *to, const void *from)
+{
+	bool is_array = k->type == CONFIG_LIST;
+
+	BUG_ON(k->size == 0);
+	memcpy((char *)to + k->offset, (const char *)from + k->offset,
+		is_array ? sizeof(void *) : k->size);
+	if (is_array)
+		memcpy((char *)to + k->count_offset, (const char *)from + k->count_offset,
+			sizeof(size_t));
+	if (k->index)
+		memcpy((char *)to + k->index_offset, (const char *)from + k->index_offset,
+			sizeof(void *));
+}
+
 static bool is_supported(const struct config_key *k)
 {
 	return k->type != CONFIG_HTTP && k->type != CONFIG_PASSTHROUGH;

@@ -141,6 +141,9 @@ bool config_was_read_as_duration(const config_setting_t *s);
 void config_read_key(
 	struct config_reader *r, const config_setting_t *s, const struct config_key *k, void *to);
 
+/* Copies the members that `k` fills from one struct to another. Both then share what they point to. */
+void config_copy_key(const struct config_key *k, void *to, const void *from);
+
 /* Fills the struct `to` from a group, in the order of `keys`. */
 void config_read_group(struct config_reader *r, const config_setting_t *group,
 	const struct config_key *keys, void *to);

@@ -104,6 +104,17 @@ const char *config_of_file(struct config_reader *r, const config_setting_t *s)
 		       : "";
 }
 
+/* Returns an element's index in the file, where the entries of `paths` are not among the routes. */
+static int written_index(const config_setting_t *s)
+{
+	const config_setting_t *other;
+	int index = 0;
+
+	for (unsigned i = 0; (other = config_setting_get_elem(s->parent, i)) != s; i++)
+		index += !config_site_of(other);
+	return index;
+}
+
 /* "listeners[0].timeouts.hello", built from its end. */
 static const char *path_of(const config_setting_t *s, char buf[PATH_MAX_BYTES])
 {
@@ -116,7 +127,7 @@ static const char *path_of(const config_setting_t *s, char buf[PATH_MAX_BYTES])
 		const char *name = config_setting_name(s);
 		bool dot = name && !config_setting_is_root(config_setting_parent(s));
 		int n = name ? snprintf(part, sizeof(part), "%s%s", dot ? "." : "", name)
-			     : snprintf(part, sizeof(part), "[%d]", config_setting_index(s));
+			     : snprintf(part, sizeof(part), "[%d]", written_index(s));
 
 		if (config_setting_is_list(s) && buf[at] == '.')
 			at = PATH_MAX_BYTES - 1; /* a key that `sites` stands for */

@@ -37,8 +37,10 @@ struct config_reader {
 /* The loader's notes on one setting. */
 struct config_note {
 	const config_setting_t *origin; /* the short form that it came from; messages name that */
-	const char *name;		/* the key's current name, if the file uses an older one */
-	const char *path;		/* the value as an absolute path */
+	const config_setting_t *site;	/* of a route that comes from an entry of `paths` */
+	const config_setting_t *expansion; /* that entry's route, which is printed in its place */
+	const char *name; /* the key's current name, if the file uses an older one */
+	const char *path; /* the value as an absolute path */
 	bool is_duration;
 	bool is_default; /* added by --print-config; a message about it only drops it */
 	bool is_dropped; /* not printed */
@@ -46,6 +48,14 @@ struct config_note {
 
 /* Returns a setting's note, and creates it in r->scratch if necessary. */
 struct config_note *config_note(struct config_reader *r, const config_setting_t *s);
+
+/* Returns the route in whose `paths` a route was written, or NULL. */
+static inline const config_setting_t *config_site_of(const config_setting_t *route)
+{
+	const struct config_note *note = config_setting_get_hook(route);
+
+	return note ? note->site : NULL;
+}
 
 /* Returns a group's setting. Returns NULL if there is none, or if `group` is NULL. */
 static inline config_setting_t *config_member(const config_setting_t *group, const char *key)

@@ -29,16 +29,19 @@ static config_setting_t *put(config_setting_t *parent, const char *key, config_s
 	return s;
 }
 
-void tree_wrap(struct config_reader *r, config_setting_t *s, const char *key)
+void tree_enclose(struct config_reader *r, config_setting_t *s, const char *key)
 {
-	config_setting_t value;
+	config_setting_t value = take(r, s);
 
-	if (!s || !config_setting_is_scalar(s))
-		return;
-	value = take(r, s);
 	s->type = key ? CONFIG_TYPE_GROUP : CONFIG_TYPE_LIST;
 	s->line = value.line;
 	put(s, key, value);
+}
+
+void tree_wrap(struct config_reader *r, config_setting_t *s, const char *key)
+{
+	if (s && config_setting_is_scalar(s))
+		tree_enclose(r, s, key);
 }
 
 void tree_set_default(
@@ -53,16 +56,47 @@ void tree_set_default(
 config_setting_t *tree_append(struct config_reader *r, config_setting_t *parent, const char *key,
 	const config_setting_t *origin)
 {
-	config_setting_t *list = config_member(parent, key), *group;
+	config_setting_t *list = config_member(parent, key);
 
 	if (!list)
 		list = config_add(parent, key, CONFIG_TYPE_LIST);
 	if (!config_setting_is_list(list))
 		return NULL;
-	group = config_add(list, NULL, CONFIG_TYPE_GROUP);
+	return tree_insert(r, list, (unsigned)config_setting_length(list), origin);
+}
+
+config_setting_t *tree_insert(struct config_reader *r, config_setting_t *list, unsigned at,
+	const config_setting_t *origin)
+{
+	config_setting_t *group = config_add(list, NULL, CONFIG_TYPE_GROUP);
+	config_setting_t **all = list->value.list->elements;
+
+	memmove(all + at + 1, all + at,
+		(list->value.list->length - 1 - at) * sizeof(config_setting_t *));
+	all[at] = group;
 	group->line = origin->line;
 	config_note(r, group)->origin = origin;
 	return group;
+}
+
+static config_setting_t *duplicate(const config_setting_t *s, const config_setting_t *to)
+{
+	config_setting_t *copy = config_add(
+		to, config_setting_is_group(to) ? config_setting_name(s) : NULL, s->type);
+
+	copy->line = s->line;
+	if (s->type == CONFIG_TYPE_STRING)
+		config_setting_set_string(copy, config_setting_get_string(s));
+	else if (config_setting_is_scalar(s))
+		copy->value = s->value;
+	for (int i = 0; i < config_setting_length(s); i++)
+		duplicate(config_setting_get_elem(s, (unsigned)i), copy);
+	return copy;
+}
+
+void tree_copy(struct config_reader *r, const config_setting_t *s, config_setting_t *to)
+{
+	*config_note(r, duplicate(s, to)) = (struct config_note){.origin = s, .is_dropped = true};
 }
 
 void tree_move(struct config_reader *r, config_setting_t *s, config_setting_t *to)

@@ -7,7 +7,10 @@
 /* Returns NULL past the end, and if `list` is no list. */
 config_setting_t *tree_element(const config_setting_t *list, unsigned i);
 
-/* Turns a single value into a list of that value, or with `key` into a group. */
+/* Turns a setting into a list of its value, or with `key` into a group. */
+void tree_enclose(struct config_reader *r, config_setting_t *s, const char *key);
+
+/* Does the same if the setting exists and is a single value. */
 void tree_wrap(struct config_reader *r, config_setting_t *s, const char *key);
 
 /* Messages about an added key name its group, because the file does not have the key. */
@@ -18,6 +21,13 @@ void tree_set_default(
  * point to `origin`. Returns NULL if `key` is something else than a list. */
 config_setting_t *tree_append(struct config_reader *r, config_setting_t *parent, const char *key,
 	const config_setting_t *origin);
+
+/* Inserts a group at index `at` of a list. Messages about the group point to `origin`. */
+config_setting_t *tree_insert(struct config_reader *r, config_setting_t *list, unsigned at,
+	const config_setting_t *origin);
+
+/* Adds a copy of `s` to a group or list. Messages point to the original, and only that is printed. */
+void tree_copy(struct config_reader *r, const config_setting_t *s, config_setting_t *to);
 
 /* Moves a member of a group to the group `to`. */
 void tree_move(struct config_reader *r, config_setting_t *s, config_setting_t *to);

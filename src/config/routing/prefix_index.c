@@ -95,8 +95,9 @@ static void list(struct prefix_index *index, const struct config_condition *c, u
 static struct config_condition tests_of(
 	const struct config_route *r, struct config_condition parts[2])
 {
-	parts[0] = (struct config_condition){
-		.kind = CONDITION_PATH, .test = CONDITION_STARTS, .value = r->path};
+	parts[0] = (struct config_condition){.kind = CONDITION_PATH,
+		.test = CONDITION_STARTS,
+		.value = r->any_case ? "" : r->path};
 	if (r->match)
 		parts[1] = *r->match;
 	return (struct config_condition){

@@ -150,6 +150,8 @@ static int compare(const void *a, const void *b, void *arg)
 		return x >= discovered ? 1 : -1;
 	if (x->priority != y->priority)
 		return x->priority > y->priority ? -1 : 1;
+	if (order == 0 && config_route_site(x) == config_route_site(y))
+		order = !x->nesting - !y->nesting; /* an entry narrows its site's condition */
 	return order ? order : (x > y) - (x < y);
 }
 

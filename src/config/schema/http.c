@@ -9,6 +9,8 @@
 #include "config/schema/backend.h"
 #include "config/schema/hosts.h"
 #include "config/schema/listener.h"
+#include "config/sites/inherit.h"
+#include "config/sites/paths.h"
 #include "config/value.h"
 #include "http/authority.h"
 #include "http/bytes.h"
@@ -241,6 +243,9 @@ static const struct config_key route_keys[] = {
 			    "host a route matches any name",
 		CONFIG_ELEMENTS(config_route, names, n_names)},
 	CONFIG_ROUTING_KEYS,
+	{.name = "paths", .type = CONFIG_OWN, .read = config_read_paths, .file_only = true},
+	CONFIG_KEY("public", CONFIG_FLAG, config_route, is_public, .file_only = true,
+		.hides_default = true),
 	CONFIG_KEY("forward", CONFIG_FLAG, config_route, forward),
 	{.name = "backend", .type = CONFIG_OWN, .read = read_backend},
 	CONFIG_KEY_SHORT("servers"),
@@ -282,6 +287,10 @@ static bool check_action(struct config_reader *r, const config_setting_t *s)
 	}
 	if (n > 1)
 		config_error(r, s, "has both %s and %s; expected %s", found[0], found[1], expected);
+	else if (n == 0 && !is_misspelt && config_member(s, "paths"))
+		config_error(r, s,
+			"has no action for the paths that it does not list; add servers, or "
+			"respond = { status = 404; }");
 	else if (n == 0 && !is_misspelt)
 		config_error(r, s, "has no action; expected %s", expected);
 	return n == 1;
@@ -303,6 +312,7 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 			.silence_ms = CONFIG_UNSET,
 			.tunnel_ms = CONFIG_UNSET},
 		.line = (int)config_place_of(r, s).line,
+		.file = config_place_of(r, s).file,
 		.of_file = config_of_file(r, s),
 		.is_shared = config_is_shared(r, s),
 	};
@@ -310,6 +320,8 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 	has_action = check_action(r, s);
 	if (route->action == ACTION_STATUS && !rewrites_path(route->middleware))
 		check_status_path(r, s, route);
+	if (config_member(s, "paths")) /* its entries may have a backend */
+		return;
 	if (route->middleware && route->middleware->compress.on &&
 		route->action != ACTION_BACKEND && has_action)
 		config_warning(r, config_setting_get_member(s, "compress"),
@@ -416,7 +428,8 @@ static const struct config_key listener_keys[] = {
 };
 
 /* Applies the listener's defaults once all of its keys have been read. */
-static void complete_routes(struct config_reader *r, struct config_listener *l)
+static void complete_routes(
+	struct config_reader *r, const config_setting_t *list, struct config_listener *l)
 {
 	struct config_route *routes =
 		arena_array(r->config->arena, l->n_routes, sizeof(*l->routes));
@@ -425,6 +438,8 @@ static void complete_routes(struct config_reader *r, struct config_listener *l)
 		routes[i] = l->routes[i];
 		complete_timeouts(&routes[i].timeouts, &l->timeouts);
 	}
+	if (r->errors->n_errors == 0)
+		config_inherit_from_sites(r, list, l, routes);
 	l->routes = routes;
 }
 
@@ -452,7 +467,7 @@ void config_read_http_listener(
 	config_read_group(
 		r, s, config_with_middleware_keys(listener_keys, OWNER_LISTENER, keys), l);
 	follow_idle(&l->timeouts);
-	complete_routes(r, l);
+	complete_routes(r, routes, l);
 	if (routes)
 		config_build_hosts(r, routes, l);
 }

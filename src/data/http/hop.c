@@ -101,7 +101,7 @@ uint64_t http_hop_limit_id(const struct http_exchange *x, const struct config_re
 
 	if (limit->name)
 		return hash_text(id, limit->name);
-	r = &l->routes[x->route];
+	r = config_route_counting(&l->routes[x->route], &limit->rate);
 	id = hash_text(hash_text(id, l->name), r->n_names > 0 ? r->names[0] : NULL);
 	return hash_text(hash_text(id + r->exact, r->path), r->selector);
 }

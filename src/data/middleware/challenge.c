@@ -52,7 +52,7 @@ static bool is_within_rate(const struct middleware_call *call, uint64_t *ret_wai
 	*ret_wait_us = 0;
 	if (rate.count == 0)
 		return false;
-	key = request_limit_scope(call->x, m);
+	key = request_limit_scope(call->x, m, &m->challenge.rate);
 	if (m->challenge.by == CHALLENGE_BY_SOURCE)
 		key += load_hash_source(loop->load, &call->x->client);
 	return sources_take(load_sources_of(&loop->load->per_challenge), key ? key : 1,

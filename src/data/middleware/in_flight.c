@@ -53,7 +53,7 @@ static uint64_t key_of(const struct middleware_call *call)
 	uint64_t verified_mask =
 		http_chain_has_verified(call->x, m->in_flight.header) ? UINT64_MAX : 0;
 
-	return request_limit_scope(call->x, m) +
+	return request_limit_scope(call->x, m, &m->in_flight.rate) +
 	       (text.p ? load_hash_text(load, text) ^ verified_mask
 		       : load_hash_source(load, &call->x->client));
 }

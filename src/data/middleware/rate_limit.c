@@ -57,7 +57,7 @@ static void add_identity(crypto_generichash_state *state, const struct http_exch
 		add_text(state, limit->name);
 		return;
 	}
-	r = &l->routes[middleware_route(x)];
+	r = config_route_counting(&l->routes[middleware_route(x)], &limit->rate);
 	add_text(state, l->name);
 	add_text(state, r->n_names > 0 ? r->names[0] : NULL);
 	add_text(state, r->path);

@@ -85,12 +85,16 @@ struct span request_limit_key(struct http_exchange *x, struct span head,
 	return n > 0 ? span_of(host, (size_t)n) : x->request.host.host;
 }
 
-uint64_t request_limit_scope(const struct http_exchange *x, const struct config_middleware *m)
+uint64_t request_limit_scope(const struct http_exchange *x, const struct config_middleware *m,
+	const struct config_rate_limit *limit)
 {
+	const char *name = m->limit.name; /* a public entry's copy of a named group keeps this */
 	const struct config_listener *l = http_exchange_listener(x);
 	const struct config_route *r =
-		m->name || m == l->middleware ? NULL : &l->routes[middleware_route(x)];
-	const char *parts[] = {m->name, m->name ? NULL : l->name,
+		name || m == l->middleware
+			? NULL
+			: config_route_counting(&l->routes[middleware_route(x)], limit);
+	const char *parts[] = {name, name ? NULL : l->name,
 		r && r->n_names > 0 ? r->names[0] : NULL, r ? r->path : NULL,
 		r ? r->selector : NULL};
 	uint64_t scope = r && r->exact;

@@ -32,7 +32,8 @@ struct span request_expand_location(struct http_exchange *x, struct span head,
 struct span request_limit_key(struct http_exchange *x, struct span head,
 	const struct config_request_limit *limit, char host[HOSTNAME_SIZE]);
 
-/* Returns a hash that identifies a group of the request's chain across reloads and upgrades. */
-uint64_t request_limit_scope(const struct http_exchange *x, const struct config_middleware *m);
+/* Returns a hash that identifies a limit in a group of the request's chain across reloads and upgrades. */
+uint64_t request_limit_scope(const struct http_exchange *x, const struct config_middleware *m,
+	const struct config_rate_limit *limit);
 
 #endif

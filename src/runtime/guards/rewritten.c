@@ -98,7 +98,8 @@ static bool is_guarded_through(
 	uint8_t buf[HTTP_HEAD_MAX + ANNOUNCED_PATH_MAX + 1];
 
 	for (; list; list = list->next) {
-		struct span start = span_str(w->reaches[list->route - w->listener->routes].start);
+		struct span start =
+			span_str(w->reaches[list->route - w->listener->routes].moved_to);
 		struct span base = span_str(list->route->path);
 		struct wire_writer alias = wire_write(buf, sizeof(buf));
 

@@ -78,7 +78,7 @@ static int by_id(const void *a, const void *b)
 
 static bool is_shared(const struct config_rate_limit *conf)
 {
-	return conf->count > 0 && conf->store == LIMIT_CLUSTER;
+	return conf->count > 0 && conf->store == LIMIT_CLUSTER && !conf->is_inherited;
 }
 
 static void add_limit(

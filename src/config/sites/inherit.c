@@ -1,0 +1,274 @@
+#include "config/sites/inherit.h"
+
+#include "config/middleware/internal.h"
+#include "config/routing/any_case.h"
+#include "config/users.h"
+#include "http/field.h"
+#include "http/path.h"
+
+#include <string.h>
+
+enum { IDENTITY_HEADERS_MAX = 256 };
+
+/* A site and its entries. */
+struct site {
+	struct config_reader *reader;
+	const struct config_listener *listener;
+	const config_setting_t *list;
+	struct config_route *routes; /* the site's own comes first */
+	size_t at, n;		     /* their place in `list` */
+};
+
+static const config_setting_t *setting_at(const struct site *s, size_t i)
+{
+	return config_element(s->list, s->at + i);
+}
+
+/* Returns the route's own group, and creates it if necessary. */
+static struct config_middleware *group_of(struct config_reader *r, struct config_route *route)
+{
+	if (!route->middleware)
+		route->middleware = config_middleware_new(r);
+	return (struct config_middleware *)(uintptr_t)route->middleware;
+}
+
+/* Makes `used` run before the other groups of route i. */
+static void use_first(const struct site *s, size_t i, const struct config_middleware *used)
+{
+	struct config_middleware *m = group_of(s->reader, &s->routes[i]);
+	const struct config_middleware **all =
+		arena_array(s->reader->arena, m->n_uses + 1, sizeof(struct config_middleware *));
+	size_t n = 1;
+
+	all[0] = used;
+	for (size_t k = 0; k < m->n_uses; k++)
+		if (m->uses[k] != used)
+			all[n++] = m->uses[k];
+	if (n > CONFIG_USES_MAX)
+		return config_error(s->reader, setting_at(s, i),
+			"expands to more than %d middleware", CONFIG_USES_MAX);
+	m->uses = all;
+	m->n_uses = n;
+}
+
+/* --- copying settings --- */
+
+static bool public_drops(const struct config_middleware_type *t)
+{
+	return t->sets_header || t->kind == ANNOUNCED_GUARD_ALLOW ||
+	       t->kind == ANNOUNCED_GUARD_CHALLENGE;
+}
+
+static void copy_type(struct arena *arena, struct config_middleware *to,
+	const struct config_middleware *from, size_t type)
+{
+	const struct config_middleware_type *t = config_middleware_types[type];
+	const void *settings = config_middleware_settings(from, t);
+
+	if (t->settings_size)
+		memcpy(config_middleware_add_settings(arena, to, t), settings, t->settings_size);
+	else
+		config_copy_key(&t->key, to, from);
+	to->has_key[type] = from->has_key[type];
+	to->is_guard |= t->guard != GUARD_NONE;
+	to->protects |= t->guard == GUARD_ACCESS;
+	to->limit.rate.is_inherited |= t->kind == ANNOUNCED_GUARD_RATE_LIMIT;
+	to->in_flight.rate.is_inherited |= t->kind == ANNOUNCED_GUARD_IN_FLIGHT;
+	to->challenge.rate.is_inherited |= t->kind == ANNOUNCED_GUARD_CHALLENGE;
+	if (t->kind == ANNOUNCED_GUARD_AUTH)
+		users_use(to->auth.users);
+}
+
+/* Copies the keys that the group `written`, which may be NULL, does not have. */
+static void copy_types(struct arena *arena, struct config_middleware *to,
+	const struct config_middleware *from, const config_setting_t *written, bool is_public)
+{
+	for (size_t i = 0; i < config_n_types; i++) {
+		const struct config_middleware_type *t = config_middleware_types[i];
+		const config_setting_t *own;
+
+		if (!config_middleware_has_key(from, i) || (is_public && public_drops(t)))
+			continue;
+		own = config_member(written, t->key.name);
+		if (!own)
+			copy_type(arena, to, from, i);
+		for (const struct config_key *k = t->parts; own && k && k->name; k++)
+			if (!config_member(own, k->name))
+				config_copy_key(k, (char *)to + t->key.offset,
+					(const char *)from + t->key.offset);
+	}
+}
+
+/* Returns what remains of a named group on a public entry. */
+static const struct config_middleware *opened(const struct site *s,
+	const struct config_route *entry, const struct config_middleware *named)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	struct config_middleware *rest;
+	bool has_dropped = false;
+
+	/* If the listener or the entry uses it too, a copy would count each request twice. */
+	for (size_t i = config_middleware_chain(s->listener, entry, chain); i-- > 0;)
+		if (chain[i] == named)
+			return named;
+	for (size_t i = 0; i < config_n_types; i++)
+		has_dropped |=
+			public_drops(config_middleware_types[i]) && config_middleware_has(named, i);
+	if (!has_dropped && !named->protects)
+		return named;
+	rest = config_middleware_new(s->reader);
+	copy_types(s->reader->arena, rest, named, NULL, true);
+	rest->limit.name = named->name;
+	return rest;
+}
+
+static void inherit_middleware(const struct site *s, size_t i)
+{
+	const struct config_middleware *of_site = s->routes[0].middleware;
+	struct config_route *entry = &s->routes[i];
+	struct config_middleware *m = group_of(s->reader, entry);
+
+	copy_types(s->reader->arena, m, of_site, setting_at(s, i), entry->is_public);
+	for (size_t k = of_site->n_uses; k-- > 0;)
+		use_first(s, i,
+			entry->is_public ? opened(s, entry, of_site->uses[k]) : of_site->uses[k]);
+	for (size_t k = 0; k < m->n_uses; k++)
+		m->protects |= m->uses[k]->protects;
+}
+
+/* --- identity headers --- */
+
+struct names {
+	const char *all[IDENTITY_HEADERS_MAX];
+	size_t n;
+};
+
+static void add_name(const struct site *s, struct names *names, const char *name)
+{
+	for (size_t i = 0; i < names->n; i++)
+		if (http_field_same(span_str(names->all[i]), span_str(name)))
+			return;
+	if (names->n < IDENTITY_HEADERS_MAX)
+		names->all[names->n++] = name;
+	else
+		config_error(s->reader, setting_at(s, 0), "has more than %d identity headers",
+			IDENTITY_HEADERS_MAX);
+}
+
+static void remove_unverified(const struct site *s, size_t i, const struct names *names)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	size_t n = config_middleware_chain(s->listener, &s->routes[i], chain), n_removed = 0;
+	struct config_header *removed = arena_array(s->reader->arena, names->n, sizeof(*removed));
+	struct config_middleware *m;
+
+	for (size_t k = 0; k < names->n; k++) {
+		bool is_verified = false;
+
+		for (size_t at = 0; at < n; at++)
+			is_verified |= config_is_identity_header(chain[at], names->all[k]);
+		if (!is_verified)
+			removed[n_removed++].name = names->all[k];
+	}
+	if (n_removed == 0)
+		return;
+	m = config_middleware_new(s->reader);
+	m->headers.request_remove = removed;
+	m->headers.n_request_remove = n_removed;
+	use_first(s, i, m);
+}
+
+/* An application that trusts a header on one path usually trusts it on all. */
+static void protect_identity(const struct site *s)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	struct names names = {.n = 0};
+	const char *name;
+
+	for (size_t i = 0; i < s->n; i++)
+		for (size_t k = config_middleware_chain(s->listener, &s->routes[i], chain);
+			k-- > 0;)
+			for (size_t at = 0; (name = config_next_identity_header(chain[k], &at));)
+				add_name(s, &names, name);
+	for (size_t i = 0; i < s->n && names.n > 0; i++)
+		if (s->routes[i].action == ACTION_BACKEND)
+			remove_unverified(s, i, &names);
+}
+
+/* --- entries --- */
+
+/* A limit does not count on a public entry, which would then open more spellings of its path. */
+static bool adds_guard(const struct config_route *entry)
+{
+	const struct config_middleware *m = entry->middleware;
+
+	for (size_t i = 0; m && i <= m->n_uses; i++) {
+		const struct config_middleware *group = i < m->n_uses ? m->uses[i] : m;
+
+		if (entry->is_public ? config_has_login(group) || group->n_allow > 0
+				     : group->is_guard)
+			return true;
+	}
+	return config_route_refuses(entry);
+}
+
+static bool is_within(const struct config_route *entry, const struct config_route *site)
+{
+	struct span path = span_str(entry->path), base = span_str(site->path);
+
+	if (site->exact)
+		return entry->exact && span_eq(path, base);
+	return site->all_endings ? http_path_begins(path, base) : http_path_is_under(path, base);
+}
+
+static void check_entry(const struct site *s, size_t i)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	const struct config_route *entry = &s->routes[i];
+	const config_setting_t *at = setting_at(s, i);
+	const config_setting_t *path =
+		config_member(at, entry->all_endings ? "path_prefix" : "path");
+
+	if (!is_within(entry, s->routes))
+		config_error(s->reader, path ? path : at,
+			"is outside the site's path; write the full path");
+	for (size_t k = 1; entry->any_case && k < s->n; k++)
+		if (strcasecmp(entry->path, s->routes[k].path) == 0 &&
+			strcmp(entry->path, s->routes[k].path) != 0)
+			config_error(s->reader, setting_at(s, k),
+				"differs only in letter case from the entry at line %d, whose "
+				"guard covers both",
+				entry->line);
+	for (size_t k = config_middleware_chain(s->listener, NULL, chain); k-- > 0;)
+		if (entry->is_public && config_has_login(chain[k]))
+			config_warning(s->reader, config_member(at, "public"),
+				"does not drop the login of listener %s; move that login to the "
+				"sites",
+				s->listener->name);
+}
+
+static void complete_site(const struct site *s)
+{
+	for (size_t i = 1; i < s->n; i++) {
+		s->routes[i].nesting = (unsigned)i;
+		if (adds_guard(&s->routes[i]))
+			config_route_ignore_case(s->reader, setting_at(s, i), &s->routes[i]);
+		check_entry(s, i);
+		if (s->routes[0].middleware)
+			inherit_middleware(s, i);
+	}
+	protect_identity(s);
+}
+
+void config_inherit_from_sites(struct config_reader *r, const config_setting_t *list,
+	const struct config_listener *l, struct config_route *routes)
+{
+	for (struct site s = {r, l, list, routes, 0, 0}; s.at < l->n_routes; s.at += s.n) {
+		s.routes = routes + s.at;
+		s.n = 1;
+		while (s.at + s.n < l->n_routes && config_site_of(setting_at(&s, s.n)))
+			s.n++;
+		if (s.n > 1)
+			complete_site(&s);
+	}
+}

@@ -1,0 +1,121 @@
+"""One aegislb whose `sites` lead to two applications that echo each request, and visitors with any address."""
+
+import base64
+import collections
+import contextlib
+import http.client
+import json
+import re
+import socket
+import subprocess
+
+from harness.actors import AEGISLB
+from harness.labs.dashboard_lab import write_users
+from harness.labs.guards_lab import TIMEOUT, Echo, Policy, client_context, serving
+from harness.labs.middleware_lab import joined
+from harness.labs.mtls_lab import Ca, Daemon, unused_port
+
+STRANGER, INSIDER, TUNNEL = "198.51.100.200", "100.64.0.7", "192.0.2.10"
+BOB = {"Authorization": "Basic " + base64.b64encode(b"bob:secret").decode()}
+WORDS = {
+    "SITE": 'host = "a.example.test";',
+    "PASSWORD": 'auth = { users = "users"; };',
+    "IDENTITY": 'auth = { users = "users"; user_header = "Remote-User"; };',
+    "SSO": 'forward_auth = { url = "http://POLICY/auth"; copy_headers = ["Remote-User"]; };',
+    "VPN": 'allow = ["100.64.0.0/10"];',
+    "BLOCK": "respond = { status = 403; };",
+    "PUBLIC": "public = true;",
+}
+Response = collections.namedtuple("Response", "status headers seen")
+Door = collections.namedtuple("Door", "line text")
+
+
+class Named(Echo):
+    def serve(self):
+        self.headers["Application"] = self.server.name
+        super().serve()
+
+
+def entries(*texts):
+    """Returns a list of groups, one per line."""
+    return "(" + ",".join(f"\n{{ {text} }}" for text in texts) + ");"
+
+
+def paths(*texts):
+    return " paths = " + entries(*texts)
+
+
+class DoorsLab(contextlib.ExitStack):
+    """Line 3 of the file has the first site."""
+
+    def __init__(self, folder):
+        super().__init__()
+        self.folder, self.port, self.plain_port = folder, unused_port(), unused_port()
+        Ca(folder, "ca").issue("site", "server")
+        write_users(folder, "bob", password="secret")
+        self.words = dict(WORDS)
+        for name, handler in ("APP", Named), ("API", Named), ("LOGIN", Policy):
+            server = self.enter_context(serving(handler))
+            server.name = name
+            setattr(self, name.lower(), server)
+            self.words[name] = f'servers = ["127.0.0.1:{server.port}"];'
+        self.words["POLICY"] = f"127.0.0.1:{self.login.port}"
+        self.daemon = Daemon(folder)
+        self.enter_context(self.daemon.running(self.text("SITE APP")))
+
+    def text(self, *sites, top="", https="", http=""):
+        text = f"""sites = {entries(*sites)}
+            {top} listeners = (
+            {{ name = "https"; bind = "*:{self.port}"; accept_proxy = ["127.0.0.1"]; {https}
+               tls = {{ certificates = ["site.pem"]; }}; }},
+            {{ name = "http"; bind = "*:{self.plain_port}"; accept_proxy = ["127.0.0.1"]; {http} }});"""
+        for word, meaning in self.words.items():
+            text = re.sub(rf"(?<![/\w]){word}\b|(?<=//){word}", meaning, text)
+        return text
+
+    def run(self, *arguments):
+        return subprocess.run([AEGISLB, "-f", self.daemon.conf, *arguments], capture_output=True, text=True)
+
+    def check(self, *sites, **more):
+        self.daemon.write(self.text(*sites, **more))
+        return self.run("-c")
+
+    def load(self, *sites, **more):
+        """Loads the sites, and returns the open doors that -c reports."""
+        checked = self.check(*sites, **more)
+        print(self.daemon.conf.read_text(), checked.stderr, sep="\n")
+        assert checked.returncode == 0
+        reply = self.daemon.ask("reload")
+        assert "refused" not in reply and "failed" not in reply, reply
+        return [Door(int(line), text) for line, text in re.findall(r":(\d+): open door: (.*)", checked.stderr)]
+
+    def notices(self):
+        return [p for p in json.loads(self.daemon.ask("show problems json"))["problems"] if p["kind"] == "open_door"]
+
+    @contextlib.contextmanager
+    def send(self, target, headers=None, client=STRANGER, host="a.example.test", method="GET", body="", tls=True):
+        with socket.create_connection(("127.0.0.1", self.port if tls else self.plain_port), TIMEOUT) as raw:
+            raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            raw.sendall(f"PROXY TCP4 {client} 127.0.0.1 1 443\r\n".encode())
+            with client_context("http/1.1", None).wrap_socket(raw, server_hostname=host) if tls else raw as sock:
+                fields = {"Host": host, "Content-Length": len(body), **(headers or {})}
+                sock.sendall("\r\n".join([f"{method} {target} HTTP/1.1", *(f"{k}: {v}" for k, v in fields.items()),
+                                          "", body]).encode())
+                yield sock
+
+    def visit(self, *request, **more):
+        """The response's `seen` is the request as the application got it, or empty."""
+        with self.send(*request, **more) as sock, http.client.HTTPResponse(sock) as response:
+            response.begin()
+            body = response.read()
+            return Response(response.status, joined(response.headers), json.loads(body) if body[:1] == b"{" else {})
+
+    def statuses(self, targets, *request, **more):
+        return [self.visit(target, *request, **more).status for target in targets.split()]
+
+    def replay(self, door, headers=None):
+        """Sends the example request of a report."""
+        method, scheme, host, target, fields, client = re.match(
+            r'(\w+) (https?)://([^/:]+)[:\d]*(\S+)((?: (?:with|and) "[^"]+")*)(?: from ([\d.]+))?', door.text).groups()
+        return self.visit(target, dict(re.findall(r'"([\w-]+): ([^"]*)"', fields)) | (headers or {}),
+                          client or STRANGER, host, method, tls=scheme == "https")

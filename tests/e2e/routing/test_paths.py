@@ -1,0 +1,171 @@
+"""What the entries of `paths` inherit from their site."""
+
+import pytest
+
+from harness.doors_lab import BOB, INSIDER, DoorsLab, entries, paths
+from harness.labs.guards_lab import TIMEOUT
+
+DAILY = 'rate_limit = { requests = 3; per = "24h"; };'
+HOOK = 'path = "/hook"; PUBLIC'
+WIKI = "SITE APP PASSWORD max_body = 4;" + paths(
+    'path = "/api"; API', 'path = "/upload"; max_body = "1GB";', 'path = "/admin"; VPN', HOOK,
+    'match = { header = { name = "Upgrade"; }; }; API', 'path = "/metrics"; respond = { status_page = true; };')
+
+
+@pytest.fixture
+def lab(network, tmp_path):
+    with DoorsLab(tmp_path) as lab:
+        yield lab
+
+
+def assert_is_wiki(lab):
+    assert lab.statuses("/ /api /upload /metrics /admin /hook /hooks /HOOK") == [401] * 4 + [403, 200, 401, 401]
+    assert lab.statuses("/ /admin", {"Upgrade": "x"}) == [401, 403]
+    assert lab.statuses("/hook/../x /x/../hook /hook/..;/x /hook/..%2Fx") == [400] * 4
+    assert [lab.visit(path, BOB).seen["application"] for path in ("/", "/api", "/API", "/upload")] == [
+        "APP", "API", "APP", "APP"]
+    assert lab.statuses("/ /api /hook /upload", BOB, method="POST", body="12345") == [413, 413, 413, 200]
+    assert lab.statuses("/admin /ADMIN/x /%41dmin /administer", BOB) == [403, 403, 403, 200]
+    assert lab.statuses("/admin", client=INSIDER) + lab.statuses("/admin", BOB, INSIDER) == [401, 200]
+
+
+def test_entries_inherit(lab):
+    assert lab.load(WIKI) == [] and lab.run("-c").stderr == ""
+    assert_is_wiki(lab)
+    assert "backends 3" in lab.run("-c").stdout
+
+
+def test_printed_file_means_the_same(lab):
+    lab.check(WIKI, 'host = "b.example.test"; APP match = { method = "GET"; };' + paths('match = { path = "/a"; };'))
+    printed = lab.run("--print-config").stdout
+    lab.daemon.conf.write_text(printed)
+    assert lab.run("--print-config").stdout.replace("  # default", "") == printed.replace("  # default", "")
+    assert not lab.daemon.ask("reload").strip()
+    assert_is_wiki(lab)
+
+
+@pytest.mark.parametrize("is_named", [False, True])
+@pytest.mark.parametrize("guard, status", [("PASSWORD", 401), ("SSO", 401), ("VPN", 403),
+                                           ("challenge = { requests = 0; };", 429)])
+def test_public_keeps_deny_and_limits(lab, guard, status, is_named):
+    keys = f'{guard} deny = ["192.0.2.0/24"]; {DAILY}'
+    named = "middleware = " + entries(f'name = "inner"; {keys}', 'name = "outer"; middleware = "inner";')
+    lab.load("SITE APP " + ('middleware = "outer";' if is_named else keys) + paths(
+        'path = "/private/a"; PUBLIC', 'path = "/private/b"; PUBLIC', 'path = "/private/c";'), top=named * is_named)
+    assert lab.statuses("/private /private/c", client="198.51.100.1") == [status, status]
+    assert lab.statuses("/private/a", client="192.0.2.1") == [403]
+    assert lab.statuses("/private/a /private/b /private/a /private/b /", client=INSIDER) == [200] * 3 + [429] * 2
+
+
+def test_public_entry_keeps_its_own_guards(lab):
+    lab.load('SITE APP PASSWORD middleware = "vpn";' + paths(
+        'path = "/a"; PUBLIC middleware = "vpn";', 'path = "/b"; PUBLIC allow = "192.0.2.0/24";',
+        'path = "/c"; PUBLIC max_body = 9;'), top=f'middleware = ({{ name = "vpn"; VPN {DAILY} }});')
+    assert lab.statuses("/a /b /c /C") == [403, 403, 200, 403]
+    assert lab.statuses("/a /a /a /a", client=INSIDER) == [200, 200, 200, 429]
+    assert lab.statuses("/b", client="192.0.2.1") == [200]
+
+
+def test_public_cannot_drop_the_listeners_login(lab):
+    assert "sites[0].paths[0].public: does not drop the login of listener https" in lab.check(
+        "SITE APP" + paths(HOOK), https="PASSWORD").stderr
+
+
+@pytest.mark.parametrize("keys", ["SITE APP IDENTITY" + paths(HOOK), "SITE APP SSO" + paths(HOOK),
+                                  "SITE APP" + paths('path = "/admin"; IDENTITY'),
+                                  "SITE APP" + paths('path = "/admin"; SSO', 'path = "/hook";'),
+                                  "SITE APP IDENTITY" + paths('path = "/hook"; PASSWORD')])
+def test_identity_headers_are_removed_on_the_whole_site(lab, keys):
+    assert lab.load(keys) == []
+    seen = lab.visit("/hook", {"Remote-User": "root", "Remote_User": "root", **BOB}).seen
+    assert seen and "root" not in seen.values()
+    login, user = ({"Authorization": "Bearer alice"}, "alice") if "SSO" in keys else (BOB, "bob")
+    assert lab.visit("/admin", {"Remote-User": "root", **login}).seen["remote-user"] == user
+
+
+def test_limits_are_shared(lab):
+    site = f"SITE APP {DAILY} in_flight = {{ requests = 1; }};"
+    lab.load(site)
+    assert lab.statuses("/") == [200]
+    lab.load(site + paths('path = "/api"; API', f'path = "/own"; {DAILY} in_flight = {{ requests = 1; }};',
+                          'path = "/free"; rate_limit = "off";'))
+    assert lab.statuses("/api / /api /own /free") == [200, 200, 429, 200, 200]
+    with lab.send("/admin/hold", client=INSIDER):
+        assert lab.app.holding.wait(TIMEOUT)
+        assert lab.statuses("/api /own", client=INSIDER) == [429, 200]
+
+
+def test_sessions_stay_on_their_server(lab):
+    both = f'servers = ["127.0.0.1:{lab.app.port}", "127.0.0.1:{lab.api.port}"];'
+    lab.load(f'SITE {both} sticky = {{ cookie = "lb"; }};' + paths('path = "/up"; max_body = 9;',
+                                                                   f'path = "/own"; {both}'))
+    assert lab.run("-c").stderr == ""
+    first = lab.visit("/")
+    cookie = {"Cookie": first.headers["set-cookie"].split(";")[0]}
+    assert {lab.visit("/up", cookie).seen["application"] for _ in range(4)} == {first.seen["application"]}
+    assert lab.visit("/own", cookie).headers["set-cookie"].startswith("lb-")
+
+
+def test_every_kind_of_key_is_inherited(lab):
+    keys = f"""PASSWORD SSO VPN deny = "192.0.2.1"; {DAILY} in_flight = {{ requests = 7; }}; auto_ban = true;
+        challenge = {{ requests = 9; }}; max_body = 77; compress = true; cors = {{ origins = "https://b.test"; }};
+        error_pages = ({{ statuses = [502]; body = "down"; }}); rewrite = {{ add_prefix = "/v1"; }};
+        redirect_regex = {{ regex = "/old$"; replacement = "/new"; }}; balance = "source"; priority = 3;
+        headers = {{ request_remove = "X-A"; response_remove = "X-B"; }}; timeouts = {{ response = "7s"; }};"""
+
+    def explained(site):
+        assert lab.check(site).returncode == 0
+        return lab.run("--explain", "a.example.test/a").stdout.split("listener http ")[0].splitlines()
+    flat = explained(f"SITE APP {keys}")
+    nested = explained(f"SITE APP {keys}" + paths('path = "/a"; headers = { }; timeouts = { };'))
+    assert len(flat) > 18 and [line.split()[0] for line in flat if line not in nested] == ["pattern"]
+
+
+def test_entries_stay_within_the_sites_condition_and_path(lab):
+    lab.load('SITE APP path = "/app"; match = { client = "100.64.0.0/10"; };' + paths(
+        'path = "/app/api"; API', 'match = { all = { method = "POST"; }; }; API'))
+    assert lab.statuses("/app /app/api") + lab.statuses("/app", method="POST") == [404] * 3
+    assert lab.statuses("/", client=INSIDER, method="POST") == [404]
+    assert [lab.visit(path, client=INSIDER, method=method).seen["application"] for method, path in (
+        ("GET", "/app"), ("GET", "/app/api"), ("POST", "/app"))] == ["APP", "API", "API"]
+
+
+@pytest.mark.parametrize("others", [0, 40])
+def test_guards_cover_other_letter_cases(lab, others):
+    lab.load("SITE APP" + paths('path = "/Admin"; VPN', 'path = "/.git"; BLOCK', 'path_prefix = "/int"; VPN',
+                                'match = { path = ["/a.b", "/c"]; }; VPN', 'path = "/e"; exact = true; VPN',
+                                *(f'path = "/p{i}"; API' for i in range(others))))
+    assert set(lab.statuses("/admin /ADMIN/x /.GIT/config /INTernal /A.B/x /C /C;x /E")) == {403}
+    assert set(lab.statuses("/ADMINS /AXB /CC /E/x")) == {200}
+
+
+def test_guard_follows_its_regex(lab):
+    assert lab.load("SITE APP" + paths(
+        'path = "/panel"; API PASSWORD rewrite = { regex = "^/panel(.*)"; replacement = "/admin$1"; };',
+        'path = "/api"; API rewrite = { strip_prefix = "/api"; };')) == []
+    assert lab.statuses("/panel /api/admin /api/admin/x /api/x") == [401, 403, 403, 200]
+    assert lab.visit("/panel/x", BOB).seen["target"] == "/admin/x"
+
+
+def test_mistakes_get_one_error(lab):
+    for site, message in {
+        "SITE APP" + paths("API"): ":4: sites[0].paths[0]: needs path or match",
+        "SITE APP" + paths('path = "/"; API'): "sites[0].paths[0].path: is the site's own path",
+        "SITE APP" + paths('path = "/a"; host = "b.test";'): "paths[0].host: an entry of paths has its site's",
+        "SITE APP" + paths('path = "/a";' + paths(HOOK)): "sites[0].paths[0].paths: cannot be nested",
+        'SITE APP paths = ["/a"];': 'sites[0].paths[0]: found "/a"; expected a group',
+        'SITE APP paths = "/a";': 'sites[0].paths: found "/a"; expected a list',
+        'SITE APP path = "/app";' + paths(HOOK): "sites[0].paths[0].path: is outside the site's path",
+        "SITE APP" + paths('path = "/a"; retries = 0;'): 'own "servers"',
+        "SITE APP PASSWORD" + paths('path = "/a"; auth = false;'): "public = true",
+        "SITE APP VPN" + paths('path = "/a"; allow = [];'): "public = true",
+        "SITE APP" + paths('path = "/a"; VPN', 'path = "/A";'): "differs only in letter case",
+        "SITE APP forwad = 1;" + paths(HOOK, 'path = "/a";'): ":3: sites[0].forwad: unknown key",
+        'SITE APP timeouts = { idle = 5; };' + paths(HOOK): "sites[0].timeouts.idle: found integer 5",
+        "SITE" + paths('path = "/a"; API', HOOK): "sites[0]: has no action for the paths",
+    }.items():
+        checked = lab.check(site)
+        assert checked.returncode == 78 and message in checked.stderr, (site, checked.stderr)
+        assert len([line for line in checked.stderr.splitlines() if "warning" not in line]) == 1, checked.stderr
+    assert "listeners[1].routes[1].typo" in lab.check(
+        "SITE APP", http="routes = " + entries("APP" + paths(HOOK), 'path = "/b"; APP typo = 1;')).stderr

@@ -13,6 +13,7 @@
 #include "daemon/privilege.h"
 #include "daemon/start_failure.h"
 #include "daemon/version.h"
+#include "explain/doors/doors.h"
 #include "explain/explain.h"
 #include "log/log.h"
 #include "paths/paths.h"
@@ -168,6 +169,8 @@ static struct config *load(const char *file, bool is_start, struct config_report
 		is_start ? config_load_for_start(file, report) : config_load(file, report);
 
 	print_all(log_error_mark(), "", report->errors, report->n_errors);
+	if (c)
+		doors_find(c, report);
 	return c;
 }
 

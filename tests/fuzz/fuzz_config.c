@@ -6,6 +6,7 @@
 
 #include "base/bug.h"
 #include "config/load.h"
+#include "explain/doors/doors.h"
 #include "explain/explain.h"
 
 #include <stdio.h>
@@ -66,6 +67,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	c = config_load(name, &report);
 	close(fd);
 	BUG_ON((c == NULL) != (report.n_errors > 0));
+	if (c)
+		doors_find(c, &report);
 	check_texts(report.errors, report.n_errors);
 	check_texts(report.warnings, report.n_warnings);
 	if (c)

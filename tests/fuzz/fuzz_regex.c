@@ -1,5 +1,6 @@
 /* The input is a pattern, a replacement and a subject, one on each line. */
 #include "base/bug.h"
+#include "regex/example.h"
 #include "regex/regex.h"
 
 #include <stdlib.h>
@@ -14,8 +15,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	char error[REGEX_ERROR_SIZE];
 	const struct regex *re = subject ? regex_compile(arena, pattern, 0, error) : NULL;
 	uint8_t out[256];
+	struct prng prng;
 	size_t n;
 
+	prng_init(&prng, size);
+	regex_example(pattern, subject ? subject : "", &prng, (char *)out, sizeof(out));
+	BUG_ON(!memchr(out, 0, sizeof(out)));
 	if (re && regex_check_replacement(re, replacement, error) &&
 		regex_replace(re, span_str(subject), replacement, out, sizeof(out), &n) ==
 			REGEX_MATCH)

@@ -165,6 +165,17 @@ void config_errors_report(struct config_errors *e, struct config_report *ret)
 	*e = (struct config_errors){0};
 }
 
+void config_report_warn(struct config_report *r, const char *text)
+{
+	char **all = realloc(r->warnings, (r->n_warnings + 1) * sizeof(*all));
+
+	if (!all)
+		return;
+	r->warnings = all;
+	all[r->n_warnings] = escaped_copy(text);
+	r->n_warnings += all[r->n_warnings] != NULL;
+}
+
 static void release_texts(char **texts, size_t n)
 {
 	for (size_t i = 0; i < n; i++)

@@ -77,52 +77,15 @@ bool config_route_has_extra_guard(const struct config_route *r, const struct con
 	return config_route_refuses(r);
 }
 
-/* A rule such as "refuse *.env" looks as if it covered every path. */
-static bool is_blanket_rule(const struct config_route *r)
-{
-	return r->match && !r->path[0] && !r->exact && config_route_is_protected(r);
-}
-
-/* Warns if the host's first route outranks a blanket rule. Returns true after a warning. */
-static bool warn_outranked(struct config_reader *r, const config_setting_t *routes,
-	const struct config_listener *l, int host)
-{
-	const struct config_route *first = &l->routes[l->hosts[host].routes[0]];
-
-	if (first->priority != 0 || config_route_is_protected(first))
-		return false;
-	for (int at = first->path[0] ? host : l->hosts[host].next; at >= 0; at = l->hosts[at].next)
-		for (size_t i = 0; i < l->hosts[at].n_routes; i++) {
-			uint16_t rule = l->hosts[at].routes[i];
-
-			if (!is_blanket_rule(&l->routes[rule]) ||
-				config_setting_get_member(config_element(routes, rule), "priority"))
-				continue;
-			config_warning(r, config_element(routes, rule),
-				"does not apply where a route has a more specific host or path, as "
-				"at line %d; set priority = 1 to apply it there too, or priority = "
-				"0 to keep this order",
-				first->line);
-			return true;
-		}
-	return false;
-}
-
 static void check_listener(
 	struct config_reader *r, const config_setting_t *routes, const struct config_listener *l)
 {
-	bool has_blanket_rule = false;
-
 	for (size_t i = 0; i < l->n_routes; i++) {
 		if (l->routes[i].match) {
 			check_identity(r, config_element(routes, i), l->routes[i].match);
 			warn_identity(r, config_element(routes, i), l, &l->routes[i]);
 		}
-		has_blanket_rule |= is_blanket_rule(&l->routes[i]);
 	}
-	for (size_t i = 0; has_blanket_rule && i < l->n_hosts; i++)
-		if (warn_outranked(r, routes, l, (int)i))
-			return;
 }
 
 void config_check_conditions(struct config_reader *r, const config_setting_t *root)

@@ -14,6 +14,7 @@
 #include "control/routing/discovery/discovery.h"
 #include "control/security/acme/acme.h"
 #include "control/security/certs/certificates.h"
+#include "explain/doors/doors.h"
 #include "log/log.h"
 #include "qsbr/qsbr.h"
 #include "runtime/sockets/sockets.h"
@@ -257,6 +258,7 @@ static void read_file(void *arg)
 			b->running->file, b->running, b->certs, b->discovered, &b->report);
 	if (!b->config)
 		return;
+	doors_find(b->config, &b->report);
 	log_check(&b->config->log, b->log_error, sizeof(b->log_error));
 	if (b->needs_acme_file && b->config->acme.directory)
 		acme_read_file(b->running->state_dir, &b->acme_file);

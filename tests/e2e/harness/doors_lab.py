@@ -35,6 +35,8 @@ class Named(Echo):
         self.headers["Application"] = self.server.name
         super().serve()
 
+    do_DELETE = do_PATCH = do_PUT = Echo.do_POST
+
 
 def entries(*texts):
     """Returns a list of groups, one per line."""
@@ -118,4 +120,4 @@ class DoorsLab(contextlib.ExitStack):
         method, scheme, host, target, fields, client = re.match(
             r'(\w+) (https?)://([^/:]+)[:\d]*(\S+)((?: (?:with|and) "[^"]+")*)(?: from ([\d.]+))?', door.text).groups()
         return self.visit(target, dict(re.findall(r'"([\w-]+): ([^"]*)"', fields)) | (headers or {}),
-                          client or STRANGER, host, method, tls=scheme == "https")
+                          client or "203.0.113.7", host, method, tls=scheme == "https")

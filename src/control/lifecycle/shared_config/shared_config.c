@@ -107,14 +107,20 @@ static void on_watch_event(void *arg, enum rollout_step step, const char *text)
 
 static void on_job_done(void *arg, const struct config *config, char *const *lines, size_t n)
 {
+	enum { SPARE_BYTES = 300 }; /* for the last line, and for the summary of losses */
 	struct shared_config *sc = arg;
 	struct textbuf text = {0};
 
 	/* This comes first, because only the first line reaches an apply on another node in full. */
 	if (config)
 		shared_warn_of_restart(sc, config, &text);
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n; i++) {
+		if (i > 0 && text.len + strlen(lines[i]) > sizeof(sc->warnings) - SPARE_BYTES) {
+			textbuf_fmt(&text, "%zu more are not shown\n", n - i);
+			break;
+		}
 		textbuf_fmt(&text, "%s\n", lines[i]);
+	}
 	snprintf(sc->warnings, sizeof(sc->warnings), "%.*s", text.len > 0 ? (int)text.len - 1 : 0,
 		text.len > 0 ? text.buf : "");
 	textbuf_release(&text);

@@ -64,6 +64,7 @@ void problems_of_listeners(const struct subsystems *deps, struct problems *list)
 	const struct config *c = deps->process->config;
 	json_t *seen = json_object();
 
+	problems_of_open_doors(c, list);
 	for (size_t i = 0; i < c->n_listeners; i++) {
 		const struct config_listener *l = &c->listeners[i];
 		const struct certs *certs = certificates_of(deps->certificates, i);

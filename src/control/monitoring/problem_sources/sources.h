@@ -13,6 +13,7 @@ void problems_of_backends(const struct subsystems *deps, struct problems *list);
 void problems_of_listeners(const struct subsystems *deps, struct problems *list);
 void problems_of_refusals(
 	const struct subsystems *deps, const struct config_listener *l, struct problems *list);
+void problems_of_open_doors(const struct config *c, struct problems *list);
 void problems_of_cluster(const struct subsystems *deps, struct problems *list);
 
 /* Return whether the counts show too many failures or slow responses, and describe them. */

@@ -1,0 +1,222 @@
+/* Compares whom two routes admit. */
+#include "explain/doors/internal.h"
+
+#include "config/routing/addr_set.h"
+#include "config/users.h"
+#include "tls/certs.h"
+#include "tls/mtls_policy.h"
+
+#include <sys/socket.h>
+
+enum { NETWORKS_TRIED = 16 };
+
+struct chain {
+	const struct config_middleware *all[CONFIG_CHAIN_MAX];
+	size_t n;
+};
+
+static struct chain chain_of(struct way w)
+{
+	struct chain c;
+
+	c.n = config_middleware_chain(w.listener, w.route, c.all);
+	return c;
+}
+
+/* A refusal for a whole host is a default response, and a 5xx is a maintenance page. */
+static bool is_block(const struct config_route *r)
+{
+	return config_route_refuses(r) && r->respond.status < 500 &&
+	       (r->path[0] || r->exact || r->match);
+}
+
+bool doors_is_guard(struct way w)
+{
+	const struct config_middleware *of_listener = w.listener->middleware;
+
+	return is_block(w.route) || (w.route->middleware && w.route->middleware->protects) ||
+	       (of_listener && of_listener->protects);
+}
+
+bool doors_has_login(struct way w)
+{
+	struct chain c = chain_of(w);
+
+	for (size_t i = 0; i < c.n; i++)
+		if (config_has_login(c.all[i]))
+			return true;
+	return false;
+}
+
+bool doors_admits(struct way w, const struct addr *client)
+{
+	struct chain c = chain_of(w);
+
+	for (size_t i = 0; i < c.n; i++)
+		if ((c.all[i]->n_allow > 0 && !addr_set_has(c.all[i]->allow_set, client)) ||
+			addr_set_has(c.all[i]->deny_set, client))
+			return false;
+	return true;
+}
+
+bool doors_restricts(const struct addr_set *allow)
+{
+	return allow && !addr_set_covers(allow, &(struct addr_prefix){.addr.family = AF_INET}) &&
+	       !addr_set_covers(allow, &(struct addr_prefix){.addr.family = AF_INET6});
+}
+
+bool doors_listener_is_closed(const struct config_listener *l, const char *host)
+{
+	const struct mtls_policies *all = l->tls ? certs_policies(l->tls->certs) : NULL;
+	const struct mtls_policy *policy =
+		all && all->n > 0 ? mtls_policy_for(all, span_str(host)) : NULL;
+	bool is_local = l->n_trusted_proxies == 0 && l->n_accept_proxy == 0 && !l->accept_cluster;
+
+	for (size_t i = 0; i < l->n_binds; i++)
+		is_local &= addr_is_loopback(&l->binds[i].addr);
+	/* Behind a proxy, the listener's list tests only that proxy. */
+	return is_local || (doors_restricts(l->allow_set) && l->n_trusted_proxies == 0) ||
+	       (policy && policy->mode == CLIENT_AUTH_REQUIRED);
+}
+
+/* --- two routes --- */
+
+enum part { PART_AUTH, PART_FORWARD_AUTH, PART_ALLOW, PART_DENY };
+
+static bool has_part(const struct config_middleware *m, enum part part)
+{
+	const bool has[] = {
+		m->auth.users != NULL, m->forward_auth.url != NULL, m->n_allow > 0, m->n_deny > 0};
+
+	return has[part];
+}
+
+/* Tests whether the route has the same login as `m`, or the very same list. */
+static bool includes(struct way w, const struct config_middleware *m, enum part part)
+{
+	struct chain c = chain_of(w);
+
+	for (size_t i = 0; i < c.n; i++) {
+		const struct config_middleware *own = c.all[i];
+
+		if (has_part(own, part) &&
+			(part == PART_AUTH ? users_digest(own->auth.users) ==
+						     users_digest(m->auth.users)
+				: part == PART_FORWARD_AUTH
+					? text_eq(own->forward_auth.url, m->forward_auth.url)
+				: part == PART_ALLOW ? own->allow == m->allow
+						     : own->deny == m->deny))
+			return true;
+	}
+	return false;
+}
+
+/* Tests whether `m` has the part, and the route has not merely inherited it from its site. */
+static bool is_own(struct way w, const struct config_middleware *m, enum part part)
+{
+	return has_part(m, part) &&
+	       (w.route->nesting == 0 ||
+		       !includes((struct way){w.listener, config_route_site(w.route)}, m, part));
+}
+
+/* Tests whether `open` singles out some of the guard's paths. Its author then knew of the guard. */
+static bool is_exception(struct way guard, struct way open)
+{
+	return config_route_site(open.route) == guard.route ||
+	       (!guard.route->match && text_starts(open.route->path, guard.route->path));
+}
+
+static bool replaces(struct way guard, struct way open, enum part part)
+{
+	struct chain c = chain_of(open);
+
+	for (size_t i = 0; i < c.n && is_exception(guard, open); i++)
+		if (is_own(open, c.all[i], part) && !includes(guard, c.all[i], part) &&
+			(part != PART_ALLOW || doors_restricts(c.all[i]->allow_set)))
+			return true;
+	return false;
+}
+
+static enum evaded evaded_in(const struct config_middleware *m, struct way guard, struct way open,
+	const struct addr *client)
+{
+	for (enum part login = PART_AUTH; login <= PART_FORWARD_AUTH; login++)
+		if (is_own(guard, m, login) && !includes(open, m, login) &&
+			!replaces(guard, open, PART_AUTH) &&
+			!replaces(guard, open, PART_FORWARD_AUTH))
+			return EVADED_LOGIN;
+	if (is_own(guard, m, PART_ALLOW) && !addr_set_has(m->allow_set, client) &&
+		!replaces(guard, open, PART_ALLOW))
+		return EVADED_ALLOW;
+	return is_own(guard, m, PART_DENY) && addr_set_has(m->deny_set, client) ? EVADED_DENY
+										: EVADED_NOTHING;
+}
+
+enum evaded doors_evaded(struct way guard, struct way open, const struct addr *client)
+{
+	enum evaded found = EVADED_NOTHING;
+	struct chain c = chain_of(guard);
+
+	if (!doors_admits(open, client))
+		return EVADED_NOTHING;
+	/* A block with an exception for some clients is another way to write a guard. */
+	if (is_block(guard.route) && config_route_site(open.route) != guard.route &&
+		!(is_exception(guard, open) &&
+			(doors_has_login(open) || !addr_ip_eq(client, &visit_stranger))))
+		return EVADED_BLOCK;
+	for (size_t i = 0; i < c.n && found == EVADED_NOTHING; i++)
+		found = evaded_in(c.all[i], guard, open, client);
+	return found;
+}
+
+/* --- choosing a client --- */
+
+/* Returns the first or the last usable address of a network. */
+static struct addr address_in(const struct addr_prefix *p, bool is_last)
+{
+	unsigned size = p->addr.family == AF_INET ? 32 : 128;
+	struct addr a = p->addr;
+
+	for (unsigned bit = p->bits; bit < size; bit++) {
+		a.ip[bit / 8] &= (uint8_t) ~(128 >> bit % 8);
+		a.ip[bit / 8] |= is_last != (bit == size - 1) ? 128 >> bit % 8 : 0;
+	}
+	return a;
+}
+
+static bool is_suitable(struct way guard, struct way open, const struct addr *client)
+{
+	return guard.route ? doors_evaded(guard, open, client) != EVADED_NOTHING
+			   : doors_admits(open, client);
+}
+
+static bool find_in(struct way guard, struct way open, const struct addr_prefix *all, size_t n,
+	struct addr *ret)
+{
+	for (size_t i = 0; i < 2 * n && i < 2 * NETWORKS_TRIED; i++) {
+		*ret = address_in(&all[i / 2], i % 2);
+		if (is_suitable(guard, open, ret))
+			return true;
+	}
+	return false;
+}
+
+bool doors_find_evader(struct way guard, struct way open, struct addr *ret)
+{
+	/* The second is for lists that copy the first from documentation. */
+	const struct addr_prefix strangers[] = {
+		{visit_stranger, 32}, {{.family = AF_INET, .ip = {198, 18, 0, 7}}, 32}};
+	struct chain of_guard = chain_of(guard), of_open = chain_of(open);
+	bool found = find_in(guard, open, strangers, 2, ret);
+
+	for (size_t i = 0; i < of_open.n && !found; i++)
+		found = find_in(guard, open, of_open.all[i]->allow, of_open.all[i]->n_allow, ret);
+	for (size_t i = 0; i < of_guard.n && !found; i++)
+		found = find_in(guard, open, of_guard.all[i]->deny, of_guard.all[i]->n_deny, ret);
+	return found;
+}
+
+bool doors_find_client(struct way w, struct addr *ret)
+{
+	return doors_find_evader((struct way){w.listener, NULL}, w, ret);
+}

@@ -1,0 +1,333 @@
+/* Finds the routes that take requests which the guard of another route is meant for. A guard is meant for
+ * the requests that its route matches, and for those that bring the same path to the same servers under
+ * another name of the site, through another listener or by a rewrite. */
+#include "explain/doors/internal.h"
+
+#include "config/protection/prepare.h"
+#include "config/protection/rewrites.h"
+#include "hostmatch/precedence.h"
+#include "runtime/guards/rewritten.h"
+#include "runtime/route.h"
+
+#include <stdio.h>
+
+/* How a request gets to the open route. */
+enum detour { DETOUR_NONE, DETOUR_NAME, DETOUR_LISTENER, DETOUR_REWRITE };
+
+struct pair {
+	struct search *search;
+	struct way guard, open;
+	const char *host; /* a pattern that both have; NULL: any name */
+	struct addr client;
+};
+
+static bool has_host(const struct config_route *r, const char *pattern)
+{
+	for (size_t i = 0; pattern && i < r->n_names; i++)
+		if (precedence_host_covers(r->names[i], pattern))
+			return true;
+	return r->n_names == 0;
+}
+
+static int first_host(const struct config_listener *l, const char *pattern)
+{
+	/* As a name, a wildcard matches itself and the less specific ones. */
+	return hostmatch_find(l->match, span_str(pattern ? pattern : ""));
+}
+
+static bool is_whole_host(const struct config_route *r)
+{
+	return !r->path[0] && !r->exact && !r->match;
+}
+
+/* --- reports --- */
+
+static const char *fix_of(const struct pair *p, enum detour detour, enum evaded evaded)
+{
+	const struct config_route *guard = p->guard.route, *open = p->open.route;
+	struct search *s = p->search;
+
+	if (detour == DETOUR_REWRITE)
+		return arena_printf(s->scratch, "give %s the same guard", s->visit->target);
+	if (detour == DETOUR_LISTENER)
+		return "add the same guard on this listener";
+	if (evaded == EVADED_BLOCK && detour == DETOUR_NONE)
+		return arena_printf(
+			s->scratch, "give that block priority = %d", open->priority + 1);
+	if (strlen(open->path) < strlen(guard->path) || guard->match)
+		return "add that guard to the paths of this site";
+	if (detour == DETOUR_NONE && !open->nesting && !guard->nesting && !is_whole_host(open))
+		return "move this entry into the paths of that site";
+	return "repeat that guard here";
+}
+
+static void report(const struct pair *p, enum detour detour, enum evaded evaded)
+{
+	static const char *const names[] = {[EVADED_BLOCK] = "block",
+		[EVADED_LOGIN] = "login",
+		[EVADED_ALLOW] = "allow list",
+		[EVADED_DENY] = "deny list"};
+	struct search *s = p->search;
+	/* In `paths`, the mark would also drop the guards that the entry has now. */
+	bool may_mark = !p->open.route->nesting || !doors_is_guard((struct way){p->open.listener,
+							   config_route_site(p->open.route)});
+
+	doors_add_visit(s, p->open,
+		arena_printf(s->scratch, "gets past the %s at %s%s; %s%s", names[evaded],
+			doors_line(s, p->guard.route, p->open.route),
+			detour == DETOUR_NONE ? "" : " to the same servers",
+			fix_of(p, detour, evaded),
+			may_mark ? ", or set public = true here if this is intended" : ""));
+}
+
+/* --- trying requests --- */
+
+static const struct reach *reach_of(struct way w)
+{
+	const struct rewrites *all = w.listener->protection->rewrites;
+	const struct reach *reach = all ? &all->reaches[w.route - w.listener->routes] : NULL;
+
+	return reach && reach->is_rewritten ? reach : NULL;
+}
+
+static const char *sent_path(struct search *s, struct way w, const char *path)
+{
+	return rewrites_apply(s->scratch, w.listener, w.route, path, &(unsigned){0});
+}
+
+static bool is_refused_after_rewrite(struct search *s, struct way w)
+{
+	struct match_input in = visit_input(s->visit, w.listener);
+	struct http_request request = s->visit->request;
+	struct rewritten_limits limits;
+	unsigned missed;
+
+	if (!reach_of(w))
+		return false;
+	request.path = span_str(
+		rewrites_apply(s->scratch, w.listener, w.route, s->visit->target, &missed));
+	in.request = &request;
+	return !span_eq(request.path, s->visit->request.path) &&
+	       rewritten_evades_guard(
+		       w.listener, (int)(w.route - w.listener->routes), missed, &in, &limits);
+}
+
+/* Reports the current request, which takes the open route, if it gets past the guard. */
+static bool gets_through(const struct pair *p, enum detour detour)
+{
+	enum evaded evaded = doors_evaded(p->guard, p->open, &p->search->visit->client);
+
+	if (evaded == EVADED_NOTHING || is_refused_after_rewrite(p->search, p->open))
+		return false;
+	report(p, detour, evaded);
+	return true;
+}
+
+static bool try_same_path(const struct pair *p, const char *host, enum detour detour)
+{
+	struct visit_plan plan = {
+		.host = host, .client = p->client, .routes = {p->guard.route, p->open.route}};
+	struct search *s = p->search;
+	struct visit *v = s->visit;
+
+	for (unsigned n = 0; doors_spend(s, WORK_TRY) && visit_make(v, &plan, n); n++) {
+		const struct config_route *taken;
+
+		if (!visit_matches(v, p->guard.listener, p->guard.route) ||
+			!visit_matches(v, p->open.listener, p->open.route) ||
+			(detour != DETOUR_NAME && !has_host(p->guard.route, v->host)))
+			continue;
+		taken = visit_route(v, p->open.listener, &plan);
+		if (taken == p->guard.route) /* their order is the same for all requests */
+			return false;
+		if (taken == p->open.route && gets_through(p, detour))
+			return true;
+	}
+	return false;
+}
+
+/* Tries `start` with each ending of `wanted`, the path that the servers must get. */
+static bool try_endings(
+	const struct pair *p, struct visit_plan *plan, struct span start, const char *wanted)
+{
+	struct search *s = p->search;
+	char path[VISIT_TEXT_SIZE];
+
+	for (size_t i = 0; i <= strlen(wanted); i++) {
+		if ((wanted[i] && wanted[i] != '/') || !doors_spend(s, WORK_TRY))
+			continue;
+		snprintf(path, sizeof(path), "%.*s%s", (int)start.n,
+			start.n > 0 ? (const char *)start.p : "", wanted + i);
+		visit_set_path(s->visit, path);
+		if (visit_route(s->visit, p->open.listener, plan) == p->open.route &&
+			text_eq(sent_path(s, p->open, s->visit->path), wanted) &&
+			gets_through(p, DETOUR_REWRITE))
+			return true;
+	}
+	return false;
+}
+
+/* A request for the open route starts with its path, or with what one of its rewrites looks for. */
+static bool try_starts(const struct pair *p, struct visit_plan *plan, const char *wanted)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	bool found = try_endings(p, plan, span_str(p->open.route->path), wanted);
+
+	for (size_t i = config_middleware_chain(p->open.listener, p->open.route, chain); i-- > 0;) {
+		const struct config_rewrite *w = &chain[i]->rewrite;
+
+		for (size_t k = 0; k < w->strip_prefixes.n && !found; k++)
+			found = try_endings(p, plan, span_str(w->strip_prefixes.items[k]), wanted);
+		if (w->substitution.pattern && !found)
+			found = try_endings(p, plan, regex_prefix(w->substitution.pattern), wanted);
+	}
+	return found;
+}
+
+static bool try_rewrites(const struct pair *p)
+{
+	struct visit_plan plan = {.host = p->host,
+		.client = p->client,
+		.routes = {p->guard.route, p->open.route},
+		.keeps_path = true};
+	const struct reach *open = reach_of(p->open), *guard = reach_of(p->guard);
+	struct search *s = p->search;
+
+	/* A rewrite to a fixed path publishes that path on purpose. */
+	if ((open ? open->is_fixed : !guard) || p->open.route->private_path)
+		return false;
+	for (unsigned n = 0; doors_spend(s, WORK_TRY) && visit_make(s->visit, &plan, n); n++)
+		if (visit_route(s->visit, p->guard.listener, &plan) == p->guard.route &&
+			try_starts(p, &plan,
+				arena_strdup(s->scratch, sent_path(s, p->guard, s->visit->path))))
+			return true;
+	return false;
+}
+
+/* --- pairs of routes --- */
+
+/* Returns the route whose servers a guard protects. For a block, that is the one behind it. */
+static const struct config_route *protected_by(const struct pair *p)
+{
+	const struct config_listener *l = p->guard.listener;
+	const struct config_route *guard = p->guard.route;
+
+	if (!config_route_refuses(guard))
+		return guard;
+	for (int at = first_host(l, p->host); at >= 0; at = l->hosts[at].next)
+		for (size_t i = 0; i < l->hosts[at].n_routes && doors_spend(p->search, WORK_LOOK);
+			i++) {
+			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
+
+			if (r == p->open.route || (r->action == ACTION_BACKEND && !r->match &&
+							  route_has_path(r, span_str(guard->path))))
+				return r;
+		}
+	return guard;
+}
+
+/* A guard for all of a wildcard, or of all names, is a site of its own. */
+static bool is_other_site(const struct pair *p)
+{
+	const struct config_route *guard = p->guard.route;
+
+	return is_whole_host(guard) && p->host && !route_has_exact_host(guard, p->host) &&
+	       is_whole_host(config_route_site(p->open.route));
+}
+
+static bool try_detours(const struct pair *p)
+{
+	const struct config_route *guard = p->guard.route, *open = p->open.route;
+	bool has_same_servers = doors_share_servers(p->search, protected_by(p), open);
+	char name[HOSTNAME_SIZE];
+
+	if (p->guard.listener != p->open.listener)
+		return has_same_servers &&
+		       !doors_listener_is_closed(p->open.listener, visit_host(p->host, name)) &&
+		       try_same_path(p, p->host, DETOUR_LISTENER);
+	if ((has_same_servers || !is_other_site(p)) && try_same_path(p, p->host, DETOUR_NONE))
+		return true;
+	for (size_t i = 0; has_same_servers && (i == 0 || i < open->n_names); i++) {
+		const char *other = open->n_names > 0 ? open->names[i] : NULL;
+
+		if (!has_host(guard, other) && try_same_path(p, other, DETOUR_NAME))
+			return true;
+	}
+	return has_same_servers && guard->action == ACTION_BACKEND && try_rewrites(p);
+}
+
+static bool may_meet(const struct pair *p)
+{
+	const char *a = p->guard.route->path, *b = p->open.route->path;
+
+	return strncasecmp(a, b, strnlen(a, strlen(b))) == 0 ||
+	       ((reach_of(p->guard) || reach_of(p->open)) &&
+		       doors_share_servers(p->search, p->guard.route, p->open.route));
+}
+
+static void try_pair(struct search *s, struct way guard, struct way open, const char *host)
+{
+	struct pair p = {.search = s, .guard = guard, .open = open, .host = host};
+	size_t scope = (uintptr_t)guard.route;
+	uintptr_t id = (uintptr_t)open.route, *key;
+
+	if (guard.route == open.route || !doors_is_guard(guard) || !doors_is_candidate(open) ||
+		!may_meet(&p) ||
+		config_index_find(&s->reported, scope, span_of(&id, sizeof(id))) !=
+			CONFIG_INDEX_NONE)
+		return;
+	if (!doors_spend(s, WORK_TRY) || !doors_find_evader(guard, open, &p.client) ||
+		doors_is_login_service(s, guard, open) || !try_detours(&p))
+		return;
+	key = arena_alloc(s->scratch, sizeof(*key));
+	*key = id;
+	config_index_add(&s->reported, scope, span_of(key, sizeof(*key)), 0);
+}
+
+/* Pairs a route with the configured routes of host `at`. The routes of a less specific host never get to
+ * this one by themselves, so `both_ways` also takes them as the guard. */
+static void try_host(
+	struct search *s, struct way w, const char *host, const struct config_listener *l, int at)
+{
+	const struct config_host *h = &l->hosts[at];
+	bool both_ways = l != w.listener || at != first_host(l, host);
+
+	if (!both_ways && !doors_is_guard(w))
+		return;
+	for (size_t i = 0; i < h->n_routes - h->n_discovered && doors_spend(s, WORK_LOOK); i++) {
+		struct way other = {l, &l->routes[h->routes[i]]};
+
+		try_pair(s, w, other, host);
+		if (both_ways && doors_is_guard(other) && has_host(other.route, host))
+			try_pair(s, other, w, host);
+	}
+}
+
+/* "example.org" and "www.example.org" are one site, even in separate entries. */
+static void try_www(struct search *s, struct way w, const char *host)
+{
+	char buf[HOSTNAME_SIZE + 4];
+	int at;
+
+	snprintf(buf, sizeof(buf), "www.%s", host);
+	at = first_host(w.listener, text_starts(host, "www.") ? host + 4 : buf);
+	if (at >= 0 && host[0] != '*')
+		try_host(s, w, host, w.listener, at);
+}
+
+void doors_find_bypasses(struct search *s, struct way w)
+{
+	const struct config *c = s->config;
+
+	for (size_t i = 0; i == 0 || i < w.route->n_names; i++) {
+		const char *host = w.route->n_names > 0 ? w.route->names[i] : NULL;
+
+		for (const struct config_listener *l = c->listeners;
+			l < c->listeners + c->n_listeners; l++)
+			for (int at = l->mode == MODE_HTTP ? first_host(l, host) : -1; at >= 0;
+				at = l->hosts[at].next)
+				try_host(s, w, host, l, at);
+		if (host && doors_is_guard(w))
+			try_www(s, w, host);
+	}
+}

@@ -1,0 +1,141 @@
+#include "explain/doors/doors.h"
+
+#include "config/routing/addr_set.h"
+#include "explain/doors/internal.h"
+
+/* --- guards that are missing --- */
+
+static void check_status_page(struct search *s, struct way w)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+
+	if (w.route->action != ACTION_STATUS || doors_has_login(w))
+		return;
+	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;)
+		if (doors_restricts(chain[i]->allow_set))
+			return;
+	if (doors_reach(s, w, &visit_stranger) &&
+		!doors_listener_is_closed(w.listener, s->visit->host))
+		doors_add_visit(s, w,
+			"shows the status page to everyone; add auth or allow, or set public = "
+			"true here if this is intended");
+}
+
+static void mark_used(struct config_index *used, const struct config_middleware *m)
+{
+	for (size_t i = 0; m && i < m->n_uses; i++)
+		config_index_add(used, (uintptr_t)m->uses[i], span_str(""), 0);
+}
+
+static void check_unused(struct search *s)
+{
+	struct config_index used = {.arena = s->scratch};
+	const struct config *c = s->config;
+
+	if (c->discovery.socket) /* a container that is not running may use it */
+		return;
+	for (const struct config_middleware *m = c->middleware; m; m = m->next)
+		if (!m->name)
+			mark_used(&used, m);
+	for (const struct config_middleware *m = c->middleware; m && m->name; m = m->next)
+		if ((config_has_login(m) || m->n_allow > 0) &&
+			config_index_find(&used, (uintptr_t)m, span_str("")) == CONFIG_INDEX_NONE)
+			doors_add(s, m->place, NULL,
+				arena_printf(s->scratch,
+					"no request meets the %s of middleware \"%s\", because "
+					"nothing uses it; add middleware = [\"%s\"] to a site, or "
+					"delete it",
+					config_has_login(m) ? "login" : "allow list", m->name,
+					m->name));
+}
+
+/* --- lists that see only a proxy --- */
+
+/* Finds an address of a trusted proxy that the list allows. */
+static const struct addr *allowed_proxy(
+	const struct config_listener *l, const struct config_middleware *m)
+{
+	for (const struct addr_prefix *p = l->trusted_proxies;
+		p < l->trusted_proxies + l->n_trusted_proxies; p++) {
+		/* A PROXY header supplies the visitor's address. */
+		if (!addr_set_overlaps(m->allow_set, p) ||
+			addr_in_any(&p->addr, l->accept_proxy, l->n_accept_proxy))
+			continue;
+		for (size_t i = 0; i < m->n_allow; i++)
+			if (addr_in_prefix(&m->allow[i].addr, p))
+				return &m->allow[i].addr;
+		return &p->addr;
+	}
+	return NULL;
+}
+
+static void check_proxies(struct search *s, struct way w)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+
+	if (w.listener->n_trusted_proxies == 0 || w.listener->client_address_header)
+		return;
+	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;) {
+		size_t scope = (uintptr_t)chain[i]->allow;
+		struct span key = span_str(w.listener->name);
+		const struct addr *proxy;
+
+		if (!doors_restricts(chain[i]->allow_set) ||
+			config_index_find(&s->reported, scope, key) != CONFIG_INDEX_NONE)
+			continue;
+		proxy = allowed_proxy(w.listener, chain[i]);
+		if (!proxy || !doors_reach(s, w, proxy))
+			continue;
+		config_index_add(&s->reported, scope, key, 0);
+		doors_add_visit(s, w,
+			arena_printf(s->scratch,
+				"passes the allow list, and so does every visitor of that trusted "
+				"proxy; set client_address = \"header:X-Forwarded-For\" on "
+				"listener %s",
+				w.listener->name));
+	}
+}
+
+/* --- the search --- */
+
+static void search(void *arg)
+{
+	struct search *s = arg;
+	bool has_guard = false;
+
+	s->visit = arena_alloc(s->scratch, sizeof(*s->visit));
+	check_unused(s);
+	for (struct way w = {0}; doors_next(s->config, &w);) {
+		has_guard |= doors_is_guard(w);
+		if (!doors_is_candidate(w))
+			continue;
+		check_status_page(s, w);
+		check_proxies(s, w);
+	}
+	if (!has_guard)
+		return;
+	s->servers = server_sets_new(s->config, s->scratch);
+	for (struct way w = {0}; doors_next(s->config, &w) && doors_spend(s, WORK_LOOK);)
+		doors_find_bypasses(s, w);
+	doors_find_forgeries(s);
+	if (!doors_spend(s, 0))
+		doors_add(s, (struct config_place){.file = s->config->file, .line = 1}, NULL,
+			"the search has reached its limit, so further ones may be unreported");
+}
+
+static void search_with_scratch(void *arg)
+{
+	struct search *s = arg;
+
+	s->is_complete = arena_try(s->scratch, search, s);
+}
+
+void doors_find(struct config *c, struct config_report *report)
+{
+	struct search s = {.config = c, .report = report, .last = &c->open_doors};
+
+	s.scratch = s.reported.arena = arena_try_new();
+	if (!s.scratch || !arena_try(c->arena, search_with_scratch, &s) || !s.is_complete)
+		config_report_warn(report, "out of memory while looking for open doors");
+	arena_free(s.scratch);
+}

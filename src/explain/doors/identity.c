@@ -1,0 +1,104 @@
+/* Finds the routes that pass a visitor's own identity header to servers that trust it. */
+#include "explain/doors/internal.h"
+
+#include "http/field.h"
+
+/* A header that a login sets for some servers. */
+struct trusted {
+	struct trusted *next;
+	const char *name;
+	const struct config_route *route;
+	int backend;
+};
+
+static void add_trusted(struct search *s, struct trusted **by_group, struct trusted t)
+{
+	struct trusted **at = &by_group[s->servers[t.backend].group];
+
+	for (; *at && doors_spend(s, WORK_LOOK); at = &(*at)->next)
+		if (text_eq((*at)->name, t.name) && doors_share_servers(s, (*at)->route, t.route))
+			return;
+	*at = arena_alloc(s->scratch, sizeof(t));
+	**at = t;
+}
+
+static void list_trusted(struct search *s, struct trusted **by_group, struct way w)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	const char *name;
+
+	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;)
+		for (size_t at = 0; (name = config_next_identity_header(chain[i], &at));)
+			for (size_t k = 0; k < config_route_n_backends(w.route); k++)
+				add_trusted(s, by_group,
+					(struct trusted){NULL, name, w.route,
+						config_route_backend(w.route, k)});
+}
+
+static bool replaces(const struct config_header *all, size_t n, const char *name)
+{
+	for (size_t i = 0; i < n; i++)
+		if (!all[i].add && !all[i].regex &&
+			http_field_same(span_str(all[i].name), span_str(name)))
+			return true;
+	return false;
+}
+
+static bool passes(struct way w, const char *name)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+
+	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;) {
+		const struct config_headers *h = &chain[i]->headers;
+
+		if (config_is_identity_header(chain[i], name) ||
+			replaces(h->request_remove, h->n_request_remove, name) ||
+			replaces(h->request_set, h->n_request_set, name))
+			return false;
+	}
+	return true;
+}
+
+static bool check_servers(struct search *s, const struct trusted *t, struct way w)
+{
+	const struct trusted *first = NULL;
+	const char *names = "";
+	struct addr client;
+
+	for (; t && doors_spend(s, WORK_LOOK); t = t->next) {
+		if (!doors_share_servers(s, t->route, w.route) || !passes(w, t->name))
+			continue;
+		names = arena_printf(s->scratch, "%s%s\"%s\"", names, first ? ", " : "", t->name);
+		first = first ? first : t;
+	}
+	if (!first || !doors_find_client(w, &client) || !doors_reach(s, w, &client))
+		return false;
+	visit_add_header(s->visit, first->name, "admin");
+	doors_add_visit(s, w,
+		arena_printf(s->scratch,
+			"brings a forged user to the servers that trust the login at %s; write "
+			"both as one site with paths, or add "
+			"headers = { request_remove = [%s]; } here",
+			doors_line(s, first->route, w.route), names));
+	return true;
+}
+
+static void check_route(struct search *s, struct trusted **by_group, struct way w)
+{
+	for (size_t i = 0; doors_is_candidate(w) && i < config_route_n_backends(w.route); i++)
+		if (check_servers(
+			    s, by_group[s->servers[config_route_backend(w.route, i)].group], w))
+			return;
+}
+
+void doors_find_forgeries(struct search *s)
+{
+	const struct config *c = s->config;
+	struct trusted **by_group =
+		arena_array(s->scratch, c->n_backends, sizeof(struct trusted *));
+
+	for (struct way w = {0}; doors_next(c, &w);)
+		list_trusted(s, by_group, w);
+	for (struct way w = {0}; doors_next(c, &w);)
+		check_route(s, by_group, w);
+}

@@ -1,0 +1,96 @@
+/* The parts of the search for open doors. */
+#ifndef EXPLAIN_DOORS_INTERNAL_H
+#define EXPLAIN_DOORS_INTERNAL_H
+
+#include "config/middleware/settings.h"
+#include "config/protection/server_sets.h"
+#include "config/reader/index.h"
+#include "explain/doors/doors.h"
+#include "explain/doors/visit.h"
+
+struct search {
+	struct config *config;
+	struct arena *scratch;
+	struct config_report *report;
+	const struct server_set *servers; /* by backend */
+	struct config_index reported;
+	const struct open_door **last;
+	size_t n_doors, work;
+	bool is_complete;    /* memory has sufficed */
+	struct visit *visit; /* the request being tried */
+};
+
+/* A route with its listener. */
+struct way {
+	const struct config_listener *listener;
+	const struct config_route *route;
+};
+
+/* --- search.c --- */
+
+/* Steps through the configured HTTP routes. *w starts zeroed. Containers' routes cannot be marked public,
+ * and config/protection/claims.h keeps them from guarded paths. */
+bool doors_next(const struct config *c, struct way *w);
+
+/* The cost of looking at a route, and of trying a request. */
+enum { WORK_LOOK = 1, WORK_TRY = 50 };
+
+/* Counts work. Returns false once the search has reached one of its limits. */
+bool doors_spend(struct search *s, size_t work);
+
+/* Lists a door. If `host` is not NULL, it is that of the example request. */
+void doors_add(struct search *s, struct config_place at, const char *host, const char *text);
+
+/* Lists a door at `open`, with s->visit as the subject of `predicate`. */
+void doors_add_visit(struct search *s, struct way open, const char *predicate);
+
+/* Returns "line N" of `r` for a message about `from`, with the file if that differs. */
+const char *doors_line(
+	struct search *s, const struct config_route *r, const struct config_route *from);
+
+bool doors_share_servers(
+	const struct search *s, const struct config_route *a, const struct config_route *b);
+
+/* Tests whether a route reveals something without saying that this is intended. */
+bool doors_is_candidate(struct way w);
+
+/* Tests whether `open` leads to a login service that `guard` asks. */
+bool doors_is_login_service(const struct search *s, struct way guard, struct way open);
+
+/* Makes s->visit a request from `client` that takes the route. Returns false if none was found. */
+bool doors_reach(struct search *s, struct way w, const struct addr *client);
+
+/* --- admission.c --- */
+
+enum evaded { EVADED_NOTHING, EVADED_BLOCK, EVADED_LOGIN, EVADED_ALLOW, EVADED_DENY };
+
+bool doors_is_guard(struct way w);
+bool doors_has_login(struct way w);
+bool doors_admits(struct way w, const struct addr *client);
+
+/* Tests whether an allow list leaves out most of the internet. */
+bool doors_restricts(const struct addr_set *allow);
+
+/* Finds an address that the route admits, if possible visit_stranger. */
+bool doors_find_client(struct way w, struct addr *ret);
+
+/* Tests whether a listener keeps strangers from a host, whatever the route. */
+bool doors_listener_is_closed(const struct config_listener *l, const char *host);
+
+/* Returns what a client would meet on `guard`, but gets past on `open`. */
+enum evaded doors_evaded(struct way guard, struct way open, const struct addr *client);
+
+/* Finds a client for which that is something. */
+bool doors_find_evader(struct way guard, struct way open, struct addr *ret);
+
+/* --- bypasses.c --- */
+
+/* Lists the routes that take requests which the guard of another is meant for. */
+void doors_find_bypasses(struct search *s, struct way w);
+
+/* --- identity.c --- */
+
+/* Lists the routes that pass a visitor's own identity header to servers that trust it. */
+void doors_find_forgeries(struct search *s);
+
+#endif

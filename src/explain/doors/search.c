@@ -1,0 +1,138 @@
+/* The limits, results and common questions of the search for open doors. */
+#include "explain/doors/internal.h"
+
+#include "http/authority.h"
+#include "runtime/route.h"
+
+enum { DOORS_MAX = 1000, WORK_MAX = 20000000 };
+
+bool doors_next(const struct config *c, struct way *w)
+{
+	size_t at = w->route ? (size_t)(w->listener - c->listeners) : 0;
+	size_t next = w->route ? (size_t)(w->route - w->listener->routes) + 1 : 0;
+
+	for (; at < c->n_listeners; at++, next = 0) {
+		const struct config_listener *l = &c->listeners[at];
+
+		if (l->mode == MODE_HTTP && next < l->n_routes - l->n_discovered) {
+			*w = (struct way){l, &l->routes[next]};
+			return true;
+		}
+	}
+	return false;
+}
+
+bool doors_spend(struct search *s, size_t work)
+{
+	s->work += work;
+	return s->work < WORK_MAX && s->n_doors < DOORS_MAX;
+}
+
+void doors_add(struct search *s, struct config_place at, const char *host, const char *text)
+{
+	struct arena *arena = s->config->arena;
+	struct open_door *door = arena_alloc(arena, sizeof(*door));
+
+	door->place = arena_printf(arena, "%s:%u", at.file, at.line);
+	door->host = host ? arena_strdup(arena, host) : NULL;
+	door->text = arena_strdup(arena, text);
+	*s->last = door;
+	s->last = &door->next;
+	s->n_doors++;
+	config_report_warn(
+		s->report, arena_printf(s->scratch, "%s: open door: %s", door->place, text));
+}
+
+void doors_add_visit(struct search *s, struct way open, const char *predicate)
+{
+	doors_add(s,
+		(struct config_place){.file = open.route->file, .line = (unsigned)open.route->line},
+		s->visit->host,
+		arena_printf(s->scratch, "%s %s",
+			visit_describe(s->visit, open.listener, s->scratch), predicate));
+}
+
+const char *doors_line(
+	struct search *s, const struct config_route *r, const struct config_route *from)
+{
+	return text_eq(r->file, from->file)
+		       ? arena_printf(s->scratch, "line %d", r->line)
+		       : arena_printf(s->scratch, "line %d of %s", r->line, r->file);
+}
+
+static bool leads_to(const struct search *s, const struct config_route *r, int backend)
+{
+	for (size_t i = 0; i < config_route_n_backends(r); i++) {
+		int own = config_route_backend(r, i);
+
+		if (own == backend || server_sets_overlap(&s->servers[own], &s->servers[backend]))
+			return true;
+	}
+	return false;
+}
+
+bool doors_share_servers(
+	const struct search *s, const struct config_route *a, const struct config_route *b)
+{
+	for (size_t i = 0; i < config_route_n_backends(b); i++)
+		if (leads_to(s, a, config_route_backend(b, i)))
+			return true;
+	return false;
+}
+
+bool doors_is_candidate(struct way w)
+{
+	const struct config_route *r = w.route;
+
+	if (r->is_public)
+		return false;
+	/* These two pages tell no more than a response with `healthy_if`. */
+	return r->action == ACTION_BACKEND ||
+	       (r->action == ACTION_STATUS && !text_eq(r->path, "/health") &&
+		       !text_eq(r->path, "/ready"));
+}
+
+/* Tests whether the service's URL is a public one that leads through the route. */
+static bool has_url(const struct config_route *r, const struct config_forward_auth *auth)
+{
+	struct http_authority a;
+
+	for (size_t i = 0; i < r->n_names && http_authority_parse(span_str(auth->authority), &a);
+		i++)
+		if (span_eq(a.host, span_str(r->names[i])))
+			return route_has_path(r, span_of(auth->target, strcspn(auth->target, "?")));
+	return false;
+}
+
+bool doors_is_login_service(const struct search *s, struct way guard, struct way open)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+
+	/* An application that is its own login service has other pages too. */
+	if (doors_share_servers(s, guard.route, open.route))
+		return false;
+	for (size_t i = config_middleware_chain(guard.listener, guard.route, chain); i-- > 0;) {
+		const struct config_forward_auth *auth = &chain[i]->forward_auth;
+
+		if (auth->url &&
+			(leads_to(s, open.route, auth->backend) || has_url(open.route, auth)))
+			return true;
+	}
+	return false;
+}
+
+bool doors_reach(struct search *s, struct way w, const struct addr *client)
+{
+	for (size_t i = 0; i == 0 || i < w.route->n_names; i++) {
+		struct visit_plan plan = {.host = w.route->n_names > 0 ? w.route->names[i] : NULL,
+			.client = *client,
+			.routes = {w.route}};
+
+		for (unsigned n = 0; doors_spend(s, WORK_TRY) && visit_make(s->visit, &plan, n);
+			n++)
+			if (visit_route(s->visit, w.listener, &plan) == w.route &&
+				addr_ip_eq(&s->visit->client, client))
+				return doors_admits(w, client);
+	}
+	return false;
+}

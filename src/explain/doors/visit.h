@@ -1,0 +1,63 @@
+/* Makes up a request that has the paths and meets the conditions of given routes. The result is only a
+ * proposal, so the caller tests it and makes further attempts. A stranger knows no secrets, so the request
+ * never contains one. */
+#ifndef EXPLAIN_DOORS_VISIT_H
+#define EXPLAIN_DOORS_VISIT_H
+
+#include "base/prng.h"
+#include "config/config.h"
+#include "runtime/match.h"
+
+enum { VISIT_TEXT_SIZE = 1280, VISIT_TESTS_MAX = 8, VISIT_ATTEMPTS = 48 };
+
+/* An address from a range for documentation. */
+extern const struct addr visit_stranger;
+
+struct visit_plan {
+	const char *host; /* a name or a wildcard; NULL: any name */
+	struct addr client;
+	const struct config_route *routes[2]; /* the second may be NULL */
+	bool keeps_path;		      /* only the first route decides the path */
+	/* The conditions of other routes, which took the requests of earlier attempts. */
+	const struct config_condition *avoided[VISIT_TESTS_MAX];
+	size_t n_avoided;
+};
+
+struct visit {
+	char host[HOSTNAME_SIZE], path[VISIT_TEXT_SIZE];
+	struct addr client;
+	struct prng prng;
+	/* The tests that still have to shape the path, and those of headers, cookies and parameters. */
+	const struct config_condition *regexes[VISIT_TESTS_MAX], *fields[VISIT_TESTS_MAX];
+	size_t n_regexes, n_fields;
+	/* The request as the lookup reads it. */
+	char target[3 * VISIT_TEXT_SIZE], query[VISIT_TEXT_SIZE], bytes[4 * VISIT_TEXT_SIZE];
+	struct http_request request;
+	struct http_head head;
+};
+
+/* Returns a name that only this pattern and less specific ones are likely to match. */
+const char *visit_host(const char *pattern, char buf[HOSTNAME_SIZE]);
+
+/* Returns false if the plan has no attempt with this number. Equal arguments give equal requests. */
+bool visit_make(struct visit *v, const struct visit_plan *plan, unsigned attempt);
+
+/* `path` is not percent-encoded. */
+void visit_set_path(struct visit *v, const char *path);
+void visit_add_header(struct visit *v, const char *name, const char *value);
+
+struct match_input visit_input(const struct visit *v, const struct config_listener *l);
+
+/* Returns the route that the request takes, or NULL. If it is not in the plan, later attempts avoid it. */
+const struct config_route *visit_route(
+	const struct visit *v, const struct config_listener *l, struct visit_plan *plan);
+
+/* Tests the route's path and condition, but not its hosts. */
+bool visit_matches(
+	const struct visit *v, const struct config_listener *l, const struct config_route *r);
+
+/* Returns words such as `GET https://example.org/ with "Upgrade: x" from 192.0.2.1`. */
+const char *visit_describe(
+	const struct visit *v, const struct config_listener *l, struct arena *arena);
+
+#endif

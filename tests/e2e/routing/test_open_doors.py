@@ -1,0 +1,121 @@
+"""Which ways around a guard are reported. Each example request is sent, and must get through."""
+
+import pytest
+
+from harness.doors_lab import BOB, TUNNEL, DoorsLab, entries, paths
+
+ADMIN = 'SITE path = "/admin"; PASSWORD APP'
+STRIP = 'SITE path = "/api"; rewrite = { strip_prefix = "/api"; }; APP'
+PANEL = 'SITE path = "/panel"; rewrite = { regex = "^/panel(.*)"; replacement = "/admin$1"; }; PASSWORD APP'
+DOTFILES = r'match = { path_regex = "/\\.(git|env)"; }; BLOCK'
+PROXY = f'trusted_proxies = "{TUNNEL}";'
+
+# The guard, the open site, and a part of the report.
+DOORS = {
+    "path beside a password": ("SITE PASSWORD APP", 'SITE path = "/api"; API', "into the paths of"),
+    "path beside a list": ("SITE VPN APP", 'SITE path = "/api"; API', "/api gets past the allow list at line 3"),
+    "path beside a deny list": ('SITE deny = "192.0.2.0/24"; APP', 'SITE path = "/a"; APP', "from 192.0.2."),
+    "list in place of a password": ("SITE PASSWORD APP", 'SITE path = "/admin"; VPN APP', "from 100."),
+    "list for everyone": ("SITE VPN APP", 'SITE path = "/a"; allow = "0.0.0.0/0"; APP', "allow list"),
+    "header": ("SITE PASSWORD APP", 'SITE match = { header = { name = "Upgrade"; }; }; API', '"Upgrade: x"'),
+    "several conditions": ("SITE VPN APP", r"""SITE match = { method = "POST"; query = { name = "a"; value = "b c"; };
+        cookie = { name = "v"; regex = "^\\d{3}$"; }; not = { path = "/x"; }; }; API""", "POST"),
+    "any token": ("SITE PASSWORD APP", 'SITE match = { header = { name = "Authorization"; prefix = "Bearer "; }; };'
+                  "API", "Bearer"),
+    "ending": (ADMIN, r'SITE match = { path_regex = "\\.(?:css|js)$"; }; priority = 1; APP', "/admin/"),
+    "guard without a host": ('path = "/admin"; PASSWORD APP', "SITE APP", "a.example.test:PORT/admin "),
+    "block without a host": ('path = "/.git"; BLOCK', "SITE APP", "priority = 1"),
+    "outranked block": ("SITE " + DOTFILES, 'SITE path = "/api"; API', "/api/."),
+    "block of other methods": ('SITE match = { not = { method = ["GET", "HEAD"]; }; }; BLOCK',
+                               'SITE path = "/api"; API', "priority = 1"),
+    "block of other clients": ('SITE match = { not = { client = "10.0.0.0/8"; }; }; BLOCK',
+                               'SITE path = "/api"; API', "priority = 1"),
+    "priority": (ADMIN, "SITE priority = 5; APP", "/admin "),
+    "wildcard": ('host = "*.example.test"; VPN APP', "SITE APP", "allow list"),
+    "second name": (ADMIN, 'host = ["a.example.test", "b.example.test"]; APP', "b.example.test:PORT/admin "),
+    "www": ("SITE VPN APP", 'host = "www.a.example.test"; APP', "www.a"),
+    "any name": (ADMIN, "APP", "/admin "),
+    "regex and strip": (PANEL, STRIP, "/api/admin"),
+    "regex and no rewrite": (PANEL, "SITE APP", "PORT/admin"),
+    "identity": ('SITE path = "/admin"; IDENTITY APP', "SITE APP", '"Remote-User: '),
+    "identity on another host": ("SITE SSO APP", 'host = "b.example.test"; path = "/hook"; APP', "request_remove"),
+    "status page": ('host = "b.example.test"; APP', "SITE respond = { status_page = true; };", "status page"),
+}
+QUIET = [
+    ("SITE APP", ADMIN, 'SITE path = "/api"; API'),
+    ("SITE PASSWORD APP", 'SITE path = "/api"; PASSWORD API'),
+    ("SITE VPN APP", 'SITE path = "/partner"; allow = "203.0.113.0/24"; APP'),
+    ("SITE PASSWORD APP", 'SITE path = "/robots.txt"; respond = { body = "a"; };',
+     'SITE path = "/old"; redirect = { path = "/"; };'),
+    ("SITE SSO APP", 'SITE path = "/oauth2"; LOGIN'),
+    ("SITE PASSWORD APP", 'host = "b.example.test"; APP'),
+    ('host = "*.example.test"; PASSWORD API', "SITE APP"),
+    ("BLOCK", "SITE BLOCK", 'SITE path = "/a"; APP'),
+    (DOTFILES + " priority = 1;", "SITE APP", 'SITE path = "/api"; API'),
+    ('SITE path = "/a"; BLOCK', 'SITE path = "/a"; match = { client = "10.0.0.0/8"; }; APP'),
+    ('SITE path = "/a"; BLOCK', "SITE APP", "API"),
+    ("SITE PASSWORD APP", 'SITE match = { header = { name = "X-Api-Key"; value = "hunter2"; }; }; APP'),
+    (ADMIN, STRIP),
+    ('SITE path = "/admin"; IDENTITY APP', 'SITE APP headers = { request_remove = "Remote-User"; };'),
+    ("SITE VPN respond = { status_page = true; };",),
+    ('SITE path = "/admin"; VPN API', 'host = ["a.example.test", "b.example.test"]; APP'),
+]
+
+
+@pytest.fixture
+def lab(network, tmp_path):
+    with DoorsLab(tmp_path) as lab:
+        yield lab
+
+
+@pytest.mark.parametrize("name", DOORS)
+def test_door_is_reported_until_it_is_public(lab, name):
+    guard, site, words = DOORS[name]
+    door, = lab.load(guard, site)
+    assert door.line == 4 and words.replace("PORT", str(lab.port)) in door.text
+    response = lab.replay(door)
+    assert response.status == 200 and ("identity" not in name or response.seen["remote-user"])
+    notice, = lab.notices()
+    assert notice["severity"] == "notice" and door.text in notice["text"]
+    assert len(lab.load(site, guard)) == 1
+    assert lab.load(guard, site + " PUBLIC") == [] == lab.notices()
+    assert lab.replay(door).status == 200
+
+
+def test_closed_sites_get_no_report(lab):
+    for sites in QUIET:
+        assert lab.load(*sites) == []
+
+
+def test_entry_below_a_guarded_entry(lab):
+    door, = lab.load("SITE APP PASSWORD" + paths('path = "/admin"; VPN', 'path = "/admin/upload"; max_body = 9;'))
+    assert door.line == 5 and lab.replay(door, BOB).status == 200
+
+
+def test_other_listener(lab):
+    door, = lab.load("SITE PASSWORD APP", http="routes = " + entries("SITE APP"))
+    assert "http://" in door.text and lab.replay(door).status == 200
+    assert lab.load("SITE PASSWORD APP", http="VPN routes = " + entries("SITE APP")) == []
+
+
+def test_allow_list_with_a_proxy(lab):
+    site = 'SITE allow = "192.0.2.0/24"; APP' + paths('path = "/api"; API')
+    door, = lab.load(site, https=PROXY)
+    assert "client_address" in door.text and lab.replay(door, {"X-Forwarded-For": "198.51.100.1"}).status == 200
+    assert lab.load(site, https=PROXY + 'client_address = "header:X-Forwarded-For";') == []
+    assert lab.replay(door, {"X-Forwarded-For": "198.51.100.1"}).status == 403
+    assert lab.load("SITE VPN APP", https=PROXY) == []
+
+
+def test_unused_login(lab):
+    top = 'middleware = ({ name = "staff"; PASSWORD }, { name = "all"; middleware = "staff"; });'
+    door, = lab.load("SITE APP", top=top)
+    assert door.line == 4 and 'middleware = ["staff"]' in door.text
+    assert lab.load('SITE APP middleware = "all";', top=top) == []
+
+
+def test_many_sites(lab):
+    sites = [f'host = "s{i}.example.test"; APP VPN' + paths('path = "/a"; PASSWORD', 'path = "/b"; PUBLIC')
+             for i in range(1000)]
+    assert lab.load(DOTFILES + " priority = 1;", *sites) == []
+    assert len(lab.load(DOTFILES, *sites)) >= 100 and len(lab.notices()) == 11

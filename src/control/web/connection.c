@@ -93,6 +93,20 @@ static void send_text(struct web_connection *v, unsigned code, const char *text)
 	send_response(v, &a, true);
 }
 
+static void send_refusal(struct web_connection *v)
+{
+	struct addr client = v->client;
+	char text[256], ip[ADDR_TEXT_MAX];
+
+	client.scope = 0;
+	snprintf(text, sizeof(text),
+		"this source is not in status.http.allow\n"
+		"To admit it, add \"%s\" or its network to that list. The default is loopback "
+		"only, whatever status.http.bind is.",
+		addr_format_ip(&client, ip));
+	send_text(v, 403, text);
+}
+
 void web_respond_text(struct web_response *a, unsigned code, const char *text)
 {
 	a->code = code;
@@ -360,7 +374,7 @@ void web_connection_begin(
 	timer_add_ms(v->deadline, WEB_TIMEOUT_MS);
 	bufferevent_enable(v->bev, EV_READ | EV_WRITE);
 	if (refused)
-		send_text(v, 403, "this source is not in status.http.allow");
+		send_refusal(v);
 }
 
 static bool end_oldest(struct web_connections *connections, enum connection_state state)

@@ -64,3 +64,15 @@ out:
 	idn2_free(ascii);
 	return status;
 }
+
+const char *idna_to_unicode(const char *name, char out[IDNA_SIZE])
+{
+	char *utf8 = NULL;
+
+	if (!strstr(name, "xn--") || idn2_to_unicode_8z8z(name, &utf8, 0) != IDN2_OK)
+		return name;
+	if (strlen(utf8) < IDNA_SIZE)
+		name = memcpy(out, utf8, strlen(utf8) + 1);
+	idn2_free(utf8);
+	return name;
+}

@@ -21,4 +21,7 @@ enum idna_status {
  */
 enum idna_status idna_to_ascii(struct span name, char out[IDNA_SIZE], const char **ret_error);
 
+/* Returns the UTF-8 form of an ASCII name in `out`. Returns `name` if it has no other form that fits. */
+const char *idna_to_unicode(const char *name, char out[IDNA_SIZE]);
+
 #endif

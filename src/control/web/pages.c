@@ -6,6 +6,7 @@
 #include "control/core/problems/output.h"
 #include "control/core/process.h"
 #include "control/monitoring/failures/failures.h"
+#include "control/monitoring/stats/access_report.h"
 #include "control/monitoring/stats/history.h"
 #include "control/monitoring/stats/metrics.h"
 #include "control/monitoring/stats/responses.h"
@@ -251,6 +252,20 @@ static void page_routes(const struct subsystems *deps, struct web_response *a)
 	begin_long(deps, a, "application/json", more_routes);
 }
 
+static bool more_access(void *state, struct textbuf *body)
+{
+	return access_report_next(state, body);
+}
+
+static void page_access(const struct subsystems *deps, struct web_response *a)
+{
+	a->state = access_report_new(deps->process, deps->servers, true);
+	if (!a->state)
+		return out_of_memory(a);
+	a->type = "application/json";
+	a->more = more_access;
+}
+
 static void page_certs(const struct subsystems *deps, struct web_response *a)
 {
 	actions_show(deps, (const char *const[]){"show", "certs", "json", NULL}, a);
@@ -283,6 +298,7 @@ static const struct page {
 	{"/api/v1/traffic", page_traffic},
 	{"/api/v1/history", page_history},
 	{"/api/v1/routes", page_routes},
+	{"/api/v1/access", page_access},
 	{"/api/v1/certs", page_certs},
 	{"/api/v1/services", page_services},
 };

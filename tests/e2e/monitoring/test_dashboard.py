@@ -284,7 +284,7 @@ def test_one_broken_application_is_one_fault(site, browser, port, cause):
     browser.wait('#problems [href^="#failures"]')
     assert browser.texts("#summary") == ["Failing: 1 critical problem"]
     fault, = faults(browser)
-    assert fault.count("shop.test") == fault.count(cause) == browser.texts("#view")[0].count("shop.test") == 1
+    assert fault.count("shop.test") == fault.count(cause) == browser.texts("#topology")[0].count("shop.test") == 1
     assert [tone(browser, host) for host in ("shop.test", "blog.test")] == ["edge-bad", "edge-good"]
     browser.click('#problems [href^="#failures"]')
     browser.wait('[aria-label="Failures"] td', "shop.test")
@@ -356,3 +356,48 @@ def test_notices_about_the_node_and_maintenance_leave_the_sites_healthy(site, br
     browser.open()
     browser.wait(".box", "in maintenance")
     assert browser.texts("#summary") == ["Healthy"] and tone(browser, "*.apps.test") == "edge-good"
+
+
+def start_wiki(site, monkeypatch):
+    monkeypatch.setenv("HOOK", "/t0ps3cret")
+    auth = f'auth = {{ users = "{site.folder}/users"; }};'
+    routes = [f'host = "wiki.test"; {auth}', 'host = "wiki.test"; path = "/my_api";',
+              'host = "wiki.test"; path = ${HOOK};',
+              f'host = "wiki.test"; path = "/admin"; allow = ["10.0.0.0/8"]; {auth}',
+              f'host = "wiki.test"; match = {{ query = {{ name = "q"; value = "{HOSTILE}"; }}; }};',
+              'host = "bücher.test"; allow = ["10.0.0.0/8"];', 'host = "*.apps.test";']
+    return start(site, listeners=web_listener(
+        f'{{ {keys} servers = "127.0.0.1:{1 + i}"; health = "off"; }}' for i, keys in enumerate(routes)))
+
+
+def test_the_overview_and_show_routes_say_who_may_enter(site, browser, monkeypatch):
+    routes = start_wiki(site, monkeypatch).ask("show routes")
+    exceptions = ["except /(hidden): everyone", "except /my_api: everyone",
+                  "except /admin: login and certain addresses", f'except if query "q" is "{HOSTILE}": everyone']
+    assert "\n#   ".join(["# wiki.test: login", *exceptions]) in routes
+    assert "t0ps3cret" not in routes + request("routes", "GET").text + request("access", "GET").text
+    for size in dict(width=1280), PHONE:
+        browser.open(**size)
+        browser.wait('[data-key="access wiki.test"] .pill', "login")
+        assert browser.texts('[data-key="access wiki.test"] li') == exceptions
+        assert browser.evaluate("document.querySelectorAll('img, td b').length") == 0
+        assert browser.evaluate("document.documentElement.scrollWidth") <= size["width"]
+
+
+def test_every_view_shows_hosts_and_paths_as_written(site, browser, monkeypatch):
+    node = start_wiki(site, monkeypatch)
+    backend, = (name for name in node.ask("show backend").split() if "my_api" in name)
+    node.ask(f"set server {backend}/127.0.0.1:2 health down")
+    for view, text in (("overview", "bücher.test"), ("routes", "bücher.test"), ("responses", "*.apps.test"),
+                       ("events", "wiki.test/my_api"), ("traffic", "(all)"), ("servers", "wiki.test/admin")):
+        browser.open(f"{URL}#{view}")
+        browser.wait("#view", text)
+        browser.wait("#problems", "wiki.test/my_api")
+        prose = browser.evaluate("document.querySelectorAll('code').forEach(e => e.remove()), document.body.innerText")
+        assert not [word for word in ("web:", "test_", "xn--", "t0ps3cret") if word in prose], prose
+    browser.click("#problems a")
+    browser.wait("[data-key=Servers] header", "1 of 9")
+    browser.click('[data-action="drain"]')
+    browser.wait("#dialog-title", "wiki.test/my_api")
+    sign_in(browser)
+    node.wait_log(f"{backend}/127.0.0.1:2 state drain")

@@ -12,6 +12,7 @@ import pytest
 from harness.actors import AEGISLB
 from harness.lab import BALANCER, wait_until
 from harness.labs.dashboard_lab import act, basic, login, request, start, token, write_users
+from harness.labs.mtls_lab import Ca
 
 
 def test_actions_are_off_by_default(site):
@@ -161,3 +162,21 @@ def test_routes_list_hosts_middleware_and_source_without_secrets(site):
     assert '"/api"' in node.conf.read_text().splitlines()[api["line"] - 1]
     assert (redirect["backends"], redirect["response"]) == ([], "redirect 301 https://")
     assert "hunter2" not in text
+
+
+def test_a_refused_client_learns_what_to_add_to_allow(site):
+    start(site, status='http = { bind = ["*:8081"]; allow = ["192.0.2.0/24"]; };')
+    response = request("info", "GET")
+    assert response.status == 403 and "192.0.2" not in response.text
+    assert "status.http.allow" in response.text and '"10.10.10.50"' in response.text
+
+
+def test_only_a_required_client_certificate_counts_as_a_guard(site):
+    Ca(site.folder, "clients").issue("site", "server")
+    start(site, listeners=f""", {{ name = "web"; mode = "http"; bind = "*:8443";
+        tls = {{ certificates = ["{site.folder}/site.pem"]; client_ca = "{site.folder}/clients.crt";
+                 client_hosts = ( {{ host = "open.a.test"; client_auth = "optional"; }} ); }};
+        routes = ( {{ host = "*.a.test"; backend = "aegis"; }} ); }}""")
+    assert json.loads(request("access", "GET").text)[-2:] == [
+        {"host": "*.a.test", "listener": "web", "who": "client certificate", "exceptions": []},
+        {"host": "open.a.test", "listener": "web", "who": "everyone", "exceptions": []}]

@@ -4,6 +4,7 @@
 #include "config/middleware/type.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
+#include "control/monitoring/stats/access_report.h"
 #include "control/monitoring/stats/routes.h"
 #include "explain/explain.h"
 #include "runtime/route.h"
@@ -19,6 +20,8 @@ static void write_balance(struct textbuf *out, const struct config_route *route)
 		textbuf_fmt(out, "%s%s", i == 0 ? " if alpn " : ",", route->alpn[i]);
 	if (route && route->balance.is_set)
 		textbuf_fmt(out, " balance %s", config_balance_name(route->balance.algo));
+	for (size_t i = 0; route && i < route->n_nodes; i++)
+		textbuf_fmt(out, "%s%s", i == 0 ? " nodes " : ",", route->nodes[i]);
 	textbuf_char(out, '\n');
 }
 
@@ -125,8 +128,8 @@ static void show_http(struct command *cmd, const struct config_listener *l)
 
 		do {
 			textbuf_fmt(cmd->out, "%s %s%s%s", l->name,
-				route->n_names > 0 ? route->names[n] : "(any name)", route->path,
-				route_ending(route));
+				route->n_names > 0 ? route->names[n] : "(any name)",
+				routes_shown_path(route), route_ending(route));
 			if (route->priority != 0)
 				textbuf_fmt(cmd->out, " priority %d", route->priority);
 			if (route->match)
@@ -155,12 +158,22 @@ static void show_json(struct command *cmd)
 	cmd->more = more_json;
 }
 
+static bool more_access(struct command *cmd)
+{
+	return access_report_next(cmd->state, cmd->out);
+}
+
 static void run_show(struct command *cmd)
 {
 	const struct config *conf = cmd->deps->process->config;
 
 	if (cmd->json)
 		return show_json(cmd);
+	cmd->state = access_report_new(cmd->deps->process, cmd->deps->servers, false);
+	if (!cmd->state)
+		return command_error(cmd, "Out of memory.");
+	cmd->state_free = free;
+	cmd->more = more_access;
 	textbuf_str(cmd->out, "# listener name -> backend\n");
 	for (size_t i = 0; i < conf->n_listeners; i++) {
 		const struct config_listener *l = &conf->listeners[i];
@@ -170,6 +183,7 @@ static void run_show(struct command *cmd)
 		else
 			show_stream(cmd, l);
 	}
+	textbuf_str(cmd->out, "#\n# Who may enter, by this node's routes\n");
 }
 
 static void write_report(struct command *cmd, struct span text)
@@ -217,7 +231,7 @@ const struct command_def routes_commands[] = {
 	{.name = "show routes",
 		.run = run_show,
 		.flags = COMMAND_JSON,
-		.help = "list each listener's routes and their backends"},
+		.help = "list each listener's routes, and who may enter each host"},
 	{.name = "explain",
 		.usage = " <name>[/<path>] [opts]",
 		.run = run_explain,

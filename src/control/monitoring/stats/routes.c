@@ -2,6 +2,7 @@
 
 #include "config/middleware/type.h"
 #include "control/core/json.h"
+#include "idna/idna.h"
 
 #include <jansson.h>
 #include <string.h>
@@ -70,27 +71,39 @@ static json_t *response_json(const struct config_route *r)
 	return json;
 }
 
+static json_t *names_json(const char *const *names, size_t n, bool as_unicode)
+{
+	json_t *all = json_array();
+	char buf[IDNA_SIZE];
+
+	for (size_t i = 0; i < n; i++)
+		json_array_append_new(
+			all, json_escaped(as_unicode ? idna_to_unicode(names[i], buf) : names[i]));
+	return all;
+}
+
 static json_t *route_json(const struct config *c, const struct config_listener *l,
 	const struct config_route *r, bool is_discovered)
 {
 	const char *mode = l->mode == MODE_HTTP	 ? "http"
 			   : l->mode == MODE_TCP ? "tcp"
 						 : "passthrough";
-	const char *path = r->path ? r->path : "";
-	json_t *hosts = json_array();
+	bool is_inline = r->action == ACTION_BACKEND && !r->split && r->backend >= 0 &&
+			 c->backends[r->backend].has_default_name;
 
-	for (size_t i = 0; i < r->n_names; i++)
-		json_array_append_new(hosts, json_string(r->names[i]));
-	return json_pack("{s:s,s:s,s:b,s:o,s:o,s:s,s:o,s:i,s:o,s:o,s:o,s:s,s:o}", "listener",
-		l->name, "mode", mode, "tls", l->tls != NULL, "hosts", hosts, "path",
-		json_escaped(path), "path_type",
+	return json_pack("{s:s,s:s,s:b,s:o,s:o,s:s,s:o,s:i,s:o,s:o,s:o,s:s,s:o,s:o,s:o,s:b}",
+		"listener", l->name, "mode", mode, "tls", l->tls != NULL, "hosts",
+		names_json(r->names, r->n_names, false), "path", json_escaped(routes_shown_path(r)),
+		"path_type",
 		r->exact	 ? "exact"
 		: r->all_endings ? "prefix"
 				 : "segments",
 		"match", json_escaped(r->match_text), "priority", (int)r->priority, "middleware",
 		middleware_json(l, r), "backends", backends_json(c, r), "response",
 		response_json(r), "source", is_discovered ? "docker" : "file", "line",
-		is_discovered ? json_null() : json_integer(r->line));
+		is_discovered ? json_null() : json_integer(r->line), "nodes",
+		names_json(r->nodes, r->n_nodes, false), "display_hosts",
+		names_json(r->names, r->n_names, !is_discovered), "inline_backend", is_inline);
 }
 
 /* A listener's rows are its routes, its default backend and its backend for clients without TLS. */

@@ -6,6 +6,12 @@
 #include "config/config.h"
 #include "textbuf/textbuf.h"
 
+/* A path from an environment variable may be a secret. */
+static inline const char *routes_shown_path(const struct config_route *r)
+{
+	return r->private_path && r->path[0] ? "/(hidden)" : r->path ? r->path : "";
+}
+
 /* A zeroed cursor is at the start. */
 struct routes_cursor {
 	size_t listener, row;

@@ -3,6 +3,7 @@
 
 import {data, request} from "./api.js";
 import {byId, html, setText} from "./dom.js";
+import {writtenServer} from "./names.js";
 
 const STORAGE_KEY = "aegislb-session", RESULT_MS = 10000;
 const ACTIONS = {
@@ -16,7 +17,7 @@ let resultTimer;
 export const areEnabled = () => Boolean(data.actions && data.actions.enabled);
 
 export const actionButton = (action, target) => html("button",
-    {"type": "button", "data-action": action, "data-target": target, "aria-label": `${ACTIONS[action].label} ${target}`},
+    {"type": "button", "data-action": action, "data-target": target, "aria-label": `${ACTIONS[action].label} ${writtenServer(target)}`},
     ACTIONS[action].label);
 
 function session() {
@@ -68,7 +69,7 @@ function showCredentials() {
 function openDialog(action) {
     const {label = "Sign in", effect = "Use an account from this node's user file."} = action ? ACTIONS[action.name] : {};
     pending = action;
-    setText(byId("dialog-title"), action ? `${label}: ${action.target}` : label);
+    setText(byId("dialog-title"), action ? `${label}: ${writtenServer(action.target)}` : label);
     setText(byId("dialog-text"), effect);
     setText(byId("dialog-error"), "");
     setText(byId("confirm"), label);
@@ -80,7 +81,7 @@ function openDialog(action) {
 async function perform({name, target}) {
     const {token} = session() || {};
     const warning = await post(name, `Bearer ${token}`, `target=${encodeURIComponent(target)}`);
-    setText(byId("result"), `${target} ${ACTIONS[name].done}. ${warning}`.trim());
+    setText(byId("result"), `${writtenServer(target)} ${ACTIONS[name].done}. ${warning}`.trim());
     clearTimeout(resultTimer);
     if (!warning)
         resultTimer = setTimeout(() => byId("result").replaceChildren(), RESULT_MS);

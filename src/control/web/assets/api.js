@@ -1,5 +1,7 @@
 // Loads the node's data.
 
+import {learnNames} from "./names.js";
+
 const TIMEOUT_MS = 12000;
 
 // HAProxy's CSV: quoted where needed, with a comma after the last cell.
@@ -29,9 +31,10 @@ const sources = {
     history: {maxAgeMs: 5000},
     services: {maxAgeMs: 5000},
     bans: {maxAgeMs: 10000},
+    access: {maxAgeMs: 5000},
     actions: {maxAgeMs: 15000},
     certs: {maxAgeMs: 15000},
-    routes: {maxAgeMs: 15000},
+    routes: {parse: text => learnNames(JSON.parse(text)), maxAgeMs: 15000},
     traffic: {maxAgeMs: 15000},
 };
 

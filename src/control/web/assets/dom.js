@@ -1,5 +1,7 @@
 // Builds elements and updates the page in place. Strings always become text nodes, never markup.
 
+import {writtenText} from "./names.js";
+
 export const byId = id => document.getElementById(id);
 
 function fill(element, attributes, children) {
@@ -26,7 +28,7 @@ export const breakable = name => name.split("/").flatMap((part, i) => i > 0 ? ["
 
 // Shows the `commands` in a message as code. A rule such as Host(`a.example`) keeps its backticks.
 export const message = text => text.split(/(\w\(`[^)]*\)|`[^`]+`)/).map((part, i) =>
-    i % 2 === 1 && part.startsWith("`") ? html("code", {}, part.slice(1, -1)) : part);
+    i % 2 === 1 && part.startsWith("`") ? html("code", {}, part.slice(1, -1)) : writtenText(part));
 
 const keyOf = node => node.dataset && node.dataset.key;
 

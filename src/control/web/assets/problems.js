@@ -4,6 +4,7 @@ import {breakable, byId, html, message, pill, setText, update, viewUrl} from "./
 import {SEVERITIES, mergedFaults} from "./faults.js";
 import {count, plural} from "./format.js";
 import {failureSubject, failureSummary, hostProblems} from "./hosts.js";
+import {writtenName, writtenServer, writtenText} from "./names.js";
 import {isNamedAfter} from "./sites.js";
 
 const SHOWN = 4;
@@ -25,7 +26,8 @@ function statement({kind, subject, text}) {
     const [backend, server] = subject.split("/");
     const namesServer = kind === "server_down" && text.includes(` at ${server}`) && server.includes(":");
     const [name, rest] = namesServer ? [backend, `a server is ${text}`] : [subject, text];
-    return [view ? html("a", {href: viewUrl(view, view !== "certificates" && subject)}, breakable(name)) : html("b", {}, name),
+    return [view ? html("a", {href: viewUrl(view, view !== "certificates" && subject)}, breakable(writtenServer(name)))
+        : html("b", {}, writtenText(name)),
         ...message(`: ${rest}`)];
 }
 
@@ -33,7 +35,7 @@ function statement({kind, subject, text}) {
 function failureStatement(failures, self) {
     const [first] = failures, subject = failureSubject(first);
     const nodes = [...new Set(failures.filter(({text}) => text === first.text).map(({node}) => node))].sort().join(", ");
-    return [html("a", {href: viewUrl("failures", subject)}, subject),
+    return [html("a", {href: viewUrl("failures", subject)}, writtenName(subject)),
         ...message(`: ${failureSummary(failures)} in the last 5 minutes: ${first.text}${nodes === self ? "" : ` (on ${nodes})`}`)];
 }
 
@@ -41,7 +43,7 @@ function failureStatement(failures, self) {
 function failureLink(failures, cause) {
     const hosts = [...new Set(failures.map(failureSubject))], host = hosts.length === 1 && hosts[0];
     const isNamed = host && (cause.subject === host || isNamedAfter(cause.subject.split("/")[0], host));
-    const prefix = isNamed ? "" : `${host || plural(hosts.length, "host")}: `;
+    const prefix = isNamed ? "" : `${writtenName(host) || plural(hosts.length, "host")}: `;
     return html("a", {href: viewUrl("failures", host)},
         prefix + (cause.kind.endsWith("_errors") ? "see the failures" : `${failureSummary(failures)} in the last 5 minutes`));
 }

@@ -8,7 +8,8 @@ export function isNamedAfter(backend, host) {
 
 // Returns the names of the backends that only the site of that name uses.
 export function siteBackends(routes) {
-    const shared = new Set(routes.flatMap(({backends, hosts}) => backends.filter(name => !hosts.some(host => isNamedAfter(name, host)))));
+    const shared = new Set(routes.flatMap(({backends, hosts, inline_backend: isInline}) =>
+        backends.filter(name => !hosts.some(host => isInline || isNamedAfter(name, host)))));
     return new Set(routes.flatMap(route => route.backends).filter(name => !shared.has(name)));
 }
 

@@ -2,9 +2,9 @@
 //
 // A column has a `label` and may have a `class`. Its cell is made of these optional functions of a row:
 // `text`, `pill` ([text, tone]), `node` and `small` (a second line). The search covers `text`, `pill` and
-// `small`, except in columns of class "number".
+// `small`, except in columns of class "number". `shown` turns the text into the form for display, and the search covers both.
 
-import {card, html, pill} from "./dom.js";
+import {breakable, card, html, pill} from "./dom.js";
 import {count} from "./format.js";
 
 const PAGE_ROWS = 50;
@@ -20,15 +20,16 @@ const limitOf = (title, first) => limits.get(title) || first;
 export const showMore = (title, shown) => limits.set(title, shown + 2 * PAGE_ROWS);
 
 function searchText(columns, row) {
-    return columns.filter(column => column.class !== "number").flatMap(({text, pill: state, small}) =>
-        [text && text(row), state && state(row)[0], small && small(row)]).filter(Boolean).join(" ").toLowerCase();
+    return columns.filter(column => column.class !== "number").flatMap(({text, shown, pill: state, small}) =>
+        [text && text(row), shown && shown(text(row)), state && state(row)[0], small && small(row)]).filter(Boolean).join(" ").toLowerCase();
 }
 
 function cell(column, row) {
     const small = column.small && column.small(row);
     const isHeading = /name|state|action/.test(column.class);
     return html("td", {"class": column.class, "data-label": isHeading ? undefined : column.label},
-        column.pill && pill(...column.pill(row)), column.node ? column.node(row) : column.text && column.text(row),
+        column.pill && pill(...column.pill(row)), column.node ? column.node(row)
+        : column.shown ? breakable(column.shown(column.text(row))) : column.text && column.text(row),
         small && html("small", {}, small));
 }
 

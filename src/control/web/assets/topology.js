@@ -7,6 +7,7 @@ import {card, html, svg, update, viewUrl} from "./dom.js";
 import {count, joined, plural} from "./format.js";
 import {ratedHosts} from "./hosts.js";
 import {untangle} from "./layout.js";
+import {writtenName} from "./names.js";
 import {backendState, failureTone, isUp, memberTone, protocolOf, serverLabel, serviceTone, toneOf, worstFirst} from "./status.js";
 
 const BOXES_MAX = 7, CHIPS_MAX = 6, TARGETS_MAX = 2;
@@ -37,7 +38,7 @@ function nodeBoxes(cluster, listeners) {
 }
 
 const hostId = host => `host ${host.key}`;
-const listed = (names, word) => names.length > TARGETS_MAX ? plural(names.length, word) : names.join(", ");
+const listed = (names, word) => names.length > TARGETS_MAX ? plural(names.length, word) : names.map(writtenName).join(", ");
 
 function listenerBoxes({stat, routes}, hosts) {
     return stat.listeners.map(listener => {
@@ -57,7 +58,7 @@ const serverChip = server =>
 function hostBox(host) {
     const search = host.key === host.name ? host.name : host.routes[0].listener;
     const backends = host.backends.filter(name => !host.own.some(row => row.pxname === name));
-    return {id: hostId(host), name: host.name, tone: host.tone, detail: host.detail, isFilled: true,
+    return {id: hostId(host), name: writtenName(host.name), tone: host.tone, detail: host.detail, isFilled: true,
         url: host.failures.length > 0 ? viewUrl("failures", search.replace("*", "")) : viewUrl("routes", search),
         to: backends.map(name => `backend ${name}`), targets: listed(backends, "backend"), own: host.own,
         chips: host.nodes.map(node => ({text: joined(node.node, node.reason),
@@ -69,7 +70,7 @@ function backendBoxes({stat, responses}, hosts) {
     const rows = new Map(responses.filter(row => row.server === null).map(row => [row.backend, row]));
     return stat.backends.filter(backend => !inHosts.has(backend)).map(backend => {
         const [state, health] = backendState(backend), row = rows.get(backend.pxname), isFailing = row && failureTone(row) === "bad";
-        return {id: `backend ${backend.pxname}`, name: backend.pxname, tone: isFailing ? "bad" : health, to: [],
+        return {id: `backend ${backend.pxname}`, name: writtenName(backend.pxname), tone: isFailing ? "bad" : health, to: [],
             detail: joined(state, isFailing && `${count(row.failed)} of ${count(row.finished)} failed`), url: viewUrl("servers", backend.pxname),
             chips: backend.servers.map(serverChip)};
     });
@@ -89,12 +90,18 @@ function shorten({title, boxes, url}, self, previous, aliases) {
         tone: unhealthy ? rest[0].tone : "plain", detail: unhealthy ? `${count(unhealthy)} with problems` : ""}];
 }
 
+// Returns the path or condition that leads to one of a host's own backends.
+function ownPath({pxname}) {
+    const path = writtenName(pxname) !== pxname && writtenName(pxname).replace(/^[^/ ]*/, "").trim();
+    return path && html("small", {}, path);
+}
+
 function boxElement(box) {
     return html("li", {"class": `box edge-${box.tone}${box.isFilled ? " filled" : ""}`, "data-key": box.id, "data-to": JSON.stringify(box.to)},
         html(box.url ? "a" : "b", {href: box.url}, box.name), " ", html("small", {}, box.detail),
         box.chips && box.chips.length > 0 && chips(box.chips),
         (box.own || []).filter(row => row.servers.length > 0).map(row =>
-            html("a", {class: "servers", href: viewUrl("servers", `${row.pxname}/`)}, "→", chips(row.servers.map(serverChip)))),
+            html("a", {class: "servers", href: viewUrl("servers", `${row.pxname}/`)}, ownPath(row), "→", chips(row.servers.map(serverChip)))),
         box.targets && html("small", {class: "targets"}, `→ ${box.targets}`));
 }
 

@@ -2,16 +2,17 @@
 
 import {actionButton, areEnabled} from "./actions.js";
 import {dailyBars, historyCard} from "./charts.js";
-import {breakable, card, html, message, viewUrl} from "./dom.js";
+import {card, html, message, viewUrl} from "./dom.js";
 import {age, bytes, clock, count, duration, joined, milliseconds, plural} from "./format.js";
 import {failureSubject, includesHost, isFault, outcome} from "./hosts.js";
+import {pathOf, writtenName, writtenServer, writtenText} from "./names.js";
 import {shortTarget, siteBackends} from "./sites.js";
 import {backendState, failureTone, memberTone, protocolOf, serverLabel, serviceTone, toneOf, worstFirst} from "./status.js";
 import {table} from "./table.js";
 import {topologyCard} from "./topology.js";
 
 const number = (label, text, small) => ({label, text, small, class: "number"});
-const nameColumn = (label, text, small) => ({label, text, small, class: "name", node: row => breakable(text(row))});
+const nameColumn = (label, text, small) => ({label, text, small, class: "name", shown: writtenServer});
 const counter = (label, key) => number(label, row => count(row[key]));
 const actionColumn = node => areEnabled() ? [{label: "Action", class: "action", node}] : [];
 const actionsNote = ({actions}) => !actions.enabled && html("p", {class: "muted"}, message(actions.reason));
@@ -28,7 +29,7 @@ const loadColumns = [
 
 function failureTable(title, note, rows, first) {
     return table({title, note, rows, first, empty: "None in the last hour.", columns: [
-        {label: "Host", class: "name wide host", text: row => failureSubject(row) + (row.path || ""),
+        {label: "Host", class: "name wide host", text: row => failureSubject(row) + (row.path || ""), shown: writtenText,
             small: row => joined(row.node, row.host && row.listener, row.server)},
         {label: "Result", class: "result", pill: row => [outcome(row, row.count), isFault(row) ? "bad" : "plain"],
             small: row => `last ${age(row.last)} ago`},
@@ -65,8 +66,19 @@ function members({cluster: name, node, members: rows, vips, quorum}) {
         ]});
 }
 
+// Hosts with exceptions come first, because they are the ones to review.
+const accessTable = hosts => table({title: "Who may enter", note: "by this node's routes", first: 10, empty: "No routes.",
+    rows: [...hosts].sort((a, b) => (b.exceptions.length > 0) - (a.exceptions.length > 0)),
+    key: row => `access ${row.host || `* ${row.listener}`}`, columns: [
+        {label: "Host", class: "name wide", text: row => row.host ? writtenName(row.host) : `other names on ${row.listener}`},
+        {label: "Access", class: "result access", pill: row => [row.who, "plain"]},
+        {label: "Exceptions", class: "result long", node: ({exceptions}) => exceptions.length > 0 &&
+            html("ul", {}, exceptions.map(({where, who}) => html("li", {}, `except ${where}: `, html("strong", {}, who))))},
+    ]});
+
 const overview = data => [
     topologyCard(data),
+    accessTable(data.access),
     historyCard(data.history),
     data.cluster.cluster !== null && members(data.cluster),
     table({title: "Listeners", rows: data.stat.listeners, key: row => row.pxname, first: 10, empty: "No listeners.", columns: [
@@ -113,7 +125,7 @@ const servers = data => [
         ]}),
     table({title: "Backends", rows: worstFirst(data.stat.backends, row => backendState(row)[1]), key: row => row.pxname,
         empty: "No backends.", matches: (row, word) => word.startsWith(`${row.pxname.toLowerCase()}/`), columns: [
-            {label: "Backend", class: "name", text: row => row.pxname, small: row => row.algo},
+            nameColumn("Backend", row => row.pxname, row => row.algo),
             {label: "Servers", class: "state", pill: backendState},
             ...loadColumns, counter("Queued", "qcur"), counter("Retries", "wretr"),
             number("Connect", row => milliseconds(row.ctime)), number("Session", row => milliseconds(row.ttime)),
@@ -124,7 +136,6 @@ const servers = data => [
 // --- routes ---
 
 const coversHost = (names, word) => names.some(name => includesHost(name, word));
-const pathOf = ({path, path_type: type}) => type === "exact" ? `${path || "/"} (exact)` : path + (path && type === "prefix" ? "*" : "");
 const middlewareOf = route => route.middleware.map(({name, types}) =>
     name && types.length > 0 ? `${name} (${types.join(", ")})` : name || types.join(", ")).join(", ");
 
@@ -132,10 +143,10 @@ function clusterHosts({hosts}) {
     const rows = hosts.flatMap(({host, nodes, forwarded_to: peer}) => nodes.map(node => ({host, peer, ...node})));
     return table({title: "Hosts in the cluster", rows: worstFirst(rows, serviceTone), empty: "No node announces a host.",
         matches: (row, word) => coversHost([row.host], word), columns: [
-            {label: "Host", class: "name wide", text: row => row.host === "*" ? "any host" : row.host},
+            {label: "Host", class: "name wide", text: row => row.host === "*" ? "any host" : writtenName(row.host)},
             {label: "State", class: "state", pill: row => [row.state, serviceTone(row)], small: row => row.reason},
             {label: "Node", text: row => row.node, small: row => row.listener},
-            {label: "Target", class: "wide", text: row => shortTarget(row.target, row.host),
+            {label: "Target", class: "wide", text: row => shortTarget(row.target, row.host), shown: writtenText,
                 small: row => row.peer === row.node ? "gets the requests that this node forwards" : ""},
         ]});
 }
@@ -145,21 +156,22 @@ function routes(data) {
     const ofSites = siteBackends(data.routes);
     const label = name => {
         const names = ofSites.has(name) && backends.has(name) && backends.get(name).servers.map(server => server.svname);
-        return !names ? name : names.length > 2 ? plural(names.length, "server") : names.join(", ");
+        return !names ? writtenName(name) : names.length > 2 ? plural(names.length, "server") : names.join(", ");
     };
     const link = name => {
         const [text, tone] = backends.has(name) ? backendState(backends.get(name)) : ["removed", "plain"];
         return html("div", {}, html("a", {href: viewUrl("servers", name)}, label(name)), " ", html("span", {class: `pill ${tone}`}, text));
     };
     return [table({title: "Routes", rows: data.routes, empty: "No routes.", matches: (route, word) => coversHost(route.hosts, word), columns: [
-        {label: "Hosts", class: "name wide", text: route => route.hosts.join(", ") || "any host"},
+        {label: "Hosts", class: "name wide", text: route => route.display_hosts.join(", ") || "any host"},
         {label: "Path", class: "long", text: route => pathOf(route) || "any",
             small: route => joined(route.match && `if ${route.match}`, route.priority && `priority ${route.priority}`)},
         {label: "Listener", text: route => route.listener, small: protocolOf},
         {label: "Source", text: route => route.source, small: route => route.line && `line ${route.line}`},
         {label: "Middleware", class: "wide", text: middlewareOf},
         {label: "Target", class: "wide", text: route => route.response || [...route.backends, ...route.backends.map(label)].join(" "),
-            node: route => route.response || route.backends.map(link)},
+            node: route => route.response || route.backends.map(link),
+            small: route => route.nodes.length > 0 && `on ${route.nodes.join(", ")}`},
     ]}), data.cluster.members.length > 1 && clusterHosts(data.services)];
 }
 
@@ -224,7 +236,7 @@ function trafficTable(title, totals) {
     const services = Object.entries(totals.services).map(([name, service]) => ({...service, name}))
         .sort((a, b) => amount(b.months[month], "total") - amount(a.months[month], "total"));
     return table({title, note: totals.nodes.join(", "), rows: [{...totals, name: "(all)"}, ...services], key: row => row.name, first: 10,
-        columns: [{label: "Service", class: "name wide", text: row => row.name}, column("Today", row => row.days[today]),
+        columns: [{label: "Service", class: "name wide", text: row => row.name, shown: writtenName}, column("Today", row => row.days[today]),
             column("This month", row => row.months[month]), column("Last month", row => row.months[previous])]});
 }
 
@@ -258,12 +270,13 @@ const eventTone = ({text}) => / is (DOWN|ejected|hung)|no server/.test(text) ? "
 
 const events = data => [table({title: "Events", note: "newest first", rows: data.events, empty: "No events.", columns: [
     {label: "Time", class: "name wide time", text: event => clock(event.time)},
-    {label: "Event", class: "wide", text: event => event.text, node: event => html("span", {class: eventTone(event)}, event.text)},
+    {label: "Event", class: "wide", text: event => event.text, shown: writtenText,
+        node: event => html("span", {class: eventTone(event)}, writtenText(event.text))},
 ]})];
 
 // `search` is the placeholder of the search field.
 export const views = new Map([
-    ["overview", {label: "Overview", needs: ["stat", "history", "responses", "certs"], render: overview}],
+    ["overview", {label: "Overview", needs: ["stat", "history", "responses", "certs", "access"], render: overview}],
     ["failures", {label: "Failures", needs: [], render: failureView, search: "Search by host, node or cause"}],
     ["servers", {label: "Servers", needs: ["stat", "responses"], render: servers, search: "Search by name, address or state"}],
     ["routes", {label: "Routes", needs: ["stat", "responses"], render: routes, search: "Search by host, middleware or source"}],

@@ -1,0 +1,18 @@
+/* Writes who may enter each host, as comment lines of `show routes` or as JSON. Control thread. */
+#ifndef CONTROL_MONITORING_STATS_ACCESS_REPORT_H
+#define CONTROL_MONITORING_STATS_ACCESS_REPORT_H
+
+#include "textbuf/textbuf.h"
+
+struct access_report;
+struct process;
+struct servers;
+
+/* Lists the hosts. `servers` may be NULL. Returns one block for free(), or NULL if out of memory. */
+struct access_report *access_report_new(
+	const struct process *process, struct servers *servers, bool json);
+
+/* Appends at most one host, and returns false at the end. A reload between calls is safe. */
+bool access_report_next(struct access_report *report, struct textbuf *out);
+
+#endif

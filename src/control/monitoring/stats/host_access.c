@@ -1,0 +1,429 @@
+#include "control/monitoring/stats/host_access.h"
+
+#include "config/middleware/type.h"
+#include "config/routing/addr_set.h"
+#include "runtime/guards/claimed.h"
+#include "runtime/route.h"
+#include "tls/certs.h"
+#include "tls/mtls_policy.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+enum { EXCEPTIONS_MAX = 64 }; /* per listener; more are merged into one */
+
+struct candidate {
+	struct host_rule rule;
+	size_t depth, position; /* of its host pattern, and among that pattern's routes */
+	bool is_discovered;
+};
+
+/* One host on one listener. */
+struct survey {
+	struct arena *arena;
+	const struct snapshot *snapshot;
+	const struct config_listener *listener;
+	struct span host;
+	struct host_rule unrouted; /* has the guards of the connection */
+	struct candidate *all;
+	size_t n;
+	struct host_rule general, *exceptions;
+	bool is_named, has_route;
+};
+
+/* --- the guards of one route --- */
+
+static bool has_whole_family(const struct addr_prefix *all, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (all[i].bits == 0)
+			return true;
+	return false;
+}
+
+/* With `sees_proxy`, the list is applied to a trusted proxy's own address, for all of its visitors. */
+static bool restricts(
+	const struct config_listener *l, const struct addr_set *allow, bool sees_proxy)
+{
+	static const struct addr_prefix ipv4 = {{.family = AF_INET}, 0};
+	static const struct addr_prefix global_ipv6 = {{.family = AF_INET6, .ip = {0x20}}, 3};
+
+	for (size_t i = 0; sees_proxy && i < l->n_trusted_proxies; i++)
+		if (addr_set_overlaps(allow, &l->trusted_proxies[i]))
+			return false;
+	return !addr_set_covers(allow, &ipv4) && !addr_set_covers(allow, &global_ipv6) &&
+	       !has_whole_family(l->accept_proxy, l->n_accept_proxy) &&
+	       !has_whole_family(l->trusted_proxies, l->n_trusted_proxies);
+}
+
+static void add_guard(struct host_rule *rule, unsigned need, uint64_t digest)
+{
+	rule->needs |= need;
+	rule->digest += digest;
+}
+
+static struct host_rule connection_rule(const struct config_listener *l, struct span host)
+{
+	const struct mtls_policy *policy =
+		l->tls && l->tls->certs ? mtls_policy_for(certs_policies(l->tls->certs), host)
+					: NULL;
+	struct host_rule rule = {.listener = l, .outcome = HOST_REFUSES};
+
+	if (policy && policy->mode == CLIENT_AUTH_REQUIRED)
+		add_guard(&rule, NEEDS_CERTIFICATE, config_digest_of("%s", policy->ca));
+	if (l->n_allow > 0 && restricts(l, l->allow_set, true))
+		add_guard(&rule, NEEDS_ADDRESS, l->allow_digest | 1);
+	return rule;
+}
+
+static void add_group(struct host_rule *rule, const struct config_middleware *m)
+{
+	const struct config_listener *l = rule->listener;
+
+	for (size_t i = 0; i < config_n_types; i++) {
+		enum announced_guard kind = config_middleware_types[i]->kind;
+
+		if (!config_middleware_has(m, i))
+			continue;
+		if (kind == ANNOUNCED_GUARD_AUTH || kind == ANNOUNCED_GUARD_FORWARD_AUTH)
+			add_guard(rule, NEEDS_LOGIN, m->digests[i]);
+		else if (kind == ANNOUNCED_GUARD_ALLOW &&
+			 restricts(l, m->allow_set, !l->client_address_header))
+			add_guard(rule, NEEDS_ADDRESS, m->digests[i]);
+	}
+}
+
+static struct host_rule route_rule(const struct survey *s, const struct config_route *r)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	const struct config_listener *l = s->listener;
+	struct host_rule rule = s->unrouted;
+
+	rule.route = r;
+	if (r->closed || config_route_refuses(r))
+		return rule;
+	rule.outcome = HOST_SERVES;
+	/* A stream route has no digest, so its list counts as different from all others. */
+	if (r->n_allow > 0 && restricts(l, r->allow_set, true))
+		add_guard(&rule, NEEDS_ADDRESS, (uintptr_t)r->allow);
+	if (l->mode != MODE_HTTP)
+		return rule;
+	for (size_t i = config_middleware_chain(l, r, chain); i-- > 0;)
+		add_group(&rule, chain[i]);
+	if (r->action == ACTION_REDIRECT || claimed_only_redirects(l, r))
+		rule.outcome = HOST_REDIRECTS;
+	return rule;
+}
+
+/* Makes a rule true for the requests of `other` too. */
+static void weaken(struct host_rule *rule, const struct host_rule *other)
+{
+	if (other->outcome > rule->outcome) {
+		rule->outcome = other->outcome;
+		rule->needs = other->needs;
+		rule->digest = other->digest;
+	} else if (other->outcome == rule->outcome) {
+		rule->needs &= other->needs;
+		rule->digest = rule->digest == other->digest ? rule->digest : 0;
+	}
+}
+
+static bool is_same(const struct host_rule *a, const struct host_rule *b)
+{
+	if (a->outcome != HOST_SERVES || b->outcome != HOST_SERVES)
+		return a->outcome != HOST_SERVES && b->outcome != HOST_SERVES;
+	return a->needs == b->needs && (a->needs == 0 || a->digest == b->digest);
+}
+
+/* --- comparing HTTP routes --- */
+
+static bool takes_all(const struct config_route *r)
+{
+	return !r->match && !r->exact && !r->path[0];
+}
+
+/* Tests whether `a` certainly matches every request that `b` matches. */
+static bool covers(const struct config_route *a, const struct config_route *b)
+{
+	if (takes_all(a))
+		return true;
+	if (a->match || (a->exact && !b->exact) || (b->any_case && !a->any_case) ||
+		(b->all_endings && !a->all_endings && strlen(a->path) == strlen(b->path)))
+		return false;
+	return route_has_path(a, span_str(b->path[0] ? b->path : "/"));
+}
+
+static bool may_overlap(const struct config_route *a, const struct config_route *b)
+{
+	return strncasecmp(a->path, b->path, strnlen(a->path, strlen(b->path))) == 0;
+}
+
+/* The order of runtime/route.c, except for the priorities among discovered routes. */
+static int compare(const void *a, const void *b)
+{
+	const struct candidate *x = a, *y = b;
+	int32_t px = x->is_discovered ? 0 : x->rule.route->priority;
+	int32_t py = y->is_discovered ? 0 : y->rule.route->priority;
+	size_t nx = strlen(x->rule.route->path), ny = strlen(y->rule.route->path);
+
+	if (px != py)
+		return px > py ? -1 : 1;
+	if (x->depth != y->depth)
+		return x->depth < y->depth ? -1 : 1;
+	if (nx != ny)
+		return nx > ny ? -1 : 1;
+	return (x->position > y->position) - (x->position < y->position);
+}
+
+/* --- the candidates of an HTTP listener --- */
+
+static void add_candidate(struct survey *s, const struct config_host *h, size_t depth, size_t i)
+{
+	if (s->all)
+		s->all[s->n] = (struct candidate){route_rule(s, &s->listener->routes[h->routes[i]]),
+			depth, i, route_is_discovered(s->listener, h->routes[i])};
+	s->n++;
+}
+
+/* Skips the configured routes behind one that takes all requests. Without s->all, it only counts. */
+static void collect(struct survey *s)
+{
+	const struct config_listener *l = s->listener;
+	int at = hostmatch_find(l->match, s->host);
+	int32_t floor = INT32_MIN;
+
+	s->n = 0;
+	for (size_t depth = 0; at != HOSTMATCH_NONE; at = l->hosts[at].next, depth++) {
+		const struct config_host *h = &l->hosts[at];
+		size_t configured = h->n_routes - h->n_discovered;
+
+		for (size_t i = 0; i < configured && l->routes[h->routes[i]].priority > floor;
+			i++) {
+			add_candidate(s, h, depth, i);
+			if (takes_all(&l->routes[h->routes[i]]))
+				floor = l->routes[h->routes[i]].priority;
+		}
+		for (size_t i = configured; i < h->n_routes; i++)
+			add_candidate(s, h, depth, i);
+	}
+}
+
+/* Tests whether the file's route `own` keeps all requests of the discovered route `found`. */
+static bool keeps(
+	const struct survey *s, const struct host_rule *own, const struct host_rule *found)
+{
+	struct claim claim;
+
+	return covers(own->route, found->route) && (own->needs & ~found->needs) &&
+	       claimed_route(s->listener, found->route, NULL, NULL, &claim) &&
+	       text_eq(claim.source->listener, s->listener->name) &&
+	       text_eq(claim.entry->path, own->route->path);
+}
+
+/* A discovered route can lose a request to a later one with a higher priority. Then, or if the host
+ * is protected, the request can also go to a later route of the file. Returns false if it gets none. */
+static bool settle_discovered(struct survey *s, size_t at)
+{
+	struct host_rule *rule = &s->all[at].rule;
+	bool is_contested = false, is_first = true;
+
+	for (size_t i = at + 1; i < s->n; i++) {
+		const struct host_rule *other = &s->all[i].rule;
+
+		if (!s->all[i].is_discovered || other->route->priority <= rule->route->priority ||
+			!may_overlap(other->route, rule->route))
+			continue;
+		if (covers(other->route, rule->route))
+			return false;
+		weaken(rule, other);
+		is_contested = true;
+	}
+	if (!is_contested && !claimed_host(s->listener, &(struct match_input){.host = s->host,
+								.snapshot = s->snapshot}))
+		return true;
+	for (size_t i = at + 1; i < s->n; i++) {
+		const struct host_rule *own = &s->all[i].rule;
+
+		if (s->all[i].is_discovered || !may_overlap(own->route, rule->route))
+			continue;
+		if (is_first && !is_contested && keeps(s, own, rule))
+			rule->outcome = HOST_REFUSES; /* so that only `own` counts */
+		weaken(rule, own);
+		if (covers(own->route, rule->route))
+			break;
+		is_first = false;
+	}
+	return true;
+}
+
+/* Sets the general rule, and keeps the candidates that come before it. */
+static void find_general(struct survey *s)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < s->n; i++) {
+		if (s->all[i].is_discovered && !settle_discovered(s, i))
+			continue;
+		if (takes_all(s->all[i].rule.route)) {
+			s->general = s->all[i].rule;
+			break;
+		}
+		s->all[kept++] = s->all[i];
+	}
+	s->n = kept;
+}
+
+/* --- exceptions --- */
+
+static void prepend(struct survey *s, struct host_rule rule)
+{
+	rule.next = s->exceptions;
+	s->exceptions = arena_alloc(s->arena, sizeof(rule));
+	*s->exceptions = rule;
+}
+
+/* A route with the general rule is still an exception to a later exception. */
+static bool is_exception(const struct survey *s, const struct host_rule *rule)
+{
+	if (rule->outcome == HOST_REDIRECTS)
+		return false;
+	for (const struct host_rule *later = s->exceptions; later; later = later->next)
+		if (may_overlap(rule->route, later->route) && !is_same(rule, later))
+			return true;
+	return !is_same(rule, &s->general);
+}
+
+static bool is_hidden(const struct survey *s, size_t at)
+{
+	for (size_t i = 0; i < at; i++)
+		if (covers(s->all[i].rule.route, s->all[at].rule.route))
+			return true;
+	return false;
+}
+
+static void merge_exceptions(struct survey *s)
+{
+	struct host_rule merged = s->unrouted;
+
+	for (size_t i = 0; i < s->n; i++)
+		weaken(&merged, &s->all[i].rule);
+	merged.n_merged = s->n;
+	s->exceptions = NULL;
+	prepend(s, merged);
+}
+
+static void survey_http(struct survey *s)
+{
+	collect(s);
+	s->all = arena_array(s->arena, s->n, sizeof(*s->all));
+	collect(s);
+	s->has_route = s->n > 0;
+	s->is_named = route_names_host(s->listener, s->host);
+	qsort(s->all, s->n, sizeof(*s->all), compare);
+	find_general(s);
+	for (size_t i = s->n, count = 0; i-- > 0;) {
+		if (!is_exception(s, &s->all[i].rule))
+			continue;
+		if (++count > EXCEPTIONS_MAX)
+			return merge_exceptions(s);
+		if (!is_hidden(s, i))
+			prepend(s, s->all[i].rule);
+	}
+}
+
+static void add_stream_exception(struct survey *s, const struct config_route *r)
+{
+	struct host_rule rule = route_rule(s, r);
+
+	s->has_route = true;
+	s->is_named |= r->n_names > 0;
+	if (!is_same(&rule, &s->general))
+		prepend(s, rule);
+}
+
+static void survey_stream(struct survey *s)
+{
+	const struct config_listener *l = s->listener;
+	static const struct config_route not_tls = {.match_text = "not TLS"};
+	int at;
+
+	s->has_route = route_normal(l, s->host, span_str(""), &at) >= 0;
+	s->is_named = at >= 0 && l->routes[at].n_names > 0;
+	if (at >= 0)
+		s->general = route_rule(s, &l->routes[at]);
+	else if (s->has_route)
+		s->general.outcome = HOST_SERVES;
+	for (const struct config_alpn_routes *a = l->by_alpn; a; a = a->next) {
+		struct config_route *r;
+
+		if ((at = hostmatch_find(a->match, s->host)) == HOSTMATCH_NONE)
+			continue;
+		r = arena_alloc(s->arena, sizeof(*r));
+		*r = l->routes[at];
+		r->match_text = arena_printf(s->arena, "alpn %s", a->protocol);
+		add_stream_exception(s, r);
+	}
+	if (s->host.n == 0 && l->non_tls_backend >= 0)
+		add_stream_exception(s, &not_tls);
+}
+
+/* --- all listeners --- */
+
+static bool serves(const struct survey *s)
+{
+	for (const struct host_rule *rule = s->exceptions; rule; rule = rule->next)
+		if (rule->outcome == HOST_SERVES)
+			return true;
+	return s->general.outcome == HOST_SERVES;
+}
+
+/* The listener with the highest rank gives the host's general rule. */
+static int rank(const struct survey *s)
+{
+	return 8 * s->is_named + 4 * serves(s) + 2 * (s->listener->mode == MODE_HTTP) +
+	       (s->listener->tls != NULL);
+}
+
+static void append(struct host_rule **last, struct host_rule *list)
+{
+	for ((*last)->next = list; (*last)->next;)
+		*last = (*last)->next;
+}
+
+const struct host_rule *host_access(struct arena *a, const struct config *c,
+	const struct snapshot *v, const char *host, const struct config_listener *only)
+{
+	struct survey *all = arena_array(a, c->n_listeners, sizeof(*all)), *best = NULL;
+	struct host_rule *last;
+
+	for (size_t i = 0; i < c->n_listeners; i++) {
+		const struct config_listener *l = &c->listeners[i];
+		struct survey *s = &all[i];
+
+		if (only ? l != only : l->mode == MODE_TCP && !l->tls)
+			continue;
+		*s = (struct survey){
+			.arena = a, .snapshot = v, .listener = l, .host = span_str(host)};
+		s->general = s->unrouted = connection_rule(l, s->host);
+		if (l->mode == MODE_HTTP)
+			survey_http(s);
+		else
+			survey_stream(s);
+		s->general.route = NULL;
+		if (s->has_route && (!best || rank(s) > rank(best)))
+			best = s;
+	}
+	if (!best)
+		return NULL;
+	last = &best->general;
+	append(&last, best->exceptions);
+	for (struct survey *s = all; s < all + c->n_listeners; s++) {
+		if (s == best || !serves(s))
+			continue;
+		append(&last, s->exceptions);
+		if (s->general.outcome == HOST_SERVES &&
+			(best->exceptions || !is_same(&s->general, &best->general)))
+			append(&last, &s->general);
+	}
+	return &best->general;
+}

@@ -26,8 +26,8 @@ function statement({kind, subject, text}) {
     const [backend, server] = subject.split("/");
     const namesServer = kind === "server_down" && text.includes(` at ${server}`) && server.includes(":");
     const [name, rest] = namesServer ? [backend, `a server is ${text}`] : [subject, text];
-    return [view ? html("a", {href: viewUrl(view, view !== "certificates" && subject)}, breakable(writtenServer(name)))
-        : html("b", {}, writtenText(name)),
+    const href = view && viewUrl(view, view !== "certificates" && subject);
+    return [view ? html("a", {href}, breakable(writtenServer(name))) : html("b", {}, writtenText(name)),
         ...message(`: ${rest}`)];
 }
 

@@ -25,11 +25,10 @@ function searchText(columns, row) {
 }
 
 function cell(column, row) {
-    const small = column.small && column.small(row);
+    const small = column.small && column.small(row), text = column.text && column.text(row);
     const isHeading = /name|state|action/.test(column.class);
     return html("td", {"class": column.class, "data-label": isHeading ? undefined : column.label},
-        column.pill && pill(...column.pill(row)), column.node ? column.node(row)
-        : column.shown ? breakable(column.shown(column.text(row))) : column.text && column.text(row),
+        column.pill && pill(...column.pill(row)), column.node ? column.node(row) : column.shown ? breakable(column.shown(text)) : text,
         small && html("small", {}, small));
 }
 

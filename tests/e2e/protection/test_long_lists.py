@@ -51,6 +51,13 @@ def test_a_long_list_is_applied(tmp_path, place, key):
         assert len(lab.diagnose()) < 10_000
 
 
+def test_paths_inherit_a_long_list(tmp_path):
+    with sites_lab(tmp_path) as lab:
+        lab.configure(server=None, site=setting("deny", [*country(), STRANGER]) + """respond = { body = "ok"; };
+            paths = ( { path = "/hook"; public = true; } );""")
+        assert [lab.visit("/hook", source=source) for source in (VISITOR, STRANGER)] == [200, 403]
+
+
 def test_the_firewall_has_each_network_once(tmp_path):
     networks, conf = country(), tmp_path / "conf"
     allow = setting("allow", ["10.1.0.0/16", "10.0.0.0/9", *networks, "10.0.0.0/8", *networks[:9]])

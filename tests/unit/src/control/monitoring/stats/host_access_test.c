@@ -95,6 +95,17 @@ Test(host_access, an_open_path_below_a_guarded_one_is_listed)
 		"# a: everyone\n#   except /x/y: everyone\n#   except /x: login\n");
 }
 
+Test(host_access, paths_are_exceptions_only_if_they_change_the_guards)
+{
+	expect_report(
+		load("{ host = 'a';" LOGIN
+		     "paths = ( { path = '/api'; servers = '127.0.0.1:3'; }, { path = '/admin'; "
+		     "middleware = ['vpn']; }, { path = '/hook'; public = true; } ); }",
+			"", ""),
+		"# a: login\n#   except /admin: login and certain addresses\n#   except /hook: "
+		"everyone\n");
+}
+
 Test(host_access, another_list_is_an_exception)
 {
 	expect_report(

@@ -23,11 +23,28 @@ static const struct {
 	{"cluster", " tlskeys ", "use \"tls_keys\""},
 	{"backends", " ssl ", "use \"tls\""},
 	{"routes",
-		" tls protocol health sticky queue retries retryon reuse backups source members "
+		" root alias documentroot docroot webroot fileserver tryfiles index autoindex "
+		"static staticfiles spa ",
+		"aegislb serves no files; for static files or a single-page application, put a web "
+		"server behind it: see doc/migration.md#static-files"},
+	{"routes", " phpfastcgi fastcgipass dir files directory ",
+		"aegislb serves no files and no FastCGI; put a web server behind it: see "
+		"doc/migration.md#static-files"},
+	{"routes",
+		" certificates certificate certs cert crt certfile key keyfile ssl sslcertificate "
+		"sslcertificatekey ",
+		"set \"certificates\" on the site itself, outside its paths, or tls.certificates "
+		"on the listener"},
+	{"routes", " tls ",
+		"set it on the backend, or give this route its own \"servers\"; a site's "
+		"certificate for its visitors belongs in \"certificates\""},
+	{"routes",
+		" protocol health sticky queue retries retryon reuse backups source members "
 		"proxyprotocol tcpkeepalive ondown onremoved onalldown onprimaryup routebyhost ",
 		"set it on the backend, or give this route its own \"servers\""},
 	{"tls", " certificates acme ",
-		"this group is for TLS to the servers; set the key in the listener's tls group"},
+		"this group is for TLS to the servers; set the key on the site itself, or in the "
+		"listener's tls group"},
 	{"servers", " tls ssl ", "set tls on the backend"},
 
 	{"", " frontend frontends entrypoints listen ", "use \"listeners\""},

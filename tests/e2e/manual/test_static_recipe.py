@@ -3,10 +3,12 @@
 import contextlib
 import http.client
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
 
+from harness.actors import AEGISLB
 from harness.lab import wait_until
 from harness.labs.installed_lab import TOP
 from harness.shared_lab import Cluster, Node, site, web
@@ -26,6 +28,7 @@ SYSTEMCTL = """systemctl() {
 FILES = """rm -f /etc/nginx/conf.d/* /etc/nginx/sites-enabled/*
 ln -s ../sites-available/default /etc/nginx/sites-enabled
 mkdir -p /var/log/nginx /var/lib/nginx /var/www/example/docs /var/www/example/assets
+printf app >/var/www/example/index.html
 printf index >/var/www/example/docs/index.html
 printf 0123456789 >/var/www/example/assets/a.css
 """
@@ -43,6 +46,7 @@ def get(node, path, headers=()):
 @pytest.mark.skipif(not Path("/etc/nginx/sites-enabled").exists(), reason="needs Debian's nginx package")
 def test_nginx_serves_files_only_through_aegislb(tmp_path):
     section = (TOP / "doc/migration.md").read_text().partition("\n## Static files\n")[2].partition("\n## ")[0]
+    section, _, single_page = section.partition("\n### Single-page applications\n")
     recipe = dict(re.findall(r"(?s)```(\w+)\n(.*?)```", section))
     with Cluster(tmp_path, 1) as cluster:
         cluster.nodes.append(node := Node(cluster, "lb-01"))
@@ -67,6 +71,20 @@ def test_nginx_serves_files_only_through_aegislb(tmp_path):
         node.output(SYSTEMCTL + "systemctl restart nginx")
         wait_until(lambda: get(node, "/docs/")[0] == 200, 30, "the restarted nginx")
 
+        locations = re.search(r"(?s)```nginx\n(.*?)```", single_page)[1]
+        node.output("cat >/etc/nginx/conf.d/static.conf", recipe["nginx"].replace("\n}", f"\n{locations}}}"))
+        node.output(SYSTEMCTL + "systemctl restart nginx")
+        wait_until(lambda: get(node, "/orders/7?tab=2")[:2] == (200, b"app"), 30, "the application's page")
+        assert [get(node, path)[2]["Cache-Control"] for path in ("/", "/orders/7")] == ["no-cache"] * 2
+        assert get(node, "/assets/a.css")[1] == b"0123456789" and get(node, "/assets/old.js")[0] == 404
+
         assets = recipe["conf"].replace("servers", re.search(r"`(path = .*?)`", section)[1] + " servers")
         node.output("cat >/etc/aegislb.conf; aegisctl reload", 'user = "aegislb";\n' + web(assets, site("www")))
         assert get(node, "/assets/a.css")[1] == b"0123456789" and get(node, "/docs/")[1] == b"lb-01"
+
+
+@pytest.mark.parametrize("key", ["root", "alias", "try_files", "index", "file_server", "DocumentRoot", "static", "spa"])
+def test_the_keys_of_web_servers_point_to_the_recipe(tmp_path, key):
+    (tmp_path / "a.conf").write_text(f'sites = ( {{ host = "a.test"; {key} = "/var/www"; }} );')
+    result = subprocess.run([AEGISLB, "-c", "-f", tmp_path / "a.conf"], capture_output=True, text=True)
+    assert result.returncode == 78 and re.search(rf"sites\[0\].{key}: .*migration.md#static-files", result.stderr)

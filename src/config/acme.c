@@ -4,6 +4,7 @@
 #include "base/hostname.h"
 #include "config/config.h"
 #include "config/reader/keys.h"
+#include "config/schema/certificates.h"
 #include "net/addr.h"
 #include "tls/certs.h"
 
@@ -135,6 +136,8 @@ static bool is_covered(const struct plan *p, const char *name)
 {
 	const char *dot = strchr(name, '.');
 
+	if (config_has_own_certificate(p->listener->tls, name))
+		return true;
 	if (is_address(name))
 		return is_requested(p, name) || has_file_for_address(p->listener);
 	return certs_cover(p->listener->tls->certs, span_str(name)) || is_requested(p, name) ||
@@ -312,11 +315,20 @@ static void warn_unused_routes(const struct plan *p)
 	}
 }
 
+static bool has_own_certificates(const struct config_tls *tls)
+{
+	for (size_t i = 0; i < tls->n_certificates; i++)
+		if (config_tls_hosts(tls, i).n > 0)
+			return true;
+	return false;
+}
+
 void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 {
 	struct config *c = r->config;
 	struct plan p = {.r = r, .acme = &c->acme, .names.arena = r->scratch};
 	const config_setting_t *first = NULL;
+	bool has_own = false; /* some host has its own files */
 
 	if (c->acme.directory)
 		p.requests =
@@ -334,12 +346,13 @@ void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 				"acme = { directory = \"internal\"; };");
 		} else {
 			first = first ? first : listener_key(&p);
+			has_own |= has_own_certificates(p.listener->tls);
 			plan_listener(&p);
 		}
 	}
 	c->acme.requests = p.requests;
 	c->acme.n_requests = p.n;
-	if (first && p.n == 0 && !c->discovery.socket)
+	if (first && p.n == 0 && !has_own && !c->discovery.socket)
 		config_warning(r, first,
 			"orders nothing: no route has a host that needs a certificate; list the "
 			"names, as in acme = [\"example.org\"]");

@@ -4,6 +4,9 @@
 #include "base/textfile.h"
 #include "config/middleware/group.h"
 #include "config/reader/keys.h"
+#include "config/schema/certificates.h"
+#include "config/sites/certificates.h"
+#include "config/sites/sites.h"
 #include "http/authority.h"
 #include "net/local_addr.h"
 #include "paths/paths.h"
@@ -353,18 +356,23 @@ bool config_lacks_certificate(const struct certs *certs, const char *host)
 }
 
 void config_advise_names(struct config_reader *r, const config_setting_t *s,
-	const struct certs *certs, const struct config_route *route)
+	const struct config_tls *tls, const struct config_route *route)
 {
-	if (certs_use_acme(certs))
+	if (certs_use_acme(tls->certs))
 		return; /* config_acme_plan() checks these */
 	for (size_t i = 0; i < route->n_names; i++) {
 		const char *name = route->names[i];
 
-		if (config_lacks_certificate(certs, name))
+		if (config_lacks_certificate(tls->certs, name) &&
+			!config_has_own_certificate(tls, name))
 			config_warning(r, element(s, "host", i),
 				"no certificate of this listener covers \"%s\", so clients will "
-				"see a name mismatch; add one to tls.certificates",
-				name);
+				"see a name mismatch; %s",
+				name,
+				config_tls_hosts(tls, 0).n > 0 && config_is_site(r, s)
+					? "give the site certificates, or add a top-level acme "
+					  "group"
+					: "add one to tls.certificates");
 	}
 }
 
@@ -443,7 +451,8 @@ static void advise_route(struct config_reader *r, const config_setting_t *s,
 	if (route->middleware)
 		warn_headers(r, s, &route->middleware->headers);
 	if (l->tls)
-		config_advise_names(r, s, l->tls->certs, route);
+		config_advise_names(r, s, l->tls, route);
+	config_advise_site_tls(r, s, route);
 }
 
 void config_advise(

@@ -20,7 +20,7 @@ bool config_lacks_certificate(const struct certs *certs, const char *host);
 
 /* Warns about each host of the route at `s` that no certificate covers. */
 void config_advise_names(struct config_reader *r, const config_setting_t *s,
-	const struct certs *certs, const struct config_route *route);
+	const struct config_tls *tls, const struct config_route *route);
 
 /* Returns whether the address is neither local nor a VIP. The daemon still binds it, because
  * another program such as keepalived may add it later. */

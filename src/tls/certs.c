@@ -23,8 +23,12 @@ struct choice {
 	const struct cert *cert[CERT_KINDS];
 };
 
+/* A name gets only the certificates of the first rank that has any. */
+enum rank { RANK_ASSIGNED, RANK_NORMAL, RANK_SPARE };
+
 struct name {
-	const char *text; /* borrowed from a certificate */
+	const char *text; /* borrowed from a certificate or from the settings */
+	enum rank rank;
 	struct choice choice;
 };
 
@@ -44,6 +48,11 @@ struct certs {
 	struct name *names; /* sorted by text */
 	size_t n_names;
 };
+
+static const struct certs *base_of(const struct certs *c)
+{
+	return c->base ? c->base : c;
+}
 
 /* --- names --- */
 
@@ -80,18 +89,28 @@ static bool wildcard_of(struct span name, char buf[HOSTNAME_SIZE + 2], struct sp
 
 static const struct name *best(const struct certs *c, struct span name)
 {
-	const struct name *found = find(c, name);
+	const struct name *found = find(c, name), *wider = NULL;
 	char buf[HOSTNAME_SIZE + 2];
 	struct span wildcard;
 
-	if (!found && wildcard_of(name, buf, &wildcard))
-		found = find(c, wildcard);
-	return found;
+	if ((!found || found->rank == RANK_SPARE) && wildcard_of(name, buf, &wildcard))
+		wider = find(c, wildcard);
+	return wider && (!found || wider->rank < found->rank) ? wider : found;
 }
 
 bool certs_cover(const struct certs *c, struct span name)
 {
 	return best(c, name) != NULL;
+}
+
+bool certs_have_assigned(const struct certs *c, const char *host)
+{
+	const struct name *found = find(c, span_str(host));
+
+	for (size_t i = 0; host[0] == '*' && i < c->n_names; i++)
+		if (c->names[i].rank == RANK_ASSIGNED && text_ends(c->names[i].text, host + 1))
+			return true;
+	return found && found->rank == RANK_ASSIGNED;
 }
 
 bool certs_refuse_name(const struct certs *c, struct span sent)
@@ -441,7 +460,13 @@ static void offer(struct choice *x, const struct cert *cert)
 struct offered {
 	const char *name;
 	struct cert *cert;
+	enum rank rank;
 	size_t order;
+};
+
+struct offers {
+	struct offered *all; /* NULL: only count */
+	size_t n;
 };
 
 static int by_name(const void *a, const void *b)
@@ -451,29 +476,54 @@ static int by_name(const void *a, const void *b)
 
 	if (order != 0)
 		return order;
+	if (x->rank != y->rank)
+		return x->rank < y->rank ? -1 : 1;
 	if (x->cert->is_fallback != y->cert->is_fallback)
 		return x->cert->is_fallback ? 1 : -1;
 	return x->order < y->order ? -1 : x->order > y->order;
 }
 
-static size_t count_names(const struct certs *c)
+static void add_offer(struct offers *o, const char *name, struct cert *cert, enum rank rank)
 {
-	size_t n = 0;
-
-	for (size_t i = 0; i < c->n_list; i++) {
-		BUG_ON(!c->list[i]);
-		n += c->list[i]->n_names;
-	}
-	return n;
+	if (o->all)
+		o->all[o->n] = (struct offered){name, cert, rank, o->n};
+	o->n++;
 }
 
-static void list_names(const struct certs *c, struct offered *offers)
+static void add_names(struct offers *o, struct cert *cert, const char *suffix, enum rank rank)
 {
-	size_t n = 0;
+	BUG_ON(!cert);
+	for (size_t i = 0; i < cert->n_names; i++)
+		if (text_ends(cert->names[i], suffix))
+			add_offer(o, cert->names[i], cert, rank);
+}
 
-	for (size_t i = 0; i < c->n_list; i++)
-		for (size_t k = 0; k < c->list[i]->n_names; k++, n++)
-			offers[n] = (struct offered){c->list[i]->names[k], c->list[i], n};
+static void add_file(struct offers *o, const struct config_tls *conf, const struct pem_file *f)
+{
+	struct config_cert_names hosts = config_tls_hosts(conf, f->entry);
+
+	for (size_t i = 0; i < hosts.n; i++) {
+		if (hosts.names[i][0] == '*')
+			add_names(o, f->cert, hosts.names[i] + 1, RANK_ASSIGNED);
+		else if (cert_covers(f->cert, hosts.names[i]))
+			add_offer(o, hosts.names[i], f->cert, RANK_ASSIGNED);
+	}
+	if (hosts.n == 0 || !config_acme_is_on(&conf->acme))
+		add_names(o, f->cert, "", hosts.n == 0 ? RANK_NORMAL : RANK_SPARE);
+}
+
+/* Returns the number of offers. `all` may be NULL. */
+static size_t list_names(const struct certs *c, struct offered *all)
+{
+	const struct certs *base = base_of(c);
+	struct offers o = {.all = all};
+
+	for (size_t i = 0; i < base->files.n; i++)
+		if (base->files.all[i].cert)
+			add_file(&o, c->conf, &base->files.all[i]);
+	for (size_t i = base->n_list; i < c->n_list; i++)
+		add_names(&o, c->list[i], "", RANK_NORMAL);
+	return o.n;
 }
 
 static void build_names(struct certs *c, const struct offered *offers, size_t n)
@@ -482,8 +532,10 @@ static void build_names(struct certs *c, const struct offered *offers, size_t n)
 		struct name *name = &c->names[c->n_names++];
 
 		name->text = offers[i].name;
+		name->rank = offers[i].rank;
 		for (; i < n && strcmp(offers[i].name, name->text) == 0; i++)
-			offer(&name->choice, offers[i].cert);
+			if (offers[i].rank == name->rank)
+				offer(&name->choice, offers[i].cert);
 	}
 }
 
@@ -511,7 +563,7 @@ static void build_addresses(struct certs *c)
 
 static bool build(struct certs *c, char why[CERT_WHY_MAX])
 {
-	size_t n = count_names(c);
+	size_t n = list_names(c, NULL);
 	struct offered *offers = calloc(n + 1, sizeof(*offers));
 
 	snprintf(why, CERT_WHY_MAX, "out of memory");
@@ -534,6 +586,15 @@ static bool build(struct certs *c, char why[CERT_WHY_MAX])
 
 /* --- loading --- */
 
+static struct config_cert_names copy_names(struct arena *a, struct config_cert_names from)
+{
+	const char **names = arena_array(a, from.n, sizeof(*names));
+
+	for (size_t i = 0; i < from.n; i++)
+		names[i] = arena_strdup(a, from.names[i]);
+	return (struct config_cert_names){names, from.n};
+}
+
 /* Copies the settings, because the set can outlive its configuration. */
 static void copy_conf(void *arg)
 {
@@ -543,10 +604,12 @@ static void copy_conf(void *arg)
 	struct config_tls *copy = arena_alloc(a, sizeof(*copy));
 	const char **paths = arena_array(a, conf->n_certificates, sizeof(*paths));
 	const char **keys = arena_array(a, conf->n_certificates, sizeof(*keys));
+	struct config_cert_names *hosts = arena_array(a, conf->n_certificates, sizeof(*hosts));
 	uint8_t *alpn = arena_alloc(a, conf->alpn_size);
 
 	for (size_t i = 0; i < conf->n_certificates; i++) {
 		paths[i] = arena_strdup(a, conf->certificates[i]);
+		hosts[i] = copy_names(a, config_tls_hosts(conf, i));
 		if (conf->keys && conf->keys[i])
 			keys[i] = arena_strdup(a, conf->keys[i]);
 	}
@@ -555,6 +618,7 @@ static void copy_conf(void *arg)
 	*copy = *conf;
 	copy->certificates = paths;
 	copy->keys = keys;
+	copy->hosts = hosts;
 	copy->alpn = alpn;
 	copy->ciphers = conf->ciphers ? arena_strdup(a, conf->ciphers) : NULL;
 	mtls_policies_init(&c->policies, a, conf->mtls, conf->n_mtls);
@@ -565,12 +629,31 @@ static void copy_conf(void *arg)
 	c->conf = copy;
 }
 
+/* A file can belong to several entries, through its directory. It is listed once. */
+static bool share_listed(const struct certs *c, struct pem_file *f)
+{
+	for (size_t i = 0; i < c->n_list; i++) {
+		if (text_eq(c->list[i]->path, f->path)) {
+			cert_drop(f->cert);
+			f->cert = cert_use(c->list[i]);
+			return true;
+		}
+	}
+	return false;
+}
+
 static bool list_certs(struct certs *c)
 {
+	bool may_repeat = false;
+
 	c->list = calloc(c->files.n + 1, sizeof(*c->list));
-	for (size_t i = 0; c->list && i < c->files.n; i++)
-		if (c->files.all[i].cert)
-			c->list[c->n_list++] = c->files.all[i].cert;
+	for (size_t i = 0; c->list && i < c->files.n; i++) {
+		struct pem_file *f = &c->files.all[i];
+
+		may_repeat |= config_tls_hosts(c->conf, f->entry).n > 0;
+		if (f->cert && !(may_repeat && share_listed(c, f)))
+			c->list[c->n_list++] = f->cert;
+	}
 	return c->list != NULL;
 }
 
@@ -601,11 +684,6 @@ static struct certs *load(const struct config_tls *conf, const struct certs *pre
 failed:
 	certs_drop(c);
 	return NULL;
-}
-
-static const struct certs *base_of(const struct certs *c)
-{
-	return c->base ? c->base : c;
 }
 
 struct certs *certs_load(const struct config_tls *conf, const struct certs *known,

@@ -5,6 +5,9 @@
  * gets the first certificate. So does a client without SNI, unless a managed certificate has the
  * address that it connected to. A name can have both an RSA and an ECDSA certificate.
  *
+ * The files of an entry with hosts are assigned to those hosts, and win over any other certificate. They serve
+ * their other names only as a last resort, and only without ACME.
+ *
  * A set is immutable and reference-counted. Configurations and snapshots hold references, and
  * workers borrow the set from their snapshot. */
 #ifndef TLS_CERTS_H
@@ -66,6 +69,9 @@ const struct cert *certs_at(const struct certs *c, size_t i); /* 0: the default 
 
 /* Returns whether any certificate covers this normalized name. */
 bool certs_cover(const struct certs *c, struct span name);
+
+/* Returns whether an assigned file covers this host, or for a wildcard any name below it. */
+bool certs_have_assigned(const struct certs *c, const char *host);
 
 /* Returns whether strict_sni refuses a client that sent this name, which may be empty. */
 bool certs_refuse_name(const struct certs *c, struct span sent);

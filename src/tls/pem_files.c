@@ -52,11 +52,12 @@ static bool add_file(
 	return files->all[files->n++].path != NULL;
 }
 
-/* Users choose the default certificate by naming it before its directory. */
+/* Users choose the default certificate by naming it before its directory. An entry with hosts needs
+ * all of its files, and takes none from another entry. */
 static bool is_named_before(const struct config_tls *conf, size_t entry, const char *path)
 {
-	for (size_t i = 0; i < entry; i++)
-		if (strcmp(conf->certificates[i], path) == 0)
+	for (size_t i = 0; i < entry && config_tls_hosts(conf, entry).n == 0; i++)
+		if (strcmp(conf->certificates[i], path) == 0 && config_tls_hosts(conf, i).n == 0)
 			return true;
 	return false;
 }

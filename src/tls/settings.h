@@ -43,8 +43,9 @@ static inline bool config_acme_is_on(const struct config_acme_use *use)
 
 struct config_tls {
 	const char **certificates; /* files and directories, see tls/cert_paths.h */
-	const char **keys;     /* explicit key file of each; the array or an element may be NULL */
-	size_t n_certificates; /* may be 0 with ACME */
+	const char **keys; /* explicit key file of each; the array or an element may be NULL */
+	const struct config_cert_names *hosts; /* of each, see tls/certs.h; may be NULL */
+	size_t n_certificates;		       /* may be 0 with ACME */
 	struct config_acme_use acme;
 	enum config_tls_version min_version;
 	const char *ciphers; /* TLS 1.2 cipher list in OpenSSL's syntax */
@@ -58,5 +59,11 @@ struct config_tls {
 	const char *client_header;	/* carries the subject to the server */
 	struct certs *certs;		/* one reference to the set as it was first loaded */
 };
+
+/* Returns the hosts that an entry of `certificates` is for. None: all names of its certificates. */
+static inline struct config_cert_names config_tls_hosts(const struct config_tls *tls, size_t entry)
+{
+	return tls->hosts ? tls->hosts[entry] : (struct config_cert_names){0};
+}
 
 #endif

@@ -201,6 +201,6 @@ void discovered_add_routes(struct adding *a)
 		l->n_discovered++;
 		if (l->tls)
 			config_advise_names(&a->own, a->is_format_1 ? s : config_member(s, "when"),
-				l->tls->certs, route);
+				l->tls, route);
 	}
 }

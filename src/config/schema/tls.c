@@ -1,7 +1,8 @@
-/* Reads a listener's `tls` group and loads its certificates. */
+/* Reads a listener's `tls` group. */
 #include "config/schema/groups.h"
 
 #include "config/schema/acme.h"
+#include "config/schema/certificates.h"
 #include "config/schema/mtls.h"
 #include "config/value.h"
 #include "tls/certs.h"
@@ -33,9 +34,6 @@ static const struct config_word ticket_words[] = {
 
 /* --- single keys --- */
 
-#define CERTIFICATE_EXPECTED                                                                       \
-	"the path of a PEM file or directory, or { certificate = \"FILE\"; key = \"FILE\"; }"
-#define CERTIFICATES_EXPECTED "a list of PEM files and folders such as [\"/etc/aegislb/certs\"]"
 #define CIPHERS_EXPECTED                                                                           \
 	"OpenSSL or IANA names of TLS 1.2 ciphers, as `openssl ciphers -stdname` lists them"
 
@@ -44,26 +42,6 @@ struct location {
 	struct config_reader *reader;
 	const config_setting_t *setting;
 };
-
-struct pair {
-	const char *certificate, *key;
-};
-
-static const struct config_key pair_keys[] = {
-	CONFIG_KEY_PATH("certificate", pair, certificate, CONFIG_PEM_EXPECTED, .required = true),
-	CONFIG_KEY_PATH("key", pair, key, CONFIG_PEM_EXPECTED),
-	{0},
-};
-
-static void read_certificate(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	struct pair *pair = to;
-
-	if (config_setting_is_group(s))
-		config_read_group(r, s, pair_keys, pair);
-	else
-		config_read_path(r, s, PATH_MAX - 1, CERTIFICATE_EXPECTED, &pair->certificate);
-}
 
 static void on_cipher_warning(void *arg, const char *name, const char *why)
 {
@@ -147,7 +125,8 @@ static void read_protocol(struct config_reader *r, const config_setting_t *s, vo
 struct tls_text {
 	struct config_tls tls;
 	struct config_mtls client;
-	struct pair *pairs;
+	struct config_certificate *entries;
+	size_t n_entries;
 	const char **protocols;
 	size_t n_protocols;
 };
@@ -155,11 +134,11 @@ struct tls_text {
 static const struct config_key tls_keys[] = {
 	{.name = "certificates",
 		.type = CONFIG_LIST,
-		.read = read_certificate,
+		.read = config_read_certificate,
 		.min = 1,
 		.max = CERTIFICATES_MAX,
-		.expected = CERTIFICATES_EXPECTED,
-		CONFIG_ELEMENTS(tls_text, pairs, tls.n_certificates)},
+		.expected = CONFIG_CERTIFICATES_EXPECTED,
+		CONFIG_ELEMENTS(tls_text, entries, n_entries)},
 	CONFIG_KEY_OWN("acme", tls_text, tls.acme, config_read_acme_use),
 	CONFIG_KEY_CHOICE("min_version", tls_text, tls.min_version, config_tls_versions),
 	CONFIG_KEY_OWN("ciphers", tls_text, tls.ciphers, read_ciphers, .print = config_show_string),
@@ -206,36 +185,6 @@ static void join_protocols(struct config_reader *r, struct tls_text *text)
 
 /* --- the certificates --- */
 
-static void on_file_problem(void *arg, const char *path, const char *why, bool is_warning)
-{
-	const struct location *at = arg;
-	char quoted[CONFIG_QUOTED_MAX];
-
-	config_quoted(path, quoted);
-	if (is_warning)
-		config_warning(at->reader, at->setting, "skipped %s: %s", quoted, why);
-	else
-		config_error(at->reader, at->setting,
-			"%s: %s; expected a certificate, its chain and its key in PEM", quoted,
-			why);
-}
-
-static void split_pairs(struct config_reader *r, struct tls_text *text)
-{
-	struct config_tls *tls = &text->tls;
-
-	tls->certificates = arena_array(r->config->arena, tls->n_certificates, sizeof(char *));
-	tls->keys = arena_array(r->config->arena, tls->n_certificates, sizeof(char *));
-	for (size_t i = 0; i < tls->n_certificates; i++) {
-		char *path = arena_strdup(r->config->arena, text->pairs[i].certificate);
-
-		for (size_t n = strlen(path); n > 1 && path[n - 1] == '/'; n--)
-			path[n - 1] = '\0';
-		tls->certificates[i] = path;
-		tls->keys[i] = text->pairs[i].key;
-	}
-}
-
 /* Returns whether each name of `cert` also has a certificate of the given kind. */
 static bool has_alternative(const struct certs *certs, const struct cert *cert, enum cert_kind kind)
 {
@@ -276,33 +225,6 @@ static void check_ciphers(
 	}
 }
 
-/* Returns the running certificates of the listener that has this `tls` group, or NULL. */
-static const struct certs *running_certs(const struct config_reader *r, const config_setting_t *s)
-{
-	const char *name = NULL;
-
-	config_setting_lookup_string(config_setting_parent(s), "name", &name);
-	for (size_t i = 0; r->served && i < r->running->n_listeners; i++)
-		if (text_eq(r->running->listeners[i].name, name))
-			return r->served[i];
-	return NULL;
-}
-
-static void load(struct config_reader *r, const config_setting_t *s, struct config_tls *tls)
-{
-	struct location at = {r, config_setting_get_member(s, "certificates")};
-	char why[CERT_WHY_MAX];
-
-	if (r->certs) {
-		tls->certs = certs_use(
-			certs_files(r->certs[config_setting_index(config_setting_parent(s))]));
-		return;
-	}
-	tls->certs = certs_load(tls, running_certs(r, s), on_file_problem, &at, why);
-	if (!tls->certs && why[0])
-		config_error(r, at.setting ? at.setting : s, "%s", why);
-}
-
 void config_read_tls(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_tls *tls = arena_alloc(r->config->arena, sizeof(*tls));
@@ -318,7 +240,7 @@ void config_read_tls(struct config_reader *r, const config_setting_t *s, void *t
 	if (config_setting_is_group(s) && !config_setting_get_member(s, "certificates") &&
 		!config_acme_is_on(&text.tls.acme))
 		config_error_missing(
-			r, s, "certificates", CERTIFICATES_EXPECTED ", or acme = true");
+			r, s, "certificates", CONFIG_CERTIFICATES_EXPECTED ", or acme = true");
 	if (is_tcp_mode(s))
 		refuse_http_keys(r, s);
 	if (r->errors->n_errors == errors)
@@ -331,10 +253,9 @@ void config_read_tls(struct config_reader *r, const config_setting_t *s, void *t
 		text.tls.alpn = default_alpn;
 		text.tls.alpn_size = sizeof(default_alpn) - 1;
 	}
-	split_pairs(r, &text);
 	*tls = text.tls;
 	memcpy(to, &made, sizeof(made));
-	load(r, s, tls);
+	config_load_certificates(r, s, text.entries, text.n_entries, tls);
 	if (config_setting_get_member(s, "ciphers"))
 		check_ciphers(r, config_setting_get_member(s, "ciphers"), tls);
 }

@@ -203,7 +203,10 @@ void config_finish_backend_transport(
 				      config_starts_with(server_address(s, i), "h2c://")))
 			config_error_why(r, server_address(s, i),
 				"TLS applies to all servers of this backend",
-				"an https:// address");
+				b->tls->certificate
+					? "an https:// address; a site's certificate for its "
+					  "visitors belongs in \"certificates\", not \"tls\""
+					: "an https:// address");
 		if (server->addr.family == AF_UNIX && (server->health_port || b->health.port))
 			config_error(
 				r, server_address(s, i), "a UNIX socket cannot have a health.port");

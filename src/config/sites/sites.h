@@ -5,8 +5,15 @@
 #include "config/reader/keys.h"
 
 #define SITES_LISTENER "https"
+#define SITES_PLAIN_LISTENER "http"
 
 /* `sites` must be a list. */
 void config_expand_sites(struct config_reader *r, config_setting_t *sites);
+
+/* Tests whether a route was written as an entry of `sites`. */
+bool config_is_site(struct config_reader *r, const config_setting_t *route);
+
+/* Makes --print-config print an empty `sites` if the file has that key. Call it once, while `root` is read. */
+void config_print_empty_sites(struct config_reader *r, const config_setting_t *root);
 
 #endif

@@ -166,9 +166,18 @@ static struct certs *keep_managed(struct certs *files, const struct certs *serve
 					       : certs_use(files);
 }
 
+/* Tests whether `files` served a name that an order now covers. The file of a site also has names for
+ * which it was not served. */
+static bool is_replaced(const struct certs *files, const char *name, const char *ordered)
+{
+	if (cert_name_covers(name, ordered))
+		return certs_cover(files, span_str(ordered));
+	return cert_name_covers(ordered, name) && certs_cover(files, span_str(name));
+}
+
 /* Returns whether a listener orders a certificate for a name of `cert` that none of its files has. */
-static bool awaits_order(
-	const struct config *c, const struct config_listener *l, const struct cert *cert)
+static bool awaits_order(const struct config *c, const struct config_listener *l,
+	const struct certs *files, const struct cert *cert)
 {
 	for (size_t i = 0; i < cert->n_names; i++) {
 		const char *name = cert->names[i];
@@ -179,8 +188,7 @@ static bool awaits_order(
 			const struct config_acme_request *r = &c->acme.requests[k];
 
 			for (size_t n = 0; &c->listeners[r->listener] == l && n < r->names.n; n++)
-				if (cert_name_covers(name, r->names.names[n]) ||
-					cert_name_covers(r->names.names[n], name))
+				if (is_replaced(files, name, r->names.names[n]))
 					return true;
 		}
 	}
@@ -207,7 +215,7 @@ static struct certs *reloaded_certs(
 		for (size_t k = 0; files && (i == slot || is_removed) && k < certs_count(files);
 			k++)
 			if (n < CONFIG_ACME_CERTIFICATES_MAX &&
-				awaits_order(g->config, l, certs_at(files, k)))
+				awaits_order(g->config, l, files, certs_at(files, k)))
 				kept[n++] = certs_at(files, k);
 	}
 	if (n == 0)

@@ -2,10 +2,13 @@
 
 #include "base/nearest.h"
 #include "config/middleware/settings.h"
+#include "config/sites/sites.h"
 #include "traefik/default_rule.h"
+#include "traefik/pairs.h"
 
 #include <errno.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 
@@ -54,6 +57,29 @@ static void read_socket(struct config_reader *r, const config_setting_t *s, void
 			path, strerror(errno));
 }
 
+static bool belongs_to(const char *listener, const char *entrypoint)
+{
+	return strcasecmp(listener, entrypoint) == 0 || traefik_below(listener, entrypoint);
+}
+
+bool config_entrypoint_is_called(const struct config_entrypoint *e, const char *name)
+{
+	return belongs_to(e->name, name) || (e->alias[0] && strcasecmp(e->alias, name) == 0);
+}
+
+/* Returns the second name of a listener of `sites`, unless another listener has that name, or NULL. */
+static const char *alias_of(const struct config *c, const char *listener)
+{
+	const char *alias = text_eq(listener, SITES_LISTENER)	      ? "websecure"
+			    : text_eq(listener, SITES_PLAIN_LISTENER) ? "web"
+								      : NULL;
+
+	for (size_t i = 0; alias && i < c->n_listeners; i++)
+		if (c->listeners[i].name && belongs_to(c->listeners[i].name, alias))
+			return NULL;
+	return alias;
+}
+
 static void read_entrypoint(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const char *name = config_read_text(r, s, 1024, ENTRYPOINT_EXPECTED);
@@ -62,16 +88,19 @@ static void read_entrypoint(struct config_reader *r, const config_setting_t *s, 
 
 	for (size_t i = 0; name && i < r->config->n_listeners; i++) {
 		const struct config_listener *l = &r->config->listeners[i];
+		const char *alias =
+			config_lookup(s->config, "sites") ? alias_of(r->config, l->name) : NULL;
 
 		if (!l->name)
 			continue;
-		if (strcmp(l->name, name) == 0) {
+		if (text_eq(l->name, name) || text_eq(alias, name)) {
 			struct config_entrypoint *e = to;
 
 			*e = (struct config_entrypoint){.mode = l->mode,
 				.tls = l->tls != NULL,
 				.acme = l->tls && config_acme_is_on(&l->tls->acme)};
 			snprintf(e->name, sizeof(e->name), "%s", l->name);
+			snprintf(e->alias, sizeof(e->alias), "%s", alias ? alias : "");
 			return;
 		}
 		nearest_try(&near, l->name);
@@ -161,6 +190,22 @@ bool config_docker_lists(const char *names, const char *name)
 	return name && config_name(name) && strstr(names, wanted);
 }
 
+/* A listener may be listed under both of its names. Returns the new length. */
+static size_t drop_repeated(struct config_entrypoint *list, size_t n)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		size_t k = 0;
+
+		while (k < kept && !(list[i].alias[0] && text_eq(list[k].name, list[i].name)))
+			k++;
+		if (k == kept)
+			list[kept++] = list[i];
+	}
+	return kept;
+}
+
 static void mark_defaults(struct config_reader *r, const config_setting_t *s, struct reading *in)
 {
 	struct config_docker *d = &in->docker;
@@ -226,6 +271,7 @@ static void read_docker(struct config_reader *r, const config_setting_t *s, void
 
 	in->socket = "/var/run/docker.sock";
 	config_read_group(r, s, docker_keys, in);
+	docker->n_entrypoints = drop_repeated(in->entrypoints, docker->n_entrypoints);
 	docker->has_entrypoint_tls = config_setting_get_member(s, "entrypoint_tls") != NULL;
 	if (docker->exposed_by_default && !config_setting_get_member(s, "default_rule"))
 		snprintf(docker->default_rule, sizeof(docker->default_rule),
@@ -245,8 +291,8 @@ static void read_docker(struct config_reader *r, const config_setting_t *s, void
 
 static bool entrypoint_eq(const struct config_entrypoint *a, const struct config_entrypoint *b)
 {
-	return text_eq(a->name, b->name) && a->mode == b->mode && a->tls == b->tls &&
-	       a->acme == b->acme && a->is_named_only == b->is_named_only;
+	return text_eq(a->name, b->name) && text_eq(a->alias, b->alias) && a->mode == b->mode &&
+	       a->tls == b->tls && a->acme == b->acme && a->is_named_only == b->is_named_only;
 }
 
 bool config_docker_eq(const struct config_docker *a, const struct config_docker *b)
@@ -284,4 +330,5 @@ static const struct config_key discovery_keys[] = {
 void config_read_discovery(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	config_read_group(r, s, discovery_keys, to);
+	config_print_empty_sites(r, config_setting_parent(s)); /* the aliases depend on it */
 }

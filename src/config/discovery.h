@@ -24,6 +24,7 @@ enum { CONFIG_DOCKER_MIDDLEWARE_SIZE = 4096 };
 
 struct config_entrypoint {
 	char name[CONFIG_NAME_MAX + 1];
+	char alias[sizeof("websecure")]; /* Traefik's usual name for a listener of `sites`, or "" */
 	enum config_mode mode;
 	bool tls, acme;
 	bool is_named_only; /* routers without entry points do not use it */
@@ -49,6 +50,9 @@ bool config_docker_lists(const char *names, const char *name);
 
 /* Tests whether the same labels give the same routes under both settings. */
 bool config_docker_eq(const struct config_docker *a, const struct config_docker *b);
+
+/* Tests whether a label's entry point means this listener. "websecure" also means "websecure.sni". */
+bool config_entrypoint_is_called(const struct config_entrypoint *e, const char *name);
 
 bool config_is_entrypoint(const struct config *c, const char *name);
 

@@ -102,8 +102,7 @@ void hints_note_entrypoints(struct scan *r, const struct container *c, const cha
 		bool is_known = false;
 
 		for (size_t k = 0; k < own.n; k++)
-			is_known |= strcasecmp(own.items[k], name) == 0 ||
-				    traefik_below(own.items[k], name);
+			is_known |= config_entrypoint_is_called(&d->entrypoints[k], name);
 		if (!is_known)
 			traefik_append(r->arena, &unknown, name);
 	}

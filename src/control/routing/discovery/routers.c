@@ -54,20 +54,20 @@ static enum fit http_fit(const struct config_docker *d, const struct traefik_rou
 	return t->entrypoints.n > 0 ? FIT_EXACT : FIT_FALLBACK;
 }
 
-/* The listener "websecure.sni" also belongs to the entry point "websecure". */
-static bool belongs_to(const struct config_entrypoint *e, const char *entrypoint)
+/* Counts the router's entry points that mean this listener. */
+static size_t count_names(const struct traefik_router *t, const struct config_entrypoint *e)
 {
-	return strcasecmp(e->name, entrypoint) == 0 || traefik_below(e->name, entrypoint);
+	size_t n = 0;
+
+	for (size_t i = 0; i < t->entrypoints.n; i++)
+		n += config_entrypoint_is_called(e, t->entrypoints.items[i]);
+	return n;
 }
 
 static enum fit fit_of(const struct config_docker *d, const struct traefik_router *t,
 	const struct config_entrypoint *e)
 {
-	bool is_named = t->entrypoints.n == 0 && !e->is_named_only;
-
-	for (size_t i = 0; i < t->entrypoints.n; i++)
-		is_named |= belongs_to(e, t->entrypoints.items[i]);
-	if (!is_named)
+	if (t->entrypoints.n > 0 ? count_names(t, e) == 0 : e->is_named_only)
 		return FIT_NONE;
 	if (!t->is_tcp)
 		return e->mode == MODE_HTTP ? http_fit(d, t, e) : FIT_NONE;
@@ -109,7 +109,7 @@ static bool check_entrypoints(struct scan *r, struct router *router)
 
 		if (fit == FIT_NONE || fit == FIT_BLOCKS)
 			continue;
-		n++;
+		n += t->entrypoints.n > 0 ? count_names(t, e) : 1;
 		has_tls |= e->tls;
 		if (!t->is_tcp && t->tls.on != e->tls && !d->has_entrypoint_tls)
 			scan_note(r, router->container,

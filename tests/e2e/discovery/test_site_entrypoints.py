@@ -1,0 +1,91 @@
+"""Traefik's usual entry points mean the listeners of `sites`."""
+
+import subprocess
+
+import pytest
+
+from harness.actors import AEGISLB
+from harness.lab import wait_until
+from harness.peers.docker_mock import Docker
+from harness.shared_lab import PORT, Cluster, web
+from harness.sites_lab import APP, OK, sites_lab
+
+ACME = 'acme = { directory = "internal"; };'
+ROUTERS = {"bare": {"entrypoints": "websecure"}, "tls": {"entrypoints": "websecure", "tls": "true"},
+           "resolver": {"entrypoints": "websecure", "tls__certresolver": "letsencrypt"},
+           "own": {"entrypoints": "https"}, "twice": {"entrypoints": "https,websecure"},
+           "both": {"entrypoints": "web,websecure"}, "plain": {"entrypoints": "web"}}
+
+
+def start_container(docker, name, port):
+    labels = {"rule": f"Host(`{name}.example.org`)", **ROUTERS[name]}
+    docker.come(name, port, **{f"http__routers__{name}__{key}": value for key, value in labels.items()})
+
+
+@pytest.fixture
+def lab(tmp_path):
+    with sites_lab(tmp_path) as lab:
+        lab.nginx(OK)
+        lab.docker = Docker()
+        for name in ROUTERS:
+            start_container(lab.docker, name, APP)
+        yield lab
+        lab.docker.end()
+
+
+def configure(lab, text, entrypoint):
+    lab.balancer.write_conf(lab.balancer.folder, f'''{ACME} {text}
+        discovery = {{ docker = {{ socket = "tcp://127.0.0.1:{lab.docker.port}"; entrypoint = {entrypoint}; }}; }};''')
+    assert lab.balancer.ask("reload").strip() == ""
+
+
+def await_hosts(lab, *names):
+    root = wait_until(lambda: "BEGIN" in (text := lab.ctl("show", "ca").stdout) and text, 20, "the root")
+    (lab.folder / "ca.crt").write_text(root)
+    for name in names:
+        wait_until(lambda: lab.visit(f"https://{name}.example.org/") == 200, 20, name)
+
+
+def plain_status(lab, name):
+    return lab.visit(f"http://{name}.example.org/", "--no-location")
+
+
+@pytest.mark.parametrize("entrypoint", ['["web", "websecure"]; default_entrypoint = "https"', '["http", "https"]'])
+def test_labels_reach_the_listeners_of_sites(lab, entrypoint):
+    configure(lab, "sites = ();", entrypoint)
+    await_hosts(lab, *ROUTERS.keys() - {"plain"})
+    assert [plain_status(lab, name) for name in ("plain", "both", "tls")] == [200, 200, 301]
+    assert lab.visit("https://plain.example.org/", "-k") == 404
+    assert "router_unserved" not in lab.balancer.ask("show problems json")
+
+
+def test_the_printed_configuration_keeps_the_names(lab):
+    configure(lab, 'sites = ( { host = "file.example.org"; respond = {}; } );', '"websecure"')
+    lab.balancer.conf.write_bytes(subprocess.check_output([AEGISLB, "--print-config", "-f", lab.balancer.conf]))
+    assert lab.balancer.ask("reload").strip() == ""
+    await_hosts(lab, "file", "tls", "both")
+    assert plain_status(lab, "both") == plain_status(lab, "plain") == 301
+
+
+@pytest.mark.parametrize("text", [
+    'sites = (); listeners = ( { name = "websecure"; mode = "http"; bind = "127.0.0.1:8443"; routes = (); } );',
+    'listeners = ( { name = "https"; mode = "http"; bind = "*:443"; tls = { acme = true; }; routes = (); } );',
+], ids=["a listener has the name", "no sites"])
+def test_other_files_publish_no_further_container(lab, text):
+    configure(lab, text, '"https"')
+    await_hosts(lab, "own")
+    assert lab.visit("https://tls.example.org/", "-k") == 404
+
+
+@pytest.mark.real_root
+def test_local_discovery_uses_the_sites_of_a_revision(tmp_path):
+    with Cluster(tmp_path, 1) as cluster:
+        node = cluster.add("lb-01", start=False,
+                           more='discovery = { docker = { socket = "/run/mock.sock"; entrypoint = "websecure"; }; };')
+        docker = Docker(node.path("/run/mock.sock"))
+        node.path("/run/mock.sock").chmod(0o666)
+        cluster.callback(docker.end)
+        start_container(docker, "tls", PORT)
+        node.start()
+        cluster.must_apply(web())
+        wait_until(lambda: node.get("tls") == (200, "lb-01"), 30, "the container")

@@ -21,6 +21,9 @@ struct config_alert_target {
 	const char *ca;			   /* NULL: the system's trust store */
 	const char *chat_id;		   /* Telegram */
 	const char *phone_number_id, *to, *template_name, *language; /* WhatsApp */
+	const char *
+		unusable; /* the files that did not load, and why; if set, the secrets may be NULL */
+	uint64_t stamp;	  /* config_alert_stamp() before the files were read */
 };
 
 struct config_alerts {
@@ -28,6 +31,9 @@ struct config_alerts {
 	const struct config_alert_target *targets;
 	size_t n_targets; /* 0 without an `alerts` group */
 };
+
+/* Hashes the current metadata of the target's files. It may block. */
+uint64_t config_alert_stamp(const struct config_alert_target *t);
 
 /* Return the words that the configuration uses. */
 const char *alert_severity_name(enum alert_severity severity);

@@ -66,6 +66,8 @@ static void check_middleware(
 static void check_alert_target(
 	const struct config_alert_target *t, const struct readable_visitor *report)
 {
+	if (t->unusable) /* the alerts report it */
+		return;
 	check_file(t->url_file, report);
 	check_file(t->token_file, report);
 	check_file(t->ca, report);

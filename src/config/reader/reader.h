@@ -24,11 +24,12 @@ struct config_reader {
 		const struct config_key *keys, void *to);
 
 	/* The generic reader passes the rest to the schema untouched. */
-	struct config *config;		   /* being filled */
-	const struct config *running;	   /* NULL at startup */
-	struct certs *const *served;	   /* by running listener; may be NULL */
-	struct certs *const *certs;	   /* by listener, to be reused; NULL: read the files */
-	const char *discovered;		   /* discovered services; NULL: read them from state_dir */
+	struct config *config;	      /* being filled */
+	const struct config *running; /* NULL at startup */
+	struct certs *const *served;  /* by running listener; may be NULL */
+	struct certs *const *certs;   /* by listener, to be reused; NULL: read the files */
+	const char *discovered;	      /* discovered services; NULL: read them from state_dir */
+	bool must_serve; /* a start or an accepted revision: the files of alerts may be missing */
 	struct config_index backend_names; /* of the first n_indexed_backends backends */
 	size_t n_indexed_backends;
 	struct config_index valid_ca_files;

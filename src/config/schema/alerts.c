@@ -4,6 +4,7 @@
 #include "config/config.h"
 #include "config/reader/secret.h"
 #include "config/value.h"
+#include "tls/pem_files.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -13,6 +14,11 @@
 
 enum { SECRET_MAX = 2048, WORD_MAX = 512, DOWN_FOR_MS = 120000, UP_FOR_MS = 30000 };
 
+#define SECRET_EXPECTED "a readable file with one line of 1 to 2048 bytes"
+#define URL_EXPECTED                                                                               \
+	"an http:// or https:// URL of at most 2048 ASCII characters, without spaces or a "        \
+	"fragment"
+#define CA_EXPECTED "a readable PEM file"
 #define DIGITS "0123456789"
 #define WORD_BYTES DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_-"
 
@@ -64,89 +70,114 @@ static bool is_url(const char *text)
 	       strlen(text) <= SECRET_MAX && !strchr(text, '#');
 }
 
-static void set_url(struct config_reader *r, const config_setting_t *s, const char *text,
-	struct config_alert_target *t)
+static void read_url(struct config_reader *r, const config_setting_t *s, void *to)
 {
+	const char *text = config_setting_get_string(s);
+
 	if (text && is_url(text))
-		t->url = arena_strdup(r->arena, text);
+		*(const char **)to = arena_strdup(r->arena, text);
 	else
-		config_error(r, s,
-			"expected an http:// or https:// URL of at most %d ASCII characters, "
-			"without spaces or a fragment",
-			SECRET_MAX);
+		config_error(r, s, "expected " URL_EXPECTED);
 }
 
-/* Returns the running target at the same position if only discovered services changed. */
-static const struct config_alert_target *unchanged_target(
-	const struct config_reader *r, const config_setting_t *key)
-{
-	const config_setting_t *target = config_setting_parent(key);
-	bool in_list = config_setting_is_list(config_setting_parent(target));
+/* --- the files of a target --- */
 
-	if (!r->running || r->running->text != r->text)
-		return NULL;
-	return &r->running->alerts.targets[in_list ? config_setting_index(target) : 0];
+uint64_t config_alert_stamp(const struct config_alert_target *t)
+{
+	return pem_files_stamp(
+		pem_files_stamp(pem_files_stamp(0, t->url_file), t->token_file), t->ca);
+}
+
+static bool is_already_unusable(const struct config *running, const char *path)
+{
+	for (size_t i = 0; running && i < running->alerts.n_targets; i++) {
+		const struct config_alert_target *t = &running->alerts.targets[i];
+
+		if (t->unusable && (text_eq(t->url_file, path) || text_eq(t->token_file, path) ||
+					   text_eq(t->ca, path)))
+			return true;
+	}
+	return false;
+}
+
+/* A check, a reload and an apply refuse a new fault. Otherwise the sites matter more than the target. */
+static void reject_file(struct config_reader *r, const config_setting_t *s,
+	struct config_alert_target *t, const char *why, const char *expected)
+{
+	const char *path = config_note(r, s)->path;
+
+	if (!r->must_serve && !is_already_unusable(r->running, path))
+		return config_error_why(r, s, why, expected);
+	config_warning(r, s, "%s: %s; this node sends no alerts to the target until the file loads",
+		path, why);
+	t->unusable = arena_printf(r->arena, "%s%s%s (%s)", t->unusable ? t->unusable : "",
+		t->unusable ? ", " : "", path, why);
 }
 
 /* Removes the byte order mark and the blanks that editors and pasting leave. */
-static const char *read_secret(struct config_reader *r, const config_setting_t *s)
+static const char *read_secret(
+	struct config_reader *r, const config_setting_t *s, struct config_alert_target *t)
 {
-	const char *text = config_read_secret_file(r, s, SECRET_MAX);
-	size_t n;
+	char *text = arena_alloc(r->arena, SECRET_MAX + 1);
+	const char *why = config_load_secret(config_note(r, s)->path, SECRET_MAX, text);
 
-	if (!text)
+	if (why) {
+		reject_file(r, s, t, why, SECRET_EXPECTED);
 		return NULL;
+	}
 	text += strncmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 	text += strspn(text, " \t");
-	for (n = strlen(text); n > 0 && (text[n - 1] == ' ' || text[n - 1] == '\t');)
-		n--;
-	return arena_printf(r->arena, "%.*s", (int)n, text);
+	for (size_t n = strlen(text); n > 0 && (text[n - 1] == ' ' || text[n - 1] == '\t');)
+		text[--n] = '\0';
+	return text;
 }
 
-static void read_url(struct config_reader *r, const config_setting_t *s, void *to)
+static void load_url(
+	struct config_reader *r, const config_setting_t *s, struct config_alert_target *t)
 {
-	set_url(r, s, config_setting_get_string(s), to);
-}
-
-static void read_url_file(struct config_reader *r, const config_setting_t *s, void *to)
-{
-	const struct config_alert_target *old = unchanged_target(r, s);
-	const char *text = old ? old->url : read_secret(r, s);
-	struct config_alert_target *t = to;
-
-	if (config_setting_get_member(config_setting_parent(s), "url"))
+	if (config_member(config_setting_parent(s), "url"))
 		config_error(r, s, "conflicts with url; keep one");
-	if (!text)
-		return;
-	set_url(r, s, text, t);
-	t->url_file = config_resolve_path(r, s, config_setting_get_string(s));
+	t->url = read_secret(r, s, t);
+	if (t->url && !is_url(t->url))
+		reject_file(r, s, t, "it holds no URL", URL_EXPECTED);
 }
 
-static void read_token_file(struct config_reader *r, const config_setting_t *s, void *to)
+static void load_token(
+	struct config_reader *r, const config_setting_t *s, struct config_alert_target *t)
 {
-	const struct config_alert_target *old = unchanged_target(r, s);
-	const char *text = old ? old->token : read_secret(r, s);
-	struct config_alert_target *t = to;
+	const char *text = t->token = read_secret(r, s, t);
 
 	if (!text)
 		return;
 	if (t->type == ALERT_TELEGRAM && !(consists_of(text, WORD_BYTES ":") && strchr(text, ':')))
-		config_error_why(r, s, "it holds no bot token", "a line such as 123456:ABC-def");
+		reject_file(r, s, t, "it holds no bot token", "a line such as 123456:ABC-def");
 	else if (!text[0] || !is_visible_ascii(text))
-		config_error_why(r, s, "it holds no token", "one line of ASCII without spaces");
-	t->token = arena_strdup(r->arena, text);
-	t->token_file = config_resolve_path(r, s, config_setting_get_string(s));
+		reject_file(r, s, t, "it holds no token", "one line of ASCII without spaces");
 }
 
-static void read_ca(struct config_reader *r, const config_setting_t *s, void *to)
+static void load_files(
+	struct config_reader *r, const config_setting_t *s, struct config_alert_target *t)
 {
-	static const char expected[] = "a readable PEM file";
-	const char **path = to;
+	/* If only discovered services changed, the running target is at the same position. */
+	const struct config_alert_target *old =
+		r->running && r->certs ? &r->running->alerts.targets[config_setting_index(s)]
+				       : NULL;
 
-	config_read_path(r, s, PATH_MAX - 1, expected, path);
-	if (*path && !unchanged_target(r, s) && access(*path, R_OK) < 0)
-		config_error_why(r, s, strerror(errno), expected);
+	if (old && !old->unusable) {
+		t->url = arena_strdup(r->arena, old->url);
+		t->token = old->token ? arena_strdup(r->arena, old->token) : NULL;
+		return;
+	}
+	t->stamp = config_alert_stamp(t);
+	if (t->url_file)
+		load_url(r, config_member(s, "url_file"), t);
+	if (t->token_file)
+		load_token(r, config_member(s, "token_file"), t);
+	if (t->ca && access(t->ca, R_OK) < 0)
+		reject_file(r, config_member(s, "ca"), t, strerror(errno), CA_EXPECTED);
 }
+
+/* --- the other keys --- */
 
 static void read_chat_id(struct config_reader *r, const config_setting_t *s, void *to)
 {
@@ -196,10 +227,10 @@ static const struct config_key target_keys[] = {
 		.expected = "\"webhook\", \"discord\", \"telegram\" or \"whatsapp\""),
 	CONFIG_KEY("name", CONFIG_NAME, config_alert_target, name),
 	CONFIG_KEY_CHOICE("min_severity", config_alert_target, min_severity, severities),
-	{.name = "url", .type = CONFIG_OWN, .read = read_url},
-	{.name = "url_file", .type = CONFIG_OWN, .read = read_url_file},
-	{.name = "token_file", .type = CONFIG_OWN, .read = read_token_file},
-	CONFIG_KEY_OWN("ca", config_alert_target, ca, read_ca),
+	CONFIG_KEY_OWN("url", config_alert_target, url, read_url),
+	CONFIG_KEY_PATH("url_file", config_alert_target, url_file, SECRET_EXPECTED),
+	CONFIG_KEY_PATH("token_file", config_alert_target, token_file, SECRET_EXPECTED),
+	CONFIG_KEY_PATH("ca", config_alert_target, ca, CA_EXPECTED),
 	CONFIG_KEY_OWN("chat_id", config_alert_target, chat_id, read_chat_id),
 	CONFIG_KEY_OWN(
 		"phone_number_id", config_alert_target, phone_number_id, read_phone_number_id),
@@ -252,6 +283,7 @@ static void read_target(struct config_reader *r, const config_setting_t *s, void
 
 	*t = (struct config_alert_target){.language = "en"};
 	config_read_group(r, s, target_keys, t);
+	load_files(r, s, t);
 	if (!config_setting_is_group(s) || !config_setting_lookup_string(s, "type", &type) ||
 		!config_find_word(services, type))
 		return;

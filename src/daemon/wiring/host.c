@@ -1,6 +1,7 @@
 /* Reports the problems of the machine around the daemon: its user, its files and BIRD. */
 #include "config/advice.h"
 #include "control/core/storage/storage.h"
+#include "control/lifecycle/reload.h"
 #include "daemon/daemon.h"
 #include "daemon/readable.h"
 #include "daemon/wiring/subsystem.h"
@@ -16,7 +17,8 @@
 
 /* The results of the checks that touch files. */
 struct host_findings {
-	json_t *unreadable; /* an errno by path; owned */
+	json_t *unreadable;   /* an errno by path; owned */
+	uint64_t alert_files; /* see changed_alert_files() */
 	int log_error, access_log_error;
 	bool lacks_bgp, has_forgotten_cluster;
 	char advice[CONFIG_ADVICE_SIZE];
@@ -25,6 +27,7 @@ struct host_findings {
 struct host {
 	const struct process *process;
 	struct host_findings found;
+	uint64_t tried_alert_files; /* at the last reload for them */
 	struct thread_job check;
 	struct storage_watch watch;
 
@@ -67,6 +70,22 @@ static int log_file_error(struct host *h, const char *target)
 	return access(target, W_OK) < 0 && errno != ENOENT ? errno : 0;
 }
 
+/* Hashes the files of unusable alert targets that have changed since the load. Returns 0 if none has. */
+static uint64_t changed_alert_files(struct host *h, const struct config_alerts *alerts)
+{
+	uint64_t sum = 0;
+
+	for (size_t i = 0; i < alerts->n_targets; i++) {
+		const struct config_alert_target *t = &alerts->targets[i];
+
+		if (!t->unusable)
+			continue;
+		h->watch.path = t->url_file ? t->url_file : t->token_file ? t->token_file : t->ca;
+		sum += config_alert_stamp(t) - t->stamp;
+	}
+	return sum;
+}
+
 /* Runs on a background thread. */
 static void check(void *arg)
 {
@@ -79,6 +98,7 @@ static void check(void *arg)
 	f->lacks_bgp = c->anycast.n_addresses > 0 && lacks_bgp_listener("/proc/net/tcp", false) &&
 		       lacks_bgp_listener("/proc/net/tcp6", true);
 	readable_check(c, &(struct readable_visitor){on_unreadable, f->unreadable, &h->watch.path});
+	f->alert_files = changed_alert_files(h, &c->alerts);
 	f->log_error = log_file_error(h, c->log.target);
 	f->access_log_error = log_file_error(h, c->log.access);
 }
@@ -210,9 +230,22 @@ static void free_host(struct subsystems *s)
 	free(s->host);
 }
 
+static void tick(struct subsystems *s)
+{
+	struct host *h = s->host;
+
+	if (h->found.alert_files != h->tried_alert_files && s->process->phase == PROCESS_SERVING &&
+		!s->process->read_only_reason) {
+		h->tried_alert_files = h->found.alert_files;
+		if (h->found.alert_files != 0)
+			reload_again(s->reload, "to load the files of an alert target");
+	}
+	start_check(h);
+}
+
 SUBSYSTEM_HOOK(check_again, start_check, host);
 const struct subsystem host_subsystem = {.open = open_host,
-	.tick = check_again,
+	.tick = tick,
 	.reloaded = check_again,
 	.problems = report,
 	.free = free_host};

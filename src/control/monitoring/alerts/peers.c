@@ -24,8 +24,8 @@ static bool own_targets(const struct alerts *a, struct targets_record *ret)
 	for (size_t i = 0; i < a->n_targets; i++) {
 		const struct target *t = a->targets[i];
 
-		ret->targets[i] = (struct targets_entry){
-			t->id, t->conf->min_severity, t->post != NULL, t->failures};
+		ret->targets[i] = (struct targets_entry){t->id, t->conf->min_severity,
+			t->post != NULL, t->conf->unusable ? UINT32_MAX : t->failures};
 	}
 	return a->n_targets > 0;
 }

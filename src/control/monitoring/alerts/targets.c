@@ -116,8 +116,8 @@ static void deliver(struct target *t)
 	size_t queued = outbox_length(t->alerts, t->id);
 	struct mono now = mono_now();
 
-	if (t->post || !alerts_may_act(t->alerts) || !mono_reached(now, t->retry_at) ||
-		!mono_reached(now, t->paced_to))
+	if (t->post || t->conf->unusable || !alerts_may_act(t->alerts) ||
+		!mono_reached(now, t->retry_at) || !mono_reached(now, t->paced_to))
 		return;
 	if (t->state == TARGET_GONE || (t->state == TARGET_STOPPED && queued <= t->attempted))
 		return;
@@ -238,7 +238,7 @@ void alerts_target_status(struct alerts *a, size_t i, struct alerts_target_statu
 		.failed = t->failed,
 		.dropped = t->dropped,
 		.is_stopped = t->state != TARGET_ACTIVE,
-		.error = t->error[0] ? t->error : NULL};
+		.error = t->error[0] ? t->error : t->conf->unusable};
 }
 
 /* --- tests --- */
@@ -284,7 +284,9 @@ struct alerts_test *alerts_test_start(struct alerts *a, size_t i,
 	size_t n = 1;
 
 	notice_copy_text(notice.node, sizeof(notice.node), span_str(a->deps.process->config->node));
-	if (test) {
+	if (a->targets[i]->conf->unusable) {
+		snprintf(error, sizeof(error), "cannot load %s", a->targets[i]->conf->unusable);
+	} else if (test) {
 		*test = (struct alerts_test){a, a->targets[i]->id, NULL, done, arg};
 		test->post = start_post(a->targets[i], &notice, &n, on_tested, test, error);
 		if (test->post)

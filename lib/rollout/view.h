@@ -21,7 +21,8 @@ struct rollout_node {
 	struct mono behind_since; /* zero unless it is live and behind */
 	struct rollout_ref running;
 	struct rollout_gaps gaps;
-	char reason[UINT8_MAX + 1]; /* why it is stuck, or else its first gap, or "" */
+	/* Why it is stuck, or else its first gap, or "". Another node's has at most 255 bytes. */
+	char reason[1152];
 };
 
 /* Iterates over the nodes that use any shared configuration, by node name. Start with *cursor = 0. */

@@ -23,6 +23,7 @@
 #include "config/secrets.h"
 #include "config/sections.h"
 #include "config/shared/fallback.h"
+#include "config/shared/missing_files.h"
 #include "config/shared/source.h"
 #include "config/short_forms.h"
 #include "config/site_host.h"
@@ -401,10 +402,13 @@ static void read_config(void *arg)
 	if (config_lookup(&l->parsed, "shared") && !config_shared_begin(r, &l->shared, &l->parsed))
 		return;
 	set_user_defaults(r->config, &l->parsed);
-	if (!r->config->shared || config_shared_add_revision(r, &l->shared, &l->parsed))
-		read_parsed(r, &l->parsed);
+	if (r->config->shared && !config_shared_add_revision(r, &l->shared, &l->parsed))
+		return;
+	read_parsed(r, &l->parsed);
 	if (r->errors->n_errors == 0)
 		config_shared_find_losses(r, &l->shared);
+	else if (l->shared.revision)
+		config_shared_list_missing_files(r, config_root_setting(&l->parsed));
 }
 
 /* What to load. Of `reader`, set only the members that describe the running node, or the output. */
@@ -518,6 +522,20 @@ struct config *config_load_revision(const struct config *running, struct span re
 	return load_or_wait(&q, report);
 }
 
+struct config *config_load_accepted_revision(const struct config *running, struct span revision,
+	struct certs *const *served, const char *discovered, struct config_report *report)
+{
+	struct request q = {.file = running->file,
+		.text = config_text_local(running->text),
+		.reader = {.running = running,
+			.served = served,
+			.discovered = discovered,
+			.must_serve = true},
+		.shared = {.from = REVISION_FROM_CALLER, .bytes = revision}};
+
+	return load_or_wait(&q, report);
+}
+
 struct config *config_load_again(const struct config *running, struct certs *const *certs,
 	const char *discovered, struct config_report *report)
 {
@@ -537,8 +555,9 @@ struct config *config_load(const char *file, struct config_report *report)
 static struct config *load_without_revision(
 	const char *file, const char *problem, bool may_wait, struct config_report *report)
 {
-	struct request q = {
-		.file = file, .shared = {.from = REVISION_FROM_RUNNING, .problem = problem}};
+	struct request q = {.file = file,
+		.reader.must_serve = true,
+		.shared = {.from = REVISION_FROM_RUNNING, .problem = problem}};
 	struct config_report next;
 	struct config *c = may_wait ? load_or_wait(&q, &next) : load(&q, &next);
 
@@ -557,7 +576,8 @@ struct config *config_load_without_revision(
 
 struct config *config_load_for_start(const char *file, struct config_report *report)
 {
-	struct request q = {.file = file, .shared.from = REVISION_FROM_STATE_DIR};
+	struct request q = {
+		.file = file, .reader.must_serve = true, .shared.from = REVISION_FROM_STATE_DIR};
 	struct config *c = load_or_wait(&q, report);
 	const char *problem;
 

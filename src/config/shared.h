@@ -32,6 +32,11 @@ struct config *config_load_revision(const struct config *running, struct span re
 	bool same_file, struct certs *const *served, const char *discovered,
 	struct config_report *report);
 
+/* Does the same with `same_file`, for a revision that has passed an apply's check, perhaps without this node.
+ * As at a start, an alert target whose files do not load is only a warning. */
+struct config *config_load_accepted_revision(const struct config *running, struct span revision,
+	struct certs *const *served, const char *discovered, struct config_report *report);
+
 /* Loads `file` for a start like config_load(). If the errors come from the stored revision, they
  * become warnings and the node starts without it, so that it can receive another one. */
 struct config *config_load_for_start(const char *file, struct config_report *report);

@@ -248,7 +248,10 @@ static void read_file(void *arg)
 {
 	struct parse_job *b = ((struct reload *)arg)->parse;
 
-	if (b->revision)
+	if (b->revision && !b->revision->is_check)
+		b->config = config_load_accepted_revision(
+			b->running, b->revision->revision, b->certs, b->discovered, &b->report);
+	else if (b->revision)
 		b->config = config_load_revision(b->running, b->revision->revision, true, b->certs,
 			b->discovered, &b->report);
 	else if (b->same_file)

@@ -1,4 +1,4 @@
-"""The manual's commands for a backup, a restore and a downgrade work on a pair from `cluster init --shared`."""
+"""The manual's commands for a backup, a downgrade and a return to one machine, on a pair from `init --shared`."""
 
 import re
 import shutil
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.real_root
 
 # The machines have no systemd and no packages. `apt` installs what unpack() has provided.
 STAND_INS = """
-systemctl() { [ "$1" = start ] || service stop TERM; [ "$1" = stop ] || service start; }
+systemctl() { [ "$1" = start ] || service stop TERM; [ "$1" = stop ] || [ "$1" = disable ] || service start; }
 apt() { install /run/package/aegis* /run/bin; sh /run/package/postinst configure newer; }
 """
 NEW_SETTING = "health = { host = false; };"  # the latest release rejects it
@@ -153,3 +153,32 @@ def test_separate_files_serve_on_a_release_without_shared_configurations(pair):
         for node in second, first:
             assert "0.2.0" in downgrade(node)
             await_site(node, "base")
+
+
+@pytest.mark.parametrize("stays, is_dead", [(0, False), (1, False), (1, True)])
+def test_one_machine_of_a_pair_keeps_the_vip_and_the_later_sites(pair, stays, is_dead):
+    def await_vip(mark):
+        await_site(kept, mark)
+        assert pair.owner() is kept and pair.get("later") == (200, kept.name)
+
+    kept, gone = pair.nodes[stays], pair.nodes[1 - stays]
+    leave, forget = commands("reference/shared-configuration.md", "Returning to one machine")
+    edit(gone, "s/www/later/")
+    pair.settle()
+    wait_until(lambda: all("2 of 2 voters" in node.ask("show cluster") for node in pair.nodes), 60, "two voters")
+    if is_dead:
+        gone.stop("KILL")
+        gone.output(f"ip address flush to {VIP}")
+    if is_dead or "remains a voter" in gone.output(leave):
+        wait_until(lambda: kept.run(forget.replace("lb-02", gone.name)).returncode == 0, 60, "the removal")
+    gone.is_up = False
+    await_vip("base")
+    edit(kept, "s/base/alone/")
+    kept.stop()
+    kept.start()
+    await_vip("alone")
+
+    append, write_file, restart = commands("reference/shared-configuration.md", "Returning to separate files")
+    kept.output(append + write_file + write_file.replace("/users", "/wiki.conf") + restart)
+    await_vip("alone")
+    wait_until(lambda: kept.problems().keys() <= {"descriptors_low"}, 30, "no problems")

@@ -5,6 +5,7 @@
 #include "base/hostname.h"
 #include "base/wire.h"
 #include "hostmatch/hostmatch.h"
+#include "tls/cert_offers.h"
 #include "tls/mtls.h"
 
 #include <openssl/core_names.h>
@@ -23,12 +24,9 @@ struct choice {
 	const struct cert *cert[CERT_KINDS];
 };
 
-/* A name gets only the certificates of the first rank that has any. */
-enum rank { RANK_ASSIGNED, RANK_NORMAL, RANK_SPARE };
-
 struct name {
 	const char *text; /* borrowed from a certificate or from the settings */
-	enum rank rank;
+	enum cert_rank rank;
 	struct choice choice;
 };
 
@@ -93,7 +91,7 @@ static const struct name *best(const struct certs *c, struct span name)
 	char buf[HOSTNAME_SIZE + 2];
 	struct span wildcard;
 
-	if ((!found || found->rank == RANK_SPARE) && wildcard_of(name, buf, &wildcard))
+	if ((!found || found->rank == CERT_RANK_SPARE) && wildcard_of(name, buf, &wildcard))
 		wider = find(c, wildcard);
 	return wider && (!found || wider->rank < found->rank) ? wider : found;
 }
@@ -108,9 +106,9 @@ bool certs_have_assigned(const struct certs *c, const char *host)
 	const struct name *found = find(c, span_str(host));
 
 	for (size_t i = 0; host[0] == '*' && i < c->n_names; i++)
-		if (c->names[i].rank == RANK_ASSIGNED && text_ends(c->names[i].text, host + 1))
+		if (c->names[i].rank == CERT_RANK_ASSIGNED && text_ends(c->names[i].text, host + 1))
 			return true;
-	return found && found->rank == RANK_ASSIGNED;
+	return found && found->rank == CERT_RANK_ASSIGNED;
 }
 
 bool certs_refuse_name(const struct certs *c, struct span sent)
@@ -457,76 +455,7 @@ static void offer(struct choice *x, const struct cert *cert)
 		*place = cert;
 }
 
-struct offered {
-	const char *name;
-	struct cert *cert;
-	enum rank rank;
-	size_t order;
-};
-
-struct offers {
-	struct offered *all; /* NULL: only count */
-	size_t n;
-};
-
-static int by_name(const void *a, const void *b)
-{
-	const struct offered *x = a, *y = b;
-	int order = strcmp(x->name, y->name);
-
-	if (order != 0)
-		return order;
-	if (x->rank != y->rank)
-		return x->rank < y->rank ? -1 : 1;
-	if (x->cert->is_fallback != y->cert->is_fallback)
-		return x->cert->is_fallback ? 1 : -1;
-	return x->order < y->order ? -1 : x->order > y->order;
-}
-
-static void add_offer(struct offers *o, const char *name, struct cert *cert, enum rank rank)
-{
-	if (o->all)
-		o->all[o->n] = (struct offered){name, cert, rank, o->n};
-	o->n++;
-}
-
-static void add_names(struct offers *o, struct cert *cert, const char *suffix, enum rank rank)
-{
-	BUG_ON(!cert);
-	for (size_t i = 0; i < cert->n_names; i++)
-		if (text_ends(cert->names[i], suffix))
-			add_offer(o, cert->names[i], cert, rank);
-}
-
-static void add_file(struct offers *o, const struct config_tls *conf, const struct pem_file *f)
-{
-	struct config_cert_names hosts = config_tls_hosts(conf, f->entry);
-
-	for (size_t i = 0; i < hosts.n; i++) {
-		if (hosts.names[i][0] == '*')
-			add_names(o, f->cert, hosts.names[i] + 1, RANK_ASSIGNED);
-		else if (cert_covers(f->cert, hosts.names[i]))
-			add_offer(o, hosts.names[i], f->cert, RANK_ASSIGNED);
-	}
-	if (hosts.n == 0 || !config_acme_is_on(&conf->acme))
-		add_names(o, f->cert, "", hosts.n == 0 ? RANK_NORMAL : RANK_SPARE);
-}
-
-/* Returns the number of offers. `all` may be NULL. */
-static size_t list_names(const struct certs *c, struct offered *all)
-{
-	const struct certs *base = base_of(c);
-	struct offers o = {.all = all};
-
-	for (size_t i = 0; i < base->files.n; i++)
-		if (base->files.all[i].cert)
-			add_file(&o, c->conf, &base->files.all[i]);
-	for (size_t i = base->n_list; i < c->n_list; i++)
-		add_names(&o, c->list[i], "", RANK_NORMAL);
-	return o.n;
-}
-
-static void build_names(struct certs *c, const struct offered *offers, size_t n)
+static void build_names(struct certs *c, const struct cert_offer *offers, size_t n)
 {
 	for (size_t i = 0; i < n;) {
 		struct name *name = &c->names[c->n_names++];
@@ -544,6 +473,7 @@ static void build_fallback(struct certs *c)
 {
 	struct cert *first = c->list[0]; /* NULL in an empty set */
 
+	BUG_ON(c->n_list > 0 && !first);
 	for (size_t i = 0; i < c->n_list; i++)
 		if (i == 0 || (first->n_names > 0 && c->list[i]->kind != first->kind &&
 				      cert_covers(c->list[i], first->names[0])))
@@ -563,8 +493,10 @@ static void build_addresses(struct certs *c)
 
 static bool build(struct certs *c, char why[CERT_WHY_MAX])
 {
-	size_t n = list_names(c, NULL);
-	struct offered *offers = calloc(n + 1, sizeof(*offers));
+	const struct certs *base = base_of(c);
+	size_t n = 0;
+	struct cert_offer *offers = cert_offers_list(
+		c->conf, &base->files, c->list + base->n_list, c->n_list - base->n_list, &n);
 
 	snprintf(why, CERT_WHY_MAX, "out of memory");
 	c->names = calloc(n + 1, sizeof(*c->names));
@@ -572,8 +504,6 @@ static bool build(struct certs *c, char why[CERT_WHY_MAX])
 		free(offers);
 		return false;
 	}
-	list_names(c, offers);
-	qsort(offers, n, sizeof(*offers), by_name);
 	build_names(c, offers, n);
 	free(offers);
 	build_fallback(c);
@@ -633,6 +563,7 @@ static void copy_conf(void *arg)
 static bool share_listed(const struct certs *c, struct pem_file *f)
 {
 	for (size_t i = 0; i < c->n_list; i++) {
+		BUG_ON(!c->list[i]);
 		if (text_eq(c->list[i]->path, f->path)) {
 			cert_drop(f->cert);
 			f->cert = cert_use(c->list[i]);

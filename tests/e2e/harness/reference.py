@@ -93,7 +93,7 @@ def add_top_level(text: str) -> str:
     servers = ENTRIES["backends.servers"].example
     backends = [f"{{ name = {name}; {servers} }}" for name in sorted(set(re.findall(r'"[^"]+"', "".join(references))))]
     listeners = [f'{{ name = {name}; mode = "http"; bind = 80; routes = (); }}'
-                 for name in re.findall(r'entrypoint\s*=\s*("[^"]+")', text)]
+                 for name in re.findall(r'entrypoint\s*=\s*("[^"]+")', text) if "sites" not in keys_of(text)]
     needs_acme = "acme" in keys_of(text, 2) or "sites" in keys_of(text)
     return add_missing(text, {
         "listeners": f"listeners = ({', '.join(listeners)});",

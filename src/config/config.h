@@ -198,6 +198,10 @@ struct config_backend {
 	const char *members; /* cluster members with this listener are servers too; NULL: none */
 	const struct config_server *servers;
 	size_t n_servers;
+	/* Set if `nodes` leaves this node out: the first route that uses the backend. The backend then has no
+	 * servers here, and cannot get any. */
+	const struct config_route *elsewhere;
+	const struct config_listener *elsewhere_listener;
 	int line;
 };
 

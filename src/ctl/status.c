@@ -352,10 +352,19 @@ static size_t count(const struct status_data *f, enum row_type type)
 	return n;
 }
 
+/* A backend that is up without servers has them on the nodes of its site. */
+static bool is_elsewhere(const struct status_data *f, size_t first, size_t backend)
+{
+	return first == backend && field_number(json_array_get(f->rows, backend), "act") > 0;
+}
+
 /* Adds a backend and its servers, whose rows start at `first`. */
 static void backend_rows(struct table *t, const struct status_data *f, size_t first, size_t backend)
 {
-	backend_row(t, json_array_get(f->rows, backend), true);
+	struct table_row *r = backend_row(t, json_array_get(f->rows, backend), true);
+
+	if (is_elsewhere(f, first, backend))
+		table_text(r, COLOUR_PLAIN, "forwarded to its nodes");
 	for (; first < backend; first++)
 		backend_row(t, json_array_get(f->rows, first), false);
 }
@@ -370,8 +379,11 @@ static bool backend_summary(
 		well += problems_none_of(json_array_get(f->rows, i));
 	if (many && (well == n || t->n > BACKENDS_SHOWN))
 		return false;
-	table_text(backend_row(t, json_array_get(f->rows, backend), true), COLOUR_PLAIN,
-		"%zu of %zu servers up", well, n);
+	if (is_elsewhere(f, first, backend))
+		backend_rows(t, f, first, backend);
+	else
+		table_text(backend_row(t, json_array_get(f->rows, backend), true), COLOUR_PLAIN,
+			"%zu of %zu servers up", well, n);
 	return true;
 }
 

@@ -1,6 +1,7 @@
 #include "explain/explain.h"
 
 #include "config/middleware/type.h"
+#include "config/routing/nodes.h"
 #include "explain/forwarding.h"
 #include "explain/sample_request.h"
 #include "idna/idna.h"
@@ -238,10 +239,22 @@ static void explain_health(const struct config *c, const struct config_respond *
 	fprintf(out, "; otherwise 503\n");
 }
 
+static void explain_nodes(const struct config *c, const struct config_route *r, FILE *out)
+{
+	for (size_t i = 0; i < r->n_nodes; i++)
+		fprintf(out, "%s%s", i ? ", " : "  nodes    ", r->nodes[i]);
+	if (config_route_leaves_out(r, c->node))
+		fprintf(out, ", and not this node (%s): the request goes there, or gets 503",
+			c->node);
+	fputc('\n', out);
+}
+
 static void explain_backends(const struct config *c, const struct config_route *r, FILE *out)
 {
 	uint32_t total = 0;
 
+	if (r->n_nodes > 0)
+		explain_nodes(c, r, out);
 	for (size_t i = 0; r->split && i < r->split->n_shares; i++)
 		total += r->split->shares[i].weight;
 	for (size_t i = 0; i < config_route_n_backends(r); i++) {

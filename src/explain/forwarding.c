@@ -19,6 +19,8 @@ static void on_refusal(void *arg, const struct forwarding_listener *l, const cha
 static const char *occasion(
 	const struct forwarding_choice *choice, bool is_usable, bool has_ejected)
 {
+	if (choice->is_left_out)
+		return "because nodes does not list this node";
 	if (choice->is_foreign)
 		return "because this node lacks the route";
 	if (has_ejected && choice->is_usable)
@@ -62,12 +64,13 @@ struct forwarding_outlook explain_forwarding(const struct snapshot *v,
 	choice = forwarding_choose(f, &r);
 	is_usable = r.own.route && forwarding_route_is_usable(v, v->generation, r.own.route) &&
 		    !is_ejected(f, &r);
-	is_now = choice.to && (choice.is_foreign || (choice.is_usable && !is_usable));
+	is_now = choice.to &&
+		 (choice.is_foreign || choice.is_left_out || (choice.is_usable && !is_usable));
 	if (out && choice.to)
 		fprintf(out, "  forward  to %s (%s), %s%s\n", choice.to->node->name,
 			choice.to->name, occasion(&choice, is_usable, is_ejected(f, &r)),
 			choice.is_usable ? "" : "; it has no usable server");
-	else if (out && choice.is_foreign)
+	else if (out && (choice.is_foreign || choice.is_left_out))
 		fprintf(out,
 			"  forward  no node with the route is available: the client gets 503\n");
 	return (struct forwarding_outlook){is_now ? choice.to->node->name : NULL, choice.is_foreign,

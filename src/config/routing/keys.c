@@ -82,6 +82,11 @@ void config_read_route_priority(struct config_reader *r, const config_setting_t 
 		route->priority = (int32_t)n;
 }
 
+void config_read_route_node(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	config_read_key(r, s, &(const struct config_key){.type = CONFIG_NAME}, to);
+}
+
 /* --- weighted splits --- */
 
 static const struct config_key share_keys[] = {

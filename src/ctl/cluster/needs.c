@@ -2,6 +2,7 @@
 
 #include "ctl/cluster/needs.h"
 
+#include "ctl/cluster/local_sites.h"
 #include "ctl/conf_tokens.h"
 #include "net/local_addr.h"
 #include "textbuf/textbuf.h"
@@ -128,7 +129,8 @@ void needs_print(const struct effective *e, struct span shared)
 	struct textbuf needs = {0}, binds = {0};
 
 	for (const struct effective_setting *s = e->all; s < e->all + e->n; s++) {
-		if (text_starts(s->path, "cluster.") || text_starts(s->path, "anycast."))
+		if (text_starts(s->path, "cluster.") || text_starts(s->path, "anycast.") ||
+			local_sites_has_server(e, s))
 			continue;
 		add_setting(&needs, s);
 		add_own_bind(&binds, e, s);
@@ -141,4 +143,5 @@ void needs_print(const struct effective *e, struct span shared)
 		"These settings name this machine's own address, so neither a VIP nor the other\n"
 		"machine serves them. After the restart, change them with \"aegisctl edit\":",
 		&binds);
+	local_sites_print(e);
 }

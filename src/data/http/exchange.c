@@ -2,6 +2,7 @@
 
 #include "base/asan.h"
 #include "config/routing/addr_set.h"
+#include "config/routing/nodes.h"
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/client_cert.h"
@@ -170,6 +171,10 @@ static void run_handler(struct http_exchange *x, const struct config_route *r, s
 			x, 501, END_REQUEST_UNSUPPORTED, "this route does not support WebSocket");
 		return;
 	}
+	/* A site that lives on other nodes must not make a balancer take this one out of service. */
+	if (x->conn->is_check &&
+		config_route_leaves_out(r, http_exchange_generation(x)->config->node))
+		return http_respond_health(x, &(const struct config_respond){0});
 	switch (r->action) {
 	case ACTION_BACKEND:
 	case ACTION_STATUS:
@@ -309,7 +314,12 @@ static bool leaves_node(struct http_exchange *x, struct match_input *in, int *ro
 
 	if (x->conn->hop)
 		return http_hop_screen(x, in->host, *route);
-	if (!f || !f->has_peers || x->listener != x->conn->listener)
+	if (!f || !f->has_peers)
+		return false;
+	/* A request that has moved to the TLS listener is forwarded only if `nodes` requires it. */
+	if (x->listener != x->conn->listener &&
+		(*route < 0 || !config_route_leaves_out(&in->listener->routes[*route],
+				       in->generation->config->node)))
 		return false;
 	diversion = x->conn->http->divert(x, in, *route);
 	x->is_unavailable = diversion == HTTP_UNAVAILABLE || diversion == HTTP_FORBIDDEN;

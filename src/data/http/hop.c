@@ -2,6 +2,7 @@
 
 #include "base/wire.h"
 #include "config/middleware/type.h"
+#include "config/routing/nodes.h"
 #include "data/http/chain.h"
 #include "data/http/respond.h"
 #include "data/io/tls_hop.h"
@@ -205,7 +206,7 @@ bool http_hop_screen(struct http_exchange *x, struct span host, int route)
 	 * serve the request in its place, because it can belong to another application. */
 	if (r)
 		entry = forwarding_own_entry(l, r, host);
-	if (!r || !r->forward ||
+	if (!r || !r->forward || (x->listener != x->conn->listener && !config_route_has_nodes(r)) ||
 		(uint32_t)forwarding_rank(&entry) < x->conn->hop->header.terms.rank) {
 		http_hop_decline(x, END_NO_ROUTE);
 		return true;

@@ -24,12 +24,13 @@ bool http_offload_enter(
 	struct http_exchange *x, const struct config_redirect *to, struct span bytes)
 {
 	const struct generation *g = http_exchange_generation(x);
-	struct addr local;
+	struct addr local = x->conn->local; /* of the sender, for a forwarded request */
 
-	if (http_exchange_listener(x)->tls || x->conn->hop || !http_origin_is_trusted(x) ||
+	if (http_exchange_listener(x)->tls || !http_origin_is_trusted(x) ||
 		!text_eq(to->scheme, "https") || to->path ||
 		(to->host && !http_same(x->request.authority, span_str(to->host))) ||
-		!http_origin_is_secure(x, bytes) || !link_local(&x->conn->link, &local))
+		!http_origin_is_secure(x, bytes) ||
+		(!x->conn->hop && !link_local(&x->conn->link, &local)))
 		return false;
 	for (uint16_t slot = 0; slot < g->n_listeners; slot++)
 		if (serves_https_at(g->listeners[slot], &local)) {

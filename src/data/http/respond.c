@@ -5,6 +5,7 @@
 #include "data/http/chain.h"
 #include "data/io/loop.h"
 #include "http/status.h"
+#include "runtime/forwarding/cover.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -218,7 +219,10 @@ void http_respond_health(struct http_exchange *x, const struct config_respond *o
 	for (size_t i = 0; i < of->n_healthy_if && !why; i++) {
 		uint16_t slot = generation_backend_slot(g, (int)of->healthy_if[i]);
 
-		if (!has_server_up(&v->backends[slot]))
+		if (g->backends[slot]->elsewhere && x->conn->is_check) /* it asks about this node */
+			continue;
+		if (!has_server_up(&v->backends[slot]) &&
+			forwarding_count_elsewhere(v, g->backends[slot]) == 0)
 			why = g->backends[slot]->name;
 	}
 	if (why) {

@@ -276,13 +276,18 @@ static struct span write_header(
 {
 	const struct forwarding_listener *to = m->to;
 	struct http_conn *c = x->conn;
+	/* After http_offload_enter(), the member repeats the move from its own plain listener. */
+	const char *listener = x->listener == c->listener
+				       ? to->name
+				       : http_exchange_generation(x)->listeners[c->listener]->name;
 	struct hop_header h;
 
-	h.flags = (c->link.tls ? HOP_SECURE : 0) |
-		  (c->admitted_by != to->node->id ? HOP_NEW_CONNECTION : 0) |
-		  (http_exchange_listener(x)->quic ? HOP_OFFERS_QUIC : 0) |
-		  (m->is_foreign && m->n_candidates == 1 ? HOP_LAST_RESORT : 0) |
-		  (to->node->reads_terms ? HOP_HAS_TERMS : 0);
+	h.flags =
+		(c->link.tls ? HOP_SECURE : 0) |
+		(c->admitted_by != to->node->id ? HOP_NEW_CONNECTION : 0) |
+		(http_exchange_listener(x)->quic ? HOP_OFFERS_QUIC : 0) |
+		((m->is_foreign || m->is_left_out) && m->n_candidates == 1 ? HOP_LAST_RESORT : 0) |
+		(to->node->reads_terms ? HOP_HAS_TERMS : 0);
 	h.terms = (struct hop_terms){(uint32_t)m->rank, x->deliveries, x->hop->retries};
 	h.major = x->protocol->is_http1 ? 1 : http_conn_is_http3(c) ? 3 : 2;
 	h.minor = x->request.minor;
@@ -293,7 +298,7 @@ static struct span write_header(
 	h.local = address_of(&c->local);
 	addr_to_ipv6(&x->client, h.visitor);
 	h.counted = x->hop->counted;
-	*stpncpy(h.listener, to->name, strnlen(to->name, HOP_NAME_MAX)) = '\0';
+	*stpncpy(h.listener, listener, strnlen(listener, HOP_NAME_MAX)) = '\0';
 	c->admitted_by = h.to;
 	return span_of(buffer, hop_header_write(&h, buffer));
 }
@@ -382,7 +387,7 @@ static struct hop_choice choose(struct http_exchange *x, struct match_input *in,
 
 /* --- before the local attempt --- */
 
-/* Forwards the request if only other nodes have its route, if its cookie names a member, or if a
+/* Forwards the request if only other nodes may serve it, if its cookie names a member, or if a
  * member has a usable server and this node has none. `is_usable` describes the local route. */
 static __attribute__((noinline)) enum http_diversion divert(
 	struct http_exchange *x, struct match_input *in, int route, bool is_usable)
@@ -392,7 +397,9 @@ static __attribute__((noinline)) enum http_diversion divert(
 
 	if (m->is_forbidden)
 		return HTTP_FORBIDDEN;
-	if (!m->to || !(m->is_foreign || m->is_sticky || (m->is_usable && !is_usable)) ||
+	if (!m->to ||
+		!(m->is_foreign || m->is_left_out || m->is_sticky ||
+			(m->is_usable && !is_usable)) ||
 		!keep_head(x, in) || !open_hop(x))
 		return m->is_foreign ? HTTP_UNAVAILABLE : HTTP_LOCAL;
 	http_edits_release(&x->request_edits);

@@ -4,6 +4,7 @@
 #include "hostmatch/directory_pattern.h"
 #include "http/path.h"
 #include "http/readings.h"
+#include "runtime/forwarding/nodes.h"
 #include "runtime/forwarding/owner.h"
 #include "runtime/forwarding/rank.h"
 
@@ -74,12 +75,12 @@ static const char *why_forbidden(const struct forwarding_search *s,
 	return NULL;
 }
 
-static const char *why_unavailable(const struct forwarding_request *r,
+const char *forwarding_why_unavailable(
 	const struct forwarding_node *node, enum forwarding_reach reach)
 {
 	if (!node->key)
 		return "it has other keys in cluster.tls_keys";
-	if (!node->is_live || forwarding_has_tried(r, node->id))
+	if (!node->is_live)
 		return "it is down";
 	if (reach == FORWARDING_DRAINED)
 		return "it is drained, in maintenance or has weight 0 on the balancer";
@@ -185,14 +186,25 @@ static struct forwarding_choice choose(struct forwarding_search *s)
 			why = "another node has a more specific route";
 		why = why ? why : why_forbidden(s, l, &offer);
 		is_allowed |= !why; /* by the configurations, even if the node is down now */
-		why = why ? why : why_unavailable(r, l->node, offer.reach);
+		why = why ? why : forwarding_why_unavailable(l->node, offer.reach);
+		if (!why && forwarding_has_tried(r, l->node->id))
+			why = "it is down";
+		if (!why && (forwarding_is_left_out(s, l->node) ||
+				    forwarding_leaves_out(offer.route, l->node->name)))
+			why = "it is not in the route's nodes";
 		if (!why)
 			add_candidate(r, l, &offer, &best);
 		else if (r->on_refusal)
 			r->on_refusal(r->arg, l, why);
 	}
-	if (!s->owner || s->owner == &s->own)
+	if (!s->owner)
 		return best;
+	if (s->owner == &s->own) {
+		best.is_left_out = forwarding_is_left_out(s, r->arrival.listener->node);
+		/* If only another node has the list, the route still has servers here. */
+		best.is_foreign = best.is_left_out && !config_route_has_nodes(r->own.route);
+		return best;
+	}
 	/* No node may get the request, and this node would turn it away. The client gets that usual
 	 * response, because a 503 would reveal a host that is not offered here. */
 	if (!is_allowed && turns_away(r->own.route))
@@ -226,8 +238,8 @@ struct forwarding_choice forwarding_choose(
 	choice = choose(&s);
 	/* A path that cannot be normalized is not forwarded, because the nodes' guards for it
 	 * cannot be compared. If its start belongs to another node's route, no local route may
-	 * serve it either. */
-	if (n < 0)
+	 * serve it either. A route's own `nodes` leaves that judgment to the listed node. */
+	if (n < 0 && (choice.is_foreign || !choice.is_left_out))
 		return (struct forwarding_choice){.is_foreign = choice.is_foreign};
 	return choice;
 }

@@ -34,6 +34,7 @@ struct forwarding_choice {
 	bool is_sticky;	     /* a cookie names it */
 	bool has_no_retries; /* its backend has retries = 0 */
 	bool is_foreign;     /* the request belongs to a route that only other nodes have */
+	bool is_left_out;    /* this node has the route, but is not in its `nodes` */
 	bool is_forbidden; /* it is foreign, and guards or `forward` rule out all of those nodes */
 	unsigned n_candidates;
 };
@@ -43,6 +44,10 @@ struct forwarding_choice {
  * the same. */
 struct forwarding_choice forwarding_choose(
 	const struct forwarding *f, const struct forwarding_request *r);
+
+/* Returns why a node with this reach gets no requests now, or NULL. */
+const char *forwarding_why_unavailable(
+	const struct forwarding_node *node, enum forwarding_reach reach);
 
 /* Tests whether a route's servers, or one of them for a split, can take a new client. */
 static inline bool forwarding_route_is_usable(

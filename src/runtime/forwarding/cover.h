@@ -20,4 +20,20 @@ const struct forwarding_listener *forwarding_stand_in(const struct snapshot *v,
 bool forwarding_steps_aside(const struct snapshot *v, const struct config_listener *l,
 	const struct config_route *r, const char *pattern);
 
+/* Returns why the named node cannot now serve a typical client of a route's first host, or NULL. */
+const char *forwarding_why_not_to(const struct snapshot *v, const struct config_listener *l,
+	const struct config_route *r, const char *node);
+
+/* Counts the other nodes in a route's `nodes` that can. */
+size_t forwarding_count_listed(
+	const struct snapshot *v, const struct config_listener *l, const struct config_route *r);
+
+/* Counts the nodes that stand in for the servers of a backend whose `nodes` leaves this node out. Returns 0
+ * for any other backend. */
+static inline size_t forwarding_count_elsewhere(
+	const struct snapshot *v, const struct config_backend *b)
+{
+	return b->elsewhere ? forwarding_count_listed(v, b->elsewhere_listener, b->elsewhere) : 0;
+}
+
 #endif

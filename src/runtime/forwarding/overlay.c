@@ -1,6 +1,7 @@
 /* Finds the routes and hosts that other nodes add to one of this node's listeners. */
 #include "config/protection/table.h"
 #include "runtime/forwarding/internal.h"
+#include "runtime/forwarding/nodes.h"
 #include "runtime/forwarding/rank.h"
 #include "runtime/forwarding/reach.h"
 #include "runtime/route.h"
@@ -44,6 +45,16 @@ static void mark_outranked(
 		}
 }
 
+/* Marks the routes for a host that another node's `nodes` takes from this one. */
+static void mark_left_out(struct comparison *c, struct span host)
+{
+	const struct config_listener *l = c->conf;
+	int at = hostmatch_find(l->match, host);
+
+	for (size_t i = 0; at != HOSTMATCH_NONE && i < l->hosts[at].n_routes; i++)
+		c->result.is_contested[l->hosts[at].routes[i]] = true;
+}
+
 static void add_foreign(struct comparison *c, const char *pattern, bool is_down)
 {
 	struct forwarding_overlay *o = &c->result;
@@ -69,6 +80,8 @@ static void compare(struct comparison *c, const struct forwarding_listener *l, b
 	while ((r = route_table_next(l->routes, r)) != NULL) {
 		struct span host = span_str(r->pattern + (r->pattern[0] == '*'));
 
+		if (!is_down && forwarding_leaves_out(r, c->own->node->name))
+			mark_left_out(c, host);
 		if (r->flags & ANNOUNCED_HOST_GUARDS ||
 			is_down == (l->node->is_live && r->flags & ANNOUNCED_USABLE) ||
 			has_route(c->own->routes, r))

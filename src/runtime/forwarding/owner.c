@@ -1,6 +1,7 @@
 #include "runtime/forwarding/owner.h"
 
 #include "config/routing/condition.h"
+#include "runtime/forwarding/nodes.h"
 #include "runtime/forwarding/rank.h"
 #include "runtime/route.h"
 
@@ -174,6 +175,24 @@ static const struct announced_route *find_uncertain(const struct forwarding_sear
 	return least;
 }
 
+/* If a listed node has no other routes for the request than this one has, it will choose as this one did.
+ * A condition that cannot be evaluated here then need not keep the request from the site's only servers. */
+static void narrow_to_own(const struct forwarding_search *s, const struct forwarding_listener *l,
+	struct route_candidates *found)
+{
+	const struct config_route *own = s->request->own.route;
+	const struct announced_route *same =
+		config_route_has_nodes(own) ? route_table_same(l->routes, &s->own) : NULL;
+
+	if (!same || !found->is_complete || !l->node->reads_terms)
+		return;
+	for (size_t i = 0; i < found->n; i++)
+		if (!route_table_same(s->request->arrival.listener->routes, found->all[i]))
+			return;
+	found->all[0] = same;
+	found->n = 1;
+}
+
 bool forwarding_find_offer(const struct forwarding_search *s, const struct forwarding_listener *l,
 	struct forwarding_offer *ret)
 {
@@ -185,6 +204,7 @@ bool forwarding_find_offer(const struct forwarding_search *s, const struct forwa
 	route_table_find(l->routes,
 		&(struct route_query){r->own.in->host, s->path, test_route, &s, false},
 		&ret->found);
+	narrow_to_own(s, l, &ret->found);
 	ret->route = find_uncertain(s, l, &ret->found);
 	if (!ret->route)
 		ret->route = same = find_own(s, l, &ret->found);
@@ -192,7 +212,9 @@ bool forwarding_find_offer(const struct forwarding_search *s, const struct forwa
 		ret->route = ret->found.all[0];
 	if (!ret->route)
 		return false;
-	ret->reach = forwarding_reach(s->table, &r->arrival, l, r->own.in->host, same != NULL);
+	ret->reach = same ? forwarding_reach_route(
+				    s->table, &r->arrival, l, r->own.in->host, r->own.route)
+			  : forwarding_reach(s->table, &r->arrival, l, r->own.in->host, false);
 	ret->why_void = NULL;
 	if (ret->reach == FORWARDING_UNREACHABLE)
 		ret->why_void = "no common VIP or balancer leads the client there";
@@ -211,8 +233,29 @@ void forwarding_find_owner(struct forwarding_search *s)
 	if (own->route)
 		s->own = forwarding_own_entry(own->listener, own->route, own->in->host);
 	s->owner = own->route ? &s->own : NULL;
-	for (size_t i = 0; i < s->table->n_listeners; i++)
-		if (forwarding_find_offer(s, &s->table->listeners[i], &offer) && !offer.why_void &&
-			(!s->owner || forwarding_compare(offer.route, s->owner) > 0))
+	s->with_nodes = NULL;
+	for (size_t i = 0; i < s->table->n_listeners; i++) {
+		const struct forwarding_listener *l = &s->table->listeners[i];
+		int order;
+
+		if (!forwarding_find_offer(s, l, &offer) || offer.why_void)
+			continue;
+		order = s->owner ? forwarding_compare(offer.route, s->owner) : 1;
+		if (order > 0) {
 			s->owner = offer.route;
+			s->with_nodes = NULL;
+		}
+		/* A dead node's list does not count, or removing the key could not bring its site back. */
+		if (order >= 0 && l->node->is_live && forwarding_has_nodes(offer.route))
+			s->with_nodes = offer.route;
+	}
+}
+
+bool forwarding_is_left_out(const struct forwarding_search *s, const struct forwarding_node *node)
+{
+	const struct config_route *own = s->request->own.route;
+
+	if (s->owner == &s->own && config_route_has_nodes(own))
+		return config_route_leaves_out(own, node->name);
+	return forwarding_leaves_out(s->with_nodes, node->name);
 }

@@ -13,6 +13,8 @@ struct forwarding_search {
 
 	struct announced_route own;	     /* describes request->own.route, if that is set */
 	const struct announced_route *owner; /* &own, another node's route, or NULL */
+	const struct announced_route
+		*with_nodes; /* the owner on a live node that has `nodes`, or NULL */
 };
 
 /* The route that another node's listener would choose for the request. */
@@ -24,6 +26,9 @@ struct forwarding_offer {
 };
 
 void forwarding_find_owner(struct forwarding_search *s);
+
+/* Tests whether the owner's `nodes` lacks a node. This node's own list counts before that of another. */
+bool forwarding_is_left_out(const struct forwarding_search *s, const struct forwarding_node *node);
 
 /* Returns false unless the listener would choose this node's route, or one that takes precedence. */
 bool forwarding_find_offer(const struct forwarding_search *s, const struct forwarding_listener *l,

@@ -28,7 +28,12 @@ static struct server *server_in(struct command *cmd, unsigned at)
 	}
 	if (b)
 		s = servers_find(b, slash + 1);
-	if (!s)
+	if (b && b->conf->elsewhere)
+		command_error(cmd,
+			"No such server on this node, which is not in the site's nodes. Run the "
+			"command on %s.",
+			b->conf->elsewhere->nodes[0]);
+	else if (!s)
 		command_error(cmd, b ? "No such server." : "No such backend.");
 	return s;
 }

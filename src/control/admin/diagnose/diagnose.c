@@ -131,9 +131,12 @@ static void diagnose_backend(struct command *cmd, struct diagnosis *d, unsigned 
 {
 	const struct backend *b = servers_backend(cmd->deps->servers, index);
 
+	depends_on(d, b->conf->name);
+	if (b->conf->elsewhere)
+		return textbuf_fmt(
+			cmd->out, "  backend %s: its servers are on other nodes\n", b->conf->name);
 	textbuf_fmt(cmd->out, "  backend %s: %zu of %zu servers usable\n", b->conf->name,
 		backend_usable(b, false) + backend_usable(b, true), b->n_servers);
-	depends_on(d, b->conf->name);
 	write_responses(cmd, b, NULL);
 	for (size_t i = 0; i < b->n_servers; i++) {
 		write_server(cmd, b->servers[i]);

@@ -93,6 +93,12 @@ static bool lookup(const struct overrides *t, enum server_attr attr, const char 
 	return true;
 }
 
+/* A node that `nodes` leaves out lacks the servers, but must not discard their overrides for the others. */
+static bool needs_applying(const struct lookup *l)
+{
+	return (l->entry || l->item.stamp != 0) && !(l->backend && l->backend->conf->elsewhere);
+}
+
 static enum override_source decide(const struct lookup *l)
 {
 	struct override_applied here =
@@ -366,7 +372,7 @@ static void apply_attr(
 	char why[96];
 	const char *value;
 
-	if (!lookup(t, attr, backend, name, &l) || (!l.entry && l.item.stamp == 0))
+	if (!lookup(t, attr, backend, name, &l) || !needs_applying(&l))
 		return;
 	if (l.server && l.server->leaving)
 		return; /* applies to the next server with this name */
@@ -457,7 +463,7 @@ static void apply_server(struct overrides *t, const char *backend, const char *n
 	struct lookup l;
 	char why[96];
 
-	if (!lookup(t, ATTR_SERVER, backend, name, &l) || (!l.entry && l.item.stamp == 0))
+	if (!lookup(t, ATTR_SERVER, backend, name, &l) || !needs_applying(&l))
 		return;
 	if (!l.server && is_unset(&l)) {
 		overrides_remove_record(t, l.key);
@@ -683,6 +689,8 @@ static const char *add_error(enum servers_error error)
 	switch (error) {
 	case SERVERS_EXISTS:
 		return "Already exists a server with the same name in backend.";
+	case SERVERS_ELSEWHERE:
+		return "This backend's servers are on other nodes. Add it on one of them.";
 	case SERVERS_TOO_MANY:
 		return "Too many servers.";
 	default:

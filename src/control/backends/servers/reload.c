@@ -202,6 +202,9 @@ static void commit_backend(
 	b->index = i;
 	b->slot = g->backend_slots[i];
 	b->conf = conf;
+	/* The application has moved, so an open WebSocket must not keep writing to this copy. */
+	while (conf->elsewhere && b->n_servers > 0)
+		servers_remove(s, b->servers[b->n_servers - 1], ON_GONE_CLOSE, origin_of(b));
 	for (size_t k = 0; k < conf->n_servers; k++)
 		mark_configured(b, &conf->servers[k]);
 	for (size_t k = b->n_servers; k-- > 0;) {

@@ -116,7 +116,7 @@ void servers_update_backend(struct servers *s, struct backend *b, struct mono no
 {
 	enum backend_choice choice = snapshot_choice(b);
 	bool was_up = b->down_since.us == 0, was_open = b->failing_open;
-	bool is_up = choice == CHOICE_ACTIVE || choice == CHOICE_BACKUP;
+	bool is_up = choice == CHOICE_ACTIVE || choice == CHOICE_BACKUP || b->conf->elsewhere;
 
 	b->failing_open = choice == CHOICE_DOWN || choice == CHOICE_ELSEWHERE;
 	if (is_up != was_up)
@@ -124,7 +124,9 @@ void servers_update_backend(struct servers *s, struct backend *b, struct mono no
 	if (is_up && !was_up) {
 		b->down_total_us += mono_diff_us(b->down_since, now);
 		b->down_since = (struct mono){0};
-		servers_announce(s, LOG_LEVEL_NOTICE, "%s has a server again", b->conf->name);
+		if (!b->conf->elsewhere)
+			servers_announce(
+				s, LOG_LEVEL_NOTICE, "%s has a server again", b->conf->name);
 	} else if (!is_up && was_up) {
 		b->down_since = now;
 		if (b->times_down++ > 0 || !b->conf->members || b->n_servers > 0)

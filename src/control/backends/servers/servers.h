@@ -240,6 +240,7 @@ enum servers_error {
 	SERVERS_NO_MEMORY,
 	SERVERS_EXISTS,
 	SERVERS_TOO_MANY,
+	SERVERS_ELSEWHERE, /* `nodes` leaves this node out */
 	SERVERS_NOT_IN_MAINT,
 	SERVERS_HAS_SESSIONS,
 };

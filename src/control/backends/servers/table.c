@@ -175,6 +175,8 @@ enum servers_error server_table_add(
 {
 	enum servers_error error;
 
+	if (b->conf->elsewhere)
+		return SERVERS_ELSEWHERE;
 	if (!server_table_reserve(b, 1))
 		return SERVERS_NO_MEMORY;
 	if (servers_find(b, conf->name))

@@ -3,6 +3,7 @@
 #include "base/hostname.h"
 #include "config/discovery.h"
 #include "config/routing/addr_set.h"
+#include "config/routing/nodes.h"
 #include "control/backends/health/test_request.h"
 #include "control/backends/servers/servers.h"
 #include "control/lifecycle/shared_config/shared_config.h"
@@ -72,6 +73,28 @@ static const struct config_route *effective_route(const struct host_target *t)
 	return found >= 0 ? &t->listener->routes[found] : t->route;
 }
 
+/* The listed nodes test the servers. They may activate the revision after this node, so only what does not
+ * depend on their revision is tested here. */
+static enum host_result test_nodes(const struct shared_config_deps *deps,
+	const struct host_target *t, char cause[HOST_CAUSE_SIZE])
+{
+	const struct forwarding *f = forwarding_of(servers_snapshot(deps->servers));
+	const char *why = config_why_not_forwarded(deps->process->config, t->listener, t->route);
+
+	for (size_t i = 0; !why && f && i < f->n_nodes; i++)
+		if (f->nodes[i].is_live && f->nodes[i].key &&
+			!config_route_leaves_out(t->route, f->nodes[i].name))
+			return HOST_PASSED;
+	snprintf(cause, HOST_CAUSE_SIZE, "this node cannot forward it, because %s",
+		why ? why : "none of its nodes is up and accepts forwarded requests");
+	return HOST_FAILED;
+}
+
+static bool is_elsewhere(const struct host_target *t)
+{
+	return t->route && t->backend && t->backend->elsewhere;
+}
+
 /* A closed route responds with a fixed status, which the listener test would accept. */
 static enum host_result test_route(const struct host_target *t, char cause[HOST_CAUSE_SIZE])
 {
@@ -120,7 +143,7 @@ static enum host_result test_health(
 	const struct server *failed = NULL;
 	bool is_pending = false;
 
-	if (!b)
+	if (!b || b->conf->elsewhere)
 		return HOST_UNTESTED;
 	for (size_t i = 0; i < b->n_servers; i++) {
 		enum host_result result = takes_clients(b->servers[i])
@@ -205,7 +228,7 @@ enum host_result host_test_now(const struct shared_config_deps *deps, enum host_
 	const struct host_target *t, struct mono since, char cause[HOST_CAUSE_SIZE])
 {
 	if (test == HOST_TEST_ROUTE)
-		return test_route(t, cause);
+		return is_elsewhere(t) ? test_nodes(deps, t, cause) : test_route(t, cause);
 	if (test == HOST_TEST_BALANCERS)
 		return test_balancers(deps, t->listener, since, cause);
 	return test == HOST_TEST_CERTIFICATE ? test_certificate(certs_of(deps, t), t->host, cause)
@@ -318,7 +341,7 @@ bool host_probe_start(const struct shared_config_deps *deps, struct host_probe *
 	if (turn == 0)
 		earlier.count = 0;
 	host_probe_release(deps, p);
-	if (sends_unknown_sni(test, t))
+	if (is_elsewhere(t) || sends_unknown_sni(test, t))
 		return false;
 	if (test == HOST_TEST_SERVER ? !plan_server_test(deps, t, turn, &setup)
 				     : !plan_listener_test(deps, t, &setup))

@@ -94,4 +94,8 @@ void shared_show(const struct shared_config *sc, struct command *cmd); /* `sc` m
 const char *shared_next_name(const struct shared_config *sc, const char *previous);
 const char *shared_id_text(const uint8_t *id, char buf[ID_TEXT_SIZE]);
 
+/* Writes a line and returns true if `next` adds a name to `nodes` that no member has. */
+bool shared_report_unknown_node(
+	const struct shared_config *sc, const struct config *next, struct textbuf *out);
+
 #endif

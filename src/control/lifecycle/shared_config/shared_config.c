@@ -111,7 +111,10 @@ static void on_job_done(void *arg, const struct config *config, char *const *lin
 	struct shared_config *sc = arg;
 	struct textbuf text = {0};
 
-	/* This comes first, because only the first line reaches an apply on another node in full. */
+	/* These come first, because only the first line reaches an apply on another node in full. */
+	if (config && sc->job.is_check && shared_report_unknown_node(sc, config, &text) &&
+		!config->shared->header.is_forced)
+		config = NULL;
 	if (config)
 		shared_warn_of_restart(sc, config, &text);
 	for (size_t i = 0; i < n; i++) {

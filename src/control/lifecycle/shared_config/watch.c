@@ -1,9 +1,11 @@
 #include "control/lifecycle/shared_config/watch.h"
 
+#include "control/backends/servers/servers.h"
 #include "control/core/timer.h"
 #include "control/lifecycle/shared_config/host_pairs.h"
 #include "control/lifecycle/shared_config/shared_config.h"
 #include "control/routing/discovery/discovery.h"
+#include "runtime/forwarding/cover.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -164,13 +166,16 @@ static enum host_result run_probe(struct watch *w, struct subject *s, enum host_
 }
 
 /* Decides from a result before the trial whether the test must pass during it. A route that responded by
- * itself had no server to test, but it worked, so a backend that the revision gives it must work too. */
-static void note_baseline(struct subject *s, enum host_test test, const struct host_target *t,
-	enum host_result result)
+ * itself or on other nodes had no server to test, but it worked, so servers that the revision gives it must
+ * work too. */
+static void note_baseline(const struct watch *w, struct subject *s, enum host_test test,
+	const struct host_target *t, enum host_result result)
 {
 	bool is_about_backend = test == HOST_TEST_SERVER || test == HOST_TEST_HEALTH;
 	bool had_content =
-		t->route && !t->route->closed && !t->backend && !config_route_refuses(t->route);
+		t->backend ? forwarding_count_elsewhere(
+				     servers_snapshot(w->deps->servers), t->backend) > 0
+			   : t->route && !t->route->closed && !config_route_refuses(t->route);
 
 	s->tests[test].is_required = result == HOST_PASSED || (is_about_backend && had_content);
 	s->is_down |= test == HOST_TEST_SERVER && result == HOST_FAILED &&
@@ -275,7 +280,7 @@ static bool run_test(struct watch *w, struct subject *s, enum host_test test, st
 	if (w->phase != PHASE_BEFORE)
 		note_result(w, s, test, result, cause);
 	else if (exists)
-		note_baseline(s, test, &t, result);
+		note_baseline(w, s, test, &t, result);
 	return x->is_done;
 }
 

@@ -95,7 +95,7 @@ static void assess_backend(struct alerts *a, const char *name, struct finding *f
 	const struct server *failed = NULL;
 	size_t n_up = 0;
 
-	if (!b)
+	if (!b || b->conf->elsewhere)
 		return;
 	for (size_t i = 0; i < b->n_servers; i++) {
 		n_up += server_is_usable(b->servers[i]) && is_confirmed(b->servers[i]);

@@ -9,6 +9,7 @@
 #include "explain/forwarding.h"
 #include "net/local_addr.h"
 #include "paths/paths.h"
+#include "runtime/forwarding/cover.h"
 #include "runtime/forwarding/table.h"
 #include "runtime/route.h"
 #include "tls/client_error.h"
@@ -84,6 +85,9 @@ bool problems_failure_is_fault(void *subsystems, const struct failure_row *row)
 	b = backend_of(deps, f);
 	if (!b)
 		return false;
+	/* Successful requests count on other nodes, so the share of failures says nothing here. */
+	if (b->conf->elsewhere)
+		return forwarding_count_elsewhere(servers_snapshot(deps->servers), b->conf) == 0;
 	recent_backend(sampler_recent(deps->sampler), b, &c);
 	/* Middleware ended these requests, so the backend has not counted them. Those that a stop ended
 	 * are left out, because the successful requests of that process are unknown. */
@@ -512,6 +516,8 @@ void problems_of_backends(const struct subsystems *deps, struct problems *list)
 		const struct backend *b = servers_backend(deps->servers, i);
 		const char *name = b->conf->name;
 
+		if (b->conf->elsewhere)
+			continue;
 		if (b->n_servers == 0 && b->conf->members)
 			problems_add(list, &problem_backend_down, name,
 				"no cluster member announces a listener named %s; check `members` "
@@ -527,6 +533,7 @@ void problems_of_backends(const struct subsystems *deps, struct problems *list)
 			check_server(&p, b->servers[k]);
 	}
 	textbuf_release(&p.advice);
+	problems_of_nodes(deps, list);
 	if (p.unchecked)
 		problems_add(list, &problem_checks_blocked, NULL,
 			"cannot run health checks (%s): check LimitNOFILE=, local ports and "

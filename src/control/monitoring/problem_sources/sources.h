@@ -10,6 +10,7 @@
 enum { PROBLEMS_FAILED_MIN = 5 }; /* fewer recent failures are never a fault */
 
 void problems_of_backends(const struct subsystems *deps, struct problems *list);
+void problems_of_nodes(const struct subsystems *deps, struct problems *list);
 void problems_of_listeners(const struct subsystems *deps, struct problems *list);
 void problems_of_refusals(
 	const struct subsystems *deps, const struct config_listener *l, struct problems *list);

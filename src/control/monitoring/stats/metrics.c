@@ -5,6 +5,7 @@
 #include "control/core/process.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/outlier_report.h"
+#include "runtime/forwarding/cover.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -167,7 +168,9 @@ static void backend_counter(
 static void backend_servers_usable(
 	struct metrics_writer *w, const struct sweep *m, const struct backend *b)
 {
-	backend_sample(w, m, b, backend_usable(b, false) + backend_usable(b, true));
+	backend_sample(w, m, b,
+		backend_usable(b, false) + backend_usable(b, true) +
+			forwarding_count_elsewhere(servers_snapshot(w->deps->servers), b->conf));
 }
 
 static void backend_queue(struct metrics_writer *w, const struct sweep *m, const struct backend *b)

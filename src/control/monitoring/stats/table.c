@@ -3,6 +3,7 @@
 #include "control/core/process.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/sampler.h"
+#include "runtime/forwarding/cover.h"
 
 #include <string.h>
 
@@ -330,7 +331,8 @@ static uint32_t backend_weight(const struct backend *b)
 	return sum;
 }
 
-static void put_backend_state(struct stat_row *r, const struct backend *b)
+static void put_backend_state(
+	const struct subsystems *deps, struct stat_row *r, const struct backend *b)
 {
 	size_t active = backend_usable(b, false), backup = backend_usable(b, true);
 	uint32_t weight = backend_weight(b);
@@ -338,6 +340,7 @@ static void put_backend_state(struct stat_row *r, const struct backend *b)
 
 	if (b->down_since.us)
 		down_us += mono_diff_us(b->down_since, mono_now());
+	active += forwarding_count_elsewhere(servers_snapshot(deps->servers), b->conf);
 	text(r, STAT_STATUS, active + backup > 0 ? "UP" : "DOWN");
 	number(r, STAT_WEIGHT, weight);
 	number(r, STAT_UWEIGHT, weight);
@@ -413,7 +416,7 @@ static void fill_backend(const struct subsystems *deps, const struct backend *b,
 {
 	put_key(r, b->conf->name, "BACKEND");
 	put_backend_traffic(deps, r, b);
-	put_backend_state(r, b);
+	put_backend_state(deps, r, b);
 }
 
 /* --- which rows, in which order --- */

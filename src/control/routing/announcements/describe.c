@@ -5,6 +5,7 @@
 #include "control/routing/announcements/internal.h"
 #include "qsbr/qsbr.h"
 #include "runtime/forwarding/cover.h"
+#include "runtime/forwarding/nodes.h"
 #include "runtime/guards/claimed.h"
 #include "runtime/guards/protection.h"
 
@@ -17,6 +18,7 @@ struct assessment {
 	const char *pattern;
 	const char *fault; /* of a server of a usable route; may be NULL */
 	unsigned usable, unusable;
+	bool has_elsewhere;			    /* a route's `nodes` leaves this node out */
 	unsigned restrictions, in_some, not_in_all; /* of the main route, and of all routes */
 	char target[160],
 		reason[CHECK_CAUSE_MAX]; /* of the first unusable route, or else the last */
@@ -48,6 +50,12 @@ static void assess_backend(struct assessment *a, const struct config_route *r, i
 	const struct server *s = b->n_servers > 0 ? b->servers[0] : NULL;
 	char target[sizeof(a->target)], addr[ADDR_TEXT_MAX], cause[CHECK_CAUSE_MAX];
 
+	if (b->conf->elsewhere) {
+		a->has_elsewhere = true;
+		if (!a->target[0])
+			snprintf(a->target, sizeof(a->target), "%s", b->conf->name);
+		return;
+	}
 	if (!s)
 		return count(a, b->conf->name, "no servers");
 	for (size_t i = 1; i < b->n_servers && !server_is_usable(s); i++)
@@ -94,7 +102,7 @@ static bool assess_route(struct assessment *a, const struct config_route *r)
 		return takes_all;
 	if (r->action != ACTION_RESPOND || r->respond.status < 400)
 		count(a, r->action == ACTION_REDIRECT ? "a redirect" : "a local response", NULL);
-	else if (a->usable == 0)
+	else if (a->usable == 0 && !a->has_elsewhere)
 		count(a, "a local response", "responds with an error");
 	return true;
 }
@@ -162,9 +170,11 @@ static void put_host(struct description *d, const char *pattern, size_t route)
 
 			done |= !is_claimed(d, r, &(struct claim){0}) && assess_route(&a, r);
 		}
-		if (a.usable + a.unusable == 0)
+		if (a.usable + a.unusable == 0 && !a.has_elsewhere)
 			return;
 	}
+	if (a.has_elsewhere && !a.fault)
+		a.fault = ANNOUNCEMENTS_ELSEWHERE;
 	a.restrictions |= (a.in_some & ~a.not_in_all) | (a.in_some & a.not_in_all) << 2 |
 			  (mtls && mtls->mode == CLIENT_AUTH_REQUIRED ? ANNOUNCED_CLIENT_CERT : 0);
 	announcement_put_host(&d->hosts,
@@ -172,7 +182,8 @@ static void put_host(struct description *d, const char *pattern, size_t route)
 			(!d->certs || has_certificate(d->certs, pattern) ? ANNOUNCED_CERTIFICATE
 									 : 0) |
 				(a.usable > 0 ? ANNOUNCED_SOME_USABLE : 0) |
-				(a.unusable == 0 ? ANNOUNCED_ALL_USABLE : 0) | a.restrictions,
+				(a.unusable == 0 && !a.has_elsewhere ? ANNOUNCED_ALL_USABLE : 0) |
+				a.restrictions,
 			a.target, a.unusable == 0 && a.fault ? a.fault : a.reason});
 }
 
@@ -223,6 +234,7 @@ static void put_route(void *arg, struct announced_route *entry, const struct con
 	struct description *d = arg;
 	struct claim claim;
 	bool yields = from && is_claimed(d, from, &claim);
+	uint8_t nodes[UINT8_MAX];
 
 	if (from && !yields && is_usable(d->servers, from) &&
 		!forwarding_steps_aside(
@@ -231,8 +243,10 @@ static void put_route(void *arg, struct announced_route *entry, const struct con
 	entry->flags |= from && rewrites_path(d->listener, from) ? ANNOUNCED_REWRITES : 0;
 	entry->flags |= from && has_no_retries(d->servers, from) ? ANNOUNCED_NO_RETRIES : 0;
 	entry->flags |= yields ? ANNOUNCED_YIELDS : 0;
+	entry->extra = forwarding_encode_nodes(from, nodes);
 	if (!yields || claim.source->node)
 		announcement_put_route(&d->routes, entry);
+	entry->extra = span_of(NULL, 0);
 }
 
 static void put_routes(struct description *d)

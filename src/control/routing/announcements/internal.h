@@ -12,6 +12,9 @@
 /* How much an announcement has. A node uses the highest level that fits. */
 enum announcements_detail { ANNOUNCEMENTS_LISTENERS, ANNOUNCEMENTS_HOSTS, ANNOUNCEMENTS_ROUTES };
 
+/* The reason of a host that has no fault, but some or all of whose routes leave the node out. */
+#define ANNOUNCEMENTS_ELSEWHERE "nodes lists other nodes"
+
 struct announcements {
 	struct announcements_deps deps;
 	struct cluster_subscriber subscriber;

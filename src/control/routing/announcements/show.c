@@ -25,12 +25,20 @@ struct listing {
 	const struct snapshot *snapshot; /* NULL: do not show forwarding */
 };
 
+/* Tests for a node that rightly has no servers for the host. It counts neither as serving nor as failing. */
+static bool only_forwards(const struct announced_host *h)
+{
+	return !(h->flags & ANNOUNCED_SOME_USABLE) && text_eq(h->reason, ANNOUNCEMENTS_ELSEWHERE);
+}
+
 /* Returns why the node does not serve the host, or serves it only in part or badly, or "". */
 static const char *reason_of(const struct cluster_member *m, const struct announced_host *h)
 {
 	if (!cluster_is_live(m))
 		return m->state == CLUSTER_LEFT ? "the node was stopped"
 						: "the node is unreachable";
+	if (text_eq(h->reason, ANNOUNCEMENTS_ELSEWHERE))
+		return h->flags & ANNOUNCED_CERTIFICATE ? "" : "no certificate";
 	return h->flags & ANNOUNCED_CERTIFICATE || h->reason[0] ? h->reason : "no certificate";
 }
 
@@ -38,7 +46,9 @@ static const char *state_of(const struct cluster_member *m, const struct announc
 {
 	if (!cluster_is_live(m) || !announced_can_serve(h))
 		return "not serving";
-	return h->flags & ANNOUNCED_ALL_USABLE ? "serving" : "partly serving";
+	return h->flags & ANNOUNCED_ALL_USABLE || text_eq(h->reason, ANNOUNCEMENTS_ELSEWHERE)
+		       ? "serving"
+		       : "partly serving";
 }
 
 static void write_row(struct cluster *cl, const struct row *r, struct textbuf *out)
@@ -46,6 +56,8 @@ static void write_row(struct cluster *cl, const struct row *r, struct textbuf *o
 	const struct cluster_member *m = cluster_member_at(cl, r->member);
 	const char *reason = reason_of(m, &r->host);
 
+	if (only_forwards(&r->host))
+		return textbuf_fmt(out, "%s (%s): not in the site's nodes\n", m->name, r->listener);
 	textbuf_fmt(out, "%s (%s): %s, %s%s%s\n", m->name, r->listener, state_of(m, &r->host),
 		r->host.target, reason[0] ? ": " : "", reason);
 }
@@ -106,6 +118,7 @@ static const struct row *write_host(
 	const char *pattern = first->host.pattern, *to = forwarded_to(l->snapshot, pattern);
 	bool lacks_route[GOSSIP_MEMBERS_MAX];
 	const struct row *r;
+	size_t n = 0;
 
 	memcpy(lacks_route, l->terminates, sizeof(lacks_route));
 	textbuf_fmt(l->out, l->as_json ? "{\"host\":\"%s\"," : "%s\n", pattern[0] ? pattern : "*");
@@ -114,7 +127,9 @@ static const struct row *write_host(
 	textbuf_str(l->out, l->as_json ? "\"nodes\":[" : "");
 	for (r = first; r < end && strcmp(r->host.pattern, pattern) == 0; r++) {
 		lacks_route[r->member] = false;
-		textbuf_str(l->out, !l->as_json ? "  " : r > first ? "," : "");
+		if (l->as_json && only_forwards(&r->host))
+			continue;
+		textbuf_str(l->out, !l->as_json ? "  " : n++ > 0 ? "," : "");
 		(l->as_json ? write_row_json : write_row)(l->cluster, r, l->out);
 	}
 	write_members(l, lacks_route, "no_route", "  no route on ");
@@ -224,13 +239,12 @@ struct announcements_verdict announcements_explain(
 			} else if (announcements_terminates(&l)) {
 				textbuf_fmt(out, "node %s (%s): no route\n", m->name, l.name);
 			}
-			if (row.host.pattern && row.host.pattern[0])
-				++*(cluster_is_live(m) && announced_can_serve(&row.host)
-						? &verdict.serving
-						: &verdict.failing);
-			verdict.failing_here += m->self && row.host.pattern &&
-						row.host.pattern[0] &&
-						!announced_can_serve(&row.host);
+			if (!row.host.pattern || !row.host.pattern[0] || only_forwards(&row.host))
+				continue;
+			++*(cluster_is_live(m) && announced_can_serve(&row.host)
+					? &verdict.serving
+					: &verdict.failing);
+			verdict.failing_here += m->self && !announced_can_serve(&row.host);
 		}
 	}
 	return verdict;

@@ -1,0 +1,28 @@
+/* A route's `nodes`. On every other node, its backends are loaded without servers, so that nothing there can
+ * connect to a copy of the application. */
+#ifndef CONFIG_ROUTING_NODES_H
+#define CONFIG_ROUTING_NODES_H
+
+#include "config/config.h"
+
+struct config_reader;
+struct config_setting_t;
+
+/* Checks the key, and removes the servers. Call it after everything that must be equal on all nodes has been
+ * derived from them, and once the listeners and routes have their final place. */
+void config_apply_nodes(struct config_reader *r, const struct config_setting_t *root);
+
+/* Tests whether the key applies: an entry of `paths` may inherit it and have no servers. `r` may be NULL. */
+static inline bool config_route_has_nodes(const struct config_route *r)
+{
+	return r && r->n_nodes > 0 && r->action == ACTION_BACKEND;
+}
+
+/* Tests whether the route has `nodes` without this name. `r` may be NULL. */
+bool config_route_leaves_out(const struct config_route *r, const char *node);
+
+/* Returns which setting keeps a route's requests from being forwarded, or NULL. */
+const char *config_why_not_forwarded(
+	const struct config *c, const struct config_listener *l, const struct config_route *r);
+
+#endif

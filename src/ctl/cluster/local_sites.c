@@ -1,0 +1,92 @@
+#include "ctl/cluster/local_sites.h"
+
+#include "base/span.h"
+#include "net/addr.h"
+
+#include <stdio.h>
+#include <strings.h>
+
+/* Returns a key's value, or the first of its list. The group is the list entry at `depth` in the path of
+ * `s`: in "listeners[0].routes[1].backend", 1 is the listener and 2 the route. */
+static const char *value_in(const struct effective *e, const struct effective_setting *s,
+	unsigned depth, const char *key)
+{
+	const char *end = s->path, *value;
+	char path[256];
+
+	for (; depth > 0 && end; depth--)
+		end = strchr(end + 1, ']');
+	if (!end)
+		return NULL;
+	snprintf(path, sizeof(path), "%.*s].%s", (int)(end - s->path), s->path, key);
+	value = effective_find(e, path);
+	snprintf(path, sizeof(path), "%.*s].%s[0]", (int)(end - s->path), s->path, key);
+	return value ? value : effective_find(e, path);
+}
+
+/* Returns the setting by which the first HTTP route names the server's backend, or NULL. */
+static const struct effective_setting *find_use(
+	const struct effective *e, const struct effective_setting *address)
+{
+	const char *backend =
+		text_eq(address->key, "address") && text_starts(address->path, "backends[")
+			? value_in(e, address, 1, "name")
+			: NULL;
+
+	for (const struct effective_setting *s = e->all; backend && s < e->all + e->n; s++) {
+		const char *mode;
+
+		if (!text_eq(s->key, "backend") || !text_eq(s->value, backend) ||
+			!(strstr(s->path, ".split[") || value_in(e, s, 2, "backend") == s->value))
+			continue;
+		mode = value_in(e, s, 1, "mode");
+		if (mode && strcasecmp(mode, "http") == 0 && strstr(s->path, ".routes["))
+			return s;
+	}
+	return NULL;
+}
+
+bool local_sites_has_server(const struct effective *e, const struct effective_setting *address)
+{
+	return find_use(e, address) != NULL;
+}
+
+static bool is_local(const char *address)
+{
+	const char *url = strstr(address, "://"), *host = url ? url + strlen("://") : address;
+	char bare[ADDR_TEXT_MAX];
+	struct addr a;
+
+	snprintf(bare, sizeof(bare), "%.*s", (int)strcspn(host, "/"), host);
+	return host[0] == '/' || text_starts(host, "unix:") || text_starts(host, "localhost:") ||
+	       (addr_parse(bare, false, &a) && addr_is_loopback(&a));
+}
+
+void local_sites_print(const struct effective *e)
+{
+	const char *node = effective_find(e, "node");
+	size_t n = 0;
+
+	for (const struct effective_setting *s = e->all; s < e->all + e->n; s++) {
+		const struct effective_setting *use = is_local(s->value) ? find_use(e, s) : NULL;
+		const char *host, *path;
+
+		if (!use || value_in(e, use, 2, "nodes"))
+			continue;
+		host = value_in(e, use, 2, "host");
+		path = value_in(e, use, 2, "path");
+		if (n++ == 0)
+			puts("\nThese sites have servers on this machine:");
+		printf("  - %s%s (%s)\n", host ? host : "*", path ? path : "", s->value);
+	}
+	if (n > 0)
+		printf("A pair does not copy an application's data, so choose for each site:\n"
+		       "  - If it keeps data on this machine, add nodes = [\"%s\"]; to the site "
+		       "with\n"
+		       "    \"aegisctl edit\", before the other machine joins. That one then "
+		       "forwards its\n"
+		       "    visitors here, and responds with 503 while this one is down.\n"
+		       "  - Otherwise run the application on both machines. Either copy can get "
+		       "any request.\n",
+			node ? node : "NODE");
+}

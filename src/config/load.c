@@ -14,6 +14,7 @@
 #include "config/reader/parse.h"
 #include "config/reader/text.h"
 #include "config/restart.h"
+#include "config/routing/nodes.h"
 #include "config/schema/acme.h"
 #include "config/schema/address.h"
 #include "config/schema/backend.h"
@@ -376,6 +377,8 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 		config_prepare_protection(r, root);
 	if (r->errors->n_errors == 0)
 		config_acme_plan(r, root);
+	if (r->errors->n_errors == 0)
+		config_apply_nodes(r, root);
 	if (r->errors->n_errors == 0)
 		config_collect_secrets(r, root);
 	if (r->print_to && r->errors->n_errors == 0)

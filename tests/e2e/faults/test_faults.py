@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from harness.faults import actions, checks
+from harness.faults import actions, checks, notes
 from harness.faults.hosts import Host
 from harness.faults.rig import Rig
 from harness.faults.rounds import Round, prepare, run_rounds
@@ -80,3 +80,11 @@ def test_a_long_history(tmp_path, seed, balancers, mtu):
     first, _, last = os.environ.get("AEGISLB_ROUNDS", "25").rpartition("-")
     with running(tmp_path, seed, balancers, mtu, os.environ.get("AEGISLB_REVISIONS") != "no") as rig:
         run_rounds(rig, range(int(first or 1), int(last) + 1))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("index", [0, 1], ids=["listed", "unlisted"])
+def test_notes_stay_on_their_machine(tmp_path, index):
+    with running(tmp_path, FIRST_SEED, 2, 1500, applies_revisions=True) as rig:
+        notes.run_every_action(rig, index)
+    assert {action.run.__name__ for action in actions.ACTIONS} <= set(rig.actions)

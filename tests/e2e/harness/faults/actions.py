@@ -22,13 +22,17 @@ Action = collections.namedtuple("Action", "run weight accepts")
 ACTIONS = []
 
 
-def action(weight, *conditions):
+def register_in(actions, weight, *conditions):
     """Registers an action for the hosts that meet all conditions. No action gets a host that another one occupies."""
     def register(run):
         if re.search(os.environ.get("AEGISLB_ACTIONS", ""), run.__name__):
-            ACTIONS.append(Action(run, weight, lambda r, host: all(holds(r, host) for holds in conditions)))
+            actions.append(Action(run, weight, lambda r, host: all(holds(r, host) for holds in conditions)))
         return run
     return register
+
+
+def action(weight, *conditions):
+    return register_in(ACTIONS, weight, *conditions)
 
 
 def is_backend(r, host):

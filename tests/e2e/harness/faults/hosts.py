@@ -37,6 +37,7 @@ BALANCER = COMMON + """
 listeners = (
     { name = "https"; mode = "passthrough"; bind = ["*:443"]; default_backend = "nodes"; mirror = true; },
     { name = "db"; mode = "tcp"; bind = ["*:5432"]; default_backend = "db"; mirror = true; mirror_after = "200ms"; }
+    $notes
 );
 backends = (
     { name = "nodes"; members = "web"; proxy_protocol = "v2";
@@ -48,7 +49,7 @@ BACKEND = COMMON + """
 listeners = ( {
     name = "web"; mode = "http"; bind = ["*:443"]; accept_proxy = ["cluster"];
     tls = { certificates = ["$certificate"]; };
-    routes = ( { host = ["www.example.org", "$own_host", $other_hosts]; backend = "app"; } );
+    routes = ( { host = ["www.example.org", "$own_host", $other_hosts]; backend = "app"; } $notes );
 } );
 backends = ( { name = "app"; health = { interval = "300ms"; timeout = "20s"; fall = 2; rise = 1; };
                servers = ( { name = "local"; address = "127.0.0.1:8080"; } ); } );
@@ -132,10 +133,14 @@ class Host(town.Node):
             shutil.rmtree(folder, ignore_errors=True)
 
     def start_application(self):
+        if self.town.notes:
+            self.town.notes.start_on(self)
         if self.role == "backend" and not self.application:
             self.application = Application(self.town.machine(self.name), self.folder / "application", self.name)
 
     def stop_application(self):
+        if self.town.notes:
+            self.town.notes.stop_on(self)
         if self.application:
             self.application.kill()
         self.application = None
@@ -182,6 +187,7 @@ class Host(town.Node):
         self.conf.write_text(Template(BACKEND if self.role == "backend" else BALANCER).substitute(
             node=self.node, dir=self.folder, storage=self.files, certificate=self.town.certificate,
             own_host=self.own_host(), other_hosts=OTHER_HOSTS,
+            notes=self.town.notes.settings(self) if self.town.notes else "",
             shared=f'shared = "{SHARED_NAMES[self.role]}";' * self.shares_configuration()))
 
     def start(self):

@@ -54,6 +54,7 @@ class Rig:
         self.balancer_names, self.is_pair = ["lb-01", "lb-02", "lb-03"][:balancers], balancers == 2
         self.applies_revisions, self.revisions, self.may_be_retried = applies_revisions, None, may_be_retried
         self.title, self.actions = f"seed {seed}, {balancers} balancers, MTU {mtu}", collections.Counter()
+        self.notes = None  # see notes.py
         self.town = self  # for forward_lab.Connection
         self.random, self.random_bytes = random.Random(f"{seed} {mtu}"), random.Random(seed).randbytes
         self.network, self.violations, self.created = Network(ADDRESSES), [], time.monotonic()

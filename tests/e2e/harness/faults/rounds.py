@@ -188,7 +188,10 @@ class Round:
         if not options:
             return
         (action, hosts), = self.random.choices(options, [action.weight for action, _ in options])
-        title = f"{action.run.__name__.replace('_', ' ')}: {(host := self.random.choice(hosts))}"
+        self.start(action, self.random.choice(hosts))
+
+    def start(self, action, host):
+        title = f"{action.run.__name__.replace('_', ' ')}: {host}"
         self.rig.note(title)
         self.rig.actions[action.run.__name__] += 1
         with self.step():

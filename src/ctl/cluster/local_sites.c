@@ -24,6 +24,15 @@ static const char *value_in(const struct effective *e, const struct effective_se
 	return value ? value : effective_find(e, path);
 }
 
+/* Returns a value of the route that has `s`. An entry of `paths` inherits from its site. */
+static const char *route_value(
+	const struct effective *e, const struct effective_setting *s, const char *key)
+{
+	const char *own = strstr(s->path, ".paths[") ? value_in(e, s, 3, key) : NULL;
+
+	return own ? own : value_in(e, s, 2, key);
+}
+
 /* Returns the setting by which the first HTTP route names the server's backend, or NULL. */
 static const struct effective_setting *find_use(
 	const struct effective *e, const struct effective_setting *address)
@@ -37,7 +46,7 @@ static const struct effective_setting *find_use(
 		const char *mode;
 
 		if (!text_eq(s->key, "backend") || !text_eq(s->value, backend) ||
-			!(strstr(s->path, ".split[") || value_in(e, s, 2, "backend") == s->value))
+			!(strstr(s->path, ".split[") || route_value(e, s, "backend") == s->value))
 			continue;
 		mode = value_in(e, s, 1, "mode");
 		if (mode && strcasecmp(mode, "http") == 0 && strstr(s->path, ".routes["))
@@ -71,10 +80,10 @@ void local_sites_print(const struct effective *e)
 		const struct effective_setting *use = is_local(s->value) ? find_use(e, s) : NULL;
 		const char *host, *path;
 
-		if (!use || value_in(e, use, 2, "nodes"))
+		if (!use || route_value(e, use, "nodes"))
 			continue;
-		host = value_in(e, use, 2, "host");
-		path = value_in(e, use, 2, "path");
+		host = route_value(e, use, "host");
+		path = route_value(e, use, "path");
 		if (n++ == 0)
 			puts("\nThese sites have servers on this machine:");
 		printf("  - %s%s (%s)\n", host ? host : "*", path ? path : "", s->value);

@@ -60,7 +60,8 @@ def test_apply_keeps_a_mistake_from_the_site(tmp_path):
 
 
 def test_init_names_the_sites_with_local_servers_and_its_advice_works(tmp_path):
-    sites = [site("www"), site("kept", 'nodes = ["lb-01"];', 8081),
+    api = 'paths = ( { path = "/api"; servers = ["127.0.0.1:%d"]; } );'
+    sites = [site("www", api % 8084), site("kept", 'nodes = ["lb-01"];' + api % 8085, 8081),
              '{ host = ["notes.example.org"]; servers = ["localhost:8082"]; }',
              '{ host = "far.example.org"; servers = ["10.10.10.11:8083"]; }']
     acme = 'acme = { directory = "internal"; };'
@@ -74,8 +75,10 @@ def test_init_names_the_sites_with_local_servers_and_its_advice_works(tmp_path):
         cluster.enter_context(first.listen())
         first.output("cat >/etc/aegislb.conf", f'user = "aegislb"; {acme} sites = ( {", ".join(sites)} );')
         output = first.output(f"aegisctl cluster init --vip {VIP}/24 --shared web")
-        assert "  - www.example.org (127.0.0.1:8080)\n  - notes.example.org (localhost:8082)\n" in output
-        assert not any(text in output for text in ("kept.", ":8081", "far."))
+        assert sorted(re.findall(r"(?m)^  - (\S+) \((.*)\)$", output)) == [
+            ("notes.example.org", "localhost:8082"), ("www.example.org", "127.0.0.1:8080"),
+            ("www.example.org/api", "127.0.0.1:8084")]
+        assert not any(text in output for text in (":8081", ":8085"))
         first.start()
         cluster.owner()
         cluster.must_apply(f"{acme} sites = ( {site('www', re.search('nodes = .*;', output)[0])} );")

@@ -2,7 +2,7 @@
 #ifndef CONFIG_MIDDLEWARE_GROUP_H
 #define CONFIG_MIDDLEWARE_GROUP_H
 
-#include "config/middleware/settings.h"
+#include "config/middleware/type.h"
 #include "config/reader/keys.h"
 
 /* The kinds of configuration group that have middleware keys. Stream listeners and their routes
@@ -15,6 +15,13 @@ enum { CONFIG_OWNER_KEYS_MAX = 40 + CONFIG_TYPES_MAX };
  * listener thus keeps its own `allow`, `deny` and `rate_limit`, which apply to connections. */
 const struct config_key *config_with_middleware_keys(const struct config_key *own,
 	enum config_owner owner, struct config_key buf[CONFIG_OWNER_KEYS_MAX]);
+
+/* Adds an empty group to r->config. */
+struct config_middleware *config_middleware_new(struct config_reader *r);
+
+/* Returns the struct that the type's key fills, and adds it to `m` if the type has its own. */
+void *config_middleware_add_settings(
+	struct arena *arena, struct config_middleware *m, const struct config_middleware_type *t);
 
 /* Reads `auto_ban` of a passthrough or TCP listener into a new group, and stores it in *to. */
 config_read_fn config_read_stream_auto_ban;

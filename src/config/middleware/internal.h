@@ -7,9 +7,6 @@
 
 enum { MIDDLEWARE_TEXT_MAX = 1024, MIDDLEWARE_LIST_MAX = 64 };
 
-/* Adds an empty group to r->config. */
-struct config_middleware *config_middleware_new(struct config_reader *r);
-
 /* A table row for a struct config_strings. */
 #define MIDDLEWARE_KEY_STRINGS(key, owner, member, reader, example)                                \
 	{                                                                                          \
@@ -50,9 +47,5 @@ void config_read_pattern(struct config_reader *r, const config_setting_t *s, voi
 
 /* Reads a name and a fixed value into a struct config_header. */
 void config_read_fixed_header(struct config_reader *r, const config_setting_t *s, void *to);
-
-/* Returns the struct that the type's key fills, and adds it to `m` if the type has its own. */
-void *config_middleware_add_settings(
-	struct arena *arena, struct config_middleware *m, const struct config_middleware_type *t);
 
 #endif

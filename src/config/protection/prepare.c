@@ -5,12 +5,29 @@
 #include "config/protection/listing.h"
 #include "config/protection/rewrites.h"
 
-static void digest_guards(const struct config *c, struct config_middleware *m)
+/* Returns the first group with the same list. The entries of `paths` share their site's, which can be long. */
+static const struct config_middleware *first_with(
+	struct config_index *lists, const struct config_middleware *m, enum announced_guard kind)
+{
+	const void *list = kind == ANNOUNCED_GUARD_ALLOW  ? m->allow
+			   : kind == ANNOUNCED_GUARD_DENY ? m->deny
+							  : NULL;
+
+	return list ? (const struct config_middleware *)config_index_add(
+			      lists, (uintptr_t)list, span_str(""), (uintptr_t)m)
+		    : m;
+}
+
+static void digest_guards(
+	const struct config *c, struct config_middleware *m, struct config_index *lists)
 {
 	for (size_t i = 0; m->is_guard && i < config_n_types; i++) {
 		const struct config_middleware_type *t = config_middleware_types[i];
 
-		if (t->guard != GUARD_NONE && config_middleware_has(m, i))
+		if (t->guard == GUARD_NONE || !config_middleware_has(m, i))
+			continue;
+		m->digests[i] = first_with(lists, m, t->kind)->digests[i];
+		if (m->digests[i] == 0)
 			m->digests[i] = (t->digest ? t->digest(c, m)
 						   : config_digest_of("%s", t->key.name)) |
 					1;
@@ -77,24 +94,26 @@ void config_prepare_protection(struct config_reader *r, const config_setting_t *
 	struct config_listener *all = arena_array(c->arena, c->n_listeners, sizeof(*all));
 	struct config_index *conditions = arena_alloc(c->arena, sizeof(*conditions));
 	struct claims *claims = c->discovery.socket ? claims_new(c->arena) : NULL;
-	const struct server_set *servers = NULL;
+	const struct server_set *servers = server_sets_new(c, r->scratch);
+	struct config_index lists = {.arena = r->scratch};
 
 	conditions->arena = c->arena;
 	for (struct config_middleware *m = c->middleware; m; m = m->next)
-		digest_guards(c, m);
+		digest_guards(c, m, &lists);
 	for (size_t i = 0; i < c->n_listeners; i++) {
 		struct config_protection *p = arena_alloc(c->arena, sizeof(*p));
 		struct config_listener *l = &all[i];
 
 		*l = c->listeners[i];
-		*p = (struct config_protection){.conditions = conditions, .claims = claims};
+		*p = (struct config_protection){
+			.conditions = conditions, .claims = claims, .servers = servers};
 		l->protection = p;
 		l->allow_digest = config_digest_networks(l->allow, l->n_allow);
 		l->deny_digest = config_digest_networks(l->deny, l->n_deny);
 		if (l->mode != MODE_HTTP)
 			continue;
 		list_routes(c, l, conditions, claims);
-		p->rewrites = rewrites_new(r, l, &servers);
+		p->rewrites = rewrites_new(r, l, servers);
 		if (p->rewrites)
 			p->refused = rewrites_list_refused(r,
 				config_setting_get_member(config_element(listeners, i), "routes"),

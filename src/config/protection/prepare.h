@@ -11,6 +11,8 @@
 struct config_protection {
 	const struct config_index *conditions; /* see config_route_with_condition() */
 	const struct claims *claims;	       /* of the whole file; NULL without discovery */
+	const struct server_set
+		*servers; /* by backend, including those that `nodes` keeps elsewhere */
 	const struct rewrites *rewrites;       /* NULL: no rewritten path can reach a guard */
 	const struct refused_rewrite *refused; /* a list, for the problem rewrite_refused */
 };

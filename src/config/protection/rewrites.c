@@ -428,7 +428,7 @@ static void index_moved(struct rewrites *w, int host)
 }
 
 const struct rewrites *rewrites_new(
-	struct config_reader *r, const struct config_listener *l, const struct server_set **servers)
+	struct config_reader *r, const struct config_listener *l, const struct server_set *servers)
 {
 	struct arena *arena = r->config->arena;
 	bool has_guard = false, has_rewrite = false;
@@ -444,10 +444,8 @@ const struct rewrites *rewrites_new(
 	reaches = arena_array(arena, l->n_routes, sizeof(*reaches));
 	for (size_t i = 0; i < l->n_routes; i++)
 		list_reaches(arena, l, &l->routes[i], &reaches[i]);
-	if (!*servers)
-		*servers = server_sets_new(r->config, r->scratch);
 	w = arena_alloc(arena, sizeof(*w));
-	*w = (struct rewrites){l, reaches, *servers, r->config->n_backends, added_by(arena, l),
+	*w = (struct rewrites){l, reaches, servers, r->config->n_backends, added_by(arena, l),
 		.paths.arena = arena, .moved.arena = arena};
 	for (int host = 0; host < (int)l->n_hosts; host++)
 		index_paths(w, host);

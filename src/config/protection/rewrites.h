@@ -55,10 +55,9 @@ struct rewrites {
 	size_t longest_moved;
 };
 
-/* Returns NULL if the listener lacks rewrites or guarded routes. `servers` caches the result of
- * server_sets_new(). */
-const struct rewrites *rewrites_new(struct config_reader *r, const struct config_listener *l,
-	const struct server_set **servers);
+/* Returns NULL if the listener lacks rewrites or guarded routes. */
+const struct rewrites *rewrites_new(
+	struct config_reader *r, const struct config_listener *l, const struct server_set *servers);
 
 /* Returns the path that a route's servers get for a plain path, in `arena`. Sets *ret_missed as
  * rewritten_evades_guard() needs it. */

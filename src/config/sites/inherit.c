@@ -1,6 +1,6 @@
 #include "config/sites/inherit.h"
 
-#include "config/middleware/internal.h"
+#include "config/middleware/group.h"
 #include "config/routing/any_case.h"
 #include "config/users.h"
 #include "http/field.h"

@@ -1,5 +1,6 @@
 #include "explain/doors/doors.h"
 
+#include "config/protection/prepare.h"
 #include "config/routing/addr_set.h"
 #include "explain/doors/internal.h"
 
@@ -114,7 +115,7 @@ static void search(void *arg)
 	}
 	if (!has_guard)
 		return;
-	s->servers = server_sets_new(s->config, s->scratch);
+	s->servers = s->config->listeners[0].protection->servers;
 	for (struct way w = {0}; doors_next(s->config, &w) && doors_spend(s, WORK_LOOK);)
 		doors_find_bypasses(s, w);
 	doors_find_forgeries(s);

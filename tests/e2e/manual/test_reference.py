@@ -40,11 +40,11 @@ def check(sample_files):
 
 
 def load_errors(check, files):
-    """Returns "" if one of the files loads and none of its settings is ignored. Otherwise returns the messages."""
+    """Returns "" if one of the files loads without an ignored setting or an open door. Otherwise returns the messages."""
     errors = []
     for text in files:
         result = check(text)
-        if result.returncode == 0 and "has no effect" not in result.stderr:
+        if result.returncode == 0 and not re.search("has no effect|open door", result.stderr):
             return ""
         errors.append(f"{text}\n{result.stderr}")
     return "\n".join(errors) or "no group in the reference has all of these keys"

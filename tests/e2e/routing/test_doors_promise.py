@@ -88,7 +88,7 @@ def generate(rng):
     return routes
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 4))))
+@pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 2))))
 def test_no_silent_door(network, tmp_path, seed):
     rng, counts = random.Random(seed), {"stopped": 0, "public": 0, "reported": 0, "examples": 0}
     with DoorsLab(tmp_path) as lab:

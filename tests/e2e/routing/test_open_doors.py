@@ -92,6 +92,10 @@ def test_entry_below_a_guarded_entry(lab):
     assert door.line == 5 and lab.replay(door, BOB).status == 200
 
 
+def test_site_on_another_node(lab):
+    assert len(lab.load(*(site + ' nodes = "other";' for site in DOORS["second name"][:2]))) == 1
+
+
 def test_other_listener(lab):
     door, = lab.load("SITE PASSWORD APP", http="routes = " + entries("SITE APP"))
     assert "http://" in door.text and lab.replay(door).status == 200

@@ -53,7 +53,7 @@ static const char *fix_of(const struct pair *p, enum detour detour, enum evaded 
 		return "add the same guard on this listener";
 	if (evaded == EVADED_BLOCK && detour == DETOUR_NONE)
 		return arena_printf(
-			s->scratch, "give that block priority = %d", open->priority + 1);
+			s->scratch, "set priority = %d on that block", open->priority + 1);
 	if (strlen(open->path) < strlen(guard->path) || guard->match)
 		return "add that guard to the paths of this site";
 	if (detour == DETOUR_NONE && !open->nesting && !guard->nesting && !is_whole_host(open))

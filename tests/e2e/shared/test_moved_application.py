@@ -38,6 +38,20 @@ def test_the_application_moves_to_and_from_the_owner_of_the_vip(tmp_path):
         assert cluster.owner() is first
 
 
+def test_a_health_route_does_not_undo_a_change_of_guards_or_a_move(tmp_path):
+    def text(home, keys=""):
+        return web(f'{{ host = "www.example.org"; backend = "app"; nodes = ["{home}"]; {keys} }}',
+                   '{ host = "up.example.org"; respond = { healthy_if = ["app"]; }; }'
+                   ) + 'backends = ( { name = "app"; servers = ["127.0.0.1:8080"]; } );'
+
+    with Cluster(tmp_path, 2) as cluster:
+        first, second = cluster.start(2)
+        cluster.move_vip(first)
+        for revision in (text(second), text(first), text(first, 'allow = ["10.0.0.0/8"];')):
+            cluster.must_apply(revision)
+            assert first.get("up")[0] == second.get("up")[0] == 200
+
+
 def test_apply_keeps_a_mistake_from_the_site(tmp_path):
     with Cluster(tmp_path, 2) as cluster:
         first, second = cluster.start(2)

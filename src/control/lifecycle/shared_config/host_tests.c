@@ -324,6 +324,15 @@ static bool sends_unknown_sni(enum host_test test, const struct host_target *t)
 	       (test == HOST_TEST_SERVER && test_request_is_rerouted(t->listener, t->route));
 }
 
+/* Such a route responds with 503 while the listed nodes still have another list or other guards. */
+static bool reports_on_other_nodes(const struct config *c, const struct config_route *r)
+{
+	for (size_t i = 0; r && r->action == ACTION_HEALTH && i < r->respond.n_healthy_if; i++)
+		if (c->backends[r->respond.healthy_if[i]].elsewhere)
+			return true;
+	return false;
+}
+
 bool host_probe_start(const struct shared_config_deps *deps, struct host_probe *p,
 	enum host_test test, const struct host_target *t, unsigned turn, void (*done)(void *arg),
 	void *arg)
@@ -341,7 +350,8 @@ bool host_probe_start(const struct shared_config_deps *deps, struct host_probe *
 	if (turn == 0)
 		earlier.count = 0;
 	host_probe_release(deps, p);
-	if (is_elsewhere(t) || sends_unknown_sni(test, t))
+	if (is_elsewhere(t) || reports_on_other_nodes(deps->process->config, t->route) ||
+		sends_unknown_sni(test, t))
 		return false;
 	if (test == HOST_TEST_SERVER ? !plan_server_test(deps, t, turn, &setup)
 				     : !plan_listener_test(deps, t, &setup))

@@ -10,6 +10,7 @@ import pytest
 from harness import release
 from harness.actors import AEGISLB
 from harness.lab import SLOW, wait_until
+from harness.labs import dashboard_lab, h3_lab
 from harness.labs.forward_lab import A, B, C, CHECKED, Reply, applications, forward_labs, route, routes
 from harness.peers.docker_mock import Docker, container
 
@@ -20,7 +21,7 @@ PAGE = 'error_pages = ( { statuses = [503]; body = "away"; } );'
 @pytest.fixture
 def labs(towns, authority):
     with forward_labs(towns, authority) as make:
-        yield lambda *arguments, **options: make(*arguments, quic="", **options)
+        yield lambda *arguments, **options: make(*arguments, **dict(quic="") | options)
 
 
 def on(*names):
@@ -102,6 +103,14 @@ def test_the_vip_stays_when_the_only_copy_stops(labs):
     lab.start_application(home, A)
     wait_until(lambda: not problems(other), 30, "the recovery")
     assert lab.town.owners() == ["lb-01"] and is_untouched(lab, other)
+
+
+def test_a_balancer_turns_to_the_error_page_after_a_crash(labs):
+    lab = labs("tiers", routes=routes(route(A, on("aegis-02") + PAGE), B)).start()
+    other, home = lab.nodes
+    home.kill()
+    wait_until(lambda: lab.metric(lab.balancer, 'aegislb_backend_servers_usable{backend="nodes"}') == 1, 30, "the loss")
+    assert [lab.settle().get().content for _ in range(2)] == [b"away"] * 2 and is_untouched(lab, other)
 
 
 def test_a_partition_does_not_turn_to_the_copy(labs):
@@ -244,6 +253,50 @@ def test_a_balancer_that_checks_the_site_keeps_the_unlisted_node(labs):
     lab.start()
     wait_until(lambda: lab.balancer.ask("show stat").count("L7OK") == 2, 30, "two passed checks")
     assert is_untouched(lab, lab.nodes[0])
+
+
+def test_guards_that_differ_are_one_problem(labs):
+    lab = labs(routes=routes(route(A, on("lb-02") + 'allow = ["10.0.0.0/8"];'), B))
+    other, home = lab.nodes
+    other.changes["routes"] = routes(route(A, on("lb-02") + 'allow = ["10.10.0.0/16"];'), B)
+    lab.start()
+    await_only_problem(other, "nodes_unavailable", "lb-02: its guards differ")
+    assert lab.get().status == 503 and is_untouched(lab, other)
+
+
+def test_http3_is_forwarded(labs):
+    if not h3_lab.is_built_in():
+        pytest.skip("built without HTTP/3")
+    lab = labs(routes=routes(route(A, on("lb-02")), B), quic="quic = true;").start()
+    other, home = lab.nodes
+    with lab.connect(version=3) as connection:
+        assert connection.ask().result == home.name
+        home.kill()
+        assert connection.ask().status == 503
+    assert is_untouched(lab, other)
+
+
+def test_a_host_with_client_certificates_is_reported(labs, authority):
+    lab = labs(routes=routes(route(A, on("lb-02")), route(B, on("lb-02"))), tls=f"""client_hosts = (
+        {{ host = "{A}"; client_ca = "{authority.pem}"; client_auth = "optional"; }} );""").start()
+    other, home = lab.nodes
+    await_only_problem(other, "nodes_unavailable", "client certificate")
+    assert "cannot forward the requests, because the host asks for a client certificate" in home.log()
+    assert [lab.get().result, lab.get(address=home.address).result, lab.get(B).result] == [503, home.name, home.name]
+    assert is_untouched(lab, other)
+
+
+def test_the_dashboard_of_an_unlisted_node(labs, tmp_path):
+    lab = labs(routes=routes(route(A, on("lb-02")), B)).start()
+    other, home = lab.nodes
+    assert f"web {A} -> a nodes lb-02\n" in other.ask("show routes")
+    with dashboard_lab.chromium(tmp_path) as browser:
+        browser.open(f"http://{other.address}:8081/")
+        browser.wait("main", "forwarded to lb-02")
+        browser.wait("main", "on 1 other node")
+        home.end()
+        browser.wait("#problems", "lb-02: it is down")
+        assert browser.errors() == []
 
 
 @pytest.mark.parametrize("keys, cluster, kind, text", [

@@ -1,6 +1,6 @@
 // Maps the states of listeners, backends, servers and members to a label and a tone.
 
-import {joined} from "./format.js";
+import {joined, plural} from "./format.js";
 
 const RANKS = {bad: 0, warn: 1, plain: 2, good: 3};
 
@@ -29,10 +29,11 @@ export function toneOf({status, outlier}) {
     return /^(UP|DRAIN)/.test(status) ? "warn" : "plain";
 }
 
-export function backendState({servers}) {
+// `act` also counts the nodes that have the servers of a site whose `nodes` leaves this one out.
+export function backendState({servers, act}) {
     const up = servers.filter(isUp).length, ejected = countOutliers(servers, "ejected"), hung = countOutliers(servers, "hung");
     if (servers.length === 0)
-        return ["no servers", "plain"];
+        return Number(act) > 0 ? [`on ${plural(Number(act), "other node")}`, "good"] : ["no servers", "plain"];
     return [joined(`${up} of ${servers.length} up`, ejected > 0 && `${ejected} ejected`, hung > 0 && `${hung} hung`),
         up === 0 || hung > 0 ? "bad" : up < servers.length || ejected > 0 ? "warn" : "good"];
 }

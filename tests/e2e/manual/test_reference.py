@@ -39,12 +39,12 @@ def check(sample_files):
     return run
 
 
-def load_errors(check, files):
+def load_errors(check, files, unwanted="has no effect|open door"):
     """Returns "" if one of the files loads without an ignored setting or an open door. Otherwise returns the messages."""
     errors = []
     for text in files:
         result = check(text)
-        if result.returncode == 0 and not re.search("has no effect|open door", result.stderr):
+        if result.returncode == 0 and not re.search(unwanted, result.stderr):
             return ""
         errors.append(f"{text}\n{result.stderr}")
     return "\n".join(errors) or "no group in the reference has all of these keys"
@@ -87,7 +87,9 @@ def test_no_group_accepts_an_undocumented_key(check):
 def test_example_of_each_key_loads(check, group):
     for key, entry in GROUPS[group].items():
         assert key in keys_of(entry.example)
-        errors = load_errors(check, in_each_mode(entry.example, group))
+        # One key alone can neither guard its status page nor use its middleware.
+        errors = load_errors(check, in_each_mode(entry.example, group),
+                             "has no effect|open door(?!.*(status page|nothing uses it))")
         assert not errors, errors
 
 

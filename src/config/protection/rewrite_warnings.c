@@ -75,11 +75,26 @@ static bool is_overridden(const struct rewrites *w, const char *start, const str
 	       strlen(r->path) > strlen(g->route->path);
 }
 
+/* Tests whether the path of `inner` lies within that of `outer` in the same way before and after. */
+static bool moves_with(const struct rewrites *w, const struct config_route *inner,
+	const struct config_route *outer)
+{
+	const char *to = w->reaches[inner - w->listener->routes].moved_to;
+	const char *base = w->reaches[outer - w->listener->routes].moved_to;
+
+	return to && base && text_starts(inner->path, outer->path) && text_starts(to, base) &&
+	       text_eq(to + strlen(base), inner->path + strlen(outer->path));
+}
+
 static bool can_be_refused(
 	struct search *s, const struct config_route *open, const struct guarded *g)
 {
 	const struct rewrites *w = s->rewrites;
 
+	/* A prefix that a site passes on to its `paths` takes no request from one to another. */
+	if (config_route_site(open) == config_route_site(g->route) &&
+		(moves_with(w, open, g->route) || moves_with(w, g->route, open)))
+		return false;
 	for (const struct reach *reach = &w->reaches[open - w->listener->routes];
 		reach && reach->is_rewritten; reach = reach->may_miss ? reach->unmatched : NULL)
 		if (rewrites_judge(w, open, reach, g, span_of(NULL, 0)) == REWRITE_REFUSED &&

@@ -85,17 +85,10 @@ static void copy_types(struct arena *arena, struct config_middleware *to,
 {
 	for (size_t i = 0; i < config_n_types; i++) {
 		const struct config_middleware_type *t = config_middleware_types[i];
-		const config_setting_t *own;
 
-		if (!config_middleware_has_key(from, i) || (is_public && public_drops(t)))
-			continue;
-		own = config_member(written, t->key.name);
-		if (!own)
+		if (config_middleware_has_key(from, i) && !(is_public && public_drops(t)) &&
+			!config_member(written, t->key.name))
 			copy_type(arena, to, from, i);
-		for (const struct config_key *k = t->parts; own && k && k->name; k++)
-			if (!config_member(own, k->name))
-				config_copy_key(k, (char *)to + t->key.offset,
-					(const char *)from + t->key.offset);
 	}
 }
 
@@ -221,6 +214,16 @@ static bool is_within(const struct config_route *entry, const struct config_rout
 	return site->all_endings ? http_path_begins(path, base) : http_path_is_under(path, base);
 }
 
+/* Tests whether an entry brings the site's guards back to a part of a public entry. */
+static bool restores_guard(const struct site *s, const struct config_route *entry)
+{
+	for (size_t k = 1; s->routes[0].middleware && !entry->is_public && k < s->n; k++)
+		if (s->routes[k].is_public && s->routes[k].path[0] &&
+			is_within(entry, &s->routes[k]))
+			return true;
+	return false;
+}
+
 static void check_entry(const struct site *s, size_t i)
 {
 	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
@@ -251,7 +254,7 @@ static void complete_site(const struct site *s)
 {
 	for (size_t i = 1; i < s->n; i++) {
 		s->routes[i].nesting = (unsigned)i;
-		if (adds_guard(&s->routes[i]))
+		if (adds_guard(&s->routes[i]) || restores_guard(s, &s->routes[i]))
 			config_route_ignore_case(s->reader, setting_at(s, i), &s->routes[i]);
 		check_entry(s, i);
 		if (s->routes[0].middleware)

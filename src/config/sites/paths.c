@@ -10,6 +10,7 @@
 static const char *const actions[] = {"backend", "servers", "split", "redirect", "respond", NULL};
 static const char *const local_actions[] = {"redirect", "respond", NULL};
 static const char *const path_keys[] = {"path", "path_prefix", NULL};
+static const char *const merged_keys[] = {"headers", "timeouts", NULL};
 static const char *const admission_keys[] = {"auth", "forward_auth", "allow", "challenge", NULL};
 
 static bool is_among(const char *key, const char *const *keys)
@@ -36,6 +37,8 @@ static bool is_middleware_key(const char *key)
 
 static bool takes_copy(const config_setting_t *entry, const char *key)
 {
+	if (is_among(key, merged_keys))
+		return true;
 	if (text_eq(key, "paths") || text_eq(key, "public") || is_middleware_key(key) ||
 		is_among(key, actions))
 		return false;
@@ -85,7 +88,7 @@ static void inherit_keys(
 			tree_copy(r, s, entry);
 		else if (are_groups && text_eq(key, "match"))
 			add_condition(r, own, s);
-		else if (are_groups && text_eq(key, "timeouts"))
+		else if (are_groups && is_among(key, merged_keys))
 			add_missing(r, own, s);
 	}
 }

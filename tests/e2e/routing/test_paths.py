@@ -121,6 +121,20 @@ def test_every_kind_of_key_is_inherited(lab):
     assert len(flat) > 18 and [line.split()[0] for line in flat if line not in nested] == ["pattern"]
 
 
+def test_headers_are_inherited_one_by_one(lab):
+    lab.load("""SITE APP headers = { request_set = { name = "X-A"; value = "$site"; };
+        response_set = ({ name = "X-B"; value = "site"; }); };""" + paths(
+        HOOK, 'path = "/own"; headers = { response_set = { name = "X-B"; value = "own"; }; };'))
+    assert lab.run("-c").stderr.count("sent literally") == 1
+    assert [(r.seen["x-a"], r.headers["x-b"]) for r in map(lab.visit, ("/hook", "/own"))] == [
+        ("$site", "site"), ("$site", "own")]
+
+
+def test_entry_below_a_public_one_covers_other_letter_cases(lab):
+    assert lab.load("SITE APP PASSWORD" + paths('path = "/hook/admin";', HOOK)) == []
+    assert lab.statuses("/hook/x /hook/admin /hook/ADMIN") == [200, 401, 401]
+
+
 def test_entries_stay_within_the_sites_condition_and_path(lab):
     lab.load('SITE APP path = "/app"; match = { client = "100.64.0.0/10"; };' + paths(
         'path = "/app/api"; API', 'match = { all = { method = "POST"; }; }; API'))
@@ -145,6 +159,14 @@ def test_guard_follows_its_regex(lab):
         'path = "/api"; API rewrite = { strip_prefix = "/api"; };')) == []
     assert lab.statuses("/panel /api/admin /api/admin/x /api/x") == [401, 403, 403, 200]
     assert lab.visit("/panel/x", BOB).seen["target"] == "/admin/x"
+
+
+@pytest.mark.parametrize("rewrite", ['rewrite = { add_prefix = "/w"; };',
+                                     'path = "/app"; rewrite = { strip_prefix = "/app"; };'], ids=["add", "strip"])
+def test_inherited_prefix_gets_no_warning(lab, rewrite):
+    lab.load("SITE APP PASSWORD " + rewrite + paths('path = "/app/hook"; PUBLIC', 'path = "/app/admin"; VPN'))
+    assert lab.statuses("/app/hook/x /app/x") + lab.statuses("/app/x /app/admin", BOB) == [200, 401, 200, 403]
+    assert lab.run("-c").stderr == ""
 
 
 def test_mistakes_get_one_error(lab):

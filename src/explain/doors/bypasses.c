@@ -40,11 +40,25 @@ static bool is_whole_host(const struct config_route *r)
 	return !r->path[0] && !r->exact && !r->match;
 }
 
+static bool is_same_site(const struct pair *p)
+{
+	return config_route_site(p->guard.route) == config_route_site(p->open.route);
+}
+
 /* --- reports --- */
+
+static bool lists_hosts_of(const struct config_route *r, const struct config_route *other)
+{
+	for (size_t i = 0; i < other->n_names; i++)
+		if (!route_has_exact_host(r, other->names[i]))
+			return false;
+	return other->n_names > 0 || r->n_names == 0;
+}
 
 static const char *fix_of(const struct pair *p, enum detour detour, enum evaded evaded)
 {
 	const struct config_route *guard = p->guard.route, *open = p->open.route;
+	bool is_narrower = strlen(open->path) < strlen(guard->path);
 	struct search *s = p->search;
 
 	if (detour == DETOUR_REWRITE)
@@ -54,9 +68,17 @@ static const char *fix_of(const struct pair *p, enum detour detour, enum evaded 
 	if (evaded == EVADED_BLOCK && detour == DETOUR_NONE)
 		return arena_printf(
 			s->scratch, "set priority = %d on that block", open->priority + 1);
-	if (strlen(open->path) < strlen(guard->path) || guard->match)
-		return "add that guard to the paths of this site";
-	if (detour == DETOUR_NONE && !open->nesting && !guard->nesting && !is_whole_host(open))
+	if (is_same_site(p) && guard->nesting && is_narrower)
+		return arena_printf(
+			s->scratch, "set priority = %d on that guard", open->priority + 1);
+	if (is_narrower || (guard->match && is_whole_host(open)))
+		return !guard->nesting && lists_hosts_of(open, guard)
+			       ? "move that guard into the paths of this site"
+			       : "add that guard to the paths of this site";
+	if (guard->match && !open->match)
+		return "add a copy of this entry with that match and guard";
+	if (detour == DETOUR_NONE && !open->nesting && !guard->nesting && !guard->match &&
+		!is_whole_host(open) && lists_hosts_of(guard, open))
 		return "move this entry into the paths of that site";
 	return "repeat that guard here";
 }
@@ -68,9 +90,11 @@ static void report(const struct pair *p, enum detour detour, enum evaded evaded)
 		[EVADED_ALLOW] = "allow list",
 		[EVADED_DENY] = "deny list"};
 	struct search *s = p->search;
+	struct way site = {p->open.listener, config_route_site(p->open.route)};
 	/* In `paths`, the mark would also drop the guards that the entry has now. */
-	bool may_mark = !p->open.route->nesting || !doors_is_guard((struct way){p->open.listener,
-							   config_route_site(p->open.route)});
+	bool may_mark =
+		!p->open.route->nesting || !doors_is_guard(site) ||
+		(site.route == p->guard.route && evaded == EVADED_ALLOW && !doors_has_login(site));
 
 	doors_add_visit(s, p->open,
 		arena_printf(s->scratch, "gets past the %s at %s%s; %s%s", names[evaded],
@@ -229,10 +253,18 @@ static const struct config_route *protected_by(const struct pair *p)
 /* A guard for all of a wildcard, or of all names, is a site of its own. */
 static bool is_other_site(const struct pair *p)
 {
+	const struct config_listener *l = p->open.listener;
 	const struct config_route *guard = p->guard.route;
+	const struct config_host *h;
 
-	return is_whole_host(guard) && p->host && !route_has_exact_host(guard, p->host) &&
-	       is_whole_host(config_route_site(p->open.route));
+	if (!is_whole_host(guard) || !p->host || route_has_exact_host(guard, p->host))
+		return false;
+	h = &l->hosts[first_host(l, p->host)];
+	for (size_t i = h->n_routes - h->n_discovered;
+		i-- > 0 && doors_spend(p->search, WORK_LOOK);)
+		if (is_whole_host(&l->routes[h->routes[i]]))
+			return true;
+	return false;
 }
 
 static bool try_detours(const struct pair *p)
@@ -272,7 +304,7 @@ static void try_pair(struct search *s, struct way guard, struct way open, const 
 	uintptr_t id = (uintptr_t)open.route, *key;
 
 	if (guard.route == open.route || !doors_is_guard(guard) || !doors_is_candidate(open) ||
-		!may_meet(&p) ||
+		!may_meet(&p) || (config_route_site(open.route)->is_public && !is_same_site(&p)) ||
 		config_index_find(&s->reported, scope, span_of(&id, sizeof(id))) !=
 			CONFIG_INDEX_NONE)
 		return;

@@ -85,7 +85,9 @@ static bool check_servers(struct search *s, const struct trusted *t, struct way 
 
 static void check_route(struct search *s, struct trusted **by_group, struct way w)
 {
-	for (size_t i = 0; doors_is_candidate(w) && i < config_route_n_backends(w.route); i++)
+	if (!doors_is_candidate(w) || config_route_site(w.route)->is_public)
+		return;
+	for (size_t i = 0; i < config_route_n_backends(w.route); i++)
 		if (check_servers(
 			    s, by_group[s->servers[config_route_backend(w.route, i)].group], w))
 			return;

@@ -109,7 +109,9 @@ def test_no_silent_door(network, tmp_path, seed):
                 for guard in (r for r in routes if taken and r.guard and r.covers(request, taken)):
                     # A login that an entry repeats is reported once, for its site.
                     lines = {(taken.line, r.line) for r in (guard, "BLOCK" not in guard.guard and guard.site) if r}
-                    assert taken.is_public or (guard is not taken.site and lines & reported), (request, taken, guard)
-                    counts["public" if taken.is_public else "reported"] += 1
+                    is_public = taken.is_public or (
+                        taken.site and taken.site.is_public and guard.site is not taken.site)
+                    assert is_public or (guard is not taken.site and lines & reported), (request, taken, guard)
+                    counts["public" if is_public else "reported"] += 1
     print("counts", counts)
     assert counts["stopped"] and counts["examples"]

@@ -41,6 +41,21 @@ DOORS = {
     "identity on another host": ("SITE SSO APP", 'host = "b.example.test"; path = "/hook"; APP', "request_remove"),
     "status page": ('host = "b.example.test"; APP', "SITE respond = { status_page = true; };", "status page"),
 }
+WRITES, TO_API = 'match = { method = "POST"; }; PASSWORD ', 'path = "/api"; API '
+BOTH, LOCKED = 'host = ["a.example.test", "b.example.test"]; ', 'path = "/admin"; PASSWORD '
+# The sites, the advice, and the sites after following it.
+FIXES = {
+    "entry": (["SITE PASSWORD APP", "SITE " + TO_API], "move this entry", ["SITE PASSWORD APP" + paths(TO_API)]),
+    "other hosts": (["SITE PASSWORD APP", BOTH + TO_API], "repeat that guard here",
+                    ["SITE PASSWORD APP", BOTH + TO_API + "PASSWORD"]),
+    "second name": ([ADMIN, BOTH + "APP"], "move that guard into", [BOTH + "APP" + paths(LOCKED)]),
+    "no host": ([LOCKED + "APP", "SITE APP"], "add that guard to", [LOCKED + "APP", "SITE APP" + paths(LOCKED)]),
+    "condition": (["SITE APP" + paths(WRITES, TO_API)], "add a copy of this entry with that match and guard",
+                  ["SITE APP" + paths(WRITES, TO_API, TO_API + WRITES)]),
+    "priority": (["SITE APP" + paths(LOCKED, 'match = { method = "PUT"; }; priority = 2;')], "priority = 3",
+                 ["SITE APP" + paths(LOCKED + "priority = 3;", 'match = { method = "PUT"; }; priority = 2;')]),
+    "block": ([DOTFILES, "SITE APP"], "priority = 1", [DOTFILES + " priority = 1;", "SITE APP"]),
+}
 QUIET = [
     ("SITE APP", ADMIN, 'SITE path = "/api"; API'),
     ("SITE PASSWORD APP", 'SITE path = "/api"; PASSWORD API'),
@@ -85,6 +100,33 @@ def test_door_is_reported_until_it_is_public(lab, name):
 def test_closed_sites_get_no_report(lab):
     for sites in QUIET:
         assert lab.load(*sites) == []
+
+
+def test_path_of_another_site_below_a_guarded_wildcard(lab):
+    sites = 'host = "*.example.test"; PASSWORD APP', 'SITE path = "/api"; API'
+    assert len(lab.load(*sites)) == 1
+    assert lab.load(*sites, "SITE API") == []
+
+
+def test_mark_of_a_site_covers_its_entries(lab):
+    site, upload = 'SITE path = "/a"; PUBLIC VPN APP', 'path = "/a/b/upload"; max_body = 9;'
+    assert lab.load("SITE IDENTITY APP", site + paths(upload)) == []
+    assert lab.statuses("/a/b/upload") == [403]
+    assert len(lab.load(site + paths(upload, 'path = "/a/b"; PASSWORD'))) == 1
+
+
+@pytest.mark.parametrize("name", FIXES)
+def test_printed_fix_closes_the_door(lab, name):
+    before, words, after = FIXES[name]
+    door, = lab.load(*before)
+    assert words in door.text and lab.replay(door).status == 200
+    assert lab.load(*after) == [] and lab.replay(door).status in (401, 403)
+
+
+def test_entry_that_allows_everyone_is_offered_the_mark(lab):
+    entry = paths('path = "/a"; allow = "0.0.0.0/0";')
+    assert "public = true" in lab.load("SITE APP VPN" + entry)[0].text
+    assert "public = true" not in lab.load("SITE APP VPN PASSWORD" + entry)[0].text
 
 
 def test_entry_below_a_guarded_entry(lab):

@@ -1,0 +1,50 @@
+"""An operator applies a guarded site to a pair, first as separate entries and then with `paths`."""
+
+import pytest
+
+from harness.shared_lab import USERS, Cluster, site, web
+
+pytestmark = pytest.mark.real_root
+
+PASSWORD, FILES = 'auth = { users = "users"; };', {"users": USERS}
+
+
+def statuses(node, paths, **options):
+    return [node.get("www", path=path, **options)[0] for path in paths.split()]
+
+
+def test_apply_prints_an_open_door_until_it_is_closed(tmp_path):
+    flat = web(site("www", PASSWORD), site("www", 'path = "/api";'))
+    door = ":4: open door: GET https://www.example.org/api gets past the login at line 3"
+    with Cluster(tmp_path, 2) as cluster:
+        nodes = cluster.start(2)
+        for options in ("--dry-run", ""):
+            output = cluster.must_apply(flat, options, files=FILES)
+            assert output.count(door) == 1, output
+        for node in nodes:
+            assert statuses(node, "/ /api") == [401, 200] and "/api" in node.problems()["open_door"]
+            assert door in node.output("aegislb -c -f /etc/aegislb.conf 2>&1")
+        output = cluster.must_apply(web(site("www", PASSWORD + 'paths = ( { path = "/api"; } );')), files=FILES)
+        assert "open door" not in output
+        for node in nodes:
+            assert statuses(node, "/ /api") == [401, 401] and "open_door" not in node.problems()
+
+
+@pytest.mark.parametrize("nodes", ["", 'nodes = ["lb-02"];'], ids=["stopped", "nodes"])
+def test_forwarded_requests_meet_the_guards_of_their_entry(tmp_path, nodes):
+    keys = PASSWORD + nodes + """paths = (
+        { path = "/admin"; allow = ["100.64.0.0/10"]; }, { path = "/staff"; allow = ["0.0.0.0/0"]; },
+        { match = { path = "/team"; }; deny = ["192.0.2.1"]; },
+        { path = "/api"; servers = ["127.0.0.1:8080"]; }, { path = "/hook"; public = true; } );"""
+    limited = site("limited", nodes + """rate_limit = { requests = 4; per = "24h"; store = "cluster"; };
+        paths = ( { path = "/a"; }, { path = "/b"; public = true; } );""")
+    with Cluster(tmp_path, 2) as cluster:
+        first, second = cluster.start(2)
+        assert "open door" not in cluster.must_apply(web(site("www", keys), limited), files=FILES)
+        first.application.end()
+        for node in (first, second):
+            for path in ("/", "/api", "/staff", "/STAFF/x", "/Team", "/hook"):
+                assert node.get("www", path=path, user="alice") == (200, second.name), path
+            assert statuses(node, "/ /api /STAFF /Team /HOOK /hook") == [401] * 5 + [200]
+            assert statuses(node, "/admin /ADMIN/x", user="alice") == [403, 403]
+        assert [first.get("limited", path=path)[0] for path in ("/a", "/b", "/", "/a", "/b")] == [200] * 4 + [429]

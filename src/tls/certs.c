@@ -139,7 +139,7 @@ const struct cert *certs_for(const struct certs *c, struct span name, enum cert_
 }
 
 /* A client that connects to an IP address sends no SNI name, but neither do some that want the default
- * file. Without a file, the address does not matter, since NAT may have changed it. */
+ * file. Without a file for all hosts, the address does not matter, since NAT may have changed it. */
 static const struct choice *choice_without_name(const struct certs_now *now)
 {
 	const struct certs *c = now->certs;
@@ -154,7 +154,7 @@ static const struct choice *choice_without_name(const struct certs_now *now)
 bool certs_need_address(const struct certs *c)
 {
 	return memcmp(&c->addresses, &c->fallback, sizeof(c->fallback)) != 0 &&
-	       c->list[0]->origin == CERT_FILE;
+	       c->list[0]->origin == CERT_FILE && config_tls_hosts(c->conf, 0).n == 0;
 }
 
 const struct cert *certs_without_name(const struct certs_now *now, enum cert_kind kind)

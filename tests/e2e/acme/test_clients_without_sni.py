@@ -64,3 +64,18 @@ def test_a_proxy_header_names_the_address(start):
     start('accept_proxy = ["127.0.0.9"];')
     for arrives_at, connected_to, name in (OTHER, LISTED, LISTED), (LISTED, OTHER, "a.test"):
         assert names(arrives_at, "127.0.0.9", f"PROXY TCP4 192.0.2.1 {connected_to} 1 443\r\n") == [name]
+
+
+def test_the_file_of_another_site_does_not_hide_the_address_behind_nat(authority, tmp_path):
+    write_certificate(tmp_path / "a.pem", "a.test")
+    program = compile_client(tmp_path)
+    with loopback_namespace() as namespace, Testbed(namespace, authority, tmp_path / "bed", f"""
+            acme = {{ directory = "internal"; }};
+            listeners = ({{ name = "https"; bind = "*:{PORT}"; quic = true; }});
+            sites = ({{ host = "a.test"; certificates = "{tmp_path}/a.pem"; respond = {{}}; }},
+                     {{ host = ["b.test", "{LISTED}"]; respond = {{}}; }});""") as bed:
+        wait_until(lambda: names(LISTED) == [LISTED], 30, "the certificate of the address")
+        assert names(OTHER) == [LISTED]
+        bed.clients += [Http3(program, OTHER, PORT, name=name) for name in ("a.test", "b.test", "")]
+        bed.until(lambda: all(client.ready for client in bed.clients), "the QUIC handshakes")
+        assert [client.subject == FILE_SUBJECT for client in bed.clients] == [True, False, False]

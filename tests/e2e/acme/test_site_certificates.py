@@ -158,3 +158,7 @@ def test_a_pair_shares_the_site_but_not_its_file(tmp_path):
         cluster.must_apply(text.replace(site("www"), site("www", 'certificates = "aegislb/shop.pem";')))
         cluster.context = ssl.create_default_context(cafile=tmp_path / "shop.crt")
         assert {node.get(host)[0] for node in cluster.nodes for host in ("shop", "www")} == {200}
+
+        install(second, "shop.pem", buy(tmp_path, "narrow", "shop"))
+        problem = wait_until(lambda: second.problems().get("shared_incomplete"), 30, "the uncovered host")
+        assert "www.example.org" in problem and "its site's certificates" in problem

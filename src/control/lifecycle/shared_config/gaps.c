@@ -54,9 +54,8 @@ static void count_certificates(const struct shared_config *sc, size_t listener, 
 			add(&count->gaps.others);
 			if (!count->text[0])
 				snprintf(count->text, sizeof(count->text),
-					"no certificate covers %.100s; add one to tls.certificates "
-					"of "
-					"listener %.50s on that node",
+					"no certificate covers %.100s; on that node, add one to "
+					"its site's certificates or to tls.certificates of %.50s",
 					r->names[i], l->name);
 		}
 	}

@@ -89,3 +89,21 @@ def test_local_discovery_uses_the_sites_of_a_revision(tmp_path):
         node.start()
         cluster.must_apply(web())
         wait_until(lambda: node.get("tls") == (200, "lb-01"), 30, "the container")
+
+
+@pytest.mark.parametrize("entrypoint", ['"websecure"', '["web", "websecure"]'])
+def test_a_router_on_web_opens_no_guarded_host(lab, entrypoint):
+    labels = {"middlewares__up__redirectscheme__scheme": "https",
+              "middlewares__vpn__ipallowlist__sourcerange": "10.0.0.0/8"}
+    for name, middleware in ("web", "up"), ("websecure", "vpn"):
+        labels |= {f"routers__{name}__rule": "Host(`app.example.org`)", f"routers__{name}__entrypoints": name,
+                   f"routers__{name}__middlewares": middleware}
+    lab.docker.come("app", APP, **{f"http__{key}": value for key, value in labels.items()})
+    configure(lab, f'sites = ( {{ host = "plain.example.org"; servers = "127.0.0.1:{APP}"; allow = "10.0.0.0/8"; }} );',
+              entrypoint)
+    await_hosts(lab, "tls")
+    assert [lab.visit(f"http://{name}.example.org/", "-k") for name in ("app", "plain")] == [403, 403]
+    assert "# app.example.org: certain addresses\n" in lab.balancer.ask("show routes")
+    problems = lab.balancer.ask("show problems")
+    assert "set its label" not in problems  # that would move the unguarded router to port 443
+    assert ('add "web"' in problems) == (entrypoint == '"websecure"')

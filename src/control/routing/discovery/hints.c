@@ -86,6 +86,15 @@ void hints_note_not_enabled(struct scan *r, const struct container *c)
 		add(r, hint);
 }
 
+/* Tests whether the name means port 80 of `sites`, while containers may use only port 443. */
+static bool is_plain_port_of_sites(const struct config_docker *d, const char *name)
+{
+	for (size_t i = 0; i < d->n_entrypoints; i++)
+		if (text_eq(d->entrypoints[i].alias, "websecure"))
+			return strcasecmp(name, "web") == 0;
+	return false;
+}
+
 void hints_note_entrypoints(struct scan *r, const struct container *c, const char *router_name,
 	const struct traefik_router *router, const char *needed)
 {
@@ -106,7 +115,14 @@ void hints_note_entrypoints(struct scan *r, const struct container *c, const cha
 		if (!is_known)
 			traefik_append(r->arena, &unknown, name);
 	}
-	if (unknown.n > 0)
+	/* Such a router often only redirects and has no guards, so it must not move to port 443. */
+	if (unknown.n == 1 && is_plain_port_of_sites(d, unknown.items[0]))
+		hint.text = arena_printf(r->arena,
+			"router %s is not served on the entry point web: to serve it in plain "
+			"HTTP, add \"web\" to discovery.docker.entrypoint; HTTPS needs a router "
+			"on websecure, and the redirect to it needs none",
+			router_name);
+	else if (unknown.n > 0)
 		hint.text = arena_printf(r->arena,
 			"router %s has the unknown entry point %s: set its label entrypoints to "
 			"%.300s, "

@@ -2,7 +2,8 @@
 
 let writtenNames = new Map();
 
-export const pathOf = ({path, path_type: type}) => type === "exact" ? `${path || "/"} (exact)` : path + (path && type === "prefix" ? "*" : "");
+export const pathOf = ({display_path: path, path_type: type}) =>
+    type === "exact" ? `${path || "/"} (exact)` : path + (path && type === "prefix" ? "*" : "");
 
 const routeTitle = route => `${route.display_hosts[0] || ""}${pathOf(route)}${route.match ? ` if ${route.match}` : ""}`.trim() || route.listener;
 

@@ -162,12 +162,18 @@ static void print_all(const char *mark, const char *prefix, char **texts, size_t
 		fprintf(stderr, "%saegislb: %s%s\n", mark, prefix, texts[i]);
 }
 
-/* Prints the errors and returns NULL if the configuration is invalid. */
-static struct config *load(const char *file, bool is_start, struct config_report *report)
+/* Prints the errors and returns NULL if the configuration is invalid. `channel` is NULL for a check. */
+static struct config *load(
+	const char *file, const struct handoff_channel *channel, struct config_report *report)
 {
-	struct config *c =
-		is_start ? config_load_for_start(file, report) : config_load(file, report);
+	struct config *c;
 
+	if (channel && channel->fd < 0)
+		c = config_load_for_start(file, report);
+	else if (channel && channel->unusable_alerts[0])
+		c = config_load_for_upgrade(file, report);
+	else
+		c = config_load(file, report);
 	print_all(log_error_mark(), "", report->errors, report->n_errors);
 	if (c)
 		doors_find(c, report);
@@ -224,7 +230,7 @@ static int serve(const struct call *call)
 	hold_signals();
 	privilege_forbid_dumps();
 	handoff_channel_open(&channel);
-	c = load(call->file, channel.fd < 0, &report);
+	c = load(call->file, &channel, &report);
 	if (channel.fd < 0)
 		c = check_revision(c, &report);
 	/* The file's own socket is unknown, but a service normally has the default one. */
@@ -243,7 +249,7 @@ static int serve(const struct call *call)
 static struct config *load_and_warn(const char *file)
 {
 	struct config_report report = {0};
-	struct config *c = load(file, false, &report);
+	struct config *c = load(file, NULL, &report);
 
 	print_all("", "warning: ", report.warnings, report.n_warnings);
 	config_report_release(&report);

@@ -554,6 +554,14 @@ struct config *config_load(const char *file, struct config_report *report)
 	return config_load_next(file, NULL, NULL, NULL, report);
 }
 
+struct config *config_load_for_upgrade(const char *file, struct config_report *report)
+{
+	struct request q = {
+		.file = file, .reader.must_serve = true, .shared.from = REVISION_FROM_STATE_DIR};
+
+	return load_or_wait(&q, report);
+}
+
 /* With `may_wait`, the local file may refer to settings of the revision. */
 static struct config *load_without_revision(
 	const char *file, const char *problem, bool may_wait, struct config_report *report)

@@ -17,6 +17,9 @@ enum { CONFIG_SPARE_DESCRIPTORS = 256 };
  * either case. The caller calls config_free() and config_report_release(). */
 struct config *config_load(const char *file, struct config_report *report);
 
+/* Does the same, but an alert target whose files do not load is only a warning. */
+struct config *config_load_for_upgrade(const char *file, struct config_report *report);
+
 /* Loads `file` for a reload, on any thread, and keeps the running revision of a shared file.
  * Changing a setting that needs a restart is an error.
  * `discovered` lists the discovered services; if it is NULL, they are read from state_dir. `served`

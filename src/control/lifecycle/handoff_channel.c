@@ -27,7 +27,10 @@ bool handoff_channel_open(struct handoff_channel *t)
 	if (!text)
 		return false;
 	fd = strtol(text, &end, 10);
+	text = getenv(HANDOFF_ALERTS_ENV);
+	snprintf(t->unusable_alerts, sizeof(t->unusable_alerts), "%s", text ? text : "");
 	unsetenv(HANDOFF_ENV);
+	unsetenv(HANDOFF_ALERTS_ENV);
 	if (*end || fd <= STDERR_FILENO || fcntl((int)fd, F_SETFD, FD_CLOEXEC) < 0)
 		return false;
 	t->fd = (int)fd;
@@ -173,14 +176,33 @@ static bool listen_to(struct handoff_channel *t, char *why, size_t why_size)
 
 /* --- the exchange --- */
 
+static bool keeps_alerts(const struct handoff_channel *t, const struct config_alerts *alerts,
+	char *why, size_t why_size)
+{
+	for (size_t i = 0; i < alerts->n_targets; i++) {
+		const struct config_alert_target *target = &alerts->targets[i];
+		char word[CONFIG_NAME_MAX + 3];
+
+		snprintf(word, sizeof(word), " %s ", target->name);
+		if (target->unusable && !strstr(t->unusable_alerts, word)) {
+			snprintf(why, why_size, "alert target %s needs %s", target->name,
+				target->unusable);
+			return false;
+		}
+	}
+	return true;
+}
+
 bool handoff_channel_receive(
 	struct handoff_channel *t, const struct config *config, char *why, size_t why_size)
 {
-	json_t *hello =
-		json_pack("{s:s,s:i,s:s,s:i}", "type", "hello", "protocol", HANDOFF_PROTOCOL,
-			"version", PACKAGE_VERSION, "cluster_format", HANDOFF_CLUSTER_FORMAT);
+	json_t *hello;
 	int err;
 
+	if (!keeps_alerts(t, &config->alerts, why, why_size))
+		return false;
+	hello = json_pack("{s:s,s:i,s:s,s:i}", "type", "hello", "protocol", HANDOFF_PROTOCOL,
+		"version", PACKAGE_VERSION, "cluster_format", HANDOFF_CLUSTER_FORMAT);
 	if (json_object_update_new(hello, config_restart_settings(config)) < 0) {
 		json_decref(hello);
 		return refuse(why, why_size, "cannot encode the configuration", -ENOMEM);

@@ -17,12 +17,18 @@
 #define CONTROL_LIFECYCLE_HANDOFF_CHANNEL_H
 
 #include "config/config.h"
+#include "config/reader/units.h"
 #include "runtime/sockets/inherited_sockets.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 
 #define HANDOFF_ENV "AEGISLB_TAKEOVER_FD"
+
+/* Names the alert targets whose files the old process lacks, as in " one two ". The new one may lack
+ * them too. It is no message, because the configuration is loaded before "hello". */
+#define HANDOFF_ALERTS_ENV "AEGISLB_UNUSABLE_ALERTS"
+enum { HANDOFF_ALERTS_SIZE = CONFIG_ALERT_TARGETS_MAX * (CONFIG_NAME_MAX + 1) + 2 };
 
 enum { HANDOFF_PROTOCOL = 1, HANDOFF_WAIT_MS = 10000 };
 
@@ -33,14 +39,15 @@ struct handoff_channel {
 	char *membership;    /* the cluster state, or NULL */
 	char *announcements; /* or NULL */
 	size_t membership_n, announcements_n;
+	char unusable_alerts[HANDOFF_ALERTS_SIZE]; /* "" if there are none */
 };
 
-/* Initializes the channel from the environment and removes the variable. Returns whether this
+/* Initializes the channel from the environment and removes the variables. Returns whether this
  * start is an upgrade. */
 bool handoff_channel_open(struct handoff_channel *t);
 void handoff_channel_release(struct handoff_channel *t);
 
-/* Sends "hello", and receives the sockets and the state. */
+/* Sends "hello", and receives the sockets and the state. Fails if an alert target would stop working. */
 bool handoff_channel_receive(
 	struct handoff_channel *t, const struct config *config, char *why, size_t why_size);
 

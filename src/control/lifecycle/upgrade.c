@@ -70,6 +70,7 @@ struct upgrade {
 	struct thread_job spawner;
 	int childs_end, spawn_error;
 	pid_t spawned;
+	char alerts_entry[sizeof(HANDOFF_ALERTS_ENV) + HANDOFF_ALERTS_SIZE]; /* or "" */
 };
 
 /* --- the end of it --- */
@@ -482,19 +483,20 @@ static void raise_ambient_capabilities(void)
 		prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, rights[i], 0, 0);
 }
 
-/* Returns the environment plus the entry that names the handoff descriptor. */
-static char **environment(char *entry)
+/* Returns the environment plus the entry that names the handoff descriptor, and `optional` unless it is "". */
+static char **environment(char *entry, char *optional)
 {
 	size_t n = 0;
 	char **env;
 
 	while (environ[n])
 		n++;
-	env = calloc(n + 2, sizeof(*env));
+	env = calloc(n + 3, sizeof(*env));
 	if (!env)
 		return NULL;
 	memcpy(env, environ, n * sizeof(*env));
 	env[n] = entry;
+	env[n + 1] = optional[0] ? optional : NULL;
 	return env;
 }
 
@@ -530,7 +532,7 @@ static void run_spawn(void *arg)
 	char entry[64], **env;
 
 	snprintf(entry, sizeof(entry), HANDOFF_ENV "=%d", HANDOFF_FD);
-	env = environment(entry);
+	env = environment(entry, u->alerts_entry);
 	u->spawn_error = env ? spawn(u, env) : ENOMEM;
 	free(env);
 	close(u->childs_end);
@@ -562,6 +564,20 @@ static void on_spawned(void *arg)
 		upgrade_cancel(u);
 }
 
+static void list_unusable_alerts(struct upgrade *u)
+{
+	const struct config_alerts *alerts = &u->deps.process->config->alerts;
+
+	u->alerts_entry[0] = '\0';
+	for (size_t i = 0; i < alerts->n_targets; i++) {
+		size_t n = strlen(u->alerts_entry);
+
+		if (alerts->targets[i].unusable)
+			snprintf(u->alerts_entry + n, sizeof(u->alerts_entry) - n, "%s%s ",
+				n == 0 ? HANDOFF_ALERTS_ENV "= " : "", alerts->targets[i].name);
+	}
+}
+
 static int start(struct upgrade *u)
 {
 	static const struct timeval limit = {0, SEND_LIMIT_MS * 1000};
@@ -572,6 +588,7 @@ static int start(struct upgrade *u)
 	u->fd = ends[0];
 	u->childs_end = ends[1];
 	setsockopt(u->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+	list_unusable_alerts(u);
 	err = thread_job_start(&u->spawner);
 	if (err)
 		close(u->childs_end);

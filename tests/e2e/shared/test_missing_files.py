@@ -102,3 +102,21 @@ def test_one_problem_lists_all_missing_files(cluster, first):
     second.output("rm " + " ".join(files))
     second.start()
     await_problem(second, "shared_behind", URL, TOKEN, *files)
+
+
+def test_a_hot_upgrade_needs_only_the_alert_files_that_are_in_use(cluster):
+    cluster.nodes.append(node := Node(cluster, "lb-01"))
+    node.install_certificate()
+    install(node, other := "/etc/aegislb/other.url", cluster.api.url)
+    alerts = ALERTS.replace("} );", f'}}, {{ type = "webhook"; url_file = "{other}"; }} );')
+    node.output("cat >/etc/aegislb.conf; systemctl restart aegislb", 'user = "aegislb";\n' + web() + alerts)
+    node.output("aegisctl upgrade")
+    await_problem(node, "alert_files_missing", URL, TOKEN)
+    refused = node.run(f"chown root {other}; aegisctl upgrade 2>&1")
+    assert refused.returncode == 1 and other in refused.stdout
+
+    install(node, URL, cluster.api.url)
+    install(node, TOKEN, "s3cret")
+    wait_until(lambda: "alert_files_missing" not in node.problems(), 30, "the secrets")
+    assert node.run(f"chown aegislb {other}; rm {URL}; aegisctl upgrade").returncode == 1
+    assert node.mark() == "base"

@@ -208,12 +208,21 @@ static void write_field(struct visit *v, const struct config_condition *c)
 	}
 }
 
+/* Tests whether chance has a part in meeting a condition, which may be NULL. */
+static bool varies(const struct config_condition *c)
+{
+	for (size_t i = 0; c && i < c->n_children; i++)
+		if (c->kind != CONDITION_ALL || varies(&c->children[i]))
+			return true;
+	return c && c->regex;
+}
+
 bool visit_make(struct visit *v, const struct visit_plan *plan, unsigned attempt)
 {
 	static const char *const endings[] = {"", "/x", "x"};
 	const struct config_route *const *routes = plan->routes;
-	bool has_choices =
-		plan->n_avoided > 0 || routes[0]->match || (routes[1] && routes[1]->match);
+	bool has_choices = plan->n_avoided > 0 || varies(routes[0]->match) ||
+			   (routes[1] && varies(routes[1]->match));
 
 	if (attempt >= (has_choices ? VISIT_ATTEMPTS : 3))
 		return false;

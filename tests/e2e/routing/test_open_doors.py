@@ -160,6 +160,10 @@ def test_unused_login(lab):
     assert lab.load('SITE APP middleware = "all";', top=top) == []
 
 
+def test_many_conditions_stay_within_the_limit(lab):
+    assert lab.load(*(f'SITE match = {{ path = "/p{i}"; }}; APP' + " VPN" * (i % 2) for i in range(300))) == []
+
+
 def test_many_sites(lab):
     sites = [f'host = "s{i}.example.test"; APP VPN' + paths('path = "/a"; PASSWORD', 'path = "/b"; PUBLIC')
              for i in range(1000)]

@@ -21,7 +21,7 @@ struct pair {
 	struct addr client;
 };
 
-static bool has_host(const struct config_route *r, const char *pattern)
+bool doors_has_host(const struct config_route *r, const char *pattern)
 {
 	for (size_t i = 0; pattern && i < r->n_names; i++)
 		if (precedence_host_covers(r->names[i], pattern))
@@ -29,7 +29,7 @@ static bool has_host(const struct config_route *r, const char *pattern)
 	return r->n_names == 0;
 }
 
-static int first_host(const struct config_listener *l, const char *pattern)
+int doors_first_host(const struct config_listener *l, const char *pattern)
 {
 	/* As a name, a wildcard matches itself and the less specific ones. */
 	return hostmatch_find(l->match, span_str(pattern ? pattern : ""));
@@ -106,7 +106,7 @@ static void report(const struct pair *p, enum detour detour, enum evaded evaded)
 
 /* --- trying requests --- */
 
-static const struct reach *reach_of(struct way w)
+const struct reach *doors_reach_of(struct way w)
 {
 	const struct rewrites *all = w.listener->protection->rewrites;
 	const struct reach *reach = all ? &all->reaches[w.route - w.listener->routes] : NULL;
@@ -126,7 +126,7 @@ static bool is_refused_after_rewrite(struct search *s, struct way w)
 	struct rewritten_limits limits;
 	unsigned missed;
 
-	if (!reach_of(w))
+	if (!doors_reach_of(w))
 		return false;
 	request.path = span_str(
 		rewrites_apply(s->scratch, w.listener, w.route, s->visit->target, &missed));
@@ -159,7 +159,7 @@ static bool try_same_path(const struct pair *p, const char *host, enum detour de
 
 		if (!visit_matches(v, p->guard.listener, p->guard.route) ||
 			!visit_matches(v, p->open.listener, p->open.route) ||
-			(detour != DETOUR_NAME && !has_host(p->guard.route, v->host)))
+			(detour != DETOUR_NAME && !doors_has_host(p->guard.route, v->host)))
 			continue;
 		taken = visit_route(v, p->open.listener, &plan);
 		if (taken == p->guard.route) /* their order is the same for all requests */
@@ -214,7 +214,7 @@ static bool try_rewrites(const struct pair *p)
 		.client = p->client,
 		.routes = {p->guard.route, p->open.route},
 		.keeps_path = true};
-	const struct reach *open = reach_of(p->open), *guard = reach_of(p->guard);
+	const struct reach *open = doors_reach_of(p->open), *guard = doors_reach_of(p->guard);
 	struct search *s = p->search;
 
 	/* A rewrite to a fixed path publishes that path on purpose. */
@@ -238,7 +238,7 @@ static const struct config_route *protected_by(const struct pair *p)
 
 	if (!config_route_refuses(guard))
 		return guard;
-	for (int at = first_host(l, p->host); at >= 0; at = l->hosts[at].next)
+	for (int at = doors_first_host(l, p->host); at >= 0; at = l->hosts[at].next)
 		for (size_t i = 0; i < l->hosts[at].n_routes && doors_spend(p->search, WORK_LOOK);
 			i++) {
 			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
@@ -259,7 +259,7 @@ static bool is_other_site(const struct pair *p)
 
 	if (!is_whole_host(guard) || !p->host || route_has_exact_host(guard, p->host))
 		return false;
-	h = &l->hosts[first_host(l, p->host)];
+	h = &l->hosts[doors_first_host(l, p->host)];
 	for (size_t i = h->n_routes - h->n_discovered;
 		i-- > 0 && doors_spend(p->search, WORK_LOOK);)
 		if (is_whole_host(&l->routes[h->routes[i]]))
@@ -282,7 +282,7 @@ static bool try_detours(const struct pair *p)
 	for (size_t i = 0; has_same_servers && (i == 0 || i < open->n_names); i++) {
 		const char *other = open->n_names > 0 ? open->names[i] : NULL;
 
-		if (!has_host(guard, other) && try_same_path(p, other, DETOUR_NAME))
+		if (!doors_has_host(guard, other) && try_same_path(p, other, DETOUR_NAME))
 			return true;
 	}
 	return has_same_servers && guard->action == ACTION_BACKEND && try_rewrites(p);
@@ -293,11 +293,11 @@ static bool may_meet(const struct pair *p)
 	const char *a = p->guard.route->path, *b = p->open.route->path;
 
 	return strncasecmp(a, b, strnlen(a, strlen(b))) == 0 ||
-	       ((reach_of(p->guard) || reach_of(p->open)) &&
+	       ((doors_reach_of(p->guard) || doors_reach_of(p->open)) &&
 		       doors_share_servers(p->search, p->guard.route, p->open.route));
 }
 
-static void try_pair(struct search *s, struct way guard, struct way open, const char *host)
+void doors_try_pair(struct search *s, struct way guard, struct way open, const char *host)
 {
 	struct pair p = {.search = s, .guard = guard, .open = open, .host = host};
 	size_t scope = (uintptr_t)guard.route;
@@ -314,52 +314,4 @@ static void try_pair(struct search *s, struct way guard, struct way open, const 
 	key = arena_alloc(s->scratch, sizeof(*key));
 	*key = id;
 	config_index_add(&s->reported, scope, span_of(key, sizeof(*key)), 0);
-}
-
-/* Pairs a route with the configured routes of host `at`. The routes of a less specific host never get to
- * this one by themselves, so `both_ways` also takes them as the guard. */
-static void try_host(
-	struct search *s, struct way w, const char *host, const struct config_listener *l, int at)
-{
-	const struct config_host *h = &l->hosts[at];
-	bool both_ways = l != w.listener || at != first_host(l, host);
-
-	if (!both_ways && !doors_is_guard(w))
-		return;
-	for (size_t i = 0; i < h->n_routes - h->n_discovered && doors_spend(s, WORK_LOOK); i++) {
-		struct way other = {l, &l->routes[h->routes[i]]};
-
-		try_pair(s, w, other, host);
-		if (both_ways && doors_is_guard(other) && has_host(other.route, host))
-			try_pair(s, other, w, host);
-	}
-}
-
-/* "example.org" and "www.example.org" are one site, even in separate entries. */
-static void try_www(struct search *s, struct way w, const char *host)
-{
-	char buf[HOSTNAME_SIZE + 4];
-	int at;
-
-	snprintf(buf, sizeof(buf), "www.%s", host);
-	at = first_host(w.listener, text_starts(host, "www.") ? host + 4 : buf);
-	if (at >= 0 && host[0] != '*')
-		try_host(s, w, host, w.listener, at);
-}
-
-void doors_find_bypasses(struct search *s, struct way w)
-{
-	const struct config *c = s->config;
-
-	for (size_t i = 0; i == 0 || i < w.route->n_names; i++) {
-		const char *host = w.route->n_names > 0 ? w.route->names[i] : NULL;
-
-		for (const struct config_listener *l = c->listeners;
-			l < c->listeners + c->n_listeners; l++)
-			for (int at = l->mode == MODE_HTTP ? first_host(l, host) : -1; at >= 0;
-				at = l->hosts[at].next)
-				try_host(s, w, host, l, at);
-		if (host && doors_is_guard(w))
-			try_www(s, w, host);
-	}
 }

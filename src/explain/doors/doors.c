@@ -135,7 +135,7 @@ void doors_find(struct config *c, struct config_report *report)
 {
 	struct search s = {.config = c, .report = report, .last = &c->open_doors};
 
-	s.scratch = s.reported.arena = arena_try_new();
+	s.scratch = s.reported.arena = s.routes.arena = arena_try_new();
 	if (!s.scratch || !arena_try(c->arena, search_with_scratch, &s) || !s.is_complete)
 		config_report_warn(report, "out of memory while looking for open doors");
 	arena_free(s.scratch);

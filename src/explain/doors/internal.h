@@ -13,7 +13,7 @@ struct search {
 	struct arena *scratch;
 	struct config_report *report;
 	const struct server_set *servers; /* by backend */
-	struct config_index reported;
+	struct config_index reported, routes;
 	const struct open_door **last;
 	size_t n_doors, work;
 	bool is_complete;    /* memory has sufficed */
@@ -84,6 +84,18 @@ enum evaded doors_evaded(struct way guard, struct way open, const struct addr *c
 bool doors_find_evader(struct way guard, struct way open, struct addr *ret);
 
 /* --- bypasses.c --- */
+
+/* In these, a NULL pattern stands for any name. */
+bool doors_has_host(const struct config_route *r, const char *pattern);
+int doors_first_host(const struct config_listener *l, const char *pattern);
+
+/* Returns NULL unless the route rewrites paths on a listener with guards. */
+const struct reach *doors_reach_of(struct way w);
+
+/* Lists `open` once if it takes a request that `guard` is meant for. Both serve the pattern `host`. */
+void doors_try_pair(struct search *s, struct way guard, struct way open, const char *host);
+
+/* --- pairs.c --- */
 
 /* Lists the routes that take requests which the guard of another is meant for. */
 void doors_find_bypasses(struct search *s, struct way w);

@@ -164,6 +164,12 @@ def test_many_conditions_stay_within_the_limit(lab):
     assert lab.load(*(f'SITE match = {{ path = "/p{i}"; }}; APP' + " VPN" * (i % 2) for i in range(300))) == []
 
 
+def test_many_paths_of_one_host(lab):
+    routes = [f'SITE path = "/c{i}/"; VPN backend = "app";' for i in range(5000)]
+    door, = lab.load(*routes, 'SITE path = "/c4999/x"; APP', top='backends = ({ name = "app"; APP });')
+    assert "/c4999/x " in door.text
+
+
 def test_many_sites(lab):
     sites = [f'host = "s{i}.example.test"; APP VPN' + paths('path = "/a"; PASSWORD', 'path = "/b"; PUBLIC')
              for i in range(1000)]

@@ -128,8 +128,8 @@ static void show_http(struct command *cmd, const struct config_listener *l)
 
 		do {
 			textbuf_fmt(cmd->out, "%s %s%s%s", l->name,
-				route->n_names > 0 ? route->names[n] : "(any name)",
-				routes_shown_path(route), route_ending(route));
+				route->n_names > 0 ? route->names[n] : "(any name)", route->path,
+				route_ending(route));
 			if (route->priority != 0)
 				textbuf_fmt(cmd->out, " priority %d", route->priority);
 			if (route->match)

@@ -28,7 +28,7 @@ static const struct entry {
 	{MAIN, "diagnose --check [NAME]", "list problems; exit 2 on a fault", "--check"},
 	{MAIN, "show failures [HOST]", "list recent failed requests and their causes", "--json"},
 	{MAIN, "explain NAME[/PATH]", "show how a request is routed", "'a.example/ method=POST'"},
-	{MORE, "show routes", "list each listener's routes", "--json"},
+	{MORE, "show routes", "list the routes, and who may enter each host", "--json"},
 	{MORE, "show trace FILTER [for TIME]", "follow a client, host or backend", "web for 5m"},
 	{MORE, "show errors [LISTENER]", "list recently refused handshakes and requests", "https"},
 	{MORE, "show sess [ID]", "list open connections", "--json"},

@@ -44,7 +44,8 @@ static void check_config(const struct config *c)
 	BUG_ON(!out);
 	BUG_ON(c->workers == 0);
 	for (size_t i = 0; i < c->n_backends; i++)
-		BUG_ON(!c->backends[i].name || c->backends[i].n_servers == 0);
+		BUG_ON(!c->backends[i].name ||
+			(c->backends[i].n_servers == 0 && !c->backends[i].elsewhere));
 	explain_name(c, "a.example", out);
 	explain_name(c, "", out);
 	BUG_ON(!config_print(c, out));

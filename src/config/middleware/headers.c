@@ -177,7 +177,6 @@ static void explain_response(
 const struct config_middleware_type config_response_headers_type = {
 	.order = 110,
 	.key = CONFIG_KEY_OWN("headers", config_middleware, headers, read_headers),
-	.parts = headers_keys,
 	.second = &config_request_headers_type,
 	.is_on = edits_response,
 	.explain = explain_response,

@@ -32,8 +32,6 @@ struct config_middleware_type {
 	struct config_key key; /* fills the settings; nameless in a `second` type */
 	size_t settings_size; /* of the type's own struct; 0: they are in struct config_middleware */
 	const struct config_middleware_type *second; /* another type that this key configures */
-	/* Optional. The keys of its group, if an entry of `paths` inherits them one by one. */
-	const struct config_key *parts;
 	enum config_guard guard;
 	enum announced_guard kind; /* optional; names the guard in messages */
 	bool reroutes; /* changes the target or source of a response, so `show routes` lists it */

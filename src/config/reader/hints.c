@@ -45,6 +45,8 @@ static const struct {
 	{"tls", " certificates acme ",
 		"this group is for TLS to the servers; set the key on the site itself, or in the "
 		"listener's tls group"},
+	{"certificates", " chain ca cabundle bundle intermediate intermediates fullchain ",
+		"append the intermediate certificates to the certificate's file"},
 	{"servers", " tls ssl ", "set tls on the backend"},
 
 	{"", " frontend frontends entrypoints listen ", "use \"listeners\""},

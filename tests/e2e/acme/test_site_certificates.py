@@ -91,6 +91,11 @@ def test_a_mistake_gets_one_message_at_its_place(check, text, status, message):
     assert result[0] == status and re.fullmatch(message, result[1]), result
 
 
+def test_a_separate_chain_is_explained(check):
+    status, messages = check(sites(site("shop", 'certificates = { certificate = "shop.pem"; chain = "ca.crt"; };')))
+    assert status == 78 and "append the intermediate certificates" in messages
+
+
 def test_a_site_certificate_in_tls_points_to_certificates(check):
     tls = 'tls = { certificate = "shop.crt"; key = "shop.secret"; };'
     text = sites(site("shop", tls))

@@ -2,6 +2,7 @@
 
 #include "config/middleware/group.h"
 #include "config/routing/any_case.h"
+#include "config/schema/hosts.h"
 #include "config/users.h"
 #include "http/field.h"
 #include "http/path.h"
@@ -49,6 +50,7 @@ static void use_first(const struct site *s, size_t i, const struct config_middle
 			"expands to more than %d middleware", CONFIG_USES_MAX);
 	m->uses = all;
 	m->n_uses = n;
+	m->protects |= used->protects;
 }
 
 /* --- copying settings --- */
@@ -79,17 +81,16 @@ static void copy_type(struct arena *arena, struct config_middleware *to,
 		users_use(to->auth.users);
 }
 
-/* Copies the keys that the group `written`, which may be NULL, does not have. */
-static void copy_types(struct arena *arena, struct config_middleware *to,
-	const struct config_middleware *from, const config_setting_t *written, bool is_public)
+/* Copies a type to the group of entry i, unless the entry has, sets or drops it. */
+static void inherit_type(const struct site *s, size_t i, struct config_middleware *to,
+	const struct config_middleware *from, size_t type)
 {
-	for (size_t i = 0; i < config_n_types; i++) {
-		const struct config_middleware_type *t = config_middleware_types[i];
+	const struct config_middleware_type *t = config_middleware_types[type];
 
-		if (config_middleware_has_key(from, i) && !(is_public && public_drops(t)) &&
-			!config_member(written, t->key.name))
-			copy_type(arena, to, from, i);
-	}
+	if (config_middleware_has_key(from, type) && !config_middleware_has_key(to, type) &&
+		!config_member(setting_at(s, i), t->key.name) &&
+		!(s->routes[i].is_public && public_drops(t)))
+		copy_type(s->reader->arena, to, from, type);
 }
 
 /* Returns what remains of a named group on a public entry. */
@@ -100,33 +101,38 @@ static const struct config_middleware *opened(const struct site *s,
 	struct config_middleware *rest;
 	bool has_dropped = false;
 
-	/* If the listener or the entry uses it too, a copy would count each request twice. */
+	/* If the listener or the entry has it already, a copy would count each request twice. */
 	for (size_t i = config_middleware_chain(s->listener, entry, chain); i-- > 0;)
-		if (chain[i] == named)
-			return named;
+		if (text_eq(chain[i]->limit.name, named->name))
+			return chain[i];
 	for (size_t i = 0; i < config_n_types; i++)
 		has_dropped |=
 			public_drops(config_middleware_types[i]) && config_middleware_has(named, i);
 	if (!has_dropped && !named->protects)
 		return named;
 	rest = config_middleware_new(s->reader);
-	copy_types(s->reader->arena, rest, named, NULL, true);
+	for (size_t i = 0; i < config_n_types; i++)
+		if (config_middleware_has_key(named, i) &&
+			!public_drops(config_middleware_types[i]))
+			copy_type(s->reader->arena, rest, named, i);
 	rest->limit.name = named->name;
 	return rest;
+}
+
+static void inherit_named(const struct site *s, size_t i, const struct config_middleware *named)
+{
+	use_first(s, i, s->routes[i].is_public ? opened(s, &s->routes[i], named) : named);
 }
 
 static void inherit_middleware(const struct site *s, size_t i)
 {
 	const struct config_middleware *of_site = s->routes[0].middleware;
-	struct config_route *entry = &s->routes[i];
-	struct config_middleware *m = group_of(s->reader, entry);
+	struct config_middleware *m = group_of(s->reader, &s->routes[i]);
 
-	copy_types(s->reader->arena, m, of_site, setting_at(s, i), entry->is_public);
+	for (size_t k = 0; k < config_n_types; k++)
+		inherit_type(s, i, m, of_site, k);
 	for (size_t k = of_site->n_uses; k-- > 0;)
-		use_first(s, i,
-			entry->is_public ? opened(s, entry, of_site->uses[k]) : of_site->uses[k]);
-	for (size_t k = 0; k < m->n_uses; k++)
-		m->protects |= m->uses[k]->protects;
+		inherit_named(s, i, of_site->uses[k]);
 }
 
 /* --- identity headers --- */
@@ -224,6 +230,17 @@ static bool restores_guard(const struct site *s, const struct config_route *entr
 	return false;
 }
 
+/* A block such as "*.env" is meant for the whole site, but any entry with a path would outrank it. */
+static void raise_block(const struct site *s, size_t i)
+{
+	const config_setting_t *priority = config_member(setting_at(s, i), "priority");
+	struct config_route *entry = &s->routes[i];
+
+	if (config_route_refuses(entry) && entry->match &&
+		(!priority || config_note(s->reader, priority)->origin))
+		entry->priority++;
+}
+
 static void check_entry(const struct site *s, size_t i)
 {
 	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
@@ -250,12 +267,63 @@ static void check_entry(const struct site *s, size_t i)
 				s->listener->name);
 }
 
+static bool is_narrower(const struct config_route *a, const struct config_route *b)
+{
+	return precedence_compare(
+		       (struct precedence){a->path, config_route_reach(a), a->match != NULL},
+		       (struct precedence){b->path, config_route_reach(b), b->match != NULL}) < 0;
+}
+
+/* Returns the narrowest entry with a guard that all requests of entry i match too, or 0. */
+static size_t guard_above(const struct site *s, size_t i)
+{
+	size_t found = 0;
+
+	for (size_t k = 1; k < s->n; k++) {
+		const struct config_route *r = &s->routes[k];
+
+		if (r->middleware && r->middleware->protects && !r->match &&
+			is_within(&s->routes[i], r) && is_narrower(&s->routes[i], r) &&
+			(found == 0 || is_narrower(r, &s->routes[found])))
+			found = k;
+	}
+	return found;
+}
+
+/* Otherwise an entry for /admin/upload would open a part of /admin. `written` has each entry's group as it
+ * was read, so that the order of the entries does not matter. */
+static void keep_guards_above(
+	const struct site *s, size_t i, const struct config_middleware *written)
+{
+	struct config_route *entry = &s->routes[i];
+
+	for (size_t at = guard_above(s, i); at > 0; at = guard_above(s, at)) {
+		struct config_middleware *m = group_of(s->reader, entry);
+		const struct config_middleware *from = &written[at];
+
+		for (size_t k = 0; k < config_n_types; k++)
+			if (config_middleware_types[k]->guard == GUARD_ACCESS)
+				inherit_type(s, i, m, from, k);
+		for (size_t k = from->n_uses; k-- > 0;)
+			if (from->uses[k]->protects)
+				inherit_named(s, i, from->uses[k]);
+	}
+}
+
 static void complete_site(const struct site *s)
 {
+	struct config_middleware *written = arena_array(s->reader->scratch, s->n, sizeof(*written));
+
+	for (size_t i = 1; i < s->n; i++)
+		if (s->routes[i].middleware)
+			written[i] = *s->routes[i].middleware;
+	for (size_t i = 1; i < s->n; i++)
+		keep_guards_above(s, i, written);
 	for (size_t i = 1; i < s->n; i++) {
 		s->routes[i].nesting = (unsigned)i;
 		if (adds_guard(&s->routes[i]) || restores_guard(s, &s->routes[i]))
 			config_route_ignore_case(s->reader, setting_at(s, i), &s->routes[i]);
+		raise_block(s, i);
 		check_entry(s, i);
 		if (s->routes[0].middleware)
 			inherit_middleware(s, i);

@@ -112,7 +112,7 @@ def test_mark_of_a_site_covers_its_entries(lab):
     site, upload = 'SITE path = "/a"; PUBLIC VPN APP', 'path = "/a/b/upload"; max_body = 9;'
     assert lab.load("SITE IDENTITY APP", site + paths(upload)) == []
     assert lab.statuses("/a/b/upload") == [403]
-    assert len(lab.load(site + paths(upload, 'path = "/a/b"; PASSWORD'))) == 1
+    assert len(lab.load(site + paths(upload, WRITES))) == 1
 
 
 @pytest.mark.parametrize("name", FIXES)
@@ -129,8 +129,8 @@ def test_entry_that_allows_everyone_is_offered_the_mark(lab):
     assert "public = true" not in lab.load("SITE APP VPN PASSWORD" + entry)[0].text
 
 
-def test_entry_below_a_guarded_entry(lab):
-    door, = lab.load("SITE APP PASSWORD" + paths('path = "/admin"; VPN', 'path = "/admin/upload"; max_body = 9;'))
+def test_entry_beside_a_guard_with_a_condition(lab):
+    door, = lab.load("SITE APP PASSWORD" + paths('match = { method = "PUT"; }; VPN', 'path = "/up"; max_body = 9;'))
     assert door.line == 5 and lab.replay(door, BOB).status == 200
 
 

@@ -153,6 +153,26 @@ def test_guards_cover_other_letter_cases(lab, others):
     assert set(lab.statuses("/ADMINS /AXB /CC /E/x")) == {200}
 
 
+@pytest.mark.parametrize("order", [1, -1])
+def test_entry_keeps_the_guards_of_the_entries_above_it(lab, order):
+    assert lab.load('SITE APP allow = "0.0.0.0/1";' + paths(*[
+        'path = "/a"; VPN deny = "100.64.9.9";', 'path = "/a/b"; middleware = "staff"; allow = "100.64.0.0/16";',
+        'path = "/a/b/c"; API', 'path = "/a"; match = { method = "POST"; }; API', 'path = "/ab"; API',
+        'path = "/a/b/logo"; PUBLIC'][::order]), top='middleware = ({ name = "staff"; PASSWORD });') == []
+    assert lab.statuses("/a/b/c /a /ab", BOB, "10.0.0.1", method="POST") == [403, 403, 200]
+    assert lab.statuses("/a/b/c /a", BOB, "100.65.0.1", method="POST") == [403, 200]
+    assert lab.statuses("/a/b/c", client=INSIDER) + lab.statuses("/a/b/c", BOB, INSIDER) == [401, 200]
+    assert lab.statuses("/a/b/logo") + lab.statuses("/a/b/logo /a/b/c", BOB, "100.64.9.9") == [200, 403, 403]
+
+
+def test_block_by_condition_covers_the_other_entries(lab):
+    block = 'match = { path_regex = "/[.]git"; }; BLOCK'
+    assert lab.load("SITE APP" + paths('path = "/api"; API', HOOK, block)) == []
+    assert lab.statuses("/.git /api/.git /hook/.git /api") == [403, 403, 403, 200]
+    lab.load("SITE APP" + paths(HOOK, block + " priority = 0;"))
+    assert lab.statuses("/.git /hook/.git") == [403, 200]
+
+
 def test_guard_follows_its_regex(lab):
     assert lab.load("SITE APP" + paths(
         'path = "/panel"; API PASSWORD rewrite = { regex = "^/panel(.*)"; replacement = "/admin$1"; };',

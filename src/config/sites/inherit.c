@@ -2,28 +2,13 @@
 
 #include "config/middleware/group.h"
 #include "config/routing/any_case.h"
-#include "config/schema/hosts.h"
+#include "config/sites/entries.h"
 #include "config/users.h"
 #include "http/field.h"
-#include "http/path.h"
 
 #include <string.h>
 
 enum { IDENTITY_HEADERS_MAX = 256 };
-
-/* A site and its entries. */
-struct site {
-	struct config_reader *reader;
-	const struct config_listener *listener;
-	const config_setting_t *list;
-	struct config_route *routes; /* the site's own comes first */
-	size_t at, n;		     /* their place in `list` */
-};
-
-static const config_setting_t *setting_at(const struct site *s, size_t i)
-{
-	return config_element(s->list, s->at + i);
-}
 
 /* Returns the route's own group, and creates it if necessary. */
 static struct config_middleware *group_of(struct config_reader *r, struct config_route *route)
@@ -46,7 +31,7 @@ static void use_first(const struct site *s, size_t i, const struct config_middle
 		if (m->uses[k] != used)
 			all[n++] = m->uses[k];
 	if (n > CONFIG_USES_MAX)
-		return config_error(s->reader, setting_at(s, i),
+		return config_error(s->reader, site_setting(s, i),
 			"expands to more than %d middleware", CONFIG_USES_MAX);
 	m->uses = all;
 	m->n_uses = n;
@@ -88,7 +73,7 @@ static void inherit_type(const struct site *s, size_t i, struct config_middlewar
 	const struct config_middleware_type *t = config_middleware_types[type];
 
 	if (config_middleware_has_key(from, type) && !config_middleware_has_key(to, type) &&
-		!config_member(setting_at(s, i), t->key.name) &&
+		!config_member(site_setting(s, i), t->key.name) &&
 		!(s->routes[i].is_public && public_drops(t)))
 		copy_type(s->reader->arena, to, from, type);
 }
@@ -150,7 +135,7 @@ static void add_name(const struct site *s, struct names *names, const char *name
 	if (names->n < IDENTITY_HEADERS_MAX)
 		names->all[names->n++] = name;
 	else
-		config_error(s->reader, setting_at(s, 0), "has more than %d identity headers",
+		config_error(s->reader, site_setting(s, 0), "has more than %d identity headers",
 			IDENTITY_HEADERS_MAX);
 }
 
@@ -211,83 +196,36 @@ static bool adds_guard(const struct config_route *entry)
 	return config_route_refuses(entry);
 }
 
-static bool is_within(const struct config_route *entry, const struct config_route *site)
-{
-	struct span path = span_str(entry->path), base = span_str(site->path);
-
-	if (site->exact)
-		return entry->exact && span_eq(path, base);
-	return site->all_endings ? http_path_begins(path, base) : http_path_is_under(path, base);
-}
-
-/* Tests whether an entry brings the site's guards back to a part of a public entry. */
+/* Tests whether an entry may bring guards back to a part of a public entry. */
 static bool restores_guard(const struct site *s, const struct config_route *entry)
 {
-	for (size_t k = 1; s->routes[0].middleware && !entry->is_public && k < s->n; k++)
+	for (size_t k = 1; !entry->is_public && k < s->n; k++)
 		if (s->routes[k].is_public && s->routes[k].path[0] &&
-			is_within(entry, &s->routes[k]))
+			site_is_within(entry, &s->routes[k]))
 			return true;
 	return false;
 }
 
-/* A block such as "*.env" is meant for the whole site, but any entry with a path would outrank it. */
+/* A block such as "*.env" is meant for the whole site, but any entry with a path would outrank it. On a
+ * wildcard, a higher priority would also take the requests of other sites. */
 static void raise_block(const struct site *s, size_t i)
 {
-	const config_setting_t *priority = config_member(setting_at(s, i), "priority");
 	struct config_route *entry = &s->routes[i];
+	bool has_exact_hosts = entry->n_names > 0;
 
-	if (config_route_refuses(entry) && entry->match &&
-		(!priority || config_note(s->reader, priority)->origin))
+	for (size_t k = 0; k < entry->n_names; k++)
+		has_exact_hosts &= entry->names[k][0] != '*';
+	if (config_route_refuses(entry) && has_exact_hosts && site_entry_sets(s, i, "match") &&
+		!site_entry_sets(s, i, "priority"))
 		entry->priority++;
 }
 
-static void check_entry(const struct site *s, size_t i)
+static bool uses(const struct config_middleware *m, const struct config_middleware *named)
 {
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
-	const struct config_route *entry = &s->routes[i];
-	const config_setting_t *at = setting_at(s, i);
-	const config_setting_t *path =
-		config_member(at, entry->all_endings ? "path_prefix" : "path");
-
-	if (!is_within(entry, s->routes))
-		config_error(s->reader, path ? path : at,
-			"is outside the site's path; write the full path");
-	for (size_t k = 1; entry->any_case && k < s->n; k++)
-		if (strcasecmp(entry->path, s->routes[k].path) == 0 &&
-			strcmp(entry->path, s->routes[k].path) != 0)
-			config_error(s->reader, setting_at(s, k),
-				"differs only in letter case from the entry at line %d, whose "
-				"guard covers both",
-				entry->line);
-	for (size_t k = config_middleware_chain(s->listener, NULL, chain); k-- > 0;)
-		if (entry->is_public && config_has_login(chain[k]))
-			config_warning(s->reader, config_member(at, "public"),
-				"does not drop the login of listener %s; move that login to the "
-				"sites",
-				s->listener->name);
-}
-
-static bool is_narrower(const struct config_route *a, const struct config_route *b)
-{
-	return precedence_compare(
-		       (struct precedence){a->path, config_route_reach(a), a->match != NULL},
-		       (struct precedence){b->path, config_route_reach(b), b->match != NULL}) < 0;
-}
-
-/* Returns the narrowest entry with a guard that all requests of entry i match too, or 0. */
-static size_t guard_above(const struct site *s, size_t i)
-{
-	size_t found = 0;
-
-	for (size_t k = 1; k < s->n; k++) {
-		const struct config_route *r = &s->routes[k];
-
-		if (r->middleware && r->middleware->protects && !r->match &&
-			is_within(&s->routes[i], r) && is_narrower(&s->routes[i], r) &&
-			(found == 0 || is_narrower(r, &s->routes[found])))
-			found = k;
-	}
-	return found;
+	for (size_t i = 0; i < m->n_uses; i++)
+		if (m->uses[i] == named)
+			return true;
+	return false;
 }
 
 /* Otherwise an entry for /admin/upload would open a part of /admin. `written` has each entry's group as it
@@ -297,15 +235,19 @@ static void keep_guards_above(
 {
 	struct config_route *entry = &s->routes[i];
 
-	for (size_t at = guard_above(s, i); at > 0; at = guard_above(s, at)) {
-		struct config_middleware *m = group_of(s->reader, entry);
+	for (size_t at = site_entry_above(s, i); at > 0; at = site_entry_above(s, at)) {
 		const struct config_middleware *from = &written[at];
+		struct config_middleware *m;
 
+		/* The guards of a public entry replace the site's, and only for that entry. */
+		if (!from->protects || s->routes[at].is_public)
+			continue;
+		m = group_of(s->reader, entry);
 		for (size_t k = 0; k < config_n_types; k++)
 			if (config_middleware_types[k]->guard == GUARD_ACCESS)
 				inherit_type(s, i, m, from, k);
 		for (size_t k = from->n_uses; k-- > 0;)
-			if (from->uses[k]->protects)
+			if (from->uses[k]->protects && !uses(m, from->uses[k]))
 				inherit_named(s, i, from->uses[k]);
 	}
 }
@@ -314,20 +256,20 @@ static void complete_site(const struct site *s)
 {
 	struct config_middleware *written = arena_array(s->reader->scratch, s->n, sizeof(*written));
 
-	for (size_t i = 1; i < s->n; i++)
-		if (s->routes[i].middleware)
-			written[i] = *s->routes[i].middleware;
-	for (size_t i = 1; i < s->n; i++)
-		keep_guards_above(s, i, written);
 	for (size_t i = 1; i < s->n; i++) {
 		s->routes[i].nesting = (unsigned)i;
+		if (s->routes[i].middleware)
+			written[i] = *s->routes[i].middleware;
 		if (adds_guard(&s->routes[i]) || restores_guard(s, &s->routes[i]))
-			config_route_ignore_case(s->reader, setting_at(s, i), &s->routes[i]);
+			config_route_ignore_case(s->reader, site_setting(s, i), &s->routes[i]);
 		raise_block(s, i);
-		check_entry(s, i);
+	}
+	for (size_t i = 1; i < s->n; i++) {
+		keep_guards_above(s, i, written);
 		if (s->routes[0].middleware)
 			inherit_middleware(s, i);
 	}
+	site_check_entries(s);
 	protect_identity(s);
 }
 
@@ -337,7 +279,7 @@ void config_inherit_from_sites(struct config_reader *r, const config_setting_t *
 	for (struct site s = {r, l, list, routes, 0, 0}; s.at < l->n_routes; s.at += s.n) {
 		s.routes = routes + s.at;
 		s.n = 1;
-		while (s.at + s.n < l->n_routes && config_site_of(setting_at(&s, s.n)))
+		while (s.at + s.n < l->n_routes && config_site_of(site_setting(&s, s.n)))
 			s.n++;
 		if (s.n > 1)
 			complete_site(&s);

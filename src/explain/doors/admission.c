@@ -91,6 +91,12 @@ static bool has_part(const struct config_middleware *m, enum part part)
 	return has[part];
 }
 
+/* Two files that are equal now can come to differ without a reload. */
+static bool have_same_users(const struct config_auth *a, const struct config_auth *b)
+{
+	return text_eq(a->file, b->file) && users_digest(a->users) == users_digest(b->users);
+}
+
 /* Tests whether the route has the same login as `m`, or the very same list. */
 static bool includes(struct way w, const struct config_middleware *m, enum part part)
 {
@@ -100,8 +106,7 @@ static bool includes(struct way w, const struct config_middleware *m, enum part 
 		const struct config_middleware *own = c.all[i];
 
 		if (has_part(own, part) &&
-			(part == PART_AUTH ? users_digest(own->auth.users) ==
-						     users_digest(m->auth.users)
+			(part == PART_AUTH ? have_same_users(&own->auth, &m->auth)
 				: part == PART_FORWARD_AUTH
 					? text_eq(own->forward_auth.url, m->forward_auth.url)
 				: part == PART_ALLOW ? own->allow == m->allow

@@ -134,6 +134,11 @@ def test_entry_beside_a_guard_with_a_condition(lab):
     assert door.line == 5 and lab.replay(door, BOB).status == 200
 
 
+def test_two_user_files_differ_even_while_they_are_equal(lab):
+    (lab.folder / "admins").write_text((lab.folder / "users").read_text())
+    assert len(lab.load('path = "/admin"; auth = { users = "admins"; }; APP', "SITE PASSWORD APP")) == 1
+
+
 def test_site_on_another_node(lab):
     assert len(lab.load(*(site + ' nodes = "other";' for site in DOORS["second name"][:2]))) == 1
 

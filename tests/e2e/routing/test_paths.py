@@ -173,6 +173,30 @@ def test_block_by_condition_covers_the_other_entries(lab):
     assert lab.statuses("/.git /hook/.git") == [403, 200]
 
 
+@pytest.mark.parametrize("sites, targets, statuses", [
+    (['SITE APP match = { method = "GET"; };' + paths('path = "/a"; VPN', 'path = "/a/b";', 'path = "/c"; BLOCK',
+                                                      'path = "/c/d"; PUBLIC')], "/a/b /c/d", [403, 200]),
+    (["SITE APP VPN" + paths(HOOK + ' allow = "198.51.100.0/24";', 'path = "/hook/a";')], "/hook /hook/a", [200, 403]),
+    (["SITE APP" + paths('path = "/a"; VPN', 'path = "/A/b";')], "/A/b", [403]),
+    (['host = "*.example.test"; API' + paths('match = { path = "/a"; }; BLOCK'), "SITE APP"], "/a", [200]),
+    (["SITE APP" + paths(*(f'path = "{path}"; middleware = ["limit", "staff"];' for path in ("/a", "/a/b")))],
+     "/a/b " * 4, [401, 401, 401, 429]),
+], ids=["condition of the site", "public entry", "letter case", "other site", "order of middleware"])
+def test_reach_of_an_entrys_guard(lab, sites, targets, statuses):
+    lab.load(*sites, top="middleware = " + entries(f'name = "limit"; {DAILY}', 'name = "staff"; PASSWORD'))
+    assert lab.statuses(targets) == statuses
+
+
+@pytest.mark.parametrize("first, second, message, fix, application", [
+    ('match = { path_regex = "/[.]"; }; BLOCK', 'path = "/.a/b";', "set priority = 1", "priority = 1; PUBLIC", "APP"),
+    ('path = "/.a"; API', 'path = "/.a/b";', "goes to the site's servers", "API", "API")])
+def test_surprising_entry_gets_a_warning(lab, first, second, message, fix, application):
+    checked = lab.check("SITE APP" + paths(first, second))
+    assert checked.returncode == 0 and ":5: sites[0].paths[1]: " in checked.stderr and message in checked.stderr
+    lab.load("SITE APP" + paths(first, second + fix))
+    assert lab.run("-c").stderr == "" and lab.visit("/.a/b").seen["application"] == application
+
+
 def test_guard_follows_its_regex(lab):
     assert lab.load("SITE APP" + paths(
         'path = "/panel"; API PASSWORD rewrite = { regex = "^/panel(.*)"; replacement = "/admin$1"; };',

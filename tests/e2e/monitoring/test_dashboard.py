@@ -375,7 +375,7 @@ def test_the_overview_and_show_routes_say_who_may_enter(site, browser, monkeypat
     exceptions = ["except /(hidden): everyone", "except /my_api: everyone",
                   "except /admin: login and certain addresses", f'except if query "q" is "{HOSTILE}": everyone']
     assert "\n#   ".join(["# wiki.test: login", *exceptions]) in routes
-    assert "t0ps3cret" not in routes[routes.index("# "):] + request("access", "GET").text
+    assert "t0ps3cret" not in routes[routes.index("# wiki.test: login"):] + request("access", "GET").text
     assert "wiki.test/t0ps3cret -> " in routes  # as released
     assert '"path":"/t0ps3cret"' in request("routes", "GET").text  # as released
     for size in dict(width=1280), PHONE:

@@ -37,7 +37,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	json_t *list = parse(span_of(data, size));
 	struct containers *c = containers_read(list,
 		&(struct config_docker){
-			.entrypoints = {{"websecure", MODE_HTTP, size % 2}}, .n_entrypoints = 1},
+			.entrypoints = {{.name = "websecure", .mode = MODE_HTTP, .tls = size % 2}},
+			.n_entrypoints = 1},
 		"127.0.0.1");
 	config_t parsed;
 

@@ -40,7 +40,7 @@ def check(sample_files):
 
 
 def load_errors(check, files, unwanted="has no effect|open door"):
-    """Returns "" if one of the files loads without an ignored setting or an open door. Otherwise returns the messages."""
+    """Returns "" if one of the files loads without an ignored setting or an open door. Else returns the messages."""
     errors = []
     for text in files:
         result = check(text)

@@ -37,7 +37,8 @@ static struct containers *read(json_t *first, ...)
 	va_end(ap);
 	c = containers_read(list,
 		&(struct config_docker){
-			.entrypoints = {{"websecure", MODE_HTTP, true}}, .n_entrypoints = 1},
+			.entrypoints = {{.name = "websecure", .mode = MODE_HTTP, .tls = true}},
+			.n_entrypoints = 1},
 		"127.0.0.1");
 	json_decref(list); /* the result must not borrow from the list */
 	cr_assert(c);

@@ -19,7 +19,8 @@ static struct containers *read_list(const char *state, bool auto_remove)
 				strcmp(state, "running") == 0 ? json_boolean(auto_remove) : NULL));
 	c = containers_read(list,
 		&(struct config_docker){
-			.entrypoints = {{"websecure", MODE_HTTP, true}}, .n_entrypoints = 1},
+			.entrypoints = {{.name = "websecure", .mode = MODE_HTTP, .tls = true}},
+			.n_entrypoints = 1},
 		"127.0.0.1");
 	json_decref(list);
 	cr_assert(c);

@@ -164,7 +164,12 @@ void config_paths_complete_action(struct config_reader *r, config_setting_t *ent
 	const config_setting_t *site = config_site_of(entry);
 	config_setting_t *sticky = config_member(entry, "sticky");
 	config_setting_t *cookie = config_member(sticky, "cookie");
+	const config_setting_t *health = config_member(entry, "health");
 
+	if (config_member(health, "path") && config_note(r, health)->origin)
+		config_warning(r, entry,
+			"has its own servers, but inherits the site's health.path, and they go "
+			"down if they lack that page; set health here");
 	/* Two backends with one cookie would overwrite each other's choice of a server. */
 	if (cookie && config_note(r, sticky)->origin && config_setting_get_string(cookie))
 		config_setting_set_string(cookie,

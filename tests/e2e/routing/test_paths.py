@@ -197,6 +197,14 @@ def test_surprising_entry_gets_a_warning(lab, first, second, message, fix, appli
     assert lab.run("-c").stderr == "" and lab.visit("/.a/b").seen["application"] == application
 
 
+def test_check_page_that_other_servers_inherit_gets_a_warning(lab):
+    site = 'SITE APP health = { type = "http"; path = "/healthz"; };'
+    checked = lab.check(site + paths('path = "/api"; API'))
+    assert checked.returncode == 0 and "sites[0].paths[0]: has its own servers, but" in checked.stderr
+    assert lab.check(site + paths('path = "/api"; API health = { type = "tcp"; };', HOOK)).stderr == ""
+    assert lab.check('SITE APP health = { interval = "9s"; };' + paths('path = "/api"; API')).stderr == ""
+
+
 def test_guard_follows_its_regex(lab):
     assert lab.load("SITE APP" + paths(
         'path = "/panel"; API PASSWORD rewrite = { regex = "^/panel(.*)"; replacement = "/admin$1"; };',

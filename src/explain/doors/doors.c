@@ -32,8 +32,11 @@ static void check_unused(struct search *s)
 {
 	struct config_index used = {.arena = s->scratch};
 	const struct config *c = s->config;
+	bool has_containers = false;
 
-	if (c->discovery.socket) /* a container that is not running may use it */
+	for (size_t i = 0; i < c->n_listeners; i++)
+		has_containers |= c->listeners[i].n_discovered > 0;
+	if (c->discovery.socket && !has_containers) /* their labels are not known yet */
 		return;
 	for (const struct config_middleware *m = c->middleware; m; m = m->next)
 		if (!m->name)
@@ -44,10 +47,15 @@ static void check_unused(struct search *s)
 			doors_add(s, m->place, NULL,
 				arena_printf(s->scratch,
 					"no request meets the %s of middleware \"%s\", because "
-					"nothing uses it; add middleware = [\"%s\"] to a site, or "
-					"delete it",
+					"nothing uses it on this node; add middleware = [\"%s\"] "
+					"to a site%s",
 					config_has_login(m) ? "login" : "allow list", m->name,
-					m->name));
+					m->name,
+					has_containers ? arena_printf(s->scratch,
+								 ", or %s@file to a container's "
+								 "middlewares label",
+								 m->name)
+						       : ""));
 }
 
 /* --- lists that see only a proxy --- */

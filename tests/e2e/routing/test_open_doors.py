@@ -3,6 +3,8 @@
 import pytest
 
 from harness.doors_lab import BOB, TUNNEL, DoorsLab, entries, paths
+from harness.lab import wait_until
+from harness.peers.docker_mock import Docker
 
 ADMIN = 'SITE path = "/admin"; PASSWORD APP'
 STRIP = 'SITE path = "/api"; rewrite = { strip_prefix = "/api"; }; APP'
@@ -167,6 +169,20 @@ def test_unused_login(lab):
 
 def test_many_conditions_stay_within_the_limit(lab):
     assert lab.load(*(f'SITE match = {{ path = "/p{i}"; }}; APP' + " VPN" * (i % 2) for i in range(300))) == []
+
+
+def test_login_that_no_container_uses(lab):
+    docker = Docker(lab.folder / "docker.sock")
+    lab.callback(docker.end)
+    assert lab.load("SITE APP", top=f"""middleware = ({{ name = "staff"; PASSWORD }});
+        discovery = {{ docker = {{ socket = "{docker.path}"; entrypoint = "https"; }}; }};""") == []
+    wait_until(lambda: docker.listeners, 30, "the event stream")
+    docker.come("b", lab.api.port, http__routers__b__rule="Host(`b.example.test`)")
+    notice, = wait_until(lab.notices, 15, "the notice")
+    assert "staff@file" in notice["text"]
+    docker.come("c", lab.api.port, http__routers__c__rule="Host(`c.example.test`)",
+                http__routers__c__middlewares="staff@file")
+    wait_until(lambda: not lab.notices(), 30, "the notice to end")
 
 
 def test_many_paths_of_one_host(lab):

@@ -162,6 +162,18 @@ static void print_all(const char *mark, const char *prefix, char **texts, size_t
 		fprintf(stderr, "%saegislb: %s%s\n", mark, prefix, texts[i]);
 }
 
+/* As with other errors, a node starts without a stored revision that has one, so that it can receive another. */
+static struct config *load_for_start(const char *file, struct config_report *report)
+{
+	struct config *c = config_load_for_start(file, report);
+	bool has_revision = c && c->shared && c->shared->bytes.n > 0;
+
+	c = doors_check(c, report);
+	if (c || !has_revision)
+		return c;
+	return doors_check(config_load_without_revision(file, report->errors[0], report), report);
+}
+
 /* Prints the errors and returns NULL if the configuration is invalid. `channel` is NULL for a check. */
 static struct config *load(
 	const char *file, const struct handoff_channel *channel, struct config_report *report)
@@ -169,14 +181,12 @@ static struct config *load(
 	struct config *c;
 
 	if (channel && channel->fd < 0)
-		c = config_load_for_start(file, report);
+		c = load_for_start(file, report);
 	else if (channel && channel->unusable_alerts[0])
-		c = config_load_for_upgrade(file, report);
+		c = doors_check(config_load_for_upgrade(file, report), report);
 	else
-		c = config_load(file, report);
+		c = doors_check(config_load(file, report), report);
 	print_all(log_error_mark(), "", report->errors, report->n_errors);
-	if (c)
-		doors_find(c, report);
 	return c;
 }
 

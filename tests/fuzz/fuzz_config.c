@@ -69,11 +69,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	close(fd);
 	BUG_ON((c == NULL) != (report.n_errors > 0));
 	if (c)
-		doors_find(c, &report);
+		check_config(c);
+	c = doors_check(c, &report);
+	BUG_ON((c == NULL) != (report.n_errors > 0));
 	check_texts(report.errors, report.n_errors);
 	check_texts(report.warnings, report.n_warnings);
-	if (c)
-		check_config(c);
 	config_report_release(&report);
 	config_free(c);
 	return 0;

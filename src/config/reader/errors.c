@@ -165,15 +165,30 @@ void config_errors_report(struct config_errors *e, struct config_report *ret)
 	*e = (struct config_errors){0};
 }
 
-void config_report_warn(struct config_report *r, const char *text)
+static void append_text(char ***texts, size_t *n, const char *text)
 {
-	char **all = realloc(r->warnings, (r->n_warnings + 1) * sizeof(*all));
+	char **all = realloc(*texts, (*n + 1) * sizeof(*all));
 
 	if (!all)
 		return;
-	r->warnings = all;
-	all[r->n_warnings] = escaped_copy(text);
-	r->n_warnings += all[r->n_warnings] != NULL;
+	*texts = all;
+	all[*n] = escaped_copy(text);
+	*n += all[*n] != NULL;
+}
+
+void config_report_warn(struct config_report *r, const char *text)
+{
+	append_text(&r->warnings, &r->n_warnings, text);
+}
+
+void config_report_fail(struct config_report *r, const char *text)
+{
+	if (r->errors != no_memory)
+		append_text(&r->errors, &r->n_errors, text);
+	if (r->n_errors > 0)
+		return;
+	config_report_release(r);
+	*r = (struct config_report){.errors = no_memory, .n_errors = 1};
 }
 
 static void release_texts(char **texts, size_t n)

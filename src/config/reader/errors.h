@@ -48,6 +48,9 @@ void config_errors_report(struct config_errors *e, struct config_report *ret);
 /* Appends a warning, with its control bytes escaped. It is lost if memory runs out. */
 void config_report_warn(struct config_report *r, const char *text);
 
+/* Appends an error in the same way. The report has at least one afterwards. */
+void config_report_fail(struct config_report *r, const char *text);
+
 void config_report_release(struct config_report *r);
 
 #endif

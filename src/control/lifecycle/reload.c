@@ -259,9 +259,12 @@ static void read_file(void *arg)
 	else
 		b->config = config_load_next(
 			b->running->file, b->running, b->certs, b->discovered, &b->report);
+	if (b->revision || !b->same_file)
+		b->config = doors_check(b->config, &b->report);
+	else if (b->config)
+		doors_find(b->config, &b->report);
 	if (!b->config)
 		return;
-	doors_find(b->config, &b->report);
 	log_check(&b->config->log, b->log_error, sizeof(b->log_error));
 	if (b->needs_acme_file && b->config->acme.directory)
 		acme_read_file(b->running->state_dir, &b->acme_file);

@@ -45,7 +45,34 @@ static bool is_same_site(const struct pair *p)
 	return config_route_site(p->guard.route) == config_route_site(p->open.route);
 }
 
+/* A guard for all of a wildcard, or of all names, is a site of its own. */
+static bool is_other_site(const struct pair *p, const struct config_route *guard)
+{
+	const struct config_listener *l = p->open.listener;
+	const struct config_host *h;
+
+	if (!is_whole_host(guard) || !p->host || route_has_exact_host(guard, p->host))
+		return false;
+	h = &l->hosts[doors_first_host(l, p->host)];
+	for (size_t i = h->n_routes - h->n_discovered;
+		i-- > 0 && doors_spend(p->search, WORK_LOOK);)
+		if (is_whole_host(&l->routes[h->routes[i]]))
+			return true;
+	return false;
+}
+
 /* --- reports --- */
+
+/* Another application below a wildcard is no part of the wildcard's site. */
+static bool leads_into_paths(const struct pair *p, enum detour detour)
+{
+	const struct config_route *site = config_route_site(p->guard.route);
+
+	return doors_has_paths(p->guard) &&
+	       (detour != DETOUR_NONE || is_same_site(p) || !is_other_site(p, site) ||
+		       doors_share_servers(p->search, site, p->open.route) ||
+		       doors_share_servers(p->search, p->guard.route, p->open.route));
+}
 
 static bool lists_hosts_of(const struct config_route *r, const struct config_route *other)
 {
@@ -90,18 +117,12 @@ static void report(const struct pair *p, enum detour detour, enum evaded evaded)
 		[EVADED_ALLOW] = "allow list",
 		[EVADED_DENY] = "deny list"};
 	struct search *s = p->search;
-	struct way site = {p->open.listener, config_route_site(p->open.route)};
-	/* In `paths`, the mark would also drop the guards that the entry has now. */
-	bool may_mark =
-		!p->open.route->nesting || !doors_is_guard(site) ||
-		(site.route == p->guard.route && evaded == EVADED_ALLOW && !doors_has_login(site));
 
-	doors_add_visit(s, p->open,
+	doors_add_visit(s, p->open, leads_into_paths(p, detour),
 		arena_printf(s->scratch, "gets past the %s at %s%s; %s%s", names[evaded],
 			doors_line(s, p->guard.route, p->open.route),
 			detour == DETOUR_NONE ? "" : " to the same servers",
-			fix_of(p, detour, evaded),
-			may_mark ? ", or set public = true here if this is intended" : ""));
+			fix_of(p, detour, evaded), doors_mark_advice(p->open)));
 }
 
 /* --- trying requests --- */
@@ -250,23 +271,6 @@ static const struct config_route *protected_by(const struct pair *p)
 	return guard;
 }
 
-/* A guard for all of a wildcard, or of all names, is a site of its own. */
-static bool is_other_site(const struct pair *p)
-{
-	const struct config_listener *l = p->open.listener;
-	const struct config_route *guard = p->guard.route;
-	const struct config_host *h;
-
-	if (!is_whole_host(guard) || !p->host || route_has_exact_host(guard, p->host))
-		return false;
-	h = &l->hosts[doors_first_host(l, p->host)];
-	for (size_t i = h->n_routes - h->n_discovered;
-		i-- > 0 && doors_spend(p->search, WORK_LOOK);)
-		if (is_whole_host(&l->routes[h->routes[i]]))
-			return true;
-	return false;
-}
-
 static bool try_detours(const struct pair *p)
 {
 	const struct config_route *guard = p->guard.route, *open = p->open.route;
@@ -277,7 +281,8 @@ static bool try_detours(const struct pair *p)
 		return has_same_servers &&
 		       !doors_listener_is_closed(p->open.listener, visit_host(p->host, name)) &&
 		       try_same_path(p, p->host, DETOUR_LISTENER);
-	if ((has_same_servers || !is_other_site(p)) && try_same_path(p, p->host, DETOUR_NONE))
+	if ((has_same_servers || !is_other_site(p, guard)) &&
+		try_same_path(p, p->host, DETOUR_NONE))
 		return true;
 	for (size_t i = 0; has_same_servers && (i == 0 || i < open->n_names); i++) {
 		const char *other = open->n_names > 0 ? open->names[i] : NULL;

@@ -1,5 +1,6 @@
 #include "explain/doors/doors.h"
 
+#include "config/load.h"
 #include "config/protection/prepare.h"
 #include "config/routing/addr_set.h"
 #include "explain/doors/internal.h"
@@ -17,7 +18,7 @@ static void check_status_page(struct search *s, struct way w)
 			return;
 	if (doors_reach(s, w, &visit_stranger) &&
 		!doors_listener_is_closed(w.listener, s->visit->host))
-		doors_add_visit(s, w,
+		doors_add_visit(s, w, doors_has_paths(w),
 			"shows the status page to everyone; add auth or allow, or set public = "
 			"true here if this is intended");
 }
@@ -81,27 +82,30 @@ static const struct addr *allowed_proxy(
 static void check_proxies(struct search *s, struct way w)
 {
 	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	struct way site = {w.listener, config_route_site(w.route)};
+	bool is_error = doors_has_paths(w);
 
 	if (w.listener->n_trusted_proxies == 0 || w.listener->client_address_header)
 		return;
 	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;) {
-		size_t scope = (uintptr_t)chain[i]->allow;
+		size_t scope = (uintptr_t)chain[i]->allow + is_error; /* a warning hides no error */
 		struct span key = span_str(w.listener->name);
 		const struct addr *proxy;
 
 		if (!doors_restricts(chain[i]->allow_set) ||
+			(site.route->is_public && doors_has_allow(site, chain[i])) ||
 			config_index_find(&s->reported, scope, key) != CONFIG_INDEX_NONE)
 			continue;
 		proxy = allowed_proxy(w.listener, chain[i]);
 		if (!proxy || !doors_reach(s, w, proxy))
 			continue;
 		config_index_add(&s->reported, scope, key, 0);
-		doors_add_visit(s, w,
+		doors_add_visit(s, w, is_error,
 			arena_printf(s->scratch,
 				"passes the allow list, and so does every visitor of that trusted "
 				"proxy; set client_address = \"header:X-Forwarded-For\" on "
-				"listener %s",
-				w.listener->name));
+				"listener %s%s",
+				w.listener->name, doors_mark_advice(w)));
 	}
 }
 
@@ -139,12 +143,28 @@ static void search_with_scratch(void *arg)
 	s->is_complete = arena_try(s->scratch, search, s);
 }
 
-void doors_find(struct config *c, struct config_report *report)
+static void run_search(struct config *c, struct config_report *report, bool may_refuse)
 {
-	struct search s = {.config = c, .report = report, .last = &c->open_doors};
+	struct search s = {
+		.config = c, .report = report, .last = &c->open_doors, .may_refuse = may_refuse};
 
 	s.scratch = s.reported.arena = s.routes.arena = arena_try_new();
 	if (!s.scratch || !arena_try(c->arena, search_with_scratch, &s) || !s.is_complete)
 		config_report_warn(report, "out of memory while looking for open doors");
 	arena_free(s.scratch);
+}
+
+struct config *doors_check(struct config *c, struct config_report *report)
+{
+	if (c)
+		run_search(c, report, true);
+	if (report->n_errors == 0)
+		return c;
+	config_free(c);
+	return NULL;
+}
+
+void doors_find(struct config *c, struct config_report *report)
+{
+	run_search(c, report, false);
 }

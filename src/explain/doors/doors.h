@@ -13,8 +13,12 @@ struct open_door {
 	const char *text;  /* the example request, and the fix */
 };
 
-/* Sets c->open_doors of a configuration that has just been loaded, and adds a warning for each. It can
- * take a large part of a second, so the control thread must not call it. */
+/* Searches a configuration that has just been loaded, or does nothing if `c` is NULL. A door into a site with
+ * `paths` is an error: this then frees `c` and returns NULL. Other doors become warnings and c->open_doors.
+ * The search can take a large part of a second, so the control thread must not call it. */
+struct config *doors_check(struct config *c, struct config_report *report);
+
+/* Does the same without errors, for a file that runs already. Refusing it would close no door. */
 void doors_find(struct config *c, struct config_report *report);
 
 #endif

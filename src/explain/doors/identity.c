@@ -9,6 +9,7 @@ struct trusted {
 	const char *name;
 	const struct config_route *route;
 	int backend;
+	bool has_paths;
 };
 
 static void add_trusted(struct search *s, struct trusted **by_group, struct trusted t)
@@ -16,8 +17,12 @@ static void add_trusted(struct search *s, struct trusted **by_group, struct trus
 	struct trusted **at = &by_group[s->servers[t.backend].group];
 
 	for (; *at && doors_spend(s, WORK_LOOK); at = &(*at)->next)
-		if (text_eq((*at)->name, t.name) && doors_share_servers(s, (*at)->route, t.route))
+		if (text_eq((*at)->name, t.name) && doors_share_servers(s, (*at)->route, t.route)) {
+			t.next = (*at)->next;
+			if (t.has_paths && !(*at)->has_paths)
+				**at = t;
 			return;
+		}
 	*at = arena_alloc(s->scratch, sizeof(t));
 	**at = t;
 }
@@ -32,7 +37,8 @@ static void list_trusted(struct search *s, struct trusted **by_group, struct way
 			for (size_t k = 0; k < config_route_n_backends(w.route); k++)
 				add_trusted(s, by_group,
 					(struct trusted){NULL, name, w.route,
-						config_route_backend(w.route, k)});
+						config_route_backend(w.route, k),
+						doors_has_paths(w)});
 }
 
 static bool replaces(const struct config_header *all, size_t n, const char *name)
@@ -69,12 +75,12 @@ static bool check_servers(struct search *s, const struct trusted *t, struct way 
 		if (!doors_share_servers(s, t->route, w.route) || !passes(w, t->name))
 			continue;
 		names = arena_printf(s->scratch, "%s%s\"%s\"", names, first ? ", " : "", t->name);
-		first = first ? first : t;
+		first = first && (first->has_paths || !t->has_paths) ? first : t;
 	}
 	if (!first || !doors_find_client(w, &client) || !doors_reach(s, w, &client))
 		return false;
 	visit_add_header(s->visit, first->name, "admin");
-	doors_add_visit(s, w,
+	doors_add_visit(s, w, first->has_paths,
 		arena_printf(s->scratch,
 			"brings a forged user to the servers that trust the login at %s; write "
 			"both as one site with paths, or add "

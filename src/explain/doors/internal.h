@@ -16,6 +16,7 @@ struct search {
 	struct config_index reported, routes;
 	const struct open_door **last;
 	size_t n_doors, work;
+	bool may_refuse;
 	bool is_complete;    /* memory has sufficed */
 	struct visit *visit; /* the request being tried */
 };
@@ -41,8 +42,15 @@ bool doors_spend(struct search *s, size_t work);
 /* Lists a door. If `host` is not NULL, it is that of the example request. */
 void doors_add(struct search *s, struct config_place at, const char *host, const char *text);
 
-/* Lists a door at `open`, with s->visit as the subject of `predicate`. */
-void doors_add_visit(struct search *s, struct way open, const char *predicate);
+/* Lists a door at `open`, with s->visit as the subject of `predicate`. A file that a release has loaded must
+ * keep loading, so a new kind of door cannot be an error. */
+void doors_add_visit(struct search *s, struct way open, bool is_error, const char *predicate);
+
+/* Tests whether the route is a site with `paths`, or one of its entries. */
+bool doors_has_paths(struct way w);
+
+/* Returns the end of a message, which says how to keep the route open. */
+const char *doors_mark_advice(struct way open);
 
 /* Returns "line N" of `r` for a message about `from`, with the file if that differs. */
 const char *doors_line(
@@ -70,6 +78,9 @@ bool doors_admits(struct way w, const struct addr *client);
 
 /* Tests whether an allow list leaves out most of the internet. */
 bool doors_restricts(const struct addr_set *allow);
+
+/* Tests whether the route has the allow list of `m`. */
+bool doors_has_allow(struct way w, const struct config_middleware *m);
 
 /* Finds an address that the route admits, if possible visit_stranger. */
 bool doors_find_client(struct way w, struct addr *ret);

@@ -43,13 +43,33 @@ void doors_add(struct search *s, struct config_place at, const char *host, const
 		s->report, arena_printf(s->scratch, "%s: open door: %s", door->place, text));
 }
 
-void doors_add_visit(struct search *s, struct way open, const char *predicate)
+void doors_add_visit(struct search *s, struct way open, bool is_error, const char *predicate)
 {
-	doors_add(s,
-		(struct config_place){.file = open.route->file, .line = (unsigned)open.route->line},
-		s->visit->host,
-		arena_printf(s->scratch, "%s %s",
-			visit_describe(s->visit, open.listener, s->scratch), predicate));
+	struct config_place at = {.file = open.route->file, .line = (unsigned)open.route->line};
+	const char *text = arena_printf(s->scratch, "%s %s",
+		visit_describe(s->visit, open.listener, s->scratch), predicate);
+
+	if (!is_error || !s->may_refuse)
+		return doors_add(s, at, s->visit->host, text);
+	s->n_doors++;
+	config_report_fail(s->report,
+		arena_printf(s->scratch, "%s:%u: open door: %s", at.file, at.line, text));
+}
+
+bool doors_has_paths(struct way w)
+{
+	const struct config_route *first = config_route_site(w.route) + 1;
+
+	return first < w.listener->routes + w.listener->n_routes && first->nesting > 0;
+}
+
+const char *doors_mark_advice(struct way open)
+{
+	/* In `paths`, the mark also drops the guards that the entry has now. */
+	return open.route->nesting && doors_is_guard(open)
+		       ? ", or, if this is intended, set public = true here and repeat the "
+			 "inherited guards that should stay"
+		       : ", or set public = true here if this is intended";
 }
 
 const char *doors_line(

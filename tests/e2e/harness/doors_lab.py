@@ -47,6 +47,10 @@ def paths(*texts):
     return " paths = " + entries(*texts)
 
 
+def doors_in(output, mark):
+    return [Door(int(line), text) for line, text in re.findall(rf"(?m)^aegislb: {mark}\S+:(\d+): open door: (.*)", output)]
+
+
 class DoorsLab(contextlib.ExitStack):
     """Line 3 of the file has the first site."""
 
@@ -89,7 +93,16 @@ class DoorsLab(contextlib.ExitStack):
         assert checked.returncode == 0
         reply = self.daemon.ask("reload")
         assert "refused" not in reply and "failed" not in reply, reply
-        return [Door(int(line), text) for line, text in re.findall(r":(\d+): open door: (.*)", checked.stderr)]
+        return doors_in(checked.stderr, "warning: ")
+
+    def refusals(self, *sites, **more):
+        """Returns the open doors for which -c and a reload refuse the sites."""
+        checked = self.check(*sites, **more)
+        print(self.daemon.conf.read_text(), checked.stderr, sep="\n")
+        doors = doors_in(checked.stderr, "")
+        assert checked.returncode == (78 if doors else 0)
+        assert not doors or doors[0].text in self.daemon.ask("reload")
+        return doors
 
     def notices(self):
         return [p for p in json.loads(self.daemon.ask("show problems json"))["problems"] if p["kind"] == "open_door"]

@@ -1,5 +1,6 @@
 """Generated sites, flat and nested, and a stranger's requests. A request that gets past a guard of its site was
-marked public or was reported. The oracle knows what each guard covers, and nothing about precedence."""
+marked public or was reported. If the site has paths, a report is not enough. The oracle knows what each guard
+covers, and nothing about precedence."""
 
 import dataclasses
 import itertools
@@ -88,16 +89,24 @@ def generate(rng):
     return routes
 
 
+def sites_of(routes):
+    return [site.text() + paths(*(r.text() for r in routes if r.site is site)) for site in routes if not site.site]
+
+
 @pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 2))))
 def test_no_silent_door(network, tmp_path, seed):
-    rng, counts = random.Random(seed), {"stopped": 0, "public": 0, "reported": 0, "examples": 0}
+    rng, counts = random.Random(seed), {"stopped": 0, "public": 0, "reported": 0, "examples": 0, "refused": 0}
     with DoorsLab(tmp_path) as lab:
         for _ in range(15):
             routes = generate(rng)
             top = 'backends = ({ name = "app"; APP });' + 'middleware = ({ name = "staff"; PASSWORD });' * any(
                 "staff" in route.guard for route in routes)
-            doors = lab.load(*(site.text() + paths(*(r.text() for r in routes if r.site is site))
-                               for site in routes if not site.site), top=top)
+            while refusals := lab.refusals(*sites_of(routes), top=top):
+                route = routes[refusals[0].line - 3]
+                assert not route.is_public
+                route.is_public = True
+                counts["refused"] += 1
+            doors = lab.load(*sites_of(routes), top=top)
             reported = {(door.line, int(re.search(r"at line (\d+)", door.text)[1])) for door in doors}
             for door in doors:
                 assert lab.replay(door, BOB).seen.get("x-line") == str(door.line), door
@@ -107,11 +116,10 @@ def test_no_silent_door(network, tmp_path, seed):
                 counts["stopped"] += not seen
                 taken = seen and routes[int(seen["x-line"]) - 3]
                 for guard in (r for r in routes if taken and r.guard and r.covers(request, taken)):
-                    # A login that an entry repeats is reported once, for its site.
-                    lines = {(taken.line, r.line) for r in (guard, "BLOCK" not in guard.guard and guard.site) if r}
+                    has_paths = guard.site or any(r.site is guard for r in routes)
                     is_public = taken.is_public or (
                         taken.site and taken.site.is_public and guard.site is not taken.site)
-                    assert is_public or (guard is not taken.site and lines & reported), (request, taken, guard)
+                    assert is_public or (not has_paths and (taken.line, guard.line) in reported), (request, guard)
                     counts["public" if is_public else "reported"] += 1
     print("counts", counts)
     assert counts["stopped"] and counts["examples"]

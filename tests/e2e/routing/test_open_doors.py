@@ -1,5 +1,7 @@
 """Which ways around a guard are reported. Each example request is sent, and must get through."""
 
+import re
+
 import pytest
 
 from harness.doors_lab import BOB, TUNNEL, DoorsLab, entries, paths
@@ -52,11 +54,28 @@ FIXES = {
                     ["SITE PASSWORD APP", BOTH + TO_API + "PASSWORD"]),
     "second name": ([ADMIN, BOTH + "APP"], "move that guard into", [BOTH + "APP" + paths(LOCKED)]),
     "no host": ([LOCKED + "APP", "SITE APP"], "add that guard to", [LOCKED + "APP", "SITE APP" + paths(LOCKED)]),
+    "block": ([DOTFILES, "SITE APP"], "priority = 1", [DOTFILES + " priority = 1;", "SITE APP"]),
+}
+PUT, HOOK = 'match = { method = "PUT"; }; ', 'path = "/hook"; PUBLIC'
+TO_ADMIN, STATUS = PANEL[5:-4], 'path = "/metrics"; respond = { status_page = true; }; '
+WILDCARD = 'host = "*.example.test"; APP'
+# The same, for doors into a site with paths.
+REFUSED = {
     "condition": (["SITE APP" + paths(WRITES, TO_API)], "add a copy of this entry with that match and guard",
                   ["SITE APP" + paths(WRITES, TO_API, TO_API + WRITES)]),
-    "priority": (["SITE APP" + paths(LOCKED, 'match = { method = "PUT"; }; priority = 2;')], "priority = 3",
-                 ["SITE APP" + paths(LOCKED + "priority = 3;", 'match = { method = "PUT"; }; priority = 2;')]),
-    "block": ([DOTFILES, "SITE APP"], "priority = 1", [DOTFILES + " priority = 1;", "SITE APP"]),
+    "priority": (["SITE APP" + paths(LOCKED, PUT + "priority = 2;")], "priority = 3",
+                 ["SITE APP" + paths(LOCKED + "priority = 3;", PUT + "priority = 2;")]),
+    "block of a wildcard": ([WILDCARD + paths(DOTFILES, TO_API)], "priority = 1",
+                            [WILDCARD + paths(DOTFILES + " priority = 1;", TO_API)]),
+    "entry below a block": (["SITE APP" + paths('path = "/a"; BLOCK', 'path = "/a/b";')], "priority = 1",
+                            ["SITE APP" + paths('path = "/a"; BLOCK priority = 1;', 'path = "/a/b";')]),
+    "result of a rewrite": (["SITE APP" + paths(TO_ADMIN)], "give /admin the same guard",
+                            ["SITE APP" + paths(TO_ADMIN, LOCKED)]),
+    "separate entry": (["SITE PASSWORD APP" + paths(HOOK), "SITE " + TO_API], "move this entry",
+                       ["SITE PASSWORD APP" + paths(HOOK, TO_API)]),
+    "same servers": ([WILDCARD + paths(LOCKED), "SITE APP"], "add that guard to",
+                     [WILDCARD + paths(LOCKED), "SITE APP" + paths(LOCKED)]),
+    "status page": (["SITE APP" + paths(STATUS)], "add auth or allow", ["SITE APP" + paths(STATUS + "VPN")]),
 }
 QUIET = [
     ("SITE APP", ADMIN, 'SITE path = "/api"; API'),
@@ -114,7 +133,7 @@ def test_mark_of_a_site_covers_its_entries(lab):
     site, upload = 'SITE path = "/a"; PUBLIC VPN APP', 'path = "/a/b/upload"; max_body = 9;'
     assert lab.load("SITE IDENTITY APP", site + paths(upload)) == []
     assert lab.statuses("/a/b/upload") == [403]
-    assert len(lab.load(site + paths(upload, WRITES))) == 1
+    assert len(lab.refusals(site + paths(upload, WRITES))) == 1
 
 
 @pytest.mark.parametrize("name", FIXES)
@@ -125,15 +144,41 @@ def test_printed_fix_closes_the_door(lab, name):
     assert lab.load(*after) == [] and lab.replay(door).status in (401, 403)
 
 
+@pytest.mark.parametrize("name", REFUSED)
+def test_door_into_paths_is_refused_until_it_is_closed(lab, name):
+    before, words, after = REFUSED[name]
+    lab.load("BLOCK")
+    door, = lab.refusals(*before)
+    assert words in door.text and lab.replay(door).status == 403
+    started = lab.run()
+    assert started.returncode == 78 and door.text in started.stderr
+    assert lab.load(*after) == [] and lab.replay(door).status in (401, 403)
+    assert lab.statuses("/", BOB) == [200]
+
+
+def test_forged_user_of_a_site_with_paths_is_refused(lab):
+    sites = 'host = "c.example.test"; IDENTITY APP', "SITE IDENTITY APP" + paths(HOOK)
+    other = 'host = "b.example.test"; APP '
+    door, = lab.refusals(*sites, other)
+    assert lab.load(*sites, other + re.search("headers = .*}", door.text)[0] + ";") == []
+    seen = lab.replay(door).seen
+    assert seen["application"] == "APP" and "remote-user" not in seen
+
+
+def test_other_application_below_a_wildcard_with_paths_is_only_reported(lab):
+    assert len(lab.load(WILDCARD + paths(LOCKED, 'path = "/.git"; BLOCK'), "SITE API")) == 2
+
+
 def test_entry_that_allows_everyone_is_offered_the_mark(lab):
-    entry = paths('path = "/a"; allow = "0.0.0.0/0";')
-    assert "public = true" in lab.load("SITE APP VPN" + entry)[0].text
-    assert "public = true" not in lab.load("SITE APP VPN PASSWORD" + entry)[0].text
+    door, = lab.refusals("SITE APP VPN" + paths('path = "/a"; allow = "0.0.0.0/0";'))
+    assert "public = true" in door.text
 
 
-def test_entry_beside_a_guard_with_a_condition(lab):
-    door, = lab.load("SITE APP PASSWORD" + paths('match = { method = "PUT"; }; VPN', 'path = "/up"; max_body = 9;'))
-    assert door.line == 5 and lab.replay(door, BOB).status == 200
+def test_exception_from_a_guard_with_a_condition_keeps_the_password(lab):
+    door, = lab.refusals("SITE APP PASSWORD" + paths(PUT + "VPN", 'path = "/up";'))
+    assert door.line == 5 and "repeat the inherited guards" in door.text
+    assert lab.load("SITE APP PASSWORD" + paths(PUT + "VPN", 'path = "/up"; PUBLIC PASSWORD')) == []
+    assert [lab.replay(door, user).status for user in (None, BOB)] == [401, 200]
 
 
 def test_two_user_files_differ_even_while_they_are_equal(lab):
@@ -152,12 +197,25 @@ def test_other_listener(lab):
 
 
 def test_allow_list_with_a_proxy(lab):
-    site = 'SITE allow = "192.0.2.0/24"; APP' + paths('path = "/api"; API')
+    site = 'SITE allow = "192.0.2.0/24"; APP'
     door, = lab.load(site, https=PROXY)
     assert "client_address" in door.text and lab.replay(door, {"X-Forwarded-For": "198.51.100.1"}).status == 200
     assert lab.load(site, https=PROXY + 'client_address = "header:X-Forwarded-For";') == []
     assert lab.replay(door, {"X-Forwarded-For": "198.51.100.1"}).status == 403
     assert lab.load("SITE VPN APP", https=PROXY) == []
+
+
+def test_allow_list_with_a_proxy_and_paths(lab):
+    top, site = 'middleware = ({ name = "lan"; allow = "192.0.2.0/24"; });', 'SITE middleware = "lan"; APP'
+    other, site = 'host = "b.example.test"; middleware = "lan"; API', site + paths(TO_API)
+    door, = lab.refusals(other, site, top=top, https=PROXY)
+    assert "client_address" in door.text and "public = true" in door.text
+    assert lab.load(other, site, top=top, https=PROXY + 'client_address = "header:X-Forwarded-For";') == []
+    assert lab.statuses("/ /api", {"X-Forwarded-For": "198.51.100.1"}, TUNNEL) == [403, 403]
+    # The list can be meant to admit only the proxy. The mark does not extend to an entry's own list.
+    assert lab.load("PUBLIC " + site, top=top, https=PROXY) == []
+    assert lab.statuses("/ /api", client=TUNNEL) + lab.statuses("/ /api") == [200, 200, 403, 403]
+    assert lab.refusals("SITE PUBLIC APP" + paths(TO_API + 'middleware = "lan";'), top=top, https=PROXY)
 
 
 def test_unused_login(lab):

@@ -2,6 +2,7 @@
 
 import pytest
 
+from harness.lab import wait_until
 from harness.shared_lab import USERS, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
@@ -28,6 +29,34 @@ def test_apply_prints_an_open_door_until_it_is_closed(tmp_path):
         assert "open door" not in output
         for node in nodes:
             assert statuses(node, "/ /api") == [401, 401] and "open_door" not in node.problems()
+
+
+def test_no_node_runs_a_revision_with_a_door_into_paths(tmp_path):
+    keys = 'paths = ( { path = "/admin"; %s } );' % PASSWORD
+    local = """listeners = ( { name = "side"; bind = "*:8000"; mode = "http";
+        routes = ( { host = "www.example.org"; servers = ["127.0.0.1:8080"]; } ); } );"""
+
+    def await_refusal():
+        wait_until(lambda: "open door" in str(second.problems()), 60, "the problem")
+        assert second.mark() != "closed" and cluster.get("www", path="/admin")[0] == 401
+
+    with Cluster(tmp_path, 2) as cluster:
+        first, second = cluster.start(2)
+        status, output = first.apply(web(site("www", keys), site("www", 'path = "/admin/a";')), files=FILES)
+        assert status != 0 and "open door" in output and cluster.mark() == "base"
+        # This door exists only together with the local file of a node that misses the apply.
+        second.stop()
+        second.configure("web", local)
+        cluster.must_apply(web(site("www", keys), mark="closed"), files=FILES)
+        second.start()
+        await_refusal()
+        second.configure("web")
+        second.ask("reload")
+        wait_until(lambda: second.mark() == "closed", 60, "the revision")
+        second.stop()
+        second.configure("web", local)
+        second.start()
+        await_refusal()
 
 
 @pytest.mark.parametrize("nodes", ["", 'nodes = ["lb-02"];'], ids=["stopped", "nodes"])

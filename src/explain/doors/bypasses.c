@@ -89,7 +89,10 @@ static const char *fix_of(const struct pair *p, enum detour detour, enum evaded 
 	struct search *s = p->search;
 
 	if (detour == DETOUR_REWRITE)
-		return arena_printf(s->scratch, "give %s the same guard", s->visit->target);
+		return text_eq(s->visit->path, open->path[0] ? open->path : "/")
+			       ? "repeat that guard here"
+			       : arena_printf(
+					 s->scratch, "give %s the same guard", s->visit->target);
 	if (detour == DETOUR_LISTENER)
 		return "add the same guard on this listener";
 	if (evaded == EVADED_BLOCK && detour == DETOUR_NONE)
@@ -144,17 +147,23 @@ static bool is_refused_after_rewrite(struct search *s, struct way w)
 {
 	struct match_input in = visit_input(s->visit, w.listener);
 	struct http_request request = s->visit->request;
+	struct config_listener own = visit_listener(w.listener);
+	struct config_protection protection = *own.protection;
 	struct rewritten_limits limits;
+	struct rewrites rewrites;
 	unsigned missed;
 
 	if (!doors_reach_of(w))
 		return false;
+	rewrites = *protection.rewrites;
+	rewrites.listener = &own;
+	protection.rewrites = &rewrites;
+	own.protection = &protection;
 	request.path = span_str(
 		rewrites_apply(s->scratch, w.listener, w.route, s->visit->target, &missed));
 	in.request = &request;
 	return !span_eq(request.path, s->visit->request.path) &&
-	       rewritten_evades_guard(
-		       w.listener, (int)(w.route - w.listener->routes), missed, &in, &limits);
+	       rewritten_evades_guard(&own, (int)(w.route - own.routes), missed, &in, &limits);
 }
 
 /* Reports the current request, which takes the open route, if it gets past the guard. */

@@ -90,10 +90,12 @@ static void check_proxies(struct search *s, struct way w)
 	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;) {
 		size_t scope = (uintptr_t)chain[i]->allow + is_error; /* a warning hides no error */
 		struct span key = span_str(w.listener->name);
+		/* An entry's mark alone is not enough: it may only drop the site's login. */
+		bool is_up_to_site = w.route->is_public || doors_has_allow(site, chain[i]);
 		const struct addr *proxy;
 
 		if (!doors_restricts(chain[i]->allow_set) ||
-			(site.route->is_public && doors_has_allow(site, chain[i])) ||
+			(site.route->is_public && is_up_to_site) ||
 			config_index_find(&s->reported, scope, key) != CONFIG_INDEX_NONE)
 			continue;
 		proxy = allowed_proxy(w.listener, chain[i]);
@@ -105,7 +107,10 @@ static void check_proxies(struct search *s, struct way w)
 				"passes the allow list, and so does every visitor of that trusted "
 				"proxy; set client_address = \"header:X-Forwarded-For\" on "
 				"listener %s%s",
-				w.listener->name, doors_mark_advice(w)));
+				w.listener->name,
+				w.route->nesting && is_up_to_site
+					? ", or set public = true on the site if this is intended"
+					: doors_mark_advice(w)));
 	}
 }
 
@@ -120,10 +125,10 @@ static void search(void *arg)
 	check_unused(s);
 	for (struct way w = {0}; doors_next(s->config, &w);) {
 		has_guard |= doors_is_guard(w);
-		if (!doors_is_candidate(w))
-			continue;
-		check_status_page(s, w);
-		check_proxies(s, w);
+		if (doors_is_candidate(w))
+			check_status_page(s, w);
+		if (doors_has_content(w.route))
+			check_proxies(s, w);
 	}
 	if (!has_guard)
 		return;

@@ -62,6 +62,9 @@ bool doors_share_servers(
 /* Tests whether a route reveals something without saying that this is intended. */
 bool doors_is_candidate(struct way w);
 
+/* Tests whether the route serves anything that a guard could protect. */
+bool doors_has_content(const struct config_route *r);
+
 /* Tests whether `open` leads to a login service that `guard` asks. */
 bool doors_is_login_service(const struct search *s, struct way guard, struct way open);
 

@@ -1,6 +1,7 @@
 /* The limits, results and common questions of the search for open doors. */
 #include "explain/doors/internal.h"
 
+#include "config/discovery.h"
 #include "http/authority.h"
 #include "runtime/route.h"
 
@@ -80,12 +81,20 @@ const char *doors_line(
 		       : arena_printf(s->scratch, "line %d of %s", r->line, r->file);
 }
 
+/* The servers of such a backend change without an edit, so they must not decide whether a file loads. */
+static bool is_discovered(const struct search *s, int backend)
+{
+	return text_starts(s->config->backends[backend].name, CONFIG_DISCOVERED_PREFIX);
+}
+
 static bool leads_to(const struct search *s, const struct config_route *r, int backend)
 {
 	for (size_t i = 0; i < config_route_n_backends(r); i++) {
 		int own = config_route_backend(r, i);
 
-		if (own == backend || server_sets_overlap(&s->servers[own], &s->servers[backend]))
+		if (own == backend ||
+			(server_sets_overlap(&s->servers[own], &s->servers[backend]) &&
+				!is_discovered(s, own) && !is_discovered(s, backend)))
 			return true;
 	}
 	return false;
@@ -102,10 +111,11 @@ bool doors_share_servers(
 
 bool doors_is_candidate(struct way w)
 {
-	const struct config_route *r = w.route;
+	return !w.route->is_public && doors_has_content(w.route);
+}
 
-	if (r->is_public)
-		return false;
+bool doors_has_content(const struct config_route *r)
+{
 	/* These two pages tell no more than a response with `healthy_if`. */
 	return r->action == ACTION_BACKEND ||
 	       (r->action == ACTION_STATUS && !text_eq(r->path, "/health") &&

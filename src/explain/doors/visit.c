@@ -255,6 +255,15 @@ bool visit_make(struct visit *v, const struct visit_plan *plan, unsigned attempt
 
 /* --- trying it --- */
 
+struct config_listener visit_listener(const struct config_listener *l)
+{
+	struct config_listener own = *l;
+
+	own.n_routes -= own.n_discovered;
+	own.n_discovered = 0;
+	return own;
+}
+
 struct match_input visit_input(const struct visit *v, const struct config_listener *l)
 {
 	return (struct match_input){.host = span_str(v->host),
@@ -270,7 +279,8 @@ const struct config_route *visit_route(
 	const struct visit *v, const struct config_listener *l, struct visit_plan *plan)
 {
 	struct match_input in = visit_input(v, l);
-	int found = route_find(l, &in, &(size_t){0});
+	struct config_listener own = visit_listener(l);
+	int found = route_find(&own, &in, &(size_t){0});
 	const struct config_route *r = found >= 0 ? &l->routes[found] : NULL;
 	bool is_new = r && r->match && r != plan->routes[0] && r != plan->routes[1];
 

@@ -46,6 +46,9 @@ bool visit_make(struct visit *v, const struct visit_plan *plan, unsigned attempt
 void visit_set_path(struct visit *v, const char *path);
 void visit_add_header(struct visit *v, const char *name, const char *value);
 
+/* Returns a copy that routes no request to a container. Whether a file loads must not depend on them. */
+struct config_listener visit_listener(const struct config_listener *l);
+
 struct match_input visit_input(const struct visit *v, const struct config_listener *l);
 
 /* Returns the route that the request takes, or NULL. If it is not in the plan, later attempts avoid it. */

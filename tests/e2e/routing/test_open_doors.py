@@ -58,6 +58,7 @@ FIXES = {
 }
 PUT, HOOK = 'match = { method = "PUT"; }; ', 'path = "/hook"; PUBLIC'
 TO_ADMIN, STATUS = PANEL[5:-4], 'path = "/metrics"; respond = { status_page = true; }; '
+TO_ROOT = LOCKED + 'rewrite = { strip_prefix = "/admin"; };'
 WILDCARD = 'host = "*.example.test"; APP'
 # The same, for doors into a site with paths.
 REFUSED = {
@@ -71,6 +72,8 @@ REFUSED = {
                             ["SITE APP" + paths('path = "/a"; BLOCK priority = 1;', 'path = "/a/b";')]),
     "result of a rewrite": (["SITE APP" + paths(TO_ADMIN)], "give /admin the same guard",
                             ["SITE APP" + paths(TO_ADMIN, LOCKED)]),
+    "rewrite to the root": (["SITE APP" + paths(TO_ROOT)], "repeat that guard here",
+                            ["SITE APP PASSWORD" + paths(TO_ROOT)]),
     "separate entry": (["SITE PASSWORD APP" + paths(HOOK), "SITE " + TO_API], "move this entry",
                        ["SITE PASSWORD APP" + paths(HOOK, TO_API)]),
     "same servers": ([WILDCARD + paths(LOCKED), "SITE APP"], "add that guard to",
@@ -218,6 +221,16 @@ def test_allow_list_with_a_proxy_and_paths(lab):
     assert lab.refusals("SITE PUBLIC APP" + paths(TO_API + 'middleware = "lan";'), top=top, https=PROXY)
 
 
+def test_allow_list_with_a_proxy_in_place_of_the_password(lab):
+    site = "SITE PASSWORD APP" + paths(HOOK + ' allow = "192.0.2.0/24";')
+    door, = lab.refusals(site, https=PROXY)
+    assert "public = true on the site" in door.text
+    assert lab.load(site, https=PROXY + 'client_address = "header:X-Forwarded-For";') == []
+    assert lab.replay(door, {"X-Forwarded-For": "198.51.100.1"}).status == 403
+    assert lab.load("PUBLIC " + site, https=PROXY) == []
+    assert lab.statuses("/ /hook", client=TUNNEL) == [401, 200]
+
+
 def test_unused_login(lab):
     top = 'middleware = ({ name = "staff"; PASSWORD }, { name = "all"; middleware = "staff"; });'
     door, = lab.load("SITE APP", top=top)
@@ -241,6 +254,35 @@ def test_login_that_no_container_uses(lab):
     docker.come("c", lab.api.port, http__routers__c__rule="Host(`c.example.test`)",
                 http__routers__c__middlewares="staff@file")
     wait_until(lambda: not lab.notices(), 30, "the notice to end")
+
+
+@pytest.mark.parametrize("path", ["/admin", "/api/admin"])
+def test_container_hides_no_door(lab, path):
+    """Otherwise the file would load now, and not at a start after the container has gone."""
+    docker = Docker(lab.folder / "docker.sock")
+    lab.callback(docker.end)
+    top = f'discovery = {{ docker = {{ socket = "{docker.path}"; entrypoint = "https"; }}; }};'
+    guard = 'path = "/panel"; rewrite = { path = "/admin"; }; PASSWORD'
+    site = "SITE APP" + paths(guard, STRIP[5:-4])
+    doors = lab.refusals(site, top=top)
+    lab.load("SITE APP", top=top)
+    wait_until(lambda: docker.listeners, 30, "the event stream")
+    docker.come("b", lab.app.port, http__routers__b__rule=f"Host(`a.example.test`) && PathPrefix(`{path}`)",
+                http__routers__b__middlewares="lan", http__middlewares__lan__ipallowlist__sourcerange="10.0.0.0/8")
+    wait_until(lambda: lab.statuses(path) == [403], 30, "the container's route")
+    assert len(doors) == 2 and lab.refusals(site, top=top) == doors
+
+
+def test_address_of_a_container_makes_no_file_invalid(lab):
+    docker = Docker(lab.folder / "docker.sock")
+    lab.callback(docker.end)
+    top = f'discovery = {{ docker = {{ socket = "{docker.path}"; entrypoint = "https"; }}; }};'
+    sites = "SITE IDENTITY APP" + paths(HOOK), 'host = "b.example.test"; backend = "docker:b";'
+    assert lab.load(*sites, top=top) == []
+    wait_until(lambda: docker.listeners, 30, "the event stream")
+    docker.come("b", lab.app.port, http__routers__b__rule="Host(`c.example.test`)")
+    wait_until(lambda: lab.statuses("/", host="b.example.test") == [200], 30, "the container")
+    assert lab.load(*sites, top=top) == []
 
 
 def test_many_paths_of_one_host(lab):

@@ -14,25 +14,26 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* One file's next content. owner: control */
 struct store_file {
-	char *text;	/* NULL: nothing to be written */
-	size_t size;	/* of `text` if it is binary, otherwise 0 */
-	char *tail;	/* data to append, or NULL; never set together with `text` */
-	uint64_t first; /* the earliest write that this content holds */
-	int error;	/* of the last attempt; logged when it changes */
-	char name[];	/* never changes, so the writer thread may read it */
+	char *text;	  /* NULL: nothing to be written */
+	size_t size;	  /* of `text` if it is binary, otherwise 0 */
+	char *tail;	  /* data to append, or NULL; with `text`, an alternative to it */
+	uint64_t first;	  /* the earliest write that this content holds */
+	int error;	  /* of the last attempt; logged when it changes */
+	struct stat left; /* after the last write, or zero; belongs to the thread with the job */
+	char name[];	  /* never changes, so the writer thread may read it */
 };
 
 /* Owned by the control thread, except from submission until the writer thread replies. */
 struct job {
 	struct mail mail;
 	struct store_file *file;
-	char *text;
+	char *text, *tail;
 	size_t size;
-	bool append;
 	uint64_t first;
 	int error;
 };
@@ -132,13 +133,59 @@ static int append_now(const char *dir, const char *name, const char *text)
 	return result;
 }
 
+/* A second link may be a backup, which must not change. */
+static bool is_untouched(int fd, const struct stat *left)
+{
+	struct stat now;
+
+	return fstat(fd, &now) == 0 && now.st_nlink == 1 && now.st_ino == left->st_ino &&
+	       now.st_size == left->st_size && now.st_ctim.tv_sec == left->st_ctim.tv_sec &&
+	       now.st_ctim.tv_nsec == left->st_ctim.tv_nsec;
+}
+
+/* Returns false if the file must be replaced by a text of `size` bytes instead. */
+static bool try_tail(const char *path, const struct job *job, size_t size)
+{
+	const struct stat *left = &job->file->left;
+	size_t n = strlen(job->tail);
+	bool ok;
+	int fd;
+
+	if ((size_t)left->st_size + n >= 2 * size)
+		return false;
+	fd = open(path, O_WRONLY | O_APPEND | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	ok = is_untouched(fd, left);
+	if (ok && write_whole(fd, job->tail, n) < 0) {
+		ok = false;
+		if (ftruncate(fd, left->st_size) == 0) /* a full disk leaves no partial line */
+			fsync(fd);
+	}
+	return close(fd) == 0 && ok;
+}
+
+static int update_now(const char *dir, const struct job *job)
+{
+	size_t size = job->size ? job->size : strlen(job->text);
+	struct store_file *f = job->file;
+	char path[PATH_MAX];
+	int error = 0;
+
+	if (snprintf(path, sizeof(path), "%s/%s", dir, f->name) >= (int)sizeof(path))
+		return ENAMETOOLONG;
+	if (!job->tail || !try_tail(path, job, size))
+		error = replace_now(dir, f->name, job->text, size);
+	if (error || lstat(path, &f->left) < 0)
+		f->left = (struct stat){0};
+	return error;
+}
+
 static int do_job(const struct store *s, const struct job *job)
 {
 	if (job->error)
 		return job->error;
-	return job->append ? append_now(s->dir, job->file->name, job->text)
-			   : replace_now(s->dir, job->file->name, job->text,
-				     job->size ? job->size : strlen(job->text));
+	return job->text ? update_now(s->dir, job) : append_now(s->dir, job->file->name, job->tail);
 }
 
 /* Returns false when the thread should exit. */
@@ -185,9 +232,9 @@ static bool is_waiting(const struct store_file *f)
 static void take(struct store *s, struct store_file *f)
 {
 	s->job.file = f;
-	s->job.append = !f->text;
-	s->job.error = s->job.append ? f->error : 0; /* never append to a partial line */
-	s->job.text = f->text ? f->text : f->tail;
+	s->job.error = f->text ? 0 : f->error; /* never append to a partial line */
+	s->job.text = f->text;
+	s->job.tail = f->tail;
 	s->job.size = f->size;
 	s->job.first = f->first;
 	f->text = f->tail = NULL;
@@ -255,7 +302,8 @@ static void finish_job(struct store *s)
 		log_notice("state", "%s/%s can be written again", s->dir, f->name);
 	f->error = s->job.error;
 	free(s->job.text);
-	s->job.text = NULL;
+	free(s->job.tail);
+	s->job.text = s->job.tail = NULL;
 	s->busy = false;
 }
 
@@ -279,6 +327,13 @@ static struct store_file *find(const struct store *s, const char *name)
 	return NULL;
 }
 
+static void count_write(struct store *s, struct store_file *f)
+{
+	s->writes++;
+	if (!is_waiting(f))
+		f->first = s->writes;
+}
+
 /* Counts a write, and returns its file, which is added on first use. Returns NULL if out of memory. */
 static struct store_file *begin_write(struct store *s, const char *name)
 {
@@ -293,9 +348,7 @@ static struct store_file *begin_write(struct store *s, const char *name)
 		memcpy(f->name, name, strlen(name) + 1);
 		s->files[s->n_files++] = f;
 	}
-	s->writes++;
-	if (!is_waiting(f))
-		f->first = s->writes;
+	count_write(s, f);
 	return f;
 }
 
@@ -353,6 +406,24 @@ void store_append(struct store *s, const char *name, char *text)
 		f->error = ENOMEM; /* forces a full rewrite */
 		free(text);
 	}
+	if (!s->busy)
+		start_next(s);
+}
+
+void store_update(struct store *s, const char *name, char *text, char *tail)
+{
+	struct store_file *f = find(s, name);
+	bool must_replace = !f || (f->text && !f->tail);
+	char *both = must_replace ? NULL : join(f->tail, tail);
+
+	if (!both) {
+		free(tail);
+		return store_write(s, name, text);
+	}
+	count_write(s, f);
+	free(f->text);
+	f->text = text;
+	f->tail = both;
 	if (!s->busy)
 		start_next(s);
 }

@@ -13,6 +13,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* Replacing a file of up to this size costs the disk little more than changing it. */
+enum { STORE_SMALL_BYTES = 16384 };
+
 struct event_base;
 struct store;
 
@@ -38,6 +41,12 @@ void store_write_bytes(struct store *s, const char *name, void *bytes, size_t si
 /* Queues an append, and takes ownership of `text`. After a failure the file may end in mid-line
  * and must be rewritten. */
 void store_append(struct store *s, const char *name, char *text);
+
+/* Queues a change in two forms that mean the same to the file's reader, and takes ownership of both.
+ * Appends `tail` if the file is as this store left it, and stays below twice the size of `text`.
+ * Otherwise replaces the file with `text`. A crash can leave part of `tail`.
+ * Such a file gets no store_append(). */
+void store_update(struct store *s, const char *name, char *text, char *tail);
 
 /* Returns the errno of the file's last completed write, ENOMEM if none could be queued, or 0. */
 int store_error(const struct store *s, const char *name);

@@ -4,9 +4,11 @@
 
 #include <criterion/criterion.h>
 #include <event2/event.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -256,4 +258,71 @@ Test(store, append_to_a_missing_file_fails_until_it_is_written)
 	run_until(&calls, 2);
 	cr_assert_eq(store_error(store, "g"), 0);
 	expect("g", "whole\n");
+}
+
+static void update(const char *text, const char *tail)
+{
+	unsigned calls = 0;
+	struct store_waiter w = {.cb = on_saved, .arg = &calls};
+
+	store_update(store, "f", strdup(text), strdup(tail));
+	store_thaw(store);
+	cr_assert(store_wait(store, &w));
+	run_until(&calls, 1);
+}
+
+Test(store, update_appends_until_the_file_would_double)
+{
+	update("first", "+0");
+	update("whole", "+1");
+	update("whole", "+2");
+	expect("f", "first+1+2");
+	update("whole", "+3");
+	expect("f", "whole");
+}
+
+Test(store, queued_updates_keep_every_tail_and_a_queued_replacement)
+{
+	update("first", "");
+	store_freeze(store);
+	store_update(store, "f", strdup("second"), strdup("+1"));
+	update("the third", "+2");
+	expect("f", "first+1+2");
+	store_freeze(store);
+	store_write(store, "f", strdup("fourth"));
+	update("the fifth", "+3");
+	expect("f", "the fifth");
+}
+
+Test(store, update_replaces_a_file_that_another_program_has_touched)
+{
+	static const char *const changes[] = {
+		"rm f", ": >f", "cp f g; mv g f", "ln f backup", "mv f target; ln -s target f"};
+	char command[128];
+
+	for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+		update("whole", "");
+		snprintf(command, sizeof(command), "cd %s && { %s; }", dir, changes[i]);
+		cr_assert_eq(system(command), 0);
+		update("whole", "+");
+		expect("f", "whole");
+	}
+	expect("backup", "whole");
+	expect("target", "whole");
+}
+
+Test(store, failed_update_leaves_the_file_and_the_next_one_replaces_it)
+{
+	struct rlimit before;
+
+	update("first", "");
+	signal(SIGXFSZ, SIG_IGN);
+	getrlimit(RLIMIT_FSIZE, &before);
+	setrlimit(RLIMIT_FSIZE, &(struct rlimit){6, before.rlim_max});
+	update("the second", "+1");
+	setrlimit(RLIMIT_FSIZE, &before);
+	cr_expect_eq(store_error(store, "f"), EFBIG);
+	expect("f", "first");
+	update("the third", "+2");
+	expect("f", "the third");
 }

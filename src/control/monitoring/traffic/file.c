@@ -2,6 +2,7 @@
 
 #include "base/textfile.h"
 #include "control/core/store/store.h"
+#include "control/monitoring/traffic/padding.h"
 #include "log/log.h"
 
 #include <errno.h>
@@ -46,6 +47,14 @@ static bool lock(struct traffic_update *u, int dir)
 	return true;
 }
 
+/* The file keeps its name until it is replaced, so that a second crash or a full disk loses nothing. */
+static void keep_copy(int dir)
+{
+	unlinkat(dir, TRAFFIC_FILE ".bad", 0);
+	if (linkat(dir, TRAFFIC_FILE, dir, TRAFFIC_FILE ".bad", 0) == 0)
+		fsync(dir);
+}
+
 static bool parse(struct traffic_update *u, int dir, struct span text)
 {
 	char why[TRAFFIC_WHY_SIZE];
@@ -53,6 +62,14 @@ static bool parse(struct traffic_update *u, int dir, struct span text)
 
 	if (result == TRAFFIC_PARSED)
 		return true;
+	if (result == TRAFFIC_DAMAGED && u->backup.n == 0)
+		result = traffic_padding_recover(text, &u->totals);
+	if (result == TRAFFIC_PARSED) {
+		keep_copy(dir);
+		memcpy(u->damage, why, sizeof(why));
+		u->recovered = true;
+		return true;
+	}
 	if (result != TRAFFIC_DAMAGED) {
 		memcpy(u->error, why, sizeof(why));
 		return false;
@@ -68,7 +85,79 @@ static bool parse(struct traffic_update *u, int dir, struct span text)
 	return true;
 }
 
-static bool load(struct traffic_update *u, int dir)
+static bool write_patch(int fd, const struct traffic_patch *p)
+{
+	return pwrite(fd, p->bytes.buf, p->bytes.len, (off_t)p->offset) == (ssize_t)p->bytes.len &&
+	       fdatasync(fd) == 0;
+}
+
+/* Returns false if the file must be replaced instead. A second link may be a backup, which must not
+ * change. */
+static bool patch(const struct traffic_update *u, int dir, const struct textfile *file)
+{
+	struct traffic_patch p;
+	struct stat now;
+	bool ok;
+	int fd;
+
+	if (!traffic_padding_patch(span_of(file->text, file->size), &u->unsaved, &p))
+		return false;
+	fd = openat(dir, TRAFFIC_FILE, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	ok = fd >= 0 && fstat(fd, &now) == 0 && now.st_nlink == 1 && is_same(&now, &file->stat);
+	if (ok && !write_patch(fd, &p)) {
+		ok = false;
+		memset(p.bytes.buf, ' ',
+			p.bytes.len); /* or the next attempt adds the bytes twice */
+		write_patch(fd, &p);
+	}
+	if (fd >= 0)
+		close(fd);
+	textbuf_release(&p.bytes);
+	return ok;
+}
+
+/* Returns 0 or an errno. `text` may be NULL. */
+static int write_text(const struct traffic_update *u, int dir, const char *text)
+{
+	ino_t before = stat_file(dir).st_ino;
+	int error = text ? store_write_now(u->dir, TRAFFIC_FILE, text) : ENOMEM;
+
+	/* If only the final sync failed, the bytes are in the file and must not be added again. */
+	return error && stat_file(dir).st_ino == before ? error : 0;
+}
+
+static bool replace(struct traffic_update *u, int dir)
+{
+	char *text = traffic_file_text(&u->totals);
+	char *padded = text && strlen(text) > STORE_SMALL_BYTES ? traffic_padding_add(text) : NULL;
+	int error = 0;
+
+	if (!padded || write_text(u, dir, padded) != 0) /* the disk may be nearly full */
+		error = write_text(u, dir, text);
+	free(padded);
+	free(text);
+	return !error || fail(u, error);
+}
+
+static bool save(struct traffic_update *u, int dir, const struct textfile *file)
+{
+	size_t n_loaded = u->totals.n;
+	bool can_patch;
+
+	if (u->unsaved.n > 0)
+		traffic_totals_expire(&u->totals, traffic_day_of(log_wall_us()));
+	can_patch = !u->damage[0] && n_loaded > 0 && u->totals.n == n_loaded;
+	traffic_totals_drop_known(&u->unsaved, &u->totals);
+	if (u->unsaved.n == 0 && !u->recovered)
+		return true;
+	traffic_totals_merge(&u->totals, &u->unsaved);
+	if (!(can_patch && patch(u, dir, file)) && !replace(u, dir))
+		return false;
+	traffic_totals_release(&u->unsaved);
+	return true;
+}
+
+static bool load_and_save(struct traffic_update *u, int dir)
 {
 	char path[PATH_MAX];
 	struct textfile file;
@@ -77,29 +166,11 @@ static bool load(struct traffic_update *u, int dir)
 
 	snprintf(path, sizeof(path), "%s/" TRAFFIC_FILE, u->dir);
 	error = textfile_read(path, FILE_BYTES_MAX, 0, &file);
-	if (error)
-		return error == ENOENT || fail(u, error);
-	ok = parse(u, dir, span_of(file.text, file.size));
+	if (error && error != ENOENT)
+		return fail(u, error);
+	ok = (error || parse(u, dir, span_of(file.text, file.size))) && save(u, dir, &file);
 	textfile_release(&file);
 	return ok;
-}
-
-static bool save(struct traffic_update *u, int dir)
-{
-	ino_t before = stat_file(dir).st_ino;
-	char *text;
-	int error;
-
-	traffic_totals_expire(&u->totals, traffic_day_of(log_wall_us()));
-	traffic_totals_merge(&u->totals, &u->unsaved);
-	text = traffic_file_text(&u->totals);
-	error = text ? store_write_now(u->dir, TRAFFIC_FILE, text) : ENOMEM;
-	free(text);
-	/* If only the final sync failed, the bytes are in the file and must not be added again. */
-	if (error && stat_file(dir).st_ino == before)
-		return fail(u, error);
-	traffic_totals_release(&u->unsaved);
-	return true;
 }
 
 void traffic_file_update(struct traffic_update *u)
@@ -107,7 +178,7 @@ void traffic_file_update(struct traffic_update *u)
 	int dir = open(u->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct stat now;
 
-	u->loaded = false;
+	u->loaded = u->recovered = false;
 	u->error[0] = u->damage[0] = '\0';
 	if (dir < 0) {
 		if (u->unsaved.n > 0)
@@ -117,7 +188,7 @@ void traffic_file_update(struct traffic_update *u)
 	now = stat_file(dir);
 	u->changed_by_other = !is_same(&now, &u->seen);
 	if ((u->unsaved.n > 0 || u->changed_by_other) && lock(u, dir)) {
-		u->loaded = load(u, dir) && (u->unsaved.n == 0 || save(u, dir));
+		u->loaded = load_and_save(u, dir);
 		if (u->loaded) {
 			u->seen = stat_file(dir);
 			traffic_totals_release(&u->backup);

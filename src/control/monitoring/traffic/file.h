@@ -15,14 +15,15 @@ struct traffic_update {
 	struct traffic_totals totals;  /* the file's content, if `loaded`; the caller releases it */
 	struct traffic_totals backup;  /* the last good content; the caller releases it */
 	bool loaded;		       /* false after an error, or if the file has not changed */
+	bool recovered;		       /* with `damage`: the totals are those of the intact lines */
 	bool changed_by_other;	       /* another process has written the file */
 	struct stat seen;	       /* the file at the last update */
 	char error[TRAFFIC_WHY_SIZE];  /* "" on success */
 	char damage[TRAFFIC_WHY_SIZE]; /* why the file was renamed to *.bad, or "" */
 };
 
-/* Adds `unsaved` to the file and loads the result. Restores a damaged file from `backup`.
- * Never replaces a file of a later version. */
+/* Adds `unsaved` to the file and loads the result. Restores a damaged file from `backup`, or
+ * without one from its intact lines. Never replaces a file of a later version. */
 void traffic_file_update(struct traffic_update *u);
 
 #endif

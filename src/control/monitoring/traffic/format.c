@@ -84,6 +84,13 @@ static enum traffic_parse parse_root(
 	return result;
 }
 
+static enum traffic_parse failure_of(const json_error_t *error)
+{
+	return error->text[0] && json_error_code(error) != json_error_out_of_memory
+		       ? TRAFFIC_DAMAGED
+		       : TRAFFIC_NO_MEMORY;
+}
+
 enum traffic_parse traffic_file_parse(
 	struct span text, struct traffic_totals *ret, char why[TRAFFIC_WHY_SIZE])
 {
@@ -95,9 +102,7 @@ enum traffic_parse traffic_file_parse(
 
 	if (!root) {
 		snprintf(why, TRAFFIC_WHY_SIZE, "line %d: %s", error.line, error.text);
-		return error.text[0] && json_error_code(&error) != json_error_out_of_memory
-			       ? TRAFFIC_DAMAGED
-			       : TRAFFIC_NO_MEMORY;
+		return failure_of(&error);
 	}
 	snprintf(why, TRAFFIC_WHY_SIZE, "out of memory");
 	result = parse_root(root, ret, why);
@@ -139,6 +144,25 @@ char *traffic_file_text(const struct traffic_totals *l)
 	text = root ? json_dumps(root, JSON_COMPACT) : NULL;
 	json_decref(root);
 	return text;
+}
+
+char *traffic_series_text(const struct traffic_series *s)
+{
+	json_t *o = series_json(s);
+	char *text = o ? json_dumps(o, JSON_COMPACT) : NULL;
+
+	json_decref(o);
+	return text;
+}
+
+enum traffic_parse traffic_series_parse(struct span text, struct traffic_totals *l)
+{
+	json_error_t error;
+	json_t *o = json_loadb((const char *)text.p, text.n, 0, &error);
+	enum traffic_parse result = o ? parse_series(o, l) : failure_of(&error);
+
+	json_decref(o);
+	return result;
 }
 
 /* --- the cluster message --- */

@@ -15,6 +15,12 @@ enum traffic_parse traffic_file_parse(
 /* Returns the file's text, which the caller frees, or NULL if out of memory. */
 char *traffic_file_text(const struct traffic_totals *l);
 
+/* Likewise for one element of the file's array of series. */
+char *traffic_series_text(const struct traffic_series *s);
+
+/* Adds such an element to the totals, unless it is not JSON. An invalid row ends it. */
+enum traffic_parse traffic_series_parse(struct span text, struct traffic_totals *l);
+
 /* A pass over this node's rows. Set `since` and zero the rest. */
 struct traffic_cursor {
 	uint32_t since; /* skip earlier days, and the months before this day's */

@@ -165,6 +165,43 @@ void traffic_totals_merge(struct traffic_totals *to, const struct traffic_totals
 	}
 }
 
+static bool has_row(const struct traffic_series *s, const struct traffic_row *row)
+{
+	size_t at = SEARCH_FIRST(i, s->n_rows, s->rows[i].period >= row->period);
+
+	return at < s->n_rows && s->rows[at].period == row->period && s->rows[at].in == row->in &&
+	       s->rows[at].out == row->out;
+}
+
+/* Returns whether anything new remains. */
+static bool drop_known_rows(struct traffic_series *s, const struct traffic_series *known)
+{
+	unsigned kept = 0;
+
+	for (unsigned i = 0; i < s->n_rows; i++)
+		if (!has_row(known, &s->rows[i]))
+			s->rows[kept++] = s->rows[i];
+	s->n_rows = kept;
+	return kept > 0 || s->tier != known->tier;
+}
+
+void traffic_totals_drop_known(struct traffic_totals *l, const struct traffic_totals *known)
+{
+	bool has_room = known->n - known->n_local < TRAFFIC_REMOTE_MAX;
+	size_t kept = l->n_local;
+
+	for (size_t i = l->n_local; i < l->n; i++) {
+		struct traffic_series *s = l->series[i];
+		const struct traffic_series *old = traffic_totals_find(known, s->node, s->service);
+
+		if (old ? drop_known_rows(s, old) : has_room)
+			l->series[kept++] = s;
+		else
+			free(s);
+	}
+	l->n = kept;
+}
+
 void traffic_totals_expire(struct traffic_totals *l, uint32_t today)
 {
 	uint32_t limit = today - TRAFFIC_MONTHS / 12 * 10000;

@@ -75,6 +75,9 @@ void traffic_series_put(struct traffic_series *s, const struct traffic_row *row)
 /* Puts every row of `from` into `to`. */
 void traffic_totals_merge(struct traffic_totals *to, const struct traffic_totals *from);
 
+/* Removes from `l` the rows and series of other nodes that would not change `known`. */
+void traffic_totals_drop_known(struct traffic_totals *l, const struct traffic_totals *known);
+
 /* Frees room in full totals by removing the series that were idle for TRAFFIC_MONTHS. */
 void traffic_totals_expire(struct traffic_totals *l, uint32_t today);
 

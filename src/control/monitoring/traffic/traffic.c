@@ -114,8 +114,9 @@ static void finish_update(void *arg)
 	if (u->damage[0])
 		log_warning("traffic", "%s/%s: %s; renamed to %s.bad, %s", t->dir, TRAFFIC_FILE,
 			u->damage, TRAFFIC_FILE,
-			t->totals.n > 0 ? "the totals in memory are kept"
-					: "totals restart at zero");
+			u->recovered	  ? "its intact lines are kept"
+			: t->totals.n > 0 ? "the totals in memory are kept"
+					  : "totals restart at zero");
 	if (u->error[0] && strcmp(u->error, t->error) != 0)
 		log_warning("traffic", "%s/%s: %s: new traffic totals will not survive a restart",
 			t->dir, TRAFFIC_FILE, u->error);

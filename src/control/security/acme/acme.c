@@ -176,7 +176,7 @@ static void turn_off(struct acme *a)
 	status_update_alerts(a);
 	entries_sweep(a);
 	serve_challenges(a);
-	storage_save(a);
+	storage_finish(a);
 	event_del(a->timer);
 	event_del(a->wakeup);
 }
@@ -230,7 +230,7 @@ void acme_free(struct acme *a)
 	if (!a)
 		return;
 	if (a->has_saved)
-		storage_save(a);
+		storage_finish(a);
 	a->is_on = false;
 	store_cancel(&a->saved);
 	thread_job_release(&a->leftovers.job);

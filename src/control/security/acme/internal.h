@@ -36,6 +36,7 @@ struct entry {
 	int64_t issued_ms;  /* grows with each renewal, so it may be in the future */
 	struct mono loaded; /* when this node got the certificate */
 	struct schedule schedule;
+	struct acme_hash saved_blob, saved_schedule; /* of its last lines in the file */
 	enum acme_phase phase;
 	struct mono claimed;	   /* when PHASE_CLAIMED began */
 	struct mono waiting_since; /* for another node to order; 0: not waiting */
@@ -121,6 +122,9 @@ struct acme {
 
 	struct store_waiter saved;
 	struct mono save_again;
+	struct acme_hash saved_head; /* of the file's lines up to the last account */
+	size_t saved_keys; /* the certificates in the file, including replaced and removed ones */
+	struct mono stale_since; /* when it got the first of those; 0: it has none */
 	bool is_loaded, is_saving, has_saved;
 	const struct acme_file *file; /* during a reload that has read it; otherwise NULL */
 	struct leftovers leftovers;
@@ -234,7 +238,12 @@ void leftovers_report(const struct acme *a, struct problems *list);
 /* --- storage.c --- */
 
 void storage_load(struct acme *a);
+
+/* Saves the changes, and soon afterwards deletes the keys that they replace or remove. */
 void storage_save(struct acme *a);
+
+/* Does both now, because no pass follows. */
+void storage_finish(struct acme *a);
 
 /* --- serve.c --- */
 

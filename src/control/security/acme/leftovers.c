@@ -159,7 +159,7 @@ int acme_purge(struct acme *a, struct acme_purge *request)
 	a->is_loaded = a->has_saved = false;
 	if (a->is_saving) { /* replace the write that would bring the keys back */
 		a->changes |= CHANGED_STORAGE;
-		storage_save(a);
+		storage_finish(a);
 	}
 	a->leftovers.is_purge_due = true;
 	error = start_scan(&a->leftovers);

@@ -9,7 +9,15 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { VERSION = 1, FILE_MAX = 64 << 20, RETRY_MS = 2000 };
+enum {
+	VERSION = 1,
+	FILE_MAX = 64 << 20,
+	RETRY_MS = 2000,
+	STALE_MS = 10000, /* one rewrite deletes all keys that were replaced within this time */
+};
+
+/* Ends the part that was written atomically. Earlier releases skip this line. */
+#define APPENDS_LINE "{\"appends\":true}\n"
 
 /* --- reading --- */
 
@@ -40,6 +48,7 @@ static void load_lines(struct acme *a, const char *text, char *why, size_t why_s
 {
 	json_t *header = json_loadb(text, strcspn(text, "\n"), 0, NULL);
 	int64_t version = format_number(header, "version");
+	bool has_appends = strstr(text, "\n" APPENDS_LINE) != NULL;
 
 	json_decref(header);
 	if (version != VERSION)
@@ -47,8 +56,12 @@ static void load_lines(struct acme *a, const char *text, char *why, size_t why_s
 			(long long)version, VERSION);
 	for (size_t number = 1; *text && version <= VERSION; number++) {
 		size_t n = strcspn(text, "\n");
+		bool ok = n == 0 || load_line(a, span_of(text, n));
 
-		if (n > 0 && !load_line(a, span_of(text, n)) && !why[0])
+		if (!ok && has_appends && text[n] != '\n')
+			log_notice("acme",
+				"the last line of " ACME_FILE " is incomplete and was skipped");
+		else if (!ok && !why[0])
 			snprintf(why, why_size, "line %zu is damaged", number);
 		text += n + (text[n] == '\n');
 	}
@@ -122,31 +135,88 @@ static void write_blob(struct textbuf *out, const struct blob *b)
 	textbuf_char(out, '\n');
 }
 
-/* A schedule follows its certificate, because loading a certificate resets it. */
-static char *file_text(const struct acme *a)
-{
-	struct blob line = {0};
-	struct textbuf out = {0};
-	char *text;
-	bool ok = true;
+/* The whole file, and the lines that have changed since the last save. */
+struct texts {
+	struct textbuf whole, changed;
+};
 
-	textbuf_fmt(&out, "{\"version\":%d}\n", VERSION);
+/* Returns whether these lines have changed. */
+static bool write_head(struct acme *a, struct textbuf *out)
+{
+	struct acme_hash before = a->saved_head;
+
+	textbuf_fmt(out, "{\"version\":%d}\n", VERSION);
 	for (size_t i = 0; i < a->roots.n; i++)
-		write_blob(&out, &a->roots.all[i].blob);
+		write_blob(out, &a->roots.all[i].blob);
 	for (const struct account *x = a->accounts; x; x = x->next)
-		write_blob(&out, &x->blob);
-	for (const struct entry *e = a->entries; e && ok; e = e->next) {
-		write_blob(&out, &e->blob);
-		ok = blob_set_json(&line, json_pack("{s:s,s:o}", "id", e->id_text, "schedule",
-						  schedule_json(&e->schedule)));
-		write_blob(&out, &line);
-	}
-	text = ok && !out.failed ? strndup(out.buf, out.len) : NULL;
-	if (out.buf)
-		sodium_memzero(out.buf, out.len);
-	textbuf_release(&out);
+		write_blob(out, &x->blob);
+	a->saved_head = acme_hash_of(span_of(out->buf, out->len));
+	return !acme_hash_eq(before, a->saved_head);
+}
+
+/* A schedule follows its certificate, because loading a certificate resets it. */
+static void write_entry(struct acme *a, struct entry *e, struct texts *out)
+{
+	bool is_new = !acme_hash_eq(e->blob.hash, e->saved_blob);
+	struct blob line = {0};
+
+	if (!blob_set_json(&line, json_pack("{s:s,s:o}", "id", e->id_text, "schedule",
+					  schedule_json(&e->schedule))))
+		out->whole.failed = true;
+	write_blob(&out->whole, &e->blob);
+	write_blob(&out->whole, &line);
+	if (is_new)
+		write_blob(&out->changed, &e->blob);
+	if (is_new || !acme_hash_eq(line.hash, e->saved_schedule))
+		write_blob(&out->changed, &line);
+	a->saved_keys += is_new;
+	e->saved_blob = e->blob.hash;
+	e->saved_schedule = line.hash;
 	blob_clear(&line);
+}
+
+/* Wipes and releases the buffer. Returns a copy, or NULL if out of memory. */
+static char *take_text(struct textbuf *b)
+{
+	char *text = b->failed ? NULL : strndup(b->buf ? b->buf : "", b->len);
+
+	if (b->buf)
+		sodium_memzero(b->buf, b->len);
+	textbuf_release(b);
 	return text;
+}
+
+/* Returns false if out of memory. */
+static bool queue_write(struct acme *a, bool must_replace)
+{
+	struct texts out = {0};
+	char *whole, *changed;
+	size_t keys = 0;
+
+	must_replace |= write_head(a, &out.whole);
+	for (struct entry *e = a->entries; e; e = e->next) {
+		write_entry(a, e, &out);
+		keys += e->blob.text != NULL;
+	}
+	textbuf_str(&out.whole, APPENDS_LINE);
+	must_replace |= out.whole.len <= STORE_SMALL_BYTES;
+	whole = take_text(&out.whole);
+	changed = take_text(&out.changed);
+	if (whole && changed && !must_replace) {
+		store_update(a->deps.store, ACME_FILE, whole, changed);
+		if (a->saved_keys > keys && !a->stale_since.us)
+			a->stale_since = mono_now();
+		return true;
+	}
+	free(changed);
+	if (!whole) {
+		a->saved_head = (struct acme_hash){0}; /* the next save replaces the file */
+		return false;
+	}
+	store_write(a->deps.store, ACME_FILE, whole);
+	a->saved_keys = keys;
+	a->stale_since = (struct mono){0};
+	return true;
 }
 
 static void on_saved(void *arg)
@@ -158,22 +228,30 @@ static void on_saved(void *arg)
 	acme_changed(a, 0);
 }
 
-void storage_save(struct acme *a)
+static void save(struct acme *a, bool must_replace)
 {
-	char *text;
+	bool retries =
+		!a->is_saving && acme_storage_error(a) && mono_reached(mono_now(), a->save_again);
 
-	if (!(a->changes & CHANGED_STORAGE) && (a->is_saving || !acme_storage_error(a) ||
-						       !mono_reached(mono_now(), a->save_again)))
-		return;
-	text = file_text(a);
-	if (!text)
+	if (retries || (must_replace && a->stale_since.us))
+		a->changes |= CHANGED_STORAGE;
+	if (!(a->changes & CHANGED_STORAGE) || !queue_write(a, must_replace))
 		return;
 	a->changes &= ~(unsigned)CHANGED_STORAGE;
 	a->save_again = mono_add_ms(mono_now(), RETRY_MS);
-	store_write(a->deps.store, ACME_FILE, text);
 	store_cancel(&a->saved);
 	a->saved = (struct store_waiter){.cb = on_saved, .arg = a};
 	a->is_saving = store_wait(a->deps.store, &a->saved);
+}
+
+void storage_save(struct acme *a)
+{
+	save(a, a->stale_since.us && acme_is_older(a->stale_since, STALE_MS));
+}
+
+void storage_finish(struct acme *a)
+{
+	save(a, true);
 }
 
 int acme_storage_error(const struct acme *a)

@@ -34,6 +34,8 @@ static void take(struct http_coding *c, struct span coding, int weight)
 		return;
 	if (http_is(coding, "gzip") || http_is(coding, "x-gzip"))
 		c->gzip = weight;
+	else if (http_is(coding, "zstd"))
+		c->zstd = weight;
 	else if (http_is(coding, "identity"))
 		c->identity = weight;
 	else if (http_is(coding, "*"))
@@ -52,9 +54,38 @@ void http_coding_read(struct http_coding *c, struct span value)
 	}
 }
 
-bool http_coding_wants_gzip(const struct http_coding *c)
+/* Scripts send "*" through HTTP libraries that cannot decode zstd. */
+static int weight_for(const struct http_coding *c, enum http_encoding encoding)
 {
-	int gzip = c->gzip >= 0 ? c->gzip : c->any;
+	if (encoding == HTTP_ENCODING_ZSTD)
+		return c->zstd;
+	return c->gzip >= 0 ? c->gzip : c->any;
+}
 
-	return gzip > 0 && gzip >= c->identity;
+enum http_encoding http_coding_choose(
+	const struct http_coding *c, const enum http_encoding *offered, size_t n)
+{
+	enum http_encoding best = HTTP_ENCODING_IDENTITY;
+	int highest = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		int weight = weight_for(c, offered[i]);
+
+		if (weight > highest && weight >= c->identity) {
+			best = offered[i];
+			highest = weight;
+		}
+	}
+	return best;
+}
+
+const char *http_coding_name(enum http_encoding encoding)
+{
+	static const char *const names[] = {
+		[HTTP_ENCODING_IDENTITY] = "identity",
+		[HTTP_ENCODING_GZIP] = "gzip",
+		[HTTP_ENCODING_ZSTD] = "zstd",
+	};
+
+	return names[encoding];
 }

@@ -3,6 +3,7 @@
 #ifndef CONFIG_MIDDLEWARE_H
 #define CONFIG_MIDDLEWARE_H
 
+#include "http/coding.h"
 #include "net/addr.h"
 
 /* Where a rate limit is counted: on each node, across the cluster, or in Redis. */
@@ -64,6 +65,8 @@ struct config_auth {
 /* Response compression. */
 struct config_compress {
 	bool on;
+	const enum http_encoding *encodings; /* in order of preference */
+	size_t n_encodings;
 	const char **types; /* media types; * is a wildcard */
 	size_t n_types;
 	uint64_t min_length; /* bytes; responses of unknown length are compressed */

@@ -1,146 +1,59 @@
-/* Compresses responses with gzip as they stream, and flushes when the server pauses. A zlib state
- * takes about 270 KiB, so a worker has at most DEFLATERS_MAX. Further responses stay uncompressed. */
-#include "base/asan.h"
-#include "base/bug.h"
+/* Compresses responses as they stream, and flushes when the server pauses. A response stays
+ * uncompressed if the worker has no free encoder. */
 #include "data/http/middleware.h"
 #include "data/io/loop.h"
+#include "data/middleware/encoder.h"
 #include "http/bytes.h"
 #include "http/coding.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <zlib.h>
 
 enum {
-	DEFLATERS_MAX = 64,
-	DEFLATERS_IDLE = 4, /* kept for reuse */
-	IN = 8192,	    /* must hold the longest line of a chunked body */
-	OUT = 8192,	    /* compressed bytes per call of deflate() */
+	OUT = 8192, /* compressed bytes per call of encoder_run() */
 	CHUNK_HEAD = 6,
 	CHUNK_TAIL = 2,
 	LAST_CHUNK = 3,
-	GZIP_WINDOW = 15 + 16,
-	MEMORY_LEVEL = 8,
 };
 
-_Static_assert((unsigned)IN >= (unsigned)HTTP_FLOW_ROOM, "a line of a chunked body fits");
-
-struct http_deflater {
-	z_stream z;
-	int flush;	/* the flush mode for the next deflate() */
-	bool has_more;	/* the last deflate() filled its output buffer */
-	bool unflushed; /* zlib may still buffer some input */
-	uint8_t in[IN];
-};
-
-struct deflater_pool {
-	struct http_deflater *idle[DEFLATERS_IDLE];
-	unsigned n_idle, n_deflaters;
-};
+_Static_assert(
+	(unsigned)ENCODER_INPUT_MAX >= (unsigned)HTTP_FLOW_ROOM, "a line of a chunked body fits");
 
 struct compression {
 	struct http_body_filter filter;
 	struct http_exchange *x;
-	struct deflater_pool *pool;
-	struct http_deflater *deflater; /* NULL: not compressing, or finished */
+	struct encoder_pool *pool;
+	struct encoder *encoder; /* NULL: not compressing, or finished */
 	uint64_t compressed_in, compressed_out;
-	bool accepts_gzip;
+	enum http_encoding encoding;
+	enum encoder_mode mode; /* of the last input */
+	bool is_encoding;	/* the encoder is not done with that input */
 };
 
-/* --- the pool of zlib states --- */
-
-static struct http_deflater *deflater_new(struct deflater_pool *pool)
+static void release_encoder(struct compression *c)
 {
-	struct http_deflater *d;
-
-	if (pool->n_deflaters == DEFLATERS_MAX)
-		return NULL;
-	d = calloc(1, sizeof(*d));
-	if (!d)
-		return NULL;
-	if (deflateInit2(&d->z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, GZIP_WINDOW, MEMORY_LEVEL,
-		    Z_DEFAULT_STRATEGY) != Z_OK) {
-		free(d);
-		return NULL;
-	}
-	pool->n_deflaters++;
-	return d;
-}
-
-static void deflater_free(struct deflater_pool *pool, struct http_deflater *d)
-{
-	deflateEnd(&d->z);
-	free(d);
-	pool->n_deflaters--;
-}
-
-/* asan_move() would not work here, because zlib's state points back to `z`. */
-static void push_idle(struct deflater_pool *pool, struct http_deflater *d)
-{
-	pool->idle[pool->n_idle++] = d;
-	asan_poison(d, sizeof(*d));
-	asan_unpoison(&d->z.state, sizeof(void *)); /* LeakSanitizer must follow this pointer */
-}
-
-static struct http_deflater *pop_idle(struct deflater_pool *pool)
-{
-	struct http_deflater *d = pool->idle[--pool->n_idle];
-
-	asan_unpoison(d, sizeof(*d));
-	return d;
-}
-
-static struct http_deflater *deflater_take(struct deflater_pool *pool, unsigned level)
-{
-	struct http_deflater *d;
-
-	if (pool->n_idle > 0) {
-		d = pop_idle(pool);
-		deflateReset(&d->z);
-	} else if (!(d = deflater_new(pool))) {
-		return NULL;
-	}
-	deflateParams(&d->z, (int)level, Z_DEFAULT_STRATEGY);
-	d->z.avail_in = 0;
-	d->flush = Z_NO_FLUSH;
-	d->has_more = d->unflushed = false;
-	return d;
-}
-
-static void release_deflater(struct compression *c)
-{
-	struct deflater_pool *pool = c->pool;
-
-	if (!c->deflater)
+	if (!c->encoder)
 		return;
-	if (pool->n_idle < DEFLATERS_IDLE)
-		push_idle(pool, c->deflater);
-	else
-		deflater_free(pool, c->deflater);
-	c->deflater = NULL;
+	encoder_put(c->pool, c->encoder);
+	c->encoder = NULL;
 	c->x->body_filter = NULL;
 }
 
 static void *worker_new(const struct middleware_deps *deps)
 {
 	(void)deps;
-	return calloc(1, sizeof(struct deflater_pool));
+	return encoder_pool_new();
 }
 
 static void worker_free(void *shared)
 {
-	struct deflater_pool *pool = shared;
-
-	while (pool->n_idle > 0)
-		deflater_free(pool, pop_idle(pool));
-	BUG_ON(pool->n_deflaters != 0);
-	free(pool);
+	encoder_pool_free(shared);
 }
 
 /* --- deciding whether to compress --- */
 
 static enum middleware_result on_request(const struct middleware_call *call)
 {
+	const struct config_compress *conf = &call->group->compress;
 	struct http_coding coding = http_coding_begin();
 	const struct http_head *h = &call->x->head;
 	struct compression *c = call->state;
@@ -148,7 +61,9 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	for (unsigned i = 0; i < h->n_fields; i++)
 		if (h->fields[i].id == HTTP_ACCEPT_ENCODING)
 			http_coding_read(&coding, http_part(call->head, h->fields[i].value));
-	c->accepts_gzip = call->x->request.minor == 1 && http_coding_wants_gzip(&coding);
+	c->encoding = call->x->request.minor == 1
+			      ? http_coding_choose(&coding, conf->encodings, conf->n_encodings)
+			      : HTTP_ENCODING_IDENTITY;
 	c->x = call->x;
 	c->pool = call->shared;
 	return MIDDLEWARE_CONTINUE;
@@ -240,26 +155,36 @@ static struct properties properties_of(
 
 /* --- the body --- */
 
-/* Moves unframed body bytes from *in to zlib's input, and saves trailers. Returns false if the
- * trailers are too large. */
+static void submit(struct compression *c, size_t n, enum encoder_mode mode)
+{
+	encoder_submit(c->encoder, n, mode);
+	c->compressed_in += n;
+	c->mode = mode;
+	c->is_encoding = true;
+}
+
+/* Moves unframed body bytes from *in to the encoder, and saves trailers. Returns false if the body is
+ * malformed or the trailers are too large. */
 static bool fill(struct compression *c, struct http_buffer **in)
 {
 	struct http_exchange *x = c->x;
-	struct http_deflater *d = c->deflater;
+	uint8_t *to = encoder_input(c->encoder);
 	struct span from = http_buffer_held(*in);
 	struct buffers *pool = &x->conn->loop->buffers;
 	size_t held = from.n, n;
 
-	n = http_flow_move(&x->response_body, &from, d->in, sizeof(d->in));
+	n = http_flow_move(&x->response_body, &from, to, ENCODER_INPUT_MAX);
 	http_buffer_take(pool, in, held - from.n);
 	n -= x->response_body.trailers;
-	if (!http_trailers_put(
-		    pool, &x->response_trailers, span_of(d->in + n, x->response_body.trailers)))
+	if (x->response_body.error || !http_trailers_put(pool, &x->response_trailers,
+					      span_of(to + n, x->response_body.trailers)))
 		return false;
-	d->z.next_in = d->in;
-	d->z.avail_in = (unsigned)n;
-	d->unflushed |= n > 0;
-	c->compressed_in += n;
+	if (x->response_body.done) {
+		http_trailers_keep(pool, &x->response_trailers, keeps_trailer);
+		submit(c, n, ENCODER_FINISH);
+	} else if (n > 0) {
+		submit(c, n, ENCODER_CONTINUE);
+	}
 	if (held > from.n) {
 		x->moved = true;
 		x->active = loop_now(x->conn->loop);
@@ -301,81 +226,61 @@ static bool reserve(struct http_exchange *x, size_t head)
 	return http_buffer_reserve(&x->conn->loop->buffers, &x->out, head + OUT + after);
 }
 
-/* Calls deflate() once and frames its output. Returns false if out of memory. */
-static bool deflate_some(struct compression *c)
+/* Runs the encoder once and frames its output. Returns false if out of memory. */
+static bool encode_some(struct compression *c)
 {
 	struct http_exchange *x = c->x;
-	struct buffers *pool = &x->conn->loop->buffers;
-	struct http_deflater *d = c->deflater;
-	size_t head = x->protocol->is_http1 ? CHUNK_HEAD : 0, n;
-	int result;
+	size_t head = x->protocol->is_http1 ? CHUNK_HEAD : 0, n = 0;
+	enum encoder_result result;
+	bool is_last;
 
 	if (!reserve(x, head))
 		return false;
-	d->z.next_out = x->out->bytes + x->out->end + head;
-	d->z.avail_out = OUT;
-	result = deflate(&d->z, d->flush);
-	n = OUT - d->z.avail_out;
+	result = encoder_run(c->encoder, x->out->bytes + x->out->end + head, OUT, &n);
+	is_last = result == ENCODER_DONE && c->mode == ENCODER_FINISH;
+	c->is_encoding = result == ENCODER_AGAIN;
 	c->compressed_out += n;
-	d->has_more = d->z.avail_out == 0;
-	if (d->flush == Z_SYNC_FLUSH && !d->has_more) {
-		d->flush = Z_NO_FLUSH;
-		d->unflushed = false;
-	}
-	frame(x, n, result == Z_STREAM_END);
+	x->moved = true; /* even without output: buffered input comes before the next read */
+	frame(x, n, is_last);
 	if (http_buffer_held(x->out).n == 0)
-		http_buffer_drop(pool, &x->out);
-	if (result == Z_STREAM_END)
-		release_deflater(c);
-	return true;
-}
-
-/* Tells zlib to finish, once the whole body and its trailers have been read. */
-static void finish(struct compression *c)
-{
-	struct http_exchange *x = c->x;
-
-	c->deflater->flush = Z_FINISH;
-	http_trailers_keep(&x->conn->loop->buffers, &x->response_trailers, keeps_trailer);
+		http_buffer_drop(&x->conn->loop->buffers, &x->out);
+	if (is_last)
+		release_encoder(c);
+	return result != ENCODER_FAILED;
 }
 
 static enum http_filter_result filter_run(struct http_body_filter *f, struct http_buffer **in)
 {
 	struct compression *c = container_of(f, struct compression, filter);
-	struct http_exchange *x = c->x;
-	struct http_deflater *d = c->deflater;
 
-	if (!d)
+	if (!c->encoder)
 		return HTTP_FILTER_DONE;
-	if (!d->has_more && d->z.avail_in == 0 && d->flush == Z_NO_FLUSH) {
-		if (!fill(c, in) || x->response_body.error)
-			return HTTP_FILTER_BAD;
-		if (x->response_body.done)
-			finish(c);
-		else if (d->z.avail_in == 0)
-			return HTTP_FILTER_MORE;
-	}
-	if (!deflate_some(c))
+	if (!c->is_encoding && !fill(c, in))
+		return HTTP_FILTER_BAD;
+	if (!c->is_encoding)
+		return HTTP_FILTER_MORE;
+	if (!encode_some(c))
 		return HTTP_FILTER_NO_MEMORY;
-	if (x->out)
+	if (c->x->out)
 		return HTTP_FILTER_OUT;
-	return c->deflater ? HTTP_FILTER_MORE : HTTP_FILTER_DONE;
+	return c->encoder ? HTTP_FILTER_MORE : HTTP_FILTER_DONE;
 }
 
 static bool filter_flush(struct http_body_filter *f)
 {
 	struct compression *c = container_of(f, struct compression, filter);
 
-	if (!c->deflater || !c->deflater->unflushed)
+	if (!c->encoder || c->mode != ENCODER_CONTINUE)
 		return false;
-	c->deflater->flush = Z_SYNC_FLUSH;
+	submit(c, 0, ENCODER_FLUSH);
 	return true;
 }
 
 /* --- the response head --- */
 
 /* A strong ETag identifies exact bytes, so compression weakens it (RFC 9110 8.8.1). */
-static void edit_headers(const struct http_head *h, struct http_response *response)
+static void edit_headers(
+	const struct http_head *h, const char *encoding, struct http_response *response)
 {
 	for (unsigned i = 0; i < h->n_fields; i++) {
 		struct span name = http_part(response->head, h->fields[i].name);
@@ -386,19 +291,23 @@ static void edit_headers(const struct http_head *h, struct http_response *respon
 	}
 	http_edits_drop_received(&response->edits, span_str("Accept-Ranges"));
 	http_edits_drop_received(&response->edits, span_str("Content-Encoding"));
-	http_edits_require(&response->edits, span_str("Content-Encoding"), span_str("gzip"));
+	http_edits_require(&response->edits, span_str("Content-Encoding"), span_str(encoding));
 }
 
 static void start(struct compression *c, unsigned level, struct http_response *response)
 {
-	c->deflater = deflater_take(c->pool, level);
-	if (!c->deflater)
+	const struct http_reply *r = response->upstream;
+
+	c->encoder = encoder_take(c->pool, c->encoding, level,
+		r->body.kind == HTTP_BODY_LENGTH ? r->length : ENCODER_UNKNOWN_SIZE);
+	if (!c->encoder)
 		return;
+	c->mode = ENCODER_FLUSH; /* there is nothing to flush yet */
 	c->filter = (struct http_body_filter){.run = filter_run, .flush = filter_flush};
 	c->x->body_filter = &c->filter;
 	c->x->response_body.chunks = false;
 	c->x->response_body.apart = true;
-	edit_headers(&c->x->head, response);
+	edit_headers(&c->x->head, http_coding_name(c->encoding), response);
 }
 
 /* Responses to HEAD and 304s get the Vary of the full response, because caches merge them. */
@@ -414,7 +323,7 @@ static enum middleware_result on_response(
 		c->x->body_filter)
 		return MIDDLEWARE_CONTINUE;
 	f = properties_of(conf, c->x, response->head);
-	if (c->accepts_gzip && f.has_wanted_type && !f.must_not_change &&
+	if (c->encoding != HTTP_ENCODING_IDENTITY && f.has_wanted_type && !f.must_not_change &&
 		r->body.kind != HTTP_BODY_NONE && (!r->has_length || r->length >= conf->min_length))
 		start(c, conf->level, response);
 	if (!f.varies && !f.must_not_change && (f.has_wanted_type || r->status == 304))
@@ -427,7 +336,7 @@ static void on_end(const struct middleware_call *call)
 	struct compression *c = call->state;
 	struct counters_backend *b;
 
-	release_deflater(c);
+	release_encoder(c);
 	if (c->compressed_out == 0)
 		return;
 	b = &c->x->conn->loop->counters->backends[c->x->assigned.backend];

@@ -121,6 +121,20 @@ def test_a_downgrade_keeps_the_revision_and_the_connections(pair):
         await_site(node, "older")
 
 
+def test_an_older_member_refuses_zstd_for_all_and_accepts_gzip(pair):
+    first, second = pair.nodes
+    unpack(second, release.built_tree(release.LATEST))
+    downgrade(second)
+    pair.await_members()
+    first.output("cat >/run/zstd.sed", 's/servers =/compress = { encodings = ["zstd", "gzip"]; }; &/; s/base/zstd/')
+    refusal = first.run("EDITOR='sed -i -f /run/zstd.sed' aegisctl edit web")
+    assert refusal.returncode != 0 and re.search(r"lb-02.*compress.encodings: unknown key", refusal.stdout)
+    assert first.mark() == second.mark() == "base"
+    edit(first, "s/servers =/compress = { level = 2; }; &/; s/base/gzip/")
+    for node in pair.nodes:
+        await_site(node, "gzip")
+
+
 def test_a_downgraded_node_that_rejects_its_revision_loads_a_corrected_one(pair):
     first, second = pair.nodes
     unpack(second, release.built_tree(release.LATEST))

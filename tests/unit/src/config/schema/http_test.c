@@ -337,7 +337,7 @@ Test(config_http, compress_is_a_flag_or_a_group)
 	expect_errors("{ backend = \"b\"; compress = \"gzip\"; },\n{ path = \"/a\"; backend = "
 		      "\"b\"; compress = { type = []; types = [\"text\"]; level = 10; }; }",
 		"t.conf:1: listeners[0].routes[0].compress: found \"gzip\"; expected true, false, "
-		"or a group of types, min_length and level\n"
+		"or a group of encodings, types, min_length and level\n"
 		"t.conf:2: listeners[0].routes[1].compress.type: unknown key; did you mean "
 		"\"types\"?\n"
 		"t.conf:2: listeners[0].routes[1].compress.types[0]: found \"text\"; expected a "

@@ -1,0 +1,202 @@
+#include "data/middleware/encoder.h"
+
+#include "base/asan.h"
+#include "base/bug.h"
+
+#include <stdlib.h>
+#include <zlib.h>
+#include <zstd.h>
+
+enum {
+	IDLE_MAX = 4, /* kept for reuse, for each encoding */
+	GZIP_WINDOW = 15 + 16,
+	GZIP_MEMORY_LEVEL = 8,
+	/* libzstd's defaults would take megabytes. Browsers accept windows up to 8 MiB (RFC 9659). */
+	WINDOW_LOG = 16,
+	TABLE_LOG = 14,
+	LEVEL_OFFSET = 3, /* the default level, 4, is zstd's level 1 */
+};
+
+struct encoder {
+	z_stream gzip;
+	ZSTD_CCtx *zstd; /* NULL: gzip */
+	unsigned gzip_level;
+	enum encoder_mode mode;
+	size_t n_in, n_read;
+	uint8_t in[ENCODER_INPUT_MAX];
+};
+
+struct idle_encoders {
+	struct encoder *all[IDLE_MAX];
+	unsigned n;
+};
+
+struct encoder_pool {
+	struct idle_encoders gzip, zstd;
+	unsigned n_busy;
+};
+
+/* --- gzip --- */
+
+/* Another level needs a new state. In zlib 1.2.11, deflateParams() would write the gzip header to the
+ * previous stream's output buffer. */
+static bool gzip_start(struct encoder *e, unsigned level)
+{
+	if (e->gzip_level == level)
+		return deflateReset(&e->gzip) == Z_OK;
+	deflateEnd(&e->gzip);
+	e->gzip_level = level;
+	return deflateInit2(&e->gzip, (int)level, Z_DEFLATED, GZIP_WINDOW, GZIP_MEMORY_LEVEL,
+		       Z_DEFAULT_STRATEGY) == Z_OK;
+}
+
+static enum encoder_result gzip_run(struct encoder *e, uint8_t *out, size_t room, size_t *ret_n)
+{
+	static const int modes[] = {
+		[ENCODER_CONTINUE] = Z_NO_FLUSH,
+		[ENCODER_FLUSH] = Z_SYNC_FLUSH,
+		[ENCODER_FINISH] = Z_FINISH,
+	};
+	z_stream *z = &e->gzip;
+	int result;
+
+	z->next_in = e->in + e->n_read;
+	z->avail_in = (unsigned)(e->n_in - e->n_read);
+	z->next_out = out;
+	z->avail_out = (unsigned)room;
+	result = deflate(z, modes[e->mode]);
+	e->n_read = e->n_in - z->avail_in;
+	*ret_n = room - z->avail_out;
+	return z->avail_out == 0 && result != Z_STREAM_END ? ENCODER_AGAIN : ENCODER_DONE;
+}
+
+/* --- zstd --- */
+
+/* The setters fail only for a value out of range. A known size makes a short body's state smaller. */
+static bool zstd_start(struct encoder *e, unsigned level, uint64_t size_bytes)
+{
+	if (!e->zstd)
+		e->zstd = ZSTD_createCCtx();
+	if (!e->zstd)
+		return false;
+	ZSTD_CCtx_reset(e->zstd, ZSTD_reset_session_only);
+	ZSTD_CCtx_setParameter(e->zstd, ZSTD_c_compressionLevel,
+		level > LEVEL_OFFSET ? (int)level - LEVEL_OFFSET : 1);
+	ZSTD_CCtx_setParameter(e->zstd, ZSTD_c_windowLog, WINDOW_LOG);
+	ZSTD_CCtx_setParameter(e->zstd, ZSTD_c_hashLog, TABLE_LOG);
+	ZSTD_CCtx_setParameter(e->zstd, ZSTD_c_chainLog, TABLE_LOG);
+	if (size_bytes != ENCODER_UNKNOWN_SIZE)
+		ZSTD_CCtx_setPledgedSrcSize(e->zstd, size_bytes);
+	return true;
+}
+
+static enum encoder_result zstd_run(struct encoder *e, void *out, size_t room, size_t *ret_n)
+{
+	static const ZSTD_EndDirective modes[] = {
+		[ENCODER_CONTINUE] = ZSTD_e_continue,
+		[ENCODER_FLUSH] = ZSTD_e_flush,
+		[ENCODER_FINISH] = ZSTD_e_end,
+	};
+	ZSTD_inBuffer from = {.src = e->in, .size = e->n_in, .pos = e->n_read};
+	ZSTD_outBuffer to = {.dst = out, .size = room};
+	size_t left = ZSTD_compressStream2(e->zstd, &to, &from, modes[e->mode]);
+
+	if (ZSTD_isError(left))
+		return ENCODER_FAILED;
+	e->n_read = from.pos;
+	*ret_n = to.pos;
+	return left > 0 || from.pos < from.size ? ENCODER_AGAIN : ENCODER_DONE;
+}
+
+/* --- the pool --- */
+
+/* Both libraries accept a state that was never created. */
+static void encoder_free(struct encoder *e)
+{
+	ZSTD_freeCCtx(e->zstd);
+	deflateEnd(&e->gzip);
+	free(e);
+}
+
+/* asan_move() would not work here, because zlib's state points back to `gzip`. */
+static void push_idle(struct idle_encoders *idle, struct encoder *e)
+{
+	idle->all[idle->n++] = e;
+	asan_poison(e, sizeof(*e));
+	/* LeakSanitizer must follow these pointers. */
+	asan_unpoison(&e->gzip.state, sizeof(void *));
+	asan_unpoison(&e->zstd, sizeof(void *));
+}
+
+static struct encoder *pop_idle(struct idle_encoders *idle)
+{
+	struct encoder *e = idle->all[--idle->n];
+
+	asan_unpoison(e, sizeof(*e));
+	return e;
+}
+
+struct encoder_pool *encoder_pool_new(void)
+{
+	return calloc(1, sizeof(struct encoder_pool));
+}
+
+void encoder_pool_free(struct encoder_pool *pool)
+{
+	BUG_ON(pool->n_busy != 0);
+	while (pool->gzip.n > 0)
+		encoder_free(pop_idle(&pool->gzip));
+	while (pool->zstd.n > 0)
+		encoder_free(pop_idle(&pool->zstd));
+	free(pool);
+}
+
+struct encoder *encoder_take(
+	struct encoder_pool *pool, enum http_encoding encoding, unsigned level, uint64_t size_bytes)
+{
+	bool is_zstd = encoding == HTTP_ENCODING_ZSTD;
+	struct idle_encoders *idle = is_zstd ? &pool->zstd : &pool->gzip;
+	struct encoder *e;
+
+	if (pool->n_busy == ENCODER_BUSY_MAX)
+		return NULL;
+	e = idle->n > 0 ? pop_idle(idle) : calloc(1, sizeof(*e));
+	if (!e)
+		return NULL;
+	if (is_zstd ? !zstd_start(e, level, size_bytes) : !gzip_start(e, level)) {
+		encoder_free(e);
+		return NULL;
+	}
+	pool->n_busy++;
+	return e;
+}
+
+void encoder_put(struct encoder_pool *pool, struct encoder *e)
+{
+	struct idle_encoders *idle = e->zstd ? &pool->zstd : &pool->gzip;
+
+	pool->n_busy--;
+	if (idle->n < IDLE_MAX)
+		push_idle(idle, e);
+	else
+		encoder_free(e);
+}
+
+/* --- a stream --- */
+
+uint8_t *encoder_input(struct encoder *e)
+{
+	return e->in;
+}
+
+void encoder_submit(struct encoder *e, size_t n, enum encoder_mode mode)
+{
+	e->n_in = n;
+	e->n_read = 0;
+	e->mode = mode;
+}
+
+enum encoder_result encoder_run(struct encoder *e, uint8_t *out, size_t room, size_t *ret_n)
+{
+	return e->zstd ? zstd_run(e, out, room, ret_n) : gzip_run(e, out, room, ret_n);
+}

@@ -225,6 +225,8 @@ static struct config *check_revision(struct config *c, struct config_report *rep
 	if (!without)
 		return c;
 	config_free(c);
+	without = doors_check(without, report);
+	print_all(log_error_mark(), "", report->errors, report->n_errors);
 	return without;
 }
 

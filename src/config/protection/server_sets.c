@@ -40,6 +40,18 @@ static const char *key_of(struct arena *scratch, const struct config_server *s)
 		name, a.port);
 }
 
+static bool is_local(const struct config_backend *b)
+{
+	for (size_t i = 0; i < b->n_servers; i++) {
+		const struct config_server *s = &b->servers[i];
+
+		if (s->host.lookup ? !text_eq(s->host.lookup, "localhost")
+				   : s->addr.family != AF_UNIX && !addr_is_loopback(&s->addr))
+			return false;
+	}
+	return !b->members;
+}
+
 /* The groups are a disjoint-set forest. */
 static unsigned root_of(struct server_set *all, unsigned at)
 {
@@ -79,7 +91,8 @@ const struct server_set *server_sets_new(const struct config *c, struct arena *s
 		const struct config_backend *b = &c->backends[i];
 		size_t *addresses = arena_array(c->arena, b->n_servers + 1, sizeof(*addresses));
 
-		n.sets[i] = (struct server_set){i, addresses, b->n_servers + (b->members != NULL)};
+		n.sets[i] = (struct server_set){
+			i, addresses, b->n_servers + (b->members != NULL), is_local(b)};
 		for (size_t k = 0; k < b->n_servers; k++)
 			addresses[k] = number_of(&n, key_of(scratch, &b->servers[k]), i);
 		if (b->members)

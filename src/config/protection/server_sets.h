@@ -11,6 +11,7 @@ struct server_set {
 	unsigned group;
 	const size_t *addresses; /* a number for each, ascending */
 	size_t n;
+	bool is_local; /* each address means another server on each node */
 };
 
 /* Returns one set per backend. The configuration's arena owns them. */

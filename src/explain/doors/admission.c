@@ -139,12 +139,9 @@ static bool is_exception(struct way guard, struct way open)
 static bool replaces(struct way guard, struct way open, enum part part)
 {
 	struct chain c = chain_of(open);
-	/* Below a public entry, the site's guards apply again. */
-	bool is_restored = guard.route->is_public && guard.route->nesting > 0;
 
 	for (size_t i = 0; i < c.n && is_exception(guard, open); i++)
-		if ((is_restored ? has_part(c.all[i], part) : is_own(open, c.all[i], part)) &&
-			!includes(guard, c.all[i], part) &&
+		if (is_own(open, c.all[i], part) && !includes(guard, c.all[i], part) &&
 			(part != PART_ALLOW || doors_restricts(c.all[i]->allow_set)))
 			return true;
 	return false;

@@ -1,6 +1,7 @@
 /* Finds the routes that pass a visitor's own identity header to servers that trust it. */
 #include "explain/doors/internal.h"
 
+#include "config/routing/nodes.h"
 #include "http/field.h"
 
 /* A header that a login sets for some servers. */
@@ -12,12 +13,21 @@ struct trusted {
 	bool has_paths;
 };
 
+static bool have_same_nodes(const struct config_route *a, const struct config_route *b)
+{
+	for (size_t i = 0; i < a->n_nodes; i++)
+		if (config_route_leaves_out(b, a->nodes[i]))
+			return false;
+	return a->n_nodes == b->n_nodes;
+}
+
 static void add_trusted(struct search *s, struct trusted **by_group, struct trusted t)
 {
 	struct trusted **at = &by_group[s->servers[t.backend].group];
 
 	for (; *at && doors_spend(s, WORK_LOOK); at = &(*at)->next)
-		if (text_eq((*at)->name, t.name) && doors_share_servers(s, (*at)->route, t.route)) {
+		if (text_eq((*at)->name, t.name) && have_same_nodes((*at)->route, t.route) &&
+			doors_share_servers(s, (*at)->route, t.route)) {
 			t.next = (*at)->next;
 			if (t.has_paths && !(*at)->has_paths)
 				**at = t;
@@ -74,7 +84,9 @@ static bool check_servers(struct search *s, const struct trusted *t, struct way 
 	for (; t && doors_spend(s, WORK_LOOK); t = t->next) {
 		if (!doors_share_servers(s, t->route, w.route) || !passes(w, t->name))
 			continue;
-		names = arena_printf(s->scratch, "%s%s\"%s\"", names, first ? ", " : "", t->name);
+		if (!strstr(names, arena_printf(s->scratch, "\"%s\"", t->name)))
+			names = arena_printf(
+				s->scratch, "%s%s\"%s\"", names, first ? ", " : "", t->name);
 		first = first && (first->has_paths || !t->has_paths) ? first : t;
 	}
 	if (!first || !doors_find_client(w, &client) || !doors_reach(s, w, &client))

@@ -2,6 +2,7 @@
 #include "explain/doors/internal.h"
 
 #include "config/discovery.h"
+#include "config/routing/nodes.h"
 #include "http/authority.h"
 #include "runtime/route.h"
 
@@ -100,11 +101,20 @@ static bool leads_to(const struct search *s, const struct config_route *r, int b
 	return false;
 }
 
+static bool share_node(const struct config_route *a, const struct config_route *b)
+{
+	for (size_t i = 0; i < a->n_nodes; i++)
+		if (!config_route_leaves_out(b, a->nodes[i]))
+			return true;
+	return a->n_nodes == 0;
+}
+
 bool doors_share_servers(
 	const struct search *s, const struct config_route *a, const struct config_route *b)
 {
 	for (size_t i = 0; i < config_route_n_backends(b); i++)
-		if (leads_to(s, a, config_route_backend(b, i)))
+		if (leads_to(s, a, config_route_backend(b, i)) &&
+			(!s->servers[config_route_backend(b, i)].is_local || share_node(a, b)))
 			return true;
 	return false;
 }

@@ -193,6 +193,21 @@ def test_site_on_another_node(lab):
     assert len(lab.load(*(site + ' nodes = "other";' for site in DOORS["second name"][:2]))) == 1
 
 
+@pytest.mark.parametrize("server, node, n", [("127.0.0.1", "b", 0), ("localhost", "b", 0), ("127.0.0.1", "a", 1),
+                                             ("192.0.2.1", "b", 1)])
+def test_loopback_of_two_nodes_is_two_servers(lab, server, node, n):
+    servers = f'servers = "{server}:8080";'
+    assert len(lab.refusals(f'SITE IDENTITY {servers} nodes = "a";' + paths(HOOK),
+                            f'host = "b.example.test"; {servers} nodes = "{node}";')) == n
+
+
+def test_entry_below_a_public_one_does_not_drop_its_login_in_silence(lab):
+    (lab.folder / "admins").write_text((lab.folder / "users").read_text())
+    admins = 'auth = { users = "admins"; };'
+    assert lab.refusals("SITE APP PASSWORD" + paths('path = "/a"; PUBLIC ' + admins, 'path = "/a/b";'))
+    assert lab.load("SITE APP PASSWORD" + paths('path = "/a"; PUBLIC ' + admins, 'path = "/a/b";' + admins)) == []
+
+
 def test_other_listener(lab):
     door, = lab.load("SITE PASSWORD APP", http="routes = " + entries("SITE APP"))
     assert "http://" in door.text and lab.replay(door).status == 200

@@ -176,7 +176,8 @@ def test_block_by_condition_covers_the_other_entries(lab):
 @pytest.mark.parametrize("sites, targets, statuses", [
     (['SITE APP match = { method = "GET"; };' + paths('path = "/a"; VPN', 'path = "/a/b";', 'path = "/c"; BLOCK',
                                                       'path = "/c/d"; PUBLIC')], "/a/b /c/d", [403, 200]),
-    (["SITE APP VPN" + paths(HOOK + ' allow = "198.51.100.0/24";', 'path = "/hook/a";')], "/hook /hook/a", [200, 403]),
+    (["SITE APP VPN" + paths(HOOK + ' allow = "198.51.100.0/24";', 'path = "/hook/a"; VPN')],
+     "/hook /hook/a", [200, 403]),
     (["SITE APP" + paths('path = "/a"; VPN', 'path = "/A/b";')], "/A/b", [403]),
     (['host = "*.example.test"; API' + paths('match = { path = "/a"; }; BLOCK'), "SITE APP"], "/a", [200]),
     (["SITE APP" + paths(*(f'path = "{path}"; middleware = ["limit", "staff"];' for path in ("/a", "/a/b")))],

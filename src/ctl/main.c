@@ -81,7 +81,7 @@ static void suggest_name(const char *socket, const char *command)
 	bool is_server = !strstr(command, "show ");
 	struct status_data f;
 
-	if (status_data_fetch(socket, &f) != CLIENT_OK)
+	if (status_data_fetch(socket, COLUMNS_SUMMARY, &f) != CLIENT_OK)
 		return;
 	snprintf(words, sizeof(words), "%s", command);
 	while ((word = strsep(&rest, " ")) && !(is_server && list_servers(&f, word)))

@@ -483,7 +483,7 @@ static void show_responses(const struct status_data *f, bool all, bool coloured)
 enum client_status status_show(const char *socket, bool all, bool coloured)
 {
 	struct status_data f;
-	enum client_status status = status_data_fetch(socket, &f);
+	enum client_status status = status_data_fetch(socket, COLUMNS_SUMMARY, &f);
 
 	if (status != CLIENT_OK)
 		return status;
@@ -502,7 +502,7 @@ enum client_status status_show(const char *socket, bool all, bool coloured)
 enum client_status status_show_json(const char *socket)
 {
 	struct status_data f;
-	enum client_status status = status_data_fetch(socket, &f);
+	enum client_status status = status_data_fetch(socket, COLUMNS_ALL, &f);
 
 	if (status == CLIENT_OK)
 		status = status_data_print(json_pack("{s:O,s:O,s:O,s:O,s:O,s:O?}", "info", f.info,

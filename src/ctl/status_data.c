@@ -3,6 +3,7 @@
 #include "ctl/status_data.h"
 
 #include "base/escape.h"
+#include "ctl/stat_csv.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,11 +87,41 @@ static json_t *fetch_optional(const char *socket, const char *command)
 	return json;
 }
 
-enum client_status status_data_fetch(const char *socket, struct status_data *ret)
+static json_t *fetch_summary_rows(const char *socket, enum client_status *ret_status)
 {
-	enum { INFO, STAT, HEALTH, CLUSTER, CERTS, ANSWERS };
-	static const char *const commands[ANSWERS] = {"show info json", "show stat json",
-		"show health json", "show cluster json", "show certs json"};
+	char *answer;
+	json_t *rows = NULL;
+
+	*ret_status = client_run(socket, "show stat", &answer);
+	if (*ret_status == CLIENT_OK)
+		rows = stat_csv_read(answer);
+	else if (*ret_status == CLIENT_REFUSED)
+		fprintf(stderr, "aegisctl: %s", answer);
+	if (!rows && *ret_status == CLIENT_OK) {
+		fputs("aegisctl: the response to `show stat` is not complete CSV\n", stderr);
+		*ret_status = CLIENT_REFUSED;
+	}
+	free(answer);
+	return rows;
+}
+
+/* Only the JSON form has the type of every column. */
+static json_t *fetch_full_rows(const char *socket, enum client_status *ret_status)
+{
+	json_t *rows = status_data_query(socket, "show stat json", ret_status);
+
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		json_array_set_new(rows, i, by_name(json_array_get(rows, i)));
+	escape_strings(rows);
+	return rows;
+}
+
+enum client_status status_data_fetch(
+	const char *socket, enum status_columns columns, struct status_data *ret)
+{
+	enum { INFO, HEALTH, CLUSTER, CERTS, ANSWERS };
+	static const char *const commands[ANSWERS] = {
+		"show info json", "show health json", "show cluster json", "show certs json"};
 	json_t *answers[ANSWERS] = {0};
 	enum client_status status = CLIENT_OK;
 
@@ -99,11 +130,11 @@ enum client_status status_data_fetch(const char *socket, struct status_data *ret
 		answers[i] = status_data_query(socket, commands[i], &status);
 	for (int i = 0; i < ANSWERS; i++)
 		escape_strings(answers[i]);
+	if (status == CLIENT_OK)
+		ret->rows = columns == COLUMNS_ALL ? fetch_full_rows(socket, &status)
+						   : fetch_summary_rows(socket, &status);
 	if (status == CLIENT_OK) {
 		ret->info = by_name(answers[INFO]);
-		ret->rows = json_array();
-		for (size_t i = 0; i < json_array_size(answers[STAT]); i++)
-			json_array_append_new(ret->rows, by_name(json_array_get(answers[STAT], i)));
 		ret->health = json_incref(answers[HEALTH]);
 		ret->cluster = json_incref(answers[CLUSTER]);
 		ret->certs = json_incref(answers[CERTS]);

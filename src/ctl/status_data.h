@@ -15,7 +15,11 @@ struct status_data {
 	json_t *problems; /* NULL if the daemon is too old */
 };
 
-enum client_status status_data_fetch(const char *socket, struct status_data *ret);
+/* The columns in `rows`. stat_csv.c lists those of the summary. */
+enum status_columns { COLUMNS_SUMMARY, COLUMNS_ALL };
+
+enum client_status status_data_fetch(
+	const char *socket, enum status_columns columns, struct status_data *ret);
 void status_data_release(struct status_data *f);
 
 /* Adds `outlier` and `abandoned` from `health` to the servers' rows, and the sum of `abandoned` to the

@@ -2,6 +2,7 @@
 
 #include "control/backends/health/shared_health.h"
 #include "control/core/timer.h"
+#include "control/core/urgent.h"
 #include "control/lifecycle/handoff_channel.h"
 #include "control/lifecycle/reload.h"
 #include "control/lifecycle/shared_config/shared_config.h"
@@ -15,6 +16,9 @@
 #include <stdlib.h>
 
 enum { AWAIT_HEALTH_MS = 1000, AWAIT_LOOK_MS = 5 };
+/* A run of ordinary callbacks is interrupted this often to look for urgent timers. Each look lists all
+ * ready sockets again, which is costly during a burst of health checks. */
+enum { URGENT_POLL_MS = 10 };
 
 /* --- signals and time --- */
 
@@ -92,12 +96,19 @@ static bool open_timers(struct control *c)
 static struct event_base *new_base(void)
 {
 	struct event_config *config = event_config_new();
+	struct timeval interval = timeval_of_ms(URGENT_POLL_MS);
 	struct event_base *base = NULL;
 
-	if (config && event_config_set_flag(config, EVENT_BASE_FLAG_PRECISE_TIMER) == 0)
+	if (config && event_config_set_flag(config, EVENT_BASE_FLAG_PRECISE_TIMER) == 0 &&
+		event_config_set_max_dispatch_interval(config, &interval, -1, PRIORITY_ORDINARY) ==
+			0)
 		base = event_base_new_with_config(config);
 	if (config)
 		event_config_free(config);
+	if (base && event_base_priority_init(base, PRIORITIES) < 0) {
+		event_base_free(base);
+		return NULL;
+	}
 	return base;
 }
 

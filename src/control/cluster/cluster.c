@@ -10,6 +10,7 @@
 #include "control/cluster/epoch_internal.h"
 #include "control/cluster/internal.h"
 #include "control/core/timer.h"
+#include "control/core/urgent.h"
 #include "gossip/symptoms.h"
 #include "log/log.h"
 #include "net/listener_fd.h"
@@ -183,15 +184,20 @@ static void receive_waiting(struct cluster *cl)
 		timer_add_ms(cl->backlog, 0);
 }
 
-static void on_readable(evutil_socket_t fd, short what, void *arg)
+void cluster_receive(struct cluster *cl)
 {
-	struct cluster *cl = arg;
-
-	(void)fd;
-	(void)what;
+	if (!cl->socket || !cl->started)
+		return;
 	receive_waiting(cl);
 	cluster_socket_receive(cl->socket, CLUSTER_SOCKET_PROMPT, mono_now(), on_datagram, cl);
 	arm(cl);
+}
+
+static void on_readable(evutil_socket_t fd, short what, void *arg)
+{
+	(void)fd;
+	(void)what;
+	cluster_receive(arg);
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *arg)
@@ -201,7 +207,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	receive_waiting(cl);
+	cluster_receive(cl);
 	t = cluster_enter(cl);
 	cl->armed = cl->deadline = MONO_NEVER;
 	gossip_tick(cl->gossip, t);
@@ -213,6 +219,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	for (const struct cluster_subscriber *s = cl->subscribers; s; s = s->_next)
 		if (s->_hooks->beat)
 			s->_hooks->beat(s->_arg);
+	urgent_timer_yield(cl->timer, cl->deadline);
 }
 
 static void on_liveness(void *arg, uint64_t id, bool open)
@@ -560,7 +567,7 @@ static bool open_events(struct cluster *cl)
 {
 	struct event_base *base = cl->setup.base;
 
-	cl->timer = evtimer_new(base, on_timer, cl);
+	cl->timer = urgent_timer_new(base, on_timer, cl);
 	cl->backlog = evtimer_new(base, on_readable, cl);
 	cl->second = event_new(base, -1, EV_PERSIST, on_second, cl);
 	cl->hooks = event_new(base, -1, 0, on_hooks, cl);

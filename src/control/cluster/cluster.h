@@ -61,6 +61,10 @@ struct cluster_setup {
  * first. */
 struct cluster *cluster_new(const struct cluster_setup *setup);
 void cluster_start(struct cluster *cl);
+
+/* Processes the datagrams that have arrived. An urgent timer overtakes the socket's event, so it calls
+ * this before it acts on a peer's silence. Do not call from a hook. */
+void cluster_receive(struct cluster *cl);
 void cluster_free(struct cluster *cl);
 
 /* Suspend all cluster traffic for a hot upgrade, and resume it if the upgrade fails. */

@@ -7,6 +7,7 @@
 #include "control/core/process.h"
 #include "control/core/storage/storage.h"
 #include "control/core/timer.h"
+#include "control/core/urgent.h"
 #include "control/core/workers/workers.h"
 #include "control/failover/vip/internal.h"
 #include "control/routing/announcements/announcements.h"
@@ -89,11 +90,16 @@ void vip_poll(struct vip *v, struct mono now)
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct vip *v = arg;
-	struct mono now = vip_enter(v);
-	bool over = is_stop_over(v);
+	struct mono now;
+	bool over;
 
 	(void)fd;
 	(void)what;
+	/* This timer overtakes the events of both sockets. */
+	cluster_receive(v->deps.cluster);
+	now = vip_enter(v);
+	vip_address_read_events(v, now);
+	over = is_stop_over(v);
 	v->armed = MONO_NEVER;
 	if (mono_reached(now, v->renew_at)) {
 		v->renew_at = mono_add_ms(now, VIP_RENEW_MS);
@@ -111,6 +117,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 		vip_poll(v, now);
 	elect_tick(v->elect, now);
 	vip_done(v, now);
+	urgent_timer_yield(v->timer, v->armed);
 	if (over)
 		complete_stop(v);
 }
@@ -221,7 +228,7 @@ static bool open_system(struct vip *v, char *why, size_t why_size)
 
 static bool open_events(struct vip *v)
 {
-	v->timer = evtimer_new(v->deps.base, on_timer, v);
+	v->timer = urgent_timer_new(v->deps.base, on_timer, v);
 	v->kernel_events = event_new(
 		v->deps.base, vipaddr_fd(v->addrs), EV_READ | EV_PERSIST, on_kernel_event, v);
 	return v->timer && v->kernel_events && event_add(v->kernel_events, NULL) == 0;

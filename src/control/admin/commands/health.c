@@ -7,6 +7,7 @@
 #include "control/routing/announcements/announcements.h"
 #include "log/log.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static const char *time_or_never(uint64_t wall_us, char buf[LOG_TIME_MAX])
@@ -72,18 +73,33 @@ static void write_health(struct command *cmd, const struct server *s)
 	outlier_report_write(s, cmd->out);
 }
 
+/* Writes one backend at a time, so that a long list does not block the loop. */
+static bool health_more(struct command *cmd)
+{
+	size_t *next = cmd->state;
+	const struct backend *b;
+
+	if (*next >= servers_backends(cmd->deps->servers)) {
+		if (cmd->json)
+			command_json_end(cmd);
+		return false;
+	}
+	b = servers_backend(cmd->deps->servers, (*next)++);
+	for (size_t k = 0; k < b->n_servers; k++)
+		if (cmd->json)
+			command_json_item(cmd, server_health_json(cmd->deps, b->servers[k]));
+		else
+			write_health(cmd, b->servers[k]);
+	return true;
+}
+
 static void run_health(struct command *cmd)
 {
-	const struct servers *all = cmd->deps->servers;
-
-	if (cmd->json)
-		return command_json(cmd, health_json(cmd->deps));
-	for (size_t i = 0; i < servers_backends(all); i++) {
-		const struct backend *b = servers_backend(all, i);
-
-		for (size_t k = 0; k < b->n_servers; k++)
-			write_health(cmd, b->servers[k]);
-	}
+	cmd->state = calloc(1, sizeof(size_t));
+	if (!cmd->state)
+		return command_error(cmd, "Out of memory.");
+	cmd->state_free = free;
+	cmd->more = health_more;
 }
 
 static void run_services(struct command *cmd)

@@ -17,8 +17,6 @@ enum {
 	BURST_TIMEOUT_MS = 190
 };
 
-#define ALL_SLOTS SIZE_MAX
-
 /* One server's checks. In maintenance it has no timer and no probe runs. */
 struct check {
 	struct checks *checks;
@@ -332,26 +330,32 @@ static size_t count(const struct servers *servers)
 	return n;
 }
 
-/* Restarts the checks of the backend in `slot` with staggered delays. With ALL_SLOTS, creates and
- * starts the checks of every backend, and returns false if out of memory. */
-static bool start_checks(struct checks *checks, size_t slot)
+/* Restarts a backend's checks with staggered delays. Its servers begin at position `at` of all `n`. */
+static void restart_checks(const struct backend *b, size_t at, size_t n)
+{
+	for (size_t k = 0; k < b->n_servers; k++) {
+		struct server *s = b->servers[k];
+
+		if (!s->check || s->admin == SERVER_MAINT)
+			continue;
+		end(s->check);
+		begin(s->check, checks_first_delay_us(at + k, n, b->conf->health.interval_ms));
+	}
+}
+
+/* Creates and starts the checks of every backend. Returns false if out of memory. */
+static bool start_checks(struct checks *checks)
 {
 	size_t n = count(checks->servers), at = 0;
 
 	for (size_t i = 0; i < servers_backends(checks->servers); i++) {
 		const struct backend *b = servers_backend(checks->servers, i);
 
-		for (size_t k = 0; k < b->n_servers; k++, at++) {
-			struct server *s = b->servers[k];
-
-			if (slot == ALL_SLOTS && !add(checks, s))
+		for (size_t k = 0; k < b->n_servers; k++)
+			if (!add(checks, b->servers[k]))
 				return false;
-			if ((slot != ALL_SLOTS && b->slot != slot) || !s->check ||
-				s->admin == SERVER_MAINT)
-				continue;
-			end(s->check);
-			begin(s->check, checks_first_delay_us(at, n, b->conf->health.interval_ms));
-		}
+		restart_checks(b, at, n);
+		at += b->n_servers;
 	}
 	return true;
 }
@@ -369,7 +373,7 @@ struct checks *checks_new(struct event_base *base, struct servers *servers,
 	checks->excuse = excuse;
 	checks->plans = open_plans(g, why, why_size);
 	checks->n_plans = g->n_backends;
-	if (!checks->plans || !start_checks(checks, ALL_SLOTS)) {
+	if (!checks->plans || !start_checks(checks)) {
 		checks_free(checks);
 		return NULL;
 	}
@@ -419,40 +423,36 @@ void checks_roll_back(struct checks_next *next)
 	free(next);
 }
 
-/* Updates the plan in place, because a running check points to it. Returns whether the settings are unchanged. */
-static bool update_plan(struct probe_plan **plan, struct probe_plan *next)
+/* Keeps a plan's address, because a running check points to it. Returns whether its settings have changed. */
+static bool keep_plan(struct checks *checks, struct checks_next *next, size_t slot)
 {
-	bool same;
+	struct probe_plan *plan = slot < checks->n_plans ? checks->plans[slot] : NULL;
+	bool has_changed;
 
-	if (!*plan) {
-		*plan = next;
-		return true;
-	}
-	same = probe_plan_eq(*plan, next);
-	probe_plan_close(*plan);
-	**plan = *next;
-	free(next);
-	return same;
+	if (!plan)
+		return false;
+	has_changed = !probe_plan_eq(plan, next->plans[slot]);
+	probe_plan_close(plan);
+	*plan = *next->plans[slot];
+	free(next->plans[slot]);
+	next->plans[slot] = plan;
+	checks->plans[slot] = NULL;
+	return has_changed;
 }
 
 void checks_commit(struct checks *checks, struct checks_next *next)
 {
-	struct probe_plan **before = checks->plans;
+	size_t n = count(checks->servers), at = 0;
 
-	for (size_t i = 0; i < checks->n_plans; i++) {
-		struct probe_plan *fresh = next->plans[i];
+	for (size_t i = 0; i < servers_backends(checks->servers); i++) {
+		const struct backend *b = servers_backend(checks->servers, i);
 
-		next->plans[i] = before[i];
-		before[i] = NULL;
-		if (!fresh) {
-			plan_free(next->plans[i]);
-			next->plans[i] = NULL;
-		} else if (!update_plan(&next->plans[i], fresh)) {
-			start_checks(checks, i);
-		}
+		if (keep_plan(checks, next, b->slot))
+			restart_checks(b, at, n);
+		at += b->n_servers;
 	}
+	plans_free(checks->plans, checks->n_plans);
 	checks->plans = next->plans;
 	checks->n_plans = next->n_plans;
-	free(before);
 	free(next);
 }

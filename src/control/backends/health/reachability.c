@@ -80,12 +80,17 @@ static struct mono others_up_at(const struct shared_health *h, const struct serv
 	return last;
 }
 
+/* An update visits all servers, so it waits a little for the deadlines that follow. */
 static void schedule_update(struct shared_health *h, struct mono now, struct mono due)
 {
+	enum { SLACK_US_PER_SERVER = 20, SLACK_MAX_US = 200000 };
+	uint64_t slack_us = (uint64_t)servers_ids(h->deps.servers) * SLACK_US_PER_SERVER;
+
 	if (due.us == MONO_NEVER.us || (h->patience_at.us && h->patience_at.us <= due.us))
 		return;
 	h->patience_at = due;
-	timer_add_us(h->patience, mono_diff_us(now, due));
+	timer_add_us(h->patience,
+		mono_diff_us(now, due) + (slack_us < SLACK_MAX_US ? slack_us : SLACK_MAX_US));
 }
 
 static bool update_reachability(

@@ -185,18 +185,16 @@ static struct peer *peer_of(struct shared_health *h, uint64_t id)
 	return peers[h->n_peers].seen ? &peers[h->n_peers++] : NULL;
 }
 
-/* Finds a server by key. The search continues after the last match, because nodes with equal
- * configurations list their servers in the same order. */
-static struct server *server_of_key(struct shared_health *h, uint64_t key)
+static struct shared_server **bucket_of(const struct shared_health *h, uint64_t key)
 {
-	uint32_t n = servers_ids(h->deps.servers);
+	return &h->by_key[key % (h->max_servers + 1)];
+}
 
-	for (uint32_t i = 0, id = h->last_found; key && i < n; i++, id = id + 1 < n ? id + 1 : 0) {
-		if (h->servers[id].key != key)
-			continue;
-		h->last_found = id;
-		return servers_by_id(h->deps.servers, id);
-	}
+static struct server *server_of_key(const struct shared_health *h, uint64_t key)
+{
+	for (const struct shared_server *own = *bucket_of(h, key); own; own = own->next)
+		if (own->key == key)
+			return servers_by_id(h->deps.servers, (uint32_t)(own - h->servers));
 	return NULL;
 }
 
@@ -235,18 +233,21 @@ struct reading {
 	struct peer *peer;
 	unsigned page;
 	struct mono heard_at; /* zero for a page that was received earlier */
+	uint32_t n_seen;      /* the known servers in the page */
 };
 
 static void apply_entry(void *arg, const struct health_entry *e)
 {
-	const struct reading *r = arg;
+	struct reading *r = arg;
 	struct server *s = server_of_key(r->h, e->server);
 	struct seen *seen = s ? &r->peer->seen[s->id] : NULL;
 
-	if (seen)
-		apply_observation(r->h, s, seen,
-			&(struct seen){
-				*e, r->page, r->h->readings, checked_at(seen, e, r->heard_at)});
+	if (!seen)
+		return;
+	r->n_seen += seen->reading != r->h->readings;
+	r->peer->n_seen[r->page] += !seen->entry.server || seen->page != r->page;
+	apply_observation(r->h, s, seen,
+		&(struct seen){*e, r->page, r->h->readings, checked_at(seen, e, r->heard_at)});
 }
 
 /* Applies a page, and removes the results that it no longer contains. */
@@ -256,8 +257,10 @@ static void apply_page(struct reading *r, struct span value)
 	struct shared_health *h = r->h;
 
 	h->readings++;
-	if (!health_page_read(value, CHECK_STATUSES, apply_entry, r))
+	if (!health_page_read(value, CHECK_STATUSES, apply_entry, r) ||
+		r->n_seen == r->peer->n_seen[r->page])
 		return;
+	r->peer->n_seen[r->page] = r->n_seen;
 	for (uint32_t id = 0; id < servers_ids(h->deps.servers); id++) {
 		struct seen *seen = &r->peer->seen[id];
 		struct server *s = servers_by_id(h->deps.servers, id);
@@ -275,7 +278,7 @@ static void on_page(void *arg, uint64_t origin, unsigned page, struct span value
 	struct peer *p = peer_of(arg, origin);
 
 	if (p) /* if out of memory, the next refresh retries */
-		apply_page(&(struct reading){arg, p, page, mono_now()}, value);
+		apply_page(&(struct reading){arg, p, page, mono_now(), 0}, value);
 }
 
 /* --- failed connects --- */
@@ -347,15 +350,31 @@ static void reapply_pages(struct shared_health *h, struct peer *p)
 	}
 }
 
-static struct shared_server shared_server_of(const struct server *s)
+static void remove_key(struct shared_health *h, struct shared_server *own)
 {
-	return (struct shared_server){
-		.key = health_key(s->backend->conf->name, s->name), .added_at = mono_now()};
+	struct shared_server **at = bucket_of(h, own->key);
+
+	while (*at && *at != own)
+		at = &(*at)->next;
+	if (*at)
+		*at = own->next;
+	own->key = 0;
+}
+
+static void add_server(struct shared_health *h, const struct server *s)
+{
+	struct shared_server *own = &h->servers[s->id];
+	uint64_t key = health_key(s->backend->conf->name, s->name);
+
+	remove_key(h, own);
+	*own = (struct shared_server){
+		.key = key, .next = *bucket_of(h, key), .added_at = mono_now()};
+	*bucket_of(h, key) = own;
 }
 
 void shared_health_added(struct shared_health *h, struct server *s)
 {
-	h->servers[s->id] = shared_server_of(s);
+	add_server(h, s);
 	for (size_t i = 0; i < h->n_peers; i++)
 		h->peers[i].seen[s->id] = (struct seen){0};
 	h->has_new_servers = true;
@@ -374,7 +393,7 @@ void shared_health_all_added(struct shared_health *h)
 
 void shared_health_removed(struct shared_health *h, struct server *s)
 {
-	h->servers[s->id].key = 0;
+	remove_key(h, &h->servers[s->id]);
 	publish_server(h, s->id);
 }
 
@@ -433,7 +452,7 @@ static void add_all(struct shared_health *h)
 		const struct backend *b = servers_backend(all, i);
 
 		for (size_t k = 0; k < b->n_servers; k++)
-			h->servers[b->servers[k]->id] = shared_server_of(b->servers[k]);
+			add_server(h, b->servers[k]);
 	}
 }
 
@@ -455,12 +474,13 @@ struct shared_health *shared_health_new(const struct shared_health_deps *deps)
 	h->deps = *deps;
 	h->max_servers = deps->load->max_servers;
 	h->servers = calloc(h->max_servers + 1, sizeof(*h->servers));
+	h->by_key = calloc(h->max_servers + 1, sizeof(struct shared_server *));
 	h->refresh = event_new(deps->base, -1, EV_PERSIST, on_refresh, h);
 	h->patience = evtimer_new(deps->base, on_patience, h);
 	h->buffer = malloc(buffer_bytes(h));
 	h->document = cluster_document(deps->cluster, &type, h);
-	if (!h->servers || !h->buffer || !h->document || !h->refresh || !h->patience ||
-		timer_add_ms(h->refresh, REFRESH_S * 1000) < 0) {
+	if (!h->servers || !h->by_key || !h->buffer || !h->document || !h->refresh ||
+		!h->patience || timer_add_ms(h->refresh, REFRESH_S * 1000) < 0) {
 		shared_health_free(h);
 		return NULL;
 	}
@@ -479,6 +499,7 @@ void shared_health_free(struct shared_health *h)
 	event_free_if(h->patience);
 	free(h->buffer);
 	free(h->peers);
+	free(h->by_key);
 	free(h->servers);
 	free(h);
 }

@@ -20,11 +20,13 @@ struct seen {
 
 struct peer {
 	uint64_t id;
-	struct seen *seen; /* by server id */
+	struct seen *seen;				 /* by server id */
+	uint32_t n_seen[CLUSTER_RECORD_HEALTH_KEYS + 1]; /* by page; an upper bound */
 };
 
 struct shared_server {
 	uint64_t key;		    /* 0 if the id is unused */
+	struct shared_server *next; /* in its bucket of by_key */
 	enum health_view published; /* the state last published */
 	struct mono failure_sent;   /* when a failed connect was last reported */
 	/* When a peer reported it down; zero once a later successful check is published. */
@@ -41,13 +43,13 @@ struct shared_health {
 	struct peer *peers;
 	size_t n_peers;
 	struct shared_server *servers; /* by id */
+	struct shared_server **by_key; /* a hash table with max_servers + 1 buckets */
 	uint32_t max_servers;
 	struct event *refresh, *patience;
 	struct mono patience_at; /* zero if the timer is not set */
 	struct document *document;
-	uint8_t *buffer;     /* for encoding a page */
-	uint32_t readings;   /* counts the pages read from peers */
-	uint32_t last_found; /* the id that the last search by key found */
+	uint8_t *buffer;   /* for encoding a page */
+	uint32_t readings; /* counts the pages read from peers */
 	bool is_body_stale, logged_too_many;
 	bool has_new_servers; /* the peers' pages must be applied again */
 };

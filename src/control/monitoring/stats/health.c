@@ -75,7 +75,7 @@ static json_t *observations_json(const struct shared_health *h, const struct ser
 	return array;
 }
 
-static json_t *server_health(const struct subsystems *deps, const struct server *s)
+json_t *server_health_json(const struct subsystems *deps, const struct server *s)
 {
 	const struct shared_health *h = deps->shared_health;
 	uint64_t abandoned = sampler_count_server(
@@ -98,7 +98,8 @@ json_t *health_json(const struct subsystems *deps)
 		const struct backend *b = servers_backend(deps->servers, i);
 
 		for (size_t k = 0; array && k < b->n_servers; k++)
-			if (json_array_append_new(array, server_health(deps, b->servers[k])) < 0) {
+			if (json_array_append_new(array, server_health_json(deps, b->servers[k])) <
+				0) {
 				json_decref(array);
 				array = NULL;
 			}

@@ -27,6 +27,9 @@ const char *health_observation_text(const struct health_observation *v, char buf
 /* Returns the cluster's verdict on a server: "UP" or "DOWN". */
 const char *cluster_health_name(const struct shared_health *h, const struct server *s);
 
+/* Formats one element of `show health`. */
+json_t *server_health_json(const struct subsystems *deps, const struct server *s);
+
 /* Format `show health` and `show cluster`. */
 json_t *health_json(const struct subsystems *deps);
 json_t *cluster_json(const struct subsystems *deps);

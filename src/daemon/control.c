@@ -1,6 +1,7 @@
 #include "daemon/control_internal.h"
 
 #include "control/backends/health/shared_health.h"
+#include "control/backends/servers/servers.h"
 #include "control/core/timer.h"
 #include "control/core/urgent.h"
 #include "control/lifecycle/handoff_channel.h"
@@ -157,6 +158,7 @@ bool control_open(struct control *c, char *why, size_t why_size)
 	c->all.saved = NULL;
 	c->all.problems = (struct problem_source){subsystems_problems, &c->all};
 	subsystems_run(&c->all, SUBSYSTEM_START);
+	servers_flush(c->all.servers); /* the first client must already find the saved overrides */
 	return true;
 }
 
@@ -186,6 +188,7 @@ void control_await_health(struct control *c)
 		event_base_loopexit(c->all.base, &look);
 		event_base_dispatch(c->all.base);
 	}
+	servers_flush(c->all.servers);
 }
 
 void control_run(struct control *c)

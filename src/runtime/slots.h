@@ -14,7 +14,8 @@ struct slot {
 
 struct slots {
 	struct slot *all;
-	uint32_t n, max; /* slots 0 to n - 1 have names */
+	uint32_t *by_name; /* their numbers, sorted by name */
+	uint32_t n, max;   /* slots 0 to n - 1 have names */
 	uint64_t clock;
 };
 
@@ -27,6 +28,9 @@ void slots_release(struct slots *s);
 /* Adds a reference to a name. Returns its number, SLOTS_FULL or SLOTS_NO_MEMORY. */
 int slots_take(struct slots *s, const char *name);
 void slots_drop(struct slots *s, uint32_t number);
+
+/* Returns the number that a name has or last had, or -1. */
+int slots_find(const struct slots *s, const char *name);
 
 /* Returns NULL if the number was never assigned. */
 const char *slots_name(const struct slots *s, uint32_t number);

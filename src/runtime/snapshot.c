@@ -1,5 +1,6 @@
 #include "runtime/snapshot.h"
 
+#include "base/list.h"
 #include "runtime/maintenance.h"
 
 #include <stdlib.h>
@@ -25,11 +26,45 @@ struct snapshot *snapshot_new(struct generation *generation)
 	return v;
 }
 
+/* Holds a backend's servers. The count covers its plans too. */
+struct server_list {
+	unsigned users;
+	struct snapshot_server all[];
+};
+
+static struct server_list *list_of(const struct snapshot_backend *b)
+{
+	return container_of(b->servers, struct server_list, all);
+}
+
 bool snapshot_backend_reserve(struct snapshot_backend *b, size_t n_servers)
 {
-	b->servers = calloc(n_servers ? n_servers : 1, sizeof(*b->servers));
-	b->n_servers = b->servers ? n_servers : 0;
-	return b->servers != NULL;
+	struct server_list *list =
+		calloc(1, sizeof(*list) + (n_servers ? n_servers : 1) * sizeof(*b->servers));
+
+	if (!list)
+		return false;
+	list->users = 1;
+	b->servers = list->all;
+	b->n_servers = n_servers;
+	/* cppcheck-suppress memleak ; list_of() finds it again */
+	return true;
+}
+
+struct snapshot_backend snapshot_backend_use(const struct snapshot_backend *b)
+{
+	list_of(b)->users++;
+	return *b;
+}
+
+static void drop_backend(const struct snapshot_backend *b)
+{
+	if (!b->servers || --list_of(b)->users > 0)
+		return;
+	balance_plan_free(b->plan);
+	balance_plan_free(b->backup_plan);
+	balance_plan_free(b->best_plan);
+	free(list_of(b));
 }
 
 void snapshot_free(void *snapshot)
@@ -38,12 +73,8 @@ void snapshot_free(void *snapshot)
 
 	if (!v)
 		return;
-	for (size_t i = 0; i < v->n_backends; i++) {
-		balance_plan_free(v->backends[i].plan);
-		balance_plan_free(v->backends[i].backup_plan);
-		balance_plan_free(v->backends[i].best_plan);
-		free(v->backends[i].servers);
-	}
+	for (size_t i = 0; i < v->n_backends; i++)
+		drop_backend(&v->backends[i]);
 	free(v->backends);
 	snapshot_bans_drop(v->bans);
 	maintenance_set_drop(v->maintenance);

@@ -148,6 +148,9 @@ struct snapshot *snapshot_new(struct generation *generation);
 bool snapshot_backend_reserve(struct snapshot_backend *b, size_t n_servers);
 void snapshot_free(void *snapshot);
 
+/* Returns a copy for another snapshot of the same generation. It shares the servers and the plans. */
+struct snapshot_backend snapshot_backend_use(const struct snapshot_backend *b);
+
 /* Takes ownership of the set, even on failure. The _use and _drop functions accept NULL. */
 struct snapshot_bans *snapshot_bans_new(struct prefixset *set);
 struct snapshot_bans *snapshot_bans_use(struct snapshot_bans *bans);

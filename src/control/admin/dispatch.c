@@ -1,5 +1,6 @@
 #include "control/admin/dispatch.h"
 
+#include "control/backends/servers/servers.h"
 #include "control/core/subsystems.h"
 #include "log/log.h"
 
@@ -170,5 +171,8 @@ void command_run(struct command *cmd, struct span text, const char *read_only_re
 		return command_error(cmd, "%s", read_only_reason);
 	if (d->expects && cmd->n_args > count_words(d->name) + d->max_args)
 		return command_error(cmd, "%s", d->expects);
+	/* The workers must have every state that the reply shows or confirms. */
+	servers_flush(cmd->deps->servers);
 	d->run(cmd);
+	servers_flush(cmd->deps->servers);
 }

@@ -248,6 +248,7 @@ static void load_server(const struct handoff_deps *deps, const json_t *o)
 
 	if (!s || s->unresolved || json_is_true(json_object_get(o, "unresolved")))
 		return;
+	s->backend->is_stale = true;
 	load_health(&s->health, o);
 	s->has_result = json_is_true(json_object_get(o, "judged"));
 	load_check(s, o);

@@ -7,7 +7,7 @@
 static bool open_servers(struct subsystems *s)
 {
 	s->servers = servers_new(s->process->generation, s->snapshots, s->load, s->event_log);
-	return s->servers != NULL;
+	return s->servers && servers_defer_publishing(s->servers, s->base);
 }
 
 static void tick(struct subsystems *s)

@@ -71,14 +71,12 @@ static bool find_for_route(
 	return false;
 }
 
-static void find_from(struct watched_backend *w, const struct config *c, uint64_t from)
+static void find_from(struct watched_backend *w, uint64_t from)
 {
-	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
-		for (size_t i = 0; l->mode == MODE_HTTP && i < l->n_routes; i++)
-			if (has_one_backend(&l->routes[i]) &&
-				l->routes[i].backend == (int)w->backend->index &&
-				find_for_route(w, l, i, from))
-				return;
+	for (const struct backend_route *at = w->backend->http_routes; at; at = at->next)
+		if (has_one_backend(&at->listener->routes[at->index]) &&
+			find_for_route(w, at->listener, at->index, from))
+			return;
 }
 
 void outliers_find_partner(struct watched_backend *w)
@@ -94,7 +92,7 @@ void outliers_find_partner(struct watched_backend *w)
 	w->partner = 0;
 	w->group.spreads = false;
 	if (f && f->has_peers)
-		find_from(w, v->config, before ? before + wants_other : f->self);
+		find_from(w, before ? before + wants_other : f->self);
 	if (w->partner != before || wants_other)
 		outlier_forget_partner(&w->group);
 	w->group.has_partner = w->partner != 0;

@@ -13,6 +13,7 @@ struct servers_next {
 	size_t n_backends;
 	struct server **added; /* made, not attached */
 	size_t n_added;
+	struct backend_route *http_routes;
 };
 
 static const char *origin_of(const struct backend *b)
@@ -89,6 +90,7 @@ static void next_free(struct servers_next *next)
 {
 	free(next->backends);
 	free(next->added);
+	free(next->http_routes);
 	free(next);
 }
 
@@ -103,7 +105,8 @@ struct servers_next *servers_prepare(
 		return NULL;
 	next->backends = calloc(g->config->n_backends + 1, sizeof(struct backend *));
 	next->added = calloc(servers_configured(g->config) + 1, sizeof(struct server *));
-	if (!next->backends || !next->added) {
+	next->http_routes = server_table_reserve_routes(g->config);
+	if (!next->backends || !next->added || !next->http_routes) {
 		next_free(next);
 		return NULL;
 	}
@@ -202,6 +205,7 @@ static void commit_backend(
 	b->index = i;
 	b->slot = g->backend_slots[i];
 	b->conf = conf;
+	s->by_slot[b->slot] = b;
 	/* The application has moved, so an open WebSocket must not keep writing to this copy. */
 	while (conf->elsewhere && b->n_servers > 0)
 		servers_remove(s, b->servers[b->n_servers - 1], ON_GONE_CLOSE, origin_of(b));
@@ -237,6 +241,7 @@ static void drop_backend(struct servers *s, struct backend *b)
 {
 	while (b->n_servers > 0)
 		servers_remove(s, b->servers[b->n_servers - 1], b->conf->on_removed, origin_of(b));
+	s->by_slot[b->slot] = NULL;
 	server_table_backend_free(b);
 }
 
@@ -254,6 +259,8 @@ void servers_commit(struct servers *s, struct generation *g, struct servers_next
 	s->backends = next->backends;
 	s->n_backends = next->n_backends;
 	next->backends = before;
+	server_table_link_routes(s, next->http_routes);
+	next->http_routes = NULL;
 	for (size_t i = 0; i < next->n_added; i++)
 		servers_attach(s, next->added[i], origin_of(next->added[i]->backend));
 	servers_finish_adding(s);

@@ -61,6 +61,7 @@ static void rename_server(struct servers *s, struct server *srv, const char *nam
 		return;
 	free(srv->name);
 	s->names[srv->id] = srv->name = copy;
+	srv->backend->is_stale = true;
 	restart_checks(s, srv);
 }
 
@@ -83,6 +84,7 @@ static void take_srv_values(
 {
 	uint32_t before = srv->initial.weight;
 
+	srv->backend->is_stale |= srv->dns_weight != t->weight || srv->dns_backup != t->backup;
 	srv->dns_weight = t->weight;
 	srv->dns_backup = t->backup;
 	server_set_initial(srv, conf);

@@ -45,40 +45,7 @@ static const char *describe_remaining(const struct backend *b, char buf[LEFT_MAX
 	return buf;
 }
 
-/* --- publishing changes --- */
-
-bool servers_publish(struct servers *s, struct mono now)
-{
-	struct snapshot *v;
-
-	if (s->held)
-		return true;
-	v = snapshot_build(s->generation, s->backends, s->directory, s->snapshot_number + 1, now);
-
-	if (v) {
-		v->bans = snapshot_bans_use(s->bans);
-		v->maintenance = maintenance_set_use(s->maintenance);
-		v->tls = snapshot_tls_use(s->tls);
-		v->sticky = sticky_use(s->sticky);
-		v->auth = snapshot_auth_use(s->auth);
-		v->redis = s->redis;
-		v->proxy_trust = proxy_trust_use(s->proxy_trust);
-	}
-	if (v && qsbr_publish(s->snapshots, v)) {
-		s->snapshot_number++;
-		s->publish_again = false;
-		qsbr_reclaim(s->snapshots);
-		if (s->hooks.published)
-			s->hooks.published(s->hooks.arg);
-		return true;
-	}
-	snapshot_free(v);
-	if (!s->publish_again)
-		log_error("health", "out of memory: workers keep the previous server states until "
-				    "memory is available");
-	s->publish_again = true;
-	return false;
-}
+/* --- the state of a backend --- */
 
 static bool has_unresolved(const struct backend *b)
 {
@@ -137,13 +104,6 @@ void servers_update_backend(struct servers *s, struct backend *b, struct mono no
 	}
 }
 
-void servers_update_and_publish(struct servers *s, struct backend *b, struct mono now)
-{
-	if (!s->held)
-		servers_update_backend(s, b, now);
-	servers_publish(s, now);
-}
-
 static void stamp_change(struct server *srv, struct mono now)
 {
 	srv->last_change = now;
@@ -166,29 +126,6 @@ static void begin_serving(struct server *srv, struct mono now)
 }
 
 /* --- closing a server's connections --- */
-
-static void close_now(struct servers *s, uint32_t id)
-{
-	enum servers_close what = s->closes[id];
-
-	s->closes[id] = CLOSE_NOTHING;
-	if (what != CLOSE_NOTHING && s->hooks.close)
-		s->hooks.close(s->hooks.arg, id, what);
-}
-
-void servers_close(struct servers *s, const struct server *srv, enum servers_close what)
-{
-	if (s->closes[srv->id] < what)
-		s->closes[srv->id] = (uint8_t)what;
-	if (!s->held)
-		close_now(s, srv->id);
-}
-
-static void close_deferred(struct servers *s)
-{
-	for (uint32_t id = 0; id < s->ids_begun; id++)
-		close_now(s, id);
-}
 
 /* The kernel still accepts connections for a hung server, so its clients would wait for the idle
  * timeout. If there is no other server, they keep waiting in case it recovers. */
@@ -336,6 +273,7 @@ void servers_reset_health(struct servers *s, struct server *srv)
 {
 	bool was_up = server_is_up(srv);
 
+	srv->backend->is_stale = true;
 	init_health(srv);
 	/* The hooks are not set yet at the start, when every server counts as up. */
 	srv->is_new = srv->checks_enabled && !srv->unresolved && s->hooks.added;
@@ -431,6 +369,7 @@ void servers_set_refuses_vip(struct servers *s, struct server *srv, bool refuses
 void servers_set_outlier(struct servers *s, struct server *srv, const struct outlier_status *status)
 {
 	srv->outlier = *status;
+	srv->backend->is_stale = true;
 	servers_publish(s, mono_now());
 }
 
@@ -612,91 +551,6 @@ enum servers_error servers_del(struct servers *s, struct server *srv, const char
 	return SERVERS_OK;
 }
 
-/* --- bans and hosts in maintenance --- */
-
-void servers_set_bans(struct servers *s, struct snapshot_bans *bans)
-{
-	snapshot_bans_drop(s->bans);
-	s->bans = bans;
-	servers_publish(s, mono_now());
-}
-
-void servers_set_maintenance(struct servers *s, struct maintenance_set *hosts)
-{
-	maintenance_set_drop(s->maintenance);
-	s->maintenance = hosts;
-	servers_publish(s, mono_now());
-}
-
-/* --- TLS --- */
-
-void servers_set_tls(struct servers *s, struct snapshot_tls *tls)
-{
-	snapshot_tls_drop(s->tls);
-	s->tls = tls;
-	servers_publish(s, mono_now());
-}
-
-void servers_set_sticky(struct servers *s, struct sticky *sticky)
-{
-	sticky_drop(s->sticky);
-	s->sticky = sticky;
-	servers_publish(s, mono_now());
-}
-
-void servers_set_auth(struct servers *s, struct snapshot_auth *auth)
-{
-	snapshot_auth_drop(s->auth);
-	s->auth = auth;
-	servers_publish(s, mono_now());
-}
-
-void servers_set_directory(struct servers *s, struct snapshot_directory *directory)
-{
-	snapshot_directory_drop(s->directory);
-	s->directory = directory;
-	servers_publish(s, mono_now());
-}
-
-void servers_set_proxy_trust(struct servers *s, struct proxy_trust *trust)
-{
-	proxy_trust_drop(s->proxy_trust);
-	s->proxy_trust = trust;
-}
-
-const struct proxy_trust *servers_proxy_trust(const struct servers *s)
-{
-	return s->proxy_trust;
-}
-
-void servers_set_redis(struct servers *s, const struct snapshot_redis *redis)
-{
-	s->redis = *redis;
-}
-
-const struct snapshot *servers_snapshot(const struct servers *s)
-{
-	return qsbr_read(s->snapshots);
-}
-
-/* --- many changes at once --- */
-
-void servers_begin_batch(struct servers *s)
-{
-	s->held = true;
-}
-
-void servers_end_batch(struct servers *s)
-{
-	struct mono now = mono_now();
-
-	s->held = false;
-	for (size_t i = 0; i < s->n_backends; i++)
-		servers_update_backend(s, s->backends[i], now);
-	servers_publish(s, now);
-	close_deferred(s);
-}
-
 /* --- time --- */
 
 /* Whether a server's weight may have grown since the last tick; its slow start ends here. */
@@ -706,6 +560,7 @@ static bool grow(struct server *srv, struct mono now)
 		return false;
 	if (mono_diff_us(srv->up_since, now) >= srv->slow_start_ms * 1000)
 		srv->up_since = (struct mono){0};
+	srv->backend->is_stale = true;
 	return true;
 }
 
@@ -716,7 +571,7 @@ void servers_tick(struct servers *s, struct mono now)
 	for (size_t i = 0; i < s->n_backends; i++)
 		for (size_t k = 0; k < s->backends[i]->n_servers; k++)
 			grown |= grow(s->backends[i]->servers[k], now);
-	if (grown || s->publish_again)
+	if (grown || s->is_pending || s->publish_again)
 		servers_publish(s, now);
 	server_table_tick(s);
 }

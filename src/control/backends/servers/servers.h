@@ -1,5 +1,5 @@
 /* The server table: each server's admin state, health, weight and address. Every change is
- * logged and published to the workers as a new snapshot. A `why` argument is the cause for the
+ * logged, and reaches the workers with the next snapshot. A `why` argument is the cause for the
  * log, such as "by uid 0 pid 77". */
 #ifndef CONTROL_BACKENDS_SERVERS_SERVERS_H
 #define CONTROL_BACKENDS_SERVERS_SERVERS_H
@@ -116,14 +116,23 @@ struct server {
 	const struct config_server *next_conf; /* private to reload.c; NULL outside a commit */
 };
 
+/* An HTTP route that uses a backend, alone or in a split. */
+struct backend_route {
+	const struct config_listener *listener;
+	size_t index; /* in listener->routes */
+	const struct backend_route *next;
+};
+
 struct backend {
 	unsigned index; /* in config->backends */
 	uint16_t slot;
 	const struct config_backend *conf;
-	struct server **servers; /* sorted by number */
-	struct server **by_name; /* the same servers; see servers_named() */
+	const struct backend_route *http_routes; /* in configuration order; NULL: none */
+	struct server **servers;		 /* sorted by number */
+	struct server **by_name;		 /* the same servers; see servers_named() */
 	size_t n_servers;
 	unsigned next_number;
+	bool is_stale;			     /* it has changed since the last snapshot */
 	bool failing_open;		     /* no server is usable, so down servers are tried */
 	struct mono last_change, down_since; /* down_since is zero while a server is usable */
 	uint64_t times_down, down_total_us;
@@ -264,8 +273,8 @@ enum servers_error servers_add(struct servers *s, struct backend *b,
 /* Deletes a server, which must be in maintenance and have no sessions. */
 enum servers_error servers_del(struct servers *s, struct server *srv, const char *why);
 
-/* Replace one part of future snapshots. Each takes over the caller's reference. `bans` and
- * `hosts` may be NULL. */
+/* Replace one part of the snapshot, and publish it at once. Each takes over the caller's reference.
+ * `bans` and `hosts` may be NULL. */
 void servers_set_bans(struct servers *s, struct snapshot_bans *bans);
 
 struct maintenance_set;
@@ -286,14 +295,22 @@ const struct proxy_trust *servers_proxy_trust(const struct servers *s);
 void servers_set_proxy_trust(struct servers *s, struct proxy_trust *trust);
 void servers_set_redis(struct servers *s, const struct snapshot_redis *redis);
 
-/* Closes connections of a server that accepts no new ones. In a batch this waits for the new
+/* Closes connections of a server that accepts no new ones. This waits for a pending
  * snapshot, so that clients are not redispatched to the same server. */
 void servers_close(struct servers *s, const struct server *srv, enum servers_close what);
 
-/* Returns the snapshot that the workers use, which is valid until the next change. */
+/* From now on, collects the changes to servers and publishes them once per iteration of this loop. Until
+ * then, each is published at once. Returns false if out of memory. */
+struct event_base;
+bool servers_defer_publishing(struct servers *s, struct event_base *base);
+
+/* Publishes the collected changes now. Call it before a reply or a worker command that relies on them. */
+void servers_flush(struct servers *s);
+
+/* Returns the snapshot that the workers use, which is valid until the next change or flush. */
 const struct snapshot *servers_snapshot(const struct servers *s);
 
-/* Combine all changes between these calls into one snapshot. */
+/* Combine all changes between these calls into one snapshot, which is published at the end. */
 void servers_begin_batch(struct servers *s);
 void servers_end_batch(struct servers *s);
 

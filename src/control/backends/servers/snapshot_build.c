@@ -256,25 +256,50 @@ static void note_route_algos(struct snapshot *v, const struct config_listener *l
 	}
 }
 
-struct snapshot *snapshot_build(struct generation *generation, struct backend *const *backends,
-	struct snapshot_directory *directory, uint64_t number, struct mono now)
+static bool has_same_tags(const struct snapshot_directory *a, const struct snapshot_directory *b)
 {
-	struct snapshot *v = snapshot_new(generation);
+	if (a == b || !a || !b)
+		return a == b;
+	if (a->n_addrs != b->n_addrs)
+		return false;
+	for (size_t i = 0; i < a->n_addrs; i++)
+		if (a->addrs[i].tag != b->addrs[i].tag ||
+			!addr_eq(&a->addrs[i].addr, &b->addrs[i].addr))
+			return false;
+	return true;
+}
+
+struct snapshot *snapshot_build(const struct servers *s, struct mono now)
+{
+	const struct snapshot *last = servers_snapshot(s);
+	bool can_share = last && last->generation == s->generation &&
+			 has_same_tags(last->directory, s->directory);
+	struct snapshot *v = snapshot_new(s->generation);
 	bool has_quic = false;
 
 	if (!v)
 		return NULL;
-	v->number = number;
-	v->directory = snapshot_directory_use(directory);
-	for (size_t i = 0; i < generation->config->n_listeners; i++) {
-		has_quic |= generation->config->listeners[i].quic;
-		note_route_algos(v, &generation->config->listeners[i]);
+	v->number = s->snapshot_number + 1;
+	v->directory = snapshot_directory_use(s->directory);
+	for (size_t i = 0; i < v->config->n_listeners; i++) {
+		has_quic |= v->config->listeners[i].quic;
+		if (!can_share)
+			note_route_algos(v, &v->config->listeners[i]);
 	}
-	for (size_t i = 0; i < generation->config->n_backends; i++)
-		if (!build_backend(&v->backends[backends[i]->slot], backends[i], directory,
-			    has_quic, now)) {
+	for (size_t i = 0; i < s->n_backends; i++) {
+		const struct backend *b = s->backends[i];
+		struct snapshot_backend *vb = &v->backends[b->slot];
+
+		if (can_share && !b->is_stale) {
+			*vb = snapshot_backend_use(&last->backends[b->slot]);
+			continue;
+		}
+		if (can_share)
+			vb->route_algos = last->backends[b->slot].route_algos;
+		if (!build_backend(vb, b, s->directory, has_quic, now)) {
 			snapshot_free(v);
 			return NULL;
 		}
+	}
 	return v;
 }

@@ -15,8 +15,8 @@ enum backend_choice {
 };
 enum backend_choice snapshot_choice(const struct backend *b);
 
-/* Returns a new snapshot, or NULL if out of memory. */
-struct snapshot *snapshot_build(struct generation *generation, struct backend *const *backends,
-	struct snapshot_directory *directory, uint64_t number, struct mono now);
+/* Returns the next snapshot with its backends and directory, or NULL if out of memory. It shares the
+ * backends that are not stale with the current one. */
+struct snapshot *snapshot_build(const struct servers *s, struct mono now);
 
 #endif

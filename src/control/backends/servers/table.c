@@ -4,6 +4,7 @@
 #include "base/search.h"
 #include "base/sparse.h"
 #include "control/backends/servers/resolved.h"
+#include "control/core/timer.h"
 #include "log/log.h"
 
 #include <stdlib.h>
@@ -158,6 +159,7 @@ void server_table_attach(struct servers *s, struct server *srv)
 	b->by_name[at] = srv;
 	srv->number = b->next_number++;
 	b->servers[b->n_servers++] = srv;
+	b->is_stale = true;
 	s->by_id[srv->id] = srv;
 	if (s->hooks.created)
 		s->hooks.created(s->hooks.arg, srv);
@@ -197,9 +199,51 @@ void server_table_remove(struct servers *s, struct server *srv)
 	remove_from(b->servers, b->n_servers, srv, b->n_servers);
 	remove_from(b->by_name, b->n_servers, srv, end);
 	b->n_servers--;
+	b->is_stale = true;
 	s->by_id[srv->id] = NULL;
 	retire_id(s, srv, false);
 	free(srv);
+}
+
+/* --- the routes of each backend --- */
+
+struct backend_route *server_table_reserve_routes(const struct config *c)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < c->n_listeners; i++)
+		for (size_t k = 0; k < c->listeners[i].n_routes; k++)
+			n += config_route_n_backends(&c->listeners[i].routes[k]);
+	return calloc(n + 1, sizeof(struct backend_route));
+}
+
+/* Prepends the listener's routes to their backends' lists. Returns the rest of `room`. */
+static struct backend_route *link_listener(
+	struct servers *s, const struct config_listener *l, struct backend_route *room)
+{
+	for (size_t i = l->n_routes; i-- > 0;)
+		for (size_t k = 0; k < config_route_n_backends(&l->routes[i]); k++) {
+			int index = config_route_backend(&l->routes[i], k);
+
+			if (index < 0)
+				continue;
+			*room = (struct backend_route){l, i, s->backends[index]->http_routes};
+			s->backends[index]->http_routes = room++;
+		}
+	return room;
+}
+
+void server_table_link_routes(struct servers *s, struct backend_route *room)
+{
+	const struct config *c = s->generation->config;
+
+	free(s->http_routes);
+	s->http_routes = room;
+	for (size_t i = 0; i < s->n_backends; i++)
+		s->backends[i]->http_routes = NULL;
+	for (size_t i = c->n_listeners; i-- > 0;)
+		if (c->listeners[i].mode == MODE_HTTP)
+			room = link_listener(s, &c->listeners[i], room);
 }
 
 /* --- the table --- */
@@ -245,13 +289,19 @@ static struct backend *backend_new(struct servers *s, unsigned index)
 
 static bool fill_backends(struct servers *s)
 {
+	struct backend_route *routes;
+
 	for (unsigned i = 0; i < s->n_backends; i++) {
 		s->backends[i] = backend_new(s, i);
 		if (!s->backends[i])
 			return false;
+		s->by_slot[s->backends[i]->slot] = s->backends[i];
 		servers_update_backend(s, s->backends[i], s->backends[i]->last_change);
 	}
-	return true;
+	routes = server_table_reserve_routes(s->generation->config);
+	if (routes)
+		server_table_link_routes(s, routes);
+	return routes != NULL;
 }
 
 struct servers *servers_new(struct generation *generation, struct qsbr *snapshots,
@@ -267,11 +317,12 @@ struct servers *servers_new(struct generation *generation, struct qsbr *snapshot
 	s->events = events;
 	s->n_backends = generation->config->n_backends;
 	s->backends = calloc(s->n_backends + 1, sizeof(struct backend *));
+	s->by_slot = sparse_new(generation->all->backends.max + 1, sizeof(struct backend *));
 	s->by_id = sparse_new(load->max_servers + 1, sizeof(struct server *));
 	s->names = sparse_new(load->max_servers + 1, sizeof(char *));
 	s->resting = sparse_new(load->max_servers + 1, sizeof(*s->resting));
 	s->closes = sparse_new(load->max_servers + 1, sizeof(*s->closes));
-	if (!s->backends || !s->by_id || !s->names || !s->resting || !s->closes ||
+	if (!s->backends || !s->by_slot || !s->by_id || !s->names || !s->resting || !s->closes ||
 		!fill_backends(s) || !servers_publish(s, mono_now())) {
 		servers_free(s);
 		return NULL;
@@ -285,6 +336,7 @@ void servers_free(struct servers *s)
 		return;
 	for (size_t i = 0; s->backends && i < s->n_backends; i++)
 		server_table_backend_free(s->backends[i]);
+	event_free_if(s->publish_timer);
 	snapshot_bans_drop(s->bans);
 	maintenance_set_drop(s->maintenance);
 	snapshot_tls_drop(s->tls);
@@ -298,6 +350,8 @@ void servers_free(struct servers *s)
 	free(s->resting);
 	free(s->names);
 	free(s->by_id);
+	free(s->by_slot);
+	free(s->http_routes);
 	free(s->backends);
 	free(s);
 }
@@ -321,10 +375,9 @@ struct backend *servers_backend(const struct servers *s, size_t index)
 
 struct backend *servers_find_backend(const struct servers *s, const char *name)
 {
-	for (size_t i = 0; i < s->n_backends; i++)
-		if (strcmp(s->backends[i]->conf->name, name) == 0)
-			return s->backends[i];
-	return NULL;
+	int slot = slots_find(&s->generation->all->backends, name);
+
+	return slot >= 0 ? s->by_slot[slot] : NULL;
 }
 
 struct server *servers_find(const struct backend *b, const char *name)

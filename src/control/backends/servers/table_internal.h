@@ -20,6 +20,8 @@ struct servers {
 	struct servers_hooks hooks;
 	struct backend **backends; /* in configuration order */
 	size_t n_backends;
+	struct backend **by_slot;
+	struct backend_route *http_routes; /* holds the lists of all backends */
 
 	/* Arrays of load->max_servers entries. A returning name gets its old id. Other servers
 	 * get an unused id, or else the one retired longest. */
@@ -40,6 +42,9 @@ struct servers {
 	struct snapshot_redis redis;
 	struct proxy_trust *proxy_trust;
 	uint64_t snapshot_number;
+	struct event *publish_timer; /* NULL: changes are published at once */
+	struct mono publish_not_before;
+	bool is_pending;    /* a change waits for that timer */
 	bool held;	    /* a batch is open */
 	bool publish_again; /* a snapshot ran out of memory */
 };
@@ -68,6 +73,12 @@ struct backend *server_table_backend(const struct generation *g, unsigned index)
 /* Frees the backend and its servers. Accepts NULL. */
 void server_table_backend_free(struct backend *b);
 
+/* Allocates room for the backends' lists of HTTP routes. Returns NULL if out of memory. */
+struct backend_route *server_table_reserve_routes(const struct config *c);
+
+/* Rebuilds these lists for s->generation. Takes ownership of `room`. */
+void server_table_link_routes(struct servers *s, struct backend_route *room);
+
 /* Reclaims the ids that no snapshot or connection uses. */
 void server_table_tick(struct servers *s);
 
@@ -90,12 +101,13 @@ void servers_stop_using_dns(
  * address that is known at the start, or is never checked, counts as up. */
 void servers_reset_health(struct servers *s, struct server *srv);
 
+/* Marks the backend as stale, updates its state and schedules a snapshot. */
 void servers_update_and_publish(struct servers *s, struct backend *b, struct mono now);
 
 /* Recomputes the backend's state and logs a change. */
 void servers_update_backend(struct servers *s, struct backend *b, struct mono now);
 
-/* Publishes a snapshot. Returns false if out of memory; servers_tick() then retries. */
+/* Publishes a snapshot now. Returns false if out of memory; servers_tick() then retries. */
 bool servers_publish(struct servers *s, struct mono now);
 
 /* Writes one line to the log and to the event log. */

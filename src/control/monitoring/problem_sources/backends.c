@@ -474,24 +474,19 @@ static const char *forwarded_to(const struct snapshot *v, const struct backend *
 {
 	const struct forwarding *f = v ? forwarding_of(v) : NULL;
 
-	for (size_t i = 0; f && f->has_peers && i < v->config->n_listeners; i++) {
-		const struct config_listener *l = &v->config->listeners[i];
+	for (const struct backend_route *at = b->http_routes; f && f->has_peers && at;
+		at = at->next) {
+		const struct config_route *r = &at->listener->routes[at->index];
+		const char *host = r->n_names > 0 ? r->names[0] : "";
+		const struct http_request get = {.method_text = span_str("GET"),
+			.path = span_str(r->path[0] ? r->path : "/")};
+		struct match_input in = {
+			.host = span_str(host + (host[0] == '*')), .request = &get};
 
-		for (size_t k = 0; l->mode == MODE_HTTP && k < l->n_routes; k++) {
-			const struct config_route *r = &l->routes[k];
-			const char *host = r->n_names > 0 ? r->names[0] : "";
-			struct http_request get;
-			struct match_input in;
-
-			if (r->action != ACTION_BACKEND || r->closed || r->backend != (int)b->index)
-				continue;
-			get = (struct http_request){.method_text = span_str("GET"),
-				.path = span_str(r->path[0] ? r->path : "/")};
-			in = (struct match_input){
-				.host = span_str(host + (host[0] == '*')), .request = &get};
-			if (route_find(l, &in, &(size_t){0}) == (int)k)
-				return explain_forwarding(v, l, (int)k, &in, NULL).node;
-		}
+		if (r->action != ACTION_BACKEND || r->closed || r->backend != (int)b->index)
+			continue;
+		if (route_find(at->listener, &in, &(size_t){0}) == (int)at->index)
+			return explain_forwarding(v, at->listener, (int)at->index, &in, NULL).node;
 	}
 	return NULL;
 }

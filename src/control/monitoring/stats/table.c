@@ -64,21 +64,6 @@ static void put_responses(const struct subsystems *deps, struct stat_row *r, cou
 	number(r, STAT_HRSP_OTHER, 0);
 }
 
-static bool is_http(const struct subsystems *deps, unsigned backend)
-{
-	const struct config *config = deps->process->config;
-
-	for (size_t i = 0; i < config->n_listeners; i++) {
-		const struct config_listener *l = &config->listeners[i];
-
-		for (size_t k = 0; l->mode == MODE_HTTP && k < l->n_routes; k++)
-			for (size_t b = 0; b < config_route_n_backends(&l->routes[k]); b++)
-				if (config_route_backend(&l->routes[k], b) == (int)backend)
-					return true;
-	}
-	return false;
-}
-
 /* --- FRONTEND --- */
 
 static uint64_t of_listener(const struct subsystems *deps, uint32_t i, size_t offset)
@@ -247,7 +232,7 @@ static void put_server_traffic(
 	zeros(r, STAT_IDLE_CONN_CUR, STAT_SAFE_CONN_CUR);
 	number(r, STAT_USED_CONN_CUR, current);
 	number(r, STAT_NEED_CONN_EST, 0);
-	if (!is_http(deps, s->backend->index))
+	if (!s->backend->http_routes)
 		return;
 	number(r, STAT_REQ_TOT, SERVER(opened));
 	put_responses(deps, r, of_server, s->id, offsetof(struct counters_server, answers));
@@ -406,7 +391,7 @@ static void put_backend_traffic(
 			reused);
 	number(r, STAT_REUSE, reused);
 	zeros(r, STAT_H2_HEADERS_RCVD, STAT_H1_SPLICED_BYTES_OUT);
-	if (!is_http(deps, b->index))
+	if (!b->http_routes)
 		return;
 	number(r, STAT_REQ_TOT, BACKEND(opened));
 	put_responses(deps, r, of_backend, b->index, offsetof(struct counters_backend, answers));

@@ -104,6 +104,7 @@ static void reset_connections(struct watch *w, struct server *s, const struct cl
 	w->has_reset = true;
 	if (s->checks_enabled)
 		servers_force_health(w->deps->servers, s, false, "by the cluster");
+	servers_flush(w->deps->servers);
 	workers_broadcast(w->deps->workers, &command);
 }
 

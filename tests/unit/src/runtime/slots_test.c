@@ -68,3 +68,15 @@ Test(slots, allocation_failure_changes_nothing)
 	cr_expect_str_eq(slots_name(&slots, 0), "a");
 	cr_expect(eq(int, slots_take(&slots, "b"), 1));
 }
+
+Test(slots, names_are_found_after_a_slot_is_reassigned)
+{
+	int m = slots_take(&slots, "m"), a = slots_take(&slots, "a"), x = slots_take(&slots, "x");
+
+	slots_drop(&slots, (uint32_t)a);
+	cr_expect(eq(int, slots_take(&slots, "z"), a));
+	cr_expect(eq(int, slots_find(&slots, "a"), -1));
+	cr_expect(eq(int, slots_find(&slots, "m"), m));
+	cr_expect(eq(int, slots_find(&slots, "x"), x));
+	cr_expect(eq(int, slots_find(&slots, "z"), a));
+}

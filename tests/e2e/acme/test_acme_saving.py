@@ -15,6 +15,7 @@ from harness.labs.upgrade_lab import Upgraded
 
 HOSTS = [f"site{i}.test" for i in range(40)]
 FEW = HOSTS[:20]  # enough for a file that gets appends
+APPENDS = '{"appends":true}\n'
 
 
 @pytest.fixture
@@ -94,6 +95,30 @@ def test_an_interrupted_append_loses_nothing_else(node, tail):
     assert (served(node), node.ask("show ca")) == before
     wait_until(lambda: len(saved(node)) == len(FEW), 30, "the replaced key to be deleted")
     assert not list(node.store.parent.glob("acme.jsonl.unread-*"))
+
+
+def test_zeros_among_the_appended_lines_are_damage(node):
+    issue(node)
+    before = served(node)
+    node.kill()
+    text = node.store.read_text()
+    head, _, rest = text.replace(APPENDS, "").partition('{"certificate"')
+    damaged = head + APPENDS + '{"id":"0\0\0\0\0"}\n{"certificate"' + rest
+    node.store.write_text(damaged)
+    node.start()
+    assert [copy.read_text() for copy in node.store.parent.glob("acme.jsonl.unread-*")] == [damaged]
+    assert served(node) == before
+
+
+def test_a_downgrade_after_an_interrupted_append_keeps_the_certificates(node):
+    issue(node)
+    renew(node)
+    before = served(node), node.ask("show ca")
+    node.kill()
+    node.store.write_text(node.store.read_text() + '{"certificate":"00')
+    node.program = str(release.built_tree(release.LATEST) / "aegislb")
+    node.start()
+    assert (served(node), node.ask("show ca")) == before
 
 
 @pytest.mark.parametrize("commit", release.COMMITS[1:])

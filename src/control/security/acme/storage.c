@@ -43,9 +43,16 @@ static bool load_line(struct acme *a, struct span line)
 	return ok;
 }
 
-/* Loads every valid line. Describes the first problem in `why`, which is otherwise left empty. */
-static void load_lines(struct acme *a, const char *text, char *why, size_t why_size)
+/* An interrupted append leaves a last line that is cut short or has zeros. */
+static bool is_incomplete(const char *line, size_t n, const char *file_end)
 {
+	return line + n == file_end || (line + n + 1 == file_end && memchr(line, '\0', n));
+}
+
+/* Loads every valid line. Describes the first problem in `why`, which is otherwise left empty. */
+static void load_lines(struct acme *a, const struct textfile *file, char *why, size_t why_size)
+{
+	const char *text = file->text, *end = text + file->size;
 	json_t *header = json_loadb(text, strcspn(text, "\n"), 0, NULL);
 	int64_t version = format_number(header, "version");
 	bool has_appends = strstr(text, "\n" APPENDS_LINE) != NULL;
@@ -54,11 +61,12 @@ static void load_lines(struct acme *a, const char *text, char *why, size_t why_s
 	if (version != VERSION)
 		snprintf(why, why_size, "found format version %lld; expected %d",
 			(long long)version, VERSION);
-	for (size_t number = 1; *text && version <= VERSION; number++) {
-		size_t n = strcspn(text, "\n");
+	for (size_t number = 1; text < end && version <= VERSION; number++) {
+		const char *newline = memchr(text, '\n', (size_t)(end - text));
+		size_t n = (size_t)((newline ? newline : end) - text);
 		bool ok = n == 0 || load_line(a, span_of(text, n));
 
-		if (!ok && has_appends && text[n] != '\n')
+		if (!ok && has_appends && is_incomplete(text, n, end))
 			log_notice("acme",
 				"the last line of " ACME_FILE " is incomplete and was skipped");
 		else if (!ok && !why[0])
@@ -112,7 +120,7 @@ void storage_load(struct acme *a)
 	if (!a->file) /* at the start */
 		acme_read_file(dir, &own);
 	if (!file->error)
-		load_lines(a, file->text.text, why, sizeof(why));
+		load_lines(a, &file->text, why, sizeof(why));
 	else if (file->error != ENOENT)
 		snprintf(why, sizeof(why), "%s", strerror(file->error));
 	textfile_release(&own.text);

@@ -1,6 +1,7 @@
 /* The server behind the balancers in the HTTP workloads. It responds to every HTTP/1.1 request with
  * one body from memory, or with --websocket accepts the sample key of RFC 6455 1.3. --certificate
- * turns on TLS. It prints its port first, and its counts as one line of JSON when stdin ends. */
+ * turns on TLS, and --script serves the first --size bytes of a file as JavaScript. It prints its
+ * port first, and its counts as one line of JSON when stdin ends. */
 #include "config-build.h"
 #include "web.h"
 #include <errno.h>
@@ -17,7 +18,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { FIRST_MAX = 16 * 1024, REST_MAX = 64 * 1024 };
+enum { FIRST_MAX = 64 * 1024, FIRST_BODY = 8 * 1024, REST_MAX = 64 * 1024 };
 
 struct conn {
 	int fd;
@@ -207,18 +208,36 @@ static void server_certify(struct server *s, const char *file)
 	SSL_CTX_set_session_id_context(s->ctx, (const unsigned char *)"bench", 5);
 }
 
-static void server_prepare(struct server *s)
+static void prepare_head(struct server *s, const char *type)
 {
-	int n = snprintf((char *)s->first, sizeof(s->first),
-		"HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\n"
+	s->n_first = (size_t)snprintf((char *)s->first, sizeof(s->first),
+		"HTTP/1.1 200 OK\r\nContent-Type: %s\r\n"
 		"Cache-Control: private, max-age=0\r\nETag: \"5f3c9a1e-400\"\r\nVary: "
 		"Accept-Encoding\r\n"
 		"Date: Wed, 25 Nov 2026 09:00:00 GMT\r\nContent-Length: %llu\r\n\r\n",
-		(unsigned long long)s->size);
+		type, (unsigned long long)s->size);
+}
 
-	s->n_body = s->size < FIRST_MAX / 2 ? (size_t)s->size : FIRST_MAX / 2;
-	memcpy(s->first + n, web_body(0), s->n_body);
-	s->n_first = (size_t)n + s->n_body;
+static void prepare_pattern(struct server *s)
+{
+	prepare_head(s, "application/octet-stream");
+	s->n_body = s->size < FIRST_BODY ? (size_t)s->size : FIRST_BODY;
+	memcpy(s->first + s->n_first, web_body(0), s->n_body);
+	s->n_first += s->n_body;
+}
+
+static void prepare_script(struct server *s, const char *path)
+{
+	FILE *file = fopen(path, "re");
+
+	prepare_head(s, "text/javascript");
+	s->n_body = (size_t)s->size;
+	errno = file ? EINVAL : errno;
+	if (!file || s->n_body > FIRST_MAX - s->n_first ||
+		fread(s->first + s->n_first, 1, s->n_body, file) != s->n_body)
+		web_fail("answer: --script");
+	s->n_first += s->n_body;
+	fclose(file);
 }
 
 static void prepare_upgrade(struct server *s)
@@ -253,11 +272,13 @@ int main(int argc, char **argv)
 	static const struct option options[] = {
 		{"websocket", no_argument, NULL, 'w'},
 		{"size", required_argument, NULL, 's'},
+		{"script", required_argument, NULL, 'j'},
 		{"certificate", required_argument, NULL, 'c'},
 		{"seconds", required_argument, NULL, 't'},
 		{0},
 	};
 	struct server *s = &server;
+	const char *script = NULL;
 	bool websocket = false;
 	int o;
 
@@ -268,6 +289,8 @@ int main(int argc, char **argv)
 			websocket = true;
 		else if (o == 's')
 			s->size = web_number(optarg);
+		else if (o == 'j')
+			script = optarg;
 		else if (o == 'c')
 			server_certify(s, optarg);
 		else if (o == 't')
@@ -277,8 +300,10 @@ int main(int argc, char **argv)
 	}
 	if (websocket)
 		prepare_upgrade(s);
+	else if (script)
+		prepare_script(s, script);
 	else
-		server_prepare(s);
+		prepare_pattern(s);
 	server_listen(s);
 	server_run(s);
 	printf("{\"connections\": %llu, \"requests\": %llu}\n", (unsigned long long)s->connections,

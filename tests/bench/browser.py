@@ -1,5 +1,7 @@
 """The request of the HTTP workloads: what a desktop browser sends for a resource of a site where it is logged in."""
 
+from pathlib import Path
+
 HOST = "aegisagent.ai"
 PATH = "/some/assets/app.3f9c1b7e.js"
 HEADERS = {
@@ -19,9 +21,17 @@ HEADERS = {
               "csrftoken=45c48cce2e2d7fbdea1afc51c7c6ad26; _ga=GA1.1.1679091592.1758000000",
     "priority": "u=1",
 }
+# B1 to B3 revalidate a script that has changed. With the host, that makes 15 headers.
+REVALIDATING = HEADERS | {"if-none-match": 'W/"4d2b7c90-4e20"'}
 # The sample key of RFC 6455 1.3, which answer.c accepts.
 UPGRADE = {"connection": "Upgrade", "upgrade": "websocket", "sec-websocket-version": "13",
            "sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ=="}
+
+
+def script(size: int) -> bytes:
+    """Return real JavaScript, because a repeated pattern would compress far too easily."""
+    assets = Path(__file__).resolve().parents[2] / "src/control/web/assets"
+    return b"".join(path.read_bytes() for path in sorted(assets.glob("*.js")))[:size]
 
 
 def http1_request(headers: dict[str, str]) -> bytes:

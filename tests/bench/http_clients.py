@@ -8,7 +8,7 @@ import re
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from browser import HEADERS, HOST, PATH, http1_request
+from browser import HEADERS, HOST, PATH, REVALIDATING, http1_request, script
 from process import Failure, Process
 
 if TYPE_CHECKING:
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 TIMEOUT_S = 120
 STREAMS = 16  # per HTTP/2 connection
+BROWSER_STREAMS = 4  # 64 on 16 connections, which is as many as a worker of aegislb compresses at once
 ASK_PARALLEL = 16
 WRK_REQUESTS_PER_S = 40000  # wrk runs for whole seconds, so its request count becomes a duration
 
@@ -55,6 +56,7 @@ class Outcome:
     responses: int
     unfinished: int = 0  # at most this many more requests may have reached the server
     resumed: float | None = None  # share of the connections that could have resumed
+    body: float | None = None  # mean size as received
 
 
 def output_of(bench: Bench, argv: list[str]) -> str:
@@ -79,16 +81,42 @@ def wrk(bench: Bench, workload: Web, port: int) -> Outcome:
     return Outcome(int(done[1]), unfinished=workload.connections)
 
 
-def h2load(bench: Bench, workload: Web, port: int) -> Outcome:
-    protocol = "--h1" if workload.client == "h2load-http1" else f"-m{STREAMS}"
+def h2load_bytes(bench: Bench, workload: Web, port: int, protocol: str, headers: dict[str, str]) -> int:
+    """Run h2load, and return the total size of the bodies."""
     text = output_of(bench, ["h2load", protocol, f"-n{workload.requests}", f"-c{workload.connections}",
                              "--tls13-ciphers=TLS_AES_128_GCM_SHA256", f"--connect-to=127.0.0.1:{port}",
-                             *header_options(HEADERS), f"https://{HOST}{PATH}"])
-    expected = [f"status codes: {workload.requests} 2xx", f"({workload.requests * workload.size}) data",
+                             *header_options(headers), f"https://{HOST}{PATH}"])
+    expected = [f"status codes: {workload.requests} 2xx", f" {workload.requests} succeeded",
                 "Application protocol: " + ("http/1.1" if protocol == "--h1" else "h2")]
-    if not all(part in text for part in expected):
+    data = re.search(r"\((\d+)\) data", text)
+    if not data or not all(part in text for part in expected):
         raise Failure(f"h2load: {' '.join(line for line in text.splitlines() if re.match('requests|status', line))}")
+    return int(data[1])
+
+
+def h2load(bench: Bench, workload: Web, port: int) -> Outcome:
+    protocol = "--h1" if workload.client == "h2load-http1" else f"-m{STREAMS}"
+    if h2load_bytes(bench, workload, port, protocol, HEADERS) != workload.requests * workload.size:
+        raise Failure("h2load: the bodies have the wrong size")
     return Outcome(workload.requests)
+
+
+def browser(bench: Bench, workload: Web, port: int) -> Outcome:
+    total = h2load_bytes(bench, workload, port, f"-m{BROWSER_STREAMS}", REVALIDATING)
+    return Outcome(workload.requests, body=total / workload.requests)
+
+
+def check_script(bench: Bench, workload: Web, port: int, encoding: str, mean_size: float) -> None:
+    """Decode one more response. Its size shows whether the balancer skipped compression under load."""
+    file = bench.folder / "decoded"
+    text = output_of(bench, ["curl", "-sSk", "--compressed", "--noproxy", "*", "--connect-to", f"::127.0.0.1:{port}",
+                             "-o", str(file), "-w", "%{size_download},%header{content-encoding}",
+                             *header_options(REVALIDATING), f"https://{HOST}{PATH}"])
+    size, received = text.split(",")
+    if received != encoding or file.read_bytes() != script(workload.size):
+        raise Failure(f"expected the script with the encoding {encoding!r}, and got {size} bytes with {received!r}")
+    if abs(mean_size / int(size) - 1) > 0.02:
+        raise Failure(f"a body has {size} bytes, but the mean under load was {mean_size:.0f}")
 
 
 def ask(bench: Bench, workload: Web, port: int) -> Outcome:
@@ -101,7 +129,7 @@ def ask(bench: Bench, workload: Web, port: int) -> Outcome:
     return Outcome(result["connections"], resumed=result["resumed"] / returning if workload.resume else None)
 
 
-CLIENTS = {"wrk": wrk, "h2load": h2load, "h2load-http1": h2load, "ask": ask}
+CLIENTS = {"wrk": wrk, "h2load": h2load, "h2load-http1": h2load, "browser": browser, "ask": ask}
 
 
 def run_client(bench: Bench, workload: Web, port: int) -> Outcome:
@@ -112,4 +140,6 @@ def warm_up(bench: Bench, workload: Web, port: int) -> Outcome:
     """Fill the balancer's caches and its pool of server connections."""
     if workload.client == "ask":
         return ask(bench, replace(workload, connections=min(workload.connections, 64)), port)
+    if workload.client == "browser":
+        return browser(bench, replace(workload, requests=256), port)
     return h2load(bench, replace(workload.counted(), requests=2048), port)

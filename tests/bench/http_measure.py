@@ -10,9 +10,9 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Callable, Iterator
 
-from browser import HOST
+from browser import HOST, PATH, script
 from features import with_feature
-from http_clients import TIMEOUT_S, Web, run_client, warm_up
+from http_clients import TIMEOUT_S, Web, check_script, run_client, warm_up
 from peers import Peer
 from process import Failure, Process
 
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 KEYS = {"p256": ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"], "rsa": ["rsa:2048"]}
 IDLE_WARM_UP = 200  # connections that stay open, so that the measured ones cannot reuse their memory
 IDLE_SETTLE_S = 0.5
+LOG_FLUSH_S = 5
 
 
 def make_certificates(folder: Path) -> None:
@@ -40,6 +41,9 @@ def start_server(bench: Bench, workload: Web) -> Process:
         argv.append(f"--certificate={bench.folder}/{workload.certificate}.pem")
     if workload.feature == "websocket":
         argv.append("--websocket")
+    if workload.client == "browser":
+        (bench.folder / "script.js").write_bytes(script(workload.size))
+        argv.append(f"--script={bench.folder}/script.js")
     return Process(argv, bench.load_core, bench.folder / "answer.log", stdin=subprocess.PIPE)
 
 
@@ -74,6 +78,21 @@ def idle_bytes(bench: Bench, workload: Web, proxy: Process, port: int) -> float:
     return float(resident[1] - resident[0]) / workload.connections
 
 
+def expected_encoding(peer: Peer, workload: Web) -> str:
+    encoding = workload.feature.partition("_")[2]
+    return "gzip" if encoding and peer.name != "aegislb" else encoding
+
+
+def check_access_log(bench: Bench, peer: Peer, requests: int) -> None:
+    """Wait for a line per request, because dropping lines would save CPU time. HAProxy logs to its stderr."""
+    (log,) = bench.folder.glob("*/stderr" if peer.name == "haproxy" else "*/access.log")
+    deadline = time.monotonic() + LOG_FLUSH_S
+    while (lines := log.read_bytes().count(PATH.encode())) < requests and time.monotonic() < deadline:
+        time.sleep(0.1)
+    if lines < requests:
+        raise Failure(f"the access log has {lines} lines for {requests} requests")
+
+
 def measure_http(bench: Bench, peer: Peer, workload: Web, watch: Callable[..., Any] | None = None) -> dict[str, Any]:
     """Return the figures of one run. Raise Failure unless client and server counted the same requests."""
     with start_server(bench, workload) as server:
@@ -85,6 +104,11 @@ def measure_http(bench: Bench, peer: Peer, workload: Web, watch: Callable[..., A
                 outcome = run_client(bench, workload, port)
                 if workload.requests:
                     figures["units"] = outcome.responses
+            if outcome.body is not None:
+                figures["body"] = outcome.body
+                check_script(bench, workload, port, expected_encoding(peer, workload), outcome.body)
+                warmed += 1
+                check_access_log(bench, peer, warmed + outcome.responses)
         server.popen.stdin.close()
         served = json.loads(server.popen.stdout.readline() or "{}").get("requests", 0) - warmed
     if not 0 <= served - outcome.responses <= outcome.unfinished:

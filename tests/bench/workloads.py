@@ -44,7 +44,7 @@ class Workload:
 class Row:
     """One line of the table: a figure of a workload. Goals are the highest ratios allowed, or an absolute figure."""
     workload: str
-    figure: str  # cpu, wall, p50, p99, idle, rest, after, resumed
+    figure: str  # cpu, wall, p50, p99, idle, rest, after, resumed, body
     label: str
     unit: str
     of_best: float | None = None
@@ -71,6 +71,9 @@ WORKLOADS = [
     Web("W6", "wrk", 64, requests=128000, grows="requests"),
     Web("W7", "h2load", 16, requests=160000, grows="requests"),
     Web("W8", "ask", 4, size=GIB // 2, grows="size"),
+    Web("B1", "browser", 16, requests=48000, size=20000, grows="requests", feature="browser"),
+    Web("B2", "browser", 16, requests=8000, size=20000, grows="requests", feature="browser_gzip"),
+    Web("B3", "browser", 16, requests=8000, size=20000, grows="requests", feature="browser_zstd"),
     Web("I1", "idle-http1", 5000),
     Web("I2", "idle-http2", 5000),
     Web("I3", "idle-websocket", 5000, feature="websocket"),
@@ -113,6 +116,11 @@ ROWS = [
     Row("W6", "cpu", "W6   HTTP/1.1 GET over TLS, wrk", "us", of_best=0.75),
     Row("W7", "cpu", "W7   HTTP/2 GET, h2load, 16 x 16 streams", "us", of_best=0.75),
     Row("W8", "cpu", "W8   download through TLS, 4 streams", "ms/GiB", of_best=0.85),
+    Row("B1", "cpu", "B1   browser's request, 20 KB, access log", "us", of_best=0.75),
+    Row("B2", "cpu", "B2   B1 with gzip", "us", of_best=0.75),
+    Row("B2", "body", "B2   compressed body", "bytes", of_best=1.00),
+    Row("B3", "cpu", "B3   B1 with zstd; the peers use gzip", "us", of_best=1.00),
+    Row("B3", "body", "B3   compressed body", "bytes", of_best=1.00),
     Row("I1", "idle", "I1   idle HTTP/1.1 TLS connection", "KiB", of_best=1.00),
     Row("I2", "idle", "I2   idle HTTP/2 connection", "KiB", of_best=1.00),
     Row("I3", "idle", "I3   idle WebSocket over TLS", "KiB", of_best=0.80),

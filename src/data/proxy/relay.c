@@ -12,8 +12,9 @@ enum { STEPS_PER_ITERATION = 32 }; /* relay steps of one exchange before others 
 static void acknowledge(struct http_exchange *x)
 {
 	bool has_part = x->proxy->upstream->in || (x->status != 0 && !x->response_body.done);
+	bool reads_again = x->out && x->proxy->upstream->link.readable; /* once x->out is sent */
 
-	if (!has_part || x->proxy->acknowledged)
+	if (!has_part || reads_again || x->proxy->acknowledged)
 		return;
 	x->proxy->acknowledged = true;
 	link_acknowledge(&x->proxy->upstream->link);

@@ -29,13 +29,14 @@ enum {
 static ssize_t read_server(struct http_exchange *x)
 {
 	struct http_upstream *u = x->proxy->upstream;
+	size_t want = x->body_filter ? HTTP_RELAY_CHUNK : HEAD_READ;
 	ssize_t n;
 
 	if (u->is_stream)
 		return http2_upstream_read(u);
 	if (!u->link.readable)
 		return -EAGAIN;
-	if (!http_buffer_reserve(http_relay_pool(x), &u->in, u->in ? 1 : HEAD_READ))
+	if (!http_buffer_reserve(http_relay_pool(x), &u->in, u->in ? 1 : want))
 		return -ENOMEM;
 	n = link_recv(&u->link, u->in->bytes + u->in->end, http_buffer_room(u->in));
 	x->moved |= n > 0; /* even if nothing can be forwarded yet */

@@ -513,9 +513,9 @@ static void compress(struct branch *b)
 	if (!algo)
 		return;
 	if (!hap_flag(algo, 2, "gzip"))
-		hap_differs(h, algo, "aegislb compresses only with gzip");
+		hap_differs(h, algo, "the route compresses only with gzip");
 	else if (algo->n > 3)
-		hap_general(h, algo, "Compression", "aegislb compresses only with gzip");
+		hap_general(h, algo, "Compression", "the route compresses only with gzip");
 	hap_take_rest(algo, 2);
 	line = hap_find(h, s, "compression minsize-res");
 	conf_int(to, "min_length", line ? hap_number(h, line, hap_word(line, 2), 0, 999999999) : 0);

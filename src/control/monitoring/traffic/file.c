@@ -170,6 +170,8 @@ static bool load_and_save(struct traffic_update *u, int dir)
 		return fail(u, error);
 	ok = (error || parse(u, dir, span_of(file.text, file.size))) && save(u, dir, &file);
 	textfile_release(&file);
+	if (!ok && u->recovered && stat_file(dir).st_ino)
+		u->damage[0] = '\0'; /* the attempt that replaces the file reports it */
 	return ok;
 }
 

@@ -202,6 +202,20 @@ Test(traffic_file, bytes_of_a_failed_save_count_once)
 	expect_after_restart(3, 3);
 }
 
+Test(traffic_file, a_recovery_is_reported_once_it_is_saved)
+{
+	tear(2 * SECTOR + 1, 3 * SECTOR);
+	forget();
+	cr_assert_eq(mkdir(TRAFFIC_FILE ".new", 0700), 0);
+	update();
+	cr_assert_eq(rmdir(TRAFFIC_FILE ".new"), 0);
+	cr_assert_str_not_empty(u.error);
+	cr_assert_str_empty(u.damage);
+	update();
+	cr_assert(u.recovered && u.damage[0]);
+	expect_after_restart(2, 3);
+}
+
 Test(traffic_file, a_nearly_full_disk_gets_no_padding)
 {
 	visit_with_size_limit(u.seen.st_size / 2);

@@ -47,11 +47,13 @@ static bool lock(struct traffic_update *u, int dir)
 	return true;
 }
 
-/* The file keeps its name until it is replaced, so that a second crash or a full disk loses nothing. */
+/* With a link, the file keeps its name until it is replaced, so that a second crash or a full disk
+ * loses nothing. */
 static void keep_copy(int dir)
 {
 	unlinkat(dir, TRAFFIC_FILE ".bad", 0);
-	if (linkat(dir, TRAFFIC_FILE, dir, TRAFFIC_FILE ".bad", 0) == 0)
+	if (linkat(dir, TRAFFIC_FILE, dir, TRAFFIC_FILE ".bad", 0) == 0 ||
+		renameat(dir, TRAFFIC_FILE, dir, TRAFFIC_FILE ".bad") == 0)
 		fsync(dir);
 }
 

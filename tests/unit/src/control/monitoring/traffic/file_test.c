@@ -3,17 +3,27 @@
 #include "base/textfile.h"
 
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 enum { SITES = 10, TODAY = 20261231, SECTOR = 512 };
 
 static char dir[] = "/tmp/aegislb-traffic-test.XXXXXX";
 static struct traffic_update u = {.dir = dir};
+static bool links_fail;
+
+/* The kernel refuses a link to another user's file, and some file systems have no links. */
+int linkat(int from_dir, const char *from, int to_dir, const char *to, int flags)
+{
+	errno = EPERM;
+	return links_fail ? -1 : (int)syscall(SYS_linkat, from_dir, from, to_dir, to, flags);
+}
 
 static void put(const char *node, uint32_t period, uint64_t bytes)
 {
@@ -213,6 +223,15 @@ Test(traffic_file, a_recovery_is_reported_once_it_is_saved)
 	cr_assert_str_empty(u.damage);
 	update();
 	cr_assert(u.recovered && u.damage[0]);
+	expect_after_restart(2, 3);
+}
+
+Test(traffic_file, a_damaged_file_is_kept_without_hard_links)
+{
+	tear(2 * SECTOR + 1, 3 * SECTOR);
+	links_fail = true;
+	expect_after_restart(2, 3);
+	cr_assert(u.recovered && access(TRAFFIC_FILE ".bad", F_OK) == 0);
 	expect_after_restart(2, 3);
 }
 

@@ -16,6 +16,10 @@
 #include <unistd.h>
 
 enum { FILE_BYTES_MAX = 32 << 20, LOCK_TRIES = 250, LOCK_PAUSE_MS = 20 };
+enum {
+	LINE_BYTES = 100, /* a typical series in a patch, with one day and one month */
+	PADDED_SAVES_MIN = 3,
+};
 
 static bool fail(struct traffic_update *u, int error)
 {
@@ -128,10 +132,16 @@ static int write_text(const struct traffic_update *u, int dir, const char *text)
 	return error && stat_file(dir).st_ino == before ? error : 0;
 }
 
+/* Padding doubles a replacement, so it pays only if it takes several saves like this one. */
+static bool is_worth_padding(const struct traffic_update *u, size_t bytes)
+{
+	return bytes > STORE_SMALL_BYTES && bytes > u->unsaved.n * LINE_BYTES * PADDED_SAVES_MIN;
+}
+
 static bool replace(struct traffic_update *u, int dir)
 {
 	char *text = traffic_file_text(&u->totals);
-	char *padded = text && strlen(text) > STORE_SMALL_BYTES ? traffic_padding_add(text) : NULL;
+	char *padded = text && is_worth_padding(u, strlen(text)) ? traffic_padding_add(text) : NULL;
 	int error = 0;
 
 	if (!padded || write_text(u, dir, padded) != 0) /* the disk may be nearly full */

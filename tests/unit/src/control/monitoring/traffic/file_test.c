@@ -128,6 +128,27 @@ Test(traffic_file, saves_write_in_proportion_and_the_file_stays_bounded)
 	expect_after_restart(saves + 1, saves + 1);
 }
 
+Test(traffic_file, many_new_services_cost_no_more_than_replacing_the_file)
+{
+	uint64_t bytes = 0, whole = 0;
+	char name[16], *text;
+
+	for (int save = 0; save < 10; save++) {
+		for (int i = 0; i < 400; i++) {
+			snprintf(name, sizeof(name), "new%d", i);
+			traffic_series_put(traffic_totals_series(&u.unsaved, "", name),
+				&(struct traffic_row){TODAY, 100000, 1000000});
+			traffic_series_put(traffic_totals_series(&u.unsaved, "", name),
+				&(struct traffic_row){traffic_month_of(TODAY), 100000, 1000000});
+		}
+		bytes += update();
+		text = traffic_file_text(&u.totals);
+		whole += strlen(text);
+		free(text);
+	}
+	cr_expect_leq(bytes, whole + 10); /* each file ends with a newline */
+}
+
 Test(traffic_file, only_the_changed_rows_of_a_peer_are_written)
 {
 	const struct traffic_series *s;

@@ -3,6 +3,7 @@
 #include "config/load.h"
 #include "config/protection/prepare.h"
 #include "config/routing/addr_set.h"
+#include "config/sites/sites.h"
 #include "explain/doors/internal.h"
 
 /* --- guards that are missing --- */
@@ -79,17 +80,55 @@ static const struct addr *allowed_proxy(
 	return NULL;
 }
 
-static void check_proxies(struct search *s, struct way w)
+/* Tests whether requests can move from `plain` to `l`, as in http_offload_enter(). */
+static bool offloads_to(const struct config_listener *plain, const struct config_listener *l)
+{
+	for (size_t i = 0; !plain->tls && l->tls && i < plain->n_binds * l->n_binds; i++) {
+		const struct addr *from = &plain->binds[i / l->n_binds].addr,
+				  *to = &l->binds[i % l->n_binds].addr;
+
+		if ((addr_is_any(from) || addr_is_any(to) || addr_ip_eq(from, to)) &&
+			(to->port == 443 || text_eq(l->name, SITES_LISTENER)))
+			return true;
+	}
+	return false;
+}
+
+/* Tests whether a trusted proxy can send s->visit to `plain` in place of the TLS listener. */
+static bool is_offloaded(struct search *s, const struct config_listener *plain)
+{
+	const struct config_route *r;
+
+	visit_add_header(s->visit, "X-Forwarded-Proto", "https");
+	r = visit_route(s->visit, plain, &(struct visit_plan){0});
+	return r && r->action == ACTION_REDIRECT && text_eq(r->redirect.scheme, "https") &&
+	       !r->redirect.path &&
+	       (!r->redirect.host || text_eq(r->redirect.host, s->visit->host));
+}
+
+static const char *proxy_mark_advice(struct way w, bool is_up_to_site)
+{
+	if (w.route->nesting == 0 || config_route_site(w.route)->is_public)
+		return doors_mark_advice(w);
+	return is_up_to_site ? ", or set public = true on the site if this is intended"
+			     : ", or, if this is intended, set public = true on the site and here, "
+			       "and repeat the inherited guards that should stay";
+}
+
+/* Checks the route's lists against the proxies that connect to `entrance`. */
+static void check_proxies(struct search *s, struct way w, const struct config_listener *entrance)
 {
 	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
 	struct way site = {w.listener, config_route_site(w.route)};
 	bool is_error = doors_has_paths(w);
 
-	if (w.listener->n_trusted_proxies == 0 || w.listener->client_address_header)
+	if (entrance->n_trusted_proxies == 0 || entrance->client_address_header ||
+		w.listener->client_address_header ||
+		(entrance != w.listener && !offloads_to(entrance, w.listener)))
 		return;
 	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;) {
 		size_t scope = (uintptr_t)chain[i]->allow + is_error; /* a warning hides no error */
-		struct span key = span_str(w.listener->name);
+		struct span key = span_str(entrance->name);
 		/* An entry's mark alone is not enough: it may only drop the site's login. */
 		bool is_up_to_site = w.route->is_public || doors_has_allow(site, chain[i]);
 		const struct addr *proxy;
@@ -98,19 +137,17 @@ static void check_proxies(struct search *s, struct way w)
 			(site.route->is_public && is_up_to_site) ||
 			config_index_find(&s->reported, scope, key) != CONFIG_INDEX_NONE)
 			continue;
-		proxy = allowed_proxy(w.listener, chain[i]);
-		if (!proxy || !doors_reach(s, w, proxy))
+		proxy = allowed_proxy(entrance, chain[i]);
+		if (!proxy || !doors_reach(s, w, proxy) ||
+			(entrance != w.listener && !is_offloaded(s, entrance)))
 			continue;
 		config_index_add(&s->reported, scope, key, 0);
-		doors_add_visit(s, w, is_error,
+		doors_add_visit(s, (struct way){entrance, w.route}, is_error,
 			arena_printf(s->scratch,
 				"passes the allow list, and so does every visitor of that trusted "
 				"proxy; set client_address = \"header:X-Forwarded-For\" on "
 				"listener %s%s",
-				w.listener->name,
-				w.route->nesting && is_up_to_site
-					? ", or set public = true on the site if this is intended"
-					: doors_mark_advice(w)));
+				entrance->name, proxy_mark_advice(w, is_up_to_site)));
 	}
 }
 
@@ -127,8 +164,8 @@ static void search(void *arg)
 		has_guard |= doors_is_guard(w);
 		if (doors_is_candidate(w))
 			check_status_page(s, w);
-		if (doors_has_content(w.route))
-			check_proxies(s, w);
+		for (size_t i = 0; doors_has_content(w.route) && i < s->config->n_listeners; i++)
+			check_proxies(s, w, &s->config->listeners[i]);
 	}
 	if (!has_guard)
 		return;

@@ -246,6 +246,27 @@ def test_allow_list_with_a_proxy_in_place_of_the_password(lab):
     assert lab.statuses("/ /hook", client=TUNNEL) == [401, 200]
 
 
+def test_allow_list_with_a_proxy_on_the_plain_listener(lab):
+    site, visitor = 'SITE allow = "192.0.2.0/24"; APP', {"X-Forwarded-For": "198.51.100.1"}
+    header = 'client_address = "header:X-Forwarded-For";'
+    door, = lab.load(site, http=PROXY)
+    assert "on listener http," in door.text and lab.replay(door, visitor).status == 200
+    site += paths(TO_API)
+    assert lab.refusals(site, http=PROXY) == [door]
+    for keys in {"http": PROXY + header}, {"http": PROXY, "https": PROXY + header}:
+        assert lab.load(site, **keys) == [] and lab.replay(door, visitor).status == 403
+    for route, status in ("BLOCK", 403), ('redirect = { scheme = "https"; host = "b.example.test"; };', 301):
+        assert lab.load(site, http=PROXY + "routes = " + entries(route)) == []
+        assert lab.replay(door, visitor).status == status
+
+
+def test_own_allow_list_of_an_entry_needs_both_marks(lab):
+    entry = TO_API + 'allow = "192.0.2.0/24";'
+    door, = lab.refusals("SITE APP" + paths(entry), https=PROXY)
+    assert "public = true on the site and here" in door.text
+    assert lab.load("SITE PUBLIC APP" + paths(entry + " PUBLIC"), https=PROXY) == []
+
+
 def test_unused_login(lab):
     top = 'middleware = ({ name = "staff"; PASSWORD }, { name = "all"; middleware = "staff"; });'
     door, = lab.load("SITE APP", top=top)

@@ -138,10 +138,14 @@ static bool is_exception(struct way guard, struct way open)
 
 static bool replaces(struct way guard, struct way open, enum part part)
 {
+	struct way site = {open.listener, config_route_site(open.route)};
+	/* What an entry inherits from a site that is an exception itself counts as its own. */
+	bool is_by_site = site.route != config_route_site(guard.route) && is_exception(guard, site);
 	struct chain c = chain_of(open);
 
 	for (size_t i = 0; i < c.n && is_exception(guard, open); i++)
-		if (is_own(open, c.all[i], part) && !includes(guard, c.all[i], part) &&
+		if (is_own(is_by_site ? site : open, c.all[i], part) &&
+			!includes(guard, c.all[i], part) &&
 			(part != PART_ALLOW || doors_restricts(c.all[i]->allow_set)))
 			return true;
 	return false;

@@ -172,6 +172,15 @@ def test_other_application_below_a_wildcard_with_paths_is_only_reported(lab):
     assert len(lab.load(WILDCARD + paths(LOCKED, 'path = "/.git"; BLOCK'), "SITE API")) == 2
 
 
+@pytest.mark.parametrize("outer, own", [("PASSWORD", "SSO"), ("VPN", 'allow = "192.0.2.0/24";')])
+def test_entries_of_a_site_that_replaces_a_guard(lab, outer, own):
+    assert lab.load(f"SITE {outer} APP" + paths(HOOK), f'SITE path = "/a"; {own} API' + paths('path = "/a/b";')) == []
+    # This site is no exception from the guard of /a, so neither is its entry.
+    doors = lab.refusals(f'SITE path = "/a"; {outer} API' + paths('path = "/a/c";'),
+                         f"SITE {own} APP" + paths('path = "/a/b";'))
+    assert [door.line for door in doors] == [6]
+
+
 def test_entry_that_allows_everyone_is_offered_the_mark(lab):
     door, = lab.refusals("SITE APP VPN" + paths('path = "/a"; allow = "0.0.0.0/0";'))
     assert "public = true" in door.text

@@ -32,7 +32,11 @@ bool doors_has_host(const struct config_route *r, const char *pattern)
 int doors_first_host(const struct config_listener *l, const char *pattern)
 {
 	/* As a name, a wildcard matches itself and the less specific ones. */
-	return hostmatch_find(l->match, span_str(pattern ? pattern : ""));
+	int at = hostmatch_find(l->match, span_str(pattern ? pattern : ""));
+
+	while (at >= 0 && l->hosts[at].n_routes == l->hosts[at].n_discovered)
+		at = l->hosts[at].next;
+	return at;
 }
 
 static bool is_whole_host(const struct config_route *r)
@@ -269,7 +273,8 @@ static const struct config_route *protected_by(const struct pair *p)
 	if (!config_route_refuses(guard))
 		return guard;
 	for (int at = doors_first_host(l, p->host); at >= 0; at = l->hosts[at].next)
-		for (size_t i = 0; i < l->hosts[at].n_routes && doors_spend(p->search, WORK_LOOK);
+		for (size_t i = 0; i < l->hosts[at].n_routes - l->hosts[at].n_discovered &&
+				   doors_spend(p->search, WORK_LOOK);
 			i++) {
 			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
 

@@ -99,7 +99,7 @@ bool doors_find_evader(struct way guard, struct way open, struct addr *ret);
 
 /* --- bypasses.c --- */
 
-/* In these, a NULL pattern stands for any name. */
+/* In these, a NULL pattern stands for any name. The second skips the hosts that only containers have. */
 bool doors_has_host(const struct config_route *r, const char *pattern);
 int doors_first_host(const struct config_listener *l, const char *pattern);
 

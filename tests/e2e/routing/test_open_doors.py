@@ -318,6 +318,19 @@ def test_container_hides_no_door(lab, path):
     assert len(doors) == 2 and lab.refusals(site, top=top) == doors
 
 
+def test_container_on_www_hides_no_door(lab):
+    docker = Docker(lab.folder / "docker.sock")
+    lab.callback(docker.end)
+    top = f'discovery = {{ docker = {{ socket = "{docker.path}"; entrypoint = "https"; }}; }};'
+    sites = "SITE PASSWORD APP" + paths(HOOK), 'host = "*.a.example.test"; APP'
+    door, = lab.refusals(*sites, top=top)
+    lab.load(sites[0], top=top)
+    wait_until(lambda: docker.listeners, 30, "the event stream")
+    docker.come("b", lab.api.port, http__routers__b__rule="Host(`www.a.example.test`)")
+    wait_until(lambda: lab.statuses("/", host="www.a.example.test") == [200], 30, "the container")
+    assert lab.refusals(*sites, top=top) == [door] and door.text in lab.daemon.ask("reload")
+
+
 def test_address_of_a_container_makes_no_file_invalid(lab):
     docker = Docker(lab.folder / "docker.sock")
     lab.callback(docker.end)

@@ -109,7 +109,8 @@ static void check_block(const struct site *s, const struct config_route *block)
 			site_is_within(entry, block) && always_blocks(block->match, entry->path))
 			config_warning(s->reader, site_setting(s, i),
 				"has a path that the entry at line %d blocks; to make an "
-				"exception, set priority = %d here",
+				"exception, set priority = %d and public = true here, and repeat "
+				"the inherited guards that should stay",
 				block->line, block->priority);
 	}
 }

@@ -181,6 +181,14 @@ def test_entries_of_a_site_that_replaces_a_guard(lab, outer, own):
     assert [door.line for door in doors] == [6]
 
 
+def test_printed_exception_from_a_block_loads(lab):
+    known = 'path = "/.git/public"; '
+    advice = re.search("set (priority = 1) and (public = true) here, and repeat",
+                       lab.check("SITE APP" + paths(DOTFILES, known)).stderr)
+    assert lab.load("SITE APP" + paths(DOTFILES, known + "%s; %s;" % advice.groups())) == []
+    assert lab.statuses("/.git/public /.git") == [200, 403]
+
+
 def test_entry_that_allows_everyone_is_offered_the_mark(lab):
     door, = lab.refusals("SITE APP VPN" + paths('path = "/a"; allow = "0.0.0.0/0";'))
     assert "public = true" in door.text

@@ -395,7 +395,7 @@ static bool route_on_listener(struct http_exchange *x, struct span bytes)
 		return false;
 	}
 	if (found >= 0 && in.listener->routes[found].action == ACTION_REDIRECT &&
-		http_offload_enter(x, &in.listener->routes[found].redirect, bytes))
+		http_offload_enter(x, &in.listener->routes[found], bytes))
 		return admit_offloaded(x, bytes);
 	if (in.snapshot->maintenance && http_is_in_maintenance(x, &in, found))
 		x->reason = END_MAINTENANCE; /* dispatch() responds after the middleware */

@@ -3,7 +3,7 @@
 #include "config/load.h"
 #include "config/protection/prepare.h"
 #include "config/routing/addr_set.h"
-#include "config/sites/sites.h"
+#include "config/routing/offload.h"
 #include "explain/doors/internal.h"
 
 /* --- guards that are missing --- */
@@ -80,20 +80,6 @@ static const struct addr *allowed_proxy(
 	return NULL;
 }
 
-/* Tests whether requests can move from `plain` to `l`, as in http_offload_enter(). */
-static bool offloads_to(const struct config_listener *plain, const struct config_listener *l)
-{
-	for (size_t i = 0; !plain->tls && l->tls && i < plain->n_binds * l->n_binds; i++) {
-		const struct addr *from = &plain->binds[i / l->n_binds].addr,
-				  *to = &l->binds[i % l->n_binds].addr;
-
-		if ((addr_is_any(from) || addr_is_any(to) || addr_ip_eq(from, to)) &&
-			(to->port == 443 || text_eq(l->name, SITES_LISTENER)))
-			return true;
-	}
-	return false;
-}
-
 /* Tests whether a trusted proxy can send s->visit to `plain` in place of the TLS listener. */
 static bool is_offloaded(struct search *s, const struct config_listener *plain)
 {
@@ -101,9 +87,7 @@ static bool is_offloaded(struct search *s, const struct config_listener *plain)
 
 	visit_add_header(s->visit, "X-Forwarded-Proto", "https");
 	r = visit_route(s->visit, plain, &(struct visit_plan){0});
-	return r && r->action == ACTION_REDIRECT && text_eq(r->redirect.scheme, "https") &&
-	       !r->redirect.path &&
-	       (!r->redirect.host || text_eq(r->redirect.host, s->visit->host));
+	return r && config_route_offloads(r, span_str(s->visit->host));
 }
 
 static const char *proxy_mark_advice(struct way w, bool is_up_to_site)
@@ -122,9 +106,9 @@ static void check_proxies(struct search *s, struct way w, const struct config_li
 	struct way site = {w.listener, config_route_site(w.route)};
 	bool is_error = doors_has_paths(w);
 
-	if (entrance->n_trusted_proxies == 0 || entrance->client_address_header ||
-		w.listener->client_address_header ||
-		(entrance != w.listener && !offloads_to(entrance, w.listener)))
+	if (entrance == w.listener
+			? entrance->n_trusted_proxies == 0 || entrance->client_address_header
+			: !config_offloads_as_proxy(entrance, w.listener))
 		return;
 	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;) {
 		size_t scope = (uintptr_t)chain[i]->allow + is_error; /* a warning hides no error */

@@ -268,13 +268,16 @@ def test_allow_list_with_a_proxy_on_the_plain_listener(lab):
     header = 'client_address = "header:X-Forwarded-For";'
     door, = lab.load(site, http=PROXY)
     assert "on listener http," in door.text and lab.replay(door, visitor).status == 200
+    assert "# a.example.test: everyone\n" in lab.daemon.ask("show routes")
     site += paths(TO_API)
     assert lab.refusals(site, http=PROXY) == [door]
     for keys in {"http": PROXY + header}, {"http": PROXY, "https": PROXY + header}:
         assert lab.load(site, **keys) == [] and lab.replay(door, visitor).status == 403
+        assert "# a.example.test: certain addresses\n" in lab.daemon.ask("show routes")
     for route, status in ("BLOCK", 403), ('redirect = { scheme = "https"; host = "b.example.test"; };', 301):
         assert lab.load(site, http=PROXY + "routes = " + entries(route)) == []
         assert lab.replay(door, visitor).status == status
+        assert "# a.example.test: certain addresses\n" in lab.daemon.ask("show routes")
 
 
 def test_own_allow_list_of_an_entry_needs_both_marks(lab):

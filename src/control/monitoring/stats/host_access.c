@@ -2,6 +2,7 @@
 
 #include "config/middleware/type.h"
 #include "config/routing/addr_set.h"
+#include "config/routing/offload.h"
 #include "runtime/guards/claimed.h"
 #include "runtime/route.h"
 #include "tls/certs.h"
@@ -21,6 +22,7 @@ struct candidate {
 /* One host on one listener. */
 struct survey {
 	struct arena *arena;
+	const struct config *config;
 	const struct snapshot *snapshot;
 	const struct config_listener *listener;
 	struct span host;
@@ -56,6 +58,21 @@ static bool restricts(
 	       !has_whole_family(l->trusted_proxies, l->n_trusted_proxies);
 }
 
+/* Tests whether the list admits all visitors of a proxy that connects to a plain listener. */
+static bool admits_offloading_proxy(const struct survey *s, const struct addr_set *allow)
+{
+	for (size_t i = 0; i < s->config->n_listeners; i++) {
+		const struct config_listener *plain = &s->config->listeners[i];
+
+		if (!config_offloads_as_proxy(plain, s->listener) || restricts(plain, allow, true))
+			continue;
+		for (size_t k = 0; k < plain->n_routes; k++)
+			if (config_route_offloads(&plain->routes[k], s->host))
+				return true;
+	}
+	return false;
+}
+
 static void add_guard(struct host_rule *rule, unsigned need, uint64_t digest)
 {
 	rule->needs |= need;
@@ -76,7 +93,8 @@ static struct host_rule connection_rule(const struct config_listener *l, struct 
 	return rule;
 }
 
-static void add_group(struct host_rule *rule, const struct config_middleware *m)
+static void add_group(
+	const struct survey *s, struct host_rule *rule, const struct config_middleware *m)
 {
 	const struct config_listener *l = rule->listener;
 
@@ -88,7 +106,8 @@ static void add_group(struct host_rule *rule, const struct config_middleware *m)
 		if (kind == ANNOUNCED_GUARD_AUTH || kind == ANNOUNCED_GUARD_FORWARD_AUTH)
 			add_guard(rule, NEEDS_LOGIN, m->digests[i]);
 		else if (kind == ANNOUNCED_GUARD_ALLOW &&
-			 restricts(l, m->allow_set, !l->client_address_header))
+			 restricts(l, m->allow_set, !l->client_address_header) &&
+			 !admits_offloading_proxy(s, m->allow_set))
 			add_guard(rule, NEEDS_ADDRESS, m->digests[i]);
 	}
 }
@@ -109,7 +128,7 @@ static struct host_rule route_rule(const struct survey *s, const struct config_r
 	if (l->mode != MODE_HTTP)
 		return rule;
 	for (size_t i = config_middleware_chain(l, r, chain); i-- > 0;)
-		add_group(&rule, chain[i]);
+		add_group(s, &rule, chain[i]);
 	if (r->action == ACTION_REDIRECT || claimed_only_redirects(l, r))
 		rule.outcome = HOST_REDIRECTS;
 	return rule;
@@ -402,8 +421,11 @@ const struct host_rule *host_access(struct arena *a, const struct config *c,
 
 		if (only ? l != only : l->mode == MODE_TCP && !l->tls)
 			continue;
-		*s = (struct survey){
-			.arena = a, .snapshot = v, .listener = l, .host = span_str(host)};
+		*s = (struct survey){.arena = a,
+			.config = c,
+			.snapshot = v,
+			.listener = l,
+			.host = span_str(host)};
 		s->general = s->unrouted = connection_rule(l, s->host);
 		if (l->mode == MODE_HTTP)
 			survey_http(s);

@@ -14,7 +14,6 @@
 #include "runtime/counters.h"
 
 #include <errno.h>
-#include <event2/event.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -134,7 +133,9 @@ void vip_set_behind(struct vip *v, bool is_behind)
 	if (!v || v->is_behind == is_behind)
 		return;
 	v->is_behind = is_behind;
-	if (!evtimer_pending(v->timer, NULL)) /* the other process of a hot upgrade has the VIPs */
+	/* The other process of a hot upgrade has the VIPs. An idle timer would not show that, because its
+	 * callback runs the cluster's hooks. */
+	if (v->handed_over || v->armed.us == MONO_NEVER.us)
 		return;
 	now = vip_enter(v);
 	/* The priority would otherwise stay 0 for as long as all servers are down. */

@@ -319,13 +319,18 @@ static uint64_t announce(struct announcements *s)
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct announcements *s = arg;
-	bool has_new_claims = protected_update(s->protected); /* the announcement depends on them */
-	uint64_t pause_ms = PAUSE_MS + announce(s);
-	bool has_changed = s->has_changed;
 	const struct forwarding *f;
+	bool has_new_claims, has_changed;
+	uint64_t pause_ms;
 
 	(void)fd;
 	(void)what;
+	/* The announcement reads ejections from the snapshot, and the end of this function cancels the
+	 * update that a later flush asks for. */
+	servers_flush(s->deps.servers);
+	has_new_claims = protected_update(s->protected); /* the announcement depends on them */
+	pause_ms = PAUSE_MS + announce(s);
+	has_changed = s->has_changed;
 	s->has_changed = false;
 	has_new_claims |= protected_update(s->protected);
 	s->is_stale |= has_changed || has_new_claims ||

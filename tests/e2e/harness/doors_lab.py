@@ -48,7 +48,8 @@ def paths(*texts):
 
 
 def doors_in(output, mark):
-    return [Door(int(line), text) for line, text in re.findall(rf"(?m)^aegislb: {mark}\S+:(\d+): open door: (.*)", output)]
+    found = re.findall(rf"(?m)^aegislb: {mark}\S+:(\d+): open door: (.*)", output)
+    return [Door(int(line), text) for line, text in found]
 
 
 class DoorsLab(contextlib.ExitStack):

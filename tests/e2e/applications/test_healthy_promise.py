@@ -6,7 +6,6 @@ whose visitors give up. AEGISLB_SEEDS=N runs more seeds with --long.
 """
 
 import concurrent.futures
-import http.server
 import os
 import random
 import threading
@@ -16,6 +15,7 @@ from functools import partial
 
 import pytest
 
+from harness.labs import forward_lab
 from harness.layouts_lab import LAYOUTS, LayoutsLab, run_cases, together
 from harness.peers.threaded_server import ThreadedServer
 
@@ -26,15 +26,13 @@ LONGEST = 50
 END = 53  # all work ends this many seconds after the start, so no server is silent for a minute, even under overload
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
-    disable_nagle_algorithm = True
-
+class Handler(forward_lab.Handler):
     def setup(self):
         super().setup()
         self.protocol_version = "HTTP/1.1" if self.server.application.keeps_alive else "HTTP/1.0"
 
     def serve(self):
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.read_body()
         path, _, query = self.path.partition("?")
         self.send_response(self.server.work(path, dict(urllib.parse.parse_qsl(query)), self.headers["User-Agent"]))
         self.send_header("X-Server", self.server.name)
@@ -43,9 +41,6 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(b"ok")
 
     do_GET = do_POST = serve
-
-    def log_message(self, *_):
-        pass
 
 
 class Server(ThreadedServer):

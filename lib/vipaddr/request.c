@@ -331,9 +331,7 @@ uint32_t vipaddr_interface_for(const struct vipaddr_ip *ip)
 
 bool vipaddr_is_local(const struct vipaddr_ip *ip)
 {
-	enum { LOOPBACK_INDEX = 1 };
-
-	return look_up(ip, 0) == LOOPBACK_INDEX;
+	return look_up(ip, 0) == VIPADDR_LOOPBACK_INDEX;
 }
 
 /* Looks up the route to an address, through interface `ifindex` unless that is 0. */
@@ -357,6 +355,16 @@ bool vipaddr_source(
 		return false;
 	*ret = route.source;
 	return true;
+}
+
+/* Looks up an address that no host has (RFC 7600, RFC 6666). No packet is sent. */
+bool vipaddr_has_default_route(struct vipaddr *v, bool v6)
+{
+	static const struct vipaddr_ip dummy = {{[10] = 0xff, 0xff, 192, 0, 0, 8}};
+	static const struct vipaddr_ip discard = {{0x01, [15] = 8}};
+	struct netlink_route route = {0};
+
+	return ask_route(v, v6 ? &discard : &dummy, 0, &route) == 0;
 }
 
 static bool is_link_local(const struct vipaddr_ip *ip)

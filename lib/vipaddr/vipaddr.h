@@ -25,6 +25,7 @@ enum {
 	VIPADDR_MAC_BYTES = 6,
 	VIPADDR_NAME_SIZE = 16,	 /* interface name and its NUL (IFNAMSIZ) */
 	VIPADDR_PROTOCOL = 0xae, /* marks our addresses (IFA_PROTO, Linux 5.18) */
+	VIPADDR_LOOPBACK_INDEX = 1,
 	VIPADDR_LIST_MAX = 1024, /* limit on the local addresses examined */
 };
 
@@ -153,6 +154,9 @@ int vipaddr_neighbour(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t *
  * unless that is 0. Returns -ENOENT if no default route has a gateway.
  */
 int vipaddr_gateway(bool v6, uint32_t ifindex, struct vipaddr_ip *ret_ip, uint32_t *ret_ifindex);
+
+/* Tests whether any routing table leads to other networks, with or without a gateway. */
+bool vipaddr_has_default_route(struct vipaddr *v, bool v6);
 
 /* --- events --- */
 

@@ -1,0 +1,136 @@
+#include "vipaddr/reach.h"
+
+#include "net/addr.h"
+#include "vipaddr/packet.h"
+
+#include <arpa/inet.h>
+#include <linux/filter.h>
+#include <linux/if_packet.h>
+#include <net/ethernet.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+enum { REPLIES_AT_ONCE = 16, HEADERS_BYTES = 80, SYN = 0x02 };
+
+static int open_filtered(int family, int type, int protocol, const struct sock_fprog *program)
+{
+	int fd = socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, protocol);
+
+	if (fd >= 0 &&
+		setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, program, sizeof(*program)) < 0) {
+		close(fd);
+		return -1;
+	}
+	return fd;
+}
+
+/* --- pings --- */
+
+bool vipaddr_ping_open(struct vipaddr_ping *p, const struct vipaddr_ip *to, uint16_t id)
+{
+	bool v4 = vipaddr_ip_is_v4(to);
+	struct sock_filter code[] = {
+		/* A raw socket gets the IPv4 header, but not the IPv6 header. */
+		BPF_STMT(v4 ? BPF_LDX | BPF_B | BPF_MSH : BPF_LDX | BPF_IMM, 0),
+		BPF_STMT(BPF_LD | BPF_B | BPF_IND, 0),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, v4 ? PACKET_ECHO_REPLY : PACKET_ECHO6_REPLY, 0,
+			3),
+		BPF_STMT(BPF_LD | BPF_H | BPF_IND, 4),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, id, 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, HEADERS_BYTES),
+		BPF_STMT(BPF_RET | BPF_K, 0),
+	};
+	const struct sock_fprog program = {sizeof(code) / sizeof(code[0]), code};
+
+	*p = (struct vipaddr_ping){.to = *to, .id = id};
+	p->fd = open_filtered(
+		v4 ? AF_INET : AF_INET6, SOCK_RAW, v4 ? IPPROTO_ICMP : IPPROTO_ICMPV6, &program);
+	if (p->fd >= 0)
+		vipaddr_ping_has_reply(p); /* discards what arrived before the filter */
+	return p->fd >= 0;
+}
+
+void vipaddr_ping_close(struct vipaddr_ping *p)
+{
+	if (p->fd >= 0)
+		close(p->fd);
+	p->fd = -1;
+}
+
+void vipaddr_ping_send(struct vipaddr_ping *p, uint32_t ifindex)
+{
+	struct addr to = addr_from_ipv6(p->to.bytes, ifindex);
+	struct sockaddr_storage target;
+	socklen_t size = addr_to_sockaddr(&to, &target);
+	uint8_t packet[PACKET_ECHO_BYTES];
+
+	packet_echo_request(packet, vipaddr_ip_is_v4(&p->to), p->id, ++p->sequence);
+	/* An error is a lost ping like any other. */
+	(void)sendto(p->fd, packet, sizeof(packet), 0, (struct sockaddr *)&target, size);
+}
+
+bool vipaddr_ping_has_reply(struct vipaddr_ping *p)
+{
+	bool has_reply = false;
+
+	for (int i = 0; i < REPLIES_AT_ONCE; i++) {
+		struct sockaddr_storage source = {0};
+		socklen_t size = sizeof(source);
+		struct vipaddr_ip ip;
+		struct addr from;
+		uint8_t byte;
+
+		if (recvfrom(p->fd, &byte, 1, 0, (struct sockaddr *)&source, &size) < 0)
+			break;
+		from = addr_from_sockaddr((struct sockaddr *)&source);
+		addr_to_ipv6(&from, ip.bytes);
+		has_reply = has_reply || vipaddr_ip_eq(&ip, &p->to);
+	}
+	return has_reply;
+}
+
+/* --- handshakes --- */
+
+int vipaddr_handshakes_open(void)
+{
+	struct sock_filter code[] = {
+		BPF_STMT(BPF_LD | BPF_H | BPF_ABS, (uint32_t)(SKF_AD_OFF + SKF_AD_PROTOCOL)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETHERTYPE_IP, 0, 3),
+		BPF_STMT(BPF_LDX | BPF_B | BPF_MSH, 0), /* the header's length */
+		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 9),	/* the protocol */
+		BPF_STMT(BPF_JMP | BPF_JA, 3),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETHERTYPE_IPV6, 0, 6),
+		BPF_STMT(BPF_LDX | BPF_IMM, 40),
+		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 6), /* the next header */
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, IPPROTO_TCP, 0, 3),
+		BPF_STMT(BPF_LD | BPF_B | BPF_IND, 13), /* the flags */
+		BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, SYN, 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, HEADERS_BYTES),
+		BPF_STMT(BPF_RET | BPF_K, 0),
+	};
+	const struct sock_fprog program = {sizeof(code) / sizeof(code[0]), code};
+	/* Only ETH_P_ALL includes the packets that this host sends. */
+	struct sockaddr_ll all = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL)};
+	int fd = open_filtered(AF_PACKET, SOCK_DGRAM, 0, &program);
+
+	if (fd >= 0 && bind(fd, (struct sockaddr *)&all, sizeof(all)) < 0) {
+		close(fd);
+		return -1;
+	}
+	return fd;
+}
+
+int vipaddr_handshakes_read(int fd, struct vipaddr_handshake *ret)
+{
+	uint8_t packet[HEADERS_BYTES];
+	struct sockaddr_ll from = {0};
+	socklen_t size = sizeof(from);
+	ssize_t n = recvfrom(fd, packet, sizeof(packet), 0, (struct sockaddr *)&from, &size);
+
+	if (n < 0)
+		return -1;
+	if (!packet_read_handshake(span_of(packet, (size_t)n), ret))
+		return 0;
+	ret->ifindex = (uint32_t)from.sll_ifindex;
+	return from.sll_pkttype == (ret->is_reply ? PACKET_OUTGOING : PACKET_HOST);
+}

@@ -40,6 +40,7 @@ void elect_decide(struct elect *e, struct mono now)
 	e->deadline = MONO_NEVER;
 	elect_join(e, now);
 	elect_decide_quorum(e, now);
+	elect_decide_defects(e, now);
 	elect_track_readiness(e, now);
 	elect_decide_sync(e, now);
 	elect_report_quorum(e, now);

@@ -230,6 +230,7 @@ void elect_vip(const struct elect *e, size_t vip, struct elect_vip_status *ret)
 		.contested = v->contested,
 		.is_probed = v->probing.is_running,
 		.answered_by = v->probing.answered_by,
+		.rank = elect_compare_owner(e, v),
 	};
 	for (const struct node *n = e->nodes + 1; n < e->nodes + e->n_nodes; n++)
 		if (elect_is_heard(e, n) && n->balancer && n->has_record &&

@@ -128,6 +128,47 @@ bool elect_item_is_gone(struct span value);
 /* Returns the 32-bit hash that identifies a VIP on the wire. `ip` has 4 or 16 bytes. */
 uint32_t elect_vip_key(const uint8_t *ip, bool v4);
 
+/* --- Ranking --- */
+
+/* The conditions by which balancers are ranked. The low eight bits are part of the wire format. */
+enum elect_check {
+	ELECT_CHECK_ROUTE = 0x01,	/* the node has a default route */
+	ELECT_CHECK_GATEWAY = 0x02,	/* its gateway answers ARP or neighbour discovery */
+	ELECT_CHECK_IP = 0x04,		/* IP packets pass as well */
+	ELECT_CHECK_DESCRIPTORS = 0x08, /* it can open a file descriptor */
+	ELECT_CHECK_PORTS = 0x10,	/* a listener with servers has its port */
+	ELECT_CHECK_CURRENT = 0x20,	/* no other balancer runs a newer revision */
+	ELECT_CHECK_STEADY = 0x40,	/* its process does not keep stalling */
+	ELECT_CHECK_COMPLETE = 0x80, /* no other balancer has more of the ports and certificates */
+	ELECT_CHECK_SERVERS = 0x100, /* its priority is above 0 */
+	ELECT_CHECKS_REACHABLE = 0x1f,
+};
+
+/* The lines of the ranking, numbered as in the manual. */
+enum elect_line {
+	ELECT_LINE_NONE, /* there is no other node to compare with */
+	ELECT_LINE_REACHABLE,
+	ELECT_LINE_CURRENT,
+	ELECT_LINE_SERVING,
+	ELECT_LINE_COMPLETE,
+	ELECT_LINE_PREFERENCE,
+};
+
+struct elect_comparison {
+	enum elect_line line; /* the first on which two nodes differ */
+	uint64_t loser;	      /* 0: they are equally fit */
+	unsigned checks;      /* of that line, which the loser fails */
+};
+
+/* Compares two live balancers, of which one may be this node. */
+struct elect_comparison elect_compare(const struct elect *e, uint64_t a, uint64_t b);
+
+/* Returns the checks that count against a live balancer. */
+unsigned elect_defects(const struct elect *e, uint64_t id);
+
+/* Returns the checks that at least one other live balancer passes. */
+unsigned elect_passed_elsewhere(const struct elect *e);
+
 /* --- Input --- */
 
 /* A member's state as this node sees it. An isolated node sees all others as dead. */
@@ -183,7 +224,7 @@ void elect_vip_heard(struct elect *e, struct mono now);
 /* An ARP or neighbour discovery packet about a VIP. */
 enum elect_packet { ELECT_PACKET_PROBE, ELECT_PACKET_REPLY, ELECT_PACKET_ANNOUNCEMENT };
 
-/* Reports such a packet that has the MAC address of member `from`. */
+/* Reports such a packet that has the MAC address of member `from`. That is 0 for an unknown address. */
 void elect_link_packet(
 	struct elect *e, struct mono now, size_t vip, uint64_t from, enum elect_packet kind);
 
@@ -213,9 +254,13 @@ void elect_set_isolated(struct elect *e, struct mono now, bool isolated);
 /* Sets the share of servers that this node reaches, from 0 to ELECT_PRIORITY_FULL (default). */
 void elect_set_priority(struct elect *e, struct mono now, uint16_t priority);
 
-/* Sets whether another balancer has a better configuration. This node then ranks below all nodes that are not
- * behind, even if they reach no server. Set the priority to 0 as well, which earlier releases understand. */
-void elect_set_behind(struct elect *e, struct mono now, bool is_behind);
+/* Sets which of ELECT_CHECK_CURRENT and ELECT_CHECK_COMPLETE fail. The caller has compared the nodes,
+ * so they count at once. */
+void elect_set_standing(struct elect *e, struct mono now, unsigned failed);
+
+/* Sets the results of ELECT_CHECKS_REACHABLE and ELECT_CHECK_STEADY. A check without clear evidence
+ * is in neither set. A failed one counts once another balancer has passed it for 2 s. */
+void elect_set_checks(struct elect *e, struct mono now, unsigned passed, unsigned failed);
 
 /* Reports a process pause longer than the VIP lease. The node releases all VIPs and syncs before it
  * claims again. Call this before delivering any queued input. */
@@ -372,6 +417,7 @@ struct elect_vip_status {
 	bool offered;	      /* the target of a move may have taken the VIP already */
 	bool is_probed;	      /* a silent balancer may still hold it */
 	uint64_t answered_by; /* the silent balancer that does; 0: none */
+	struct elect_comparison rank; /* the owner against the fittest other candidate */
 };
 
 /* Returns the status of the quorum, or of one VIP. */

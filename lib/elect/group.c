@@ -1,6 +1,6 @@
 /* Keeps the VIPs of a group on one node. Each VIP still has its own election, so a node that knows
  * no groups, or other ones, can split a group but cannot cause two owners. The members of a group
- * rank candidates alike (candidates.c) and follow the handovers of their leader (handover.c). */
+ * rank candidates alike (ranking.c) and follow the handovers of their leader (handover.c). */
 #include "elect/private.h"
 
 /* The leader must not depend on the order of the configuration, which may differ between nodes. */

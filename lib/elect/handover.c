@@ -99,22 +99,27 @@ static bool has_lasted(struct elect *e, struct mono now, struct mono since, uint
 	return !elect_is_future(e, now, mono_add_ms(since, ms));
 }
 
+/* A node that has just started may not know yet that it cannot serve. That does not matter if one
+ * of the lines above decides. */
+static bool is_known_to_be_fitter(struct elect *e, struct mono now, const struct node *n)
+{
+	struct elect_comparison c = elect_compare_nodes(n, elect_self(e));
+
+	return c.loser == elect_self(e)->id &&
+	       (c.line < ELECT_LINE_SERVING || has_lasted(e, now, n->ready_since, WARMUP_MS));
+}
+
 /* Returns the best target. During a stop, any ready node that has not been tried qualifies.
- * Otherwise the target must be known to reach servers, or be current while this node is behind. */
+ * Otherwise the target must be fitter than this node. */
 static struct node *find_best(struct elect *e, struct mono now, struct vip *v, bool stopping)
 {
 	struct node *best = NULL;
 
 	for (size_t i = 1; i < e->n_nodes; i++) {
 		struct node *n = &e->nodes[i];
-		bool is_more_current = elect_self(e)->is_behind && !n->is_behind;
 
-		if (!elect_can_take(e, v, n))
-			continue;
-		if (stopping && v->tried[i])
-			continue;
-		if (!stopping && !is_more_current &&
-			(n->priority == 0 || !has_lasted(e, now, n->ready_since, WARMUP_MS)))
+		if (!elect_can_take(e, v, n) ||
+			(stopping ? v->tried[i] != 0 : !is_known_to_be_fitter(e, now, n)))
 			continue;
 		if (!best || elect_is_better(e, v, n, best))
 			best = n;
@@ -122,19 +127,18 @@ static struct node *find_best(struct elect *e, struct mono now, struct vip *v, b
 	return best;
 }
 
-/* Tests whether the preferred node `n` should get the VIP back. The delay restarts each time that
- * node loses its servers. */
+/* Tests whether the preferred node `n` should get the VIP back. Each defect restarts the delay. */
 static bool may_preempt(struct elect *e, struct mono now, const struct vip *v, const struct node *n)
 {
-	if (v->pinned || v->c.preempt_ms == ELECT_PREEMPT_OFF || n->priority == 0)
+	if (v->pinned || v->c.preempt_ms == ELECT_PREEMPT_OFF || !n->was_fit)
 		return false;
 	if (!elect_can_take(e, v, n) || !has_common_digest(e, n))
 		return false;
 	return n->priority >= elect_self(e)->priority &&
-	       has_lasted(e, now, n->reaches_since, v->c.preempt_ms);
+	       has_lasted(e, now, n->fit_since, v->c.preempt_ms);
 }
 
-/* Returns the preferred node if it is due, or a node that reaches servers if this one does not. */
+/* Returns the preferred node if it is due, or else a fitter node. */
 static struct node *find_successor(struct elect *e, struct mono now, struct vip *v)
 {
 	const struct node *self = elect_self(e);
@@ -142,7 +146,7 @@ static struct node *find_successor(struct elect *e, struct mono now, struct vip 
 
 	if (preferred && preferred != self && may_preempt(e, now, v, preferred))
 		return preferred;
-	return self->priority == 0 ? find_best(e, now, v, false) : NULL;
+	return elect_defects_of(self) != 0 ? find_best(e, now, v, false) : NULL;
 }
 
 /* Offers a VIP to the node to which its group's leader is going. If the leader is already on
@@ -233,6 +237,14 @@ void elect_decide_spread(struct elect *e, struct mono now)
 
 /* --- Messages --- */
 
+/* An offer can overtake the record with this node's defect. */
+static bool would_lose_visitors(struct elect *e, const struct node *from)
+{
+	struct elect_comparison c = elect_compare_nodes(from, elect_self(e));
+
+	return c.line == ELECT_LINE_REACHABLE && c.loser != from->id && !from->leaving;
+}
+
 /* Body: VIP key, term, flags, the sender's voter count (optional). */
 void elect_on_offer(struct elect *e, struct mono now, struct node *from, struct span value)
 {
@@ -253,7 +265,8 @@ void elect_on_offer(struct elect *e, struct mono now, struct node *from, struct 
 	if (v->phase != PHASE_NONE ||
 		(v->campaign.term == term && v->campaign.offered_by == from->id))
 		return; /* terms will resolve the conflict, or the campaign is running */
-	if (!elect_may_hold(e) || e->stopping || elect_group_failed(e, v)) {
+	if (!elect_may_hold(e) || e->stopping || elect_group_failed(e, v) ||
+		would_lose_visitors(e, from)) {
 		refuse(v, from->id, term, false, ELECT_NOT_READY);
 		return;
 	}

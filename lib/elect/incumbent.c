@@ -38,12 +38,11 @@ void elect_note_gap_end(const struct elect *e, struct mono now, struct vip *v)
 	v->gap_until = mono_add_ms(now, NEIGHBOUR_RETRY_MS + e->failure_timeout_ms);
 }
 
-/* Returns false if `n` reaches no server or is behind, unlike another candidate. That outweighs
- * the incumbent's connections. */
-static bool serves_as_well(const struct elect *e, const struct vip *v, const struct node *n)
+/* A fitter candidate outweighs the incumbent's connections. */
+static bool is_among_fittest(const struct elect *e, const struct vip *v, const struct node *n)
 {
-	for (size_t i = 0; n->priority == 0 && i < e->n_nodes; i++)
-		if ((e->nodes[i].priority > 0 || (n->is_behind && !e->nodes[i].is_behind)) &&
+	for (size_t i = 0; elect_defects_of(n) != 0 && i < e->n_nodes; i++)
+		if (elect_is_fitter(&e->nodes[i], n) &&
 			(i == 0 || elect_can_take(e, v, &e->nodes[i])))
 			return false;
 	return true;
@@ -51,7 +50,7 @@ static bool serves_as_well(const struct elect *e, const struct vip *v, const str
 
 bool elect_is_incumbent(const struct elect *e, const struct vip *v)
 {
-	return v->incumbent == e->nodes[0].id && serves_as_well(e, v, &e->nodes[0]);
+	return v->incumbent == e->nodes[0].id && is_among_fittest(e, v, &e->nodes[0]);
 }
 
 struct mono elect_reserved_until(struct elect *e, const struct vip *v)
@@ -64,7 +63,7 @@ struct mono elect_reserved_until(struct elect *e, const struct vip *v)
 	/* A node without a term has restarted. Like one that has exited, it has no connections. */
 	if (n->has_exited || n->claims[v - e->vips].term == 0)
 		return until;
-	if (!n->healthy || !serves_as_well(e, v, n))
+	if (!n->healthy || !is_among_fittest(e, v, n))
 		return until;
 	if (elect_is_heard(e, n) && !elect_group_failed_on(e, v, n))
 		until = mono_add_ms(until, e->failure_timeout_ms);

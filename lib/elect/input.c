@@ -114,7 +114,7 @@ void elect_link_packet(
 	struct node *n = elect_find(e, from);
 
 	BUG_ON(vip >= e->n_vips);
-	if (!n || n == elect_self(e) || !e->begun)
+	if ((!n && from != 0) || n == elect_self(e) || !e->begun)
 		return;
 	elect_on_link_packet(e, now, &e->vips[vip], n, kind);
 	elect_decide(e, now);
@@ -152,11 +152,18 @@ void elect_set_priority(struct elect *e, struct mono now, uint16_t priority)
 	elect_decide(e, now);
 }
 
-void elect_set_behind(struct elect *e, struct mono now, bool is_behind)
+void elect_set_standing(struct elect *e, struct mono now, unsigned failed)
 {
-	if (is_behind == elect_self(e)->is_behind)
+	elect_note_standing(e, failed);
+	elect_decide(e, now);
+}
+
+void elect_set_checks(struct elect *e, struct mono now, unsigned passed, unsigned failed)
+{
+	if (passed == elect_self(e)->passed && failed == e->failed)
 		return;
-	elect_self(e)->is_behind = is_behind;
+	elect_self(e)->passed = (uint8_t)passed;
+	e->failed = failed;
 	elect_decide(e, now);
 }
 

@@ -35,7 +35,7 @@
  *	campaigning  idle         denied, timed out, no longer eligible, or another node wins
  *	adding       holding      elect_held() reports success
  *	adding       idle         elect_held() reports failure, or the node stops
- *	holding      offering     stop, move command, preemption, spreading, no reachable server, or its group moves
+ *	holding      offering     stop, move command, preemption, spreading, a fitter node, or its group moves
  *	offering     holding      the offer is refused or times out
  *	offering     idle         ACCEPT arrives; ELECT_DROP follows
  *	last three   idle         outbid, no quorum, unhealthy, paused, or stopping with no taker
@@ -68,6 +68,8 @@ enum { MOVE_MS = 3000, ADD_RETRY_MS = 5000, BACKOFF_MAX_MS = 30000 };
 /* Sizes in a CLAIMS record: the header, and the entry for each VIP. */
 enum { RECORD_HEAD = 14, RECORD_ENTRY = 13 };
 
+enum { CHECK_BITS = 8 }; /* of enum elect_check, in a record */
+
 /* One VIP's entry in a node's CLAIMS record. */
 struct claim {
 	bool configured, hold, pinned, add_failed;
@@ -92,13 +94,13 @@ struct node {
 
 	/* From its CLAIMS record. */
 	bool has_record, ready, leaving, healthy;
-	bool is_behind; /* see elect_set_behind() */
+	uint8_t passed, defects; /* enum elect_check */
 	uint32_t run, seq;
 	uint16_t priority;
 	struct claim claims[ELECT_VIPS_MAX]; /* indexed like elect.vips */
 	bool was_ready;			     /* ready and live at the last evaluation */
-	bool reached;			     /* was_ready, and reached servers */
-	struct mono ready_since, reaches_since;
+	bool was_fit;			     /* was_ready, and had no defect */
+	struct mono ready_since, fit_since;
 
 	/* Our SYNC request to it, and its request to us. */
 	bool requested, responded, request_due, response_due;
@@ -196,7 +198,8 @@ struct vip {
 	struct probing probing;
 	struct streak probes, rival_announcements;
 	struct mono defend_at;
-	bool defend_due, has_yielded;
+	struct mono yielded_at; /* 0 once the prober has the VIP, or this node can serve */
+	bool defend_due;
 
 	/* This node as a candidate and as a voter. */
 	bool withheld; /* see elect_set_withheld() */
@@ -259,6 +262,10 @@ struct elect {
 	struct mono waits_since;    /* since when a node awaits admission; 0: none does */
 	bool admitting;		    /* an admission is waiting for SYNC responses */
 	bool resigning;		    /* a permanent stop is waiting for another voter's response */
+
+	/* The checks that this node fails, whether or not they count. */
+	unsigned failed;
+	struct mono failed_since[CHECK_BITS];
 
 	/* Quorum. */
 	struct elect_quorum quorum;
@@ -392,12 +399,24 @@ size_t elect_encode_record(struct elect *e, uint8_t *out);
 void elect_drop_record(struct node *n);
 bool elect_decode_record(struct elect *e, struct node *n, struct wire_reader *r);
 
-/* --- candidates.c: ranking --- */
+/* --- ranking.c: fitness --- */
+
+unsigned elect_defects_of(const struct node *n);
+struct elect_comparison elect_compare_nodes(const struct node *a, const struct node *b);
+bool elect_is_fitter(const struct node *a, const struct node *b);
+/* Like elect_is_fitter(), but also orders nodes that are equally fit. */
+bool elect_is_better(
+	const struct elect *e, const struct vip *v, const struct node *a, const struct node *b);
+struct elect_comparison elect_compare_owner(const struct elect *e, const struct vip *v);
+void elect_decide_defects(struct elect *e, struct mono now);
+void elect_note_standing(struct elect *e, unsigned failed);
+/* Tests whether this node serves no visitor, as far as it can tell without a comparison. */
+bool elect_cannot_serve(const struct elect *e);
+
+/* --- candidates.c: eligible nodes --- */
 
 void elect_track_readiness(struct elect *e, struct mono now);
 bool elect_can_take(const struct elect *e, const struct vip *v, const struct node *n);
-bool elect_is_better(
-	const struct elect *e, const struct vip *v, const struct node *a, const struct node *b);
 
 /* --- incumbent.c: the last owner --- */
 
@@ -415,6 +434,7 @@ struct mono elect_reserved_until(struct elect *e, const struct vip *v);
 void elect_decide_probing(struct elect *e, struct mono now, struct vip *v);
 /* Tests whether a silent balancer may still hold a VIP of the group. */
 bool elect_group_is_probed(const struct elect *e, const struct vip *v);
+/* `from` is NULL for an unknown MAC address. */
 void elect_on_link_packet(
 	struct elect *e, struct mono now, struct vip *v, struct node *from, enum elect_packet kind);
 

@@ -3,7 +3,10 @@
  *
  * A reply shows only that a kernel, or a cache in the network, has the address. Replies therefore
  * count for about one lease. An owner that runs also announces the VIP when it is probed, and each
- * announcement renews that time. Announcements count only where no majority decides. */
+ * announcement renews that time. Announcements count only where no majority decides.
+ *
+ * The pace of the probes tells the owner whether the prober can serve, so that the ranking also
+ * works while only ARP passes between the two. */
 #include "elect/private.h"
 
 #include <sys/param.h>
@@ -14,6 +17,12 @@ enum {
 	SLOW_PROBE_MAX_MS = 500,
 	TRUST_MS = 2200,
 	DEFEND_MS = 400, /* between two announcements for probes */
+	/* A prober that cannot serve pauses after each announcement, which breaks its streak. */
+	UNFIT_PAUSE_MS = 1500,
+	PROBE_STREAK_BREAK_MS = 1000,
+	SHARED_FAULT_MS = 750, /* with a failure timeout, for the prober to notice the same fault */
+	TAKE_UP_MS = 5000,     /* after alone_ms, for the prober to take a VIP that was yielded */
+	YIELD_AGAIN_MS = 60000,
 };
 
 /* Tests whether a balancer counts as dead although its liveness connection has not closed. Its
@@ -99,38 +108,72 @@ static void note_answer(
 	p->answered_by = from->id;
 	if (p->unanswered > 0 && p->next.us < next.us)
 		p->next = next;
+	/* The owner announces at most every DEFEND_MS, so this reply may be the only answer. */
+	if (p->is_announced && elect_cannot_serve(e) &&
+		mono_diff_us(now, p->trusted_until) >= UINT64_C(1000) * (TRUST_MS - DEFEND_MS))
+		p->next = mono_add_ms(now, UNFIT_PAUSE_MS);
 	p->unanswered = 0;
+	if (is_announced)
+		v->yielded_at.us = 0;
 }
 
 /* --- The owner --- */
 
 /* Adds a packet, and tests whether the streak has lasted for `ms`. */
-static bool extend_streak(struct streak *s, struct mono now, uint64_t ms)
+static bool extend_streak(struct streak *s, struct mono now, uint64_t ms, uint64_t break_ms)
 {
-	if (s->last.us == 0 || mono_reached(now, mono_add_ms(s->last, TRUST_MS)))
+	if (s->last.us == 0 || mono_reached(now, mono_add_ms(s->last, break_ms)))
 		s->since = now;
 	s->last = now;
 	return mono_reached(now, mono_add_ms(s->since, ms));
 }
 
-/* Responds to a probe with an announcement, which shows the candidate that this process runs.
- *
- * An owner that reaches no server releases the VIP instead. It does so only once, because the
- * candidate may reach no server either. It also waits until the probes have lasted for a failure
- * timeout, because a node that is merely starting sends a few probes too. */
-static void defend(struct elect *e, struct mono now, struct vip *v, const struct node *from)
+static bool has_yielded_within(const struct vip *v, struct mono now, uint64_t ms)
 {
-	bool can_serve = !e->is_stranded && elect_self(e)->priority > 0;
+	return v->yielded_at.us != 0 && !mono_reached(now, mono_add_ms(v->yielded_at, ms));
+}
 
-	if (can_serve || !is_silent(from)) {
-		v->has_yielded = false;
-	} else if (!v->has_yielded && extend_streak(&v->probes, now, e->failure_timeout_ms)) {
-		v->has_yielded = true;
-		v->retry_at = mono_add_ms(now, 2 * e->failure_timeout_ms);
-		elect_release(v, ELECT_HANDED_OVER, from->id);
+/* An unknown MAC address may belong to a voter that this node has never seen. */
+static bool is_unreached_peer(const struct elect *e, const struct node *from)
+{
+	if (from)
+		return is_silent(from);
+	for (size_t i = 1; i < e->n_nodes; i++)
+		if (e->nodes[i].member && e->nodes[i].balancer)
+			return false;
+	return e->quorum.voters > 1;
+}
+
+/* An owner that cannot serve releases the VIP to a prober that can. It waits for a streak of
+ * probes, because a node that is merely starting sends a few too. A prober that has not seen this
+ * node takes the VIP only after alone_ms, so this node leaves it free while the probes continue. */
+static void consider_yielding(
+	struct elect *e, struct mono now, struct vip *v, const struct node *from)
+{
+	if (!elect_cannot_serve(e)) {
+		v->yielded_at.us = 0;
 		return;
 	}
-	if (!mono_reached(now, v->defend_at))
+	if (!is_unreached_peer(e, from))
+		return;
+	if (v->phase == PHASE_HOLDING && !has_yielded_within(v, now, YIELD_AGAIN_MS) &&
+		extend_streak(&v->probes, now, e->failure_timeout_ms + SHARED_FAULT_MS,
+			PROBE_STREAK_BREAK_MS)) {
+		v->yielded_at = now;
+		elect_release(v, ELECT_HANDED_OVER, from ? from->id : 0);
+	}
+	if (v->phase == PHASE_NONE &&
+		has_yielded_within(v, now, (uint64_t)e->alone_ms + TAKE_UP_MS))
+		v->retry_at = mono_add_ms(now, 2 * e->failure_timeout_ms);
+}
+
+/* Responds to a probe with an announcement, which shows the prober that this process runs. */
+static void on_probe(struct elect *e, struct mono now, struct vip *v, const struct node *from)
+{
+	if (!e->synced || v->offer.to != 0 || majority_decides(e))
+		return;
+	consider_yielding(e, now, v, from);
+	if (!from || v->phase != PHASE_HOLDING || !mono_reached(now, v->defend_at))
 		return;
 	v->defend_due = true;
 	v->defend_at = mono_add_ms(now, DEFEND_MS);
@@ -141,19 +184,20 @@ void elect_on_link_packet(
 {
 	bool is_announced = kind == ELECT_PACKET_ANNOUNCEMENT && !majority_decides(e);
 
+	if (!from && kind != ELECT_PACKET_PROBE)
+		return;
 	if (is_announced) /* only a running process announces */
 		from->has_exited = false;
 	if (kind == ELECT_PACKET_PROBE) {
-		if (v->phase == PHASE_HOLDING && e->synced && v->offer.to == 0 &&
-			!majority_decides(e))
-			defend(e, now, v, from);
+		on_probe(e, now, v, from);
 	} else if (is_silent(from) && v->phase == PHASE_NONE) {
 		note_answer(e, now, v, from, is_announced);
 	} else if (is_silent(from) && is_announced && from->id > elect_self(e)->id) {
 		/* Both nodes hold the VIP, and only ARP works between them. Neither knows the
 		 * other's term, so the lower id yields. It waits first, so that the terms can
 		 * decide if the partition is healing. */
-		if (extend_streak(&v->rival_announcements, now, TRUST_MS + e->failure_timeout_ms))
+		if (extend_streak(&v->rival_announcements, now, TRUST_MS + e->failure_timeout_ms,
+			    TRUST_MS))
 			elect_release(v, ELECT_OUTBID, from->id);
 	}
 }

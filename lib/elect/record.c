@@ -8,19 +8,27 @@ enum {
 	FLAG_READY = 1, /* in sync, quorate, healthy and not stopping */
 	FLAG_LEAVING = 2,
 	FLAG_HEALTHY = 4,
-	FLAG_BEHIND = 8,
+	FLAG_BEHIND = 8, /* for nodes that do not read the fitness */
+	FITNESS_VERSION = 1,
+	FITNESS_BYTES = 4,
 	CLAIM_HOLD = 1,
 	CLAIM_PINNED = 2,
 	CLAIM_ADD_FAILED = 4,
 };
 
+/* SYNCED has a nonce, a length, the record, and a term for each VIP. */
+_Static_assert(
+	6 + RECORD_HEAD + FITNESS_BYTES + ELECT_VIPS_MAX * (RECORD_ENTRY + 6) <= ELECT_VALUE_MAX,
+	"the record must fit in a message");
+
 static uint8_t record_flags(const struct elect *e)
 {
 	bool ready = elect_may_hold(e) && !e->stopping;
+	bool is_behind = e->nodes[0].defects &
+			 (ELECT_CHECKS_REACHABLE | ELECT_CHECK_CURRENT | ELECT_CHECK_COMPLETE);
 
 	return (uint8_t)((ready ? FLAG_READY : 0) | (e->stopping ? FLAG_LEAVING : 0) |
-			 (e->healthy ? FLAG_HEALTHY : 0) |
-			 (e->nodes[0].is_behind ? FLAG_BEHIND : 0));
+			 (e->healthy ? FLAG_HEALTHY : 0) | (is_behind ? FLAG_BEHIND : 0));
 }
 
 static uint8_t claim_flags(const struct vip *v)
@@ -34,10 +42,11 @@ static uint8_t claim_flags(const struct vip *v)
 size_t elect_encode_record(struct elect *e, uint8_t *out)
 {
 	struct wire_writer w = wire_write(out, ELECT_VALUE_MAX);
+	const struct node *self = elect_self(e);
 
 	wire_put_u8(&w, RECORD_VERSION);
 	wire_put_u8(&w, record_flags(e));
-	wire_put_u16(&w, elect_self(e)->priority);
+	wire_put_u16(&w, self->defects != 0 ? 0 : self->priority);
 	wire_put_u32(&w, e->run);
 	wire_put_u32(&w, e->seq);
 	wire_put_u16(&w, (uint16_t)e->n_vips);
@@ -49,14 +58,18 @@ size_t elect_encode_record(struct elect *e, uint8_t *out)
 		wire_put_u16(&w, v->priority);
 		wire_put_u8(&w, claim_flags(v));
 	}
+	wire_put_u8(&w, FITNESS_VERSION);
+	wire_put_u8(&w, self->passed);
+	wire_put_u8(&w, self->defects);
+	wire_put_u8(&w, (uint8_t)self->priority);
 	BUG_ON(w.failed);
 	return wire_written(&w);
 }
 
 void elect_drop_record(struct node *n)
 {
-	n->has_record = n->ready = n->leaving = n->healthy = n->was_ready = n->reached = false;
-	n->is_behind = false;
+	n->has_record = n->ready = n->leaving = n->healthy = n->was_ready = n->was_fit = false;
+	n->passed = n->defects = 0;
 	n->priority = ELECT_PRIORITY_FULL;
 	memset(n->claims, 0, sizeof(n->claims));
 }
@@ -79,6 +92,16 @@ static void decode_claims(struct elect *e, struct node *n, struct wire_reader *r
 	}
 }
 
+/* Replaces the header's summary. Earlier releases send only that. */
+static void decode_fitness(struct node *n, struct wire_reader *r)
+{
+	if (r->failed || wire_left(r) < FITNESS_BYTES || wire_u8(r) != FITNESS_VERSION)
+		return;
+	n->passed = wire_u8(r);
+	n->defects = wire_u8(r);
+	n->priority = wire_u8(r);
+}
+
 /* Returns false if the record is malformed. An outdated record is skipped without error. */
 bool elect_decode_record(struct elect *e, struct node *n, struct wire_reader *r)
 {
@@ -98,8 +121,10 @@ bool elect_decode_record(struct elect *e, struct node *n, struct wire_reader *r)
 	n->ready = flags & FLAG_READY;
 	n->leaving = flags & FLAG_LEAVING;
 	n->healthy = flags & FLAG_HEALTHY;
-	n->is_behind = flags & FLAG_BEHIND;
+	n->passed = 0;
+	n->defects = flags & FLAG_BEHIND ? ELECT_CHECK_CURRENT : 0;
 	decode_claims(e, n, r, count);
+	decode_fitness(n, r);
 	return true;
 }
 

@@ -3,7 +3,7 @@
  * difference of at least two, so the moves end. */
 #include "elect/private.h"
 
-enum { SETTLE_MS = 5000 }; /* how long a target must have reached servers */
+enum { SETTLE_MS = 5000 }; /* how long a target must have been without a defect */
 
 /* A group counts as one VIP. */
 static unsigned count_owned(const struct elect *e, const struct node *n)
@@ -68,9 +68,9 @@ static struct node *find_target(struct elect *e, struct mono now, const struct v
 	for (size_t i = 1; i < e->n_nodes; i++) {
 		struct node *n = &e->nodes[i];
 
-		if (!takes_part(e, n) || !elect_can_take(e, v, n) || n->priority == 0 ||
+		if (!takes_part(e, n) || !elect_can_take(e, v, n) || !n->was_fit ||
 			n->priority < elect_self(e)->priority || count_owned(e, n) >= fewest ||
-			elect_is_future(e, now, mono_add_ms(n->reaches_since, SETTLE_MS)))
+			elect_is_future(e, now, mono_add_ms(n->fit_since, SETTLE_MS)))
 			continue;
 		best = n;
 		fewest = count_owned(e, n);

@@ -123,8 +123,7 @@ static bool find_standing(const struct rollout *r, const struct peer *p, struct 
 	return true;
 }
 
-/* Tests whether `a` should hold the VIPs rather than `b`. */
-static bool outranks(const struct standing *a, const struct standing *b)
+static bool is_newer(const struct standing *a, const struct standing *b)
 {
 	bool a_has_revision = a->ref.number > 0, b_has_revision = b->ref.number > 0;
 
@@ -135,27 +134,37 @@ static bool outranks(const struct standing *a, const struct standing *b)
 					  : a_has_revision && !rollout_has_gaps(&a->gaps));
 	if (a_has_revision != b_has_revision)
 		return a_has_revision;
-	/* A closed port refuses all its clients, which is worse than an older revision. */
+	return !rollout_ref_eq(&a->ref, &b->ref) && rollout_ref_compare(&a->ref, &b->ref) > 0;
+}
+
+static bool is_more_complete(const struct standing *a, const struct standing *b)
+{
+	if (strcmp(a->name, b->name) != 0 || !rollout_ref_eq(&a->ref, &b->ref))
+		return false;
 	if (a->gaps.ports != b->gaps.ports && !a->is_trying)
 		return a->gaps.ports < b->gaps.ports;
-	if (!rollout_ref_eq(&a->ref, &b->ref))
-		return rollout_ref_compare(&a->ref, &b->ref) > 0;
 	/* During an apply, the two may count the gaps of different revisions. An earlier release has all its
 	 * ports, but may lack the same certificates without saying so. */
 	return a->is_trying == b->is_trying && !a->omits_gaps && a->gaps.others < b->gaps.others;
 }
 
-bool rollout_is_outranked(const struct rollout *r, uint64_t node)
+enum rollout_rank rollout_rank(const struct rollout *r, uint64_t node)
 {
 	const struct peer *p = peers_find(r, node);
+	enum rollout_rank rank = ROLLOUT_RANK_TOP;
 	struct standing own, other;
 
 	if (!p || !find_standing(r, p, &own))
-		return false;
-	for (size_t i = 0; i < r->n_peers; i++)
-		if (find_standing(r, r->peers[i], &other) && outranks(&other, &own))
-			return true;
-	return false;
+		return rank;
+	for (size_t i = 0; i < r->n_peers; i++) {
+		if (!find_standing(r, r->peers[i], &other))
+			continue;
+		if (is_newer(&other, &own))
+			return ROLLOUT_RANK_OUTDATED;
+		if (is_more_complete(&other, &own))
+			rank = ROLLOUT_RANK_INCOMPLETE;
+	}
+	return rank;
 }
 
 /* Finds a live balancer that uses `name` or, without a name, one that runs a revision of a configuration that

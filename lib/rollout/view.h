@@ -35,9 +35,12 @@ struct rollout_ref rollout_newest(const struct rollout *r, const char *name);
 /* Like rollout_newest(), but also believes what this node cannot verify. Any member can forge the result. */
 struct rollout_ref rollout_announced(const struct rollout *r, const char *name);
 
-/* Returns whether a node, which may be this one, should leave the VIPs to another live balancer. Unlike the
- * other summaries, this one includes the pages that have arrived since the last run. */
-bool rollout_is_outranked(const struct rollout *r, uint64_t node);
+/* How a balancer compares with the best other one, from the best result to the worst. */
+enum rollout_rank { ROLLOUT_RANK_TOP, ROLLOUT_RANK_INCOMPLETE, ROLLOUT_RANK_OUTDATED };
+
+/* Compares a node, which may be this one, with the other live balancers. Unlike the other summaries, this one
+ * includes the pages that have arrived since the last run. */
+enum rollout_rank rollout_rank(const struct rollout *r, uint64_t node);
 
 /* A live balancer that does not use the configuration of another one. */
 struct rollout_outsider {

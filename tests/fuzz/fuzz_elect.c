@@ -85,6 +85,8 @@ static void with_value(struct run *r, uint8_t step, uint8_t value)
 		break;
 	case 11:
 		elect_set_healthy(r->e, r->now, value & 1);
+		elect_set_checks(r->e, r->now, 0,
+			value & (ELECT_CHECKS_REACHABLE | ELECT_CHECK_STEADY) & ~1U);
 		break;
 	case 12:
 		r->broken = value & 1;

@@ -7,7 +7,7 @@
 #include "base/wire.h"
 #include "control/cluster/cluster.h"
 
-enum { VIP_REMOTE_MAX = 64, VIP_INTERFACE_SIZE = 16 };
+enum { VIP_REMOTE_MAX = 64, VIP_INTERFACE_SIZE = 16, VIP_RANK_TEXT_SIZE = 192 };
 
 struct vip_status {
 	const struct config_vip *conf;
@@ -19,6 +19,9 @@ struct vip_status {
 	uint64_t taken, dropped; /* by this node since it started */
 	uint64_t moves;		 /* owner changes seen by this node */
 	const char *warning;	 /* may be NULL */
+	/* The line of the ranking on which the owner and the next candidate differ; NULL and "": none. */
+	const char *decided_by;
+	char rank[VIP_RANK_TEXT_SIZE];
 };
 
 struct vip_remote {

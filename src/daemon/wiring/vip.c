@@ -13,7 +13,7 @@ static bool open_vip(struct subsystems *s)
 	s->vip = (s->setup.handoff ? vip_new_passive : vip_new)(
 		&(struct vip_deps){s->base, s->process, s->load, s->notifier, s->event_log,
 			s->workers, s->store, s->storage, s->servers, s->cluster, s->announcements,
-			s->shared_health, s->mirror, s->state, state_save},
+			s->shared_health, s->mirror, &s->sockets->gaps, s->state, state_save},
 		&resolved, s->why, sizeof(s->why));
 	return s->vip != NULL;
 }

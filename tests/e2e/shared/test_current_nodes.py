@@ -1,6 +1,7 @@
 """A node that is not current leaves the virtual IP (VIP) to one that is, and every node names it."""
 
 import shutil
+import time
 
 import pytest
 
@@ -261,3 +262,48 @@ def test_a_released_node_takes_the_vip_from_an_incomplete_node_and_is_listed_whe
     cluster.must_apply(web(mark="newer"), "--force")
     start_released()
     wait_until(lambda: "admin-key" in first.problems().get("shared_behind", ""), 30, "the report on lb-01")
+
+
+def tcp_services(*services, more=""):
+    """Each service is a name, its port and its server's port."""
+    listeners = [f'{{ name = "{name}"; mode = "tcp"; bind = ["*:{port}"]; default_backend = "{name}"; }}'
+                 for name, port, _ in services]
+    backends = [f'{{ name = "{name}"; servers = ["127.0.0.1:{port}"]; health = {{ interval = "300ms"; }}; }}'
+                for name, _, port in services]
+    return f"listeners = ( {', '.join(listeners)} {more} );\nbackends = ( {', '.join(backends)} );\n"
+
+
+@pytest.mark.parametrize("closed_port, moves", [(8443, True), (5432, False)], ids=["unrelated", "the service's"])
+def test_an_incomplete_node_replaces_an_owner_without_servers_if_it_has_the_port(cluster, closed_port, moves):
+    first, second = cluster.start(2)
+    unrelated = '{ name = "more"; mode = "http"; bind = ["*:8443"]; routes = ( { respond = { body = "x"; }; } ); }'
+    with second.listen(9001):
+        with first.listen(9001):
+            cluster.must_apply(tcp_services(("db", 5432, 9001), more=", " + unrelated), "--force", "--yes")
+            second.stop()
+            cluster.enter_context(second.listen(closed_port, "0.0.0.0"))
+            second.start()
+            await_listed(cluster, "shared_incomplete", second, str(closed_port))
+            time.sleep(3)
+            assert cluster.owner() is first
+            assert first.show("cluster")["vips"][0]["decided_by"] == ("complete" if moves else "reachable")
+        if not moves:
+            time.sleep(10)
+            assert cluster.owner() is first
+            return
+        await_owner(cluster, second)
+        assert first.show("cluster")["vips"][0]["decided_by"] == "serving"
+        with first.listen(9001):
+            await_owner(cluster, first)
+
+
+def test_an_owner_with_one_of_two_tcp_services_stays_and_names_track(cluster):
+    first, second = cluster.start(2)
+    cluster.move_vip(first)
+    with second.listen(9001), second.listen(9002), first.listen(9002):
+        with first.listen(9001):
+            cluster.must_apply(tcp_services(("db", 5432, 9001), ("mq", 5672, 9002)), "--force", "--yes")
+        wait_until(lambda: any(p["kind"] == "backend_down" and "cluster.track" in p["text"]
+                               for p in first.show("problems")["problems"]), 30, "the advice")
+        time.sleep(7)
+        assert cluster.owner() is first

@@ -62,6 +62,7 @@ static void refuse(struct command *cmd, enum elect_result result)
 
 static void start_move(struct command *cmd, size_t slot)
 {
+	const char *unreachable = vip_unreachable_reason(cmd->deps->vip, cmd->args[4]);
 	enum elect_result result;
 	struct move *m;
 
@@ -70,6 +71,9 @@ static void start_move(struct command *cmd, size_t slot)
 			"%s cannot be moved to %s: it is behind with its shared configuration; see "
 			"\"show shared\".",
 			cmd->args[2], cmd->args[4]);
+	if (unreachable)
+		return command_error(cmd, "%s cannot be moved to %s: %s %s; see \"show problems\".",
+			cmd->args[2], cmd->args[4], cmd->args[4], unreachable);
 	m = calloc(1, sizeof(*m));
 	if (!m)
 		return command_error(cmd, "Out of memory.");

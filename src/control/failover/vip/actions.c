@@ -134,6 +134,8 @@ static void on_drop(struct vip *v, const struct elect_event *e, struct mono now)
 	} else {
 		vip_address_drop(v, s);
 	}
+	if (e->cause == ELECT_HANDED_OVER && !v->stops[0].done)
+		vip_log_rank(v, s, e->node);
 	vip_log_released(v, s, e->node, e->cause);
 	vip_pause_on_drop(v, e, now);
 }

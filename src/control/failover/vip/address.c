@@ -523,8 +523,10 @@ static void on_heard(struct vip *v, const struct vipaddr_event *e, struct mono n
 	struct vip_slot *s = vip_slot_of(v, &e->ip);
 	struct elect_vip_status status;
 
-	if (e->to_us && v->gateway.known && vipaddr_ip_eq(&e->ip, &v->gateway.ip))
+	if (e->to_us && v->gateway.known && vipaddr_ip_eq(&e->ip, &v->gateway.ip)) {
 		elect_gateway(v->elect, now);
+		vip_check_gateway_heard(v, now);
+	}
 	if (!s || !vip_conflict_heard(s, e, now))
 		return;
 	vip_conflict_due(v, now);

@@ -20,6 +20,12 @@ static bool works_elsewhere(const struct vip *v, int backend)
 	return false;
 }
 
+bool vip_holds_without(const struct vip *v, size_t backend)
+{
+	return v && vip_holds_any(v) && !servers_backend(v->deps.servers, backend)->http_routes &&
+	       works_elsewhere(v, (int)backend);
+}
+
 /* Returns how many routes depend on forwarding, or -1 if some traffic cannot be forwarded. */
 static int count_forwarded(const struct vip *v, const struct snapshot *snapshot)
 {

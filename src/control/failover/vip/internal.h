@@ -4,6 +4,7 @@
 
 #include "base/mono.h"
 #include "control/cluster/cluster.h"
+#include "control/failover/vip/fitness.h"
 #include "control/failover/vip/track.h"
 #include "control/failover/vip/vip.h"
 #include "elect/elect.h"
@@ -81,6 +82,7 @@ struct vip_gateway {
 struct vip_unreached {
 	uint64_t id; /* 0: none */
 	struct mono since, heard_at;
+	bool probes_slowly; /* as a node does that cannot serve */
 };
 
 /* The progress of one worker's loop. */
@@ -115,6 +117,7 @@ struct vip {
 	bool passed_before; /* in the process before a hot upgrade; counts until the first results */
 	bool is_barred;	    /* vip_is_barred(); also valid while the commands do not run */
 	struct vip_gateway gateway;
+	struct vip_fitness fitness;
 	bool looks_again; /* listing the addresses failed and must be retried */
 	struct elect_peer *peers;
 	char (*peer_texts)[ADDR_TEXT_MAX];
@@ -147,7 +150,7 @@ struct vip {
 	bool upgraded;		     /* an old process may still hold connections */
 	bool handed_over;	     /* this is such an old process */
 
-	bool is_behind;		 /* see vip_set_behind() */
+	unsigned standing;	 /* see vip_set_standing() */
 	bool awaits_copies;	 /* the last result of mirror_awaits_copies() */
 	struct mono hurry_since; /* when a planned move began to mirror all connections, or zero */
 	/* Until then, a stop waits for the peers to get the released records. Zero: it need not. */
@@ -187,6 +190,14 @@ static inline bool vip_holds_any(const struct vip *v)
 		if (v->slots[i].held)
 			return true;
 	return false;
+}
+
+static inline bool vip_has_only_ipv6(const struct vip *v)
+{
+	for (size_t i = 0; i < v->n_slots; i++)
+		if (vipaddr_ip_is_v4(&v->slots[i].ip))
+			return false;
+	return true;
 }
 
 /* Reads the clock, and releases all VIPs if the process was suspended. Call before each call
@@ -330,6 +341,19 @@ void vip_neighbors_resolve(struct vip *v, const struct vipaddr_link *link);
 /* Passes a member's probe, reply or announcement for a VIP to lib/elect. Ignores other packets. */
 void vip_neighbors_heard(struct vip *v, const struct vipaddr_event *e, struct mono now);
 void vip_neighbors_report(const struct vip *v, struct problems *list);
+
+/* Returns the name of a line of the ranking in JSON, or NULL for ELECT_LINE_NONE. */
+const char *vip_line_name(enum elect_line line);
+void vip_describe_rank(
+	const struct vip *v, const struct elect_comparison *c, char ret[VIP_RANK_TEXT_SIZE]);
+
+/* Logs why `to` is fitter than this node, if it is. */
+void vip_log_rank(const struct vip *v, const struct vip_slot *s, uint64_t to);
+
+/* Returns the failed checks that explain why this node is isolated. */
+unsigned vip_isolating_failures(const struct vip *v);
+void vip_report_unfit_prober(const char *name, struct problems *list);
+void vip_ranking_report(const struct vip *v, struct problems *list);
 
 /* Reports a pause to lib/elect. Call vip_done() afterwards. */
 void vip_pause_ended(struct vip *v, struct mono now, uint64_t paused_us);

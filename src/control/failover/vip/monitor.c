@@ -113,8 +113,8 @@ void vip_monitor_servers(struct vip *v, struct mono now)
 	elect_set_stranded(v->elect, r.checked > 0 && r.up == 0);
 	if (forwards) /* the delay below then bridges a brief gap, such as a peer's reload */
 		v->all_down_at = now;
-	elect_set_behind(v->elect, now, v->is_behind);
-	if (v->is_behind || tracks_optional_failure(&v->tracks))
+	elect_set_standing(v->elect, now, v->standing);
+	if (tracks_optional_failure(&v->tracks))
 		elect_set_priority(v->elect, now, 0);
 	else if (r.checked == 0)
 		elect_set_priority(v->elect, now, ELECT_PRIORITY_FULL);
@@ -126,23 +126,19 @@ void vip_monitor_servers(struct vip *v, struct mono now)
 		elect_set_priority(v->elect, now, 0);
 }
 
-void vip_set_behind(struct vip *v, bool is_behind)
+void vip_set_standing(struct vip *v, unsigned failed)
 {
 	struct mono now;
 
-	if (!v || v->is_behind == is_behind)
+	if (!v || v->standing == failed)
 		return;
-	v->is_behind = is_behind;
+	v->standing = failed;
 	/* The other process of a hot upgrade has the VIPs. An idle timer would not show that, because its
 	 * callback runs the cluster's hooks. */
 	if (v->handed_over || v->armed.us == MONO_NEVER.us)
 		return;
 	now = vip_enter(v);
-	/* The priority would otherwise stay 0 for as long as all servers are down. */
-	if (!is_behind && shared_health_reach(v->deps.shared_health).up == 0 &&
-		!tracks_optional_failure(&v->tracks))
-		elect_set_priority(v->elect, now, ELECT_PRIORITY_FULL);
-	vip_monitor_servers(v, now);
+	elect_set_standing(v->elect, now, failed);
 	vip_done(v, now);
 }
 
@@ -169,16 +165,6 @@ static uint32_t interface_to(const struct vip *v, const struct vipaddr_ip *gatew
 				: interface_for(v, !vipaddr_ip_is_v4(gateway));
 }
 
-/* The next hop of the default route. */
-static int look_up_gateway(const struct vip *v, struct vipaddr_ip *ret, uint32_t *ret_ifindex)
-{
-	bool v6 = true;
-
-	for (size_t i = 0; i < v->n_slots; i++)
-		v6 = v6 && !vipaddr_ip_is_v4(&v->slots[i].ip);
-	return vipaddr_gateway(v6, 0, ret, ret_ifindex);
-}
-
 /* Uses the configured gateway or the default route's next hop. Keeps probing the last one while
  * that route is missing, as during network reconfiguration. */
 bool vip_gateway_find(struct vip *v, struct mono now)
@@ -195,7 +181,7 @@ bool vip_gateway_find(struct vip *v, struct mono now)
 	if (conf->family != AF_UNSPEC) {
 		ip = vip_ip_of(conf);
 		ifindex = interface_to(v, &ip);
-	} else if (look_up_gateway(v, &ip, &ifindex) < 0) {
+	} else if (vipaddr_gateway(vip_has_only_ipv6(v), 0, &ip, &ifindex) < 0) {
 		return g->known;
 	}
 	g->ip = ip;

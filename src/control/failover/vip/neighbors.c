@@ -10,6 +10,7 @@
 enum {
 	RECORD_VERSION = 1,
 	QUIET_MS = 2000,	/* without a packet, before the evidence is dropped */
+	SLOW_PROBE_MS = 1200,	/* after the previous one: see lib/elect/probing.c */
 	REPORT_AFTER_MS = 3000, /* longer than members take to reconnect after a gap */
 };
 
@@ -88,12 +89,14 @@ static bool is_recent(const struct vip_unreached *u, struct mono now)
 	return u->id != 0 && !mono_reached(now, mono_add_ms(u->heard_at, QUIET_MS));
 }
 
-static void note_running(struct vip_unreached *u, uint64_t id, struct mono now)
+static void note_running(struct vip_unreached *u, uint64_t id, bool is_probe, struct mono now)
 {
 	if (!is_recent(u, now))
-		*u = (struct vip_unreached){.id = id, .since = now};
-	if (u->id == id)
-		u->heard_at = now;
+		*u = (struct vip_unreached){.id = id, .since = now, .heard_at = now};
+	if (u->id != id)
+		return;
+	u->probes_slowly = is_probe && mono_reached(now, mono_add_ms(u->heard_at, SLOW_PROBE_MS));
+	u->heard_at = now;
 }
 
 void vip_neighbors_heard(struct vip *v, const struct vipaddr_event *e, struct mono now)
@@ -104,11 +107,15 @@ void vip_neighbors_heard(struct vip *v, const struct vipaddr_event *e, struct mo
 				 : e->is_gratuitous	   ? ELECT_PACKET_ANNOUNCEMENT
 							   : ELECT_PACKET_REPLY;
 
-	if (!m || e->ifindex != s->link.ifindex)
+	/* An unknown host's probe may be a balancer's. With IPv6, every neighbour sends the same packet. */
+	if (!s || e->ifindex != s->link.ifindex ||
+		(!m && (kind != ELECT_PACKET_PROBE || !vipaddr_ip_is_v4(&s->ip))))
 		return;
-	if (kind != ELECT_PACKET_REPLY && !cluster_is_live(m))
-		note_running(&v->unreached, m->id, now);
-	elect_link_packet(v->elect, now, (size_t)(s - v->slots), m->id, kind);
+	if (kind == ELECT_PACKET_PROBE && !cluster_is_live(m))
+		v->fitness.visitors.probed_at = now;
+	if (m && kind != ELECT_PACKET_REPLY && !cluster_is_live(m))
+		note_running(&v->unreached, m->id, kind == ELECT_PACKET_PROBE, now);
+	elect_link_packet(v->elect, now, (size_t)(s - v->slots), m ? m->id : 0, kind);
 }
 
 PROBLEM_KIND(cluster_port_blocked, PROBLEM_CRITICAL,
@@ -116,15 +123,33 @@ PROBLEM_KIND(cluster_port_blocked, PROBLEM_CRITICAL,
 	"[cluster traffic does not pass](cluster.md#two-balancers).",
 	"Allow the cluster port for UDP and TCP.");
 
-void vip_neighbors_report(const struct vip *v, struct problems *list)
+/* Returns a member that has been running on the VIP's network for a while, although it counts as down. */
+static const struct cluster_member *find_unreached(const struct vip *v)
 {
 	const struct vip_unreached *u = &v->unreached;
 	const struct cluster_member *m =
 		is_recent(u, mono_now()) ? cluster_find(v->deps.cluster, u->id) : NULL;
 
-	if (!m || cluster_is_live(m) ||
-		!mono_reached(u->heard_at, mono_add_ms(u->since, REPORT_AFTER_MS)))
+	return !cluster_is_live(m) &&
+			       mono_reached(u->heard_at, mono_add_ms(u->since, REPORT_AFTER_MS))
+		       ? m
+		       : NULL;
+}
+
+bool vip_explains_isolation(const struct vip *v)
+{
+	return v && (vip_isolating_failures(v) != 0 ||
+			    (find_unreached(v) && v->unreached.probes_slowly));
+}
+
+void vip_neighbors_report(const struct vip *v, struct problems *list)
+{
+	const struct cluster_member *m = find_unreached(v);
+
+	if (!m || vip_isolating_failures(v) != 0)
 		return;
+	if (v->unreached.probes_slowly)
+		return vip_report_unfit_prober(m->name, list);
 	problems_add(list, &problem_cluster_port_blocked, m->name,
 		"runs on the VIP's network, but cluster traffic with %s does not pass: "
 		"allow UDP and TCP port %u both ways, and check the cluster's network and key",

@@ -36,6 +36,7 @@ void vip_pause_ended(struct vip *v, struct mono now, uint64_t paused_us)
 		elect_long_pause(v->elect, now);
 	else
 		elect_short_pause(v->elect, now);
+	vip_check_pause(v, now, paused_us);
 }
 
 static uint64_t news_us(const struct vip *v)

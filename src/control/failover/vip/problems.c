@@ -62,6 +62,7 @@ void vip_report_problems(const struct vip *v, struct problems *list)
 						   : "leaves the VIPs to a healthier one");
 	vip_neighbors_report(v, list);
 	vip_pause_report(v, list);
+	vip_ranking_report(v, list);
 	for (size_t i = 0; i < vip_count(v); i++) {
 		const struct vip_slot *s = &v->slots[i];
 		const char *failure = notifier_pending(v->deps.notifier, s->conf->text);

@@ -94,7 +94,9 @@ void vip_status(const struct vip *v, size_t i, struct vip_status *ret)
 		.dropped = s->dropped,
 		.moves = s->moves,
 		.warning = s->warning[0] ? s->warning : vip_track_failure(v),
+		.decided_by = vip_line_name(e.rank.line),
 	};
+	vip_describe_rank(v, &e.rank, ret->rank);
 }
 
 bool vip_find(const struct vip *v, const char *address, size_t *ret)
@@ -113,10 +115,11 @@ bool vip_find(const struct vip *v, const char *address, size_t *ret)
 
 json_t *vip_status_json(const struct vip_status *status)
 {
-	return json_pack("{s:s,s:s,s:o,s:I,s:o,s:b,s:b,s:b}", "address", status->address,
+	return json_pack("{s:s,s:s,s:o,s:I,s:o,s:b,s:b,s:b,s:s?}", "address", status->address,
 		"interface", status->conf->interface, "owner", json_escaped(status->owner), "term",
 		(json_int_t)status->term, "since", json_time(status->since_wall_us), "pinned",
-		status->pinned, "moving", status->moving, "contested", status->contested);
+		status->pinned, "moving", status->moving, "contested", status->contested,
+		"decided_by", status->decided_by);
 }
 
 json_t *vip_json(const struct vip *v)

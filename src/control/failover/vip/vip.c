@@ -72,6 +72,7 @@ void vip_done(struct vip *v, struct mono now)
 	at = mono_min(at, vip_release_due(v, now));
 	at = mono_min(at, vip_mirror_due(v, now));
 	at = mono_min(at, mono_min(v->renew_at, v->poll_at));
+	at = mono_min(at, v->fitness.next);
 	/* A stop that is over needs on_timer() at once, to run its callbacks. */
 	wait_us = is_stop_over(v) ? 0 : mono_diff_us(now, at);
 	if (at.us != v->armed.us || wait_us == 0)
@@ -115,6 +116,8 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	}
 	if (mono_reached(now, v->poll_at))
 		vip_poll(v, now);
+	if (mono_reached(now, v->fitness.next))
+		vip_fitness_check(v, now);
 	elect_tick(v->elect, now);
 	vip_done(v, now);
 	urgent_timer_yield(v->timer, v->armed);
@@ -270,6 +273,7 @@ struct vip *vip_new_passive(const struct vip_deps *deps, const struct config_clu
 	v->passed_before = has_passed_before(deps);
 	for (size_t i = 0; !v->passed_before && i < resolved->n_tracks; i++)
 		v->is_barred |= resolved->tracks[i].required;
+	v->fitness.gateway.ping.fd = v->fitness.visitors.fd = -1;
 	v->armed = MONO_NEVER;
 	v->renew_at = v->poll_at = now;
 	v->pause_us = pause_limit_us(deps->process->config);
@@ -330,6 +334,7 @@ void vip_hand_over(struct vip *v)
 		v->slots[i].held = false;
 	}
 	tracks_release(&v->tracks);
+	vip_fitness_close(&v->fitness);
 	notifier_hand_over(v->deps.notifier);
 	v->handed_over = true;
 	evtimer_del(v->timer);
@@ -347,6 +352,7 @@ void vip_free(struct vip *v)
 		if (v->slots[i].held || v->slots[i].delete_at.us != 0)
 			vip_address_drop(v, &v->slots[i]);
 	tracks_release(&v->tracks);
+	vip_fitness_close(&v->fitness);
 	event_free_if(v->timer);
 	event_free_if(v->kernel_events);
 	vipaddr_close(v->addrs);

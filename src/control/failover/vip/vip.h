@@ -38,6 +38,7 @@ struct vip_deps {
 	struct announcements *announcements;
 	struct shared_health *shared_health;
 	struct mirror *mirror;
+	const struct port_gaps *port_gaps;
 	struct state *state; /* only for `save_state`, which writes the replicated items to disk */
 	void (*save_state)(struct state *state);
 };
@@ -84,9 +85,19 @@ void vip_on_address_reset(struct vip *v, uint64_t tag, size_t n);
 /* Applies the reloadable cluster settings, including the VIPs. A new peer becomes a voter once it joins. */
 void vip_configure(struct vip *v, const struct config_cluster *conf);
 
-/* Sets whether this node lacks the newest shared configuration. Such a node leaves the VIPs to one that
- * has it. Accepts NULL. */
-void vip_set_behind(struct vip *v, bool is_behind);
+/* Sets how this node's shared configuration compares with the others', as for elect_set_standing().
+ * Accepts NULL. */
+void vip_set_standing(struct vip *v, unsigned failed);
+
+/* Says why visitors cannot reach a balancer, such as "has no default route", or returns NULL. */
+const char *vip_unreachable_reason(const struct vip *v, const char *node);
+
+/* Tests whether the problem node_unfit says why no peer is reachable. Accepts NULL. */
+bool vip_explains_isolation(const struct vip *v);
+
+/* Tests whether this node holds a VIP although another node has a working server for a backend that
+ * is down here, and forwarding cannot help. Accepts NULL for `v`. */
+bool vip_holds_without(const struct vip *v, size_t backend);
 
 /* Removes a voter by name, or by its address in `peers` if it never joined. cluster_forget()
  * removes the member itself. */

@@ -26,8 +26,9 @@ struct shared_config {
 	bool needs_baseline; /* a watch may follow this check, so the hosts are tested before the trial */
 	char warnings[ROLLOUT_REASON_SIZE]; /* the last job's warnings, or its errors */
 	char read_error[160];
-	struct mono activated;	     /* when the last load ended */
-	struct mono outranked_since; /* zero unless this node should leave the VIPs to another */
+	struct mono activated; /* when the last load ended */
+	enum rollout_rank rank;
+	struct mono outranked_since; /* when the rank last fell */
 	struct mono try_ports_at;
 	bool has_counted_gaps; /* of the running configuration, with `counted_tls` */
 	struct snapshot_tls

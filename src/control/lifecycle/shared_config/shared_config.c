@@ -22,7 +22,7 @@
 
 enum {
 	BUSY_MS = 100,
-	/* The owner of a VIP may be outranked for this long before its priority drops. It normally
+	/* The owner of a VIP may be outranked for this long before the election learns of it. It normally
 	 * catches up at once, and the VIP would move for nothing. */
 	OWNER_PATIENCE_MS = 3000,
 };
@@ -266,16 +266,19 @@ static void set_role(struct shared_config *sc, const struct cluster_member *m)
 /* Tells the election whether another balancer has a better configuration. */
 static void rank(struct shared_config *sc, struct mono now)
 {
+	static const unsigned failed[] = {[ROLLOUT_RANK_TOP] = 0,
+		[ROLLOUT_RANK_INCOMPLETE] = ELECT_CHECK_COMPLETE,
+		[ROLLOUT_RANK_OUTDATED] = ELECT_CHECK_CURRENT};
+	enum rollout_rank own = rollout_rank(sc->rollout, cluster_self(sc->deps.cluster));
 	struct mono *since = &sc->outranked_since;
+	bool is_patient;
 
-	if (!rollout_is_outranked(sc->rollout, cluster_self(sc->deps.cluster)))
-		since->us = 0;
-	else if (since->us == 0)
+	if (own > sc->rank)
 		*since = now;
-	vip_set_behind(sc->deps.vip,
-		since->us != 0 &&
-			(!holds_vip(sc->deps.vip) ||
-				mono_reached(now, mono_add_ms(*since, OWNER_PATIENCE_MS))));
+	sc->rank = own;
+	is_patient = holds_vip(sc->deps.vip) &&
+		     !mono_reached(now, mono_add_ms(*since, OWNER_PATIENCE_MS));
+	vip_set_standing(sc->deps.vip, is_patient ? 0 : failed[own]);
 }
 
 /* --- the cluster --- */
@@ -345,7 +348,7 @@ static void on_page(void *arg, uint64_t origin, unsigned page, struct span value
 	rollout_on_page(sc->rollout, origin, page, value);
 	/* The election acts on each record at once. A node that has just returned could take a VIP before the
 	 * next run showed that it is behind. */
-	if (page == ROLLOUT_PAGE_STATUS && sc->outranked_since.us == 0)
+	if (page == ROLLOUT_PAGE_STATUS && sc->rank != ROLLOUT_RANK_OUTDATED)
 		rank(sc, mono_now());
 }
 

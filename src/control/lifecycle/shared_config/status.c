@@ -44,7 +44,7 @@ bool shared_config_is_behind(const struct shared_config *sc, const char *node)
 {
 	const struct cluster_member *m = sc ? cluster_find_name(sc->deps.cluster, node) : NULL;
 
-	return m && rollout_is_outranked(sc->rollout, m->id);
+	return m && rollout_rank(sc->rollout, m->id) != ROLLOUT_RANK_TOP;
 }
 
 static const char *entry_state(const struct rollout_index *index, size_t i)

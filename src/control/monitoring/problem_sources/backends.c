@@ -3,6 +3,7 @@
 #include "config/discovery.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
+#include "control/failover/vip/vip.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/stats/outlier_report.h"
 #include "control/monitoring/stats/sampler.h"
@@ -493,14 +494,18 @@ static const char *forwarded_to(const struct snapshot *v, const struct backend *
 
 static void report_unusable(const struct pass *p, const struct backend *b)
 {
+	static const char track_advice[] =
+		"; it works on another node, but the VIP stays here while any server works: to "
+		"move it for this service, check the service in cluster.track";
 	const char *node = forwarded_to(servers_snapshot(p->deps->servers), b);
 
 	if (node)
 		problems_add(p->list, &problem_backend_down, b->conf->name,
 			"no usable server: forwarding requests to %s", node);
 	else
-		problems_add(p->list, &problem_backend_down, b->conf->name, "no usable server%s",
-			b->failing_open ? ": trying all ready servers anyway" : "");
+		problems_add(p->list, &problem_backend_down, b->conf->name, "no usable server%s%s",
+			b->failing_open ? ": trying all ready servers anyway" : "",
+			vip_holds_without(p->deps->vip, b->index) ? track_advice : "");
 }
 
 void problems_of_backends(const struct subsystems *deps, struct problems *list)

@@ -83,6 +83,8 @@ static void warn_standing(const struct subsystems *deps, struct warnings *w)
 
 	if (cluster_rejection_reason(deps->cluster)[0])
 		warn(w, "%s", cluster_rejection_reason(deps->cluster));
+	else if (s.isolated && vip_explains_isolation(deps->vip))
+		warn(w, "no peer is reachable: see the problem node_unfit");
 	else if (s.isolated || has_heard_nobody(deps))
 		warn(w,
 			"no peer is reachable: check that the peers are running and that firewalls "
@@ -413,6 +415,8 @@ static void write_vip(const struct vip_status *v, struct textbuf *out)
 		v->mine ? " (this node)" : "", log_time(v->since_wall_us, since), v->term,
 		v->pinned ? ", moved there by an operator" : "",
 		v->moving ? ", being handed over" : "");
+	if (v->decided_by)
+		textbuf_fmt(out, "  ranked by %s\n", v->rank);
 }
 
 static void write_vips(const struct subsystems *deps, struct textbuf *out)

@@ -141,8 +141,7 @@ Test(handover, an_owner_that_is_behind_hands_over_even_to_a_node_that_reaches_no
 	elect_set_priority(w.nodes[!owner].e, w.now, 0);
 	world_drain(&w);
 	world_run(&w, 100);
-	elect_set_behind(w.nodes[owner].e, w.now, true);
-	elect_set_priority(w.nodes[owner].e, w.now, 0);
+	elect_set_standing(w.nodes[owner].e, w.now, ELECT_CHECK_CURRENT);
 	world_drain(&w);
 	for (int i = 0; i < 10; i++) {
 		world_run(&w, 1000);

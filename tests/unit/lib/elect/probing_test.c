@@ -73,18 +73,48 @@ Test(probing, owner_of_a_pair_keeps_its_vip_if_only_arp_reaches_its_peer)
 	cr_expect_eq(w.nodes[0].drops[0] + w.nodes[1].drops[0], 0);
 }
 
-Test(probing, owner_without_servers_yields_only_once_to_a_peer_without_servers)
+static void fail_check(size_t node, unsigned check)
+{
+	elect_set_checks(w.nodes[node].e, w.now, 0, check);
+	world_drain(&w);
+}
+
+Test(probing, owner_without_servers_does_not_yield_to_a_peer_without_servers)
 {
 	boot(2);
 	elect_set_stranded(w.nodes[0].e, true);
 	elect_set_stranded(w.nodes[1].e, true);
 	world_part(&w, 0, 1);
-	world_run(&w, 3 * FAILURE_TIMEOUT_MS);
-	cr_expect_eq(world_owner(&w, 0), 1);
 	world_run(&w, 10 * TRUST_MS);
-	cr_expect_geq(world_owner(&w, 0), 0);
-	cr_expect_eq(w.nodes[0].drops[0], 1);
-	cr_expect_leq(w.nodes[1].drops[0], 1);
+	cr_expect_eq(world_owner(&w, 0), 0);
+	cr_expect_eq(w.nodes[0].drops[0], 0);
+	elect_set_stranded(w.nodes[1].e, false);
+	world_run(&w, 2 * TRUST_MS);
+	cr_expect_eq(world_owner(&w, 0), 1);
+}
+
+Test(probing, owner_without_ip_yields_each_time_that_it_has_the_vip)
+{
+	boot(2);
+	world_part(&w, 0, 1);
+	for (size_t turn = 0; turn < 4; turn++) {
+		fail_check(turn % 2, ELECT_CHECK_IP);
+		fail_check(!(turn % 2), 0);
+		world_run(&w, 2 * TRUST_MS);
+		cr_expect_eq(world_owner(&w, 0), (int)!(turn % 2));
+	}
+}
+
+Test(probing, node_without_ip_still_replaces_a_hung_owner)
+{
+	boot(2);
+	fail_check(1, ELECT_CHECK_IP);
+	world_part(&w, 0, 1);
+	world_run(&w, 3 * TRUST_MS);
+	cr_expect_eq(world_owner(&w, 0), 0);
+	hang(0);
+	world_run(&w, TRUST_MS + 2 * FAILURE_TIMEOUT_MS);
+	cr_expect(w.nodes[1].has[0]);
 }
 
 /* A starting node probes before its first handshake, and cannot take the VIP yet. */

@@ -124,7 +124,7 @@ static unsigned assert_converged(struct sim *s, bool trusts_results)
 		cr_assert(n->running == head && n->stored == head && !rollout_is_behind(n->rollout),
 			"seed %lu: node %d differs", s->seed, n->index);
 	for (int i = 0; i < s->n_nodes; i++)
-		cr_assert(!rollout_is_outranked(s->nodes[i].rollout, sim_id(i)),
+		cr_assert(rollout_rank(s->nodes[i].rollout, sim_id(i)) == ROLLOUT_RANK_TOP,
 			"seed %lu: node %d yields although it is current", s->seed, i);
 	cr_assert(!head || head->result == ROLLOUT_ACTIVE || head->result == ROLLOUT_INCOMPLETE ||
 			  head->result == ROLLOUT_PENDING,

@@ -29,7 +29,7 @@ static struct sim_apply *commit(struct sim *s)
 
 static bool yields(const struct sim *s, int node)
 {
-	return rollout_is_outranked(s->nodes[node].rollout, sim_id(node));
+	return rollout_rank(s->nodes[node].rollout, sim_id(node)) != ROLLOUT_RANK_TOP;
 }
 
 /* Prepares a node that was down while `newest` was applied. */
@@ -91,6 +91,28 @@ Test(standing, every_node_lists_the_faulty_nodes_and_they_yield_while_a_current_
 		cr_assert(has_candidate, "seed %lu: all remaining nodes yield", seed);
 		sim_free(s);
 	}
+}
+
+Test(standing, the_newest_revision_counts_before_ports)
+{
+	struct sim *s = sim_new(1, 3);
+	const struct sim_apply *newest;
+
+	commit(s);
+	sim_crash(s, 1);
+	sim_crash(s, 2);
+	newest = commit(s);
+	set_fault(&s->nodes[1], PORT, newest);
+	set_fault(&s->nodes[2], UNLOADABLE, newest);
+	sim_start(s, 1);
+	sim_start(s, 2);
+	sim_run(s, 8000);
+	cr_expect_eq(rollout_rank(s->nodes[1].rollout, sim_id(1)), ROLLOUT_RANK_INCOMPLETE);
+	sim_crash(s, 0);
+	sim_run(s, 2000);
+	cr_expect_eq(rollout_rank(s->nodes[1].rollout, sim_id(1)), ROLLOUT_RANK_TOP);
+	cr_expect_eq(rollout_rank(s->nodes[2].rollout, sim_id(2)), ROLLOUT_RANK_OUTDATED);
+	sim_free(s);
 }
 
 Test(standing, a_trial_does_not_make_the_waiting_owner_yield)

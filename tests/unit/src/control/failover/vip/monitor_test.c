@@ -8,7 +8,7 @@ static bool election_knows;
 
 struct mono __wrap_vip_enter(struct vip *v);
 void __wrap_vip_done(struct vip *v, struct mono now);
-void __wrap_elect_set_behind(struct elect *e, struct mono now, bool is_behind);
+void __wrap_elect_set_standing(struct elect *e, struct mono now, unsigned failed);
 
 struct mono __wrap_vip_enter(struct vip *v)
 {
@@ -22,11 +22,11 @@ void __wrap_vip_done(struct vip *v, struct mono now)
 	(void)now;
 }
 
-void __wrap_elect_set_behind(struct elect *e, struct mono now, bool is_behind)
+void __wrap_elect_set_standing(struct elect *e, struct mono now, unsigned failed)
 {
 	(void)e;
 	(void)now;
-	election_knows = is_behind;
+	election_knows = failed == ELECT_CHECK_CURRENT;
 }
 
 /* The real timer reads the cluster's socket, so a peer's revision can arrive within its callback. */
@@ -34,7 +34,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	(void)fd;
 	(void)what;
-	vip_set_behind(arg, true);
+	vip_set_standing(arg, ELECT_CHECK_CURRENT);
 }
 
 static void begin(void)
@@ -68,7 +68,7 @@ Test(vip_monitor, election_learns_within_the_timer_that_the_node_is_behind)
 
 Test(vip_monitor, new_process_leaves_the_election_alone_until_it_joins)
 {
-	vip_set_behind(&vip, true);
+	vip_set_standing(&vip, ELECT_CHECK_CURRENT);
 	cr_expect_not(election_knows);
 }
 
@@ -76,6 +76,6 @@ Test(vip_monitor, old_process_leaves_the_election_alone_after_the_handoff)
 {
 	vip.armed = mono_now();
 	vip.handed_over = true;
-	vip_set_behind(&vip, true);
+	vip_set_standing(&vip, ELECT_CHECK_CURRENT);
 	cr_expect_not(election_knows);
 }

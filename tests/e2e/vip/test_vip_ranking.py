@@ -1,0 +1,332 @@
+"""The VIP leaves an owner that serves no visitor, and moves only to a node that is fitter.
+
+Each balancer has its application on 127.0.0.1, and the visitors are behind the gateway.
+"""
+
+import contextlib
+import resource
+import signal
+import socket
+import socketserver
+import threading
+import time
+from pathlib import Path
+
+import pytest
+
+from harness.lab import Machine, assert_within, inside, ip_batch, wait_until
+from harness.labs.network_lab import await_problem, nft, problems
+from harness.peers.threaded_server import ThreadedServer
+from harness.town import GATEWAY, VIP, VIP6
+from harness.wire import client_hello
+
+GATEWAY6 = "2001:db8:10::1"
+QUIET_S = 9  # longer than any of these faults takes to move a VIP
+
+
+class Application(socketserver.BaseRequestHandler):
+    def handle(self):
+        while self.request.recv(65536):
+            self.request.sendall(self.server.name.encode())
+
+
+def firewall(machine, hooks, rules="meta nfproto ipv4 drop"):
+    chains = "".join(f'chain {hook} {{ type filter hook {hook} priority 0; {hook[0]}if "lo" accept; {rules}; }};'
+                     for hook in hooks)
+    nft(machine, f"table inet fault {{ {chains} }}")
+
+
+class Site:
+    def __init__(self, town, stack, vip):
+        self.town, self.stack, self.vip, self.router = town, stack, vip, town.machine("gateway")
+        self.visitor = Machine()
+        stack.callback(self.visitor.end)
+        with inside(self.router):
+            ip_batch(f"link add wan type veth peer name eth0 netns {self.visitor.holder.pid}", "link set wan up",
+                     "address add 198.51.100.1/24 dev wan", "address add 2001:db8:99::1/64 dev wan nodad")
+            Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
+            Path("/proc/sys/net/ipv6/conf/all/forwarding").write_text("1")
+        with inside(self.visitor):
+            ip_batch("link set eth0 up", "address add 198.51.100.2/24 dev eth0", "route add default via 198.51.100.1",
+                     "address add 2001:db8:99::2/64 dev eth0 nodad", "route add ::/0 via 2001:db8:99::1")
+        for node in town.nodes.values():
+            self.ip(node, f"route add ::/0 via {GATEWAY6}")
+            stack.enter_context(ThreadedServer(("127.0.0.1", 9000), Application, machine=self.machine(node),
+                                               name=node.name))
+
+    def start(self):
+        self.owner, self.standby, *_ = self.town.start()
+        wait_until(lambda: self.visit() == self.owner.name, 30, "the preferred node to serve")
+        wait_until(lambda: all(node.cluster()["quorum"]["in_sync"] for node in self.town.running()), what="quorum")
+        time.sleep(1)
+        self.since = time.time()
+        return self
+
+    def machine(self, node):
+        return self.town.machine(node.name)
+
+    def ip(self, node, *commands):
+        with inside(self.machine(node)):
+            ip_batch(*commands)
+
+    def lose_address(self, node):
+        """A DHCP client's default route names the address as its source, and goes with it."""
+        self.ip(node, "route del default", f"address del {node.address}/24 dev eth0")
+
+    def ignore_pings(self):
+        firewall(self.router, ["input"], "icmp type echo-request drop; icmpv6 type echo-request drop")
+
+    def connect(self):
+        with inside(self.visitor):
+            return socket.create_connection((self.vip, 443), 0.25)
+
+    def visit(self):
+        """Returns the name of the node that served, or None."""
+        with contextlib.suppress(OSError), self.connect() as s:
+            s.sendall(client_hello("aegisagent.ai"))
+            return s.recv(5).decode() or None
+
+    def check_served_by(self, node, seconds):
+        began = time.monotonic()
+        wait_until(lambda: self.visit() == node.name, 30, f"{node.name} to serve")
+        assert_within(time.monotonic() - began, seconds, "failover in s")
+        self.since = time.time() + 0.1
+
+    def check_stays(self, owner, seconds=QUIET_S, has_visitors=False):
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            time.sleep(0.1)
+            has_visitors and self.visit()
+        assert not [line for node in self.town.others_than(owner) for at, line in node.lines("is taken")
+                    if at > self.since]
+        assert self.town.owners(self.vip) == [owner.name]
+
+    @contextlib.contextmanager
+    def swapping(self, *nodes):
+        """The daemons run for 0.1 s in every 1.4 s."""
+        def run():
+            while not is_over.is_set():
+                for number, seconds in ((signal.SIGSTOP, 1.3), (signal.SIGCONT, 0.1)):
+                    for node in nodes:
+                        node.send(number)
+                    is_over.wait(seconds)
+        is_over, thread = threading.Event(), threading.Thread(target=run)
+        thread.start()
+        try:
+            yield
+        finally:
+            is_over.set()
+            thread.join()
+
+    @contextlib.contextmanager
+    def descriptor_limit(self, node, limit):
+        before = resource.prlimit(node.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (limit, before[1]))
+        try:
+            yield
+        finally:
+            resource.prlimit(node.pid, resource.RLIMIT_NOFILE, before)
+
+
+@pytest.fixture
+def routed(towns):
+    """lb-01 is preferred, so it would take the VIP back as soon as it counted as fit."""
+    def make(balancers=2, vip=VIP):
+        vips = (f'vips = ( {{ address = "{vip}/{64 if ":" in vip else 24}"; interface = "eth0"; prefer = "lb-01"; '
+                'preempt_delay = "0s"; } );')
+        town = towns.make(balancers, profile="default", proxy="off", vips=vips, servers='"127.0.0.1:9000"')
+        for node in town.nodes.values():
+            node.changes.update(health='type = "tcp"; interval = "1s";')
+        return Site(town, stack, vip)
+    with contextlib.ExitStack() as stack:
+        yield make
+
+
+def decided_by(node):
+    return node.cluster()["vips"][0]["decided_by"]
+
+
+# --- the owner has a fault ---
+
+@pytest.mark.parametrize("answers_pings", [True, False])
+def test_an_owner_that_loses_its_address_is_replaced(routed, answers_pings):
+    s = routed()
+    answers_pings or s.ignore_pings()
+    s.start()
+    s.lose_address(s.owner)
+    s.check_served_by(s.standby, 5)
+    await_problem(s.owner, "node_unfit", "^lb-01: ", "default route")
+    s.check_stays(s.standby, 5)
+    s.ip(s.owner, "address add 10.10.10.10/24 dev eth0", f"route replace default via {GATEWAY}")
+    wait_until(lambda: s.visit() == "lb-01", 20, "the preferred node to serve again")
+
+
+@pytest.mark.parametrize("hooks, answers_pings", [
+    (["input"], True), (["output"], True), (["input", "output"], True), (["input"], False), (["output"], False)])
+def test_an_owner_whose_firewall_drops_all_ip_is_replaced(routed, hooks, answers_pings):
+    s = routed()
+    answers_pings or s.ignore_pings()
+    s.start()
+    firewall(s.machine(s.owner), hooks)
+    s.check_served_by(s.standby, 5)
+    await_problem(s.owner, "node_unfit", "^lb-01: ", "firewall")
+    assert not problems(s.owner, "cluster_port_blocked")
+    assert "7946" not in await_problem(s.standby, "node_unfit", "^lb-01: ") + str(problems(s.standby))
+    s.check_stays(s.standby, 5, has_visitors=True)
+
+
+@pytest.mark.parametrize("answers_pings", [True, False])
+def test_a_node_without_ip_returns_the_vip_to_a_peer_that_has_restarted(routed, answers_pings):
+    s = routed()
+    answers_pings or s.ignore_pings()
+    s.start()
+    firewall(s.machine(s.standby), ["input", "output"])
+    s.check_stays(s.owner, 4, has_visitors=True)
+    s.owner.kill()
+    s.town.wait_owner(but="lb-01")
+    s.owner.start()
+    s.check_served_by(s.owner, 20)  # it has not seen its peer, and so waits for alone_delay
+    s.check_stays(s.owner, 4, has_visitors=True)
+
+
+def test_a_node_without_pings_still_replaces_a_dead_owner(routed):
+    s = routed().start()
+    firewall(s.machine(s.standby), ["input"], "ip protocol icmp drop; udp dport 7946 drop; tcp dport 7946 drop")
+    s.check_stays(s.owner, 5)
+    s.town.weather.pull("lb-01")
+    s.check_served_by(s.standby, 5)
+
+
+@pytest.mark.parametrize("balancers, vip, fault", [
+    (2, VIP, "route"), (2, VIP, "link"), (2, VIP, "filter"), (3, VIP, "link"), (2, VIP6, "route"), (2, VIP6, "filter")])
+def test_an_owner_that_loses_its_way_to_the_router_is_replaced(routed, balancers, vip, fault):
+    s = routed(balancers, vip).start()
+    if fault == "route":
+        s.ip(s.owner, "route del ::/0" if vip == VIP6 else "route del default")
+    elif fault == "link":
+        s.town.weather.split(["lb-01"], ["gateway"])
+    else:
+        nft(s.town.machine("switch"), "table bridge acl { chain f { type filter hook forward priority 0; "
+            'ether type arp accept; icmpv6 type { 135, 136 } accept; iifname "lb-01" oifname "gateway" drop; }; }')
+    began = time.monotonic()
+    successor = s.town.nodes[wait_until(lambda: (name := s.visit()) != "lb-01" and name, 30, "service")]
+    assert_within(time.monotonic() - began, 8, "failover in s")
+    await_problem(successor, "node_unfit", "^lb-01: ")
+    assert "lb-01 " in successor.ask(f"move vip {vip} to lb-01").partition("cannot be moved to lb-01: ")[2]
+    assert s.owner.lines("is fitter .*visitors can reach")
+    if balancers == 2:
+        assert decided_by(s.owner) == decided_by(successor) == "reachable"
+        assert "visitors can reach" in successor.ask("show cluster")
+    s.since = time.time()
+    s.check_stays(successor, 4)
+
+
+@pytest.mark.exclusive
+@pytest.mark.parametrize("balancers", [2, 3])
+def test_an_owner_that_keeps_stalling_is_replaced(routed, balancers):
+    s = routed(balancers).start()
+    began = time.monotonic()
+    with s.swapping(s.owner):
+        successor = s.town.nodes[wait_until(lambda: (name := s.visit()) != "lb-01" and name, 30, "service")]
+        assert_within(time.monotonic() - began, 10, "failover in s")
+    await_problem(successor, "node_unfit", "^lb-01: ", "stall")
+    s.since = time.time()
+    s.check_stays(successor, 4)
+
+
+def test_an_owner_without_descriptors_is_replaced(routed):
+    s = routed().start()
+    with s.connect(), s.descriptor_limit(s.owner, 8):
+        s.check_served_by(s.standby, 15)
+        await_problem(s.standby, "node_unfit", "^lb-01: ", "descriptor")
+        s.check_stays(s.standby, 3)
+    wait_until(lambda: s.visit() == "lb-01", 20, "the preferred node to serve again")
+
+
+# --- nothing moves ---
+
+def test_client_load_that_uses_all_descriptors_moves_nothing(routed):
+    s = routed().start()
+    with s.descriptor_limit(s.owner, 150), contextlib.ExitStack() as clients:
+        for _ in range(120):
+            clients.enter_context(s.connect()).sendall(client_hello("aegisagent.ai"))
+        s.owner.wait_line("accepting")
+        s.check_stays(s.owner, 13)
+
+
+@pytest.mark.parametrize("fault", ["router", "pings", "routes", "addresses", "firewalls", "descriptors", "stalls"])
+def test_a_fault_of_all_nodes_moves_nothing(routed, fault):
+    s = routed().start()
+    with contextlib.ExitStack() as stack:
+        if fault == "router":
+            s.town.weather.split(["lb-01", "lb-02"], ["gateway"])
+            stack.callback(s.town.weather.heal)
+        elif fault == "pings":
+            s.ignore_pings()
+        elif fault == "stalls":
+            stack.enter_context(s.swapping(s.owner, s.standby))
+        for node in (s.owner, s.standby):
+            if fault == "routes":
+                s.ip(node, "route del default")
+            elif fault == "addresses":
+                s.lose_address(node)
+            elif fault == "firewalls":
+                firewall(s.machine(node), ["input"])
+            elif fault == "descriptors":
+                stack.enter_context(s.descriptor_limit(node, 8))
+        s.check_stays(s.owner, QUIET_S + 2)
+    s.check_stays(s.owner, 4)
+
+
+def test_a_standby_that_restarts_while_the_router_is_down_is_not_fitter(routed):
+    s = routed().start()
+    s.town.weather.split(["lb-01", "lb-02"], ["gateway"])
+    s.standby.end()
+    s.standby.start()
+    s.check_stays(s.owner)
+    assert not problems(s.owner, "node_unfit")
+
+
+@pytest.mark.parametrize("network", ["no pings", "few pings", "owner blocks pings", "no gateway"])
+def test_an_idle_site_stays_on_a_network_with(routed, network):
+    s = routed()
+    if network == "no pings":
+        s.ignore_pings()
+    elif network == "few pings":
+        firewall(s.router, ["input"], "icmp type echo-request limit rate over 1/second drop")
+    elif network == "owner blocks pings":
+        firewall(s.machine(s.town.nodes["lb-01"]), ["input"], "ip protocol icmp drop")
+    else:
+        for node in s.town.nodes.values():
+            s.ip(node, "route del default", f"route add 198.51.100.0/24 via {GATEWAY}")
+    s.start().check_stays(s.owner, 12)
+    assert not problems(s.owner, "node_unfit") + problems(s.standby, "node_unfit")
+    assert decided_by(s.owner) == "preference"
+
+
+def test_an_owner_that_still_serves_without_its_address_stays(routed):
+    """The kernel keeps a static default route while the interface has the VIP."""
+    s = routed().start()
+    s.ip(s.owner, "address del 10.10.10.10/24 dev eth0")
+    s.check_stays(s.owner, has_visitors=True)
+    assert s.visit() == "lb-01"
+
+
+@pytest.mark.parametrize("rules", ["ip protocol icmp drop", "tcp dport 443 accept; meta nfproto ipv4 drop"])
+def test_an_owner_that_serves_visitors_needs_no_pings(routed, rules):
+    s = routed().start()
+    firewall(s.machine(s.owner), ["input"], rules)
+    s.check_stays(s.owner, has_visitors=True)
+
+
+@pytest.mark.parametrize("answers_pings", [True, False])
+def test_a_blocked_cluster_port_and_a_scan_move_nothing(routed, answers_pings):
+    s = routed()
+    answers_pings or s.ignore_pings()
+    s.start()
+    firewall(s.machine(s.owner), ["input"], "udp dport 7946 drop; tcp dport != 443 drop")
+    for port in range(1000, 1030):
+        with inside(s.visitor), contextlib.suppress(OSError):
+            socket.create_connection((VIP, port), 0.25)
+    s.check_stays(s.owner, 2)
+    await_problem(s.standby, "cluster_port_blocked", "port 7946")

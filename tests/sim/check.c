@@ -63,6 +63,7 @@ static bool is_harmless(const struct scenario *c)
 		case FAULT_RECORD:
 		case FAULT_MOVE:
 		case FAULT_PRIORITY:
+		case FAULT_UNFIT:
 		case FAULT_FORGET:
 		case FAULT_STUCK:
 		case FAULT_CANNOT:

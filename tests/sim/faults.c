@@ -117,6 +117,8 @@ static void set_fitness(struct sim *s, struct node *node, const struct fault *f,
 		return;
 	if (f->kind == FAULT_STUCK)
 		elect_set_healthy(node->elect, node_mono(s, node), fit);
+	else if (f->kind == FAULT_UNFIT)
+		vip_set_failed(s, node, fit ? 0 : (unsigned)f->p);
 	else if (fit)
 		elect_retry_hold(node->elect, node_mono(s, node), f->b);
 	node_drain(s, node);
@@ -169,6 +171,7 @@ static void begin_on_node(struct sim *s, const struct fault *f, uint32_t i)
 		break;
 	case FAULT_STUCK:
 	case FAULT_CANNOT:
+	case FAULT_UNFIT:
 		set_fitness(s, node, f, false);
 		break;
 	case FAULT_MOVE:
@@ -194,7 +197,7 @@ static void end_late(struct sim *s, const struct node *node)
 		const struct fault *f = &s->scenario.faults[i];
 		uint64_t until = (uint64_t)f->until_ms * 1000;
 		bool reaches_it = f->kind == FAULT_STUCK || f->kind == FAULT_CANNOT ||
-				  f->kind == FAULT_PRIORITY;
+				  f->kind == FAULT_PRIORITY || f->kind == FAULT_UNFIT;
 
 		if (f->a == node->index && reaches_it && until >= node->paused_at &&
 			until <= s->now)
@@ -217,6 +220,7 @@ static void end_on_node(struct sim *s, const struct fault *f)
 		break;
 	case FAULT_STUCK:
 	case FAULT_CANNOT:
+	case FAULT_UNFIT:
 		set_fitness(s, node, f, true);
 		break;
 	case FAULT_STOP:

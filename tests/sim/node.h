@@ -56,6 +56,8 @@ void vip_reload(struct sim *s, struct node *node); /* adds the late balancers as
 void vip_event(struct sim *s, struct node *node, const struct gossip_event *event);
 void vip_drain(struct sim *s, struct node *node);
 void vip_look(struct sim *s, struct node *node); /* reports the node's isolation to its election */
+void vip_set_failed(
+	struct sim *s, struct node *node, unsigned failed); /* it passes all other checks */
 void vip_resume(struct sim *s, struct node *node, uint64_t paused_us);
 void vip_tell(struct sim *s, struct node *node, uint64_t id); /* reports a member to the election */
 void vip_renew(struct sim *s, struct node *node, uint32_t run);

@@ -99,6 +99,9 @@ static void draw_parameters(struct fault *f, const struct scenario *s, struct pr
 		f->b = (uint32_t)prng_below(g, s->vips);
 		f->p = (int32_t)prng_below(g, s->balancers);
 		break;
+	case FAULT_UNFIT:
+		f->p = 1 << prng_below(g, 8);
+		break;
 	case FAULT_PRIORITY:
 		f->p = (int32_t)prng_below(g, 101);
 		break;

@@ -49,6 +49,7 @@ enum fault_kind {
 	FAULT_DIGEST,	/* a: its configuration differs from now on */
 	FAULT_ITEMS,	/* a: sets p items, from number b on */
 	FAULT_RECORDS,	/* a: publishes p records at once */
+	FAULT_UNFIT,	/* a: fails the checks in p, a set of enum elect_check */
 	FAULT_KINDS
 };
 

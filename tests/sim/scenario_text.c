@@ -33,6 +33,7 @@ static const char *const names[FAULT_KINDS] = {
 	[FAULT_DIGEST] = "digest",
 	[FAULT_ITEMS] = "items",
 	[FAULT_RECORDS] = "records",
+	[FAULT_UNFIT] = "unfit",
 };
 
 /* The numeric settings of a scenario file. */

@@ -128,6 +128,14 @@ void vip_link_packet(struct sim *s, struct node *node, const struct node *from, 
 	node_drain(s, node);
 }
 
+void vip_set_failed(struct sim *s, struct node *node, unsigned failed)
+{
+	const unsigned measured = ELECT_CHECKS_REACHABLE | ELECT_CHECK_STEADY;
+
+	elect_set_checks(node->elect, node_mono(s, node), measured & ~failed, measured & failed);
+	elect_set_standing(node->elect, node_mono(s, node), failed);
+}
+
 bool vip_start(struct sim *s, struct node *node, bool resumed)
 {
 	const struct scenario *c = &s->scenario;
@@ -162,6 +170,7 @@ bool vip_start(struct sim *s, struct node *node, bool resumed)
 	if (!node->elect)
 		return false;
 	elect_set_drain(node->elect, node->index < c->older ? 0 : c->drain_ms);
+	vip_set_failed(s, node, 0);
 	tell_voters(s, node);
 	elect_start(node->elect, node_mono(s, node));
 	return true;

@@ -37,8 +37,9 @@ def running(folder, *arguments, **options):
 
 
 @pytest.mark.parametrize("balancers, mtu, rounds, expected", [
-    (3, 1280, [189], {"crash", "upgrade", "half_break_the_application", "cut_one_link"}),
-    (2, 1500, [21, 32], {"block_the_switch_briefly", "stall_the_storage", "reload", "power_failure", "drain_or_ready"}),
+    (3, 1280, [96], {"crash", "upgrade", "half_break_the_application", "lose_the_router"}),
+    (2, 1500, [213, 22], {"block_the_switch_briefly", "stall_the_storage", "reload", "power_failure", "drain_or_ready",
+                          "cut_one_link", "drop_all_ip"}),
 ], ids=["three", "pair"])
 def test_a_short_history(tmp_path, balancers, mtu, rounds, expected):
     with running(tmp_path, 22, balancers, mtu, may_be_retried=True) as rig:

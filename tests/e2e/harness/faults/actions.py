@@ -9,16 +9,21 @@ import collections
 import contextlib
 import os
 import re
+import resource
 import shutil
 import signal
 import socketserver
+import threading
 import time
 
 from harness.faults import bounds, checks
+from harness.faults.hosts import UNUSED_PORT
 from harness.faults.rig import ADDRESSES
 from harness.peers.threaded_server import ThreadedServer
+from harness.town import GATEWAY
 
 Action = collections.namedtuple("Action", "run weight accepts")
+Outsider = collections.namedtuple("Outsider", "name")
 ACTIONS = []
 
 
@@ -147,7 +152,7 @@ def half_break_the_application(r, host):
             r.check()
             yield
             host.application.repair(fault)
-    r.afterwards.append(lambda: checks.ejection_ends(r.rig, host))
+    r.afterwards.append(lambda: checks.problem_ends(r.rig, [host], "server_ejected", 64))  # after several relapses
 
 
 @action(2)
@@ -269,6 +274,129 @@ def block_the_switch_briefly(r, host):
         stack.enter_context(r.rig.ledger.during(bounds.GAP))
         stack.callback(r.apply_cuts)
         r.rig.weather.cut(("*", "*"))
+
+
+# --- balancers that run, but serve no visitor ---
+
+@contextlib.contextmanager
+def unfit(r, host):
+    with r.out_of_service(host, loses_memory=False):
+        r.has_partition = True
+        yield
+
+
+@action(2, is_balancer, may_be_cut)
+def lose_the_address(r, host):
+    with unfit(r, host):
+        with r.costing(host, bounds.NO_IP):
+            host.ip(f"address del {host.address}/24 dev eth0")
+        yield
+        host.ip(f"address add {host.address}/24 dev eth0", f"route replace default via {GATEWAY}")
+
+
+@action(2, is_balancer, may_be_cut)
+def drop_all_ip(r, host):
+    hook = r.choose(["input", "output"], "hook")
+    with unfit(r, host), contextlib.ExitStack() as stack:
+        with r.costing(host, bounds.NO_IP):
+            stack.enter_context(host.firewall(hook, f'{hook[0]}if != "lo" drop'))
+        yield
+
+
+@action(2, is_balancer, may_be_cut)
+def lose_the_router(r, host):
+    """The clients count as being behind it. A VIP may arrive before the node has noticed the fault."""
+    pairs = [pair for other in map(Outsider, ("gateway", "client")) for pair in ((host, other), (other, host))]
+    with unfit(r, host):
+        r.cuts.append(pairs)
+        with r.rig.ledger.during(bounds.NO_ROUTER):
+            r.apply_cuts()
+        yield
+        r.cuts.remove(pairs)
+        r.apply_cuts()
+
+
+@contextlib.contextmanager
+def until_replaced(r, host, bound, must_move=True):
+    """The block begins a fault, and puts its repair on the stack. The host gets a VIP first, and must lose all."""
+    r.check()
+    checks.membership(r.rig)
+    with r.rig.ledger.during(bounds.HANDOVER if r.is_settled() else bounds.OVERLAP):
+        host.command(f"move vip {r.rig.vips[0]} to {host}")
+    r.check()
+    with contextlib.ExitStack() as stack:
+        with r.rig.ledger.during(bound, r.vips_of(host)):
+            yield stack
+        checks.wait_for(r.rig, lambda: (f"{host} still has {vip}" for vip, names in r.rig.observer.holders().items()
+                                        if host.name in names and must_move))
+        r.check()
+    checks.membership(r.rig)
+
+
+@action(2, is_balancer, is_undisturbed)
+def swap(r, host):
+    """The daemon runs for 0.1 s in every 1.4 s."""
+    def run():
+        while not is_over.is_set():
+            for number, seconds in ((signal.SIGSTOP, 1.3), (signal.SIGCONT, 0.1)):
+                host.send_unobserved(number)
+                is_over.wait(seconds)
+
+    is_over, thread = threading.Event(), threading.Thread(target=run)
+    with until_replaced(r, host, bounds.SWAPPING) as stack:
+        host.expect_responses(False)
+        stack.callback(host.expect_responses, True)
+        thread.start()
+        stack.callback(thread.join)
+        stack.callback(is_over.set)
+    checks.problem_ends(r.rig, [host], "node_unfit", 30)
+
+
+@action(2, is_balancer, is_undisturbed)
+def run_out_of_descriptors(r, host):
+    pid = int(re.search(r"(?m)^Pid: (\d+)", host.ask("show info"))[1])
+    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+    r.forgetful.add(host)
+    with until_replaced(r, host, bounds.NO_DESCRIPTOR) as stack:
+        host.expect_responses(False)
+        stack.callback(host.expect_responses, True)
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, (8, limits[1]))
+        stack.callback(resource.prlimit, pid, resource.RLIMIT_NOFILE, limits)
+
+
+def refusing(host, servers):
+    addresses = ", ".join(server.address for server in servers)
+    return host.firewall("output", f"ip daddr {{ {addresses} }} tcp dport 443 tcp flags syn reject with tcp reset")
+
+
+@action(2, is_balancer, is_undisturbed, lambda r, host: r.rig.applies_revisions and not r.forgetful)
+def lose_all_servers_beside_incomplete_nodes(r, host):
+    """The other balancers have started while a port that no client uses was taken."""
+    r.check()
+    checks.membership(r.rig)
+    with contextlib.ExitStack() as way_back, contextlib.ExitStack() as ports:
+        for other in [other for other in r.rig.balancers if other is not host]:
+            with r.rig.ledger.during(bounds.OVERLAP):
+                other.end()
+                ports.enter_context(ThreadedServer(("", UNUSED_PORT), socketserver.BaseRequestHandler,
+                                                   machine=r.rig.machine(other.name)))
+                other.start()
+            r.check()
+        # The notes are a server that still works.
+        with until_replaced(r, host, bounds.NO_SERVER, must_move=not r.rig.notes) as stack:
+            stack.enter_context(refusing(host, r.rig.backends))
+            stack.callback(lambda: way_back.enter_context(r.rig.ledger.during(bounds.HANDOVER)))
+        ports.close()
+        checks.problem_ends(r.rig, r.rig.balancers, "shared_incomplete")
+        time.sleep(1)  # for a handover that has just begun
+
+
+@action(2, is_balancer, is_undisturbed)
+def lose_some_servers(r, host):
+    """No VIP may move, and no request may fail."""
+    r.check()
+    with refusing(host, [server for server in r.rig.backends if server not in r.survivors]):
+        time.sleep(6)
 
 
 # --- commands ---

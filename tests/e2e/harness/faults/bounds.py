@@ -45,6 +45,13 @@ PARTITION = Bound("partition", 3.1, moves_vips=True)
 OVERLAP = Bound("overlapping faults of balancers", 5, moves_vips=True)
 NO_MAJORITY = OVERLAP._replace(name="no majority")
 
+# Balancers that run but are unfit: "Failover times" too
+NO_IP = Bound("balancer without IP", 5, moves_vips=True)
+NO_ROUTER = Bound("balancer without its router", 8, moves_vips=True)
+NO_SERVER = Bound("balancer without servers", 8, moves_vips=True)
+SWAPPING = Bound("swapping balancer", 10, moves_vips=True)
+NO_DESCRIPTOR = Bound("balancer without descriptors", 15, moves_vips=True)
+
 # Brief gaps, counted from their end. After a gap, a kernel asks for its neighbors only once a second.
 STANDSTILL = Bound("standstill", 0, is_delay)
 GAP = Bound("gap for all", 1 + SILENCE_S)

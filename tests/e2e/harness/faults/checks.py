@@ -119,10 +119,9 @@ def clone_is_reported(rig, original):
 
 # --- after healing ---
 
-def ejection_ends(rig, host):
-    """After several relapses, a server stays out for 64 s."""
-    wait_for(rig, lambda: (p["text"] for p in host.show("problems")["problems"] if p["kind"] == "server_ejected"),
-             pause=0.3, patience_s=64 + PATIENCE_S)
+def problem_ends(rig, hosts, kind, lasts_s=0):
+    wait_for(rig, lambda: (p["text"] for host in hosts for p in host.show("problems")["problems"] if p["kind"] == kind),
+             pause=0.3, patience_s=lasts_s + PATIENCE_S)
 
 
 def compare(host, subject, found, expected):

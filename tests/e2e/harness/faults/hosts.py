@@ -20,8 +20,10 @@ from harness.faults.application import Application
 from harness.faults import bounds
 from harness.lab import SLOW, Machine, Process, inside, ip_batch, wait_until
 from harness.labs.installed_lab import join_tokens
+from harness.labs.network_lab import nft
 from harness.storage import Storage
 
+UNUSED_PORT = 8443
 SITE, DATABASE, DATABASE_PORT = "www.example.org", "10.10.10.60", 5432
 SHARED_NAMES = {"balancer": "front", "backend": "web"}
 
@@ -36,7 +38,8 @@ $shared
 BALANCER = COMMON + """
 listeners = (
     { name = "https"; mode = "passthrough"; bind = ["*:443"]; default_backend = "nodes"; mirror = true; },
-    { name = "db"; mode = "tcp"; bind = ["*:5432"]; default_backend = "db"; mirror = true; mirror_after = "200ms"; }
+    { name = "db"; mode = "tcp"; bind = ["*:5432"]; default_backend = "db"; mirror = true; mirror_after = "200ms"; },
+    { name = "unused"; mode = "tcp"; bind = ["*:8443"]; default_backend = "db"; }
     $notes
 );
 backends = (
@@ -114,6 +117,13 @@ class Host(town.Node):
         """Sets the last byte of the address, from the next boot."""
         self.number = self.town.network.addresses[self.name] = number
         self.address = f"10.10.10.{number}"
+
+    @contextlib.contextmanager
+    def firewall(self, hook, rule):
+        nft(self.town.machine(self.name), f"table ip fault {{ chain {hook} {{ type filter hook {hook} priority 0; "
+                                          f"{rule}; }}; }}")
+        yield
+        nft(self.town.machine(self.name), "delete table ip fault")
 
     def shift_clock(self, seconds):
         with open(self.clock, "r+b") as file:
@@ -219,6 +229,9 @@ class Host(town.Node):
 
     def send(self, number):
         self.expect_responses(number == signal.SIGCONT)
+        self.send_unobserved(number)
+
+    def send_unobserved(self, number):
         for pidfd in reversed(self.pidfds):
             with contextlib.suppress(ProcessLookupError):
                 signal.pidfd_send_signal(pidfd, number)

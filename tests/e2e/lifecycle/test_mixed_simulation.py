@@ -55,7 +55,8 @@ def wrapper(result, name, parameters, is_released):
     first, *rest = re.findall(r"(\w+)(?:\[\w*\])?\s*(?:,|$)", parameters)
     give = "" if result.strip() == "void" else "return "
     clear = "memset(ret, 0, sizeof *ret);" if re.search(r"struct \w+ \*ret$", parameters) else ""
-    old = f"{give}old_{name}({', '.join([f'FLIP({first})', *rest])});" if is_released else give and "return 0;"
+    nothing = give and f"return ({result}){{0}};"
+    old = f"{give}old_{name}({', '.join([f'FLIP({first})', *rest])});" if is_released else nothing
     return (f"__typeof__({name}) old_{name}, __real_{name};\n{result} __wrap_{name}({parameters})\n"
             f"{{ if (IS_OLD({first})) {{ {clear} {old} }} else {give}__real_{name}({', '.join([first, *rest])}); }}\n")
 

@@ -287,14 +287,14 @@ def test_a_standby_that_restarts_while_the_router_is_down_is_not_fitter(routed):
     assert not problems(s.owner, "node_unfit")
 
 
-@pytest.mark.parametrize("network", ["no pings", "few pings", "owner blocks pings", "no gateway"])
-def test_an_idle_site_stays_on_a_network_with(routed, network):
+@pytest.mark.parametrize("trait", ["no pings", "few pings", "owner blocks pings", "no gateway"])
+def test_an_idle_site_stays_on_a_network_with(routed, trait):
     s = routed()
-    if network == "no pings":
+    if trait == "no pings":
         s.ignore_pings()
-    elif network == "few pings":
+    elif trait == "few pings":
         firewall(s.router, ["input"], "icmp type echo-request limit rate over 1/second drop")
-    elif network == "owner blocks pings":
+    elif trait == "owner blocks pings":
         firewall(s.machine(s.town.nodes["lb-01"]), ["input"], "ip protocol icmp drop")
     else:
         for node in s.town.nodes.values():

@@ -11,13 +11,14 @@ enum { STEPS_PER_ITERATION = 32 }; /* relay steps of one exchange before others 
  * rest until then, and a delayed ACK would take 40 ms. */
 static void acknowledge(struct http_exchange *x)
 {
-	bool has_part = x->proxy->upstream->in || (x->status != 0 && !x->response_body.done);
-	bool reads_again = x->out && x->proxy->upstream->link.readable; /* once x->out is sent */
+	const struct http_upstream *u = x->proxy->upstream;
+	bool has_part = u->in || (x->status != 0 && !x->response_body.done);
+	bool continues = x->out && (u->in || u->link.readable); /* once x->out is sent */
 
-	if (!has_part || reads_again || x->proxy->acknowledged)
+	if (!has_part || continues || x->proxy->acknowledged)
 		return;
 	x->proxy->acknowledged = true;
-	link_acknowledge(&x->proxy->upstream->link);
+	link_acknowledge(&u->link);
 }
 
 static enum http_relay_state wait_for_edges(struct http_exchange *x)

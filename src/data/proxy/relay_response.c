@@ -20,23 +20,22 @@
 enum {
 	REPLY_CHUNK = 32768, /* bytes per body read: two full TLS records */
 	BULK_CHUNK = 65280,  /* for a fast client: four TLS records that fit one 64 KiB packet */
-	HEAD_READ = 3000,    /* fits nearly every response head, and many whole responses */
 };
 
 /* --- from the server into x->out, once that is empty --- */
 
-/* Reads into the upstream's input buffer. Returns a byte count, 0 at the end, or a negative errno. */
+/* Reads into the upstream's input buffer. Returns a byte count, 0 at the end, or a negative errno.
+ * One read takes a medium response whole, and also shows that nothing follows it. */
 static ssize_t read_server(struct http_exchange *x)
 {
 	struct http_upstream *u = x->proxy->upstream;
-	size_t want = x->body_filter ? HTTP_RELAY_CHUNK : HEAD_READ;
 	ssize_t n;
 
 	if (u->is_stream)
 		return http2_upstream_read(u);
 	if (!u->link.readable)
 		return -EAGAIN;
-	if (!http_buffer_reserve(http_relay_pool(x), &u->in, u->in ? 1 : want))
+	if (!http_buffer_reserve(http_relay_pool(x), &u->in, u->in ? 1 : HTTP_RELAY_CHUNK))
 		return -ENOMEM;
 	n = link_recv(&u->link, u->in->bytes + u->in->end, http_buffer_room(u->in));
 	x->moved |= n > 0; /* even if nothing can be forwarded yet */

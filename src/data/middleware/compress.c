@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 enum {
-	OUT = 8192, /* compressed bytes per call of encoder_run() */
+	OUT = 16000, /* compressed bytes per call of encoder_run(); fits a TLS record when framed */
 	CHUNK_HEAD = 6,
 	CHUNK_TAIL = 2,
 	LAST_CHUNK = 3,

@@ -144,6 +144,9 @@ enum elect_check {
 	ELECT_CHECKS_REACHABLE = 0x1f,
 };
 
+/* Facts that travel with the passed checks, for the other nodes' checks. They rank no node. */
+enum { ELECT_HAS_PING_REPLIES = 0x20, ELECT_HAS_SECOND_ROUTE = 0x80 };
+
 /* The lines of the ranking, numbered as in the manual. */
 enum elect_line {
 	ELECT_LINE_NONE, /* there is no other node to compare with */

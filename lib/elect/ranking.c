@@ -13,9 +13,11 @@ static const struct {
 	unsigned checks;
 	enum elect_line line;
 } steps[] = {
-	{ELECT_CHECKS_REACHABLE, ELECT_LINE_REACHABLE},
+	{ELECT_CHECKS_REACHABLE & ~ELECT_CHECK_IP, ELECT_LINE_REACHABLE},
 	{ELECT_CHECK_CURRENT, ELECT_LINE_CURRENT},
 	{ELECT_CHECK_SERVERS, ELECT_LINE_SERVING},
+	/* A node without ping replies may serve nobody. One without servers certainly does. */
+	{ELECT_CHECK_IP, ELECT_LINE_REACHABLE},
 	{ELECT_CHECK_STEADY, ELECT_LINE_SERVING},
 	{ELECT_CHECK_COMPLETE, ELECT_LINE_COMPLETE},
 };

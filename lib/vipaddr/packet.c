@@ -278,6 +278,7 @@ bool packet_read_handshake(struct span bytes, struct vipaddr_handshake *ret)
 		return false;
 	ret->is_reply = flags & TCP_ACK;
 	ret->port = ret->is_reply ? source_port : target_port;
+	ret->client_port = ret->is_reply ? target_port : source_port;
 	server = ret->is_reply ? source : target;
 	if (server.n == 4)
 		ret->ip = mapped(server);

@@ -27,7 +27,7 @@ bool vipaddr_ping_has_reply(struct vipaddr_ping *p);
 
 struct vipaddr_handshake {
 	struct vipaddr_ip ip; /* of the server */
-	uint16_t port;
+	uint16_t port, client_port;
 	uint32_t ifindex;
 	bool is_reply; /* a SYN-ACK that this host sent, and not a SYN that it received */
 };

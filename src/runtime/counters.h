@@ -207,7 +207,6 @@ struct counters {
 	counter_t pipes_used_up, pipes_used_down,
 		pipes_free; /* splice pipes: up - down are in use; pipes_free is a gauge */
 	counter_t accept_pauses;
-	counter_t remote_accepts; /* connections that did not come from a loopback address */
 	counter_t spliced_bytes;
 	counter_t access_dropped; /* access records lost: the ring was full */
 	counter_t redis_away;	  /* gauge: 1 while Redis is unavailable */

@@ -40,7 +40,6 @@ static bool accept_one(struct listen_socket *l)
 		return fd == -ECONNABORTED; /* more clients may be queued */
 	}
 	counter_add(&l->listener.counters->accepted, 1);
-	counter_add(&w->loop.counters->remote_accepts, !addr_is_loopback(&client));
 	if ((unsigned)fd >= w->loop.fd_ceiling)
 		listeners_pause(w, EMFILE);
 	if (l->listener.conf->mode == MODE_HTTP)

@@ -23,11 +23,11 @@ def set_on_other_host(town, verb):
         ip(f"address {verb} {VIP6}/64 dev eth0" + " nodad" * (verb == "add"))
 
 
-@pytest.mark.parametrize("network", ["layer 2", "no ARP for the VIP"])
-def test_the_reinstalled_first_machine_leaves_the_vip_with_its_owner(towns, network):
+@pytest.mark.parametrize("link", ["layer 2", "no ARP for the VIP"])
+def test_the_reinstalled_first_machine_leaves_the_vip_with_its_owner(towns, link):
     town = towns.make(3, profile="slow")
     first, second, _ = town.nodes.values()
-    if network != "layer 2":  # as with a provider's floating IP
+    if link != "layer 2":  # as with a provider's floating IP
         nft(town.machine("switch"), f"table bridge cloud {{ chain f {{ type filter hook forward priority 0; "
                                     f"arp daddr ip {VIP} drop; arp saddr ip {VIP} drop; }}; }}")
     town.start()

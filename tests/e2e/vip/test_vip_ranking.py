@@ -76,6 +76,19 @@ class Site:
     def ignore_pings(self):
         firewall(self.router, ["input"], "icmp type echo-request drop; icmpv6 type echo-request drop")
 
+    def filter_to_router(self):
+        """ARP and neighbor discovery still pass."""
+        nft(self.town.machine("switch"), "table bridge acl { chain f { type filter hook forward priority 0; "
+            'ether type arp accept; icmpv6 type { 135, 136 } accept; iifname "lb-01" oifname "gateway" drop; }; }')
+
+    def stop_application(self, node):
+        nft(self.machine(node), "table ip application { chain input { type filter hook input priority -5; "
+                                "tcp dport 9000 reject with tcp reset; }; }")
+
+    def knock_from_lan(self, address):
+        with inside(self.town.machine("client")), contextlib.suppress(OSError):
+            socket.create_connection((address, 443), 0.25).close()
+
     def connect(self):
         with inside(self.visitor):
             return socket.create_connection((self.vip, 443), 0.25)
@@ -131,9 +144,10 @@ class Site:
 @pytest.fixture
 def routed(towns):
     """lb-01 is preferred, so it would take the VIP back as soon as it counted as fit."""
-    def make(balancers=2, vip=VIP):
-        vips = (f'vips = ( {{ address = "{vip}/{64 if ":" in vip else 24}"; interface = "eth0"; prefer = "lb-01"; '
-                'preempt_delay = "0s"; } );')
+    def make(balancers=2, vip=VIP, others=(), preempt_delay="0s"):
+        vips = "vips = ( %s );" % ", ".join(
+            f'{{ address = "{address}/{64 if ":" in address else 24}"; interface = "eth0"; prefer = "lb-01"; '
+            f'preempt_delay = "{preempt_delay}"; }}' for address in (vip, *others))
         town = towns.make(balancers, profile="default", proxy="off", vips=vips, servers='"127.0.0.1:9000"')
         for node in town.nodes.values():
             node.changes.update(health='type = "tcp"; interval = "1s";')
@@ -164,14 +178,15 @@ def test_an_owner_that_loses_its_address_is_replaced(routed, answers_pings):
 @pytest.mark.parametrize("hooks, answers_pings", [
     (["input"], True), (["output"], True), (["input", "output"], True), (["input"], False), (["output"], False)])
 def test_an_owner_whose_firewall_drops_all_ip_is_replaced(routed, hooks, answers_pings):
-    s = routed()
+    s = routed(others=["10.10.10.101"] * (len(hooks) - 1))
     answers_pings or s.ignore_pings()
     s.start()
     firewall(s.machine(s.owner), hooks)
     s.check_served_by(s.standby, 5)
     await_problem(s.owner, "node_unfit", "^lb-01: ", "firewall")
     assert not problems(s.owner, "cluster_port_blocked")
-    assert "7946" not in await_problem(s.standby, "node_unfit", "^lb-01: ") + str(problems(s.standby))
+    await_problem(s.standby, "cluster_port_blocked", "^lb-01: ", "cannot serve")
+    assert "7946" not in str(problems(s.standby))
     s.check_stays(s.standby, 5, has_visitors=True)
 
 
@@ -206,8 +221,7 @@ def test_an_owner_that_loses_its_way_to_the_router_is_replaced(routed, balancers
     elif fault == "link":
         s.town.weather.split(["lb-01"], ["gateway"])
     else:
-        nft(s.town.machine("switch"), "table bridge acl { chain f { type filter hook forward priority 0; "
-            'ether type arp accept; icmpv6 type { 135, 136 } accept; iifname "lb-01" oifname "gateway" drop; }; }')
+        s.filter_to_router()
     began = time.monotonic()
     successor = s.town.nodes[wait_until(lambda: (name := s.visit()) != "lb-01" and name, 30, "service")]
     assert_within(time.monotonic() - began, 8, "failover in s")
@@ -219,6 +233,45 @@ def test_an_owner_that_loses_its_way_to_the_router_is_replaced(routed, balancers
         assert "visitors can reach" in successor.ask("show cluster")
     s.since = time.time()
     s.check_stays(successor, 4)
+
+
+def test_a_dual_stack_owner_that_loses_one_default_route_is_replaced(routed):
+    s = routed(vip=VIP6, others=[VIP]).start()
+    s.ip(s.owner, "route del ::/0")
+    s.check_served_by(s.standby, 8)
+
+
+def test_a_lost_ping_or_a_monitor_does_not_return_the_vip_to_a_node_behind_a_filter(routed):
+    s = routed().start()
+    s.filter_to_router()
+    wait_until(lambda: s.knock_from_lan(VIP) or s.visit() == "lb-02", 30, "service")
+    s.since = time.time() + 0.1
+    s.check_stays(s.standby, 6)
+    firewall(s.router, ["input"], "icmp type echo-request numgen inc mod 100000 0 drop")
+    s.knock_from_lan(s.owner.address)
+    s.check_stays(s.standby, 14)
+
+
+def test_a_preferred_node_that_restarts_without_its_router_leaves_the_vip_alone(routed):
+    s = routed(preempt_delay="5s").start()
+    s.town.weather.split(["lb-01"], ["gateway"])
+    s.check_served_by(s.standby, 8)
+    s.owner.end()
+    s.owner.start()
+    s.check_stays(s.standby)
+
+
+@pytest.mark.parametrize("trait", ["drops pings", "has no default route"])
+def test_an_owner_without_servers_is_replaced_by_a_standby_that(routed, trait):
+    s = routed()
+    if trait == "has no default route":
+        s.ip(s.town.nodes["lb-02"], "route del default", f"route add 198.51.100.0/24 via {GATEWAY}")
+    s.start()
+    if trait == "drops pings":
+        firewall(s.machine(s.standby), ["input"], "ip protocol icmp drop")
+    time.sleep(7)
+    s.stop_application(s.owner)
+    s.check_served_by(s.standby, 10)
 
 
 @pytest.mark.exclusive
@@ -276,6 +329,9 @@ def test_a_fault_of_all_nodes_moves_nothing(routed, fault):
                 stack.enter_context(s.descriptor_limit(node, 8))
         s.check_stays(s.owner, QUIET_S + 2)
     s.check_stays(s.owner, 4)
+    if fault == "stalls":
+        s.check_stays(s.owner, 5)
+        assert not problems(s.standby, "node_unfit")
 
 
 def test_a_standby_that_restarts_while_the_router_is_down_is_not_fitter(routed):
@@ -330,3 +386,36 @@ def test_a_blocked_cluster_port_and_a_scan_move_nothing(routed, answers_pings):
             socket.create_connection((VIP, port), 0.25)
     s.check_stays(s.owner, 2)
     await_problem(s.standby, "cluster_port_blocked", "port 7946")
+
+
+def test_an_owner_with_one_busy_connection_needs_no_pings(routed):
+    s = routed().start()
+    with s.connect() as connection:
+        connection.settimeout(10)
+        firewall(s.machine(s.owner), ["input"], "ip protocol icmp drop")
+        for _ in range(2 * QUIET_S):
+            connection.sendall(client_hello("aegisagent.ai"))
+            assert connection.recv(5) == b"lb-01"
+            time.sleep(0.5)
+
+
+@pytest.mark.parametrize("has_served", [True, False])
+def test_a_blocked_cluster_port_and_a_banned_client_move_nothing(routed, has_served):
+    s = routed()
+    s.ignore_pings()
+    s.start()
+    firewall(s.machine(s.owner), ["input"], "udp dport 7946 drop; tcp dport 7946 drop; ip saddr 10.10.10.50 drop")
+    s.check_stays(s.owner, 3, has_visitors=has_served)
+    for _ in range(20 * has_served):
+        s.knock_from_lan(VIP)
+    with inside(s.town.machine("client")), contextlib.suppress(OSError):
+        socket.create_connection((VIP, 443), 5)
+    s.check_stays(s.owner, 2)
+
+
+def test_a_survivor_whose_gateway_starts_to_ignore_pings_lists_no_fault_of_its_own(routed):
+    s = routed().start()
+    s.standby.end()
+    s.ignore_pings()
+    s.check_stays(s.owner, 5)
+    assert not problems(s.owner, "node_unfit")

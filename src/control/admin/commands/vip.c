@@ -62,7 +62,7 @@ static void refuse(struct command *cmd, enum elect_result result)
 
 static void start_move(struct command *cmd, size_t slot)
 {
-	const char *unreachable = vip_unreachable_reason(cmd->deps->vip, cmd->args[4]);
+	const char *unreachable = vip_unreachable_reason(cmd->deps->vip, slot, cmd->args[4]);
 	enum elect_result result;
 	struct move *m;
 

@@ -1,5 +1,8 @@
 /* Runs the checks by which lib/elect ranks this node. */
+#include "control/core/process.h"
+#include "control/core/workers/workers.h"
 #include "control/failover/vip/internal.h"
+#include "runtime/counters.h"
 
 #include <unistd.h>
 
@@ -25,6 +28,17 @@ static bool has_a_rival(const struct vip *v)
 	return q.voters > 1;
 }
 
+static void note_traffic(struct vip *v)
+{
+	uint64_t n = 0;
+
+	for (unsigned i = 0; i < v->deps.process->config->n_listeners; i++)
+		n += workers_sum_listener(
+			v->deps.workers, i, offsetof(struct counters_listener, bytes_in));
+	v->fitness.has_traffic = n != v->fitness.bytes_in && vip_holds_any(v);
+	v->fitness.bytes_in = n;
+}
+
 void vip_fitness_check(struct vip *v, struct mono now)
 {
 	bool is_isolated = !reaches_a_member(v->deps.cluster);
@@ -32,6 +46,7 @@ void vip_fitness_check(struct vip *v, struct mono now)
 
 	v->fitness.next = mono_add_ms(now, VIP_CHECK_MS);
 	if (has_a_rival(v)) {
+		note_traffic(v);
 		vip_check_gateway(v, now, is_isolated, &r);
 		vip_check_visitors(v, now, is_isolated, &r);
 		vip_check_process(v, now, &r);

@@ -22,10 +22,10 @@ struct vip_question {
 
 /* gateway_checks.c */
 struct vip_gateway_checks {
-	struct vip_question route, neighbor, echo;
+	struct vip_question route, second_route, neighbor, echo;
 	struct vipaddr_ping ping;
 	struct mono lossy_until; /* a ping was lost, so pings prove nothing until then */
-	uint64_t visitors;	 /* when the pings stopped */
+	unsigned ignored_rounds; /* in a row, in which no balancer got ping replies */
 };
 
 /* visitor_check.c */
@@ -33,6 +33,9 @@ struct vip_visitor_check {
 	int fd;			 /* -1 unless the node is watching */
 	struct mono probed_at;	 /* by an unreachable balancer */
 	struct mono since, last; /* of the unanswered SYNs; zero `since`: none */
+	uint16_t first_port;	 /* the client's, in the first of them */
+	bool has_second_port;
+	bool has_replied; /* to any SYN, since the node became isolated */
 	struct mono failed_until;
 };
 
@@ -47,6 +50,8 @@ struct vip_process_checks {
 struct vip_fitness {
 	struct mono next;
 	bool is_isolated;
+	bool has_traffic; /* the node holds a VIP, and has received data from clients in this round */
+	uint64_t bytes_in;
 	struct vip_results results;
 	struct vip_gateway_checks gateway;
 	struct vip_visitor_check visitors;

@@ -23,7 +23,8 @@ static bool works_elsewhere(const struct vip *v, int backend)
 bool vip_holds_without(const struct vip *v, size_t backend)
 {
 	return v && vip_holds_any(v) && !servers_backend(v->deps.servers, backend)->http_routes &&
-	       works_elsewhere(v, (int)backend);
+	       works_elsewhere(v, (int)backend) &&
+	       !(elect_defects(v->elect, cluster_self(v->deps.cluster)) & ELECT_CHECK_SERVERS);
 }
 
 /* Returns how many routes depend on forwarding, or -1 if some traffic cannot be forwarded. */

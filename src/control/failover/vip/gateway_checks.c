@@ -1,8 +1,6 @@
 /* Checks this node's way to its visitors: the default route, the gateway's ARP replies, and pings. */
 #include "base/prng.h"
-#include "control/core/workers/workers.h"
 #include "control/failover/vip/internal.h"
-#include "runtime/counters.h"
 
 enum {
 	/* In rounds without an answer. */
@@ -11,7 +9,7 @@ enum {
 	FAIL_ALONE_ROUNDS = 12, /* for lost pings, while cluster traffic passes */
 	FORGET_ROUNDS = 40,
 
-	LOSSY_MS = 60000,
+	LOSSY_MS = 15000,
 };
 
 /* The interval varies, so that no node always gets the reply of a gateway that limits their rate. */
@@ -20,15 +18,15 @@ static void answer(struct vip_question *q, struct mono now)
 	*q = (struct vip_question){.was_answered = true, .wait = 2 + (prng_mix(now.us) & 1)};
 }
 
-/* A question that was never answered keeps the slow pace. */
+/* A question that was never answered returns to the slow pace once it has failed. */
 static bool ask(struct vip_question *q)
 {
 	if (q->wait > 0) {
 		q->wait--;
 		return false;
 	}
-	q->unanswered += q->unanswered < FORGET_ROUNDS;
-	q->wait = q->was_answered ? 0 : 1000 / VIP_CHECK_MS - 1;
+	q->unanswered += q->unanswered < FAIL_ALONE_ROUNDS;
+	q->wait = q->was_answered || q->unanswered < FAIL_ROUNDS ? 0 : 1000 / VIP_CHECK_MS - 1;
 	return true;
 }
 
@@ -51,20 +49,33 @@ static bool is_on_a_vip_link(const struct vip *v)
 	return false;
 }
 
-static void check_route(struct vip *v, struct mono now, bool is_isolated, struct vip_results *r)
+/* Returns whether the route has gone. A node that never had one may not need it. */
+static bool look_up_route(struct vip *v, struct mono now, struct vip_question *q, bool v6)
 {
-	struct vip_question *q = &v->fitness.gateway.route;
-	bool v6 = v->gateway.known ? !vipaddr_ip_is_v4(&v->gateway.ip) : vip_has_only_ipv6(v);
-
 	if (vipaddr_has_default_route(v->addrs, v6))
 		answer(q, now);
 	else
 		ask(q);
-	if (passes(q) && v->gateway.known)
-		r->passed |= ELECT_CHECK_ROUTE;
-	/* An isolated node cannot tell whether its network has a default route at all. */
-	else if (q->unanswered >= FAIL_ROUNDS && (q->was_answered || !is_isolated))
+	return q->was_answered && q->unanswered >= FAIL_ROUNDS;
+}
+
+/* The second route is for the VIPs of the other IP version than the gateway's. */
+static void check_routes(struct vip *v, struct mono now, struct vip_results *r)
+{
+	struct vip_gateway_checks *c = &v->fitness.gateway;
+	bool v6 = !vipaddr_ip_is_v4(&v->gateway.ip), needs_second = false;
+	bool is_lost = look_up_route(v, now, &c->route, v6);
+
+	for (size_t i = 0; i < v->n_slots; i++)
+		needs_second = needs_second || vipaddr_ip_is_v4(&v->slots[i].ip) == v6;
+	if (needs_second && look_up_route(v, now, &c->second_route, !v6))
+		is_lost = is_lost || elect_passed_elsewhere(v->elect) & ELECT_HAS_SECOND_ROUTE;
+	if (needs_second && passes(&c->second_route))
+		r->passed |= ELECT_HAS_SECOND_ROUTE;
+	if (is_lost)
 		r->failed |= ELECT_CHECK_ROUTE;
+	else if (passes(&c->route))
+		r->passed |= ELECT_CHECK_ROUTE;
 }
 
 static void check_neighbor(struct vip *v, struct vip_results *r)
@@ -96,18 +107,15 @@ static void read_replies(struct vip *v, struct mono now)
 	}
 }
 
-/* Tests whether the pings have stopped although IP works: visitors still arrive, or no other
- * balancer gets replies either. */
-static bool are_pings_filtered(struct vip *v, bool is_isolated)
+/* Tests whether the gateway has stopped answering the pings of the other balancers too. */
+static bool ignores_all_pings(struct vip *v)
 {
 	struct vip_gateway_checks *c = &v->fitness.gateway;
-	uint64_t visitors = workers_sum(v->deps.workers, offsetof(struct counters, remote_accepts));
+	unsigned elsewhere = elect_passed_elsewhere(v->elect);
+	bool is_shared = elsewhere & ELECT_CHECK_GATEWAY && !(elsewhere & ELECT_HAS_PING_REPLIES);
 
-	if (c->echo.unanswered <= 1)
-		c->visitors = visitors;
-	return visitors != c->visitors ||
-	       (c->echo.unanswered >= FORGET_ROUNDS && !is_isolated &&
-		       !(elect_passed_elsewhere(v->elect) & ELECT_CHECK_IP));
+	c->ignored_rounds = is_shared && !passes(&c->echo) ? c->ignored_rounds + 1 : 0;
+	return c->ignored_rounds >= FORGET_ROUNDS;
 }
 
 /* Lost pings count only after replies, and while nothing else explains them. A gateway that limits
@@ -116,14 +124,16 @@ static void check_echo(struct vip *v, struct mono now, bool is_isolated, struct 
 {
 	struct vip_gateway_checks *c = &v->fitness.gateway;
 	struct vip_question *q = &c->echo;
+	bool is_in_doubt =
+		!passes(&c->neighbor) || r->failed & ELECT_CHECK_ROUTE || v->fitness.has_traffic;
 
-	if (q->unanswered > 0 && are_pings_filtered(v, is_isolated))
+	if (ignores_all_pings(v))
 		q->was_answered = false;
 	if (c->ping.fd >= 0 && ask(q))
 		vipaddr_ping_send(&c->ping, v->gateway.link.ifindex);
-	if ((!passes(&c->neighbor) || r->failed & ELECT_CHECK_ROUTE) &&
-		q->unanswered > DOUBT_ROUNDS)
+	if (is_in_doubt && q->was_answered && q->unanswered > DOUBT_ROUNDS)
 		q->unanswered = DOUBT_ROUNDS;
+	r->passed |= passes(q) ? ELECT_HAS_PING_REPLIES : 0U;
 	if (!mono_reached(now, c->lossy_until))
 		return;
 	if (passes(q))
@@ -135,10 +145,10 @@ static void check_echo(struct vip *v, struct mono now, bool is_isolated, struct 
 
 void vip_check_gateway(struct vip *v, struct mono now, bool is_isolated, struct vip_results *r)
 {
-	if (v->gateway.known && !is_on_a_vip_link(v))
+	if (!v->gateway.known || !is_on_a_vip_link(v))
 		return;
-	check_route(v, now, is_isolated, r);
-	if (!v->gateway.known || !v->gateway.link.ethernet)
+	check_routes(v, now, r);
+	if (!v->gateway.link.ethernet)
 		return;
 	read_replies(v, now);
 	check_neighbor(v, r);

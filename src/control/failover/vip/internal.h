@@ -82,6 +82,7 @@ struct vip_gateway {
 struct vip_unreached {
 	uint64_t id; /* 0: none */
 	struct mono since, heard_at;
+	struct mono probed_at[ELECT_VIPS_MAX];
 	bool probes_slowly; /* as a node does that cannot serve */
 };
 
@@ -190,14 +191,6 @@ static inline bool vip_holds_any(const struct vip *v)
 		if (v->slots[i].held)
 			return true;
 	return false;
-}
-
-static inline bool vip_has_only_ipv6(const struct vip *v)
-{
-	for (size_t i = 0; i < v->n_slots; i++)
-		if (vipaddr_ip_is_v4(&v->slots[i].ip))
-			return false;
-	return true;
 }
 
 /* Reads the clock, and releases all VIPs if the process was suspended. Call before each call
@@ -352,7 +345,6 @@ void vip_log_rank(const struct vip *v, const struct vip_slot *s, uint64_t to);
 
 /* Returns the failed checks that explain why this node is isolated. */
 unsigned vip_isolating_failures(const struct vip *v);
-void vip_report_unfit_prober(const char *name, struct problems *list);
 void vip_ranking_report(const struct vip *v, struct problems *list);
 
 /* Reports a pause to lib/elect. Call vip_done() afterwards. */

@@ -89,13 +89,17 @@ static bool is_recent(const struct vip_unreached *u, struct mono now)
 	return u->id != 0 && !mono_reached(now, mono_add_ms(u->heard_at, QUIET_MS));
 }
 
-static void note_running(struct vip_unreached *u, uint64_t id, bool is_probe, struct mono now)
+static void note_running(
+	struct vip_unreached *u, uint64_t id, size_t slot, bool is_probe, struct mono now)
 {
 	if (!is_recent(u, now))
-		*u = (struct vip_unreached){.id = id, .since = now, .heard_at = now};
+		*u = (struct vip_unreached){.id = id, .since = now};
 	if (u->id != id)
 		return;
-	u->probes_slowly = is_probe && mono_reached(now, mono_add_ms(u->heard_at, SLOW_PROBE_MS));
+	u->probes_slowly =
+		is_probe && mono_reached(now, mono_add_ms(u->probed_at[slot], SLOW_PROBE_MS));
+	if (is_probe)
+		u->probed_at[slot] = now;
 	u->heard_at = now;
 }
 
@@ -114,7 +118,8 @@ void vip_neighbors_heard(struct vip *v, const struct vipaddr_event *e, struct mo
 	if (kind == ELECT_PACKET_PROBE && !cluster_is_live(m))
 		v->fitness.visitors.probed_at = now;
 	if (m && kind != ELECT_PACKET_REPLY && !cluster_is_live(m))
-		note_running(&v->unreached, m->id, kind == ELECT_PACKET_PROBE, now);
+		note_running(&v->unreached, m->id, (size_t)(s - v->slots),
+			kind == ELECT_PACKET_PROBE, now);
 	elect_link_packet(v->elect, now, (size_t)(s - v->slots), m ? m->id : 0, kind);
 }
 
@@ -136,6 +141,14 @@ static const struct cluster_member *find_unreached(const struct vip *v)
 		       : NULL;
 }
 
+/* A lone survivor has no reason to doubt its network. */
+unsigned vip_isolating_failures(const struct vip *v)
+{
+	return v->fitness.is_isolated && is_recent(&v->unreached, mono_now())
+		       ? v->fitness.results.failed & (ELECT_CHECK_ROUTE | ELECT_CHECK_IP)
+		       : 0;
+}
+
 bool vip_explains_isolation(const struct vip *v)
 {
 	return v && (vip_isolating_failures(v) != 0 ||
@@ -149,7 +162,11 @@ void vip_neighbors_report(const struct vip *v, struct problems *list)
 	if (!m || vip_isolating_failures(v) != 0)
 		return;
 	if (v->unreached.probes_slowly)
-		return vip_report_unfit_prober(m->name, list);
+		return problems_add(list, &problem_cluster_port_blocked, m->name,
+			"runs on the VIP's network, but cluster traffic with %s does not pass, and "
+			"it signals that it cannot serve: run `aegisctl show problems` there for "
+			"the cause",
+			v->deps.process->config->node);
 	problems_add(list, &problem_cluster_port_blocked, m->name,
 		"runs on the VIP's network, but cluster traffic with %s does not pass: "
 		"allow UDP and TCP port %u both ways, and check the cluster's network and key",

@@ -18,8 +18,8 @@ enum {
 
 	STALLS_WITHIN_MS = 5000,
 	/* Shorter than lib/elect waits, so an owner whose stalls have ended keeps its VIPs. */
-	OWNER_UNSTEADY_MS = 1500,
-	UNSTEADY_MS = 30000,
+	UNSTEADY_MS = 1500,
+	DEMOTED_MS = 30000,
 };
 
 /* --- ports --- */
@@ -143,9 +143,12 @@ void vip_check_pause(struct vip *v, struct mono now, uint64_t paused_us)
 static void check_stalls(struct vip *v, struct mono now, struct vip_results *r)
 {
 	struct vip_process_checks *c = &v->fitness.process;
+	bool has_lost_rank =
+		!vip_holds_any(v) &&
+		elect_defects(v->elect, cluster_self(v->deps.cluster)) & ELECT_CHECK_STEADY;
 
 	c->cpu_us = thread_cpu_us();
-	if (is_within(c->unsteady_at, now, vip_holds_any(v) ? OWNER_UNSTEADY_MS : UNSTEADY_MS))
+	if (is_within(c->unsteady_at, now, has_lost_rank ? DEMOTED_MS : UNSTEADY_MS))
 		r->failed |= ELECT_CHECK_STEADY;
 	else if (!is_within(c->stalls[0], now, STALLS_WITHIN_MS))
 		r->passed |= ELECT_CHECK_STEADY;

@@ -88,34 +88,22 @@ void vip_log_rank(const struct vip *v, const struct vip_slot *s, uint64_t to)
 		m ? m->name : "the other balancer", s->text, why);
 }
 
-const char *vip_unreachable_reason(const struct vip *v, const char *node)
+const char *vip_unreachable_reason(const struct vip *v, size_t slot, const char *node)
 {
-	const struct defect *d =
-		first_defect(elect_defects(v->elect, cluster_node_id(v->deps.cluster, node)) &
-			     ELECT_CHECKS_REACHABLE);
+	uint64_t id = cluster_node_id(v->deps.cluster, node);
+	struct elect_vip_status status;
+	struct elect_comparison c;
 
-	return d ? d->text : NULL;
+	elect_vip(v->elect, slot, &status);
+	c = elect_compare(v->elect, status.owner, id);
+	return c.line == ELECT_LINE_REACHABLE && c.loser == id ? first_defect(c.checks)->text
+							       : NULL;
 }
 
 PROBLEM_KIND(node_unfit, PROBLEM_WARNING,
 	"Visitors cannot reach a balancer, or it keeps stalling, so it "
 	"[leaves the VIPs to another](cluster.md#choosing-the-owner).",
 	"Follow the advice in the text.");
-
-unsigned vip_isolating_failures(const struct vip *v)
-{
-	return v->fitness.is_isolated
-		       ? v->fitness.results.failed & (ELECT_CHECK_ROUTE | ELECT_CHECK_IP)
-		       : 0;
-}
-
-void vip_report_unfit_prober(const char *name, struct problems *list)
-{
-	problems_add(list, &problem_node_unfit, name,
-		"runs on the VIP's network, but cluster traffic with it does not pass, and it "
-		"signals "
-		"that it cannot serve: run `aegisctl show problems` there");
-}
 
 void vip_ranking_report(const struct vip *v, struct problems *list)
 {

@@ -89,10 +89,10 @@ void vip_configure(struct vip *v, const struct config_cluster *conf);
  * Accepts NULL. */
 void vip_set_standing(struct vip *v, unsigned failed);
 
-/* Says why visitors cannot reach a balancer, such as "has no default route", or returns NULL. */
-const char *vip_unreachable_reason(const struct vip *v, const char *node);
+/* Says why visitors can reach a VIP's owner but not `node`, such as "has no default route", or returns NULL. */
+const char *vip_unreachable_reason(const struct vip *v, size_t slot, const char *node);
 
-/* Tests whether the problem node_unfit says why no peer is reachable. Accepts NULL. */
+/* Tests whether another problem says why no peer is reachable. Accepts NULL. */
 bool vip_explains_isolation(const struct vip *v);
 
 /* Tests whether this node holds a VIP although another node has a working server for a backend that

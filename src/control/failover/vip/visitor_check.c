@@ -28,10 +28,23 @@ static bool is_for_a_listener(const struct config *c, const struct vipaddr_hands
 	return false;
 }
 
+/* One connection proves little, because the firewall may have banned its client. */
+static void note_syn(struct vip_visitor_check *c, struct mono now, uint16_t client_port)
+{
+	if (c->since.us == 0 || mono_reached(now, mono_add_ms(c->last, BREAK_MS))) {
+		c->since = now;
+		c->first_port = client_port;
+		c->has_second_port = false;
+	}
+	c->last = now;
+	c->has_second_port = c->has_second_port || client_port != c->first_port;
+	if (c->has_second_port && mono_reached(now, mono_add_ms(c->since, UNANSWERED_MS)))
+		c->failed_until = mono_add_ms(now, REMEMBER_MS);
+}
+
 static void read_handshakes(struct vip *v, struct mono now)
 {
 	struct vip_visitor_check *c = &v->fitness.visitors;
-	bool has_syn = false, has_reply = false;
 	struct vipaddr_handshake h;
 	int result;
 
@@ -40,30 +53,25 @@ static void read_handshakes(struct vip *v, struct mono now)
 		const struct vip_slot *s = result > 0 ? vip_slot_of(v, &h.ip) : NULL;
 
 		if (s && h.is_reply)
-			has_reply = has_reply || h.ifindex != VIPADDR_LOOPBACK_INDEX;
-		else if (s && s->held && h.ifindex == s->link.ifindex)
-			has_syn = has_syn || is_for_a_listener(v->deps.process->config, &h);
+			c->has_replied = c->has_replied || h.ifindex != VIPADDR_LOOPBACK_INDEX;
+		else if (s && s->held && h.ifindex == s->link.ifindex &&
+			 is_for_a_listener(v->deps.process->config, &h))
+			note_syn(c, now, h.client_port);
 	}
 	/* A full backlog drops SYNs too. */
-	if (has_reply || v->deps.workers->paused > 0) {
+	if (c->has_replied || v->fitness.has_traffic || v->deps.workers->paused > 0)
 		c->since.us = c->failed_until.us = 0;
-	} else if (has_syn) {
-		if (c->since.us == 0 || mono_reached(now, mono_add_ms(c->last, BREAK_MS)))
-			c->since = now;
-		c->last = now;
-		if (mono_reached(now, mono_add_ms(c->since, UNANSWERED_MS)))
-			c->failed_until = mono_add_ms(now, REMEMBER_MS);
-	}
 }
 
 void vip_check_visitors(struct vip *v, struct mono now, bool is_isolated, struct vip_results *r)
 {
 	struct vip_visitor_check *c = &v->fitness.visitors;
-	bool is_in_doubt = is_isolated && !(r->passed & ELECT_CHECK_IP);
+	bool is_in_doubt = is_isolated && !(r->passed & ELECT_HAS_PING_REPLIES);
 	bool is_probed =
 		c->probed_at.us != 0 && !mono_reached(now, mono_add_ms(c->probed_at, WATCH_MS));
 
-	if (is_in_doubt && is_probed && vip_holds_any(v)) {
+	c->has_replied = c->has_replied && is_isolated;
+	if (is_in_doubt && is_probed && !c->has_replied && vip_holds_any(v)) {
 		if (c->fd < 0)
 			c->fd = vipaddr_handshakes_open();
 		else

@@ -84,7 +84,7 @@ static void warn_standing(const struct subsystems *deps, struct warnings *w)
 	if (cluster_rejection_reason(deps->cluster)[0])
 		warn(w, "%s", cluster_rejection_reason(deps->cluster));
 	else if (s.isolated && vip_explains_isolation(deps->vip))
-		warn(w, "no peer is reachable: see the problem node_unfit");
+		warn(w, "no peer is reachable: see `show problems` for the cause");
 	else if (s.isolated || has_heard_nobody(deps))
 		warn(w,
 			"no peer is reachable: check that the peers are running and that firewalls "

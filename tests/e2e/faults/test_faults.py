@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from harness.faults import actions, checks, notes
+from harness.faults import actions, bounds, checks, notes
 from harness.faults.hosts import Host
 from harness.faults.rig import Rig
 from harness.faults.rounds import Round, prepare, run_rounds
@@ -71,6 +71,18 @@ def test_a_hang_in_a_reload_is_a_violation(tmp_path, monkeypatch):
             history = rig.history.read_text()
             assert re.search(rf"violation: \S+ {rig.vips[0]} has moved", history)
             assert re.search(rf"violation: \S+ HTTP/1 to {rig.vips[0]} on a new connection", history)
+
+
+def test_an_owner_that_has_lost_all_member_servers_yields(tmp_path):
+    """It keeps its default route and its clients. The servers of dead members have no check result."""
+    with running(tmp_path, 1, 2, 1500, may_be_retried=True) as rig:
+        prepare(rig)
+        owner, = (host for host in rig.balancers if host.name in rig.observer.holders()[rig.vips[0]])
+        rig.backends[0].kill()
+        wait_until(lambda: "is not running" in owner.ask("show health"), 30, "the member's death")
+        with rig.ledger.during(bounds.NO_IP):
+            owner.ip(f"address del {owner.address}/24 dev eth0")
+        checks.service(rig)
 
 
 @pytest.mark.long

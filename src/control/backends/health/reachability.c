@@ -180,7 +180,8 @@ struct shared_reach shared_health_reach(const struct shared_health *h)
 			continue;
 		ret.checked++;
 		v = shared_health_count(h, s);
-		if (v.own == HEALTH_DOWN && v.others_up == 0)
+		/* A server without an address, such as a dead member's, is down without a result. */
+		if ((v.own == HEALTH_DOWN || s->unresolved) && v.others_up == 0)
 			continue;
 		ret.up++;
 		ret.reached += is_reached(&h->servers[id], &v, now);

@@ -133,11 +133,12 @@ static bool has_yielded_within(const struct vip *v, struct mono now, uint64_t ms
 	return v->yielded_at.us != 0 && !mono_reached(now, mono_add_ms(v->yielded_at, ms));
 }
 
-/* An unknown MAC address may belong to a voter that this node has never seen. */
+/* A dead balancer that probes may have exited and started again. An unknown MAC address may belong
+ * to a voter that this node has never seen. */
 static bool is_unreached_peer(const struct elect *e, const struct node *from)
 {
 	if (from)
-		return is_silent(from);
+		return from->member && from->state == ELECT_DEAD;
 	for (size_t i = 1; i < e->n_nodes; i++)
 		if (e->nodes[i].member && e->nodes[i].balancer)
 			return false;

@@ -117,6 +117,20 @@ Test(probing, node_without_ip_still_replaces_a_hung_owner)
 	cr_expect(w.nodes[1].has[0]);
 }
 
+Test(probing, owner_without_ip_yields_to_a_peer_that_has_restarted_unseen)
+{
+	boot(2);
+	world_crash(&w, 1);
+	world_tell_all(&w, 1, ELECT_DEAD);
+	fail_check(0, ELECT_CHECK_IP);
+	for (int i = 0; i < 10; i++) {
+		elect_link_packet(w.nodes[0].e, w.now, 0, world_id(1), ELECT_PACKET_PROBE);
+		world_drain(&w);
+		world_run(&w, 250);
+	}
+	cr_expect_not(w.nodes[0].has[0]);
+}
+
 /* A starting node probes before its first handshake, and cannot take the VIP yet. */
 Test(probing, owner_without_servers_does_not_yield_to_a_booting_peer)
 {

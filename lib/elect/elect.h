@@ -231,7 +231,7 @@ enum elect_packet { ELECT_PACKET_PROBE, ELECT_PACKET_REPLY, ELECT_PACKET_ANNOUNC
 void elect_link_packet(
 	struct elect *e, struct mono now, size_t vip, uint64_t from, enum elect_packet kind);
 
-/* Sets whether all servers are down, as far as this node knows. Applies from the next input. */
+/* Sets whether all servers are down for this node. Applies from the next input. */
 void elect_set_stranded(struct elect *e, bool is_stranded);
 
 /* Relaxes the rule for two voters. A node that has not seen the other one gains quorum once the

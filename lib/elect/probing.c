@@ -26,10 +26,13 @@ enum {
 };
 
 /* Tests whether a balancer counts as dead although its liveness connection has not closed. Its
- * process may then still be running. */
-static bool is_silent(const struct node *n)
+ * process may then still be running. A node that cannot send hears heartbeats but gets no new
+ * claims, so all others count as silent for it. */
+static bool is_silent(const struct elect *e, const struct node *n)
 {
-	return n->member && n->balancer && n->state == ELECT_DEAD && !n->has_exited;
+	if (!n->member || !n->balancer)
+		return false;
+	return n->state == ELECT_DEAD ? !n->has_exited : e->isolated && n->state != ELECT_LEFT;
 }
 
 static bool majority_decides(const struct elect *e)
@@ -46,9 +49,9 @@ static bool may_be_held(struct elect *e, const struct vip *v)
 	const struct node *last = elect_find(e, v->last_owner);
 
 	if (last && last != elect_self(e))
-		return is_silent(last);
+		return is_silent(e, last);
 	for (size_t i = 1; i < e->n_nodes; i++)
-		if (is_silent(&e->nodes[i]))
+		if (is_silent(e, &e->nodes[i]))
 			return true;
 	return false;
 }
@@ -133,12 +136,12 @@ static bool has_yielded_within(const struct vip *v, struct mono now, uint64_t ms
 	return v->yielded_at.us != 0 && !mono_reached(now, mono_add_ms(v->yielded_at, ms));
 }
 
-/* A dead balancer that probes may have exited and started again. An unknown MAC address may belong
- * to a voter that this node has never seen. */
+/* A balancer's probes show that it runs and does not hear this node, whatever its state is here. An
+ * unknown MAC address may belong to a voter that this node has never seen. */
 static bool is_unreached_peer(const struct elect *e, const struct node *from)
 {
 	if (from)
-		return from->member && from->state == ELECT_DEAD;
+		return from->member && from->state != ELECT_LEFT;
 	for (size_t i = 1; i < e->n_nodes; i++)
 		if (e->nodes[i].member && e->nodes[i].balancer)
 			return false;
@@ -171,10 +174,11 @@ static void consider_yielding(
 /* Responds to a probe with an announcement, which shows the prober that this process runs. */
 static void on_probe(struct elect *e, struct mono now, struct vip *v, const struct node *from)
 {
-	if (!e->synced || v->offer.to != 0 || majority_decides(e))
+	if (!e->synced || majority_decides(e))
 		return;
 	consider_yielding(e, now, v, from);
-	if (!from || v->phase != PHASE_HOLDING || !mono_reached(now, v->defend_at))
+	if (!from || v->phase != PHASE_HOLDING || v->offer.to != 0 ||
+		!mono_reached(now, v->defend_at))
 		return;
 	v->defend_due = true;
 	v->defend_at = mono_add_ms(now, DEFEND_MS);
@@ -191,9 +195,9 @@ void elect_on_link_packet(
 		from->has_exited = false;
 	if (kind == ELECT_PACKET_PROBE) {
 		on_probe(e, now, v, from);
-	} else if (is_silent(from) && v->phase == PHASE_NONE) {
+	} else if (is_silent(e, from) && v->phase == PHASE_NONE) {
 		note_answer(e, now, v, from, is_announced);
-	} else if (is_silent(from) && is_announced && from->id > elect_self(e)->id) {
+	} else if (is_silent(e, from) && is_announced && from->id > elect_self(e)->id) {
 		/* Both nodes hold the VIP, and only ARP works between them. Neither knows the
 		 * other's term, so the lower id yields. It waits first, so that the terms can
 		 * decide if the partition is healing. */

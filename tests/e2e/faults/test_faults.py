@@ -73,15 +73,20 @@ def test_a_hang_in_a_reload_is_a_violation(tmp_path, monkeypatch):
             assert re.search(rf"violation: \S+ HTTP/1 to {rig.vips[0]} on a new connection", history)
 
 
-def test_an_owner_that_has_lost_all_member_servers_yields(tmp_path):
-    """It keeps its default route and its clients. The servers of dead members have no check result."""
+@pytest.mark.parametrize("fault", ["address", "output"])
+def test_an_owner_that_has_lost_all_member_servers_yields(tmp_path, fault):
+    """It keeps its default route and its clients, or still hears its peer. A dead member's server has no result."""
     with running(tmp_path, 1, 2, 1500, may_be_retried=True) as rig:
         prepare(rig)
         owner, = (host for host in rig.balancers if host.name in rig.observer.holders()[rig.vips[0]])
         rig.backends[0].kill()
         wait_until(lambda: "is not running" in owner.ask("show health"), 30, "the member's death")
         with rig.ledger.during(bounds.NO_IP):
-            owner.ip(f"address del {owner.address}/24 dev eth0")
+            if fault == "address":
+                owner.ip(f"address del {owner.address}/24 dev eth0")
+            else:
+                rig.backends[1].send(signal.SIGSTOP)
+                rig.stack.enter_context(owner.firewall("output", 'oif != "lo" drop'))
         checks.service(rig)
 
 

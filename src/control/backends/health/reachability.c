@@ -184,6 +184,7 @@ struct shared_reach shared_health_reach(const struct shared_health *h)
 		if ((v.own == HEALTH_DOWN || s->unresolved) && v.others_up == 0)
 			continue;
 		ret.up++;
+		ret.up_here += server_is_up(s);
 		ret.reached += is_reached(&h->servers[id], &v, now);
 	}
 	return ret;

@@ -50,6 +50,7 @@ bool shared_health_is_up_elsewhere(const struct shared_health *h, const struct s
 /* Counts of ready servers with checks, used to rank this node in VIP elections. */
 struct shared_reach {
 	unsigned checked, up, reached; /* `up` for any node, `reached` by this one */
+	unsigned up_here; /* by this node's own checks, without waiting for the others' */
 };
 struct shared_reach shared_health_reach(const struct shared_health *h);
 

@@ -41,7 +41,8 @@ static void note_traffic(struct vip *v)
 
 void vip_fitness_check(struct vip *v, struct mono now)
 {
-	bool is_isolated = !reaches_a_member(v->deps.cluster);
+	bool is_isolated =
+		!reaches_a_member(v->deps.cluster) || !mono_reached(now, v->fitness.probed_until);
 	struct vip_results r = {0};
 
 	v->fitness.next = mono_add_ms(now, VIP_CHECK_MS);

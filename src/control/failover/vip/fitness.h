@@ -31,7 +31,6 @@ struct vip_gateway_checks {
 /* visitor_check.c */
 struct vip_visitor_check {
 	int fd;			 /* -1 unless the node is watching */
-	struct mono probed_at;	 /* by an unreachable balancer */
 	struct mono since, last; /* of the unanswered SYNs; zero `since`: none */
 	uint16_t first_port;	 /* the client's, in the first of them */
 	bool has_second_port;
@@ -49,6 +48,8 @@ struct vip_process_checks {
 
 struct vip_fitness {
 	struct mono next;
+	struct mono
+		probed_until; /* another balancer does not hear this owner, and asks for its VIP */
 	bool is_isolated;
 	bool has_traffic; /* the node holds a VIP, and has received data from clients in this round */
 	uint64_t bytes_in;

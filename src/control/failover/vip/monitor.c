@@ -110,7 +110,7 @@ void vip_monitor_servers(struct vip *v, struct mono now)
 	unsigned share = r.up > 0 ? ELECT_PRIORITY_FULL * r.reached / r.up : 0;
 	bool forwards = vip_serves_by_forwarding(v, r.up > 0 && r.reached == 0);
 
-	elect_set_stranded(v->elect, r.checked > 0 && r.up == 0);
+	elect_set_stranded(v->elect, r.checked > 0 && r.up_here == 0);
 	if (forwards) /* the delay below then bridges a brief gap, such as a peer's reload */
 		v->all_down_at = now;
 	elect_set_standing(v->elect, now, v->standing);

@@ -115,8 +115,9 @@ void vip_neighbors_heard(struct vip *v, const struct vipaddr_event *e, struct mo
 	if (!s || e->ifindex != s->link.ifindex ||
 		(!m && (kind != ELECT_PACKET_PROBE || !vipaddr_ip_is_v4(&s->ip))))
 		return;
-	if (kind == ELECT_PACKET_PROBE && !cluster_is_live(m))
-		v->fitness.visitors.probed_at = now;
+	if (kind == ELECT_PACKET_PROBE && s->held &&
+		(vipaddr_ip_is_v4(&s->ip) || !cluster_is_live(m)))
+		v->fitness.probed_until = mono_add_ms(now, QUIET_MS);
 	if (m && kind != ELECT_PACKET_REPLY && !cluster_is_live(m))
 		note_running(&v->unreached, m->id, (size_t)(s - v->slots),
 			kind == ELECT_PACKET_PROBE, now);

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 enum {
-	WATCH_MS = 3000,     /* after a probe */
 	UNANSWERED_MS = 750, /* from the first SYN to a later one; a client repeats it after 1 s */
 	BREAK_MS = 3000,     /* between two SYNs, after which the earlier one is forgotten */
 	REMEMBER_MS = 60000, /* without the VIP, the node gets no more evidence */
@@ -59,7 +58,7 @@ static void read_handshakes(struct vip *v, struct mono now)
 			note_syn(c, now, h.client_port);
 	}
 	/* A full backlog drops SYNs too. */
-	if (c->has_replied || v->fitness.has_traffic || v->deps.workers->paused > 0)
+	if (c->has_replied || v->deps.workers->paused > 0)
 		c->since.us = c->failed_until.us = 0;
 }
 
@@ -67,8 +66,7 @@ void vip_check_visitors(struct vip *v, struct mono now, bool is_isolated, struct
 {
 	struct vip_visitor_check *c = &v->fitness.visitors;
 	bool is_in_doubt = is_isolated && !(r->passed & ELECT_HAS_PING_REPLIES);
-	bool is_probed =
-		c->probed_at.us != 0 && !mono_reached(now, mono_add_ms(c->probed_at, WATCH_MS));
+	bool is_probed = !mono_reached(now, v->fitness.probed_until);
 
 	c->has_replied = c->has_replied && is_isolated;
 	if (is_in_doubt && is_probed && !c->has_replied && vip_holds_any(v)) {

@@ -23,7 +23,7 @@ from harness.labs.installed_lab import join_tokens
 from harness.labs.network_lab import nft
 from harness.storage import Storage
 
-UNUSED_PORT = 8443
+UNUSED_PORT = 7000
 SITE, DATABASE, DATABASE_PORT = "www.example.org", "10.10.10.60", 5432
 SHARED_NAMES = {"balancer": "front", "backend": "web"}
 
@@ -39,7 +39,7 @@ BALANCER = COMMON + """
 listeners = (
     { name = "https"; mode = "passthrough"; bind = ["*:443"]; default_backend = "nodes"; mirror = true; },
     { name = "db"; mode = "tcp"; bind = ["*:5432"]; default_backend = "db"; mirror = true; mirror_after = "200ms"; },
-    { name = "unused"; mode = "tcp"; bind = ["*:8443"]; default_backend = "db"; }
+    { name = "unused"; mode = "tcp"; bind = ["*:7000"]; default_backend = "db"; }
     $notes
 );
 backends = (

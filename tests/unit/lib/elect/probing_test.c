@@ -131,6 +131,21 @@ Test(probing, owner_without_ip_yields_to_a_peer_that_has_restarted_unseen)
 	cr_expect_not(w.nodes[0].has[0]);
 }
 
+Test(probing, owner_that_cannot_send_yields_to_a_peer_that_it_still_hears)
+{
+	boot(2);
+	world_run(&w, 3 * TRUST_MS);
+	w.cut[0][1] = w.cut[1][0] = true;
+	elect_set_isolated(w.nodes[0].e, w.now, true);
+	world_tell(&w, 1, 0, ELECT_DEAD);
+	elect_set_priority(w.nodes[0].e, w.now, 0);
+	world_run(&w, TRUST_MS);
+	cr_expect_eq(world_owner(&w, 0), 1);
+	elect_set_priority(w.nodes[0].e, w.now, ELECT_PRIORITY_FULL);
+	world_run(&w, 10 * TRUST_MS);
+	cr_expect_eq(world_owner(&w, 0), 1);
+}
+
 /* A starting node probes before its first handshake, and cannot take the VIP yet. */
 Test(probing, owner_without_servers_does_not_yield_to_a_booting_peer)
 {

@@ -1,12 +1,12 @@
 #include "vipaddr/reach.h"
 
-#include "net/addr.h"
 #include "vipaddr/packet.h"
 
 #include <arpa/inet.h>
 #include <linux/filter.h>
 #include <linux/if_packet.h>
 #include <net/ethernet.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -25,6 +25,12 @@ static int open_filtered(int family, int type, int protocol, const struct sock_f
 }
 
 /* --- pings --- */
+
+union socket_address {
+	struct sockaddr any;
+	struct sockaddr_in v4;
+	struct sockaddr_in6 v6;
+};
 
 bool vipaddr_ping_open(struct vipaddr_ping *p, const struct vipaddr_ip *to, uint16_t id)
 {
@@ -59,14 +65,19 @@ void vipaddr_ping_close(struct vipaddr_ping *p)
 
 void vipaddr_ping_send(struct vipaddr_ping *p, uint32_t ifindex)
 {
-	struct addr to = addr_from_ipv6(p->to.bytes, ifindex);
-	struct sockaddr_storage target;
-	socklen_t size = addr_to_sockaddr(&to, &target);
+	union socket_address to = {.v6 = {.sin6_family = AF_INET6, .sin6_scope_id = ifindex}};
+	bool v4 = vipaddr_ip_is_v4(&p->to);
 	uint8_t packet[PACKET_ECHO_BYTES];
 
-	packet_echo_request(packet, vipaddr_ip_is_v4(&p->to), p->id, ++p->sequence);
+	if (v4) {
+		to.v4 = (struct sockaddr_in){.sin_family = AF_INET};
+		memcpy(&to.v4.sin_addr, p->to.bytes + 12, 4);
+	} else {
+		memcpy(&to.v6.sin6_addr, p->to.bytes, 16);
+	}
+	packet_echo_request(packet, v4, p->id, ++p->sequence);
 	/* An error is a lost ping like any other. */
-	(void)sendto(p->fd, packet, sizeof(packet), 0, (struct sockaddr *)&target, size);
+	(void)sendto(p->fd, packet, sizeof(packet), 0, &to.any, v4 ? sizeof(to.v4) : sizeof(to.v6));
 }
 
 bool vipaddr_ping_has_reply(struct vipaddr_ping *p)
@@ -74,17 +85,15 @@ bool vipaddr_ping_has_reply(struct vipaddr_ping *p)
 	bool has_reply = false;
 
 	for (int i = 0; i < REPLIES_AT_ONCE; i++) {
-		struct sockaddr_storage source = {0};
-		socklen_t size = sizeof(source);
-		struct vipaddr_ip ip;
-		struct addr from;
+		union socket_address from = {.v6 = {0}};
+		socklen_t size = sizeof(from);
 		uint8_t byte;
 
-		if (recvfrom(p->fd, &byte, 1, 0, (struct sockaddr *)&source, &size) < 0)
+		if (recvfrom(p->fd, &byte, 1, 0, &from.any, &size) < 0)
 			break;
-		from = addr_from_sockaddr((struct sockaddr *)&source);
-		addr_to_ipv6(&from, ip.bytes);
-		has_reply = has_reply || vipaddr_ip_eq(&ip, &p->to);
+		has_reply |= from.any.sa_family == AF_INET
+				     ? memcmp(&from.v4.sin_addr, p->to.bytes + 12, 4) == 0
+				     : memcmp(&from.v6.sin6_addr, p->to.bytes, 16) == 0;
 	}
 	return has_reply;
 }

@@ -100,7 +100,8 @@ static void on_hold(struct sim *s, struct node *node, uint32_t vip)
 		*taken_at = s->now;
 }
 
-/* Earlier releases move the VIP after a gap and lack the checks of the ranking, so a mixed cluster has only the other tests. */
+/* Earlier releases move the VIP after a gap and lack the checks of the ranking, so a mixed
+ * cluster has only the other tests. */
 static void run(struct sim *s, const struct gap *gap)
 {
 	uint64_t begin = UINT64_C(1000) * s->scenario.faults[1].at_ms, taken_at = 0;

@@ -58,10 +58,12 @@ size_t elect_encode_record(struct elect *e, uint8_t *out)
 		wire_put_u16(&w, v->priority);
 		wire_put_u8(&w, claim_flags(v));
 	}
-	wire_put_u8(&w, FITNESS_VERSION);
-	wire_put_u8(&w, self->passed);
-	wire_put_u8(&w, self->defects);
-	wire_put_u8(&w, (uint8_t)self->priority);
+	if (self->passed != 0 || self->defects != 0) {
+		wire_put_u8(&w, FITNESS_VERSION);
+		wire_put_u8(&w, self->passed);
+		wire_put_u8(&w, self->defects);
+		wire_put_u8(&w, (uint8_t)self->priority);
+	}
 	BUG_ON(w.failed);
 	return wire_written(&w);
 }

@@ -57,9 +57,10 @@ layers='
 	data/io
 
 	explain
-	runtime
+	runtime keeper
 	config
 	tls log
+	sandbox
 '
 max_files=42
 

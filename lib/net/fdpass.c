@@ -71,15 +71,15 @@ int fdpass_receive(int fd, struct fdpass_message *ret, int timeout_ms)
 		.msg_iovlen = 1,
 		.msg_control = &control,
 		.msg_controllen = sizeof(control)};
-	int err = wait_for(fd, timeout_ms);
+	int err = timeout_ms < 0 ? 0 : wait_for(fd, timeout_ms);
 	ssize_t n;
 
 	ret->n_bytes = ret->n_fds = 0;
 	if (err < 0)
 		return err;
-	n = recvmsg(fd, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+	n = recvmsg(fd, &m, (timeout_ms < 0 ? 0 : MSG_DONTWAIT) | MSG_CMSG_CLOEXEC);
 	if (n < 0)
-		return errno == ECONNRESET ? -EPIPE : -errno;
+		return errno == ECONNRESET ? -EPIPE : errno == EINTR ? -EAGAIN : -errno;
 	take_fds(&m, ret);
 	if (m.msg_flags & (MSG_TRUNC | MSG_CTRUNC)) {
 		fdpass_close(ret);

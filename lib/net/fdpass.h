@@ -27,8 +27,9 @@ int fdpass_pair(int ret[2]);
 int fdpass_send(int fd, const void *bytes, size_t n_bytes, const int *fds, size_t n_fds);
 
 /*
- * Receives one message. Returns -EAGAIN after timeout_ms (0: do not wait), and -EPIPE if the peer
- * has closed. For too many bytes or descriptors, it closes those received and returns -EMSGSIZE.
+ * Receives one message. Returns -EAGAIN after a signal or timeout_ms (0: do not wait; -1: no limit),
+ * and -EPIPE if the peer has closed.
+ * For too many bytes or descriptors, it closes those received and returns -EMSGSIZE.
  */
 int fdpass_receive(int fd, struct fdpass_message *ret, int timeout_ms);
 void fdpass_close(struct fdpass_message *m); /* closes every descriptor that is not -1 */

@@ -281,7 +281,11 @@ struct config {
 	unsigned workers;	  /* at least 1: 0 in the file was resolved */
 	const char *user, *group; /* NULL: unchanged */
 	const char *state_dir;
-	const char *user_place, *socket_place; /* "FILE:LINE" of user and status.socket */
+	bool sandbox;
+	const char *account_user, *account_group; /* those in effect; only set with `shared` */
+	struct span needs;			  /* owned; see config/reader/needs.h */
+	struct config_lease *lease;		  /* a reference; NULL without a keeper */
+	const char *user_place, *socket_place;	  /* "FILE:LINE" of user and status.socket */
 	struct config_log log;
 	struct config_limits limits;
 	struct config_status status;

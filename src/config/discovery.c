@@ -271,6 +271,7 @@ static void read_docker(struct config_reader *r, const config_setting_t *s, void
 
 	in->socket = "/var/run/docker.sock";
 	config_read_group(r, s, docker_keys, in);
+	config_need(r->errors, NEED_DOCKER, in->socket);
 	docker->n_entrypoints = drop_repeated(in->entrypoints, docker->n_entrypoints);
 	docker->has_entrypoint_tls = config_setting_get_member(s, "entrypoint_tls") != NULL;
 	if (docker->exposed_by_default && !config_setting_get_member(s, "default_rule"))

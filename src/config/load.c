@@ -5,6 +5,7 @@
 #include "config/check.h"
 #include "config/digest.h"
 #include "config/discovery.h"
+#include "config/lease.h"
 #include "config/middleware/group.h"
 #include "config/middleware/status_actions.h"
 #include "config/print.h"
@@ -31,6 +32,7 @@
 #include "config/value.h"
 #include "net/fdpass.h"
 #include "paths/paths.h"
+#include "sandbox/protocol.h"
 #include "tls/certs.h"
 #include "tls/client.h"
 #include "tls/traefik_store.h"
@@ -40,6 +42,7 @@
 #include <libgen.h>
 #include <pwd.h>
 #include <sched.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -112,6 +115,7 @@ static void read_log_file(
 		config_error_found(r, s, expected);
 	if (!path)
 		return;
+	config_need(r->errors, NEED_LOG, path);
 	why = why_no_log(path);
 	if (why)
 		config_error_why(r, s, why, "a writable log file");
@@ -356,6 +360,8 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 	config_expand_short_forms(r, config_root_setting(parsed));
 	config_declare_discovered(r, config_root_setting(parsed));
 	config_read_group(r, root, config_keys, c);
+	if (r->is_survey)
+		return;
 	config_check(r, root);
 	if (r->errors->n_errors == 0)
 		config_find_site_hosts(r, root);
@@ -400,7 +406,7 @@ static void read_config(void *arg)
 	struct config_reader *r = l->reader;
 
 	r->config = config_new(r->arena, l->file);
-	if (!config_parse(r->text, &l->parsed, r->errors))
+	if (!r->text || !config_parse(r->text, &l->parsed, r->errors))
 		return;
 	if (config_lookup(&l->parsed, "shared") && !config_shared_begin(r, &l->shared, &l->parsed))
 		return;
@@ -422,39 +428,99 @@ struct request {
 	struct config_shared_source shared;
 	bool has_shared;     /* a result: the file has `shared` */
 	bool lacks_revision; /* a result: it has, and there was no revision */
+	bool has_changed;    /* a result: the keeper has read another text */
 };
 
-static struct config *load(struct request *q, struct config_report *report)
+static struct config *load_once(struct request *q, struct config_report *report)
 {
-	struct config_errors errors = {0};
+	struct config_needs needs = {0};
+	struct config_errors errors = {.needs = &needs};
 	struct config_reader r = q->reader;
 	struct loading l = {.file = q->file, .reader = &r, .shared = q->shared};
+	bool is_surveyed;
 
 	r.errors = &errors;
+	if (r.lease)
+		needs.variables = r.lease->variables;
 	r.text = l.text = q->text ? config_text_use(q->text) : config_text_read(q->file, &errors);
 	l.shared.text = &l.text;
 	r.arena = arena_try_new();
 	r.scratch = r.backend_names.arena = r.valid_ca_files.arena = arena_try_new();
 	if (!r.arena || !r.scratch)
 		config_errors_out_of_memory(&errors);
-	else if (l.text)
+	else
 		config_try(&r, read_config, &l);
 	q->has_shared = r.config && r.config->shared;
 	q->lacks_revision = q->has_shared && !l.shared.revision;
+	q->has_changed = r.lease && !r.certs && !config_lease_is_for(r.lease, l.text);
+	if (q->has_changed && errors.n_errors == 0)
+		config_errors_add(&errors, CONFIG_ERROR, (struct config_place){.file = q->file},
+			"changed while it was being read");
+	is_surveyed = r.is_survey && !errors.out_of_memory;
 	config_shared_source_release(&l.shared);
 	config_parsed_release(&l.parsed);
 	arena_free(r.scratch);
 	config_errors_report(&errors, report);
 	if (!r.config) {
+		textbuf_release(&needs.list);
 		config_text_free(l.text);
 		arena_free(r.arena);
 		return NULL;
 	}
 	r.config->text = l.text;
-	if (report->n_errors == 0)
+	r.config->needs = span_of(needs.list.buf, needs.list.len);
+	r.config->lease = config_lease_use(r.lease);
+	if (report->n_errors == 0 || is_surveyed)
 		return r.config;
 	config_free(r.config);
 	return NULL;
+}
+
+static struct config *refuse_without_lease(const char *file, struct config_report *report)
+{
+	struct config_errors errors = {0};
+
+	config_errors_add(&errors, CONFIG_ERROR, (struct config_place){.file = file},
+		"cannot be read: %s", strerror(errno));
+	config_errors_report(&errors, report);
+	return NULL;
+}
+
+/* On a running node, the keeper reads the configuration first, and so allows what it names. */
+static struct config *load(struct request *q, struct config_report *report)
+{
+	enum { ATTEMPTS = 5 };
+	struct config_lease *running = q->reader.running ? q->reader.running->lease : NULL;
+
+	q->reader.lease = running;
+	if (!running || q->reader.certs) /* discovered services name nothing on the host */
+		return load_once(q, report);
+	for (int attempt = 1;; attempt++) {
+		struct config *c;
+
+		q->reader.lease = config_lease_new(
+			q->text ? running->id : KEEPER_LEASE_FROM_FILE, q->shared.bytes);
+		if (!q->reader.lease)
+			return refuse_without_lease(q->file, report);
+		c = load_once(q, report);
+		config_lease_drop(q->reader.lease);
+		if (c || !q->has_changed || attempt == ATTEMPTS)
+			return c;
+		config_report_release(report);
+	}
+}
+
+struct config *config_survey(const char *file, struct config_text *local, struct span revision)
+{
+	struct request q = {.file = file,
+		.text = local,
+		.reader = {.is_survey = true, .must_serve = true},
+		.shared = {.from = REVISION_FROM_RUNNING, .bytes = revision}};
+	struct config_report report;
+	struct config *c = load_once(&q, &report);
+
+	config_report_release(&report);
+	return c;
 }
 
 /* Loads only the node's own settings if the local file refers to a revision that is missing. */
@@ -633,5 +699,7 @@ void config_free(struct config *c)
 	config_middleware_release(c);
 	tls_clients_release(c->tls_clients);
 	config_text_free(c->text);
+	config_lease_drop(c->lease);
+	free((void *)(uintptr_t)c->needs.p);
 	arena_free(c->arena);
 }

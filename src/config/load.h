@@ -37,4 +37,9 @@ struct config *config_load_again(const struct config *running, struct certs *con
  * after printing the reason to standard error. */
 bool config_print(const struct config *c, FILE *out);
 
+/* Finds the needs of `file`, or of its text `local`, for the keeper. `revision` is untrusted, and counts
+ * only if an admin key has signed it. An invalid configuration has needs too, or its real errors would hide
+ * behind denied files. The result is incomplete, and its text may be NULL. Returns NULL if out of memory. */
+struct config *config_survey(const char *file, struct config_text *local, struct span revision);
+
 #endif

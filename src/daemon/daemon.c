@@ -22,6 +22,7 @@
 #include "daemon/start_failure.h"
 #include "data/middleware/registry.h"
 #include "data/worker/worker.h"
+#include "keeper/keeper.h"
 #include "log/log.h"
 #include "paths/paths.h"
 #include "runtime/access_record.h"
@@ -80,6 +81,7 @@ struct daemon {
 	size_t n_workers;
 	struct sockets sockets;
 	const struct daemon_call *call;
+	pid_t keeper; /* positive once it runs */
 	char why[512], why_no_mirror[MIRROR_WHY_MAX];
 };
 
@@ -327,7 +329,6 @@ static bool make_control(struct daemon *d)
 		.anycast_device = &d->anycast_device,
 		.why_no_mirror = d->why_no_mirror,
 		.program = d->call->program,
-		.argv = d->call->argv,
 		.handoff = is_upgrade(d) ? d->call->handoff_channel : NULL};
 	d->control = control_new(&given, d->first);
 	if (!d->control)
@@ -364,6 +365,20 @@ static void end_port_gaps(struct port_gaps *gaps)
 	gaps->accepts_new = false;
 	for (size_t i = 0; i < gaps->n; i++)
 		log_error("start", "%s; starting without that port", gaps->all[i].why);
+}
+
+/* Drops root, and starts the keeper. No thread may be running yet. */
+static bool confine(struct daemon *d)
+{
+	if (!privilege_drop(d->config, d->load->mirror != NULL, d->why, sizeof(d->why)))
+		return false;
+	d->keeper = keeper_start(d->config, d->call->program, d->call->argv);
+	if (d->keeper < 0) {
+		snprintf(d->why, sizeof(d->why), "cannot start the keeper process: %s",
+			strerror(-d->keeper));
+		return false;
+	}
+	return true;
 }
 
 static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
@@ -405,7 +420,7 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 			sizeof(d->why)))
 		return false;
 	sockets_set_owner(&d->sockets, privilege_next_user(c));
-	if (!privilege_drop(c, d->load->mirror != NULL, d->why, sizeof(d->why)))
+	if (!confine(d))
 		return false;
 	readable_check(c, &(struct readable_visitor){.visit = warn_unreadable});
 	err = log_start();
@@ -471,6 +486,7 @@ int daemon_run(struct config *config, const struct daemon_call *call, char *cons
 		.config = config, .call = call, .ports = CLUSTER_PORTS_NONE, .anycast_device = -1};
 	char status_socket[PATH_MAX];
 	int status = EX_OSERR;
+	bool has_started = false;
 
 	snprintf(status_socket, sizeof(status_socket), "%s", config->status.socket);
 	init_supervise_if_first();
@@ -486,15 +502,18 @@ int daemon_run(struct config *config, const struct daemon_call *call, char *cons
 		notify_ready();
 		control_run(d.control);
 		log_notice("stop", "stopped");
-		status = 0;
+		has_started = true;
+		status = d.control->all.has_lost_keeper ? EX_OSERR : 0;
 	} else {
 		fprintf(stderr, "%saegislb: %s\n", log_error_mark(), d.why);
 		if (is_upgrade(&d))
 			abort_upgrade(&d);
 	}
 	tear_down(&d);
-	if (status != 0) /* needs the status socket to be closed */
+	if (!has_started) /* needs the status socket to be closed */
 		start_failure_report(status_socket, d.why);
 	log_close();
+	if (d.keeper > 0)
+		keeper_stop(d.keeper);
 	return status;
 }

@@ -19,6 +19,7 @@ struct config_errors {
 	size_t n_messages;
 	size_t n_errors, n_warnings; /* including omitted ones */
 	bool out_of_memory;
+	struct config_needs *needs; /* the other result of a load, valid or not; may be NULL */
 };
 
 /* The finished messages, without newlines. */

@@ -102,7 +102,9 @@ const char *config_resolve_path(
 	/* A shared file counts as lying beside the node's own file. */
 	if (config_is_shared(r, s))
 		path = beside(a, config_text_place(r->text, 0).file, path);
-	return config_note(r, s)->path = absolute_path(a, path);
+	path = config_note(r, s)->path = absolute_path(a, path);
+	config_need(r->errors, NEED_READ, path);
+	return path;
 }
 
 void config_read_path(struct config_reader *r, const config_setting_t *s, size_t max,
@@ -139,6 +141,7 @@ const char *config_read_path_or_cwd(
 		resolved.st_ino == in_cwd.st_ino)
 		return path;
 	path = config_note(r, s)->path = absolute_path(r->arena, written);
+	config_need(r->errors, NEED_READ, path);
 	config_warning(r, s,
 		"using %s from the working directory; write an absolute path, or one relative to "
 		"the configuration file",

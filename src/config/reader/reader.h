@@ -4,6 +4,7 @@
 
 #include "config/reader/errors.h"
 #include "config/reader/index.h"
+#include "config/reader/needs.h"
 #include "config/reader/text.h"
 
 #include <libconfig.h>
@@ -30,6 +31,8 @@ struct config_reader {
 	struct certs *const *certs;   /* by listener, to be reused; NULL: read the files */
 	const char *discovered;	      /* discovered services; NULL: read them from state_dir */
 	bool must_serve; /* a start or an accepted revision: the files of alerts may be missing */
+	bool is_survey;	 /* only the needs matter, so certificates are not loaded */
+	struct config_lease *lease;	   /* NULL without a keeper */
 	struct config_index backend_names; /* of the first n_indexed_backends backends */
 	size_t n_indexed_backends;
 	struct config_index valid_ca_files;

@@ -74,7 +74,7 @@ static const char *expand(struct config_scanner *s, const char *p)
 	struct config_variable v;
 	char escape[5];
 
-	if (!config_variable_parse(p, &v)) {
+	if (!config_variable_parse(p, s->errors, &v)) {
 		refuse(s, "invalid environment variable; expected ${NAME} or ${NAME:-default}");
 		s->stopped = true;
 		return p + 1;

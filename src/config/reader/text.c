@@ -1,6 +1,7 @@
 #include "config/reader/text.h"
 
 #include "base/textfile.h"
+#include "config/reader/needs.h"
 #include "config/reader/scan.h"
 #include "revision/revision.h"
 
@@ -96,11 +97,12 @@ static const char *check_encoding(struct frame *f)
 }
 
 /* Reads the file f->name. Returns NULL, or the reason for the failure. */
-static const char *read_file(struct frame *f)
+static const char *read_file(struct reading *r, struct frame *f)
 {
 	struct textfile file;
 	int error = textfile_read(f->name, CONFIG_TEXT_MAX, 0, &file);
 
+	config_need(r->errors, NEED_READ, f->name);
 	f->contents =
 		(struct textbuf){.buf = file.text, .len = file.size, .failed = error == ENOMEM};
 	f->device = file.stat.st_dev;
@@ -144,7 +146,7 @@ static void include_file(struct reading *r, const char *name)
 		return;
 	}
 	why = r->depth > CONFIG_INCLUDES_MAX ? "includes are nested more than 10 deep"
-					     : read_file(&f);
+					     : read_file(r, &f);
 	if (!why && is_being_read(r, f.device, f.inode))
 		why = "it includes itself";
 	if (why) {
@@ -183,6 +185,7 @@ static void expand_pattern(struct reading *r, const char *name, size_t literal)
 	globfree(&f->matches);
 	f->matches = (glob_t){0};
 	f->next_match = 0;
+	config_need(r->errors, NEED_PATTERN, pattern);
 	result = glob(pattern, GLOB_ERR, NULL, &f->matches);
 	if (result == GLOB_NOSPACE)
 		config_errors_out_of_memory(r->errors);
@@ -342,7 +345,7 @@ static void read_all(void *arg)
 	if (r->bytes.p)
 		textbuf_terminated(&first->contents, r->bytes);
 	else
-		why = read_file(first);
+		why = read_file(r, first);
 	if (r->shared && !first->contents.failed)
 		why = check_encoding(first);
 	if (why) {

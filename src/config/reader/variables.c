@@ -1,8 +1,9 @@
 #include "config/reader/variables.h"
 
+#include "config/reader/needs.h"
+
 #include <ctype.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define UPPER_CASE "ABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789"
@@ -39,7 +40,7 @@ static bool parse_closing(struct config_variable *v)
 	return *v->end++ == '}';
 }
 
-bool config_variable_parse(const char *p, struct config_variable *ret)
+bool config_variable_parse(const char *p, struct config_errors *e, struct config_variable *ret)
 {
 	bool braces = p[1] == '{';
 	const char *name = p + 1 + braces, *value;
@@ -49,7 +50,7 @@ bool config_variable_parse(const char *p, struct config_variable *ret)
 		return false;
 	*ret = (struct config_variable){.end = name + n};
 	memcpy(ret->name, name, n);
-	value = getenv(ret->name);
+	value = e ? config_need_variable(e, ret->name) : NULL;
 	if (value)
 		ret->value = span_str(value);
 	return !braces || parse_closing(ret);
@@ -59,8 +60,8 @@ enum config_dollar config_quoted_dollar(const char *key, const char *p)
 {
 	struct config_variable v;
 
-	if (p[1] != '{' || !config_variable_parse(p, &v) || v.name[strspn(v.name, UPPER_CASE)] ||
-		is_listed(script_keys, key))
+	if (p[1] != '{' || !config_variable_parse(p, NULL, &v) ||
+		v.name[strspn(v.name, UPPER_CASE)] || is_listed(script_keys, key))
 		return CONFIG_DOLLAR_LITERAL;
 	return is_listed(literal_keys, key) ? CONFIG_DOLLAR_DOUBTFUL : CONFIG_DOLLAR_VARIABLE;
 }

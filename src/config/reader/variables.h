@@ -3,6 +3,7 @@
 #define CONFIG_READER_VARIABLES_H
 
 #include "base/span.h"
+#include "config/reader/errors.h"
 
 enum { CONFIG_VARIABLE_NAME_MAX = 127 };
 
@@ -13,8 +14,9 @@ struct config_variable {
 	const char *end; /* of the reference */
 };
 
-/* Looks up the reference that starts with the '$' at p. Returns false if it is malformed. */
-bool config_variable_parse(const char *p, struct config_variable *ret);
+/* Looks up the reference that starts with the '$' at p, for the load that reports to `e`. With NULL, it
+ * only checks the syntax. Returns false if the reference is malformed. */
+bool config_variable_parse(const char *p, struct config_errors *e, struct config_variable *ret);
 
 /* The meaning of a '$' between quotes. */
 enum config_dollar {

@@ -215,6 +215,13 @@ static void read_file(struct config_reader *r, const config_setting_t *s, void *
 static void read_program(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	read_path_for(r, s, X_OK, to);
+	config_need(r->errors, NEED_SECRET, *(const char **)to);
+}
+
+static void read_secret_file(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	read_file(r, s, to);
+	config_need(r->errors, NEED_SECRET, *(const char **)to);
 }
 
 /* Only root can usually read the file, so a reload keeps what was read at startup. */
@@ -226,7 +233,7 @@ static void read_import(struct config_reader *r, const config_setting_t *s, void
 	char why[CERT_WHY_MAX];
 
 	config_read_path(r, s, PATH_MAX - 1, expected, &path);
-	if (!path)
+	if (!path || r->is_survey)
 		return;
 	if (before && strcmp(before->path, path) == 0 && (r->certs || access(path, R_OK) < 0)) {
 		*store = traefik_store_use(before);
@@ -246,7 +253,7 @@ static void read_import(struct config_reader *r, const config_setting_t *s, void
 static const struct config_key dns_keys[] = {
 	CONFIG_KEY("provider", CONFIG_CHOICE, config_acme_dns, provider, .words = provider_words,
 		.required = true, .expected = "\"cloudflare\" or \"exec\""),
-	CONFIG_KEY_OWN("token_file", config_acme_dns, token_file, read_file),
+	CONFIG_KEY_OWN("token_file", config_acme_dns, token_file, read_secret_file),
 	CONFIG_KEY_TEXT("api_url", config_acme_dns, api_url, URL_MAX, is_api_url,
 		"a URL such as \"https://api.cloudflare.com/client/v4\""),
 	CONFIG_KEY_OWN("program", config_acme_dns, program, read_program),
@@ -267,8 +274,9 @@ static const struct config_key dns_keys[] = {
 static const struct config_key eab_keys[] = {
 	CONFIG_KEY_TEXT("key_id", config_acme_eab, key_id, WORD_MAX, is_word,
 		"the key ID from the certificate authority, without spaces", .required = true),
-	CONFIG_KEY("hmac_key_file", CONFIG_OWN, config_acme_eab, hmac_key_file, .read = read_file,
-		.required = true, .expected = "a file with the HMAC key in base64url"),
+	CONFIG_KEY("hmac_key_file", CONFIG_OWN, config_acme_eab, hmac_key_file,
+		.read = read_secret_file, .required = true,
+		.expected = "a file with the HMAC key in base64url"),
 	{0},
 };
 

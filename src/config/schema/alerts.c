@@ -163,6 +163,7 @@ static void load_files(
 		r->running && r->certs ? &r->running->alerts.targets[config_setting_index(s)]
 				       : NULL;
 
+	config_need(r->errors, NEED_ALERT, t->ca ? t->ca : "");
 	if (old && !old->unusable) {
 		t->url = arena_strdup(r->arena, old->url);
 		t->token = old->token ? arena_strdup(r->arena, old->token) : NULL;

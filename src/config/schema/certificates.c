@@ -40,6 +40,7 @@ void config_read_certificate(struct config_reader *r, const config_setting_t *s,
 	for (n = strlen(e->certificate); n > 1 && e->certificate[n - 1] == '/';)
 		n--;
 	e->certificate = arena_printf(r->arena, "%.*s", (int)n, e->certificate);
+	config_need(r->errors, NEED_CERTIFICATES, e->certificate);
 }
 
 struct loading {
@@ -155,6 +156,8 @@ void config_load_certificates(struct config_reader *r, const config_setting_t *s
 	char why[CERT_WHY_MAX];
 
 	add_entries(&l, tls);
+	if (r->is_survey)
+		return;
 	if (r->certs) {
 		tls->certs = certs_use(
 			certs_files(r->certs[config_setting_index(config_setting_parent(s))]));

@@ -183,6 +183,8 @@ static void read_notify(struct config_reader *r, const config_setting_t *s, void
 	config_read_path(r, s, FILE_NAME_MAX, expected, &file);
 	if (!file)
 		return;
+	config_need(r->errors, NEED_NOTIFY_PROGRAM, file);
+	config_need(r->errors, NEED_SECRET, file);
 	if (stat(file, &st) < 0 || access(file, X_OK) < 0)
 		config_error_why(r, s, strerror(errno), expected);
 	else if (!S_ISREG(st.st_mode))
@@ -197,6 +199,7 @@ static void check_keys(
 	char why[FILE_NAME_MAX + 256] = "cannot initialise libsodium";
 	struct seal_ring *ring = sodium_init() >= 0 ? seal_ring_load(file, why, sizeof(why)) : NULL;
 
+	config_need(r->errors, NEED_READ, file);
 	if (!ring)
 		config_error(r, at, "%s; %s", why, advice);
 	seal_ring_free(ring);
@@ -306,7 +309,8 @@ const struct config_key config_cluster_keys[] = {
 		.expected = "a list of commands such as ( { command = \"pidof nginx\"; } )",
 		CONFIG_ELEMENTS(config_cluster, tracks, n_tracks)},
 	CONFIG_KEY_CHOICE("node_names", config_cluster, node_names, node_names_words),
-	CONFIG_KEY_OWN("notify_command", config_cluster, notify_command, config_read_command),
+	CONFIG_KEY_OWN(
+		"notify_command", config_cluster, notify_command, config_read_notify_command),
 	CONFIG_KEY_OWN("notify", config_cluster, notify, read_notify),
 	{0},
 };

@@ -75,6 +75,6 @@ enum { CONFIG_TRACKS_MAX = 16 };
 void config_read_track(struct config_reader *r, const config_setting_t *s, void *to);
 
 /* Reads a shell command into a const char *. */
-void config_read_command(struct config_reader *r, const config_setting_t *s, void *to);
+config_read_fn config_read_check_command, config_read_notify_command;
 
 #endif

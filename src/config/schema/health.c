@@ -334,7 +334,8 @@ static const struct config_key health_keys[] = {
 	CONFIG_KEY_CHOICE("proxy_protocol", config_health, proxy_protocol, proxy_words),
 	CONFIG_KEY_OWN("method", config_health, method, read_method),
 	CONFIG_KEY_OWN("user", config_health, user, read_user),
-	CONFIG_KEY_OWN("command", config_health, command, config_read_command, .file_only = true),
+	CONFIG_KEY_OWN(
+		"command", config_health, command, config_read_check_command, .file_only = true),
 	{.name = "headers",
 		.type = CONFIG_LIST,
 		.read = read_header,

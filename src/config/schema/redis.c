@@ -72,6 +72,7 @@ static void read_address(struct config_reader *r, const config_setting_t *s, voi
 		return;
 	}
 	redis->address = config_resolve_path(r, s, text);
+	config_need(r->errors, NEED_SOCKET, redis->address);
 	if (!text[0] || strlen(redis->address) > SOCKET_NAME_MAX)
 		config_error_found(r, s, "a socket whose full path has at most 107 bytes");
 	else if (access(redis->address, F_OK) < 0)

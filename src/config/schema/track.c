@@ -10,18 +10,35 @@ enum { COMMAND_MAX = 4096, INTERVAL_MS = 1000 };
 
 #define COMMAND_EXPECTED "a shell command such as \"systemctl is-active nginx\""
 
-void config_read_command(struct config_reader *r, const config_setting_t *s, void *to)
+static void read_command(
+	struct config_reader *r, const config_setting_t *s, enum config_need kind, void *to)
 {
 	const char *command = config_read_text(r, s, COMMAND_MAX, COMMAND_EXPECTED);
 
 	if (command && !command[strspn(command, " \t\r\n")])
 		config_error_found(r, s, COMMAND_EXPECTED);
+	config_need(r->errors, kind, command);
 	memcpy(to, &command, sizeof(command));
+}
+
+void config_read_check_command(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	read_command(r, s, NEED_CHECK, to);
+}
+
+void config_read_notify_command(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	read_command(r, s, NEED_NOTIFY_COMMAND, to);
+}
+
+static void read_tracked_command(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	read_command(r, s, NEED_TRACK, to);
 }
 
 static const struct config_key track_keys[] = {
 	{.name = "name", .type = CONFIG_NAME, CONFIG_MEMBER(config_track, name)},
-	CONFIG_KEY("command", CONFIG_OWN, config_track, command, .read = config_read_command,
+	CONFIG_KEY("command", CONFIG_OWN, config_track, command, .read = read_tracked_command,
 		.required = true, .expected = COMMAND_EXPECTED),
 	CONFIG_KEY_DURATION("interval", config_track, interval_ms, 50, CONFIG_DAY_MS),
 	CONFIG_KEY_DURATION("timeout", config_track, timeout_ms, 10, CONFIG_DAY_MS),
@@ -47,7 +64,7 @@ void config_read_track(struct config_reader *r, const config_setting_t *s, void 
 	if (config_setting_is_group(s))
 		config_read_group(r, s, track_keys, track);
 	else
-		config_read_command(r, s, &track->command);
+		read_tracked_command(r, s, &track->command);
 	if (track->timeout_ms == 0)
 		track->timeout_ms = track->interval_ms;
 }

@@ -41,6 +41,7 @@ bool config_read_unix_addr(struct config_reader *r, const config_setting_t *s, s
 		return true;
 	if (path[0])
 		path = config_resolve_path(r, s, path);
+	config_need(r->errors, NEED_SOCKET, path);
 	if (has_separator(path) || !unix_addr_make(path, to))
 		config_error_found(r, s,
 			"a socket such as \"unix:/run/app.sock\" whose full path has at most 107 "
@@ -82,6 +83,8 @@ static void load(struct config_reader *r, const config_setting_t *s, struct tls_
 	const char *failed = NULL;
 	char why[CERT_WHY_MAX];
 
+	if (r->is_survey)
+		return;
 	if (!tls_client_share(c, r->config->tls_clients, false) &&
 		!(r->running && tls_client_share(c, r->running->tls_clients, !r->certs)))
 		failed = tls_client_load(c, why);

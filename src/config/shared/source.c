@@ -3,6 +3,7 @@
 #include "config/shared/source.h"
 
 #include "config/advice.h"
+#include "config/lease.h"
 #include "config/protection/losses.h"
 #include "config/reader/parse.h"
 #include "config/shared/local_keys.h"
@@ -241,11 +242,12 @@ static bool fetch(
 static const char *find_unapplied(struct config_reader *r, const struct config_shared_source *s)
 {
 	const char *known = r->certs && r->running->shared ? r->running->shared->unapplied : NULL;
-	char path[SOURCES_PATH_SIZE];
+	char buf[SOURCES_PATH_SIZE];
+	const char *path = r->lease ? r->lease->unapplied : buf;
 
 	if (r->certs)
 		return known ? arena_strdup(r->arena, known) : NULL;
-	if (!sources_find_changed(s->revision, &s->content, path))
+	if (r->lease ? !path[0] : !sources_find_changed(s->revision, &s->content, buf))
 		return NULL;
 	if (s->from != REVISION_FROM_CALLER)
 		config_errors_add(r->errors, CONFIG_WARNING,

@@ -2,21 +2,18 @@
 
 #include "control/core/child.h"
 
-#include "base/spawn.h"
-#include "control/core/launch.h"
 #include "control/core/timer.h"
+#include "sandbox/call.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum {
-	PIPE_BYTES = 65536,
-	POLL_US = 50000, /* for the exit, when there is no descriptor left for a pidfd */
-};
+enum { PIPE_BYTES = 65536 };
 
 /* Reads one full pipe at most, so that a flood of output cannot stall the loop. */
 static void read_output(struct child *c)
@@ -48,34 +45,25 @@ static void watch(struct child *c)
 
 	if (c->_options.excuse.applies && left_us > half_us + half_us / 2)
 		left_us -= half_us;
-	timer_add_us(&c->_exited, c->_pidfd < 0 && left_us > POLL_US ? POLL_US : left_us);
+	if (c->_timeout_ms != CHILD_NO_TIMEOUT)
+		timer_add_us(&c->_replied, left_us);
 }
 
 static void unwatch(struct child *c)
 {
-	if (!c->pid)
+	if (!c->pid && !c->is_starting)
 		return;
-	event_del(&c->_exited);
-	if (c->_pidfd >= 0)
-		close(c->_pidfd);
+	event_del(&c->_replied);
+	close(c->_call);
 	c->pid = 0;
+	c->is_starting = false;
 }
 
-static bool has_exited(const struct child *c)
+static void on_exited(struct child *c, int status)
 {
-	siginfo_t info = {0};
-
-	/* WNOWAIT keeps the pid reserved, because on_output() may still kill it. */
-	return waitid(P_PID, (id_t)c->pid, &info, WEXITED | WNOHANG | WNOWAIT) < 0 || info.si_pid;
-}
-
-static void reap(struct child *c)
-{
-	int status = -1;
 	char how[48];
 
 	read_output(c);
-	waitpid(c->pid, &status, WNOHANG);
 	unwatch(c);
 	if (WIFEXITED(status))
 		snprintf(how, sizeof(how), "exited with status %d", WEXITSTATUS(status));
@@ -91,15 +79,9 @@ static bool is_excused(const struct child *c)
 	return e->applies && !mono_reached(mono_now(), c->_excused_until) && e->applies(e->arg);
 }
 
-static void on_exit_or_timeout(evutil_socket_t fd, short what, void *arg)
+static void on_timer(struct child *c)
 {
-	struct child *c = arg;
-
-	(void)fd;
-	(void)what;
-	if (has_exited(c)) {
-		reap(c);
-	} else if (is_excused(c)) {
+	if (is_excused(c)) {
 		child_set_timeout(c, c->_timeout_ms);
 	} else if (!mono_reached(mono_now(), c->_deadline)) {
 		watch(c);
@@ -113,31 +95,41 @@ static void on_exit_or_timeout(evutil_socket_t fd, short what, void *arg)
 	}
 }
 
-static void on_started(void *arg, pid_t pid, int error)
+static void on_started(struct child *c, int result)
 {
-	struct child *c = arg;
-
-	c->is_starting = false;
-	if (error) {
-		c->_options.on_start_error(c->_options.arg, error);
+	if (result < 0) {
+		unwatch(c);
+		c->_options.on_start_error(c->_options.arg, -result);
 		return;
 	}
-	c->pid = pid;
+	c->is_starting = false;
+	c->pid = result;
 	c->_excused_until = mono_add_ms(mono_now(), CHILD_EXCUSED_MS);
-	c->_pidfd = spawn_pidfd(pid);
-	event_assign(&c->_exited, c->_base, c->_pidfd, c->_pidfd < 0 ? 0 : EV_READ,
-		on_exit_or_timeout, c);
 	child_set_timeout(c, c->_timeout_ms);
 	if (c->output && event_add(&c->_readable, NULL) < 0)
 		child_kill(c);
+	if (c->_options.on_start)
+		c->_options.on_start(c->_options.arg);
+}
+
+static void on_reply_or_timeout(evutil_socket_t fd, short what, void *arg)
+{
+	struct keeper_reply reply;
+	struct child *c = arg;
+
+	if (!keeper_receive(fd, &reply, 0)) {
+		if (what & EV_TIMEOUT)
+			on_timer(c);
+	} else if (c->is_starting || reply.result < 0) {
+		on_started(c, reply.result); /* a lost keeper is not the program's failure */
+	} else {
+		on_exited(c, reply.result);
+	}
 }
 
 int child_init(struct child *c, struct event_base *base, const struct child_options *options)
 {
 	*c = (struct child){._options = *options, ._base = base, ._pipe = {-1, -1}};
-	c->_launch = launch_new(base, on_started, c);
-	if (!c->_launch)
-		return errno ? errno : ENOMEM;
 	if (options->output_max == 0)
 		return 0;
 	if (pipe2(c->_pipe, O_CLOEXEC) < 0)
@@ -148,25 +140,50 @@ int child_init(struct child *c, struct event_base *base, const struct child_opti
 	return c->output ? 0 : ENOMEM;
 }
 
-int child_start(
-	struct child *c, char *const argv[], char *const env[], int input, uint64_t timeout_ms)
+/* A memory file never blocks, and keeps the secrets off the disk. Returns the call, or a negative errno. */
+static int send_request(const struct child *c, struct keeper_request *q, const json_t *input)
 {
-	const int streams[] = {input < 0 ? -1 : fcntl(input, F_DUPFD_CLOEXEC, 0), c->_pipe[1],
-		c->_options.with_stderr ? c->_pipe[1] : -1};
-	int error;
+	int payload = -1, call;
 
-	if (input >= 0 && streams[STDIN_FILENO] < 0)
-		return errno;
+	if (input) {
+		char *text = json_dumps(input, JSON_COMPACT);
+
+		if (!text)
+			return -ENOMEM;
+		q->fds[q->n_fds++] = payload = keeper_payload_new(span_str(text));
+		explicit_bzero(text, strlen(text));
+		free(text);
+		if (payload < 0)
+			return payload;
+	}
+	if (c->output)
+		q->fds[q->n_fds++] = c->_pipe[1];
+	call = keeper_send(q);
+	if (payload >= 0)
+		close(payload);
+	return call;
+}
+
+int child_start(
+	struct child *c, struct keeper_request request, const json_t *input, uint64_t timeout_ms)
+{
 	read_output(c);
 	if (c->output) {
 		evbuffer_drain(c->output, evbuffer_get_length(c->output));
 		event_del(&c->_readable); /* on_output() needs the pid */
 	}
-	error = launch_start(c->_launch, argv, env ? env : environ, streams);
-	c->is_starting = error == 0;
+	c->_call = send_request(c, &request, input);
+	if (c->_call < 0)
+		return -c->_call;
+	c->is_starting = true;
 	c->timed_out = false;
 	c->_timeout_ms = timeout_ms;
-	return error;
+	event_assign(
+		&c->_replied, c->_base, c->_call, EV_READ | EV_PERSIST, on_reply_or_timeout, c);
+	if (event_add(&c->_replied, NULL) == 0)
+		return 0;
+	child_stop(c);
+	return ENOMEM;
 }
 
 void child_set_timeout(struct child *c, uint64_t timeout_ms)
@@ -177,30 +194,31 @@ void child_set_timeout(struct child *c, uint64_t timeout_ms)
 		watch(c);
 }
 
+void child_command(const struct child *c, enum keeper_run_command command)
+{
+	if (c->pid || c->is_starting)
+		send(c->_call, &(char){(char)command}, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
 void child_kill(const struct child *c)
 {
-	if (c->pid)
-		kill(-c->pid, SIGKILL);
+	child_command(c, KEEPER_KILL);
 }
 
 void child_stop(struct child *c)
 {
-	pid_t pid = c->pid;
-
-	c->_must_kill = true;
+	child_kill(c);
 	unwatch(c);
-	if (pid)
-		launch_kill(c->_base, pid);
 }
 
 void child_release(struct child *c)
 {
 	unwatch(c);
-	launch_free(c->_launch, c->_must_kill, c->_pipe[1]);
 	if (c->_pipe[0] < 0)
 		return;
 	event_del(&c->_readable);
 	close(c->_pipe[0]);
+	close(c->_pipe[1]);
 	if (c->output)
 		evbuffer_free(c->output);
 }

@@ -1,13 +1,15 @@
-/* Runs a child process without blocking the event loop: collects its output, kills its process
- * group at the timeout, and reaps it. One struct serves any number of runs, one at a time. */
+/* Has the keeper run a program, without blocking the event loop: collects its output, and has its
+ * process group killed at the timeout. One struct serves any number of runs, one at a time. */
 #ifndef CONTROL_CORE_CHILD_H
 #define CONTROL_CORE_CHILD_H
 
 #include "base/mono.h"
+#include "sandbox/protocol.h"
 
 #include <event2/buffer.h>
 #include <event2/event.h>
 #include <event2/event_struct.h>
+#include <jansson.h>
 #include <stdbool.h>
 
 /* Tests whether something else is to blame for a slow run. The timeout then begins again, but only
@@ -17,11 +19,12 @@ struct child_excuse {
 	void *arg;
 };
 
-enum { CHILD_EXCUSED_MS = 60000 };
+enum { CHILD_EXCUSED_MS = 60000, CHILD_NO_TIMEOUT = 0 };
 
 struct child_options {
-	size_t output_max; /* bytes of standard output to keep; 0 sends it to /dev/null */
-	bool with_stderr;  /* collect standard error too */
+	size_t output_max; /* bytes of output to keep; 0 for a kind of request without output */
+	/* Optional. Reports that `pid` is known. Must not release the child. */
+	void (*on_start)(void *arg);
 	/* Optional. Reports new bytes in `output`. Must not release the child. */
 	void (*on_output)(void *arg);
 	/* Optional. Reports a kill at the timeout, and again each time the process survives
@@ -44,10 +47,8 @@ struct child {
 
 	struct child_options _options;
 	struct event_base *_base;
-	struct launch *_launch;
-	bool _must_kill; /* a process that is still starting */
-	struct event _exited, _readable;
-	int _pidfd;
+	struct event _replied, _readable;
+	int _call;    /* valid while it is starting or running */
 	int _pipe[2]; /* outlives each run, so a process that a run leaves behind gets no SIGPIPE */
 	uint64_t _timeout_ms;
 	struct mono _deadline, _excused_until;
@@ -56,16 +57,19 @@ struct child {
 /* Prepares `c`, which must not move afterwards. Returns 0 or an errno; child_release() is safe in both cases. */
 int child_init(struct child *c, struct event_base *base, const struct child_options *options);
 
-/* Starts argv[0] as spawn_program() does, with `input` or -1 as its standard input. A NULL `env`
- * means the daemon's environment. The start may wait for storage on a thread, and the timeout begins
- * after it. Returns an errno, or 0 if on_exit() or on_start_error() will follow. */
+/* Sends a KEEPER_RUN request, and adds descriptors for `input`, which may be NULL, and for the output.
+ * The start may wait for storage, and the timeout begins after it. Returns an errno, or 0 if on_exit() or
+ * on_start_error() will follow. */
 int child_start(
-	struct child *c, char *const argv[], char *const env[], int input, uint64_t timeout_ms);
+	struct child *c, struct keeper_request request, const json_t *input, uint64_t timeout_ms);
+
+/* Sends the keeper a command for a process that is running or starting. */
+void child_command(const struct child *c, enum keeper_run_command command);
 
 /* Gives the running process `timeout_ms` from now. */
 void child_set_timeout(struct child *c, uint64_t timeout_ms);
 
-/* Kills the process group, if it is running. on_exit() follows. */
+/* Kills the process group, if it is running or starting. on_exit() follows. */
 void child_kill(const struct child *c);
 
 /* Kills the process, if it is running or starting, and does not wait. No callback follows. Call

@@ -156,22 +156,6 @@ static unsigned count_waiting(const struct notifier *n)
 
 /* --- one run --- */
 
-/* Combines the process environment with the event's. The caller frees the array. */
-static char **environment(const struct change *c)
-{
-	size_t own = 0;
-	char **all;
-
-	while (environ[own])
-		own++;
-	all = calloc(own + c->n + 1, sizeof(*all));
-	if (!all)
-		return NULL;
-	memcpy(all, c->vars, c->n * sizeof(*all));
-	memcpy(all + c->n, environ, own * sizeof(*all));
-	return all;
-}
-
 /* Queues the failed events that are due, and sets the timer for the others. */
 static void queue_retries(struct notifier *n)
 {
@@ -260,15 +244,14 @@ static void on_start_error(void *arg, int error)
 
 static void run(struct notifier *n, struct change *c)
 {
-	char **env = environment(c);
-	char *const argv[] = {(char *)(uintptr_t)n->program, NULL};
-	char *const shell[] = {
-		(char[]){"/bin/sh"}, (char[]){"-c"}, (char *)(uintptr_t)n->command, NULL};
-	int error =
-		env ? child_start(&n->child, n->command ? shell : argv, env, -1, NOTIFIER_RUN_MS)
-		    : ENOMEM;
+	char id[KEEPER_ID_SIZE];
+	struct keeper_request request = {.kind = KEEPER_RUN_NOTIFY,
+		.args = {keeper_command_id(n->command ? n->command : n->program, id)}};
+	int error;
 
-	free(env);
+	for (size_t i = 0; i < c->n; i++)
+		request.args[i + 1] = c->vars[i];
+	error = child_start(&n->child, request, NULL, NOTIFIER_RUN_MS);
 	if (error)
 		fail_start(n, c, error);
 	else

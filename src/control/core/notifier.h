@@ -18,7 +18,8 @@ enum { NOTIFIER_QUEUE_MAX = 64, NOTIFIER_VARS_MAX = 8, NOTIFIER_RUN_MS = 10000 }
 struct event_base;
 struct notifier;
 
-/* An environment variable, without the AEGISLB_ prefix. A NULL value omits it. */
+/* An environment variable, without the AEGISLB_ prefix. A NULL value omits it.
+ * src/keeper/programs.c lists the allowed names. */
 struct notifier_var {
 	const char *name, *value;
 };

@@ -62,6 +62,7 @@
 	ROW(upgrade) \
 	/* After an upgrade, draining begins once the rows above have handed over their sockets. */ \
 	ROW(stop) \
+	ROW(sandbox) \
 	/* Nothing depends on these rows, which only report. */ \
 	ROW(host) \
 	ROW(routes) \

@@ -16,11 +16,10 @@ struct control_setup {
 	struct verifier *verifier;
 	struct worker_handle *workers;
 	size_t n_workers;
-	struct cluster_ports *ports; /* the cluster takes ownership of the sockets */
-	int *anycast_device;	     /* anycast takes ownership and leaves -1 */
-	const char *why_no_mirror;   /* explains a NULL load->mirror */
-	const char *program;	     /* executed by a hot upgrade */
-	char *const *argv;
+	struct cluster_ports *ports;	 /* the cluster takes ownership of the sockets */
+	int *anycast_device;		 /* anycast takes ownership and leaves -1 */
+	const char *why_no_mirror;	 /* explains a NULL load->mirror */
+	const char *program;		 /* executed by a hot upgrade */
 	struct handoff_channel *handoff; /* NULL unless this process replaces another */
 };
 
@@ -37,6 +36,7 @@ struct subsystems {
 	struct qsbr *snapshots;
 	struct load *load;
 	json_t *saved; /* during `open` and `join`: the result of the old process's `save`, or NULL */
+	bool has_lost_keeper;
 	bool was_replaced; /* a newer process has taken over */
 	char why[512];	   /* "out of memory", unless a failing `open` or `prepare` replaces it */
 	SUBSYSTEMS(SUBSYSTEM_MEMBER)

@@ -19,15 +19,13 @@
 #include "config/config.h"
 #include "config/reader/units.h"
 #include "runtime/sockets/inherited_sockets.h"
+#include "sandbox/protocol.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 
-#define HANDOFF_ENV "AEGISLB_TAKEOVER_FD"
-
-/* Names the alert targets whose files the old process lacks, as in " one two ". The new one may lack
- * them too. It is no message, because the configuration is loaded before "hello". */
-#define HANDOFF_ALERTS_ENV "AEGISLB_UNUSABLE_ALERTS"
+/* HANDOFF_ALERTS_ENV names the alert targets whose files the old process lacks, as in " one two ". The new
+ * one may lack them too. It is no message, because the configuration is loaded before "hello". */
 enum { HANDOFF_ALERTS_SIZE = CONFIG_ALERT_TARGETS_MAX * (CONFIG_NAME_MAX + 1) + 2 };
 
 enum { HANDOFF_PROTOCOL = 1, HANDOFF_WAIT_MS = 10000 };

@@ -199,6 +199,14 @@ void stop_begin(struct stop *s, const char *why)
 	on_released(s);
 }
 
+void stop_at_once(struct stop *s, const char *why)
+{
+	log_error("stop", "%s: stopping at once", why);
+	if (s->deps.process->phase == PROCESS_SERVING)
+		stop_begin(s, why);
+	timer_add_ms(s->grace, 0);
+}
+
 /* Listeners that the new process did not take are closed as in a normal stop. */
 void stop_hand_over(struct stop *s, sockets_is_taken *is_taken, const void *taken)
 {

@@ -32,6 +32,9 @@ void stop_free(struct stop *s);
 /* Begins a graceful stop; a second call stops at once. `why` is for the log: "SIGTERM". */
 void stop_begin(struct stop *s, const char *why);
 
+/* Stops after a fatal error. It hands over the VIPs, but does not wait for connections. */
+void stop_at_once(struct stop *s, const char *why);
+
 /* Drains without a deadline after a hot upgrade. Sockets that the new process did not take are
  * closed as in a stop. */
 void stop_hand_over(struct stop *s, sockets_is_taken *is_taken, const void *taken);

@@ -2,13 +2,12 @@
 
 #include "control/lifecycle/upgrade.h"
 
-#include "base/spawn.h"
 #include "config/restart.h"
 #include "control/cluster/cluster.h"
+#include "control/core/child.h"
 #include "control/core/event_log.h"
 #include "control/core/process.h"
 #include "control/core/store/store.h"
-#include "control/core/thread.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "control/failover/mirror/mirror.h"
@@ -26,26 +25,18 @@
 #include <errno.h>
 #include <jansson.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <linux/capability.h>
-
-extern char **environ;
-
 enum {
 	LIMIT_MS = 15000,    /* startup timeout of the new process */
 	SEND_LIMIT_MS = 500, /* bounds blocking if the new process does not read */
-	REAP_LOOK_MS = 5,
 	SUCCESSOR_LOOK_MS = 250,
-	HANDOFF_FD = 3, /* in the new process */
 	WHO_MAX = 128,
 	WHY_MAX = 512,
 };
@@ -66,11 +57,9 @@ struct upgrade {
 	bool has_failed;
 	json_t *taken; /* the socket names in the new process's "ready", or NULL before it */
 
-	/* The thread that starts the new process, which takes as long as reading the program. */
-	struct thread_job spawner;
-	int childs_end, spawn_error;
-	pid_t spawned;
-	char alerts_entry[sizeof(HANDOFF_ALERTS_ENV) + HANDOFF_ALERTS_SIZE]; /* or "" */
+	/* The keeper starts the new process, which would otherwise inherit this one's filter. */
+	struct child child;
+	int exit_status; /* valid once child.pid is 0 again */
 };
 
 /* --- the end of it --- */
@@ -157,10 +146,9 @@ static void successor_ended(struct upgrade *u, int status)
 static void watch_successor(struct upgrade *u)
 {
 	struct worker_command command = {.kind = WORKER_CLOSE_QUIC};
-	int status = 0;
 
-	if (u->pid != 0 && waitpid(u->pid, &status, WNOHANG) != 0) {
-		successor_ended(u, status);
+	if (u->pid != 0 && u->child.pid == 0) {
+		successor_ended(u, u->exit_status);
 		u->pid = 0;
 	}
 	command.good = u->pid != 0 || u->deps.is_served(u->deps.process->config->status.socket);
@@ -172,18 +160,25 @@ static void watch_successor(struct upgrade *u)
 static void on_reap(evutil_socket_t fd, short what, void *arg)
 {
 	struct upgrade *u = arg;
-	int status = 0;
 
 	(void)fd;
 	(void)what;
 	if (u->phase == HANDED_OVER)
 		return watch_successor(u);
-	if (waitpid(u->pid, &status, WNOHANG) == 0) {
-		timer_add_ms(u->reap, REAP_LOOK_MS);
+	if (u->phase != ENDING || u->child.pid != 0)
 		return;
-	}
-	describe_exit(u, status);
+	describe_exit(u, u->exit_status);
 	failed(u);
+}
+
+/* During the handoff, the last message of the new process or the end of its socket follows. */
+static void on_successor_exit(void *arg, int status, const char *how)
+{
+	struct upgrade *u = arg;
+
+	(void)how;
+	u->exit_status = status;
+	on_reap(-1, 0, u);
 }
 
 /* Kills the new process and reports once it has exited. If `why` is NULL, its exit status is the
@@ -197,7 +192,7 @@ static void abort_upgrade(struct upgrade *u, const char *why)
 	u->taken = NULL;
 	u->phase = ENDING;
 	if (why)
-		kill(u->pid, SIGKILL);
+		child_kill(&u->child);
 	on_reap(-1, 0, u);
 }
 
@@ -406,10 +401,6 @@ static void hand_over(void *arg)
 	hang_up(u);
 	complete_waiters(u, NULL);
 	u->why[0] = '\0';
-	u->fd = spawn_pidfd(u->pid); /* reports its exit sooner than the timer */
-	u->readable = u->fd >= 0 ? event_new(deps->base, u->fd, EV_READ, on_reap, u) : NULL;
-	if (u->readable)
-		event_add(u->readable, NULL);
 	on_reap(-1, 0, u);
 	u->deps.hand_over(u->deps.arg, is_taken, u->taken);
 }
@@ -472,74 +463,12 @@ static void on_limit(evutil_socket_t fd, short what, void *arg)
 
 /* --- its start --- */
 
-/* Without root, only ambient capabilities survive exec. This raises them for the calling thread. */
-static void raise_ambient_capabilities(void)
-{
-	static const int rights[] = {CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_BPF};
-
-	if (geteuid() == 0)
-		return;
-	for (size_t i = 0; i < sizeof(rights) / sizeof(rights[0]); i++)
-		prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, rights[i], 0, 0);
-}
-
-/* Returns the environment plus the entry that names the handoff descriptor, and `optional` unless it is "". */
-static char **environment(char *entry, char *optional)
-{
-	size_t n = 0;
-	char **env;
-
-	while (environ[n])
-		n++;
-	env = calloc(n + 3, sizeof(*env));
-	if (!env)
-		return NULL;
-	memcpy(env, environ, n * sizeof(*env));
-	env[n] = entry;
-	env[n + 1] = optional[0] ? optional : NULL;
-	return env;
-}
-
-static int spawn(struct upgrade *u, char **env)
-{
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attr;
-	sigset_t none, all;
-	int err;
-
-	sigemptyset(&none);
-	sigfillset(&all);
-	posix_spawn_file_actions_init(&files);
-	posix_spawn_file_actions_adddup2(&files, u->childs_end, HANDOFF_FD);
-	/* While exec waits for storage, these copies would keep the clients' connections open. */
-	err = spawn_close_from(&files, HANDOFF_FD + 1);
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setsigdefault(&attr, &all);
-	raise_ambient_capabilities();
-	if (!err)
-		err = posix_spawn(&u->spawned, u->deps.program, &files, &attr, u->deps.argv, env);
-	posix_spawnattr_destroy(&attr);
-	posix_spawn_file_actions_destroy(&files);
-	return err;
-}
-
-/* Runs on the thread. */
-static void run_spawn(void *arg)
+static void fail_start(void *arg, int err)
 {
 	struct upgrade *u = arg;
-	char entry[64], **env;
 
-	snprintf(entry, sizeof(entry), HANDOFF_ENV "=%d", HANDOFF_FD);
-	env = environment(entry, u->alerts_entry);
-	u->spawn_error = env ? spawn(u, env) : ENOMEM;
-	free(env);
-	close(u->childs_end);
-}
-
-static void fail_start(struct upgrade *u, int err)
-{
+	if (u->phase > SPAWNING) /* the keeper has exited, so this process stops too */
+		return;
 	snprintf(
 		u->why, sizeof(u->why), "%s cannot be started: %s", u->deps.program, strerror(err));
 	hang_up(u);
@@ -550,9 +479,7 @@ static void on_spawned(void *arg)
 {
 	struct upgrade *u = arg;
 
-	if (u->spawn_error)
-		return fail_start(u, u->spawn_error);
-	u->pid = u->spawned;
+	u->pid = u->child.pid;
 	u->phase = STARTED;
 	log_notice("upgrade", "requested %s: started %s as process %d", u->who, u->deps.program,
 		(int)u->pid);
@@ -564,17 +491,17 @@ static void on_spawned(void *arg)
 		upgrade_cancel(u);
 }
 
-static void list_unusable_alerts(struct upgrade *u)
+static void list_unusable_alerts(const struct upgrade *u, char ret[HANDOFF_ALERTS_SIZE])
 {
 	const struct config_alerts *alerts = &u->deps.process->config->alerts;
 
-	u->alerts_entry[0] = '\0';
+	ret[0] = '\0';
 	for (size_t i = 0; i < alerts->n_targets; i++) {
-		size_t n = strlen(u->alerts_entry);
+		size_t n = strlen(ret);
 
 		if (alerts->targets[i].unusable)
-			snprintf(u->alerts_entry + n, sizeof(u->alerts_entry) - n, "%s%s ",
-				n == 0 ? HANDOFF_ALERTS_ENV "= " : "", alerts->targets[i].name);
+			snprintf(ret + n, HANDOFF_ALERTS_SIZE - n, "%s%s ", n == 0 ? " " : "",
+				alerts->targets[i].name);
 	}
 }
 
@@ -582,16 +509,20 @@ static int start(struct upgrade *u)
 {
 	static const struct timeval limit = {0, SEND_LIMIT_MS * 1000};
 	int ends[2], err = -fdpass_pair(ends);
+	char alerts[HANDOFF_ALERTS_SIZE];
 
 	if (err)
 		return err;
 	u->fd = ends[0];
-	u->childs_end = ends[1];
 	setsockopt(u->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
-	list_unusable_alerts(u);
-	err = thread_job_start(&u->spawner);
-	if (err)
-		close(u->childs_end);
+	list_unusable_alerts(u, alerts);
+	err = child_start(&u->child,
+		(struct keeper_request){.kind = KEEPER_RUN_SUCCESSOR,
+			.args = {alerts},
+			.fds = {ends[1]},
+			.n_fds = 1},
+		NULL, CHILD_NO_TIMEOUT);
+	close(ends[1]);
 	return err;
 }
 
@@ -636,6 +567,10 @@ void upgrade_cancel(struct upgrade *u)
 struct upgrade *upgrade_new(const struct upgrade_deps *deps)
 {
 	struct upgrade *u = calloc(1, sizeof(*u));
+	const struct child_options options = {.on_start = on_spawned,
+		.on_exit = on_successor_exit,
+		.on_start_error = fail_start,
+		.arg = u};
 
 	if (!u)
 		return NULL;
@@ -646,8 +581,7 @@ struct upgrade *upgrade_new(const struct upgrade_deps *deps)
 	list_init(&u->waiting);
 	u->limit = evtimer_new(deps->base, on_limit, u);
 	u->reap = evtimer_new(deps->base, on_reap, u);
-	if (u->limit && u->reap &&
-		thread_job_init(&u->spawner, deps->base, run_spawn, on_spawned, u))
+	if (child_init(&u->child, deps->base, &options) == 0 && u->limit && u->reap)
 		return u;
 	upgrade_free(u);
 	return NULL;
@@ -657,16 +591,11 @@ void upgrade_free(struct upgrade *u)
 {
 	if (!u)
 		return;
-	if (thread_job_release(&u->spawner) && u->spawn_error == 0) {
-		u->pid = u->spawned;
-		u->phase = STARTED;
-	}
 	if (u->limit)
 		hang_up(u);
-	if (u->phase == STARTED || u->phase == TALKING || u->phase == ENDING) {
-		kill(u->pid, SIGKILL);
-		waitpid(u->pid, NULL, 0);
-	}
+	if (u->phase != HANDED_OVER)
+		child_stop(&u->child);
+	child_release(&u->child);
 	event_free_if(u->limit);
 	event_free_if(u->reap);
 	json_decref(u->taken);

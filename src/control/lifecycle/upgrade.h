@@ -24,7 +24,6 @@ struct upgrade_deps {
 	struct mirror *mirror;
 	struct vip *vip;
 	const char *program;
-	char *const *argv;
 	/* Tests whether a process responds on a status socket. It finds a newer process when the direct
 	 * successor has died. */
 	bool (*is_served)(const char *path);

@@ -63,8 +63,7 @@ const struct subsystem reload_subsystem = {.open = open_reload,
 
 SUBSYSTEM_OPEN(upgrade, s->base, s->writable_process, s->event_log, s->workers, s->store,
 	s->cluster, s->announcements, s->state, s->acme, s->mirror, s->vip, s->setup.program,
-	s->setup.argv, admin_is_served, subsystems_save, subsystems_each_socket,
-	subsystems_hand_over, s);
+	admin_is_served, subsystems_save, subsystems_each_socket, subsystems_hand_over, s);
 
 PROBLEM_KIND(upgrade_failed, PROBLEM_WARNING,
 	"The last upgrade failed, so the node still runs the old binary.",

@@ -235,19 +235,16 @@ static int run_command(struct probe *p)
 		.on_start_error = on_start_error,
 		.arg = p,
 		.excuse = p->excuse};
-	char ip[ADDR_TEXT_MAX], port[8], *command = strdup(p->plan->health->command);
-	char *const argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, command, (char[]){"sh"}, ip,
-		port, p->server, NULL};
+	char ip[ADDR_TEXT_MAX], id[KEEPER_ID_SIZE];
+	const struct keeper_request request = {.kind = KEEPER_RUN_CHECK,
+		.number = p->addr.port,
+		.args = {keeper_command_id(p->plan->health->command, id),
+			addr_format_ip(&p->addr, ip), p->server}};
 	int error;
 
-	addr_format_ip(&p->addr, ip);
-	snprintf(port, sizeof(port), "%u", (unsigned)p->addr.port);
-	p->child = command ? calloc(1, sizeof(*p->child)) : NULL;
+	p->child = calloc(1, sizeof(*p->child));
 	error = p->child ? child_init(p->child, p->base, &options) : ENOMEM;
-	if (!error)
-		error = child_start(p->child, argv, NULL, -1, p->plan->health->timeout_ms);
-	free(command);
-	return error;
+	return error ? error : child_start(p->child, request, NULL, p->plan->health->timeout_ms);
 }
 
 void probe_attempt(struct probe *p)

@@ -113,8 +113,10 @@ static void on_start_error(void *arg, int error)
 
 static void run(struct track *k)
 {
-	char *const argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, k->command, NULL};
-	int error = child_start(&k->child, argv, NULL, -1, k->conf.timeout_ms);
+	char id[KEEPER_ID_SIZE];
+	const struct keeper_request request = {
+		.kind = KEEPER_RUN_TRACK, .args = {keeper_command_id(k->command, id)}};
+	int error = child_start(&k->child, request, NULL, k->conf.timeout_ms);
 
 	if (error)
 		on_start_error(k, error);
@@ -146,7 +148,6 @@ static struct track *track_new(struct tracks *t, const char *command, bool passi
 	size_t size = strlen(command) + 1;
 	struct track *k = calloc(1, sizeof(*k) + size);
 	const struct child_options options = {.output_max = RAW_OUTPUT_MAX,
-		.with_stderr = true,
 		.on_timeout = on_timeout,
 		.on_exit = on_ended,
 		.on_start_error = on_start_error,

@@ -4,9 +4,9 @@
 
 #include "base/list.h"
 #include "control/cluster/cluster.h"
-#include "control/core/helper_path.h"
 #include "control/monitoring/alerts/alerts.h"
 #include "control/monitoring/alerts/chat_api.h"
+#include "keeper/helper_path.h"
 
 enum {
 	ALERTS_WATCHES_MAX = 768,

@@ -5,11 +5,8 @@
 #include "control/core/child.h"
 
 #include <errno.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
 enum {
 	RUN_MS = 15000, /* the program's own timeout is shorter */
@@ -45,23 +42,6 @@ static void on_start_error(void *arg, int error)
 	json_decref(response);
 }
 
-/* A memory file never blocks, and keeps the secrets out of the arguments and off the disk. */
-static int start(struct post *p, const char *program, const json_t *request)
-{
-	char *const argv[] = {(char *)(uintptr_t)program, NULL};
-	char *text = json_dumps(request, JSON_COMPACT);
-	int input = memfd_create("alert", MFD_CLOEXEC), error;
-
-	if (!text || input < 0 || pwrite(input, text, strlen(text), 0) < 0)
-		error = errno;
-	else
-		error = child_start(&p->child, argv, NULL, input, RUN_MS);
-	if (input >= 0)
-		close(input);
-	free(text);
-	return error;
-}
-
 struct post *post_start(struct event_base *base, const char *program, const json_t *request,
 	post_done *done, void *arg)
 {
@@ -77,7 +57,8 @@ struct post *post_start(struct event_base *base, const char *program, const json
 	*p = (struct post){.program = program, .done = done, .arg = arg};
 	error = child_init(&p->child, base, &options);
 	if (!error)
-		error = start(p, program, request);
+		error = child_start(&p->child, (struct keeper_request){.kind = KEEPER_RUN_ALERT},
+			request, RUN_MS);
 	if (!error)
 		return p;
 	post_free(p);

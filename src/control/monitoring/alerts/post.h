@@ -11,8 +11,8 @@ struct post;
 /* Borrows `response`, which is NULL if the program wrote none. May call post_free(). */
 typedef void post_done(void *arg, const json_t *response);
 
-/* Starts `program`, which it borrows, and calls `done` once, from the loop. Returns NULL and sets errno
- * on failure. */
+/* Starts aegislb-alert, and calls `done` once, from the loop. Borrows its path `program` for messages.
+ * Returns NULL and sets errno on failure. */
 struct post *post_start(struct event_base *base, const char *program, const json_t *request,
 	post_done *done, void *arg);
 

@@ -6,11 +6,11 @@
 #define CONTROL_SECURITY_ACME_INTERNAL_H
 
 #include "base/hostname.h"
-#include "control/core/helper_path.h"
 #include "control/core/store/store.h"
 #include "control/core/thread.h"
 #include "control/security/acme/acme.h"
 #include "control/security/acme/format.h"
+#include "keeper/helper_path.h"
 #include "log/log.h"
 
 #include <limits.h>

@@ -2,6 +2,7 @@
 #include "config-build.h"
 
 #include "base/redact.h"
+#include "config/lease.h"
 #include "control/core/event_log.h"
 #include "control/security/acme/advice.h"
 #include "control/security/acme/internal.h"
@@ -27,7 +28,8 @@ struct job {
 	bool is_order, is_internal;
 	char name[HOSTNAME_SIZE], step[32];
 	json_t *request;
-	struct acme_hash cert; /* the entry's certificate at the start */
+	struct config_lease *lease; /* of the configuration that `request` was made for */
+	struct acme_hash cert;	    /* the entry's certificate at the start */
 	struct acme_helper *helper;
 	enum job_wait wait;
 	struct mono waiting_since;
@@ -45,35 +47,15 @@ static json_t *strings_json(const char *const *all, size_t n)
 	return array;
 }
 
-static json_t *dns_json(const struct config_acme *conf)
-{
-	const struct config_acme_dns *dns = &conf->dns;
-
-	if (conf->challenge != ACME_DNS_01)
-		return json_null();
-	return json_pack("{s:s,s:s?,s:s?,s:s?,s:o,s:I,s:I}", "provider",
-		dns->provider == ACME_EXEC ? "exec" : "cloudflare", "token_file", dns->token_file,
-		"api_url", dns->api_url, "program", dns->program, "resolvers",
-		dns->n_resolvers > 0 ? strings_json(dns->resolvers, dns->n_resolvers) : json_null(),
-		"propagation_timeout", (json_int_t)(dns->propagation_timeout_ms + 999) / 1000,
-		"propagation_delay", (json_int_t)(dns->propagation_delay_ms + 999) / 1000);
-}
-
+/* The keeper adds the configured settings. */
 static json_t *order_json(const struct acme *a, const struct entry *e)
 {
-	const struct config_acme *conf = acme_settings(a);
 	const struct account *account = account_current(a);
 	const json_t *known = account ? account->json : NULL;
 
-	return json_pack("{s:s?,s:b,s:o,s:s,s:s,s:s?,s:s,s:s,s:o,s:o}", "email", conf->email,
-		"agree_tos", conf->agree_tos, "names", strings_json(e->wanted.names, e->wanted.n),
-		"challenge", config_acme_challenge_name(conf->challenge), "key_type",
-		config_acme_key_type_name(conf->key_type), "profile", conf->profile, "account_key",
-		json_text_of(known, "key"), "account_url", json_text_of(known, "url"), "dns",
-		dns_json(conf), "eab",
-		conf->eab.key_id ? json_pack("{s:s,s:s}", "key_id", conf->eab.key_id,
-					   "hmac_key_file", conf->eab.hmac_key_file)
-				 : json_null());
+	return json_pack("{s:o,s:s,s:s,s:s}", "names", strings_json(e->wanted.names, e->wanted.n),
+		"key_type", config_acme_key_type_name(acme_settings(a)->key_type), "account_key",
+		json_text_of(known, "key"), "account_url", json_text_of(known, "url"));
 }
 
 static json_t *issue_json(const struct acme *a, const struct entry *e)
@@ -101,9 +83,9 @@ static json_t *request_json(const struct acme *a, const struct entry *e, bool is
 	const struct config_acme *conf = acme_settings(a);
 	bool has_cert = e->cert && (!is_order || e->cert->n_names <= e->wanted.n);
 	char *chain = has_cert ? cert_pem(e->cert, false) : NULL;
-	json_t *request = json_pack("{s:i,s:s,s:s,s:s?,s:s?}", "version", 1, "job",
-		is_order ? "order" : "renewal_info", "directory", conf->directory, "ca_file",
-		conf->ca, "certificate", chain);
+	json_t *request = json_pack("{s:i,s:s,s:s,s:s?}", "version", 1, "job",
+		is_order ? "order" : "renewal_info", "directory", conf->directory, "certificate",
+		chain);
 
 	free(chain);
 	if (!is_order || json_object_update_new(request, order_json(a, e)) == 0)
@@ -349,6 +331,7 @@ static void free_job(struct job *job)
 			a->jobs[i] = NULL;
 	acme_helper_free(job->helper);
 	json_decref(job->request);
+	config_lease_drop(job->lease);
 	free(job);
 	acme_changed(a, 0);
 }
@@ -383,9 +366,9 @@ static void start_helper(struct job *job)
 	const struct acme *a = job->acme;
 
 	errno = ENOMEM;
-	job->helper = job->request
-			      ? acme_helper_start(a->deps.base, a->program, job->request, &hooks)
-			      : NULL;
+	job->helper =
+		job->request ? acme_helper_start(a->deps.base, job->lease->id, job->request, &hooks)
+			     : NULL;
 	if (!job->helper)
 		on_not_started(job, errno);
 }
@@ -421,6 +404,7 @@ static struct job *new_job(struct acme *a, struct entry *e, bool is_order)
 		.is_internal = e->is_internal,
 		.step = "start",
 		.request = e->is_internal ? issue_json(a, e) : request_json(a, e, is_order),
+		.lease = config_lease_use(a->deps.process->config->lease),
 		.cert = e->blob.hash};
 	memcpy(job->name, e->name, sizeof(job->name));
 	return e->job = a->jobs[slot] = job;

@@ -8,9 +8,6 @@
 #include <sodium.h>
 #include <stdbool.h>
 #include <stdlib.h>
-#include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 enum {
 	LINE_MAX_BYTES = 256 << 10,
@@ -21,18 +18,8 @@ enum {
 struct acme_helper {
 	struct acme_helper_hooks hooks;
 	struct child child;
-	int fd; /* a socket to its standard input */
 	bool is_cancelled;
 };
-
-/* A line always fits into the socket's buffer, because the program reads each before it continues. */
-static bool send_line(const struct acme_helper *h, const char *text)
-{
-	size_t n = strlen(text);
-
-	return send(h->fd, text, n, MSG_DONTWAIT | MSG_NOSIGNAL) == (ssize_t)n &&
-	       send(h->fd, "\n", 1, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
-}
 
 static void on_output(void *arg)
 {
@@ -68,28 +55,8 @@ static void on_start_error(void *arg, int error)
 	h->hooks.not_started(h->hooks.arg, error);
 }
 
-/* Returns 0 or an errno. */
-static int start(struct acme_helper *h, const char *program, const json_t *job)
-{
-	char *argv[] = {(char *)(uintptr_t)program, NULL}, *line;
-	int ends[2], error;
-
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-		return errno;
-	h->fd = ends[0];
-	line = json_dumps(job, JSON_COMPACT);
-	error = line ? child_start(&h->child, argv, NULL, ends[1], RUN_MS) : ENOMEM;
-	close(ends[1]);
-	if (!error && !send_line(h, line))
-		acme_helper_cancel(h);
-	if (line)
-		sodium_memzero(line, strlen(line));
-	free(line);
-	return error;
-}
-
-struct acme_helper *acme_helper_start(struct event_base *base, const char *program,
-	const json_t *job, const struct acme_helper_hooks *hooks)
+struct acme_helper *acme_helper_start(struct event_base *base, int lease, const json_t *job,
+	const struct acme_helper_hooks *hooks)
 {
 	struct acme_helper *h = malloc(sizeof(*h));
 	const struct child_options options = {.output_max = LINE_MAX_BYTES,
@@ -101,10 +68,12 @@ struct acme_helper *acme_helper_start(struct event_base *base, const char *progr
 
 	if (!h)
 		return NULL;
-	*h = (struct acme_helper){.hooks = *hooks, .fd = -1};
+	*h = (struct acme_helper){.hooks = *hooks};
 	error = child_init(&h->child, base, &options);
 	if (!error)
-		error = start(h, program, job);
+		error = child_start(&h->child,
+			(struct keeper_request){.kind = KEEPER_RUN_ACME, .number = lease}, job,
+			RUN_MS);
 	if (!error)
 		return h;
 	acme_helper_free(h);
@@ -114,8 +83,7 @@ struct acme_helper *acme_helper_start(struct event_base *base, const char *progr
 
 void acme_helper_confirm(struct acme_helper *h)
 {
-	if (!send_line(h, "{\"ok\":true}"))
-		acme_helper_cancel(h);
+	child_command(&h->child, KEEPER_CONFIRM);
 }
 
 void acme_helper_cancel(struct acme_helper *h)
@@ -123,7 +91,7 @@ void acme_helper_cancel(struct acme_helper *h)
 	if (h->is_cancelled)
 		return;
 	h->is_cancelled = true;
-	shutdown(h->fd, SHUT_WR);
+	child_command(&h->child, KEEPER_END_INPUT);
 	child_set_timeout(&h->child, CLEAN_UP_MS);
 }
 
@@ -132,7 +100,5 @@ void acme_helper_free(struct acme_helper *h)
 	if (!h)
 		return;
 	child_release(&h->child);
-	if (h->fd >= 0)
-		close(h->fd);
 	free(h);
 }

@@ -17,9 +17,10 @@ struct acme_helper_hooks {
 	void *arg;
 };
 
-/* Starts `program` and sends it the job. Returns NULL and sets errno on failure. */
-struct acme_helper *acme_helper_start(struct event_base *base, const char *program,
-	const json_t *job, const struct acme_helper_hooks *hooks);
+/* Starts a job with the settings of a configuration (config/lease.h).
+ * Returns NULL and sets errno on failure. */
+struct acme_helper *acme_helper_start(struct event_base *base, int lease, const json_t *job,
+	const struct acme_helper_hooks *hooks);
 
 /* Confirms an `account` or `challenge` event. */
 void acme_helper_confirm(struct acme_helper *h);

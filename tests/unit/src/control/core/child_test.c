@@ -1,5 +1,6 @@
 #include "config-build.h"
 
+#include "../../keeper/fixture.h"
 #include "control/core/child.h"
 
 #include <criterion/criterion.h>
@@ -67,15 +68,37 @@ static void tear_down(void)
 {
 	child_release(&child);
 	event_base_free(base);
+	fixture_keeper_stop();
 }
 
 TestSuite(child, .init = set_up, .fini = tear_down);
 
-static void start(const char *script, int input)
+static void request(enum keeper_kind kind, const char *command)
 {
-	char *const argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"}, (char *)(uintptr_t)script, NULL};
+	char id[KEEPER_ID_SIZE];
+	const struct keeper_request q = {.kind = kind, .args = {keeper_command_id(command, id)}};
 
-	cr_assert_eq(child_start(&child, argv, NULL, input, LONG_MS), 0);
+	fixture_keeper_start(kind == KEEPER_RUN_TRACK ? NEED_TRACK : NEED_NOTIFY_PROGRAM, command);
+	cr_assert_eq(child_start(&child, q, NULL, LONG_MS), 0);
+}
+
+/* Releases the child, and reads its output to the end. That proves that every writer has died. */
+static void expect_no_writer(void)
+{
+	const struct child_options options = {0};
+	int output = dup(child._pipe[0]);
+	char byte;
+
+	child_release(&child);
+	cr_assert_eq(child_init(&child, base, &options), 0);
+	fcntl(output, F_SETFL, 0);
+	cr_expect_eq(read(output, &byte, 1), 0);
+	close(output);
+}
+
+static void start(const char *script)
+{
+	request(KEEPER_RUN_TRACK, script);
 	while (child.is_starting)
 		event_base_loop(base, EVLOOP_ONCE);
 }
@@ -93,40 +116,34 @@ static void expect_end(const char *how, const char *output)
 
 Test(child, each_run_reports_its_own_status_and_output)
 {
-	start("printf one; echo hidden >&2; exit 3", -1);
+	start("printf on; printf e >&2; exit 3");
 	expect_end("exited with status 3", "one");
-	start("printf two; kill -TERM $$", -1);
+	start("printf two; kill -TERM $$");
 	expect_end("was killed by signal 15", "two");
 	cr_expect_eq(timeouts, 0);
 }
 
 Test(child, only_the_end_of_long_output_is_kept)
 {
-	start("head -c 300000 /dev/zero; printf 0123456789", -1);
+	start("head -c 300000 /dev/zero; printf 0123456789");
 	expect_end("exited with status 0", "23456789");
 }
 
-Test(child, timeout_kills_the_whole_process_group)
+Test(child, timeout_kills_the_whole_process_group, .timeout = 60)
 {
-	int ends[2];
-	char byte;
-
-	/* The grandchild holds the pipe's write end, so end of file proves that it died. */
-	cr_assert_eq(pipe2(ends, O_CLOEXEC), 0);
-	start("exec 3>&0; sleep 600 & printf x >&3; wait", ends[1]);
-	close(ends[1]);
-	cr_assert_eq(read(ends[0], &byte, 1), 1);
+	start("sleep 600 & printf x; wait");
+	while (evbuffer_get_length(child.output) == 0)
+		event_base_loop(base, EVLOOP_ONCE);
 	child_set_timeout(&child, 20);
-	expect_end("was killed by signal 9", "");
+	expect_end("was killed by signal 9", "x");
 	cr_expect(child.timed_out && timeouts > 0);
-	cr_expect_eq(read(ends[0], &byte, 1), 0);
-	close(ends[0]);
+	expect_no_writer();
 }
 
 Test(child, exit_is_noticed_without_a_pidfd)
 {
 	has_no_pidfd = true;
-	start("sleep 0.1; printf late", -1);
+	start("sleep 0.1; printf late");
 	expect_end("exited with status 0", "late");
 	cr_expect_not(child.timed_out);
 }
@@ -134,7 +151,7 @@ Test(child, exit_is_noticed_without_a_pidfd)
 Test(child, other_descriptors_are_not_inherited)
 {
 	cr_assert_eq(dup2(STDERR_FILENO, 99), 99);
-	start("test -e /proc/self/fd/99", -1);
+	start("test -e /proc/self/fd/99");
 	expect_end("exited with status 1", "");
 }
 
@@ -142,7 +159,7 @@ Test(child, stop_ends_the_process_without_a_callback, .timeout = 60)
 {
 	pid_t pid;
 
-	start("exec sleep 600", -1);
+	start("exec sleep 600");
 	pid = child.pid;
 	child_stop(&child);
 	while (kill(pid, 0) == 0) /* until it is reaped */
@@ -153,9 +170,11 @@ Test(child, stop_ends_the_process_without_a_callback, .timeout = 60)
 
 Test(child, missing_program_is_an_error)
 {
-	char *const argv[] = {(char[]){"/nonexistent"}, NULL};
+	const struct child_options options = {.on_start_error = on_start_error};
 
-	cr_assert_eq(child_start(&child, argv, NULL, -1, LONG_MS), 0);
+	child_release(&child);
+	cr_assert_eq(child_init(&child, base, &options), 0);
+	request(KEEPER_RUN_NOTIFY, "/nonexistent");
 	while (child.is_starting)
 		event_base_loop(base, EVLOOP_ONCE);
 	cr_expect_eq(start_error, ENOENT);
@@ -165,7 +184,7 @@ Test(child, missing_program_is_an_error)
 Test(child, excused_run_outlasts_its_timeout)
 {
 	is_excused = true;
-	start("sleep 0.2; printf late", -1);
+	start("sleep 0.2; printf late");
 	child_set_timeout(&child, 20);
 	expect_end("exited with status 0", "late");
 	cr_expect_eq(timeouts, 0);
@@ -173,19 +192,7 @@ Test(child, excused_run_outlasts_its_timeout)
 
 Test(child, stop_during_the_start_kills_the_process, .timeout = 60)
 {
-	char *const argv[] = {(char[]){"/bin/sleep"}, (char[]){"600"}, NULL};
-	const struct child_options options = {.on_exit = on_ended};
-	struct child other;
-	int ends[2];
-	char byte;
-
-	/* The process holds the pipe's write end, so end of file proves that it died. */
-	cr_assert_eq(pipe2(ends, O_CLOEXEC), 0);
-	cr_assert_eq(child_init(&other, base, &options), 0);
-	cr_assert_eq(child_start(&other, argv, NULL, ends[1], LONG_MS), 0);
-	close(ends[1]);
-	child_stop(&other);
-	child_release(&other);
-	cr_expect_eq(read(ends[0], &byte, 1), 0);
-	close(ends[0]);
+	request(KEEPER_RUN_TRACK, "exec sleep 600");
+	child_stop(&child);
+	expect_no_writer();
 }

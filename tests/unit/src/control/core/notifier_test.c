@@ -1,5 +1,6 @@
 #include "control/core/notifier.h"
 
+#include "../../keeper/fixture.h"
 #include "base/mono.h"
 
 #include <criterion/criterion.h>
@@ -36,6 +37,7 @@ static void begin(void)
 	snprintf(program, sizeof(program), "%s/program", dir);
 	snprintf(told, sizeof(told), "%s/told", dir);
 	write_program("");
+	fixture_keeper_start(NEED_NOTIFY_PROGRAM, program);
 	base = event_base_new();
 	notifier = notifier_new(base, program, "lb-01", "aegis");
 	cr_assert(notifier);
@@ -47,6 +49,7 @@ static void end(void)
 
 	notifier_free(notifier);
 	event_base_free(base);
+	fixture_keeper_stop();
 	snprintf(command, sizeof(command), "rm -rf %s", dir);
 	cr_assert_eq(system(command), 0);
 }

@@ -1,6 +1,6 @@
 /* Finds the programs that are installed with the daemon. */
-#ifndef CONTROL_CORE_HELPER_PATH_H
-#define CONTROL_CORE_HELPER_PATH_H
+#ifndef KEEPER_HELPER_PATH_H
+#define KEEPER_HELPER_PATH_H
 
 #include <linux/limits.h>
 

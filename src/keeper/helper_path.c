@@ -1,4 +1,4 @@
-#include "control/core/helper_path.h"
+#include "keeper/helper_path.h"
 
 #include <stdio.h>
 #include <string.h>

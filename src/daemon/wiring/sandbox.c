@@ -1,0 +1,93 @@
+/* Reports what the sandbox denies, and stops the node when its keeper exits. */
+#include "base/escape.h"
+#include "control/core/timer.h"
+#include "control/lifecycle/stop.h"
+#include "daemon/wiring/subsystem.h"
+#include "log/log.h"
+#include "sandbox/call.h"
+#include "sandbox/denials.h"
+
+#include <stdlib.h>
+
+enum { RECENT_MAX = 32, KEPT_MS = 10 * 60 * 1000 };
+
+struct sandbox {
+	struct event *keeper_exit;
+	/* A denial is logged once while it stays here. */
+	struct recent_denial {
+		char text[DENIAL_TEXT_SIZE];
+		struct mono until;
+	} recent[RECENT_MAX], last;
+};
+
+static void note_denial(struct sandbox *b, const struct denial *d)
+{
+	struct recent_denial *slot = NULL;
+	struct mono now = mono_now();
+
+	escape_copy(b->last.text, sizeof(b->last.text), d->text);
+	b->last.until = mono_add_ms(now, KEPT_MS);
+	for (size_t i = 0; i < RECENT_MAX; i++) {
+		if (mono_reached(now, b->recent[i].until))
+			slot = &b->recent[i];
+		else if (text_eq(b->recent[i].text, b->last.text))
+			return;
+	}
+	if (!slot)
+		return;
+	*slot = b->last;
+	log_warning("sandbox", "denied %s", slot->text);
+}
+
+static void collect_denials(struct subsystems *s)
+{
+	struct denial d;
+
+	for (size_t i = 0; i < RECENT_MAX && denials_take(&d); i++)
+		note_denial(s->sandbox, &d);
+}
+
+PROBLEM_KIND(sandbox_denied, PROBLEM_WARNING,
+	"The sandbox has denied a system call or a request in the last 10 minutes.",
+	"Report it, with the log. If a library or a feature needs that access, set `sandbox = "
+	"false`.");
+
+static void report(const struct subsystems *s, struct problems *list)
+{
+	if (!mono_reached(mono_now(), s->sandbox->last.until))
+		problems_add(list, &problem_sandbox_denied, NULL,
+			"the sandbox denied %s; the cause is a bug, a preloaded library or an "
+			"attack, so report it with the log",
+			s->sandbox->last.text);
+}
+
+static void on_keeper_exit(evutil_socket_t fd, short what, void *arg)
+{
+	struct subsystems *s = arg;
+
+	(void)fd;
+	(void)what;
+	s->has_lost_keeper = true;
+	stop_at_once(s->stop, "the keeper process has exited");
+}
+
+static bool open_sandbox(struct subsystems *s)
+{
+	struct sandbox *b = s->sandbox = calloc(1, sizeof(*b));
+
+	if (b)
+		b->keeper_exit = event_new(s->base, keeper_socket(), EV_READ, on_keeper_exit, s);
+	return b && b->keeper_exit && event_add(b->keeper_exit, NULL) == 0;
+}
+
+static void free_sandbox(struct subsystems *s)
+{
+	if (!s->sandbox)
+		return;
+	collect_denials(s);
+	event_free_if(s->sandbox->keeper_exit);
+	free(s->sandbox);
+}
+
+const struct subsystem sandbox_subsystem = {
+	.open = open_sandbox, .tick = collect_denials, .problems = report, .free = free_sandbox};

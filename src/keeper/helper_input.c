@@ -1,0 +1,61 @@
+#include "keeper/helper_input.h"
+
+#include <strings.h>
+
+static json_t *dns_json(const struct config_acme_dns *dns)
+{
+	json_t *resolvers = dns->n_resolvers > 0 ? json_array() : json_null();
+
+	for (size_t i = 0; i < dns->n_resolvers; i++)
+		json_array_append_new(resolvers, json_string(dns->resolvers[i]));
+	return json_pack("{s:s,s:s?,s:s?,s:s?,s:o,s:I,s:I}", "provider",
+		dns->provider == ACME_EXEC ? "exec" : "cloudflare", "token_file", dns->token_file,
+		"api_url", dns->api_url, "program", dns->program, "resolvers", resolvers,
+		"propagation_timeout", (json_int_t)(dns->propagation_timeout_ms + 999) / 1000,
+		"propagation_delay", (json_int_t)(dns->propagation_delay_ms + 999) / 1000);
+}
+
+json_t *helper_input_acme_settings(const struct config_acme *conf)
+{
+	return json_pack("{s:s?,s:s?,s:s?,s:b,s:s,s:s?,s:o,s:o}", "directory", conf->directory,
+		"ca_file", conf->ca, "email", conf->email, "agree_tos", conf->agree_tos,
+		"challenge", config_acme_challenge_name(conf->challenge), "profile", conf->profile,
+		"dns", conf->challenge == ACME_DNS_01 ? dns_json(&conf->dns) : json_null(), "eab",
+		conf->eab.key_id ? json_pack("{s:s,s:s?}", "key_id", conf->eab.key_id,
+					   "hmac_key_file", conf->eab.hmac_key_file)
+				 : json_null());
+}
+
+json_t *helper_input_pick(const json_t *from, const char *const *names)
+{
+	json_t *picked = json_object();
+
+	for (; *names; names++)
+		json_object_set(picked, *names, json_object_get(from, *names));
+	return picked;
+}
+
+json_t *helper_input_acme(struct policy *p, int lease, const json_t *wanted)
+{
+	static const char *const chosen[] = {"version", "job", "names", "key_type", "certificate",
+		"roots", "account_key", "account_url", NULL};
+	json_t *job = helper_input_pick(wanted, chosen);
+
+	if (json_object_update_new(job, policy_acme(p, lease)) == 0)
+		return job;
+	json_decref(job);
+	return NULL;
+}
+
+/* The serving process can reach any HTTP server by itself. libcurl's other schemes include file://. */
+json_t *helper_input_alert(struct policy *p, const json_t *wanted)
+{
+	static const char *const chosen[] = {"url", "body", "bearer", "ca", NULL};
+	const char *url = json_string_value(json_object_get(wanted, "url"));
+	const char *ca = json_string_value(json_object_get(wanted, "ca"));
+
+	if (!url || (strncasecmp(url, "https://", 8) != 0 && strncasecmp(url, "http://", 7) != 0) ||
+		!policy_has(p, NEED_ALERT, ca ? ca : ""))
+		return NULL;
+	return helper_input_pick(wanted, chosen);
+}

@@ -1,0 +1,227 @@
+#include "config-build.h"
+
+#include "keeper/keeper.h"
+
+#include "base/code_lock.h"
+#include "base/system_memory.h"
+#include "base/thread_start.h"
+#include "config/lease.h"
+#include "keeper/helper_path.h"
+#include "keeper/requests.h"
+#include "sandbox/call.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#define NAME "aegislb-keeper"
+
+enum { THREADS_MAX = 8192, IDLE_MAX = 4, EXIT_MS = 1000, POLL_MS = 2 };
+
+/* --- threads --- */
+
+static void *serve(void *arg);
+
+/* Starts a thread, which counts as idle. */
+static bool add_thread(struct keeper *k)
+{
+	pthread_t thread;
+
+	k->n_idle++;
+	if (k->n_threads++ < THREADS_MAX && thread_start(&thread, serve, k) == 0) {
+		pthread_detach(thread);
+		return true;
+	}
+	k->n_threads--;
+	k->n_idle--;
+	return false;
+}
+
+static void refuse_for_now(struct fdpass_message *m)
+{
+	if (m->n_fds > 0)
+		send(m->fds[0], &(int){-ENOBUFS}, sizeof(int), MSG_DONTWAIT | MSG_NOSIGNAL);
+	fdpass_close(m);
+}
+
+/* A request can wait for storage or for a program, so one thread always remains for the next. */
+static void *serve(void *arg)
+{
+	struct keeper *k = arg;
+	struct fdpass_message m;
+	int error;
+
+	while ((error = fdpass_receive(k->socket, &m, -1)) != -EPIPE) {
+		if (error < 0)
+			continue;
+		k->n_awaited++;
+		if (--k->n_idle > 0 || add_thread(k))
+			keeper_serve(k, &m);
+		else
+			refuse_for_now(&m);
+		k->n_awaited--;
+		if (k->n_idle >= IDLE_MAX)
+			break;
+		k->n_idle++;
+	}
+	if (error == -EPIPE) /* an empty message has this result too */
+		shutdown(k->socket, SHUT_RD);
+	k->n_threads--;
+	return NULL;
+}
+
+/* --- the keeper's start --- */
+
+static void close_unless_inherited(int fd, int kept)
+{
+	if (fd > STDERR_FILENO && fd != kept && fcntl(fd, F_GETFD) == FD_CLOEXEC)
+		close(fd);
+}
+
+/* Closes what exec() would close. A copy of a listening socket would keep its port open. */
+static void close_descriptors(int kept)
+{
+	DIR *dir = opendir("/proc/self/fd");
+
+	for (int fd = 0, end = dir ? 0 : getdtablesize(); fd < end; fd++)
+		close_unless_inherited(fd, kept);
+	if (!dir)
+		return;
+	for (const struct dirent *entry; (entry = readdir(dir));) {
+		int fd = (int)strtol(entry->d_name, NULL, 10);
+
+		if (fd != dirfd(dir))
+			close_unless_inherited(fd, kept);
+	}
+	closedir(dir);
+}
+
+/* Copies a NULL-terminated array of strings into one allocation. */
+static char **copy_strings(char *const strings[])
+{
+	size_t n = 0, bytes = 0;
+	char **copy, *to;
+
+	for (; strings[n]; n++)
+		bytes += strlen(strings[n]) + 1;
+	copy = malloc((n + 1) * sizeof(*copy) + bytes);
+	if (!copy)
+		return NULL;
+	to = (char *)(copy + n + 1);
+	for (size_t i = 0; i < n; i++) {
+		copy[i] = to;
+		to = stpcpy(to, strings[i]) + 1;
+	}
+	copy[n] = NULL;
+	return copy;
+}
+
+/* pidof reads the command line, whose strings are adjacent in memory. */
+static void set_name(char *const *argv)
+{
+	size_t size = 0;
+
+	prctl(PR_SET_NAME, NAME, 0, 0, 0);
+	for (size_t i = 0; argv[i]; i++)
+		size += strlen(argv[i]) + 1;
+	if (size > 0)
+		snprintf(memset(argv[0], 0, size), size, "%s", NAME);
+}
+
+static bool init(struct keeper *k, const struct config *c, const char *program, char *const *argv)
+{
+	snprintf(k->file, sizeof(k->file), "%s", c->file);
+	snprintf(k->state_dir, sizeof(k->state_dir), "%s", c->state_dir);
+	snprintf(k->status_socket, sizeof(k->status_socket), "%s", c->status.socket);
+	snprintf(k->program, sizeof(k->program), "%s", program);
+	k->status_mode = c->status.socket_mode;
+	k->has_anycast = c->anycast.n_addresses > 0;
+	helper_path(program, "aegislb-acme", k->acme_program);
+	helper_path(program, "aegislb-alert", k->alert_program);
+	k->argv = copy_strings(argv);
+	policy_init(&k->policy);
+	k->first = policy_add(&k->policy, c);
+	return k->argv && k->first;
+}
+
+static _Noreturn void run(int socket, struct config *c, const char *program, char *const *argv)
+{
+	struct keeper k = {.socket = socket};
+
+	close_descriptors(socket);
+	if (!init(&k, c, program, argv))
+		_exit(EX_OSERR);
+	set_name(argv);
+	code_lock(); /* fork() does not pass on memory locks */
+	if (!add_thread(&k))
+		_exit(EX_OSERR);
+	config_free(c);
+	system_memory_trim();
+	while (poll(&(struct pollfd){.fd = socket, .events = POLLRDHUP}, 1, -1) < 0)
+		continue;
+	/* The last requests kill programs and write log lines. */
+	for (int ms = 0; k.n_awaited > 0 && ms < EXIT_MS; ms += POLL_MS)
+		poll(NULL, 0, POLL_MS);
+	_exit(EXIT_SUCCESS);
+}
+
+/* --- in the serving process --- */
+
+/* The keeper keeps the daemon's signals blocked. systemd and pkill send them to both processes, and a
+ * graceful stop needs the keeper until its end. */
+static pid_t fork_without_signals(void)
+{
+	static const int blocked[] = {SIGHUP, SIGINT, SIGTERM, SIGUSR1, SIGUSR2, SIGPIPE};
+	sigset_t set, before;
+	pid_t pid;
+
+	sigemptyset(&set);
+	for (size_t i = 0; i < sizeof(blocked) / sizeof(blocked[0]); i++)
+		sigaddset(&set, blocked[i]);
+	signal(SIGCHLD, SIG_DFL); /* an inherited SIG_IGN would discard exit statuses */
+	pthread_sigmask(SIG_BLOCK, &set, &before);
+	pid = fork();
+	if (pid != 0)
+		pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return pid < 0 ? -errno : pid;
+}
+
+pid_t keeper_start(struct config *c, const char *program, char *const *argv)
+{
+	int ends[2], error = fdpass_pair(ends);
+	pid_t pid;
+
+	if (error < 0)
+		return error;
+	pid = fork_without_signals();
+	if (pid == 0)
+		run(ends[1], c, program, argv);
+	close(ends[1]);
+	if (pid < 0) {
+		close(ends[0]);
+		return pid;
+	}
+	keeper_set_socket(ends[0]);
+	c->lease = config_lease_new(KEEPER_LEASE_FIRST, span_str(""));
+	if (c->lease)
+		return pid;
+	error = -errno;
+	keeper_stop(pid);
+	return error;
+}
+
+/* The socket stays open, because a thread that is stuck on storage may still use its number. */
+void keeper_stop(pid_t pid)
+{
+	shutdown(keeper_socket(), SHUT_WR);
+	for (int ms = 0; waitpid(pid, NULL, WNOHANG) == 0 && ms < 2 * EXIT_MS; ms += POLL_MS)
+		poll(NULL, 0, POLL_MS);
+}

@@ -1,0 +1,95 @@
+#include "config-build.h"
+
+#include "keeper/requests.h"
+
+#include "base/bug.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+/* Everything that the serving process can ask for. Each comment lists the request's number, its strings
+ * and its descriptors, with a semicolon between these three. */
+static const struct {
+	const char *name;
+	keeper_handler *serve;
+	unsigned min_args, max_args, n_fds;
+} requests[KEEPER_KINDS] = {
+	/* source; none; a revision. Allows what the local file and a signed revision name. */
+	[KEEPER_LEASE] = {"lease", serve_lease, 0, 0, 1},
+	/* none; ID; output */
+	[KEEPER_RUN_TRACK] = {"tracked command", serve_track, 1, 1, 1},
+	/* port; ID, address, server name; none */
+	[KEEPER_RUN_CHECK] = {"health command", serve_check, 3, 3, 0},
+	/* none; ID, the event's variables; none */
+	[KEEPER_RUN_NOTIFY] = {"notify program", serve_notify, 1, KEEPER_ARGS_MAX, 0},
+	/* none; none; an HTTP request, output */
+	[KEEPER_RUN_ALERT] = {"alert", serve_alert, 0, 0, 2},
+	/* lease; none; a job, output */
+	[KEEPER_RUN_ACME] = {"ACME job", serve_acme, 0, 0, 2},
+	/* none; names of unusable alert targets; the handoff socket */
+	[KEEPER_RUN_SUCCESSOR] = {"upgrade", serve_successor, 1, 1, 1},
+};
+
+bool keeper_decode(const struct fdpass_message *m, struct keeper_request *ret)
+{
+	unsigned n_args = 0;
+
+	if (!keeper_request_decode(span_of(m->bytes, m->n_bytes), ret))
+		return false;
+	while (ret->args[n_args])
+		n_args++;
+	if (n_args < requests[ret->kind].min_args || n_args > requests[ret->kind].max_args ||
+		m->n_fds != 1 + requests[ret->kind].n_fds)
+		return false;
+	ret->n_fds = m->n_fds - 1;
+	memcpy(ret->fds, m->fds + 1, ret->n_fds * sizeof(int));
+	return true;
+}
+
+bool keeper_reply(struct keeper_call *call, int result, struct span bytes)
+{
+	char message[FDPASS_BYTES_MAX];
+	int error;
+
+	BUG_ON(bytes.n > sizeof(message) - sizeof(result));
+	memcpy(message, &result, sizeof(result));
+	memcpy(message + sizeof(result), bytes.p, bytes.n);
+	error = fdpass_send(call->socket, message, sizeof(result) + bytes.n, &call->reply_fd,
+		call->reply_fd >= 0);
+	if (call->reply_fd >= 0)
+		close(call->reply_fd);
+	call->reply_fd = -1;
+	return error == 0;
+}
+
+int keeper_read_payload(struct keeper_call *call, size_t max, struct textfile *ret)
+{
+	int fd = call->request.fds[0], error = EINVAL;
+
+	*ret = (struct textfile){0};
+	if (fcntl(fd, F_GET_SEALS) >= 0)
+		error = textfile_read_opened(fd, max, 0, ret);
+	close(fd);
+	call->request.fds[0] = -1;
+	return error;
+}
+
+void keeper_serve(struct keeper *k, struct fdpass_message *m)
+{
+	struct keeper_call call = {
+		.keeper = k, .socket = m->n_fds > 0 ? m->fds[0] : -1, .reply_fd = -1};
+	const struct keeper_request *q = &call.request;
+	char denied[256] = "a malformed request";
+	int result = KEEPER_DENIED;
+
+	if (keeper_decode(m, &call.request)) {
+		result = requests[q->kind].serve(&call);
+		memcpy(m->fds + 1, q->fds, q->n_fds * sizeof(int));
+		snprintf(denied, sizeof(denied), "%s%s%s", requests[q->kind].name,
+			q->args[0] ? " " : "", q->args[0] ? q->args[0] : "");
+	}
+	keeper_reply(&call, result, span_str(result == KEEPER_DENIED ? denied : ""));
+	fdpass_close(m);
+}

@@ -30,6 +30,8 @@ static const struct {
 	[KEEPER_RUN_ACME] = {"ACME job", serve_acme, 0, 0, 2},
 	/* none; names of unusable alert targets; the handoff socket */
 	[KEEPER_RUN_SUCCESSOR] = {"upgrade", serve_successor, 1, 1, 1},
+	/* API version; engine, "events" or "list" or "info" or "inspect", container; none */
+	[KEEPER_DOCKER] = {"Docker", serve_docker, 3, 3, 0},
 };
 
 bool keeper_decode(const struct fdpass_message *m, struct keeper_request *ret)

@@ -37,7 +37,7 @@ struct keeper_call {
 typedef int keeper_handler(struct keeper_call *call);
 
 keeper_handler serve_lease, serve_track, serve_check, serve_notify, serve_alert, serve_acme,
-	serve_successor;
+	serve_successor, serve_docker;
 
 /* Decodes a message, and checks it against the table of requests. Returns false if it is malformed. */
 bool keeper_decode(const struct fdpass_message *m, struct keeper_request *ret);

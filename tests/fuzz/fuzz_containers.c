@@ -2,7 +2,7 @@
 #include "base/bug.h"
 #include "control/routing/discovery/containers.h"
 #include "control/routing/discovery/docker_events.h"
-#include "control/routing/discovery/docker_json.h"
+#include "keeper/docker_json.h"
 
 #include <libconfig.h>
 #include <stdint.h>

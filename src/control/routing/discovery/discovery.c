@@ -10,12 +10,12 @@
 #include "control/routing/discovery/containers_text.h"
 #include "control/routing/discovery/docker.h"
 #include "control/routing/discovery/docker_events.h"
-#include "control/routing/discovery/docker_json.h"
 #include "control/routing/discovery/hints.h"
 #include "control/routing/discovery/host_address.h"
 #include "control/routing/discovery/inspect.h"
 #include "control/routing/discovery/outages.h"
 #include "control/routing/discovery/show.h"
+#include "keeper/docker_json.h"
 #include "log/log.h"
 
 #include <errno.h>
@@ -31,16 +31,7 @@ enum {
 	PAUSE_MS = 1000,    /* after other errors */
 	RESTART_MS = 500,   /* see on_restart_timeout() */
 	REFUSED_MS = 30000, /* after a rejected reload */
-	LIST_MAX = 256 << 20,
-	INFO_MAX = 1 << 20,
 };
-
-/* The filter is encoded JSON: {"event":["start",...]} */
-static const char events_path[] =
-	"/events?filters=%7B%22event%22%3A%5B"
-	"%22start%22%2C%22die%22%2C%22died%22%2C%22kill%22%2C%22stop%22%2C"
-	"%22destroy%22%2C%22remove%22%2C%22pause%22%2C%22unpause%22%2C%22rename%22%2C"
-	"%22health_status%22%2C%22connect%22%2C%22disconnect%22%5D%7D";
 
 /* The input and the result of parsing one container list. */
 struct listing {
@@ -343,20 +334,21 @@ static void on_info_ended(void *arg, const char *why)
 
 static void ask_for_info(struct discovery *d)
 {
-	static const struct docker_hooks hooks = {NULL, on_info_data, on_info_ended};
+	static const struct docker_query query = {
+		"info", {NULL, on_info_data, on_info_ended}, NULL};
 
 	textbuf_clear(&d->info_body);
-	d->info = docker_get(d->deps.base, &d->engine, "/info", INFO_MAX, &hooks, d);
+	d->info = docker_get(d->deps.base, &d->engine, &query, "", d);
 }
 
 static void ask_for_list(struct discovery *d)
 {
-	static const struct docker_hooks hooks = {NULL, on_list_data, on_list_ended};
+	static const struct docker_query query = {
+		"list", {NULL, on_list_data, on_list_ended}, NULL};
 
 	textbuf_clear(&d->list_body);
 	json_array_clear(d->released);
-	d->list =
-		docker_get(d->deps.base, &d->engine, "/containers/json?all=1", LIST_MAX, &hooks, d);
+	d->list = docker_get(d->deps.base, &d->engine, &query, "", d);
 	if (!d->list)
 		disconnect(d, strerror(errno));
 	else if (!d->info && (!d->known || d->stream_lost))
@@ -391,25 +383,33 @@ static void on_events_ended(void *arg, const char *why)
 	d->stream_lost = true;
 }
 
+static void on_events_connected(void *arg, int error)
+{
+	struct discovery *d = arg;
+
+	if (!error && d->stream_lost && !d->live_restore)
+		timer_add_ms(d->restart_timer, RESTART_MS);
+	if (!error)
+		return;
+	d->events = NULL;
+	/* Loading the configuration has already logged a missing socket. */
+	if (error == ENOENT && !d->known && !d->why[0])
+		snprintf(d->why, sizeof(d->why), "%s", strerror(error));
+	disconnect(d, strerror(error));
+	timer_add_ms(d->timer, RECONNECT_MS);
+}
+
 static void ask_for_events(struct discovery *d)
 {
-	static const struct docker_hooks hooks = {on_events_begun, on_events_data, on_events_ended};
-	const char *why;
+	static const struct docker_query query = {
+		"events", {on_events_begun, on_events_data, on_events_ended}, on_events_connected};
 
 	textbuf_clear(&d->parser.line);
 	d->engine = (struct docker_engine){0}; /* the engine may have been upgraded */
 	snprintf(d->engine.socket, sizeof(d->engine.socket), "%s", d->socket);
-	d->events = docker_get(d->deps.base, &d->engine, events_path, DOCKER_ENDLESS, &hooks, d);
-	if (d->events && d->stream_lost && !d->live_restore)
-		timer_add_ms(d->restart_timer, RESTART_MS);
-	if (d->events)
-		return;
-	why = strerror(errno);
-	/* Loading the configuration has already logged a missing socket. */
-	if (errno == ENOENT && !d->known && !d->why[0])
-		snprintf(d->why, sizeof(d->why), "%s", why);
-	disconnect(d, why);
-	timer_add_ms(d->timer, RECONNECT_MS);
+	d->events = docker_get(d->deps.base, &d->engine, &query, "", d);
+	if (!d->events)
+		on_events_connected(d, errno);
 }
 
 static void on_poll(evutil_socket_t fd, short what, void *arg)

@@ -1,40 +1,23 @@
-/* A non-blocking GET request to the Docker Engine's UNIX or TCP socket. It belongs to the thread of its event base.
- *
- * A request that the engine or a socket proxy refuses is repeated with other API versions.
- *
- * began(), which may be NULL, reports a 200 response, and data() delivers its body in pieces. ended() is called
- * once, with a NULL `why` if the response was complete, and the request is then freed. No hook
- * runs before docker_get() returns or after docker_cancel(). Only ended() may start or cancel
- * requests. */
+/* Has the keeper make a request to Docker, without blocking. The request belongs to the thread of its event
+ * base. keeper/docker_http.h describes the hooks. */
 #ifndef CONTROL_ROUTING_DISCOVERY_DOCKER_H
 #define CONTROL_ROUTING_DISCOVERY_DOCKER_H
 
-#include "base/span.h"
+#include "keeper/docker_http.h"
 
-struct event_base;
 struct docker_request;
 
-/* Requests update all members but the first. */
-struct docker_engine {
-	char socket[128];
-	unsigned api_minor; /* paths start with /v1.N; 0: no version is known yet */
-	bool is_podman;
-	bool has_responded, is_denied; /* to the last request; only a socket proxy denies */
+struct docker_query {
+	const char *resource; /* a name in src/keeper/docker.c */
+	struct docker_hooks hooks;
+	/* Optional. Reports the connection, or its errno. After an error, it takes the place of ended(). */
+	void (*connected)(void *arg, int error);
 };
 
-struct docker_hooks {
-	void (*began)(void *arg);
-	void (*data)(void *arg, struct span run);
-	void (*ended)(void *arg, const char *why);
-};
-
-enum { DOCKER_ENDLESS = 0, DOCKER_WAIT_S = 10, DOCKER_PATH_MAX = 400 };
-
-/* Starts a request for the URL-encoded `path`, and borrows `engine` and `hooks`. A body over `max` bytes is
- * an error; DOCKER_ENDLESS means a stream without a size limit or idle timeout. Returns NULL and
- * sets errno on failure. */
+/* Starts a request, and borrows `engine` and `query`. `container` is an ID, or "". Returns NULL and sets
+ * errno on failure. */
 struct docker_request *docker_get(struct event_base *base, struct docker_engine *engine,
-	const char *path, size_t max, const struct docker_hooks *hooks, void *arg);
+	const struct docker_query *query, const char *container, void *arg);
 void docker_cancel(struct docker_request *q); /* NULL is allowed */
 
 #endif

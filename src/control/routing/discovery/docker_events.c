@@ -1,6 +1,6 @@
 #include "control/routing/discovery/docker_events.h"
 
-#include "control/routing/discovery/docker_json.h"
+#include "keeper/docker_json.h"
 
 enum { EVENT_MAX = 1 << 20 };
 

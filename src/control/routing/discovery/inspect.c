@@ -1,14 +1,12 @@
 #include "control/routing/discovery/inspect.h"
 
-#include "control/routing/discovery/docker_json.h"
 #include "control/routing/discovery/names.h"
+#include "keeper/docker_json.h"
 #include "textbuf/textbuf.h"
 
 #include <event2/event.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-enum { RESPONSE_MAX = 4 << 20 };
 
 struct fetch {
 	struct event_base *base;
@@ -33,12 +31,12 @@ static void on_ended(void *arg, const char *why)
 static json_t *fetch(
 	struct fetch *f, struct docker_engine *engine, const char *id, const atomic_bool *cancel)
 {
-	static const struct docker_hooks hooks = {NULL, on_data, on_ended};
-	char path[DOCKER_PATH_MAX];
+	static const struct docker_query query = {"inspect", {NULL, on_data, on_ended}, NULL};
+	char container[256];
 
-	snprintf(path, sizeof(path), "/containers/%.*s/json", (int)strspn(id, NAMES_BYTES), id);
+	snprintf(container, sizeof(container), "%.*s", (int)strspn(id, NAMES_BYTES), id);
 	textbuf_clear(&f->body);
-	f->request = docker_get(f->base, engine, path, RESPONSE_MAX, &hooks, f);
+	f->request = docker_get(f->base, engine, &query, container, f);
 	while (f->request && !*cancel) {
 		event_base_loopexit(f->base, &(struct timeval){0, 100000});
 		event_base_dispatch(f->base);
@@ -47,7 +45,7 @@ static json_t *fetch(
 	return docker_json_parse(f->body.buf, f->body.len);
 }
 
-/* Copies the details to where the list of a recent Docker has them. */
+/* Copies the details to where the list of a recent Docker has them. The keeper passes on no others. */
 static void merge(json_t *container, const json_t *details, bool is_podman)
 {
 	const json_t *network = json_object_get(details, "NetworkSettings");

@@ -1,4 +1,4 @@
-#include "control/routing/discovery/docker_json.h"
+#include "keeper/docker_json.h"
 
 #include "base/span.h"
 

@@ -1,7 +1,7 @@
 /* Parses the JSON of Docker's API. Labels can contain escapes that jansson rejects (NUL, unpaired
  * surrogates); both functions replace them with U+FFFD in the caller's buffer. Any thread. */
-#ifndef CONTROL_ROUTING_DISCOVERY_DOCKER_JSON_H
-#define CONTROL_ROUTING_DISCOVERY_DOCKER_JSON_H
+#ifndef KEEPER_DOCKER_JSON_H
+#define KEEPER_DOCKER_JSON_H
 
 #include <jansson.h>
 

@@ -23,20 +23,31 @@ struct search {
 	const void *arg;
 	uint64_t inode, cgroup; /* of the socket; 0: unknown */
 	unsigned uid;
+	bool is_bound;
 };
 
 static void on_socket(const struct inet_diag_msg *socket, size_t n, void *arg)
 {
 	struct addr bound = {.family = socket->idiag_family, .port = ntohs(socket->id.idiag_sport)};
-	const struct rtattr *a = (const void *)(socket + 1);
-	ssize_t left = (ssize_t)(n - sizeof(*socket));
 	struct search *s = arg;
 
+	(void)n;
 	memcpy(bound.ip, socket->id.idiag_src, bound.family == AF_INET ? 4 : sizeof(bound.ip));
 	if (s->inode || bound.port != s->addr->port || (s->is_own && s->is_own(s->arg, &bound)) ||
 		!(addr_is_any(&bound) || addr_is_any(s->addr) || addr_ip_eq(&bound, s->addr)))
 		return;
 	s->inode = socket->idiag_inode;
+}
+
+static void on_owner(const struct inet_diag_msg *socket, size_t n, void *arg)
+{
+	const struct rtattr *a = (const void *)(socket + 1);
+	ssize_t left = (ssize_t)(n - sizeof(*socket));
+	struct search *s = arg;
+
+	if (socket->idiag_inode != s->inode)
+		return;
+	s->is_bound = true;
 	s->uid = socket->idiag_uid;
 	for (; RTA_OK(a, left); a = RTA_NEXT(a, left))
 		if (a->rta_type == INET_DIAG_CGROUP_ID && RTA_PAYLOAD(a) == sizeof(s->cgroup))
@@ -87,20 +98,43 @@ static void try_each(const char *pattern, void (*name)(const char *, const struc
 	globfree(&paths);
 }
 
+static void each_bound(
+	bool udp, void (*visit)(const struct inet_diag_msg *, size_t, void *), struct search *s)
+{
+	sock_diag_each(
+		udp ? IPPROTO_UDP : IPPROTO_TCP, udp ? UINT32_MAX : 1u << TCP_LISTEN, visit, s);
+}
+
+void port_holder_name(uint64_t inode, bool udp, char ret[PORT_HOLDER_MAX])
+{
+	struct search s = {.inode = inode};
+
+	ret[0] = '\0';
+	each_bound(udp, on_owner, &s);
+	if (!s.is_bound)
+		return;
+	try_each("/proc/[0-9]*/fd", name_process, &s, ret);
+	try_each("/sys/fs/cgroup/*.slice/*.s[ec]*", name_unit, &s, ret);
+	if (!ret[0])
+		snprintf(ret, PORT_HOLDER_MAX, " (held by a process of user id %u)", s.uid);
+}
+
+static port_holder_name_fn *name_holder = port_holder_name;
+
+void port_holder_delegate(port_holder_name_fn *name)
+{
+	name_holder = name;
+}
+
 const char *port_holder_except(const struct addr *addr, bool udp, overlap_is_own *is_own,
 	const void *arg, char buf[PORT_HOLDER_MAX])
 {
 	struct search s = {.addr = addr, .is_own = is_own, .arg = arg};
 
 	buf[0] = '\0';
-	sock_diag_each(udp ? IPPROTO_UDP : IPPROTO_TCP, udp ? UINT32_MAX : 1u << TCP_LISTEN,
-		on_socket, &s);
-	if (!s.inode)
-		return buf;
-	try_each("/proc/[0-9]*/fd", name_process, &s, buf);
-	try_each("/sys/fs/cgroup/*.slice/*.s[ec]*", name_unit, &s, buf);
-	if (!buf[0])
-		snprintf(buf, PORT_HOLDER_MAX, " (held by a process of user id %u)", s.uid);
+	each_bound(udp, on_socket, &s);
+	if (s.inode)
+		name_holder(s.inode, udp, buf);
 	return buf;
 }
 

@@ -14,4 +14,11 @@ const char *port_holder(const struct addr *addr, bool udp, char buf[PORT_HOLDER_
 const char *port_holder_except(const struct addr *addr, bool udp, overlap_is_own *is_own,
 	const void *arg, char buf[PORT_HOLDER_MAX]);
 
+/* Writes that text for the bound socket with this inode. */
+typedef void port_holder_name_fn(uint64_t inode, bool udp, char ret[PORT_HOLDER_MAX]);
+port_holder_name_fn port_holder_name;
+
+/* Replaces that step in a process that may not read /proc. Call it before threads start. */
+void port_holder_delegate(port_holder_name_fn *name);
+
 #endif

@@ -2,6 +2,8 @@
 
 #include "net/stream.h"
 
+#include "net/unix_addr.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -57,12 +59,22 @@ void stream_set_keepalive(int fd, const struct stream_keepalive *k)
 	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){idle > 0}, sizeof(int));
 }
 
+int stream_socket(const struct addr *to)
+{
+	int fd;
+
+	if (to->family == AF_UNIX)
+		return unix_addr_connect(unix_addr_path(to));
+	fd = socket(to->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	return fd < 0 ? -errno : fd;
+}
+
 int stream_open(const struct addr *to, unsigned fd_end)
 {
-	int fd = socket(to->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	int fd = stream_socket(to);
 
 	if (fd < 0)
-		return -errno;
+		return fd;
 	if ((unsigned)fd >= fd_end) {
 		close(fd);
 		return -EMFILE;
@@ -76,7 +88,7 @@ int stream_open(const struct addr *to, unsigned fd_end)
 
 int stream_begin(int fd, const struct source_list *from, uint32_t *turn, const struct addr *to)
 {
-	int err = source_connect(fd, from, turn, to);
+	int err = to->family == AF_UNIX ? 0 : source_connect(fd, from, turn, to);
 
 	if (err == 0)
 		return fd;

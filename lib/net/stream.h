@@ -38,6 +38,9 @@ bool stream_can_accept(int listener);
  */
 int stream_connect(const struct addr *to, unsigned fd_end);
 
+/* Returns a non-blocking socket for `to`, or a negative errno. A UNIX socket is connected already. */
+int stream_socket(const struct addr *to);
+
 /* The two halves of stream_connect(), with a source address chosen by source_connect().
  * stream_begin() returns `fd`, or closes it on failure. */
 int stream_open(const struct addr *to, unsigned fd_end);

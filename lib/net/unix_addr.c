@@ -1,10 +1,14 @@
 #include "net/unix_addr.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #define PREFIX "unix:"
 
@@ -58,4 +62,30 @@ const char *unix_addr_text(const struct addr *a)
 const char *unix_addr_path(const struct addr *a)
 {
 	return unix_addr_text(a) + strlen(PREFIX);
+}
+
+static int (*delegate)(const char *path);
+
+void unix_addr_delegate(int (*connect_for_us)(const char *path))
+{
+	delegate = connect_for_us;
+}
+
+int unix_addr_connect(const char *path)
+{
+	struct sockaddr_un to = {.sun_family = AF_UNIX};
+	int fd, error;
+
+	if (delegate)
+		return delegate(path);
+	if (!path[0] || strlen(path) > UNIX_ADDR_PATH_MAX)
+		return path[0] ? -ENAMETOOLONG : -ENOENT;
+	memcpy(to.sun_path, path, strlen(path) + 1);
+	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (fd >= 0 && connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0)
+		return fd;
+	error = errno;
+	if (fd >= 0)
+		close(fd);
+	return -error;
 }

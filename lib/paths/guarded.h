@@ -30,4 +30,8 @@ bool guarded_is_protected(const char *path, uid_t trusted);
 /* Does the same, but trusts everyone except `user` and its groups. For root, it trusts nobody more. */
 bool guarded_is_protected_from(const char *path, uid_t user);
 
+/* Makes guarded_open() and guarded_read_state() use a plain open(), because another process carries out
+ * that call with these checks. Call it before threads start. */
+void guarded_delegate(void);
+
 #endif

@@ -25,6 +25,7 @@
 #include "config/secrets.h"
 #include "config/sections.h"
 #include "config/shared/fallback.h"
+#include "config/shared/local_keys.h"
 #include "config/shared/missing_files.h"
 #include "config/shared/source.h"
 #include "config/short_forms.h"
@@ -212,11 +213,17 @@ static const struct config_key status_keys[] = {
 
 /* --- top level --- */
 
+/* A reload cannot change the account, and the sandbox denies the files and sockets of NSS. */
+static bool looks_up_accounts(const struct config_reader *r)
+{
+	return !r->running && !r->is_survey;
+}
+
 static void read_user(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const char *name = config_read_text(r, s, 255, "the name of a user");
 
-	if (name && !getpwnam(name))
+	if (name && looks_up_accounts(r) && !getpwnam(name))
 		config_error_why(r, s, "this system has no such user", "the name of a user");
 	else if (name)
 		memcpy(to, &name, sizeof(name));
@@ -226,7 +233,7 @@ static void read_group_name(struct config_reader *r, const config_setting_t *s, 
 {
 	const char *name = config_read_text(r, s, 255, "the name of a group");
 
-	if (name && !getgrnam(name))
+	if (name && looks_up_accounts(r) && !getgrnam(name))
 		config_error_why(r, s, "this system has no such group", "the name of a group");
 	else if (name)
 		memcpy(to, &name, sizeof(name));
@@ -367,6 +374,8 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 		config_find_site_hosts(r, root);
 	if (r->errors->n_errors == 0)
 		config_middleware_add_backends(r, root);
+	if (c->shared)
+		config_shared_find_account(r);
 	c->user_place = place_of(r, parsed, "user");
 	c->socket_place = place_of(r, parsed, "status.socket");
 	if (r->errors->n_errors == 0)

@@ -1,4 +1,4 @@
-#define _GNU_SOURCE /* pthread_setname_np */
+#define _GNU_SOURCE /* pthread_timedjoin_np */
 
 #include "daemon/daemon.h"
 
@@ -6,9 +6,8 @@
 
 #include "base/build.h"
 #include "base/code_lock.h"
-#include "base/thread_start.h"
+#include "base/thread_setup.h"
 #include "config/shared.h"
-#include "control/admin/admin.h"
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
 #include "control/failover/anycast/device.h"
@@ -23,6 +22,7 @@
 #include "data/middleware/registry.h"
 #include "data/worker/worker.h"
 #include "keeper/keeper.h"
+#include "keeper/status_socket.h"
 #include "log/log.h"
 #include "paths/paths.h"
 #include "runtime/access_record.h"
@@ -192,22 +192,19 @@ static bool make_counters(struct daemon *d)
 static int start_worker(struct daemon_worker *w, size_t i)
 {
 	char name[32];
-	int err = thread_start(&w->thread, worker_run, w->worker);
+	int err;
 
-	w->running = err == 0;
 	snprintf(name, sizeof(name), "worker %zu", i);
-	if (w->running)
-		pthread_setname_np(w->thread, name);
+	err = thread_start_named(&w->thread, name, worker_run, w->worker);
+	w->running = err == 0;
 	return err;
 }
 
 static int start_verifier(struct daemon *d)
 {
-	int err = thread_start(&d->verifier_thread, verifier_run, d->verifier);
+	int err = thread_start_named(&d->verifier_thread, "verifier", verifier_run, d->verifier);
 
 	d->verifying = err == 0;
-	if (d->verifying)
-		pthread_setname_np(d->verifier_thread, "verifier");
 	return err;
 }
 
@@ -345,7 +342,8 @@ static void open_mirror(struct daemon *d)
 {
 	d->load->mirror = mirror_host_open(
 		d->config, is_upgrade(d) ? d->sockets.inherit : NULL, d->why_no_mirror);
-	if (!d->load->mirror && !is_upgrade(d) && !admin_is_served(d->config->status.socket))
+	if (!d->load->mirror && !is_upgrade(d) &&
+		!status_socket_is_served(d->config->status.socket))
 		mirror_host_detach(mirror_host_handle(d->config));
 }
 

@@ -15,7 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 enum {
@@ -202,15 +201,11 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
 /* Returns -1 and sets errno on failure. A UNIX socket connects or fails immediately. */
 static int open_socket(const char *path)
 {
-	struct sockaddr_un to = {.sun_family = AF_UNIX};
-	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), error;
+	int fd = unix_addr_connect(path);
 
-	snprintf(to.sun_path, sizeof(to.sun_path), "%.*s", UNIX_ADDR_PATH_MAX, path);
-	if (fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0)
+	if (fd >= 0)
 		return fd;
-	error = errno;
-	close(fd);
-	errno = error;
+	errno = -fd;
 	return -1;
 }
 

@@ -32,6 +32,24 @@ static const struct {
 	[KEEPER_RUN_SUCCESSOR] = {"upgrade", serve_successor, 1, 1, 1},
 	/* API version; engine, "events" or "list" or "info" or "inspect", container; none */
 	[KEEPER_DOCKER] = {"Docker", serve_docker, 3, 3, 0},
+	/* flags; path; none. The four kinds for files follow the rules of file_access.c. */
+	[KEEPER_OPEN] = {"open", serve_open, 1, 1, 0},
+	/* AT_REMOVEDIR or 0; path; none */
+	[KEEPER_REMOVE] = {"remove", serve_remove, 1, 1, 0},
+	/* none; two state files; none */
+	[KEEPER_RENAME] = {"rename", serve_rename, 2, 2, 0},
+	[KEEPER_LINK] = {"link", serve_link, 2, 2, 0},
+	/* none; the UNIX socket of a server or of Redis; none */
+	[KEEPER_CONNECT] = {"connect", serve_connect, 1, 1, 0},
+	/* No arguments. Messages on the call go to /dev/log. */
+	[KEEPER_SYSLOG] = {"syslog", serve_syslog, 0, 0, 0},
+	/* 1 for UDP; the inode of a bound socket; none. Names its process, for an error message. */
+	[KEEPER_PORT_HOLDER] = {"port holder", serve_port_holder, 1, 1, 0},
+	/* No arguments. They create the status socket, and test whether a process listens there. */
+	[KEEPER_STATUS_LISTEN] = {"status socket", serve_status_listen, 0, 0, 0},
+	[KEEPER_STATUS_TEST] = {"status test", serve_status_test, 0, 0, 0},
+	/* none; the reason; none. Saves it beside the status socket. */
+	[KEEPER_START_FAILURE] = {"start failure", serve_start_failure, 1, 1, 0},
 };
 
 bool keeper_decode(const struct fdpass_message *m, struct keeper_request *ret)

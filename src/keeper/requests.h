@@ -37,7 +37,9 @@ struct keeper_call {
 typedef int keeper_handler(struct keeper_call *call);
 
 keeper_handler serve_lease, serve_track, serve_check, serve_notify, serve_alert, serve_acme,
-	serve_successor, serve_docker;
+	serve_successor, serve_docker, serve_open, serve_remove, serve_rename, serve_link,
+	serve_connect, serve_syslog, serve_port_holder, serve_status_listen, serve_status_test,
+	serve_start_failure;
 
 /* Decodes a message, and checks it against the table of requests. Returns false if it is malformed. */
 bool keeper_decode(const struct fdpass_message *m, struct keeper_request *ret);
@@ -50,5 +52,12 @@ bool keeper_reply(struct keeper_call *call, int result, struct span bytes);
 
 /* Reads and closes the memory file that is the request's first descriptor. Returns 0 or an errno. */
 int keeper_read_payload(struct keeper_call *call, size_t max, struct textfile *ret);
+
+/* Makes the reply pass on `fd`, which may be a negative errno instead. Returns the reply's result. */
+static inline int keeper_pass(struct keeper_call *call, int fd)
+{
+	call->reply_fd = fd;
+	return fd < 0 ? fd : 0;
+}
 
 #endif

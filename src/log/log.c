@@ -76,6 +76,13 @@ int log_open(const struct config_log *conf, const char **ret_what)
 	return 0;
 }
 
+int log_use_keeper(void)
+{
+	int err = log_sink_use_keeper(&sinks.event.sink);
+
+	return err ? err : log_sink_use_keeper(&sinks.access.sink);
+}
+
 int log_start(void)
 {
 	int err = log_target_start(&sinks.event, false);

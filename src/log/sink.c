@@ -2,6 +2,8 @@
 #include "log/sink.h"
 
 #include "paths/guarded.h"
+#include "sandbox/broker.h"
+#include "sandbox/call.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -48,11 +50,26 @@ static bool ends_torn(const char *path, int fd)
 /* Opens the syslog socket with the largest allowed send buffer, because lines come in bursts. */
 static int open_syslog(void)
 {
-	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0), bytes = 8 << 20;
+	int fd, bytes = 8 << 20;
 
+	if (broker_is_on()) {
+		fd = keeper_send(&(struct keeper_request){.kind = KEEPER_SYSLOG});
+		errno = -fd;
+	} else {
+		fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	}
 	if (fd >= 0)
 		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
 	return fd;
+}
+
+int log_sink_use_keeper(struct log_sink *s)
+{
+	if (s->kind != LOG_SINK_SYSLOG)
+		return 0;
+	close(s->fd);
+	s->fd = open_syslog();
+	return s->fd < 0 ? errno : 0;
 }
 
 bool log_sink_is_journal(int fd)
@@ -181,9 +198,10 @@ static ssize_t write_once(int fd, const char *p, size_t n)
 
 /*
  * Sends a line in the format of syslog(3), which itself would block. The socket is unconnected, so
- * a restarted syslog daemon is found again.
+ * a restarted syslog daemon is found again. The keeper's socket ignores the address, and reports a change
+ * between success and failure one line late.
  */
-static ssize_t send_once(const struct log_sink *s, const char *line, size_t n)
+static ssize_t send_once(struct log_sink *s, const char *line, size_t n)
 {
 	static const struct sockaddr_un to = {.sun_family = AF_UNIX, .sun_path = "/dev/log"};
 	time_t now = time(NULL);
@@ -202,9 +220,12 @@ static ssize_t send_once(const struct log_sink *s, const char *line, size_t n)
 	strftime(when, sizeof(when), "%b %e %T", &tm);
 	parts[0].iov_len = (size_t)snprintf(head, sizeof(head),
 		"<%d>%s aegislb[%d]: ", LOG_DAEMON | s->priority, when, (int)getpid());
-	if (sendmsg(s->fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0)
-		return (ssize_t)n;
-	return errno == EAGAIN || errno == EINTR ? 0 : -1;
+	if (sendmsg(s->fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
+		return errno == EAGAIN || errno == EINTR ? 0 : -1;
+	while (broker_is_on() && recv(s->fd, &s->keeper_result, sizeof(int), MSG_DONTWAIT) > 0)
+		continue;
+	errno = -s->keeper_result;
+	return s->keeper_result < 0 ? -1 : (ssize_t)n;
 }
 
 /* Writes once and returns the bytes written. If that is 0, s->error has the reason. */

@@ -12,13 +12,14 @@ enum log_sink_kind { LOG_SINK_OFF, LOG_SINK_FD, LOG_SINK_SYSLOG };
 struct log_sink {
 	enum log_sink_kind kind;
 	int fd;
-	char *path;	  /* NULL: not a file; owned */
-	int priority;	  /* syslog priority of the next lines */
-	int error;	  /* errno of the last drop; 0 if the reader was too slow */
-	int reopen_error; /* errno of the last reopening, or 0 */
-	bool torn;	  /* the last line was written only in part */
-	bool is_file;	  /* it has a path, or stderr is a regular file */
-	bool journal;	  /* journald reads it and understands a <priority> prefix */
+	char *path;	   /* NULL: not a file; owned */
+	int priority;	   /* syslog priority of the next lines */
+	int keeper_result; /* of its last delivery to syslog: 0 or a negative errno */
+	int error;	   /* errno of the last drop; 0 if the reader was too slow */
+	int reopen_error;  /* errno of the last reopening, or 0 */
+	bool torn;	   /* the last line was written only in part */
+	bool is_file;	   /* it has a path, or stderr is a regular file */
+	bool journal;	   /* journald reads it and understands a <priority> prefix */
 };
 
 /* Opens "off", "syslog", "stderr" or a path. Returns 0 or an errno. */
@@ -45,5 +46,8 @@ bool log_sink_is_replaced(const struct log_sink *s);
 size_t log_sink_write(struct log_sink *s, const char *lines, size_t n);
 
 size_t log_count_lines(const char *p, size_t n);
+
+/* Replaces a syslog socket from before broker_turn_on(). Returns 0 or an errno. */
+int log_sink_use_keeper(struct log_sink *s);
 
 #endif

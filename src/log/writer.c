@@ -1,14 +1,14 @@
-#define _GNU_SOURCE /* pthread_setname_np, pthread_timedjoin_np */
+#define _GNU_SOURCE /* pthread_timedjoin_np */
 #include "log/writer.h"
 
 #include "base/list.h"
-#include "base/thread_start.h"
+#include "base/thread_setup.h"
+#include "sandbox/call.h"
 
 #include <errno.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 /* Lines, or a request if `size` is 0. */
@@ -38,19 +38,12 @@ struct log_writer {
 
 /* --- the thread --- */
 
-/* Gives this thread a descriptor table of its own, with only the standard streams and `fd`. A child
- * process then gets no copy of the log file. On NFS and FUSE, closing that copy waits for the server,
- * and the child would hold its copies of the clients' sockets meanwhile. Needs Linux 5.9. */
+/* Keeps the log file out of the other threads' descriptor table. On NFS and FUSE, closing it waits for the
+ * server, and a killed process would hold its sockets meanwhile. */
 static bool unshare_descriptors(int fd)
 {
-#if defined(SYS_close_range) && !defined(__SANITIZE_THREAD__) /* TSan assumes a single table */
-	enum { FIRST = STDERR_FILENO + 1, UNSHARE = 2 /* CLOSE_RANGE_UNSHARE */ };
-
-	if (syscall(SYS_close_range, fd < FIRST ? FIRST : fd + 1, ~0U, UNSHARE) < 0)
-		return false;
-	if (fd > FIRST)
-		syscall(SYS_close_range, FIRST, fd - 1, 0);
-	return true;
+#ifndef __SANITIZE_THREAD__ /* TSan assumes a single table */
+	return thread_unshare_descriptors(fd, keeper_socket());
 #else
 	(void)fd;
 	return false;
@@ -161,14 +154,13 @@ struct log_writer *log_writer_new(const struct log_sink *sink, const char *name,
 	pthread_mutex_init(&w->lock, NULL);
 	pthread_cond_init(&w->changed, NULL);
 	if (w->sink.path || !sink->path)
-		error = thread_start(&w->thread, run, w);
+		error = thread_start_named(&w->thread, name, run, w);
 	if (error) {
 		free(w->sink.path);
 		log_writer_free(w);
 		errno = error;
 		return NULL;
 	}
-	pthread_setname_np(w->thread, name);
 	if (sink->path && sink->fd >= 0)
 		hand_over(w, sink->fd);
 	return w;

@@ -22,17 +22,28 @@ struct level {
 };
 
 /* Without `user` the daemon keeps its account, and without `group` it takes that of its user. */
-static bool is_default_account(const struct config *c, const char *key, const char *name)
+void config_shared_find_account(struct config_reader *r)
 {
-	const struct passwd *user = c->user ? getpwnam(c->user) : getpwuid(geteuid());
+	struct config *c = r->config;
+	const struct passwd *user;
 	const struct group *group;
 
-	if (!user || !name)
-		return false;
-	if (text_eq(key, "user"))
-		return text_eq(user->pw_name, name);
-	group = text_eq(key, "group") && !c->group ? getgrnam(name) : NULL;
-	return group && group->gr_gid == user->pw_gid;
+	if (r->running && r->running->shared) {
+		c->account_user = arena_strdup(r->arena, r->running->account_user);
+		c->account_group = arena_strdup(r->arena, r->running->account_group);
+	} else if (!r->running) {
+		user = c->user ? getpwnam(c->user) : getpwuid(geteuid());
+		group = user && !c->group ? getgrgid(user->pw_gid) : NULL;
+		c->account_user = arena_strdup(r->arena, user ? user->pw_name : "");
+		c->account_group = arena_strdup(r->arena, group ? group->gr_name : "");
+	}
+}
+
+static bool is_default_account(const struct config *c, const char *key, const char *name)
+{
+	return name && name[0] &&
+	       ((text_eq(key, "user") && text_eq(name, c->account_user)) ||
+		       (text_eq(key, "group") && text_eq(name, c->account_group)));
 }
 
 /* Compares a setting with the value in effect, which may be a default. */

@@ -9,4 +9,7 @@
  * that differs from the node's own is an error if `is_new`, and else a warning. Returns false after an error. */
 bool config_shared_drop_local_keys(struct config_reader *r, config_setting_t *root, bool is_new);
 
+/* Sets account_user and account_group of r->config. A reload copies them, because it cannot use NSS. */
+void config_shared_find_account(struct config_reader *r);
+
 #endif

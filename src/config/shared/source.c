@@ -88,7 +88,7 @@ static const char *default_user(struct config_reader *r, const config_t *parsed)
 
 	if (r->running)
 		return r->running->user ? arena_strdup(r->arena, r->running->user) : NULL;
-	user = slash ? getpwnam(SERVICE_USER) : NULL;
+	user = slash && !r->is_survey ? getpwnam(SERVICE_USER) : NULL;
 	if (!user ||
 		stat(arena_printf(r->scratch, "%.*s/cluster.key", (int)(slash - file), file), &key))
 		return NULL;

@@ -22,7 +22,4 @@ void admin_hand_over(struct admin *a, sockets_is_taken *is_taken, const void *ta
 /* Closes all clients, and removes the socket file if this process still owns it. Accepts NULL. */
 void admin_free(struct admin *a);
 
-/* Returns whether any process listens on `path`. */
-bool admin_is_served(const char *path);
-
 #endif

@@ -67,15 +67,15 @@ int connector_open(
 		spare = spares_take(&connector->spares, *ret_class);
 	}
 	fd = spare >= 0 ? spare : stream_open(&to->addr, connector->loop->fd_end);
+	/* A UNIX socket with a full backlog fails at once, and no event follows. */
 	if (fd < 0)
-		return fd;
+		return fd == -EAGAIN ? -EBUSY : fd;
 	if (to->keepalive && to->addr.family != AF_UNIX)
 		stream_set_keepalive(fd, to->keepalive);
 	fd = to->mss ? begin_for_mirror(connector, fd, spare >= 0, to)
 		     : stream_begin(fd, &to->source, &connector->source_turn, &to->addr);
 	if (fd < 0 && spare >= 0)
 		poller_drop(connector->loop->poller, spare);
-	/* A UNIX socket with a full backlog fails at once, and no event follows. */
 	return fd == -EAGAIN ? -EBUSY : fd;
 }
 

@@ -1,7 +1,9 @@
 /* Finds out for `diagnose` whether the configuration file has changed, on a thread. */
 #include "control/admin/diagnose/internal.h"
 
+#include "config/lease.h"
 #include "config/reader/errors.h"
+#include "config/reader/needs.h"
 #include "config/reader/text.h"
 #include "control/core/process.h"
 #include "control/core/storage/storage.h"
@@ -27,16 +29,25 @@ struct file_comparison {
 static void compare(void *arg)
 {
 	struct file_comparison *f = arg;
-	struct config_errors errors = {0};
+	struct config_needs needs = {0};
+	struct config_errors errors = {.needs = &needs};
+	struct config_lease *lease;
 	struct config_report report = {0};
 	struct config_text *now;
 	struct stat st;
 
 	if (stat(f->path, &st) < 0 || !S_ISREG(st.st_mode))
 		return;
+	/* An edited file may have new includes and variables. */
+	lease = config_lease_new(KEEPER_LEASE_FROM_FILE, span_str(""));
+	if (!lease)
+		return;
+	needs.variables = lease->variables;
 	now = config_text_read(f->path, &errors);
 	f->differs = now && strcmp(config_text_source(now), f->loaded) != 0;
 	config_text_free(now);
+	config_lease_drop(lease);
+	textbuf_release(&needs.list);
 	config_errors_report(&errors, &report);
 	config_report_release(&report);
 }

@@ -187,11 +187,11 @@ static void hide_from_server(int fd)
 /* Starts connecting. Returns 0 or an errno. */
 static int begin(struct probe *p)
 {
-	int on = 1;
+	int fd = stream_socket(&p->addr), on = 1;
 
-	p->fd = socket(p->addr.family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (p->fd < 0)
-		return errno;
+	if (fd < 0)
+		return -fd;
+	p->fd = fd;
 	/* Without this, the ClientHello would wait for the ACK of the PROXY header. */
 	setsockopt(p->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 	p->is_bare = probe_plan_is_bare(p->plan, &p->target, &p->addr);
@@ -201,6 +201,8 @@ static int begin(struct probe *p)
 	p->buf = malloc(p->room);
 	if (!p->buf)
 		return ENOMEM;
+	if (p->addr.family == AF_UNIX)
+		return 0;
 	return -source_connect(p->fd, &p->plan->source, &p->source_turn, &p->addr);
 }
 

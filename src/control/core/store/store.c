@@ -1,9 +1,8 @@
-#define _GNU_SOURCE /* pthread_setname_np */
-
 #include "control/core/store/store.h"
 
 #include "base/array.h"
 #include "base/bug.h"
+#include "base/thread_setup.h"
 #include "base/thread_start.h"
 #include "log/log.h"
 #include "mailbox/mailbox.h"
@@ -465,10 +464,7 @@ void store_cancel(struct store_waiter *waiter)
 
 static bool start_thread(struct store *s)
 {
-	if (thread_start(&s->thread, write_files, s) != 0)
-		return false;
-	pthread_setname_np(s->thread, "store");
-	return true;
+	return thread_start_named(&s->thread, "store", write_files, s) == 0;
 }
 
 struct store *store_new(struct event_base *base, const char *dir)

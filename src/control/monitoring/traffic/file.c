@@ -27,6 +27,12 @@ static bool fail(struct traffic_update *u, int error)
 	return false;
 }
 
+static const char *path_of(const struct traffic_update *u, const char *suffix, char buf[PATH_MAX])
+{
+	snprintf(buf, PATH_MAX, "%s/" TRAFFIC_FILE "%s", u->dir, suffix);
+	return buf;
+}
+
 static struct stat stat_file(int dir)
 {
 	struct stat st;
@@ -53,17 +59,16 @@ static bool lock(struct traffic_update *u, int dir)
 
 /* With a link, the file keeps its name until it is replaced, so that a second crash or a full disk
  * loses nothing. */
-static void keep_copy(int dir)
+static void keep_copy(const char *path, const char *bad, int dir)
 {
-	unlinkat(dir, TRAFFIC_FILE ".bad", 0);
-	if (linkat(dir, TRAFFIC_FILE, dir, TRAFFIC_FILE ".bad", 0) == 0 ||
-		renameat(dir, TRAFFIC_FILE, dir, TRAFFIC_FILE ".bad") == 0)
+	unlink(bad);
+	if (link(path, bad) == 0 || rename(path, bad) == 0)
 		fsync(dir);
 }
 
 static bool parse(struct traffic_update *u, int dir, struct span text)
 {
-	char why[TRAFFIC_WHY_SIZE];
+	char why[TRAFFIC_WHY_SIZE], path[PATH_MAX], bad[PATH_MAX];
 	enum traffic_parse result = traffic_file_parse(text, &u->totals, why);
 
 	if (result == TRAFFIC_PARSED)
@@ -71,7 +76,7 @@ static bool parse(struct traffic_update *u, int dir, struct span text)
 	if (result == TRAFFIC_DAMAGED && u->backup.n == 0)
 		result = traffic_padding_recover(text, &u->totals);
 	if (result == TRAFFIC_PARSED) {
-		keep_copy(dir);
+		keep_copy(path_of(u, "", path), path_of(u, ".bad", bad), dir);
 		memcpy(u->damage, why, sizeof(why));
 		u->recovered = true;
 		return true;
@@ -80,7 +85,7 @@ static bool parse(struct traffic_update *u, int dir, struct span text)
 		memcpy(u->error, why, sizeof(why));
 		return false;
 	}
-	if (renameat(dir, TRAFFIC_FILE, dir, TRAFFIC_FILE ".bad") < 0)
+	if (rename(path_of(u, "", path), path_of(u, ".bad", bad)) < 0)
 		return fail(u, errno);
 	memcpy(u->damage, why, sizeof(why));
 	/* As unsaved bytes, the backup survives a failure to write the new file. */
@@ -99,8 +104,9 @@ static bool write_patch(int fd, const struct traffic_patch *p)
 
 /* Returns false if the file must be replaced instead. A second link may be a backup, which must not
  * change. */
-static bool patch(const struct traffic_update *u, int dir, const struct textfile *file)
+static bool patch(const struct traffic_update *u, const struct textfile *file)
 {
+	char path[PATH_MAX];
 	struct traffic_patch p;
 	struct stat now;
 	bool ok;
@@ -108,7 +114,7 @@ static bool patch(const struct traffic_update *u, int dir, const struct textfile
 
 	if (!traffic_padding_patch(span_of(file->text, file->size), &u->unsaved, &p))
 		return false;
-	fd = openat(dir, TRAFFIC_FILE, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	fd = open(path_of(u, "", path), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	ok = fd >= 0 && fstat(fd, &now) == 0 && now.st_nlink == 1 && is_same(&now, &file->stat);
 	if (ok && !write_patch(fd, &p)) {
 		ok = false;
@@ -163,7 +169,7 @@ static bool save(struct traffic_update *u, int dir, const struct textfile *file)
 	if (u->unsaved.n == 0 && !u->recovered)
 		return true;
 	traffic_totals_merge(&u->totals, &u->unsaved);
-	if (!(can_patch && patch(u, dir, file)) && !replace(u, dir))
+	if (!(can_patch && patch(u, file)) && !replace(u, dir))
 		return false;
 	traffic_totals_release(&u->unsaved);
 	return true;
@@ -176,8 +182,7 @@ static bool load_and_save(struct traffic_update *u, int dir)
 	int error;
 	bool ok;
 
-	snprintf(path, sizeof(path), "%s/" TRAFFIC_FILE, u->dir);
-	error = textfile_read(path, FILE_BYTES_MAX, 0, &file);
+	error = textfile_read(path_of(u, "", path), FILE_BYTES_MAX, 0, &file);
 	if (error && error != ENOENT)
 		return fail(u, error);
 	ok = (error || parse(u, dir, span_of(file.text, file.size))) && save(u, dir, &file);
@@ -208,7 +213,7 @@ void traffic_file_update(struct traffic_update *u)
 			traffic_totals_release(&u->backup);
 			traffic_totals_merge(&u->backup, &u->totals);
 		}
-		flock(dir, LOCK_UN); /* a forked child may share the descriptor */
+		flock(dir, LOCK_UN); /* the keeper may still share the descriptor */
 	}
 	close(dir);
 }

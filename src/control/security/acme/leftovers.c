@@ -25,16 +25,19 @@ static const char *next_file(DIR *dir)
 	return NULL;
 }
 
-static int delete_files(DIR *dir)
+static int delete_files(DIR *dir, const char *folder)
 {
+	char path[PATH_MAX + NAME_MAX + 1];
 	int count = 0, error = 0;
 	const char *name;
 
-	while ((name = next_file(dir)))
-		if (unlinkat(dirfd(dir), name, 0) == 0)
+	while ((name = next_file(dir))) {
+		snprintf(path, sizeof(path), "%s/%s", folder, name);
+		if (unlink(path) == 0)
 			count++;
 		else
 			error = errno;
+	}
 	fsync(dirfd(dir));
 	rewinddir(dir);
 	return error ? -error : count;
@@ -48,7 +51,7 @@ static void scan(void *arg)
 
 	l->result = dir || errno == ENOENT ? 0 : -errno;
 	if (dir && l->deletes)
-		l->result = delete_files(dir);
+		l->result = delete_files(dir, l->dir);
 	l->were_found = dir && next_file(dir);
 	if (dir)
 		closedir(dir);

@@ -1,0 +1,47 @@
+#include "sandbox/broker.h"
+
+#include "net/port_holder.h"
+#include "net/unix_addr.h"
+#include "paths/guarded.h"
+#include "sandbox/call.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+static bool is_on;
+
+static int connect_unix(const char *path)
+{
+	return keeper_ask(&(struct keeper_request){.kind = KEEPER_CONNECT, .args = {path}},
+		KEEPER_TIMEOUT_MS);
+}
+
+static void name_port_holder(uint64_t inode, bool udp, char ret[PORT_HOLDER_MAX])
+{
+	struct keeper_reply reply;
+	char number[24];
+	int call;
+
+	snprintf(number, sizeof(number), "%" PRIu64, inode);
+	call = keeper_send(&(struct keeper_request){
+		.kind = KEEPER_PORT_HOLDER, .number = udp, .args = {number}});
+	if (call < 0)
+		return;
+	keeper_receive(call, &reply, KEEPER_TIMEOUT_MS);
+	snprintf(ret, PORT_HOLDER_MAX, "%s", (const char *)reply.bytes.p);
+	close(call);
+}
+
+void broker_turn_on(void)
+{
+	is_on = true;
+	unix_addr_delegate(connect_unix);
+	port_holder_delegate(name_port_holder);
+	guarded_delegate();
+}
+
+bool broker_is_on(void)
+{
+	return is_on;
+}

@@ -68,7 +68,8 @@ install_packages() {
 		create toolchain $toolchain && create libraries --no-deps $libraries &&
 		create older --no-deps $older_libraries &&
 		borrow libconfig libconfig.h libconfig.so && borrow libcap-ng cap-ng.h libcap-ng.so &&
-		borrow libmnl libmnl libmnl.so
+		borrow libmnl libmnl libmnl.so && borrow libseccomp seccomp.h libseccomp.so &&
+		borrow libseccomp seccomp-syscalls.h libseccomp.so
 }
 
 # The libraries' own dependencies are not installed, so the linker must not resolve their symbols.
@@ -87,7 +88,7 @@ configure() {
 		"$top/configure" --enable-werror --disable-http3 CC="$work/toolchain/bin/x86_64-conda-linux-gnu-gcc" \
 			CFLAGS='-O0 -pipe' CPPFLAGS="$cppflags" LDFLAGS="$ldflags" \
 			PKG_CONFIG_PATH="$work/libraries/lib/pkgconfig:$work/older/lib/pkgconfig" \
-			PCRE2_CFLAGS=' ' PCRE2_LIBS=-lpcre2-8 CURL_CFLAGS=' ' CURL_LIBS=-lcurl \
+			PCRE2_CFLAGS=' ' PCRE2_LIBS=-lpcre2-8 CURL_CFLAGS=' ' CURL_LIBS=-lcurl SECCOMP_CFLAGS=' ' SECCOMP_LIBS=-lseccomp \
 			CONFIG_CFLAGS=' ' CONFIG_LIBS=-lconfig CAPNG_CFLAGS=' ' CAPNG_LIBS=-lcap-ng MNL_CFLAGS=' ' MNL_LIBS=-lmnl
 }
 

@@ -31,6 +31,7 @@
 #include "runtime/snapshot.h"
 #include "runtime/sockets/sockets.h"
 #include "runtime/verify.h"
+#include "sandbox/sandbox.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -81,6 +82,7 @@ struct daemon {
 	size_t n_workers;
 	struct sockets sockets;
 	const struct daemon_call *call;
+	int sandbox_error;
 	pid_t keeper; /* positive once it runs */
 	char why[512], why_no_mirror[MIRROR_WHY_MAX];
 };
@@ -325,6 +327,7 @@ static bool make_control(struct daemon *d)
 		.ports = &d->ports,
 		.anycast_device = &d->anycast_device,
 		.why_no_mirror = d->why_no_mirror,
+		.sandbox_error = d->sandbox_error,
 		.program = d->call->program,
 		.handoff = is_upgrade(d) ? d->call->handoff_channel : NULL};
 	d->control = control_new(&given, d->first);
@@ -365,7 +368,24 @@ static void end_port_gaps(struct port_gaps *gaps)
 		log_error("start", "%s; starting without that port", gaps->all[i].why);
 }
 
-/* Drops root, and starts the keeper. No thread may be running yet. */
+static bool enter_sandbox(struct daemon *d)
+{
+	int err;
+
+	d->sandbox_error = sandbox_enter(notify_connect());
+	if (d->sandbox_error) {
+		log_warning("sandbox",
+			"cannot install the system call filter: %s; serving without it",
+			strerror(d->sandbox_error));
+		return true;
+	}
+	err = log_use_keeper();
+	if (err)
+		snprintf(d->why, sizeof(d->why), "log syslog: %s", strerror(err));
+	return !err;
+}
+
+/* Drops root, starts the keeper and enters the sandbox. No thread may be running yet. */
 static bool confine(struct daemon *d)
 {
 	if (!privilege_drop(d->config, d->load->mirror != NULL, d->why, sizeof(d->why)))
@@ -376,7 +396,35 @@ static bool confine(struct daemon *d)
 			strerror(-d->keeper));
 		return false;
 	}
-	return true;
+	return !d->config->sandbox || enter_sandbox(d);
+}
+
+static bool open_sockets(struct daemon *d)
+{
+	const struct config *c = d->config;
+
+	if (!receive(d))
+		return false;
+	d->sockets.inherit = &d->call->handoff_channel->inherited;
+	/* A failed upgrade costs nothing, because the old process continues. */
+	d->sockets.gaps.accepts_new = c->shared && c->shared->bytes.n > 0 && !is_upgrade(d);
+	open_mirror(d);
+	return sockets_prepare(&d->sockets, d->first, d->why, sizeof(d->why)) &&
+	       cluster_ports_open(c, d->sockets.inherit, &d->ports, d->why, sizeof(d->why)) &&
+	       anycast_device_open(
+		       &c->anycast, d->sockets.inherit, &d->anycast_device, d->why, sizeof(d->why));
+}
+
+/* The old process may be compromised, so a successor confines itself before it reads the handoff. Only one
+ * that leaves root cannot: it must first give the inherited sockets to the new user. */
+static bool open_and_confine(struct daemon *d)
+{
+	if (is_upgrade(d) && privilege_is_dropped(d->config))
+		return confine(d) && open_sockets(d);
+	if (!open_sockets(d))
+		return false;
+	sockets_set_owner(&d->sockets, privilege_next_user(d->config));
+	return confine(d);
 }
 
 static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
@@ -406,19 +454,7 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 	privilege_give_log(c, c->log.access);
 	privilege_give_state(c);
 	prepare_descriptors(c, descriptors);
-	if (!receive(d) || !make_shared(d))
-		return false;
-	d->sockets.inherit = &d->call->handoff_channel->inherited;
-	/* A failed upgrade costs nothing, because the old process continues. */
-	d->sockets.gaps.accepts_new = c->shared && c->shared->bytes.n > 0 && !is_upgrade(d);
-	open_mirror(d);
-	if (!sockets_prepare(&d->sockets, d->first, d->why, sizeof(d->why)) ||
-		!cluster_ports_open(c, d->sockets.inherit, &d->ports, d->why, sizeof(d->why)) ||
-		!anycast_device_open(&c->anycast, d->sockets.inherit, &d->anycast_device, d->why,
-			sizeof(d->why)))
-		return false;
-	sockets_set_owner(&d->sockets, privilege_next_user(c));
-	if (!confine(d))
+	if (!make_shared(d) || !open_and_confine(d))
 		return false;
 	readable_check(c, &(struct readable_visitor){.visit = warn_unreadable});
 	err = log_start();

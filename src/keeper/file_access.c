@@ -3,6 +3,7 @@
 #include "keeper/file_access.h"
 
 #include "config/discovery.h"
+#include "sandbox/sanitizer.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -42,6 +43,11 @@ static const char *const system_files[] = {
 	"/sys/fs/cgroup/*memory.max",
 	"/sys/kernel/mm/transparent_hugepage/*",
 	"/usr/share/zoneinfo/*",
+#ifdef SANDBOX_HAS_SANITIZER /* for the names in a stack trace */
+	"/proc/self/exe",
+	"*/lib/*.so*",
+	"/usr/lib/debug/*",
+#endif
 	NULL,
 };
 

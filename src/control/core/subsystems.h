@@ -20,6 +20,7 @@ struct control_setup {
 	int *anycast_device;		 /* anycast takes ownership and leaves -1 */
 	const char *why_no_mirror;	 /* explains a NULL load->mirror */
 	const char *program;		 /* executed by a hot upgrade */
+	int sandbox_error;		 /* why the filter could not be installed, or 0 */
 	struct handoff_channel *handoff; /* NULL unless this process replaces another */
 };
 

@@ -1,6 +1,7 @@
 #include "control/lifecycle/systemd.h"
 
 #include "base/mono.h"
+#include "sandbox/relay.h"
 
 #include <inttypes.h>
 #include <stdbool.h>
@@ -31,21 +32,33 @@ static bool read_address(struct sockaddr_un *ret, socklen_t *ret_len)
 	return true;
 }
 
-/* Waits briefly for a busy service manager, but never blocks on a stuck one. */
-static void send_state(const char *state, int flags)
+int notify_connect(void)
 {
 	static const struct timeval patience = {0, PATIENCE_MS * 1000};
 	struct sockaddr_un to;
 	socklen_t len;
+	int fd = read_address(&to, &len) ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+
+	if (fd < 0)
+		return -1;
+	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+	if (connect(fd, (struct sockaddr *)&to, len) == 0)
+		return fd;
+	close(fd);
+	return -1;
+}
+
+/* Waits briefly for a busy service manager, but never blocks on a stuck one. */
+static void send_state(const char *state, int flags)
+{
 	int fd;
 
-	if (!read_address(&to, &len))
+	if (relay_send(state, flags & MSG_DONTWAIT ? 0 : PATIENCE_MS))
 		return;
-	fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	fd = notify_connect();
 	if (fd < 0)
 		return;
-	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
-	sendto(fd, state, strlen(state), MSG_NOSIGNAL | flags, (struct sockaddr *)&to, len);
+	send(fd, state, strlen(state), MSG_NOSIGNAL | flags);
 	close(fd);
 }
 

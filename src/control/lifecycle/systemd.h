@@ -28,4 +28,7 @@ void notify_relay(const char *state);
 /* Reports that the control loop and all workers make progress. */
 void notify_watchdog(void);
 
+/* Returns a socket that is connected to the service manager, or -1. */
+int notify_connect(void);
+
 #endif

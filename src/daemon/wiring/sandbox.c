@@ -6,6 +6,7 @@
 #include "log/log.h"
 #include "sandbox/call.h"
 #include "sandbox/denials.h"
+#include "sandbox/filter.h"
 
 #include <stdlib.h>
 
@@ -25,7 +26,10 @@ static void note_denial(struct sandbox *b, const struct denial *d)
 	struct recent_denial *slot = NULL;
 	struct mono now = mono_now();
 
-	escape_copy(b->last.text, sizeof(b->last.text), d->text);
+	if (d->system_call == DENIAL_BY_KEEPER)
+		escape_copy(b->last.text, sizeof(b->last.text), d->text);
+	else
+		filter_describe_call(d->system_call, b->last.text, sizeof(b->last.text));
 	b->last.until = mono_add_ms(now, KEPT_MS);
 	for (size_t i = 0; i < RECENT_MAX; i++) {
 		if (mono_reached(now, b->recent[i].until))
@@ -51,9 +55,18 @@ PROBLEM_KIND(sandbox_denied, PROBLEM_WARNING,
 	"The sandbox has denied a system call or a request in the last 10 minutes.",
 	"Report it, with the log. If a library or a feature needs that access, set `sandbox = "
 	"false`.");
+PROBLEM_KIND(sandbox_unavailable, PROBLEM_NOTICE,
+	"The system call filter cannot be installed, so the node serves without it.",
+	"Allow seccomp filters and `close_range` in the kernel or container, or set `sandbox = "
+	"false`.");
 
 static void report(const struct subsystems *s, struct problems *list)
 {
+	if (s->setup.sandbox_error)
+		problems_add(list, &problem_sandbox_unavailable, NULL,
+			"serves without a sandbox, because the system call filter cannot be "
+			"installed: %s",
+			strerror(s->setup.sandbox_error));
 	if (!mono_reached(mono_now(), s->sandbox->last.until))
 		problems_add(list, &problem_sandbox_denied, NULL,
 			"the sandbox denied %s; the cause is a bug, a preloaded library or an "

@@ -1,0 +1,19 @@
+/* Lets a sanitizer work under the filter, so that the tests run with both. The leak check, for example,
+ * starts a process that traces this one. */
+#ifndef SANDBOX_SANITIZER_H
+#define SANDBOX_SANITIZER_H
+
+#include <linux/filter.h>
+
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define SANDBOX_HAS_SANITIZER
+#elif defined(__has_feature)
+#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
+#define SANDBOX_HAS_SANITIZER
+#endif
+#endif
+
+/* Appends rules that allow every call made by the sanitizer's own code. In other builds, it does nothing. */
+void sanitizer_allow_runtime(struct sock_fprog *program);
+
+#endif

@@ -1,0 +1,132 @@
+#include "config-build.h"
+
+#include "sandbox/trap.h"
+
+#include "sandbox/call.h"
+#include "sandbox/denials.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <ucontext.h>
+
+#if defined(__x86_64__) || defined(__aarch64__)
+
+enum {
+	FROM_FILTER = 1,      /* SYS_SECCOMP */
+	FIRST_NEW_CALL = 424, /* of Linux 5.1. Libraries fall back from such calls after ENOSYS. */
+};
+
+static long argument(const mcontext_t *m, int index)
+{
+#ifdef __x86_64__
+	static const int registers[] = {REG_RDI, REG_RSI, REG_RDX, REG_R10, REG_R8};
+
+	return m->gregs[registers[index]];
+#else
+	return (long)m->regs[index];
+#endif
+}
+
+static void set_result(mcontext_t *m, long result)
+{
+#ifdef __x86_64__
+	m->gregs[REG_RAX] = result;
+#else
+	m->regs[0] = (unsigned long)result;
+#endif
+}
+
+/* The position of each argument, counted from 1. The `at` calls have a directory before each path. */
+static const struct file_call {
+	int call;
+	enum keeper_kind kind;
+	int paths[2], flags;
+	int fixed_flags;
+} file_calls[] = {
+	{SYS_openat, KEEPER_OPEN, {2}, 3, 0},
+	{SYS_unlinkat, KEEPER_REMOVE, {2}, 3, 0},
+	{SYS_renameat, KEEPER_RENAME, {2, 4}, 0, 0},
+	{SYS_linkat, KEEPER_LINK, {2, 4}, 0, 0},
+#ifdef __x86_64__
+	{SYS_open, KEEPER_OPEN, {1}, 2, 0},
+	{SYS_unlink, KEEPER_REMOVE, {1}, 0, 0},
+	{SYS_rmdir, KEEPER_REMOVE, {1}, 0, AT_REMOVEDIR},
+	{SYS_rename, KEEPER_RENAME, {1, 2}, 0, 0},
+	{SYS_link, KEEPER_LINK, {1, 2}, 0, 0},
+#endif
+};
+
+static int deny(int call)
+{
+	denials_add(call, "");
+	return call < FIRST_NEW_CALL ? -EPERM : -ENOSYS;
+}
+
+static int forward(const struct file_call *c, const mcontext_t *m)
+{
+	struct keeper_request q = {.kind = c->kind,
+		.number = c->flags ? (int)argument(m, c->flags - 1) : c->fixed_flags};
+	bool has_directories = c->paths[0] > 1;
+
+	for (int i = 0; i < 2 && c->paths[i]; i++) {
+		q.args[i] = (const char *)argument(m, c->paths[i] - 1);
+		if (!q.args[i])
+			return -EFAULT;
+		if (has_directories && q.args[i][0] != '/' &&
+			(int)argument(m, c->paths[i] - 2) != AT_FDCWD)
+			return deny(c->call);
+	}
+	return keeper_ask(&q, KEEPER_NO_TIMEOUT);
+}
+
+static int emulate(int call, const mcontext_t *m)
+{
+	for (size_t i = 0; i < sizeof(file_calls) / sizeof(file_calls[0]); i++)
+		if (file_calls[i].call == call)
+			return forward(&file_calls[i], m);
+	/* if_nametoindex() opens such a socket only for an ioctl(), which works on any family. */
+	if (call == SYS_socket && (int)argument(m, 0) == AF_UNIX &&
+		(int)argument(m, 1) == (SOCK_DGRAM | SOCK_CLOEXEC)) {
+		int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+		return fd < 0 ? -errno : fd;
+	}
+	return deny(call);
+}
+
+static void on_trap(int number, siginfo_t *info, void *context)
+{
+	mcontext_t *m = &((ucontext_t *)context)->uc_mcontext;
+	int error = errno;
+
+	if (info->si_code == FROM_FILTER) {
+		set_result(m, emulate(info->si_syscall, m));
+	} else {
+		signal(number, SIG_DFL);
+		raise(number);
+	}
+	errno = error;
+}
+
+int trap_install(void)
+{
+	struct sigaction action = {.sa_sigaction = on_trap, .sa_flags = SA_SIGINFO | SA_NODEFER};
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGSYS);
+	return sigaction(SIGSYS, &action, NULL) < 0 ? errno
+						    : pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+}
+
+#else
+
+int trap_install(void)
+{
+	return ENOSYS;
+}
+
+#endif

@@ -17,6 +17,8 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+from process import valgrind_settings, with_descendants
+
 FRONT, APP, WEB, GOSSIP = 18443, 18080, 18500, 18600
 # The case's name: more cluster settings, and whether only the second node has the path that is requested.
 CASES = {"forward = false": ("forward = false;", False), "local": ("", False), "forwarded": ("", True)}
@@ -58,15 +60,16 @@ def ask(path: Path, command: str) -> str:
 
 @contextlib.contextmanager
 def cluster(binary: str, folder: Path, case: str, profiled: int = 0) -> Iterator[list[int]]:
-    """Yield the process ids of the two nodes. The first `profiled` of them run under callgrind."""
+    """Yield the process ids of the two nodes and their keepers. The first `profiled` nodes run under callgrind."""
     settings, is_split = CASES[case]
     with contextlib.ExitStack() as stack:
         pids = []
         for number in range(3):
-            (folder / f"{number}.conf").write_text(configuration(folder, number, settings, is_split))
+            (folder / f"{number}.conf").write_text(configuration(folder, number, settings, is_split) +
+                                                   (valgrind_settings(binary) if profiled else ""))
             valgrind = ["valgrind", "--tool=callgrind", "--vgdb=no", "--separate-threads=yes",
                         "--toggle-collect=SSL_do_handshake", "--collect-atstart=yes",
-                        f"--callgrind-out-file={folder}/profile{number}"] if 0 < number <= profiled else []
+                        f"--callgrind-out-file={folder}/profile{number}.%p"] if 0 < number <= profiled else []
             pids.append(stack.enter_context(running(*valgrind, binary, "-f", folder / f"{number}.conf")))
         deadline = time.monotonic() + 300
         while ask(folder / "1.sock", "show services").count(": serving") < 2 or \
@@ -78,7 +81,7 @@ def cluster(binary: str, folder: Path, case: str, profiled: int = 0) -> Iterator
         if ["because" in ask(folder / "1.sock", f"explain localhost{path}") for path in ("/local", "/api")] != \
                 [False, is_split]:
             raise SystemExit("forwarding: the first node forwards the wrong paths")
-        yield pids[1:]
+        yield with_descendants(pids[1:])
 
 
 def load(path: str, requests: int, options: list[str]) -> None:

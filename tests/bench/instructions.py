@@ -23,7 +23,7 @@ from http_clients import Web
 from http_measure import measure_http
 from measure import Bench
 from peers import Peer, known_peers, web_peers
-from process import Failure
+from process import Failure, valgrind_settings
 from workloads import WORKLOADS, Workload
 
 # Workload name: its unit, and the sizes of the short and long runs as fractions of the full workload.
@@ -85,13 +85,20 @@ def in_cluster(peer: Peer, bench: Bench, route_by_host: str, weight: int) -> Pee
     return Member(peer.name, peer.program, template, peer.argv, more)
 
 
-def callgrind(profile: Path) -> list[str]:
-    return ["valgrind", "--quiet", "--tool=callgrind", "--vgdb=no", f"--callgrind-out-file={profile}"]
+def callgrind(profile: Path, command: list[str]) -> list[str]:
+    """Wrap the command `aegislb -f FILE`, and adapt FILE.
+
+    The keeper would overwrite a common profile, so each process has its own. `profile` links to the serving process's.
+    """
+    with open(command[-1], "a") as configuration:
+        configuration.write(valgrind_settings(command[0]))
+    return ["sh", "-c", 'ln -sf "$0.pid$$" "$0" && exec "$@"', str(profile),
+            "valgrind", "--quiet", "--tool=callgrind", "--vgdb=no", f"--callgrind-out-file={profile}.pid%p", *command]
 
 
 def under_callgrind(peer: Peer, profile: Path) -> Peer:
     """Return a peer whose command runs under callgrind and writes `profile` on exit."""
-    return replace(peer, argv=lambda *args: callgrind(profile) + peer.argv(*args))
+    return replace(peer, argv=lambda *args: callgrind(profile, peer.argv(*args)))
 
 
 class GrownUnderCallgrind(Grown):
@@ -100,7 +107,7 @@ class GrownUnderCallgrind(Grown):
         self.profile = profile
 
     def command(self, *args: Any, **facts: Any) -> list[str]:
-        return [*callgrind(self.profile), *super().command(*args, **facts)]
+        return callgrind(self.profile, super().command(*args, **facts))
 
 
 def total_instructions(bench: Bench, binary: str, name: str, workload: Workload | Web, profile: Path,
@@ -118,6 +125,9 @@ def total_instructions(bench: Bench, binary: str, name: str, workload: Workload 
         if name in CLUSTERED:
             peer = in_cluster(peer, bench, *CLUSTERED[name])
         bench.measure(under_callgrind(peer, profile), workload)
+    profile.resolve().replace(profile)
+    for other in profile.parent.glob(f"{profile.name}.pid*"):
+        other.unlink()
     total = re.search(r"^totals: (\d+)$", profile.read_text(), re.MULTILINE)
     if not total:
         raise Failure(f"callgrind wrote no complete profile for {binary}")

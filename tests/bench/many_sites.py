@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from process import cpu_ns, wait_until
+from process import cpu_ns, wait_until, with_descendants
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "e2e"))
 
@@ -78,7 +78,8 @@ class Pair:
 
     def cpu_ms(self) -> float:
         ended = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return cpu_ns([node.pid for node in self.town.running()]) / 1e6 + (ended.ru_utime + ended.ru_stime) * 1e3
+        pids = with_descendants(node.pid for node in self.town.running())
+        return cpu_ns(pids) / 1e6 + (ended.ru_utime + ended.ru_stime) * 1e3
 
     def cost_ms(self, step: Callable[[], None], settle_s: float) -> float:
         before = self.cpu_ms()

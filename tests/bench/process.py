@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import os
 import resource
+import shutil
 import signal
 import subprocess
 import time
@@ -33,6 +34,23 @@ def inherit_priority():
     """Give the new session the runner's priority, which a scheduler with autogroups would otherwise ignore."""
     with contextlib.suppress(OSError):
         Path("/proc/self/autogroup").write_text(str(os.nice(0)))
+
+
+def with_descendants(pids):
+    """Return these process ids and those of their descendants, such as aegislb's keeper."""
+    ids, todo = [], list(pids)
+    while todo:
+        pid = todo.pop()
+        ids.append(pid)
+        for task in Path(f"/proc/{pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has just ended
+                todo += map(int, (task / "children").read_text().split())
+    return ids
+
+
+def valgrind_settings(binary):
+    """Return the setting that turns off the sandbox, if this aegislb has one. It would deny valgrind's own calls."""
+    return "\nsandbox = false;\n" if b"aegislb-keeper" in Path(shutil.which(binary)).read_bytes() else ""
 
 
 class Process:
@@ -81,14 +99,7 @@ class Process:
 
     def tree(self):
         """The ids of the process and of all that descend from it."""
-        ids, todo = [], [process.popen.pid for process in (self, *self.companions)]
-        while todo:
-            pid = todo.pop()
-            ids.append(pid)
-            for task in Path(f"/proc/{pid}/task").iterdir():
-                with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has just ended
-                    todo += map(int, (task / "children").read_text().split())
-        return ids
+        return with_descendants(process.popen.pid for process in (self, *self.companions))
 
     def cpu_ns(self):
         return cpu_ns(self.tree())

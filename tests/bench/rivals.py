@@ -12,6 +12,7 @@ import time
 
 from harness.lab import Process, inside, wait_until
 from harness.town import VIP
+from process import with_descendants
 
 KEEPALIVED_CONF = """
 global_defs {{
@@ -58,7 +59,7 @@ def kill_all(processes):
 
 
 class Aegislb:
-    """All of it in one process."""
+    """All of it in one daemon."""
 
     moves_address = knows_dead = True
     settle_s = 2.0  # after which every takeover must have been
@@ -88,7 +89,7 @@ class Aegislb:
         return self.town.wait_owner(but=but).name
 
     def pids(self, name):
-        return [self.town.nodes[name].pid]
+        return with_descendants([self.town.nodes[name].pid])
 
     def kill(self, name):
         self.town.nodes[name].kill()

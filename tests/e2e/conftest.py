@@ -9,11 +9,11 @@ import threading
 
 import pytest
 
-from harness import actors, attempts, durations, lab, scheduling, tap, town
+from harness import actors, attempts, denials, durations, lab, scheduling, tap, town
 
 # Even under PYTHONDONTWRITEBYTECODE: without the cache, every worker spends seconds rewriting assertions.
 sys.dont_write_bytecode = False
-pytest.register_assert_rewrite("harness.labs")
+pytest.register_assert_rewrite("harness.labs", "harness.sandbox_lab")
 
 
 def pytest_addoption(parser):
@@ -33,7 +33,9 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "long: takes more than some seconds; runs with --long only")
     config.addinivalue_line("markers", "exclusive: runs while no other test does")
     config.addinivalue_line("markers", "real_root: skipped in a user namespace that has only one user")
+    config.addinivalue_line("markers", "sandbox_denials: a daemon may log that its sandbox has denied a call")
     config.pluginmanager.register(attempts)
+    config.pluginmanager.register(denials)
     if hasattr(config, "workerinput"):
         os.setsid()  # where Linux divides CPU time between sessions, a test with many threads then starves no other
         return

@@ -359,6 +359,7 @@ def test_profile_and_renewal_window_of_a_current_pebble(labs):
 
 # --- faults ---
 
+KILL_NODE = "kill -KILL $(cut -d ' ' -f 4 /proc/$PPID/stat)"  # the helper's parent is the keeper
 STEPS = ["directory", "account", "order", "challenge", "propagation", "validation", "finalize", "download",
          "certificate"]
 
@@ -370,7 +371,7 @@ def test_other_node_takes_over_when_the_ordering_node_is_killed(labs, step):
     armed = lab.town.folder / "armed"
     for node in lab.nodes:
         node.wrap_helper(f"""$HELPER | while read -r line; do
-            case $line in *'"step":"{step}"'* | *'"event":"{step}"'*) rm {armed} 2>/dev/null && kill -KILL $PPID;; esac
+            case $line in *'"step":"{step}"'* | *'"event":"{step}"'*) rm {armed} 2>/dev/null && {KILL_NODE};; esac
             printf '%s\\n' "$line"; done""")
     issued = lab.start().wait_shared()
     lab.forget_authorizations()
@@ -493,7 +494,7 @@ def test_orders_that_are_always_interrupted_send_an_alert(labs):
     lab, bodies = lab_with_webhook(labs)
     node, = lab.nodes
     node.end()
-    node.wrap_helper("""read -r job; case $job in *'"job":"order"'*) kill -KILL $PPID;; esac""")
+    node.wrap_helper(f"""read -r job; case $job in *'"job":"order"'*) {KILL_NODE};; esac""")
     node.start().ask("renew aegisagent.ai")
     for _ in range(2):
         wait_until(lambda: not node.running(), 60, "an order to kill the node")

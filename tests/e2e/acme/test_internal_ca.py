@@ -17,7 +17,7 @@ from deployment.firefox import firefox
 from deployment.visitor import chromium
 from harness import release
 from harness.actors import AEGISCTL, AEGISLB
-from harness.clock import Clock, needs_faketime
+from harness.clock import NO_SANDBOX, Clock, needs_faketime
 from harness.faults.rig import write_certificate
 from harness.lab import SLOW, inside, wait_until
 from harness.labs.acme_cluster import CA_ADDRESS, CLUSTER, AcmeCluster, has_private_key
@@ -263,7 +263,7 @@ def test_nodes_without_tls_keys_report_their_separate_roots(labs):
 def start_ahead(node):
     clock = Clock(node.folder)
     clock.set("+400d")
-    return node.start(prefix=clock.prefix())
+    return node.start(prefix=clock.prefix(), top=NO_SANDBOX)
 
 
 @needs_faketime

@@ -5,7 +5,7 @@ import threading
 import pytest
 
 from harness import release
-from harness.clock import Clock, needs_faketime, needs_faketime_library
+from harness.clock import NO_SANDBOX, Clock, needs_faketime, needs_faketime_library
 from harness.lab import inside, ip, wait_until
 from harness.labs.network_lab import NetworkLab, await_problem, nft, problems
 
@@ -26,7 +26,7 @@ def test_changes_made_with_a_clock_800_days_ahead(towns):
     odd, *others = town.nodes.values()
     clock = Clock(town.folder)
     town.start(*(node.name for node in others))
-    odd.start(prefix=clock.prefix())
+    odd.start(prefix=clock.prefix(), more=NO_SANDBOX)
     town.wait_together()
     clock.set("+800d")
     odd.ask("set server aegis/aegis-01 state drain; ban 192.0.2.1 for 1h")

@@ -13,7 +13,7 @@ import urllib.request
 import pytest
 
 from harness import lab
-from harness.clock import Clock, needs_faketime
+from harness.clock import NO_SANDBOX, Clock, needs_faketime
 from harness.jumble import Jumble
 from harness.lab import assert_within, inside, wait_until
 from harness.town import LATE_MS, LONG_S
@@ -207,7 +207,7 @@ def test_a_clock_that_jumps_a_day_changes_no_verdict(towns):
     odd, *others = town.nodes.values()
     clock = Clock(town.folder)
     town.start(*[n.name for n in others])
-    odd.start(prefix=clock.prefix())
+    odd.start(prefix=clock.prefix(), more=NO_SANDBOX)
     town.wait_together()
     owner = town.wait_owner()
     for offset in ("+1d", "-1d", "+0"):
@@ -233,7 +233,7 @@ def test_a_node_that_boots_with_a_wrong_clock_and_no_state_is_back(towns, offset
     subprocess.run(["rm", "-r", str(odd.folder / "state")], check=True)
     clock = Clock(town.folder)
     clock.set(offset)
-    odd.start(prefix=clock.prefix())
+    odd.start(prefix=clock.prefix(), more=NO_SANDBOX)
     town.wait_together()
     assert abs(odd.lines("listens on")[-1][0] - time.time()) > 80000, "the clock is not wrong"
     heir = town.wait_owner()

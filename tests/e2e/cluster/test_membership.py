@@ -573,6 +573,7 @@ def open_town():
         pathlib.Path(folder).chmod(0o755)
         with Town(pathlib.Path(folder), balancers=2) as town:
             yield town
+        print(*(log for _, log in town.logs()))  # for harness.denials
 
 
 @pytest.mark.real_root

@@ -112,6 +112,7 @@ class Deployment(contextlib.ExitStack):
                 stack.callback(self.running.remove, machine)
                 stack.callback(machine.power_off)
                 stack.callback(self.save_journal, machine)
+                stack.callback(machine.report_denials)
                 self.running.append(machine)
                 machine.power_on()
             on_each(machines, lambda machine: self.install(machine, package or self.package))

@@ -22,6 +22,14 @@ def started(tmp_path_factory):
         yield deployment
 
 
+@pytest.fixture(autouse=True)
+def journal_denials(request):
+    machines = request.getfixturevalue("started").running if "started" in request.fixturenames else []
+    yield
+    for machine in machines:
+        machine.report_denials()
+
+
 @pytest.fixture
 def deployment(started):
     """Every test starts with a healthy cluster, and must repair what it breaks."""

@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 from deployment import image
-from harness import lab
+from harness import denials, lab, processes
 from harness.lab import SLOW, wait_until
 from harness.storage import CACHED, Storage
 
@@ -28,6 +28,7 @@ class Machine:
         self.address = f"10.10.10.{network.addresses[name]}"
         self.cgroup = cgroup2_mount() / f"aegislb-deployment-{os.getpid()}-{name}"
         self.can_stall, self.container, self.init, self.storage = can_stall, None, None, None
+        self.denials = set()
 
     def power_on(self):
         """Starts the boot. await_boot() waits for its end."""
@@ -132,6 +133,17 @@ class Machine:
 
     def main_pid(self):
         return int(self.run("systemctl show --property MainPID --value aegislb"))
+
+    def is_confined(self):
+        """Tells whether the daemon has a keeper, and its own seccomp filter in addition to the unit's."""
+        return processes.is_confined(self.main_pid(), self.path("/"))
+
+    def report_denials(self):
+        """Prints the sandbox's new denials in the journal, for which harness.denials fails the current test."""
+        for line in denials.lines_in(self.journal("--unit aegislb")) if self.init else []:
+            if line not in self.denials:
+                self.denials.add(line)
+                print(line)
 
     def has_address(self, address):
         with lab.inside(self.network.machines[self.name]):

@@ -117,6 +117,7 @@ def mirrored_connection(owner):
 
 
 def lose_power(owner, standby):
+    owner.report_denials()
     owner.set_link("down")
     owner.power_off()
     wait_until(lambda: standby.has_address(VIP), 30, "the failover")
@@ -136,6 +137,7 @@ def test_new_debian_12_and_13_systems(started, client, configuration):
             if not standby.init:
                 standby.reboot()
             move_vip(owner)
+            assert owner.is_confined()
             assert fetch(client, "--http3-only") == "hello over 3"
             with mirrored_connection(owner):
                 lose_power(owner, standby)
@@ -155,6 +157,7 @@ def test_a_pair_of_the_latest_release_is_upgraded_under_traffic(started, client,
                 for machine in (standby, owner):
                     machine.run(f"apt-get -q -y install {started.package}")
                     assert machine.run("aegisctl show version") == client.run("aegisctl show version") != old
+            assert owner.is_confined() and standby.is_confined()
             owner.write("/root/web.conf", configuration.replace("hello", "changed"))
             owner.run("aegisctl apply web /root/web.conf")
             await_confirmation(owner)

@@ -16,7 +16,7 @@ ATTEMPTS = 3
 def cause(report):
     """One line: what was asserted, and at which line of the test."""
     crash = getattr(report.longrepr, "reprcrash", None)
-    text = crash.message if crash else report.longreprtext
+    text = crash.message if crash else str(report.longrepr)
     line = next((line for line in text.splitlines() if line.strip()), "no reason given").replace("#", "")
     entries = report.longrepr.reprtraceback.reprentries if crash else []
     place = next((entry.reprfileloc for entry in entries if getattr(entry, "reprfileloc", None)), None)

@@ -238,4 +238,5 @@ class BehaviorLab(contextlib.ExitStack):
             assert daemon.exit_status(60) == 0, text + daemon.log()
         finally:
             daemon.kill()
+            print(daemon.log())  # for harness.denials
         return run.results

@@ -7,6 +7,8 @@ import pytest
 from harness import lab
 
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
+# The daemon needs this setting, because the library reads the environment and a file whenever it reads the clock.
+NO_SANDBOX = "sandbox = false;"
 
 needs_faketime = pytest.mark.skipif(not os.path.exists(FAKETIME) or lab.SANITIZED,
                                     reason="libfaketime is not here, or does not go with sanitizers")

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.lab import libc, wait_until
+from harness.lab import SANITIZED, libc, wait_until
 
 
 def has_exited(pid):
@@ -30,6 +30,29 @@ def runs_program(node, program, root=Path("/")):
     """Tells whether the daemon runs this program or a copy of it. `root` has the /proc of its PID namespace."""
     pid = re.search(r"(?m)^Pid: (\d+)$", node.ask("show info"))[1]
     return (root / "proc" / pid / "exe").read_bytes() == program.read_bytes()
+
+
+def statuses(folder):
+    """Yields the fields of `status` for each process in a /proc, or for each thread in a `task` folder."""
+    for name in filter(str.isdigit, os.listdir(folder)):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            yield dict(re.findall(r"(?m)^(\w+):\t(.*)", (folder / name / "status").read_text(errors="replace")))
+
+
+def keeper_of(pid, root=Path("/")):
+    """Returns the keeper, which must be the serving process's only child."""
+    children = [status for status in statuses(root / "proc") if status["PPid"] == str(pid)]
+    names = [child["Name"] for child in children]
+    assert names == ["aegislb-keeper"], f"expected a keeper, but the children of process {pid} are {names}"
+    return int(children[0]["Pid"])
+
+
+def is_confined(pid, root=Path("/")):
+    """Tells whether each thread has more seccomp filters than the keeper. Both inherit those of systemd or Docker."""
+    inherited = min(int(thread["Seccomp_filters"]) for thread in statuses(root / f"proc/{keeper_of(pid, root)}/task"))
+    free = [thread["Pid"] for thread in statuses(root / f"proc/{pid}/task")
+            if int(thread["Seccomp_filters"]) <= inherited and "VmSize" in thread]  # an ended thread has no memory
+    return str(pid) not in free and len(free) <= SANITIZED  # TSan may start a thread before main()
 
 
 @contextlib.contextmanager

@@ -42,7 +42,8 @@ def test_upgrades_keep_the_container_and_its_signals(node):
     second = serving(node)
     os.kill(node.init, signal.SIGUSR2)
     node.wait_log("by SIGUSR2: process")
-    wait_until(lambda: len(processes(node)) == 2 and second not in processes(node), 30, "the old processes to end")
+    # Process 1, the third serving process and its keeper remain.
+    wait_until(lambda: len(processes(node)) == 3 and second not in processes(node), 30, "the old processes to end")
     os.kill(node.init, signal.SIGHUP)
     node.wait_log("by SIGHUP")
     request(200)

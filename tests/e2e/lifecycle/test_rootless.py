@@ -80,6 +80,8 @@ def host():
         made = Host(p.pid)
         yield made
         made.kill()
+        for log in made.path("/tmp").glob("log*"):
+            print(log.read_text())  # for harness.denials
 
 
 @pytest.mark.parametrize("env, runtime, state", [

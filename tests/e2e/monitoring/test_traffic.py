@@ -7,7 +7,7 @@ import socket
 import pytest
 
 from harness.actors import Recorder
-from harness.clock import Clock, needs_faketime
+from harness.clock import NO_SANDBOX, Clock, needs_faketime
 from harness.lab import BALANCER, SLOW, inside, wait_until
 from harness.labs.monitoring_lab import echo_twice, exchange, show, start, transfer, upgraded
 from harness.peers.status_clients import ask
@@ -51,7 +51,7 @@ def test_http_totals_match_the_bytes_on_the_connection(site):
 def test_midnight_starts_a_new_day_and_month(site, tmp_path):
     clock = Clock(tmp_path)
     clock.set("@2031-12-31 23:00:00")
-    node = start(site, prefix=("env", "TZ=UTC", *clock.prefix()))
+    node = start(site, prefix=("env", "TZ=UTC", *clock.prefix()), more=NO_SANDBOX)
     with socket.create_connection((BALANCER, 7000), 10 * SLOW) as s:
         exchange(s, 1000)
         assert totals(node) == (1000, 2000)

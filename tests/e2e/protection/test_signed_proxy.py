@@ -15,7 +15,7 @@ import pytest
 
 from harness import release
 from harness.actors import AEGISLB
-from harness.clock import Clock, needs_faketime
+from harness.clock import NO_SANDBOX, Clock, needs_faketime
 from harness.lab import SLOW, inside, ip, wait_until
 from harness.labs.mirror_lab import libbpf
 from harness.peers.engines import Dockerd, Podman
@@ -58,7 +58,7 @@ class Member(Node):
             text = COMMON.format(self, f'vips = ["{VIP}/24"];') + BALANCER.format(**values)
         else:
             text = COMMON.format(self, "") + BACKEND_NODE.format(**values).replace("backends = (  );", "")
-        self.conf.write_text(text)
+        self.conf.write_text(text + values.get("more", ""))
 
     def install(self, program):
         (self.folder / "aegislb").unlink(missing_ok=True)
@@ -208,7 +208,7 @@ def test_another_proxy_on_a_balancer_is_a_problem(town):
 def test_the_problem_of_refused_headers_expires(town):
     balancer, node = town.nodes["lb-01"], town.nodes["aegis-01"]
     clock = Clock(node.folder)
-    start(town, aegis_01=dict(prefix=[word for word in clock.prefix() if "MONOTONIC" not in word]))
+    start(town, aegis_01=dict(prefix=[word for word in clock.prefix() if "MONOTONIC" not in word], more=NO_SANDBOX))
     assert get_from(town, balancer.name, NODE, header=FORGED_V1) is None
     wait_until(lambda: refusal_problems(node), 30, "the problem")
     clock.set("+301")
@@ -386,7 +386,7 @@ def test_a_mirrored_connection_is_signed_from_the_vip(town):
 def test_clocks_may_differ(town):
     clock = Clock(town.nodes["lb-02"].folder)
     clock.set("-400d")
-    _, second, node = start(town, lb_02={"prefix": clock.prefix()})
+    _, second, node = start(town, lb_02={"prefix": clock.prefix(), "more": NO_SANDBOX})
     clock.set("+400d")
     assert get(second.address) == "client" and not node.unsigned()
 

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from harness.actors import AEGISCTL, AEGISLB
-from harness.clock import Clock, needs_faketime
+from harness.clock import NO_SANDBOX, Clock, needs_faketime
 from harness.lab import BALANCER, SLOW, Process, inside, wait_until
 from harness.labs.tls_lab import PORT, certificates, get, second_conf, start  # noqa: F401, a fixture
 
@@ -17,13 +17,13 @@ VERSIONS = ("-tls1_2", "-tls1_3")
 class Nodes:
     """Two nodes that share nothing but the cluster's key, at PORT and PORT + 1; each may have a clock of its own."""
 
-    def __init__(self, site, certificates, prefixes=((), ())):  # noqa: F811
+    def __init__(self, site, certificates, prefixes=((), ()), more=""):  # noqa: F811
         key = site.folder / "cluster.key"
         key.write_text(subprocess.run([AEGISLB, "--genkey"], capture_output=True, text=True, check=True).stdout)
         key.chmod(0o600)
         cluster = f'cluster = {{ name = "lab"; bind = "10.10.10.10:%d"; peers = ["10.10.10.10:%d"]; keys = "{key}"; }};'
         self.site = site
-        self.first = start(site, certificates, tls=TLS, more=cluster % (7946, 7947), prefix=prefixes[0])
+        self.first = start(site, certificates, tls=TLS, more=cluster % (7946, 7947) + more, prefix=prefixes[0])
         conf = second_conf(site, self.first, cluster)
         self.second = Process(site.machine("balancer"), site.folder / "other", *prefixes[1], AEGISLB, "-f", str(conf))
         site.backends["other"] = self.second
@@ -67,7 +67,7 @@ def test_no_resumption_fails_while_ticket_keys_roll_over(site, certificates, ver
     folders = [tmp_path / name for name in ("clock1", "clock2")]
     [folder.mkdir() for folder in folders]
     clocks = [Clock(folder) for folder in folders]
-    nodes = Nodes(site, certificates, [clock.prefix() for clock in clocks])
+    nodes = Nodes(site, certificates, [clock.prefix() for clock in clocks], NO_SANDBOX)
     session = str(site.folder / "session")
     nodes.s_client(PORT, version, "-sess_out", session)
     seen = {nodes.periods()}

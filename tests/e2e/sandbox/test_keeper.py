@@ -1,0 +1,162 @@
+"""Reloads, signals, upgrades and failover with a keeper beside the serving process."""
+
+import os
+import signal
+import socket
+import struct
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from harness import actors, release
+from harness.lab import SLOW, wait_until
+from harness.labs.discovery_lab import Page
+from harness.labs.upgrade_lab import Load, upgraded  # noqa: F401
+from harness.peers.threaded_server import ThreadedServer
+from harness.processes import is_confined, is_running, keeper_of
+from harness.sandbox_lab import probed_node, write_file  # noqa: F401
+from harness.town import GATEWAY
+
+
+class UnixServer(ThreadedServer):
+    address_family = socket.AF_UNIX
+
+
+def tls_listener(certificate):
+    return f""", {{ name = "secure"; mode = "http"; bind = "*:443"; tls = {{ certificates = ["{certificate}"]; }};
+                    routes = ( {{ respond = {{}}; }} ); }}"""
+
+
+def test_a_reload_may_name_new_files_variables_commands_and_sockets(node, authority, tmp_path):
+    node.start(prefix=("env", "GREETING=from the environment"))
+    include = write_file(tmp_path / "new.conf", f'log = {{ access = "{tmp_path}/access.log"; }};\n')
+    with UnixServer(str(tmp_path / "app.sock"), Page, word=b"unix"):
+        response = node.reload(top=f'@include "{include}"', body="${GREETING}", server=f"unix:{tmp_path}/app.sock",
+                               listeners=tls_listener(node.write_certificate(tmp_path / "new.pem")),
+                               health=f'type = "command"; command = "touch {tmp_path}/checked"; timeout = "20s";')
+        assert node.get() == "from the environment", response
+        assert node.served(trust=authority.trust)
+        wait_until((tmp_path / "checked").exists, what="the health command")
+        wait_until(lambda: node.get("app.example") == "unix", what="the UNIX server")
+    wait_until(lambda: "app.example" in (tmp_path / "access.log").read_text(), what="the access log")
+    assert is_confined(node.pid)
+
+
+@pytest.mark.sandbox_denials
+def test_a_file_is_readable_only_while_the_configuration_names_it(node, tmp_path):
+    certificate = node.write_certificate(tmp_path / "new.pem")
+    assert node.start().attempt("read", certificate) == "EPERM"
+    node.reload(listeners=tls_listener(certificate))
+    assert node.attempt("read", certificate) == "ok"
+    node.reload(listeners="")
+    wait_until(lambda: node.attempt("read", certificate) == "EPERM", 30, "the denial")
+
+
+def test_only_an_upgrade_changes_the_setting(node):
+    node.start()
+    for setting, was_confined in (("sandbox = false;", True), ("", False)):
+        assert "sandbox" in node.reload(top=setting).replace(str(node.folder), "")
+        assert is_confined(node.pid) == was_confined
+        node.upgrade()
+        assert is_confined(node.pid) != was_confined
+        assert node.run_hook() == keeper_of(node.pid)
+
+
+@pytest.mark.parametrize("command", ["pidof aegislb", "pgrep -x aegislb"])
+def test_the_name_finds_only_the_serving_process(node, command):
+    keeper = keeper_of(node.start().pid)
+    assert Path(f"/proc/{keeper}/cmdline").read_text().split("\0")[0] == "aegislb-keeper"
+    assert set(map(int, subprocess.check_output(command.split()).split())) & {node.pid, keeper} == {node.pid}
+
+
+def test_the_keeper_ignores_signals_and_ends_with_the_serving_process(node):
+    keeper = keeper_of(node.start().pid)
+    for number in (signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2, signal.SIGTERM, signal.SIGINT):
+        os.kill(keeper, number)
+    assert node.run_hook() == keeper and node.get() == "hello"
+    assert not node.lines("SIG|reopened")
+    node.end()
+    wait_until(lambda: not is_running(keeper), what="the keeper to end")
+
+
+def test_programs_do_not_inherit_the_ignored_signals(node):
+    node.hook.write_text(f"#!/bin/sh\nexec grep SigIgn /proc/self/status >>{node.events}\n")
+    node.start().ask("set server app/a state drain")
+    ignored = int(wait_until(node.events.read_text, what="the hook").split()[1], 16)
+    assert not [number for number in (signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2) if ignored >> number - 1 & 1]
+
+
+def test_the_serving_process_notifies_systemd(node):
+    def sender_of(text):
+        while True:
+            message, ((_, _, credentials),), _, _ = manager.recvmsg(4096, 64)
+            if text in message:
+                return struct.unpack("3i", credentials)[0]
+
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
+        manager.bind(str(node.folder / "notify"))
+        manager.settimeout(30 * SLOW)
+        node.start(prefix=("env", f"NOTIFY_SOCKET={node.folder}/notify"))
+        assert sender_of(b"READY=1") == node.pid and is_confined(node.pid)
+        node.upgrade()
+        assert sender_of(b"MAINPID=%d" % node.pid) == node.popen.pid
+        os.kill(node.pid, signal.SIGTERM)
+        assert sender_of(b"STOPPING=1") == node.pid
+
+
+def test_upgrade_from_the_latest_release_and_downgrade_under_traffic(upgraded, monkeypatch):  # noqa: F811
+    current, released = actors.AEGISLB, release.built_tree(release.LATEST) / "aegislb"
+    monkeypatch.setattr(actors, "AEGISLB", str(released))
+    daemon, keepers = upgraded(graceful_stop="10m"), []
+    load = Load(clients=2, streams=1)
+    try:
+        for program in (current, released, current):
+            served = load.served
+            wait_until(lambda: load.served > served + 10, what="traffic")
+            daemon.put(program)
+            daemon.upgrade()
+            if program == current:
+                assert is_confined(daemon.pid())
+                keepers.append(keeper_of(daemon.pid()))
+    finally:
+        load.stop()
+    assert not load.failed and load.streamed == [True]
+    wait_until(lambda: not is_running(keepers[0]), 30, "the first keeper to end")
+
+
+@pytest.mark.parametrize("victim", ["keeper", "serving"])
+def test_killing_either_process_leaves_one_node_with_the_vip(towns, victim):
+    town = towns.make(2, cluster_more=f'gateway = "{GATEWAY}";')
+    town.start()
+    owner = town.wait_owner()
+    keeper = keeper_of(owner.pid)
+    os.kill(keeper if victim == "keeper" else owner.pid, signal.SIGKILL)
+    assert owner.exit_status() == (71 if victim == "keeper" else -signal.SIGKILL)
+    if victim == "keeper":
+        assert owner.lines("error.*keeper") and not owner.holds()
+    wait_until(lambda: not is_running(keeper), what="the keeper to end")
+    town.wait_owner(but=owner.name)
+    town.wait_answer()
+    wait_until(lambda: len(town.arp_answerers()) == 1, what="one response to ARP")
+
+
+@pytest.fixture
+def outer_filter(tmp_path):
+    subprocess.run(["cc", "-o", tmp_path / "outer", Path(__file__).with_name("outer_filter.c")], check=True)
+    return tmp_path / "outer"
+
+
+def test_a_node_without_seccomp_serves_and_lists_a_notice(node, outer_filter):
+    node.start(prefix=(outer_filter, "refuse"))
+    assert wait_until(node.sandbox_problems, what="the notice") == {"sandbox_unavailable": "notice"}
+    node.reload(body='"reloaded"')
+    assert node.get() == "reloaded" and node.run_hook() == keeper_of(node.pid)
+    assert not is_confined(node.pid)
+
+
+def test_the_filter_is_installed_without_the_seccomp_call(node, outer_filter):
+    assert is_confined(node.start(prefix=(outer_filter, "allow")).pid)
+    node.upgrade()
+    assert is_confined(node.pid) and node.get() == "hello" and not node.sandbox_problems()

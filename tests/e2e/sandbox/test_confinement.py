@@ -124,6 +124,7 @@ def process_attempts(node):
     return {
         "exec": ("exec", write_file(node.folder / "empty", mode=0o755)),
         "fork": ("fork",),
+        "spawn": ("spawn", write_file(node.folder / "program", '#!/bin/sh\n: >"$0.ran"\n', 0o755)),
         "read an environment": ("read", f"/proc/{other.pid}/environ"),
         **{name: (name, other.pid, address) for name in ("kill", "tgkill", "F_SETOWN", "process_vm_readv", "ptrace")},
     }
@@ -153,7 +154,7 @@ def test_forbidden_actions(node, services, sandbox):
         # The sandbox substitutes an IPv4 socket here, so the error is the kernel's.
         assert (node.attempt("send_cloexec", path) == "ok") != sandbox
         assert bool(select.select([receiver], [], [], 0)[0]) != sandbox
-    for name in ("created", "renamed", "state/.profile", "state/link"):
+    for name in ("created", "renamed", "program.ran", "state/.profile", "state/link"):
         assert (node.folder / name).exists() != sandbox, name
 
     use_labels_certificates_and_hook(node, services, "app1")

@@ -163,7 +163,7 @@ Test(child, stop_ends_the_process_without_a_callback, .timeout = 60)
 	pid = child.pid;
 	child_stop(&child);
 	while (kill(pid, 0) == 0) /* until it is reaped */
-		event_base_loop(base, EVLOOP_ONCE);
+		event_base_loop(base, EVLOOP_NONBLOCK);
 	cr_expect_eq(child.pid, 0);
 	cr_expect_str_empty(ending);
 }

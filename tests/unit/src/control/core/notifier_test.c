@@ -103,13 +103,16 @@ Test(notifier, event_is_passed_in_the_environment)
 {
 	char *text;
 
-	add("dead; rm -rf /\n$(x)");
+	notifier_add(notifier, "server",
+		(struct notifier_var[]){
+			{"MEMBER", NULL}, {"STATE", "DOWN"}, {"CAUSE", "a; exit\n$(x)"}, {0}});
 	run_until(1);
 	text = all_told();
-	cr_expect(strstr(text, "AEGISLB_CLUSTER=aegis\nAEGISLB_EVENT=member\nAEGISLB_MEMBER=lb-02\n"
-			       "AEGISLB_NODE=lb-01\nAEGISLB_STATE=dead; rm -rf /\n"),
+	cr_expect(
+		strstr(text, "AEGISLB_CAUSE=a; exit\nAEGISLB_CLUSTER=aegis\nAEGISLB_EVENT=server\n"
+			     "AEGISLB_NODE=lb-01\nAEGISLB_STATE=DOWN\n"),
 		"%s", text);
-	cr_expect_not(strstr(text, "CAUSE"), "what is not known is left out: %s", text);
+	cr_expect_not(strstr(text, "MEMBER"), "what is not known is left out: %s", text);
 	free(text);
 }
 

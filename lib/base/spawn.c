@@ -62,6 +62,29 @@ int spawn_program(char *const argv[], char *const env[], const int streams[3], p
 	return error;
 }
 
+static void close_if(int fd, int flags, int kept)
+{
+	if (fd > STDERR_FILENO && fd != kept && fcntl(fd, F_GETFD) == flags)
+		close(fd);
+}
+
+void spawn_close_with_flags(int flags, int kept)
+{
+	DIR *dir = opendir("/proc/self/fd");
+
+	for (int fd = 0, end = dir ? 0 : getdtablesize(); fd < end; fd++)
+		close_if(fd, flags, kept);
+	if (!dir)
+		return;
+	for (const struct dirent *entry; (entry = readdir(dir));) {
+		int fd = (int)strtol(entry->d_name, NULL, 10);
+
+		if (fd != dirfd(dir))
+			close_if(fd, flags, kept);
+	}
+	closedir(dir);
+}
+
 int spawn_pidfd(pid_t pid)
 {
 	return (int)syscall(SYS_pidfd_open, pid, 0);

@@ -17,4 +17,8 @@ int spawn_close_from(posix_spawn_file_actions_t *files, int first);
  * failure. This is pidfd_open(2), which glibc wraps only from version 2.36. */
 int spawn_pidfd(pid_t pid);
 
+/* Closes each descriptor with these flags, FD_CLOEXEC or 0, except the standard streams and `kept`. No
+ * other thread may be running. */
+void spawn_close_with_flags(int flags, int kept);
+
 #endif

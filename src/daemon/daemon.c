@@ -373,6 +373,14 @@ static bool enter_sandbox(struct daemon *d)
 	int err;
 
 	d->sandbox_error = sandbox_enter(notify_connect());
+	/* A compromised predecessor could cause a shortage, to get a successor without a filter. */
+	if (d->sandbox_error && is_upgrade(d) && !sandbox_is_unsupported(d->sandbox_error)) {
+		snprintf(d->why, sizeof(d->why),
+			"cannot install the system call filter: %s; try again, or set sandbox = "
+			"false",
+			strerror(d->sandbox_error));
+		return false;
+	}
 	if (d->sandbox_error) {
 		log_warning("sandbox",
 			"cannot install the system call filter: %s; serving without it",
@@ -386,9 +394,9 @@ static bool enter_sandbox(struct daemon *d)
 }
 
 /* Drops root, starts the keeper and enters the sandbox. No thread may be running yet. */
-static bool confine(struct daemon *d)
+static bool confine(struct daemon *d, bool mirrors)
 {
-	if (!privilege_drop(d->config, d->load->mirror != NULL, d->why, sizeof(d->why)))
+	if (!privilege_drop(d->config, mirrors, d->why, sizeof(d->why)))
 		return false;
 	d->keeper = keeper_start(d->config, d->call->program, d->call->argv);
 	if (d->keeper < 0) {
@@ -419,12 +427,12 @@ static bool open_sockets(struct daemon *d)
  * that leaves root cannot: it must first give the inherited sockets to the new user. */
 static bool open_and_confine(struct daemon *d)
 {
-	if (is_upgrade(d) && privilege_is_dropped(d->config))
-		return confine(d) && open_sockets(d);
+	if (is_upgrade(d) && privilege_next_user(d->config) == (uid_t)-1)
+		return confine(d, mirror_is_wanted(d->config)) && open_sockets(d);
 	if (!open_sockets(d))
 		return false;
 	sockets_set_owner(&d->sockets, privilege_next_user(d->config));
-	return confine(d);
+	return confine(d, d->load->mirror != NULL);
 }
 
 static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)

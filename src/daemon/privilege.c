@@ -160,13 +160,6 @@ void privilege_forbid_dumps(void)
 		prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
 }
 
-bool privilege_is_dropped(const struct config *c)
-{
-	struct identity id = configured(c);
-
-	return (!c->user && !c->group) || (id.uid == getuid() && id.gid == getgid() && id.uid != 0);
-}
-
 bool privilege_drop(const struct config *c, bool mirrors, char *why, size_t why_size)
 {
 	struct identity id = configured(c);
@@ -180,7 +173,7 @@ bool privilege_drop(const struct config *c, bool mirrors, char *why, size_t why_
 	}
 	/* Already running as that user: keep the capabilities, but do not pass an upgrade's
 	 * ambient ones on to child processes. */
-	if (privilege_is_dropped(c))
+	if (id.uid == getuid() && id.gid == getgid() && id.uid != 0)
 		return prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0) == 0 ||
 		       refused("ambient capabilities", why, why_size);
 	if (geteuid() != 0) {

@@ -28,9 +28,6 @@ uid_t privilege_next_user(const struct config *c);
  * the exec() of a hot upgrade ends it. privilege_drop() allows them again if no user or group is set. */
 void privilege_forbid_dumps(void);
 
-/* Tests whether privilege_drop() keeps the user and the capabilities of this process. */
-bool privilege_is_dropped(const struct config *c);
-
 /* Switches to the configured user and group, if any. Keeps CAP_NET_BIND_SERVICE and, with VIPs,
  * CAP_NET_ADMIN and CAP_NET_RAW. With `mirrors`, keeps CAP_NET_ADMIN, and CAP_BPF on kernels that need it.
  * Returns false and sets `why` on failure. */

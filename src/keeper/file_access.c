@@ -2,7 +2,6 @@
 
 #include "keeper/file_access.h"
 
-#include "config/discovery.h"
 #include "sandbox/sanitizer.h"
 
 #include <fcntl.h>
@@ -12,9 +11,10 @@
 #include <stdlib.h>
 
 /* Other names in state_dir are denied. It may be the home directory of the hooks, or hold the configuration. */
-static const char *const state_files[] = {"acme.jsonl", "alone", "anycast", "dns.json", "epoch",
-	"freeze-test", "identity", "last-stop", "members", "peers", "protected-hosts",
-	"shared.history", "shared.revision", "state.json", "sticky.key", "traffic.json", NULL};
+static const char *const state_files[] = {"acme.jsonl", "alone", "anycast", "discovered.conf",
+	"dns.json", "epoch", "freeze-test", "identity", "last-stop", "members", "peers",
+	"protected-hosts", "shared.history", "shared.revision", "state.json", "sticky.key",
+	"traffic.json", NULL};
 
 static const char *const system_files[] = {
 	"/dev/urandom",
@@ -87,19 +87,16 @@ static bool is_version_of(const char *name, const char *file)
 	       is_copy(name, ".unread-") || is_copy(name, ".cluster-");
 }
 
-bool file_access_is_state(struct keeper *k, const char *path)
+bool file_access_is_state(const struct keeper *k, const char *path)
 {
 	const char *name = name_in(span_str(k->state_dir), path);
-	json_auto_t *engines = NULL;
 
 	if (!name)
 		return false;
 	for (const char *const *file = state_files; *file; file++)
 		if (is_version_of(name, *file))
 			return true;
-	/* Without discovery, nobody would notice that an @include "*.conf" covers this file. */
-	engines = policy_list(&k->policy, NEED_DOCKER);
-	return json_object_size(engines) > 0 && is_version_of(name, CONFIG_DISCOVERED_FILE);
+	return false;
 }
 
 /* --- reading --- */

@@ -5,14 +5,23 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
+#include <glob.h>
 #include <stdio.h>
 #include <unistd.h>
+
+static bool is_same_file(const char *path, const struct stat *file)
+{
+	struct stat st;
+
+	return stat(path, &st) == 0 && st.st_dev == file->st_dev && st.st_ino == file->st_ino;
+}
 
 /* A token may lie in a folder of certificates, under another spelling of its path. */
 static bool is_secret(struct policy *p, int fd)
 {
 	json_auto_t *secrets = policy_list(p, NEED_SECRET);
-	struct stat opened, secret;
+	struct stat opened;
 	const char *path;
 	json_t *unused;
 
@@ -20,11 +29,46 @@ static bool is_secret(struct policy *p, int fd)
 		return true;
 	json_object_foreach(secrets, path, unused)
 	{
-		if (stat(path, &secret) == 0 && secret.st_dev == opened.st_dev &&
-			secret.st_ino == opened.st_ino)
+		if (is_same_file(path, &opened))
 			return true;
 	}
 	return false;
+}
+
+static bool pattern_covers(const char *pattern, const char *folder, const char *name)
+{
+	const char *slash = strrchr(pattern, '/'), *last = slash ? slash + 1 : pattern;
+	char folders[PATH_MAX];
+	glob_t found = {0};
+	struct stat st;
+	bool covers;
+	int result;
+
+	if (fnmatch(last, name, 0) == FNM_NOMATCH || stat(folder, &st) < 0)
+		return false;
+	snprintf(folders, sizeof(folders), "%.*s.", (int)(last - pattern), pattern);
+	result = glob(folders, GLOB_ERR, NULL, &found);
+	covers = result == GLOB_NOSPACE ||
+		 (result == GLOB_ABORTED && errno != ENOENT && errno != EACCES);
+	for (size_t i = 0; !covers && i < found.gl_pathc; i++)
+		covers = is_same_file(found.gl_pathv[i], &st);
+	globfree(&found);
+	return covers;
+}
+
+/* Tests whether an @include would take a new state file for a part of the configuration. */
+static bool would_be_included(struct keeper *k, const char *path)
+{
+	json_auto_t *patterns = policy_list(&k->policy, NEED_PATTERN);
+	const char *pattern;
+	json_t *unused;
+
+	json_object_foreach(patterns, pattern, unused)
+	{
+		if (pattern_covers(pattern, k->state_dir, path + strlen(k->state_dir) + 1))
+			return true;
+	}
+	return !patterns;
 }
 
 /* As root, the keeper must not follow a link that the owner of the directory has planted. */
@@ -49,6 +93,9 @@ int serve_open(struct keeper_call *call)
 	/* Libraries look for optional files. The serving process could call access() itself. */
 	if (class == FILE_DENIED)
 		return !(flags & O_CREAT) && access(path, F_OK) < 0 ? -errno : KEEPER_DENIED;
+	if (class == FILE_STATE && flags & (O_WRONLY | O_CREAT) &&
+		would_be_included(call->keeper, path))
+		return KEEPER_DENIED;
 	fd = open_as(call->keeper, class, path, flags | O_CLOEXEC | O_NOCTTY);
 	if (fd < 0)
 		return -errno;
@@ -84,7 +131,8 @@ static int name_state_file(struct keeper_call *call, int (*name)(const char *fro
 {
 	const char *from = call->request.args[0], *to = call->request.args[1];
 
-	if (!file_access_is_state(call->keeper, from) || !file_access_is_state(call->keeper, to))
+	if (!file_access_is_state(call->keeper, from) || !file_access_is_state(call->keeper, to) ||
+		would_be_included(call->keeper, to))
 		return KEEPER_DENIED;
 	return name(from, to) < 0 ? -errno : 0;
 }

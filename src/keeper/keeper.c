@@ -3,6 +3,7 @@
 #include "keeper/keeper.h"
 
 #include "base/code_lock.h"
+#include "base/spawn.h"
 #include "base/system_memory.h"
 #include "base/thread_start.h"
 #include "config/lease.h"
@@ -10,7 +11,6 @@
 #include "keeper/requests.h"
 #include "sandbox/call.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -45,14 +45,7 @@ static bool add_thread(struct keeper *k)
 	return false;
 }
 
-static void refuse_for_now(struct fdpass_message *m)
-{
-	if (m->n_fds > 0)
-		send(m->fds[0], &(int){-ENOBUFS}, sizeof(int), MSG_DONTWAIT | MSG_NOSIGNAL);
-	fdpass_close(m);
-}
-
-/* A request can wait for storage or for a program, so one thread always remains for the next. */
+/* A request can wait for storage or for a program, so one thread remains for the next. */
 static void *serve(void *arg)
 {
 	struct keeper *k = arg;
@@ -63,10 +56,7 @@ static void *serve(void *arg)
 		if (error < 0)
 			continue;
 		k->n_awaited++;
-		if (--k->n_idle > 0 || add_thread(k))
-			keeper_serve(k, &m);
-		else
-			refuse_for_now(&m);
+		keeper_serve(k, &m, --k->n_idle == 0 && !add_thread(k));
 		k->n_awaited--;
 		if (k->n_idle >= IDLE_MAX)
 			break;
@@ -79,30 +69,6 @@ static void *serve(void *arg)
 }
 
 /* --- the keeper's start --- */
-
-static void close_unless_inherited(int fd, int kept)
-{
-	if (fd > STDERR_FILENO && fd != kept && fcntl(fd, F_GETFD) == FD_CLOEXEC)
-		close(fd);
-}
-
-/* Closes what exec() would close. A copy of a listening socket would keep its port open. */
-static void close_descriptors(int kept)
-{
-	DIR *dir = opendir("/proc/self/fd");
-
-	for (int fd = 0, end = dir ? 0 : getdtablesize(); fd < end; fd++)
-		close_unless_inherited(fd, kept);
-	if (!dir)
-		return;
-	for (const struct dirent *entry; (entry = readdir(dir));) {
-		int fd = (int)strtol(entry->d_name, NULL, 10);
-
-		if (fd != dirfd(dir))
-			close_unless_inherited(fd, kept);
-	}
-	closedir(dir);
-}
 
 /* Copies a NULL-terminated array of strings into one allocation. */
 static char **copy_strings(char *const strings[])
@@ -142,6 +108,8 @@ static bool init(struct keeper *k, const struct config *c, const char *program, 
 	snprintf(k->state_dir, sizeof(k->state_dir), "%s", c->state_dir);
 	snprintf(k->status_socket, sizeof(k->status_socket), "%s", c->status.socket);
 	snprintf(k->program, sizeof(k->program), "%s", program);
+	snprintf(k->node, sizeof(k->node), "%s", c->node);
+	snprintf(k->cluster, sizeof(k->cluster), "%s", c->cluster.name ? c->cluster.name : "");
 	k->status_mode = c->status.socket_mode;
 	k->has_anycast = c->anycast.n_addresses > 0;
 	helper_path(program, "aegislb-acme", k->acme_program);
@@ -156,7 +124,8 @@ static _Noreturn void run(int socket, struct config *c, const char *program, cha
 {
 	struct keeper k = {.socket = socket};
 
-	close_descriptors(socket);
+	spawn_close_with_flags(
+		FD_CLOEXEC, socket); /* a copy of a listener would keep its port open */
 	if (!init(&k, c, program, argv))
 		_exit(EX_OSERR);
 	set_name(argv);

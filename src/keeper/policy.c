@@ -78,9 +78,20 @@ static void grant_free(struct grant *g)
 
 void policy_init(struct policy *p)
 {
+	*p = (struct policy){
+		._lasting = {[NEED_SECRET] = json_object(), [NEED_PATTERN] = json_object()}};
 	pthread_mutex_init(&p->_lock, NULL);
 	list_init(&p->_grants);
-	p->_last_id = 0;
+}
+
+static bool add_lasting(struct policy *p, const struct grant *g, enum config_need kind)
+{
+	bool ok;
+
+	pthread_mutex_lock(&p->_lock);
+	ok = json_object_update(p->_lasting[kind], g->needs[kind]) == 0;
+	pthread_mutex_unlock(&p->_lock);
+	return ok;
 }
 
 struct grant *policy_add(struct policy *p, const struct config *c)
@@ -91,7 +102,8 @@ struct grant *policy_add(struct policy *p, const struct config *c)
 		return NULL;
 	g->local = c->text ? config_text_use(config_text_local(c->text)) : NULL;
 	g->acme = helper_input_acme_settings(&c->acme);
-	if (!add_needs(g, c->needs) || !write_reply(g, c)) {
+	if (!add_needs(g, c->needs) || !write_reply(g, c) || !add_lasting(p, g, NEED_SECRET) ||
+		!add_lasting(p, g, NEED_PATTERN)) {
 		grant_free(g);
 		return NULL;
 	}
@@ -117,9 +129,10 @@ static const struct grant *grant_of(struct list *node)
 
 json_t *policy_find(struct policy *p, enum config_need kind, const char *id)
 {
-	json_t *found = NULL;
+	json_t *found;
 
 	pthread_mutex_lock(&p->_lock);
+	found = json_copy(json_object_get(p->_lasting[kind], id));
 	list_for_each (it, &p->_grants)
 		if (!found)
 			found = json_copy(json_object_get(grant_of(it)->needs[kind], id));
@@ -137,9 +150,10 @@ bool policy_has(struct policy *p, enum config_need kind, const char *name)
 json_t *policy_list(struct policy *p, enum config_need kind)
 {
 	json_t *all = json_object();
-	bool ok = true;
+	bool ok;
 
 	pthread_mutex_lock(&p->_lock);
+	ok = !p->_lasting[kind] || json_object_update(all, p->_lasting[kind]) == 0;
 	list_for_each (it, &p->_grants)
 		ok = ok && json_object_update(all, grant_of(it)->needs[kind]) == 0;
 	pthread_mutex_unlock(&p->_lock);

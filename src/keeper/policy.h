@@ -24,12 +24,14 @@ struct grant {
 struct policy {
 	pthread_mutex_t _lock;
 	struct list _grants;
+	json_t *_lasting[NEED_KINDS];
 	int _last_id;
 };
 
 void policy_init(struct policy *p);
 
-/* Allows what `c` needs, until policy_remove(). Returns NULL if out of memory. */
+/* Allows what `c` needs, until policy_remove(). Secrets and patterns remain even then: they also forbid
+ * something, and the serving process decides when a lease ends. Returns NULL if out of memory. */
 struct grant *policy_add(struct policy *p, const struct config *c);
 void policy_remove(struct policy *p, struct grant *g);
 

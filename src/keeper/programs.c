@@ -7,13 +7,13 @@
 
 enum { INPUT_MAX = 256 << 10 };
 
-/* Tests whether a script gets the value as one plain argument, even if it forgets the quotes. */
+/* Tests whether a script gets the value as one argument without a path, even if it forgets the quotes. */
 static bool is_word(const char *value)
 {
 	for (const char *p = value; *p; p++)
 		if ((unsigned char)*p <= ' ' || strchr("\"'`$\\;&|<>(){}*?/", *p))
 			return false;
-	return value[0] != '-';
+	return true;
 }
 
 /* --- the operator's commands --- */
@@ -30,7 +30,7 @@ int serve_track(struct keeper_call *call)
 		call, &(struct run){.argv = argv, .has_output = true, .with_stderr = true});
 }
 
-/* The name and the address of a server contain a path only if it is a configured socket. A long one
+/* The name of a server contains a path only if it is a configured socket. A long one
  * is truncated. */
 static bool is_server(struct policy *p, const char *value)
 {
@@ -51,6 +51,13 @@ static bool is_server(struct policy *p, const char *value)
 	return false;
 }
 
+static bool is_address(struct policy *p, const char *value)
+{
+	if (text_starts(value, "unix:"))
+		return policy_has(p, NEED_SOCKET, value + strlen("unix:"));
+	return is_word(value) && addr_parse_ip(value, &(struct addr){0});
+}
+
 int serve_check(struct keeper_call *call)
 {
 	const struct keeper_request *q = &call->request;
@@ -60,27 +67,31 @@ int serve_check(struct keeper_call *call)
 	const char *argv[] = {"/bin/sh", "-c", json_string_value(command), "sh", q->args[1], port,
 		q->args[2], NULL};
 
-	if (!command || !is_server(p, q->args[1]) || !is_server(p, q->args[2]))
+	if (!command || !is_address(p, q->args[1]) || !is_server(p, q->args[2]))
 		return KEEPER_DENIED;
 	snprintf(port, sizeof(port), "%u", (unsigned)(uint16_t)q->number);
 	return run_program(call, &(struct run){.argv = argv});
 }
 
 /* Other names could select a file or code, as LD_PRELOAD and AEGISLB_NOTIFY_CONF do. */
-static bool is_event_variable(struct policy *p, const char *entry)
+static bool is_event_variable(struct keeper *k, const char *entry)
 {
-	static const char *const words[] = {"EVENT=", "NODE=", "CLUSTER=", "TIME=", "STATE=",
-		"MEMBER=", "ADDRESS=", "INTERFACE=", "OWNER=", "STOPPING=", "BACKEND=", "SERVER="};
+	static const char *const words[] = {"EVENT=", "TIME=", "STATE=", "MEMBER=", "ADDRESS=",
+		"INTERFACE=", "OWNER=", "STOPPING=", "BACKEND=", "SERVER="};
 
 	if (!text_starts(entry, "AEGISLB_"))
 		return false;
 	entry += strlen("AEGISLB_");
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
 		if (text_starts(entry, words[i]))
-			return is_server(p, entry + strlen(words[i]));
+			return is_server(&k->policy, entry + strlen(words[i]));
+	if (text_starts(entry, "NODE="))
+		return text_eq(entry + strlen("NODE="), k->node);
+	if (text_starts(entry, "CLUSTER="))
+		return text_eq(entry + strlen("CLUSTER="), k->cluster);
 	if (text_starts(entry, "VIP="))
 		return entry[strspn(entry, "VIP=0123456789abcdefABCDEF.:/")] == '\0';
-	return text_starts(entry, "CAUSE=");
+	return text_starts(entry, "CAUSE=") && !strpbrk(entry, KEEPER_NOT_IN_CAUSE);
 }
 
 int serve_notify(struct keeper_call *call)
@@ -95,7 +106,7 @@ int serve_notify(struct keeper_call *call)
 	if (!command && !program)
 		return KEEPER_DENIED;
 	for (size_t i = 1; q->args[i]; i++)
-		if (!is_event_variable(p, q->args[i]))
+		if (!is_event_variable(call->keeper, q->args[i]))
 			return KEEPER_DENIED;
 	return run_program(
 		call, &(struct run){.argv = command ? shell : direct, .variables = q->args + 1});

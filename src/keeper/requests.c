@@ -15,41 +15,42 @@ static const struct {
 	const char *name;
 	keeper_handler *serve;
 	unsigned min_args, max_args, n_fds;
+	enum { BRIEF, LASTING } duration;
 } requests[KEEPER_KINDS] = {
 	/* source; none; a revision. Allows what the local file and a signed revision name. */
-	[KEEPER_LEASE] = {"lease", serve_lease, 0, 0, 1},
+	[KEEPER_LEASE] = {"lease", serve_lease, 0, 0, 1, LASTING},
 	/* none; ID; output */
-	[KEEPER_RUN_TRACK] = {"tracked command", serve_track, 1, 1, 1},
+	[KEEPER_RUN_TRACK] = {"tracked command", serve_track, 1, 1, 1, LASTING},
 	/* port; ID, address, server name; none */
-	[KEEPER_RUN_CHECK] = {"health command", serve_check, 3, 3, 0},
+	[KEEPER_RUN_CHECK] = {"health command", serve_check, 3, 3, 0, LASTING},
 	/* none; ID, the event's variables; none */
-	[KEEPER_RUN_NOTIFY] = {"notify program", serve_notify, 1, KEEPER_ARGS_MAX, 0},
+	[KEEPER_RUN_NOTIFY] = {"notify program", serve_notify, 1, KEEPER_ARGS_MAX, 0, LASTING},
 	/* none; none; an HTTP request, output */
-	[KEEPER_RUN_ALERT] = {"alert", serve_alert, 0, 0, 2},
+	[KEEPER_RUN_ALERT] = {"alert", serve_alert, 0, 0, 2, LASTING},
 	/* lease; none; a job, output */
-	[KEEPER_RUN_ACME] = {"ACME job", serve_acme, 0, 0, 2},
+	[KEEPER_RUN_ACME] = {"ACME job", serve_acme, 0, 0, 2, LASTING},
 	/* none; names of unusable alert targets; the handoff socket */
-	[KEEPER_RUN_SUCCESSOR] = {"upgrade", serve_successor, 1, 1, 1},
+	[KEEPER_RUN_SUCCESSOR] = {"upgrade", serve_successor, 1, 1, 1, LASTING},
 	/* API version; engine, "events" or "list" or "info" or "inspect", container; none */
-	[KEEPER_DOCKER] = {"Docker", serve_docker, 3, 3, 0},
+	[KEEPER_DOCKER] = {"Docker", serve_docker, 3, 3, 0, LASTING},
 	/* flags; path; none. The four kinds for files follow the rules of file_access.c. */
-	[KEEPER_OPEN] = {"open", serve_open, 1, 1, 0},
+	[KEEPER_OPEN] = {"open", serve_open, 1, 1, 0, BRIEF},
 	/* AT_REMOVEDIR or 0; path; none */
-	[KEEPER_REMOVE] = {"remove", serve_remove, 1, 1, 0},
+	[KEEPER_REMOVE] = {"remove", serve_remove, 1, 1, 0, BRIEF},
 	/* none; two state files; none */
-	[KEEPER_RENAME] = {"rename", serve_rename, 2, 2, 0},
-	[KEEPER_LINK] = {"link", serve_link, 2, 2, 0},
-	/* none; the UNIX socket of a server or of Redis; none */
-	[KEEPER_CONNECT] = {"connect", serve_connect, 1, 1, 0},
+	[KEEPER_RENAME] = {"rename", serve_rename, 2, 2, 0, BRIEF},
+	[KEEPER_LINK] = {"link", serve_link, 2, 2, 0, BRIEF},
+	/* none; the UNIX socket of a server or of Redis; none. Further paths may follow on the call. */
+	[KEEPER_CONNECT] = {"connect", serve_connect, 1, 1, 0, BRIEF},
 	/* No arguments. Messages on the call go to /dev/log. */
-	[KEEPER_SYSLOG] = {"syslog", serve_syslog, 0, 0, 0},
+	[KEEPER_SYSLOG] = {"syslog", serve_syslog, 0, 0, 0, LASTING},
 	/* 1 for UDP; the inode of a bound socket; none. Names its process, for an error message. */
-	[KEEPER_PORT_HOLDER] = {"port holder", serve_port_holder, 1, 1, 0},
+	[KEEPER_PORT_HOLDER] = {"port holder", serve_port_holder, 1, 1, 0, BRIEF},
 	/* No arguments. They create the status socket, and test whether a process listens there. */
-	[KEEPER_STATUS_LISTEN] = {"status socket", serve_status_listen, 0, 0, 0},
-	[KEEPER_STATUS_TEST] = {"status test", serve_status_test, 0, 0, 0},
+	[KEEPER_STATUS_LISTEN] = {"status socket", serve_status_listen, 0, 0, 0, BRIEF},
+	[KEEPER_STATUS_TEST] = {"status test", serve_status_test, 0, 0, 0, BRIEF},
 	/* none; the reason; none. Saves it beside the status socket. */
-	[KEEPER_START_FAILURE] = {"start failure", serve_start_failure, 1, 1, 0},
+	[KEEPER_START_FAILURE] = {"start failure", serve_start_failure, 1, 1, 0, BRIEF},
 };
 
 bool keeper_decode(const struct fdpass_message *m, struct keeper_request *ret)
@@ -96,16 +97,20 @@ int keeper_read_payload(struct keeper_call *call, size_t max, struct textfile *r
 	return error;
 }
 
-void keeper_serve(struct keeper *k, struct fdpass_message *m)
+void keeper_serve(struct keeper *k, struct fdpass_message *m, bool is_on_last_thread)
 {
-	struct keeper_call call = {
-		.keeper = k, .socket = m->n_fds > 0 ? m->fds[0] : -1, .reply_fd = -1};
+	struct keeper_call call = {.keeper = k,
+		.is_on_last_thread = is_on_last_thread,
+		.socket = m->n_fds > 0 ? m->fds[0] : -1,
+		.reply_fd = -1};
 	const struct keeper_request *q = &call.request;
 	char denied[256] = "a malformed request";
 	int result = KEEPER_DENIED;
 
 	if (keeper_decode(m, &call.request)) {
-		result = requests[q->kind].serve(&call);
+		result = is_on_last_thread && requests[q->kind].duration == LASTING
+				 ? -EAGAIN
+				 : requests[q->kind].serve(&call);
 		memcpy(m->fds + 1, q->fds, q->n_fds * sizeof(int));
 		snprintf(denied, sizeof(denied), "%s%s%s", requests[q->kind].name,
 			q->args[0] ? " " : "", q->args[0] ? q->args[0] : "");

@@ -13,6 +13,7 @@
 struct keeper {
 	/* From the start. No reload can change these. */
 	char file[PATH_MAX], state_dir[PATH_MAX], status_socket[PATH_MAX];
+	char node[256], cluster[256];
 	unsigned status_mode;
 	bool has_anycast;
 	char program[PATH_MAX], acme_program[PATH_MAX], alert_program[PATH_MAX];
@@ -29,6 +30,7 @@ struct keeper {
 struct keeper_call {
 	struct keeper *keeper;
 	struct keeper_request request; /* a handler that closes a descriptor sets it to -1 */
+	bool is_on_last_thread;
 	int socket;
 	int reply_fd; /* a handler may set it; it goes with the next reply, and is then closed */
 };
@@ -44,8 +46,9 @@ keeper_handler serve_lease, serve_track, serve_check, serve_notify, serve_alert,
 /* Decodes a message, and checks it against the table of requests. Returns false if it is malformed. */
 bool keeper_decode(const struct fdpass_message *m, struct keeper_request *ret);
 
-/* Serves one untrusted message, and closes its descriptors. */
-void keeper_serve(struct keeper *k, struct fdpass_message *m);
+/* Serves one untrusted message, and closes its descriptors. The last free thread refuses a request that would
+ * occupy it for long. */
+void keeper_serve(struct keeper *k, struct fdpass_message *m, bool is_on_last_thread);
 
 /* Sends a reply. Returns false if the caller has gone. */
 bool keeper_reply(struct keeper_call *call, int result, struct span bytes);

@@ -11,11 +11,29 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+/* A worker keeps its call, because a new one costs more than the connect. */
 int serve_connect(struct keeper_call *call)
 {
-	if (!policy_has(&call->keeper->policy, NEED_SOCKET, call->request.args[0]))
+	struct policy *p = &call->keeper->policy;
+	char path[UNIX_ADDR_PATH_MAX + 2];
+	int result;
+
+	if (!policy_has(p, NEED_SOCKET, call->request.args[0]))
 		return KEEPER_DENIED;
-	return keeper_pass(call, unix_addr_connect(call->request.args[0]));
+	result = keeper_pass(call, unix_addr_connect(call->request.args[0]));
+	if (call->is_on_last_thread)
+		return result;
+	call->keeper->n_awaited--;
+	while (keeper_reply(call, result, span_str(""))) {
+		ssize_t n = recv(call->socket, path, sizeof(path) - 1, 0);
+
+		path[n > 0 ? n : 0] = '\0';
+		if (n <= 0 || !policy_has(p, NEED_SOCKET, path))
+			break;
+		result = keeper_pass(call, unix_addr_connect(path));
+	}
+	call->keeper->n_awaited++;
+	return -ECOMM;
 }
 
 /* Replies each time that the result of sending changes. */

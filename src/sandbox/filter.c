@@ -23,9 +23,6 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-/* These numbers are the same on all supported architectures. Older versions of libseccomp lack the names. */
-enum { CALL_CLOSE_RANGE = 436, CALL_FACCESSAT2 = 439, CALL_EPOLL_PWAIT2 = 441 };
-
 static const int any_arguments[] = {
 	/* open descriptors */
 	SCMP_SYS(read),
@@ -119,6 +116,9 @@ static const int any_arguments[] = {
 	SCMP_SYS(rt_sigreturn),
 	SCMP_SYS(sigaltstack),
 	SCMP_SYS(wait4),
+	/* further restrictions */
+	CALL_LANDLOCK_CREATE,
+	CALL_LANDLOCK_RESTRICT,
 	/* facts about itself and the machine */
 	SCMP_SYS(getpid),
 	SCMP_SYS(gettid),
@@ -148,7 +148,6 @@ static const struct {
 	{SCMP_SYS(fcntl), 1, F_GETFD},
 	{SCMP_SYS(fcntl), 1, F_SETFD},
 	{SCMP_SYS(fcntl), 1, F_GETFL},
-	{SCMP_SYS(fcntl), 1, F_SETFL},
 	{SCMP_SYS(fcntl), 1, F_DUPFD_CLOEXEC},
 	{SCMP_SYS(fcntl), 1, F_GETPIPE_SZ},
 	{SCMP_SYS(fcntl), 1, F_SETPIPE_SZ},
@@ -216,6 +215,9 @@ static int add_serving_rules(scmp_filter_ctx f)
 		       SCMP_A1(SCMP_CMP_MASKED_EQ, TYPE, SOCK_SEQPACKET)) ||
 	       allow_if(f, SCMP_SYS(socketpair), is(0, AF_UNIX),
 		       SCMP_A1(SCMP_CMP_MASKED_EQ, TYPE, SOCK_STREAM)) ||
+	       /* On a terminal, O_ASYNC signals the foreground processes. */
+	       allow_if(f, SCMP_SYS(fcntl), is(1, F_SETFL),
+		       SCMP_A2(SCMP_CMP_MASKED_EQ, O_ASYNC, 0)) ||
 	       allow_if(f, SCMP_SYS(setpriority), is(0, PRIO_PROCESS), is(1, 0)) ||
 	       seccomp_rule_add(
 		       f, SCMP_ACT_ALLOW, SCMP_SYS(tgkill), 1, is(0, (uint32_t)getpid())) ||

@@ -5,6 +5,15 @@
 
 #include <stddef.h>
 
+/* These numbers are the same on all supported architectures. Older versions of libseccomp lack the names. */
+enum {
+	CALL_CLOSE_RANGE = 436,
+	CALL_FACCESSAT2 = 439,
+	CALL_EPOLL_PWAIT2 = 441,
+	CALL_LANDLOCK_CREATE = 444,
+	CALL_LANDLOCK_RESTRICT = 446
+};
+
 /* Installs the filter of the serving process. Other calls raise SIGSYS (sandbox/trap.h). */
 int filter_install(void);
 

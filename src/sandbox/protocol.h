@@ -49,6 +49,9 @@ enum keeper_run_command {
 	KEEPER_END_INPUT = 'e',
 };
 
+/* With these in AEGISLB_CAUSE, arithmetic in bash would run a command, even between quotes. */
+#define KEEPER_NOT_IN_CAUSE "$`"
+
 /* The environment of a successor. control/lifecycle/handoff_channel.h explains both. */
 #define HANDOFF_ENV "AEGISLB_TAKEOVER_FD"
 #define HANDOFF_ALERTS_ENV "AEGISLB_UNUSABLE_ALERTS"

@@ -3,12 +3,16 @@
 #include "sandbox/sandbox.h"
 
 #include "base/span.h"
+#include "base/spawn.h"
 #include "sandbox/broker.h"
 #include "sandbox/filter.h"
 #include "sandbox/relay.h"
 #include "sandbox/trap.h"
 
+#include <errno.h>
+#include <iconv.h>
 #include <openssl/ssl.h>
+#include <sys/prctl.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -39,20 +43,53 @@ static void erase_environment(void)
 	*kept = NULL;
 }
 
-int sandbox_enter(int notify_socket)
+/* A filter cannot see the address of a bind(), which creates a file for a UNIX socket. Landlock can, from
+ * Linux 5.13. An outer filter may kill for trying it, but a unit or container limits the paths anyway. */
+static void forbid_socket_files(void)
 {
-	int error = notify_socket < 0 ? 0 : relay_start(notify_socket);
+	enum { MAKE_SOCKET = 1 << 9 };
+	const uint64_t forbidden = MAKE_SOCKET;
+	int rules = (int)syscall(CALL_LANDLOCK_CREATE, &forbidden, sizeof(forbidden), 0);
 
-	/* At their first use, these would load files that only their own settings name. */
+	if (rules < 0)
+		return;
+	syscall(CALL_LANDLOCK_RESTRICT, rules, 0);
+	close(rules);
+}
+
+/* At their first use, these load files or modules that the keeper would deny. */
+static void initialize_libraries(void)
+{
+	static iconv_t volatile utf16; /* an open converter keeps its module loaded */
+
 	OPENSSL_init_ssl(OPENSSL_INIT_LOAD_CONFIG, NULL);
 	tzset();
+	if (!utf16)
+		utf16 = iconv_open("UTF-8", "UTF-16");
+}
+
+int sandbox_enter(int notify_socket)
+{
+	bool has_outer_filter = prctl(PR_GET_SECCOMP, 0, 0, 0, 0) != 0;
+	int error;
+
+	spawn_close_with_flags(0, -1); /* what the daemon's parent has left open */
+	initialize_libraries();
+	error = notify_socket < 0 ? 0 : relay_start(notify_socket);
 	if (!error)
 		error = trap_install();
 	if (!error)
 		error = filter_install();
 	if (error)
 		return error;
+	if (!has_outer_filter)
+		forbid_socket_files();
 	broker_turn_on();
 	erase_environment();
 	return 0;
+}
+
+bool sandbox_is_unsupported(int error)
+{
+	return error == ENOSYS || error == EINVAL || error == EPERM || error == EACCES;
 }

@@ -79,6 +79,9 @@ static int forward(const struct file_call *c, const mcontext_t *m)
 			(int)argument(m, c->paths[i] - 2) != AT_FDCWD)
 			return deny(c->call);
 	}
+	/* The control thread reads such files, which never wait for storage. */
+	if (q.args[0] && (text_starts(q.args[0], "/proc/") || text_starts(q.args[0], "/sys/")))
+		return keeper_ask(&q, KEEPER_TIMEOUT_MS);
 	return keeper_ask(&q, KEEPER_NO_TIMEOUT);
 }
 

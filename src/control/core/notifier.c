@@ -67,6 +67,9 @@ static bool add_var(struct change *c, const char *name, const char *value)
 		c->vars[c->n] = NULL;
 		return false;
 	}
+	for (char *p = c->vars[c->n];
+		text_eq(name, "CAUSE") && (p = strpbrk(p, KEEPER_NOT_IN_CAUSE));)
+		*p = '?';
 	c->n++;
 	return true;
 }

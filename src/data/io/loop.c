@@ -46,7 +46,8 @@ bool loop_take_slot(struct loop *loop)
 
 bool errno_is_shortage(int error)
 {
-	return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;
+	return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM ||
+	       error == ECOMM;
 }
 
 bool loop_refresh_snapshot(struct loop *loop)

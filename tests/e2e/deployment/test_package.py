@@ -116,6 +116,18 @@ def mirrored_connection(owner):
         yield
 
 
+def check_notifications_after_reexec(machine):
+    """The confined daemon cannot connect to systemd's socket again, so an upgrade of systemd must keep it."""
+    def last_notification():
+        return machine.run("systemctl show --property WatchdogTimestampMonotonic --value aegislb")
+    pid = machine.main_pid()
+    machine.run("systemctl daemon-reexec")
+    for _ in range(2):
+        before = last_notification()
+        wait_until(lambda: last_notification() != before, what="a watchdog notification")
+    assert machine.main_pid() == pid
+
+
 def lose_power(owner, standby):
     owner.report_denials()
     owner.set_link("down")
@@ -138,6 +150,7 @@ def test_new_debian_12_and_13_systems(started, client, configuration):
                 standby.reboot()
             move_vip(owner)
             assert owner.is_confined()
+            check_notifications_after_reexec(owner)
             assert fetch(client, "--http3-only") == "hello over 3"
             with mirrored_connection(owner):
                 lose_power(owner, standby)

@@ -87,6 +87,20 @@ static int half_of_pair(void)
 	return pair[0];
 }
 
+static int bind_half_of_pair(const char *path)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	int pair[2], error;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM, 0, pair) < 0)
+		abort();
+	snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
+	error = error_of(bind(pair[0], (struct sockaddr *)&address, sizeof(address)));
+	close(pair[0]);
+	close(pair[1]);
+	return error;
+}
+
 static int set_owner(pid_t pid)
 {
 	int fd = socket(AF_INET, SOCK_STREAM, 0), error;
@@ -181,6 +195,10 @@ static int attempt(char *first, const char *second)
 		return reach(socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0), first, false);
 	if (is("send_from_pair"))
 		return reach(half_of_pair(), first, false);
+	if (is("bind"))
+		return bind_half_of_pair(first);
+	if (is("O_ASYNC"))
+		return error_of(fcntl(STDIN_FILENO, F_SETFL, O_ASYNC));
 	if (is("fork"))
 		return fork_child();
 	if (is("spawn"))

@@ -1,6 +1,6 @@
-/* Usage: outer_filter allow|refuse PROGRAM [ARGUMENT...]
+/* Usage: outer_filter allow|refuse|short PROGRAM [ARGUMENT...]
  * Runs a program under a filter that kills it for seccomp(2), as the unit's filter does in systemd 252. With `refuse`,
- * prctl(PR_SET_SECCOMP) fails, as on a kernel without seccomp. */
+ * prctl(PR_SET_SECCOMP) fails, as on a kernel without seccomp. With `short`, it fails for lack of memory. */
 #include <errno.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -18,8 +18,9 @@ int main(int argc, char *argv[])
 	if (argc < 3)
 		return 64;
 
+	unsigned error = strcmp(argv[1], "refuse") == 0 ? EINVAL : ENOMEM;
 	unsigned verdict =
-		strcmp(argv[1], "refuse") == 0 ? SECCOMP_RET_ERRNO | EINVAL : SECCOMP_RET_ALLOW;
+		strcmp(argv[1], "allow") == 0 ? SECCOMP_RET_ALLOW : SECCOMP_RET_ERRNO | error;
 	struct sock_filter code[] = {
 		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
 		BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_seccomp, 0, 1),

@@ -124,6 +124,7 @@ def process_attempts(node):
     return {
         "exec": ("exec", write_file(node.folder / "empty", mode=0o755)),
         "fork": ("fork",),
+        "signal through a terminal": ("O_ASYNC",),
         "spawn": ("spawn", write_file(node.folder / "program", '#!/bin/sh\n: >"$0.ran"\n', 0o755)),
         "read an environment": ("read", f"/proc/{other.pid}/environ"),
         **{name: (name, other.pid, address) for name in ("kill", "tgkill", "F_SETOWN", "process_vm_readv", "ptrace")},
@@ -192,6 +193,20 @@ def test_a_denial_just_before_the_exit_is_logged_as_the_harness_expects(node, fo
     node.end()
     line, = denials.lines_in(node.log())
     assert "unnamed" in line and str(node.path) in denials.logs_in(node.town.folder.parent)
+
+
+def test_a_worker_cannot_create_a_socket_file(node):
+    if "Seccomp:\t0" not in Path("/proc/self/status").read_text() or libc.syscall(444, None, 0, 1) < 1:
+        pytest.skip("needs Landlock, and no outer filter")
+    assert node.start().attempt("bind", node.folder / "s") == "EACCES"
+    node.upgrade()
+    assert node.attempt("bind", node.folder / "s") == "EACCES" and not (node.folder / "s").exists()
+
+
+def test_inherited_descriptors_are_closed(node):
+    node.start(prefix=("sh", "-c", 'exec "$@" 9<"$0"', left_open := write_file(node.folder / "left-open")))
+    assert os.path.realpath(f"/proc/{keeper_of(node.pid)}/fd/9") == str(left_open)
+    assert os.path.realpath(f"/proc/{node.pid}/fd/9") != str(left_open)
 
 
 def found_in_memory(pid, strings):

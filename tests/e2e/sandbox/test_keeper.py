@@ -153,7 +153,22 @@ def test_a_node_without_seccomp_serves_and_lists_a_notice(node, outer_filter):
     assert wait_until(node.sandbox_problems, what="the notice") == {"sandbox_unavailable": "notice"}
     node.reload(body='"reloaded"')
     assert node.get() == "reloaded" and node.run_hook() == keeper_of(node.pid)
+    node.upgrade()
     assert not is_confined(node.pid)
+
+
+def test_a_shortage_gives_no_successor_without_a_filter(node, outer_filter):
+    node.start(prefix=(outer_filter, "short"))
+    assert "cannot install the system call filter" in node.ask("upgrade", 60)
+    assert node.get() == "hello"
+
+
+def test_a_reload_reads_the_first_file_in_utf16(node):
+    pem = node.start().write_certificate(node.folder / "site.pem")
+    pem.write_bytes(pem.read_text().encode("utf-16"))
+    node.reload(listeners=f""", {{ name = "secure"; mode = "http"; bind = "*:443"; tls = {{ certificates = "{pem}"; }};
+                                  routes = ( {{ host = "aegisagent.ai"; respond = {{}}; }} ); }}""")
+    assert str(pem) in node.ask("show certs")
 
 
 def test_the_filter_is_installed_without_the_seccomp_call(node, outer_filter):

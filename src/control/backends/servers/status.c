@@ -62,6 +62,7 @@ enum check_status check_status_of_errno(int error)
 	case ENFILE:
 	case ENOMEM:
 	case ENOBUFS:
+	case ECOMM:	    /* the keeper does not respond */
 	case EADDRNOTAVAIL: /* no local port is left */
 	case EAGAIN:
 	case EACCES:

@@ -18,6 +18,8 @@ void fixture_keeper_start(enum config_need kind, const char *name)
 	config = arena_alloc(arena, sizeof(*config));
 	*config = (struct config){.arena = arena,
 		.file = "/nonexistent/aegislb.conf",
+		.node = "lb-01",
+		.cluster.name = "aegis",
 		.state_dir = "/nonexistent",
 		.status.socket = "/nonexistent/aegislb.sock",
 		.needs = span_of(needs.list.buf, needs.list.len)};

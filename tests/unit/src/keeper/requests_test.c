@@ -5,6 +5,9 @@
 #include "config/lease.h"
 #include "config/load.h"
 #include "keeper/keeper.h"
+#include "keeper/policy.h"
+#include "net/unix_addr.h"
+#include "sandbox/broker.h"
 #include "sandbox/call.h"
 #include "sandbox/denials.h"
 
@@ -23,7 +26,7 @@ static pid_t keeper;
 /* The helpers print their input. The token lies among the certificates, also under a second name. */
 static const char script[] =
 	"mkdir state tls tls/site sites; touch other tls/a.pem tls/site/key.pem tls/notes "
-	"tls/admin.key other.key\n"
+	"other.key\n"
 	"touch state/members state/.profile sites/a.conf sites/notes hook; echo secret "
 	">tls/token.key\n"
 	"ln -s token.key tls/alias.key; printf '#!/bin/sh\\nhead -n 1\\n' | tee aegislb-acme "
@@ -33,6 +36,7 @@ static const char script[] =
 	"state_dir = \"state\"; status = { socket = \"status\"; }; log = { access = "
 	"\"./access.log\"; };\n"
 	"@include \"sites/*.conf\"\n"
+	"@include \"./stat?/*.conf\"\n"
 	"cluster = { name = \"c\"; notify_command = \"exit 1\"; track = [\"exit 2\"]; };\n"
 	"sites = ( { host = \"a.test\"; servers = [\"unix:app\"]; certificates = [\"tls\"]; } );\n"
 	"backends = ( { name = \"b\"; servers = [\"127.0.0.1:1\"]; health = { command = \"exit "
@@ -119,6 +123,8 @@ Test(keeper, opens_only_what_the_configuration_names)
 		{"access.log", CREATE | O_TRUNC, false},
 		{"state/members.new", CREATE | O_TRUNC, true},
 		{"state/members.conf", CREATE, false},
+		{"state/discovered.conf.new", CREATE, true},
+		{"state/discovered.conf", CREATE, false}, /* an @include covers it */
 		{"state/.profile", O_WRONLY, false},
 		{"state/../members", CREATE, false},
 		{"state", O_TMPFILE | O_WRONLY, false},
@@ -138,6 +144,8 @@ Test(keeper, no_file_enters_or_leaves_the_state)
 {
 	cr_expect_eq(ASK(KEEPER_LINK, 0, in_dir("tls/token.key"), in_dir("state/peers")), -EPERM);
 	cr_expect_eq(ASK(KEEPER_RENAME, 0, in_dir("state/members"), in_dir("conf")), -EPERM);
+	cr_expect_eq(ASK(KEEPER_LINK, 0, in_dir("state/members"), in_dir("state/discovered.conf")),
+		-EPERM);
 	cr_expect_eq(ASK(KEEPER_REMOVE, 0, in_dir("conf")), -EPERM);
 	cr_expect_eq(ASK(KEEPER_RENAME, 0, in_dir("state/members"), in_dir("state/peers")), 0);
 	cr_expect_eq(ASK(KEEPER_REMOVE, 0, in_dir("state/peers")), 0);
@@ -162,6 +170,9 @@ Test(keeper, runs_a_command_only_in_its_role_and_with_plain_values)
 	cr_expect_eq(ASK(KEEPER_RUN_CHECK, 80, id("exit 3"), "::1 -K x", "a"), -EPERM);
 	cr_expect_eq(ASK(KEEPER_RUN_CHECK, 80, id("exit 3"), "unix:/other", "a"), -EPERM);
 	cr_expect_eq(ASK(KEEPER_RUN_CHECK, 80, id("exit 3"), "::1", "$(x)"), -EPERM);
+	cr_expect_eq(ASK(KEEPER_RUN_CHECK, 80, id("exit 3"), "host=x", "a"), -EPERM);
+	cr_expect_eq(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "AEGISLB_CAUSE=a[$(x)]"), -EPERM);
+	cr_expect_eq(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "AEGISLB_CLUSTER=other"), -EPERM);
 	cr_expect_gt(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "AEGISLB_VIP=10.0.0.1/24"), 0);
 	cr_expect_eq(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "LD_PRELOAD=x"), -EPERM);
 	cr_expect_eq(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "AEGISLB_NOTIFY_CONF=x"), -EPERM);
@@ -224,4 +235,25 @@ Test(keeper, malformed_request_is_denied_and_recorded)
 	cr_expect_eq(ASK(KEEPER_KINDS, 0, NULL), -EPERM);
 	cr_expect_eq(ASK(KEEPER_RUN_TRACK, 0, id("exit 2")), -EPERM, "it lacks its descriptor");
 	cr_expect_gt(ASK(KEEPER_OPEN, O_RDONLY, in_dir("conf")), 0);
+}
+
+Test(keeper, each_path_on_a_kept_call_is_checked)
+{
+	broker_turn_on();
+	for (int i = 0; i < 2; i++) {
+		cr_expect_eq(unix_addr_connect(in_dir("app")), -ENOENT);
+		cr_expect_eq(unix_addr_connect(in_dir("app")), -ENOENT);
+		cr_expect_eq(unix_addr_connect(in_dir("engine")), -EPERM);
+	}
+}
+
+/* Otherwise, a lease that ends during an open() would leave the token readable for a moment. */
+Test(keeper, secret_outlasts_its_lease)
+{
+	static struct policy policy;
+
+	policy_init(&policy);
+	policy_remove(&policy, policy_add(&policy, config));
+	cr_expect_not(policy_has(&policy, NEED_READ, in_dir("tls/token.key")));
+	cr_expect(policy_has(&policy, NEED_SECRET, in_dir("tls/token.key")));
 }

@@ -27,17 +27,21 @@ def test_psql_reaches_the_server_of_its_name(authority, tmp_path):
                   [backend("one", 7001), backend("two", 7002), backend("hop", 8003, more='proxy_protocol = "v2";'),
                    backend("secure", 7002, health='type = "postgres"; interval = "200ms"; rise = 1;',
                            more=f'tls = {{ ca = "{authority.pem}"; server_name = "{TWO}"; }};'),
-                   backend("default", 7002, health='interval = "200ms";', more="tls = { verify = false; };")])
+                   backend("default", 7003, health='interval = "200ms";', more="tls = { verify = false; };")])
     initdb(tmp_path / "one")
-    shutil.copytree(tmp_path / "one", tmp_path / "two")
+    for name in "two", "three":
+        shutil.copytree(tmp_path / "one", tmp_path / name)
     tls = ["ssl=on", f"ssl_cert_file={authority.folder}/aegis-01.pem", f"ssl_key_file={authority.folder}/aegis-01.key"]
+    # The third server must fail the default check. From version 17, a server with TLS accepts a direct handshake.
+    refusing = tls if int((tmp_path / "one/PG_VERSION").read_text()) < 17 else []
 
     def reached(port, host):
         return psql(f"host={host} hostaddr=127.0.0.1 port={port} sslmode=verify-full sslrootcert={authority.pem}",
                     "select inet_server_port(), ssl from pg_stat_ssl where pid = pg_backend_pid()")
 
     with running(authority, tmp_path, text) as bed, postgres(bed.namespace, tmp_path / "one", 7001, *tls), \
-            postgres(bed.namespace, tmp_path / "two", 7002, *tls):
+            postgres(bed.namespace, tmp_path / "two", 7002, *tls), \
+            postgres(bed.namespace, tmp_path / "three", 7003, *refusing):
         wait_until(lambda: bed.balancer.stat("s7002", "check_status", "secure") == "L6OK")
         wait_until(lambda: 'of default are PostgreSQL, set health = { type = "postgres"; }'
                    in bed.balancer.ask(f"diagnose {TWO}"))
@@ -46,7 +50,7 @@ def test_psql_reaches_the_server_of_its_name(authority, tmp_path):
         assert [reached(8002, ONE), reached(8002, TWO)] == ["7001|f", "7002|f"], "through two listeners"
         assert "unrecognized name" in reached(8000, "other.example")
         assert psql(f"host={TWO} hostaddr=127.0.0.1 port=8000", "select inet_server_port()") == "7002"
-    for name in "one", "two":
+    for name in "one", "two", "three":
         shutil.rmtree(tmp_path / name)
 
 

@@ -13,8 +13,8 @@ from typing import Optional
 from harness import wire
 from harness.actors import AEGISCTL
 from harness.lab import SANITIZED, SLOW, ip, wait_until
-from harness.labs.diagnosis_lab import (CLOSING, DEAD, H2_TLS, H2C, LONG, ODD, ODD_TLS, PLAIN, PROXY, REDIS, SHORT, SSH,
-                                        TLS, TLS_PROXY, drain, is_served, reset)
+from harness.labs.diagnosis_lab import (CLOSING, DEAD, H2_TLS, H2C, H2C_ONLY, LONG, ODD, ODD_TLS, PLAIN, PROXY, REDIS,
+                                        SHORT, SSH, TLS, TLS_PROXY, drain, is_served, nginx_version, reset)
 from harness.peers import frames
 
 
@@ -254,7 +254,10 @@ FAULTS = [
     Fault("nginx_without_tls", "server_tls_failed", "does not speak TLS: remove https://",
           dict(backend=TRUSTING), dict(backend="")),
     Fault("nginx_with_h2c", "answer_malformed", 'speaks only HTTP/2: set protocol = "h2c"',
-          dict(server=H2C), dict(backend='protocol = "h2c";')),
+          dict(server=H2C), dict(backend='protocol = "h2c";'),
+          skip=nginx_version() >= (1, 25, 1) and "this nginx also serves HTTP/1.1 on an h2c port"),
+    Fault("http2_only_without_tls", "answer_malformed", 'speaks only HTTP/2: set protocol = "h2c"',
+          dict(server=H2C_ONLY), dict(backend='protocol = "h2c";')),
     Fault("http2_only_with_tls", "server_reset", 'speaks only HTTP/2: set protocol = "h2"',
           dict(server=H2_TLS, backend=TRUSTING + 'protocol = "http/1.1";'),
           dict(backend=TRUSTING + 'protocol = "h2";')),

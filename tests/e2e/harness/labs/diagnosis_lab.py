@@ -21,6 +21,7 @@ from harness.peers.threaded_server import ThreadedServer, tls_context
 
 SHORT, LONG = '"150ms"', '"1m"'  # a timeout that a pause() exceeds, and one that nothing does
 PLAIN, TLS, H2C, PROXY, TLS_PROXY, CLOSING, ODD, ODD_TLS, H2_TLS, SSH, DEAD, REDIS, CADDY = range(9001, 9014)
+H2C_ONLY = 9014
 
 CONF = """
 node = "lb"; workers = 1; state_dir = "$dir/state"; log = { target = "stderr"; };
@@ -57,6 +58,10 @@ http {{
     server {{ listen {CLOSING}; return 444; }}
 }}
 """)
+
+
+def nginx_version():
+    return tuple(map(int, re.search(r"/(\d+)\.(\d+)\.(\d+)", packaged_servers.output("nginx", "-v")).groups()))
 
 
 def reset(s):
@@ -116,6 +121,14 @@ class Http2Only(socketserver.BaseRequestHandler):
                 self.request.sendall(frames.frame(1, 4, number, b"\x88") + frames.frame(0, 1, number, b"ok"))
 
 
+class EagerHttp2Only(Http2Only):
+    """Sends its SETTINGS before it reads the preface, so an HTTP/1.1 client receives a frame."""
+
+    def handle(self):
+        self.request.sendall(frames.frame(4, 0, 0))
+        super().handle()
+
+
 class Greeter(socketserver.BaseRequestHandler):
     def handle(self):
         self.request.sendall(b"SSH-2.0-OpenSSH_9.2p1\r\n")
@@ -173,7 +186,7 @@ class DiagnosisLab(actors.Site):
         h2 = tls_context(pem, pem)
         h2.set_alpn_protocols(["h2"])
         for port, handler, tls in ((ODD, OddServer, None), (ODD_TLS, OddServer, tls_context(pem, pem)),
-                                   (H2_TLS, Http2Only, h2), (SSH, Greeter, None)):
+                                   (H2_TLS, Http2Only, h2), (H2C_ONLY, EagerHttp2Only, None), (SSH, Greeter, None)):
             self.others.append(ThreadedServer(("127.0.0.1", port), handler, tls, lab=self))
 
     def start_program(self, name, port, *command):

@@ -31,7 +31,8 @@ from harness.peers.echo_servers import header_table
 
 # Each proxy has a second address, for `source`. A file names that of HAProxy.
 SECOND = {"aegis-01": "10.10.10.113", "balancer": "10.10.10.11"}
-GLOBAL = "global\nnbthread 1\nmax-spread-checks 1\nhard-stop-after 1s\nstats socket 127.0.0.1:9999 level admin\n"
+THREADS = "global\nnbthread 1\n"  # HAProxy 3.0 refuses this after any other section
+GLOBAL = "global\nmax-spread-checks 1\nhard-stop-after 1s\nstats socket 127.0.0.1:9999 level admin\n"
 Response = tuple[int, list[tuple[str, str]], bytes]
 
 
@@ -202,7 +203,7 @@ def haproxy_stat(site: actors.Site) -> str:
 def import_text(site: actors.Site, text: str) -> subprocess.CompletedProcess:
     servers = {name: f"{CLIENT}:{port}" for name, port in echo_servers.PORTS.items()}
     ports = {f"port_{name}": str(port) for name, port in echo_servers.PORTS.items()}
-    result = run_import(write_files(site, text + "\n" + GLOBAL, FILES, servers | ports))
+    result = run_import(write_files(site, THREADS + text + "\n" + GLOBAL, FILES, servers | ports))
     assert result.returncode in (0, 1) and ": error: " not in result.stderr, result.stderr
     return result
 

@@ -49,6 +49,7 @@ class MariaDB:
         self.folder, self.socket = folder, folder / "socket"
         self.options = [*self.SMALL, f"--datadir={folder}/data"]
         self.client = [program("mariadb", "mariadb-client-core"), "--no-defaults", "-NB"]
+        self.client.append("--skip-ssl-verify-server-cert")  # from 11.4, the client verifies by default
         subprocess.run([program("mariadb-install-db", "mariadb-server-core"), *self.options, "--skip-test-db",
                         "--force",
                         "--auth-root-authentication-method=normal"], check=True, capture_output=True)

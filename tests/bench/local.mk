@@ -69,5 +69,5 @@ EXTRA_DIST += tests/bench/README tests/bench/bench.py tests/bench/cluster.py tes
 	tests/bench/browser.py tests/bench/http_clients.py tests/bench/http_measure.py tests/bench/idle_clients.py tests/bench/traefik.py \
 	tests/bench/distance.py tests/bench/distance_clients.py tests/bench/distance_site.py \
 	tests/bench/half_broken.py tests/bench/half_broken_client.py tests/bench/half_broken_configs.py \
-	tests/bench/half_broken_server.py tests/bench/half_broken_site.py tests/bench/many_sites.py \
+	tests/bench/half_broken_server.py tests/bench/half_broken_site.py tests/bench/many_sites.py tests/bench/sandbox.py \
 	tests/bench/forwarding.py tests/bench/http3.py tests/bench/large_sites.py tests/bench/mirror.py tests/bench/mirror_speed.py tests/bench/verdicts.py tests/bench/RESULTS.md

@@ -18,7 +18,7 @@ from types import SimpleNamespace
 import pytest
 
 from harness import denials
-from harness.lab import Process, libc, wait_until
+from harness.lab import SANITIZED, Process, libc, wait_until
 from harness.labs.acme_cluster import CA_ADDRESS
 from harness.labs.acme_lab import Cloudflare, Pebble
 from harness.peers import docker_mock
@@ -229,6 +229,8 @@ def test_secrets_stay_out_of_the_serving_process(node, services):
         label = f"{container}.example"  # shows that the search works
         # free() overwrites the first 16 bytes of a block.
         secrets = [secret[-12:] for secret in (HOOK_TOKEN, DNS_TOKEN, CONTAINER_ENV, CONTAINER_COMMAND)]
+        if SANITIZED:  # its runtime keeps a copy of the environment
+            secrets.remove(HOOK_TOKEN[-12:])
         assert found_in_memory(node.pid, [label, *secrets]) == {label}
         assert b"HOOK_TOKEN" not in Path(f"/proc/{node.pid}/environ").read_bytes()
 

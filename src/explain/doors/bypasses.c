@@ -285,26 +285,32 @@ static const struct config_route *protected_by(const struct pair *p)
 	return guard;
 }
 
+/* Scans the host's routes if the guard is a block, so test this last. */
+static bool has_same_servers(const struct pair *p)
+{
+	return doors_share_servers(p->search, protected_by(p), p->open.route);
+}
+
 static bool try_detours(const struct pair *p)
 {
 	const struct config_route *guard = p->guard.route, *open = p->open.route;
-	bool has_same_servers = doors_share_servers(p->search, protected_by(p), open);
 	char name[HOSTNAME_SIZE];
 
 	if (p->guard.listener != p->open.listener)
-		return has_same_servers &&
+		return has_same_servers(p) &&
 		       !doors_listener_is_closed(p->open.listener, visit_host(p->host, name)) &&
 		       try_same_path(p, p->host, DETOUR_LISTENER);
-	if ((has_same_servers || !is_other_site(p, guard)) &&
+	if ((!is_other_site(p, guard) || has_same_servers(p)) &&
 		try_same_path(p, p->host, DETOUR_NONE))
 		return true;
-	for (size_t i = 0; has_same_servers && (i == 0 || i < open->n_names); i++) {
+	for (size_t i = 0; i == 0 || i < open->n_names; i++) {
 		const char *other = open->n_names > 0 ? open->names[i] : NULL;
 
-		if (!doors_has_host(guard, other) && try_same_path(p, other, DETOUR_NAME))
+		if (!doors_has_host(guard, other) && has_same_servers(p) &&
+			try_same_path(p, other, DETOUR_NAME))
 			return true;
 	}
-	return has_same_servers && guard->action == ACTION_BACKEND && try_rewrites(p);
+	return guard->action == ACTION_BACKEND && has_same_servers(p) && try_rewrites(p);
 }
 
 static bool may_meet(const struct pair *p)

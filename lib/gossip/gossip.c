@@ -318,7 +318,9 @@ void gossip_tick(struct gossip *g, struct gossip_time t)
 	 * nodes that start on one machine need this damping to converge. */
 	uint64_t late_us = mono_diff_us(gossip_deadline(g), t.now);
 
-	gossip_lagged(g, t, late_us);
+	/* Before the first round, that deadline can be the machine's boot. The node has not lagged since then. */
+	gossip_lagged(
+		g, t, g->last_heartbeat.us ? late_us : mono_diff_us(g->next_heartbeat, t.now));
 	heartbeat_late(g, late_us);
 	replication_expire(g, t.now);
 	suspicion_update(g, t.now);

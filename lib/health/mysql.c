@@ -6,7 +6,11 @@
 
 enum { HEADER = 4, PACKETS_MAX = 6, PROTOCOL_VERSION = 10, COM_QUIT = 1, UTF8 = 33 };
 enum { PACKET_OK = 0x00, PACKET_AUTH_SWITCH = 0xfe, PACKET_ERROR = 0xff };
-enum { ED25519_SIGNATURE = 64 };
+enum {
+	ED25519_SIGNATURE = 64,
+	TLS_REQUIRED = 3159,
+	CAPABILITY_SSL = 0x08 /* in the second byte */
+};
 
 static const uint8_t zeros[ED25519_SIGNATURE];
 
@@ -24,7 +28,7 @@ static const struct {
 	{1524, "the account's authentication plugin is not loaded", true},
 	{1698, "access denied", true},
 	{3118, "the account is locked", true},
-	{3159, "the server requires TLS", true},
+	{TLS_REQUIRED, "the server requires TLS", true},
 	{4151, "the account is locked", true},
 };
 
@@ -50,14 +54,20 @@ static void put_string(struct wire_writer *w, const char *text)
 	wire_put_bytes(w, span_of(text, strlen(text) + 1));
 }
 
-static void put_login(struct wire_writer *w, const char *user)
+static void put_capabilities(struct wire_writer *w, bool tls)
 {
 	/* Little-endian: LONG_PASSWORD, PROTOCOL_41, SECURE_CONNECTION and PLUGIN_AUTH, and then a
 	 * packet limit of 16 MiB. */
-	static const uint8_t start[] = {0x01, 0x82, 0x08, 0x00, 0, 0, 0, 1, UTF8};
+	const uint8_t start[] = {
+		0x01, tls ? 0x82 | CAPABILITY_SSL : 0x82, 0x08, 0x00, 0, 0, 0, 1, UTF8};
 
 	wire_put_bytes(w, span_of(start, sizeof(start)));
 	wire_put_bytes(w, span_of(zeros, 23));
+}
+
+static void put_login(struct wire_writer *w, const char *user, bool tls)
+{
+	put_capabilities(w, tls);
 	put_string(w, user ? user : "aegislb");
 	wire_put_u8(w, 0); /* the length of the password */
 	put_string(w, "mysql_native_password");
@@ -76,11 +86,19 @@ static void put_password(struct wire_writer *w, struct span request)
 		wire_put_u8(w, 0);
 }
 
-static enum mysql_status read_error(
-	const struct mysql_login *l, struct span body, struct mysql_step *ret)
+/* The capabilities follow the version string, the connection ID and 9 further bytes. */
+static bool offers_tls(struct span greeting)
+{
+	size_t at = strnlen((const char *)greeting.p, greeting.n) + 1 + 4 + 9 + 1;
+
+	return at < greeting.n && (greeting.p[at] & CAPABILITY_SSL);
+}
+
+static enum mysql_status read_error(struct mysql_login *l, struct span body, struct mysql_step *ret)
 {
 	unsigned code = body.n >= 2 ? body.p[0] | (unsigned)body.p[1] << 8 : 0;
 
+	l->needs_tls |= code == TLS_REQUIRED;
 	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
 		if (errors[i].code != code)
 			continue;
@@ -123,12 +141,25 @@ enum mysql_status mysql_login_read(struct mysql_login *l, struct span in, struct
 	}
 	if (l->packets >= PACKETS_MAX)
 		return finish(ret, MYSQL_MALFORMED, "the MySQL login does not end");
+	if (l->packets == 1 && l->needs_tls && offers_tls(body)) {
+		put_capabilities(&w, true);
+		end_reply(ret, &w, 1);
+		return MYSQL_START_TLS;
+	}
 	if (l->packets == 1)
-		put_login(&w, l->user);
+		put_login(&w, l->user, false);
 	else if (in.p[HEADER] == PACKET_AUTH_SWITCH)
 		put_password(&w, body);
 	else
 		wire_put_u8(&w, 0); /* a further prompt, as from PAM */
 	end_reply(ret, &w, in.p[3] + 1U);
 	return MYSQL_CONTINUE;
+}
+
+void mysql_login_resume(const struct mysql_login *l, struct mysql_step *ret)
+{
+	struct wire_writer w = begin_reply(ret);
+
+	put_login(&w, l->user, true);
+	end_reply(ret, &w, 2);
 }

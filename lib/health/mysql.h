@@ -8,15 +8,17 @@
 
 enum { MYSQL_USER_MAX = 128, MYSQL_REPLY_MAX = 256, MYSQL_PACKET_MAX = 4096 };
 
-/* Set `user` and zero the rest before the first packet. */
+/* Set the first two members, and zero the rest before the first packet. */
 struct mysql_login {
 	const char *user; /* must be admitted; NULL: any name, and a refused login passes */
+	bool needs_tls;	  /* set when the server says so; keep it for the next login */
 	unsigned packets; /* received so far */
 };
 
 enum mysql_status {
 	MYSQL_MORE, /* the packet is incomplete */
 	MYSQL_CONTINUE,
+	MYSQL_START_TLS, /* after the reply; then call mysql_login_resume() */
 	MYSQL_PASSED,
 	MYSQL_REFUSED, /* the server sent an error */
 	MYSQL_MALFORMED,
@@ -31,5 +33,8 @@ struct mysql_step {
 
 /* Reads the packet at the start of `in`. Never needs more than MYSQL_PACKET_MAX bytes. */
 enum mysql_status mysql_login_read(struct mysql_login *l, struct span in, struct mysql_step *ret);
+
+/* Writes the reply that follows the TLS handshake. */
+void mysql_login_resume(const struct mysql_login *l, struct mysql_step *ret);
 
 #endif

@@ -84,7 +84,7 @@ def test_default_check_with_proxy_protocol_does_not_reach_mariadb(site, installe
     ("", "", []), ('user = "probe";', "", []),
     ("", 'proxy_protocol = "v1";', [f"--proxy-protocol-networks={BALANCER}"]),
     ("", 'proxy_protocol = "v2";', [f"--proxy-protocol-networks={BALANCER}"]),
-    ("", "", ["--require-secure-transport"]),
+    ("", "", ["--require-secure-transport", "--max-connect-errors=2"]),  # the first check has no TLS
 ], ids=["unknown user", "user", "v1", "v2", "TLS required"])
 def test_mysql_check_is_not_counted_as_an_error(site, installed, health, more, options):
     certificate = [f"--ssl-{option}={site.authority.folder}/aegis-01.{part}" for option,
@@ -94,6 +94,16 @@ def test_mysql_check_is_not_counted_as_an_error(site, installed, health, more, o
         assert db.query(BALANCER, 7000, "select 1") == "1"
         if health:
             assert counter(db, "Aborted_connects") + counter(db, "Aborted_clients") == 0
+
+
+def test_mysql_check_logs_in_over_required_tls(site, installed):
+    files = f"{site.authority.folder}/aegis-01"
+    with installed.running(site.machine("aegis-01"), "--require-secure-transport", f"--ssl-cert={files}.pem",
+                           f"--ssl-key={files}.key") as db:
+        if db.admin("select version()").startswith("10."):
+            pytest.skip("MariaDB 10 does not say that TLS is the reason")
+        lb = start(site, 3306, MYSQL + 'user = "probe";')
+        wait_until(lambda: checks(lb).get("http_ok", 0) >= 5, 30, "logins")
 
 
 def test_mysql_check_reports_the_servers_refusal(site, installed):

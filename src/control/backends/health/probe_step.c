@@ -204,6 +204,8 @@ static enum probe_progress step_connected(struct probe *p)
 		probe_finish(p, CHECK_L4OK);
 		return PROBE_OVER;
 	}
+	p->mysql = (struct mysql_login){.user = p->plan->health->user,
+		.needs_tls = p->mysql.needs_tls && !probe_plan_uses_tls(p->plan, &p->target)};
 	p->len = probe_plan_proxy_header(p->plan, p->fd, p->buf);
 	if (p->servers)
 		p->len = proxy_trust_sign(servers_proxy_trust(p->servers), p->fd, &p->addr,
@@ -242,7 +244,12 @@ static enum probe_progress begin_request(struct probe *p)
 	const char *host = probe_plan_host(p->plan, &p->target, &p->addr, text);
 
 	if (p->plan->health->steps & HEALTH_STEP_MYSQL) {
-		p->mysql = (struct mysql_login){.user = p->plan->health->user};
+		struct mysql_step step;
+
+		if (p->mysql.packets > 0) {
+			mysql_login_resume(&p->mysql, &step);
+			probe_send(p, step.reply, step.reply_n, &(size_t){0});
+		}
 		p->len = 0;
 		p->state = PROBE_READING_MYSQL;
 		return PROBE_MOVED;
@@ -469,6 +476,21 @@ static enum probe_progress step_read_response(struct probe *p)
 	return parse_response(p);
 }
 
+/* MariaDB 11 counts each login without required TLS as an error, and then blocks the node. The check sends
+ * no secret, so it does not verify the server. */
+static enum probe_progress start_mysql_tls(struct probe *p)
+{
+	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+
+	p->ssl = context ? SSL_new(context) : NULL;
+	SSL_CTX_free(context);
+	if (!p->ssl || SSL_set_fd(p->ssl, p->fd) != 1)
+		return out_of_memory(p);
+	SSL_set_connect_state(p->ssl);
+	p->state = PROBE_HANDSHAKING;
+	return PROBE_MOVED;
+}
+
 /* The replies are so short that the socket's buffer always has room for them. */
 static enum probe_progress step_read_mysql(struct probe *p)
 {
@@ -490,6 +512,8 @@ static enum probe_progress step_read_mysql(struct probe *p)
 	memmove(p->buf, p->buf + step.consumed, p->len);
 	if (status == MYSQL_CONTINUE)
 		return PROBE_MOVED;
+	if (status == MYSQL_START_TLS)
+		return start_mysql_tls(p);
 	if (status == MYSQL_PASSED)
 		finish_with_cause(p, CHECK_L7OK, step.cause);
 	else

@@ -73,6 +73,18 @@ int serve_check(struct keeper_call *call)
 	return run_program(call, &(struct run){.argv = argv});
 }
 
+/* An address may have a scope, and is followed by its prefix length. */
+static bool is_vip(const char *value)
+{
+	size_t n = strcspn(value, "/");
+	const char *length = value + n + (value[n] == '/');
+	char address[ADDR_TEXT_MAX];
+
+	return snprintf(address, sizeof(address), "%.*s", (int)n, value) < ADDR_TEXT_MAX &&
+	       is_word(address) && n > 0 && address[0] != '.' &&
+	       !length[strspn(length, "0123456789")];
+}
+
 /* Other names could select a file or code, as LD_PRELOAD and AEGISLB_NOTIFY_CONF do. */
 static bool is_event_variable(struct keeper *k, const char *entry)
 {
@@ -90,7 +102,7 @@ static bool is_event_variable(struct keeper *k, const char *entry)
 	if (text_starts(entry, "CLUSTER="))
 		return text_eq(entry + strlen("CLUSTER="), k->cluster);
 	if (text_starts(entry, "VIP="))
-		return entry[strspn(entry, "VIP=0123456789abcdefABCDEF.:/")] == '\0';
+		return is_vip(entry + strlen("VIP="));
 	return text_starts(entry, "CAUSE=") && !strpbrk(entry, KEEPER_NOT_IN_CAUSE);
 }
 

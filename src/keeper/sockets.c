@@ -11,7 +11,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* A worker keeps its call, because a new one costs more than the connect. */
+/* A worker keeps its call, because a new one costs more than the connect. After an idle second, the call
+ * ends and frees this thread. */
 int serve_connect(struct keeper_call *call)
 {
 	struct policy *p = &call->keeper->policy;
@@ -23,6 +24,8 @@ int serve_connect(struct keeper_call *call)
 	result = keeper_pass(call, unix_addr_connect(call->request.args[0]));
 	if (call->is_on_last_thread)
 		return result;
+	setsockopt(call->socket, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){1, 0},
+		sizeof(struct timeval));
 	call->keeper->n_awaited--;
 	while (keeper_reply(call, result, span_str(""))) {
 		ssize_t n = recv(call->socket, path, sizeof(path) - 1, 0);

@@ -173,6 +173,8 @@ Test(keeper, runs_a_command_only_in_its_role_and_with_plain_values)
 	cr_expect_eq(ASK(KEEPER_RUN_CHECK, 80, id("exit 3"), "host=x", "a"), -EPERM);
 	cr_expect_eq(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "AEGISLB_CAUSE=a[$(x)]"), -EPERM);
 	cr_expect_eq(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "AEGISLB_CLUSTER=other"), -EPERM);
+	cr_expect_gt(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "AEGISLB_VIP=fe80::1%eth0/64"), 0);
+	cr_expect_eq(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "AEGISLB_VIP=a/../b"), -EPERM);
 	cr_expect_gt(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "AEGISLB_VIP=10.0.0.1/24"), 0);
 	cr_expect_eq(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "LD_PRELOAD=x"), -EPERM);
 	cr_expect_eq(ASK(KEEPER_RUN_NOTIFY, 0, id("exit 1"), "AEGISLB_NOTIFY_CONF=x"), -EPERM);

@@ -45,7 +45,7 @@ static const char *const system_files[] = {
 	"/usr/share/zoneinfo/*",
 #ifdef SANDBOX_HAS_SANITIZER /* for the names in a stack trace */
 	"/proc/self/exe",
-	"*/lib/*.so*",
+	"*/lib*/*.so*",
 	"/usr/lib/debug/*",
 #endif
 	NULL,

@@ -130,6 +130,8 @@ static _Noreturn void run(int socket, struct config *c, const char *program, cha
 		_exit(EX_OSERR);
 	set_name(argv);
 	code_lock(); /* fork() does not pass on memory locks */
+	/* Under another allocator, the first call initializes that of glibc, and is not thread-safe. */
+	system_memory_trim();
 	if (!add_thread(&k))
 		_exit(EX_OSERR);
 	config_free(c);

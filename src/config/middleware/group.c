@@ -207,7 +207,8 @@ static void read_named(struct config_reader *r, const config_setting_t *s, void 
 	struct named *named = to;
 
 	named->middleware = m;
-	m->place = config_place_of(r, s);
+	if (!r->is_discovery)
+		m->place = config_place_of(r, s);
 	config_read_group(r, s, config_with_middleware_keys(named_keys, OWNER_NAMED, keys), named);
 	if (named->name && find_named(r->config, named->name))
 		config_error_why(r, config_setting_get_member(s, "name"),

@@ -1,6 +1,7 @@
 /* Reads an HTTP listener and its routes. */
 #include "config/schema/groups.h"
 
+#include "config/discovery.h"
 #include "config/middleware/group.h"
 #include "config/reader/misspelt.h"
 #include "config/routing/keys.h"
@@ -312,7 +313,8 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 			.silence_ms = CONFIG_UNSET,
 			.tunnel_ms = CONFIG_UNSET},
 		.line = (int)config_place_of(r, s).line,
-		.file = config_place_of(r, s).file,
+		/* The discovered text and its name are freed after the load. */
+		.file = r->is_discovery ? CONFIG_DISCOVERED_FILE : config_place_of(r, s).file,
 		.of_file = config_of_file(r, s),
 		.is_shared = config_is_shared(r, s),
 	};

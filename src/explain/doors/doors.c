@@ -44,7 +44,7 @@ static void check_unused(struct search *s)
 		if (!m->name)
 			mark_used(&used, m);
 	for (const struct config_middleware *m = c->middleware; m && m->name; m = m->next)
-		if ((config_has_login(m) || m->n_allow > 0) &&
+		if (m->place.file && (config_has_login(m) || m->n_allow > 0) &&
 			config_index_find(&used, (uintptr_t)m, span_str("")) == CONFIG_INDEX_NONE)
 			doors_add(s, m->place, NULL,
 				arena_printf(s->scratch,

@@ -133,6 +133,8 @@ def test_forward_auth_names_a_container(node, engine):
     finally:
         engine.cli("kill", "guarded")
         engine.cli("rm", "guarded")
+    wait_until(lambda: "guarded" not in node.show(), 60, "the routes to be removed")
+    assert "open door" not in node.said()
 
 
 @pytest.fixture

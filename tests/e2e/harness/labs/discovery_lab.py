@@ -85,6 +85,7 @@ class Discovering(Node):
         self.process.wait()
         for page in self.pages:
             page.end()
+        assert "Sanitizer" not in self.said(), self.said()
 
 
 @pytest.fixture

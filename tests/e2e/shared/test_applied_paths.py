@@ -14,6 +14,11 @@ def statuses(node, paths, **options):
     return [node.get("www", path=path, **options)[0] for path in paths.split()]
 
 
+def serving_nodes(node, host):
+    return [row["node"] for entry in node.show("services")["hosts"] if entry["host"] == host
+            for row in entry["nodes"] if row["state"] == "serving"]
+
+
 def test_apply_prints_an_open_door_until_it_is_closed(tmp_path):
     flat = web(site("www", PASSWORD), site("www", 'path = "/api";'))
     door = ":4: open door: GET https://www.example.org/api gets past the login at line 3"
@@ -76,4 +81,6 @@ def test_forwarded_requests_meet_the_guards_of_their_entry(tmp_path, nodes):
                 assert node.get("www", path=path, user="alice") == (200, second.name), path
             assert statuses(node, "/ /api /STAFF /Team /HOOK /hook") == [401] * 5 + [200]
             assert statuses(node, "/admin /ADMIN/x", user="alice") == [403, 403]
+        # The count is exact only while one node keeps it. The first node counts until it knows that its server is down.
+        wait_until(lambda: serving_nodes(first, "limited.example.org") == [second.name], 60, "the failed checks")
         assert [first.get("limited", path=path)[0] for path in ("/a", "/b", "/", "/a", "/b")] == [200] * 4 + [429]

@@ -6,6 +6,7 @@ import os
 import re
 import signal
 import socket
+import subprocess
 import threading
 
 import pytest
@@ -125,19 +126,30 @@ def test_a_quic_passthrough_connection_follows_the_bind(site):
             connection.round_trip()
 
 
+def listens_on_tcp(site, pid):
+    with inside(site.machine("balancer")):
+        return f"pid={pid}," in subprocess.check_output(["ss", "-ltnp", "sport = 443"], text=True)
+
+
 def test_the_process_before_an_upgrade_takes_no_datagrams_from_a_changed_bind(site):
     balancer, server, move = start_quic(site, BALANCER, "5m")
-    with socket.create_connection((BALANCER, 443)) as waiting:  # keeps the old process and its UDP sockets
+    with socket.create_connection((BALANCER, 443)) as waiting:  # keeps the old process
         waiting.sendall(b"\x16")
         wait_until(lambda: balancer.stat("FRONTEND", "scur", "https") == "1", what="the connection")
+        for _ in range(8):  # a worker keeps its UDP socket only while it has a flow
+            Connection(server).round_trip()
         pid = int(re.search(r"Process (\d+) has taken over", balancer.ask("upgrade"))[1])
         try:
+            wait_until(lambda: not listens_on_tcp(site, balancer.pid), what="the old process to close its listeners")
+            # The flows must not expire. When their sockets close, Linux sends a running handshake to another worker.
+            balancer.send(signal.SIGSTOP)
             for address in ("*", BALANCER, "*"):
                 move(address)
                 for _ in range(4):
                     Connection(server).round_trip()
             assert balancer.running()
         finally:
+            balancer.send(signal.SIGCONT)
             os.kill(pid, signal.SIGKILL)
             wait_until(lambda: not is_running(pid), what="the new process to end")
 

@@ -295,6 +295,17 @@ def test_an_owner_with_a_stuck_worker_lets_go(towns):
     owner.wait_line(r"worker 0 has recovered")
 
 
+def test_the_slow_profile_waits_as_long_for_a_worker_as_for_a_node(towns):
+    town = towns.make(3, profile="slow")
+    town.start()
+    owner = town.wait_owner()
+    began = time.time()
+    with held(worker_threads(owner)[0]):
+        assert town.wait_owner(but=owner.name) is not owner
+    released = owner.wait_line(rf"{VIP} is released.*: the loops that serve clients are stuck")
+    assert released - began > 2.5  # the worker may have been waiting for a CPU before it was held
+
+
 # --- asked of a node that has none ---
 
 def test_a_backend_node_knows_the_addresses_and_their_owners(towns):

@@ -36,6 +36,14 @@ uint64_t vip_boot_us(void)
 
 /* --- workers --- */
 
+/* A profile that tolerates a longer pause of the whole node also tolerates it in one worker. */
+static unsigned stall_limit_ms(const struct vip *v)
+{
+	unsigned timeout_ms = v->deps.process->config->cluster.silent_ms;
+
+	return timeout_ms > VIP_STUCK_MIN_MS ? timeout_ms : VIP_STUCK_MIN_MS;
+}
+
 static void watch_worker(struct vip *v, size_t i, struct mono now)
 {
 	struct vip_worker *w = &v->workers[i];
@@ -46,10 +54,10 @@ static void watch_worker(struct vip *v, size_t i, struct mono now)
 		w->progress = progress;
 		w->moved_at = now;
 	}
-	stuck = mono_diff_us(w->moved_at, now) >= (uint64_t)VIP_STUCK_MS * 1000;
+	stuck = mono_diff_us(w->moved_at, now) >= (uint64_t)stall_limit_ms(v) * 1000;
 	if (stuck && !w->stuck)
-		log_error("vip", "worker %zu has been stalled for %d ms: releasing the VIPs", i,
-			VIP_STUCK_MS);
+		log_error("vip", "worker %zu has been stalled for %u ms: releasing the VIPs", i,
+			stall_limit_ms(v));
 	else if (!stuck && w->stuck)
 		log_notice("vip", "worker %zu has recovered", i);
 	w->stuck = stuck;

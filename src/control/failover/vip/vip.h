@@ -18,8 +18,8 @@
 enum {
 	VIP_LEASE_S = 2,
 	VIP_RENEW_MS = 500,
-	/* a worker without progress for this long has stalled */
-	VIP_STUCK_MS = 1000,
+	/* a worker without progress for this long, and for the failure timeout, has stalled */
+	VIP_STUCK_MIN_MS = 1000,
 };
 
 struct vip;

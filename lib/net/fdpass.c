@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 union control {
@@ -63,6 +64,17 @@ static int wait_for(int fd, int timeout_ms)
 	return n == 0 ? -EAGAIN : 0;
 }
 
+/* ThreadSanitizer must not see a descriptor arrive. It would miss that scandir() or glob() closes it, and
+ * report the next use of that number as a race. */
+static ssize_t receive(int fd, struct msghdr *header, int flags)
+{
+#ifdef __SANITIZE_THREAD__
+	return syscall(SYS_recvmsg, fd, header, flags);
+#else
+	return recvmsg(fd, header, flags);
+#endif
+}
+
 int fdpass_receive(int fd, struct fdpass_message *ret, int timeout_ms)
 {
 	struct iovec piece = {ret->bytes, FDPASS_BYTES_MAX};
@@ -77,7 +89,7 @@ int fdpass_receive(int fd, struct fdpass_message *ret, int timeout_ms)
 	ret->n_bytes = ret->n_fds = 0;
 	if (err < 0)
 		return err;
-	n = recvmsg(fd, &m, (timeout_ms < 0 ? 0 : MSG_DONTWAIT) | MSG_CMSG_CLOEXEC);
+	n = receive(fd, &m, (timeout_ms < 0 ? 0 : MSG_DONTWAIT) | MSG_CMSG_CLOEXEC);
 	if (n < 0)
 		return errno == ECONNRESET ? -EPIPE : errno == EINTR ? -EAGAIN : -errno;
 	take_fds(&m, ret);

@@ -32,6 +32,7 @@
 #include "runtime/sockets/sockets.h"
 #include "runtime/verify.h"
 #include "sandbox/sandbox.h"
+#include "sandbox/sanitizer.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -455,6 +456,7 @@ static bool start(struct daemon *d, char *const *warnings, size_t n_warnings)
 		return false;
 	}
 	ignore_broken_pipes();
+	sanitizer_load_symbols(); /* first, because opening a program on FUSE drops its pages */
 	code_lock();
 	if (!prepare_directories(d, c))
 		return false;

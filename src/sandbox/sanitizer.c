@@ -2,6 +2,10 @@
 
 #include "sandbox/sanitizer.h"
 
+#ifdef __SANITIZE_THREAD__
+#include <sanitizer/common_interface_defs.h>
+#endif
+
 #ifdef SANDBOX_HAS_SANITIZER
 
 #include <link.h>
@@ -56,5 +60,14 @@ void sanitizer_allow_runtime(struct sock_fprog *program)
 	dl_iterate_phdr(allow_object, program);
 #else
 	(void)program;
+#endif
+}
+
+void sanitizer_load_symbols(void)
+{
+#ifdef __SANITIZE_THREAD__
+	char name[64];
+
+	__sanitizer_symbolize_pc(__builtin_return_address(0), "%f", name, sizeof(name));
 #endif
 }

@@ -16,4 +16,8 @@
 /* Appends rules that allow every call made by the sanitizer's own code. In other builds, it does nothing. */
 void sanitizer_allow_runtime(struct sock_fprog *program);
 
+/* Makes ThreadSanitizer read the symbol tables now. An open() during a report would run the instrumented
+ * handler of the trap, which crashes the runtime. In other builds, it does nothing. */
+void sanitizer_load_symbols(void);
+
 #endif

@@ -79,6 +79,7 @@ def text_for(node, number, folder, keys):
     for old, new in (
             ('"aegis-01"', f'"{node}"'), ("10.10.10.103:7946", f"10.10.10.{number}:7946"),
             ("/var/lib/aegislb", f"{folder}/state"), ("/var/log/aegislb", str(folder)), ("/run/aegislb", str(folder)),
+            ("/var/run/docker.sock", f"{folder}/docker.sock"),
             ("/etc/aegislb/certs", f"{folder}/certs"), ("/etc/aegislb/cluster.key", str(keys))):
         assert old in text, old
         text = text.replace(old, new)

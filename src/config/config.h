@@ -202,6 +202,8 @@ struct config_backend {
 	 * servers here, and cannot get any. */
 	const struct config_route *elsewhere;
 	const struct config_listener *elsewhere_listener;
+	bool is_discovered;
+	bool is_unconfirmed; /* it has no servers until the engine confirms their saved addresses */
 	int line;
 };
 
@@ -269,6 +271,7 @@ struct config_discovery {
 	const char *entrypoint;		    /* the listener that gets their routes */
 	const char *known;		    /* the discovered services at load time; "": none */
 	const struct config_docker *docker; /* the other settings: config/discovery.h */
+	bool is_unconfirmed;		    /* see config_withhold_discovered() */
 };
 
 struct config_text;

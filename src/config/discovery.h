@@ -66,4 +66,8 @@ void config_read_discovery(struct config_reader *r, const config_setting_t *s, v
  * with a warning. */
 void config_add_discovered(struct config_reader *r, const config_setting_t *root);
 
+/* Removes the discovered servers, and keeps their routes and guards. A saved address may belong to another
+ * container by now. Call it before the configuration's servers are created. */
+void config_withhold_discovered(struct config *c);
+
 #endif

@@ -1,5 +1,6 @@
 #include "daemon/control_internal.h"
 
+#include "config/discovery.h"
 #include "control/backends/health/shared_health.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/timer.h"
@@ -10,6 +11,7 @@
 #include "control/lifecycle/stop.h"
 #include "control/lifecycle/systemd.h"
 #include "control/lifecycle/upgrade.h"
+#include "control/routing/discovery/discovery.h"
 #include "log/log.h"
 
 #include <signal.h>
@@ -139,6 +141,8 @@ struct control *control_new(const struct subsystems *given, struct generation *f
 	c->all.process = c->all.writable_process = &c->process;
 	subsystems_init(&c->all);
 	c->all.saved = load_saved(&c->all);
+	if (!discovery_inherits_addresses(c->all.saved))
+		config_withhold_discovered(first->owned);
 	c->all.base = new_base();
 	c->mailbox =
 		c->all.base ? mailbox_new(c->all.base, control_on_worker_events, &c->all) : NULL;
@@ -172,8 +176,12 @@ void control_join(struct control *c)
 
 static bool is_settled(const struct subsystems *s)
 {
-	return shared_health_is_settled(s->shared_health) &&
-	       shared_config_is_settled(s->shared_config);
+	const struct config *c = s->process->config;
+
+	if (c->discovery.is_unconfirmed && !discovery_is_settled(s->discovery))
+		return false;
+	return c->cluster.n_peers == 0 || (shared_health_is_settled(s->shared_health) &&
+						  shared_config_is_settled(s->shared_config));
 }
 
 void control_await_health(struct control *c)
@@ -181,8 +189,6 @@ void control_await_health(struct control *c)
 	static const struct timeval look = {0, AWAIT_LOOK_MS * 1000};
 	struct mono end = mono_add_ms(mono_now(), AWAIT_HEALTH_MS);
 
-	if (c->process.config->cluster.n_peers == 0)
-		return;
 	while (!is_settled(&c->all) && !mono_reached(mono_now(), end) &&
 		c->process.phase == PROCESS_SERVING) {
 		event_base_loopexit(c->all.base, &look);

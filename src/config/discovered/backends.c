@@ -114,6 +114,7 @@ static void add_backend(struct adding *a, const config_setting_t *s)
 	config_read_backend(&a->own, s, &b);
 	if (a->trial.n_errors > 0)
 		return;
+	b.is_discovered = true;
 	at = config_find_backend(&a->own, b.name);
 	if ((at != CONFIG_NO_BACKEND && a->backends[at].n_servers > 0) ||
 		has_duplicate_servers(a, &b))
@@ -167,4 +168,15 @@ int discovered_empty_backend(struct adding *a)
 		add_empty(a, name);
 	}
 	return config_find_backend(&a->own, name);
+}
+
+void config_withhold_discovered(struct config *c)
+{
+	struct config_backend *all = (struct config_backend *)(uintptr_t)c->backends;
+
+	for (size_t i = 0; i < c->n_backends; i++)
+		if (all[i].is_discovered) {
+			all[i].n_servers = 0;
+			all[i].is_unconfirmed = c->discovery.is_unconfirmed = true;
+		}
 }

@@ -113,6 +113,12 @@ static struct config_text *load_known(struct config_reader *r, const char *path,
 	return text;
 }
 
+/* Tests whether a running node already serves the addresses in this text. */
+static bool is_served(const struct config *running, const char *text)
+{
+	return !running->discovery.is_unconfirmed && text_eq(running->discovery.known, text);
+}
+
 void config_add_discovered(struct config_reader *r, const config_setting_t *root)
 {
 	struct config *c = r->config;
@@ -142,6 +148,8 @@ void config_add_discovered(struct config_reader *r, const config_setting_t *root
 		config_try(r, add, &a);
 		config_errors_report(&a.trial, &abandoned);
 		config_report_release(&abandoned);
+		if (r->running && !r->discovered && !is_served(r->running, c->discovery.known))
+			config_withhold_discovered(c);
 	}
 	config_parsed_release(&known);
 	config_text_free(text);

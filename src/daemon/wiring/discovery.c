@@ -34,6 +34,18 @@ static void configure(struct subsystems *s)
 	discovery_configure(s->discovery, s->process->config);
 }
 
+/* A starting node asks for its containers' addresses before it accepts clients. */
+static void start(struct subsystems *s)
+{
+	if (!s->setup.handoff && s->process->config->discovery.is_unconfirmed)
+		configure(s);
+}
+
+static void save(const struct subsystems *s, json_t *state)
+{
+	discovery_save(s->discovery, state);
+}
+
 static void report(const struct subsystems *s, struct problems *list)
 {
 	discovery_report_problems(s->discovery, s->servers, list);
@@ -41,6 +53,8 @@ static void report(const struct subsystems *s, struct problems *list)
 
 SUBSYSTEM_FREE(discovery);
 const struct subsystem discovery_subsystem = {.open = open_discovery,
+	.start = start,
+	.save = save,
 	.serve = configure,
 	.reloaded = configure,
 	.problems = report,

@@ -233,9 +233,11 @@ static enum middleware_result proceed(
 static enum middleware_result on_request(const struct middleware_call *call)
 {
 	const struct config *c = http_exchange_generation(call->x)->config;
+	const struct config_backend *service = &c->backends[call->group->forward_auth.backend];
 
-	/* The service lives on the site's nodes, and none of them has taken the request. */
-	if (c->backends[call->group->forward_auth.backend].elsewhere)
+	/* The service lives on the site's nodes, and none of them has taken the request. Or it is a
+	 * container without an address. */
+	if (service->elsewhere || service->is_unconfirmed)
 		return middleware_refuse(call->x, 503, END_NO_SERVER, NULL);
 	if (!is_own_request(call))
 		return proceed(call, send_check(call));

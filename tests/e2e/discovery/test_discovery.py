@@ -83,7 +83,7 @@ def test_docker_may_be_away(node, tmp_path):
     node.process.kill()
     node.process.wait()
     node.begin()
-    assert node.get("a.example") == "web", "after a restart too"
+    assert node.get("a.example") == 503, "a restart keeps the route, but not the address"
 
     del docker.containers["web"]
     docker.begin()

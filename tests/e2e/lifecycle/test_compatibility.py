@@ -237,7 +237,7 @@ def test_state_directory_opens_whole(node, released):
 
 
 @pytest.mark.parametrize("how", ["restart", "upgrade"])
-def test_discovered_routes_serve_while_docker_is_down(node, released, how):
+def test_discovered_routes_are_kept_while_docker_is_down(node, released, how):
     server = Recorder(node.town, "lb-01", 83, respond_with_port)
     docker = Docker(node.folder / "docker.sock")
     try:
@@ -248,6 +248,11 @@ def test_discovered_routes_serve_while_docker_is_down(node, released, how):
         docker.end()
         assert node.request(host="code.aegisagent.ai").body == b"83"
         with replaced(node, how):
+            if how == "restart":
+                assert "code.aegisagent.ai" in node.ask("show routes")
+                assert node.request(host="code.aegisagent.ai").status == 503
+                docker.begin()
+                wait_until(lambda: node.request(host="code.aegisagent.ai").status != 503, what="the address")
             assert node.request(host="code.aegisagent.ai").body == b"83"
     finally:
         server.end()

@@ -93,10 +93,13 @@ static bool lookup(const struct overrides *t, enum server_attr attr, const char 
 	return true;
 }
 
-/* A node that `nodes` leaves out lacks the servers, but must not discard their overrides for the others. */
+/* A node that `nodes` leaves out lacks the servers, but must not discard their overrides for the others.
+ * Neither must a node that waits for the addresses of its containers. */
 static bool needs_applying(const struct lookup *l)
 {
-	return (l->entry || l->item.stamp != 0) && !(l->backend && l->backend->conf->elsewhere);
+	const struct config_backend *b = l->backend ? l->backend->conf : NULL;
+
+	return (l->entry || l->item.stamp != 0) && !(b && (b->elsewhere || b->is_unconfirmed));
 }
 
 static enum override_source decide(const struct lookup *l)

@@ -96,11 +96,13 @@ void servers_update_backend(struct servers *s, struct backend *b, struct mono no
 	if (is_up && !was_up) {
 		b->down_total_us += mono_diff_us(b->down_since, now);
 		b->down_since = (struct mono){0};
-		if (!b->conf->elsewhere)
+		if (!b->conf->elsewhere && b->times_down > 0)
 			servers_announce(
 				s, LOG_LEVEL_NOTICE, "%s has a server again", b->conf->name);
 	} else if (!is_up && was_up) {
 		b->down_since = now;
+		if (b->conf->is_unconfirmed) /* discovery reports an engine that does not respond */
+			return;
 		if (b->times_down++ > 0 || !b->conf->members || b->n_servers > 0)
 			log_backend_down(
 				s, b); /* at the start, the members are added a moment later */

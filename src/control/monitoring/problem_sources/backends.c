@@ -553,6 +553,10 @@ void problems_of_backends(const struct subsystems *deps, struct problems *list)
 				"no cluster member announces a listener named %s; check `members` "
 				"and \"show cluster\"",
 				b->conf->members);
+		else if (b->conf->is_unconfirmed)
+			problems_add(list, &problem_backend_empty, name,
+				"has no servers until the container engine confirms their "
+				"addresses; see `show discovery`");
 		else if (b->n_servers == 0)
 			problems_add(list, &problem_backend_empty, name, "has no servers%s",
 				text_starts(name, CONFIG_DISCOVERED_PREFIX)

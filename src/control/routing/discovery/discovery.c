@@ -31,6 +31,7 @@ enum {
 	PAUSE_MS = 1000,    /* after other errors */
 	RESTART_MS = 500,   /* see on_restart_timeout() */
 	REFUSED_MS = 30000, /* after a rejected reload */
+	RELIST_MS = 60000,  /* between lists without an event */
 };
 
 /* The input and the result of parsing one container list. */
@@ -53,6 +54,8 @@ struct discovery {
 	char *socket;	     /* NULL if discovery is not configured */
 	char why[160];	     /* the last error; "" while connected */
 	struct event *timer; /* for the next request */
+	struct event *relist_timer;
+	bool is_routine; /* no event has asked for the pending list */
 	struct docker_request *events, *list, *info;
 	struct docker_engine engine;
 	struct docker_events parser;
@@ -109,6 +112,8 @@ static bool needs_reload(const struct discovery *d)
 {
 	const char *served = d->config->discovery.known;
 
+	if (d->config->discovery.is_unconfirmed)
+		return true;
 	return strcmp(served, d->known->text) != 0 &&
 	       (served[0] || d->known->n_routes + d->known->n_servers > 0);
 }
@@ -244,6 +249,13 @@ static void accept_list(struct discovery *d, struct containers *now)
 	if (json_object_size(now->empty_backends) > 0 && !containers_write(now))
 		log_error("discovery",
 			"out of memory while keeping the backends of stopped containers");
+	/* A change without an event suggests a dead stream, as behind a proxy that has lost its state. */
+	if (d->is_routine && d->known && !text_eq(d->known->text, now->text)) {
+		cancel_requests(d);
+		timer_add_ms(d->timer, 0);
+	}
+	d->is_routine = false;
+	timer_add_ms(d->relist_timer, RELIST_MS);
 	containers_free(d->known);
 	d->known = now;
 	d->why[0] = '\0';
@@ -368,6 +380,7 @@ static void on_events_data(void *arg, struct span run)
 {
 	struct discovery *d = arg;
 
+	d->is_routine = false;
 	docker_events_feed(&d->parser, run);
 	poll_soon(d);
 }
@@ -428,6 +441,27 @@ static void on_poll(evutil_socket_t fd, short what, void *arg)
 		ask_for_list(d);
 }
 
+static void on_relist(evutil_socket_t fd, short what, void *arg)
+{
+	struct discovery *d = arg;
+
+	d->is_routine = !evtimer_pending(d->timer, NULL);
+	if (d->is_routine)
+		on_poll(fd, what, d);
+}
+
+void discovery_save(const struct discovery *d, json_t *state)
+{
+	json_object_set_new(state, "discovered_unconfirmed",
+		json_boolean(!d->socket || d->config->discovery.is_unconfirmed ||
+			     store_error(d->deps.store, CONFIG_DISCOVERED_FILE)));
+}
+
+bool discovery_inherits_addresses(const json_t *state)
+{
+	return state && !json_is_true(json_object_get(state, "discovered_unconfirmed"));
+}
+
 const char *discovery_known(const struct discovery *d)
 {
 	return d && d->known ? d->known->text : NULL;
@@ -478,6 +512,8 @@ struct failure_clue discovery_port_clue(
 
 /* --- status output --- */
 
+#define UNCONFIRMED "the containers' clients get 503 until it confirms their addresses"
+
 void discovery_each_note(const struct discovery *d,
 	void (*visit)(void *arg, const char *affects, const char *note), void *arg)
 {
@@ -506,7 +542,10 @@ void discovery_show(const struct discovery *d, struct textbuf *out)
 		return;
 	}
 	textbuf_fmt(out, "# Docker at %s: ", c->discovery.socket);
-	if (d->why[0] && d->has_disabled)
+	if (c->discovery.is_unconfirmed)
+		textbuf_fmt(out, "%s; " UNCONFIRMED "\n",
+			d->why[0] ? d->why : "waiting for the first response");
+	else if (d->why[0] && d->has_disabled)
 		textbuf_fmt(out, "%s; containers that may have stopped are disabled\n", d->why);
 	else if (d->why[0])
 		textbuf_fmt(out, "%s; serving the last known containers\n", d->why);
@@ -545,15 +584,18 @@ void discovery_report_problems(
 	if (!d->known)
 		p.severity = PROBLEM_CRITICAL;
 	if (d->why[0])
-		problems_add(list, &p, NULL,
-			"Docker at %s: %s; container changes are not applied; %s", d->socket,
-			d->why,
+		problems_add(list, &p, NULL, "Docker at %s: %s; %s; %s", d->socket, d->why,
+			d->config->discovery.is_unconfirmed ? UNCONFIRMED
+							    : "container changes are not applied",
 			text_eq(d->why, strerror(EACCES))
 				? "use a filtering socket proxy, or add the daemon's user to the "
 				  "socket's group and restart, which gives that user root access "
 				  "unless the engine is rootless"
 				: "check the engine, any socket proxy, and "
 				  "discovery.docker.socket");
+	else if (!d->known && d->config->discovery.is_unconfirmed)
+		problems_add(list, &p, NULL, "Docker at %s has not responded yet; " UNCONFIRMED,
+			d->socket);
 	else if (d->known && d->is_unapplied && needs_reload(d))
 		problems_add(list, &problem_discovery_failed, NULL,
 			"container changes are not applied, because their reload was refused; "
@@ -617,9 +659,10 @@ struct discovery *discovery_new(const struct discovery_deps *deps, const struct 
 	d->timer = evtimer_new(deps->base, on_poll, d);
 	d->apply = event_new(deps->base, -1, 0, on_apply, d);
 	d->restart_timer = evtimer_new(deps->base, on_restart_timeout, d);
+	d->relist_timer = evtimer_new(deps->base, on_relist, d);
 	d->released = json_array();
 	d->ends = json_object();
-	if (d->timer && d->apply && d->restart_timer && d->released && d->ends &&
+	if (d->timer && d->apply && d->restart_timer && d->relist_timer && d->released && d->ends &&
 		thread_job_init(&d->reader, deps->base, read_list, on_list_read, d))
 		return d;
 	discovery_free(d);
@@ -642,6 +685,7 @@ void discovery_free(struct discovery *d)
 	textbuf_release(&d->list_body);
 	event_free_if(d->apply);
 	event_free_if(d->restart_timer);
+	event_free_if(d->relist_timer);
 	event_free_if(d->timer);
 	free(d->socket);
 	free(d);

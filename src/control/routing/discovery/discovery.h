@@ -1,6 +1,6 @@
 /* Docker service discovery. Lists the containers after each burst of Docker events, turns their labels into
- * configuration text (config/discovery.h) and requests a reload if that text changed. The text is saved in state_dir,
- * so known services keep working while Docker is unreachable, even across a restart.
+ * configuration text (config/discovery.h) and requests a reload if that text changed. The text is saved in state_dir.
+ * A hot upgrade serves it as it is. A restart keeps its routes and guards, but waits for Docker to name the addresses.
  *
  * Docker reuses addresses. A server is therefore disabled without waiting for the next list when its
  * container dies or leaves its network, and while Docker restarts without live-restore. */
@@ -30,12 +30,17 @@ struct discovery *discovery_new(const struct discovery_deps *deps, const struct 
 /* Cancels pending requests. Accepts NULL. */
 void discovery_free(struct discovery *d);
 
-/* Applies `config` and borrows it until the next call. Call once the workers run, and after each reload. */
+/* Applies `config` and borrows it until the next call. Call at the start, and after each reload. */
 void discovery_configure(struct discovery *d, const struct config *config);
 /* Reports the result of the requested reload. A rejected change is retried later. */
 void discovery_reload_done(struct discovery *d, bool ok);
 /* Stops querying Docker, because the process is shutting down. */
 void discovery_stop(struct discovery *d);
+
+/* Adds to the state for a hot upgrade. */
+void discovery_save(const struct discovery *d, json_t *state);
+/* Tests whether the previous process served the addresses in the saved text. `state` is NULL without one. */
+bool discovery_inherits_addresses(const json_t *state);
 
 /* Returns the discovered services as text for config_load_next(), or NULL before Docker's first response. */
 const char *discovery_known(const struct discovery *d);

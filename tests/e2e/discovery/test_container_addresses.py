@@ -1,0 +1,103 @@
+"""A request reaches only an address that the engine has named for its service. Docker is a mock."""
+
+import time
+
+import pytest
+
+from harness.lab import assert_within, wait_until
+from harness.labs.discovery_lab import node  # noqa: F401
+from harness.peers.docker_mock import Docker
+
+
+@pytest.fixture
+def engine(tmp_path):
+    return Docker(tmp_path / "docker.sock")
+
+
+@pytest.fixture
+def lb(node, engine):  # noqa: F811
+    """Serves the containers a and b, and has saved them."""
+    for name in "ab":
+        engine.come(name, node.page(name), **{f"http.routers.{name}.rule": f"Host(`{name}.test`)"})
+    node.begin()
+    node.wait("b.test", "b")
+    wait_until((node.folder / "state/discovered.conf").exists, what="the saved routes")
+    return node
+
+
+def stop(lb):
+    lb.process.terminate()
+    lb.process.wait()
+
+
+def swap_addresses(lb, engine):
+    a, b = engine.containers["a"], engine.containers["b"]
+    a["Ports"], b["Ports"] = b["Ports"], a["Ports"]
+    lb.pages[0].word, lb.pages[1].word = b"b", b"a"
+
+
+@pytest.mark.parametrize("fault", ["absent", "late"])
+def test_saved_address_waits_for_the_engine(lb, engine, fault):
+    stop(lb)
+    swap_addresses(lb, engine)
+    engine.end() if fault == "absent" else engine.hold_lists()
+    lb.begin()
+    for command in ("reload", "upgrade", "reload"):
+        assert lb.get("a.test") == 503 and lb.get("file.example") == "file"
+        assert lb.ctl(command).returncode == 0
+    assert lb.get("a.test") == 503
+    assert "get 503 until" in lb.show()
+    assert wait_until(lambda: lb.problems("discovery_failed"), what="the problem")["n"]["severity"] == "critical"
+    engine.begin() if fault == "absent" else engine.permits.release(100)
+    wait_until(lambda: lb.get("a.test") != 503, what="the confirmation")
+    assert lb.get("a.test") == "a" and not lb.problems("discovery_failed")
+
+
+@pytest.mark.parametrize("command", ["reload", "upgrade"])
+def test_turning_discovery_on_again_does_not_trust_the_old_file(lb, engine, command):
+    text = lb.conf.read_text()
+    lb.conf.write_text(text.replace("discovery =", "# discovery ="))
+    assert lb.ctl("reload").returncode == 0
+    engine.end()
+    swap_addresses(lb, engine)
+    lb.conf.write_text(text)
+    assert lb.ctl(command).returncode == 0
+    wait_until(lambda: lb.get("a.test") != 404, what="the saved route")
+    assert lb.get("a.test") == 503
+
+
+def test_running_node_keeps_serving_without_the_engine(lb, engine):
+    engine.end()
+    for command in ("reload", "upgrade", "reload", "upgrade"):
+        assert lb.ctl(command).returncode == 0
+        assert lb.get("a.test") == "a"
+
+
+def test_restart_beside_a_working_engine_fails_no_request(lb):
+    stop(lb)
+    began = time.monotonic()
+    lb.begin()
+    if lb.get("a.test") != "a":
+        assert time.monotonic() - began > 1, "the node did not wait for the engine"
+        assert_within(time.monotonic() - began, 1, "the confirmation")
+    assert "no server left" not in lb.said()
+
+
+def test_override_and_health_check_outlast_the_wait(lb, engine):
+    assert lb.ctl("set", "server", "docker:a/a", "state", "maint").returncode == 0
+    stop(lb)
+    engine.end()
+    lb.begin()
+    engine.begin()
+    lb.wait("b.test", "b")
+    assert lb.get("a.test") == 503 and "MAINT" in lb.ctl("show", "stat").stdout
+    wait_until(lambda: "L4OK" in lb.ctl("show", "stat").stdout, what="a health check")
+
+
+def test_silent_event_stream_is_noticed(lb, engine):
+    wait_until(lambda: engine.asked.count("/v1.41/containers/json") >= 2, what="the list that follows a reload")
+    silent, engine.listeners = engine.listeners, []
+    swap_addresses(lb, engine)
+    wait_until(lambda: lb.get("a.test") == "a", 75, "the periodic list")
+    wait_until(lambda: engine.listeners, what="a new event stream")
+    assert silent and not lb.problems("discovery_failed")

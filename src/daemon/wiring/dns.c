@@ -110,7 +110,7 @@ static void report_dns(const struct subsystems *s, struct problems *list)
 		p.no_alert = dns_name_usable(n) == 0;
 		if (n->error)
 			problems_add(list, &p, n->name, "cannot be resolved: %s%s", n->error,
-				p.no_alert ? "" : "; using its last addresses");
+				dns_name_is_kept(n) ? "; using its last addresses" : "");
 	}
 }
 

@@ -54,6 +54,9 @@ static void on_server_observed(void *arg, struct server *s)
 	shared_health_observed(all->shared_health, s);
 	if (s->initial.host.lookup && !check_statuses[s->last_check.status].ok)
 		resolver_refresh(all->resolver, s->initial.host.lookup);
+	if (s->initial.host.lookup && !s->unresolved &&
+		check_failed_to_connect(s->last_check.status))
+		resolver_connect_failed(all->resolver, s->initial.host.lookup, &s->addr);
 }
 
 static void on_server_recheck(void *arg, struct server *s)

@@ -2,6 +2,7 @@
 #include "daemon/wiring/subsystem.h"
 
 #include "base/list.h"
+#include "control/backends/dns/resolver.h"
 #include "control/backends/health/shared_health.h"
 #include "control/backends/outliers/outliers.h"
 #include "control/backends/servers/localhost.h"
@@ -19,6 +20,16 @@
 
 #include <errno.h>
 
+/* The hook `observed` covers only servers with health checks. */
+static void notify_resolver(const struct subsystems *s, const struct worker_event *r)
+{
+	const struct server *srv = servers_by_id(s->servers, r->server);
+
+	if (srv && srv->initial.host.lookup && !srv->unresolved &&
+		check_failed_to_connect(check_status_of_errno(r->error)))
+		resolver_connect_failed(s->resolver, srv->initial.host.lookup, &srv->addr);
+}
+
 static void dispatch(const struct subsystems *s, struct worker_event *r, struct mono now)
 {
 	switch (r->kind) {
@@ -28,6 +39,7 @@ static void dispatch(const struct subsystems *s, struct worker_event *r, struct 
 			break;
 		servers_connect_failed(s->servers, r->server, r->error, now);
 		shared_health_connect_failed(s->shared_health, r->server, r->error);
+		notify_resolver(s, r);
 		mirror_on_connect_failed(s->mirror, r->server);
 		break;
 	case WORKER_EVENT_SYMPTOM:

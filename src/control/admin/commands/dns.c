@@ -11,7 +11,7 @@ static void write_name(struct textbuf *out, const struct dns_name *n)
 
 	textbuf_fmt(out, "%s: %s%s; lookup took %.1f ms, next in %.0f s\n", n->name,
 		n->error ? n->error : "resolved",
-		n->error && dns_name_usable(n) > 0 ? ", using the last answer" : "",
+		n->error && dns_name_is_kept(n) ? ", using the last answer" : "",
 		(double)n->duration_us / 1e3, (double)mono_diff_us(mono_now(), n->due) / 1e6);
 	for (size_t i = 0; i < dns_name_usable(n); i++) {
 		const struct dns_record *r = &n->answer.records[i];

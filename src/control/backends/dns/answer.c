@@ -5,6 +5,11 @@
 
 #include <string.h>
 
+bool dns_is_short(const char *name)
+{
+	return !strchr(name, '.');
+}
+
 static int compare(const struct dns_record *a, const struct dns_record *b)
 {
 	int ip = memcmp(a->addr.ip, b->addr.ip, sizeof(a->addr.ip));

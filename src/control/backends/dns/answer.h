@@ -20,6 +20,9 @@ struct dns_answer {
 	bool truncated; /* records that sort last were dropped */
 };
 
+/* Tests for a name without a dot. It may be a container's, whose address is soon reused. */
+bool dns_is_short(const char *name);
+
 /* Inserts a record. Of two with the same address and port, the one that sorts first is kept. */
 void dns_answer_add(struct dns_answer *a, const struct dns_record *r);
 

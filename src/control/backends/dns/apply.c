@@ -38,7 +38,7 @@ static void apply_server(const struct dns_name *name, const struct config *c,
 
 		if (would_loop(c, b, &addr))
 			set.error = "it points to the listener itself";
-		else
+		else if (!dns_name_drops(name, &addr))
 			targets[set.n++] = (struct server_target){.addr = addr,
 				.weight = dns_answer_weight(a, i),
 				.backup = a->records[i].priority > a->records[0].priority};

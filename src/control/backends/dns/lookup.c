@@ -9,10 +9,12 @@
 #include <ares.h>
 #include <arpa/nameser.h>
 #include <ctype.h>
+#include <netdb.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 enum { TRIES = 2, SOCKETS_MAX = 2 * CONFIG_NAMESERVERS_MAX, ANY_PORT = 9 };
@@ -158,7 +160,7 @@ static bool add_family(
 			continue;
 		dns_answer_add(&q->lookup->result.answer, &r);
 		limit_ttl(q->lookup, n->ai_ttl);
-		found = true;
+		found = q->lookup->result.is_confirmed = true;
 	}
 	return found;
 }
@@ -289,6 +291,54 @@ static void on_srv(void *arg, int status, int timeouts, unsigned char *message, 
 	ares_free_data(all);
 }
 
+/* --- the owner of a previous address --- */
+
+static bool asks_docker(const struct dns_lookup *l)
+{
+	static const uint8_t embedded_dns[] = {127, 0, 0, 11};
+	struct ares_addr_port_node *first = NULL;
+	bool is_docker = ares_get_servers_ports(l->channel, &first) == ARES_SUCCESS && first &&
+			 first->family == AF_INET &&
+			 memcmp(&first->addr, embedded_dns, sizeof(embedded_dns)) == 0;
+
+	ares_free_data(first);
+	return is_docker;
+}
+
+static void on_owner(void *arg, int status, int timeouts, unsigned char *message, int size)
+{
+	static const struct in_addr unused;
+	struct dns_lookup *l = arg;
+	size_t n = strlen(l->request.name);
+	struct hostent *owner;
+
+	(void)timeouts;
+	l->pending--;
+	if (status != ARES_SUCCESS || ares_parse_ptr_reply(message, size, &unused, sizeof(unused),
+					      AF_INET, &owner) != ARES_SUCCESS)
+		return;
+	if (strcspn(owner->h_name, ".") != n || strncasecmp(owner->h_name, l->request.name, n) != 0)
+		l->result.is_reassigned = true;
+	ares_free_hostent(owner);
+}
+
+/* ares_gethostbyaddr() would also accept an alias from /etc/hosts. */
+static void query_owner(struct dns_lookup *l, const struct addr *a)
+{
+	char name[HOSTNAME_SIZE];
+
+	if (a->family == AF_INET)
+		snprintf(name, sizeof(name), "%d.%d.%d.%d.in-addr.arpa", a->ip[3], a->ip[2],
+			a->ip[1], a->ip[0]);
+	else
+		for (size_t i = 0; i < 16; i++)
+			snprintf(name + 4 * i, sizeof(name) - 4 * i, "%x.%x.%s",
+				a->ip[15 - i] % 16U, a->ip[15 - i] / 16U,
+				i == 15 ? "ip6.arpa" : "");
+	l->pending++;
+	ares_query(l->channel, name, ns_c_in, ns_t_ptr, on_owner, l);
+}
+
 /* --- the thread --- */
 
 /* If a socket cannot be watched, its queries time out. */
@@ -357,6 +407,19 @@ static int open_channel(struct dns_lookup *l, const struct config_dns *conf)
 								 : status;
 }
 
+/* Docker forwards the name of a stopped container, so the failure looks like a DNS outage. It still
+ * responds to the reverse query for a running container. On a LAN, that response could be a cached
+ * second name of the same machine. */
+static void check_owners(struct dns_lookup *l)
+{
+	if (l->result.is_confirmed || !dns_is_short(l->request.name) || !asks_docker(l))
+		return;
+	for (size_t i = 0; i < l->previous.n; i++)
+		query_owner(l, &l->previous.records[i].addr);
+	while (l->pending > 0 && !l->result.is_reassigned)
+		process(l);
+}
+
 static void run(void *arg)
 {
 	struct dns_lookup *l = arg;
@@ -372,6 +435,8 @@ static void run(void *arg)
 	}
 	while (l->pending > 0)
 		process(l);
+	if (status == ARES_SUCCESS)
+		check_owners(l);
 	if (l->channel)
 		ares_destroy(l->channel);
 	if (l->result.answer.n > 0 && !l->result.transient)

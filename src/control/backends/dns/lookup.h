@@ -12,8 +12,10 @@ struct dns_lookup;
 struct dns_result {
 	struct dns_answer answer;
 	uint32_t ttl_s;
-	const char *error; /* a static string, or NULL */
-	bool transient;	   /* a query failed; `answer` has the previous records in its place */
+	const char *error;  /* a static string, or NULL */
+	bool transient;	    /* a query failed; `answer` has the previous records in its place */
+	bool is_confirmed;  /* `answer` has a record from this lookup */
+	bool is_reassigned; /* it has none, and another container has a previous address */
 };
 
 struct dns_request {

@@ -14,7 +14,8 @@ enum {
 	RUNNING_MAX = 32,
 	RETRY_STEP_MS = 1000,
 	RETRY_MAX_MS = 5000,
-	NEGATIVES_TO_DROP = 3, /* a nameserver that is restarting may briefly deny a name */
+	SHORT_NAME_TTL_MS = 2000, /* Docker's own TTL is 10 minutes */
+	NEGATIVES_TO_DROP = 3,	  /* a nameserver that is restarting may briefly deny a name */
 	PREFETCH_VALID_MS = 2 * DNS_WAIT_MS,
 	COMBINE_US = 10000,
 	PAUSE_US_PER_NAME = 100, /* between two tasks that visit every name */
@@ -81,6 +82,33 @@ const struct dns_stats *resolver_stats(const struct resolver *r)
 	return &r->stats;
 }
 
+static bool has_failed(const struct dns_name *n, const struct addr *server)
+{
+	for (size_t i = 0; i < n->n_failed; i++)
+		if (addr_eq(&n->failed[i], server))
+			return true;
+	return false;
+}
+
+bool dns_name_drops(const struct dns_name *n, const struct addr *server)
+{
+	return n->is_unconfirmed && has_failed(n, server);
+}
+
+bool dns_name_add_failed(struct dns_name *n, const struct addr *server)
+{
+	struct addr *all;
+
+	if (has_failed(n, server))
+		return false;
+	all = realloc(n->failed, (n->n_failed + 1) * sizeof(*all));
+	if (!all)
+		return false;
+	n->failed = all;
+	all[n->n_failed++] = *server;
+	return true;
+}
+
 /* --- results --- */
 
 static void report_change(struct resolver *r)
@@ -113,11 +141,12 @@ static void count(struct dns_stats *stats, const struct dns_name *n)
 static void log_result(const struct dns_entry *e, const struct dns_result *result)
 {
 	const struct dns_name *n = &e->state;
+	bool keeps = result->transient && !result->is_reassigned && dns_name_usable(n) > 0 &&
+		     n->n_failed == 0;
 
 	if (result->error && result->error != n->error)
 		log_warning("dns", "cannot resolve %s: %s%s", n->name, result->error,
-			result->transient && dns_name_usable(n) > 0 ? "; keeping its last addresses"
-								    : "");
+			keeps ? "; keeping its last addresses" : "");
 	else if (!result->error && e->failures > 0)
 		log_notice("dns", "%s resolves again", n->name);
 	if (result->answer.truncated && !n->answer.truncated)
@@ -132,13 +161,17 @@ static bool take_result(struct dns_entry *e, const struct dns_result *result)
 	bool differs = result->answer.n > 0 && !dns_answer_eq(&n->answer, &result->answer);
 	bool changed = differs || n->error != result->error, was_gone = n->gone;
 
+	changed |= n->is_unconfirmed == result->is_confirmed;
+	n->is_unconfirmed = !result->is_confirmed;
+	if (result->is_confirmed)
+		n->n_failed = 0;
 	n->error = result->error;
 	e->failures = result->error ? e->failures + 1 : 0;
 	e->negatives = result->error && !result->transient ? e->negatives + 1 : 0;
-	if (!result->error || differs) {
+	if (!result->error || result->is_confirmed || differs) {
 		n->answer = result->answer;
 		n->gone = false;
-	} else if (e->negatives >= (e->active ? NEGATIVES_TO_DROP : 1)) {
+	} else if (result->is_reassigned || e->negatives >= (e->active ? NEGATIVES_TO_DROP : 1)) {
 		n->gone = true;
 	}
 	return changed || n->gone != was_gone;
@@ -148,8 +181,13 @@ static uint64_t refresh_ms(const struct dns_entry *e, uint32_t ttl_s)
 {
 	const struct config_dns *conf = &e->resolver->deps.process->config->dns;
 	uint64_t ms = (uint64_t)ttl_s * 1000;
+	bool is_short = dns_is_short(e->state.name);
 
-	if (e->failures > 0)
+	if (is_short && ms > SHORT_NAME_TTL_MS)
+		ms = SHORT_NAME_TTL_MS;
+	if (is_short && e->failures > 0)
+		ms = RETRY_STEP_MS; /* a restarted container is down until the next lookup */
+	else if (e->failures > 0)
 		ms = e->failures < RETRY_MAX_MS / RETRY_STEP_MS ? e->failures * RETRY_STEP_MS
 								: RETRY_MAX_MS;
 	else if (ms < conf->min_ttl_ms)
@@ -242,6 +280,18 @@ void resolver_refresh(struct resolver *r, const char *name)
 	timer_add_us(r->timer, 0);
 }
 
+void resolver_connect_failed(struct resolver *r, const char *name, const struct addr *server)
+{
+	size_t at;
+	struct dns_entry *e = dns_is_short(name) ? search(r, name, &at) : NULL;
+
+	if (!e || !dns_name_add_failed(&e->state, server))
+		return;
+	if (e->state.is_unconfirmed)
+		report_change(r);
+	resolver_refresh(r, name);
+}
+
 /* --- configurations --- */
 
 typedef bool visit_fn(struct dns_entry *e, const struct config_dns *conf);
@@ -295,6 +345,7 @@ static bool mark(struct dns_entry *e, const struct config_dns *conf)
 static void free_entry(struct dns_entry *e)
 {
 	end_lookup(e);
+	free(e->state.failed);
 	free(e);
 }
 

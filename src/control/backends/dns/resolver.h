@@ -1,5 +1,6 @@
 /* Keeps the addresses of every host name in the configuration, and refreshes them by TTL. A name
- * keeps its last good answer while DNS fails. The answers are saved in state_dir/dns.json. */
+ * keeps its last good answer while DNS fails. The answers are saved in state_dir/dns.json.
+ * A name without a dot has stricter rules: doc/reference/backends.md#names-without-a-dot. */
 #ifndef CONTROL_BACKENDS_DNS_RESOLVER_H
 #define CONTROL_BACKENDS_DNS_RESOLVER_H
 
@@ -16,15 +17,28 @@ struct dns_name {
 	char *name;
 	struct dns_answer answer; /* the last good one; may be empty */
 	const char *error;	  /* of the last lookup, or NULL */
-	bool gone;		  /* DNS confirmed that the name has no address now */
+	bool gone;		  /* the answer must not be used until a lookup confirms it */
 	struct mono due;	  /* the next lookup */
 	uint64_t duration_us;	  /* of the last lookup */
+	bool is_unconfirmed;	  /* the last lookup found no address */
+	/* For a short name: the servers to which a connect has failed since the last confirmation. */
+	struct addr *failed;
+	size_t n_failed;
 };
+
+/* Tests whether both a lookup and a connect to this address and port have failed. */
+bool dns_name_drops(const struct dns_name *n, const struct addr *server);
 
 /* Returns how many records of the answer may be used. */
 static inline size_t dns_name_usable(const struct dns_name *n)
 {
 	return n->gone ? 0 : n->answer.n;
+}
+
+/* Tests whether all servers of the name still use its last answer. */
+static inline bool dns_name_is_kept(const struct dns_name *n)
+{
+	return dns_name_usable(n) > 0 && !(n->is_unconfirmed && n->n_failed > 0);
 }
 
 struct dns_stats {
@@ -59,6 +73,9 @@ void resolver_configure(struct resolver *r);
 
 /* Shortens a name's TTL to dns.min_ttl, because a server at one of its addresses is failing. */
 void resolver_refresh(struct resolver *r, const char *name);
+
+/* Refreshes a short name, and drops that server's address if the lookup fails too. */
+void resolver_connect_failed(struct resolver *r, const char *name, const struct addr *server);
 
 /* Never returns NULL: an unknown name has an error and no address. */
 const struct dns_name *resolver_find(const struct resolver *r, const char *name);

@@ -28,6 +28,9 @@ struct resolver {
 /* Finds or creates an entry. Returns NULL if out of memory. */
 struct dns_entry *resolver_entry(struct resolver *r, const char *name);
 
+/* Adds to n->failed. Returns false if the server is listed already, or if out of memory. */
+bool dns_name_add_failed(struct dns_name *n, const struct addr *server);
+
 /* saved.c: restores the answers, and queues a write of the state file. */
 void resolver_load(struct resolver *r, const char *handoff);
 void resolver_store(const struct resolver *r);

@@ -3,6 +3,7 @@
  *	{"version": 1, "names": {NAME: {"gone": false, "records": [[IP, PORT, PRIORITY, WEIGHT, TARGET]]}},
  *	 "total_us": 0, "failures": 0, "durations": [COUNT]}
  *
+ * A name may also have "dropped": ["IP:PORT"].
  * It is a cache, so anything unreadable is skipped. */
 #include "control/backends/dns/resolver_internal.h"
 
@@ -18,7 +19,7 @@ static const char file_name[] = "dns.json";
 
 static json_t *save_name(const struct dns_name *n)
 {
-	json_t *records = json_array();
+	json_t *records = json_array(), *dropped = n->is_unconfirmed ? json_array() : NULL;
 	char ip[ADDR_TEXT_MAX];
 
 	for (size_t i = 0; i < n->answer.n; i++) {
@@ -28,7 +29,9 @@ static json_t *save_name(const struct dns_name *n)
 			records, json_pack("[siiiI]", addr_format_ip(&r->addr, ip), r->addr.port,
 					 r->priority, r->weight, (json_int_t)r->target));
 	}
-	return json_pack("{s:b,s:o}", "gone", n->gone, "records", records);
+	for (size_t i = 0; dropped && i < n->n_failed; i++)
+		json_array_append_new(dropped, json_string(addr_format(&n->failed[i], ip)));
+	return json_pack("{s:b,s:o,s:o*}", "gone", n->gone, "records", records, "dropped", dropped);
 }
 
 json_t *resolver_save(const struct resolver *r)
@@ -63,6 +66,7 @@ static uint64_t number_at(const json_t *array, size_t i)
 static void load_name(struct dns_name *n, const json_t *o)
 {
 	const json_t *records = json_object_get(o, "records");
+	const json_t *dropped = json_object_get(o, "dropped");
 
 	n->gone = json_is_true(json_object_get(o, "gone"));
 	for (size_t i = 0; i < json_array_size(records); i++) {
@@ -76,6 +80,13 @@ static void load_name(struct dns_name *n, const json_t *o)
 			continue;
 		r.addr.port = (uint16_t)number_at(fields, 1);
 		dns_answer_add(&n->answer, &r);
+	}
+	for (size_t i = 0; i < json_array_size(dropped); i++) {
+		const char *text = json_string_value(json_array_get(dropped, i));
+		struct addr server;
+
+		if (text && addr_parse(text, false, &server))
+			n->is_unconfirmed |= dns_name_add_failed(n, &server);
 	}
 }
 
@@ -101,6 +112,8 @@ static void load_all(struct resolver *r, json_t *all, bool is_upgrade)
 		load_name(&e->state, json_object_iter_value(it));
 		if (is_upgrade) /* the answer is current, so there is no need to wait */
 			e->finished = mono_now();
+		else if (dns_is_short(e->state.name)) /* a reboot reassigns containers' addresses */
+			e->state.gone = true;
 	}
 	if (is_upgrade)
 		load_stats(&r->stats, all);

@@ -57,6 +57,11 @@ extern const struct check_status_text check_statuses[CHECK_STATUSES];
 /* Classifies the errno of a failed connect. */
 enum check_status check_status_of_errno(int error);
 
+static inline bool check_failed_to_connect(enum check_status status)
+{
+	return status >= CHECK_L4REFUSED && status <= CHECK_L4ERROR;
+}
+
 struct check_result {
 	enum check_status status;
 	int code;     /* HTTP status, or 0 */

@@ -1,0 +1,163 @@
+"""A name without a dot may be a container's, whose address goes to another container when it stops."""
+
+import contextlib
+import json
+import socket
+import socketserver
+import struct
+import tempfile
+import threading
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from harness.lab import inside, wait_until
+from harness.labs.discovery_lab import Discovering, Page
+from harness.labs.endpoints import loopback_namespace
+from harness.peers.engines import Dockerd
+from harness.peers.threaded_server import ThreadedServer
+
+DOCKER, LAN, ONE, TWO = "127.0.0.11", "127.0.0.2", "127.0.1.1", "127.0.1.2"
+A, PTR = 1, 12
+RCODES = {"servfail": 2, "nxdomain": 3, "refused": 5, "timeout": None}
+
+
+class Nameserver(socketserver.BaseRequestHandler):
+    """Responds from `server.names` with Docker's TTL, and otherwise with `server.failure`."""
+
+    def handle(self):
+        query, sock = self.request
+        labels, at, names = [], 12, self.server.names
+        while query[at]:
+            labels.append(query[at + 1:at + 1 + query[at]].decode())
+            at += 1 + query[at]
+        kind, ips = query[at + 2], names.get(".".join(labels), [])
+        values = [socket.inet_aton(ip) for ip in ips if kind == A]
+        if kind == PTR:
+            values = [bytes([len(name)]) + name.encode() + b"\3net\0" for name in names
+                      if ".".join(labels[3::-1]) in names[name]]
+        rcode = 0 if ips or values else RCODES[self.server.failure]
+        if rcode is None:
+            return
+        records = b"".join(struct.pack("!HHHIH", 0xc00c, kind, 1, 600, len(v)) + v for v in values)
+        header = query[:2] + struct.pack("!5H", 0x8180 | rcode, 1, len(values), 0, 0)
+        sock.sendto(header + query[12:at + 5] + records, self.client_address)
+
+
+class Node(Discovering):
+    def launch(self, nameserver, health='health = "off";', servers='"app:80"'):
+        self.conf.write_text(f"""
+            workers = 1; state_dir = "{self.folder}/state"; status = {{ socket = "{self.folder}/socket"; }};
+            dns = {{ nameservers = ["{nameserver}"]; max_ttl = "10m"; }};
+            listeners = ( {{ mode = "http"; bind = "127.0.0.1:{self.port}"; routes = ( {{ backend = "app"; }} ); }} );
+            backends = ( {{ name = "app"; servers = [{servers}]; {health} }} );""")
+        self.begin()
+        self.expect("app")
+
+    def expect(self, result):
+        wait_until(lambda: self.get("public.test") == result, 40, str(result))
+
+    def serve(self, ip, word):
+        self.pages.append(ThreadedServer((ip, 80), Page, word=word.encode()))
+        return self.pages[-1]
+
+    def hot_upgrade(self):
+        assert self.ctl("upgrade").returncode == 0
+        wait_until(lambda: self.process.poll() is not None, 40, "the old process to end")
+
+
+@pytest.fixture(autouse=True)
+def resolver_options(monkeypatch):
+    """Docker sets this in a container's resolv.conf."""
+    monkeypatch.setenv("RES_OPTIONS", "ndots:0")
+
+
+@pytest.fixture
+def dns():
+    with loopback_namespace(), contextlib.ExitStack() as stack:
+        state = SimpleNamespace(names={"app": [ONE]}, failure="refused")
+        for ip in DOCKER, LAN:
+            server = stack.enter_context(
+                socketserver.UDPServer((ip, 53), lambda request, client, _: Nameserver(request, client, state)))
+            threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+            stack.callback(server.shutdown)
+        yield state
+
+
+@pytest.fixture
+def node(dns, tmp_path):
+    node = Node(tmp_path)
+    node.app = node.serve(ONE, "app")
+    yield node
+    node.end()
+
+
+@pytest.mark.parametrize("failure", RCODES)
+def test_an_address_that_is_taken_over_at_once_is_dropped(dns, node, failure):
+    node.launch(DOCKER)
+    dns.failure, dns.names, node.app.word = failure, {"admin": [ONE]}, b"admin"
+    node.expect(503)
+    node.serve(TWO, "app")
+    dns.names = {"admin": [ONE], "app": [TWO]}
+    node.expect("app")
+
+
+@pytest.mark.parametrize("has_checks", [False, True])
+def test_a_failed_connect_and_a_failed_lookup_drop_the_address(dns, node, has_checks):
+    node.launch(LAN, 'health = { interval = "200ms"; timeout = "20s"; };' if has_checks else 'health = "off";')
+    dns.names = {}
+    node.app.end()
+    assert has_checks or node.get("public.test") in (502, 503)
+    wait_until(lambda: ONE not in node.ctl("show", "stat").stdout, 40, "the address to go")
+    successor = node.serve(ONE, "admin")
+    assert node.get("public.test") == 503
+    assert "using its last addresses" not in json.dumps(node.problems("dns_failing"))
+    node.hot_upgrade()
+    assert node.get("public.test") == 503
+    successor.word, dns.names = b"app", {"app": [ONE]}
+    node.expect("app")
+
+
+@pytest.mark.parametrize("nameserver", [LAN, DOCKER])
+def test_a_working_server_outlives_dns_but_its_saved_address_needs_a_lookup(dns, node, nameserver):
+    """Nothing listens at the name's other address or other port."""
+    dns.names = {"app": [ONE, TWO]}
+    node.launch(nameserver, 'health = { interval = "200ms"; timeout = "20s"; };', '"app:80", "app:81"')
+    saved = node.folder / "state/dns.json"
+    wait_until(lambda: saved.exists() and ONE in saved.read_text(), what="the saved address")
+    dns.names = {}
+    wait_until(lambda: TWO not in node.ctl("show", "stat").stdout, 40, "the dead address to go")
+    assert node.get("public.test") == "app"
+    node.hot_upgrade()
+    assert node.get("public.test") == "app"
+    node.end()
+    wait_until(lambda: node.ctl("show", "info").returncode != 0, what="the node to end")
+    node.serve(ONE, "app")
+    node.begin()
+    assert node.get("public.test") == 503
+    dns.names = {"app": [ONE]}
+    node.expect("app")
+
+
+def test_dockerd_gives_the_address_to_another_container(tmp_path):
+    with contextlib.ExitStack() as stack:
+        machine = stack.enter_context(loopback_namespace())
+        engine = stack.enter_context(Dockerd(machine, Path(stack.enter_context(tempfile.TemporaryDirectory()))))
+        engine.cli("network", "create", "--internal", "net")
+
+        def run(name):
+            engine.run(name, {}, "--network=net", "--dns=127.0.0.1")
+            return engine.get(f"/containers/{name}/json")["NetworkSettings"]
+
+        namespace = f"/proc/{engine.process.pid}/root" + run("proxy")["SandboxKey"].removeprefix("/var")
+        address = run("app")["Networks"]["net"]["IPAddress"]
+        stack.enter_context(inside(SimpleNamespace(fd=stack.enter_context(open(namespace)).fileno())))
+        node = Node(tmp_path)
+        stack.callback(node.end)
+        node.launch(DOCKER)
+        engine.cli("kill", "app")
+        assert run("admin")["Networks"]["net"]["IPAddress"] == address
+        node.expect(503)
+        engine.cli("start", "app")
+        node.expect("app")

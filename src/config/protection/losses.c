@@ -257,9 +257,9 @@ static void find_gone_hosts(struct comparison *c)
 			if (stays)
 				continue;
 			find_host(c, e->pattern)->is_gone = e->pattern[0];
-			report_once(c,
-				sentence(c, o, e->pattern, "",
-					e->pattern[0] ? "is removed" : "loses its default route"));
+			report_once(
+				c, sentence(c, o, e->pattern, "",
+					   e->pattern[0] ? LOSS_OF_HOST : LOSS_OF_DEFAULT_ROUTE));
 		}
 }
 

@@ -4,6 +4,7 @@
 #define CONFIG_PROTECTION_LOSSES_H
 
 #include "config/config.h"
+#include "rollout/loss_text.h"
 
 /* A sentence such as "example.org/admin loses authentication". */
 struct loss {

@@ -167,9 +167,10 @@ static enum session_result submit(const struct request *q, const struct revision
 	is_stale = q->dir && stale_warn(q->arena, &q->session, &q->content, &c, q->dir);
 	result = session_apply(&q->session, r, mode);
 	revision_free(r);
-	if (mode != SESSION_PREVIEW || (result != SESSION_DONE && result != SESSION_HAS_LOSSES))
+	if (mode != SESSION_PREVIEW || result == SESSION_REFUSED || result == SESSION_FAILED)
 		return result;
-	if ((result == SESSION_HAS_LOSSES || is_stale) && !question_is_agreed())
+	if ((result != SESSION_DONE || is_stale) &&
+		!question_is_agreed(result == SESSION_LOSES_GUARD))
 		return SESSION_FAILED;
 	/* The nodes remember the preview by its id, and would not check the same revision again. */
 	r = sign(q, &c);

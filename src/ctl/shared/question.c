@@ -66,19 +66,21 @@ static bool reads_yes(void)
 	return is_yes;
 }
 
-bool question_is_agreed(void)
+bool question_is_agreed(bool loses_guard)
 {
-	bool is_yes;
+	bool is_yes = false;
 
-	fprintf(stderr,
-		"The apply will continue after %d s without any input.\nApply anyway? [y/N] ",
-		TIMEOUT_S);
-	if (stays_silent(TIMEOUT_S * 1000)) {
-		is_yes = !discard_unfinished_line();
-		fputs(is_yes ? "\nNo input: continuing.\n" : "\nThe answer is unfinished.\n",
-			stderr);
-	} else {
+	fprintf(stderr, "The apply will %s after %d s without any input.\nApply anyway? [y/N] ",
+		loses_guard ? "be canceled" : "continue", TIMEOUT_S);
+	if (!stays_silent(TIMEOUT_S * 1000)) {
 		is_yes = reads_yes();
+	} else if (discard_unfinished_line()) {
+		fputs("\nThe answer is unfinished.\n", stderr);
+	} else if (loses_guard) {
+		fputs("\nNo input: canceled. To remove a guard, answer y or use --yes.\n", stderr);
+	} else {
+		fputs("\nNo input: continuing.\n", stderr);
+		is_yes = true;
 	}
 	if (!is_yes)
 		fputs("Nothing changed.\n", stderr);

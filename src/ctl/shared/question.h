@@ -8,7 +8,7 @@
 bool question_can_ask(void);
 
 /* Asks on standard error, and reports a refusal there. A script can have a terminal too, as under
- * `ssh -tt`, so 20 s without any input count as yes. */
-bool question_is_agreed(void);
+ * `ssh -tt`, so 20 s without any input count as yes, or as no if a guard is lost. */
+bool question_is_agreed(bool loses_guard);
 
 #endif

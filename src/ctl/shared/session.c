@@ -7,6 +7,7 @@
 #include "ctl/cluster/admin_keys.h"
 #include "ctl/cluster/own_file.h"
 #include "paths/paths.h"
+#include "rollout/loss_text.h"
 #include "rollout/reason.h"
 #include "rollout/records.h"
 
@@ -371,28 +372,46 @@ static void print_message(const json_t *m)
 	session_print(span_str("\n"), is_error);
 }
 
-/* Prints the messages that belong to this mode. Returns the number of those about a loss. */
-static size_t print_messages(const json_t *messages, enum session_mode mode)
+/* Reads one loss, or another node's list of them. A list that is cut short may hide a guard. */
+static bool may_lose_guard(const char *text)
 {
-	size_t n_losses = 0;
+	const char *mark = strstr(text, SHARED_LOSS_MARK);
+	char loss[512];
 
+	for (text = mark ? mark + strlen(SHARED_LOSS_MARK) : text; *text; text += *text == ',') {
+		size_t n = strcspn(text, ",");
+
+		snprintf(loss, sizeof(loss), "%.*s", (int)n, text);
+		if (!text_ends(loss, LOSS_OF_HOST) && !text_ends(loss, LOSS_OF_DEFAULT_ROUTE))
+			return true;
+		text += n;
+	}
+	return false;
+}
+
+/* Prints the messages that belong to this mode, and notes the worst loss in *preview. */
+static void print_messages(
+	const json_t *messages, enum session_mode mode, enum session_result *preview)
+{
 	for (size_t i = 0; i < json_array_size(messages); i++) {
 		const json_t *m = json_array_get(messages, i);
 		bool is_loss = json_is_true(json_object_get(m, "loss"));
+		const char *text = string_at(m, "text");
 
-		n_losses += is_loss;
+		if (is_loss && *preview != SESSION_LOSES_GUARD)
+			*preview = !text || may_lose_guard(text) ? SESSION_LOSES_GUARD
+								 : SESSION_LOSES_HOST;
 		if (is_loss ? mode != SESSION_CONFIRMED
 			    : mode != SESSION_PREVIEW || text_eq(string_at(m, "level"), "error"))
 			print_message(m);
 	}
-	return n_losses;
 }
 
 enum session_result session_apply(
 	const struct session *s, const struct revision *r, enum session_mode mode)
 {
 	bool is_dry_run = mode == SESSION_DRY_RUN || mode == SESSION_PREVIEW;
-	size_t n_losses = 0;
+	enum session_result preview = SESSION_DONE;
 	char id[ID_TEXT_SIZE], permit[PERMIT_TEXT_SIZE] = "", result[16] = "";
 	bool is_started = start(s, r, id_text(&r->id, id), is_dry_run), may_be_committed = false;
 	json_t *news;
@@ -401,7 +420,7 @@ enum session_result session_apply(
 		(news = parsed(ask(s, "shared wait %s %s", id, permit)))) {
 		const json_t *request = json_object_get(news, "sign");
 
-		n_losses += print_messages(json_object_get(news, "messages"), mode);
+		print_messages(json_object_get(news, "messages"), mode, &preview);
 		permit[0] = '\0';
 		if (string_at(news, "result"))
 			snprintf(result, sizeof(result), "%s", string_at(news, "result"));
@@ -418,7 +437,7 @@ enum session_result session_apply(
 				     : "Nothing changed.\n",
 			stderr);
 	if (strcmp(result, is_dry_run ? "valid" : "active") == 0)
-		return mode == SESSION_PREVIEW && n_losses > 0 ? SESSION_HAS_LOSSES : SESSION_DONE;
+		return mode == SESSION_PREVIEW ? preview : SESSION_DONE;
 	return text_eq(result, "refused") || text_eq(result, "rolled_back") ? SESSION_REFUSED
 									    : SESSION_FAILED;
 }

@@ -54,8 +54,14 @@ enum session_mode {
 	SESSION_CONFIRMED, /* an apply that does not repeat the losses of its preview */
 };
 
-/* Only a valid preview ends with SESSION_HAS_LOSSES. */
-enum session_result { SESSION_DONE, SESSION_REFUSED, SESSION_FAILED, SESSION_HAS_LOSSES };
+/* Only a valid preview ends with one of the last two. A lost guard takes precedence. */
+enum session_result {
+	SESSION_DONE,
+	SESSION_REFUSED,
+	SESSION_FAILED,
+	SESSION_LOSES_HOST,
+	SESSION_LOSES_GUARD
+};
 
 /* Runs the transaction to its end, signs the permits that it needs, and prints its progress. */
 enum session_result session_apply(

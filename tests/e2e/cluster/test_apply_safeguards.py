@@ -99,7 +99,7 @@ def test_a_slow_answer_counts_but_overwrites_no_other_revision(operator):
 def test_the_question_continues_only_without_any_input(operator):
     operator.apply(GUARDED)
     file = operator.folder / "open.conf"
-    file.write_text(OPEN)
+    file.write_text(GUARDED.replace("a.example", "b.example"))
     with Terminal(operator, "apply", file) as hesitant:
         assert hesitant.asks()
         os.write(hesitant.master, b"n")
@@ -108,6 +108,17 @@ def test_the_question_continues_only_without_any_input(operator):
         assert "will continue after 20 s without any input" in script.output
         assert hesitant.answer("") == 1 and "The answer is unfinished" in hesitant.output
     assert operator.numbers() == [2, 1]
+
+
+def test_silence_keeps_a_guard(operator):
+    operator.apply(GUARDED.replace('"a.example"', '["a.example", "b.example"]'))
+    file = operator.folder / "open.conf"
+    file.write_text(OPEN)
+    with Terminal(operator, "apply", file) as reader:
+        assert reader.asks() and LOSS in reader.output and "b.example is removed" in reader.output
+        assert reader.answer("") == 1
+    assert "will be canceled after 20 s" in reader.output and "--yes" in reader.output
+    assert operator.numbers() == [1]
 
 
 def unapplied(operator):

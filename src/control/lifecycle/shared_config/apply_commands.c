@@ -7,6 +7,7 @@
 #include "control/core/process.h"
 #include "control/core/subsystems.h"
 #include "control/failover/vip/vip.h"
+#include "rollout/loss_text.h"
 
 #include <inttypes.h>
 #include <sodium.h>

@@ -67,9 +67,6 @@ void shared_upload_skip_summary(struct upload *u, const char *summary);
 
 /* loss_report.c */
 
-/* Starts the summary of the losses in a node's status. */
-#define SHARED_LOSS_MARK "with this revision, "
-
 /* Reports the hosts that a checked revision removes or protects less. It may add a line to sc->warnings. */
 void shared_report_losses(struct shared_config *sc, const struct config *next);
 

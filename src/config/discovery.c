@@ -64,7 +64,7 @@ static bool belongs_to(const char *listener, const char *entrypoint)
 
 bool config_entrypoint_is_called(const struct config_entrypoint *e, const char *name)
 {
-	return belongs_to(e->name, name) || (e->alias[0] && strcasecmp(e->alias, name) == 0);
+	return belongs_to(e->name, name) || (e->uses_alias && strcasecmp(e->alias, name) == 0);
 }
 
 /* Returns the second name of a listener of `sites`, unless another listener has that name, or NULL. */
@@ -97,6 +97,7 @@ static void read_entrypoint(struct config_reader *r, const config_setting_t *s, 
 			struct config_entrypoint *e = to;
 
 			*e = (struct config_entrypoint){.mode = l->mode,
+				.uses_alias = text_eq(alias, name),
 				.tls = l->tls != NULL,
 				.acme = l->tls && config_acme_is_on(&l->tls->acme)};
 			snprintf(e->name, sizeof(e->name), "%s", l->name);
@@ -202,6 +203,8 @@ static size_t drop_repeated(struct config_entrypoint *list, size_t n)
 			k++;
 		if (k == kept)
 			list[kept++] = list[i];
+		else
+			list[k].uses_alias |= list[i].uses_alias;
 	}
 	return kept;
 }
@@ -292,8 +295,9 @@ static void read_docker(struct config_reader *r, const config_setting_t *s, void
 
 static bool entrypoint_eq(const struct config_entrypoint *a, const struct config_entrypoint *b)
 {
-	return text_eq(a->name, b->name) && text_eq(a->alias, b->alias) && a->mode == b->mode &&
-	       a->tls == b->tls && a->acme == b->acme && a->is_named_only == b->is_named_only;
+	return text_eq(a->name, b->name) && text_eq(a->alias, b->alias) &&
+	       a->uses_alias == b->uses_alias && a->mode == b->mode && a->tls == b->tls &&
+	       a->acme == b->acme && a->is_named_only == b->is_named_only;
 }
 
 bool config_docker_eq(const struct config_docker *a, const struct config_docker *b)

@@ -50,13 +50,31 @@ def plain_status(lab, name):
     return lab.visit(f"http://{name}.example.org/", "--no-location")
 
 
-@pytest.mark.parametrize("entrypoint", ['["web", "websecure"]; default_entrypoint = "https"', '["http", "https"]'])
+@pytest.mark.parametrize("entrypoint", ['["web", "websecure"]; default_entrypoint = "https"',
+                                        '["http", "https", "web", "websecure"]'])
 def test_labels_reach_the_listeners_of_sites(lab, entrypoint):
     configure(lab, "sites = ();", entrypoint)
     await_hosts(lab, *ROUTERS.keys() - {"plain"})
     assert [plain_status(lab, name) for name in ("plain", "both", "tls")] == [200, 200, 301]
     assert lab.visit("https://plain.example.org/", "-k") == 404
     assert "router_unserved" not in lab.balancer.ask("show problems json")
+
+
+@pytest.mark.parametrize("entrypoint, advice", [('"https"', '["websecure"]'),
+                                                ('["http", "https"]', '["http", "websecure"]')])
+def test_leftover_labels_are_published_only_if_the_file_has_their_name(lab, entrypoint, advice):
+    configure(lab, "sites = ();", entrypoint)
+    lab.balancer.conf.write_bytes(subprocess.check_output([AEGISLB, "--print-config", "-f", lab.balancer.conf]))
+    assert lab.balancer.ask("reload").strip() == ""
+    await_hosts(lab, "own", "twice")
+    assert lab.visit("https://tls.example.org/", "-k") == 404 and plain_status(lab, "plain") == 301
+    assert f"write entrypoint = {advice};" in lab.ctl("diagnose", "tls.example.org").stdout
+    configure(lab, "sites = ();", advice)
+    await_hosts(lab, "own", "tls")
+    assert plain_status(lab, "plain") == 301
+
+    configure(lab, "sites = ();", entrypoint)  # the saved routes end with the next list of containers
+    wait_until(lambda: lab.visit("https://tls.example.org/", "-k") == 404, 20, "the route to go")
 
 
 def test_the_printed_configuration_keeps_the_names(lab):

@@ -95,12 +95,32 @@ static bool is_plain_port_of_sites(const struct config_docker *d, const char *na
 	return false;
 }
 
+/* Returns the elements of an `entrypoint` that has these names as aliases, or NULL if none is one. */
+static const char *with_aliases(struct scan *r, struct traefik_list names)
+{
+	const struct config_docker *d = &r->out->settings;
+	struct traefik_list all = {0};
+	bool differs = false;
+
+	for (size_t i = 0; i < d->n_entrypoints; i++) {
+		const struct config_entrypoint *e = &d->entrypoints[i];
+		bool is_named = false;
+
+		for (size_t k = 0; e->alias[0] && k < names.n; k++)
+			is_named |= strcasecmp(names.items[k], e->alias) == 0;
+		traefik_append(r->arena, &all, is_named || e->uses_alias ? e->alias : e->name);
+		differs |= is_named;
+	}
+	return differs ? traefik_join(r->arena, all, "\", \"") : NULL;
+}
+
 void hints_note_entrypoints(struct scan *r, const struct container *c, const char *router_name,
 	const struct traefik_router *router, const char *needed)
 {
 	const struct config_docker *d = &r->out->settings;
 	struct containers_hint hint = {.kind = &problem_router_unserved, .container = c->name};
 	struct traefik_list own = {0}, unknown = {0};
+	const char *aliases;
 
 	if (is_full(r))
 		return;
@@ -115,8 +135,15 @@ void hints_note_entrypoints(struct scan *r, const struct container *c, const cha
 		if (!is_known)
 			traefik_append(r->arena, &unknown, name);
 	}
+	aliases = with_aliases(r, unknown);
+	if (aliases)
+		hint.text = arena_printf(r->arena,
+			"router %s is not served on the entry point %s: to publish all such "
+			"routers, write entrypoint = [\"%s\"]; in discovery.docker",
+			router_name, scan_printable(r, traefik_join(r->arena, unknown, ", ")),
+			aliases);
 	/* Such a router often only redirects and has no guards, so it must not move to port 443. */
-	if (unknown.n == 1 && is_plain_port_of_sites(d, unknown.items[0]))
+	else if (unknown.n == 1 && is_plain_port_of_sites(d, unknown.items[0]))
 		hint.text = arena_printf(r->arena,
 			"router %s is not served on the entry point web: to serve it in plain "
 			"HTTP, add \"web\" to discovery.docker.entrypoint; HTTPS needs a router "

@@ -16,8 +16,9 @@
 /* Distinguishes discovered backends and middleware from configured ones. */
 #define CONFIG_DISCOVERED_PREFIX "docker:"
 
-/* Why a route is closed until the next list of containers. */
+/* Why a route is closed until the next list of containers, and after that list. */
 #define CONFIG_CONTAINER_STOPPED "the container has stopped"
+#define CONFIG_CONTAINERS_AWAY "no container of the service is running and healthy"
 
 enum { CONFIG_ENTRYPOINTS_MAX = 32, CONFIG_DOCKER_TEXT_SIZE = 512 };
 enum { CONFIG_DOCKER_MIDDLEWARE_SIZE = 4096 };

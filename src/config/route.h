@@ -107,6 +107,9 @@ struct config_route {
 	struct config_listener_timeouts timeouts;   /* the listener's, with the route's overrides */
 	const struct config_middleware *middleware; /* NULL: none */
 	const char *closed; /* why a discovered route refuses its clients; may be NULL */
+	/* A closed HTTP route whose containers are away. It keeps its middleware. With `gives_way`, another
+	 * route with the same guards takes its requests (runtime/guards/stand_in.h). */
+	bool is_away, gives_way;
 	struct config_acme_use acme;
 	const char *container; /* whose labels define a discovered route; NULL if unknown */
 };
@@ -115,6 +118,7 @@ struct config_route {
 struct config_host {
 	const uint16_t *routes;	       /* indexes into config_listener.routes */
 	size_t n_routes, n_discovered; /* discovered routes come last */
+	bool has_away;		       /* one of them has `is_away` */
 	const struct prefix_index
 		*index[2]; /* of the configured and the discovered routes; may be NULL */
 	int next;	   /* the next less specific host that matches the same names; -1: none */

@@ -275,8 +275,14 @@ static void explain_action(const struct config *c, const struct config_route *r,
 		explain_redirect(&r->redirect, out);
 		break;
 	case ACTION_RESPOND:
-		fprintf(out, "  respond  %u, %s, %zu bytes\n", r->respond.status, r->respond.type,
-			r->respond.body_len);
+		if (r->is_away && r->container)
+			fprintf(out,
+				"  respond  503, because container %s is not running or not "
+				"healthy\n",
+				r->container);
+		else
+			fprintf(out, "  respond  %u, %s, %zu bytes\n", r->respond.status,
+				r->respond.type, r->respond.body_len);
 		break;
 	case ACTION_STATUS:
 		fprintf(out, "  respond  the status of this node\n");
@@ -318,6 +324,10 @@ static void explain_http(const struct config *c, const struct snapshot *v,
 			"  the host is in maintenance: the client gets 503 after the middleware\n");
 		if (route == ROUTE_NONE)
 			return;
+	} else if (in.closed_by) {
+		fprintf(out, "  the site and a container's router lack each other's guards: the "
+			     "client gets 503\n");
+		return;
 	} else if (explain_forwarding(v, l, route, &in, out).is_foreign) {
 		return;
 	}

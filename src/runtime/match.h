@@ -28,6 +28,10 @@ struct match_input {
 	/* The route chosen for an ambiguous request. While it is set, ambiguous tests return
 	 * MATCH_MAYBE. */
 	const struct config_route *chosen;
+	bool skips_away; /* route as if absent containers had no routes */
+	/* Set by route_find() to a container's route whose guard the resulting route would skip. The request
+	 * then gets 503. */
+	const struct config_route *closed_by;
 };
 
 enum match_result { MATCH_NO, MATCH_YES, MATCH_LIMIT, MATCH_MAYBE };

@@ -8,6 +8,7 @@
 #include "http/readings.h"
 #include "runtime/generation.h"
 #include "runtime/guards/claimed.h"
+#include "runtime/guards/stand_in.h"
 #include "sni/sni.h"
 
 int route_by_alpn(const struct config_listener *listener, struct span normal, struct span alpn)
@@ -78,7 +79,7 @@ static inline int route_among(const struct config_listener *listener, const uint
 		const struct config_route *r = &listener->routes[route];
 		enum match_result result;
 
-		if (!has_path(r, path))
+		if (!has_path(r, path) || r->is_away)
 			continue;
 		if (r->priority <= floor)
 			break;
@@ -180,6 +181,58 @@ static bool discovered_wins(
 	       strlen(listener->routes[own.route].path);
 }
 
+/* Tests whether a matching discovered route takes the request from the file's. */
+static bool takes_request(const struct config_listener *listener, struct candidate own,
+	struct candidate found, struct match_input *in, struct span path)
+{
+	const struct config_route *r = &listener->routes[found.route];
+
+	if (!discovered_wins(listener, own, found))
+		return false;
+	if (!claimed_host(listener, in) || !claimed_request(listener, r, in, path))
+		return true;
+	if (own.route >= 0 &&
+		stand_in_exposes(listener, &listener->routes[own.route], r, in->snapshot))
+		in->closed_by = r;
+	return false;
+}
+
+static bool has_away(const struct config_listener *listener, int at)
+{
+	while (at != HOSTMATCH_NONE && !listener->hosts[at].has_away)
+		at = listener->hosts[at].next;
+	return at != HOSTMATCH_NONE;
+}
+
+/* Returns the route of an absent container that keeps the request from `stand_in`, or else stand_in.route.
+ * Only routes above stand_in.priority count. */
+static __attribute__((noinline)) int route_away(const struct config_listener *listener,
+	struct candidate own, struct candidate stand_in, struct match_input *in, struct span path)
+{
+	struct candidate best = stand_in;
+
+	for (int at = hostmatch_find(listener->match, in->host), depth = 0; at != HOSTMATCH_NONE;
+		at = listener->hosts[at].next, depth++) {
+		const struct config_host *h = &listener->hosts[at];
+
+		for (size_t i = h->n_routes - h->n_discovered; h->has_away && i < h->n_routes;
+			i++) {
+			const struct config_route *r = &listener->routes[h->routes[i]];
+			struct candidate away = {h->routes[i], depth, r->priority};
+
+			if (r->is_away && r->priority > best.priority && has_path(r, path) &&
+				(stand_in.route == ROUTE_NONE ||
+					stand_in_is_barred(listener,
+						&listener->routes[stand_in.route], r,
+						in->snapshot)) &&
+				(!r->match || match_condition(r->match, in, path) != MATCH_NO) &&
+				takes_request(listener, own, away, in, path))
+				best = away;
+		}
+	}
+	return best.route;
+}
+
 /* Routes one interpretation of the request's path. */
 static int route_once(
 	const struct config_listener *listener, struct match_input *in, struct span path)
@@ -192,10 +245,10 @@ static int route_once(
 	found = best_route(listener, at, true, in, path);
 	if (found.route == ROUTE_MATCH_LIMIT)
 		return found.route;
-	if (found.route == ROUTE_NONE || !discovered_wins(listener, own, found) ||
-		(claimed_host(listener, in) &&
-			claimed_request(listener, &listener->routes[found.route], in, path)))
-		return own.route;
+	if (found.route == ROUTE_NONE || !takes_request(listener, own, found, in, path))
+		found.route = own.route;
+	if (has_away(listener, at) && !in->skips_away)
+		return route_away(listener, own, found, in, path);
 	return found.route;
 }
 
@@ -358,6 +411,7 @@ int route_find(const struct config_listener *listener, struct match_input *in, s
 
 	*ret_skip = 0;
 	in->listener = listener;
+	in->closed_by = NULL;
 	if (path.n == 0 || path.p[0] != '/') /* OPTIONS * */
 		path = span_str("/");
 	if (http_path_is_plain(path))

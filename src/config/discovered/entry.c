@@ -29,7 +29,7 @@ const char *discovered_end(struct adding *a, const config_setting_t *s)
 		config_errors_out_of_memory(a->errors);
 		return "out of memory";
 	}
-	for (size_t i = 0; i < report.n_errors + report.n_warnings; i++)
+	for (size_t i = 0; !a->is_quiet && i < report.n_errors + report.n_warnings; i++)
 		config_errors_add(a->errors, CONFIG_WARNING, config_place_of(&a->own, s), "%s",
 			after_colon(i < report.n_errors ? report.errors[i]
 							: report.warnings[i - report.n_errors]));

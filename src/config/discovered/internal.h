@@ -5,6 +5,7 @@
  *    `listener` and its `mode`, a route `when` that selects and refuses requests, and either a route `then` that
  *    serves them or the reason why it is `closed`. If `then` is invalid, the router stays closed.
  *    Its optional `container` tells which routers have the same author.
+ *    If its containers are away, it is closed, and may have a route `away` with its middleware, and `gives_way`.
  *    The optional `empty_backends` names the backends of services whose containers are down. */
 #ifndef CONFIG_DISCOVERED_INTERNAL_H
 #define CONFIG_DISCOVERED_INTERNAL_H
@@ -19,6 +20,7 @@ struct adding {
 	struct config_backend *backends;
 	struct config_errors trial; /* errors of the entry that is being read */
 	struct config_errors *errors;
+	bool is_quiet; /* the entry's messages are dropped */
 	/* Why a backend or middleware was rejected, by its name. */
 	struct config_index rejected;
 	const char **reasons;

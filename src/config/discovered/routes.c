@@ -108,6 +108,25 @@ static void open_route(struct adding *a, const config_setting_t *s, struct confi
 	route->middleware = then.middleware;
 }
 
+static bool is_away(const config_setting_t *router)
+{
+	const char *why = string_of(config_member(router, "closed"));
+
+	return text_eq(why, CONFIG_CONTAINER_STOPPED) || text_eq(why, CONFIG_CONTAINERS_AWAY);
+}
+
+/* Middleware that does not load may be a guard, so the route then gives way to no other. */
+static void keep_guards(struct adding *a, const config_setting_t *s, struct config_route *route)
+{
+	const config_setting_t *away = config_member(s, "away");
+	struct config_route with;
+
+	if (!away || find_rejected(a, away) || read_route(a, away, &with))
+		return;
+	route->middleware = with.middleware;
+	route->gives_way = config_member(s, "gives_way") != NULL;
+}
+
 static bool read_format_2(struct adding *a, const config_setting_t *s, struct config_route *ret)
 {
 	const char *why;
@@ -116,7 +135,9 @@ static bool read_format_2(struct adding *a, const config_setting_t *s, struct co
 		strcmp(string_of(config_member(s, "mode")), config_modes[a->listener->mode].name) !=
 			0)
 		return false;
+	a->is_quiet = is_away(s);
 	why = read_route(a, config_member(s, "when"), ret);
+	ret->is_away = is_away(s) && a->listener->mode == MODE_HTTP;
 	if (ret->action != ACTION_RESPOND || ret->n_names > 1 || ret->middleware)
 		return false;
 	if (ret->n_names > 0 ? !ret->names[0] || !claim(a, s, ret) : why != NULL)
@@ -132,6 +153,7 @@ static bool read_format_2(struct adding *a, const config_setting_t *s, struct co
 		ret->closed = why;
 	} else if (config_member(s, "closed")) {
 		ret->closed = arena_strdup(a->own.arena, string_of(config_member(s, "closed")));
+		keep_guards(a, s, ret);
 	} else {
 		open_route(a, config_member(s, "then"), ret);
 	}
@@ -199,7 +221,7 @@ void discovered_add_routes(struct adding *a)
 			continue;
 		l->n_routes++;
 		l->n_discovered++;
-		if (l->tls)
+		if (l->tls && !route->is_away)
 			config_advise_names(&a->own, a->is_format_1 ? s : config_member(s, "when"),
 				l->tls, route);
 	}

@@ -1,6 +1,5 @@
 #include "config/protection/guards.h"
 
-#include "config/discovery.h"
 #include "config/middleware/type.h"
 #include "config/users.h"
 #include "tls/mtls_policy.h"
@@ -60,8 +59,7 @@ struct span guards_of_route(const struct config_route *r, const struct guards_us
 {
 	struct wire_writer w = wire_write(buf, GUARDS_BYTES_MAX);
 
-	/* Other nodes may serve the requests of a stopped container. */
-	if (config_route_refuses(r) && !text_eq(r->closed, CONFIG_CONTAINER_STOPPED))
+	if (config_route_refuses(r) && !r->gives_way)
 		put_guard(&w, ANNOUNCED_GUARD_REFUSAL, 0);
 	return put_groups(&w, r->middleware, users);
 }

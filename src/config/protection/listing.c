@@ -71,6 +71,14 @@ void route_listing_run(const struct route_listing *listing)
 	for (size_t i = 0, site = 0; site < l->n_routes; site = i) {
 		while (++i < l->n_routes && l->routes[i].nesting > 0)
 			list_route(listing, i);
-		list_route(listing, site);
+		if (!l->routes[site].is_away)
+			list_route(listing, site);
 	}
+}
+
+void route_listing_run_away(const struct route_listing *listing)
+{
+	for (size_t i = 0; i < listing->listener->n_routes; i++)
+		if (listing->listener->routes[i].is_away)
+			list_route(listing, i);
 }

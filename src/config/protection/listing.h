@@ -16,7 +16,9 @@ struct route_listing {
 	void *arg;
 };
 
+/* The first leaves out the routes of absent containers, and the second lists only those. */
 void route_listing_run(const struct route_listing *listing);
+void route_listing_run_away(const struct route_listing *listing);
 
 /* Describes a route without its pattern and guards. */
 struct announced_route route_listing_entry(const struct config_listener *l, size_t route);

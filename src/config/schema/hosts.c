@@ -203,8 +203,10 @@ void config_build_hosts(
 			qsort_r(d->routes, d->n, sizeof(*d->routes), compare, l);
 		hosts[i] = (struct config_host){
 			.routes = d->routes, .n_routes = d->n, .next = next_of(l->match, d->name)};
-		for (size_t k = 0; k < d->n; k++)
+		for (size_t k = 0; k < d->n; k++) {
 			hosts[i].n_discovered += d->routes[k] >= l->n_routes - l->n_discovered;
+			hosts[i].has_away |= l->routes[d->routes[k]].is_away;
+		}
 		index_routes(r->config->arena, l, &hosts[i]);
 	}
 	l->hosts = hosts;

@@ -25,7 +25,7 @@ static bool open_discovery(struct subsystems *s)
 					     .store = s->store,
 					     .request_reload = request_reload,
 					     .arg = s},
-		s->process->config);
+		s->process->config, s->saved);
 	return s->discovery != NULL;
 }
 

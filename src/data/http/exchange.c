@@ -166,6 +166,8 @@ static void run_handler(struct http_exchange *x, const struct config_route *r, s
 {
 	int backend = r->split ? http_split_choose(x, r->split, bytes) : r->backend;
 
+	if (r->is_away)
+		return http_exchange_refuse(x, 503, END_NO_SERVER, NULL);
 	if (x->asks_tunnel && has_no_tunnel(x, r, backend)) {
 		http_exchange_refuse(
 			x, 501, END_REQUEST_UNSUPPORTED, "this route does not support WebSocket");
@@ -399,6 +401,8 @@ static bool route_on_listener(struct http_exchange *x, struct span bytes)
 		return admit_offloaded(x, bytes);
 	if (in.snapshot->maintenance && http_is_in_maintenance(x, &in, found))
 		x->reason = END_MAINTENANCE; /* dispatch() responds after the middleware */
+	else if (in.closed_by)
+		x->is_unavailable = true;
 	else if (leaves_node(x, &in, &found))
 		return false;
 	else if (is_coalesced)

@@ -4,9 +4,11 @@
 #include "hostmatch/directory_pattern.h"
 #include "http/path.h"
 #include "http/readings.h"
+#include "runtime/forwarding/away.h"
 #include "runtime/forwarding/nodes.h"
 #include "runtime/forwarding/owner.h"
 #include "runtime/forwarding/rank.h"
+#include "runtime/route.h"
 
 /* --- the nodes that may serve the request --- */
 
@@ -30,6 +32,8 @@ static bool may_evade_route(const struct own_request *own)
 		for (size_t i = 0; i < l->hosts[at].n_routes; i++) {
 			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
 
+			if (r->gives_way && !r->middleware)
+				continue;
 			if (r != own->route && (r->match || config_route_is_protected(r)))
 				return has_several_readings(path);
 		}
@@ -72,6 +76,8 @@ static const char *why_forbidden(const struct forwarding_search *s,
 	if (protection_rewrite_may_evade(
 		    s->request->arrival.listener->routes, l->routes, &offer->found, &own))
 		return "it rewrites the path, and lacks a guard that this node has on the host";
+	if (forwarding_away_bars(s, offer->route))
+		return "it lacks a guard that a stopped container has for the request";
 	return NULL;
 }
 
@@ -197,6 +203,10 @@ static struct forwarding_choice choose(struct forwarding_search *s)
 		else if (r->on_refusal)
 			r->on_refusal(r->arg, l, why);
 	}
+	if ((!s->owner || s->owner == &s->own) && forwarding_away_bars(s, s->owner)) {
+		best.is_foreign = true;
+		return best;
+	}
 	if (!s->owner)
 		return best;
 	if (s->owner == &s->own) {
@@ -218,10 +228,11 @@ static struct forwarding_choice choose(struct forwarding_search *s)
 	return best;
 }
 
-struct forwarding_choice forwarding_choose(
-	const struct forwarding *f, const struct forwarding_request *r)
+static struct forwarding_choice choose_for(const struct forwarding *f,
+	const struct forwarding_request *r, const struct config_route *away)
 {
-	struct forwarding_search s = {.table = f, .request = r, .path = r->own.in->request->path};
+	struct forwarding_search s = {
+		.table = f, .request = r, .path = r->own.in->request->path, .away = away};
 	uint8_t normal[HTTP_HEAD_MAX];
 	struct forwarding_choice choice;
 	int n = 0;
@@ -242,6 +253,32 @@ struct forwarding_choice forwarding_choose(
 	if (n < 0 && (choice.is_foreign || !choice.is_left_out))
 		return (struct forwarding_choice){.is_foreign = choice.is_foreign};
 	return choice;
+}
+
+/* Chooses as if the absent container had no route, because its labels may be long outdated. If no member
+ * can take the request, that route responds. */
+static struct forwarding_choice choose_stand_in(
+	const struct forwarding *f, struct forwarding_request r)
+{
+	const struct config_route *away = r.own.route;
+	struct match_input in = *r.own.in;
+	struct forwarding_choice choice;
+	int next;
+
+	in.skips_away = true;
+	next = route_find(r.own.listener, &in, &(size_t){0});
+	if (next < ROUTE_NONE)
+		return (struct forwarding_choice){0};
+	r.own.route = next >= 0 ? &r.own.listener->routes[next] : NULL;
+	choice = choose_for(f, &r, away);
+	return choice.to && choice.is_foreign ? choice : (struct forwarding_choice){0};
+}
+
+struct forwarding_choice forwarding_choose(
+	const struct forwarding *f, const struct forwarding_request *r)
+{
+	return r->own.route && r->own.route->is_away ? choose_stand_in(f, *r)
+						     : choose_for(f, r, NULL);
 }
 
 bool forwarding_route_serves_host(const struct snapshot *v, const struct generation *g,

@@ -1,5 +1,6 @@
 /* Finds the routes and hosts that other nodes add to one of this node's listeners. */
 #include "config/protection/table.h"
+#include "runtime/forwarding/away.h"
 #include "runtime/forwarding/internal.h"
 #include "runtime/forwarding/nodes.h"
 #include "runtime/forwarding/rank.h"
@@ -33,7 +34,7 @@ static void mark_outranked(
 		for (size_t i = 0; i < l->hosts[at].n_routes; i++) {
 			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
 
-			if (!forwarding_yields(l, r, host, by))
+			if (r->is_away || !forwarding_yields(l, r, host, by))
 				continue;
 			c->result.has_contested = c->result.is_contested[r - l->routes] = true;
 			if (by->flags & ANNOUNCED_NO_FORWARD && r->action == ACTION_BACKEND &&
@@ -72,6 +73,26 @@ static void add_foreign(struct comparison *c, const char *pattern, bool is_down)
 	o->foreign[o->n_foreign++] = pattern;
 }
 
+/* Marks the routes that would skip a guard of a member's absent containers, and keeps their hosts known. */
+static void compare_away(struct comparison *c, const struct forwarding_listener *member)
+{
+	const struct config_listener *l = c->conf;
+
+	for (const struct announced_route *r = NULL; (r = route_table_next(member->away, r));) {
+		struct span host = span_str(r->pattern + (r->pattern[0] == '*'));
+
+		for (int at = hostmatch_find(l->match, host); at != HOSTMATCH_NONE;
+			at = l->hosts[at].next)
+			for (size_t i = 0; i < l->hosts[at].n_routes; i++)
+				c->result.is_contested[l->hosts[at].routes[i]] |=
+					forwarding_away_bars_own(r, l,
+						&l->routes[l->hosts[at].routes[i]], host, NULL);
+		if (member->has_tls && host.n > 0 &&
+			forwarding_may_reach(c->table, c->own, member, host))
+			add_foreign(c, r->pattern, !route_names_host(l, host));
+	}
+}
+
 /* Visits either the routes that can be served, or the others. */
 static void compare(struct comparison *c, const struct forwarding_listener *l, bool is_down)
 {
@@ -91,6 +112,8 @@ static void compare(struct comparison *c, const struct forwarding_listener *l, b
 			forwarding_may_reach(c->table, c->own, l, host))
 			add_foreign(c, r->pattern, is_down && !route_names_host(c->conf, host));
 	}
+	if (is_down && l->away)
+		compare_away(c, l);
 }
 
 struct forwarding_overlay forwarding_overlay_new(

@@ -42,6 +42,14 @@ static enum route_test test_route(void *arg, const struct announced_route *r)
 	return evaluate(*s, condition_of(*s, r));
 }
 
+void forwarding_look_up(const struct forwarding_search *s, const struct route_table *t,
+	struct route_candidates *ret)
+{
+	route_table_find(t,
+		&(struct route_query){s->request->own.in->host, s->path, test_route, &s, false},
+		ret);
+}
+
 /* --- this node's conditions --- */
 
 static bool names_host(const struct forwarding_search *s, const struct config_condition *c)
@@ -60,7 +68,7 @@ static bool excludes(const struct forwarding_search *s, const struct config_rout
 	struct announced_route entry;
 	int32_t rank;
 
-	if (!r->match || r == own->route || !route_has_path(r, s->path) ||
+	if (!r->match || r->is_away || r == own->route || !route_has_path(r, s->path) ||
 		(r->action != ACTION_BACKEND && r->action != ACTION_STATUS && !r->closed))
 		return false;
 	entry = forwarding_own_entry(own->listener, r, own->in->host);
@@ -201,9 +209,7 @@ bool forwarding_find_offer(const struct forwarding_search *s, const struct forwa
 
 	if (l->node->is_self || l->has_tls != r->arrival.listener->has_tls || !l->routes)
 		return false;
-	route_table_find(l->routes,
-		&(struct route_query){r->own.in->host, s->path, test_route, &s, false},
-		&ret->found);
+	forwarding_look_up(s, l->routes, &ret->found);
 	narrow_to_own(s, l, &ret->found);
 	ret->route = find_uncertain(s, l, &ret->found);
 	if (!ret->route)

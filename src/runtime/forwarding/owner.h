@@ -5,11 +5,13 @@
 
 #include "runtime/forwarding/choice.h"
 
-/* Set the first three members, and call forwarding_find_owner(). */
+/* Set the first four members, and call forwarding_find_owner(). */
 struct forwarding_search {
 	const struct forwarding *table;
 	const struct forwarding_request *request;
 	struct span path; /* normalized */
+	/* This node's route if its containers are away, or NULL. request->own.route is then the next best. */
+	const struct config_route *away;
 
 	struct announced_route own;	     /* describes request->own.route, if that is set */
 	const struct announced_route *owner; /* &own, another node's route, or NULL */
@@ -26,6 +28,10 @@ struct forwarding_offer {
 };
 
 void forwarding_find_owner(struct forwarding_search *s);
+
+/* Finds the request's routes in a member's table. */
+void forwarding_look_up(const struct forwarding_search *s, const struct route_table *t,
+	struct route_candidates *ret);
 
 /* Tests whether the owner's `nodes` lacks a node. This node's own list counts before that of another. */
 bool forwarding_is_left_out(const struct forwarding_search *s, const struct forwarding_node *node);

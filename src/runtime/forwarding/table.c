@@ -137,7 +137,8 @@ static void add_listener(
 		.name = arena_strdup(b->arena, l->name),
 		.has_tls = l->flags & ANNOUNCED_TLS,
 		.binds = read_addrs(b->arena, l->binds, ANNOUNCED_BIND_BYTES),
-		.routes = read_route_table(b, announcement_part(l, ANNOUNCED_PART_ROUTES))};
+		.routes = read_route_table(b, announcement_part(l, ANNOUNCED_PART_ROUTES)),
+		.away = route_table_new(b->arena, announcement_part(l, ANNOUNCED_PART_AWAY))};
 	f->n_listeners++;
 }
 

@@ -62,6 +62,7 @@ struct forwarding_listener {
 	bool has_tls;
 	struct forwarding_addrs binds;
 	const struct route_table *routes;
+	const struct route_table *away; /* the routes of absent containers; may be NULL */
 };
 
 /* The listeners that are the servers of one backend of a balancer. */

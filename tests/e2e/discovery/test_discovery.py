@@ -30,7 +30,7 @@ def test_container_is_served_as_long_as_it_is_there(node, docker):
     assert "route from containers: see" in node.ctl("diagnose", "a.example").stdout
     assert "route at line" in node.ctl("diagnose", "file.example").stdout
     docker.go("web")
-    node.wait("a.example", 404)
+    node.wait("a.example", 503)
     assert re.search(r"docker:web/web is added .*by container discovery", node.said())
     wait_until(lambda: "none has the label traefik.enable=true" in node.show(), what="a word on what is needed")
 
@@ -99,7 +99,7 @@ def test_docker_that_comes_back_is_asked_at_once(node, docker):
     docker.containers.clear()
     time.sleep(8)
     docker.begin()
-    wait_until(lambda: node.get("a.example") == 404, 4, "the change")
+    wait_until(lambda: node.get("a.example") == 503, 4, "the change")
 
 
 def test_a_route_that_overrides_the_guard_of_a_label_is_reported(node, docker):
@@ -192,7 +192,7 @@ def test_a_broken_certificate_keeps_no_container_away(node, docker, authority):
     node.wait("a.example", "web")
     folder.rename(folder.with_name("gone"))
     docker.go("web")
-    node.wait("a.example", 404)
+    node.wait("a.example", 503)
     assert "certs/a.pem: " in node.ctl("show", "certs").stdout
 
 
@@ -253,7 +253,7 @@ def test_state_dir_is_not_needed(node, docker):
     node.wait("a.example", "web")
     assert node.ctl("reload").returncode == 0 and node.get("a.example") == "web"
     docker.go("web")
-    node.wait("a.example", 404)
+    node.wait("a.example", 503)
 
 
 def test_container_changes_that_cannot_be_applied_are_a_problem(node, docker):
@@ -298,7 +298,7 @@ def test_reloads_and_an_upgrade_fail_no_request_to_a_container(node, docker):
         node.wait("b.example", "other")
         assert "has taken over" in node.ctl("upgrade").stdout
         docker.go("other")
-        node.wait("b.example", 404)
+        node.wait("b.example", 503)
         time.sleep(0.1)
     finally:
         over.set()
@@ -424,7 +424,7 @@ def test_crash_of_a_removed_container_is_reported_after_an_earlier_sighup(node, 
     with docker.lock:
         del docker.containers["web"]
     docker.event("container", "destroy", identifier, name="web")
-    node.wait("web.example", 404)
+    node.wait("web.example", 503)
     wait_until(lambda: node.problems("container_down"), what="the problem")
 
 
@@ -446,9 +446,9 @@ def test_crash_outlasts_a_restart_and_ends_with_the_removal(node, docker):
     node.begin()
     node.wait("web.example", "web")
     docker.crash("web")
-    node.wait("web.example", 404)
+    node.wait("web.example", 503)
     saved = node.folder / "state" / "discovered.conf"
-    wait_until(lambda: saved.exists() and "web.example" not in saved.read_text(), what="the saved routes")
+    wait_until(lambda: saved.exists() and saved.read_text().count("gives_way") == 2, what="the saved routes")
     node.process.kill()
     node.process.wait()
     node.begin()

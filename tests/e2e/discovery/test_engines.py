@@ -49,7 +49,7 @@ def engine(request):
         e.run("published", on_port("published", 80), "--publish=127.0.0.1:8002:80")
         e.run("sick", on_port("sick", 80), "--publish=127.0.0.1:8003:80", *HEALTH_CHECK)
         e.set_health("sick", False)
-        e.served = {"host": "host", "published": "published", "sick": 404}
+        e.served = {"host": "host", "published": "published", "sick": 503}
         if request.param is not RootlessPodman:
             e.cli("network", "create", "net")
             e.run("unlabelled", {}, "--network=net", "--network-alias=auth")
@@ -89,7 +89,7 @@ def test_containers_are_served_while_healthy(node, engine):
         assert not node.problems("container_down")
     finally:
         engine.set_health("sick", False)
-    node.wait("sick.test", 404)
+    node.wait("sick.test", 503)
 
 
 def test_a_label_with_the_published_port_is_diagnosed(node, engine):
@@ -104,8 +104,8 @@ def test_a_label_with_the_published_port_is_diagnosed(node, engine):
 
 @needs_traefik
 def test_traefik_serves_the_same_containers(node, engine):
-    """Traefik does not use published ports, so it cannot reach a rootless container."""
-    served = engine.served | ({"published": 404} if isinstance(engine, RootlessPodman) else {})
+    """Traefik does not use published ports, so it cannot reach a rootless container. It forgets a sick one."""
+    served = engine.served | {"sick": 404} | ({"published": 404} if isinstance(engine, RootlessPodman) else {})
     arguments = (f"--entryPoints.web.address=127.0.0.1:{TRAEFIK}", "--providers.docker.exposedByDefault=false",
                  f"--providers.docker.endpoint=unix://{engine.socket}")
     with traefik(node.folder, {"http": TRAEFIK}, *arguments, ready=["host.test/"]):
@@ -133,7 +133,7 @@ def test_forward_auth_names_a_container(node, engine):
     finally:
         engine.cli("kill", "guarded")
         engine.cli("rm", "guarded")
-    wait_until(lambda: "guarded" not in node.show(), 60, "the routes to be removed")
+    wait_until(lambda: "docker:guarded" not in node.ctl("show", "backend").stdout, 60, "the removal")
     assert "open door" not in node.said()
 
 
@@ -161,8 +161,8 @@ def test_crash_raises_an_alert_and_keeps_the_series(node, engine, alerts, option
     node.begin()
     wait_until(lambda: node.get(f"{name}.test") == name, 60, "the container")
     engine.crash(name)
-    node.wait(f"{name}.test", 404)
-    assert node.problems("container_down")[name]["severity"] == "critical"
+    node.wait(f"{name}.test", 503)
+    assert wait_until(lambda: node.problems("container_down").get(name), what="the problem")["severity"] == "critical"
     assert f"{series} 0\n" in metrics()
     wait_until(lambda: any(f"docker:{name} is down" in alert for alert in alerts), 60, "the alert")
     wait_until(lambda: any("sick" in alert for alert in alerts), 60, "the alert for a container without a backend")

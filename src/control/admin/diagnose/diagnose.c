@@ -281,6 +281,13 @@ static bool diagnose_http(
 			finding(d), "%s rejects the path as ambiguous: clients get 400\n", l->name);
 		return true;
 	}
+	if (in.closed_by) {
+		textbuf_fmt(finding(d),
+			"the site and a container's router lack each other's guards: clients of %s "
+			"get 503\n",
+			l->name);
+		return true;
+	}
 	diagnose_cookies(cmd, d, l);
 	served = diagnose_conditional(cmd, d, l, skipped);
 	if (diagnose_forwarding(cmd, d, l, route, &in)) {
@@ -304,6 +311,11 @@ static bool diagnose_http(
 		textbuf_str(cmd->out, "  route from containers: see `show discovery`\n");
 	else
 		textbuf_fmt(cmd->out, "  route at line %d\n", l->routes[route].line);
+	if (l->routes[route].is_away && l->routes[route].container)
+		textbuf_fmt(finding(d),
+			"container %s is not running or not healthy: clients of %s get 503 until "
+			"it is back, or for a minute after its removal\n",
+			l->routes[route].container, l->name);
 	diagnose_certificates(cmd, d, l, index);
 	diagnose_shadowed_route(d, l, &l->routes[route]);
 	diagnose_middleware(cmd, d, l, &l->routes[route]);

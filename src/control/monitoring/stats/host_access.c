@@ -223,7 +223,8 @@ static void collect(struct survey *s)
 				floor = l->routes[h->routes[i]].priority;
 		}
 		for (size_t i = configured; i < h->n_routes; i++)
-			add_candidate(s, h, depth, i);
+			if (!l->routes[h->routes[i]].is_away)
+				add_candidate(s, h, depth, i);
 	}
 }
 

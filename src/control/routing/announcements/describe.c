@@ -168,7 +168,8 @@ static void put_host(struct description *d, const char *pattern, size_t route)
 		for (size_t i = 0; i < l->hosts[at].n_routes; i++) {
 			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
 
-			done |= !is_claimed(d, r, &(struct claim){0}) && assess_route(&a, r);
+			done |= !r->is_away && !is_claimed(d, r, &(struct claim){0}) &&
+				assess_route(&a, r);
 		}
 		if (a.usable + a.unusable == 0 && !a.has_elsewhere)
 			return;
@@ -256,6 +257,29 @@ static void put_routes(struct description *d)
 		span_of(d->routes.start, wire_written(&d->routes)));
 }
 
+/* Stopped containers can pile up, and must leave room for the rest of the announcement. */
+static void put_away_route(
+	void *arg, struct announced_route *entry, const struct config_route *from)
+{
+	enum { AWAY_BYTES_MAX = 128 << 10 };
+	struct description *d = arg;
+
+	if (wire_written(&d->routes) < AWAY_BYTES_MAX && !is_claimed(d, from, &(struct claim){0}))
+		announcement_put_route(&d->routes, entry);
+}
+
+static void put_away_routes(struct description *d)
+{
+	if (d->routes.failed)
+		return;
+	d->routes = wire_write(d->routes.start, ANNOUNCED_PARTS_MAX);
+	route_listing_run_away(
+		&(struct route_listing){d->listener, d->certs, &d->users, put_away_route, d});
+	if (wire_written(&d->routes) > 0)
+		announcement_put_part(&d->parts, ANNOUNCED_PART_AWAY,
+			span_of(d->routes.start, wire_written(&d->routes)));
+}
+
 static void put_bind(struct wire_writer *w, const struct addr *a, uint16_t port)
 {
 	uint8_t ip[16];
@@ -302,8 +326,10 @@ static void put_listener(
 			put_host(d, l->routes[i].names[k], i);
 	}
 	out.hosts = span_of(span_end(out.binds), wire_written(&d->hosts) - out.binds.n);
-	if (detail == ANNOUNCEMENTS_ROUTES)
+	if (detail == ANNOUNCEMENTS_ROUTES) {
 		put_routes(d);
+		put_away_routes(d);
+	}
 	if (d->has_parts)
 		announcements_put_forwarding(
 			d->deps, l, wire_write(d->routes.start, ANNOUNCED_PARTS_MAX), &d->parts);

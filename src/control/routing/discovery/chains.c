@@ -9,6 +9,7 @@
 enum { STEPS_MAX = 64, HASH_BYTES = 8 };
 
 struct definition {
+	const struct container *container;
 	const char *name;
 	bool is_tcp;
 	struct traefik_middleware secure, plain;
@@ -24,8 +25,12 @@ static const char *backend_for_url(
 	void *arg, struct traefik_object *o, const char *key, const char *tls)
 {
 	const struct source *source = arg;
+	const char *name = container_backend_for_url(source->scan, source->container, o, key, tls);
 
-	return container_backend_for_url(source->scan, source->container, o, key, tls);
+	/* Otherwise a forgotten container would cause health checks of that URL, and alerts. */
+	if (!name && source->container->is_away)
+		traefik_fail(o, key, "not a running container");
+	return name;
 }
 
 static const char *backend_of(void *arg, const char *reference)
@@ -38,12 +43,21 @@ static const char *backend_of(void *arg, const char *reference)
 	return s && s->backend ? s->backend->name : scan_name_in(r, reference, "file");
 }
 
-static struct definition *find(struct scan *r, const char *name, bool is_tcp)
+/* Only an absent container sees the definitions of absent ones, and it prefers its own. */
+static struct definition *find(
+	struct scan *r, const struct container *user, const char *name, bool is_tcp)
 {
-	for (size_t i = 0; name && i < r->n_definitions; i++)
-		if (r->definitions[i].is_tcp == is_tcp && strcmp(r->definitions[i].name, name) == 0)
-			return &r->definitions[i];
-	return NULL;
+	struct definition *first = NULL;
+
+	for (struct definition *d = r->definitions; name && d < r->definitions + r->n_definitions;
+		d++) {
+		if (d->is_tcp != is_tcp || strcmp(d->name, name) != 0)
+			continue;
+		if (user->is_away ? d->container == user : !d->container->is_away)
+			return d;
+		first = first ? first : d;
+	}
+	return user->is_away ? first : NULL;
 }
 
 /* Returns the name of the file's middleware that a reference means, or NULL. The file's docker:NAME
@@ -72,12 +86,12 @@ static void read_protocol(struct scan *r, const struct container *c, bool is_tcp
 	struct traefik_list names = scan_names(r, c, prefix);
 
 	for (size_t i = 0; i < names.n && r->n_definitions < SCAN_OBJECTS_MAX; i++) {
-		struct definition d = {.name = names.items[i], .is_tcp = is_tcp};
+		struct definition d = {.container = c, .name = names.items[i], .is_tcp = is_tcp};
 		struct traefik_context context = {.backend_of = backend_of,
 			.backend_for_url = backend_for_url,
 			.arg = &(struct source){r, c}};
 		struct traefik_object o = scan_object(r, c, prefix, d.name);
-		struct definition *first = find(r, d.name, is_tcp);
+		struct definition *first = c->is_away ? NULL : find(r, c, d.name, is_tcp);
 
 		if (!is_tcp && config_docker_lists(r->out->settings.middleware, d.name)) {
 			o.prefix = prefix;
@@ -106,6 +120,8 @@ void chains_read(struct scan *r)
 		read_protocol(r, &r->all[i], false);
 		read_protocol(r, &r->all[i], true);
 	}
+	for (size_t i = 0; i < r->n_away; i++)
+		read_protocol(r, &r->away[i], false);
 }
 
 /* The name is stable, so that limits keep their counters when other containers change. */
@@ -141,7 +157,8 @@ static const char *why_undefined(struct scan *r, const char *reference)
 
 static void add(struct scan *r, struct chain *chain, const char *reference)
 {
-	const struct definition *d = find(r, scan_name_in(r, reference, "docker"), chain->is_tcp);
+	const struct definition *d =
+		find(r, chain->container, scan_name_in(r, reference, "docker"), chain->is_tcp);
 	const char *configured = name_in_file(r, reference);
 	const struct traefik_middleware *m;
 

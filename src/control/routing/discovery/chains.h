@@ -4,8 +4,9 @@
 
 #include "control/routing/discovery/scan.h"
 
-/* The middleware of one router. The caller sets the first three members. */
+/* The middleware of one router. The caller sets the first four members. */
 struct chain {
+	const struct container *container;
 	const char *owner; /* identifies the router; replicas have the same */
 	bool is_tcp, is_plain;
 	const char *keys; /* for the route */

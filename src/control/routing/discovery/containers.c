@@ -7,6 +7,7 @@
 #include "control/routing/discovery/containers_text.h"
 #include "control/routing/discovery/hints.h"
 #include "control/routing/discovery/outages.h"
+#include "control/routing/discovery/removed.h"
 #include "control/routing/discovery/routers.h"
 #include "traefik/default_rule.h"
 #include "traefik/spelling.h"
@@ -163,32 +164,69 @@ static void note_unapplied(struct scan *r, const struct container *c)
 	}
 }
 
+static bool is_removed(const struct container *c)
+{
+	return text_eq(json_text_of(c->json, "State"), SCAN_REMOVED);
+}
+
 static void add_if_enabled(struct scan *r, struct container c)
 {
 	const char *enable = scan_label(&c, "traefik.enable"), *why;
-	size_t n_notes = r->out->n_notes;
 
 	if (!(enable[0] ? scan_is_true(enable) : r->out->settings.exposed_by_default)) {
 		hints_note_not_enabled(r, &c);
 		return;
 	}
 	why = why_not_yet(r, &c);
+	c.is_away = scan_is_stopped(c.json) || is_removed(&c); /* others get the notes below */
 	read_labels(r, &c);
-	outages_describe(r, &c, why);
-	if (scan_is_stopped(c.json)) {
-		r->out->n_notes = n_notes;
-		return;
-	}
-	r->out->n++;
-	if (why)
+	if (!is_removed(&c))
+		outages_describe(r, &c, why);
+	r->out->n += !c.is_away;
+	if (why) {
 		scan_note(r, &c, "not served yet: %s", why);
-	else
+		c.is_away = true;
+		r->away[r->n_away++] = c;
+	} else {
 		r->all[r->n++] = c;
+		removed_remember(r->out->labelled, c.json);
+	}
+}
+
+/* Identifies a Compose service, or else the container. An image that Compose has built passes the first two
+ * labels on to unrelated containers. */
+static struct span lineage_of(struct scan *r, const struct container *c)
+{
+	if (!scan_label(c, "com.docker.compose.container-number")[0])
+		return span_str(c->name);
+	return span_str(arena_printf(r->arena, "%s/%s", scan_label(c, "com.docker.compose.project"),
+		scan_label(c, "com.docker.compose.service")));
+}
+
+/* A ready container has the current labels of its service, so those of its predecessors no longer count. */
+static void drop_replaced(struct scan *r)
+{
+	struct config_index ready = {.arena = r->arena};
+	size_t n = 0;
+
+	for (const struct container *c = r->all; c < r->all + r->n; c++) {
+		config_index_add(&ready, 0, span_str(c->name), 0);
+		config_index_add(&ready, 0, lineage_of(r, c), 0);
+	}
+	for (const struct container *c = r->away; c < r->away + r->n_away; c++)
+		if (config_index_find(&ready, 0, lineage_of(r, c)) == CONFIG_INDEX_NONE) {
+			removed_remember(r->out->labelled, c->json);
+			r->away[n++] = *c;
+		}
+	r->n_away = n;
 }
 
 static int by_name(const void *a, const void *b)
 {
-	return strcmp(((const struct container *)a)->name, ((const struct container *)b)->name);
+	const struct container *x = a, *y = b;
+	int order = strcmp(x->name, y->name);
+
+	return order ? order : strcmp(json_text_of(x->json, "Id"), json_text_of(y->json, "Id"));
 }
 
 /* Sorts by name, so that the result does not depend on Docker's order. */
@@ -208,8 +246,10 @@ static void collect(struct scan *r, const json_t *list)
 	}
 	qsort(r->listed, r->n_listed, sizeof(*r->listed), by_name);
 	r->all = arena_array(r->out->arena, CONTAINERS_MAX, sizeof(*r->all));
+	r->away = arena_array(r->arena, r->n_listed, sizeof(*r->away));
 	for (size_t i = 0; i < r->n_listed && r->n < CONTAINERS_MAX; i++)
 		add_if_enabled(r, r->listed[i]);
+	drop_replaced(r);
 	if (r->n == CONTAINERS_MAX)
 		scan_note(r, &r->all[0],
 			"and %d other containers are enabled; any more are skipped",
@@ -257,9 +297,10 @@ struct containers *containers_read(
 		return NULL;
 	out->settings = *settings;
 	out->members = json_object();
+	out->labelled = json_object();
 	out->empty_backends = json_object();
 	out->arena = arena_try_new();
-	if (out->members && out->empty_backends && out->arena &&
+	if (out->members && out->labelled && out->empty_backends && out->arena &&
 		arena_try(out->arena, scan_all, &r) && containers_write(out))
 		return out;
 	containers_free(out);
@@ -294,6 +335,7 @@ void containers_free(struct containers *c)
 		return;
 	free(c->text);
 	json_decref(c->members);
+	json_decref(c->labelled);
 	json_decref(c->empty_backends);
 	arena_free(c->arena);
 	free(c);

@@ -30,8 +30,10 @@ struct containers_route {
 	const char *when, *then;		  /* keys; see config/discovered/internal.h */
 	const char *acme;			  /* a key for `when` that selects nothing */
 	const struct containers_backend *backend; /* NULL unless it is a discovered one */
-	const char *why; /* the quoted reason for closing the route; NULL if it is open */
-	unsigned line;	 /* in the text */
+	const char *why;	/* the quoted reason for closing the route; NULL if it is open */
+	unsigned line;		/* in the text */
+	const char *middleware; /* that part of `then` for an HTTP router, or NULL */
+	bool is_away;		/* its container is not ready */
 };
 
 struct containers_server {
@@ -59,6 +61,7 @@ struct containers {
 	size_t n_notes;
 	struct containers_hint *hints; /* see hints.h */
 	json_t *members;	       /* the enabled containers by ID; see outages.h */
+	json_t *labelled;	       /* their names and labels by ID; see removed.h */
 	json_t *empty_backends;	       /* its keys are the backends that stay without a server */
 	bool is_uninspected;	       /* a socket proxy withheld what Podman's list lacks */
 	char *text; /* for config/discovery.h; the same services give the same text */

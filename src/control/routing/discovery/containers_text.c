@@ -62,6 +62,17 @@ static void write_middleware(struct textbuf *e, const struct containers *c)
 	textbuf_str(e, "\n);\n");
 }
 
+/* Until the next list, the container may be about to return, so its route does not give way yet. */
+static void write_away(struct textbuf *e, const struct containers_route *r)
+{
+	textbuf_fmt(e, "closed = \"%s\"; ",
+		r->is_away ? CONFIG_CONTAINERS_AWAY : CONFIG_CONTAINER_STOPPED);
+	if (r->middleware && !r->why)
+		textbuf_fmt(e, "away = { %srespond = { status = 503; }; }; %s", r->middleware,
+			r->is_away ? "gives_way = true; " : "");
+	textbuf_char(e, '}');
+}
+
 static void write_routes(struct textbuf *e, struct containers *c)
 {
 	unsigned line = 1;
@@ -78,10 +89,10 @@ static void write_routes(struct textbuf *e, struct containers *c)
 		textbuf_fmt(e, "when = { %s%spriority = %zu; respond = { status = 503; }; }; ",
 			r->when, r->acme, c->n_routes - i);
 		textbuf_fmt(e, "container = %s; ", r->container);
-		if (r->why)
+		if (r->why && !r->is_away)
 			textbuf_fmt(e, "closed = %s; }", r->why);
-		else if (r->backend && !has_server(c, r->backend))
-			textbuf_str(e, "closed = \"" CONFIG_CONTAINER_STOPPED "\"; }");
+		else if (r->is_away || (r->backend && !has_server(c, r->backend)))
+			write_away(e, r);
 		else
 			textbuf_fmt(e, "then = { %s}; }", r->then);
 	}

@@ -14,6 +14,7 @@
 #include "control/routing/discovery/host_address.h"
 #include "control/routing/discovery/inspect.h"
 #include "control/routing/discovery/outages.h"
+#include "control/routing/discovery/removed.h"
 #include "control/routing/discovery/show.h"
 #include "keeper/docker_json.h"
 #include "log/log.h"
@@ -40,6 +41,7 @@ struct listing {
 	struct config_docker settings;
 	struct docker_engine engine;
 	atomic_bool cancel;
+	json_t *labelled;	   /* borrowed */
 	struct containers *result; /* NULL: see `why` */
 	const char *why;
 };
@@ -49,6 +51,7 @@ struct discovery {
 	const struct config *config;
 	bool stopped;
 	struct containers *known; /* NULL before the first list */
+	json_t *labelled; /* the record of removed.h; replaced only by a list; may be NULL */
 
 	/* The connection to Docker. */
 	char *socket;	     /* NULL if discovery is not configured */
@@ -255,7 +258,9 @@ static void accept_list(struct discovery *d, struct containers *now)
 		timer_add_ms(d->timer, 0);
 	}
 	d->is_routine = false;
-	timer_add_ms(d->relist_timer, RELIST_MS);
+	json_decref(d->labelled);
+	d->labelled = json_incref(now->labelled);
+	timer_add_ms(d->relist_timer, removed_next_ms(d->labelled, mono_now(), RELIST_MS));
 	containers_free(d->known);
 	d->known = now;
 	d->why[0] = '\0';
@@ -280,6 +285,8 @@ static void read_list(void *arg)
 
 	textbuf_release(&l->text);
 	l->why = "GET /containers/json: the response is not a list of containers, or is too long";
+	if (list)
+		removed_append(list, l->labelled, mono_now());
 	if (list && !inspect_containers(list, &l->engine, &l->cancel))
 		l->why = "GET /containers/ID/json: no response";
 	else if (list)
@@ -317,7 +324,8 @@ static void on_list_ended(void *arg, const char *why)
 	BUG_ON(d->reader.is_running);
 	d->listing = (struct listing){.text = d->list_body,
 		.settings = *d->config->discovery.docker,
-		.engine = d->engine};
+		.engine = d->engine,
+		.labelled = d->labelled};
 	d->list_body = (struct textbuf){0};
 	error = d->listing.text.failed ? ENOMEM : thread_job_start(&d->reader);
 	if (error) {
@@ -455,6 +463,8 @@ void discovery_save(const struct discovery *d, json_t *state)
 	json_object_set_new(state, "discovered_unconfirmed",
 		json_boolean(!d->socket || d->config->discovery.is_unconfirmed ||
 			     store_error(d->deps.store, CONFIG_DISCOVERED_FILE)));
+	if (d->socket && d->labelled)
+		json_object_set(state, "labelled_containers1", d->labelled);
 }
 
 bool discovery_inherits_addresses(const json_t *state)
@@ -646,7 +656,8 @@ void discovery_configure(struct discovery *d, const struct config *config)
 		timer_add_ms(d->timer, d->events ? calm_ms(d) : 0);
 }
 
-struct discovery *discovery_new(const struct discovery_deps *deps, const struct config *config)
+struct discovery *discovery_new(
+	const struct discovery_deps *deps, const struct config *config, const json_t *state)
 {
 	struct discovery *d = calloc(1, sizeof(*d));
 
@@ -654,6 +665,7 @@ struct discovery *discovery_new(const struct discovery_deps *deps, const struct 
 		return NULL;
 	d->deps = *deps;
 	d->config = config;
+	d->labelled = json_incref(json_object_get(state, "labelled_containers1"));
 	d->parser =
 		(struct docker_events){.released = on_released, .changed = on_changed, .arg = d};
 	d->timer = evtimer_new(deps->base, on_poll, d);
@@ -680,6 +692,7 @@ void discovery_free(struct discovery *d)
 	containers_free(d->known);
 	json_decref(d->released);
 	json_decref(d->ends);
+	json_decref(d->labelled);
 	textbuf_release(&d->parser.line);
 	textbuf_release(&d->info_body);
 	textbuf_release(&d->list_body);

@@ -25,8 +25,10 @@ struct discovery_deps {
 	void *arg;
 };
 
-/* Creates an idle instance; discovery_configure() starts it. Returns NULL if out of memory. */
-struct discovery *discovery_new(const struct discovery_deps *deps, const struct config *config);
+/* Creates an idle instance; discovery_configure() starts it. `state` is that of discovery_save(), or NULL.
+ * Returns NULL if out of memory. */
+struct discovery *discovery_new(
+	const struct discovery_deps *deps, const struct config *config, const json_t *state);
 /* Cancels pending requests. Accepts NULL. */
 void discovery_free(struct discovery *d);
 

@@ -51,6 +51,8 @@ static int rank_of(const struct container *from, const struct container *c, cons
 			  strcasecmp(scan_label(c, "com.docker.compose.service"), host) == 0;
 	int rank = 2;
 
+	if (text_eq(json_text_of(c->json, "State"), SCAN_REMOVED))
+		return 0;
 	if (strcasecmp(c->name, host) == 0)
 		rank = scan_is_running(c->json) ? 6 : 4;
 	else if (!is_service && !has_alias(c->json, host))

@@ -23,7 +23,7 @@ struct router {
 	const char *name, *rule;
 	size_t order;
 	bool is_served; /* on all of its entry points */
-	const char *then, *why;
+	const char *then, *middleware, *why;
 	struct containers_backend *backend;
 };
 
@@ -36,7 +36,8 @@ struct share {
 struct routers {
 	struct router *all;
 	size_t n;
-	struct share used; /* by the container that is being read */
+	struct share used;  /* by the container that is being read */
+	struct share total; /* by those before it */
 };
 
 /* --- entry points --- */
@@ -118,7 +119,7 @@ static bool check_entrypoints(struct scan *r, struct router *router)
 				router->name, t->tls.on ? "a" : "no", e->name);
 	}
 	router->is_served = n > 0 && n >= t->entrypoints.n;
-	if (!router->is_served)
+	if (!router->is_served && !router->container->is_away)
 		hints_note_entrypoints(r, router->container, router->name, t, needed_listener(t));
 	if (!router->is_served)
 		scan_note(r, router->container,
@@ -171,6 +172,11 @@ static const char *action_of(struct scan *r, struct traefik_object *o, struct ro
 	const struct service *s =
 		container_service_find(r, router->container, router->is.is_tcp, name);
 
+	if (router->container->is_away) {
+		if (text_eq(name, "noop@internal") && router->is.middlewares.n == 0)
+			router->why = "it blocks its requests";
+		return "";
+	}
 	if (configured)
 		return arena_printf(
 			r->arena, "backend = %s; ", traefik_quote(r->arena, configured));
@@ -215,7 +221,8 @@ static void apply_retry(
 
 static void resolve(struct scan *r, struct traefik_object *o, struct router *router)
 {
-	struct chain chain = {.is_tcp = router->is.is_tcp,
+	struct chain chain = {.container = router->container,
+		.is_tcp = router->is.is_tcp,
 		.is_plain = !check_entrypoints(r, router),
 		.owner = arena_printf(r->arena, "%s %s", router->name, router->rule)};
 	const char *action = action_of(r, o, router);
@@ -230,6 +237,7 @@ static void resolve(struct scan *r, struct traefik_object *o, struct router *rou
 			router->name, scan_printable(r, chain.hidden));
 	apply_retry(r, router, &chain.retry);
 	router->then = arena_printf(r->arena, "%s%s", action, chain.keys);
+	router->middleware = router->is.is_tcp ? NULL : chain.keys;
 }
 
 static void read_router(struct scan *r, struct traefik_object o, struct router *router)
@@ -274,6 +282,16 @@ static void note_namesake(
 				router->name, other->container->name);
 			return;
 		}
+}
+
+/* Tests whether a ready container has the same router as an absent one. */
+static bool is_replaced(const struct routers *routers, const struct router *away)
+{
+	for (const struct router *x = routers->all; !x->container->is_away; x++)
+		if (!x->is.is_tcp && strcmp(x->name, away->name) == 0 &&
+			strcmp(x->rule, away->rule) == 0)
+			return true;
+	return false;
 }
 
 static bool is_exceeded(const struct scan *r, const struct share *used)
@@ -333,7 +351,10 @@ static void read_protocol(
 			.name = scan_printable(r, names.items[i]),
 			.order = routers->n};
 		read_router(r, scan_object(r, c, prefix, names.items[i]), router);
-		note_namesake(r, routers, router);
+		if (!c->is_away)
+			note_namesake(r, routers, router);
+		else if (is_replaced(routers, router))
+			router->is.rule.n = 0;
 		charge(r, &routers->used, router);
 	}
 }
@@ -362,6 +383,35 @@ static void read_container(struct scan *r, struct container *c, struct routers *
 	read_protocol(r, c, true, routers);
 }
 
+static void add_to_total(struct routers *routers)
+{
+	routers->total.routes += routers->used.routes;
+	routers->total.bytes += routers->used.bytes;
+}
+
+/* Absent containers get only the room that the ready ones leave. */
+static void read_away(struct scan *r, const struct container *c, struct routers *routers)
+{
+	size_t n_middleware = r->out->middleware.n;
+	struct routers before = *routers;
+
+	routers->used = (struct share){.text_before = r->text_size};
+	read_protocol(r, c, false, routers);
+	add_to_total(routers);
+	if (!is_exceeded(r, &routers->used) && routers->total.routes <= ROUTES_MAX &&
+		r->text_size + routers->total.bytes <= CONFIG_TEXT_MAX / 2 &&
+		before.n + scan_names(r, c, "http.routers").n < SCAN_OBJECTS_MAX)
+		return;
+	r->out->middleware.n = n_middleware;
+	r->text_size = routers->used.text_before;
+	*routers = before;
+	scan_note(r, &(struct container){.name = c->name},
+		"its routers are not kept while it is not running, because of the limits of %d "
+		"routes and 2 MiB of settings; "
+		"remove unused containers",
+		ROUTES_MAX);
+}
+
 /* --- routes --- */
 
 /* A replica that lacks only its server must not close the others. */
@@ -380,6 +430,8 @@ static int by_priority(const void *a, const void *b)
 		return x->is.priority > y->is.priority ? -1 : 1;
 	if (strictness(x) != strictness(y))
 		return strictness(y) - strictness(x);
+	if (x->container != y->container && !text_eq(x->container->name, y->container->name))
+		return strcmp(x->container->name, y->container->name);
 	return (x->order > y->order) - (x->order < y->order);
 }
 
@@ -391,6 +443,10 @@ static bool add_route(struct scan *r, const struct router *router, struct contai
 	for (const struct containers_route *other = out->routes;
 		other < out->routes + out->n_routes; other++) {
 		if (other->entrypoint != route.entrypoint || strcmp(other->when, route.when) != 0)
+			continue;
+		/* An absent container's route hides only its like. */
+		if (other->is_away && !(route.is_away && text_eq(other->then, route.then) &&
+					      !other->why == !route.why))
 			continue;
 		if (!text_eq(other->then, route.then))
 			scan_note(r, router->container,
@@ -416,7 +472,7 @@ static bool has_http_router(struct scan *r, const struct routers *routers,
 	const struct config_entrypoint *e, const char *host)
 {
 	for (const struct router *x = routers->all; x < routers->all + routers->n; x++)
-		for (size_t i = 0; !x->is.is_tcp && i < x->is.rule.n; i++)
+		for (size_t i = 0; !x->is.is_tcp && !x->container->is_away && i < x->is.rule.n; i++)
 			if (strcasecmp(x->is.rule.places[i].host, host) == 0 &&
 				fit_of(&r->out->settings, &x->is, e) == FIT_EXACT)
 				return true;
@@ -430,6 +486,8 @@ static bool add_routes(struct scan *r, const struct routers *routers, const stru
 	struct containers_route route = {.entrypoint = e,
 		.container = traefik_quote(r->arena, router->container->name),
 		.then = router->then,
+		.middleware = router->middleware,
+		.is_away = router->container->is_away,
 		.acme = e->acme && fit != FIT_BLOCKS ? traefik_acme_keys(r->arena, &router->is.tls)
 						     : "",
 		.backend = router->backend,
@@ -480,8 +538,12 @@ void routers_read(struct scan *r)
 		.all = arena_array(r->arena, SCAN_OBJECTS_MAX, sizeof(struct router))};
 
 	r->out->routes = arena_array(r->arena, ROUTES_MAX, sizeof(*r->out->routes));
-	for (size_t i = 0; i < r->n; i++)
+	for (size_t i = 0; i < r->n; i++) {
 		read_container(r, &r->all[i], &routers);
+		add_to_total(&routers);
+	}
+	for (size_t i = 0; i < r->n_away; i++)
+		read_away(r, &r->away[i], &routers);
 	qsort(routers.all, routers.n, sizeof(*routers.all), by_priority);
 	for (size_t i = 0; i < r->out->settings.n_entrypoints; i++)
 		add_entrypoint(r, &routers, &r->out->settings.entrypoints[i]);

@@ -19,6 +19,8 @@ void scan_note(struct scan *r, const struct container *c, const char *fmt, ...)
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	r->last_note = arena_printf(out->arena, "%s: %s", c->name, text);
+	if (c->is_away)
+		return;
 	if (out->n_notes == SCAN_NOTES_MAX)
 		r->n_dropped_notes++;
 	else

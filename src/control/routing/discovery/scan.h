@@ -24,6 +24,7 @@ struct container {
 	const char *normal;  /* `service` as Traefik spells it */
 	const char *network_owner, *network; /* see struct containers_server */
 	bool has_http;
+	bool is_away; /* it is not ready, so it has only routers and middleware, and causes no notes */
 	const char *why; /* why all its routers are closed, or NULL */
 };
 
@@ -45,6 +46,8 @@ struct scan {
 	size_t n_listed;
 	struct container *all; /* the enabled and ready containers */
 	size_t n;
+	struct container *away; /* the other enabled ones, unless a ready one has replaced them */
+	size_t n_away;
 	struct service *services;
 	struct definition *definitions; /* of middleware */
 	size_t n_services, n_definitions;
@@ -60,6 +63,9 @@ void scan_note(struct scan *r, const struct container *c, const char *fmt, ...)
 /* Records a rejected value. `found` is escaped; `name` must be safe to print. */
 void scan_note_label(struct scan *r, const struct container *c, const char *name, struct span found,
 	const char *expected);
+
+/* The state of an entry that removed.h adds to the container list. */
+#define SCAN_REMOVED "removed"
 
 /* These read an entry of the container list. A paused or restarting container is neither. */
 bool scan_is_running(const json_t *json);

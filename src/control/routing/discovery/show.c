@@ -95,7 +95,7 @@ void show_skipped(struct textbuf *out, const struct containers *known, const str
 		const char *when = known->routes[i].when;
 		const char *match = strstr(when, "match = "); /* it may contain a token */
 
-		if (!is_served(c, &known->routes[i]))
+		if (!known->routes[i].is_away && !is_served(c, &known->routes[i]))
 			textbuf_fmt(out,
 				"%s: %.*sis invalid (see the log), or another route takes "
 				"precedence\n",
@@ -155,7 +155,8 @@ void show_closed(const struct config *c, struct problems *list)
 			const struct config_route *r = first_discovered(l) + i;
 			const char *host = r->n_names > 0 ? r->names[0] : l->name;
 
-			if (!r->closed || text_eq(r->closed, CONFIG_CONTAINER_STOPPED) ||
+			if (!r->closed || r->is_away ||
+				text_eq(r->closed, CONFIG_CONTAINER_STOPPED) ||
 				json_object_get(seen, host) || is_overridden(l, r))
 				continue;
 			json_object_set_new(seen, host, json_null());

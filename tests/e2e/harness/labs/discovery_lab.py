@@ -24,6 +24,18 @@ listeners = ( {{ name = "websecure"; mode = "http"; bind = ["127.0.0.1:{port}"];
     {{ host = ["file.example"]; respond = {{ body = "{body}"; }}; }} ); }} );
 discovery = {{ docker = {{ socket = "{folder}/docker.sock"; entrypoint = "websecure"; }}; }};
 """
+PASSWORD, HASH = "secret", "$apr1$6ffvIZTF$Ojd6q59Hzi5aDTWpgd2ns/"
+
+
+def router(name, rule, **options):
+    """Returns a router's labels, without the prefix "traefik."."""
+    return {f"http.routers.{name}.{key}": value for key, value in dict(rule=rule, **options).items()}
+
+
+def login(name, *users):
+    """Returns the labels that give a router a login with PASSWORD. The default user is ann."""
+    return {f"http.routers.{name}.middlewares": name,
+            f"http.middlewares.{name}.basicauth.users": ",".join(f"{user}:{HASH}" for user in users or ["ann"])}
 
 
 class Page(http.server.BaseHTTPRequestHandler):
@@ -56,13 +68,17 @@ class Discovering(Node):
         self.pages.append(ThreadedServer(("127.0.0.1", 0), Page, word=word.encode()))
         return self.pages[-1].port
 
-    def get(self, host, path="/"):
+    def request(self, host, path="/", headers=()):
         client = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30 * SLOW)
-        client.request("GET", path, headers={"Host": host})
+        client.request("GET", path, headers={"Host": host, **dict(headers)})
         answer = client.getresponse()
         body = answer.read().decode()
         client.close()
-        return body if answer.status == 200 else answer.status
+        return answer.status, body
+
+    def get(self, host, path="/", headers=()):
+        status, body = self.request(host, path, headers)
+        return body if status == 200 else status
 
     def wait(self, host, what, path="/"):
         wait_until(lambda: self.get(host, path) == what, what=f"{host}{path} to be {what}")

@@ -132,13 +132,23 @@ class Docker:
                 with contextlib.suppress(OSError):
                     s.sendall(chunks(line[:30], line[30:] + b"\n"))
 
-    def come(self, name, port, **labels):
-        """Starts a container. The labels lack the prefix "traefik.", and `__` stands for a dot."""
+    def come(self, name, port, others=(), is_starting=False, **labels):
+        """Starts a container. The labels lack the prefix "traefik.", and `__` stands for a dot. `others` are
+        complete labels."""
         labels = {"traefik." + key.replace("__", "."): value for key, value in labels.items()}
-        entry = container(name, {"traefik.enable": "true", **labels})
+        entry = container(name, {"traefik.enable": "true", **labels, **dict(others)})
+        entry["Status"] += " (health: starting)" * is_starting
         with self.lock:
             self.containers[name] = entry | {"Id": name * 8, "Ports": [{"PrivatePort": port, "Type": "tcp"}]}
         self.event("container", "start", name * 8, name=name)
+
+    def heal(self, name, health="healthy"):
+        with self.lock:
+            self.containers[name]["Status"] = f"Up 1 second ({health})"
+        self.event("container", f"health_status: {health}", self.containers[name]["Id"], name=name)
+
+    def sicken(self, name):
+        self.heal(name, "unhealthy")
 
     def crash(self, name):
         with self.lock:

@@ -1,0 +1,70 @@
+#include "runtime/guards/stand_in.h"
+
+#include "config/protection/prepare.h"
+#include "config/protection/server_sets.h"
+#include "runtime/guards/protection.h"
+#include "runtime/route.h"
+
+static bool admits_few(struct span guards)
+{
+	return protection_admits_few((struct protection){.of_route = guards});
+}
+
+/* guards_of_route() puts a refusal first. */
+static struct span without_refusal(struct span guards)
+{
+	if (guards.n == 0 || guards.p[0] != ANNOUNCED_GUARD_REFUSAL)
+		return guards;
+	return span_of(guards.p + ANNOUNCED_GUARD_BYTES, guards.n - ANNOUNCED_GUARD_BYTES);
+}
+
+bool stand_in_lacks_guard(struct span have, struct span want, bool is_successor)
+{
+	if (is_successor)
+		return admits_few(without_refusal(want)) && !admits_few(have);
+	return protection_lacks((struct protection){.of_route = have},
+		       (struct protection){.of_route = want}, GUARDS_ACCESS) != GUARDS_NONE;
+}
+
+bool stand_in_is_successor(const struct config_route *a, const struct config_route *b)
+{
+	return text_eq(a->n_names > 0 ? a->names[0] : "", b->n_names > 0 ? b->names[0] : "") &&
+	       text_eq(a->path, b->path) && a->exact == b->exact &&
+	       text_eq(a->match_text, b->match_text);
+}
+
+bool stand_in_is_barred(const struct config_listener *l, const struct config_route *stand_in,
+	const struct config_route *away, const struct snapshot *v)
+{
+	uint8_t have[GUARDS_BYTES_MAX], want[GUARDS_BYTES_MAX];
+	struct guards_users users = protection_users(v);
+
+	return stand_in->action != ACTION_REDIRECT &&
+	       stand_in_lacks_guard(guards_of_route(stand_in, &users, have),
+		       guards_of_route(away, &users, want),
+		       route_is_discovered(l, (int)(stand_in - l->routes)) &&
+			       stand_in_is_successor(stand_in, away));
+}
+
+static bool shares_servers(
+	const struct config_listener *l, const struct config_route *own, int backend)
+{
+	const struct server_set *sets = l->protection->servers;
+
+	for (size_t i = 0; backend != CONFIG_NO_BACKEND && i < config_route_n_backends(own); i++)
+		if (server_sets_overlap(&sets[config_route_backend(own, i)], &sets[backend]))
+			return true;
+	return false;
+}
+
+/* A label must not close a restricted site that has other servers. A site that is open to strangers may
+ * reach the container by a published port. */
+bool stand_in_exposes(const struct config_listener *l, const struct config_route *own,
+	const struct config_route *claimed, const struct snapshot *v)
+{
+	uint8_t buf[GUARDS_BYTES_MAX];
+
+	return own->action == ACTION_BACKEND && stand_in_is_barred(l, own, claimed, v) &&
+	       (shares_servers(l, own, claimed->backend) ||
+		       !admits_few(guards_of_route(own, NULL, buf)));
+}

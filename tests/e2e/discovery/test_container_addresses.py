@@ -4,8 +4,8 @@ import time
 
 import pytest
 
-from harness.lab import assert_within, wait_until
-from harness.labs.discovery_lab import node  # noqa: F401
+from harness.lab import SLOW, assert_within, wait_until
+from harness.labs.discovery_lab import node, router  # noqa: F401
 from harness.peers.docker_mock import Docker
 
 
@@ -101,3 +101,26 @@ def test_silent_event_stream_is_noticed(lb, engine):
     wait_until(lambda: lb.get("a.test") == "a", 75, "the periodic list")
     wait_until(lambda: engine.listeners, what="a new event stream")
     assert silent and not lb.problems("discovery_failed")
+
+
+@pytest.mark.parametrize("has_check", [True, False])
+def test_new_replica_is_added_before_the_old_one_is_removed(lb, engine, has_check):
+    def start(number):
+        engine.come(f"web{number}", 1, **router("web", "Host(`web.test`)"), is_starting=has_check and number > 0,
+                    http__services__web__loadbalancer__server__port=str(lb.page(f"web{number}")))
+
+    start(0)
+    lb.wait("web.test", "web0")
+    for number in (1, 2, 3):
+        start(number)
+        if has_check:
+            wait_until(lambda: f"web{number}: not served yet" in lb.show(), what="the starting replica")
+            engine.heal(f"web{number}")
+        began, seen = time.monotonic(), []
+        engine.go(f"web{number - 1}")
+        while f"web{number}" not in seen:
+            assert time.monotonic() < began + 10 * SLOW
+            seen.append(lb.get("web.test"))
+        if 503 in seen:  # the removal waits only this long for the list
+            assert time.monotonic() - began > 0.1
+            assert_within(time.monotonic() - began, 0.1, "the new replica")

@@ -32,7 +32,9 @@ enum {
 	PAUSE_MS = 1000,    /* after other errors */
 	RESTART_MS = 500,   /* see on_restart_timeout() */
 	REFUSED_MS = 30000, /* after a rejected reload */
-	RELIST_MS = 60000,  /* between lists without an event */
+	HURRY_MS = 2,
+	HANDOVER_MS = 100, /* see on_released() */
+	RELIST_MS = 60000, /* between lists without an event */
 };
 
 /* The input and the result of parsing one container list. */
@@ -68,6 +70,11 @@ struct discovery {
 	json_t *released;	/* [id, network] pairs that the pending list may predate */
 	json_t *ends;		/* see outages_record() */
 
+	/* Rolling updates. */
+	bool has_start;	     /* a container has started since the last list was requested */
+	bool is_hurried;     /* the next list is requested without a delay */
+	bool expects_server; /* the pending list may bring a server */
+
 	/* Docker restarts. */
 	bool stream_lost;  /* no list has arrived since the event stream ended */
 	bool live_restore; /* containers keep running when Docker restarts */
@@ -92,12 +99,21 @@ static unsigned calm_ms(const struct discovery *d)
 
 static void poll_soon(struct discovery *d)
 {
-	if (d->refused || !evtimer_pending(d->timer, NULL))
+	if (d->is_hurried)
+		timer_add_ms(d->timer, HURRY_MS);
+	else if (d->refused || !evtimer_pending(d->timer, NULL))
 		timer_add_ms(d->timer, calm_ms(d));
 	d->refused = false;
 }
 
 /* --- applying changes --- */
+
+static void apply_soon(struct discovery *d)
+{
+	/* A running timer waits for the list that may have a replacement; see on_released(). */
+	if (!evtimer_pending(d->apply, NULL) || !(d->is_hurried || d->expects_server))
+		event_active(d->apply, 0, 0);
+}
 
 void discovery_reload_done(struct discovery *d, bool ok)
 {
@@ -105,7 +121,7 @@ void discovery_reload_done(struct discovery *d, bool ok)
 	if (!d->has_disabled)
 		d->reloaded_at = mono_now();
 	if (d->dirty)
-		event_active(d->apply, 0, 0);
+		apply_soon(d);
 	d->refused = d->is_unapplied = !ok;
 	if (d->refused)
 		timer_add_ms(d->timer, d->has_disabled ? PAUSE_MS : REFUSED_MS);
@@ -136,9 +152,9 @@ static void on_apply(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
+	d->dirty = d->reloading;
 	if (d->reloading || d->stopped || !d->known)
 		return;
-	d->dirty = false;
 	if (d->has_disabled && !containers_write(d->known))
 		log_error("discovery", "out of memory while disabling stopped containers");
 	if (needs_reload(d)) {
@@ -150,12 +166,6 @@ static void on_apply(evutil_socket_t fd, short what, void *arg)
 	}
 }
 
-static void apply_soon(struct discovery *d)
-{
-	d->dirty = true;
-	event_active(d->apply, 0, 0);
-}
-
 /* --- addresses that Docker may reuse --- */
 
 static bool disable(struct discovery *d, const char *id, const char *network)
@@ -163,24 +173,55 @@ static bool disable(struct discovery *d, const char *id, const char *network)
 	if (!containers_disable(d->known, id, network))
 		return false;
 	d->has_disabled = true;
-	apply_soon(d);
 	return true;
 }
 
+static const json_t *member_of(const struct discovery *d, const char *id)
+{
+	return d->known ? json_object_get(d->known->members, id) : NULL;
+}
+
+/* If a replacement may be about to appear, one reload swaps the two, so that the service is never without a
+ * server. The engine needs longer than HANDOVER_MS to start another container at the address. */
 static void on_released(void *arg, const char *id, const char *network)
 {
 	struct discovery *d = arg;
 
-	if (d->list || d->reader.is_running)
-		json_array_append_new(d->released, json_pack("[s, s?]", id, network));
-	disable(d, id, network);
+	json_array_append_new(d->released, json_pack("[s, s?]", id, network));
+	if (!disable(d, id, network))
+		return;
+	d->is_hurried |= d->has_start;
+	if (!d->is_hurried && !d->expects_server)
+		apply_soon(d);
+	else if (!evtimer_pending(d->apply, NULL))
+		timer_add_ms(d->apply, HANDOVER_MS);
 }
 
+/* A list that is requested after a container's start has its new address. */
+static void forget_released(struct discovery *d, const char *id)
+{
+	for (size_t i = json_array_size(d->released); !d->list && !d->reader.is_running && i-- > 0;)
+		if (text_eq(json_string_value(json_array_get(json_array_get(d->released, i), 0)),
+			    id))
+			json_array_remove(d->released, i);
+}
+
+/* A deployment stops the old replica as soon as the new one runs or is healthy, so the list cannot wait. */
 static void on_changed(void *arg, const char *id, enum docker_change change)
 {
 	struct discovery *d = arg;
+	const json_t *member = member_of(d, id);
+	bool is_ready = member && !json_text_of(member, "why")[0];
 
 	outages_record(d->ends, d->known, id, change);
+	if (change == DOCKER_STARTED) {
+		d->has_start = true;
+		forget_released(d, id);
+	} else if (change == DOCKER_HEALTHY) {
+		d->is_hurried |= (member && !is_ready) || d->has_start || d->expects_server;
+	} else {
+		d->is_hurried |= is_ready && d->has_start;
+	}
 }
 
 static void replay_released(struct discovery *d)
@@ -203,6 +244,7 @@ static void on_restart_timeout(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	if (!disable(d, NULL, NULL))
 		return;
+	apply_soon(d);
 	snprintf(d->why, sizeof(d->why), "restarting");
 	log_warning("discovery",
 		"Docker at %s is restarting; its containers are disabled until it responds",
@@ -257,7 +299,7 @@ static void accept_list(struct discovery *d, struct containers *now)
 		cancel_requests(d);
 		timer_add_ms(d->timer, 0);
 	}
-	d->is_routine = false;
+	d->is_routine = d->expects_server = false;
 	json_decref(d->labelled);
 	d->labelled = json_incref(now->labelled);
 	timer_add_ms(d->relist_timer, removed_next_ms(d->labelled, mono_now(), RELIST_MS));
@@ -367,7 +409,12 @@ static void ask_for_list(struct discovery *d)
 		"list", {NULL, on_list_data, on_list_ended}, NULL};
 
 	textbuf_clear(&d->list_body);
-	json_array_clear(d->released);
+	if (!d->is_hurried) /* Docker reports a release a moment before its list shows it */
+		json_array_clear(d->released);
+	else
+		timer_add_ms(d->timer, CALM_MS);
+	d->expects_server = d->has_start || d->is_hurried;
+	d->has_start = d->is_hurried = false;
 	d->list = docker_get(d->deps.base, &d->engine, &query, "", d);
 	if (!d->list)
 		disconnect(d, strerror(errno));
@@ -443,7 +490,7 @@ static void on_poll(evutil_socket_t fd, short what, void *arg)
 		cancel_requests(d);
 	else if (!d->events)
 		ask_for_events(d);
-	else if (d->list || d->reader.is_running || d->reloading)
+	else if (d->list || d->reader.is_running || (d->reloading && !d->is_hurried))
 		poll_soon(d);
 	else
 		ask_for_list(d);
@@ -650,7 +697,7 @@ void discovery_configure(struct discovery *d, const struct config *config)
 	if (d->reloading && !d->has_disabled)
 		d->reloaded_at = mono_now();
 	/* The routes of a renamed listener, for example, are missing until the next list. */
-	if (has_new_settings(d))
+	if (has_new_settings(d) || d->is_hurried)
 		timer_add_ms(d->timer, 0);
 	else if (d->socket && !(d->has_disabled && evtimer_pending(d->timer, NULL)))
 		timer_add_ms(d->timer, d->events ? calm_ms(d) : 0);

@@ -28,6 +28,10 @@ static void dispatch(const struct docker_events *e, const json_t *event)
 	if (id && e->changed) {
 		if (text_eq(action, "start"))
 			e->changed(e->arg, id, DOCKER_STARTED);
+		else if (text_eq(action, "health_status: healthy") ||
+			 (text_eq(action, "health_status") && /* Podman, after every check */
+				 text_eq(member(event, "HealthStatus"), "healthy")))
+			e->changed(e->arg, id, DOCKER_HEALTHY);
 		else if (text_eq(action, "stop") ||
 			 (text_eq(action, "kill") && is_stop_signal(member(attributes, "signal"))))
 			e->changed(e->arg, id, DOCKER_STOPPED);

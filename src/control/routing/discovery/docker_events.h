@@ -1,10 +1,11 @@
-/* Finds the events in Docker's event stream that release an address, or that tell a crash from a stop. */
+/* Finds the events in Docker's event stream that release an address, that tell a crash from a stop,
+ * or that may make a container ready. */
 #ifndef CONTROL_ROUTING_DISCOVERY_DOCKER_EVENTS_H
 #define CONTROL_ROUTING_DISCOVERY_DOCKER_EVENTS_H
 
 #include "textbuf/textbuf.h"
 
-enum docker_change { DOCKER_STARTED, DOCKER_STOPPED, DOCKER_FAILED };
+enum docker_change { DOCKER_STARTED, DOCKER_STOPPED, DOCKER_FAILED, DOCKER_HEALTHY };
 
 /* Clear `line` when a new stream starts. */
 struct docker_events {

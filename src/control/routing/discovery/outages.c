@@ -52,7 +52,7 @@ void outages_describe(struct scan *r, const struct container *c, const char *why
 void outages_record(
 	json_t *ends, const struct containers *known, const char *id, enum docker_change change)
 {
-	if (!known || !json_object_get(known->members, id))
+	if (!known || !json_object_get(known->members, id) || change == DOCKER_HEALTHY)
 		return;
 	if (change == DOCKER_STARTED)
 		json_object_del(ends, id);

@@ -81,6 +81,7 @@ static size_t drop_unused(json_t *container)
 	json_object_foreach_safe(labels, next, name, value)
 	{
 		if (strncasecmp(name, "traefik.", strlen("traefik.")) != 0 &&
+			strncasecmp(name, "aegislb.", strlen("aegislb.")) != 0 &&
 			strncasecmp(name, "com.docker.compose.", strlen("com.docker.compose.")) !=
 				0)
 			json_object_del(labels, name);

@@ -2,6 +2,7 @@
 #include "config/advice.h"
 #include "config/discovered/internal.h"
 #include "config/middleware/settings.h"
+#include "config/routing/nodes.h"
 #include "config/schema/groups.h"
 #include "config/schema/hosts.h"
 #include "config/schema/listener.h"
@@ -106,6 +107,8 @@ static void open_route(struct adding *a, const config_setting_t *s, struct confi
 	route->backend = then.backend;
 	route->respond = then.respond;
 	route->middleware = then.middleware;
+	route->nodes = then.nodes;
+	route->n_nodes = then.n_nodes;
 }
 
 static bool is_away(const config_setting_t *router)
@@ -180,6 +183,10 @@ static bool add_stream_route(struct adding *a, struct config_route *route)
 	}
 	if (is_plain && route->n_allow > 0 && l->n_allow > 0)
 		route->closed = "both the router and the listener have an allow list";
+	if (config_route_leaves_out(route, a->own.config->node))
+		route->closed = "the label aegislb.nodes leaves this node out, and TCP routers are "
+				"not forwarded";
+	route->n_nodes = 0;
 	if (route->closed || route->action != ACTION_BACKEND)
 		route->backend = discovered_empty_backend(a);
 	route->action = ACTION_BACKEND;

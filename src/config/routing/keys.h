@@ -22,7 +22,6 @@ config_read_fn config_read_route_node;
 		{.name = "nodes",                                                                  \
 			.type = CONFIG_LIST,                                                       \
 			.read = config_read_route_node,                                            \
-			.file_only = true,                                                         \
 			.min = 1,                                                                  \
 			.max = CONFIG_ROUTE_NODES_MAX,                                             \
 			.expected = "a list of node names such as [\"lb-01\"]",                    \

@@ -67,7 +67,8 @@ static void each_user(struct placing *p, void (*visit)(struct placing *p, const 
 			struct user u = {
 				l, &l->routes[k], NULL, k >= l->n_routes - l->n_discovered};
 
-			if (u.route->n_nodes > 0)
+			/* A label makes no home, or it could take a backend from other routes. */
+			if (u.route->n_nodes > 0 && !u.is_discovered)
 				u.nodes = config_member(config_element(routes, k), "nodes");
 			visit(p, &u);
 		}

@@ -1,5 +1,5 @@
 /* A route's `nodes`. On every other node, its backends are loaded without servers, so that nothing there can
- * connect to a copy of the application. */
+ * connect to a copy of the application. A container's label removes only servers that no other route needs. */
 #ifndef CONFIG_ROUTING_NODES_H
 #define CONFIG_ROUTING_NODES_H
 

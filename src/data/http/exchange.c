@@ -162,6 +162,14 @@ static bool has_no_tunnel(const struct http_exchange *x, const struct config_rou
 	return true;
 }
 
+/* Tests for a route that a label keeps off this node, although other routes need its servers here. */
+static bool would_use_copy(struct http_exchange *x, const struct config_route *r)
+{
+	const struct config *c = http_exchange_generation(x)->config;
+
+	return config_route_leaves_out(r, c->node) && !c->backends[r->backend].elsewhere;
+}
+
 static void run_handler(struct http_exchange *x, const struct config_route *r, struct span bytes)
 {
 	int backend = r->split ? http_split_choose(x, r->split, bytes) : r->backend;
@@ -177,6 +185,8 @@ static void run_handler(struct http_exchange *x, const struct config_route *r, s
 	if (x->conn->is_check &&
 		config_route_leaves_out(r, http_exchange_generation(x)->config->node))
 		return http_respond_health(x, &(const struct config_respond){0});
+	if (r->n_nodes > 0 && would_use_copy(x, r))
+		return http_exchange_refuse(x, 503, END_NO_SERVER, NULL);
 	switch (r->action) {
 	case ACTION_BACKEND:
 	case ACTION_STATUS:

@@ -2,6 +2,7 @@
 
 #include "base/asan.h"
 #include "base/wire.h"
+#include "config/routing/nodes.h"
 #include "data/http/chain.h"
 #include "data/http/hop.h"
 #include "data/io/tls_hop.h"
@@ -466,7 +467,8 @@ enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, 
 	if (b->ejection.state != OUTLIER_IN_SERVICE && b->conf)
 		is_usable &= stays_despite_ejection(x, in, b, r, cookie);
 	/* Choosing a member searches the routes of all nodes, so an ordinary request skips it. */
-	if (!is_usable || cookie == HOP_COOKIE_OTHER || is_contested(x, in, route))
+	if (!is_usable || cookie == HOP_COOKIE_OTHER || is_contested(x, in, route) ||
+		(r->n_nodes > 0 && config_route_leaves_out(r, in->generation->config->node)))
 		result = divert(x, in, route, is_usable);
 	if (result == HTTP_LOCAL)
 		keep_head(x, in);

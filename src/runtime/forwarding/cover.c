@@ -18,6 +18,9 @@ static const char *why_not_served(const struct forwarding_listener *l,
 	enum forwarding_reach reach;
 	const char *why;
 
+	if (!l->node->is_self && !same && route_table_same(l->away, entry))
+		return l->node->is_live ? "its container is not running or not healthy"
+					: "it is down";
 	if (l->node->is_self || !same)
 		return no_route;
 	reach = forwarding_reach_route(

@@ -251,8 +251,10 @@ void forwarding_find_owner(struct forwarding_search *s)
 			s->owner = offer.route;
 			s->with_nodes = NULL;
 		}
-		/* A dead node's list does not count, or removing the key could not bring its site back. */
-		if (order >= 0 && l->node->is_live && forwarding_has_nodes(offer.route))
+		/* A dead node's list does not count, or removing the key could not bring its site back.
+		 * A label's list counts only for its own container. */
+		if (order >= 0 && l->node->is_live && forwarding_has_nodes(offer.route) &&
+			!(offer.route->flags & ANNOUNCED_DISCOVERED))
 			s->with_nodes = offer.route;
 	}
 }

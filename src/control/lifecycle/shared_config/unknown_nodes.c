@@ -31,7 +31,8 @@ bool shared_report_unknown_node(
 	const struct shared_config *sc, const struct config *next, struct textbuf *out)
 {
 	for (size_t i = 0; i < next->n_listeners; i++)
-		for (size_t k = 0; k < next->listeners[i].n_routes; k++) {
+		for (size_t k = 0;
+			k < next->listeners[i].n_routes - next->listeners[i].n_discovered; k++) {
 			const struct config_route *r = &next->listeners[i].routes[k];
 			const char *node = find_unknown(sc, r);
 

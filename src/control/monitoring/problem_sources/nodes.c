@@ -7,6 +7,7 @@
 #include "control/cluster/cluster.h"
 #include "runtime/forwarding/cover.h"
 #include "runtime/forwarding/nodes.h"
+#include "runtime/route.h"
 #include "textbuf/textbuf.h"
 
 #include <jansson.h>
@@ -18,8 +19,9 @@ PROBLEM_KIND(nodes_unavailable, PROBLEM_CRITICAL,
 PROBLEM_KIND(nodes_unknown, PROBLEM_WARNING, "A site's `nodes` has a name that no member has.",
 	"Correct the name, or start that node.", .alert_after_s = 120);
 PROBLEM_KIND(nodes_differ, PROBLEM_WARNING,
-	"A member that is not in a site's `nodes` has its own servers for the site.",
-	"Give that member the same `nodes`.", .alert_after_s = 120);
+	"A member that is not in a site's `nodes` has its own servers for the site, or a route "
+	"ignores the label `aegislb.nodes`.",
+	"Give that member or route the same `nodes`.", .alert_after_s = 120);
 
 struct site {
 	const struct snapshot *snapshot;
@@ -37,6 +39,38 @@ static void add(
 }
 
 /* Each of these writes the text of its problem, or nothing. */
+
+/* Tests whether the file's route takes the requests of a container's, and serves them here. */
+static bool is_overridden_here(const struct site *s)
+{
+	const struct http_request get = {
+		.method_text = span_str("GET"), .path = span_str(s->route->path)};
+	struct match_input in = {.host = span_str(s->name), .request = &get};
+	int found = route_find(s->listener, &in, &(size_t){0});
+	const struct config_route *r = found >= 0 ? &s->listener->routes[found] : NULL;
+
+	return r && !route_is_discovered(s->listener, found) && r->action == ACTION_BACKEND &&
+	       route_has_exact_host(r, s->name) && text_eq(r->path, s->route->path) &&
+	       !config_route_leaves_out(r, s->snapshot->config->node);
+}
+
+static void describe_ignored_label(const struct site *s, struct textbuf *out)
+{
+	const struct config *c = s->snapshot->config;
+	const struct config_backend *b = &c->backends[s->route->backend];
+	bool is_used = false;
+
+	if (!s->route->container || !config_route_leaves_out(s->route, c->node))
+		return;
+	for (size_t i = 0; i < b->n_servers; i++)
+		is_used |= text_eq(b->servers[i].name, s->route->container);
+	if (is_used || is_overridden_here(s))
+		textbuf_fmt(out,
+			"the label aegislb.nodes of container %s leaves out %s, but another route "
+			"%s here: give that route the same nodes",
+			s->route->container, c->node,
+			is_used ? "uses the container" : "serves its requests");
+}
 
 static void describe_unavailable(const struct site *s, struct textbuf *out)
 {
@@ -100,6 +134,7 @@ static const struct test {
 	const struct problem *kind;
 	void (*describe)(const struct site *s, struct textbuf *out);
 } tests[] = {
+	{&problem_nodes_differ, describe_ignored_label},
 	{&problem_nodes_unavailable, describe_unavailable},
 	{&problem_nodes_differ, describe_difference},
 	{&problem_nodes_unknown, describe_unknown},

@@ -15,7 +15,7 @@
 struct assessment {
 	const struct servers *servers;
 	const struct config_listener *listener;
-	const char *pattern;
+	const char *node, *pattern;
 	const char *fault; /* of a server of a usable route; may be NULL */
 	unsigned usable, unusable;
 	bool has_elsewhere;			    /* a route's `nodes` leaves this node out */
@@ -50,7 +50,7 @@ static void assess_backend(struct assessment *a, const struct config_route *r, i
 	const struct server *s = b->n_servers > 0 ? b->servers[0] : NULL;
 	char target[sizeof(a->target)], addr[ADDR_TEXT_MAX], cause[CHECK_CAUSE_MAX];
 
-	if (b->conf->elsewhere) {
+	if (b->conf->elsewhere || config_route_leaves_out(r, a->node)) {
 		a->has_elsewhere = true;
 		if (!a->target[0])
 			snprintf(a->target, sizeof(a->target), "%s", b->conf->name);
@@ -157,7 +157,10 @@ static bool is_claimed(const struct description *d, const struct config_route *r
 static void put_host(struct description *d, const char *pattern, size_t route)
 {
 	const struct config_listener *l = d->listener;
-	struct assessment a = {.servers = d->servers, .listener = l, .pattern = pattern};
+	struct assessment a = {.servers = d->servers,
+		.listener = l,
+		.node = d->deps->process->config->node,
+		.pattern = pattern};
 	const struct mtls_policy *mtls =
 		d->certs ? mtls_policy_for(certs_policies(d->certs), span_str(pattern)) : NULL;
 	int at = hostmatch_find(l->match, span_str(pattern));

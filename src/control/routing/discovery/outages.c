@@ -45,6 +45,9 @@ void outages_describe(struct scan *r, const struct container *c, const char *why
 				json_object_get(names, "backends"), json_string(backends.items[i]));
 			traefik_append(r->arena, &hosts, backends.items[i]);
 		}
+	if (c->nodes.n > 0)
+		json_object_set_new(names, "nodes",
+			json_sprintf(",%s,", traefik_join(r->arena, c->nodes, ",")));
 	json_object_set_new(names, "affects", json_string(traefik_join(r->arena, hosts, " ")));
 }
 
@@ -86,6 +89,14 @@ static bool keep_backends(
 	return is_down;
 }
 
+/* A copy that aegislb.nodes leaves out serves nobody, so its end is no outage. */
+static bool is_copy(const json_t *member, const struct config *config)
+{
+	const char *nodes = json_text_of(member, "nodes");
+
+	return nodes[0] && !config_docker_lists(nodes, config->node);
+}
+
 void outages_update(json_t *ends, const struct containers *before, struct containers *now,
 	const struct config *config)
 {
@@ -103,7 +114,7 @@ void outages_update(json_t *ends, const struct containers *before, struct contai
 
 		if (json_is_boolean(known))
 			json_object_set(member, "auto_remove", known);
-		if (json_text_of(member, "why")[0] &&
+		if (json_text_of(member, "why")[0] && !is_copy(member, config) &&
 			keep_backends(
 				now, member, configured, json_is_true(json_object_get(ends, id))))
 			json_object_set_new(member, "down", json_true());
@@ -117,7 +128,7 @@ void outages_update(json_t *ends, const struct containers *before, struct contai
 		member = before && json_is_true(end) ? json_object_get(before->members, id) : NULL;
 		/* Podman's "rm --force" has the same events as a crash. */
 		if (json_is_false(json_object_get(member, "auto_remove")) ||
-			!keep_backends(now, member, configured, true)) {
+			is_copy(member, config) || !keep_backends(now, member, configured, true)) {
 			json_object_del(ends, id);
 			continue;
 		}

@@ -236,6 +236,9 @@ static void resolve(struct scan *r, struct traefik_object *o, struct router *rou
 			"rejectStatusCode of an earlier middleware; list it first",
 			router->name, scan_printable(r, chain.hidden));
 	apply_retry(r, router, &chain.retry);
+	if (router->container->nodes.n > 0 && text_starts(action, "backend"))
+		action = arena_printf(r->arena, "%snodes = %s; ", action,
+			traefik_quote_list(r->arena, router->container->nodes));
 	router->then = arena_printf(r->arena, "%s%s", action, chain.keys);
 	router->middleware = router->is.is_tcp ? NULL : chain.keys;
 }
@@ -367,6 +370,10 @@ static void read_container(struct scan *r, struct container *c, struct routers *
 	routers->used = (struct share){.text_before = r->text_size};
 	read_protocol(r, c, false, routers);
 	read_protocol(r, c, true, routers);
+	if (c->nodes.n > 0 && routers->n == first)
+		scan_note(r, c,
+			"aegislb.nodes: not applied: the container has no router; set nodes on its "
+			"site");
 	if (!is_exceeded(r, &routers->used))
 		return;
 	routers->n = first;

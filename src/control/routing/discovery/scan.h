@@ -23,6 +23,7 @@ struct container {
 	const char *service; /* the name of a service or router that no label names */
 	const char *normal;  /* `service` as Traefik spells it */
 	const char *network_owner, *network; /* see struct containers_server */
+	struct traefik_list nodes;	     /* none: every node */
 	bool has_http;
 	bool is_away; /* it is not ready, so it has only routers and middleware, and causes no notes */
 	const char *why; /* why all its routers are closed, or NULL */

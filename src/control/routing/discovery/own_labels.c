@@ -1,0 +1,42 @@
+#include "control/routing/discovery/own_labels.h"
+
+#include "config/routing/keys.h"
+
+#include <strings.h>
+
+/* An empty value, as from an unset variable, must not mean every node. */
+static void read_nodes(struct scan *r, struct container *c, const char *value)
+{
+	struct traefik_pair pair = {.key = "aegislb.nodes", .value = value};
+	struct traefik_object o = {.arena = r->arena, .pairs = &pair, .n = 1, .prefix = "aegislb"};
+	struct traefik_list names = traefik_list(&o, "nodes");
+	bool is_valid = !o.why && names.n > 0 && names.n <= CONFIG_ROUTE_NODES_MAX;
+
+	for (size_t i = 0; is_valid && i < names.n; i++)
+		is_valid = config_name(names.items[i]);
+	if (is_valid) {
+		c->nodes = names;
+		return;
+	}
+	scan_note_label(r, c, pair.key, span_str(value),
+		arena_printf(r->arena, "1 to %d node names, separated by commas",
+			CONFIG_ROUTE_NODES_MAX));
+	c->why = r->last_note;
+}
+
+void own_labels_read(struct scan *r, struct container *c)
+{
+	const char *label, *unknown = NULL;
+	json_t *value;
+
+	json_object_foreach(c->labels, label, value)
+	{
+		if (strcasecmp(label, "aegislb.nodes") == 0 && json_is_string(value))
+			read_nodes(r, c, json_string_value(value));
+		else if (traefik_below(label, "aegislb"))
+			unknown = label;
+	}
+	if (unknown)
+		scan_note(r, c, "%s: not applied: check the spelling; expected aegislb.nodes",
+			scan_printable(r, unknown));
+}

@@ -53,25 +53,25 @@ static void add_file(struct offers *o, const struct config_tls *conf, const stru
 }
 
 static void add_all(struct offers *o, const struct config_tls *conf, const struct pem_files *files,
-	struct cert *const *managed, size_t n_managed)
+	struct cert *const *managed, size_t n_managed, size_t n_unused)
 {
 	for (size_t i = 0; i < files->n; i++)
 		if (files->all[i].cert)
 			add_file(o, conf, &files->all[i]);
-	for (size_t i = 0; i < n_managed; i++)
-		add_names(o, managed[i], "", CERT_RANK_NORMAL);
+	for (size_t i = 0; i < n_managed + n_unused; i++)
+		add_names(o, managed[i], "", i < n_managed ? CERT_RANK_NORMAL : CERT_RANK_UNUSED);
 }
 
 struct cert_offer *cert_offers_list(const struct config_tls *conf, const struct pem_files *files,
-	struct cert *const *managed, size_t n_managed, size_t *ret_n)
+	struct cert *const *managed, size_t n_managed, size_t n_unused, size_t *ret_n)
 {
 	struct offers o = {0};
 
-	add_all(&o, conf, files, managed, n_managed);
+	add_all(&o, conf, files, managed, n_managed, n_unused);
 	o = (struct offers){.all = calloc(o.n + 1, sizeof(*o.all))};
 	if (!o.all)
 		return NULL;
-	add_all(&o, conf, files, managed, n_managed);
+	add_all(&o, conf, files, managed, n_managed, n_unused);
 	qsort(o.all, o.n, sizeof(*o.all), by_name);
 	*ret_n = o.n;
 	return o.all;

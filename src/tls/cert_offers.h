@@ -8,7 +8,8 @@
 enum cert_rank {
 	CERT_RANK_ASSIGNED, /* a host of the file's entry */
 	CERT_RANK_NORMAL,
-	CERT_RANK_SPARE, /* another name of a file whose entry has hosts */
+	CERT_RANK_SPARE,  /* another name of a file whose entry has hosts */
+	CERT_RANK_UNUSED, /* see certs_extend() */
 };
 
 struct cert_offer {
@@ -19,8 +20,8 @@ struct cert_offer {
 };
 
 /* Returns a malloc'd array, sorted by name and then by preference, or NULL if out of memory. The
- * offers borrow from the arguments. */
+ * offers borrow from the arguments. `managed` has n_managed + n_unused elements. */
 struct cert_offer *cert_offers_list(const struct config_tls *conf, const struct pem_files *files,
-	struct cert *const *managed, size_t n_managed, size_t *ret_n);
+	struct cert *const *managed, size_t n_managed, size_t n_unused, size_t *ret_n);
 
 #endif

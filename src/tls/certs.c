@@ -39,6 +39,7 @@ struct certs {
 	struct mtls_policies policies;
 	struct cert **list; /* the loaded certificates, in file order */
 	size_t n_list;
+	size_t n_unused;	 /* these follow the first n_list */
 	struct choice fallback;	 /* for unknown names */
 	struct choice addresses; /* the managed certificate with IP addresses, or else `fallback` */
 	SSL_CTX *first; /* has the certificates of `fallback`; every connection starts with it */
@@ -91,14 +92,16 @@ static const struct name *best(const struct certs *c, struct span name)
 	char buf[HOSTNAME_SIZE + 2];
 	struct span wildcard;
 
-	if ((!found || found->rank == CERT_RANK_SPARE) && wildcard_of(name, buf, &wildcard))
+	if ((!found || found->rank >= CERT_RANK_SPARE) && wildcard_of(name, buf, &wildcard))
 		wider = find(c, wildcard);
 	return wider && (!found || wider->rank < found->rank) ? wider : found;
 }
 
 bool certs_cover(const struct certs *c, struct span name)
 {
-	return best(c, name) != NULL;
+	const struct name *found = best(c, name);
+
+	return found && found->rank != CERT_RANK_UNUSED;
 }
 
 bool certs_have_assigned(const struct certs *c, const char *host)
@@ -414,7 +417,7 @@ static bool open_contexts(struct certs *c, char why[CERT_WHY_MAX])
 }
 
 /* Finds certificates that OpenSSL would reject in a handshake, for example for a short key. It
- * tries one of each profile. */
+ * tries one of each profile. An unused certificate must not make the whole set fail. */
 static bool check_profiles(const struct certs *c, char why[CERT_WHY_MAX])
 {
 	uint64_t *tried = calloc(c->n_list + 1, sizeof(*tried));
@@ -428,7 +431,7 @@ static bool check_profiles(const struct certs *c, char why[CERT_WHY_MAX])
 
 		while (cert && k < n && tried[k] != cert->profile)
 			k++;
-		if (!cert || k < n)
+		if (!cert || k < n || c->names[i / CERT_KINDS].rank == CERT_RANK_UNUSED)
 			continue;
 		tried[n++] = cert->profile;
 		ok = use_cert(ssl, cert) || rejected(cert->path, why);
@@ -495,8 +498,8 @@ static bool build(struct certs *c, char why[CERT_WHY_MAX])
 {
 	const struct certs *base = base_of(c);
 	size_t n = 0;
-	struct cert_offer *offers = cert_offers_list(
-		c->conf, &base->files, c->list + base->n_list, c->n_list - base->n_list, &n);
+	struct cert_offer *offers = cert_offers_list(c->conf, &base->files, c->list + base->n_list,
+		c->n_list - base->n_list, c->n_unused, &n);
 
 	snprintf(why, CERT_WHY_MAX, "out of memory");
 	c->names = calloc(n + 1, sizeof(*c->names));
@@ -634,8 +637,8 @@ struct certs *certs_files(struct certs *c)
 	return c && c->base ? c->base : c;
 }
 
-struct certs *certs_extend(
-	struct certs *base, struct cert *const *managed, size_t n_managed, char why[CERT_WHY_MAX])
+struct certs *certs_extend(struct certs *base, struct cert *const *managed, size_t n_managed,
+	size_t n_unused, char why[CERT_WHY_MAX])
 {
 	struct certs *c = calloc(1, sizeof(*c));
 
@@ -645,11 +648,13 @@ struct certs *certs_extend(
 	c->users = 1;
 	c->base = certs_use(certs_files(base));
 	c->conf = c->base->conf;
-	c->list = calloc(c->base->n_list + n_managed + 1, sizeof(*c->list));
+	c->list = calloc(c->base->n_list + n_managed + n_unused + 1, sizeof(*c->list));
 	for (size_t i = 0; c->list && i < c->base->n_list; i++)
 		c->list[c->n_list++] = cert_use(c->base->list[i]);
 	for (size_t i = 0; c->list && i < n_managed; i++)
 		c->list[c->n_list++] = cert_use(managed[i]);
+	for (size_t i = 0; c->list && i < n_unused; i++)
+		c->list[c->n_list + c->n_unused++] = cert_use(managed[n_managed + i]);
 	if (!c->list || !build(c, why)) {
 		certs_drop(c);
 		return NULL;
@@ -662,13 +667,14 @@ struct certs *certs_extend_like(struct certs *base, const struct certs *previous
 	size_t n_files = base_of(previous)->n_list;
 	char why[CERT_WHY_MAX];
 
-	return certs_extend(base, previous->list + n_files, previous->n_list - n_files, why);
+	return certs_extend(base, previous->list + n_files, previous->n_list - n_files,
+		previous->n_unused, why);
 }
 
 struct certs *certs_append(struct certs *c, const struct cert *const *more, size_t n_more)
 {
 	size_t n_files = base_of(c)->n_list, n = c->n_list - n_files;
-	struct cert **all = calloc(n + n_more + 1, sizeof(*all));
+	struct cert **all = calloc(n + n_more + c->n_unused + 1, sizeof(*all));
 	char why[CERT_WHY_MAX];
 	struct certs *extended;
 
@@ -676,7 +682,8 @@ struct certs *certs_append(struct certs *c, const struct cert *const *more, size
 		return NULL;
 	memcpy(all, c->list + n_files, n * sizeof(*all));
 	memcpy(all + n, more, n_more * sizeof(*all));
-	extended = certs_extend(c, all, n + n_more, why);
+	memcpy(all + n + n_more, c->list + c->n_list, c->n_unused * sizeof(*all));
+	extended = certs_extend(c, all, n + n_more, c->n_unused, why);
 	free(all);
 	return extended;
 }
@@ -699,7 +706,7 @@ void certs_drop(struct certs *c)
 		return;
 	SSL_CTX_free(c->first);
 	SSL_CTX_free(c->empty);
-	for (size_t i = 0; c->base && i < c->n_list; i++)
+	for (size_t i = 0; c->base && i < c->n_list + c->n_unused; i++)
 		cert_drop(c->list[i]);
 	certs_drop(c->base);
 	mtls_policies_release(&c->policies);

@@ -42,9 +42,12 @@ struct certs *certs_load_again(
 	const struct certs *c, pem_files_report_cb *report, void *arg, char why[CERT_WHY_MAX]);
 
 /* Returns a set with the files of `base` followed by `managed`, or NULL with `why` set. Of two
- * managed certificates for a name, the first wins. It reads no file. */
-struct certs *certs_extend(
-	struct certs *base, struct cert *const *managed, size_t n_managed, char why[CERT_WHY_MAX]);
+ * managed certificates for a name, the first wins. It reads no file.
+ *
+ * `n_unused` more follow in `managed`. They serve only the names that no other certificate covers, and
+ * are never the default. certs_count() leaves them out, so their expiry raises no alarm. */
+struct certs *certs_extend(struct certs *base, struct cert *const *managed, size_t n_managed,
+	size_t n_unused, char why[CERT_WHY_MAX]);
 
 /* Returns `base` extended with the managed certificates of `previous`, or NULL if out of memory. */
 struct certs *certs_extend_like(struct certs *base, const struct certs *previous);
@@ -67,7 +70,8 @@ bool certs_are_stale(const struct certs *c);
 size_t certs_count(const struct certs *c);
 const struct cert *certs_at(const struct certs *c, size_t i); /* 0: the default one */
 
-/* Returns whether any certificate covers this normalized name. */
+/* Returns whether any certificate covers this normalized name. An unused one does not count: it is not
+ * renewed, so it must not hide that a routed host lacks a certificate. */
 bool certs_cover(const struct certs *c, struct span name);
 
 /* Returns whether an assigned file covers this host, or for a wildcard any name below it. */

@@ -19,7 +19,7 @@ struct selection {
 	int64_t now;
 	const struct certs *files;
 	struct cert *certs[SELECTED_MAX + 1]; /* one more for the placeholder */
-	size_t n;
+	size_t n, n_unused;		      /* the unused ones follow the first n */
 	struct cert *spare[SELECTED_MAX]; /* valid, and from before a change of names or settings */
 	size_t n_spare;
 	size_t n_not_internal; /* the spares after these are from the internal CA */
@@ -33,24 +33,26 @@ static void add_spare(struct selection *s, struct cert *cert)
 		s->spare[s->n_spare++] = cert;
 }
 
-static void list_other_entries(struct selection *s, bool internal)
+static void list_other_entries(struct selection *s, bool internal, bool only_unused)
 {
 	for (const struct entry *e = s->acme->entries; e; e = e->next)
 		if (!(e->listeners[s->listener / 64] >> s->listener % 64 & 1) &&
-			e->is_internal == internal)
+			e->is_internal == internal &&
+			!(only_unused && (e->wanted.n > 0 || e->is_from_file)))
 			add_spare(s, e->cert);
 }
 
-static void list_spares(struct selection *s)
+static void list_spares(struct selection *s, bool only_unused)
 {
 	const struct traefik_store *imported = acme_settings(s->acme)->imported;
 
-	list_other_entries(s, false);
+	s->n_spare = 0;
+	list_other_entries(s, false, only_unused);
 	for (size_t i = 0; imported && i < imported->n_resolvers; i++)
 		for (size_t k = 0; k < imported->resolvers[i].n_certs; k++)
 			add_spare(s, imported->resolvers[i].certs[k]);
 	s->n_not_internal = s->n_spare;
-	list_other_entries(s, true);
+	list_other_entries(s, true, only_unused);
 }
 
 static bool is_covered(const struct selection *s, const char *name)
@@ -131,7 +133,7 @@ static void select_issued(struct selection *s, bool internal, bool with_other_na
 /* A routed host keeps its certificate even if the new lists leave it out. */
 static void select_spares(struct selection *s, const struct config_listener *l)
 {
-	list_spares(s);
+	list_spares(s, false);
 	for (size_t i = 0; i < s->acme->n_wanted; i++) {
 		const struct entry *e = waiting_entry(s, i);
 
@@ -200,6 +202,43 @@ static void select_last_resort(struct selection *s, struct entry *e)
 	}
 }
 
+static int by_later_expiry(const void *a, const void *b)
+{
+	const struct cert *x = *(struct cert *const *)a, *y = *(struct cert *const *)b;
+
+	return (x->not_after < y->not_after) - (x->not_after > y->not_after);
+}
+
+/* Tests whether the spares that are not internal cover all names of `cert`. */
+static bool is_superseded(const struct selection *s, const struct cert *cert)
+{
+	for (size_t i = 0; i < cert->n_names; i++)
+		if (!best_spare(s, cert->names[i], 0, s->n_not_internal))
+			return false;
+	return true;
+}
+
+/* A host keeps its certificate without a route, as while its container is away. The certificates that
+ * another listener orders are left out, because they would reveal that listener's hosts. */
+static void select_unused(struct selection *s)
+{
+	list_spares(s, true);
+	qsort(s->spare, s->n_not_internal, sizeof(struct cert *), by_later_expiry);
+	qsort(s->spare + s->n_not_internal, s->n_spare - s->n_not_internal, sizeof(struct cert *),
+		by_later_expiry);
+	for (size_t i = 0; i < s->n_spare && s->n + s->n_unused < SELECTED_MAX; i++)
+		if (!s->spare[i]->has_addresses &&
+			(i < s->n_not_internal || !is_superseded(s, s->spare[i])))
+			s->certs[s->n + s->n_unused++] = s->spare[i];
+}
+
+static void note_expiry(struct acme *a, struct cert *const *certs, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (certs[i]->not_after < a->next_expiry)
+			a->next_expiry = certs[i]->not_after;
+}
+
 static bool serve_listener(struct acme *a, size_t index, const struct config_listener *l)
 {
 	struct selection s = {
@@ -214,9 +253,7 @@ static bool serve_listener(struct acme *a, size_t index, const struct config_lis
 	select_issued(&s, true, false);
 	select_spares(&s, l);
 	select_foreign(&s);
-	for (size_t i = 0; i < s.n; i++)
-		if (s.certs[i]->not_after < a->next_expiry)
-			a->next_expiry = s.certs[i]->not_after;
+	note_expiry(a, s.certs, s.n);
 	for (size_t i = 0; i < a->n_wanted; i++)
 		if (waiting_entry(&s, i))
 			select_last_resort(&s, a->wanted[i]);
@@ -225,7 +262,10 @@ static bool serve_listener(struct acme *a, size_t index, const struct config_lis
 		s.certs[s.n++] = placeholder;
 		ok = placeholder != NULL;
 	}
-	ok = ok && certificates_set_managed(a->deps.certificates, index, s.certs, s.n, why);
+	select_unused(&s);
+	note_expiry(a, s.certs + s.n, s.n_unused);
+	ok = ok &&
+	     certificates_set_managed(a->deps.certificates, index, s.certs, s.n, s.n_unused, why);
 	if (!ok)
 		log_error("acme", "listener %s keeps its current certificates: %s", l->name, why);
 	cert_drop(placeholder);

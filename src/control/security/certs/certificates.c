@@ -299,7 +299,7 @@ static bool end_next(struct certificates *all, struct snapshot_tls *next, bool c
 }
 
 bool certificates_set_managed(struct certificates *all, size_t listener,
-	struct cert *const *managed, size_t n, char why[CERT_WHY_MAX])
+	struct cert *const *managed, size_t n, size_t n_unused, char why[CERT_WHY_MAX])
 {
 	uint16_t slot = all->deps.process->generation->listener_slots[listener];
 	struct snapshot_tls *next = begin_next(all);
@@ -309,7 +309,7 @@ bool certificates_set_managed(struct certificates *all, size_t listener,
 	if (!next)
 		return false;
 	certs_drop(next->certs[slot]);
-	next->certs[slot] = certs_extend(before, managed, n, why);
+	next->certs[slot] = certs_extend(before, managed, n, n_unused, why);
 	return end_next(all, next, next->certs[slot] != NULL);
 }
 

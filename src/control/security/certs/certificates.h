@@ -36,9 +36,10 @@ struct snapshot_tls *certificates_prepare(struct certificates *all, const struct
 void certificates_commit(struct certificates *all, struct snapshot_tls *next);
 
 /* Publishes certificates that have no file for the listener at this index, in place of its
- * earlier ones. Adds its own references. Returns false with `why` set on failure. */
+ * earlier ones. The arguments are those of certs_extend(). Adds its own references. Returns false
+ * with `why` set on failure. */
 bool certificates_set_managed(struct certificates *all, size_t listener,
-	struct cert *const *managed, size_t n, char why[CERT_WHY_MAX]);
+	struct cert *const *managed, size_t n, size_t n_unused, char why[CERT_WHY_MAX]);
 
 /* Publishes the ACME challenges, or NULL for none. Adds its own reference. Returns false if out of
  * memory. */

@@ -41,6 +41,25 @@ size_t config_middleware_chain(const struct config_listener *l, const struct con
 		ret, add_with_uses(ret, 0, l->middleware), route ? route->middleware : NULL);
 }
 
+static bool has_redirect_regex(const struct config_route *route)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+
+	for (size_t i = add_with_uses(chain, 0, route->middleware); i-- > 0;)
+		if (chain[i]->redirect.substitution.pattern)
+			return true;
+	return false;
+}
+
+bool config_route_redirects_by_regex(const struct config_route *route)
+{
+	/* A path that only inherits its site's redirect is meant to block. */
+	return route->action == ACTION_RESPOND &&
+	       (route->respond.status == 404 || route->respond.status == 418) &&
+	       has_redirect_regex(route) &&
+	       !(route->nesting > 0 && has_redirect_regex(config_route_site(route)));
+}
+
 /* --- references --- */
 
 /* Finds a named group. Named groups are at the front of the list. */

@@ -133,6 +133,10 @@ enum {
 size_t config_middleware_chain(const struct config_listener *l, const struct config_route *route,
 	const struct config_middleware *ret[CONFIG_CHAIN_MAX]);
 
+/* Tests whether the route exists for its `redirect_regex`: the other requests get 404, or the 418 of
+ * Traefik's noop@internal. For status only; as a guard, such a route still refuses. */
+bool config_route_redirects_by_regex(const struct config_route *route);
+
 /* Tests for Authorization and Cookie, which authentication may replace but must first read. */
 bool config_is_credential_header(const char *name);
 

@@ -141,6 +141,40 @@ def test_container_on_one_node_is_served_and_moves(labs):
         engine.end()
 
 
+@pytest.mark.parametrize("source", ["labels", "file"])
+def test_a_host_that_only_redirects_by_regex_is_served(labs, request, source):
+    lab = labs()
+    first, second = lab.nodes
+    redirect = f'redirect_regex = {{ regex = "^https://only[^/]+"; replacement = "https://{SITE}"; }};'
+    second.changes["routes"] = f', {{ host = "closed.aegisagent.ai"; {redirect} respond = {{ status = 503; }}; }}'
+    if source == "file":
+        second.changes["routes"] += f', {{ host = "{ONLY}"; {redirect} respond = {{ status = 404; }}; }}'
+    else:
+        engine = Docker(second.folder / "docker.sock")
+        request.addfinalizer(engine.end)
+        engine.come("app", 8502, http__routers__old__rule=f"Host(`{ONLY}`)", http__routers__old__middlewares="moved",
+                    http__routers__old__service="noop@internal",
+                    http__middlewares__moved__redirectregex__regex="^https://[^/]+",
+                    http__middlewares__moved__redirectregex__replacement=f"https://{SITE}")
+        docker = f'entrypoint = "websecure"; socket = "{engine.path}";'
+        second.changes["top"] = f"discovery = {{ docker = {{ {docker} }}; }};"
+    lab.start().await_serving(ONLY, second)
+    assert set(lab.count(ONLY)) == {302} and not lab.balancer.serving("closed.aegisagent.ai")
+    routes = second.ask("show routes")
+    assert f"# {ONLY}: everyone (redirect)" in routes and "# closed.aegisagent.ai: nobody" in routes
+
+    for node in lab.nodes:
+        node.template = node.template.replace("$no_forwarding", "")
+        node.reload()
+
+    def is_forwarded():
+        """Without a server name, the balancer uses both nodes."""
+        before = chosen(lab, first)
+        head = subprocess.check_output(["curl", "-skI", "--noproxy", "*", "-H", f"Host: {ONLY}", f"https://{BALANCER}"])
+        return head.split()[1] == b"302" and chosen(lab, first) > before
+    wait_until(is_forwarded, 20, "a forwarded request")
+
+
 def test_restart_keeps_routing(labs):
     lab = labs()
     lab.nodes[1].changes.update(routes=route(ONLY, "here"))

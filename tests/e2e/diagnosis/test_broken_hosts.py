@@ -266,3 +266,10 @@ def test_a_member_without_the_record_works_beside_a_broken_host(towns, authority
         assert lab.get(B, headers=[("X-Forwarded-For", "192.0.2.1")]).status == 403
         wait_until(lambda: f"(source_refused) on {new.name}" in old.ask("show failures"), 30, "the longer row")
         lab.settle()
+
+
+def test_a_redirect_by_regex_is_no_refusal(lab):
+    lab.nginx(f"location = / {{ return 302 https://old-HOST/home; }} location / {{ {OK} }}")
+    lab.configure(more=""", { host = "old-HOST"; respond = { status = 418; };
+                              redirect_regex = { regex = "//old-"; replacement = "//"; }; }""")
+    assert lab.visit() == 200 and "refuses" not in lab.diagnose()

@@ -295,7 +295,8 @@ static void judge_visit(struct site_test *t)
 	}
 	t->result.status = v->response->status;
 	symptom = symptom_of(&v->page, v->response, t->setup.is_websocket);
-	if (v > t->visits && v->page.route && config_route_refuses(v->page.route))
+	if (v > t->visits && v->page.route && config_route_refuses(v->page.route) &&
+		v->response->status >= 400)
 		symptom.kind = SYMPTOM_BLOCKED;
 	if (symptom.kind != SYMPTOM_NONE && !t->culprit)
 		blame(t, v, symptom);

@@ -117,9 +117,10 @@ static struct host_rule route_rule(const struct survey *s, const struct config_r
 	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
 	const struct config_listener *l = s->listener;
 	struct host_rule rule = s->unrouted;
+	bool redirects = r->action == ACTION_REDIRECT || config_route_redirects_by_regex(r);
 
 	rule.route = r;
-	if (r->closed || config_route_refuses(r))
+	if (r->closed || (config_route_refuses(r) && !redirects))
 		return rule;
 	rule.outcome = HOST_SERVES;
 	/* A stream route has no digest, so its list counts as different from all others. */
@@ -129,7 +130,7 @@ static struct host_rule route_rule(const struct survey *s, const struct config_r
 		return rule;
 	for (size_t i = config_middleware_chain(l, r, chain); i-- > 0;)
 		add_group(s, &rule, chain[i]);
-	if (r->action == ACTION_REDIRECT || claimed_only_redirects(l, r))
+	if (redirects || claimed_only_redirects(l, r))
 		rule.outcome = HOST_REDIRECTS;
 	return rule;
 }

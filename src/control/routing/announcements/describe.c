@@ -90,8 +90,10 @@ static void note_restrictions(struct assessment *a, const struct config_route *r
 static bool assess_route(struct assessment *a, const struct config_route *r)
 {
 	bool takes_all = !r->match && !r->exact && !r->path[0];
+	bool redirects = r->action == ACTION_REDIRECT || config_route_redirects_by_regex(r);
+	bool responds = redirects || !config_route_refuses(r);
 
-	if (!r->closed && (r->action == ACTION_BACKEND || (takes_all && r->respond.status < 400)))
+	if (!r->closed && (r->action == ACTION_BACKEND || (takes_all && responds)))
 		note_restrictions(a, r, takes_all);
 	if (r->closed)
 		count(a, "a discovered route", r->closed);
@@ -100,8 +102,8 @@ static bool assess_route(struct assessment *a, const struct config_route *r)
 			assess_backend(a, r, config_route_backend(r, i));
 	if (!takes_all || r->closed || r->action == ACTION_BACKEND)
 		return takes_all;
-	if (r->action != ACTION_RESPOND || r->respond.status < 400)
-		count(a, r->action == ACTION_REDIRECT ? "a redirect" : "a local response", NULL);
+	if (responds)
+		count(a, redirects ? "a redirect" : "a local response", NULL);
 	else if (a->usable == 0 && !a->has_elsewhere)
 		count(a, "a local response", "responds with an error");
 	return true;
@@ -202,7 +204,8 @@ static bool is_usable(const struct servers *servers, const struct config_route *
 				if (server_is_usable(b->servers[k]))
 					return true;
 		}
-	return !r->closed && r->action != ACTION_BACKEND && !config_route_refuses(r);
+	return !r->closed && r->action != ACTION_BACKEND &&
+	       (!config_route_refuses(r) || config_route_redirects_by_regex(r));
 }
 
 /* A prefix that the listener adds to all paths does not count. */

@@ -2,6 +2,7 @@
 #include "explain/doors/internal.h"
 
 #include "config/routing/addr_set.h"
+#include "config/routing/condition.h"
 #include "config/users.h"
 #include "tls/certs.h"
 #include "tls/mtls_policy.h"
@@ -196,6 +197,20 @@ static struct addr address_in(const struct addr_prefix *p, bool is_last)
 		a.ip[bit / 8] |= is_last != (bit == size - 1) ? 128 >> bit % 8 : 0;
 	}
 	return a;
+}
+
+void doors_sample_networks(struct clients *to, const struct addr_prefix *all, size_t n)
+{
+	for (size_t i = 0; i < 2 * n && to->n < CLIENTS_MAX; i++)
+		to->all[to->n++] = address_in(&all[i / 2], i % 2);
+}
+
+void doors_sample_condition(struct clients *to, const struct config_condition *c)
+{
+	if (c && c->kind == CONDITION_CLIENT)
+		doors_sample_networks(to, &c->network, 1);
+	for (size_t i = 0; c && i < c->n_children; i++)
+		doors_sample_condition(to, &c->children[i]);
 }
 
 static bool is_suitable(struct way guard, struct way open, const struct addr *client)

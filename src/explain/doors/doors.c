@@ -60,7 +60,7 @@ static void check_unused(struct search *s)
 						       : ""));
 }
 
-/* --- lists that see only a proxy --- */
+/* --- lists and conditions that see only a proxy --- */
 
 /* Finds an address of a trusted proxy that the list allows. */
 static const struct addr *allowed_proxy(
@@ -100,16 +100,12 @@ static const char *proxy_mark_advice(struct way w, bool is_up_to_site)
 }
 
 /* Checks the route's lists against the proxies that connect to `entrance`. */
-static void check_proxies(struct search *s, struct way w, const struct config_listener *entrance)
+static void check_lists(struct search *s, struct way w, const struct config_listener *entrance)
 {
 	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
 	struct way site = {w.listener, config_route_site(w.route)};
 	bool is_error = doors_has_paths(w);
 
-	if (entrance == w.listener
-			? entrance->n_trusted_proxies == 0 || entrance->client_address_header
-			: !config_offloads_as_proxy(entrance, w.listener))
-		return;
 	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;) {
 		size_t scope = (uintptr_t)chain[i]->allow + is_error; /* a warning hides no error */
 		struct span key = span_str(entrance->name);
@@ -135,6 +131,62 @@ static void check_proxies(struct search *s, struct way w, const struct config_li
 	}
 }
 
+/* Tests whether the condition of `w` lets a proxy send s->visit past what stops a stranger. */
+static bool favors(struct search *s, struct way w, const struct addr *proxy)
+{
+	struct way guard = w, open = w;
+
+	s->visit->client = visit_stranger;
+	guard.route = visit_route(s->visit, w.listener, &(struct visit_plan){0});
+	s->visit->client = *proxy;
+	open.route = visit_route(s->visit, w.listener, &(struct visit_plan){0});
+	if (!open.route || (open.route == w.route) == (guard.route == w.route) ||
+		!doors_has_content(open.route) || !doors_admits(open, proxy))
+		return false;
+	return !guard.route || !doors_has_content(guard.route) ||
+	       doors_evaded(guard, open, proxy) != EVADED_NOTHING;
+}
+
+/* Checks the route's condition in the same way. Its own `public` is meant only for the clients that match. */
+static void check_condition(struct search *s, struct way w, const struct config_listener *entrance)
+{
+	struct visit_plan plan = {
+		.host = w.route->n_names > 0 ? w.route->names[0] : NULL, .routes = {w.route}};
+	struct clients clients = {0};
+
+	doors_sample_condition(&clients, w.route->match);
+	if (clients.n == 0 || (w.route->nesting > 0 && config_route_site(w.route)->is_public))
+		return;
+	doors_sample_networks(&clients, entrance->trusted_proxies, entrance->n_trusted_proxies);
+	for (const struct addr *proxy = clients.all; proxy < clients.all + clients.n; proxy++) {
+		if (!addr_in_any(proxy, entrance->trusted_proxies, entrance->n_trusted_proxies) ||
+			addr_in_any(proxy, entrance->accept_proxy, entrance->n_accept_proxy))
+			continue;
+		for (unsigned n = 0; doors_spend(s, WORK_TRY) && visit_make(s->visit, &plan, n);
+			n++)
+			if (favors(s, w, proxy) &&
+				(entrance == w.listener || is_offloaded(s, entrance)))
+				return doors_add_visit(s, (struct way){entrance, w.route}, false,
+					arena_printf(s->scratch,
+						"gets in by match.client, and so does every "
+						"visitor of that trusted proxy; set "
+						"client_address = \"header:X-Forwarded-For\" "
+						"on listener %s",
+						entrance->name));
+	}
+}
+
+static void check_proxies(struct search *s, struct way w,
+	void (*check)(struct search *s, struct way w, const struct config_listener *entrance))
+{
+	const struct config *c = s->config;
+
+	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
+		if (l == w.listener ? l->n_trusted_proxies > 0 && !l->client_address_header
+				    : config_offloads_as_proxy(l, w.listener))
+			check(s, w, l);
+}
+
 /* --- the search --- */
 
 static void search(void *arg)
@@ -148,15 +200,21 @@ static void search(void *arg)
 		has_guard |= doors_is_guard(w);
 		if (doors_is_candidate(w))
 			check_status_page(s, w);
-		for (size_t i = 0; doors_has_content(w.route) && i < s->config->n_listeners; i++)
-			check_proxies(s, w, &s->config->listeners[i]);
+		if (doors_has_content(w.route))
+			check_proxies(s, w, check_lists);
 	}
-	if (!has_guard)
-		return;
-	s->servers = s->config->listeners[0].protection->servers;
-	for (struct way w = {0}; doors_next(s->config, &w) && doors_spend(s, WORK_LOOK);)
+	if (s->config->n_listeners > 0)
+		s->servers = s->config->listeners[0].protection->servers;
+	for (struct way w = {0};
+		has_guard && doors_next(s->config, &w) && doors_spend(s, WORK_LOOK);)
 		doors_find_bypasses(s, w);
 	doors_find_forgeries(s);
+	/* These are only warnings, so they come last and cannot use up the work that finds an error. */
+	for (struct way w = {0}; doors_next(s->config, &w);) {
+		check_proxies(s, w, check_condition);
+		doors_check_slash(s, w);
+		doors_check_ipv6(s, w);
+	}
 	if (!doors_spend(s, 0))
 		doors_add(s, (struct config_place){.file = s->config->file, .line = 1}, NULL,
 			"the search has reached its limit, so further ones may be unreported");

@@ -97,6 +97,27 @@ enum evaded doors_evaded(struct way guard, struct way open, const struct addr *c
 /* Finds a client for which that is something. */
 bool doors_find_evader(struct way guard, struct way open, struct addr *ret);
 
+enum { CLIENTS_MAX = 64 };
+
+/* Sample addresses: the first and the last of each network, as far as they fit. */
+struct clients {
+	struct addr all[CLIENTS_MAX];
+	size_t n;
+};
+
+void doors_sample_networks(struct clients *to, const struct addr_prefix *all, size_t n);
+
+/* Samples the networks that a condition tests. `c` may be NULL. */
+void doors_sample_condition(struct clients *to, const struct config_condition *c);
+
+/* --- gaps.c --- */
+
+/* Lists a guard on "/admin/" if "/admin" reaches the same servers without it. */
+void doors_check_slash(struct search *s, struct way guard);
+
+/* Lists a route that denies all of IPv4, and admits IPv6. */
+void doors_check_ipv6(struct search *s, struct way w);
+
 /* --- bypasses.c --- */
 
 /* In these, a NULL pattern stands for any name. The second skips the hosts that only containers have. */

@@ -112,7 +112,8 @@ class DoorsLab(contextlib.ExitStack):
     def send(self, target, headers=None, client=STRANGER, host="a.example.test", method="GET", body="", tls=True):
         with socket.create_connection(("127.0.0.1", self.port if tls else self.plain_port), TIMEOUT) as raw:
             raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            raw.sendall(f"PROXY TCP4 {client} 127.0.0.1 1 443\r\n".encode())
+            addresses = f"TCP6 {client} ::1" if ":" in client else f"TCP4 {client} 127.0.0.1"
+            raw.sendall(f"PROXY {addresses} 1 443\r\n".encode())
             with client_context("http/1.1", None).wrap_socket(raw, server_hostname=host) if tls else raw as sock:
                 fields = {"Host": host, "Content-Length": len(body), **(headers or {})}
                 sock.sendall("\r\n".join([f"{method} {target} HTTP/1.1", *(f"{k}: {v}" for k, v in fields.items()),

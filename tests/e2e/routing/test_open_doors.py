@@ -287,6 +287,52 @@ def test_own_allow_list_of_an_entry_needs_both_marks(lab):
     assert lab.load("SITE PUBLIC APP" + paths(entry + " PUBLIC"), https=PROXY) == []
 
 
+ON_LAN, OFF_LAN = 'match = { client = "192.0.2.0/24"; }; ', 'match = { not = { client = "192.0.2.0/24"; }; }; '
+
+
+@pytest.mark.parametrize("listener", ["https", "http"])
+@pytest.mark.parametrize("sites", [
+    ["SITE APP PASSWORD" + paths(ON_LAN + "PUBLIC")], ["SITE APP PASSWORD", "SITE APP PUBLIC " + ON_LAN],
+    ["SITE APP" + paths(OFF_LAN + "BLOCK")], ["SITE APP " + ON_LAN]])
+def test_gap_of_a_client_condition_with_a_proxy(lab, sites, listener):
+    visitor = {"X-Forwarded-For": "198.51.100.1"}
+    door, = lab.load(*sites, **{listener: PROXY})
+    assert f"on listener {listener}" in door.text and lab.replay(door, visitor).status == 200
+    assert lab.load(*sites, **{listener: PROXY + 'client_address = "header:X-Forwarded-For";'}) == []
+    assert lab.replay(door, visitor).status in (401, 403, 404)
+    assert lab.load(*sites, **{listener: 'trusted_proxies = "10.0.0.1";'}) == []
+
+
+def test_client_condition_that_opens_nothing_to_a_proxy(lab):
+    without_proxy = f'match = {{ client = "192.0.2.0/24"; not = {{ client = "{TUNNEL}"; }}; }}; PUBLIC'
+    for keys in paths(ON_LAN + "API"), paths(without_proxy), " PUBLIC" + paths(ON_LAN + "PUBLIC"):
+        assert lab.load("SITE APP PASSWORD" + keys, https=PROXY) == []
+
+
+@pytest.mark.parametrize("guard", ['path = "/admin/"; PASSWORD', 'path_prefix = "/admin/"; BLOCK',
+                                   'match = { path = "/admin/"; }; VPN'])
+def test_gap_of_a_trailing_slash(lab, guard):
+    door, = lab.load("SITE APP" + paths(guard))
+    assert door.line == 4 and "/admin gets past" in door.text and lab.replay(door).status == 200
+    assert lab.load("SITE APP" + paths(guard.replace("/admin/", "/admin"))) == []
+    assert lab.replay(door).status in (401, 403)
+    assert lab.load("SITE APP" + paths(guard, 'path = "/admin"; exact = true; PUBLIC')) == []
+
+
+def test_trailing_slash_that_opens_nothing(lab):
+    assert lab.load("SITE APP" + paths('path = "/admin/"; PASSWORD API')) == []
+    assert lab.load("SITE APP PASSWORD" + paths('path = "/admin/"; max_body = 9;')) == []
+
+
+def test_gap_of_a_deny_list_without_ipv6(lab):
+    deny = 'deny = ["0.0.0.0/0"];'
+    door, = lab.load("SITE APP " + deny + paths(TO_API))
+    assert '"::/0"' in door.text and lab.statuses("/") + lab.statuses("/", client="2001:db8::7") == [403, 200]
+    assert len(lab.load("SITE APP", https=deny)) == 1
+    for keys in 'deny = ["0.0.0.0/0", "::/0"];', deny + ' allow = "fd00::/8";', deny + " PUBLIC":
+        assert lab.load("SITE APP " + keys + paths(TO_API)) == []
+
+
 def test_unused_login(lab):
     top = 'middleware = ({ name = "staff"; PASSWORD }, { name = "all"; middleware = "staff"; });'
     door, = lab.load("SITE APP", top=top)

@@ -461,6 +461,11 @@ const char *route_ending(const struct config_route *route)
 	return route->all_endings && route->path[0] ? "*" : "";
 }
 
+int route_by_labels(const struct config_listener *l, struct match_input *in, struct span path)
+{
+	return best_route(l, hostmatch_find(l->match, in->host), true, in, path).route;
+}
+
 bool route_names_host(const struct config_listener *l, struct span host)
 {
 	int at = hostmatch_find(l->match, host);

@@ -53,6 +53,9 @@ static inline bool route_has_exact_host(const struct config_route *r, const char
 /* Routes one reading of a request's path (http/readings.h). in->listener must be set. */
 int route_reading(const struct config_listener *listener, struct match_input *in, struct span path);
 
+/* Routes a normalised path as if the file had no routes. */
+int route_by_labels(const struct config_listener *l, struct match_input *in, struct span path);
+
 /* Tests a normalised path against that of a route. */
 bool route_has_path(const struct config_route *route, struct span path);
 

@@ -92,10 +92,16 @@ static bool has_part(const struct config_middleware *m, enum part part)
 	return has[part];
 }
 
-/* Two files that are equal now can come to differ without a reload. */
-static bool have_same_users(const struct config_auth *a, const struct config_auth *b)
+static bool is_label(const struct config_middleware *m)
 {
-	return text_eq(a->file, b->file) && users_digest(a->users) == users_digest(b->users);
+	return m->name && !m->place.file;
+}
+
+/* Two files that are equal now can come to differ without a reload. A label cannot name a file. */
+static bool have_same_users(const struct config_middleware *a, const struct config_middleware *b)
+{
+	return (text_eq(a->auth.file, b->auth.file) || is_label(a) || is_label(b)) &&
+	       users_digest(a->auth.users) == users_digest(b->auth.users);
 }
 
 /* Tests whether the route has the same login as `m`, or the very same list. */
@@ -107,7 +113,7 @@ static bool includes(struct way w, const struct config_middleware *m, enum part 
 		const struct config_middleware *own = c.all[i];
 
 		if (has_part(own, part) &&
-			(part == PART_AUTH ? have_same_users(&own->auth, &m->auth)
+			(part == PART_AUTH ? have_same_users(own, m)
 				: part == PART_FORWARD_AUTH
 					? text_eq(own->forward_auth.url, m->forward_auth.url)
 				: part == PART_ALLOW ? own->allow == m->allow

@@ -55,7 +55,8 @@ static bool is_other_site(const struct pair *p, const struct config_route *guard
 	const struct config_listener *l = p->open.listener;
 	const struct config_host *h;
 
-	if (!is_whole_host(guard) || !p->host || route_has_exact_host(guard, p->host))
+	if (doors_is_router(p->guard) || !is_whole_host(guard) || !p->host ||
+		route_has_exact_host(guard, p->host))
 		return false;
 	h = &l->hosts[doors_first_host(l, p->host)];
 	for (size_t i = h->n_routes - h->n_discovered;
@@ -125,6 +126,20 @@ static void report(const struct pair *p, enum detour detour, enum evaded evaded)
 		[EVADED_DENY] = "deny list"};
 	struct search *s = p->search;
 
+	if (doors_is_router(p->open))
+		return doors_add_visit(s, p->guard, false,
+			arena_printf(s->scratch,
+				"gets past this %s through a router of container %s; add that host "
+				"to this site, or give it a site with public = true if this is "
+				"intended",
+				names[evaded], doors_container(p->open.route)));
+	if (doors_is_router(p->guard))
+		return doors_add_visit(s, p->open, false,
+			arena_printf(s->scratch,
+				"gets past the %s in the labels of container %s; repeat that guard "
+				"for this path%s",
+				names[evaded], doors_container(p->guard.route),
+				doors_mark_advice(p->open)));
 	doors_add_visit(s, p->open, leads_into_paths(p, detour),
 		arena_printf(s->scratch, "gets past the %s at %s%s; %s%s", names[evaded],
 			doors_line(s, p->guard.route, p->open.route),
@@ -151,7 +166,7 @@ static bool is_refused_after_rewrite(struct search *s, struct way w)
 {
 	struct match_input in = visit_input(s->visit, w.listener);
 	struct http_request request = s->visit->request;
-	struct config_listener own = visit_listener(w.listener);
+	struct config_listener own = visit_listener(s->visit, w.listener);
 	struct config_protection protection = *own.protection;
 	struct rewritten_limits limits;
 	struct rewrites rewrites;
@@ -176,6 +191,9 @@ static bool gets_through(const struct pair *p, enum detour detour)
 	enum evaded evaded = doors_evaded(p->guard, p->open, &p->search->visit->client);
 
 	if (evaded == EVADED_NOTHING || is_refused_after_rewrite(p->search, p->open))
+		return false;
+	if (p->search->visit->sees_containers &&
+		doors_labels_intend(p->search, p->guard, p->open, p->host))
 		return false;
 	report(p, detour, evaded);
 	return true;

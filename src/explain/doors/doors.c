@@ -189,12 +189,10 @@ static void check_proxies(struct search *s, struct way w,
 
 /* --- the search --- */
 
-static void search(void *arg)
+static void search_file(struct search *s)
 {
-	struct search *s = arg;
 	bool has_guard = false;
 
-	s->visit = arena_alloc(s->scratch, sizeof(*s->visit));
 	check_unused(s);
 	for (struct way w = {0}; doors_next(s->config, &w);) {
 		has_guard |= doors_is_guard(w);
@@ -215,7 +213,25 @@ static void search(void *arg)
 		doors_check_slash(s, w);
 		doors_check_ipv6(s, w);
 	}
-	if (!doors_spend(s, 0))
+}
+
+static void search(void *arg)
+{
+	struct search *s = arg;
+	const struct config *c = s->config;
+	bool is_cut_short;
+
+	s->visit = arena_alloc(s->scratch, sizeof(*s->visit));
+	search_file(s);
+	is_cut_short = !doors_spend(s, 0);
+
+	/* Containers change without an edit, so they must neither cause nor hide an error in the file. */
+	s->visit->sees_containers = true;
+	s->work = s->n_doors = 0;
+	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
+		if (l->mode == MODE_HTTP && l->n_discovered > 0)
+			doors_find_in_labels(s, l);
+	if (is_cut_short || !doors_spend(s, 0))
 		doors_add(s, (struct config_place){.file = s->config->file, .line = 1}, NULL,
 			"the search has reached its limit, so further ones may be unreported");
 }

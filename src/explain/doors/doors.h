@@ -11,10 +11,12 @@ struct open_door {
 	const char *place; /* "FILE:LINE" */
 	const char *host;  /* of the example request; NULL if there is none */
 	const char *text;  /* the example request, and the fix */
+	bool is_override; /* the route replaces a container's router for `host`; there is no example */
 };
 
 /* Searches a configuration that has just been loaded, or does nothing if `c` is NULL. A door into a site with
  * `paths` is an error: this then frees `c` and returns NULL. Other doors become warnings and c->open_doors.
+ * A door that involves a container's labels is never an error.
  * The search can take a large part of a second, so the control thread must not call it. */
 struct config *doors_check(struct config *c, struct config_report *report);
 

@@ -29,8 +29,7 @@ struct way {
 
 /* --- search.c --- */
 
-/* Steps through the configured HTTP routes. *w starts zeroed. Containers' routes cannot be marked public,
- * and config/protection/claims.h keeps them from guarded paths. */
+/* Steps through the configured HTTP routes. *w starts zeroed. */
 bool doors_next(const struct config *c, struct way *w);
 
 /* The cost of looking at a route, and of trying a request. */
@@ -40,7 +39,8 @@ enum { WORK_LOOK = 1, WORK_TRY = 50 };
 bool doors_spend(struct search *s, size_t work);
 
 /* Lists a door. If `host` is not NULL, it is that of the example request. */
-void doors_add(struct search *s, struct config_place at, const char *host, const char *text);
+struct open_door *doors_add(
+	struct search *s, struct config_place at, const char *host, const char *text);
 
 /* Lists a door at `open`, with s->visit as the subject of `predicate`. A file that a release has loaded must
  * keep loading, so a new kind of door cannot be an error. */
@@ -134,6 +134,33 @@ void doors_try_pair(struct search *s, struct way guard, struct way open, const c
 
 /* Lists the routes that take requests which the guard of another is meant for. */
 void doors_find_bypasses(struct search *s, struct way w);
+
+/* --- labels.c --- */
+
+/* Tests whether the route comes from a container's labels. */
+bool doors_is_router(struct way w);
+
+const char *doors_container(const struct config_route *router);
+
+/* Tests whether `r` lists the very host pattern of the router. */
+bool doors_names_host_of(const struct config_route *r, const struct config_route *router);
+
+/* Tests whether the labels alone would bring s->visit on `l` to the router's servers. */
+bool doors_labels_serve(
+	const struct search *s, const struct config_listener *l, const struct config_route *router);
+
+/* Tests whether the labels alone exempt s->visit from the guard, which is on the pattern `host`. One of the
+ * two routes is a router. */
+bool doors_labels_intend(struct search *s, struct way guard, struct way open, const char *host);
+
+/* Lists the doors between the file and the routers of an HTTP listener. */
+void doors_find_in_labels(struct search *s, const struct config_listener *l);
+
+/* --- overrides.c --- */
+
+/* Lists a site that replaces the router without the same guards, or that evades its ClientIP() rule. Both
+ * serve the pattern `host` on one listener. Returns whether it has listed the site. */
+bool doors_check_override(struct search *s, struct way router, struct way site, const char *host);
 
 /* --- identity.c --- */
 

@@ -8,6 +8,9 @@
 
 enum { DOORS_MAX = 1000, WORK_MAX = 20000000 };
 
+/* The removal of a dead container's address waits for the search, and anyone's image can have labels. */
+enum { LABEL_WORK_MAX = WORK_MAX / 10 };
+
 bool doors_next(const struct config *c, struct way *w)
 {
 	size_t at = w->route ? (size_t)(w->listener - c->listeners) : 0;
@@ -27,10 +30,12 @@ bool doors_next(const struct config *c, struct way *w)
 bool doors_spend(struct search *s, size_t work)
 {
 	s->work += work;
-	return s->work < WORK_MAX && s->n_doors < DOORS_MAX;
+	return s->work < (s->visit->sees_containers ? LABEL_WORK_MAX : WORK_MAX) &&
+	       s->n_doors < DOORS_MAX;
 }
 
-void doors_add(struct search *s, struct config_place at, const char *host, const char *text)
+struct open_door *doors_add(
+	struct search *s, struct config_place at, const char *host, const char *text)
 {
 	struct arena *arena = s->config->arena;
 	struct open_door *door = arena_alloc(arena, sizeof(*door));
@@ -43,6 +48,7 @@ void doors_add(struct search *s, struct config_place at, const char *host, const
 	s->n_doors++;
 	config_report_warn(
 		s->report, arena_printf(s->scratch, "%s: open door: %s", door->place, text));
+	return door;
 }
 
 void doors_add_visit(struct search *s, struct way open, bool is_error, const char *predicate)
@@ -51,8 +57,10 @@ void doors_add_visit(struct search *s, struct way open, bool is_error, const cha
 	const char *text = arena_printf(s->scratch, "%s %s",
 		visit_describe(s->visit, open.listener, s->scratch), predicate);
 
-	if (!is_error || !s->may_refuse)
-		return doors_add(s, at, s->visit->host, text);
+	if (!is_error || !s->may_refuse) {
+		doors_add(s, at, s->visit->host, text);
+		return;
+	}
 	s->n_doors++;
 	config_report_fail(s->report,
 		arena_printf(s->scratch, "%s:%u: open door: %s", at.file, at.line, text));
@@ -95,7 +103,8 @@ static bool leads_to(const struct search *s, const struct config_route *r, int b
 
 		if (own == backend ||
 			(server_sets_overlap(&s->servers[own], &s->servers[backend]) &&
-				!is_discovered(s, own) && !is_discovered(s, backend)))
+				(s->visit->sees_containers ||
+					(!is_discovered(s, own) && !is_discovered(s, backend)))))
 			return true;
 	}
 	return false;

@@ -255,10 +255,12 @@ bool visit_make(struct visit *v, const struct visit_plan *plan, unsigned attempt
 
 /* --- trying it --- */
 
-struct config_listener visit_listener(const struct config_listener *l)
+struct config_listener visit_listener(const struct visit *v, const struct config_listener *l)
 {
 	struct config_listener own = *l;
 
+	if (v->sees_containers)
+		return own;
 	own.n_routes -= own.n_discovered;
 	own.n_discovered = 0;
 	return own;
@@ -279,7 +281,7 @@ const struct config_route *visit_route(
 	const struct visit *v, const struct config_listener *l, struct visit_plan *plan)
 {
 	struct match_input in = visit_input(v, l);
-	struct config_listener own = visit_listener(l);
+	struct config_listener own = visit_listener(v, l);
 	int found = route_find(&own, &in, &(size_t){0});
 	const struct config_route *r = found >= 0 ? &l->routes[found] : NULL;
 	bool is_new = r && r->match && r != plan->routes[0] && r != plan->routes[1];
@@ -289,6 +291,14 @@ const struct config_route *visit_route(
 	if (is_new && plan->n_avoided < VISIT_TESTS_MAX)
 		plan->avoided[plan->n_avoided++] = r->match;
 	return r;
+}
+
+const struct config_route *visit_router(const struct visit *v, const struct config_listener *l)
+{
+	struct match_input in = visit_input(v, l);
+	int found = route_by_labels(l, &in, span_str(v->path));
+
+	return found >= 0 ? &l->routes[found] : NULL;
 }
 
 bool visit_matches(

@@ -24,6 +24,7 @@ struct visit_plan {
 };
 
 struct visit {
+	bool sees_containers; /* false while the search decides whether a file loads */
 	char host[HOSTNAME_SIZE], path[VISIT_TEXT_SIZE];
 	struct addr client;
 	struct prng prng;
@@ -46,14 +47,17 @@ bool visit_make(struct visit *v, const struct visit_plan *plan, unsigned attempt
 void visit_set_path(struct visit *v, const char *path);
 void visit_add_header(struct visit *v, const char *name, const char *value);
 
-/* Returns a copy that routes no request to a container. Whether a file loads must not depend on them. */
-struct config_listener visit_listener(const struct config_listener *l);
+/* Returns a copy that routes requests to containers only if the visit sees them. */
+struct config_listener visit_listener(const struct visit *v, const struct config_listener *l);
 
 struct match_input visit_input(const struct visit *v, const struct config_listener *l);
 
 /* Returns the route that the request takes, or NULL. If it is not in the plan, later attempts avoid it. */
 const struct config_route *visit_route(
 	const struct visit *v, const struct config_listener *l, struct visit_plan *plan);
+
+/* Returns the route that the request would take by the labels of containers alone, or NULL. */
+const struct config_route *visit_router(const struct visit *v, const struct config_listener *l);
 
 /* Tests the route's path and condition, but not its hosts. */
 bool visit_matches(

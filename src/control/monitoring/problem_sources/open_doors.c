@@ -1,6 +1,7 @@
 /* Lists the ways around a guard that were found when the configuration was loaded. */
 #include "control/monitoring/problem_sources/sources.h"
 
+#include "control/core/json.h"
 #include "explain/doors/doors.h"
 
 enum { LISTED_MAX = 10 };
@@ -9,15 +10,37 @@ PROBLEM_KIND(open_door, PROBLEM_NOTICE,
 	"A request can [get around a guard](security.md#open-doors). The text has an example.",
 	"Follow the fix in the text, or mark the route with `public = true`.");
 
+PROBLEM_KIND(guard_overridden, PROBLEM_WARNING,
+	"A site or route replaces a container's router, and "
+	"[ignores a guard in its labels](reference/security.md#doors-between-sites-and-labels).",
+	"Copy the label's settings to the site and reload, remove the label, or mark the site with "
+	"`public = true`.");
+
+/* Lists each host once, because the subject identifies the alert. */
+static void list_overrides(const struct config *c, struct problems *list)
+{
+	json_t *seen = json_object();
+
+	for (const struct open_door *d = c->open_doors; d; d = d->next) {
+		if (!d->is_override || json_object_get(seen, d->host))
+			continue;
+		json_object_set_new(seen, d->host, json_null());
+		problems_add(list, &problem_guard_overridden, d->host, "open door at %s: %s",
+			d->place, d->text);
+	}
+	json_decref(seen);
+}
+
 void problems_of_open_doors(const struct config *c, struct problems *list)
 {
 	size_t n = 0;
 
+	list_overrides(c, list);
 	for (const struct open_door *d = c->open_doors; d; d = d->next) {
 		struct problem p = problem_open_door;
 
 		p.affects = d->host;
-		if (++n <= LISTED_MAX)
+		if (!d->is_override && ++n <= LISTED_MAX)
 			problems_add(list, &p, d->place, "open door: %s", d->text);
 	}
 	if (n > LISTED_MAX)

@@ -667,7 +667,6 @@ void discovery_report_problems(
 		hints_report(d->known, d->config, servers, list);
 	}
 	show_closed(d->config, list);
-	show_lost_guards(d->config, list);
 }
 
 /* --- lifecycle --- */

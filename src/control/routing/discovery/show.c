@@ -1,6 +1,5 @@
 #include "control/routing/discovery/show.h"
 
-#include "config/middleware/settings.h"
 #include "config/schema/hosts.h"
 #include "control/core/json.h"
 #include "runtime/route.h"
@@ -163,53 +162,5 @@ void show_closed(const struct config *c, struct problems *list)
 			problems_add(list, &problem_route_closed, host,
 				"a container route is closed: %s", r->closed);
 		}
-	json_decref(seen);
-}
-
-PROBLEM_KIND(guard_overridden, PROBLEM_NOTICE,
-	"A site or route overrides a container's router, and lacks the login or the address list "
-	"of its labels.",
-	"Repeat that guard in the site, or mark the site with `public = true`.");
-
-enum { HAS_LOGIN = 1, HAS_ALLOW = 2 };
-
-static unsigned guards_of(const struct config_listener *l, const struct config_route *r)
-{
-	const struct config_middleware *groups[CONFIG_CHAIN_MAX];
-	size_t n = config_middleware_chain(l, r, groups);
-	unsigned found = 0;
-
-	for (size_t i = 0; i < n; i++)
-		found |= (config_has_login(groups[i]) ? HAS_LOGIN : 0) |
-			 (groups[i]->n_allow > 0 ? HAS_ALLOW : 0);
-	return found;
-}
-
-static void report_lost_guard(const struct config_listener *l, const struct config_route *r,
-	json_t *seen, struct problems *list)
-{
-	const struct config_route *own =
-		r->middleware && r->middleware->protects ? find_override(l, r) : NULL;
-	unsigned lost = own ? guards_of(l, r) & ~guards_of(l, own) : 0;
-
-	if (lost == 0 || own->is_public || own->action != ACTION_BACKEND ||
-		json_object_get(seen, r->names[0]))
-		return;
-	json_object_set_new(seen, r->names[0], json_null());
-	problems_add(list, &problem_guard_overridden, r->names[0],
-		"the route at line %d%s overrides that of container %s, but lacks its %s: repeat "
-		"that guard there, or confirm with public = true",
-		own->line, own->of_file ? own->of_file : "",
-		r->container ? r->container : "(unknown)",
-		lost & HAS_LOGIN ? "login" : "address list");
-}
-
-void show_lost_guards(const struct config *c, struct problems *list)
-{
-	json_t *seen = json_object();
-
-	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
-		for (size_t i = 0; !list->for_alerts && i < l->n_discovered; i++)
-			report_lost_guard(l, first_discovered(l) + i, seen, list);
 	json_decref(seen);
 }

@@ -21,7 +21,4 @@ json_t *show_skipped_json(const struct containers *known);
 /* Reports each host that has a closed route. */
 void show_closed(const struct config *c, struct problems *list);
 
-/* Reports the configured routes that override a discovered one without its guards. */
-void show_lost_guards(const struct config *c, struct problems *list);
-
 #endif

@@ -1,0 +1,174 @@
+/* Pairs the routers of containers with the routes of the file. Labels cannot say `public = true`, so
+ * whatever they leave open among themselves counts as intended. */
+#include "explain/doors/internal.h"
+
+#include "runtime/route.h"
+
+#include <stdio.h>
+
+bool doors_is_router(struct way w)
+{
+	return route_is_discovered(w.listener, (int)(w.route - w.listener->routes));
+}
+
+const char *doors_container(const struct config_route *router)
+{
+	return router->container ? router->container : "(unknown)";
+}
+
+static const char *host_of(const struct config_route *router)
+{
+	return router->n_names > 0 ? router->names[0] : NULL;
+}
+
+bool doors_names_host_of(const struct config_route *r, const struct config_route *router)
+{
+	return route_has_exact_host(r, host_of(router));
+}
+
+/* --- what the labels intend --- */
+
+bool doors_labels_serve(
+	const struct search *s, const struct config_listener *l, const struct config_route *router)
+{
+	const struct config_route *found = visit_router(s->visit, l);
+
+	return found && doors_share_servers(s, found, router);
+}
+
+static bool is_redirected(const struct visit *v, struct way w)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	char url[sizeof("https://") + sizeof(v->host) + sizeof(v->target)];
+
+	snprintf(url, sizeof(url), "%s://%s%s", w.listener->tls ? "https" : "http", v->host,
+		v->target);
+	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;) {
+		const struct config_substitution *to = &chain[i]->redirect.substitution;
+
+		/* The pattern of `redirectscheme` also matches a URL that it leaves unchanged. */
+		if (to->pattern && regex_match(to->pattern, span_str(url)) == REGEX_MATCH &&
+			!(w.listener->tls && text_eq(to->replacement, "https://$1/")))
+			return true;
+	}
+	return false;
+}
+
+bool doors_labels_intend(struct search *s, struct way guard, struct way open, const char *host)
+{
+	struct visit *v = s->visit;
+	const struct config_route *router = visit_router(v, open.listener), *taken;
+	char own[sizeof(v->host)];
+
+	if (doors_is_router(guard) && router == guard.route)
+		return false;
+	if (doors_is_router(guard) && doors_labels_serve(s, open.listener, guard.route) &&
+		!is_redirected(v, (struct way){open.listener, router}) &&
+		doors_evaded(guard, (struct way){open.listener, router}, &v->client) !=
+			EVADED_NOTHING)
+		return true;
+
+	/* See what the same request meets on the guard's host and listener. */
+	memcpy(own, v->host, sizeof(own));
+	visit_host(host, v->host);
+	router = visit_router(v, guard.listener);
+	taken = visit_route(v, guard.listener, &(struct visit_plan){0});
+	memcpy(v->host, own, sizeof(own));
+	if (doors_is_router(guard))
+		return router && router != guard.route;
+	return !router || taken != guard.route || is_redirected(v, open) ||
+	       doors_evaded((struct way){guard.listener, router}, open, &v->client) !=
+		       EVADED_NOTHING;
+}
+
+/* --- pairs --- */
+
+/* A list of one listener's routers with the same backend. */
+struct sibling {
+	const struct sibling *next;
+	const struct config_route *route;
+};
+
+/* A router for noop@internal looks like a block, but usually only carries a redirect. */
+static bool guards_servers(const struct config_route *router)
+{
+	return router->action == ACTION_BACKEND && router->middleware &&
+	       router->middleware->protects;
+}
+
+/* Tries each as the guard of the other. Both serve the pattern `host`. */
+static void try_site(struct search *s, struct way router, struct way site, const char *host,
+	const struct sibling *siblings)
+{
+	bool is_local = site.listener == router.listener;
+
+	/* A wider route to other servers is a default, and reveals nothing of the container. */
+	if (!doors_share_servers(s, router.route, site.route) &&
+		!(text_starts(site.route->path, router.route->path) &&
+			doors_names_host_of(site.route, router.route)))
+		return;
+	if (!(is_local && doors_check_override(s, router, site, host)) &&
+		guards_servers(router.route))
+		doors_try_pair(s, router, site, host);
+	/* On the site's own hosts, config/protection/claims.h keeps routers from guarded paths. */
+	for (; siblings && is_local && doors_is_guard(site) && doors_spend(s, WORK_LOOK);
+		siblings = siblings->next)
+		if (!doors_has_host(site.route, host_of(siblings->route)))
+			doors_try_pair(
+				s, site, (struct way){router.listener, siblings->route}, host);
+}
+
+/* Tries the routes for the router's host pattern, and for less specific ones. */
+static void try_wider_hosts(struct search *s, struct way router, const struct config_listener *l,
+	const struct sibling *siblings)
+{
+	const char *host = host_of(router.route);
+
+	for (int at = doors_first_host(l, host); at >= 0; at = l->hosts[at].next) {
+		const struct config_host *h = &l->hosts[at];
+
+		for (size_t i = 0; i < h->n_routes - h->n_discovered && doors_spend(s, WORK_LOOK);
+			i++)
+			try_site(s, router, (struct way){l, &l->routes[h->routes[i]]}, host,
+				siblings);
+	}
+}
+
+static void try_narrower_hosts(struct search *s, struct way router, const struct sibling *siblings)
+{
+	const char *host = host_of(router.route);
+
+	if (host && host[0] != '*')
+		return;
+	for (struct way w = {0}; doors_next(s->config, &w) && doors_spend(s, WORK_LOOK);)
+		for (size_t i = 0; i < w.route->n_names; i++)
+			if (!text_eq(w.route->names[i], host) &&
+				doors_has_host(router.route, w.route->names[i]))
+				try_site(s, router, w, w.route->names[i], siblings);
+}
+
+void doors_find_in_labels(struct search *s, const struct config_listener *l)
+{
+	const struct config *c = s->config;
+	const struct config_route *routers = l->routes + l->n_routes - l->n_discovered;
+	struct sibling *all = arena_array(s->scratch, l->n_discovered, sizeof(*all));
+	const struct sibling **by_backend =
+		arena_array(s->scratch, c->n_backends, sizeof(struct sibling *));
+
+	for (size_t i = 0; i < l->n_discovered; i++) {
+		if (routers[i].backend == CONFIG_NO_BACKEND)
+			continue;
+		all[i] = (struct sibling){by_backend[routers[i].backend], &routers[i]};
+		by_backend[routers[i].backend] = &all[i];
+	}
+	for (size_t i = 0; i < l->n_discovered; i++) {
+		const struct sibling *siblings =
+			all[i].route ? by_backend[routers[i].backend] : NULL;
+		struct way router = {l, &routers[i]};
+
+		for (size_t k = 0; k < c->n_listeners; k++)
+			if (c->listeners[k].mode == MODE_HTTP)
+				try_wider_hosts(s, router, &c->listeners[k], siblings);
+		try_narrower_hosts(s, router, siblings);
+	}
+}

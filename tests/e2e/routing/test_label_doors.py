@@ -1,0 +1,239 @@
+"""Which ways around a guard are reported between a file's sites and the labels of containers."""
+
+import itertools
+import json
+import re
+import subprocess
+
+import pytest
+
+from harness.actors import AEGISCTL
+from harness.doors_lab import BOB, Door, DoorsLab, entries, paths
+from harness.examples import BLOCK, output_of
+from harness.lab import wait_until
+from harness.peers.docker_mock import Docker
+from harness.reference import TOP
+
+A, B = "Host(`a.example.test`)", "Host(`b.example.test`)"
+API, LAN = A + " && PathPrefix(`/api`)", A + " && ClientIP(`100.64.0.0/10`)"
+OLD, NEW = ("bob:" + output_of("openssl", "passwd", "-6", "-salt", "pepper", word).strip()
+            for word in ("secret", "changed"))
+WEB = 'backend = "docker:web"; '
+SITE, LOCK = "SITE " + WEB, f'auth = {{ entries = ["{OLD}"]; }}; '
+LIMIT = 'rate_limit = { requests = 6000; per = "1m"; burst = 50; }; '
+MIDDLEWARE = {
+    "lock.basicauth.users": OLD, "vpn.ipallowlist.sourcerange": "100.64.0.0/10", "slow.ratelimit.average": "100",
+    "slow.ratelimit.burst": "50", "secure.redirectscheme.scheme": "https", "strip.stripprefix.prefixes": "/api",
+    "move.redirectregex.regex": r"^https://b\.(.*)", "move.redirectregex.replacement": "https://a.${1}",
+    "sso.forwardauth.address": "http://127.0.0.1:9/auth",
+}
+
+
+class LabelsLab(DoorsLab):
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.docker, self.marks = Docker(folder / "docker.sock"), itertools.count()
+        self.callback(self.docker.end)
+
+    def serve(self, *sites, **more):
+        doors = self.load(*sites, **more, top=f"""middleware = ({{ name = "few"; {LIMIT} }});
+            discovery = {{ docker = {{ socket = "{self.docker.path}"; entrypoint = ["https", "http"]; }}; }};""")
+        wait_until(lambda: self.docker.listeners, 30, "the event stream")
+        return doors
+
+    def settle(self):
+        """Waits until the node has loaded all earlier changes of containers."""
+        host = f"mark{next(self.marks)}.example.test"
+        self.docker.come("mark", self.login.port, http__routers__mark__rule=f"Host(`{host}`)")
+        wait_until(lambda: f"{host} ->" in self.daemon.ask("show discovery"), 60, "the containers")
+        assert "closed:" not in self.daemon.ask("show discovery")
+
+    def start(self, *routers, changed=None):
+        """Starts the container `web`. A router is "RULE", "RULE;MIDDLEWARE" or "RULE;MIDDLEWARE;ENTRYPOINT"."""
+        labels = {f"http.middlewares.{key}": value for key, value in (MIDDLEWARE | (changed or {})).items()}
+        for i, router in enumerate(routers):
+            keys = {"entrypoints": "https"} | dict(zip(("rule", "middlewares", "entrypoints"), router.split(";")))
+            labels |= {f"http.routers.r{i}.{key}": value for key, value in keys.items()}
+        self.docker.come("web", self.app.port, **labels)
+        self.settle()
+
+    def reports(self):
+        listed = json.loads(self.daemon.ask("show problems json"))["problems"]
+        return [problem for problem in listed if problem["kind"] in ("open_door", "guard_overridden")]
+
+    def diagnose(self):
+        return subprocess.run([AEGISCTL, "-s", self.folder / "lb.sock", "diagnose", "--check"],
+                              capture_output=True, text=True)
+
+
+@pytest.fixture
+def lab(network, tmp_path):
+    with LabelsLab(tmp_path) as lab:
+        yield lab
+
+
+@pytest.mark.parametrize("name, changed", [
+    ("lock", {"lock.basicauth.users": NEW}), ("vpn", {"vpn.ipallowlist.sourcerange": "100.64.0.0/24"}),
+    ("vpn", {"vpn.ipallowlist.sourcerange": "100.0.0.0/8"}), ("slow", {"slow.ratelimit.average": "5"}), ("sso", {})])
+def test_changed_label_of_a_replaced_router_is_a_warning(lab, name, changed):
+    site, router = SITE + LOCK + LIMIT + "VPN" + paths('path = "/up"; max_body = 9;'), A + ";vpn,slow,lock"
+    lab.serve(site)
+    lab.start(router)
+    assert lab.reports() == []
+    lab.start(router + ",sso" * (not changed), changed=changed)
+    report, *others = reports = lab.reports()
+    assert len(others) == (name == "sso")  # /up lacks the new login too
+    assert (report["kind"], report["severity"], report["subject"]) == ("guard_overridden", "warning", "a.example.test")
+    assert re.findall(r'middleware "(.*?)"', report["text"]) == [name] and "container web" in report["text"]
+    assert "pepper" not in report["text"] + lab.daemon.log.read_text()
+    checked = lab.diagnose()
+    assert checked.returncode != 0 and "container web" in checked.stdout
+    assert lab.statuses("/", BOB, "100.64.9.9") == [200]
+    lab.serve("PUBLIC " + site)
+    assert lab.reports() == []
+    lab.serve(site)
+    assert lab.reports() == reports
+    lab.start(A)
+    assert lab.reports() == []
+
+
+# The router, the site, the ignored label, and the setting that repeats it.
+REPLACED = {
+    "prefix": (API + ";lock", SITE + 'path = "/api"; ', '"lock"', LOCK),
+    "priority": (API + ";lock", SITE + "priority = 1; ", '"lock"', LOCK),
+    "other servers": (A + ";vpn", "SITE API ", '"vpn"', "VPN"),
+    "host pattern": (r"HostRegexp(`^[ab]\.example\.test$`);vpn", SITE, '"vpn"', "VPN"),
+    "secret": (A + " && Header(`X-Api-Key`, `hunter2`);vpn", SITE, '"vpn"', "VPN"),
+    "middleware of the file": (A + ";few@file", SITE, '"few@file"', 'middleware = "few";'),
+    "client": (LAN, SITE, "ClientIP()", "VPN"),
+    "client as a condition": (LAN, SITE, "ClientIP()", 'match = { client = "100.64.0.0/10"; };'),
+    "excluded client": (A + " && !ClientIP(`192.0.2.0/24`)", SITE, "ClientIP()", 'deny = "192.0.2.0/24";'),
+}
+
+
+@pytest.mark.parametrize("name", REPLACED)
+def test_replaced_guard_is_reported_until_the_site_repeats_it(lab, name):
+    router, site, label, guard = REPLACED[name]
+    lab.serve(site)
+    lab.start(router)
+    report, = lab.reports()
+    assert report["kind"] == "guard_overridden" and label in report["text"] and "hunter2" not in report["text"]
+    assert lab.statuses("/api") == [200]
+    lab.serve(site + guard)
+    assert lab.reports() == []
+
+
+BOTH, BELOW = 'host = ["a.example.test", "b.example.test"]; ' + WEB, SITE + 'path = "/api/v1"; '
+HOOK = paths('path = "/hook"; PUBLIC')
+# The routers, the open site, and the closed one.
+DOORS = {
+    "below the path": ([API + ";lock"], BELOW, BELOW + LOCK),
+    "below a client rule": ([LAN], BELOW + 'allow = "100.0.0.0/8";', BELOW + 'allow = "100.64.0.0/11";'),
+    "above a client rule": ([LAN + " && PathPrefix(`/api`)"], SITE, SITE + paths('path_prefix = "/api"; VPN')),
+    "second host": ([f"{A} || {B}"], SITE + LOCK + HOOK, BOTH + LOCK + HOOK),
+    "second router": ([A, B], SITE + "VPN", BOTH + "VPN"),
+    "second host of the site": ([A, API + ";lock"], BOTH, BOTH + paths('path_prefix = "/api"; ' + LOCK)),
+}
+
+
+@pytest.mark.parametrize("name", DOORS)
+def test_door_is_reported_and_blocks_no_reload(lab, name):
+    routers, site, closed = DOORS[name]
+    lab.serve(site)
+    lab.start(*routers)
+    report, = lab.reports()
+    door = Door(3, report["text"].removeprefix("open door: "))
+    assert report["kind"] == "open_door" and "container web" in door.text and lab.replay(door).status == 200
+    wait_until(lambda: lab.serve(site) == [door], 30, "-c to read the saved containers")
+    lab.serve(closed)
+    assert lab.reports() == [] and lab.replay(door).status in (401, 403)
+
+
+def test_site_on_another_listener(lab):
+    lab.serve("host = \"b.example.test\"; API", http="routes = " + entries(SITE))
+    lab.start(A + ";lock")
+    report, = lab.reports()
+    assert "GET http://a.example.test" in report["text"] and lab.statuses("/", tls=False) == [200]
+
+
+QUIET = {
+    "redirect to HTTPS": ([A + ";secure;http", A + ";lock"], [SITE + LOCK]),
+    "open path": ([A + ";lock", API], [SITE + LOCK, SITE + 'path = "/api"; PUBLIC']),
+    "site for the open path": ([A + ";lock", API], [SITE + 'path = "/api";']),
+    "site above the guard": ([A, API + ";lock,strip"], [SITE]),
+    "open host": ([A + ";lock", B], [SITE + LOCK]),
+    "guard on both hosts": ([f"{A} || {B};lock,vpn"], [SITE + LOCK + "VPN"]),
+    "public second host": ([f"{A} || {B}"], [SITE + LOCK, 'host = "b.example.test"; PUBLIC ' + WEB]),
+    "second host redirects": ([f"{A} || {B};move"], [SITE + LOCK]),
+    "unrelated host": ([B], [SITE + LOCK]),
+    "no login on the LAN": ([LAN, A + ";lock"], [SITE + LOCK]),
+    "default site": ([LAN + ";lock"], ["API", 'host = "*.example.test"; API']),
+    "maintenance page": ([A + ";lock"], ["SITE respond = { status = 503; };"]),
+    "user file": ([A + ";lock"], [SITE + 'auth = { users = "copy"; user_header = "Remote-User"; };']),
+    "login service": ([A + ";sso"], [SITE + 'forward_auth = { url = "http://127.0.0.1:9/auth"; };']),
+}
+
+
+@pytest.mark.parametrize("name", QUIET)
+def test_ordinary_labels_get_no_report(lab, name):
+    routers, sites = QUIET[name]
+    (lab.folder / "copy").write_text(OLD + "\n")
+    lab.serve('host = "c.example.test"; API VPN')
+    lab.start(*routers)
+    assert lab.reports() == []
+    lab.serve(*sites)
+    assert lab.reports() == []
+
+
+def test_site_in_place_of_a_redirect_gets_no_report(lab):
+    lab.serve('SITE path = "/api"; API')
+    lab.start(B)
+    lab.docker.come("old", 9, http__routers__old__rule=API, http__routers__old__service="noop@internal",
+                    http__routers__old__middlewares="move")
+    lab.settle()
+    assert lab.reports() == []
+
+
+def sites_in(page):
+    """Returns the page's sites that name a container's backend."""
+    blocks = "".join(BLOCK.findall((TOP / page).read_text()))
+    return re.findall(r'\{ (host = "[^"]*"; +backend = "docker:(?:[^{}]|\{[^{}]*\})*)\}', blocks)
+
+
+def test_labels_of_the_docker_chapter_get_no_report(lab):
+    site, = sites_in("doc/docker.md")
+    lab.serve(site.replace('store = "cluster";', ""))
+    parts = re.split(r"(?m)^  ([\w-]+):\n", (TOP / "doc/docker.md").read_text().replace("=websecure", "=https"))
+    for name, text in zip(parts[1::2], parts[2::2]):
+        lab.docker.come(name, 9, **dict(re.findall(r"(?m)^ +- traefik\.(.*?)=(.*)", text)))
+    lab.settle()
+    assert all(f"-> docker:{name}:" in lab.daemon.ask("show discovery") for name in ("api", "oauth", "app"))
+    assert lab.reports() == []
+    lab.serve('host = "app.example.org"; path = "/oauth2/"; backend = "docker:oauth";')
+    assert lab.reports() == []
+
+
+def test_sites_of_the_migration_chapter_get_no_report(lab):
+    sites = sites_in("doc/two-traefiks.md")
+    lab.serve(*sites)
+    for host, name in (re.match(r'host = "(.*?)".*docker:(.*?)"', site).groups() for site in sites):
+        labels = {f"http.routers.{name}.rule": f"Host(`{host}`)", f"http.routers.{name}.tls": "true"}
+        if name == "vnc":
+            labels |= {"http.routers.vnc.middlewares": "vpn",
+                       "http.middlewares.vpn.ipallowlist.sourcerange": "100.64.0.0/10"}
+        lab.docker.come(name, lab.app.port, **labels)
+    lab.settle()
+    assert lab.daemon.ask("show discovery").count("overridden") == 3 and lab.reports() == []
+
+
+def test_many_containers_stay_within_the_limit(lab):
+    lab.serve(*(f'host = "c{i}.example.test"; backend = "docker:c{i}";' + " VPN" * (i >= 20) for i in range(500)))
+    for i in range(500):
+        lab.docker.come(f"c{i}", 20000 + i, **{
+            f"http.routers.c{i}.rule": f"Host(`c{i}.example.test`) || Host(`d{i}.example.test`)",
+            f"http.routers.c{i}.tls": "true", f"http.routers.c{i}.middlewares": "vpn",
+            "http.middlewares.vpn.ipallowlist.sourcerange": "100.64.0.0/10"})
+    lab.settle()
+    log = lab.daemon.log.read_text()
+    assert len(set(re.findall(r"open door: .*container (\w+)", log))) == 20 and "reached its limit" not in log
+    assert [report["kind"] for report in lab.reports()] == ["guard_overridden"] * 20

@@ -324,11 +324,11 @@ static void explain_http(const struct config *c, const struct snapshot *v,
 			"  the host is in maintenance: the client gets 503 after the middleware\n");
 		if (route == ROUTE_NONE)
 			return;
+	} else if (explain_forwarding(v, l, route, &in, out).is_foreign) {
+		return;
 	} else if (in.closed_by) {
 		fprintf(out, "  the site and a container's router lack each other's guards: the "
 			     "client gets 503\n");
-		return;
-	} else if (explain_forwarding(v, l, route, &in, out).is_foreign) {
 		return;
 	}
 	if (route == ROUTE_NONE) {

@@ -30,7 +30,7 @@ struct match_input {
 	const struct config_route *chosen;
 	bool skips_away; /* route as if absent containers had no routes */
 	/* Set by route_find() to a container's route whose guard the resulting route would skip. The request
-	 * then gets 503. */
+	 * then gets 503, unless it is forwarded. */
 	const struct config_route *closed_by;
 };
 

@@ -411,8 +411,6 @@ static bool route_on_listener(struct http_exchange *x, struct span bytes)
 		return admit_offloaded(x, bytes);
 	if (in.snapshot->maintenance && http_is_in_maintenance(x, &in, found))
 		x->reason = END_MAINTENANCE; /* dispatch() responds after the middleware */
-	else if (in.closed_by)
-		x->is_unavailable = true;
 	else if (leaves_node(x, &in, &found))
 		return false;
 	else if (is_coalesced)
@@ -421,6 +419,7 @@ static bool route_on_listener(struct http_exchange *x, struct span bytes)
 		http_refuse_misdirected(x, bytes, misdirected);
 		return false;
 	}
+	x->is_unavailable |= in.closed_by != NULL;
 	x->route = (int16_t)found;
 	x->extra_slashes = (uint16_t)skip;
 	chain = http_chain_of(http_exchange_generation(x), x->listener, found);

@@ -131,7 +131,7 @@ struct http_exchange {
 	struct http_buffer *received; /* the request head, while another node may need it */
 	struct proxy_hop *hop;	      /* private to proxy/; NULL: no member has been tried */
 	uint64_t peer_node;	      /* the member that gets the request or has sent it; 0: none */
-	bool is_unavailable; /* only members that cannot serve the request have its route */
+	bool is_unavailable; /* its route is closed, or only on members that cannot serve it */
 	uint8_t deliveries;  /* how often a server of any node has got the request and failed */
 
 	/* Private to proxy/; see outcome.h. */

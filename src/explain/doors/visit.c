@@ -283,7 +283,7 @@ const struct config_route *visit_route(
 	struct match_input in = visit_input(v, l);
 	struct config_listener own = visit_listener(v, l);
 	int found = route_find(&own, &in, &(size_t){0});
-	const struct config_route *r = found >= 0 ? &l->routes[found] : NULL;
+	const struct config_route *r = found >= 0 && !in.closed_by ? &l->routes[found] : NULL;
 	bool is_new = r && r->match && r != plan->routes[0] && r != plan->routes[1];
 
 	for (size_t i = 0; is_new && i < plan->n_avoided; i++)

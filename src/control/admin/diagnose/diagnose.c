@@ -281,17 +281,17 @@ static bool diagnose_http(
 			finding(d), "%s rejects the path as ambiguous: clients get 400\n", l->name);
 		return true;
 	}
+	diagnose_cookies(cmd, d, l);
+	served = diagnose_conditional(cmd, d, l, skipped);
+	if (diagnose_forwarding(cmd, d, l, route, &in)) {
+		diagnose_certificates(cmd, d, l, index);
+		return true;
+	}
 	if (in.closed_by) {
 		textbuf_fmt(finding(d),
 			"the site and a container's router lack each other's guards: clients of %s "
 			"get 503\n",
 			l->name);
-		return true;
-	}
-	diagnose_cookies(cmd, d, l);
-	served = diagnose_conditional(cmd, d, l, skipped);
-	if (diagnose_forwarding(cmd, d, l, route, &in)) {
-		diagnose_certificates(cmd, d, l, index);
 		return true;
 	}
 	if (route == ROUTE_NONE && !served && certs &&

@@ -191,6 +191,17 @@ bool config_docker_lists(const char *names, const char *name)
 	return name && config_name(name) && strstr(names, wanted);
 }
 
+/* Labels that are left over from Traefik must not be published unless the file asks for its names. */
+static void share_aliases(struct config_entrypoint *list, size_t n)
+{
+	bool is_used = false;
+
+	for (size_t i = 0; i < n; i++)
+		is_used |= list[i].uses_alias;
+	for (size_t i = 0; i < n; i++)
+		list[i].uses_alias = is_used && list[i].alias[0];
+}
+
 /* A listener may be listed under both of its names. Returns the new length. */
 static size_t drop_repeated(struct config_entrypoint *list, size_t n)
 {
@@ -203,8 +214,6 @@ static size_t drop_repeated(struct config_entrypoint *list, size_t n)
 			k++;
 		if (k == kept)
 			list[kept++] = list[i];
-		else
-			list[k].uses_alias |= list[i].uses_alias;
 	}
 	return kept;
 }
@@ -275,6 +284,7 @@ static void read_docker(struct config_reader *r, const config_setting_t *s, void
 	in->socket = "/var/run/docker.sock";
 	config_read_group(r, s, docker_keys, in);
 	config_need(r->errors, NEED_DOCKER, in->socket);
+	share_aliases(in->entrypoints, docker->n_entrypoints);
 	docker->n_entrypoints = drop_repeated(in->entrypoints, docker->n_entrypoints);
 	docker->has_entrypoint_tls = config_setting_get_member(s, "entrypoint_tls") != NULL;
 	if (docker->exposed_by_default && !config_setting_get_member(s, "default_rule"))

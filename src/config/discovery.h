@@ -26,7 +26,7 @@ enum { CONFIG_DOCKER_MIDDLEWARE_SIZE = 4096 };
 struct config_entrypoint {
 	char name[CONFIG_NAME_MAX + 1];
 	char alias[sizeof("websecure")]; /* Traefik's usual name for a listener of `sites`, or "" */
-	bool uses_alias; /* the file lists it under that name, so labels may use it too */
+	bool uses_alias; /* the file uses Traefik's names, so labels may use them too */
 	enum config_mode mode;
 	bool tls, acme;
 	bool is_named_only; /* routers without entry points do not use it */

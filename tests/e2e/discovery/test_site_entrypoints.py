@@ -51,7 +51,7 @@ def plain_status(lab, name):
 
 
 @pytest.mark.parametrize("entrypoint", ['["web", "websecure"]; default_entrypoint = "https"',
-                                        '["http", "https", "web", "websecure"]'])
+                                        '["http", "https", "websecure"]'])
 def test_labels_reach_the_listeners_of_sites(lab, entrypoint):
     configure(lab, "sites = ();", entrypoint)
     await_hosts(lab, *ROUTERS.keys() - {"plain"})
@@ -61,7 +61,7 @@ def test_labels_reach_the_listeners_of_sites(lab, entrypoint):
 
 
 @pytest.mark.parametrize("entrypoint, advice", [('"https"', '["websecure"]'),
-                                                ('["http", "https"]', '["http", "websecure"]')])
+                                                ('["http", "https"]', '["web", "websecure"]')])
 def test_leftover_labels_are_published_only_if_the_file_has_their_name(lab, entrypoint, advice):
     configure(lab, "sites = ();", entrypoint)
     lab.balancer.conf.write_bytes(subprocess.check_output([AEGISLB, "--print-config", "-f", lab.balancer.conf]))
@@ -71,7 +71,7 @@ def test_leftover_labels_are_published_only_if_the_file_has_their_name(lab, entr
     assert f"write entrypoint = {advice};" in lab.ctl("diagnose", "tls.example.org").stdout
     configure(lab, "sites = ();", advice)
     await_hosts(lab, "own", "tls")
-    assert plain_status(lab, "plain") == 301
+    assert plain_status(lab, "plain") == (200 if '"web"' in advice else 301)
 
     configure(lab, "sites = ();", entrypoint)  # the saved routes end with the next list of containers
     wait_until(lambda: lab.visit("https://tls.example.org/", "-k") == 404, 20, "the route to go")

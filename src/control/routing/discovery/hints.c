@@ -104,12 +104,10 @@ static const char *with_aliases(struct scan *r, struct traefik_list names)
 
 	for (size_t i = 0; i < d->n_entrypoints; i++) {
 		const struct config_entrypoint *e = &d->entrypoints[i];
-		bool is_named = false;
 
 		for (size_t k = 0; e->alias[0] && k < names.n; k++)
-			is_named |= strcasecmp(names.items[k], e->alias) == 0;
-		traefik_append(r->arena, &all, is_named || e->uses_alias ? e->alias : e->name);
-		differs |= is_named;
+			differs |= strcasecmp(names.items[k], e->alias) == 0;
+		traefik_append(r->arena, &all, e->alias[0] ? e->alias : e->name);
 	}
 	return differs ? traefik_join(r->arena, all, "\", \"") : NULL;
 }

@@ -19,7 +19,8 @@ struct plan {
 	struct config_acme_request *requests;
 	size_t n;
 	bool is_full;
-	struct config_index names; /* every requested name, by listener */
+	struct config_index names;  /* every requested name, by listener */
+	struct config_index before; /* those of the running configuration */
 	/* The listener being planned. */
 	size_t index;
 	const struct config_listener *listener;
@@ -250,6 +251,34 @@ static void add_lists(struct plan *p, const config_setting_t *at, const struct c
 	}
 }
 
+/* An absent container keeps its certificates, or the hosts below its wildcard would order their own. It starts
+ * no order, because the names of a forgotten container may no longer lead here. */
+static bool is_dormant(const struct plan *p, const struct config_route *route, const char *name)
+{
+	return route->is_away &&
+	       config_index_find(&p->before, 0, span_str(name)) == CONFIG_INDEX_NONE;
+}
+
+static bool has_dormant_list(const struct plan *p, const struct config_route *route)
+{
+	for (size_t i = 0; i < route->acme.n_lists; i++)
+		for (size_t k = 0; k < route->acme.lists[i].n; k++)
+			if (is_dormant(p, route, route->acme.lists[i].names[k]))
+				return true;
+	return false;
+}
+
+static void index_running(struct plan *p, const struct config *running)
+{
+	p->before.arena = p->r->scratch;
+	for (size_t i = 0; running && i < running->acme.n_requests; i++) {
+		struct config_cert_names list = running->acme.requests[i].names;
+
+		for (size_t k = 0; k < list.n; k++)
+			config_index_add(&p->before, 0, span_str(list.names[k]), 0);
+	}
+}
+
 static void add_hosts(struct plan *p, size_t index, bool wildcards)
 {
 	const struct config_route *route = &p->listener->routes[index];
@@ -261,7 +290,7 @@ static void add_hosts(struct plan *p, size_t index, bool wildcards)
 		const char *name = route->names[i];
 
 		if ((name[0] == '*') != wildcards || config_acme_why_not(p->acme, name) ||
-			is_covered(p, name))
+			is_dormant(p, route, name) || is_covered(p, name))
 			continue;
 		if (is_address(name))
 			add_address(p, at, name);
@@ -278,7 +307,7 @@ static void warn_uncovered(struct plan *p, size_t index)
 	for (size_t i = 0; i < route->n_names && route->acme.mode != ACME_OFF; i++) {
 		const char *name = route->names[i], *why = config_acme_why_not(p->acme, name);
 
-		if (!is_address(name) && !is_covered(p, name))
+		if (!route->is_away && !is_address(name) && !is_covered(p, name))
 			config_warning(p->r, at ? at : listener_key(p),
 				"no certificate of this listener covers \"%s\", so clients will "
 				"see a name mismatch; %s",
@@ -294,7 +323,9 @@ static void plan_listener(struct plan *p)
 	p->addresses = (struct config_cert_names){0};
 	add_lists(p, listener_key(p), &l->tls->acme);
 	for (size_t i = 0; i < l->n_routes; i++)
-		add_lists(p, config_member(route_setting(p, i), "acme"), &l->routes[i].acme);
+		if (!has_dormant_list(p, &l->routes[i]))
+			add_lists(
+				p, config_member(route_setting(p, i), "acme"), &l->routes[i].acme);
 	for (size_t i = 0; i < l->n_routes; i++)
 		add_hosts(p, i, true);
 	for (size_t i = 0; i < l->n_routes; i++)
@@ -333,6 +364,7 @@ void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 	if (c->acme.directory)
 		p.requests =
 			arena_array(r->arena, CONFIG_ACME_CERTIFICATES_MAX, sizeof(*p.requests));
+	index_running(&p, r->running);
 	for (; p.index < c->n_listeners; p.index++) {
 		p.listener = &c->listeners[p.index];
 		p.setting = config_element(config_member(root, "listeners"), p.index);

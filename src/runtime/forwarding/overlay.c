@@ -73,7 +73,7 @@ static void add_foreign(struct comparison *c, const char *pattern, bool is_down)
 	o->foreign[o->n_foreign++] = pattern;
 }
 
-/* Marks the routes that would skip a guard of a member's absent containers, and keeps their hosts known. */
+/* Marks the routes that would skip a guard of a member's absent containers. */
 static void compare_away(struct comparison *c, const struct forwarding_listener *member)
 {
 	const struct config_listener *l = c->conf;
@@ -87,9 +87,6 @@ static void compare_away(struct comparison *c, const struct forwarding_listener 
 				c->result.is_contested[l->hosts[at].routes[i]] |=
 					forwarding_away_bars_own(r, l,
 						&l->routes[l->hosts[at].routes[i]], host, NULL);
-		if (member->has_tls && host.n > 0 &&
-			forwarding_may_reach(c->table, c->own, member, host))
-			add_foreign(c, r->pattern, !route_names_host(l, host));
 	}
 }
 

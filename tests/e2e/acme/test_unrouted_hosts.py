@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from harness.lab import SLOW, wait_until
 from harness.labs.acme_cluster import AcmeCluster
+from harness.labs.discovery_lab import router
 from harness.labs.endpoints import Testbed, loopback_namespace
 from harness.labs.h3_lab import Http3, compile_client
 from harness.peers.docker_mock import Docker
@@ -81,6 +82,28 @@ def test_a_removed_container_keeps_its_certificate_and_maintenance_page(lab, req
     check()
     assert node.served("unknown.example") == node.served()
     assert start_container() == issued and lab.ca.orders() == 2
+
+
+def test_absent_containers_cause_no_order(lab, request, tmp_path):
+    node, = lab.nodes
+    docker = Docker(tmp_path / "docker.sock")
+    request.addfinalizer(docker.end)
+
+    def start(name, host, **options):
+        docker.come(name, 8000, **router(name, f"Host(`{host}`)", tls__certresolver="le", **options))
+
+    wildcard = {"tls__domains[0]__main": "*.apps.aegisagent.ai"}
+    start("holder", "a.apps.aegisagent.ai", **wildcard)
+    start("user", "b.apps.aegisagent.ai")
+    start("forgotten", "old.aegisagent.ai")
+    docker.crash("forgotten")
+    node.start(top=f'discovery = {{ docker = {{ entrypoint = "websecure"; socket = "{docker.path}"; }}; }};')
+    wait_until(lambda: [order["state"] for order in node.orders()] == ["valid"] * 2, 60, "both certificates")
+    docker.go("holder")
+    wait_until(lambda: node.ask("show discovery").count("closed: no container") == 2, 30, "the next list")
+    start("holder", "a.apps.aegisagent.ai", **wildcard)
+    wait_until(lambda: node.ask("show discovery").count("closed: no container") == 1, 30, "the new container")
+    assert lab.ca.orders() == 2 and "old.aegisagent.ai" not in node.log()
 
 
 def test_imported_certificates_serve_only_the_names_that_have_no_other(lab, tmp_path):

@@ -143,7 +143,8 @@ static void select_spares(struct selection *s, const struct config_listener *l)
 	for (size_t i = 0; i < l->n_routes; i++)
 		for (size_t k = 0; l->routes[i].acme.mode != ACME_OFF && k < l->routes[i].n_names;
 			k++)
-			cover_meanwhile(s, l->routes[i].names[k]);
+			if (!l->routes[i].is_away) /* select_unused() covers it, without alarms */
+				cover_meanwhile(s, l->routes[i].names[k]);
 }
 
 static const struct forwarding_overlay *overlay_of(const struct acme *a, size_t listener)

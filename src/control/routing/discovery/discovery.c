@@ -8,14 +8,11 @@
 #include "control/core/thread.h"
 #include "control/core/timer.h"
 #include "control/routing/discovery/containers_text.h"
-#include "control/routing/discovery/docker.h"
-#include "control/routing/discovery/docker_events.h"
-#include "control/routing/discovery/hints.h"
 #include "control/routing/discovery/host_address.h"
 #include "control/routing/discovery/inspect.h"
+#include "control/routing/discovery/internal.h"
 #include "control/routing/discovery/outages.h"
 #include "control/routing/discovery/removed.h"
-#include "control/routing/discovery/show.h"
 #include "keeper/docker_json.h"
 #include "log/log.h"
 
@@ -35,59 +32,6 @@ enum {
 	HURRY_MS = 2,
 	HANDOVER_MS = 100, /* see on_released() */
 	RELIST_MS = 60000, /* between lists without an event */
-};
-
-/* The input and the result of parsing one container list. */
-struct listing {
-	struct textbuf text;
-	struct config_docker settings;
-	struct docker_engine engine;
-	atomic_bool cancel;
-	json_t *labelled;	   /* borrowed */
-	struct containers *result; /* NULL: see `why` */
-	const char *why;
-};
-
-struct discovery {
-	struct discovery_deps deps;
-	const struct config *config;
-	bool stopped;
-	struct containers *known; /* NULL before the first list */
-	json_t *labelled; /* the record of removed.h; replaced only by a list; may be NULL */
-
-	/* The connection to Docker. */
-	char *socket;	     /* NULL if discovery is not configured */
-	char why[160];	     /* the last error; "" while connected */
-	struct event *timer; /* for the next request */
-	struct event *relist_timer;
-	bool is_routine; /* no event has asked for the pending list */
-	struct docker_request *events, *list, *info;
-	struct docker_engine engine;
-	struct docker_events parser;
-	struct textbuf list_body, info_body;
-	struct thread_job reader;
-	struct listing listing; /* belongs to `reader` while it runs */
-	json_t *released;	/* [id, network] pairs that the pending list may predate */
-	json_t *ends;		/* see outages_record() */
-
-	/* Rolling updates. */
-	bool has_start;	     /* a container has started since the last list was requested */
-	bool is_hurried;     /* the next list is requested without a delay */
-	bool expects_server; /* the pending list may bring a server */
-
-	/* Docker restarts. */
-	bool stream_lost;  /* no list has arrived since the event stream ended */
-	bool live_restore; /* containers keep running when Docker restarts */
-	struct event *restart_timer;
-
-	/* Reloads. Only one is requested at a time. */
-	struct event *apply;
-	bool dirty;	   /* `known` changed after the last request */
-	bool has_disabled; /* servers were disabled after the last list */
-	bool reloading;
-	bool refused;
-	bool is_unapplied; /* like `refused`, but until a reload succeeds */
-	struct mono reloaded_at;
 };
 
 static unsigned calm_ms(const struct discovery *d)
@@ -127,7 +71,7 @@ void discovery_reload_done(struct discovery *d, bool ok)
 		timer_add_ms(d->timer, d->has_disabled ? PAUSE_MS : REFUSED_MS);
 }
 
-static bool needs_reload(const struct discovery *d)
+bool discovery_needs_reload(const struct discovery *d)
 {
 	const char *served = d->config->discovery.known;
 
@@ -157,7 +101,7 @@ static void on_apply(evutil_socket_t fd, short what, void *arg)
 		return;
 	if (d->has_disabled && !containers_write(d->known))
 		log_error("discovery", "out of memory while disabling stopped containers");
-	if (needs_reload(d)) {
+	if (discovery_needs_reload(d)) {
 		d->reloading = true;
 		save(d);
 		d->deps.request_reload(d->deps.arg);
@@ -533,140 +477,7 @@ bool discovery_is_settled(const struct discovery *d)
 {
 	if (!d || !d->socket || d->why[0] || d->refused)
 		return true;
-	return d->known && !has_new_settings(d) && !needs_reload(d);
-}
-
-bool discovery_is_down(const struct discovery *d, const char *container)
-{
-	const char *id;
-	json_t *member;
-
-	if (!d || !d->known)
-		return false;
-	for (size_t i = 0; i < d->known->n_servers; i++)
-		if (d->known->servers[i].disabled && text_eq(d->known->servers[i].name, container))
-			return true;
-	json_object_foreach(d->known->members, id, member)
-	{
-		if (text_eq(json_text_of(member, "name"), container) &&
-			!json_text_of(member, "why")[0])
-			return false;
-	}
-	return true;
-}
-
-struct failure_clue discovery_port_clue(
-	const struct discovery *d, const char *backend, const char *server)
-{
-	for (size_t i = 0; d && d->known && i < d->known->n_servers; i++) {
-		const struct containers_server *s = &d->known->servers[i];
-
-		if (text_eq(s->name, server) && text_eq(s->backend->name, backend))
-			return s->clue;
-	}
-	return (struct failure_clue){0};
-}
-
-/* --- status output --- */
-
-#define UNCONFIRMED "the containers' clients get 503 until it confirms their addresses"
-
-void discovery_each_note(const struct discovery *d,
-	void (*visit)(void *arg, const char *affects, const char *note), void *arg)
-{
-	const char *id;
-	json_t *member;
-
-	if (!d || !d->known)
-		return;
-	json_object_foreach(d->known->members, id, member)
-	{
-		const char *name = json_text_of(member, "name");
-
-		for (size_t i = 0; i < d->known->n_notes; i++)
-			if (text_starts(d->known->notes[i], name) &&
-				d->known->notes[i][strlen(name)] == ':')
-				visit(arg, json_text_of(member, "affects"), d->known->notes[i]);
-	}
-}
-
-void discovery_show(const struct discovery *d, struct textbuf *out)
-{
-	const struct config *c = d->config;
-
-	if (!c->discovery.socket) {
-		textbuf_str(out, "Discovery is not configured.\n");
-		return;
-	}
-	textbuf_fmt(out, "# Docker at %s: ", c->discovery.socket);
-	if (c->discovery.is_unconfirmed)
-		textbuf_fmt(out, "%s; " UNCONFIRMED "\n",
-			d->why[0] ? d->why : "waiting for the first response");
-	else if (d->why[0] && d->has_disabled)
-		textbuf_fmt(out, "%s; containers that may have stopped are disabled\n", d->why);
-	else if (d->why[0])
-		textbuf_fmt(out, "%s; serving the last known containers\n", d->why);
-	else
-		textbuf_fmt(out, "%s\n",
-			d->known ? "connected, watching for changes"
-				 : "waiting for the first response");
-	show_served(out, c);
-	textbuf_str(out, "# skipped\n");
-	if (d->known)
-		show_skipped(out, d->known, c, needs_reload(d));
-}
-
-json_t *discovery_json(const struct discovery *d)
-{
-	const char *state = d->why[0] ? "failed" : d->known ? "connected" : "waiting";
-
-	return json_pack("{s:s?,s:s,s:s?,s:b,s:o,s:o}", "socket", d->socket, "state",
-		d->socket ? state : "off", "error", d->why[0] ? d->why : NULL, "pending",
-		d->known && needs_reload(d), "routes", show_served_json(d->config), "skipped",
-		show_skipped_json(d->known));
-}
-
-PROBLEM_KIND(discovery_failed, PROBLEM_WARNING,
-	"The container engine is unreachable or refuses a request, or the reload for its changes "
-	"was refused. Critical before the first container list.",
-	"Check the engine, access to its socket, and the log.");
-
-void discovery_report_problems(
-	const struct discovery *d, const struct servers *servers, struct problems *list)
-{
-	struct problem p = problem_discovery_failed;
-
-	if (!d || !d->socket)
-		return;
-	if (!d->known)
-		p.severity = PROBLEM_CRITICAL;
-	if (d->why[0])
-		problems_add(list, &p, NULL, "Docker at %s: %s; %s; %s", d->socket, d->why,
-			d->config->discovery.is_unconfirmed ? UNCONFIRMED
-							    : "container changes are not applied",
-			text_eq(d->why, strerror(EACCES))
-				? "use a filtering socket proxy, or add the daemon's user to the "
-				  "socket's group and restart, which gives that user root access "
-				  "unless the engine is rootless"
-				: "check the engine, any socket proxy, and "
-				  "discovery.docker.socket");
-	else if (!d->known && d->config->discovery.is_unconfirmed)
-		problems_add(list, &p, NULL, "Docker at %s has not responded yet; " UNCONFIRMED,
-			d->socket);
-	else if (d->known && d->is_unapplied && needs_reload(d))
-		problems_add(list, &problem_discovery_failed, NULL,
-			"container changes are not applied, because their reload was refused; "
-			"\"aegisctl show events\" has the cause");
-	else if (d->known && d->known->is_uninspected)
-		problems_add(list, &problem_discovery_failed, NULL,
-			"the health and network mode of Podman's containers are unknown; allow GET "
-			"/containers/ID/json in the socket proxy, which shows the containers' "
-			"environment to all clients of that proxy");
-	if (d->known) {
-		outages_report(d->known, servers, list);
-		hints_report(d->known, d->config, servers, list);
-	}
-	show_closed(d->config, list);
+	return d->known && !has_new_settings(d) && !discovery_needs_reload(d);
 }
 
 /* --- lifecycle --- */

@@ -68,6 +68,7 @@ def test_diagnose_explains_a_failed_order(site):
         acme = {{ agree_tos = true; directory = "{ca.directory}"; ca = "{ca.ca_file}"; }};""")
     await_diagnosis(node, "moved.example.org", "org points to 10.10.10.103, which is not an address of this node")
     await_diagnosis(node, "nas.local", "a public CA issues no certificate for a private name; use a name in a domain")
+    wait_until(lambda: "moved.example.org: the order failed" in node.log(), 60, "the end of the first order")
     ca.dns.set_address("moved.example.org", BALANCER)
     node.ask("renew moved.example.org")
     wait_until(lambda: "moved.example.org" not in node.ask("show problems"), 60, "the certificate")

@@ -25,11 +25,6 @@ def lb(node, engine):  # noqa: F811
     return node
 
 
-def stop(lb):
-    lb.process.terminate()
-    lb.process.wait()
-
-
 def swap_addresses(lb, engine):
     a, b = engine.containers["a"], engine.containers["b"]
     a["Ports"], b["Ports"] = b["Ports"], a["Ports"]
@@ -38,7 +33,7 @@ def swap_addresses(lb, engine):
 
 @pytest.mark.parametrize("fault", ["absent", "late"])
 def test_saved_address_waits_for_the_engine(lb, engine, fault):
-    stop(lb)
+    lb.stop()
     swap_addresses(lb, engine)
     engine.end() if fault == "absent" else engine.hold_lists()
     lb.begin()
@@ -74,7 +69,7 @@ def test_running_node_keeps_serving_without_the_engine(lb, engine):
 
 
 def test_restart_beside_a_working_engine_fails_no_request(lb):
-    stop(lb)
+    lb.stop()
     began = time.monotonic()
     lb.begin()
     if lb.get("a.test") != "a":
@@ -85,7 +80,7 @@ def test_restart_beside_a_working_engine_fails_no_request(lb):
 
 def test_override_and_health_check_outlast_the_wait(lb, engine):
     assert lb.ctl("set", "server", "docker:a/a", "state", "maint").returncode == 0
-    stop(lb)
+    lb.stop()
     engine.end()
     lb.begin()
     engine.begin()

@@ -118,7 +118,7 @@ class FullNode(Node):
         with opener.open(f"http://{self.address}:8081{path}", timeout=10 * SLOW) as response:
             return response.read().decode()
 
-    def request(self, session=None, cookie="a=b", host="aegisagent.ai"):
+    def request(self, session=None, cookie="a=b", host="aegisagent.ai", status=200):
         """Send one HTTPS request. The response gets the attributes `body`, `session` and `resumed`."""
         plain = socket.create_connection((self.address, 8443), 10 * SLOW)
         with self.trust.wrap_socket(plain, server_hostname=host, session=session) as tls:
@@ -126,7 +126,7 @@ class FullNode(Node):
             response = http.client.HTTPResponse(tls)
             response.begin()
             response.body, response.session, response.resumed = response.read(), tls.session, tls.session_reused
-        assert response.status == 200
+        assert response.status == status
         return response
 
 
@@ -228,8 +228,10 @@ def test_state_directory_opens_whole(node, released):
     assert files >= {"state.json", "epoch", "peers", "discovered.conf"} and epoch > 2 ** 44
 
     start(node, AEGISLB)
-    assert (servers(node), bans(node)) == expected
     assert "app.aegisagent.ai" in node.ask("show routes")
+    docker.begin()
+    wait_until(lambda: "app" in servers(node), what="the container's address")
+    assert (servers(node), bans(node)) == expected
     assert 6900 < json.loads(node.ask("show bans json"))[0]["left_s"] <= 7200
     assert node.cluster()["quorum"]["voters"] == 2 and "lb-02" in node.ask("show cluster")
     assert int((state / "epoch").read_text()) > epoch
@@ -250,9 +252,9 @@ def test_discovered_routes_are_kept_while_docker_is_down(node, released, how):
         with replaced(node, how):
             if how == "restart":
                 assert "code.aegisagent.ai" in node.ask("show routes")
-                assert node.request(host="code.aegisagent.ai").status == 503
+                node.request(host="code.aegisagent.ai", status=503)
                 docker.begin()
-                wait_until(lambda: node.request(host="code.aegisagent.ai").status != 503, what="the address")
+                wait_until(lambda: "app" in servers(node), what="the address")
             assert node.request(host="code.aegisagent.ai").body == b"83"
     finally:
         server.end()

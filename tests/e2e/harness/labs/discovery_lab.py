@@ -1,15 +1,20 @@
 """A node on loopback that discovers containers through the socket docker.sock in its folder."""
 
+import collections
 import contextlib
 import http.client
 import http.server
 import json
 import os
 import re
+import select
 import signal
+import socket
+import ssl
 import subprocess
 
 import pytest
+from cryptography import x509
 
 from harness.actors import AEGISLB
 from harness.lab import SLOW, free_port, wait_until
@@ -94,6 +99,14 @@ class Discovering(Node):
     def reloads(self):
         return self.said().count("reloaded, requested")
 
+    def stop(self):
+        """Stops the daemon, which after a hot upgrade is no child of this process."""
+        pid = int(re.search(r"^Pid: (\d+)", self.ctl("show", "info").stdout, re.M)[1])
+        with open(os.pidfd_open(pid)) as process:
+            os.kill(pid, signal.SIGTERM)
+            assert select.select([process], [], [], 60 * SLOW)[0]
+        self.process.wait()
+
     def end(self):
         for pid in {self.process.pid, *map(int, re.findall(r"^Pid: (\d+)", self.ctl("show", "info").stdout, re.M))}:
             with contextlib.suppress(ProcessLookupError):
@@ -102,6 +115,39 @@ class Discovering(Node):
         for page in self.pages:
             page.end()
         assert "Sanitizer" not in self.said(), self.said()
+
+
+class DiscoveringTls(Discovering):
+    """Has an internal CA. `certificates` lists, by host, the certificate that each request got."""
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.certificates = collections.defaultdict(list)
+
+    def write(self, body="file"):
+        super().write(body)
+        self.conf.write_text(self.conf.read_text().replace("routes = (", "tls = { acme = true; }; routes = (")
+                             + 'acme = { directory = "internal"; };' + NO_DNS)
+
+    def request(self, host, path="/", headers=()):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        with contextlib.closing(http.client.HTTPConnection(host)) as client:
+            client.sock = context.wrap_socket(socket.create_connection(("127.0.0.1", self.port), 30 * SLOW),
+                                              server_hostname=host)
+            self.certificates[host].append(client.sock.getpeercert(True))
+            client.request("GET", path, headers=dict(headers))
+            response = client.getresponse()
+            return response.status, response.read().decode()
+
+    def await_certificate(self, host):
+        """Waits for the first order, and starts the host's record with its certificate."""
+        def is_issued():
+            self.request(host)
+            del self.certificates[host][:-1]
+            certificate = x509.load_der_x509_certificate(self.certificates[host][0])
+            return host.encode() in certificate.tbs_certificate_bytes and certificate.issuer != certificate.subject
+        wait_until(is_issued, 60, f"the certificate of {host}")
 
 
 @pytest.fixture

@@ -119,3 +119,16 @@ def test_new_replica_is_added_before_the_old_one_is_removed(lb, engine, has_chec
         if 503 in seen:  # the removal waits only this long for the list
             assert time.monotonic() - began > 0.1
             assert_within(time.monotonic() - began, 0.1, "the new replica")
+
+
+def test_many_containers_that_become_healthy_share_reloads(lb, engine):
+    names, port = [f"c{i}" for i in range(20)], lb.page("up")
+    for name in names:
+        engine.come(name, port, **router(name, f"Host(`{name}.test`)"), is_starting=True)
+    lb.wait("c19.test", 503)
+    before, began = lb.reloads(), time.monotonic()
+    for name in names:
+        engine.heal(name)
+        time.sleep(0.1)
+    lb.wait("c19.test", "up")
+    assert lb.reloads() - before <= (time.monotonic() - began) / 2 + 2

@@ -8,10 +8,7 @@
 #include "control/core/timer.h"
 #include "control/routing/announcements/internal.h"
 #include "control/routing/announcements/protected_file.h"
-#include "runtime/forwarding/away.h"
-#include "runtime/forwarding/rank.h"
 #include "runtime/guards/claimed.h"
-#include "runtime/guards/stand_in.h"
 #include "runtime/snapshot.h"
 
 #include <stdlib.h>
@@ -327,8 +324,7 @@ static bool is_intended(const struct claim *claim, const struct config_route *r)
 }
 
 PROBLEM_KIND(route_protected, PROBLEM_WARNING,
-	"A container's route is not served, because the file, another node or a stopped container "
-	"[protects its "
+	"A container's route is not served, because the file or another node [protects its "
 	"host](docker.md#protected-hosts).",
 	"Give it the same protection, or another host.", .alert_after_s = 120);
 
@@ -343,60 +339,6 @@ static void report(struct problems *list, const char *host, const struct claim *
 		claim->source->node ? claim->source->node : "the configuration file",
 		e->pattern[0] ? e->pattern : "*", e->path, guard_name(claim->kind),
 		claim->source->listener);
-}
-
-/* Returns the absent container of this node whose guard bars the same route of a running one, or NULL. */
-static const char *barring_container(
-	const struct snapshot *v, const struct config_listener *l, const struct config_route *r)
-{
-	const struct config_host *h = &l->hosts[hostmatch_find(l->match, span_str(r->names[0]))];
-
-	for (size_t i = 0; h->has_away && i < h->n_routes; i++) {
-		const struct config_route *away = &l->routes[h->routes[i]];
-
-		if (away->is_away && away->priority > r->priority &&
-			stand_in_is_successor(r, away) && stand_in_is_barred(l, r, away, v))
-			return away->container;
-	}
-	return NULL;
-}
-
-/* Returns the member that has such a container, or NULL. */
-static const char *barring_member(
-	const struct snapshot *v, const struct config_listener *l, const struct config_route *r)
-{
-	const struct forwarding *f = forwarding_of(v);
-	const struct forwarding_listener *own = f ? forwarding_own_listener(f, l->name) : NULL;
-	struct span host = span_str(r->names[0]);
-	struct announced_route entry = forwarding_own_entry(l, r, host);
-
-	for (size_t i = 0; own && i < f->n_listeners; i++) {
-		const struct forwarding_listener *member = &f->listeners[i];
-		const struct announced_route *away = route_table_same(member->away, &entry);
-
-		if (away && !member->node->is_self && member->has_tls == own->has_tls &&
-			forwarding_are_siblings(f, own, member) &&
-			forwarding_away_bars_own(away, l, r, host, v))
-			return member->node->name;
-	}
-	return NULL;
-}
-
-/* Returns whether it has reported the route. */
-static bool report_barred(struct problems *list, const struct snapshot *v,
-	const struct config_listener *l, const struct config_route *r)
-{
-	const char *container = barring_container(v, l, r), *member = barring_member(v, l, r);
-
-	if (!container && !member)
-		return false;
-	problems_add(list, &problem_route_protected, r->names[0],
-		"a container's route is not served, because %s %s has a login or an allow list for "
-		"the same requests: "
-		"remove that container, or give the running one a guard too",
-		container ? "the stopped container" : "a stopped container on",
-		container ? container : member);
-	return true;
 }
 
 static bool is_among(const char *host, const char *const *all, size_t n)
@@ -420,12 +362,10 @@ void protected_report(
 			l->mode == MODE_HTTP && i < l->n_routes && n < PROBLEMS_MAX; i++) {
 			const struct config_route *r = &l->routes[i];
 
-			if (r->n_names == 0 || r->is_away || is_among(r->names[0], reported, n))
-				continue;
-			if (claimed_route(l, r, v, p->claims, &claim) && !is_intended(&claim, r))
-				report(list, r->names[0], &claim);
-			else if (!report_barred(list, v, l, r))
+			if (r->n_names == 0 || !claimed_route(l, r, v, p->claims, &claim) ||
+				is_intended(&claim, r) || is_among(r->names[0], reported, n))
 				continue;
 			reported[n++] = r->names[0];
+			report(list, r->names[0], &claim);
 		}
 }

@@ -43,7 +43,7 @@ static unsigned calm_ms(const struct discovery *d)
 
 static void poll_soon(struct discovery *d)
 {
-	if (d->is_hurried)
+	if (d->is_hurried && !d->list && !d->reader.is_running)
 		timer_add_ms(d->timer, HURRY_MS);
 	else if (d->refused || !evtimer_pending(d->timer, NULL))
 		timer_add_ms(d->timer, calm_ms(d));
@@ -161,8 +161,11 @@ static void on_changed(void *arg, const char *id, enum docker_change change)
 	if (change == DOCKER_STARTED) {
 		d->has_start = true;
 		forget_released(d, id);
-	} else if (change == DOCKER_HEALTHY) {
-		d->is_hurried |= (member && !is_ready) || d->has_start || d->expects_server;
+	} else if (change == DOCKER_HEALTHY && member && !is_ready) {
+		d->has_start = true;
+		d->is_hurried |= outages_has_sibling(d->known, member);
+	} else if (change == DOCKER_HEALTHY) { /* the last list may predate its start */
+		d->is_hurried |= d->has_start || d->expects_server;
 	} else {
 		d->is_hurried |= is_ready && d->has_start;
 	}
@@ -253,6 +256,8 @@ static void accept_list(struct discovery *d, struct containers *now)
 	d->has_disabled = false;
 	replay_released(d);
 	apply_soon(d);
+	if (d->is_hurried)
+		timer_add_ms(d->timer, HURRY_MS);
 }
 
 static void on_list_data(void *arg, struct span run)
@@ -444,9 +449,10 @@ static void on_relist(evutil_socket_t fd, short what, void *arg)
 {
 	struct discovery *d = arg;
 
-	d->is_routine = !evtimer_pending(d->timer, NULL);
-	if (d->is_routine)
-		on_poll(fd, what, d);
+	if (evtimer_pending(d->timer, NULL))
+		return;
+	d->is_routine = removed_next_ms(d->labelled, mono_now(), RELIST_MS) > 0;
+	on_poll(fd, what, d);
 }
 
 void discovery_save(const struct discovery *d, json_t *state)

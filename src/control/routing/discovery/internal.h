@@ -45,7 +45,7 @@ struct discovery {
 	json_t *ends;		/* see outages_record() */
 
 	/* Rolling updates. */
-	bool has_start;	     /* a container has started since the last list was requested */
+	bool has_start; /* a container has started or recovered since the last list was requested */
 	bool is_hurried;     /* the next list is requested without a delay */
 	bool expects_server; /* the pending list may bring a server */
 

@@ -71,6 +71,16 @@ static bool has_server(const struct containers *c, const char *backend)
 	return false;
 }
 
+bool outages_has_sibling(const struct containers *known, const json_t *member)
+{
+	const json_t *backends = json_object_get(member, "backends");
+
+	for (size_t i = 0; i < json_array_size(backends); i++)
+		if (has_server(known, json_string_value(json_array_get(backends, i))))
+			return true;
+	return false;
+}
+
 /* Returns whether one of the member's services has lost its last server. */
 static bool keep_backends(
 	struct containers *now, const json_t *member, const json_t *configured, bool has_crashed)

@@ -21,6 +21,9 @@ void outages_record(
 void outages_update(json_t *ends, const struct containers *before, struct containers *now,
 	const struct config *config);
 
+/* Tests whether one of the member's services has a server. */
+bool outages_has_sibling(const struct containers *known, const json_t *member);
+
 void outages_report(
 	const struct containers *known, const struct servers *servers, struct problems *list);
 

@@ -192,10 +192,14 @@ bool config_docker_lists(const char *names, const char *name)
 }
 
 /* Labels that are left over from Traefik must not be published unless the file asks for its names. */
-static void share_aliases(struct config_entrypoint *list, size_t n)
+static void share_aliases(struct reading *in)
 {
+	struct config_entrypoint *list = in->entrypoints;
+	size_t n = in->docker.n_entrypoints;
 	bool is_used = false;
 
+	for (size_t i = 0; i < in->n_defaults; i++)
+		is_used |= in->defaults[i].uses_alias;
 	for (size_t i = 0; i < n; i++)
 		is_used |= list[i].uses_alias;
 	for (size_t i = 0; i < n; i++)
@@ -284,7 +288,7 @@ static void read_docker(struct config_reader *r, const config_setting_t *s, void
 	in->socket = "/var/run/docker.sock";
 	config_read_group(r, s, docker_keys, in);
 	config_need(r->errors, NEED_DOCKER, in->socket);
-	share_aliases(in->entrypoints, docker->n_entrypoints);
+	share_aliases(in);
 	docker->n_entrypoints = drop_repeated(in->entrypoints, docker->n_entrypoints);
 	docker->has_entrypoint_tls = config_setting_get_member(s, "entrypoint_tls") != NULL;
 	if (docker->exposed_by_default && !config_setting_get_member(s, "default_rule"))

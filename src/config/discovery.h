@@ -19,6 +19,11 @@
 /* Why a route is closed until the next list of containers, and after that list. */
 #define CONFIG_CONTAINER_STOPPED "the container has stopped"
 #define CONFIG_CONTAINERS_AWAY "no container of the service is running and healthy"
+/* Why a route with middleware is closed if its label uses an alias that the file does not. */
+#define CONFIG_ROUTER_UNPUBLISHED "its entry point is not in discovery.docker.entrypoint"
+
+/* The `mode` of an HTTP router with one of the last two reasons. Earlier releases skip it. */
+#define CONFIG_MODE_AWAY "away"
 
 enum { CONFIG_ENTRYPOINTS_MAX = 32, CONFIG_DOCKER_TEXT_SIZE = 512 };
 enum { CONFIG_DOCKER_MIDDLEWARE_SIZE = 4096 };

@@ -110,6 +110,7 @@ struct config_route {
 	/* A closed HTTP route whose containers are away. It keeps its middleware. With `gives_way`, another
 	 * route with the same guards takes its requests (runtime/guards/stand_in.h). */
 	bool is_away, gives_way;
+	bool is_unpublished; /* with `is_away`: it only keeps other routes from skipping its guards */
 	struct config_acme_use acme;
 	const char *container; /* whose labels define a discovered route; NULL if unknown */
 };

@@ -276,10 +276,8 @@ static void explain_action(const struct config *c, const struct config_route *r,
 		break;
 	case ACTION_RESPOND:
 		if (r->is_away && r->container)
-			fprintf(out,
-				"  respond  503, because container %s is not running or not "
-				"healthy\n",
-				r->container);
+			fprintf(out, "  respond  503 for container %s: %s\n", r->container,
+				r->closed);
 		else
 			fprintf(out, "  respond  %u, %s, %zu bytes\n", r->respond.status,
 				r->respond.type, r->respond.body_len);

@@ -204,6 +204,21 @@ static bool has_away(const struct config_listener *listener, int at)
 	return at != HOSTMATCH_NONE;
 }
 
+/* A more specific route is another application's. A forgotten rule for all hosts must not close it. */
+static bool keeps_from(const struct config_listener *listener, struct candidate away,
+	struct candidate stand_in, const struct match_input *in)
+{
+	const struct config_route *r = &listener->routes[away.route];
+
+	if (stand_in.route == ROUTE_NONE)
+		return !r->is_unpublished;
+	if (stand_in.depth != away.depth
+			? stand_in.depth < away.depth
+			: strlen(listener->routes[stand_in.route].path) > strlen(r->path))
+		return false;
+	return stand_in_is_barred(listener, &listener->routes[stand_in.route], r, in->snapshot);
+}
+
 /* Returns the route of an absent container that keeps the request from `stand_in`, or else stand_in.route.
  * Only routes above stand_in.priority count. */
 static __attribute__((noinline)) int route_away(const struct config_listener *listener,
@@ -221,10 +236,7 @@ static __attribute__((noinline)) int route_away(const struct config_listener *li
 			struct candidate away = {h->routes[i], depth, r->priority};
 
 			if (r->is_away && r->priority > best.priority && has_path(r, path) &&
-				(stand_in.route == ROUTE_NONE ||
-					stand_in_is_barred(listener,
-						&listener->routes[stand_in.route], r,
-						in->snapshot)) &&
+				keeps_from(listener, away, stand_in, in) &&
 				(!r->match || match_condition(r->match, in, path) != MATCH_NO) &&
 				takes_request(listener, own, away, in, path))
 				best = away;
@@ -246,7 +258,7 @@ static int route_once(
 	if (found.route == ROUTE_MATCH_LIMIT)
 		return found.route;
 	if (found.route == ROUTE_NONE || !takes_request(listener, own, found, in, path))
-		found.route = own.route;
+		found = (struct candidate){own.route, own.depth, found.priority};
 	if (has_away(listener, at) && !in->skips_away)
 		return route_away(listener, own, found, in, path);
 	return found.route;

@@ -6,6 +6,7 @@
  *    serves them or the reason why it is `closed`. If `then` is invalid, the router stays closed.
  *    Its optional `container` tells which routers have the same author.
  *    If its containers are away, it is closed, and may have a route `away` with its middleware, and `gives_way`.
+ *    Once a list has confirmed that, its `mode` is CONFIG_MODE_AWAY.
  *    The optional `empty_backends` names the backends of services whose containers are down. */
 #ifndef CONFIG_DISCOVERED_INTERNAL_H
 #define CONFIG_DISCOVERED_INTERNAL_H

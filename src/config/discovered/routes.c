@@ -111,11 +111,22 @@ static void open_route(struct adding *a, const config_setting_t *s, struct confi
 	route->n_nodes = then.n_nodes;
 }
 
+static bool has_text(const config_setting_t *router, const char *key, const char *text)
+{
+	return text_eq(string_of(config_member(router, key)), text);
+}
+
 static bool is_away(const config_setting_t *router)
 {
-	const char *why = string_of(config_member(router, "closed"));
+	return has_text(router, "mode", CONFIG_MODE_AWAY) ||
+	       has_text(router, "closed", CONFIG_CONTAINER_STOPPED);
+}
 
-	return text_eq(why, CONFIG_CONTAINER_STOPPED) || text_eq(why, CONFIG_CONTAINERS_AWAY);
+static bool is_for(const config_setting_t *router, const struct config_listener *l)
+{
+	return has_text(router, "listener", l->name) &&
+	       (has_text(router, "mode", config_modes[l->mode].name) ||
+		       (l->mode == MODE_HTTP && has_text(router, "mode", CONFIG_MODE_AWAY)));
 }
 
 /* Middleware that does not load may be a guard, so the route then gives way to no other. */
@@ -134,13 +145,12 @@ static bool read_format_2(struct adding *a, const config_setting_t *s, struct co
 {
 	const char *why;
 
-	if (strcmp(string_of(config_member(s, "listener")), a->listener->name) != 0 ||
-		strcmp(string_of(config_member(s, "mode")), config_modes[a->listener->mode].name) !=
-			0)
+	if (!is_for(s, a->listener))
 		return false;
 	a->is_quiet = is_away(s);
 	why = read_route(a, config_member(s, "when"), ret);
 	ret->is_away = is_away(s) && a->listener->mode == MODE_HTTP;
+	ret->is_unpublished = has_text(s, "closed", CONFIG_ROUTER_UNPUBLISHED);
 	if (ret->action != ACTION_RESPOND || ret->n_names > 1 || ret->middleware)
 		return false;
 	if (ret->n_names > 0 ? !ret->names[0] || !claim(a, s, ret) : why != NULL)

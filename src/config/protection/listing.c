@@ -79,6 +79,7 @@ void route_listing_run(const struct route_listing *listing)
 void route_listing_run_away(const struct route_listing *listing)
 {
 	for (size_t i = 0; i < listing->listener->n_routes; i++)
-		if (listing->listener->routes[i].is_away)
+		if (listing->listener->routes[i].is_away &&
+			!listing->listener->routes[i].is_unpublished)
 			list_route(listing, i);
 }

@@ -1,13 +1,22 @@
 #include "runtime/forwarding/away.h"
 
+#include "http/path.h"
+#include "http/readings.h"
 #include "runtime/forwarding/rank.h"
 #include "runtime/guards/stand_in.h"
+#include "runtime/route.h"
 
-/* As on one node, the file wins a tie, and with a positive priority. */
-static bool bars(const struct announced_route *away, const struct announced_route *stand_in)
+/* As on one node, the file wins a tie, and with a positive priority. `routes` are those beside the stand-in.
+ * If they include a successor, that node has the current labels, and its choice counts. */
+static bool bars(const struct announced_route *away, const struct announced_route *stand_in,
+	const struct route_table *routes)
 {
+	const struct announced_route *successor = route_table_same(routes, away);
 	int32_t rank = forwarding_rank(stand_in);
 
+	if (successor && !(successor->flags & ANNOUNCED_YIELDS) &&
+		!stand_in_lacks_guard(successor->guards, away->guards, true))
+		return false;
 	if (!(stand_in->flags & ANNOUNCED_DISCOVERED) &&
 		(stand_in->priority > 0 ||
 			forwarding_rank(away) <= (rank | RANK_EXACT | RANK_MATCH)))
@@ -32,12 +41,15 @@ bool forwarding_away_bars_own(const struct announced_route *away, const struct c
 {
 	uint8_t buf[GUARDS_BYTES_MAX];
 	struct announced_route entry = with_guards(l, own, host, v, buf);
+	const struct forwarding *f = v ? forwarding_of(v) : NULL;
+	const struct forwarding_listener *announced =
+		f ? forwarding_own_listener(f, l->name) : NULL;
 
-	return bars(away, &entry);
+	return bars(away, &entry, announced ? announced->routes : NULL);
 }
 
 static bool member_bars(const struct forwarding_search *s, const struct forwarding_listener *l,
-	const struct announced_route *route)
+	const struct announced_route *route, const struct route_table *routes)
 {
 	const struct forwarding_request *r = s->request;
 	const struct announced_route *away;
@@ -47,7 +59,7 @@ static bool member_bars(const struct forwarding_search *s, const struct forwardi
 		return false;
 	forwarding_look_up(s, l->away, &found);
 	away = found.is_routed ? found.all[0] : NULL;
-	if (!away || (route ? !bars(away, route) : !away->pattern[0]))
+	if (!away || (route ? !bars(away, route, routes) : !away->pattern[0]))
 		return false;
 	if (forwarding_reach(s->table, &r->arrival, l, r->own.in->host, false) !=
 		FORWARDING_UNREACHABLE)
@@ -58,7 +70,45 @@ static bool member_bars(const struct forwarding_search *s, const struct forwardi
 	       stand_in_lacks_guard(route->guards, away->guards, true);
 }
 
-bool forwarding_away_bars(const struct forwarding_search *s, const struct announced_route *route)
+/* Tests whether a server could read the path as one of the route's. */
+static __attribute__((noinline)) bool may_have_path(const struct config_route *r, struct span path)
+{
+	struct http_readings readings;
+
+	if (!http_readings_list(path, &readings))
+		return true;
+	for (size_t i = 0; i < readings.n; i++)
+		if (route_has_path(r, readings.paths[i]))
+			return true;
+	return false;
+}
+
+static bool self_bars(const struct forwarding_search *s, const struct announced_route *route,
+	const struct route_table *routes)
+{
+	const struct own_request *own = &s->request->own;
+	const struct config_listener *l = own->listener;
+	struct span path = own->in->request->path;
+	bool is_irregular = path.n > 0 && path.p[0] == '/' && !http_path_is_plain(path);
+	uint8_t buf[GUARDS_BYTES_MAX];
+
+	for (int at = hostmatch_find(l->match, own->in->host); at != HOSTMATCH_NONE;
+		at = l->hosts[at].next)
+		for (size_t i = 0; l->hosts[at].has_away && i < l->hosts[at].n_routes; i++) {
+			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
+			struct announced_route entry;
+
+			if (r != s->away && !(r->is_away && is_irregular && may_have_path(r, path)))
+				continue;
+			entry = with_guards(l, r, own->in->host, own->snapshot, buf);
+			if (bars(&entry, route, routes))
+				return true;
+		}
+	return false;
+}
+
+bool forwarding_away_bars(const struct forwarding_search *s, const struct forwarding_listener *of,
+	const struct announced_route *route)
 {
 	const struct own_request *own = &s->request->own;
 	uint8_t buf[GUARDS_BYTES_MAX];
@@ -67,13 +117,11 @@ bool forwarding_away_bars(const struct forwarding_search *s, const struct announ
 	if (route == &s->own) {
 		entry = with_guards(own->listener, own->route, own->in->host, own->snapshot, buf);
 		route = &entry;
-	} else if (route && s->away) {
-		entry = with_guards(own->listener, s->away, own->in->host, own->snapshot, buf);
-		if (bars(&entry, route))
-			return true;
+	} else if (route && self_bars(s, route, of->routes)) {
+		return true;
 	}
 	for (size_t i = 0; i < s->table->n_listeners; i++)
-		if (member_bars(s, &s->table->listeners[i], route))
+		if (member_bars(s, &s->table->listeners[i], route, of->routes))
 			return true;
 	return false;
 }

@@ -10,8 +10,9 @@
 bool forwarding_away_bars_own(const struct announced_route *away, const struct config_listener *l,
 	const struct config_route *own, struct span host, const struct snapshot *v);
 
-/* Tests whether an absent route of any node keeps the request from `route`, which is &s->own or a member's.
- * With NULL, it tests whether a member has an absent route that names the host. */
-bool forwarding_away_bars(const struct forwarding_search *s, const struct announced_route *route);
+/* Tests whether an absent route of any node keeps the request from a route of the listener `of`: &s->own, or
+ * a member's. With NULL, it tests whether a member has an absent route that names the host. */
+bool forwarding_away_bars(const struct forwarding_search *s, const struct forwarding_listener *of,
+	const struct announced_route *route);
 
 #endif

@@ -32,9 +32,8 @@ static bool may_evade_route(const struct own_request *own)
 		for (size_t i = 0; i < l->hosts[at].n_routes; i++) {
 			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
 
-			if (r->gives_way && !r->middleware)
-				continue;
-			if (r != own->route && (r->match || config_route_is_protected(r)))
+			if (r != own->route && !r->is_away &&
+				(r->match || config_route_is_protected(r)))
 				return has_several_readings(path);
 		}
 	return false;
@@ -76,7 +75,7 @@ static const char *why_forbidden(const struct forwarding_search *s,
 	if (protection_rewrite_may_evade(
 		    s->request->arrival.listener->routes, l->routes, &offer->found, &own))
 		return "it rewrites the path, and lacks a guard that this node has on the host";
-	if (forwarding_away_bars(s, offer->route))
+	if (forwarding_away_bars(s, l, offer->route))
 		return "it lacks a guard that a stopped container has for the request";
 	return NULL;
 }
@@ -203,7 +202,8 @@ static struct forwarding_choice choose(struct forwarding_search *s)
 		else if (r->on_refusal)
 			r->on_refusal(r->arg, l, why);
 	}
-	if ((!s->owner || s->owner == &s->own) && forwarding_away_bars(s, s->owner)) {
+	if ((!s->owner || s->owner == &s->own) &&
+		forwarding_away_bars(s, r->arrival.listener, s->owner)) {
 		best.is_foreign = true;
 		return best;
 	}

@@ -26,7 +26,7 @@ bool stand_in_lacks_guard(struct span have, struct span want, bool is_successor)
 		       (struct protection){.of_route = want}, GUARDS_ACCESS) != GUARDS_NONE;
 }
 
-bool stand_in_is_successor(const struct config_route *a, const struct config_route *b)
+static bool select_alike(const struct config_route *a, const struct config_route *b)
 {
 	return text_eq(a->n_names > 0 ? a->names[0] : "", b->n_names > 0 ? b->names[0] : "") &&
 	       text_eq(a->path, b->path) && a->exact == b->exact &&
@@ -43,7 +43,7 @@ bool stand_in_is_barred(const struct config_listener *l, const struct config_rou
 	       stand_in_lacks_guard(guards_of_route(stand_in, &users, have),
 		       guards_of_route(away, &users, want),
 		       route_is_discovered(l, (int)(stand_in - l->routes)) &&
-			       stand_in_is_successor(stand_in, away));
+			       select_alike(stand_in, away));
 }
 
 static bool shares_servers(

@@ -2,10 +2,12 @@
 
 import base64
 import json
+import subprocess
 import time
 
 import pytest
 
+from harness import release
 from harness.lab import wait_until
 from harness.labs.discovery_lab import NO_DNS, PASSWORD, login, node, router  # noqa: F401
 from harness.peers.docker_mock import Docker
@@ -171,3 +173,34 @@ def test_site_that_gains_a_guard_does_not_open_a_labelled_path(lb, engine, guard
     assert "web" not in [lb.get("a.test", path) for path in ("//admin", "/%61dmin", "/admin/../x", "/admin;x")]
     assert list(lb.problems("route_protected")) == ["a.test"] and not lb.problems("open_door")
     assert "503" in lb.ctl("explain", "a.test/admin").stdout
+
+
+@pytest.mark.parametrize("labels", [router("old", "HostRegexp(`^.+$`)", middlewares="gone@file"),
+                                    router("old", "PathPrefix(`/api`) || PathPrefix(`/dashboard`)") | login("old")],
+                         ids=["redirect", "dashboard"])
+def test_stopped_traefik_does_not_close_other_hosts(lb, engine, labels):
+    engine.come("traefik", 1, **labels)
+    engine.crash("traefik")
+    engine.come("web", lb.page("web"), **router("web", HOST))
+    lb.begin()
+    lb.wait("a.test", "web", "/api")
+
+
+def test_path_that_a_stopped_container_closes_on_a_working_host_is_reported(lb, engine):
+    engine.come("old", 1, **router("api", API, middlewares="gone"))
+    engine.crash("old")
+    engine.come("web", lb.page("web"), **router("web", HOST))
+    lb.begin()
+    lb.wait("a.test", "web")
+    assert lb.get("a.test", "/api") == 503
+    assert "container old" in lb.problems("route_protected")["a.test"]["text"]
+
+
+def test_earlier_release_skips_the_saved_routers(lb, engine):
+    engine.come("old", 1, **router("old", HOST + " || Host(`b.test`)"))
+    engine.crash("old")
+    engine.come("web", lb.page("web"), **router("web", HOST))
+    lb.begin()
+    wait_until((lb.folder / "state/discovered.conf").exists, what="the saved routes")
+    program = release.built_tree(release.LATEST) / "aegislb"
+    assert "docker:web" in subprocess.check_output([program, "-f", lb.conf, "--explain", "a.test"], text=True)

@@ -138,6 +138,10 @@ def test_wider_route_of_another_node_takes_over_unless_that_skips_a_guard(labs, 
     await_results(lab, {first.name} if wider == "container" else {first.name, second.name}, "/api")
     assert results(lab, "/admin") == {401, 503}
     assert results(lab, "//admin") | results(lab, "/%61dmin") <= {400, 401, 503}
+    assert second.name in problems(first)["route_protected"]
+    lab.town.wait_owner().move(lab.address, second.name)
+    lab.town.wait_owner(but=first.name)
+    assert lab.get(A, "/admin/../x").status in (400, 404)
 
 
 @pytest.mark.parametrize("old", [{}, login("web"), {"http.routers.web.middlewares": "unknown"}],
@@ -165,3 +169,15 @@ def test_open_copy_is_not_published_while_the_guarded_container_is_away(labs):
     await_results(lab, {401, 503})
     assert first.name in problems(second)["route_protected"]
     assert not lab.applications[second.name, A].requests
+
+
+def test_replica_on_another_node_gets_every_request(labs):
+    lab = labs()
+    first, second = lab.nodes
+    for node in lab.nodes:
+        run(node, "web", router("web", HOST) | router("api", API) | login("api")
+            | router("lan", HOST + " && ClientIP(`10.0.0.0/8`)", priority="999"))
+    stop(first, "web")
+    for path in ("/api", "/api/a%2Fb", "/a%2Fb"):
+        await_results(lab, {second.name}, path)
+    assert not problems(second)

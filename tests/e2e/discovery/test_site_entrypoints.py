@@ -6,6 +6,7 @@ import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import wait_until
+from harness.labs.discovery_lab import login, router
 from harness.peers.docker_mock import Docker
 from harness.shared_lab import PORT, Cluster, web
 from harness.sites_lab import APP, OK, sites_lab
@@ -51,7 +52,8 @@ def plain_status(lab, name):
 
 
 @pytest.mark.parametrize("entrypoint", ['["web", "websecure"]; default_entrypoint = "https"',
-                                        '["http", "https", "websecure"]'])
+                                        '["http", "https", "websecure"]',
+                                        '["http", "https"]; default_entrypoint = "websecure"'])
 def test_labels_reach_the_listeners_of_sites(lab, entrypoint):
     configure(lab, "sites = ();", entrypoint)
     await_hosts(lab, *ROUTERS.keys() - {"plain"})
@@ -125,3 +127,12 @@ def test_a_router_on_web_opens_no_guarded_host(lab, entrypoint):
     problems = lab.balancer.ask("show problems")
     assert "set its label" not in problems  # that would move the unguarded router to port 443
     assert ('add "web"' in problems) == (entrypoint == '"websecure"')
+
+
+def test_unpublished_router_keeps_its_guard(lab):
+    lab.docker.come("app", APP, **router("app", "Host(`app.example.org`)"), **login("admin"), **router(
+        "admin", "(Host(`app.example.org`) || Host(`old.example.org`)) && Path(`/admin`)", entrypoints="websecure"))
+    configure(lab, "sites = ();", '"https"')
+    await_hosts(lab, "app")
+    assert lab.visit("https://app.example.org/admin") == 401
+    assert lab.visit("https://old.example.org/admin", "-k") == 404

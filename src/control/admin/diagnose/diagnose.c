@@ -312,10 +312,8 @@ static bool diagnose_http(
 	else
 		textbuf_fmt(cmd->out, "  route at line %d\n", l->routes[route].line);
 	if (l->routes[route].is_away && l->routes[route].container)
-		textbuf_fmt(finding(d),
-			"container %s is not running or not healthy: clients of %s get 503 until "
-			"it is back, or for a minute after its removal\n",
-			l->routes[route].container, l->name);
+		textbuf_fmt(finding(d), "the router of container %s responds with 503 on %s: %s\n",
+			l->routes[route].container, l->name, l->routes[route].closed);
 	diagnose_certificates(cmd, d, l, index);
 	diagnose_shadowed_route(d, l, &l->routes[route]);
 	diagnose_middleware(cmd, d, l, &l->routes[route]);

@@ -6,6 +6,7 @@
 #include "control/core/problems/problems.h"
 #include "control/core/process.h"
 #include "control/core/timer.h"
+#include "control/routing/announcements/barred.h"
 #include "control/routing/announcements/internal.h"
 #include "control/routing/announcements/protected_file.h"
 #include "runtime/guards/claimed.h"
@@ -324,7 +325,8 @@ static bool is_intended(const struct claim *claim, const struct config_route *r)
 }
 
 PROBLEM_KIND(route_protected, PROBLEM_WARNING,
-	"A container's route is not served, because the file or another node [protects its "
+	"A container's route is not served, because the file, another node or a stopped container "
+	"[protects its "
 	"host](docker.md#protected-hosts).",
 	"Give it the same protection, or another host.", .alert_after_s = 120);
 
@@ -349,6 +351,27 @@ static bool is_among(const char *host, const char *const *all, size_t n)
 	return false;
 }
 
+struct barred_report {
+	struct problems *list;
+	const char **hosts; /* those that have been reported */
+	size_t n;
+};
+
+static void report_barred(void *arg, const struct barred *b)
+{
+	struct barred_report *r = arg;
+
+	if (r->n == PROBLEMS_MAX || is_among(b->host, r->hosts, r->n))
+		return;
+	r->hosts[r->n++] = b->host;
+	problems_add(r->list, &problem_route_protected, b->host,
+		"%s%s is closed, because %s %s guards it but does not serve it, and the host's "
+		"other route lacks that guard: "
+		"start or remove that container; `show discovery` has the cause",
+		b->host, b->path, b->node ? "a container on" : "container",
+		b->node ? b->node : b->container);
+}
+
 void protected_report(
 	const struct protected_hosts *p, const struct snapshot *v, struct problems *list)
 {
@@ -362,10 +385,12 @@ void protected_report(
 			l->mode == MODE_HTTP && i < l->n_routes && n < PROBLEMS_MAX; i++) {
 			const struct config_route *r = &l->routes[i];
 
-			if (r->n_names == 0 || !claimed_route(l, r, v, p->claims, &claim) ||
+			if (r->n_names == 0 || r->is_away ||
+				!claimed_route(l, r, v, p->claims, &claim) ||
 				is_intended(&claim, r) || is_among(r->names[0], reported, n))
 				continue;
 			reported[n++] = r->names[0];
 			report(list, r->names[0], &claim);
 		}
+	barred_each(v, report_barred, &(struct barred_report){list, reported, n});
 }

@@ -33,7 +33,7 @@ struct containers_route {
 	const char *why;	/* the quoted reason for closing the route; NULL if it is open */
 	unsigned line;		/* in the text */
 	const char *middleware; /* that part of `then` for an HTTP router, or NULL */
-	bool is_away;		/* its container is not ready */
+	const char *away;	/* why it keeps only its middleware (config/discovery.h), or NULL */
 };
 
 struct containers_server {

@@ -65,11 +65,10 @@ static void write_middleware(struct textbuf *e, const struct containers *c)
 /* Until the next list, the container may be about to return, so its route does not give way yet. */
 static void write_away(struct textbuf *e, const struct containers_route *r)
 {
-	textbuf_fmt(e, "closed = \"%s\"; ",
-		r->is_away ? CONFIG_CONTAINERS_AWAY : CONFIG_CONTAINER_STOPPED);
+	textbuf_fmt(e, "closed = \"%s\"; ", r->away ? r->away : CONFIG_CONTAINER_STOPPED);
 	if (r->middleware && !r->why)
 		textbuf_fmt(e, "away = { %srespond = { status = 503; }; }; %s", r->middleware,
-			r->is_away ? "gives_way = true; " : "");
+			r->away ? "gives_way = true; " : "");
 	textbuf_char(e, '}');
 }
 
@@ -85,13 +84,14 @@ static void write_routes(struct textbuf *e, struct containers *c)
 
 		r->line = ++line;
 		textbuf_fmt(e, "%s\n    { listener = \"%s\"; mode = \"%s\"; ", i > 0 ? "," : "",
-			r->entrypoint->name, config_modes[r->entrypoint->mode].name);
+			r->entrypoint->name,
+			r->away ? CONFIG_MODE_AWAY : config_modes[r->entrypoint->mode].name);
 		textbuf_fmt(e, "when = { %s%spriority = %zu; respond = { status = 503; }; }; ",
 			r->when, r->acme, c->n_routes - i);
 		textbuf_fmt(e, "container = %s; ", r->container);
-		if (r->why && !r->is_away)
+		if (r->why && !r->away)
 			textbuf_fmt(e, "closed = %s; }", r->why);
-		else if (r->is_away || (r->backend && !has_server(c, r->backend)))
+		else if (r->away || (r->backend && !has_server(c, r->backend)))
 			write_away(e, r);
 		else
 			textbuf_fmt(e, "then = { %s}; }", r->then);

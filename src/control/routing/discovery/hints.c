@@ -144,7 +144,8 @@ void hints_note_entrypoints(struct scan *r, const struct container *c, const cha
 	else if (unknown.n == 1 && is_plain_port_of_sites(d, unknown.items[0]))
 		hint.text = arena_printf(r->arena,
 			"router %s is not served on the entry point web: to serve it in plain "
-			"HTTP, add \"web\" to discovery.docker.entrypoint; HTTPS needs a router "
+			"HTTP, add \"web\" to discovery.docker.entrypoint, which also publishes "
+			"all routers on websecure; HTTPS needs a router "
 			"on websecure, and the redirect to it needs none",
 			router_name);
 	else if (unknown.n > 0)

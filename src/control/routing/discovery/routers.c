@@ -79,6 +79,18 @@ static enum fit fit_of(const struct config_docker *d, const struct traefik_route
 	return !t->passthrough && t->tls.on == e->tls ? FIT_EXACT : FIT_NONE;
 }
 
+/* Tests for a router that may have a guard, and names the listener by an alias that the file does not use.
+ * Dropping it could leave its path to an open route. */
+static bool is_unpublished(const struct config_docker *d, const struct traefik_router *t,
+	const struct config_entrypoint *e)
+{
+	struct config_entrypoint with_alias = *e;
+
+	with_alias.uses_alias = e->alias[0] != '\0';
+	return !t->is_tcp && t->middlewares.n > 0 && fit_of(d, t, e) == FIT_NONE &&
+	       fit_of(d, t, &with_alias) == FIT_EXACT;
+}
+
 static bool has_acme(const struct config_docker *d, const struct traefik_router *t)
 {
 	for (size_t i = 0; i < d->n_entrypoints; i++)
@@ -320,7 +332,8 @@ static void charge(struct scan *r, struct share *used, struct router *router)
 		rule->match = NULL;
 	}
 	for (size_t i = 0; i < d->n_entrypoints; i++)
-		listeners += fit_of(d, &router->is, &d->entrypoints[i]) != FIT_NONE;
+		listeners += fit_of(d, &router->is, &d->entrypoints[i]) != FIT_NONE ||
+			     is_unpublished(d, &router->is, &d->entrypoints[i]);
 	for (; n < rule->n && !is_exceeded(r, used); n++) {
 		used->routes += listeners;
 		used->bytes += listeners * (size + strlen(traefik_rule_keys(r->arena, rule, n)));
@@ -452,8 +465,9 @@ static bool add_route(struct scan *r, const struct router *router, struct contai
 		if (other->entrypoint != route.entrypoint || strcmp(other->when, route.when) != 0)
 			continue;
 		/* An absent container's route hides only its like. */
-		if (other->is_away && !(route.is_away && text_eq(other->then, route.then) &&
-					      !other->why == !route.why))
+		if (other->away &&
+			!(text_eq(other->away, route.away) && text_eq(other->then, route.then) &&
+				!other->why == !route.why))
 			continue;
 		if (!text_eq(other->then, route.then))
 			scan_note(r, router->container,
@@ -494,7 +508,9 @@ static bool add_routes(struct scan *r, const struct routers *routers, const stru
 		.container = traefik_quote(r->arena, router->container->name),
 		.then = router->then,
 		.middleware = router->middleware,
-		.is_away = router->container->is_away,
+		.away = fit == FIT_NONE		     ? CONFIG_ROUTER_UNPUBLISHED
+			: router->container->is_away ? CONFIG_CONTAINERS_AWAY
+						     : NULL,
 		.acme = e->acme && fit != FIT_BLOCKS ? traefik_acme_keys(r->arena, &router->is.tls)
 						     : "",
 		.backend = router->backend,
@@ -532,11 +548,16 @@ static bool add_routes(struct scan *r, const struct routers *routers, const stru
 static void add_entrypoint(
 	struct scan *r, const struct routers *routers, const struct config_entrypoint *e)
 {
-	for (enum fit fit = FIT_BLOCKS; fit > FIT_NONE; fit--)
-		for (size_t i = 0; i < routers->n; i++)
-			if (fit_of(&r->out->settings, &routers->all[i].is, e) == fit &&
-				!add_routes(r, routers, &routers->all[i], e, fit))
+	const struct config_docker *d = &r->out->settings;
+
+	for (enum fit turn = FIT_BLOCKS; turn > FIT_NONE; turn--)
+		for (const struct router *x = routers->all; x < routers->all + routers->n; x++) {
+			enum fit fit = fit_of(d, &x->is, e);
+
+			if ((is_unpublished(d, &x->is, e) ? FIT_EXACT : fit) == turn &&
+				!add_routes(r, routers, x, e, fit))
 				return;
+		}
 }
 
 void routers_read(struct scan *r)

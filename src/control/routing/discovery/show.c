@@ -94,7 +94,7 @@ void show_skipped(struct textbuf *out, const struct containers *known, const str
 		const char *when = known->routes[i].when;
 		const char *match = strstr(when, "match = "); /* it may contain a token */
 
-		if (!known->routes[i].is_away && !is_served(c, &known->routes[i]))
+		if (!known->routes[i].away && !is_served(c, &known->routes[i]))
 			textbuf_fmt(out,
 				"%s: %.*sis invalid (see the log), or another route takes "
 				"precedence\n",

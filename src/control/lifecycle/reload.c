@@ -265,7 +265,9 @@ static void read_file(void *arg)
 		doors_find(b->config, &b->report);
 	if (!b->config)
 		return;
-	log_check(&b->config->log, b->log_error, sizeof(b->log_error));
+	/* A log that cannot be opened again must not keep containers from their addresses. */
+	if (b->revision || !b->same_file)
+		log_check(&b->config->log, b->log_error, sizeof(b->log_error));
 	if (b->needs_acme_file && b->config->acme.directory)
 		acme_read_file(b->running->state_dir, &b->acme_file);
 }

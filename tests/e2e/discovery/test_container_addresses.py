@@ -1,11 +1,16 @@
 """A request reaches only an address that the engine has named for its service. Docker is a mock."""
 
+import shutil
+import subprocess
+import tempfile
 import time
+from pathlib import Path
 
 import pytest
 
+from harness.actors import AEGISLB
 from harness.lab import SLOW, assert_within, wait_until
-from harness.labs.discovery_lab import node, router  # noqa: F401
+from harness.labs.discovery_lab import Discovering, node, router  # noqa: F401
 from harness.peers.docker_mock import Docker
 
 
@@ -87,6 +92,24 @@ def test_override_and_health_check_outlast_the_wait(lb, engine):
     lb.wait("b.test", "b")
     assert lb.get("a.test") == 503 and "MAINT" in lb.ctl("show", "stat").stdout
     wait_until(lambda: "L4OK" in lb.ctl("show", "stat").stdout, what="a health check")
+
+
+@pytest.mark.real_root
+def test_log_that_cannot_be_opened_again_does_not_withhold_addresses():
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder, open(f"{folder}/log", "w") as log:
+        shutil.chown(folder, "nobody")
+        n, docker = Discovering(Path(folder)), Docker(Path(folder) / "docker.sock")
+        docker.path.chmod(0o666)
+        docker.come("web", n.page("web"), **router("web", "Host(`a.test`)"))
+        n.conf.write_text(n.conf.read_text() + 'user = "nobody"; log = { access = "/dev/stdout"; };')
+        with subprocess.Popen([AEGISLB, "-f", n.conf], stdout=subprocess.PIPE, stderr=log) as n.process:
+            try:
+                wait_until(lambda: "docker:web" in n.show(), what="the container")
+                n.wait("a.test", "web")
+                n.stop()
+                assert b"status=200" in n.process.stdout.read()
+            finally:
+                n.end()
 
 
 def test_silent_event_stream_is_noticed(lb, engine):

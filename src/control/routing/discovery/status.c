@@ -110,7 +110,7 @@ void discovery_report_problems(
 
 	if (!d || !d->socket)
 		return;
-	if (!d->known)
+	if (!d->known || d->config->discovery.is_unconfirmed)
 		p.severity = PROBLEM_CRITICAL;
 	if (d->why[0])
 		problems_add(list, &p, NULL, "Docker at %s: %s; %s; %s", d->socket, d->why,
@@ -126,7 +126,7 @@ void discovery_report_problems(
 		problems_add(list, &p, NULL, "Docker at %s has not responded yet; " UNCONFIRMED,
 			d->socket);
 	else if (d->known && d->is_unapplied && discovery_needs_reload(d))
-		problems_add(list, &problem_discovery_failed, NULL,
+		problems_add(list, &p, NULL,
 			"container changes are not applied, because their reload was refused; "
 			"\"aegisctl show events\" has the cause");
 	else if (d->known && d->known->is_uninspected)

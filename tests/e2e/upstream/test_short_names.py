@@ -7,11 +7,13 @@ import socketserver
 import struct
 import tempfile
 import threading
+import time
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
+from harness.actors import AEGISLB
 from harness.lab import inside, wait_until
 from harness.labs.discovery_lab import Discovering, Page
 from harness.labs.endpoints import loopback_namespace
@@ -34,6 +36,7 @@ class Nameserver(socketserver.BaseRequestHandler):
             at += 1 + query[at]
         kind, ips = query[at + 2], names.get(".".join(labels), [])
         values = [socket.inet_aton(ip) for ip in ips if kind == A]
+        self.server.queries.append(time.monotonic())
         if kind == PTR:
             values = [bytes([len(name)]) + name.encode() + b"\3net\0" for name in names
                       if ".".join(labels[3::-1]) in names[name]]
@@ -46,10 +49,10 @@ class Nameserver(socketserver.BaseRequestHandler):
 
 
 class Node(Discovering):
-    def launch(self, nameserver, health='health = "off";', servers='"app:80"'):
+    def launch(self, nameserver, health='health = "off";', servers='"app:80"', search="lan"):
         self.conf.write_text(f"""
             workers = 1; state_dir = "{self.folder}/state"; status = {{ socket = "{self.folder}/socket"; }};
-            dns = {{ nameservers = ["{nameserver}"]; max_ttl = "10m"; }};
+            dns = {{ nameservers = ["{nameserver}"]; search = ["{search}"]; max_ttl = "10m"; }};
             listeners = ( {{ mode = "http"; bind = "127.0.0.1:{self.port}"; routes = ( {{ backend = "app"; }} ); }} );
             backends = ( {{ name = "app"; servers = [{servers}]; {health} }} );""")
         self.begin()
@@ -76,7 +79,7 @@ def resolver_options(monkeypatch):
 @pytest.fixture
 def dns():
     with loopback_namespace(), contextlib.ExitStack() as stack:
-        state = SimpleNamespace(names={"app": [ONE]}, failure="refused")
+        state = SimpleNamespace(names={"app": [ONE]}, failure="refused", queries=[])
         for ip in DOCKER, LAN:
             server = stack.enter_context(
                 socketserver.UDPServer((ip, 53), lambda request, client, _: Nameserver(request, client, state)))
@@ -119,11 +122,12 @@ def test_a_failed_connect_and_a_failed_lookup_drop_the_address(dns, node, has_ch
     node.expect("app")
 
 
-@pytest.mark.parametrize("nameserver", [LAN, DOCKER])
-def test_a_working_server_outlives_dns_but_its_saved_address_needs_a_lookup(dns, node, nameserver):
+@pytest.mark.parametrize("nameserver, search, restarted", [
+    (LAN, "lan", "app"), (DOCKER, "lan", 503), (LAN, "dns.podman", 503)])
+def test_a_working_server_outlives_dns_but_a_saved_container_needs_a_lookup(dns, node, nameserver, search, restarted):
     """Nothing listens at the name's other address or other port."""
     dns.names = {"app": [ONE, TWO]}
-    node.launch(nameserver, 'health = { interval = "200ms"; timeout = "20s"; };', '"app:80", "app:81"')
+    node.launch(nameserver, 'health = { interval = "200ms"; timeout = "20s"; };', '"app:80", "app:81"', search)
     saved = node.folder / "state/dns.json"
     wait_until(lambda: saved.exists() and ONE in saved.read_text(), what="the saved address")
     dns.names = {}
@@ -135,7 +139,30 @@ def test_a_working_server_outlives_dns_but_its_saved_address_needs_a_lookup(dns,
     wait_until(lambda: node.ctl("show", "info").returncode != 0, what="the node to end")
     node.serve(ONE, "app")
     node.begin()
-    assert node.get("public.test") == 503
+    assert node.get("public.test") == restarted
+    dns.names = {"app": [ONE]}
+    node.expect("app")
+
+
+@pytest.mark.parametrize("search", ["lan", "dns.podman"])
+def test_only_an_engine_takes_a_working_server_down_within_30_seconds(dns, node, search, monkeypatch):
+    resolv, program = node.folder / "resolv.conf", node.folder / "with-resolv-conf"
+    resolv.write_text(f"search home {search}\n")
+    program.write_text(f'#!/usr/bin/env -S unshare --mount sh\n'
+                       f'mount --bind {resolv} /etc/resolv.conf && exec {AEGISLB} "$@"\n')
+    program.chmod(0o755)
+    monkeypatch.setattr("harness.labs.discovery_lab.AEGISLB", program)
+    node.launch(LAN)
+    start, dns.failure, dns.names = time.monotonic(), "nxdomain", {}
+    node.expect(503)
+    assert (time.monotonic() - start >= 30) == (search == "lan")
+
+
+def test_lookups_back_off_after_30_failures(dns, node):
+    node.launch(LAN)
+    dns.failure, dns.names, dns.queries = "nxdomain", {}, []
+    wait_until(lambda: dns.queries and time.monotonic() - dns.queries[-1] > 4, 60, "a pause")
+    assert dns.queries[-1] - dns.queries[0] > 25
     dns.names = {"app": [ONE]}
     node.expect("app")
 

@@ -4,6 +4,7 @@
 
 #include "base/fnv.h"
 #include "base/hostname.h"
+#include "base/span.h"
 #include "control/core/thread.h"
 
 #include <ares.h>
@@ -407,12 +408,48 @@ static int open_channel(struct dns_lookup *l, const struct config_dns *conf)
 								 : status;
 }
 
+/* Newer versions of c-ares do not reveal the search domains that they have read. */
+static bool system_searches(const char *domain)
+{
+	FILE *file = fopen("/etc/resolv.conf", "re");
+	bool found = false;
+	char line[2048];
+
+	if (!file)
+		return false;
+	while (!found && fgets(line, sizeof(line), file))
+		found = text_starts(line, "search") && strstr(line, domain);
+	fclose(file);
+	return found;
+}
+
+/* Podman's nameserver has no fixed address. */
+static bool asks_podman(const struct config_dns *conf)
+{
+	static const char domain[] = "dns.podman";
+
+	for (size_t i = 0; i < conf->n_search; i++)
+		if (text_eq(conf->search[i], domain))
+			return true;
+	return system_searches(domain);
+}
+
+bool dns_asks_engine(const struct config_dns *conf)
+{
+	struct dns_lookup l = {0};
+	bool is_docker = open_channel(&l, conf) == ARES_SUCCESS && asks_docker(&l);
+
+	if (l.channel)
+		ares_destroy(l.channel);
+	return is_docker || asks_podman(conf);
+}
+
 /* Docker forwards the name of a stopped container, so the failure looks like a DNS outage. It still
  * responds to the reverse query for a running container. On a LAN, that response could be a cached
  * second name of the same machine. */
 static void check_owners(struct dns_lookup *l)
 {
-	if (l->result.is_confirmed || !dns_is_short(l->request.name) || !asks_docker(l))
+	if (!asks_docker(l))
 		return;
 	for (size_t i = 0; i < l->previous.n; i++)
 		query_owner(l, &l->previous.records[i].addr);
@@ -435,8 +472,10 @@ static void run(void *arg)
 	}
 	while (l->pending > 0)
 		process(l);
-	if (status == ARES_SUCCESS)
+	if (status == ARES_SUCCESS && !l->result.is_confirmed && dns_is_short(l->request.name)) {
+		l->result.is_from_engine = asks_docker(l) || asks_podman(&l->conf);
 		check_owners(l);
+	}
 	if (l->channel)
 		ares_destroy(l->channel);
 	if (l->result.answer.n > 0 && !l->result.transient)

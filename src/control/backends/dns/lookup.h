@@ -12,10 +12,11 @@ struct dns_lookup;
 struct dns_result {
 	struct dns_answer answer;
 	uint32_t ttl_s;
-	const char *error;  /* a static string, or NULL */
-	bool transient;	    /* a query failed; `answer` has the previous records in its place */
-	bool is_confirmed;  /* `answer` has a record from this lookup */
-	bool is_reassigned; /* it has none, and another container has a previous address */
+	const char *error;   /* a static string, or NULL */
+	bool transient;	     /* a query failed; `answer` has the previous records in its place */
+	bool is_confirmed;   /* `answer` has a record from this lookup */
+	bool is_reassigned;  /* it has none, and another container has a previous address */
+	bool is_from_engine; /* dns_asks_engine(); set only if a short name is not confirmed */
 };
 
 struct dns_request {
@@ -26,6 +27,9 @@ struct dns_request {
 	void (*done)(void *arg, const struct dns_result *result);
 	void *arg;
 };
+
+/* Tests whether the nameserver is Docker's or Podman's. Reads /etc/resolv.conf, and sends nothing. */
+bool dns_asks_engine(const struct config_dns *conf);
 
 /* Copies its arguments. Returns NULL if out of memory, descriptors or threads. */
 struct dns_lookup *dns_lookup_start(

@@ -16,6 +16,8 @@ enum {
 	RETRY_MAX_MS = 5000,
 	SHORT_NAME_TTL_MS = 2000, /* Docker's own TTL is 10 minutes */
 	NEGATIVES_TO_DROP = 3,	  /* a nameserver that is restarting may briefly deny a name */
+	LAN_NAME_GRACE_MS = 30000,
+	SHORT_NAME_FAST_RETRIES = 30,
 	PREFETCH_VALID_MS = 2 * DNS_WAIT_MS,
 	COMBINE_US = 10000,
 	PAUSE_US_PER_NAME = 100, /* between two tasks that visit every name */
@@ -154,6 +156,17 @@ static void log_result(const struct dns_entry *e, const struct dns_result *resul
 			DNS_RECORDS_MAX);
 }
 
+/* Tests whether the nameserver has denied the name for long enough. The frequent lookups of a short
+ * name would otherwise turn each restart of a LAN's router into an outage. */
+static bool is_denied(const struct dns_entry *e, const struct dns_result *result)
+{
+	if (!e->active)
+		return e->negatives > 0;
+	return e->negatives >= NEGATIVES_TO_DROP &&
+	       (!dns_is_short(e->state.name) || result->is_from_engine ||
+		       mono_reached(mono_now(), mono_add_ms(e->first_negative, LAN_NAME_GRACE_MS)));
+}
+
 /* Returns whether anything changed. */
 static bool take_result(struct dns_entry *e, const struct dns_result *result)
 {
@@ -168,10 +181,12 @@ static bool take_result(struct dns_entry *e, const struct dns_result *result)
 	n->error = result->error;
 	e->failures = result->error ? e->failures + 1 : 0;
 	e->negatives = result->error && !result->transient ? e->negatives + 1 : 0;
+	if (e->negatives == 1)
+		e->first_negative = mono_now();
 	if (!result->error || result->is_confirmed || differs) {
 		n->answer = result->answer;
 		n->gone = false;
-	} else if (result->is_reassigned || e->negatives >= (e->active ? NEGATIVES_TO_DROP : 1)) {
+	} else if (result->is_reassigned || is_denied(e, result)) {
 		n->gone = true;
 	}
 	return changed || n->gone != was_gone;
@@ -185,7 +200,7 @@ static uint64_t refresh_ms(const struct dns_entry *e, uint32_t ttl_s)
 
 	if (is_short && ms > SHORT_NAME_TTL_MS)
 		ms = SHORT_NAME_TTL_MS;
-	if (is_short && e->failures > 0)
+	if (is_short && e->failures > 0 && e->failures <= SHORT_NAME_FAST_RETRIES)
 		ms = RETRY_STEP_MS; /* a restarted container is down until the next lookup */
 	else if (e->failures > 0)
 		ms = e->failures < RETRY_MAX_MS / RETRY_STEP_MS ? e->failures * RETRY_STEP_MS

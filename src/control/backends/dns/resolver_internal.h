@@ -10,6 +10,7 @@ struct dns_entry {
 	struct dns_lookup *lookup;     /* NULL unless one is running */
 	struct mono started, finished; /* of the last lookup; zero before the first */
 	unsigned failures, negatives;  /* consecutive */
+	struct mono first_negative;    /* valid while negatives > 0 */
 	bool active;		       /* in the current configuration, not just prefetched */
 	bool marked;		       /* used within resolver_configure() */
 };

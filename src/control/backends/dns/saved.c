@@ -7,6 +7,7 @@
  * It is a cache, so anything unreadable is skipped. */
 #include "control/backends/dns/resolver_internal.h"
 
+#include "control/backends/dns/lookup.h"
 #include "control/core/process.h"
 #include "control/core/store/store.h"
 
@@ -101,6 +102,9 @@ static void load_stats(struct dns_stats *stats, const json_t *all)
 static void load_all(struct resolver *r, json_t *all, bool is_upgrade)
 {
 	json_t *names = json_object_get(all, "names");
+	/* A reboot reassigns the addresses of containers. */
+	bool may_be_reassigned =
+		names && !is_upgrade && dns_asks_engine(&r->deps.process->config->dns);
 
 	if (json_integer_value(json_object_get(all, "version")) != FORMAT_VERSION)
 		return;
@@ -112,7 +116,7 @@ static void load_all(struct resolver *r, json_t *all, bool is_upgrade)
 		load_name(&e->state, json_object_iter_value(it));
 		if (is_upgrade) /* the answer is current, so there is no need to wait */
 			e->finished = mono_now();
-		else if (dns_is_short(e->state.name)) /* a reboot reassigns containers' addresses */
+		else if (may_be_reassigned && dns_is_short(e->state.name))
 			e->state.gone = true;
 	}
 	if (is_upgrade)

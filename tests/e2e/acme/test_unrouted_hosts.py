@@ -139,3 +139,23 @@ def test_quic_presents_it_too_but_not_the_certificate_of_another_listener(author
         bed.until(lambda: all(client.ready for client in bed.clients), "the QUIC handshakes")
         gone, private, unknown = (client.subject for client in bed.clients)
         assert gone == "CN=gone" and private == unknown != gone
+
+
+def test_an_imported_certificate_stays_with_the_listener_that_uses_its_name(authority, tmp_path):
+    def is_presented(host, port):
+        return subprocess.run(["curl", "-sk", "--noproxy", "*", "--connect-to", "::127.0.0.1:",
+                               f"https://{host}:{port}/"], capture_output=True).returncode == 0
+
+    store = imported(tmp_path, certificate("private", "private.test", "alias.test"),
+                     *(certificate("old", name) for name in ("listed.test", "gone.test", "plain.test", "*.apps.test")))
+    with loopback_namespace() as namespace, Testbed(namespace, authority, tmp_path / "bed", f"""
+            acme = {{ directory = "internal"; {store} }};
+            listeners = ({{ mode = "http"; bind = "*:8443"; tls = {{ acme = true; strict_sni = true; }};
+                            routes = ({{ host = "public.test"; respond = {{}}; }}); }},
+                         {{ mode = "http"; bind = "*:8444"; tls = {{ acme = ["listed.test"]; strict_sni = true; }};
+                            routes = ({{ host = ["private.test", "admin.apps.test"]; respond = {{}}; }}); }},
+                         {{ mode = "http"; bind = "*:8445";
+                            routes = ({{ host = "plain.test"; respond = {{}}; }}); }});"""):
+        private, unrouted = ["private.test", "alias.test", "listed.test"], ["gone.test", "plain.test", "gone.apps.test"]
+        wait_until(lambda: all(is_presented(host, 8444) for host in private), 30, "the private certificates")
+        assert [host for host in private + unrouted if is_presented(host, 8443)] == unrouted

@@ -219,8 +219,48 @@ static bool is_superseded(const struct selection *s, const struct cert *cert)
 	return true;
 }
 
+static bool routes_covered_host(const struct config_listener *l, const struct cert *cert)
+{
+	for (size_t i = 0; i < l->n_routes; i++)
+		for (size_t k = 0; k < l->routes[i].n_names; k++)
+			if (cert_covers(cert, l->routes[i].names[k]))
+				return true;
+	return false;
+}
+
+/* Tests whether the listener routes or orders this name of a certificate. A host below a wildcard
+ * name does not count, because the certificate does not reveal it. */
+static bool uses_name(const struct acme *a, size_t listener, const char *name)
+{
+	const struct config_listener *l = &a->deps.process->config->listeners[listener];
+
+	for (size_t i = 0; i < l->n_routes; i++)
+		for (size_t k = 0; k < l->routes[i].n_names; k++)
+			if (cert_name_covers(l->routes[i].names[k], name))
+				return true;
+	for (size_t i = 0; i < a->n_wanted; i++)
+		for (size_t k = 0;
+			acme_is_for_listener(a, i, listener) && k < a->wanted[i]->wanted.n; k++)
+			if (text_eq(a->wanted[i]->wanted.names[k], name))
+				return true;
+	return false;
+}
+
+static bool belongs_to_other_listener(const struct selection *s, const struct cert *cert)
+{
+	const struct config *c = s->acme->deps.process->config;
+
+	for (size_t i = 0; i < c->n_listeners; i++)
+		for (size_t k = 0; i != s->listener && c->listeners[i].tls && k < cert->n_names;
+			k++)
+			if (uses_name(s->acme, i, cert->names[k]) &&
+				!uses_name(s->acme, s->listener, cert->names[k]))
+				return !routes_covered_host(&c->listeners[s->listener], cert);
+	return false;
+}
+
 /* A host keeps its certificate without a route, as while its container is away. The certificates that
- * another listener orders are left out, because they would reveal that listener's hosts. */
+ * another listener uses are left out, because they would reveal that listener's hosts. */
 static void select_unused(struct selection *s)
 {
 	list_spares(s, true);
@@ -228,7 +268,7 @@ static void select_unused(struct selection *s)
 	qsort(s->spare + s->n_not_internal, s->n_spare - s->n_not_internal, sizeof(struct cert *),
 		by_later_expiry);
 	for (size_t i = 0; i < s->n_spare && s->n + s->n_unused < SELECTED_MAX; i++)
-		if (!s->spare[i]->has_addresses &&
+		if (!s->spare[i]->has_addresses && !belongs_to_other_listener(s, s->spare[i]) &&
 			(i < s->n_not_internal || !is_superseded(s, s->spare[i])))
 			s->certs[s->n + s->n_unused++] = s->spare[i];
 }

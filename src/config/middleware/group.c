@@ -41,12 +41,23 @@ size_t config_middleware_chain(const struct config_listener *l, const struct con
 		ret, add_with_uses(ret, 0, l->middleware), route ? route->middleware : NULL);
 }
 
+bool config_middleware_redirects(const struct config_middleware *m, bool has_tls)
+{
+	static const char any_origin[] =
+		"^https?://([^/]*?)(:[0-9]+)?/"; /* traefik_redirect_scheme() */
+	const struct config_substitution *to = &m->redirect.substitution;
+
+	return to->pattern &&
+	       !(text_eq(regex_pattern(to->pattern), any_origin) &&
+		       text_eq(to->replacement, has_tls ? "https://$1/" : "http://$1/"));
+}
+
 static bool has_redirect_regex(const struct config_route *route)
 {
 	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
 
 	for (size_t i = add_with_uses(chain, 0, route->middleware); i-- > 0;)
-		if (chain[i]->redirect.substitution.pattern)
+		if (config_middleware_redirects(chain[i], route->has_tls))
 			return true;
 	return false;
 }

@@ -133,6 +133,9 @@ enum {
 size_t config_middleware_chain(const struct config_listener *l, const struct config_route *route,
 	const struct config_middleware *ret[CONFIG_CHAIN_MAX]);
 
+/* Tests whether `m` has a `redirect_regex`, other than a `redirectscheme` to the listener's own scheme. */
+bool config_middleware_redirects(const struct config_middleware *m, bool has_tls);
+
 /* Tests whether the route exists for its `redirect_regex`: the other requests get 404, or the 418 of
  * Traefik's noop@internal. For status only; as a guard, such a route still refuses. */
 bool config_route_redirects_by_regex(const struct config_route *route);

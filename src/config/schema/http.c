@@ -438,6 +438,7 @@ static void complete_routes(
 
 	for (size_t i = 0; i < l->n_routes; i++) {
 		routes[i] = l->routes[i];
+		routes[i].has_tls = l->tls != NULL;
 		complete_timeouts(&routes[i].timeouts, &l->timeouts);
 	}
 	if (r->errors->n_errors == 0)
@@ -449,6 +450,7 @@ void config_read_http_route(struct config_reader *r, const config_setting_t *s,
 	const struct config_listener *l, struct config_route *ret)
 {
 	read_route(r, s, ret);
+	ret->has_tls = l->tls != NULL;
 	complete_timeouts(&ret->timeouts, &l->timeouts);
 }
 

@@ -46,9 +46,8 @@ static bool is_redirected(const struct visit *v, struct way w)
 	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;) {
 		const struct config_substitution *to = &chain[i]->redirect.substitution;
 
-		/* The pattern of `redirectscheme` also matches a URL that it leaves unchanged. */
-		if (to->pattern && regex_match(to->pattern, span_str(url)) == REGEX_MATCH &&
-			!(w.listener->tls && text_eq(to->replacement, "https://$1/")))
+		if (config_middleware_redirects(chain[i], w.route->has_tls) &&
+			regex_match(to->pattern, span_str(url)) == REGEX_MATCH)
 			return true;
 	}
 	return false;

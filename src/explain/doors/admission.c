@@ -49,6 +49,16 @@ bool doors_has_login(struct way w)
 	return false;
 }
 
+bool doors_has_allow_list(struct way w)
+{
+	struct chain c = chain_of(w);
+
+	for (size_t i = 0; i < c.n; i++)
+		if (c.all[i]->n_allow > 0 && doors_restricts(c.all[i]->allow_set))
+			return true;
+	return false;
+}
+
 bool doors_admits(struct way w, const struct addr *client)
 {
 	struct chain c = chain_of(w);

@@ -77,6 +77,7 @@ enum evaded { EVADED_NOTHING, EVADED_BLOCK, EVADED_LOGIN, EVADED_ALLOW, EVADED_D
 
 bool doors_is_guard(struct way w);
 bool doors_has_login(struct way w);
+bool doors_has_allow_list(struct way w); /* one that keeps strangers out */
 bool doors_admits(struct way w, const struct addr *client);
 
 /* Tests whether an allow list leaves out most of the internet. */

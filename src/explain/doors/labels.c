@@ -101,9 +101,10 @@ static void try_site(struct search *s, struct way router, struct way site, const
 {
 	bool is_local = site.listener == router.listener;
 
-	/* A wider route to other servers is a default, and reveals nothing of the container. */
+	/* A wider route to other servers is a default, and reveals nothing of the container. The
+	 * servers of a closed router are unknown. */
 	if (!doors_share_servers(s, router.route, site.route) &&
-		!(text_starts(site.route->path, router.route->path) &&
+		!((router.route->closed || text_starts(site.route->path, router.route->path)) &&
 			doors_names_host_of(site.route, router.route)))
 		return;
 	if (!(is_local && doors_check_override(s, router, site, host)) &&

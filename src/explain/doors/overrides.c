@@ -1,10 +1,14 @@
 /* Compares a container's router with a route of the file that takes its requests. */
+#define _GNU_SOURCE /* FNM_CASEFOLD */
+
 #include "explain/doors/internal.h"
 
 #include "config/discovery.h"
 #include "config/middleware/type.h"
 #include "config/protection/guards.h"
 #include "config/users.h"
+
+#include <fnmatch.h>
 
 /* --- middleware --- */
 
@@ -67,6 +71,28 @@ static const char *ignored_middleware(struct search *s, struct way router, struc
 					label_of(s, chain[i]),
 					guard_name(config_middleware_types[type]->kind));
 	return list;
+}
+
+/* Only the reason tells, because a closed router has lost its middleware. */
+static bool is_closed_by_middleware(const struct config_route *router)
+{
+	static const char *const reasons[] = {
+		"*: traefik.http.routers.*.middlewares[:[]*",	    /* unsupported or undefined */
+		"routers*.then.middleware*",			    /* not in the file */
+		(CONFIG_DISCOVERED_PREFIX "*.????????????????: *"), /* invalid; see label_of() */
+	};
+
+	for (size_t i = 0; router->closed && i < sizeof(reasons) / sizeof(*reasons); i++)
+		if (fnmatch(reasons[i], router->closed, FNM_CASEFOLD) == 0)
+			return true;
+	return false;
+}
+
+/* Middleware that did not load cannot be compared, so any login or allow list stands in for it. */
+static bool drops_unknown_guard(struct way router, struct way site)
+{
+	return is_closed_by_middleware(router.route) && !doors_has_login(site) &&
+	       !doors_has_allow_list(site) && !config_route_site(site.route)->is_public;
 }
 
 /* --- requests --- */
@@ -141,18 +167,37 @@ static bool covers(const struct config_route *site, const struct config_route *r
 	       (!site->match || router->match);
 }
 
+static void add_override(struct search *s, struct way router, struct way site, const char *host,
+	const char *ignored, const char *fix)
+{
+	struct open_door *door = doors_add(s,
+		(struct config_place){.file = site.route->file, .line = (unsigned)site.route->line},
+		host ? host : "*",
+		arena_printf(s->scratch,
+			"this route replaces a router of container %s, and ignores %s; %s here and "
+			"reload, or remove the label%s",
+			doors_container(router.route), ignored, fix, doors_mark_advice(site)));
+
+	door->is_override = true;
+}
+
 bool doors_check_override(struct search *s, struct way router, struct way site, const char *host)
 {
 	struct visit_plan plan = {
 		.host = host, .client = visit_stranger, .routes = {router.route, site.route}};
 	const char *a = router.route->path, *b = site.route->path, *ignored;
-	struct open_door *door;
 	bool is_replaced;
 
 	if (site.route->is_public || site.route->action != ACTION_BACKEND ||
 		strncasecmp(a, b, strnlen(a, strlen(b))) != 0)
 		return false;
 	is_replaced = covers(site.route, router.route) && takes_requests(s, router, site, plan);
+	if (is_replaced && drops_unknown_guard(router, site)) {
+		add_override(s, router, site, host,
+			"middleware that cannot be applied and may be a guard",
+			"add a login or an allow list");
+		return true;
+	}
 	ignored = is_replaced ? ignored_middleware(s, router, site) : "";
 	if (!is_replaced && config_route_site(site.route)->is_public)
 		return false;
@@ -168,13 +213,6 @@ bool doors_check_override(struct search *s, struct way router, struct way site, 
 				doors_container(router.route), doors_mark_advice(site)));
 		return true;
 	}
-	door = doors_add(s,
-		(struct config_place){.file = site.route->file, .line = (unsigned)site.route->line},
-		host ? host : "*",
-		arena_printf(s->scratch,
-			"this route replaces a router of container %s, and ignores %s; copy the "
-			"label's settings here and reload, or remove the label%s",
-			doors_container(router.route), ignored + 2, doors_mark_advice(site)));
-	door->is_override = true;
+	add_override(s, router, site, host, ignored + 2, "copy the label's settings");
 	return true;
 }

@@ -11,6 +11,7 @@ from harness.actors import AEGISCTL
 from harness.doors_lab import BOB, Door, DoorsLab, entries, paths
 from harness.examples import BLOCK, output_of
 from harness.lab import wait_until
+from harness.labs.discovery_lab import router as labels_of
 from harness.peers.docker_mock import Docker
 from harness.reference import TOP
 
@@ -41,12 +42,12 @@ class LabelsLab(DoorsLab):
         wait_until(lambda: self.docker.listeners, 30, "the event stream")
         return doors
 
-    def settle(self):
+    def settle(self, has_closed=False):
         """Waits until the node has loaded all earlier changes of containers."""
         host = f"mark{next(self.marks)}.example.test"
         self.docker.come("mark", self.login.port, http__routers__mark__rule=f"Host(`{host}`)")
         wait_until(lambda: f"{host} ->" in self.daemon.ask("show discovery"), 60, "the containers")
-        assert "closed:" not in self.daemon.ask("show discovery")
+        assert has_closed == ("closed:" in self.daemon.ask("show discovery"))
 
     def start(self, *routers, changed=None):
         """Starts the container `web`. A router is "RULE", "RULE;MIDDLEWARE" or "RULE;MIDDLEWARE;ENTRYPOINT"."""
@@ -120,6 +121,36 @@ def test_replaced_guard_is_reported_until_the_site_repeats_it(lab, name):
     assert report["kind"] == "guard_overridden" and label in report["text"] and "hunter2" not in report["text"]
     assert lab.statuses("/api") == [200]
     lab.serve(site + guard)
+    assert lab.reports() == []
+
+
+@pytest.mark.parametrize("middleware, labels", [
+    ("x", {"basicauth.usersfile": "/hunter2"}), ("x", {"digestauth.users": "bob:realm:hunter2"}),
+    ("x", {"plugin.bouncer.key": "hunter2"}), ("x", {"basicauth.users": "bob:hunter2"}), ("authelia@file", {})])
+def test_open_site_in_place_of_unusable_middleware_is_reported(lab, middleware, labels):
+    site = SITE + 'path_prefix = "/api"; '
+    lab.serve(site)
+    lab.docker.come("web", lab.app.port, **labels_of("web", API, middlewares=middleware, entrypoints="https"),
+                    **{f"http.middlewares.x.{key}": value for key, value in labels.items()})
+    lab.settle(has_closed=True)
+    report, = lab.reports()
+    assert report["kind"] == "guard_overridden" and "container web" in report["text"]
+    assert "hunter2" not in report["text"] and lab.statuses("/api") == [200]
+    for guard in LOCK, "VPN", "PUBLIC":
+        lab.serve(site + guard)
+        assert lab.reports() == []
+    for open_site in site + LIMIT, site + 'allow = "0.0.0.0/0";', SITE + "priority = 1;":
+        lab.serve(open_site)
+        assert len(lab.reports()) == 1
+    lab.docker.crash("web")
+    wait_until(lambda: lab.reports() == [], 30, "the report to end")
+
+
+@pytest.mark.parametrize("service", ["api@internal", "middleware@file"])
+def test_site_in_place_of_an_unusable_service_gets_no_report(lab, service):
+    lab.serve("SITE API")
+    lab.docker.come("middleware", 9, **labels_of("middlewares", A, service=service, entrypoints="https"))
+    lab.settle(has_closed=True)
     assert lab.reports() == []
 
 

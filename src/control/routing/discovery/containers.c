@@ -6,8 +6,8 @@
 #include "control/routing/discovery/containers_servers.h"
 #include "control/routing/discovery/containers_text.h"
 #include "control/routing/discovery/hints.h"
+#include "control/routing/discovery/native_labels.h"
 #include "control/routing/discovery/outages.h"
-#include "control/routing/discovery/own_labels.h"
 #include "control/routing/discovery/removed.h"
 #include "control/routing/discovery/routers.h"
 #include "traefik/default_rule.h"
@@ -181,7 +181,7 @@ static void add_if_enabled(struct scan *r, struct container c)
 	why = why_not_yet(r, &c);
 	c.is_away = scan_is_stopped(c.json) || is_removed(&c); /* others get the notes below */
 	read_labels(r, &c);
-	own_labels_read(r, &c);
+	native_labels_read(r, &c);
 	if (!is_removed(&c))
 		outages_describe(r, &c, why);
 	r->out->n += !c.is_away;

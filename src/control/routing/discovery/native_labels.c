@@ -1,4 +1,4 @@
-#include "control/routing/discovery/own_labels.h"
+#include "control/routing/discovery/native_labels.h"
 
 #include "config/routing/keys.h"
 
@@ -24,7 +24,7 @@ static void read_nodes(struct scan *r, struct container *c, const char *value)
 	c->why = r->last_note;
 }
 
-void own_labels_read(struct scan *r, struct container *c)
+void native_labels_read(struct scan *r, struct container *c)
 {
 	const char *label, *unknown = NULL;
 	json_t *value;

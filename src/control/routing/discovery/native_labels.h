@@ -1,10 +1,10 @@
 /* Reads the labels below "aegislb.". Internal to discovery. */
-#ifndef CONTROL_ROUTING_DISCOVERY_OWN_LABELS_H
-#define CONTROL_ROUTING_DISCOVERY_OWN_LABELS_H
+#ifndef CONTROL_ROUTING_DISCOVERY_NATIVE_LABELS_H
+#define CONTROL_ROUTING_DISCOVERY_NATIVE_LABELS_H
 
 #include "control/routing/discovery/scan.h"
 
 /* Sets c->nodes. An invalid value sets c->why, and an unknown label leaves a note. */
-void own_labels_read(struct scan *r, struct container *c);
+void native_labels_read(struct scan *r, struct container *c);
 
 #endif

@@ -68,7 +68,8 @@ static void check_deny(
 	config_index_add(&s->reported, (uintptr_t)deny, span_str(""), 0);
 	doors_add_visit(s, w, false,
 		arena_printf(s->scratch,
-			"gets past %s, because 0.0.0.0/0 covers only IPv4; add \"::/0\" to it%s",
+			"gets past %s, because it denies all of IPv4, but not IPv6; add \"::/0\" "
+			"to it%s",
 			name, doors_mark_advice(w)));
 }
 

@@ -20,10 +20,12 @@ static struct span without_refusal(struct span guards)
 
 bool stand_in_lacks_guard(struct span have, struct span want, bool is_successor)
 {
+	struct protection wanted = {.of_route = want};
+
 	if (is_successor)
 		return admits_few(without_refusal(want)) && !admits_few(have);
-	return protection_lacks((struct protection){.of_route = have},
-		       (struct protection){.of_route = want}, GUARDS_ACCESS) != GUARDS_NONE;
+	return protection_lacks((struct protection){.of_route = have}, wanted, GUARDS_ACCESS) !=
+	       GUARDS_NONE;
 }
 
 static bool select_alike(const struct config_route *a, const struct config_route *b)

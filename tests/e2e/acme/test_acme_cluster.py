@@ -232,10 +232,11 @@ def test_discovered_host_is_ordered_once_although_its_container_restarts(labs, t
     served = set()
     for _ in range(2):
         docker.come("app", 8000, **labels)
+        wait_until(lambda: "docker:app: app" in node.ask("show discovery"), 30, "the container")
         wait_until(lambda: [order["state"] for order in node.orders()] == ["valid"] * 2, 60, "both certificates")
         served.add(node.served("app.aegisagent.ai", lab.trust()))
         docker.go("app")
-        wait_until(lambda: len(node.orders()) == 1, 30, "the route to go")
+        wait_until(lambda: "closed: no container" in node.ask("show discovery"), 30, "the container to go")
     assert (len(served), lab.ca.orders()) == (1, 2)
     docker.end()
 

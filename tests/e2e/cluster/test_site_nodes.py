@@ -153,7 +153,7 @@ def test_a_member_that_disagrees_gets_no_request(labs, kind):
     home, other = lab.nodes
     other.changes["routes"] = routes(route(A, on("lb-02") * (kind == "lists itself")), B)
     if kind == "released":
-        other.program = str(release.built_tree(release.LATEST) / "aegislb")
+        other.program = str(release.built_tree(release.FIFTH) / "aegislb")
     lab.start()
     await_only_problem(home, "nodes_differ", "lb-02")
     if kind == "no list":

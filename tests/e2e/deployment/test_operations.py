@@ -73,25 +73,6 @@ def install_on_all(deployment, visitor, package):
     assert deployment.ca.issued() == issued
 
 
-@pytest.fixture
-def without_new_keys(deployment):
-    """Writes the example's `paths` as separate routes, as an operator must before a downgrade."""
-    def flatten(found):
-        return "}," + re.sub(r"public = true;( .*?)(error_pages = \(\); )?}(,?\n)",
-                             r'host = ["intel.aegisagent.ai"];\1}\3', found[1])
-
-    def load(change):
-        for node, text in files.items():
-            node.write("/etc/aegislb.conf", change(text))
-            node.run("systemctl reload aegislb")
-
-    files = {node: node.run("cat /etc/aegislb.conf") for node in deployment.nodes}
-    load(lambda text: re.sub(r"(?s)paths = \((.*?\n) *\); }", flatten, text))
-    yield
-    load(lambda text: text)
-
-
-@pytest.mark.usefixtures("without_new_keys")
 def test_downgrade_to_the_latest_release_and_upgrade_from_it(deployment, visitor, released_package):
     def versions():
         return {member["version"] for member in deployment.balancers[0].show("cluster")["members"]}

@@ -17,9 +17,9 @@ import pytest
 
 from harness import debian
 
-FIRST, SECOND, THIRD, FOURTH, LATEST = "66b89ab", "da963d65", "1dbed60f", "f4ba2497", "00a9fc0b"
+FIRST, SECOND, THIRD, FOURTH, FIFTH, LATEST = "66b89ab", "da963d65", "1dbed60f", "f4ba2497", "00a9fc0b", "b670c983"
 HELPERS = ["aegislb-acme", "aegislb-alert"]
-COMMITS = [FIRST, SECOND, THIRD, FOURTH, LATEST]
+COMMITS = [FIRST, SECOND, THIRD, FOURTH, FIFTH, LATEST]
 PROGRAMS = {commit: ["aegislb", "aegisctl", *([] if commit == FIRST else HELPERS)] for commit in COMMITS}
 SOURCE = Path(__file__).resolve().parents[3]
 GIT = ["git", "--git-dir", str(SOURCE / ".git")]  # a tarball may be unpacked inside some other repository
@@ -29,7 +29,7 @@ CACHE = Path(os.environ.get("AEGISLB_RELEASES") or debian.CACHE).resolve()
 
 def news():
     """Return what NEWS says about the versions after LATEST, as one line."""
-    return " ".join((SOURCE / "NEWS").read_text().partition("\n0.4.0\n=")[0].split())
+    return " ".join((SOURCE / "NEWS").read_text().partition("\n0.5.0\n=")[0].split())
 
 
 @functools.cache

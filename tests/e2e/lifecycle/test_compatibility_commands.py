@@ -127,7 +127,7 @@ shared wait {"0" * 32}""".splitlines()
 LATER_READS = ["show failures aegisagent.ai", "show shared web"]
 LATER_LAST_CHANGES = ["rejoin"]
 # The changes that 00a9fc0b introduced.
-LATEST_CHANGES = ["shared changed", "shared changed none"]
+FIFTH_CHANGES = ["shared changed", "shared changed none"]
 OLD_DAEMON = "aegisctl: the running daemon is older than aegisctl and has no JSON form of this command; upgrade it"
 # These outputs are updated on a timer. The patterns show that this has happened.
 SETTLED = {"show traffic": "echo", "show responses": "first byte", "show services": "not serving",
@@ -147,7 +147,7 @@ CORRECTED = {release.THIRD: {
     "diagnose": r"run `diagnose \S+` there",  # not advised if the node is this one
 }, release.FOURTH: {
     "": r"non_tls_backend takes such clients",  # in any command; this advice did not say whom it admits
-}, release.LATEST: {
+}, release.FIFTH: {
     "": r"fix: use https://",  # a guess is now a "possible remedy"
 }}
 
@@ -190,7 +190,7 @@ def script_of(commit, commands):
     shows = [name for name in commands if name.startswith("show ") and name != "show trace"]
     if commit == release.THIRD:
         return CHANGES, shows + READS, LAST_CHANGES
-    changes = LATER_CHANGES + CHANGES + ([] if commit == release.FOURTH else LATEST_CHANGES)
+    changes = LATER_CHANGES + CHANGES + ([] if commit == release.FOURTH else FIFTH_CHANGES)
     return changes, shows + LATER_READS + READS, LAST_CHANGES + LATER_LAST_CHANGES
 
 
@@ -229,7 +229,7 @@ def run_script(node, clients, changes, reads, last_changes):
     return outputs
 
 
-@pytest.fixture(scope="module", params=[release.THIRD, release.FOURTH, release.LATEST])
+@pytest.fixture(scope="module", params=[release.THIRD, release.FOURTH, release.FIFTH, release.LATEST])
 def commit(request):
     return request.param
 

@@ -17,7 +17,7 @@ STAND_INS = """
 systemctl() { [ "$1" = start ] || service stop TERM; [ "$1" = stop ] || [ "$1" = disable ] || service start; }
 apt() { install /run/package/aegis* /run/bin; sh /run/package/postinst configure newer; }
 """
-NEW_SETTING = "health = { host = false; };"  # the latest release rejects it
+NEW_SETTING = "health = { host = false; };"  # 0.4.0 rejects it
 
 
 def commands(page, heading):
@@ -104,7 +104,7 @@ def test_a_restored_node_follows_its_peer_or_serves_the_archived_revision(pair):
 def test_a_downgrade_keeps_the_revision_and_the_connections(pair):
     first, second = pair.nodes
     for node in pair.nodes:
-        unpack(node, release.built_tree(release.LATEST))
+        unpack(node, release.built_tree(release.FIFTH))
     edit(first, f"s/servers =/{NEW_SETTING} &/")
     pair.settle()
     with pair.traffic(VIP, second.address):
@@ -123,7 +123,7 @@ def test_a_downgrade_keeps_the_revision_and_the_connections(pair):
 
 def test_an_older_member_refuses_zstd_for_all_and_accepts_gzip(pair):
     first, second = pair.nodes
-    unpack(second, release.built_tree(release.LATEST))
+    unpack(second, release.built_tree(release.FIFTH))
     downgrade(second)
     pair.await_members()
     first.output("cat >/run/zstd.sed", 's/servers =/compress = { encodings = ["zstd", "gzip"]; }; &/; s/base/zstd/')
@@ -137,7 +137,7 @@ def test_an_older_member_refuses_zstd_for_all_and_accepts_gzip(pair):
 
 def test_a_downgraded_node_that_rejects_its_revision_loads_a_corrected_one(pair):
     first, second = pair.nodes
-    unpack(second, release.built_tree(release.LATEST))
+    unpack(second, release.built_tree(release.FIFTH))
     edit(first, f"s/servers =/{NEW_SETTING} &/")
     pair.settle()
     downgrade(second)

@@ -1,7 +1,6 @@
 """An operator reloads, upgrades, restarts and loses machines while a visitor works."""
 
 import contextlib
-import re
 import time
 
 import pytest

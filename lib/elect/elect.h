@@ -134,25 +134,25 @@ uint32_t elect_vip_key(const uint8_t *ip, bool v4);
 enum elect_check {
 	ELECT_CHECK_ROUTE = 0x01,	/* the node has a default route */
 	ELECT_CHECK_GATEWAY = 0x02,	/* its gateway answers ARP or neighbour discovery */
-	ELECT_CHECK_IP = 0x04,		/* IP packets pass as well */
+	ELECT_CHECK_IP = 0x04,		/* pings pass as well; fails only on an isolated node */
 	ELECT_CHECK_DESCRIPTORS = 0x08, /* it can open a file descriptor */
 	ELECT_CHECK_PORTS = 0x10,	/* a listener with servers has its port */
 	ELECT_CHECK_CURRENT = 0x20,	/* no other balancer runs a newer revision */
 	ELECT_CHECK_STEADY = 0x40,	/* its process does not keep stalling */
 	ELECT_CHECK_COMPLETE = 0x80, /* no other balancer has more of the ports and certificates */
 	ELECT_CHECK_SERVERS = 0x100, /* its priority is above 0 */
+	ELECT_CHECKS_ROUTED = 0x07,
 	ELECT_CHECKS_REACHABLE = 0x1f,
 };
-
-/* Facts that travel with the passed checks, for the other nodes' checks. They rank no node. */
-enum { ELECT_HAS_PING_REPLIES = 0x20, ELECT_HAS_SECOND_ROUTE = 0x80 };
 
 /* The lines of the ranking, numbered as in the manual. */
 enum elect_line {
 	ELECT_LINE_NONE, /* there is no other node to compare with */
-	ELECT_LINE_REACHABLE,
+	ELECT_LINE_OPEN,
 	ELECT_LINE_CURRENT,
 	ELECT_LINE_SERVING,
+	ELECT_LINE_ROUTED,
+	ELECT_LINE_STEADY,
 	ELECT_LINE_COMPLETE,
 	ELECT_LINE_PREFERENCE,
 };
@@ -163,14 +163,14 @@ struct elect_comparison {
 	unsigned checks;      /* of that line, which the loser fails */
 };
 
+/* Compares two nodes that have these defects. */
+struct elect_comparison elect_compare_defects(uint64_t a, unsigned of_a, uint64_t b, unsigned of_b);
+
 /* Compares two live balancers, of which one may be this node. */
 struct elect_comparison elect_compare(const struct elect *e, uint64_t a, uint64_t b);
 
 /* Returns the checks that count against a live balancer. */
 unsigned elect_defects(const struct elect *e, uint64_t id);
-
-/* Returns the checks that at least one other live balancer passes. */
-unsigned elect_passed_elsewhere(const struct elect *e);
 
 /* --- Input --- */
 

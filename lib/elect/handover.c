@@ -242,7 +242,7 @@ static bool would_lose_visitors(struct elect *e, const struct node *from)
 {
 	struct elect_comparison c = elect_compare_nodes(from, elect_self(e));
 
-	return c.line == ELECT_LINE_REACHABLE && c.loser != from->id && !from->leaving;
+	return c.line == ELECT_LINE_OPEN && c.loser != from->id && !from->leaving;
 }
 
 /* Body: VIP key, term, flags, the sender's voter count (optional). */

@@ -266,6 +266,7 @@ struct elect {
 	/* The checks that this node fails, whether or not they count. */
 	unsigned failed;
 	struct mono failed_since[CHECK_BITS];
+	bool was_owner; /* when its defects were last decided */
 
 	/* Quorum. */
 	struct elect_quorum quorum;

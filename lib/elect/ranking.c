@@ -8,18 +8,15 @@ enum {
 	STANDING = ELECT_CHECK_CURRENT | ELECT_CHECK_COMPLETE,
 };
 
-/* A node loses to another at the first step that it fails and the other does not. */
-static const struct {
-	unsigned checks;
-	enum elect_line line;
-} steps[] = {
-	{ELECT_CHECKS_REACHABLE & ~ELECT_CHECK_IP, ELECT_LINE_REACHABLE},
-	{ELECT_CHECK_CURRENT, ELECT_LINE_CURRENT},
-	{ELECT_CHECK_SERVERS, ELECT_LINE_SERVING},
-	/* A node without ping replies may serve nobody. One without servers certainly does. */
-	{ELECT_CHECK_IP, ELECT_LINE_REACHABLE},
-	{ELECT_CHECK_STEADY, ELECT_LINE_SERVING},
-	{ELECT_CHECK_COMPLETE, ELECT_LINE_COMPLETE},
+/* A node loses to another on the first line that it fails and the other does not. */
+static const unsigned lines[ELECT_LINE_PREFERENCE] = {
+	[ELECT_LINE_OPEN] = ELECT_CHECK_DESCRIPTORS | ELECT_CHECK_PORTS,
+	[ELECT_LINE_CURRENT] = ELECT_CHECK_CURRENT,
+	[ELECT_LINE_SERVING] = ELECT_CHECK_SERVERS,
+	/* A node without a gateway may still serve some clients. One without servers cannot. */
+	[ELECT_LINE_ROUTED] = ELECT_CHECKS_ROUTED,
+	[ELECT_LINE_STEADY] = ELECT_CHECK_STEADY,
+	[ELECT_LINE_COMPLETE] = ELECT_CHECK_COMPLETE,
 };
 
 unsigned elect_defects_of(const struct node *n)
@@ -27,17 +24,18 @@ unsigned elect_defects_of(const struct node *n)
 	return n->defects | (n->priority == 0 ? ELECT_CHECK_SERVERS : 0U);
 }
 
+struct elect_comparison elect_compare_defects(uint64_t a, unsigned of_a, uint64_t b, unsigned of_b)
+{
+	for (enum elect_line i = ELECT_LINE_OPEN; i < ELECT_LINE_PREFERENCE; i++)
+		if (((of_a & lines[i]) != 0) != ((of_b & lines[i]) != 0))
+			return (struct elect_comparison){
+				i, (of_a & lines[i]) ? a : b, (of_a | of_b) & lines[i]};
+	return (struct elect_comparison){.line = ELECT_LINE_PREFERENCE};
+}
+
 struct elect_comparison elect_compare_nodes(const struct node *a, const struct node *b)
 {
-	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
-		unsigned of_a = elect_defects_of(a) & steps[i].checks;
-		unsigned of_b = elect_defects_of(b) & steps[i].checks;
-
-		if ((of_a != 0) != (of_b != 0))
-			return (struct elect_comparison){
-				steps[i].line, of_a ? a->id : b->id, of_a | of_b};
-	}
-	return (struct elect_comparison){.line = ELECT_LINE_PREFERENCE};
+	return elect_compare_defects(a->id, elect_defects_of(a), b->id, elect_defects_of(b));
 }
 
 bool elect_is_fitter(const struct node *a, const struct node *b)
@@ -75,7 +73,7 @@ bool elect_is_better(
 
 /* --- This node's defects --- */
 
-unsigned elect_passed_elsewhere(const struct elect *e)
+static unsigned passed_elsewhere(const struct elect *e)
 {
 	unsigned passed = 0;
 
@@ -98,9 +96,15 @@ static bool has_a_vip_to_lose(const struct elect *e)
 void elect_decide_defects(struct elect *e, struct mono now)
 {
 	struct node *self = elect_self(e);
-	unsigned elsewhere = e->failed != 0 ? elect_passed_elsewhere(e) : 0;
+	unsigned elsewhere = e->failed != 0 ? passed_elsewhere(e) : 0;
+	/* A new owner is judged afresh, because its route may come with the VIP. */
+	unsigned afresh = elect_holds_any(e) && !e->was_owner ? ELECT_CHECKS_ROUTED : 0;
 
-	self->defects &= (uint8_t)(e->failed | STANDING);
+	e->was_owner = elect_holds_any(e);
+	self->defects &= (uint8_t)((e->failed & ~afresh) | STANDING);
+	/* A preferred node that starts without a route must not take a VIP while it waits. */
+	if (!has_a_vip_to_lose(e))
+		self->defects |= (uint8_t)(e->failed & elsewhere & ELECT_CHECK_ROUTE);
 	for (unsigned i = 0; i < CHECK_BITS; i++) {
 		unsigned check = 1U << i;
 		struct mono *since = &e->failed_since[i];
@@ -108,7 +112,7 @@ void elect_decide_defects(struct elect *e, struct mono now)
 		/* An owner's wait restarts, because another node may merely be the first to recover. */
 		if (!(e->failed & check) || (!(elsewhere & check) && has_a_vip_to_lose(e)))
 			since->us = 0;
-		else if (since->us == 0)
+		else if (since->us == 0 || afresh & check)
 			*since = now;
 		if (since->us != 0 && elsewhere & check &&
 			!elect_is_future(e, now, mono_add_ms(*since, CONFIRM_MS)))
@@ -123,11 +127,14 @@ void elect_note_standing(struct elect *e, unsigned failed)
 	self->defects = (uint8_t)((self->defects & ~(unsigned)STANDING) | (failed & STANDING));
 }
 
-/* A silent gateway is left to the quorum rule, and a stall to the lease. */
+/* A silent gateway is left to the quorum rule, and a stall to the lease. A network without a gateway
+ * needs no default route. */
 bool elect_cannot_serve(const struct elect *e)
 {
-	return (e->failed & ELECT_CHECKS_REACHABLE & ~(unsigned)ELECT_CHECK_GATEWAY) != 0 ||
-	       e->is_stranded || e->nodes[0].priority == 0;
+	unsigned harmless = e->has_gateway ? ELECT_CHECK_GATEWAY : ELECT_CHECKS_ROUTED;
+
+	return (e->failed & ELECT_CHECKS_REACHABLE & ~harmless) != 0 || e->is_stranded ||
+	       e->nodes[0].priority == 0;
 }
 
 /* --- Status --- */

@@ -14,9 +14,6 @@ enum {
 	OPTION_UNIT = 8,
 	ECHO_REQUEST = 8,
 	ECHO6_REQUEST = 128,
-	TCP = 6,
-	TCP_SYN = 0x02,
-	TCP_ACK = 0x10,
 };
 
 static const uint8_t broadcast_mac[VIPADDR_MAC_BYTES] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
@@ -240,49 +237,4 @@ bool packet_read_nd(struct span bytes, struct packet_claim *ret)
 bool packet_read_nd_probe(struct span bytes, struct packet_claim *ret)
 {
 	return read_nd(bytes, SOLICITATION, SOURCE_LINK_ADDRESS, ret);
-}
-
-/* Reads an IP header, and returns the source and the destination. Fails unless a TCP header follows. */
-static bool read_ip(struct wire_reader *r, struct span *ret_source, struct span *ret_target)
-{
-	uint8_t first = wire_u8(r);
-	bool v4 = first >> 4 == 4, is_first_fragment = true;
-	size_t words = first & 0x0f;
-	uint8_t protocol;
-
-	wire_bytes(r, 5);
-	if (v4) {
-		is_first_fragment = (wire_u16(r) & 0x1fff) == 0;
-		wire_u8(r);
-	}
-	protocol = wire_u8(r);
-	wire_bytes(r, v4 ? 2 : 1);
-	*ret_source = wire_bytes(r, v4 ? 4 : 16);
-	*ret_target = wire_bytes(r, v4 ? 4 : 16);
-	if (v4 && words > 5)
-		wire_bytes(r, 4 * (words - 5));
-	return protocol == TCP && is_first_fragment && (v4 ? words >= 5 : first >> 4 == 6);
-}
-
-bool packet_read_handshake(struct span bytes, struct vipaddr_handshake *ret)
-{
-	struct wire_reader r = wire_read(bytes);
-	struct span source, target, server;
-	bool is_tcp = read_ip(&r, &source, &target);
-	uint16_t source_port = wire_u16(&r), target_port = wire_u16(&r);
-	uint8_t flags;
-
-	wire_bytes(&r, 9);
-	flags = wire_u8(&r);
-	if (r.failed || !is_tcp || !(flags & TCP_SYN))
-		return false;
-	ret->is_reply = flags & TCP_ACK;
-	ret->port = ret->is_reply ? source_port : target_port;
-	ret->client_port = ret->is_reply ? target_port : source_port;
-	server = ret->is_reply ? source : target;
-	if (server.n == 4)
-		ret->ip = mapped(server);
-	else
-		memcpy(ret->ip.bytes, server.p, sizeof(ret->ip.bytes));
-	return true;
 }

@@ -1,13 +1,13 @@
 /*
  * Encodes and decodes ARP packets (RFC 826, RFC 5227) and IPv6 neighbour solicitations and
- * advertisements (RFC 4861 4.3, 4.4), without their Ethernet or IPv6 header, and the packets of
- * reach.h. The kernel handles the ICMPv6 checksums. Every writer returns the packet's length.
+ * advertisements (RFC 4861 4.3, 4.4), without their Ethernet or IPv6 header, and echo
+ * requests. The kernel handles the ICMPv6 checksums. Every writer returns the packet's length.
  */
 #ifndef VIPADDR_PACKET_H
 #define VIPADDR_PACKET_H
 
 #include "base/span.h"
-#include "vipaddr/reach.h"
+#include "vipaddr/vipaddr.h"
 
 enum {
 	PACKET_ARP_BYTES = 28,
@@ -49,8 +49,5 @@ bool packet_read_nd(struct span bytes, struct packet_claim *ret);
 /* Likewise for an ARP probe and a neighbour solicitation. `ip` is the address that `mac` asks for. */
 bool packet_read_arp_probe(struct span bytes, struct packet_claim *ret);
 bool packet_read_nd_probe(struct span bytes, struct packet_claim *ret);
-
-/* Parses the IP and TCP headers of a SYN or SYN-ACK. Leaves `ifindex` unset. */
-bool packet_read_handshake(struct span bytes, struct vipaddr_handshake *ret);
 
 #endif

@@ -4,13 +4,11 @@
 
 #include <arpa/inet.h>
 #include <linux/filter.h>
-#include <linux/if_packet.h>
-#include <net/ethernet.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { REPLIES_AT_ONCE = 16, HEADERS_BYTES = 80, SYN = 0x02 };
+enum { REPLIES_AT_ONCE = 16, HEADERS_BYTES = 80 };
 
 static int open_filtered(int family, int type, int protocol, const struct sock_fprog *program)
 {
@@ -23,8 +21,6 @@ static int open_filtered(int family, int type, int protocol, const struct sock_f
 	}
 	return fd;
 }
-
-/* --- pings --- */
 
 union socket_address {
 	struct sockaddr any;
@@ -77,6 +73,7 @@ void vipaddr_ping_send(struct vipaddr_ping *p, uint32_t ifindex)
 	}
 	packet_echo_request(packet, v4, p->id, ++p->sequence);
 	/* An error is a lost ping like any other. */
+	(void)setsockopt(p->fd, SOL_SOCKET, SO_BINDTOIFINDEX, &ifindex, sizeof(ifindex));
 	(void)sendto(p->fd, packet, sizeof(packet), 0, &to.any, v4 ? sizeof(to.v4) : sizeof(to.v6));
 }
 
@@ -96,50 +93,4 @@ bool vipaddr_ping_has_reply(struct vipaddr_ping *p)
 				     : memcmp(&from.v6.sin6_addr, p->to.bytes, 16) == 0;
 	}
 	return has_reply;
-}
-
-/* --- handshakes --- */
-
-int vipaddr_handshakes_open(void)
-{
-	struct sock_filter code[] = {
-		BPF_STMT(BPF_LD | BPF_H | BPF_ABS, (uint32_t)(SKF_AD_OFF + SKF_AD_PROTOCOL)),
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETHERTYPE_IP, 0, 3),
-		BPF_STMT(BPF_LDX | BPF_B | BPF_MSH, 0), /* the header's length */
-		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 9),	/* the protocol */
-		BPF_STMT(BPF_JMP | BPF_JA, 3),
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETHERTYPE_IPV6, 0, 6),
-		BPF_STMT(BPF_LDX | BPF_IMM, 40),
-		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 6), /* the next header */
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, IPPROTO_TCP, 0, 3),
-		BPF_STMT(BPF_LD | BPF_B | BPF_IND, 13), /* the flags */
-		BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, SYN, 0, 1),
-		BPF_STMT(BPF_RET | BPF_K, HEADERS_BYTES),
-		BPF_STMT(BPF_RET | BPF_K, 0),
-	};
-	const struct sock_fprog program = {sizeof(code) / sizeof(code[0]), code};
-	/* Only ETH_P_ALL includes the packets that this host sends. */
-	struct sockaddr_ll all = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL)};
-	int fd = open_filtered(AF_PACKET, SOCK_DGRAM, 0, &program);
-
-	if (fd >= 0 && bind(fd, (struct sockaddr *)&all, sizeof(all)) < 0) {
-		close(fd);
-		return -1;
-	}
-	return fd;
-}
-
-int vipaddr_handshakes_read(int fd, struct vipaddr_handshake *ret)
-{
-	uint8_t packet[HEADERS_BYTES];
-	struct sockaddr_ll from = {0};
-	socklen_t size = sizeof(from);
-	ssize_t n = recvfrom(fd, packet, sizeof(packet), 0, (struct sockaddr *)&from, &size);
-
-	if (n < 0)
-		return -1;
-	if (!packet_read_handshake(span_of(packet, (size_t)n), ret))
-		return 0;
-	ret->ifindex = (uint32_t)from.sll_ifindex;
-	return from.sll_pkttype == (ret->is_reply ? PACKET_OUTGOING : PACKET_HOST);
 }

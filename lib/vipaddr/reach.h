@@ -5,8 +5,6 @@
 
 #include "vipaddr/vipaddr.h"
 
-/* --- pings --- */
-
 struct vipaddr_ping {
 	struct vipaddr_ip to;
 	int fd; /* -1: closed */
@@ -17,25 +15,10 @@ struct vipaddr_ping {
 bool vipaddr_ping_open(struct vipaddr_ping *p, const struct vipaddr_ip *to, uint16_t id);
 void vipaddr_ping_close(struct vipaddr_ping *p);
 
-/* Sends an echo request through the host's routes and firewall. `ifindex` is for a link-local address. */
+/* Sends an echo request through the host's firewall and this interface, even if a tunnel has a better route. */
 void vipaddr_ping_send(struct vipaddr_ping *p, uint32_t ifindex);
 
 /* Tests whether a reply has arrived since the last call. */
 bool vipaddr_ping_has_reply(struct vipaddr_ping *p);
-
-/* --- TCP handshakes on the wire, outside the host's firewall --- */
-
-struct vipaddr_handshake {
-	struct vipaddr_ip ip; /* of the server */
-	uint16_t port, client_port;
-	uint32_t ifindex;
-	bool is_reply; /* a SYN-ACK that this host sent, and not a SYN that it received */
-};
-
-/* Returns a socket, or -1. Every packet of the host costs a little more until it is closed. */
-int vipaddr_handshakes_open(void);
-
-/* Reads one packet. Returns 1 for a handshake, 0 for another packet, and -1 if none is left. */
-int vipaddr_handshakes_read(int fd, struct vipaddr_handshake *ret);
 
 #endif

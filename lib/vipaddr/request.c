@@ -357,16 +357,6 @@ bool vipaddr_source(
 	return true;
 }
 
-/* Looks up an address that no host has (RFC 7600, RFC 6666). No packet is sent. */
-bool vipaddr_has_default_route(struct vipaddr *v, bool v6)
-{
-	static const struct vipaddr_ip dummy = {{[10] = 0xff, 0xff, 192, 0, 0, 8}};
-	static const struct vipaddr_ip discard = {{0x01, [15] = 8}};
-	struct netlink_route route = {0};
-
-	return ask_route(v, v6 ? &discard : &dummy, 0, &route) == 0;
-}
-
 static bool is_link_local(const struct vipaddr_ip *ip)
 {
 	return ip->bytes[0] == 0xfe && (ip->bytes[1] & 0xc0) == 0x80;
@@ -388,6 +378,7 @@ int vipaddr_neighbour(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t *
 struct best_route {
 	uint32_t ifindex; /* 0: any */
 	bool found;
+	bool has_default; /* with or without a gateway */
 	struct netlink_route route;
 };
 
@@ -406,6 +397,7 @@ static int take_default(const struct nlmsghdr *message, void *arg)
 		return MNL_CB_OK;
 	if (!route.is_default)
 		return best->found || route.is_beyond_default ? MNL_CB_STOP : MNL_CB_OK;
+	best->has_default = true;
 	if (!route.has_gateway || (best->ifindex != 0 && route.ifindex != best->ifindex))
 		return MNL_CB_OK;
 	if (!best->found || route.metric < best->route.metric)
@@ -449,4 +441,11 @@ int vipaddr_gateway(bool v6, uint32_t ifindex, struct vipaddr_ip *ret_ip, uint32
 	*ret_ip = best.route.gateway;
 	*ret_ifindex = best.route.ifindex;
 	return 0;
+}
+
+bool vipaddr_lacks_default_route(bool v6)
+{
+	struct best_route best = {0};
+
+	return find_default(v6, &best) >= 0 && !best.has_default;
 }

@@ -155,8 +155,9 @@ int vipaddr_neighbour(struct vipaddr *v, const struct vipaddr_ip *ip, uint32_t *
  */
 int vipaddr_gateway(bool v6, uint32_t ifindex, struct vipaddr_ip *ret_ip, uint32_t *ret_ifindex);
 
-/* Tests whether any routing table leads to other networks, with or without a gateway. */
-bool vipaddr_has_default_route(struct vipaddr *v, bool v6);
+/* Tests whether the main table has no default route, not even one without a gateway. Returns false
+ * if the table cannot be read. */
+bool vipaddr_lacks_default_route(bool v6);
 
 /* --- events --- */
 

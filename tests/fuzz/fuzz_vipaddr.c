@@ -1,7 +1,7 @@
 /*
  * lib/vipaddr: packets and netlink messages are read within bounds, and an accepted claim has
- * unicast IP and MAC addresses. The first byte selects ARP (0), neighbour discovery (1), a TCP
- * handshake (255) or netlink.
+ * unicast IP and MAC addresses. The first byte selects ARP (0), neighbour discovery (1) or
+ * netlink.
  */
 #include "base/bug.h"
 #include "vipaddr/netlink_parse.h"
@@ -52,14 +52,6 @@ static void check_nd(struct span bytes)
 	BUG_ON(!vipaddr_ip_eq(&again.ip, &claim.ip));
 }
 
-static void check_handshake(struct span bytes)
-{
-	struct vipaddr_handshake h;
-
-	if (packet_read_handshake(bytes, &h))
-		BUG_ON(bytes.n < (bytes.p[0] >> 4 == 4 ? 34 : 54));
-}
-
 static void check_netlink(struct span bytes)
 {
 	struct nlmsghdr *message =
@@ -88,8 +80,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_arp(rest);
 	else if (data[0] == 1)
 		check_nd(rest);
-	else if (data[0] == 0xff)
-		check_handshake(rest);
 	else
 		check_netlink(rest);
 	return 0;

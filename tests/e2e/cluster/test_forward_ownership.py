@@ -10,9 +10,10 @@ import time
 import pytest
 
 from harness import release
-from harness.lab import inside, wait_until
+from harness.lab import assert_within, inside, wait_until
 from harness.labs.forward_lab import A, B, C, CHECKED, Handler, applications, forward_labs, route, routes
 from harness.labs.guards_lab import Client, Sites
+from harness.town import VIP
 
 UNCHECKED = 'health = { type = "none"; };'
 API = route(A, 'path = "/api";', to=B)
@@ -281,6 +282,18 @@ def test_owner_that_forwards_keeps_the_vip_until_forwarding_fails(labs):
         subprocess.run(["nft", "add table inet t; add chain inet t c { type filter hook input priority 0; }; "
                         "add rule inet t c tcp dport 7946 meta length > 100 reject with tcp reset"], check=True)
     wait_until(lambda: result_of(lab) == "lb-02" and lab.town.owners() == ["lb-02"], 60, "the handover")
+
+
+def test_owner_without_its_router_hands_over_to_a_standby_that_can_only_forward(labs):
+    lab = pair_without_servers_on_the_owner(labs(routes=routes(A)))
+    lab.nodes[0].move(VIP, "lb-02")
+    wait_until(lambda: lab.nodes[0].cluster()["vips"][0]["decided_by"] == "serving", 30, "the standby's rank")
+    lab.town.weather.split(["lb-02"], ["gateway"])
+    began = time.monotonic()
+    lab.town.wait_owner(but="lb-02", seconds=30)
+    assert_within(time.monotonic() - began, 8, "failover in s")
+    time.sleep(5)
+    assert result_of(lab) == "lb-02" and lab.town.owners() == ["lb-01"]
 
 
 @pytest.mark.parametrize("changes", [

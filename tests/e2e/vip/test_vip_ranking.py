@@ -8,12 +8,15 @@ import resource
 import signal
 import socket
 import socketserver
+import subprocess
 import threading
 import time
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
+from harness import release
 from harness.lab import Machine, assert_within, inside, ip_batch, wait_until
 from harness.labs.network_lab import await_problem, nft, problems
 from harness.peers.threaded_server import ThreadedServer
@@ -21,6 +24,7 @@ from harness.town import GATEWAY, VIP, VIP6
 from harness.wire import client_hello
 
 GATEWAY6 = "2001:db8:10::1"
+FIXED_GATEWAY = f'gateway = "{GATEWAY}";'
 QUIET_S = 9  # longer than any of these faults takes to move a VIP
 
 
@@ -73,21 +77,18 @@ class Site:
         """A DHCP client's default route names the address as its source, and goes with it."""
         self.ip(node, "route del default", f"address del {node.address}/24 dev eth0")
 
+    def lose_router(self, node, fault):
+        if fault == "route":
+            self.ip(node, "route del ::/0" if self.vip == VIP6 else "route del default")
+        else:
+            self.town.weather.split([node.name], ["gateway"])
+
     def ignore_pings(self):
         firewall(self.router, ["input"], "icmp type echo-request drop; icmpv6 type echo-request drop")
-
-    def filter_to_router(self):
-        """ARP and neighbor discovery still pass."""
-        nft(self.town.machine("switch"), "table bridge acl { chain f { type filter hook forward priority 0; "
-            'ether type arp accept; icmpv6 type { 135, 136 } accept; iifname "lb-01" oifname "gateway" drop; }; }')
 
     def stop_application(self, node):
         nft(self.machine(node), "table ip application { chain input { type filter hook input priority -5; "
                                 "tcp dport 9000 reject with tcp reset; }; }")
-
-    def knock_from_lan(self, address):
-        with inside(self.town.machine("client")), contextlib.suppress(OSError):
-            socket.create_connection((address, 443), 0.25).close()
 
     def connect(self):
         with inside(self.visitor):
@@ -144,13 +145,13 @@ class Site:
 @pytest.fixture
 def routed(towns):
     """lb-01 is preferred, so it would take the VIP back as soon as it counted as fit."""
-    def make(balancers=2, vip=VIP, others=(), preempt_delay="0s"):
+    def make(balancers=2, vip=VIP, others=(), preempt_delay="0s", **changes):
         vips = "vips = ( %s );" % ", ".join(
             f'{{ address = "{address}/{64 if ":" in address else 24}"; interface = "eth0"; prefer = "lb-01"; '
             f'preempt_delay = "{preempt_delay}"; }}' for address in (vip, *others))
         town = towns.make(balancers, profile="default", proxy="off", vips=vips, servers='"127.0.0.1:9000"')
         for node in town.nodes.values():
-            node.changes.update(health='type = "tcp"; interval = "1s";')
+            node.changes.update(health='type = "tcp"; interval = "1s";', **changes)
         return Site(town, stack, vip)
     with contextlib.ExitStack() as stack:
         yield make
@@ -162,9 +163,9 @@ def decided_by(node):
 
 # --- the owner has a fault ---
 
-@pytest.mark.parametrize("answers_pings", [True, False])
-def test_an_owner_that_loses_its_address_is_replaced(routed, answers_pings):
-    s = routed()
+@pytest.mark.parametrize("answers_pings, setting", [(True, ""), (False, ""), (True, FIXED_GATEWAY)])
+def test_an_owner_that_loses_its_address_is_replaced(routed, answers_pings, setting):
+    s = routed(cluster_more=setting)
     answers_pings or s.ignore_pings()
     s.start()
     s.lose_address(s.owner)
@@ -175,12 +176,17 @@ def test_an_owner_that_loses_its_address_is_replaced(routed, answers_pings):
     wait_until(lambda: s.visit() == "lb-01", 20, "the preferred node to serve again")
 
 
-@pytest.mark.parametrize("hooks, answers_pings", [
-    (["input"], True), (["output"], True), (["input", "output"], True), (["input"], False), (["output"], False)])
-def test_an_owner_whose_firewall_drops_all_ip_is_replaced(routed, hooks, answers_pings):
-    s = routed(others=["10.10.10.101"] * (len(hooks) - 1))
-    answers_pings or s.ignore_pings()
-    s.start()
+def test_an_owner_that_loses_its_address_and_keeps_its_route_is_replaced(routed):
+    """The kernel keeps a static default route while the interface has the VIP."""
+    s = routed().start()
+    s.ip(s.owner, "address del 10.10.10.10/24 dev eth0")
+    s.check_served_by(s.standby, 5)
+    s.check_stays(s.standby, 3, has_visitors=True)
+
+
+@pytest.mark.parametrize("hooks", [["input"], ["output"], ["input", "output"]])
+def test_an_owner_whose_firewall_drops_all_ip_is_replaced(routed, hooks):
+    s = routed(others=["10.10.10.101"] * (len(hooks) - 1)).start()
     firewall(s.machine(s.owner), hooks)
     s.check_served_by(s.standby, 5)
     await_problem(s.owner, "node_unfit", "^lb-01: ", "firewall")
@@ -190,11 +196,8 @@ def test_an_owner_whose_firewall_drops_all_ip_is_replaced(routed, hooks, answers
     s.check_stays(s.standby, 5, has_visitors=True)
 
 
-@pytest.mark.parametrize("answers_pings", [True, False])
-def test_a_node_without_ip_returns_the_vip_to_a_peer_that_has_restarted(routed, answers_pings):
-    s = routed()
-    answers_pings or s.ignore_pings()
-    s.start()
+def test_a_node_without_ip_returns_the_vip_to_a_peer_that_has_restarted(routed):
+    s = routed().start()
     firewall(s.machine(s.standby), ["input", "output"])
     s.check_stays(s.owner, 4, has_visitors=True)
     s.owner.kill()
@@ -213,21 +216,15 @@ def test_a_node_without_pings_still_replaces_a_dead_owner(routed):
 
 
 @pytest.mark.parametrize("balancers, vip, fault", [
-    (2, VIP, "route"), (2, VIP, "link"), (2, VIP, "filter"), (3, VIP, "link"), (2, VIP6, "route"), (2, VIP6, "filter")])
+    (2, VIP, "route"), (2, VIP, "link"), (3, VIP, "link"), (2, VIP6, "route"), (2, VIP6, "link")])
 def test_an_owner_that_loses_its_way_to_the_router_is_replaced(routed, balancers, vip, fault):
     s = routed(balancers, vip).start()
-    if fault == "route":
-        s.ip(s.owner, "route del ::/0" if vip == VIP6 else "route del default")
-    elif fault == "link":
-        s.town.weather.split(["lb-01"], ["gateway"])
-    else:
-        s.filter_to_router()
+    s.lose_router(s.owner, fault)
     began = time.monotonic()
     successor = s.town.nodes[wait_until(lambda: (name := s.visit()) != "lb-01" and name, 30, "service")]
     assert_within(time.monotonic() - began, 8, "failover in s")
     await_problem(successor, "node_unfit", "^lb-01: ")
-    assert "lb-01 " in successor.ask(f"move vip {vip} to lb-01").partition("cannot be moved to lb-01: ")[2]
-    assert s.owner.lines("is fitter .*visitors can reach")
+    assert s.owner.lines("is fitter .*line 4 .visitors can reach")
     if balancers == 2:
         assert decided_by(s.owner) == decided_by(successor) == "reachable"
         assert "visitors can reach" in successor.ask("show cluster")
@@ -235,43 +232,51 @@ def test_an_owner_that_loses_its_way_to_the_router_is_replaced(routed, balancers
     s.check_stays(successor, 4)
 
 
-def test_a_dual_stack_owner_that_loses_one_default_route_is_replaced(routed):
-    s = routed(vip=VIP6, others=[VIP]).start()
-    s.ip(s.owner, "route del ::/0")
-    s.check_served_by(s.standby, 8)
-
-
-def test_a_lost_ping_or_a_monitor_does_not_return_the_vip_to_a_node_behind_a_filter(routed):
-    s = routed().start()
-    s.filter_to_router()
-    wait_until(lambda: s.knock_from_lan(VIP) or s.visit() == "lb-02", 30, "service")
-    s.since = time.time() + 0.1
-    s.check_stays(s.standby, 6)
-    firewall(s.router, ["input"], "icmp type echo-request numgen inc mod 100000 0 drop")
-    s.knock_from_lan(s.owner.address)
-    s.check_stays(s.standby, 14)
-
-
-def test_a_preferred_node_that_restarts_without_its_router_leaves_the_vip_alone(routed):
-    s = routed(preempt_delay="5s").start()
-    s.town.weather.split(["lb-01"], ["gateway"])
+@pytest.mark.parametrize("fault, preempt_delay", [("link", "5s"), ("route", "0s")])
+def test_a_preferred_node_that_restarts_without_its_router_leaves_the_vip_alone(routed, fault, preempt_delay):
+    s = routed(preempt_delay=preempt_delay).start()
+    s.lose_router(s.owner, fault)
     s.check_served_by(s.standby, 8)
     s.owner.end()
     s.owner.start()
     s.check_stays(s.standby)
+    await_problem(s.owner, "node_unfit", "^lb-01: ", "default route|gateway")
 
 
-@pytest.mark.parametrize("trait", ["drops pings", "has no default route"])
-def test_an_owner_without_servers_is_replaced_by_a_standby_that(routed, trait):
-    s = routed()
-    if trait == "has no default route":
-        s.ip(s.town.nodes["lb-02"], "route del default", f"route add 198.51.100.0/24 via {GATEWAY}")
-    s.start()
-    if trait == "drops pings":
-        firewall(s.machine(s.standby), ["input"], "ip protocol icmp drop")
-    time.sleep(7)
+@pytest.mark.parametrize("change", [
+    ["route del ::/0"], ["route del default", f"route add 198.51.100.0/24 via {GATEWAY}"],
+    ["route add blackhole 192.0.0.0/24"]], ids=["no IPv6 route", "no default route", "a blackhole route"])
+def test_an_owner_without_servers_is_replaced_by_a_standby_with(routed, change):
+    s = routed(others=[VIP6]).start()
+    s.ip(s.standby, *change)
+    time.sleep(5)
     s.stop_application(s.owner)
     s.check_served_by(s.standby, 10)
+    s.check_stays(s.standby, 4)
+
+
+@pytest.mark.parametrize("released", ["lb-01", "lb-02"])
+def test_a_release_with_another_order_does_not_pass_the_vip_back_and_forth(routed, released):
+    """0.5.0 ranks the route above the servers."""
+    s = routed()
+    node = s.town.nodes[released]
+    node.start = mock.patch("harness.town.AEGISLB", str(release.built_tree("b670c983") / "aegislb"))(node.start)
+    s.start().lose_router(s.owner, "route")
+    s.check_served_by(s.standby, 8)
+    s.stop_application(s.standby)
+    s.check_stays(s.standby, 12)
+
+
+@pytest.mark.parametrize("setting", ["", FIXED_GATEWAY], ids=["default", "cluster.gateway"])
+def test_the_vip_can_be_moved_to_a_node_whose_route_comes_with_it(routed, setting):
+    s = routed(cluster_more=setting)
+    s.lose_router(s.town.nodes["lb-02"], "route")
+    s.start().check_stays(s.owner, 5)
+    assert bool(problems(s.standby, "node_unfit")) == (not setting)
+    s.owner.move(VIP, "lb-02")
+    s.ip(s.standby, f"route add default via {GATEWAY}")
+    s.since = time.time()
+    s.check_stays(s.standby, 5)
 
 
 @pytest.mark.exclusive
@@ -292,6 +297,7 @@ def test_an_owner_without_descriptors_is_replaced(routed):
     with s.connect(), s.descriptor_limit(s.owner, 8):
         s.check_served_by(s.standby, 15)
         await_problem(s.standby, "node_unfit", "^lb-01: ", "descriptor")
+        assert "cannot be moved to lb-01: lb-01 can open no" in s.standby.ask(f"move vip {VIP} to lb-01")
         s.check_stays(s.standby, 3)
     wait_until(lambda: s.visit() == "lb-01", 20, "the preferred node to serve again")
 
@@ -360,19 +366,39 @@ def test_an_idle_site_stays_on_a_network_with(routed, trait):
     assert decided_by(s.owner) == "preference"
 
 
-def test_an_owner_that_still_serves_without_its_address_stays(routed):
-    """The kernel keeps a static default route while the interface has the VIP."""
+@pytest.mark.parametrize("change", ["no ICMP", "blackhole", "tunnel to the LAN", "tunnel as default"])
+def test_an_idle_owner_stays_after_a_change_that_visitors_do_not_notice(routed, change):
     s = routed().start()
-    s.ip(s.owner, "address del 10.10.10.10/24 dev eth0")
-    s.check_stays(s.owner, has_visitors=True)
-    assert s.visit() == "lb-01"
+    tunnel = "link add tun0 type veth peer name far0", "link set far0 up", "link set tun0 arp off up"
+    if change == "no ICMP":
+        firewall(s.machine(s.owner), ["output"], "ip protocol icmp drop")
+    elif change == "blackhole":
+        s.ip(s.owner, "route add blackhole 192.0.0.0/24")
+    elif change == "tunnel to the LAN":  # as with Tailscale's --accept-routes; it takes the cluster traffic too
+        s.ip(s.owner, *tunnel, "route add 10.10.10.0/24 dev tun0 table 52", "rule add priority 5270 lookup 52")
+    else:
+        s.ip(s.owner, *tunnel, f"route add 198.51.100.0/24 via {GATEWAY}", "route replace default dev tun0")
+    s.check_stays(s.owner)
+    assert s.visit() == "lb-01" and not problems(s.owner, "node_unfit")
 
 
-@pytest.mark.parametrize("rules", ["ip protocol icmp drop", "tcp dport 443 accept; meta nfproto ipv4 drop"])
-def test_an_owner_that_serves_visitors_needs_no_pings(routed, rules):
+def test_a_connected_pair_sends_no_more_pings_in_its_first_minute(routed):
     s = routed().start()
-    firewall(s.machine(s.owner), ["input"], rules)
-    s.check_stays(s.owner, has_visitors=True)
+    time.sleep(2)
+    firewall(s.router, ["input"], "icmp type echo-request counter limit rate over 20/minute drop")
+    s.check_stays(s.owner)
+    with inside(s.router):
+        assert "counter packets 0 " in subprocess.check_output(["nft", "list", "ruleset"], text=True)
+
+
+def test_a_blocked_cluster_port_is_not_blamed_on_a_route_that_no_node_has(routed):
+    s = routed(cluster_more=FIXED_GATEWAY)
+    for node in s.town.nodes.values():
+        s.lose_router(node, "route")
+        s.ip(node, f"route add 198.51.100.0/24 via {GATEWAY}")
+    firewall(s.machine(s.start().owner), ["input"], "udp dport 7946 drop; tcp dport 7946 drop")
+    s.check_stays(s.owner, 5)
+    await_problem(s.owner, "cluster_port_blocked", "port 7946")
 
 
 @pytest.mark.parametrize("answers_pings", [True, False])
@@ -386,31 +412,6 @@ def test_a_blocked_cluster_port_and_a_scan_move_nothing(routed, answers_pings):
             socket.create_connection((VIP, port), 0.25)
     s.check_stays(s.owner, 2)
     await_problem(s.standby, "cluster_port_blocked", "port 7946")
-
-
-def test_an_owner_with_one_busy_connection_needs_no_pings(routed):
-    s = routed().start()
-    with s.connect() as connection:
-        connection.settimeout(10)
-        firewall(s.machine(s.owner), ["input"], "ip protocol icmp drop")
-        for _ in range(2 * QUIET_S):
-            connection.sendall(client_hello("aegisagent.ai"))
-            assert connection.recv(5) == b"lb-01"
-            time.sleep(0.5)
-
-
-@pytest.mark.parametrize("has_served", [True, False])
-def test_a_blocked_cluster_port_and_a_banned_client_move_nothing(routed, has_served):
-    s = routed()
-    s.ignore_pings()
-    s.start()
-    firewall(s.machine(s.owner), ["input"], "udp dport 7946 drop; tcp dport 7946 drop; ip saddr 10.10.10.50 drop")
-    s.check_stays(s.owner, 3, has_visitors=has_served)
-    for _ in range(20 * has_served):
-        s.knock_from_lan(VIP)
-    with inside(s.town.machine("client")), contextlib.suppress(OSError):
-        socket.create_connection((VIP, 443), 5)
-    s.check_stays(s.owner, 2)
 
 
 def test_a_survivor_whose_gateway_starts_to_ignore_pings_lists_no_fault_of_its_own(routed):

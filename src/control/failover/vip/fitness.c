@@ -1,10 +1,5 @@
 /* Runs the checks by which lib/elect ranks this node. */
-#include "control/core/process.h"
-#include "control/core/workers/workers.h"
 #include "control/failover/vip/internal.h"
-#include "runtime/counters.h"
-
-#include <unistd.h>
 
 static bool reaches_a_member(struct cluster *cl)
 {
@@ -28,30 +23,22 @@ static bool has_a_rival(const struct vip *v)
 	return q.voters > 1;
 }
 
-static void note_traffic(struct vip *v)
-{
-	uint64_t n = 0;
-
-	for (unsigned i = 0; i < v->deps.process->config->n_listeners; i++)
-		n += workers_sum_listener(
-			v->deps.workers, i, offsetof(struct counters_listener, bytes_in));
-	v->fitness.has_traffic = n != v->fitness.bytes_in && vip_holds_any(v);
-	v->fitness.bytes_in = n;
-}
-
 void vip_fitness_check(struct vip *v, struct mono now)
 {
-	bool is_isolated =
-		!reaches_a_member(v->deps.cluster) || !mono_reached(now, v->fitness.probed_until);
+	bool is_alone = !reaches_a_member(v->deps.cluster);
+	bool is_probed = !mono_reached(now, v->fitness.probed_until);
+	bool is_isolated = is_alone || is_probed;
 	struct vip_results r = {0};
 
 	v->fitness.next = mono_add_ms(now, VIP_CHECK_MS);
+	/* A reply from before the change proves nothing. */
+	if (is_alone != v->fitness.is_alone || is_isolated != v->fitness.is_isolated)
+		v->fitness.gateway.echo.wait = 0;
 	if (has_a_rival(v)) {
-		note_traffic(v);
 		vip_check_gateway(v, now, is_isolated, &r);
-		vip_check_visitors(v, now, is_isolated, &r);
 		vip_check_process(v, now, &r);
 	}
+	v->fitness.is_alone = is_alone;
 	v->fitness.is_isolated = is_isolated;
 	v->fitness.results = r;
 	elect_set_checks(v->elect, now, r.passed, r.failed);
@@ -60,7 +47,4 @@ void vip_fitness_check(struct vip *v, struct mono now)
 void vip_fitness_close(struct vip_fitness *c)
 {
 	vipaddr_ping_close(&c->gateway.ping);
-	if (c->visitors.fd >= 0)
-		close(c->visitors.fd);
-	c->visitors.fd = -1;
 }

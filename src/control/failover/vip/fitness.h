@@ -13,7 +13,7 @@ struct vip_results {
 	unsigned passed, failed;
 };
 
-/* A question that is repeated about once a second, and in every round while it is unanswered. */
+/* A question that is repeated: a route lookup, an ARP request or a ping. */
 struct vip_question {
 	bool was_answered;
 	unsigned unanswered; /* in a row, including the latest */
@@ -22,20 +22,8 @@ struct vip_question {
 
 /* gateway_checks.c */
 struct vip_gateway_checks {
-	struct vip_question route, second_route, neighbor, echo;
+	struct vip_question route, neighbor, echo;
 	struct vipaddr_ping ping;
-	struct mono lossy_until; /* a ping was lost, so pings prove nothing until then */
-	unsigned ignored_rounds; /* in a row, in which no balancer got ping replies */
-};
-
-/* visitor_check.c */
-struct vip_visitor_check {
-	int fd;			 /* -1 unless the node is watching */
-	struct mono since, last; /* of the unanswered SYNs; zero `since`: none */
-	uint16_t first_port;	 /* the client's, in the first of them */
-	bool has_second_port;
-	bool has_replied; /* to any SYN, since the node became isolated */
-	struct mono failed_until;
 };
 
 /* process_checks.c */
@@ -50,12 +38,10 @@ struct vip_fitness {
 	struct mono next;
 	struct mono
 		probed_until; /* another balancer does not hear this owner, and asks for its VIP */
-	bool is_isolated;
-	bool has_traffic; /* the node holds a VIP, and has received data from clients in this round */
-	uint64_t bytes_in;
+	bool is_alone;	      /* it reaches no member */
+	bool is_isolated;     /* it is alone, or being probed */
 	struct vip_results results;
 	struct vip_gateway_checks gateway;
-	struct vip_visitor_check visitors;
 	struct vip_process_checks process;
 };
 
@@ -67,11 +53,10 @@ void vip_fitness_close(struct vip_fitness *c);
 
 /* Each adds its results. `is_isolated`: cluster traffic does not pass. */
 void vip_check_gateway(struct vip *v, struct mono now, bool is_isolated, struct vip_results *r);
-void vip_check_visitors(struct vip *v, struct mono now, bool is_isolated, struct vip_results *r);
 void vip_check_process(struct vip *v, struct mono now, struct vip_results *r);
 
 /* Notes the gateway's response by ARP or neighbour discovery. */
-void vip_check_gateway_heard(struct vip *v, struct mono now);
+void vip_check_gateway_heard(struct vip *v);
 
 /* Notes a pause of the control thread. */
 void vip_check_pause(struct vip *v, struct mono now, uint64_t paused_us);

@@ -66,9 +66,22 @@ static uint64_t count_errors(const struct vip *v)
 	return n;
 }
 
+/* A standby offers to forward only while an owner has no way to its visitors. */
+static bool is_needed_as_owner(const struct vip *v)
+{
+	for (size_t i = 0; i < v->n_slots; i++) {
+		struct elect_vip_status status;
+
+		elect_vip(v->elect, i, &status);
+		if (elect_defects(v->elect, status.owner) & ELECT_CHECKS_ROUTED)
+			return true;
+	}
+	return vip_holds_any(v);
+}
+
 bool vip_serves_by_forwarding(struct vip *v, bool reaches_no_server)
 {
-	int n = reaches_no_server && vip_holds_any(v)
+	int n = reaches_no_server && is_needed_as_owner(v)
 			? count_forwarded(v, servers_snapshot(v->deps.servers))
 			: 0;
 	uint64_t errors = n > 0 ? count_errors(v) : 0;

@@ -370,6 +370,9 @@ void vip_monitor_servers(struct vip *v, struct mono now);
 void vip_monitor_alone(struct vip *v);
 enum vip_alone vip_monitor_was_alone(struct vip *v);
 
+/* Tests whether all VIPs are IPv6. If not, the default route that counts is that of IPv4. */
+bool vip_has_only_ipv6(const struct vip *v);
+
 /* Updates v->gateway, and returns whether it is known. */
 bool vip_gateway_find(struct vip *v, struct mono now);
 uint64_t vip_boot_us(void);

@@ -173,7 +173,7 @@ static uint32_t interface_to(const struct vip *v, const struct vipaddr_ip *gatew
 				: interface_for(v, !vipaddr_ip_is_v4(gateway));
 }
 
-static bool has_only_ipv6(const struct vip *v)
+bool vip_has_only_ipv6(const struct vip *v)
 {
 	for (size_t i = 0; i < v->n_slots; i++)
 		if (vipaddr_ip_is_v4(&v->slots[i].ip))
@@ -197,7 +197,7 @@ bool vip_gateway_find(struct vip *v, struct mono now)
 	if (conf->family != AF_UNSPEC) {
 		ip = vip_ip_of(conf);
 		ifindex = interface_to(v, &ip);
-	} else if (vipaddr_gateway(has_only_ipv6(v), 0, &ip, &ifindex) < 0) {
+	} else if (vipaddr_gateway(vip_has_only_ipv6(v), 0, &ip, &ifindex) < 0) {
 		return g->known;
 	}
 	g->ip = ip;

@@ -142,10 +142,10 @@ static const struct cluster_member *find_unreached(const struct vip *v)
 		       : NULL;
 }
 
-/* A lone survivor has no reason to doubt its network. */
+/* A lone survivor has no reason to doubt its network, and a network without a gateway needs no route. */
 unsigned vip_isolating_failures(const struct vip *v)
 {
-	return v->fitness.is_isolated && is_recent(&v->unreached, mono_now())
+	return v->fitness.is_isolated && v->gateway.known && is_recent(&v->unreached, mono_now())
 		       ? v->fitness.results.failed & (ELECT_CHECK_ROUTE | ELECT_CHECK_IP)
 		       : 0;
 }

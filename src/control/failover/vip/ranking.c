@@ -11,9 +11,11 @@ static const struct {
 	const char *name; /* in JSON */
 	const char *text;
 } lines[] = {
-	[ELECT_LINE_REACHABLE] = {"reachable", "visitors can reach the node"},
+	[ELECT_LINE_OPEN] = {"reachable", "visitors can reach the node"},
 	[ELECT_LINE_CURRENT] = {"current", "it runs the newest revision"},
 	[ELECT_LINE_SERVING] = {"serving", "it can serve"},
+	[ELECT_LINE_ROUTED] = {"reachable", "visitors can reach the node"},
+	[ELECT_LINE_STEADY] = {"serving", "it can serve"},
 	[ELECT_LINE_COMPLETE] = {"complete", "it is complete"},
 	[ELECT_LINE_PREFERENCE] = {"preference", "preference"},
 };
@@ -23,12 +25,12 @@ static const struct defect {
 	unsigned check;
 	const char *text, *advice;
 } defects[] = {
-	{ELECT_CHECK_ROUTE, "has no default route", "check its address and routes"},
+	{ELECT_CHECK_ROUTE, "has no default route",
+		"check its address and routes, or set cluster.gateway if it needs none"},
 	{ELECT_CHECK_GATEWAY, "gets no response from its gateway",
 		"check its link and switch port"},
 	{ELECT_CHECK_IP, "gets ARP replies, but its IP packets do not pass",
-		"check the firewall on it and on the way to its gateway; if it blocks only pings, "
-		"restart aegislb there"},
+		"check the firewall on it and on the way to its gateway"},
 	{ELECT_CHECK_DESCRIPTORS, "can open no file descriptor",
 		"check its LimitNOFILE= and fs.file-max, or restart aegislb there"},
 	{ELECT_CHECK_STEADY, "keeps stalling", "check its memory, swapping and CPU limits"},
@@ -77,8 +79,7 @@ void vip_log_rank(const struct vip *v, const struct vip_slot *s, uint64_t to)
 
 	/* Without cluster traffic, the other node has only shown that it can serve. */
 	if (c.line == ELECT_LINE_NONE && !cluster_is_live(m))
-		c = (struct elect_comparison){failed ? ELECT_LINE_REACHABLE : ELECT_LINE_SERVING,
-			self, failed ? failed : ELECT_CHECK_SERVERS};
+		c = elect_compare_defects(self, failed ? failed : ELECT_CHECK_SERVERS, to, 0);
 	if (c.loser != self)
 		return;
 	vip_describe_rank(v, &c, why);
@@ -96,8 +97,7 @@ const char *vip_unreachable_reason(const struct vip *v, size_t slot, const char 
 
 	elect_vip(v->elect, slot, &status);
 	c = elect_compare(v->elect, status.owner, id);
-	return c.line == ELECT_LINE_REACHABLE && c.loser == id ? first_defect(c.checks)->text
-							       : NULL;
+	return c.line == ELECT_LINE_OPEN && c.loser == id ? first_defect(c.checks)->text : NULL;
 }
 
 PROBLEM_KIND(node_unfit, PROBLEM_WARNING,

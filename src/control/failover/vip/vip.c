@@ -273,7 +273,7 @@ struct vip *vip_new_passive(const struct vip_deps *deps, const struct config_clu
 	v->passed_before = has_passed_before(deps);
 	for (size_t i = 0; !v->passed_before && i < resolved->n_tracks; i++)
 		v->is_barred |= resolved->tracks[i].required;
-	v->fitness.gateway.ping.fd = v->fitness.visitors.fd = -1;
+	v->fitness.gateway.ping.fd = -1;
 	v->armed = MONO_NEVER;
 	v->renew_at = v->poll_at = now;
 	v->pause_us = pause_limit_us(deps->process->config);

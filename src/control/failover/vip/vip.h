@@ -89,7 +89,7 @@ void vip_configure(struct vip *v, const struct config_cluster *conf);
  * Accepts NULL. */
 void vip_set_standing(struct vip *v, unsigned failed);
 
-/* Says why visitors can reach a VIP's owner but not `node`, such as "has no default route", or returns NULL. */
+/* Says why a VIP's owner accepts connections and `node` does not, or returns NULL. */
 const char *vip_unreachable_reason(const struct vip *v, size_t slot, const char *node);
 
 /* Tests whether another problem says why no peer is reachable. Accepts NULL. */

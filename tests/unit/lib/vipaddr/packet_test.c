@@ -178,23 +178,3 @@ Test(packet, echo_request_has_a_valid_checksum)
 			cr_assert_fail("sequence number %u", i);
 	}
 }
-
-Test(packet, handshake_names_the_server_in_both_directions)
-{
-	enum { V4_TCP = 24, V6_TCP = 40, FLAGS = 13, SYN = 2, ACK = 0x10 };
-	uint8_t v4[V4_TCP + 14] = {0x46, [9] = 6, [12] = 192, 0, 2, 1, 192, 0, 2,
-		100, [V4_TCP] = 0x9c, 0x40, 1, 0xbb, [V4_TCP + FLAGS] = SYN};
-	uint8_t v6[V6_TCP + 14] = {0x60, [6] = 6, [8] = 0x20, [23] = 7, [V6_TCP] = 1, 0xbb,
-		[V6_TCP + FLAGS] = SYN | ACK};
-	struct vipaddr_handshake h;
-
-	cr_assert(packet_read_handshake(span_of(v4, sizeof(v4)), &h));
-	cr_expect(!h.is_reply && h.port == 443 && vipaddr_ip_is_v4(&h.ip) && h.ip.bytes[15] == 100);
-	cr_assert(packet_read_handshake(span_of(v6, sizeof(v6)), &h));
-	cr_expect(h.is_reply && h.port == 443 && h.ip.bytes[0] == 0x20 && h.ip.bytes[15] == 7);
-	cr_expect_not(packet_read_handshake(span_of(v6, sizeof(v6) - 1), &h));
-	v4[7] = 1; /* a later fragment */
-	cr_expect_not(packet_read_handshake(span_of(v4, sizeof(v4)), &h));
-	v6[V6_TCP + FLAGS] = ACK;
-	cr_expect_not(packet_read_handshake(span_of(v6, sizeof(v6)), &h));
-}

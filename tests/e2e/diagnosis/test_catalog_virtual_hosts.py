@@ -44,7 +44,7 @@ def start(namespace, authority, tmp_path):
 
 
 class VirtualHosts(CallbackServer):
-    """Responds with the status that `statuses` has for the Host and path, or for the Host, or with 200."""
+    """Responds with the status that `statuses` has for the Host, or with 200."""
 
     def __init__(self, statuses, tls=None):
         self.statuses, self.hosts = statuses, []
@@ -53,7 +53,7 @@ class VirtualHosts(CallbackServer):
     def record(self, method, target, headers, body):
         host = headers["Host"]
         self.hosts.append(host)
-        return self.statuses.get((host, target), self.statuses.get(host, 200)), {}, b""
+        return self.statuses.get(host, 200), {}, b""
 
     def first(self, n):
         lab.wait_until(lambda: len(self.hosts) >= n, what="checks")
@@ -68,24 +68,14 @@ def notices(balancer):
 
 
 @pytest.mark.parametrize("listen, backend", [("", ""), ("http2", 'protocol = "h2c";')], ids=["http1", "http2"])
-def test_nginx_with_virtual_hosts_is_up(namespace, start, tmp_path, listen, backend):
-    (tmp_path / "nginx.conf").write_text(NGINX.replace("@", listen))
-    with packaged_servers.server(namespace, tmp_path, 9010, "nginx", "-p", tmp_path, "-c", "nginx.conf"):
-        balancer = start(backend=backend)
-        lab.wait_until(lambda: balancer.stat(ADDRESS, "check_status") == "L7OK", what="a passed check")
-
-
-@pytest.mark.parametrize("listen, backend", [("", ""), ("http2", 'protocol = "h2c";')], ids=["http1", "http2"])
-def test_a_page_of_the_default_host_is_reported_and_must_stay(namespace, start, tmp_path, listen, backend):
-    (tmp_path / "ready").write_text("ready")
-    (tmp_path / "nginx.conf").write_text(NGINX.replace("@", listen).replace("return 404", f"root {tmp_path}"))
+@pytest.mark.parametrize("default", ["404", "502", "444"])
+def test_nginx_with_virtual_hosts_is_up(namespace, start, tmp_path, listen, backend, default):
+    (tmp_path / "nginx.conf").write_text(NGINX.replace("@", listen).replace("404", default))
     with packaged_servers.server(namespace, tmp_path, 9010, "nginx", "-p", tmp_path, "-c", "nginx.conf"):
         balancer = start(health='path = "/ready";', backend=backend)
         notice, = lab.wait_until(lambda: notices(balancer), what="the notice")
         assert notice["severity"] == "notice" and 'health.host to "site.test" or "{server}"' in str(notice)
-        assert balancer.stat(ADDRESS, "chkdown") == "0"
-        (tmp_path / "ready").unlink()
-        balancer.wait_status(ADDRESS, "DOWN")
+        assert balancer.stat(ADDRESS, "check_status").endswith("L7OK") and balancer.stat(ADDRESS, "chkdown") == "0"
 
 
 HOSTS = {
@@ -105,98 +95,30 @@ HOSTS = {
 def test_host_of_the_check(start, routes, health, host):
     with VirtualHosts({}) as server:
         start(routes, 'path = "/ready";' + health)
-        assert server.first(4) == [host, host if health else ADDRESS] * 2
+        assert server.first(4) == [host, host if health else ADDRESS, host, host]
 
 
 def test_server_that_passes_only_by_address_stays_up(start):
     with VirtualHosts({"site.test": 401}) as server:
         balancer = start()
         assert server.first(4) == ["site.test", ADDRESS, ADDRESS, ADDRESS]
-        assert balancer.stat(ADDRESS, "chkdown") == "0"
+        assert balancer.stat(ADDRESS, "chkdown") == "0" and notices(balancer)
         server.statuses[ADDRESS] = 404
         balancer.wait_status(ADDRESS, "DOWN")
         del server.statuses["site.test"]
         balancer.wait_status(ADDRESS, "UP")
 
 
-def test_a_site_that_serves_every_path_does_not_hide_the_default_host(start):
-    with VirtualHosts({ADDRESS: 503}) as server:
-        balancer = start(health='path = "/ready"; rise = 1;')
-        balancer.wait_status(ADDRESS, "DOWN")
-        assert notices(balancer)
-        server.statuses.clear()
-        balancer.wait_status(ADDRESS, "UP")
+def test_the_notice_lasts_while_the_hosts_disagree(start):
+    with VirtualHosts({ADDRESS: 204}) as server:
+        balancer = start(health='path = "/ready";')
+        assert server.first(15) == ["site.test", ADDRESS] + ["site.test"] * 12 + [ADDRESS]
         assert not notices(balancer)
         server.statuses[ADDRESS] = 503
-        server.await_checks()
-        assert balancer.stat(ADDRESS, "status") == "DOWN" and balancer.stat(ADDRESS, "chkdown") == "2"
-
-
-@pytest.mark.parametrize("at_first", [200, 400])
-def test_server_that_passes_only_with_the_host_of_the_site_stays_up(start, at_first):
-    with VirtualHosts({ADDRESS: at_first}) as server:
-        balancer = start(health='path = "/ready";')
-        server.await_checks()
-        server.statuses[ADDRESS] = 400
-        server.await_checks()
-        assert server.hosts[-3:] == ["site.test"] * 3
-        assert balancer.stat(ADDRESS, "chkdown") == "0" and not notices(balancer)
-
-
-@pytest.mark.parametrize("listen, backend, path, other_paths", [
-    ("", "", "/ready", "return 404"), ("http2", 'protocol = "h2c";', "/ready", "return 404"),
-    ("", "", "/ready", "return 302 /login"), ("", "", "/ready", "default_type text/html; return 200"),
-    ("", "", "/", "return 200")], ids=["http1", "http2", "login", "single-page", "start-page"])
-def test_a_page_of_the_site_outweighs_a_503_for_unknown_hosts(namespace, start, tmp_path, listen, backend, path,
-                                                              other_paths):
-    site = f"location = {path} {{ return 200; }} location / {{ {other_paths}; }}"
-    (tmp_path / "nginx.conf").write_text(NGINX.replace("@", listen).replace("404", "503").replace("return 200;", site))
-    with packaged_servers.server(namespace, tmp_path, 9010, "nginx", "-p", tmp_path, "-c", "nginx.conf"):
-        balancer = start(health=f'path = "{path}";', backend=backend)
         lab.wait_until(lambda: notices(balancer), what="the notice")
-        assert balancer.stat(ADDRESS, "check_status") == "L7OK" and balancer.stat(ADDRESS, "chkdown") == "0"
-
-
-@pytest.mark.parametrize("at_first", [200, 204], ids=["alike", "different"])
-def test_another_application_on_the_default_host_may_fail(start, at_first):
-    with VirtualHosts({ADDRESS: at_first, "site.test": 404, ("site.test", "/ready"): 200}) as server:
-        balancer = start(health='path = "/ready";')
-        server.await_checks()
-        server.statuses[ADDRESS] = 502
-        server.await_checks()
-        assert balancer.stat(ADDRESS, "chkdown") == "0" and notices(balancer)
-        server.statuses["site.test", "/ready"] = 503
-        balancer.wait_status(ADDRESS, "DOWN")
-
-
-@pytest.mark.parametrize("default", [204, 503])
-def test_every_check_requests_a_page_that_only_the_site_has(start, default):
-    """A check of the default host in between would delay the detection of a failure."""
-    with VirtualHosts({ADDRESS: default, "site.test": 404, ("site.test", "/ready"): 200}) as server:
-        start(health='path = "/ready";')
-        assert server.first(8)[2:] == ["site.test"] * 6
-
-
-def test_a_check_of_the_start_page_keeps_the_host_of_the_site(start):
-    with VirtualHosts({}) as server:
-        start()
-        assert server.first(6)[2:] == ["site.test"] * 4
-
-
-def test_a_brief_404_does_not_end_the_checks_of_a_default_host_that_has_failed(start):
-    with VirtualHosts({ADDRESS: 503}) as server:
-        balancer = start(health='path = "/ready";')
-        for status, state in (503, "DOWN"), (404, "UP"), (503, "DOWN"):
-            server.statuses[ADDRESS] = status
-            balancer.wait_status(ADDRESS, state)
-
-
-def test_a_server_returns_when_its_site_gains_the_page(start):
-    with VirtualHosts({ADDRESS: 503}) as server:
-        balancer = start(health='path = "/ready";')
-        balancer.wait_status(ADDRESS, "DOWN")
-        server.statuses["site.test", "/ready"] = 204
-        balancer.wait_status(ADDRESS, "UP")
+        server.statuses.clear()
+        lab.wait_until(lambda: not notices(balancer), what="the end of the notice")
+        assert balancer.stat(ADDRESS, "chkdown") == "0"
 
 
 def test_a_server_that_listens_anew_for_each_request_passes(start):

@@ -257,7 +257,6 @@ void probe_attempt(struct probe *p)
 	probe_stop(p);
 	p->started = mono_now();
 	p->result = (struct check_result){0};
-	p->page = (struct probe_page){0};
 	error = plan->health->command ? run_command(p) : begin(p);
 	if (error) {
 		on_start_error(p, error);

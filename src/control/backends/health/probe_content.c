@@ -2,18 +2,7 @@
 
 #include "control/backends/health/probe_content_internal.h"
 
-#include "base/fnv.h"
-#include "http/bytes.h"
-
 #include <stdlib.h>
-
-void probe_page_add_header(struct probe_page *page, struct span name, struct span value)
-{
-	if (http_is(name, "content-type"))
-		page->type = fnv32(FNV32_START, value);
-	else if (http_is(name, "content-length") && !http_number(value, &page->length))
-		page->length = 0;
-}
 
 struct probe_content *probe_content_new(void)
 {

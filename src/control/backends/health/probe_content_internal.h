@@ -7,15 +7,6 @@
 
 enum { PROBE_CONTENT_MAX = 64 << 10 };
 
-/* What the head of a response shows of its page. */
-struct probe_page {
-	uint32_t type;	 /* a hash of Content-Type */
-	uint64_t length; /* 0 without Content-Length */
-};
-
-/* Records a response header if it describes the page. */
-void probe_page_add_header(struct probe_page *page, struct span name, struct span value);
-
 struct probe_content {
 	struct http_body framing; /* HTTP_BODY_CLOSE (none) until the owner sets it */
 	struct http_chunked chunked;

@@ -9,7 +9,6 @@ struct probe_h2c {
 	nghttp2_session *session;
 	const struct probe_plan *plan;
 	struct probe_content *content;
-	struct probe_page page;
 	size_t sent;	 /* bytes of the request body */
 	unsigned status; /* of the response being received */
 	bool answered;	 /* the final response headers are complete */
@@ -28,7 +27,6 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 	(void)flags;
 	if (!h->answered && span_eq(span_of(name, name_len), span_str(":status")) && value_len == 3)
 		h->status = (value[0] - '0') * 100u + (value[1] - '0') * 10u + (value[2] - '0');
-	probe_page_add_header(&h->page, span_of(name, name_len), span_of(value, value_len));
 	return 0;
 }
 
@@ -123,7 +121,7 @@ static bool submit_request(struct probe_h2c *h, const struct probe_target *targe
 		field(":method", probe_plan_method(h->plan)),
 		field(":scheme", scheme),
 		field(":authority", host),
-		field(":path", probe_plan_path(h->plan, target)),
+		field(":path", h->plan->health->path),
 	};
 	struct probe_headers headers;
 
@@ -195,11 +193,6 @@ enum probe_h2c_status probe_h2c_read(
 		return PROBE_H2C_MORE;
 	*ret_why = "the stream was reset";
 	return PROBE_H2C_BAD;
-}
-
-struct probe_page probe_h2c_page(const struct probe_h2c *h)
-{
-	return h->page;
 }
 
 void probe_h2c_end(struct probe_h2c *h)

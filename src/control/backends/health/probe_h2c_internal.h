@@ -31,7 +31,4 @@ enum probe_h2c_status probe_h2c_read(
 /* Ends the session. Call probe_h2c_write() once more. */
 void probe_h2c_end(struct probe_h2c *h);
 
-/* Describes the response, after PROBE_H2C_DONE. */
-struct probe_page probe_h2c_page(const struct probe_h2c *h);
-
 #endif

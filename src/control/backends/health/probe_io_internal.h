@@ -40,24 +40,15 @@ enum probe_progress {
 	PROBE_OVER,   /* the result was delivered or the connection closed */
 };
 
-/* The latest request with one Host header. */
-struct probe_outcome {
-	struct check_result result;
-	struct probe_page page;
-	bool has_passed; /* this request or an earlier one */
-};
-
-enum probe_host_turn { PROBE_HOST_BOTH, PROBE_HOST_SITE, PROBE_HOST_SERVER };
-
 /* Which Host headers the check sends: probe_host.c */
 struct probe_host {
 	uint32_t subject; /* a hash of the address, host and path to which the rest applies */
-	enum probe_host_turn next;
-	struct probe_outcome site, server;
-	bool is_second;		     /* the running check has already tried the other Host */
-	bool has_two_pages;	     /* when both last passed in one check */
-	bool has_tried_missing_path; /* since the last failed check */
-	bool serves_every_path;	     /* the site responded to that path as to the check's */
+	struct check_result first; /* of the running check */
+	unsigned until_both;	   /* checks that may pass without trying the other Host */
+	bool is_second;		   /* the running check has already tried the other Host */
+	bool site_has_passed;	   /* in any check */
+	bool prefers_server;	   /* checks begin with the server's own Host */
+	bool disagree;		   /* only one Host passed when both were last tried */
 };
 
 struct probe {
@@ -82,7 +73,6 @@ struct probe {
 	struct mono started;
 	uint64_t timeout_ms;
 	struct check_result result;
-	struct probe_page page;
 
 	/* The record takes these at the end. */
 	int error;

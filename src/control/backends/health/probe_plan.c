@@ -197,11 +197,6 @@ const char *probe_plan_method(const struct probe_plan *plan)
 	return plan->health->method ? plan->health->method : "GET";
 }
 
-const char *probe_plan_path(const struct probe_plan *plan, const struct probe_target *target)
-{
-	return target->gets_missing_path ? "/aegislb-no-such-page" : plan->health->path;
-}
-
 static void add_default(struct probe_headers *headers, const char *name, const char *value)
 {
 	for (size_t i = 0; i < headers->n; i++)
@@ -240,8 +235,7 @@ static void put_head(struct wire_writer *w, const struct probe_plan *plan,
 	struct probe_headers headers;
 
 	probe_plan_headers(plan, target, &headers);
-	put_all(w, (const char *[]){
-			   probe_plan_method(plan), " ", probe_plan_path(plan, target), NULL});
+	put_all(w, (const char *[]){probe_plan_method(plan), " ", plan->health->path, NULL});
 	if (omits_host(plan))
 		wire_put_bytes(w, span_str(" HTTP/1.0\r\n"));
 	else

@@ -29,7 +29,6 @@ struct probe_target {
 	char mark[PROXY_TRUST_MARK_SIZE];      /* for PROXY_TRUST_CHECK_HEADER; "": none */
 	char site_mark[PROXY_TRUST_MARK_SIZE]; /* the same, with gets_site_host */
 	bool gets_site_host;		       /* the Host header is health.site_host */
-	bool gets_missing_path;		       /* the request is for a page that no site has */
 };
 
 /* Initializes the plan. After a failure, closing it is optional. */
@@ -65,7 +64,6 @@ bool probe_plan_is_bare(
 const char *probe_plan_host(const struct probe_plan *plan, const struct probe_target *target,
 	const struct addr *addr, char buf[ADDR_TEXT_MAX]);
 const char *probe_plan_method(const struct probe_plan *plan);
-const char *probe_plan_path(const struct probe_plan *plan, const struct probe_target *target);
 
 /* The headers of a request, except Host and Connection. */
 enum { PROBE_HEADERS_MAX = 2 * CONFIG_HEALTH_HEADERS_MAX + 8 }; /* test requests have the most */

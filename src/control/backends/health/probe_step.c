@@ -405,9 +405,6 @@ static enum probe_progress parse_response(struct probe *p)
 
 	switch (parse_final_head(&head, &bytes)) {
 	case HTTP_HEAD_DONE:
-		for (const struct http_field *f = head.fields; f < head.fields + head.n_fields; f++)
-			probe_page_add_header(
-				&p->page, http_part(bytes, f->name), http_part(bytes, f->value));
 		if (p->content && probe_plan_expects(p->plan, head.status))
 			return begin_body(p, &head, bytes);
 		return finish_with_code(p, head.status);
@@ -436,7 +433,6 @@ static enum probe_progress parse_h2c(struct probe *p, size_t n)
 		send_h2c(p);
 		return PROBE_MOVED;
 	case PROBE_H2C_DONE:
-		p->page = probe_h2c_page(p->h2c);
 		return finish_with_code(p, code);
 	case PROBE_H2C_BAD:
 		finish_with_detail(p, CHECK_L7MALFORMED, why);

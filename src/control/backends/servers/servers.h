@@ -69,7 +69,7 @@ struct check_result {
 	uint64_t duration_us;
 	char detail[96];      /* may be empty; never contains the server's bytes */
 	bool detail_is_cause; /* the status's own text would mislead */
-	bool hosts_differ;    /* the site's host and the server's own get different pages */
+	bool hosts_differ;    /* only the site's host passes, or only the server's own */
 };
 
 /* Describes a result, such as "HTTP status 500". Returns `buf`. */

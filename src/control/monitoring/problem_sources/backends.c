@@ -154,8 +154,8 @@ PROBLEM_KIND(backend_down, PROBLEM_CRITICAL, "The backend has servers, but none 
 PROBLEM_KIND(backend_empty, PROBLEM_NOTICE, "A backend has no servers.", "Add one.",
 	.alert = "backend_down", .is_cause = true);
 PROBLEM_KIND(check_host_unclear, PROBLEM_NOTICE,
-	"An HTTP check gets [different pages](reference/backends.md#the-host-header-of-a-check) "
-	"for the site's host and the server's own.",
+	"An HTTP check passes with [only one](reference/backends.md#the-host-header-of-a-check) "
+	"of the site's host and the server's own.",
 	"Set `health.host`.");
 PROBLEM_KIND(checks_blocked, PROBLEM_WARNING, "This node cannot start health checks.",
 	"Check `LimitNOFILE=`, local ports and the firewall.");
@@ -494,7 +494,7 @@ static void report_unclear_host(const struct pass *p, const struct backend *b)
 		if (b->servers[i]->last_check.hosts_differ &&
 			b->conf->health.steps & HEALTH_STEP_HTTP)
 			return problems_add(p->list, &problem_check_host_unclear, b->conf->name,
-				"the check gets different pages from the site and from the default "
+				"the check passes on only one of the site and the default "
 				"virtual host of %s: to choose one, set "
 				"health.host to \"%.*s\" or \"{server}\"",
 				b->servers[i]->name, (int)strcspn(site, ":"), site);

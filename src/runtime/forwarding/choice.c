@@ -87,7 +87,7 @@ const char *forwarding_why_unavailable(
 		return "it has other keys in cluster.tls_keys";
 	if (!node->is_live)
 		return "it is down";
-	if (reach == FORWARDING_DRAINED)
+	if (reach == FORWARDING_DRAINED || reach == FORWARDING_DISABLED)
 		return "it is drained, in maintenance or has weight 0 on the balancer";
 	if (reach == FORWARDING_BARRED)
 		return "it may not take over the address: a required cluster.track command fails, "
@@ -191,6 +191,8 @@ static struct forwarding_choice choose(struct forwarding_search *s)
 			why = "another node has a more specific route";
 		why = why ? why : why_forbidden(s, l, &offer);
 		is_allowed |= !why; /* by the configurations, even if the node is down now */
+		if (offer.reach == FORWARDING_DRAINED && is_sticky(r, l->node->id))
+			offer.reach = FORWARDING_REACHABLE;
 		why = why ? why : forwarding_why_unavailable(l->node, offer.reach);
 		if (!why && forwarding_has_tried(r, l->node->id))
 			why = "it is down";

@@ -65,7 +65,9 @@ static enum forwarding_reach reach_through(const struct forwarding_front *front,
 	if (front->is_opaque || !server ||
 		(r->is_restricted && r->id != route_for(front, to->has_tls, sni)->id))
 		return FORWARDING_UNREACHABLE;
-	return server->is_ready ? FORWARDING_REACHABLE : FORWARDING_DRAINED;
+	if (server->flags & PASSTHROUGH_READY)
+		return FORWARDING_REACHABLE;
+	return server->flags & PASSTHROUGH_DRAINED ? FORWARDING_DRAINED : FORWARDING_DISABLED;
 }
 
 bool forwarding_is_behind_balancer(const struct forwarding *f, const struct forwarding_arrival *a)

@@ -29,8 +29,9 @@ bool forwarding_is_spread(
 /* In rising order. A node that is only out of use still owns its routes. */
 enum forwarding_reach {
 	FORWARDING_UNREACHABLE,
-	FORWARDING_DRAINED, /* the balancer sends it no new clients */
-	FORWARDING_BARRED,  /* it may not take over the client's address */
+	FORWARDING_DISABLED, /* it is in maintenance on the balancer */
+	FORWARDING_DRAINED,  /* the balancer sends it no new clients */
+	FORWARDING_BARRED,   /* it may not take over the client's address */
 	FORWARDING_REACHABLE,
 };
 

@@ -215,7 +215,7 @@ static void read_pool(struct builder *b, const struct forwarding_node *balancer,
 		struct forwarding_server *s = &ret->servers[ret->n];
 
 		s->listener = find_server(b->table, balancer, &addrs.all[i]);
-		s->is_ready = servers.p[(i + 1) * SERVER_BYTES - 1] & PASSTHROUGH_READY;
+		s->flags = servers.p[(i + 1) * SERVER_BYTES - 1];
 		ret->n += s->listener != NULL;
 	}
 }

@@ -23,7 +23,7 @@ enum { FORWARDING_READS_TERMS = 1 };
 /* The flags in ANNOUNCED_PART_PASSTHROUGH: of the listener, a backend, a server and a route. */
 enum { PASSTHROUGH_OPAQUE = 1 }; /* the SNI name alone does not decide where a client goes */
 enum { PASSTHROUGH_SENDS_PROXY = 1 };
-enum { PASSTHROUGH_READY = 1 };
+enum { PASSTHROUGH_READY = 1, PASSTHROUGH_DRAINED = 2 };
 enum { PASSTHROUGH_RESTRICTED = 1 };
 /* Of a backend or a route: its algorithm is neither "source" nor "first". */
 enum { PASSTHROUGH_SPREADS = 2 };
@@ -72,7 +72,7 @@ struct forwarding_pool {
 	size_t n;
 	struct forwarding_server {
 		const struct forwarding_listener *listener;
-		bool is_ready; /* not drained and not in maintenance */
+		uint8_t flags; /* PASSTHROUGH_READY or PASSTHROUGH_DRAINED; none in maintenance */
 	} * servers;
 };
 

@@ -317,6 +317,20 @@ def test_sticky_cookie_leads_to_its_node(labs):
     assert {visit(cookie) for _ in range(6)} == {(node, "")}
 
 
+@pytest.mark.parametrize("command", ["state drain", "weight 0"])
+def test_node_that_is_drained_on_the_balancer_keeps_its_sticky_clients(labs, command):
+    lab = labs("tiers", applications=applications(CHECKED + 'sticky = { cookie = "node"; };')).start()
+    reply = lab.get()
+    cookie = [("cookie", reply.headers["set-cookie"].split(";")[0])]
+    own, other = sorted(lab.nodes, key=lambda node: node.name != reply.result)
+    lab.balancer.ask(f"set server nodes/{own.name} {command}")
+    wait_until(lambda: f"not to {own.name}" in other.ask(f"explain {A}"), 30, "the announcement")
+    assert {lab.get(version=version, headers=cookie).result for version in VERSIONS * 2} == {own.name}
+    assert {lab.get().result for _ in range(4)} == {other.name}
+    lab.balancer.ask(f"set server nodes/{own.name} state maint")
+    wait_until(lambda: lab.get(headers=cookie).result == other.name, 30, "the move")
+
+
 @pytest.mark.parametrize("cause", ["key", "release"])
 def test_sticky_without_forwarding_is_reported(labs, cause):
     released = release.built_tree(release.THIRD) / "aegislb" if cause == "release" else None

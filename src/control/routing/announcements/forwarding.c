@@ -143,7 +143,10 @@ static void put_pool(struct wire_writer *w, const struct backend *b)
 
 		put_ip(w, s->addr.family == AF_UNIX ? &unspecified : &s->addr);
 		wire_put_u16(w, s->addr.family == AF_UNIX ? 0 : s->addr.port);
-		wire_put_u8(w, s->admin == SERVER_READY && s->weight > 0 ? PASSTHROUGH_READY : 0);
+		if (s->admin == SERVER_READY && s->weight > 0)
+			wire_put_u8(w, PASSTHROUGH_READY);
+		else
+			wire_put_u8(w, s->admin == SERVER_MAINT ? 0 : PASSTHROUGH_DRAINED);
 	}
 }
 

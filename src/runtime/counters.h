@@ -170,6 +170,7 @@ struct counters_backend {
 		failed; /* sessions with a 5xx status, without a server, or broken by the server */
 	counter_t codes[COUNTERS_CODES];
 	counter_t harmless; /* those of `failed` that a healthy server has too */
+	counter_t dropped;  /* those of `failed` that a server closed without an HTTP response */
 };
 
 struct counters_server {
@@ -189,13 +190,16 @@ struct counters_server {
 	counter_t codes[COUNTERS_CODES];
 	struct counters_histogram first_byte;
 	counter_t abandoned; /* HTTP requests whose clients left while the response was late */
-	counter_t harmless;  /* as for the backend */
+	counter_t harmless, dropped; /* as for the backend */
 };
 
 /* What a worker counts about a server for outlier detection. A hot upgrade resets it. */
 struct counters_outcomes {
 	counter_t counts[OUTLIER_COUNTS];
-	struct mono next_alert; /* private to the worker */
+	/* private to the worker */
+	struct mono next_alert, hosts_until;
+	uint32_t
+		hosts[OUTLIER_HOSTS]; /* hashes of the served Hosts that it has reported; 0: free */
 };
 
 /* The counters of one worker. The daemon owns them. */

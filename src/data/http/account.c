@@ -114,6 +114,11 @@ static bool is_harmless_failure(const struct http_exchange *x)
 	       !outlier_is_failure(x->status);
 }
 
+static bool was_dropped(const struct http_exchange *x)
+{
+	return x->reason == END_SERVER_RESET && x->first_byte_us == 0;
+}
+
 static void end_at_server(struct http_exchange *x)
 {
 	struct counters_server *s = server_of(x);
@@ -122,6 +127,8 @@ static void end_at_server(struct http_exchange *x)
 		counter_add(&s->response_errors, 1);
 	if (is_harmless_failure(x))
 		counter_add(&s->harmless, 1);
+	if (was_dropped(x))
+		counter_add(&s->dropped, 1);
 	if (is_response_error(x) || (x->first_byte_us != 0 && x->status >= 500))
 		counter_add(&s->failed, 1);
 	if (x->reason == END_SERVER_RESET)
@@ -147,6 +154,8 @@ static void end_at_backend(struct http_exchange *x)
 	counters_count_code(b->codes, x->status);
 	if (is_harmless_failure(x))
 		counter_add(&b->harmless, 1);
+	if (was_dropped(x))
+		counter_add(&b->dropped, 1);
 	assignment_count_end(&x->assigned, x->conn->loop, x->reason,
 		(x->status >= 500 && !(x->reason == END_SERVER_TLS && x->has_unknown_host)) ||
 			is_response_error(x),

@@ -147,6 +147,15 @@ def test_failures_of_another_page_are_a_fault_only_above_the_threshold(lab):
     assert exit_codes(lab)[0] == 2, "a reload keeps backend_errors"
 
 
+def test_closes_without_a_response_are_a_fault_only_if_most_requests_fail(lab):
+    assert all(lab.get() for _ in range(30)) and not any(lab.get("/.env") for _ in range(8))
+    assert exit_codes(lab) == (0, {0})
+    problems = json.loads(lab.balancer.ask("show problems json"))["problems"]
+    assert [p["severity"] for p in problems if p["kind"] == "backend_errors"] == ["notice"]
+    assert not any(lab.get("/.env") for _ in range(30))
+    assert exit_codes(lab)[0] == 2
+
+
 def test_one_refused_connection_is_no_fault(lab):
     lab.configure(server=DEAD, retries=0)
     assert not lab.get() and exit_codes(lab) == (0, {0})

@@ -33,10 +33,11 @@ struct pass {
 
 /* --- responses --- */
 
-bool problems_is_failing(const struct recent_counts *c, char text[PROBLEM_TEXT_SIZE])
+static bool exceeds_error_rate(
+	const struct recent_counts *c, uint64_t excused, char text[PROBLEM_TEXT_SIZE])
 {
 	uint64_t server_errors = c->classes[COUNTERS_STATUS_CLASSES - 1];
-	uint64_t serious = c->failed > c->harmless ? c->failed - c->harmless : 0;
+	uint64_t serious = c->failed > excused ? c->failed - excused : 0;
 	char detail[48] = "";
 
 	if (serious < PROBLEMS_FAILED_MIN || serious * 100 <= c->finished * FAILED_PERCENT)
@@ -47,6 +48,14 @@ bool problems_is_failing(const struct recent_counts *c, char text[PROBLEM_TEXT_S
 		"%" PRIu64 " of %" PRIu64 " %s failed in the last 5 minutes%s", c->failed,
 		c->finished, server_errors > 0 ? "requests" : "sessions", detail);
 	return true;
+}
+
+/* A healthy server may close the connection of an unwanted request, as nginx's `return 444` does. */
+bool problems_is_failing(const struct recent_counts *c, char text[PROBLEM_TEXT_SIZE])
+{
+	bool serves_half = 2 * c->failed <= c->finished;
+
+	return exceeds_error_rate(c, c->harmless + (serves_half ? c->dropped : 0), text);
 }
 
 /* Returns the backend that had the failed request, or that would have had it. May return NULL. */
@@ -121,7 +130,7 @@ PROBLEM_KIND(server_errors, PROBLEM_WARNING,
 PROBLEM_KIND(backend_errors, PROBLEM_CRITICAL,
 	"More than 10 % of the backend's sessions failed in the last 5 minutes, and at least 5. "
 	"Statuses 501 and 505 for methods other than GET, and resets of open WebSockets, do not "
-	"count.",
+	"count. Closes without a response give only a notice while at most half fail.",
 	"Check the service's log.", .no_alert = true);
 PROBLEM_KIND(server_slow, PROBLEM_NOTICE,
 	"Like `backend_slow`, for one server. Or some of its requests [get no "
@@ -184,7 +193,7 @@ static void check_responses(
 	bool keeps_failing = s && s->outlier.is_degraded && s->outlier.cause == OUTLIER_ERRORS;
 	bool is_stuck = s && s->outlier.is_degraded && !keeps_failing;
 	char text[PROBLEM_TEXT_SIZE], move[MOVE_ADVICE_SIZE];
-	struct problem errors = problem_server_errors;
+	struct problem errors = s ? problem_server_errors : problem_backend_errors;
 	struct recent_counts c;
 	bool is_failing;
 
@@ -194,16 +203,15 @@ static void check_responses(
 		recent_server(recent, s, &c);
 	else
 		recent_backend(recent, b, &c);
-	is_failing = problems_is_failing(&c, text);
-	if (!is_failing)
+	is_failing = exceeds_error_rate(&c, c.harmless, text);
+	if (!problems_is_failing(&c, text))
 		errors.severity = PROBLEM_NOTICE;
 	if (keeps_failing)
 		problems_add(p->list, &errors, name, "%s: check the service's log%s",
 			is_failing ? text : s->outlier.evidence,
 			advise_on_moving(p, s, name, move));
 	else if ((s || b->down_since.us == 0) && is_failing)
-		problems_add(p->list, s ? &problem_server_errors : &problem_backend_errors, name,
-			"%s: check the service's log", text);
+		problems_add(p->list, &errors, name, "%s: check the service's log", text);
 	if (is_stuck)
 		problems_add(p->list, &problem_server_slow, name,
 			"%s: check the service's log and load%s", s->outlier.evidence,

@@ -58,6 +58,7 @@ static struct recent_counts read_backend(const struct workers *workers, uint32_t
 
 		c.failed += counter_get(&b->failed);
 		c.harmless += counter_get(&b->harmless);
+		c.dropped += counter_get(&b->dropped);
 		c.finished += counter_get(&b->total.count);
 		add_all(c.classes, b->answers, COUNTERS_STATUS_CLASSES);
 		add_all(c.codes, b->codes, COUNTERS_CODES);
@@ -76,6 +77,7 @@ static struct recent_counts read_server(const struct workers *workers, uint32_t 
 
 		c.failed += counter_get(&s->failed) + refused;
 		c.harmless += counter_get(&s->harmless);
+		c.dropped += counter_get(&s->dropped);
 		c.finished += counter_get(&s->closed) + refused;
 		c.abandoned += counter_get(&s->abandoned);
 		add_all(c.classes, s->answers, COUNTERS_STATUS_CLASSES);
@@ -133,6 +135,7 @@ static void subtract(struct recent_counts *c, const struct recent_counts *before
 	c->finished -= before->finished;
 	c->failed -= before->failed;
 	c->harmless -= before->harmless;
+	c->dropped -= before->dropped;
 	c->abandoned -= before->abandoned;
 	if (c->finished < c->failed) /* a worker counts the failure first */
 		c->finished = c->failed;

@@ -12,6 +12,7 @@ struct recent_counts {
 	uint64_t finished; /* requests or connections; for a server also failed connects */
 	uint64_t failed;
 	uint64_t harmless;  /* those of `failed` that raise no problem */
+	uint64_t dropped;   /* those of `failed` that the server closed without a response */
 	uint64_t abandoned; /* only for a server */
 	uint64_t classes[COUNTERS_STATUS_CLASSES];
 	uint64_t codes[COUNTERS_CODES];

@@ -49,6 +49,7 @@ http {{
         listen {PLAIN}; listen {TLS} ssl; listen {H2C} http2; listen {PROXY} proxy_protocol;
         listen {TLS_PROXY} ssl proxy_protocol;
         location / {{ return 200 "ok"; }}
+        location /.env {{ return 444; }}
         location /broken {{ return 500; }}
         location /secure {{
             if ($$http_x_forwarded_proto != https) {{ return 301 http://$$http_host$$request_uri; }}

@@ -10,6 +10,9 @@
  * that is only a little slower stays in service. */
 enum { OUTLIER_LATE_MS = 500, OUTLIER_OVERDUE_MS = 1000 };
 
+/* So many of the Hosts that a backend has served are remembered for test requests. */
+enum { OUTLIER_HOSTS = 4 };
+
 enum outlier_count {
 	/* These are part of the cluster protocol, in this order. */
 	OUTLIER_SERVED, /* responses that are no failure */
@@ -23,9 +26,10 @@ enum outlier_count {
 	/* A request is free if neither a cookie nor `source` has chosen its server. */
 	OUTLIER_FREE_FAILED = OUTLIER_SHARED_COUNTS,
 	OUTLIER_FREE_OVERDUE,
-	OUTLIER_WAITING,   /* gauge: late requests */
-	OUTLIER_UPLOADING, /* gauge: slow uploads that make progress */
-	OUTLIER_BYTES,	   /* sent to clients */
+	OUTLIER_WAITING,    /* gauge: late requests */
+	OUTLIER_UPLOADING,  /* gauge: slow uploads that make progress */
+	OUTLIER_BYTES,	    /* sent to clients */
+	OUTLIER_GOOD_BYTES, /* those of responses without a 5xx status */
 	OUTLIER_COUNTS
 };
 

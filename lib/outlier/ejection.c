@@ -12,6 +12,7 @@ enum {
 	STRIKE_LIFE_MS = 60000, /* in service */
 	FIRST_SHARE = 13,	/* doubles with each stage */
 	STAGE_MS = 2000,
+	IDLE_STAGE_MS = 600000, /* ends the ejection, and its alert, on a site without visitors */
 	PAUSE_MS = 30000,
 	RECENT_MAX = 400, /* requests of the siblings */
 };
@@ -23,6 +24,7 @@ static void hold(struct outlier_group *g, struct outlier_server *s)
 	s->status.state = OUTLIER_EJECTED;
 	s->status.share = 0;
 	s->ejection.hold_until = mono_add_ms(g->now, (uint64_t)HOLD_MS << s->strikes);
+	s->ejection.shows_recovery = false;
 	s->strikes += s->strikes < STRIKES_MAX;
 }
 
@@ -110,6 +112,7 @@ void outlier_resume(struct outlier_server *s, bool is_confirmed, struct mono now
 	s->is_confirmed = is_confirmed || s->status.serves_nobody;
 	s->ejection = (struct outlier_ejection){
 		.resumed_at = now, .hold_until = mono_add_ms(now, HOLD_MS), .fault.bad = 1};
+	s->ejection.shows_recovery = s->is_confirmed || s->status.cause != OUTLIER_ERRORS;
 	if (s->status.serves_nobody)
 		s->dead_since = now;
 	if (s->is_confirmed && s->status.cause != OUTLIER_ERRORS)
@@ -209,14 +212,18 @@ static void begin_stage(struct outlier_group *g, struct outlier_server *s, unsig
 	s->status.state = OUTLIER_RETURNING;
 	s->status.share = (uint8_t)share;
 	s->ejection.stage_since = g->now;
+	s->ejection.stage_has_success = false;
 	g->hooks->changed(g, s, NULL);
 }
 
 static void run_trial(struct outlier_group *g, struct outlier_server *s)
 {
 	struct outlier_ejection *e = &s->ejection;
-	bool has_failed = s->is_confirmed;
+	bool has_failed = s->is_confirmed, has_passed;
 
+	e->stage_has_success |= s->added[OUTLIER_SERVED] > 0;
+	has_passed = ms_since(g, e->stage_since) >=
+		     (e->stage_has_success || e->shows_recovery ? STAGE_MS : IDLE_STAGE_MS);
 	for (size_t i = 0; i < OUTLIER_COUNTS; i++)
 		e->trial[i] += s->added[i];
 	for (enum outlier_symptom i = 0; i < OUTLIER_SYMPTOMS; i++) {
@@ -229,9 +236,9 @@ static void run_trial(struct outlier_group *g, struct outlier_server *s)
 	if (has_failed) {
 		hold(g, s);
 		g->hooks->changed(g, s, NULL);
-	} else if (ms_since(g, e->stage_since) >= STAGE_MS && 2 * s->status.share < 100) {
+	} else if (has_passed && 2 * s->status.share < 100) {
 		begin_stage(g, s, 2u * s->status.share);
-	} else if (ms_since(g, e->stage_since) >= STAGE_MS) {
+	} else if (has_passed) {
 		restore(g, s, "it passed its trial");
 	}
 }
@@ -262,6 +269,8 @@ void outlier_ejection_step(struct outlier_group *g, struct outlier_server *s)
 		continue_ejection(g, s);
 	if (is_in_service(s))
 		return;
+	s->ejection.shows_recovery |= s->is_confirmed || (s->status.cause != OUTLIER_ERRORS &&
+								 s->added[OUTLIER_SERVED_LATE] > 0);
 	update_bound_clients(g, s);
 	step_within(g, CLOSE_WATCH_MS);
 }

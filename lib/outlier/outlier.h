@@ -52,6 +52,8 @@ struct outlier_ejection {
 	uint64_t siblings[OUTLIER_SHARED_COUNTS]; /* their recent requests */
 	uint64_t trial[OUTLIER_COUNTS];
 	bool was_dead;
+	bool stage_has_success;
+	bool shows_recovery; /* test requests or late responses do, so the trial needs no success */
 };
 
 struct outlier_server {
@@ -62,6 +64,7 @@ struct outlier_server {
 	uint64_t seen[OUTLIER_COUNTS], added[OUTLIER_COUNTS]; /* up to this step, and in it */
 	struct outlier_run runs[OUTLIER_SYMPTOMS];
 	struct mono served_at;
+	struct mono useful_at;	     /* a transfer progressed, or another Host passed a test */
 	struct mono failing_since;   /* nothing but failures since then; zero: none */
 	struct outlier_wait silence; /* any response ends it */
 	struct outlier_wait
@@ -69,10 +72,11 @@ struct outlier_server {
 	/* private, for tests.c */
 	struct outlier_test test;  /* the last one that ended */
 	struct mono testing_since; /* zero: no test is running */
-	unsigned tests_failed;	   /* since `failing_since` */
-	struct mono dead_since;	   /* it has served nobody for long enough; zero: it has not */
-	uint64_t witness_ms;	   /* what the sibling's test took */
-	bool has_refuge;	   /* a sibling that would get its clients has just passed a test */
+	struct mono hosts_tested_at;
+	unsigned tests_failed;	/* since `failing_since` */
+	struct mono dead_since; /* it has served nobody for long enough; zero: it has not */
+	uint64_t witness_ms;	/* what the sibling's test took */
+	bool has_refuge;	/* a sibling that would get its clients has just passed a test */
 	/* private, for ejection.c */
 	struct outlier_ejection ejection;
 	struct mono returned_at;
@@ -91,6 +95,9 @@ struct outlier_hooks {
 	void (*shift)(struct outlier_group *g);
 	/* Completes the query, and sends it to the partner. */
 	void (*ask)(struct outlier_group *g, struct outlier_query *q);
+	/* Optional. Tests the other Hosts that the backend has served, and later reports each pass to
+	 * outlier_host_passed(). */
+	void (*test_other_hosts)(struct outlier_group *g, struct outlier_server *s);
 };
 
 /* This node's dealings with the other nodes that run the application. */
@@ -139,6 +146,9 @@ struct mono outlier_step(struct outlier_group *g, struct mono now);
 
 /* Records the end of a test request. */
 void outlier_tested(struct outlier_server *s, enum outlier_result result, struct mono now);
+
+/* Records that a server still serves another Host, which keeps its bound clients on it. */
+void outlier_host_passed(struct outlier_server *s, struct mono now);
 
 /* Forgets all but the totals of a server that leaves the group. Calls no hook. The caller cancels the
  * server's test. */

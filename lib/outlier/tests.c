@@ -38,6 +38,11 @@ void outlier_tested(struct outlier_server *s, enum outlier_result result, struct
 	}
 }
 
+void outlier_host_passed(struct outlier_server *s, struct mono now)
+{
+	s->useful_at = now;
+}
+
 /* --- the witness --- */
 
 static bool is_trusted(const struct outlier_group *g, const struct outlier_server *s)
@@ -121,10 +126,23 @@ static uint64_t ignored_ms(const struct outlier_group *g, const struct outlier_s
  * be using long polls, or a page that fails everywhere. */
 static bool is_dead(const struct outlier_group *g, const struct outlier_server *s)
 {
+	if (is_within(g, s->useful_at, ERRORS_MS))
+		return false;
 	if (s->tests_failed >= TESTS && s->test.result == OUTLIER_TEST_FAILED &&
 		mono_reached(s->test.started, mono_add_ms(s->failing_since, ERRORS_MS)))
 		return true;
 	return has_lasted(g, s->silence.since, SILENCE_MS) && ignored_ms(g, s) >= HUNG_MS;
+}
+
+/* The fault may be that of one virtual host, while the visitors of the others are idle. */
+static void test_other_hosts(struct outlier_group *g, struct outlier_server *s)
+{
+	if (!g->hooks->test_other_hosts || !has_siblings(g) || !has_bound_clients(g) ||
+		s->status.serves_nobody || is_within(g, s->hosts_tested_at, RETEST_MS) ||
+		(s->tests_failed < TESTS && ignored_ms(g, s) < IGNORED_MS))
+		return;
+	s->hosts_tested_at = g->now;
+	g->hooks->test_other_hosts(g, s);
 }
 
 static void compare_with_witness(struct outlier_group *g, struct outlier_server *s)
@@ -165,6 +183,7 @@ void outlier_tests_step(struct outlier_group *g, struct outlier_server *s)
 	if (needs_test(g, s) &&
 		(g->n_tested < TESTED_MAX || s->tests_failed > 0 || s->is_confirmed))
 		outlier_test_after(g, s, ms_before(g->now, gap_ms(g, s)));
+	test_other_hosts(g, s);
 	if (!is_dead(g, s) && !(s->is_confirmed && s->status.serves_nobody))
 		s->dead_since = (struct mono){0};
 	else if (s->dead_since.us == 0 && is_dead(g, s))

@@ -50,6 +50,8 @@ static void absorb(struct outlier_group *g, struct outlier_server *s)
 		s->failing_since = s->failing_since.us ? s->failing_since : g->now;
 		g->troubled_at = g->now;
 	}
+	if (s->added[OUTLIER_GOOD_BYTES] > 0 || s->counts[OUTLIER_UPLOADING] > 0)
+		s->useful_at = g->now;
 	/* A server with one worker answers nobody else during a download or an upload. Without test
 	 * requests, nothing would end the silence of a server whose clients have left. */
 	if (s->added[OUTLIER_BYTES] > 0 || s->counts[OUTLIER_UPLOADING] > 0 ||

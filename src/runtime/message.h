@@ -99,6 +99,7 @@ struct client_offenses {
 /* A request that went wrong at a server, for outlier detection. */
 struct symptom_report {
 	char host[OUTLIER_HOST_SIZE]; /* the Host that the server got; "" if it is too long */
+	bool is_served; /* the request succeeded instead, and only its Host is of interest */
 };
 
 enum worker_event_kind {

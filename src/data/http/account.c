@@ -50,8 +50,12 @@ void http_account_sent(struct http_conn *c, size_t n)
 
 void http_account_response(struct http_exchange *x, size_t n)
 {
+	struct counters_outcomes *outcomes = x->conn->loop->counters->outcomes;
+
 	x->bytes_out += n;
 	assignment_count_bytes(&x->assigned, x->conn->loop, false, n);
+	if (x->assigned.holds_slot && x->status != 0 && x->status < 500)
+		counter_add(&outcomes[x->assigned.server_id].counts[OUTLIER_GOOD_BYTES], n);
 }
 
 /* --- server counters --- */

@@ -1,5 +1,6 @@
 #include "data/proxy/outcome.h"
 
+#include "base/fnv.h"
 #include "data/io/tls_connect.h"
 #include "data/proxy/pool.h"
 
@@ -8,6 +9,7 @@
 enum {
 	ALERT_GAP_MS = 50, /* per worker and server */
 	UPLOAD_GAP_MS = 2000,
+	HOSTS_MS = 60000,
 };
 
 static struct counters_outcomes *outcomes_of(const struct http_exchange *x)
@@ -33,29 +35,59 @@ static bool is_free(const struct http_exchange *x)
 			    &x->proxy->dispatch.choice, s);
 }
 
-/* Makes the control thread read the counts. It does not poll them while all is well. */
-static void alert(const struct http_exchange *x)
+static struct span host_of(const struct http_exchange *x)
 {
-	struct counters_outcomes *o = outcomes_of(x);
-	struct span host = x->server_host.n > 0 && x->chain
-				   ? x->server_host
-				   : span_of(x->log.bytes, x->log.host_len);
+	return x->server_host.n > 0 && x->chain ? x->server_host
+						: span_of(x->log.bytes, x->log.host_len);
+}
+
+static void send_report(const struct http_exchange *x, bool is_served)
+{
+	struct span host = host_of(x);
 	struct loop *loop = x->conn->loop;
 	struct symptom_report *report;
 	struct worker_event *event;
 
-	if (!mono_reached(loop_now(loop), o->next_alert))
-		return;
-	o->next_alert = mono_add_ms(loop_now(loop), ALERT_GAP_MS);
 	report = calloc(1, sizeof(*report));
 	event = report ? worker_event_new(WORKER_EVENT_SYMPTOM, loop->index) : NULL;
 	if (!event)
 		return free(report);
 	if (host.n < sizeof(report->host))
 		memcpy(report->host, host.p, host.n);
+	report->is_served = is_served;
 	event->server = x->assigned.server_id;
 	event->items.symptom = report;
 	loop_send_event(loop, event);
+}
+
+/* Makes the control thread read the counts. It does not poll them while all is well. */
+static void alert(const struct http_exchange *x)
+{
+	struct counters_outcomes *o = outcomes_of(x);
+	struct mono now = loop_now(x->conn->loop);
+
+	if (!mono_reached(now, o->next_alert))
+		return;
+	o->next_alert = mono_add_ms(now, ALERT_GAP_MS);
+	send_report(x, false);
+}
+
+/* Reports the first few Hosts that a server serves in each minute. */
+static void report_served_host(const struct http_exchange *x)
+{
+	struct counters_outcomes *o = outcomes_of(x);
+	uint32_t hash = fnv32(FNV32_START, host_of(x)) | 1;
+	struct mono now = loop_now(x->conn->loop);
+
+	if (mono_reached(now, o->hosts_until)) {
+		o->hosts_until = mono_add_ms(now, HOSTS_MS);
+		memset(o->hosts, 0, sizeof(o->hosts));
+	}
+	for (size_t i = 0; i < OUTLIER_HOSTS && o->hosts[i] != hash; i++)
+		if (o->hosts[i] == 0) {
+			o->hosts[i] = hash;
+			return send_report(x, true);
+		}
 }
 
 static void set_gauge(struct http_exchange *x, unsigned gauge)
@@ -78,8 +110,9 @@ static void count_failure(struct http_exchange *x)
 	alert(x);
 }
 
-void outcome_unusual_response(struct http_exchange *x, unsigned status)
+void outcome_response(struct http_exchange *x, unsigned status)
 {
+	x->review_at = MONO_NEVER;
 	if (!x->assigned.holds_slot)
 		return;
 	if (outlier_is_failure(status)) {
@@ -88,6 +121,9 @@ void outcome_unusual_response(struct http_exchange *x, unsigned status)
 		count(x, OUTLIER_SERVED, 1);
 		count(x, OUTLIER_SERVED_LATE, is_late(x));
 	}
+	/* An alias that only redirects, or a name that gets 404, has no sessions. */
+	if (status < 300)
+		report_served_host(x);
 	set_gauge(x, 0);
 }
 

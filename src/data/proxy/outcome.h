@@ -12,20 +12,11 @@ static inline void outcome_begin(struct http_exchange *x)
 	x->outcome.is_overdue = false;
 }
 
-/* The slow paths of the next two functions. */
-void outcome_unusual_response(struct http_exchange *x, unsigned status);
-void outcome_stop_waiting(struct http_exchange *x);
-
 /* Counts a final response. */
-static inline void outcome_response(struct http_exchange *x, unsigned status)
-{
-	x->review_at = MONO_NEVER;
-	if (status >= 500 || x->outcome.gauge || !x->assigned.holds_slot)
-		return outcome_unusual_response(x, status);
-	counter_add(
-		&x->conn->loop->counters->outcomes[x->assigned.server_id].counts[OUTLIER_SERVED],
-		1);
-}
+void outcome_response(struct http_exchange *x, unsigned status);
+
+/* The slow path of the next function. */
+void outcome_stop_waiting(struct http_exchange *x);
 
 /* Stops watching an attempt. Call it before the exchange selects another server. */
 static inline void outcome_end(struct http_exchange *x)

@@ -149,6 +149,18 @@ def test_failed_trial_request_continues_the_ejection(site, start):
     assert "back in service" not in site.balancer.log()
 
 
+def test_trial_advances_only_after_a_success(site, start):
+    a, _ = start()
+    a.spared = ("/",)
+    eject(site, a)
+    wait_until(lambda: "returning with" in site.balancer.ask("show health"), 30, "the trial")
+    time.sleep(3)  # longer than a stage
+    assert "returning with 13 %" in site.balancer.ask("show health")
+    a.fault = None
+    wait_until(lambda: ask() == "a", 60, "a trial request")
+    wait_until(lambda: "returning with 26 %" in site.balancer.ask("show health"), 30, "the next stage")
+
+
 def test_retry_avoids_a_server_that_serves_nobody(site, start):
     a, _ = start(keys="retry_on = [503];")
     eject(site, a)
@@ -243,6 +255,36 @@ def test_bound_client_leaves_a_server_that_takes_long_to_fail(site, start):
     own, other = bind(start(keys=COOKIE), jar)
     own.fault = "slow_errors"
     wait_until(lambda: ask(jar=jar) == other.name, 200, "the move")
+
+
+@pytest.mark.parametrize("fault, seconds", [("errors", 19), pytest.param("hang", 66, marks=pytest.mark.long)])
+def test_bound_client_stays_while_another_virtual_host_fails(site, start, fault, seconds):
+    jar = {}
+    own, _ = bind(start(keys=COOKIE), jar)
+    own.spared, own.fault = ("app.test",), fault
+    with traffic(lambda n: ask(jar=dict(jar), timeout=PATIENCE_S, Host="broken.test"), 0.5):
+        time.sleep(seconds)
+        assert f"app/{own.name} is ejected" in site.balancer.log()
+        assert ask(jar=jar) == own.name and "serves nobody" not in site.balancer.log()
+
+
+def test_bound_client_moves_if_only_a_redirect_and_the_default_host_work(site, start):
+    jar = {}
+    own, other = bind(start(keys=COOKIE), jar)
+    assert ask("/?status=301", jar=jar, Host="www.app.test") == 301
+    assert ask(jar=jar, Host=BALANCER) == ask(jar=jar, Host="second.test") == own.name
+    own.spared, own.fault = ("www.app.test", BALANCER), "errors"
+    wait_until(lambda: time.sleep(0.2) or ask(jar=jar) == other.name, 60, "the move")
+    assert {headers["Host"] for *_, headers in own.tests} == {"app.test", "second.test"}
+
+
+def test_bound_client_stays_while_its_server_streams_and_refuses_requests(site, start):
+    jar = {}
+    own, _ = bind(start(keys=COOKIE), jar)
+    own.spared, own.fault = ("/events",), "errors"
+    with traffic(lambda n: ask(jar=dict(jar)), 0.5) as results:
+        assert ask("/events?stream=19", jar=jar) == own.name
+    assert set(results) == {500} and "serves nobody" not in site.balancer.log()
 
 
 def test_bound_client_stays_while_no_sibling_works(site, start):

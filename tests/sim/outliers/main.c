@@ -164,6 +164,19 @@ static void test_background_errors(struct tap *t)
 	test_fault(t, sc, ", briefly and among random errors", 5);
 }
 
+/* Most stages of a trial get no request here. */
+static void test_quiet_site(struct tap *t)
+{
+	struct scenario sc = faulty_scenario(0, ONE_NODE, FAULT_ERRORS);
+
+	sc.n_servers = 2;
+	sc.rate = 0.2;
+	sc.spares_tests = true;
+	sc.fault_until_s = 3600;
+	sc.duration_s = 4200;
+	test_fault(t, sc, ", unseen by test requests on a quiet site", 8);
+}
+
 static void test_provoker(struct tap *t)
 {
 	struct scenario sc = faulty_scenario(1, ONE_NODE, NO_FAULT);
@@ -217,6 +230,7 @@ int main(int argc, char **argv)
 		}
 		test_overload(&t);
 		test_background_errors(&t);
+		test_quiet_site(&t);
 		test_provoker(&t);
 		test_random_faults(&t);
 		test_healthy(&t, 1, 200, 0.25);

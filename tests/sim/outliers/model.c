@@ -382,7 +382,7 @@ static void handle(struct model *m, const struct event *e)
 
 static void add_server(struct model *m, unsigned i)
 {
-	static const struct outlier_hooks hooks = {test, changed, shift, ask};
+	static const struct outlier_hooks hooks = {test, changed, shift, ask, NULL};
 	struct node *n = node_of(m, i);
 
 	n->model = m;

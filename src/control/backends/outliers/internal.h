@@ -6,6 +6,11 @@
 #include "control/cluster/cluster.h"
 #include "outlier/outlier.h"
 
+struct host_test {
+	struct test_request *request;
+	struct outlier_server *server;
+};
+
 /* It outlives its server, because the next server with that id inherits the workers' totals. */
 struct watched_server {
 	struct outlier_server state;
@@ -13,6 +18,7 @@ struct watched_server {
 	struct watched_backend *backend;
 	struct addr addr; /* that `state` is about */
 	struct test_request *test;
+	struct host_test host_tests[OUTLIER_HOSTS];
 };
 
 struct watched_backend {
@@ -23,7 +29,8 @@ struct watched_backend {
 	size_t room;		       /* of group.servers */
 	struct event *timer;
 	struct mono due, stepped_at, alerted_at;
-	char host[OUTLIER_HOST_SIZE]; /* of a recent bad request */
+	char host[OUTLIER_HOST_SIZE];			     /* of a recent bad request */
+	char served_hosts[OUTLIER_HOSTS][OUTLIER_HOST_SIZE]; /* the latest first; "": none */
 	/* The node that this one compares itself with, and the names of the application there. */
 	uint64_t partner; /* 0: none */
 	uint64_t route;

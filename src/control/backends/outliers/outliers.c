@@ -44,21 +44,67 @@ static void on_tested(void *arg)
 	outliers_step_soon(s->backend);
 }
 
+static struct test_request *send_test(
+	const struct watched_server *s, const char *host, void (*done)(void *), void *arg)
+{
+	const struct outliers_deps *deps = &s->backend->all->deps;
+	const struct test_request_setup setup = {.base = deps->base,
+		.servers = deps->servers,
+		.kind = TEST_OUTLIER,
+		.target = test_target_of_server(s->server, false),
+		.host = host,
+		.timeout_ms = OUTLIER_TEST_TIMEOUT_MS,
+		.done = done,
+		.arg = arg};
+
+	return test_request_new(&setup);
+}
+
 static void test(struct outlier_group *g, struct outlier_server *state)
 {
 	struct watched_server *s = watched(state);
 
+	(void)g;
 	test_request_free(s->test);
-	s->test = test_request_new(&(struct test_request_setup){.base = deps_of(g)->base,
-		.servers = deps_of(g)->servers,
-		.kind = TEST_OUTLIER,
-		.target = test_target_of_server(s->server, false),
-		.host = s->backend->host,
-		.timeout_ms = OUTLIER_TEST_TIMEOUT_MS,
-		.done = on_tested,
-		.arg = s});
+	s->test = send_test(s, s->backend->host, on_tested, s);
 	if (!s->test)
 		outlier_tested(state, OUTLIER_UNTESTED, mono_now());
+}
+
+static void on_host_tested(void *arg)
+{
+	struct host_test *t = arg;
+
+	if (result_of(&test_request_result(t->request)->check) == OUTLIER_TEST_PASSED)
+		outlier_host_passed(t->server, mono_now());
+}
+
+static void test_other_hosts(struct outlier_group *g, struct outlier_server *state)
+{
+	struct watched_server *s = watched(state);
+
+	(void)g;
+	for (size_t i = 0; i < OUTLIER_HOSTS; i++) {
+		const char *host = s->backend->served_hosts[i];
+		struct host_test *t = &s->host_tests[i];
+		bool is_running = t->request && !test_request_result(t->request);
+
+		if (is_running || !host[0] || text_eq(host, s->backend->host))
+			continue;
+		test_request_free(t->request);
+		t->server = state;
+		t->request = send_test(s, host, on_host_tested, t);
+	}
+}
+
+static void cancel_tests(struct watched_server *s)
+{
+	test_request_free(s->test);
+	s->test = NULL;
+	for (size_t i = 0; i < OUTLIER_HOSTS; i++) {
+		test_request_free(s->host_tests[i].request);
+		s->host_tests[i].request = NULL;
+	}
 }
 
 static void changed(struct outlier_group *g, struct outlier_server *state, const char *event)
@@ -80,7 +126,8 @@ static void shift(struct outlier_group *g)
 	atomic_fetch_add_explicit(&deps_of(g)->load->tickets[slot].next, 1, memory_order_relaxed);
 }
 
-static const struct outlier_hooks hooks = {test, changed, shift, outliers_ask_partner};
+static const struct outlier_hooks hooks = {
+	test, changed, shift, outliers_ask_partner, test_other_hosts};
 
 /* --- the members of a group --- */
 
@@ -104,8 +151,7 @@ static void leave_group(struct watched_server *s, const char *event)
 	struct outlier_group *g = &s->backend->group;
 	bool was_ejected = s->state.status.state != OUTLIER_IN_SERVICE;
 
-	test_request_free(s->test);
-	s->test = NULL;
+	cancel_tests(s);
 	outlier_forget(g, &s->state);
 	if (event && (was_ejected || s->server->outlier.is_hung))
 		changed(g, &s->state, was_ejected ? event : NULL);
@@ -262,6 +308,19 @@ struct watched_backend *outliers_watch(struct outliers *all, const struct backen
 	return all->backends[b->slot] = w;
 }
 
+static void remember_host(struct watched_backend *w, const char host[OUTLIER_HOST_SIZE])
+{
+	size_t at = 0;
+
+	/* Scanners ask for an IP address, and get a default page that outlives the application. */
+	if (host[0] == '[' || host[strspn(host, "0123456789.:")] == '\0')
+		return;
+	while (at < OUTLIER_HOSTS - 1 && !text_eq(w->served_hosts[at], host))
+		at++;
+	memmove(w->served_hosts + 1, w->served_hosts, at * OUTLIER_HOST_SIZE);
+	memcpy(w->served_hosts[0], host, OUTLIER_HOST_SIZE);
+}
+
 void outliers_on_symptom(struct outliers *all, uint32_t server, const struct symptom_report *report)
 {
 	const struct server *s = servers_by_id(all->deps.servers, server);
@@ -269,6 +328,8 @@ void outliers_on_symptom(struct outliers *all, uint32_t server, const struct sym
 
 	if (!w)
 		return;
+	if (report->is_served)
+		return remember_host(w, report->host);
 	/* A suspect and its witness must get the same request. */
 	if (w->group.n_tested == 0)
 		memcpy(w->host, report->host, sizeof(w->host));
@@ -327,7 +388,8 @@ void outliers_free(struct outliers *all)
 	if (!all)
 		return;
 	for (size_t id = 0; all->servers && id < all->deps.load->max_servers; id++) {
-		test_request_free(all->servers[id] ? all->servers[id]->test : NULL);
+		if (all->servers[id])
+			cancel_tests(all->servers[id]);
 		free(all->servers[id]);
 	}
 	for (size_t slot = 0; all->backends && slot < all->deps.load->n_backends; slot++)

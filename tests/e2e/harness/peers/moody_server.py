@@ -14,7 +14,7 @@ PATIENCE_S = 2 + SLOW  # of a client that gives up on a hung server, but waits f
 
 class Mood:
     """The state of one server. `fault` is None, "errors", "hang", "slow", "slow_errors" or "close", and spares
-    the paths in `spared`.
+    the paths and hosts in `spared`.
 
     On any server, the query `status=N` sets the status, `sleep=S` delays the response, and `stream=S` its body.
     """
@@ -37,7 +37,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             mood.tests.append((self.command, self.path, dict(self.headers)))
         else:
             mood.requests.append((self.command, self.path))
-        fault = None if url.path in mood.spared else mood.fault
+        fault = None if url.path in mood.spared or self.headers["Host"] in mood.spared else mood.fault
         deadline = time.monotonic() + 240
         while fault == mood.fault == "hang" and time.monotonic() < deadline:
             time.sleep(0.1)

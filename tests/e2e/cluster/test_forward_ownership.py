@@ -270,6 +270,13 @@ def pair_without_servers_on_the_owner(lab):
     return lab
 
 
+def break_forwarding(lab):
+    with inside(lab.town.machine("lb-02")):
+        subprocess.run(["nft", "add table inet t; add chain inet t c { type filter hook input priority 0; }; "
+                        "add rule inet t c tcp dport 7946 meta length > 100 reject with tcp reset"], check=True)
+    wait_until(lambda: result_of(lab) == "lb-02" and lab.town.owners() == ["lb-02"], 60, "the handover")
+
+
 def test_owner_that_forwards_keeps_the_vip_until_forwarding_fails(labs):
     lab = pair_without_servers_on_the_owner(labs(routes=routes(A)))
     with lab.connect() as connection:
@@ -278,10 +285,7 @@ def test_owner_that_forwards_keeps_the_vip_until_forwarding_fails(labs):
             time.sleep(0.25)
     assert lab.town.owners() == ["lb-01"]
 
-    with inside(lab.town.machine("lb-02")):
-        subprocess.run(["nft", "add table inet t; add chain inet t c { type filter hook input priority 0; }; "
-                        "add rule inet t c tcp dport 7946 meta length > 100 reject with tcp reset"], check=True)
-    wait_until(lambda: result_of(lab) == "lb-02" and lab.town.owners() == ["lb-02"], 60, "the handover")
+    break_forwarding(lab)
 
 
 def test_owner_without_its_router_hands_over_to_a_standby_that_can_only_forward(labs):
@@ -294,6 +298,10 @@ def test_owner_without_its_router_hands_over_to_a_standby_that_can_only_forward(
     assert_within(time.monotonic() - began, 8, "failover in s")
     time.sleep(5)
     assert result_of(lab) == "lb-02" and lab.town.owners() == ["lb-01"]
+
+    break_forwarding(lab)
+    time.sleep(6)
+    assert lab.town.owners() == ["lb-02"]
 
 
 @pytest.mark.parametrize("changes", [

@@ -196,6 +196,16 @@ def test_an_owner_whose_firewall_drops_all_ip_is_replaced(routed, hooks):
     s.check_stays(s.standby, 5, has_visitors=True)
 
 
+def test_a_lost_first_ping_does_not_hide_a_firewall(routed):
+    s = routed()
+    s.ignore_pings()
+    s.start().check_stays(s.owner, 1)
+    nft(s.router, "delete table inet fault")
+    s.check_stays(s.owner, 5)
+    firewall(s.machine(s.owner), ["input"])
+    s.check_served_by(s.standby, 5)
+
+
 def test_a_node_without_ip_returns_the_vip_to_a_peer_that_has_restarted(routed):
     s = routed().start()
     firewall(s.machine(s.standby), ["input", "output"])

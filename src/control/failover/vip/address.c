@@ -525,7 +525,7 @@ static void on_heard(struct vip *v, const struct vipaddr_event *e, struct mono n
 
 	if (e->to_us && v->gateway.known && vipaddr_ip_eq(&e->ip, &v->gateway.ip)) {
 		elect_gateway(v->elect, now);
-		vip_check_gateway_heard(v);
+		vip_check_gateway_heard(v, now);
 	}
 	if (!s || !vip_conflict_heard(s, e, now))
 		return;

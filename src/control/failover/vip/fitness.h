@@ -56,7 +56,7 @@ void vip_check_gateway(struct vip *v, struct mono now, bool is_isolated, struct 
 void vip_check_process(struct vip *v, struct mono now, struct vip_results *r);
 
 /* Notes the gateway's response by ARP or neighbour discovery. */
-void vip_check_gateway_heard(struct vip *v);
+void vip_check_gateway_heard(struct vip *v, struct mono now);
 
 /* Notes a pause of the control thread. */
 void vip_check_pause(struct vip *v, struct mono now, uint64_t paused_us);

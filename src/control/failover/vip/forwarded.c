@@ -7,6 +7,8 @@
 #include "runtime/counters.h"
 #include "runtime/forwarding/cover.h"
 
+enum { FORWARD_AGAIN_MS = 300000 };
+
 /* Tests for a backend that would work on another node. A move does not help any other. */
 static bool works_elsewhere(const struct vip *v, int backend)
 {
@@ -66,10 +68,11 @@ static uint64_t count_errors(const struct vip *v)
 	return n;
 }
 
-/* A standby offers to forward only while an owner has no way to its visitors. */
+/* A standby offers to forward only while an owner has no way to its visitors. It pauses after a
+ * failure, or the two would pass the VIP back and forth. */
 static bool is_needed_as_owner(const struct vip *v)
 {
-	for (size_t i = 0; i < v->n_slots; i++) {
+	for (size_t i = 0; i < v->n_slots && mono_reached(mono_now(), v->forward_again_at); i++) {
 		struct elect_vip_status status;
 
 		elect_vip(v->elect, i, &status);
@@ -89,6 +92,8 @@ bool vip_serves_by_forwarding(struct vip *v, bool reaches_no_server)
 	if (n != v->n_forwarded)
 		v->errors_before_forwarding = errors;
 	v->n_forwarded = n;
+	if (errors > v->errors_before_forwarding)
+		v->forward_again_at = mono_add_ms(mono_now(), FORWARD_AGAIN_MS);
 	/* The announcements do not show every obstacle, such as a firewall on the cluster's TCP port. */
 	return n > 0 && errors <= v->errors_before_forwarding;
 }

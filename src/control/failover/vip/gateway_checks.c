@@ -11,6 +11,7 @@ enum {
 
 	/* In rounds between two questions. */
 	SECOND = 1000 / VIP_CHECK_MS - 1,
+	RETRY = 4000 / VIP_CHECK_MS - 1, /* the first pings after a boot may be lost */
 	MINUTE = 60000 / VIP_CHECK_MS - 1,
 };
 
@@ -41,9 +42,10 @@ static bool is_lost(const struct vip_question *q)
 	return q->was_answered && q->unanswered >= FAIL_COUNT;
 }
 
-void vip_check_gateway_heard(struct vip *v)
+/* The interval varies, so that no node always gets the reply of a gateway that limits their rate. */
+void vip_check_gateway_heard(struct vip *v, struct mono now)
 {
-	answer(&v->fitness.gateway.neighbor, SECOND);
+	answer(&v->fitness.gateway.neighbor, SECOND - (prng_mix(now.us) & 1));
 }
 
 /* The gateway says nothing about visitors who arrive on another interface. */
@@ -62,6 +64,8 @@ static void check_route(struct vip *v, bool is_isolated, struct vip_results *r)
 	struct vip_question *q = &v->fitness.gateway.route;
 	bool is_needed = v->deps.process->config->cluster.gateway.family == AF_UNSPEC;
 
+	if (is_needed && !passes(q) && vip_holds_any(v)) /* the route may follow the VIP */
+		q->wait = 0;
 	if (ask(q) && !vipaddr_lacks_default_route(vip_has_only_ipv6(v)))
 		answer(q, SECOND);
 	if (passes(q))
@@ -84,14 +88,16 @@ static void check_echo(struct vip *v, struct mono now, bool is_isolated, struct 
 	} else if (vipaddr_ping_has_reply(&c->ping)) {
 		answer(q, MINUTE);
 	}
-	/* A silent gateway explains lost pings, so the count starts when it is back. */
+	/* A silent gateway explains lost pings, so the count starts when it is back. The owner asks
+	 * first, in case the gateway answers only one node. */
 	if (is_isolated != v->fitness.is_isolated || !passes(&c->neighbor))
-		*q = (struct vip_question){.was_answered = q->was_answered, .wait = 1};
-	if (c->ping.fd >= 0 && ask(q)) {
+		*q = (struct vip_question){.was_answered = q->was_answered,
+			.wait = is_isolated && !vip_holds_any(v) ? 2 : 0};
+	if (c->ping.fd >= 0 && passes(&c->neighbor) && ask(q)) {
 		vipaddr_ping_send(&c->ping, v->gateway.link.ifindex);
 		q->was_answered = q->was_answered && (is_isolated || q->unanswered == 1);
 		if (!is_isolated || !q->was_answered)
-			q->wait = MINUTE;
+			q->wait = q->was_answered || q->unanswered >= DOUBT_COUNT ? MINUTE : RETRY;
 	}
 	if (is_lost(q))
 		r->failed |= ELECT_CHECK_IP;

@@ -147,9 +147,10 @@ struct vip {
 
 	int n_forwarded; /* the routes that forwarding has taken over: forwarded.c */
 	uint64_t errors_before_forwarding;
-	struct mono track_failed_at; /* zero while all tracked commands pass */
-	bool upgraded;		     /* an old process may still hold connections */
-	bool handed_over;	     /* this is such an old process */
+	struct mono forward_again_at; /* as a standby, after forwarding has failed */
+	struct mono track_failed_at;  /* zero while all tracked commands pass */
+	bool upgraded;		      /* an old process may still hold connections */
+	bool handed_over;	      /* this is such an old process */
 
 	unsigned standing;	 /* see vip_set_standing() */
 	bool awaits_copies;	 /* the last result of mirror_awaits_copies() */

@@ -26,7 +26,8 @@ static const struct defect {
 	const char *text, *advice;
 } defects[] = {
 	{ELECT_CHECK_ROUTE, "has no default route",
-		"check its address and routes, or set cluster.gateway if it needs none"},
+		"check its address and routes; "
+		"a node that works without that route needs cluster.gateway"},
 	{ELECT_CHECK_GATEWAY, "gets no response from its gateway",
 		"check its link and switch port"},
 	{ELECT_CHECK_IP, "gets ARP replies, but its IP packets do not pass",

@@ -88,20 +88,13 @@ static bool may_linger(struct mux_stream *s)
 }
 
 /* After a 2xx, curl 7.88 fails unless it can finish its upload. curl 8.14 fails if its own last frame
- * closes the stream. A browser only waits while a server takes the upload. */
+ * closes the stream. Java's client has to finish its upload too. */
 bool http2_early_hold_end(struct mux_stream *s)
 {
 	struct http2_early *e = early_of(s);
 
-	if (s->ended)
+	if (s->ended || !e->needs_hold)
 		return false;
-	if (e->is_browser && !s->x) {
-		if (e->state == HTTP2_EARLY_HOLDING) {
-			e->state = HTTP2_EARLY_RELEASED;
-			loop_stop_timer(s->mux->conn->loop, &e->timer);
-		}
-		return false;
-	}
 	if (e->state == HTTP2_EARLY_NONE && !e->is_declined && may_linger(s))
 		enter(s, HTTP2_EARLY_HOLDING);
 	return e->state == HTTP2_EARLY_HOLDING;
@@ -180,6 +173,9 @@ void http2_early_note_header(struct mux_stream *s, struct span name, struct span
 		e->is_exempt |= is_rpc_type(value);
 	else if (span_eq(name, span_str("sec-fetch-mode")))
 		e->is_browser = true;
+	else if (span_eq(name, span_str("user-agent")))
+		e->needs_hold =
+			has_prefix(value, "curl/") || has_prefix(value, "java-http-client/");
 }
 
 void http2_early_note_data(struct mux_stream *s, size_t n)
@@ -238,6 +234,19 @@ static bool needs_window(struct mux_stream *s)
 	return !early_of(s)->has_length || (int64_t)early_of(s)->missing > MIN(stream, connection);
 }
 
+/* Recognizes libcurl and Java's HttpClient in programs that set their own User-Agent, such as git. */
+static bool has_curl_or_java_settings(nghttp2_session *session)
+{
+	enum { CURL_STREAMS = 100, JAVA_TABLE_BYTES = 16384 };
+	uint32_t push = nghttp2_session_get_remote_settings(session, NGHTTP2_SETTINGS_ENABLE_PUSH);
+	uint32_t streams = nghttp2_session_get_remote_settings(
+		session, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
+	uint32_t table =
+		nghttp2_session_get_remote_settings(session, NGHTTP2_SETTINGS_HEADER_TABLE_SIZE);
+
+	return (streams == CURL_STREAMS && !push) || table == JAVA_TABLE_BYTES;
+}
+
 /* curl 7.88 stops reading frames, including WINDOW_UPDATE, once it has Content-Length bytes of a body. */
 size_t http2_early_note_response(struct mux_stream *s, const nghttp2_nv *fields, size_t n)
 {
@@ -247,7 +256,8 @@ size_t http2_early_note_response(struct mux_stream *s, const nghttp2_nv *fields,
 	if (s->ended || e->is_exempt)
 		return n;
 	e->is_declined = fields[0].value[0] >= '3';
-	if (e->is_declined || s->whole || !needs_window(s))
+	e->needs_hold |= !e->is_browser && has_curl_or_java_settings(http2_session_of(s));
+	if (e->is_declined || !e->needs_hold || s->whole || !needs_window(s))
 		return n;
 	for (size_t i = 1; i < n; i++)
 		if (http_is(span_of(fields[i].name, fields[i].namelen), "content-length"))

@@ -22,6 +22,7 @@ struct http2_early {
 	bool has_length;
 	bool is_exempt;
 	bool is_browser;
+	bool needs_hold;  /* the client loses a 2xx that ends before its upload */
 	bool is_declined; /* the status is 300 or above, so the client may stop its upload */
 };
 

@@ -1,8 +1,11 @@
 """Responses that begin before the client has finished its upload."""
 
+import os
+import shutil
 import subprocess
 import time
 
+import h2.settings
 import pytest
 
 from harness import lab
@@ -10,7 +13,8 @@ from harness.labs.endpoints import HOST, Testbed, loopback_namespace
 
 SIZE = 300_000  # several stream windows
 PAUSE_S = 2
-BROWSER = [("sec-fetch-mode", "cors")]
+CURL = ("user-agent", "curl/8.14.1")
+OTHER_CLIENTS = {"go": [("user-agent", "Go-http-client/2.0")], "browser": [("sec-fetch-mode", "cors")]}
 BACKENDS = ",".join(f"""{{ name = "{name}"; {protocol} health = {{ type = "none"; }}; proxy_protocol = "off";
     reuse = "never"; servers = ({{ name = "one"; address = "ADDRESS:{Testbed.SERVER_PORTS[name]}"; }}); }}"""
                     for name, protocol in [("http", ""), ("h2c", 'protocol = "h2c";')])
@@ -39,20 +43,20 @@ def bed(shared_bed):
     shared_bed.until(lambda: "\nCurrConns: 0\n" in shared_bed.balancer.ask("show info"), "connections to close")
 
 
-def curl(bed, path):
+def curl(bed, path, *arguments):
     return subprocess.Popen(
         ["curl", "-sS", "--http2", "--noproxy", "*", "--cacert", bed.authority.pem, "--connect-to", "::127.0.0.1:",
          "--max-time", str(9 * lab.SLOW), "--limit-rate", "1M", "-w", "%{http_code}", "-T", bed.folder / "upload",
-         f"https://{HOST}/{path}"], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+         f"https://{HOST}/{path}", *arguments], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
 
 def output(bed, process):
-    bed.until(lambda: process.poll() is not None, "curl to exit")
+    bed.until(lambda: process.poll() is not None, "the client to exit")
     assert process.returncode == 0, process.stderr.read()
     return process.stdout.read()
 
 
-def start_upload(bed, path, size=SIZE, headers=()):
+def start_upload(bed, path, size=SIZE, headers=(CURL,)):
     client = bed.connect("h2", 443)
     bed.until(lambda: client.ready, "the handshake")
     client.request(f"/{path}", size, headers)
@@ -128,7 +132,7 @@ def test_upload_can_be_completed_after_an_error_head(bed):
 def test_end_of_a_success_waits_for_the_upload(bed, content_type, waits):
     """curl 8.14 fails if its own last frame closes the stream."""
     began = time.monotonic()
-    client = start_upload(bed, 202, 8, [("content-type", content_type)])
+    client = start_upload(bed, 202, 8, [CURL, ("content-type", content_type)])
     bed.until(lambda: client.status == 202, "the head")
     if waits and client.stream_ended and time.monotonic() - began >= PAUSE_S:
         raise lab.TooSlow("the upload paused for too long")
@@ -147,27 +151,52 @@ def upload_until_stopped(bed, client, seconds=20):
     assert client.stream_ended and client.stream_reset and not client.eof
 
 
+@pytest.mark.parametrize("name", OTHER_CLIENTS)
 @pytest.mark.parametrize("status, body", [(200, b"text"), (202, b"")])
-def test_browser_does_not_wait_for_a_discarded_upload(bed, status, body):
-    client = start_upload(bed, status, headers=BROWSER)
+def test_other_clients_do_not_wait_for_a_discarded_upload(bed, name, status, body):
+    client = start_upload(bed, status, headers=OTHER_CLIENTS[name])
     upload_until_stopped(bed, client)
     assert (client.status, client.body) == (status, body)
+    assert not body or client.headers["content-length"] == "4"
 
 
 @every_server
-def test_browser_waits_only_while_a_server_takes_the_upload(bed, backend):
-    client = start_upload(bed, backend, headers=BROWSER)
+@pytest.mark.parametrize("name", OTHER_CLIENTS)
+def test_other_clients_get_the_end_while_a_server_takes_the_upload(bed, backend, name):
+    client = start_upload(bed, backend, headers=OTHER_CLIENTS[name])
     server = bed.server_with_request()
-    began = time.monotonic()
     server.respond(204)
     bed.until(lambda: client.status == 204, "the head")
+    assert client.stream_ended
     client.send_body(b"more")
     bed.until(lambda: server.body == b"startmore", "more of the upload")
-    if client.stream_ended and time.monotonic() - began >= PAUSE_S:
-        raise lab.TooSlow("the upload paused for too long")
-    assert not client.stream_ended
-    server.close()
-    upload_until_stopped(bed, client)
+
+
+@pytest.mark.parametrize("agent", ["git/2.39.5", ""])
+def test_libcurl_is_recognized_with_any_user_agent(bed, agent):
+    with curl(bed, 200, "-A", agent) as process:
+        assert output(bed, process) == b"text200"
+
+
+@pytest.mark.skipif(not shutil.which("node"), reason="node is not installed")
+def test_node_gets_the_end_during_an_endless_upload(bed):
+    script = f"""
+        const request = require("http2").connect("https://127.0.0.1", {{servername: "{HOST}"}})
+            .request({{":method": "POST", ":path": "/200", ":authority": "{HOST}"}});
+        setInterval(() => request.writable && request.write(Buffer.alloc(4096)), 50);
+        request.on("data", data => process.stdout.write(data)).on("end", () => process.exit());"""
+    with subprocess.Popen(["node", "-e", script], env={**os.environ, "NODE_EXTRA_CA_CERTS": str(bed.authority.pem)},
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        assert output(bed, process) == b"text"
+
+
+def test_java_is_recognized_by_its_settings(bed):
+    client = bed.connect("h2", 443)
+    client.h2.update_settings({h2.settings.SettingCodes.HEADER_TABLE_SIZE: 16384})
+    bed.until(lambda: client.ready, "the handshake")
+    client.request("/200", SIZE)
+    bed.until(lambda: client.body == b"text", "the response")
+    assert "content-length" not in client.headers
 
 
 def test_client_that_goes_silent_after_a_redirect_is_told_to_stop(bed):
@@ -190,5 +219,5 @@ def test_success_loses_its_length_only_if_the_upload_exceeds_the_window(bed, siz
     (403, "text/plain", 20), (200, "application/grpc", 20),
     pytest.param(200, "text/plain", 60, marks=pytest.mark.long)])
 def test_endless_upload_is_stopped(bed, path, content_type, seconds):
-    client = start_upload(bed, path, 1 << 40, [("content-type", content_type)])
+    client = start_upload(bed, path, 1 << 40, [CURL, ("content-type", content_type)])
     upload_until_stopped(bed, client, seconds)

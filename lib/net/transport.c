@@ -27,6 +27,27 @@ uint32_t transport_silent_ms(int fd)
 	return info.tcpi_last_data_sent;
 }
 
+enum transport_delivery transport_read_delivery(int fd, uint32_t silent_ms)
+{
+	enum { TRIES_MIN = 3, SYN_BYTES = 1 };
+	struct tcp_info info = {0};
+	socklen_t len = sizeof(info);
+
+	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0 ||
+		(info.tcpi_unacked == 0 && info.tcpi_notsent_bytes == 0))
+		return TRANSPORT_DELIVERED;
+	/* A listener whose backlog fills during the handshake ignores the first bytes. */
+	if (info.tcpi_bytes_acked <= SYN_BYTES || info.tcpi_last_ack_recv < silent_ms)
+		return TRANSPORT_PENDING;
+	if (info.tcpi_probes >= TRIES_MIN)
+		return TRANSPORT_UNANSWERED;
+	/* A peer that lacks memory drops retransmissions, but responds to each. */
+	if (info.tcpi_retransmits >= TRIES_MIN &&
+		info.tcpi_last_ack_recv > info.tcpi_last_data_sent)
+		return TRANSPORT_UNANSWERED;
+	return TRANSPORT_PENDING;
+}
+
 void transport_limit_unread(int fd)
 {
 	enum { NEAR_US = 250, BUFFER_BYTES = 512 << 10 }; /* enough for 10 Gbit/s */

@@ -18,6 +18,16 @@ bool transport_read(int fd, struct transport *ret);
 /* Returns the time since the kernel last sent data, or UINT32_MAX if that is unknown. */
 uint32_t transport_silent_ms(int fd);
 
+enum transport_delivery {
+	TRANSPORT_DELIVERED, /* no bytes are outstanding, or the socket is not TCP */
+	TRANSPORT_PENDING,
+	TRANSPORT_UNANSWERED, /* the peer's kernel has stopped responding to retransmissions */
+};
+
+/* Returns the state of the sent bytes. TRANSPORT_UNANSWERED needs `silent_ms` without any ACK. A full
+ * backlog or a zero window never causes it. */
+enum transport_delivery transport_read_delivery(int fd, uint32_t silent_ms);
+
 /* The limit on a socket's unsent data. A connection that has carried less needs no limits. */
 enum { TRANSPORT_BULK_BYTES = 128 << 10 };
 

@@ -22,6 +22,8 @@ struct load_ticket {
 
 typedef _Atomic(struct sources *) load_sources;
 
+enum { LOAD_LATE_SERVERS = 1024 };
+
 /* The daemon owns this struct, and all workers update it. */
 struct load {
 	alignas(64) _Atomic uint32_t connections; /* client connections open in this process */
@@ -53,6 +55,9 @@ struct load {
 	/* Established connections of mirroring listeners, by obstacle. MIRROR_NO_OBSTACLE counts
 	 * the mirrored ones. */
 	alignas(64) _Atomic uint32_t mirroring[MIRROR_OBSTACLES];
+	/* When a request last became late, by server id modulo the size. A collision only costs a
+	 * new connection. */
+	alignas(64) _Atomic uint64_t late_us[LOAD_LATE_SERVERS];
 };
 
 /* The capacity in slots and server ids. */

@@ -36,6 +36,7 @@ struct snapshot_server {
 	const char *host;   /* the configured host name, owned by the generation; NULL: none */
 	uint64_t name_hash; /* identifies the server in sticky cookies */
 	bool refuses_vip;   /* the server is unreachable from a VIP, so mirroring uses none */
+	bool never_passed;  /* it is down, and has not passed any check */
 	char name[64];	    /* truncated; for display only */
 	uint8_t tag;	    /* in the directory; 0: it announces no hosts */
 	struct snapshot_ejection ejection;

@@ -54,13 +54,13 @@ struct http *frontend_new(
 	return h;
 }
 
-/* Tests whether an exchange survives the loss of a server, because it is redispatched. */
+/* Tests whether an exchange survives the loss of a server, because it is redispatched or gets 502. */
 static bool survives_server(struct http_exchange *x, const void *command)
 {
 	const struct worker_command *o = command;
 
 	return !x->assigned.holds_slot || x->assigned.server_id != o->server ||
-	       http_proxy_lose_server(x, o->reason == END_SERVER_RESET);
+	       http_proxy_lose_server(x, o->reason);
 }
 
 void frontend_close(struct http *h, const struct worker_command *o)

@@ -60,8 +60,7 @@ struct proxy_request {
 	bool send_broken;      /* the server accepts no more data */
 	bool asked_upgrade;
 	bool is_grpc;
-	bool is_http2;		 /* the protocol to the server */
-	bool has_slow_handshake; /* this attempt has outlasted the default connect timeout */
+	bool is_http2; /* the protocol to the server */
 	bool response_keeps_alive;
 	bool keeps_up;		 /* the last send to the client did not block */
 	bool acknowledged;	 /* a quick TCP ACK was sent to the server */

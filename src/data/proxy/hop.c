@@ -502,6 +502,17 @@ static bool parse_received(struct http_exchange *x, struct received *r)
 	return true;
 }
 
+bool hop_has_usable_member(struct http_exchange *x)
+{
+	struct hop_choice choice;
+	struct received r;
+
+	if (!x->received || !x->proxy->replayable || !parse_received(x, &r))
+		return false;
+	choice = choose(x, &r.in, x->route);
+	return choice.member.to && choice.member.is_usable;
+}
+
 bool hop_take_over(struct http_exchange *x, unsigned status, enum end_reason reason)
 {
 	struct hop_choice choice;

@@ -34,7 +34,8 @@ bool http2_upstream_awaits_request(struct http_upstream *u);
 /* Tests whether the server left the request unprocessed, so that a retry is safe. */
 bool http2_upstream_refused(struct http_upstream *u);
 
-/* Returns the link of the stream's connection. */
+/* Return the server's address and the link of the stream's connection. */
+const struct addr *http2_upstream_addr(struct http_upstream *u);
 const struct link *http2_upstream_link(struct http_upstream *u);
 
 /* Retires the stream's connection after a connect timeout. */

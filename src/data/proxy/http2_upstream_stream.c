@@ -267,6 +267,11 @@ bool http2_upstream_awaits_request(struct http_upstream *u)
 	       nghttp2_session_get_stream_local_close(st->conn->session, st->id) == 0;
 }
 
+const struct addr *http2_upstream_addr(struct http_upstream *u)
+{
+	return &stream_of(u)->conn->to.addr;
+}
+
 const struct link *http2_upstream_link(struct http_upstream *u)
 {
 	return &stream_of(u)->conn->link;

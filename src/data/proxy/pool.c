@@ -16,6 +16,7 @@ enum {
 	IDLE_SHARE = 16, /* idle connections use at most 1/16 of the descriptors */
 	KEEP_ALIVE_MARGIN_MS = 1000,
 	SURE_IDLE_MS = 1500, /* Gunicorn closes after 2 s, and does not announce it */
+	QUIET_MS = OUTLIER_LATE_MS / 2,
 };
 
 static void unlink_idle(struct http_upstream *u)
@@ -211,13 +212,33 @@ static struct http_upstream *last_used(struct http_proxy *proxy, uint32_t server
 	return NULL;
 }
 
-/* Tests whether the server may close the connection while a request is on its way. Members and
+static _Atomic uint64_t *late_us(const struct http_proxy *proxy, uint32_t server)
+{
+	return &proxy->loop->load->late_us[server % LOAD_LATE_SERVERS];
+}
+
+void http_pool_note_late(struct http_proxy *proxy, uint32_t server)
+{
+	atomic_store_explicit(
+		late_us(proxy, server), loop_now(proxy->loop).us, memory_order_relaxed);
+}
+
+/* Tests whether the server may close the connection without reading a request. A blocked Node.js does
+ * so when it resumes, because it runs its idle timers first. A response just before a request became
+ * late shows that the server was not blocked, so long polls do not stop reuse under load. Members and
  * connections that belong to one client are exempt. */
 static bool may_close_soon(const struct http_upstream *u, const struct http_exchange *x)
 {
-	return mono_reached(loop_now(u->proxy->loop), mono_add_ms(u->idle_since, SURE_IDLE_MS)) &&
-	       u->keep_alive_ms == HTTP_KEEP_ALIVE_UNLIMITED && !u->owner && !x->proxy->is_hop &&
-	       x->proxy->reuse != REUSE_CLIENT;
+	struct loop *loop = u->proxy->loop;
+	struct mono quiet = mono_add_ms(u->idle_since, QUIET_MS);
+
+	if (!mono_reached(loop_now(loop), quiet) || u->owner || x->proxy->is_hop ||
+		x->proxy->reuse == REUSE_CLIENT)
+		return false;
+	if (atomic_load_explicit(late_us(u->proxy, u->server_id), memory_order_relaxed) >= quiet.us)
+		return true;
+	return u->keep_alive_ms == HTTP_KEEP_ALIVE_UNLIMITED &&
+	       mono_reached(loop_now(loop), mono_add_ms(u->idle_since, SURE_IDLE_MS));
 }
 
 /* Closes pooled connections that have expired, or whose server has changed its address. */

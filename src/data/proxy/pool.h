@@ -15,9 +15,11 @@ struct http_upstream {
 	struct http_exchange *exchange; /* NULL: idle */
 	struct http_conn *owner;	/* the client that authenticated on it, or NULL */
 	struct http_buffer *in;		/* unconsumed input */
+	struct connect_probe *probe;	/* unreachable.h; NULL: none */
 	struct mono idle_since;
 	struct mono reusable_until;
 	uint32_t keep_alive_ms; /* the idle timeout that the server announced last */
+	uint32_t handshake_s; /* replaces the connect timeout for a slow TLS handshake; 0: unset */
 	struct endpoint to;
 	uint32_t server_id;
 	uint16_t backend; /* slot; UINT16_MAX: none */
@@ -35,6 +37,9 @@ struct http_upstream *http_pool_take(struct http_proxy *proxy, uint32_t server,
 struct http_upstream *http_pool_connect(struct http_proxy *proxy, uint32_t server,
 	const struct endpoint *to, struct span proxy_header, struct http_exchange *x,
 	int *ret_error);
+
+/* Tells all workers that a request has become late at a server, which may be blocked. */
+void http_pool_note_late(struct http_proxy *proxy, uint32_t server);
 
 /* Limits reuse to the Keep-Alive timeout of a final response, whose head begins `bytes`. */
 void http_pool_read_keep_alive(

@@ -17,7 +17,9 @@
 #include "data/proxy/proxy_internal.h"
 #include "data/proxy/relay.h"
 #include "data/proxy/server_name.h"
+#include "data/proxy/slow_handshake.h"
 #include "data/proxy/sticky.h"
+#include "data/proxy/unreachable.h"
 
 #include <errno.h>
 
@@ -40,6 +42,8 @@ static void leave(struct http_exchange *x, bool keep)
 {
 	struct http_upstream *u = x->proxy->upstream;
 
+	if (u && u->probe)
+		unreachable_release(u);
 	if (u && keep)
 		http_pool_keep(u);
 	else if (u && (x->reason == END_VIP_MOVED || x->reason == END_LIMIT_MEMORY ||
@@ -173,6 +177,9 @@ static enum http_proxy_state connect_failed(struct http_exchange *x, int error)
 		return server_failed(x, 0, dispatch_failure_reason(error));
 	x->proxy->has_failed_connect = true;
 	x->proxy->has_timed_out |= error == ETIMEDOUT;
+	/* The clients that leave a slow handshake must not take the server down for those that stay. */
+	if (error == ETIMEDOUT && x->proxy->upstream && x->proxy->upstream->handshake_s > 0)
+		return server_failed(x, 0, END_CONNECT_TIMEOUT);
 	return server_failed(x, error, dispatch_failure_reason(error));
 }
 
@@ -254,7 +261,7 @@ static int begin_connect(struct http_exchange *x)
 	int error;
 
 	p->sent = 0;
-	p->send_broken = p->has_slow_handshake = p->acknowledged = false;
+	p->send_broken = p->acknowledged = false;
 	p->reuse = may_share(x) ? current_backend(x)->reuse : REUSE_NEVER;
 	drop_proxy_header(x);
 	if (to.tls && to.tls->follows_host)
@@ -524,7 +531,7 @@ bool http_proxy_has_server(const struct http_exchange *x)
 	return x->proxy && x->proxy->upstream;
 }
 
-bool http_proxy_lose_server(struct http_exchange *x, bool is_dead)
+bool http_proxy_lose_server(struct http_exchange *x, enum end_reason reason)
 {
 	const struct proxy_request *p = x->proxy;
 
@@ -533,10 +540,16 @@ bool http_proxy_lose_server(struct http_exchange *x, bool is_dead)
 	if (!p->upstream->connected) {
 		dispatch_fail(&x->proxy->dispatch, ECONNRESET);
 		choose_again(x);
-	} else if (is_dead && x->status == 0 && p->replayable && p->interim_bytes == 0 &&
-		   !p->binds_upstream && only_reads(x) && can_be_sent_twice(x)) {
+	} else if (reason == END_SERVER_RESET && x->status == 0 && p->replayable &&
+		   p->interim_bytes == 0 && !p->binds_upstream && only_reads(x) &&
+		   can_be_sent_twice(x)) {
 		http_head_begin(&x->head, HTTP_RESPONSE);
 		server_failed(x, 0, END_SERVER_RESET);
+	} else if (x->status == 0 &&
+		   !(http_method_is_idempotent(x->request.method) && only_reads(x))) {
+		/* curl and browsers repeat any request if a reused connection just closes. */
+		x->closes = true;
+		give_up(x, 502, reason, NULL);
 	} else {
 		return false;
 	}
@@ -546,12 +559,22 @@ bool http_proxy_lose_server(struct http_exchange *x, bool is_dead)
 
 /* --- timeouts --- */
 
+static void review_attempt(struct http_exchange *x)
+{
+	bool was_late = x->outcome.gauge == OUTLIER_WAITING;
+
+	outcome_review(x);
+	if (!was_late && x->outcome.gauge == OUTLIER_WAITING)
+		http_pool_note_late(proxy_of(x), x->assigned.server_id);
+	x->review_at = mono_min(x->review_at, unreachable_review(x));
+}
+
 /* A queue timeout may be long or off, so a request also claims a slot once it has waited for as long as
  * a client may stall. */
 static void review(struct http_exchange *x)
 {
 	if (x->phase == HTTP_PHASE_EXCHANGE)
-		return outcome_review(x);
+		return review_attempt(x);
 	x->review_at = MONO_NEVER;
 	if (!x->proxy->dispatch.is_queued)
 		return;
@@ -585,20 +608,29 @@ static uint64_t timeout_ms(const struct http_exchange *x)
 	if (x->proxy->dispatch.is_queued)
 		return queue_timeout_ms(x);
 	if (x->phase == HTTP_PHASE_CHOOSE || !x->proxy->upstream->connected)
-		return x->phase != HTTP_PHASE_CHOOSE && x->proxy->has_slow_handshake
-			       ? CONFIG_HANDSHAKE_MS
+		return x->phase != HTTP_PHASE_CHOOSE && x->proxy->upstream->handshake_s > 0
+			       ? x->proxy->upstream->handshake_s * UINT64_C(1000)
 			       : t->connect_ms;
 	return awaits_response(x) ? t->response_ms : t->silence_ms;
 }
 
-/* Tests whether a server that has accepted the connection gets more time for its TLS handshake. */
-static bool may_extend_handshake(const struct http_exchange *x)
+/* Extends a slow handshake to CONFIG_HANDSHAKE_MS, and then second by second. */
+static void extend_handshake(struct http_exchange *x)
 {
+	uint64_t response_ms = http_exchange_timeouts(x)->response_ms;
 	struct http_upstream *u = x->proxy->upstream;
-	const struct link *link = u->is_stream ? http2_upstream_link(u) : &u->link;
 
-	return !x->proxy->has_slow_handshake && !http_exchange_timeouts(x)->has_connect &&
-	       link->tls && tls_connect_awaits_server(link->tls);
+	if (u->handshake_s == 0) {
+		u->handshake_s = CONFIG_HANDSHAKE_MS / 1000;
+	} else if (slow_handshake_should_leave(x)) {
+		http2_upstream_timed_out(u);
+		connect_failed(x, ETIMEDOUT);
+	} else if (response_ms > 0 && timeout_ms(x) >= response_ms) {
+		http2_upstream_timed_out(u);
+		give_up(x, 504, END_ANSWER_TIMEOUT, NULL);
+	} else {
+		u->handshake_s++;
+	}
 }
 
 static bool time_out(struct http_exchange *x)
@@ -615,8 +647,8 @@ static bool time_out(struct http_exchange *x)
 	} else if (x->phase == HTTP_PHASE_BACKOFF) {
 		balancer_forget_tries(&p->dispatch.choice);
 		choose_again(x);
-	} else if (!p->upstream->connected && may_extend_handshake(x)) {
-		p->has_slow_handshake = true;
+	} else if (!p->upstream->connected && slow_handshake_may_extend(x)) {
+		extend_handshake(x);
 	} else if (!p->upstream->connected) {
 		http2_upstream_timed_out(p->upstream);
 		connect_failed(x, ETIMEDOUT);

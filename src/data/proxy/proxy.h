@@ -28,9 +28,10 @@ bool http_proxy_has_server(const struct http_exchange *x);
 /* Advances the exchange until it must wait or has ended. */
 enum http_proxy_state http_proxy_run(struct http_exchange *x);
 
-/* Redispatches a request that is still connecting, and returns whether it did. If the server's machine
- * `is_dead`, a waiting GET is retried too, as after a closed connection. May free the exchange. */
-bool http_proxy_lose_server(struct http_exchange *x, bool is_dead);
+/* Takes a request from a server whose connections are being closed. A request that is still connecting
+ * is redispatched. So is a waiting GET with END_SERVER_RESET, which means that the machine is dead. A
+ * waiting write gets 502. Returns false if the caller must abort the exchange, and may free it otherwise. */
+bool http_proxy_lose_server(struct http_exchange *x, enum end_reason reason);
 
 /* Tests whether the client must send more of its body, or read, before the exchange can continue.
  * Streams that pause by design do not count. Requires HTTP_PHASE_EXCHANGE. */

@@ -254,6 +254,22 @@ bool balancer_binds(const struct snapshot_backend *b, const struct balancer_stat
 	       balancer_algo(b, ch->balance) == BALANCE_SOURCE;
 }
 
+bool balancer_may_move(struct loop *loop, uint16_t backend, struct balancer_state *ch,
+	const struct snapshot_server *s)
+{
+	const struct snapshot *v = loop_snapshot(loop);
+	const struct snapshot_backend *b = &v->backends[backend];
+
+	if (balancer_binds(b, ch, s) || balancer_algo(b, ch->balance) == BALANCE_FIRST)
+		return snapshot_moves_bound_clients(b, s);
+	translate_tried(ch, v, b);
+	for (size_t i = 0; i < b->backups_end; i++)
+		if (&b->servers[i] != s && !is_ruled_out(b, ch, i) &&
+			!b->servers[i].ejection.serves_nobody)
+			return true;
+	return false;
+}
+
 bool balancer_is_exhausted(struct loop *loop, uint16_t backend, struct balancer_state *ch)
 {
 	const struct snapshot *v = loop_snapshot(loop);

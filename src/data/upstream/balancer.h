@@ -66,6 +66,11 @@ static inline enum balance_algo balancer_algo(
 bool balancer_binds(const struct snapshot_backend *b, const struct balancer_state *ch,
 	const struct snapshot_server *s);
 
+/* Tests whether a client may leave a slow server: nothing binds it there, or the server serves nobody,
+ * and another server has not failed it. */
+bool balancer_may_move(struct loop *loop, uint16_t backend, struct balancer_state *ch,
+	const struct snapshot_server *s);
+
 struct selected_server {
 	uint32_t server;       /* the server's id */
 	uint16_t server_index; /* index in the snapshot's servers */

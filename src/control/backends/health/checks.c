@@ -8,6 +8,7 @@
 
 #include <event2/event_struct.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum {
 	FIRST_STEP_US = 2000,
@@ -75,14 +76,17 @@ static void wait_until_due(struct check *c, struct mono now)
 	timer_add_us(&c->timer, mono_diff_us(now, c->due));
 }
 
-/* A server that is up and has been quick gets no extra time, so that a hang is noticed as soon. */
+/* A server that is up and has been quick gets no extra time, so that a hang is noticed as soon. The
+ * default check of an HTTP server always gets it, because a pause must not end sessions there. */
 static bool allows_slow_handshake(const struct check *c, uint64_t timeout_ms)
 {
 	const struct probe_plan *plan = plan_of(c);
 	bool is_quick = c->good_us > 0 && c->good_us / 1000 < plan->health->timeout_ms / 2;
+	bool may_pause = c->server->backend->http_routes && strcmp(plan->health->type, "tcp") == 0;
 
 	return plan->backend_tls && !(plan->health->steps & HEALTH_OWN_TIMEOUT) &&
-	       timeout_ms >= plan->health->timeout_ms && !(is_quick && server_is_up(c->server));
+	       timeout_ms >= plan->health->timeout_ms &&
+	       (may_pause || !is_quick || !server_is_up(c->server));
 }
 
 static void start_probe(struct check *c, uint64_t timeout_ms)

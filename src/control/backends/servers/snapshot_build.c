@@ -100,6 +100,7 @@ static struct snapshot_server server_entry(const struct backend *b, const struct
 		.addr = s->addr,
 		.host = s->initial.host.name,
 		.refuses_vip = s->refuses_vip,
+		.never_passed = !server_is_up(s) && s->checks_passed == 0,
 		.name_hash = server_name_hash(b, server_address_name(s, name)),
 		.ejection = {.state = (uint8_t)s->outlier.state,
 			.share = s->outlier.share,

@@ -128,8 +128,7 @@ def test_upload_that_was_answered_is_told_to_stop(site, start, path):
             if kind == frames.RST_STREAM:
                 assert payload == bytes(4)
                 break
-        body = [(frames.DATA, 0)] * (path == b"/robots.txt")  # the end of a 2xx waits for the upload
-        assert seen == [(frames.HEADERS, 0), *body, (frames.DATA, 1), (frames.RST_STREAM, 0)]
+        assert seen == [(frames.HEADERS, 0), (frames.DATA, 1), (frames.RST_STREAM, 0)]
 
 
 def test_trailers_behind_an_early_answer_cost_no_connection(site, start):

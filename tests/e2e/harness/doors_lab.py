@@ -55,7 +55,7 @@ def doors_in(output, mark):
 class DoorsLab(contextlib.ExitStack):
     """Line 3 of the file has the first site."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, start=True):
         super().__init__()
         self.folder, self.port, self.plain_port = folder, unused_port(), unused_port()
         Ca(folder, "ca").issue("site", "server")
@@ -68,7 +68,8 @@ class DoorsLab(contextlib.ExitStack):
             self.words[name] = f'servers = ["127.0.0.1:{server.port}"];'
         self.words["POLICY"] = f"127.0.0.1:{self.login.port}"
         self.daemon = Daemon(folder)
-        self.enter_context(self.daemon.running(self.text("SITE APP")))
+        if start:
+            self.enter_context(self.daemon.running(self.text("SITE APP")))
 
     def text(self, *sites, top="", https="", http=""):
         text = f"""sites = {entries(*sites)}

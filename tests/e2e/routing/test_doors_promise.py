@@ -2,95 +2,14 @@
 marked public or was reported. If the site has paths, a report is not enough. The oracle knows what each guard
 covers, and nothing about precedence."""
 
-import dataclasses
-import itertools
 import os
 import random
 import re
 
 import pytest
 
-from harness.doors_lab import BOB, DoorsLab, paths
-
-A, B = "a.example.test", "b.example.test"
-PATHS = ["/admin", "/admin/logs", "/api", "/api/v1", "/.git"]
-GUARDS = ["PASSWORD", "VPN", 'middleware = "staff";', 'deny = "198.51.100.0/24";', "BLOCK"]
-CONDITIONS = {
-    "": lambda q: True,
-    'header = { name = "X-Mode"; };': lambda q: "X-Mode" in q["headers"],
-    'not = { header = { name = "X-Mode"; value = "1"; }; };': lambda q: q["headers"].get("X-Mode") != "1",
-    'method = "POST";': lambda q: q["method"] == "POST",
-    'not = { method = "GET"; };': lambda q: q["method"] != "GET",
-    r'path_regex = "\\.env$";': lambda q: q["target"].endswith(".env"),
-    'path_regex = "^/api/v[0-9]+";': lambda q: re.match("/api/v[0-9]+", q["target"]),
-    'path_regex = "/logs";': lambda q: "/logs" in q["target"],
-    'any = ({ path = "/admin"; }, { method = "POST"; });':
-        lambda q: (q["target"] + "/").startswith("/admin/") or q["method"] == "POST",
-}
-REQUESTS = [dict(host=host, target=path + end or "/", method=method, headers=headers)
-            for host, path, end, method, headers in itertools.product(
-                [A, B], ["", "/ADMIN", *PATHS], ["", "/x", "/logs/a.env", "s"], ["GET", "POST"],
-                [{}, {"X-Mode": "1"}, {"X-Mode": "2"}]) if path or end != "s"]
-
-
-@dataclasses.dataclass
-class Route:
-    line: int
-    hosts: list
-    path: str
-    reach: str
-    condition: str
-    guard: str
-    is_public: bool
-    priority: int
-    site: "Route" = None
-
-    def text(self):
-        return " ".join([
-            f"host = {self.hosts};".replace("'", '"') * bool(self.hosts and not self.site),
-            self.reach.format(self.path) * bool(self.path), f"match = {{ {self.condition} }};" * bool(self.condition),
-            self.guard, "PUBLIC" * self.is_public, f"priority = {self.priority};" * bool(self.priority),
-            'backend = "app";' * (self.guard != "BLOCK" and not self.site),
-            f'headers = {{ request_set = {{ name = "X-Line"; value = "{self.line}"; }}; }};'])
-
-    def has_host(self, host):
-        return not self.hosts or host in self.hosts or "*.example.test" in self.hosts
-
-    def covers(self, request, taken):
-        """A guard is also meant for the other names of a route that has one of its names."""
-        target = request["target"].lower() if self.site else request["target"]
-        has_path = not self.path or (target == self.path if "exact" in self.reach else target.startswith(self.path)
-                                     if "prefix" in self.reach else (target + "/").startswith(self.path + "/"))
-        return has_path and CONDITIONS[self.condition](request) and (
-            self.has_host(request["host"]) or any(map(taken.has_host, self.hosts)))
-
-
-def generate(rng):
-    routes, used = [], set()
-
-    def add(hosts, is_whole, site=None):
-        condition = "" if is_whole or rng.random() < 0.6 else rng.choice(list(CONDITIONS))
-        path = "" if is_whole or (condition and rng.random() < 0.6) else rng.choice(PATHS)
-        keys = {(host, path, condition) for host in hosts or [""]}
-        if keys & used:
-            return None
-        used.update(keys)
-        reach = rng.choice(['path = "{}";'] * 4 + ['path = "{}"; exact = true;', 'path_prefix = "{}";'])
-        guard = rng.choice(GUARDS[:-1] if is_whole else GUARDS) if rng.random() < 0.5 else ""
-        routes.append(Route(len(routes) + 3, hosts, path, reach, condition, guard, not guard and rng.random() < 0.2,
-                            rng.choice([0] * 6 + [1, -1]), site))
-        return routes[-1]
-
-    for i in range(rng.randint(1, 5)):
-        is_whole = i == 0 or rng.random() < 0.2
-        site = add(rng.choice([[A], [A], [A, B], [B], ["*.example.test"], []]), is_whole)
-        for _ in range(rng.randint(0, 3) if site and is_whole else 0):
-            add(site.hosts, False, site)
-    return routes
-
-
-def sites_of(routes):
-    return [site.text() + paths(*(r.text() for r in routes if r.site is site)) for site in routes if not site.site]
+from harness.cases.sites_generator import REQUESTS, generate, sites_of
+from harness.doors_lab import BOB, DoorsLab
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 2))))

@@ -1,0 +1,112 @@
+"""An upgrade admits no further request without credentials.
+
+Two versions run one after the other, with the same generated sites, Docker labels and state directory.
+"""
+
+import json
+import os
+import random
+import subprocess
+from unittest import mock
+
+import pytest
+
+from harness import release
+from harness.actors import AEGISLB
+from harness.cases.sites_generator import PATHS, REQUESTS, A, B, generate, sites_of
+from harness.doors_lab import DoorsLab, paths
+from harness.lab import wait_until
+from harness.labs.discovery_lab import HASH, NO_DNS, router
+from harness.labs.mtls_lab import Daemon
+from harness.peers.docker_mock import Docker
+
+CASES = 6
+OTHER = "c.other.test"  # only labels name this host
+FILE_ENTRY_POINTS = ['"https"', '"https"', '["http", "https"]', '"websecure"', '["web", "websecure"]']
+LABEL_ENTRY_POINTS = ["", "", "https", "http", "websecure", "websecure", "web", "web,websecure"]
+HOST_RULES = [*(f"Host(`{host}`)" for host in (A, B, OTHER, OTHER)), f"(Host(`{A}`) || Host(`{OTHER}`))",
+              "HostRegexp(`.+`)"]
+CONDITIONS = ["Method(`POST`)", "Header(`X-Mode`, `1`)", "ClientIP(`100.64.0.0/10`)"]
+MIDDLEWARE = [("basicauth.users", f"ann:{HASH}"), ("ipallowlist.sourcerange", "100.64.0.0/10"),
+              ("chain.middlewares", "staff@file"), ("plugin.unknown.enabled", "true"), ("addprefix.prefix", "/admin")]
+
+
+def generate_router(rng, name):
+    rule = rng.choice(HOST_RULES)
+    if rng.random() < 0.5:
+        rule += f" && {rng.choice(['PathPrefix', 'PathPrefix', 'Path'])}(`{rng.choice(PATHS)}`)"
+    if rng.random() < 0.2:
+        rule += f" && {rng.choice(CONDITIONS)}"
+    options = {"entrypoints": rng.choice(LABEL_ENTRY_POINTS), "priority": rng.choice([""] * 6 + ["1", "1000"]),
+               "service": "noop@internal" * (rng.random() < 0.1), "middlewares": name * (rng.random() < 0.5)}
+    # 0.5.0 published such a router by mistake, and its guard could hide a more specific open route. That route now
+    # serves again. Remove this exception after the next release.
+    if "web" in options["entrypoints"] and "HostRegexp" in rule:
+        options |= {"service": "", "middlewares": ""}
+    key, value = rng.choice(MIDDLEWARE)
+    return router(name, rule, **{k: v for k, v in options.items() if v}) | {f"http.middlewares.{name}.{key}": value}
+
+
+def generate_containers(rng, docker, port):
+    docker.containers.clear()
+    for name in "uvw"[:rng.randint(1, 3)]:
+        docker.come(name, port, **generate_router(rng, f"{name}1"), **generate_router(rng, f"{name}2"))
+        if rng.random() < 0.2:
+            rng.choice([docker.crash, docker.sicken])(name)
+
+
+def generate_file(rng, lab, docker, program):
+    """Returns a configuration that `program` accepts."""
+    for _ in range(200):
+        text = lab.text(*(site.removesuffix(paths()) for site in sites_of(generate(rng))), top=f"""{NO_DNS}
+            backends = ({{ name = "app"; APP }}); middleware = ({{ name = "staff"; PASSWORD }});
+            discovery = {{ docker = {{ socket = "tcp://127.0.0.1:{docker.port}"; network = "net";
+                                       entrypoint = {rng.choice(FILE_ENTRY_POINTS)}; }}; }};""")
+        lab.daemon.write(text)
+        checked = subprocess.run([program, "-c", "-f", lab.daemon.conf], capture_output=True, text=True)
+        if checked.returncode == 0:
+            return text
+    pytest.fail(checked.stderr)
+
+
+def observe(lab, program, text, requests):
+    def has_containers():
+        discovery = json.loads(lab.daemon.ask("show discovery json"))
+        return discovery["state"] == "connected" and not discovery["pending"]
+
+    with mock.patch("harness.labs.mtls_lab.AEGISLB", str(program)), lab.daemon.running(text):
+        wait_until(has_containers, 30, "the containers")
+        return [lab.visit(**request) for request in requests]
+
+
+def newly_admitted(folder, seed, old, new):
+    """Describes each case in which a request reaches a server only with the program `new`."""
+    rng, reached, found = random.Random(seed), set(), []
+    with DoorsLab(folder, start=False) as lab:
+        docker = Docker()
+        lab.callback(docker.end)
+        for case in range(CASES):
+            lab.daemon = Daemon(folder, str(case))
+            generate_containers(rng, docker, lab.api.port)
+            text = generate_file(rng, lab, docker, old)
+            requests = [request | {"host": rng.choice([A, B, OTHER]), "tls": rng.random() < 0.7}
+                        for request in rng.sample(REQUESTS, 60)]
+            before, after = (observe(lab, program, text, requests) for program in (old, new))
+            reached |= {response.seen.get("application") for response in after}
+            if admitted := [f"{a.status}, then {b.seen['application']}: {request}"
+                            for request, a, b in zip(requests, before, after) if b.seen and not a.seen]:
+                labels = [f"{c['Status']}: {c['Labels']}" for c in docker.containers.values()]
+                found.append("\n".join([*admitted[:3], *labels, text]))
+    assert None in reached and len(reached) > 1
+    return found
+
+
+@pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 2))))
+def test_an_upgrade_admits_no_further_request(network, tmp_path, seed):
+    found = newly_admitted(tmp_path, seed, release.built_tree(release.LATEST) / "aegislb", AEGISLB)
+    assert not found, "\n\n".join(found)
+
+
+def test_the_comparison_finds_the_labels_that_0_5_0_published(network, tmp_path):
+    found = newly_admitted(tmp_path, 0, *(release.built_tree(c) / "aegislb" for c in (release.FIFTH, "b670c983")))
+    assert any("then API" in case and "websecure" in case for case in found)

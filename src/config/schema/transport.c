@@ -127,6 +127,7 @@ void config_read_backend_tls(struct config_reader *r, const config_setting_t *s,
 	}
 	*result = c = new_client(r);
 	config_read_group(r, s, client_tls_keys, c);
+	config_need(r->errors, NEED_CERTIFICATES, c->certificate);
 	if (c->key && !config_setting_get_member(s, "certificate"))
 		config_error(r, config_setting_get_member(s, "key"), "requires a certificate");
 	if (c->ca && !c->verify)

@@ -257,6 +257,21 @@ def test_reload_keeps_connections_only_with_the_same_settings(start, tmp_path, r
     assert request(f"/{name}")[0] in (502, 503)
 
 
+@pytest.mark.parametrize("certificate, key", [("own.crt", "own.key"), ("fullchain.pem", "privkey.pem")])
+def test_reload_reads_the_files_beside_a_renewed_certificate(start, tmp_path, running_servers, certificate, key):
+    def install(name):
+        shutil.copy(running_servers[1].folder / f"{name}.pem", tmp_path / certificate)
+        shutil.copy(running_servers[1].folder / f"{name}.key", tmp_path / key)
+
+    install("client")
+    (tmp_path / f"{certificate}.ocsp").touch()
+    text = configuration({"app": (MUTUAL, GOOD)}).replace(CLIENT, f'certificate = "{tmp_path / certificate}";')
+    bed = start(text)
+    install("app")
+    assert bed.reload(text).strip() == ""
+    assert seen_by_nginx("app")["client"] == "CN=app"
+
+
 def test_servers_are_reached_after_an_upgrade(start):
     daemon = start(configuration(WORKING)).balancer
     seen_by_nginx("mutual")

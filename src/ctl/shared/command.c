@@ -170,7 +170,7 @@ static enum session_result submit(const struct request *q, const struct revision
 	if (mode != SESSION_PREVIEW || result == SESSION_REFUSED || result == SESSION_FAILED)
 		return result;
 	if ((result != SESSION_DONE || is_stale) &&
-		!question_is_agreed(result == SESSION_LOSES_GUARD))
+		!question_is_agreed(result == SESSION_LOSES_GUARD || is_stale))
 		return SESSION_FAILED;
 	/* The nodes remember the preview by its id, and would not check the same revision again. */
 	r = sign(q, &c);

@@ -66,18 +66,18 @@ static bool reads_yes(void)
 	return is_yes;
 }
 
-bool question_is_agreed(bool loses_guard)
+bool question_is_agreed(bool may_widen_access)
 {
 	bool is_yes = false;
 
 	fprintf(stderr, "The apply will %s after %d s without any input.\nApply anyway? [y/N] ",
-		loses_guard ? "be canceled" : "continue", TIMEOUT_S);
+		may_widen_access ? "be canceled" : "continue", TIMEOUT_S);
 	if (!stays_silent(TIMEOUT_S * 1000)) {
 		is_yes = reads_yes();
 	} else if (discard_unfinished_line()) {
 		fputs("\nThe answer is unfinished.\n", stderr);
-	} else if (loses_guard) {
-		fputs("\nNo input: canceled. To remove a guard, answer y or use --yes.\n", stderr);
+	} else if (may_widen_access) {
+		fputs("\nNo input: canceled. To apply it, answer y or use --yes.\n", stderr);
 	} else {
 		fputs("\nNo input: continuing.\n", stderr);
 		is_yes = true;

@@ -1,4 +1,4 @@
-/* Asks the operator before an apply removes a host or a guard. */
+/* Asks the operator before an apply removes a host or a guard, or undoes a change. */
 #ifndef CTL_SHARED_QUESTION_H
 #define CTL_SHARED_QUESTION_H
 
@@ -8,7 +8,7 @@
 bool question_can_ask(void);
 
 /* Asks on standard error, and reports a refusal there. A script can have a terminal too, as under
- * `ssh -tt`, so 20 s without any input count as yes, or as no if a guard is lost. */
-bool question_is_agreed(bool loses_guard);
+ * `ssh -tt`, so 20 s without any input count as yes, or as no if the apply may widen access. */
+bool question_is_agreed(bool may_widen_access);
 
 #endif

@@ -110,15 +110,19 @@ def test_the_question_continues_only_without_any_input(operator):
     assert operator.numbers() == [2, 1]
 
 
-def test_silence_keeps_a_guard(operator):
+def test_silence_restores_no_user_and_removes_no_guard(operator):
+    operator.write_users("ann", "bob")
     operator.apply(GUARDED.replace('"a.example"', '["a.example", "b.example"]'))
+    operator.run("edit", "--force", "web", "users", editor="sed -i /bob/d")
     file = operator.folder / "open.conf"
     file.write_text(OPEN)
     with Terminal(operator, "apply", file) as reader:
         assert reader.asks() and LOSS in reader.output and "b.example is removed" in reader.output
+        with Terminal(operator, "apply", operator.folder / "web.conf") as stale:
+            assert stale.asks() and "+ user bob" in stale.output and stale.answer("") == 1
         assert reader.answer("") == 1
-    assert "will be canceled after 20 s" in reader.output and "--yes" in reader.output
-    assert operator.numbers() == [1]
+    assert all("will be canceled after 20 s" in t.output and "--yes" in t.output for t in (reader, stale))
+    assert operator.numbers() == [2, 1]
 
 
 def unapplied(operator):

@@ -56,20 +56,22 @@ static bool is_same_file(const char *a, const char *b)
 	return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
-/* This suffices only for a path that the daemon did not choose, or it could name an accomplice's. */
+/* The status socket belongs to the daemon's user. */
 static bool is_protected_from_daemon(const struct trust_request *q, const char *path)
 {
+	enum { UID_NOBODY = 65534 };
 	uid_t service = rights_find_user("aegislb");
 	struct stat st;
 
 	return lstat(q->socket, &st) == 0 && S_ISSOCK(st.st_mode) &&
 	       (st.st_uid == 0 || guarded_is_protected_from(path, st.st_uid)) &&
-	       guarded_is_protected_from(path, service != (uid_t)-1 ? service : st.st_uid);
+	       guarded_is_protected_from(path, service != (uid_t)-1 ? service : UID_NOBODY);
 }
 
 struct search {
 	const struct trust_request *request;
 	bool is_system; /* it began in the default directory, not in one that the daemon named */
+	bool trusts_operators;	/* users other than the daemon's may be able to change its files */
 	char ignored[PATH_MAX]; /* the first path that was refused */
 	struct key_settings found;
 };
@@ -79,7 +81,7 @@ static bool accepts(void *arg, const char *path)
 	struct search *s = arg;
 
 	if (is_protected(s->request, path) ||
-		(s->is_system && is_protected_from_daemon(s->request, path)))
+		(s->trusts_operators && is_protected_from_daemon(s->request, path)))
 		return true;
 	if (!s->ignored[0] && access(path, F_OK) == 0)
 		snprintf(s->ignored, sizeof(s->ignored), "%s", path);
@@ -128,6 +130,26 @@ static void read_settings(struct search *s, const char *dir)
 		read_other_files(s, dir);
 }
 
+/* The daemon could name the directory of an accomplice. Another user's directory must therefore hold the admin
+ * key in use, and cannot replace the keys in the default directory. A reload runs unattended on machines without
+ * any keys, so it accepts no such directory. */
+static bool is_operators_dir(const struct search *system, const char *dir)
+{
+	const struct trust_request *q = system->request;
+	char key[PATH_MAX + 16];
+	struct stat st;
+
+	snprintf(key, sizeof(key), "%s/" ADMIN_KEY_FILE, dir);
+	if (q->is_quiet || !is_protected_from_daemon(q, dir) || !is_protected_from_daemon(q, key) ||
+		lstat(key, &st) < 0 || !S_ISREG(st.st_mode))
+		return false;
+	if (q->key_file)
+		return is_same_file(q->key_file, key);
+	return system->found.admins.n == 0 &&
+	       access(PATHS_CLUSTER_DIR "/" ADMIN_KEY_FILE, F_OK) < 0 &&
+	       access(PATHS_CLUSTER_DIR "/cluster.key", F_OK) < 0;
+}
+
 /* Chooses the key directory, and returns the search whose settings count. */
 static const struct search *choose(
 	struct search *system, struct search *named, char ret_dir[PATH_MAX])
@@ -137,6 +159,7 @@ static const struct search *choose(
 	const char *dir = q->keys ? dir_of(q->keys, buf) : PATHS_CLUSTER_DIR;
 	const char *configured = dir_of(system->found.keys, configured_buf);
 
+	named->trusts_operators = is_operators_dir(system, dir);
 	if (!q->keys || is_same_file(dir, PATHS_CLUSTER_DIR)) {
 		dir = PATHS_CLUSTER_DIR;
 	} else if (accepts(named, dir)) {
@@ -153,9 +176,10 @@ static const struct search *choose(
 
 void trust_find(const struct trust_request *q, struct trust *ret)
 {
-	struct search system = {.request = q, .is_system = true}, named = {.request = q};
+	struct search system = {.request = q, .is_system = true, .trusts_operators = true};
+	struct search named = {.request = q};
 	const struct search *chosen;
-	const char *ignored;
+	const char *ignored, *tls_dir;
 	char buf[PATH_MAX];
 
 	*ret = (struct trust){0};
@@ -172,8 +196,11 @@ void trust_find(const struct trust_request *q, struct trust *ret)
 		return;
 	}
 	/* A balancer could otherwise have a revision encrypted with a key that it has, such as cluster.key. */
-	if (is_own_daemon(q) ||
-		(text_ends(q->tls_keys, "/tls.key") && is_protected(q, dir_of(q->tls_keys, buf))))
+	tls_dir = dir_of(q->tls_keys, buf);
+	if (is_own_daemon(q) || (text_ends(q->tls_keys, "/tls.key") &&
+					(is_protected(q, tls_dir) ||
+						(text_eq(tls_dir, ret->dir) &&
+							is_protected_from_daemon(q, tls_dir)))))
 		snprintf(ret->tls_keys, sizeof(ret->tls_keys), "%s", q->tls_keys);
 	else
 		warn_ignored(q, q->tls_keys, "cluster.conf does not name it as tls_keys");

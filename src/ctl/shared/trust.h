@@ -11,7 +11,7 @@ struct trust_request {
 	const char *socket;
 	const char *key_file;	     /* from --key, or NULL */
 	const char *keys, *tls_keys; /* as the daemon names them; each may be NULL */
-	bool is_quiet;		     /* do not warn of an ignored path */
+	bool is_quiet;		     /* a background check: no warnings, and stricter rules */
 };
 
 struct trust {

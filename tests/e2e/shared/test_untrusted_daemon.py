@@ -125,6 +125,24 @@ def test_a_key_directory_that_the_system_file_names_may_belong_to_an_operator(mo
     assert not mock.gets_signature("chgrp 0 /run/other; chown 4321 /run/aegislb/aegislb.sock; aegisctl rollback")
 
 
+@pytest.mark.parametrize("setup", ["chown -R 4321", "chown 4321", "chmod g+w /run/other; chgrp 4321"])
+def test_the_only_key_directory_may_belong_to_a_deploying_user_or_group(mock, setup):
+    mock.head["keys"] = "/run/other/cluster.key"
+    mock.node.output(f"{setup} /run/other; chown aegislb /run/aegislb/aegislb.sock")
+    assert not mock.gets_signature("aegisctl rollback")
+    assert mock.gets_signature("aegisctl rollback --key /run/other/admin.key") and "warning" not in mock.output
+    mock.node.output("mkdir /run/former; mv /etc/aegislb/* /etc/aegislb.conf /run/former")
+    for command in ["aegisctl apply /run/other.conf.before-shared --sign-again", *SIGNING]:
+        assert mock.gets_signature(command) and "warning" not in mock.output
+
+    assert not mock.gets_signature("aegisctl rollback --key /run/former/admin.key")
+    mock.node.output("cp -a /run/other /run/saved")
+    for change in ("chown aegislb .", "chown aegislb admin.key", "chgrp aegislb .; chmod g+w .", "chmod 1777 .",
+                   "ln -sf /run/former/admin.key ."):
+        mock.node.output(f"rm -r /run/other; cp -a /run/saved /run/other; cd /run/other; {change}")
+        assert not mock.gets_signature("aegisctl rollback") and "ignoring /run/other" in mock.output, change
+
+
 def test_the_daemon_cannot_choose_the_key_that_encrypts(mock):
     apply = "echo 'sites = ();' | aegisctl apply -"
     mock.node.output("rm /etc/aegislb/admin.key; aegisctl cluster admin-key new;"

@@ -7,12 +7,17 @@
 #include "sandbox/broker.h"
 #include "sandbox/filter.h"
 #include "sandbox/relay.h"
+#include "sandbox/sanitizer.h"
 #include "sandbox/trap.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <iconv.h>
 #include <openssl/ssl.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -68,6 +73,42 @@ static void initialize_libraries(void)
 		utf16 = iconv_open("UTF-8", "UTF-16");
 }
 
+enum { EARLY_THREADS_MAX = 16 };
+
+static pid_t early_threads[EARLY_THREADS_MAX];
+static size_t n_early_threads;
+
+/* Records the threads that will not inherit the filter. Extending it to them needs seccomp(2), for which a unit's
+ * filter may kill. A denied call would also end the process if such a thread blocks SIGSYS. */
+static void find_early_threads(void)
+{
+	DIR *dir = SANITIZER_HAS_THREAD ? NULL : opendir("/proc/self/task");
+	char self[16] = ""; /* differs from getpid() if /proc belongs to another PID namespace */
+	const struct dirent *task;
+
+	if (!dir)
+		return;
+	if (readlink("/proc/self", self, sizeof(self) - 1) > 0)
+		while (n_early_threads < EARLY_THREADS_MAX && (task = readdir(dir)))
+			if (task->d_name[0] != '.' && !text_eq(task->d_name, self))
+				early_threads[n_early_threads++] =
+					(pid_t)strtol(task->d_name, NULL, 10);
+	closedir(dir);
+}
+
+pid_t sandbox_unconfined_thread(void)
+{
+	for (size_t i = 0; i < n_early_threads; i++) {
+		char path[32];
+		struct stat st;
+
+		snprintf(path, sizeof(path), "/proc/self/task/%d", (int)early_threads[i]);
+		if (stat(path, &st) == 0)
+			return early_threads[i];
+	}
+	return 0;
+}
+
 int sandbox_enter(int notify_socket)
 {
 	bool has_outer_filter = prctl(PR_GET_SECCOMP, 0, 0, 0, 0) != 0;
@@ -75,6 +116,7 @@ int sandbox_enter(int notify_socket)
 
 	spawn_close_with_flags(0, -1); /* what the daemon's parent has left open */
 	initialize_libraries();
+	find_early_threads();
 	error = notify_socket < 0 ? 0 : relay_start(notify_socket);
 	if (!error)
 		error = trap_install();

@@ -13,6 +13,13 @@
 #endif
 #endif
 
+/* ThreadSanitizer runs a background thread. */
+#ifdef __SANITIZE_THREAD__
+#define SANITIZER_HAS_THREAD 1
+#else
+#define SANITIZER_HAS_THREAD 0
+#endif
+
 /* Appends rules that allow every call made by the sanitizer's own code. In other builds, it does nothing. */
 void sanitizer_allow_runtime(struct sock_fprog *program);
 

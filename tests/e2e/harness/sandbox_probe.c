@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <linux/io_uring.h>
 #include <linux/openat2.h>
+#include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdatomic.h>
@@ -39,6 +40,23 @@ static struct {
 } * mailbox;
 
 static __typeof__(accept4) *next_accept4;
+
+static void *idle(void *arg)
+{
+	sigset_t all;
+
+	sigfillset(&all);
+	sigsuspend(&all);
+	return arg;
+}
+
+__attribute__((constructor)) static void start_thread(void)
+{
+	pthread_t thread;
+
+	if (getenv("PROBE_THREAD") && pthread_create(&thread, NULL, idle, NULL) != 0)
+		abort();
+}
 
 __attribute__((constructor)) static void map_mailbox(void)
 {

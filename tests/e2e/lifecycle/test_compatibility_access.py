@@ -41,7 +41,7 @@ def generate_router(rng, name):
                "service": "noop@internal" * (rng.random() < 0.1), "middlewares": name * (rng.random() < 0.5)}
     # 0.5.0 published such a router by mistake, and its guard could hide a more specific open route. That route now
     # serves again. Remove this exception after the next release.
-    if "web" in options["entrypoints"] and "HostRegexp" in rule:
+    if "web" in options["entrypoints"] and ("HostRegexp" in rule or "Path" not in rule):
         options |= {"service": "", "middlewares": ""}
     key, value = rng.choice(MIDDLEWARE)
     return router(name, rule, **{k: v for k, v in options.items() if v}) | {f"http.middlewares.{name}.{key}": value}

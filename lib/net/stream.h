@@ -38,7 +38,7 @@ bool stream_can_accept(int listener);
  */
 int stream_connect(const struct addr *to, unsigned fd_end);
 
-/* Returns a non-blocking socket for `to`, or a negative errno. A UNIX socket is connected already. */
+/* Returns a non-blocking socket for `to`, or a negative errno. See unix_addr_connect() for a UNIX socket. */
 int stream_socket(const struct addr *to);
 
 /* The two halves of stream_connect(), with a source address chosen by source_connect().

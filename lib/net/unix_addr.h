@@ -19,7 +19,8 @@ const char *unix_addr_text(const struct addr *a);
 /* Returns a connected, non-blocking stream socket, or a negative errno. -EAGAIN means a full backlog. */
 int unix_addr_connect(const char *path);
 
-/* Replaces that function in a process that may not connect by itself. Call it before threads start. */
+/* Replaces that function in a process that may not connect by itself. The replacement may return a
+ * placeholder for the socket. Call it before threads start. */
 void unix_addr_delegate(int (*connect_for_us)(const char *path));
 
 #endif

@@ -11,12 +11,13 @@
 static int request(struct config_lease *lease, int source, struct span revision)
 {
 	int payload = keeper_payload_new(revision), error;
+	const struct keeper_request q = {
+		.kind = KEEPER_LEASE, .number = source, .fds = {payload}, .n_fds = 1};
 	struct keeper_reply reply;
 
 	if (payload < 0)
 		return -payload;
-	lease->_call = keeper_send(&(struct keeper_request){
-		.kind = KEEPER_LEASE, .number = source, .fds = {payload}, .n_fds = 1});
+	lease->_call = keeper_send_within(&q, KEEPER_NO_TIMEOUT);
 	close(payload);
 	if (lease->_call < 0)
 		return -lease->_call;

@@ -13,7 +13,10 @@
 #include "control/lifecycle/upgrade.h"
 #include "control/routing/discovery/discovery.h"
 #include "log/log.h"
+#include "sandbox/call.h"
+#include "sandbox/watchdog.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,14 +25,33 @@ enum { AWAIT_HEALTH_MS = 1000, AWAIT_LOOK_MS = 5 };
 /* A run of ordinary callbacks is interrupted this often to look for urgent timers. Each look lists all
  * ready sockets again, which is costly during a burst of health checks. */
 enum { URGENT_POLL_MS = 10 };
+enum { SIGNAL_COPY_MS = 1000 };
 
 /* --- signals and time --- */
 
-static void on_signal(evutil_socket_t number, short what, void *arg)
+/* Tests whether the other process has just got the same signal, as from systemd, pkill or a terminal. */
+static bool is_copy(struct control *c, int number, bool is_forwarded)
 {
-	struct control *c = arg;
+	struct mono *own = is_forwarded ? c->forwarded_copy_until : c->direct_copy_until;
+	struct mono *other = is_forwarded ? c->direct_copy_until : c->forwarded_copy_until;
+	struct mono now = mono_now();
 
-	(void)what;
+	if (mono_reached(now, own[number])) {
+		other[number] = mono_add_ms(now, SIGNAL_COPY_MS);
+		return false;
+	}
+	own[number].us = 0;
+	return true;
+}
+
+static void handle_signal(struct control *c, int number, bool is_forwarded)
+{
+	bool is_stop = number == SIGTERM || number == SIGINT;
+
+	/* A second signal ends a graceful stop, which a late copy must not do. */
+	if ((is_stop && is_forwarded && c->has_stop_signal) || is_copy(c, number, is_forwarded))
+		return;
+	c->has_stop_signal |= is_stop;
 	switch (number) {
 	case SIGTERM:
 		stop_begin(c->all.stop, "SIGTERM");
@@ -48,6 +70,30 @@ static void on_signal(evutil_socket_t number, short what, void *arg)
 		break;
 	default:
 		break;
+	}
+}
+
+static void on_signal(evutil_socket_t number, short what, void *arg)
+{
+	(void)what;
+	handle_signal(arg, number, false);
+}
+
+static void on_keeper(evutil_socket_t fd, short what, void *arg)
+{
+	struct control *c = arg;
+	unsigned char number;
+	ssize_t n = recv(fd, &number, 1, 0);
+
+	(void)what;
+	if (n > 0) {
+		handle_signal(c, number, true);
+	} else if (n == 0 || errno != EAGAIN) {
+		event_del(c->keeper);
+		c->all.has_lost_keeper = true;
+		stop_at_once(c->all.stop, watchdog_has_killed_keeper()
+						  ? WATCHDOG_CAUSE
+						  : "the keeper process has exited");
 	}
 }
 
@@ -89,6 +135,9 @@ static bool open_timers(struct control *c)
 			return false;
 	}
 	mask_signals(SIG_UNBLOCK);
+	c->keeper = event_new(c->all.base, keeper_socket(), EV_READ | EV_PERSIST, on_keeper, c);
+	if (!c->keeper || event_add(c->keeper, NULL) < 0)
+		return false;
 	c->tick = event_new(c->all.base, -1, EV_PERSIST, on_tick, c);
 	return c->tick && timer_add_ms(c->tick, 1000) == 0;
 }
@@ -214,6 +263,7 @@ void control_free(struct control *c)
 	mask_signals(SIG_BLOCK);
 	for (int i = 0; i < CONTROL_SIGNALS; i++)
 		event_free_if(c->signals[i]);
+	event_free_if(c->keeper);
 	event_free_if(c->tick);
 	if (c->mailbox)
 		mailbox_free(c->mailbox, control_drop_worker_events, c->all.failures);

@@ -12,7 +12,11 @@ struct control {
 	struct process process;
 	struct mailbox *mailbox; /* receives worker events */
 	struct event *signals[CONTROL_SIGNALS];
-	struct event *tick; /* once a second */
+	/* Until then, a signal is the copy of one that the other process got. By signal number. */
+	struct mono direct_copy_until[32], forwarded_copy_until[32];
+	bool has_stop_signal;
+	struct event *keeper; /* for its signals and its exit */
+	struct event *tick;   /* once a second */
 	struct mono ticked_at;
 };
 

@@ -33,6 +33,8 @@
 #include "runtime/verify.h"
 #include "sandbox/sandbox.h"
 #include "sandbox/sanitizer.h"
+#include "sandbox/syslog_relay.h"
+#include "sandbox/watchdog.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -371,8 +373,11 @@ static void end_port_gaps(struct port_gaps *gaps)
 
 static bool enter_sandbox(struct daemon *d)
 {
+	const struct config_log *log = &d->config->log;
 	int err;
 
+	if (text_eq(log->target, "syslog") || text_eq(log->access, "syslog"))
+		syslog_relay_require();
 	d->sandbox_error = sandbox_enter(notify_connect());
 	/* A compromised predecessor could cause a shortage, to get a successor without a filter. */
 	if (d->sandbox_error && is_upgrade(d) && !sandbox_is_unsupported(d->sandbox_error)) {
@@ -397,6 +402,8 @@ static bool enter_sandbox(struct daemon *d)
 /* Drops root, starts the keeper and enters the sandbox. No thread may be running yet. */
 static bool confine(struct daemon *d, bool mirrors)
 {
+	int err;
+
 	if (!privilege_drop(d->config, mirrors, d->why, sizeof(d->why)))
 		return false;
 	d->keeper = keeper_start(d->config, d->call->program, d->call->argv);
@@ -405,7 +412,10 @@ static bool confine(struct daemon *d, bool mirrors)
 			strerror(-d->keeper));
 		return false;
 	}
-	return !d->config->sandbox || enter_sandbox(d);
+	if (d->config->sandbox && !enter_sandbox(d))
+		return false;
+	err = watchdog_start();
+	return !err || thread_failed(d, err);
 }
 
 static bool open_sockets(struct daemon *d)
@@ -556,6 +566,10 @@ int daemon_run(struct config *config, const struct daemon_call *call, char *cons
 	tear_down(&d);
 	if (!has_started) /* needs the status socket to be closed */
 		start_failure_report(status_socket, d.why);
+	if (status == 0 && watchdog_has_killed_keeper()) {
+		log_error("stop", WATCHDOG_CAUSE ": the latest state may not be saved");
+		status = EX_OSERR;
+	}
 	log_close();
 	if (d.keeper > 0)
 		keeper_stop(d.keeper);

@@ -10,13 +10,16 @@
 #include "keeper/helper_path.h"
 #include "keeper/requests.h"
 #include "sandbox/call.h"
+#include "sandbox/watchdog.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <sysexits.h>
@@ -120,13 +123,62 @@ static bool init(struct keeper *k, const struct config *c, const char *program, 
 	return k->argv && k->first;
 }
 
-static _Noreturn void run(int socket, struct config *c, const char *program, char *const *argv)
+/* Gives the serving process, which may not send signals, a pipe that makes the kernel kill this process. Its
+ * own exit closes the pipe, so not even a stopped keeper outlives it. */
+static bool send_watchdog_descriptors(int socket)
+{
+	int ends[2], fds[2], error;
+
+	if (pipe2(ends, O_CLOEXEC) < 0 || fcntl(ends[0], F_SETOWN, getpid()) < 0 ||
+		fcntl(ends[0], F_SETSIG, SIGKILL) < 0 || fcntl(ends[0], F_SETFL, O_ASYNC) < 0)
+		return false;
+	fds[0] = ends[1];
+	fds[1] = open("/proc/self/stat", O_RDONLY | O_CLOEXEC);
+	error = fdpass_send(socket, "", 1, fds, fds[1] < 0 ? 1 : 2);
+	close(fds[0]);
+	if (fds[1] >= 0)
+		close(fds[1]);
+	return error == 0;
+}
+
+static sigset_t daemon_signals(void)
+{
+	static const int numbers[] = {SIGHUP, SIGINT, SIGTERM, SIGUSR1, SIGUSR2};
+	sigset_t set;
+
+	sigemptyset(&set);
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		sigaddset(&set, numbers[i]);
+	return set;
+}
+
+/* Sends heartbeats and forwards signals until the serving process ends. This thread serves no request, so
+ * neither storage nor a program delays it. */
+static void run_main_thread(int socket, atomic_uint *heartbeats)
+{
+	sigset_t set = daemon_signals();
+	int signals = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
+	struct pollfd ready[] = {{socket, POLLRDHUP, 0}, {signals, POLLIN, 0}};
+	struct signalfd_siginfo got;
+
+	while (poll(ready, 2, WATCHDOG_HEARTBEAT_MS) <= 0 || !ready[0].revents) {
+		++*heartbeats;
+		if (ready[1].revents && read(signals, &got, sizeof(got)) > 0) {
+			char number = (char)got.ssi_signo;
+
+			send(socket, &number, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+		}
+	}
+}
+
+static _Noreturn void run(int socket, atomic_uint *heartbeats, struct config *c,
+	const char *program, char *const *argv)
 {
 	struct keeper k = {.socket = socket};
 
 	spawn_close_with_flags(
 		FD_CLOEXEC, socket); /* a copy of a listener would keep its port open */
-	if (!init(&k, c, program, argv))
+	if (!init(&k, c, program, argv) || !send_watchdog_descriptors(socket))
 		_exit(EX_OSERR);
 	set_name(argv);
 	code_lock(); /* fork() does not pass on memory locks */
@@ -136,9 +188,8 @@ static _Noreturn void run(int socket, struct config *c, const char *program, cha
 		_exit(EX_OSERR);
 	config_free(c);
 	system_memory_trim();
-	while (poll(&(struct pollfd){.fd = socket, .events = POLLRDHUP}, 1, -1) < 0)
-		continue;
-	/* The last requests kill programs and write log lines. */
+	run_main_thread(socket, heartbeats);
+	/* The last requests kill programs. */
 	for (int ms = 0; k.n_awaited > 0 && ms < EXIT_MS; ms += POLL_MS)
 		poll(NULL, 0, POLL_MS);
 	_exit(EXIT_SUCCESS);
@@ -150,13 +201,10 @@ static _Noreturn void run(int socket, struct config *c, const char *program, cha
  * graceful stop needs the keeper until its end. */
 static pid_t fork_without_signals(void)
 {
-	static const int blocked[] = {SIGHUP, SIGINT, SIGTERM, SIGUSR1, SIGUSR2, SIGPIPE};
-	sigset_t set, before;
+	sigset_t set = daemon_signals(), before;
 	pid_t pid;
 
-	sigemptyset(&set);
-	for (size_t i = 0; i < sizeof(blocked) / sizeof(blocked[0]); i++)
-		sigaddset(&set, blocked[i]);
+	sigaddset(&set, SIGPIPE);
 	signal(SIGCHLD, SIG_DFL); /* an inherited SIG_IGN would discard exit statuses */
 	pthread_sigmask(SIG_BLOCK, &set, &before);
 	pid = fork();
@@ -165,26 +213,42 @@ static pid_t fork_without_signals(void)
 	return pid < 0 ? -errno : pid;
 }
 
+static int receive_watchdog_descriptors(int socket, const atomic_uint *heartbeats)
+{
+	struct watchdog_target target = {.heartbeats = heartbeats};
+	struct fdpass_message m;
+
+	if (fdpass_receive(socket, &m, -1) < 0)
+		return -ECOMM;
+	target.kill_pipe = m.fds[0];
+	target.stat = m.n_fds > 1 ? m.fds[1] : -1;
+	watchdog_set_target(target);
+	return 0;
+}
+
 pid_t keeper_start(struct config *c, const char *program, char *const *argv)
 {
-	int ends[2], error = fdpass_pair(ends);
+	atomic_uint *heartbeats = mmap(NULL, sizeof(*heartbeats), PROT_READ | PROT_WRITE,
+		MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	int ends[2], error = heartbeats == MAP_FAILED ? -ENOMEM : fdpass_pair(ends);
 	pid_t pid;
 
 	if (error < 0)
 		return error;
 	pid = fork_without_signals();
 	if (pid == 0)
-		run(ends[1], c, program, argv);
+		run(ends[1], heartbeats, c, program, argv);
 	close(ends[1]);
 	if (pid < 0) {
 		close(ends[0]);
 		return pid;
 	}
+	error = receive_watchdog_descriptors(ends[0], heartbeats);
 	keeper_set_socket(ends[0]);
-	c->lease = config_lease_new(KEEPER_LEASE_FIRST, span_str(""));
+	c->lease = error ? NULL : config_lease_new(KEEPER_LEASE_FIRST, span_str(""));
 	if (c->lease)
 		return pid;
-	error = -errno;
+	error = error ? error : -errno;
 	keeper_stop(pid);
 	return error;
 }

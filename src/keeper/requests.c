@@ -40,10 +40,10 @@ static const struct {
 	/* none; two state files; none */
 	[KEEPER_RENAME] = {"rename", serve_rename, 2, 2, 0, BRIEF},
 	[KEEPER_LINK] = {"link", serve_link, 2, 2, 0, BRIEF},
-	/* none; the UNIX socket of a server or of Redis; none. Further paths may follow on the call. */
+	/* none; the UNIX socket of a server or of Redis; none */
 	[KEEPER_CONNECT] = {"connect", serve_connect, 1, 1, 0, BRIEF},
-	/* No arguments. Messages on the call go to /dev/log. */
-	[KEEPER_SYSLOG] = {"syslog", serve_syslog, 0, 0, 0, LASTING},
+	/* none; none; a datagram socket. Keeps it connected to /dev/log. */
+	[KEEPER_SYSLOG] = {"syslog", serve_syslog, 0, 0, 1, LASTING},
 	/* 1 for UDP; the inode of a bound socket; none. Names its process, for an error message. */
 	[KEEPER_PORT_HOLDER] = {"port holder", serve_port_holder, 1, 1, 0, BRIEF},
 	/* No arguments. They create the status socket, and test whether a process listens there. */
@@ -99,10 +99,8 @@ int keeper_read_payload(struct keeper_call *call, size_t max, struct textfile *r
 
 void keeper_serve(struct keeper *k, struct fdpass_message *m, bool is_on_last_thread)
 {
-	struct keeper_call call = {.keeper = k,
-		.is_on_last_thread = is_on_last_thread,
-		.socket = m->n_fds > 0 ? m->fds[0] : -1,
-		.reply_fd = -1};
+	struct keeper_call call = {
+		.keeper = k, .socket = m->n_fds > 0 ? m->fds[0] : -1, .reply_fd = -1};
 	const struct keeper_request *q = &call.request;
 	char denied[256] = "a malformed request";
 	int result = KEEPER_DENIED;

@@ -30,7 +30,6 @@ struct keeper {
 struct keeper_call {
 	struct keeper *keeper;
 	struct keeper_request request; /* a handler that closes a descriptor sets it to -1 */
-	bool is_on_last_thread;
 	int socket;
 	int reply_fd; /* a handler may set it; it goes with the next reply, and is then closed */
 };

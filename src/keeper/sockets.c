@@ -6,63 +6,40 @@
 #include "net/unix_addr.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
-/* A worker keeps its call, because a new one costs more than the connect. After an idle second, the call
- * ends and frees this thread. */
 int serve_connect(struct keeper_call *call)
 {
-	struct policy *p = &call->keeper->policy;
-	char path[UNIX_ADDR_PATH_MAX + 2];
-	int result;
-
-	if (!policy_has(p, NEED_SOCKET, call->request.args[0]))
+	if (!policy_has(&call->keeper->policy, NEED_SOCKET, call->request.args[0]))
 		return KEEPER_DENIED;
-	result = keeper_pass(call, unix_addr_connect(call->request.args[0]));
-	if (call->is_on_last_thread)
-		return result;
-	setsockopt(call->socket, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){1, 0},
-		sizeof(struct timeval));
-	call->keeper->n_awaited--;
-	while (keeper_reply(call, result, span_str(""))) {
-		ssize_t n = recv(call->socket, path, sizeof(path) - 1, 0);
-
-		path[n > 0 ? n : 0] = '\0';
-		if (n <= 0 || !policy_has(p, NEED_SOCKET, path))
-			break;
-		result = keeper_pass(call, unix_addr_connect(path));
-	}
-	call->keeper->n_awaited++;
-	return -ECOMM;
+	return keeper_pass(call, unix_addr_connect(call->request.args[0]));
 }
 
-/* Replies each time that the result of sending changes. */
+/* Connects the socket and replies, for each byte on the call. After the first, it also connects each second,
+ * so that a restarted syslog daemon gets the line about the keeper's death. */
 int serve_syslog(struct keeper_call *call)
 {
 	static const struct sockaddr_un to = {.sun_family = AF_UNIX, .sun_path = "/dev/log"};
-	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0), reported = 0;
-	char line[65536];
+	struct pollfd asked = {.fd = call->socket, .events = POLLIN};
+	char byte;
 
-	if (fd < 0)
-		return -errno;
-	for (;;) {
-		ssize_t n = recv(call->socket, line, sizeof(line), 0);
-		int result = 0;
+	call->keeper->n_awaited--;
+	keeper_reply(call, 0, span_str(""));
+	for (int wait_ms = -1;; wait_ms = 1000) {
+		bool is_asked = poll(&asked, 1, wait_ms) > 0;
+		int result;
 
-		if (n < 0 && errno == ECONNRESET) /* it comes ahead of the last lines */
-			continue;
-		if (n <= 0)
+		if (is_asked && recv(call->socket, &byte, 1, 0) <= 0)
 			break;
-		if (sendto(fd, line, (size_t)n, 0, (const struct sockaddr *)&to, sizeof(to)) < 0)
-			result = -errno;
-		if (result != reported)
-			keeper_reply(call, result, span_str(""));
-		reported = result;
+		result = connect(call->request.fds[0], (const struct sockaddr *)&to, sizeof(to));
+		if (is_asked)
+			keeper_reply(call, result < 0 ? -errno : 0, span_str(""));
 	}
-	close(fd);
+	call->keeper->n_awaited++;
 	return -ECOMM;
 }
 

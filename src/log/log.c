@@ -3,6 +3,7 @@
 #include "base/escape.h"
 #include "log/target.h"
 #include "paths/paths.h"
+#include "sandbox/syslog_relay.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -112,6 +113,8 @@ void log_close(void)
 {
 	log_access_flush();
 	close_replaced(CLOSE_MS);
+	syslog_relay_flush();
+	log_target_collect(&sinks.access);
 	if (!log_target_close(&sinks.access, CLOSE_MS))
 		log_error(
 			"log", "the last lines of the access log are lost: its storage is stalled");
@@ -119,6 +122,7 @@ void log_close(void)
 		report_access_lost();
 	sinks.access.sink.kind = LOG_SINK_OFF;
 	log_target_close(&sinks.event, CLOSE_MS);
+	syslog_relay_flush();
 	sinks.has_threads = false;
 }
 
@@ -413,6 +417,8 @@ static void log_line(enum config_log_level level, const char *area, const char *
 		return;
 	vsnprintf(raw, sizeof(raw), fmt, ap);
 	escape_copy(message, sizeof(message), raw);
+	if (sinks.event.sink.kind == LOG_SINK_SYSLOG)
+		log_target_collect(&sinks.event);
 	report_lost();
 	write_line(level, area, message, 1);
 }
@@ -472,8 +478,9 @@ static void report_access_lost(void)
 
 const char *log_write_error(bool access)
 {
-	const struct log_target *t = access ? &sinks.access : &sinks.event;
+	struct log_target *t = access ? &sinks.access : &sinks.event;
 
+	log_target_collect(t);
 	if (t->is_failing)
 		return log_target_cause(t, "the reader is too slow");
 	return t->sink.reopen_error ? strerror(t->sink.reopen_error) : NULL;
@@ -481,7 +488,8 @@ const char *log_write_error(bool access)
 
 uint64_t log_access_lost(void)
 {
-	return sinks.access_lost_ever;
+	log_target_collect(&sinks.access);
+	return sinks.access_lost_ever + sinks.access.lost;
 }
 
 void log_access_flush(void)

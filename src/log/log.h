@@ -80,7 +80,7 @@ enum { LOG_TIME_MAX = 32 };
 const char *log_time(uint64_t wall_us, char buf[LOG_TIME_MAX]);
 uint64_t log_wall_us(void);
 
-/* Sends syslog lines through the keeper. Call it right after broker_turn_on(). Returns 0 or an errno. */
+/* Sends syslog lines through the relay. Call it right after broker_turn_on(). Returns 0 or an errno. */
 int log_use_keeper(void);
 
 #endif

@@ -3,7 +3,7 @@
 
 #include "paths/guarded.h"
 #include "sandbox/broker.h"
-#include "sandbox/call.h"
+#include "sandbox/syslog_relay.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -52,12 +52,7 @@ static int open_syslog(void)
 {
 	int fd, bytes = 8 << 20;
 
-	if (broker_is_on()) {
-		fd = keeper_send(&(struct keeper_request){.kind = KEEPER_SYSLOG});
-		errno = -fd;
-	} else {
-		fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	}
+	fd = broker_is_on() ? syslog_relay_open() : socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd >= 0)
 		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
 	return fd;
@@ -198,34 +193,32 @@ static ssize_t write_once(int fd, const char *p, size_t n)
 
 /*
  * Sends a line in the format of syslog(3), which itself would block. The socket is unconnected, so
- * a restarted syslog daemon is found again. The keeper's socket ignores the address, and reports a change
- * between success and failure one line late.
+ * a restarted syslog daemon is found again. The relay's queue ignores the address.
  */
-static ssize_t send_once(struct log_sink *s, const char *line, size_t n)
+static ssize_t send_once(const struct log_sink *s, const char *line, size_t n)
 {
 	static const struct sockaddr_un to = {.sun_family = AF_UNIX, .sun_path = "/dev/log"};
 	time_t now = time(NULL);
 	char head[64], when[32];
+	struct syslog_header header = {s->weight, s->is_access};
 	/* without the newline */
-	struct iovec parts[] = {{head, 0}, {(char *)(uintptr_t)line, n - 1}};
+	struct iovec parts[] = {{&header, broker_is_on() ? sizeof(header) : 0}, {head, 0},
+		{(char *)(uintptr_t)line, n - 1}};
 	struct msghdr message = {
 		.msg_name = (void *)(uintptr_t)&to,
 		.msg_namelen = sizeof(to),
 		.msg_iov = parts,
-		.msg_iovlen = 2,
+		.msg_iovlen = 3,
 	};
 	struct tm tm;
 
 	localtime_r(&now, &tm);
 	strftime(when, sizeof(when), "%b %e %T", &tm);
-	parts[0].iov_len = (size_t)snprintf(head, sizeof(head),
+	parts[1].iov_len = (size_t)snprintf(head, sizeof(head),
 		"<%d>%s aegislb[%d]: ", LOG_DAEMON | s->priority, when, (int)getpid());
 	if (sendmsg(s->fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
 		return errno == EAGAIN || errno == EINTR ? 0 : -1;
-	while (broker_is_on() && recv(s->fd, &s->keeper_result, sizeof(int), MSG_DONTWAIT) > 0)
-		continue;
-	errno = -s->keeper_result;
-	return s->keeper_result < 0 ? -1 : (ssize_t)n;
+	return (ssize_t)n;
 }
 
 /* Writes once and returns the bytes written. If that is 0, s->error has the reason. */

@@ -12,14 +12,17 @@ enum log_sink_kind { LOG_SINK_OFF, LOG_SINK_FD, LOG_SINK_SYSLOG };
 struct log_sink {
 	enum log_sink_kind kind;
 	int fd;
-	char *path;	   /* NULL: not a file; owned */
-	int priority;	   /* syslog priority of the next lines */
-	int keeper_result; /* of its last delivery to syslog: 0 or a negative errno */
-	int error;	   /* errno of the last drop; 0 if the reader was too slow */
-	int reopen_error;  /* errno of the last reopening, or 0 */
-	bool torn;	   /* the last line was written only in part */
-	bool is_file;	   /* it has a path, or stderr is a regular file */
-	bool journal;	   /* journald reads it and understands a <priority> prefix */
+	char *path;   /* NULL: not a file; owned */
+	int priority; /* syslog priority of the next lines */
+	uint64_t
+		weight; /* the number of lines that each of the next lines counts as, if syslog loses it */
+	int error;	  /* errno of the last drop; 0 if the reader was too slow */
+	int reopen_error; /* errno of the last reopening, or 0 */
+	bool is_access;
+	bool is_queue_full; /* the relay to syslog did not accept the last line */
+	bool torn;	    /* the last line was written only in part */
+	bool is_file;	    /* it has a path, or stderr is a regular file */
+	bool journal;	    /* journald reads it and understands a <priority> prefix */
 };
 
 /* Opens "off", "syslog", "stderr" or a path. Returns 0 or an errno. */

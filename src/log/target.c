@@ -1,5 +1,8 @@
 #include "log/target.h"
 
+#include "sandbox/broker.h"
+#include "sandbox/syslog_relay.h"
+
 #include <errno.h>
 #include <string.h>
 
@@ -8,6 +11,7 @@ enum { EVENT_QUEUE_BYTES = 1 << 20, ACCESS_QUEUE_BYTES = 8 << 20 };
 
 int log_target_start(struct log_target *t, bool is_access)
 {
+	t->sink.is_access = is_access;
 	if (!t->sink.is_file)
 		return 0;
 	t->writer = log_writer_new(&t->sink, is_access ? "access log" : "log",
@@ -18,10 +22,22 @@ int log_target_start(struct log_target *t, bool is_access)
 	return 0;
 }
 
+static void collect_from_relay(struct log_target *t)
+{
+	struct syslog_losses losses = syslog_relay_collect(t->sink.is_access);
+
+	t->lost += losses.lines;
+	t->is_failing = losses.is_failing || t->sink.is_queue_full;
+	if (losses.lines > 0 || losses.is_failing)
+		t->sink.error = losses.error;
+}
+
 void log_target_collect(struct log_target *t)
 {
 	struct log_writer_news news;
 
+	if (t->sink.kind == LOG_SINK_SYSLOG && broker_is_on())
+		collect_from_relay(t);
 	if (!t->writer)
 		return;
 	news = log_writer_collect(t->writer);
@@ -44,9 +60,11 @@ void log_target_write(struct log_target *t, const char *lines, size_t n, uint64_
 		log_target_collect(t);
 		return;
 	}
+	t->sink.weight = weight > 0 ? weight : 1;
 	lost = log_sink_write(&t->sink, lines, n);
-	t->is_failing = lost > 0;
+	t->is_failing = t->sink.is_queue_full = lost > 0;
 	t->lost += lost > 0 && weight > 0 ? weight : lost;
+	log_target_collect(t);
 }
 
 void log_target_request(struct log_target *t, enum log_request request)

@@ -59,7 +59,6 @@ bool load_prepare(struct load *load, const struct generation *g)
 {
 	const struct config_limits *limits = &g->config->limits;
 
-	memory_limit_refresh(&load->memory);
 	if (limits->connections_per_source > 0 &&
 		!ensure_table(&load->per_source, limits->connections))
 		return false;

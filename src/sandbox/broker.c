@@ -1,3 +1,5 @@
+#include "config-build.h"
+
 #include "sandbox/broker.h"
 
 #include "net/port_holder.h"
@@ -6,44 +8,37 @@
 #include "sandbox/call.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 static bool is_on;
 
-/* Only the workers and the control thread connect, and they last as long as the process. */
-static _Thread_local int connect_call = -1;
-
-/* Receives the result of a connect, and drops a call that has ended. Returns false after a timeout. */
-static bool receive_connection(int *ret)
-{
-	struct keeper_reply reply;
-	bool is_in_time = keeper_receive(connect_call, &reply, KEEPER_TIMEOUT_MS);
-
-	*ret = reply.fd >= 0 ? reply.fd : reply.result;
-	if (*ret == -ECOMM) {
-		close(connect_call);
-		connect_call = -1;
-	}
-	return is_in_time;
-}
-
 static int connect_unix(const char *path)
 {
-	int result;
+	return keeper_send(&(struct keeper_request){.kind = KEEPER_CONNECT, .args = {path}});
+}
 
-	if (connect_call >= 0) {
-		send(connect_call, path, strlen(path), MSG_NOSIGNAL);
-		if (!receive_connection(&result) || result != -ECOMM)
-			return result;
-	}
-	result = connect_call =
-		keeper_send(&(struct keeper_request){.kind = KEEPER_CONNECT, .args = {path}});
-	if (connect_call >= 0)
-		receive_connection(&result);
-	return result;
+int broker_finish_connect(int fd)
+{
+	struct keeper_reply reply;
+	int error;
+
+	if (!keeper_receive(fd, &reply, 0))
+		return EINPROGRESS;
+	if (reply.fd < 0)
+		return -reply.result;
+	error = dup3(reply.fd, fd, O_CLOEXEC) < 0 ? errno : 0;
+	close(reply.fd);
+	return error;
+}
+
+/* A UNIX socket is writable while at most a quarter of its buffer is in use. */
+bool broker_is_busy(void)
+{
+	return is_on && poll(&(struct pollfd){keeper_socket(), POLLOUT, 0}, 1, 0) == 0;
 }
 
 static void name_port_holder(uint64_t inode, bool udp, char ret[PORT_HOLDER_MAX])

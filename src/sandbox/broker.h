@@ -9,4 +9,12 @@ void broker_turn_on(void);
 
 bool broker_is_on(void);
 
+/* While the broker is on, unix_addr_connect() returns a placeholder, which becomes readable with the keeper's
+ * reply. This puts the connected socket at the same number, which the caller must then watch anew. Returns 0,
+ * EINPROGRESS before the reply, or the errno of the connect. */
+int broker_finish_connect(int fd);
+
+/* Tests whether connects for clients should wait, to leave room for other requests to the keeper. */
+bool broker_is_busy(void);
+
 #endif

@@ -4,6 +4,8 @@
 #include "sandbox/denials.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -12,11 +14,11 @@ static int to_keeper = -1;
 
 void keeper_set_socket(int fd)
 {
-	static const struct timeval timeout = {KEEPER_TIMEOUT_MS / 1000, 0};
-
 	to_keeper = fd;
-	if (fd >= 0)
-		setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
+	if (fd < 0)
+		return;
+	fcntl(fd, F_SETFL, O_NONBLOCK);
+	setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){1 << 20}, sizeof(int));
 }
 
 int keeper_socket(void)
@@ -24,21 +26,29 @@ int keeper_socket(void)
 	return to_keeper;
 }
 
-int keeper_send(const struct keeper_request *q)
+int keeper_send_within(const struct keeper_request *q, int timeout_ms)
 {
+	struct pollfd room = {.fd = to_keeper, .events = POLLOUT};
 	char bytes[KEEPER_REQUEST_MAX];
 	size_t n = keeper_request_encode(q, bytes);
 	int ends[2], error = n > 0 ? fdpass_pair(ends) : -ENAMETOOLONG;
 
 	if (error < 0)
 		return error;
-	error = fdpass_send(
-		to_keeper, bytes, n, (const int[]){ends[1], q->fds[0], q->fds[1]}, 1 + q->n_fds);
+	do
+		error = fdpass_send(to_keeper, bytes, n,
+			(const int[]){ends[1], q->fds[0], q->fds[1]}, 1 + q->n_fds);
+	while (error == -EAGAIN && poll(&room, 1, timeout_ms) != 0);
 	close(ends[1]);
 	if (error == 0)
 		return ends[0];
 	close(ends[0]);
 	return error == -ETOOMANYREFS ? -EMFILE : -ECOMM;
+}
+
+int keeper_send(const struct keeper_request *q)
+{
+	return keeper_send_within(q, 0);
 }
 
 bool keeper_receive(int call, struct keeper_reply *ret, int timeout_ms)
@@ -71,7 +81,7 @@ bool keeper_receive(int call, struct keeper_reply *ret, int timeout_ms)
 int keeper_ask(const struct keeper_request *q, int timeout_ms)
 {
 	struct keeper_reply reply;
-	int call = keeper_send(q);
+	int call = keeper_send_within(q, timeout_ms);
 
 	if (call < 0)
 		return call;

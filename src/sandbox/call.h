@@ -8,7 +8,7 @@
 #include "sandbox/protocol.h"
 
 enum {
-	KEEPER_TIMEOUT_MS = 5000, /* for a request from an event loop */
+	KEEPER_TIMEOUT_MS = 5000, /* for a request that needs no storage */
 	KEEPER_NO_TIMEOUT = -1,	  /* for one that may wait for storage */
 };
 
@@ -22,11 +22,15 @@ struct keeper_reply {
 /* Sets the socket to the keeper, or -1. Call it while no other thread can send a request. */
 void keeper_set_socket(int fd);
 
-/* Returns that socket, which becomes readable when the keeper exits, or -1 without a keeper. */
+/* Returns that socket, or -1 without a keeper. The keeper sends one byte on it for each signal that it
+ * gets, and closes it at its exit. */
 int keeper_socket(void);
 
-/* Sends a request. Returns its call, which the caller closes, or an error. */
+/* Sends a request without waiting. Returns its call, which the caller closes, or an error. */
 int keeper_send(const struct keeper_request *q);
+
+/* Does the same, but waits for room in the keeper's queue. */
+int keeper_send_within(const struct keeper_request *q, int timeout_ms);
 
 /* Receives the next reply. Returns false if none has come in time; the result is then -ECOMM. */
 bool keeper_receive(int call, struct keeper_reply *ret, int timeout_ms);

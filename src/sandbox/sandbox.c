@@ -8,6 +8,7 @@
 #include "sandbox/filter.h"
 #include "sandbox/relay.h"
 #include "sandbox/sanitizer.h"
+#include "sandbox/syslog_relay.h"
 #include "sandbox/trap.h"
 
 #include <dirent.h>
@@ -118,6 +119,8 @@ int sandbox_enter(int notify_socket)
 	initialize_libraries();
 	find_early_threads();
 	error = notify_socket < 0 ? 0 : relay_start(notify_socket);
+	if (!error) /* also without syslog, because a reload could not start it */
+		error = syslog_relay_start();
 	if (!error)
 		error = trap_install();
 	if (!error)

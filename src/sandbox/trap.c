@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <ucontext.h>
+#include <unistd.h>
 
 #if defined(__x86_64__) || defined(__aarch64__)
 
@@ -65,11 +66,54 @@ static int deny(int call)
 	return call < FIRST_NEW_CALL ? -EPERM : -ENOSYS;
 }
 
+/* The control thread reads these files on its event loop. They stay open, so that it needs no keeper. */
+static struct kept_file {
+	const char *path;
+	int fd;
+} kept_files[] = {
+	{"/proc/net/dev", -1},
+	{"/proc/self/mountinfo", -1},
+	{"/proc/sys/kernel/random/boot_id", -1},
+	{"/proc/sys/net/bridge/bridge-nf-call-iptables", -1},
+	{"/proc/sys/net/bridge/bridge-nf-call-ip6tables", -1},
+};
+
+/* The copies share one offset, so only one thread may use them. */
+static struct kept_file *find_kept(const struct keeper_request *q)
+{
+	if (q->kind != KEEPER_OPEN || (q->number & O_ACCMODE) != O_RDONLY)
+		return NULL;
+	for (size_t i = 0; i < sizeof(kept_files) / sizeof(kept_files[0]); i++)
+		if (text_eq(q->args[0], kept_files[i].path) && syscall(SYS_gettid) == getpid())
+			return &kept_files[i];
+	return NULL;
+}
+
+/* The files for bridges come and go with a kernel module. */
+static int open_kept(struct kept_file *f, const struct keeper_request *q)
+{
+	char byte;
+	int fd;
+
+	if (f->fd >= 0 && pread(f->fd, &byte, 1, 0) < 0) {
+		close(f->fd);
+		f->fd = -1;
+	}
+	if (f->fd < 0)
+		f->fd = access(f->path, R_OK) < 0 ? -errno : keeper_ask(q, KEEPER_TIMEOUT_MS);
+	if (f->fd < 0)
+		return f->fd;
+	lseek(f->fd, 0, SEEK_SET);
+	fd = fcntl(f->fd, F_DUPFD_CLOEXEC, 0);
+	return fd < 0 ? -errno : fd;
+}
+
 static int forward(const struct file_call *c, const mcontext_t *m)
 {
 	struct keeper_request q = {.kind = c->kind,
 		.number = c->flags ? (int)argument(m, c->flags - 1) : c->fixed_flags};
 	bool has_directories = c->paths[0] > 1;
+	struct kept_file *kept;
 
 	for (int i = 0; i < 2 && c->paths[i]; i++) {
 		q.args[i] = (const char *)argument(m, c->paths[i] - 1);
@@ -79,7 +123,10 @@ static int forward(const struct file_call *c, const mcontext_t *m)
 			(int)argument(m, c->paths[i] - 2) != AT_FDCWD)
 			return deny(c->call);
 	}
-	/* The control thread reads such files, which never wait for storage. */
+	kept = find_kept(&q);
+	if (kept)
+		return open_kept(kept, &q);
+	/* Such files never wait for storage. */
 	if (q.args[0] && (text_starts(q.args[0], "/proc/") || text_starts(q.args[0], "/sys/")))
 		return keeper_ask(&q, KEEPER_TIMEOUT_MS);
 	return keeper_ask(&q, KEEPER_NO_TIMEOUT);
@@ -119,6 +166,8 @@ int trap_install(void)
 	struct sigaction action = {.sa_sigaction = on_trap, .sa_flags = SA_SIGINFO | SA_NODEFER};
 	sigset_t set;
 
+	for (size_t i = 0; i < sizeof(kept_files) / sizeof(kept_files[0]); i++)
+		kept_files[i].fd = open(kept_files[i].path, O_RDONLY | O_CLOEXEC);
 	sigemptyset(&set);
 	sigaddset(&set, SIGSYS);
 	return sigaction(SIGSYS, &action, NULL) < 0 ? errno

@@ -17,6 +17,7 @@
 #include "explain/doors/doors.h"
 #include "log/log.h"
 #include "qsbr/qsbr.h"
+#include "runtime/load_counters.h"
 #include "runtime/sockets/sockets.h"
 
 #include <event2/event.h>
@@ -265,6 +266,7 @@ static void read_file(void *arg)
 		doors_find(b->config, &b->report);
 	if (!b->config)
 		return;
+	memory_limit_refresh(&((struct reload *)arg)->deps.load->memory);
 	/* A log that cannot be opened again must not keep containers from their addresses. */
 	if (b->revision || !b->same_file)
 		log_check(&b->config->log, b->log_error, sizeof(b->log_error));

@@ -20,6 +20,7 @@
 #include "control/security/acme/acme.h"
 #include "log/log.h"
 #include "net/fdpass.h"
+#include "sandbox/call.h"
 #include "textbuf/textbuf.h"
 
 #include <errno.h>
@@ -37,6 +38,7 @@ enum {
 	LIMIT_MS = 15000,    /* startup timeout of the new process */
 	SEND_LIMIT_MS = 500, /* bounds blocking if the new process does not read */
 	SUCCESSOR_LOOK_MS = 250,
+	REPLY_LOOK_MS = 5,
 	WHO_MAX = 128,
 	WHY_MAX = 512,
 };
@@ -59,6 +61,7 @@ struct upgrade {
 
 	/* The keeper starts the new process, which would otherwise inherit this one's filter. */
 	struct child child;
+	int status_call; /* positive while the keeper tests the status socket */
 	int exit_status; /* valid once child.pid is 0 again */
 };
 
@@ -124,12 +127,12 @@ static void describe_exit(struct upgrade *u, int status)
 
 /* Reports a successor's crash, which the service manager would otherwise notice only by its
  * watchdog. A clean exit, or an exit after a further upgrade, is no failure. */
-static void successor_ended(struct upgrade *u, int status)
+static void successor_ended(struct upgrade *u, int status, bool is_served)
 {
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
 		return;
 	describe_exit(u, status);
-	if (u->deps.is_served(u->deps.process->config->status.socket)) {
+	if (is_served) {
 		log_notice("upgrade",
 			"process %d, which had taken over, has exited: %s; a newer process is "
 			"serving",
@@ -141,17 +144,36 @@ static void successor_ended(struct upgrade *u, int status)
 	notify_failure();
 }
 
+/* Asks the keeper whether a newer process listens on the status socket. Returns false until it has replied. */
+static bool test_status_socket(struct upgrade *u, bool *ret_is_served)
+{
+	static const struct keeper_request request = {.kind = KEEPER_STATUS_TEST};
+	struct keeper_reply reply;
+
+	if (u->status_call <= 0)
+		u->status_call = keeper_send(&request);
+	if (u->status_call < 0 || !keeper_receive(u->status_call, &reply, 0))
+		return false;
+	close(u->status_call);
+	u->status_call = 0;
+	*ret_is_served = reply.result > 0;
+	return true;
+}
+
 /* This process sends through the QUIC sockets that a newer one reads. They would block a fresh start,
  * so they close with their last connection, or once no newer process is left. */
 static void watch_successor(struct upgrade *u)
 {
-	struct worker_command command = {.kind = WORKER_CLOSE_QUIC};
+	struct worker_command command = {.kind = WORKER_CLOSE_QUIC, .good = true};
 
+	if (u->child.pid == 0 && !test_status_socket(u, &command.good)) {
+		timer_add_ms(u->reap, REPLY_LOOK_MS);
+		return;
+	}
 	if (u->pid != 0 && u->child.pid == 0) {
-		successor_ended(u, u->exit_status);
+		successor_ended(u, u->exit_status, command.good);
 		u->pid = 0;
 	}
-	command.good = u->pid != 0 || u->deps.is_served(u->deps.process->config->status.socket);
 	workers_broadcast(u->deps.workers, &command);
 	if (command.good)
 		timer_add_ms(u->reap, SUCCESSOR_LOOK_MS);
@@ -596,6 +618,8 @@ void upgrade_free(struct upgrade *u)
 	if (u->phase != HANDED_OVER)
 		child_stop(&u->child);
 	child_release(&u->child);
+	if (u->status_call > 0)
+		close(u->status_call);
 	event_free_if(u->limit);
 	event_free_if(u->reap);
 	json_decref(u->taken);

@@ -24,9 +24,6 @@ struct upgrade_deps {
 	struct mirror *mirror;
 	struct vip *vip;
 	const char *program;
-	/* Tests whether a process responds on a status socket. It finds a newer process when the direct
-	 * successor has died. */
-	bool (*is_served)(const char *path);
 	/* These run the hooks of the same name in all subsystems. */
 	void (*save)(void *arg, json_t *state);
 	int (*each_socket)(void *arg, sockets_give *give, void *give_arg);

@@ -7,7 +7,6 @@
 #include "control/lifecycle/upgrade.h"
 #include "control/routing/announcements/announcements.h"
 #include "daemon/wiring/subsystem.h"
-#include "keeper/status_socket.h"
 
 #define HANDOFF_DEPS(s)                                                                            \
 	(&(struct handoff_deps){(s)->process, (s)->load, (s)->workers, (s)->servers, (s)->sampler, \
@@ -63,7 +62,7 @@ const struct subsystem reload_subsystem = {.open = open_reload,
 
 SUBSYSTEM_OPEN(upgrade, s->base, s->writable_process, s->event_log, s->workers, s->store,
 	s->cluster, s->announcements, s->state, s->acme, s->mirror, s->vip, s->setup.program,
-	status_socket_is_served, subsystems_save, subsystems_each_socket, subsystems_hand_over, s);
+	subsystems_save, subsystems_each_socket, subsystems_hand_over, s);
 
 PROBLEM_KIND(upgrade_failed, PROBLEM_WARNING,
 	"The last upgrade failed, so the node still runs the old binary.",

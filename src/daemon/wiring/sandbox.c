@@ -1,10 +1,7 @@
-/* Reports what the sandbox denies, and stops the node when its keeper exits. */
+/* Reports what the sandbox denies. */
 #include "base/escape.h"
-#include "control/core/timer.h"
-#include "control/lifecycle/stop.h"
 #include "daemon/wiring/subsystem.h"
 #include "log/log.h"
-#include "sandbox/call.h"
 #include "sandbox/denials.h"
 #include "sandbox/filter.h"
 
@@ -13,7 +10,6 @@
 enum { RECENT_MAX = 32, KEPT_MS = 10 * 60 * 1000 };
 
 struct sandbox {
-	struct event *keeper_exit;
 	/* A denial is logged once while it stays here. */
 	struct recent_denial {
 		char text[DENIAL_TEXT_SIZE];
@@ -74,23 +70,10 @@ static void report(const struct subsystems *s, struct problems *list)
 			s->sandbox->last.text);
 }
 
-static void on_keeper_exit(evutil_socket_t fd, short what, void *arg)
-{
-	struct subsystems *s = arg;
-
-	(void)fd;
-	(void)what;
-	s->has_lost_keeper = true;
-	stop_at_once(s->stop, "the keeper process has exited");
-}
-
 static bool open_sandbox(struct subsystems *s)
 {
-	struct sandbox *b = s->sandbox = calloc(1, sizeof(*b));
-
-	if (b)
-		b->keeper_exit = event_new(s->base, keeper_socket(), EV_READ, on_keeper_exit, s);
-	return b && b->keeper_exit && event_add(b->keeper_exit, NULL) == 0;
+	s->sandbox = calloc(1, sizeof(*s->sandbox));
+	return s->sandbox != NULL;
 }
 
 static void free_sandbox(struct subsystems *s)
@@ -98,7 +81,6 @@ static void free_sandbox(struct subsystems *s)
 	if (!s->sandbox)
 		return;
 	collect_denials(s);
-	event_free_if(s->sandbox->keeper_exit);
 	free(s->sandbox);
 }
 

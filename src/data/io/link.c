@@ -4,6 +4,7 @@
 #include "data/io/tls_connect.h"
 #include "net/stream.h"
 #include "net/transport.h"
+#include "sandbox/broker.h"
 
 #include <errno.h>
 #include <sys/param.h>
@@ -13,8 +14,27 @@ void link_init(struct link *l, int fd, poller_cb *cb)
 	*l = (struct link){.watch = {cb, fd, 0}};
 }
 
+void link_init_outgoing(struct link *l, int fd, const struct addr *to, poller_cb *cb)
+{
+	link_init(l, fd, cb);
+	if (to->family == AF_UNIX && broker_is_on())
+		l->connecting = l->awaits_socket = l->watches_placeholder = true;
+}
+
+int link_receive_socket(struct link *l)
+{
+	int error = broker_finish_connect(l->watch.fd);
+
+	l->blocked = error == EINPROGRESS;
+	l->awaits_socket = error != 0;
+	l->connecting = l->awaits_socket || l->tls;
+	return l->blocked ? -EAGAIN : error == EAGAIN ? -EBUSY : -error;
+}
+
 void link_note(struct link *l, unsigned edges)
 {
+	if (l->watches_placeholder)
+		edges = POLLER_WRITE;
 	if (edges & POLLER_READ)
 		l->readable = true;
 	if (edges & POLLER_WRITE)
@@ -29,6 +49,10 @@ void link_note(struct link *l, unsigned edges)
 
 bool link_watch(struct link *l, struct poller *p, bool writes)
 {
+	if (l->watches_placeholder && !l->awaits_socket) {
+		poller_forget(p, &l->watch);
+		l->watches_placeholder = false;
+	}
 	writes |= l->blocked; /* a TLS read may need to write: see link_recv() */
 	if (poller_is_watched(&l->watch) && (l->watches_writes || !writes))
 		return true;
@@ -74,8 +98,11 @@ bool link_start_tls(struct link *l, struct loop *loop, const struct tls_target *
 
 static int continue_connect(struct link *l)
 {
-	int result = tls_connect(l->tls, true);
+	int result = l->awaits_socket ? link_receive_socket(l) : 0;
 
+	if (result != 0 || !l->tls)
+		return result;
+	result = tls_connect(l->tls, true);
 	l->connecting = result != 0;
 	l->blocked = result == -EAGAIN && tls_connect_wants_write(l->tls);
 	l->readable = result == 0 && (!tls_is_empty(l->tls) || l->ended || l->failed);
@@ -102,7 +129,7 @@ ssize_t link_recv(struct link *l, void *buf, size_t n)
 	ssize_t got;
 	bool is_empty;
 
-	if (l->tls && (l->connecting || tls_must_write_first(l->tls)))
+	if (l->connecting || (l->tls && tls_must_write_first(l->tls)))
 		return -EAGAIN;
 	got = l->tls ? tls_recv(l->tls, buf, n) : stream_recv(l->watch.fd, buf, n);
 	is_empty = got > 0 && (l->tls ? tls_is_empty(l->tls) : (size_t)got < n);

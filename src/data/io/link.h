@@ -24,8 +24,10 @@ struct link {
 	bool ended : 1;	    /* a FIN arrived, perhaps after unread data */
 	bool failed : 1;    /* a reset or error arrived */
 	bool watches_writes : 1;
-	bool finished : 1;   /* the sending side is shut down */
-	bool connecting : 1; /* the TLS handshake with a server is not done */
+	bool finished : 1; /* the sending side is shut down */
+	bool connecting : 1; /* the socket is awaited, or the TLS handshake with a server is not done */
+	bool awaits_socket : 1;	      /* the descriptor is a placeholder; see sandbox/broker.h */
+	bool watches_placeholder : 1; /* events are not those of the socket yet */
 	bool limits_unread : 1;
 	struct congestion congestion;
 	uint32_t sent_bytes; /* counted until the unsent data is limited */
@@ -34,6 +36,13 @@ struct link {
 /* Takes ownership of a socket. `cb` must pass its events to link_note() first. */
 void link_init(struct link *l, int fd, poller_cb *cb);
 void link_note(struct link *l, unsigned edges);
+
+/* Like link_init(), for a socket that is connecting to `to`, or for its placeholder. */
+void link_init_outgoing(struct link *l, int fd, const struct addr *to, poller_cb *cb);
+
+/* Replaces the placeholder while `awaits_socket` is set, as link_send() does. Call link_watch() afterwards.
+ * Returns 0, -EAGAIN, or another negative errno. */
+int link_receive_socket(struct link *l);
 
 static inline bool link_is_open(const struct link *l)
 {

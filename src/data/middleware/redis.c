@@ -354,14 +354,21 @@ static void send_queries(struct redis *r)
 	}
 }
 
+static int receive_socket(struct redis *r)
+{
+	int error = -link_receive_socket(&r->link);
+
+	return error || link_watch(&r->link, r->loop->poller, true) ? error : ENOMEM;
+}
+
 static void continue_connect(struct redis *r)
 {
-	int error = 0;
+	int error = r->link.awaits_socket ? receive_socket(r) : 0;
 	socklen_t n = sizeof(error);
 
-	if (r->link.tls)
+	if (!error && r->link.tls)
 		error = -tls_connect(r->link.tls, true);
-	else if (getsockopt(r->link.watch.fd, SOL_SOCKET, SO_ERROR, &error, &n) < 0)
+	else if (!error && getsockopt(r->link.watch.fd, SOL_SOCKET, SO_ERROR, &error, &n) < 0)
 		error = errno;
 	if (error == 0) {
 		r->is_connected = true;
@@ -417,7 +424,7 @@ static const char *open_link(struct redis *r)
 	if (fd < 0)
 		return strerror(-fd);
 	stream_set_nodelay(fd);
-	link_init(&r->link, fd, on_edges);
+	link_init_outgoing(&r->link, fd, &r->addr, on_edges);
 	r->connecting_since = loop_now(r->loop);
 	return conf->tls && !link_start_tls(&r->link, r->loop, &target) ? strerror(ENOMEM) : NULL;
 }
@@ -485,11 +492,11 @@ static void check_timeout(struct redis *r)
 		mark_down(r, "no answer within redis.timeout");
 }
 
-/* Allows extra time for a TLS handshake while no request waits, because redis.timeout is sized for
- * one round trip. */
+/* Allows extra time for the keeper and a TLS handshake while no request waits, because redis.timeout
+ * is sized for one round trip. */
 static bool may_keep_connecting(struct redis *r)
 {
-	return r->link.tls && !first_pending(r) &&
+	return (r->link.tls || r->link.awaits_socket) && !first_pending(r) &&
 	       !mono_reached(loop_now(r->loop), mono_add_ms(r->connecting_since, HANDSHAKE_MS));
 }
 

@@ -28,6 +28,7 @@ struct hello {
 	bool negotiates;      /* a GSSENCRequest or an SSLRequest was answered */
 	bool is_postgres;     /* an SSLRequest was accepted */
 	bool awaits_postgres; /* the server has yet to accept our SSLRequest */
+	bool awaits_socket;   /* the server's descriptor is a placeholder; see sandbox/broker.h */
 	uint16_t head;	      /* length of the outgoing PROXY header and SSLRequest */
 	uint32_t size;	      /* of the pooled buffer */
 	uint32_t len;	      /* client's bytes at bytes[HELLO_ROOM] */

@@ -4,6 +4,7 @@
 #include "data/stream/mirror.h"
 #include "data/stream/streams.h"
 #include "net/stream.h"
+#include "sandbox/broker.h"
 
 #include <errno.h>
 
@@ -117,6 +118,7 @@ int upstream_connect(struct conn *c)
 	c->hello->sent = 0;
 	c->hello->since = loop_now(c->streams->loop);
 	conn_set_fd(c, SERVER, fd);
+	c->hello->awaits_socket = to.addr.family == AF_UNIX && broker_is_on();
 	c->hello->awaits_postgres = c->hello->is_postgres && (to.tls || !c->side[CLIENT].tls);
 	put_head(c, &to);
 	return to.tls ? start_tls(c, &to) : 0;
@@ -157,13 +159,31 @@ static int negotiate_postgres(struct conn *c)
 	return h->awaits_postgres ? ECONNRESET : 0;
 }
 
+static int receive_socket(struct conn *c)
+{
+	struct side *server = &c->side[SERVER];
+	int error = broker_finish_connect(conn_fd(c, SERVER));
+
+	/* The events so far were those of the placeholder. */
+	server->readable = server->ended = server->failed = false;
+	if (error != 0)
+		return error == EINPROGRESS ? EAGAIN : error == EAGAIN ? EBUSY : error;
+	poller_forget(c->streams->loop->poller, &server->watch);
+	if (server->tls)
+		tls_readable(server->tls, false);
+	c->hello->awaits_socket = false;
+	return 0;
+}
+
 int upstream_send_hello(struct conn *c)
 {
 	struct hello *h = c->hello;
 	struct span rest;
-	int error = h->awaits_postgres ? negotiate_postgres(c) : 0;
+	int error = h->awaits_socket ? receive_socket(c) : 0;
 	ssize_t n;
 
+	if (error == 0 && h->awaits_postgres)
+		error = negotiate_postgres(c);
 	if (error != 0)
 		return error;
 	if (c->side[SERVER].tls)

@@ -3,6 +3,8 @@
 #include "net/reconnect.h"
 #include "net/repair.h"
 #include "net/stream.h"
+#include "sandbox/broker.h"
+#include "sandbox/watchdog.h"
 
 #include <errno.h>
 
@@ -62,6 +64,8 @@ int connector_open(
 {
 	int spare = -1, fd;
 
+	if (to->addr.family == AF_UNIX && broker_is_busy())
+		return -ECOMM;
 	if (ret_class) {
 		*ret_class = class_of(to);
 		spare = spares_take(&connector->spares, *ret_class);
@@ -111,7 +115,7 @@ int connector_open_link(struct connector *connector, const struct endpoint *to, 
 		return -fd;
 	if (to->addr.family != AF_UNIX)
 		stream_set_nodelay(fd);
-	link_init(link, fd, cb);
+	link_init_outgoing(link, fd, &to->addr, cb);
 	if (!to->tls)
 		return 0;
 	target = target_of(connector->loop, to, alpn, proxy_header);
@@ -131,8 +135,9 @@ bool connector_recycle(struct connector *connector, struct watch *watch, enum so
 static bool implicates_server(int error)
 {
 	switch (error) {
+	case ETIMEDOUT: /* the keeper connects to UNIX sockets */
+		return !watchdog_is_keeper_stopped();
 	case ECONNREFUSED:
-	case ETIMEDOUT:
 	case EHOSTUNREACH:
 	case ENETUNREACH:
 	case EHOSTDOWN:

@@ -5,6 +5,7 @@
 #include "data/worker/reload.h"
 #include "data/worker/shedding.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 
@@ -80,6 +81,8 @@ static void adopt_generation(struct worker *w)
 
 static void on_shortage(struct loop *loop, int error)
 {
+	if (error == ECOMM) /* a busy keeper delays only the clients of UNIX sockets */
+		return;
 	loop_note_contention(loop, CONTENTION_NODE);
 	listeners_pause(container_of(loop, struct worker, loop), error);
 }

@@ -1,26 +1,48 @@
 """Reloads, signals, upgrades and failover with a keeper beside the serving process."""
 
+import contextlib
 import os
+import re
 import signal
 import socket
 import struct
 import subprocess
+import time
+import urllib.request
 from pathlib import Path
 
 import pytest
 
 from harness import actors, release
-from harness.lab import SLOW, wait_until
+from harness.lab import SLOW, send_signal, wait_until
 from harness.labs.discovery_lab import Page
 from harness.labs.upgrade_lab import Load, upgraded  # noqa: F401
 from harness.peers.threaded_server import ThreadedServer
 from harness.processes import is_confined, is_running, keeper_of
-from harness.sandbox_lab import probed_node, write_file  # noqa: F401
+from harness.sandbox_lab import PORT, probed_node, write_file  # noqa: F401
 from harness.town import GATEWAY
 
 
 class UnixServer(ThreadedServer):
     address_family = socket.AF_UNIX
+    request_queue_size = 128
+
+
+@contextlib.contextmanager
+def stopped(pid):
+    send_signal(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGCONT)
+
+
+def visit(node, port=PORT):
+    """Sends a request to the application. Returns the file of its response."""
+    with socket.create_connection((node.address, port), 30 * SLOW) as client:
+        client.sendall(b"GET / HTTP/1.0\r\nHost: app.example\r\n\r\n")
+        return client.makefile("rb")
 
 
 def tls_listener(certificate):
@@ -70,14 +92,108 @@ def test_the_name_finds_only_the_serving_process(node, command):
     assert set(map(int, subprocess.check_output(command.split()).split())) & {node.pid, keeper} == {node.pid}
 
 
-def test_the_keeper_ignores_signals_and_ends_with_the_serving_process(node):
+@pytest.mark.parametrize("receivers", ["keeper", "keeper serving", "serving keeper"])
+def test_a_signal_to_the_keeper_or_to_both_processes_counts_once(node, receivers):
+    pids = {"keeper": keeper_of(node.start().pid), "serving": node.pid}
+    for number, line in ((signal.SIGHUP, "SIGHUP"), (signal.SIGUSR1, "reopened"), (signal.SIGTERM, "SIGTERM")):
+        for receiver in receivers.split():
+            os.kill(pids[receiver], number)
+        wait_until(lambda: node.lines(line), what=number.name)
+    assert node.exit_status() == 0 and not is_running(pids["keeper"])
+    assert [len(node.lines(line)) for line in ("SIGHUP", "reopened", "SIGTERM")] == [1, 1, 1]
+
+
+def test_a_stopped_keeper_delays_only_the_clients_of_unix_sockets(node, tmp_path):
+    with UnixServer(str(tmp_path / "app.sock"), Page, word=b"unix"):
+        node.start(server=f"unix:{tmp_path}/app.sock", health='type = "tcp"; interval = "100ms";',
+                   listeners=', { name = "raw"; mode = "tcp"; bind = "*:8082"; default_backend = "app"; }')
+        assert node.get("app.example") == "unix"
+        with stopped(keeper_of(node.pid)):
+            responses = [visit(node, port) for port in (PORT, 8082) * 3]
+            time.sleep(0.5)  # enough for three failed checks
+            assert node.get() == "hello"
+            with urllib.request.urlopen(f"http://{node.address}:8081/metrics", timeout=10 * SLOW) as scrape:
+                assert b'interface="eth0"' in scrape.read()
+        assert [response.read()[-4:] for response in responses] == [b"unix"] * 6
+        assert not node.lines("DOWN")
+
+
+def test_a_keeper_that_stays_stopped_ends_its_node_but_a_pause_of_both_processes_does_not(towns):
+    town = towns.make(3)
+    town.start()
+    owner = town.wait_owner()
+    paused, stopping = town.others_than(owner)
+    keepers = [keeper_of(node.pid) for node in (owner, stopping)]
+    with stopped(keeper_of(paused.pid)):
+        with stopped(paused.pid), stopped(keepers[0]), stopped(keepers[1]):
+            os.kill(stopping.pid, signal.SIGTERM)
+            wait_until(lambda: not any(map(is_running, keepers)), 30, "the keepers to end")
+        time.sleep(1.5)  # the serving process resumes first
+    for node in (owner, stopping):
+        assert node.exit_status() == 71 and not node.holds()
+        assert node.lines("error.*keeper process has been stopped") and not node.lines("storage:")
+    assert paused.answers() and not paused.lines("keeper process")
+    stopping.start()
+    town.wait_owner(but=owner.name)
+
+
+def test_a_stopped_keeper_ends_with_a_killed_serving_process(node):
     keeper = keeper_of(node.start().pid)
-    for number in (signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2, signal.SIGTERM, signal.SIGINT):
-        os.kill(keeper, number)
-    assert node.run_hook() == keeper and node.get() == "hello"
-    assert not node.lines("SIG|reopened")
-    node.end()
-    wait_until(lambda: not is_running(keeper), what="the keeper to end")
+    with stopped(keeper):
+        node.kill()
+        wait_until(lambda: not is_running(keeper), what="the keeper to end")
+
+
+def with_own_syslog(folder):
+    """Returns a command prefix under which /dev/log leads to syslog_daemon()."""
+    (folder / "dev").mkdir()
+    (folder / "dev/log").symlink_to(folder / "syslog")
+    return ("unshare", "--mount", "sh", "-ec", """
+        for name in null urandom; do touch "$0/$name"; mount --bind "/dev/$name" "$0/$name"; done
+        mount --rbind "$0" /dev; exec "$@" """, str(folder / "dev"))
+
+
+@contextlib.contextmanager
+def syslog_daemon(folder):
+    """Yields a function that waits for a matching line."""
+    def expect(pattern):
+        while not (found := re.search(pattern, daemon.recv(4096).decode())):
+            continue
+        return found
+
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as daemon:
+        daemon.bind(str(folder / "syslog"))
+        daemon.settimeout(10 * SLOW)
+        yield expect
+    (folder / "syslog").unlink()
+
+
+def test_syslog_gets_lines_without_the_keeper_and_the_cause_of_the_exit(node):
+    with syslog_daemon(node.folder) as expect:
+        keeper = keeper_of(node.start(prefix=with_own_syslog(node.folder)).pid)
+        node.reload(top='log = { target = "syslog"; access = "syslog"; };')
+        expect("reload")
+        assert is_confined(node.pid)
+        with stopped(keeper):
+            node.get()
+            expect("file.example")
+            os.kill(keeper, signal.SIGKILL)
+        expect(rf"^<27>.* aegislb\[{node.pid}\]: stop: the keeper process has exited")
+        expect("stop: stopped$")
+        assert node.exit_status() == 71
+
+
+def test_lines_that_syslog_misses_are_counted_without_a_further_line(node):
+    with syslog_daemon(node.folder) as expect:
+        node.start(prefix=with_own_syslog(node.folder), top='log = { access = "syslog"; };').get()
+        expect("file.example")
+    node.get()
+    wait_until(lambda: "DroppedLogs: 1\n" in node.ask("show info"), what="the count")
+    wait_until(lambda: node.lines("1 lines dropped so far: No such file"), what="the report")
+    with syslog_daemon(node.folder) as expect:
+        node.get()
+        expect("file.example")
+        wait_until(lambda: node.lines("writable again; 1 lines"), what="the recovery")
 
 
 def test_programs_do_not_inherit_the_ignored_signals(node):

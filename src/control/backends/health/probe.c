@@ -5,6 +5,8 @@
 #include "control/backends/health/probe_io_internal.h"
 #include "control/core/timer.h"
 #include "net/stream.h"
+#include "sandbox/broker.h"
+#include "sandbox/call.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -249,6 +251,34 @@ static int run_command(struct probe *p)
 	return error ? error : child_start(p->child, request, NULL, p->plan->health->timeout_ms);
 }
 
+static void await_connection(struct probe *p)
+{
+	p->state = PROBE_CONNECTING;
+	probe_arm(p, p->timeout_ms);
+	wait_for(p, EV_WRITE);
+}
+
+/* A late keeper is not the server's failure, so the check's timeout starts with the reply. */
+static void on_keeper_reply(evutil_socket_t fd, short what, void *arg)
+{
+	int error = broker_finish_connect(fd);
+
+	(void)what;
+	if (error)
+		on_start_error(arg, error == EINPROGRESS ? ECOMM : error);
+	else
+		await_connection(arg);
+}
+
+static void await_keeper(struct probe *p)
+{
+	static const struct timeval timeout = {KEEPER_TIMEOUT_MS / 1000, 0};
+
+	p->state = PROBE_CONNECTING;
+	event_assign(&p->io, p->base, p->fd, EV_READ, on_keeper_reply, p);
+	event_add(&p->io, &timeout);
+}
+
 void probe_attempt(struct probe *p)
 {
 	const struct probe_plan *plan = p->plan;
@@ -268,9 +298,10 @@ void probe_attempt(struct probe *p)
 	}
 	if (p->record && p->addr.family != AF_UNIX)
 		stream_local(p->fd, &p->record->source);
-	p->state = PROBE_CONNECTING;
-	probe_arm(p, p->timeout_ms);
-	wait_for(p, EV_WRITE);
+	if (p->addr.family == AF_UNIX && broker_is_on())
+		await_keeper(p);
+	else
+		await_connection(p);
 }
 
 void probe_start(struct probe *p, const struct probe_plan *plan, const struct addr *addr,

@@ -4,6 +4,7 @@
 #include "control/core/problems/problems.h"
 #include "control/core/store/store.h"
 #include "log/log.h"
+#include "sandbox/watchdog.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -116,10 +117,17 @@ struct child_excuse storage_excuse(struct storage *st)
 
 /* --- reporting --- */
 
+/* Every file waits for a stopped keeper, which is no fault of the storage. */
+static bool is_reported(const struct storage *st, struct wait w)
+{
+	return waited_ms(w.since) >= REPORT_MS &&
+	       (st->logged_since.us != 0 || !watchdog_is_keeper_stopped());
+}
+
 void storage_tick(struct storage *st)
 {
 	struct wait w = longest_wait(st);
-	bool is_stalled = waited_ms(w.since) >= REPORT_MS;
+	bool is_stalled = is_reported(st, w);
 
 	if (is_stalled && st->logged_since.us == 0) {
 		st->logged_since = w.since;
@@ -143,7 +151,7 @@ void storage_report_problems(const struct storage *st, struct problems *list)
 {
 	struct wait w = longest_wait(st);
 
-	if (waited_ms(w.since) >= REPORT_MS)
+	if (is_reported(st, w))
 		problems_add(list, &problem_storage_stalled, NULL,
 			"the storage of %s has not responded for %llu s, which delays logs, "
 			"reloads and commands; check the disk, the file server or a running backup",

@@ -15,6 +15,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -239,14 +240,23 @@ Test(keeper, malformed_request_is_denied_and_recorded)
 	cr_expect_gt(ASK(KEEPER_OPEN, O_RDONLY, in_dir("conf")), 0);
 }
 
-Test(keeper, each_path_on_a_kept_call_is_checked)
+static int connect_error(const char *name)
+{
+	struct pollfd reply = {.fd = unix_addr_connect(in_dir(name)), .events = POLLIN};
+	int error;
+
+	cr_assert_geq(reply.fd, 0);
+	poll(&reply, 1, -1);
+	error = broker_finish_connect(reply.fd);
+	close(reply.fd);
+	return error;
+}
+
+Test(keeper, connect_reports_its_error_later)
 {
 	broker_turn_on();
-	for (int i = 0; i < 2; i++) {
-		cr_expect_eq(unix_addr_connect(in_dir("app")), -ENOENT);
-		cr_expect_eq(unix_addr_connect(in_dir("app")), -ENOENT);
-		cr_expect_eq(unix_addr_connect(in_dir("engine")), -EPERM);
-	}
+	cr_expect_eq(connect_error("app"), ENOENT);
+	cr_expect_eq(connect_error("engine"), EPERM);
 }
 
 /* Otherwise, a lease that ends during an open() would leave the token readable for a moment. */

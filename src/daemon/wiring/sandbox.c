@@ -1,4 +1,5 @@
 /* Reports what the sandbox denies. */
+#include "sandbox/sandbox.h"
 #include "base/escape.h"
 #include "daemon/wiring/subsystem.h"
 #include "log/log.h"
@@ -52,17 +53,24 @@ PROBLEM_KIND(sandbox_denied, PROBLEM_WARNING,
 	"Report it, with the log. If a library or a feature needs that access, set `sandbox = "
 	"false`.");
 PROBLEM_KIND(sandbox_unavailable, PROBLEM_NOTICE,
-	"The system call filter cannot be installed, so the node serves without it.",
-	"Allow seccomp filters and `close_range` in the kernel or container, or set `sandbox = "
-	"false`.");
+	"The system call filter cannot be installed, or a thread runs without it.",
+	"Allow seccomp filters and `close_range` in the kernel or container, remove the preloaded "
+	"library, or set `sandbox = false`.");
 
 static void report(const struct subsystems *s, struct problems *list)
 {
+	pid_t thread = sandbox_unconfined_thread();
+
 	if (s->setup.sandbox_error)
 		problems_add(list, &problem_sandbox_unavailable, NULL,
 			"serves without a sandbox, because the system call filter cannot be "
 			"installed: %s",
 			strerror(s->setup.sandbox_error));
+	else if (thread)
+		problems_add(list, &problem_sandbox_unavailable, NULL,
+			"thread %d has no system call filter, because a library started it before "
+			"the sandbox; check LD_PRELOAD and /etc/ld.so.preload",
+			(int)thread);
 	if (!mono_reached(mono_now(), s->sandbox->last.until))
 		problems_add(list, &problem_sandbox_denied, NULL,
 			"the sandbox denied %s; the cause is a bug, a preloaded library or an "

@@ -239,3 +239,13 @@ def test_secrets_stay_out_of_the_serving_process(node, services):
     node.upgrade()
     node.reload()
     check("app2")
+
+
+def test_a_preloaded_librarys_thread_is_reported(node):
+    node.start(prefix=("env", "PROBE_THREAD=1"))
+    if "libtsan" in Path(f"/proc/{node.pid}/maps").read_text():
+        pytest.skip("ThreadSanitizer has a thread of its own")
+    assert wait_until(node.sandbox_problems, what="the notice") == {"sandbox_unavailable": "notice"}
+    [thread] = [task.name for task in Path(f"/proc/{node.pid}/task").iterdir()
+                if f"thread {task.name} has no" in node.ask("show problems")]
+    assert int(thread) != node.pid and node.get() == "hello"

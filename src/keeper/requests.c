@@ -42,7 +42,7 @@ static const struct {
 	[KEEPER_LINK] = {"link", serve_link, 2, 2, 0, BRIEF},
 	/* none; the UNIX socket of a server or of Redis; none */
 	[KEEPER_CONNECT] = {"connect", serve_connect, 1, 1, 0, BRIEF},
-	/* none; none; a datagram socket. Keeps it connected to /dev/log. */
+	/* none; none; a datagram socket. Keeps it connected to /dev/log, and sends the lines on the call. */
 	[KEEPER_SYSLOG] = {"syslog", serve_syslog, 0, 0, 1, LASTING},
 	/* 1 for UDP; the inode of a bound socket; none. Names its process, for an error message. */
 	[KEEPER_PORT_HOLDER] = {"port holder", serve_port_holder, 1, 1, 0, BRIEF},

@@ -4,6 +4,7 @@
 #include "keeper/status_socket.h"
 #include "net/port_holder.h"
 #include "net/unix_addr.h"
+#include "sandbox/syslog_relay.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -19,23 +20,26 @@ int serve_connect(struct keeper_call *call)
 	return keeper_pass(call, unix_addr_connect(call->request.args[0]));
 }
 
-/* Connects the socket and replies, for each byte on the call. After the first, it also connects each second,
- * so that a restarted syslog daemon gets the line about the keeper's death. */
+/* Connects the socket and replies, for each message on the call. After the first, it also connects each second,
+ * so that a restarted syslog daemon gets the line about the keeper's death. A message of several bytes is
+ * a line to send. */
 int serve_syslog(struct keeper_call *call)
 {
 	static const struct sockaddr_un to = {.sun_family = AF_UNIX, .sun_path = "/dev/log"};
 	struct pollfd asked = {.fd = call->socket, .events = POLLIN};
-	char byte;
+	char line[SYSLOG_DATAGRAM_MAX];
 
 	call->keeper->n_awaited--;
 	keeper_reply(call, 0, span_str(""));
 	for (int wait_ms = -1;; wait_ms = 1000) {
 		bool is_asked = poll(&asked, 1, wait_ms) > 0;
-		int result;
+		ssize_t n = is_asked ? recv(call->socket, line, sizeof(line), 0) : 0, result;
 
-		if (is_asked && recv(call->socket, &byte, 1, 0) <= 0)
+		if (is_asked && n <= 0)
 			break;
 		result = connect(call->request.fds[0], (const struct sockaddr *)&to, sizeof(to));
+		if (result == 0 && n > 1)
+			result = send(call->request.fds[0], line, (size_t)n, MSG_NOSIGNAL);
 		if (is_asked)
 			keeper_reply(call, result < 0 ? -errno : 0, span_str(""));
 	}

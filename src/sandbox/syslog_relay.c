@@ -22,6 +22,8 @@ enum { FLUSH_MS = 1000, POLL_MS = 2 };
 static int queue[2] = {-1, -1}, target = -1, call = -1;
 static int start_error;
 static bool is_required, is_used;
+/* Without close_range(), the thread cannot hide the socket from the others, so the keeper sends the lines. */
+static atomic_bool owns_socket;
 static struct {
 	_Atomic uint64_t lines;
 	atomic_int error;
@@ -34,22 +36,26 @@ static int confine(void)
 {
 	unsigned last = (unsigned)MAX(queue[1], MAX(target, call));
 
-	if (syscall(CALL_CLOSE_RANGE, last + 1, ~0U, 2 /* CLOSE_RANGE_UNSHARE */) < 0)
-		return errno;
-	for (int fd = STDERR_FILENO + 1; fd < (int)last; fd++)
+	owns_socket = syscall(CALL_CLOSE_RANGE, last + 1, ~0U, 2 /* CLOSE_RANGE_UNSHARE */) == 0;
+	for (int fd = STDERR_FILENO + 1; owns_socket && fd < (int)last; fd++)
 		if (fd != queue[1] && fd != target && fd != call)
 			syscall(SYS_close, fd);
 	return filter_install_for_relay();
 }
 
-/* Has the keeper connect the socket. Returns 0 or an errno. */
-static int reconnect(void)
+/* Has the keeper connect the socket, and send the bytes if there are several. Returns 0 or an errno. */
+static int ask_keeper(const char *bytes, size_t n)
 {
 	int result = -ECOMM;
 
-	if (syscall(SYS_write, call, "", 1) == 1)
+	if (syscall(SYS_write, call, bytes, n) > 0)
 		syscall(SYS_read, call, &result, sizeof(result));
 	return -result;
+}
+
+static int reconnect(void)
+{
+	return ask_keeper("", 1);
 }
 
 static int write_datagram(const char *bytes, size_t n)
@@ -59,10 +65,10 @@ static int write_datagram(const char *bytes, size_t n)
 
 static void deliver(const struct syslog_header *h, const char *bytes, size_t n)
 {
-	int error = write_datagram(bytes, n);
+	int error = owns_socket ? write_datagram(bytes, n) : ask_keeper(bytes, n);
 	bool log = h->is_access;
 
-	if (error && (error = reconnect()) == 0)
+	if (error && owns_socket && (error = reconnect()) == 0)
 		error = write_datagram(bytes, n);
 	if (error)
 		losses[log].error = error;
@@ -75,7 +81,7 @@ static void *run(void *arg)
 {
 	static struct {
 		struct syslog_header header;
-		char bytes[65536 + 64];
+		char bytes[SYSLOG_DATAGRAM_MAX];
 	} m;
 	unsigned char error = (unsigned char)confine();
 	bool has_asked = false;
@@ -137,8 +143,10 @@ int syslog_relay_start(void)
 {
 	start_error = start();
 	close_if_open(target);
-	close_if_open(call);
-	close_if_open(queue[1]);
+	if (start_error || owns_socket) {
+		close_if_open(call);
+		close_if_open(queue[1]);
+	}
 	if (start_error)
 		close_if_open(queue[0]);
 	return is_required ? start_error : 0;

@@ -8,6 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+enum { SYSLOG_DATAGRAM_MAX = 65536 + 64 };
+
 /* Each message on the queue is this header and a datagram. */
 struct syslog_header {
 	uint64_t weight; /* the lines that are lost if the datagram is */

@@ -273,7 +273,7 @@ static int begin_connect(struct http_exchange *x)
 	if (p->upstream)
 		return 0;
 	error = connect_to(x, &to);
-	if (!errno_is_shortage(error))
+	if (!errno_is_shortage(error) || error == ECOMM) /* a busy keeper needs no descriptors */
 		return error;
 	http_pool_drop(proxy_of(x), UINT32_MAX);
 	http2_upstream_drop_idle(proxy_of(x));

@@ -25,10 +25,10 @@ CONF = COMMON + CLUSTER + """
 listeners = ( { name = "web"; mode = "http"; bind = "*:8080";
                 routes = ( { host = "file.example"; respond = { body = $body; }; },
                            { host = "app.example"; backend = "app"; } ); } $listeners );
-backends = ( { name = "app"; health = { $health }; servers = ( { name = "a"; address = "$server"; } ); } );
+backends = ( { name = "app"; health = { $health }; servers = ( { name = "a"; address = "$server"; } ); } $backends );
 $top
 """
-DEFAULTS = dict(body='"hello"', listeners="", health='type = "none";', server="127.0.0.1:9", top="")
+DEFAULTS = dict(body='"hello"', listeners="", backends="", health='type = "none";', server="127.0.0.1:9", top="")
 REQUEST = struct.Struct("xx256s256s256s")  # the first two bytes are the state and the result
 IDLE, REQUESTED = 0, 1
 

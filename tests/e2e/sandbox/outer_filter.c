@@ -1,6 +1,7 @@
-/* Usage: outer_filter allow|refuse|short PROGRAM [ARGUMENT...]
+/* Usage: outer_filter allow|old|refuse|short PROGRAM [ARGUMENT...]
  * Runs a program under a filter that kills it for seccomp(2), as the unit's filter does in systemd 252. With `refuse`,
- * prctl(PR_SET_SECCOMP) fails, as on a kernel without seccomp. With `short`, it fails for lack of memory. */
+ * prctl(PR_SET_SECCOMP) fails, as on a kernel without seccomp. With `short`, it fails for lack of memory.
+ * With `old`, close_range(2) is missing, as before Linux 5.9. */
 #include <errno.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -19,12 +20,15 @@ int main(int argc, char *argv[])
 		return 64;
 
 	unsigned error = strcmp(argv[1], "refuse") == 0 ? EINVAL : ENOMEM;
-	unsigned verdict =
-		strcmp(argv[1], "allow") == 0 ? SECCOMP_RET_ALLOW : SECCOMP_RET_ERRNO | error;
+	int is_old = strcmp(argv[1], "old") == 0;
+	unsigned verdict = is_old || strcmp(argv[1], "allow") == 0 ? SECCOMP_RET_ALLOW
+								   : SECCOMP_RET_ERRNO | error;
 	struct sock_filter code[] = {
 		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
 		BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_seccomp, 0, 1),
 		BPF_STMT(BPF_RET, SECCOMP_RET_KILL_PROCESS),
+		BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_close_range, 0, 1),
+		BPF_STMT(BPF_RET, is_old ? SECCOMP_RET_ERRNO | ENOSYS : SECCOMP_RET_ALLOW),
 		BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_prctl, 0, 3),
 		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args) + LOW_HALF),
 		BPF_JUMP(BPF_JMP | BPF_JEQ, PR_SET_SECCOMP, 0, 1),

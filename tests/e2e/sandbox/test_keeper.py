@@ -1,6 +1,7 @@
 """Reloads, signals, upgrades and failover with a keeper beside the serving process."""
 
 import contextlib
+import http.client
 import os
 import re
 import signal
@@ -116,6 +117,30 @@ def test_a_stopped_keeper_delays_only_the_clients_of_unix_sockets(node, tmp_path
                 assert b'interface="eth0"' in scrape.read()
         assert [response.read()[-4:] for response in responses] == [b"unix"] * 6
         assert not node.lines("DOWN")
+
+
+def test_a_busy_keeper_leaves_the_idle_connections_of_other_backends_open(node, tmp_path):
+    class PortPage(Page):
+        protocol_version = "HTTP/1.1"
+
+        def do_GET(self):
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n%5d" % self.client_address[1])
+
+    def source_port():
+        client.request("GET", "/")
+        return int(client.getresponse().read())
+
+    node.start(server=f"unix:{tmp_path}/app.sock",
+               backends=', { name = "other"; health = { type = "none"; }; servers = ["127.0.0.1:90"]; }',
+               listeners=', { name = "other"; mode = "http"; bind = "*:8082"; routes = ( { backend = "other"; } ); }')
+    with ThreadedServer(("127.0.0.1", 90), PortPage, machine=node.machine), contextlib.ExitStack() as stack:
+        client = stack.enter_context(contextlib.closing(http.client.HTTPConnection(node.address, 8082, 10 * SLOW)))
+        before = source_port()
+        with stopped(keeper_of(node.pid)):
+            for _ in range(18):
+                for _ in range(50):
+                    stack.enter_context(visit(node))
+                assert source_port() == before
 
 
 def test_a_keeper_that_stays_stopped_ends_its_node_but_a_pause_of_both_processes_does_not(towns):
@@ -271,6 +296,17 @@ def test_a_node_without_seccomp_serves_and_lists_a_notice(node, outer_filter):
     assert node.get() == "reloaded" and node.run_hook() == keeper_of(node.pid)
     node.upgrade()
     assert not is_confined(node.pid)
+
+
+@pytest.mark.parametrize("at_start", ["syslog", "off"])
+def test_syslog_and_the_filter_work_without_close_range(node, outer_filter, at_start):
+    node.start(prefix=(*with_own_syslog(node.folder), outer_filter, "old"), top=f'log = {{ access = "{at_start}"; }};')
+    assert is_confined(node.pid)
+    node.reload(top='log = { access = "syslog"; };')
+    for _ in range(2):
+        with syslog_daemon(node.folder) as expect:
+            node.get()
+            expect("file.example")
 
 
 def test_a_shortage_gives_no_successor_without_a_filter(node, outer_filter):

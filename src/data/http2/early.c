@@ -88,13 +88,28 @@ static bool may_linger(struct mux_stream *s)
 }
 
 /* After a 2xx, curl 7.88 fails unless it can finish its upload. curl 8.14 fails if its own last frame
- * closes the stream. Java's client has to finish its upload too. */
+ * closes the stream. Java's client has to finish its upload too. Other clients wait only while a server
+ * takes an upload of known length, which Firefox would otherwise truncate without an error. */
+static bool must_finish_upload(struct mux_stream *s)
+{
+	const struct http2_early *e = early_of(s);
+
+	return e->needs_hold || (e->has_length && s->x && s->x->phase == HTTP_PHASE_EXCHANGE);
+}
+
 bool http2_early_hold_end(struct mux_stream *s)
 {
 	struct http2_early *e = early_of(s);
 
-	if (s->ended || !e->needs_hold)
+	if (s->ended)
 		return false;
+	if (!must_finish_upload(s)) {
+		if (e->state == HTTP2_EARLY_HOLDING) {
+			e->state = HTTP2_EARLY_RELEASED;
+			loop_stop_timer(s->mux->conn->loop, &e->timer);
+		}
+		return false;
+	}
 	if (e->state == HTTP2_EARLY_NONE && !e->is_declined && may_linger(s))
 		enter(s, HTTP2_EARLY_HOLDING);
 	return e->state == HTTP2_EARLY_HOLDING;
@@ -247,7 +262,8 @@ static bool has_curl_or_java_settings(nghttp2_session *session)
 	return (streams == CURL_STREAMS && !push) || table == JAVA_TABLE_BYTES;
 }
 
-/* curl 7.88 stops reading frames, including WINDOW_UPDATE, once it has Content-Length bytes of a body. */
+/* curl 7.88 stops reading frames, including WINDOW_UPDATE, once it has Content-Length bytes of a body.
+ * Firefox stops its upload then. */
 size_t http2_early_note_response(struct mux_stream *s, const nghttp2_nv *fields, size_t n)
 {
 	struct http2_early *e = early_of(s);
@@ -257,7 +273,7 @@ size_t http2_early_note_response(struct mux_stream *s, const nghttp2_nv *fields,
 		return n;
 	e->is_declined = fields[0].value[0] >= '3';
 	e->needs_hold |= !e->is_browser && has_curl_or_java_settings(http2_session_of(s));
-	if (e->is_declined || !e->needs_hold || s->whole || !needs_window(s))
+	if (e->is_declined || !must_finish_upload(s) || s->whole || !needs_window(s))
 		return n;
 	for (size_t i = 1; i < n; i++)
 		if (http_is(span_of(fields[i].name, fields[i].namelen), "content-length"))

@@ -162,14 +162,22 @@ def test_other_clients_do_not_wait_for_a_discarded_upload(bed, name, status, bod
 
 @every_server
 @pytest.mark.parametrize("name", OTHER_CLIENTS)
-def test_other_clients_get_the_end_while_a_server_takes_the_upload(bed, backend, name):
+def test_other_clients_wait_only_while_a_server_takes_the_upload(bed, backend, name):
+    """Firefox stops its upload at END_STREAM or after Content-Length bytes, and reports success."""
     client = start_upload(bed, backend, headers=OTHER_CLIENTS[name])
     server = bed.server_with_request()
-    server.respond(204)
-    bed.until(lambda: client.status == 204, "the head")
-    assert client.stream_ended
+    began = time.monotonic()
+    server.respond(200, 2)
+    server.send_body(b"ok", last=True)
+    bed.until(lambda: client.body == b"ok", "the response")
+    assert "content-length" not in client.headers
     client.send_body(b"more")
     bed.until(lambda: server.body == b"startmore", "more of the upload")
+    if client.stream_ended and time.monotonic() - began >= PAUSE_S:
+        raise lab.TooSlow("the upload paused for too long")
+    assert not client.stream_ended
+    server.close()
+    upload_until_stopped(bed, client)
 
 
 @pytest.mark.parametrize("agent", ["git/2.39.5", ""])

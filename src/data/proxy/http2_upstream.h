@@ -38,6 +38,9 @@ bool http2_upstream_refused(struct http_upstream *u);
 const struct addr *http2_upstream_addr(struct http_upstream *u);
 const struct link *http2_upstream_link(struct http_upstream *u);
 
+/* Fails the stream as if the server had reset it. The connection's other streams continue. */
+void http2_upstream_abort(struct http_upstream *u);
+
 /* Retires the stream's connection after a connect timeout. */
 void http2_upstream_timed_out(struct http_upstream *u);
 

@@ -277,6 +277,15 @@ const struct link *http2_upstream_link(struct http_upstream *u)
 	return &stream_of(u)->conn->link;
 }
 
+void http2_upstream_abort(struct http_upstream *u)
+{
+	struct http2_upstream_stream *st = stream_of(u);
+
+	st->error = ECONNRESET;
+	make_ready(st);
+	http2_upstream_schedule(st->conn);
+}
+
 void http2_upstream_timed_out(struct http_upstream *u)
 {
 	if (u->is_stream)

@@ -235,10 +235,11 @@ static bool may_close_soon(const struct http_upstream *u, const struct http_exch
 	if (!mono_reached(loop_now(loop), quiet) || u->owner || x->proxy->is_hop ||
 		x->proxy->reuse == REUSE_CLIENT)
 		return false;
-	if (atomic_load_explicit(late_us(u->proxy, u->server_id), memory_order_relaxed) >= quiet.us)
-		return true;
-	return u->keep_alive_ms == HTTP_KEEP_ALIVE_UNLIMITED &&
-	       mono_reached(loop_now(loop), mono_add_ms(u->idle_since, SURE_IDLE_MS));
+	if (u->keep_alive_ms == HTTP_KEEP_ALIVE_UNLIMITED)
+		return mono_reached(loop_now(loop), mono_add_ms(u->idle_since, SURE_IDLE_MS));
+	/* With a long timeout, a new connection is the greater risk: the backlog may be full. */
+	return u->keep_alive_ms <= IDLE_MS && atomic_load_explicit(late_us(u->proxy, u->server_id),
+						      memory_order_relaxed) >= quiet.us;
 }
 
 /* Closes pooled connections that have expired, or whose server has changed its address. */

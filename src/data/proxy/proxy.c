@@ -178,7 +178,7 @@ static enum http_proxy_state connect_failed(struct http_exchange *x, int error)
 	x->proxy->has_failed_connect = true;
 	x->proxy->has_timed_out |= error == ETIMEDOUT;
 	/* The clients that leave a slow handshake must not take the server down for those that stay. */
-	if (error == ETIMEDOUT && x->proxy->upstream && x->proxy->upstream->handshake_s > 0)
+	if (error == ETIMEDOUT && slow_handshake_keeps_others(x))
 		return server_failed(x, 0, END_CONNECT_TIMEOUT);
 	return server_failed(x, error, dispatch_failure_reason(error));
 }

@@ -1,5 +1,6 @@
 #include "data/proxy/slow_handshake.h"
 
+#include "config/handshake.h"
 #include "data/proxy/hop.h"
 #include "data/proxy/hop_choice.h"
 #include "data/proxy/http2_upstream.h"
@@ -29,4 +30,14 @@ bool slow_handshake_should_leave(struct http_exchange *x)
 	return hop_has_usable_member(x) &&
 	       (b->failing_open || s->ejection.serves_nobody ||
 		       (hop_is_spread(x) && !balancer_binds(b, &d->choice, s)));
+}
+
+bool slow_handshake_keeps_others(const struct http_exchange *x)
+{
+	const struct snapshot_backend *b;
+
+	if (!x->proxy->upstream || x->proxy->upstream->handshake_s == 0)
+		return false;
+	b = &loop_snapshot(x->conn->loop)->backends[x->assigned.backend];
+	return b->backups_end <= 1 || config_keeps_clients(b->conf, b->route_algos);
 }

@@ -12,4 +12,7 @@ bool slow_handshake_may_extend(const struct http_exchange *x);
  * does one that has no other server. */
 bool slow_handshake_should_leave(struct http_exchange *x);
 
+/* Tests whether the request leaves a slow handshake while other clients may have to stay. */
+bool slow_handshake_keeps_others(const struct http_exchange *x);
+
 #endif

@@ -76,17 +76,29 @@ static void wait_until_due(struct check *c, struct mono now)
 	timer_add_us(&c->timer, mono_diff_us(now, c->due));
 }
 
-/* A server that is up and has been quick gets no extra time, so that a hang is noticed as soon. The
- * default check of an HTTP server always gets it, because a pause must not end sessions there. */
+/* Tests whether this is the default check of an HTTP server whose clients wait during a pause. */
+static bool may_pause(const struct check *c)
+{
+	const struct snapshot *v = servers_snapshot(c->checks->servers);
+	const struct backend *b = c->server->backend;
+	unsigned route_algos = v && b->slot < v->n_backends ? v->backends[b->slot].route_algos : 0;
+
+	if (!b->http_routes || strcmp(plan_of(c)->health->type, "tcp") != 0)
+		return false;
+	return config_keeps_clients(b->conf, route_algos) ||
+	       backend_usable(b, false) + backend_usable(b, true) <= 1;
+}
+
+/* A server that is up and has been quick gets no extra time, so that a hang is noticed as soon, unless
+ * that would end sessions there. */
 static bool allows_slow_handshake(const struct check *c, uint64_t timeout_ms)
 {
 	const struct probe_plan *plan = plan_of(c);
 	bool is_quick = c->good_us > 0 && c->good_us / 1000 < plan->health->timeout_ms / 2;
-	bool may_pause = c->server->backend->http_routes && strcmp(plan->health->type, "tcp") == 0;
 
 	return plan->backend_tls && !(plan->health->steps & HEALTH_OWN_TIMEOUT) &&
 	       timeout_ms >= plan->health->timeout_ms &&
-	       (may_pause || !is_quick || !server_is_up(c->server));
+	       (!is_quick || !server_is_up(c->server) || may_pause(c));
 }
 
 static void start_probe(struct check *c, uint64_t timeout_ms)

@@ -121,6 +121,15 @@ def test_the_notice_lasts_while_the_hosts_disagree(start):
         assert balancer.stat(ADDRESS, "chkdown") == "0"
 
 
+@pytest.mark.parametrize("status", [400, 404])
+def test_a_refused_host_is_sent_once(start, status):
+    """Django mails its administrators about each request outside ALLOWED_HOSTS."""
+    with VirtualHosts({ADDRESS: status}) as server:
+        balancer = start()
+        assert server.first(16).count(ADDRESS) == 1
+        assert bool(notices(balancer)) == (status == 404)
+
+
 def test_a_server_that_listens_anew_for_each_request_passes(start):
     """A loop around `nc -l` refuses a second connection that follows at once."""
     with socket.create_server(("127.0.0.1", 9010)) as listener:

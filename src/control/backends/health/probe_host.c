@@ -39,6 +39,18 @@ static bool passes(const struct check_result *r)
 	return check_statuses[r->status].ok;
 }
 
+/* Such a request is not repeated while checks pass: the server may log or mail each one. */
+static bool is_refusal(const struct check_result *r)
+{
+	return !passes(r) && r->code < 500 && r->status != CHECK_L7TIMEOUT;
+}
+
+/* Django, Rails and others respond like this to a Host that is not theirs. */
+static bool rejects_host(const struct check_result *r)
+{
+	return !passes(r) && (r->code == 400 || r->code == 403 || r->code == 421);
+}
+
 static bool needs_other_host(const struct probe_host *h, const struct check_result *r)
 {
 	if (passes(r))
@@ -53,7 +65,8 @@ static void combine_results(struct probe *p, bool was_sent)
 	struct check_result site = h->prefers_server ? p->result : h->first;
 	struct check_result server = h->prefers_server ? h->first : p->result;
 
-	h->disagree = was_sent && passes(&site) != passes(&server);
+	h->disagree = was_sent && passes(&site) != passes(&server) && !rejects_host(&server);
+	h->other_was_refused = was_sent && (is_refusal(&site) || is_refusal(&server));
 	/* With a 5xx, the site may still be starting. */
 	h->prefers_server = passes(&server) && !passes(&site) && site.code < 500;
 	h->until_both = passes(&site) || h->prefers_server ? BOTH_EVERY - 1 : 0;
@@ -75,8 +88,10 @@ bool probe_host_wants_retry(struct probe *p)
 		h->is_second = true;
 		p->target.gets_site_host = !p->target.gets_site_host;
 		return true;
-	} else {
-		h->until_both = passes(&p->result) ? h->until_both - 1 : 0;
+	} else if (!passes(&p->result)) {
+		h->until_both = 0;
+	} else if (!h->other_was_refused) {
+		h->until_both--;
 	}
 	p->result.hosts_differ = h->disagree && passes(&p->result);
 	return false;

@@ -48,6 +48,7 @@ struct probe_host {
 	bool is_second;		   /* the running check has already tried the other Host */
 	bool site_has_passed;	   /* in any check */
 	bool prefers_server;	   /* checks begin with the server's own Host */
+	bool other_was_refused;	   /* when both were last tried */
 	bool disagree;		   /* only one Host passed when both were last tried */
 };
 

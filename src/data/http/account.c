@@ -118,9 +118,10 @@ static bool is_harmless_failure(const struct http_exchange *x)
 	       !outlier_is_failure(x->status);
 }
 
+/* A deliberate close comes at once. A late one is a crash, or a worker that was killed. */
 static bool was_dropped(const struct http_exchange *x)
 {
-	return x->reason == END_SERVER_RESET && x->first_byte_us == 0;
+	return x->reason == END_SERVER_RESET && x->first_byte_us == 0 && !x->outcome.is_overdue;
 }
 
 static void end_at_server(struct http_exchange *x)

@@ -12,7 +12,8 @@ enum {
 	STRIKE_LIFE_MS = 60000, /* in service */
 	FIRST_SHARE = 13,	/* doubles with each stage */
 	STAGE_MS = 2000,
-	IDLE_STAGE_MS = 600000, /* ends the ejection, and its alert, on a site without visitors */
+	IDLE_STAGE_MS = 600000, /* ends the ejection on a site without visitors */
+	REPAIRED_MS = 60000,	/* less than the default delay of an alert */
 	PAUSE_MS = 30000,
 	RECENT_MAX = 400, /* requests of the siblings */
 };
@@ -125,7 +126,7 @@ void outlier_resume(struct outlier_server *s, bool is_confirmed, struct mono now
 static void restore(struct outlier_group *g, struct outlier_server *s, const char *why)
 {
 	s->status.state = OUTLIER_IN_SERVICE;
-	s->status.serves_nobody = false;
+	s->status.serves_nobody = s->status.seems_repaired = false;
 	s->status.share = 0;
 	s->status.evidence[0] = '\0';
 	s->returned_at = g->now;
@@ -243,6 +244,19 @@ static void run_trial(struct outlier_group *g, struct outlier_server *s)
 	}
 }
 
+/* A trial that only waits for requests is no fault. */
+static void update_seems_repaired(struct outlier_group *g, struct outlier_server *s)
+{
+	struct outlier_ejection *e = &s->ejection;
+
+	if (s->status.state != OUTLIER_RETURNING || s->added[OUTLIER_FAILED] > 0 || is_silent(g, s))
+		e->faultless_since = g->now;
+	if (s->status.seems_repaired == has_lasted(g, e->faultless_since, REPAIRED_MS))
+		return;
+	s->status.seems_repaired = !s->status.seems_repaired;
+	g->hooks->changed(g, s, NULL);
+}
+
 static void continue_ejection(struct outlier_group *g, struct outlier_server *s)
 {
 	const char *why;
@@ -272,5 +286,6 @@ void outlier_ejection_step(struct outlier_group *g, struct outlier_server *s)
 	s->ejection.shows_recovery |= s->is_confirmed || (s->status.cause != OUTLIER_ERRORS &&
 								 s->added[OUTLIER_SERVED_LATE] > 0);
 	update_bound_clients(g, s);
+	update_seems_repaired(g, s);
 	step_within(g, CLOSE_WATCH_MS);
 }

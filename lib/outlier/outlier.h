@@ -47,7 +47,7 @@ struct outlier_wait {
 };
 
 struct outlier_ejection {
-	struct mono resumed_at, hold_until, stage_since;
+	struct mono resumed_at, hold_until, stage_since, faultless_since;
 	struct outlier_sample fault;		  /* the server's requests that led to it */
 	uint64_t siblings[OUTLIER_SHARED_COUNTS]; /* their recent requests */
 	uint64_t trial[OUTLIER_COUNTS];

@@ -23,6 +23,7 @@ struct outlier_status {
 	bool serves_nobody;	  /* it is ejected, and bound clients move too */
 	bool is_hung;		  /* it responds to nothing, but stays in service */
 	bool is_degraded;	  /* some requests keep going wrong, but it stays in service */
+	bool seems_repaired;	  /* its trial has had no failure for a minute */
 	bool has_sibling;
 	uint64_t refuge;   /* with `serves_nobody`: the node that has passed a test, or 0 */
 	uint8_t share;	   /* while it returns: the percentage of its normal traffic */

@@ -72,6 +72,25 @@ static void alert(const struct http_exchange *x)
 	send_report(x, false);
 }
 
+/* A scanner's invented Host gets a default page, which outlives the application. */
+static bool may_have_invented_host(const struct http_exchange *x)
+{
+	const uint8_t *colon = memchr(x->log.bytes, ':', x->log.host_len);
+	struct span host = span_of(x->log.bytes, x->log.host_len);
+	const struct config_route *r;
+
+	if (x->proxy->dispatch.choice.has_preferred)
+		return false;
+	if (x->route < 0)
+		return true;
+	r = &http_exchange_listener(x)->routes[x->route];
+	host.n = colon ? (size_t)(colon - host.p) : host.n;
+	for (size_t i = 0; i < r->n_names; i++)
+		if (span_eq(host, span_str(r->names[i])))
+			return false;
+	return true;
+}
+
 /* Reports the first few Hosts that a server serves in each minute. */
 static void report_served_host(const struct http_exchange *x)
 {
@@ -85,6 +104,8 @@ static void report_served_host(const struct http_exchange *x)
 	}
 	for (size_t i = 0; i < OUTLIER_HOSTS && o->hosts[i] != hash; i++)
 		if (o->hosts[i] == 0) {
+			if (may_have_invented_host(x))
+				return;
 			o->hosts[i] = hash;
 			return send_report(x, true);
 		}

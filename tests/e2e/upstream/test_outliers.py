@@ -23,7 +23,7 @@ QUICK_CHECK = 'health = { type = "http"; path = "/health"; interval = "1s"; time
 @pytest.fixture
 def start(site):
     with contextlib.ExitStack() as stack:
-        def run(names="ab", keys="", backups="", workers=1000):
+        def run(names="ab", keys="", backups="", workers=1000, route=""):
             moods, servers = [Mood(name, workers) for name in names], []
             for port, mood in enumerate(moods, 9001):
                 stack.enter_context(ThreadedServer(("127.0.0.1", port), mood.handler, machine=site.machine("balancer")))
@@ -32,7 +32,7 @@ def start(site):
                                f'backup = {str(mood.name in backups).lower()}; }}')
             site.balancer = middleware_lab.Balancer(site, text=f"""
                 listeners = ( {{ name = "web"; mode = "http"; bind = ["*:80"];
-                                routes = ( {{ backend = "app"; }} ); }} );
+                                routes = ( {{ {route} backend = "app"; }} ); }} );
                 backends = ( {{ name = "app"; {keys} servers = ( {", ".join(servers)} ); }} );""")
             return moods
         yield run
@@ -161,6 +161,30 @@ def test_trial_advances_only_after_a_success(site, start):
     wait_until(lambda: "returning with 26 %" in site.balancer.ask("show health"), 30, "the next stage")
 
 
+def severities(site, kind):
+    return [p["severity"] for p in json.loads(site.balancer.ask("show problems json"))["problems"] if p["kind"] == kind]
+
+
+@pytest.mark.long
+def test_trial_without_requests_is_no_fault(site, start):
+    a, _ = start()
+    a.spared = ("/",)
+    eject(site, a)
+    assert severities(site, "server_ejected") == ["warning"]
+    wait_until(lambda: severities(site, "server_ejected") == ["notice"], 80, "the notice")
+    wait_until(lambda: ask() == 500, 60, "a trial request")
+    wait_until(lambda: severities(site, "server_ejected") == ["warning"], 30, "the warning")
+
+
+def test_late_closes_are_a_fault_among_good_responses(site, start):
+    """gunicorn closes the connection when it kills a worker after its timeout."""
+    a, = start("a")
+    warm_up()
+    a.fault = "close"
+    assert set(together(*[lambda: ask(f"/page?sleep={1 + SLOW}", b"x")] * 8)) == {502}
+    wait_until(lambda: severities(site, "backend_errors") == ["critical"], 10, "the fault")
+
+
 def test_retry_avoids_a_server_that_serves_nobody(site, start):
     a, _ = start(keys="retry_on = [503];")
     eject(site, a)
@@ -260,7 +284,7 @@ def test_bound_client_leaves_a_server_that_takes_long_to_fail(site, start):
 @pytest.mark.parametrize("fault, seconds", [("errors", 19), pytest.param("hang", 66, marks=pytest.mark.long)])
 def test_bound_client_stays_while_another_virtual_host_fails(site, start, fault, seconds):
     jar = {}
-    own, _ = bind(start(keys=COOKIE), jar)
+    own, _ = bind(start(keys=COOKIE, route='host = ["app.test", "broken.test"];'), jar)
     own.spared, own.fault = ("app.test",), fault
     with traffic(lambda n: ask(jar=dict(jar), timeout=PATIENCE_S, Host="broken.test"), 0.5):
         time.sleep(seconds)
@@ -273,7 +297,8 @@ def test_bound_client_moves_if_only_a_redirect_and_the_default_host_work(site, s
     own, other = bind(start(keys=COOKIE), jar)
     assert ask("/?status=301", jar=jar, Host="www.app.test") == 301
     assert ask(jar=jar, Host=BALANCER) == ask(jar=jar, Host="second.test") == own.name
-    own.spared, own.fault = ("www.app.test", BALANCER), "errors"
+    assert {ask(Host="invented.test") for _ in range(2)} == {"a", "b"}
+    own.spared, own.fault = ("www.app.test", BALANCER, "invented.test"), "errors"
     wait_until(lambda: time.sleep(0.2) or ask(jar=jar) == other.name, 60, "the move")
     assert {headers["Host"] for *_, headers in own.tests} == {"app.test", "second.test"}
 

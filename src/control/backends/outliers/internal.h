@@ -29,8 +29,11 @@ struct watched_backend {
 	size_t room;		       /* of group.servers */
 	struct event *timer;
 	struct mono due, stepped_at, alerted_at;
-	char host[OUTLIER_HOST_SIZE];			     /* of a recent bad request */
-	char served_hosts[OUTLIER_HOSTS][OUTLIER_HOST_SIZE]; /* the latest first; "": none */
+	char host[OUTLIER_HOST_SIZE]; /* of a recent bad request */
+	struct served_host {
+		char name[OUTLIER_HOST_SIZE];
+		struct mono until;
+	} served_hosts[OUTLIER_HOSTS]; /* the latest first */
 	/* The node that this one compares itself with, and the names of the application there. */
 	uint64_t partner; /* 0: none */
 	uint64_t route;

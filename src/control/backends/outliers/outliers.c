@@ -11,6 +11,8 @@
 
 /* A worker sends no second alert for a moment, so the steps continue for longer than that. */
 enum { AFTER_ALERT_MS = 100 };
+/* A host that was removed from the server gets a default page, and would pass tests for ever. */
+enum { SERVED_HOST_MS = 3600000 };
 
 static struct watched_server *watched(struct outlier_server *s)
 {
@@ -83,13 +85,13 @@ static void test_other_hosts(struct outlier_group *g, struct outlier_server *sta
 {
 	struct watched_server *s = watched(state);
 
-	(void)g;
 	for (size_t i = 0; i < OUTLIER_HOSTS; i++) {
-		const char *host = s->backend->served_hosts[i];
+		const char *host = s->backend->served_hosts[i].name;
 		struct host_test *t = &s->host_tests[i];
 		bool is_running = t->request && !test_request_result(t->request);
 
-		if (is_running || !host[0] || text_eq(host, s->backend->host))
+		if (is_running || mono_reached(g->now, s->backend->served_hosts[i].until) ||
+			text_eq(host, s->backend->host))
 			continue;
 		test_request_free(t->request);
 		t->server = state;
@@ -315,10 +317,11 @@ static void remember_host(struct watched_backend *w, const char host[OUTLIER_HOS
 	/* Scanners ask for an IP address, and get a default page that outlives the application. */
 	if (host[0] == '[' || host[strspn(host, "0123456789.:")] == '\0')
 		return;
-	while (at < OUTLIER_HOSTS - 1 && !text_eq(w->served_hosts[at], host))
+	while (at < OUTLIER_HOSTS - 1 && !text_eq(w->served_hosts[at].name, host))
 		at++;
-	memmove(w->served_hosts + 1, w->served_hosts, at * OUTLIER_HOST_SIZE);
-	memcpy(w->served_hosts[0], host, OUTLIER_HOST_SIZE);
+	memmove(w->served_hosts + 1, w->served_hosts, at * sizeof(*w->served_hosts));
+	memcpy(w->served_hosts[0].name, host, OUTLIER_HOST_SIZE);
+	w->served_hosts[0].until = mono_add_ms(mono_now(), SERVED_HOST_MS);
 }
 
 void outliers_on_symptom(struct outliers *all, uint32_t server, const struct symptom_report *report)

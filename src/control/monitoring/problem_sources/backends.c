@@ -130,7 +130,7 @@ PROBLEM_KIND(server_errors, PROBLEM_WARNING,
 PROBLEM_KIND(backend_errors, PROBLEM_CRITICAL,
 	"More than 10 % of the backend's sessions failed in the last 5 minutes, and at least 5. "
 	"Statuses 501 and 505 for methods other than GET, and resets of open WebSockets, do not "
-	"count. Closes without a response give only a notice while at most half fail.",
+	"count. Closes within 1 s without a response give only a notice while at most half fail.",
 	"Check the service's log.", .no_alert = true);
 PROBLEM_KIND(server_slow, PROBLEM_NOTICE,
 	"Like `backend_slow`, for one server. Or some of its requests [get no "
@@ -143,8 +143,8 @@ PROBLEM_KIND(server_down, PROBLEM_WARNING, "A server is down.",
 	"Start it. `show health` has the cause.", .alert = "server_down", .joint = " is ");
 PROBLEM_KIND(server_ejected, PROBLEM_WARNING,
 	"A server is [ejected](backends.md#outlier-detection), or has not fully returned. This "
-	"replaces its `server_errors` and `server_slow`. A notice for slowness, and in the first "
-	"minute after a silence.",
+	"replaces its `server_errors` and `server_slow`. A notice for slowness, in the first "
+	"minute after a silence, and after a minute of trial without a failure.",
 	"Check the service's log and load. It returns automatically.", .joint = " is ");
 PROBLEM_KIND(server_hung, PROBLEM_CRITICAL,
 	"A server responds to no request, and cannot be ejected.",
@@ -454,17 +454,21 @@ static void report_outlier(const struct pass *p, const struct server *s, const c
 		[OUTLIER_SLOW] = "check the service's load",
 	};
 	bool is_hung = outlier_report_is_hung(s);
+	const char *remedy = remedies[is_hung ? OUTLIER_SILENT : s->outlier.cause];
 	/* An alert's subject already names the node. */
 	const char *home = p->list->for_alerts ? NULL : server_home(p->deps->process->config, s);
 	struct problem kind = is_hung ? problem_server_hung : problem_server_ejected;
 	char move[MOVE_ADVICE_SIZE];
 
+	if (s->outlier.seems_repaired) {
+		kind.severity = PROBLEM_NOTICE;
+		remedy = "no failure for a minute: check that it returns as requests arrive";
+	}
 	/* The alert has a delay of its own. */
 	if (!is_hung && !p->list->for_alerts && may_only_be_busy(&s->outlier))
 		kind.severity = PROBLEM_NOTICE;
 	problems_add(p->list, &kind, name, "%s%s%s: %s; %s%s", is_hung ? "hung" : "ejected",
-		home ? " on " : "", home ? home : "", s->outlier.evidence,
-		remedies[is_hung ? OUTLIER_SILENT : s->outlier.cause],
+		home ? " on " : "", home ? home : "", s->outlier.evidence, remedy,
 		advise_on_moving(p, s, name, move));
 }
 

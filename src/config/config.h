@@ -173,9 +173,19 @@ struct config_queue {
 
 enum config_backups { BACKUPS_ALL, BACKUPS_FIRST };
 
+enum { CONFIG_ALIASES_MAX = 15 }; /* each costs a decryption attempt for an invalid cookie */
+
+/* The default names that a route's backend would have if another of its hosts came first. */
+struct config_alias {
+	const char *name;
+	const char *cookie; /* NULL: the sticky cookie's name does not depend on the host */
+};
+
 struct config_backend {
 	const char *name;
 	bool has_default_name; /* it was made from the `servers` of a route or listener */
+	const struct config_alias *aliases;
+	size_t n_aliases;
 	enum balance_algo balance;
 	enum config_backups backups;
 	enum config_proxy proxy_protocol;

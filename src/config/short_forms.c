@@ -71,15 +71,19 @@ static const char *server_name(
 	return make_name(r, address, address[0] ? 0 : index);
 }
 
-/* `owner` is a route, or the listener itself. */
-static const char *backend_name(
-	struct config_reader *r, const config_setting_t *listener, const config_setting_t *owner)
+static const config_setting_t *hosts_of(const config_setting_t *owner)
+{
+	return config_member(owner, config_member(owner, "sni") ? "sni" : "host");
+}
+
+/* `owner` is a route, or the listener itself. The name comes from the first of `hosts`. */
+static const char *backend_name(struct config_reader *r, const config_setting_t *listener,
+	const config_setting_t *owner, const config_setting_t *hosts)
 {
 	static const char *const conditions[] = {
 		"exact", "path_prefix", "match", "priority", "alpn", NULL};
 	const char *prefix = tree_first(r, config_member(listener, "name"));
-	const char *host =
-		tree_first(r, config_member(owner, config_member(owner, "sni") ? "sni" : "host"));
+	const char *host = tree_first(r, hosts);
 	const char *path = tree_first(r, config_member(owner, "path"));
 	uint32_t detail = strchr(path, '_') != NULL; /* "/a_b" is not "/a/b" */
 
@@ -96,6 +100,41 @@ static const char *backend_name(
 		arena_printf(r->scratch, "%s%s%s%s", prefix, prefix[0] && host[0] ? ":" : "", host,
 			strcmp(path, "/") == 0 ? "" : path),
 		detail);
+}
+
+/* An entry of `paths` appends the hash of its backend's name to the cookie that it inherits. */
+static const char *alias_cookie(
+	struct config_reader *r, const config_setting_t *backend, const char *alias)
+{
+	const char *cookie =
+		tree_first(r, config_member(config_member(backend, "sticky"), "cookie"));
+	const char *name = tree_first(r, config_member(backend, "name"));
+	const char *hash = strrchr(cookie, '-');
+
+	if (!hash || !text_eq(hash, arena_printf(r->scratch, "-%08x", hash_text(name, 0))))
+		return NULL;
+	return arena_printf(
+		r->arena, "%.*s-%08x", (int)(hash - cookie), cookie, hash_text(alias, 0));
+}
+
+static void note_aliases(struct config_reader *r, const config_setting_t *listener,
+	const config_setting_t *owner, const config_setting_t *backend)
+{
+	struct config_alias *all;
+	unsigned n = 0;
+
+	while (n < CONFIG_ALIASES_MAX && tree_element(hosts_of(owner), n + 1))
+		n++;
+	if (n == 0)
+		return;
+	all = arena_array(r->arena, n, sizeof(*all));
+	for (unsigned i = 0; i < n; i++) {
+		all[i].name = arena_strdup(r->arena,
+			backend_name(r, listener, owner, tree_element(hosts_of(owner), i + 1)));
+		all[i].cookie = alias_cookie(r, backend, all[i].name);
+	}
+	config_note(r, backend)->aliases = all;
+	config_note(r, backend)->n_aliases = n;
 }
 
 /* --- expanding the short forms --- */
@@ -140,11 +179,12 @@ static void expand_backend(struct config_reader *r, const config_setting_t *list
 	backend = tree_append(r, config_root_setting(owner->config), "backends", owner);
 	if (!backend)
 		return;
-	tree_set_default(r, backend, "name", backend_name(r, listener, owner));
+	tree_set_default(r, backend, "name", backend_name(r, listener, owner, hosts_of(owner)));
 	tree_set_default(r, owner, key, tree_first(r, config_member(backend, "name")));
 	tree_move(r, servers, backend);
 	if (owner != listener)
 		move_backend_keys(r, owner, backend);
+	note_aliases(r, listener, owner, backend);
 }
 
 static void expand_listener(struct config_reader *r, config_setting_t *listener)
@@ -164,8 +204,8 @@ static void expand_listener(struct config_reader *r, config_setting_t *listener)
 	for (unsigned i = 0; (route = tree_element(config_member(listener, "routes"), i)) != NULL;
 		i++) {
 		if (config_site_of(route))
-			config_paths_complete_action(
-				r, route, hash_text(backend_name(r, listener, route), 0));
+			config_paths_complete_action(r, route,
+				hash_text(backend_name(r, listener, route, hosts_of(route)), 0));
 		expand_backend(r, listener, route, "backend");
 	}
 }

@@ -119,6 +119,70 @@ static void drop_slots(struct generation *g)
 			slots_drop(&g->all->limits, g->limit_slots[i]);
 }
 
+/* --- renamed backends --- */
+
+static const struct config_backend *backend_at(const struct generation *g, int slot)
+{
+	return slot >= 0 && (uint32_t)slot < g->n_backends ? g->backends[slot] : NULL;
+}
+
+static bool share_a_server(const struct config_backend *a, const struct config_backend *b)
+{
+	for (size_t i = 0; i < a->n_servers; i++)
+		for (size_t k = 0; k < b->n_servers; k++)
+			if (strcmp(a->servers[i].name, b->servers[k].name) == 0)
+				return true;
+	return false;
+}
+
+/* Gives a backend that `g` adds the slot of one that it removes. Without a common server they may be
+ * two applications, and the requests that wait for one must not reach the other. */
+static void inherit_slot(
+	struct generation *g, const struct generation *last, const char *added, const char *removed)
+{
+	struct slots *slots = &g->all->backends;
+	int from = slots_find(slots, added), to = slots_find(slots, removed);
+	const struct config_backend *now = backend_at(g, from), *before = backend_at(last, to);
+
+	if (!now || !before || backend_at(last, from) || backend_at(g, to) ||
+		!share_a_server(before, now))
+		return;
+	g->backend_slots[now - g->config->backends] = (uint16_t)slots_take(slots, removed);
+	slots_drop(slots, (uint32_t)from);
+	g->backends[to] = now;
+	g->backends[from] = NULL;
+}
+
+/* The former first host is now a later one, or a later one has become the first. */
+static void inherit_slots(struct generation *g, const struct generation *last)
+{
+	for (size_t i = 0; i < g->config->n_backends; i++) {
+		const struct config_backend *b = &g->config->backends[i];
+
+		for (size_t k = 0; k < b->n_aliases; k++)
+			inherit_slot(g, last, b->name, b->aliases[k].name);
+	}
+	for (size_t i = 0; i < last->config->n_backends; i++) {
+		const struct config_backend *b = &last->config->backends[i];
+
+		for (size_t k = 0; k < b->n_aliases; k++)
+			inherit_slot(g, last, b->aliases[k].name, b->name);
+	}
+}
+
+void generation_rename_slots(const struct generation *g)
+{
+	struct slots *slots = &g->all->backends;
+
+	for (size_t i = 0; i < g->config->n_backends; i++) {
+		const char *name = g->config->backends[i].name;
+
+		if (strcmp(slots_name(slots, g->backend_slots[i]), name) != 0)
+			slots_swap_names(
+				slots, g->backend_slots[i], (uint32_t)slots_find(slots, name));
+	}
+}
+
 /* --- creation and release --- */
 
 /* Allocates an array of slot numbers. All bits are set in the entries that have no slot yet. */
@@ -148,6 +212,8 @@ static void build(void *arg)
 		g->listeners[g->listener_slots[i]] = &c->listeners[i];
 	for (size_t i = 0; i < c->n_backends; i++)
 		g->backends[g->backend_slots[i]] = &c->backends[i];
+	if (g->all->n_alive > 1)
+		inherit_slots(g, container_of(g->in_all.prev, struct generation, in_all));
 	if (g->all->compile)
 		g->all->compile(g);
 }

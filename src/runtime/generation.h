@@ -72,6 +72,10 @@ void generations_release(struct generations *all);
 struct generation *generation_new(
 	struct generations *all, const struct config *config, char *why, size_t why_size);
 
+/* A backend that a new first host renames keeps its slot, and with it its queue. Gives such slots
+ * their new names. Call it when the generation becomes the current one. */
+void generation_rename_slots(const struct generation *g);
+
 /* Count the snapshots that refer to a generation. */
 void generation_add_snapshot(struct generation *g);
 void generation_drop_snapshot(struct generation *g);

@@ -96,6 +96,17 @@ void slots_drop(struct slots *s, uint32_t number)
 		slot->unused_since = ++s->clock;
 }
 
+void slots_swap_names(struct slots *s, uint32_t a, uint32_t b)
+{
+	char *name = s->all[a].name;
+	size_t at_a = position(s, s->n, name), at_b = position(s, s->n, s->all[b].name);
+
+	s->all[a].name = s->all[b].name;
+	s->all[b].name = name;
+	s->by_name[at_a] = b;
+	s->by_name[at_b] = a;
+}
+
 const char *slots_name(const struct slots *s, uint32_t number)
 {
 	return number < s->n ? s->all[number].name : NULL;

@@ -29,6 +29,9 @@ void slots_release(struct slots *s);
 int slots_take(struct slots *s, const char *name);
 void slots_drop(struct slots *s, uint32_t number);
 
+/* Exchanges the names of two numbers. The references stay with the numbers. */
+void slots_swap_names(struct slots *s, uint32_t a, uint32_t b);
+
 /* Returns the number that a name has or last had, or -1. */
 int slots_find(const struct slots *s, const char *name);
 

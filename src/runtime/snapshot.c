@@ -26,7 +26,7 @@ struct snapshot *snapshot_new(struct generation *generation)
 	return v;
 }
 
-/* Holds a backend's servers. The count covers its plans too. */
+/* Holds a backend's servers, followed by their alias hashes. The count covers its plans too. */
 struct server_list {
 	unsigned users;
 	struct snapshot_server all[];
@@ -39,12 +39,16 @@ static struct server_list *list_of(const struct snapshot_backend *b)
 
 bool snapshot_backend_reserve(struct snapshot_backend *b, size_t n_servers)
 {
-	struct server_list *list =
-		calloc(1, sizeof(*list) + (n_servers ? n_servers : 1) * sizeof(*b->servers));
+	size_t n_hashes = b->conf ? b->conf->n_aliases : 0;
+	size_t size = sizeof(*b->servers) + n_hashes * sizeof(uint64_t);
+	struct server_list *list = calloc(1, sizeof(*list) + (n_servers ? n_servers : 1) * size);
 
 	if (!list)
 		return false;
 	list->users = 1;
+	for (size_t i = 0; i < n_servers; i++)
+		list->all[i].alias_hashes =
+			(uint64_t *)(void *)&list->all[n_servers] + i * n_hashes;
 	b->servers = list->all;
 	b->n_servers = n_servers;
 	/* cppcheck-suppress memleak ; list_of() finds it again */

@@ -33,14 +33,25 @@ struct snapshot_server {
 	uint32_t id;		  /* indexes load.active and the counters */
 	uint32_t max_connections; /* 0: no limit */
 	struct addr addr;
-	const char *host;   /* the configured host name, owned by the generation; NULL: none */
-	uint64_t name_hash; /* identifies the server in sticky cookies */
-	bool refuses_vip;   /* the server is unreachable from a VIP, so mirroring uses none */
-	bool never_passed;  /* it is down, and has not passed any check */
-	char name[64];	    /* truncated; for display only */
-	uint8_t tag;	    /* in the directory; 0: it announces no hosts */
+	const char *host;	/* the configured host name, owned by the generation; NULL: none */
+	uint64_t name_hash;	/* identifies the server in sticky cookies */
+	uint64_t *alias_hashes; /* the same, for each of the backend's aliases */
+	uint8_t n_alias_hashes;
+	bool refuses_vip;  /* the server is unreachable from a VIP, so mirroring uses none */
+	bool never_passed; /* it is down, and has not passed any check */
+	char name[64];	   /* truncated; for display only */
+	uint8_t tag;	   /* in the directory; 0: it announces no hosts */
 	struct snapshot_ejection ejection;
 };
+
+/* Tests whether a cookie's hash names this server, under any name of its backend. */
+static inline bool snapshot_server_has_hash(const struct snapshot_server *s, uint64_t hash)
+{
+	for (size_t i = 0; i < s->n_alias_hashes; i++)
+		if (s->alias_hashes[i] == hash)
+			return true;
+	return s->name_hash == hash;
+}
 
 /* `plan` picks an index into servers[]. If all servers are down, it fails open to those not in
  * maintenance or drain. A sticky backend also lists draining, zero-weight and backup servers for
@@ -77,7 +88,7 @@ static inline bool snapshot_moves_bound_clients(
 static inline bool snapshot_keeps_cookie(const struct snapshot_backend *b, uint64_t name_hash)
 {
 	for (size_t i = 0; i < b->n_servers; i++)
-		if (b->servers[i].name_hash == name_hash)
+		if (snapshot_server_has_hash(&b->servers[i], name_hash))
 			return !b->servers[i].ejection.serves_nobody;
 	return false;
 }

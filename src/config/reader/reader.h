@@ -45,6 +45,8 @@ struct config_note {
 	const config_setting_t *expansion; /* that entry's route, which is printed in its place */
 	const char *name; /* the key's current name, if the file uses an older one */
 	const char *path; /* the value as an absolute path */
+	const struct config_alias *aliases; /* of a backend with a default name */
+	size_t n_aliases;
 	bool is_duration;
 	bool is_default; /* added by --print-config; a message about it only drops it */
 	bool is_dropped; /* not printed */

@@ -253,6 +253,8 @@ void config_read_backend(struct config_reader *r, const config_setting_t *s, voi
 	*b = config_backend_defaults;
 	b->line = (int)config_place_of(r, s).line;
 	b->has_default_name = config_note(r, s)->origin != NULL;
+	b->aliases = config_note(r, s)->aliases;
+	b->n_aliases = config_note(r, s)->n_aliases;
 	config_read_group(r, s, backend_keys, b);
 	if (config_setting_is_group(s) && !config_setting_get_member(s, "servers") &&
 		!config_setting_get_member(s, "members"))

@@ -1,14 +1,11 @@
 #include "data/http/split.h"
 
 #include "base/bug.h"
+#include "data/http/sticky_cookies.h"
 #include "data/io/loop.h"
-#include "http/cookie.h"
 
 #include <sodium.h>
 #include <time.h>
-
-/* At most this many sticky cookies of one name are decrypted for each backend. */
-enum { COOKIES_MAX = 4 };
 
 enum state { NO_SERVER, FAILING_OPEN, HEALTHY };
 
@@ -38,7 +35,7 @@ static bool can_resume(const struct candidate *c, const struct sticky_contents *
 	if (max_age_s > 0 && (uint64_t)time(NULL) >= place->since_s + max_age_s)
 		return false;
 	for (size_t i = 0; c->state == NO_SERVER && i < c->now->n_servers; i++)
-		if (c->now->servers[i].name_hash == place->server)
+		if (snapshot_server_has_hash(&c->now->servers[i], place->server))
 			return true;
 	return c->state != NO_SERVER;
 }
@@ -48,22 +45,13 @@ static uint32_t session_start(
 	const struct http_exchange *x, const struct candidate *c, struct span head)
 {
 	const struct sticky *secrets = loop_snapshot(x->conn->loop)->sticky;
-	unsigned left = secrets && c->conf->sticky.cookie ? COOKIES_MAX : 0;
+	struct span all[STICKY_COOKIES_MAX];
+	size_t n = c->conf->sticky.cookie ? sticky_cookies_list(&x->head, head, c->conf, all) : 0;
+	struct sticky_contents place;
 
-	for (size_t i = 0; left > 0 && i < x->head.n_fields; i++) {
-		const struct http_field *f = &x->head.fields[i];
-		struct span list = http_part(head, f->value), name, value;
-		struct sticky_contents place;
-
-		while (f->id == HTTP_COOKIE && left > 0 && http_next_cookie(&list, &name, &value)) {
-			if (!span_eq(name, span_str(c->conf->sticky.cookie)))
-				continue;
-			left--;
-			if (sticky_open(secrets, span_str(c->conf->name), value, &place) &&
-				can_resume(c, &place))
-				return place.since_s;
-		}
-	}
+	for (size_t i = 0; i < n; i++)
+		if (sticky_cookies_open(secrets, c->conf, all[i], &place) && can_resume(c, &place))
+			return place.since_s;
 	return 0;
 }
 

@@ -457,7 +457,7 @@ enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, 
 	is_usable = (b->backups_end > 0 && !b->failing_open) ||
 		    forwarding_route_is_usable(in->snapshot, in->generation, r);
 	if (b->conf && b->conf->sticky.cookie)
-		cookie = hop_read_cookie(in, b->conf->sticky.cookie);
+		cookie = hop_read_cookie(in, b->conf);
 	/* A draining server keeps the clients that have its cookie. Other requests avoid a backend
 	 * to which a connect has just failed, or each would run the middleware on two nodes. */
 	if (cookie == HOP_COOKIE_LOCAL)

@@ -1,6 +1,6 @@
 #include "data/proxy/hop_choice.h"
 
-#include "http/cookie.h"
+#include "data/http/sticky_cookies.h"
 #include "proxyproto/hop_header.h"
 
 enum { FAILURE_MS = 1000, EXCLUDED_MAX = 2 * PROXY_FAILURES_MAX };
@@ -25,31 +25,14 @@ bool hop_has_failed(struct http_proxy *proxy, uint64_t key)
 	return false;
 }
 
-/* Lists the values that may be sticky cookies. Without a name, any cookie of the right length counts,
- * because only the node that has the route knows the name. */
-static size_t list_cookies(
-	const struct match_input *in, const char *wanted, struct span ret[FORWARDING_COOKIES_MAX])
-{
-	size_t n = 0;
+_Static_assert((int)FORWARDING_COOKIES_MAX == STICKY_COOKIES_MAX, "both size the same list");
 
-	for (unsigned i = 0; i < in->head->n_fields; i++) {
-		struct span list = http_part(in->bytes, in->head->fields[i].value), name, value;
-
-		while (in->head->fields[i].id == HTTP_COOKIE && n < FORWARDING_COOKIES_MAX &&
-			http_next_cookie(&list, &name, &value))
-			if (value.n == STICKY_TEXT_LEN &&
-				(!wanted || span_eq(name, span_str(wanted))))
-				ret[n++] = value;
-	}
-	return n;
-}
-
-enum hop_cookie hop_read_cookie(const struct match_input *in, const char *name)
+enum hop_cookie hop_read_cookie(const struct match_input *in, const struct config_backend *b)
 {
 	const struct forwarding *f = forwarding_of(in->snapshot);
 	struct span all[FORWARDING_COOKIES_MAX];
 
-	if (!in->snapshot->sticky || list_cookies(in, name, all) == 0)
+	if (!in->snapshot->sticky || sticky_cookies_list(in->head, in->bytes, b, all) == 0)
 		return HOP_COOKIE_NONE;
 	for (size_t i = 0; i < f->n_nodes; i++)
 		if (f->nodes[i].forwards &&
@@ -61,11 +44,11 @@ enum hop_cookie hop_read_cookie(const struct match_input *in, const char *name)
 bool hop_keeps_cookie(const struct match_input *in, const struct snapshot_backend *b)
 {
 	struct span all[FORWARDING_COOKIES_MAX];
-	size_t n = list_cookies(in, b->conf->sticky.cookie, all);
+	size_t n = sticky_cookies_list(in->head, in->bytes, b->conf, all);
 	struct sticky_contents place;
 
-	for (size_t i = 0; in->snapshot->sticky && i < n; i++)
-		if (sticky_open(in->snapshot->sticky, span_str(b->conf->name), all[i], &place))
+	for (size_t i = 0; i < n; i++)
+		if (sticky_cookies_open(in->snapshot->sticky, b->conf, all[i], &place))
 			return snapshot_keeps_cookie(b, place.server);
 	return false;
 }
@@ -103,12 +86,13 @@ bool hop_is_spread(struct http_exchange *x)
 	       forwarding_is_spread(f, own, arrival.sni);
 }
 
-static const char *cookie_name(const struct match_input *in, const struct config_route *r)
+static const struct config_backend *backend_of(
+	const struct match_input *in, const struct config_route *r)
 {
 	const struct generation *g = in->generation;
 
 	return r && r->action == ACTION_BACKEND
-		       ? g->backends[generation_backend_slot(g, r->backend)]->sticky.cookie
+		       ? g->backends[generation_backend_slot(g, r->backend)]
 		       : NULL;
 }
 
@@ -142,7 +126,7 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	if (!f)
 		return choice;
 	r.arrival = arrival_of(x->conn, forwarding_own_listener(f, l->name), sni);
-	r.n_cookies = list_cookies(in, cookie_name(in, route), r.cookies);
+	r.n_cookies = sticky_cookies_list(in->head, in->bytes, backend_of(in, route), r.cookies);
 	for (; r.n_excluded < n_tried && r.n_excluded < PROXY_FAILURES_MAX; r.n_excluded++)
 		excluded[r.n_excluded] = tried[r.n_excluded];
 	choice.member = forwarding_choose(f, &r);

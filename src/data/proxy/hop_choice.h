@@ -19,8 +19,8 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 
 enum hop_cookie { HOP_COOKIE_NONE, HOP_COOKIE_LOCAL, HOP_COOKIE_OTHER };
 
-/* Tests whether the request has a sticky cookie of this name, and whether that names another node. */
-enum hop_cookie hop_read_cookie(const struct match_input *in, const char *name);
+/* Tests whether the request has a sticky cookie of this backend, and whether that names another node. */
+enum hop_cookie hop_read_cookie(const struct match_input *in, const struct config_backend *b);
 
 /* Tests whether the request's sticky cookie names a server of the backend that still serves. */
 bool hop_keeps_cookie(const struct match_input *in, const struct snapshot_backend *b);

@@ -2,16 +2,13 @@
 
 #include "config/discovery.h"
 #include "data/http/origin.h"
+#include "data/http/sticky_cookies.h"
 #include "data/proxy/context.h"
-#include "http/cookie.h"
 #include "runtime/forwarding/table.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <time.h>
-
-/* Cookies checked per request. Each one costs a decryption attempt. */
-enum { COOKIES_MAX = 4 };
 
 static const struct config_sticky *sticky_of(const struct http_exchange *x)
 {
@@ -40,39 +37,28 @@ static bool apply_cookie(struct http_exchange *x, const struct sticky_contents *
 	return true;
 }
 
-/* Applies the first valid sticky cookie in a Cookie header. A browser may send several of one name, for
- * different paths. */
-static bool read_cookie_header(struct http_exchange *x, struct span value, unsigned *left)
+static void apply_first_valid(struct http_exchange *x, struct span bytes)
 {
 	const struct sticky *s = loop_snapshot(x->conn->loop)->sticky;
-	struct span name, text, backend = span_str(proxy_backend(x)->name);
 	const struct forwarding *f = forwarding_of(loop_snapshot(x->conn->loop));
+	struct span all[STICKY_COOKIES_MAX];
+	size_t n = sticky_cookies_list(&x->head, bytes, proxy_backend(x), all);
 	struct sticky_contents place;
 
-	while (*left > 0 && http_next_cookie(&value, &name, &text)) {
-		if (!span_eq(name, span_str(sticky_of(x)->cookie)))
-			continue;
-		(*left)--;
-		if (s && sticky_open(s, backend, text, &place) && apply_cookie(x, &place)) {
-			x->proxy->has_foreign_cookie = f && !sticky_names_node(s, text, f->self);
-			return true;
+	for (size_t i = 0; i < n; i++)
+		if (sticky_cookies_open(s, proxy_backend(x), all[i], &place) &&
+			apply_cookie(x, &place)) {
+			x->proxy->has_foreign_cookie = f && !sticky_names_node(s, all[i], f->self);
+			return;
 		}
-	}
-	return false;
 }
 
 void http_sticky_read(struct http_exchange *x, struct span bytes)
 {
-	const struct http_head *h = &x->head;
-	unsigned left = COOKIES_MAX;
-
 	if (!sticky_of(x)->cookie)
 		return;
 	x->client_is_secure = http_origin_is_secure(x, bytes);
-	for (unsigned i = 0; i < h->n_fields; i++)
-		if (h->fields[i].id == HTTP_COOKIE &&
-			read_cookie_header(x, http_part(bytes, h->fields[i].value), &left))
-			return;
+	apply_first_valid(x, bytes);
 }
 
 /* --- setting the cookie --- */
@@ -137,10 +123,11 @@ void http_sticky_put(struct wire_writer *w, struct http_exchange *x)
 	if (x->proxy->to_status_page || !sticky_of(x)->cookie || !secrets)
 		return;
 	server = assignment_server(&x->assigned, x->conn->loop);
-	if (!server || (x->proxy->dispatch.choice.has_preferred &&
-			       x->proxy->dispatch.choice.preferred == server->name_hash &&
-			       !x->proxy->renews_cookie &&
-			       !(x->proxy->has_foreign_cookie && home_of(x, server))))
+	if (!server ||
+		(x->proxy->dispatch.choice.has_preferred &&
+			snapshot_server_has_hash(server, x->proxy->dispatch.choice.preferred) &&
+			!x->proxy->renews_cookie &&
+			!(x->proxy->has_foreign_cookie && home_of(x, server))))
 		return;
 	put_cookie(w, x, secrets, server->name_hash, home_of(x, server));
 }

@@ -147,7 +147,7 @@ static bool is_ruled_out(
 static int find_preferred(const struct snapshot_backend *b, const struct balancer_state *ch)
 {
 	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
-		if (b->servers[i].name_hash == ch->preferred)
+		if (snapshot_server_has_hash(&b->servers[i], ch->preferred))
 			return is_ruled_out(b, ch, i) ||
 					       snapshot_moves_bound_clients(b, &b->servers[i])
 				       ? BALANCE_NONE
@@ -250,7 +250,7 @@ enum upstream_choice balancer_select(struct loop *loop, uint16_t backend, const 
 bool balancer_binds(const struct snapshot_backend *b, const struct balancer_state *ch,
 	const struct snapshot_server *s)
 {
-	return (ch->has_preferred && ch->preferred == s->name_hash) ||
+	return (ch->has_preferred && snapshot_server_has_hash(s, ch->preferred)) ||
 	       balancer_algo(b, ch->balance) == BALANCE_SOURCE;
 }
 

@@ -42,7 +42,7 @@ static const struct snapshot_server *find_only_server(const struct dispatch *d)
 	if (ch->excluded && ch->host->only >= 0 && ch->host->snapshot_number == v->number)
 		return &b->servers[ch->host->only];
 	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
-		if (b->servers[i].name_hash == ch->preferred &&
+		if (snapshot_server_has_hash(&b->servers[i], ch->preferred) &&
 			!snapshot_moves_bound_clients(b, &b->servers[i]))
 			return &b->servers[i];
 	return NULL;

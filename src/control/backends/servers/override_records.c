@@ -107,3 +107,8 @@ void overrides_remove_record(struct overrides *t, const char *key)
 	if (e)
 		override_entry_remove(t, e);
 }
+
+void overrides_set_observer(struct overrides *t, struct overrides_observer observer)
+{
+	t->observer = observer;
+}

@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "config/discovery.h"
 #include "control/backends/servers/args.h"
+#include "control/backends/servers/order.h"
 #include "control/backends/servers/overrides_internal.h"
 #include "control/backends/servers/resolved.h"
 #include "control/cluster/cluster.h"
@@ -417,6 +418,7 @@ static void create_server(
 			why);
 		return;
 	}
+	server_rank_added(added, l->entry && l->entry->local ? 0 : l->item.stamp);
 	init_server(t, added, why);
 }
 
@@ -718,6 +720,8 @@ const char *overrides_add_server(struct overrides *t, struct backend *b,
 	wrong = store_override(t, &l, server_definition_format(conf, definition), by->local);
 	if (wrong)
 		servers_del(t->deps.servers, added, "because it cannot be stored");
+	else if (!by->local)
+		server_rank_added(added, l.item.stamp);
 	return wrong;
 }
 
@@ -776,11 +780,6 @@ struct overrides *overrides_new(const struct overrides_deps *deps)
 	t->deps = *deps;
 	cluster_subscribe(deps->cluster, &t->subscriber, &hooks, t);
 	return t;
-}
-
-void overrides_set_observer(struct overrides *t, struct overrides_observer observer)
-{
-	t->observer = observer;
 }
 
 void overrides_free(struct overrides *t)

@@ -1,4 +1,5 @@
 /* Decides when the workers get a new snapshot, and closes connections only after they have it. */
+#include "control/backends/servers/order.h"
 #include "control/backends/servers/snapshot_build_internal.h"
 #include "control/backends/servers/table_internal.h"
 #include "control/core/timer.h"
@@ -189,6 +190,8 @@ void servers_end_batch(struct servers *s)
 {
 	struct mono now = mono_now();
 
+	for (size_t i = 0; i < s->n_backends; i++)
+		servers_settle_order(s, s->backends[i]);
 	s->held = false;
 	for (size_t i = 0; i < s->n_backends; i++)
 		servers_update_backend(s, s->backends[i], now);

@@ -1,6 +1,8 @@
 #include "control/backends/servers/reload.h"
 
 #include "config/discovery.h"
+#include "control/backends/servers/order.h"
+#include "control/backends/servers/override_item.h"
 #include "control/backends/servers/resolved.h"
 #include "control/backends/servers/table_internal.h"
 
@@ -10,6 +12,7 @@
 
 struct servers_next {
 	struct backend **backends; /* by index; surviving backends are reused */
+	bool *renumbers;	   /* by index */
 	size_t n_backends;
 	struct server **added; /* made, not attached */
 	size_t n_added;
@@ -59,7 +62,7 @@ static bool make_servers(struct preparing *p, struct backend *b, const struct co
 				conf->name, conf->servers[i].name);
 		if (error != SERVERS_OK)
 			return false;
-		p->next->n_added++;
+		p->next->added[p->next->n_added++]->rank.position = i;
 	}
 	return true;
 }
@@ -67,7 +70,7 @@ static bool make_servers(struct preparing *p, struct backend *b, const struct co
 static bool prepare_backend(struct preparing *p, unsigned i)
 {
 	const struct config_backend *conf = &p->g->config->backends[i];
-	struct backend *b = servers_find_backend(p->servers, conf->name);
+	struct backend *b = p->servers->by_slot[p->g->backend_slots[i]];
 
 	if (!b)
 		b = server_table_backend(p->g, i);
@@ -89,6 +92,7 @@ size_t servers_configured(const struct config *c)
 static void next_free(struct servers_next *next)
 {
 	free(next->backends);
+	free(next->renumbers);
 	free(next->added);
 	free(next->http_routes);
 	free(next);
@@ -104,9 +108,10 @@ struct servers_next *servers_prepare(
 	if (!next)
 		return NULL;
 	next->backends = calloc(g->config->n_backends + 1, sizeof(struct backend *));
+	next->renumbers = calloc(g->config->n_backends + 1, sizeof(bool));
 	next->added = calloc(servers_configured(g->config) + 1, sizeof(struct server *));
 	next->http_routes = server_table_reserve_routes(g->config);
-	if (!next->backends || !next->added || !next->http_routes) {
+	if (!next->backends || !next->renumbers || !next->added || !next->http_routes) {
 		next_free(next);
 		return NULL;
 	}
@@ -137,50 +142,99 @@ void servers_roll_back(struct servers *s, struct servers_next *next)
 
 /* --- commit --- */
 
-/* After a change of health settings, a server keeps its state until checks change it. */
-static void take_health(struct servers *s, struct server *srv, const struct config_health *h)
+/* Health carries over: after a change of settings, a server keeps its state until checks change it. */
+static void rebuild_health(struct servers *s, struct server *srv)
 {
-	bool was_checked = srv->checks_enabled, was_up = server_is_up(srv);
-	int rise = h->rise > 0 ? (int)h->rise : 1, fall = h->fall > 0 ? (int)h->fall : 1;
+	const struct health before = srv->health;
+	bool was_checked = srv->checks_enabled;
 
-	srv->checks_enabled = h->steps != 0;
-	if (was_checked && !srv->checks_enabled) {
-		if (s->hooks.removed)
-			s->hooks.removed(s->hooks.arg, srv);
-		if (!was_up) /* no check would ever bring it up */
-			servers_force_health(s, srv, true, origin_of(srv->backend));
-	}
-	if (rise != srv->health.rise || fall != srv->health.fall) {
-		was_up = server_is_up(srv);
-		health_init(&srv->health, rise, fall);
-		health_force(&srv->health, was_up);
-	}
-	if (!was_checked && srv->checks_enabled && s->hooks.added)
+	server_configure_health(srv, &srv->backend->conf->health);
+	if (before.rise == srv->health.rise && before.fall == srv->health.fall)
+		srv->health = before;
+	else
+		health_force(&srv->health, health_is_up(&before));
+	if (was_checked == srv->checks_enabled)
+		return;
+	if (was_checked && s->hooks.removed)
+		s->hooks.removed(s->hooks.arg, srv);
+	if (was_checked && !server_is_up(srv)) /* no check would ever bring it up */
+		servers_force_health(s, srv, true, origin_of(srv->backend));
+	if (server_is_up(srv)) /* as after a start, the first check decides */
+		server_configure_health(srv, &srv->backend->conf->health);
+	srv->has_result = false;
+	if (!srv->unresolved)
+		srv->last_check = (struct check_result){.status = CHECK_INI};
+	if (!was_checked && s->hooks.added)
 		s->hooks.added(s->hooks.arg, srv);
 }
 
-/* A changed configuration value replaces an override; an unchanged one does not. */
-static void take_values(struct servers *s, struct server *srv, const struct config_server *conf)
+/* The old address's failures say nothing about the new one. */
+static void change_address(struct servers *s, struct server *srv, const struct addr *addr)
 {
-	const struct config_server before = srv->initial;
-	const char *by = origin_of(srv->backend);
-	bool leaves_dns = before.host.lookup && !conf->host.lookup;
+	if (addr_eq(addr, &srv->addr))
+		return;
+	servers_set_addr(s, srv, addr, origin_of(srv->backend));
+	if (!server_is_up(srv))
+		servers_reset_health(s, srv);
+}
 
-	if (leaves_dns) { /* overrides of single addresses end here */
+/* Configures a server anew. An override carries over, unless the file changes that value or
+ * `drops_overrides` is set. */
+static void rebuild_server(struct servers *s, struct server *srv, const struct config_server *conf,
+	bool drops_overrides)
+{
+	const char *by = origin_of(srv->backend);
+	struct server before;
+
+	if (server_uses_dns(srv) && !conf->host.lookup) {
 		servers_stop_using_dns(s, srv, conf, by);
-		servers_set_admin(s, srv, SERVER_READY, by);
+		drops_overrides = true; /* they may be those of a single address */
 	}
-	server_set_initial(srv, conf);
-	srv->runtime = srv->member = false;
-	if (leaves_dns || srv->initial.weight != before.weight)
+	if (srv->member)
+		servers_set_absent(s, srv, false);
+	before = *srv;
+	server_configure(srv, conf);
+	/* These three change through their setters, which write the log lines. */
+	srv->weight = before.weight;
+	srv->max_connections = before.max_connections;
+	srv->addr = before.addr;
+	if (drops_overrides || srv->initial.weight != before.initial.weight)
 		servers_set_weight(s, srv, srv->initial.weight, by);
-	if (leaves_dns || conf->max_connections != before.max_connections)
+	if (drops_overrides || conf->max_connections != before.initial.max_connections)
 		servers_set_max_connections(s, srv, conf->max_connections, by);
-	if (!conf->host.lookup && !addr_eq(&conf->addr, &before.addr))
-		servers_set_addr(s, srv, &conf->addr, by);
-	srv->backup = srv->initial.backup;
-	srv->slow_start_ms = conf->slow_start_ms;
-	srv->health_port = conf->health_port;
+	if (!conf->host.lookup && (drops_overrides || !addr_eq(&conf->addr, &before.initial.addr) ||
+					  !text_eq(conf->host.name, before.initial.host.name)))
+		change_address(s, srv, &conf->addr);
+	if (drops_overrides)
+		servers_set_admin(s, srv, SERVER_READY, by);
+}
+
+static bool is_same_definition(const struct config_server *a, const struct config_server *b)
+{
+	char x[SERVER_VALUE_MAX], y[SERVER_VALUE_MAX];
+
+	return strcmp(server_definition_format(a, x), server_definition_format(b, y)) == 0;
+}
+
+/* Applies the server's entry in the new file. `before` is the backend in the previous file. */
+static void apply_entry(struct servers *s, struct server *srv, const struct config_server *conf,
+	const struct config_backend *before)
+{
+	const struct config_backend *now = srv->backend->conf;
+	const struct config_server *was = srv->runtime ? in_file(before, conf->name) : conf;
+	const struct server_rank rank = {
+		RANK_FILE, (uint64_t)(conf - now->servers), srv->rank.address};
+	bool is_renamed = strcmp(before->name, now->name) != 0; /* overrides are stored by name */
+
+	server_set_rank(srv, rank);
+	/* `del server` and `add server` have replaced this entry, and that override still holds. */
+	if (srv->runtime && !is_renamed && was && is_same_definition(was, conf) &&
+		!is_same_definition(&srv->initial, conf))
+		return;
+	srv->leaving &= !is_renamed;
+	rebuild_server(s, srv, conf, is_renamed);
+	if (!was) /* an added server starts in maintenance, and a configured one ready */
+		servers_set_admin(s, srv, SERVER_READY, origin_of(srv->backend));
 }
 
 /* When a fixed address replaces a host name, only the first of its servers stays. */
@@ -197,13 +251,23 @@ static void mark_configured(struct backend *b, const struct config_server *conf)
 			b->by_name[r.begin]->next_conf = conf;
 }
 
-static void commit_backend(
+static bool lists_same_servers(const struct config_backend *a, const struct config_backend *b)
+{
+	for (size_t i = 0; i < a->n_servers && i < b->n_servers; i++)
+		if (strcmp(a->servers[i].name, b->servers[i].name) != 0)
+			return false;
+	return a->n_servers == b->n_servers;
+}
+
+/* Returns whether the servers need new numbers. */
+static bool commit_backend(
 	struct servers *s, struct backend *b, const struct generation *g, unsigned i)
 {
 	const struct config_backend *before = b->conf, *conf = &g->config->backends[i];
+	bool is_renamed = strcmp(before->name, conf->name) != 0;
 
+	backend_note_order(b);
 	b->index = i;
-	b->slot = g->backend_slots[i];
 	b->conf = conf;
 	s->by_slot[b->slot] = b;
 	/* The application has moved, so an open WebSocket must not keep writing to this copy. */
@@ -214,21 +278,22 @@ static void commit_backend(
 	for (size_t k = b->n_servers; k-- > 0;) {
 		struct server *srv = b->servers[k];
 		const struct config_server *of_file = srv->next_conf;
-		bool was_runtime = srv->runtime;
+		bool is_extra = (srv->runtime && srv->rank.group != RANK_FILE) ||
+				(srv->member && conf->members);
 
 		srv->next_conf = NULL;
-		if (of_file ? is_surplus(srv, of_file)
-			    : !srv->runtime && !(srv->member && conf->members)) {
+		if (of_file ? is_surplus(srv, of_file) : !is_extra || is_renamed) {
 			servers_remove(s, srv, before->on_removed, origin_of(b));
 			continue;
 		}
 		srv->tls_error = 0;
-		take_health(s, srv, &conf->health);
+		rebuild_health(s, srv);
 		if (of_file)
-			take_values(s, srv, of_file);
-		if (of_file && was_runtime && !in_file(before, of_file->name)) /* as at a restart */
-			servers_set_admin(s, srv, SERVER_READY, origin_of(b));
+			apply_entry(s, srv, of_file, before);
+		if (is_renamed)
+			servers_restart_checks(s, srv);
 	}
+	return !lists_same_servers(before, conf);
 }
 
 /* Needs the indexes that commit_backend() sets. */
@@ -245,14 +310,25 @@ static void drop_backend(struct servers *s, struct backend *b)
 	server_table_backend_free(b);
 }
 
+static void attach(struct servers *s, struct server *srv)
+{
+	/* The server was made while its backend still had the previous settings. */
+	server_configure_health(srv, &srv->backend->conf->health);
+	if (s->snapshot_number == 0) /* a start does not log each server */
+		server_table_attach(s, srv);
+	else
+		servers_attach(s, srv, origin_of(srv->backend));
+}
+
 void servers_commit(struct servers *s, struct generation *g, struct servers_next *next)
 {
 	struct backend **before = s->backends;
 	size_t n_before = s->n_backends;
 
 	s->generation = g;
+	generation_rename_slots(g);
 	for (unsigned i = 0; i < next->n_backends; i++)
-		commit_backend(s, next->backends[i], g, i);
+		next->renumbers[i] = commit_backend(s, next->backends[i], g, i);
 	for (size_t i = 0; i < n_before; i++)
 		if (!stays(next, before[i]))
 			drop_backend(s, before[i]);
@@ -262,7 +338,29 @@ void servers_commit(struct servers *s, struct generation *g, struct servers_next
 	server_table_link_routes(s, next->http_routes);
 	next->http_routes = NULL;
 	for (size_t i = 0; i < next->n_added; i++)
-		servers_attach(s, next->added[i], origin_of(next->added[i]->backend));
+		attach(s, next->added[i]);
+	for (size_t i = 0; i < s->n_backends; i++)
+		if (next->renumbers[i])
+			backend_renumber(s->backends[i]);
 	servers_finish_adding(s);
 	next_free(next);
+}
+
+/* A start is a reload of an empty table. */
+struct servers *servers_new(struct generation *generation, struct qsbr *snapshots,
+	struct load *load, struct event_log *events)
+{
+	struct servers *s = server_table_new(generation, snapshots, load, events);
+	char why[256];
+	struct servers_next *next = s ? servers_prepare(s, generation, why, sizeof(why)) : NULL;
+
+	if (next) {
+		servers_begin_batch(s);
+		servers_commit(s, generation, next);
+		servers_end_batch(s);
+	}
+	if (s && s->snapshot_number > 0)
+		return s;
+	servers_free(s);
+	return NULL;
 }

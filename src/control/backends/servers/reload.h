@@ -1,5 +1,6 @@
-/* Moves the server table to a new configuration. A server with the same backend and name keeps
- * its id and state. Runtime settings survive unless their configured value changed. */
+/* Builds the server table from a configuration, at the start and at each reload. A server with the
+ * same backend and name keeps its id, and with it its health, counters, overrides and connections.
+ * Everything else comes from the configuration. */
 #ifndef CONTROL_BACKENDS_SERVERS_RELOAD_H
 #define CONTROL_BACKENDS_SERVERS_RELOAD_H
 

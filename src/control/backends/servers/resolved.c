@@ -1,5 +1,6 @@
 #include "control/backends/servers/resolved.h"
 
+#include "control/backends/servers/order.h"
 #include "control/backends/servers/table_internal.h"
 #include "log/log.h"
 
@@ -42,8 +43,7 @@ bool server_has_name(const struct server *s, const char *name)
 	       strcmp(server_address_name(s, buf), name) == 0;
 }
 
-/* Health checks and the peers' results belong to one name and address. */
-static void restart_checks(struct servers *s, struct server *srv)
+void servers_restart_checks(struct servers *s, struct server *srv)
 {
 	if (s->hooks.removed)
 		s->hooks.removed(s->hooks.arg, srv);
@@ -62,7 +62,7 @@ static void rename_server(struct servers *s, struct server *srv, const char *nam
 	free(srv->name);
 	s->names[srv->id] = srv->name = copy;
 	srv->backend->is_stale = true;
-	restart_checks(s, srv);
+	servers_restart_checks(s, srv);
 }
 
 /* --- one server --- */
@@ -112,7 +112,7 @@ static void move_server(
 	srv->last_check = (struct check_result){.status = CHECK_INI};
 	servers_announce(s, LOG_LEVEL_NOTICE, "%s/%s has address %s: set %s",
 		srv->backend->conf->name, srv->name, addr_format(a, text), why);
-	restart_checks(s, srv);
+	servers_restart_checks(s, srv);
 	servers_reset_health(s, srv);
 }
 
@@ -131,7 +131,7 @@ static void set_unresolved(struct servers *s, struct server *srv, const char *er
 	srv->last_check_at = mono_now();
 	srv->last_check_wall_us = log_wall_us();
 	servers_reset_health(s, srv);
-	restart_checks(s, srv);
+	servers_restart_checks(s, srv);
 }
 
 void servers_stop_using_dns(
@@ -156,6 +156,7 @@ static struct server *add_server(struct servers *s, struct backend *b,
 		return NULL;
 	}
 	server_set_initial(srv, conf);
+	srv->rank.group = RANK_ADDED; /* displaces no server until it is ranked */
 	servers_attach(s, srv, by);
 	servers_finish_adding(s);
 	servers_reset_health(s, srv);
@@ -209,6 +210,7 @@ void servers_set_targets(struct servers *s, struct backend *b, const struct conf
 	const struct server_targets *targets)
 {
 	struct server *spare = remove_obsolete(s, b, conf->name, targets);
+	struct server_rank rank = {RANK_FILE, (uint64_t)(conf - b->conf->servers), 0};
 	char name[SERVER_ADDRESS_NAME_MAX];
 
 	if (spare) {
@@ -232,6 +234,8 @@ void servers_set_targets(struct servers *s, struct backend *b, const struct conf
 		rename_server(
 			s, srv, targets->n == 1 ? conf->name : address_name(conf, &t->addr, name));
 		take_srv_values(srv, conf, t);
+		rank.address = i;
+		server_set_rank(srv, rank);
 	}
 }
 
@@ -259,6 +263,7 @@ static void add_member(struct servers *s, struct backend *b, const struct config
 		return;
 	}
 	srv->member = true;
+	srv->rank.group = RANK_MEMBER;
 	servers_reset_health(s, srv);
 	servers_attach(s, srv, by_cluster);
 	servers_finish_adding(s);
@@ -278,7 +283,7 @@ void servers_set_absent(struct servers *s, struct server *srv, bool is_absent)
 	srv->last_check_at = mono_now();
 	srv->last_check_wall_us = log_wall_us();
 	servers_reset_health(s, srv);
-	restart_checks(s, srv);
+	servers_restart_checks(s, srv);
 	servers_update_and_publish(s, srv->backend, mono_now());
 }
 

@@ -1,5 +1,6 @@
 #include "control/backends/servers/servers.h"
 
+#include "control/backends/servers/order.h"
 #include "control/backends/servers/snapshot_build_internal.h"
 #include "control/backends/servers/table_internal.h"
 #include "log/log.h"
@@ -146,30 +147,6 @@ static void close_connections(struct servers *s, const struct server *srv)
 		servers_close(s, srv, CLOSE_UNANSWERED);
 }
 
-/* Tests whether new clients reach `other` only while `srv` is unusable. */
-static bool displaces(const struct server *srv, const struct server *other)
-{
-	const struct config_backend *conf = srv->backend->conf;
-
-	if (srv->backup != other->backup)
-		return other->backup;
-	return srv->number < other->number &&
-	       ((srv->backup && conf->backups == BACKUPS_FIRST) ||
-		       (conf->balance == BALANCE_FIRST && srv->max_connections == 0));
-}
-
-/* Applies on_primary_up after `srv` may have become usable. */
-static void close_backups(struct servers *s, const struct server *srv)
-{
-	const struct backend *b = srv->backend;
-
-	if (b->conf->on_primary_up != ON_GONE_CLOSE || !server_is_usable(srv))
-		return;
-	for (size_t i = 0; i < b->n_servers; i++)
-		if (displaces(srv, b->servers[i]))
-			servers_close(s, b->servers[i], CLOSE_ALL);
-}
-
 /* --- state changes --- */
 
 static void recheck(struct servers *s, struct server *srv)
@@ -226,7 +203,7 @@ static void went_up(struct servers *s, struct server *srv, const char *cause, st
 	servers_announce(s, LOG_LEVEL_NOTICE, "%s/%s is UP: %s, %s", srv->backend->conf->name,
 		srv->name, cause, describe_remaining(srv->backend, left));
 	servers_update_and_publish(s, srv->backend, now);
-	close_backups(s, srv);
+	servers_close_backups(s, srv);
 	notify_state(s, srv, "UP", cause);
 }
 
@@ -235,10 +212,12 @@ static void record_result(struct servers *s, struct server *srv, const struct ch
 {
 	char cause[CHECK_CAUSE_MAX], counted[CHECK_CAUSE_MAX + 32];
 	bool ok = check_statuses[r->status].ok;
-	bool was_doubtful = srv->health.score < srv->health.rise + srv->health.fall - 1;
+	bool was_doubtful =
+		!srv->has_result || srv->health.score < srv->health.rise + srv->health.fall - 1;
 	enum health_change change;
 	int crossed;
 
+	srv->has_result = true;
 	if (ok)
 		srv->checks_passed++;
 	else if (srv->health.score > 0)
@@ -249,7 +228,7 @@ static void record_result(struct servers *s, struct server *srv, const struct ch
 	srv->is_new = false;
 	/* Retries take clients to the backups before a failing server counts as down. */
 	if (change == HEALTH_UNCHANGED && ok && was_doubtful)
-		close_backups(s, srv);
+		servers_close_backups(s, srv);
 	if (change == HEALTH_UNCHANGED)
 		return;
 	crossed = health_crossed(&srv->health);
@@ -269,10 +248,8 @@ void servers_check(
 	srv->last_check_at = now;
 	srv->last_check_wall_us = log_wall_us();
 	srv->checks_by_status[r->status]++;
-	if (r->status != CHECK_SOCKET) {
-		srv->has_result = true;
+	if (r->status != CHECK_SOCKET)
 		record_result(s, srv, r, "", now);
-	}
 	observed(s, srv);
 }
 
@@ -320,7 +297,6 @@ void servers_connect_failed(struct servers *s, uint32_t id, int error, struct mo
 	srv->last_check = r;
 	srv->last_check_at = now;
 	srv->last_check_wall_us = log_wall_us();
-	srv->has_result = true;
 	record_result(s, srv, &r, "; detected by a client connection", now);
 	observed(s, srv);
 }
@@ -430,7 +406,7 @@ void servers_set_admin(
 	servers_update_and_publish(s, srv->backend, now);
 	if (admin == SERVER_MAINT)
 		close_connections(s, srv);
-	close_backups(s, srv);
+	servers_close_backups(s, srv);
 	notify_state(s, srv, states[admin], why);
 	recheck(s, srv);
 	observed(s, srv);
@@ -446,7 +422,7 @@ void servers_set_weight(struct servers *s, struct server *srv, uint32_t weight, 
 	servers_announce(s, LOG_LEVEL_NOTICE, "%s/%s has weight %u: set %s, was %u",
 		srv->backend->conf->name, srv->name, weight, why, before);
 	servers_update_and_publish(s, srv->backend, mono_now());
-	close_backups(s, srv);
+	servers_close_backups(s, srv);
 }
 
 void servers_set_addr(
@@ -531,6 +507,7 @@ enum servers_error servers_add(struct servers *s, struct backend *b,
 	if (error != SERVERS_OK)
 		return error;
 	srv->runtime = !is_of_file(b, conf);
+	server_rank_added(srv, 0);
 	srv->admin = SERVER_MAINT;
 	srv->down_since = srv->last_change;
 	servers_announce(s, LOG_LEVEL_NOTICE, "%s/%s is added at %s %s, in maintenance",

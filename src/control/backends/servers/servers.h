@@ -76,10 +76,19 @@ struct check_result {
 enum { CHECK_CAUSE_MAX = 160 };
 const char *check_cause(const struct check_result *r, char buf[CHECK_CAUSE_MAX]);
 
+/* Places a server in its backend. Members are compared in order, and then the servers' names. None
+ * depends on when this process learned of the server, so all nodes agree. */
+struct server_rank {
+	enum { RANK_FILE, RANK_MEMBER, RANK_ADDED, RANK_ADDED_LOCALLY } group;
+	uint64_t position; /* the index in the file, or the stamp of the `add server` override */
+	size_t address;	   /* the index in the sorted DNS answer */
+};
+
 /* Other subsystems read these members, and change them through the functions below. */
 struct server {
 	uint32_t id;	 /* indexes the counters; reused after deletion, without resetting them */
-	unsigned number; /* HAProxy's sid: from 1 within the backend, never reused */
+	unsigned number; /* HAProxy's sid, from 1; only a new list in the file renumbers */
+	struct server_rank rank;
 	struct backend *backend;
 	char *name;
 	struct addr addr;
@@ -119,6 +128,7 @@ struct server {
 	uint64_t checks_by_status[CHECK_STATUSES]; /* counts every check */
 	void *check;			       /* private to health/checks.c; NULL if unchecked */
 	const struct config_server *next_conf; /* private to reload.c; NULL outside a commit */
+	bool was_displaced;		       /* private to order.c */
 };
 
 /* An HTTP route that uses a backend, alone or in a split. */
@@ -133,10 +143,11 @@ struct backend {
 	uint16_t slot;
 	const struct config_backend *conf;
 	const struct backend_route *http_routes; /* in configuration order; NULL: none */
-	struct server **servers;		 /* sorted by number */
+	struct server **servers;		 /* sorted by rank, except during a batch */
 	struct server **by_name;		 /* the same servers; see servers_named() */
 	size_t n_servers;
 	unsigned next_number;
+	bool is_unsorted, is_reloading;	     /* private to order.c */
 	bool is_stale;			     /* it has changed since the last snapshot */
 	bool failing_open;		     /* no server is usable, so down servers are tried */
 	struct mono last_change, down_since; /* down_since is zero while a server is usable */
@@ -190,8 +201,8 @@ struct backend *servers_backend(const struct servers *s, size_t index);
 struct backend *servers_find_backend(const struct servers *s, const char *name);
 struct server *servers_find(const struct backend *b, const char *name);
 
-/* Returns the part of b->by_name with the servers whose names equal `name` up to any "@", sorted by
- * number. No other server has that name. */
+/* Returns the part of b->by_name with the servers whose names equal `name` up to any "@", oldest
+ * first. No other server has that name. */
 struct server_range {
 	size_t begin, end;
 };

@@ -91,9 +91,11 @@ static unsigned scale_of(const struct backend *b, struct mono now)
 	return 1;
 }
 
-static struct snapshot_server server_entry(const struct backend *b, const struct server *s)
+static struct snapshot_server server_entry(
+	const struct backend *b, const struct server *s, uint64_t *alias_hashes)
 {
-	char name[SERVER_ADDRESS_NAME_MAX];
+	char buf[SERVER_ADDRESS_NAME_MAX];
+	const char *name = server_address_name(s, buf);
 	struct snapshot_server v = {
 		.id = s->id,
 		.max_connections = s->max_connections,
@@ -101,13 +103,17 @@ static struct snapshot_server server_entry(const struct backend *b, const struct
 		.host = s->initial.host.name,
 		.refuses_vip = s->refuses_vip,
 		.never_passed = !server_is_up(s) && s->checks_passed == 0,
-		.name_hash = server_name_hash(b, server_address_name(s, name)),
+		.name_hash = server_name_hash(b->conf->name, name),
+		.alias_hashes = alias_hashes,
+		.n_alias_hashes = (uint8_t)b->conf->n_aliases,
 		.ejection = {.state = (uint8_t)s->outlier.state,
 			.share = s->outlier.share,
 			.serves_nobody = s->outlier.serves_nobody,
 			.refuge = s->outlier.serves_nobody ? s->outlier.refuge : 0},
 	};
 
+	for (size_t i = 0; i < b->conf->n_aliases; i++)
+		alias_hashes[i] = server_name_hash(b->conf->aliases[i].name, name);
 	snprintf(v.name, sizeof(v.name), "%s", s->name);
 	return v;
 }
@@ -153,7 +159,7 @@ static void add_tier(struct snapshot_backend *vb, const struct backend *b,
 
 		if (tier_of(b, s, choice) != tier)
 			continue;
-		vb->servers[n] = server_entry(b, s);
+		vb->servers[n] = server_entry(b, s, vb->servers[n].alias_hashes);
 		vb->servers[n].tag = b->conf->route_by_host ? tag_of(directory, &s->addr) : 0;
 		if (tier == TIER_CHOSEN || (tier == TIER_BACKUP && vb->servers[n].tag))
 			vb->tags |= UINT64_C(1) << vb->servers[n].tag;

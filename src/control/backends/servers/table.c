@@ -12,9 +12,9 @@
 
 /* --- ids --- */
 
-uint64_t server_name_hash(const struct backend *b, const char *name)
+uint64_t server_name_hash(const char *backend, const char *name)
 {
-	return fnv64(fnv64_byte(fnv64(FNV64_START, span_str(b->conf->name)), '/'), span_str(name));
+	return fnv64(fnv64_byte(fnv64(FNV64_START, span_str(backend)), '/'), span_str(name));
 }
 
 static uint32_t reuse_id(struct servers *s, size_t i)
@@ -47,8 +47,9 @@ static bool take_id(struct servers *s, uint64_t name, uint32_t *ret)
 
 static void retire_id(struct servers *s, const struct server *srv, bool passed)
 {
-	s->resting[s->n_resting++] = (struct retired_id){
-		.id = srv->id, .name = server_name_hash(srv->backend, srv->name), .passed = passed};
+	s->resting[s->n_resting++] = (struct retired_id){.id = srv->id,
+		.name = server_name_hash(srv->backend->conf->name, srv->name),
+		.passed = passed};
 }
 
 /* qsbr_reclaim() returns 0 only once every worker has the newest snapshot, which uses no retired
@@ -98,20 +99,22 @@ static int at_least_one(unsigned n)
 	return n > 0 ? (int)n : 1;
 }
 
-static void fill(struct server *srv, const struct backend *b, const struct config_server *conf)
+void server_configure_health(struct server *srv, const struct config_health *h)
 {
-	srv->addr = conf->addr;
+	srv->checks_enabled = h->steps != 0;
+	health_init(&srv->health, at_least_one(h->rise), at_least_one(h->fall));
+}
+
+void server_configure(struct server *srv, const struct config_server *conf)
+{
 	server_set_initial(srv, conf);
-	srv->weight = conf->weight;
+	srv->addr = conf->addr;
+	srv->weight = srv->initial.weight;
 	srv->max_connections = conf->max_connections;
-	srv->backup = conf->backup;
-	srv->checks_enabled = b->conf->health.steps != 0;
+	srv->backup = srv->initial.backup;
 	srv->slow_start_ms = conf->slow_start_ms;
 	srv->health_port = conf->health_port;
-	srv->last_change = mono_now();
-	srv->last_change_wall_us = log_wall_us();
-	health_init(&srv->health, at_least_one(b->conf->health.rise),
-		at_least_one(b->conf->health.fall));
+	srv->runtime = srv->member = false;
 }
 
 bool server_table_reserve(struct backend *b, size_t more)
@@ -135,7 +138,7 @@ enum servers_error server_table_make(
 	if (!srv)
 		return SERVERS_NO_MEMORY;
 	srv->name = strdup(conf->name);
-	if (!srv->name || !take_id(s, server_name_hash(b, conf->name), &srv->id)) {
+	if (!srv->name || !take_id(s, server_name_hash(b->conf->name, conf->name), &srv->id)) {
 		error = srv->name ? SERVERS_TOO_MANY : SERVERS_NO_MEMORY;
 		free(srv->name);
 		free(srv);
@@ -144,7 +147,10 @@ enum servers_error server_table_make(
 	free(s->names[srv->id]);
 	s->names[srv->id] = srv->name;
 	srv->backend = b;
-	fill(srv, b, conf);
+	srv->last_change = mono_now();
+	srv->last_change_wall_us = log_wall_us();
+	server_configure(srv, conf);
+	server_configure_health(srv, &b->conf->health);
 	*ret = srv;
 	return SERVERS_OK;
 }
@@ -159,7 +165,7 @@ void server_table_attach(struct servers *s, struct server *srv)
 	b->by_name[at] = srv;
 	srv->number = b->next_number++;
 	b->servers[b->n_servers++] = srv;
-	b->is_stale = true;
+	b->is_stale = b->is_unsorted = true;
 	s->by_id[srv->id] = srv;
 	if (s->hooks.created)
 		s->hooks.created(s->hooks.arg, srv);
@@ -273,38 +279,7 @@ struct backend *server_table_backend(const struct generation *g, unsigned index)
 	return b;
 }
 
-/* NULL: out of memory, or of ids. */
-static struct backend *backend_new(struct servers *s, unsigned index)
-{
-	struct backend *b = server_table_backend(s->generation, index);
-	struct server *srv;
-
-	for (size_t i = 0; b && i < b->conf->n_servers; i++)
-		if (server_table_add(s, b, &b->conf->servers[i], &srv) != SERVERS_OK) {
-			server_table_backend_free(b);
-			return NULL;
-		}
-	return b;
-}
-
-static bool fill_backends(struct servers *s)
-{
-	struct backend_route *routes;
-
-	for (unsigned i = 0; i < s->n_backends; i++) {
-		s->backends[i] = backend_new(s, i);
-		if (!s->backends[i])
-			return false;
-		s->by_slot[s->backends[i]->slot] = s->backends[i];
-		servers_update_backend(s, s->backends[i], s->backends[i]->last_change);
-	}
-	routes = server_table_reserve_routes(s->generation->config);
-	if (routes)
-		server_table_link_routes(s, routes);
-	return routes != NULL;
-}
-
-struct servers *servers_new(struct generation *generation, struct qsbr *snapshots,
+struct servers *server_table_new(struct generation *generation, struct qsbr *snapshots,
 	struct load *load, struct event_log *events)
 {
 	struct servers *s = calloc(1, sizeof(*s));
@@ -315,15 +290,12 @@ struct servers *servers_new(struct generation *generation, struct qsbr *snapshot
 	s->snapshots = snapshots;
 	s->load = load;
 	s->events = events;
-	s->n_backends = generation->config->n_backends;
-	s->backends = calloc(s->n_backends + 1, sizeof(struct backend *));
 	s->by_slot = sparse_new(generation->all->backends.max + 1, sizeof(struct backend *));
 	s->by_id = sparse_new(load->max_servers + 1, sizeof(struct server *));
 	s->names = sparse_new(load->max_servers + 1, sizeof(char *));
 	s->resting = sparse_new(load->max_servers + 1, sizeof(*s->resting));
 	s->closes = sparse_new(load->max_servers + 1, sizeof(*s->closes));
-	if (!s->backends || !s->by_slot || !s->by_id || !s->names || !s->resting || !s->closes ||
-		!fill_backends(s) || !servers_publish(s, mono_now())) {
+	if (!s->by_slot || !s->by_id || !s->names || !s->resting || !s->closes) {
 		servers_free(s);
 		return NULL;
 	}

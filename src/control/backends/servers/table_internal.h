@@ -51,7 +51,18 @@ struct servers {
 
 /* Hashes both names with FNV-1a. The result must not change between releases: it keeps a server in
  * its place in a `source` balance. */
-uint64_t server_name_hash(const struct backend *b, const char *name);
+uint64_t server_name_hash(const char *backend, const char *name);
+
+/* Creates a table without backends. Returns NULL if out of memory. */
+struct servers *server_table_new(struct generation *generation, struct qsbr *snapshots,
+	struct load *load, struct event_log *events);
+
+/* Give a server every setting of its definition, and the initial state of its backend's checks. */
+void server_configure(struct server *srv, const struct config_server *conf);
+void server_configure_health(struct server *srv, const struct config_health *h);
+
+/* Restarts the checks and forgets the peers' results, which belong to one name and address. */
+void servers_restart_checks(struct servers *s, struct server *srv);
 
 /* Appends a ready server to its backend and assigns an id. */
 enum servers_error server_table_add(struct servers *s, struct backend *b,

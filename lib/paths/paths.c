@@ -166,3 +166,17 @@ const char *paths_find_socket(void)
 		return runtime.socket;
 	return is_listening(&fallback) ? fallback.socket : PATHS_SYSTEM_SOCKET;
 }
+
+int paths_standard_stream(const char *path)
+{
+	int error = errno, found = -1;
+	struct stat named, stream;
+	bool exists = stat(path, &named) == 0;
+
+	for (int fd = STDOUT_FILENO; exists && found < 0 && fd <= STDERR_FILENO; fd++)
+		if (fstat(fd, &stream) == 0 && stream.st_dev == named.st_dev &&
+			stream.st_ino == named.st_ino)
+			found = fd;
+	errno = error;
+	return found;
+}

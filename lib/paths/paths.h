@@ -34,4 +34,8 @@ const char *paths_sandbox_hint(const char *text);
 /* Returns advice that follows the text of a write's errno, or "". */
 const char *paths_write_hint(int error);
 
+/* Returns the descriptor of standard output or standard error if `path` leads to it, as /dev/stdout
+ * does, or else -1. Preserves errno. */
+int paths_standard_stream(const char *path);
+
 #endif

@@ -87,7 +87,7 @@ static const char *why_no_log(const char *file)
 	if (file[strlen(file) - 1] == '/')
 		return "it is a directory";
 	if (stat(file, &st) == 0) {
-		if (S_ISSOCK(st.st_mode))
+		if (S_ISSOCK(st.st_mode) && paths_standard_stream(file) < 0)
 			return "it is a socket (for /dev/log, write \"syslog\")";
 		return S_ISDIR(st.st_mode) ? "it is a directory" : NULL;
 	}
@@ -105,7 +105,7 @@ static void read_log_file(
 {
 	static const struct config_word words[] = {{"off", 0}, {"stderr", 0}, {"syslog", 0}, {0}};
 	const char *expected = allow_off ? "\"off\", " LOG_EXPECTED : LOG_EXPECTED;
-	const char *text = config_setting_get_string(s), *path = NULL, *why;
+	const char *text = config_setting_get_string(s), *path = NULL, *running = NULL, *why;
 	const struct config_word *word = config_find_word(words + !allow_off, text);
 
 	if (word)
@@ -117,7 +117,10 @@ static void read_log_file(
 	if (!path)
 		return;
 	config_need(r->errors, NEED_LOG, path);
-	why = why_no_log(path);
+	if (r->running)
+		running = allow_off ? r->running->log.access : r->running->log.target;
+	/* An unchanged log is open already, so it never blocks a reload. */
+	why = r->is_survey || text_eq(path, running) ? NULL : why_no_log(path);
 	if (why)
 		config_error_why(r, s, why, "a writable log file");
 	else

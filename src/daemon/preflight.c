@@ -70,7 +70,8 @@ static void check_log(const struct config *c, const char *key, const char *path)
 	char buf[PATH_MAX];
 
 	if (path[0] == '/' &&
-		is_denied(access(path, F_OK) == 0 ? path : parent_of(path, buf), W_OK))
+		is_denied(access(path, F_OK) == 0 ? path : parent_of(path, buf), W_OK) &&
+		paths_standard_stream(path) < 0)
 		report(c, NULL, "%s: cannot write %s: %s; starting as this user will fail", key,
 			path, strerror(errno));
 }

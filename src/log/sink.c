@@ -2,6 +2,7 @@
 #include "log/sink.h"
 
 #include "paths/guarded.h"
+#include "paths/paths.h"
 #include "sandbox/broker.h"
 #include "sandbox/syslog_relay.h"
 
@@ -25,8 +26,11 @@ static int open_file(const char *path, int create)
 {
 	struct stat there;
 	int mode = stat(path, &there) == 0 && S_ISFIFO(there.st_mode) ? O_RDWR : O_WRONLY;
+	int fd = guarded_open(path, mode | create | O_APPEND | O_CLOEXEC | O_NOCTTY, (uid_t)-1);
+	/* /dev/stdout cannot be opened if it is a socket, or another user's pipe or terminal. */
+	int stream = fd < 0 ? paths_standard_stream(path) : -1;
 
-	return guarded_open(path, mode | create | O_APPEND | O_CLOEXEC | O_NOCTTY, (uid_t)-1);
+	return stream < 0 ? fd : fcntl(stream, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
 }
 
 /* Returns whether the file ends in a partial line, as after a full disk or a power failure. */

@@ -244,6 +244,18 @@ static void on_read(void *arg)
 	finish_reload(r);
 }
 
+/* An unchanged log needs no check: if it cannot be reopened, the open file stays in use. */
+static void check_changed_logs(struct parse_job *b)
+{
+	struct config_log changed = b->config->log;
+
+	if (text_eq(changed.target, b->running->log.target))
+		changed.target = "off";
+	if (text_eq(changed.access, b->running->log.access))
+		changed.access = "off";
+	log_check(&changed, b->log_error, sizeof(b->log_error));
+}
+
 /* Runs on the thread, and reads every file that applying the configuration needs. */
 static void read_file(void *arg)
 {
@@ -267,9 +279,7 @@ static void read_file(void *arg)
 	if (!b->config)
 		return;
 	memory_limit_refresh(&((struct reload *)arg)->deps.load->memory);
-	/* A log that cannot be opened again must not keep containers from their addresses. */
-	if (b->revision || !b->same_file)
-		log_check(&b->config->log, b->log_error, sizeof(b->log_error));
+	check_changed_logs(b);
 	if (b->needs_acme_file && b->config->acme.directory)
 		acme_read_file(b->running->state_dir, &b->acme_file);
 }

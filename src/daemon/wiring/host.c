@@ -7,6 +7,7 @@
 #include "daemon/readable.h"
 #include "daemon/wiring/subsystem.h"
 #include "log/log.h"
+#include "paths/paths.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -62,13 +63,15 @@ static void on_unreadable(void *arg, const char *path, int error)
 	json_object_set_new_nocheck(arg, path, json_integer(error));
 }
 
-/* A reload opens the log files again, so it fails even while the open file can be written. */
+/* Rotation and upgrades open the log files again, so they can fail while the open file can be written. */
 static int log_file_error(struct host *h, const char *target)
 {
 	if (!strchr(target, '/'))
 		return 0;
 	h->watch.path = target;
-	return access(target, W_OK) < 0 && errno != ENOENT ? errno : 0;
+	if (access(target, W_OK) == 0 || errno == ENOENT)
+		return 0;
+	return paths_standard_stream(target) < 0 ? errno : 0;
 }
 
 /* Hashes the files of unusable alert targets that have changed since the load. Returns 0 if none has. */

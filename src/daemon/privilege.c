@@ -151,6 +151,17 @@ static bool maps_need_capability(void)
 	return uname(&host) < 0 || strverscmp(host.release, "5.19") < 0;
 }
 
+/* Tests for the empty bounding set that root inherits in a hot upgrade. It then has only the
+ * capabilities that its predecessor kept, and those do not allow a second drop. */
+static bool has_dropped_root(void)
+{
+	int capability = 0, is_set;
+
+	while ((is_set = prctl(PR_CAPBSET_READ, capability, 0, 0, 0)) == 0)
+		capability++;
+	return is_set < 0 && capability > 0;
+}
+
 static bool was_dumpable;
 
 void privilege_forbid_dumps(void)
@@ -173,7 +184,7 @@ bool privilege_drop(const struct config *c, bool mirrors, char *why, size_t why_
 	}
 	/* Already running as that user: keep the capabilities, but do not pass an upgrade's
 	 * ambient ones on to child processes. */
-	if (id.uid == getuid() && id.gid == getgid() && id.uid != 0)
+	if (id.uid == getuid() && id.gid == getgid() && (id.uid != 0 || has_dropped_root()))
 		return prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0) == 0 ||
 		       refused("ambient capabilities", why, why_size);
 	if (geteuid() != 0) {

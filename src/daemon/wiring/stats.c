@@ -11,9 +11,11 @@ static void tick(struct subsystems *s)
 	sampler_tick(s->sampler, mono_now());
 }
 
+SUBSYSTEM_HOOK(configure, sampler_configure, sampler);
 SUBSYSTEM_FREE(sampler);
 const struct subsystem sampler_subsystem = {.open = open_sampler,
 	.tick = tick,
+	.configure = configure,
 	.commands = stat_commands,
 	.metrics = metrics_write_traffic,
 	.free = free_sampler};

@@ -22,11 +22,13 @@ struct workers {
 	struct event_log *events;
 	struct worker_handle *handles;
 	size_t count;
-	struct counters *inherited; /* totals from before a hot upgrade, or NULL */
-	unsigned paused;	    /* workers that are not accepting connections */
-	struct mono overload_ends;  /* see memory.h */
-	uint64_t overload_mib;	    /* the limit that last cost a client */
-	char *redis_error;	    /* the last one logged; NULL while Redis is reachable */
+	/* Added to the workers' counters, or NULL: the totals from before a hot upgrade, less those of
+	 * a slot's earlier owners (modulo 2^64). */
+	struct counters *inherited;
+	unsigned paused;	   /* workers that are not accepting connections */
+	struct mono overload_ends; /* see memory.h */
+	uint64_t overload_mib;	   /* the limit that last cost a client */
+	char *redis_error;	   /* the last one logged; NULL while Redis is reachable */
 };
 
 /* Frees the members that `workers` owns. */

@@ -123,6 +123,13 @@ void recent_reset(struct recent *r)
 	mark_all(r, 0, MARKS);
 }
 
+void recent_reset_backend(struct recent *r, uint32_t slot)
+{
+	struct recent_counts now = read_backend(r->deps->workers, slot);
+
+	mark(r->backends[slot], MARKS, &now);
+}
+
 void recent_reset_server(struct recent *r, uint32_t id)
 {
 	struct recent_counts now = read_server(r->deps->workers, id);

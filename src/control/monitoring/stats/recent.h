@@ -26,8 +26,9 @@ void recent_free(struct recent *r);
 /* Call once a second. */
 void recent_tick(struct recent *r, struct mono now);
 
-/* Restart the window of everything, or of one server. */
+/* Restart the window of everything, of one backend or of one server. */
 void recent_reset(struct recent *r);
+void recent_reset_backend(struct recent *r, uint32_t slot);
 void recent_reset_server(struct recent *r, uint32_t id);
 
 void recent_backend(const struct recent *r, const struct backend *b, struct recent_counts *ret);

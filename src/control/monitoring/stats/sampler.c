@@ -1,5 +1,6 @@
 #include "control/monitoring/stats/sampler.h"
 
+#include "base/fnv.h"
 #include "base/sparse.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/history.h"
@@ -7,6 +8,12 @@
 
 #include <stdlib.h>
 #include <string.h>
+
+/* The listener or backend whose counts a slot holds. */
+struct slot_owner {
+	uint64_t name;	     /* a hash */
+	uint32_t generation; /* the last one that had it; 0: the slot is new */
+};
 
 /* owner: control */
 struct sampler {
@@ -21,6 +28,11 @@ struct sampler {
 	struct counters *cleared;	/* the sums as they stood at `clear counters all` */
 	struct recent *recent;
 	struct history *history;
+	struct slot_owner *listener_owners, *backend_owners;
+	uint64_t *deleted_names; /* by server id: hash_server() of its last owner, or 0 */
+	uint32_t generation;	 /* at the last sampler_configure() */
+	/* The totals and baselines of the listeners whose slots were reused. */
+	struct counters_listener former, former_cleared;
 };
 
 struct sampler *sampler_new(const struct sampler_deps *deps)
@@ -38,13 +50,17 @@ struct sampler *sampler_new(const struct sampler_deps *deps)
 	s->servers = sparse_new(shape->max_servers + 1, sizeof(*s->servers));
 	s->left = sparse_new(shape->n_backends + 1, sizeof(*s->left));
 	s->cleared = counters_new(shape->n_listeners, shape->n_backends, shape->max_servers);
+	s->listener_owners = sparse_new(shape->n_listeners + 1, sizeof(*s->listener_owners));
+	s->backend_owners = sparse_new(shape->n_backends + 1, sizeof(*s->backend_owners));
+	s->deleted_names = sparse_new(shape->max_servers + 1, sizeof(*s->deleted_names));
 	s->recent = recent_new(&s->deps);
 	s->history = history_new(&s->deps);
 	if (!s->recent || !s->history || !s->listeners || !s->backends || !s->servers || !s->left ||
-		!s->cleared) {
+		!s->cleared || !s->listener_owners || !s->backend_owners || !s->deleted_names) {
 		sampler_free(s);
 		return NULL;
 	}
+	sampler_configure(s);
 	return s;
 }
 
@@ -56,6 +72,9 @@ void sampler_free(struct sampler *s)
 	free(s->backends);
 	free(s->servers);
 	free(s->left);
+	free(s->listener_owners);
+	free(s->backend_owners);
+	free(s->deleted_names);
 	counters_free(s->cleared);
 	recent_free(s->recent);
 	free(s->history);
@@ -186,9 +205,10 @@ static void sample_server(struct sampler *s, uint32_t id, uint64_t elapsed_us)
 }
 
 /* Includes removed listeners, so that the counter never decreases. */
-static uint64_t sum_listeners(const struct sampler_deps *deps, size_t offset)
+static uint64_t sum_listeners(const struct sampler *s, size_t offset)
 {
-	uint64_t sum = 0;
+	const struct sampler_deps *deps = &s->deps;
+	uint64_t sum = counter_at(&s->former, offset);
 
 	for (uint32_t slot = 0; slot < deps->process->generation->n_listeners; slot++)
 		sum += workers_sum_listener_slot(deps->workers, slot, offset);
@@ -203,10 +223,10 @@ static void sample_process(struct sampler *s, uint64_t elapsed_us)
 	uint64_t busy = workers_sum(deps->workers, offsetof(struct counters, busy_us)),
 		 used = busy - s->last_busy_us;
 
-	accepted = sum_listeners(deps, offsetof(struct counters_listener, accepted));
-	opened = sum_listeners(deps, offsetof(struct counters_listener, opened));
-	secured = sum_listeners(deps, offsetof(struct counters_listener, secured));
-	bytes_out = sum_listeners(deps, offsetof(struct counters_listener, bytes_out));
+	accepted = sum_listeners(s, offsetof(struct counters_listener, accepted));
+	opened = sum_listeners(s, offsetof(struct counters_listener, opened));
+	secured = sum_listeners(s, offsetof(struct counters_listener, secured));
+	bytes_out = sum_listeners(s, offsetof(struct counters_listener, bytes_out));
 	sample_rate(&p->connections, accepted, elapsed_us);
 	sample_rate(&p->sessions, opened, elapsed_us);
 	sample_rate(&p->secured, secured, elapsed_us);
@@ -293,7 +313,7 @@ uint64_t sampler_count(const struct sampler *s, size_t offset)
 
 uint64_t sampler_count_listeners(const struct sampler *s, size_t offset)
 {
-	uint64_t sum = sum_listeners(&s->deps, offset);
+	uint64_t sum = since_clear(sum_listeners(s, offset), &s->former_cleared, offset);
 
 	for (uint32_t slot = 0; slot < s->deps.process->generation->n_listeners; slot++)
 		sum = since_clear(sum, &s->cleared->listeners[slot], offset);
@@ -334,13 +354,112 @@ uint64_t sampler_count_deleted(const struct sampler *s, unsigned backend, size_t
 	return counter_at(&s->left[s->deps.process->generation->backend_slots[backend]], offset);
 }
 
-/* --- clear counters --- */
+/* --- reused slots and ids --- */
 
 static void put(void *cleared, size_t offset, uint64_t sum)
 {
 	counter_t *t = (counter_t *)(void *)((char *)cleared + offset);
 
 	atomic_store_explicit(t, sum, memory_order_relaxed);
+}
+
+/* Only the workers may write their counters, so a sum is reset by subtracting it from these. Returns
+ * NULL if out of memory. */
+static struct counters *inherited_counters(struct sampler *s)
+{
+	struct workers *w = s->deps.workers;
+
+	if (!w->inherited)
+		w->inherited = counters_new(
+			s->cleared->n_listeners, s->cleared->n_backends, s->cleared->max_servers);
+	return w->inherited;
+}
+
+static void add(void *counters, size_t offset, uint64_t n)
+{
+	put(counters, offset, counter_at(counters, offset) + n);
+}
+
+static void reset_listener(struct sampler *s, uint32_t slot)
+{
+	struct counters *inherited = inherited_counters(s);
+
+	if (!inherited)
+		return;
+	for (size_t o = 0; o < sizeof(s->former); o += sizeof(counter_t)) {
+		uint64_t sum = workers_sum_listener_slot(s->deps.workers, slot, o);
+
+		add(&inherited->listeners[slot], o, -sum);
+		add(&s->former, o, sum);
+		add(&s->former_cleared, o, counter_at(&s->cleared->listeners[slot], o));
+		put(&s->cleared->listeners[slot], o, 0);
+	}
+	s->listeners[slot] = (struct sampler_listener){0};
+}
+
+static void reset_backend(struct sampler *s, uint32_t slot)
+{
+	struct counters *inherited = inherited_counters(s);
+	struct load *load = s->deps.load;
+
+	if (!inherited)
+		return;
+	for (size_t o = 0; o < sizeof(struct counters_backend); o += sizeof(counter_t)) {
+		add(&inherited->backends[slot], o,
+			-workers_sum_backend_slot(s->deps.workers, slot, o));
+		put(&s->cleared->backends[slot], o, 0);
+	}
+	s->backends[slot] = (struct sampler_backend){0};
+	memset(&s->left[slot], 0, sizeof(s->left[slot]));
+	recent_reset_backend(s->recent, slot);
+	atomic_store_explicit(&load->tickets[slot].next, 0, memory_order_relaxed);
+}
+
+static void reset_server(struct sampler *s, uint32_t id)
+{
+	struct counters *inherited = inherited_counters(s);
+	const struct workers *w = s->deps.workers;
+
+	if (!inherited)
+		return;
+	/* This gauge is not summed. Workers only store to it, so another writer is safe. */
+	for (size_t i = 0; i < w->count; i++)
+		w->handles[i].counters->servers[id].last_session_s = 0;
+	for (size_t o = 0; o < sizeof(struct counters_server); o += sizeof(counter_t))
+		add(&inherited->servers[id], o, -workers_sum_server(w, id, o));
+}
+
+/* Records a slot's owner, and returns whether it follows another one. A slot that the previous
+ * generation had was never free, even if its name has changed. */
+static bool change_owner(const struct sampler *s, struct slot_owner *owner, const char *name)
+{
+	const struct slot_owner before = *owner;
+
+	owner->name = fnv64(FNV64_START, span_str(name));
+	owner->generation = s->deps.process->generation->number;
+	return before.generation != 0 && before.generation != s->generation &&
+	       before.name != owner->name;
+}
+
+void sampler_configure(struct sampler *s)
+{
+	const struct generation *g = s->deps.process->generation;
+
+	for (uint32_t i = 0; i < g->n_listeners; i++)
+		if (g->listeners[i] &&
+			change_owner(s, &s->listener_owners[i], g->listeners[i]->name))
+			reset_listener(s, i);
+	for (uint32_t i = 0; i < g->n_backends; i++)
+		if (g->backends[i] && change_owner(s, &s->backend_owners[i], g->backends[i]->name))
+			reset_backend(s, i);
+	s->generation = g->number;
+}
+
+static uint64_t hash_server(const struct server *srv)
+{
+	uint64_t backend = fnv64(FNV64_START, span_str(srv->backend->conf->name));
+
+	return fnv64(fnv64_byte(backend, '/'), span_str(srv->name)) | 1;
 }
 
 static void clear_server(struct sampler *s, uint32_t id)
@@ -355,9 +474,12 @@ void sampler_server_created(struct sampler *s, const struct server *srv)
 	const struct sampler_deps *deps = &s->deps;
 	uint32_t id = srv->id;
 	struct sampler_server *v = &s->servers[id];
-	uint64_t timed =
-		workers_sum_server(deps->workers, id, offsetof(struct counters_server, timed));
+	uint64_t timed;
 
+	/* The metrics of a server that returns continue, as its time series do. */
+	if (s->deleted_names[id] != 0 && s->deleted_names[id] != hash_server(srv))
+		reset_server(s, id);
+	timed = workers_sum_server(deps->workers, id, offsetof(struct counters_server, timed));
 	clear_server(s, id);
 	recent_reset_server(s->recent, id);
 	*v = (struct sampler_server){0};
@@ -377,8 +499,11 @@ void sampler_server_deleted(struct sampler *s, const struct server *srv)
 	struct counters_server *left = &s->left[srv->backend->slot];
 
 	for (size_t o = 0; o < sizeof(*left); o += sizeof(counter_t))
-		put(left, o, counter_at(left, o) + sampler_count_server(s, srv->id, o));
+		add(left, o, sampler_count_server(s, srv->id, o));
+	s->deleted_names[srv->id] = hash_server(srv);
 }
+
+/* --- clear counters --- */
 
 static void clear_peaks(struct sampler *s)
 {
@@ -414,6 +539,7 @@ static void clear_counts(struct sampler *s)
 	for (uint32_t i = 0; i < deps->process->generation->n_backends; i++)
 		for (size_t o = 0; o < sizeof(t->backends[i]); o += sizeof(counter_t))
 			put(&t->backends[i], o, workers_sum_backend_slot(deps->workers, i, o));
+	s->former_cleared = s->former;
 	memset(s->left, 0, deps->process->generation->n_backends * sizeof(*s->left));
 	for (uint32_t i = 0; i < servers_ids(deps->servers); i++)
 		clear_server(s, i);

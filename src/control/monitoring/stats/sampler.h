@@ -62,6 +62,10 @@ void sampler_tick(struct sampler *s, struct mono now);
  * appear as a rate. */
 void sampler_rebase(struct sampler *s);
 
+/* Starts each listener and backend at zero whose slot has belonged to another one. Call it before the
+ * workers get a new generation. */
+void sampler_configure(struct sampler *s);
+
 /* Starts a new server's counts at zero, even if its id is reused. */
 void sampler_server_created(struct sampler *s, const struct server *srv);
 

@@ -1,5 +1,6 @@
 #include "data/upstream/connector.h"
 
+#include "base/fnv.h"
 #include "net/reconnect.h"
 #include "net/repair.h"
 #include "net/stream.h"
@@ -10,6 +11,21 @@
 
 /* At most REPORTS_MAX failures are reported in REPORTS_PER_MS. More would add no information. */
 enum { REPORTS_MAX = 64, REPORTS_PER_MS = 100 };
+
+uint64_t endpoint_socket_identity(const struct config_backend *conf)
+{
+	const struct stream_keepalive *k = conf->tcp_keepalive;
+	uint64_t hash = FNV64_START;
+
+	if (k) {
+		const uint64_t values[] = {k->idle_ms, k->interval_ms, k->count};
+
+		hash = fnv64(hash, span_of(values, sizeof(values)));
+	}
+	for (size_t i = 0; i < conf->source.n; i++)
+		hash = fnv64(hash, span_of(conf->source.all[i].ip, sizeof(conf->source.all[i].ip)));
+	return hash | 1;
+}
 
 void connector_init(struct connector *connector, struct loop *loop, unsigned max_spares)
 {

@@ -13,7 +13,8 @@
  * pointers are valid for one loop iteration. */
 struct endpoint {
 	struct addr addr;
-	uint64_t tls_identity; /* 0: plain */
+	uint64_t tls_identity;	  /* 0: plain */
+	uint64_t socket_identity; /* a hash of the next two; 0: neither is set */
 	struct source_list source;
 	const struct stream_keepalive *keepalive; /* NULL: the defaults */
 	/* For mirroring: the client's MSS, and the priority that removes options from the SYN. */
@@ -24,6 +25,9 @@ struct endpoint {
 	bool follows_host; /* the request chose `host`, so one server has many identities */
 };
 
+/* Computes `socket_identity`. */
+uint64_t endpoint_socket_identity(const struct config_backend *conf);
+
 /* Returns the endpoint of b->servers[index]. */
 static inline struct endpoint endpoint_of_server(const struct snapshot_backend *b, size_t index)
 {
@@ -32,6 +36,8 @@ static inline struct endpoint endpoint_of_server(const struct snapshot_backend *
 		.keepalive = b->conf->tcp_keepalive,
 		.tls = b->conf->tls};
 
+	if (to.source.n > 0 || to.keepalive)
+		to.socket_identity = endpoint_socket_identity(b->conf);
 	if (to.tls) {
 		to.backend = b;
 		to.host = b->servers[index].host;
@@ -43,7 +49,8 @@ static inline struct endpoint endpoint_of_server(const struct snapshot_backend *
 /* Tests whether a connection to one endpoint may be reused for the other. */
 static inline bool endpoint_eq(const struct endpoint *a, const struct endpoint *b)
 {
-	return a->tls_identity == b->tls_identity && addr_eq(&a->addr, &b->addr);
+	return a->tls_identity == b->tls_identity && a->socket_identity == b->socket_identity &&
+	       addr_eq(&a->addr, &b->addr);
 }
 
 /* The last settings of a socket for mirroring. An MSS of 0 means unknown. */

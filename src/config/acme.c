@@ -4,6 +4,7 @@
 #include "base/hostname.h"
 #include "config/config.h"
 #include "config/reader/keys.h"
+#include "config/schema/acme.h"
 #include "config/schema/certificates.h"
 #include "net/addr.h"
 #include "tls/certs.h"
@@ -19,8 +20,7 @@ struct plan {
 	struct config_acme_request *requests;
 	size_t n;
 	bool is_full;
-	struct config_index names;  /* every requested name, by listener */
-	struct config_index before; /* those of the running configuration */
+	struct config_index names; /* every requested name, by listener */
 	/* The listener being planned. */
 	size_t index;
 	const struct config_listener *listener;
@@ -67,7 +67,7 @@ static bool is_public_ca(const char *directory)
 
 /* Any other ACME server may be a private CA whose root the clients trust. It keeps all the names
  * that can be ordered, which excludes addresses and names without a dot. */
-static bool is_internal(const struct config_acme *acme, const char *name)
+bool config_acme_is_internal(const struct config_acme *acme, const char *name)
 {
 	const char *directory = acme->directory;
 
@@ -80,7 +80,7 @@ static bool is_internal(const struct config_acme *acme, const char *name)
 const char *config_acme_why_not(const struct config_acme *acme, const char *name)
 {
 	const char *host = name[0] == '*' && name[1] == '.' ? name + 2 : name;
-	bool internal = is_internal(acme, name);
+	bool internal = config_acme_is_internal(acme, name);
 	struct addr ip;
 
 	if (name[0] == '*' && !internal && acme->challenge != ACME_DNS_01)
@@ -158,8 +158,8 @@ static void add(struct plan *p, const config_setting_t *at, struct config_cert_n
 		p->is_full = true;
 		return;
 	}
-	p->requests[p->n++] =
-		(struct config_acme_request){names, p->index, is_internal(p->acme, names.names[0])};
+	p->requests[p->n++] = (struct config_acme_request){
+		names, p->index, config_acme_is_internal(p->acme, names.names[0])};
 	for (size_t i = 0; i < names.n; i++)
 		config_index_add(&p->names, p->index, span_str(names.names[i]), 0);
 }
@@ -225,7 +225,7 @@ static void add_part(
 	for (size_t i = 0; i < list.n; i++) {
 		const char *name = list.names[i], *why = config_acme_why_not(p->acme, name);
 
-		if (is_internal(p->acme, name) != internal)
+		if (config_acme_is_internal(p->acme, name) != internal)
 			continue;
 		if (why) {
 			(at ? config_error : config_warning)(p->r, at ? at : listener_key(p),
@@ -251,34 +251,7 @@ static void add_lists(struct plan *p, const config_setting_t *at, const struct c
 	}
 }
 
-/* An absent container keeps its certificates, or the hosts below its wildcard would order their own. It starts
- * no order, because the names of a forgotten container may no longer lead here. */
-static bool is_dormant(const struct plan *p, const struct config_route *route, const char *name)
-{
-	return route->is_away &&
-	       config_index_find(&p->before, 0, span_str(name)) == CONFIG_INDEX_NONE;
-}
-
-static bool has_dormant_list(const struct plan *p, const struct config_route *route)
-{
-	for (size_t i = 0; i < route->acme.n_lists; i++)
-		for (size_t k = 0; k < route->acme.lists[i].n; k++)
-			if (is_dormant(p, route, route->acme.lists[i].names[k]))
-				return true;
-	return false;
-}
-
-static void index_running(struct plan *p, const struct config *running)
-{
-	p->before.arena = p->r->scratch;
-	for (size_t i = 0; running && i < running->acme.n_requests; i++) {
-		struct config_cert_names list = running->acme.requests[i].names;
-
-		for (size_t k = 0; k < list.n; k++)
-			config_index_add(&p->before, 0, span_str(list.names[k]), 0);
-	}
-}
-
+/* The names of absent containers are left to the daemon, which knows whether they have a certificate. */
 static void add_hosts(struct plan *p, size_t index, bool wildcards)
 {
 	const struct config_route *route = &p->listener->routes[index];
@@ -290,11 +263,11 @@ static void add_hosts(struct plan *p, size_t index, bool wildcards)
 		const char *name = route->names[i];
 
 		if ((name[0] == '*') != wildcards || config_acme_why_not(p->acme, name) ||
-			is_dormant(p, route, name) || is_covered(p, name))
+			is_covered(p, name))
 			continue;
 		if (is_address(name))
 			add_address(p, at, name);
-		else
+		else if (!route->is_away)
 			add(p, at, (struct config_cert_names){&route->names[i], 1});
 	}
 }
@@ -311,7 +284,10 @@ static void warn_uncovered(struct plan *p, size_t index)
 			config_warning(p->r, at ? at : listener_key(p),
 				"no certificate of this listener covers \"%s\", so clients will "
 				"see a name mismatch; %s",
-				name, why ? why : "add the name to tls.acme");
+				name,
+				why ? why
+				    : "add the name to tls.acme, unless a stored or imported "
+				      "certificate has it");
 	}
 }
 
@@ -323,7 +299,7 @@ static void plan_listener(struct plan *p)
 	p->addresses = (struct config_cert_names){0};
 	add_lists(p, listener_key(p), &l->tls->acme);
 	for (size_t i = 0; i < l->n_routes; i++)
-		if (!has_dormant_list(p, &l->routes[i]))
+		if (!l->routes[i].is_away)
 			add_lists(
 				p, config_member(route_setting(p, i), "acme"), &l->routes[i].acme);
 	for (size_t i = 0; i < l->n_routes; i++)
@@ -364,7 +340,6 @@ void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 	if (c->acme.directory)
 		p.requests =
 			arena_array(r->arena, CONFIG_ACME_CERTIFICATES_MAX, sizeof(*p.requests));
-	index_running(&p, r->running);
 	for (; p.index < c->n_listeners; p.index++) {
 		p.listener = &c->listeners[p.index];
 		p.setting = config_element(config_member(root, "listeners"), p.index);

@@ -17,4 +17,7 @@ void config_read_tls_keys(struct config_reader *r, const config_setting_t *s, vo
 /* Returns the timeout of one job. aegislb-acme enforces it, and its node and the peers wait longer. */
 uint64_t config_acme_timeout_ms(const struct config_acme *acme);
 
+/* Returns whether the internal CA issues the certificate for a normalized name. ACME must be on. */
+bool config_acme_is_internal(const struct config_acme *acme, const char *name);
+
 #endif

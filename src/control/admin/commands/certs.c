@@ -80,18 +80,31 @@ static const struct cert *served_meanwhile(const struct certs *certs, const char
 	return cert ? cert : certs_for(certs, span_str(name), CERT_RSA);
 }
 
+/* Tests whether the row of an order shows this certificate. */
+static bool has_order_row(
+	const struct acme *acme, size_t index, const struct certs *certs, const struct cert *cert)
+{
+	for (size_t i = 0; cert->origin != CERT_FILE && i < acme_count(acme); i++) {
+		const char *name;
+		const struct cert *issued = acme_certificate(acme, i, &name);
+
+		if (acme_is_for_listener(acme, i, index) &&
+			(cert->origin == CERT_PLACEHOLDER ||
+				cert == (issued ? issued : served_meanwhile(certs, name))))
+			return true;
+	}
+	return false;
+}
+
 static void add_listener(struct command *cmd, json_t *all, size_t index, const struct certs *certs)
 {
 	const char *listener = cmd->deps->process->config->listeners[index].name;
 	const struct acme *acme = cmd->deps->acme;
-	bool has_orders = false;
 
-	for (size_t i = 0; i < acme_count(acme); i++)
-		has_orders |= acme_is_for_listener(acme, i, index);
 	for (size_t i = 0; i < certs_count(certs); i++) {
 		const struct cert *cert = certs_at(certs, i);
 
-		if (cert->origin == CERT_FILE || !has_orders)
+		if (!has_order_row(acme, index, certs, cert))
 			add_row(cmd, all,
 				&(struct row){listener, cert, (const char *const *)cert->names,
 					cert->n_names, NULL});

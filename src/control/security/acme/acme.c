@@ -21,6 +21,9 @@ enum {
 	REISSUE_MS = 2000,
 	/* The internal CA has no rate limit, and a peer with another clock may see nothing due. */
 	INTERNAL_PATIENCE_MS = 10000,
+	ASK_PATIENCE_MS = 10000, /* for a peer to get the renewal window */
+	CLOCK_STEP_MS = 5000,
+	CLOCK_SET_S = 1767225600, /* 2026-01-01; an earlier clock has not been set since the boot */
 };
 
 void acme_changed(struct acme *a, unsigned changes)
@@ -59,6 +62,8 @@ static bool is_due(const struct acme *a, const struct entry *e, int64_t now)
 {
 	struct schedule_validity validity = entry_validity(e);
 
+	if (e->is_internal && e->cert && now < CLOCK_SET_S && now < e->cert->not_before)
+		return false;
 	/* A certificate counts as missing if it lacks a root, or if the clock was wrong at its issue. */
 	if (e->is_internal && e->cert && !roots_vouch_for(a, e->cert) &&
 		acme_is_older(e->loaded, REISSUE_MS))
@@ -99,19 +104,27 @@ static bool must_order_alone(const struct acme *a, const struct entry *e)
 	       !acme_is_older(e->waiting_since, peer_patience_ms(a, e));
 }
 
+/* Returns whether to ask for the renewal window. The node whose turn it is may be unable to reach the CA. */
+static bool should_ask(const struct acme *a, struct entry *e, int64_t now)
+{
+	if (!e->cert || e->is_internal || now >= e->cert->not_after || now < e->schedule.ask_at ||
+		now < e->ask_again) {
+		e->ask_due_since = (struct mono){0};
+		return false;
+	}
+	if (!e->ask_due_since.us)
+		e->ask_due_since = mono_now();
+	return jobs_have_room(a, e) && (acme_is_older(e->ask_due_since, ASK_PATIENCE_MS) ||
+					       peers_election(a, e).is_our_turn);
+}
+
 /* Returns whether the entry is waiting for its claim to be seen. */
 static bool advance(struct acme *a, struct entry *e, int64_t now)
 {
-	if (schedule_is_from_future(&e->schedule, now * 1000)) {
-		e->schedule = (struct schedule){.is_forced = e->schedule.is_forced};
-		acme_changed(a, CHANGED_ENTRY);
-	}
 	if (!is_due(a, e, now)) {
 		e->waiting_since = (struct mono){0};
 		set_phase(a, e, PHASE_IDLE);
-		if (e->cert && !e->is_internal && now >= e->schedule.ask_at &&
-			now < e->cert->not_after && jobs_have_room(a, e) &&
-			peers_election(a, e).is_our_turn)
+		if (should_ask(a, e, now))
 			job_ask_renewal_info(a, e);
 		return false;
 	}
@@ -140,6 +153,41 @@ static bool start_jobs(struct acme *a)
 
 /* --- the pass --- */
 
+/* Forgets the delays that a clock set while it was ahead. Returns whether the clock has jumped. */
+static bool follow_clock(struct acme *a)
+{
+	int64_t now_ms = acme_now_ms(), offset_ms = now_ms - (int64_t)(mono_now().us / 1000);
+	int64_t step_ms = a->clock_offset_ms ? offset_ms - a->clock_offset_ms : 0;
+
+	a->clock_offset_ms = offset_ms;
+	for (struct entry *e = a->entries; e; e = e->next) {
+		if (step_ms < -CLOCK_STEP_MS)
+			e->obtained = e->ask_again = 0;
+		if (now_ms / 1000 >= CLOCK_SET_S && !e->job &&
+			schedule_is_from_future(&e->schedule, now_ms)) {
+			e->schedule = (struct schedule){.is_forced = e->schedule.is_forced};
+			a->changes |= CHANGED_ENTRY;
+		}
+	}
+	return llabs(step_ms) > CLOCK_STEP_MS;
+}
+
+/* Updates what depends on the time, the forwarded hosts and the stored certificates. */
+static void review(struct acme *a)
+{
+	bool has_jumped = follow_clock(a);
+
+	if (has_jumped)
+		peers_reconsider(a);
+	if (has_jumped || acme_now_ms() / 1000 >= a->next_expiry)
+		a->changes |= CHANGED_SERVED;
+	serve_watch_foreign(a);
+	if (a->changes && (usage_update(a) || has_jumped)) {
+		import_apply(a);
+		a->changes |= CHANGED_SERVED | CHANGED_MANIFEST;
+	}
+}
+
 /* A change that fails to apply stays pending for the next pass. */
 static void apply(struct acme *a, enum acme_change change, bool (*publish)(struct acme *a))
 {
@@ -158,14 +206,12 @@ static void on_pass(evutil_socket_t fd, short what, void *arg)
 	if (p->phase != PROCESS_SERVING || p->read_only_reason) {
 		jobs_cancel(a);
 	} else {
+		review(a);
 		status_update_alerts(a);
 		entries_sweep(a);
-		serve_watch_foreign(a);
 		is_busy = peers_update(a);
 		if (has_settled(a))
 			is_busy |= start_jobs(a);
-		if (acme_now_ms() / 1000 >= a->next_expiry)
-			a->changes |= CHANGED_SERVED;
 		apply(a, CHANGED_SERVED, serve_certificates);
 		apply(a, CHANGED_CHALLENGES, serve_challenges);
 		apply(a, CHANGED_MANIFEST, peers_announce);
@@ -200,8 +246,8 @@ void acme_configure(struct acme *a)
 		a->started = a->joined = a->synced = mono_now();
 	if (!a->is_loaded)
 		storage_load(a);
-	entries_configure(a);
 	peers_configure(a);
+	usage_update(a);
 	if (!a->is_on) {
 		turn_off(a);
 		return;

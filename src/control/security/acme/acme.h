@@ -84,6 +84,9 @@ struct acme_status {
 size_t acme_count(const struct acme *a);
 void acme_status(const struct acme *a, size_t i, struct acme_status *ret);
 
+/* Returns only the status's `cert` and first name, in constant time. */
+const struct cert *acme_certificate(const struct acme *a, size_t i, const char **ret_name);
+
 /* Returns whether certificate `i` belongs to the listener with this index. */
 bool acme_is_for_listener(const struct acme *a, size_t i, size_t listener);
 

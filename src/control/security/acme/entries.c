@@ -6,7 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { UNWANTED_MAX = CONFIG_ACME_CERTIFICATES_MAX, BACKOFF_KEPT_S = 24 * 60 * 60 };
+enum {
+	UNWANTED_MAX = CONFIG_ACME_CERTIFICATES_MAX,
+	BACKOFF_KEPT_S = 24 * 60 * 60,
+	STARTING_MS = 10000, /* for containers and peers to show which certificates are in use */
+	EXPIRED_KEPT_MS = 7 * 24 * 60 * 60 * 1000,
+};
 
 /* --- certificates --- */
 
@@ -38,6 +43,14 @@ bool cert_covers_all(const struct cert *cert, struct config_cert_names names)
 		if (!cert_covers(cert, names.names[i]))
 			return false;
 	return true;
+}
+
+bool acme_names_cover(struct config_cert_names names, const char *name)
+{
+	for (size_t i = 0; i < names.n; i++)
+		if (cert_name_covers(names.names[i], name))
+			return true;
+	return false;
 }
 
 /* The label must be unique, because metrics use it. */
@@ -79,10 +92,13 @@ bool entry_load(struct acme *a, struct entry *e, struct span blob, char why[CERT
 	e->cert = cert;
 	e->issued_ms = issued_ms;
 	e->loaded = mono_now();
+	/* A stamp from a clock that was ahead would put off the renewal beyond the expiry. */
+	e->obtained = (issued_ms < acme_now_ms() ? issued_ms : acme_now_ms()) / 1000;
+	e->ask_again = 0;
 	e->is_internal = is_internal;
 	e->is_from_file = is_from_file;
 	e->schedule = (struct schedule){0};
-	e->waiting_since = (struct mono){0};
+	e->waiting_since = e->ask_due_since = (struct mono){0};
 	acme_changed(a, CHANGED_ENTRY | CHANGED_SERVED);
 	return true;
 }
@@ -103,76 +119,26 @@ bool entry_set_pem(
 	return ok;
 }
 
+bool entry_set_cert(struct acme *a, struct entry *e, const struct cert *cert, int64_t issued_ms,
+	char why[CERT_WHY_MAX])
+{
+	char *pem = cert_pem(cert, true);
+	bool ok;
+
+	snprintf(why, CERT_WHY_MAX, "out of memory");
+	if (!pem)
+		return false;
+	ok = entry_set_pem(a, e, pem, issued_ms, why);
+	sodium_memzero(pem, strlen(pem));
+	free(pem);
+	return ok;
+}
+
 struct schedule_validity entry_validity(const struct entry *e)
 {
-	/* A stamp from a clock that was ahead would put off the renewal beyond the expiry. */
-	int64_t loaded_ms = acme_now_ms() - (int64_t)(mono_diff_us(mono_now(), e->loaded) / 1000);
-
 	if (!e->cert)
 		return (struct schedule_validity){0};
-	return (struct schedule_validity){e->cert->not_before, e->cert->not_after,
-		(e->issued_ms < loaded_ms ? e->issued_ms : loaded_ms) / 1000};
-}
-
-static int by_text(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-static void hash_line(crypto_generichash_state *state, const char *text)
-{
-	crypto_generichash_update(state, (const uint8_t *)text, strlen(text));
-	crypto_generichash_update(state, (const uint8_t *)"\n", 1);
-}
-
-/* Any setting that changes the certificate gives a new id, and so a new order. */
-static struct acme_hash id_of(const struct config_acme *conf, const struct config_acme_request *r)
-{
-	const struct config_cert_names names = r->names;
-	const char *sorted[CONFIG_ACME_NAMES_MAX];
-	crypto_generichash_state state;
-	struct acme_hash id;
-
-	memcpy(sorted, names.names, names.n * sizeof(*sorted));
-	qsort(sorted, names.n, sizeof(*sorted), by_text);
-	crypto_generichash_init(&state, NULL, 0, sizeof(id.bytes));
-	hash_line(&state, r->is_internal ? CONFIG_ACME_INTERNAL : conf->directory);
-	hash_line(&state, conf->profile && !r->is_internal ? conf->profile : "");
-	hash_line(&state, config_acme_key_type_name(conf->key_type));
-	for (size_t i = 0; i < names.n; i++)
-		hash_line(&state, sorted[i]);
-	crypto_generichash_final(&state, id.bytes, sizeof(id.bytes));
-	return id;
-}
-
-void entries_configure(struct acme *a)
-{
-	const struct config_acme *conf = acme_settings(a);
-
-	for (struct entry *e = a->entries; e; e = e->next) {
-		e->wanted = (struct config_cert_names){0};
-		memset(e->listeners, 0, sizeof(e->listeners));
-	}
-	a->n_wanted = 0;
-	for (size_t i = 0; i < conf->n_requests; i++) {
-		const struct config_acme_request *r = &conf->requests[i];
-		struct entry *e = entry_get(a, id_of(conf, r));
-
-		if (!e) {
-			log_error("acme", "%s: out of memory; reload to try again",
-				r->names.names[0]);
-			continue;
-		}
-		if (e->wanted.n == 0)
-			a->wanted[a->n_wanted++] = e;
-		e->wanted = r->names;
-		e->is_internal = r->is_internal;
-		e->listeners[r->listener / 64] |= UINT64_C(1) << r->listener % 64;
-		snprintf(e->name, sizeof(e->name), "%s", r->names.names[0]);
-	}
-	for (struct entry *e = a->entries; e; e = e->next)
-		if (e->wanted.n == 0 && e->phase == PHASE_CLAIMED)
-			e->phase = PHASE_IDLE;
+	return (struct schedule_validity){e->cert->not_before, e->cert->not_after, e->obtained};
 }
 
 static void remove_entry(struct entry **at)
@@ -197,42 +163,95 @@ static bool is_served(const struct acme *a, const struct cert *cert)
 	return false;
 }
 
-static bool is_useful(const struct acme *a, const struct entry *e, int64_t now)
+/* Returns a time that has certainly passed, because a CA has issued a certificate since then. */
+static int64_t latest_issue(const struct acme *a)
 {
+	int64_t latest = 0;
+
+	for (const struct entry *e = a->entries; e; e = e->next)
+		if (e->cert && !e->is_internal && e->cert->not_before > latest)
+			latest = e->cert->not_before;
+	return latest;
+}
+
+static bool is_useful(const struct acme *a, const struct entry *e, int64_t now, int64_t passed)
+{
+	if (e->is_from_file && !a->is_on)
+		return false;
+	/* This node's clock may be ahead, so it is not reason enough to delete a key. */
+	if (e->expired_since.us && passed < e->cert->not_after &&
+		!acme_is_older(e->expired_since, EXPIRED_KEPT_MS))
+		return true;
 	if (e->is_from_file)
-		return a->is_on && ((a->changes & CHANGED_SERVED) || is_served(a, e->cert));
+		return (a->changes & CHANGED_SERVED) || is_served(a, e->cert);
 	return (e->cert && now < e->cert->not_after) || now < e->schedule.hold_until ||
 	       now < e->schedule.retry_at + BACKOFF_KEPT_S;
 }
 
-bool entries_have_room(const struct acme *a)
+static size_t count_unwanted(const struct acme *a, bool only_in_use)
 {
-	size_t unwanted = 0;
+	size_t n = 0;
 
 	for (const struct entry *e = a->entries; e; e = e->next)
-		unwanted += e->wanted.n == 0;
-	return unwanted < UNWANTED_MAX;
+		n += e->wanted.n == 0 && (e->is_in_use || !only_in_use);
+	return n;
+}
+
+bool entries_have_room(const struct acme *a, bool is_in_use)
+{
+	return count_unwanted(a, is_in_use) < UNWANTED_MAX;
+}
+
+static int64_t useful_until(const struct entry *e)
+{
+	return e->cert ? e->cert->not_after : e->schedule.retry_at;
+}
+
+/* Removes the unused entry that expires first. A certificate that stands in for a missing one stays. */
+static bool evict(struct acme *a)
+{
+	struct entry **first = NULL;
+
+	for (struct entry **at = &a->entries; *at; at = &(*at)->next) {
+		const struct entry *e = *at;
+
+		if (!e->is_in_use && !e->job &&
+			(!first || useful_until(e) < useful_until(*first)) &&
+			!is_served(a, e->cert))
+			first = at;
+	}
+	if (!first)
+		return false;
+	if ((*first)->cert)
+		log_info("acme", "deleted the unused certificate %s: the limit is %d",
+			(*first)->cert->path, UNWANTED_MAX);
+	remove_entry(first);
+	acme_changed(a, CHANGED_ENTRY | CHANGED_SERVED);
+	return true;
 }
 
 void entries_sweep(struct acme *a)
 {
-	int64_t now = acme_now_ms() / 1000;
-	size_t unwanted = 0;
+	int64_t now = acme_now_ms() / 1000, passed = latest_issue(a);
 
-	for (const struct entry *e = a->entries; e; e = e->next)
-		unwanted += e->wanted.n == 0;
 	for (struct entry **at = &a->entries; *at;) {
-		const struct entry *e = *at;
+		struct entry *e = *at;
 
-		if (e->wanted.n > 0 || e->job ||
-			(is_useful(a, e, now) && unwanted <= UNWANTED_MAX)) {
-			at = &(*at)->next;
+		if (e->is_in_use || !e->cert || now < e->cert->not_after)
+			e->expired_since = (struct mono){0};
+		else if (!e->expired_since.us)
+			e->expired_since = mono_now();
+		if (e->is_in_use || e->job || is_useful(a, e, now, passed)) {
+			at = &e->next;
 			continue;
 		}
 		remove_entry(at);
-		unwanted--;
 		acme_changed(a, CHANGED_ENTRY | CHANGED_SERVED);
 	}
+	if (!acme_is_older(a->started, STARTING_MS))
+		return;
+	for (size_t n = count_unwanted(a, false); n > UNWANTED_MAX && evict(a);)
+		n--;
 }
 
 /* --- accounts --- */

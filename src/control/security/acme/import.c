@@ -40,16 +40,49 @@ static const struct cert *best_for(const struct config_acme *conf, const struct 
 static void import_certificate(struct acme *a, struct entry *e)
 {
 	const struct cert *cert = best_for(acme_settings(a), e);
-	char *pem = cert ? cert_pem(cert, true) : NULL, why[CERT_WHY_MAX];
+	char why[CERT_WHY_MAX];
 
-	if (!pem)
+	if (!cert)
 		return;
-	if (entry_set_pem(a, e, pem, cert->not_before * 1000, why))
+	if (entry_set_cert(a, e, cert, cert->not_before * 1000, why))
 		log_notice("acme", "%s: imported the certificate from %s", e->name, cert->path);
 	else
 		log_warning("acme", "%s: cannot import from %s: %s", e->name, cert->path, why);
-	sodium_memzero(pem, strlen(pem));
+}
+
+static bool is_stored(const struct acme *a, const struct cert *cert)
+{
+	for (const struct entry *e = a->entries; e; e = e->next)
+		if (e->cert && X509_cmp(e->cert->leaf, cert->leaf) == 0)
+			return true;
+	return false;
+}
+
+/* Stores a certificate under the hash of its PEM, which is the id of no order. */
+static void store_copy(struct acme *a, const struct cert *cert)
+{
+	char *pem = cert_pem(cert, true), why[CERT_WHY_MAX] = "out of memory";
+	struct entry *e = pem ? entry_get(a, acme_hash_of(span_str(pem))) : NULL;
+
+	if (e) {
+		e->is_from_file = cert->origin == CERT_FILE;
+		snprintf(e->name, sizeof(e->name), "%s", cert->names[0]);
+	}
+	if (!e || !entry_set_pem(a, e, pem, cert->not_before * 1000, why))
+		log_warning("acme", "cannot keep %s until its replacement is issued: %s",
+			cert->path, why);
+	if (pem)
+		sodium_memzero(pem, strlen(pem));
 	free(pem);
+}
+
+/* A container that relies on one of these may start after acme.import is removed. */
+static void store_others(struct acme *a, const struct traefik_resolver *r)
+{
+	for (size_t i = 0; i < r->n_certs && entries_have_room(a, false); i++)
+		if (r->certs[i]->n_names > 0 && acme_now_ms() / 1000 < r->certs[i]->not_after &&
+			!is_stored(a, r->certs[i]))
+			store_copy(a, r->certs[i]);
 }
 
 void import_apply(struct acme *a)
@@ -78,23 +111,8 @@ void import_apply(struct acme *a)
 	for (size_t i = 0; i < a->n_wanted; i++)
 		if (!a->wanted[i]->cert && !a->wanted[i]->is_internal)
 			import_certificate(a, a->wanted[i]);
-}
-
-static void import_file(struct acme *a, const struct cert *cert)
-{
-	char *pem = cert_pem(cert, true), why[CERT_WHY_MAX] = "out of memory";
-	struct entry *e = pem ? entry_get(a, acme_hash_of(span_str(pem))) : NULL;
-
-	if (e) {
-		e->is_from_file = true;
-		snprintf(e->name, sizeof(e->name), "%s", cert->names[0]);
-	}
-	if (!e || !entry_set_pem(a, e, pem, cert->not_before * 1000, why))
-		log_warning("acme", "cannot keep %s until its replacement is issued: %s",
-			cert->path, why);
-	if (pem)
-		sodium_memzero(pem, strlen(pem));
-	free(pem);
+	for (size_t i = 0; i < conf->imported->n_resolvers; i++)
+		store_others(a, &conf->imported->resolvers[i]);
 }
 
 /* certificates_prepare() has put them behind the listener's own files. They are stored, because the
@@ -111,6 +129,6 @@ void import_replaced_files(struct acme *a)
 		for (size_t k = certs_count(c->listeners[i].tls->certs); k < certs_count(certs);
 			k++)
 			if (certs_at(certs, k)->origin == CERT_FILE)
-				import_file(a, certs_at(certs, k));
+				store_copy(a, certs_at(certs, k));
 	}
 }

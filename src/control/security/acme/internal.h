@@ -22,19 +22,24 @@ enum {
 	ACME_ROOTS_MAX = 8,
 };
 
-/* A set of names at one CA, with its certificate. An entry that the configuration no longer wants
- * is kept until it expires, because a discovered route may come back. */
+/* A set of names at one CA, with its certificate. This node orders and renews the wanted entries. An entry that is
+ * not in use is kept until it expires, because a discovered route may come back. */
 struct entry {
 	struct entry *next;
 	struct acme_hash id;
 	char id_text[ACME_HASH_TEXT];
 	char name[HOSTNAME_SIZE];	 /* the first one, for messages */
-	struct config_cert_names wanted; /* borrowed from the configuration; empty: not wanted */
+	struct config_cert_names wanted; /* borrowed; empty: not wanted */
+	const char *only_name;		 /* the array of `wanted` if that has one name */
 	uint64_t listeners[ACME_LISTENERS_MAX / 64];
 	struct cert *cert; /* NULL: none yet */
 	struct blob blob;
-	int64_t issued_ms;  /* grows with each renewal, so it may be in the future */
-	struct mono loaded; /* when this node got the certificate */
+	int64_t issued_ms;	   /* grows with each renewal, so it may be in the future */
+	struct mono loaded;	   /* when this node got the certificate */
+	int64_t obtained;	   /* for struct schedule_validity, by this node's clock */
+	int64_t ask_again;	   /* after this node failed to get the renewal window */
+	struct mono ask_due_since; /* 0: no request for the renewal window is due */
+	struct mono expired_since; /* when this node saw it expired and unused; 0: it is not */
 	struct schedule schedule;
 	struct acme_hash saved_blob, saved_schedule; /* of its last lines in the file */
 	enum acme_phase phase;
@@ -42,6 +47,7 @@ struct entry {
 	struct mono waiting_since; /* for another node to order; 0: not waiting */
 	struct job *job;
 	const char *unserved; /* the first wanted name that gets the placeholder, or NULL */
+	bool is_in_use;	      /* wanted, or needed although this node does not renew it */
 	bool has_alert;
 	bool is_internal;
 	/* The certificate is from a file that a reload replaced by an order. It is never wanted, and
@@ -85,6 +91,7 @@ enum acme_change {
 	CHANGED_STORAGE = 2,
 	CHANGED_SERVED = 4,
 	CHANGED_CHALLENGES = 8,
+	CHANGED_USAGE = 16, /* any other change implies it */
 	CHANGED_ENTRY = CHANGED_MANIFEST | CHANGED_STORAGE,
 };
 
@@ -117,8 +124,10 @@ struct acme {
 	struct roots roots;
 	struct challenge *challenges;
 	struct job *jobs[ACME_JOBS_MAX];
-	int64_t next_expiry;	 /* of a certificate that is being served; Unix seconds */
-	uint64_t foreign_digest; /* of the hosts that this node forwards; 0: none */
+	int64_t next_expiry;	      /* of a certificate that is being served; Unix seconds */
+	uint64_t foreign_digest;      /* of the hosts that this node forwards; 0: none */
+	bool keeps_peer_certificates; /* it has hosts for which its configuration orders nothing */
+	int64_t clock_offset_ms;      /* the wall clock minus the monotonic one, in the last pass */
 
 	struct store_waiter saved;
 	struct mono save_again;
@@ -175,16 +184,18 @@ bool entry_load(struct acme *a, struct entry *e, struct span blob, char why[CERT
 bool entry_set_pem(struct acme *a, struct entry *e, const char *pem, int64_t issued_ms,
 	char why[CERT_WHY_MAX]);
 
+/* Likewise for a copy of `cert`. */
+bool entry_set_cert(struct acme *a, struct entry *e, const struct cert *cert, int64_t issued_ms,
+	char why[CERT_WHY_MAX]);
+
 struct schedule_validity entry_validity(const struct entry *e);
 bool cert_covers_all(const struct cert *cert, struct config_cert_names names);
+bool acme_names_cover(struct config_cert_names names, const char *name);
 
-/* Tests whether the table has room for another entry that the configuration does not want. */
-bool entries_have_room(const struct acme *a);
+/* Tests whether the table has room for another unwanted entry. One that is in use can displace an unused one. */
+bool entries_have_room(const struct acme *a, bool is_in_use);
 
-/* Marks the entries that the configuration wants. */
-void entries_configure(struct acme *a);
-
-/* Removes the unwanted entries that are of no further use. */
+/* Removes the unused entries that have expired or exceed the limit. */
 void entries_sweep(struct acme *a);
 
 /* Returns the account at the configured CA, or NULL. */
@@ -195,6 +206,9 @@ bool account_load(struct acme *a, struct span blob);
 bool account_set(struct acme *a, const char *directory, const char *key, const char *url);
 
 void entries_free(struct acme *a);
+
+/* usage.c: marks the entries that are wanted or in use. Returns whether the wanted ones changed. */
+bool usage_update(struct acme *a);
 
 /* status.c: raises and clears the alert "renewal_failing". */
 void status_update_alerts(struct acme *a);
@@ -288,6 +302,12 @@ void peers_configure(struct acme *a);
 
 /* Reads the peers' announcements and fetches what is new. Returns whether a transfer is running. */
 bool peers_update(struct acme *a);
+
+/* Looks again at the blobs that were rejected under other settings or at another time. */
+void peers_reconsider(struct acme *a);
+
+/* Returns whether a peer renews this entry. */
+bool peers_want(const struct acme *a, const struct entry *e);
 
 /* Publishes this node's manifest. Returns false if out of memory. */
 bool peers_announce(struct acme *a);

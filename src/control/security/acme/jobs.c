@@ -140,8 +140,10 @@ static void fail(struct job *job, const char *kind, const char *message, int64_t
 		log_info("acme", "%s: a job for the previous certificate failed: %s", job->name,
 			text);
 	} else if (!job->is_order) {
-		schedule_ask_after(&e->schedule, acme_now_ms(),
-			retry_after > ASK_AGAIN_S ? retry_after : ASK_AGAIN_S);
+		/* The cause may be local, so the request stays due for the other nodes. */
+		e->ask_again = acme_now_ms() / 1000 + ASK_AGAIN_S;
+		if (retry_after > 0)
+			schedule_ask_after(&e->schedule, acme_now_ms(), retry_after);
 		log_info("acme", "%s: no renewal information: %s", job->name, text);
 	} else {
 		/* The event log gets the first failure that has a cause. */
@@ -193,7 +195,7 @@ static void on_certificate(struct job *job, const json_t *event)
 	char *pem = pem_of(event, "chain"), why[CERT_WHY_MAX] = "out of memory",
 	     until[LOG_TIME_MAX];
 	struct entry *e = job->entry;
-	int64_t now_ms = acme_now_ms();
+	int64_t now_ms = acme_now_ms(), third;
 	bool ok = pem && entry_set_pem(job->acme, e, pem,
 				 now_ms > e->issued_ms ? now_ms : e->issued_ms + 1, why);
 
@@ -207,6 +209,10 @@ static void on_certificate(struct job *job, const json_t *event)
 		fail(job, "ca", message, 0);
 		return;
 	}
+	/* By a clock that is ahead, each new certificate is due at once. Do not use up the CA's rate limit. */
+	third = (e->cert->not_after - e->cert->not_before) / 3;
+	if (e->obtained >= e->cert->not_after - third)
+		e->obtained += third;
 	log_notice("acme", "%s: certificate issued, valid until %s", job->name,
 		log_time((uint64_t)e->cert->not_after * 1000000, until));
 	event_log_add(job->acme->deps.event_log, "certificate for %s issued", job->name);

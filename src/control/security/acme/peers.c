@@ -144,14 +144,14 @@ static bool wants_account(const struct acme *a, const struct manifest *m)
 		own ? own->blob.hash : (struct acme_hash){0});
 }
 
-/* A node that forwards other nodes' hosts also keeps the certificates that those nodes use. */
+/* An offer has no names, so a node that may need one of a peer's certificates keeps all that the peer renews. */
 static bool wants_offer(const struct acme *a, const struct offer *o)
 {
 	const struct entry *e = entry_find(a, o->id);
-	bool is_shared = a->foreign_digest && o->is_wanted && acme_hash_is_set(o->cert);
+	bool is_shared = a->keeps_peer_certificates && o->is_wanted && acme_hash_is_set(o->cert);
 
 	if (!e)
-		return is_shared && entries_have_room(a);
+		return is_shared && entries_have_room(a, true);
 	/* After a wrong clock is corrected, the peer's certificate has the older stamp but valid dates. */
 	if (e->is_internal && e->wanted.n > 0 && e->cert && !acme_is_in_date(e->cert))
 		return acme_hash_is_set(o->cert) && !acme_hash_eq(o->cert, e->blob.hash);
@@ -212,6 +212,7 @@ static void parse_manifest(struct acme *a, struct peer *p)
 		p->manifest.account = (struct acme_hash){0};
 	}
 	challenges_remove(a, NULL, p->id, &p->manifest.challenges);
+	acme_changed(a, CHANGED_USAGE);
 }
 
 /* Requests the next blob that this node lacks, or merges the schedules if there is none. */
@@ -242,24 +243,24 @@ static bool receive_account(struct acme *a, const struct peer *p, struct span te
 	return fits && (!wants_account(a, &p->manifest) || account_load(a, text));
 }
 
-/* A peer's internal certificate may be newer and yet worse: it may be valid only under the peer's
- * root, or by the peer's clock. It then does not replace the one that this node has. */
+/* A peer's certificate may have the higher stamp and yet be worse. An internal one may be valid only under the
+ * peer's root, or by the peer's clock. Any other may be older, with a stamp from a clock that was ahead. */
 static bool is_worse(const struct acme *a, struct peer *p, const struct entry *e, struct span text)
 {
-	json_auto_t *json = NULL;
+	json_auto_t *json = e->cert ? json_loadb((const char *)text.p, text.n, 0, NULL) : NULL;
 	char why[CERT_WHY_MAX];
-	struct cert *cert;
-	bool is_invalid;
+	struct cert *cert = json ? cert_parse("offered", json_text_of(json, "pem"), why) : NULL;
+	bool worse;
 
-	if (!e->is_internal || !e->cert)
+	if (!cert)
 		return false;
-	json = json_loadb((const char *)text.p, text.n, 0, NULL);
-	cert = cert_parse("offered", json_text_of(json, "pem"), why);
-	is_invalid = cert && !roots_vouch_for(a, cert);
-	if (cert && acme_now_ms() / 1000 < cert->not_before)
+	worse = e->is_internal ? !roots_vouch_for(a, cert)
+			       : cert->not_before < e->cert->not_before &&
+					 cert->not_after < e->cert->not_after;
+	if (e->is_internal && acme_now_ms() / 1000 < cert->not_before)
 		p->early_until = cert->not_before;
 	cert_drop(cert);
-	return is_invalid;
+	return worse;
 }
 
 static bool receive_certificate(struct acme *a, struct peer *p, struct span text)
@@ -270,8 +271,12 @@ static bool receive_certificate(struct acme *a, struct peer *p, struct span text
 
 	if (!e)
 		return true;
-	if (is_worse(a, p, e, text))
+	if (is_worse(a, p, e, text)) {
+		/* With a higher stamp, the peer fetches this node's certificate. */
+		if (!e->is_internal && e->wanted.n > 0)
+			entry_set_cert(a, e, e->cert, o->issued_ms + 1, why);
 		return false;
+	}
 	if (!entry_load(a, e, text, why)) {
 		log_warning("acme", "%s: cannot use the certificate of node %s: %s", e->name,
 			p->name, why);
@@ -406,10 +411,17 @@ static bool load_keys(struct acme *a)
 	return has_changed;
 }
 
+void peers_reconsider(struct acme *a)
+{
+	for (struct peer *p = a->peers; p; p = p->next)
+		p->is_parsed = false;
+}
+
 void peers_configure(struct acme *a)
 {
 	if (load_keys(a))
 		peers_free(a);
+	peers_reconsider(a);
 }
 
 bool peers_update(struct acme *a)
@@ -431,6 +443,7 @@ bool peers_update(struct acme *a)
 
 		if (acme_is_older(p->seen, GONE_MS)) {
 			remove_peer(a, at);
+			acme_changed(a, CHANGED_USAGE);
 			continue;
 		}
 		if (a->changes & CHANGED_MANIFEST)
@@ -495,6 +508,17 @@ static const struct offer *find_offer(const struct peer *p, struct acme_hash id)
 		if (acme_hash_eq(p->manifest.offers[i].id, id))
 			return &p->manifest.offers[i];
 	return NULL;
+}
+
+bool peers_want(const struct acme *a, const struct entry *e)
+{
+	for (const struct peer *p = a->peers; p; p = p->next) {
+		const struct offer *o = find_offer(p, e->id);
+
+		if (o && o->is_wanted)
+			return true;
+	}
+	return false;
 }
 
 bool peers_go_first(const struct acme *a)

@@ -7,6 +7,7 @@
 #include "control/security/acme/internal.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { DAY_MS = 24 * 60 * 60 * 1000, REPLACEMENT_LISTED_MS = 7 * DAY_MS };
 
@@ -197,7 +198,8 @@ void roots_report(const struct acme *a, struct problems *list)
 			"a "
 			"new one: stop the daemon, and restore %s/" ACME_FILE " from a backup",
 			dir);
-	else if (first->is_replacement && acme_now_ms() < first->created_ms + REPLACEMENT_LISTED_MS)
+	else if (first->is_replacement &&
+		 llabs(acme_now_ms() - first->created_ms) < REPLACEMENT_LISTED_MS)
 		problems_add(list, &problem_ca_lost, NULL,
 			"the internal CA has a new root, because " ACME_FILE
 			" was damaged: make clients "

@@ -184,15 +184,34 @@ void serve_watch_foreign(struct acme *a)
 	a->foreign_digest = digest;
 }
 
-/* An expired certificate stays only if it hides no valid one. Other names get the placeholder. */
+/* An expired certificate stays only if it hides no valid one. Clients accept it if this node's clock is ahead. */
+static void select_expired(struct selection *s, struct cert *cert)
+{
+	for (size_t i = 0; i < cert->n_names; i++)
+		if (is_covered(s, cert->names[i]))
+			return;
+	if (s->n < SELECTED_MAX)
+		s->certs[s->n++] = cert;
+}
+
+static void select_expired_foreign(struct selection *s)
+{
+	const struct forwarding_overlay *o = overlay_of(s->acme, s->listener);
+
+	for (const struct entry *e = s->acme->entries; o && e; e = e->next) {
+		if (!e->is_in_use || !e->cert || s->now < e->cert->not_after)
+			continue;
+		for (size_t i = 0; i < o->n_foreign; i++)
+			if (cert_covers(e->cert, o->foreign[i]))
+				select_expired(s, e->cert);
+	}
+}
+
+/* Names without even an expired certificate get the placeholder. */
 static void select_last_resort(struct selection *s, struct entry *e)
 {
-	bool keeps_expired = e->cert && s->n < SELECTED_MAX;
-
-	for (size_t i = 0; keeps_expired && i < e->cert->n_names; i++)
-		keeps_expired = !is_covered(s, e->cert->names[i]);
-	if (keeps_expired)
-		s->certs[s->n++] = e->cert;
+	if (e->cert)
+		select_expired(s, e->cert);
 	for (size_t i = 0; i < e->wanted.n; i++) {
 		if (is_covered(s, e->wanted.names[i]))
 			continue;
@@ -298,6 +317,7 @@ static bool serve_listener(struct acme *a, size_t index, const struct config_lis
 	for (size_t i = 0; i < a->n_wanted; i++)
 		if (waiting_entry(&s, i))
 			select_last_resort(&s, a->wanted[i]);
+	select_expired_foreign(&s);
 	if (s.n_missing > 0 || s.n + certs_count(s.files) == 0) {
 		placeholder = placeholder_new(s.missing, s.n_missing, s.now);
 		s.certs[s.n++] = placeholder;

@@ -10,6 +10,12 @@ size_t acme_count(const struct acme *a)
 	return a ? a->n_wanted : 0;
 }
 
+const struct cert *acme_certificate(const struct acme *a, size_t i, const char **ret_name)
+{
+	*ret_name = a->wanted[i]->name;
+	return a->wanted[i]->cert;
+}
+
 bool acme_is_for_listener(const struct acme *a, size_t i, size_t listener)
 {
 	return a->wanted[i]->listeners[listener / 64] >> listener % 64 & 1;
@@ -17,12 +23,7 @@ bool acme_is_for_listener(const struct acme *a, size_t i, size_t listener)
 
 bool acme_covers(const struct acme *a, size_t i, const char *name)
 {
-	const struct config_cert_names *wanted = &a->wanted[i]->wanted;
-
-	for (size_t k = 0; k < wanted->n; k++)
-		if (cert_name_covers(wanted->names[k], name))
-			return true;
-	return false;
+	return acme_names_cover(a->wanted[i]->wanted, name);
 }
 
 const char *acme_state_name(enum acme_state state)

@@ -34,6 +34,8 @@ static bool load_line(struct acme *a, struct span line)
 	} else if (json_object_get(json, "certificate")) {
 		ok = acme_hash_read(json_object_get(json, "certificate"), &id) &&
 		     (e = entry_get(a, id)) && entry_load(a, e, line, why);
+		if (ok && e->issued_ms > acme_now_ms())
+			e->obtained = 0; /* or each restart would put off the renewal */
 	} else if (json_object_get(json, "schedule")) {
 		ok = acme_hash_read(json_object_get(json, "id"), &id) && (e = entry_get(a, id));
 		if (ok)

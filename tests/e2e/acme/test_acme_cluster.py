@@ -685,11 +685,12 @@ def test_member_with_only_the_cluster_key_gets_no_secret_and_changes_nothing(lab
     lab = labs(tls='acme = true; session_tickets = "cluster";').start()
     node, cluster_key, tls_key = lab.nodes[0], key_of(lab.town.keys), key_of(lab.tls_key.read_text())
     first = lab.wait_shared()
+    other, pem = self_signed(["aegisagent.ai"], 10**9)
     old = stored_certificate(node)
     node.ask("renew aegisagent.ai")
     issued = lab.wait_shared(other_than=first)
     current = wait_until(lambda: (blob := stored_certificate(node)) != old and blob)
-    restamped = json.dumps(json.loads(old) | {"issued_ms": int(time.time() * 1000) + 10**6}).encode()
+    restamped = json.dumps(json.loads(old) | {"issued_ms": int(time.time() * 1000) + 10**6, "pem": pem}).encode()
     peer = Peer(lab, cluster_key)
     try:
         with pytest.raises(CryptoError):
@@ -708,7 +709,7 @@ def test_member_with_only_the_cluster_key_gets_no_secret_and_changes_nothing(lab
         peer.fetch(digest(current))
         assert node.served() == issued
         peer.offer(restamped)
-        wait_until(lambda: node.served() == first, what="the offer to be accepted")
+        wait_until(lambda: node.served() == other, what="the offer to be accepted")
     finally:
         peer.end()
 

@@ -80,6 +80,8 @@ bool entry_load(struct acme *a, struct entry *e, struct span blob, char why[CERT
 	bool is_internal = json_is_true(json_object_get(json, "internal"));
 	bool is_from_file = json_is_true(json_object_get(json, "from_file"));
 
+	if (cert && !e->name[0])
+		format_printable(e->name, sizeof(e->name), json_text_of(json, "name"));
 	json_decref(json);
 	if (!cert)
 		return false;

@@ -207,7 +207,7 @@ bool account_set(struct acme *a, const char *directory, const char *key, const c
 
 void entries_free(struct acme *a);
 
-/* usage.c: marks the entries that are wanted or in use. Returns whether the wanted ones changed. */
+/* usage.c: marks the entries that are wanted or in use. Returns whether that changed any. */
 bool usage_update(struct acme *a);
 
 /* status.c: raises and clears the alert "renewal_failing". */

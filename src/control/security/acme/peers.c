@@ -254,9 +254,10 @@ static bool is_worse(const struct acme *a, struct peer *p, const struct entry *e
 
 	if (!cert)
 		return false;
-	worse = e->is_internal ? !roots_vouch_for(a, cert)
-			       : cert->not_before < e->cert->not_before &&
-					 cert->not_after < e->cert->not_after;
+	worse = e->is_internal
+			? !roots_vouch_for(a, cert)
+			: acme_is_in_date(e->cert) && cert->not_before < e->cert->not_before &&
+				  cert->not_after < e->cert->not_after;
 	if (e->is_internal && acme_now_ms() / 1000 < cert->not_before)
 		p->early_until = cert->not_before;
 	cert_drop(cert);
@@ -282,8 +283,6 @@ static bool receive_certificate(struct acme *a, struct peer *p, struct span text
 			p->name, why);
 		return false;
 	}
-	if (!e->name[0] && e->cert->n_names > 0)
-		snprintf(e->name, sizeof(e->name), "%s", e->cert->names[0]);
 	log_notice("acme", "%s: certificate received from node %s, valid until %s", e->name,
 		p->name, log_time((uint64_t)e->cert->not_after * 1000000, until));
 	event_log_add(a->deps.event_log, "certificate for %s received from %s", e->name, p->name);

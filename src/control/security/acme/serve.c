@@ -194,19 +194,6 @@ static void select_expired(struct selection *s, struct cert *cert)
 		s->certs[s->n++] = cert;
 }
 
-static void select_expired_foreign(struct selection *s)
-{
-	const struct forwarding_overlay *o = overlay_of(s->acme, s->listener);
-
-	for (const struct entry *e = s->acme->entries; o && e; e = e->next) {
-		if (!e->is_in_use || !e->cert || s->now < e->cert->not_after)
-			continue;
-		for (size_t i = 0; i < o->n_foreign; i++)
-			if (cert_covers(e->cert, o->foreign[i]))
-				select_expired(s, e->cert);
-	}
-}
-
 /* Names without even an expired certificate get the placeholder. */
 static void select_last_resort(struct selection *s, struct entry *e)
 {
@@ -245,6 +232,25 @@ static bool routes_covered_host(const struct config_listener *l, const struct ce
 			if (cert_covers(cert, l->routes[i].names[k]))
 				return true;
 	return false;
+}
+
+/* Does the same as select_last_resort() for the certificates that a peer renews. */
+static void select_expired_of_peers(struct selection *s, const struct config_listener *l)
+{
+	const struct forwarding_overlay *o = overlay_of(s->acme, s->listener);
+
+	for (const struct entry *e = s->acme->entries; e; e = e->next) {
+		bool is_needed;
+
+		if (!e->is_in_use || !e->cert || s->now < e->cert->not_after ||
+			!peers_want(s->acme, e))
+			continue;
+		is_needed = routes_covered_host(l, e->cert);
+		for (size_t i = 0; o && i < o->n_foreign; i++)
+			is_needed |= cert_covers(e->cert, o->foreign[i]);
+		if (is_needed)
+			select_expired(s, e->cert);
+	}
 }
 
 /* Tests whether the listener routes or orders this name of a certificate. A host below a wildcard
@@ -317,7 +323,7 @@ static bool serve_listener(struct acme *a, size_t index, const struct config_lis
 	for (size_t i = 0; i < a->n_wanted; i++)
 		if (waiting_entry(&s, i))
 			select_last_resort(&s, a->wanted[i]);
-	select_expired_foreign(&s);
+	select_expired_of_peers(&s, l);
 	if (s.n_missing > 0 || s.n + certs_count(s.files) == 0) {
 		placeholder = placeholder_new(s.missing, s.n_missing, s.now);
 		s.certs[s.n++] = placeholder;

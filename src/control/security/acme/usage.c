@@ -212,15 +212,15 @@ static void want_for_routes(struct acme *a, size_t listener)
 
 /* --- the result --- */
 
-static struct acme_hash hash_wanted(const struct acme *a)
+static struct acme_hash hash_usage(const struct acme *a)
 {
 	crypto_generichash_state state;
 	struct acme_hash hash;
 
 	crypto_generichash_init(&state, NULL, 0, sizeof(hash.bytes));
-	for (size_t i = 0; i < a->n_wanted; i++) {
-		const struct entry *e = a->wanted[i];
-
+	for (const struct entry *e = a->entries; e; e = e->next) {
+		if (!e->is_in_use)
+			continue;
 		hash_line(&state, e->id_text);
 		crypto_generichash_update(
 			&state, (const uint8_t *)e->listeners, sizeof(e->listeners));
@@ -232,7 +232,7 @@ static struct acme_hash hash_wanted(const struct acme *a)
 bool usage_update(struct acme *a)
 {
 	const struct config *c = a->deps.process->config;
-	struct acme_hash before = hash_wanted(a);
+	struct acme_hash before = hash_usage(a);
 
 	for (struct entry *e = a->entries; e; e = e->next) {
 		e->wanted = (struct config_cert_names){0};
@@ -256,5 +256,5 @@ bool usage_update(struct acme *a)
 			e->phase = PHASE_IDLE;
 	}
 	a->changes &= ~(unsigned)CHANGED_USAGE;
-	return !acme_hash_eq(before, hash_wanted(a));
+	return !acme_hash_eq(before, hash_usage(a));
 }
